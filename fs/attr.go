@@ -65,8 +65,9 @@ type Attr struct {
 	// HasXattr reports whether any extended attribute or ACL is set.
 	HasXattr bool
 	Flags    Flags
-	// Now is set for an inode in the past that still exists and whose permissions may have changed.
-	// It is the present inode. A caller needs permission for both.
+	// Now is set for an inode in the past whose own permissions are not all that counts, because
+	// they have changed or it has moved. It is the inode's number outside the past, and a caller must
+	// ask with AccessXattr.
 	Now Ino
 	// Digest describes a file's content, as given by Publish. Any change of the content clears it,
 	// and so does any change by a leader of release 10a41b0, which drops the fields that it lacks.
@@ -146,7 +147,13 @@ type Cred struct {
 	UID    uint32
 	GID    uint32
 	Groups []uint32 // supplementary
+	// Process tells the programs of one session apart, so that history knows their scratch files. It
+	// is a process ID, UnknownProcess, or 0 in a session of one program.
+	Process uint32
 }
+
+// UnknownProcess is the Cred.Process of a program that cannot be told from others.
+const UnknownProcess = 1<<32 - 1
 
 // Member reports whether the identity belongs to the group.
 func (c *Cred) Member(gid uint32) bool {
@@ -170,6 +177,9 @@ func (c *Cred) Append(b []byte) []byte {
 		for _, g := range c.Groups {
 			b = AppendUint(b, g)
 		}
+		if c.Process != 0 {
+			b = AppendUint(b, c.Process)
+		}
 		return b
 	})
 }
@@ -184,6 +194,7 @@ func (c *Cred) Decode(d *Decoder) {
 			c.Groups[i] = r.Uint32()
 		}
 	}
+	c.Process = r.Uint32()
 	d.join(&r)
 }
 

@@ -1,5 +1,7 @@
 package fs
 
+import "strings"
+
 // History is one mechanism: a record that is replaced or deleted is kept, as a before-image, for as
 // long as a hold can see it. A hold is a snapshot, which sees the whole tree, or an undo record,
 // which sees the files that one Tx changed. docs/HISTORY.md describes what users get from it.
@@ -27,6 +29,28 @@ const (
 // IsPast reports whether the inode is PastIno or lies below it. The highest bit is never set,
 // because programs store inode numbers as signed integers.
 func (i Ino) IsPast() bool { return i.Partition() >= 0x4000 }
+
+// accessPrefix has a NUL, so that no program can name it.
+const accessPrefix = "wakefs.access\x00"
+
+// AccessXattr returns a name for Namespace.GetXattr that asks whether cred may use an inode in the
+// past, with a mask as for access(2). The error is KindAccess if not, and KindNoAttr from a leader
+// of release c5384dd.
+func AccessXattr(cred *Cred, mask uint32) string {
+	return string(cred.Append(AppendUint([]byte(accessPrefix), mask)))
+}
+
+// ParseAccessXattr is the inverse of AccessXattr.
+func ParseAccessXattr(name string) (cred Cred, mask uint32, ok bool) {
+	rest, ok := strings.CutPrefix(name, accessPrefix)
+	if !ok {
+		return Cred{}, 0, false
+	}
+	d := Decoder{B: []byte(rest)}
+	mask = d.Uint32()
+	cred.Decode(&d)
+	return cred, mask, d.Err == nil
+}
 
 // HistoryMode says what history a file system keeps.
 type HistoryMode uint8
@@ -75,8 +99,9 @@ type SetHistory struct {
 	// From, unless it is HistoryNever, is the mode that must be in effect, or the error is
 	// KindConflict. MinAge is then left as it is.
 	From HistoryMode
-	// MinAge is the age, in ns, from which removing, replacing or emptying a file makes an undo
-	// record. Younger files are taken for scratch files.
+	// MinAge is the age, in ns, from which removing, replacing or emptying a file always makes an
+	// undo record. A younger file is a scratch file if the process that created it does that, and
+	// before format 5 in any case.
 	MinAge int64
 }
 

@@ -2,8 +2,9 @@ package fs
 
 import "math"
 
-// Quota is a directory's limits, and the usage below it. An inode counts once, in its Attr.Parent,
-// with its Attr.Used. Orphans and history do not count.
+// Quota is a directory's limits, and the usage below it. An inode counts once, with its Attr.Used,
+// if any of its names is below the directory; before metadata format 5, if the one in Attr.Parent
+// is. Orphans and history do not count.
 type Quota struct {
 	Dir                Ino
 	MaxBytes, MaxFiles int64 // 0: no limit

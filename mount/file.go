@@ -111,7 +111,11 @@ func (m *Mount) Open(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) 
 			return m.status("open", in.NodeId, err)
 		}
 	}
-	h, a, err := m.c.Open(r.ctx, cred(&in.InHeader), fs.Ino(in.NodeId), openFlags(in.Flags))
+	who := cred(&in.InHeader)
+	if in.Flags&unix.O_TRUNC != 0 {
+		who = m.actor(&in.InHeader)
+	}
+	h, a, err := m.c.Open(r.ctx, who, fs.Ino(in.NodeId), openFlags(in.Flags))
 	if err != nil {
 		return m.staleStatus("open", in.NodeId, err)
 	}
@@ -126,7 +130,7 @@ func (m *Mount) Open(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) 
 func (m *Mount) Tmpfile(_ <-chan struct{}, in *gofuse.CreateIn, out *gofuse.CreateOut) gofuse.Status {
 	r := m.begin("tmpfile", &in.InHeader)
 	defer r.end()
-	h, a, err := m.c.Create(r.ctx, cred(&in.InHeader), fs.Ino(in.NodeId), "", in.Mode, in.Umask, openFlags(in.Flags))
+	h, a, err := m.c.Create(r.ctx, m.actor(&in.InHeader), fs.Ino(in.NodeId), "", in.Mode, in.Umask, openFlags(in.Flags))
 	if err != nil {
 		return m.status("tmpfile", in.NodeId, err)
 	}

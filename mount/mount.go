@@ -83,6 +83,7 @@ type Mount struct {
 	locks   lockTable
 	wal     walGuard
 	pastDir atomic.Pointer[recentAttr] // see pastDirAttr
+	threads threadGroups
 
 	// the parent of all requests; canceled when Close gives up on a remote mount
 	ctx     context.Context

@@ -164,7 +164,7 @@ func (m *Mount) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.Att
 			return m.status("setattr", in.NodeId, err)
 		}
 	}
-	a, err := m.c.SetAttr(r.ctx, cred(&in.InHeader), op)
+	a, err := m.c.SetAttr(r.ctx, m.actor(&in.InHeader), op)
 	if err != nil {
 		return m.status("setattr", in.NodeId, err)
 	}
@@ -175,7 +175,7 @@ func (m *Mount) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.Att
 
 func (m *Mount) make(r *request, h *gofuse.InHeader, op *fs.Create, out *gofuse.EntryOut) gofuse.Status {
 	op.Parent = fs.Ino(h.NodeId)
-	a, err := m.c.Make(r.ctx, cred(h), op)
+	a, err := m.c.Make(r.ctx, m.actor(h), op)
 	if err != nil {
 		return m.status("create", h.NodeId, err)
 	}
@@ -233,7 +233,7 @@ func (m *Mount) Link(_ <-chan struct{}, in *gofuse.LinkIn, name string, out *gof
 func (m *Mount) Unlink(_ <-chan struct{}, h *gofuse.InHeader, name string) gofuse.Status {
 	r := m.begin("unlink", h)
 	defer r.end()
-	a, err := m.c.Unlink(r.ctx, cred(h), fs.Ino(h.NodeId), name, false)
+	a, err := m.c.Unlink(r.ctx, m.actor(h), fs.Ino(h.NodeId), name, false)
 	if err == nil {
 		m.cache.Unlinked(&a)
 	}
@@ -244,7 +244,7 @@ func (m *Mount) Unlink(_ <-chan struct{}, h *gofuse.InHeader, name string) gofus
 func (m *Mount) Rmdir(_ <-chan struct{}, h *gofuse.InHeader, name string) gofuse.Status {
 	r := m.begin("rmdir", h)
 	defer r.end()
-	_, err := m.c.Unlink(r.ctx, cred(h), fs.Ino(h.NodeId), name, true)
+	_, err := m.c.Unlink(r.ctx, m.actor(h), fs.Ino(h.NodeId), name, true)
 	return m.status("rmdir", h.NodeId, err)
 }
 
@@ -268,6 +268,7 @@ func (m *Mount) Rename(_ <-chan struct{}, in *gofuse.RenameIn, oldName, newName 
 	from, to := kcache.Dentry{Dir: op.Parent, Name: op.Name}, kcache.Dentry{Dir: op.NewParent, Name: op.NewName}
 	m.cache.Renaming(from, to)
 	replaced, err := withGroups(&in.InHeader, func(caller *fs.Cred) (fs.Attr, error) {
+		caller.Process = m.threads.processOf(in.Pid)
 		return m.c.Rename(r.ctx, caller, op)
 	})
 	if err == nil {

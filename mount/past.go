@@ -12,9 +12,9 @@ import (
 	"github.com/wakefs/wakefs/mount/internal/kcache"
 )
 
-// The kernel checks the permissions that an inode in the past had then. This file adds those that
-// it has now, so that chmod also protects a file's history. Nothing invalidates the past in the
-// kernel, so a change of permissions takes effect there within kcache.ShortTTL.
+// The kernel checks the permissions that an inode in the past had then. This file has the leader
+// check the last ones since, so that chmod also protects a file's history. Nothing invalidates the
+// past in the kernel, so a change of permissions takes effect there within kcache.ShortTTL.
 
 // recentAttr is the result of a GetAttr.
 type recentAttr struct {
@@ -82,7 +82,7 @@ func accessOf(flags uint32) uint32 {
 	return unix.R_OK
 }
 
-// mayNow checks a request for an inode in the past against the inode's present permissions.
+// mayNow checks a request for an inode in the past against the inode's last permissions.
 func (m *Mount) mayNow(ctx context.Context, h *gofuse.InHeader, want uint32) error {
 	ino := fs.Ino(h.NodeId)
 	switch {
@@ -101,7 +101,18 @@ func (m *Mount) mayNow(ctx context.Context, h *gofuse.InHeader, want uint32) err
 	if err != nil || a.Now == 0 {
 		return err
 	}
-	now, err := m.c.GetAttr(ctx, a.Now)
+	// Capabilities do not count, because any user has them all in a user namespace.
+	who := fs.Cred{UID: h.Uid, GID: h.Gid, Groups: callerOf(h).groups}
+	_, err = m.c.Meta().GetXattr(ctx, ino, fs.AccessXattr(&who, want))
+	if fs.KindOf(err) == fs.KindNoAttr {
+		return m.mayPresent(ctx, a.Now, &who, want)
+	}
+	return err
+}
+
+// mayPresent checks the permissions of a present inode, for a leader that cannot do more.
+func (m *Mount) mayPresent(ctx context.Context, ino fs.Ino, who *fs.Cred, want uint32) error {
+	now, err := m.c.GetAttr(ctx, ino)
 	var list acl.List
 	if err == nil {
 		list, err = acl.Read(ctx, m.c.Meta(), &now, acl.Access)
@@ -112,9 +123,7 @@ func (m *Mount) mayNow(ctx context.Context, h *gofuse.InHeader, want uint32) err
 	if err != nil {
 		return err
 	}
-	// Capabilities do not count, because any user has them all in a user namespace.
-	who := fs.Cred{UID: h.Uid, GID: h.Gid, Groups: callerOf(h).groups}
-	if !list.Permits(&now, &who, want) {
+	if !list.Permits(&now, who, want) {
 		return fs.KindAccess
 	}
 	return nil
