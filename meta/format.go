@@ -127,8 +127,12 @@ func (n *Node) Upgrade(ctx context.Context) error {
 		}
 		began := time.Now()
 		res, err := n.propose(ctx, nil, &fs.Tx{Ops: []fs.Op{&fs.Upgrade{}}}, fs.Committed)
-		if err != nil || res.Ops[0].ID == 0 {
+		if err != nil {
 			return err
+		}
+		if res.Ops[0].ID == 0 {
+			n.resumeQuotas(ctx) // the first step has asked for a new count
+			return nil
 		}
 		if err := fs.Sleep(ctx, time.Since(began)); err != nil { // leave half of the time to programs
 			return err

@@ -38,7 +38,7 @@ func (c *Client) Open(ctx context.Context, cred *fs.Cred, ino fs.Ino, flags Open
 		return nil, fs.Attr{}, err
 	}
 	f.mu.Lock()
-	f.mu.validated, f.mu.dir = cmp.Or(f.mu.validated, attr.Version), attr.Parent
+	f.mu.validated, f.mu.dir = cmp.Or(f.mu.validated, attr.Version), quotaKey(&attr)
 	f.mu.Unlock()
 	return f.newHandle(flags), attr, nil
 }

@@ -38,6 +38,18 @@ type quotasOfDir struct {
 	at     int64 // ns
 }
 
+// quotaKey returns the key of a file in quotaEstimates.dirs. One with several names has quotas of
+// its own, and an orphan has none.
+func quotaKey(a *fs.Attr) fs.Ino {
+	switch a.Nlink {
+	case 0:
+		return 0
+	case 1:
+		return a.Parent
+	}
+	return a.Ino
+}
+
 // observe notes whether a Tx's result says that there are quotas.
 func (e *quotaEstimates) observe(ops []fs.Op, res *fs.Result) {
 	if len(res.Ops) == 0 || res.Ops[0].ID2 != fs.HasQuotas {
@@ -163,9 +175,10 @@ func (f *file) refreshQuotas(ctx context.Context) (int64, error) {
 		return 0, err
 	}
 	var list []fs.Quota
-	if a.Nlink == 0 {
-		a.Parent = 0
-	} else if list, err = c.Quotas(ctx, f.ino); err != nil {
+	if a.Nlink > 0 {
+		list, err = c.Quotas(ctx, f.ino)
+	}
+	if err != nil {
 		return 0, err
 	}
 	d, room := quotasOfDir{at: c.o.Clock()}, map[fs.Ino]int64{}
@@ -176,7 +189,7 @@ func (f *file) refreshQuotas(ctx context.Context) (int64, error) {
 		}
 	}
 	f.mu.Lock()
-	f.mu.dir = a.Parent
+	f.mu.dir = quotaKey(&a)
 	f.mu.Unlock()
 	e := &c.quotas
 	e.mu.Lock()
@@ -184,7 +197,7 @@ func (f *file) refreshQuotas(ctx context.Context) (int64, error) {
 	if e.dirs == nil || len(e.dirs) >= maxQuotaDirs {
 		e.dirs, e.room = map[fs.Ino]quotasOfDir{}, map[fs.Ino]int64{}
 	}
-	e.dirs[a.Parent] = d
+	e.dirs[quotaKey(&a)] = d
 	maps.Copy(e.room, room)
 	return leastLeft(list), nil
 }

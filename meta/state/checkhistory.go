@@ -9,7 +9,8 @@ import (
 
 // checkHistory checks the holds, the before-images, the trash and the quotas.
 func (c *checker) checkHistory() error {
-	for _, step := range []func() error{c.checkHolds, c.checkHoldIndexes, c.checkImages, c.checkTrash, c.checkQuotas} {
+	steps := []func() error{c.checkHolds, c.checkHoldIndexes, c.checkImages, c.checkRights, c.checkTrash, c.checkQuotas}
+	for _, step := range steps {
 		if err := step(); err != nil {
 			return err
 		}
@@ -115,6 +116,16 @@ func (c *checker) checkImages() error {
 		c.reportf("there are %d before-images, but %d are filed under holds", h.Images, filed)
 	}
 	return err
+}
+
+func (c *checker) checkRights() error {
+	return c.each(tagRights, new(rights).decode, func(k []byte) {
+		needed, err := hasImages(c.r, fs.Ino(number(k)))
+		if c.ok(err) && !needed {
+			c.reportf("the last rights of inode %d are kept, but nothing else of it", number(k))
+			note(&c.strays, bytes.Clone(k))
+		}
+	})
 }
 
 func (c *checker) checkTrash() error {

@@ -17,8 +17,10 @@
 //   - events.go, queue.go: events, triggers and their invocations
 //   - service.go: sessions, ID allocation, chunk servers, placement groups, members and notes
 //   - images.go, holds.go: before-images, and the snapshots and undo records that hold them
-//   - undo.go: making undo records, and taking their Txs back
-//   - past.go, trash.go: the read-only tree below fs.PastIno
+//   - scratch.go, undo.go, undofolders.go: making undo records, and taking their Txs back
+//   - gaps.go: what history has lost
+//   - past.go, trash.go, trashnames.go: the read-only tree below fs.PastIno
+//   - rights.go: who may read that tree
 //   - quota.go: limits of directories
 //   - read.go: reads, on any kv.Reader
 //   - check.go, repair.go: checking and restoring the invariants

@@ -327,6 +327,7 @@ func (t *txn) enqueue(w *subscriber, e *event) error {
 		}
 	}
 	t.addPending(&inv, s)
+	t.noteEvent(w.name)
 	return t.lowerSince(w.name, w.live, n)
 }
 

@@ -532,6 +532,9 @@ func (t *txn) reap(op *fs.Reap, r *fs.OpResult) error {
 
 // deleteInode removes the remaining records of an orphan that has no extents.
 func (t *txn) deleteInode(n *inode) error {
+	if err := t.keepRights(n); err != nil {
+		return err
+	}
 	var keys [][]byte
 	if n.Xattrs > 0 {
 		err := scan(t.v, key1(nil, tagXattr, n.Ino), key1(nil, tagXattr, n.Ino+1), false, func(k, _ []byte) (bool, error) {

@@ -99,7 +99,7 @@ func withHistory() []*fs.Tx {
 func TestGolden(t *testing.T) {
 	compareGolden(t, golden, history(), "cidbxesDMoSwvgturRqQzfmn")
 	compareGolden(t, "testdata/history.golden", withHistory(), "XHKPpTNVIkYU")
-	compareGolden(t, "testdata/indexes.golden", withIndexes(), "WFC")
+	compareGolden(t, "testdata/indexes.golden", withIndexes(), "WFCZ")
 }
 
 func compareGolden(t *testing.T, golden string, txs []*fs.Tx, wantTags string) {

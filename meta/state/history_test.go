@@ -249,7 +249,10 @@ func TestRepairKeepsSnapshots(t *testing.T) {
 	w.do(&fs.Snapshot{Name: "t"})
 	seen := func() string {
 		s, err := ReadDir(w.v, w.resolve("/.past/s"), "", 9)
-		return fmt.Sprint(s, err, w.attr(w.resolve("/.past/t")), w.attr(w.resolve("/.past/t")&^maxIno|f))
+		w.must(err)
+		file := w.attr(w.resolve("/.past/t")&^maxIno | f)
+		s[0].Attr.Now, file.Now = 0, 0 // the repair moves the present file to /lost+found
+		return fmt.Sprint(s, w.attr(w.resolve("/.past/t")), file)
 	}
 	want := seen()
 	w.v.Delete(keyName(nil, tagEntry, fs.RootIno, "g"))
@@ -266,4 +269,32 @@ func TestRepairKeepsSnapshots(t *testing.T) {
 	if got := seen(); got != want || w.history().Retained != 3 {
 		t.Errorf("the snapshots have\n%s, want\n%s\n%+v", got, want, w.history())
 	}
+}
+
+// TestLinksStayInTheirQuota gives a file a second name outside its quota, before and after the
+// upgrade to format 5.
+func TestLinksStayInTheirQuota(t *testing.T) {
+	w := newHistoryWorld(t)
+	home, backup := w.mkdir(fs.RootIno, "home"), w.mkdir(fs.RootIno, "backup")
+	w.do(&fs.SetQuota{Dir: home, MaxBytes: 6})
+	old := w.file(home, "old")
+	w.do(inlineCommit(old, 0, "abc"), &fs.Link{Ino: old, Parent: backup, Name: "old"})
+	w.do(&fs.Upgrade{})
+	at := fs.TxNum(w.do(&fs.SetQuota{Dir: home, MaxBytes: 6}).Ops[0].ID)
+	bytes, files, err := CountUsage(At(w.v, at), home)
+	w.must(err)
+	w.do(&fs.AddUsage{Dir: home, Snapshot: at, Bytes: bytes, Files: files})
+
+	f := w.file(home, "f")
+	w.do(inlineCommit(f, 0, "abc"))
+	w.do(&fs.Link{Ino: f, Parent: home, Name: "twin"})
+	w.do(&fs.Link{Ino: f, Parent: backup, Name: "f"})
+	w.fails(fs.KindQuota, inlineCommit(f, 3, "d"))
+	if list, err := QuotasOf(w.v, f); err != nil || len(list) != 1 || list[0].Bytes != 6 || list[0].Files != 2 {
+		t.Errorf("%+v, %v", list, err)
+	}
+	w.do(&fs.Unlink{Parent: home, Name: "old"})
+	w.do(inlineCommit(f, 3, "d"))
+	w.fails(fs.KindQuota, &fs.Link{Ino: old, Parent: home, Name: "old"})
+	w.check()
 }

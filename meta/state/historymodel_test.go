@@ -33,6 +33,7 @@ type randomFS struct {
 	tally  map[string]int
 
 	upgrades    bool // its upkeep includes the upgrade to format 5, and then Move
+	folderTimes bool // an undo must bring back the mtimes of directories, as it does in format 5
 	evacuations int  // passes of the current evacuation that left something behind
 }
 
@@ -41,6 +42,7 @@ type tree map[fs.Ino]described
 
 type described struct {
 	state   string // attributes and provenance
+	ctime   int64
 	content string // data, target and xattrs
 	entries map[string]fs.Ino
 }
@@ -129,13 +131,15 @@ func (s *randomFS) describe(ino fs.Ino, exact bool) described {
 	}
 	a.Ino, a.Parent, a.Now, a.Nlink = 0, 0, 0, 0 // the entries imply them
 	if !exact {
-		if a.Ctime, a.Version, a.DataVersion = 0, 0, 0; a.IsDir() {
+		if a.Ctime, a.Version, a.DataVersion = 0, 0, 0; a.IsDir() && !s.folderTimes {
 			a.Mtime = 0
 		}
 	}
 	p, err := GetProvenance(s.v, ino)
 	s.must(err)
-	n := described{state: fmt.Sprint(a, p)}
+	n := described{ctime: a.Ctime}
+	a.Ctime = 0
+	n.state = fmt.Sprint(a, p)
 	names, err := ListXattr(s.v, ino)
 	s.must(err)
 	for _, name := range names {
@@ -507,7 +511,12 @@ func (s *randomFS) compare(at fs.TxNum) {
 			continue
 		}
 		s.must(err)
-		s.same(path, tree{f.Ino: s.describe(s.resolve(path), true)}, tree{f.Ino: want[f.Ino]})
+		got := s.describe(s.resolve(path), true)
+		if got.ctime != h.Time {
+			s.t.Fatalf("%s has the ctime %d, and was lost at %d", path, got.ctime, h.Time)
+		}
+		got.ctime = want[f.Ino].ctime
+		s.same(path, tree{f.Ino: got}, tree{f.Ino: want[f.Ino]})
 		s.tally["files of undo records compared"]++
 	}
 }
@@ -582,7 +591,7 @@ func (s *randomFS) end() {
 	s.do(&fs.Forget{Stripes: s.dead()})
 	s.check()
 	s.must(s.v.Scan(nil, nil, false, func(k, _ []byte) bool {
-		if tag := string(k[:1]); strings.Contains("HKPpTNVIkYsDMedbo", tag) || strings.Contains("ixXU", tag) && number(k) != 1 {
+		if tag := string(k[:1]); strings.Contains("HKPpTNVIkYsDMedboZ", tag) || strings.Contains("ixXU", tag) && number(k) != 1 {
 			s.t.Fatalf("%q is left", k)
 		}
 		return true
@@ -627,6 +636,7 @@ func TestHistoryModel(t *testing.T) {
 func TestUndoModel(t *testing.T) {
 	eachRandomFS(t, func(s *randomFS) {
 		for range 2 {
+			s.folderTimes = s.counters().Format >= FormatIndexed
 			var records []fs.TxNum
 			trees := map[fs.TxNum]tree{}
 			note := func(do func() fs.TxNum) {
@@ -726,6 +736,10 @@ func TestUndoRemoveAll(t *testing.T) {
 			s.release(h)
 		}
 		s.now += minAge
+		if s.upgrades {
+			s.do(&fs.Upgrade{})
+			s.folderTimes = true
+		}
 		want := s.tree(fs.RootIno, false)
 		var paths func(dir fs.Ino) []string
 		paths = func(dir fs.Ino) (list []string) {
@@ -752,13 +766,15 @@ func TestUndoRemoveAll(t *testing.T) {
 }
 
 // TestQuotaModel sets quotas while things go on, and counts their snapshots later. From then on the
-// usage is exact after every Tx, and no Tx takes it over a limit, except by removing a hard link.
+// usage is exact after every Tx, and no Tx takes it over a limit, except by removing a hard link
+// before format 5.
 func TestQuotaModel(t *testing.T) {
+	var everyLink bool
 	var count func(r kv.Reader, dir fs.Ino, seen map[fs.Ino]bool) (bytes, files int64)
 	count = func(r kv.Reader, dir fs.Ino, seen map[fs.Ino]bool) (bytes, files int64) {
 		list, _ := ReadDir(r, dir, "", 100)
 		for _, e := range list {
-			if a := e.Attr; a.Parent == dir && !seen[a.Ino] {
+			if a := e.Attr; (everyLink || a.Parent == dir) && !seen[a.Ino] {
 				seen[a.Ino] = true
 				b, f := count(r, a.Ino, seen)
 				bytes, files = bytes+a.Used+b, files+1+f
@@ -768,6 +784,9 @@ func TestQuotaModel(t *testing.T) {
 	}
 	eachRandomFS(t, func(s *randomFS) {
 		for range 4 {
+			if s.upgrades && s.rnd.IntN(2) == 0 {
+				s.do(&fs.Upgrade{})
+			}
 			dir := oneOf(s, s.inodes(s.v, fs.ModeDir, true)).Ino
 			at := s.succeed(&fs.SetQuota{Dir: dir})
 			for i := range 50 {
@@ -788,17 +807,18 @@ func TestQuotaModel(t *testing.T) {
 				}
 				list, err := Quotas(s.v)
 				s.must(err)
+				everyLink = s.counters().Format >= FormatIndexed
 				for _, q := range list {
 					if bytes, files := count(s.v, q.Dir, map[fs.Ino]bool{}); q.Counting == 0 && (bytes != q.Bytes || files != q.Files) {
 						s.t.Fatalf("%+v, want %d bytes in %d files", q, bytes, files)
 					}
 					s.tally["sums compared"]++
 					j := slices.IndexFunc(before, func(b Quota) bool { return b.Dir == q.Dir })
-					if _, renames := op.(*fs.Rename); q.MaxFiles != 0 && !renames && !onlyRemoves(op) &&
+					if _, renames := op.(*fs.Rename); q.MaxFiles != 0 && (everyLink || !renames && !onlyRemoves(op)) &&
 						(q.Bytes > max(q.MaxBytes, before[j].Bytes) || q.Files > max(q.MaxFiles, before[j].Files)) {
 						s.t.Fatalf("%+v took %+v to %+v", op, before[j], q)
 					}
-					if i == 30 {
+					if i == 30 && q.Counting == 0 { // an upgrade may have asked for another count
 						s.succeed(&fs.SetQuota{Dir: q.Dir, MaxBytes: q.Bytes + 20, MaxFiles: q.Files + 1})
 					} else if i == 49 {
 						s.succeed(&fs.SetQuota{Dir: q.Dir})

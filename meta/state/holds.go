@@ -48,6 +48,29 @@ type Hold struct {
 
 	Steps []Step // what the Tx did to names, in order
 	Files []File // the inodes that it created, changed or took a name from
+
+	// These exist from format 5 on.
+	Actor uint64  // the same in the records of one process; 0 if that is not known
+	Woke  []Woken // by an undo
+	times []folderTime
+}
+
+// Woken is how many events a Tx queued for a trigger.
+type Woken struct {
+	Trigger string
+	Events  uint64
+}
+
+// folderTime is the mtime of a directory before and after a Tx.
+type folderTime struct {
+	dir           fs.Ino
+	before, after int64
+}
+
+// limits are those of a quota.
+type limits struct {
+	set          bool
+	bytes, files int64
 }
 
 // Call is an invocation that an undo record's Tx completed.
@@ -82,6 +105,7 @@ type Step struct {
 	Path, OldPath string // at the time of the step
 
 	dir, oldDir fs.Ino // of Path and OldPath
+	quota       limits // of a directory that was removed; from format 5 on
 }
 
 func (s *Step) at() nameIn   { return nameIn{s.dir, lastName(s.Path)} }
@@ -102,13 +126,19 @@ type File struct {
 	Before fs.Ino
 
 	edited fs.TxNum // its inodeHistory.Edited after the Tx
-	from   fs.TxNum // the StepRecord that holds it in this record's stead, or 0
+	from   fs.TxNum // the StepRecord that holds it in this record's stead, noHold, or 0
 }
 
 func (f *File) pinned() bool { return f.Existed && f.from == 0 }
 
 // IsSnapshot reports whether the hold is a snapshot, and not an undo record.
 func (h *Hold) IsSnapshot() bool { return h.Kind == NamedSnapshot || h.Kind == AutomaticSnapshot }
+
+// IsDeletion reports whether the hold is of a program that did nothing but remove names.
+func (h *Hold) IsDeletion() bool {
+	return h.Kind == RemovalRecord && len(h.Steps) > 0 &&
+		!slices.ContainsFunc(h.Steps, func(s Step) bool { return s.Kind != StepRemove })
+}
 
 // Paths returns every path that an undo record's Tx changed, sorted.
 func (h *Hold) Paths() []string {
@@ -153,17 +183,30 @@ func (h *Hold) append(b []byte) []byte {
 		})
 		b = appendList(b, h.Steps, func(b []byte, s *Step) []byte {
 			b = fs.AppendUint(fs.AppendUint(fs.AppendUint(b, s.Kind), s.Ino), s.Type)
-			return fs.AppendUint(fs.AppendUint(fs.AppendBytes(fs.AppendBytes(b, s.Path), s.OldPath), s.dir), s.oldDir)
+			b = fs.AppendUint(fs.AppendUint(fs.AppendBytes(fs.AppendBytes(b, s.Path), s.OldPath), s.dir), s.oldDir)
+			if s.quota.set {
+				b = fs.AppendInt(fs.AppendInt(fs.AppendBool(b, true), s.quota.bytes), s.quota.files)
+			}
+			return b
 		})
 		b = appendList(b, h.Files, func(b []byte, f *File) []byte {
 			b = fs.AppendBytes(fs.AppendUint(fs.AppendUint(b, f.Ino), f.Type), f.Path)
 			b = fs.AppendBool(fs.AppendBool(fs.AppendBool(b, f.Existed), f.Exists), f.Edited)
 			return fs.AppendUint(fs.AppendUint(fs.AppendUint(b, f.Before), f.edited), f.from)
 		})
-		if h.Requeued {
-			b = fs.AppendBool(b, true)
+		extended := h.Actor != 0 || len(h.Woke) > 0 || len(h.times) > 0
+		if h.Requeued || extended {
+			b = fs.AppendBool(b, h.Requeued)
 		}
-		return b
+		if !extended {
+			return b
+		}
+		b = appendList(fs.AppendUint(b, h.Actor), h.Woke, func(b []byte, w *Woken) []byte {
+			return fs.AppendUint(fs.AppendBytes(b, w.Trigger), w.Events)
+		})
+		return appendList(b, h.times, func(b []byte, x *folderTime) []byte {
+			return fs.AppendInt(fs.AppendInt(fs.AppendUint(b, x.dir), x.before), x.after)
+		})
 	})
 }
 
@@ -181,7 +224,10 @@ func (h *Hold) decode(d *fs.Decoder) {
 	})
 	h.Inputs = decodeList(&r, func(d *fs.Decoder) Input { return Input{fs.Ino(d.Uint()), fs.Version(d.Uint())} })
 	h.Steps = decodeList(&r, func(d *fs.Decoder) Step {
-		return Step{StepKind(d.Uint()), fs.Ino(d.Uint()), d.Uint32(), d.String(), d.String(), fs.Ino(d.Uint()), fs.Ino(d.Uint())}
+		return Step{
+			StepKind(d.Uint()), fs.Ino(d.Uint()), d.Uint32(), d.String(), d.String(), fs.Ino(d.Uint()), fs.Ino(d.Uint()),
+			limits{d.Bool(), d.Int(), d.Int()},
+		}
 	})
 	h.Files = decodeList(&r, func(d *fs.Decoder) File {
 		return File{
@@ -189,7 +235,9 @@ func (h *Hold) decode(d *fs.Decoder) {
 			fs.Ino(d.Uint()), fs.TxNum(d.Uint()), fs.TxNum(d.Uint()),
 		}
 	})
-	h.Requeued = r.Bool()
+	h.Requeued, h.Actor = r.Bool(), r.Uint()
+	h.Woke = decodeList(&r, func(d *fs.Decoder) Woken { return Woken{d.String(), d.Uint()} })
+	h.times = decodeList(&r, func(d *fs.Decoder) folderTime { return folderTime{fs.Ino(d.Uint()), d.Int(), d.Int()} })
 	join(d, &r)
 }
 

@@ -228,7 +228,11 @@ func (t *txn) putImage(m *image) error {
 
 func (t *txn) deleteImage(m *image) error {
 	t.v.Delete(keyImage(m.key, m.died))
-	return t.countImage(m, -1)
+	err := t.countImage(m, -1)
+	if err == nil && m.key[0] == tagInode {
+		err = t.dropRights(fs.Ino(number(m.key)))
+	}
+	return err
 }
 
 // countImage counts a before-image in or out. That of an extent keeps its stripe alive like any
@@ -491,6 +495,29 @@ func (p view) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) error
 		imagesBefore(nil)
 	}
 	return orElse(err, failed)
+}
+
+// HeldBytes returns how many bytes of stripes the before-images under a hold refer to. It stops
+// counting at enough. With exclusive, it leaves out the stripes that a present file may share.
+func HeldBytes(r kv.Reader, hold fs.TxNum, enough int64, exclusive bool) (sum int64, err error) {
+	if enough <= 0 {
+		return 0, nil
+	}
+	lo := append(key1(nil, tagFiled, hold), tagExtent)
+	err = scan(r, lo, kv.PrefixEnd(lo), false, func(k, _ []byte) (bool, error) {
+		var e fs.Extent
+		m, ok, err := getImage(r, imageOfFiled(k))
+		err = orElse(err, parse(k, m.val, e.Decode))
+		if err != nil || !ok || e.Inline != nil { // it may have been purged
+			return true, err
+		}
+		s, err := GetStripe(r, e.Stripe)
+		if !exclusive || !s.Cloned || s.Live == s.Past {
+			sum += e.Len
+		}
+		return sum < enough, err
+	})
+	return sum, wrapErr("history", "", err)
 }
 
 // FileCost is what the before-images of one file's extents refer to.

@@ -56,6 +56,7 @@ const (
 	tagFill    = 'F' // pg, live share, stripe → nothing; only for stripes with garbage
 	tagCensus  = 'C' // pg, missing shards → census row
 	tagUpgrade = 'G' // → the next extent or before-image that Upgrade indexes
+	tagRights  = 'Z' // ino → the last rights of a deleted inode
 )
 
 // AppliedKey is reserved for the node, which stores the raft index of the last applied entry there.

@@ -119,6 +119,15 @@ func withIndexes() []*fs.Tx {
 		To: to, Stripes: []fs.Stripe{{ID: to, PG: 1, Len: 800}},
 		Ranges: []fs.MovedRange{{From: from, StripeRange: fs.StripeRange{Off: 500, Len: 100}, ToOff: 7}},
 	})
+	// What history has from format 5 on: former paths, last rights, and the quota of a removed folder.
+	const dir = 92
+	add(&fs.Rename{Parent: fs.RootIno, Name: "clone", NewParent: fs.RootIno, NewName: "renamed"})
+	add(&fs.Create{Parent: fs.RootIno, Name: "limited", Ino: dir, Mode: fs.ModeDir})
+	add(&fs.SetQuota{Dir: dir, MaxBytes: 5, MaxFiles: 6})
+	add(&fs.Snapshot{Name: "open"})
+	add(&fs.SetAttr{Ino: dir, Set: fs.SetMode, Mode: 0o700})
+	add(&fs.Unlink{Parent: fs.RootIno, Name: "limited", Dir: true})
+	add(&fs.Reap{Ino: dir, Max: 1})
 	return list
 }
 

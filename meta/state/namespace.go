@@ -30,6 +30,9 @@ func (t *txn) create(op *fs.Create, r *fs.OpResult) error {
 	case fs.ModeDir:
 		n.Size = dirSize
 	}
+	if !n.IsDir() {
+		n.Creator = t.actor()
+	}
 	t.inheritGroup(dir, n)
 	if err := t.inheritMode(dir, n, op.Umask); err != nil {
 		return err

@@ -1,11 +1,9 @@
 package state
 
 import (
-	"bytes"
 	"errors"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
@@ -91,57 +89,6 @@ func findAt(r kv.Reader, at fs.TxNum, ino fs.Ino) (pastInode, error) {
 		return p, nil // the record has not changed since
 	}
 	return p, p.compareWithNow(r)
-}
-
-// compareWithNow sets attr.Now if the inode still exists, with other permissions.
-func (p *pastInode) compareWithNow(r kv.Reader) error {
-	now, err := getInode(r, p.n.Ino)
-	if err == fs.KindNotFound || err == nil && now.Nlink == 0 {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	was, err := rawACL(p.view, p.n)
-	if err != nil {
-		return err
-	}
-	is, err := rawACL(r, now)
-	if now.Mode != p.n.Mode || now.UID != p.n.UID || now.GID != p.n.GID || !bytes.Equal(was, is) {
-		p.attr.Now = now.Ino
-	}
-	return err
-}
-
-// rawACL returns a copy of an inode's encoded access ACL, or nil.
-func rawACL(r kv.Reader, n *inode) ([]byte, error) {
-	if !n.HasXattr {
-		return nil, nil
-	}
-	v, _, err := r.Get(keyName(nil, tagXattr, n.Ino, acl.Access))
-	if err != nil {
-		return nil, storage(err)
-	}
-	return bytes.Clone(v), nil
-}
-
-// accessPast implements Access for an inode in the past.
-func accessPast(r kv.Reader, ino fs.Ino, cred *fs.Cred, mask uint32) error {
-	p, err := findPast(r, ino)
-	if err != nil {
-		return err
-	}
-	if mask&MayWrite != 0 {
-		return fs.KindReadOnly
-	}
-	if err := Access(p.view, &p.n.Attr, cred, mask); err != nil || p.attr.Now == 0 {
-		return err
-	}
-	now, err := getInode(r, p.attr.Now)
-	if err != nil {
-		return err
-	}
-	return Access(r, &now.Attr, cred, mask)
 }
 
 func findPastDir(r kv.Reader, dir fs.Ino) (pastInode, error) {

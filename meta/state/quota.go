@@ -51,14 +51,29 @@ func (t *txn) setQuota(op *fs.SetQuota, r *fs.OpResult) error {
 			q.Counting = t.num
 		}
 	}
+	q.MaxBytes, q.MaxFiles = op.MaxBytes, op.MaxFiles
+	t.addQuota(n, &q)
+	r.ID, r.Attr = uint64(q.Counting), n.Attr
+	return nil
+}
+
+// addQuota gives a directory a quota, in place of any that it has.
+func (t *txn) addQuota(n *inode, q *Quota) {
 	if !n.HasQuota {
 		n.HasQuota, n.dirty = true, true
 		t.c.History.Quotas++
 	}
-	q.MaxBytes, q.MaxFiles = op.MaxBytes, op.MaxFiles
-	t.putQuota(&q)
-	r.ID, r.Attr = uint64(q.Counting), n.Attr
-	return nil
+	t.putQuota(q)
+}
+
+// recountQuotas has the leader count all quotas anew, because format 5 counts hard links otherwise.
+func (t *txn) recountQuotas() error {
+	list, err := Quotas(t.v)
+	for i := range list {
+		list[i].Counting = noHold
+		t.putQuota(&list[i])
+	}
+	return err
 }
 
 func (t *txn) removeQuota(n *inode) {
@@ -112,6 +127,18 @@ func quotaDirs(dir fs.Ino, get func(fs.Ino) (*inode, error)) (list []fs.Ino, err
 	return nil, fs.Errorf("", fs.KindCorrupt, "", "directories form a cycle at inode %d", dir)
 }
 
+// quotasAbove returns the directories with a quota at or above any of dirs, each once.
+func quotasAbove(dirs []fs.Ino, get func(fs.Ino) (*inode, error)) (all []fs.Ino, err error) {
+	for _, dir := range dirs {
+		list, err := quotaDirs(dir, get)
+		if err != nil || len(dirs) == 1 {
+			return list, err
+		}
+		all = append(all, slices.DeleteFunc(list, func(q fs.Ino) bool { return slices.Contains(all, q) })...)
+	}
+	return all, nil
+}
+
 // mayCrossQuotas refuses to move a directory with entries to where other quotas apply, since its
 // usage is unknown. mv then copies it, which shares the data.
 func (t *txn) mayCrossQuotas(m *move, exchange bool) error {
@@ -133,19 +160,20 @@ func (t *txn) mayCrossQuotas(m *move, exchange bool) error {
 type charge struct {
 	dir          fs.Ino
 	bytes, files int64
-	// The part of it that removing a hard link has moved here, which is never refused.
+	// The part of it that removing a hard link has moved here before format 5. It is never refused.
 	freeBytes, freeFiles int64
 }
 
 // chargeQuotas takes each changed inode out of the quotas where it was, and adds it to those where
-// it is.
+// it is. A file counts once in each quota that has one of its names, and before format 5 only in
+// those that have its newest name.
 func (t *txn) chargeQuotas() error {
-	if t.first.History.Quotas == 0 {
+	if t.first.History.Quotas == 0 && t.c.History.Quotas == 0 {
 		return nil
 	}
 	var charges table[fs.Ino, charge]
-	add := func(dir fs.Ino, get func(fs.Ino) (*inode, error), bytes, files int64, free bool) error {
-		dirs, err := quotaDirs(dir, get)
+	add := func(folders []fs.Ino, get func(fs.Ino) (*inode, error), bytes, files int64, free bool) error {
+		dirs, err := quotasAbove(folders, get)
 		for _, dir := range dirs {
 			c := charges.get(dir)
 			if c == nil {
@@ -162,17 +190,22 @@ func (t *txn) chargeQuotas() error {
 		var err error
 		switch {
 		case !n.dirty || n.Ino == fs.RootIno:
+		case t.upgraded() && (n.was.linked || n.linked()):
+			var before, after []fs.Ino
+			before, after, err = t.foldersOfLinks(n)
+			err = orElse(err, add(before, t.inodeBefore, -n.was.used, -1, false))
+			err = orElse(err, add(after, t.inode, n.Used, 1, false))
 		case n.was.named && n.Nlink > 0 && n.Parent == n.was.at.dir && !t.journal.renamed:
 			if n.Used != n.was.used {
-				err = add(n.Parent, t.inode, n.Used-n.was.used, 0, false)
+				err = add([]fs.Ino{n.Parent}, t.inode, n.Used-n.was.used, 0, false)
 			}
 		default:
-			free := n.dropped && n.Nlink > 0 && n.was.named && n.Used <= n.was.used
+			free := !t.upgraded() && n.dropped && n.Nlink > 0 && n.was.named && n.Used <= n.was.used
 			if n.was.named {
-				err = add(n.was.at.dir, t.inodeBefore, -n.was.used, -1, free)
+				err = add([]fs.Ino{n.was.at.dir}, t.inodeBefore, -n.was.used, -1, free)
 			}
 			if n.Nlink > 0 && err == nil {
-				err = add(n.Parent, t.inode, n.Used, 1, free)
+				err = add([]fs.Ino{n.Parent}, t.inode, n.Used, 1, free)
 			}
 		}
 		if err != nil {
@@ -185,6 +218,20 @@ func (t *txn) chargeQuotas() error {
 		}
 	}
 	return nil
+}
+
+// foldersOfLinks returns the directories in which a file had names before the Tx, and has now.
+func (t *txn) foldersOfLinks(n *inode) (before, after []fs.Ino, err error) {
+	after, err = foldersOfInode(t.v, n)
+	if err != nil || !n.was.named {
+		return nil, after, err
+	}
+	old, err := t.inodeBefore(n.Ino)
+	if err != nil {
+		return nil, nil, err
+	}
+	before, err = foldersOfInode(t.v.Base(), old)
+	return before, after, err
 }
 
 func (t *txn) chargeQuota(c *charge) error {
@@ -274,7 +321,14 @@ func QuotasOf(r kv.Reader, ino fs.Ino) (list []Quota, err error) {
 	if err != nil || n.Nlink == 0 {
 		return nil, wrapErr("quotas", "", err)
 	}
-	dirs, err := quotaDirs(ino, func(i fs.Ino) (*inode, error) { return getInode(r, i) })
+	from := []fs.Ino{ino}
+	if n.linked() && c.Format >= FormatIndexed {
+		from, err = foldersOfInode(r, n)
+	}
+	if err != nil {
+		return nil, wrapErr("quotas", "", err)
+	}
+	dirs, err := quotasAbove(from, func(i fs.Ino) (*inode, error) { return getInode(r, i) })
 	for i := 0; i < len(dirs) && err == nil; i++ {
 		list = append(list, Quota{})
 		list[i], _, err = getQuota(r, dirs[i])
@@ -290,6 +344,19 @@ func CountUsage(r kv.Reader, dir fs.Ino) (bytes, files int64, err error) {
 		dir   fs.Ino
 		after string
 	}
+	c, err := GetCounters(r)
+	if err != nil {
+		return 0, 0, err
+	}
+	linked := map[fs.Ino]bool{} // the files with several names that have been counted
+	counts := func(n *inode, at nameIn) bool {
+		if !n.linked() || c.Format < FormatIndexed {
+			return n.was.at == at && n.Ino != dir
+		}
+		first := !linked[n.Ino]
+		linked[n.Ino] = true
+		return first
+	}
 	for todo := []place{{dir: dir}}; len(todo) > 0; {
 		at := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]
@@ -300,7 +367,7 @@ func CountUsage(r kv.Reader, dir fs.Ino) (bytes, files int64, err error) {
 		for i := 0; i < len(list) && err == nil; i++ {
 			var n *inode
 			n, err = getInode(r, list[i].Attr.Ino)
-			if err != nil || n.Parent != at.dir || n.Name != list[i].Name || n.Ino == dir {
+			if err != nil || !counts(n, nameIn{at.dir, list[i].Name}) {
 				continue
 			}
 			if bytes, files = bytes+n.Used, files+1; n.IsDir() {

@@ -162,6 +162,10 @@ func GetXattr(r kv.Reader, ino fs.Ino, name string) ([]byte, error) {
 	if name == fs.QuotaXattr {
 		return quotaXattr(r, ino)
 	}
+	cred, mask, asks := fs.ParseAccessXattr(name)
+	if asks && ino.IsPast() {
+		return []byte{}, wrapErr("access", "", accessPast(r, ino, &cred, mask))
+	}
 	if ino.IsPast() {
 		p, err := findPast(r, ino)
 		if err != nil {

@@ -26,7 +26,7 @@ type inode struct {
 	relocated bool     // moved its data
 	reverted  bool     // gave it the content of an earlier time
 	purged    bool     // hid it from the existing holds
-	heldBy    fs.TxNum // the StepRecord of an undo that it completed
+	heldBy    fs.TxNum // the StepRecord of an undo that it completed, or noHold
 	youngest  fs.TxNum // the latest birth among the records that it replaced
 
 	made     bool // created by this Tx
@@ -48,6 +48,10 @@ type inodeHistory struct {
 	Partial  bool // an orphan that lacks some of its extents
 	restore  progress
 	Origin   fs.Origin
+
+	// These exist from format 5 on.
+	Creator uint64 // the actor that created a file, or 0
+	Former  string // a file's last paths before it was renamed, each followed by a NUL
 }
 
 // progress is how far an undo in several steps has restored a file.
@@ -62,8 +66,10 @@ type stored struct {
 	version fs.Version
 	extents uint64
 	used    int64
+	mtime   int64
 	at      nameIn
 	named   bool
+	linked  bool // it is a file with several names
 }
 
 func (h *inodeHistory) append(b []byte) []byte {
@@ -72,7 +78,14 @@ func (h *inodeHistory) append(b []byte) []byte {
 	b = fs.AppendBool(fs.AppendBool(b, h.HasQuota), h.Partial)
 	b = fs.AppendInt(fs.AppendUint(fs.AppendUint(b, h.restore.record), h.restore.began), h.restore.off)
 	if h.Origin.Trigger != "" {
-		return h.Origin.Append(b)
+		b = h.Origin.Append(b)
+		start = len(b)
+	} else {
+		b = append(b, 0) // an empty record
+	}
+	b = fs.AppendUint(b, h.Creator)
+	if h.Former != "" {
+		return fs.AppendBytes(b, h.Former)
 	}
 	for len(b) > start && b[len(b)-1] == 0 { // missing fields read as zero
 		b = b[:len(b)-1]
@@ -87,6 +100,7 @@ func (h *inodeHistory) decode(d *fs.Decoder) {
 	if len(d.B) > 0 {
 		h.Origin.Decode(d)
 	}
+	h.Creator, h.Former = d.Uint(), d.String()
 }
 
 func (n *inode) append(b []byte) []byte {
@@ -113,8 +127,10 @@ func (n *inode) decode(d *fs.Decoder) {
 	n.inodeHistory.decode(&r)
 	join(d, &r)
 	n.born = fs.TxNum(d.Uint())
-	n.was = stored{n.Version, n.Extents, n.Used, nameIn{n.Parent, n.Name}, n.Nlink > 0}
+	n.was = stored{n.Version, n.Extents, n.Used, n.Mtime, nameIn{n.Parent, n.Name}, n.Nlink > 0, n.linked()}
 }
+
+func (n *inode) linked() bool { return n.Nlink > 1 && !n.IsDir() }
 
 // entry is the stored value of a directory entry.
 type entry struct {

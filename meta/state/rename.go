@@ -50,6 +50,9 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 	if err := t.noteStep(StepMove, m.n, nameIn{m.to.Ino, m.newName}, nameIn{m.from.Ino, m.name}); err != nil {
 		return err
 	}
+	if err := t.rememberPath(m.n, nameIn{m.from.Ino, m.name}); err != nil {
+		return err
+	}
 	t.deleteEntry(m.from, m.name)
 	m.from.Entries--
 	m.to.Entries++
@@ -182,6 +185,9 @@ func (t *txn) exchange(op *fs.Rename, m *move, before string) error {
 	}
 	from, to := nameIn{m.from.Ino, m.name}, nameIn{m.to.Ino, m.newName}
 	if err := orElse(t.noteStep(StepSwap, m.old, from, to), t.noteStep(StepSwapped, m.n, to, from)); err != nil {
+		return err
+	}
+	if err := orElse(t.rememberPath(m.n, from), t.rememberPath(m.old, to)); err != nil {
 		return err
 	}
 	t.place(m.n, m.from, m.name, m.to, m.newName)

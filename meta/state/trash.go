@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
@@ -18,8 +17,8 @@ import (
 // such state of a file is an item, whose ID is its inode number. So is each folder on the way to
 // it.
 //
-// A folder lists the newest deleted file of each name. Every state, including those of files that
-// were only overwritten, can also be looked up as NAME~RECORD.
+// A folder lists all of these states; trashnames.go says under which names. The ctime of a file is
+// the time of its undo record.
 //
 // A folder stands for one directory with one set of permissions. If another directory takes its
 // name, or its permissions change, the folder is superseded and listed as NAME~ID. What was private
@@ -115,12 +114,6 @@ func eachTrashEntry(r kv.Reader, lo, hi []byte, fn func(trashEntry) (bool, error
 func getTrashEntry(r kv.Reader, key []byte) (id fs.Ino, err error) {
 	_, err = load(r, key, func(d *fs.Decoder) { id = trashIno(d.Uint()) })
 	return id, err
-}
-
-// numbered returns NAME~N, with the name shortened to fit.
-func numbered(name string, n uint64) string {
-	suffix := "~" + strconv.FormatUint(n, 10)
-	return name[:min(len(name), fs.MaxName-len(suffix))] + suffix
 }
 
 // entryName returns the name of an item's entry in its parent.
@@ -285,7 +278,7 @@ func (it *item) folder(id fs.Ino) pastInode {
 	version := fs.Version(it.changed)
 	n := &inode{Attr: fs.Attr{
 		Ino: it.ino, Mode: it.mode, UID: it.uid, GID: it.gid, Size: dirSize, Version: version, DataVersion: version,
-		Atime: it.time, Mtime: it.time, Ctime: it.time, Btime: it.time,
+		Atime: it.time, Mtime: it.time, Ctime: it.time, Btime: it.time, Parent: fs.RootIno,
 		Nlink: 1, // the number of subdirectories is unknown, as on btrfs
 	}}
 	v := kv.NewMem()
@@ -305,77 +298,27 @@ func findInTrash(r kv.Reader, id fs.Ino) (pastInode, error) {
 		return pastInode{}, err
 	}
 	if it.record == folderRecord {
-		p := it.folder(id)
-		return p, p.compareWithNow(r)
+		return findFolder(r, id, &it)
 	}
 	p, err := findAt(r, it.record, it.ino)
 	if err != nil {
 		return p, err
 	}
-	p.attr.Ino, p.attr.Parent, p.attr.Nlink = id, it.parent, 1
-	return p, nil
+	held, _, err := getPin(r, it.ino, it.record)
+	p.attr.Ino, p.attr.Parent, p.attr.Nlink, p.attr.Ctime = id, it.parent, 1, held.time
+	return p, err
 }
 
-// firstInTrash returns the first entry in [lo, hi) that has not been purged, or KindNotFound.
-func firstInTrash(r kv.Reader, lo, hi []byte) (name string, p pastInode, err error) {
-	err = eachTrashEntry(r, lo, hi, func(e trashEntry) (_ bool, err error) {
-		if p, err = findInTrash(r, e.id); err == fs.KindNotFound {
-			return true, nil
-		}
-		name = e.name
-		return false, err
-	})
-	if err == nil && name == "" {
-		err = fs.KindNotFound
-	}
-	return name, p, err
-}
-
-func lookupTrash(r kv.Reader, dir fs.Ino, name string) (pastInode, error) {
-	_, p, err := firstInTrash(r, keyTrashList(dir, listed, name+"\x00"), keyTrashList(dir, listed, name+"\x01"))
-	i := strings.LastIndexByte(name, '~')
-	record, syntax := strconv.ParseUint(name[i+1:], 10, 63)
-	if err != fs.KindNotFound || i < 0 || syntax != nil {
-		return p, err
-	}
-	for _, list := range []trashList{listed, overwritten} {
-		id, err := getTrashEntry(r, keyTrash(dir, list, name[:i], fs.TxNum(record)))
-		if id == 0 && err == nil && len(name) == fs.MaxName { // the name may have been shortened
-			lo := keyTrashList(dir, list, name[:i])
-			err = eachTrashEntry(r, lo, kv.PrefixEnd(lo), func(e trashEntry) (bool, error) {
-				if e.record == fs.TxNum(record) {
-					id = e.id
-				}
-				return id == 0, nil
-			})
-		}
+func findFolder(r kv.Reader, id fs.Ino, it *item) (pastInode, error) {
+	p := it.folder(id)
+	if it.parent != fs.TrashIno {
+		above, err := getItem(r, it.parent)
 		if err != nil {
-			return p, err
+			return p, dangling(err, it.parent)
 		}
-		if id != 0 {
-			return findInTrash(r, id)
-		}
+		p.n.Parent = above.ino
 	}
-	return p, fs.KindNotFound
-}
-
-func readTrash(r kv.Reader, dir fs.Ino, after string, limit int) (list []fs.Dirent, err error) {
-	for again := true; again && err == nil && len(list) < limit; {
-		again = false
-		lo, hi := keyTrashList(dir, listed, after+"\x01"), keyTrashList(dir, listed+1, "")
-		err = eachTrashEntry(r, lo, hi, func(e trashEntry) (bool, error) {
-			if again = e.name == after; again { // seek past the older files of this name
-				return false, nil
-			}
-			p, err := findInTrash(r, e.id)
-			if err == fs.KindNotFound { // it was purged
-				return true, nil
-			}
-			after, list = e.name, append(list, fs.Dirent{Name: e.name, Attr: p.attr})
-			return len(list) < limit, err
-		})
-	}
-	return list, err
+	return p, p.compareWithNow(r)
 }
 
 // pathInTrash returns an item's path below the trash. That of a file is NAME~RECORD, which stays
@@ -388,7 +331,10 @@ func pathInTrash(r kv.Reader, id fs.Ino) (path string, err error) {
 		}
 		name := it.entryName(id)
 		if it.record != folderRecord {
-			name = numbered(name, uint64(it.record))
+			name, err = versionName(r, it.parent, &trashEntry{name, it.record, id})
+		}
+		if err != nil {
+			return "", err
 		}
 		path, id = "/"+name+path, it.parent
 	}

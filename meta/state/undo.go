@@ -25,6 +25,7 @@ type journal struct {
 	stepwise  bool            // the undo only restores a part of a file
 	rehearsal bool            // the undo only looks for conflicts, on a scratch view
 	repair    bool            // the Tx is a repair, and the records that it replaces may be corrupt
+	woke      []Woken         // by an undo
 
 	repointed map[string]bool   // keys of present extents that relocatePast has replaced
 	folders   map[fs.Ino]fs.Ino // directory → its folder in the trash
@@ -70,6 +71,19 @@ func (t *txn) noteCall(op *fs.Ack, inv *fs.Invocation) error {
 	return nil
 }
 
+// noteEvent notes that the Tx queues an event for a trigger.
+func (t *txn) noteEvent(trigger string) {
+	j := &t.journal
+	if j.undoes == nil || !t.upgraded() {
+		return
+	}
+	i := slices.IndexFunc(j.woke, func(w Woken) bool { return w.Trigger == trigger })
+	if i < 0 {
+		i, j.woke = len(j.woke), append(j.woke, Woken{Trigger: trigger})
+	}
+	j.woke[i].Events++
+}
+
 // noteStep notes a change to a name. Most Txs make no undo record, so paths are computed only once
 // one is certain.
 func (t *txn) noteStep(kind StepKind, n *inode, at, from nameIn) error {
@@ -79,6 +93,13 @@ func (t *txn) noteStep(kind StepKind, n *inode, at, from nameIn) error {
 		return nil
 	}
 	step := Step{Kind: kind, Ino: n.Ino, Type: n.Mode & fs.ModeType, dir: at.dir, oldDir: from.dir}
+	if kind == StepRemove && n.HasQuota && t.upgraded() {
+		q, _, err := getQuota(t.v, n.Ino)
+		if err != nil {
+			return err
+		}
+		step.quota = limits{true, q.MaxBytes, q.MaxFiles}
+	}
 	if j.steps = append(j.steps, notedStep{step, at, from}); !j.wanted {
 		return nil
 	}
@@ -141,7 +162,7 @@ func (t *txn) writeUndoRecord() error {
 		}
 		if mayLose && !j.wanted && (n.dropped || n.emptied) {
 			var err error
-			if j.wanted, err = t.worthKeeping(n); err != nil {
+			if j.wanted, err = t.worthRecording(n); err != nil {
 				return err
 			}
 		}
@@ -157,33 +178,10 @@ func (t *txn) writeUndoRecord() error {
 	return nil
 }
 
-// worthKeeping reports whether someone may want back what a program has removed or emptied.
-func (t *txn) worthKeeping(n *inode) (bool, error) {
-	young := func(since int64) bool { return max(t.tx.Time-since, since-t.tx.Time) < t.c.History.MinAge }
-	if !n.was.named || !n.IsDir() && young(n.Btime) { // even a young directory may have had old files
-		return false, nil
-	}
-	if !n.dropped && n.Pinned != 0 { // a file that is rewritten all the time
-		if p, ok, err := getPin(t.v, n.Ino, n.Pinned); err != nil || ok && young(p.time) {
-			return false, err
-		}
-	}
-	for range maxDepth {
-		if n.Flags&fs.NoDump != 0 || n.Ino == fs.RootIno {
-			break
-		}
-		var err error
-		if n, err = t.inode(n.was.at.dir); err != nil {
-			return false, err
-		}
-	}
-	return n.Flags&fs.NoDump == 0, nil
-}
-
 // newRecord returns the Tx's undo record, and adds its files to the trash.
 func (t *txn) newRecord() (Hold, error) {
 	j := &t.journal
-	h := Hold{Num: t.num, Kind: RemovalRecord, Time: t.tx.Time, UID: t.tx.Cred.UID}
+	h := Hold{Num: t.num, Kind: RemovalRecord, Time: t.tx.Time, UID: t.tx.Cred.UID, Actor: t.actor(), Woke: j.woke}
 	switch {
 	case j.stepwise:
 		h.Kind, h.Undoes = StepRecord, j.undoes.Num
@@ -215,6 +213,9 @@ func (t *txn) newRecord() (Hold, error) {
 			}
 			h.Files = append(h.Files, f)
 		}
+		if t.upgraded() && n.IsDir() && n.was.named && n.Mtime != n.was.mtime {
+			h.times = append(h.times, folderTime{n.Ino, n.was.mtime, n.Mtime})
+		}
 	}
 	return h, nil
 }
@@ -225,7 +226,8 @@ func (t *txn) recordFile(n *inode, removed nameIn) (f File, err error) {
 		Ino: n.Ino, Type: n.Mode & fs.ModeType, Existed: n.was.named, Exists: n.Nlink > 0,
 		Edited: n.edited || !n.was.named, edited: n.Edited, from: n.heldBy,
 	}
-	if f.Path, err = t.path(n); err != nil || !f.pinned() {
+	f.Path, err = t.path(n)
+	if err != nil || !f.pinned() && f.from != noHold {
 		return f, err
 	}
 	at := n.was.at
@@ -240,6 +242,9 @@ func (t *txn) recordFile(n *inode, removed nameIn) (f File, err error) {
 		if f.Path, err = pathOf(at, t.inodeBefore); err != nil {
 			return f, err
 		}
+	}
+	if f.from == noHold {
+		return f, nil
 	}
 	n.Pinned = t.num
 	f.Before, err = t.addToTrash(n, at)
@@ -528,6 +533,10 @@ func (t *txn) takeBack(h *Hold, list []reversal) error {
 			return err
 		}
 	}
+	times, err := t.untouchedFolders(h)
+	if err != nil {
+		return err
+	}
 	var conflicts Conflicts
 	for i := len(h.Steps) - 1; i >= 0; i-- {
 		s := &h.Steps[i]
@@ -541,6 +550,8 @@ func (t *txn) takeBack(h *Hold, list []reversal) error {
 		}
 		switch {
 		case err == nil:
+		case err == fs.KindNotEmpty && s.Kind == StepAdd: // others use the directory, so it stays
+			delete(times, s.dir)
 		case isDamage(err):
 			return err
 		case fs.KindOf(err) == fs.KindNotFound:
@@ -555,6 +566,9 @@ func (t *txn) takeBack(h *Hold, list []reversal) error {
 		return conflicts.err()
 	}
 	for _, n := range t.inodes.list {
+		if before, ok := times[n.Ino]; ok && n.dirty {
+			n.Mtime = before
+		}
 		if n.reverted && n.data {
 			if err := t.emitClosed(n); err != nil {
 				return err
@@ -577,21 +591,25 @@ func (t *txn) stepBack(s *Step) error {
 	case StepSwapped:
 		return nil
 	case StepMove, StepSwap:
+		back, err := t.standIn(from.dir)
+		if err != nil {
+			return err
+		}
 		return t.rename(&fs.Rename{
-			Parent: at.dir, Name: at.name, NewParent: from.dir, NewName: from.name,
+			Parent: at.dir, Name: at.name, NewParent: back, NewName: from.name,
 			NoReplace: s.Kind == StepMove, Exchange: s.Kind == StepSwap,
 		}, &r)
 	}
-	err := t.unlink(&fs.Unlink{Parent: at.dir, Name: at.name, Dir: s.Type == fs.ModeDir}, &r)
-	if err == fs.KindNotEmpty { // others use the directory, so it stays
-		return nil
-	}
-	return err
+	return t.unlink(&fs.Unlink{Parent: at.dir, Name: at.name, Dir: s.Type == fs.ModeDir}, &r)
 }
 
 // giveBack gives an inode the name that a step removed.
-func (t *txn) giveBack(s *Step) error {
+func (t *txn) giveBack(s *Step) (err error) {
 	at := s.at()
+	at.dir, err = t.standIn(at.dir)
+	if err != nil {
+		return err
+	}
 	n, err := t.inode(s.Ino)
 	if err == fs.KindNotFound { // the Tx created it too, and it is needed until that is undone
 		n, err = t.revive(&inode{Attr: fs.Attr{Ino: s.Ino, Mode: s.Type}}), nil
@@ -601,6 +619,10 @@ func (t *txn) giveBack(s *Step) error {
 	}
 	if !n.IsDir() {
 		return t.link(&fs.Link{Ino: s.Ino, Parent: at.dir, Name: at.name}, &fs.OpResult{})
+	}
+	other, err := t.standIn(n.Ino)
+	if err != nil || other != n.Ino {
+		return err
 	}
 	dir, err := t.dir(at.dir)
 	if err != nil || n.Nlink > 0 {
@@ -612,6 +634,9 @@ func (t *txn) giveBack(s *Step) error {
 	t.c.Orphans--
 	t.remove(key1(t.key[:0], tagOrphan, n.Ino))
 	n.Parent = dir.Ino
+	if s.quota.set {
+		t.addQuota(n, &Quota{Dir: n.Ino, MaxBytes: s.quota.bytes, MaxFiles: s.quota.files})
+	}
 	t.bump(n)
 	return t.enter(dir, at.name, n)
 }
@@ -621,7 +646,7 @@ func (t *txn) giveBack(s *Step) error {
 // may remember.
 func (t *txn) revive(old *inode) *inode {
 	n := &inode{Attr: old.Attr, Target: old.Target, made: true, dirty: true, changed: true}
-	n.Nlink, n.Used, n.HasXattr = 0, 0, false
+	n.Nlink, n.Used, n.HasXattr, n.Former = 0, 0, false, old.Former
 	n.Version = max(n.Version+1, fs.Version(t.tx.Time))
 	n.DataVersion = n.Version
 	n.Pinned = t.c.History.TxNum // any record may hold it

@@ -21,8 +21,11 @@ func (c *Counters) hasIndexed(id fs.StripeID) bool {
 	return c.Indexed() || c.Format >= FormatIndexed && id < c.Unindexed
 }
 
+// upgraded reports whether the Tx follows the rules of FormatIndexed, which earlier releases lack.
+func (t *txn) upgraded() bool { return t.c.Format >= FormatIndexed }
+
 // keepsIndexes reports whether the Tx updates the indexes. A private view needs none.
-func (t *txn) keepsIndexes() bool { return t.c.Format >= FormatIndexed && !t.m.NoEvents }
+func (t *txn) keepsIndexes() bool { return t.upgraded() && !t.m.NoEvents }
 
 func errNotIndexed() error {
 	return fs.Errorf("", fs.KindUnsupported, "", "this needs metadata format %d; run `wakefs upgrade`", FormatIndexed)
@@ -38,6 +41,9 @@ func (t *txn) upgrade(r *fs.OpResult) error {
 	if t.c.Format == 0 {
 		t.c.Format, t.c.Unindexed, t.eff.Upgraded = FormatIndexed, 1, true
 		t.v.Set([]byte{tagUpgrade}, nil)
+		if err := t.recountQuotas(); err != nil {
+			return err
+		}
 	}
 	done, err := t.indexUses()
 	if done && err == nil {

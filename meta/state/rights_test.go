@@ -1,0 +1,146 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+func newUpgradedWorld(t testing.TB) *world {
+	w := newHistoryWorld(t)
+	w.do(&fs.Upgrade{})
+	return w
+}
+
+func (w *world) reapAll() {
+	orphans, err := Orphans(w.v, 0, 1000)
+	w.must(err)
+	for _, ino := range orphans {
+		w.do(&fs.Reap{Ino: ino, Max: 1000})
+	}
+}
+
+// releaseRecords lets all undo records expire.
+func (w *world) releaseRecords() {
+	var records []fs.TxNum
+	w.must(EachHold(w.v, 0, w.history().TxNum, false, func(h *Hold) bool {
+		if !h.IsSnapshot() {
+			records = append(records, h.Num)
+		}
+		return true
+	}))
+	for _, num := range records {
+		w.do(&fs.Release{Hold: num})
+	}
+	w.trimAll()
+}
+
+// mayRead reports whether a user can walk to a file in the past and read it. It asks as a mount
+// does.
+func (w *world) mayRead(uid uint32, names ...string) bool {
+	w.t.Helper()
+	user, at := fs.Cred{UID: uid, GID: uid}, w.attr(fs.PastIno)
+	permitted := func(a fs.Attr, mask uint32) bool {
+		err := Access(w.v, &a, &user, mask)
+		if _, asked := GetXattr(w.v, a.Ino, fs.AccessXattr(&user, mask)); fs.KindOf(asked) != fs.KindOf(err) {
+			w.t.Errorf("Access says %v, and the query %v", err, asked)
+		}
+		return err == nil
+	}
+	for _, name := range names {
+		if !permitted(at, MayExec) {
+			return false
+		}
+		var err error
+		at, err = Lookup(w.v, at.Ino, name)
+		w.must(err)
+	}
+	return permitted(at, MayRead)
+}
+
+// TestThePastStaysClosed closes a public file in various ways. Its copy in a snapshot must stay
+// closed while it is an orphan, when it has been reaped, and when the trash has lost it.
+func TestThePastStaysClosed(t *testing.T) {
+	const owner, other = 5, 7
+	var w *world
+	var pub, closed, open, f fs.Ino
+	chmod := func(ino fs.Ino, mode uint32) { w.do(&fs.SetAttr{Ino: ino, Set: fs.SetMode, Mode: mode}) }
+	move := func(from fs.Ino, name string, to fs.Ino) {
+		w.do(&fs.Rename{Parent: from, Name: name, NewParent: to, NewName: name})
+	}
+	remove := func(dir fs.Ino, name string) { w.do(&fs.Unlink{Parent: dir, Name: name, Dir: name != "f"}) }
+	save := func(mode uint32) fs.Ino {
+		saved := w.create(pub, "tmp", fs.ModeRegular|mode).Ino
+		w.do(&fs.Rename{Parent: pub, Name: "tmp", NewParent: pub, NewName: "f"})
+		return saved
+	}
+	for _, c := range []struct {
+		what     string
+		readable bool
+		do       func()
+	}{
+		{"deleted", true, func() { remove(pub, "f") }},
+		{"saved", true, func() { save(0o644) }},
+		{"moved to an open folder", true, func() { move(pub, "f", open) }},
+		{"linked into a closed folder", true, func() { w.do(&fs.Link{Ino: f, Parent: closed, Name: "f"}) }},
+		{"closed, opened and deleted", true, func() { chmod(f, 0o600); chmod(f, 0o644); remove(pub, "f") }},
+		{"closed and deleted", false, func() { chmod(f, 0o600); remove(pub, "f") }},
+		{"closed and saved", false, func() { chmod(f, 0o600); save(0o600) }},
+		{"saved and closed", false, func() { chmod(save(0o644), 0o600) }},
+		{"moved to a closed folder", false, func() { move(pub, "f", closed) }},
+		{"moved to a folder that is closed later", false, func() { move(pub, "f", open); chmod(open, 0o700) }},
+		{"its folder is moved to a closed one", false, func() { move(fs.RootIno, "pub", closed) }},
+		{"its folder is closed and deleted", false, func() { chmod(pub, 0o700); remove(pub, "f"); remove(fs.RootIno, "pub") }},
+		{"moved below a closed folder and deleted with it", false, func() {
+			sub := w.mkdir(closed, "sub")
+			move(pub, "f", sub)
+			remove(sub, "f")
+			remove(closed, "sub")
+			remove(fs.RootIno, "closed")
+		}},
+	} {
+		w = newUpgradedWorld(t)
+		w.cred = fs.Cred{UID: owner, GID: owner}
+		pub, open = w.mkdir(fs.RootIno, "pub"), w.mkdir(fs.RootIno, "open")
+		closed, f = w.create(fs.RootIno, "closed", fs.ModeDir|0o700).Ino, w.file(pub, "f")
+		snapshot := fs.TxNum(w.do(&fs.Snapshot{Name: "s"}).Ops[0].ID)
+		w.now += minAge
+		for i, step := range []func(){c.do, w.reapAll, w.releaseRecords} {
+			step()
+			if got := w.mayRead(other, "s", "pub", "f"); got != c.readable || !w.mayRead(owner, "s", "pub", "f") {
+				t.Errorf("%s, step %d: others may read it: %v, or its owner may not", c.what, i, got)
+			}
+			w.check()
+		}
+		w.do(&fs.Release{Hold: snapshot})
+		w.trimAll()
+		w.check() // finds rights that are left over
+	}
+}
+
+// TestTheTrashFollowsItsFolder deletes a file, and then closes the folder that it was in.
+func TestTheTrashFollowsItsFolder(t *testing.T) {
+	for what, hide := range map[string]func(w *world, dir fs.Ino){
+		"moved": func(w *world, _ fs.Ino) {
+			closed := w.create(fs.RootIno, "closed", fs.ModeDir|0o700).Ino
+			w.do(&fs.Rename{Parent: fs.RootIno, Name: "d", NewParent: closed, NewName: "d"})
+		},
+		"closed and removed while history is paused": func(w *world, dir fs.Ino) {
+			w.do(&fs.SetHistory{Mode: fs.HistoryPaused, From: fs.HistoryOn})
+			w.do(&fs.SetAttr{Ino: dir, Set: fs.SetMode, Mode: 0o700})
+			w.do(&fs.Unlink{Parent: fs.RootIno, Name: "d", Dir: true})
+			w.reapAll()
+		},
+	} {
+		w := newUpgradedWorld(t)
+		dir := w.mkdir(fs.RootIno, "d")
+		w.file(dir, "f")
+		w.now += minAge
+		w.do(&fs.Unlink{Parent: dir, Name: "f"})
+		before := w.mayRead(7, fs.TrashName, "d", "f")
+		hide(w, dir)
+		if after := w.mayRead(7, fs.TrashName, "d", "f"); !before || after {
+			t.Errorf("%s: readable before: %v, and after: %v", what, before, after)
+		}
+	}
+}

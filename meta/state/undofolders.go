@@ -1,0 +1,108 @@
+package state
+
+import (
+	"bytes"
+	"math"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+)
+
+// This file has what an undo does for directories, besides giving them their names.
+
+// untouchedFolders returns the former mtimes of the directories whose entries a record's Tx changed
+// and nothing has changed since. It returns none if the undo leaves some files alone.
+func (t *txn) untouchedFolders(h *Hold) (map[fs.Ino]int64, error) {
+	if len(t.journal.leave) > 0 {
+		return nil, nil
+	}
+	times := make(map[fs.Ino]int64, len(h.times))
+	for _, x := range h.times {
+		n, err := t.inode(x.dir)
+		if err != nil && err != fs.KindNotFound {
+			return nil, err
+		}
+		if err == nil && (n.Mtime == x.after || n.reverted) {
+			times[x.dir] = x.before
+		}
+	}
+	return times, nil
+}
+
+// standIn returns the directory into which an undo puts the entries of dir. That is dir itself,
+// unless it was removed and then made anew with the same attributes, as S3 does with a prefix.
+func (t *txn) standIn(dir fs.Ino) (fs.Ino, error) {
+	if !t.upgraded() {
+		return dir, nil
+	}
+	_, err := t.dir(dir)
+	if err != fs.KindNotFound {
+		return dir, err
+	}
+	n, err := t.madeAnew(dir)
+	if err == fs.KindNotFound {
+		return dir, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	return n.Ino, nil
+}
+
+// madeAnew returns the directory that is like a removed one and has its place, or KindNotFound.
+func (t *txn) madeAnew(removed fs.Ino) (*inode, error) {
+	last, err := newestPin(t.shared(), removed, 0, math.MaxUint64)
+	if err != nil || last.show == 0 {
+		return nil, orElse(err, fs.KindNotFound)
+	}
+	old, err := findAt(t.shared(), last.hold, removed)
+	if err != nil {
+		return nil, err
+	}
+	parent, err := t.standIn(old.n.Parent)
+	if err != nil {
+		return nil, err
+	}
+	e, taken, err := t.entry(parent, old.n.Name)
+	if err != nil || !taken {
+		return nil, orElse(err, fs.KindNotFound)
+	}
+	n, err := t.inode(e.Ino)
+	if err != nil {
+		return nil, dangling(err, e.Ino)
+	}
+	alike := n.Mode == old.n.Mode && n.UID == old.n.UID && n.GID == old.n.GID && n.Flags == old.n.Flags
+	if !alike || old.n.HasQuota && !n.HasQuota {
+		return nil, fs.KindNotFound
+	}
+	had, err := xattrs(old.view, old.n)
+	if err != nil {
+		return nil, err
+	}
+	has, err := xattrs(t.v, n)
+	same := func(a, b xattr) bool { return a.name == b.name && bytes.Equal(a.value, b.value) }
+	if err == nil && !slices.EqualFunc(had, has, same) {
+		err = fs.KindNotFound
+	}
+	return n, err
+}
+
+// LostQuotas returns the paths of the directories that a record's Tx removed with a quota that the
+// record lacks, because it is from before format 5.
+func LostQuotas(r kv.Reader, h *Hold) (paths []string, err error) {
+	for i := range h.Steps {
+		s := &h.Steps[i]
+		if s.Kind != StepRemove || s.Type != fs.ModeDir || s.quota.set {
+			continue
+		}
+		old, err := findAt(r, h.Num, s.Ino)
+		if err != nil && err != fs.KindNotFound {
+			return nil, wrapErr("history", s.Path, err)
+		}
+		if err == nil && old.n.HasQuota {
+			paths = append(paths, s.Path)
+		}
+	}
+	return paths, nil
+}
