@@ -143,6 +143,23 @@ func (n *Node) Forget(ctx context.Context, path string) (files int, err error) {
 	return files, err
 }
 
+// Forgettable returns how many files Forget would remove, and for the first limit of them a path
+// at which each can be read. Errors: KindNotLeader, KindUnavailable.
+func (n *Node) Forgettable(ctx context.Context, path string, limit int) (files int, paths []string, err error) {
+	err = n.scanState(ctx, func(r kv.Reader) error {
+		return history.Forgettable(r, path, func(_, shown fs.Ino) error {
+			files++
+			if len(paths) == limit {
+				return nil
+			}
+			p, err := state.Path(r, shown)
+			paths = append(paths, p)
+			return err
+		})
+	})
+	return files, paths, err
+}
+
 // admitHistory is called for a valid Tx before it is accepted, with the proposer's lock held.
 func (n *Node) admitHistory(s *session, effects *state.Effects) error {
 	if needs := eraOfEffects(effects); needs != plainEra {

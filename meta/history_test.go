@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -21,7 +22,8 @@ type historyNode struct {
 	t       *testing.T
 	m       fs.Meta
 	servers *fakeServers
-	stripes int // written so far, of fileSize each
+	stripes int    // written so far, of fileSize each
+	process uint32 // that removes files
 }
 
 const fileSize = 1 << 20
@@ -61,7 +63,9 @@ func (h *historyNode) write(name string) {
 
 func (h *historyNode) remove(name string) {
 	h.t.Helper()
-	h.propose(&fs.Unlink{Parent: fs.RootIno, Name: name})
+	tx := &fs.Tx{Cred: fs.Cred{Process: h.process}, Ops: []fs.Op{&fs.Unlink{Parent: fs.RootIno, Name: name}}}
+	_, err := h.m.Propose(h.t.Context(), tx, fs.Committed)
+	h.must(err)
 	synctest.Wait()
 	h.must(releaseAll(h.t.Context(), h.m))
 }
@@ -173,6 +177,7 @@ func TestHistoryGivesWay(t *testing.T) {
 		}
 		h.run(DefaultMinAge, 0)
 		for i := range 50 {
+			h.process++
 			h.remove(fmt.Sprint(i))
 		}
 		inTrash := func(name string) bool {
@@ -200,6 +205,81 @@ func TestHistoryGivesWay(t *testing.T) {
 		h.run(time.Minute, 0)
 		if r := h.report(); r.Mode != fs.HistoryOn {
 			t.Fatalf("with space again: %+v", r)
+		}
+	})
+}
+
+// TestEvictionTakesWholeGroups needs a few files' worth of space. That must cost all that one
+// process has deleted, and neither what others deleted meanwhile nor what frees nothing. An undo
+// must name what is lost, also of the time in which history was off.
+func TestEvictionTakesWholeGroups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistoryNode(t, time.Hour)
+		ino, _, err := h.m.Alloc(t.Context())
+		h.must(err)
+		h.propose(&fs.Create{Parent: fs.RootIno, Name: "tiny", Ino: ino, Mode: fs.ModeRegular},
+			&fs.Commit{Ino: ino, Extents: []fs.Extent{{Len: 4, Inline: []byte("tiny")}}})
+		for i := range 50 {
+			h.write(fmt.Sprint(i))
+		}
+		h.process = 1
+		h.remove("tiny")
+		for i := range 50 {
+			h.process = uint32(2 + i%2)
+			h.remove(fmt.Sprint(i))
+		}
+		h.run(time.Minute, 40)
+		missing := func(since time.Time) (paths []string) {
+			_, err := h.Undo(t.Context(), UndoRequest{Path: "/", Since: since.UnixNano()}, true,
+				func(_ UndoProgress, o *UndoOutcome) error {
+					for _, c := range o.Conflicts {
+						paths = append(paths, c.Path)
+					}
+					return nil
+				})
+			h.must(err)
+			return paths
+		}
+		lost := missing(time.Now().Add(-time.Hour))
+		for i := range 50 {
+			_, err := h.m.Lookup(t.Context(), fs.TrashIno, fmt.Sprint(i))
+			evicted, named := err != nil, slices.Contains(lost, fmt.Sprint("/", i))
+			if evicted != (i%2 == 0) || named != evicted {
+				t.Errorf("file %d: evicted: %v, named by undo: %v", i, evicted, named)
+			}
+		}
+		_, err = h.m.Lookup(t.Context(), fs.TrashIno, "tiny")
+		h.must(err)
+
+		began := time.Now()
+		for _, mode := range []fs.HistoryMode{fs.HistoryOff, fs.HistoryOn} {
+			h.propose(&fs.SetHistory{Mode: mode})
+			h.run(5*time.Second, 0)
+		}
+		if during, after := missing(began), missing(time.Now()); len(during) != 1 || len(after) != 0 {
+			t.Errorf("missing since history was off: %q, and since it is on again: %q", during, after)
+		}
+	})
+}
+
+// TestForgetFollowsRenames saves a file as vim does, which deletes the old one under another name.
+func TestForgetFollowsRenames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistoryNode(t, time.Hour)
+		h.write("config")
+		h.write("other")
+		h.run(DefaultMinAge, 0)
+		h.propose(&fs.Rename{Parent: fs.RootIno, Name: "config", NewParent: fs.RootIno, NewName: "config~"})
+		h.remove("config~")
+		h.remove("other")
+		files, paths, err := h.Forgettable(t.Context(), "/config", 9)
+		if err != nil || files != 1 || !strings.HasPrefix(paths[0], "/.past/deleted/config~~") {
+			t.Fatal(files, paths, err)
+		}
+		_, err = h.Forget(t.Context(), "/config")
+		h.must(err)
+		if list, err := h.m.ReadDir(t.Context(), fs.TrashIno, "", 9); err != nil || len(list) != 1 || list[0].Name != "other" {
+			t.Errorf("the trash has %+v, %v", list, err)
 		}
 	})
 }

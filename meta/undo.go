@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/pending"
 	"github.com/wakefs/wakefs/meta/internal/raftlog"
 	"github.com/wakefs/wakefs/meta/internal/undo"
 	"github.com/wakefs/wakefs/meta/kv"
@@ -29,20 +30,15 @@ type (
 func (n *Node) Undo(ctx context.Context, q UndoRequest, dryRun bool, report func(UndoProgress, *UndoOutcome) error,
 ) (p UndoProgress, err error) {
 	losses := n.Losses()
-	propose := func(op *fs.Undo) (fs.OpResult, error) {
-		if n.Losses() != losses { // older records must not be undone before the lost ones
-			return fs.OpResult{}, raftlog.ErrLeaderChanged
-		}
-		return n.proposeOne(ctx, op, fs.Accepted)
-	}
+	var target undo.Target = undoTarget{ctx, n, losses}
 	err = n.scanState(ctx, func(r kv.Reader) error {
 		if c, err := state.GetCounters(r); err != nil || c.History.Mode == fs.HistoryNever {
 			return cmp.Or(err, error(errNoHistory))
 		}
 		if dryRun {
-			propose = undo.Rehearsal(r, n.opts.Clock())
+			target = undo.Rehearsal(r, n.opts.Clock())
 		}
-		p, err = undo.Run(ctx, r, q, propose, report)
+		p, err = undo.Run(ctx, r, q, target, report)
 		return err
 	})
 	if err != nil || dryRun {
@@ -55,6 +51,26 @@ func (n *Node) Undo(ctx context.Context, q UndoRequest, dryRun bool, report func
 		return p, raftlog.ErrLeaderChanged
 	}
 	return p, nil
+}
+
+// undoTarget is the node as the undo.Target of one run.
+type undoTarget struct {
+	ctx    context.Context
+	n      *Node
+	losses uint64 // when the run began
+}
+
+func (t undoTarget) Propose(op *fs.Undo) (fs.OpResult, error) {
+	if t.n.Losses() != t.losses { // older records must not be undone before the lost ones
+		return fs.OpResult{}, raftlog.ErrLeaderChanged
+	}
+	return t.n.proposeOne(t.ctx, op, fs.Accepted)
+}
+
+func (t undoTarget) Record(num fs.TxNum) (state.Hold, error) {
+	accepted := func() *pending.View { return t.n.mu.pending.View(t.n.store, 0) }
+	h, _, err := readPending(t.n, accepted, func(r kv.Reader) (state.Hold, error) { return state.GetHold(r, num) })
+	return h, err
 }
 
 var errNoHistory = fs.Errorf("undo", fs.KindUnsupported, "",

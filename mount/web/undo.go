@@ -2,6 +2,9 @@ package web
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
@@ -40,10 +43,14 @@ func (r *request) undo(q admin.UndoRequest) (u undone, err error) {
 func (u *undone) reply(r *request, title, noun string, q question) reply {
 	left := ""
 	if u.Left > 0 {
-		left = count(u.Left, noun) + " cannot be taken back, because of later changes. Those are left alone."
+		left = count(u.Left, noun) + " cannot be taken back, because of later changes or gaps in history."
+	}
+	woken := ""
+	if len(u.Woke) > 0 {
+		woken = "The undo wakes these functions: " + strings.Join(slices.Sorted(maps.Keys(u.Woke)), ", ") + "."
 	}
 	if r.confirmed() {
-		text := []string{fmt.Sprintf("Took back %s, which changed %s.", count(u.Undone, noun), count(u.Paths, "path")), left}
+		text := []string{fmt.Sprintf("Took back %s, which changed %s.", count(u.Undone, noun), count(u.Paths, "path")), left, woken}
 		if u.Queued > 0 {
 			text = append(text, "Queued "+count(u.Queued, "event")+" for the live version.")
 		}
@@ -56,7 +63,7 @@ func (u *undone) reply(r *request, title, noun string, q question) reply {
 	} else if more := u.Paths - uint64(len(u.changes)); more > 0 {
 		q.Details = append(q.Details, "… and "+number(more)+" more")
 	}
-	q.Text = append([]string{summary, left}, q.Text...)
+	q.Text = append([]string{summary, left, woken}, q.Text...)
 	return r.ask(title, q)
 }
 
@@ -81,9 +88,9 @@ func undoFunction(r *request) (reply, error) {
 
 func undoPath(r *request) (reply, error) {
 	p := r.filePath()
-	age, err := time.ParseDuration(r.field("since"))
-	if err != nil || age <= 0 {
-		return nil, invalid("say how far to go back, such as 10m or 24h")
+	age, ok := admin.ParseAge(r.field("since"))
+	if !ok || age == 0 {
+		return nil, invalid("say how far to go back, such as 10m or 7d")
 	}
 	// The confirmation covers the time that the dry run has shown.
 	since, err := time.Parse(time.RFC3339, r.PostForm.Get("from"))

@@ -123,6 +123,7 @@ func TestSnapshots(t *testing.T) {
 	n.prints("diff -r --no-dereference .past/before/p ../want", "")
 	n.ok("fsck")
 	n.ok("snapshot", "delete", "before")
+	n.ok("history", "off") // the trash has the files too
 	n.eventually("the data is freed", func() error {
 		if st := n.status(); st.Stripes != st.Dead {
 			return fmt.Errorf("%d of %d stripes are dead", st.Dead, st.Stripes)
@@ -144,9 +145,10 @@ func TestPastPermissions(t *testing.T) {
 	n := startNode(t, "--suid")
 	n.ok("history", "on", "--min-age", "0s")
 	n.prints(`chmod 755 ..; mkdir open closes opens; chmod 700 opens
-		for f in open/public open/closes open/opens closes/f opens/f opens/gone; do echo $f > $f; done
+		for f in open/public open/saved open/moved open/closes open/opens closes/f opens/f opens/gone; do echo $f > $f; done
 		chmod 600 open/opens; cp /bin/sh open/program; chmod 4755 open/program; mkdir .past/s; rm opens/gone
 		chmod 644 open/opens; chmod 600 open/closes; chmod 700 closes; chmod 755 opens; rm opens/f
+		chmod 600 open/saved; sed -i s/open/shut/ open/saved; mv open/moved closes/
 		cat .past/s/closes/f .past/s/open/closes; stat -c %a .past/s/open/closes .past/s/open/program`,
 		"closes/f\nopen/closes\n644\n755\n")
 	if out, err := n.shellAs(user, "cat .past/s/open/public .past/deleted/opens/f"); out != "open/public\nopens/f\n" {
@@ -154,7 +156,7 @@ func TestPastPermissions(t *testing.T) {
 	}
 	for _, line := range []string{
 		"cat .past/s/open/closes", "cat .past/s/open/opens", "cat .past/s/closes/f", "ls .past/s/closes",
-		"cat .past/s/opens/f", "mkdir .past/mine", "rmdir .past/s",
+		"cat .past/s/opens/f", "cat .past/s/open/saved", "cat .past/s/open/moved", "mkdir .past/mine", "rmdir .past/s",
 		"ls .past/deleted/opens~*", // the folder as it was while it was private
 	} {
 		n.refuses(user, line, denied)
@@ -176,6 +178,9 @@ func TestTrash(t *testing.T) {
 	setFlags(t, n.path("cache"), unix.STATX_ATTR_NODUMP)
 	n.prints(`rm -r home cache; cd .past/deleted; find . | sort; cat home/ada/a`,
 		".\n./home\n./home/ada\n./home/ada/a\n./home/ada/empty\n./home/ada/key\none\n")
+	n.says(exitUsage, []string{"history", "forget", n.mnt + "/"}, "--yes")
+	n.says(exitOK, []string{"history", "forget", "/home/ada/key", "--dry-run"}, "/home/ada/key\n", "would remove 1 file")
+	n.prints("cat .past/deleted/home/ada/key", "secret\n")
 	if out := n.ok("history", "forget", n.path("home/ada/key")); !strings.Contains(out, "1 file ") {
 		t.Errorf("forget says %q", out)
 	}

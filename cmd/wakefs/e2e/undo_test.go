@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -199,4 +200,34 @@ func TestUndoAndQuotaOnFollower(t *testing.T) {
 	n.says(exitOK, []string{"quota", "/home/ada", "--remove"}, "No quota applies")
 	n.prints("cp moved/big home/ada/copy", "")
 	leader.says(exitOK, []string{"fsck"}, "clean")
+}
+
+// TestUndoOfYoungFiles deletes what other processes have just made, and a scratch file of its own.
+func TestUndoOfYoungFiles(t *testing.T) {
+	n := startNode(t)
+	n.ok("history", "on", "--min-age", "1h")
+	n.ok("snapshot", "create", "start")
+	n.prints("mkdir -p p/sub; echo one >p/sub/a; echo two >p/b; sed -i s/two/three/ p/b", "")
+	// These are different threads of this process, since each ends with its goroutine.
+	for _, step := range []func(string) error{func(p string) error { return os.WriteFile(p, []byte("x"), 0o644) }, os.Remove} {
+		done := make(chan error)
+		go func() {
+			runtime.LockOSThread()
+			done <- step(n.path("p/scratch"))
+		}()
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+	}
+	const listing = `find p -printf '%p %i %m %T@\n' | sort; cat p/b p/sub/a`
+	before, err := n.shellAs(uint32(os.Geteuid()), listing)
+	if err != nil {
+		t.Fatal(before, err)
+	}
+	n.prints("rm -r p; cd .past/deleted/p; cat b b~*; ls | wc -l", "three\ntwo\n3\n")
+	n.says(exitOK, []string{"undo", "/p", "--since", "7d", "--dry-run"}, "4 changes would be undone")
+	n.says(exitFailed, []string{"undo", "/q", "--since", "start"}, "nothing has this path")
+	n.says(exitUsage, []string{"undo", "/p", "--since", "stat"}, "wakefs snapshot list")
+	n.says(exitOK, []string{"undo", "/p", "--since", "start"}, "4 changes undone")
+	n.soonPrints(listing, before)
 }

@@ -45,15 +45,17 @@ type (
 		On     bool     `json:"on"`
 		MinAge *float64 `json:"min_age_seconds,omitempty"` // nil keeps it
 	}
-	// ForgetRequest is the request of "history.forget". The path starts at the root of the file
-	// system, and need not be UTF-8.
+	// ForgetRequest is the request of "history.forget", and of "history.forgettable", which changes
+	// nothing. The path starts at the root of the file system, and need not be UTF-8.
 	ForgetRequest struct {
 		Path []byte `json:"path"`
 	}
-	// Forgotten is the response to "history.forget".
+	// Forgotten is the response to both.
 	Forgotten struct {
 		Path  string `json:"path"`
 		Files int    `json:"files"`
+		// Found, for "history.forgettable", has a path for each of the first 10,000 files.
+		Found []string `json:"found,omitempty"`
 	}
 	// SnapshotRequest is the request of "snapshot.create" and "snapshot.delete". The name need not
 	// be UTF-8.

@@ -31,13 +31,17 @@ type (
 		Total   uint64 `json:"total"`
 		Undone  uint64 `json:"undone"` // including Partly
 		Partly  uint64 `json:"partly_undone"`
-		Left    uint64 `json:"left"`           // left whole, because of conflicts
+		Left    uint64 `json:"left"`           // left whole, because of conflicts or gaps
 		Already uint64 `json:"already_undone"` // by earlier runs
 		Paths   uint64 `json:"paths"`          // paths that were changed back
 		Queued  uint64 `json:"queued"`         // events
 		// What else happened below the path, and would need Overwritten or Calls.
 		OtherOverwritten uint64 `json:"other_overwritten"`
 		OtherCalls       uint64 `json:"other_calls"`
+		// Woke has how many events the undo has queued, by function.
+		Woke map[string]uint64 `json:"woke,omitempty"`
+		// Unrecorded is the age below which no deleted file is kept, until `wakefs upgrade`.
+		Unrecorded float64 `json:"unrecorded_below_seconds,omitempty"`
 
 		Outcomes List[UndoOutcome] `json:"outcomes"` // since the last report, newest first
 		DryRun   bool              `json:"dry_run"`

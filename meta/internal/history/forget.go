@@ -10,44 +10,60 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// Forget purges every file that has a path or one below it in the frozen state r: now, in a
-// snapshot or in the trash. It returns how many files that were. Symbolic links in the path are not
+// Forgettable calls fn once for every file that has or had a path, or one below it, in the frozen
+// state r: now, in a snapshot, in the trash, or before it was renamed. fn gets the file's number,
+// and an inode of the present or the past that shows it. Symbolic links in the path are not
 // followed.
-func Forget(ctx context.Context, host Host, r kv.Reader, path string) (int, error) {
-	f := forgetter{ctx: ctx, host: host, r: r, seen: map[fs.Ino]bool{}}
+func Forgettable(r kv.Reader, path string, fn func(file, shown fs.Ino) error) error {
+	f := finder{r: r, seen: map[fs.Ino]bool{}, found: fn}
 	snapshots, err := state.Snapshots(r)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	for _, s := range append(snapshots, state.Hold{Root: fs.RootIno}) {
 		if err := f.addPath(s.Root, path); err != nil {
-			return 0, err
+			return err
 		}
 	}
 	add := func(k state.Kept) error { return f.add(k.Ino) }
 	if err := state.EachKeptBelow(r, path, add); err != nil {
-		return 0, err
+		return err
 	}
 	kept, err := state.KeptAt(r, path, math.MaxInt)
 	for i := 0; i < len(kept) && err == nil; i++ {
 		err = add(kept[i])
 	}
-	for len(f.batch) > 0 && err == nil {
-		err = f.purge()
+	if err != nil {
+		return err
 	}
-	return len(f.seen), err
+	return state.EachRenamedFrom(r, path, f.add)
 }
 
-type forgetter struct {
-	ctx   context.Context
-	host  Host
+// Forget purges the files that Forgettable finds, and returns how many they were.
+func Forget(ctx context.Context, host Host, r kv.Reader, path string) (files int, err error) {
+	var batch []fs.Op
+	err = Forgettable(r, path, func(file, _ fs.Ino) (err error) {
+		files++
+		batch = append(batch, &fs.Purge{Ino: file})
+		for len(batch) >= batchHolds && err == nil {
+			batch, err = purge(ctx, host, batch)
+		}
+		return err
+	})
+	for len(batch) > 0 && err == nil {
+		batch, err = purge(ctx, host, batch)
+	}
+	return files, err
+}
+
+type finder struct {
 	r     kv.Reader
 	seen  map[fs.Ino]bool
-	batch []fs.Op
+	found func(file, shown fs.Ino) error
 }
 
 // addPath adds what a path names below a root, if anything.
-func (f *forgetter) addPath(root fs.Ino, path string) error {
+func (f *finder) addPath(root fs.Ino, path string) error {
 	at := fs.Attr{Ino: root, Mode: fs.ModeDir}
 	for _, name := range strings.FieldsFunc(path, func(c rune) bool { return c == '/' }) {
 		var err error
@@ -60,7 +76,7 @@ func (f *forgetter) addPath(root fs.Ino, path string) error {
 	return f.addTree(&at)
 }
 
-func (f *forgetter) addTree(a *fs.Attr) error {
+func (f *finder) addTree(a *fs.Attr) error {
 	if !a.IsDir() {
 		return f.add(a.Ino)
 	}
@@ -77,7 +93,7 @@ func (f *forgetter) addTree(a *fs.Attr) error {
 }
 
 // add adds a file of the present or the past.
-func (f *forgetter) add(ino fs.Ino) error {
+func (f *finder) add(ino fs.Ino) error {
 	p, err := state.GetProvenance(f.r, ino)
 	if fs.KindOf(err) == fs.KindNotFound || err == nil && f.seen[p.Ino] { // purged already
 		return nil
@@ -85,25 +101,17 @@ func (f *forgetter) add(ino fs.Ino) error {
 	if err != nil {
 		return err
 	}
-	f.seen[p.Ino], f.batch = true, append(f.batch, &fs.Purge{Ino: p.Ino})
-	for len(f.batch) >= batchHolds && err == nil {
-		err = f.purge()
-	}
-	return err
+	f.seen[p.Ino] = true
+	return f.found(p.Ino, ino)
 }
 
-// purge commits the batch, and leaves in it the files that need another step.
-func (f *forgetter) purge() error {
-	res, err := f.host.Commit(f.ctx, &fs.Tx{Ops: f.batch})
-	if err != nil {
-		return err
-	}
-	var left []fs.Op
+// purge commits a batch, and returns those of its files that need another step.
+func purge(ctx context.Context, host Host, batch []fs.Op) (left []fs.Op, err error) {
+	res, err := host.Commit(ctx, &fs.Tx{Ops: batch})
 	for i := range res.Ops {
 		if res.Ops[i].ID != 0 {
-			left = append(left, f.batch[i])
+			left = append(left, batch[i])
 		}
 	}
-	f.batch = left
-	return nil
+	return left, err
 }

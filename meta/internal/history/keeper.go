@@ -2,9 +2,10 @@
 // whatever a hold sees; this package decides which holds there are.
 //
 // The Keeper takes the automatic snapshots, releases those and the undo records when they expire
-// (retention.go) or when space is short (space.go), and trims what released holds have kept. It
-// never releases a named snapshot. All that it needs is in the replicated state, so a new leader
-// continues where the previous one stopped. Forget removes files from all holds.
+// (retention.go) or when space is short (space.go, evict.go), notes what is lost with them
+// (gaps.go), and trims what released holds have kept. It never releases a named snapshot. All that
+// it needs is in the replicated state, so a new leader continues where the previous one stopped.
+// Forget removes files from all holds.
 package history
 
 import (
@@ -72,6 +73,7 @@ type Keeper struct {
 type term struct {
 	began     time.Time
 	oldest    fs.TxNum  // no undo record is older, so scans skip the tombstones before it
+	light     fs.TxNum  // the undo records before it were not worth evicting for the data disks
 	trimmed   fs.TxNum  // likewise, for the released holds in the current round of trimming
 	expiredAt time.Time // when expired holds were last looked for
 	shortAt   time.Time // since when the data disks have been short of space; zero if they are not
@@ -140,7 +142,8 @@ func (k *Keeper) pass(ctx context.Context) error {
 	}
 	until := time.Now().Add(checkEvery)
 	// A step that fails, as a snapshot does on a full disk, must not keep the others from running.
-	return errors.Join(k.giveWay(ctx, until), k.takeSnapshot(ctx), k.expire(ctx, until), k.trim(ctx, until, true))
+	return errors.Join(k.giveWay(ctx, until), k.notePause(ctx), k.takeSnapshot(ctx), k.expire(ctx, until),
+		k.trim(ctx, until, true))
 }
 
 func (k *Keeper) counters() (h state.History, err error) {
@@ -167,14 +170,17 @@ func (k *Keeper) commit(ctx context.Context, paced bool, ops ...fs.Op) (fs.Resul
 
 // release releases holds, and trims the small ones in the same Tx.
 func (k *Keeper) release(ctx context.Context, holds []fs.TxNum, paced bool) error {
-	var ops []fs.Op
+	ops, err := k.noteLoss(holds)
+	if err != nil {
+		return err
+	}
 	for _, h := range holds {
 		ops = append(ops, &fs.Release{Hold: h})
 	}
 	for _, h := range holds { // after all releases, so that no image is handed from one to the next
 		ops = append(ops, &fs.Trim{Hold: h, Max: max(batchImages/len(holds), 4)})
 	}
-	_, err := k.commit(ctx, paced, ops...)
+	_, err = k.commit(ctx, paced, ops...)
 	return err
 }
 

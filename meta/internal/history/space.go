@@ -13,8 +13,8 @@ import (
 )
 
 // Automatic history lives in free space. When that is short, the oldest holds without a name are
-// released until it is not. If nothing is left to gain, history is paused, so that deleting a file
-// frees its space.
+// evicted until it is not; see evict.go. If nothing is left to gain, history is paused, so that
+// deleting a file frees its space.
 
 // Space is the space on the disks.
 type Space struct {
@@ -114,14 +114,15 @@ func (k *Keeper) giveWay(ctx context.Context, until time.Time) error {
 	// pin some in stripes that clones share.
 	desperate, before := missing > 0 && s.Free < s.reserve()/16, pinned
 	freed := func() uint64 { return before - min(pinned, before) }
+	tooMuchMetadata := func() bool { return h.ImageBytes+h.RecordBytes > s.metadataLimit() }
 	short := func() bool {
 		mayFree := pinned > 0 || desperate && h.ImageBytes > trifle
-		return freed() < missing && mayFree || h.ImageBytes+h.RecordBytes > s.metadataLimit()
+		return freed() < missing && mayFree || tooMuchMetadata()
 	}
 	released := 0
 	for batch := 1; short() && err == nil; batch = min(2*batch, batchHolds) {
 		var n int
-		if n, err = k.releaseOldest(ctx, batch, until); err != nil {
+		if n, err = k.evict(ctx, tooMuchMetadata(), batch, until); err != nil {
 			break
 		}
 		last := h
@@ -154,27 +155,6 @@ func (k *Keeper) giveWay(ctx context.Context, until time.Time) error {
 	}
 	stuck = stuck && (!k.term.orphans || time.Since(k.term.stuckAt) >= freeingTime)
 	return k.pauseOrResume(ctx, h.Mode, &s, stuck || s.MetadataLow)
-}
-
-// releaseOldest trims what has been released or, if there is nothing, releases up to limit holds.
-// It returns how many.
-func (k *Keeper) releaseOldest(ctx context.Context, limit int, until time.Time) (int, error) {
-	var holds []fs.TxNum
-	err := k.host.Read(func(r kv.Reader) (err error) {
-		holds, err = state.Released(r, 0, 1)
-		return err
-	})
-	if err != nil {
-		return 0, err
-	}
-	if len(holds) > 0 {
-		return 0, k.trim(ctx, until, false)
-	}
-	holds, err = k.oldestHolds(0, limit, func(h *state.Hold) (take, more bool) { return true, !h.IsSnapshot() })
-	if err != nil || len(holds) == 0 {
-		return 0, err
-	}
-	return len(holds), k.release(ctx, holds, false)
 }
 
 func (k *Keeper) pauseOrResume(ctx context.Context, mode fs.HistoryMode, s *Space, pause bool) error {

@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -97,6 +98,24 @@ func changesOf(h *state.Hold, without []fs.Ino) (list []Change) {
 		}
 	}
 	return slices.DeleteFunc(list, func(c Change) bool { return moved[c.Path] })
+}
+
+// takenBack returns the changes that an undo took back, given its own record. They have the paths
+// at which it found the files, whose folders may have moved since.
+func takenBack(undo *state.Hold) []Change {
+	list := changesOf(undo, nil)
+	for i := range list {
+		switch c := &list[i]; c.Kind {
+		case Created:
+			c.Kind = Removed
+		case Removed:
+			c.Kind = Created
+		case Renamed:
+			c.Path, c.From = c.From, c.Path
+		}
+	}
+	slices.SortFunc(list, func(a, b Change) int { return cmp.Compare(a.Path, b.Path) })
+	return list
 }
 
 // formerStates maps the paths of a record to the inodes in the past that show what was there.

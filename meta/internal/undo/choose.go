@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -23,6 +24,7 @@ type selection struct {
 	Progress
 	todo  []fs.TxNum
 	again []fs.TxNum // calls whose events are to be queued, if they are undone by then
+	gaps  []state.Gap
 }
 
 // candidate is a record that is selected, or a removal of a folder that a selected one may need.
@@ -38,10 +40,11 @@ type chooser struct {
 	r          kv.Reader
 	q          *Request
 	candidates []candidate
+	oldest     int64 // the time of the oldest record that the request concerns
 }
 
 func choose(r kv.Reader, q *Request) (selection, error) {
-	c := chooser{r: r, q: q}
+	c := chooser{r: r, q: q, oldest: math.MaxInt64}
 	var failed error
 	err := state.EachHold(r, 0, math.MaxUint64, true, func(h *state.Hold) bool {
 		if !h.IsSnapshot() && h.Time >= q.Since {
@@ -49,7 +52,7 @@ func choose(r kv.Reader, q *Request) (selection, error) {
 		}
 		return failed == nil && (q.Since == 0 || h.Time >= q.Since-clockSlack || h.Time < q.Since-absurdAge)
 	})
-	if err != nil {
+	if err = cmp.Or(err, failed); err != nil {
 		return selection{}, err
 	}
 	// A folder is removed after its entries, so the oldest records say first what they need.
@@ -64,7 +67,8 @@ func choose(r kv.Reader, q *Request) (selection, error) {
 	}
 	slices.Reverse(c.todo)
 	c.Total = uint64(len(c.todo))
-	return c.selection, failed
+	err = c.addMissing()
+	return c.selection, err
 }
 
 func (c *chooser) examine(h *state.Hold) error {
@@ -79,17 +83,18 @@ func (c *chooser) examine(h *state.Hold) error {
 	case err != nil:
 		return err
 	case !inside:
-		if isDeletion(h) && h.UndoneBy == 0 && h.Steps[0].Type == fs.ModeDir && c.q.Trigger == "" {
+		if h.IsDeletion() && h.UndoneBy == 0 && h.Steps[0].Type == fs.ModeDir && c.q.Trigger == "" {
 			c.candidates = append(c.candidates, candidate{h.Num, h.Steps[0].Ino, foldersOf(h)})
 		}
 		return nil
 	case h.Kind == state.CallRecord && c.q.Trigger == "" && !c.q.Calls:
 		c.OtherCalls += inEffect(h)
 		return nil
-	case h.Kind == state.RemovalRecord && !isDeletion(h) && !c.q.Overwritten:
+	case h.Kind == state.RemovalRecord && !h.IsDeletion() && !c.q.Overwritten:
 		c.OtherOverwritten += inEffect(h)
 		return nil
 	}
+	c.oldest = min(c.oldest, h.Time)
 	if c.q.Again && !h.Requeued {
 		c.again = append(c.again, h.Num)
 	}
@@ -127,7 +132,7 @@ func (c *chooser) examineUndo(h *state.Hold) error {
 func (c *chooser) concerns(h *state.Hold) (bool, error) {
 	q := c.q
 	if q.Trigger == "" {
-		return slices.ContainsFunc(h.Paths(), func(p string) bool { return within(p, q.Path) }), nil
+		return slices.ContainsFunc(h.Paths(), func(p string) bool { return state.Within(p, q.Path) }), nil
 	}
 	if h.Trigger != q.Trigger || !strings.HasPrefix(h.Version, q.Version) {
 		return false, nil
@@ -138,17 +143,6 @@ func (c *chooser) concerns(h *state.Hold) (bool, error) {
 	}
 	c.Version = h.Version
 	return true, nil
-}
-
-func within(path, dir string) bool {
-	rest, ok := strings.CutPrefix(path, dir)
-	return ok && (rest == "" || rest[0] == '/' || dir == "/")
-}
-
-// isDeletion reports whether a record is of a program that did nothing but remove names.
-func isDeletion(h *state.Hold) bool {
-	return h.Kind == state.RemovalRecord && len(h.Steps) > 0 &&
-		!slices.ContainsFunc(h.Steps, func(s state.Step) bool { return s.Kind != state.StepRemove })
 }
 
 func inEffect(h *state.Hold) uint64 {

@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
@@ -40,7 +41,8 @@ type Outcome struct {
 	Trigger    string
 	Invocation fs.InvocationID
 	Undone     bool
-	Changes    []Change // of the record's own Tx, as far as they were taken back
+	Changes    []Change // of the record's own Tx, as far as they were taken back, at the present paths
+	Woke       []state.Woken
 	Conflicts  []Conflict
 }
 
@@ -73,44 +75,75 @@ type Progress struct {
 	Total   uint64 // records to take back
 	Undone  uint64 // including Partly
 	Partly  uint64
-	Left    uint64 // left whole, because of conflicts
+	Left    uint64 // left whole, because of conflicts or because history has lost them
 	Already uint64 // were undone before this run
 	Queued  uint64 // events
 
 	// Records below Path that only Request.Overwritten and Request.Calls would have selected.
 	OtherOverwritten, OtherCalls uint64
+	// Unrecorded, in ns, is the age below which no deleted file is kept, before format 5.
+	Unrecorded int64
 }
 
-// A Proposer applies an operation as a Tx of its own.
-type Proposer func(*fs.Undo) (fs.OpResult, error)
+// A Target is a file system in which records are taken back.
+type Target interface {
+	// Propose applies an operation as a Tx of its own.
+	Propose(*fs.Undo) (fs.OpResult, error)
+	// Record returns the record that such a Tx has made, or KindNotFound.
+	Record(fs.TxNum) (state.Hold, error)
+}
 
-// Rehearsal returns a Proposer that applies its Txs to a private copy of r, at the time now.
-func Rehearsal(r kv.Reader, now int64) Proposer {
-	m, view := state.NewMachine(), kv.NewOverlay(r)
-	return func(op *fs.Undo) (fs.OpResult, error) {
-		res, _, err := m.Apply(view, &fs.Tx{Time: now, Ops: []fs.Op{op}})
-		if err != nil {
-			return fs.OpResult{}, err
-		}
-		return res.Ops[0], nil
+// Rehearsal returns a Target that is a private copy of r, at the time now.
+func Rehearsal(r kv.Reader, now int64) Target {
+	return &rehearsal{state.NewMachine(), kv.NewOverlay(r), now}
+}
+
+type rehearsal struct {
+	machine *state.Machine
+	view    *kv.Overlay
+	now     int64
+}
+
+func (s *rehearsal) Propose(op *fs.Undo) (fs.OpResult, error) {
+	res, _, err := s.machine.Apply(s.view, &fs.Tx{Time: s.now, Ops: []fs.Op{op}})
+	if err != nil {
+		return fs.OpResult{}, err
 	}
+	return res.Ops[0], nil
+}
+
+func (s *rehearsal) Record(num fs.TxNum) (state.Hold, error) { return state.GetHold(s.view, num) }
+
+// run is one call of Run.
+type run struct {
+	r      kv.Reader
+	q      *Request
+	target Target
+	movers map[fs.Ino]mover // nil until a conflict needs it
+}
+
+// mover is the last call in effect that moved or removed a file.
+type mover struct {
+	record fs.TxNum
+	origin fs.Origin
 }
 
 // Run takes back the records in the frozen state r that q selects, newest first. It calls report
-// after each; the outcome is nil while events are queued.
-func Run(ctx context.Context, r kv.Reader, q Request, propose Proposer, report func(Progress, *Outcome) error,
+// after each, and for each gap in history; the outcome is nil while events are queued. The error is
+// KindNotFound if neither the tree nor history has anything at the path.
+func Run(ctx context.Context, r kv.Reader, q Request, target Target, report func(Progress, *Outcome) error,
 ) (Progress, error) {
 	s, err := choose(r, &q)
 	if err != nil {
 		return Progress{}, err
 	}
-	p := s.Progress
+	p, u := s.Progress, run{r: r, q: &q, target: target}
 	for _, num := range s.todo {
 		h, err := state.GetHold(r, num)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return p, err
 		}
-		o, err := takeBack(r, &h, &q, propose)
+		o, err := u.takeBack(&h)
 		if err != nil {
 			return p, err
 		}
@@ -127,9 +160,15 @@ func Run(ctx context.Context, r kv.Reader, q Request, propose Proposer, report f
 			return p, err
 		}
 	}
+	for i := range s.gaps {
+		p.Left += max(s.gaps[i].Records, 1)
+		if err := report(p, outcomeOf(&s.gaps[i], &q)); err != nil {
+			return p, err
+		}
+	}
 	// Events are queued only now, so that the function does not change what is still to be undone.
 	for _, num := range slices.Backward(s.again) {
-		res, err := propose(&fs.Undo{Record: num, Again: true})
+		res, err := target.Propose(&fs.Undo{Record: num, Again: true})
 		if expired(err) {
 			continue
 		}
@@ -148,7 +187,7 @@ func expired(err error) bool {
 }
 
 // takeBack undoes one record, or finds out why it cannot.
-func takeBack(r kv.Reader, h *state.Hold, q *Request, propose Proposer) (Outcome, error) {
+func (u *run) takeBack(h *state.Hold) (Outcome, error) {
 	o := Outcome{Record: h.Num, Time: h.Time, Trigger: h.Trigger}
 	if len(h.Calls) > 0 {
 		o.Invocation = h.Calls[0].ID
@@ -157,32 +196,50 @@ func takeBack(r kv.Reader, h *state.Hold, q *Request, propose Proposer) (Outcome
 	op := fs.Undo{Record: h.Num, Force: h.Kind == state.RemovalRecord && len(h.Steps) == 0}
 	for {
 		try := op // the proposer may retain it
-		res, err := propose(&try)
+		res, err := u.target.Propose(&try)
 		var conflicts state.Conflicts
 		switch {
 		case err == nil && res.ID2 == 1: // a large file takes several steps
 			continue
 		case err == nil:
-			o.Undone, o.Changes = true, changesOf(h, op.Leave)
-			return o, nil
+			err = u.noteDone(&o, h, fs.TxNum(res.ID))
+			return o, err
 		case errors.As(err, &conflicts):
 		case expired(err):
-			return o, o.refuse(r, h, ReasonNotKept, "its undo record has just expired")
+			err = o.refuse(u.r, h, ReasonNotKept, "its undo record has just expired")
+			return o, err
 		case fs.KindOf(err) == fs.KindQuota:
-			return o, o.refuse(r, h, ReasonRefused, cause(err))
+			err = o.refuse(u.r, h, ReasonRefused, cause(err))
+			return o, err
 		default:
 			return o, err
 		}
-		if err := o.note(r, h, conflicts); err != nil {
+		if err := u.noteConflicts(&o, h, conflicts); err != nil {
 			return o, err
 		}
 		for i := range conflicts {
 			op.Leave = append(op.Leave, conflicts[i].Ino)
 		}
-		if !q.Partial || len(changesOf(h, op.Leave)) == 0 {
+		if !u.q.Partial || len(changesOf(h, op.Leave)) == 0 {
 			return o, nil
 		}
 	}
+}
+
+// noteDone notes what the undo with the number made has done about a record.
+func (u *run) noteDone(o *Outcome, h *state.Hold, made fs.TxNum) error {
+	undo, err := u.target.Record(made) // there is none if it had nothing to do
+	if unlessMissing(err) != nil {
+		return err
+	}
+	o.Undone, o.Changes, o.Woke = true, takenBack(&undo), undo.Woke
+	lost, err := state.LostQuotas(u.r, h)
+	for _, path := range lost {
+		o.Conflicts = append(o.Conflicts, Conflict{
+			Path: path, Reason: ReasonNotKept, Detail: "it is back without its quota; set that again with `wakefs quota`",
+		})
+	}
+	return err
 }
 
 // cause returns an error's text without the name of the operation.
@@ -207,8 +264,8 @@ func (o *Outcome) refuse(r kv.Reader, h *state.Hold, reason, detail string) erro
 	return err
 }
 
-// note adds the conflicts of one attempt, each path once.
-func (o *Outcome) note(r kv.Reader, h *state.Hold, conflicts state.Conflicts) error {
+// noteConflicts adds the conflicts of one attempt, each path once.
+func (u *run) noteConflicts(o *Outcome, h *state.Hold, conflicts state.Conflicts) error {
 	seen, before := map[string]bool{}, formerStates(h)
 	for i := range o.Conflicts {
 		seen[o.Conflicts[i].Path] = true
@@ -219,11 +276,11 @@ func (o *Outcome) note(r kv.Reader, h *state.Hold, conflicts state.Conflicts) er
 			continue
 		}
 		seen[c.Path] = true
-		kept, err := keptPath(r, before[c.Path])
+		kept, err := keptPath(u.r, before[c.Path])
 		if err != nil {
 			return err
 		}
-		by, err := builtOn(r, h, c)
+		by, err := u.builtOn(h, c)
 		if err != nil {
 			return err
 		}
@@ -233,26 +290,37 @@ func (o *Outcome) note(r kv.Reader, h *state.Hold, conflicts state.Conflicts) er
 }
 
 // builtOn returns the later call that stands in the way of an undo, if it is one.
-func builtOn(r kv.Reader, h *state.Hold, c *state.Conflict) (fs.Origin, error) {
+func (u *run) builtOn(h *state.Hold, c *state.Conflict) (fs.Origin, error) {
 	switch c.Reason {
 	case state.ConflictChanged:
-		p, err := state.GetProvenance(r, c.Ino)
+		p, err := state.GetProvenance(u.r, c.Ino)
 		if err != nil || p.Edited <= h.Num {
 			return fs.Origin{}, unlessMissing(err)
 		}
 		return p.Origin, nil
 	case state.ConflictGone:
-		kept, err := state.KeptOf(r, c.Ino, 1)
-		if err != nil || len(kept) == 0 || kept[0].Record <= h.Num {
-			return fs.Origin{}, err
+		err := u.findMovers()
+		if m := u.movers[c.Ino]; m.record > h.Num {
+			return m.origin, err
 		}
-		later, err := state.GetHold(r, kept[0].Record)
-		if err != nil || len(later.Calls) == 0 || later.UndoneBy != 0 {
-			return fs.Origin{}, err
-		}
-		return fs.Origin{Trigger: later.Trigger, Version: later.Version, Invocation: later.Calls[0].ID}, nil
+		return fs.Origin{}, err
 	}
 	return fs.Origin{}, nil
+}
+
+func (u *run) findMovers() error {
+	if u.movers != nil {
+		return nil
+	}
+	u.movers = map[fs.Ino]mover{}
+	return state.EachHold(u.r, 0, math.MaxUint64, false, func(h *state.Hold) bool {
+		for i := 0; i < len(h.Steps) && len(h.Calls) > 0 && h.UndoneBy == 0; i++ {
+			if s := &h.Steps[i]; s.Kind != state.StepAdd {
+				u.movers[s.Ino] = mover{h.Num, fs.Origin{Trigger: h.Trigger, Version: h.Version, Invocation: h.Calls[0].ID}}
+			}
+		}
+		return true
+	})
 }
 
 // unlessMissing returns nil if err says that there is no such inode, path or record.

@@ -25,6 +25,13 @@ type world struct {
 }
 
 func newWorld(t *testing.T) *world {
+	w := newOldWorld(t)
+	w.do(&fs.Upgrade{})
+	return w
+}
+
+// newOldWorld returns a world in format 4.
+func newOldWorld(t *testing.T) *world {
 	w := &world{t: t, v: kv.NewMem(), m: state.NewMachine(), ino: fs.RootIno}
 	w.must(state.Format(w.v, 1))
 	w.do(&fs.Alloc{Inos: 1000})
@@ -156,13 +163,30 @@ func (w *world) frozen() kv.Reader {
 	return r
 }
 
-func (w *world) propose(op *fs.Undo) (fs.OpResult, error) { return w.try(op) }
+func (w *world) Propose(op *fs.Undo) (fs.OpResult, error) { return w.try(op) }
+
+func (w *world) Record(num fs.TxNum) (state.Hold, error) { return state.GetHold(w.v, num) }
+
+// failing is a world that fails after some Txs.
+type failing struct {
+	*world
+	txs int
+}
+
+var errStopped = errors.New("stopped")
+
+func (f *failing) Propose(op *fs.Undo) (fs.OpResult, error) {
+	if f.txs--; f.txs < 0 {
+		return fs.OpResult{}, errStopped
+	}
+	return f.try(op)
+}
 
 // undo runs a request, after checking that a dry run gives the same outcomes.
 func (w *world) undo(q Request) (Progress, []Outcome) {
 	w.t.Helper()
-	run := func(r kv.Reader, propose Proposer) (p Progress, list []Outcome) {
-		p, err := Run(w.t.Context(), r, q, propose, func(_ Progress, o *Outcome) error {
+	run := func(r kv.Reader, target Target) (p Progress, list []Outcome) {
+		p, err := Run(w.t.Context(), r, q, target, func(_ Progress, o *Outcome) error {
 			if o != nil {
 				list = append(list, *o)
 			}
@@ -173,7 +197,7 @@ func (w *world) undo(q Request) (Progress, []Outcome) {
 	}
 	r := w.frozen()
 	foreseen := fmt.Sprint(run(r, Rehearsal(r, w.now)))
-	p, list := run(r, w.propose)
+	p, list := run(r, w)
 	if got := fmt.Sprint(p, list); got != foreseen {
 		w.t.Fatalf("the dry run said\n%s\nbut the run\n%s", foreseen, got)
 	}
@@ -311,7 +335,6 @@ func TestUndoRespectsQuotas(t *testing.T) {
 
 // TestInterruptedRun stops a run after each of its Txs in turn, and repeats it.
 func TestInterruptedRun(t *testing.T) {
-	stopped := errors.New("stopped")
 	for txs := range 8 {
 		w := newWorld(t)
 		w.program("write /1 a; write /2 b; write /3 c; write /4 d; write /sum 0")
@@ -320,14 +343,9 @@ func TestInterruptedRun(t *testing.T) {
 		}
 		w.call("v1", "/4", "write /sum 4")
 		w.program("rm /4")
-		q, left := Request{Trigger: "f", Version: "v1", Again: true}, txs
-		_, err := Run(t.Context(), w.frozen(), q, func(op *fs.Undo) (fs.OpResult, error) {
-			if left--; left < 0 {
-				return fs.OpResult{}, stopped
-			}
-			return w.propose(op)
-		}, func(Progress, *Outcome) error { return nil })
-		expect(t, "the interruption", err, stopped)
+		q := Request{Trigger: "f", Version: "v1", Again: true}
+		_, err := Run(t.Context(), w.frozen(), q, &failing{w, txs}, func(Progress, *Outcome) error { return nil })
+		expect(t, "the interruption", err, errStopped)
 		w.undo(q)
 		w.undo(q)
 		w.has("/1=a /2=b /3=c /sum=0")
@@ -377,4 +395,118 @@ func TestSinceLooksBeyondAWrongClock(t *testing.T) {
 	w.program("rm /b")
 	w.undo(Request{Path: "/", Since: since})
 	w.has("/a=1")
+}
+
+// report returns the conflicts of outcomes, as "PATH REASON".
+func report(list []Outcome) string {
+	var words []string
+	for _, o := range list {
+		for _, c := range o.Conflicts {
+			words = append(words, c.Path+" "+c.Reason)
+		}
+	}
+	return strings.Join(words, ", ")
+}
+
+func TestFolderMadeAnew(t *testing.T) {
+	const commands = "mkdir /a; mkdir /a/b; write /a/b/old 1; rm /a/b/old; rm /a/b; rm /a; mkdir /a; mkdir /a/b; write /a/b/new 2"
+	w := newWorld(t)
+	w.program(commands)
+	_, list := w.undo(Request{Path: "/a/b/old"})
+	expect(t, "conflicts", report(list), "")
+	w.has("/a/ /a/b/ /a/b/new=2 /a/b/old=1")
+
+	// Other permissions might give the files away.
+	for _, op := range []func(fs.Ino) fs.Op{
+		func(dir fs.Ino) fs.Op { return &fs.SetAttr{Ino: dir, Set: fs.SetMode, Mode: 0o777} },
+		func(dir fs.Ino) fs.Op { return &fs.SetAttr{Ino: dir, Set: fs.SetUID, UID: 7} },
+		func(dir fs.Ino) fs.Op { return &fs.SetXattr{Ino: dir, Name: "user.k"} },
+	} {
+		w = newWorld(t)
+		w.program(commands)
+		a, err := state.Resolve(w.v, "/a")
+		w.must(err)
+		w.do(op(a.Ino))
+		_, list = w.undo(Request{Path: "/a"})
+		expect(t, "conflicts", report(list), "/a taken, /a/b gone, /a/b/old gone")
+		w.has("/a/ /a/b/ /a/b/new=2")
+	}
+}
+
+func TestQuotaComesBack(t *testing.T) {
+	w := newWorld(t)
+	w.program("mkdir /q")
+	dir := w.ino
+	w.do(&fs.SetQuota{Dir: dir, MaxBytes: 3, MaxFiles: 2})
+	w.program("write /q/a 12; rm /q/a; rm /q")
+	w.do(&fs.Reap{Ino: dir, Max: 1})
+	w.undo(Request{Path: "/q"})
+	w.has("/q/ /q/a=12")
+	quotas, err := state.Quotas(w.v)
+	w.must(err)
+	expect(t, "quotas", fmt.Sprint(quotas), fmt.Sprint([]state.Quota{{Dir: dir, MaxBytes: 3, MaxFiles: 2, Bytes: 2, Files: 1}}))
+
+	w = newOldWorld(t)
+	w.program("mkdir /q")
+	w.do(&fs.SetQuota{Dir: w.ino, MaxBytes: 3})
+	w.program("rm /q")
+	p, list := w.undo(Request{Path: "/q"})
+	expect(t, "in format 4", fmt.Sprint(p.Partly, " ", report(list)), "1 /q not_kept")
+}
+
+func TestReportHasPresentPaths(t *testing.T) {
+	w := newWorld(t)
+	w.program("mkdir /out")
+	w.call("v1", "/in", "write /out/report 1")
+	w.program("mv /out /approved; mkdir /out; write /out/report 2")
+	_, list := w.undo(Request{Trigger: "f", Version: "v1"})
+	expect(t, "changes", fmt.Sprint(list[0].Changes), fmt.Sprint([]Change{{Path: "/approved/report", Kind: Created}}))
+	w.has("/approved/ /out/ /out/report=2")
+}
+
+func TestReportNamesWhoMovedAFile(t *testing.T) {
+	w := newWorld(t)
+	w.call("v1", "/in", "write /result 1")
+	later := w.call("v2", "/result", "mv /result /moved")
+	_, list := w.undo(Request{Trigger: "f", Version: "v1"})
+	expect(t, "the call in the way", list[0].Conflicts[0].By.Invocation, later)
+}
+
+func TestReportNamesWokenFunctions(t *testing.T) {
+	w := newWorld(t)
+	w.program("write /order 1; rm /order")
+	on := []fs.Match{{Events: fs.EventArrive, Globs: []string{"/*"}}}
+	w.do(&fs.PutTrigger{Trigger: fs.Trigger{Name: "bill", Version: "v", On: on}, Source: []byte("x")})
+	_, list := w.undo(Request{Path: "/"})
+	waiting, err := state.Waiting(w.v, "bill", 0, 9)
+	w.must(err)
+	expect(t, "woken", fmt.Sprint(list[0].Woke, len(waiting)), "[{bill 1}] 1")
+}
+
+func TestReportNamesWhatIsMissing(t *testing.T) {
+	w := newWorld(t)
+	w.program("mkdir /a; write /a/lost 1; write /a/kept 2; mkdir /a/cache")
+	w.do(&fs.SetAttr{Ino: w.ino, Set: fs.SetFlags, Flags: fs.NoDump})
+	w.program("write /a/cache/f 3; write /b 4; rm /a/lost")
+	c, err := state.GetCounters(w.v)
+	w.must(err)
+	h, err := state.GetHold(w.v, c.History.TxNum)
+	w.must(err)
+	gap, _ := h.Gap()
+	note, err := state.PutGaps(w.v, []state.Gap{gap})
+	w.must(err)
+	w.do(note, &fs.Release{Hold: h.Num})
+	since := w.now + 1
+	w.program("rm /a/cache/f; rm /a/cache; rm /a/kept; rm /a; rm /b")
+
+	p, list := w.undo(Request{Path: "/a"})
+	expect(t, "progress", p, Progress{Total: 4, Undone: 2, Left: 2})
+	expect(t, "conflicts", report(list), "/a/cache not_kept, /a/lost not_kept")
+	_, list = w.undo(Request{Path: "/a", Since: since})
+	expect(t, "conflicts since", report(list), "/a/cache not_kept")
+	_, list = w.undo(Request{Path: "/b"})
+	expect(t, "conflicts elsewhere", report(list), "")
+	w.has("/a/ /a/kept=2 /b=4")
+	_, err = Run(t.Context(), w.v, Request{Path: "/mistyped"}, nil, nil)
+	expect(t, "a mistyped path", fs.KindOf(err), fs.KindNotFound)
 }

@@ -120,35 +120,13 @@ and upgraded, and release 10a41b0 can never serve the file system again.`,
 		},
 	}
 	on.Flags().DurationVar(&minAge, "min-age", 0,
-		"how old a file must be to go to the trash; younger ones count as scratch files (default: unchanged, at first 10s)")
+		"a younger file skips the trash if the process that created it removes it (default: unchanged, at first 10s)")
 	cmd.PersistentFlags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.AddCommand(on, &cobra.Command{
 		Use: "off", Short: "Delete all automatic history and keep no more; named snapshots stay",
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return show(cmd, "history.set", admin.HistoryRequest{}) },
-	}, &cobra.Command{
-		Use: "forget PATH", Short: "Remove a file, or those below a folder, from all snapshots and the trash",
-		Long: `Remove from all snapshots, including named ones, and from the trash every file that has or had PATH,
-or a path below it. This cannot be undone. The present files are not touched, so delete them first if
-they are to go too. PATH is a path in the file system, or one below the node's mount point.`,
-		Example: "  rm mnt/app/password.txt && wakefs history forget mnt/app/password.txt",
-		Args:    args(cobra.ExactArgs(1)),
-		RunE: func(cmd *cobra.Command, a []string) error {
-			at, err := locate(cmd.Context(), a[0])
-			if err != nil {
-				return err
-			}
-			f, err := call[admin.Forgotten](cmd.Context(), "history.forget", admin.ForgetRequest{Path: []byte(at.path)})
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return printJSON(cmd.OutOrStdout(), f)
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "removed %s at %s from history\n", plural(f.Files, "file", "files"), readable(f.Path))
-			return nil
-		},
-	})
+	}, newForget(&asJSON))
 	return cmd
 }
 
@@ -181,7 +159,7 @@ func printHistory(out io.Writer, h *admin.History) error {
 	seconds := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 	fmt.Fprintf(w, "snapshots\t%d named; %d automatic (every %v)%s\n",
 		h.Named, h.Automatic, seconds(h.Every), oldest(h.OldestSnapshot))
-	fmt.Fprintf(w, "undo\t%s%s; files younger than %v skip the trash\n",
+	fmt.Fprintf(w, "undo\t%s%s; scratch files younger than %v skip the trash\n",
 		plural(int(h.UndoRecords), "record", "records"), oldest(h.OldestRecord), seconds(h.MinAge))
 	fmt.Fprintf(w, "space\t%s of data, of which %s counts as free; %s of metadata\n",
 		humanize.IBytes(h.Data), humanize.IBytes(h.Reclaimable), humanize.IBytes(h.Metadata))

@@ -114,7 +114,7 @@ func printRunByHand(out io.Writer, r *admin.RunReport, q *admin.RunRequest) {
 
 // parseSince parses a date, a time or an age.
 func parseSince(s string, now time.Time) (t time.Time, ok bool) {
-	if d, err := time.ParseDuration(s); err == nil && d >= 0 {
+	if d, ok := admin.ParseAge(s); ok {
 		return now.Add(-d), true
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02 15:04:05", "2006-01-02 15:04", time.DateOnly} {

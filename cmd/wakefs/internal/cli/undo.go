@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -23,11 +25,14 @@ type undoCommand struct {
 	since  string
 	asJSON bool
 	place  place
+
+	first        []string // the commands that take back the later calls that stand in the way
+	partialHelps bool     // a call stays for another reason
 }
 
 func (u *undoCommand) addFlags(cmd *cobra.Command, since string) {
 	f := cmd.Flags()
-	f.StringVar(&u.since, "since", "", since+": an age such as 10m, a date or a time (RFC 3339)")
+	f.StringVar(&u.since, "since", "", since+": an age such as 10m or 7d, a date, a time (RFC 3339) or a snapshot")
 	f.BoolVar(&u.q.DryRun, "dry-run", false, "print what would be taken back and what would be left, and change nothing")
 	f.BoolVar(&u.q.Partial, "partial", false, "take back the rest of a call even if some of its files have to be left alone")
 	f.BoolVar(&u.q.Redo, "redo", false, "take back an earlier undo of these changes instead")
@@ -42,8 +47,8 @@ func newUndo() *cobra.Command {
 		Long: `Bring back the files and folders that were deleted at or below PATH, with their owners,
 attributes and hard links. PATH is a path in a mount, or from the root of the file system.
 
-A name that is in use again is left alone and reported, and the exit code is 1. An interrupted
-run can be repeated.`,
+What cannot be brought back is reported, and the exit code is 1: a name that is in use again, or
+what history no longer has. An interrupted run can be repeated.`,
 		Example: "  wakefs undo mnt/projects --since 10m --dry-run\n  wakefs undo mnt/notes.txt --since 1h --overwritten",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) (err error) {
@@ -93,12 +98,26 @@ exit code is 1. An interrupted run can be repeated.`,
 	return cmd
 }
 
-func (u *undoCommand) run(cmd *cobra.Command) error {
-	if u.since != "" {
-		var ok bool
-		if u.q.Since, ok = parseSince(u.since, time.Now()); !ok {
-			return usagef("--since %s: give an age (10m), a date (2026-01-31) or a time (2026-01-31T12:00:00Z)", u.since)
-		}
+// parseSince returns the time that --since stands for.
+func (u *undoCommand) parseSince(ctx context.Context) (time.Time, error) {
+	if t, ok := parseSince(u.since, time.Now()); ok || u.since == "" {
+		return t, nil
+	}
+	list, err := call[[]admin.Snapshot](ctx, "snapshot.list", nil)
+	if i := slices.IndexFunc(list, func(s admin.Snapshot) bool { return s.Name == u.since }); i >= 0 {
+		return list[i].Taken, nil
+	}
+	if err != nil {
+		return time.Time{}, err
+	}
+	return time.Time{}, usagef("--since %s: give an age (10m, 7d), a date (2026-01-31), a time (2026-01-31T12:00:00Z) "+
+		"or a name from `wakefs snapshot list`", readable(u.since))
+}
+
+func (u *undoCommand) run(cmd *cobra.Command) (err error) {
+	u.q.Since, err = u.parseSince(cmd.Context())
+	if err != nil {
+		return err
 	}
 	u.q.All = u.q.DryRun || u.asJSON
 	out := cmd.OutOrStdout()
@@ -173,12 +192,25 @@ func (u *undoCommand) printOutcome(out io.Writer, o *admin.UndoOutcome) {
 		if c.By != nil {
 			fmt.Fprintf(out, ", by %s", callText(c.By))
 		}
+		u.noteObstacle(o, &c)
 		if fmt.Fprintln(out); c.Kept != "" {
 			fmt.Fprintf(out, "%8sits former content is in %s\n", "", u.place.show(c.Kept))
 		}
 	}
 	if !o.Undone && o.Invocation != 0 && !u.q.Partial {
 		fmt.Fprintf(out, "%8sso all of call #%d of %s stays\n", "", o.Invocation, readable(o.Trigger))
+	}
+}
+
+// noteObstacle notes what the advice about a conflict depends on.
+func (u *undoCommand) noteObstacle(o *admin.UndoOutcome, c *admin.Conflict) {
+	if c.By == nil || c.By.Trigger == u.q.Trigger && strings.HasPrefix(c.By.Version, short(u.q.Version)) {
+		u.partialHelps = u.partialHelps || o.Invocation != 0
+		return
+	}
+	first := commandLine("trigger", "undo", c.By.Trigger, short(c.By.Version))
+	if !slices.Contains(u.first, first) {
+		u.first = append(u.first, first)
 	}
 }
 
@@ -213,6 +245,10 @@ func (u *undoCommand) printSummary(out io.Writer, r *admin.UndoReport) {
 	if r.Total+r.Already > 0 {
 		fmt.Fprintln(out, strings.Join(parts, ", "))
 	}
+	for _, name := range slices.Sorted(maps.Keys(r.Woke)) {
+		fmt.Fprintf(out, "function %s %swoken by %s\n", readable(name), cmp.Or(verb, "is "),
+			plural(int(r.Woke[name]), "event", "events"))
+	}
 	for _, advice := range slices.DeleteFunc(u.advice(r), func(s string) bool { return s == "" }) {
 		fmt.Fprintln(out, advice)
 	}
@@ -237,8 +273,11 @@ func (u *undoCommand) advice(r *admin.UndoReport) []string {
 			plural(int(r.OtherOverwritten), "time", "times")),
 		when(r.OtherCalls > 0, "Functions also changed files there (%s); --calls takes that back.",
 			plural(int(r.OtherCalls), "call", "calls")),
-		when(r.Left > 0 && !q.Partial && (q.Trigger != "" || q.Calls),
-			"--partial takes back the other changes of the calls that stay."),
+		when(len(u.first) > 0, "Later calls are in the way. Run `%s` first, and then repeat this command.",
+			readable(strings.Join(u.first, "` and `"))),
+		when(u.partialHelps && !q.Partial, "--partial takes back the other changes of the calls that stay."),
+		when(r.Unrecorded > 0, "Files that were less than %v old are not kept, and may be missing; `%s` changes that.",
+			time.Duration(r.Unrecorded*float64(time.Second)), commandLine("upgrade")),
 		when(r.Live && !q.Redo && !none, "This version is still live: correct the script, or run `wakefs trigger disable %s`.",
 			readable(q.Trigger)),
 	}

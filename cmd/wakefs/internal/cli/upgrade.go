@@ -63,7 +63,12 @@ func confirmUpgrade(prompt io.Writer, yes bool) error {
 	if !isTerminal(os.Stdin) {
 		return usagef("nothing was changed; to upgrade, run `%s`", commandLine("upgrade", "--yes"))
 	}
-	fmt.Fprint(prompt, "Upgrade now? [y/N] ")
+	return askYes(prompt, "Upgrade now?")
+}
+
+// askYes asks a question on the terminal, and returns an error unless the reply is yes.
+func askYes(prompt io.Writer, question string) error {
+	fmt.Fprint(prompt, question, " [y/N] ")
 	line, err := bufio.NewReader(os.Stdin).ReadString('\n')
 	if err != nil && err != io.EOF {
 		return err

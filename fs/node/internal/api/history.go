@@ -1,10 +1,9 @@
 package api
 
 import (
+	"cmp"
 	"context"
-	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -95,18 +94,31 @@ func (h *historyHandlers) commit(ctx context.Context, op fs.Op) error {
 	return err
 }
 
-func (h *historyHandlers) forget(ctx context.Context, q admin.ForgetRequest) (admin.Forgotten, error) {
-	p := string(q.Path)
-	if !strings.HasPrefix(p, "/") {
-		return admin.Forgotten{}, fs.Errorf("forget", fs.KindInvalid, p, "the path must begin with /")
+func (h *historyHandlers) forget(ctx context.Context, q admin.ForgetRequest) (out admin.Forgotten, err error) {
+	out.Path, err = cleanPath("forget", q.Path)
+	if err == nil {
+		out.Files, err = h.meta.Forget(ctx, out.Path)
 	}
-	p = path.Clean(p)
-	files, err := h.meta.Forget(ctx, p)
-	if err == nil && files == 0 {
-		err = fs.Errorf("forget", fs.KindNotFound, p,
-			"no file has or had this path; give the path that the file had, outside %s and without symbolic links", fs.PastName)
+	return out, cmp.Or(err, checkFound(&out))
+}
+
+// maxForgettable bounds the paths in one response.
+const maxForgettable = 10_000
+
+func (h *historyHandlers) forgettable(ctx context.Context, q admin.ForgetRequest) (out admin.Forgotten, err error) {
+	out.Path, err = cleanPath("forget", q.Path)
+	if err == nil {
+		out.Files, out.Found, err = h.meta.Forgettable(ctx, out.Path, maxForgettable)
 	}
-	return admin.Forgotten{Path: p, Files: files}, err
+	return out, cmp.Or(err, checkFound(&out))
+}
+
+func checkFound(f *admin.Forgotten) error {
+	if f.Files > 0 {
+		return nil
+	}
+	return fs.Errorf("forget", fs.KindNotFound, f.Path,
+		"no file has or had this path; give the path that the file had, outside %s and without symbolic links", fs.PastName)
 }
 
 func snapshotOf(s *meta.Snapshot) admin.Snapshot {

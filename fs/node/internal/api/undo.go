@@ -52,10 +52,11 @@ func (h *undoHandlers) undo(ctx context.Context, req []byte, w io.Writer) error 
 			return ctx.Err()
 		}
 	}
-	r, sent := admin.UndoReport{DryRun: q.DryRun, Live: live}, time.Now()
+	r, sent := admin.UndoReport{DryRun: q.DryRun, Live: live, Woke: map[string]uint64{}}, time.Now()
 	send := func(p *meta.UndoProgress) error {
 		r.Version, r.Total, r.Undone, r.Partly, r.Left = p.Version, p.Total, p.Undone, p.Partly, p.Left
 		r.Already, r.Queued, r.OtherOverwritten, r.OtherCalls = p.Already, p.Queued, p.OtherOverwritten, p.OtherCalls
+		r.Unrecorded = time.Duration(p.Unrecorded).Seconds()
 		err := writeLine(w, &r)
 		r.Outcomes, sent = nil, time.Now()
 		return err
@@ -63,6 +64,9 @@ func (h *undoHandlers) undo(ctx context.Context, req []byte, w io.Writer) error 
 	p, err := h.meta.Undo(ctx, run, q.DryRun, func(p meta.UndoProgress, o *meta.UndoOutcome) error {
 		if o != nil {
 			r.Paths += uint64(len(o.Changes))
+			for _, woken := range o.Woke {
+				r.Woke[woken.Trigger] += woken.Events
+			}
 			if q.All || len(o.Conflicts) > 0 {
 				r.Outcomes = append(r.Outcomes, outcomeOf(o))
 			}

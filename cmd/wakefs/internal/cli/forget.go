@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+// forgetCommand is `wakefs history forget`.
+type forgetCommand struct {
+	dryRun, yes bool
+	asJSON      *bool
+}
+
+func newForget(asJSON *bool) *cobra.Command {
+	f := forgetCommand{asJSON: asJSON}
+	cmd := &cobra.Command{
+		Use: "forget PATH", Short: "Remove a file, or those below a folder, from all snapshots and the trash",
+		Long: `Remove from all snapshots, including named ones, and from the trash every file that has or had PATH,
+or a path below it. This cannot be undone, so it asks first on a terminal. The present files are not
+touched, so delete them first if they are to go too. PATH is a path in the file system, or one below
+the node's mount point.`,
+		Example: "  rm mnt/app/password.txt && wakefs history forget mnt/app/password.txt",
+		Args:    args(cobra.ExactArgs(1)),
+		RunE:    func(cmd *cobra.Command, a []string) error { return f.run(cmd, a[0]) },
+	}
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the files that would be removed from history, and change nothing")
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask; needed to forget the whole file system from a script")
+	return cmd
+}
+
+func (f *forgetCommand) run(cmd *cobra.Command, path string) error {
+	at, err := locate(cmd.Context(), path)
+	if err != nil {
+		return err
+	}
+	q := admin.ForgetRequest{Path: []byte(at.path)}
+	method, verb := "history.forget", "removed"
+	if f.dryRun {
+		method, verb = "history.forgettable", "would remove"
+	} else if err := f.confirm(cmd, q); err != nil {
+		return err
+	}
+	r, err := call[admin.Forgotten](cmd.Context(), method, q)
+	if err != nil {
+		return err
+	}
+	out := cmd.OutOrStdout()
+	if *f.asJSON {
+		return printJSON(out, r)
+	}
+	for _, p := range r.Found {
+		fmt.Fprintf(out, "%-8s%s\n", "forget", at.show(p))
+	}
+	fmt.Fprintf(out, "%s %s at %s from history\n", verb, plural(r.Files, "file", "files"), readable(r.Path))
+	return nil
+}
+
+// confirm asks on a terminal. Elsewhere it refuses only the root, which an unset variable in a
+// script may stand for.
+func (f *forgetCommand) confirm(cmd *cobra.Command, q admin.ForgetRequest) error {
+	switch {
+	case f.yes:
+		return nil
+	case isTerminal(os.Stdin):
+	case string(q.Path) == "/":
+		return usagef("this would empty all snapshots and the trash; if that is intended, add --yes")
+	default:
+		return nil
+	}
+	what := "the files"
+	// A leader of an earlier release cannot count them. It reports any other error in the real run.
+	if r, err := call[admin.Forgotten](cmd.Context(), "history.forgettable", q); err == nil {
+		what = plural(r.Files, "file", "files")
+	}
+	return askYes(cmd.ErrOrStderr(), fmt.Sprintf("Remove %s at %s from all snapshots and the trash, for good?",
+		what, readable(string(q.Path))))
+}
