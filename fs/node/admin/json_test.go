@@ -101,7 +101,7 @@ func outputs() map[string]any {
 			Versions: List[Version]{{
 				TriggerVersion: fs.TriggerVersion{Version: "6a80c0b513", Size: 448, Deployed: at.UnixNano()}, Saved: at,
 			}},
-			Files:    map[string]string{"thumbnail.go": "package thumbnail\n"}, Recent: List[Entry]{{Entry: done}},
+			Files: map[string]string{"thumbnail.go": "package thumbnail\n"}, Recent: List[Entry]{{Entry: done}},
 		},
 		"trigger-dead":    List[Invocation]{letter},
 		"trigger-waiting": Waiting{Total: 3, Invocations: List[Invocation]{waiting}},
