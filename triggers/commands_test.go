@@ -1,7 +1,9 @@
 package triggers
 
 import (
+	"errors"
 	"fmt"
+	iofs "io/fs"
 	"os"
 	"os/exec"
 	"strings"
@@ -10,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
@@ -97,6 +100,24 @@ print(*db.execute("pragma integrity_check"), *db.execute("select count(*) from t
 		must(t, c.meta.Sync(t.Context()))
 		if events, err := c.meta.Waiting(t.Context(), "watcher", 0, 1000, false); err != nil || len(events) != i+1 {
 			t.Errorf("%d events after %d calls: %v", len(events), i+1, err)
+		}
+	}
+}
+
+func TestOpenChecksPermissions(t *testing.T) {
+	c := newCluster(t)
+	c.asRoot(func(w world, _ *host) {
+		w.file("/closed", 0, 0, 0o600)
+		w.file("/readable", 0, 0, 0o644)
+		w.file("/letterbox", 0, 0, 0o622)
+	})
+	_, h := c.worldOf(fs.Cred{UID: ada, GID: ada})
+	for name, may := range map[string]wake.OpenFlag{"/closed": 0, "/readable": wake.OpenRead, "/letterbox": wake.OpenWrite} {
+		for _, flag := range []wake.OpenFlag{wake.OpenRead, wake.OpenWrite} {
+			_, _, err := h.Open(name, flag, 0)
+			if flag == may && err != nil || flag != may && !errors.Is(err, iofs.ErrPermission) {
+				t.Errorf("opening %s with %d: %v", name, flag, err)
+			}
 		}
 	}
 }

@@ -33,6 +33,7 @@ type host struct {
 	// unread is set when the content of a file could not be read.
 	unread bool
 	wrote  written.List
+	claims claims
 }
 
 // inlineTotal is how many bytes of small files a call stores in its Tx. Further ones go to stripes,
@@ -197,7 +198,7 @@ func (h *host) Open(name string, flag wake.OpenFlag, perm iofs.FileMode) (wake.H
 	if err != nil {
 		return nil, wake.Attr{}, toScript(err)
 	}
-	f := &hostFile{h, handle, flag, name}
+	f := &hostFile{h: h, f: handle, flag: flag, name: name}
 	if flag&(wake.OpenCreate|wake.OpenTrunc) != 0 {
 		f.noteWrite()
 	}
@@ -372,6 +373,15 @@ func (h *host) SetAttr(name string, ch wake.Change) error {
 	return toScript(err)
 }
 
+// Lchown gives a symbolic link that a program has created to the owner of its sources.
+func (h *host) Lchown(name string, uid, gid uint32) error {
+	a, err := h.paths.resolve(h.ctx, name, false)
+	if err == nil {
+		_, err = h.c.SetAttr(h.ctx, &h.cred, &fs.SetAttr{Ino: a.Ino, Set: fs.SetUID | fs.SetGID, UID: uid, GID: gid})
+	}
+	return toScript(err)
+}
+
 // GetXattr implements wake.Host.
 func (h *host) GetXattr(name, attr string) ([]byte, error) {
 	a, err := h.paths.resolve(h.ctx, name, true)
@@ -430,15 +440,15 @@ type hostFile struct {
 	h *host
 	f *client.Handle
 	// flag is the mode in which the file was opened.
-	flag wake.OpenFlag
-	// unwritten is the path by which it was opened, until the host has it among the written files.
-	unwritten string
+	flag    wake.OpenFlag
+	name    string // the path by which it was opened
+	written bool   // the host has it among the written files
 }
 
 func (f *hostFile) noteWrite() {
-	if f.unwritten != "" {
-		f.h.wrote.Add(f.unwritten)
-		f.unwritten = ""
+	if !f.written {
+		f.h.wrote.Add(f.name)
+		f.written = true
 	}
 }
 

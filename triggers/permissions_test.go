@@ -24,14 +24,7 @@ type world struct {
 
 func (c *cluster) worldOf(owner fs.Cred) (world, *host) {
 	h := newHost(c.t.Context(), c.meta, c.d.o.Stripes, c.clock, &fs.Trigger{Name: "test", Owner: owner}, nil)
-	lchown := func(name string, uid, gid uint32) error {
-		a, err := h.c.Resolve(h.ctx, name, false)
-		if err == nil {
-			_, err = h.c.SetAttr(h.ctx, &h.cred, &fs.SetAttr{Ino: a.Ino, Set: fs.SetUID | fs.SetGID, UID: uid, GID: gid})
-		}
-		return err
-	}
-	return world{wake.NewContext(h, wake.Invocation{Budget: waketest.Budget}), c.t, lchown}, h
+	return world{wake.NewContext(h, wake.Invocation{Budget: waketest.Budget}), c.t, h.Lchown}, h
 }
 
 // asRoot commits what build does.

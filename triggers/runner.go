@@ -75,6 +75,12 @@ func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 		}
 		tx.Ops = append(tx.Ops, op)
 	}
+	release, err := h.claims.lock(ctx, h.meta)
+	defer release()
+	if err != nil {
+		h.abandon(context.WithoutCancel(ctx))
+		return err
+	}
 	// Accepted is enough: the event stays queued until the commit, and a crash keeps both the
 	// changes and the Ack, or neither.
 	if _, err := r.o.Meta.Propose(ctx, tx, fs.Accepted); err != nil {
@@ -112,6 +118,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	var waited atomic.Bool
 	h := newHost(client.NoteOutages(ctx, &waited), meta, r.o.Stripes, r.o.Clock, t,
 		chain.Extend(chainOf(call), t.Name))
+	h.claims.writing = r.o.Writing
 	mode := egress.Live
 	if r.trial {
 		mode = egress.Trial
@@ -124,6 +131,9 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	out.Reason, out.Output = v.Redact(out.Reason), v.Redact(out.Output)
 	e.note(&out)
 	e.noteHTTP(h.Requests(), v)
+	if err == nil && h.claims.refused != nil { // whatever the function has made of it
+		err = h.claims.refused
+	}
 	if err == nil && out.Failed() {
 		if h.paths.refused != nil { // the function saw only "permission denied"
 			out.Reason += "\n" + v.Redact(h.paths.refused.Error())

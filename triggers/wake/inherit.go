@@ -54,8 +54,9 @@ func (c *Context) CreateFrom(name string, from ...string) (*Writer, error) {
 	return w, nil
 }
 
-// Inherit gives an existing file the owner and permissions that CreateFrom would give a new one. It
-// returns fs.ErrPermission instead of changing the owner of a file that has other hard links.
+// Inherit gives an existing file the owner and permissions that CreateFrom would give a new one. A
+// directory can also be entered by those who may read it. Inherit returns fs.ErrPermission instead
+// of changing the owner of a file that has other hard links.
 func (c *Context) Inherit(name string, from ...string) error {
 	model, err := c.model(name, from)
 	if err != nil {
@@ -244,7 +245,11 @@ func (c *Context) inherit(name string, a, model Attr) error {
 			return err
 		}
 	}
-	if mode := modeFor(a.GID, model); a.Mode.Perm() != mode {
+	mode := modeFor(a.GID, model)
+	if a.Mode.IsDir() { // its readers may enter it
+		mode |= mode&0o444>>2 | a.Mode&(fs.ModeSetgid|fs.ModeSticky)
+	}
+	if a.Mode.Perm() != mode.Perm() {
 		return c.Chmod(name, mode)
 	}
 	return nil

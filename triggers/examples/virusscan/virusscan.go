@@ -6,9 +6,10 @@
 //	apt install clamav
 //	wakefs up --allow-run clamscan --run-path /var/lib/clamav
 //
-// If the file system has a folder /signatures, the signatures in it are used instead.
+// If the file system has a folder /signatures, the signatures in it are used instead. Files
+// with temporary names are scanned too, because anybody can give a file such a name.
 //
-//wake:on arrive,folder /uploads/** !temporary
+//wake:on arrive,folder /uploads/**
 //wake:allow run clamscan
 //wake:batch 100 2s
 //wake:concurrency 1
@@ -50,10 +51,11 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 			return err
 		}
 	}
-	// A file that is too large to scan counts as infected: by default it would pass.
+	// A file that is too large to scan, or has a password, counts as infected: by default it would
+	// pass.
 	args := []string{
 		"--no-summary", "--infected", "--move=" + infected,
-		"--max-filesize=2000M", "--max-scansize=4000M", "--alert-exceeds-max",
+		"--max-filesize=2000M", "--max-scansize=4000M", "--alert-exceeds-max", "--alert-encrypted",
 	}
 	if _, err := c.Stat(signatures); err == nil {
 		args = append(args, "--database="+signatures)

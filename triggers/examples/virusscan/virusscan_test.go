@@ -19,6 +19,9 @@ func TestHandleBatch(t *testing.T) {
 			if got := cmd.Args[slices.Index(cmd.Args, "/uploads/a"):]; !slices.Equal(got, []string{"/uploads/a", "/uploads/b"}) {
 				t.Errorf("scans %q", got)
 			}
+			if !slices.Contains(cmd.Args, "--alert-encrypted") {
+				t.Errorf("an archive with a password would pass: %q", cmd.Args)
+			}
 			return exitCode
 		}
 		if err := HandleBatch(w.Context, events); (err != nil) != fails {

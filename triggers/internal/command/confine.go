@@ -20,6 +20,7 @@ func confine(p *plan) (hasLandlock bool, err error) {
 	var s steps
 	for resource, limit := range map[int]uint64{
 		unix.RLIMIT_CORE: 0, unix.RLIMIT_MSGQUEUE: 0, unix.RLIMIT_NOFILE: maxDescriptors, unix.RLIMIT_NPROC: p.Tasks,
+		unix.RLIMIT_RTPRIO: 0,
 	} {
 		s.do("set a resource limit", func() error {
 			var old syscall.Rlimit

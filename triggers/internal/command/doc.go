@@ -10,8 +10,8 @@
 //
 //   - policy.go: the programs and paths that the operator allows
 //   - launcher.go: starting a sandbox; process.go: a running one; streams.go: its input and output
-//   - init.go, rootdir.go, confine.go, seccomp*.go: the init process
-//   - scope.go: which files a program sees
+//   - init.go, rootdir.go, machine.go, confine.go, seccomp*.go: the init process
+//   - scope.go, implied.go: which files a program sees
 //   - view*.go: the FUSE file system, and the loop that serves it
 //   - usage.go, cgroup.go: CPU time and memory
 package command

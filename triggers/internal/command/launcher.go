@@ -75,7 +75,8 @@ func (e *SandboxError) Error() string {
 	case !errors.Is(e.err, fs.ErrPermission) && !errors.Is(e.err, unix.ENOSPC):
 		return text
 	case os.Geteuid() == 0:
-		return text + "; a container needs CAP_SYS_ADMIN, /dev/fuse and a /proc that is not masked"
+		return text + "; a container needs CAP_SYS_ADMIN, /dev/fuse, a /proc that is not masked, " +
+			"and a seccomp profile that allows pivot_root, which Docker's default does not"
 	}
 	return text + "; run the node as root, or allow its user to open /dev/fuse and to mount in a user namespace"
 }
@@ -96,8 +97,8 @@ func (l *Launcher) Start(spec *Spec, call Call) (*Process, error) {
 
 func (l *Launcher) start(file string, spec *Spec, call Call) (*Process, error) {
 	plan := &plan{
-		File: file, Args: append([]string{file}, spec.Args[1:]...), Env: environment(spec.Env), Dir: cmp.Or(spec.Dir, "/tmp"),
-		Binds: l.Policy.binds(), TmpSize: call.Limits.Memory, Tasks: maxTasks(),
+		File: file, Args: append([]string{file}, spec.Args[1:]...), Dir: cmp.Or(spec.Dir, "/tmp"),
+		Env: environment(spec.Env, call.Limits.Memory), Binds: l.Policy.binds(), TmpSize: call.Limits.Memory, Tasks: maxTasks(),
 	}
 	plan.UID, plan.UserNS = chooseUser()
 	scope, err := scopeOf(spec, plan.Binds, call)
@@ -211,10 +212,12 @@ func chooseUser() (uid int, userNS bool) {
 }
 
 // environment adds a command's variables to the defaults. The last value of a name counts.
-func environment(own []string) []string {
+func environment(own []string, memory int64) []string {
 	all := append([]string{
 		"PATH=" + strings.Join(searchPath, ":"), "HOME=/tmp", "TMPDIR=/tmp", "LANG=C.UTF-8", "TZ=UTC",
 		"PYTHONDONTWRITEBYTECODE=1",
+		// Java would size its heap for the machine, and collect no garbage before the budget ends it.
+		fmt.Sprintf("JAVA_TOOL_OPTIONS=-XX:MaxRAM=%d", memory),
 	}, own...)
 	var env []string
 	set := map[string]bool{}

@@ -20,7 +20,8 @@ var searchPath = []string{"/usr/local/bin", "/usr/bin", "/bin", "/usr/local/sbin
 var systemPaths = []string{
 	"/usr", "/bin", "/sbin", "/lib", "/lib64", "/sys/devices/system/cpu", "/var/cache/fontconfig",
 	"/etc/ld.so.cache", "/etc/alternatives", "/etc/fonts", "/etc/ImageMagick-*", "/etc/libreoffice",
-	"/etc/papersize", "/etc/mime.types", "/etc/java-*", "/etc/perl", "/var/lib/ghostscript",
+	"/etc/papersize", "/etc/mime.types", "/etc/java-*", "/etc/perl", "/var/lib/ghostscript", "/etc/R",
+	"/etc/texmf", "/var/lib/texmf", "/etc/ghostscript", "/etc/groff", "/etc/matplotlibrc", "/etc/xml",
 }
 
 // ownDirs are the directories that a sandbox has of its own.
@@ -161,9 +162,10 @@ func resolved(path string) string {
 
 // A bind is a part of the machine that a sandbox has at the same path, read-only.
 type bind struct {
-	Path string
-	Link string // if not empty, Path is a symbolic link to this, as /bin is to usr/bin
-	File bool   // not a directory
+	Path  string
+	Link  string // if not empty, Path is a symbolic link to this, as /bin is to usr/bin
+	File  bool   // not a directory
+	Extra bool   // it comes from --run-path
 }
 
 // binds lists what exists of the paths that programs see. None lies below another.
@@ -182,7 +184,7 @@ func (p *Policy) binds() []bind {
 		if target, err := os.Readlink(at); err == nil && slices.Contains(systemPaths, at) && filepath.Dir(at) == "/" {
 			list = append(list, bind{Path: at, Link: target})
 		} else if info, err := os.Stat(at); err == nil {
-			list = append(list, bind{Path: at, File: !info.IsDir()})
+			list = append(list, bind{Path: at, File: !info.IsDir(), Extra: slices.Contains(p.paths, at)})
 		}
 	}
 	return list

@@ -12,6 +12,8 @@ import (
 // newRoot is where the init process assembles the sandbox's root directory.
 const newRoot = "/tmp"
 
+const remountReadOnly = unix.MS_REMOUNT | unix.MS_BIND | unix.MS_RDONLY | unix.MS_NOEXEC
+
 var devices = []string{"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"}
 
 // steps runs functions until one fails, and keeps that error.
@@ -70,9 +72,9 @@ func buildRoot(p *plan) error {
 			b.do("write "+name, func() error { return os.WriteFile(newRoot+name, []byte(text), 0o644) })
 		}
 	}
-	const readOnly = unix.MS_REMOUNT | unix.MS_BIND | unix.MS_RDONLY | unix.MS_NOEXEC
-	b.mount("/dev", "", readOnly, "")
-	b.mount("/etc", "", readOnly, "")
+	b.closeMachine(p.Binds)
+	b.mount("/dev", "", remountReadOnly, "")
+	b.mount("/etc", "", remountReadOnly, "")
 	b.do("set the host name", func() error { return unix.Sethostname([]byte("wakefs")) })
 	// The OOM killer should prefer programs to the node, because a function can be retried.
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
@@ -94,9 +96,12 @@ func buildRoot(p *plan) error {
 }
 
 // detach makes a read-only copy of what is mounted at and below a path. It needs Linux 5.12.
-func (b *rootBuilder) detach(at string, attr uint64) {
+func (b *rootBuilder) detach(at string, attr uint64) { b.detachFrom(at, at, attr) }
+
+// detachFrom is like detach, for a copy that is to be attached at another path.
+func (b *rootBuilder) detachFrom(from, at string, attr uint64) {
 	b.do("bind "+at, func() error {
-		fd, err := unix.OpenTree(unix.AT_FDCWD, at, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_RECURSIVE)
+		fd, err := unix.OpenTree(unix.AT_FDCWD, from, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_RECURSIVE)
 		if err != nil {
 			return err
 		}

@@ -27,7 +27,7 @@ func TestMachineIsOutOfReach(t *testing.T) {
 		t.Fatal(err)
 	}
 	var tcp string
-	for _, at := range [][2]string{{"unix", socket}, {"unix", abstract}, {"tcp", "127.0.0.1:0"}} {
+	for _, at := range [][2]string{{"unix", socket}, {"unix", shown + "/s"}, {"unix", abstract}, {"tcp", "127.0.0.1:0"}} {
 		l, err := net.Listen(at[0], at[1])
 		if err != nil {
 			t.Fatal(err)
@@ -35,7 +35,7 @@ func TestMachineIsOutOfReach(t *testing.T) {
 		defer l.Close()
 		tcp = l.Addr().String()
 	}
-	for _, p := range []string{dir, shown, shown + "/file", outside, socket} {
+	for _, p := range []string{dir, shown, shown + "/file", shown + "/s", outside, socket} {
 		if err := os.Chmod(p, 0o777); err != nil {
 			t.Fatal(err)
 		}
@@ -47,6 +47,8 @@ func TestMachineIsOutOfReach(t *testing.T) {
 		{"read", encode(outside)}, {"read", encode(shown + "/../outside")},
 		{"write", encode(shown + "/file")}, {"write", encode(shown + "/new")},
 		{"dial", "tcp", encode(tcp)}, {"dial", "unix", encode(socket)}, {"dial", "unix", encode(abstract)},
+		{"dial", "unix", encode(shown + "/s")}, {"read", encode("/proc/version")},
+		{"read", encode("/proc/sys/kernel/random/boot_id")},
 		{"signal", strconv.Itoa(os.Getpid())}, {"getenv", "CANARY"}, {"memfd"},
 	} {
 		if err := actions[args[0]](args[1:]); err != nil {
@@ -56,6 +58,7 @@ func TestMachineIsOutOfReach(t *testing.T) {
 			w.refused(act(args...))
 		}
 	}
+	w.ok(shell("cat /proc/cpuinfo /proc/meminfo /proc/sys/kernel/random/uuid /proc/$$/stat"))
 	w.refused(act("namespace"))
 	w.refused(act("read", encode("/proc/1/root"+outside)))
 	w.refused(act("read", encode("/proc/1/environ")))
@@ -65,6 +68,40 @@ func TestMachineIsOutOfReach(t *testing.T) {
 	if words := strings.Fields(got); len(words) < 11 || !slices.Equal(words[:10], want) || words[10] == "0" ||
 		!slices.Equal(words[11:], []string{"0", "1", "2", "3"}) { // 3 is the directory that ls reads
 		t.Errorf("the program's privileges, user and descriptors:\n%s", got)
+	}
+}
+
+// No overlay can be mounted on a directory with a colon in its name, so its sockets are masked. A
+// socket that --run-path names itself is meant to be used.
+func TestSocketsOfRunPath(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	shown := filepath.Join(dir, "a:b")
+	if err := os.Mkdir(shown, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	for _, at := range []string{shown + "/s", dir + "/named"} {
+		l, err := net.Listen("unix", at)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		if err := os.Chmod(at, 0o777); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w := newWorld(t, nil, shown, dir+"/named")
+	w.refused(act("dial", "unix", encode(shown+"/s")))
+	w.ok(act("dial", "unix", encode(dir+"/named")))
+}
+
+func TestHarmlessCallsAndJavaHeap(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, nil)
+	w.ok(shell("chrt --batch 0 true"))
+	w.refused(shell("chrt --fifo 1 true"))
+	if got := w.ok(shell("echo $JAVA_TOOL_OPTIONS")); got != fmt.Sprintln("-XX:MaxRAM="+fmt.Sprint(w.call.Limits.Memory)) {
+		t.Errorf("Java's options: %s", got)
 	}
 }
 

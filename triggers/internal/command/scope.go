@@ -7,11 +7,12 @@ import (
 	"strings"
 )
 
-// scope is the part of the file system that one program sees. It is derived from names alone, so it
-// adds no precondition to the transaction.
+// scope is the part of the file system that one program sees.
 type scope struct {
 	all      bool
+	givens   givens
 	named    map[string]bool            // paths that are visible, with everything below them
+	selected map[string][]string        // by path: the named paths that add options or a page to it
 	patterns map[string][]string        // by directory: names that contain a counter, such as %03d
 	parents  map[string]bool            // directories of named paths; new names can be made in them
 	routes   map[string]map[string]bool // by directory: its entries on the way to a named path
@@ -41,7 +42,7 @@ func namedPaths(spec *Spec) (list []string) {
 func newScope(paths []string) *scope {
 	s := &scope{
 		named: map[string]bool{}, patterns: map[string][]string{}, parents: map[string]bool{},
-		routes: map[string]map[string]bool{},
+		selected: map[string][]string{}, routes: map[string]map[string]bool{},
 	}
 	for _, p := range paths {
 		s.add(p)
@@ -68,7 +69,10 @@ func scopeOf(spec *Spec, binds []bind, call Call) (*scope, error) {
 				"keep the file elsewhere, or pass it through Stdin", p, covering[i])
 		}
 	}
-	return newScope(paths), nil
+	s := newScope(paths)
+	var err error
+	s.givens, err = statGivens(call.Host, append(paths, spec.From...))
+	return s, err
 }
 
 func (s *scope) add(p string) {
@@ -79,7 +83,8 @@ func (s *scope) add(p string) {
 	dir, name := path.Dir(p), path.Base(p)
 	s.named[p], s.parents[dir] = true, true
 	if i := strings.LastIndexByte(name, '['); i > 0 && strings.HasSuffix(name, "]") {
-		s.named[path.Join(dir, name[:i])] = true // options or a page, as in x.jpg[Q=80] and x.pdf[0]
+		whole := path.Join(dir, name[:i]) // as in x.jpg[Q=80] and x.pdf[0]
+		s.selected[whole] = append(s.selected[whole], p)
 	}
 	if _, _, ok := cutCounter(name); ok && !slices.Contains(s.patterns[dir], name) {
 		s.patterns[dir] = append(s.patterns[dir], name)
@@ -93,23 +98,29 @@ func (s *scope) add(p string) {
 	}
 }
 
-// sees reports whether a name in dir is visible: it is named, or it is such a name followed by "-",
-// "." or "_" and anything.
-func (s *scope) sees(dir, name string) bool {
-	if !s.parents[dir] {
-		return false
-	}
-	for end := 1; end <= len(name); end++ {
-		if end < len(name) && !strings.Contains("-._", name[end:end+1]) {
+// sees reports whether a name in dir is named or implied.
+func (s *scope) sees(dir, name string) bool { return len(s.namers(dir, name)) > 0 }
+
+// namers returns the named paths that stand for a name in dir, or for its beginning up to a "-",
+// "." or "_".
+func (s *scope) namers(dir, name string) (list []string) {
+	for end := 1; s.parents[dir] && end <= len(name); end++ {
+		stem := name[:end]
+		if end < len(name) && !strings.Contains("-._", name[end:end+1]) || stem == "." || stem == ".." {
 			continue
 		}
-		stem := name[:end]
-		if s.named[path.Join(dir, stem)] && stem != "." && stem != ".." ||
-			slices.ContainsFunc(s.patterns[dir], func(pattern string) bool { return matches(pattern, stem) }) {
-			return true
+		p := path.Join(dir, stem)
+		if s.named[p] {
+			list = append(list, p)
+		}
+		list = append(list, s.selected[p]...)
+		for _, pattern := range s.patterns[dir] {
+			if matches(pattern, stem) {
+				list = append(list, path.Join(dir, pattern))
+			}
 		}
 	}
-	return false
+	return list
 }
 
 // leadsOn reports whether p is a directory on the way to a named path.

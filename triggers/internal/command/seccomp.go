@@ -59,6 +59,11 @@ var allowedCalls = []uint32{
 	unix.SYS_SCHED_GETSCHEDULER, unix.SYS_SCHED_GET_PRIORITY_MAX, unix.SYS_SCHED_GET_PRIORITY_MIN,
 	unix.SYS_GETPRIORITY, unix.SYS_SETPRIORITY, unix.SYS_GETCPU, unix.SYS_GETRLIMIT, unix.SYS_SETRLIMIT,
 	unix.SYS_PRLIMIT64, unix.SYS_GETRUSAGE, unix.SYS_SYSINFO, unix.SYS_UNAME, unix.SYS_GETRANDOM,
+	// Libraries take a failure of these for a bug, and abort. Without capabilities they can only lower
+	// a priority, and RLIMIT_MEMLOCK bounds the locks.
+	unix.SYS_SCHED_SETSCHEDULER, unix.SYS_SCHED_SETPARAM, unix.SYS_SCHED_GETATTR, unix.SYS_SCHED_SETATTR,
+	unix.SYS_SCHED_RR_GET_INTERVAL, unix.SYS_IOPRIO_GET, unix.SYS_MLOCK2, unix.SYS_MLOCKALL, unix.SYS_MUNLOCKALL,
+	unix.SYS_SETFSUID, unix.SYS_SETFSGID, unix.SYS_SETGROUPS, unix.SYS_SENDMMSG, unix.SYS_RECVMMSG,
 }
 
 // Offsets into struct seccomp_data.

@@ -17,7 +17,7 @@ import (
 
 // view serves a wake.Host to the kernel as the root directory of one sandbox. Its fields are
 // guarded by call.Lock. The function waits while its program runs, so the kernel may cache
-// everything for good, write back lazily and keep locks to itself.
+// everything for good, write back lazily and keep locks to itself; see claimer.
 type view struct {
 	fuse.RawFileSystem
 	call    Call // without a Host, the view has nothing but the sandbox's mount points
@@ -27,14 +27,15 @@ type view struct {
 	fail    func(error)
 	started time.Time
 
-	nodes    []*node // by node ID; the ops budget bounds their number
-	byIno    map[uint64]*node
-	listings map[uint64]*listing // by file handle
-	handles  uint64              // the last one given out
-	open     int                 // files that are open in the Host
-	writers  int                 // those among them that are open for writing
-	hidden   []string            // paths outside the scope that the program looked for
-	failed   bool                // every further change is refused
+	nodes     []*node // by node ID; the ops budget bounds their number
+	byIno     map[uint64]*node
+	listings  map[uint64]*listing // by file handle
+	handles   uint64              // the last one given out
+	open      int                 // files that are open in the Host
+	writers   int                 // those among them that are open for writing
+	hidden    []string            // paths outside the scope that the program looked for
+	concealed map[string]bool     // implied paths that it must not see; true if it may replace one
+	failed    bool                // every further change is refused
 }
 
 // node is a file or directory that the kernel knows.
@@ -45,6 +46,7 @@ type node struct {
 	children map[string]*node // those that the kernel knows
 
 	visible    bool   // it is in the scope, with all below it; otherwise it is on the way there
+	implied    bool   // no argument names it or a directory above it; see implied.go
 	missing    bool   // a directory on the way that the Host may not have yet
 	mountPoint bool   // it belongs to the sandbox, not to the Host
 	target     string // of a symbolic link that belongs to the sandbox
@@ -52,7 +54,7 @@ type node struct {
 	file    wake.HostFile // shared by all descriptors
 	flag    wake.OpenFlag
 	opens   int
-	created bool        // by this program
+	created bool        // by this program; not set for a directory on the way
 	written bool        // its content has changed
 	pending wake.Change // applied at the last close, since a file made read-only may still be written
 }
@@ -69,6 +71,7 @@ func newView(call Call, s *scope, from []string, owner uint32, binds []bind, fai
 		RawFileSystem: fuse.NewDefaultRawFileSystem(), call: call, scope: s, from: from,
 		owner: fuse.Owner{Uid: owner, Gid: owner}, fail: fail, started: time.Now(),
 		nodes: []*node{nil}, byIno: map[uint64]*node{}, listings: map[uint64]*listing{},
+		concealed: map[string]bool{},
 	}
 	v.add(nil, "", v.emptyDir()).visible = s.all
 	for _, dir := range ownDirs {
@@ -168,7 +171,8 @@ func (v *view) find(dir *node, name string) (*node, error) {
 		return n, nil
 	}
 	p := dir.below(name)
-	visible := dir.visible || v.scope.sees(dir.path(), name)
+	namers := v.scope.namers(dir.path(), name)
+	visible := dir.visible || len(namers) > 0
 	if p == "" || !visible && !v.scope.leadsOn(p) {
 		v.noteHidden(p)
 		return nil, nil
@@ -179,6 +183,14 @@ func (v *view) find(dir *node, name string) (*node, error) {
 	// The kernel follows symbolic links, so they lead only to what is visible anyway.
 	a, err := v.call.Host.Stat(p, false)
 	missing := errors.Is(err, fs.ErrNotExist)
+	implied := visible && !v.scope.named[p] && (!dir.visible || dir.implied)
+	if implied && err == nil {
+		visible, err = v.reveals(p, &a, namers)
+		if err == nil && !visible && !v.scope.leadsOn(p) {
+			v.conceal(p, namers)
+			return nil, nil
+		}
+	}
 	switch {
 	case missing && v.scope.leadsOn(p):
 		a = v.emptyDir()
@@ -189,6 +201,7 @@ func (v *view) find(dir *node, name string) (*node, error) {
 	}
 	n := v.add(dir, name, a)
 	n.visible, n.missing = n.visible || visible, missing
+	n.implied = implied
 	return n, nil
 }
 

@@ -141,6 +141,63 @@ func TestFrom(t *testing.T) {
 	}
 }
 
+func TestFromCoversFoldersAndLinks(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, map[string]string{"/in/a": "secret"})
+	if err := errors.Join(w.Chown("/in/a", 7, 8), w.Chmod("/in/a", 0o640)); err != nil {
+		t.Fatal(err)
+	}
+	spec := shell(`mkdir -p "$1/sub"; cd "$1/sub"; echo > f; ln f hard; ln -s f soft`, "/shared/a")
+	spec.From = []string{"/in/a"}
+	w.ok(spec)
+	for name, want := range map[string]string{
+		"/shared": "1000 drwxr-xr-x", "/shared/a": "7 drwxr-x---", "/shared/a/sub": "7 drwxr-x---",
+		"/shared/a/sub/hard": "7 -rw-r-----", "/shared/a/sub/soft": "7 Lrwxrwxrwx",
+	} {
+		info, err := w.Lstat(name)
+		if got := fmt.Sprint(info.UID(), info.Mode()); err != nil || got != want {
+			t.Errorf("%s: %s, %v; want %s", name, got, err, want)
+		}
+	}
+}
+
+// Whatever a user calls an upload, its name and that of its result show nothing that the user
+// cannot read.
+func TestNameImpliesNoPrivateFile(t *testing.T) {
+	t.Parallel()
+	const ada, bob = 1001, 1002
+	w := newWorld(t, nil)
+	put := func(name string, uid uint32, mode fs.FileMode) {
+		if err := errors.Join(w.WriteFile(name, []byte(name)), w.Chown(name, uid, uid), w.Chmod(name, mode)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range []string{"/in/pay1.png", "/in/pay1_files/key", "/out/pay1.txt", "/db/x-wal"} {
+		put(name, bob, 0o600)
+	}
+	put("/in/pay1.public", bob, 0o644)
+	put("/in/pay1.own", ada, 0o600)
+	put("/closed/pay1.txt", 0, 0o644)
+	put("/db/x", 0, 0o600)
+	put("/db/x-journal", 0, 0o600)
+	if err := w.Chmod("/closed", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for _, upload := range []string{"/in/pay%d.png", "/in/pay1.png[0]", "/in/pay1", "/in/pay%d"} {
+		put(upload, ada, 0o644)
+		for _, file := range []string{"/in/pay1.png", "/in/pay1_files/key", "/out/pay1.txt", "/closed/pay1.txt"} {
+			w.refused(shell("cat "+file, upload, "/out/pay1", "/closed/pay1"))
+		}
+	}
+	w.ok(shell("cat /in/pay1.public /in/pay1.own /db/x-journal", "/in/pay1", "/db/x"))
+	w.ok(shell(`cat "$2"`, "/in/pay1", "/in/pay1.png"))
+	w.refused(shell("echo > /db/x-wal", "/in/pay1", "/db/x"))
+	w.ok(shell("echo new >> /out/pay1.txt", "/in/pay1", "/out/pay1"))
+	if got := w.Read("/out/pay1.txt"); got != "new\n" {
+		t.Errorf("the replaced result: %q", got)
+	}
+}
+
 // faultyHost has files that cannot be read, or not be closed.
 type faultyHost struct {
 	wake.Host

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -53,7 +54,11 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 		flag = readWrite
 	}
 	if n.flag&flag != flag {
-		if err := v.reopen(n, flag); err != nil {
+		err := v.reopen(n, flag)
+		if errors.Is(err, fs.ErrPermission) && in.Flags&unix.O_ACCMODE == unix.O_WRONLY {
+			err = v.reopen(n, wake.OpenWrite) // enough to overwrite a file that it may not read
+		}
+		if err != nil {
 			return v.status(err)
 		}
 	}
@@ -79,8 +84,16 @@ func (v *view) reopen(n *node, flag wake.OpenFlag) error {
 	}
 	v.detach(n)
 	v.attach(n, f, flag)
+	if f, ok := f.(claimer); ok && flag&wake.OpenWrite != 0 && !n.created {
+		return v.abort(f.Claim())
+	}
 	return nil
 }
+
+// claimer is an optional interface of a wake.HostFile. The locks of a program do not leave its
+// sandbox, so Claim stands in for them: it fails if others have the file locked, and keeps the call
+// from committing while they do.
+type claimer interface{ Claim() error }
 
 func (v *view) attach(n *node, f wake.HostFile, flag wake.OpenFlag) {
 	n.file, n.flag = f, flag
@@ -257,10 +270,35 @@ func (v *view) finish() {
 			continue
 		}
 		v.lost(n, "change", v.applyPending(n))
-		if len(v.from) > 0 && n.written && n.path() != "" {
-			if err := v.context().Inherit(n.path(), v.from...); err != nil {
+		if len(v.from) > 0 && (n.written || n.created) && n.path() != "" {
+			if err := v.inherit(n); err != nil {
 				_ = v.abort(fmt.Errorf("give %s the permissions of its sources: %w", n.path(), err))
 			}
 		}
 	}
+}
+
+// linkOwner is an optional interface of a wake.Host.
+type linkOwner interface {
+	Lchown(path string, uid, gid uint32) error
+}
+
+// inherit gives a result the owner and permissions of its sources. A symbolic link gets the owner
+// of the first: functions follow a link of root's anywhere, and whoever owns its directory can move
+// it.
+func (v *view) inherit(n *node) error {
+	if n.attr.Mode&fs.ModeSymlink == 0 {
+		return v.context().Inherit(n.path(), v.from...)
+	}
+	host, ok := v.call.Host.(linkOwner)
+	i := slices.IndexFunc(v.from, v.scope.givens.exists)
+	if !ok || i < 0 {
+		return nil
+	}
+	source := v.scope.givens.attrs[v.from[i]]
+	err := host.Lchown(n.path(), source.UID, source.GID)
+	if errors.Is(err, fs.ErrPermission) { // only root can give it away
+		return nil
+	}
+	return err
 }

@@ -49,6 +49,9 @@ func (v *view) mayName(dir *node, name string) (string, error) {
 	if old := dir.children[name]; old != nil {
 		return p, old.mayChange()
 	}
+	if err := v.makeWay(p); err != nil {
+		return "", err
+	}
 	if !dir.visible && !v.scope.sees(dir.path(), name) {
 		// It must not replace what it does not see.
 		if _, err := v.call.Host.Stat(p, false); err == nil {
@@ -91,6 +94,7 @@ func (v *view) newName(dir uint64, name string, out *fuse.EntryOut, create func(
 	}
 	n := v.add(v.nodes[dir], name, a)
 	n.visible, n.attr.Nlink = true, a.Nlink
+	n.created = n.created || !a.Mode.IsRegular() // a new name of a file is a hard link
 	v.fillEntry(n, out)
 	return fuse.OK
 }
@@ -113,7 +117,14 @@ func (v *view) Link(_ <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.E
 	if old.mayChange() != nil || !old.attr.Mode.IsRegular() || old.path() == "" {
 		return fuse.EPERM
 	}
-	return v.newName(in.NodeId, name, out, func(p string) error { return v.call.Host.Link(old.path(), p) })
+	return v.newName(in.NodeId, name, out, func(p string) error {
+		if old.created && len(v.from) > 0 { // a file with several names cannot change its owner
+			if err := v.inherit(old); err != nil {
+				return err
+			}
+		}
+		return v.call.Host.Link(old.path(), p)
+	})
 }
 
 // Readlink refuses a link that the Host would not follow, because the kernel is about to.

@@ -1,0 +1,118 @@
+package command
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
+)
+
+// This file closes the ways to the machine that a read-only mount leaves open: the files of /proc
+// that are not about the sandbox, and the sockets and named pipes below a --run-path.
+
+// openProc lists the entries of /proc that programs keep, besides those of their processes.
+// Libraries size their pools and caches by them.
+var openProc = []string{
+	"self", "thread-self", "mounts", "net", "sys", "cpuinfo", "meminfo", "stat", "loadavg", "uptime", "filesystems",
+}
+
+// openSettings lists the files that programs have in /proc/sys.
+var openSettings = []string{
+	"kernel/random/uuid", "kernel/osrelease", "kernel/ostype", "kernel/pid_max", "kernel/threads-max",
+	"kernel/ngroups_max", "kernel/cap_last_cap", "vm/overcommit_memory", "vm/max_map_count", "vm/mmap_min_addr",
+}
+
+// An empty file and directory that nobody may open, while the root is being built.
+const (
+	closedFile = newRoot + "/dev/.file"
+	closedDir  = newRoot + "/dev/.dir"
+)
+
+// closeMachine runs when all is mounted, and /dev is still writable.
+func (b *rootBuilder) closeMachine(binds []bind) {
+	b.do("create the masks", func() error {
+		return errors.Join(unix.Mknod(closedFile, unix.S_IFREG, 0), os.Mkdir(closedDir, 0))
+	})
+	b.do("mask /proc", maskProc)
+	b.replaceSettings()
+	for _, m := range binds {
+		if m.Extra && !m.File {
+			b.do("close the sockets in "+m.Path, func() error { return closeSockets(newRoot + m.Path) })
+		}
+	}
+	b.do("remove the masks", func() error { return errors.Join(os.Remove(closedFile), os.Remove(closedDir)) })
+}
+
+// mask covers a directory entry with one that cannot be opened.
+func mask(at string, e fs.DirEntry) error {
+	with := closedFile
+	if e.IsDir() {
+		with = closedDir
+	}
+	return unix.Mount(with, at, "", unix.MS_BIND, "")
+}
+
+func maskProc() error {
+	entries, err := os.ReadDir(newRoot + "/proc")
+	for _, e := range entries {
+		_, notProcess := strconv.Atoi(e.Name())
+		if notProcess != nil && e.Type() != fs.ModeSymlink && !slices.Contains(openProc, e.Name()) {
+			err = errors.Join(err, mask(newRoot+"/proc/"+e.Name(), e))
+		}
+	}
+	return err
+}
+
+// replaceSettings covers /proc/sys with a directory that has only openSettings.
+func (b *rootBuilder) replaceSettings() {
+	var kept []string
+	for _, name := range openSettings {
+		at := "/proc/sys/" + name
+		if unix.Access(newRoot+at, unix.F_OK) == nil {
+			b.detachFrom(newRoot+at, at, unix.MOUNT_ATTR_NODEV|unix.MOUNT_ATTR_NOEXEC)
+			kept = append(kept, at)
+		}
+	}
+	b.mount("/proc/sys", "tmpfs", unix.MS_NOEXEC, "size=1m,mode=755")
+	for _, at := range kept {
+		b.attach(bind{Path: at, File: true})
+	}
+	b.mount("/proc/sys", "", remountReadOnly, "")
+}
+
+// closeSockets cuts the sockets and named pipes below a directory off from their other ends. An
+// overlay does that, also for those that appear later, because it has inodes of its own. It would
+// hide the mounts below, though, and not every kernel and file system allows one. Then those that
+// exist now are masked.
+func closeSockets(dir string) error {
+	mounts, err := procfs.GetMounts()
+	if err != nil {
+		return err
+	}
+	// The list escapes these characters, and the options of the mount give them a meaning.
+	plain := !strings.ContainsAny(dir, " \t\n\\:,")
+	below := func(m *procfs.MountInfo) bool { return strings.HasPrefix(m.MountPoint, dir+"/") }
+	if plain && !slices.ContainsFunc(mounts, below) {
+		const flags = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV
+		if unix.Mount("overlay", dir, "overlay", flags, "lowerdir="+dir+":"+closedDir) == nil {
+			return nil
+		}
+	}
+	return filepath.WalkDir(dir, func(at string, e fs.DirEntry, err error) error {
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			return nil
+		case errors.Is(err, fs.ErrPermission): // it may have a socket that the program can reach by name
+			return mask(at, e)
+		case err == nil && e.Type()&(fs.ModeSocket|fs.ModeNamedPipe) != 0:
+			return mask(at, e)
+		}
+		return err
+	})
+}
