@@ -83,7 +83,8 @@ func (m *Mount) SetXAttr(_ <-chan struct{}, in *gofuse.SetXAttrIn, name string, 
 	if in.Flags&unix.XATTR_REPLACE != 0 {
 		op.Flags |= fs.XattrReplace
 	}
-	if in.SetXAttrFlags&gofuse.SETXATTR_ACL_KILL_SGID != 0 {
+	// The kernel sends the flag with a default ACL too, which leaves the mode alone.
+	if in.SetXAttrFlags&gofuse.SETXATTR_ACL_KILL_SGID != 0 && name == acl.Access {
 		op.Flags |= fs.XattrKillGID
 	}
 	return m.status("setxattr", in.NodeId, m.c.SetXattr(r.ctx, cred(&in.InHeader), op))
