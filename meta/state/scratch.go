@@ -39,11 +39,8 @@ func (t *txn) worthRecording(n *inode) (bool, error) {
 	if !n.was.named || t.isScratch(n) {
 		return false, nil
 	}
-	if !n.dropped && n.Pinned != 0 { // a file that is rewritten all the time
-		p, ok, err := getPin(t.v, n.Ino, n.Pinned)
-		if err != nil || ok && t.isRecent(p.time) {
-			return false, err
-		}
+	if busy, err := t.isRewrittenAgain(n); busy || err != nil {
+		return false, err
 	}
 	excluded, err := t.inExcludedFolder(n)
 	if err != nil || excluded {
@@ -57,6 +54,21 @@ func (t *txn) worthRecording(n *inode) (bool, error) {
 	}
 	n.heldBy = noHold
 	return true, nil
+}
+
+// isRewrittenAgain reports whether the Tx empties a file that the same process has just emptied,
+// as some do all the time.
+func (t *txn) isRewrittenAgain(n *inode) (bool, error) {
+	if n.dropped || n.Pinned == 0 {
+		return false, nil
+	}
+	p, held, err := getPin(t.v, n.Ino, n.Pinned)
+	recent := held && t.isRecent(p.time)
+	if err != nil || !recent || !t.upgraded() {
+		return recent, err
+	}
+	last, err := getHold(t.v, p.hold)
+	return last.Actor != 0 && last.Actor == t.actor() && len(last.Steps) == 0, err
 }
 
 // inExcludedFolder reports whether a directory above the inode had the flag fs.NoDump.

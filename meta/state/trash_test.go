@@ -48,6 +48,20 @@ func TestOnlyScratchFilesSkipTheTrash(t *testing.T) {
 	}
 }
 
+// TestRewritesAreKeptOncePerProcess empties a file again and again.
+func TestRewritesAreKeptOncePerProcess(t *testing.T) {
+	w := newUpgradedWorld(t)
+	f := w.file(fs.RootIno, "f")
+	for _, process := range []uint32{7, 7, 7, 8, 9} {
+		w.cred.Process = process
+		w.do(inlineCommit(f, 0, "abc"))
+		w.do(&fs.SetAttr{Ino: f, Set: fs.SetSize})
+	}
+	if n := w.history().Records; n != 3 {
+		t.Errorf("%d versions are kept", n)
+	}
+}
+
 // TestTrashListsEveryVersion deletes and empties files whose names collide with numbered ones. In
 // pages of any size, the trash must list each version once, in order, with its time of deletion.
 func TestTrashListsEveryVersion(t *testing.T) {
