@@ -85,7 +85,7 @@ func (l *Log) drop(s *segment) error {
 		return err
 	}
 	var err error
-	if len(l.spares) < l.o.Spares && s.zeroed <= l.o.Segment+l.o.Prepare {
+	if s.number >= l.retired && len(l.spares) < l.o.Spares && s.zeroed <= l.o.Segment+l.o.Prepare {
 		spare := s.name + spareSuffix
 		if err = l.fsys.Rename(s.name, spare); err == nil {
 			l.spares = append(l.spares, spare)
@@ -100,6 +100,10 @@ func (l *Log) drop(s *segment) error {
 func (l *Log) DropSpares() error {
 	l.write.Lock()
 	defer l.write.Unlock()
+	return l.dropSparesLocked()
+}
+
+func (l *Log) dropSparesLocked() error {
 	for len(l.spares) > 0 {
 		n := len(l.spares) - 1
 		if err := l.fsys.Remove(l.spares[n]); err != nil {

@@ -45,6 +45,8 @@ type Log struct {
 	write  sync.Mutex
 	spares []string // guarded by write
 	buf    []byte   // guarded by write
+	// guarded by write: segments with lower numbers are neither appended to nor recycled
+	retired uint64
 
 	syncing sync.Mutex // serializes fsyncs of entries
 
@@ -375,7 +377,7 @@ func (l *Log) segmentFor(first uint64, size int64) (*segment, error) {
 	}
 	number := l.next
 	l.mu.RUnlock()
-	if s != nil && len(s.offsets) > 0 && s.end+size <= l.o.Segment {
+	if s != nil && s.number >= l.retired && len(s.offsets) > 0 && s.end+size <= l.o.Segment {
 		return s, nil
 	}
 	if err := l.Sync(); err != nil { // a later segment must not become durable before this one

@@ -57,6 +57,13 @@ type (
 		// Found, for "history.forgettable", has a path for each of the first 10,000 files.
 		Found []string `json:"found,omitempty"`
 	}
+	// Erased is the response to "history.erase".
+	Erased struct {
+		Nodes   int `json:"nodes"`
+		Stripes int `json:"stripes_rewritten"`
+		// Open is how many deleted files were not erased, because programs have them open.
+		Open int `json:"open_files"`
+	}
 	// SnapshotRequest is the request of "snapshot.create" and "snapshot.delete". The name need not
 	// be UTF-8.
 	SnapshotRequest struct {

@@ -79,3 +79,33 @@ func (f *forgetCommand) confirm(cmd *cobra.Command, q admin.ForgetRequest) error
 	return askYes(cmd.ErrOrStderr(), fmt.Sprintf("Remove %s at %s from all snapshots and the trash, for good?",
 		what, readable(string(q.Path))))
 }
+
+func newErase(asJSON *bool) *cobra.Command {
+	return &cobra.Command{
+		Use: "erase", Short: "Remove what is deleted and forgotten from the disks and logs of all nodes",
+		Long: `Remove from the disks and logs of all nodes the content that no file, snapshot or trash has any more.
+Run it after "wakefs history forget". Files stay in use meanwhile. All nodes must be running.
+
+It rewrites the metadata, and all data that is stored next to deleted data, which can take long.
+Backups of the metadata that were made before it no longer restore all files.`,
+		Example: "  rm mnt/app/password.txt && wakefs history forget mnt/app/password.txt && wakefs history erase",
+		Args:    args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			r, err := call[admin.Erased](cmd.Context(), "history.erase", nil)
+			if err != nil {
+				return err
+			}
+			if *asJSON {
+				err = printJSON(cmd.OutOrStdout(), r)
+			} else {
+				fmt.Fprintf(cmd.OutOrStdout(), "erased deleted content on %s, and rewrote %s\n",
+					plural(r.Nodes, "node", "nodes"), plural(r.Stripes, "stripe", "stripes"))
+			}
+			if err == nil && r.Open > 0 {
+				err = fmt.Errorf("%s still open, and not erased; find the programs with `lsof +L1`, end them, and repeat this",
+					plural(r.Open, "deleted file is", "deleted files are"))
+			}
+			return err
+		},
+	}
+}

@@ -126,7 +126,7 @@ and upgraded, and release 10a41b0 can never serve the file system again.`,
 		Use: "off", Short: "Delete all automatic history and keep no more; named snapshots stay",
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return show(cmd, "history.set", admin.HistoryRequest{}) },
-	}, newForget(&asJSON))
+	}, newForget(&asJSON), newErase(&asJSON))
 	return cmd
 }
 

@@ -36,6 +36,7 @@ type Server struct {
 	forward  forwarder
 	assessor assessor
 	disks    diskHandlers
+	erase    eraseHandlers
 	fsck     fsckHandlers
 	history  historyHandlers
 	logs     logHandlers
@@ -98,6 +99,7 @@ func (s *Server) calls() map[string]call {
 		wire.Admission:    jsonCall(s.tokens.admit),
 		"status":          jsonCall(s.status.status),
 		censusCall:        jsonCall(s.assessor.ownCensus),
+		eraseCall:         jsonCall(s.erase.eraseHere),
 		"s3.key.add":      jsonCall(s.s3.keyAdd),
 		"s3.key.list":     jsonCall(s.s3.keyList),
 		"s3.key.remove":   jsonCall(s.s3.keyRemove),
@@ -114,12 +116,12 @@ func (s *Server) calls() map[string]call {
 		functions.RunCall: s.peer.runFunction,
 	}
 	for name, f := range map[string]call{ // served by the leader
-		mountList:        jsonCall(s.mounts.mounts),
-		"explain":        jsonCall(s.nodes.explain),
-		"history":        jsonCall(s.history.show),
-		"history.set":    jsonCall(s.history.set),
-		"history.forget": jsonCall(s.history.forget),
-
+		mountList:             jsonCall(s.mounts.mounts),
+		"explain":             jsonCall(s.nodes.explain),
+		"history":             jsonCall(s.history.show),
+		"history.set":         jsonCall(s.history.set),
+		"history.forget":      jsonCall(s.history.forget),
+		"history.erase":       jsonCall(s.erase.erase),
 		"history.forgettable": jsonCall(s.history.forgettable),
 		"snapshot.create":     jsonCall(s.history.snapshotCreate),
 		"snapshot.list":       jsonCall(s.history.snapshotList),

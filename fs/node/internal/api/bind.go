@@ -59,6 +59,9 @@ func (s *Server) Bind(p Parts) {
 	s.forward = forwarder{router: p.Router, peers: p.Peers, isLeader: p.Meta.Leads, dispatching: p.Functions.Leading}
 	s.disks.bind(s, p)
 	s.assessor = assessor{session: p.Session, meta: p.Meta, peers: p.Peers, leader: p.Router.Leader, moving: new(RepairETA)}
+	s.erase = eraseHandlers{
+		meta: p.Meta, session: p.Session, janitor: p.Janitor, disks: p.Servers.Local, peers: p.Peers, reporter: &s.reporter,
+	}
 	s.fsck = fsckHandlers{session: p.Session, meta: p.Meta, servers: p.Servers, janitor: p.Janitor, scrubber: p.Scrubber}
 	s.history = historyHandlers{meta: p.Meta, session: p.Session, reporter: &s.reporter}
 	s.logs = logHandlers{session: p.Session, output: p.Output, router: p.Router, peers: p.Peers, log: p.Log}
