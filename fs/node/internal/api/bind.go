@@ -88,7 +88,7 @@ func (s *Server) Bind(p Parts) {
 	s.triggers = triggerHandlers{
 		session: p.Session, files: p.Files, output: p.Output, logs: &s.logs,
 		dispatcher: p.Functions.Dispatcher, deployer: p.Functions.Deployer, clock: p.Clock,
-		activity: new(activity.Record),
+		activity: new(activity.Record), held: p.Meta.HeldPaths,
 	}
 	p.Output.Observe(s.triggers.activity.Add)
 	s.web = webHandlers{console: p.Console}

@@ -145,10 +145,11 @@ func (h *triggerHandlers) triggerWait(ctx context.Context, q admin.WaitRequest) 
 	ctx, cancel := context.WithTimeout(ctx, q.Timeout)
 	defer cancel()
 	var busy string
+	closing := closingFiles{}
 	for idle := 0; idle < 2; {
 		var now string
 		// keep the previous result if the timeout interrupted this poll
-		if now, err = h.busyWith(ctx, q.Trigger); err == nil || busy == "" {
+		if now, err = h.busyWith(ctx, q.Trigger, closing); err == nil || busy == "" {
 			busy = now
 		}
 		if err == nil {
@@ -170,7 +171,7 @@ func (h *triggerHandlers) triggerWait(ctx context.Context, q admin.WaitRequest) 
 }
 
 // busyWith describes the remaining work, or returns "" if there is none.
-func (h *triggerHandlers) busyWith(ctx context.Context, name string) (string, error) {
+func (h *triggerHandlers) busyWith(ctx context.Context, name string, closing closingFiles) (string, error) {
 	if err := h.deployer().Settled(ctx); err != nil {
 		return "scripts in " + triggers.Dir, err
 	}
@@ -179,13 +180,24 @@ func (h *triggerHandlers) busyWith(ctx context.Context, name string) (string, er
 			return "", err
 		}
 	}
+	held, err := h.held() // first, because a release turns one of these into an event
+	if err != nil {
+		return "", err
+	}
 	list, err := h.session.Triggers(ctx)
 	if err != nil {
 		return "", err
 	}
 	var busy []string
 	for i := range list {
-		if t := &list[i]; (name == "" || t.Name == name) && !t.Disabled && t.Version != "" && t.Stats.Backlog > 0 {
+		t := &list[i]
+		if name != "" && t.Name != name || t.Disabled || t.Version == "" {
+			continue
+		}
+		if p := closing.awaited(t, held); p != "" {
+			busy = append(busy, fmt.Sprintf("%q is being closed for %s", p, t.Name))
+		}
+		if t.Stats.Backlog > 0 {
 			what := fmt.Sprintf("%d events of %s", t.Stats.Backlog, t.Name)
 			if why := h.dispatcher().Unrunnable(t.Name); why != "" {
 				what += " (" + why + ")"

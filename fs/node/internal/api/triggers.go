@@ -26,6 +26,7 @@ type triggerHandlers struct {
 	activity   *activity.Record
 	dispatcher func() *triggers.Dispatcher
 	deployer   func() *triggers.Deployer
+	held       func() ([]string, error) // see meta.Node.HeldPaths
 	clock      func() int64
 }
 

@@ -1,0 +1,58 @@
+package api
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta"
+)
+
+// A file is awaited from its close until its release, but not for good.
+func TestClosedFileIsAwaited(t *testing.T) {
+	n, err := meta.Memory(meta.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	session, err := n.OpenSession(t.Context(), "mount")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer session.Close(context.Background())
+	ino, _, err := session.Alloc(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	heldAfter := func(ops ...fs.Op) []string {
+		if _, err := session.Propose(t.Context(), &fs.Tx{Ops: ops}, fs.Accepted); err != nil {
+			t.Fatal(err)
+		}
+		held, err := n.HeldPaths()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return held
+	}
+	closed := heldAfter(&fs.Create{Parent: fs.RootIno, Name: "a.csv", Ino: ino, Mode: fs.ModeRegular},
+		&fs.Commit{Ino: ino, Held: true})
+	released := heldAfter(&fs.Commit{Ino: ino, Held: true, Close: true})
+	on := func(glob string) *fs.Trigger {
+		return &fs.Trigger{On: []fs.Match{{Events: fs.EventArrive, Globs: []string{glob}}}}
+	}
+	synctest.Test(t, func(t *testing.T) {
+		c := closingFiles{}
+		want := func(when string, f *fs.Trigger, held []string, path string) {
+			if got := c.awaited(f, held); got != path {
+				t.Errorf("%s: %q is awaited, want %q", when, got, path)
+			}
+		}
+		want("closed", on("/*.csv"), closed, "/a.csv")
+		want("by another function", on("/*.jpg"), closed, "")
+		want("released", on("/*.csv"), released, "")
+		time.Sleep(releaseGrace)
+		want("still open", on("/*.csv"), closed, "")
+	})
+}

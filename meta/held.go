@@ -1,0 +1,13 @@
+package meta
+
+import (
+	"github.com/wakefs/wakefs/meta/internal/pending"
+	"github.com/wakefs/wakefs/meta/state"
+)
+
+// HeldPaths returns the files whose arrival is still to come, because their writer has closed but
+// not yet released them. It includes what has only been accepted. Errors: KindNotLeader.
+func (n *Node) HeldPaths() ([]string, error) {
+	paths, _, err := readPending(n, func() *pending.View { return n.mu.pending.View(n.store, 0) }, state.HeldPaths)
+	return paths, checkStoreError(n, err)
+}
