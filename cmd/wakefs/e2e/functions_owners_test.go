@@ -87,6 +87,17 @@ func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile("/shared/"
 	if out := n.ok("trigger", "show", "ada.g"); !strings.Contains(out, "that user owns /triggers/ada") {
 		t.Errorf("root's script in a user's folder:\n%s", out)
 	}
+	// The console tries a draft as the owner of its file.
+	n.write("roots-folder/file", "")
+	node := admin.Dial(admin.Socket(n.data))
+	defer node.Close()
+	draft := strings.Replace(text(1), "/shared/", "/roots-folder/", 1)
+	tried, err := admin.Call[admin.Tried](t.Context(), node, "trigger.try", admin.TryRequest{
+		Trigger: "ada.g", Files: map[string]string{"ada.g.go": draft}, Call: true, Path: []byte("/go/now"),
+	})
+	if err != nil || tried.Call == nil || !strings.Contains(tried.Call.Error, "permission denied") {
+		t.Errorf("a trial of root's script in a user's folder: %+v, %v", tried, err)
+	}
 	must(os.Chmod(n.path("triggers/f.go"), 0o666))
 	runsAs("f", 0)
 	changed := func(r admin.Problem) bool {
