@@ -28,8 +28,8 @@ func (n *Node) submit(ctx context.Context, svc *service, tx *fs.Tx, urgent bool)
 }
 
 func (h raftHost) CompactStep(ctx context.Context, from []byte, limit uint64) ([]byte, error) {
-	h.n.restoring.Lock()
-	defer h.n.restoring.Unlock()
+	h.n.restoring.RLock()
+	defer h.n.restoring.RUnlock()
 	if s, ok := h.n.store.(*statestore.Pebble); ok {
 		return s.CompactStep(ctx, from, limit)
 	}

@@ -47,8 +47,8 @@ type Node struct {
 		serving bool // this node is the leader, and the store with pending is the whole state
 	}
 
-	// restoring is held while the store is replaced, checkpointed or compacted.
-	restoring sync.Mutex
+	// restoring is held while the store is replaced, and shared by checkpoints and compactions.
+	restoring sync.RWMutex
 	// exporting is held while a checkpoint is saved as a copy or a backup.
 	exporting sync.Mutex
 	// repairing is held by Check.

@@ -36,8 +36,8 @@ func (h raftHost) Checkpoint(dir string) (uint64, error) {
 // checkpoint hard-links the store's files into a directory. They hold at least the entries up to
 // the returned index.
 func (n *Node) checkpoint(dir string) (index uint64, err error) {
-	n.restoring.Lock() // a restore may replace the store at any time
-	defer n.restoring.Unlock()
+	n.restoring.RLock() // a restore may replace the store at any time
+	defer n.restoring.RUnlock()
 	p, ok := n.store.(*statestore.Pebble)
 	if !ok {
 		return 0, errors.New("the store has no checkpoints")

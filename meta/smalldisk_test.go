@@ -18,10 +18,16 @@ import (
 // them six times. The log, old tables and raft snapshots must make way.
 func TestSmallDiskTakesOverwrites(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, overwriteSmallDisk)
+	testkit.Simulate(t, func(t *testing.T) { overwriteSmallDisk(t, time.Millisecond) })
 }
 
-func overwriteSmallDisk(t *testing.T) {
+// TestSmallDiskTakesABurst does the same without a pause for the background work.
+func TestSmallDiskTakesABurst(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) { overwriteSmallDisk(t, 0) })
+}
+
+func overwriteSmallDisk(t *testing.T, pause time.Duration) {
 	const size, files = 16_000, smallDisk / 4 / 16_000
 	mem := disk.NewMem()
 	mem.SetCapacity(smallDisk)
@@ -38,7 +44,7 @@ func overwriteSmallDisk(t *testing.T) {
 	}
 	random := rand.NewChaCha8([32]byte{})
 	for i := range 6 * files {
-		time.Sleep(time.Millisecond) // background work keeps up, however fast the machine is
+		time.Sleep(pause)
 		data := make([]byte, size)
 		_, _ = random.Read(data) // never fails
 		op := &fs.Commit{Ino: inos[i%files], Extents: []fs.Extent{{Len: size, Inline: data}}}

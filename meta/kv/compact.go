@@ -2,6 +2,7 @@ package kv
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 
@@ -26,7 +27,8 @@ func (p *Pebble) compact(ctx context.Context, lo, hi []byte) error {
 
 // CompactStep is a part of Compact that needs less free space. It rewrites about limit bytes of
 // tables, or one table and those that overlap it, from the key from on. It returns where the next
-// step begins, or nil after the last. The first step begins at nil. It does not flush.
+// step begins, or nil after the last. The first step begins at nil. It does not flush, and fails
+// with ENOSPC if a compaction runs out of room. Calls must not be concurrent.
 func (p *Pebble) CompactStep(ctx context.Context, from []byte, limit uint64) (next []byte, err error) {
 	levels, err := p.db.SSTables()
 	if err != nil {
@@ -51,8 +53,12 @@ func (p *Pebble) CompactStep(ctx context.Context, from []byte, limit uint64) (ne
 		size += tables[n].Size
 	}
 	next = append(bytes.Clone(tables[n-1].Largest.UserKey), 0)
+	// Pebble retries a compaction that has no room, and this one would wait behind it for ever.
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	p.abortStep.Store(&abort)
 	if err := p.compact(ctx, from, next); err != nil {
-		return nil, err
+		return nil, cmp.Or(context.Cause(ctx), err)
 	}
 	return next, nil
 }

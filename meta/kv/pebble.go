@@ -3,6 +3,7 @@ package kv
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -43,8 +44,8 @@ type Options struct {
 	// Cold lists the one-byte prefixes whose values are rarely read soon after they are written. They
 	// bypass the cache of values, from which they would evict the others.
 	Cold []byte
-	// Eager compacts after every flush. That writes more, but old values take less space, which
-	// would otherwise be up to twice that of the live ones.
+	// Eager compacts after every flush, and makes commits wait for that. It writes more, but old
+	// values take less space, which would otherwise be up to twice that of the live ones.
 	Eager bool
 }
 
@@ -54,30 +55,40 @@ type Options struct {
 //
 // As a Reader, each call sees the latest commit. Use a Snapshot for several consistent reads.
 type Pebble struct {
-	db     *pebble.DB
-	log    *logger
-	values *cache // nil if disabled
-	cold   []byte // prefixes that it leaves out
-	marks  map[byte]*highWater
-	seq    seqDetector // for the Rising prefixes
+	db      *pebble.DB
+	log     *logger
+	backlog *backlog
+	values  *cache // nil if disabled
+	cold    []byte // prefixes that it leaves out
+	marks   map[byte]*highWater
+	seq     seqDetector // for the Rising prefixes
+
+	abortStep atomic.Pointer[context.CancelCauseFunc] // of the last CompactStep
 }
+
+// maxMemTables is how many memtables may wait for a flush before commits stall.
+const maxMemTables = 3
 
 // OpenPebble opens or creates the database in dir. All errors wrap ErrIO, including the one for a
 // database that another process has open.
 func OpenPebble(dir string, o Options) (*Pebble, error) {
 	cache := pebble.NewCache(pick(o.BlockCache, 64<<20))
 	defer cache.Unref()
-	log := &logger{onError: o.OnError}
+	backlog := &backlog{changed: make(chan struct{}, 1)}
+	log := &logger{onError: o.OnError, backlog: backlog}
+	memTable := uint64(pick(o.MemTable, 8<<20))
 	if o.OnError != nil {
 		o.FS = manifestFS{cmp.Or(o.FS, vfs.Default), log, dir}
+		o.FS = headroomFS{o.FS, log, dir, maxMemTables * memTable}
 	}
+	p := &Pebble{log: log, backlog: backlog, cold: bytes.Clone(o.Cold), marks: map[byte]*highWater{}}
 	po := &pebble.Options{
 		FS:                          o.FS,
 		Cache:                       cache,
 		DisableWAL:                  true,
 		FormatMajorVersion:          pebble.FormatValueSeparation,
-		MemTableSize:                uint64(pick(o.MemTable, 8<<20)),
-		MemTableStopWritesThreshold: 3,
+		MemTableSize:                memTable,
+		MemTableStopWritesThreshold: maxMemTables,
 		L0CompactionThreshold:       4,
 		L0StopWritesThreshold:       32,
 		MaxOpenFiles:                512,
@@ -93,8 +104,18 @@ func OpenPebble(dir string, o Options) (*Pebble, error) {
 			}
 		}},
 	}
+	po.EventListener.BackgroundError = func(err error) {
+		if !errors.Is(err, errNoRoom) {
+			log.Errorf("background error: %s", err)
+		} else if abort := p.abortStep.Load(); abort != nil {
+			(*abort)(err)
+		}
+	}
+	po.EventListener.CompactionEnd = func(pebble.CompactionInfo) { backlog.notify() }
 	if o.Eager {
+		backlog.limit = maxMemTables * int64(memTable)
 		po.L0CompactionThreshold = 1
+		po.L0StopWritesThreshold = 1000 // flushes must go on while compactions wait for room
 	}
 	po.Experimental.SpanPolicyFunc = func(start []byte) (pebble.SpanPolicy, []byte, error) {
 		return pebble.SpanPolicy{}, o.splitKey(start), nil
@@ -107,7 +128,7 @@ func OpenPebble(dir string, o Options) (*Pebble, error) {
 	if err != nil {
 		return nil, ioError("open "+dir, err)
 	}
-	p := &Pebble{db: db, log: log, cold: bytes.Clone(o.Cold), marks: map[byte]*highWater{}}
+	p.db = db
 	for _, tag := range o.Rising {
 		if p.marks[tag], err = newHighWater(db, tag); err != nil {
 			return nil, errors.Join(err, db.Close())
@@ -300,6 +321,7 @@ func (p *Pebble) Commit(b *Batch) error {
 	if b.Len() == 0 {
 		return nil
 	}
+	p.awaitCompactions(b.arena.used)
 	pb := p.db.NewBatchWithSize(b.arena.used + 16*b.Len() + 64)
 	var err error
 	b.Changes(func(k, v []byte, deleted bool) bool {
@@ -434,9 +456,11 @@ func (p *Pebble) Metrics() Metrics {
 
 // logger discards Pebble's informational messages and forwards its errors.
 type logger struct {
-	onError func(error)
-	errors  atomic.Int64 // number of errors so far
-	last    atomic.Pointer[error]
+	onError  func(error)
+	backlog  *backlog
+	errors   atomic.Int64 // number of errors so far
+	handling atomic.Int64 // how many of them are being handled
+	last     atomic.Pointer[error]
 }
 
 func (l *logger) Infof(string, ...any) {}
@@ -444,7 +468,10 @@ func (l *logger) Infof(string, ...any) {}
 func (l *logger) Errorf(format string, args ...any) {
 	err := fmt.Errorf(format, args...)
 	l.last.Store(&err)
+	l.handling.Add(1)
+	defer l.handling.Add(-1)
 	l.errors.Add(1)
+	l.backlog.notify()
 	if l.onError != nil {
 		l.onError(ioError("background work", err))
 	}
