@@ -18,16 +18,22 @@ import (
 // them six times. The log, old tables and raft snapshots must make way.
 func TestSmallDiskTakesOverwrites(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, func(t *testing.T) { overwriteSmallDisk(t, time.Millisecond) })
+	testkit.Simulate(t, func(t *testing.T) { overwriteSmallDisk(t, time.Millisecond, 1) })
 }
 
 // TestSmallDiskTakesABurst does the same without a pause for the background work.
 func TestSmallDiskTakesABurst(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, func(t *testing.T) { overwriteSmallDisk(t, 0) })
+	testkit.Simulate(t, func(t *testing.T) { overwriteSmallDisk(t, 0, 1) })
 }
 
-func overwriteSmallDisk(t *testing.T, pause time.Duration) {
+// TestSmallDiskTakesAScatteredBurst makes each flush overlap all tables.
+func TestSmallDiskTakesAScatteredBurst(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) { overwriteSmallDisk(t, 0, 101) })
+}
+
+func overwriteSmallDisk(t *testing.T, pause time.Duration, stride int) {
 	const size, files = 16_000, smallDisk / 4 / 16_000
 	mem := disk.NewMem()
 	mem.SetCapacity(smallDisk)
@@ -47,7 +53,7 @@ func overwriteSmallDisk(t *testing.T, pause time.Duration) {
 		time.Sleep(pause)
 		data := make([]byte, size)
 		_, _ = random.Read(data) // never fails
-		op := &fs.Commit{Ino: inos[i%files], Extents: []fs.Extent{{Len: size, Inline: data}}}
+		op := &fs.Commit{Ino: inos[i*stride%files], Extents: []fs.Extent{{Len: size, Inline: data}}}
 		if _, err := s.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{op}}, fs.Committed); err != nil {
 			t.Fatalf("after %d MiB of writes: %v", i*size>>20, err)
 		}

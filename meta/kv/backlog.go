@@ -1,13 +1,29 @@
 package kv
 
-import "time"
+import (
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+)
 
 // On a small disk, flushes that outrun the compactions fill it with old values, until the
 // compaction that would drop them no longer fits. Pebble's own limit counts overlapping tables, not
 // bytes, and also stalls the flush that a checkpoint needs. With Options.Eager, commits therefore
 // wait for the compactions here.
 
-// backlog limits the bytes in level 0. Commit is its only user, except for notify.
+// limitSpace makes Pebble compact early, and in steps of a few memtables. A compaction needs room
+// for its output before it frees its input.
+func limitSpace(po *pebble.Options) {
+	po.L0CompactionThreshold = 1
+	po.L0StopWritesThreshold = 1000 // flushes must go on while compactions wait for room
+	po.CompactionConcurrencyRange = func() (int, int) { return 1, 1 }
+	po.LBaseMaxBytes = int64(maxMemTables * po.MemTableSize)
+	for i := range po.TargetFileSizes {
+		po.TargetFileSizes[i] = int64(po.MemTableSize)
+	}
+}
+
+// backlog limits the bytes above the last level. Commit is its only user, except for notify.
 type backlog struct {
 	limit     int64         // bytes; 0 for none
 	unchecked int64         // bytes committed since the last check
@@ -22,8 +38,8 @@ func (b *backlog) notify() {
 	}
 }
 
-// awaitCompactions is called before size bytes are committed. It waits while level 0 is too large,
-// unless compactions are failing: the commit may be a deletion that they need.
+// awaitCompactions is called before size bytes are committed. It waits while the backlog is too
+// large, unless compactions are failing: the commit may be a deletion that they need.
 func (p *Pebble) awaitCompactions(size int) {
 	b := p.backlog
 	b.unchecked += int64(size)
@@ -34,7 +50,8 @@ func (p *Pebble) awaitCompactions(size int) {
 	errorsBefore := p.log.errors.Load()
 	for p.log.errors.Load() == errorsBefore && p.log.handling.Load() == 0 {
 		m := p.db.Metrics()
-		if m.Levels[0].TablesSize <= b.limit || m.Compact.NumInProgress == 0 {
+		settled := m.Levels[len(m.Levels)-1].TablesSize
+		if m.Total().TablesSize-settled <= b.limit+settled/8 || m.Compact.NumInProgress == 0 {
 			return
 		}
 		select {

@@ -114,8 +114,7 @@ func OpenPebble(dir string, o Options) (*Pebble, error) {
 	po.EventListener.CompactionEnd = func(pebble.CompactionInfo) { backlog.notify() }
 	if o.Eager {
 		backlog.limit = maxMemTables * int64(memTable)
-		po.L0CompactionThreshold = 1
-		po.L0StopWritesThreshold = 1000 // flushes must go on while compactions wait for room
+		limitSpace(po)
 	}
 	po.Experimental.SpanPolicyFunc = func(start []byte) (pebble.SpanPolicy, []byte, error) {
 		return pebble.SpanPolicy{}, o.splitKey(start), nil
