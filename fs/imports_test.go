@@ -53,7 +53,7 @@ var allowed = map[string]string{
 	"fs/node/internal/backup":     "fs fs/disk fs/trust chunks/segment meta ./datadir ./disks ./fencing",
 	"fs/node/internal/functions": `fs fs/client fs/disk fs/trust fs/wire chunks/ec triggers
 		./lifecycle ./metarouter ./peers`,
-	"fs/node/internal/api": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/conscience chunks/protection meta
+	"fs/node/internal/api": `fs fs/acl fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/conscience chunks/protection meta
 		mount/s3 mount/s3/accesskey triggers triggers/script triggers/wake ./activity ./datadir ./diagnosis ./disks
 		./functions ./health ./metarouter ./peers ./scrub`,
 
@@ -87,7 +87,7 @@ var allowed = map[string]string{
 	"mount":                      "fs fs/acl fs/client mount/device mount/internal/kcache",
 	"mount/internal/kcache":      "fs",
 	"mount/device":               "fs",
-	"mount/s3":                   "fs fs/client mount/s3/...",
+	"mount/s3":                   "fs fs/client mount/httpd mount/s3/...",
 	"mount/s3/s3test":            "mount/s3/internal/sign",
 	"mount/s3/accesskey":         "fs",
 	"mount/s3/internal/fault":    "fs fs/client",
@@ -95,7 +95,7 @@ var allowed = map[string]string{
 	"mount/s3/internal/checksum": "fs ./fault",
 	"mount/s3/internal/objects":  "fs fs/acl fs/client ./checksum ./fault",
 	"mount/httpd":                "",
-	"mount/web": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire mount/s3 mount/s3/accesskey
+	"mount/web": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire mount/httpd mount/s3 mount/s3/accesskey
 		mount/web/internal/... triggers triggers/examples triggers/script`,
 	"mount/web/internal/listing":  "",
 	"mount/web/internal/picture":  "",

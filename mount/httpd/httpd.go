@@ -60,8 +60,7 @@ func Serve(ctx context.Context, l net.Listener, cert *Certificate, h http.Handle
 	return err
 }
 
-// limitedListener takes a place for each connection. Unlike netutil.LimitListener it does not wrap
-// them, which would keep net/http from closing one gently after an early response.
+// limitedListener takes a place for each connection.
 type limitedListener struct {
 	net.Listener
 	places  chan struct{}
@@ -77,6 +76,7 @@ func (l limitedListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
 		<-l.places
+		return nil, err
 	}
-	return c, err
+	return &timedConn{Conn: c}, nil
 }

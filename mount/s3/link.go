@@ -7,37 +7,33 @@ import (
 	"os"
 	"time"
 
+	"github.com/wakefs/wakefs/mount/httpd"
 	"github.com/wakefs/wakefs/mount/s3/internal/fault"
 )
 
 const (
-	// maxStall is how long a client may send nothing of a body, or take to receive writePiece bytes.
-	maxStall   = 30 * time.Second
-	writePiece = 256 << 10
+	// maxStall is how long a client may send nothing of a body.
+	maxStall = 30 * time.Second
 	// maxUpload is how long a body may take. The sweep deletes uncommitted shards after a day.
 	maxUpload = 12 * time.Hour
 )
 
-// link reads a request's body and writes its response, under deadlines, and counts both.
+// link reads a request's body and writes its response, and counts both.
 type link struct {
-	w       http.ResponseWriter
-	control *http.ResponseController
-	body    io.Reader // nil once it has ended
-	until   time.Time
+	w     http.ResponseWriter
+	body  io.Reader // nil once it has ended
+	until time.Time
 
 	in, out int64
 	status  int  // 0 until the response has begun
 	broken  bool // a write has failed
 }
 
-// The errors of setting deadlines are dropped: a closed connection fails the next read or write.
-
 func (l *link) open(w http.ResponseWriter, r *http.Request) {
-	l.w, l.control = w, http.NewResponseController(w)
+	l.w = w
+	httpd.LimitStalls(w, r, maxStall)
 	if r.ContentLength != 0 {
-		now := time.Now()
-		l.body, l.until = r.Body, now.Add(maxUpload)
-		_ = l.control.SetReadDeadline(now.Add(maxStall)) // also for net/http, which skips an unread body
+		l.body, l.until = r.Body, time.Now().Add(maxUpload)
 	}
 }
 
@@ -45,13 +41,12 @@ func (l *link) Read(p []byte) (int, error) {
 	if l.body == nil {
 		return 0, io.EOF
 	}
-	now := time.Now()
-	if now.After(l.until) {
+	if time.Now().After(l.until) {
 		return 0, fault.RequestTimeout.New("the body has taken more than twelve hours; use a multipart upload")
 	}
-	_ = l.control.SetReadDeadline(now.Add(maxStall))
 	n, err := l.body.Read(p)
-	switch l.in += int64(n); {
+	l.in += int64(n)
+	switch {
 	case err == io.EOF:
 		l.body = nil
 	case errors.Is(err, os.ErrDeadlineExceeded):
@@ -66,7 +61,6 @@ func (l *link) Read(p []byte) (int, error) {
 func (l *link) start(status int) {
 	if l.status == 0 {
 		l.status = status
-		_ = l.control.SetWriteDeadline(time.Now().Add(2 * maxStall)) // skipping a body comes first
 		l.w.WriteHeader(status)
 	}
 }
@@ -80,15 +74,13 @@ type response struct {
 	wanted int
 }
 
-func (r response) Write(p []byte) (written int, err error) {
-	for first := r.status == 0; written < len(p) && err == nil; first = false {
-		if r.start(r.wanted); !first {
-			_ = r.control.SetWriteDeadline(time.Now().Add(maxStall))
-		}
-		var n int
-		n, err = r.w.Write(p[written:min(len(p), written+writePiece)])
-		written += n
+func (r response) Write(p []byte) (int, error) {
+	if len(p) == 0 {
+		return 0, nil
 	}
-	r.out, r.broken = r.out+int64(written), err != nil
-	return written, err
+	r.start(r.wanted)
+	n, err := r.w.Write(p)
+	r.out += int64(n)
+	r.broken = err != nil
+	return n, err
 }

@@ -1,10 +1,11 @@
 package web
 
 import (
-	"io"
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/wakefs/wakefs/mount/httpd"
 )
 
 // Pages run only the console's own script, and load nothing from elsewhere.
@@ -22,16 +23,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
-	timed := timedWriter{w, http.NewResponseController(w)}
-	if r.ContentLength != 0 {
-		_ = timed.control.SetReadDeadline(time.Now().Add(maxStall)) // net/http skips an unread body
-		r.Body = timedBody{r.Body, timed.control}
-	}
+	httpd.LimitStalls(w, r, maxStall)
 	if crossOrigin.Check(r) != nil || foreign(r) {
-		http.Error(timed, "The console answers only its own pages.", http.StatusForbidden)
+		http.Error(w, "The console answers only its own pages.", http.StatusForbidden)
 		return
 	}
-	s.mux.ServeHTTP(timed, r)
+	s.mux.ServeHTTP(w, r)
 }
 
 // foreign reports whether a page of another origin has made a request, other than by a link that
@@ -47,33 +44,5 @@ func foreign(r *http.Request) bool {
 	return r.Header.Get("Sec-Fetch-Dest") != "document"
 }
 
-// maxStall is how long a browser may send or receive nothing.
+// maxStall is how long a browser may send nothing of a body.
 const maxStall = time.Minute
-
-// The errors of setting deadlines are dropped: a closed connection fails the next read or write.
-
-type timedWriter struct {
-	http.ResponseWriter
-	control *http.ResponseController
-}
-
-func (w timedWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
-
-func (w timedWriter) Write(p []byte) (int, error) {
-	_ = w.control.SetWriteDeadline(time.Now().Add(maxStall))
-	return w.ResponseWriter.Write(p)
-}
-
-type timedBody struct {
-	io.ReadCloser
-	control *http.ResponseController
-}
-
-func (b timedBody) Read(p []byte) (int, error) {
-	_ = b.control.SetReadDeadline(time.Now().Add(maxStall))
-	n, err := b.ReadCloser.Read(p)
-	if err == io.EOF { // or net/http would take a long action for a lost connection
-		_ = b.control.SetReadDeadline(time.Time{})
-	}
-	return n, err
-}
