@@ -38,7 +38,8 @@ type Imply struct {
 type Prune struct{ Dir Ino }
 
 // ObjectReader is an optional interface of a Meta. Its reads are atomic, and check permissions.
-// They return KindUnsupported if the leader is of an earlier release.
+// They leave out the digest of a file that may not be read, which would confirm a guess of its
+// content. They return KindUnsupported if the leader is of an earlier release.
 type ObjectReader interface {
 	// Walk follows a path from the root as far as it exists and may be searched. It follows no
 	// symbolic link.

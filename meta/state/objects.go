@@ -172,6 +172,9 @@ func walkStep(r kv.Reader, n *inode, cred *fs.Cred) (s fs.WalkStep, err error) {
 	if s.MayRead, err = permitted(r, n, cred, MayRead); err == nil {
 		s.MayWrite, err = permitted(r, n, cred, MayWrite)
 	}
+	if !s.MayRead {
+		s.Attr.Digest = ""
+	}
 	if err == nil && n.IsDir() {
 		s.MaySearch, err = permitted(r, n, cred, MayExec)
 	}
@@ -315,8 +318,16 @@ func (l *keyLister) resume(dir fs.Ino, path, prefix, after string) (waiting []fs
 
 func (l *keyLister) visitFile(ino fs.Ino) error {
 	n, err := getInode(l.r, ino)
-	l.list = append(l.list, fs.Dirent{Name: l.at, Attr: n.Attr})
-	return dangling(err, ino)
+	if err != nil {
+		return dangling(err, ino)
+	}
+	attr := n.Attr
+	readable, err := permitted(l.r, n, &l.q.Cred, MayRead)
+	if !readable {
+		attr.Digest = ""
+	}
+	l.list = append(l.list, fs.Dirent{Name: l.at, Attr: attr})
+	return err
 }
 
 // visitDir lists a directory, if itself is set, and then what it has behind after.
