@@ -86,6 +86,9 @@ func (m *Mount) readDir(
 		pos = 0
 	}
 	err := o.dir.Read(ctx, client.Position(pos), func(p *client.Place) bool {
+		if o.dir.Ino() == fs.RootIno && p.Name == fs.UploadDir[1:] {
+			return true // other users may not enter it, which would make their find(1) fail
+		}
 		return add(gofuse.DirEntry{Name: p.Name, Ino: uint64(p.Ino), Mode: p.Type, Off: uint64(p.At)}, p)
 	})
 	return m.status("readdir", in.NodeId, err)

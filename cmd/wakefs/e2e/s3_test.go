@@ -85,6 +85,11 @@ func TestS3Commands(t *testing.T) {
 		t.Errorf("the upload belongs to %d:%d; %v", st.Uid, st.Gid, err)
 	}
 
+	wantS3(t, camera, 200, "POST", "photos/c.txt?uploads", "")
+	if entries, err := os.ReadDir(n.path("")); err != nil || strings.Contains(fmt.Sprint(entries), "uploads") {
+		t.Errorf("find would fail at the folder of unfinished uploads in %v; %v", entries, err)
+	}
+
 	link := strings.TrimSpace(n.ok("s3", "share", n.path("photos/a.txt"), "--for", "1h"))
 	for _, step := range []struct {
 		command        []string
