@@ -217,7 +217,7 @@ func TestWhatIsNotOfferedIsRefused(t *testing.T) {
 		w.want("501 NotImplemented", "PUT", "bkt/f?"+name, "<x/>")
 		w.want("501 NotImplemented", "DELETE", "bkt/f?"+name, "")
 	}
-	for _, name := range []string{"versioning", "lifecycle", "notification", "policy", "object-lock", "encryption",
+	for _, name := range []string{"versioning", "lifecycle", "notification", "object-lock", "encryption",
 		"website", "inventory"} {
 		w.want("501 NotImplemented", "PUT", "bkt?"+name, "<x/>")
 		w.want("501 NotImplemented", "DELETE", "bkt?"+name, "")

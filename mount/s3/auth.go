@@ -70,21 +70,21 @@ func (c *call) admitPublic(need access) error {
 
 // publicAccess returns what unsigned requests may do in the request's bucket.
 func (c *call) publicAccess() (Public, error) {
-	settings, err := c.bucketSettings()
+	b, err := c.bucketSettings()
 	if c.Bucket == accesskey.ScriptBucket {
 		return Private, err
 	}
-	return Public(settings[objects.PublicXattr]), err
+	return Public(b.Public()), err
 }
 
-// bucketSettings returns the attributes of the request's bucket, whoever asks. A bucket that does
+// bucketSettings returns the request's bucket with all attributes, whoever asks. A bucket that does
 // not exist has none.
-func (c *call) bucketSettings() (objects.Xattrs, error) {
+func (c *call) bucketSettings() (objects.Bucket, error) {
 	b, err := c.objects.Bucket(c.ctx, fs.Cred{}, c.Bucket)
 	if fault.NoSuchBucket.Matches(err) {
-		return nil, nil
+		return objects.Bucket{}, nil
 	}
-	return b.Xattrs, err
+	return b, err
 }
 
 // adoptQuery turns the x-amz parameters of a presigned URL into the headers that they stand for.

@@ -65,10 +65,10 @@ func matchesAny(patterns []string, s string) bool {
 // with a list of headers, and reports whether there is one.
 func (c *call) applyCORS(method, headers string) (bool, error) {
 	settings, err := c.bucketSettings()
-	if err != nil || settings[objects.CORSXattr] == "" {
+	if err != nil || settings.Xattrs[objects.CORSXattr] == "" {
 		return false, err
 	}
-	rules, err := parseCORS([]byte(settings[objects.CORSXattr]))
+	rules, err := parseCORS([]byte(settings.Xattrs[objects.CORSXattr]))
 	origin := c.r.Header.Get("Origin")
 	names := strings.FieldsFunc(headers, func(r rune) bool { return r == ',' || r == ' ' })
 	for _, r := range rules {

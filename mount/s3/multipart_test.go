@@ -116,7 +116,7 @@ func TestUploadsAreSwept(t *testing.T) {
 	for _, step := range []struct {
 		later time.Duration
 		left  int // besides the folders of the bucket and of ended uploads
-	}{{0, 3}, {2 * time.Hour, 2}, {8 * 24 * time.Hour, 0}} {
+	}{{0, 3}, {2 * time.Hour, 2}, {8 * 24 * time.Hour, 2}, {8*24*time.Hour + time.Hour, 0}} {
 		w.ahead.Store(int64(step.later))
 		if err := w.server.Sweep(t.Context()); err != nil {
 			t.Fatal(err)
@@ -126,4 +126,53 @@ func TestUploadsAreSwept(t *testing.T) {
 		}
 	}
 	w.complete("404 NoSuchUpload", "bkt/idle", idle)
+}
+
+func TestCopiedPartsHaveTheirMD5(t *testing.T) {
+	w := newWorld(t)
+	data := noise(1, partSize+3)
+	w.want("200", "PUT", "bkt/source", data)
+	want := w.complete("200", "bkt/uploaded", w.upload("bkt/uploaded", data[:partSize], data[partSize:])).Text("ETag")
+	u := w.upload("bkt/copied")
+	for i, span := range [][2]int{{0, partSize - 1}, {partSize, len(data) - 1}} {
+		res := w.want("200", "PUT", fmt.Sprintf("bkt/copied?partNumber=%d&uploadId=%s", i+1, u.id), "",
+			"X-Amz-Copy-Source", "bkt/source", "X-Amz-Copy-Source-Range", fmt.Sprintf("bytes=%d-%d", span[0], span[1]))
+		u.etags = append(u.etags, res.Text("ETag"))
+	}
+	if got := w.complete("200", "bkt/copied", u).Text("ETag"); got != want {
+		t.Errorf("the copy has the ETag %s, and an upload of the same parts %s", got, want)
+	}
+	w.has("bkt/copied", data)
+}
+
+func TestPartsCountAboveTheirOwnKeys(t *testing.T) {
+	w := newWorld(t)
+	w.propose(&fs.SetHistory{Mode: fs.HistoryOn})
+	w.want("200", "PUT", "bkt/ada/", "")
+	w.propose(&fs.SetQuota{Dir: w.attr("/bkt").Ino, MaxBytes: 200 << 10})
+	w.propose(&fs.SetQuota{Dir: w.attr("/bkt/ada").Ino, MaxBytes: 50 << 10})
+	put := func(want, key string, kib int) {
+		t.Helper()
+		w.want(want, "PUT", "bkt/"+key+"?partNumber=1&uploadId="+w.upload("bkt/"+key).id, noise(1, kib<<10))
+	}
+	put("200", "adam/f", 100)
+	put("200", "ada/deep/f", 40)
+	put("403 QuotaExceeded", "ada/g", 20)
+	put("200", "adam/g", 55)
+	put("403 QuotaExceeded", "ada/h", 10) // the bucket is full
+}
+
+// TestAClockThatIsAheadSparesUploads sweeps while parts arrive by a node with the right time.
+func TestAClockThatIsAheadSparesUploads(t *testing.T) {
+	w := newWorld(t)
+	u := w.upload("bkt/f", "part")
+	for range 3 {
+		w.ahead.Store(int64(8 * 24 * time.Hour))
+		if err := w.server.Sweep(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		w.ahead.Store(0)
+		w.want("200", "PUT", "bkt/f?partNumber=1&uploadId="+u.id, "part")
+	}
+	w.complete("200", "bkt/f", u)
 }

@@ -78,7 +78,7 @@ func (c *call) copySource() (*objects.Ref, *objects.Object, error) {
 	if version != "" && version != "null" {
 		return nil, nil, errNoVersion
 	}
-	source, err := url.PathUnescape(source)
+	source, err := url.QueryUnescape(source) // as at Amazon, + is a space
 	ref := &objects.Ref{Cred: c.cred}
 	if ref.Bucket, ref.Key, _ = strings.Cut(strings.TrimPrefix(source, "/"), "/"); err != nil || ref.Key == "" {
 		return nil, nil, fault.InvalidArgument.New("x-amz-copy-source is not BUCKET/KEY, encoded as in a URL")
@@ -140,12 +140,12 @@ func (c *call) copyObject() error {
 	if err != nil {
 		return err
 	}
-	o := *src
+	var o objects.Object
 	switch {
 	case from.Bucket != c.Bucket || from.Key != c.Key || algorithm != checksum.None && algorithm != src.Algorithm:
 		o, err = c.objects.Copy(c.ctx, w, src, algorithm)
 	case replaced:
-		err = c.objects.SetMetadata(c.ctx, w)
+		o, err = c.objects.SetMetadata(c.ctx, w)
 	default:
 		err = fault.InvalidRequest.New("a copy of an object onto itself must replace its metadata or its tags")
 	}

@@ -19,7 +19,7 @@ type absentFeature struct {
 
 const (
 	noVersions      = "versioning is not offered; what is overwritten or deleted is kept in the file system's history"
-	noPolicies      = "policies are not offered; use access keys, file permissions and `wakefs s3 public`"
+	noPolicies      = "this setting is not offered; use access keys, file permissions and `wakefs s3 public`"
 	noLocks         = "object lock is not offered; use snapshots, or chattr +i"
 	noEncryption    = "server-side encryption is not offered; encrypt the disks, or the data in the client"
 	noLifecycle     = "lifecycle rules are not offered; use a function such as the example expire"
@@ -32,8 +32,6 @@ var absentFeatures = map[string]absentFeature{
 	"versioning":        {refusal: noVersions, element: "VersioningConfiguration"},
 	"lifecycle":         {refusal: noLifecycle, code: "NoSuchLifecycleConfiguration"},
 	"notification":      {refusal: noNotifications, element: "NotificationConfiguration"},
-	"policy":            {refusal: noPolicies, code: "NoSuchBucketPolicy"},
-	"policyStatus":      {refusal: noPolicies, code: "NoSuchBucketPolicy"},
 	"publicAccessBlock": {refusal: noPolicies, code: "NoSuchPublicAccessBlockConfiguration"},
 	"ownershipControls": {refusal: noPolicies, code: "OwnershipControlsNotFoundError"},
 	"object-lock":       {refusal: noLocks, code: "ObjectLockConfigurationNotFoundError"},

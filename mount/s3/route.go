@@ -61,16 +61,20 @@ var operations = []operation{
 	{bucket, "GET", "tagging", "GetBucketTagging", reads, (*call).getBucketTags, nil},
 	{bucket, "GET", "cors", "GetBucketCors", reads, (*call).getCORS, nil},
 	{bucket, "GET", "acl", "GetBucketAcl", reads, (*call).getACL, nil},
+	{bucket, "GET", "policy", "GetBucketPolicy", reads, (*call).getPolicy, nil},
+	{bucket, "GET", "policyStatus", "GetBucketPolicyStatus", reads, (*call).getPolicyStatus, nil},
 	{bucket, "GET", "", "ListObjects", publicList, (*call).listV1, nil},
 	{bucket, "HEAD", "", "HeadBucket", publicRead, (*call).headBucket, nil},
 	{bucket, "PUT", "tagging", "PutBucketTagging", writes, (*call).putBucketTags, nil},
 	{bucket, "PUT", "cors", "PutBucketCors", writes, (*call).putCORS, nil},
 	{bucket, "PUT", "acl", "PutBucketAcl", writes, (*call).putACL, nil},
+	{bucket, "PUT", "policy", "PutBucketPolicy", writes, (*call).putPolicy, nil},
 	{bucket, "PUT", "", "CreateBucket", writes, (*call).createBucket, nil},
 	{bucket, "POST", "delete", "DeleteObjects", writes, (*call).deleteObjects, nil},
 	{bucket, "POST", "", "PostObject", byForm, (*call).postObject, nil},
 	{bucket, "DELETE", "tagging", "DeleteBucketTagging", writes, (*call).deleteBucketTags, nil},
 	{bucket, "DELETE", "cors", "DeleteBucketCors", writes, (*call).deleteCORS, nil},
+	{bucket, "DELETE", "policy", "DeleteBucketPolicy", writes, (*call).deletePolicy, nil},
 	{bucket, "DELETE", "", "DeleteBucket", writes, (*call).deleteBucket, nil},
 
 	{service, "GET", "", "ListBuckets", signed, (*call).listBuckets, nil},
@@ -81,6 +85,9 @@ var valueless = []string{
 	"prefix", "delimiter", "marker", "continuation-token", "start-after", "key-marker", "version-id-marker",
 	"upload-id-marker", "encoding-type", "fetch-owner", "max-keys", "versionId", "content-type",
 }
+
+// objectSubresources lists those of Amazon's that no operation or absent feature handles.
+var objectSubresources = []string{"torrent", "renameObject", "policy", "policyStatus"}
 
 // route returns the request's operation. A subresource that is not offered never reaches the
 // default operation, which would take a PUT of it for one of the object.
@@ -111,7 +118,11 @@ func (c *call) route() (*operation, error) {
 		}
 		// A link may carry anything, such as a version that defeats caches.
 		reading := op.method == http.MethodGet || op.method == http.MethodHead
-		if !reading || values[0] == "" && !slices.Contains(valueless, name) {
+		subresource := values[0] == "" && !slices.Contains(valueless, name)
+		if at == object {
+			subresource = slices.Contains(objectSubresources, name)
+		}
+		if !reading || subresource {
 			return nil, fault.NotImplemented.New("the parameter %q is not offered for %s", name, op.name)
 		}
 	}

@@ -124,6 +124,10 @@ func (c *call) serve() (err error) {
 	if c.query, err = url.ParseQuery(strings.ReplaceAll(c.r.URL.RawQuery, ";", "%3B")); err != nil {
 		return fault.InvalidArgument.New("the query is not valid: %v", err)
 	}
+	if c.asksForHealth() {
+		c.Operation = "Health"
+		return c.checkHealth()
+	}
 	if c.r.Method == http.MethodOptions {
 		c.Operation = "Preflight"
 		return c.preflight()

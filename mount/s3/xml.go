@@ -147,9 +147,8 @@ func (x *document) flag(name string, v bool) { x.text(name, strconv.FormatBool(v
 func (x *document) time(name string, ns int64) {
 	x.open(name)
 	t := time.Unix(0, ns).UTC()
-	ms := t.Nanosecond() / 1e6
-	x.b = t.AppendFormat(x.b, time.RFC3339) // which has a fast path
-	x.b = append(x.b[:len(x.b)-1], '.', byte('0'+ms/100), byte('0'+ms/10%10), byte('0'+ms%10), 'Z')
+	x.b = t.AppendFormat(x.b, time.RFC3339)    // which has a fast path
+	x.b = append(x.b[:len(x.b)-1], ".000Z"...) // whole seconds, like Last-Modified
 	x.close()
 }
 

@@ -93,7 +93,7 @@ func (r *request) openDraft() (*draft, error) {
 			d.owner = r.s.o.Owner
 		}
 		d.Base.Owner = d.owner.UID
-		if err = r.user.files.CheckPut(r.Context(), d.Path, false); fs.KindOf(err) == fs.KindExists {
+		if err = r.user.files.CheckPut(r.Context(), d.Path, 0, false); fs.KindOf(err) == fs.KindExists {
 			err = forbidden(d.Path + " exists, and is not a function of yours; choose another name")
 		}
 		return d, err

@@ -84,7 +84,7 @@ func install(r *request) (reply, error) {
 	}
 	ctx, files, p := r.Context(), r.user.files, path.Join(triggers.Dir, name)
 	text := s.Adapt(name, folders)
-	err = files.CheckPut(ctx, p+".go", false)
+	err = files.CheckPut(ctx, p+".go", 0, false)
 	if err == nil && len(s.Folders) > 0 { // the function creates the others
 		err = files.MkdirAll(ctx, folders[s.Folders[0]])
 	}

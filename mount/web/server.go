@@ -68,7 +68,7 @@ type Server struct {
 func New(o Options) *Server {
 	s := &Server{
 		o: o, mux: http.NewServeMux(), stopping: make(chan struct{}),
-		files:   client.New(client.Options{Meta: o.Meta, Stripes: o.Stripes, Clock: o.Clock, Log: o.Log}),
+		files:   client.New(client.Options{Meta: o.Meta, Stripes: o.Stripes, Clock: o.Clock, Log: o.Log, Inlined: o.Inlined}),
 		notices: map[string]notice{}, streams: map[string]int{},
 	}
 	var err error

@@ -114,7 +114,7 @@ func put(r *request) (reply, error) {
 	var length int64
 	if _, err := fmt.Sscan(r.field("check"), &length); err != nil || length > maxUpload {
 		answer.Error = errTooLarge.Error()
-	} else if err := r.user.files.CheckPut(r.Context(), p, true); err != nil {
+	} else if err := r.user.files.CheckPut(r.Context(), p, length, true); err != nil {
 		answer.Error = err.Error()
 	} else if a, err := r.user.files.Stat(r.Context(), p); err == nil {
 		answer.Exists = size(a.Size)

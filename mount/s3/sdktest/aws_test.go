@@ -70,7 +70,7 @@ func awsKeys(t *testing.T, c *s3.Client) {
 		}, func(o *s3.Options) { o.UsePathStyle = true })
 		check(t, err)
 		_, err = c.CopyObject(t.Context(), &s3.CopyObjectInput{
-			Bucket: bucket, Key: aws.String("copy"), CopySource: aws.String("bucket/" + url.PathEscape(key)),
+			Bucket: bucket, Key: aws.String("copy"), CopySource: aws.String("bucket/" + url.QueryEscape(key)),
 		})
 		check(t, err)
 		awsGet(t, c, key, []byte(key))

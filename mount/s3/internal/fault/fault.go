@@ -42,6 +42,7 @@ var (
 	InvalidTag            = Code{"InvalidTag", 400}
 	KeyTooLong            = Code{"KeyTooLongError", 400}
 	MalformedForm         = Code{"MalformedPOSTRequest", 400}
+	MalformedPolicy       = Code{"MalformedPolicy", 400}
 	MalformedXML          = Code{"MalformedXML", 400}
 	MetadataTooLarge      = Code{"MetadataTooLarge", 400}
 	MethodNotAllowed      = Code{"MethodNotAllowed", 405}
@@ -49,6 +50,7 @@ var (
 	NoSuchBucket          = Code{"NoSuchBucket", 404}
 	NoSuchCORS            = Code{"NoSuchCORSConfiguration", 404}
 	NoSuchKey             = Code{"NoSuchKey", 404}
+	NoSuchPolicy          = Code{"NoSuchBucketPolicy", 404}
 	NoSuchTagSet          = Code{"NoSuchTagSet", 404}
 	NoSuchUpload          = Code{"NoSuchUpload", 404}
 	NoSuchVersion         = Code{"NoSuchVersion", 404}

@@ -2,7 +2,6 @@ package objects
 
 import (
 	"context"
-	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/mount/s3/internal/fault"
@@ -15,7 +14,7 @@ type Bucket struct {
 	Xattrs Xattrs // none unless the caller may list it
 }
 
-var bucketXattrs = []string{TagsXattr, LocationXattr, CORSXattr, PublicXattr}
+var bucketXattrs = []string{TagsXattr, LocationXattr, CORSXattr, publicXattr}
 
 // Bucket returns a bucket that cred may enter.
 func (s *Store) Bucket(ctx context.Context, cred fs.Cred, name string) (Bucket, error) {
@@ -110,7 +109,7 @@ func (s *Store) DeleteBucket(ctx context.Context, cred fs.Cred, name string) err
 		}, nil
 	})
 	if err == nil {
-		s.tidy(s.sweepBucket(ctx, uploadsOf(ino)))
+		s.tidy(s.sweepBucket(ctx, inodeName(ino), func(*Upload) bool { return false }))
 	}
 	return err
 }
@@ -119,14 +118,11 @@ func (s *Store) DeleteBucket(ctx context.Context, cred fs.Cred, name string) err
 // owner and root may.
 func (s *Store) SetBucketXattr(ctx context.Context, cred fs.Cred, bucket, name, value string) error {
 	_, err := s.change(ctx, func(from fs.ObjectReader) (*fs.Tx, error) {
-		p, err := locate(ctx, from, &Ref{Bucket: bucket}, []string{name}, false)
+		p, err := locateOwnBucket(ctx, from, cred, bucket, name)
 		if err != nil {
 			return nil, err
 		}
 		a := &p.last().Attr
-		if cred.UID != 0 && cred.UID != a.UID {
-			return nil, fault.AccessDenied.New("only the owner of a bucket may change its settings")
-		}
 		tx, want := &fs.Tx{Cred: cred, Pre: []fs.Pre{p.entry(1)}}, Xattrs{}
 		if value != "" {
 			want[name] = value
@@ -139,27 +135,12 @@ func (s *Store) SetBucketXattr(ctx context.Context, cred fs.Cred, bucket, name, 
 	return err
 }
 
-// SetPublic sets a bucket's PublicXattr, and lets others enter and read its folder. With an empty
-// access it removes the attribute, and leaves the mode.
-func SetPublic(ctx context.Context, m fs.Meta, bucket, access string) error {
-	a, err := m.Lookup(ctx, fs.RootIno, bucket)
-	if fs.KindOf(err) == fs.KindNotFound {
-		return fs.Errorf("bucket", fs.KindNotFound, bucket, "give the name of a folder in /")
-	} else if err != nil {
-		return err
+// locateOwnBucket walks to a bucket whose settings cred may change, and reads the attributes with
+// a prefix.
+func locateOwnBucket(ctx context.Context, from fs.ObjectReader, cred fs.Cred, bucket, xattr string) (*place, error) {
+	p, err := locate(ctx, from, &Ref{Bucket: bucket}, []string{xattr}, false)
+	if err == nil && cred.UID != 0 && cred.UID != p.last().Attr.UID {
+		return nil, fault.AccessDenied.New("only the owner of a bucket may change its settings")
 	}
-	if !a.IsDir() || !ValidBucket(bucket) || bucket == strings.TrimPrefix(fs.ScriptDir, "/") {
-		return fs.Errorf("bucket", fs.KindInvalid, bucket, "only a folder other than triggers can be public, and "+BucketRule)
-	}
-	ops := []fs.Op{&fs.SetXattr{Ino: a.Ino, Name: PublicXattr, Flags: fs.XattrRemove}}
-	if access != "" {
-		ops = []fs.Op{
-			&fs.SetXattr{Ino: a.Ino, Name: PublicXattr, Value: []byte(access)},
-			&fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: a.Mode | 0o005},
-		}
-	}
-	if _, err = m.Propose(ctx, &fs.Tx{Ops: ops}, fs.Committed); fs.KindOf(err) == fs.KindNoAttr {
-		return nil
-	}
-	return err
+	return p, err
 }

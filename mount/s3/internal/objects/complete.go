@@ -103,7 +103,7 @@ func (s *Store) complete(ctx context.Context, c *Completion) (d checksum.Digest,
 		}
 		u.end(tx, ended.Ino)
 		replaceXattrs(tx, u.Attr.Ino, nil, Xattrs{resultXattr: d.Encode()})
-		return tx, s.publish(ctx, tx, p, ino, w.Xattrs, d.Encode())
+		return tx, s.publish(ctx, tx, p, w, newFile{ino: ino, digest: d.Encode()})
 	})
 	if err == nil {
 		s.tidy(s.removeParts(ctx, u))
@@ -115,8 +115,9 @@ func (s *Store) complete(ctx context.Context, c *Completion) (d checksum.Digest,
 func (s *Store) joinParts(ctx context.Context, u *Upload, dir fs.Ino, parts []*Part) (fs.Ino, func(), error) {
 	pieces := make([]piece, len(parts))
 	for i, p := range parts {
-		pieces[i] = piece{attr: &p.Attr, len: p.Size, ragged: p.Attr.Digest == "", dir: u.Attr.Ino,
-			name: partName(p.Number)}
+		// Only a copied part has attributes, or, from release c5384dd, lacks a digest.
+		copied := p.Attr.HasXattr || p.Attr.Digest == ""
+		pieces[i] = piece{attr: &p.Attr, len: p.Size, ragged: copied, dir: u.Attr.Ino, name: partName(p.Number)}
 	}
 	ino, release, err := s.join(ctx, u.ref.Cred, dir, pieces)
 	if err == ErrChanged {

@@ -132,25 +132,32 @@ func (s *Store) Copy(ctx context.Context, w *Write, src *Object, a checksum.Algo
 	} else if x, err = s.partXattrs(ctx, src); err != nil {
 		return Object{}, err
 	}
-	maps.Copy(x, w.Xattrs)
-	var ino fs.Ino
+	maps.Copy(w.Xattrs, x)
+	f := newFile{digest: digest}
 	if src.Size > 0 {
 		var release func()
-		ino, release, err = s.share(ctx, w.Cred, p.parent().Attr.Ino, src, 0, src.Size)
+		f.ino, release, err = s.share(ctx, w.Cred, p.parent().Attr.Ino, src, 0, src.Size)
 		defer release()
 		if err != nil {
 			return Object{}, err
 		}
 	}
+	if digest == "" {
+		shared, err := s.o.Writer.GetAttr(ctx, f.ino)
+		if err != nil {
+			return Object{}, err
+		}
+		f.version = shared.DataVersion
+	}
 	res, err := s.change(ctx, func(from fs.ObjectReader) (*fs.Tx, error) {
 		p, tx, err := s.prepare(ctx, from, w, src.Attr.Used)
 		if err == nil && src.Size == 0 {
-			ino, err = s.createFile(ctx, tx, p.parent().Attr.Ino, nil)
+			f.ino, err = s.createFile(ctx, tx, p.parent().Attr.Ino, nil)
 		}
 		if err != nil {
 			return nil, err
 		}
-		return tx, s.publish(ctx, tx, p, ino, x, digest)
+		return tx, s.publish(ctx, tx, p, w, f)
 	})
 	if err != nil {
 		return Object{}, err
@@ -158,8 +165,19 @@ func (s *Store) Copy(ctx context.Context, w *Write, src *Object, a checksum.Algo
 	return published(res), nil
 }
 
-// SetMetadata replaces what a client can set on an object besides its content. It is what a copy of
-// an object onto itself does.
-func (s *Store) SetMetadata(ctx context.Context, w *Write) error {
-	return s.rewriteXattrs(ctx, &w.Ref, objectXattrs, w.Xattrs, w.Conditions)
+// SetMetadata replaces what a client can set on an object besides its content, and renews its time.
+// It is what a copy of an object onto itself does.
+func (s *Store) SetMetadata(ctx context.Context, w *Write) (Object, error) {
+	res, err := s.editObject(ctx, &w.Ref, objectXattrs, w.Conditions, func(tx *fs.Tx, a *fs.Attr, old Xattrs) {
+		x := w.Xattrs
+		if a.IsRegular() {
+			x = x.withOrigin(a.Ino, a.DataVersion)
+		}
+		replaceXattrs(tx, a.Ino, old, x)
+		tx.Ops = append(tx.Ops, &fs.SetAttr{Ino: a.Ino, Set: fs.SetAtimeNow | fs.SetMtimeNow})
+	})
+	if err != nil {
+		return Object{}, err
+	}
+	return published(res), nil
 }

@@ -4,9 +4,10 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/mount/s3/internal/checksum"
+	"github.com/wakefs/wakefs/fs/client"
 )
 
 // Part is a part of an upload.
@@ -32,26 +33,65 @@ func (s *Store) ListParts(ctx context.Context, u *Upload, after, limit int) ([]P
 	return parts, err
 }
 
-// partRoom returns the size that quotas allow for a part. Parts lie outside the bucket, so those of
-// all its open uploads are counted here.
+// partRoom returns the size that quotas allow for a part. Parts lie outside the bucket, so they are
+// counted here, each against the quotas above its own key.
 func (s *Store) partRoom(ctx context.Context, u *Upload, number int) (int64, error) {
 	p, err := s.checkWrite(ctx, &Write{Ref: *u.ref}, 0)
 	if err != nil {
 		return 0, err
 	}
-	room := p.room()
-	if room == fs.MaxSize {
-		return room, nil
+	if p.Room == fs.MaxSize {
+		return p.Room, nil
 	}
-	err = s.eachUpload(ctx, uploadsOf(u.Bucket), func(other *Upload) error {
-		return unlessGone(s.eachEntry(ctx, other.Attr.Ino, "", func(e *fs.Dirent) (bool, error) {
+	left, err := s.quotasByPrefix(ctx, p)
+	if err != nil {
+		return 0, err
+	}
+	open, err := s.Uploads(ctx, fs.Cred{}, u.ref.Bucket)
+	if err != nil {
+		return 0, err
+	}
+	for i := range open {
+		other := &open[i]
+		var used int64
+		err := s.eachEntry(ctx, other.Attr.Ino, "", func(e *fs.Dirent) (bool, error) {
 			if other.ID != u.ID || e.Name != partName(number) {
-				room -= e.Attr.Used
+				used += e.Attr.Used
 			}
 			return true, nil
-		}))
-	})
-	return room, err
+		})
+		if unlessGone(err) != nil {
+			return 0, err
+		}
+		for prefix := range left {
+			if strings.HasPrefix(other.Key, prefix) {
+				left[prefix] -= used
+			}
+		}
+	}
+	for _, bytes := range left {
+		p.Room = min(p.Room, bytes)
+	}
+	return p.room(), nil
+}
+
+// quotasByPrefix returns the bytes that are left in the quotas above a key, by the prefix of the
+// keys that each covers. It leaves out the root's, which counts the parts itself.
+func (s *Store) quotasByPrefix(ctx context.Context, p *place) (map[string]int64, error) {
+	quotas, err := s.files.Quotas(ctx, p.parent().Attr.Ino)
+	if unlessGone(err) != nil {
+		return nil, err
+	}
+	left, prefix := map[string]int64{}, ""
+	for depth := 1; depth < min(len(p.Steps), len(p.names)); depth++ {
+		for _, q := range quotas {
+			if q.Dir == p.Steps[depth].Attr.Ino && q.MaxBytes > 0 {
+				left[prefix] = q.BytesLeft()
+			}
+		}
+		prefix += p.names[depth] + "/"
+	}
+	return left, nil
 }
 
 // PutPart stores a part, in place of any with that number.
@@ -60,17 +100,14 @@ func (s *Store) PutPart(ctx context.Context, u *Upload, number int, in *Input) (
 	if err != nil {
 		return Object{}, err
 	}
-	content, digest, err := s.store(ctx, in, room)
-	if err != nil {
-		return Object{}, err
-	}
-	var res fs.Result
-	tx := &fs.Tx{Cred: u.ref.Cred}
-	ino, err := s.createFile(ctx, tx, u.Attr.Ino, &content)
-	if err == nil {
-		res, err = s.publishPart(ctx, tx, u, number, ino, digest.Encode())
-	}
-	return s.settle(ctx, &content, res, err)
+	return s.upload(ctx, in, room, func(content *client.Content, digest string) (fs.Result, error) {
+		tx := &fs.Tx{Cred: u.ref.Cred}
+		ino, err := s.createFile(ctx, tx, u.Attr.Ino, content)
+		if err != nil {
+			return fs.Result{}, err
+		}
+		return s.publishPart(ctx, tx, u, number, ino, digest)
+	})
 }
 
 func (s *Store) publishPart(
@@ -85,27 +122,25 @@ func (s *Store) publishPart(
 	return res, err
 }
 
-// CopyPart makes a part that shares a range of src. It reads the data only if the upload needs a
-// checksum; otherwise the part's ETag is made up. ErrChanged means that src has changed.
+// CopyPart makes a part that shares a range of src. It reads the range for the part's ETag.
+// ErrChanged means that src has changed.
 func (s *Store) CopyPart(ctx context.Context, u *Upload, number int, src *Object, off, n int64) (Object, error) {
 	if room, err := s.partRoom(ctx, u, number); err != nil {
 		return Object{}, err
 	} else if n > max(room, 0) {
 		return Object{}, fs.KindQuota
 	}
-	var digest string
-	if u.Algorithm != checksum.None {
-		d, err := s.digestOf(ctx, src, off, n, u.Algorithm)
-		if digest = d.Encode(); err != nil {
-			return Object{}, err
-		}
+	digest, err := s.digestOf(ctx, src, off, n, u.Algorithm)
+	if err != nil {
+		return Object{}, err
 	}
 	ino, release, err := s.share(ctx, u.ref.Cred, u.Attr.Ino, src, off, n)
 	defer release()
 	if err != nil {
 		return Object{}, err
 	}
-	res, err := s.publishPart(ctx, &fs.Tx{Cred: u.ref.Cred}, u, number, ino, digest)
+	tx := &fs.Tx{Cred: u.ref.Cred, Ops: []fs.Op{&fs.SetXattr{Ino: ino, Name: copiedXattr}}}
+	res, err := s.publishPart(ctx, tx, u, number, ino, digest.Encode())
 	if err != nil {
 		return Object{}, err
 	}

@@ -45,7 +45,9 @@ func (s *Store) Stat(ctx context.Context, ref *Ref, forRead bool) (*Object, erro
 		return nil, fs.KindAccess
 	}
 	o := objectOf(&p.last().Attr)
-	if o.Xattrs, o.extents = xattrsOf(p.Xattrs), p.Extents; p.AllExtents {
+	o.Xattrs, o.extents = xattrsOf(p.Xattrs), p.Extents
+	o.Xattrs.dropStale(&o.Attr)
+	if p.AllExtents {
 		o.to = o.Size
 	}
 	return &o, nil

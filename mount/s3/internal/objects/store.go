@@ -36,6 +36,10 @@ type Store struct {
 	proposals      chan struct{}  // a semaphore
 	streams        chan struct{}  // a semaphore for reads with large buffers
 
+	// idle has the open uploads that the last Sweep found abandoned, with their times. Only Sweep
+	// uses it.
+	idle map[fs.Ino]int64
+
 	mu   sync.Mutex
 	held map[fs.Ino]int // files that must outlive their names
 }
@@ -53,7 +57,9 @@ func New(o Options) (*Store, error) {
 		o: o, proposals: make(chan struct{}, maxProposals), streams: make(chan struct{}, maxStreams),
 		held: map[fs.Ino]int{},
 	}
-	s.files = client.New(client.Options{Meta: o.Writer, Stripes: o.Stripes, Clock: o.Clock, Log: o.Log, Holds: s.holds})
+	s.files = client.New(client.Options{
+		Meta: o.Writer, Stripes: o.Stripes, Clock: o.Clock, Log: o.Log, Holds: s.holds, Inlined: o.Inlined,
+	})
 	var err error
 	if s.writer, err = fs.AsObjectReader(o.Writer); err == nil {
 		s.reader, err = fs.AsObjectReader(o.Reader)
@@ -78,6 +84,12 @@ func (s *Store) Run(ctx context.Context) {
 	})
 	repeat(time.Minute, time.Hour, "cannot remove abandoned uploads", func() error { return s.Sweep(ctx) })
 	wg.Wait()
+}
+
+// Ping returns an error unless the metadata can be read.
+func (s *Store) Ping(ctx context.Context) error {
+	_, err := s.reader.Walk(ctx, &fs.WalkRequest{})
+	return err
 }
 
 // hold keeps a file from being deleted after it has lost its name, until release is called.
@@ -106,11 +118,6 @@ func walk(ctx context.Context, from fs.ObjectReader, q *fs.WalkRequest) (fs.Walk
 	return from.Walk(ctx, q)
 }
 
-// undecided is the error of a Tx that may still be applied.
-type undecided struct{ error }
-
-func (e undecided) Unwrap() error { return e.error }
-
 // propose commits a Tx. It goes on if the client leaves, so that the outcome is known.
 func (s *Store) propose(ctx context.Context, tx *fs.Tx) (fs.Result, error) {
 	select {
@@ -123,10 +130,7 @@ func (s *Store) propose(ctx context.Context, tx *fs.Tx) (fs.Result, error) {
 	defer cancel()
 	tx.Time = s.o.Clock()
 	res, err := s.o.Writer.Propose(ctx, tx, fs.Committed)
-	if fs.Undecided(err) {
-		err = undecided{err}
-	}
-	return res, err
+	return res, client.MarkUndecided(err)
 }
 
 // A planner reads from the given session, and returns the Tx to propose, or nil if there is nothing
@@ -147,6 +151,9 @@ func (s *Store) plan(p planner) (*fs.Tx, error) {
 func (s *Store) change(ctx context.Context, p planner) (fs.Result, error) {
 	for range maxTries {
 		tx, err := s.plan(p)
+		if fs.KindOf(err) == fs.KindConflict {
+			continue
+		}
 		if err != nil || tx == nil {
 			return fs.Result{}, err
 		}

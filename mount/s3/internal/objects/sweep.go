@@ -73,15 +73,27 @@ func (s *Store) removeUpload(ctx context.Context, u *Upload) error {
 }
 
 // Sweep aborts the uploads that are abandoned or whose bucket is gone, and forgets those that have
-// ended. Several nodes may do so at once.
+// ended. Several nodes may do so at once, but a node's own calls must not be concurrent.
+//
+// An upload is aborted by the second call that finds it old and unchanged, so that a node whose
+// clock is ahead spares those in progress.
 func (s *Store) Sweep(ctx context.Context) error {
+	before := s.idle
+	s.idle = map[fs.Ino]int64{}
+	abandoned := func(u *Upload) bool {
+		if s.o.Clock()-u.Attr.Mtime < int64(keepOpen) {
+			return false
+		}
+		s.idle[u.Attr.Ino] = u.Attr.Mtime
+		return before[u.Attr.Ino] == u.Attr.Mtime
+	}
 	w, err := walkUploads(ctx, s.reader)
 	if err != nil || len(w.Steps) < 2 {
 		return err
 	}
 	return s.eachEntry(ctx, w.Steps[1].Attr.Ino, "", func(e *fs.Dirent) (bool, error) {
 		if e.Name != endedDir {
-			return true, s.sweepBucket(ctx, e.Name)
+			return true, s.sweepBucket(ctx, e.Name, abandoned)
 		}
 		return true, s.eachUpload(ctx, endedDir, func(u *Upload) error {
 			if s.o.Clock()-u.Attr.Ctime < int64(keepEnded) {
@@ -93,7 +105,7 @@ func (s *Store) Sweep(ctx context.Context) error {
 }
 
 // sweepBucket sweeps the open uploads in a folder of fs.UploadDir, and removes it with its bucket.
-func (s *Store) sweepBucket(ctx context.Context, folder string) error {
+func (s *Store) sweepBucket(ctx context.Context, folder string, abandoned func(*Upload) bool) error {
 	ino, err := strconv.ParseUint(folder, 10, 64)
 	if err != nil {
 		return nil // not ours
@@ -104,7 +116,7 @@ func (s *Store) sweepBucket(ctx context.Context, folder string) error {
 	}
 	gone := err != nil || bucket.Nlink == 0
 	err = s.eachUpload(ctx, folder, func(u *Upload) error {
-		if !gone && s.o.Clock()-u.Attr.Mtime < int64(keepOpen) {
+		if !gone && !abandoned(u) {
 			return nil
 		}
 		if err := s.Abort(ctx, u); !fault.NoSuchUpload.Matches(err) {

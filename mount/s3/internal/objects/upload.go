@@ -27,6 +27,7 @@ const (
 	endedDir    = "ended"
 	uploadXattr = "user.s3.upload" // Settings, as JSON
 	resultXattr = "user.s3.result" // the digest of a completed upload
+	copiedXattr = "user.s3.copied" // empty; marks a part that may have any number of extents
 
 	MaxParts    = 10000
 	minPartSize = 5 << 20 // of all but the last
@@ -35,7 +36,7 @@ const (
 
 var uploadRoot = fs.UploadDir[1:]
 
-func uploadsOf(bucket fs.Ino) string { return strconv.FormatUint(uint64(bucket), 10) }
+func inodeName(ino fs.Ino) string { return strconv.FormatUint(uint64(ino), 10) }
 
 // Settings are what the start of an upload fixes.
 type Settings struct {
@@ -119,7 +120,7 @@ func (s *Store) StartUpload(ctx context.Context, w *Write, a checksum.Algorithm,
 	}
 	id := fmt.Sprintf("%016x%s", s.o.Clock(), rand.Text())
 	_, err = s.change(ctx, func(fs.ObjectReader) (*fs.Tx, error) {
-		parent, err := s.sharedFolder(ctx, uploadsOf(bucket))
+		parent, err := s.sharedFolder(ctx, inodeName(bucket))
 		if err != nil {
 			return nil, err
 		}
@@ -145,7 +146,7 @@ func (s *Store) findUpload(ctx context.Context, ref *Ref, id string, ended bool)
 	if err != nil {
 		return nil, err
 	}
-	folder := uploadsOf(b.Attr.Ino)
+	folder := inodeName(b.Attr.Ino)
 	if ended {
 		folder = endedDir
 	}
@@ -180,7 +181,7 @@ func (s *Store) Uploads(ctx context.Context, cred fs.Cred, bucket string) ([]Upl
 		return nil, err
 	}
 	var list []Upload
-	err = s.eachUpload(ctx, uploadsOf(b.Attr.Ino), func(u *Upload) error {
+	err = s.eachUpload(ctx, inodeName(b.Attr.Ino), func(u *Upload) error {
 		if !u.belongsTo(&cred) {
 			return nil
 		}

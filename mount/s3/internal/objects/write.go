@@ -2,7 +2,6 @@ package objects
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"strings"
@@ -33,6 +32,8 @@ type Write struct {
 	Ref
 	Conditions
 	Xattrs Xattrs
+
+	tries int // how often a Tx has been planned that replaces a file
 }
 
 // Put stores an object, or makes a folder if the key ends in a slash. After an error the old object
@@ -49,78 +50,51 @@ func (s *Store) Put(ctx context.Context, w *Write, in *Input) (Object, error) {
 		}
 		room = p.room()
 	}
-	content, digest, err := s.store(ctx, in, room)
-	if err != nil {
-		return Object{}, err
-	}
-	res, err := s.change(ctx, func(from fs.ObjectReader) (*fs.Tx, error) {
-		p, tx, err := s.prepare(ctx, from, w, content.Size)
-		if err != nil {
-			return nil, err
-		}
-		ino, err := s.createFile(ctx, tx, p.parent().Attr.Ino, &content)
-		if err != nil {
-			return nil, err
-		}
-		return tx, s.publish(ctx, tx, p, ino, w.Xattrs, digest.Encode())
+	return s.upload(ctx, in, room, func(content *client.Content, digest string) (fs.Result, error) {
+		return s.change(ctx, func(from fs.ObjectReader) (*fs.Tx, error) {
+			p, tx, err := s.prepare(ctx, from, w, content.Size)
+			if err != nil {
+				return nil, err
+			}
+			ino, err := s.createFile(ctx, tx, p.parent().Attr.Ino, content)
+			if err != nil {
+				return nil, err
+			}
+			return tx, s.publish(ctx, tx, p, w, newFile{ino: ino, digest: digest})
+		})
 	})
-	return s.settle(ctx, &content, res, err)
 }
 
-// store stores and verifies an upload's data, of which quotas allow room bytes.
-func (s *Store) store(ctx context.Context, in *Input, room int64) (client.Content, checksum.Digest, error) {
-	body := &limited{r: in.Body, left: MaxPut, err: errTooLarge}
-	if room < MaxPut {
-		body.left, body.err = max(room, 0), fs.KindQuota
+// upload stores and verifies an upload's data, of which quotas allow room bytes. publish commits it
+// with a Tx that ends with an fs.Publish.
+func (s *Store) upload(
+	ctx context.Context, in *Input, room int64, publish func(content *client.Content, digest string) (fs.Result, error),
+) (o Object, err error) {
+	if in.Size > MaxPut {
+		return o, errTooLarge
 	}
-	if in.Size > body.left {
-		return client.Content{}, checksum.Digest{}, body.err
-	}
-	// it never fails
-	content, err := s.files.Store(ctx, body, in.Size, func(p []byte) { _, _ = in.Verifier.Write(p) })
-	if err != nil {
-		return content, checksum.Digest{}, err
-	}
-	digest, err := in.Verifier.Finish(in.Trailer())
-	if err != nil {
-		s.files.Discard(ctx, &content)
-	}
-	return content, digest, err
+	err = s.files.Upload(ctx, &client.Upload{
+		Body: client.LimitReader(in.Body, MaxPut, errTooLarge), Size: in.Size, Room: room,
+		See: func(p []byte) { _, _ = in.Verifier.Write(p) }, // it never fails
+		Commit: func(content *client.Content) (fs.Ino, error) {
+			digest, err := in.Verifier.Finish(in.Trailer())
+			if err != nil {
+				return 0, err
+			}
+			res, err := publish(content, digest.Encode())
+			if err != nil {
+				return 0, err
+			}
+			o = published(res)
+			return o.Attr.Ino, nil
+		},
+	})
+	return o, err
 }
 
 var errTooLarge = fault.EntityTooLarge.New("one request can bring at most 5 GiB; use a multipart upload")
 
-// limited fails with err once r has yielded more than left bytes.
-type limited struct {
-	r    io.Reader
-	left int64
-	err  error
-}
-
-func (l *limited) Read(p []byte) (int, error) {
-	n, err := l.r.Read(p)
-	if l.left -= int64(n); l.left < 0 {
-		return n, l.err
-	}
-	return n, err
-}
-
-// settle deals with stored content after the Tx that should publish it, as its last operation.
-func (s *Store) settle(ctx context.Context, content *client.Content, res fs.Result, err error) (Object, error) {
-	if err != nil {
-		if !errors.As(err, new(undecided)) {
-			s.files.Discard(ctx, content)
-		}
-		return Object{}, err
-	}
-	o := published(res)
-	if len(content.Extents) > len(content.Stripes) && s.o.Inlined != nil {
-		s.o.Inlined(o.Attr.Ino)
-	}
-	return o, nil
-}
-
-// published returns the object of a Tx that ends with an fs.Publish.
+// published returns the object that the last operation of a Tx has changed.
 func published(res fs.Result) Object { return objectOf(&res.Ops[len(res.Ops)-1].Attr) }
 
 // checkWrite returns the error that writing an object of this size would meet now.
@@ -161,12 +135,7 @@ func (s *Store) prepare(ctx context.Context, from fs.ObjectReader, w *Write, siz
 }
 
 // room returns the size that the quotas allow for an object here.
-func (p *place) room() int64 {
-	if p.found() && p.Room != fs.MaxSize {
-		return p.Room + p.last().Attr.Used
-	}
-	return p.Room
-}
+func (p *place) room() int64 { return client.RoomAt(&p.Walk, len(p.names)) }
 
 // createFile adds an unnamed file to a Tx. It takes its group and ACL from dir, as would the
 // folders that are still to be made in between.
@@ -178,29 +147,59 @@ func (s *Store) createFile(ctx context.Context, tx *fs.Tx, dir fs.Ino, content *
 	return ino, err
 }
 
+// newFolder returns the operation that makes a folder on the way to the key. Below a folder that a
+// group shares, the group shares it too: a prefix does not belong to whoever uses it first.
+func (p *place) newFolder(parent fs.Ino, name string) fs.Create {
+	op := fs.Create{Parent: parent, Name: name, Mode: fs.ModeDir | 0o777, Umask: umask}
+	const groupWrite, shared = 0o020, fs.ModeSetGID | 0o020
+	if p.parent().Attr.Mode&(shared|fs.ModeSticky) == shared {
+		op.Umask &^= groupWrite
+	}
+	return op
+}
+
 // makeFolders adds the missing folders above a key to a Tx, and returns the last.
 func (s *Store) makeFolders(ctx context.Context, tx *fs.Tx, p *place) (dir fs.Ino, err error) {
 	dir = p.parent().Attr.Ino
 	for i := len(p.Steps) - 1; i < len(p.names)-1 && err == nil; i++ {
-		dir, err = s.create(ctx, tx, fs.Create{Parent: dir, Name: p.names[i], Mode: fs.ModeDir | 0o777, Umask: umask})
+		dir, err = s.create(ctx, tx, p.newFolder(dir, p.names[i]))
 		tx.Ops = append(tx.Ops, &fs.Imply{Dir: dir, Implied: true})
 	}
 	return dir, err
 }
 
+// newFile is an unnamed file that is to become an object.
+type newFile struct {
+	ino     fs.Ino
+	digest  string
+	version fs.Version // of its data; needed only without a digest
+}
+
+// strictTries is how often a write starts over because the file that it replaces has changed. If it
+// loses more often, its rivals are other uploads, which pass on the same permissions.
+const strictTries = 8
+
 // publish ends a Tx with the operations that make an unnamed file the object at p. The file gets
 // its attributes first, while that causes no events.
-func (s *Store) publish(ctx context.Context, tx *fs.Tx, p *place, ino fs.Ino, x Xattrs, digest string) error {
-	replaceXattrs(tx, ino, nil, x)
+func (s *Store) publish(ctx context.Context, tx *fs.Tx, p *place, w *Write, f newFile) error {
+	replaceXattrs(tx, f.ino, nil, w.Xattrs.withOrigin(f.ino, f.version))
 	dir, err := s.makeFolders(ctx, tx, p)
-	tx.Ops = append(tx.Ops, &fs.Publish{Ino: ino, Parent: dir, Name: p.name(), Digest: digest})
-	return err
+	tx.Ops = append(tx.Ops, &fs.Publish{Ino: f.ino, Parent: dir, Name: p.name(), Digest: f.digest})
+	if err != nil || !p.found() {
+		return err
+	}
+	old := &p.last().Attr
+	w.tries++
+	if w.tries <= strictTries {
+		tx.Pre = append(tx.Pre, fs.Pre{Kind: fs.PreVersion, Ino: old.Ino, Version: old.Version})
+	}
+	return s.files.InheritRights(ctx, tx, &p.parent().Attr, old)
 }
 
 var errFolderData = fault.InvalidArgument.New("a key that ends in a slash is a folder, which cannot have data")
 
 func (s *Store) putFolder(ctx context.Context, w *Write, in *Input) (Object, error) {
-	if _, err := io.Copy(in.Verifier, &limited{r: in.Body, err: errFolderData}); err != nil {
+	if _, err := io.Copy(in.Verifier, client.LimitReader(in.Body, 0, errFolderData)); err != nil {
 		return Object{}, err
 	}
 	if _, err := in.Verifier.Finish(in.Trailer()); err != nil {
@@ -220,7 +219,7 @@ func (s *Store) makeFolder(ctx context.Context, w *Write) (Object, error) {
 		if p.found() {
 			tx.Pre, tx.Ops = append(tx.Pre, p.entry(len(p.names))), append(tx.Ops, &fs.Imply{Dir: ino})
 		} else if ino, err = s.makeFolders(ctx, tx, p); err == nil {
-			ino, err = s.create(ctx, tx, fs.Create{Parent: ino, Name: p.name(), Mode: fs.ModeDir | 0o777, Umask: umask})
+			ino, err = s.create(ctx, tx, p.newFolder(ino, p.name()))
 		}
 		replaceXattrs(tx, ino, xattrsOf(p.Xattrs), w.Xattrs)
 		return tx, err

@@ -16,16 +16,15 @@ const (
 	TagsXattr    = "user.s3.tags"    // a query string
 
 	LocationXattr = "user.s3.location"
-	CORSXattr     = "trusted.s3.cors"   // a CORSConfiguration
-	PublicXattr   = "trusted.s3.public" // "read" or "list"
+	CORSXattr     = "trusted.s3.cors" // a CORSConfiguration
 
 	// These two are believed only beside a digest.
 	partSizesXattr = "user.s3.parts"     // varints
 	partSumsXattr  = "user.s3.checksums" // of the parts, if they fit
 )
 
-// objectXattrs are the prefixes of those that a client sets on an object.
-var objectXattrs = []string{TypeXattr, MetaXattrs, HeaderXattrs, TagsXattr}
+// objectXattrs are the prefixes of those that S3 sets on an object for a client.
+var objectXattrs = []string{TypeXattr, MetaXattrs, HeaderXattrs, TagsXattr, originXattr}
 
 // Xattrs are extended attributes by name.
 type Xattrs map[string]string
@@ -61,12 +60,18 @@ func (s *Store) SetTags(ctx context.Context, ref *Ref, tags string) error {
 	if tags != "" {
 		x[TagsXattr] = tags
 	}
-	return s.rewriteXattrs(ctx, ref, []string{TagsXattr}, x, Conditions{})
+	_, err := s.editObject(ctx, ref, []string{TagsXattr}, Conditions{}, func(tx *fs.Tx, a *fs.Attr, old Xattrs) {
+		replaceXattrs(tx, a.Ino, old, x)
+	})
+	return err
 }
 
-// rewriteXattrs replaces those of an object's attributes that have the prefixes.
-func (s *Store) rewriteXattrs(ctx context.Context, ref *Ref, prefixes []string, x Xattrs, cond Conditions) error {
-	_, err := s.change(ctx, func(from fs.ObjectReader) (*fs.Tx, error) {
+// editObject changes an object's attributes. edit gets those that have the prefixes, and adds the
+// operations to the Tx.
+func (s *Store) editObject(
+	ctx context.Context, ref *Ref, prefixes []string, cond Conditions, edit func(*fs.Tx, *fs.Attr, Xattrs),
+) (fs.Result, error) {
+	return s.change(ctx, func(from fs.ObjectReader) (*fs.Tx, error) {
 		p, err := locate(ctx, from, ref, prefixes, false)
 		switch {
 		case err != nil:
@@ -82,10 +87,10 @@ func (s *Store) rewriteXattrs(ctx context.Context, ref *Ref, prefixes []string, 
 		}
 		a := &p.last().Attr
 		tx.Pre = append(tx.Pre, p.entry(len(p.names)), fs.Pre{Kind: fs.PreVersion, Ino: a.Ino, Version: a.Version})
-		if replaceXattrs(tx, a.Ino, xattrsOf(p.Xattrs), x); len(tx.Ops) == 0 {
+		edit(tx, a, xattrsOf(p.Xattrs))
+		if len(tx.Ops) == 0 {
 			return nil, nil
 		}
 		return tx, nil
 	})
-	return err
 }

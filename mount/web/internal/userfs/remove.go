@@ -41,6 +41,9 @@ func (u *FS) walk(ctx context.Context, p string, visit func(p string, parent fs.
 			var page []fs.Dirent
 			if err := u.view(ctx, func(o *op) (err error) {
 				page, err = o.spec.ReadDir(o.ctx, a.Ino, after, walkPage)
+				if err == nil && len(page) > 0 { // the folder may be readable, but not searchable
+					_, err = o.spec.Lookup(o.ctx, a.Ino, page[0].Name)
+				}
 				return at(p, err)
 			}); err != nil {
 				return err

@@ -34,9 +34,8 @@ const (
 
 // FS is one user's view. It is safe for concurrent use.
 type FS struct {
-	Files   *client.Client // has a session of the console's own
-	Clock   func() int64   // ns since the Unix epoch
-	Inlined func(fs.Ino)   // see client.Options
+	Files *client.Client // has a session of the console's own
+	Clock func() int64   // ns since the Unix epoch
 	// Patient limits how long an operation waits for the metadata.
 	Patient func(context.Context) (context.Context, context.CancelFunc)
 
@@ -84,6 +83,8 @@ type op struct {
 	ctx  context.Context
 	spec fs.Speculation
 	c    *client.Client // of spec
+	// finish, if set, edits the speculation's Tx before it is committed.
+	finish func(*fs.Tx) error
 }
 
 // view calls f with a new speculation.
@@ -93,29 +94,26 @@ func (u *FS) view(ctx context.Context, f func(*op) error) error {
 	spec := u.Files.Meta().Speculate(fs.SpeculateOptions{Cred: u.Cred, Time: u.Clock()})
 	defer spec.Close(ctx) // if this fails, the leader evicts it eventually
 	c := client.New(client.Options{Meta: spec, Stripes: u.Files.Stripes(), Clock: u.Clock})
-	return f(&op{u, ctx, spec, c})
+	return f(&op{FS: u, ctx: ctx, spec: spec, c: c})
 }
-
-// undecided is the error of a Tx that may still be applied.
-type undecided struct{ error }
-
-func (e undecided) Unwrap() error { return e.error }
 
 // change calls f with a new speculation, and commits that.
 func (u *FS) change(ctx context.Context, f func(*op) error) (err error) {
 	for range maxTries {
-		conflict := false
 		err = u.view(ctx, func(o *op) error {
 			if err := f(o); err != nil {
 				return err
 			}
-			_, err := u.Files.Meta().Propose(o.ctx, o.spec.Tx(), fs.Committed)
-			if conflict = fs.KindOf(err) == fs.KindConflict; fs.Undecided(err) {
-				return undecided{err}
+			tx := o.spec.Tx()
+			if o.finish != nil && len(tx.Ops) > 0 { // one that could not be fetched only conflicts
+				if err := o.finish(tx); err != nil {
+					return err
+				}
 			}
-			return err
+			_, err := u.Files.Meta().Propose(o.ctx, tx, fs.Committed)
+			return client.MarkUndecided(err)
 		})
-		if !conflict {
+		if fs.KindOf(err) != fs.KindConflict {
 			break
 		}
 	}
@@ -124,7 +122,7 @@ func (u *FS) change(ctx context.Context, f func(*op) error) (err error) {
 
 // at adds a path to an error of the metadata service.
 func at(p string, err error) error {
-	if kind := fs.KindOf(err); err != nil && kind != fs.KindOther && !errors.As(err, new(undecided)) {
+	if kind := fs.KindOf(err); err != nil && kind != fs.KindOther && !client.IsUndecided(err) {
 		var e *fs.Error
 		if !errors.As(err, &e) || !strings.HasPrefix(e.Path, "/") {
 			return fs.E("", kind, p, nil)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
 )
 
 // writable returns an error unless the grant lets the user change a name.
@@ -63,8 +64,7 @@ func (u *FS) MkdirAll(ctx context.Context, p string) error {
 	return u.change(ctx, func(o *op) error { _, err := o.mkdirAll(p); return err })
 }
 
-// put creates a file and its folders. fill gives it its content while it has no name yet. A file
-// that replaces another gets its permissions, as if that had been overwritten.
+// put creates a file and its folders. fill gives it its content while it has no name yet.
 func (o *op) put(p string, replace bool, fill func(fs.Ino) error) error {
 	if err := o.writable(p, false); err != nil {
 		return err
@@ -73,17 +73,13 @@ func (o *op) put(p string, replace bool, fill func(fs.Ino) error) error {
 	if err != nil {
 		return err
 	}
-	old, err := o.c.Lookup(o.ctx, dir.Ino, path.Base(p))
+	_, err = o.c.Lookup(o.ctx, dir.Ino, path.Base(p))
 	if err == nil && !replace {
 		return fs.Errorf("create", fs.KindExists, p, "choose another name, or replace it")
 	} else if err != nil && fs.KindOf(err) != fs.KindNotFound {
 		return at(p, err)
 	}
-	inherits := err == nil && old.IsRegular()
 	a, err := o.create(dir.Ino, "", fs.ModeRegular|0o666)
-	if err == nil && inherits {
-		err = o.copyRights(&old, a.Ino, false)
-	}
 	if err == nil {
 		err = fill(a.Ino)
 	}
@@ -96,41 +92,76 @@ func (o *op) put(p string, replace bool, fill func(fs.Ino) error) error {
 	return at(p, err)
 }
 
-// CheckPut returns the error that Put would return now for an empty file.
-func (u *FS) CheckPut(ctx context.Context, p string, replace bool) error {
-	return u.view(ctx, func(o *op) error { return o.put(p, replace, func(fs.Ino) error { return nil }) })
-}
-
-// Put creates a file with all that r yields, and the folders above it. size is the expected length,
-// or -1. Nothing of it is visible before r has ended, and nothing stays after an error of r.
-func (u *FS) Put(ctx context.Context, p string, r io.Reader, size int64, replace bool) error {
-	if err := u.CheckPut(ctx, p, replace); err != nil {
-		return err
-	}
-	var ino fs.Ino
-	return u.store(ctx, r, size, &ino, func(o *op, commit *fs.Commit) error {
-		return o.put(p, replace, func(created fs.Ino) error {
-			ino, commit.Ino = created, created
-			_, err := o.propose(commit)
-			return err
-		})
-	})
-}
-
-// store stores data, and then makes the change that gives it to a file, which must set ino.
-func (u *FS) store(ctx context.Context, r io.Reader, size int64, ino *fs.Ino, use func(*op, *fs.Commit) error) error {
-	content, err := u.Files.Store(ctx, r, size, func([]byte) {})
+// CheckPut returns the error that Put would return now for a file of that size.
+func (u *FS) CheckPut(ctx context.Context, p string, size int64, replace bool) error {
+	err := u.view(ctx, func(o *op) error { return o.put(p, replace, func(fs.Ino) error { return nil }) })
 	if err != nil {
 		return err
 	}
-	// It goes on if the browser leaves, so that the outcome is known.
-	err = u.change(context.WithoutCancel(ctx), func(o *op) error {
-		return use(o, &fs.Commit{Extents: content.Extents, Stripes: content.Stripes})
+	room, err := u.room(ctx, p)
+	if err == nil && size > max(room, 0) {
+		err = fs.KindQuota
+	}
+	return at(p, err)
+}
+
+// room returns the size that quotas allow for a file.
+func (u *FS) room(ctx context.Context, p string) (int64, error) {
+	ctx, cancel := u.Patient(ctx)
+	defer cancel()
+	from, err := fs.AsObjectReader(u.Files.Meta())
+	if err != nil {
+		return 0, err
+	}
+	names := strings.Split(p[1:], "/")
+	w, err := from.Walk(ctx, &fs.WalkRequest{Cred: u.Cred, Names: names})
+	if fs.KindOf(err) == fs.KindUnsupported { // a leader of release 10a41b0 has no quotas either
+		return fs.MaxSize, nil
+	}
+	return client.RoomAt(&w, len(names)), err
+}
+
+// Put creates a file with all that r yields, and the folders above it. size is the expected length,
+// or -1. Nothing of it is visible before r has ended, and nothing stays after an error of r. A file
+// that replaces another gets its permissions; see client.Client.InheritRights.
+func (u *FS) Put(ctx context.Context, p string, r io.Reader, size int64, replace bool) error {
+	if err := u.CheckPut(ctx, p, size, replace); err != nil {
+		return err
+	}
+	return u.upload(ctx, p, r, size, func(o *op, commit *fs.Commit) error {
+		old, missing := o.resolve(p)
+		err := o.put(p, replace, func(created fs.Ino) error {
+			commit.Ino = created
+			_, err := o.propose(commit)
+			return err
+		})
+		if err != nil || fs.KindOf(missing) == fs.KindNotFound {
+			return err
+		}
+		dir, err := o.resolve(path.Dir(p))
+		o.finish = func(tx *fs.Tx) error { return u.Files.InheritRights(o.ctx, tx, &dir, &old) }
+		return errors.Join(missing, err)
 	})
-	if err != nil && !errors.As(err, new(undecided)) {
-		u.Files.Discard(ctx, &content)
-	} else if err == nil && len(content.Extents) > len(content.Stripes) {
-		u.Inlined(*ino)
+}
+
+// upload stores the data for a path, and then makes the change that gives it to a file. use must
+// set Commit.Ino.
+func (u *FS) upload(ctx context.Context, p string, r io.Reader, size int64, use func(*op, *fs.Commit) error) error {
+	room, err := u.room(ctx, p)
+	if err != nil {
+		return err
+	}
+	err = u.Files.Upload(ctx, &client.Upload{
+		Body: r, Size: size, Room: room,
+		Commit: func(content *client.Content) (fs.Ino, error) {
+			commit := &fs.Commit{Extents: content.Extents, Stripes: content.Stripes}
+			// It goes on if the browser leaves, so that the outcome is known.
+			err := u.change(context.WithoutCancel(ctx), func(o *op) error { return use(o, commit) })
+			return commit.Ino, err
+		},
+	})
+	if fs.KindOf(err) == fs.KindQuota {
+		return at(p, err)
 	}
 	return err
 }
@@ -141,7 +172,7 @@ var ErrChanged = errors.New("the file has changed since it was read")
 // Rewrite replaces the content of a file at once, if the path still has that file with that version
 // of its data. The file stays the same, and so does its owner, whom a script runs as.
 func (u *FS) Rewrite(ctx context.Context, p string, ino fs.Ino, version fs.Version, r io.Reader, size int64) error {
-	return u.store(ctx, r, size, &ino, func(o *op, commit *fs.Commit) error {
+	return u.upload(ctx, p, r, size, func(o *op, commit *fs.Commit) error {
 		if err := o.writable(p, false); err != nil {
 			return err
 		}
@@ -164,11 +195,6 @@ func (u *FS) Rename(ctx context.Context, from, to string) error {
 		if err != nil {
 			return err
 		}
-		// A script runs as its owner, so that would deploy code as another user.
-		deploys := to == fs.ScriptDir || strings.HasPrefix(to, fs.ScriptDir+"/")
-		if deploys && o.Cred.UID != 0 && (a.IsDir() || a.UID != o.Cred.UID) {
-			return fs.Errorf("move", fs.KindAccess, from, "only your own files can be moved into %s, and no folders", fs.ScriptDir)
-		}
 		var dirs [2]fs.Attr
 		for i, p := range []string{from, to} {
 			if err = o.writable(p, a.IsDir()); err == nil {
@@ -178,9 +204,13 @@ func (u *FS) Rename(ctx context.Context, from, to string) error {
 				return err
 			}
 		}
-		_, err = o.propose(&fs.Rename{
+		_, err = o.c.Rename(o.ctx, &o.Cred, &fs.Rename{
 			Parent: dirs[0].Ino, Name: path.Base(from), NewParent: dirs[1].Ino, NewName: path.Base(to), NoReplace: true,
 		})
+		if fs.KindOf(err) == fs.KindCrossDevice {
+			return fs.Errorf("move", fs.KindAccess, from,
+				"only files of your own user and groups can be moved into %s; upload a copy instead", fs.ScriptDir)
+		}
 		return at(to, err)
 	})
 }
