@@ -53,8 +53,13 @@ func (b *bench) console(ctx context.Context) (err error) {
 	c.Jar, _ = cookiejar.New(nil) // it never fails
 	c.site, _, _ = strings.Cut(link, "/login")
 	defer c.CloseIdleConnections()
-	if _, err := c.get(ctx, link[len(c.site):], ""); err != nil {
+	res, err := c.PostForm(link, nil)
+	if err != nil {
 		return err
+	}
+	res.Body.Close()
+	if res.StatusCode != http.StatusOK {
+		return fmt.Errorf("logging in to the console: %s", res.Status)
 	}
 	for _, step := range []func(context.Context, *node, *console) error{
 		b.upload, b.crowd, b.timePages, b.costOfPages, b.besidePages,

@@ -40,7 +40,14 @@ func access(r *request) (reply, error) {
 func addKey(r *request) (reply, error) {
 	k := admin.S3Key{
 		Name: r.field("name"), AllBuckets: r.field("all") != "", ReadOnly: r.field("readonly") != "",
-		Buckets: strings.Fields(strings.NewReplacer(",", " ", "/", " ").Replace(r.field("buckets"))),
+	}
+	for _, folder := range strings.Fields(strings.ReplaceAll(r.field("buckets"), ",", " ")) {
+		name := strings.Trim(folder, "/")
+		if strings.Contains(name, "/") {
+			return nil, invalid("a key is valid for whole folders in /, and %q lies deeper; "+
+				"name its top folder, and limit the key's user by file permissions", clip(60, folder))
+		}
+		k.Buckets = append(k.Buckets, name)
 	}
 	who := strings.TrimSpace(r.field("user"))
 	var err error
@@ -62,7 +69,7 @@ func addKey(r *request) (reply, error) {
 	}
 	added, err := call[admin.NewS3Key](r, "s3.key.add", k)
 	return report("The key "+k.Name, outcome{
-		Text: []string{"It logs in here, and to S3. Its secret is not shown again."},
+		Text: append([]string{"It logs in here, and to S3. Its secret is not shown again."}, added.Warnings...),
 		Copy: added.Exports(), Command: admin.CommandLine(args...), Back: "/access",
 	}), err
 }

@@ -24,7 +24,7 @@ import (
 func TestActions(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	for _, part := range []func(*world){transfers, brokenUploads, rights, pages, saving, changingOwners, queues, settings, logins} {
+	for _, part := range []func(*world){transfers, brokenUploads, rights, otherUsers, pages, saving, changingOwners, queues, settings, logins} {
 		part(w)
 	}
 }
@@ -221,6 +221,42 @@ func rights(w *world) {
 	v.post("/mkdir"+deep+deep, "name=d").want(t, 400, "at most 4096 bytes")
 }
 
+// otherUsers checks what a key's user can do to the files of another.
+func otherUsers(w *world) {
+	const bob = ada + 1
+	t, v := w.t, w.logIn(w.addKey(admin.S3Key{Name: "neighbour", Buckets: []string{"team"}}))
+	w.write(bob, "/team/closed/drop/plan", "x", 0o666)
+	w.write(bob, "/team/shared", "x", 0o602)
+	w.write(bob, "/team/own", "x", 0o600)
+	w.chmod("/team", 0o777)
+	w.chmod("/team/shared", 0o602)
+	w.chmod("/team/closed/drop", 0o777)
+	w.chmod("/team/closed", 0o744)
+	if r := v.post("/delete/team/closed", "confirmed=yes").want(t, 403, ""); strings.Contains(r.text, "plan") {
+		t.Error("the error names a file in a folder that may not be entered")
+	}
+	w.admin.get("/download/team/closed/drop/plan").want(t, 200, "x")
+
+	for name, want := range map[string]string{"/team/shared": "1002 602 3", "/team/own": "1001 600 3"} {
+		v.post("/put"+name+"?replace=yes", "new").want(t, 204, "")
+		testkit.Eventually(t, name, func() error {
+			a, err := w.stat(name)
+			if got := fmt.Sprintf("%d %o %d", a.UID, a.Mode&fs.ModePerm, a.Size); err == nil && got != want {
+				err = fmt.Errorf("its owner, mode and size are %s, want %s", got, want)
+			}
+			return err
+		})
+	}
+
+	w.admin.post("/history/quota", "folder=/team&size=1000").want(t, 303, "")
+	v.post("/put/team/large?check=2000", "").want(t, 200, "quota")
+	w.admin.post("/history/quota?remove=yes&folder=/team", "").want(t, 303, "")
+
+	w.admin.post("/access/key", "name=deep&user=7&buckets=/team/closed").want(t, 400, "lies deeper")
+	w.chmod("/team", 0o750)
+	w.admin.post("/access/key", "name=outside&user=7&buckets=/team/").want(t, 200, "User 7 may not enter /team")
+}
+
 // queues takes a function's events through each state, and acts on them.
 func queues(w *world) {
 	t, v := w.t, w.admin
@@ -306,12 +342,18 @@ func settings(w *world) {
 func logins(w *world) {
 	t, v := w.t, &visitor{w: w}
 	link := strings.TrimPrefix(w.node.ConsoleLink(), w.node.ConsoleURL())
-	v.send("HEAD", link, nil).want(t, 403, "")
-	cookie := v.get(link).want(t, 200, "").Cookies()[0]
+	path, query, _ := strings.Cut(link, "?")
+	for _, method := range []string{"HEAD", "GET"} { // as the preview in a chat does
+		if cookies := v.send(method, link, nil).want(t, 200, "").Cookies(); len(cookies) > 0 {
+			t.Errorf("a %s of the link has logged in: %v", method, cookies)
+		}
+	}
+	v.get(link).want(t, 200, strings.TrimPrefix(query, "token="))
+	cookie := v.post(path, query).want(t, 303, "").Cookies()[0]
 	if !cookie.HttpOnly || cookie.SameSite != http.SameSiteStrictMode {
 		t.Errorf("the cookie is %v", cookie)
 	}
-	(&visitor{w: w}).get(link).want(t, 403, "This link has been used")
+	(&visitor{w: w}).post(path, query).want(t, 403, "This link has been used")
 
 	k := w.addKey(admin.S3Key{Name: "guessed", AllBuckets: true})
 	for next, want := range map[string]string{

@@ -98,8 +98,13 @@ func (r *request) loginForm(status int, problem string) reply {
 
 func loginPage(r *request) (reply, error) { return r.loginForm(http.StatusOK, ""), nil }
 
+// linkPage has the button that uses a link. Previews in chats and mail fetch links too.
+func linkPage(r *request) (reply, error) {
+	return &page{template: "link", Title: "Log in", Data: r.field("token")}, nil
+}
+
 func loginWithLink(r *request) (reply, error) {
-	if r.Method == http.MethodHead || !r.s.sessions.UseLink(r.field("token")) {
+	if !r.s.sessions.UseLink(r.field("token")) {
 		if r.admit(administrator) == nil { // it was opened a second time
 			return redirect{to: "/"}, nil
 		}
@@ -107,9 +112,7 @@ func loginWithLink(r *request) (reply, error) {
 		return r.loginForm(http.StatusForbidden, "This link has been used, or is more than ten minutes old."), nil
 	}
 	r.logIn(nil)
-	// After a redirect from a link on another site, the browser would hold back the cookie.
-	r.w.Header().Set("Refresh", "0; url=/")
-	return report("Logged in", outcome{Back: "/"}), nil
+	return redirect{to: "/"}, nil
 }
 
 func loginWithKey(r *request) (reply, error) {

@@ -19,11 +19,12 @@ type route struct {
 	handle  func(*request) (reply, error)
 }
 
-// routes lists all that the console serves. A GET changes nothing, except that it uses up a link.
+// routes lists all that the console serves. A GET changes nothing.
 var routes = []route{
 	{"GET /static/{name}", anybody, static},
 	{"GET /login", anybody, loginPage},
-	{"GET /login/link", anybody, loginWithLink},
+	{"GET /login/link", anybody, linkPage},
+	{"POST /login/link", anybody, loginWithLink},
 	{"POST /login", anybody, loginWithKey},
 	{"POST /logout", reader, logout},
 	{"GET /pulse", reader, pulse},

@@ -36,7 +36,8 @@ type use struct {
 var uses = map[string]use{
 	"GET /static/{name}": {nobody, "/static/console.css", "", 200},
 	"GET /login":         {nobody, "/login", "", 200},
-	"GET /login/link":    {nobody, "/login/link?token=wrong", "", 0},
+	"GET /login/link":    {nobody, "/login/link?token=wrong", "", 200},
+	"POST /login/link":   {nobody, "/login/link", "token=wrong", 0},
 	"POST /login":        {nobody, "/login", "key=wrong", 0},
 	"POST /logout":       {readOnlyKey, "/logout", "", 303},
 	"GET /pulse":         {readOnlyKey, "/pulse", "", 200},

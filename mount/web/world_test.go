@@ -198,7 +198,8 @@ func (r response) want(t *testing.T, status int, text string) response {
 
 func (w *world) logInAdmin() *visitor {
 	v := &visitor{w: w, name: "the administrator"}
-	v.get(strings.TrimPrefix(w.node.ConsoleLink(), w.node.ConsoleURL())).want(w.t, 200, "Logged in")
+	_, query, _ := strings.Cut(w.node.ConsoleLink(), "?")
+	v.post("/login/link", query).want(w.t, 303, "")
 	return v
 }
 

@@ -102,6 +102,8 @@ func (b *browser) logIn(n *testNode) {
 	link := strings.TrimSpace(n.ok("web"))
 	b.site, _, _ = strings.Cut(link, "/login")
 	b.await(`location.assign(%s), true`, link)
+	b.see("#use-link", "Log in")
+	b.click("#use-link", "")
 	b.see("#verdict", "")
 }
 

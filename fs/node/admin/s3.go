@@ -15,6 +15,8 @@ type S3Key = accesskey.Key
 type NewS3Key struct {
 	S3Key
 	Endpoint string `json:"endpoint,omitempty"` // of the node that was asked, if it serves S3
+	// Warnings name the buckets that the key's user may not enter.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Exports returns the commands that give a shell's S3 clients the key.

@@ -66,6 +66,9 @@ every node. It acts as a user, so file permissions and quotas apply as on a moun
 			if err != nil {
 				return err
 			}
+			for _, warning := range added.Warnings {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
+			}
 			if asJSON {
 				return printJSON(cmd.OutOrStdout(), added)
 			}

@@ -3,12 +3,14 @@ package api
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/s3"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
@@ -27,8 +29,36 @@ func (h *s3Handlers) keyAdd(ctx context.Context, k admin.S3Key) (admin.NewS3Key,
 			return admin.NewS3Key{}, err
 		}
 	}
-	k, err := h.keys.Add(ctx, k)
-	return admin.NewS3Key{S3Key: k, Endpoint: h.endpoint}, err
+	warnings, err := h.closedBuckets(ctx, &k)
+	if err != nil {
+		return admin.NewS3Key{}, err
+	}
+	k, err = h.keys.Add(ctx, k)
+	return admin.NewS3Key{S3Key: k, Endpoint: h.endpoint, Warnings: warnings}, err
+}
+
+// closedBuckets returns a warning for each of a key's buckets that its user may not enter.
+func (h *s3Handlers) closedBuckets(ctx context.Context, k *admin.S3Key) (warnings []string, err error) {
+	const search = 1
+	cred := k.Cred()
+	for _, bucket := range k.Buckets {
+		a, err := h.session.Lookup(ctx, fs.RootIno, bucket)
+		if fs.KindOf(err) == fs.KindNotFound {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		list, err := acl.Read(ctx, h.session, &a, acl.Access)
+		if err != nil {
+			return nil, err
+		}
+		if cred.UID != 0 && !list.Permits(&a, &cred, search) {
+			warnings = append(warnings, fmt.Sprintf("User %d may not enter /%s, so the key gets 403 there. "+
+				"To allow it, run on a mount: setfacl -m u:%[1]d:rx %[2]s", cred.UID, bucket))
+		}
+	}
+	return warnings, nil
 }
 
 func (h *s3Handlers) keyList(ctx context.Context, _ struct{}) ([]admin.S3Key, error) {
