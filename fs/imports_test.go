@@ -105,6 +105,7 @@ var allowed = map[string]string{
 
 	"triggers":                  "fs fs/acl fs/client fs/disk triggers/...",
 	"triggers/internal/fold":    "fs",
+	"triggers/internal/rebase":  "fs fs/acl",
 	"triggers/internal/sched":   "fs",
 	"triggers/internal/written": "",
 	"triggers/internal/tail":    "",

@@ -23,7 +23,8 @@ func LimitStalls(w http.ResponseWriter, r *http.Request, timeout time.Duration) 
 		return
 	}
 	control := http.NewResponseController(w)
-	_ = control.SetReadDeadline(time.Now().Add(timeout)) // also for net/http, which skips an unread body
+	// This is also for net/http, which skips an unread body.
+	_ = control.SetReadDeadline(time.Now().Add(timeout))
 	r.Body = &timedBody{ReadCloser: r.Body, control: control, timeout: timeout}
 }
 
