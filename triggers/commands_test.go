@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -118,6 +119,27 @@ func TestOpenChecksPermissions(t *testing.T) {
 			if flag == may && err != nil || flag != may && !errors.Is(err, iofs.ErrPermission) {
 				t.Errorf("opening %s with %d: %v", name, flag, err)
 			}
+		}
+	}
+}
+
+func TestDefaultACLOverridesUmask(t *testing.T) {
+	c, run := python(t, `import os, sys
+os.umask(0o027)
+for d in sys.argv[1:]:
+    open(d + "/f", "w").close()
+    os.close(os.open(d + "/r", os.O_CREAT | os.O_WRONLY, 0o466))
+    os.mkdir(d + "/d")`)
+	c.asRoot(func(w world, _ *host) {
+		must(t, errors.Join(w.MkdirAll("/plain"), w.MkdirAll("/team"), w.SetXattr("/team", acl.Default, aclOf(7, 7, 7, 0))))
+	})
+	run("/plain /team")
+	for name, want := range map[string]uint32{
+		"/plain/f": 0o640, "/plain/r": 0o440, "/plain/d": 0o750, "/team/f": 0o660, "/team/r": 0o460, "/team/d": 0o770,
+	} {
+		a, err := c.files.Resolve(t.Context(), name, true)
+		if err != nil || a.Mode&fs.ModePerm != want {
+			t.Errorf("%s has mode %o, want %o; %v", name, a.Mode, want, err)
 		}
 	}
 }

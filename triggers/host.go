@@ -28,6 +28,8 @@ type host struct {
 	spec fs.Speculation
 	c    *client.Client
 	cred fs.Cred
+	// umask is that of a program, while it creates a file or directory.
+	umask uint32
 	// paths resolves every path of the function; the client's own methods follow any link.
 	paths resolver
 	// unread is set when the content of a file could not be read.
@@ -224,7 +226,7 @@ func (h *host) open(name string, flag wake.OpenFlag, flags client.OpenFlags, mod
 	if err != nil {
 		return nil, a, err
 	}
-	handle, a, err := h.c.Create(h.ctx, &h.cred, dir.Ino, base, mode, 0, flags&^client.Truncate)
+	handle, a, err := h.c.Create(h.ctx, &h.cred, dir.Ino, base, mode, h.umask, flags&^client.Truncate)
 	if fs.KindOf(err) == fs.KindExists && flag&wake.OpenExcl == 0 {
 		// A dangling symbolic link: create its target.
 		if target, no := h.Readlink(name); no == nil {
@@ -281,7 +283,7 @@ func (h *host) at(name string, do func(dir fs.Ino, base string) error) error {
 // Mkdir implements wake.Host.
 func (h *host) Mkdir(name string, perm iofs.FileMode) error {
 	return h.atNew(name, func(dir fs.Ino, base string) error {
-		_, err := h.c.Make(h.ctx, &h.cred, &fs.Create{Parent: dir, Name: base, Mode: fs.ModeDir | fromMode(perm)})
+		_, err := h.c.Make(h.ctx, &h.cred, &fs.Create{Parent: dir, Name: base, Mode: fs.ModeDir | fromMode(perm), Umask: h.umask})
 		return err
 	})
 }
@@ -372,6 +374,9 @@ func (h *host) SetAttr(name string, ch wake.Change) error {
 	_, err = h.c.SetAttr(h.ctx, &h.cred, op)
 	return toScript(err)
 }
+
+// SetUmask sets the bits that new files and directories lack, unless they inherit a default ACL.
+func (h *host) SetUmask(mask iofs.FileMode) { h.umask = uint32(mask) }
 
 // Lchown gives a symbolic link that a program has created to the owner of its sources.
 func (h *host) Lchown(name string, uid, gid uint32) error {

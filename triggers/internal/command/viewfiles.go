@@ -25,11 +25,13 @@ func (v *view) Create(_ <-chan struct{}, in *fuse.CreateIn, name string, out *fu
 	if v.open >= maxOpen {
 		return fuse.Status(unix.EMFILE)
 	}
-	dir, perm := v.nodes[in.NodeId], fs.FileMode(in.Mode).Perm()
+	dir := v.nodes[in.NodeId]
 	p, err := v.mayName(dir, name)
 	if err != nil {
 		return v.status(err)
 	}
+	perm, restore := v.useUmask(in.Mode, in.Umask)
+	defer restore()
 	f, a, err := v.call.Host.Open(p, readWrite|wake.OpenCreate|wake.OpenExcl, perm|0o600)
 	if err != nil {
 		return v.status(err)
@@ -38,11 +40,27 @@ func (v *view) Create(_ <-chan struct{}, in *fuse.CreateIn, name string, out *fu
 	n.visible, n.created, n.written, n.opens = true, true, true, 1
 	v.attach(n, f, readWrite)
 	if perm|0o600 != perm {
+		perm = a.Mode.Perm()&^0o600 | perm&0o600
 		n.attr.Mode, n.pending.Mode = perm, &perm
 	}
 	v.fillEntry(n, &out.EntryOut)
 	out.OpenFlags = fuse.FOPEN_KEEP_CACHE
 	return fuse.OK
+}
+
+// umasker is an optional interface of a wake.Host that knows default ACLs, which override a umask.
+type umasker interface{ SetUmask(mask fs.FileMode) }
+
+// useUmask returns the permissions with which to create a file or directory. The Host may apply the
+// umask itself, until restore is called.
+func (v *view) useUmask(mode, umask uint32) (perm fs.FileMode, restore func()) {
+	perm, mask := fs.FileMode(mode).Perm(), fs.FileMode(umask).Perm()
+	host, ok := v.call.Host.(umasker)
+	if !ok {
+		return perm &^ mask, func() {}
+	}
+	host.SetUmask(mask & 0o077) // Create needs the owner's bits
+	return perm &^ (mask & 0o700), func() { host.SetUmask(0) }
 }
 
 func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {

@@ -100,7 +100,11 @@ func (v *view) newName(dir uint64, name string, out *fuse.EntryOut, create func(
 }
 
 func (v *view) Mkdir(_ <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
-	return v.newName(in.NodeId, name, out, func(p string) error { return v.call.Host.Mkdir(p, fs.FileMode(in.Mode).Perm()) })
+	return v.newName(in.NodeId, name, out, func(p string) error {
+		perm, restore := v.useUmask(in.Mode, in.Umask)
+		defer restore()
+		return v.call.Host.Mkdir(p, perm)
+	})
 }
 
 // Symlink creates only links that stay within what the program sees. They belong to the function's

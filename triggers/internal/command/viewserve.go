@@ -23,7 +23,7 @@ var bufferPool = sync.Pool{New: func() any { return new(fuseBuffers) }}
 // the mount with it. It closes fd.
 func (v *view) serve(fd int) {
 	protocol := fuse.NewProtocolServer(v, &fuse.MountOptions{
-		MaxWrite: maxTransfer, MaxBackground: 16, ExtraCapabilities: fuse.CAP_WRITEBACK_CACHE,
+		MaxWrite: maxTransfer, MaxBackground: 16, ExtraCapabilities: fuse.CAP_WRITEBACK_CACHE | fuse.CAP_DONT_MASK,
 		DisableReadDirPlus: true, EnableSymlinkCaching: true, ExplicitDataCacheControl: true,
 		Logger: log.New(io.Discard, "", 0), // it reports each kind of request that it does not know
 		PanicHandler: func(cause any) fuse.Status {
