@@ -211,14 +211,16 @@ func TestHistoryGivesWay(t *testing.T) {
 
 // TestEvictionTakesWholeGroups needs a few files' worth of space. That must cost all that one
 // process has deleted, and neither what others deleted meanwhile nor what frees nothing. An undo
-// must name what is lost, also of the time in which history was off.
+// must name what is lost, also of the time in which history was paused.
 func TestEvictionTakesWholeGroups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHistoryNode(t, time.Hour)
-		ino, _, err := h.m.Alloc(t.Context())
+		ino, stripe, err := h.m.Alloc(t.Context())
 		h.must(err)
-		h.propose(&fs.Create{Parent: fs.RootIno, Name: "tiny", Ino: ino, Mode: fs.ModeRegular},
-			&fs.Commit{Ino: ino, Extents: []fs.Extent{{Len: 4, Inline: []byte("tiny")}}})
+		h.propose(&fs.Create{Parent: fs.RootIno, Name: "tiny", Ino: ino, Mode: fs.ModeRegular}, &fs.Commit{
+			Ino: ino, Extents: []fs.Extent{{Len: 7, PG: 1, Stripe: stripe, StripeLen: 7}},
+			Stripes: []fs.Stripe{{ID: stripe, PG: 1, Len: 7}},
+		})
 		for i := range 50 {
 			h.write(fmt.Sprint(i))
 		}
@@ -248,16 +250,19 @@ func TestEvictionTakesWholeGroups(t *testing.T) {
 				t.Errorf("file %d: evicted: %v, named by undo: %v", i, evicted, named)
 			}
 		}
-		_, err = h.m.Lookup(t.Context(), fs.TrashIno, "tiny")
-		h.must(err)
 
 		began := time.Now()
-		for _, mode := range []fs.HistoryMode{fs.HistoryOff, fs.HistoryOn} {
-			h.propose(&fs.SetHistory{Mode: mode})
-			h.run(5*time.Second, 0)
+		h.run(time.Minute, 70)
+		h.run(time.Minute, 95)
+		m, err := h.m.ClusterMap(t.Context())
+		h.must(err)
+		_, err = h.m.Lookup(t.Context(), fs.TrashIno, "tiny")
+		if r := h.report(); err != nil || r.Records != 1 || r.Mode != fs.HistoryPaused || m.Reclaiming {
+			t.Errorf("on a full disk: %+v, reclaiming: %v, the tiny file: %v", r, m.Reclaiming, err)
 		}
+		h.run(time.Minute, 0)
 		if during, after := missing(began), missing(time.Now()); len(during) != 1 || len(after) != 0 {
-			t.Errorf("missing since history was off: %q, and since it is on again: %q", during, after)
+			t.Errorf("missing since history was paused: %q, and since it is on again: %q", during, after)
 		}
 	})
 }

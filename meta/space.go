@@ -99,7 +99,7 @@ func (n *Node) reclaiming(m *fs.ClusterMap, c *state.Counters) (bool, error) {
 	worthCleaning := gc.WorthCleaning(sum.Garbage, sum.Bytes, true)
 	mayHide := c.Indexed() && sum.Shared > 0 && n.victims.MayFindMore()
 	pending := n.victims.Busy() || n.reaper.AwaitsSessions()
-	return worthCleaning || sum.History > 0 || mayHide || pending, nil
+	return worthCleaning || sum.History > history.Crumbs || mayHide || pending, nil
 }
 
 // SpaceReport says what takes the space on the data disks, in bytes of user data.

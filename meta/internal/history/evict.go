@@ -17,11 +17,13 @@ import (
 const (
 	groupPause = int64(5 * time.Second)
 	groupSpan  = int64(10 * time.Minute) // ends the group of a process that deletes all the time
-	// worthEvicting is how many bytes on the data disks a group must hold to go before newer ones.
-	worthEvicting = 64 << 10
 	// searchPage is how many holds one read examines. It blocks writers.
 	searchPage = 256
 )
+
+// Crumbs is how many bytes on the data disks are not worth freeing. A group that holds no more goes
+// last, and history as a whole may keep that much on full disks.
+const Crumbs = 64 << 10
 
 type group struct {
 	holds       []fs.TxNum
@@ -144,21 +146,42 @@ func (k *Keeper) findVictims(from fs.TxNum, least int64, want int) (holds []fs.T
 }
 
 // chooseVictims returns the next holds to evict. For the metadata those are the oldest. For the
-// data disks they are the oldest that are worth it, or else the oldest that free anything there.
+// data disks they are the oldest that hold more than Crumbs, or else anything there.
 func (k *Keeper) chooseVictims(forMetadata bool, want int) (holds []fs.TxNum, err error) {
 	if forMetadata {
 		holds, _, err = k.findVictims(0, 0, want)
 		return holds, err
 	}
-	// The holds that a search passes over may gain bytes later, so they get another look in the end.
-	for _, from := range slices.Compact([]fs.TxNum{k.term.light, 0}) {
-		holds, k.term.light, err = k.findVictims(from, worthEvicting, want)
+	for i, least := range [...]int64{Crumbs + 1, 1} {
+		holds, err = k.searchOn(&k.term.searches[i], least, want)
+		if len(holds) > 0 || err != nil {
+			break
+		}
+	}
+	return holds, err
+}
+
+// position is where a search for victims goes on.
+type position struct {
+	next      fs.TxNum
+	restUntil time.Time // after a search of all holds that found none
+}
+
+// searchOn is findVictims from a position. The holds before that may have gained bytes, so they get
+// another look in the end.
+func (k *Keeper) searchOn(at *position, least int64, want int) (holds []fs.TxNum, err error) {
+	began := time.Now()
+	if began.Before(at.restUntil) {
+		return nil, nil
+	}
+	for _, from := range slices.Compact([]fs.TxNum{at.next, 0}) {
+		holds, at.next, err = k.findVictims(from, least, want)
 		if len(holds) > 0 || err != nil {
 			return holds, err
 		}
 	}
-	holds, _, err = k.findVictims(0, 1, want)
-	return holds, err
+	at.restUntil = time.Now().Add(pauseFactor * time.Since(began))
+	return nil, nil
 }
 
 // evict trims what has been released or, if there is nothing, releases whole groups of about want

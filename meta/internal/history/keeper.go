@@ -73,14 +73,14 @@ type Keeper struct {
 type term struct {
 	began     time.Time
 	oldest    fs.TxNum  // no undo record is older, so scans skip the tombstones before it
-	light     fs.TxNum  // the undo records before it were not worth evicting for the data disks
 	trimmed   fs.TxNum  // likewise, for the released holds in the current round of trimming
 	expiredAt time.Time // when expired holds were last looked for
 	shortAt   time.Time // since when the data disks have been short of space; zero if they are not
 	stuckAt   time.Time // since when there has also been nothing to reclaim
 	orphans   bool      // some deleted files had not been reaped when the counters were last read
 	watch     watch
-	resume    fs.TxNum // where the next search for expired records begins
+	resume    fs.TxNum    // where the next search for expired records begins
+	searches  [2]position // see chooseVictims
 }
 
 // NewKeeper returns a Keeper. It does nothing until Run is called.
@@ -153,7 +153,7 @@ func (k *Keeper) counters() (h state.History, err error) {
 		return err
 	})
 	if err == nil {
-		k.reclaimable.Store(h.Reclaimable > 0)
+		k.reclaimable.Store(h.Reclaimable > Crumbs)
 	}
 	return h, err
 }

@@ -82,7 +82,7 @@ func (k *Keeper) freedWithin(d time.Duration) bool {
 // It needs the present counters, because a fast writer can delete files and fill the disks between
 // two passes. Orphans become reclaimable once they are reaped; if they stay, history is paused.
 func (k *Keeper) Reclaiming(c *state.Counters) bool {
-	return c.History.Reclaimable > 0 || c.History.Mode == fs.HistoryOn && c.Orphans > 0 ||
+	return c.History.Reclaimable > Crumbs || c.History.Mode == fs.HistoryOn && c.Orphans > 0 ||
 		k.reclaimable.Load() || k.freedWithin(freeingTime)
 }
 
@@ -116,7 +116,7 @@ func (k *Keeper) giveWay(ctx context.Context, until time.Time) error {
 	freed := func() uint64 { return before - min(pinned, before) }
 	tooMuchMetadata := func() bool { return h.ImageBytes+h.RecordBytes > s.metadataLimit() }
 	short := func() bool {
-		mayFree := pinned > 0 || desperate && h.ImageBytes > trifle
+		mayFree := pinned > Crumbs || desperate && h.ImageBytes > trifle
 		return freed() < missing && mayFree || tooMuchMetadata()
 	}
 	released := 0
@@ -147,7 +147,7 @@ func (k *Keeper) giveWay(ctx context.Context, until time.Time) error {
 	if err != nil {
 		return err
 	}
-	stuck := missing > 0 && pinned == 0 && freed() < missing && s.Free+freed() < s.reserve()
+	stuck := missing > 0 && pinned <= Crumbs && freed() < missing && s.Free+freed() < s.reserve()
 	if !stuck {
 		k.term.stuckAt = time.Time{}
 	} else if k.term.stuckAt.IsZero() {
