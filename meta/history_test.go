@@ -383,3 +383,25 @@ func TestSpeculationLeavesThePast(t *testing.T) {
 		}
 	})
 }
+
+// TestUpgradeCountsQuotasAnew has a file that format 4 does not count, because its newest name lies
+// outside the quota.
+func TestUpgradeCountsQuotasAnew(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := &historyNode{t: t, Node: memory(t, Options{History: true, OldFormat: true})}
+		h.m = openSession(t, h.Node, "a")
+		dir, _, err := h.m.Alloc(t.Context())
+		h.must(err)
+		file, _, err := h.m.Alloc(t.Context())
+		h.must(err)
+		h.propose(&fs.Create{Parent: fs.RootIno, Name: "d", Ino: dir, Mode: fs.ModeDir})
+		h.must(h.SetQuota(t.Context(), fs.SetQuota{Dir: dir, MaxFiles: 9}))
+		h.propose(&fs.Create{Parent: dir, Name: "f", Ino: file, Mode: fs.ModeRegular},
+			&fs.Link{Ino: file, Parent: fs.RootIno, Name: "l"})
+		h.must(h.Upgrade(t.Context()))
+		list, err := h.Quotas(t.Context(), "")
+		if want := (fs.Quota{Dir: dir, MaxFiles: 9, Files: 1}); err != nil || len(list) != 1 || list[0].Quota != want {
+			t.Errorf("%+v, %v", list, err)
+		}
+	})
+}
