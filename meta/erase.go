@@ -37,7 +37,8 @@ const (
 	// eraseVictims is how many stripes are rewritten at a time, and eraseAttempts how often.
 	eraseVictims  = 32
 	eraseAttempts = 3
-	// catchUpWait is how long a member may take to reach the leader's index.
+	// catchUpWait is how long a member may take to reach the leader's index, and the session of a
+	// killed process to expire.
 	catchUpWait = time.Minute
 )
 
@@ -46,7 +47,8 @@ const (
 func (n *Node) AwaitDeletions(ctx context.Context) (open int, err error) {
 	var orphans []fs.Ino
 	var holds []fs.TxNum
-	for first, progress := true, time.Now(); err == nil; first = false {
+	began := time.Now()
+	for first, progress := true, began; err == nil; first = false {
 		was := len(orphans)
 		err = n.scanState(ctx, func(r kv.Reader) error {
 			inodes, err := state.Orphans(r, 0, math.MaxInt)
@@ -54,7 +56,8 @@ func (n *Node) AwaitDeletions(ctx context.Context) (open int, err error) {
 			orphans, holds = stillThere(orphans, inodes, first), stillThere(holds, released, first)
 			return cmp.Or(err, failed)
 		})
-		if len(orphans) != was {
+		undecided := n.reaper.AwaitsSessions() && time.Since(began) < catchUpWait
+		if len(orphans) != was || undecided {
 			progress = time.Now()
 		}
 		if err != nil || len(holds) == 0 && (len(orphans) == 0 || time.Since(progress) > reapWait) {
