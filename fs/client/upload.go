@@ -127,7 +127,10 @@ func (c *Client) InheritRights(ctx context.Context, tx *fs.Tx, dir, old *fs.Attr
 	case mayWrite:
 		owner.Set = fs.SetUID | fs.SetGID
 		mayChown := user.UID == 0 || owns && user.Member(old.GID)
-		tx.Check = tx.Check && mayChown
+		if !mayChown {
+			tx.Check = false
+			user.Process = fs.UnknownProcess // or history would take old for the server's scratch file
+		}
 	case user.Member(old.GID):
 		owner.Set = fs.SetGID
 	case !inheritsGroup: // nobody may gain from the change of the group

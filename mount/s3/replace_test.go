@@ -173,3 +173,18 @@ func TestPlusInACopySource(t *testing.T) {
 		w.has("bkt/copy", want)
 	}
 }
+
+func TestUploadsOverAnotherUsersFileAreInHistory(t *testing.T) {
+	w := newWorld(t)
+	w.propose(&fs.Upgrade{})
+	w.propose(&fs.SetHistory{Mode: fs.HistoryOn, MinAge: int64(time.Hour)})
+	w.chmod("/bkt", 0o777)
+	w.want("200", "PUT", "bkt/f", "first")
+	w.chmod("/bkt/f", 0o666)
+	user := w.as(accesskey.Key{UID: 8, AllBuckets: true})
+	user.want("200", "PUT", "bkt/f", "second")
+	user.want("200", "PUT", "bkt/f", "third")
+	if kept := w.leftovers("/.past/deleted/bkt"); len(kept) != 2 {
+		t.Errorf("the trash has %q", kept)
+	}
+}
