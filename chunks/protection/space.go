@@ -62,9 +62,9 @@ func Measure(m *fs.ClusterMap) Space {
 	return space
 }
 
-// CapacityWithout returns how many bytes of data fit at the target with a disk, and once it has
-// been removed. A disk that has failed counts as being as large as the largest.
-func CapacityWithout(m *fs.ClusterMap, id fs.ServerID) (with, without uint64) {
+// CapacityWithout returns how many bytes of data fit at the target with some disks, and once they
+// have been removed. A disk that has failed counts as being as large as the largest.
+func CapacityWithout(m *fs.ClusterMap, leaving ...fs.ServerID) (with, without uint64) {
 	largest := uint64(0)
 	for i := range m.Status {
 		largest = max(largest, ownBytes(&m.Status[i]))
@@ -88,7 +88,7 @@ func CapacityWithout(m *fs.ClusterMap, id fs.ServerID) (with, without uint64) {
 		return data
 	}
 	with = capacity(disks)
-	return with, capacity(slices.DeleteFunc(disks, func(c conscience.Candidate) bool { return c.Info.ID == id }))
+	return with, capacity(slices.DeleteFunc(disks, func(c conscience.Candidate) bool { return slices.Contains(leaving, c.Info.ID) }))
 }
 
 // spansNodes reports whether the disks that stay are on several nodes.

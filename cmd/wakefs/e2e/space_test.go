@@ -179,11 +179,10 @@ func TestOverwritingOneNode(t *testing.T) {
 	})
 }
 
-// TestOverwritingThreeNodes does the same on three nodes, and kills each in turn.
-func TestOverwritingThreeNodes(t *testing.T) {
+// startSmallCluster starts three nodes with a disk of 128 MiB each. healthy waits until they are.
+func startSmallCluster(t *testing.T) (nodes []*testNode, healthy func()) {
 	needRoot(t)
 	first := testkit.Addr(t)
-	var nodes []*testNode
 	for i := range 3 {
 		n := newNode(t, "--snapshot-every", "2s", "--listen", first)
 		if i > 0 {
@@ -194,7 +193,7 @@ func TestOverwritingThreeNodes(t *testing.T) {
 		n.start()
 		nodes = append(nodes, n)
 	}
-	healthy := func() {
+	healthy = func() {
 		nodes[0].eventually("the cluster is healthy", func() error {
 			st := nodes[0].status()
 			if size, _ := nodes[0].df(); !st.Healthy || size < 200<<20 {
@@ -205,6 +204,12 @@ func TestOverwritingThreeNodes(t *testing.T) {
 	}
 	nodes[0].spread(3)
 	healthy()
+	return nodes, healthy
+}
+
+// TestOverwritingThreeNodes does the same on three nodes, and kills each in turn.
+func TestOverwritingThreeNodes(t *testing.T) {
+	nodes, healthy := startSmallCluster(t)
 	overwriteForEver(nodes[0], func(round int) {
 		nodes[round%3].kill()
 		nodes[round%3].start()
@@ -310,4 +315,13 @@ func TestRemovalThatCannotFit(t *testing.T) {
 	n.says(exitFailed, []string{"disk", "replace", "2", small}, "it stays")
 	n.prints("dd if=/dev/zero of=f bs=1M count=20 conv=notrunc status=none", "")
 	n.expect("f", string(make([]byte, 20<<20))+content[20<<20:])
+}
+
+func TestDrainThatCannotFit(t *testing.T) {
+	nodes, _ := startSmallCluster(t)
+	n := nodes[0]
+	_, free := n.df()
+	n.write("f", randomText(7, free*3/4))
+	n.prints("sync f", "")
+	n.says(exitFailed, []string{"node", "drain", n.flags[3]}, "there is room for only")
 }

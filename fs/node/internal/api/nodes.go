@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize"
+
+	"github.com/wakefs/wakefs/chunks/protection"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/node/internal/disks"
@@ -258,11 +261,40 @@ func (h *nodeHandlers) nodeDrain(ctx context.Context, q admin.NodeRequest) (admi
 				"no other node can take its data: "+
 					"add a node first (`wakefs token --role node`), or cancel another node's drain (--undo)")
 		}
+		if err := h.checkDrainFits(ctx, &node); err != nil {
+			return node, err
+		}
 	}
 	if err := h.changeDisks(ctx, node.ID, func(s *fs.ServerInfo) { s.Draining = !q.Undo }); err != nil {
 		return node, err
 	}
 	return h.findNode(ctx, node.ID)
+}
+
+// checkDrainFits refuses a drain that would stall, and fill the other nodes.
+func (h *nodeHandlers) checkDrainFits(ctx context.Context, node *admin.Node) error {
+	cluster, err := h.session.ClusterMap(ctx)
+	if err != nil {
+		return err
+	}
+	space, err := h.meta.SpaceReport()
+	if err != nil {
+		return err
+	}
+	var leaving []fs.ServerID
+	for _, s := range cluster.Servers {
+		if s.Node() == node.ID {
+			leaving = append(leaving, s.ID)
+		}
+	}
+	need := space.Files + space.Snapshots
+	with, without := protection.CapacityWithout(&cluster, leaving...)
+	if need > without && need <= with {
+		return fs.Errorf("drain", fs.KindInvalid, node.Name,
+			"the files take %s, and without this node there is room for only %s with their protection; "+
+				"add a disk or a node first", humanize.IBytes(need), humanize.IBytes(without))
+	}
+	return nil
 }
 
 // nodeFar excludes a node from the raft group, or allows it in again.
