@@ -84,6 +84,7 @@ type Dispatcher struct {
 	broken   sync.Map // versions that do not compile
 	parsed   sync.Map // needs of the latest version seen, by trigger
 	executed atomic.Uint64
+	letters  letterIndex
 
 	poke      chan struct{}              // wakes the timer loop; capacity 1
 	schedules map[string]script.Schedule // parsed, by source text; owned by the timer loop

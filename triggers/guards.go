@@ -22,6 +22,7 @@ func (h *host) Guards(source, result string) ([]wake.Attr, error) {
 	if err != nil {
 		return nil, toScript(err)
 	}
+	h.reads.Saw(&file)
 	to, err := h.paths.trail(h.ctx, path.Dir(result), true)
 	if err != nil && fs.KindOf(err) != fs.KindNotFound {
 		to = nil // no folder counts as shared; writing the result reports the error
@@ -52,5 +53,6 @@ func (h *host) deniedByACL(a *fs.Attr) (iofs.FileMode, error) {
 	if fs.KindOf(err) == fs.KindAccess { // it may deny anything
 		return 0o077, nil
 	}
+	h.reads.SawACL(a.Ino, list)
 	return iofs.FileMode(list.Denied()), err
 }

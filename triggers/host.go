@@ -15,6 +15,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/internal/fold"
+	"github.com/wakefs/wakefs/triggers/internal/rebase"
 	"github.com/wakefs/wakefs/triggers/internal/written"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -36,6 +37,7 @@ type host struct {
 	unread bool
 	wrote  written.List
 	claims claims
+	reads  rebase.Reads
 }
 
 // inlineTotal is how many bytes of small files a call stores in its Tx. Further ones go to stripes,
@@ -48,7 +50,9 @@ func newHost(ctx context.Context, meta fs.Meta, stripes *client.Stripes, clock f
 ) *host {
 	spec := meta.Speculate(fs.SpeculateOptions{Cred: t.Owner, Chain: chain, Time: clock()})
 	c := client.New(client.Options{Meta: spec, Stripes: stripes, Clock: clock, InlineTotal: inlineTotal})
-	return &host{ctx: ctx, meta: meta, spec: spec, c: c, cred: t.Owner, paths: resolver{c: c, uid: t.Owner.UID}}
+	h := &host{ctx: ctx, meta: meta, spec: spec, c: c, cred: t.Owner}
+	h.paths = resolver{c: c, uid: t.Owner.UID, reads: &h.reads}
+	return h
 }
 
 // fold returns tx without the files that the call has created and removed again, and deletes their
@@ -158,15 +162,20 @@ func (h *host) Stat(name string, follow bool) (wake.Attr, error) {
 	if a, err = h.c.GetAttr(h.ctx, a.Ino); err != nil {
 		return wake.Attr{}, toScript(err)
 	}
+	h.reads.Saw(&a)
 	return toAttr(path.Base(name), &a), nil
 }
 
 // ReadDir implements wake.Host.
 func (h *host) ReadDir(name, after string, limit int) ([]wake.Attr, error) {
 	dir, err := h.paths.resolve(h.ctx, name, true)
+	if fs.KindOf(err) == fs.KindNotFound {
+		h.paths.missed.Keep()
+	}
 	if err != nil {
 		return nil, toScript(err)
 	}
+	h.reads.Listed(dir.Ino)
 	if !dir.IsDir() {
 		return nil, wake.ErrNotDir
 	}
@@ -274,16 +283,26 @@ func (h *host) atNew(name string, do func(dir fs.Ino, base string) error) error 
 // at calls do with the directory and the last element of a path.
 func (h *host) at(name string, do func(dir fs.Ino, base string) error) error {
 	dir, base, err := h.paths.parent(h.ctx, name)
+	if fs.KindOf(err) == fs.KindNotFound {
+		h.paths.missed.Below(base)
+	}
 	if err != nil {
 		return toScript(err)
 	}
-	return toScript(do(dir.Ino, base))
+	err = do(dir.Ino, base)
+	if fs.KindOf(err) == fs.KindNotFound {
+		h.reads.Missed(dir.Ino, base, "")
+	}
+	return toScript(err)
 }
 
 // Mkdir implements wake.Host.
 func (h *host) Mkdir(name string, perm iofs.FileMode) error {
 	return h.atNew(name, func(dir fs.Ino, base string) error {
-		_, err := h.c.Make(h.ctx, &h.cred, &fs.Create{Parent: dir, Name: base, Mode: fs.ModeDir | fromMode(perm), Umask: h.umask})
+		a, err := h.c.Make(h.ctx, &h.cred, &fs.Create{Parent: dir, Name: base, Mode: fs.ModeDir | fromMode(perm), Umask: h.umask})
+		if err == nil {
+			h.reads.Made(dir, base, &a)
+		}
 		return err
 	})
 }
@@ -393,6 +412,7 @@ func (h *host) GetXattr(name, attr string) ([]byte, error) {
 	if err != nil {
 		return nil, toScript(err)
 	}
+	h.reads.SawXattrs(a.Ino)
 	v, err := h.spec.GetXattr(h.ctx, a.Ino, attr)
 	return v, toScript(err)
 }
@@ -436,6 +456,7 @@ func (h *host) ListXattr(name string) ([]string, error) {
 	if err != nil {
 		return nil, toScript(err)
 	}
+	h.reads.SawXattrs(a.Ino)
 	names, err := h.spec.ListXattr(h.ctx, a.Ino)
 	return names, toScript(err)
 }

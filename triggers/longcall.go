@@ -128,7 +128,23 @@ func (r *Runner) overtaken(ctx context.Context, l *liveHost, call []fs.Invocatio
 	}
 	// The metadata gives a function a read view after a few conflicts in a row. A check that passes
 	// must not break that row, so only the confirmation of a conflict names the function.
-	return r.conflicts(ctx, pre, nil) && r.conflicts(ctx, pre, chain)
+	return r.conflicts(ctx, pre, nil) && !r.rebases(ctx, l, *mu) && r.conflicts(ctx, pre, chain)
+}
+
+// rebases reports whether all that has changed under a running call is harmless.
+func (r *Runner) rebases(ctx context.Context, l *liveHost, hostMu sync.Locker) bool {
+	hostMu.Lock()
+	defer hostMu.Unlock()
+	for range maxRebases {
+		next := l.reads.Rebase(ctx, r.o.Meta, l.spec.Tx())
+		if next == nil {
+			return false
+		}
+		if !r.conflicts(ctx, next.Pre, nil) {
+			return true
+		}
+	}
+	return false
 }
 
 // conflicts reports whether a precondition no longer holds.

@@ -1,6 +1,7 @@
 package triggers
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,7 +9,9 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/wake/waketest"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
@@ -246,4 +249,130 @@ func TestLongCallIsRepeatedThreeTimes(t *testing.T) {
 			t.Errorf("%d runs, %s: %+v", len(s.runs("f")), results, e)
 		}
 	}, "//wake:attempts 1")
+}
+
+// convert reads its file, writes a result into a new folder at its start or at its end, and takes
+// longer for each further file. The name of the function says what else it does.
+func convert(s *scene) worker.Outcome {
+	c := wake.NewContext(s.host, wake.Invocation{Budget: waketest.Budget})
+	in, out := s.events[0].Path, "/out/deep/"+s.events[0].Name
+	locked := func(do func() error) error {
+		s.hostMu.Lock()
+		defer s.hostMu.Unlock()
+		return do()
+	}
+	err := locked(func() (err error) {
+		c.Exists(out)
+		switch s.trigger {
+		case "late":
+			_, err = c.ReadFile(in)
+			return err
+		case "lists":
+			_, _ = c.ReadDir("/out/deep")
+		case "misses":
+			c.Exists("/out/deep/0")
+		case "closes":
+			err = errors.Join(c.MkdirAll("/out"), c.Chmod("/out", 0o700))
+		case "tags":
+			_, err = c.ListXattr(in)
+		}
+		return errors.Join(err, c.WriteFileFrom(out, []byte("result"), in))
+	})
+	s.take(time.Duration(1+s.events[0].Name[0]-'0') * 20 * time.Second)
+	err = errors.Join(err, locked(func() error {
+		switch s.trigger {
+		case "late":
+			return c.WriteFileFrom(out, []byte("result"), in)
+		case "removes":
+			return c.Remove(in)
+		}
+		return nil
+	}))
+	if err != nil {
+		return worker.Outcome{Result: worker.Failed, Reason: err.Error()}
+	}
+	return succeeded
+}
+
+// converting starts convert under a name for some files, calls meanwhile, and counts the runs.
+func converting(t *testing.T, name string, files, wantRuns int, meanwhile func(s *stage)) {
+	hereAndElsewhere(t, convert, func(t *testing.T, s *stage, _ string) {
+		s.function(name, "//wake:allow run tool")
+		time.Sleep(2 * time.Second)
+		s.arrive(name, files)
+		time.Sleep(10 * time.Second)
+		meanwhile(s)
+		time.Sleep(5 * time.Minute)
+		s.wantStats(name, uint64(files), 0, 0, 0)
+		if got := len(s.runs(name)); got != wantRuns {
+			t.Errorf("%d runs, want %d", got, wantRuns)
+		}
+		for i := range files {
+			if _, err := s.files.Resolve(t.Context(), fmt.Sprint("/out/deep/", i), true); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}
+
+func TestLongCallsShareNewFolder(t *testing.T) {
+	for name, runs := range map[string]int{"early": 2, "late": 2, "lists": 3, "misses": 3, "closes": 3} {
+		t.Run(name, func(t *testing.T) { converting(t, name, 2, runs, func(*stage) {}) })
+	}
+	t.Run("another's folder", func(t *testing.T) {
+		converting(t, "early", 1, 2, func(s *stage) {
+			_, err := s.files.MkdirAll(s.t.Context(), &fs.Cred{UID: ada}, "/out", 0o755)
+			must(s.t, err)
+		})
+	})
+}
+
+func TestLongCallAndHarmlessChanges(t *testing.T) {
+	touch := func(ino fs.Ino) fs.Op { return &fs.SetAttr{Ino: ino, Set: fs.SetMtimeNow} }
+	tag := func(ino fs.Ino) fs.Op { return &fs.SetXattr{Ino: ino, Name: "user.tag"} }
+	link := func(ino fs.Ino) fs.Op { return &fs.Link{Ino: ino, Parent: fs.RootIno, Name: "second"} }
+	deny := func(ino fs.Ino) fs.Op { // the mode stays 0644
+		list := acl.List{
+			{Tag: acl.Owner, Perm: 6}, {Tag: acl.NamedUser, ID: bob}, {Tag: acl.OwningGroup, Perm: 4},
+			{Tag: acl.Mask, Perm: 4}, {Tag: acl.Other, Perm: 4},
+		}
+		return &fs.SetXattr{Ino: ino, Name: acl.Access, Value: list.Bytes()}
+	}
+	for _, tt := range []struct {
+		name, function string
+		change         func(fs.Ino) fs.Op
+		runs           int
+	}{
+		{"touch", "early", touch, 1}, {"tag", "late", tag, 1}, {"link", "early", link, 1},
+		{"ACL", "early", deny, 2}, {"tag that it has read", "tags", tag, 2}, {"touch what it removes", "removes", touch, 2},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			converting(t, tt.function, 1, tt.runs, func(s *stage) {
+				a, err := s.files.Resolve(s.t.Context(), "/"+tt.function+"/0", true)
+				must(s.t, err)
+				s.do(tt.change(a.Ino))
+			})
+		})
+	}
+}
+
+func TestDeadLetterOfEarlierContentIsDropped(t *testing.T) {
+	play := func(s *scene) worker.Outcome {
+		if s.events[0].Size < 2 {
+			return worker.Outcome{Result: worker.Failed, Reason: "half a file", Permanent: true}
+		}
+		return succeeded
+	}
+	hereAndElsewhere(t, play, func(t *testing.T, s *stage, _ string) {
+		for round := range uint64(2) { // before and after the dispatcher has read the dead letters
+			s.write(fmt.Sprint("/f/other", round), "x")
+			s.write("/f/upload", "x")
+			time.Sleep(time.Minute)
+			s.write("/f/upload", "xx")
+			time.Sleep(time.Minute)
+			if got := s.stats("f"); got.Done != round+1 || got.Dead != round+1 {
+				t.Errorf("round %d: %+v", round, got)
+			}
+		}
+	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/rebase"
 )
 
 // maxLinks bounds the symbolic links followed for one path, as Linux does.
@@ -21,6 +22,9 @@ type resolver struct {
 	uid uint32
 	// refused explains the last link that was not followed; nil if all were.
 	refused error
+	// reads, if set, records what the lookups find. missed is the last path that was not found.
+	reads  *rebase.Reads
+	missed *rebase.Gap
 	// onLink, if set, replaces the rule: it is told of every link, and all are followed.
 	onLink func(name string, link *fs.Attr)
 }
@@ -91,9 +95,16 @@ func (w *walk) along(ctx context.Context, rest string, follow bool) error {
 			continue
 		}
 		next, err := w.c.Lookup(ctx, dir.Ino, name)
+		if fs.KindOf(err) == fs.KindNotFound {
+			w.missed = w.reads.Missed(dir.Ino, name, rest)
+			if w.links > 0 { // rest may be only that of a link's target
+				w.missed.Keep()
+			}
+		}
 		if err != nil {
 			return fs.E("resolve", fs.KindOf(err), w.path, nil)
 		}
+		w.reads.Saw(&next)
 		if next.Mode&fs.ModeType != fs.ModeSymlink || !follow && strings.Trim(rest, "/") == "" {
 			w.at = append(w.at, next)
 		} else if err := w.through(ctx, name, &next); err != nil {

@@ -104,6 +104,7 @@ func (d *Dispatcher) conclude(
 	switch {
 	case context.Cause(ctx) == errCanceled:
 		e.Result, e.Error = "dead", errCanceled.Error()
+		d.letters.add(call)
 		d.record(e)
 		return nil
 	case ctx.Err() != nil: // shutdown: the invocations stay queued
@@ -111,6 +112,7 @@ func (d *Dispatcher) conclude(
 	case err == nil:
 		e.Result = "done"
 		d.record(e)
+		d.dropSuperseded(ctx, call, t)
 		return nil
 	case err == errNoNode:
 		return d.retryLater(call)
@@ -324,6 +326,7 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 	}
 	if dead {
 		e.Result = "dead"
+		d.letters.add(call)
 		d.record(e)
 		return nil
 	}

@@ -62,6 +62,7 @@ func (e *functionError) Error() string {
 func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry,
 	ack bool,
 ) error {
+	began := time.Now()
 	h, tx, err := r.call(ctx, t, prog, call, e, r.trial)
 	if err != nil {
 		return err
@@ -81,9 +82,7 @@ func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 		h.abandon(context.WithoutCancel(ctx))
 		return err
 	}
-	// Accepted is enough: the event stays queued until the commit, and a crash keeps both the
-	// changes and the Ack, or neither.
-	if _, err := r.o.Meta.Propose(ctx, tx, fs.Accepted); err != nil {
+	if err := r.commit(ctx, h, tx, time.Since(began) > longRun); err != nil {
 		if !fs.Undecided(err) { // otherwise it may still commit; the sweep cleans up if not
 			h.abandon(context.WithoutCancel(ctx))
 		}
@@ -93,6 +92,28 @@ func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 		return err
 	}
 	return nil
+}
+
+// maxRebases bounds how often a transaction is proposed again, while harmless changes keep coming.
+const maxRebases = 5
+
+// commit proposes the transaction of a call. A short call is simply repeated after any conflict,
+// but a long one is spared the harmless ones.
+func (r *Runner) commit(ctx context.Context, h *host, tx *fs.Tx, long bool) error {
+	// Accepted is enough: the event stays queued until the commit, and a crash keeps both the
+	// changes and the Ack, or neither.
+	_, err := r.o.Meta.Propose(ctx, tx, fs.Accepted)
+	for i := 0; long && i < maxRebases && fs.KindOf(err) == fs.KindConflict; i++ {
+		next := h.reads.Rebase(ctx, r.o.Meta, tx)
+		if next == nil {
+			break
+		}
+		// As in overtaken, only the first failure counts towards a read view.
+		if !r.conflicts(ctx, next.Pre, nil) {
+			_, err = r.o.Meta.Propose(ctx, next, fs.Accepted)
+		}
+	}
+	return err
 }
 
 // preview is like attempt, but sends no HTTP request and discards the changes.
