@@ -104,9 +104,9 @@ func (s *simulation) prepareFiles() {
 	}
 	pace := pick(s.rng, "concurrency 8", "settle 2s", "batch 5 2s")
 	s.logf("the function has //wake:%s", pace)
-	write("/triggers/count.go", scriptWith("on arrive /in/*", "attempts 50", pace), 0o666)
-	write("/triggers/spoil.go", scriptWith("on arrive /spoil/*", "attempts 50"), 0o666)
-	write("/triggers/tick.go", scriptWith(`every "@every 20s"`), 0o666)
+	write("/triggers/count.go", scriptWith("on arrive /in/*", "attempts 50", pace), 0o644)
+	write("/triggers/spoil.go", scriptWith("on arrive /spoil/*", "attempts 50"), 0o644)
+	write("/triggers/tick.go", scriptWith(`every "@every 20s"`), 0o644)
 	s.until("the functions are live", func() error {
 		list, err := command[[]admin.Function](p, "trigger.list", struct{}{})
 		notLive := func(f admin.Function) bool { return f.State != admin.StateLive }
