@@ -24,7 +24,7 @@ import (
 func TestActions(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	for _, part := range []func(*world){transfers, brokenUploads, rights, otherUsers, pages, saving, changingOwners, queues, settings, logins} {
+	for _, part := range []func(*world){transfers, brokenUploads, rights, otherUsers, pages, saving, changingOwners, queues, longQueues, settings, logins} {
 		part(w)
 	}
 }
@@ -319,6 +319,41 @@ func Handle(c *wake.Context, e wake.Event) error {
 	v.post("/library/pystats", "name=stats&/measurements=/lab/in&/statistics=/lab/out").want(t, 303, "")
 	v.get("/functions/stats").want(t, 200, "wakefs up --allow-run python3").want(t, 200, "/lab/in/**/*.csv")
 	v.get("/files/triggers/stats.py").want(t, 200, "import")
+}
+
+// longQueues checks that each of many dead letters is on one of the pages.
+func longQueues(w *world) {
+	const letters = 25
+	w.write(0, "/triggers/no.go", `package main
+
+import (
+	"errors"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+//wake:on arrive /no/*
+//wake:attempts 1
+func Handle(c *wake.Context, e wake.Event) error { return errors.New("no") }
+`, 0o644)
+	w.settle()
+	for i := range letters {
+		w.write(0, fmt.Sprint("/no/", i), "x", 0o644)
+	}
+	w.settle()
+	seen := map[string]bool{}
+	for page := range 3 {
+		text := w.admin.get(fmt.Sprint("/functions/no?dead=", page+1)).text
+		for _, link := range regexp.MustCompile(`retry\?id=\d+`).FindAllString(text, -1) {
+			seen[link] = true
+		}
+		if page < 2 && !strings.Contains(text, fmt.Sprintf(`href="?dead=%d"`, page+2)) {
+			w.t.Errorf("page %d has no link to the next", page+1)
+		}
+	}
+	if len(seen) != letters {
+		w.t.Errorf("the pages list %d of %d dead letters", len(seen), letters)
+	}
 }
 
 func settings(w *world) {

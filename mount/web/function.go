@@ -46,8 +46,8 @@ type functionData struct {
 	admin.FunctionDetail
 	Charts  []chart
 	Calls   []callRow
-	Letters []admin.Invocation
-	Waiting []admin.Invocation
+	Letters part[admin.Invocation]
+	Waiting part[admin.Invocation]
 	Over    string // a glob for running it over old files
 }
 
@@ -98,11 +98,14 @@ func function(r *request) (reply, error) {
 	recent, err := r.recent(admin.RecentRequest{Trigger: f.Name, Last: callsShown})
 	d.Charts, d.Calls = callCharts(&recent), callRows(recent.Entries, &f.Budget)
 	if err == nil && f.Dead > 0 {
-		d.Letters, err = r.deadLetters(f.Name)
-		d.Letters = d.Letters[:min(len(d.Letters), eventsShown)]
+		var letters []admin.Invocation
+		letters, err = r.deadLetters(f.Name)
+		d.Letters = paginate(r, "dead", letters, eventsShown)
 	}
 	if err == nil && f.Backlog > 0 {
-		d.Waiting, err = r.waiting(f.Name, eventsShown)
+		var waiting []admin.Invocation
+		waiting, err = r.waiting(f.Name, 10*eventsShown)
+		d.Waiting = paginate(r, "waiting", waiting, eventsShown)
 	}
 	return &page{template: "function", Title: f.Name, Section: "functions", Live: true, Data: d}, err
 }
