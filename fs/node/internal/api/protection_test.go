@@ -53,10 +53,13 @@ func TestProtectNeedsTheUpgrade(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		return h.store(ctx, old, next)
+		return h.store(ctx, old, next, q.DryRun)
 	}
-	if err := set(admin.ProtectRequest{Failures: 2}); err == nil || !strings.Contains(err.Error(), "`wakefs upgrade`") {
-		t.Errorf("before the upgrade: %v", err)
+	for _, dryRun := range []bool{false, true} {
+		err := set(admin.ProtectRequest{Failures: 2, DryRun: dryRun})
+		if err == nil || !strings.Contains(err.Error(), "`wakefs upgrade`") {
+			t.Errorf("before the upgrade, with dry run %v: %v", dryRun, err)
+		}
 	}
 	upgraded = true
 	for _, q := range []admin.ProtectRequest{{Failures: 3}, {Failures: -1}, {Against: "rack"}} {
