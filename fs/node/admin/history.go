@@ -50,11 +50,15 @@ type (
 	ForgetRequest struct {
 		Path []byte `json:"path"`
 	}
-	// Forgotten is the response to both.
+	// Forgotten is the response to "history.forget".
 	Forgotten struct {
 		Path  string `json:"path"`
 		Files int    `json:"files"`
-		// Found, for "history.forgettable", has a path for each of the first 10,000 files.
+	}
+	// Forgettable is the response to "history.forgettable".
+	Forgettable struct {
+		Forgotten
+		// Found has a path for each of the first 10,000 files.
 		Found []string `json:"found,omitempty"`
 	}
 	// Erased is the response to "history.erase".

@@ -44,7 +44,7 @@ func (f *forgetCommand) run(cmd *cobra.Command, path string) error {
 	} else if err := f.confirm(cmd, q); err != nil {
 		return err
 	}
-	r, err := call[admin.Forgotten](cmd.Context(), method, q)
+	r, err := call[admin.Forgettable](cmd.Context(), method, q)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (f *forgetCommand) confirm(cmd *cobra.Command, q admin.ForgetRequest) error
 	}
 	what := "the files"
 	// A leader of an earlier release cannot count them. It reports any other error in the real run.
-	if r, err := call[admin.Forgotten](cmd.Context(), "history.forgettable", q); err == nil {
+	if r, err := call[admin.Forgettable](cmd.Context(), "history.forgettable", q); err == nil {
 		what = plural(r.Files, "file", "files")
 	}
 	return askYes(cmd.ErrOrStderr(), fmt.Sprintf("Remove %s at %s from all snapshots and the trash, for good?",

@@ -105,12 +105,12 @@ func (h *historyHandlers) forget(ctx context.Context, q admin.ForgetRequest) (ou
 // maxForgettable bounds the paths in one response.
 const maxForgettable = 10_000
 
-func (h *historyHandlers) forgettable(ctx context.Context, q admin.ForgetRequest) (out admin.Forgotten, err error) {
+func (h *historyHandlers) forgettable(ctx context.Context, q admin.ForgetRequest) (out admin.Forgettable, err error) {
 	out.Path, err = cleanPath("forget", q.Path)
 	if err == nil {
 		out.Files, out.Found, err = h.meta.Forgettable(ctx, out.Path, maxForgettable)
 	}
-	return out, cmp.Or(err, checkFound(&out))
+	return out, cmp.Or(err, checkFound(&out.Forgotten))
 }
 
 func checkFound(f *admin.Forgotten) error {
