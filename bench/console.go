@@ -171,7 +171,8 @@ func (n *node) createEmpty(ctx context.Context, folder string, files, arriving i
 		for end := min(i+1000, files); i < end && err == nil; i++ {
 			op := &fs.Create{Parent: dir.Ino, Name: fmt.Sprintf("%07d", i), Mode: fs.ModeRegular | 0o644}
 			op.Ino, _, err = m.Alloc(ctx)
-			if tx.Ops = append(tx.Ops, op); i < arriving {
+			tx.Ops = append(tx.Ops, op)
+			if i < arriving {
 				tx.Ops = append(tx.Ops, &fs.Commit{Ino: op.Ino, Close: true})
 			}
 		}
@@ -190,7 +191,8 @@ func (b *bench) timePages(ctx context.Context, _ *node, c *console) error {
 	var assets, heaviest int64
 	for _, name := range []string{"console.css", "console.js", "icon.svg", "file.svg", "folder.svg"} {
 		size, err := c.get(ctx, "/static/"+name, "")
-		if assets += size; err != nil {
+		assets += size
+		if err != nil {
 			return err
 		}
 	}

@@ -128,7 +128,8 @@ func (s *floorFS) Write(_ <-chan struct{}, in *gofuse.WriteIn, data []byte) (uin
 	defer s.mu.Unlock()
 	f := s.files[in.NodeId]
 	f.resize(max(f.attr.Size, in.Offset+uint64(len(data))))
-	if f.unlogged = append(f.unlogged, data...); f.readable {
+	f.unlogged = append(f.unlogged, data...)
+	if f.readable {
 		copy(f.content[in.Offset:], data)
 	}
 	return uint32(len(data)), gofuse.OK
@@ -203,7 +204,8 @@ func (l *groupLog) write(p []byte) error {
 		l.end = 0
 	}
 	n, err := l.f.WriteAt(p, l.end)
-	if l.end += int64(n); err != nil || !l.sync {
+	l.end += int64(n)
+	if err != nil || !l.sync {
 		return err
 	}
 	return unix.Fdatasync(int(l.f.Fd()))

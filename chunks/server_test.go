@@ -98,21 +98,24 @@ func TestStatus(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if st, _ = s.Status(t.Context()); st.ErrorRate < 0.5 {
+	st, _ = s.Status(t.Context())
+	if st.ErrorRate < 0.5 {
 		t.Fatalf("error rate %v while every read fails", st.ErrorRate)
 	}
 	f.Heal()
 	mu.Lock()
 	now = now.Add(10 * time.Minute)
 	mu.Unlock()
-	if st, _ = s.Status(t.Context()); st.ErrorRate > 0.01 || st.Queue > 0.01 {
+	st, _ = s.Status(t.Context())
+	if st.ErrorRate > 0.01 || st.Queue > 0.01 {
 		t.Fatalf("after ten quiet minutes: %+v", st)
 	}
 	// A caller's mistakes are not the server's errors.
 	for range 100 {
 		s.Get(t.Context(), shard(999), 0, nil)
 	}
-	if st, _ = s.Status(t.Context()); st.ErrorRate > 0.01 {
+	st, _ = s.Status(t.Context())
+	if st.ErrorRate > 0.01 {
 		t.Fatalf("error rate %v of unknown shards", st.ErrorRate)
 	}
 }

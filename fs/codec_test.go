@@ -121,7 +121,8 @@ func TestRecordsGrow(t *testing.T) {
 		longer := AppendRecord(nil, func(b []byte) []byte { return append(append(b, body.B...), 1, 2, 3) })
 		got := reflect.New(reflect.TypeOf(rec).Elem()).Interface().(record)
 		d = Decoder{B: longer}
-		if got.Decode(&d); d.Err != nil || !reflect.DeepEqual(rec, got) {
+		got.Decode(&d)
+		if d.Err != nil || !reflect.DeepEqual(rec, got) {
 			t.Errorf("%T with more fields: %v\n%+v\n%+v", rec, d.Err, rec, got)
 		}
 		d = Decoder{B: AppendRecord(nil, func(b []byte) []byte { return b })}
@@ -154,7 +155,8 @@ func FuzzDecode(f *testing.F) {
 		// A decoded record survives another round trip.
 		again := reflect.New(reflect.TypeOf(rec).Elem()).Interface().(record)
 		d = Decoder{B: rec.Append(nil)}
-		if again.Decode(&d); d.Err != nil || !reflect.DeepEqual(rec, again) {
+		again.Decode(&d)
+		if d.Err != nil || !reflect.DeepEqual(rec, again) {
 			t.Fatalf("%v\n%+v\n%+v", d.Err, rec, again)
 		}
 	})

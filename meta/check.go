@@ -36,7 +36,8 @@ func (n *Node) Check(ctx context.Context, repair bool) (r CheckResult, err error
 		if err != nil {
 			return r, err
 		}
-		if r.Left = f.Count; step == 0 {
+		r.Left = f.Count
+		if step == 0 {
 			r.Found, r.Problems = f.Count, f.Problems
 		}
 		if !repair || f.Count == 0 || step == maxRepairSteps {

@@ -138,7 +138,8 @@ func killAfter(t *testing.T, dir string, files int, want map[string]bool) (sessi
 			}
 		case "done":
 			want[f[1]] = true
-			if done++; done >= files && !killed {
+			done++
+			if done >= files && !killed {
 				killed = true
 				if err := cmd.Process.Kill(); err != nil {
 					t.Fatal(err)

@@ -109,7 +109,8 @@ func appendChanges(b []byte, changes *kv.Overlay) []byte {
 		}
 		b = fs.AppendUint(b, uint64(same))
 		b = fs.AppendBytes(b, k[same:])
-		if before = k; deleted {
+		before = k
+		if deleted {
 			b = append(b, 0)
 		} else {
 			b = fs.AppendBytes(append(b, 1), v)

@@ -158,7 +158,8 @@ func TestFullVoterDoesNotServe(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 500 {
-			if time.Sleep(10 * time.Millisecond); full.node.Leads() {
+			time.Sleep(10 * time.Millisecond)
+			if full.node.Leads() {
 				t.Fatal("the full voter serves")
 			}
 		}

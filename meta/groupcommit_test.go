@@ -62,7 +62,8 @@ func TestBatchDelays(t *testing.T) {
 		if _, err := other.Lookup(t.Context(), fs.RootIno, fmt.Sprint(3*maxUnapplied)); err != nil {
 			t.Errorf("another session does not see what is committed: %v", err)
 		}
-		if mustCreate(t, other, "result", fs.Committed); unapplied() > 0 {
+		mustCreate(t, other, "result", fs.Committed)
+		if unapplied() > 0 {
 			t.Error("another session's change is not applied at once")
 		}
 		if took := time.Since(began); took > 0 {
@@ -71,7 +72,8 @@ func TestBatchDelays(t *testing.T) {
 
 		mustCreate(t, mount, "last", fs.Accepted)
 		before := n.applied.Load()
-		if time.Sleep(2 * privateBatchDelay); unapplied() > 0 || n.applied.Load() == before {
+		time.Sleep(2 * privateBatchDelay)
+		if unapplied() > 0 || n.applied.Load() == before {
 			t.Error("a Tx that no caller waits for is never applied")
 		}
 

@@ -92,7 +92,8 @@ func (n *Node) FilesOn(ctx context.Context, on func(fs.StripeID) bool, f func(fs
 			}
 			last = ino
 		}
-		if from = next; from == (fs.Spot{}) {
+		from = next
+		if from == (fs.Spot{}) {
 			return nil
 		}
 		if err := ctx.Err(); err != nil {

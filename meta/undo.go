@@ -152,7 +152,8 @@ func (n *Node) countQuota(ctx context.Context, dir fs.Ino) error {
 	for again := true; again; {
 		err := n.scanState(ctx, func(r kv.Reader) error {
 			list, err := state.QuotasOf(r, dir)
-			if again = false; err != nil || len(list) == 0 || list[0].Dir != dir || list[0].Counting == 0 {
+			again = false
+			if err != nil || len(list) == 0 || list[0].Dir != dir || list[0].Counting == 0 {
 				return err
 			}
 			q := &list[0]
@@ -166,7 +167,8 @@ func (n *Node) countQuota(ctx context.Context, dir fs.Ino) error {
 				return err
 			}
 			_, err = n.proposeOne(ctx, &fs.AddUsage{Dir: dir, Snapshot: q.Counting, Bytes: bytes, Files: files}, fs.Committed)
-			if again = fs.KindOf(err) == fs.KindConflict; err != nil && !again { // again: it was set anew
+			again = fs.KindOf(err) == fs.KindConflict
+			if err != nil && !again { // again: it was set anew
 				return err
 			}
 			if _, err := n.proposeOne(ctx, &fs.Release{Hold: q.Counting}, fs.Committed); fs.KindOf(err) != fs.KindNotFound {

@@ -111,7 +111,8 @@ func BenchmarkUndo(b *testing.B) {
 	b.ResetTimer()
 	p, err := n.Undo(b.Context(), UndoRequest{Trigger: "f", Version: "v1"}, false,
 		func(UndoProgress, *UndoOutcome) error { return nil })
-	if b.StopTimer(); err != nil || p.Undone != uint64(b.N) {
+	b.StopTimer()
+	if err != nil || p.Undone != uint64(b.N) {
 		b.Fatalf("%+v, %v", p, err)
 	}
 }

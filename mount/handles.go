@@ -128,7 +128,8 @@ func (h *handles) remove(fh uint64) *handle {
 	}
 	ino := o.file.Ino()
 	if !o.writes() {
-		if h.reading[ino]--; h.reading[ino] == 0 {
+		h.reading[ino]--
+		if h.reading[ino] == 0 {
 			delete(h.reading, ino)
 		}
 	} else {

@@ -206,7 +206,8 @@ func TestScheduleWithWrongClocks(t *testing.T) {
 				time.Sleep(time.Minute) // one time passes without a leader
 				c.d = NewDispatcher(c.d.o)
 				c.run()
-				if calls = p.during(time.Second); len(calls) != 1 || calls[0].events[0].Time.Sub(last) != time.Minute {
+				calls = p.during(time.Second)
+				if len(calls) != 1 || calls[0].events[0].Time.Sub(last) != time.Minute {
 					c.t.Fatalf("%s: after %v, a new leader made up for %v", when, last, calls)
 				}
 				last = calls[0].events[0].Time

@@ -383,7 +383,8 @@ func (d *Deployer) read(ctx context.Context, name string, f sources) (files map[
 	files = make(map[string]string)
 	total := int64(0)
 	for i := range f {
-		if total += f[i].attr.Size; total > script.MaxSource { // check before reading
+		total += f[i].attr.Size
+		if total > script.MaxSource { // check before reading
 			return nil, fmt.Errorf("the source is larger than %d bytes", script.MaxSource), nil
 		}
 	}

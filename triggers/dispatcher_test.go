@@ -277,7 +277,8 @@ func TestDispatchBatch(t *testing.T) {
 	c.until("two batches", c.ended("t", 20))
 	var entries []Entry
 	c.until("their log", func() error {
-		if entries, _ = c.out.Since(0, func(e *Entry) bool { return e.Result == "done" }); len(entries) < 2 {
+		entries, _ = c.out.Since(0, func(e *Entry) bool { return e.Result == "done" })
+		if len(entries) < 2 {
 			return fmt.Errorf("%+v", entries)
 		}
 		return nil
@@ -293,7 +294,8 @@ func TestDispatchBatch(t *testing.T) {
 		if s := c.stats("t"); s.Dead != 10 || s.Failed != 20 || s.Backlog != 0 {
 			return fmt.Errorf("%+v", s)
 		}
-		if entries, _ = c.out.Since(0, func(e *Entry) bool { return e.Error != "" }); len(entries) < 11 {
+		entries, _ = c.out.Since(0, func(e *Entry) bool { return e.Error != "" })
+		if len(entries) < 11 {
 			return fmt.Errorf("the log of the failures: %+v", entries) // the log is written last
 		}
 		return nil

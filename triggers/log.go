@@ -125,7 +125,8 @@ func (l *Log) Add(e Entry) error {
 		l.stats.forget(e.Trigger)
 	}
 	l.mu.Lock()
-	if l.add(e); l.observe != nil {
+	l.add(e)
+	if l.observe != nil {
 		l.observe(&e)
 	}
 	close(l.changed)

@@ -72,7 +72,8 @@ var errOvertaken = errors.New("it was stopped early, because something that it h
 // context ends with errOvertaken once the call can no longer commit.
 func (r *Runner) follow(ctx context.Context, l *liveHost, call []fs.Invocation) (_ context.Context, stop func()) {
 	l.Waiting = func(on bool) {
-		if l.networked.Store(on); r.waiting != nil {
+		l.networked.Store(on)
+		if r.waiting != nil {
 			r.waiting(l.id, on)
 		}
 	}
@@ -98,7 +99,8 @@ func (r *Runner) follow(ctx context.Context, l *liveHost, call []fs.Invocation) 
 		}
 	})
 	return ctx, func() {
-		if cancel(nil); !first.Stop() {
+		cancel(nil)
+		if !first.Stop() {
 			<-checked
 		}
 		r.live.mu.Lock()
@@ -175,7 +177,8 @@ func (d *Dispatcher) Cancel(ctx context.Context, trigger string, ids []fs.Invoca
 		if err != nil {
 			return events, err
 		}
-		if events += n; n > 0 {
+		events += n
+		if n > 0 {
 			c.cancel(errCanceled)
 			stopped = append(stopped, c)
 		}

@@ -158,7 +158,8 @@ func (s *stage) wantRunning(function, want string) {
 			nodes = append(nodes, x.node)
 		}
 	}
-	if slices.Sort(nodes); strings.Join(nodes, "") != want {
+	slices.Sort(nodes)
+	if strings.Join(nodes, "") != want {
 		s.t.Errorf("%s is running on %q, want %q", function, strings.Join(nodes, ""), want)
 	}
 }

@@ -54,7 +54,8 @@ func (q *task) decode(b []byte) error {
 		inv.Decode(&d)
 		q.call = append(q.call, inv)
 	}
-	if q.preview = len(d.B) > 0 && d.Uint() == 1; q.preview && len(d.B) > 0 {
+	q.preview = len(d.B) > 0 && d.Uint() == 1
+	if q.preview && len(d.B) > 0 {
 		q.draft = []byte(d.String())
 	}
 	if d.Err == nil && len(q.call) == 0 {

@@ -83,7 +83,8 @@ type walk struct {
 func (w *walk) along(ctx context.Context, rest string, follow bool) error {
 	for rest != "" {
 		var name string
-		if name, rest, _ = strings.Cut(rest, "/"); name == "" || name == "." {
+		name, rest, _ = strings.Cut(rest, "/")
+		if name == "" || name == "." {
 			continue
 		}
 		dir := w.at.end()
@@ -116,7 +117,8 @@ func (w *walk) along(ctx context.Context, rest string, follow bool) error {
 
 // through moves the walk to the target of a symbolic link.
 func (w *walk) through(ctx context.Context, name string, link *fs.Attr) error {
-	if w.links++; w.links > maxLinks {
+	w.links++
+	if w.links > maxLinks {
 		return fs.E("resolve", fs.KindLoop, w.path, nil)
 	}
 	target, err := w.c.Meta().Readlink(ctx, link.Ino)

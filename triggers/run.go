@@ -46,7 +46,8 @@ func (d *Dispatcher) run(c *activeCall) (again []fs.Invocation, used sched.Usage
 	d.mu.Unlock()
 	if t.Settle > 0 {
 		// A newer event of the file may have superseded an invocation since it was fetched.
-		if call = stillWaiting(ctx, d.o.Meta, call); len(call) == 0 {
+		call = stillWaiting(ctx, d.o.Meta, call)
+		if len(call) == 0 {
 			return nil, used
 		}
 	}
@@ -77,7 +78,8 @@ func (d *Dispatcher) run(c *activeCall) (again []fs.Invocation, used sched.Usage
 		if err == nil || ctx.Err() != nil || !conflict(err) || e.Conflicts >= maxConflicts || longRuns > maxLongConflicts {
 			break
 		}
-		if call = stillWaiting(ctx, d.o.Meta, call); len(call) == 0 {
+		call = stillWaiting(ctx, d.o.Meta, call)
+		if len(call) == 0 {
 			// Its trigger was removed, another node ran it, or a newer event superseded it.
 			e.Result = "dropped"
 			d.record(&e)
@@ -308,7 +310,8 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 		if fs.KindOf(err) != fs.KindConflict {
 			break
 		}
-		if call = stillWaiting(ctx, d.o.Meta, call); len(call) == 0 {
+		call = stillWaiting(ctx, d.o.Meta, call)
+		if len(call) == 0 {
 			// They are no longer waiting: their trigger was removed, or another node ran them.
 			e.Result = "dropped"
 			d.record(e)

@@ -119,7 +119,8 @@ func (p position) moveTo(t *fs.Trigger, last int64) *fs.PutNote {
 // positionOf returns a schedule's position, and rewinds it if necessary.
 func (d *Dispatcher) positionOf(ctx context.Context, t *fs.Trigger, s script.Schedule, now int64) (p position, err error) {
 	recorded := recordedTime(t)
-	if p.last = recorded.UnixNano(); p.last <= now {
+	p.last = recorded.UnixNano()
+	if p.last <= now {
 		return p, nil
 	}
 	if p.note, err = d.o.Meta.Note(ctx, noteName(t)); err != nil {

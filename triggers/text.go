@@ -34,7 +34,8 @@ func (e *Entry) text() []byte {
 	}
 	b = append(b, '\n')
 	for _, text := range []string{e.Error, e.Output} {
-		if text = strings.TrimRight(text, "\n"); text != "" {
+		text = strings.TrimRight(text, "\n")
+		if text != "" {
 			b = fmt.Appendf(b, "    %s\n", strings.ReplaceAll(text, "\n", "\n    "))
 		}
 	}

@@ -24,7 +24,8 @@ func (c *cluster) deployer() (stop func()) {
 	ended := make(chan error, 1)
 	go func() { ended <- d.Run(ctx) }()
 	stop = func() {
-		if cancel(); ended != nil {
+		cancel()
+		if ended != nil {
 			must(c.t, <-ended)
 		}
 		ended = nil

@@ -221,7 +221,8 @@ func (d *domains) caps(servers []Candidate, scheme fs.Scheme, keep []fs.ServerID
 			alone[outer] = math.MaxInt
 		}
 		for alone[l] = caps[l] - 1; alone[l] > 0 && d.room(fixed, alone) >= plenty*want; alone[l]-- {
-			if caps[l]--; d.room(fixed, caps) < want {
+			caps[l]--
+			if d.room(fixed, caps) < want {
 				caps[l]++
 				break
 			}

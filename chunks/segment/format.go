@@ -122,7 +122,8 @@ func segmentsUUID(fsys disk.FS, segments []uint32) string {
 		n, _ := f.ReadAt(b[:], 0) // a short read fails to decode below
 		f.Close()
 		if h, ok := decodeFileHeader(b[:n]); ok {
-			if votes[h.server]++; votes[h.server] > votes[best] {
+			votes[h.server]++
+			if votes[h.server] > votes[best] {
 				best = h.server
 			}
 		}

@@ -34,7 +34,8 @@ func (p *prezeroer) beforeWrite(f io.WriterAt, off, n, limit int64) error {
 		return nil
 	}
 	p.credit = min(p.credit+n, maxPrezero)
-	if off += n; off <= p.end || p.credit < minPrezero {
+	off += n
+	if off <= p.end || p.credit < minPrezero {
 		return nil
 	}
 	p.end, p.credit = min(off+p.credit, limit), 0

@@ -41,7 +41,8 @@ func TestPrezeroing(t *testing.T) {
 			}
 			before := f
 			check(t, p.beforeWrite(&f, off, n, limit))
-			if off += n; off <= before.to {
+			off += n
+			if off <= before.to {
 				onZeros += n
 			}
 			if f != before && f.from < off || f.to > limit || f.bytes > small {

@@ -118,7 +118,8 @@ func (b *Bulk) Close() error {
 // send stores the current batch in the background, while the caller fills the next.
 func (b *Bulk) send() {
 	x := b.cur
-	if b.cur = nil; x == nil {
+	b.cur = nil
+	if x == nil {
 		return
 	}
 	b.batches <- x // blocks if too many batches are in flight

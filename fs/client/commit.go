@@ -72,13 +72,15 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 	bufs := f.mu.bufs[:len(f.mu.bufs):len(f.mu.bufs)]
 	spans := append(spanMap(nil), f.mu.spans...)
 	if o.stored {
-		if bufs = f.storedLocked(); len(bufs) == 0 {
+		bufs = f.storedLocked()
+		if len(bufs) == 0 {
 			f.mu.Unlock()
 			return nil
 		}
 		spans.drop(func(b *buffer) bool { return !slices.Contains(bufs, b) })
 	}
-	if op.Append = f.mu.appends && len(spans) > 0; op.Append {
+	op.Append = f.mu.appends && len(spans) > 0
+	if op.Append {
 		op.Base = spans[0].off
 	}
 	f.mu.committing, f.mu.fresh = true, false

@@ -30,7 +30,8 @@ func (m *fillingMeta) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) 
 
 func (m *fillingMeta) Names(_ context.Context, _ fs.Ino, after string, limit int) ([]fs.Dirent, error) {
 	m.listed++
-	if m.files += m.more; m.files > 1<<20 {
+	m.files += m.more
+	if m.files > 1<<20 {
 		return nil, errors.New("the listing does not end")
 	}
 	next := 0
@@ -64,7 +65,8 @@ func TestFillingDirectory(t *testing.T) {
 	for more := true; more; {
 		room := 100
 		err := d.Read(t.Context(), last, func(p *client.Place) bool {
-			if room--; room < 0 {
+			room--
+			if room < 0 {
 				return false
 			}
 			seen, last = seen+1, p.At
@@ -96,7 +98,8 @@ func TestDirectoryInPieces(t *testing.T) {
 		}
 		room := 128
 		err = d.Read(t.Context(), last, func(p *client.Place) bool {
-			if room--; room < 0 {
+			room--
+			if room < 0 {
 				return false
 			}
 			seen, last = seen+1, p.At

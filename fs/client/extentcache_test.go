@@ -39,7 +39,8 @@ func TestExtentCache(t *testing.T) {
 		var off, end int64
 		fetches := 0
 		for range c.reads {
-			if off = end; !c.inOrder {
+			off = end
+			if !c.inOrder {
 				off = r.Int64N(size)
 			}
 			end = off + 1 + r.Int64N(8<<10)

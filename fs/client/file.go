@@ -100,7 +100,8 @@ func (f *file) observeVersionLocked(v fs.Version) {
 // cacheLocked caches committed attributes and the extents that overlap [from, to), unless a newer
 // version has been seen.
 func (f *file) cacheLocked(a *fs.Attr, from, to int64, extents []fs.Extent) {
-	if f.observeVersionLocked(a.Version); a.Version == f.mu.newest {
+	f.observeVersionLocked(a.Version)
+	if a.Version == f.mu.newest {
 		f.mu.attr, f.mu.valid = *a, true
 		f.mu.extents.add(from, to, extents)
 	}

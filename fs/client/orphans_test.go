@@ -81,7 +81,8 @@ func TestManyUnlinkedOpenFiles(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				if open = append(open, h); len(open) < 50 {
+				open = append(open, h)
+				if len(open) < 50 {
 					continue
 				}
 				h, open = open[0], open[1:]

@@ -134,7 +134,8 @@ func (w *walk) resolve(path string, follow bool) (fs.Attr, error) {
 func (w *walk) from(at fs.Attr, rest, full string, follow bool) (fs.Attr, error) {
 	for rest != "" {
 		var name string
-		if name, rest, _ = strings.Cut(rest, "/"); name == "" || name == "." {
+		name, rest, _ = strings.Cut(rest, "/")
+		if name == "" || name == "." {
 			continue
 		}
 		if !at.IsDir() {
@@ -152,7 +153,8 @@ func (w *walk) from(at fs.Attr, rest, full string, follow bool) (fs.Attr, error)
 		}
 		last := strings.Trim(rest, "/") == ""
 		if next.Mode&fs.ModeType == fs.ModeSymlink && (!last || follow) {
-			if w.links++; w.links > maxLinks {
+			w.links++
+			if w.links > maxLinks {
 				return next, fs.E("resolve", fs.KindLoop, full, nil)
 			}
 			target, err := w.c.meta.Readlink(w.ctx, next.Ino)

@@ -53,7 +53,8 @@ type stormyMeta struct {
 }
 
 func (m *stormyMeta) storm(ino fs.Ino) error {
-	if m.requests++; m.requests > 10 {
+	m.requests++
+	if m.requests > 10 {
 		return errors.New("the request is repeated for as long as the file changes")
 	}
 	m.c.Changed(fs.Change{Ino: ino})

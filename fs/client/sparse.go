@@ -141,7 +141,8 @@ func CopyRange(ctx context.Context, src *Handle, srcOff int64, dst *Handle, dstO
 	if err != nil {
 		return 0, err
 	}
-	if length = min(length, size-srcOff); length <= 0 {
+	length = min(length, size-srcOff)
+	if length <= 0 {
 		return 0, nil
 	}
 	f := dst.f

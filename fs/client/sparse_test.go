@@ -17,7 +17,8 @@ type rationedMeta struct {
 }
 
 func (m *rationedMeta) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
-	if m.left--; m.left < 0 {
+	m.left--
+	if m.left < 0 {
 		return fs.Attr{}, nil, errors.New("too many requests for extents")
 	}
 	return m.Meta.Extents(ctx, ino, off, length)

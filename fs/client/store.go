@@ -45,7 +45,8 @@ func (c *Client) Store(ctx context.Context, r io.Reader, size int64, see func([]
 		}
 		var err error
 		if head, err = fillBuffer(r, make([]byte, 0, want+1), want+1, time.Time{}); err == io.EOF && len(head) <= want {
-			if see(head); len(head) == 0 {
+			see(head)
+			if len(head) == 0 {
 				return Content{}, nil
 			}
 			return Content{Size: int64(len(head)), Extents: []fs.Extent{{Len: int64(len(head)), Inline: head}}}, nil
@@ -124,7 +125,8 @@ func (s *storing) readAll(ctx context.Context, r io.Reader, head []byte, size in
 		} else if took < slowFill/16 {
 			limit = fs.MaxStripe
 		}
-		if read += int64(len(buf)); len(buf) > 0 && (err == nil || err == io.EOF) {
+		read += int64(len(buf))
+		if len(buf) > 0 && (err == nil || err == io.EOF) {
 			s.write(s.writes, buf)
 		} else {
 			s.release(buf, false)
@@ -141,7 +143,8 @@ func (s *storing) readAll(ctx context.Context, r io.Reader, head []byte, size in
 func fillBuffer(r io.Reader, buf []byte, n int, until time.Time) ([]byte, error) {
 	for len(buf) < n {
 		got, err := r.Read(buf[len(buf):n])
-		if buf = buf[:len(buf)+got]; err != nil || !until.IsZero() && time.Now().After(until) {
+		buf = buf[:len(buf)+got]
+		if err != nil || !until.IsZero() && time.Now().After(until) {
 			return buf, err
 		}
 	}

@@ -103,7 +103,8 @@ func severalMounts(sessions []fs.SessionInfo, name string) bool {
 	mine := 0
 	for i := range sessions {
 		if s := &sessions[i]; s.Kind().Caches() {
-			if mine++; s.Name != name || mine > 1 {
+			mine++
+			if s.Name != name || mine > 1 {
 				return true
 			}
 		}

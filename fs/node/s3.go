@@ -51,7 +51,8 @@ func (n *Node) listenS3(context.Context) error {
 
 // openS3 starts serving S3, if an address is configured.
 func (n *Node) openS3(ctx context.Context) (err error) {
-	if n.s3.keys = accesskey.NewRing(n.session, n.trust); n.s3.listener == nil {
+	n.s3.keys = accesskey.NewRing(n.session, n.trust)
+	if n.s3.listener == nil {
 		return nil
 	}
 	o := s3.Options{
@@ -69,7 +70,8 @@ func (n *Node) openS3(ctx context.Context) (err error) {
 		return err
 	}
 	o.Observe = func(r *s3.Request) {
-		if n.metrics.ObserveS3(r.Operation, r.Status, r.In, r.Out, r.Took); access != nil {
+		n.metrics.ObserveS3(r.Operation, r.Status, r.In, r.Out, r.Took)
+		if access != nil {
 			access.Info(r.Operation, "id", r.ID, "remote", r.Remote, "access_key", r.AccessKey, "bucket", r.Bucket,
 				"key", r.Key, "status", r.Status, "error", r.Error, "in", r.In, "out", r.Out, "seconds", r.Took.Seconds())
 		}

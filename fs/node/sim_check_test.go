@@ -180,7 +180,8 @@ func (s *simulation) compare(l *process) {
 			s.fatalf("log %d on %s: %v", i, l.addr, err)
 		}
 		for line := range strings.Lines(string(b)) {
-			if times[line]++; line[:1] != fmt.Sprint(i) {
+			times[line]++
+			if line[:1] != fmt.Sprint(i) {
 				s.fatalf("log %d on %s has %q", i, l.addr, line)
 			}
 		}

@@ -81,7 +81,8 @@ func (a *archivist) step() {
 	if !a.acked(l, "taking snapshot "+name, err) {
 		return
 	}
-	if a.snapshots = append(a.snapshots, name); a.rng.IntN(2) == 0 {
+	a.snapshots = append(a.snapshots, name)
+	if a.rng.IntN(2) == 0 {
 		dir, base, err := l.files.Parent(l.ctx, archived)
 		if err == nil {
 			_, err = l.files.Unlink(l.ctx, &fs.Cred{}, dir.Ino, base, false)

@@ -38,7 +38,8 @@ func address(i int) string { return fmt.Sprintf("10.0.0.%d:7400", i) }
 func (n *network) newAddress() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.used++; n.used > maxAddresses {
+	n.used++
+	if n.used > maxAddresses {
 		panic("the simulation has run out of addresses")
 	}
 	return address(n.used)

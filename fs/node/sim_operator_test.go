@@ -54,7 +54,8 @@ func ask[A any](o operator, name string, request any) (answer A, accepted bool) 
 			return errors.New("no node is running")
 		}
 		answer, err = command[A](p, name, request)
-		if accepted = err == nil; !accepted && (fs.KindOf(err) == fs.KindInvalid || fs.KindOf(err) == fs.KindNotFound) {
+		accepted = err == nil
+		if !accepted && (fs.KindOf(err) == fs.KindInvalid || fs.KindOf(err) == fs.KindNotFound) {
 			o.logf("%s is refused: %v", name, err)
 			return nil
 		}

@@ -132,7 +132,8 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 		leaving:  make(map[*machine]bool), pending: make(map[*expectation]bool),
 		hardware: hardwareLog{vacated: make(map[*machine]int)},
 	}
-	if s.longestFault = time.Hour; seed <= quickSeeds { // an hour takes half a minute of CPU time
+	s.longestFault = time.Hour
+	if seed <= quickSeeds { // an hour takes half a minute of CPU time
 		s.longestFault = 3 * time.Minute
 	}
 	s.keepsHistory, s.oldFormat = seed%4 != 0, seed%5 == 0
@@ -298,7 +299,8 @@ func (s *simulation) watchdog(done <-chan struct{}) {
 			}
 		}
 		s.mu.Unlock()
-		if slices.Sort(overdue); len(overdue) > 0 {
+		slices.Sort(overdue)
+		if len(overdue) > 0 {
 			s.fatalf("still waiting %v after the last fault until: %q", recoveryTime, overdue)
 		}
 	}

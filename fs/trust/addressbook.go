@@ -46,7 +46,8 @@ func (id *Identity) Addresses() (nodes []string, saved time.Time) {
 // system.
 func (id *Identity) SaveAddresses(named string, nodes []string) error {
 	book := readBook(id.path)
-	if book.Nodes = nodes; !slices.Contains(book.Named, named) {
+	book.Nodes = nodes
+	if !slices.Contains(book.Named, named) {
 		book.Named = append(book.Named, named)
 	}
 	b, err := json.Marshal(book)

@@ -260,7 +260,8 @@ func load(name string) (*Identity, error) {
 	id := &Identity{path: name}
 	for {
 		var block *pem.Block
-		if block, b = pem.Decode(b); block == nil {
+		block, b = pem.Decode(b)
+		if block == nil {
 			break
 		}
 		switch block.Type {

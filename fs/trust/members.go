@@ -271,7 +271,8 @@ func (a *Authority) change(ctx context.Context, id string, f func(*fs.Member)) (
 		}
 		m, known := (*a.list.byID.Load())[id]
 		leaving, far := m.Leaving, m.Far
-		if f(&m); !known || m.Leaving == leaving && m.Far == far {
+		f(&m)
+		if !known || m.Leaving == leaving && m.Far == far {
 			return m.Meta, nil
 		}
 		if err := a.put(ctx, &m); fs.KindOf(err) != fs.KindConflict {

@@ -112,7 +112,8 @@ func (c *client) do(ctx context.Context, cl *call, retry bool) error {
 	for {
 		cc, fresh, err := c.pick().conn(ctx)
 		if err != nil {
-			if cc = c.anyAlive(); cc == nil || ctx.Err() != nil {
+			cc = c.anyAlive()
+			if cc == nil || ctx.Err() != nil {
 				return err
 			}
 		}

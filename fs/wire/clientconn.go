@@ -133,7 +133,8 @@ func (c *clientConn) start(ctx context.Context, cl *call) error {
 	}
 	h := header{method: cl.method}
 	if t, ok := ctx.Deadline(); ok {
-		if h.timeout = time.Until(t); h.timeout <= 0 {
+		h.timeout = time.Until(t)
+		if h.timeout <= 0 {
 			return fs.E(cl.op, fs.KindTimeout, "", context.DeadlineExceeded)
 		}
 	}
@@ -348,7 +349,8 @@ func (c *clientConn) checkLiveness() {
 	// On a slow link the reply to a large frame comes late, so TCP progress counts as a sign of
 	// life. Pings alone stay below minProgress.
 	silent := now == c.seen && !c.receiving.Load() && moved < c.moved+minProgress
-	if c.seen, c.moved = now, moved; silent {
+	c.seen, c.moved = now, moved
+	if silent {
 		c.silent += c.pause
 	} else {
 		c.silent = 0

@@ -52,7 +52,8 @@ func FuzzHeader(f *testing.F) {
 		}
 		var retry [headerLen]byte
 		h.put(retry[:])
-		if retry[15] = b[15]; !bytes.Equal(retry[:], b[:headerLen]) {
+		retry[15] = b[15]
+		if !bytes.Equal(retry[:], b[:headerLen]) {
 			t.Fatalf("%x became %x", b[:headerLen], retry)
 		}
 	})

@@ -109,7 +109,8 @@ func (e *leaderClient) search(ctx context.Context) (*clientConn, error) {
 	e.mu.Unlock()
 	cc, addr, err := raceAddrs(ctx, e.order(""), "", grace, e.connect, func(cc *clientConn) { cc.fail(errReconnect) })
 	e.mu.Lock()
-	if e.failures++; err == nil {
+	e.failures++
+	if err == nil {
 		e.failures = 0
 	}
 	e.mu.Unlock()
@@ -215,7 +216,8 @@ func raceAddrs[T any](
 	next := func() {
 		for len(addrs) > 0 {
 			addr := addrs[0]
-			if addrs = addrs[1:]; tried[addr] {
+			addrs = addrs[1:]
+			if tried[addr] {
 				continue
 			}
 			tried[addr] = true

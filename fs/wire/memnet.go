@@ -280,7 +280,8 @@ func (h *half) read(p []byte) (int, error) {
 		}
 		var due time.Time
 		if len(h.queue) > 0 && !h.held {
-			if due = h.queue[0].at; !time.Now().Before(due) {
+			due = h.queue[0].at
+			if !time.Now().Before(due) {
 				return h.takeLocked(p), nil
 			}
 		}
@@ -307,7 +308,8 @@ func (h *half) takeLocked(p []byte) int {
 	for n < len(p) && len(h.queue) > 0 && !now.Before(h.queue[0].at) {
 		k := copy(p[n:], h.queue[0].data)
 		n += k
-		if h.queue[0].data = h.queue[0].data[k:]; len(h.queue[0].data) == 0 {
+		h.queue[0].data = h.queue[0].data[k:]
+		if len(h.queue[0].data) == 0 {
 			h.queue = h.queue[1:]
 		}
 	}

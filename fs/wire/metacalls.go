@@ -210,7 +210,8 @@ func (s *metaSession) reserve() {
 	b := &s.ids
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.err = err; err == nil {
+	b.err = err
+	if err == nil {
 		b.ready = append(b.ready, idBlock{fs.Ino(res.Ops[0].ID), fs.StripeID(res.Ops[0].ID2), allocBlock})
 	}
 	close(b.reserving)

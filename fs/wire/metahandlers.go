@@ -140,7 +140,8 @@ func serveChanges(ctx context.Context, m fs.Meta, r *request) error {
 	}
 	r.out = fs.AppendUint(r.out, next)
 	begin := len(r.out)
-	if r.out = appendList(r.out, changes, appendChange); len(r.out) > partSize {
+	r.out = appendList(r.out, changes, appendChange)
+	if len(r.out) > partSize {
 		// the zero Change invalidates everything
 		r.out = appendList(r.out[:begin], []fs.Change{{}}, appendChange)
 	}
@@ -230,7 +231,8 @@ func serveExtents(ctx context.Context, m fs.Meta, r *request) error {
 	}
 	size, next := 0, int64(0)
 	for i := range list {
-		if size += len(list[i].Inline) + 64; size > partSize && i > 0 {
+		size += len(list[i].Inline) + 64
+		if size > partSize && i > 0 {
 			next, list = list[i].Off, list[:i]
 			break
 		}
@@ -373,7 +375,8 @@ func serveRecalls(ctx context.Context, m fs.Meta, r *request) error {
 	}
 	begin := len(r.out)
 	r.out = fs.AppendUint(r.out, next)
-	if r.out = appendList(r.out, changes, appendChange); len(r.out) > partSize {
+	r.out = appendList(r.out, changes, appendChange)
+	if len(r.out) > partSize {
 		// the client must drop its whole cache
 		r.out = appendList(fs.AppendUint(r.out[:begin], uint(0)), []fs.Change{{}}, appendChange)
 	}

@@ -122,7 +122,8 @@ func (s *metaSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 			s.drop(o)
 			return fs.Result{}, contextError(op, ctx)
 		case !retryable(err), s.c.isClosed():
-			if s.drop(o); assigned && !uncertain(err) {
+			s.drop(o)
+			if assigned && !uncertain(err) {
 				tx.Seq = 0
 			}
 			return fs.Result{}, err
@@ -183,7 +184,8 @@ func (s *metaSession) reconnectAfter(cc *clientConn, err error) {
 func (s *metaSession) track(tx *fs.Tx) *pendingTx {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if tx.Session = s.id; tx.Seq == 0 {
+	tx.Session = s.id
+	if tx.Seq == 0 {
 		tx.Seq = s.seq + 1
 	}
 	s.seq = max(s.seq, tx.Seq)

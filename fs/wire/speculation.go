@@ -72,7 +72,8 @@ func (s *speculation) Tx() *fs.Tx {
 		tx.Decode(&cl.d)
 		err = cl.decodeErr()
 	}
-	if s.txErr = err; err != nil { // this precondition always fails: there is no inode 0
+	s.txErr = err
+	if err != nil { // this precondition always fails: there is no inode 0
 		return &fs.Tx{
 			Time: s.opts.Time, Cred: s.opts.Cred, Chain: s.opts.Chain, Pre: []fs.Pre{{Kind: fs.PreVersion, Version: 1}},
 		}

@@ -123,7 +123,8 @@ func (s *cacheShard) putLocked(key []byte, v cached) {
 		cost = len(v.val) - len(was.val)
 	}
 	s.young[string(key)] = v
-	if s.size += cost; s.size > s.limit {
+	s.size += cost
+	if s.size > s.limit {
 		s.old, s.young, s.size = s.young, map[string]cached{}, 0
 	}
 }

@@ -35,7 +35,8 @@ type manifestFile struct {
 func (f manifestFile) Write(p []byte) (written int, err error) {
 	for {
 		n, err := f.File.Write(p[written:])
-		if written += n; !errors.Is(err, syscall.ENOSPC) {
+		written += n
+		if !errors.Is(err, syscall.ENOSPC) {
 			return written, err
 		}
 		f.fs.log.Errorf("write the manifest: %v", err)

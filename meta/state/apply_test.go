@@ -376,15 +376,18 @@ func TestTimes(t *testing.T) {
 		t.Errorf("a commit with a time: mtime %d ctime %d", a.Mtime, a.Ctime)
 	}
 	ctime := a.Ctime
-	if a = w.do(&fs.Commit{Ino: f, Extents: data, KeepTimes: true}).Ops[0].Attr; a.Mtime != 3500 || a.Ctime != ctime ||
+	a = w.do(&fs.Commit{Ino: f, Extents: data, KeepTimes: true}).Ops[0].Attr
+	if a.Mtime != 3500 || a.Ctime != ctime ||
 		a.DataVersion != a.Version {
 		t.Errorf("a commit that keeps times: %+v", a)
 	}
 	v := a.Version
-	if a = w.do(&fs.Commit{Ino: f, Close: true}).Ops[0].Attr; a.Version != v || a.Mtime != 3500 {
+	a = w.do(&fs.Commit{Ino: f, Close: true}).Ops[0].Attr
+	if a.Version != v || a.Mtime != 3500 {
 		t.Errorf("a close without content: %+v", a)
 	}
-	if a = w.do(&fs.SetAttr{Ino: f, Set: fs.SetAtime | fs.SetMtimeNow, Atime: 5}).Ops[0].Attr; a.Atime != 5 ||
+	a = w.do(&fs.SetAttr{Ino: f, Set: fs.SetAtime | fs.SetMtimeNow, Atime: 5}).Ops[0].Attr
+	if a.Atime != 5 ||
 		a.Mtime != w.now || a.Version != v+1 || a.DataVersion != v {
 		t.Errorf("utimens: %+v", a)
 	}
@@ -393,7 +396,8 @@ func TestTimes(t *testing.T) {
 		t.Errorf("a create left the directory's times at %d", d.Mtime)
 	}
 	w.do(&fs.Rename{Parent: 1, Name: "f", NewParent: 1, NewName: "h"})
-	if a = w.attr(f); a.Ctime != w.now {
+	a = w.attr(f)
+	if a.Ctime != w.now {
 		t.Error("a rename did not update ctime")
 	}
 }
@@ -449,14 +453,16 @@ type broken struct {
 var errDisk = errors.New("the disk is gone")
 
 func (b *broken) Get(key []byte) ([]byte, bool, error) {
-	if b.n--; b.n < 0 {
+	b.n--
+	if b.n < 0 {
 		return nil, false, errDisk
 	}
 	return b.View.Get(key)
 }
 
 func (b *broken) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) error {
-	if b.n--; b.n < 0 {
+	b.n--
+	if b.n < 0 {
 		return errDisk
 	}
 	return b.View.Scan(lo, hi, reverse, fn)

@@ -39,7 +39,8 @@ func (c *checker) checkHolds() error {
 			keys = append(keys, keySlot(h.Root), keyString(nil, tagSnapshot, h.Name))
 		}
 		for _, p := range h.pins() {
-			if keys = append(keys, keyPin(p.ino, p.hold)); inTrash(p.show) {
+			keys = append(keys, keyPin(p.ino, p.hold))
+			if inTrash(p.show) {
 				keys = append(keys, keyItem(p.show))
 			}
 		}
@@ -106,7 +107,8 @@ func (c *checker) checkImages() error {
 			return true, nil
 		}
 		h.Images++
-		if h.ImageBytes += uint64(m.size()); e.Stripe != 0 {
+		h.ImageBytes += uint64(m.size())
+		if e.Stripe != 0 {
 			c.sums.add(m.references(&e), weight(e.Stripe))
 			c.checkWithin(fs.Ino(number(m.key)), &e)
 		}
@@ -160,7 +162,8 @@ func (c *checker) checkQuotas() error {
 			note(&c.strays, bytes.Clone(k))
 			return
 		}
-		if c.found.History.Quotas++; q.Counting != 0 {
+		c.found.History.Quotas++
+		if q.Counting != 0 {
 			return
 		}
 		// A damaged tree, which fails the count, has been reported already.

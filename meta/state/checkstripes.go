@@ -88,7 +88,8 @@ func (c *checker) findLiveErrors() error {
 		short := map[fs.StripeID]references{}
 		err := eachNumber(c.r, tagStripe, after, c.stripeWindow, func(k, v []byte) error {
 			var s fs.Stripe
-			if after = number(k); parse(k, v, s.Decode) == nil {
+			after = number(k)
+			if parse(k, v, s.Decode) == nil {
 				ids, short[s.ID] = append(ids, s.ID), references{-s.Live, -s.Past, -s.Reclaimable}
 			}
 			return nil

@@ -44,11 +44,13 @@ func (c *checker) checkTree() error {
 		}
 		for _, ino := range slices.Sorted(maps.Keys(w.inodes)) {
 			before := c.Count
-			if c.checkInode(w.inodes[ino]); c.Count > before {
+			c.checkInode(w.inodes[ino])
+			if c.Count > before {
 				note(&c.inodes, ino)
 			}
 		}
-		if from = w.to; from == 0 || c.failed != nil {
+		from = w.to
+		if from == 0 || c.failed != nil {
 			return nil
 		}
 	}
@@ -203,7 +205,8 @@ func (n *checked) addExtent(e *fs.Extent) {
 
 func (c *checker) checkInode(n *checked) {
 	named, err := isNamed(c.r, &n.inode, nameIn{n.Parent, n.Name})
-	if c.ok(err); n.Nlink > 0 && n.Ino != fs.RootIno && !named {
+	c.ok(err)
+	if n.Nlink > 0 && n.Ino != fs.RootIno && !named {
 		c.reportf("inode %d has no matching entry %q in directory %d", n.Ino, n.Name, n.Parent)
 	}
 	wantBack := uint32(0)
@@ -244,7 +247,8 @@ func (c *checker) checkDir(n *checked) {
 		c.reportf("inode %d has %d links, its Nlink is %d", n.Ino, 2+n.subdirs, n.Nlink)
 	}
 	cycle, err := inCycle(c.r, &n.inode, c.rooted)
-	if c.ok(err); cycle {
+	c.ok(err)
+	if cycle {
 		c.reportf("directory %d is not reachable from the root", n.Ino)
 		return
 	}

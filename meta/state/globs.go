@@ -90,7 +90,8 @@ func firstBraces(p string) (list []string) {
 				}
 			}
 		case '{':
-			if depth++; depth == 1 {
+			depth++
+			if depth == 1 {
 				commas = append(commas, i)
 			}
 		case ',':
@@ -98,7 +99,8 @@ func firstBraces(p string) (list []string) {
 				commas = append(commas, i)
 			}
 		case '}':
-			if depth--; depth > 0 {
+			depth--
+			if depth > 0 {
 				continue
 			}
 			if depth < 0 {

@@ -75,7 +75,8 @@ func TestWhatGoesToTheTrash(t *testing.T) {
 		dir = w.mkdir(fs.RootIno, "d")
 		f = w.file(dir, "f")
 		w.do(inlineCommit(f, 0, "abc"))
-		if w.now += c.age; c.before != nil {
+		w.now += c.age
+		if c.before != nil {
 			c.before(w)
 		}
 		records := w.history().Records
@@ -175,7 +176,8 @@ func TestLargeFilesTakeBoundedTxs(t *testing.T) {
 		for last := (*fs.OpResult)(nil); last == nil || last.ID|last.ID2 != 0 && (what != "undo" || last.ID == 0); steps++ {
 			o := kv.NewOverlay(w.v)
 			res, _, err := w.m.Run(o, w.tx(next(last)))
-			if w.must(err); o.Size() > 5*stepBytes/2 {
+			w.must(err)
+			if o.Size() > 5*stepBytes/2 {
 				t.Errorf("a step of the %s changes %d bytes", what, o.Size())
 			}
 			o.Flush(w.v)

@@ -131,7 +131,8 @@ func (s *randomFS) describe(ino fs.Ino, exact bool) described {
 	}
 	a.Ino, a.Parent, a.Now, a.Nlink = 0, 0, 0, 0 // the entries imply them
 	if !exact {
-		if a.Ctime, a.Version, a.DataVersion = 0, 0, 0; a.IsDir() && !s.folderTimes {
+		a.Ctime, a.Version, a.DataVersion = 0, 0, 0
+		if a.IsDir() && !s.folderTimes {
 			a.Mtime = 0
 		}
 	}
@@ -160,7 +161,8 @@ func (s *randomFS) list(dir fs.Ino) (all []fs.Dirent) {
 	for after := ""; ; after = all[len(all)-1].Name {
 		page, err := ReadDir(s.v, dir, after, 2)
 		s.must(err)
-		if all = append(all, page...); len(page) < 2 {
+		all = append(all, page...)
+		if len(page) < 2 {
 			break
 		}
 	}
@@ -331,7 +333,8 @@ func (s *randomFS) undo(record fs.TxNum) (fs.TxNum, error) {
 		if err != nil || r.ID2 == 0 {
 			return hold, err
 		}
-		if s.tally["steps of undos"]++; s.rnd.IntN(4) == 0 {
+		s.tally["steps of undos"]++
+		if s.rnd.IntN(4) == 0 {
 			s.upkeep()
 		}
 	}
@@ -376,7 +379,8 @@ func (s *randomFS) filesWith(match func(*fs.Extent) bool) (files []fs.Ino) {
 	for from := (fs.Spot{}); ; {
 		found, err := findFiles(s.v, from, 1+s.rnd.IntN(40), func(e *fs.Extent) (bool, error) { return match(e), nil })
 		s.must(err)
-		if files, from = append(files, found.Files...), found.Next; from == (fs.Spot{}) {
+		files, from = append(files, found.Files...), found.Next
+		if from == (fs.Spot{}) {
 			return files
 		}
 	}
@@ -458,7 +462,8 @@ func (s *randomFS) restore() {
 		s.must(err)
 		left = int64(r.ID)
 	}
-	if s.tally["restores"]++; s.describe(dst, false).content != s.copies[h.Num][ino].content {
+	s.tally["restores"]++
+	if s.describe(dst, false).content != s.copies[h.Num][ino].content {
 		s.t.Fatalf("inode %d of hold %d is not what came back", ino, h.Num)
 	}
 }
@@ -536,7 +541,8 @@ func (w *world) resolve(path string) fs.Ino {
 }
 
 func (s *randomFS) verify() {
-	if s.check(); s.t.Failed() {
+	s.check()
+	if s.t.Failed() {
 		s.t.FailNow()
 	}
 	for _, at := range s.holds() {
@@ -688,7 +694,8 @@ func TestUndoSparesOthers(t *testing.T) {
 			theirs := map[fs.Ino]bool{}
 			for range 4 {
 				record := s.call()
-				if s.upkeep(); record == 0 {
+				s.upkeep()
+				if record == 0 {
 					continue
 				}
 				records = append(records, record)
@@ -708,9 +715,10 @@ func TestUndoSparesOthers(t *testing.T) {
 				before := s.tree(fs.RootIno, true)
 				if _, err := s.undo(record); err == nil {
 					s.tally["undos"]++
-				} else if s.tally["refusals"]++; !errors.As(err, new(*Conflict)) {
+				} else if !errors.As(err, new(*Conflict)) {
 					s.t.Fatal(err)
 				} else {
+					s.tally["refusals"]++
 					s.same("refused", s.tree(fs.RootIno, true), before)
 				}
 				got := s.tree(fs.RootIno, false)
@@ -744,7 +752,8 @@ func TestUndoRemoveAll(t *testing.T) {
 		var paths func(dir fs.Ino) []string
 		paths = func(dir fs.Ino) (list []string) {
 			for _, e := range s.list(dir) {
-				if list = append(list, e.Name, s.describe(e.Attr.Ino, false).content); e.Attr.IsDir() {
+				list = append(list, e.Name, s.describe(e.Attr.Ino, false).content)
+				if e.Attr.IsDir() {
 					list = append(list, fmt.Sprint(paths(e.Attr.Ino)))
 				}
 			}
@@ -793,10 +802,12 @@ func TestQuotaModel(t *testing.T) {
 				before, err := Quotas(s.v)
 				s.must(err)
 				op := s.op(s.v, false)
-				if s.upkeep(); i%3 == 0 && i < 30 {
+				s.upkeep()
+				if i%3 == 0 && i < 30 {
 					s.call()
 				} else if _, _, err := s.try(op); fs.KindOf(err) == fs.KindQuota {
-					if s.tally["refusals"]++; onlyRemoves(op) {
+					s.tally["refusals"]++
+					if onlyRemoves(op) {
 						s.t.Fatalf("%+v: %v", op, err)
 					}
 				}

@@ -426,7 +426,8 @@ func (t *txn) snapshot(op *fs.Snapshot, r *fs.OpResult) (err error) {
 	}
 	t.v.Set(keySlot(h.Root), fs.AppendBytes(fs.AppendUint(nil, h.Num), h.Name))
 	t.v.Set(keyString(nil, tagSnapshot, h.Name), fs.AppendUint(nil, h.Root.Partition()))
-	if t.addHold(&h); h.Kind == NamedSnapshot {
+	t.addHold(&h)
+	if h.Kind == NamedSnapshot {
 		t.c.History.Named = h.Num
 	} else {
 		t.c.History.Automatic = h.Num
@@ -465,7 +466,8 @@ func (t *txn) addHold(h *Hold) {
 // out.
 func (t *txn) putHold(h *Hold, sign int) {
 	key := key1(nil, tagHold, h.Num)
-	if t.buf = h.append(t.buf[:0]); sign > 0 {
+	t.buf = h.append(t.buf[:0])
+	if sign > 0 {
 		t.v.Set(key, t.buf)
 	} else {
 		t.v.Delete(key)
@@ -494,7 +496,8 @@ func (t *txn) releaseHold(num fs.TxNum) error {
 		t.v.Set(key1(nil, tagReleased, num), nil)
 	}
 	for _, p := range pins {
-		if t.v.Delete(keyPin(p.ino, num)); !h.IsSnapshot() && p.show != 0 {
+		t.v.Delete(keyPin(p.ino, num))
+		if !h.IsSnapshot() && p.show != 0 {
 			if err := t.removeFromTrash(p.show, num); err != nil {
 				return err
 			}

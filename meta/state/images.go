@@ -142,7 +142,8 @@ func (t *txn) keepImages() error {
 func (t *txn) readOld(c *change) (err error) {
 	h, k := &t.c.History, c.old.key
 	h.TxNum = t.num
-	if c.n = t.inodes.get(fs.Ino(number(k))); c.n == nil { // a repair, which bypasses the table
+	c.n = t.inodes.get(fs.Ino(number(k)))
+	if c.n == nil { // a repair, which bypasses the table
 		if c.n, err = getInode(t.v.Base(), fs.Ino(number(k))); err != nil {
 			return err
 		}
@@ -190,7 +191,8 @@ func (t *txn) keepImage(c *change) error {
 	case m.key[0] == tagXattr:
 		t.v.Set(keyBorn(m.key), fs.AppendUint(nil, t.num))
 	case m.key[0] == tagExtent && n.onlyMoved():
-		if m.died = n.youngest; !c.deleted {
+		m.died = n.youngest
+		if !c.deleted {
 			d := fs.Decoder{B: c.val}
 			t.v.Set(m.key, fs.AppendUint(fs.AppendBytes(nil, d.Bytes()), m.died))
 		}
@@ -207,7 +209,8 @@ func (t *txn) keepImage(c *change) error {
 	if p.hold == 0 || err != nil {
 		return err
 	}
-	if m.reclaimable = p.ino != allNamed; !m.reclaimable {
+	m.reclaimable = p.ino != allNamed
+	if !m.reclaimable {
 		t.eff.KeptFor = p.hold
 	}
 	if err := t.putImage(m); err != nil {
@@ -282,7 +285,8 @@ func (t *txn) trim(op *fs.Trim, r *fs.OpResult) error {
 	} else if !ok {
 		return nil
 	}
-	if r.ID = 1; t.moved >= stepBytes {
+	r.ID = 1
+	if t.moved >= stepBytes {
 		return nil
 	}
 	filed, err := firstKeys(t.v, append(key1(nil, tagFiled, op.Hold), rest...), key1(nil, tagFiled, op.Hold+1), op.Max+1)
@@ -307,7 +311,8 @@ func (t *txn) trim(op *fs.Trim, r *fs.OpResult) error {
 // trimImage files a before-image under another hold that sees it, or deletes it.
 func (t *txn) trimImage(ik []byte) error {
 	m, ok, err := getImage(t.v, ik)
-	if t.moved += len(ik) + m.size(); err != nil || !ok { // it may have been purged
+	t.moved += len(ik) + m.size()
+	if err != nil || !ok { // it may have been purged
 		return err
 	}
 	p, err := holder(t.v, &t.c.History, &m, math.MaxUint64)
@@ -431,7 +436,8 @@ func (p view) find(key []byte) (m image, ok bool, err error) {
 	if m.val, ok, err = p.r.Get(key); err != nil {
 		return m, false, storage(err)
 	}
-	if m.key = key; ok {
+	m.key = key
+	if ok {
 		if m.born, err = bornOf(p.r, key, m.val); err != nil || m.born < p.at {
 			return m, err == nil, err
 		}
@@ -486,7 +492,8 @@ func (p view) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) error
 	}
 	err := scan(p.r, lo, hi, reverse, func(k, v []byte) (bool, error) {
 		born, err := bornOf(p.r, k, v)
-		if imagesBefore(k); more && err == nil && failed == nil && born < p.at {
+		imagesBefore(k)
+		if more && err == nil && failed == nil && born < p.at {
 			more = fn(k, v)
 		}
 		return more, orElse(err, failed)

@@ -64,11 +64,13 @@ func TestMisplaced(t *testing.T) {
 					t.Fatal(err)
 				}
 				got = append(got, found.Files...)
-				if from = found.Next; from == (fs.Spot{}) {
+				from = found.Next
+				if from == (fs.Spot{}) {
 					break
 				}
 			}
-			if got = slices.Compact(got); !slices.Equal(got, want) {
+			got = slices.Compact(got)
+			if !slices.Equal(got, want) {
 				t.Errorf("%+v, %d at a time: %v, want %v", what, limit, got, want)
 			}
 		}
@@ -84,7 +86,8 @@ func TestMisplaced(t *testing.T) {
 					t.Fatal(err)
 				}
 				got = append(got, files...)
-				if from = next; from == (fs.Spot{}) {
+				from = next
+				if from == (fs.Spot{}) {
 					break
 				}
 			}

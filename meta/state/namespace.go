@@ -247,7 +247,8 @@ func (t *txn) release(dir *inode, name string, n *inode) error {
 	if err := t.noteStep(StepRemove, n, nameIn{dir.Ino, name}, nameIn{}); err != nil {
 		return err
 	}
-	if n.dropped = true; n.IsDir() {
+	n.dropped = true
+	if n.IsDir() {
 		t.removeQuota(n)
 		n.Nlink = 0
 		dir.Nlink--

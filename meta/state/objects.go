@@ -137,7 +137,8 @@ func walk(r kv.Reader, q *fs.WalkRequest) (w fs.Walk, err error) {
 			return w, err
 		}
 		found := len(w.Steps)
-		if w.Steps = append(w.Steps, step); found == len(q.Names) && step.MayRead {
+		w.Steps = append(w.Steps, step)
+		if found == len(q.Names) && step.MayRead {
 			return w, walkContent(r, n, q, &w)
 		}
 		if found == len(q.Names) || !step.MaySearch {
@@ -188,7 +189,8 @@ func walkContent(r kv.Reader, n *inode, q *fs.WalkRequest, w *fs.Walk) error {
 		err := scan(r, key1(nil, tagXattr, n.Ino), key1(nil, tagXattr, n.Ino+1), false, func(k, v []byte) (bool, error) {
 			name := string(k[9:])
 			if slices.ContainsFunc(q.Xattrs, func(p string) bool { return strings.HasPrefix(name, p) }) {
-				if size += len(v); size <= walkBytesMax {
+				size += len(v)
+				if size <= walkBytesMax {
 					w.Xattrs = append(w.Xattrs, fs.Xattr{Name: name, Value: bytes.Clone(v)})
 				}
 			}
@@ -208,7 +210,8 @@ func walkContent(r kv.Reader, n *inode, q *fs.WalkRequest, w *fs.Walk) error {
 		w.Extents = append(w.Extents, e)
 		return size <= walkBytesMax
 	})
-	if w.AllExtents = size <= walkBytesMax; !w.AllExtents {
+	w.AllExtents = size <= walkBytesMax
+	if !w.AllExtents {
 		w.Extents = nil
 	}
 	return err
@@ -272,11 +275,13 @@ func (l *keyLister) listDir(dir fs.Ino, path, prefix, after string) error {
 		entries, err = entriesBetween(l.r, lo, hi, want)
 		for i := range entries {
 			e := &entries[i]
-			if visitBefore(e.Name); err != nil || l.full() {
+			visitBefore(e.Name)
+			if err != nil || l.full() {
 				return err
 			}
 			l.visits++
-			if l.at = path + e.Name; e.Attr.IsDir() {
+			l.at = path + e.Name
+			if e.Attr.IsDir() {
 				waiting = append(waiting, fs.Dirent{Name: e.Name + "/", Attr: e.Attr})
 			} else if e.Attr.IsRegular() {
 				err = l.visitFile(e.Attr.Ino)

@@ -40,12 +40,14 @@ func (k *keyTree) add(key string) bool {
 	for i, name := range names {
 		last := i == len(names)-1
 		if a, err := Lookup(k.v, dir, name); err == nil {
-			if dir = a.Ino; last || !a.IsDir() {
+			dir = a.Ino
+			if last || !a.IsDir() {
 				return false
 			}
 			continue
 		}
-		if k.next++; last {
+		k.next++
+		if last {
 			k.apply(&fs.Create{Parent: dir, Name: name, Ino: k.next, Mode: fs.ModeRegular})
 		} else {
 			k.apply(&fs.Create{Parent: dir, Name: name, Ino: k.next, Mode: fs.ModeDir},
@@ -99,11 +101,13 @@ func TestKeysAgainstASortedList(t *testing.T) {
 				for _, k := range keys.List {
 					got = append(got, k.Name)
 				}
-				if page.After = keys.Next; page.After == "" {
+				page.After = keys.Next
+				if page.After == "" {
 					break
 				}
 			}
-			if want = slices.Compact(want); !slices.Equal(got, want) {
+			want = slices.Compact(want)
+			if !slices.Equal(got, want) {
 				t.Fatalf("seed %d, %+v:\n got %q\nwant %q", seed, q, got, want)
 			}
 		}

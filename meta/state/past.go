@@ -68,7 +68,8 @@ func findInSnapshot(r kv.Reader, at fs.TxNum, ino fs.Ino) (pastInode, error) {
 	if err != nil {
 		return p, err
 	}
-	if p.attr.Ino, p.attr.Parent = ino, ino&^maxIno|p.n.Parent; p.n.Ino == fs.RootIno {
+	p.attr.Ino, p.attr.Parent = ino, ino&^maxIno|p.n.Parent
+	if p.n.Ino == fs.RootIno {
 		p.attr.Parent = fs.PastIno
 	}
 	return p, nil
@@ -85,7 +86,8 @@ func findAt(r kv.Reader, at fs.TxNum, ino fs.Ino) (pastInode, error) {
 	if err := parse(m.key, m.val, p.n.decode); err != nil {
 		return pastInode{}, err
 	}
-	if p.attr = p.n.Attr; m.died == 0 {
+	p.attr = p.n.Attr
+	if m.died == 0 {
 		return p, nil // the record has not changed since
 	}
 	return p, p.compareWithNow(r)

@@ -44,7 +44,8 @@ func (t *txn) setQuota(op *fs.SetQuota, r *fs.OpResult) error {
 		return err
 	}
 	if !ok {
-		if q = (Quota{Dir: op.Dir}); n.Entries > 0 {
+		q = (Quota{Dir: op.Dir})
+		if n.Entries > 0 {
 			if err := t.snapshot(&fs.Snapshot{}, r); err != nil {
 				return err
 			}
@@ -180,7 +181,8 @@ func (t *txn) chargeQuotas() error {
 				c = &charge{dir: dir}
 				charges.add(dir, c)
 			}
-			if c.bytes, c.files = c.bytes+bytes, c.files+files; free {
+			c.bytes, c.files = c.bytes+bytes, c.files+files
+			if free {
 				c.freeBytes, c.freeFiles = c.freeBytes+bytes, c.freeFiles+files
 			}
 		}
@@ -370,7 +372,8 @@ func CountUsage(r kv.Reader, dir fs.Ino) (bytes, files int64, err error) {
 			if err != nil || !counts(n, nameIn{at.dir, list[i].Name}) {
 				continue
 			}
-			if bytes, files = bytes+n.Used, files+1; n.IsDir() {
+			bytes, files = bytes+n.Used, files+1
+			if n.IsDir() {
 				todo = append(todo, place{dir: n.Ino})
 			}
 		}

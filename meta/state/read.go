@@ -420,7 +420,8 @@ func scanExtents(r kv.Reader, from fs.Spot, limit int) (list []scannedExtent, ne
 		err = scan(r, keyExtent(nil, from.Ino, from.Off), tagEnd(tagExtent), false, func(k, v []byte) (bool, error) {
 			return visit(k, v, scannedExtent{}, 0)
 		})
-		if from = (fs.Spot{}); err != nil || next != from {
+		from = (fs.Spot{})
+		if err != nil || next != from {
 			return list, next, err
 		}
 	}

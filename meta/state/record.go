@@ -212,7 +212,8 @@ func (h *History) append(b []byte) []byte {
 }
 
 func (h *History) decode(d *fs.Decoder) {
-	if h.Mode = fs.HistoryMode(d.Uint()); h.Mode == fs.HistoryNever {
+	h.Mode = fs.HistoryMode(d.Uint())
+	if h.Mode == fs.HistoryNever {
 		return
 	}
 	h.MinAge = d.Int()

@@ -137,7 +137,8 @@ func (t *txn) recount(n *checked) error {
 		t.eachOf(tagEntry, n.Ino, func(k, v []byte) error {
 			var e entry
 			err := parse(k, v, e.decode)
-			if n.entries++; e.Type == fs.ModeDir {
+			n.entries++
+			if e.Type == fs.ModeDir {
 				n.subdirs++
 			}
 			return err

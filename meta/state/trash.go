@@ -56,7 +56,8 @@ const (
 func (it *item) append(b []byte) []byte {
 	return fs.AppendRecord(b, func(b []byte) []byte {
 		b = fs.AppendUint(fs.AppendBytes(fs.AppendUint(b, it.parent&maxIno), it.name), it.list)
-		if b = fs.AppendUint(fs.AppendUint(b, it.record+1), it.ino); it.record != folderRecord {
+		b = fs.AppendUint(fs.AppendUint(b, it.record+1), it.ino)
+		if it.record != folderRecord {
 			return b
 		}
 		b = fs.AppendUint(fs.AppendBool(b, it.superseded), it.entries)
@@ -161,10 +162,12 @@ func (t *txn) countEntry(dir fs.Ino, sign int) error {
 	if err != nil {
 		return dangling(err, dir)
 	}
-	if it.entries += uint64(sign); it.entries == 0 {
+	it.entries += uint64(sign)
+	if it.entries == 0 {
 		return t.deleteItem(dir, &it)
 	}
-	if it.changed = t.num; sign > 0 {
+	it.changed = t.num
+	if sign > 0 {
 		it.time = t.tx.Time
 	}
 	t.v.Set(keyItem(dir), it.append(t.buf[:0]))
@@ -185,7 +188,8 @@ func (t *txn) trashFolder(dir fs.Ino) (fs.Ino, error) {
 		if err != nil {
 			return 0, err
 		}
-		if missing, dir = append(missing, n), n.Parent; len(missing) > maxDepth {
+		missing, dir = append(missing, n), n.Parent
+		if len(missing) > maxDepth {
 			return 0, fs.Errorf("", fs.KindCorrupt, "", "directories form a cycle at inode %d", dir)
 		}
 	}

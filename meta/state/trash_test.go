@@ -86,7 +86,8 @@ func TestTrashListsEveryVersion(t *testing.T) {
 		got, listed := map[string]int64{}, 0
 		for after := ""; ; {
 			page, err := ReadDir(w.v, fs.TrashIno, after, 1+int(seed*seed))
-			if w.must(err); len(page) == 0 {
+			w.must(err)
+			if len(page) == 0 {
 				break
 			}
 			for _, e := range page {

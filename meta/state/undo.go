@@ -52,10 +52,12 @@ func (t *txn) noteCall(op *fs.Ack, inv *fs.Invocation) error {
 	if t.num == 0 {
 		return nil
 	}
-	if j.calls = append(j.calls, Call{inv.ID, inv.Event}); len(j.calls) > 1 {
+	j.calls = append(j.calls, Call{inv.ID, inv.Event})
+	if len(j.calls) > 1 {
 		return nil
 	}
-	if j.version = op.Version; j.version == "" {
+	j.version = op.Version
+	if j.version == "" {
 		tr, err := t.trigger(inv.Trigger)
 		if err != nil {
 			return err
@@ -100,7 +102,8 @@ func (t *txn) noteStep(kind StepKind, n *inode, at, from nameIn) error {
 		}
 		step.quota = limits{true, q.MaxBytes, q.MaxFiles}
 	}
-	if j.steps = append(j.steps, notedStep{step, at, from}); !j.wanted {
+	j.steps = append(j.steps, notedStep{step, at, from})
+	if !j.wanted {
 		return nil
 	}
 	return t.fillPaths(&j.steps[len(j.steps)-1])
@@ -201,7 +204,8 @@ func (t *txn) newRecord() (Hold, error) {
 		if err := t.fillPaths(s); err != nil {
 			return h, err
 		}
-		if h.Steps = append(h.Steps, s.Step); s.Kind == StepRemove {
+		h.Steps = append(h.Steps, s.Step)
+		if s.Kind == StepRemove {
 			removed[s.Ino] = s.at
 		}
 	}
@@ -371,7 +375,8 @@ func (t *txn) queueAgain(h *Hold, r *fs.OpResult) error {
 	}
 	for _, c := range h.Calls {
 		e := c.Event
-		if e.Time = t.tx.Time; e.Type != fs.EventEvery && e.Type != fs.EventRemove {
+		e.Time = t.tx.Time
+		if e.Type != fs.EventEvery && e.Type != fs.EventRemove {
 			a, err := Resolve(t.v, e.Path)
 			if k := fs.KindOf(err); k == fs.KindNotFound || k == fs.KindNotDir {
 				continue
@@ -414,7 +419,8 @@ func (t *txn) markUndone(first *Hold) (err error) {
 	for by, left := t.num, stepExtents; left > 0; left-- {
 		t.putHold(&h, -1)
 		h.UndoneBy = by
-		if t.putHold(&h, 1); h.Kind != UndoRecord {
+		t.putHold(&h, 1)
+		if h.Kind != UndoRecord {
 			break
 		}
 		if by == 0 {
@@ -514,7 +520,8 @@ func (t *txn) undoStep(v *reversal, end int64) error {
 		n.orphaned = false // the reaper would race with the next steps
 	}
 	if v.off == 0 {
-		if n.restore = (progress{record: j.undoes.Num}); n.Nlink > 0 {
+		n.restore = (progress{record: j.undoes.Num})
+		if n.Nlink > 0 {
 			j.wanted, n.restore.began = true, t.num
 		}
 	}
@@ -682,7 +689,8 @@ func (t *txn) revert(v *reversal) error {
 	t.bump(n)
 	n.Mode, n.UID, n.GID, n.Flags, n.Atime, n.Mtime = old.Mode, old.UID, old.GID, old.Flags, old.Atime, old.Mtime
 	n.Edited, n.Origin, n.Partial, n.restore = old.Edited, old.Origin, false, progress{}
-	if n.edited, n.reverted = true, true; !attrib {
+	n.edited, n.reverted = true, true
+	if !attrib {
 		return nil
 	}
 	return t.emitForLinks(fs.EventAttrib, n)

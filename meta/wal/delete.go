@@ -48,7 +48,8 @@ func (l *Log) DeleteRange(min, max uint64) error {
 // readers may request any entry from first to last at any time.
 func (l *Log) deleteBefore(index uint64) error {
 	l.mu.Lock()
-	if l.first = index; index > l.segs[len(l.segs)-1].last() {
+	l.first = index
+	if index > l.segs[len(l.segs)-1].last() {
 		l.first = 0
 	}
 	l.mu.Unlock()

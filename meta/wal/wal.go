@@ -341,7 +341,8 @@ func (l *Log) append(logs []*raft.Log) error {
 		offsets[i] = uint32(s.end) + uint32(len(b))
 		b = appendRecord(b, sum, e, i == 0 && synced)
 	}
-	if l.buf = b; cap(b) > 4<<20 {
+	l.buf = b
+	if cap(b) > 4<<20 {
 		l.buf = nil
 	}
 	// detects a full disk before anything is partly written
@@ -357,7 +358,8 @@ func (l *Log) append(logs []*raft.Log) error {
 	s.end += size
 	for _, e := range logs {
 		kept := &l.cache[e.Index%cachedEntries]
-		if *kept = *e; len(e.Data)+len(e.Extensions) > maxCachedSize {
+		*kept = *e
+		if len(e.Data)+len(e.Extensions) > maxCachedSize {
 			*kept = raft.Log{}
 		}
 	}

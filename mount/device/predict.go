@@ -74,7 +74,8 @@ func weight(op uint32, d time.Duration) int32 {
 
 // recordQueue records whether a request was already waiting.
 func (p *predictor) recordQueue(waiting bool) {
-	if p.queued++; !waiting {
+	p.queued++
+	if !waiting {
 		p.queued = 0
 	}
 }

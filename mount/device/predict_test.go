@@ -50,7 +50,8 @@ func TestQueueGetsMoreWorkers(t *testing.T) {
 		if p.quick(opRead) != want {
 			t.Errorf("%d processors: one worker serves a long queue alone: %v", cpus, !want)
 		}
-		if p.recordQueue(false); !p.quick(opRead) {
+		p.recordQueue(false)
+		if !p.quick(opRead) {
 			t.Errorf("%d processors: other workers are woken without a queue", cpus)
 		}
 	}

@@ -95,7 +95,8 @@ func (p *readerRole) await() bool {
 	defer p.mu.Unlock()
 	for !p.ended {
 		if p.idle > maxIdle {
-			if p.idle--; p.parked == maxParked {
+			p.idle--
+			if p.parked == maxParked {
 				return false
 			}
 			p.parked++
@@ -178,7 +179,8 @@ func (p *readerRole) afterReply(e ticket) bool {
 func (p *readerRole) checkStuck() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.watched = p.seen != p.lastTicket; p.watched {
+	p.watched = p.seen != p.lastTicket
+	if p.watched {
 		p.seen = p.lastTicket
 		p.watchdog.Reset(watchEvery)
 	} else if p.current != noTicket {

@@ -34,7 +34,8 @@ func (c *env) as(who cred, f func() error) error {
 	go func() {
 		defer close(done)
 		runtime.LockOSThread() // and never unlock, so that the thread ends with this goroutine
-		if become = who.assume(c.dir); become == nil {
+		become = who.assume(c.dir)
+		if become == nil {
 			result = f()
 		}
 	}()

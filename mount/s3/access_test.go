@@ -175,7 +175,8 @@ func TestForms(t *testing.T) {
 			t.Errorf("%s, want %s", outcome(res), want)
 		}
 	}
-	if w.lists(); w.shards.Load() != 0 {
+	w.lists()
+	if w.shards.Load() != 0 {
 		t.Errorf("%d shards are left", w.shards.Load())
 	}
 	if res := w.post(policy, big, good...); res.Status != 204 ||

@@ -62,11 +62,13 @@ func TestABadUploadLeavesTheOldObject(t *testing.T) {
 	w.begin(c, "bkt/f", 2*fs.MaxStripe)
 	must(io.WriteString(c, noise(2, fs.MaxStripe+1)))
 	testkit.Until(t, "the first stripe is stored", func() bool { return w.shards.Load() == 3 })
-	if _ = c.CloseWrite(); answer(c) != "400 IncompleteBody" {
+	_ = c.CloseWrite()
+	if answer(c) != "400 IncompleteBody" {
 		t.Error("a cut upload was not refused as incomplete")
 	}
 	w.has("bkt/f", "old")
-	if events(); w.shards.Load() > 0 || w.stripes.FreeBuffers() != client.DefaultBuffers {
+	events()
+	if w.shards.Load() > 0 || w.stripes.FreeBuffers() != client.DefaultBuffers {
 		t.Errorf("%d shards are left, and %d bytes of buffers are free", w.shards.Load(), w.stripes.FreeBuffers())
 	}
 }
@@ -108,7 +110,8 @@ func TestSlowUploads(t *testing.T) {
 				outcomes <- answer(c)
 			}()
 		}
-		if synctest.Wait(); w.stripes.FreeBuffers() != client.DefaultBuffers/2 {
+		synctest.Wait()
+		if w.stripes.FreeBuffers() != client.DefaultBuffers/2 {
 			t.Errorf("%d bytes of buffers are free, want half", w.stripes.FreeBuffers())
 		}
 		count := map[string]int{}
@@ -127,7 +130,8 @@ func TestSlowUploads(t *testing.T) {
 			time.Sleep(20 * time.Second)
 			must(io.WriteString(c, data[i:i+1]))
 		}
-		if synctest.Wait(); client.DefaultBuffers-w.stripes.FreeBuffers() > 512<<10 {
+		synctest.Wait()
+		if client.DefaultBuffers-w.stripes.FreeBuffers() > 512<<10 {
 			t.Errorf("a slow upload holds %d bytes", client.DefaultBuffers-w.stripes.FreeBuffers())
 		}
 		must(io.WriteString(c, data[4:]))

@@ -21,7 +21,8 @@ func (c *call) listBuckets() error {
 	var last, next string
 	want := func(name string) bool { return strings.HasPrefix(name, prefix) && c.key.Grants(name) }
 	err = c.objects.EachBucket(c.ctx, c.cred, c.query.Get("continuation-token"), want, func(b objects.Bucket) bool {
-		if limit--; limit < 0 {
+		limit--
+		if limit < 0 {
 			next = last
 			return false
 		}

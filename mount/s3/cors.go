@@ -143,7 +143,8 @@ func (c *call) getCORS() error {
 		each("AllowedOrigin", r.Origins)
 		each("AllowedMethod", r.Methods)
 		each("AllowedHeader", r.Headers)
-		if each("ExposeHeader", r.Expose); r.MaxAge > 0 {
+		each("ExposeHeader", r.Expose)
+		if r.MaxAge > 0 {
 			x.number("MaxAgeSeconds", int64(r.MaxAge))
 		}
 		x.close()

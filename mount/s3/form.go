@@ -69,7 +69,8 @@ type formFile struct {
 
 func (f *formFile) Read(p []byte) (int, error) {
 	n, err := f.r.Read(p)
-	switch f.read += int64(n); {
+	f.read += int64(n)
+	switch {
 	case f.read > f.sizes.Max:
 		err = fault.EntityTooLarge.New("the form's policy allows at most %d bytes", f.sizes.Max)
 	case err == io.EOF && f.read < f.sizes.Min:
@@ -87,7 +88,8 @@ func (c *call) postObject() error {
 	if err != nil {
 		return err
 	}
-	if c.Key, form["bucket"] = form["key"], c.Bucket; c.Key == "" {
+	c.Key, form["bucket"] = form["key"], c.Bucket
+	if c.Key == "" {
 		return fault.InvalidArgument.New("the form needs a field named key, before its file")
 	}
 	if c.claim, err = sign.ParseForm(form); err != nil {

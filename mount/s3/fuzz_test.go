@@ -31,7 +31,8 @@ func FuzzXML(f *testing.F) {
 				continue
 			}
 			e, x := fault.From(err), newDocument("Error", false)
-			if x.text("Message", printable(e.Message)); e.Status != 400 || xml.Unmarshal(x.end(), new(struct{})) != nil {
+			x.text("Message", printable(e.Message))
+			if e.Status != 400 || xml.Unmarshal(x.end(), new(struct{})) != nil {
 				t.Errorf("%d %q", e.Status, x.end())
 			}
 		}

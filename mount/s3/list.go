@@ -76,17 +76,20 @@ func (p *page) entries(element string, owners bool) *document {
 	for i := range p.Objects {
 		a := &p.Objects[i].Attr
 		p.open(element)
-		if p.text("Key", p.encode(p.Objects[i].Name)); element == "Version" {
+		p.text("Key", p.encode(p.Objects[i].Name))
+		if element == "Version" {
 			p.b = append(p.b, "<VersionId>null</VersionId><IsLatest>true</IsLatest>"...)
 		}
 		p.time("LastModified", a.Mtime)
 		d := checksum.Of(a)
-		if p.etag(&d); a.IsDir() {
+		p.etag(&d)
+		if a.IsDir() {
 			p.number("Size", 0)
 		} else {
 			p.number("Size", a.Size)
 		}
-		if p.b = append(p.b, "<StorageClass>STANDARD</StorageClass>"...); owners {
+		p.b = append(p.b, "<StorageClass>STANDARD</StorageClass>"...)
+		if owners {
 			p.user("Owner", a.UID)
 		}
 		p.close()
@@ -108,7 +111,8 @@ func (c *call) listV1() error {
 	if err != nil {
 		return err
 	}
-	if p.text("Marker", p.encode(c.query.Get("marker"))); p.Truncated {
+	p.text("Marker", p.encode(c.query.Get("marker")))
+	if p.Truncated {
 		p.text("NextMarker", p.encode(p.Last))
 	}
 	return c.send(p.entries("Contents", true))
@@ -119,7 +123,8 @@ func (c *call) listV2() error {
 	after, token := c.query.Get("start-after"), c.query.Get("continuation-token")
 	if token != "" {
 		key, err := base64.RawURLEncoding.DecodeString(token)
-		if after = string(key); err != nil {
+		after = string(key)
+		if err != nil {
 			return fault.InvalidArgument.New("the continuation token is not one that a listing has returned")
 		}
 	}
@@ -145,7 +150,8 @@ func (c *call) listVersions() error {
 		return err
 	}
 	p.text("KeyMarker", p.encode(c.query.Get("key-marker")))
-	if p.text("VersionIdMarker", c.query.Get("version-id-marker")); p.Truncated {
+	p.text("VersionIdMarker", c.query.Get("version-id-marker"))
+	if p.Truncated {
 		p.text("NextKeyMarker", p.encode(p.Last))
 		p.text("NextVersionIdMarker", "null")
 	}

@@ -75,11 +75,13 @@ func (c *call) setMetadata(x objects.Xattrs) {
 			continue
 		}
 		if meta, ok := strings.CutPrefix(name, objects.MetaXattrs); ok && httpguts.ValidHeaderFieldName(meta) {
-			if size += len(meta) + len(value); size <= maxHeader { // a mount can set any number
+			size += len(meta) + len(value)
+			if size <= maxHeader { // a mount can set any number
 				c.set(metaPrefix+strings.ToLower(meta), value)
 			}
 		} else if header, ok := strings.CutPrefix(name, objects.HeaderXattrs); ok {
-			if header = http.CanonicalHeaderKey(header); slices.Contains(storedHeaders, header) {
+			header = http.CanonicalHeaderKey(header)
+			if slices.Contains(storedHeaders, header) {
 				c.set(header, value)
 			}
 		} else if name == objects.TypeXattr && value != "" {

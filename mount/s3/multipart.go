@@ -274,10 +274,12 @@ func (c *call) listUploads() error {
 		if !ok || u.Key < key || u.Key == key && (id == "" || u.ID <= id) {
 			continue
 		}
-		if limit--; limit < 0 {
+		limit--
+		if limit < 0 {
 			break
 		}
-		if key, id = u.Key, u.ID; id == "" {
+		key, id = u.Key, u.ID
+		if id == "" {
 			prefixes = append(prefixes, key)
 			continue
 		}

@@ -41,7 +41,8 @@ func (w *world) complete(want, target string, u *upload, headers ...string) *s3t
 // leftovers returns the paths below a folder.
 func (w *world) leftovers(dir string) (paths []string) {
 	for _, e := range must(w.meta.ReadDir(w.t.Context(), w.attr(dir).Ino, "", 100)) {
-		if paths = append(paths, dir+"/"+e.Name); e.Attr.IsDir() {
+		paths = append(paths, dir+"/"+e.Name)
+		if e.Attr.IsDir() {
 			paths = append(paths, w.leftovers(dir+"/"+e.Name)...)
 		}
 	}

@@ -139,7 +139,8 @@ func TestRacingConditionalWrites(t *testing.T) {
 				}
 			})
 		}
-		if wg.Wait(); winners.Load() != 1 {
+		wg.Wait()
+		if winners.Load() != 1 {
 			t.Fatalf("%s: %d writers have won", header, winners.Load())
 		}
 	}
@@ -248,7 +249,8 @@ func TestOverwrittenObjectsAreInHistory(t *testing.T) {
 			a = must(w.meta.Lookup(t.Context(), a.Ino, name))
 		}
 		b := make([]byte, 10)
-		if b = b[:must(w.files.ReadCommitted(t.Context(), a.Ino, b))]; string(b) != want {
+		b = b[:must(w.files.ReadCommitted(t.Context(), a.Ino, b))]
+		if string(b) != want {
 			t.Fatalf("the trash has %q, want %q", b, want)
 		}
 	}

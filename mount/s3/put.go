@@ -80,7 +80,8 @@ func (c *call) copySource() (*objects.Ref, *objects.Object, error) {
 	}
 	source, err := url.QueryUnescape(source) // as at Amazon, + is a space
 	ref := &objects.Ref{Cred: c.cred}
-	if ref.Bucket, ref.Key, _ = strings.Cut(strings.TrimPrefix(source, "/"), "/"); err != nil || ref.Key == "" {
+	ref.Bucket, ref.Key, _ = strings.Cut(strings.TrimPrefix(source, "/"), "/")
+	if err != nil || ref.Key == "" {
 		return nil, nil, fault.InvalidArgument.New("x-amz-copy-source is not BUCKET/KEY, encoded as in a URL")
 	}
 	if err := c.checkGrant(ref.Bucket); err != nil {

@@ -94,7 +94,8 @@ var objectSubresources = []string{"torrent", "renameObject", "policy", "policySt
 func (c *call) route() (*operation, error) {
 	at := object
 	if c.Key == "" {
-		if at = bucket; c.Bucket == "" {
+		at = bucket
+		if c.Bucket == "" {
 			at = service
 		}
 	}

@@ -139,7 +139,8 @@ func (c *call) serve() (err error) {
 	if err != nil {
 		return err
 	}
-	if c.Operation = op.name; op.access != byForm {
+	c.Operation = op.name
+	if op.access != byForm {
 		if c.claim, err = sign.Parse(c.r, c.query, resource, time.Now()); err != nil {
 			return err
 		}
@@ -197,7 +198,8 @@ func (c *call) resetHeaders() {
 // fail sends an error, unless the response has begun.
 func (c *call) fail(err error) {
 	e := c.explain(err)
-	if c.Error = e.Name; c.link.status != 0 {
+	c.Error = e.Name
+	if c.link.status != 0 {
 		return
 	}
 	c.resetHeaders()

@@ -161,7 +161,8 @@ func (x *document) checksum(d *checksum.Digest, withType bool) {
 	if d.Algorithm == checksum.None {
 		return
 	}
-	if x.text("Checksum"+d.Algorithm.String(), d.Checksum()); withType {
+	x.text("Checksum"+d.Algorithm.String(), d.Checksum())
+	if withType {
 		x.text("ChecksumType", d.Type())
 	}
 }

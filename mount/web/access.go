@@ -115,7 +115,8 @@ func revokeToken(r *request) (reply, error) {
 func setSecret(r *request) (reply, error) {
 	q := admin.SecretRequest{Name: r.field("name"), Value: r.PostForm.Get("value")}
 	owner, err := strconv.ParseUint(r.field("owner"), 10, 32)
-	if q.Owner = uint32(owner); err != nil {
+	q.Owner = uint32(owner)
+	if err != nil {
 		return nil, invalid("give the owner as a UID")
 	}
 	if err := script.CheckSecretName(q.Name); err != nil {

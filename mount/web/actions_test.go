@@ -102,7 +102,8 @@ func brokenUploads(w *world) {
 		check(t, err)
 		check(t, c.(*net.TCPConn).CloseWrite())
 		answer, err := io.ReadAll(c)
-		if check(t, c.Close()); err != nil || bytes.HasPrefix(answer, []byte("HTTP/1.1 20")) || bytes.HasPrefix(answer, []byte("HTTP/1.1 30")) {
+		check(t, c.Close())
+		if err != nil || bytes.HasPrefix(answer, []byte("HTTP/1.1 20")) || bytes.HasPrefix(answer, []byte("HTTP/1.1 30")) {
 			t.Errorf("%s is answered with %.40q, %v", target, answer, err)
 		}
 		testkit.Until(t, "the shards of "+target+" are deleted", func() bool { return shards() <= before })
@@ -126,7 +127,8 @@ func pages(w *world) {
 	for next := []string{"", ""}; next != nil; {
 		r := w.admin.get("/files/many"+html.UnescapeString(next[1])).want(w.t, 200, fmt.Sprintf("<bdi>n%03d", seen))
 		seen += strings.Count(r.text, "<tr><td>")
-		if next = regexp.MustCompile(`href="([^"]*)" rel="next"`).FindStringSubmatch(r.text); len(r.text) > 110_000 {
+		next = regexp.MustCompile(`href="([^"]*)" rel="next"`).FindStringSubmatch(r.text)
+		if len(r.text) > 110_000 {
 			w.t.Errorf("a page has %d bytes", len(r.text))
 		}
 	}

@@ -89,7 +89,8 @@ func (r *request) openDraft() (*draft, error) {
 	f, err := r.function("")
 	if errors.Is(err, errNoFunction) && checkFunctionName(d.Name) == nil {
 		d.Path, d.Text, d.owner = path.Join(triggers.Dir, d.key), examples.Starter(d.Name), r.user.files.Cred
-		if d.owner.Groups = nil; r.user.Admin() {
+		d.owner.Groups = nil
+		if r.user.Admin() {
 			d.owner = r.s.o.Owner
 		}
 		d.Base.Owner = d.owner.UID
@@ -136,7 +137,8 @@ func (d *draft) read(r *request, main string) error {
 	left := int64(script.MaxSource)
 	for i, p := range paths {
 		a, b, err := r.user.files.Head(r.Context(), p, left)
-		if left -= a.Size; err != nil {
+		left -= a.Size
+		if err != nil {
 			return err
 		} else if left < 0 {
 			return invalid("the source is larger than %s; shorten it on a mount", size(script.MaxSource))
@@ -149,7 +151,8 @@ func (d *draft) read(r *request, main string) error {
 			return invalid("%s belongs to user %d and %s to user %d: all files of a function must have the same owner",
 				p, a.UID, main, d.owner.UID)
 		}
-		if d.files[key] = string(b); len(paths) > 1 {
+		d.files[key] = string(b)
+		if len(paths) > 1 {
 			d.Files = append(d.Files, path.Base(p))
 		}
 		if i == 0 || path.Base(p) == r.field("file") {
@@ -199,10 +202,12 @@ func submitDraft(r *request) (reply, error) {
 	now := d.Base
 	d.Unsaved = text != d.Text
 	d.Text, d.Base, d.Try, r.asked = text, opened, r.field("try"), r.field("do") == "check"
-	if d.Problem = d.check(r, r.field("do") == "try"); d.Problem != nil || len(d.Errors) > 0 || r.field("do") != "save" {
+	d.Problem = d.check(r, r.field("do") == "try")
+	if d.Problem != nil || len(d.Errors) > 0 || r.field("do") != "save" {
 		return d.page(), nil
 	}
-	if d.Problem = d.save(r); errors.Is(d.Problem, userfs.ErrChanged) {
+	d.Problem = d.save(r)
+	if errors.Is(d.Problem, userfs.ErrChanged) {
 		d.Problem, d.Conflict, d.Base = nil, true, now
 	}
 	if d.Problem != nil || d.Conflict {

@@ -107,7 +107,8 @@ func (d *fileData) addPreview(r *request) error {
 	if err != nil {
 		return err
 	}
-	if d.Image = rasterType(head) != "" && a.Size <= previewImage; d.Image || !isText(head) {
+	d.Image = rasterType(head) != "" && a.Size <= previewImage
+	if d.Image || !isText(head) {
 		return nil
 	}
 	d.Cut = int64(len(head)) < a.Size

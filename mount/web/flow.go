@@ -162,7 +162,8 @@ func (d *flowData) layOut(u *user) {
 		}
 		for _, o := range l.Outputs {
 			b := outputs[o.Folder]
-			if b.Calls += o.Calls; l.LastAt.After(b.lastAt) {
+			b.Calls += o.Calls
+			if l.LastAt.After(b.lastAt) {
 				b.Last, b.lastAt = o.Last, l.LastAt
 			}
 			outputs[o.Folder], x.Outputs = b, append(x.Outputs, o.Folder)

@@ -34,7 +34,8 @@ func placeOf(p string, a fs.Attr) place {
 	x := place{Path: p, Past: userfs.InPast(p), Present: userfs.Present(p), Attr: a}
 	x.Trash = p == userfs.Trash || strings.HasPrefix(p, userfs.Trash+"/")
 	for dir := path.Dir(p); dir != "/"; dir = path.Dir(dir) {
-		if x.Deep = len(x.Crumbs) == maxCrumbs; x.Deep {
+		x.Deep = len(x.Crumbs) == maxCrumbs
+		if x.Deep {
 			break
 		}
 		x.Crumbs = slices.Insert(x.Crumbs, 0, dir)
@@ -89,7 +90,8 @@ func (r *request) folder(at place) (reply, error) {
 	}
 	thumbs, weight := r.thumbnails(at.Path, after, list), 0
 	for _, e := range list {
-		if weight += len(e.Name) + len(d.Base)/3; weight > folderWeight && len(d.Entries) > 0 {
+		weight += len(e.Name) + len(d.Base)/3
+		if weight > folderWeight && len(d.Entries) > 0 {
 			more = true
 			break
 		}

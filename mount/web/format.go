@@ -108,7 +108,8 @@ func when(t time.Time) template.HTML {
 
 // sentence begins a message with a capital, and ends it with a period.
 func sentence(s string) string {
-	if s = strings.TrimSpace(s); s == "" {
+	s = strings.TrimSpace(s)
+	if s == "" {
 		return ""
 	}
 	if s[0] >= 'a' && s[0] <= 'z' {

@@ -33,7 +33,8 @@ func (r *request) function(version string) (admin.FunctionDetail, error) {
 	if fs.KindOf(err) == fs.KindNotFound || err == nil && !r.user.owns(f.Owner) {
 		return admin.FunctionDetail{}, errNoFunction
 	}
-	if q.Version = version; err == nil && version != "" {
+	q.Version = version
+	if err == nil && version != "" {
 		f, err = call[admin.FunctionDetail](r, "trigger.show", q)
 	}
 	f.Unrunnable = r.user.unrunnable(f.Unrunnable)

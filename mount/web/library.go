@@ -77,7 +77,8 @@ func install(r *request) (reply, error) {
 		return nil, err
 	}
 	for _, f := range s.Folders {
-		if folders[f] = path.Clean("/" + r.field(f)); !plainFolder.MatchString(folders[f]) {
+		folders[f] = path.Clean("/" + r.field(f))
+		if !plainFolder.MatchString(folders[f]) {
 			return nil, invalid("in place of %s, give a folder whose names have only letters, digits and . _ + -; "+
 				"for another, edit the script afterwards", f)
 		}

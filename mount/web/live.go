@@ -116,7 +116,8 @@ func (s *Server) takeStream(key string) (release func(), err error) {
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.streams[key]--; s.streams[key] == 0 {
+		s.streams[key]--
+		if s.streams[key] == 0 {
 			delete(s.streams, key)
 		}
 	}, nil

@@ -82,7 +82,8 @@ type watcher struct {
 }
 
 func (w *watcher) Write(p []byte) (int, error) {
-	if w.bytes += len(p); w.at.IsZero() && strings.Contains(string(p), w.text) {
+	w.bytes += len(p)
+	if w.at.IsZero() && strings.Contains(string(p), w.text) {
 		w.at = time.Now()
 	}
 	return len(p), nil
@@ -95,7 +96,8 @@ func TestOpenPages(t *testing.T) {
 		freeze := time.Now().Add(quiet + 50*time.Millisecond)
 		var calls atomic.Int64
 		s, cookie := testServer(t, func(context.Context) (admin.Status, error) {
-			if calls.Add(1); time.Now().Before(freeze) {
+			calls.Add(1)
+			if time.Now().Before(freeze) {
 				return admin.Status{}, nil
 			}
 			time.Sleep(reportTimeout)
@@ -122,7 +124,8 @@ func TestOpenPages(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		open := calls.Load()
-		if time.Sleep(time.Hour); open > int64((quiet+time.Minute)/maxAge) || calls.Load() != open || len(s.streams) > 0 {
+		time.Sleep(time.Hour)
+		if open > int64((quiet+time.Minute)/maxAge) || calls.Load() != open || len(s.streams) > 0 {
 			t.Errorf("%d calls while the pages were open, %d after; %d streams are left", open, calls.Load()-open, len(s.streams))
 		}
 	})

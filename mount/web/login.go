@@ -23,7 +23,8 @@ func (r *request) cookieName() string {
 
 // admit sets r.user, and returns an error unless that has a role.
 func (r *request) admit(need role) error {
-	if r.user = nil; need == anybody {
+	r.user = nil
+	if need == anybody {
 		return nil
 	}
 	cookie, err := r.Cookie(r.cookieName())
@@ -42,7 +43,8 @@ func (r *request) admit(need role) error {
 			return errNoLogin
 		}
 	}
-	switch r.user = r.s.newUser(session, key); {
+	r.user = r.s.newUser(session, key)
+	switch {
 	case r.user.role() >= need:
 		return nil
 	case need == administrator:

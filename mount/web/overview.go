@@ -56,11 +56,13 @@ func overview(r *request) (reply, error) {
 		if err != nil {
 			return nil, err
 		}
-		if d.addStatus(r.s, &st); st.Leader == "" {
+		d.addStatus(r.s, &st)
+		if st.Leader == "" {
 			return p, nil
 		}
 	}
-	if d.Unknown = d.addFunctions(r); d.Unknown != nil && !r.user.Admin() {
+	d.Unknown = d.addFunctions(r)
+	if d.Unknown != nil && !r.user.Admin() {
 		return nil, d.Unknown
 	}
 	switch troubled := d.Troubled.Total; {
@@ -113,7 +115,8 @@ func troubled(a *admin.Activity) bool {
 // recent returns the newest entries of the user's functions that are in the leader's memory.
 func (r *request) recent(q admin.RecentRequest) (admin.Recent, error) {
 	want := q.Last
-	if q.Owner = r.user.owner(); !r.user.Scripts() {
+	q.Owner = r.user.owner()
+	if !r.user.Scripts() {
 		q.Last *= 4 // some may be beyond the grant
 	}
 	recent, err := call[admin.Recent](r, "trigger.recent", q)

@@ -115,7 +115,8 @@ func paginate[T any](r *request, param string, list []T, size int) part[T] {
 		q.Set(param, strconv.Itoa(n))
 		return (&url.URL{RawQuery: q.Encode()}).String()
 	}
-	if p.Rows = list[p.From-1 : p.To]; n > 1 {
+	p.Rows = list[p.From-1 : p.To]
+	if n > 1 {
 		p.Previous = link(n - 1)
 	}
 	if p.To < len(list) {

@@ -213,7 +213,8 @@ func (w *furnished) checkRoles() {
 			if !isGet || u.least == nobody {
 				continue
 			}
-			switch r = w.use(v, pattern, u, "Accept", "text/event-stream"); {
+			r = w.use(v, pattern, u, "Accept", "text/event-stream")
+			switch {
 			case caller == nobody:
 				r.want(w.t, 401, "")
 			case caller < u.least && !strings.Contains(r.text, "Not allowed"), caller < administrator && strings.Contains(r.text, "HIDDEN"):

@@ -29,7 +29,8 @@ func (s *samples) run(ctx context.Context, m fs.Meta) {
 		if err == nil {
 			space, err = m.StatFS(soon)
 		}
-		if cancel(); err == nil { // else there is no quorum, and nothing changes
+		cancel()
+		if err == nil { // else there is no quorum, and nothing changes
 			s.add(sample{time.Now(), st.Applied, space.Capacity, space.Free})
 		}
 		_ = fs.Sleep(ctx, time.Until(time.Now().Truncate(time.Minute).Add(time.Minute)))
@@ -54,7 +55,8 @@ func (s *samples) hour(now sample) (changes [admin.Minutes]uint64, grown int64) 
 			break
 		}
 		changes[admin.Minutes-1-ago] += next.applied - min(x.applied, next.applied)
-		if next = x; x.capacity == now.capacity { // else disks have come or gone
+		next = x
+		if x.capacity == now.capacity { // else disks have come or gone
 			grown = int64(x.free - now.free)
 		}
 	}

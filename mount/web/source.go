@@ -41,7 +41,8 @@ func (r *request) version(prefix string) (f admin.FunctionDetail, version string
 	if i < 0 {
 		return f, "", missing("the function has no version yet, because its script was refused")
 	}
-	if version = f.Versions[i].Version; r.user.Admin() || version == f.Version {
+	version = f.Versions[i].Version
+	if r.user.Admin() || version == f.Version {
 		return f, version, nil
 	}
 	own, err := r.deployedByOwner(&f, version)

@@ -77,7 +77,8 @@ type upload struct {
 
 func (u *upload) Read(p []byte) (int, error) {
 	n, err := u.r.Read(p)
-	switch u.read += int64(n); {
+	u.read += int64(n)
+	switch {
 	case u.read > maxUpload:
 		return n, errTooLarge
 	case time.Now().After(u.until):

@@ -58,7 +58,8 @@ func (u *undone) reply(r *request, title, noun string, q question) reply {
 		return report("Undone", outcome{Text: text, Details: u.conflicts, Command: q.Command, Back: q.Back})
 	}
 	summary := fmt.Sprintf("This takes back %s, and changes %s.", count(u.Undone, noun), count(u.Paths, "path"))
-	if q.Button, q.Danger, q.Details = "Undo", true, append(u.changes, u.conflicts...); u.Undone == 0 {
+	q.Button, q.Danger, q.Details = "Undo", true, append(u.changes, u.conflicts...)
+	if u.Undone == 0 {
 		summary, q.Button, q.Text = "History has no "+noun+" here that could be taken back.", "", nil
 	} else if more := u.Paths - uint64(len(u.changes)); more > 0 {
 		q.Details = append(q.Details, "… and "+number(more)+" more")

@@ -101,7 +101,8 @@ func (ps *processes) run(ctx context.Context, image []byte, alone bool) (string,
 	if !stop() {
 		err = errors.New("did not terminate")
 	}
-	if p.runs++; err == nil && again && !alone && p.runs < maxRuns {
+	p.runs++
+	if err == nil && again && !alone && p.runs < maxRuns {
 		ps.mu.Lock()
 		defer ps.mu.Unlock()
 		ps.idle = append(ps.idle, p)
@@ -149,7 +150,8 @@ type pieces struct {
 func (w *pieces) Write(b []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.buf = append(w.buf, b...); len(w.buf) >= 1<<12 {
+	w.buf = append(w.buf, b...)
+	if len(w.buf) >= 1<<12 {
 		w.flush()
 	}
 	return len(b), nil
@@ -196,7 +198,8 @@ func serve() int {
 			return 1
 		}
 		again := runtime.NumGoroutine() <= goroutines // a leaked goroutine may keep running
-		if out.end(again); !again {
+		out.end(again)
+		if !again {
 			return 0
 		}
 	}

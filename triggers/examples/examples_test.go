@@ -210,7 +210,8 @@ func TestAdapt(t *testing.T) {
 	for _, s := range Library() {
 		folders := map[string]string{}
 		for i, f := range s.Folders {
-			if folders[f] = fmt.Sprint("/Jan/2006-", i); !bytes.Contains(s.Source, []byte(f)) {
+			folders[f] = fmt.Sprint("/Jan/2006-", i)
+			if !bytes.Contains(s.Source, []byte(f)) {
 				t.Errorf("%s does not name %s", s.Name, f)
 			}
 		}

@@ -43,7 +43,8 @@ func Run(t *testing.T, dir string, newHost func(t *testing.T) wake.Host) {
 			var out strings.Builder
 			for i, line := range strings.Split(strings.TrimSuffix(string(text), "\n"), "\n") {
 				request, want, _ := strings.Cut(line, arrow)
-				if request = strings.TrimRight(request, " "); request != "" && !strings.HasPrefix(request, "#") {
+				request = strings.TrimRight(request, " ")
+				if request != "" && !strings.HasPrefix(request, "#") {
 					got := s.run(request)
 					if s.versionless {
 						want = strings.ReplaceAll(want, "! ", " ")

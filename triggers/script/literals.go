@@ -66,7 +66,8 @@ func (c *checked) literals() (*types.Package, map[types.Object]object.Literal) {
 
 // literalIn returns the literal if e is T{…} or &T{…}, with or without parentheses.
 func literalIn(e ast.Expr) *ast.CompositeLit {
-	if e = ast.Unparen(e); isAddress(e) {
+	e = ast.Unparen(e)
+	if isAddress(e) {
 		e = ast.Unparen(e.(*ast.UnaryExpr).X)
 	}
 	lit, _ := e.(*ast.CompositeLit)
@@ -219,7 +220,8 @@ func (w *literalWriter) elements(lit *ast.CompositeLit, elem types.Type, slice b
 		if kv, ok := e.(*ast.KeyValueExpr); ok {
 			e = kv.Value
 		}
-		if w.number(indexes[i]); !w.value(e, elem) {
+		w.number(indexes[i])
+		if !w.value(e, elem) {
 			return false
 		}
 	}

@@ -214,7 +214,8 @@ func (o *orderer) assignment(s *ast.AssignStmt) {
 		o.operands(l)
 	}
 	if len(s.Lhs) != len(s.Rhs) {
-		if o.hoist(&s.Rhs[0], true); places != nil {
+		o.hoist(&s.Rhs[0], true)
+		if places != nil {
 			o.split(s)
 		}
 		return
@@ -475,7 +476,8 @@ func (o *orderer) elements(x *ast.CompositeLit) {
 			o.elements(lit) // its type may be elided
 			continue
 		}
-		if o.hoist(p, false); elem != nil {
+		o.hoist(p, false)
+		if elem != nil {
 			o.convert(p, elem)
 		}
 	}

@@ -118,7 +118,8 @@ func parseFiles(fset *token.FileSet, name string, files map[string]string) (*sou
 		if path.Base(file) != file || !strings.HasSuffix(file, ".go") {
 			return whole("%q is not the name of a Go file", file)
 		}
-		if total += len(files[file]); total > MaxSource {
+		total += len(files[file])
+		if total > MaxSource {
 			return whole("the source is larger than %d bytes", MaxSource)
 		}
 		f, err := parser.ParseFile(s.fset, file, files[file], parser.ParseComments|parser.SkipObjectResolution)

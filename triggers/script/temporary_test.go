@@ -48,7 +48,8 @@ func TestTemporary(t *testing.T) {
 	}
 	for names, want := range map[string]bool{temporaries: false, documents: true} {
 		for name := range strings.SplitSeq(strings.ReplaceAll(names, "\n", "  "), "  ") {
-			if name = strings.TrimSpace(name); name != "" && spec.Wakes(wake.Arrive, "/in/"+name, "") != want {
+			name = strings.TrimSpace(name)
+			if name != "" && spec.Wakes(wake.Arrive, "/in/"+name, "") != want {
 				t.Errorf("%q wakes: %v", name, !want)
 			}
 		}

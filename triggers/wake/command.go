@@ -133,7 +133,8 @@ func (cmd *Cmd) Run() error {
 	if cmd.Stderr != nil {
 		tail.to = cmd.Stderr
 	}
-	if run.Stderr = tail; cmd.Stdout == nil {
+	run.Stderr = tail
+	if cmd.Stdout == nil {
 		run.Stdout = stdout
 	} else if sameWriter(cmd.Stdout, cmd.Stderr) {
 		run.Stdout = tail // the host then keeps the order of the two
@@ -224,7 +225,8 @@ type tailWriter struct {
 }
 
 func (t *tailWriter) Write(p []byte) (int, error) {
-	if t.last = append(t.last, p[max(0, len(p)-maxTail):]...); len(t.last) > maxTail {
+	t.last = append(t.last, p[max(0, len(p)-maxTail):]...)
+	if len(t.last) > maxTail {
 		t.last = t.last[:copy(t.last, t.last[len(t.last)-maxTail:])]
 	}
 	return t.to.Write(p)
@@ -243,12 +245,14 @@ func (l *lineLogger) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
 		end := bytes.IndexAny(rest, "\r\n")
 		if end < 0 {
-			if l.line = append(l.line, rest...); len(l.line) >= maxTail {
+			l.line = append(l.line, rest...)
+			if len(l.line) >= maxTail {
 				l.flush()
 			}
 			break
 		}
-		if l.line = append(l.line, rest[:end]...); rest[end] == '\n' {
+		l.line = append(l.line, rest[:end]...)
+		if rest[end] == '\n' {
 			l.flush()
 		} else if len(l.line) > 0 {
 			l.noteProgress()

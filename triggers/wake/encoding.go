@@ -106,7 +106,8 @@ func (t *text) fill() error {
 			piece = wholeRunes(piece)
 		}
 		if !utf8.Valid(piece) {
-			if t.err = t.detect(piece); t.err != nil {
+			t.err = t.detect(piece)
+			if t.err != nil {
 				return t.err
 			}
 		}
@@ -153,7 +154,8 @@ func (t *text) detect(piece []byte) error {
 	for i := 0; i < len(piece); {
 		r, size := utf8.DecodeRune(piece[i:])
 		if r == utf8.RuneError && size == 1 {
-			if bad++; first < 0 {
+			bad++
+			if first < 0 {
 				first = i
 			}
 		} else if size > 1 {
@@ -214,7 +216,8 @@ func oddIn1252(b []byte) int {
 			beside && bytes.IndexByte(apart, c) >= 0:
 			return i
 		case c >= 0xc0:
-			if accented++; first < 0 {
+			accented++
+			if first < 0 {
 				first = i
 			}
 			if beside {

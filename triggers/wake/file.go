@@ -166,7 +166,8 @@ func (f *File) grow(n int, err error) {
 func (f *File) copyBuffer() []byte {
 	size := bufferSize
 	if f.Size() > bufferSize {
-		if f.large = f.large || f.c.takeLarge(); f.large {
+		f.large = f.large || f.c.takeLarge()
+		if f.large {
 			size = maxIO
 		}
 	}

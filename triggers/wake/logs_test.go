@@ -62,7 +62,8 @@ func TestLogLines(t *testing.T) {
 		w := waketest.New(t, map[string]string{"/log": tt.line + "\n"})
 		n := 0
 		err := w.EachLogLine("/log", func(l wake.LogLine) error {
-			if n++; l.Text != tt.line || l.Time.Format("2006-01-02 15:04:05") != tt.time || l.Level != tt.level ||
+			n++
+			if l.Text != tt.line || l.Time.Format("2006-01-02 15:04:05") != tt.time || l.Level != tt.level ||
 				l.First == l.Time.IsZero() {
 				t.Errorf("%+v, want %s, %q", l, tt.time, tt.level)
 			}

@@ -106,7 +106,8 @@ func exifInWebP(r *fieldReader) int64 {
 		s := r.at(off, 8)
 		size := int64(binary.LittleEndian.Uint32(s[4:]))
 		if string(s[:4]) == "EXIF" {
-			if off += 8; string(r.at(off, 6)) == exifMark { // some encoders add the JPEG prefix
+			off += 8
+			if string(r.at(off, 6)) == exifMark { // some encoders add the JPEG prefix
 				off += 6
 			}
 			return off

@@ -116,7 +116,8 @@ func (t *table) next() ([]string, error) {
 		if !isMalformed(err) {
 			return nil, err
 		}
-		if t.badNum++; t.bad == nil {
+		t.badNum++
+		if t.bad == nil {
 			t.bad = err
 		}
 		if t.badNum == maxBad {
@@ -135,7 +136,8 @@ type csvRows struct {
 func (t *csvRows) read() (record []string, line int, err error) {
 	record, err = t.in.Read()
 	if bareQuote(err) {
-		if record = splitLine(t.lines.line, t.in.Comma, t.in.TrimLeadingSpace); record != nil {
+		record = splitLine(t.lines.line, t.in.Comma, t.in.TrimLeadingSpace)
+		if record != nil {
 			return record, err.(*csv.ParseError).Line, nil
 		}
 	}
@@ -387,8 +389,9 @@ func sampleRows(sample []byte, comma rune, whole bool) []row {
 		fields, err := in.Read()
 		line := 0
 		if bareQuote(err) {
-			if fields = splitLine(bytes.TrimLeft(sample[start:in.InputOffset()], "\r\n"), comma,
-				in.TrimLeadingSpace); fields != nil {
+			fields = splitLine(bytes.TrimLeft(sample[start:in.InputOffset()], "\r\n"), comma,
+				in.TrimLeadingSpace)
+			if fields != nil {
 				line, err = err.(*csv.ParseError).Line, nil
 			}
 		} else if err == nil {

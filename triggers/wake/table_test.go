@@ -202,7 +202,8 @@ func TestLongTables(t *testing.T) {
 			runtime.GC()
 			runtime.ReadMemStats(&before)
 			err := w.EachCSV("/f", func(r map[string]string) error {
-				if count++; r["a"] != want {
+				count++
+				if r["a"] != want {
 					return fmt.Errorf("row %d: %q", count, r["a"])
 				}
 				if count%(n/4) == 0 {

@@ -62,7 +62,8 @@ func (h *client) RunCommand(cmd *wake.Cmd) (exit wake.Exit, err error) {
 	for {
 		var kind command.EventKind
 		lost := h.call(opCommandNext, func(*conn) {}, func(d *decoder) {
-			if kind = command.EventKind(d.byte()); kind == command.Ended {
+			kind = command.EventKind(d.byte())
+			if kind == command.Ended {
 				exit, err = d.exit(), d.error()
 			} else {
 				buf = append(buf[:0], d.bytes(maxData)...)

@@ -281,7 +281,8 @@ func errorText(err error) (text string) {
 			text = "the Error method of the returned error panicked"
 		}
 	}()
-	if text = err.Error(); text == "" {
+	text = err.Error()
+	if text == "" {
 		text = "an error with an empty message"
 	}
 	return text
@@ -297,7 +298,8 @@ func (w *worker) leftover() bool {
 		return false
 	}
 	for start := time.Now(); time.Since(start) < leftoverGrace; {
-		if runtime.Gosched(); runtime.NumGoroutine() <= w.idleGoroutines {
+		runtime.Gosched()
+		if runtime.NumGoroutine() <= w.idleGoroutines {
 			return false
 		}
 	}

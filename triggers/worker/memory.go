@@ -68,7 +68,8 @@ func (m *memory) relieve(active map[*watched]struct{}, now time.Time) {
 		if w.memory < m.reserve/8 {
 			continue
 		}
-		if large++; youngest == nil || w.started.After(youngest.started) {
+		large++
+		if youngest == nil || w.started.After(youngest.started) {
 			youngest = w
 		}
 	}

@@ -93,7 +93,8 @@ func (m *monitor) loop() {
 			m.priority.apply(w.p, m.demoted)
 			m.priority.applyToProgram(w, m.demoted)
 		}
-		if idle++; len(m.active) > 0 {
+		idle++
+		if len(m.active) > 0 {
 			idle = 0
 		}
 		if idle > monitorIdleTicks {

@@ -215,7 +215,8 @@ func (s *server) putHead(res *wake.Response, err error) bool {
 	if err == nil && headSize(res.Header) > maxHead {
 		err = fmt.Errorf("http: the response header exceeds %d bytes", maxHead)
 	}
-	if s.c.putError(err); err != nil {
+	s.c.putError(err)
+	if err != nil {
 		return false
 	}
 	s.c.putUint(uint64(res.Status))

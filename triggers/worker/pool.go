@@ -272,7 +272,8 @@ func (p *Pool) reap() {
 		old = append(old, p.idle[0])
 		p.idle = slices.Delete(p.idle, 0, 1)
 	}
-	if p.reaper = nil; len(p.idle) > 0 && !p.closed {
+	p.reaper = nil
+	if len(p.idle) > 0 && !p.closed {
 		p.reaper = time.AfterFunc(p.opt.IdleTimeout-time.Since(p.idle[0].used), p.reap)
 	}
 	p.mu.Unlock()

@@ -90,7 +90,8 @@ func (c *priority) applyToProgram(w *watched, demoted bool) {
 		return
 	}
 	p.EachThread(func(tid int) { c.setPolicy(tid, demoted) })
-	if w.demotedProgram = nil; demoted {
+	w.demotedProgram = nil
+	if demoted {
 		w.demotedProgram = p
 	}
 }

@@ -52,7 +52,8 @@ func newLauncher(o *Options, s *spawner) *launcher {
 	if o.Programs != nil {
 		l.Policy = o.Programs.policy
 	}
-	if l.noCgroup = errors.New("none is used"); o.OwnCgroup && len(l.Policy.Names()) > 0 {
+	l.noCgroup = errors.New("none is used")
+	if o.OwnCgroup && len(l.Policy.Names()) > 0 {
 		if g, err := command.AdoptCgroup(); err == nil {
 			l.Cgroup, l.noCgroup = g, nil
 		} else {
@@ -88,7 +89,8 @@ func (p *Pool) ProgramStatus() ProgramStatus {
 			st.Missing[name] = err
 		}
 	}
-	if st.Layers, st.Err = l.probe(); st.Err != nil {
+	st.Layers, st.Err = l.probe()
+	if st.Err != nil {
 		return st
 	}
 	if !slices.Contains(st.Layers, layerLandlock) {

@@ -47,7 +47,8 @@ func (r *run) do(ctx context.Context) (Outcome, error) {
 	r.server.ctx, cancel = context.WithDeadline(ctx, r.started.Add(r.server.budget.Wall))
 	defer cancel()
 	var known bool
-	if r.cpu, known = r.p.cpu(); !known {
+	r.cpu, known = r.p.cpu()
+	if !known {
 		return Outcome{}, r.stale()
 	}
 	programs := &r.server.programs
@@ -251,7 +252,8 @@ func (r *run) terminate(o *Outcome, err error) error {
 		return &StartError{errors.New(noMemoryForAnother)}
 	case "":
 		// an allocation failed, so the memory was never resident
-		if o.Result, o.Reason = r.crash(state, stderr); o.Result == Exceeded {
+		o.Result, o.Reason = r.crash(state, stderr)
+		if o.Result == Exceeded {
 			o.Memory = max(o.Memory, r.server.budget.Memory)
 		}
 		r.out.add([]byte(strings.TrimPrefix(stderr, "\n") + "\n"))

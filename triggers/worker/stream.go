@@ -124,7 +124,8 @@ func (s *server) openStream(d *decoder) error {
 		file = sharedFile{s, id}
 	}
 	res, body, err := streamerOf(s.host).StreamHTTP(s.ctx, r, file, size)
-	if s.stream = body; !s.putHead(&res, err) {
+	s.stream = body
+	if !s.putHead(&res, err) {
 		s.closeStream()
 	}
 	return s.checkWall()

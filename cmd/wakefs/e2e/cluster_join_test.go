@@ -33,7 +33,8 @@ func (n *testNode) nodes() map[string]admin.Node {
 	var out string
 	n.eventually("a leader lists the nodes", func() error {
 		stdout, stderr, code := n.run("node", "list", "--json")
-		if out = stdout; code != exitOK {
+		out = stdout
+		if code != exitOK {
 			return fmt.Errorf("exit %d: %s", code, stderr)
 		}
 		return nil

@@ -41,7 +41,8 @@ func threeNodesWithFiles(t *testing.T, at string) (nodes []*testNode, files []st
 	t.Helper()
 	for i := range 3 {
 		n := newNode(t)
-		if nodes = append(nodes, n); i > 0 {
+		nodes = append(nodes, n)
+		if i > 0 {
 			n.rejoin(nodes[0], at)
 			continue
 		}

@@ -266,7 +266,10 @@ func (s *clusterSoak) check(injected int) {
 			what, rest, _ := strings.Cut(lines.Text(), " ")
 			if what == "done" {
 				done = append(done, rest)
-			} else if failed++; !strings.Contains(rest, "transport endpoint") &&
+				continue
+			}
+			failed++
+			if !strings.Contains(rest, "transport endpoint") &&
 				!strings.Contains(rest, "software caused") && !strings.Contains(rest, "input/output error") {
 				// the errors of a killed mount; see checkNoEIO
 				s.t.Errorf("a writer met %s", rest)

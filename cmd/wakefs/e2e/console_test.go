@@ -158,7 +158,8 @@ func manageFiles(n *testNode, b *browser) {
 		n.expect("docs/trip/day 1/plan #1?.txt", text)
 		b.await(`uploading == 0`)
 	}
-	if b.mu.Lock(); len(b.dialogs) != 1 || !strings.Contains(b.dialogs[0], "Replace it") {
+	b.mu.Lock()
+	if len(b.dialogs) != 1 || !strings.Contains(b.dialogs[0], "Replace it") {
 		n.t.Errorf("replacing files must ask once: %q", b.dialogs)
 	}
 	b.dialogs = nil

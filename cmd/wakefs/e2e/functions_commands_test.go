@@ -34,13 +34,15 @@ func TestTriggerTest(t *testing.T) {
 		stderr != want || !strings.Contains(out, "wrote /outbox/f") {
 		t.Errorf("at a path that wakes nothing: exit %d\n%s%s", code, out, stderr)
 	}
-	if _, stderr, _ = runWakefs(t, "trigger", "test", script, "--file", script); stderr != "" {
+	_, stderr, _ = runWakefs(t, "trigger", "test", script, "--file", script)
+	if stderr != "" {
 		t.Errorf("a sample with another name: %s", stderr)
 	}
 	if err := os.WriteFile(script, []byte(strings.Replace(upperScript, "\"strings\"", "\"os\"", 1)), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, stderr, code = runWakefs(t, "trigger", "test", script, "--file", sample); code == 0 ||
+	_, stderr, code = runWakefs(t, "trigger", "test", script, "--file", sample)
+	if code == 0 ||
 		!strings.Contains(stderr, "upper.go:5:2") {
 		t.Errorf("a script that imports os: exit %d, %s", code, stderr)
 	}
@@ -409,11 +411,13 @@ func TestTriggerNew(t *testing.T) {
 	if code != 0 || !strings.Contains(out, "wrote /inbox/sample.length (2 bytes)\n  5") {
 		t.Errorf("the scaffold does: exit %d, %s%s", code, out, stderr)
 	}
-	if _, stderr, code = runWakefs(t, "trigger", "new", "measure"); code != exitFailed ||
+	_, stderr, code = runWakefs(t, "trigger", "new", "measure")
+	if code != exitFailed ||
 		!strings.Contains(stderr, "already exists") {
 		t.Errorf("once more: exit %d, %s", code, stderr)
 	}
-	if _, stderr, code = runWakefs(t, "trigger", "new", "x", "--like", "nothing"); code != exitUsage ||
+	_, stderr, code = runWakefs(t, "trigger", "new", "x", "--like", "nothing")
+	if code != exitUsage ||
 		!strings.Contains(stderr, "csv2json") {
 		t.Errorf("like nothing: exit %d, %s", code, stderr)
 	}

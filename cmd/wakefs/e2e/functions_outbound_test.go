@@ -31,7 +31,8 @@ func TestOutboundJourney(t *testing.T) {
 			t.Errorf("%v %q %v", r.Header, body, err)
 		}
 		keys = append(keys, r.Header.Get("Idempotency-Key"))
-		if calls++; calls == 1 {
+		calls++
+		if calls == 1 {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 		w.Header()["Set-Cookie"] = []string{"a=1, 2", "b=3"}

@@ -66,7 +66,8 @@ func TestSeveralFiles(t *testing.T) {
 		t.Helper()
 		n.eventually("another version is live", func() error {
 			r := n.triggers()["team.stamp"]
-			if now = r.Version; now == "" || now == old || r.Refused != "" {
+			now = r.Version
+			if now == "" || now == old || r.Refused != "" {
 				return fmt.Errorf("%+v", r)
 			}
 			return nil

@@ -337,7 +337,8 @@ func (n *testNode) printedStatus(flags ...string) (out string) {
 	n.t.Helper()
 	n.eventually("the node has a leader", func() error {
 		stdout, stderr, code := n.run(append([]string{"status"}, flags...)...)
-		if out = stdout; strings.Contains(stderr, "no leader responds") && code == exitNoNode {
+		out = stdout
+		if strings.Contains(stderr, "no leader responds") && code == exitNoNode {
 			return errors.New(out)
 		} else if code != exitOK {
 			n.t.Fatalf("wakefs status: exit %d\n%s%s", code, out, stderr)

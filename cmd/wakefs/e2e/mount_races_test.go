@@ -63,7 +63,8 @@ func TestMountsSeeEachChangeAtOnce(t *testing.T) {
 			asUser(t, 1000, func() { denied = unix.Faccessat2(unix.AT_FDCWD, m.path("f"), unix.R_OK, unix.AT_EACCESS) })
 		})
 		if i%4 < 2 { // else the read is the first to ask
-			if user.Wait(); (denied == nil) != (mode == 0o644) {
+			user.Wait()
+			if (denied == nil) != (mode == 0o644) {
 				return fmt.Errorf("access with mode %o: %v", mode, denied)
 			}
 		}
@@ -168,7 +169,8 @@ func TestFormerOwnerCannotChmod(t *testing.T) {
 		}
 		var user sync.WaitGroup
 		user.Go(func() { asUser(t, 1000, func() { err = unix.Fchmod(int(f.Fd()), 0o666) }) })
-		if user.Wait(); err != step.want {
+		user.Wait()
+		if err != step.want {
 			t.Errorf("fchmod by user 1000 of a file of user %d: %v, want %v", step.owner, err, step.want)
 		}
 	}

@@ -35,7 +35,8 @@ func TestMountsAgree(t *testing.T) {
 		if fmt.Sprint(got) == fmt.Sprint(want) {
 			return
 		}
-		if stale++; stale < 10 {
+		stale++
+		if stale < 10 {
 			t.Errorf("round %d: %s: %.60v, want %.60v", i, what, got, want)
 		}
 	}
@@ -366,8 +367,10 @@ func TestMountsAppend(t *testing.T) {
 		wrong := 0
 		seen := make(map[string]int)
 		for _, l := range lines {
-			if seen[l]++; seen[l] > want[l] {
-				if wrong++; wrong < 5 {
+			seen[l]++
+			if seen[l] > want[l] {
+				wrong++
+				if wrong < 5 {
 					t.Errorf("an unknown or duplicated line: %.80q", l)
 				}
 			}

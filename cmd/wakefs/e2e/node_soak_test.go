@@ -118,7 +118,8 @@ func (s *soak) snapshot(name string) {
 			snapshot.versions[file] = v
 		}
 	}
-	if s.snapshots = append(s.snapshots, snapshot); len(s.snapshots) > 2 {
+	s.snapshots = append(s.snapshots, snapshot)
+	if len(s.snapshots) > 2 {
 		s.ok("snapshot", "delete", s.snapshots[0].name)
 		s.snapshots = s.snapshots[1:]
 	}

@@ -25,7 +25,8 @@ func (n *testNode) mountOf(other *testNode) *admin.Mount {
 		return nil
 	}
 	n.eventually("the status lists the mounts", func() error {
-		if mounts = n.status().Mounts; find(n) == nil {
+		mounts = n.status().Mounts
+		if find(n) == nil {
 			return fmt.Errorf("%+v", mounts)
 		}
 		return nil

@@ -79,7 +79,8 @@ func TestStatusOnABadDay(t *testing.T) {
 		}
 		t.Cleanup(func() { n.kill(); _ = unix.Unmount(small, unix.MNT_DETACH) })
 		n.data = small + "/data"
-		if nodes = append(nodes, n); i > 0 {
+		nodes = append(nodes, n)
+		if i > 0 {
 			n.rejoin(nodes[0], nodes[0].listen())
 			continue
 		}

@@ -127,7 +127,8 @@ func (m *rightsModel) build(dir string, depth int) {
 			}
 			m.must(os.Lchown(full, uid, gid))
 		}
-		if m.paths = append(m.paths, p); folder {
+		m.paths = append(m.paths, p)
+		if folder {
 			m.build(p, depth+1)
 		}
 	}
@@ -328,7 +329,8 @@ func (m *rightsModel) runFunction(folder string, lines []string) []string {
 	var replies []string
 	m.n.eventually("the replies", func() error {
 		b, err := os.ReadFile(m.n.path("replies", name))
-		if replies = strings.Split(string(b), "\n"); err == nil && len(replies) != len(lines)+1 {
+		replies = strings.Split(string(b), "\n")
+		if err == nil && len(replies) != len(lines)+1 {
 			err = fmt.Errorf("%q", b)
 		}
 		return err

@@ -69,7 +69,8 @@ func TestNamesDoNotControlTheTerminal(t *testing.T) {
 	}
 	n.eventually("the log has both calls", func() error {
 		b, err := os.ReadFile(n.path("triggers/.log", name, "latest.log"))
-		if printed["latest.log"] = string(b); err == nil && strings.Count(string(b), " arrive ") < 2 {
+		printed["latest.log"] = string(b)
+		if err == nil && strings.Count(string(b), " arrive ") < 2 {
 			err = fmt.Errorf("it has %q", b)
 		}
 		return err

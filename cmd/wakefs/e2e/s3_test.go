@@ -280,7 +280,8 @@ func (m *s3Model) change(kind int, key, other, data string) (err error) {
 	if _, exists := m.files[key]; !exists || key == other {
 		kind %= 3
 	}
-	switch m.files[key] = data; kind {
+	m.files[key] = data
+	switch kind {
 	case 0:
 		_, err = m.c.OK(ctx, "PUT", key, []byte(data))
 	case 1:
@@ -332,7 +333,8 @@ func (m *s3Model) checkListing() error {
 	for key := range m.files {
 		want = append(want, strings.TrimPrefix(key, "bucket/"))
 	}
-	if slices.Sort(want); err == nil && !slices.Equal(keys, want) {
+	slices.Sort(want)
+	if err == nil && !slices.Equal(keys, want) {
 		err = fmt.Errorf("listed %q, want %q", keys, want)
 	}
 	return err

@@ -140,7 +140,8 @@ func (w *wreck) finish(n *testNode, count *undoCount) {
 			}
 			return nil
 		})
-		if count.all++; r.Undone > 0 && r.Already > 0 {
+		count.all++
+		if r.Undone > 0 && r.Already > 0 {
 			count.halved++
 		}
 	}

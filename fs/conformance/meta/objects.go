@@ -105,7 +105,8 @@ func testWalk(e *env) {
 		e.Errorf("a private file: %+v", w)
 	}
 	for steps, names := range map[int][]string{1: {"none", "f"}, 2: {"closed", "f"}, 3: {"open", "f", "below"}} {
-		if q.Names = names; len(e.walk(m, q).Steps) != steps {
+		q.Names = names
+		if len(e.walk(m, q).Steps) != steps {
 			e.Errorf("%v: %+v", names, e.walk(m, q))
 		}
 	}
@@ -131,7 +132,8 @@ func testKeys(e *env) {
 				for _, k := range keys.List {
 					got = append(got, k.Name)
 				}
-				if q.After = keys.Next; q.After == "" {
+				q.After = keys.Next
+				if q.After == "" {
 					break
 				}
 			}

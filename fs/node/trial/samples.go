@@ -122,7 +122,8 @@ func samplesAt(at string) (files []sample, folder bool, err error) {
 		if err != nil || !info.Mode().IsRegular() {
 			return err
 		}
-		if size += info.Size(); size > maxSamples {
+		size += info.Size()
+		if size > maxSamples {
 			return badOption("--file %s: the samples exceed %d MiB and must fit in memory; give fewer", at, maxSamples>>20)
 		}
 		name, err := filepath.Rel(at, p)

@@ -150,7 +150,8 @@ func (s *scratch) changed(ctx context.Context, before map[string]fs.Attr) ([]adm
 			if err != nil {
 				return nil, err
 			}
-			if f.Head = string(b[:n]); !printable(f.Head) {
+			f.Head = string(b[:n])
+			if !printable(f.Head) {
 				f.Head = ""
 			}
 		}

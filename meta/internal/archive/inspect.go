@@ -48,7 +48,8 @@ func RestoredFilesOn(dir string, lost func(fs.Stripe, fs.PG) bool, f func(path s
 				}
 				last = ino
 			}
-			if from = next; from == (fs.Spot{}) {
+			from = next
+			if from == (fs.Spot{}) {
 				return nil
 			}
 		}
@@ -71,7 +72,8 @@ func pickStripes(r kv.Reader, pick func(fs.Stripe, fs.PG) bool) (map[fs.StripeID
 			return picked, err
 		}
 		for _, s := range stripes {
-			if after = s.ID; s.Live > 0 && pick(s, pgs[s.PG]) {
+			after = s.ID
+			if s.Live > 0 && pick(s, pgs[s.PG]) {
 				picked[s.ID] = true
 			}
 		}

@@ -71,7 +71,8 @@ func repairFile(store disk.FS, name string, from disk.FS, r *copyRecord) (int, e
 		if err := dst.ReadV([][]byte{b}, off); err == nil && bytes.Equal(a, b) {
 			continue
 		}
-		if good[off] = a; len(good) > maxRepairedBlocks {
+		good[off] = a
+		if len(good) > maxRepairedBlocks {
 			return 0, errors.New("the copy is of a different file")
 		}
 	}

@@ -197,7 +197,8 @@ func (p *pass) sweep(ctx context.Context, doomed func(*state.DeadStripe, *fs.PG)
 		var picked []fs.Stripe
 		for i := range dead {
 			s, pg := &dead[i], pgs[dead[i].PG]
-			if after = s.ID; doomed(s, &pg) {
+			after = s.ID
+			if doomed(s, &pg) {
 				picked = append(picked, s.Stripe)
 				continue
 			}

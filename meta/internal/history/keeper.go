@@ -112,7 +112,8 @@ func (k *Keeper) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if tick = nil; !k.host.Leads() {
+		tick = nil
+		if !k.host.Leads() {
 			continue
 		}
 		if k.elected.Swap(false) {
@@ -199,7 +200,8 @@ func (k *Keeper) trim(ctx context.Context, until time.Time, paced bool) error {
 			}
 			return err
 		})
-		if k.term.trimmed = 0; err != nil || len(holds) == 0 {
+		k.term.trimmed = 0
+		if err != nil || len(holds) == 0 {
 			return err
 		}
 		k.term.trimmed = holds[0] - 1

@@ -42,7 +42,8 @@ type ages struct {
 
 // of returns the age of a hold, and whether that is believed.
 func (a ages) of(h *state.Hold) (age time.Duration, believed bool) {
-	if age = time.Duration(a.now - h.Time); age > -day && age < maxAge {
+	age = time.Duration(a.now - h.Time)
+	if age > -day && age < maxAge {
 		return age, true
 	}
 	return maxAge, h.Num <= a.watched
@@ -121,7 +122,8 @@ func (k *Keeper) expire(ctx context.Context, until time.Time) error {
 		if err != nil {
 			return err
 		}
-		if expired = expiredSnapshots(list, ages, k.cfg.Every); off {
+		expired = expiredSnapshots(list, ages, k.cfg.Every)
+		if off {
 			expired = nil
 			for _, s := range list {
 				expired = append(expired, s.Num)
@@ -147,7 +149,8 @@ func (k *Keeper) expire(ctx context.Context, until time.Time) error {
 				return false, true
 			}
 			if !believed && !off {
-				if doubted++; doubted == maxDoubted {
+				doubted++
+				if doubted == maxDoubted {
 					resume = h.Num
 				}
 				return false, resume == 0

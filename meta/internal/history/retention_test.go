@@ -39,7 +39,8 @@ func TestRetention(t *testing.T) {
 	}
 	newest := list[len(list)-1].Num
 	now += 100 * day
-	if expire(); len(list) != 1 || list[0].Num != newest {
+	expire()
+	if len(list) != 1 || list[0].Num != newest {
 		t.Errorf("after a long time without changes, %d snapshots are left", len(list))
 	}
 }

@@ -133,7 +133,8 @@ func (k *Keeper) giveWay(ctx context.Context, until time.Time) error {
 		if n == 0 && h.Images == last.Images {
 			break // named snapshots hold the rest
 		}
-		if released += n; !time.Now().Before(until) {
+		released += n
+		if !time.Now().Before(until) {
 			k.Kick()
 			break
 		}

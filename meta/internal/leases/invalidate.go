@@ -42,7 +42,8 @@ func (t *Table) Invalidate(own fs.SessionID, changes []fs.Change) (p Pending) {
 		return p
 	}
 	if len(t.unclaimed) > 0 {
-		if p.oldLeases = now.Before(t.oldLeasesEnd); p.oldLeases {
+		p.oldLeases = now.Before(t.oldLeasesEnd)
+		if p.oldLeases {
 			p.deadline = t.oldLeasesEnd
 		} else if now.After(t.lockGraceEnd) {
 			t.unclaimed = nil

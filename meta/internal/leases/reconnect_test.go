@@ -85,7 +85,8 @@ func TestResentTxWaitsForInvalidations(t *testing.T) {
 		}
 		began := time.Now()
 		startPoll(t, k, at+1)
-		if <-acknowledged; time.Since(began) > 0 {
+		<-acknowledged
+		if time.Since(began) > 0 {
 			t.Errorf("acknowledged %v after the invalidation was confirmed", time.Since(began))
 		}
 	})
@@ -105,7 +106,8 @@ func TestReadBeforeRegistration(t *testing.T) {
 		}
 		start := time.Now()
 		p := table.Invalidate(writer, []fs.Change{{Ino: ino}})
-		if p.Wait(t.Context()); time.Since(start) != fs.LeaseExpiry {
+		p.Wait(t.Context())
+		if time.Since(start) != fs.LeaseExpiry {
 			t.Errorf("the change waited for %v, want %v", time.Since(start), fs.LeaseExpiry)
 		}
 		if table.Renew(reader) != 0 {

@@ -51,7 +51,8 @@ func (p *Writes) Add(delta *kv.Overlay, g Gen, session fs.SessionID) {
 	delta.Changes(func(k, v []byte, deleted bool) bool {
 		n := value{val: v, deleted: deleted, gen: g, session: session}
 		_, old, ok := p.keys.ReplaceOrInsert(k, n)
-		if n.other = old.other; ok && old.session != session {
+		n.other = old.other
+		if ok && old.session != session {
 			n.other = old.gen
 		}
 		if n.other > p.applied { // rare; otherwise other is irrelevant

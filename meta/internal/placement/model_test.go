@@ -166,7 +166,8 @@ func (w *model) takeOver(pg *fs.PG) bool {
 		if i < len(pg.Members) && pg.Members[i] == id || !w.running(id) || w.used[id] > diskSize-fs.MaxStripe {
 			continue
 		}
-		if next.Members = slices.Clone(pg.Members); i < len(pg.Members) {
+		next.Members = slices.Clone(pg.Members)
+		if i < len(pg.Members) {
 			next.Members[i] = id
 		} else {
 			next.Members = append(next.Members, id)
@@ -187,7 +188,8 @@ func (w *model) takeOver(pg *fs.PG) bool {
 func (w *model) converge() {
 	w.t.Helper()
 	for steps, quiet := 0, 0; quiet < 3; steps++ {
-		if quiet++; w.step(11 * time.Minute) {
+		quiet++
+		if w.step(11 * time.Minute) {
 			quiet = 0
 		}
 		if steps > 2000 {
@@ -307,7 +309,8 @@ func TestOnlyOneHostIsUp(t *testing.T) {
 						got[fmt.Sprint(pg)] = true
 					}
 				}
-				if got[none] = len(got) == 0; !got[c.want] || len(got) > 2 {
+				got[none] = len(got) == 0
+				if !got[c.want] || len(got) > 2 {
 					t.Errorf("%+v after %v: writers get %v", c, pass, got)
 				}
 			}

@@ -61,7 +61,8 @@ func endangered(pgs []fs.PG, servers []conscience.Candidate) (n int) {
 		on := map[string]int{}
 		for _, m := range pg.Members {
 			host := servers[m-1].Info.Node()
-			if on[host]++; on[host] > int(pg.Scheme.M) {
+			on[host]++
+			if on[host] > int(pg.Scheme.M) {
 				n++
 				break
 			}

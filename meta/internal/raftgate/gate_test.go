@@ -91,11 +91,13 @@ func TestWaitOutlastsHost(t *testing.T) {
 			g.Wait()
 			ended.Store(true)
 		}()
-		if synctest.Wait(); ended.Load() {
+		synctest.Wait()
+		if ended.Load() {
 			t.Error("Wait has returned while the host is being called")
 		}
 		close(m.admitting)
-		if synctest.Wait(); !ended.Load() {
+		synctest.Wait()
+		if !ended.Load() {
 			t.Error("Wait does not return")
 		}
 	})

@@ -103,7 +103,8 @@ func (s logStore) DeleteRange(first, last uint64) error {
 		return err
 	}
 	if last < end { // compaction, not truncation
-		if last = min(last, s.l.lastUnneeded()); last < first {
+		last = min(last, s.l.lastUnneeded())
+		if last < first {
 			return nil
 		}
 	} else {

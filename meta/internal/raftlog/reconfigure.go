@@ -133,7 +133,8 @@ func (r *reconfigurer) members(list []Candidate) []*membership.Node {
 func (r *reconfigurer) assess(m *membership.Node, s raft.Server, now time.Time) {
 	cfg := &r.l.cfg
 	m.InConfig, m.ConfigAddr, m.Voter = true, string(s.Address), s.Suffrage == raft.Voter
-	if m.Self = m.Name == cfg.Name; m.Self {
+	m.Self = m.Name == cfg.Name
+	if m.Self {
 		m.Addr, m.Up, m.Ready, m.Listed = cfg.Addr, true, true, true
 		return
 	}

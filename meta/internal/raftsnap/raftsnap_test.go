@@ -89,7 +89,8 @@ func powerCuts(t *testing.T, before, try func(d disk.FS) error, check func(t *te
 			faulty.Add(disk.Fault{Nth: n, Err: syscall.EIO})
 			err := try(faulty)
 			mem.Crash(rng)
-			if t.Run(fmt.Sprint("call ", n), func(t *testing.T) { check(t, mem, err == nil) }); t.Failed() {
+			t.Run(fmt.Sprint("call ", n), func(t *testing.T) { check(t, mem, err == nil) })
+			if t.Failed() {
 				return
 			}
 			more = faulty.Calls() >= n

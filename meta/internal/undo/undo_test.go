@@ -176,7 +176,8 @@ type failing struct {
 var errStopped = errors.New("stopped")
 
 func (f *failing) Propose(op *fs.Undo) (fs.OpResult, error) {
-	if f.txs--; f.txs < 0 {
+	f.txs--
+	if f.txs < 0 {
 		return fs.OpResult{}, errStopped
 	}
 	return f.try(op)

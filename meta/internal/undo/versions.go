@@ -72,7 +72,8 @@ func Versions(r kv.Reader, path string, limit int) (list []Version, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if list = append(list, v); len(list) == limit {
+		list = append(list, v)
+		if len(list) == limit {
 			break
 		}
 	}

@@ -38,7 +38,8 @@ func TestEvict(t *testing.T) {
 					t.Error("released while an open may be on its way")
 				}
 				time.Sleep(abandonAfter)
-				if k.Evict(ino); k.Holds(ino) != c.held {
+				k.Evict(ino)
+				if k.Holds(ino) != c.held {
 					t.Errorf("held: %v, want %v", !c.held, c.held)
 				}
 			})

@@ -23,7 +23,8 @@ func TestLongNames(t *testing.T) {
 	if b.add(4, "more", 0, now) || len(b.young) > maxLongNames/2 {
 		t.Errorf("%d names are tracked", len(b.young))
 	}
-	if now = now.Add(longTTL + 1); !b.add(4, "more", 0, now) {
+	now = now.Add(longTTL + 1)
+	if !b.add(4, "more", 0, now) {
 		t.Error("the table is still full after a rotation")
 	}
 	if !b.drop(3, "0") { // a name added just before a rotation is cached for another minute

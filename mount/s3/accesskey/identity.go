@@ -19,7 +19,8 @@ func ParseIdentity(s string) (uid uint32, gids []uint32, err error) {
 				return 0, nil, err
 			}
 		}
-		if ids = []string{s, s}; err == nil {
+		ids = []string{s, s}
+		if err == nil {
 			more, err := u.GroupIds()
 			if err != nil {
 				return 0, nil, err

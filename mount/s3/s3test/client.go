@@ -46,7 +46,8 @@ func (c *Client) Request(
 	for i := 0; i+1 < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
-	if r.Host = cmp.Or(r.Header.Get("Host"), r.Host); c.KeyID == "" {
+	r.Host = cmp.Or(r.Header.Get("Host"), r.Host)
+	if c.KeyID == "" {
 		return r, nil
 	}
 	return r, sign.Sign(r, c.KeyID, c.Secret, time.Now())

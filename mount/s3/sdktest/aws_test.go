@@ -38,7 +38,8 @@ func awsGet(t *testing.T, c *s3.Client, key string, want []byte) *s3.GetObjectOu
 	check(t, err)
 	defer o.Body.Close()
 	got, err := io.ReadAll(o.Body)
-	if check(t, err); !bytes.Equal(got, want) {
+	check(t, err)
+	if !bytes.Equal(got, want) {
 		t.Fatalf("%q has %d bytes that differ from the %d that were sent", key, len(got), len(want))
 	}
 	return o
@@ -92,7 +93,8 @@ func awsKeys(t *testing.T, c *s3.Client) {
 		}
 	}
 	deleted, err := c.DeleteObjects(t.Context(), &s3.DeleteObjectsInput{Bucket: bucket, Delete: &all})
-	if check(t, err); !slices.Equal(listed, oddKeys) || len(deleted.Deleted) != len(oddKeys) {
+	check(t, err)
+	if !slices.Equal(listed, oddKeys) || len(deleted.Deleted) != len(oddKeys) {
 		t.Errorf("listed %q, deleted %d", listed, len(deleted.Deleted))
 	}
 	if _, err := c.GetObject(t.Context(), &s3.GetObjectInput{Bucket: bucket, Key: &oddKeys[0]}); !errors.As(err,

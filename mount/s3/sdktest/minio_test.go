@@ -30,7 +30,8 @@ func minioGet(t *testing.T, c *minio.Client, key string, want []byte) {
 	check(t, err)
 	defer o.Close()
 	got, err := io.ReadAll(o)
-	if check(t, err); !bytes.Equal(got, want) {
+	check(t, err)
+	if !bytes.Equal(got, want) {
 		t.Fatalf("%q has %d bytes that differ from the %d that were sent", key, len(got), len(want))
 	}
 }

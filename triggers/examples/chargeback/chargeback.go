@@ -167,7 +167,8 @@ func book(c *wake.Context, e wake.Event, account string, balance map[string]int6
 		if err != nil {
 			return fmt.Errorf("%s: %w", note, err)
 		}
-		if balance[old] -= n; balance[old] <= 0 {
+		balance[old] -= n
+		if balance[old] <= 0 {
 			delete(balance, old)
 		}
 		if e.Type == wake.Rename {

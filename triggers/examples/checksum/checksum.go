@@ -44,7 +44,8 @@ func update(c *wake.Context, file, sum string) error {
 	if err != nil {
 		return err
 	}
-	if name = escaper.Replace(name); sums[name] == sum {
+	name = escaper.Replace(name)
+	if sums[name] == sum {
 		return nil
 	}
 	if sum == "" {

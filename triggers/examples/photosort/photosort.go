@@ -123,7 +123,8 @@ func (r *reader) box(kind string) (version uint64, content reader) {
 		if size == 1 {
 			size = r.number(8) - 8
 		}
-		if content = r.next(size - 8); name == kind {
+		content = r.next(size - 8)
+		if name == kind {
 			return content.number(4) >> 24, content
 		}
 	}
@@ -149,7 +150,8 @@ func exifItem(file reader) (at uint64, ok bool) {
 	for items.next(wide(version, 1)); len(items) > 0; {
 		version, item := items.box("infe")
 		id := item.number(wide(version, 3))
-		if item.next(2); version >= 2 && string(item.next(4)) == "Exif" {
+		item.next(2)
+		if version >= 2 && string(item.next(4)) == "Exif" {
 			return locate(meta, id)
 		}
 	}
@@ -166,7 +168,8 @@ func locate(meta reader, id uint64) (at uint64, ok bool) {
 		table.next(2)
 		base := table.number(baseSize)
 		extents := table.next(table.number(2) * (indexSize + offsetSize + lengthSize))
-		if extents.next(indexSize); item == id {
+		extents.next(indexSize)
+		if item == id {
 			return base + extents.number(offsetSize), method == 0 // otherwise it is inside meta
 		}
 	}

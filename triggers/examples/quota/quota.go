@@ -134,7 +134,8 @@ func parseSize(s string) (int64, error) {
 		return strconv.ParseInt(m[1], 10, 64)
 	}
 	n, err := strconv.ParseFloat(strings.Replace(m[1], ",", ".", 1), 64)
-	if n = math.Ldexp(n, 10*(1+strings.Index("KMGT", m[2][:1]))); n >= math.MaxInt64 {
+	n = math.Ldexp(n, 10*(1+strings.Index("KMGT", m[2][:1])))
+	if n >= math.MaxInt64 {
 		return 0, strconv.ErrRange
 	}
 	return int64(n), err
@@ -177,7 +178,9 @@ func parseLimit(line string) (folder, limit string, ok bool) {
 		rest := strings.TrimLeft(m[3], " ")
 		if quoted, ok := strings.CutPrefix(rest, `"`); ok {
 			limit, _, _ = strings.Cut(quoted, `"`)
-		} else if limit = split.FindString(rest); limit == "" || m[2] != "," {
+		} else if grouped := split.FindString(rest); grouped != "" && m[2] == "," {
+			limit = grouped
+		} else {
 			limit, _, _ = strings.Cut(rest, m[2])
 		}
 		return m[1], strings.TrimSpace(limit), true

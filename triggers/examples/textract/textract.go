@@ -90,7 +90,8 @@ func extract(c *wake.Context, document string) (text, doubt string, err error) {
 		}
 		return text, doubt, err
 	}
-	if text, doubt = fromPDF(data); doubt == "" {
+	text, doubt = fromPDF(data)
+	if doubt == "" {
 		return text, "", nil
 	}
 	doubt += "; the sample preview reads more PDFs, with poppler"
@@ -194,7 +195,8 @@ func fromXML(out *strings.Builder, r io.Reader, word bool) error {
 				}
 			}
 		case xml.EndElement:
-			if wanted = !word; t.Name.Local == "p" || t.Name.Local == "h" {
+			wanted = !word
+			if t.Name.Local == "p" || t.Name.Local == "h" {
 				out.WriteString("\n")
 			}
 		}
@@ -358,7 +360,8 @@ func readFont(table []byte) *font {
 					text[len(text)-1]++
 				}
 				if list {
-					if codes = codes[1:]; len(codes) > 0 {
+					codes = codes[1:]
+					if len(codes) > 0 {
 						text = utf16be(unhex(codes[0]))
 					}
 				}

@@ -177,7 +177,8 @@ func (m *testMeter) CountRead(n int) error { m.read += n; return nil }
 func (m *testMeter) WriteLeft() int64      { return 1 << 30 }
 
 func (m *testMeter) CountWrite(n int) error {
-	if m.written += n; m.maxWritten > 0 && m.written > m.maxWritten {
+	m.written += n
+	if m.maxWritten > 0 && m.written > m.maxWritten {
 		return errOverBudget
 	}
 	return nil

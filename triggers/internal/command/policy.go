@@ -81,7 +81,8 @@ func (p *Policy) Find(name string) (string, error) {
 		return "", errorf(fs.ErrPermission, "this node does not allow it; start the node with --allow-run %s", name)
 	}
 	if file == "" {
-		if file = search(name); file == "" {
+		file = search(name)
+		if file == "" {
 			return "", errorf(fs.ErrNotExist,
 				"it is not installed in /usr/bin or /usr/local/bin; install it, or use --allow-run %s=FILE", name)
 		}

@@ -123,11 +123,13 @@ func (p *Process) supervise() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.usage.Memory, p.usage.Starving = 0, false
-	if p.err = cmp.Or(p.err, err); err == nil {
+	p.err = cmp.Or(p.err, err)
+	if err == nil {
 		p.usage.CPU = max(p.usage.CPU, state.UserTime()+state.SystemTime())
 	}
 	if p.cgroup != "" {
-		if p.usage.CPU = p.cgroup.cpu(); p.cgroup.outOfMemory() {
+		p.usage.CPU = p.cgroup.cpu()
+		if p.cgroup.outOfMemory() {
 			p.usage.Peak, p.err = max(p.usage.Peak, p.limits.Memory), ErrMemory
 		}
 	}

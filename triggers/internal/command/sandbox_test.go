@@ -121,7 +121,8 @@ func TestNoProcessIsLeft(t *testing.T) {
 	w := newWorld(t, nil)
 	mark := fmt.Sprint("mark-", os.Getpid())
 	const daemon = `mkfifo /tmp/f; setsid sh -c 'echo > /tmp/f; sleep 1000; :' "$1" & read x < /tmp/f; echo started`
-	if w.ok(shell(daemon, mark)); len(marked(mark)) > 0 {
+	w.ok(shell(daemon, mark))
+	if len(marked(mark)) > 0 {
 		t.Error("a daemon has outlived its program")
 	}
 

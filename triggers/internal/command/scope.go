@@ -27,7 +27,8 @@ func namedPaths(spec *Spec) (list []string) {
 		if !path.IsAbs(arg) {
 			_, arg, _ = strings.Cut(arg, "=")
 		}
-		if arg = path.Clean(arg); arg != "/" {
+		arg = path.Clean(arg)
+		if arg != "/" {
 			list = append(list, arg)
 		}
 	}
@@ -149,7 +150,8 @@ func matches(pattern, name string) bool {
 		if !found || !ok {
 			return ok && rest == ""
 		}
-		if name = strings.TrimLeft(rest, digits); name == rest {
+		name = strings.TrimLeft(rest, digits)
+		if name == rest {
 			return false
 		}
 		pattern = strings.TrimLeft(after, digits) // the number has swallowed these too

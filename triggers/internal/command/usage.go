@@ -97,7 +97,8 @@ func (s *sampler) sample() {
 	if period := time.Since(s.window); period >= maxSampleInterval {
 		ran := u.CPU - s.windowCPU
 		waiting := ran < period/2 && s.runnable(pids)
-		if u.Starving = waiting && ran < period/10; waiting {
+		u.Starving = waiting && ran < period/10
+		if waiting {
 			u.Starved += period - ran
 		}
 		s.window, s.windowCPU = time.Now(), u.CPU

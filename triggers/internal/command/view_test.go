@@ -103,7 +103,8 @@ func TestLargeDirectory(t *testing.T) {
 	if got := strings.Fields(w.ok(shell(`echo "$1"/*`, "/dir"))); !slices.Equal(got, want) {
 		t.Errorf("listed %d of %d names", len(got), len(want))
 	}
-	if w.ok(shell(`rm -r "$1"`, "/dir")); len(w.Files()) != 0 {
+	w.ok(shell(`rm -r "$1"`, "/dir"))
+	if len(w.Files()) != 0 {
 		t.Errorf("%d files are left", len(w.Files()))
 	}
 }

@@ -115,7 +115,8 @@ type claimer interface{ Claim() error }
 
 func (v *view) attach(n *node, f wake.HostFile, flag wake.OpenFlag) {
 	n.file, n.flag = f, flag
-	if v.open++; flag&wake.OpenWrite != 0 {
+	v.open++
+	if flag&wake.OpenWrite != 0 {
 		v.writers++
 	}
 }
@@ -126,7 +127,8 @@ func (v *view) detach(n *node) {
 		return
 	}
 	v.lost(n, "write", n.file.Close())
-	if v.open--; n.flag&wake.OpenWrite != 0 {
+	v.open--
+	if n.flag&wake.OpenWrite != 0 {
 		v.writers--
 	}
 	n.file, n.flag = nil, 0
@@ -141,7 +143,8 @@ func (v *view) lost(n *node, op string, err error) {
 
 func (v *view) Release(_ <-chan struct{}, in *fuse.ReleaseIn) {
 	n := v.nodes[in.NodeId]
-	if n.opens--; n.opens == 0 {
+	n.opens--
+	if n.opens == 0 {
 		v.detach(n)
 		v.lost(n, "change", v.applyPending(n))
 	}

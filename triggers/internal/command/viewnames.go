@@ -242,7 +242,8 @@ func (v *view) ReadDir(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryLis
 	}
 	for at := in.Offset; at-l.first < uint64(len(l.page)); at++ {
 		e := l.page[at-l.first]
-		if e.Off = at + 1; !out.AddDirEntry(e) {
+		e.Off = at + 1
+		if !out.AddDirEntry(e) {
 			break
 		}
 	}
@@ -275,7 +276,8 @@ func (v *view) nextPage(l *listing) error {
 	}
 	l.first, l.page, l.done = l.first+uint64(len(l.page)), l.page[:0], len(attrs) == 0
 	for _, a := range attrs {
-		if l.after = a.Name; !l.local[a.Name] {
+		l.after = a.Name
+		if !l.local[a.Name] {
 			l.page = append(l.page, fuse.DirEntry{Name: a.Name, Mode: fileType(a.Mode)})
 		}
 	}

@@ -20,7 +20,8 @@ func (s *Secrets) redactor(names []string) Redactor {
 		for _, value := range s.revealed[name] {
 			v = append(v, value)
 			for line := range strings.FieldsFuncSeq(value, func(c rune) bool { return c == '\n' || c == '\r' }) {
-				if line = strings.TrimSpace(line); len(line) >= minSecret && line != value {
+				line = strings.TrimSpace(line)
+				if len(line) >= minSecret && line != value {
 					v = append(v, line)
 				}
 			}

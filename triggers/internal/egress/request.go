@@ -126,7 +126,8 @@ func (o *Outbound) do(req *http.Request, check func(*url.URL) error) (*http.Resp
 		}
 		next.Header.Del("Referer") // it contains the query
 		// net/http copies the first request's headers for every redirect.
-		if away = away || u.Host != first.URL.Host || u.Scheme != first.URL.Scheme; away {
+		away = away || u.Host != first.URL.Host || u.Scheme != first.URL.Scheme
+		if away {
 			// the rest were meant for the first origin
 			next.Header = http.Header{"User-Agent": next.Header["User-Agent"]}
 		}

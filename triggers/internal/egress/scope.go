@@ -166,7 +166,8 @@ func (x *exchange) send(ctx context.Context, r *wake.Request, file io.ReaderAt, 
 	if file != nil && size > 0 {
 		setBody(req, file, size, &x.sent)
 	}
-	if x.waiting = o.Waiting != nil; x.waiting {
+	x.waiting = o.Waiting != nil
+	if x.waiting {
 		o.Waiting(true)
 	}
 	var res *http.Response
@@ -185,7 +186,8 @@ func (x *exchange) fail(err error) error {
 
 func (x *exchange) Read(p []byte) (int, error) {
 	n, err := x.body.Read(p)
-	if x.record.Received += n; err != nil && err != io.EOF {
+	x.record.Received += n
+	if err != nil && err != io.EOF {
 		// Not %w: an error that matches io.EOF would pass for the end of the body.
 		err = x.fail(fmt.Errorf("the response broke off after %d bytes: %v", x.record.Received, err))
 	}

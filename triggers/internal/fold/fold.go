@@ -17,7 +17,8 @@ func Ops(tx *fs.Tx) (kept []fs.Op, unused []fs.Stripe) {
 	subjects := make([]fs.Ino, len(tx.Ops))
 	for i, op := range tx.Ops {
 		var known bool
-		if subjects[i], known = f.follow(op); !known {
+		subjects[i], known = f.follow(op)
+		if !known {
 			return tx.Ops, nil
 		}
 	}
@@ -145,7 +146,8 @@ func (f *folder) need(ino, other fs.Ino) {
 func (f *folder) keep(ino fs.Ino) {
 	for work := []fs.Ino{ino}; len(work) > 0; {
 		n := f.created[work[len(work)-1]]
-		if work = work[:len(work)-1]; n != nil && !n.kept {
+		work = work[:len(work)-1]
+		if n != nil && !n.kept {
 			n.kept, work = true, append(work, n.needs...)
 		}
 	}

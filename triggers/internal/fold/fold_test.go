@@ -68,7 +68,8 @@ func (e editor) tree(dir fs.Ino, prefix string, into map[string]string) map[stri
 		e.t.Fatal(err)
 	}
 	for _, d := range list {
-		if into[prefix+d.Name] = fmt.Sprint(d.Attr.Ino, d.Attr.Size, d.Attr.Nlink); d.Attr.IsDir() {
+		into[prefix+d.Name] = fmt.Sprint(d.Attr.Ino, d.Attr.Size, d.Attr.Nlink)
+		if d.Attr.IsDir() {
 			e.tree(d.Attr.Ino, prefix+d.Name, into)
 		}
 	}

@@ -118,7 +118,8 @@ func (r *contention) observe(conflicts int) {
 		r.serial--
 		return
 	}
-	if r.conflicts += (float64(conflicts) - r.conflicts) / 8; r.conflicts >= 0.5 {
+	r.conflicts += (float64(conflicts) - r.conflicts) / 8
+	if r.conflicts >= 0.5 {
 		*r = contention{serial: serialCalls}
 	}
 }

@@ -201,12 +201,14 @@ func (m *meters) configure(rules map[string]Rule) {
 	triggers, owners := make(map[string]meter), make(map[uint32]meter)
 	for name, r := range rules {
 		if len(r.Limits) > 0 {
-			if triggers[name] = m.triggers[name]; !slices.Equal(triggers[name].limits(), r.Limits) {
+			triggers[name] = m.triggers[name]
+			if !slices.Equal(triggers[name].limits(), r.Limits) {
 				triggers[name] = newMeter(r.Limits)
 			}
 		}
 		if len(m.ofOwner) > 0 && r.Owner != 0 && owners[r.Owner] == nil {
-			if owners[r.Owner] = m.owners[r.Owner]; owners[r.Owner] == nil {
+			owners[r.Owner] = m.owners[r.Owner]
+			if owners[r.Owner] == nil {
 				owners[r.Owner] = newMeter(m.ofOwner)
 			}
 		}

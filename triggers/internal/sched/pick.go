@@ -81,7 +81,8 @@ func (q *Queue) pickLane(l *lane, now int64, idle bool) (call []fs.Invocation) {
 		return nil
 	}
 	needs := demand{r.CPU, l.peakCPU}
-	if l.limited = q.meters.wait(l.trigger, r.Owner, needs, now); l.limited != 0 {
+	l.limited = q.meters.wait(l.trigger, r.Owner, needs, now)
+	if l.limited != 0 {
 		l.batchDue = 0
 		return nil
 	}

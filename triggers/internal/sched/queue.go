@@ -277,7 +277,8 @@ func (q *Queue) drop(trigger string) {
 				gone = append(gone, inv)
 			}
 		}
-		if q.open[ino] = rest; len(rest) == 0 {
+		q.open[ino] = rest
+		if len(rest) == 0 {
 			delete(q.open, ino)
 		}
 	}

@@ -393,7 +393,8 @@ func TestWindow(t *testing.T) {
 			for range rng.IntN(3) {
 				name := names[min(rng.IntN(8), 3)]
 				stored = append(stored, inv(next, name, fs.Ino(rng.IntN(50))))
-				if next++; name != "paused" {
+				next++
+				if name != "paused" {
 					want++
 				}
 			}

@@ -53,7 +53,8 @@ func (q *Queue) refill(l *lane, page []fs.Invocation, through, cursor fs.Invocat
 		}
 		l.skipped = inv.ID + 1
 	}
-	if l.skipped = max(l.skipped, through+1); through >= cursor {
+	l.skipped = max(l.skipped, through+1)
+	if through >= cursor {
 		l.skipped = 0
 	}
 }

@@ -34,7 +34,8 @@ func (l *List) Rename(from, to string) {
 			l.paths[i], carried = to+"/"+rest, true
 		}
 	}
-	if l.Remove(from); !carried {
+	l.Remove(from)
+	if !carried {
 		l.Add(to)
 	}
 }

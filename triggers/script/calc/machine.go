@@ -117,7 +117,8 @@ func (m *Machine) Run(code Program, at int) (steps int64, ok bool) {
 			r = (*[MaxWindow]uint64)(m.registers[window:])
 		case Call:
 			m.calls = append(m.calls, call{int32(at), int32(window), int32(len(m.lists)), int32(m.made)})
-			if window += int(i.A); window+MaxWindow > len(m.registers) && !m.grow(window) {
+			window += int(i.A)
+			if window+MaxWindow > len(m.registers) && !m.grow(window) {
 				return steps, false
 			}
 			r = (*[MaxWindow]uint64)(m.registers[window:])

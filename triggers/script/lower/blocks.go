@@ -182,7 +182,8 @@ func (f *body) branch(i *ssa.If, b *ssa.BasicBlock) {
 		return
 	}
 	cond := f.cond
-	if f.cond = ""; cond == "" {
+	f.cond = ""
+	if cond == "" {
 		cond = f.v(i.Cond)
 	}
 	marked := f.marked

@@ -130,7 +130,8 @@ func (p *proof) less(a, b linear, at *ssa.BasicBlock) bool {
 	if a.base == nil && a.offset < b.offset && (b.length || p.f.nonNegative(b.base, 0)) {
 		return true
 	}
-	if p.steps--; p.steps < 0 {
+	p.steps--
+	if p.steps < 0 {
 		return false
 	}
 	for d := at; d != nil; d = d.Idom() {

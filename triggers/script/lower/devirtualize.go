@@ -67,7 +67,8 @@ func (f *body) candidates(c *ssa.CallCommon) (list []types.Type) {
 		if slices.ContainsFunc(fn.Params, func(p *ssa.Parameter) bool { return hasFloat(p.Type()) }) {
 			return nil // see negativeZeroGuard
 		}
-		if list = append(list, t); len(list) > maxCandidates {
+		list = append(list, t)
+		if len(list) > maxCandidates {
 			return nil
 		}
 	}

@@ -142,7 +142,8 @@ func (f *body) reserveInline(fn *ssa.Function) bool {
 func (f *body) recursiveOrDeep(fn *ssa.Function) bool {
 	deep := 0
 	for c := f; c != nil; c = c.caller {
-		if deep++; c.fn == fn || deep > maxInlineDepth {
+		deep++
+		if c.fn == fn || deep > maxInlineDepth {
 			return true
 		}
 	}
@@ -188,14 +189,16 @@ func (f *body) expand(
 	}
 	g := f.newBody(fn)
 	g.frame, g.caller, g.site, g.args, g.names, g.marked = f.frame, f, i, args, names, f.marked
-	if g.from = f.at(i.Pos()); g.from == 0 {
+	g.from = f.at(i.Pos())
+	if g.from == 0 {
 		g.from = f.from
 	}
 	if f.own(fn) {
 		f.inlines = append(f.inlines, object.Inlined{Name: f.nameOf(fn), Call: g.from})
 		g.instance = len(f.inlines)
 	}
-	if g.branches = f.inlined[i] != nil && flow.IsBranchCond(i); !g.branches {
+	g.branches = f.inlined[i] != nil && flow.IsBranchCond(i)
+	if !g.branches {
 		g.results = results
 	}
 	g.prepare()

@@ -84,7 +84,8 @@ func (f *body) markNil(x ssa.Value, in ssa.Instruction) {
 
 // notNil reports whether pointer p cannot be nil when an instruction is executed.
 func (f *body) notNil(p ssa.Value, in ssa.Instruction) bool {
-	if p = f.canonical(p); neverNil(p) {
+	p = f.canonical(p)
+	if neverNil(p) {
 		return true
 	}
 	for _, d := range f.derefs[p] {

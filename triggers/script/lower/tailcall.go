@@ -89,7 +89,8 @@ func (f *body) tailOf(r *ssa.Return) (t tail, sum *ssa.BinOp) {
 		if len(refs) != 1 || (sum.X == ssa.Value(t.call)) == (sum.Y == ssa.Value(t.call)) {
 			return tail{}, nil
 		}
-		if t.operand = sum.X; t.operand == ssa.Value(t.call) {
+		t.operand = sum.X
+		if t.operand == ssa.Value(t.call) {
 			t.operand = sum.Y
 		}
 	case len(r.Results) == 0:

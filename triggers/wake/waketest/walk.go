@@ -56,7 +56,8 @@ func (w *walker) along(rest string, follow bool) error {
 		}
 		var err error
 		child, isLast := w.end().children[name], strings.Trim(rest, "/") == ""
-		switch w.last = name; {
+		w.last = name
+		switch {
 		case child == nil:
 			err = fs.ErrNotExist
 		case child.attr.Mode&fs.ModeSymlink != 0 && (!isLast || follow):
@@ -76,14 +77,16 @@ func (w *walker) along(rest string, follow bool) error {
 
 // through follows a symbolic link, under the same rules as a wakefs node.
 func (w *walker) through(link *node) error {
-	if w.links++; w.links > maxLinks {
+	w.links++
+	if w.links > maxLinks {
 		return wake.ErrLoop
 	}
 	foreign := link.attr.UID != 0 && link.attr.UID != owner
 	if foreign && backtracks(link.target) {
 		return fs.ErrPermission
 	}
-	if w.last = ""; strings.HasPrefix(link.target, "/") {
+	w.last = ""
+	if strings.HasPrefix(link.target, "/") {
 		w.trail = w.trail[:1]
 	}
 	err := w.along(link.target, true)

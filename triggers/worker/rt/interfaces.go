@@ -94,7 +94,8 @@ func Unwrap(v any) any {
 // wrapped returns v as a value of the interface type to.
 func (p *Program) wrapped(v any, to reflect.Type) reflect.Value {
 	out := reflect.New(to).Elem()
-	if v = Unwrap(v); v != nil {
+	v = Unwrap(v)
+	if v != nil {
 		out.Set(reflect.ValueOf(p.wrap(v, to)))
 	}
 	return out

@@ -88,7 +88,8 @@ func (r *jsonReader) skip() []byte {
 			if depth == 0 { // the end of a number or keyword
 				return r.data[begin:r.at]
 			}
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				r.at++
 				return r.data[begin:r.at]
 			}
@@ -212,7 +213,8 @@ func (r *jsonReader) delegate(t *typeInfo, x reflect.Value) error {
 	}
 	r.at, r.exact = begin, true
 	err := r.value(t, reflect.New(x.Type()).Elem())
-	if r.exact = false; err == nil && before == nil && r.problem == nil {
+	r.exact = false
+	if err == nil && before == nil && r.problem == nil {
 		r.add(reason)
 	}
 	return err
@@ -423,7 +425,8 @@ func (r *jsonReader) literal(t *typeInfo, x reflect.Value, item []byte, quoted b
 	case to.fn.IsValid():
 		return to.read(item)
 	}
-	if t, x = to.t, to.x; t.Path != "" || t.Kind == reflect.Interface && len(t.Methods) == 0 {
+	t, x = to.t, to.x
+	if t.Path != "" || t.Kind == reflect.Interface && len(t.Methods) == 0 {
 		return r.compiled(item, x)
 	}
 	if quoted && !json.Valid(item) {

@@ -209,7 +209,8 @@ func (p *Program) index(v any, keys ...any) (any, error) {
 func (p *Program) slice(v any, at ...any) (any, error) {
 	t, x := p.info(Unwrap(v))
 	for x.Kind() == reflect.Interface || x.Kind() == reflect.Pointer && !x.IsNil() {
-		if x = x.Elem(); t != nil {
+		x = x.Elem()
+		if t != nil {
 			t = p.types[t.Elem]
 		}
 	}
@@ -234,7 +235,8 @@ func (p *Program) slice(v any, at ...any) (any, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cannot index slice/array with type %s", p.nameOf(a))
 		}
-		if index[i] = int(n.Int()); index[i] < 0 || index[i] > bound {
+		index[i] = int(n.Int())
+		if index[i] < 0 || index[i] > bound {
 			return nil, fmt.Errorf("index out of range: %d", index[i])
 		}
 	}
@@ -465,7 +467,8 @@ func safeCall(fn reflect.Value, in []reflect.Value) (out []reflect.Value, err er
 			if l, ok := r.(Located); ok {
 				r = l.value
 			}
-			if err, _ = Unwrap(r).(error); err == nil {
+			err, _ = Unwrap(r).(error)
+			if err == nil {
 				err = fmt.Errorf("%v", current.arg(Unwrap(r)))
 			}
 		}

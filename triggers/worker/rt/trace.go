@@ -72,7 +72,8 @@ func (p *Program) callers(frames []int, at int) string {
 		inner = n
 		for i := at >> object.InlineBits; i > 0 && i <= len(p.file.Inlined); i = at >> object.InlineBits {
 			fmt.Fprintf(&b, "\t%s: in %s\n", p.place(at), p.file.Inlined[i-1].Name)
-			if at = p.file.Inlined[i-1].Call; at == 0 { // called from library code
+			at = p.file.Inlined[i-1].Call
+			if at == 0 { // called from library code
 				at = site(&f, 0)
 			}
 		}

@@ -58,7 +58,8 @@ func (p *Program) verbs(format string, a []any, wraps bool) (string, []any) {
 				i += end
 			case '*':
 				at := arg + 1
-				if arg++; arg <= len(a) && arg > 0 {
+				arg++
+				if arg <= len(a) && arg > 0 {
 					// fmt accepts any integer type
 					if t, x := p.info(a[arg-1]); t != nil && t.Name != "" && (x.CanInt() || x.CanUint()) {
 						b = append(b, x.Convert(basicTypes[x.Kind()]).Interface())

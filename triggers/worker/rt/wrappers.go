@@ -61,7 +61,8 @@ func (p *Program) hasAll(v any, i reflect.Type) bool {
 		fn, _ := p.methodOf(v, m.Name)
 		skip := 1
 		if !fn.IsValid() {
-			if fn, skip = reflect.ValueOf(v).MethodByName(m.Name), 0; !fn.IsValid() {
+			fn, skip = reflect.ValueOf(v).MethodByName(m.Name), 0
+			if !fn.IsValid() {
 				return false
 			}
 		}

@@ -377,7 +377,8 @@ func (c *yamlCoder) decode(t *typeInfo, x reflect.Value, from construct) (err er
 	if c.plain(t) {
 		return from(x.Addr().Interface())
 	}
-	if c.depth++; c.depth > maxYAMLDepth {
+	c.depth++
+	if c.depth > maxYAMLDepth {
 		return errors.New("the document is nested too deeply, or an anchor contains itself")
 	}
 	defer func() {

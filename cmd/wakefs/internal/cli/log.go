@@ -126,7 +126,8 @@ func showInvocation(ctx context.Context, out io.Writer, id uint64, asJSON bool) 
 		if err := json.Unmarshal(line, &e); err != nil {
 			return err
 		}
-		if found = true; e.Result == "done" && len(c.Changes) > 0 {
+		found = true
+		if e.Result == "done" && len(c.Changes) > 0 {
 			e.CallChanges, pending = &c, false
 		}
 		return printEntry(out, &e, asJSON, true)

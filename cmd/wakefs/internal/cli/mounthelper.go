@@ -197,7 +197,8 @@ func flagsAfter(has uintptr, options []string) uintptr {
 				on = o == r.set
 			}
 		}
-		if has &^= r.flag; on {
+		has &^= r.flag
+		if on {
 			has |= r.flag
 		}
 	}

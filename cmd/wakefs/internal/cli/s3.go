@@ -121,7 +121,8 @@ that key revokes them all.`,
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			var isURL bool
-			if q.Path, isURL = strings.CutPrefix(a[0], "s3://"); !isURL {
+			q.Path, isURL = strings.CutPrefix(a[0], "s3://")
+			if !isURL {
 				at, err := locate(cmd.Context(), a[0])
 				if err != nil {
 					return err

@@ -171,7 +171,8 @@ func printVerdict(out io.Writer, st *admin.Status) {
 func countDisks(st *admin.Status) (unusable, all int) {
 	for i := range st.Nodes {
 		n := &st.Nodes[i]
-		if all += n.Disks; n.Unresponsive {
+		all += n.Disks
+		if n.Unresponsive {
 			unusable += n.Disks
 		} else {
 			unusable += n.Failed

@@ -242,7 +242,8 @@ Waiting events still run: to hold them back, disable the function first.`,
 				return err
 			}
 			out, name := cmd.OutOrStdout(), readable(a[0])
-			if fmt.Fprintf(out, "%d canceled\n", n); n > 0 {
+			fmt.Fprintf(out, "%d canceled\n", n)
+			if n > 0 {
 				fmt.Fprintf(out, "Canceled events are dead letters: `wakefs trigger retry %s` runs them again, "+
 					"`wakefs trigger drop %s` discards them.\n", name, name)
 			}

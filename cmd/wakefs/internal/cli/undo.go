@@ -157,7 +157,8 @@ func (u *undoCommand) follow(ctx context.Context, out io.Writer) (last admin.Und
 				u.printOutcome(out, &r.Outcomes[i])
 			}
 		}
-		if last = r; !r.Done && isTerminal(os.Stderr) {
+		last = r
+		if !r.Done && isTerminal(os.Stderr) {
 			if bar == nil {
 				bar = newBar(int64(max(r.Total, 1)), "undo")
 			}
@@ -193,7 +194,8 @@ func (u *undoCommand) printOutcome(out io.Writer, o *admin.UndoOutcome) {
 			fmt.Fprintf(out, ", by %s", callText(c.By))
 		}
 		u.noteObstacle(o, &c)
-		if fmt.Fprintln(out); c.Kept != "" {
+		fmt.Fprintln(out)
+		if c.Kept != "" {
 			fmt.Fprintf(out, "%8sits former content is in %s\n", "", u.place.show(c.Kept))
 		}
 	}

@@ -60,7 +60,8 @@ with --token. Commands then find files below --mount.`,
 				}
 				return listWatches(cmd.Context(), cmd.OutOrStdout(), w.json)
 			}
-			if w.q.Globs = globs; len(globs) == 0 {
+			w.q.Globs = globs
+			if len(globs) == 0 {
 				w.q.Globs = []string{"/**"}
 			}
 			w.out, w.errs = cmd.OutOrStdout(), cmd.ErrOrStderr()
@@ -220,7 +221,8 @@ func (w *watcher) watch(ctx context.Context) error {
 			if w.command != "" {
 				w.heartbeat(ctx)
 			}
-			if delivered++; delivered == w.count || ctx.Err() != nil {
+			delivered++
+			if delivered == w.count || ctx.Err() != nil {
 				return nil
 			}
 		}

@@ -62,7 +62,8 @@ func (j *Janitor) eachRun(
 		if err != nil {
 			return err
 		}
-		if hole += step; len(extents) > 0 {
+		hole += step
+		if len(extents) > 0 {
 			hole = 0
 		}
 		for len(extents) > 0 {
@@ -74,7 +75,8 @@ func (j *Janitor) eachRun(
 			}
 			extents = rest
 		}
-		if off += step; off >= attr.Size {
+		off += step
+		if off >= attr.Size {
 			return nil
 		}
 	}

@@ -184,7 +184,8 @@ func TestRestripeKeepsFilesPacked(t *testing.T) {
 		for i := range 300 {
 			a, err := s.Client.Resolve(t.Context(), s.put(2000), true)
 			s.Must(err)
-			if inos = append(inos, a.Ino); i%100 == 0 {
+			inos = append(inos, a.Ino)
+			if i%100 == 0 {
 				s.put(1 << 20)
 			}
 		}
@@ -197,7 +198,8 @@ func TestRestripeKeepsFilesPacked(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		list, err := s.Meta.Stripes(t.Context(), fs.AllStripes, 0, 1000)
-		if s.Must(err); slices.ContainsFunc(list, func(st fs.Stripe) bool { return st.Live == 0 }) {
+		s.Must(err)
+		if slices.ContainsFunc(list, func(st fs.Stripe) bool { return st.Live == 0 }) {
 			t.Errorf("dead stripes wait for the lost disk: %+v", list)
 		}
 	})
@@ -253,7 +255,8 @@ func TestRestripeMovesBusyFile(t *testing.T) {
 		s.remove(leader)
 		s.files[name] = <-changed
 		changed <- want
-		if s.rest(); writes == 0 {
+		s.rest()
+		if writes == 0 {
 			t.Error("the file never changed")
 		}
 	})
@@ -273,7 +276,8 @@ func TestParityGrowsDespiteLostStripe(t *testing.T) {
 		s.join(1)
 		time.Sleep(time.Minute)
 		m, err := s.Meta.ClusterMap(t.Context())
-		if s.Must(err); m.PGs[0].Scheme.M != 1 || len(m.PGs[0].Next) > 0 {
+		s.Must(err)
+		if m.PGs[0].Scheme.M != 1 || len(m.PGs[0].Next) > 0 {
 			t.Errorf("the group is %+v", m.PGs[0])
 		}
 	})

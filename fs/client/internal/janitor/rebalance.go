@@ -237,7 +237,8 @@ func (j *Janitor) takeOver(ctx context.Context, m *migration) (done bool, err er
 	pg, old := m.pg, fs.ServerID(0)
 	pg.Epoch++
 	pg.Past = append(slices.Clone(pg.Past), make([]fs.ServerID, len(pg.Next)-len(pg.Past))...)
-	if pg.Members = slices.Clone(pg.Members); m.index < len(pg.Members) {
+	pg.Members = slices.Clone(pg.Members)
+	if m.index < len(pg.Members) {
 		old, pg.Members[m.index] = pg.Members[m.index], pg.Next[m.index]
 	} else {
 		pg.Members = append(pg.Members, pg.Next[m.index])

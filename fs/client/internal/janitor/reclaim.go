@@ -23,7 +23,8 @@ func (j *Janitor) Reclaim(ctx context.Context) error {
 		case a.Size > smallFile:
 			err = j.Compact(ctx, ino)
 		default:
-			if small = append(small, ino); len(small) >= 4*packFiles {
+			small = append(small, ino)
+			if len(small) >= 4*packFiles {
 				small, err = j.Pack(ctx, small, minPack)
 			}
 		}

@@ -79,7 +79,8 @@ func (j *Janitor) repair(ctx context.Context, st fs.Stripe) error {
 // repairMissing repairs the stripes that are recorded as degraded, starting with those that cannot
 // survive another loss. Each stripe is repaired by one node; see responsibleFor.
 func (j *Janitor) repairMissing(ctx context.Context) error {
-	if j.retryLost = time.Since(j.lostTried) > retryLostEvery; j.retryLost {
+	j.retryLost = time.Since(j.lostTried) > retryLostEvery
+	if j.retryLost {
 		j.lostTried = time.Now()
 	}
 	for margin, more := 0, true; more; margin++ {

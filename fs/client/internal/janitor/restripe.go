@@ -99,7 +99,8 @@ func (j *Janitor) anyLive(ctx context.Context, groups map[fs.PGID]bool) (bool, e
 			return false, err
 		}
 		for _, st := range stripes {
-			if after = st.ID; st.Live > 0 && groups[st.PG] {
+			after = st.ID
+			if st.Live > 0 && groups[st.PG] {
 				return true, nil
 			}
 		}

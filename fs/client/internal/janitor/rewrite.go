@@ -173,7 +173,8 @@ func (j *Janitor) relocate(ctx context.Context, files []*relocation, st fs.Strip
 			if err != nil && fs.KindOf(err) != fs.KindNotFound {
 				return moved, err
 			}
-			if r.narrow(a.DataVersion, now); len(r.from) == 0 {
+			r.narrow(a.DataVersion, now)
+			if len(r.from) == 0 {
 				break
 			}
 			if done, err = propose(r); err != nil {

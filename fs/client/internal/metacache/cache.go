@@ -154,7 +154,8 @@ func (c *Cache) insertLocked(req request, n dentry, a *fs.Attr, err error) (all 
 	if a.Ino.IsPast() || n.dir.IsPast() { // the leader sends no invalidations for the past
 		return false
 	}
-	if c.inserted++; c.inserted > fs.MaxLeased {
+	c.inserted++
+	if c.inserted > fs.MaxLeased {
 		c.resubscribe()
 		return false
 	}

@@ -63,7 +63,8 @@ func (c *Cache) attrsCachedLocked(l *cachedListing, now monotime) bool {
 		if a, ok := c.attrs[l.names[i].ino]; ok && now < a.sent+maxAge {
 			continue
 		}
-		if atMost--; atMost < 0 {
+		atMost--
+		if atMost < 0 {
 			return false
 		}
 	}
@@ -83,7 +84,8 @@ func (c *Cache) fetchPage(
 		if err != nil {
 			return nil, 0, err
 		}
-		if list = append(list, page...); len(page) < most || len(list) == limit {
+		list = append(list, page...)
+		if len(page) < most || len(list) == limit {
 			return list, len(list), nil
 		}
 		after = page[len(page)-1].Name

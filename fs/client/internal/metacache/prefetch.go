@@ -69,7 +69,8 @@ func (c *Cache) prefetchDirLocked(dir fs.Ino, name string) {
 		return
 	}
 	p := c.patternLocked(dir)
-	if p.misses++; p.misses < p.threshold || p.listing {
+	p.misses++
+	if p.misses < p.threshold || p.listing {
 		return
 	}
 	first := p.threshold == 2

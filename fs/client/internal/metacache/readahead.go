@@ -20,7 +20,8 @@ type content struct {
 func (c *Cache) Content(ctx context.Context, ino fs.Ino) (a fs.Attr, extents []fs.Extent, ok bool) {
 	c.mu.Lock()
 	cached := c.attrs[ino]
-	if a = cached.attr; a.Size == 0 || a.Size > maxContentSize || !c.validLocked(cached.sent, c.now()) {
+	a = cached.attr
+	if a.Size == 0 || a.Size > maxContentSize || !c.validLocked(cached.sent, c.now()) {
 		c.mu.Unlock()
 		return a, nil, false
 	}
@@ -44,7 +45,8 @@ func (c *Cache) Content(ctx context.Context, ino fs.Ino) (a fs.Attr, extents []f
 }
 
 func (c *Cache) insertContentLocked(ino fs.Ino, size int64, data *content) {
-	if c.contentBytes += size; c.contentBytes > contentBudget {
+	c.contentBytes += size
+	if c.contentBytes > contentBudget {
 		c.oldContents, c.contents, c.contentBytes = c.contents, make(map[fs.Ino]*content), size
 	}
 	c.contents[ino] = data
@@ -86,7 +88,8 @@ func (c *Cache) readAheadLocked(file *cachedAttr) {
 	}
 	p := c.patternLocked(file.dir)
 	before := p.last
-	if p.last = ino; before == ino {
+	p.last = ino
+	if before == ino {
 		return
 	}
 	if at, ok := follows(p.order, p.at, ino); ok {

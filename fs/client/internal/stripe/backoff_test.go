@@ -21,7 +21,8 @@ func TestBackoffSchedule(t *testing.T) {
 		period(seconds * time.Second)
 	}
 	b.fail(now)
-	if b.reset(); b.active(now) {
+	b.reset()
+	if b.active(now) {
 		t.Fatal("the backoff is still active after a success")
 	}
 	period(time.Second)

@@ -81,7 +81,8 @@ func (s *Store) put(
 			_ = s.Delete(context.WithoutCancel(ctx), fs.Stripe{ID: id, PG: pg.ID})
 		}
 	}
-	if w.busy = waiting > 0; w.busy {
+	w.busy = waiting > 0
+	if w.busy {
 		done := func() {}
 		if !good {
 			done = s.abandon(fs.ShardAddr{PG: pg.ID, Stripe: id})

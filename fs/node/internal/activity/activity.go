@@ -50,7 +50,8 @@ func (r *Record) Add(e *triggers.Entry) {
 	}
 	f := r.functions[e.Trigger]
 	if f == nil || f.owner != *e.Owner { // a new owner must not learn the former one's paths
-		if f = (&function{owner: *e.Owner}); r.functions == nil {
+		f = (&function{owner: *e.Owner})
+		if r.functions == nil {
 			r.functions = make(map[string]*function)
 		}
 		r.functions[e.Trigger] = f
@@ -61,7 +62,8 @@ func (r *Record) Add(e *triggers.Entry) {
 	if m.number != n {
 		*m = minute{number: n}
 	}
-	if m.calls++; e.Result == "failed" || e.Result == "dead" {
+	m.calls++
+	if e.Result == "failed" || e.Result == "dead" {
 		m.failed++
 	}
 	if e.Result == "done" {

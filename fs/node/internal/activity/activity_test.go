@@ -28,7 +28,8 @@ func TestOutputs(t *testing.T) {
 			r.Add(call(0, 0, "done", strings.Fields(files)...))
 		}
 		a := admin.Activity{Name: "f"}
-		if r.Fill(&a, noon); fmt.Sprint(a.Outputs) != want {
+		r.Fill(&a, noon)
+		if fmt.Sprint(a.Outputs) != want {
 			t.Errorf("%s: %v, want %s", calls, a.Outputs, want)
 		}
 	}
@@ -53,7 +54,8 @@ func TestHourAndOwners(t *testing.T) {
 	}
 	r.Add(call(8, 0, "done"))
 	a = admin.Activity{Name: "f", Owner: 8}
-	if r.Fill(&a, noon); a.Calls != 1 || len(a.Outputs) > 0 {
+	r.Fill(&a, noon)
+	if a.Calls != 1 || len(a.Outputs) > 0 {
 		t.Errorf("the new owner sees %+v", a)
 	}
 }

@@ -143,7 +143,8 @@ func (h *fsckHandlers) fsckInodes(ctx context.Context, w io.Writer, r *fsckRepor
 		if err := writeLine(w, &r.CheckReport); err != nil {
 			return err
 		}
-		if from = found.Next; from == (fs.Spot{}) {
+		from = found.Next
+		if from == (fs.Spot{}) {
 			return nil
 		}
 	}
@@ -177,10 +178,12 @@ func (h *fsckHandlers) fsckFile(ctx context.Context, ino fs.Ino, r *fsckReport) 
 				r.problem("inode %d (%s): bytes %d to %d have no stripe", ino, path, e.Off, e.End())
 			}
 		}
-		if hole += window; len(extents) > 0 {
+		hole += window
+		if len(extents) > 0 {
 			hole = 0
 		}
-		if off += window; off >= attr.Size {
+		off += window
+		if off >= attr.Size {
 			return nil
 		}
 	}

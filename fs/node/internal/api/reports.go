@@ -132,7 +132,8 @@ func addReports(rows []admin.Node, reports map[string]*report) []diagnosis.Node 
 		r, asked := reports[row.ID]
 		if r == nil {
 			// One that was not asked has no address, or has only just joined.
-			if row.Unresponsive = asked || row.State == admin.NodeAway; row.Unresponsive && row.Disks == 0 {
+			row.Unresponsive = asked || row.State == admin.NodeAway
+			if row.Unresponsive && row.Disks == 0 {
 				row.State = admin.NodeAway
 			}
 			r = &report{}

@@ -212,7 +212,8 @@ func (h *statusHandlers) withoutLeader(st *admin.Status, reports map[string]*rep
 	}
 	for i := range st.Nodes {
 		row := &st.Nodes[i]
-		if row.Score = 0; row.Metadata == admin.MetaLeads {
+		row.Score = 0
+		if row.Metadata == admin.MetaLeads {
 			row.Metadata = admin.MetaVotes
 		}
 		if reports[row.ID] == nil {

@@ -59,7 +59,8 @@ func listUnrestorable(dir string, servers []fs.ServerInfo, givenUp []string, slo
 	}
 	files := 0
 	err = meta.RestoredFilesOn(dir, gone, func(path string) {
-		if files++; files == 1 {
+		files++
+		if files == 1 {
 			fmt.Fprintln(out, "these files cannot be fully restored, because some of their data is no longer on the disks:")
 		}
 		if files <= maxListed {

@@ -56,7 +56,8 @@ func Of(a *fs.Attr) Digest {
 
 // AppendETag appends the ETag without its quotes.
 func (d *Digest) AppendETag(b []byte) []byte {
-	if b = hex.AppendEncode(b, d.MD5[:]); d.Parts > 0 {
+	b = hex.AppendEncode(b, d.MD5[:])
+	if d.Parts > 0 {
 		b = strconv.AppendInt(append(b, '-'), int64(d.Parts), 10)
 	}
 	return b

@@ -67,7 +67,8 @@ func NewVerifier(h http.Header, need Algorithm) (*Verifier, error) {
 		if err != nil {
 			return nil, err
 		}
-		if v.algorithm = cmp.Or(v.algorithm, a); a != None && a != v.algorithm {
+		v.algorithm = cmp.Or(v.algorithm, a)
+		if a != None && a != v.algorithm {
 			return nil, fault.InvalidRequest.New("the request names the checksum %v where %v is expected", a, v.algorithm)
 		}
 	}
@@ -88,7 +89,8 @@ func (v *Verifier) Write(p []byte) (int, error) {
 // Finish returns the digest of all that was written, or BadDigest.
 func (v *Verifier) Finish(trailer http.Header) (Digest, error) {
 	d := Digest{Algorithm: v.algorithm}
-	if v.md5.Sum(d.MD5[:0]); v.wantMD5 != nil && !bytes.Equal(v.wantMD5, d.MD5[:]) {
+	v.md5.Sum(d.MD5[:0])
+	if v.wantMD5 != nil && !bytes.Equal(v.wantMD5, d.MD5[:]) {
 		return d, fault.BadDigest.New("the body does not have the MD5 in Content-MD5")
 	}
 	if v.sum != nil {

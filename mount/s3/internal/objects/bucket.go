@@ -100,7 +100,8 @@ func (s *Store) DeleteBucket(ctx context.Context, cred fs.Cred, name string) err
 		if err != nil {
 			return nil, err
 		}
-		if ino = p.last().Attr.Ino; !p.last().Empty {
+		ino = p.last().Attr.Ino
+		if !p.last().Empty {
 			return nil, fault.BucketNotEmpty.New("the bucket has objects, or files that are not listed, such as symbolic links")
 		}
 		return &fs.Tx{
@@ -127,7 +128,8 @@ func (s *Store) SetBucketXattr(ctx context.Context, cred fs.Cred, bucket, name, 
 		if value != "" {
 			want[name] = value
 		}
-		if replaceXattrs(tx, a.Ino, xattrsOf(p.Xattrs), want); len(tx.Ops) == 0 {
+		replaceXattrs(tx, a.Ino, xattrsOf(p.Xattrs), want)
+		if len(tx.Ops) == 0 {
 			return nil, nil
 		}
 		return tx, nil

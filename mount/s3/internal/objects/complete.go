@@ -179,7 +179,8 @@ func (c *Completion) describe(u *Upload, chosen []*Part, x Xattrs) (d checksum.D
 		return d, fault.BadDigest.New("the object's checksum is the %s %v %s, which is not what the request says",
 			d.Type(), a, d.Checksum())
 	}
-	if x[partSizesXattr] = string(sizes); a != checksum.None && len(sums) <= fs.MaxXattr {
+	x[partSizesXattr] = string(sizes)
+	if a != checksum.None && len(sums) <= fs.MaxXattr {
 		x[partSumsXattr] = string(sums)
 	}
 	return d, nil

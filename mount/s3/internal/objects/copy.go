@@ -50,7 +50,8 @@ func (s *Store) join(ctx context.Context, cred fs.Cred, dir fs.Ino, pieces []pie
 			pre = fs.Pre{Kind: fs.PreEntry, Ino: p.dir, Name: p.name, Child: p.attr.Ino}
 		}
 		stepwise := p.ragged || p.len > joinBytes
-		if size += p.len; stepwise || len(tx.Ops) >= joinPieces || bytes+p.len > joinBytes {
+		size += p.len
+		if stepwise || len(tx.Ops) >= joinPieces || bytes+p.len > joinBytes {
 			flush()
 		}
 		if err == nil && stepwise {
@@ -59,7 +60,8 @@ func (s *Store) join(ctx context.Context, cred fs.Cred, dir fs.Ino, pieces []pie
 			tx.Pre, tx.Ops, bytes = append(tx.Pre, pre), append(tx.Ops, &op), bytes+p.len
 		}
 	}
-	if flush(); fs.KindOf(err) == fs.KindConflict {
+	flush()
+	if fs.KindOf(err) == fs.KindConflict {
 		err = ErrChanged
 	}
 	return ino, release, err
@@ -126,7 +128,8 @@ func (s *Store) Copy(ctx context.Context, w *Write, src *Object, a checksum.Algo
 	digest, x := src.Attr.Digest, Xattrs{}
 	if a != checksum.None && (a != src.Algorithm || src.Composite) || src.Size == 0 {
 		d, err := s.digestOf(ctx, src, 0, src.Size, a)
-		if digest = d.Encode(); err != nil {
+		digest = d.Encode()
+		if err != nil {
 			return Object{}, err
 		}
 	} else if x, err = s.partXattrs(ctx, src); err != nil {

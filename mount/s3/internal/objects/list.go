@@ -56,7 +56,8 @@ func (s *Store) List(ctx context.Context, cred fs.Cred, bucket string, q Query) 
 	req := fs.KeysRequest{Cred: cred, Dir: dir.Attr.Ino, Prefix: q.Prefix[len(base):], After: after,
 		Shallow: q.Delimiter == "/"}
 	for {
-		if req.Limit = q.Max - l.count() + 1; q.Delimiter != "" && !req.Shallow {
+		req.Limit = q.Max - l.count() + 1
+		if q.Delimiter != "" && !req.Shallow {
 			req.Limit = min(req.Limit, rollUpBatch)
 		}
 		keys, err := s.reader.Keys(ctx, &req)
@@ -71,7 +72,8 @@ func (s *Store) List(ctx context.Context, cred fs.Cred, bucket string, q Query) 
 		for i := 0; i < len(keys.List) && !l.Truncated; i++ {
 			l.add(base+keys.List[i].Name, &keys.List[i].Attr)
 		}
-		if req.After = keys.Next; l.Truncated || keys.Next == "" {
+		req.After = keys.Next
+		if l.Truncated || keys.Next == "" {
 			return l.Listing, nil
 		}
 		if l.rolled != "" && strings.HasPrefix(base+keys.Next, l.rolled) {
@@ -100,7 +102,8 @@ func (l *lister) add(key string, a *fs.Attr) {
 	}
 	if i >= 0 {
 		key = key[:len(l.Prefix)+i+len(l.Delimiter)]
-		if l.rolled = key; key <= l.After || key == l.Last {
+		l.rolled = key
+		if key <= l.After || key == l.Last {
 			return
 		}
 	}

@@ -73,7 +73,8 @@ func locate(ctx context.Context, from fs.ObjectReader, ref *Ref, xattrs []string
 		return nil, errNoBucket(ref.Bucket)
 	}
 	if ref.Key != "" {
-		if p.badKey = CheckKey(ref.Key); p.badKey == nil {
+		p.badKey = CheckKey(ref.Key)
+		if p.badKey == nil {
 			p.names = slices.AppendSeq(p.names, strings.SplitSeq(strings.TrimSuffix(ref.Key, "/"), "/"))
 		}
 	}

@@ -100,7 +100,8 @@ func (s *Store) hold(ino fs.Ino) (release func()) {
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.held[ino]--; s.held[ino] == 0 {
+		s.held[ino]--
+		if s.held[ino] == 0 {
 			delete(s.held, ino)
 		}
 	}

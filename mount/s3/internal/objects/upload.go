@@ -80,7 +80,8 @@ func (s *Store) sharedFolder(ctx context.Context, name string) (dir fs.Attr, err
 		if err != nil {
 			return nil, err
 		}
-		if dir = w.Steps[len(w.Steps)-1].Attr; len(w.Steps) == 3 {
+		dir = w.Steps[len(w.Steps)-1].Attr
+		if len(w.Steps) == 3 {
 			return nil, nil
 		}
 		tx, top := &fs.Tx{Cred: fs.Cred{UID: w.Steps[0].Attr.UID, GID: w.Steps[0].Attr.GID}}, dir.Ino
@@ -161,7 +162,8 @@ func (s *Store) findUpload(ctx context.Context, ref *Ref, id string, ended bool)
 	if json.Unmarshal([]byte(u.xattrs[uploadXattr]), &u.Settings) != nil || u.Key != ref.Key || u.Bucket != b.Attr.Ino {
 		return nil, errNoUpload()
 	}
-	if delete(u.xattrs, uploadXattr); !u.belongsTo(&ref.Cred) {
+	delete(u.xattrs, uploadXattr)
+	if !u.belongsTo(&ref.Cred) {
 		return nil, fault.AccessDenied.New("the upload belongs to another user")
 	}
 	return u, nil

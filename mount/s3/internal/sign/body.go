@@ -52,7 +52,8 @@ func NewBody(raw io.Reader, length int64, h http.Header, c *Claim) (*Body, error
 		}
 		return b, nil
 	}
-	if b.r, b.Size = b.chunks, -1; decoded != "" {
+	b.r, b.Size = b.chunks, -1
+	if decoded != "" {
 		n, err := strconv.ParseUint(decoded, 10, 63)
 		if err != nil {
 			return nil, fault.InvalidArgument.New("x-amz-decoded-content-length is not a length")
@@ -67,7 +68,8 @@ func (b *Body) Read(p []byte) (int, error) {
 		return 0, b.err
 	}
 	n, err := b.r.Read(p)
-	if b.read += int64(n); b.hash != nil {
+	b.read += int64(n)
+	if b.hash != nil {
 		b.hash.Write(p[:n])
 	}
 	switch {

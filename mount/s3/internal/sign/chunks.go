@@ -57,7 +57,8 @@ func (c *chunkReader) Read(p []byte) (int, error) {
 		}
 	}
 	n, err := c.r.Read(p[:min(int64(len(p)), c.left)])
-	if c.left -= int64(n); c.hash != nil {
+	c.left -= int64(n)
+	if c.hash != nil {
 		c.hash.Write(p[:n])
 	}
 	return n, unexpected(err)
@@ -99,7 +100,8 @@ func (c *chunkReader) next() error {
 	if err != nil {
 		return errFraming("a chunk has no size")
 	}
-	if c.left, c.claimed, c.begun = int64(n), signature, true; n > 0 {
+	c.left, c.claimed, c.begun = int64(n), signature, true
+	if n > 0 {
 		return nil
 	}
 	if err := c.verifyChunk(); err != nil {
@@ -118,7 +120,8 @@ func (c *chunkReader) verifyChunk() error {
 
 func (c *chunkReader) verify(kind, hashes, signature string) error {
 	text := algorithm + kind + "\n" + c.claim.time + "\n" + c.claim.scope + "\n" + c.last + "\n" + hashes
-	if c.last = signature; !equal(signature, c.claim.sign(text)) {
+	c.last = signature
+	if !equal(signature, c.claim.sign(text)) {
 		return fault.SignatureDoesNotMatch.New("the signature of a chunk or of the trailer is wrong")
 	}
 	return nil
@@ -135,7 +138,8 @@ func (c *chunkReader) readTrailer() error {
 			return err
 		}
 		name, value, ok := strings.Cut(line, ":")
-		switch name, value = strings.ToLower(name), strings.TrimSpace(value); {
+		name, value = strings.ToLower(name), strings.TrimSpace(value)
+		switch {
 		case line != "" && !ok:
 			return errFraming("the trailer has a line that is not a header")
 		case name == "x-amz-trailer-signature":

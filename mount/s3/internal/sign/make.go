@@ -17,7 +17,8 @@ const region = "us-east-1"
 func Sign(r *http.Request, keyID, secret string, at time.Time) error {
 	c := &Claim{time: at.UTC().Format(timeFormat)}
 	c.scope = c.time[:8] + "/" + region + "/s3/aws4_request"
-	if r.Header.Set("X-Amz-Date", c.time); r.Header.Get(hashHeader) == "" {
+	r.Header.Set("X-Amz-Date", c.time)
+	if r.Header.Get(hashHeader) == "" {
 		r.Header.Set(hashHeader, unsigned)
 	}
 	signed := []string{"host"}

@@ -58,7 +58,8 @@ func CheckPolicy(f Form, now time.Time) (SizeRange, error) {
 	covered := map[string]bool{"policy": true, "signature": true, "awsaccesskeyid": true, "x-amz-signature": true}
 	for _, c := range conditions {
 		value, given := f[c.field]
-		if covered[c.field] = true; !c.allows(value) || !given && c.value != "" {
+		covered[c.field] = true
+		if !c.allows(value) || !given && c.value != "" {
 			return sizes, fault.AccessDenied.New("the field %s does not meet the form's policy", c.field)
 		}
 	}

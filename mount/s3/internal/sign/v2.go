@@ -42,7 +42,8 @@ func parseQueryV2(r *http.Request, query url.Values, resource string, now time.T
 	headers := map[string]string{}
 	for _, from := range []map[string][]string{query, r.Header} {
 		for name, values := range from {
-			if name = strings.ToLower(name); !strings.HasPrefix(name, "x-amz-") {
+			name = strings.ToLower(name)
+			if !strings.HasPrefix(name, "x-amz-") {
 				continue
 			}
 			value := strings.Join(values, ",")
@@ -59,7 +60,8 @@ func parseQueryV2(r *http.Request, query url.Values, resource string, now time.T
 	separator := "?"
 	for _, name := range signedInV2 {
 		for _, value := range query[name] {
-			if resource, separator = resource+separator+name, "&"; value != "" {
+			resource, separator = resource+separator+name, "&"
+			if value != "" {
 				resource += "=" + value
 			}
 		}

@@ -37,7 +37,8 @@ func Go(src string) []Line {
 			add(class, min(at+len(lit), len(src)))
 		}
 	}
-	if add("", len(src)); lines[len(lines)-1] == nil {
+	add("", len(src))
+	if lines[len(lines)-1] == nil {
 		return lines[:len(lines)-1]
 	}
 	return lines

@@ -35,7 +35,8 @@ func TestLinkWorksOnceWithinTenMinutes(t *testing.T) {
 		if _, isSession := s.Find(first); isSession || !s.UseLink(first) || s.UseLink(first) || s.UseLink("") {
 			t.Error("a link must log in exactly once")
 		}
-		if time.Sleep(2 * time.Second); s.UseLink(second) {
+		time.Sleep(2 * time.Second)
+		if s.UseLink(second) {
 			t.Error("an expired link logs in")
 		}
 	})

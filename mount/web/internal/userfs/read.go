@@ -53,7 +53,8 @@ func (u *FS) List(ctx context.Context, p, after string, limit int) (list []fs.Di
 			var page []fs.Dirent
 			page, err = o.spec.ReadDir(o.ctx, dir.Ino, after, limit+1)
 			for i := range page {
-				if after = page[i].Name; o.covers(path.Join(p, after), page[i].Attr.IsDir()) {
+				after = page[i].Name
+				if o.covers(path.Join(p, after), page[i].Attr.IsDir()) {
 					list = append(list, page[i])
 				}
 			}

@@ -78,7 +78,8 @@ func (s *Sheet) Next() (cells []string, number int, err error) {
 			return nil, 0, err
 		}
 		text, problem := s.value(&e, text, formula)
-		if size += len(text); size > maxRow || column > maxColumns {
+		size += len(text)
+		if size > maxRow || column > maxColumns {
 			return nil, 0, fmt.Errorf("row %d has more than %d MiB or %d columns", s.number, maxRow>>20, maxColumns)
 		}
 		if problem != "" && bad == nil {
@@ -95,7 +96,8 @@ func (s *Sheet) Next() (cells []string, number int, err error) {
 func columnOf(reference string, next int) int {
 	column := 0
 	for _, c := range []byte(reference) {
-		if c &^= 'a' - 'A'; c < 'A' || c > 'Z' || column > maxColumns {
+		c &^= 'a' - 'A'
+		if c < 'A' || c > 'Z' || column > maxColumns {
 			break
 		}
 		column = column*26 + int(c-'A') + 1
@@ -173,7 +175,8 @@ func (b *Book) readShared() (table sharedStrings, err error) {
 		if err != nil {
 			return table, err
 		}
-		if size += len(text) + 4; size > maxShared {
+		size += len(text) + 4
+		if size > maxShared {
 			return table, fmt.Errorf("the workbook has more than %d MiB of distinct texts; save the sheet as CSV", maxShared>>20)
 		}
 		if table.count%blockStrings == 0 {

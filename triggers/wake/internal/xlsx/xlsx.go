@@ -171,7 +171,8 @@ func (p *part) Read(b []byte) (int, error) { return p.in.Read(b) }
 
 // ReadByte implements io.ByteReader.
 func (p *part) ReadByte() (byte, error) {
-	if p.size++; p.size > maxText {
+	p.size++
+	if p.size > maxText {
 		return 0, errLongText
 	}
 	return p.in.ReadByte()
@@ -244,7 +245,8 @@ func (w *window) ReadAt(p []byte, off int64) (int, error) {
 		size := max(windowSize, len(p))
 		w.data = slices.Grow(w.data[:0], size)[:size]
 		n, err := w.r.ReadAt(w.data, off)
-		if w.at, w.data = off, w.data[:n]; n < len(p) {
+		w.at, w.data = off, w.data[:n]
+		if n < len(p) {
 			return copy(p, w.data), err
 		}
 	}
