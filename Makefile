@@ -41,7 +41,7 @@ BOTH := ./chunks/ec ./chunks/segment ./fs/disk ./fs/wire ./triggers/conformance 
   ./triggers/worker ./fs/client/internal/janitor
 # Tests that are too long for `make test`, or need an idle machine, are in files with a build tag.
 # The last -tags wins, so these repeat the one above.
-ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots
+ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model
 files-with = $(shell grep -rlx --include='*_test.go' '//go:build $(1)' .)
 # $(call tagged,TAG): the arguments of `go test` for the tests with that tag, and for no others.
 tagged = -tags=pebblegozstd,$(1) -count=1 \
@@ -78,8 +78,8 @@ SAMPLE_PROGRAMS := ffmpeg tesseract-ocr tesseract-ocr-eng libreoffice-writer-nog
   poppler-utils libheif-examples clamav python3
 
 .PHONY: programs
-programs: ## install the programs that the tests of the samples, the README and the console run
-	@./.ci/deps $(SAMPLE_PROGRAMS) curl chromium
+programs: ## install the programs that the tests of the samples, the README, the console and the model run
+	@./.ci/deps $(SAMPLE_PROGRAMS) curl chromium acl attr
 
 .PHONY: run
 run: build ## run a node with the sample functions; it mounts ./mnt, serves the console and S3, and takes more FLAGS
@@ -161,6 +161,11 @@ soak-cluster: deps build ## five nodes, of which up to two are killed or frozen,
 .PHONY: schedules
 schedules: ## the simulation of test-sim with 2,000 seeds (WAKEFS_SCHEDULES), from WAKEFS_SEED on
 	WAKEFS_SCHEDULES=$${WAKEFS_SCHEDULES:-2000} $(GO) test -timeout 12h $(SIM)
+
+.PHONY: model
+model: deps build ## the model of the whole product, on one node and on three: 1,000 seeds each (WAKEFS_SEEDS), from WAKEFS_SEED on
+	@./.ci/deps acl attr
+	$(PLAIN_NODES) $(GO) test -v -timeout 12h $(call tagged,model)
 
 .PHONY: upgrade
 upgrade: deps build ## upgrade three nodes under load from releases 10a41b0 and c5384dd, built from the git history
