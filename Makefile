@@ -6,6 +6,7 @@ STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOTESTSUM := $(GO) run gotest.tools/gotestsum@v1.13.0
 RUN_DIR ?= .wakefs
 MNT ?= mnt
+SAMPLES ?= thumbnail csv2json checksum wordindex
 # $(call loopback,PORT): that port on loopback, or any free one if something listens there.
 loopback = 127.0.0.1:$(if $(shell grep -s ":$$(printf %04X $(1)) 0*:0000 0A" /proc/net/tcp /proc/net/tcp6),0,$(1))
 S3 ?= $(call loopback,9000)
@@ -84,7 +85,7 @@ programs: ## install the programs that the tests of the samples, the README, the
 .PHONY: run
 run: build ## run a node with the sample functions; it mounts ./mnt, serves the console and S3, and takes more FLAGS
 	@./.ci/deps
-	./bin/wakefs up --data $(RUN_DIR) --mount $(MNT) --samples --web $(WEB) --s3 $(S3) $(FLAGS)
+	./bin/wakefs up --data $(RUN_DIR) --mount $(MNT) $(addprefix --sample ,$(SAMPLES)) --web $(WEB) --s3 $(S3) $(FLAGS)
 
 .PHONY: test
 test: deps ## all that must pass: lint, test-race, test-plain, test-sim and test-e2e

@@ -169,7 +169,7 @@ func (n *node) drainOnce(ctx context.Context, script string, files int) (took fl
 		return err
 	})
 	if err == nil && (after.Done != uint64(files) || after.Failed > 0) {
-		err = fmt.Errorf("of %d invocations %d are done, and %d attempts failed; see `wakefs trigger logs drain`",
+		err = fmt.Errorf("of %d invocations %d are done, and %d attempts failed; see `wakefs function logs drain`",
 			files, after.Done, after.Failed)
 	}
 	return took, err

@@ -143,7 +143,7 @@ func awaitDeployed(ctx context.Context, mount string) error {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("the saved script did not come to life within %v; see `wakefs trigger show latency`",
+			return fmt.Errorf("the saved script did not come to life within %v; see `wakefs function show latency`",
 				deployTimeout)
 		}
 	}
@@ -186,7 +186,7 @@ func invocations(ctx context.Context, n *node, files int) (float64, error) {
 	})
 	took := time.Since(start).Seconds()
 	if good := after.Done - before.Done; err == nil && good < uint64(files) {
-		err = fmt.Errorf("%d of %d invocations failed; see `wakefs trigger dead`", uint64(files)-good, files)
+		err = fmt.Errorf("%d of %d invocations failed; see `wakefs function dead`", uint64(files)-good, files)
 	}
 	return rate(files, took), err
 }

@@ -30,7 +30,7 @@ func MayRollBack(t *fs.Trigger, v *fs.TriggerVersion) error {
 	}
 	return fs.Errorf("rollback", fs.KindPermission, t.Name,
 		"version %.10s was saved by user %d, and would now run as user %d; "+
-			"read it with `wakefs trigger diff %s %.10s`, and save it as the script if you trust it",
+			"read it with `wakefs function diff %s %.10s`, and save it as the script if you trust it",
 		v.Version, v.Owner, t.Owner.UID, t.Name, v.Version)
 }
 

@@ -42,6 +42,7 @@ type Config struct {
 	Replace   bool   // an empty folder replaces the disk that was there
 	// disks to erase if they belong to another file system, or to give up if missing
 	Wipe      []string
+	Sample    []string // names of samples to install, besides those of Samples
 	Verbose   bool
 	Owner     []string // rate limits for each owner's functions, as in //wake:limit
 	Buffers   uint64   // limit of the write buffers in bytes
@@ -88,6 +89,9 @@ func (c *Config) Validate() error {
 		return badConfig("--zone %q: need up to 63 letters, digits, dots, dashes or underscores", c.Zone)
 	case c.Workers < 0:
 		return badConfig("--workers %d: need 1 or more, or 0 to derive it from the number of CPUs", c.Workers)
+	}
+	if err := c.checkSamples(); err != nil {
+		return err
 	}
 	if _, err := c.ownerLimits(); err != nil {
 		return err

@@ -68,7 +68,7 @@ func (c *Config) Check() error {
 // checkToken checks that the token is present and well formed.
 func (c *Config) checkToken() error {
 	if c.Token == "" {
-		return badConfig("--join needs --token: run `wakefs token --role node` on a running node and pass its output")
+		return badConfig("--join needs --token: run `wakefs token add --role node` on a running node and pass its output")
 	}
 	if err := trust.CheckToken(c.Token); err != nil {
 		return &ConfigError{fmt.Errorf("--token: %w", err)}

@@ -73,7 +73,7 @@ func (a *archivist) advance(l *process) {
 	}
 }
 
-// undoSpoil runs `wakefs trigger undo` for the live version of spoil.
+// undoSpoil runs `wakefs function undo` for the live version of spoil.
 func undoSpoil(p *process) error {
 	f, err := command[admin.FunctionDetail](p, "trigger.show", admin.FunctionRequest{Trigger: "spoil"})
 	if err != nil {

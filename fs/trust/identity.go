@@ -63,7 +63,7 @@ const (
 func parse(token string) (p parsedToken, err error) {
 	bad := func(format string, args ...any) (parsedToken, error) {
 		return parsedToken{}, fs.Errorf("token", fs.KindInvalid, "",
-			"invalid token: %s; copy the whole line that `wakefs token` printed", fmt.Sprintf(format, args...))
+			"invalid token: %s; copy the whole line that `wakefs token add` printed", fmt.Sprintf(format, args...))
 	}
 	token = strings.Trim(token, " \t\r\n\u00a0'\"`‘’“”")
 	whole := len(tokenHead) + 1 + lenAuthority + 1 + lenRest
@@ -304,7 +304,7 @@ func Known(ctx context.Context, dir, addr string) (*Identity, error) {
 	id, err := load(path(dir, at.authority))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, fs.Errorf("connect", fs.KindPermission, addr,
-			"this machine has not been admitted yet; run `wakefs token` on that node and pass its output as --token")
+			"this machine has not been admitted yet; run `wakefs token add` on that node and pass its output as --token")
 	}
 	return id, err
 }

@@ -377,7 +377,7 @@ func (a *Authority) Admit(ctx context.Context, q Request) (Answer, error) {
 	}
 	refuse := func(format string, args ...any) (Answer, error) {
 		return Answer{}, fs.Errorf("token", fs.KindPermission, "",
-			format+"; run `wakefs token` on the node to get a new one", args...)
+			format+"; run `wakefs token add` on the node to get a new one", args...)
 	}
 	const unknown = "this token is not known: it was revoked, or the metadata was restored from before it was issued"
 	if err := a.Refresh(ctx); err != nil {

@@ -100,7 +100,7 @@ func revokeToken(r *request) (reply, error) {
 	if m.Role == "node" && m.Addr != "" {
 		return nil, invalid("this is the node %s: drain and remove it on the page of the cluster", m.Name)
 	}
-	text, command := "It has not been used, and then cannot be.", admin.CommandLine("token", "revoke", m.ID)
+	text, command := "It has not been used, and then cannot be.", admin.CommandLine("token", "remove", m.ID)
 	if m.Name != "" {
 		text = "The machine " + m.Name + " loses its access, and programs on its mounts get errors."
 	}

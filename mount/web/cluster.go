@@ -85,7 +85,7 @@ func addMachine(r *request) (reply, error) {
 	}
 	return report("Add a machine", outcome{
 		Text: []string{"Run this on the new machine within 24 hours. The token admits one machine, and is not shown again."},
-		Copy: line, Command: admin.CommandLine("token", "--role", t.Member.Role), Back: "/cluster",
+		Copy: line, Command: admin.CommandLine("token", "add", "--role", t.Member.Role), Back: "/cluster",
 	}), err
 }
 

@@ -42,7 +42,7 @@ func (r *request) selection(visible func(name string) ([]admin.Invocation, error
 
 // eventCommand returns the command of an action on the selected events.
 func (r *request) eventCommand(verb string, flags ...string) string {
-	args := []string{"trigger", verb, r.PathValue("name")}
+	args := []string{"function", verb, r.PathValue("name")}
 	if id := r.field("id"); id != "" {
 		args = append(args, id)
 	}
@@ -107,7 +107,7 @@ func setDisabled(disabled bool) func(*request) (reply, error) {
 		if err == nil {
 			_, err = call[struct{}](r, "trigger.set", admin.FunctionRequest{Trigger: f.Name, Drop: disabled})
 		}
-		return done(functionURL(f.Name), text, admin.CommandLine("trigger", verb, f.Name)), err
+		return done(functionURL(f.Name), text, admin.CommandLine("function", verb, f.Name)), err
 	}
 }
 
@@ -117,7 +117,7 @@ func rollback(r *request) (reply, error) {
 	if err == nil && r.user.Admin() && !r.confirmed() { // for others, version has checked it
 		own, err = r.deployedByOwner(&f, version)
 	}
-	command := admin.CommandLine("trigger", "rollback", f.Name, short(version))
+	command := admin.CommandLine("function", "rollback", f.Name, short(version))
 	if err == nil && !own {
 		return r.ask(fmt.Sprintf("Run version %s as user %d?", short(version), f.Owner), question{
 			Text: []string{"The log does not show that this version was that user's. Another may have written it, " +
@@ -137,7 +137,7 @@ func runOver(r *request) (reply, error) {
 		return nil, err
 	}
 	q := admin.RunRequest{Trigger: f.Name, Over: r.field("over")}
-	args := []string{"trigger", "run", f.Name}
+	args := []string{"function", "run", f.Name}
 	if q.Over != "" {
 		args = append(args, "--over", q.Over)
 	}
@@ -170,7 +170,7 @@ func removeFunction(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	command := admin.CommandLine("trigger", "rm", f.Name)
+	command := admin.CommandLine("function", "remove", f.Name)
 	if r.confirmed() {
 		_, err := call[struct{}](r, "trigger.remove", admin.FunctionRequest{Trigger: f.Name})
 		return done("/functions", "Removed "+f.Name+".", command), err

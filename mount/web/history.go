@@ -83,12 +83,12 @@ func startHistory(r *request) (reply, error) {
 func takeSnapshot(r *request) (reply, error) {
 	name := r.field("name")
 	_, err := call[admin.Snapshot](r, "snapshot.create", admin.SnapshotRequest{Name: []byte(name)})
-	return done("/history", "Took the snapshot "+name+".", admin.CommandLine("snapshot", "create", name)), err
+	return done("/history", "Took the snapshot "+name+".", admin.CommandLine("snapshot", "add", name)), err
 }
 
 func deleteSnapshot(r *request) (reply, error) {
 	name := r.field("name")
-	command := admin.CommandLine("snapshot", "delete", name)
+	command := admin.CommandLine("snapshot", "remove", name)
 	if !r.confirmed() {
 		return r.ask("Delete the snapshot "+name+"?", question{
 			Text:    []string{"The versions of files that only this one snapshot has are gone for good."},
@@ -104,7 +104,7 @@ func setQuota(r *request) (reply, error) {
 		return nil, invalid("name the folder, such as /home/ada")
 	}
 	dir := path.Clean("/" + r.field("folder"))
-	q, args := admin.QuotaRequest{Path: []byte(dir), Remove: r.field("remove") != ""}, []string{"quota", dir}
+	q, args := admin.QuotaRequest{Path: []byte(dir), Remove: r.field("remove") != ""}, []string{"quota", "add", dir}
 	if text := r.field("size"); text != "" {
 		n, err := humanize.ParseBytes(text)
 		if err != nil || n > math.MaxInt64 {
@@ -121,7 +121,7 @@ func setQuota(r *request) (reply, error) {
 	}
 	text := "The quota of " + dir + " is set."
 	if q.Remove {
-		text, args = dir+" has no quota any more.", append(args, "--remove")
+		text, args = dir+" has no quota any more.", []string{"quota", "remove", dir}
 	} else if q.MaxBytes == nil && q.MaxFiles == nil {
 		return nil, invalid("give a size, a number of files, or both")
 	}

@@ -99,5 +99,5 @@ func install(r *request) (reply, error) {
 		return nil, err
 	}
 	return r.deployed(name, map[string]string{name + ".go": text}, "Installed",
-		admin.CommandLine("trigger", "new", name, "--like", s.Name)+" && "+r.shell("cp "+name+".go", triggers.Dir))
+		admin.CommandLine("function", "new", name, "--like", s.Name)+" && "+r.shell("cp "+name+".go", triggers.Dir))
 }

@@ -74,7 +74,7 @@ func undoFunction(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	args := []string{"trigger", "undo", q.Trigger, short(q.Version)}
+	args := []string{"function", "undo", q.Trigger, short(q.Version)}
 	if q.Again {
 		args = append(args, "--again")
 	}

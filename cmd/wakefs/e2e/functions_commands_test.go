@@ -48,7 +48,7 @@ func TestTriggerTest(t *testing.T) {
 	}
 }
 
-// TestLogsFollow checks -f and the filters of `trigger logs`, and two other commands on the same
+// TestLogsFollow checks -f and the filters of `function logs`, and two other commands on the same
 // node.
 func TestLogsFollow(t *testing.T) {
 	detectRaces(t)
@@ -80,7 +80,7 @@ func TestLogsFollow(t *testing.T) {
 		"--failed": "", "--grep got.a": "/inbox/a.txt", "--grep ^/inbox --since 1h": "/inbox/a.txt", "--grep nowhere": "",
 		"--since 2099-01-01": "",
 	} {
-		out := n.ok(append([]string{"trigger", "logs"}, strings.Fields(flags)...)...)
+		out := n.ok(append([]string{"function", "logs"}, strings.Fields(flags)...)...)
 		if !strings.Contains(out, want) || want == "" && out != "" || strings.Contains(out, "deployed") {
 			t.Errorf("trigger logs %s:\n%s", flags, out)
 		}
@@ -167,7 +167,7 @@ func TestRunOver(t *testing.T) {
 	}
 	run := func(flags ...string) (r admin.RunReport) {
 		t.Helper()
-		out := n.ok(append([]string{"trigger", "run", "upper", "--json", "--over"}, flags...)...)
+		out := n.ok(append([]string{"function", "run", "upper", "--json", "--over"}, flags...)...)
 		if err := json.Unmarshal([]byte(out), &r); err != nil {
 			t.Fatal(err)
 		}
@@ -198,7 +198,7 @@ func TestRunOver(t *testing.T) {
 		t.Errorf("since the version, for which all others wait: %+v", r)
 	}
 	if _, stderr, code := n.run("trigger", "run", "upper", "--over", "/old/*", "--since", "0123abcd"); code != exitFailed ||
-		!strings.Contains(stderr, "trigger history upper") {
+		!strings.Contains(stderr, "function history upper") {
 		t.Errorf("since a version that is not: exit %d, %s", code, stderr)
 	}
 	if _, stderr, code := n.run("trigger", "run", "upper", "--over", "/old/*", "--since", "yesterday"); code != exitUsage ||
@@ -214,7 +214,7 @@ func TestRunOver(t *testing.T) {
 	})
 	n.expect("out/7.txt", "X")
 	if _, stderr, code := n.run("trigger", "run", "nobody", "--over", "/**"); code != exitFailed ||
-		!strings.Contains(stderr, "trigger list") {
+		!strings.Contains(stderr, "function list") {
 		t.Errorf("an unknown function: exit %d, %s", code, stderr)
 	}
 	if _, stderr, code := n.run("trigger", "run", "upper"); code != exitUsage || !strings.Contains(stderr, "--over") {
@@ -312,7 +312,7 @@ func TestTriggerRemove(t *testing.T) {
 	}
 	n.write("inbox/c.txt", "x")
 	for _, which := range [][]string{nil, {"upper"}} {
-		out := n.ok(append([]string{"trigger", "waiting", "-n", "1"}, which...)...)
+		out := n.ok(append([]string{"function", "waiting", "-n", "1"}, which...)...)
 		if !strings.Contains(out, "upper  arrive \"/inbox/b.txt\"  ") || strings.Contains(out, "c.txt") ||
 			!strings.HasSuffix(out, "and 1 more\n") {
 			t.Errorf("trigger waiting %v:\n%s", which, out)
@@ -323,7 +323,7 @@ func TestTriggerRemove(t *testing.T) {
 		t.Errorf("trigger waiting --json:\n%s", out)
 	}
 	if _, stderr, code := n.run("trigger", "waiting", "nobody"); code == 0 ||
-		!strings.Contains(stderr, "wakefs trigger list") {
+		!strings.Contains(stderr, "wakefs function list") {
 		t.Errorf("trigger waiting nobody: exit %d, %s", code, stderr)
 	}
 	// Drop them one by one. More than one batch of drops follows.
@@ -334,12 +334,12 @@ func TestTriggerRemove(t *testing.T) {
 	}{
 		{[]string{"upper", "999999"}, exitFailed, "the function has no event 999999"},
 		{[]string{"upper", "1", "--waiting"}, exitUsage, "omit it or the invocation IDs"},
-		{[]string{"nobody", "--waiting"}, exitFailed, "wakefs trigger list"},
+		{[]string{"nobody", "--waiting"}, exitFailed, "wakefs function list"},
 		{[]string{"upper"}, 0, "0 discarded\n"},
 		{[]string{"upper", fmt.Sprint(n.waiting()[0].ID)}, 0, "1 discarded\n"},
 		{[]string{"upper", "--waiting"}, 0, "1 discarded\n"},
 	} {
-		if out, stderr, code := n.run(append([]string{"trigger", "drop"}, q.args...)...); code != q.code ||
+		if out, stderr, code := n.run(append([]string{"function", "drop"}, q.args...)...); code != q.code ||
 			!strings.Contains(out+stderr, q.want) {
 			t.Errorf("trigger drop %v: exit %d, %s%s", q.args, code, out, stderr)
 		}
@@ -374,7 +374,7 @@ func TestTriggerRemove(t *testing.T) {
 		}
 		return nil
 	})
-	if _, stderr, code := n.run("trigger", "rm", "upper"); code != exitFailed || !strings.Contains(stderr, "trigger list") {
+	if _, stderr, code := n.run("trigger", "rm", "upper"); code != exitFailed || !strings.Contains(stderr, "function list") {
 		t.Errorf("once more: exit %d, %s", code, stderr)
 	}
 	n.deploy("upper", upperScript) // it may come back
@@ -392,7 +392,7 @@ func TestTriggerNew(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	out, stderr, code := runWakefs(t, "trigger", "new", "measure")
-	if code != 0 || !strings.Contains(out, "trigger test measure.go") ||
+	if code != 0 || !strings.Contains(out, "function test measure.go") ||
 		!strings.Contains(out,
 			"test it:     go mod init measure && go get github.com/wakefs/wakefs/triggers/wake && go test\n") {
 		t.Fatalf("exit %d: %s%s", code, out, stderr)
@@ -456,7 +456,7 @@ func TestRollback(t *testing.T) {
 		t.Errorf("behind the oldest: exit %d, %s", code, stderr)
 	}
 	if _, stderr, code := n.run("trigger", "rollback", "upper", "zzz"); code != exitFailed ||
-		!strings.Contains(stderr, "version zzz of upper: not found: `wakefs trigger history upper`") {
+		!strings.Contains(stderr, "version zzz of upper: not found: `wakefs function history upper`") {
 		t.Errorf("to no version: exit %d, %s", code, stderr)
 	}
 	out := n.ok("trigger", "history", "upper")
@@ -544,7 +544,7 @@ func TestRunSkipsExcludedFiles(t *testing.T) {
 	}
 }
 
-// TestWhy checks that `trigger why` explains each reason for a missing result.
+// TestWhy checks that `function why` explains each reason for a missing result.
 func TestWhy(t *testing.T) {
 	n := startNode(t)
 	n.write("inbox/old.txt", "x")
@@ -571,7 +571,7 @@ func TestWhy(t *testing.T) {
 			{n.path("inbox/a.txt"), `upper  done  #`},
 			{"/inbox/by.txt", "upper  excluded  a rule excludes it: arrive /inbox/**/*.txt "},
 			{"/inbox/c.txt", "the function is disabled"},
-			{"/inbox/old.txt", "wakefs trigger run upper --over '/inbox/old.txt'"},
+			{"/inbox/old.txt", "wakefs function run upper --over '/inbox/old.txt'"},
 			{"/inbox/moved/e.txt", "//wake:on arrive,folder /inbox/**/*.txt !temporary !/inbox/b?.txt\n"},
 			{"/inbox/nosuch.txt", "upper  none  there is no such file"},
 			{"/elsewhere", "No function has a rule for /elsewhere"},

@@ -75,7 +75,7 @@ func TestOutboundJourney(t *testing.T) {
 		}
 		return nil
 	})
-	if out := n.ok("trigger", "dead", "hook"); !strings.Contains(out, "`wakefs secret set hook`") {
+	if out := n.ok("trigger", "dead", "hook"); !strings.Contains(out, "`wakefs secret add hook`") {
 		t.Error(out)
 	}
 	out := n.ok("trigger", "dead", "unasked")
@@ -175,8 +175,8 @@ func TestOutboundJourney(t *testing.T) {
 	n.stop()
 }
 
-// TestOutboundIsOff checks that a node sends nothing without --allow-http, and `trigger test` never
-// does.
+// TestOutboundIsOff checks that a node sends nothing without --allow-http, and `function test`
+// never does.
 func TestOutboundIsOff(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		t.Errorf("%s %s arrived", r.Method, r.URL)

@@ -165,8 +165,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return nil
 	})
 	n.ok("trigger", "rm", "picky")
-	if out := n.ok("trigger", "dead"); !strings.Contains(out, "`wakefs trigger drop picky` discards") ||
-		strings.Contains(out, "trigger retry") {
+	if out := n.ok("trigger", "dead"); !strings.Contains(out, "`wakefs function drop picky` discards") ||
+		strings.Contains(out, "function retry") {
 		t.Errorf("dead letters of a removed function: %s", out)
 	}
 	if out := n.ok("trigger", "drop", "picky"); out != "1 discarded\n" {

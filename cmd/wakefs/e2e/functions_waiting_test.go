@@ -99,7 +99,7 @@ func TestWaitingJourney(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 
-	testkit.Until(t, "`trigger wait` says why it waits", func() bool { return strings.Contains(stderr.String(), advice) })
+	testkit.Until(t, "`function wait` says why it waits", func() bool { return strings.Contains(stderr.String(), advice) })
 	n.ok("trigger", "drop", "video", "--waiting")
 	if err := wait.Wait(); err != nil {
 		t.Errorf("%v: %s", err, &stderr)

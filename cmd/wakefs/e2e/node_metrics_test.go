@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestMetrics checks that a function's activity appears in the metrics and in `trigger list`.
+// TestMetrics checks that a function's activity appears in the metrics and in `function list`.
 func TestMetrics(t *testing.T) {
 	n := startNode(t, "--metrics", "127.0.0.1:0")
 	n.deploy("upper", upperScript)

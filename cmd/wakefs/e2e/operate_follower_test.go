@@ -11,7 +11,7 @@ import (
 func TestCommandsOnFollower(t *testing.T) {
 	boxes, _ := bridgedBoxes(t, 2)
 	boxes[0].up("wakefs up --data /srv/wakefs --mount /mnt/wakefs --disk /disk1 --listen 10.0.0.1:7400")
-	token := strings.TrimSpace(boxes[0].ok("wakefs token --role node --data /srv/wakefs"))
+	token := strings.TrimSpace(boxes[0].ok("wakefs token add --role node --data /srv/wakefs"))
 	boxes[1].up(fmt.Sprintf("wakefs up --data /srv/wakefs --mount /mnt/wakefs --disk /disk1 --join 10.0.0.1:7400 --token %s",
 		token))
 	for i, b := range boxes {

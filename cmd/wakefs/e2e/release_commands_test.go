@@ -57,26 +57,32 @@ func releasedList(t *testing.T, name string) (lines []string) {
 	return lines
 }
 
+// TestReleasedCommands checks that each command of a release still has its aliases and flags. Its
+// name may have become an alias.
 func TestReleasedCommands(t *testing.T) {
-	now := commandList(cli.NewRoot())
-	keepReleased(t, "cli.txt", now)
-	command := ""
-	for _, line := range releasedList(t, "cli.txt") {
-		if strings.HasPrefix(line, "== ") {
-			command = line
+	root := cli.NewRoot()
+	keepReleased(t, "cli.txt", commandList(root))
+	find := func(words []string) *cobra.Command {
+		cmd, rest, err := root.Find(words[1:])
+		if err != nil || len(rest) > 0 {
+			t.Fatalf("%s is gone", strings.Join(words, " "))
 		}
-		at := slices.Index(now, command)
-		if at < 0 {
-			t.Errorf("%s is gone", strings.TrimPrefix(command, "== "))
+		return cmd
+	}
+	var words []string
+	for _, line := range releasedList(t, "cli.txt") {
+		if command, ok := strings.CutPrefix(line, "== "); ok {
+			words = strings.Fields(command)
+			find(words)
 			continue
 		}
-		end := at + 1
-		for end < len(now) && !strings.HasPrefix(now[end], "== ") {
-			end++
-		}
-		if !slices.Contains(now[at:end], line) {
-			t.Errorf("%s has no longer %s; it has %s", strings.TrimPrefix(command, "== "), line,
-				strings.Join(now[at+1:end], ", "))
+		cmd := find(words)
+		if alias, ok := strings.CutPrefix(line, "or "); ok {
+			if cmd.Name() != alias && !cmd.HasAlias(alias) {
+				t.Errorf("%s is no longer called %s", strings.Join(words, " "), alias)
+			}
+		} else if flags := flagList(cmd); !slices.Contains(flags, line) {
+			t.Errorf("%s no longer has %s; it has %s", strings.Join(words, " "), line, strings.Join(flags, ", "))
 		}
 	}
 }
@@ -175,16 +181,20 @@ var flagUsage = regexp.MustCompile(`(?m)^ +((?:-\w, )?--[\w-]+(?: [a-zA-Z]+)?)\d
 
 // commandList lists every command after "== ", followed by its aliases and flags.
 func commandList(cmd *cobra.Command) []string {
-	cmd.InitDefaultHelpFlag()
 	list := []string{"== " + cmd.CommandPath()}
 	for _, name := range cmd.Aliases {
 		list = append(list, "or "+name)
 	}
-	for _, m := range flagUsage.FindAllStringSubmatch(cmd.LocalFlags().FlagUsages()+cmd.InheritedFlags().FlagUsages(), -1) {
-		list = append(list, m[1])
-	}
+	list = append(list, flagList(cmd)...)
 	for _, c := range cmd.Commands() {
 		list = append(list, commandList(c)...)
+	}
+	return list
+}
+
+func flagList(cmd *cobra.Command) (list []string) {
+	for _, m := range flagUsage.FindAllStringSubmatch(cmd.LocalFlags().FlagUsages()+cmd.InheritedFlags().FlagUsages(), -1) {
+		list = append(list, m[1])
 	}
 	return list
 }

@@ -73,7 +73,7 @@ func TestPackage(t *testing.T) {
 		}
 	}
 	if page := run("sh", "-c", "zcat "+root+"/usr/share/man/man1/wakefs.1.gz"); !strings.Contains(page,
-		`.SS "wakefs trigger list"`) || !strings.Contains(page, `\-\-write\-buffers`) {
+		`.SS "wakefs function list"`) || !strings.Contains(page, `\-\-write\-buffers`) {
 		t.Error("the manual page does not have all commands")
 	}
 }

@@ -77,7 +77,7 @@ func newWreck(n *testNode, rng *rand.Rand, dir string) *wreck {
 		if err != nil { return err }
 		if _, err := journal.Write([]byte(name + "\n")); err != nil { return err }
 		return journal.Close()`, "DIR", dir)))
-	w.undos[0].args = []string{"trigger", "undo", "wreck", n.triggers()["wreck"].Version}
+	w.undos[0].args = []string{"function", "undo", "wreck", n.triggers()["wreck"].Version}
 	w.undos[0].records = wreckFiles
 	for i := range wreckFiles {
 		n.write(fmt.Sprint(dir, "/go/", i), "x")

@@ -80,16 +80,16 @@ func TestUndoOfFaultyFunction(t *testing.T) {
 	}
 	n.expect(log[1].Path, "report 7")
 	id := strconv.FormatUint(made.Invocation, 10)
-	shown := n.says(exitOK, []string{"trigger", "show", id}, "removed /t/old\n")
+	shown := n.says(exitOK, []string{"function", "show", id}, "removed /t/old\n")
 	if strings.Count(shown, "changed /t/keep/") != 1000 || strings.Count(shown, "removed /t/old/") != 1000 {
 		t.Errorf("trigger show:\n%.2000s", shown)
 	}
 	if c := jsonOf[admin.CallChanges](n, "trigger", "show", id); len(c.Changes) != 2001 {
 		t.Errorf("trigger show --json has %d changes", len(c.Changes))
 	}
-	n.says(exitOK, []string{"trigger", "why", "/t/old/7"}, "deleted by tidy, call #"+id)
+	n.says(exitOK, []string{"function", "why", "/t/old/7"}, "deleted by tidy, call #"+id)
 
-	undo := []string{"trigger", "undo", "tidy", faulty[:8]}
+	undo := []string{"function", "undo", "tidy", faulty[:8]}
 	n.says(exitOK, append(undo, "--dry-run"), "revert  /t/keep/7\n", "restore /t/old/7\n", "1 call would be undone (2,001 paths)")
 	n.says(exitFailed, append(undo, "--again"), "--again needs another live version")
 	n.expect("t/keep/7", "oops")
@@ -118,9 +118,9 @@ func TestFunctionDeclinesHistory(t *testing.T) {
 	n.deploy("cache", handler("//wake:on arrive /in/*\n//wake:history off", `return c.WriteFile("/out", []byte("x"))`))
 	n.write("in/go", "x")
 	n.expect("out", "x")
-	n.says(exitOK, []string{"trigger", "undo", "cache", n.triggers()["cache"].Version}, "History has no call of this version")
+	n.says(exitOK, []string{"function", "undo", "cache", n.triggers()["cache"].Version}, "History has no call of this version")
 	n.says(exitOK, []string{"log", "/out"}, "made by cache")
-	n.says(exitFailed, []string{"trigger", "undo", "cach", "abcd"}, "did you mean cache?")
+	n.says(exitFailed, []string{"function", "undo", "cach", "abcd"}, "did you mean cache?")
 	n.says(exitUsage, []string{"undo", "/out"}, "--since is missing")
 	n.says(exitUsage, []string{"log", "out"}, "is in no mount")
 

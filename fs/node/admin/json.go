@@ -159,7 +159,7 @@ func (i Invocation) MarshalJSON() ([]byte, error) {
 // Entry is an entry of the function log.
 type Entry struct {
 	triggers.Entry
-	// CallChanges has every path that the call changed. Only `trigger show INVOCATION` sets it.
+	// CallChanges has every path that the call changed. Only `function show INVOCATION` sets it.
 	CallChanges *CallChanges `json:"-"`
 }
 

@@ -236,7 +236,7 @@ func (u *run) noteDone(o *Outcome, h *state.Hold, made fs.TxNum) error {
 	lost, err := state.LostQuotas(u.r, h)
 	for _, path := range lost {
 		o.Conflicts = append(o.Conflicts, Conflict{
-			Path: path, Reason: ReasonNotKept, Detail: "it is back without its quota; set that again with `wakefs quota`",
+			Path: path, Reason: ReasonNotKept, Detail: "it is back without its quota; set that again with `wakefs quota add`",
 		})
 	}
 	return err

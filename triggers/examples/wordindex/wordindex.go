@@ -5,7 +5,7 @@
 // The index is world-readable, so it includes only world-readable files. After you make a folder
 // private, update the index with:
 //
-//	wakefs trigger run wordindex --over '/docs/FOLDER/**'
+//	wakefs function run wordindex --over '/docs/FOLDER/**'
 //
 //wake:on arrive,remove,rename,attrib,folder /docs/**/*.{txt,md,TXT,MD} !temporary
 //wake:batch 50 1s

@@ -146,10 +146,10 @@ func (s *Secrets) reveal(name string, owner uint32) (string, error) {
 	}
 	switch {
 	case !ok:
-		return "", &missingError{fmt.Sprintf("there is no secret %s: set it with `wakefs secret set %s`", name, name)}
+		return "", &missingError{fmt.Sprintf("there is no secret %s: set it with `wakefs secret add %s`", name, name)}
 	case owner != 0 && owner != k.Owner:
 		return "", denied("the secret %s is for functions of uid %d and root; this one belongs to uid %d: "+
-			"set it with `wakefs secret set %s --owner %d`", name, k.Owner, owner, name, owner)
+			"set it with `wakefs secret add %s --owner %d`", name, k.Owner, owner, name, owner)
 	}
 	if !slices.Contains(s.revealed[name], k.Value) {
 		s.revealed[name] = append(s.revealed[name], k.Value)

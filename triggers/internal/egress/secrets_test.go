@@ -54,7 +54,7 @@ func TestSecrets(t *testing.T) {
 		}
 	}
 	if _, err := s2.reveal("none", 0); !errors.Is(err, iofs.ErrNotExist) ||
-		!strings.Contains(err.Error(), "`wakefs secret set none`") {
+		!strings.Contains(err.Error(), "`wakefs secret add none`") {
 		t.Error(err)
 	}
 	if err := errors.Join(s2.Remove("key"), openSecrets(t, store).Remove("key")); err == nil || len(s2.List()) != 0 {

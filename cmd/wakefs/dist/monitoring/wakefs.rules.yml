@@ -159,7 +159,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.trigger }} has given up on {{ $value }} events"
-          description: All attempts have failed. `wakefs trigger dead` shows why; fix the cause, then `wakefs trigger retry`.
+          description: All attempts have failed. `wakefs function dead` shows why; fix the cause, then `wakefs function retry`.
           runbook: docs/TROUBLESHOOTING.md#functions
       - alert: WakefsBacklog
         expr: max by (trigger) (wakefs_trigger_backlog) > 100

@@ -19,8 +19,9 @@ func newBackup() *cobra.Command {
 		Long: `Write the metadata of a running node to a file, or to standard output (-): names, attributes,
 small files, functions and their queued events. The data of larger files stays on the disks, and
 secrets stay in the data directory. ` + "`wakefs restore FILE`" + ` restores it.`,
-		Example: "  wakefs backup /mnt/usb/wakefs-metadata\n  wakefs backup - | zstd | ssh host 'cat > wakefs-metadata.zst'",
-		Args:    args(cobra.ExactArgs(1)),
+		Example: `  wakefs backup /mnt/usb/wakefs-metadata
+  wakefs backup - | zstd | ssh host 'cat > wakefs-metadata.zst'`,
+		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if a[0] == "-" {
 				return backupTo(cmd.Context(), cmd.OutOrStdout())

@@ -21,7 +21,7 @@ func completeArgs(cmd *cobra.Command) {
 		case c.ValidArgsFunction != nil:
 		case takes == "":
 			c.ValidArgsFunction = cobra.NoFileCompletions
-		case cmd.Name() == "trigger" && strings.Contains(takes, "NAME") && c.Name() != "new":
+		case cmd.Name() == "function" && strings.Contains(takes, "NAME") && c.Name() != "new":
 			c.ValidArgsFunction = completeFunction
 		case cmd.Name() == "secret":
 			c.ValidArgsFunction = completeFirst(func(ctx context.Context) (names []string) {

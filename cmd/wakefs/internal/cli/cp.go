@@ -70,7 +70,7 @@ add -T if the copy was to get a new name.`,
 		"treat DESTINATION as the name of the copy, even if it is a directory")
 	f.BoolVarP(&quiet, "quiet", "q", false, "print only errors")
 	f.StringVar(&cfg.Addr, "node", "", "the `HOST:PORT` where a node listens (default: the node of --data)")
-	f.StringVar(&cfg.Token, "token", "", "with --node: a token from \"wakefs token\", needed only the first time")
+	f.StringVar(&cfg.Token, "token", "", "with --node: a token from \"wakefs token add\", needed only the first time")
 	f.StringVar(&cfg.State, "state", "",
 		"with --node: directory for this machine's credentials (default: /var/lib/wakefs, or ~/.local/state/wakefs)")
 	return cmd

@@ -24,7 +24,6 @@ func newDisk() *cobra.Command {
 		Long: `List, add, remove and replace disks, while their node runs. The node remembers each change, also
 if it is started again with its former --disk flags: it uses a disk that was added, and ignores
 one that was removed. No command erases a disk.`,
-		Args: subcommand,
 	}
 	cmd.AddCommand(newList("disk.list", "List the disks of all nodes, with their space and state", printClusterDisks),
 		newDiskAdd(), newDiskRemove(), newDiskReplace())

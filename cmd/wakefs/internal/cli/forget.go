@@ -9,7 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
-// forgetCommand is `wakefs history forget`.
+// forgetCommand is `wakefs history remove`.
 type forgetCommand struct {
 	dryRun, yes bool
 	asJSON      *bool
@@ -18,17 +18,18 @@ type forgetCommand struct {
 func newForget(asJSON *bool) *cobra.Command {
 	f := forgetCommand{asJSON: asJSON}
 	cmd := &cobra.Command{
-		Use: "forget PATH", Short: "Remove a file, or those below a folder, from all snapshots and the trash",
+		Use: "remove PATH", Aliases: []string{"forget"},
+		Short: "Remove a file, or those below a folder, from all snapshots and the trash",
 		Long: `Remove from all snapshots, including named ones, and from the trash every file that has or had PATH,
 or a path below it. This cannot be undone, so it asks first on a terminal. The present files are not
 touched, so delete them first if they are to go too. PATH is a path in the file system, or one below
 the node's mount point.`,
-		Example: "  rm mnt/app/password.txt && wakefs history forget mnt/app/password.txt",
+		Example: "  rm mnt/app/password.txt && wakefs history remove mnt/app/password.txt",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE:    func(cmd *cobra.Command, a []string) error { return f.run(cmd, a[0]) },
 	}
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the files that would be removed from history, and change nothing")
-	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask; needed to forget the whole file system from a script")
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask; a script needs it to remove the history of all files")
 	return cmd
 }
 
@@ -53,7 +54,7 @@ func (f *forgetCommand) run(cmd *cobra.Command, path string) error {
 		return printJSON(out, r)
 	}
 	for _, p := range r.Found {
-		fmt.Fprintf(out, "%-8s%s\n", "forget", at.show(p))
+		fmt.Fprintf(out, "%-8s%s\n", "remove", at.show(p))
 	}
 	fmt.Fprintf(out, "%s %s at %s from history\n", verb, plural(r.Files, "file", "files"), readable(r.Path))
 	return nil
@@ -82,13 +83,13 @@ func (f *forgetCommand) confirm(cmd *cobra.Command, q admin.ForgetRequest) error
 
 func newErase(asJSON *bool) *cobra.Command {
 	return &cobra.Command{
-		Use: "erase", Short: "Remove what is deleted and forgotten from the disks and logs of all nodes",
+		Use: "erase", Short: "Erase content that nothing keeps any more from the disks and logs of all nodes",
 		Long: `Remove from the disks and logs of all nodes the content that no file, snapshot or trash has any more.
-Run it after "wakefs history forget". Files stay in use meanwhile. All nodes must be running.
+Run it after "wakefs history remove". Files stay in use meanwhile. All nodes must be running.
 
 It rewrites the metadata, and all data that is stored next to deleted data, which can take long.
 Backups of the metadata that were made before it no longer restore all files.`,
-		Example: "  rm mnt/app/password.txt && wakefs history forget mnt/app/password.txt && wakefs history erase",
+		Example: "  rm mnt/app/password.txt && wakefs history remove mnt/app/password.txt && wakefs history erase",
 		Args:    args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r, err := call[admin.Erased](cmd.Context(), "history.erase", nil)

@@ -36,7 +36,7 @@ undo needs. It lives in free space: when that is short, its oldest part is delet
 	on := &cobra.Command{
 		Use: "on", Short: "Keep automatic snapshots, deleted files and undo records",
 		Long: `Keep automatic snapshots, deleted files and undo records. The first time, all nodes must be running
-and upgraded, and release 10a41b0 can never serve the file system again.`,
+and upgraded, and release 0.2.0 can never serve the file system again.`,
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			q := admin.HistoryRequest{On: true}

@@ -144,7 +144,7 @@ func showInvocation(ctx context.Context, out io.Writer, id uint64, asJSON bool) 
 		printChanges(out, &c)
 	case !found:
 		return fmt.Errorf("invocation %d is not in the log: it is still queued, too old, or does not exist; "+
-			"see `wakefs trigger logs`", id)
+			"see `wakefs function logs`", id)
 	}
 	return nil
 }

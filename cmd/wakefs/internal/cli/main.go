@@ -9,14 +9,13 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/manpage"
-	"github.com/wakefs/wakefs/fs/node"
-	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
@@ -62,9 +61,7 @@ func hasTerminal() bool {
 }
 
 func run(ctx context.Context, args []string) int {
-	root := NewRoot()
-	root.SetArgs(args)
-	err := root.ExecuteContext(ctx)
+	err := execute(ctx, NewRoot(), args)
 	if err == nil {
 		return exitOK
 	}
@@ -79,6 +76,17 @@ func run(ctx context.Context, args []string) int {
 	return exitFailed
 }
 
+// execute runs a command line.
+func execute(ctx context.Context, root *cobra.Command, args []string) error {
+	preferQuotaFolder(root, args)
+	root.SetArgs(args)
+	cmd, err := root.ExecuteContextC(ctx)
+	if err == nil && cmd.Flags().Changed("help") { // cobra has not looked at the arguments
+		return mistyped(cmd, cmd.Flags().Args())
+	}
+	return err
+}
+
 // exitError is an error with a specific exit code.
 type exitError struct {
 	code int
@@ -87,20 +95,6 @@ type exitError struct {
 
 func (e *exitError) Error() string { return e.err.Error() }
 func (e *exitError) Unwrap() error { return e.err }
-
-// usageError is a mistake in the command line.
-type usageError struct{ err error }
-
-func (e *usageError) Error() string { return e.err.Error() }
-func (e *usageError) Unwrap() error { return e.err }
-
-func isUsage(err error) bool {
-	var u *usageError
-	var c *node.ConfigError
-	return errors.As(err, &u) || errors.As(err, &c)
-}
-
-func usagef(format string, args ...any) error { return &usageError{fmt.Errorf(format, args...)} }
 
 // dataDir is the value of --data, and dataFlag the flag itself.
 var (
@@ -117,21 +111,18 @@ func NewRoot() *cobra.Command {
 directory and a Go function from its triggers folder runs on it, within a budget,
 with effects that happen exactly once.
 
-  wakefs up --mount mnt --samples      one node with everything, in the foreground
-  cp photo.jpg mnt/photos/             …and mnt/photos/thumbs/photo.jpg appears
+  wakefs up --mount mnt --sample thumbnail     a node with one function, in the foreground
+  cp photo.jpg mnt/photos/                     …and mnt/photos/thumbs/photo.jpg appears
 
 Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node answers, 4 damage was found,
 5 this node was removed from the cluster, or fenced because its metadata is outdated.`,
 		SilenceUsage: true, SilenceErrors: true,
-		Args:    subcommand,
 		Version: versionText(),
-		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.Flags().Bool("version", false, "print the version")
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return usagef("%w%s; see `%s --help`", err, nearFlag(cmd, err), cmd.CommandPath())
-	})
+	root.SetFlagErrorFunc(flagError)
+	root.SetUsageFunc(printUsage)
 	def := os.Getenv("WAKEFS_DATA")
 	if def == "" {
 		def = "./.wakefs"
@@ -141,58 +132,28 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node answers, 4 damage was fou
 		panic(err) // the flag is not defined
 	}
 	dataFlag = root.PersistentFlags().Lookup("data")
+	cobra.EnableCommandSorting = false
+	addCommands(root, "Run and mount", newUp(), newStatus(), newWeb(), newMount(), newUmount())
+	addCommands(root, "Functions and events", newTrigger(), newSecret(), newWatch())
+	addCommands(root, "Files and their history", newCp(), newLog(), newUndo(), newSnapshot(), newHistory(), newQuota())
+	addCommands(root, "Access", newS3(), newToken())
+	addCommands(root, "Disks and machines", newDisk(), newNodes(), newProtect(), newExplain(), newUpgrade())
+	addCommands(root, "Check, back up and restore", newFsck(), newBackup(), newRestore(), newRecover())
+	addCommands(root, "Other", newVersion(), manpage.Command(serviceFile, args(cobra.NoArgs)))
 	// These commands write binary data or control the terminal. The output of all others is
 	// sanitized.
-	root.AddCommand(newUp(), newMount(), newStatus(), newWatch(), newCp(), newBackup(),
-		manpage.Command(serviceFile, args(cobra.NoArgs)))
-	for _, cmd := range []*cobra.Command{
-		newUmount(), newTrigger(), newSecret(), newS3(), newToken(), newNodes(), newExplain(), newFsck(),
-		newLog(), newUndo(), newQuota(), newWeb(), newProtect(), newUpgrade(), newDisk(),
-		newSnapshot(), newHistory(), newRestore(), newRecover(), newVersion(),
-	} {
-		cmd.SetOut(printableWriter(root.OutOrStdout))
-		cmd.SetErr(printableWriter(root.ErrOrStderr))
-		root.AddCommand(cmd)
+	raw := []string{"up", "mount", "status", "watch", "cp", "backup", "man"}
+	for _, cmd := range root.Commands() {
+		if !slices.Contains(raw, cmd.Name()) {
+			cmd.SetOut(printableWriter(root.OutOrStdout))
+			cmd.SetErr(printableWriter(root.ErrOrStderr))
+		}
 	}
 	completeArgs(root)
+	root.SetHelpCommandGroupID("Other")
+	root.SetCompletionCommandGroupID("Other")
+	root.InitDefaultHelpCmd()
+	root.InitDefaultCompletionCmd()
+	checkUsage(root)
 	return root
-}
-
-// subcommand rejects the arguments of a command that only groups subcommands.
-func subcommand(cmd *cobra.Command, a []string) error {
-	if len(a) == 0 {
-		return nil
-	}
-	var names []string
-	for _, c := range cmd.Commands() {
-		if c.IsAvailableCommand() {
-			names = append(append(names, c.Name()), c.Aliases...)
-		}
-	}
-	return usagef("unknown command %q%s; see `%s --help`", a[0], script.DidYouMean(a[0], names), cmd.CommandPath())
-}
-
-// nearFlag suggests a flag that is spelled like the unknown one.
-func nearFlag(cmd *cobra.Command, err error) string {
-	var unknown *pflag.NotExistError
-	if !errors.As(err, &unknown) {
-		return ""
-	}
-	var names []string
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if !f.Hidden {
-			names = append(names, "--"+f.Name)
-		}
-	})
-	return script.DidYouMean("--"+unknown.GetSpecifiedName(), names)
-}
-
-// args wraps an argument check so that its errors are usage errors.
-func args(check cobra.PositionalArgs) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, a []string) error {
-		if err := check(cmd, a); err != nil {
-			return usagef("%w; see `%s --help`", err, cmd.CommandPath())
-		}
-		return nil
-	}
 }

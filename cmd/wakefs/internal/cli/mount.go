@@ -31,16 +31,17 @@ func newMount() *cobra.Command {
 node listens on (wakefs up --listen), or its data directory. A change that one mount has
 acknowledged is visible on all others.
 
-The first time, another machine needs a token, which "wakefs token" prints on the node. The
-machine then stays admitted until that token is revoked, and remembers the other nodes, so
-it no longer depends on NODE.
+The first time, another machine needs a token, which "wakefs token add" prints on the node. The
+machine then stays admitted until that token is removed, and remembers the other nodes, so it no
+longer depends on NODE.
 
 While the cluster is unreachable, programs block and resume when it returns; a blocked program
 can be killed. --patience sets a timeout after which they get an error.
 
 Each flag is also a variable: --token-file is $WAKEFS_TOKEN_FILE.`,
-		Example: "  wakefs mount box:7400 /mnt/wakefs --token wakefs1.…    # the first time\n  wakefs mount box:7400 /mnt/wakefs",
-		Args:    args(cobra.ExactArgs(2)),
+		Example: `  wakefs mount box:7400 /mnt/wakefs --token wakefs1.…    # the first time
+  wakefs mount box:7400 /mnt/wakefs`,
+		Args: args(cobra.ExactArgs(2)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if err := from.load(cmd.Flags()); err != nil {
 				return err
@@ -70,7 +71,7 @@ Each flag is also a variable: --token-file is $WAKEFS_TOKEN_FILE.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&cfg.Token, "token", "", "a token from \"wakefs token\" on the node, which admits this machine")
+	f.StringVar(&cfg.Token, "token", "", "a token from \"wakefs token add\" on the node, which admits this machine")
 	f.StringVar(&tokenFile, "token-file", "", "a file that holds the token, in place of --token")
 	f.StringVar(&cfg.State, "state", "",
 		"directory for this machine's credentials (default: /var/lib/wakefs, or ~/.local/state/wakefs)")

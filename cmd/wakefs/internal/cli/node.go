@@ -21,7 +21,8 @@ func newNodes() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "node",
 		Short: "List, drain and remove the nodes of the cluster",
-		Args:  args(cobra.NoArgs),
+		Long: `List, drain and remove the nodes of the cluster. To add one, run "wakefs token add --role node"
+here, and "wakefs up --join HOST:PORT --token TOKEN" on the new machine.`,
 	}
 	cmd.AddCommand(newList("node.list", "List the nodes, with their space and state", printNodes), newNodeDrain(),
 		newNodeFar(), newNodeRemove())

@@ -4,57 +4,121 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"os"
+	"strings"
 	"text/tabwriter"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
+// quotaCommand is `wakefs quota`, or one of its subcommands.
+type quotaCommand struct {
+	files          int64
+	remove, asJSON bool
+}
+
 func newQuota() *cobra.Command {
-	var q admin.QuotaRequest
-	var files int64
-	var asJSON bool
+	var c quotaCommand
 	cmd := &cobra.Command{
 		Use:   "quota [DIR [SIZE]]",
-		Short: "Limit the bytes and files below a folder, or list the limits",
+		Short: "List, add and remove limits on the bytes and files below a folder",
 		Long: `Limit the bytes and files below a folder. Beyond a limit, writing and creating fail with "Disk
-quota exceeded", for root and for functions too. df of the folder shows the quota.
+quota exceeded", for root and for functions too. df of the folder shows the quota. DIR is a path
+in a mount, or from the root of the file system.
 
-A limit that is not given stays as it is, and 0 means none. Without a limit, the command shows the
-quotas that apply in DIR, or all. DIR is a path in a mount, or from the root of the file system.`,
-		Example: "  wakefs quota mnt/home/ada 10GiB --files 100000\n  wakefs quota\n  wakefs quota mnt/home/ada --remove",
-		Args:    args(cobra.MaximumNArgs(2)),
+Without a command, it does the same as "add" if a limit is given, and otherwise as "list".`,
+		Example: `  wakefs quota add mnt/home/ada 10GiB --files 100000
+  wakefs quota list
+  wakefs quota remove mnt/home/ada`,
+		Args: quotaArgs,
+		RunE: c.run,
+	}
+	add := &cobra.Command{
+		Use:   "add DIR [SIZE]",
+		Short: "Give a folder a quota, or change it",
+		Long:  "Give a folder a quota, or change it. A limit that is not given stays as it is, and 0 means none.",
+		Args:  args(cobra.RangeArgs(1, 2)),
 		RunE: func(cmd *cobra.Command, a []string) error {
-			if cmd.Flags().Changed("files") {
-				q.MaxFiles = &files
+			if len(a) == 1 && !cmd.Flags().Changed("files") {
+				return usagef("the limit is missing: give a SIZE such as 10GiB, --files, or both")
 			}
-			if err := parseQuota(&q, a); err != nil {
-				return err
-			}
-			var at place
-			if len(a) > 0 {
-				var err error
-				if at, err = locate(cmd.Context(), a[0]); err != nil {
-					return err
-				}
-				q.Path = []byte(at.path)
-			}
-			list, err := call[admin.List[admin.Quota]](cmd.Context(), "quota", q)
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return printJSON(cmd.OutOrStdout(), list)
-			}
-			return printQuotas(cmd.OutOrStdout(), list, at)
+			return c.run(cmd, a)
 		},
 	}
-	cmd.Flags().Int64Var(&files, "files", 0, "the most files, folders and symbolic links")
-	cmd.Flags().BoolVar(&q.Remove, "remove", false, "remove the folder's quota")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	cmd.AddCommand(&cobra.Command{
+		Use: "list [DIR]", Short: "List all quotas, or those that apply in a folder",
+		Args: args(cobra.MaximumNArgs(1)),
+		RunE: c.run,
+	}, add, &cobra.Command{
+		Use: "remove DIR", Short: "Remove a folder's quota",
+		Args: args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			c.remove = true
+			return c.run(cmd, a)
+		},
+	})
+	for _, limits := range []*cobra.Command{cmd, add} {
+		limits.Flags().Int64Var(&c.files, "files", 0, "the most files, folders and symbolic links")
+	}
+	cmd.Flags().BoolVar(&c.remove, "remove", false, `the same as "wakefs quota remove"`)
+	cmd.PersistentFlags().BoolVar(&c.asJSON, "json", false, "print JSON")
 	return cmd
+}
+
+// quotaArgs checks the arguments of `wakefs quota` itself. The first is a mistyped subcommand if it
+// is neither a path nor the name of a file here.
+func quotaArgs(cmd *cobra.Command, a []string) error {
+	if len(a) > 0 && !strings.Contains(a[0], "/") {
+		if _, err := os.Lstat(a[0]); err != nil && nearCommand(cmd, a[0]) != "" {
+			return subcommand(cmd, a)
+		}
+	}
+	return args(cobra.MaximumNArgs(2))(cmd, a)
+}
+
+// preferQuotaFolder lets `wakefs quota list 10GiB` mean the folder list, as it did before there
+// were subcommands, if the working directory is in a mount and has a folder of that name.
+func preferQuotaFolder(root *cobra.Command, args []string) {
+	cmd, _, err := root.Find(args)
+	if err != nil || !cmd.HasParent() || cmd.Parent().Name() != "quota" {
+		return
+	}
+	if st, err := os.Stat(cmd.Name()); err != nil || !st.IsDir() {
+		return
+	}
+	if point, _, _ := mountpoint.Split(cmd.Name()); point != "" {
+		cmd.Parent().RemoveCommand(cmd)
+	}
+}
+
+func (c *quotaCommand) run(cmd *cobra.Command, a []string) error {
+	q := admin.QuotaRequest{Remove: c.remove}
+	if cmd.Flags().Changed("files") {
+		q.MaxFiles = &c.files
+	}
+	if err := parseQuota(&q, a); err != nil {
+		return err
+	}
+	var at place
+	if len(a) > 0 {
+		var err error
+		if at, err = locate(cmd.Context(), a[0]); err != nil {
+			return err
+		}
+		q.Path = []byte(at.path)
+	}
+	list, err := call[admin.List[admin.Quota]](cmd.Context(), "quota", q)
+	if err != nil {
+		return err
+	}
+	if c.asJSON {
+		return printJSON(cmd.OutOrStdout(), list)
+	}
+	return printQuotas(cmd.OutOrStdout(), list, at)
 }
 
 // parseQuota completes and checks a request, given the command's arguments.
@@ -84,7 +148,7 @@ func printQuotas(out io.Writer, list []admin.Quota, at place) error {
 		fmt.Fprintf(out, "No quota applies in %s.\n", at.show(at.path))
 		return nil
 	case len(list) == 0:
-		fmt.Fprintln(out, "No quotas: set one with `wakefs quota DIR SIZE`.")
+		fmt.Fprintln(out, "No quotas: `wakefs quota add DIR SIZE` adds one.")
 		return nil
 	}
 	size := func(n int64) string { return humanize.IBytes(uint64(n)) }
@@ -97,10 +161,12 @@ func printQuotas(out io.Writer, list []admin.Quota, at place) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "FOLDER\tUSED\tLIMIT\tFILES\tLIMIT\tSTATE")
 	for _, q := range list {
+		bytesFull := q.MaxBytes > 0 && q.Bytes >= q.MaxBytes
+		filesFull := q.MaxFiles > 0 && q.Files >= q.MaxFiles
 		state := "ok"
 		if q.Counting {
 			state = "counting"
-		} else if q.MaxBytes > 0 && q.Bytes >= q.MaxBytes || q.MaxFiles > 0 && q.Files >= q.MaxFiles {
+		} else if bytesFull || filesFull {
 			state = "full"
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", at.show(q.Path), size(q.Bytes), limit(q.MaxBytes, size),

@@ -18,16 +18,14 @@ import (
 )
 
 func newS3() *cobra.Command {
-	help := func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	cmd := &cobra.Command{
 		Use:   "s3",
-		Short: "Manage who can reach the files over S3",
-		Long: `Manage who can reach the files over S3. A node that was started with --s3 serves each folder
+		Short: "Manage access over S3: keys, links and public buckets",
+		Long: `Manage access to the files over S3. A node that was started with --s3 serves each folder
 in / as a bucket: s3://photos/2026/a.jpg is /photos/2026/a.jpg.`,
-		Args: subcommand, RunE: help,
 	}
-	key := &cobra.Command{Use: "key", Short: "Manage access keys", Args: subcommand, RunE: help}
-	key.AddCommand(newS3KeyAdd(), newList("s3.key.list", "List the access keys, without their secrets", printS3Keys),
+	key := &cobra.Command{Use: "key", Short: "List, add and remove access keys"}
+	key.AddCommand(newList("s3.key.list", "List the access keys, without their secrets", printS3Keys), newS3KeyAdd(),
 		&cobra.Command{
 			Use: "remove NAME", Aliases: []string{"rm"}, Short: "Revoke an access key, and all links that it has signed",
 			Args: args(cobra.ExactArgs(1)),

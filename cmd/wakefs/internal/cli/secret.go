@@ -18,16 +18,14 @@ import (
 func newSecret() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "secret",
-		Short: "Manage keys and passwords for functions",
+		Short: "List, add and remove keys and passwords for functions",
 		Long: `Manage keys and passwords for functions. A function reads one with c.Secret(NAME) if its
 script declares //wake:secret NAME and belongs to the secret's owner or to root. Secrets are
 stored in the node's data directory, readable only by its user, and are redacted to *** in the
 output and errors of functions.`,
-		Args: subcommand,
-		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newSecretSet(), newList("secret.list", "List the names of the secrets", printSecrets), &cobra.Command{
-		Use: "rm NAME", Short: "Delete a secret", Args: args(cobra.ExactArgs(1)),
+	cmd.AddCommand(newList("secret.list", "List the names of the secrets", printSecrets), newSecretAdd(), &cobra.Command{
+		Use: "remove NAME", Aliases: []string{"rm"}, Short: "Remove a secret", Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			_, err := call[struct{}](cmd.Context(), "secret.remove", admin.SecretRequest{Name: a[0]})
 			return err
@@ -36,13 +34,14 @@ output and errors of functions.`,
 	return cmd
 }
 
-func newSecretSet() *cobra.Command {
+func newSecretAdd() *cobra.Command {
 	var file string
 	q := admin.SecretRequest{Owner: uint32(os.Getuid())}
 	cmd := &cobra.Command{
-		Use: "set NAME", Short: "Set a secret from standard input, without the final newline",
+		Use: "add NAME", Aliases: []string{"set"},
+		Short:   "Add or replace a secret, from standard input, without the final newline",
 		Args:    args(cobra.ExactArgs(1)),
-		Example: "  printf %s \"$KEY\" | wakefs secret set webhook-key\n  wakefs secret set webhook-key --file key.txt",
+		Example: "  printf %s \"$KEY\" | wakefs secret add webhook-key\n  wakefs secret add webhook-key --file key.txt",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if err := script.CheckSecretName(a[0]); err != nil {
 				return usagef("%w", err)

@@ -50,9 +50,9 @@ func TestSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{
-		"data: /d  # from s.yaml:1", "disk: [/disk1, '/a,b']  # from $WAKEFS_DISK", "token-file: '3'  # from s.yaml:7",
-		"metrics: :9400  # from $WAKEFS_METRICS", "workers: 3  # from the command line",
-		"allow-http: ['https://a/,b', 'https://c/']  # from s.yaml:4",
+		"data: /d  # from s.yaml:1", "disk: [/disk1, '/a,b']  # from $WAKEFS_DISK",
+		"allow-http: ['https://a/,b', 'https://c/']  # from s.yaml:4", "workers: 3  # from the command line",
+		"metrics: :9400  # from $WAKEFS_METRICS", "token-file: '3'  # from s.yaml:7",
 	}
 	if got := setLines(out); strings.Join(got, "\n") != strings.Join(want, "\n") {
 		t.Errorf("got  %s\nwant %s", strings.Join(got, "\n     "), strings.Join(want, "\n     "))
@@ -82,8 +82,8 @@ func TestSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	up.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Name != "config" && f.Name != "print-config" && !is(f, isOnce) && !strings.Contains(out, "\n"+f.Name+": ") &&
-			!strings.Contains(out, "\n#"+f.Name+": ") {
+		setting := f.Name != "help" && f.Name != "config" && f.Name != "print-config" && !is(f, isOnce)
+		if setting && !strings.Contains(out, "\n"+f.Name+": ") && !strings.Contains(out, "\n#"+f.Name+": ") {
 			t.Errorf("no setting %s", f.Name)
 		}
 	})

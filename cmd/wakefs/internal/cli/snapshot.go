@@ -17,14 +17,14 @@ import (
 func newSnapshot() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "snapshot",
-		Short: "Create, list and delete snapshots of the whole file system",
+		Short: "List, add and remove snapshots of the whole file system",
 		Long: `A snapshot keeps the whole file system as it is, and takes no time or space until files change.
 It appears read-only as .past/NAME in the root of every mount, where mkdir and rmdir do the same as
 these commands. Data that programs have written but not yet closed or synced may be missing from it.`,
-		Example: "  wakefs snapshot create before-upgrade\n  cp -a mnt/.past/before-upgrade/project mnt/    # shares the data",
-		Args:    subcommand,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+		Example: `  wakefs snapshot add before-upgrade
+  cp -a mnt/.past/before-upgrade/project mnt/    # shares the data`,
 	}
+	cmd.AddCommand(newList("snapshot.list", "List the snapshots, oldest first", printSnapshots))
 	var asJSON bool
 	each := func(method, done string) func(*cobra.Command, []string) error {
 		return func(cmd *cobra.Command, names []string) (all error) {
@@ -41,18 +41,19 @@ these commands. Data that programs have written but not yet closed or synced may
 		}
 	}
 	for _, sub := range []*cobra.Command{{
-		Use: "create NAME", Short: "Take a snapshot, which stays until it is deleted",
-		Args: args(cobra.ExactArgs(1)), RunE: each("snapshot.create", "created"),
+		Use: "add NAME", Aliases: []string{"create"},
+		Short: "Take a snapshot, which stays until it is removed",
+		Args:  args(cobra.ExactArgs(1)), RunE: each("snapshot.create", "created"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}, {
-		Use: "delete NAME...", Short: "Delete snapshots; their space is freed in the background",
-		Args: args(cobra.MinimumNArgs(1)), RunE: each("snapshot.delete", "deleted"),
+		Use: "remove NAME...", Aliases: []string{"delete"},
+		Short: "Remove snapshots; their space is freed in the background",
+		Args:  args(cobra.MinimumNArgs(1)), RunE: each("snapshot.delete", "deleted"),
 		ValidArgsFunction: completeSnapshots,
 	}} {
 		sub.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 		cmd.AddCommand(sub)
 	}
-	cmd.AddCommand(newList("snapshot.list", "List the snapshots, oldest first", printSnapshots))
 	return cmd
 }
 
@@ -68,7 +69,7 @@ func completeSnapshots(cmd *cobra.Command, _ []string, _ string) (names []string
 
 func printSnapshots(out io.Writer, list []admin.Snapshot) error {
 	if len(list) == 0 {
-		fmt.Fprintln(out, "No snapshots. `wakefs snapshot create NAME` takes one.")
+		fmt.Fprintln(out, "No snapshots. `wakefs snapshot add NAME` takes one.")
 		return nil
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)

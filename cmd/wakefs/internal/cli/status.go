@@ -100,7 +100,7 @@ func explainNoStatus(ctx context.Context, out io.Writer, err error, asJSON bool)
 const olderNodeWait = 5 * time.Second
 
 // explainWait prints why the node is not ready if a request takes long, as it does on a node of
-// release 10a41b0 without a leader. The returned function cancels that.
+// release 0.2.0 without a leader. The returned function cancels that.
 func explainWait(ctx context.Context, out io.Writer) func() {
 	ctx, cancel := context.WithCancel(ctx)
 	t := time.AfterFunc(olderNodeWait, func() {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/wakefs/wakefs/fs/node"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers/examples"
 )
 
 func summary(st *admin.Status, cfg *node.Config, n *node.Node, out io.Writer) error {
@@ -85,10 +84,14 @@ func describeScheme(s []string) string {
 	return strings.Join(s, ", ")
 }
 
-// printSamples lists the sample functions.
-func printSamples(out io.Writer) {
+// printSamples lists the sample functions that were asked for.
+func printSamples(out io.Writer, cfg *node.Config) {
+	samples := cfg.WantedSamples()
+	if len(samples) == 0 {
+		return
+	}
 	fmt.Fprintln(out, "\nsample functions, in the folder triggers of the mount:")
-	for _, s := range examples.Samples() {
+	for _, s := range samples {
 		fmt.Fprintf(out, "  %-10s  %s\n", s.Name, s.About)
 	}
 	fmt.Fprintln(out)

@@ -15,23 +15,32 @@ import (
 )
 
 func newToken() *cobra.Command {
+	cmd := newTokenAdd() // without a subcommand, it adds a token
+	cmd.Use = "token"
+	cmd.Short = "List, add and remove the tokens that let other machines mount or join"
+	cmd.Long = cmd.Short + `. Without a command,
+it does the same as "wakefs token add".`
+	cmd.Args = subcommand
+	cmd.AddCommand(newList("token.list", "List the tokens and the machines that used them", printTokens),
+		newTokenAdd(), newTokenRemove())
+	return cmd
+}
+
+func newTokenAdd() *cobra.Command {
 	q := admin.TokenRequest{Expires: 24 * time.Hour}
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use:   "token",
-		Short: "Create a token that lets another machine mount or join",
+		Use:   "add",
+		Short: "Print a new token that lets another machine mount or join",
 		Long: `Print a token that lets another machine mount the file system or, with --role node, join the
 cluster. It can be used once, before it expires. The machine then stays admitted until the token
-is revoked. That machine's UIDs are trusted as they are, including root.
+is removed. That machine's UIDs are trusted as they are, including root.
 A node is trusted with everything.`,
-		Example: "  wakefs token                 # on a node, which runs with --listen 0.0.0.0:7400\n  wakefs mount box:7400 /mnt/wakefs --token wakefs1.…    # on the other machine\n" +
-			"  wakefs token --role node\n  wakefs up --data DIR --disk /disk1 --join box:7400 --token wakefs1.…",
-		Args: func(cmd *cobra.Command, a []string) error {
-			if len(a) > 0 {
-				return usagef("unknown command %q; see `wakefs token --help`", a[0])
-			}
-			return nil
-		},
+		Example: `  wakefs token add             # on a node, which runs with --listen 0.0.0.0:7400
+  wakefs mount box:7400 /mnt/wakefs --token wakefs1.…    # on the other machine
+  wakefs token add --role node
+  wakefs up --data DIR --disk /disk1 --join box:7400 --token wakefs1.…`,
+		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if q.Expires <= 0 || q.Expires > admin.MaxTokenLife {
 				return usagef("--expires %v: need a time up to %v, such as 24h", q.Expires, admin.MaxTokenLife)
@@ -53,9 +62,14 @@ A node is trusted with everything.`,
 	cmd.Flags().DurationVar(&q.Expires, "expires", q.Expires, "how long the token can be used")
 	cmd.Flags().StringVar(&q.Role, "role", "mount", "the machine's role: mount, or node to store data (wakefs up --join)")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	cmd.AddCommand(newList("token.list", "List the tokens and the machines that used them", printTokens), &cobra.Command{
-		Use: "revoke ID...", Short: "Revoke tokens and the access of the machines that used them",
-		Args: args(cobra.MinimumNArgs(1)),
+	return cmd
+}
+
+func newTokenRemove() *cobra.Command {
+	return &cobra.Command{
+		Use: "remove ID...", Aliases: []string{"revoke"},
+		Short: "Remove tokens, and revoke the access of the machines that used them",
+		Args:  args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			var all error
 			for _, id := range a {
@@ -64,13 +78,12 @@ A node is trusted with everything.`,
 			}
 			return all
 		},
-	})
-	return cmd
+	}
 }
 
 func printTokens(out io.Writer, list []trust.Member) error {
 	if len(list) == 0 {
-		fmt.Fprintln(out, "No tokens. `wakefs token` makes one.")
+		fmt.Fprintln(out, "No tokens. `wakefs token add` makes one.")
 		return nil
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)

@@ -20,19 +20,20 @@ import (
 
 func newTrigger() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "trigger",
-		Short: "Functions: list, show, logs, test, rollback, dead letters",
-		Long: `Functions. A script saved as /triggers/NAME.go in the mounted file system is live when
-it is saved. These commands inspect and control the deployed functions.`,
-		Args: subcommand,
-		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+		Use:     "function",
+		Aliases: []string{"trigger"},
+		Short:   "Write, inspect and control functions (also: trigger)",
+		Long: `Write, inspect and control functions. To deploy one, save its script as triggers/NAME.go in the
+mounted file system: it is live when it is saved.`,
 	}
-	cmd.AddCommand(newTriggerList(), newTriggerShow(),
-		newTriggerLogs(), newTriggerTest(), newTriggerNew(), newTriggerRun(), newTriggerHistory(), newTriggerDiff(),
-		newTriggerRollback(), newTriggerUndo(),
-		newTriggerSwitch("enable", "resume", "Let a disabled function run again", false),
+	addCommands(cmd, "Write", newTriggerNew(), newTriggerTest())
+	addCommands(cmd, "Inspect", newTriggerList(), newTriggerShow(), newTriggerLogs(), newTriggerWhy(), newTriggerWait())
+	addCommands(cmd, "Control", newTriggerRun(),
 		newTriggerSwitch("disable", "pause", "Stop running a function; its events stay queued", true),
-		newTriggerRemove(), newTriggerWhy(), newTriggerWait(), newTriggerWaiting(), newTriggerDead(), newTriggerRetry(),
+		newTriggerSwitch("enable", "resume", "Let a disabled function run again", false),
+		newTriggerRemove())
+	addCommands(cmd, "Versions", newTriggerHistory(), newTriggerDiff(), newTriggerRollback(), newTriggerUndo())
+	addCommands(cmd, "Events and dead letters", newTriggerWaiting(), newTriggerDead(), newTriggerRetry(),
 		newTriggerDrop(), newTriggerCancel())
 	return cmd
 }
@@ -207,7 +208,10 @@ func newTriggerLogs() *cobra.Command {
 	var since string
 	cmd := &cobra.Command{
 		Use: "logs [NAME]", Short: "Print what functions did and printed; -f follows",
-		Example: "  wakefs trigger logs thumbnail -f\n  wakefs trigger logs --failed --since 24h\n  wakefs trigger logs --grep 'holiday.*jpg'", Args: args(cobra.MaximumNArgs(1)),
+		Example: `  wakefs function logs thumbnail -f
+  wakefs function logs --failed --since 24h
+  wakefs function logs --grep 'holiday.*jpg'`,
+		Args: args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if len(a) == 1 {
 				q.Trigger = a[0]
@@ -308,8 +312,10 @@ func newTriggerRollback() *cobra.Command {
 		Long: `Make a version live again: the named one, or else the older version that was live most recently.
 That skips versions that you rolled back before. Repeated rollbacks step further back, down to the
 oldest version. A version that a user other than root or the present owner has saved is refused.`,
-		Example: "  wakefs trigger history thumbnail\n  wakefs trigger rollback thumbnail\n  wakefs trigger rollback thumbnail 1f0c36d2",
-		Args:    args(cobra.RangeArgs(1, 2)),
+		Example: `  wakefs function history thumbnail
+  wakefs function rollback thumbnail
+  wakefs function rollback thumbnail 1f0c36d2`,
+		Args: args(cobra.RangeArgs(1, 2)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if bySave && len(a) == 2 {
 				return usagef("give either a VERSION or --previous-save")
@@ -337,7 +343,7 @@ func warnOfUnknownAuthor(cmd *cobra.Command, name, version string) {
 	known := func(v admin.Version) bool { return v.Version == version && v.SavedBy != nil }
 	if err != nil || !slices.ContainsFunc(d.Versions, known) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: nothing shows who saved this version, and it runs as the present owner; "+
-			"read it with `%s`\n", admin.CommandLine("trigger", "show", name, "--json"))
+			"read it with `%s`\n", admin.CommandLine("function", "show", name, "--json"))
 	}
 }
 
@@ -353,8 +359,9 @@ func newTriggerSwitch(use, alias, what string, disabled bool) *cobra.Command {
 
 func newTriggerRemove() *cobra.Command {
 	return &cobra.Command{
-		Use: "rm NAME", Short: "Remove a function: its script, its versions, its waiting events",
-		Args: args(cobra.ExactArgs(1)),
+		Use: "remove NAME", Aliases: []string{"rm"},
+		Short: "Remove a function: its script, its versions, its waiting events",
+		Args:  args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			_, err := call[struct{}](cmd.Context(), "trigger.remove", admin.FunctionRequest{Trigger: a[0]})
 			return err

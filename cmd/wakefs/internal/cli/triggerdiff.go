@@ -30,7 +30,7 @@ func newTriggerDiff() *cobra.Command {
 				}
 			}
 			if live.Version == "" || version == "" {
-				return fmt.Errorf("%s has no other version to compare with; see `wakefs trigger history %s`", a[0], a[0])
+				return fmt.Errorf("%s has no other version to compare with; see `wakefs function history %s`", a[0], a[0])
 			}
 			other, err := call[admin.FunctionDetail](cmd.Context(), "trigger.show",
 				admin.FunctionRequest{Trigger: a[0], Version: version})

@@ -19,11 +19,12 @@ import (
 func newTriggerNew() *cobra.Command {
 	var like string
 	cmd := &cobra.Command{
-		Use:   "new NAME [--like SAMPLE]",
-		Short: "Create a starter script and its test in this directory",
+		Use:     "new NAME [--like SAMPLE]",
+		Aliases: []string{"add"},
+		Short:   "Create a starter script and its test in this directory",
 		Long: `Create a starter script and its test in this directory: NAME.go and NAME_test.go.
-With --like the script is a copy of a sample. No node is needed.`,
-		Example: "  wakefs trigger new invoices --like csv2json\n  wakefs trigger test invoices.go --file orders.csv",
+With --like the script is a copy of a sample. No node is needed, and nothing is deployed.`,
+		Example: "  wakefs function new invoices --like csv2json\n  wakefs function test invoices.go --file orders.csv",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			name := a[0]
@@ -52,7 +53,7 @@ With --like the script is a copy of a sample. No node is needed.`,
 				files = []string{name + ".py", name + ".go"}
 			}
 			fmt.Fprintf(cmd.OutOrStdout(),
-				"wrote %s and %s_test.go\n\ntry it:      wakefs trigger test %s.go --file SAMPLE\n"+
+				"wrote %s and %s_test.go\n\ntry it:      wakefs function test %s.go --file SAMPLE\n"+
 					"test it:     %s\ndeploy it:   cp %s MOUNT/triggers/\n",
 				strings.Join(files, ", "), name, name, howToTest(name), strings.Join(files, " "))
 			if spec, err := script.Parse(name, map[string]string{name + ".go": src}); err == nil && len(spec.Run) > 0 {

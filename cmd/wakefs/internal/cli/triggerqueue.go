@@ -87,7 +87,7 @@ func unrunnableText(name, why string) string {
 	return fmt.Sprintf("The events of %s wait, because %s.", readable(name), why)
 }
 
-// unrunnableEvery is how often `trigger wait` looks for events that no node can run.
+// unrunnableEvery is how often `function wait` looks for events that no node can run.
 const unrunnableEvery = 2 * time.Second
 
 // reportUnrunnable prints once why no node can run the waiting events of a function, or of any if
@@ -113,7 +113,7 @@ func newTriggerWait() *cobra.Command {
 		Long: `Wait until saved scripts are live or refused, and no event is waiting or running. Use it in
 scripts and tests before reading a function's results. Dead letters and events of disabled
 functions do not count. A file that has just been closed is given two seconds to arrive.`,
-		Example: "  cp *.jpg mnt/photos/ && wakefs trigger wait thumbnail && ls mnt/photos/thumbs",
+		Example: "  cp *.jpg mnt/photos/ && wakefs function wait thumbnail && ls mnt/photos/thumbs",
 		Args:    args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if len(a) == 1 {
@@ -186,11 +186,11 @@ func printDeadHelp(out io.Writer, list []admin.Invocation, functions []admin.Fun
 	}
 	fmt.Fprintln(out)
 	if there {
-		fmt.Fprintln(out, "`wakefs trigger retry NAME` runs them again, `wakefs trigger drop NAME` discards them.")
+		fmt.Fprintln(out, "`wakefs function retry NAME` runs them again, `wakefs function drop NAME` discards them.")
 	}
 	for _, name := range gone {
 		fmt.Fprintf(out,
-			"The function %s was removed: `wakefs trigger drop %s` discards its events. To run them, save its script again first.\n", name, name)
+			"The function %s was removed: `wakefs function drop %s` discards its events. To run them, save its script again first.\n", name, name)
 	}
 }
 
@@ -210,8 +210,10 @@ func newTriggerDrop() *cobra.Command {
 		Long: `Discard a function's dead letters or, with --waiting, its waiting events. Given invocation
 IDs, discard those events, whether dead or waiting. A call that is running for a discarded event
 is stopped within seconds, and changes no file.`,
-		Example: "  wakefs trigger drop thumbnail\n  wakefs trigger drop thumbnail --waiting\n  wakefs trigger drop thumbnail 17 18",
-		Args:    args(cobra.MinimumNArgs(1)),
+		Example: `  wakefs function drop thumbnail
+  wakefs function drop thumbnail --waiting
+  wakefs function drop thumbnail 17 18`,
+		Args: args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if q.Waiting && len(a) > 1 {
 				return usagef("--waiting selects all waiting events: omit it or the invocation IDs")
@@ -230,7 +232,7 @@ func newTriggerCancel() *cobra.Command {
 		Long: `Stop a function's running calls, on whichever node they run. Given invocation IDs, stop only
 the calls for those events. A canceled call changes no file, and its events become dead letters.
 Waiting events still run: to hold them back, disable the function first.`,
-		Example: "  wakefs trigger cancel video\n  wakefs trigger cancel video 17",
+		Example: "  wakefs function cancel video\n  wakefs function cancel video 17",
 		Args:    args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			ids, err := parseInvocations(a[1:], "waiting")
@@ -244,8 +246,8 @@ Waiting events still run: to hold them back, disable the function first.`,
 			out, name := cmd.OutOrStdout(), readable(a[0])
 			fmt.Fprintf(out, "%d canceled\n", n)
 			if n > 0 {
-				fmt.Fprintf(out, "Canceled events are dead letters: `wakefs trigger retry %s` runs them again, "+
-					"`wakefs trigger drop %s` discards them.\n", name, name)
+				fmt.Fprintf(out, "Canceled events are dead letters: `wakefs function retry %s` runs them again, "+
+					"`wakefs function drop %s` discards them.\n", name, name)
 			}
 			return nil
 		},
@@ -257,7 +259,7 @@ func parseInvocations(words []string, list string) (ids []fs.InvocationID, err e
 	for _, s := range words {
 		id, err := strconv.ParseUint(strings.TrimPrefix(s, "#"), 10, 64)
 		if err != nil {
-			return nil, usagef("invalid invocation ID %q: expected a number; see `wakefs trigger %s`", s, list)
+			return nil, usagef("invalid invocation ID %q: expected a number; see `wakefs function %s`", s, list)
 		}
 		ids = append(ids, fs.InvocationID(id))
 	}

@@ -31,8 +31,11 @@ of the queue. Files that already have a waiting event are skipped, so an interru
 repeated; it also prints where to resume.
 
 Without --over, a scheduled function runs once, as if it were due.`,
-		Example: "  wakefs trigger run tidy\n  wakefs trigger run thumbnail --over '/photos/**' --dry-run --effects\n  wakefs trigger run thumbnail --over '/photos/**' --since 24h\n  wakefs trigger run thumbnail --over '/photos/**' --since 1f0c36d2",
-		Args:    args(cobra.ExactArgs(1)),
+		Example: `  wakefs function run tidy
+  wakefs function run thumbnail --over '/photos/**' --dry-run --effects
+  wakefs function run thumbnail --over '/photos/**' --since 24h
+  wakefs function run thumbnail --over '/photos/**' --since 1f0c36d2`,
+		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			q.Trigger = a[0]
 			if q.Effects && !q.DryRun {
@@ -44,7 +47,7 @@ Without --over, a scheduled function runs once, as if it were due.`,
 				} else if isVersion(since) {
 					q.SinceVersion = since
 				} else {
-					return usagef("--since %s: give a date (2026-01-31), a time (2026-01-31T12:00:00Z), an age (24h) or a version (see `wakefs trigger history %s`)", since, q.Trigger)
+					return usagef("--since %s: give a date (2026-01-31), a time (2026-01-31T12:00:00Z), an age (24h) or a version (see `wakefs function history %s`)", since, q.Trigger)
 				}
 			}
 			byHand := q.Over == ""
@@ -59,7 +62,7 @@ Without --over, a scheduled function runs once, as if it were due.`,
 			last, err := runOver(cmd.Context(), cmd.OutOrStdout(), q, asJSON || byHand && !q.Effects)
 			if err != nil {
 				if last.Last != "" && !byHand {
-					err = fmt.Errorf("%w\n%d files are queued; resume with: wakefs trigger run %s --over '%s' --after '%s'",
+					err = fmt.Errorf("%w\n%d files are queued; resume with: wakefs function run %s --over '%s' --after '%s'",
 						err, last.Queued, q.Trigger, q.Over, last.Last)
 				}
 				return err
@@ -106,9 +109,9 @@ func printRunByHand(out io.Writer, r *admin.RunReport, q *admin.RunRequest) {
 	case q.DryRun:
 		fmt.Fprintln(out, "it would run once; nothing was queued")
 	case r.Waiting > 0:
-		fmt.Fprintf(out, "a run is already queued; see `wakefs trigger waiting %s`\n", q.Trigger)
+		fmt.Fprintf(out, "a run is already queued; see `wakefs function waiting %s`\n", q.Trigger)
 	default:
-		fmt.Fprintf(out, "it runs; see `wakefs trigger logs -f %s`\n", q.Trigger)
+		fmt.Fprintf(out, "it runs; see `wakefs function logs -f %s`\n", q.Trigger)
 	}
 }
 
@@ -202,5 +205,5 @@ func printRun(out io.Writer, r *admin.RunReport, q *admin.RunRequest) {
 	if r.Waiting > 0 {
 		fmt.Fprintf(out, ", %d skipped because they already have a waiting event", r.Waiting)
 	}
-	fmt.Fprintf(out, "; see `wakefs trigger logs -f %s`\n", q.Trigger)
+	fmt.Fprintf(out, "; see `wakefs function logs -f %s`\n", q.Trigger)
 }

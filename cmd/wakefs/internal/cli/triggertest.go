@@ -30,8 +30,9 @@ a function of several files.
 If SAMPLE is a folder, all of its contents are loaded, and each file that wakes the script
 gets an event in turn. A scheduled script runs once. The programs that a script names run
 in their sandbox, and find the files that lie next to the script in /triggers.`,
-		Example: "  wakefs trigger test csv2json.go --file orders.csv --as /inbox/orders.csv\n  wakefs trigger test tidy.go --file downloads --as /tmp",
-		Args:    args(cobra.ExactArgs(1)),
+		Example: `  wakefs function test csv2json.go --file orders.csv --as /inbox/orders.csv
+  wakefs function test tidy.go --file downloads --as /tmp`,
+		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			o.Script = a[0]
 			err := o.Run(cmd.Context(), func(res *admin.Trial) {

@@ -28,7 +28,7 @@ func newTriggerWhy() *cobra.Command {
 		Short: "Show what each function did with a file, or why it did nothing",
 		Long: `Show what each function did with a file, or why it did nothing. FILE is a path in the file
 system, as in a rule, or a path below the node's mount point.`,
-		Example:           "  wakefs trigger why /inbox/people.csv\n  wakefs trigger why mnt/inbox/people.csv",
+		Example:           "  wakefs function why /inbox/people.csv\n  wakefs function why mnt/inbox/people.csv",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -44,7 +44,7 @@ system, as in a rule, or a path below the node's mount point.`,
 				fmt.Fprintf(out, "%s\t%s\t%s\n", readable(f.Trigger), f.State, strings.ReplaceAll(f.Reason, "\n", "\n\t\t"))
 			}
 			if len(i.outcomes()) == 0 {
-				fmt.Fprintf(out, "No function has a rule for %s; `wakefs trigger list` shows them.\n", readable(i.path))
+				fmt.Fprintf(out, "No function has a rule for %s; `wakefs function list` shows them.\n", readable(i.path))
 			}
 			if err := out.Flush(); err != nil {
 				return err
@@ -205,7 +205,7 @@ func (i *inquiry) outcomeAt(f *admin.Function) outcome {
 				out.Reason += ": " + inv.Output
 			}
 		case f.State == "disabled":
-			out.Reason += fmt.Sprintf(": the function is disabled, see `wakefs trigger enable %s`", f.Name)
+			out.Reason += fmt.Sprintf(": the function is disabled, see `wakefs function enable %s`", f.Name)
 		case f.Unrunnable != "":
 			out.Reason += ": " + f.Unrunnable
 		case inv.Postponed != "":
@@ -241,7 +241,7 @@ func (i *inquiry) outcomeAt(f *admin.Function) outcome {
 	case i.file == nil:
 		out.Reason = "there is no such file"
 	default:
-		out.Reason += fmt.Sprintf(". If it was there before the function: wakefs trigger run %s --over '%s'", f.Name, i.path)
+		out.Reason += fmt.Sprintf(". If it was there before the function: wakefs function run %s --over '%s'", f.Name, i.path)
 		if rule := i.withFolder(f); rule != "" {
 			out.Reason += "\nIf it came in a folder that was moved, the rule has to say folder: //wake:on " + rule
 		}

@@ -19,7 +19,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
-// undoCommand is what `undo` and `trigger undo` share.
+// undoCommand is what `undo` and `function undo` share.
 type undoCommand struct {
 	q      admin.UndoRequest
 	since  string
@@ -49,8 +49,9 @@ attributes and hard links. PATH is a path in a mount, or from the root of the fi
 
 What cannot be brought back is reported, and the exit code is 1: a name that is in use again, or
 what history no longer has. An interrupted run can be repeated.`,
-		Example: "  wakefs undo mnt/projects --since 10m --dry-run\n  wakefs undo mnt/notes.txt --since 1h --overwritten",
-		Args:    args(cobra.ExactArgs(1)),
+		Example: `  wakefs undo mnt/projects --since 10m --dry-run
+  wakefs undo mnt/notes.txt --since 1h --overwritten`,
+		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) (err error) {
 			if u.since == "" {
 				return usagef("--since is missing: say how far to go back, as in --since 10m")
@@ -78,13 +79,13 @@ by this; other functions are. HTTP requests cannot be taken back.
 
 If somebody has changed one of a call's files since, the call is left alone and reported, and the
 exit code is 1. An interrupted run can be repeated.`,
-		Example: "  wakefs trigger history tidy\n  wakefs trigger undo tidy 1f0c36d2 --dry-run\n" +
-			"  wakefs trigger undo tidy 1f0c36d2 --again",
+		Example: "  wakefs function history tidy\n  wakefs function undo tidy 1f0c36d2 --dry-run\n" +
+			"  wakefs function undo tidy 1f0c36d2 --again",
 		Args: args(cobra.ExactArgs(2)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			u.q.Trigger, u.q.Version = a[0], a[1]
 			if !isVersion(a[1]) {
-				return usagef("%s is not a version: give at least 4 characters of one from `wakefs trigger history %s`",
+				return usagef("%s is not a version: give at least 4 characters of one from `wakefs function history %s`",
 					readable(a[1]), readable(a[0]))
 			}
 			if u.q.Again && u.q.Redo {
@@ -210,7 +211,7 @@ func (u *undoCommand) noteObstacle(o *admin.UndoOutcome, c *admin.Conflict) {
 		u.partialHelps = u.partialHelps || o.Invocation != 0
 		return
 	}
-	first := commandLine("trigger", "undo", c.By.Trigger, short(c.By.Version))
+	first := commandLine("function", "undo", c.By.Trigger, short(c.By.Version))
 	if !slices.Contains(u.first, first) {
 		u.first = append(u.first, first)
 	}
@@ -280,7 +281,7 @@ func (u *undoCommand) advice(r *admin.UndoReport) []string {
 		when(u.partialHelps && !q.Partial, "--partial takes back the other changes of the calls that stay."),
 		when(r.Unrecorded > 0, "Files that were less than %v old are not kept, and may be missing; `%s` changes that.",
 			time.Duration(r.Unrecorded*float64(time.Second)), commandLine("upgrade")),
-		when(r.Live && !q.Redo && !none, "This version is still live: correct the script, or run `wakefs trigger disable %s`.",
+		when(r.Live && !q.Redo && !none, "This version is still live: correct the script, or run `wakefs function disable %s`.",
 			readable(q.Trigger)),
 	}
 }

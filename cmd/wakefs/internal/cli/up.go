@@ -35,8 +35,10 @@ an existing cluster.
 
 Each flag is also a key of a YAML file (--config) and a variable: --write-buffers is
 write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which overrides the file.`,
-		Example: "  wakefs up --mount mnt --samples\n  wakefs up --data /srv/wakefs --mount /mnt/wakefs --disk /disk1 --disk /disk2 --disk /disk3\n  wakefs up --config /etc/wakefs/wakefs.yaml",
-		Args:    args(cobra.NoArgs),
+		Example: `  wakefs up --mount mnt --sample thumbnail --web 127.0.0.1:7480
+  wakefs up --data /srv/wakefs --mount /mnt/wakefs --disk /disk1 --disk /disk2 --disk /disk3
+  wakefs up --config /etc/wakefs/wakefs.yaml`,
+		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := from.load(cmd.Flags()); err != nil {
 				return err
@@ -72,62 +74,79 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 		},
 	}
 	f := cmd.Flags()
-	f.SortFlags = false // they are defined in the order in which users need them
-	from.addFile(f)
 	f.StringVar(&cfg.Mount, "mount", "", "mount point: an empty directory, created if missing (default: no mount)")
-	f.BoolVar(&cfg.Suid, "suid", false, "honor setuid bits on the mount, as a root file system needs (root only)")
-	f.BoolVar(&cfg.Dev, "dev", false, "allow device files on the mount, as a root file system needs (root only)")
-	f.BoolVar(&cfg.LocalLocks, "local-locks", false,
-		"enforce file locks on this mount only, which makes databases on it faster")
-	f.IntVar(&cfg.Disks, "disks", 3, "how many folders of the data directory to use as disks")
-	f.StringArrayVar(&cfg.Disk, "disk", nil, "a folder to use as a disk, one on each real disk; repeat it")
-	f.BoolVar(&cfg.Replace, "replace-disks", false, "treat an empty disk folder as the replacement of a lost disk")
-	f.StringArrayVar(&cfg.Wipe, "wipe", nil,
-		"a disk to erase if it belongs to another file system or, with --replace-disks, a missing disk to give up; repeat it")
-	f.DurationVar(&cfg.KeepDeleted, "keep-deleted", node.DefaultKeepDeleted,
-		"how long deleted and moved data stays on the disks if there is room, so that metadata backups stay usable; the leader's value applies")
-	f.BoolVar(&cfg.History, "history", true,
-		"start a new file system with snapshots, trash and undo; =false lets nodes of release 10a41b0 join it")
-	f.DurationVar(&cfg.SnapshotEvery, "snapshot-every", node.DefaultSnapshotEvery,
-		"the interval between automatic snapshots; the leader's value applies")
-	f.BoolVar(&cfg.Samples, "samples", false, "install the sample functions in /triggers")
-	f.StringVar(&cfg.Triggers, "triggers", "", "a local folder whose scripts are published as they are saved")
-	writes.add(f)
-	f.StringVar(&cfg.Listen, "listen", "",
-		"TCP address to serve besides the socket in the data directory, such as 0.0.0.0:7400; other machines need a token (wakefs token)")
-	f.StringVar(&cfg.Advertise, "advertise", "",
-		"address at which other machines reach this node, such as box1:7400 (default: what --listen says)")
-	f.StringVar(&cfg.Join, "join", "", "join the cluster of the node at this HOST:PORT; needed only the first time")
-	f.StringVar(&cfg.Token, "token", "", "a token from \"wakefs token --role node\", which admits this node")
-	f.StringVar(&tokenFile, "token-file", "", "a file that holds the token, in place of --token")
-	f.StringVar(&cfg.Zone, "zone", "",
-		"the rack, room or site that this node shares with others, for \"wakefs protect --against zone\" (default: none)")
-	f.BoolVar(&cfg.WaitForNodes, "wait-for-second-copy", false,
-		"while one of two nodes is down, make writes wait instead of storing their data on the other node alone; the leader's value applies")
-	f.StringVar(&cfg.Metrics, "metrics", "",
-		"TCP address that serves metrics for Prometheus at /metrics, such as 127.0.0.1:9400")
-	f.StringVar(&cfg.Web.Listen, "web", "",
-		"TCP address that serves the console, such as 127.0.0.1:7480; wakefs web prints a link that logs in")
-	f.StringVar(&cfg.Web.Cert, "web-cert", "", "a PEM file with the certificate for the console over TLS; it is read again when it changes")
-	f.StringVar(&cfg.Web.CertKey, "web-cert-key", "", "a PEM file with that certificate's private key")
-	f.StringVar(&cfg.S3.Listen, "s3", "",
-		"TCP address that serves the files over S3, such as 127.0.0.1:9000; clients need a key (wakefs s3 key add)")
-	f.StringVar(&cfg.S3.Cert, "s3-cert", "", "a PEM file with the certificate for S3 over TLS; it is read again when it changes")
-	f.StringVar(&cfg.S3.CertKey, "s3-cert-key", "", "a PEM file with that certificate's private key")
-	f.StringVar(&cfg.S3.Domain, "s3-domain", "", "the host name of S3, such as s3.example.com; BUCKET.s3.example.com then works too")
-	f.StringVar(&cfg.S3.Log, "s3-log", "", "a file that gets a line of JSON for each S3 request (default: none)")
-	f.StringArrayVar(&cfg.Owner, "owner-limit", nil,
-		"combined limit for the functions of each user except root: calls=NUMBER/TIME or cpu=TIME/TIME, such as cpu=10m/1h; repeat it")
-	f.StringArrayVar(&cfg.OwnerBudget, "owner-budget", nil,
-		"the most that one call of any user except root may use, such as memory=2GiB or wall=1h; repeat it")
-	f.IntVar(&cfg.Workers, "workers", 0, "functions that run at once (default: twice the CPUs)")
-	f.StringArrayVar(&cfg.AllowHTTP, "allow-http", nil,
-		"let functions request URLs with this prefix, such as https://hooks.example.com/, or \"public\" for all hosts with a public address; repeat it (default: none)")
-	f.StringArrayVar(&cfg.AllowRun, "allow-run", nil,
-		"let functions run this program in a sandbox: a name such as ffmpeg, or NAME=FILE; repeat it (default: none)")
-	f.StringArrayVar(&cfg.RunPath, "run-path", nil,
-		"a file or directory of this machine that those programs can read, besides /usr; repeat it")
+	from.addFile(f)
 	f.BoolVarP(&cfg.Verbose, "verbose", "v", false, "log more")
+	addFlags(cmd, "Disks", func(f *pflag.FlagSet) {
+		f.StringArrayVar(&cfg.Disk, "disk", nil, "a folder to use as a disk, one on each real disk; repeat it")
+		f.IntVar(&cfg.Disks, "disks", 3, "how many folders of the data directory to use as disks")
+		f.BoolVar(&cfg.Replace, "replace-disks", false, "treat an empty disk folder as the replacement of a lost disk")
+		f.StringArrayVar(&cfg.Wipe, "wipe", nil,
+			"a disk to erase if it belongs to another file system or, with --replace-disks, a missing disk to give up; repeat it")
+		f.DurationVar(&cfg.KeepDeleted, "keep-deleted", node.DefaultKeepDeleted,
+			"how long deleted and moved data stays on the disks if there is room, so that metadata backups stay usable; the leader's value applies")
+	})
+	addFlags(cmd, "Functions", func(f *pflag.FlagSet) {
+		f.StringArrayVar(&cfg.Sample, "sample", nil,
+			"a sample function to install in /triggers, such as thumbnail or csv2json; repeat it")
+		f.BoolVar(&cfg.Samples, "samples", false,
+			"install five samples: thumbnail, csv2json, checksum, wordindex, and chargeback, which wakes on every change")
+		f.StringVar(&cfg.Triggers, "triggers", "", "a local folder whose scripts are published as they are saved")
+		f.StringArrayVar(&cfg.AllowRun, "allow-run", nil,
+			"let functions run this program in a sandbox: a name such as ffmpeg, or NAME=FILE; repeat it (default: none)")
+		f.StringArrayVar(&cfg.RunPath, "run-path", nil,
+			"a file or directory of this machine that those programs can read, besides /usr; repeat it")
+		f.StringArrayVar(&cfg.AllowHTTP, "allow-http", nil,
+			"let functions request URLs with this prefix, such as https://hooks.example.com/, or \"public\" for all hosts with a public address; repeat it (default: none)")
+		f.IntVar(&cfg.Workers, "workers", 0, "functions that run at once (default: twice the CPUs)")
+		f.StringArrayVar(&cfg.Owner, "owner-limit", nil,
+			"combined limit for the functions of each user except root: calls=NUMBER/TIME or cpu=TIME/TIME, such as cpu=10m/1h; repeat it")
+		f.StringArrayVar(&cfg.OwnerBudget, "owner-budget", nil,
+			"the most that one call of any user except root may use, such as memory=2GiB or wall=1h; repeat it")
+	})
+	addFlags(cmd, "Console and metrics", func(f *pflag.FlagSet) {
+		f.StringVar(&cfg.Web.Listen, "web", "",
+			"TCP address that serves the console, such as 127.0.0.1:7480; wakefs web prints a link that logs in")
+		f.StringVar(&cfg.Web.Cert, "web-cert", "", "a PEM file with the certificate for the console over TLS; it is read again when it changes")
+		f.StringVar(&cfg.Web.CertKey, "web-cert-key", "", "a PEM file with that certificate's private key")
+		f.StringVar(&cfg.Metrics, "metrics", "",
+			"TCP address that serves metrics for Prometheus at /metrics, such as 127.0.0.1:9400")
+	})
+	addFlags(cmd, "S3", func(f *pflag.FlagSet) {
+		f.StringVar(&cfg.S3.Listen, "s3", "",
+			"TCP address that serves the files over S3, such as 127.0.0.1:9000; clients need a key (wakefs s3 key add)")
+		f.StringVar(&cfg.S3.Cert, "s3-cert", "", "a PEM file with the certificate for S3 over TLS; it is read again when it changes")
+		f.StringVar(&cfg.S3.CertKey, "s3-cert-key", "", "a PEM file with that certificate's private key")
+		f.StringVar(&cfg.S3.Domain, "s3-domain", "", "the host name of S3, such as s3.example.com; BUCKET.s3.example.com then works too")
+		f.StringVar(&cfg.S3.Log, "s3-log", "", "a file that gets a line of JSON for each S3 request (default: none)")
+	})
+	addFlags(cmd, "Several machines", func(f *pflag.FlagSet) {
+		f.StringVar(&cfg.Listen, "listen", "",
+			"TCP address to serve besides the socket in the data directory, such as 0.0.0.0:7400; other machines need a token (wakefs token add)")
+		f.StringVar(&cfg.Advertise, "advertise", "",
+			"address at which other machines reach this node, such as box1:7400 (default: what --listen says)")
+		f.StringVar(&cfg.Join, "join", "", "join the cluster of the node at this HOST:PORT; needed only the first time")
+		f.StringVar(&cfg.Token, "token", "", "a token from \"wakefs token add --role node\", which admits this node")
+		f.StringVar(&tokenFile, "token-file", "", "a file that holds the token, in place of --token")
+		f.StringVar(&cfg.Zone, "zone", "",
+			"the rack, room or site that this node shares with others, for \"wakefs protect --against zone\" (default: none)")
+		f.BoolVar(&cfg.WaitForNodes, "wait-for-second-copy", false,
+			"while one of two nodes is down, make writes wait instead of storing their data on the other node alone; the leader's value applies")
+	})
+	addFlags(cmd, "History", func(f *pflag.FlagSet) {
+		f.BoolVar(&cfg.History, "history", true,
+			"start a new file system with snapshots, trash and undo; =false lets nodes of release 0.2.0 join it")
+		f.DurationVar(&cfg.SnapshotEvery, "snapshot-every", node.DefaultSnapshotEvery,
+			"the interval between automatic snapshots; the leader's value applies")
+	})
+	addFlags(cmd, "Options of the mount", func(f *pflag.FlagSet) {
+		writes.add(f)
+		f.BoolVar(&cfg.LocalLocks, "local-locks", false,
+			"enforce file locks on this mount only, which makes databases on it faster")
+		f.BoolVar(&cfg.Suid, "suid", false, "honor setuid bits on the mount, as a root file system needs (root only)")
+		f.BoolVar(&cfg.Dev, "dev", false, "allow device files on the mount, as a root file system needs (root only)")
+	})
+	completeFlag(cmd, "sample", sampleNames())
 	mark(f, isSecret, "token")
 	mark(f, isOnce, "replace-disks", "wipe")
 	return cmd
@@ -191,9 +210,7 @@ func serve(ctx context.Context, n *node.Node, cfg *node.Config, out io.Writer) e
 	if err := summary(&st, cfg, n, out); err != nil {
 		return err
 	}
-	if cfg.Samples {
-		printSamples(out)
-	}
+	printSamples(out, cfg)
 	var unmounted <-chan struct{}
 	if cfg.Mount != "" {
 		unmounted = mountpoint.Announce(cfg.Mount)

@@ -18,6 +18,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node"
@@ -35,8 +36,8 @@ which inotify does not see. Globs are as in //wake:on, from the root of the file
 default is /**.
 
 With --name the watch is durable: events are retained for the next watch of that name until they
-have been printed or their command has succeeded. --list shows the durable watches and how many
-events wait for each; --forget deletes one.
+have been printed or their command has succeeded. "list" shows the durable watches and how many
+events wait for each; "remove" removes one.
 
 --exec runs a command with sh for each event in turn, with WAKEFS_EVENT, WAKEFS_PATH (in the file
 system), WAKEFS_FILE (below the node's mount), WAKEFS_OLD_PATH and WAKEFS_SIZE. If it fails, watch
@@ -52,7 +53,7 @@ with --token. Commands then find files below --mount.`,
   wakefs watch --node box:7400 --mount /mnt/wakefs --exec 'echo "$WAKEFS_FILE"'
   wakefs watch '/in/**' --on arrive --name backup --exec 'rsync "$WAKEFS_FILE" backup:in/'
   wakefs watch '/video/*.mov' --on arrive --name mp4 --attempts 3 --exec 'ffmpeg -y -i "$WAKEFS_FILE" "${WAKEFS_FILE%.mov}.mp4"'`,
-		Args: cobra.ArbitraryArgs,
+		Args: watchArgs,
 		RunE: func(cmd *cobra.Command, globs []string) error {
 			if list {
 				if len(globs) > 0 || forget || w.q.Name != "" || w.command != "" || w.at.Addr != "" {
@@ -82,18 +83,60 @@ with --token. Commands then find files below --mount.`,
 	f.StringVar(&w.q.Events, "on", "arrive,create,rename,remove,attrib",
 		"events, as in //wake:on; add folder to include the files in a moved folder")
 	f.StringVar(&w.q.Name, "name", "", "make the watch durable under this name")
-	f.BoolVar(&list, "list", false, "list the durable watches, with the number of events that wait for each")
-	f.BoolVar(&forget, "forget", false, "delete the watch with that --name, and its retained events")
+	f.BoolVar(&list, "list", false, `the same as "wakefs watch list"`)
+	f.BoolVar(&forget, "forget", false, `with --name: the same as "wakefs watch remove"`)
 	f.StringVar(&w.command, "exec", "", "run this command for each event instead of printing it")
 	f.IntVar(&w.attempts, "attempts", 0, "how often to try the --exec command before skipping an event; 0 exits on failure")
 	f.IntVarP(&w.count, "count", "n", 0, "exit after this many events; 0 means never")
 	f.BoolVar(&w.once, "once", false, "exit when no events are left, to poll a durable watch")
 	f.BoolVar(&w.json, "json", false, "print JSON, one event per line")
+	f.StringVar(&w.mount, "mount", "", "the local mount point, for WAKEFS_FILE (default: the node's mount)")
+	addFlags(cmd, "On a machine without a node", w.remoteFlags)
+	cmd.AddCommand(newWatchList(), newWatchRemove())
+	return cmd
+}
+
+// watchArgs takes a word that is not a glob for a mistyped subcommand. The node checks the globs.
+func watchArgs(cmd *cobra.Command, a []string) error {
+	if len(a) == 0 || strings.ContainsAny(a[0], "/!*.") {
+		return nil
+	}
+	return usagef("unknown command %q%s; a glob begins with /; see `wakefs watch --help`", a[0], nearCommand(cmd, a[0]))
+}
+
+// remoteFlags defines the flags that name a node on another machine.
+func (w *watcher) remoteFlags(f *pflag.FlagSet) {
 	f.StringVar(&w.at.Addr, "node", "", "the `HOST:PORT` where a node listens (default: the node of --data)")
-	f.StringVar(&w.at.Token, "token", "", "with --node: a token from \"wakefs token\", needed only the first time")
+	f.StringVar(&w.at.Token, "token", "", "with --node: a token from \"wakefs token add\", needed only the first time")
 	f.StringVar(&w.at.State, "state", "",
 		"with --node: directory for this machine's credentials (default: /var/lib/wakefs, or ~/.local/state/wakefs)")
-	f.StringVar(&w.mount, "mount", "", "the local mount point, for WAKEFS_FILE (default: the node's mount)")
+}
+
+func newWatchList() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use: "list", Short: "List the durable watches, with the number of events that wait for each",
+		Args: args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return listWatches(cmd.Context(), cmd.OutOrStdout(), asJSON)
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return cmd
+}
+
+func newWatchRemove() *cobra.Command {
+	var w watcher
+	cmd := &cobra.Command{
+		Use: "remove NAME", Short: "Remove a durable watch, and the events that wait for it",
+		Args: args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			w.q = triggers.WatchRequest{Name: a[0], Keep: true}
+			return w.forget(cmd.Context())
+		},
+		ValidArgsFunction: cobra.NoFileCompletions,
+	}
+	addFlags(cmd, "On a machine without a node", w.remoteFlags)
 	return cmd
 }
 
@@ -130,7 +173,7 @@ func noteWatches(ctx context.Context, out io.Writer) error {
 	}
 	for _, w := range list {
 		if w.Waiting > 0 {
-			fmt.Fprintf(out, "\nThe watch %s has %s waiting; see `wakefs watch --list`.\n",
+			fmt.Fprintf(out, "\nThe watch %s has %s waiting; see `wakefs watch list`.\n",
 				readable(w.Name), english.Plural(int(w.Waiting), "event", ""))
 		}
 	}

@@ -32,7 +32,7 @@ func PathHint(path string) string {
 	return ""
 }
 
-// RuleHint applies PathHint to the globs of a function's rules, as `trigger list` prints them.
+// RuleHint applies PathHint to the globs of a function's rules, as `function list` prints them.
 func RuleHint(on []string) string {
 	for _, rule := range on {
 		for _, word := range strings.Fields(rule) {

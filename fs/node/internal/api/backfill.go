@@ -46,7 +46,7 @@ func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Write
 	b.t = &t
 	if t.Version == "" {
 		return fs.Errorf("run", fs.KindInvalid, t.Name,
-			"the function has no live version because its script was refused; see `wakefs trigger show %s`", t.Name)
+			"the function has no live version because its script was refused; see `wakefs function show %s`", t.Name)
 	}
 	if b.q.SinceVersion != "" {
 		if b.q.Since, err = h.handledSince(ctx, &t, b.q.SinceVersion); err != nil {

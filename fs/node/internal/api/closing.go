@@ -11,11 +11,11 @@ import (
 
 // In a cluster a file arrives when the kernel releases it, which close(2) does not wait for. Until
 // then the metadata knows only that some descriptor of it has been closed. Whether that was the
-// last shows when the release comes, so `trigger wait` allows it releaseGrace. After that the file
+// last shows when the release comes, so `function wait` allows it releaseGrace. After that the file
 // counts as still open.
 const releaseGrace = 2 * time.Second
 
-// closingFiles holds when one `trigger wait` first saw each file that awaits its release.
+// closingFiles holds when one `function wait` first saw each file that awaits its release.
 type closingFiles map[string]time.Time
 
 // awaited returns a file among held that t will probably get in a moment, or "".

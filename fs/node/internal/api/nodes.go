@@ -259,7 +259,7 @@ func (h *nodeHandlers) nodeDrain(ctx context.Context, q admin.NodeRequest) (admi
 		} else if !ok {
 			return node, fs.Errorf("drain", fs.KindInvalid, q.Node,
 				"no other node can take its data: "+
-					"add a node first (`wakefs token --role node`), or cancel another node's drain (--undo)")
+					"add a node first (`wakefs token add --role node`), or cancel another node's drain (--undo)")
 		}
 		if err := h.checkDrainFits(ctx, &node); err != nil {
 			return node, err

@@ -60,7 +60,7 @@ func (h *triggerHandlers) requeueSome(ctx context.Context, q admin.RequeueReques
 		}
 		if fs.KindOf(err) == fs.KindNotFound {
 			return 0, fs.Errorf("trigger", fs.KindNotFound, q.Trigger,
-				"the function has no event %d; see `wakefs trigger dead` and `wakefs trigger waiting`", id)
+				"the function has no event %d; see `wakefs function dead` and `wakefs function waiting`", id)
 		}
 		if err != nil {
 			return 0, err

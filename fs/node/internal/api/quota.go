@@ -56,7 +56,7 @@ func (h *quotaHandlers) change(ctx context.Context, at string, q *admin.QuotaReq
 	if len(above) > 0 && above[0].Dir == dir.Ino {
 		op.MaxBytes, op.MaxFiles = above[0].MaxBytes, above[0].MaxFiles
 	} else if q.Remove {
-		return fs.Errorf("quota", fs.KindNotFound, at, "the folder has no quota; `wakefs quota` lists them")
+		return fs.Errorf("quota", fs.KindNotFound, at, "the folder has no quota; `wakefs quota list` shows them")
 	}
 	op.MaxBytes, op.MaxFiles = *cmp.Or(q.MaxBytes, &op.MaxBytes), *cmp.Or(q.MaxFiles, &op.MaxFiles)
 	return h.meta.SetQuota(ctx, op)

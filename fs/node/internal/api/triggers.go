@@ -17,7 +17,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// triggerHandlers serve `wakefs trigger`. They run on the leader.
+// triggerHandlers serve `wakefs function`. They run on the leader.
 type triggerHandlers struct {
 	session    fs.Meta
 	files      *client.Client
@@ -166,7 +166,7 @@ func (h *triggerHandlers) find(ctx context.Context, name string) (fs.Trigger, er
 		}
 		names = append(names, t.Name)
 	}
-	return fs.Trigger{}, fs.Errorf("trigger", fs.KindNotFound, name, "no such function%s; see `wakefs trigger list`",
+	return fs.Trigger{}, fs.Errorf("trigger", fs.KindNotFound, name, "no such function%s; see `wakefs function list`",
 		script.DidYouMean(name, names))
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/wakefs/wakefs/meta"
 )
 
-// undoHandlers serve `wakefs undo`, `trigger undo` and `log`. They run on the leader.
+// undoHandlers serve `wakefs undo`, `function undo` and `log`. They run on the leader.
 type undoHandlers struct {
 	meta     *meta.Node
 	triggers *triggerHandlers
@@ -113,7 +113,7 @@ func (h *undoHandlers) checkUndo(ctx context.Context, q *admin.UndoRequest) (run
 	if err == nil && q.Again && (current || t.Version == "") {
 		err = fs.Errorf("undo", fs.KindInvalid, q.Trigger,
 			"--again needs another live version, or the same would happen again; "+
-				"save a corrected script, or run `wakefs trigger rollback %s`", q.Trigger)
+				"save a corrected script, or run `wakefs function rollback %s`", q.Trigger)
 	}
 	return run, current && !t.Disabled, err
 }

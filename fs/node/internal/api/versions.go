@@ -73,7 +73,7 @@ func (h *triggerHandlers) withOwner(
 func versionBefore(t *fs.Trigger, versions []fs.TriggerVersion, lastLive bool) (string, error) {
 	if t.Version == "" {
 		return "", fs.Errorf("rollback", fs.KindInvalid, t.Name,
-			"the function has no version yet because its script was refused; see `wakefs trigger show %s`", t.Name)
+			"the function has no version yet because its script was refused; see `wakefs function show %s`", t.Name)
 	}
 	var live, before fs.TriggerVersion
 	for _, v := range versions {
@@ -92,7 +92,7 @@ func versionBefore(t *fs.Trigger, versions []fs.TriggerVersion, lastLive bool) (
 	}
 	if before.Version == "" {
 		return "", fs.Errorf("version", fs.KindNotFound, fmt.Sprintf("before %.10s of %s", live.Version, t.Name),
-			"the live version is the oldest one kept; see `wakefs trigger history %s`", t.Name)
+			"the live version is the oldest one kept; see `wakefs function history %s`", t.Name)
 	}
 	return before.Version, nil
 }
@@ -111,7 +111,7 @@ func pickVersion(t *fs.Trigger, versions []fs.TriggerVersion, prefix string) (st
 	}
 	if want == "" {
 		return "", fs.Errorf("version", fs.KindNotFound, prefix+" of "+t.Name,
-			"`wakefs trigger history %s` lists the stored versions", t.Name)
+			"`wakefs function history %s` lists the stored versions", t.Name)
 	}
 	return want, nil
 }

@@ -78,7 +78,7 @@ If you are sure, add --yes; then start the node as usual. Nothing was changed.
 	}
 	fmt.Fprintf(out, `%s
 %s is now the only voter. Start the node as usual. Then rejoin each other node
-that still has its disks, with a token of its own (wakefs token --role node):
+that still has its disks, with a token of its own (wakefs token add --role node):
   wakefs up --data DIR --disk DISK --join %s --token TOKEN
 Only for nodes that will never return: wakefs node remove NAME --lost
 `, age, data, cmp.Or(own, "HOST:PORT"))

@@ -62,7 +62,7 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 	own, others := addressesOf(servers, slots, l.Node)
 	if err == nil {
 		err = fencing.CheckOthersStopped(context.Background(), c.System, others, func(at string) string {
-			return "rejoin this node with its disks: run `wakefs token --role node` there, and here\n" +
+			return "rejoin this node with its disks: run `wakefs token add --role node` there, and here\n" +
 				"    wakefs up --data " + data + datadir.DiskFlags(slots) + " --join " + at + " --token TOKEN"
 		})
 	}
@@ -101,7 +101,7 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 		return err
 	}
 	fmt.Fprintf(out, `files also need the disks of these other nodes: %s
-  start each once with all of its disks and its own token, from wakefs token --role node --data %s:
+  start each once with all of its disks and its own token, from wakefs token add --role node --data %s:
   wakefs up --data DIR --disk DISK --join %s --token TOKEN
 `, strings.Join(others, ", "), data, own)
 	return nil
@@ -277,9 +277,9 @@ func reportRestored(data, listen string, c meta.Copy, servers []fs.ServerInfo, g
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(data, "trust.json")); errors.Is(err, iofs.ErrNotExist) {
-		fmt.Fprintln(out, "copies do not contain the secrets of functions: set them again with `wakefs secret set`")
+		fmt.Fprintln(out, "copies do not contain the secrets of functions: set them again with `wakefs secret add`")
 		fmt.Fprintln(out, "the keys for S3, and the links that they signed, are void: make new ones with `wakefs s3 key add`")
-		fmt.Fprintln(out, "machines that mount the files need new tokens, from `wakefs token`")
+		fmt.Fprintln(out, "machines that mount the files need new tokens, from `wakefs token add`")
 	}
 	if listen != "" {
 		listen = " --listen " + listen

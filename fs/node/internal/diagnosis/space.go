@@ -24,7 +24,7 @@ func (d *diagnosis) fullAdvice() string {
 		return fmt.Sprintf("%s; %s; a file that a named snapshot (%s) has frees nothing until that is deleted too",
 			files, advice, strings.Join(s.SnapshotNames, ", "))
 	}
-	return fmt.Sprintf("%s, and named snapshots (%s) hold %s more; delete a snapshot with `wakefs snapshot delete`, %s",
+	return fmt.Sprintf("%s, and named snapshots (%s) hold %s more; remove a snapshot with `wakefs snapshot remove`, %s",
 		files, strings.Join(s.SnapshotNames, ", "), humanize.IBytes(s.Snapshots), advice)
 }
 

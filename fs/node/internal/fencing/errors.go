@@ -27,7 +27,7 @@ func (e *SupersededError) Error() string {
 func (e *SupersededError) claim() string {
 	return fmt.Sprintf("the metadata in %s is fenced: "+
 		"the node at %s has a later generation of it (wakefs restore, wakefs recover)\n"+
-		"  to rejoin with this node's disks, run `wakefs token --role node` there, "+
+		"  to rejoin with this node's disks, run `wakefs token add --role node` there, "+
 		"and start this node once with --join %[2]s --token TOKEN\n"+
 		"  to keep this metadata instead, stop the node there, and start this one again", e.data, e.at)
 }

@@ -115,7 +115,7 @@ func (g *Guard) CheckMetadata() error {
 		return nil
 	}
 	return fmt.Errorf("the metadata in %s is missing, but other nodes have replicas: "+
-		"run `wakefs token --role node` on one of them, "+
+		"run `wakefs token add --role node` on one of them, "+
 		"and start this one once with --join %s --token TOKEN; it keeps its disks", g.data, g.layout.Home[0])
 }
 

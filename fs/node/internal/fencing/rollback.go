@@ -18,14 +18,14 @@ func (f *Fence) ExplainRollback(err error) error {
 		return conflictError{fmt.Errorf("%w: was this machine restored from an older image?\n"+
 			"  to keep the newer metadata, stop the node there, run `wakefs recover` on it and start it; "+
 			"then start this one\n"+
-			"  once with --join %s --token TOKEN (from `wakefs token --role node` there)\n"+
+			"  once with --join %s --token TOKEN (from `wakefs token add --role node` there)\n"+
 			"  to go back to the older metadata, stop the node there and run `wakefs recover` here", e, e.Peer)}
 	}
 	if e, ok := errors.AsType[*meta.ForkError](err); ok {
 		return conflictError{fmt.Errorf("%w: was that machine restored from an older image?\n"+
 			"  to keep what this node has, stop all other nodes and run `wakefs recover` here\n"+
 			"  to discard it, move %s away and start this node once with --join %s --token TOKEN\n"+
-			"  (from `wakefs token --role node` there); it keeps its disks", e, datadir.MetaDir(f.data), e.Leader)}
+			"  (from `wakefs token add --role node` there); it keeps its disks", e, datadir.MetaDir(f.data), e.Leader)}
 	}
 	return err
 }
