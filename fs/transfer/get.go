@@ -69,6 +69,12 @@ func (g *get) copy(a fs.Attr, dst string) error {
 		if exists && existing.Size == a.Size && existing.Mtim.Nano() == a.Mtime {
 			return g.syncAttrs(a, dst, &existing)
 		}
+		if exists && existing.Nlink > 1 { // its other names keep their content
+			err = os.Remove(dst)
+			if err != nil {
+				return err
+			}
+		}
 		g.do(g.ctx, dst, func() error { return g.file(a, dst) })
 		return nil
 	}

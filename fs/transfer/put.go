@@ -97,6 +97,13 @@ func (p *put) copy(src string, st *unix.Stat_t, dir destDir, name string, existi
 		if existing.Ino != 0 && existing.Size == st.Size && existing.Mtime == f.Mtime {
 			return p.syncAttrs(src, f, dir, existing)
 		}
+		if existing.Nlink > 1 { // its other names keep their content
+			_, err := p.Client.Unlink(p.ctx, &p.Cred, dir.ino, name, false)
+			if err != nil {
+				return err
+			}
+			existing = fs.Attr{}
+		}
 		if err := p.xattrs(src, &f, dir, &existing); err != nil {
 			return err
 		}
