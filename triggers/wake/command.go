@@ -26,12 +26,41 @@ import (
 //   - Next to a named path the program can create files, but not replace those that it does not
 //     see. Missing parent directories are created.
 //
-// The program also has the machine's /usr and libraries, read-only, and an empty /tmp that counts
-// as memory and ends with it. These hide the file system's directories of the same names.
+// Uploaders choose names, so the program sees a file that x only implies (x.pdf[0] implies x.pdf
+// too) if it has the owner, group and mode of x, or if the owners of all named files and of From
+// can read it without the help of a group. Add other files to Paths. The program may replace
+// earlier results under the names that a new path implies. Give a program that takes an output
+// directory one of its own. A relative path in a document starts at Dir, so set that to the
+// document's directory if the program should find the pictures next to it.
+//
+// Symbolic links lead only to what the program sees, and it can create only relative ones without
+// "..". It can do nothing that the function's owner cannot, and can never write to /triggers. Files
+// appear to belong to its user. It cannot execute them, or use extended attributes. An I/O error or
+// a lost write ends it and fails the command, even if it would have overlooked that.
+//
+// The program also has the machine's /usr, its libraries and a few files in /etc, read-only, and an
+// empty /tmp that ends with it. /proc has its own processes, the measurements of CPUs, memory and
+// load, and a few limits of the kernel. These hide the file system's directories of the same names,
+// and a command that names a hidden file is refused.
+//
+// The program runs at a lower priority than the node, and an excess of the budget ends the whole
+// call. These count:
+//
+//   - cpu: all of its processes and threads.
+//   - memory: anonymous and shared pages, page tables and /tmp, but not libraries.
+//     JAVA_TOOL_OPTIONS tells Java the budget.
+//   - read and write: the data of files, and its standard input and output.
+//   - ops: each name that it looks up, creates or removes, each file that it opens or changes, and
+//     each 1,000 entries that it lists.
+//
+// Its locks hold only within its sandbox. So the call is postponed, five seconds at a time, while a
+// process on a mount has a lock on a file that the program opens for writing, or while the leader's
+// own mount has such an SQLite database open for writing.
 type Cmd struct {
 	// Args holds the name of the program and its arguments.
 	Args []string
-	// Env holds NAME=value pairs. They add to PATH, HOME, TMPDIR, LANG and TZ, or replace them.
+	// Env holds NAME=value pairs. They add to PATH, HOME=/tmp, TMPDIR=/tmp, LANG=C.UTF-8, TZ=UTC
+	// and JAVA_TOOL_OPTIONS, or replace them.
 	Env []string
 	// Dir is the working directory, which the program sees whole. The default is its own /tmp.
 	Dir string

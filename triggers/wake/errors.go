@@ -16,7 +16,7 @@ var (
 	ErrIsDir        error = syscall.EISDIR       // expected a file, found a directory
 	ErrNotDir       error = syscall.ENOTDIR      // expected a directory, found a file
 	ErrNoSpace      error = syscall.ENOSPC       // the filesystem is full
-	ErrQuota        error = syscall.EDQUOT       // the owner's quota is exceeded
+	ErrQuota        error = syscall.EDQUOT       // a directory's quota is exceeded
 	ErrNameTooLong  error = syscall.ENAMETOOLONG // a name is longer than 255 bytes
 	ErrFileTooLarge error = syscall.EFBIG        // the maximum file size is exceeded
 	ErrNoXattr      error = syscall.ENODATA      // the extended attribute is not set

@@ -63,6 +63,16 @@ type streamer interface {
 // the time against the wall-clock budget. Reading BodyFile and writing ResponseFile count as well.
 // If a response breaks off, HTTP returns an error and leaves ResponseFile incomplete; return that
 // error from the handler to undo the change.
+//
+// A request is one operation, plus one for each MiB of the bodies. Up to 10 redirects are followed
+// if script and node allow their targets, but never from https to http, and the request's headers
+// are not forwarded to another host. The node's proxy variables are ignored, and cookies are not
+// stored. The log records the method, the URL without its query, the status, the bytes and the
+// time.
+//
+// A call that waits for the network does not count against the node's --workers, so
+// //wake:concurrency 12 gives twelve requests at once. For calls on other nodes, the leader notices
+// such a wait within a second.
 func (c *Context) HTTP(r Request) (Response, error) {
 	if err := c.beginOutbound(len(r.Body)); err != nil {
 		return Response{}, fmt.Errorf("http: %w", err)

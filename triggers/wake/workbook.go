@@ -34,6 +34,12 @@ func (c *Context) Sheets(name string) (sheets []string, err error) {
 //
 // EachSheetRow streams the rows, but keeps the workbook's distinct texts in memory. It returns
 // ErrFormat if they exceed 32 MiB.
+//
+// Numbers have 15 significant digits, and a code that is shown as 01234 is "1234" unless it is
+// text. Truth values and errors are "TRUE" and "#DIV/0!". Files of openpyxl have no saved values of
+// formulas. Empty rows are skipped, and hidden ones are read. The first 100 rows decide the number
+// of columns. Files in .xls or .ods format and workbooks with a password are refused; LibreOffice
+// converts the first two.
 func (c *Context) EachSheetRow(name, sheet string, each func(row map[string]string) error) error {
 	return c.decode(name, func(f source, r *bufio.Reader) error {
 		t, err := sheetTable(f, r, sheet)

@@ -1,0 +1,139 @@
+// Package wake is the API for wakefs trigger scripts. A script's handler receives an [Event] that
+// says what happened, and a [Context] through which it reads and changes the filesystem.
+//
+// A script is a single Go file with directives and a handler:
+//
+//	//wake:on arrive /inbox/**/*.csv !temporary
+//	//wake:budget cpu=2s wall=10s memory=64MiB
+//	package main
+//
+//	import "github.com/wakefs/wakefs/triggers/wake"
+//
+//	func Handle(c *wake.Context, e wake.Event) error {
+//		data, err := c.ReadFile(e.Path)
+//		if err != nil {
+//			return err
+//		}
+//		return c.WriteFileFrom("/outbox/"+e.Name+".txt", data, e.Path)
+//	}
+//
+// To handle many events in one invocation, add a directive such as //wake:batch 100 5s and define
+// HandleBatch instead of Handle. The whole batch is acknowledged atomically with the handler's
+// changes:
+//
+//	func HandleBatch(c *wake.Context, events []wake.Event) error
+//
+// A script is ordinary Go with any package name, so gopls, go vet and go test work on it. Package
+// waketest runs a handler against an in-memory filesystem.
+//
+// # Guarantees
+//
+// Each invocation is a transaction. The handler sees the committed state of the filesystem plus its
+// own changes, and acts with the identity of the script's owner. Its changes stay invisible until
+// it returns nil. Then they commit atomically, together with the acknowledgment of the event.
+//
+// If the handler returns an error, panics or exceeds its budget, its changes are discarded and the
+// event is retried. A handler may therefore run several times for one event. Requests sent with
+// [Context.HTTP] are the only effect that is not rolled back.
+//
+// Package-level variables may keep their values between invocations on the same worker, but do not
+// rely on it.
+//
+// # Conventions
+//   - Paths are absolute and slash-separated, and start at the root of the filesystem, not at the
+//     mount point. Relative paths fail with [io/fs.ErrInvalid].
+//   - Errors are of type *[io/fs.PathError]. Use errors.Is to compare them with the errors of io/fs
+//     and of this package.
+//   - Creating a file also creates its missing parent directories.
+//   - The methods of a Context are safe for concurrent use. A handler must wait for the goroutines
+//     that it starts; otherwise its worker process is discarded.
+//   - A Context cannot be used after its handler has returned.
+//
+// # Conflicts
+//
+// If something that a call has read changes before it commits, the handler runs again at once, up
+// to 50 times, without using up an attempt. Calls of one function that conflict with each other are
+// serialized.
+//
+// A handler may keep conflicting because it reads something that never rests, such as a log or a
+// busy directory. After three conflicts in a row it therefore gets a fixed read view, and is
+// serialized at that point in time. It then conflicts only if its output was changed since, or read
+// by another function. Programs may see its previous result a little longer. After every ten
+// conflicts it gets two runs during which no other call starts, provided a run takes at most two
+// seconds.
+//
+// A long call is checked for conflicts every three seconds, and starts over as soon as it has one.
+// Runs of more than two seconds are repeated at most three times; a further conflict fails the
+// attempt. Such a run is spared two kinds of conflict:
+//
+//   - A file that it only reads gets new times, another name, or extended attributes that it has
+//     not read. The call counts as having run before that. A chmod is a conflict, because a result
+//     gets its permissions from its source.
+//   - A directory that it found missing on the way to its files is created by another, with the
+//     owner and mode that the call gave its own. The call uses that directory, unless it has listed
+//     or changed its own, or has looked for a name that is there now. So a long call cannot use
+//     [Context.Mkdir] as a lock.
+//
+// # Events of a call's changes
+//
+// The files that a handler creates have events only for their final names. One that it writes under
+// a temporary name and renames is created under the new name, and one that it removes again has
+// none. But if the call moves a directory that existed before, or moves its own while it also
+// writes or moves older files, its files keep the events at their earlier paths, and the directory
+// has its own.
+//
+// # Symbolic links
+//
+// In every part of a path, a symbolic link is followed only if it belongs to root, to the
+// function's owner, or to the owner of its target. If the target does not exist, the last existing
+// directory on the way to it counts as the target. Another user's link whose target has ".." after
+// a name, such as a/../b, is never followed. The error is [io/fs.ErrPermission], and a failed
+// attempt names the link.
+//
+// # Text
+//
+// The helpers for text, tables and JSON read UTF-8, UTF-16 and Windows-1252, with or without a byte
+// order mark. [Context.EachCSV] and [Context.EachJSON] refuse text that looks like another code
+// page, such as Shift-JIS or Mac Roman, with [ErrFormat]. That is a guess from the letters, and a
+// file with very few accented ones can pass for Windows-1252.
+//
+// # Differences from compiled Go
+//
+// A saved script is interpreted. It may import the packages that docs/FUNCTIONS.md lists, and may
+// not use:
+//
+//   - cgo, //go:linkname, //go:embed, and functions without a body;
+//   - methods of the types of other packages, such as the reflect.Type in an error of
+//     encoding/json;
+//   - fmt.Scan, time.AfterFunc, context.AfterFunc, slog.SetDefault, and ParseFiles and ParseGlob of
+//     templates;
+//   - in encoding/xml and encoding/gob, a recursive type that has embedded fields or fields with
+//     marshaling methods; in encoding/gob also one with unexported fields, and interfaces that the
+//     script declares. encoding/json takes all of these.
+//
+// These things behave differently:
+//
+//   - fmt.Print and the default loggers of log and log/slog write to the invocation's log.
+//     log.Fatal fails the call with its message, from any goroutine and without running deferred
+//     calls; the next call starts with fresh variables. log.Lshortfile and log.Llongfile are
+//     ignored.
+//   - time.Local is UTC, and all time zones are available. mime has only Go's built-in types.
+//   - go.yaml.in/yaml/v4 has the interface of its version 3: Marshal, Unmarshal, Encoder, Decoder
+//     and Node, with struct tags and marshaling methods, but no options or plugins.
+//   - Each active call takes up to a few KiB of the memory budget, so recursion can go 10,000 calls
+//     deep by default, and 100,000 with 1GiB. A literal of constants is stored as data, but one
+//     whose elements have calls or variables takes several KiB for each.
+//   - Every floating-point operation is rounded, so a compiled program on arm64 may differ in the
+//     last digit.
+//   - Where Go leaves the order of evaluation unspecified, as in fmt.Println(t, t.inc()), variables
+//     are read after the calls, as the Go compiler nearly always does. A small slice that does not
+//     escape its function may have another capacity after append.
+//
+// # Third-party libraries
+//
+// A library can be part of a function if it imports only the allowed packages. The tool bundle
+// merges a package into one file for the function's directory, and prefixes its names, so that Run
+// becomes mdRun here. In a module that requires both:
+//
+//	go run golang.org/x/tools/cmd/bundle -prefix md -o md.go github.com/russross/blackfriday/v2
+package wake
