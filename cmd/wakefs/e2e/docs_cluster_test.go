@@ -15,14 +15,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestClusterTutorial pastes the commands of docs/CLUSTER.md into one shell. They use fixed ports,
-// so the shell runs in a network namespace.
+// TestClusterTutorial pastes the tutorial's commands for a cluster, which are its blocks of sh,
+// into one shell. They use fixed ports, so the shell runs in a network namespace.
 func TestClusterTutorial(t *testing.T) {
 	if _, err := os.Stat("/dev/fuse"); err != nil {
 		t.Skip("needs /dev/fuse")
 	}
 	var script strings.Builder
-	for _, b := range blocksOf(t, "../../../docs/CLUSTER.md") {
+	for _, b := range blocksOf(t, tutorialDoc) {
 		if b.lang == "sh" {
 			script.WriteString(b.text)
 		}

@@ -104,11 +104,7 @@ func TestFunctionsDocLists(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	programs, err := os.ReadFile("../../../docs/RUNNING-PROGRAMS.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	doc := string(b) + string(programs)
+	doc := string(b)
 	has := func(what, name string) {
 		t.Helper()
 		if !strings.Contains(doc, name) {
@@ -211,9 +207,9 @@ func consoleCommands(b docBlock) []consoleCommand {
 }
 
 // polled matches the commands that show a call's log entry or statistics. Those are recorded just
-// after its commit, which is what `trigger wait` waits for, so the test polls them. All other
+// after its commit, which is what `function wait` waits for, so the test polls them. All other
 // commands run once, as when they are pasted.
-var polled = regexp.MustCompile(`^wakefs trigger (list|show|logs)\b`)
+var polled = regexp.MustCompile(`^wakefs function (list|show|logs)\b`)
 
 func typeIn(t *testing.T, shell func(string) string, c consoleCommand) {
 	t.Helper()

@@ -11,6 +11,11 @@ import (
 
 const repoRoot = "../../.."
 
+// pagesOutsideDocs are the pages of the manual that are not in the directory docs.
+var pagesOutsideDocs = []string{
+	"README.md", "CHANGELOG.md", "fs/node/FORMAT.md", "fs/node/admin/JSON.md", "cmd/wakefs/e2e/README.md",
+}
+
 // manualPages returns the text of the manual's pages below root, by path.
 func manualPages(t *testing.T, root string) map[string]string {
 	t.Helper()
@@ -18,8 +23,11 @@ func manualPages(t *testing.T, root string) map[string]string {
 	if err != nil || len(paths) == 0 {
 		t.Fatalf("no manual in %s: %v", root, err)
 	}
+	for _, page := range pagesOutsideDocs {
+		paths = append(paths, root+"/"+page)
+	}
 	pages := map[string]string{}
-	for _, path := range append(paths, root+"/README.md", root+"/CHANGELOG.md") {
+	for _, path := range paths {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -116,19 +124,15 @@ func TestManualNamesExistingCode(t *testing.T) {
 	tests, _ := goSource(t)
 	testName := regexp.MustCompile(`\bTest[A-Z]\w+`)
 	sourcePath := regexp.MustCompile("`((?:fs|meta|chunks|mount|triggers|cmd|bench)/[\\w/.]+)`")
-	for _, name := range []string{"DESIGN", "GUARANTEES", "CONTRIBUTING", "PERFORMANCE", "COMPATIBILITY"} {
-		text := manualPages(t, repoRoot)[repoRoot+"/docs/"+name+".md"]
-		if text == "" {
-			t.Errorf("the manual has no %s.md", name)
-		}
+	for name, text := range manualPages(t, repoRoot) {
 		for _, test := range testName.FindAllString(text, -1) {
-			if !strings.Contains(tests, "\nfunc "+test+"(") {
-				t.Errorf("%s.md names the test %s, which does not exist", name, test)
+			if !strings.Contains(tests+text, "\nfunc "+test+"(") { // a page may show a test of its own
+				t.Errorf("%s names the test %s, which does not exist", name, test)
 			}
 		}
 		for _, m := range sourcePath.FindAllStringSubmatch(text, -1) {
 			if _, err := os.Stat(filepath.Join(repoRoot, m[1])); err != nil {
-				t.Errorf("%s.md names %s, which does not exist", name, m[1])
+				t.Errorf("%s names %s, which does not exist", name, m[1])
 			}
 		}
 	}

@@ -1,84 +1,170 @@
 package e2e
 
 import (
-	"bytes"
-	"image"
-	"image/jpeg"
+	"context"
+	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"syscall"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
+	"golang.org/x/sys/unix"
 )
 
-// pasteReadme pastes the commands of a section of README into a shell, all at once, and returns
-// their output.
-func (n *testNode) pasteReadme(title string) []byte {
-	t := n.t
-	t.Helper()
-	readme, err := os.ReadFile("../../../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, ok := strings.Cut(string(readme), "\n## "+title+"\n")
-	section, _, ends := strings.Cut(section, "\n## ")
-	if !ok || !ends {
-		t.Fatalf("README has no section %q", title)
-	}
-	var commands strings.Builder
-	for line := range strings.Lines(section) {
-		if code, ok := strings.CutPrefix(line, "    "); ok || line == "\n" {
-			commands.WriteString(code)
-		}
-	}
-	bin, err := os.Readlink("/proc/self/exe")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Mkdir(filepath.Join(n.dir, "bin"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Symlink(bin, filepath.Join(n.dir, "bin/wakefs")); err != nil {
-		t.Fatal(err)
-	}
-	sh := exec.Command("bash", "-e")
-	sh.Dir = n.dir
-	sh.Env = append(os.Environ(), beWakefs+"=1", "WAKEFS_DATA="+n.data)
-	sh.Stdin = strings.NewReader(commands.String())
-	out, err := sh.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v\n%s\n%s", err, commands.String(), out)
-	}
-	return out
+const ffmpegSection = "\n## ffmpeg, exactly once\n"
+
+// indentedBlock matches a block of commands in the README, with its indentation.
+var indentedBlock = regexp.MustCompile(`(?m)^\n(    .*\n(?:\n*    .*\n)*)`)
+
+// readmeUser follows the README in a directory that stands in for a clone in which bin/wakefs is
+// built already.
+type readmeUser struct {
+	t    *testing.T
+	dir  string
+	env  []string
+	stop func() // ends the node in the first terminal
 }
 
+func newReadmeUser(t *testing.T) *readmeUser {
+	t.Helper()
+	if _, err := os.Stat("/dev/fuse"); err != nil {
+		t.Skip("needs /dev/fuse")
+	}
+	u := &readmeUser{t: t, dir: t.TempDir(), stop: func() {}}
+	// GO=true makes the build do nothing, and port 0 keeps the node off the machine's own ports.
+	u.env = []string{beWakefs + "=1", "PATH=" + os.Getenv("PATH"), "HOME=" + u.dir, "TERM=dumb",
+		"GO=true", "WEB=127.0.0.1:0", "S3=127.0.0.1:0"}
+	exe, exeErr := os.Executable()
+	root, rootErr := filepath.Abs(repoRoot)
+	err := errors.Join(exeErr, rootErr, os.Mkdir(u.path("bin"), 0o755), os.Symlink(exe, u.path("bin/wakefs")))
+	for _, name := range []string{"Makefile", ".ci", "docs"} {
+		err = errors.Join(err, os.Symlink(filepath.Join(root, name), u.path(name)))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { u.stop() })
+	return u
+}
+
+func (u *readmeUser) path(name string) string { return filepath.Join(u.dir, name) }
+
+// follow runs all blocks of text in order, and returns what they printed.
+func (u *readmeUser) follow(text string) string {
+	u.t.Helper()
+	if strings.Contains(text, "```") {
+		u.t.Fatal("the README has a fenced block, and this test pastes only indented ones")
+	}
+	var out strings.Builder
+	for _, m := range indentedBlock.FindAllStringSubmatch(text, -1) {
+		block := m[1]
+		switch {
+		case strings.HasPrefix(block, "    make run"):
+			u.stop()
+			u.run(block)
+		case block == "    make test\n": // this test is part of it
+			makefile, err := os.ReadFile(u.path("Makefile"))
+			if err != nil || !strings.Contains(string(makefile), "\ntest:") {
+				u.t.Errorf("the Makefile has no target test (%v)", err)
+			}
+		default:
+			out.WriteString(u.paste(block))
+		}
+	}
+	return out.String()
+}
+
+// run starts a block that stays in the foreground, and waits until its node is ready.
+func (u *readmeUser) run(block string) {
+	t := u.t
+	t.Helper()
+	var log logBuffer
+	sh := exec.Command("bash", "-c", block)
+	sh.Dir, sh.Env, sh.Stdout, sh.Stderr = u.dir, u.env, &log, &log
+	sh.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	sh.WaitDelay = timeout
+	if err := sh.Start(); err != nil {
+		t.Fatal(err)
+	}
+	u.stop = func() {
+		u.stop = func() {}
+		_ = syscall.Kill(-sh.Process.Pid, syscall.SIGINT) // ^C
+		_ = sh.Wait()                                     // make reports the signal
+		if unix.Unmount(u.path("mnt"), unix.MNT_DETACH) == nil {
+			t.Errorf("^C left the mount behind:\n%s", &log)
+		}
+	}
+	testkit.Eventually(t, "the node is ready", func() error {
+		if !strings.Contains(log.String(), "\nready\n") {
+			return errors.New(log.String())
+		}
+		return nil
+	})
+}
+
+// paste types a block, all at once and with its indentation, into an interactive shell on a
+// terminal. It returns the standard output, which does not have the echo of the commands.
+func (u *readmeUser) paste(block string) string {
+	t := u.t
+	t.Helper()
+	screen, terminal := newTerminal(t)
+	defer screen.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	defer cancel()
+	var out logBuffer
+	sh := exec.CommandContext(ctx, "bash", "--norc", "-e", "-o", "pipefail", "-i")
+	sh.Dir, sh.Env, sh.Stdin, sh.Stdout, sh.Stderr = u.dir, u.env, terminal, &out, terminal
+	sh.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	if err := errors.Join(sh.Start(), terminal.Close()); err != nil {
+		t.Fatal(err)
+	}
+	_, typeErr := io.WriteString(screen, block+"exit\n")
+	shown, _ := io.ReadAll(screen) // ends with an error when the shell has exited
+	if err := errors.Join(typeErr, sh.Wait()); err != nil {
+		t.Fatalf("%v\n%s\n%s", err, shown, &out)
+	}
+	return out.String()
+}
+
+func readme(t *testing.T) string {
+	t.Helper()
+	return manualPages(t, repoRoot)[repoRoot+"/README.md"]
+}
+
+// TestReadme follows the README as far as it needs no other programs than curl.
 func TestReadme(t *testing.T) {
-	n := startNode(t, "--samples")
-	var photo bytes.Buffer
-	if err := jpeg.Encode(&photo, image.NewRGBA(image.Rect(0, 0, 640, 480)), nil); err != nil {
-		t.Fatal(err)
+	u := newReadmeUser(t)
+	text, _, ok := strings.Cut(readme(t), ffmpegSection)
+	if !ok {
+		t.Fatalf("the README has no section %q", ffmpegSection)
 	}
-	if err := os.WriteFile(filepath.Join(n.dir, "holiday.jpg"), photo.Bytes(), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	out := n.pasteReadme("A first minute")
-	for _, want := range []string{`{"name": "Ada", "age": "36"}`, "\nHELLO\n", "thumbnail"} {
-		if !strings.Contains(string(out), want) {
+	out := u.follow(text)
+	for _, want := range []string{
+		`{"name": "Ada", "age": "36"}`, "\nflow.png\n", "\nHELLO\n", "made by shout", "\npeople.csv\n",
+		`{"name": "Grace", "age": "85"}`,
+	} {
+		if !strings.Contains(out, want) {
 			t.Errorf("%q is not in the output:\n%s", want, out)
 		}
 	}
-	if _, err := os.Stat(n.path("photos/thumbs/holiday.jpg")); err != nil {
-		t.Error(err)
+	if _, err := os.Stat(u.path("mnt/inbox/people.csv")); err != nil {
+		t.Errorf("after the undo of rm: %v", err)
 	}
-	if done := n.triggers()["shout"].Done; done != 1 {
-		t.Errorf("one file woke the new function %d times", done)
+	// The text arrived twice: when it was written, and when the undo brought it back.
+	if done := u.paste(`bin/wakefs function list | awk '$1 == "shout" {print $4}'` + "\n"); done != "2\n" {
+		t.Errorf("two arrivals woke the new function %q times", done)
 	}
-	n.stop()
 }
 
+// TestReadmeFFmpeg follows the whole README.
 func TestReadmeFFmpeg(t *testing.T) {
-	n := startNode(t, allowRun(t, "ffmpeg")...)
-	makeVideo(t, filepath.Join(n.dir, "holiday.mov"))
-	n.pasteReadme("ffmpeg, exactly once")
-	checkVideo(t, n.path("web/holiday.mov.mp4"))
+	allowRun(t, "ffmpeg")
+	u := newReadmeUser(t)
+	u.follow(readme(t))
+	checkVideo(t, u.path("mnt/web/test.mov.mp4"))
 }

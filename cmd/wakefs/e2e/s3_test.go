@@ -55,13 +55,6 @@ func download(t *testing.T, link string) (int, string) {
 	return res.StatusCode, string(b)
 }
 
-func TestReadmeS3(t *testing.T) {
-	n := startNode(t, "--samples", "--s3", "127.0.0.1:0")
-	if out := n.pasteReadme("The same files over S3"); !strings.Contains(string(out), `{"name": "Grace", "age": "85"}`) {
-		t.Errorf("the function's result is not in the output:\n%s", out)
-	}
-}
-
 func TestS3Commands(t *testing.T) {
 	detectRaces(t)
 	log, metrics := filepath.Join(t.TempDir(), "access.jsonl"), testkit.Addr(t)

@@ -146,13 +146,9 @@ func outputs() map[string]any {
 // must stay readable for other releases and for case-insensitive decoders.
 func TestJSON(t *testing.T) {
 	time.Local = time.UTC
-	var doc []byte
-	for _, page := range []string{"COMPATIBILITY.md", "PROTECTION.md"} {
-		text, err := os.ReadFile("../../../docs/" + page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		doc = append(doc, text...)
+	doc, err := os.ReadFile("JSON.md")
+	if err != nil {
+		t.Fatal(err)
 	}
 	for name, v := range outputs() {
 		t.Run(name, func(t *testing.T) {
@@ -186,7 +182,7 @@ func TestJSON(t *testing.T) {
 			sameInAnyCase(t, plain)
 			for _, m := range regexp.MustCompile(`(?m)^ *"(\w+)": `).FindAllSubmatch(text.Bytes(), -1) {
 				if !bytes.Contains(doc, append(append([]byte("`"), m[1]...), '`')) {
-					t.Errorf("docs/COMPATIBILITY.md does not have `%s`", m[1])
+					t.Errorf("JSON.md does not have `%s`", m[1])
 				}
 			}
 		})

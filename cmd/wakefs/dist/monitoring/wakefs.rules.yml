@@ -18,7 +18,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is running but not ready"
           description: It has no leader, its mount hangs, it cannot write its raft log, or it is still starting. /readyz at the same address gives the reason.
-          runbook: docs/OPERATING.md#health-checks
+          runbook: docs/OPERATING.md#monitoring
       - alert: WakefsFull
         expr: min(wakefs_free_bytes) < 1e9
         for: 1m
@@ -34,7 +34,7 @@ groups:
         annotations:
           summary: No new data can be stored because too few disks are available
           description: Programs that write get "Input/output error". `wakefs status` and `wakefs node list` say which disks are missing; bring them back, or replace them.
-          runbook: docs/BACKUP.md#losing-disks-and-getting-everything-back
+          runbook: docs/OPERATING.md#recovery
       - alert: WakefsUnreadable
         expr: max(wakefs_unreadable_stripes) > 0
         for: 2m
@@ -42,7 +42,7 @@ groups:
         annotations:
           summary: Some files cannot be read because more disks are missing than parity covers
           description: Reattach the disks; replacing them loses data. `wakefs status` shows whether data is permanently lost, and `wakefs fsck` lists the files.
-          runbook: docs/BACKUP.md#losing-disks-and-getting-everything-back
+          runbook: docs/OPERATING.md#recovery
       - alert: WakefsMetadataStopped
         expr: wakefs_metadata_stopped == 1
         for: 1m
@@ -50,14 +50,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write its metadata any more"
           description: The disk of its data directory has failed; see its log. Restart the node after the repair. Other nodes continue, but may not survive another failure.
-          runbook: docs/BACKUP.md#losing-disks-and-getting-everything-back
+          runbook: docs/OPERATING.md#recovery
       - alert: WakefsDataDeleted
         expr: wakefs_data_deleted == 1
         labels: {severity: page}
         annotations:
           summary: The data directory of {{ $labels.instance }} was deleted while the node runs
           description: Its metadata will be lost when it exits. Do not stop it; on a single node copy the files out of the mount first.
-          runbook: docs/BACKUP.md#losing-disks-and-getting-everything-back
+          runbook: docs/OPERATING.md#recovery
       - alert: WakefsMetadataDiskFull
         expr: wakefs_data_free_bytes < 512e6
         for: 1m
@@ -81,7 +81,7 @@ groups:
         annotations:
           summary: "{{ $labels.disk }} of {{ $labels.instance }} cannot be used"
           description: Its data is rebuilt on the others, if there are enough. Bring it back, or replace it.
-          runbook: docs/BACKUP.md#losing-disks-and-getting-everything-back
+          runbook: docs/OPERATING.md#replacing-a-disk
       - alert: WakefsDiskSlow
         expr: wakefs_disk_latency_seconds > 0.25
         for: 1h
@@ -89,7 +89,7 @@ groups:
         annotations:
           summary: A write to {{ $labels.disk }} of {{ $labels.instance }} takes {{ $value | humanizeDuration }}
           description: It gets no new data while others are much faster. It may be about to fail, or something else uses it.
-          runbook: docs/BACKUP.md#losing-disks-and-getting-everything-back
+          runbook: docs/OPERATING.md#replacing-a-disk
       - alert: WakefsNotCopied
         expr: wakefs_metadata_copy_seconds > 6 * 3600
         for: 10m
@@ -97,7 +97,7 @@ groups:
         annotations:
           summary: The data disks of {{ $labels.instance }} have no copy of the metadata of the last {{ $value | humanizeDuration }}
           description: If the disk of the data directory is lost now, `wakefs restore` restores an older state. The node's log gives the reason; usually the disks are nearly full.
-          runbook: docs/BACKUP.md#the-metadata
+          runbook: docs/OPERATING.md#copies-of-the-metadata
       - alert: WakefsMountSlow
         expr: sum by (mount) (rate(wakefs_mount_waited_seconds_total[10m])) > 0.1
         for: 30m
@@ -112,14 +112,14 @@ groups:
         annotations:
           summary: The metadata is inconsistent in {{ $value }} places
           description: Files may have lost their names. `wakefs fsck` lists the faults, and `wakefs fsck --repair` repairs them.
-          runbook: docs/BACKUP.md#checking-the-metadata
+          runbook: docs/OPERATING.md#checking-the-metadata
       - alert: WakefsMetadataDiffered
         expr: increase(wakefs_metadata_differences_total[1d]) > 0
         labels: {severity: ticket}
         annotations:
           summary: A node's metadata differed from that of the others
           description: The log of {{ $labels.instance }} names the node. Run `wakefs fsck` to see that it was replaced, and check that machine's memory and disk.
-          runbook: docs/BACKUP.md#checking-the-metadata
+          runbook: docs/OPERATING.md#checking-the-metadata
       - alert: WakefsNotRepaired
         expr: max(wakefs_degraded_stripes) > 0
         for: 6h
@@ -135,7 +135,7 @@ groups:
         annotations:
           summary: "{{ $value | humanize1024 }}B have had less protection than was asked for, for six hours"
           description: A disk or a node is missing, or moving the data does not keep up. `wakefs protect` shows what the data survives, and what is left to move.
-          runbook: docs/PROTECTION.md#reaching-the-target
+          runbook: docs/OPERATING.md#reaching-the-target
       - alert: WakefsProtectionStalled
         expr: max(wakefs_protection_stalled) == 1
         for: 15m
@@ -143,7 +143,7 @@ groups:
         annotations:
           summary: There is too little space to protect the data
           description: Some data stays below the target until there is more. `wakefs status` says which disks to add, and where.
-          runbook: docs/PROTECTION.md#reaching-the-target
+          runbook: docs/OPERATING.md#reaching-the-target
       - alert: WakefsFullInAWeek
         # A two-day window and one day of history keep an initial import from looking like a trend.
         expr: min(predict_linear(wakefs_free_bytes[2d], 7 * 86400)) < 0 and count(wakefs_free_bytes offset 1d)
