@@ -39,7 +39,8 @@ func (b *backlog) notify() {
 }
 
 // awaitCompactions is called before size bytes are committed. It waits while the backlog is too
-// large, unless compactions are failing: the commit may be a deletion that they need.
+// large. Each failure of a compaction lets an eighth of the limit pass, since a deletion or a raft
+// snapshot that frees space may be queued behind this commit.
 func (p *Pebble) awaitCompactions(size int) {
 	b := p.backlog
 	b.unchecked += int64(size)
@@ -48,7 +49,7 @@ func (p *Pebble) awaitCompactions(size int) {
 	}
 	b.unchecked = 0
 	errorsBefore := p.log.errors.Load()
-	for p.log.errors.Load() == errorsBefore && p.log.handling.Load() == 0 {
+	for p.log.errors.Load() == errorsBefore {
 		m := p.db.Metrics()
 		settled := m.Levels[len(m.Levels)-1].TablesSize
 		if m.Total().TablesSize-settled <= b.limit+settled/8 || m.Compact.NumInProgress == 0 {

@@ -455,11 +455,10 @@ func (p *Pebble) Metrics() Metrics {
 
 // logger discards Pebble's informational messages and forwards its errors.
 type logger struct {
-	onError  func(error)
-	backlog  *backlog
-	errors   atomic.Int64 // number of errors so far
-	handling atomic.Int64 // how many of them are being handled
-	last     atomic.Pointer[error]
+	onError func(error)
+	backlog *backlog
+	errors  atomic.Int64 // number of errors so far
+	last    atomic.Pointer[error]
 }
 
 func (l *logger) Infof(string, ...any) {}
@@ -467,8 +466,6 @@ func (l *logger) Infof(string, ...any) {}
 func (l *logger) Errorf(format string, args ...any) {
 	err := fmt.Errorf(format, args...)
 	l.last.Store(&err)
-	l.handling.Add(1)
-	defer l.handling.Add(-1)
 	l.errors.Add(1)
 	l.backlog.notify()
 	if l.onError != nil {
