@@ -159,54 +159,6 @@ func (s *readViews) reset() map[fs.Version]*readView {
 	return open
 }
 
-// validateLocked validates a Tx, and returns it in the form in which it goes into the log. A
-// backdated Tx keeps only the preconditions on the items that it writes.
-func (p *proposer) validateLocked(tx *fs.Tx) (*fs.Tx, outcome, error) {
-	var view *readView
-	if len(tx.Pre) > 0 && tx.Pre[0].Kind == preReadView {
-		view = p.views.open[tx.Pre[0].Version]
-		now := *tx
-		now.Pre = tx.Pre[1:]
-		tx = &now
-	}
-	v, err := p.run(tx)
-	if len(tx.Pre) == 0 {
-		return tx, v, err
-	}
-	trigger := ""
-	if n := len(tx.Chain); n > 0 {
-		trigger = tx.Chain[n-1]
-	}
-	if err == nil {
-		delete(p.views.conflicts, trigger)
-		p.views.record(tx, nil)
-	}
-	if trigger == "" || fs.KindOf(err) != fs.KindConflict {
-		return tx, v, err
-	}
-	changes, known := changedBy(tx)
-	if !known || view != nil && !view.allows(tx, changes) {
-		return tx, v, err
-	}
-	past := *tx
-	past.Pre = nil
-	for i := range tx.Pre {
-		if changes[itemOf(&tx.Pre[i])] {
-			past.Pre = append(past.Pre, tx.Pre[i])
-		}
-	}
-	backdated, stillFails := p.run(&past)
-	if stillFails != nil {
-		return tx, v, err
-	}
-	if view == nil {
-		p.views.conflicts[trigger]++
-		return tx, v, err
-	}
-	p.views.record(tx, changes)
-	return &past, backdated, nil
-}
-
 // record adds an accepted Tx to all open views. written holds the items that it writes if it is
 // backdated, and is nil otherwise.
 func (s *readViews) record(tx *fs.Tx, written map[item]bool) {

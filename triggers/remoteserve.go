@@ -8,7 +8,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -217,33 +216,4 @@ func (e *Entry) merge(x *Entry) {
 	e.Effects, e.Wrote = x.Effects, x.Wrote
 	e.ReadNear, e.ReadFar = e.ReadNear+x.ReadNear, e.ReadFar+x.ReadFar
 	e.HTTP = append(e.HTTP, x.HTTP[:min(len(x.HTTP), maxCalls-len(e.HTTP))]...)
-}
-
-// noteReads adds the bytes that an attempt read from disks.
-func (e *Entry) noteReads(r *reads) {
-	e.ReadNear, e.ReadFar = e.ReadNear+r.near.Load(), e.ReadFar+r.far.Load()
-}
-
-// reads counts the bytes that an attempt reads from disks. Small files stored inline in the
-// metadata are not included.
-type reads struct{ near, far atomic.Int64 }
-
-type readsKey struct{}
-
-// counting returns a context whose reads are counted.
-func (r *reads) counting(ctx context.Context) context.Context {
-	return context.WithValue(ctx, readsKey{}, r)
-}
-
-// NoteRead records a read from a chunk server for the attempt that ctx belongs to, if any. near
-// says whether the disk is local.
-func NoteRead(ctx context.Context, bytes int, near bool) {
-	r, ok := ctx.Value(readsKey{}).(*reads)
-	switch {
-	case !ok:
-	case near:
-		r.near.Add(int64(bytes))
-	default:
-		r.far.Add(int64(bytes))
-	}
 }

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 )
 
 // AppendText appends an entry in readable form: a summary line, then the error and the function's
@@ -46,27 +44,6 @@ func (e *Entry) text() []byte {
 func (e *Entry) AppendFiles(b []byte) []byte {
 	for i, p := range e.Paths {
 		b = fmt.Appendf(b, "    #%d  %q\n", e.Batch[i], p)
-	}
-	return b
-}
-
-// AppendPrintable appends text with everything escaped that a terminal could interpret. Control
-// characters, bidirectional overrides and bytes that are not UTF-8 become escapes such as \x1b and
-// \u009b; tabs and line ends (\n, \r\n) stay. JSON keeps its meaning.
-func AppendPrintable(b, text []byte) []byte {
-	for len(text) > 0 {
-		r, size := utf8.DecodeRune(text)
-		switch {
-		case r == '\t' || r == '\n' || r == '\r' && len(text) > 1 && text[1] == '\n':
-			b = append(b, text[0])
-		case r < ' ' || r == utf8.RuneError && size == 1:
-			b = fmt.Appendf(b, `\x%02x`, text[0])
-		case unicode.IsControl(r) || r >= '\u202a' && r <= '\u202e' || r >= '\u2066' && r <= '\u2069':
-			b = fmt.Appendf(b, `\u%04x`, r)
-		default:
-			b = append(b, text[:size]...)
-		}
-		text = text[size:]
 	}
 	return b
 }

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"bytes"
 	"errors"
 	"math"
 
@@ -245,73 +244,4 @@ func (t *txn) checkMembers(members []fs.ServerID) error {
 		}
 	}
 	return nil
-}
-
-func (t *txn) putMember(op *fs.PutMember) error {
-	m := op.Member
-	if len(m.ID) != 8 {
-		return invalid("a member needs an ID of 8 digits, not %q", m.ID)
-	}
-	var old fs.Member
-	if _, err := load(t.v, keyString(nil, tagMember, m.ID), old.Decode); err != nil {
-		return err
-	}
-	if m.Epoch != old.Epoch+1 {
-		return fs.Errorf("", fs.KindConflict, "", "member %s is at epoch %d, so %d cannot follow", m.ID, old.Epoch, m.Epoch)
-	}
-	t.set(keyString(t.key[:0], tagMember, m.ID), m.Append(t.buf[:0]))
-	return nil
-}
-
-func (t *txn) dropMember(op *fs.DropMember) error {
-	t.key = keyString(t.key[:0], tagMember, op.ID)
-	if _, ok, err := t.v.Get(t.key); err != nil {
-		return storage(err)
-	} else if !ok {
-		return fs.KindNotFound
-	}
-	t.remove(t.key)
-	return nil
-}
-
-// Members returns the admitted machines and the unused join tokens, ordered by ID.
-func Members(r kv.Reader) ([]fs.Member, error) {
-	var list []fs.Member
-	err := scan(r, []byte{tagMember}, tagEnd(tagMember), false, func(k, v []byte) (bool, error) {
-		var m fs.Member
-		err := parse(k, v, m.Decode)
-		m.Secret = append([]byte(nil), m.Secret...)
-		list = append(list, m)
-		return true, err
-	})
-	return list, wrapErr("members", "", err)
-}
-
-func (t *txn) putNote(op *fs.PutNote) error {
-	if op.Name == "" {
-		return invalid("a note needs a name")
-	}
-	t.key = keyString(t.key[:0], tagNote, op.Name)
-	old, _, err := t.v.Get(t.key)
-	if err != nil {
-		return storage(err)
-	}
-	if !bytes.Equal(old, op.Old) {
-		return fs.Errorf("", fs.KindConflict, "", "the note %s has changed", op.Name)
-	}
-	if len(op.Value) == 0 {
-		t.remove(t.key)
-		return nil
-	}
-	t.set(t.key, append(t.buf[:0], op.Value...))
-	return nil
-}
-
-// Note returns the value stored by PutNote, or nil.
-func Note(r kv.Reader, name string) ([]byte, error) {
-	v, _, err := r.Get(keyString(nil, tagNote, name))
-	if err != nil {
-		return nil, storage(err)
-	}
-	return bytes.Clone(v), nil
 }

@@ -90,29 +90,3 @@ func wrapErr(op, path string, err error) error {
 func invalid(format string, args ...any) error {
 	return fs.Errorf("", fs.KindInvalid, "", format, args...)
 }
-
-// table holds the decoded records that a Tx uses, by key and in order of first use.
-type table[K comparable, V any] struct {
-	byKey map[K]*V
-	list  []*V
-}
-
-func (t *table[K, V]) get(k K) *V { return t.byKey[k] }
-
-func (t *table[K, V]) add(k K, v *V) {
-	if t.byKey == nil {
-		t.byKey = make(map[K]*V)
-	}
-	t.byKey[k] = v
-	t.list = append(t.list, v)
-}
-
-// reset returns an empty table that reuses t's memory, unless that is large.
-func (t *table[K, V]) reset() table[K, V] {
-	if len(t.list) > 256 {
-		return table[K, V]{}
-	}
-	clear(t.byKey)
-	clear(t.list)
-	return table[K, V]{byKey: t.byKey, list: t.list[:0]}
-}

@@ -1,0 +1,37 @@
+package state
+
+import (
+	"bytes"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+)
+
+func (t *txn) putNote(op *fs.PutNote) error {
+	if op.Name == "" {
+		return invalid("a note needs a name")
+	}
+	t.key = keyString(t.key[:0], tagNote, op.Name)
+	old, _, err := t.v.Get(t.key)
+	if err != nil {
+		return storage(err)
+	}
+	if !bytes.Equal(old, op.Old) {
+		return fs.Errorf("", fs.KindConflict, "", "the note %s has changed", op.Name)
+	}
+	if len(op.Value) == 0 {
+		t.remove(t.key)
+		return nil
+	}
+	t.set(t.key, append(t.buf[:0], op.Value...))
+	return nil
+}
+
+// Note returns the value stored by PutNote, or nil.
+func Note(r kv.Reader, name string) ([]byte, error) {
+	v, _, err := r.Get(keyString(nil, tagNote, name))
+	if err != nil {
+		return nil, storage(err)
+	}
+	return bytes.Clone(v), nil
+}

@@ -1,0 +1,35 @@
+package triggers
+
+import (
+	"context"
+	"sync/atomic"
+)
+
+// noteReads adds the bytes that an attempt read from disks.
+func (e *Entry) noteReads(r *reads) {
+	e.ReadNear, e.ReadFar = e.ReadNear+r.near.Load(), e.ReadFar+r.far.Load()
+}
+
+// reads counts the bytes that an attempt reads from disks. Small files stored inline in the
+// metadata are not included.
+type reads struct{ near, far atomic.Int64 }
+
+type readsKey struct{}
+
+// counting returns a context whose reads are counted.
+func (r *reads) counting(ctx context.Context) context.Context {
+	return context.WithValue(ctx, readsKey{}, r)
+}
+
+// NoteRead records a read from a chunk server for the attempt that ctx belongs to, if any. near
+// says whether the disk is local.
+func NoteRead(ctx context.Context, bytes int, near bool) {
+	r, ok := ctx.Value(readsKey{}).(*reads)
+	switch {
+	case !ok:
+	case near:
+		r.near.Add(int64(bytes))
+	default:
+		r.far.Add(int64(bytes))
+	}
+}
