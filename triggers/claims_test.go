@@ -7,16 +7,20 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
+
+// sqliteMagic is how the file of an SQLite database begins.
+const sqliteMagic = "SQLite format 3\x00"
 
 // update changes /db as a program would, overlooks any error, and takes ten seconds.
 func update(s *scene) worker.Outcome {
 	s.hostMu.Lock()
 	f, _, err := s.host.Open("/db", wake.OpenRead|wake.OpenWrite, 0)
 	if err == nil {
-		_ = f.(*hostFile).Claim()
+		_ = f.(*host.File).Claim()
 		_, err = f.WriteAt([]byte("!"), int64(len(sqliteMagic)))
 		err = errors.Join(err, f.Close())
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -107,7 +108,7 @@ print(*db.execute("pragma integrity_check"), *db.execute("select count(*) from t
 
 func TestOpenChecksPermissions(t *testing.T) {
 	c := newCluster(t)
-	c.asRoot(func(w world, _ *host) {
+	c.asRoot(func(w world, _ *host.Host) {
 		w.file("/closed", 0, 0, 0o600)
 		w.file("/readable", 0, 0, 0o644)
 		w.file("/letterbox", 0, 0, 0o622)
@@ -130,7 +131,7 @@ for d in sys.argv[1:]:
     open(d + "/f", "w").close()
     os.close(os.open(d + "/r", os.O_CREAT | os.O_WRONLY, 0o466))
     os.mkdir(d + "/d")`)
-	c.asRoot(func(w world, _ *host) {
+	c.asRoot(func(w world, _ *host.Host) {
 		must(t, errors.Join(w.MkdirAll("/plain"), w.MkdirAll("/team"), w.SetXattr("/team", acl.Default, aclOf(7, 7, 7, 0))))
 	})
 	run("/plain /team")

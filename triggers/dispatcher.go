@@ -40,7 +40,8 @@ type Options struct {
 	Idle func() float64
 	// OwnerLimits are cluster-wide rate limits on the functions of each owner except root.
 	OwnerLimits []fs.Limit
-	// OwnerBudget caps the budget of each call of every owner except root. A zero field caps nothing.
+	// OwnerBudget caps the budget of each call of every owner except root. A zero field caps
+	// nothing.
 	OwnerBudget fs.Budget
 	// Writing reports whether a file is open for writing. Its arrival is held back until Released
 	// is called. nil: never.

@@ -13,8 +13,8 @@
 // while they run: their last line of output, early checks for conflicts, and cancellation.
 //
 // Package internal/sched decides which call runs next and where: fair share, ordering, rate limits
-// and batching. Package internal/egress controls HTTP requests and secrets. Debouncing is done by
-// the metadata; see fs.Trigger.Settle.
+// and batching. Package internal/host is the file system as a call sees it. Package internal/egress
+// controls HTTP requests and secrets. Debouncing is done by the metadata; see fs.Trigger.Settle.
 //
 // Exactly once: the changes of an invocation and its Ack are one Tx, and an Ack of an invocation
 // that is no longer waiting fails the Tx. If an invocation runs twice, one of the runs has no

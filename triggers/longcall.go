@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/internal/tail"
 )
 
@@ -20,7 +21,7 @@ import (
 // A liveHost is the host of a running function, with the methods by which the Pool keeps its Runner
 // informed.
 type liveHost struct {
-	*host
+	*host.Host
 	id        fs.InvocationID // the call's first
 	line      tail.Line
 	networked atomic.Bool
@@ -120,7 +121,7 @@ func (r *Runner) overtaken(ctx context.Context, l *liveHost, call []fs.Invocatio
 		return false
 	}
 	(*mu).Lock()
-	tx := l.spec.Tx()
+	tx := l.View().Tx()
 	pre, chain := slices.Clone(tx.Pre), tx.Chain
 	(*mu).Unlock()
 	// There is no inode 0. Either the call has a read view, with which it may commit whatever has
@@ -138,7 +139,7 @@ func (r *Runner) rebases(ctx context.Context, l *liveHost, hostMu sync.Locker) b
 	hostMu.Lock()
 	defer hostMu.Unlock()
 	for range maxRebases {
-		next := l.reads.Rebase(ctx, r.o.Meta, l.spec.Tx())
+		next := l.Rebase(ctx, r.o.Meta, l.View().Tx())
 		if next == nil {
 			return false
 		}

@@ -7,6 +7,7 @@ import (
 	"path"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -44,8 +45,8 @@ func (d *Deployer) dropHidden(ctx context.Context, t *fs.Trigger) error {
 
 // hidden returns the invocations with a path in a folder that t's owner cannot list and enter.
 func (d *Deployer) hidden(ctx context.Context, t *fs.Trigger, list []fs.Invocation) (ids []fs.InvocationID, err error) {
-	h := newHost(ctx, d.c.Meta(), d.c.Stripes(), d.clock, t, nil)
-	defer h.closeView()
+	h := host.New(ctx, d.c.Meta(), d.c.Stripes(), d.clock, t, nil)
+	defer closeView(ctx, h)
 	for i := range list {
 		for _, p := range []string{list[i].Event.Path, list[i].Event.OldPath} {
 			if p == "" {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/host"
 )
 
 const quietScript = `//wake:on arrive /**
@@ -26,7 +27,7 @@ var discard = slog.New(slog.DiscardHandler)
 // save saves a script as the given user and runs a scan.
 func (c *cluster) save(d *Deployer, name string, uid uint32) {
 	c.t.Helper()
-	c.asRoot(func(w world, _ *host) {
+	c.asRoot(func(w world, _ *host.Host) {
 		file := Dir + "/" + name + ".go"
 		must(c.t, errors.Join(w.WriteFile(file, []byte(quietScript)), w.Chown(file, uid, uid)))
 	})
@@ -53,7 +54,7 @@ func TestEachOwnerReadsOwnLog(t *testing.T) {
 	// The entries of both owners may be written at once, or one by one.
 	for _, together := range []bool{true, false} {
 		c := newCluster(t)
-		c.asRoot(func(w world, _ *host) { must(t, w.MkdirAll(Dir)) })
+		c.asRoot(func(w world, _ *host.Host) { must(t, w.MkdirAll(Dir)) })
 		j, at := NewJournal(c.files, fs.Cred{}, c.out, discard), uint64(0)
 		for i, uid := range []uint32{ada, 0, bob} {
 			f := &fs.Trigger{Name: "f", Owner: fs.Cred{UID: uid, GID: uid}}
@@ -89,7 +90,7 @@ func TestNewOwnerInheritsNoHiddenEvents(t *testing.T) {
 	c := newCluster(t)
 	d := c.idleDeployer()
 	c.save(d, "f", 0)
-	c.asRoot(func(w world, _ *host) { w.homes() })
+	c.asRoot(func(w world, _ *host.Host) { w.homes() })
 	if paths, _ := c.waitingFor("f"); len(paths) != 2 {
 		t.Fatalf("waiting for root: %q", paths)
 	}
@@ -102,7 +103,7 @@ func TestNewOwnerInheritsNoHiddenEvents(t *testing.T) {
 func TestUsersFunctionIsRestricted(t *testing.T) {
 	c := newCluster(t)
 	d := c.idleDeployer()
-	c.asRoot(func(w world, _ *host) { w.homes() })
+	c.asRoot(func(w world, _ *host.Host) { w.homes() })
 	check := func(when string) {
 		t.Helper()
 		c.write("/private/key", when)
@@ -164,7 +165,7 @@ func TestWatchDropsOnlyItsOwnEvents(t *testing.T) {
 
 func TestPublisherWritesThroughNoLink(t *testing.T) {
 	c := newCluster(t)
-	c.asRoot(func(w world, _ *host) {
+	c.asRoot(func(w world, _ *host.Host) {
 		w.homes()
 		w.symlink("/private/key", Dir+"/soft.go", ada)
 		w.symlink("/private", Dir+"/folder", ada)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
@@ -22,17 +23,17 @@ type world struct {
 	lchown func(name string, uid, gid uint32) error
 }
 
-func (c *cluster) worldOf(owner fs.Cred) (world, *host) {
-	h := newHost(c.t.Context(), c.meta, c.d.o.Stripes, c.clock, &fs.Trigger{Name: "test", Owner: owner}, nil)
+func (c *cluster) worldOf(owner fs.Cred) (world, *host.Host) {
+	h := host.New(c.t.Context(), c.meta, c.d.o.Stripes, c.clock, &fs.Trigger{Name: "test", Owner: owner}, nil)
 	return world{wake.NewContext(h, wake.Invocation{Budget: waketest.Budget}), c.t, h.Lchown}, h
 }
 
 // asRoot commits what build does.
-func (c *cluster) asRoot(build func(w world, h *host)) {
+func (c *cluster) asRoot(build func(w world, h *host.Host)) {
 	c.t.Helper()
 	w, h := c.worldOf(fs.Cred{})
 	build(w, h)
-	_, err := c.meta.Propose(c.t.Context(), h.tx(), fs.Committed)
+	_, err := c.meta.Propose(c.t.Context(), h.Tx(), fs.Committed)
 	must(c.t, err)
 }
 
@@ -275,7 +276,7 @@ func TestResultOfFileWithACL(t *testing.T) {
 
 func TestUserFunctionReadsNoHiddenAttributes(t *testing.T) {
 	c := newCluster(t)
-	c.asRoot(func(w world, _ *host) {
+	c.asRoot(func(w world, _ *host.Host) {
 		w.file("/listed/f", bob, bob, 0o644)
 		w.folder("/listed", 0, 0, 0o744)
 		w.file("/f", 0, 0, 0o644)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -213,8 +214,8 @@ func (p *Publisher) publish(ctx context.Context, name string, src []byte) error 
 // links into Dir. It removes a link at the script's name, and fails for one above it that a
 // function of the same owner would not follow.
 func (p *Publisher) clear(ctx context.Context, name string) error {
-	paths := resolver{c: p.c, uid: p.owner.UID}
-	dir, base, err := paths.parent(ctx, name)
+	paths := host.Resolver{Client: p.c, UID: p.owner.UID}
+	dir, base, err := paths.Parent(ctx, name)
 	if err != nil {
 		return ignoreGone(err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -130,8 +131,8 @@ func (d *Deployer) judgeFile(ctx context.Context, r *Rights, f *file) error {
 		return nil
 	}
 	// The user gets the source, and the compiler's errors about it.
-	h := newHost(ctx, d.c.Meta(), d.c.Stripes(), d.clock, &fs.Trigger{Owner: r.Cred()}, nil)
-	defer h.closeView()
+	h := host.New(ctx, d.c.Meta(), d.c.Stripes(), d.clock, &fs.Trigger{Owner: r.Cred()}, nil)
+	defer closeView(ctx, h)
 	opened, _, err := h.Open(f.path, wake.OpenRead, 0)
 	switch {
 	case err == nil:

@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -81,10 +82,10 @@ func TestWhoseRights(t *testing.T) {
 			must(t, errors.Join(w.lchown("/current", ada, ada), w.Chown("/code", ada, ada)))
 		}, "1001:1001"},
 	} {
-		c.asRoot(func(w world, _ *host) { must(t, w.RemoveAll(Dir)) })
+		c.asRoot(func(w world, _ *host.Host) { must(t, w.RemoveAll(Dir)) })
 		_, err := d.scan(t.Context(), true)
 		must(t, err)
-		c.asRoot(func(w world, _ *host) {
+		c.asRoot(func(w world, _ *host.Host) {
 			w.folder(folder, tt.folder.uid, tt.folder.gid, tt.folder.mode)
 			w.script(f, tt.file.uid, tt.file.gid, tt.file.mode)
 			if tt.more != nil {
@@ -102,9 +103,9 @@ func TestWhoseRights(t *testing.T) {
 func TestRightsFollowTheFolder(t *testing.T) {
 	c := newCluster(t)
 	d := c.idleDeployer()
-	c.asRoot(func(w world, _ *host) { w.script(Dir+"/a/f.go", 0, 0, 0o644) })
+	c.asRoot(func(w world, _ *host.Host) { w.script(Dir+"/a/f.go", 0, 0, 0o644) })
 	for _, uid := range []uint32{0, ada, 0} {
-		c.asRoot(func(w world, _ *host) { must(t, w.Chown(Dir+"/a", uid, uid)) })
+		c.asRoot(func(w world, _ *host.Host) { must(t, w.Chown(Dir+"/a", uid, uid)) })
 		if got := c.scanned(d); got.Owner.UID != uid || len(d.RightsChanges()) > 0 {
 			t.Errorf("in a folder of user %d it runs as %d; changes: %v", uid, got.Owner.UID, d.RightsChanges())
 		}
@@ -115,7 +116,7 @@ func TestRightsFollowTheFolder(t *testing.T) {
 func TestRightsAfterUpgrade(t *testing.T) {
 	c := newCluster(t)
 	const f = Dir + "/ada/f.go"
-	c.asRoot(func(w world, _ *host) {
+	c.asRoot(func(w world, _ *host.Host) {
 		w.folder(Dir+"/ada", ada, ada, 0o755)
 		w.script(f, 0, 0, 0o644)
 	})
@@ -152,14 +153,14 @@ func TestRestoredScriptGoesLive(t *testing.T) {
 	back, err := Rollback(&bad, good.Version, []byte(quietScript), c.clock())
 	must(t, err)
 	c.do(&fs.PutTrigger{Trigger: back})
-	c.asRoot(func(w world, _ *host) { must(t, w.Chmod(f, 0o600)) })
+	c.asRoot(func(w world, _ *host.Host) { must(t, w.Chmod(f, 0o600)) })
 	if got := c.scanned(c.idleDeployer()); got.Version != good.Version {
 		t.Error("a restart has undone the rollback")
 	}
 
 	c.write(f, quietScript+"// worse\n")
 	c.scanned(d)
-	c.asRoot(func(w world, _ *host) {
+	c.asRoot(func(w world, _ *host.Host) {
 		long := time.Unix(1e9, 0)
 		must(t, errors.Join(w.WriteFile(f, []byte(quietScript)), w.Chtimes(f, long, long)))
 	})

@@ -2,9 +2,9 @@ package triggers
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/chain"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
+	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -67,7 +68,7 @@ func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 	if err != nil {
 		return err
 	}
-	defer h.closeView()
+	defer closeView(ctx, h)
 	tx.Time = r.o.Clock()
 	for i := 0; ack && i < len(call); i++ {
 		op := &fs.Ack{ID: call[i].ID, Attempt: call[i].Attempt, Version: prog.Spec.Version, NoUndo: prog.Spec.NoHistory}
@@ -76,17 +77,17 @@ func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 		}
 		tx.Ops = append(tx.Ops, op)
 	}
-	release, err := h.claims.lock(ctx, h.meta)
+	release, err := h.LockClaims(ctx)
 	defer release()
 	if err != nil {
-		h.abandon(context.WithoutCancel(ctx))
-		return err
+		h.Abandon(context.WithoutCancel(ctx))
+		return claimFailure(err)
 	}
 	if err := r.commit(ctx, h, tx, time.Since(began) > longRun); err != nil {
 		if !fs.Undecided(err) { // otherwise it may still commit; the sweep cleans up if not
-			h.abandon(context.WithoutCancel(ctx))
+			h.Abandon(context.WithoutCancel(ctx))
 		}
-		if view, ok := h.spec.(*monitoredView); ok && view.remote && fs.KindOf(err) == fs.KindTooBig {
+		if view, ok := h.View().(*monitoredView); ok && view.remote && fs.KindOf(err) == fs.KindTooBig {
 			return tooLarge(prog.Spec, err)
 		}
 		return err
@@ -94,17 +95,28 @@ func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 	return nil
 }
 
+// claimRetry is how long a call is postponed if one of its files is in use.
+const claimRetry = 5 * time.Second
+
+// claimFailure returns the error of a call that could not claim a file.
+func claimFailure(err error) error {
+	if errors.As(err, new(*host.InUseError)) {
+		return &functionError{msg: err.Error(), retryAfter: claimRetry}
+	}
+	return &failoverError{err: err}
+}
+
 // maxRebases bounds how often a transaction is proposed again, while harmless changes keep coming.
 const maxRebases = 5
 
 // commit proposes the transaction of a call. A short call is simply repeated after any conflict,
 // but a long one is spared the harmless ones.
-func (r *Runner) commit(ctx context.Context, h *host, tx *fs.Tx, long bool) error {
+func (r *Runner) commit(ctx context.Context, h *host.Host, tx *fs.Tx, long bool) error {
 	// Accepted is enough: the event stays queued until the commit, and a crash keeps both the
 	// changes and the Ack, or neither.
 	_, err := r.o.Meta.Propose(ctx, tx, fs.Accepted)
 	for i := 0; long && i < maxRebases && fs.KindOf(err) == fs.KindConflict; i++ {
-		next := h.reads.Rebase(ctx, r.o.Meta, tx)
+		next := h.Rebase(ctx, r.o.Meta, tx)
 		if next == nil {
 			break
 		}
@@ -120,8 +132,8 @@ func (r *Runner) commit(ctx context.Context, h *host, tx *fs.Tx, long bool) erro
 func (r *Runner) preview(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry) error {
 	h, _, err := r.call(ctx, t, prog, call, e, true)
 	if err == nil {
-		h.abandon(context.WithoutCancel(ctx))
-		h.closeView()
+		h.Abandon(context.WithoutCancel(ctx))
+		closeView(ctx, h)
 	}
 	return err
 }
@@ -130,16 +142,16 @@ func (r *Runner) preview(ctx context.Context, t *fs.Trigger, prog *script.Progra
 // transaction is abandoned. If dryRun is set, no HTTP request is sent.
 func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry,
 	dryRun bool,
-) (*host, *fs.Tx, error) {
+) (*host.Host, *fs.Tx, error) {
 	e.Effects, e.Wrote = nil, nil // clear the previous run
 	meta := r.o.Meta
 	if r.clustered.Load() {
 		meta = clusterMeta{Meta: meta}
 	}
 	var waited atomic.Bool
-	h := newHost(client.NoteOutages(ctx, &waited), meta, r.o.Stripes, r.o.Clock, t,
+	h := host.New(client.NoteOutages(ctx, &waited), meta, r.o.Stripes, r.o.Clock, t,
 		chain.Extend(chainOf(call), t.Name))
-	h.claims.writing = r.o.Writing
+	h.Writing = r.o.Writing
 	mode := egress.Live
 	if r.trial {
 		mode = egress.Trial
@@ -152,15 +164,15 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	out.Reason, out.Output = v.Redact(out.Reason), v.Redact(out.Output)
 	e.note(&out)
 	e.noteHTTP(h.Requests(), v)
-	if err == nil && h.claims.refused != nil { // whatever the function has made of it
-		err = h.claims.refused
+	if err == nil && h.RefusedClaim() != nil { // whatever the function has made of it
+		err = claimFailure(h.RefusedClaim())
 	}
 	if err == nil && out.Failed() {
-		if h.paths.refused != nil { // the function saw only "permission denied"
-			out.Reason += "\n" + v.Redact(h.paths.refused.Error())
+		if h.RefusedLink() != nil { // the function saw only "permission denied"
+			out.Reason += "\n" + v.Redact(h.RefusedLink().Error())
 		}
 		err = &functionError{out.Reason, out.Permanent, out.RetryAfter}
-		if view, ok := h.spec.(*monitoredView); ok && view.lost {
+		if view, ok := h.View().(*monitoredView); ok && view.lost {
 			err = &failoverError{err: fmt.Errorf("the metadata service did not respond: %w", err)}
 		} else if waited.Load() && !dryRun { // the wait has probably used up its wall budget
 			err = &failoverError{err: fmt.Errorf("it had to wait for unreachable nodes: %w", err)}
@@ -169,16 +181,16 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		}
 	}
 	if err != nil {
-		h.abandon(context.WithoutCancel(ctx))
-		h.closeView()
+		h.Abandon(context.WithoutCancel(ctx))
+		closeView(ctx, h)
 		return nil, nil, err
 	}
-	tx := h.fold(ctx, h.tx())
-	if view, ok := h.spec.(*monitoredView); ok && fs.KindOf(view.txErr()) == fs.KindTooBig {
-		h.closeView() // the sweep finds its shards
+	tx := h.Fold(ctx)
+	if view, ok := h.View().(*monitoredView); ok && fs.KindOf(view.txErr()) == fs.KindTooBig {
+		closeView(ctx, h) // the sweep finds its shards
 		return nil, nil, tooLarge(prog.Spec, view.txErr())
 	}
-	e.Effects, e.Wrote = effects(tx), h.wrote.Paths(v.Redact)
+	e.Effects, e.Wrote = effects(tx), h.Wrote(v.Redact)
 	for i := range e.Effects {
 		e.Effects[i] = v.Redact(e.Effects[i])
 	}
@@ -188,9 +200,9 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 // invoke runs the function in a worker. If the call is queued, it ends with a conflict as soon as
 // it is found unable to commit.
 func (r *Runner) invoke(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation,
-	h *host,
+	h *host.Host,
 ) (worker.Outcome, error) {
-	l := &liveHost{host: h, id: call[0].ID}
+	l := &liveHost{Host: h, id: call[0].ID}
 	if l.id != 0 { // previews and trials have no invocation
 		var stop func()
 		ctx, stop = r.follow(ctx, l, call)
@@ -206,35 +218,24 @@ func (r *Runner) invoke(ctx context.Context, t *fs.Trigger, prog *script.Program
 // conflicted reports whether something that a failed call read has changed since. That may have
 // caused the failure: a listed file can be gone when it is opened. A call that has sent HTTP
 // requests is not repeated for this.
-func (r *Runner) conflicted(ctx context.Context, h *host, out *worker.Outcome) bool {
+func (r *Runner) conflicted(ctx context.Context, h *host.Host, out *worker.Outcome) bool {
 	if len(h.Requests()) > 0 || out.Result != worker.Failed && out.Result != worker.Panicked {
 		return false
 	}
-	tx := h.tx()
+	tx := h.Tx()
 	return r.conflicts(ctx, tx.Pre, tx.Chain)
 }
 
-// tx returns the reads and writes of the transaction. Normally the Tx may commit as of its earlier
-// read view. But the disks may no longer have that view's data, so after a failed read the Tx keeps
-// only the ordinary preconditions, and commits as of now.
-func (h *host) tx() *fs.Tx {
-	tx := h.spec.Tx()
-	if h.unread {
-		tx.Pre = slices.DeleteFunc(tx.Pre, func(p fs.Pre) bool { return p.Kind > fs.PreEntry })
-	}
-	return tx
-}
-
 // closeView ends the transaction. It does not wait for a remote leader.
-func (h *host) closeView() {
-	if view, ok := h.spec.(*monitoredView); !ok || !view.remote {
-		_ = h.spec.Close(h.ctx)
+func closeView(ctx context.Context, h *host.Host) {
+	if view, ok := h.View().(*monitoredView); !ok || !view.remote {
+		_ = h.View().Close(ctx)
 		return
 	}
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
-		_ = h.spec.Close(ctx) // if this fails, the leader evicts the view eventually
+		_ = h.View().Close(ctx) // if this fails, the leader evicts the view eventually
 	}()
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/host"
 )
 
 // Dir is the folder whose scripts are live. A subfolder is a namespace: Dir/billing/monthly.go is
@@ -97,17 +98,17 @@ func (d *Deployer) list(ctx context.Context) (*listing, error) {
 // wayToDir returns what decides which folder Dir is, ending with that folder. If Dir is a symbolic
 // link, that includes the links and folders on the way to its target.
 func (d *Deployer) wayToDir(ctx context.Context) (way []file, err error) {
-	paths := resolver{c: d.c, onLink: func(name string, link *fs.Attr) {
+	paths := host.Resolver{Client: d.c, OnLink: func(name string, link *fs.Attr) {
 		way = append(way, file{path: "the link " + name, attr: *link})
 	}}
-	folders, err := paths.trail(ctx, Dir, true)
+	folders, err := paths.Trail(ctx, Dir, true)
 	if err != nil {
 		return nil, err
 	}
 	for i := 1; i < len(folders)-1; i++ {
 		way = append(way, file{path: "a folder above the target of " + Dir, attr: folders[i]})
 	}
-	return append(way, file{path: Dir, attr: folders.end()}), nil
+	return append(way, file{path: Dir, attr: folders.End()}), nil
 }
 
 // listFolder adds the scripts of the last folder of way. Their functions' names begin with prefix.

@@ -1,4 +1,4 @@
-package triggers
+package host
 
 import (
 	"context"
@@ -13,69 +13,71 @@ import (
 // maxLinks bounds the symbolic links followed for one path, as Linux does.
 const maxLinks = 40
 
-// A resolver resolves paths for code that acts as one user in folders that other users can write.
+// A Resolver resolves paths for code that acts as one user in folders that other users can write.
 // It follows a symbolic link only if the link belongs to root, to that user, or to the owner of its
 // target, so no user can direct it to another user's files. If the target is missing, the last
 // folder on the way to it counts as the target.
-type resolver struct {
-	c   *client.Client
-	uid uint32
+type Resolver struct {
+	Client *client.Client
+	UID    uint32 // of the user
+	// OnLink, if set, replaces the rule: it is called for every link, and all are followed.
+	OnLink func(name string, link *fs.Attr)
+
 	// refused explains the last link that was not followed; nil if all were.
 	refused error
 	// reads, if set, records what the lookups find. missed is the last path that was not found.
 	reads  *rebase.Reads
 	missed *rebase.Gap
-	// onLink, if set, replaces the rule: it is told of every link, and all are followed.
-	onLink func(name string, link *fs.Attr)
 }
 
-// A trail is the inodes from the root to a file, without symbolic links.
-type trail []fs.Attr
+// A Trail is the inodes from the root to a file, without symbolic links.
+type Trail []fs.Attr
 
-func (t trail) end() fs.Attr { return t[len(t)-1] }
+// End returns the file at which the trail ends.
+func (t Trail) End() fs.Attr { return t[len(t)-1] }
 
-// resolve is client.Client.Resolve with the rule for links. KindAccess for a link that breaks it.
-func (r *resolver) resolve(ctx context.Context, path string, follow bool) (fs.Attr, error) {
-	t, err := r.trail(ctx, path, follow)
+// Resolve is client.Client.Resolve with the rule for links. KindAccess for a link that breaks it.
+func (r *Resolver) Resolve(ctx context.Context, path string, follow bool) (fs.Attr, error) {
+	t, err := r.Trail(ctx, path, follow)
 	if err != nil {
 		return fs.Attr{}, err
 	}
-	return t.end(), nil
+	return t.End(), nil
 }
 
-// parent is client.Client.Parent with the rule for links.
-func (r *resolver) parent(ctx context.Context, path string) (dir fs.Attr, base string, err error) {
+// Parent is client.Client.Parent with the rule for links.
+func (r *Resolver) Parent(ctx context.Context, path string) (dir fs.Attr, base string, err error) {
 	path = strings.TrimRight(path, "/")
 	i := strings.LastIndexByte(path, '/')
 	if i < 0 {
 		return dir, "", fs.E("resolve", fs.KindInvalid, path, nil)
 	}
-	dir, err = r.resolve(ctx, path[:i+1], true)
+	dir, err = r.Resolve(ctx, path[:i+1], true)
 	if err == nil && !dir.IsDir() {
 		err = fs.E("resolve", fs.KindNotDir, path[:i], nil)
 	}
 	return dir, path[i+1:], err
 }
 
-// trail resolves an absolute path. With KindNotFound the trail ends at the last folder that exists.
-func (r *resolver) trail(ctx context.Context, path string, follow bool) (trail, error) {
+// Trail resolves an absolute path. With KindNotFound the trail ends at the last folder that exists.
+func (r *Resolver) Trail(ctx context.Context, path string, follow bool) (Trail, error) {
 	if !strings.HasPrefix(path, "/") {
 		return nil, fs.Errorf("resolve", fs.KindInvalid, path, "the path is not absolute")
 	}
-	root, err := r.c.GetAttr(ctx, fs.RootIno)
+	root, err := r.Client.GetAttr(ctx, fs.RootIno)
 	if err != nil {
 		return nil, err
 	}
-	w := walk{resolver: r, path: path, at: append(make(trail, 0, 8), root)}
+	w := walk{Resolver: r, path: path, at: append(make(Trail, 0, 8), root)}
 	err = w.along(ctx, path, follow)
 	return w.at, err
 }
 
 // walk is the state of one path's resolution.
 type walk struct {
-	*resolver
+	*Resolver
 	path  string // for errors
-	at    trail
+	at    Trail
 	links int
 }
 
@@ -87,7 +89,7 @@ func (w *walk) along(ctx context.Context, rest string, follow bool) error {
 		if name == "" || name == "." {
 			continue
 		}
-		dir := w.at.end()
+		dir := w.at.End()
 		if !dir.IsDir() {
 			return fs.E("resolve", fs.KindNotDir, w.path, nil)
 		}
@@ -95,7 +97,7 @@ func (w *walk) along(ctx context.Context, rest string, follow bool) error {
 			w.at = w.at[:max(1, len(w.at)-1)]
 			continue
 		}
-		next, err := w.c.Lookup(ctx, dir.Ino, name)
+		next, err := w.Client.Lookup(ctx, dir.Ino, name)
 		if fs.KindOf(err) == fs.KindNotFound {
 			w.missed = w.reads.Missed(dir.Ino, name, rest)
 			if w.links > 0 { // rest may be only that of a link's target
@@ -121,13 +123,13 @@ func (w *walk) through(ctx context.Context, name string, link *fs.Attr) error {
 	if w.links > maxLinks {
 		return fs.E("resolve", fs.KindLoop, w.path, nil)
 	}
-	target, err := w.c.Meta().Readlink(ctx, link.Ino)
+	target, err := w.Client.Meta().Readlink(ctx, link.Ino)
 	if err != nil {
 		return err
 	}
-	foreign := link.UID != 0 && link.UID != w.uid
-	if w.onLink != nil {
-		w.onLink(name, link)
+	foreign := link.UID != 0 && link.UID != w.UID
+	if w.OnLink != nil {
+		w.OnLink(name, link)
 		foreign = false
 	}
 	if foreign && backtracks(target) {
@@ -139,7 +141,7 @@ func (w *walk) through(ctx context.Context, name string, link *fs.Attr) error {
 	err = w.along(ctx, target, true)
 	// These errors would tell the link's owner what exists in other users' folders.
 	revealing := []fs.Kind{fs.KindNotFound, fs.KindNotDir, fs.KindLoop}
-	if foreign && w.at.end().UID != link.UID && (err == nil || slices.Contains(revealing, fs.KindOf(err))) {
+	if foreign && w.at.End().UID != link.UID && (err == nil || slices.Contains(revealing, fs.KindOf(err))) {
 		return w.refuse(name, link, "its target does not")
 	}
 	return err

@@ -1,4 +1,4 @@
-package triggers
+package host
 
 import (
 	"context"
@@ -17,16 +17,18 @@ import (
 // when it is opened, or when the call commits. During the commit the call locks the file itself.
 // Use that begins and ends in between is an ordinary conflict.
 
-const (
-	// A short lock, such as that of one transaction or of another call's commit, is waited for.
-	claimWait, claimPoll = time.Second, 20 * time.Millisecond
-	// claimRetry is how long a call is postponed after that.
-	claimRetry = 5 * time.Second
-)
+// A short lock, such as that of one transaction or of another call's commit, is waited for.
+const claimWait, claimPoll = time.Second, 20 * time.Millisecond
+
+// An InUseError says that a claimed file is in use elsewhere.
+type InUseError struct{ Path string }
+
+func (e *InUseError) Error() string {
+	return fmt.Sprintf("%q is in use on a mount; the call waits until that has closed or unlocked it", e.Path)
+}
 
 // claims are the files that the programs of one call have opened for writing.
 type claims struct {
-	writing func(fs.Ino) bool // see Options.Writing
 	files   map[fs.Ino]claim
 	refused error // why the call must be repeated; nil if all files were free
 }
@@ -39,7 +41,7 @@ type claim struct {
 const sqliteMagic = "SQLite format 3\x00"
 
 // Claim is the optional method of a wake.HostFile that the sandbox of a program calls.
-func (f *hostFile) Claim() error {
+func (f *File) Claim() error {
 	h, ino := f.h, f.f.Ino()
 	if _, ok := h.claims.files[ino]; ok {
 		return nil
@@ -50,7 +52,7 @@ func (f *hostFile) Claim() error {
 		h.claims.files = make(map[fs.Ino]claim)
 	}
 	h.claims.files[ino] = claim{f.name, string(head) == sqliteMagic}
-	err := h.claims.await(h.ctx, ino, 0, func(l fs.Lock) (bool, error) {
+	err := h.await(h.ctx, ino, 0, func(l fs.Lock) (bool, error) {
 		held, err := h.meta.TestLock(h.ctx, l)
 		return held.Type == fs.Unlock, err
 	})
@@ -60,17 +62,22 @@ func (f *hostFile) Claim() error {
 	return err
 }
 
-// lock locks all files for the commit. The caller must call release, also after an error.
-func (c *claims) lock(ctx context.Context, meta fs.Meta) (release func(), err error) {
+// RefusedClaim returns why a program could not claim a file, or nil if all were free. The call must
+// then be repeated. The error is an *InUseError, or one of the metadata.
+func (h *Host) RefusedClaim() error { return h.claims.refused }
+
+// LockClaims locks all claimed files for the commit, with the errors of RefusedClaim. The caller
+// must call release, also after an error.
+func (h *Host) LockClaims(ctx context.Context) (release func(), err error) {
 	var taken []fs.Lock
 	release = func() {
 		for _, l := range taken {
 			l.Type = fs.Unlock
-			_ = meta.Lock(context.WithoutCancel(ctx), l) // it fails only with the session, and its locks
+			_ = h.meta.Lock(context.WithoutCancel(ctx), l) // it fails only with the session, and its locks
 		}
 	}
 	take := func(l fs.Lock) (bool, error) {
-		err := meta.Lock(ctx, l)
+		err := h.meta.Lock(ctx, l)
 		if fs.KindOf(err) == fs.KindWouldBlock {
 			return false, nil
 		}
@@ -78,8 +85,8 @@ func (c *claims) lock(ctx context.Context, meta fs.Meta) (release func(), err er
 		return true, err
 	}
 	owner := rand.Uint64()
-	for _, ino := range slices.Sorted(maps.Keys(c.files)) {
-		if err := c.await(ctx, ino, owner, take); err != nil {
+	for _, ino := range slices.Sorted(maps.Keys(h.claims.files)) {
+		if err := h.await(ctx, ino, owner, take); err != nil {
 			return release, err
 		}
 	}
@@ -87,23 +94,22 @@ func (c *claims) lock(ctx context.Context, meta fs.Meta) (release func(), err er
 }
 
 // await waits until try succeeds with both kinds of lock on the whole file.
-func (c *claims) await(ctx context.Context, ino fs.Ino, owner uint64, try func(fs.Lock) (bool, error)) error {
-	file, deadline := c.files[ino], time.Now().Add(claimWait)
+func (h *Host) await(ctx context.Context, ino fs.Ino, owner uint64, try func(fs.Lock) (bool, error)) error {
+	file, deadline := h.claims.files[ino], time.Now().Add(claimWait)
 	for _, flock := range []bool{false, true} {
 		for {
 			free, err := try(fs.Lock{Ino: ino, Flock: flock, Owner: owner, Type: fs.LockWrite, End: fs.MaxSize})
 			if err != nil {
-				return &failoverError{err: fmt.Errorf("cannot check the locks of %s: %w", file.path, err)}
+				return fmt.Errorf("cannot check the locks of %s: %w", file.path, err)
 			}
-			// The only mount of a node neither commits its writes when it unlocks nor drops its cache
-			// when it locks, so an idle connection counts too.
-			connected := file.sqlite && c.writing != nil && c.writing(ino)
+			// The only mount of a node neither commits its writes when it unlocks nor drops its
+			// cache when it locks, so an idle connection counts too.
+			connected := file.sqlite && h.Writing != nil && h.Writing(ino)
 			if free && !connected {
 				break
 			}
 			if time.Now().After(deadline) || fs.Sleep(ctx, claimPoll) != nil {
-				msg := fmt.Sprintf("%q is in use on a mount; the call waits until that has closed or unlocked it", file.path)
-				return &functionError{msg: msg, retryAfter: claimRetry}
+				return &InUseError{file.path}
 			}
 		}
 	}

@@ -1,0 +1,87 @@
+package host
+
+import (
+	"errors"
+	"io"
+	iofs "io/fs"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// File is an open file of an invocation.
+type File struct {
+	h *Host
+	f *client.Handle
+	// flag is the mode in which the file was opened.
+	flag    wake.OpenFlag
+	name    string // the path by which it was opened
+	written bool   // the host has it among the written files
+}
+
+func (f *File) noteWrite() {
+	if !f.written {
+		f.h.wrote.Add(f.name)
+		f.written = true
+	}
+}
+
+// ReadAt implements wake.HostFile.
+func (f *File) ReadAt(p []byte, off int64) (int, error) {
+	if f.flag&wake.OpenRead == 0 {
+		return 0, iofs.ErrPermission
+	}
+	if off < 0 {
+		return 0, iofs.ErrInvalid
+	}
+	n, err := f.f.ReadAt(f.h.ctx, p, off)
+	if err != nil {
+		f.h.unread = true
+		return n, toScript(err)
+	}
+	if n < len(p) {
+		return n, io.EOF
+	}
+	return n, nil
+}
+
+// WriteAt implements wake.HostFile.
+func (f *File) WriteAt(p []byte, off int64) (int, error) {
+	if f.flag&wake.OpenWrite == 0 {
+		return 0, iofs.ErrPermission
+	}
+	if off < 0 {
+		return 0, iofs.ErrInvalid
+	}
+	if err := f.f.WriteAt(f.h.ctx, p, off, false); err != nil {
+		return 0, toScript(err)
+	}
+	f.noteWrite()
+	return len(p), nil
+}
+
+// Share is the optional method of a wake.HostFile.
+func (f *File) Share(src wake.HostFile, size int64) (int64, error) {
+	from, ok := src.(*File)
+	if !ok || from.flag&wake.OpenRead == 0 || f.flag&wake.OpenWrite == 0 {
+		return 0, iofs.ErrPermission
+	}
+	n, err := client.CopyRange(f.h.ctx, from.f, 0, f.f, 0, size)
+	return n, toScript(err)
+}
+
+// Truncate changes the size of the file, even if it has no name any more.
+func (f *File) Truncate(size int64) error {
+	if f.flag&wake.OpenWrite == 0 {
+		return iofs.ErrPermission
+	}
+	_, err := f.h.c.SetAttr(f.h.ctx, &f.h.cred, &fs.SetAttr{Ino: f.f.Ino(), Set: fs.SetSize, Size: size})
+	return toScript(err)
+}
+
+// Close implements wake.HostFile.
+func (f *File) Close() error {
+	err := f.f.Flush(f.h.ctx)
+	return toScript(errors.Join(err, f.f.Release(f.h.ctx)))
+}

@@ -1,0 +1,109 @@
+// Package host is the file system as one call of a function sees it: a client inside an optimistic
+// transaction, with the rights of the function's owner.
+//
+// A Host serves the calls of package wake (paths.go, file.go), and collects their changes in a Tx.
+// Its user then commits the result of Fold while it holds the locks of LockClaims, or calls
+// Abandon, and closes the View. A Resolver keeps symbolic links from leading a function to other
+// users' files. claims.go keeps programs away from databases that a mount has in use.
+package host
+
+import (
+	"context"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/egress"
+	"github.com/wakefs/wakefs/triggers/internal/fold"
+	"github.com/wakefs/wakefs/triggers/internal/rebase"
+	"github.com/wakefs/wakefs/triggers/internal/written"
+)
+
+// Host is the file system as one invocation sees and changes it: a client inside an optimistic
+// transaction. It implements wake.Host and is not safe for concurrent use.
+type Host struct {
+	egress.Scope
+	// Writing, if set, reports whether the only mount of the node has a file open for writing.
+	Writing func(fs.Ino) bool
+
+	ctx  context.Context
+	meta fs.Meta // the session, outside the transaction
+	spec fs.Speculation
+	c    *client.Client
+	cred fs.Cred
+	// umask is that of a program, while it creates a file or directory.
+	umask uint32
+	// paths resolves every path of the function; the client's own methods follow any link.
+	paths Resolver
+	// unread is set when the content of a file could not be read.
+	unread bool
+	wrote  written.List
+	claims claims
+	reads  rebase.Reads
+}
+
+// inlineTotal is how many bytes of small files a call stores in its Tx. Further ones go to stripes,
+// because the Tx of a call on another node must fit into one message.
+const inlineTotal = 4 << 20
+
+// New begins the transaction of an invocation of t.
+func New(ctx context.Context, meta fs.Meta, stripes *client.Stripes, clock func() int64, t *fs.Trigger,
+	chain []string,
+) *Host {
+	spec := meta.Speculate(fs.SpeculateOptions{Cred: t.Owner, Chain: chain, Time: clock()})
+	c := client.New(client.Options{Meta: spec, Stripes: stripes, Clock: clock, InlineTotal: inlineTotal})
+	h := &Host{ctx: ctx, meta: meta, spec: spec, c: c, cred: t.Owner}
+	h.paths = Resolver{Client: c, UID: t.Owner.UID, reads: &h.reads}
+	return h
+}
+
+// Fold returns the Tx without the files that the call has created and removed again, and deletes
+// their shards. The call must have ended.
+func (h *Host) Fold(ctx context.Context) *fs.Tx {
+	tx := h.Tx()
+	folded := *tx
+	ops, unused := fold.Ops(tx)
+	folded.Ops = slices.Clip(ops)
+	for _, st := range unused {
+		_ = h.c.Stripes().Delete(ctx, st) // the janitor's sweep finds what is left
+	}
+	return &folded
+}
+
+// Abandon deletes the shards that the invocation stored and that will never be committed. The
+// janitor's sweep finds any that cannot be deleted now.
+func (h *Host) Abandon(ctx context.Context) {
+	for _, op := range h.spec.Tx().Ops {
+		if c, ok := op.(*fs.Commit); ok {
+			for _, st := range c.Stripes {
+				_ = h.c.Stripes().Delete(ctx, st)
+			}
+		}
+	}
+}
+
+// Tx returns the reads and writes of the transaction. Normally the Tx may commit as of its earlier
+// read view. But the disks may no longer have that view's data, so after a failed read the Tx keeps
+// only the ordinary preconditions, and commits as of now.
+func (h *Host) Tx() *fs.Tx {
+	tx := h.spec.Tx()
+	if h.unread {
+		tx.Pre = slices.DeleteFunc(tx.Pre, func(p fs.Pre) bool { return p.Kind > fs.PreEntry })
+	}
+	return tx
+}
+
+// View returns the transaction, which the caller must close.
+func (h *Host) View() fs.Speculation { return h.spec }
+
+// Rebase returns tx with preconditions that accept the harmless changes since its reads, or nil if
+// there was another change.
+func (h *Host) Rebase(ctx context.Context, meta fs.Meta, tx *fs.Tx) *fs.Tx {
+	return h.reads.Rebase(ctx, meta, tx)
+}
+
+// Wrote returns the paths of the first few files that the call has written or moved.
+func (h *Host) Wrote(redact func(string) string) []string { return h.wrote.Paths(redact) }
+
+// RefusedLink explains the last symbolic link that was not followed. It is nil if all were.
+func (h *Host) RefusedLink() error { return h.paths.refused }

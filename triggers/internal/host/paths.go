@@ -1,0 +1,322 @@
+package host
+
+import (
+	iofs "io/fs"
+	"path"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// Stat implements wake.Host.
+func (h *Host) Stat(name string, follow bool) (wake.Attr, error) {
+	a, err := h.paths.Resolve(h.ctx, name, follow)
+	if err != nil {
+		return wake.Attr{}, toScript(err)
+	}
+	// The function depends on the attributes, so they become a precondition.
+	if a, err = h.c.GetAttr(h.ctx, a.Ino); err != nil {
+		return wake.Attr{}, toScript(err)
+	}
+	h.reads.Saw(&a)
+	return toAttr(path.Base(name), &a), nil
+}
+
+// ReadDir implements wake.Host.
+func (h *Host) ReadDir(name, after string, limit int) ([]wake.Attr, error) {
+	dir, err := h.paths.Resolve(h.ctx, name, true)
+	if fs.KindOf(err) == fs.KindNotFound {
+		h.paths.missed.Keep()
+	}
+	if err != nil {
+		return nil, toScript(err)
+	}
+	h.reads.Listed(dir.Ino)
+	if !dir.IsDir() {
+		return nil, wake.ErrNotDir
+	}
+	entries, err := h.spec.ReadDir(h.ctx, dir.Ino, after, limit)
+	if err != nil {
+		return nil, toScript(err)
+	}
+	out := make([]wake.Attr, len(entries))
+	for i := range entries {
+		if err := h.c.Overlay(h.ctx, &entries[i].Attr); err != nil {
+			return nil, toScript(err)
+		}
+		out[i] = toAttr(entries[i].Name, &entries[i].Attr)
+	}
+	return out, nil
+}
+
+// Open implements wake.Host.
+func (h *Host) Open(name string, flag wake.OpenFlag, perm iofs.FileMode) (wake.HostFile, wake.Attr, error) {
+	var flags client.OpenFlags
+	if flag&wake.OpenRead != 0 {
+		flags |= client.Read
+	}
+	if flag&wake.OpenWrite != 0 {
+		flags |= client.Write
+	}
+	if flag&wake.OpenTrunc != 0 {
+		flags |= client.Truncate
+	}
+	handle, a, err := h.open(name, flag, flags, fromMode(perm))
+	if err != nil {
+		return nil, wake.Attr{}, toScript(err)
+	}
+	f := &File{h: h, f: handle, flag: flag, name: name}
+	if flag&(wake.OpenCreate|wake.OpenTrunc) != 0 {
+		f.noteWrite()
+	}
+	return f, toAttr(path.Base(name), &a), nil
+}
+
+func (h *Host) open(name string, flag wake.OpenFlag, flags client.OpenFlags, mode uint32) (*client.Handle, fs.Attr, error) {
+	a, err := h.paths.Resolve(h.ctx, name, true)
+	switch {
+	case err == nil && flag&wake.OpenCreate != 0 && flag&wake.OpenExcl != 0:
+		return nil, a, fs.E("open", fs.KindExists, name, nil)
+	case err == nil && a.IsDir():
+		return nil, a, fs.E("open", fs.KindIsDir, name, nil)
+	case err == nil:
+		if err := h.mayOpen(&a, flag); err != nil {
+			return nil, a, err
+		}
+		return h.c.Open(h.ctx, &h.cred, a.Ino, flags)
+	case fs.KindOf(err) != fs.KindNotFound || flag&wake.OpenCreate == 0:
+		return nil, a, err
+	}
+	dir, base, err := h.paths.Parent(h.ctx, name)
+	if err != nil {
+		return nil, a, err
+	}
+	handle, a, err := h.c.Create(h.ctx, &h.cred, dir.Ino, base, mode, h.umask, flags&^client.Truncate)
+	if fs.KindOf(err) == fs.KindExists && flag&wake.OpenExcl == 0 {
+		// A dangling symbolic link: create its target.
+		if target, no := h.Readlink(name); no == nil {
+			if !strings.HasPrefix(target, "/") {
+				target = name[:strings.LastIndexByte(name, '/')+1] + target
+			}
+			return h.open(target, flag, flags, mode)
+		}
+	}
+	return handle, a, err
+}
+
+// mayOpen checks the permissions that reads and writes will need, so that the caller learns of them
+// when it opens the file, as from open(2).
+func (h *Host) mayOpen(a *fs.Attr, flag wake.OpenFlag) error {
+	if h.cred.UID == 0 || a.Ino.IsPast() {
+		return nil
+	}
+	var want uint32
+	if flag&wake.OpenRead != 0 {
+		want |= 4
+	}
+	if flag&wake.OpenWrite != 0 {
+		want |= 2
+	}
+	// The transaction shows an ACL only to readers of the file, and the session only committed
+	// ones.
+	list, err := acl.Read(h.ctx, h.spec, a, acl.Access)
+	if fs.KindOf(err) == fs.KindAccess {
+		list, err = acl.Read(h.ctx, h.meta, a, acl.Access)
+	}
+	if err == nil && !list.Permits(a, &h.cred, want) {
+		err = fs.KindAccess
+	}
+	return err
+}
+
+// atNew is like at, for a name that is to be created.
+func (h *Host) atNew(name string, do func(dir fs.Ino, base string) error) error {
+	if name == "/" {
+		return iofs.ErrExist
+	}
+	return h.at(name, do)
+}
+
+// at calls do with the directory and the last element of a path.
+func (h *Host) at(name string, do func(dir fs.Ino, base string) error) error {
+	dir, base, err := h.paths.Parent(h.ctx, name)
+	if fs.KindOf(err) == fs.KindNotFound {
+		h.paths.missed.Below(base)
+	}
+	if err != nil {
+		return toScript(err)
+	}
+	err = do(dir.Ino, base)
+	if fs.KindOf(err) == fs.KindNotFound {
+		h.reads.Missed(dir.Ino, base, "")
+	}
+	return toScript(err)
+}
+
+// Mkdir implements wake.Host.
+func (h *Host) Mkdir(name string, perm iofs.FileMode) error {
+	return h.atNew(name, func(dir fs.Ino, base string) error {
+		a, err := h.c.Make(h.ctx, &h.cred, &fs.Create{Parent: dir, Name: base, Mode: fs.ModeDir | fromMode(perm), Umask: h.umask})
+		if err == nil {
+			h.reads.Made(dir, base, &a)
+		}
+		return err
+	})
+}
+
+// Remove implements wake.Host.
+func (h *Host) Remove(name string) error {
+	return h.at(name, func(dir fs.Ino, base string) error {
+		a, err := h.c.Lookup(h.ctx, dir, base)
+		if err == nil {
+			_, err = h.c.Unlink(h.ctx, &h.cred, dir, base, a.IsDir())
+		}
+		if err == nil {
+			h.wrote.Remove(name)
+		}
+		return err
+	})
+}
+
+// Rename implements wake.Host.
+func (h *Host) Rename(oldName, newName string) error {
+	return h.at(oldName, func(from fs.Ino, base string) error {
+		to, newBase, err := h.paths.Parent(h.ctx, newName)
+		if err == nil {
+			_, err = h.c.Rename(h.ctx, &h.cred, &fs.Rename{Parent: from, Name: base, NewParent: to.Ino, NewName: newBase})
+		}
+		if err == nil {
+			h.wrote.Rename(oldName, newName)
+		}
+		return err
+	})
+}
+
+// Symlink implements wake.Host.
+func (h *Host) Symlink(target, name string) error {
+	return h.atNew(name, func(dir fs.Ino, base string) error {
+		_, err := h.c.Make(h.ctx, &h.cred, &fs.Create{Parent: dir, Name: base, Mode: fs.ModeSymlink | 0o777, Target: target})
+		return err
+	})
+}
+
+// Readlink implements wake.Host.
+func (h *Host) Readlink(name string) (string, error) {
+	a, err := h.paths.Resolve(h.ctx, name, false)
+	if err != nil {
+		return "", toScript(err)
+	}
+	t, err := h.spec.Readlink(h.ctx, a.Ino)
+	return t, toScript(err)
+}
+
+// Link implements wake.Host.
+func (h *Host) Link(oldName, newName string) error {
+	a, err := h.paths.Resolve(h.ctx, oldName, false)
+	if err != nil {
+		return toScript(err)
+	}
+	return h.atNew(newName, func(dir fs.Ino, base string) error {
+		_, err := h.c.Link(h.ctx, &h.cred, a.Ino, dir, base)
+		return err
+	})
+}
+
+// SetAttr implements wake.Host.
+func (h *Host) SetAttr(name string, ch wake.Change) error {
+	a, err := h.paths.Resolve(h.ctx, name, true)
+	if err != nil {
+		return toScript(err)
+	}
+	op := &fs.SetAttr{Ino: a.Ino}
+	if ch.Mode != nil {
+		op.Set, op.Mode = op.Set|fs.SetMode, fromMode(*ch.Mode)
+	}
+	if ch.UID != nil {
+		op.Set, op.UID = op.Set|fs.SetUID, *ch.UID
+	}
+	if ch.GID != nil {
+		op.Set, op.GID = op.Set|fs.SetGID, *ch.GID
+	}
+	if ch.Size != nil {
+		op.Set, op.Size = op.Set|fs.SetSize|fs.SetClose, *ch.Size
+	}
+	if ch.AccessTime != nil {
+		op.Set, op.Atime = op.Set|fs.SetAtime, ch.AccessTime.UnixNano()
+	}
+	if ch.ModTime != nil {
+		op.Set, op.Mtime = op.Set|fs.SetMtime, ch.ModTime.UnixNano()
+	}
+	_, err = h.c.SetAttr(h.ctx, &h.cred, op)
+	return toScript(err)
+}
+
+// SetUmask sets the bits that new files and directories lack, unless they inherit a default ACL.
+func (h *Host) SetUmask(mask iofs.FileMode) { h.umask = uint32(mask) }
+
+// Lchown gives a symbolic link that a program has created to the owner of its sources.
+func (h *Host) Lchown(name string, uid, gid uint32) error {
+	a, err := h.paths.Resolve(h.ctx, name, false)
+	if err == nil {
+		_, err = h.c.SetAttr(h.ctx, &h.cred, &fs.SetAttr{Ino: a.Ino, Set: fs.SetUID | fs.SetGID, UID: uid, GID: gid})
+	}
+	return toScript(err)
+}
+
+// GetXattr implements wake.Host.
+func (h *Host) GetXattr(name, attr string) ([]byte, error) {
+	a, err := h.paths.Resolve(h.ctx, name, true)
+	if err != nil {
+		return nil, toScript(err)
+	}
+	h.reads.SawXattrs(a.Ino)
+	v, err := h.spec.GetXattr(h.ctx, a.Ino, attr)
+	return v, toScript(err)
+}
+
+// SetXattr implements wake.Host.
+func (h *Host) SetXattr(name, attr string, value []byte, flag wake.XattrFlag) error {
+	op := &fs.SetXattr{Name: attr, Value: value}
+	switch flag {
+	case wake.XattrCreate:
+		op.Flags = fs.XattrCreate
+	case wake.XattrReplace:
+		op.Flags = fs.XattrReplace
+	}
+	return h.setXattr(name, op)
+}
+
+// RemoveXattr implements wake.Host.
+func (h *Host) RemoveXattr(name, attr string) error {
+	return h.setXattr(name, &fs.SetXattr{Name: attr, Flags: fs.XattrRemove})
+}
+
+func (h *Host) setXattr(name string, op *fs.SetXattr) error {
+	a, err := h.paths.Resolve(h.ctx, name, true)
+	if err != nil {
+		return toScript(err)
+	}
+	op.Ino = a.Ino
+	err = h.c.SetXattr(h.ctx, &h.cred, op)
+	if fs.KindOf(err) == fs.KindRange {
+		if len(op.Name) > fs.MaxName {
+			return wake.ErrNameTooLong
+		}
+		return wake.ErrFileTooLarge
+	}
+	return toScript(err)
+}
+
+// ListXattr implements wake.Host.
+func (h *Host) ListXattr(name string) ([]string, error) {
+	a, err := h.paths.Resolve(h.ctx, name, true)
+	if err != nil {
+		return nil, toScript(err)
+	}
+	h.reads.SawXattrs(a.Ino)
+	names, err := h.spec.ListXattr(h.ctx, a.Ino)
+	return names, toScript(err)
+}
