@@ -46,9 +46,11 @@ func (m *Mount) ListXAttr(_ <-chan struct{}, h *gofuse.InHeader, dest []byte) (u
 	}
 	var b []byte
 	for _, n := range names {
-		if h.Uid != 0 && strings.HasPrefix(n, "trusted.") ||
-			n == capability && (m.c.Dirty(fs.Ino(h.NodeId)) || m.disarms(fs.Ino(h.NodeId))) {
-			continue // hidden from this caller, or about to be removed
+		if h.Uid != 0 && strings.HasPrefix(n, "trusted.") {
+			continue // hidden from this caller
+		}
+		if n == capability && (m.c.Dirty(fs.Ino(h.NodeId)) || m.disarms(fs.Ino(h.NodeId))) {
+			continue // about to be removed
 		}
 		b = append(append(b, n...), 0)
 	}

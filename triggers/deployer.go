@@ -127,8 +127,10 @@ func (d *Deployer) Settled(ctx context.Context) error {
 }
 
 func (d *Deployer) concerns(ch *fs.Change) bool {
-	return ch.Ino == 0 && ch.Parent == 0 || ch.Parent == fs.RootIno && ch.Name == Dir[1:] ||
-		d.listing.dirs[ch.Parent] || d.listing.dirs[ch.Ino] || d.listing.files[ch.Ino]
+	everything := ch.Ino == 0 && ch.Parent == 0
+	scriptDir := ch.Parent == fs.RootIno && ch.Name == Dir[1:]
+	listed := d.listing.dirs[ch.Parent] || d.listing.dirs[ch.Ino] || d.listing.files[ch.Ino]
+	return everything || scriptDir || listed
 }
 
 // scan deploys the scripts that differ from the last scan. Unless quiet is set, it defers some

@@ -178,8 +178,8 @@ func parseNeeds(t *fs.Trigger, src []byte) needs {
 
 // suitsLocked reports whether another node can run a function, if it has a free slot.
 func (d *Dispatcher) suitsLocked(p *peer, n *needs) bool {
-	return p.accepts && p.Well && !p.unfit[n.version] && (!n.http || p.offer.HTTP == d.o.HTTP.impl().Policy()) &&
-		n.metBy(p.offer.Programs)
+	samePolicy := !n.http || p.offer.HTTP == d.o.HTTP.impl().Policy()
+	return p.accepts && p.Well && !p.unfit[n.version] && samePolicy && n.metBy(p.offer.Programs)
 }
 
 // blockedLocked reports whether no node that has a trigger's programs has a free slot. The call

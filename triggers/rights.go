@@ -98,7 +98,9 @@ func (d *Deployer) limitGroup(ctx context.Context, r *Rights, way []file) error 
 			return err
 		}
 		outsider := func(w acl.Entry) bool {
-			return w.Tag == acl.Other || w.Tag == acl.NamedUser && w.ID == r.UID || w.Tag == acl.NamedGroup && w.ID != r.GID
+			byName := w.Tag == acl.NamedUser && w.ID == r.UID
+			byOtherGroup := w.Tag == acl.NamedGroup && w.ID != r.GID
+			return w.Tag == acl.Other || byName || byOtherGroup
 		}
 		if slices.ContainsFunc(writers, outsider) {
 			drop(fmt.Sprintf("%s gives group %d also to the files of users who are not in it", way[i].path, r.GID))

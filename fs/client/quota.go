@@ -115,7 +115,8 @@ func leastLeft(list []fs.Quota) int64 {
 // admit returns KindQuota if writing n bytes would exceed a quota.
 func (f *file) admit(ctx context.Context, off, n int64, atEnd bool) error {
 	c := f.c
-	if !c.quotas.exist.Load() || !atEnd && off > fs.MaxSize-n { // the caller refuses the latter
+	tooLarge := !atEnd && off > fs.MaxSize-n // the caller refuses that
+	if !c.quotas.exist.Load() || tooLarge {
 		return nil
 	}
 	known, fits := f.takeRoom(n)

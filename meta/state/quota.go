@@ -143,7 +143,9 @@ func quotasAbove(dirs []fs.Ino, get func(fs.Ino) (*inode, error)) (all []fs.Ino,
 // mayCrossQuotas refuses to move a directory with entries to where other quotas apply, since its
 // usage is unknown. mv then copies it, which shares the data.
 func (t *txn) mayCrossQuotas(m *move, exchange bool) error {
-	if t.c.History.Quotas == 0 || m.from == m.to || m.n.Entries == 0 && (!exchange || m.old.Entries == 0) {
+	receivesEntries := exchange && m.old.Entries != 0
+	movesEntries := m.n.Entries != 0 || receivesEntries
+	if t.c.History.Quotas == 0 || m.from == m.to || !movesEntries {
 		return nil
 	}
 	from, err := quotaDirs(m.from.Ino, t.inode)

@@ -252,8 +252,11 @@ func extentsIn(r kv.Reader, n *inode, off, length int64) (list []fs.Extent, err 
 func extentOf(k []byte, e *fs.Extent) func(*fs.Decoder) {
 	return func(d *fs.Decoder) {
 		e.Decode(d)
-		if d.Err == nil && (len(k) < 17 || number(k[8:]) != uint64(e.Off) || e.Off < 0 || e.Len <= 0 ||
-			e.Off > fs.MaxSize-e.Len || e.Inline != nil && int64(len(e.Inline)) != e.Len) {
+		matchesKey := len(k) >= 17 && number(k[8:]) == uint64(e.Off)
+		inRange := e.Off >= 0 && e.Len > 0 && e.Off <= fs.MaxSize-e.Len
+		matchesData := e.Inline == nil || int64(len(e.Inline)) == e.Len
+		valid := matchesKey && inRange && matchesData
+		if d.Err == nil && !valid {
 			d.Err = errors.New("the extent has an invalid offset or length")
 		}
 	}

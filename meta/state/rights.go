@@ -195,7 +195,8 @@ func successorOf(r kv.Reader, old *inode) (*rights, error) {
 // compareWithNow sets attr.Now if the permissions of then are not all that counts.
 func (p *pastInode) compareWithNow(r kv.Reader) error {
 	s, err := p.since(r)
-	if s.unknown || s.last != s.then || s.successor != nil && *s.successor != s.then {
+	successorDiffers := s.successor != nil && *s.successor != s.then
+	if s.unknown || s.last != s.then || successorDiffers {
 		p.attr.Now = p.n.Ino
 	}
 	return err

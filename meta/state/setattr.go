@@ -35,7 +35,8 @@ func (t *txn) setAttr(op *fs.SetAttr, r *fs.OpResult) error {
 			return err
 		}
 	}
-	if op.Set&fs.SetKillPriv != 0 || op.Set&fs.SetSize != 0 && t.tx.Check && t.tx.Cred.UID != 0 {
+	truncatedByUser := op.Set&fs.SetSize != 0 && t.tx.Check && t.tx.Cred.UID != 0
+	if op.Set&fs.SetKillPriv != 0 || truncatedByUser {
 		n.Mode = t.withoutPrivileges(n)
 		if op.Set&fs.SetKillGroup != 0 {
 			n.Mode &^= fs.ModeSetGID
@@ -116,10 +117,11 @@ func (t *txn) maySetAttr(op *fs.SetAttr, n *inode) error {
 		return nil
 	}
 	owner := t.tx.Cred.UID == n.UID
+	needsOwner := op.Set&(fs.SetUID|fs.SetGID|fs.SetMode|fs.SetAtime|fs.SetMtime) != 0
+	givesAway := op.Set&fs.SetUID != 0 && op.UID != n.UID
+	foreignGroup := op.Set&fs.SetGID != 0 && op.GID != n.GID && !t.tx.Cred.Member(op.GID)
 	switch {
-	case op.Set&fs.SetUID != 0 && (!owner || op.UID != n.UID),
-		op.Set&fs.SetGID != 0 && (!owner || op.GID != n.GID && !t.tx.Cred.Member(op.GID)),
-		op.Set&(fs.SetMode|fs.SetAtime|fs.SetMtime) != 0 && !owner:
+	case needsOwner && !owner, givesAway, foreignGroup:
 		return fs.KindPermission
 	case op.Set&fs.SetSize != 0 && !n.made,
 		op.Set&(fs.SetAtimeNow|fs.SetMtimeNow) != 0 && !owner:
@@ -145,7 +147,8 @@ func (t *txn) mayFlags(op *fs.SetAttr, n *inode) error {
 			return t.mayOwn(n)
 		}
 	}
-	if n.Flags&fs.Immutable != 0 || n.Flags&fs.AppendOnly != 0 && op.Set&^touch != 0 {
+	breaksAppendOnly := n.Flags&fs.AppendOnly != 0 && op.Set&^touch != 0
+	if n.Flags&fs.Immutable != 0 || breaksAppendOnly {
 		return fs.KindPermission
 	}
 	return nil

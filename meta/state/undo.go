@@ -163,7 +163,8 @@ func (t *txn) writeUndoRecord() error {
 		if (n.data || n.edited) && !n.reverted {
 			n.restore = progress{}
 		}
-		if mayLose && !j.wanted && (n.dropped || n.emptied) {
+		lostContent := n.dropped || n.emptied
+		if mayLose && !j.wanted && lostContent {
 			var err error
 			if j.wanted, err = t.worthRecording(n); err != nil {
 				return err
@@ -451,8 +452,9 @@ func (t *txn) planUndo(h *Hold, force bool) (list []reversal, err error) {
 			return nil, err
 		}
 		intact := n != nil && !n.Partial
+		gone := n == nil || n.Nlink == 0
 		switch {
-		case f.Edited && f.Exists && (n == nil || n.Nlink == 0):
+		case f.Edited && f.Exists && gone:
 			conflicts = append(conflicts, Conflict{ConflictGone, f.Ino, f.Path, nil})
 			continue
 		case f.Edited && intact && n.Edited != f.edited && (!force || n.protected()):

@@ -61,7 +61,8 @@ func (c *call) admitPublic(need access) error {
 	c.cred = nobody
 	if need == publicRead || need == publicList {
 		public, err := c.publicAccess()
-		if err != nil || public == PublicList || public == PublicRead && need == publicRead {
+		readsPublic := public == PublicRead && need == publicRead
+		if err != nil || public == PublicList || readsPublic {
 			return err
 		}
 	}

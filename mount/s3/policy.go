@@ -58,8 +58,9 @@ var errPolicy = fault.NotImplemented.New("the only policy that is offered lets a
 func (s *statement) allowsAnybody() bool {
 	var name string
 	var named struct{ AWS oneOrMany[string] }
-	anybody := json.Unmarshal(s.Principal, &name) == nil && name == "*" ||
-		decodeStrictly(s.Principal, &named) == nil && slices.Equal(named.AWS, []string{"*"})
+	asString := json.Unmarshal(s.Principal, &name) == nil && name == "*"
+	asObject := decodeStrictly(s.Principal, &named) == nil && slices.Equal(named.AWS, []string{"*"})
+	anybody := asString || asObject
 	return anybody && s.Effect == "Allow"
 }
 
@@ -80,8 +81,11 @@ func parsePolicy(b []byte, bucket string) (Public, error) {
 		if !s.allowsAnybody() || slices.ContainsFunc(s.Action, otherAction) || slices.ContainsFunc(s.Resource, otherResource) {
 			return Private, errPolicy
 		}
-		read = read || slices.Contains(s.Action, actionRead) && slices.Contains(s.Resource, objects)
-		list = list || slices.Contains(s.Action, actionList) && slices.Contains(s.Resource, itself)
+		grants := func(action, resource string) bool {
+			return slices.Contains(s.Action, action) && slices.Contains(s.Resource, resource)
+		}
+		read = read || grants(actionRead, objects)
+		list = list || grants(actionList, itself)
 	}
 	switch {
 	case !read:

@@ -39,7 +39,10 @@ func foreign(r *http.Request) bool {
 		return false
 	case "": // browsers send it only over TLS and to loopback addresses
 		origin, err := url.Parse(r.Header.Get("Origin"))
-		return err != nil || origin.String() != "" && origin.Host != r.Host
+		if err != nil {
+			return true
+		}
+		return origin.String() != "" && origin.Host != r.Host
 	}
 	return r.Header.Get("Sec-Fetch-Dest") != "document"
 }

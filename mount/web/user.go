@@ -68,7 +68,13 @@ func (u *user) owns(uid uint32) bool { return u.key == nil || u.key.UID == uid }
 // sees reports whether the user may learn what one of their functions has done at a path. A call
 // without a path may have been anywhere.
 func (u *user) sees(p string) bool {
-	return u.Scripts() || p == "" && u.key.AllBuckets || p != "" && u.files.Granted(p)
+	switch {
+	case u.Scripts():
+		return true
+	case p == "":
+		return u.key.AllBuckets
+	}
+	return u.files.Granted(p)
 }
 
 func (u *user) hides(p string) bool { return !u.sees(p) }
@@ -76,7 +82,11 @@ func (u *user) hides(p string) bool { return !u.sees(p) }
 // entries returns those that the user may see, without the paths beyond the grant.
 func (u *user) entries(list []admin.Entry) []admin.Entry {
 	list = slices.DeleteFunc(list, func(e admin.Entry) bool {
-		return u.key != nil && (e.Owner == nil || !u.owns(*e.Owner) || u.hides(e.Path) || slices.ContainsFunc(e.Paths, u.hides))
+		if u.key == nil {
+			return false
+		}
+		own := e.Owner != nil && u.owns(*e.Owner)
+		return !own || u.hides(e.Path) || slices.ContainsFunc(e.Paths, u.hides)
 	})
 	for i := range list {
 		if e := &list[i]; !u.Scripts() {

@@ -112,7 +112,11 @@ func expiredSnapshots(list []state.Hold, ages ages, every time.Duration) (expire
 func (k *Keeper) expire(ctx context.Context, until time.Time) error {
 	h, err := k.counters()
 	off := h.Mode == fs.HistoryOff
-	if err != nil || off && h.Automatic == 0 && h.Records == 0 || !off && time.Since(k.term.expiredAt) < expireEvery {
+	due := time.Since(k.term.expiredAt) >= expireEvery
+	if off {
+		due = h.Automatic != 0 || h.Records != 0
+	}
+	if err != nil || !due {
 		return err
 	}
 	ages := ages{k.cfg.Clock(), k.term.watch.advance(h.TxNum)}

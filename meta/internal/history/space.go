@@ -82,8 +82,8 @@ func (k *Keeper) freedWithin(d time.Duration) bool {
 // It needs the present counters, because a fast writer can delete files and fill the disks between
 // two passes. Orphans become reclaimable once they are reaped; if they stay, history is paused.
 func (k *Keeper) Reclaiming(c *state.Counters) bool {
-	return c.History.Reclaimable > Crumbs || c.History.Mode == fs.HistoryOn && c.Orphans > 0 ||
-		k.reclaimable.Load() || k.freedWithin(freeingTime)
+	willBeReaped := c.History.Mode == fs.HistoryOn && c.Orphans > 0
+	return c.History.Reclaimable > Crumbs || willBeReaped || k.reclaimable.Load() || k.freedWithin(freeingTime)
 }
 
 // giveWay releases holds while space is short, and pauses or resumes history.
@@ -116,8 +116,10 @@ func (k *Keeper) giveWay(ctx context.Context, until time.Time) error {
 	freed := func() uint64 { return before - min(pinned, before) }
 	tooMuchMetadata := func() bool { return h.ImageBytes+h.RecordBytes > s.metadataLimit() }
 	short := func() bool {
-		mayFree := pinned > Crumbs || desperate && h.ImageBytes > trifle
-		return freed() < missing && mayFree || tooMuchMetadata()
+		mayPinShared := desperate && h.ImageBytes > trifle
+		mayFree := pinned > Crumbs || mayPinShared
+		needsDataSpace := freed() < missing && mayFree
+		return needsDataSpace || tooMuchMetadata()
 	}
 	released := 0
 	for batch := 1; short() && err == nil; batch = min(2*batch, batchHolds) {
@@ -154,7 +156,8 @@ func (k *Keeper) giveWay(ctx context.Context, until time.Time) error {
 	} else if k.term.stuckAt.IsZero() {
 		k.term.stuckAt = time.Now()
 	}
-	stuck = stuck && (!k.term.orphans || time.Since(k.term.stuckAt) >= freeingTime)
+	awaitsReaper := k.term.orphans && time.Since(k.term.stuckAt) < freeingTime
+	stuck = stuck && !awaitsReaper
 	return k.pauseOrResume(ctx, h.Mode, &s, stuck || s.MetadataLow)
 }
 

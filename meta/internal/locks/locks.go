@@ -242,8 +242,11 @@ func (f *fileLocks) put(n heldLock) {
 			continue
 		}
 		same := h.typ == n.typ
-		if h.end < n.start && !(same && h.end+1 == n.start) || h.start > n.end && !(same && n.end+1 == h.start) {
-			out = append(out, h) // neither overlapping nor mergeable
+		overlaps := h.end >= n.start && h.start <= n.end
+		adjacent := h.end < n.start && h.end+1 == n.start || h.start > n.end && n.end+1 == h.start
+		mergeable := same && adjacent
+		if !overlaps && !mergeable {
+			out = append(out, h)
 			continue
 		}
 		if same {

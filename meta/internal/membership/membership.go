@@ -151,7 +151,9 @@ func chooseVoters(all, current []*Node) []*Node {
 	hosts := map[string]bool{}
 	var fit []*Node
 	for _, m := range all {
-		if !m.Leaving && (m.Self || m.Voter && !m.Lost || m.InConfig && m.Ready) {
+		votes := m.Voter && !m.Lost
+		couldVote := m.InConfig && m.Ready
+		if !m.Leaving && (m.Self || votes || couldVote) {
 			fit = append(fit, m)
 			hosts[m.Host] = true
 		}

@@ -34,7 +34,8 @@ var ScriptBucket = fs.ScriptDir[1:]
 
 // Grants reports whether the key may be used for a bucket.
 func (k *Key) Grants(bucket string) bool {
-	return k.AllBuckets && bucket != ScriptBucket || slices.Contains(k.Buckets, bucket)
+	amongAll := k.AllBuckets && bucket != ScriptBucket
+	return amongAll || slices.Contains(k.Buckets, bucket)
 }
 
 // Cred returns the identity that the key acts as.
@@ -134,7 +135,8 @@ func (r *Ring) Add(ctx context.Context, k Key) (Key, error) {
 		return Key{}, fs.Errorf("add key", fs.KindInvalid, "",
 			"the name %q is not 1 to 64 letters, digits and . _ - @", k.Name)
 	}
-	if len(k.GIDs) == 0 || !k.AllBuckets && len(k.Buckets) == 0 {
+	hasBucket := k.AllBuckets || len(k.Buckets) > 0
+	if len(k.GIDs) == 0 || !hasBucket {
 		return Key{}, fs.Errorf("add key", fs.KindInvalid, k.Name, "a key needs a group and a bucket")
 	}
 	k.ID, k.Secret = "WK"+rand.Text()[:18], (rand.Text() + strings.ToLower(rand.Text()))[:40]

@@ -108,7 +108,8 @@ func (w *walk) along(ctx context.Context, rest string, follow bool) error {
 			return fs.E("resolve", fs.KindOf(err), w.path, nil)
 		}
 		w.reads.Saw(&next)
-		if next.Mode&fs.ModeType != fs.ModeSymlink || !follow && strings.Trim(rest, "/") == "" {
+		endsAtLink := !follow && strings.Trim(rest, "/") == ""
+		if next.Mode&fs.ModeType != fs.ModeSymlink || endsAtLink {
 			w.at = append(w.at, next)
 		} else if err := w.through(ctx, name, &next); err != nil {
 			return err
@@ -141,7 +142,8 @@ func (w *walk) through(ctx context.Context, name string, link *fs.Attr) error {
 	err = w.along(ctx, target, true)
 	// These errors would tell the link's owner what exists in other users' folders.
 	revealing := []fs.Kind{fs.KindNotFound, fs.KindNotDir, fs.KindLoop}
-	if foreign && w.at.End().UID != link.UID && (err == nil || slices.Contains(revealing, fs.KindOf(err))) {
+	reveals := err == nil || slices.Contains(revealing, fs.KindOf(err))
+	if foreign && w.at.End().UID != link.UID && reveals {
 		return w.refuse(name, link, "its target does not")
 	}
 	return err

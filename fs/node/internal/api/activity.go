@@ -36,11 +36,13 @@ const maxRecent = 200
 func (h *triggerHandlers) triggerRecent(_ context.Context, q admin.RecentRequest) (r admin.Recent, _ error) {
 	path := strings.ToValidUTF8(string(q.Path), "\uFFFD") // as in an entry that was read from the file
 	isPath := func(p string) bool { return p == string(q.Path) || p == path }
-	for _, e := range h.output.Newest(min(q.Last, maxRecent), func(e *triggers.Entry) bool {
-		return (q.Trigger == "" || e.Trigger == q.Trigger) && (q.Owner == nil || e.Owner != nil && *e.Owner == *q.Owner) &&
-			(q.Invocation == 0 || e.Invocation == q.Invocation || slices.Contains(e.Batch, q.Invocation)) &&
-			(path == "" || isPath(e.Path) || slices.ContainsFunc(e.Paths, isPath))
-	}) {
+	match := func(e *triggers.Entry) bool {
+		ofFunction := q.Trigger == "" || e.Trigger == q.Trigger
+		ofOwner := q.Owner == nil || e.Owner != nil && *e.Owner == *q.Owner
+		ofPath := path == "" || isPath(e.Path) || slices.ContainsFunc(e.Paths, isPath)
+		return ofFunction && ofOwner && ofPath && ofInvocation(e, q.Invocation)
+	}
+	for _, e := range h.output.Newest(min(q.Last, maxRecent), match) {
 		r.Entries = append(r.Entries, admin.Entry{Entry: e})
 	}
 	r.Calls, r.Failed = h.activity.Hour(&q, time.Unix(0, h.clock()))

@@ -45,12 +45,19 @@ func parseLogsRequest(req []byte) (q admin.LogsRequest, match func(*triggers.Ent
 		return q, nil, fs.E("logs", fs.KindInvalid, "", err)
 	}
 	return q, func(e *triggers.Entry) bool {
-		return (q.Trigger == "" || e.Trigger == q.Trigger) &&
-			(q.Invocation == 0 || e.Invocation == q.Invocation || slices.Contains(e.Batch, q.Invocation)) &&
-			!e.Time.Before(q.Since) && (!q.Failed || slices.Contains(failures, e.Result)) &&
-			(q.Grep == "" || grep.MatchString(e.Path) || grep.MatchString(e.Error) || grep.MatchString(e.Output) ||
-				slices.ContainsFunc(e.Paths, grep.MatchString))
+		ofFunction := q.Trigger == "" || e.Trigger == q.Trigger
+		hasResult := !q.Failed || slices.Contains(failures, e.Result)
+		if !ofFunction || !hasResult || !ofInvocation(e, q.Invocation) || e.Time.Before(q.Since) {
+			return false
+		}
+		return q.Grep == "" || grep.MatchString(e.Path) || grep.MatchString(e.Error) ||
+			grep.MatchString(e.Output) || slices.ContainsFunc(e.Paths, grep.MatchString)
 	}, nil
+}
+
+// ofInvocation reports whether an entry is about an invocation. The ID 0 matches all entries.
+func ofInvocation(e *triggers.Entry, id uint64) bool {
+	return id == 0 || e.Invocation == id || slices.Contains(e.Batch, id)
 }
 
 // gather returns the matching entries of all nodes in the order they were written, and the number

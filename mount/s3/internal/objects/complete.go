@@ -174,8 +174,11 @@ func (c *Completion) describe(u *Upload, chosen []*Part, x Xattrs) (d checksum.D
 	}
 	d = checksum.Join(parts, a, composite)
 	sum, _, _ := strings.Cut(d.Checksum(), "-") // clients may leave out the number of parts
-	if c.Algorithm != checksum.None && (c.Algorithm != a || c.Checksum != sum && c.Checksum != d.Checksum()) ||
-		a != checksum.None && c.Type != "" && c.Type != d.Type() {
+	sumMatches := c.Checksum == sum || c.Checksum == d.Checksum()
+	matches := c.Algorithm == a && sumMatches
+	wrongChecksum := c.Algorithm != checksum.None && !matches
+	wrongType := a != checksum.None && c.Type != "" && c.Type != d.Type()
+	if wrongChecksum || wrongType {
 		return d, fault.BadDigest.New("the object's checksum is the %s %v %s, which is not what the request says",
 			d.Type(), a, d.Checksum())
 	}

@@ -59,7 +59,8 @@ func CheckPolicy(f Form, now time.Time) (SizeRange, error) {
 	for _, c := range conditions {
 		value, given := f[c.field]
 		covered[c.field] = true
-		if !c.allows(value) || !given && c.value != "" {
+		missing := !given && c.value != ""
+		if missing || !c.allows(value) {
 			return sizes, fault.AccessDenied.New("the field %s does not meet the form's policy", c.field)
 		}
 	}

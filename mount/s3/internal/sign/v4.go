@@ -51,8 +51,9 @@ type Claim struct {
 // the escaped path with the bucket in it, even if the request has that in its host.
 func Parse(r *http.Request, query url.Values, resource string, now time.Time) (*Claim, error) {
 	header, inHeader := r.Header["Authorization"]
-	switch v4, v2 := query.Has("X-Amz-Algorithm"), query.Has("AWSAccessKeyId"); {
-	case inHeader && (v4 || v2) || v4 && v2:
+	v4, v2 := query.Has("X-Amz-Algorithm"), query.Has("AWSAccessKeyId")
+	switch {
+	case inHeader && v4, inHeader && v2, v4 && v2:
 		return nil, fault.InvalidArgument.New("the request is signed in more than one way")
 	case v4:
 		return parseQuery(r, query, now)
@@ -218,13 +219,19 @@ func appendQuery(b []byte, query url.Values) []byte {
 	return b
 }
 
+func isUnreserved(c byte) bool {
+	letter := 'a' <= c|0x20 && c|0x20 <= 'z'
+	digit := '0' <= c && c <= '9'
+	return letter || digit || c == '-' || c == '_' || c == '.' || c == '~'
+}
+
 // Escape percent-encodes all but the unreserved characters of RFC 3986 and, in a path, slashes.
 func Escape(s string, path bool) string {
 	var b []byte
 	for i := range len(s) {
 		c := s[i]
-		if 'a' <= c|0x20 && c|0x20 <= 'z' || '0' <= c && c <= '9' || c == '-' || c == '_' || c == '.' || c == '~' ||
-			c == '/' && path {
+		separator := path && c == '/'
+		if separator || isUnreserved(c) {
 			if b != nil {
 				b = append(b, c)
 			}

@@ -57,7 +57,8 @@ func (l *list) add(key string, life time.Duration) (token string) {
 		if s.Key == key {
 			kept++
 		}
-		if s.Key == key && kept >= maxEach || now.After(s.Expires) {
+		surplus := s.Key == key && kept >= maxEach
+		if surplus || now.After(s.Expires) {
 			*l = slices.Delete(*l, i, i+1)
 		}
 	}

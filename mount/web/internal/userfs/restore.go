@@ -87,7 +87,8 @@ func (o *op) copyRights(from *fs.Attr, to fs.Ino, all bool) error {
 		return err
 	}
 	for _, name := range names {
-		if name == "security.capability" || !all && !strings.HasPrefix(name, "system.") {
+		wanted := all || strings.HasPrefix(name, "system.")
+		if !wanted || name == "security.capability" {
 			continue
 		}
 		value, err := o.spec.GetXattr(o.ctx, from.Ino, name)

@@ -66,7 +66,11 @@ func (u *FS) Granted(p string) bool {
 
 // covers is like Granted for something that exists or is about to. A grant names only folders.
 func (u *FS) covers(p string, isDir bool) bool {
-	return u.Granted(p) && (u.Grants == nil || isDir || path.Dir(Present(p)) != "/")
+	fileAtTop := !isDir && path.Dir(Present(p)) == "/"
+	if fileAtTop && u.Grants != nil {
+		return false
+	}
+	return u.Granted(p)
 }
 
 func notGranted(p string) error {
