@@ -66,11 +66,11 @@ type Attr struct {
 	HasXattr bool
 	Flags    Flags
 	// Now is set for an inode in the past whose own permissions are not all that counts, because
-	// they have changed or it has moved. It is the inode's number outside the past, and a caller must
-	// ask with AccessXattr.
+	// they have changed or it has moved. It is the inode's number outside the past, and a caller
+	// must ask with AccessXattr.
 	Now Ino
 	// Digest describes a file's content, as given by Publish. Any change of the content clears it,
-	// and so does any change by a leader of release 10a41b0, which drops the fields that it lacks.
+	// and so does any change by a leader of release 0.2.0, which drops the fields that it lacks.
 	Digest string
 	// Implied marks a directory that exists only for the sake of what is in it; see Prune. Moving
 	// it, or setting its mode, owner, flags or extended attributes, clears the mark.
@@ -147,8 +147,8 @@ type Cred struct {
 	UID    uint32
 	GID    uint32
 	Groups []uint32 // supplementary
-	// Process tells the programs of one session apart, so that history knows their scratch files. It
-	// is a process ID, UnknownProcess, or 0 in a session of one program.
+	// Process tells the programs of one session apart, so that history knows their scratch files.
+	// It is a process ID, UnknownProcess, or 0 in a session of one program.
 	Process uint32
 }
 

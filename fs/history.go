@@ -14,8 +14,9 @@ type TxNum uint64
 // The past is a read-only tree whose inodes have partitions of their own. Namespace reads accept
 // them like any other, and Clone accepts one as its source.
 const (
-	// PastName is the name of PastIno in the root directory. No listing has it, and Namespace.Lookup
-	// does not resolve it: a client does, if it enforces Attr.Now and no real entry has the name.
+	// PastName is the name of PastIno in the root directory. No listing has it, and
+	// Namespace.Lookup does not resolve it: a client does, if it enforces Attr.Now and no real
+	// entry has the name.
 	PastName = ".past"
 	// PastIno is the directory of the snapshots. It exists once history has been started. Creating
 	// a directory in it takes a snapshot, and removing one deletes the snapshot.
@@ -35,7 +36,7 @@ const accessPrefix = "wakefs.access\x00"
 
 // AccessXattr returns a name for Namespace.GetXattr that asks whether cred may use an inode in the
 // past, with a mask as for access(2). The error is KindAccess if not, and KindNoAttr from a leader
-// of release c5384dd.
+// of release 0.3.0.
 func AccessXattr(cred *Cred, mask uint32) string {
 	return string(cred.Append(AppendUint([]byte(accessPrefix), mask)))
 }
@@ -92,7 +93,7 @@ func (o *Origin) Decode(d *Decoder) {
 	d.join(&r)
 }
 
-// SetHistory sets the mode. The first one starts numbering Txs, after which releases up to 10a41b0
+// SetHistory sets the mode. The first one starts numbering Txs, after which releases up to 0.2.0
 // can no longer serve the file system. It must be the last operation of a Tx that changes no file.
 type SetHistory struct {
 	Mode HistoryMode
@@ -138,8 +139,8 @@ type Undo struct {
 	Force  bool // also take back the files whose content or attributes have changed since
 	// Leave lists inodes that stay as they are, with their names. The record counts as undone.
 	Leave []Ino
-	// Again takes nothing back. It queues the events of an undone call once more, unless it has done
-	// so before or their files are gone. OpResult.ID is their number.
+	// Again takes nothing back. It queues the events of an undone call once more, unless it has
+	// done so before or their files are gone. OpResult.ID is their number.
 	Again bool
 }
 

@@ -209,8 +209,8 @@ type ClusterMap struct {
 	Scores  []float64 // 0..100, of Servers in their order
 	PGs     []PG
 	Status  []ServerStatus // last reports, in the order of Servers; Failed if silent
-	// Reclaiming says that history has space to give up, or has just done so. A writer that finds the
-	// disks full should wait.
+	// Reclaiming says that history has space to give up, or has just done so. A writer that finds
+	// the disks full should wait.
 	Reclaiming bool
 	// Protection is the operator's setting. A change of it does not raise Index.
 	Protection Protection
@@ -257,7 +257,7 @@ const (
 	LockRead
 	LockWrite
 	// LockClosing changes no lock. It announces that the owner has closed a descriptor, and will
-	// release its locks in a moment if that was the last. A leader of release 10a41b0 or earlier
+	// release its locks in a moment if that was the last. A leader of release 0.2.0 or earlier
 	// returns KindInvalid.
 	LockClosing
 )

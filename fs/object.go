@@ -3,7 +3,7 @@ package fs
 import "context"
 
 // This file has what the metadata offers for treating files as objects, which are addressed by
-// whole paths and written at once. A leader of release 10a41b0 or earlier refuses all of it.
+// whole paths and written at once. A leader of release 0.2.0 or earlier refuses all of it.
 
 // UploadDir is the directory for the parts of unfinished uploads. Changes in it cause no events.
 const UploadDir = "/.wakefs-uploads"

@@ -83,7 +83,7 @@ func FuzzEntry(f *testing.F) {
 	})
 }
 
-// TestObjectsAreLoggedAsChanges checks that release 10a41b0 could replay the log of a single node.
+// TestObjectsAreLoggedAsChanges checks that release 0.2.0 could replay the log of a single node.
 func TestObjectsAreLoggedAsChanges(t *testing.T) {
 	n, err := Memory(Options{OldFormat: true})
 	if err != nil {

@@ -47,7 +47,7 @@ type Entry struct {
 	Conflicts int        `json:"conflicts,omitempty"`
 	// the paths of the first few files that it wrote or moved
 	Wrote []string `json:"wrote,omitempty"`
-	// Owner is the user whose function it was. Release 10a41b0 does not record it.
+	// Owner is the user whose function it was. Release 0.2.0 does not record it.
 	Owner *uint32 `json:"owner,omitempty"`
 
 	// Set only in a cluster:

@@ -31,20 +31,20 @@ func (*writingPool) InvokeBatch(
 	return worker.Outcome{Result: worker.Succeeded}, nil
 }
 
-// distantDisk is a disk on a node that can be down.
-type distantDisk struct {
+// remoteDisk is a disk on a node that can be down.
+type remoteDisk struct {
 	fs.ShardStore
 	down atomic.Bool
 }
 
-func (d *distantDisk) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data []byte) error {
+func (d *remoteDisk) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data []byte) error {
 	if d.down.Load() {
 		return fs.KindUnavailable
 	}
 	return d.ShardStore.Put(ctx, addr, owner, data)
 }
 
-func (d *distantDisk) Status(ctx context.Context) (fs.ServerStatus, error) {
+func (d *remoteDisk) Status(ctx context.Context) (fs.ServerStatus, error) {
 	if d.down.Load() {
 		return fs.ServerStatus{}, fs.KindUnavailable
 	}
@@ -56,7 +56,7 @@ func TestOutageUsesNoAttempt(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(writingPool))
-		disk := &distantDisk{ShardStore: c.disks.(servers)[1]}
+		disk := &remoteDisk{ShardStore: c.disks.(servers)[1]}
 		disk.down.Store(true)
 		c.disks.(servers)[1] = disk
 		c.d.o.Stripes.Patient.Store(true)

@@ -101,8 +101,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 }
 `
 
-// patient is a function that returns once the file /go exists.
-const patient = `package main
+// waitsForGo is a function that returns once the file /go exists.
+const waitsForGo = `package main
 
 import (
 	"time"
@@ -187,7 +187,7 @@ func TestCallsFailOver(t *testing.T) {
 			m := c.followers()
 			m.add("b", Options{})
 			m.meet(true)
-			c.deploy("t", "//wake:on arrive /in/**\n//wake:concurrency 100\n//wake:retry 1\n"+patient)
+			c.deploy("t", "//wake:on arrive /in/**\n//wake:concurrency 100\n//wake:retry 1\n"+waitsForGo)
 			_, err := c.files.MkdirAll(t.Context(), &fs.Cred{}, "/out", 0o755)
 			must(t, err)
 			const n = 10

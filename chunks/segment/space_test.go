@@ -150,7 +150,7 @@ func TestMaintenanceReserve(t *testing.T) {
 	check(t, s.Close())
 }
 
-// stuckDisk fills a disk as releases up to c5384dd did, with one large segment in which nothing is
+// stuckDisk fills a disk as releases up to 0.3.0 did, with one large segment in which nothing is
 // punched. It returns the number of shards, of which every third is live.
 func stuckDisk(t *testing.T, mem *disk.Mem, size int) int {
 	d := disk.NewFaulty(mem)

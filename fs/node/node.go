@@ -126,7 +126,7 @@ func newNode(cfg Config, env environment, log *slog.Logger) *Node {
 		Following:  func() error { _, err := n.meta.Condition(); return err },
 	})
 	n.metrics = metrics.New(metrics.Source{
-		Health: n.health, Status: n.api.Figures, Leading: n.functions.Leading, Functions: n.api.Functions,
+		Health: n.health, Status: n.api.Metrics, Leading: n.functions.Leading, Functions: n.api.Functions,
 		DataDeleted: func() bool { return datadir.Deleted(cfg.Data) },
 		CopyAge:     func() time.Duration { return n.copier.Age() },
 		Scrub:       func() (uint64, uint64) { return n.scrubber.Findings() },

@@ -26,7 +26,7 @@ func TestEarlierReleaseCannotJoinNewFormat(t *testing.T) {
 	}
 	_, err = parsed.redeem(t.Context(), n.addr, Request{Name: "old", History: true})
 	if fs.KindOf(err) != fs.KindUnsupported {
-		t.Errorf("the request of release c5384dd: %v", err)
+		t.Errorf("the request of release 0.3.0: %v", err)
 	}
 	if _, err := JoinNode(t.Context(), disk.NewMem(), n.addr, token, "new", func() error { return nil }); err != nil {
 		t.Error(err)

@@ -133,10 +133,10 @@ func TestRaftRole(t *testing.T) {
 // TestRaftTimeouts checks that a partitioned peer times out quickly, and that a slow one does not.
 func TestRaftTimeouts(t *testing.T) {
 	t.Parallel()
-	testkit.Simulate(t, simulateRaftPatience)
+	testkit.Simulate(t, simulateRaftTimeout)
 }
 
-func simulateRaftPatience(t *testing.T) {
+func simulateRaftTimeout(t *testing.T) {
 	m := NewMemory()
 	l, err := m.Listen("b")
 	if err != nil {

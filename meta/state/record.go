@@ -258,7 +258,7 @@ func (c *Counters) decode(d *fs.Decoder) {
 type session struct {
 	Name   string
 	Opened int64 // nanoseconds
-	// Suspended is when the session was suspended, in nanoseconds, or 0. Release 10a41b0 ignores
+	// Suspended is when the session was suspended, in nanoseconds, or 0. Release 0.2.0 ignores
 	// it, and closes the session when that expires again.
 	Suspended int64
 }

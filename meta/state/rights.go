@@ -18,7 +18,7 @@ import (
 // The last permissions of a reaped inode are those of its newest before-image. If they are not, the
 // reaper stores them under tagRights, where they stay for as long as the inode has before-images.
 
-// rights is what decides who may use an inode.
+// rights is what controls access to an inode.
 type rights struct {
 	mode, uid, gid uint32
 	parent         fs.Ino

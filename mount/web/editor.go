@@ -261,7 +261,7 @@ func (d *draft) save(r *request) error {
 
 // deployed waits until a function's saved files are live or refused, and leads to the function.
 func (r *request) deployed(name string, files map[string]string, verb, command string) (reply, error) {
-	ctx, cancel := r.s.patient(r.Context())
+	ctx, cancel := r.s.withMetaTimeout(r.Context())
 	defer cancel()
 	spec, err := script.Parse(name, files)
 	for q := (admin.FunctionRequest{Trigger: name, Brief: true}); err == nil; err = fs.Sleep(ctx, deployPoll) {

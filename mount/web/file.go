@@ -16,15 +16,15 @@ import (
 )
 
 const (
-	previewText   = 12 << 10 // bytes that are shown
-	previewImage  = 32 << 20 // bytes of the largest image that is shown
-	storyVersions = 12
-	storyInputs   = 5 // files that are named of those that a call read
+	previewText     = 12 << 10 // bytes that are shown
+	previewImage    = 32 << 20 // bytes of the largest image that is shown
+	historyVersions = 12
+	historyInputs   = 5 // files that are named of those that a call read
 )
 
 type fileData struct {
 	place
-	Gone   bool // only its story is left
+	Gone   bool // only its provenance is left
 	Mode   string
 	Target string // of a symbolic link
 
@@ -33,12 +33,12 @@ type fileData struct {
 	Cut        bool
 	Unreadable error
 
-	Story   []episode // newest first
-	NoStory error
+	Provenance   []fileEvent // newest first
+	NoProvenance error
 }
 
-// An episode is either a version of a file, or a call that it woke.
-type episode struct {
+// A fileEvent is either a version of a file, or a call that it woke.
+type fileEvent struct {
 	at      time.Time
 	Version *fileVersion
 	Call    *admin.Entry
@@ -82,16 +82,16 @@ func (r *request) file(at place) (reply, error) {
 		d.Target, d.Unreadable = r.user.files.Readlink(r.Context(), at.Path)
 	}
 	if !at.Past && at.Attr.IsRegular() {
-		d.NoStory = d.addStory(r)
+		d.NoProvenance = d.addProvenance(r)
 	}
 	return &page{template: "file", Title: path.Base(at.Path), Section: "files", Live: !at.Past, Data: d}, nil
 }
 
-// missingFile shows the story of a deleted file, or a folder that functions wait for. Otherwise it
-// returns notFound.
+// missingFile shows the provenance of a deleted file, or a folder that functions wait for.
+// Otherwise it returns notFound.
 func (r *request) missingFile(p string, notFound error) (reply, error) {
 	d := &fileData{place: placeOf(p, fs.Attr{}), Gone: true}
-	if d.addStory(r) == nil && slices.ContainsFunc(d.Story, func(e episode) bool { return e.Version != nil }) {
+	if d.addProvenance(r) == nil && slices.ContainsFunc(d.Provenance, func(e fileEvent) bool { return e.Version != nil }) {
 		return &page{template: "file", Title: path.Base(p), Section: "files", Live: true, Data: d}, nil
 	}
 	list, err := r.functions()
@@ -138,18 +138,19 @@ func rasterType(head []byte) string {
 	return ""
 }
 
-// addStory adds the versions of a file and the calls that it woke, as far as the user may see them.
-func (d *fileData) addStory(r *request) error {
-	recent, err := r.recent(admin.RecentRequest{Path: []byte(d.Path), Last: storyVersions})
+// addProvenance adds the versions of a file and the calls that it woke, as far as the user may see
+// them.
+func (d *fileData) addProvenance(r *request) error {
+	recent, err := r.recent(admin.RecentRequest{Path: []byte(d.Path), Last: historyVersions})
 	if err != nil {
 		return err
 	}
 	for i := range recent.Entries {
 		if e := &recent.Entries[i]; e.Invocation != 0 {
-			d.Story = append(d.Story, episode{at: e.Time, Call: e})
+			d.Provenance = append(d.Provenance, fileEvent{at: e.Time, Call: e})
 		}
 	}
-	list, err := call[[]admin.FileVersion](r, "undo.versions", admin.VersionsRequest{Path: []byte(d.Path), Limit: storyVersions})
+	list, err := call[[]admin.FileVersion](r, "undo.versions", admin.VersionsRequest{Path: []byte(d.Path), Limit: historyVersions})
 	if err != nil && fs.KindOf(err) != fs.KindNotFound {
 		return err
 	}
@@ -162,7 +163,7 @@ func (d *fileData) addStory(r *request) error {
 			continue
 		}
 		x := fileVersion{FileVersion: v}
-		x.Read = slices.DeleteFunc(v.Read[:min(len(v.Read), storyInputs)], func(in admin.Input) bool {
+		x.Read = slices.DeleteFunc(v.Read[:min(len(v.Read), historyInputs)], func(in admin.Input) bool {
 			return !r.finds(in.Path) || v.MadeBy != nil && in.Path == v.MadeBy.Input
 		})
 		if by := v.MadeBy; by != nil {
@@ -171,9 +172,9 @@ func (d *fileData) addStory(r *request) error {
 				by.Input = ""
 			}
 		}
-		d.Story = append(d.Story, episode{at: v.Modified, Version: &x})
+		d.Provenance = append(d.Provenance, fileEvent{at: v.Modified, Version: &x})
 	}
-	slices.SortStableFunc(d.Story, func(a, b episode) int { return b.at.Compare(a.at) })
+	slices.SortStableFunc(d.Provenance, func(a, b fileEvent) int { return b.at.Compare(a.at) })
 	return err
 }
 

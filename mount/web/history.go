@@ -72,7 +72,7 @@ func startHistory(r *request) (reply, error) {
 	if !r.confirmed() {
 		return r.ask("Turn history on?", question{
 			Text: []string{"Snapshots, the trash and undo use free space, and give way when it is short.",
-				"Once a file system has had history, release 10a41b0 cannot open it or join it."},
+				"Once a file system has had history, release 0.2.0 cannot open it or join it."},
 			Command: "wakefs history on", Button: "Turn on", Back: "/history",
 		}), nil
 	}

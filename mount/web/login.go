@@ -56,7 +56,7 @@ func (r *request) admit(need role) error {
 }
 
 func (r *request) lookUpKey(id string) (*accesskey.Key, error) {
-	ctx, cancel := r.s.patient(r.Context())
+	ctx, cancel := r.s.withMetaTimeout(r.Context())
 	defer cancel()
 	return r.s.o.Keys.Lookup(ctx, id)
 }

@@ -228,7 +228,7 @@ func call[A any](r *request, name string, q any) (A, error) {
 	ctx := r.Context()
 	if r.Method != http.MethodPost {
 		var cancel context.CancelFunc
-		ctx, cancel = r.s.patient(ctx)
+		ctx, cancel = r.s.withMetaTimeout(ctx)
 		defer cancel()
 	}
 	return admin.Call[A](ctx, r.s.o.Node, name, q)

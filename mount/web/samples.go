@@ -23,7 +23,7 @@ type sample struct {
 
 func (s *samples) run(ctx context.Context, m fs.Meta) {
 	for ctx.Err() == nil {
-		soon, cancel := context.WithTimeout(ctx, patience)
+		soon, cancel := context.WithTimeout(ctx, metaTimeout)
 		st, err := m.Status(soon)
 		var space fs.StatFS
 		if err == nil {

@@ -92,7 +92,7 @@ func New(o Options) *Server {
 
 const keepAliveEvery = 2 * time.Second
 
-// Run keeps the metadata session alive and samples the figures of the overview, until ctx ends.
+// Run keeps the metadata session alive and samples the metrics of the overview, until ctx ends.
 // Then it ends the event streams.
 func (s *Server) Run(ctx context.Context) {
 	defer close(s.stopping)

@@ -52,7 +52,7 @@ func (s *shared[T]) begin(since time.Time) *fetched[T] {
 	s.newest = f
 	go func() {
 		defer close(f.ended)
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), metaTimeout)
 		defer cancel()
 		f.value, f.err = s.fetch(ctx)
 		s.mu.Lock()
@@ -86,12 +86,12 @@ func (r *request) status() (admin.Status, error) {
 }
 
 // How long a request waits for the metadata, and after what time it asks whether that is in vain.
-const patience, doubtAfter = time.Minute, 2 * time.Second
+const metaTimeout, doubtAfter = time.Minute, 2 * time.Second
 
-// patient returns a context for waiting on the metadata. It outlasts an election or a busy moment,
-// but ends soon if the nodes of a quorum are away.
-func (s *Server) patient(ctx context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// withMetaTimeout returns a context for waiting on the metadata. It outlasts an election or a busy
+// moment, but ends soon if the nodes of a quorum are away.
+func (s *Server) withMetaTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(ctx, metaTimeout)
 	doubt := time.AfterFunc(doubtAfter, func() {
 		for ctx.Err() == nil {
 			st, err := s.status.get(ctx, s.freshSince())
@@ -106,7 +106,7 @@ func (s *Server) patient(ctx context.Context) (context.Context, context.CancelFu
 
 // functions returns the user's functions by name.
 func (r *request) functions() ([]admin.Activity, error) {
-	ctx, cancel := r.s.patient(r.Context())
+	ctx, cancel := r.s.withMetaTimeout(r.Context())
 	defer cancel()
 	all, err := r.s.activity.get(ctx, r.s.freshSince())
 	return r.user.functions(all), err
@@ -126,7 +126,7 @@ func (r *request) health() health {
 	defer cancel()
 	_, _ = r.s.status.get(ctx, time.Now().Add(-healthAge)) // the latest result follows
 	f := r.s.status.latest()
-	if f == nil || f.err != nil || time.Since(f.begun) > patience {
+	if f == nil || f.err != nil || time.Since(f.begun) > metaTimeout {
 		return health{}
 	}
 	return health{true, len(f.value.Problems)}

@@ -19,7 +19,7 @@ type user struct {
 }
 
 func (s *Server) newUser(session sessions.Session, key *accesskey.Key) *user {
-	u := &user{session, key, &userfs.FS{Files: s.files, Clock: s.o.Clock, Patient: s.patient}}
+	u := &user{session, key, &userfs.FS{Files: s.files, Clock: s.o.Clock, WithTimeout: s.withMetaTimeout}}
 	if key == nil {
 		u.files.Owner = s.o.Owner
 	} else {

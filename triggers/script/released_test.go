@@ -8,7 +8,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// TestReleasedDirectives checks that directives saved with release 7327b49 keep their meaning.
+// TestReleasedDirectives checks that directives saved with release 0.1.0 keep their meaning.
 func TestReleasedDirectives(t *testing.T) {
 	spec, err := Parse("s", one(`//wake:on arrive,create,close,rename,remove,attrib /in/** /more/*.{a,b} !/in/not/**
 //wake:every "*/5 2 * * *"

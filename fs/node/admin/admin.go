@@ -14,10 +14,10 @@ import (
 
 // The requests and responses. Each comment names the call that uses the type.
 type (
-	// Status is the response to "status". If no leader responds, Leader is empty, and the figures
+	// Status is the response to "status". If no leader responds, Leader is empty, and the metrics
 	// of the cluster are zero.
 	Status struct {
-		// Healthy says that there are no Problems. A node of release 10a41b0 reports neither.
+		// Healthy says that there are no Problems. A node of release 0.2.0 reports neither.
 		Healthy  bool          `json:"healthy"`
 		Problems List[Problem] `json:"problems"` // worst first
 		// Remarks are about the hardware, and do not keep a cluster from being healthy.
@@ -63,7 +63,7 @@ type (
 		RSS        uint64       `json:"rss"`      // bytes
 		CPUIdle    float64      `json:"cpu_idle"` // idle fraction of the machine's CPUs, 0 to 1
 		Goroutines int          `json:"goroutines"`
-		// History is nil without a leader, or if that runs release 10a41b0.
+		// History is nil without a leader, or if that runs release 0.2.0.
 		History *HistoryState `json:"history,omitempty"`
 		// Space and Format are nil without a leader, or if that runs a release without format 5.
 		Space  *Space  `json:"space,omitempty"`

@@ -23,7 +23,7 @@ type Space struct {
 	Capacity, Free uint64
 	// Cheap is Free without the garbage in stripes that are at least half live.
 	Cheap   uint64
-	Partial bool // some disks are missing from these figures
+	Partial bool // some disks are missing from these measurements
 
 	MetadataCapacity uint64 // bytes of the leader's metadata disk; 0 if it has none
 	MetadataLow      bool   // it is full, or soon will be
@@ -41,8 +41,8 @@ const (
 	settleTime = 3 * time.Second
 	// freeingTime is how long that may take on busy disks.
 	freeingTime = 12 * time.Second
-	// partialWait is how long a shortage must last if disks are missing from the figures, which
-	// after an election or a restart is a matter of seconds.
+	// partialWait is how long a shortage must last if disks are missing from the measurements,
+	// which after an election or a restart is a matter of seconds.
 	partialWait = 20 * time.Second
 )
 

@@ -64,7 +64,7 @@ func (a *admission) admitEntries(rpc raft.RPC, req *raft.AppendEntriesRequest) b
 			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raftHeader, Term: req.Term}, nil)
 			return false
 		}
-		// A leader of release 10a41b0 replays its log.
+		// A leader of release 0.2.0 replays its log.
 		a.acceptEntriesUntil = time.Now().Add(time.Minute)
 	}
 	// A leader that missed the response to the first entries after a snapshot sends them again.

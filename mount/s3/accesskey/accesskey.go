@@ -51,8 +51,8 @@ const (
 	note    = "s3 keys"
 	maxKeys = 1000
 	// cacheFor is how long a node may go on accepting a key without looking again.
-	cacheFor = time.Second
-	patience = 30 * time.Second // for the metadata, as during an election
+	cacheFor    = time.Second
+	metaTimeout = 30 * time.Second // for the metadata, as during an election
 )
 
 // Ring is the set of keys. It is safe for concurrent use.
@@ -76,7 +76,7 @@ func NewRing(m fs.Meta, sealer Sealer) *Ring { return &Ring{meta: m, sealer: sea
 // load reads the note. After a restore without the certificate authority it cannot be decrypted.
 // Its keys are of no use then, so there are none, and the next update replaces the note.
 func (r *Ring) load(ctx context.Context) (*state, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, metaTimeout)
 	defer cancel()
 	s := &state{asked: time.Now(), byID: map[string]*Key{}}
 	var err error

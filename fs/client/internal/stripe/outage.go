@@ -121,8 +121,8 @@ type shortageError struct {
 
 func (e *shortageError) Unwrap() error { return e.error }
 
-// readPatiently is Read in a cluster.
-func (s *Store) readPatiently(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
+// readWithRetries is Read in a cluster.
+func (s *Store) readWithRetries(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
 	retried := false // the map is fresh, so shards that are not found have not merely moved
 	return s.retryDuringOutage(ctx, func(bool) error {
 		err := s.read(ctx, e, skip, dst)

@@ -18,7 +18,7 @@ import (
 // stripe has been deleted, which means that the extent is stale and must be looked up again.
 func (s *Store) Read(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
 	if s.cfg.Remote() {
-		return s.readPatiently(ctx, e, skip, dst)
+		return s.readWithRetries(ctx, e, skip, dst)
 	}
 	err := s.read(ctx, e, skip, dst)
 	var short *shortageError

@@ -182,8 +182,8 @@ func (s *Server) Status(ctx context.Context) (admin.Status, error) {
 	}
 }
 
-// Figures is like Status, but leaves out the nodes and the problems, and so asks only the leader.
-func (s *Server) Figures(ctx context.Context) (admin.Status, error) { return s.status.figures(ctx) }
+// Metrics is like Status, but leaves out the nodes and the problems, and so asks only the leader.
+func (s *Server) Metrics(ctx context.Context) (admin.Status, error) { return s.status.metrics(ctx) }
 
 // ObserveNodes records the current nodes, and so notices removals. now is the node's clock.
 func (s *Server) ObserveNodes(nodes []fs.Member, now time.Time) { s.removals.observe(nodes, now) }

@@ -19,7 +19,7 @@ import (
 // leader.
 const reportCall = "node.report"
 
-// A report is what a node says about itself. That of a node of release 10a41b0 is empty.
+// A report is what a node says about itself. That of a node of release 0.2.0 is empty.
 type report struct {
 	ID          string         `json:"id,omitempty"`
 	Starting    bool           `json:"starting,omitempty"`

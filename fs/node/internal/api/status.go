@@ -49,7 +49,7 @@ type statusHandlers struct {
 // for all the others.
 const (
 	statusLeaderWait  = 4 * time.Second
-	statusFiguresWait = 15 * time.Second
+	statusMetricsWait = 15 * time.Second
 )
 
 // status returns the state of the node and its cluster. Without a leader, it returns what the nodes
@@ -69,7 +69,7 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 	st := own
 	var facts diagnosis.Facts
 	if err == nil {
-		rest, cancel := context.WithTimeout(ctx, statusFiguresWait)
+		rest, cancel := context.WithTimeout(ctx, statusMetricsWait)
 		defer cancel()
 		facts, err = h.examine(rest, &st, &m, reports)
 	}
@@ -117,7 +117,7 @@ func leaderless(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded)
 }
 
-// examine adds the cluster's figures and nodes to st.
+// examine adds the cluster's metrics and nodes to st.
 func (h *statusHandlers) examine(
 	ctx context.Context, st *admin.Status, m *fs.MetaStatus, reports map[string]*report,
 ) (diagnosis.Facts, error) {
@@ -224,9 +224,9 @@ func (h *statusHandlers) withoutLeader(st *admin.Status, reports map[string]*rep
 	return diagnosis.Facts{NoLeader: true, Nodes: addReports(st.Nodes, reports)}
 }
 
-// figures returns a status without nodes and problems. It waits for a leader, and asks no other
+// metrics returns a status without nodes and problems. It waits for a leader, and asks no other
 // node.
-func (h *statusHandlers) figures(ctx context.Context) (admin.Status, error) {
+func (h *statusHandlers) metrics(ctx context.Context) (admin.Status, error) {
 	st, err := h.own(ctx)
 	if err != nil {
 		return st, err
@@ -246,7 +246,7 @@ func (h *statusHandlers) figures(ctx context.Context) (admin.Status, error) {
 	return st, err
 }
 
-// addCluster adds the figures that come from the leader to st.
+// addCluster adds the metrics that come from the leader to st.
 func (h *statusHandlers) addCluster(
 	ctx context.Context, st *admin.Status, m *fs.MetaStatus, cluster *fs.ClusterMap,
 ) (diagnosis.Data, error) {
@@ -288,7 +288,7 @@ func (h *statusHandlers) addCluster(
 	return data, nil
 }
 
-// own returns a status with the figures of this process and its disks.
+// own returns a status with the metrics of this process and its disks.
 func (h *statusHandlers) own(ctx context.Context) (admin.Status, error) {
 	space, err := h.dir.Space()
 	if err != nil {

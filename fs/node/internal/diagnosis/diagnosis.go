@@ -16,7 +16,7 @@ import (
 
 // Facts are what one node knows about its cluster.
 type Facts struct {
-	// Status has only the node's own figures if NoLeader is set.
+	// Status has only the node's own metrics if NoLeader is set.
 	Status   *admin.Status
 	NoLeader bool
 	Nodes    []Node

@@ -26,7 +26,7 @@ func (f *Fence) CheckClone(ctx context.Context) error {
 		return nil
 	}
 	p, err := f.peers.PositionAt(ctx, addr)
-	older := fs.KindOf(err) == fs.KindUnsupported // release 10a41b0 does not know the call
+	older := fs.KindOf(err) == fs.KindUnsupported // release 0.2.0 does not know the call
 	if (older || err == nil && p.Process != f.peers.Process()) && f.peers.Identity().NodeAt(addr) == f.peers.Self() {
 		return cloneError(f.peers.Self(), "is already running at", addr)
 	}

@@ -33,7 +33,7 @@ func (s *Store) Bucket(ctx context.Context, cred fs.Cred, name string) (Bucket, 
 func (s *Store) EachBucket(
 	ctx context.Context, cred fs.Cred, after string, want func(string) bool, fn func(Bucket) bool,
 ) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, metaTimeout)
 	defer cancel()
 	return s.eachEntry(ctx, fs.RootIno, after, func(e *fs.Dirent) (bool, error) {
 		if !e.Attr.IsDir() || !ValidBucket(e.Name) || !want(e.Name) {

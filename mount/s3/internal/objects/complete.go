@@ -115,9 +115,9 @@ func (s *Store) complete(ctx context.Context, c *Completion) (d checksum.Digest,
 func (s *Store) joinParts(ctx context.Context, u *Upload, dir fs.Ino, parts []*Part) (fs.Ino, func(), error) {
 	pieces := make([]piece, len(parts))
 	for i, p := range parts {
-		// Only a copied part has attributes, or, from release c5384dd, lacks a digest.
+		// Only a copied part has attributes, or, from release 0.3.0, lacks a digest.
 		copied := p.Attr.HasXattr || p.Attr.Digest == ""
-		pieces[i] = piece{attr: &p.Attr, len: p.Size, ragged: copied, dir: u.Attr.Ino, name: partName(p.Number)}
+		pieces[i] = piece{attr: &p.Attr, len: p.Size, fragmented: copied, dir: u.Attr.Ino, name: partName(p.Number)}
 	}
 	ino, release, err := s.join(ctx, u.ref.Cred, dir, pieces)
 	if err == ErrChanged {

@@ -11,9 +11,9 @@ import (
 
 // piece is a range of a file that a new file is to share.
 type piece struct {
-	attr     *fs.Attr
-	off, len int64
-	ragged   bool // it may have any number of extents
+	attr       *fs.Attr
+	off, len   int64
+	fragmented bool // it may have any number of extents
 	// If dir is not 0, the file must keep this name in it.
 	dir  fs.Ino
 	name string
@@ -49,7 +49,7 @@ func (s *Store) join(ctx context.Context, cred fs.Cred, dir fs.Ino, pieces []pie
 		if p.dir != 0 { // a part never changes, but the reaper empties it once it is replaced
 			pre = fs.Pre{Kind: fs.PreEntry, Ino: p.dir, Name: p.name, Child: p.attr.Ino}
 		}
-		stepwise := p.ragged || p.len > joinBytes
+		stepwise := p.fragmented || p.len > joinBytes
 		size += p.len
 		if stepwise || len(tx.Ops) >= joinPieces || bytes+p.len > joinBytes {
 			flush()
@@ -84,7 +84,7 @@ func (s *Store) cloneInSteps(ctx context.Context, cred fs.Cred, op fs.Clone, pre
 // the object before it was held.
 func (s *Store) share(ctx context.Context, cred fs.Cred, dir fs.Ino, src *Object, off, n int64) (fs.Ino, func(), error) {
 	defer s.hold(src.Attr.Ino)()
-	ino, release, err := s.join(ctx, cred, dir, []piece{{attr: &src.Attr, off: off, len: n, ragged: src.to < src.Size}})
+	ino, release, err := s.join(ctx, cred, dir, []piece{{attr: &src.Attr, off: off, len: n, fragmented: src.to < src.Size}})
 	if err == nil {
 		err = s.checkWhole(ctx, &src.Attr)
 	}

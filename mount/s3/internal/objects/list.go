@@ -29,7 +29,7 @@ const rollUpBatch = 64
 
 // List returns a page of keys. Its cost does not depend on how many others there are.
 func (s *Store) List(ctx context.Context, cred fs.Cred, bucket string, q Query) (Listing, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, metaTimeout)
 	defer cancel()
 	base := q.Prefix[:strings.LastIndexByte(q.Prefix, '/')+1] // the key of the folder to start in
 	p, err := locate(ctx, s.reader, &Ref{cred, bucket, base}, nil, false)

@@ -11,7 +11,7 @@ import (
 const (
 	publicXattr = "trusted.s3.public" // "read" or "list"
 	// publicInodeXattr has the inode number of the folder that was made public, so that a copy with
-	// all attributes is not public too. Release c5384dd did not set it.
+	// all attributes is not public too. Release 0.3.0 did not set it.
 	publicInodeXattr = publicXattr + ".inode"
 )
 

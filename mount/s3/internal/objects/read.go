@@ -142,7 +142,7 @@ func (s *Store) readAt(ctx context.Context, o *Object, p []byte, off int64) (err
 	if len(p) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*patience)
+	ctx, cancel := context.WithTimeout(ctx, 2*metaTimeout)
 	defer cancel()
 	for range 4 { // the janitor may move the data
 		if off < o.from || off+int64(len(p)) > o.to {

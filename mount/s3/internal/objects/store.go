@@ -47,8 +47,8 @@ type Store struct {
 const (
 	maxProposals = 256 // well within a session's deduplication window
 	maxTries     = 32  // of a change that others get in the way of
-	// patience is how long a request waits for the metadata, as during an election.
-	patience = 30 * time.Second
+	// metaTimeout is how long a request waits for the metadata, as during an election.
+	metaTimeout = 30 * time.Second
 )
 
 // New returns a Store. The caller must call Run.
@@ -114,7 +114,7 @@ func (s *Store) holds(ino fs.Ino) bool {
 }
 
 func walk(ctx context.Context, from fs.ObjectReader, q *fs.WalkRequest) (fs.Walk, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, metaTimeout)
 	defer cancel()
 	return from.Walk(ctx, q)
 }
@@ -127,7 +127,7 @@ func (s *Store) propose(ctx context.Context, tx *fs.Tx) (fs.Result, error) {
 	case <-ctx.Done():
 		return fs.Result{}, ctx.Err()
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), metaTimeout)
 	defer cancel()
 	tx.Time = s.o.Clock()
 	res, err := s.o.Writer.Propose(ctx, tx, fs.Committed)

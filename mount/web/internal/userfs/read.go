@@ -108,7 +108,7 @@ func (f *File) Close() { _ = f.reader.h.Release(f.reader.ctx) } // it cannot fai
 
 // Head returns a file's attributes and up to limit of its first bytes.
 func (u *FS) Head(ctx context.Context, p string, limit int64) (fs.Attr, []byte, error) {
-	ctx, cancel := u.Patient(ctx)
+	ctx, cancel := u.WithTimeout(ctx)
 	defer cancel()
 	f, err := u.Open(ctx, p)
 	if err != nil {

@@ -83,7 +83,7 @@ func (u *FS) Measure(ctx context.Context, p string) (t Tree, err error) {
 func (u *FS) RemoveAll(ctx context.Context, p string) error {
 	m := u.Files.Meta()
 	err := u.walk(ctx, p, func(p string, parent fs.Ino, a *fs.Attr) error {
-		ctx, cancel := u.Patient(ctx)
+		ctx, cancel := u.WithTimeout(ctx)
 		defer cancel()
 		_, err := m.Propose(ctx, &fs.Tx{
 			Time: u.Clock(), Cred: u.Cred, Check: true,
@@ -91,7 +91,7 @@ func (u *FS) RemoveAll(ctx context.Context, p string) error {
 		}, fs.Accepted)
 		return at(p, err)
 	})
-	ctx, cancel := u.Patient(ctx)
+	ctx, cancel := u.WithTimeout(ctx)
 	defer cancel()
 	return errors.Join(err, m.Sync(ctx))
 }

@@ -36,8 +36,8 @@ const (
 type FS struct {
 	Files *client.Client // has a session of the console's own
 	Clock func() int64   // ns since the Unix epoch
-	// Patient limits how long an operation waits for the metadata.
-	Patient func(context.Context) (context.Context, context.CancelFunc)
+	// WithTimeout limits how long an operation waits for the metadata.
+	WithTimeout func(context.Context) (context.Context, context.CancelFunc)
 
 	Cred fs.Cred
 	// Owner gets what Cred creates, if that is root.
@@ -93,7 +93,7 @@ type op struct {
 
 // view calls f with a new speculation.
 func (u *FS) view(ctx context.Context, f func(*op) error) error {
-	ctx, cancel := u.Patient(ctx)
+	ctx, cancel := u.WithTimeout(ctx)
 	defer cancel()
 	spec := u.Files.Meta().Speculate(fs.SpeculateOptions{Cred: u.Cred, Time: u.Clock()})
 	defer spec.Close(ctx) // if this fails, the leader evicts it eventually

@@ -86,7 +86,7 @@ func (o *op) put(p string, replace bool, fill func(fs.Ino) error) error {
 	if err == nil {
 		_, err = o.propose(&fs.Publish{Ino: a.Ino, Parent: dir.Ino, Name: path.Base(p)})
 		if fs.KindOf(err) == fs.KindInvalid {
-			return fs.Errorf("create", fs.KindInvalid, p, "if the leader runs release 10a41b0, upgrade it first")
+			return fs.Errorf("create", fs.KindInvalid, p, "if the leader runs release 0.2.0, upgrade it first")
 		}
 	}
 	return at(p, err)
@@ -107,7 +107,7 @@ func (u *FS) CheckPut(ctx context.Context, p string, size int64, replace bool) e
 
 // room returns the size that quotas allow for a file.
 func (u *FS) room(ctx context.Context, p string) (int64, error) {
-	ctx, cancel := u.Patient(ctx)
+	ctx, cancel := u.WithTimeout(ctx)
 	defer cancel()
 	from, err := fs.AsObjectReader(u.Files.Meta())
 	if err != nil {
@@ -115,7 +115,7 @@ func (u *FS) room(ctx context.Context, p string) (int64, error) {
 	}
 	names := strings.Split(p[1:], "/")
 	w, err := from.Walk(ctx, &fs.WalkRequest{Cred: u.Cred, Names: names})
-	if fs.KindOf(err) == fs.KindUnsupported { // a leader of release 10a41b0 has no quotas either
+	if fs.KindOf(err) == fs.KindUnsupported { // a leader of release 0.2.0 has no quotas either
 		return fs.MaxSize, nil
 	}
 	return client.RoomAt(&w, len(names)), err
