@@ -148,6 +148,34 @@ func TestMetadataDoesNotOutliveTheContent(t *testing.T) {
 	}
 }
 
+// A program copies an object with its attributes, as cp -a and tar do.
+func TestMetadataOfAProgramsCopy(t *testing.T) {
+	w := newWorld(t)
+	w.want("200", "PUT", "bkt/f", "old", "X-Amz-Meta-A", "1")
+	source := w.attr("/bkt/f")
+	w.write("/bkt/copy", "old")
+	ino := w.attr("/bkt/copy").Ino
+	session := w.session()
+	for _, name := range must(session.ListXattr(t.Context(), source.Ino)) {
+		w.propose(&fs.SetXattr{Ino: ino, Name: name, Value: must(session.GetXattr(t.Context(), source.Ino, name))})
+	}
+	for _, c := range []struct {
+		name  string
+		mtime int64
+		want  string
+	}{
+		{"with the same time", source.Mtime, "1"},
+		{"with whole seconds", time.Unix(0, source.Mtime).Truncate(time.Second).UnixNano(), "1"},
+		{"edited before or after", source.Mtime + 1, ""},
+	} {
+		w.propose(&fs.SetAttr{Ino: ino, Set: fs.SetMtime, Mtime: c.mtime})
+		got := w.want("200", "HEAD", "bkt/copy", "").Header.Get("X-Amz-Meta-A")
+		if got != c.want {
+			t.Errorf("a copy %s has %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
 func TestTimesOfObjects(t *testing.T) {
 	w := newWorld(t)
 	w.want("200", "PUT", "bkt/f", "x")

@@ -172,9 +172,10 @@ func (s *Store) Copy(ctx context.Context, w *Write, src *Object, a checksum.Algo
 // It is what a copy of an object onto itself does.
 func (s *Store) SetMetadata(ctx context.Context, w *Write) (Object, error) {
 	res, err := s.editObject(ctx, &w.Ref, objectXattrs, w.Conditions, func(tx *fs.Tx, a *fs.Attr, old Xattrs) {
+		tx.Time = s.o.Clock()
 		x := w.Xattrs
 		if a.IsRegular() {
-			x = x.withOrigin(a.Ino, a.DataVersion)
+			x = x.withOrigin(a.Ino, a.DataVersion, tx.Time)
 		}
 		replaceXattrs(tx, a.Ino, old, x)
 		tx.Ops = append(tx.Ops, &fs.SetAttr{Ino: a.Ino, Set: fs.SetAtimeNow | fs.SetMtimeNow})

@@ -129,7 +129,9 @@ func (s *Store) propose(ctx context.Context, tx *fs.Tx) (fs.Result, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), metaTimeout)
 	defer cancel()
-	tx.Time = s.o.Clock()
+	if tx.Time == 0 {
+		tx.Time = s.o.Clock()
+	}
 	res, err := s.o.Writer.Propose(ctx, tx, fs.Committed)
 	return res, client.MarkUndecided(err)
 }

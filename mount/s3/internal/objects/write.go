@@ -182,7 +182,8 @@ const strictTries = 8
 // publish ends a Tx with the operations that make an unnamed file the object at p. The file gets
 // its attributes first, while that causes no events.
 func (s *Store) publish(ctx context.Context, tx *fs.Tx, p *place, w *Write, f newFile) error {
-	replaceXattrs(tx, f.ino, nil, w.Xattrs.withOrigin(f.ino, f.version))
+	tx.Time = s.o.Clock() // the object's mtime
+	replaceXattrs(tx, f.ino, nil, w.Xattrs.withOrigin(f.ino, f.version, tx.Time))
 	dir, err := s.makeFolders(ctx, tx, p)
 	tx.Ops = append(tx.Ops, &fs.Publish{Ino: f.ino, Parent: dir, Name: p.name(), Digest: f.digest})
 	if err != nil || !p.found() {
