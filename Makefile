@@ -20,27 +20,23 @@ export CGO_ENABLED = 0
 export GOROOT := $(shell $(GO) env GOROOT)
 # .ci/races suppresses reports that are not our races. Test processes exit without a delay.
 export GORACE := atexit_sleep_ms=0 suppressions='$(CURDIR)/.ci/races'
-# make lint has run vet, which would otherwise analyze all dependencies again for each kind of build.
+# make lint runs vet, which would otherwise analyze all dependencies again for each kind of build.
 TEST_FLAGS ?= -count=1 -timeout 20m -parallel 4 -vet=off
 # Each pass of the tests keeps its events in bin/results, for the summary and for
 # `gotestsum tool slowest`.
 TEST = $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --jsonfile bin/results/$@.json
 PLAIN_NODES := WAKEFS_BIN=$(CURDIR)/bin/wakefs
 PROGRAMS := $(PLAIN_NODES) WAKEFS_RACE_BIN=$(CURDIR)/bin/wakefs-race
-# Packages are tested with the race detector unless they are named here.
 E2E := ./cmd/wakefs/e2e
-# Without goroutines of ours: the detector finds nothing there, and takes ten times as long.
-# sdktest is here because the SDKs take long to compile.
-PLAIN := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/undo ./meta/state \
+# Each other package is also tested with the race detector, unless it is named here. These have no
+# goroutines of ours, so the detector finds nothing, and takes ten times as long. sdktest is here
+# because the SDKs take long to compile.
+NO_RACE := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/undo ./meta/state \
   ./chunks/protection ./meta/internal/placement \
   ./mount/web/internal/... ./fs/node/internal/activity ./triggers/internal/written \
   ./mount/posixtest ./mount/s3/sdktest ./triggers/conformance/random ./triggers/examples/... \
   ./triggers/internal/sched ./triggers/wake/...
-# With and without: they count allocations or memory, test the sandbox as it is released, or run
-# fewer cases under the detector (see testkit.Race).
-BOTH := ./chunks/ec ./chunks/segment ./fs/disk ./fs/wire ./triggers/conformance \
-  ./triggers/worker ./fs/client/internal/janitor
-# Tests that are too long for `make test`, or need an idle machine, are in files with a build tag.
+# Tests that are too long for `make test-all`, or need an idle machine, have a build tag.
 # The last -tags wins, so these repeat the one above.
 ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model
 files-with = $(shell grep -rlx --include='*_test.go' '//go:build $(1)' .)
@@ -71,8 +67,12 @@ deb: build ## Debian packages in bin, for amd64 and arm64 (ARCHS=amd64: only tha
 	done
 
 .PHONY: deps
-deps: ## install fuse3, and a C compiler for the race detector, if they are missing
-	@command -v gcc >/dev/null || set -- gcc libc6-dev; ./.ci/deps "$$@"
+deps: ## install fuse3, if it is needed and missing
+	@./.ci/deps
+
+.PHONY: gcc
+gcc: ## install a C compiler for the race detector, if it is missing
+	@command -v gcc >/dev/null || ./.ci/deps gcc libc6-dev
 
 # The programs that the samples run.
 SAMPLE_PROGRAMS := ffmpeg tesseract-ocr tesseract-ocr-eng libreoffice-writer-nogui fonts-dejavu-core \
@@ -83,47 +83,47 @@ programs: ## install the programs that the tests of the samples, the README, the
 	@./.ci/deps $(SAMPLE_PROGRAMS) curl chromium acl attr
 
 .PHONY: run
-run: build ## run a node with the sample functions; it mounts ./mnt, serves the console and S3, and takes more FLAGS
-	@./.ci/deps
+run: deps build ## run a node with the sample functions; it mounts ./mnt, serves the console and S3, and takes more FLAGS
 	./bin/wakefs up --data $(RUN_DIR) --mount $(MNT) $(addprefix --sample ,$(SAMPLES)) --web $(WEB) --s3 $(S3) $(FLAGS)
 
 .PHONY: test
-test: deps ## all that must pass: lint, test-race, test-plain, test-sim and test-e2e
+test: deps build ## the unit tests, and each feature's main journey through a real mount (five minutes)
+	@./.ci/deps python3 curl
+	$(PLAIN_NODES) WAKEFS_E2E=journeys $(TEST) -- $(TEST_FLAGS) ./...
+
+.PHONY: test-all
+test-all: deps gcc ## all that must pass: lint, test, test-race, test-sim and test-e2e (20 minutes)
 	@$(MAKE) --no-print-directory lint build & compiling=$$!; \
 	  $(MAKE) --no-print-directory programs; installed=$$?; wait $$compiling && exit $$installed
 	@rm -rf bin/results
-	@$(MAKE) --no-print-directory -k -o deps -o programs -o build test-race test-plain test-sim test-e2e || { \
+	@$(MAKE) --no-print-directory -k -o deps -o programs -o build test test-race test-sim test-e2e || { \
 	  for f in $$(grep -lE '"Action":"(build-)?fail"' bin/results/*.json); do \
 	    printf '\nFailures of make %s\n' $$(basename $$f .json); \
 	    $(GOTESTSUM) --format none --hide-summary skipped --raw-command -- cat $$f; \
 	  done; exit 1; }
 
 .PHONY: test-race
-test-race: deps programs build ## the packages with goroutines, under the race detector
+test-race: deps gcc programs build ## the packages with goroutines, under the race detector
 	$(PROGRAMS) $(TEST) --raw-command -- env CGO_ENABLED=1 $(GO) test -json -race $(TEST_FLAGS) \
-	  $$($(GO) list ./... | grep -vxF "$$($(GO) list $(E2E) $(PLAIN))")
-
-.PHONY: test-plain
-test-plain: deps build ## the packages that need a run without the race detector
-	$(PROGRAMS) $(TEST) -- $(TEST_FLAGS) $(BOTH) $(PLAIN)
+	  $$($(GO) list ./... | grep -vxF "$$($(GO) list $(E2E) $(NO_RACE))")
 
 .PHONY: test-sim
-test-sim: ## whole clusters in virtual time, with faults and an operator: 20 seeds, and 2 with -race
+test-sim: gcc ## whole clusters in virtual time, with faults and an operator: 20 seeds, and 2 with -race
 	$(TEST) -- $(TEST_FLAGS) $(SIM)
 	$(GOTESTSUM) --format pkgname --jsonfile bin/results/$@-race.json --raw-command -- \
 	  env CGO_ENABLED=1 $(GO) test -json -race $(TEST_FLAGS) $(SIM)
 
 .PHONY: test-e2e
-test-e2e: deps programs build ## the end-to-end tests: processes and real mounts
+test-e2e: deps gcc programs build ## the end-to-end tests that make test leaves out, or runs without the race detector
 	CGO_ENABLED=1 $(GO) build -race -o bin/wakefs-race ./cmd/wakefs
-	$(PROGRAMS) $(TEST) -- $(TEST_FLAGS) -parallel 6 $(E2E)
+	$(PROGRAMS) WAKEFS_E2E=others $(TEST) -- $(TEST_FLAGS) -parallel 6 $(E2E)
 
 .PHONY: stress
 stress: deps build ## the tests with the build tag stress, one at a time; needs an idle machine
 	$(PROGRAMS) $(TEST) -- -timeout 20m -p 1 -parallel 1 $(call tagged,stress)
 
 .PHONY: race
-race: ## all tests with the race detector
+race: gcc ## all tests with the race detector
 	CGO_ENABLED=1 $(GO) test -race $(TEST_FLAGS) ./...
 
 .PHONY: lint

@@ -3,5 +3,5 @@
 // leads.
 //
 // The tests run at the same time, each in a process of its own (see package isolate), and do not
-// call t.Parallel.
+// call t.Parallel. `make test` runs those that journeys_test.go names, and `make test-all` all.
 package e2e

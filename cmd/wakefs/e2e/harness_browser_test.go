@@ -38,7 +38,7 @@ func newBrowser(t *testing.T) *browser {
 	t.Helper()
 	program, err := exec.LookPath("chromium")
 	if err != nil {
-		t.Skip("chromium is not installed; `make test` installs it")
+		t.Skip("chromium is not installed; `make programs` installs it")
 	}
 	profile, err := os.MkdirTemp("", "wakefs-browser-")
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -39,6 +40,10 @@ func TestMain(m *testing.M) {
 	if os.Getenv(beWakefs) == "1" {
 		cli.Main()
 	}
+	if err := selectTests(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(2)
+	}
 	os.Exit(isolate.Run(m, runAlone...))
 }
 
@@ -65,7 +70,12 @@ var raced sync.Map
 
 // detectRaces makes the test's nodes run WAKEFS_RACE_BIN, a build with the race detector, which
 // needs several times the CPU. Together, the tests that call it exercise every part of a node.
-func detectRaces(t *testing.T) { raced.Store(t.Name(), true) }
+func detectRaces(t *testing.T) {
+	if slices.Contains(journeys, t.Name()) {
+		t.Fatal("a test in journeys never runs under the race detector: move its name to racedJourneys")
+	}
+	raced.Store(t.Name(), true)
+}
 
 // envInt returns the number in an environment variable, or def if it is empty.
 func envInt(t *testing.T, name string, def int) int {

@@ -28,13 +28,14 @@ import (
 // Run is m.Run with one process for each test, and -test.parallel processes at a time. The tests
 // named in alone come first, one after another. A test's output is printed when it ends.
 //
-// If -test.run selects a single test or names subtests, or -test.parallel is 1, the tests run in
-// this process. Within a process no two tests or subtests ever overlap.
+// If -test.run and -test.skip leave a single test or name subtests, or -test.parallel is 1, the
+// tests run in this process. Within a process no two tests or subtests ever overlap.
 func Run(m *testing.M, alone ...string) int {
 	flag.Parse()
 	processes := flagValue[int]("test.parallel")
 	pattern := flagValue[string]("test.run")
-	if processes <= 1 || strings.Contains(pattern, "/") || flagValue[string]("test.list") != "" {
+	skip := flagValue[string]("test.skip")
+	if processes <= 1 || strings.Contains(pattern+skip, "/") || flagValue[string]("test.list") != "" {
 		return runHere(m)
 	}
 	program, err := os.Executable()
@@ -44,6 +45,13 @@ func Run(m *testing.M, alone ...string) int {
 	tests, err := list(program, pattern)
 	if err != nil {
 		return fail(err)
+	}
+	if skip != "" {
+		skipped, err := list(program, skip)
+		if err != nil {
+			return fail(err)
+		}
+		tests = slices.DeleteFunc(tests, func(name string) bool { return slices.Contains(skipped, name) })
 	}
 	if len(tests) <= 1 {
 		return runHere(m)

@@ -43,6 +43,11 @@ func TestRun(t *testing.T) {
 			},
 		},
 		{
+			name:    "tests can be skipped",
+			flags:   []string{"-run", "Left|Right|Fails", "-skip", "Fails"},
+			results: map[string]string{whole: "pass", "TestLeft": "pass", "TestRight": "pass"},
+		},
+		{
 			name:    "a single test fails",
 			flags:   []string{"-run", "Fails"},
 			results: map[string]string{whole: "fail", "TestFails": "fail", "TestFails/inner": "fail"},

@@ -1,0 +1,69 @@
+package e2e
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// journeys names the tests that `make test` runs: the main journey of each feature. They are quick,
+// and need no program but a shell, curl and Python. `make test-all` adds every other test, so a new
+// one needs no entry here.
+var journeys = []string{
+	// the mount
+	"TestMountsLikeADisk", "TestSyncedWrites", "TestSQLite", "TestMountHelper", "TestOrdinaryUser", "TestUmountWaits",
+	// functions
+	"TestSamples", "TestArrivals", "TestFailingFunction", "TestRollback", "TestTriggerTest", "TestSeveralFiles",
+	"TestSettleJourney", "TestBatchJourney", "TestOrderJourney", "TestEveryJourney", "TestLimitJourney",
+	"TestWaitingJourney", "TestWhoseRightsAFunctionHas", "TestWatch",
+	// history and quotas
+	"TestSnapshots", "TestTrash", "TestUndoOfFaultyFunction", "TestUndoAndQuotaOnFollower",
+	// disks and machines
+	"TestDiskReplaced", "TestLostMetadata", "TestClusterTutorial",
+	// commands
+	"TestListAddRemove", "TestRefusals", "TestReleasedCommands", "TestCopyRepeated", "TestMetrics",
+	// the manual
+	"TestReadme", "TestFunctionsDocConsole", "TestManualLinks",
+}
+
+// racedJourneys are the journeys that call detectRaces. `make test` runs them without the race
+// detector, and `make test-all` once more with it.
+var racedJourneys = []string{
+	"TestJourney", "TestOutboundJourney", "TestS3Commands", "TestMountWithToken", "TestKillWhileWriting",
+	"TestCorruptShards", "TestDiskJourney",
+}
+
+// selectTests applies WAKEFS_E2E, which is "journeys", "others", or empty for all tests. The flag
+// -run takes precedence.
+func selectTests() error {
+	flag.Parse()
+	set := os.Getenv("WAKEFS_E2E")
+	if set == "" || flag.Lookup("test.run").Value.String() != "" {
+		return nil
+	}
+	exactly := func(names []string) string { return "^(" + strings.Join(names, "|") + ")$" }
+	switch set {
+	case "journeys":
+		return flag.Set("test.run", exactly(slices.Concat(journeys, racedJourneys)))
+	case "others":
+		return flag.Set("test.skip", exactly(journeys))
+	}
+	return fmt.Errorf("WAKEFS_E2E=%s: need journeys or others", set)
+}
+
+// TestListedTestsExist fails if a list of tests has kept the former name of one.
+func TestListedTestsExist(t *testing.T) {
+	out, err := exec.Command("/proc/self/exe", "-test.list=.").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range slices.Concat(journeys, racedJourneys, runAlone) {
+		if !slices.Contains(strings.Fields(string(out)), name) {
+			t.Errorf("there is no %s", name)
+		}
+	}
+}
