@@ -42,4 +42,22 @@
 // Node.mu; sessionTable.mu. The locks of the internal packages come after these, except the one
 // that serializes raftlog's configuration changes. The proposer's lock and Node.mu are never held
 // while waiting for the log.
+//
+// # Members
+//
+// In a cluster, entries carry the changes that a Tx makes, and followers store them without
+// executing it, so two releases cannot diverge over a rule. For the same reason a new member starts
+// from a raft snapshot, and never replays an old log.
+//
+// To compare members, the leader commits a marker, and each hashes its store as of that entry. A
+// member that differs refuses entries until it gets a raft snapshot that covers its whole log, so
+// it forgets nothing that it has acknowledged.
+//
+// # Small disks
+//
+// The log between two raft snapshots, and the log kept for other members, are each at most 1/16 of
+// the disk. When space is low, the store is compacted in key ranges, with a raft snapshot after
+// each, because a snapshot's hard links pin the old tables. A compaction leaves room for the
+// memtables, because that snapshot needs a flush. Below 1 GiB the memtables are smaller, every
+// flush is followed by a compaction, and commits wait for it.
 package meta

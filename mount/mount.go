@@ -14,6 +14,33 @@
 //
 // Lock order: kcache's locks come before handles.mu. No mutex is held during a call of the client,
 // or a notification that can wait for a request.
+//
+// # Requests
+//
+// Requests are not interrupted, because the Go runtime's signals alone would break close. Only
+// waits for locks are.
+//
+// A file of up to 16 KiB is pushed into the page cache on open, so reading it takes two requests.
+// The second is the FLUSH that releases the process's locks; with FOPEN_NOFLUSH they would last as
+// long as a child has the descriptor. Locks are also released at the RELEASE of the handle that
+// last took them, which covers OFD locks.
+//
+// A directory is listed in inode order, and a position is derived from the entry's number and name.
+// It stays valid across descriptors, removals and restarts, as an NFS server requires.
+//
+// The flags of each write decide whether it is synced (O_DSYNC) and where it goes (O_APPEND), since
+// fcntl and RWF flags change them. An append's commit names the end of file that its writer saw,
+// and the state machine moves it behind any concurrent append. A change clears setuid and setgid in
+// the mount, which knows the caller, and file capabilities in the state machine.
+//
+// # Arrival
+//
+// FLUSH comes for every close of a descriptor, including dups and children's. It makes the file
+// durable, and its commit queues the arrive event. RELEASE comes after the last close, and no
+// program waits for it. The dispatcher holds arrivals back while the node's mount has the file open
+// for writing, and takes the newest at the release, which costs no second commit. A remote mount,
+// whose open files the dispatcher cannot see, announces a file at its last release. So does any
+// mount for a file that was created or truncated but never written.
 package mount
 
 import (

@@ -4,6 +4,11 @@
 // extended attributes and, when run as root, owners. Both skip the data of files that already have
 // the same size and mtime, so an interrupted copy resumes where it stopped. Files that cannot be
 // copied are reported and skipped.
+//
+// Hundreds of small files share one stripe and one Tx, and the next batch is stored while the
+// previous one commits. What a new inode inherits from its directory (group, setgid, ACLs) is
+// replaced in the same Tx, so a copy never grants more than its source. Further hard links, and the
+// modes and times of directories, come last.
 package transfer
 
 import (

@@ -38,4 +38,21 @@
 //   - In format 5, there is one use for each extent and before-image in a stripe, and the fill
 //     index and the census match the stripes.
 //   - The counters equal the actual counts.
+//
+// # History
+//
+// Each Tx that changes the tree has a number, and every inode, entry, extent and extended attribute
+// records the number that wrote it. A hold names the state just before one Tx. A snapshot is a hold
+// on everything. An undo record is a hold on the files that its Tx changed, with what it did to
+// their names; the trash is a view of these.
+//
+// When a Tx ends, the machine looks at the keys that it wrote, so no operation can forget to. If a
+// hold sees the old value, that is stored as a before-image and filed under the hold. New keys need
+// none, and neither does a second change between two snapshots. Reading the past merges the records
+// that are old enough with the before-images, and the ordinary read code runs on that. Packing and
+// compaction make no before-images, so they store nothing twice.
+//
+// Releasing a hold is one small Tx. The leader then hands each of its before-images to another hold
+// that sees it, or deletes it, in bounded Txs. Truncating a file with many extents takes several
+// Txs too, because each may have to keep what it removes.
 package state

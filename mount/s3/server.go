@@ -11,6 +11,13 @@
 //	internal/fault      the protocol's errors
 //
 // A Server keeps no state of its own, so a client may send each request to another node.
+//
+// A PUT is one Tx (fs.Publish), after its body is hashed and stored. Its preconditions are the
+// directories on the way and, for If-Match, the old file. A refusal is confirmed through a second
+// session, which sees only what is durable. The digests are a field of the inode that every write
+// clears, so they are never stale, and a listing gets them at no cost. A GET is one read on the
+// leader (fs.ObjectReader). A multipart upload is a directory of parts, whose extents the
+// completion clones.
 package s3
 
 import (

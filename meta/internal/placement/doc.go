@@ -17,4 +17,19 @@
 //     moves, and full disks never lower the tolerance of new data.
 //
 // A Placer has one mutex. It is never held while the Host is called.
+//
+// # Schemes and moves
+//
+// conscience.Capacity treats all free space as one huge stripe. A disk, node or zone with more room
+// than that stripe could give it is a bottleneck, and only groups that give each bottleneck all the
+// shards that it may hold are writable. Every stripe then uses up only its own size of the
+// capacity, so what df promises can be written.
+//
+// A writer reports a failed server with its next request, and the leader probes the server before
+// it acts, since the writer's own link may be at fault. The writer waits for neither: for each
+// host, some group avoids it, or a spare is created.
+//
+// In a move (fs.PG.Next), the new member's node copies or computes the shards, and takes the place
+// once a full pass finds nothing left. Parity grows the same way, one member at a time, so 1+0
+// becomes 1+1 without rewriting data. Width and balance never start a move.
 package placement

@@ -25,4 +25,20 @@
 // Lock order: an inodeShard comes before replies.mu and the locks of Host.Readers and Host.Writers.
 // All other mutexes are leaves. None is held during Host.GetAttr or a notification that
 // may wait.
+//
+// # Why the TTLs differ
+//
+// A kernel that cannot expire names (before 6.5) caches them for only a second, even on a sole
+// mount. A second mount starts two seconds after its session, when the first has noticed it and
+// shorter TTLs have expired.
+//
+// A request that holds a directory's lock may be waiting for another mount that waits for this one,
+// and then a change waits until the TTL expires. Where other mounts change names, only directories'
+// names are therefore cached. A process that is killed during an invalidation hangs, along with the
+// programs on its mount, so only names that the kernel may have cached are invalidated.
+//
+// The kernel discards a reply that an invalidation crosses, and continues with the old size and
+// mode. So only leased attributes are invalidated, once, and after the replies in flight have been
+// applied. For 400 ms after that, new attributes are sent without a lease, so a file that keeps
+// changing needs no invalidations.
 package kcache

@@ -14,4 +14,9 @@
 //   - scope.go, implied.go: which files a program sees
 //   - view*.go: the FUSE file system, and the loop that serves it
 //   - usage.go, cgroup.go: CPU time and memory
+//
+// Staging the files instead would need a scratch disk, and would copy a film to read its header.
+// Pipes rule out every program that seeks. The view does not use package mount, which would bring
+// locks, devices and a commit for each fsync. Memory is sampled, because a limit on the address
+// space keeps ffmpeg from loading its libraries.
 package command
