@@ -206,7 +206,7 @@ func TestRecoveredAlone(t *testing.T) {
 	c.kill()
 	if _, stderr, code := c.run("recover", "--yes"); code != exitFailed ||
 		!strings.Contains(stderr, "is running and belongs to this file system") {
-		t.Errorf("recover beside nodes that are well: exit %d, %s", code, stderr)
+		t.Errorf("recover beside nodes that are healthy: exit %d, %s", code, stderr)
 	}
 	a.kill()
 	b.kill()

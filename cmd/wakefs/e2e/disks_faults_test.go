@@ -335,7 +335,7 @@ func TestCorruptIndex(t *testing.T) {
 	for i := range 40 {
 		n.expect(fmt.Sprint("f", i), block(fmt.Sprint("f", i)))
 	}
-	n.eventually("all disks are well again", func() error {
+	n.eventually("all disks are healthy again", func() error {
 		if out := n.ok("status"); strings.Contains(out, "FAILED") {
 			return errors.New(out)
 		}

@@ -245,9 +245,9 @@ func Handle(ctx *wake.Context, ev wake.Event) error {
 	}
 }
 
-// TestHistoryGivesWay writes and deletes far more than small disks hold, at full speed. No write
+// TestHistoryIsEvicted writes and deletes far more than small disks hold, at full speed. No write
 // may fail, a named snapshot must stay, and status must say that history was cut short.
-func TestHistoryGivesWay(t *testing.T) {
+func TestHistoryIsEvicted(t *testing.T) {
 	needRoot(t)
 	n := newNode(t)
 	for i := range 3 {
@@ -278,7 +278,7 @@ func TestHistoryGivesWay(t *testing.T) {
 		})
 	}
 	if out := n.ok("status"); !strings.Contains(out, "CUT SHORT") && !strings.Contains(out, "PAUSED") {
-		t.Errorf("status does not say that history gave way:\n%s", out)
+		t.Errorf("status does not say that history was evicted:\n%s", out)
 	}
 	n.prints("cmp .past/s/precious ../precious", "")
 	n.ok("fsck")
@@ -297,7 +297,7 @@ func TestHistoryOnReleasedData(t *testing.T) {
 			nodes := releasedNodes(t, archive)
 			startAll(nodes...)
 			n := nodes[len(nodes)-1]
-			if !strings.Contains(archive, "c5384dd") { // that release began with history
+			if !strings.Contains(archive, "c5384dd") { // release 0.3.0 began with history
 				checkWithoutHistory(t, nodes)
 			}
 			n.ok("history", "on")

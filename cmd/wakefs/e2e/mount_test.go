@@ -294,11 +294,11 @@ func TestMountTimeout(t *testing.T) {
 	m := n.mount("--patience", "300ms")
 	n.kill()
 	if _, err := os.ReadDir(m.path()); !errors.Is(err, syscall.ETIMEDOUT) {
-		t.Errorf("a look while the node is away: %v", err)
+		t.Errorf("a look while the node is unreachable: %v", err)
 	}
 	if _, stderr, code := runWakefs(t, "mount", n.data, t.TempDir()); code != exitNoNode ||
-		!strings.Contains(stderr, "no node answers") {
-		t.Errorf("mounting a node that is away: exit %d, %s", code, stderr)
+		!strings.Contains(stderr, "no node responds") {
+		t.Errorf("mounting a node that is unreachable: exit %d, %s", code, stderr)
 	}
 	n.start()
 	m.eventually("it is back", func() error {

@@ -34,7 +34,7 @@ func TestMetadataDiskDies(t *testing.T) {
 	n.data = filepath.Join(dir, "disk/data")
 	n.start()
 	if code, body := n.get("/healthz"); code != http.StatusOK {
-		t.Errorf("it is well: %d %s", code, body)
+		t.Errorf("it is healthy: %d %s", code, body)
 	}
 	sh("truncate -s 10M img; losetup -c " + device)
 	n.eventually("it asks for a new start", func() error {

@@ -42,7 +42,7 @@ type released struct {
 		Waiting, History    map[string][]map[string]any
 	}
 
-	// Since release c5384dd.
+	// Since release 0.3.0.
 	Past   map[string]map[string]any // files in snapshots
 	Quotas []map[string]any
 	S3     *struct {

@@ -23,7 +23,7 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 }
 
-// TestGoingBack lets release c5384dd take its data back from this version, which has written files
+// TestGoingBack lets release 0.3.0 take its data back from this version, which has written files
 // and changed the disks. After `wakefs upgrade` that release must refuse, and change nothing.
 func TestGoingBack(t *testing.T) {
 	old := buildRelease(t, beforeFormat5)

@@ -14,11 +14,11 @@ import (
 
 // The releases that can run beside this version.
 const (
-	beforeHistory = "10a41b0"
-	beforeFormat5 = "c5384dd"
+	beforeHistory = "10a41b0" // 0.2.0
+	beforeFormat5 = "c5384dd" // 0.3.0
 )
 
-// TestUpgradeFromReleasedData starts three nodes on the data of release 10a41b0, and restarts them
+// TestUpgradeFromReleasedData starts three nodes on the data of release 0.2.0, and restarts them
 // one by one under load.
 func TestUpgradeFromReleasedData(t *testing.T) {
 	upgradeUnderLoad(t, beforeHistory, "")

@@ -33,7 +33,7 @@ func (n *testNode) overwrite(name, content string) {
 	}
 }
 
-// TestS3WithAReleasedNode lets release 10a41b0 replay uploads and change an object, and then lead
+// TestS3WithAReleasedNode lets release 0.2.0 replay uploads and change an object, and then lead
 // a node that serves S3.
 func TestS3WithAReleasedNode(t *testing.T) {
 	old, listen := buildRelease(t, beforeHistory), testkit.Addr(t)

@@ -99,10 +99,11 @@ type place struct {
 // path need not exist.
 func locate(ctx context.Context, name string) (place, error) {
 	point, below, err := mountpoint.Split(name)
+	relativeOutsideMounts := point == "" && !path.IsAbs(name)
 	switch {
 	case err != nil:
 		return place{}, err
-	case name == "" || point == "" && !path.IsAbs(name):
+	case name == "" || relativeOutsideMounts:
 		return place{}, usagef("%q is in no mount of wakefs; a path from the root of the file system begins with /", name)
 	case point == "":
 		return place{path: path.Clean(name)}, nil

@@ -118,7 +118,7 @@ func (c *copyJob) run(ctx context.Context, cfg node.AttachConfig, sources []stri
 	}
 	a, err := node.Attach(ctx, cfg, slog.New(slog.NewTextHandler(c.errs, &slog.HandlerOptions{Level: slog.LevelWarn})))
 	if fs.KindOf(err) == fs.KindUnavailable {
-		return &exitError{exitNoNode, fmt.Errorf("no node answers at %s: %w", cfg.Addr, err)}
+		return &exitError{exitNoNode, fmt.Errorf("no node responds at %s: %w", cfg.Addr, err)}
 	}
 	if err != nil {
 		return err
@@ -226,7 +226,7 @@ func (c *copyJob) put(ctx context.Context, sources []string, dst string) error {
 		c.renamed = !isDir && st.IsDir() && c.modes[i] == within
 		dir, as := to, ""
 		switch {
-		case !isDir || c.modes[i] == itself && (st.IsDir() || c.exact):
+		case !isDir || c.becomesDestination(i, st.IsDir()):
 			dir, as, err = c.place(ctx, dst, to)
 		case c.modes[i] == contents && st.IsDir():
 		default:
@@ -241,6 +241,12 @@ func (c *copyJob) put(ctx context.Context, sources []string, dst string) error {
 		}
 	}
 	return nil
+}
+
+// becomesDestination reports whether source i takes the place of a destination that is a directory,
+// instead of going into it.
+func (c *copyJob) becomesDestination(i int, sourceIsDir bool) bool {
+	return c.modes[i] == itself && (sourceIsDir || c.exact)
 }
 
 // checkSlash rejects a destination that ends in a slash but is not a directory, unless a directory
@@ -299,8 +305,8 @@ func (c *copyJob) get(ctx context.Context, sources []string, dst string) error {
 		}
 		c.renamed = !isDir && from.IsDir() && c.modes[i] == within
 		to := dst
-		if isDir && s != "/" && !(c.modes[i] == itself && (from.IsDir() || c.exact)) &&
-			!(c.modes[i] == contents && from.IsDir()) {
+		onlyContents := s == "/" || (c.modes[i] == contents && from.IsDir())
+		if isDir && !onlyContents && !c.becomesDestination(i, from.IsDir()) {
 			to = filepath.Join(dst, path.Base(s))
 		}
 		if err := c.Get(ctx, from, to, s != "/" && c.modes[i] != contents); err != nil {

@@ -38,11 +38,11 @@ func printClusterDisks(out io.Writer, list []admin.ClusterDisk) error {
 		if slices.ContainsFunc(list, func(o admin.ClusterDisk) bool { return o.Node == d.Node && o.NodeID != d.NodeID }) {
 			node += " (" + d.NodeID + ")"
 		}
-		figures := "-\t-\t-"
+		measurements := "-\t-\t-"
 		if d.Capacity > 0 && d.Failed == "" {
-			figures = humanize.IBytes(d.Capacity) + "\t" + humanize.IBytes(d.Free) + "\t" + humanize.IBytes(d.Stored)
+			measurements = humanize.IBytes(d.Capacity) + "\t" + humanize.IBytes(d.Free) + "\t" + humanize.IBytes(d.Stored)
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", d.ID, node, readable(cmp.Or(d.Path, "-")), figures, clusterDiskState(&d))
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", d.ID, node, readable(cmp.Or(d.Path, "-")), measurements, clusterDiskState(&d))
 	}
 	if err := w.Flush(); err != nil {
 		return err

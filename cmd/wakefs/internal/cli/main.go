@@ -114,7 +114,7 @@ with effects that happen exactly once.
   wakefs up --mount mnt --sample thumbnail     a node with one function, in the foreground
   cp photo.jpg mnt/photos/                     …and mnt/photos/thumbs/photo.jpg appears
 
-Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node answers, 4 damage was found,
+Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node responds, 4 damage was found,
 5 this node was removed from the cluster, or fenced because its metadata is outdated.`,
 		SilenceUsage: true, SilenceErrors: true,
 		Version: versionText(),

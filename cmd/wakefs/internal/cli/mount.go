@@ -102,8 +102,11 @@ func attach(ctx context.Context, cfg node.AttachConfig, wait time.Duration, out 
 	mountpoint.Seal(cfg.Dir)
 	cfg.Hides = mountpoint.AtBoot(cfg.Dir)
 	a, err := node.Attach(ctx, cfg, log)
-	for end := time.Now().Add(wait); fs.KindOf(err) == fs.KindUnavailable && time.Now().Before(end) &&
-		fs.Sleep(ctx, attachRetry) == nil; {
+	deadline := time.Now().Add(wait)
+	for fs.KindOf(err) == fs.KindUnavailable && time.Now().Before(deadline) {
+		if fs.Sleep(ctx, attachRetry) != nil {
+			break
+		}
 		a, err = node.Attach(ctx, cfg, log)
 	}
 	if err != nil {
@@ -111,7 +114,7 @@ func attach(ctx context.Context, cfg node.AttachConfig, wait time.Duration, out 
 	}
 	if fs.KindOf(err) == fs.KindUnavailable {
 		return &exitError{
-			exitNoNode, fmt.Errorf("no node answers at %s: is it running there, with --listen? (%w)", cfg.Addr, err),
+			exitNoNode, fmt.Errorf("no node responds at %s: is it running there, with --listen? (%w)", cfg.Addr, err),
 		}
 	}
 	if err != nil {

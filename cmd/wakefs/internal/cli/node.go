@@ -31,7 +31,7 @@ here, and "wakefs up --join HOST:PORT --token TOKEN" on the new machine.`,
 
 func printNodes(out io.Writer, list []admin.Node) error { return printNodeTable(out, list, true) }
 
-// printNodeTable prints the nodes. Without a leader, the figures of their disks are not known.
+// printNodeTable prints the nodes. Without a leader, the measurements of their disks are not known.
 func printNodeTable(out io.Writer, list []admin.Node, known bool) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NODE\tID\tADDRESS\tSCORE\tFREE\tDATA\tDISKS\tMETADATA\tSTATE")
@@ -41,11 +41,11 @@ func printNodeTable(out io.Writer, list []admin.Node, known bool) error {
 		if n.Metadata == admin.MetaLeads || n.Metadata == admin.MetaVotes {
 			voters, alone = voters+1, n
 		}
-		figures := "-\t-\t-\t-"
+		measurements := "-\t-\t-\t-"
 		if known {
-			figures = fmt.Sprintf("%.0f\t%s\t%s\t%d", n.Score, humanize.IBytes(n.Free), humanize.IBytes(n.Stored), n.Disks)
+			measurements = fmt.Sprintf("%.0f\t%s\t%s\t%d", n.Score, humanize.IBytes(n.Free), humanize.IBytes(n.Stored), n.Disks)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, n.ID, cmp.Or(n.Addr, "-"), figures, n.Metadata, nodeState(n))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, n.ID, cmp.Or(n.Addr, "-"), measurements, n.Metadata, nodeState(n))
 	}
 	if err := w.Flush(); err != nil || voters != 1 || len(list) == 1 {
 		return err
@@ -80,7 +80,8 @@ func nodeState(n *admin.Node) string {
 		parts = append(parts, "does not respond")
 	}
 	// An older node does not say whether it responds.
-	if n.Failed > 0 && !n.Unresponsive && (n.State != admin.NodeAway || n.Replica != "") {
+	responds := !n.Unresponsive && (n.State != admin.NodeAway || n.Replica != "")
+	if n.Failed > 0 && responds {
 		parts = append(parts, fmt.Sprintf("%d of %d disks cannot be used", n.Failed, n.Disks))
 	}
 	if n.Full > 0 {

@@ -33,7 +33,7 @@ moves nothing. Without flags, the command shows the setting and what the data su
 			if cmd.Flags().Changed("failures") && (q.Failures < 1 || q.Failures > fs.MaxFailures) {
 				return usagef("--failures %d: need 1 or 2", q.Failures)
 			}
-			answer, err := call[admin.ProtectAnswer](cmd.Context(), "protect", q)
+			response, err := call[admin.ProtectAnswer](cmd.Context(), "protect", q)
 			switch {
 			case fs.KindOf(err) == fs.KindUnsupported:
 				return fmt.Errorf("this node or the leader runs an older release, which has no such setting: "+
@@ -41,9 +41,9 @@ moves nothing. Without flags, the command shows the setting and what the data su
 			case err != nil:
 				return err
 			case asJSON:
-				return printJSON(cmd.OutOrStdout(), answer)
+				return printJSON(cmd.OutOrStdout(), response)
 			}
-			return printProtection(cmd.OutOrStdout(), &answer)
+			return printProtection(cmd.OutOrStdout(), &response)
 		},
 	}
 	cmd.Flags().StringVar(&q.Against, "against", "", "what may fail: disk, node or zone (default: as it is)")

@@ -143,7 +143,7 @@ func showStatus(out io.Writer, st *admin.Status, asJSON, again bool) error {
 	return printStatus(out, st)
 }
 
-// noLeader reports whether a status lacks the figures of the cluster.
+// noLeader reports whether a status lacks the measurements of the cluster.
 func noLeader(st *admin.Status) bool {
 	return slices.ContainsFunc(st.Problems, func(p admin.Problem) bool { return p.Kind == admin.ProblemNoLeader })
 }

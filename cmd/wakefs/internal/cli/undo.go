@@ -77,8 +77,8 @@ func newTriggerUndo() *cobra.Command {
 		Long: `Take back the calls of one version of a function, the newest first. The function is not woken
 by this; other functions are. HTTP requests cannot be taken back.
 
-If somebody has changed one of a call's files since, the call is left alone and reported, and the
-exit code is 1. An interrupted run can be repeated.`,
+If one of a call's files has been changed since, the call is left alone and reported, and the exit
+code is 1. An interrupted run can be repeated.`,
 		Example: "  wakefs function history tidy\n  wakefs function undo tidy 1f0c36d2 --dry-run\n" +
 			"  wakefs function undo tidy 1f0c36d2 --again",
 		Args: args(cobra.ExactArgs(2)),
@@ -207,7 +207,8 @@ func (u *undoCommand) printOutcome(out io.Writer, o *admin.UndoOutcome) {
 
 // noteObstacle notes what the advice about a conflict depends on.
 func (u *undoCommand) noteObstacle(o *admin.UndoOutcome, c *admin.Conflict) {
-	if c.By == nil || c.By.Trigger == u.q.Trigger && strings.HasPrefix(c.By.Version, short(u.q.Version)) {
+	byThisVersion := c.By != nil && c.By.Trigger == u.q.Trigger && strings.HasPrefix(c.By.Version, short(u.q.Version))
+	if c.By == nil || byThisVersion {
 		u.partialHelps = u.partialHelps || o.Invocation != 0
 		return
 	}

@@ -214,7 +214,7 @@ func (w *watcher) send(ctx context.Context, q triggers.WatchRequest) (a admin.Wa
 	}
 	a.Mount = w.mount // the remote node's mount point is meaningless here
 	if fs.KindOf(err) == fs.KindUnavailable {
-		err = &exitError{exitNoNode, fmt.Errorf("no node answers at %s: %w", w.at.Addr, err)}
+		err = &exitError{exitNoNode, fmt.Errorf("no node responds at %s: %w", w.at.Addr, err)}
 	}
 	return a, err
 }

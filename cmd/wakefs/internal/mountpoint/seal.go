@@ -40,8 +40,14 @@ func Seal(dir string) {
 
 // AtBoot reports whether dir is mounted at every boot, by a service or through /etc/fstab.
 func AtBoot(dir string) bool {
+	if dir == "" {
+		return false
+	}
+	if os.Getenv("NOTIFY_SOCKET") != "" {
+		return true // systemd runs this process
+	}
 	abs, err := filepath.Abs(dir)
-	return dir != "" && (os.Getenv("NOTIFY_SOCKET") != "" || err == nil && inFstab(abs))
+	return err == nil && inFstab(abs)
 }
 
 // inFstab reports whether /etc/fstab has an entry for the mount point.

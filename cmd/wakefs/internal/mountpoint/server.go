@@ -90,7 +90,9 @@ func mayUnmount(c *net.UnixConn) (may bool) {
 	}
 	err = raw.Control(func(fd uintptr) {
 		peer, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
-		may = err == nil && (peer.Uid == 0 || int(peer.Uid) == os.Geteuid())
+		if err == nil {
+			may = peer.Uid == 0 || int(peer.Uid) == os.Geteuid()
+		}
 	})
 	return may && err == nil
 }
@@ -140,7 +142,7 @@ const exitTimeout = time.Minute
 var ErrStillMounted = errors.New("that was a bind mount, or a copy in another mount namespace; " +
 	"the process that serves it goes on until its own mount point is unmounted")
 
-// Wait tells the process that its mount was unmounted, and returns when the process has exited.
+// Wait notifies the process that its mount was unmounted, and returns when the process has exited.
 func (s Server) Wait(ctx context.Context) error {
 	if s.Conn == nil {
 		return nil
