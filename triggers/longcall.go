@@ -157,7 +157,7 @@ func (r *Runner) conflicts(ctx context.Context, pre []fs.Pre, chain []string) bo
 }
 
 // errCanceled ends a call, and is the error of its dead letters.
-var errCanceled = errors.New("canceled by `wakefs trigger cancel`")
+var errCanceled = errors.New("canceled by `wakefs function cancel`")
 
 // Cancel stops a function's running calls, on whichever node: those that handle the given events,
 // or all if there are none. The events of these calls become dead letters, and Cancel returns their
@@ -201,7 +201,7 @@ func (d *Dispatcher) callsOf(trigger string, ids []fs.InvocationID) (calls []*ac
 	for _, id := range ids {
 		if c := d.underway[id]; c == nil || c.invocations[0].Trigger != trigger {
 			return nil, fs.Errorf("trigger", fs.KindNotFound, trigger, "the function is not running for event %d; "+
-				"see `wakefs trigger waiting`, and discard a waiting event with `wakefs trigger drop`", id)
+				"see `wakefs function waiting`, and discard a waiting event with `wakefs function drop`", id)
 		}
 	}
 	for _, c := range d.calls {
