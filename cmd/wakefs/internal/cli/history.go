@@ -28,8 +28,10 @@ func newHistory() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "history",
 		Short: "Show how far back history reaches and what it costs, or turn it on or off",
-		Long: `History is the automatic snapshots in .past, the deleted files in .past/deleted, and the records that
-undo needs. It lives in free space: when that is short, its oldest part is deleted.`,
+		Long: `History is the automatic snapshots in .past, the deleted files in .past/deleted, and the records
+that undo needs. It lives in free space: when that is short, its oldest part is evicted.
+
+Without a command, this shows how far back history reaches, and what it costs.`,
 		Args: subcommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return show(cmd, "history", nil) },
 	}
