@@ -274,6 +274,36 @@ func TestResultOfFileWithACL(t *testing.T) {
 	}
 }
 
+// Bob's default ACL must not open a result to him unless he can read its source.
+func TestResultInFolderWithDefaultACL(t *testing.T) {
+	for _, tt := range []struct {
+		name         string
+		folder, file iofs.FileMode
+		namesBob     []string
+		want         string
+	}{
+		{"a public file", 0o755, 0o644, nil, "644"},
+		{"a file of a group", 0o755, 0o640, nil, "600"},
+		{"a folder of a group", 0o750, 0o644, nil, "600"},
+		{"a file that names him, in a folder that does not", 0o750, 0o640, []string{"/in/f"}, "600"},
+		{"a file and folder that name him", 0o750, 0o640, []string{"/in", "/in/f"}, "640"},
+	} {
+		w, _ := newCluster(t).worldOf(fs.Cred{})
+		w.folder("/in", ada, ada, tt.folder)
+		w.file("/in/f", ada, ada, tt.file)
+		for _, p := range tt.namesBob {
+			must(t, w.SetXattr(p, acl.Access, aclOf(5, 5, 5, 0)))
+		}
+		w.folder("/out", bob, bob, 0o755)
+		must(t, w.SetXattr("/out", acl.Default, aclOf(4, 4, 4, 4)))
+		must(t, w.WriteFileFrom("/out/new/result", nil, "/in/f"))
+		got := w.describe("/out/new/result")
+		if got != "1001:1001 "+tt.want+" " {
+			t.Errorf("%s: the result is %s, want mode %s", tt.name, got, tt.want)
+		}
+	}
+}
+
 func TestUserFunctionReadsNoHiddenAttributes(t *testing.T) {
 	c := newCluster(t)
 	c.asRoot(func(w world, _ *host.Host) {
