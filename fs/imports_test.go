@@ -127,6 +127,7 @@ var allowed = map[string]string{
 	"cmd/wakefs/internal/manpage":    "",
 	"cmd/wakefs/internal/mountpoint": "mount",
 	"cmd/wakefs/e2e/internal":        "",
+	"cmd/wakefs/e2e/internal/model":  "fs/node/admin fs/testkit fs/wire mount/s3/s3test",
 
 	"bench": "fs/... chunks/... mount/device mount/s3/s3test bench/...",
 }

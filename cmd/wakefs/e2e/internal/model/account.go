@@ -1,0 +1,64 @@
+package model
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/s3/s3test"
+)
+
+// An account is a user's access key, in an S3 client and in a browser that has logged in with it.
+type account struct {
+	s3      *s3test.Client
+	browser *http.Client
+}
+
+func (m *Model) addAccounts() error {
+	m.accounts = map[*user]*account{}
+	for _, u := range everyone {
+		a, err := m.addAccount(u)
+		if err != nil {
+			return err
+		}
+		m.accounts[u] = a
+	}
+	return nil
+}
+
+func (m *Model) addAccount(u *user) (*account, error) {
+	ids := fmt.Sprint(u.uid, ":", u.gid)
+	for _, g := range u.groups {
+		ids += fmt.Sprint(":", g)
+	}
+	out, err := m.wakefs("s3", "key", "add", u.name, "--user", ids, "--all-buckets", "--bucket", "triggers", "--json")
+	if err != nil {
+		return nil, err
+	}
+	var key admin.NewS3Key
+	err = json.Unmarshal([]byte(out), &key)
+	if err != nil {
+		return nil, err
+	}
+	jar, err := cookiejar.New(nil)
+	if err != nil {
+		return nil, err
+	}
+	browser := &http.Client{
+		Transport:     &http.Transport{MaxIdleConnsPerHost: 16},
+		Jar:           jar,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	res, err := browser.PostForm("http://"+m.Console+"/login", url.Values{"key": {key.ID}, "secret": {key.Secret}})
+	if err != nil {
+		return nil, err
+	}
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusSeeOther {
+		return nil, fmt.Errorf("%s cannot log in to the console: %s", u.name, res.Status)
+	}
+	return &account{s3test.New("http://"+m.S3, key.ID, key.Secret), browser}, nil
+}

@@ -1,0 +1,128 @@
+package model
+
+import (
+	"html"
+	"io"
+	"net/http"
+	"net/url"
+	"path"
+	"regexp"
+	"strings"
+)
+
+var consoleKinds = []kind{
+	{"console: download", 3, func(c *chooser) []step {
+		p := c.file()
+		u := c.userFor(p)
+		return []step{{text: sh("console %s /download/$W/%s", u.name, p), take: func(w *world) error {
+			product := func() (outcome, error) { return w.download(u, w.abs(p)) }
+			return w.act(action{product: product, twin: w.noLinks(w.onTwin(u, sh("cat %s", p)), p), readOnly: true})
+		}}}
+	}},
+	{"console: list", 3, func(c *chooser) []step {
+		p := c.existing((*entry).isDir)
+		return []step{consoleList(c.userFor(p), p)}
+	}},
+	{"console: upload", 5, func(c *chooser) []step {
+		p := c.key()
+		return []step{consolePut(c.userFor(p), p, c.data())}
+	}},
+	{"console: mkdir", 2, func(c *chooser) []step {
+		p := c.folderName()
+		return c.inConsole("mkdir", path.Dir(p), "name", path.Base(p), on("mkdir -p %s", p))
+	}},
+	{"console: rename", 3, func(c *chooser) []step {
+		from := c.anything()
+		to := c.nameFor(from)
+		if from == to {
+			return nil
+		}
+		cmd := on(`test ! -e %[2]s -a ! -L %[2]s && mv -T %[1]s %[2]s`, from, to).thatMoves()
+		return c.inConsole("rename", from, "to", strings.Repeat("../", len(above(from)))+to, cmd)
+	}},
+	{"console: delete", 2, deleteInConsole},
+}
+
+func deleteInConsole(c *chooser) []step {
+	p := c.anything()
+	return c.inConsole("delete", p, "confirmed", "yes", on("rm -r %s", p).that(deletes))
+}
+
+// console sends a request as a browser does, and returns the answer as the output.
+func (w *world) console(u *user, method string, target url.URL, body string) (outcome, error) {
+	target.Scheme = "http"
+	target.Host = w.Console
+	req, err := http.NewRequest(method, target.String(), strings.NewReader(body))
+	if err != nil {
+		return outcome{}, err
+	}
+	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	res, err := w.accounts[u].browser.Do(req)
+	if err != nil {
+		return outcome{}, err
+	}
+	defer res.Body.Close()
+	page, err := io.ReadAll(res.Body)
+	got := outcome{ok: res.StatusCode < 400, noRoom: res.StatusCode == http.StatusInsufficientStorage}
+	switch {
+	case res.StatusCode >= 500 && !got.noRoom:
+		err = faultf("console: the server fails", "%s %s: %s %s", method, target.Path, res.Status, page)
+	case got.ok:
+		got.output = string(page)
+	default:
+		got.output = res.Status
+	}
+	return got, err
+}
+
+// download reads a file by its path from the root of the file system.
+func (w *world) download(u *user, name string) (outcome, error) {
+	got, err := w.console(u, "GET", url.URL{Path: "/download" + name}, "")
+	return shellOutcome(got.ok, got.output), err
+}
+
+var listedName = regexp.MustCompile(`<bdi>([^<]*)</bdi></a><td`)
+
+// consoleList needs the right to search the folder too, since the page shows sizes and owners.
+func consoleList(u *user, p string) step {
+	return step{text: sh("console %s /files/$W/%s", u.name, p), take: func(w *world) error {
+		if !w.tree[p].isDir() {
+			return errUnsuited
+		}
+		product := func() (outcome, error) {
+			got, err := w.console(u, "GET", url.URL{Path: "/files" + w.abs(p)}, "")
+			names := ""
+			for _, match := range listedName.FindAllStringSubmatch(got.output, -1) {
+				names += html.UnescapeString(match[1]) + "\n"
+			}
+			return shellOutcome(got.ok, names), err
+		}
+		return w.act(action{product: product, twin: w.onTwin(u, sh("ls -A %s", p)), readOnly: true})
+	}}
+}
+
+func consolePut(u *user, p string, d data) step {
+	text := d.print() + sh(" | console %s /put/$W/%s --url-query replace=yes --data-binary @-", u.name, p)
+	return step{kind: "console: upload", text: text, take: func(w *world) error {
+		product := func() (outcome, error) {
+			return w.console(u, "POST", url.URL{Path: "/put" + w.abs(p), RawQuery: "replace=yes"}, d.String())
+		}
+		return w.upload(upload{user: u, path: p, source: d.print(), product: product})
+	}}
+}
+
+// inConsole returns the step that posts a form with one field, to do what the command does.
+func (c *chooser) inConsole(verb, p, field, value string, cmd command) []step {
+	u := c.userFor(cmd.paths[0])
+	text := sh("console %s /%s/$W/%s --data-urlencode %s", u.name, verb, p, field+"="+value)
+	return []step{{text: text, take: func(w *world) error {
+		product := func() (outcome, error) {
+			return w.console(u, "POST", url.URL{Path: "/" + verb + w.abs(p)}, url.Values{field: {value}}.Encode())
+		}
+		twin := w.onTwin(u, cmd.line)
+		if cmd.moves && w.crossesQuota(cmd.paths[0], cmd.paths[1]) {
+			return w.moveAcrossQuota(product, twin)
+		}
+		return w.act(action{product: product, twin: twin, cause: cmd.cause, mayRefuse: w.tree.hasLinkOn(cmd.paths...)})
+	}}}
+}

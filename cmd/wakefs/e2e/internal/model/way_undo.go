@@ -1,0 +1,122 @@
+package model
+
+import (
+	"encoding/json"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+var undoKinds = []kind{
+	{"undo", 3, func(c *chooser) []step {
+		dir := oneOf(c, ".", ".", c.existing((*entry).isDir))
+		return []step{undo(dir, oneOf(c, deletes, deletes, deletes, overwrites, calls))}
+	}},
+	{"undo: after a move", 1, func(c *chooser) []step {
+		p := c.existing((*entry).isFile)
+		move := on("mv -fT %s %s", path.Dir(p), c.folderName()).thatMoves()
+		if c.oneIn(2) {
+			return slices.Concat([]step{setMark()}, c.inFunction(writeVerb, p, c.data()),
+				[]step{c.onMount(root, move), undo(".", calls)})
+		}
+		return []step{setMark(), c.onMount(root, on("rm %s", p).that(deletes)), c.onMount(root, move), undo(".", deletes)}
+	}},
+	{"undo: a deletion", 6, func(c *chooser) []step {
+		p := c.anything()
+		steps := []step{c.onMount(c.userFor(p), on("rm -rf %s", p).that(deletes))}
+		if c.oneIn(4) {
+			steps = deleteInConsole(c)
+		}
+		return slices.Concat([]step{setMark()}, steps, []step{undo(".", deletes)})
+	}},
+	{"undo: an overwrite", 3, func(c *chooser) []step {
+		p := c.existing((*entry).isFile)
+		u := c.userFor(p)
+		overwrite := oneOf(c, s3Put(u, p, c.data()), consolePut(u, p, c.data()),
+			c.onMount(u, c.writing(">%s", p).that(overwrites)), c.onMount(u, c.saveByRename(p)))
+		return []step{setMark(), overwrite, undo(".", overwrites)}
+	}},
+	{"undo: a call", 3, func(c *chooser) []step {
+		call := oneOf(c, functionKinds...).choose(c)
+		return slices.Concat([]step{setMark()}, call, []step{undo(".", calls)})
+	}},
+}
+
+// An undoRun is what an undo has done and said.
+type undoRun struct {
+	dir           string
+	flag          string
+	before, after tree
+	code          int
+	json          string
+	changed       []string // the paths that it reports, in the world
+	left          []admin.Conflict
+}
+
+// undo takes back what was lost in a folder since the mark, first as a dry run.
+func undo(dir string, of cause) step {
+	flag := undoFlags[of]
+	line := strings.TrimSpace(sh("wakefs undo /$W/%s --since $MARK ", dir) + flag)
+	return step{kind: "undo", text: line + " --dry-run; " + line, take: func(w *world) error {
+		if dir != "." && !w.tree[dir].isDir() {
+			return errUnsuited
+		}
+		err := w.flushEvents()
+		if err != nil {
+			return err
+		}
+		arrivals := w.events.seen
+		args := []string{"undo", w.abs(dir), "--json", "--since", w.mark.time.Format(time.RFC3339Nano)}
+		args = append(args, strings.Fields(flag)...)
+		dry, _, _ := w.Wakefs(append(args, "--dry-run")...)
+		run := &undoRun{dir: dir, flag: flag, before: w.tree}
+		err = w.runUndo(run, args)
+		if err == nil {
+			err = sameReports(dry, run.json)
+		}
+		for _, judge := range []func(*undoRun) error{w.judgeReport, w.judgeLosses, w.judgeRestored, w.judgeSingle} {
+			if err == nil {
+				err = judge(run)
+			}
+		}
+		if err == nil {
+			err = w.adopt(run.after, change{undo: true})
+		}
+		if err == nil {
+			err = w.flushEvents()
+		}
+		if err == nil && w.events.seen > arrivals && !strings.Contains(dry, `"`+watcher+`"`) {
+			err = faultf("undo: it wakes a function that the dry run does not name", "%s", dry)
+		}
+		w.setMark()
+		return err
+	}}
+}
+
+func (w *world) runUndo(run *undoRun, args []string) (err error) {
+	var stderr string
+	run.json, stderr, run.code = w.Wakefs(args...)
+	var report admin.UndoReport
+	err = json.Unmarshal([]byte(run.json), &report)
+	if err != nil {
+		return faultf("undo: it fails", "exit code %d: %s", run.code, stderr)
+	}
+	relative := func(p string) string { return strings.TrimPrefix(p, w.abs(".")+"/") }
+	for _, o := range report.Outcomes {
+		for _, c := range o.Changes {
+			run.changed = append(run.changed, relative(c.Path), relative(c.From))
+		}
+		for _, c := range o.Conflicts {
+			c.Path = relative(c.Path)
+			run.left = append(run.left, c)
+		}
+	}
+	if report.Undone > 0 {
+		w.succeed()
+	}
+	run.after, err = scan(w.top(len(w.taken)%2), nil)
+	return err
+}
