@@ -28,10 +28,11 @@ import (
 //
 // If that would make an index unreadable, skip private files, as the sample wordindex does.
 //
-// ACLs count as permissions. If a directory admits only its owner and the source in it is another
-// user's, the result belongs to the directory's owner if that user may read the source, and
-// otherwise to root. All this protects a result's content. Its name is as public as the directory
-// that it is in.
+// ACLs count as permissions. A result has no group permissions if its own ACL, or its directory's
+// default ACL, names a reader whom the sources may not admit. If a directory admits only its owner
+// and the source in it is another user's, the result belongs to the directory's owner if that user
+// may read the source, and otherwise to root. All this protects a result's content. Its name is as
+// public as the directory that it is in.
 func (c *Context) WriteFileFrom(name string, data []byte, from ...string) error {
 	model, err := c.prepare(name, from)
 	if err != nil {
