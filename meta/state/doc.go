@@ -20,7 +20,7 @@
 //   - scratch.go, undo.go, undofolders.go: making undo records, and taking their Txs back
 //   - gaps.go: what history has lost
 //   - past.go, trash.go, trashnames.go: the read-only tree below fs.PastIno
-//   - rights.go: access control for that tree
+//   - rights.go: access control for that tree; replace.go: files that take the place of others
 //   - quota.go: limits of directories
 //   - read.go: reads, on any kv.Reader
 //   - check.go, repair.go: checking and restoring the invariants

@@ -32,8 +32,8 @@ type Hold struct {
 	Kind HoldKind
 	Time int64 // ns
 	UID  uint32
-	// UndoneBy is the record of the undo that has taken this one back, or 0. It is 0 again once that
-	// undo has been undone.
+	// UndoneBy is the record of the undo that has taken this one back, or 0. It is 0 again once
+	// that undo has been undone.
 	UndoneBy fs.TxNum
 
 	Name string // of a snapshot

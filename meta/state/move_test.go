@@ -119,7 +119,8 @@ func withIndexes() []*fs.Tx {
 		To: to, Stripes: []fs.Stripe{{ID: to, PG: 1, Len: 800}},
 		Ranges: []fs.MovedRange{{From: from, StripeRange: fs.StripeRange{Off: 500, Len: 100}, ToOff: 7}},
 	})
-	// What history has from format 5 on: former paths, last rights, and the quota of a removed folder.
+	// What history has from format 5 on: former paths, last rights, and the quota of a removed
+	// folder.
 	const dir = 92
 	add(&fs.Rename{Parent: fs.RootIno, Name: "clone", NewParent: fs.RootIno, NewName: "renamed"})
 	add(&fs.Create{Parent: fs.RootIno, Name: "limited", Ino: dir, Mode: fs.ModeDir})

@@ -216,6 +216,10 @@ func (t *txn) unlink(op *fs.Unlink, r *fs.OpResult) error {
 	if err := removable(n, op.Dir); err != nil {
 		return err
 	}
+	saved, savedName, err := t.savedAs(dir, n)
+	if err != nil {
+		return err
+	}
 	t.deleteEntry(dir, op.Name)
 	dir.Entries--
 	if err := t.emitRemoved(dir, op.Name, n, false); err != nil {
@@ -226,6 +230,9 @@ func (t *txn) unlink(op *fs.Unlink, r *fs.OpResult) error {
 	}
 	t.edit(dir)
 	r.Attr = n.Attr
+	if saved != nil {
+		return t.noteSave(dir, n, saved, savedName)
+	}
 	return nil
 }
 
@@ -248,6 +255,7 @@ func (t *txn) release(dir *inode, name string, n *inode) error {
 		return err
 	}
 	n.dropped = true
+	n.ReplacedAs = ""
 	if n.IsDir() {
 		t.removeQuota(n)
 		n.Nlink = 0

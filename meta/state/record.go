@@ -27,6 +27,7 @@ type inode struct {
 	reverted  bool     // gave it the content of an earlier time
 	purged    bool     // hid it from the existing holds
 	heldBy    fs.TxNum // the StepRecord of an undo that it completed, or noHold
+	savedAt   nameIn   // removed it as a backup file; this was its name before the save
 	youngest  fs.TxNum // the latest birth among the records that it replaced
 
 	made     bool // created by this Tx
@@ -52,6 +53,10 @@ type inodeHistory struct {
 	// These exist from format 5 on.
 	Creator uint64 // the actor that created a file, or 0
 	Former  string // a file's last paths before it was renamed, each followed by a NUL
+	// Series is the first of the files that this one has replaced in turn, or 0. ReplacedAs is the
+	// name at which the next one has replaced it. See replace.go.
+	Series     fs.Ino
+	ReplacedAs string
 }
 
 // progress is how far an undo in several steps has restored a file.
@@ -84,6 +89,9 @@ func (h *inodeHistory) append(b []byte) []byte {
 		b = append(b, 0) // an empty record
 	}
 	b = fs.AppendUint(b, h.Creator)
+	if h.Series != 0 || h.ReplacedAs != "" {
+		return fs.AppendBytes(fs.AppendUint(fs.AppendBytes(b, h.Former), h.Series), h.ReplacedAs)
+	}
 	if h.Former != "" {
 		return fs.AppendBytes(b, h.Former)
 	}
@@ -101,6 +109,7 @@ func (h *inodeHistory) decode(d *fs.Decoder) {
 		h.Origin.Decode(d)
 	}
 	h.Creator, h.Former = d.Uint(), d.String()
+	h.Series, h.ReplacedAs = fs.Ino(d.Uint()), d.String()
 }
 
 func (n *inode) append(b []byte) []byte {

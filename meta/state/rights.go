@@ -13,7 +13,8 @@ import (
 //
 //   - those that it has now, or had when it was deleted
 //   - if it has moved to another directory, search permission on the way there
-//   - if it was replaced by another file of its owner, as editors save, those of that file
+//   - if it was replaced by another file of its owner, as editors save, those of the newest file of
+//     that series; see replace.go
 //
 // The last permissions of a reaped inode are those of its newest before-image. If they are not, the
 // reaper stores them under tagRights, where they stay for as long as the inode has before-images.
@@ -23,20 +24,28 @@ type rights struct {
 	mode, uid, gid uint32
 	parent         fs.Ino
 	acl            string // the encoded access ACL, if any
+	replaced       replacement
 }
 
 func (x *rights) append(b []byte) []byte {
 	b = fs.AppendUint(fs.AppendUint(fs.AppendUint(b, x.mode), x.uid), x.gid)
-	return fs.AppendBytes(fs.AppendUint(b, x.parent), x.acl)
+	b = fs.AppendBytes(fs.AppendUint(b, x.parent), x.acl)
+	if x.replaced.name == "" {
+		return b
+	}
+	return fs.AppendUint(fs.AppendBytes(b, x.replaced.name), x.replaced.series)
 }
 
 func (x *rights) decode(d *fs.Decoder) {
-	*x = rights{d.Uint32(), d.Uint32(), d.Uint32(), fs.Ino(d.Uint()), d.String()}
+	*x = rights{d.Uint32(), d.Uint32(), d.Uint32(), fs.Ino(d.Uint()), d.String(), replacement{}}
+	if len(d.B) > 0 {
+		x.replaced = replacement{d.String(), fs.Ino(d.Uint())}
+	}
 }
 
 func rightsOf(r kv.Reader, n *inode) (rights, error) {
 	list, err := rawACL(r, n)
-	return rights{n.Mode, n.UID, n.GID, n.Parent, string(list)}, err
+	return rights{n.Mode, n.UID, n.GID, n.Parent, string(list), n.replacement()}, err
 }
 
 // rawACL returns a copy of an inode's encoded access ACL, or nil.
@@ -157,7 +166,9 @@ type since struct {
 	then, last rights
 	named      *inode  // the present inode, if it has a name
 	successor  *rights // of the file that has replaced it, if any
-	unknown    bool    // it is a folder of the trash, and history has lost the end of its directory
+	// unknown is set for a folder of the trash if history has lost the end of its directory, and
+	// for a replaced file if the series has left its name.
+	unknown bool
 }
 
 func (p *pastInode) since(r kv.Reader) (s since, err error) {
@@ -170,22 +181,30 @@ func (p *pastInode) since(r kv.Reader) (s since, err error) {
 		s.unknown = true
 		return s, nil
 	}
-	if err == nil && s.named == nil && p.n.IsRegular() {
-		s.successor, err = successorOf(r, p.n)
+	if err != nil || s.named != nil || !p.n.IsRegular() {
+		return s, err
 	}
+	replaced := s.last.replaced
+	s.last.replaced = replacement{} // the rest is compared with other rights
+	if replaced.name == "" {
+		// It was deleted, and may have been made again, as git does.
+		s.successor, err = rightsAt(r, p.n.Parent, p.n.Name, func(n *inode) bool { return n.UID == p.n.UID })
+		return s, err
+	}
+	s.successor, err = rightsAt(r, s.last.parent, replaced.name, func(n *inode) bool { return n.series() == replaced.series })
+	s.unknown = s.successor == nil
 	return s, err
 }
 
-// successorOf returns the rights of the file that has taken the name of a deleted one, if the two
-// have the same owner.
-func successorOf(r kv.Reader, old *inode) (*rights, error) {
+// rightsAt returns the rights of the regular file that has a name, or nil if no matching one has.
+func rightsAt(r kv.Reader, dir fs.Ino, name string, matches func(*inode) bool) (*rights, error) {
 	var e entry
-	taken, err := load(r, keyName(nil, tagEntry, old.Parent, old.Name), e.decode)
+	taken, err := load(r, keyName(nil, tagEntry, dir, name), e.decode)
 	if !taken || err != nil || e.Type != fs.ModeRegular {
 		return nil, err
 	}
 	n, err := getInode(r, e.Ino)
-	if err != nil || n.UID != old.UID {
+	if err != nil || !matches(n) {
 		return nil, dangling(err, e.Ino)
 	}
 	x, err := rightsOf(r, n)
@@ -219,8 +238,10 @@ func accessPast(r kv.Reader, ino fs.Ino, cred *fs.Cred, mask uint32) error {
 	switch {
 	case err != nil:
 		return err
-	case s.unknown:
+	case s.unknown && p.n.IsDir():
 		return onlyOwner(s.then.uid, cred)
+	case s.unknown:
+		err = onlyOwner(s.last.uid, cred)
 	case s.successor != nil:
 		err = s.successor.check(cred, mask)
 	}

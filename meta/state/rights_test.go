@@ -74,6 +74,16 @@ func TestThePastStaysClosed(t *testing.T) {
 		w.do(&fs.Rename{Parent: pub, Name: "tmp", NewParent: pub, NewName: "f"})
 		return saved
 	}
+	rename := func(name, newName string) {
+		w.do(&fs.Rename{Parent: pub, Name: name, NewParent: pub, NewName: newName})
+	}
+	saveWithBackup := func() fs.Ino {
+		w.cred.Process++
+		rename("f", "f~")
+		saved := w.file(pub, "f")
+		w.do(&fs.Unlink{Parent: pub, Name: "f~"})
+		return saved
+	}
 	for _, c := range []struct {
 		what     string
 		readable bool
@@ -87,6 +97,24 @@ func TestThePastStaysClosed(t *testing.T) {
 		{"closed and deleted", false, func() { chmod(f, 0o600); remove(pub, "f") }},
 		{"closed and saved", false, func() { chmod(f, 0o600); save(0o600) }},
 		{"saved and closed", false, func() { chmod(save(0o644), 0o600) }},
+		{"saved three times", true, func() { save(0o644); saveWithBackup(); save(0o644) }},
+		{"saved three times and closed", false, func() { save(0o644); saveWithBackup(); chmod(save(0o644), 0o600) }},
+		{"saved and moved to a closed folder", false, func() { save(0o644); move(pub, "f", closed) }},
+		{"saved with a backup and moved", false, func() { saveWithBackup(); move(pub, "f", closed) }},
+		{"saved, renamed and closed", false, func() { chmod(save(0o644), 0o600); rename("f", "g") }},
+		{"renamed, saved and closed", false, func() {
+			rename("f", "g")
+			w.create(pub, "tmp", fs.ModeRegular|0o600)
+			rename("tmp", "g")
+		}},
+		{"saved, closed and deleted", false, func() { chmod(save(0o644), 0o600); remove(pub, "f") }},
+		{"saved and moved, and its name used again", false, func() { save(0o644); move(pub, "f", closed); w.file(pub, "f") }},
+		{"saved and closed, and another user moves a public file over it", false, func() {
+			chmod(save(0o644), 0o600)
+			w.file(pub, "public")
+			w.cred = fs.Cred{UID: other, GID: other}
+			rename("public", "f")
+		}},
 		{"moved to a closed folder", false, func() { move(pub, "f", closed) }},
 		{"moved to a folder that is closed later", false, func() { move(pub, "f", open); chmod(open, 0o700) }},
 		{"its folder is moved to a closed one", false, func() { move(fs.RootIno, "pub", closed) }},

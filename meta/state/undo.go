@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -235,7 +236,7 @@ func (t *txn) recordFile(n *inode, removed nameIn) (f File, err error) {
 	if err != nil || !f.pinned() && f.from != noHold {
 		return f, err
 	}
-	at := n.was.at
+	at := cmp.Or(n.savedAt, n.was.at)
 	if removed.dir != 0 && removed != at { // another hard link, or a name that this Tx gave it
 		if ok, err := isNamed(t.v.Base(), n, removed); err != nil {
 			return f, err
@@ -473,7 +474,8 @@ func (t *txn) planUndo(h *Hold, force bool) (list []reversal, err error) {
 		if n != nil && n.restore.record == h.Num {
 			v.off = n.restore.off
 		}
-		// A deleted file that is still there keeps what was written to it through an open descriptor.
+		// A deleted file that is still there keeps what was written to it through an open
+		// descriptor.
 		if f.Edited || !intact {
 			list = append(list, v)
 		}
@@ -656,6 +658,7 @@ func (t *txn) giveBack(s *Step) (err error) {
 func (t *txn) revive(old *inode) *inode {
 	n := &inode{Attr: old.Attr, Target: old.Target, made: true, dirty: true, changed: true}
 	n.Nlink, n.Used, n.HasXattr, n.Former = 0, 0, false, old.Former
+	n.Series = old.Series
 	n.Version = max(n.Version+1, fs.Version(t.tx.Time))
 	n.DataVersion = n.Version
 	n.Pinned = t.c.History.TxNum // any record may hold it

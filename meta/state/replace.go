@@ -1,0 +1,109 @@
+package state
+
+import (
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// Editors do not write into a file: they put a new one in its place. Users still think of one file,
+// whose past closes when they make it private, and whose last save can be undone. So the files that
+// have replaced each other form a series, and each remembers the name at which the series went on.
+// No index leads from a series to its newest file: once that has left the name, only the owner may
+// read the earlier ones.
+
+// replacement says how a file without a name has ended. It is zero if the file was only deleted.
+type replacement struct {
+	name   string // in its last directory
+	series fs.Ino
+}
+
+func (n *inode) series() fs.Ino {
+	if n.Series == 0 {
+		return n.Ino
+	}
+	return n.Series
+}
+
+func (n *inode) replacement() replacement {
+	if n.Nlink > 0 || n.ReplacedAs == "" {
+		return replacement{}
+	}
+	return replacement{n.ReplacedAs, n.series()}
+}
+
+// noteReplacement notes that n takes a name which old has just lost.
+func (t *txn) noteReplacement(old, n *inode, name string) error {
+	oneFile := old.IsRegular() && n.IsRegular() && old.UID == n.UID
+	if t.num == 0 || !t.upgraded() || !oneFile {
+		return nil
+	}
+	if old.Nlink == 0 {
+		old.ReplacedAs = name
+	}
+	continues, err := t.mayContinue(old, n)
+	n.Series = 0
+	if continues {
+		n.Series = old.series()
+	}
+	n.dirty = true
+	return err
+}
+
+// mayContinue reports whether the permissions of n may stand for those of old. Another user could
+// otherwise open the past of a private file, by moving a public one over it.
+func (t *txn) mayContinue(old, n *inode) (bool, error) {
+	if t.tx.Cred.UID == 0 || t.tx.Cred.UID == old.UID {
+		return true, nil
+	}
+	before, err := rightsOf(t.v, old)
+	if err != nil {
+		return false, err
+	}
+	after, err := rightsOf(t.v, n)
+	return before.mode == after.mode && before.gid == after.gid && before.acl == after.acl, err
+}
+
+// maxSave is how long after its rename the removal of a backup file counts as the end of a save.
+const maxSave = int64(10 * time.Second)
+
+// savedAs recognizes how vim and office programs save: they rename the file, make a new one, and
+// remove the first. If the Tx is about to remove such a backup file, savedAs returns the new file
+// and its name.
+func (t *txn) savedAs(dir, backup *inode) (n *inode, name string, err error) {
+	justRenamed := backup.Former != "" && max(t.tx.Time-backup.Ctime, backup.Ctime-t.tx.Time) < maxSave
+	if !justRenamed || backup.Nlink != 1 || t.actor() == 0 {
+		return nil, "", nil
+	}
+	paths := backup.formerPaths()
+	former := paths[len(paths)-1]
+	name = lastName(former)
+	here, err := pathOf(nameIn{dir.Ino, name}, t.inode)
+	if err != nil || here != former {
+		return nil, "", err
+	}
+	n, err = t.child(dir, name)
+	if err == fs.KindNotFound {
+		return nil, "", nil
+	}
+	if err != nil || n == backup || n.Creator != t.actor() {
+		return nil, "", err
+	}
+	return n, name, nil
+}
+
+// noteSave makes the removal of a backup file, which is the Tx's last step, a replacement at the
+// name that the file had before the save. The trash then has it there, and an undo puts it there.
+func (t *txn) noteSave(dir, backup, n *inode, name string) error {
+	at := nameIn{dir.Ino, name}
+	removal := &t.journal.steps[len(t.journal.steps)-1]
+	removal.at = at
+	removal.Path = ""
+	if backup.was.at.dir == dir.Ino {
+		backup.savedAt = at
+	}
+	if err := t.noteStep(StepAdd, n, at, nameIn{}); err != nil {
+		return err
+	}
+	return t.noteReplacement(backup, n, name)
+}
