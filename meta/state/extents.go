@@ -410,6 +410,8 @@ func (t *txn) cloneSource(ino fs.Ino) (kv.Reader, *inode, error) {
 		return nil, nil, err
 	case !p.n.IsRegular():
 		return nil, nil, invalid("inode %d is not a regular file", ino)
+	case t.tx.Check && !t.upgraded():
+		err = p.accessAsInFormat4(t.shared(), &t.tx.Cred, MayRead)
 	case t.tx.Check:
 		err = Access(t.shared(), &p.attr, &t.tx.Cred, MayRead)
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
 )
 
 func newUpgradedWorld(t testing.TB) *world {
@@ -143,6 +144,78 @@ func TestThePastStaysClosed(t *testing.T) {
 		w.do(&fs.Release{Hold: snapshot})
 		w.trimAll()
 		w.check() // finds rights that are left over
+	}
+}
+
+// TestEarlierVersionsStayClosed saves a file twice as editors do, and then takes its name away.
+func TestEarlierVersionsStayClosed(t *testing.T) {
+	const owner, other = 5, 7
+	for _, end := range []fs.Op{
+		&fs.Unlink{Parent: fs.RootIno, Name: "f"},
+		&fs.Rename{Parent: fs.RootIno, Name: "f", NewParent: fs.RootIno, NewName: "g"},
+	} {
+		for mode, readable := range map[uint32]bool{0o644: true, 0o600: false} {
+			w := newUpgradedWorld(t)
+			w.cred = fs.Cred{UID: owner, GID: owner}
+			f := w.file(fs.RootIno, "f")
+			w.do(&fs.Snapshot{Name: "s"})
+			for range 2 {
+				w.now += minAge
+				f = w.file(fs.RootIno, "tmp")
+				w.do(&fs.Rename{Parent: fs.RootIno, Name: "tmp", NewParent: fs.RootIno, NewName: "f"})
+			}
+			w.now += minAge
+			w.do(&fs.SetAttr{Ino: f, Set: fs.SetMode, Mode: mode})
+			w.do(end)
+			w.reapAll()
+			got := w.mayRead(other, "s", "f")
+			if got != readable || !w.mayRead(owner, "s", "f") {
+				t.Errorf("mode %o, then %T: others may read the first version: %v, or its owner may not", mode, end, got)
+			}
+		}
+	}
+}
+
+// TestAnEditorsBackupFollowsTheFile saves a file as vim does, and then closes it.
+func TestAnEditorsBackupFollowsTheFile(t *testing.T) {
+	w := newUpgradedWorld(t)
+	w.file(fs.RootIno, "f")
+	w.now += minAge
+	w.do(&fs.Rename{Parent: fs.RootIno, Name: "f", NewParent: fs.RootIno, NewName: "f~"})
+	saved := w.file(fs.RootIno, "f")
+	w.do(&fs.Unlink{Parent: fs.RootIno, Name: "f~"})
+	before := w.mayRead(7, fs.TrashName, "f~")
+	w.do(&fs.SetAttr{Ino: saved, Set: fs.SetMode, Mode: 0o600})
+	after := w.mayRead(7, fs.TrashName, "f~")
+	if !before || after {
+		t.Errorf("the backup is readable before: %v, and after: %v", before, after)
+	}
+}
+
+// TestCloneFromThePastFollowsTheFormat clones a file that was closed and then deleted. Nodes of
+// release 0.3.0 apply that Tx, so all must until the upgrade.
+func TestCloneFromThePastFollowsTheFormat(t *testing.T) {
+	for _, upgraded := range []bool{false, true} {
+		w := newHistoryWorld(t)
+		if upgraded {
+			w.do(&fs.Upgrade{})
+		}
+		f := w.file(fs.RootIno, "f")
+		w.do(&fs.Commit{Ino: f, Extents: []fs.Extent{{Len: 1, Inline: []byte("x")}}})
+		w.do(&fs.Snapshot{Name: "s"})
+		w.now += minAge
+		w.do(&fs.SetAttr{Ino: f, Set: fs.SetMode, Mode: 0o600})
+		w.do(&fs.Unlink{Parent: fs.RootIno, Name: "f"})
+		past, err := ResolveFrom(w.v, fs.PastIno, "s/f")
+		w.must(err)
+		other := fs.Cred{UID: 7, GID: 7}
+		w.cred = other
+		clone := &fs.Clone{Src: past.Ino, Dst: w.file(fs.RootIno, "copy"), Len: 1}
+		_, _, err = new(Machine).Run(kv.NewOverlay(w.v), &fs.Tx{Time: w.now, Cred: other, Check: true, Ops: []fs.Op{clone}})
+		refused := fs.KindOf(err) == fs.KindAccess
+		if refused != upgraded || err != nil && !refused {
+			t.Errorf("upgraded: %v; the clone ends with %v", upgraded, err)
+		}
 	}
 }
 

@@ -43,9 +43,9 @@ func (f *Failure) String() string {
 	return fmt.Sprintf("WAKEFS_SEED=%d: %v\n\n%s", f.Seed, f.err, script(f.steps))
 }
 
-// reducingPatience is how long a replay waits for what may never happen. If it is too short, the
+// reducingTimeout is how long a replay waits for what may never happen. If it is too short, the
 // steps are less reduced or do not show the fault; no seed fails because of it.
-const reducingPatience = 5 * time.Second
+const reducingTimeout = 5 * time.Second
 
 // Reduce leaves out steps for as long as the rest fails in the same way, or until the deadline.
 func (m *Model) Reduce(f *Failure, deadline time.Time) *Failure {
@@ -67,7 +67,7 @@ func (m *Model) Reduce(f *Failure, deadline time.Time) *Failure {
 }
 
 func (m *Model) replay(seed uint64, steps []step) *Failure {
-	w := m.newWorld(seed, reducingPatience)
+	w := m.newWorld(seed, reducingTimeout)
 	return w.run(func(*world) []step {
 		all := steps
 		steps = nil

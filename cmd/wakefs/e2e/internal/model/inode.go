@@ -18,6 +18,14 @@ type inode struct {
 	twinIno uint64
 }
 
+// lastSuccessor follows the saves of a file for as long as its owner stays the same.
+func (n *inode) lastSuccessor() *inode {
+	for n.successor != nil && n.successor.last.uid == n.last.uid {
+		n = n.successor
+	}
+	return n
+}
+
 // keep makes a file the inode's twin.
 func (n *inode) keep(name string, ino uint64) error {
 	if n.twinIno == ino {

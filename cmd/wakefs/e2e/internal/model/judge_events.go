@@ -88,7 +88,7 @@ func (w *world) flushEvents() error {
 // awaitEvents waits for the arrivals that are due, and for the flush unless that is "".
 func (w *world) awaitEvents(flush string) error {
 	var got map[arrival]int
-	err := await(w.patience, func() error {
+	err := await(w.timeout, func() error {
 		log, err := os.ReadFile(w.mounted("events", w.name))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err

@@ -6,8 +6,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-
-	"golang.org/x/sys/unix"
 )
 
 // A pastRule says whether a user may read a path, and whether wakefs must allow that.
@@ -22,13 +20,21 @@ func (w *world) mayReadPast(u *user, then tree, p string) (may bool, err error) 
 	}
 	err = u.do(func() error {
 		n := w.inodes[then[p].ino]
-		for name, e := range n.lastIn {
-			may = may || e.ino == then[p].ino && w.permitsNow(n.lastIn, name)
-		}
-		may = may && w.permitsNow(then, p) && (n.successor == nil || n.successor.permits(unix.R_OK))
+		owns := int(n.last.uid) == u.uid
+		may = w.permitsNow(then, p) && w.permitsLast(n) && (owns || w.permitsLast(n.lastSuccessor()))
 		return nil
 	})
 	return may, err
+}
+
+// permitsLast reports whether the calling thread could read a file at one of its last names.
+func (w *world) permitsLast(n *inode) bool {
+	for name, e := range n.lastIn {
+		if e.ino == n.last.ino && w.permitsNow(n.lastIn, name) {
+			return true
+		}
+	}
+	return false
 }
 
 func (w *world) openSnapshot(mount string) (string, tree, pastRule, error) {

@@ -50,6 +50,24 @@ func setMark() step {
 	}}
 }
 
+// noteReplacement notes that a file of the same owner has taken the place of another. Only a step
+// that overwrites is known to do that at once. After any other, the series of saves is unknown.
+func (w *world) noteReplacement(old, next *inode, by cause) {
+	if by == overwrites {
+		old.successor = next
+		return
+	}
+	var earlier []*inode
+	for _, n := range w.inodes {
+		if n.lastSuccessor() == old {
+			earlier = append(earlier, n)
+		}
+	}
+	for _, n := range earlier {
+		n.successor = nil
+	}
+}
+
 func (w *world) noteLosses(c *change) {
 	untouched := func(a, b *entry) bool { return a.ino == b.ino && a.ctime == b.ctime }
 	if c.unsure || !maps.EqualFunc(c.before, c.after, untouched) {
@@ -67,8 +85,8 @@ func (w *world) noteLosses(c *change) {
 		if lost || undoable && !old.isDir() && now.ctime != old.ctime {
 			content, exists := contents[old.ino]
 			last := !exists || content != old.content
-			if !exists && c.cause == overwrites && old.isFile() && now.isFile() && now.uid == old.uid {
-				w.inodes[old.ino].successor = w.inodes[now.ino]
+			if !exists && old.isFile() && now.isFile() && now.uid == old.uid {
+				w.noteReplacement(w.inodes[old.ino], w.inodes[now.ino], c.cause)
 			}
 			w.losses = append(w.losses, &loss{before: c.before, path: p, cause: c.cause, last: last})
 		}

@@ -58,7 +58,7 @@ func (w *world) call(u *user, verb, p, arg string) (outcome, error) {
 		}
 		return err
 	}
-	err = await(w.patience, read)
+	err = await(w.timeout, read)
 	if err != nil {
 		return outcome{}, faultf("events: a call has not taken effect once", "%v", err)
 	}

@@ -27,6 +27,13 @@ var pastKinds = []kind{
 		move := on("mv -fT %s %s", p, c.nameFor(p)).thatMoves()
 		return []step{takeSnapshot(), c.onMount(root, move), c.readPast(snapshot)}
 	}},
+	{"past: save a file and move it away", 2, func(c *chooser) []step {
+		p := c.existing((*entry).isFile)
+		move := on("mv -fT %s %s", p, c.fileName()).thatMoves()
+		return []step{
+			takeSnapshot(), c.onMount(root, c.saveByRename(p)), c.onMount(root, move), c.readPast(oneOf(c, snapshot, trash)),
+		}
+	}},
 	{"past: forget", 1, func(c *chooser) []step {
 		p := c.existing((*entry).isFile)
 		return []step{c.onMount(root, c.saveWithBackup(p)), forget(p)}

@@ -12,12 +12,12 @@ import (
 // A world is a bucket, its twin, and what the judges remember of them.
 type world struct {
 	*Model
-	seed     uint64
-	name     string // of the bucket
-	local    string // a directory that has the twin, and whatever else steps put on the local disk
-	twin     string
-	patience time.Duration // for what happens in the background
-	taken    []step
+	seed    uint64
+	name    string // of the bucket
+	local   string // a directory that has the twin, and whatever else steps put on the local disk
+	twin    string
+	timeout time.Duration // for what happens in the background
+	taken   []step
 
 	// tree is what both sides had after the last step. Its inode numbers and times are those of
 	// wakefs, so that the judges can follow a file through moves, the trash and an undo.
@@ -35,11 +35,11 @@ type world struct {
 	cleanups []func() error
 }
 
-func (m *Model) newWorld(seed uint64, patience time.Duration) *world {
+func (m *Model) newWorld(seed uint64, timeout time.Duration) *world {
 	name := fmt.Sprintf("w%d-%d", seed, m.worlds.Add(1))
 	local := filepath.Join(m.Scratch, name)
 	return &world{
-		Model: m, seed: seed, name: name, local: local, twin: filepath.Join(local, "twin"), patience: patience,
+		Model: m, seed: seed, name: name, local: local, twin: filepath.Join(local, "twin"), timeout: timeout,
 		tree: tree{}, inodes: map[uint64]*inode{}, quotas: map[uint64]limit{},
 		etags: map[etagAt]string{}, events: newEventCounts(),
 	}
