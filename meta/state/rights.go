@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"math"
+	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
@@ -187,8 +188,9 @@ func (p *pastInode) since(r kv.Reader) (s since, err error) {
 	replaced := s.last.replaced
 	s.last.replaced = replacement{} // the rest is compared with other rights
 	if replaced.name == "" {
-		// It was deleted, and may have been made again, as git does.
-		s.successor, err = rightsAt(r, p.n.Parent, p.n.Name, func(n *inode) bool { return n.UID == p.n.UID })
+		// It was deleted. It may have been made again, as git does, or have been an editor's backup.
+		name := strings.TrimSuffix(p.n.Name, "~")
+		s.successor, err = rightsAt(r, p.n.Parent, name, func(n *inode) bool { return n.UID == p.n.UID })
 		return s, err
 	}
 	s.successor, err = rightsAt(r, s.last.parent, replaced.name, func(n *inode) bool { return n.series() == replaced.series })
@@ -250,6 +252,20 @@ func accessPast(r kv.Reader, ino fs.Ino, cred *fs.Cred, mask uint32) error {
 		return err
 	}
 	return s.mayReach(r, cred)
+}
+
+// accessAsInFormat4 is Access as release 0.3.0 decides it for an inode in the past. Until the
+// upgrade, all nodes must apply a Tx by this rule.
+func (p *pastInode) accessAsInFormat4(r kv.Reader, cred *fs.Cred, mask uint32) error {
+	err := Access(p.view, &p.n.Attr, cred, mask)
+	if err != nil {
+		return err
+	}
+	_, named, err := lastRights(r, p.n.Ino)
+	if err != nil || named == nil {
+		return err
+	}
+	return Access(r, &named.Attr, cred, mask)
 }
 
 func onlyOwner(owner uint32, cred *fs.Cred) error {

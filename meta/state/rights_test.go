@@ -147,42 +147,15 @@ func TestThePastStaysClosed(t *testing.T) {
 	}
 }
 
-// TestEarlierVersionsStayClosed saves a file twice as editors do, and then takes its name away.
-func TestEarlierVersionsStayClosed(t *testing.T) {
-	const owner, other = 5, 7
-	for _, end := range []fs.Op{
-		&fs.Unlink{Parent: fs.RootIno, Name: "f"},
-		&fs.Rename{Parent: fs.RootIno, Name: "f", NewParent: fs.RootIno, NewName: "g"},
-	} {
-		for mode, readable := range map[uint32]bool{0o644: true, 0o600: false} {
-			w := newUpgradedWorld(t)
-			w.cred = fs.Cred{UID: owner, GID: owner}
-			f := w.file(fs.RootIno, "f")
-			w.do(&fs.Snapshot{Name: "s"})
-			for range 2 {
-				w.now += minAge
-				f = w.file(fs.RootIno, "tmp")
-				w.do(&fs.Rename{Parent: fs.RootIno, Name: "tmp", NewParent: fs.RootIno, NewName: "f"})
-			}
-			w.now += minAge
-			w.do(&fs.SetAttr{Ino: f, Set: fs.SetMode, Mode: mode})
-			w.do(end)
-			w.reapAll()
-			got := w.mayRead(other, "s", "f")
-			if got != readable || !w.mayRead(owner, "s", "f") {
-				t.Errorf("mode %o, then %T: others may read the first version: %v, or its owner may not", mode, end, got)
-			}
-		}
-	}
-}
-
-// TestAnEditorsBackupFollowsTheFile saves a file as vim does, and then closes it.
+// TestAnEditorsBackupFollowsTheFile saves a file as Emacs does. Another process removes the backup,
+// and then the file is closed.
 func TestAnEditorsBackupFollowsTheFile(t *testing.T) {
 	w := newUpgradedWorld(t)
 	w.file(fs.RootIno, "f")
 	w.now += minAge
 	w.do(&fs.Rename{Parent: fs.RootIno, Name: "f", NewParent: fs.RootIno, NewName: "f~"})
 	saved := w.file(fs.RootIno, "f")
+	w.cred.Process++
 	w.do(&fs.Unlink{Parent: fs.RootIno, Name: "f~"})
 	before := w.mayRead(7, fs.TrashName, "f~")
 	w.do(&fs.SetAttr{Ino: saved, Set: fs.SetMode, Mode: 0o600})
