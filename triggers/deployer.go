@@ -362,7 +362,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 	}
 	d.record(Entry{Trigger: name, Version: t.Version, Path: f[0].path, Result: "deployed", owner: &owner})
 	if fresh && len(ops) == 1 {
-		err = d.catchUp(ctx, prog.Spec, f.mtime())
+		err = d.catchUp(ctx, prog.Spec, f.saved())
 	}
 	return true, false, err
 }
