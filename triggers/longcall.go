@@ -200,7 +200,7 @@ func (d *Dispatcher) callsOf(trigger string, ids []fs.InvocationID) (calls []*ac
 	defer d.mu.Unlock()
 	for _, id := range ids {
 		if c := d.underway[id]; c == nil || c.invocations[0].Trigger != trigger {
-			return nil, fs.Errorf("trigger", fs.KindNotFound, trigger, "the function is not running for event %d; "+
+			return nil, fs.Errorf("function", fs.KindNotFound, trigger, "the function is not running for event %d; "+
 				"see `wakefs function waiting`, and discard a waiting event with `wakefs function drop`", id)
 		}
 	}

@@ -55,7 +55,7 @@ func (g *get) copy(a fs.Attr, dst string) error {
 	}
 	exists := err == nil
 	if exists && modeOf(&existing)&fs.ModeType != a.Mode&fs.ModeType {
-		return errors.New("it already exists with a different file type")
+		return errors.New("it already exists with a different file type; remove it, and copy again")
 	}
 	switch a.Mode & fs.ModeType {
 	case fs.ModeDir:

@@ -150,8 +150,12 @@ func newTriggerDead() *cobra.Command {
 			if asJSON {
 				return printJSON(out, list)
 			}
+			functions, err := call[[]admin.Function](cmd.Context(), "trigger.list", nil)
+			if err != nil {
+				return err
+			}
 			if len(list) == 0 {
-				fmt.Fprintln(out, "No dead letters.")
+				printNoDeadLetters(out, q.Trigger, functions)
 				return nil
 			}
 			for i := range list {
@@ -160,16 +164,21 @@ func newTriggerDead() *cobra.Command {
 					inv.ID, readable(inv.Trigger), inv.Event.Type, inv.Event.Path, inv.Attempt,
 					strings.ReplaceAll(inv.Error, "\n", "\n    "))
 			}
-			functions, err := call[[]admin.Function](cmd.Context(), "trigger.list", nil)
-			if err != nil {
-				return err
-			}
 			printDeadHelp(out, list, functions)
 			return nil
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
+}
+
+// printNoDeadLetters reports an empty list, and that a name, which may be mistyped, is unknown.
+func printNoDeadLetters(out io.Writer, name string, functions []admin.Function) {
+	fmt.Fprintln(out, "No dead letters.")
+	known := slices.ContainsFunc(functions, func(f admin.Function) bool { return f.Name == name })
+	if name != "" && !known {
+		fmt.Fprintf(out, "There is no function %s; see `wakefs function list`.\n", readable(name))
+	}
 }
 
 // printDeadHelp explains what to do with dead letters. Those of a removed function cannot be

@@ -48,7 +48,8 @@ func newUndo() *cobra.Command {
 attributes and hard links. PATH is a path in a mount, or from the root of the file system.
 
 What cannot be brought back is reported, and the exit code is 1: a name that is in use again, or
-what history no longer has. An interrupted run can be repeated.`,
+what history no longer has. A dry run reports the same, with exit code 0. An interrupted run can be
+repeated. What a program has changed within a file, or appended, is not taken back.`,
 		Example: `  wakefs undo mnt/projects --since 10m --dry-run
   wakefs undo mnt/notes.txt --since 1h --overwritten`,
 		Args: args(cobra.ExactArgs(1)),

@@ -95,7 +95,7 @@ func (h *historyHandlers) commit(ctx context.Context, op fs.Op) error {
 }
 
 func (h *historyHandlers) forget(ctx context.Context, q admin.ForgetRequest) (out admin.Forgotten, err error) {
-	out.Path, err = cleanPath("forget", q.Path)
+	out.Path, err = cleanPath("history remove", q.Path)
 	if err == nil {
 		out.Files, err = h.meta.Forget(ctx, out.Path)
 	}
@@ -106,7 +106,7 @@ func (h *historyHandlers) forget(ctx context.Context, q admin.ForgetRequest) (ou
 const maxForgettable = 10_000
 
 func (h *historyHandlers) forgettable(ctx context.Context, q admin.ForgetRequest) (out admin.Forgettable, err error) {
-	out.Path, err = cleanPath("forget", q.Path)
+	out.Path, err = cleanPath("history remove", q.Path)
 	if err == nil {
 		out.Files, out.Found, err = h.meta.Forgettable(ctx, out.Path, maxForgettable)
 	}
@@ -117,7 +117,7 @@ func checkFound(f *admin.Forgotten) error {
 	if f.Files > 0 {
 		return nil
 	}
-	return fs.Errorf("forget", fs.KindNotFound, f.Path,
+	return fs.Errorf("history remove", fs.KindNotFound, f.Path,
 		"no file has or had this path; give the path that the file had, outside %s and without symbolic links", fs.PastName)
 }
 

@@ -59,7 +59,7 @@ func (h *triggerHandlers) requeueSome(ctx context.Context, q admin.RequeueReques
 			err = fs.KindNotFound
 		}
 		if fs.KindOf(err) == fs.KindNotFound {
-			return 0, fs.Errorf("trigger", fs.KindNotFound, q.Trigger,
+			return 0, fs.Errorf("function", fs.KindNotFound, q.Trigger,
 				"the function has no event %d; see `wakefs function dead` and `wakefs function waiting`", id)
 		}
 		if err != nil {
@@ -163,7 +163,7 @@ func (h *triggerHandlers) triggerWait(ctx context.Context, q admin.WaitRequest) 
 			}
 		}
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			return none, fs.Errorf("trigger wait", fs.KindTimeout, "", "still busy after %v: %s", q.Timeout, busy)
+			return none, fs.Errorf("function wait", fs.KindTimeout, "", "still busy after %v: %s", q.Timeout, busy)
 		}
 		return none, err
 	}

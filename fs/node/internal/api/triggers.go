@@ -166,7 +166,7 @@ func (h *triggerHandlers) find(ctx context.Context, name string) (fs.Trigger, er
 		}
 		names = append(names, t.Name)
 	}
-	return fs.Trigger{}, fs.Errorf("trigger", fs.KindNotFound, name, "no such function%s; see `wakefs function list`",
+	return fs.Trigger{}, fs.Errorf("function", fs.KindNotFound, name, "no such function%s; see `wakefs function list`",
 		script.DidYouMean(name, names))
 }
 
