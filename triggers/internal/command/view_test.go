@@ -238,3 +238,24 @@ func TestLostDataFailsTheCommand(t *testing.T) {
 		t.Errorf("%d bytes were written", n)
 	}
 }
+
+// writeOnlyHost has files that may be written, but not read.
+type writeOnlyHost struct{ wake.Host }
+
+func (h writeOnlyHost) Open(p string, flag wake.OpenFlag, perm fs.FileMode) (wake.HostFile, wake.Attr, error) {
+	if flag&wake.OpenRead != 0 {
+		return nil, wake.Attr{}, fs.ErrPermission
+	}
+	return h.Host.Open(p, flag, perm)
+}
+
+func TestAppendToUnreadableFile(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, map[string]string{"/log": "one\n"})
+	w.call.Host = writeOnlyHost{w.Host}
+	w.ok(shell(`echo two >> "$1" && echo three >> "$1"`, "/log"))
+	got := w.Read("/log")
+	if got != "one\ntwo\nthree\n" {
+		t.Errorf("the file has %q", got)
+	}
+}

@@ -74,7 +74,7 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 	if n.flag&flag != flag {
 		err := v.reopen(n, flag)
 		if errors.Is(err, fs.ErrPermission) && in.Flags&unix.O_ACCMODE == unix.O_WRONLY {
-			err = v.reopen(n, wake.OpenWrite) // enough to overwrite a file that it may not read
+			err = v.reopen(n, wake.OpenWrite) // it may write the file, but not read it
 		}
 		if err != nil {
 			return v.status(err)
@@ -82,6 +82,9 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 	}
 	n.opens++
 	out.OpenFlags = fuse.FOPEN_KEEP_CACHE
+	if n.flag&wake.OpenRead == 0 { // the kernel could not read a page to write part of it
+		out.OpenFlags = fuse.FOPEN_DIRECT_IO
+	}
 	return fuse.OK
 }
 
