@@ -21,10 +21,23 @@ func (w *world) mayReadPast(u *user, then tree, p string) (may bool, err error) 
 	err = u.do(func() error {
 		n := w.inodes[then[p].ino]
 		owns := int(n.last.uid) == u.uid
-		may = w.permitsNow(then, p) && w.permitsLast(n) && (owns || w.permitsLast(n.lastSuccessor()))
+		reaches := !n.hasMovedSince(then) || w.permitsLast(n)
+		may = w.permitsNow(then, p) && reaches && (owns || w.permitsLast(n.lastSuccessor()))
 		return nil
 	})
 	return may, err
+}
+
+// hasMovedSince reports whether a file has a path that it lacked in an earlier tree. Losing one of
+// several hard links is no move.
+func (n *inode) hasMovedSince(then tree) bool {
+	for name, e := range n.lastIn {
+		hadName := then[name] != nil && then[name].ino == e.ino
+		if e.ino == n.last.ino && !hadName {
+			return true
+		}
+	}
+	return false
 }
 
 // permitsLast reports whether the calling thread could read a file at one of its last names.
