@@ -304,6 +304,33 @@ func TestResultInFolderWithDefaultACL(t *testing.T) {
 	}
 }
 
+// Bob sets the default ACL between the call's check and its commit.
+func TestDefaultACLSetDuringTheCall(t *testing.T) {
+	for name, write := range map[string]func(w world) error{
+		"the source is named first": func(w world) error { return w.WriteFileFrom("/out/result", nil, "/in/f") },
+		"the source is named last": func(w world) error {
+			return errors.Join(w.WriteFile("/out/result", nil), w.Inherit("/out/result", "/in/f"))
+		},
+	} {
+		c := newCluster(t)
+		c.asRoot(func(w world, _ *host.Host) {
+			w.folder("/in", ada, ada, 0o755)
+			w.file("/in/f", ada, ada, 0o640)
+			w.folder("/out", bob, bob, 0o755)
+		})
+		call, h := c.worldOf(fs.Cred{})
+		must(t, write(call))
+		c.asRoot(func(w world, _ *host.Host) { must(t, w.SetXattr("/out", acl.Default, aclOf(4, 4, 4, 4))) })
+		_, err := c.meta.Propose(t.Context(), h.Tx(), fs.Committed)
+		must(t, err)
+		after, _ := c.worldOf(fs.Cred{})
+		value, err := after.GetXattr("/out/result", acl.Access)
+		if !errors.Is(err, wake.ErrNoXattr) || after.describe("/out/result") != "1001:1001 640 " {
+			t.Errorf("%s: the result is %s, with the ACL %x, %v", name, after.describe("/out/result"), value, err)
+		}
+	}
+}
+
 func TestUserFunctionReadsNoHiddenAttributes(t *testing.T) {
 	c := newCluster(t)
 	c.asRoot(func(w world, _ *host.Host) {

@@ -67,6 +67,10 @@ func (h *Host) Guards(source, result string) ([]wake.Attr, error) {
 	if !onlyGroup || len(to) == 0 {
 		return guards, nil
 	}
+	h.acls.needed = true
+	if err := h.pinACLs(); err != nil {
+		return nil, toScript(err)
+	}
 	readers, err := h.namedReaders(result, to.End())
 	if err != nil {
 		return nil, toScript(err)

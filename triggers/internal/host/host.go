@@ -39,6 +39,7 @@ type Host struct {
 	unread bool
 	wrote  written.List
 	claims claims
+	acls   pinnedACLs
 	reads  rebase.Reads
 }
 

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"errors"
 	iofs "io/fs"
 	"path"
 	"strings"
@@ -104,7 +105,14 @@ func (h *Host) open(name string, flag wake.OpenFlag, flags client.OpenFlags, mod
 			return h.open(target, flag, flags, mode)
 		}
 	}
-	return handle, a, err
+	if err != nil {
+		return nil, a, err
+	}
+	h.acls.pending = append(h.acls.pending, a.Ino)
+	if err := h.pinACLs(); err != nil {
+		return nil, a, errors.Join(err, handle.Release(h.ctx))
+	}
+	return handle, a, nil
 }
 
 // mayOpen checks the permissions that reads and writes will need, so that the caller learns of them
