@@ -25,7 +25,9 @@ func setQuota(dir string, l limit) step {
 		if !w.tree[dir].isDir() {
 			return errUnsuited
 		}
+		w.counting.RLock()
 		_, err := w.wakefs("quota", w.abs(dir), fmt.Sprint(l.bytes), "--files", fmt.Sprint(l.files))
+		w.counting.RUnlock()
 		if err != nil {
 			return err
 		}

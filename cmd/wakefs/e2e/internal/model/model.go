@@ -58,6 +58,10 @@ type Model struct {
 	accounts map[*user]*account
 	worlds   atomic.Int64 // begun so far
 
+	// counting is shared while a seed sets a quota. wakefs refuses to forget a file while it counts
+	// the usage of any new quota, and one seed must not make the step of another fail.
+	counting sync.RWMutex
+
 	mu        sync.Mutex
 	succeeded map[string]int // steps that had an effect or a result, by kind
 }

@@ -109,8 +109,9 @@ func forget(p string) step {
 		for _, l := range w.losses {
 			had[l.entry().ino] = had[l.entry().ino] || l.path == p && l.entry().isFile()
 		}
-		// It fails if history has nothing to forget.
-		_, stderr, _ := w.Wakefs("history", "forget", w.abs(p))
+		w.counting.Lock()
+		_, stderr, _ := w.Wakefs("history", "forget", w.abs(p)) // it fails if history has nothing to forget
+		w.counting.Unlock()
 		kept, err := scan(w.mounted(".past/deleted", w.name), nil)
 		if unlessMissing(err) != nil {
 			return err
