@@ -110,7 +110,8 @@ func forget(p string) step {
 			had[l.entry().ino] = had[l.entry().ino] || l.path == p && l.entry().isFile()
 		}
 		w.counting.Lock()
-		_, stderr, _ := w.Wakefs("history", "forget", w.abs(p)) // it fails if history has nothing to forget
+		// It fails if history has nothing to forget.
+		_, stderr, _ := w.Wakefs("history", "forget", w.abs(p))
 		w.counting.Unlock()
 		kept, err := scan(w.mounted(".past/deleted", w.name), nil)
 		if unlessMissing(err) != nil {
