@@ -26,14 +26,17 @@ func (n *Node) lead(term uint64) error {
 	if err != nil {
 		return err
 	}
+	// These work as soon as the node serves, so they must forget the previous term first.
+	n.placer.Lead()
+	n.keeper.Lead()
 	if err := n.proposer.begin(term, eraOf(&c), opening); err != nil {
 		return err
 	}
 	n.invocations.wake()
 	n.reaper.Kick()
 	n.collector.Kick()
-	n.placer.Lead()
-	n.keeper.Lead()
+	n.placer.Kick()
+	n.keeper.Kick()
 	return nil
 }
 

@@ -3,8 +3,10 @@ package meta
 import (
 	"context"
 	"errors"
+	"runtime"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -184,5 +186,29 @@ func TestNewMemberStartsFromSnapshot(t *testing.T) {
 				t.Errorf("an entry after one of term %d is taken: %v, %v", term, a.Success, err)
 			}
 		}
+	})
+}
+
+// TestTermIsForgottenBeforeServing: the background work may run as soon as the node serves, and
+// must not act on what it knew in an earlier term.
+func TestTermIsForgottenBeforeServing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistoryNode(t, time.Minute)
+		h.run(time.Second, 0)
+		if h.placer.Status(1).Capacity == 0 {
+			t.Fatal("the disk has not reported")
+		}
+		h.resign(raftlog.ErrLeaderChanged)
+		h.invocations.mu.Lock() // stops lead right after it has begun to serve
+		led := make(chan error, 1)
+		go func() { led <- h.lead(h.proposer.term) }()
+		for !h.Leads() && len(led) == 0 {
+			runtime.Gosched()
+		}
+		if st := h.placer.Status(1); st.Capacity != 0 {
+			t.Errorf("the node serves with a report from its last term: %+v", st)
+		}
+		h.invocations.mu.Unlock()
+		h.must(<-led)
 	})
 }

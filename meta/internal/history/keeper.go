@@ -88,13 +88,10 @@ func NewKeeper(host Host, cfg Config) *Keeper {
 	return &Keeper{host: host, cfg: cfg, work: make(chan struct{}, 1), started: time.Now()}
 }
 
-// Lead tells the Keeper that its node has become the leader.
-func (k *Keeper) Lead() {
-	k.elected.Store(true)
-	k.Kick()
-}
+// Lead tells the Keeper that a term begins. It must be called before Host.Leads is true.
+func (k *Keeper) Lead() { k.elected.Store(true) }
 
-// Kick tells the Keeper that the mode was set, or that a hold was released.
+// Kick tells the Keeper that its node serves, that the mode was set, or that a hold was released.
 func (k *Keeper) Kick() {
 	select {
 	case k.work <- struct{}{}:

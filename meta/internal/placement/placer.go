@@ -76,13 +76,12 @@ func New(ctx context.Context, host Host, cfg Config) *Placer {
 	}
 }
 
-// Lead discards all reports. It is called when the node becomes the leader.
+// Lead discards all reports. It must be called in each term before Host.Leads is true.
 func (p *Placer) Lead() {
 	p.mu.Lock()
+	defer p.mu.Unlock()
 	clear(p.reports)
 	p.since = time.Now()
-	p.mu.Unlock()
-	p.Kick()
 }
 
 // Kick wakes Run.
