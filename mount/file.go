@@ -158,6 +158,9 @@ func (m *Mount) Read(_ <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gofuse.R
 	if err != nil {
 		return nil, m.status("read", in.NodeId, err)
 	}
+	if !o.direct.Load() {
+		m.cache.Read(h.Ino(), n)
+	}
 	return gofuse.ReadResultData(buf[:n]), gofuse.OK
 }
 

@@ -168,7 +168,7 @@ func (m *Mount) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.Att
 	if err != nil {
 		return m.status("setattr", in.NodeId, err)
 	}
-	out.SetTimeout(m.cache.GrantAttr(r.ctx, &r.cache, &a, kcache.AlwaysApplied))
+	out.SetTimeout(m.cache.GrantAttr(r.ctx, &r.cache, &a, kcache.AlwaysApplied|kcache.KeepsPages))
 	fill(&a, &out.Attr)
 	return gofuse.OK
 }

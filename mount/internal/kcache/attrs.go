@@ -1,6 +1,7 @@
 package kcache
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"hash/maphash"
@@ -44,7 +45,8 @@ type cachedAttr struct {
 
 	// hash of the size and mtime in the last reply; the kernel drops pages if they change
 	stamp uint64
-	data  fs.Version // cached pages are no older than this
+	data  fs.Version // cached pages are no older than this, once drop is over
+	drop  *pageDrop  // nil unless the kernel may still have to drop older pages
 }
 
 var (
@@ -61,12 +63,13 @@ func checkedOf(a *fs.Attr) uint64 {
 
 func stampOf(a *fs.Attr) uint64 { return maphash.Comparable(hashSeed, [2]int64{a.Size, a.Mtime}) }
 
-// reply records that attributes are being sent to the kernel. It returns their TTL, which is at
-// most ttl, and whether a revocation must wait until they are applied.
-func (c *cachedAttr) reply(a *fs.Attr, ttl, now time.Duration) (_ time.Duration, await bool) {
+// reply records that attributes are being sent to the kernel, for a request that arrived at the
+// given uptime. It returns their TTL, which is at most ttl, and whether a revocation must wait
+// until they are applied.
+func (c *cachedAttr) reply(a *fs.Attr, ttl, arrived, now time.Duration) (_ time.Duration, await bool) {
 	c.owner = a.UID
 	if checked := checkedOf(a); !c.confirmed || c.checked != checked {
-		c.checked, c.confirmed, await = checked, now >= c.crossed, true
+		c.checked, c.confirmed, await = checked, arrived >= c.crossed, true
 	}
 	if !c.confirmed {
 		return 0, await
@@ -82,13 +85,18 @@ func (c *cachedAttr) invalidated(now time.Duration, inFlight bool) {
 	c.lease, c.crossed, c.confirmed = 0, now+crossFor, c.confirmed && !inFlight
 }
 
-// keepsOldPages reports whether the content has changed although size and mtime have not, so that
-// the kernel keeps its pages.
-func (c *cachedAttr) keepsOldPages(a *fs.Attr) bool {
-	if stamp := stampOf(a); stamp != c.stamp {
-		c.stamp, c.data = stamp, a.DataVersion
+// restamp records the size and mtime in a reply. It reports whether the reply makes the kernel drop
+// pages with outdated content.
+func (c *cachedAttr) restamp(a *fs.Attr, kind ReplyKind) (outdated bool) {
+	stamp := stampOf(a)
+	switch keepsPages := kind&KeepsPages != 0; {
+	case keepsPages && c.drop != nil && !c.drop.certain:
+		c.data = 0 // the kernel takes this mtime, perhaps without having dropped anything
+	case !keepsPages && stamp != c.stamp:
+		outdated, c.data = a.DataVersion > c.data, a.DataVersion
 	}
-	return a.DataVersion > c.data
+	c.stamp = stamp
+	return outdated
 }
 
 // ReplyKind says what the kernel does with a reply.
@@ -102,32 +110,41 @@ const (
 	AlwaysApplied
 	// BeforeRead means that the kernel may read cached pages next (GETATTR with a handle).
 	BeforeRead
+	// KeepsPages means that the kernel drops no pages for a new mtime (SETATTR).
+	KeepsPages
 )
 
 // GrantAttr records that a reply carries the attributes a, and returns their TTL. If they were
 // revoked since the request began, it overwrites a with fresh ones.
 func (k *Cache) GrantAttr(ctx context.Context, r *Request, a *fs.Attr, kind ReplyKind) time.Duration {
-	since := r.revocations
-	p := k.inodes.lock(a.Ino)
-	for reads := 0; *p.revokedLocked(a.Ino) > since && reads < maxRereads; reads++ {
-		p.mu.Unlock()
-		now := k.inodes.revocations.Load()
-		// After an error, send the first result without a lease: it was valid during the request.
-		if fresh, err := k.host.GetAttr(ctx, a.Ino); err == nil {
-			*a, since = fresh, now
-		}
-		p = k.inodes.lock(a.Ino)
-	}
-	current := *p.revokedLocked(a.Ino) <= since
+	arrived := uptime()
+	p, current := k.lockForReply(ctx, r, a)
 	v, known := p.m[a.Ino]
+	c := &v.cached
+	if c.drop != nil && (c.stamp != stampOf(a) || c.checked != checkedOf(a)) {
+		// the previous reply may have crossed this request, as an invalidation does
+		c.crossed = uptime() + crossFor
+	}
+	outdated := c.restamp(a, kind)
+	hasReaders := (c.drop != nil || outdated || a.DataVersion > c.data) && k.hasReaders(a.Ino)
+	oldPages := hasReaders && a.DataVersion > c.data
+	dropsHere := oldPages && kind&BeforeRead != 0
+	if !hasReaders || oldPages {
+		c.drop = nil
+	} else {
+		c.drop = k.nextDrop(r, a, c.drop, outdated, arrived < c.crossed)
+	}
 	ttl := k.attrTTL(r, a)
-	oldPages := v.cached.keepsOldPages(a) && k.host.AutoInvalidate && k.host.Readers(a.Ino) > 0
-	if !current || oldPages { // without a lease, the next read sends GETATTR, which drops the pages
+	if !current || oldPages || c.drop != nil { // without a lease, the next read sends GETATTR
 		ttl = 0
 	}
-	ttl, await := v.cached.reply(a, ttl, uptime())
-	if known && (await || kind&AlwaysApplied != 0) {
-		k.replies.add(r.thread, r.unique, a.Ino)
+	ttl, await := c.reply(a, ttl, arrived, uptime())
+	switch {
+	case dropsHere: // the kernel will discard the reply
+	case c.drop != nil:
+		k.replies.add(c.drop.reply)
+	case known && (await || oldPages || kind&AlwaysApplied != 0):
+		k.replies.add(reply{thread: r.thread, unique: r.unique, ino: a.Ino, at: uptime()})
 	}
 	if kind&NamesInode != 0 {
 		v.lookups++
@@ -136,14 +153,44 @@ func (k *Cache) GrantAttr(ctx context.Context, r *Request, a *fs.Attr, kind Repl
 	p.m[a.Ino] = v
 	p.mu.Unlock()
 	k.pages.attr(a, known)
-	// this crosses the reply, but the kernel already has its size
-	if oldPages && kind&BeforeRead != 0 {
+	if dropsHere { // this crosses the reply, but the kernel already has its size
 		k.kernel.MayWait()
 		k.DropPages(a.Ino)
 		k.hasPages(a)
 	}
 	return ttl
 }
+
+// lockForReply waits until a reply with the attributes a may be sent, and returns their shard,
+// locked. It reads them again after a wait or a revocation, and reports whether they are current.
+func (k *Cache) lockForReply(ctx context.Context, r *Request, a *fs.Attr) (p *inodeShard, current bool) {
+	since, rereads := r.revocations, 0
+	var giveUp time.Duration // uptime; other requests may keep getting ahead of this one
+	for {
+		p = k.inodes.lock(a.Ino)
+		current = *p.revokedLocked(a.Ino) <= since
+		drop := p.m[a.Ino].cached.drop
+		heldBack := k.holdsBack(drop, r) && (giveUp == 0 || uptime() < giveUp)
+		if !heldBack && (current || rereads == maxRereads) {
+			return p, current
+		}
+		p.mu.Unlock()
+		if heldBack {
+			giveUp = cmp.Or(giveUp, uptime()+applyWithin)
+			k.awaitDrop(drop)
+		} else {
+			rereads++
+		}
+		now := k.inodes.revocations.Load()
+		// After an error, send the first result: it was valid during the request.
+		if fresh, err := k.host.GetAttr(ctx, a.Ino); err == nil {
+			*a, since = fresh, now
+		}
+	}
+}
+
+// hasReaders reports whether programs may read pages that the kernel is left to drop by itself.
+func (k *Cache) hasReaders(ino fs.Ino) bool { return k.host.AutoInvalidate && k.host.Readers(ino) > 0 }
 
 // hasPages records that the kernel has no pages of a file that are older than a.
 func (k *Cache) hasPages(a *fs.Attr) {

@@ -13,7 +13,7 @@ func TestNoLeaseForNewValuesThatMayBeDiscarded(t *testing.T) {
 	now := time.Hour
 	want := func(what string, a fs.Attr, wantLease, wantAwait bool) {
 		t.Helper()
-		if ttl, await := c.reply(&a, time.Second, now); ttl > 0 != wantLease || await != wantAwait {
+		if ttl, await := c.reply(&a, time.Second, now, now); ttl > 0 != wantLease || await != wantAwait {
 			t.Errorf("%s: TTL %v, awaited %v; want a lease %v, awaited %v", what, ttl, await, wantLease, wantAwait)
 		}
 	}
@@ -36,20 +36,25 @@ func TestNoLeaseForNewValuesThatMayBeDiscarded(t *testing.T) {
 	want("values whose reply was in flight", fs.Attr{Size: 2, Mode: 0o600}, false, true)
 }
 
-func TestKeepsOldPages(t *testing.T) {
+func TestRestamp(t *testing.T) {
 	var c cachedAttr
 	for _, step := range []struct {
-		attr fs.Attr
-		want bool
+		attr            fs.Attr
+		kind            ReplyKind
+		drops, keepsOld bool
 	}{
-		{fs.Attr{Size: 1, Mtime: 1, DataVersion: 1}, false},
-		{fs.Attr{Size: 1, Mtime: 2, DataVersion: 2}, false},
-		{fs.Attr{Size: 1, Mtime: 2, DataVersion: 3}, true},
-		{fs.Attr{Size: 1, Mtime: 2, DataVersion: 3}, true},
-		{fs.Attr{Size: 2, Mtime: 2, DataVersion: 4}, false},
+		{fs.Attr{Size: 1, Mtime: 1, DataVersion: 1}, 0, true, false},
+		{fs.Attr{Size: 1, Mtime: 2, DataVersion: 2}, 0, true, false},
+		{fs.Attr{Size: 1, Mtime: 2, DataVersion: 3}, 0, false, true},
+		{fs.Attr{Size: 1, Mtime: 2, DataVersion: 3}, 0, false, true},
+		{fs.Attr{Size: 2, Mtime: 2, DataVersion: 4}, 0, true, false},
+		{fs.Attr{Size: 2, Mtime: 3, DataVersion: 4}, 0, false, false},
+		{fs.Attr{Size: 2, Mtime: 4, DataVersion: 5}, KeepsPages, false, true},
+		{fs.Attr{Size: 2, Mtime: 4, DataVersion: 5}, 0, false, true},
 	} {
-		if got := c.keepsOldPages(&step.attr); got != step.want {
-			t.Errorf("%+v: %v", step.attr, got)
+		drops := c.restamp(&step.attr, step.kind)
+		if keepsOld := step.attr.DataVersion > c.data; drops != step.drops || keepsOld != step.keepsOld {
+			t.Errorf("%+v: drops outdated pages: %v, keeps them: %v", step.attr, drops, keepsOld)
 		}
 	}
 }
@@ -62,7 +67,7 @@ func TestRevocationAwaitsReply(t *testing.T) {
 			r.await(ino)
 			return time.Since(began)
 		}
-		r.add(100, 1, 7)
+		r.add(reply{thread: 100, unique: 1, ino: 7, at: uptime()})
 		if d := waits(8); d != 0 {
 			t.Errorf("another inode waits %v", d)
 		}
@@ -70,7 +75,7 @@ func TestRevocationAwaitsReply(t *testing.T) {
 		if d := waits(7); d < time.Millisecond || d > time.Millisecond+pollEvery {
 			t.Errorf("waited %v for a thread whose next request came after 1 ms", d)
 		}
-		r.add(0, 2, 7)
+		r.add(reply{thread: 0, unique: 2, ino: 7, at: uptime()})
 		r.written(0, 2)
 		r.began(0)
 		if d := waits(7); d != applyWithin {

@@ -41,4 +41,7 @@
 // mode. So only leased attributes are invalidated, once, and after the replies in flight have been
 // applied. For 400 ms after that, new attributes are sent without a lease, so a file that keeps
 // changing needs no invalidations.
+//
+// The kernel uses a file's new size before it has dropped the old pages. So after a change of a
+// file that has readers, replies go out one at a time until the pages are gone (drops.go).
 package kcache

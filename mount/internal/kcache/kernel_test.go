@@ -11,7 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// fakeKernel records the notifications about dentries.
+// fakeKernel records the notifications about dentries and pages.
 type fakeKernel struct {
 	old bool // like Linux 6.1
 
@@ -36,7 +36,7 @@ func (f *fakeKernel) take() []string {
 }
 
 func (f *fakeKernel) InvalidateAttr(fs.Ino) error    { return nil }
-func (f *fakeKernel) DropPages(fs.Ino)               {}
+func (f *fakeKernel) DropPages(fs.Ino)               { f.record("drop pages") }
 func (f *fakeKernel) MayWait()                       {}
 func (f *fakeKernel) DropName(_ fs.Ino, name string) { f.record("drop " + name) }
 

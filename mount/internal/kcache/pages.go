@@ -20,6 +20,8 @@ type pageState struct {
 		// size is the file's size in the kernel, or 0 if that is unknown. before is the previous
 		// size if the kernel may still be using it, and otherwise -1.
 		size, before int64
+		// cached is an upper bound on the bytes in the page cache.
+		cached int64
 	}
 }
 
@@ -31,8 +33,9 @@ func (t *pageState) attr(a *fs.Attr, known bool) {
 	defer p.mu.Unlock()
 	if p.ino != a.Ino {
 		p.ino, p.data, p.version, p.size, p.before = a.Ino, 0, a.Version, a.Size, -1
+		p.cached = 0
 		if known {
-			p.size = 0
+			p.size, p.cached = 0, a.Size
 		}
 		return
 	}
@@ -40,6 +43,29 @@ func (t *pageState) attr(a *fs.Attr, known bool) {
 	if p.size != a.Size {
 		p.before, p.size = p.size, a.Size
 	}
+}
+
+// read implements Cache.Read.
+func (t *pageState) read(ino fs.Ino, bytes int) {
+	p := &t.slots[uint64(ino)%uint64(len(t.slots))]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ino == ino {
+		p.cached += int64(bytes)
+	}
+}
+
+// takeCached returns an upper bound on the bytes of a file that the kernel is about to drop.
+func (t *pageState) takeCached(a *fs.Attr) int64 {
+	p := &t.slots[uint64(a.Ino)%uint64(len(t.slots))]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ino != a.Ino {
+		return a.Size
+	}
+	cached := min(p.cached, max(p.size, a.Size))
+	p.cached = 0
+	return cached
 }
 
 // truncated implements Cache.Truncated.
@@ -84,7 +110,7 @@ func (t *pageState) open(a *fs.Attr) (stale, keep bool) {
 	defer p.mu.Unlock()
 	if p.ino != a.Ino {
 		p.ino, p.data, p.version, p.size, p.before = a.Ino, a.DataVersion, a.Version, 0, -1
-		p.opened = time.Now()
+		p.opened, p.cached = time.Now(), a.Size
 		return true, false
 	}
 	stale, keep = p.version != a.Version, p.data == a.DataVersion
@@ -123,6 +149,9 @@ func (k *Cache) Opened(a *fs.Attr) (keep bool) {
 
 // Primed records that the mount has stored the file's content in the page cache during an open.
 func (k *Cache) Primed(a *fs.Attr) { k.pages.primed(a) }
+
+// Read records a read that fills the page cache.
+func (k *Cache) Read(ino fs.Ino, bytes int) { k.pages.read(ino, bytes) }
 
 // Truncated records an open with O_TRUNC, after which the kernel considers the file empty.
 func (k *Cache) Truncated(ino fs.Ino) { k.pages.truncated(ino) }

@@ -1,6 +1,7 @@
 package kcache
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"os"
@@ -33,21 +34,24 @@ type replies struct {
 }
 
 type reply struct {
-	thread  uint32
-	unique  uint64 // the request's ID
-	ino     fs.Ino
-	at      time.Duration // uptime
-	written bool
+	thread    uint32
+	unique    uint64 // the request's ID
+	ino       fs.Ino
+	at        time.Duration // uptime
+	dropTakes time.Duration // an upper bound on the CPU time for the pages that it drops
+	written   bool
 }
 
-func (t *replies) add(thread uint32, unique uint64, ino fs.Ino) {
-	now := uptime()
+// expired reports whether a reply counts as applied, even without evidence.
+func (r *reply) expired(now time.Duration) bool { return now >= r.at+applyWithin+r.dropTakes }
+
+func (t *replies) add(r reply) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.m == nil {
 		t.m = make(map[uint32]reply)
 	}
-	t.m[thread] = reply{thread: thread, unique: unique, ino: ino, at: now}
+	t.m[r.thread] = r
 	t.count.Store(int32(len(t.m)))
 }
 
@@ -63,7 +67,7 @@ func (t *replies) began(thread uint32) {
 	}
 	if now := uptime(); now-t.pruned > applyWithin {
 		t.pruned = now
-		maps.DeleteFunc(t.m, func(_ uint32, r reply) bool { return now-r.at > applyWithin })
+		maps.DeleteFunc(t.m, func(_ uint32, r reply) bool { return r.expired(now) })
 	}
 	t.count.Store(int32(len(t.m)))
 }
@@ -113,21 +117,32 @@ func (t *replies) remove(r reply) {
 // await waits until the kernel has applied all replies for an inode that are now in flight.
 func (t *replies) await(ino fs.Ino) {
 	for _, r := range t.about(ino) {
-		caller := threadWatch{id: r.thread}
-		for uptime() < r.at+applyWithin {
-			if pending, written := t.pending(r); !pending || written && caller.hasRun() {
-				break
-			}
-			time.Sleep(pollEvery)
+		t.awaitOne(r)
+	}
+}
+
+// awaitOne waits until the kernel has applied a reply, and reports whether there is evidence of it.
+func (t *replies) awaitOne(r reply) (applied bool) {
+	caller := threadWatch{id: r.thread, dropTakes: r.dropTakes}
+	for {
+		pending, written := t.pending(r)
+		applied = !pending || written && caller.hasRun()
+		if applied || uptime() >= r.at+applyWithin {
+			break
 		}
+		time.Sleep(pollEvery)
+	}
+	if applied || r.expired(uptime()) {
 		t.remove(r)
 	}
+	return applied
 }
 
 // threadWatch follows a thread that a reply has woken.
 type threadWatch struct {
-	id    uint32
-	first time.Duration // its CPU time at the first check
+	id        uint32
+	dropTakes time.Duration // of the reply
+	first     time.Duration // its CPU time at the first check
 }
 
 // hasRun reports whether the thread has run past the reply. It returns false if /proc does not show
@@ -140,7 +155,10 @@ func (w *threadWatch) hasRun() bool {
 	if err != nil {
 		return os.IsNotExist(err)
 	}
-	if stat := string(b); !strings.HasPrefix(stat[strings.LastIndexByte(stat, ')')+1:], " R") {
+	state := string(b[bytes.LastIndexByte(b, ')')+1:])
+	// A thread that drops pages sleeps uninterruptibly for each one that is being read.
+	mayBeDropping := w.dropTakes > 0 && strings.HasPrefix(state, " D")
+	if !strings.HasPrefix(state, " R") && !mayBeDropping {
 		return true
 	}
 	var used time.Duration
@@ -150,5 +168,5 @@ func (w *threadWatch) hasRun() bool {
 	if w.first == 0 {
 		w.first = used
 	}
-	return err == nil && used-w.first > applyTakes
+	return err == nil && used-w.first > applyTakes+w.dropTakes
 }
