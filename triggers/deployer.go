@@ -133,8 +133,8 @@ func (d *Deployer) concerns(ch *fs.Change) bool {
 	return everything || scriptDir || listed
 }
 
-// scan deploys the scripts that differ from the last scan. Unless quiet is set, it defers some
-// changes and returns done = false.
+// scan deploys the scripts that differ from the last scan. Unless quiet is set and the folder is as
+// it was then, it defers some changes and returns done = false.
 func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) {
 	registered, err := d.c.Meta().Triggers(ctx)
 	if err != nil {
@@ -151,6 +151,9 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 	if err != nil {
 		return false, err
 	}
+	// A change may have begun since the debounce time ended. Acting on half of it could remove a
+	// function whose script an editor has moved aside, and its waiting events with it.
+	quiet = quiet && here.fingerprint() == d.listing.fingerprint()
 	d.listing = here
 	for name, f := range d.listing.duplicates { // the script that has a name keeps it
 		if t := byName[name]; t != nil && t.Source == f[0].attr.Ino {

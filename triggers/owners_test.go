@@ -31,8 +31,7 @@ func (c *cluster) save(d *Deployer, name string, uid uint32) {
 		file := Dir + "/" + name + ".go"
 		must(c.t, errors.Join(w.WriteFile(file, []byte(quietScript)), w.Chown(file, uid, uid)))
 	})
-	_, err := d.scan(c.t.Context(), true)
-	must(c.t, err)
+	c.settle(d)
 }
 
 // idleDeployer returns a Deployer that scans only when save is called.
@@ -126,8 +125,7 @@ func TestUsersFunctionIsRestricted(t *testing.T) {
 
 	f.On[0].Events &^= fs.EventRestricted
 	c.do(&fs.PutTrigger{Trigger: f})
-	_, err = d.scan(t.Context(), true)
-	must(t, err)
+	c.settle(d)
 	check("registered by an earlier release")
 }
 

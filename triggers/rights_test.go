@@ -23,8 +23,7 @@ func (w world) script(name string, uid, gid uint32, mode iofs.FileMode) {
 // scanned runs a scan, and returns the only function.
 func (c *cluster) scanned(d *Deployer) fs.Trigger {
 	c.t.Helper()
-	_, err := d.scan(c.t.Context(), true)
-	must(c.t, err)
+	c.settle(d)
 	list, err := c.meta.Triggers(c.t.Context())
 	must(c.t, err)
 	if len(list) != 1 {
@@ -83,8 +82,7 @@ func TestWhoseRights(t *testing.T) {
 		}, "1001:1001"},
 	} {
 		c.asRoot(func(w world, _ *host.Host) { must(t, w.RemoveAll(Dir)) })
-		_, err := d.scan(t.Context(), true)
-		must(t, err)
+		c.settle(d)
 		c.asRoot(func(w world, _ *host.Host) {
 			w.folder(folder, tt.folder.uid, tt.folder.gid, tt.folder.mode)
 			w.script(f, tt.file.uid, tt.file.gid, tt.file.mode)

@@ -3,6 +3,7 @@ package triggers
 import (
 	"context"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -88,6 +89,19 @@ type listing struct {
 	duplicates map[string]sources // scripts whose name is already taken in scripts
 	dirs       map[fs.Ino]bool    // Dir and the folders in it
 	files      map[fs.Ino]bool    // the source files, and the folders on the way to Dir
+}
+
+// fingerprint returns a string that changes whenever a script or the set of folders does.
+func (l *listing) fingerprint() string {
+	var all []string
+	for _, f := range l.scripts {
+		all = append(all, f.fingerprint())
+	}
+	for _, f := range l.duplicates {
+		all = append(all, f.fingerprint())
+	}
+	slices.Sort(all)
+	return fmt.Sprint(slices.Sorted(maps.Keys(l.dirs)), all)
 }
 
 // list lists Dir recursively.

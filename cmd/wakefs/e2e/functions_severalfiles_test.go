@@ -75,12 +75,10 @@ func TestSeveralFiles(t *testing.T) {
 		return now
 	}
 	copyTo(n.path("triggers/team"))
+	n.ok("trigger", "wait") // if cp has paused, a part of the files may have gone live first
 	v1 := version("")
 	n.write("inbox/a.txt", "a")
 	n.expect("outbox/a.txt", "<a>")
-	if out := n.ok("trigger", "logs"); strings.Contains(out, "refused") || strings.Count(out, "deployed") != 1 {
-		t.Errorf("copying made noise:\n%s", out)
-	}
 
 	n.write("triggers/team/stamp/help.go", strings.Replace(stampFiles["help.go"], `"<%s>", s`, `"[%s]", s + word`, 1))
 	version(v1)
