@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -87,13 +86,25 @@ func (p *Publisher) Run(ctx context.Context) error {
 	}
 }
 
-// sync makes Dir match the host folder.
+// sync makes Dir match the host folder. An editor moves a script aside while it saves, so one is
+// withdrawn only if it is missing both before and after the debounce time.
 func (p *Publisher) sync(ctx context.Context, w *fsnotify.Watcher) error {
+	missing := p.missing()
+	if len(missing) > 0 {
+		if err := fs.Sleep(ctx, debounce); err != nil {
+			return err
+		}
+	}
 	here := make(map[string]bool)
 	if err := p.syncFolder(ctx, w, "", here); err != nil {
 		return err
 	}
-	maps.DeleteFunc(p.known, func(name string, _ os.FileInfo) bool { return !here[name] })
+	for name := range p.known {
+		if !here[name] {
+			delete(p.known, name)
+			here[name] = !missing[name] // if it has only just gone, the next scan decides
+		}
+	}
 	dir, err := p.c.Resolve(ctx, Dir, true)
 	if err != nil {
 		if fs.KindOf(err) == fs.KindNotFound {
@@ -102,6 +113,17 @@ func (p *Publisher) sync(ctx context.Context, w *fsnotify.Watcher) error {
 		return err
 	}
 	return p.withdraw(ctx, dir.Ino, "", here)
+}
+
+// missing returns the names of the published scripts that are not in the host folder now.
+func (p *Publisher) missing() map[string]bool {
+	names := make(map[string]bool)
+	for name := range p.known {
+		if _, err := os.Stat(filepath.Join(p.host, name)); err != nil {
+			names[name] = true
+		}
+	}
+	return names
 }
 
 // syncFolder recursively publishes the scripts in the subfolder at, and records their names in
