@@ -34,6 +34,8 @@ type directives struct {
 	*source
 	spec *Spec
 	seen map[string]token.Pos // positions of the settings that may appear only once
+	// rules has the position of each of spec.Rules.
+	rules []token.Pos
 }
 
 func (s *source) parseDirectives() *Spec {
@@ -41,6 +43,11 @@ func (s *source) parseDirectives() *Spec {
 		Name: s.name, Version: s.version(), Budget: DefaultBudget(),
 		Concurrency: DefaultConcurrency, Attempts: DefaultAttempts, Order: Orders[0],
 	}}
+	s.configure()
+	if len(s.errs) > 0 { // the directives would lack values
+		return d.spec
+	}
+	d.spec.Params = s.exportParams()
 	for _, f := range s.files {
 		for _, group := range f.Comments {
 			for _, c := range group.List {
@@ -60,6 +67,7 @@ func (s *source) parseDirectives() *Spec {
 	d.budgetForPrograms()
 	if len(s.errs) == 0 {
 		d.contradictions()
+		d.confineRules()
 	}
 	return d.spec
 }
@@ -90,7 +98,29 @@ func words(pos token.Pos, text string) []word {
 func (d *directives) directive(pos token.Pos, text string) {
 	parts := words(pos, text)
 	verb, args := strings.TrimPrefix(parts[0].text, prefix), parts[1:]
+	if verb != "files" && verb != "every" {
+		before := len(d.errs)
+		args = d.expandAll(verb, args)
+		// Optional parameters that are empty grant nothing.
+		unused := len(args) < len(parts)-1 && (verb == "secret" && len(args) == 0 || verb == "allow" && len(args) == 1)
+		confines := unused && verb == "allow" && (args[0].text == "read" || args[0].text == "write")
+		if len(d.errs) > before || unused && !confines {
+			return
+		}
+	}
 	switch verb {
+	case "param":
+		if !slices.ContainsFunc(d.params, func(p *param) bool { return p.directive == pos }) {
+			d.errorf(pos, "%s must stand once in the comment directly above a package variable", paramDirective)
+		}
+	case "files":
+		d.ownFiles(pos, args)
+	case "ignore":
+		if len(args) != 1 || args[0].text != "own" {
+			d.errorf(pos, "usage: //wake:ignore own")
+		} else if d.once(pos, verb) {
+			d.spec.IgnoreOwn = true
+		}
 	case "on":
 		d.on(pos, args)
 	case "budget":
@@ -131,7 +161,8 @@ func (d *directives) directive(pos token.Pos, text string) {
 	}
 }
 
-const directiveNames = "on, every, budget, concurrency, attempts, settle, batch, order, limit, allow, secret, history and idle"
+const directiveNames = "on, every, budget, concurrency, attempts, settle, batch, order, limit, allow, secret, " +
+	"param, files, ignore, history and idle"
 
 // once reports an error, and returns false, if the setting has appeared before.
 func (d *directives) once(pos token.Pos, what string) bool {
@@ -206,6 +237,7 @@ func (d *directives) on(pos token.Pos, args []word) {
 		}
 	}
 	d.spec.Rules = append(d.spec.Rules, rule)
+	d.rules = append(d.rules, pos)
 }
 
 // scriptDir is the directory of scripts. Package fs has the same constant.
@@ -240,8 +272,10 @@ func (d *directives) allow(pos token.Pos, args []word) {
 		d.allowHTTP(args[1:])
 	case len(args) >= 2 && args[0].text == "run":
 		d.allowRun(args[1:])
+	case len(args) >= 2 && (args[0].text == "read" || args[0].text == "write"):
+		d.allowFolders(args[0].text, args[1:])
 	default:
-		d.errorf(pos, "usage: //wake:allow http URLPREFIX… or //wake:allow run NAME…, "+
+		d.errorf(pos, "usage: //wake:allow http URLPREFIX…, run NAME…, read FOLDER… or write FOLDER…, "+
 			"as in //wake:allow http https://hooks.example.com/path/")
 	}
 }

@@ -31,10 +31,12 @@ import (
 	"go/parser"
 	"go/scanner"
 	"go/token"
+	"io/fs"
 	"maps"
 	"path"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // MaxSource limits the total size of a script's files, in bytes.
@@ -73,10 +75,12 @@ const maxErrors = 20
 type source struct {
 	name  string
 	fset  *token.FileSet
-	files []*ast.File // in the order of names
-	names []string
+	files []*ast.File // the Go files of the script's own package, by name
+	names []string    // of all files, sorted
 	text  map[string]string
 	errs  Errors
+
+	params []*param
 
 	stored bool // already deployed, so rules that never match are tolerated
 }
@@ -104,7 +108,8 @@ func (s *source) err() error {
 	return s.errs[:min(len(s.errs), maxErrors)]
 }
 
-// parseFiles parses the files of a script, skipping those that end in _test.go.
+// parseFiles takes in the files of a script, by their paths relative to it, and parses those of its
+// own package. It skips those that end in _test.go.
 func parseFiles(fset *token.FileSet, name string, files map[string]string) (*source, error) {
 	s := &source{name: name, fset: fset, text: map[string]string{}}
 	whole := func(format string, args ...any) (*source, error) {
@@ -115,12 +120,20 @@ func parseFiles(fset *token.FileSet, name string, files map[string]string) (*sou
 		if strings.HasSuffix(file, "_test.go") {
 			continue
 		}
-		if path.Base(file) != file || !strings.HasSuffix(file, ".go") {
-			return whole("%q is not the name of a Go file", file)
+		if !fs.ValidPath(file) || file == "." {
+			return whole("%q is not the name of a file beside or below the script", file)
 		}
 		total += len(files[file])
 		if total > MaxSource {
 			return whole("the source is larger than %d bytes", MaxSource)
+		}
+		s.names = append(s.names, file)
+		s.text[file] = files[file]
+		if path.Base(file) != file || path.Ext(file) != ".go" {
+			if !utf8.ValidString(files[file]) {
+				return whole("%q is not UTF-8 text; keep it in an ordinary folder, and give the function its path", file)
+			}
+			continue
 		}
 		f, err := parser.ParseFile(s.fset, file, files[file], parser.ParseComments|parser.SkipObjectResolution)
 		if err != nil {
@@ -129,10 +142,8 @@ func parseFiles(fset *token.FileSet, name string, files map[string]string) (*sou
 		if f != nil {
 			s.files = append(s.files, f)
 		}
-		s.names = append(s.names, file)
-		s.text[file] = files[file]
 	}
-	if len(s.names) == 0 {
+	if len(s.files) == 0 && len(s.errs) == 0 {
 		return whole("there is no Go file")
 	}
 	if len(s.names) > 1 && s.text[name+".go"] == "" {

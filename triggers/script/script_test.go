@@ -480,8 +480,8 @@ func TestSeveralFiles(t *testing.T) {
 		},
 		{"no main", map[string]string{"a.go": main, "b.go": "package main"}, "s.go is missing"},
 		{"no file", map[string]string{}, "there is no Go file"},
-		{"no Go file", map[string]string{"x.txt": ""}, "not the name of a Go file"},
-		{"path", map[string]string{"../x.go": "package x"}, "not the name of a Go file"},
+		{"no Go file", map[string]string{"x.txt": ""}, "there is no Go file"},
+		{"path", map[string]string{"../x.go": "package x"}, "not the name of a file beside or below"},
 		{
 			"not text", map[string]string{"s.go": main, "b.go": "package main\n\nconst b = `\xff`"},
 			"b.go:3:12: illegal UTF-8",

@@ -39,6 +39,29 @@ type Spec struct {
 	HTTP    []string `json:"http,omitempty"`    // URL prefixes that it may request; see ParsePrefix
 	Secrets []string `json:"secrets,omitempty"` // names of the secrets that it may read
 	Run     []string `json:"run,omitempty"`     // names of the programs that it may run
+
+	Read  []string `json:"read,omitempty"`  // folders that it may read; see Confined
+	Write []string `json:"write,omitempty"` // folders that it may read and write
+
+	Params []Param  `json:"params,omitempty"`
+	Files  []string `json:"files,omitempty"` // globs of its other files, relative to the script
+	// its own changes do not wake it
+	IgnoreOwn bool `json:"ignore_own,omitempty"`
+}
+
+// NeedsUpgrade returns the first thing in the script that release 0.3.0 cannot load, or "".
+func (s *Spec) NeedsUpgrade() string {
+	switch {
+	case len(s.Params) > 0:
+		return "//wake:param"
+	case len(s.Files) > 0:
+		return "//wake:files"
+	case s.Confined():
+		return "//wake:allow read or write"
+	case s.IgnoreOwn:
+		return "//wake:ignore"
+	}
+	return ""
 }
 
 // A Rule selects the events that wake a trigger: those with one of its types whose path matches one

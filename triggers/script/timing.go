@@ -41,6 +41,7 @@ func (d *directives) every(pos token.Pos, args []word, text string) {
 	if n := len(rest); n >= 2 && rest[0] == '"' && rest[n-1] == '"' {
 		rest = rest[1 : n-1]
 	}
+	rest = d.expand("every", word{rest, args[0].pos})
 	if _, err := ParseSchedule(rest); err != nil {
 		d.errorf(args[0].pos, "%q is not a valid schedule: %v", rest, err)
 		return
