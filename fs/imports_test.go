@@ -116,6 +116,7 @@ var allowed = map[string]string{
 	"triggers/wake":             "triggers/wake triggers/wake/internal/...",
 	"triggers/wake/internal":    "",
 	"triggers/examples":         "triggers/wake",
+	"triggers/layout":           "triggers/script",
 	"triggers/script":           "triggers/wake triggers/script/...",
 	"triggers/script/internal":  "triggers/script/...",
 	"triggers/worker": `triggers/wake triggers/script triggers/script/object triggers/script/calc
