@@ -67,6 +67,7 @@ func (s *source) parseDirectives() *Spec {
 	d.budgetForPrograms()
 	if len(s.errs) == 0 {
 		d.contradictions()
+		d.requirePrograms()
 		d.confineRules()
 	}
 	return d.spec
@@ -272,10 +273,14 @@ func (d *directives) allow(pos token.Pos, args []word) {
 		d.allowHTTP(args[1:])
 	case len(args) >= 2 && args[0].text == "run":
 		d.allowRun(args[1:])
+	case len(args) >= 2 && args[0].text == "tcp":
+		d.allowTCP(args[1:])
+	case len(args) == 1 && args[0].text == "loopback":
+		d.allowLoopback(pos)
 	case len(args) >= 2 && (args[0].text == "read" || args[0].text == "write"):
 		d.allowFolders(args[0].text, args[1:])
 	default:
-		d.errorf(pos, "usage: //wake:allow http URLPREFIX…, run NAME…, read FOLDER… or write FOLDER…, "+
+		d.errorf(pos, "usage: //wake:allow http URLPREFIX…, tcp HOST:PORT…, run NAME…, loopback, read FOLDER… or write FOLDER…, "+
 			"as in //wake:allow http https://hooks.example.com/path/")
 	}
 }
@@ -285,6 +290,10 @@ func (d *directives) budget(pos token.Pos, args []word) {
 		d.errorf(pos, "usage: //wake:budget cpu=2s wall=10s memory=64MiB read=1GiB write=1GiB ops=10000")
 	}
 	for _, a := range args {
+		if size, ok := strings.CutPrefix(a.text, "scratch="); ok {
+			d.scratch(a.pos, size)
+			continue
+		}
 		key, err := SetBudget(&d.spec.Budget, a.text)
 		if err != nil {
 			d.errorf(a.pos, "%v", err)

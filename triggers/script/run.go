@@ -2,7 +2,11 @@ package script
 
 import (
 	"fmt"
+	"go/token"
+	"path"
 	"regexp"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -17,13 +21,59 @@ func CheckProgramName(name string) error {
 	return nil
 }
 
-// allowRun parses the names of //wake:allow run NAME….
+// IsProgramFile reports whether an element of Spec.Run is the path of a program that is kept in the
+// file system, and not the name of one on the machine.
+func IsProgramFile(program string) bool { return strings.HasPrefix(program, "/") }
+
+// machineDirs are top-level directories that programs get from the machine or the sandbox.
+var machineDirs = []string{"usr", "bin", "sbin", "lib", "lib64", "etc", "proc", "dev", "tmp"}
+
+// checkProgram returns an error unless program can be an element of Spec.Run.
+func checkProgram(program string) error {
+	if !IsProgramFile(program) {
+		return CheckProgramName(program)
+	}
+	if program == "/" || path.Clean(program) != program || strings.Contains(program, "\x00") {
+		return fmt.Errorf("%q is not a clean path of a file, such as /tools/convert", program)
+	}
+	if top, _, _ := strings.Cut(program[1:], "/"); slices.Contains(machineDirs, top) {
+		return CheckProgramName(program)
+	}
+	return nil
+}
+
+// allowRun parses the programs of //wake:allow run NAME….
 func (d *directives) allowRun(names []word) {
 	for _, a := range names {
-		if err := CheckProgramName(a.text); err != nil {
+		if err := checkProgram(a.text); err != nil {
 			d.errorf(a.pos, "%v", err)
 		} else if d.once(a.pos, "allow run "+a.text) {
 			d.spec.Run = append(d.spec.Run, a.text)
+		}
+	}
+}
+
+// allowLoopback parses //wake:allow loopback.
+func (d *directives) allowLoopback(pos token.Pos) { d.spec.Loopback = d.once(pos, "allow loopback") }
+
+// scratch parses the size of //wake:budget scratch=SIZE.
+func (d *directives) scratch(pos token.Pos, size string) {
+	n, err := parseSize(size)
+	switch {
+	case err != nil:
+		d.errorf(pos, "scratch: %v", err)
+	case n < 1<<20:
+		d.errorf(pos, "scratch: give at least 1MiB, not %q", size)
+	case d.once(pos, "budget scratch"):
+		d.spec.Scratch = n
+	}
+}
+
+// requirePrograms reports the settings of the sandbox in a script that runs no program.
+func (d *directives) requirePrograms() {
+	for _, setting := range []string{"allow loopback", "budget scratch"} {
+		if pos, given := d.seen[setting]; given && len(d.spec.Run) == 0 {
+			d.errorf(pos, "%s%s affects only programs; add //wake:allow run NAME", prefix, setting)
 		}
 	}
 }

@@ -38,7 +38,11 @@ type Spec struct {
 
 	HTTP    []string `json:"http,omitempty"`    // URL prefixes that it may request; see ParsePrefix
 	Secrets []string `json:"secrets,omitempty"` // names of the secrets that it may read
-	Run     []string `json:"run,omitempty"`     // names of the programs that it may run
+	Run     []string `json:"run,omitempty"`     // programs that it may run; see IsProgramFile
+
+	TCP      []string `json:"tcp,omitempty"`      // where it may connect; see ParseDestination
+	Loopback bool     `json:"loopback,omitempty"` // its programs may use TCP among themselves
+	Scratch  int64    `json:"scratch,omitempty"`  // bytes of disk for its programs' /tmp; 0: memory
 
 	Read  []string `json:"read,omitempty"`  // folders that it may read; see Confined
 	Write []string `json:"write,omitempty"` // folders that it may read and write
@@ -60,6 +64,12 @@ func (s *Spec) NeedsUpgrade() string {
 		return "//wake:allow read or write"
 	case s.IgnoreOwn:
 		return "//wake:ignore"
+	case len(s.TCP) > 0 || s.Loopback:
+		return "//wake:allow tcp or loopback"
+	case s.Scratch > 0:
+		return "//wake:budget scratch"
+	case slices.ContainsFunc(s.Run, IsProgramFile):
+		return "//wake:allow run with a path"
 	}
 	return ""
 }
