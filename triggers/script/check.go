@@ -3,7 +3,6 @@ package script
 import (
 	"go/ast"
 	"go/types"
-	"strconv"
 	"strings"
 )
 
@@ -13,64 +12,37 @@ const goVersion = "go1.26"
 // sizes gives the type sizes on all architectures that wakefs supports.
 var sizes = types.SizesFor("gc", "amd64")
 
-// checked is a type-checked script.
+// checked is one package of a script.
 type checked struct {
 	*source
-	pkg  *types.Package
+	path    string
+	files   []*ast.File
+	imports []string // the paths of the script's packages that it imports
+	spec    *Spec    // nil for an imported package or an ordinary program
+
+	pkg  *types.Package // set by check, like info
 	info *types.Info
-	spec *Spec // nil for an ordinary program
 }
 
-// check type-checks the script against the packages of lib and rejects what scripts may not do. It
-// appends errors to s.errs.
-func (s *source) check(lib *library, spec *Spec) *checked {
-	s.imports()
-	c := &checked{source: s, info: newInfo(), spec: spec}
-	if len(s.errs) > 0 {
-		return c
-	}
+// check type-checks the package and rejects what scripts may not do. It appends errors to c.errs.
+func (c *checked) check(im types.Importer) {
 	conf := types.Config{
-		GoVersion: goVersion, Importer: lib, Sizes: sizes,
+		GoVersion: goVersion, Importer: im, Sizes: sizes,
 		Error: func(err error) {
 			if e, ok := err.(types.Error); ok {
-				s.errorf(e.Pos, "%s%s", e.Msg, hint(e.Msg, lib))
+				c.errorf(e.Pos, "%s%s", e.Msg, hint(e.Msg, im))
 			}
 		},
 	}
-	c.pkg, _ = conf.Check("main", s.fset, s.files, c.info) // conf.Error has reported the error
-	if len(s.errs) == 0 {
-		if spec != nil {
-			c.handler()
-		}
-		c.names()
+	c.info = newInfo()
+	c.pkg, _ = conf.Check(c.path, c.fset, c.files, c.info) // conf.Error has reported the error
+	if len(c.errs) > 0 {
+		return
 	}
-	return c
-}
-
-// imports rejects packages that scripts may not use, with a better message than the type checker's.
-func (s *source) imports() {
-	for _, f := range s.files {
-		for _, spec := range f.Imports {
-			path, err := strconv.Unquote(spec.Path.Value)
-			if err != nil {
-				s.errorf(spec.Pos(), "malformed import path %s", spec.Path.Value)
-				continue
-			}
-			if _, ok := allowed[path]; !ok {
-				what := alternatives[path]
-				first, _, _ := strings.Cut(path, "/")
-				switch {
-				case what != "":
-				case strings.HasSuffix("/"+path, "/wake"):
-					what = "its path is " + strconv.Quote(WakePath)
-				case strings.Contains(first, "."):
-					what = "only the standard library, YAML and zstd are built in; copy the package's files " +
-						"into the function's folder and give them its package name"
-				}
-				s.errorf(spec.Path.Pos(), "package %q is not available to scripts%s", path, advice(what))
-			}
-		}
+	if c.spec != nil {
+		c.handler()
 	}
+	c.names()
 }
 
 func advice(s string) string {
@@ -139,7 +111,7 @@ func (c *checked) names() {
 		}
 		for _, d := range f.Decls {
 			if fn, ok := d.(*ast.FuncDecl); ok && fn.Body == nil {
-				c.errorf(fn.Pos(), "func %s has no body", fn.Name.Name)
+				c.errorf(fn.Pos(), "func %s has no body: scripts run without assembly", fn.Name.Name)
 			}
 		}
 	}

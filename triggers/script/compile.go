@@ -67,18 +67,26 @@ func compile(name string, files map[string]string, head func(*source) *Spec) (fi
 	if err := s.err(); err != nil {
 		return nil, err
 	}
-	c := s.check(&shared, spec)
+	im := newImporter(s, &shared)
+	defer im.close()
+	packages := im.check(spec)
 	if err := s.err(); err != nil {
 		return nil, err
 	}
-	c.ranges()
-	c.order()
-	tables, literals := c.literals()
-	ssaProg, main := shared.program(c.pkg, s.files, c.info, tables)
+	tables := newLiteralTables()
+	for _, c := range packages {
+		c.ranges()
+		c.order()
+		c.literals(tables)
+	}
+	ssaProg, own := shared.program(packages, tables.pkg)
+	last := len(own) - 1
 	file = lower.Program(lower.Script{
-		Program: ssaProg, Main: main, Entry: entry, Literals: literals,
-		Interpreted: func(p *types.Package) bool { return p == c.pkg || shared.interpreted(p) },
-		Refuse:      func(pos token.Pos, why string) { s.errorf(pos, "%s", why) },
+		Program: ssaProg, Main: own[last], Imported: own[:last], Entry: entry, Literals: tables.values,
+		Interpreted: func(p *types.Package) bool {
+			return p == own[last].Pkg || im.packages[p.Path()] != nil || shared.interpreted(p)
+		},
+		Refuse: func(pos token.Pos, why string) { s.errorf(pos, "%s", why) },
 	})
 	return file, s.err()
 }

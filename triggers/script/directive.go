@@ -40,7 +40,7 @@ type directives struct {
 
 func (s *source) parseDirectives() *Spec {
 	d := &directives{source: s, seen: map[string]token.Pos{}, spec: &Spec{
-		Name: s.name, Version: s.version(), Budget: DefaultBudget(),
+		Name: s.name, Version: s.version(), Module: ParseModule(s.text[ModuleFile]), Budget: DefaultBudget(),
 		Concurrency: DefaultConcurrency, Attempts: DefaultAttempts, Order: Orders[0],
 	}}
 	s.configure()

@@ -112,12 +112,10 @@ func (l *library) importSource(importPath string) (*types.Package, error) {
 	return s.pkg, nil
 }
 
-// program returns the SSA form of a script and of the packages that it imports. tables is the
-// package that checked.literals made.
-func (l *library) program(
-	pkg *types.Package, files []*ast.File, info *types.Info, tables *types.Package,
-) (*ssa.Program, *ssa.Package) {
-	prog := ssa.NewProgram(l.fset, ssa.InstantiateGenerics|ssa.BuildSerially)
+// program returns the SSA form of a script's packages and of those that they import. tables is the
+// package of literalTables. The packages' initializers do not call each other.
+func (l *library) program(packages []*checked, tables *types.Package) (*ssa.Program, []*ssa.Package) {
+	prog := ssa.NewProgram(l.fset, ssa.InstantiateGenerics|ssa.BuildSerially|ssa.BareInits)
 	created := map[*types.Package]bool{}
 	var create func(list []*types.Package)
 	create = func(list []*types.Package) {
@@ -134,10 +132,15 @@ func (l *library) program(
 			}
 		}
 	}
-	create(append([]*types.Package{tables}, pkg.Imports()...))
-	main := prog.CreatePackage(pkg, files, info, false)
+	create([]*types.Package{tables})
+	var own []*ssa.Package
+	for _, c := range packages { // each follows those that it imports
+		create(c.pkg.Imports())
+		created[c.pkg] = true
+		own = append(own, prog.CreatePackage(c.pkg, c.files, c.info, false))
+	}
 	prog.Build()
-	return prog, main
+	return prog, own
 }
 
 // interpreted reports whether the functions of a package are compiled with the script.

@@ -20,11 +20,22 @@ import (
 // which the optimizer can see into.
 const minLiteral = 32
 
-// literals replaces each large composite literal of constants with a call of a function that has no
-// body. It returns the package of these functions, and the value of each.
-func (c *checked) literals() (*types.Package, map[types.Object]object.Literal) {
-	pkg, values := types.NewPackage("$literals", "literals"), map[types.Object]object.Literal{}
+// literalTables holds the functions without a body that stand for large literals, and their values.
+type literalTables struct {
+	pkg    *types.Package
+	values map[types.Object]object.Literal
+}
+
+func newLiteralTables() literalTables {
+	pkg := types.NewPackage("$literals", "literals")
 	pkg.MarkComplete()
+	return literalTables{pkg, map[types.Object]object.Literal{}}
+}
+
+// literals replaces each large composite literal of constants with a call of a function that it
+// adds to tables.
+func (c *checked) literals(tables literalTables) {
+	pkg, values := tables.pkg, tables.values
 	replaced := map[ast.Expr]ast.Expr{}
 	visit := func(at *astutil.Cursor) bool {
 		if fn, ok := at.Node().(*ast.FuncDecl); ok { // a literal's type may depend on type parameters
@@ -61,7 +72,6 @@ func (c *checked) literals() (*types.Package, map[types.Object]object.Literal) {
 			init.Rhs = call
 		}
 	}
-	return pkg, values
 }
 
 // literalIn returns the literal if e is T{…} or &T{…}, with or without parentheses.

@@ -254,7 +254,7 @@ func (o *orderer) reads(e ast.Expr, read bool) bool {
 	switch x := e.(type) {
 	case *ast.Ident:
 		v, ok := o.info.Uses[x].(*types.Var)
-		return read || ok && (o.shared[v] || v.Parent() == o.pkg.Scope())
+		return read || ok && (o.shared[v] || isPackageLevel(v))
 	case *ast.CallExpr:
 		now := all(append([]ast.Expr{x.Fun}, x.Args...)...)
 		switch o.timing(x) {
@@ -304,6 +304,8 @@ func (o *orderer) reads(e ast.Expr, read bool) bool {
 	}
 	return read
 }
+
+func isPackageLevel(v *types.Var) bool { return v.Pkg() != nil && v.Parent() == v.Pkg().Scope() }
 
 // timing says when the Go compiler evaluates a call expression.
 type timing int

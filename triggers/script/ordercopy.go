@@ -32,7 +32,7 @@ func (o *orderer) isCopied(e ast.Expr, t types.Type) bool {
 		switch x := ast.Unparen(e).(type) {
 		case *ast.Ident:
 			v, ok := o.info.Uses[x].(*types.Var)
-			return !ok || v.Parent() != o.pkg.Scope() && inRegisters(v.Type())
+			return !ok || !isPackageLevel(v) && inRegisters(v.Type())
 		case *ast.SelectorExpr:
 			sel := o.info.Selections[x]
 			if sel == nil || sel.Indirect() {

@@ -20,6 +20,8 @@ type Spec struct {
 	// including the first; then the event is a dead letter
 	Attempts int `json:"attempts"`
 
+	Module Module `json:"module,omitempty"` // set if it has packages of its own
+
 	// how long a file must be unchanged; 0 for no delay
 	Settle time.Duration `json:"settle_ns,omitempty"`
 	// see ParseSchedule; empty for no schedule
@@ -56,6 +58,8 @@ type Spec struct {
 // NeedsUpgrade returns the first thing in the script that release 0.3.0 cannot load, or "".
 func (s *Spec) NeedsUpgrade() string {
 	switch {
+	case s.Module != "":
+		return ModuleFile
 	case len(s.Params) > 0:
 		return "//wake:param"
 	case len(s.Files) > 0:

@@ -131,9 +131,7 @@
 //
 // # Third-party libraries
 //
-// A library can be part of a function if it imports only the allowed packages. The tool bundle
-// merges a package into one file for the function's directory, and prefixes its names, so that Run
-// becomes mdRun here. In a module that requires both:
-//
-//	go run golang.org/x/tools/cmd/bundle -prefix md -o md.go github.com/russross/blackfriday/v2
+// A function with a folder of its own and a go.mod can import its subfolders, and the libraries
+// that go mod vendor has copied there, if they import only the allowed packages. They are
+// interpreted like the script, in the same version of the language, whatever their go.mod says.
 package wake

@@ -209,9 +209,6 @@ func (f *body) call(i *ssa.Call) {
 // plainCall writes a call that is not inlined.
 func (f *body) plainCall(i *ssa.Call) {
 	fn, _ := f.target(&i.Call)
-	if fn != nil && isCompiled(fn) && fn.Name() == "init" && fn.Object() == nil {
-		return // the initializer of a compiled package
-	}
 	if fn == nil || isCompiled(fn) || !f.own(fn) {
 		f.mark(i.Pos())
 	}

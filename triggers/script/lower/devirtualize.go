@@ -36,20 +36,30 @@ func (l *lowerer) findConcrete() {
 			visit(f)
 		}
 	}
-	scope := l.Main.Pkg.Scope()
+	for _, p := range l.packages {
+		for _, fn := range l.declared(p) {
+			visit(fn)
+		}
+	}
+}
+
+// declared returns the functions of a package, the methods of its non-generic types, and its
+// initializer.
+func (l *lowerer) declared(p *ssa.Package) (list []*ssa.Function) {
+	scope := p.Pkg.Scope()
 	for _, name := range scope.Names() { // sorted
 		switch o := scope.Lookup(name).(type) {
 		case *types.Func:
-			visit(l.Program.FuncValue(o))
+			list = append(list, l.Program.FuncValue(o))
 		case *types.TypeName:
 			if n, ok := o.Type().(*types.Named); ok && !o.IsAlias() && n.TypeParams().Len() == 0 {
 				for m := range n.Methods() {
-					visit(l.Program.FuncValue(m))
+					list = append(list, l.Program.FuncValue(m))
 				}
 			}
 		}
 	}
-	visit(l.Main.Func("init"))
+	return append(list, p.Func("init"))
 }
 
 // candidates returns the types that may implement an interface method call, or nil if there are too

@@ -171,7 +171,7 @@ func (l *lowerer) writeFunc(v *specialization, maker bool) {
 	f.deferring = hasDefers(fn)
 	f.prepare()
 	text := f.text()
-	if at := l.line(fn, fn.Pos()); at != 0 || fn == l.Main.Func("init") {
+	if at := l.line(fn, fn.Pos()); at != 0 || isInitializer(fn) {
 		l.places[v.n] = object.Function{Name: l.nameOf(fn), Line: at, Calls: f.sites}
 	}
 	result := l.resultTypes(fn.Signature)

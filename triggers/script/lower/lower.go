@@ -69,9 +69,11 @@ import (
 
 // Script is the input of [Program].
 type Script struct {
-	Program *ssa.Program
+	Program *ssa.Program // built with ssa.BareInits
 	Main    *ssa.Package
-	Entry   string // name of the entry function
+	// the script's other packages, in the order of their initialization
+	Imported []*ssa.Package
+	Entry    string // name of the entry function
 	// reports whether a package's function bodies are in Program
 	Interpreted func(*types.Package) bool
 	Refuse      func(pos token.Pos, why string)
@@ -83,9 +85,11 @@ type Script struct {
 type lowerer struct {
 	*typeTable
 	Script
-	out                 strings.Builder // functions
-	decls               strings.Builder // variables
-	setup               strings.Builder // statements that initialize the variables
+	packages            []*ssa.Package         // Imported, then Main
+	globals             map[*ssa.Global]string // see variable
+	out                 strings.Builder        // functions
+	decls               strings.Builder        // variables
+	setup               strings.Builder        // statements that initialize the variables
 	imports             map[string]string
 	symbols             []object.Symbol
 	known               map[string]bool // see once
@@ -116,7 +120,8 @@ type lowerer struct {
 // s.Refuse.
 func Program(s Script) *object.File {
 	l := &lowerer{
-		typeTable: newTypeTable(s.Interpreted), Script: s, imports: map[string]string{}, known: map[string]bool{},
+		typeTable: newTypeTable(s.Main.Pkg, s.Interpreted), Script: s, packages: append(slices.Clone(s.Imported), s.Main),
+		globals: map[*ssa.Global]string{}, imports: map[string]string{}, known: map[string]bool{},
 		konsts: map[string]string{}, places: map[int]object.Function{}, byValue: map[*ssa.FreeVar]bool{},
 		funcs:      map[*ssa.Function]int{},
 		inlinables: map[*ssa.Function]bool{}, specializations: map[string]*specialization{},
@@ -127,7 +132,10 @@ func Program(s Script) *object.File {
 		Eligible: l.isSimple,
 	})
 	l.findConcrete()
-	begin := l.static(s.Main.Func("init"))
+	begin := ""
+	for _, p := range l.packages {
+		begin += "\t" + l.static(p.Func("init")) + "()\n"
+	}
 	entry := s.Main.Func(s.Entry)
 	run := l.funcValue(entry)
 	dispatch := l.functions()
@@ -139,7 +147,7 @@ func Program(s Script) *object.File {
 		fmt.Fprintf(&text, "\t%s %q\n", l.imports[path], "x/"+path)
 	}
 	fmt.Fprintf(&text, ")\n\nvar at int\n\nvar none rt.DP\n%s\nfunc At() int { return at }\n\n"+
-		"func Setup() {\n%s}\n\nfunc Init() {\n\t%s()\n}\n\nfunc Entry() %s {\n\treturn %s\n}\n\n",
+		"func Setup() {\n%s}\n\nfunc Init() {\n%s}\n\nfunc Entry() %s {\n\treturn %s\n}\n\n",
 		&l.decls, &l.setup, begin, l.typ(entry.Signature), run)
 	text.WriteString(l.out.String())
 	text.WriteString(dispatch)
@@ -243,8 +251,8 @@ func (l *lowerer) imported(path, name string) string {
 	return l.imports[path] + "." + name
 }
 
-// own reports whether fn is declared in the script, rather than in a generic package that is
-// interpreted with it.
+// own reports whether fn is declared in one of the script's packages, rather than in a generic
+// package of the library.
 func (l *lowerer) own(fn *ssa.Function) bool {
 	for fn.Parent() != nil {
 		fn = fn.Parent()
@@ -252,8 +260,11 @@ func (l *lowerer) own(fn *ssa.Function) bool {
 	if fn.Origin() != nil {
 		fn = fn.Origin()
 	}
-	return fn.Pkg == l.Main
+	return slices.Contains(l.packages, fn.Pkg)
 }
+
+// isInitializer reports whether fn initializes a package's variables and calls its init functions.
+func isInitializer(fn *ssa.Function) bool { return fn.Pkg != nil && fn == fn.Pkg.Func("init") }
 
 // line encodes a position for the variable at: the file, counted from 1, and the line. It returns 0
 // outside the script's own files, where the caller's position is more useful.
@@ -263,7 +274,7 @@ func (l *lowerer) line(fn *ssa.Function, pos token.Pos) int {
 	}
 	p := l.Program.Fset.Position(pos)
 	file, line := p.Filename, p.Line
-	if fn == l.Main.Func("init") {
+	if isInitializer(fn) {
 		file, line = fmt.Sprint(file, ":", line), p.Column
 	}
 	i := slices.Index(l.files, file)

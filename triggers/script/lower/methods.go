@@ -22,7 +22,7 @@ func (l *lowerer) register(t types.Type, seen map[object.ID]bool) {
 	seen[id] = true
 	if !types.IsInterface(t) {
 		l.eachMethod(t, func(m *types.Func, fn *ssa.Function) {
-			fmt.Fprintf(&l.setup, "\trt.Method(%d, %q, %s)\n", id, m.Name(), l.funcValue(fn))
+			fmt.Fprintf(&l.setup, "\trt.Method(%d, %q, %s)\n", id, l.method(m).Key(), l.funcValue(fn))
 		})
 		set := l.Program.MethodSets.MethodSet(t)
 		for i := range set.Len() {

@@ -72,23 +72,30 @@ func (f *body) passed() string {
 func (l *lowerer) recoveringMethod(name string) bool {
 	if l.recoverers == nil {
 		l.recoverers = map[string]bool{}
-		for _, m := range l.Main.Members {
-			t, ok := m.Type().(*types.Named)
-			if _, isType := m.(*ssa.Type); !ok || !isType {
-				continue
-			}
-			for m := range t.Methods() {
-				if fn := l.Program.FuncValue(m); fn != nil && fn.Syntax() != nil {
-					ast.Inspect(fn.Syntax(), func(n ast.Node) bool {
-						id, ok := n.(*ast.Ident)
-						l.recoverers[m.Name()] = l.recoverers[m.Name()] || ok && id.Name == "recover"
-						return true
-					})
-				}
-			}
+		for _, p := range l.packages {
+			l.findRecoverers(p)
 		}
 	}
 	return l.recoverers[name]
+}
+
+// findRecoverers notes the names of the methods in a package that mention recover.
+func (l *lowerer) findRecoverers(p *ssa.Package) {
+	for _, m := range p.Members {
+		t, ok := m.Type().(*types.Named)
+		if _, isType := m.(*ssa.Type); !ok || !isType {
+			continue
+		}
+		for m := range t.Methods() {
+			if fn := l.Program.FuncValue(m); fn != nil && fn.Syntax() != nil {
+				ast.Inspect(fn.Syntax(), func(n ast.Node) bool {
+					id, ok := n.(*ast.Ident)
+					l.recoverers[m.Name()] = l.recoverers[m.Name()] || ok && id.Name == "recover"
+					return true
+				})
+			}
+		}
+	}
 }
 
 // deferred returns the function value fn bound to the defer stack in the variable defers, for a

@@ -26,6 +26,7 @@ func (r *rep) basic() bool { return r.name != "" && !strings.Contains(r.name, ".
 
 // typeTable numbers the types of one script and maps them to representations.
 type typeTable struct {
+	main *types.Package // has the entry function
 	// reports whether a package's functions are in the program
 	interpreted func(*types.Package) bool
 
@@ -38,9 +39,10 @@ type typeTable struct {
 	order []object.ID        // the keys of made, in order of insertion
 }
 
-func newTypeTable(interpreted func(*types.Package) bool) *typeTable {
+func newTypeTable(main *types.Package, interpreted func(*types.Package) bool) *typeTable {
 	w := &typeTable{
-		interpreted: interpreted, types: make([]types.Type, 1), byKey: map[string]*rep{}, made: map[object.ID]bool{},
+		main: main, interpreted: interpreted, types: make([]types.Type, 1), byKey: map[string]*rep{},
+		made: map[object.ID]bool{},
 	}
 	w.any = w.rep(types.NewInterfaceType(nil, nil))
 	return w
@@ -235,6 +237,12 @@ func (w *typeTable) identifies(t types.Type) bool {
 			if t.NumFields() == 0 { // the interpreter cannot assert it
 				return false
 			}
+			for f := range t.Fields() {
+				// The same fields make another type in another package, with the same rep.
+				if !f.Exported() && f.Pkg() != w.main && w.interpreted(f.Pkg()) {
+					return false
+				}
+			}
 		case *types.Signature:
 			if t.Variadic() {
 				return false
@@ -320,7 +328,7 @@ func (w *typeTable) entry(t types.Type) object.Type {
 			e.Methods = w.interfaceMethods(t)
 			return e
 		}
-		e.Name = types.TypeString(t, func(p *types.Package) string { return p.Name() })
+		e.Name, e.Pkg = w.name(n), n.Obj().Pkg().Path()
 		st, isStruct := n.Underlying().(*types.Struct)
 		e.Own = isStruct || w.recursive(n)
 		if isStruct {
@@ -356,6 +364,18 @@ func (w *typeTable) entry(t types.Type) object.Type {
 		e.Elem = w.id(u.Elem())
 	}
 	return e
+}
+
+// name returns the name of a type as %T prints it. Type arguments have the paths of their packages.
+func (w *typeTable) name(n *types.Named) string {
+	qualifier := func(p *types.Package) string {
+		if p == w.main {
+			return p.Name()
+		}
+		return p.Path()
+	}
+	pkg := n.Obj().Pkg()
+	return pkg.Name() + strings.TrimPrefix(types.TypeString(n, qualifier), qualifier(pkg))
 }
 
 // base returns the compiled type whose fields a struct has, as in type Stamp time.Time, or 0.

@@ -86,16 +86,16 @@ func (l *lowerer) global(name, typ, value string) {
 
 // variable returns a variable that holds the address of a package-level variable.
 func (l *lowerer) variable(g *ssa.Global) string {
-	path := g.Pkg.Pkg.Path()
-	name := fmt.Sprintf("g_%s_%s", strings.NewReplacer("/", "_", ".", "_", "-", "_").Replace(path),
-		strings.ReplaceAll(g.Name(), "$", "_"))
-	if !l.once(name) {
+	if name := l.globals[g]; name != "" {
 		return name
 	}
+	name := fmt.Sprint("g_", len(l.globals))
+	l.globals[g] = name
 	elem := g.Type().Underlying().(*types.Pointer).Elem()
 	value := fmt.Sprintf("new(%s)", l.typ(elem))
 	if !l.Interpreted(g.Pkg.Pkg) {
-		value = l.symbol("V_"+name, object.Symbol{Op: object.Address, Type: l.id(elem), Path: path, Func: g.Name()}) + "()"
+		s := object.Symbol{Op: object.Address, Type: l.id(elem), Path: g.Pkg.Pkg.Path(), Func: g.Name()}
+		value = l.symbol("V_"+name, s) + "()"
 	}
 	l.global(name, l.typ(g.Type()), value)
 	return name

@@ -76,6 +76,7 @@ type Type struct {
 	Kind  reflect.Kind
 	Name  string `json:",omitempty"` // of a named type, as %T prints it: main.Shape
 	Path  string `json:",omitempty"` // import path of a compiled package's named type
+	Pkg   string `json:",omitempty"` // import path of any other named type
 	Own   bool   `json:",omitempty"` // has a unique representation: script structs, recursive types
 	Boxed bool   `json:",omitempty"` // boxed in interfaces, as its representation is ambiguous
 	Made  bool   `json:",omitempty"` // the script converts its values to interfaces
@@ -108,6 +109,14 @@ type Method struct {
 	Name string
 	Pkg  string `json:",omitempty"`
 	Type ID
+}
+
+// Key distinguishes the method from all others of a type. For an exported one it is the name.
+func (m Method) Key() string {
+	if m.Pkg == "" {
+		return m.Name
+	}
+	return m.Pkg + "." + m.Name
 }
 
 // Symbol is a type or function that the worker creates for the program, which refers to it as

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"io"
+	"strings"
 	"testing"
 
 	"github.com/wakefs/wakefs/triggers/script"
@@ -93,5 +94,61 @@ func main() {
 			}()
 			s.Entry.(func())()
 		})
+	}
+}
+
+// TestTraceInPackages checks the positions in an imported package, whose files may have the same
+// names as the script's.
+func TestTraceInPackages(t *testing.T) {
+	files := map[string]string{
+		"go.mod": "module example.com/p\n",
+		"p.go": `package main
+
+import "example.com/p/list"
+
+func main() {
+	list.List{}.Last()
+}
+`,
+		"list/p.go": `package list
+
+type List []int
+
+func (l List) Last() int {
+	defer func() {}()
+	return at(l, len(l))
+}
+
+func at(l List, i int) int { return l[i] }
+`,
+	}
+	const inside = `list/p.go:10: panic: runtime error: index out of range [0] with length 0
+	list/p.go:10: in example.com/p/list.at
+	list/p.go:7: in (example.com/p/list.List).Last
+`
+	start := func() (*Script, error) {
+		file, err := script.CompileMain("p", files)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return Start(file, io.Discard)
+	}
+	s, err := start()
+	if err != nil {
+		t.Fatal(err)
+	}
+	func() {
+		defer func() {
+			if _, where := s.Panicked(recover()); where != inside+"\tp.go:6: in main\n" {
+				t.Errorf("in a call:\n%s", where)
+			}
+		}()
+		s.Entry.(func())()
+	}()
+
+	files["list/q.go"] = "package list\n\nvar X = List{}.Last()\n"
+	want := inside + "\tlist/q.go:3:20: in example.com/p/list.init\n\twhile initializing"
+	if _, err := start(); err == nil || !strings.HasPrefix(err.Error(), want) {
+		t.Errorf("in an initializer:\n%v", err)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
-// method adds a script's method to the method table of its type. The receiver is the first
-// parameter of fn.
+// method adds a script's method to the method table of its type, under its object.Method.Key. The
+// receiver is the first parameter of fn.
 func (p *Program) method(id int, name string, fn any) {
 	t := p.types[id]
 	if t.calls == nil {
@@ -199,13 +199,14 @@ func (p *Program) caller(s *object.Symbol, t reflect.Type) reflect.Value {
 	for i := range t.NumOut() {
 		out = append(out, t.Out(i))
 	}
+	key := object.Method{Name: s.Func, Pkg: s.Path}.Key()
 	formats := p.typ(s.Type).Variadic && t.In(t.NumIn()-1) == reflect.TypeFor[[]any]()
 	return function(in, out, func(in []reflect.Value) []reflect.Value {
 		v := Unwrap(in[0].Interface())
 		if v == nil {
 			panicNil()
 		}
-		if fn, recv := p.methodOf(v, s.Func); fn.IsValid() {
+		if fn, recv := p.methodOf(v, key); fn.IsValid() {
 			return fn.Call(append([]reflect.Value{recv}, in[1:]...))
 		}
 		m := reflect.ValueOf(v).MethodByName(s.Func)

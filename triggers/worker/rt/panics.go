@@ -213,8 +213,16 @@ func (p *Program) panicAssert(v any, from, to int) {
 	default:
 		msg += source + " is " + p.nameOf(v) + ", not " + name
 		if p.nameOf(v) == name {
-			msg += " (types from different scopes)"
+			msg += " (types from different " + p.difference(v, t) + ")"
 		}
 	}
 	panic(runtimeError(msg))
+}
+
+// difference says what distinguishes the type of v from t, which has the same name.
+func (p *Program) difference(v any, t *typeInfo) string {
+	if has, _ := p.info(v); has == nil || has.Pkg != t.Pkg {
+		return "packages"
+	}
+	return "scopes"
 }
