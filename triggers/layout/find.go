@@ -40,28 +40,36 @@ func (f *Finder) Find(fsys fs.FS) ([]Function, error) {
 // search is the state of one Find or Open.
 type search struct {
 	*Finder
-	fsys    fs.FS
-	folders map[string][]fs.DirEntry // those listed so far
-	learned map[scanKey]any
-	// packages has the folders that hold packages of a function, and are therefore no namespaces.
-	packages map[string]bool
+	fsys     fs.FS
+	folders  map[string][]fs.DirEntry // those listed so far
+	learned  map[scanKey]any
+	modules  map[string]bool // the folders of functions that have a go.mod
+	packages map[string]bool // the folders that those import
 	found    []Function
 }
 
 func newSearch(fsys fs.FS, f *Finder) *search {
 	return &search{
-		Finder: f, fsys: fsys, folders: map[string][]fs.DirEntry{}, learned: map[scanKey]any{}, packages: map[string]bool{},
+		Finder: f, fsys: fsys, folders: map[string][]fs.DirEntry{}, learned: map[scanKey]any{},
+		modules: map[string]bool{}, packages: map[string]bool{},
 	}
 }
 
 // folder adds the functions in dir and below it. Their names begin with prefix.
 func (s *search) folder(dir, prefix string) error {
+	if vendored, err := s.isVendored(dir); vendored || err != nil {
+		return err
+	}
 	entries, err := s.list(dir)
 	if err != nil {
 		return err
 	}
 	scripts := scriptsIn(dir, entries)
-	if s.packages[dir] {
+	isPackage, err := s.isPackage(dir, scripts)
+	if err != nil {
+		return err
+	}
+	if isPackage {
 		scripts = nil
 	}
 	if i := slices.IndexFunc(scripts, ownsFolder); i >= 0 {

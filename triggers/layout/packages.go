@@ -1,5 +1,156 @@
 package layout
 
-// addPackages adds the packages that the Go files in f.Paths import, and records their folders in
-// s.packages. Functions have no packages of their own yet.
-func (s *search) addPackages(f *Function) error { return nil }
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// An outline is what a search needs to know about a Go file in a module.
+type outline struct {
+	imports   []string // of packages that are not built in
+	inPackage bool     // see script.InPackage
+	directive bool     // it has one
+	handler   bool     // it declares a function's handler, or is too broken to tell
+}
+
+func (s *search) outline(p string) (outline, error) {
+	name := path.Base(p) // build constraints depend on it
+	return scan(s, "outline of "+name, p, func(text []byte) outline {
+		// After an error, f has what precedes it.
+		f, err := parser.ParseFile(token.NewFileSet(), name, string(text), parser.ParseComments|parser.SkipObjectResolution)
+		o := outline{
+			inPackage: script.InPackage(name, string(text)), directive: script.FirstDirective(f) != nil,
+			handler: err != nil || slices.ContainsFunc(f.Decls, isHandler),
+		}
+		for _, spec := range f.Imports {
+			imported, err := strconv.Unquote(spec.Path.Value)
+			if err == nil && !script.IsBuiltIn(imported) {
+				o.imports = append(o.imports, imported)
+			}
+		}
+		return o
+	})
+}
+
+func isHandler(d ast.Decl) bool {
+	fn, ok := d.(*ast.FuncDecl)
+	return ok && fn.Recv == nil && (fn.Name.Name == "Handle" || fn.Name.Name == "HandleBatch")
+}
+
+// hasModule reports whether there is a go.mod in dir.
+func (s *search) hasModule(dir string) (bool, error) {
+	e, err := s.entry(path.Join(dir, script.ModuleFile))
+	return e != nil && e.Type().IsRegular(), err
+}
+
+// addPackages adds the packages that the Go files in f.Paths import, and go.mod. A function that
+// imports only built-in packages gets neither, so a go.mod for its tests is no part of its version.
+// The compiler reports the imports that lead nowhere.
+func (s *search) addPackages(f *Function) error {
+	root := path.Dir(f.Paths[0])
+	if ok, err := s.hasModule(root); !ok {
+		return err
+	}
+	s.modules[root] = true
+	var imports []string
+	for _, p := range f.Paths {
+		o, err := s.outline(p)
+		if err != nil {
+			return err
+		}
+		imports = append(imports, o.imports...)
+	}
+	if len(imports) == 0 {
+		return nil
+	}
+	goMod := path.Join(root, script.ModuleFile)
+	f.Paths = append(f.Paths, goMod)
+	module, err := scan(s, "module", goMod, func(text []byte) script.Module { return script.ParseModule(string(text)) })
+	if err != nil || module == "" {
+		return err
+	}
+	seen := map[string]bool{}
+	for i := 0; i < len(imports) && len(f.Paths) <= MaxFiles; i++ {
+		dir, err := module.Folder(imports[i])
+		if err != nil || seen[dir] {
+			continue
+		}
+		seen[dir] = true
+		more, err := s.addPackage(f, path.Join(root, dir))
+		if err != nil {
+			return err
+		}
+		imports = append(imports, more...)
+	}
+	return nil
+}
+
+// addPackage adds the files of the package in dir, and returns what they import.
+func (s *search) addPackage(f *Function, dir string) (imports []string, err error) {
+	e, err := s.entry(dir)
+	if e == nil || !e.IsDir() {
+		return nil, err
+	}
+	entries, err := s.list(dir)
+	if err != nil {
+		return nil, err
+	}
+	s.packages[dir] = true
+	for _, p := range scriptsIn(dir, entries) {
+		o, err := s.outline(p)
+		if err != nil {
+			return nil, err
+		}
+		if o.inPackage {
+			f.Paths = append(f.Paths, p)
+			imports = append(imports, o.imports...)
+		}
+	}
+	return imports, nil
+}
+
+// isPackage reports whether the Go files of dir are a package of a function above it, and so no
+// functions themselves.
+//
+// Imports alone cannot decide that. They come and go while a script is edited, and a function that
+// is no longer found loses its events. So a folder with a directive is never a package, and one
+// that is not imported is a package if nothing in it resembles a function.
+func (s *search) isPackage(dir string, scripts []string) (bool, error) {
+	if !s.belowModule(dir) {
+		return false, nil
+	}
+	for _, p := range scripts {
+		o, err := s.outline(p)
+		if err != nil || o.directive || o.handler && !s.packages[dir] {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+func (s *search) belowModule(dir string) bool {
+	for dir != "." {
+		dir = path.Dir(dir)
+		if s.modules[dir] {
+			return true
+		}
+	}
+	return false
+}
+
+// isVendored reports whether dir holds libraries: it is a folder such as vendor/example.org beside
+// a go.mod. The dot tells it from the functions of a namespace that happens to be called vendor.
+func (s *search) isVendored(dir string) (bool, error) {
+	vendor := path.Dir(dir)
+	if path.Base(vendor) != script.VendorDir || !strings.Contains(path.Base(dir), ".") {
+		return false, nil
+	}
+	return s.hasModule(path.Dir(vendor))
+}
