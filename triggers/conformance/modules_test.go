@@ -63,7 +63,7 @@ func goRun(t *testing.T, a *txtar.Archive) []byte {
 		t.Fatal(err)
 	}
 	var stderr strings.Builder
-	cmd := exec.CommandContext(t.Context(), "go", "run", "-tags=purego,noasm,safe", "-gcflags=example.com/...=-N -l", ".")
+	cmd := exec.CommandContext(t.Context(), "go", "run", "-tags=purego,noasm,safe,appengine", "-gcflags=example.com/...=-N -l", ".")
 	cmd.Dir, cmd.Env, cmd.Stderr = dir, append(os.Environ(), "CGO_ENABLED=0"), &stderr
 	out, err := cmd.Output()
 	if err != nil {

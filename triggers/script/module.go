@@ -89,9 +89,9 @@ func mayImport(from, path string) bool {
 }
 
 // platform is what build constraints see. It is the same on every node, and so has no architecture.
-// Its tags select the portable code of libraries.
+// Its tags select the code of libraries that needs neither assembly nor package unsafe.
 var platform = build.Context{
-	GOOS: "linux", GOARCH: "none", Compiler: "gc", BuildTags: []string{"purego", "noasm", "safe"},
+	GOOS: "linux", GOARCH: "none", Compiler: "gc", BuildTags: []string{"purego", "noasm", "safe", "appengine"},
 	ReleaseTags: releaseTags(),
 }
 
