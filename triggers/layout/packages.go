@@ -12,12 +12,13 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// An outline is what a search needs to know about a Go file in a module.
+// An outline is what a search needs to know about a Go file in a module. A file that has vanished
+// during the search has the zero value, which neither drops it from its package nor hides it.
 type outline struct {
 	imports   []string // of packages that are not built in
-	inPackage bool     // see script.InPackage
+	excluded  bool     // see script.InPackage
 	directive bool     // it has one
-	handler   bool     // it declares a function's handler, or is too broken to tell
+	plain     bool     // it is valid Go, and declares no handler
 }
 
 func (s *search) outline(p string) (outline, error) {
@@ -26,8 +27,8 @@ func (s *search) outline(p string) (outline, error) {
 		// After an error, f has what precedes it.
 		f, err := parser.ParseFile(token.NewFileSet(), name, string(text), parser.ParseComments|parser.SkipObjectResolution)
 		o := outline{
-			inPackage: script.InPackage(name, string(text)), directive: script.FirstDirective(f) != nil,
-			handler: err != nil || slices.ContainsFunc(f.Decls, isHandler),
+			excluded: !script.InPackage(name, string(text)), directive: script.FirstDirective(f) != nil,
+			plain: err == nil && !slices.ContainsFunc(f.Decls, isHandler),
 		}
 		for _, spec := range f.Imports {
 			imported, err := strconv.Unquote(spec.Path.Value)
@@ -108,7 +109,7 @@ func (s *search) addPackage(f *Function, dir string) (imports []string, err erro
 		if err != nil {
 			return nil, err
 		}
-		if o.inPackage {
+		if !o.excluded {
 			f.Paths = append(f.Paths, p)
 			imports = append(imports, o.imports...)
 		}
@@ -128,7 +129,7 @@ func (s *search) isPackage(dir string, scripts []string) (bool, error) {
 	}
 	for _, p := range scripts {
 		o, err := s.outline(p)
-		if err != nil || o.directive || o.handler && !s.packages[dir] {
+		if err != nil || o.directive || !o.plain && !s.packages[dir] {
 			return false, err
 		}
 	}

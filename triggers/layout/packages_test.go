@@ -117,3 +117,36 @@ func TestPackages(t *testing.T) {
 		})
 	}
 }
+
+// beingSaved lists a file that cannot be opened.
+type beingSaved struct {
+	fs.FS
+	name string
+}
+
+func (b beingSaved) Open(name string) (fs.File, error) {
+	if name == b.name {
+		return nil, fs.ErrNotExist
+	}
+	return b.FS.Open(name)
+}
+
+func TestPackageFileBeingSaved(t *testing.T) {
+	module := fstest.MapFS{
+		"p/p.go":        {Data: []byte(importing("example.com/p/a"))},
+		"p/go.mod":      {Data: []byte("module example.com/p\n")},
+		"p/a/a.go":      {Data: []byte("package a\n")},
+		"p/a/b.go":      {Data: []byte("package a\n")},
+		"p/jobs/job.go": {Data: []byte(importing())},
+	}
+	for name := range module {
+		fsys := beingSaved{module, name}
+		found, err := Find(fsys)
+		if err != nil || len(found) != 2 {
+			t.Fatalf("without %s, found %v: %v", name, found, err)
+		}
+		if files, err := found[0].Read(fsys); err == nil && len(files) != 4 {
+			t.Errorf("without %s, the function is complete with %d files", name, len(files))
+		}
+	}
+}
