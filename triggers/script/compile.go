@@ -13,6 +13,8 @@ import (
 type Program struct {
 	Spec  *Spec
 	Image []byte // an encoded object.File
+	// Files has the files that Spec.Files selects, by their paths relative to the script.
+	Files map[string]string
 }
 
 // Compile parses, checks and compiles a script. If it rejects the script, the error is of type
@@ -31,7 +33,7 @@ func compileScript(name string, files map[string]string, stored bool) (*Program,
 	if err != nil {
 		return nil, err
 	}
-	return &Program{Spec: spec, Image: file.Encode()}, nil
+	return &Program{Spec: spec, Image: file.Encode(), Files: declaredFiles(spec.Files, files)}, nil
 }
 
 // CompileMain compiles an ordinary Go program with a func main, which may import the same packages

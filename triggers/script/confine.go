@@ -26,8 +26,6 @@ func (d *directives) allowFolders(access string, folders []word) {
 		switch {
 		case err != nil:
 			d.errorf(a.pos, "%v", err)
-		case strings.HasSuffix(folder, "/*") || strings.HasSuffix(folder, "/**"):
-			d.errorf(a.pos, "%q is a glob; name the folder, as in %s", folder, path.Dir(folder))
 		case access == "write" && Within(folder, scriptDir):
 			d.errorf(a.pos, "a confined function cannot write in %s, where it could deploy code that is not confined", scriptDir)
 		case !slices.Contains(*list, folder): // two parameters may name one folder

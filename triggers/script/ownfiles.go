@@ -4,6 +4,7 @@ import (
 	"go/scanner"
 	"go/token"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -50,6 +51,16 @@ func Declares(globs []string, name string) bool {
 	hidden := strings.Contains("/"+name, "/.")
 	return !reserved && !hidden &&
 		slices.ContainsFunc(globs, func(glob string) bool { return doublestar.MatchUnvalidated(glob, name) })
+}
+
+// declaredFiles returns those of a script's files that the globs select.
+func declaredFiles(globs []string, files map[string]string) map[string]string {
+	if len(globs) == 0 {
+		return nil
+	}
+	files = maps.Clone(files)
+	maps.DeleteFunc(files, func(name, _ string) bool { return !Declares(globs, name) })
+	return files
 }
 
 // ownFiles parses //wake:files GLOB….

@@ -122,6 +122,8 @@ func checkFolder(value string) (string, error) {
 		return "", fmt.Errorf("%q has a control character", value)
 	case slices.Contains(strings.Split(value, "/"), ".."):
 		return "", fmt.Errorf("%q has .. in it; write %q", value, path.Clean(value))
+	case strings.HasSuffix(value, "/*") || strings.HasSuffix(value, "/**"):
+		return "", fmt.Errorf("%q is a glob; name the folder, as in %q", value, path.Dir(value))
 	}
 	return path.Clean(value), nil
 }

@@ -85,6 +85,10 @@ func (d *directives) contradictions() {
 			d.errorf(at, "%s%s applies to file events, but there is no //wake:on", prefix, what)
 		}
 	}
+	if at, ok := d.seen["ignore"]; ok && s.Settle > 0 {
+		d.errorf(at, "%signore own cannot be used with %[1]ssettle, "+
+			"where the function's own change would replace the event of somebody else's", prefix)
+	}
 	if at, ok := d.seen["retry"]; ok && d.seen["attempts"] != 0 {
 		d.errorf(at, "%sretry is the old name of %sattempts; use only one of them", prefix, prefix)
 	}

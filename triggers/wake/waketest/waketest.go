@@ -16,6 +16,7 @@ package waketest
 import (
 	"io/fs"
 	"path"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -93,12 +94,12 @@ func (w *World) Write(name, data string) {
 	}
 }
 
-// Files returns the contents of all regular files, by path.
+// Files returns the contents of all regular files, by path, without those of Load.
 func (w *World) Files() map[string]string {
 	w.tb.Helper()
 	files := map[string]string{}
 	err := w.Walk("/", func(name string, info wake.FileInfo) error {
-		if info.Type() == fs.FileMode(0) {
+		if info.Type() == fs.FileMode(0) && !strings.HasPrefix(name, wake.FilesDir+"/") {
 			files[name] = w.Read(name)
 		}
 		return nil

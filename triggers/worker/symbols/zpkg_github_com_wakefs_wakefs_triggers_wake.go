@@ -35,6 +35,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"ErrReadOnly":      reflect.ValueOf(&wake.ErrReadOnly).Elem(),
 		"EventTypes":       reflect.ValueOf(wake.EventTypes),
 		"Every":            reflect.ValueOf(wake.Every),
+		"FilesDir":         reflect.ValueOf(constant.MakeFromLiteral("\"/.function\"", token.STRING, 0)),
 		"MaxBody":          reflect.ValueOf(constant.MakeFromLiteral("16777216", token.INT, 0)),
 		"MaxCommand":       reflect.ValueOf(constant.MakeFromLiteral("524288", token.INT, 0)),
 		"MaxPixels":        reflect.ValueOf(constant.MakeFromLiteral("67108864", token.INT, 0)),
