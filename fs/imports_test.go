@@ -105,7 +105,7 @@ var allowed = map[string]string{
 
 	"triggers":                  "fs fs/acl fs/client fs/disk triggers/...",
 	"triggers/internal/fold":    "fs",
-	"triggers/internal/host":    "fs fs/acl fs/client triggers/wake ./egress ./fold ./rebase ./written",
+	"triggers/internal/host":    "fs fs/acl fs/client triggers/script triggers/wake ./egress ./fold ./rebase ./written",
 	"triggers/internal/rebase":  "fs fs/acl",
 	"triggers/internal/sched":   "fs",
 	"triggers/internal/written": "",

@@ -152,6 +152,8 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	h := host.New(client.NoteOutages(ctx, &waited), meta, r.o.Stripes, r.o.Clock, t,
 		chain.Extend(chainOf(call), t.Name))
 	h.Writing = r.o.Writing
+	h.Confine(prog.Spec)
+	h.ServeFiles(prog.Files)
 	mode := egress.Live
 	if r.trial {
 		mode = egress.Trial
@@ -168,8 +170,8 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		err = claimFailure(h.RefusedClaim())
 	}
 	if err == nil && out.Failed() {
-		if h.RefusedLink() != nil { // the function saw only "permission denied"
-			out.Reason += "\n" + v.Redact(h.RefusedLink().Error())
+		if h.Refusal() != nil { // the function saw only "permission denied"
+			out.Reason += "\n" + v.Redact(h.Refusal().Error())
 		}
 		err = &functionError{out.Reason, out.Permanent, out.RetryAfter}
 		if view, ok := h.View().(*monitoredView); ok && view.lost {

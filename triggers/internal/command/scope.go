@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // scope is the part of the file system that one program sees.
@@ -34,6 +36,9 @@ func namedPaths(spec *Spec) (list []string) {
 	}
 	for _, p := range append([]string{spec.Dir}, spec.Paths...) {
 		list = append(list, path.Clean(p))
+	}
+	if slices.ContainsFunc(list, func(p string) bool { return within(p, wake.FilesDir) }) {
+		list = append(list, wake.FilesDir) // one of a function's files may import another
 	}
 	return slices.DeleteFunc(list, func(p string) bool {
 		return !path.IsAbs(p) || len(p) >= maxPath || strings.IndexByte(p, 0) >= 0

@@ -63,6 +63,9 @@ func (f *File) WriteAt(p []byte, off int64) (int, error) {
 
 // Share is the optional method of a wake.HostFile.
 func (f *File) Share(src wake.HostFile, size int64) (int64, error) {
+	if own, ok := src.(ownFile); ok { // it has no stripes, and is small
+		return io.Copy(io.NewOffsetWriter(f, 0), io.NewSectionReader(own, 0, size))
+	}
 	from, ok := src.(*File)
 	if !ok || from.flag&wake.OpenRead == 0 || f.flag&wake.OpenWrite == 0 {
 		return 0, iofs.ErrPermission

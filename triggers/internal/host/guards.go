@@ -24,6 +24,10 @@ const (
 // A result can have an ACL of its own, whose mask is the group bits of its mode. If that ACL names
 // a reader who may be unable to read the source, the source is reported without group bits.
 func (h *Host) Guards(source, result string) ([]wake.Attr, error) {
+	if h.own.has(source) {
+		a, err := h.own.stat(source)
+		return []wake.Attr{a}, err
+	}
 	from, err := h.paths.Trail(h.ctx, source, true)
 	if err != nil {
 		return nil, toScript(err)

@@ -4,11 +4,13 @@
 // A Host serves the calls of package wake (paths.go, file.go), and collects their changes in a Tx.
 // Its user then commits the result of Fold while it holds the locks of LockClaims, or calls
 // Abandon, and closes the View. A Resolver keeps symbolic links from leading a function to other
-// users' files. claims.go keeps programs away from databases that a mount has in use.
+// users' files, and fence.go a confined function within its folders. ownfiles.go serves the files
+// of the function's version. claims.go keeps programs away from databases that a mount has in use.
 package host
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
@@ -26,11 +28,13 @@ type Host struct {
 	// Writing, if set, reports whether the only mount of the node has a file open for writing.
 	Writing func(fs.Ino) bool
 
-	ctx  context.Context
-	meta fs.Meta // the session, outside the transaction
-	spec fs.Speculation
-	c    *client.Client
-	cred fs.Cred
+	ctx   context.Context
+	meta  fs.Meta // the session, outside the transaction
+	spec  fs.Speculation
+	c     *client.Client
+	cred  fs.Cred
+	clock func() int64
+	own   *ownFiles // nil if the function has none
 	// umask is that of a program, while it creates a file or directory.
 	umask uint32
 	// paths resolves every path of the function; the client's own methods follow any link.
@@ -53,7 +57,7 @@ func New(ctx context.Context, meta fs.Meta, stripes *client.Stripes, clock func(
 ) *Host {
 	spec := meta.Speculate(fs.SpeculateOptions{Cred: t.Owner, Chain: chain, Time: clock()})
 	c := client.New(client.Options{Meta: spec, Stripes: stripes, Clock: clock, InlineTotal: inlineTotal})
-	h := &Host{ctx: ctx, meta: meta, spec: spec, c: c, cred: t.Owner}
+	h := &Host{ctx: ctx, meta: meta, spec: spec, c: c, cred: t.Owner, clock: clock}
 	h.paths = Resolver{Client: c, UID: t.Owner.UID, reads: &h.reads}
 	return h
 }
@@ -106,5 +110,11 @@ func (h *Host) Rebase(ctx context.Context, meta fs.Meta, tx *fs.Tx) *fs.Tx {
 // Wrote returns the paths of the first few files that the call has written or moved.
 func (h *Host) Wrote(redact func(string) string) []string { return h.wrote.Paths(redact) }
 
-// RefusedLink explains the last symbolic link that was not followed. It is nil if all were.
-func (h *Host) RefusedLink() error { return h.paths.refused }
+// Refusal explains the last symbolic link that was not followed, and the last path that confinement
+// has denied. It is nil if there was neither.
+func (h *Host) Refusal() error {
+	if h.paths.fence == nil {
+		return h.paths.refused
+	}
+	return errors.Join(h.paths.refused, h.paths.fence.refused)
+}

@@ -14,6 +14,9 @@ import (
 
 // Stat implements wake.Host.
 func (h *Host) Stat(name string, follow bool) (wake.Attr, error) {
+	if h.own.has(name) {
+		return h.own.stat(name)
+	}
 	a, err := h.paths.Resolve(h.ctx, name, follow)
 	if err != nil {
 		return wake.Attr{}, toScript(err)
@@ -28,7 +31,10 @@ func (h *Host) Stat(name string, follow bool) (wake.Attr, error) {
 
 // ReadDir implements wake.Host.
 func (h *Host) ReadDir(name, after string, limit int) ([]wake.Attr, error) {
-	dir, err := h.paths.Resolve(h.ctx, name, true)
+	if h.own.has(name) {
+		return h.own.readDir(name, after, limit)
+	}
+	dir, err := h.paths.resolveFor(h.ctx, read, name, true)
 	if fs.KindOf(err) == fs.KindNotFound {
 		h.paths.missed.Keep()
 	}
@@ -55,6 +61,9 @@ func (h *Host) ReadDir(name, after string, limit int) ([]wake.Attr, error) {
 
 // Open implements wake.Host.
 func (h *Host) Open(name string, flag wake.OpenFlag, perm iofs.FileMode) (wake.HostFile, wake.Attr, error) {
+	if h.own.has(name) {
+		return h.own.open(name, flag)
+	}
 	var flags client.OpenFlags
 	if flag&wake.OpenRead != 0 {
 		flags |= client.Read
@@ -77,7 +86,11 @@ func (h *Host) Open(name string, flag wake.OpenFlag, perm iofs.FileMode) (wake.H
 }
 
 func (h *Host) open(name string, flag wake.OpenFlag, flags client.OpenFlags, mode uint32) (*client.Handle, fs.Attr, error) {
-	a, err := h.paths.Resolve(h.ctx, name, true)
+	what := read
+	if flag&(wake.OpenWrite|wake.OpenTrunc) != 0 {
+		what = change
+	}
+	a, err := h.paths.resolveFor(h.ctx, what, name, true)
 	switch {
 	case err == nil && flag&wake.OpenCreate != 0 && flag&wake.OpenExcl != 0:
 		return nil, a, fs.E("open", fs.KindExists, name, nil)
@@ -91,7 +104,7 @@ func (h *Host) open(name string, flag wake.OpenFlag, flags client.OpenFlags, mod
 	case fs.KindOf(err) != fs.KindNotFound || flag&wake.OpenCreate == 0:
 		return nil, a, err
 	}
-	dir, base, err := h.paths.Parent(h.ctx, name)
+	dir, base, err := h.paths.parentFor(h.ctx, change, name)
 	if err != nil {
 		return nil, a, err
 	}
@@ -141,16 +154,16 @@ func (h *Host) mayOpen(a *fs.Attr, flag wake.OpenFlag) error {
 }
 
 // atNew is like at, for a name that is to be created.
-func (h *Host) atNew(name string, do func(dir fs.Ino, base string) error) error {
+func (h *Host) atNew(what access, name string, do func(dir fs.Ino, base string) error) error {
 	if name == "/" {
 		return iofs.ErrExist
 	}
-	return h.at(name, do)
+	return h.at(what, name, do)
 }
 
 // at calls do with the directory and the last element of a path.
-func (h *Host) at(name string, do func(dir fs.Ino, base string) error) error {
-	dir, base, err := h.paths.Parent(h.ctx, name)
+func (h *Host) at(what access, name string, do func(dir fs.Ino, base string) error) error {
+	dir, base, err := h.paths.parentFor(h.ctx, what, name)
 	if fs.KindOf(err) == fs.KindNotFound {
 		h.paths.missed.Below(base)
 	}
@@ -166,7 +179,7 @@ func (h *Host) at(name string, do func(dir fs.Ino, base string) error) error {
 
 // Mkdir implements wake.Host.
 func (h *Host) Mkdir(name string, perm iofs.FileMode) error {
-	return h.atNew(name, func(dir fs.Ino, base string) error {
+	return h.atNew(makeDir, name, func(dir fs.Ino, base string) error {
 		a, err := h.c.Make(h.ctx, &h.cred, &fs.Create{Parent: dir, Name: base, Mode: fs.ModeDir | fromMode(perm), Umask: h.umask})
 		if err == nil {
 			h.reads.Made(dir, base, &a)
@@ -177,7 +190,7 @@ func (h *Host) Mkdir(name string, perm iofs.FileMode) error {
 
 // Remove implements wake.Host.
 func (h *Host) Remove(name string) error {
-	return h.at(name, func(dir fs.Ino, base string) error {
+	return h.at(change, name, func(dir fs.Ino, base string) error {
 		a, err := h.c.Lookup(h.ctx, dir, base)
 		if err == nil {
 			_, err = h.c.Unlink(h.ctx, &h.cred, dir, base, a.IsDir())
@@ -191,8 +204,8 @@ func (h *Host) Remove(name string) error {
 
 // Rename implements wake.Host.
 func (h *Host) Rename(oldName, newName string) error {
-	return h.at(oldName, func(from fs.Ino, base string) error {
-		to, newBase, err := h.paths.Parent(h.ctx, newName)
+	return h.at(change, oldName, func(from fs.Ino, base string) error {
+		to, newBase, err := h.paths.parentFor(h.ctx, change, newName)
 		if err == nil {
 			_, err = h.c.Rename(h.ctx, &h.cred, &fs.Rename{Parent: from, Name: base, NewParent: to.Ino, NewName: newBase})
 		}
@@ -205,7 +218,7 @@ func (h *Host) Rename(oldName, newName string) error {
 
 // Symlink implements wake.Host.
 func (h *Host) Symlink(target, name string) error {
-	return h.atNew(name, func(dir fs.Ino, base string) error {
+	return h.atNew(change, name, func(dir fs.Ino, base string) error {
 		_, err := h.c.Make(h.ctx, &h.cred, &fs.Create{Parent: dir, Name: base, Mode: fs.ModeSymlink | 0o777, Target: target})
 		return err
 	})
@@ -213,7 +226,10 @@ func (h *Host) Symlink(target, name string) error {
 
 // Readlink implements wake.Host.
 func (h *Host) Readlink(name string) (string, error) {
-	a, err := h.paths.Resolve(h.ctx, name, false)
+	if h.own.has(name) {
+		return "", h.own.ifExists(name, iofs.ErrInvalid)
+	}
+	a, err := h.paths.resolveFor(h.ctx, read, name, false)
 	if err != nil {
 		return "", toScript(err)
 	}
@@ -223,11 +239,11 @@ func (h *Host) Readlink(name string) (string, error) {
 
 // Link implements wake.Host.
 func (h *Host) Link(oldName, newName string) error {
-	a, err := h.paths.Resolve(h.ctx, oldName, false)
+	a, err := h.paths.resolveFor(h.ctx, change, oldName, false)
 	if err != nil {
 		return toScript(err)
 	}
-	return h.atNew(newName, func(dir fs.Ino, base string) error {
+	return h.atNew(change, newName, func(dir fs.Ino, base string) error {
 		_, err := h.c.Link(h.ctx, &h.cred, a.Ino, dir, base)
 		return err
 	})
@@ -235,7 +251,7 @@ func (h *Host) Link(oldName, newName string) error {
 
 // SetAttr implements wake.Host.
 func (h *Host) SetAttr(name string, ch wake.Change) error {
-	a, err := h.paths.Resolve(h.ctx, name, true)
+	a, err := h.paths.resolveFor(h.ctx, change, name, true)
 	if err != nil {
 		return toScript(err)
 	}
@@ -267,7 +283,7 @@ func (h *Host) SetUmask(mask iofs.FileMode) { h.umask = uint32(mask) }
 
 // Lchown gives a symbolic link that a program has created to the owner of its sources.
 func (h *Host) Lchown(name string, uid, gid uint32) error {
-	a, err := h.paths.Resolve(h.ctx, name, false)
+	a, err := h.paths.resolveFor(h.ctx, change, name, false)
 	if err == nil {
 		_, err = h.c.SetAttr(h.ctx, &h.cred, &fs.SetAttr{Ino: a.Ino, Set: fs.SetUID | fs.SetGID, UID: uid, GID: gid})
 	}
@@ -276,7 +292,10 @@ func (h *Host) Lchown(name string, uid, gid uint32) error {
 
 // GetXattr implements wake.Host.
 func (h *Host) GetXattr(name, attr string) ([]byte, error) {
-	a, err := h.paths.Resolve(h.ctx, name, true)
+	if h.own.has(name) {
+		return nil, h.own.ifExists(name, wake.ErrNoXattr)
+	}
+	a, err := h.paths.resolveFor(h.ctx, read, name, true)
 	if err != nil {
 		return nil, toScript(err)
 	}
@@ -303,7 +322,7 @@ func (h *Host) RemoveXattr(name, attr string) error {
 }
 
 func (h *Host) setXattr(name string, op *fs.SetXattr) error {
-	a, err := h.paths.Resolve(h.ctx, name, true)
+	a, err := h.paths.resolveFor(h.ctx, change, name, true)
 	if err != nil {
 		return toScript(err)
 	}
@@ -320,7 +339,10 @@ func (h *Host) setXattr(name string, op *fs.SetXattr) error {
 
 // ListXattr implements wake.Host.
 func (h *Host) ListXattr(name string) ([]string, error) {
-	a, err := h.paths.Resolve(h.ctx, name, true)
+	if h.own.has(name) {
+		return nil, h.own.ifExists(name, nil)
+	}
+	a, err := h.paths.resolveFor(h.ctx, read, name, true)
 	if err != nil {
 		return nil, toScript(err)
 	}

@@ -2,12 +2,14 @@ package host
 
 import (
 	"context"
+	"path"
 	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/rebase"
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // maxLinks bounds the symbolic links followed for one path, as Linux does.
@@ -28,6 +30,9 @@ type Resolver struct {
 	// reads, if set, records what the lookups find. missed is the last path that was not found.
 	reads  *rebase.Reads
 	missed *rebase.Gap
+	fence  *fence
+	// ownFiles is set if wake.FilesDir holds the function's files, which have no inodes.
+	ownFiles bool
 }
 
 // A Trail is the inodes from the root to a file, without symbolic links.
@@ -38,29 +43,66 @@ func (t Trail) End() fs.Attr { return t[len(t)-1] }
 
 // Resolve is client.Client.Resolve with the rule for links. KindAccess for a link that breaks it.
 func (r *Resolver) Resolve(ctx context.Context, path string, follow bool) (fs.Attr, error) {
-	t, err := r.Trail(ctx, path, follow)
+	return r.resolveFor(ctx, look, path, follow)
+}
+
+// resolveFor is Resolve for an operation that the fence must admit.
+func (r *Resolver) resolveFor(ctx context.Context, what access, path string, follow bool) (fs.Attr, error) {
+	w, err := r.walk(ctx, path, follow)
+	if err == nil {
+		err = r.fence.admit(w.real, what)
+	}
 	if err != nil {
 		return fs.Attr{}, err
 	}
-	return t.End(), nil
+	return w.at.End(), nil
 }
 
 // Parent is client.Client.Parent with the rule for links.
 func (r *Resolver) Parent(ctx context.Context, path string) (dir fs.Attr, base string, err error) {
+	return r.parentFor(ctx, look, path)
+}
+
+// parentFor is Parent for an operation on the last name of the path that the fence must admit.
+func (r *Resolver) parentFor(ctx context.Context, what access, path string) (dir fs.Attr, base string, err error) {
 	path = strings.TrimRight(path, "/")
 	i := strings.LastIndexByte(path, '/')
 	if i < 0 {
 		return dir, "", fs.E("resolve", fs.KindInvalid, path, nil)
 	}
-	dir, err = r.Resolve(ctx, path[:i+1], true)
-	if err == nil && !dir.IsDir() {
-		err = fs.E("resolve", fs.KindNotDir, path[:i], nil)
+	base = path[i+1:]
+	w, err := r.walk(ctx, path[:i+1], true)
+	if err != nil {
+		return dir, base, err
 	}
-	return dir, path[i+1:], err
+	dir = w.at.End()
+	if !dir.IsDir() {
+		return dir, base, fs.E("resolve", fs.KindNotDir, path[:i], nil)
+	}
+	_, err = w.admit(base, "", what)
+	return dir, base, err
 }
 
 // Trail resolves an absolute path. With KindNotFound the trail ends at the last folder that exists.
 func (r *Resolver) Trail(ctx context.Context, path string, follow bool) (Trail, error) {
+	w, err := r.walk(ctx, path, follow)
+	if w == nil {
+		return nil, err
+	}
+	return w.at, err
+}
+
+// walk resolves an absolute path. Unless the walk could not begin, it is returned with the error.
+func (r *Resolver) walk(ctx context.Context, path string, follow bool) (*walk, error) {
+	w, err := r.begin(ctx, path)
+	if err != nil {
+		return nil, err
+	}
+	return w, w.along(ctx, path, follow)
+}
+
+// begin returns a walk that stands at the root.
+func (r *Resolver) begin(ctx context.Context, path string) (*walk, error) {
 	if !strings.HasPrefix(path, "/") {
 		return nil, fs.Errorf("resolve", fs.KindInvalid, path, "the path is not absolute")
 	}
@@ -68,9 +110,7 @@ func (r *Resolver) Trail(ctx context.Context, path string, follow bool) (Trail, 
 	if err != nil {
 		return nil, err
 	}
-	w := walk{Resolver: r, path: path, at: append(make(Trail, 0, 8), root)}
-	err = w.along(ctx, path, follow)
-	return w.at, err
+	return &walk{Resolver: r, path: path, at: append(make(Trail, 0, 8), root), real: "/"}, nil
 }
 
 // walk is the state of one path's resolution.
@@ -79,6 +119,26 @@ type walk struct {
 	path  string // for errors
 	at    Trail
 	links int
+	// real is the path of the trail's end, and missing that of the name that was not found. They
+	// are kept only for a fence or for OnLink.
+	real, missing string
+}
+
+// admit checks an access to a name at the end of the trail, and returns its path for walk.real.
+// rest is what follows the name.
+func (w *walk) admit(name, rest string, what access) (string, error) {
+	if w.ownFiles && len(w.at) == 1 && name == wake.FilesDir[1:] {
+		return "", fs.E("resolve", fs.KindReadOnly, w.path, nil)
+	}
+	if w.fence == nil && w.OnLink == nil {
+		return "/", nil
+	}
+	p := path.Join(w.real, name)
+	err := w.fence.admit(p, what)
+	if err != nil && rest != "" && !slices.Contains(strings.Split(rest, "/"), "..") {
+		_ = w.fence.admit(path.Join(p, rest), what) // it fails too, and explains the whole path
+	}
+	return p, err
 }
 
 // along moves the walk along a path that starts at the end of its trail.
@@ -95,10 +155,16 @@ func (w *walk) along(ctx context.Context, rest string, follow bool) error {
 		}
 		if name == ".." {
 			w.at = w.at[:max(1, len(w.at)-1)]
+			w.real = path.Dir(w.real)
 			continue
+		}
+		real, err := w.admit(name, rest, look)
+		if err != nil {
+			return err
 		}
 		next, err := w.Client.Lookup(ctx, dir.Ino, name)
 		if fs.KindOf(err) == fs.KindNotFound {
+			w.missing = real
 			w.missed = w.reads.Missed(dir.Ino, name, rest)
 			if w.links > 0 { // rest may be only that of a link's target
 				w.missed.Keep()
@@ -110,7 +176,7 @@ func (w *walk) along(ctx context.Context, rest string, follow bool) error {
 		w.reads.Saw(&next)
 		endsAtLink := !follow && strings.Trim(rest, "/") == ""
 		if next.Mode&fs.ModeType != fs.ModeSymlink || endsAtLink {
-			w.at = append(w.at, next)
+			w.at, w.real = append(w.at, next), real
 		} else if err := w.through(ctx, name, &next); err != nil {
 			return err
 		}
@@ -137,7 +203,7 @@ func (w *walk) through(ctx context.Context, name string, link *fs.Attr) error {
 		return w.refuse(name, link, `its target has ".." after a name`)
 	}
 	if strings.HasPrefix(target, "/") {
-		w.at = w.at[:1]
+		w.at, w.real = w.at[:1], "/"
 	}
 	err = w.along(ctx, target, true)
 	// These errors would tell the link's owner what exists in other users' folders.
