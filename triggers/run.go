@@ -55,6 +55,16 @@ func (d *Dispatcher) run(c *activeCall) (again []fs.Invocation, used sched.Usage
 	if err != nil {
 		return d.awaitScript(ctx, call, &t, err), used
 	}
+	if prog.Spec.IgnoreOwn {
+		others, ok := d.dropOwn(ctx, call, &t)
+		if !ok {
+			return d.retryLater(call), used
+		}
+		if len(others) == 0 {
+			return nil, used
+		}
+		call = others
+	}
 	budget, capped := d.Budget(&t)
 	t.Budget = budget
 	d.executed.Add(1)
@@ -227,6 +237,29 @@ func (d *Dispatcher) drop(ctx context.Context, call []fs.Invocation) bool {
 	}
 	_, err := d.o.Meta.Propose(ctx, &fs.Tx{Time: d.o.Clock(), Ops: []fs.Op{op}}, fs.Accepted)
 	return err == nil
+}
+
+// dropOwn drops the invocations of a call that the function's own changes have caused, and returns
+// the others. It reports whether it succeeded.
+func (d *Dispatcher) dropOwn(ctx context.Context, call []fs.Invocation, t *fs.Trigger) (others []fs.Invocation, ok bool) {
+	var own []fs.Invocation
+	for _, inv := range call {
+		if causes := chain.Names(inv.Event.Chain); len(causes) > 0 && causes[len(causes)-1] == t.Name {
+			own = append(own, inv)
+		} else {
+			others = append(others, inv)
+		}
+	}
+	if len(own) == 0 {
+		return call, true
+	}
+	if !d.drop(ctx, own) {
+		return nil, false
+	}
+	e := entryOf(own, t, d.o.Clock())
+	e.Result, e.Error = "dropped", "the function made this change itself, and has //wake:ignore own"
+	d.record(&e)
+	return others, true
 }
 
 func entryOf(call []fs.Invocation, t *fs.Trigger, started int64) Entry {
