@@ -5,19 +5,24 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // A Deployer makes the scripts in Dir live as they are saved. If it refuses a script, the previous
 // version stays live, and the reason appears in the trigger's status and the log.
 type Deployer struct {
+	// Upgraded reports whether the metadata has format 5, so that every node can load every script.
+	// If it is nil, that is assumed. Set it before Run.
+	Upgraded func() bool
+
 	c          *client.Client // has its own session
 	pool       Pool
 	dispatcher *Dispatcher
@@ -25,6 +30,7 @@ type Deployer struct {
 	clock      func() int64
 	log        *slog.Logger
 
+	finder  layout.Finder
 	listing *listing          // as of the last scan; like seen, owned by Run
 	seen    map[string]string // fingerprints of the processed scripts, by trigger name
 	judged  atomic.Pointer[judgement]
@@ -39,8 +45,8 @@ func NewDeployer(
 	c *client.Client, pool Pool, runs *Dispatcher, output *Log, clock func() int64, log *slog.Logger,
 ) *Deployer {
 	d := &Deployer{
-		c: c, pool: pool, dispatcher: runs, output: output, clock: clock, log: log, listing: &listing{},
-		seen: make(map[string]string),
+		c: c, pool: pool, dispatcher: runs, output: output, clock: clock, log: log,
+		finder: layout.Finder{Version: contentVersion}, listing: newListing(new(scriptTree)), seen: make(map[string]string),
 	}
 	d.judged.Store(&judgement{})
 	return d
@@ -129,7 +135,7 @@ func (d *Deployer) Settled(ctx context.Context) error {
 func (d *Deployer) concerns(ch *fs.Change) bool {
 	everything := ch.Ino == 0 && ch.Parent == 0
 	scriptDir := ch.Parent == fs.RootIno && ch.Name == Dir[1:]
-	listed := d.listing.dirs[ch.Parent] || d.listing.dirs[ch.Ino] || d.listing.files[ch.Ino]
+	listed := d.listing.tree.used[ch.Parent] || d.listing.tree.used[ch.Ino] || d.listing.files[ch.Ino]
 	return everything || scriptDir || listed
 }
 
@@ -198,7 +204,7 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 	}
 	if quiet {
 		for name, t := range byName {
-			if _, ok := d.listing.scripts[name]; !ok && t.Source != 0 {
+			if _, ok := d.listing.scripts[name]; !ok && t.Source != 0 && !d.listing.kept[name] {
 				if err := d.remove(ctx, t); err != nil {
 					return false, err
 				}
@@ -284,17 +290,23 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 		}
 		old = nil
 	}
-	if IsMain(f[0].path) && !quiet {
+	if d.listing.functions[f[0].path].Several && !quiet {
 		return false, true, nil // wait for the other files
 	}
 	var prog *script.Program
 	main, owner := &f[0].attr, r.Cred()
-	files, refused, err := d.read(ctx, name, f)
+	files, refused, err := d.read(f)
 	if err != nil {
 		if fs.KindOf(err) == fs.KindNotFound {
 			return false, true, nil // removed concurrently; another scan follows
 		}
 		return false, false, err
+	}
+	if from != nil && refused == nil {
+		held, err := d.holdForValues(ctx, from, name, f, files)
+		if held || err != nil {
+			return held, true, err
+		}
 	}
 	if r.Refused != "" {
 		refused = errors.New(r.Refused)
@@ -373,6 +385,10 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 // Check loads a script in a worker, which then stays warm for the first event. refused says why the
 // script cannot go live.
 func (d *Deployer) Check(ctx context.Context, prog *script.Program) (refused, err error) {
+	if what := prog.Spec.NeedsUpgrade(); what != "" && d.Upgraded != nil && !d.Upgraded() {
+		return fmt.Errorf("nodes of earlier releases cannot load a function with %s; "+
+			"install this release on all nodes, run `wakefs upgrade`, and save the script again", what), nil
+	}
 	out, err := d.pool.Load(ctx, prog)
 	if err != nil {
 		return nil, err
@@ -384,31 +400,47 @@ func (d *Deployer) Check(ctx context.Context, prog *script.Program) (refused, er
 }
 
 // read returns a script's files by name, or the reason for refusing them before they are compiled.
-func (d *Deployer) read(ctx context.Context, name string, f sources) (files map[string]string, refused, err error) {
-	files = make(map[string]string)
-	total := int64(0)
-	for i := range f {
-		total += f[i].attr.Size
-		if total > script.MaxSource { // check before reading
-			return nil, fmt.Errorf("the source is larger than %d bytes", script.MaxSource), nil
-		}
+func (d *Deployer) read(f sources) (files map[string]string, refused, err error) {
+	fn := d.listing.functions[f[0].path]
+	if fn.Err != nil {
+		return nil, fn.Err, nil
 	}
-	for i := range f {
-		a, base := &f[i].attr, path.Base(f[i].path)
-		d.c.Changed(fs.Change{Ino: a.Ino, Data: true})
-		src, err := d.c.ReadFile(ctx, a.Ino, script.MaxSource)
-		if err != nil {
-			if fs.KindOf(err) == fs.KindTooBig {
-				return nil, err, nil
-			}
-			return nil, nil, err
-		}
-		if i == 0 {
-			base = name + ".go"
-		}
-		files[base] = string(src)
+	files, err = fn.Read(d.listing.tree)
+	if errors.Is(err, layout.ErrTooLarge) || errors.As(err, new(*layout.ConflictError)) {
+		return nil, err, nil
 	}
-	return files, nil, nil
+	return files, nil, err
+}
+
+// holdForValues refuses a script that was renamed without the values of its parameters, and would
+// run with its defaults. The function stays live under its former name until they follow.
+func (d *Deployer) holdForValues(ctx context.Context, from *fs.Trigger, name string, f sources,
+	files map[string]string,
+) (held bool, err error) {
+	_, hasValues := files[script.ParamsFile(name)]
+	if hasValues || from.Version == "" || !script.CompanionsOf([]byte(files[name+".go"])).Params {
+		return false, nil
+	}
+	stored, err := d.c.Meta().TriggerSource(ctx, from.Name, from.Version)
+	if err != nil {
+		return false, err
+	}
+	live, err := script.Unpack(from.Name, stored)
+	if err != nil || live[script.ParamsFile(from.Name)] == "" {
+		return false, err
+	}
+	d.listing.kept[from.Name] = true
+	values := script.ParamsFile(strings.TrimSuffix(f[0].path, ".go"))
+	refused := fmt.Errorf("the script was renamed to %s without its values: move them to %s, "+
+		"or create that file empty to use the defaults", f[0].path, values)
+	if from.Refused == refused.Error() {
+		return true, nil
+	}
+	if err := d.markAll(ctx, f, refused); err != nil {
+		return true, err
+	}
+	d.record(Entry{Trigger: from.Name, Path: f[0].path, Result: "refused", Error: refused.Error(), owner: &from.Owner})
+	return true, d.propose(ctx, &fs.SetTrigger{Name: from.Name, Source: from.Source, Disabled: from.Disabled, Refused: refused.Error()})
 }
 
 // RefusedAttr is the extended attribute that holds the reason why a script was refused.

@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"io"
+	iofs "io/fs"
 	"log/slog"
 	"os"
 	"path"
 	"path/filepath"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
@@ -16,6 +19,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/host"
+	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -23,8 +27,8 @@ import (
 // its value. The script is removed when it disappears from there.
 const PublishedAttr = "user.wakefs.published"
 
-// A Publisher copies the scripts in a host folder into Dir whenever they are saved, for users who
-// edit functions in a checkout.
+// A Publisher copies the functions in a host folder into Dir whenever they are saved, for users who
+// edit them in a checkout.
 type Publisher struct {
 	c     *client.Client
 	host  string
@@ -96,7 +100,7 @@ func (p *Publisher) sync(ctx context.Context, w *fsnotify.Watcher) error {
 		}
 	}
 	here := make(map[string]bool)
-	if err := p.syncFolder(ctx, w, "", here); err != nil {
+	if err := p.syncFunctions(ctx, watchedFolder{layout.Local(p.host), p.host, w}, here); err != nil {
 		return err
 	}
 	for name := range p.known {
@@ -126,44 +130,64 @@ func (p *Publisher) missing() map[string]bool {
 	return names
 }
 
-// syncFolder recursively publishes the scripts in the subfolder at, and records their names in
-// here.
-func (p *Publisher) syncFolder(ctx context.Context, w *fsnotify.Watcher, at string, here map[string]bool) error {
-	host := filepath.Join(p.host, at)
-	if err := w.Add(host); err != nil { // before reading, so that no change is missed
-		return err
+// watchedFolder is a host folder that watches each subfolder that is listed.
+type watchedFolder struct {
+	iofs.FS
+	dir string
+	w   *fsnotify.Watcher
+}
+
+// ReadDir implements fs.ReadDirFS.
+func (f watchedFolder) ReadDir(name string) ([]iofs.DirEntry, error) {
+	if err := f.w.Add(filepath.Join(f.dir, name)); err != nil { // first, so that no change is missed
+		return nil, err
 	}
-	entries, err := os.ReadDir(host)
+	return iofs.ReadDir(f.FS, name)
+}
+
+// syncFunctions publishes the files of the functions in folder, and records their names in here.
+func (p *Publisher) syncFunctions(ctx context.Context, folder iofs.FS, here map[string]bool) error {
+	functions, err := layout.Find(folder)
 	if err != nil {
 		return err
 	}
-	for _, e := range entries {
-		name := path.Join(at, e.Name())
-		switch {
-		case e.IsDir() && isNamespace(e.Name()) && strings.Count(name, "/") < maxDepth:
-			err := p.syncFolder(ctx, w, name, here)
-			// removed concurrently; a notification follows
-			if err != nil && !errors.Is(err, os.ErrNotExist) {
-				return err
+	var incomplete error
+	for _, f := range functions {
+		if f.Err != nil {
+			incomplete = errors.Join(incomplete, fmt.Errorf("%s: %w", f.Name, f.Err))
+			continue
+		}
+		for _, name := range slices.Backward(f.Paths) { // the script last, when it has all it needs
+			if here[name] {
+				continue
 			}
-		case e.IsDir() || !IsScript(e.Name()):
-		default:
-			src, err := os.ReadFile(filepath.Join(p.host, name))
+			src, err := readHead(folder, name)
 			if err != nil {
 				continue // removed concurrently; a notification follows
 			}
 			here[name] = true
-			if len(src) > 0 {
-				if err := p.followRename(ctx, name); err != nil {
-					return err
-				}
-				if err := p.publish(ctx, name, src); err != nil {
-					return err
-				}
+			if len(src) == 0 && IsScript(name) {
+				continue // an editor has truncated it
+			}
+			if err := p.followRename(ctx, name); err != nil {
+				return err
+			}
+			if err := p.publish(ctx, name, src); err != nil {
+				return err
 			}
 		}
 	}
-	return nil
+	return incomplete
+}
+
+// readHead reads a file, but no more of it than the deployer needs to refuse it as too large.
+func readHead(folder iofs.FS, name string) ([]byte, error) {
+	f, err := folder.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, script.MaxSource+1))
 }
 
 // followRename renames a script whose host file was renamed. Unlike a removal and a new file, a
@@ -214,7 +238,7 @@ func (p *Publisher) publish(ctx context.Context, name string, src []byte) error 
 	}
 	if a, err := p.c.Resolve(ctx, to, false); err == nil {
 		p.c.Changed(fs.Change{Ino: a.Ino, Data: true})
-		if old, err := p.c.ReadFile(ctx, a.Ino, script.MaxSource); err == nil && bytes.Equal(old, src) {
+		if old, err := p.c.ReadFile(ctx, a.Ino, script.MaxSource+1); err == nil && bytes.Equal(old, src) {
 			return nil
 		}
 	}
@@ -256,7 +280,7 @@ func (p *Publisher) withdraw(ctx context.Context, dir fs.Ino, at string, here ma
 	}
 	for _, e := range list {
 		name := path.Join(at, e.Name)
-		if e.Attr.IsDir() && isNamespace(e.Name) && strings.Count(name, "/") < maxDepth {
+		if e.Attr.IsDir() && e.Name[0] != '.' {
 			if err := p.withdraw(ctx, e.Attr.Ino, name, here); err != nil {
 				return err
 			}

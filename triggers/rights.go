@@ -55,8 +55,7 @@ func userOf(f sources) Rights {
 	main := &f[0]
 	r := Rights{UID: main.attr.UID, GID: main.attr.GID}
 	holder := main // what gives the function its user
-	for i := range main.way {
-		folder := &main.way[i]
+	for folder := range f.folders {
 		switch uid := folder.attr.UID; {
 		case uid == 0 || uid == r.UID:
 		case r.UID == 0:
@@ -189,7 +188,7 @@ func (d *Deployer) keepsRights(ctx context.Context, name string, f sources, old 
 	if !sameFile || old.Owner.UID != main.UID || old.Owner.GID != main.GID {
 		return false, nil
 	}
-	files, refused, err := d.read(ctx, name, f)
+	files, refused, err := d.read(f)
 	if refused != nil || err != nil {
 		return false, ignoreGone(err)
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/host"
+	"github.com/wakefs/wakefs/triggers/layout"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // Dir is the folder whose scripts are live. A subfolder is a namespace: Dir/billing/monthly.go is
@@ -18,28 +20,19 @@ import (
 // several files, such as Dir/billing/monthly/*.go if one of them is monthly.go.
 const Dir = fs.ScriptDir
 
-// maxDepth bounds the nesting of namespaces.
-const maxDepth = 8
-
 // IsScript reports whether a file with this name is the source of a function.
-func IsScript(name string) bool {
-	base, ok := strings.CutSuffix(name, ".go")
-	return ok && base != "" && name[0] != '.' && !strings.HasSuffix(base, "_test")
-}
-
-// isNamespace reports whether a folder with this name is searched for scripts.
-func isNamespace(name string) bool { return name[0] != '.' && name != "testdata" }
+func IsScript(name string) bool { return layout.IsScript(name) }
 
 // IsMain reports whether the script at p makes its folder a function of several files.
 func IsMain(p string) bool {
 	return path.Dir(p) != Dir && path.Base(p) == path.Base(path.Dir(p))+".go"
 }
 
-// A file is one source file of a function, or a folder above it.
+// A file is one file of a function, or a folder above it.
 type file struct {
 	path string
 	attr fs.Attr
-	way  []file // of a source file: the folders that lead to it, outermost first
+	way  []file // the folders that lead to it, outermost first
 }
 
 // sources are the files of a function, beginning with the one that has the directives.
@@ -53,6 +46,21 @@ func (f sources) fingerprint() string {
 		fmt.Fprintf(&b, "%s %d %d %d %d\n", f[i].path, a.Ino, a.DataVersion, a.UID, a.GID)
 	}
 	return b.String()
+}
+
+// folders yields the folders that lead to the files, outermost first. Some come more than once.
+func (f sources) folders(yield func(*file) bool) {
+	for i := range f {
+		shared := 0
+		if i > 0 {
+			shared = len(f[0].way)
+		}
+		for k := shared; k < len(f[i].way); k++ {
+			if !yield(&f[i].way[k]) {
+				return
+			}
+		}
+	}
 }
 
 // mtime returns the latest modification time of the files, in ns since the Unix epoch.
@@ -87,11 +95,22 @@ func (f sources) saved() int64 {
 type listing struct {
 	scripts    map[string]sources // by trigger name
 	duplicates map[string]sources // scripts whose name is already taken in scripts
-	dirs       map[fs.Ino]bool    // Dir and the folders in it
-	files      map[fs.Ino]bool    // the source files, and the folders on the way to Dir
+	tree       *scriptTree
+	functions  map[string]layout.Function // by the path of the script
+	files      map[fs.Ino]bool            // the source files, and the folders on the way to Dir
+	// kept has the functions that stay registered although their script has another name now.
+	kept map[string]bool
 }
 
-// fingerprint returns a string that changes whenever a script or the set of folders does.
+func newListing(tree *scriptTree) *listing {
+	return &listing{
+		scripts: make(map[string]sources), duplicates: make(map[string]sources), tree: tree,
+		functions: make(map[string]layout.Function), files: make(map[fs.Ino]bool), kept: make(map[string]bool),
+	}
+}
+
+// fingerprint returns a string that changes whenever a script, or the set of folders and files
+// that were consulted, does.
 func (l *listing) fingerprint() string {
 	var all []string
 	for _, f := range l.scripts {
@@ -101,23 +120,45 @@ func (l *listing) fingerprint() string {
 		all = append(all, f.fingerprint())
 	}
 	slices.Sort(all)
-	return fmt.Sprint(slices.Sorted(maps.Keys(l.dirs)), all)
+	return fmt.Sprint(slices.Sorted(maps.Keys(l.tree.used)), all)
+}
+
+// changed returns the latest time at which a function's files can have changed. Removing one of
+// several shows only in the time of its folder.
+func (l *listing) changed(f sources) int64 {
+	last := f.ctime()
+	if !l.functions[f[0].path].Several {
+		return last
+	}
+	for _, folder := range l.tree.files {
+		if folder.attr.IsDir() && script.Within(folder.path, path.Dir(f[0].path)) {
+			last = max(last, folder.attr.Ctime)
+		}
+	}
+	return last
 }
 
 // list lists Dir recursively.
 func (d *Deployer) list(ctx context.Context) (*listing, error) {
-	l := &listing{
-		scripts: make(map[string]sources), duplicates: make(map[string]sources), dirs: make(map[fs.Ino]bool),
-		files: make(map[fs.Ino]bool),
-	}
 	way, err := d.wayToDir(ctx)
 	if err != nil {
-		return l, ignoreGone(err)
+		return newListing(new(scriptTree)), ignoreGone(err)
 	}
+	l := newListing(newScriptTree(ctx, d.c, way))
 	for i := range way {
 		l.files[way[i].attr.Ino] = true
 	}
-	return l, d.listFolder(ctx, l, way, "")
+	found, err := d.finder.Find(l.tree)
+	for _, fn := range found {
+		var f sources
+		for _, p := range fn.Paths {
+			f = append(f, *l.tree.files[p])
+			l.files[l.tree.files[p].attr.Ino] = true
+		}
+		l.functions[f[0].path] = fn
+		l.add(fn.Name, f)
+	}
+	return l, err
 }
 
 // wayToDir returns what decides which folder Dir is, ending with that folder. If Dir is a symbolic
@@ -134,54 +175,6 @@ func (d *Deployer) wayToDir(ctx context.Context) (way []file, err error) {
 		way = append(way, file{path: "a folder above the target of " + Dir, attr: folders[i]})
 	}
 	return append(way, file{path: Dir, attr: folders.End()}), nil
-}
-
-// listFolder adds the scripts of the last folder of way. Their functions' names begin with prefix.
-func (d *Deployer) listFolder(ctx context.Context, l *listing, way []file, prefix string) error {
-	dir, at := way[len(way)-1].attr.Ino, way[len(way)-1].path
-	l.dirs[dir] = true
-	var scripts, folders []file
-	for after := ""; ; {
-		page, err := d.c.Meta().ReadDir(ctx, dir, after, 256)
-		if err != nil {
-			return err
-		}
-		for i := range page {
-			e := &page[i]
-			after = e.Name
-			switch f := (file{at + "/" + e.Name, e.Attr, way}); {
-			case e.Attr.IsDir() && isNamespace(e.Name) && strings.Count(at, "/") <= maxDepth:
-				folders = append(folders, f)
-			case e.Attr.IsRegular() && IsScript(e.Name):
-				scripts = append(scripts, f)
-			}
-		}
-		if len(page) < 256 {
-			break
-		}
-	}
-	main := -1
-	for i, f := range scripts {
-		l.files[f.attr.Ino] = true
-		if IsMain(f.path) {
-			main = i
-		}
-	}
-	if main >= 0 {
-		scripts[0], scripts[main] = scripts[main], scripts[0]
-		l.add(strings.TrimSuffix(prefix, "."), scripts)
-	} else {
-		for i, f := range scripts {
-			l.add(prefix+strings.TrimSuffix(path.Base(f.path), ".go"), scripts[i:i+1:i+1])
-		}
-	}
-	for _, f := range folders {
-		err := d.listFolder(ctx, l, append(slices.Clip(way), f), prefix+path.Base(f.path)+".")
-		if err != nil && fs.KindOf(err) != fs.KindNotFound { // a folder may be removed concurrently
-			return err
-		}
-	}
-	return nil
 }
 
 func (l *listing) add(name string, f sources) {

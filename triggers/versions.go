@@ -58,7 +58,7 @@ func (d *Deployer) isLive(ctx context.Context, old, t *fs.Trigger, f sources) (s
 		saved[v.Version], last = v.Saved, max(last, v.Saved)
 	}
 	// An earlier version that is restored from a copy has an old mtime too.
-	restored := saved[t.Version] < last && f.ctime() > old.Deployed
+	restored := saved[t.Version] < last && d.listing.changed(f) > old.Deployed
 	if saved[t.Version] == 0 || restored {
 		return false, nil, nil
 	}

@@ -188,7 +188,7 @@ func (s *search) entry(p string) (fs.DirEntry, error) {
 }
 
 // scan returns what parse makes of the file at p; kind names parse in the Finder's memory. A file
-// that is too large or has just been removed counts as empty: Function.Read reports it.
+// that is too large, unreadable or just removed counts as empty: Function.Read reports it.
 func scan[T any](s *search, kind, p string, parse func([]byte) T) (result T, err error) {
 	var key scanKey
 	if s.Version != nil {
@@ -208,7 +208,7 @@ func scan[T any](s *search, kind, p string, parse func([]byte) T) (result T, err
 	}
 	text, err := readFile(s.fsys, p, script.MaxSource)
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
 		return result, nil
 	case err != nil && !errors.Is(err, ErrTooLarge):
 		return result, err

@@ -35,7 +35,7 @@ func (o *Options) newPool(prog *script.Program) (*worker.Pool, error) {
 	return worker.NewPool(worker.Options{Programs: programs}), nil
 }
 
-// putCompanions copies the files that a script's programs may need into triggers.Dir: the other
+// putCompanions copies the files that a script may read by their paths in triggers.Dir: the other
 // files in the folder of a function of several files, or else those named like the script, such as
 // stats.py for stats.go.
 func (s *scratch) putCompanions(ctx context.Context, scriptPath string) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -23,6 +24,8 @@ type Options struct {
 	File   string // a sample file or a folder of them; empty for a scheduled event
 	As     string // the sample's path in the file system; empty for one that wakes the script
 	Event  string // the event type; empty for arrive or, failing that, the script's first
+
+	Values map[string]string // of parameters, in place of those beside the script
 
 	Programs *Programs // nil if the script's programs need no settings
 }
@@ -44,6 +47,11 @@ func (o *Options) Run(ctx context.Context, report func(*admin.Trial)) error {
 	if err != nil {
 		return err
 	}
+	if len(o.Values) > 0 {
+		if files, err = script.SetValues(name, files, o.Values); err != nil {
+			return err
+		}
+	}
 	prog, err := script.Compile(name, files)
 	if err != nil {
 		return err
@@ -62,10 +70,8 @@ func (o *Options) Run(ctx context.Context, report func(*admin.Trial)) error {
 		return err
 	}
 	defer pool.Close()
-	if len(prog.Spec.Run) > 0 {
-		if err := s.putCompanions(ctx, o.Script); err != nil {
-			return err
-		}
+	if err := s.putCompanions(ctx, o.Script); err != nil {
+		return err
 	}
 	calls := slices.Collect(slices.Chunk(events, max(1, prog.Spec.Batch)))
 	failed := 0
@@ -106,29 +112,26 @@ func readScript(at string) (name string, files map[string]string, err error) {
 		at = filepath.Dir(at)
 	}
 	name = strings.TrimSuffix(filepath.Base(at), ".go")
-	list := []string{filepath.Base(at)}
-	if entries, err := os.ReadDir(at); err == nil {
-		list = nil
-		for _, e := range entries {
-			if triggers.IsScript(e.Name()) {
-				list = append(list, e.Name())
-			}
-		}
-		if !slices.Contains(list, name+".go") {
-			return "", nil, badOption("%s: a function's folder must contain %s.go", at, name)
+	info, err := os.Stat(at)
+	if err != nil {
+		return "", nil, err
+	}
+	main, open := filepath.Base(at), layout.Open
+	if info.IsDir() {
+		main, open = name+".go", layout.OpenFolder
+		if _, err := os.Stat(filepath.Join(at, main)); err != nil {
+			return "", nil, badOption("%s: a function's folder must contain %s", at, main)
 		}
 	} else {
 		at = filepath.Dir(at)
 	}
-	files = make(map[string]string)
-	for _, f := range list {
-		src, err := os.ReadFile(filepath.Join(at, f))
-		if err != nil {
-			return "", nil, err
-		}
-		files[f] = string(src)
+	folder := layout.Local(at)
+	f, err := open(folder, main)
+	if err != nil {
+		return "", nil, err
 	}
-	return name, files, nil
+	files, err = f.Read(folder)
+	return f.Name, files, err
 }
 
 // whyAsleep explains why the event would not wake the script, or returns "" if it would.

@@ -19,6 +19,7 @@ import (
 func newTriggerTest() *cobra.Command {
 	o := trial.Options{Programs: new(trial.Programs)}
 	var asJSON bool
+	var values []string
 	cmd := &cobra.Command{
 		Use:   "test SCRIPT --file SAMPLE",
 		Short: "Run a script on local files, without a node, and print what it did",
@@ -29,12 +30,19 @@ a function of several files.
 
 If SAMPLE is a folder, all of its contents are loaded, and each file that wakes the script
 gets an event in turn. A scheduled script runs once. The programs that a script names run
-in their sandbox, and find the files that lie next to the script in /triggers.`,
+in their sandbox. The files that lie next to the script are in /triggers.`,
 		Example: `  wakefs function test csv2json.go --file orders.csv --as /inbox/orders.csv
   wakefs function test tidy.go --file downloads --as /tmp`,
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
-			o.Script = a[0]
+			o.Script, o.Values = a[0], make(map[string]string)
+			for _, pair := range values {
+				name, value, ok := strings.Cut(pair, "=")
+				if !ok {
+					return usagef("--set %q is not of the form NAME=VALUE", pair)
+				}
+				o.Values[name] = value
+			}
 			err := o.Run(cmd.Context(), func(res *admin.Trial) {
 				if asJSON {
 					_ = printJSON(cmd.OutOrStdout(), res) // the reader may have closed the pipe
@@ -59,6 +67,7 @@ in their sandbox, and find the files that lie next to the script in /triggers.`,
 	cmd.Flags().StringVar(&o.As, "as", "", "the path at which the sample arrives (default: one that wakes the script)")
 	cmd.Flags().StringVar(&o.Event, "event", "", "the type of event: "+strings.Join(fs.EventNames[:],
 		", ")+" (default: arrive, or another that wakes the script)")
+	cmd.Flags().StringArrayVar(&values, "set", nil, "NAME=VALUE gives a parameter a value for this trial; repeat it")
 	cmd.Flags().StringArrayVar(&o.Programs.AllowRun, "allow-run", nil,
 		"NAME=FILE says where a program is; those that the script names are allowed anyway")
 	cmd.Flags().StringArrayVar(&o.Programs.RunPath, "run-path", nil,

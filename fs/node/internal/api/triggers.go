@@ -295,37 +295,15 @@ func (h *triggerHandlers) triggerRemove(ctx context.Context, q admin.FunctionReq
 	return none, errors.Join(h.dispatcher().Refresh(ctx), logged)
 }
 
-// unlinkScript adds the removal of the script whose main file is p to tx. For a function of several
-// files it removes them all, and their folder if it holds nothing else.
+// unlinkScript adds the removal of the script at p to tx, with the files that are only its own, and
+// the folders that this leaves empty.
 func (h *triggerHandlers) unlinkScript(ctx context.Context, tx *fs.Tx, p string, main fs.Ino) error {
-	at, base := path.Split(p)
-	dir, err := h.files.Resolve(ctx, path.Clean(at), true)
+	dir, err := h.files.Resolve(ctx, path.Dir(p), true)
 	if err != nil {
 		return err
 	}
-	tx.Pre = append(tx.Pre, fs.Pre{Kind: fs.PreEntry, Ino: dir.Ino, Name: base, Child: main})
-	if !triggers.IsMain(p) {
-		tx.Ops = append(tx.Ops, &fs.Unlink{Parent: dir.Ino, Name: base})
-		return nil
-	}
-	list, err := h.session.ReadDir(ctx, dir.Ino, "", 1<<16)
-	if err != nil {
-		return err
-	}
-	empty := true
-	for _, e := range list {
-		if e.Attr.IsRegular() && triggers.IsScript(e.Name) {
-			tx.Ops = append(tx.Ops, &fs.Unlink{Parent: dir.Ino, Name: e.Name})
-		} else {
-			empty = false
-		}
-	}
-	if empty {
-		up, err := h.files.Resolve(ctx, path.Dir(path.Clean(at)), true)
-		if err != nil {
-			return err
-		}
-		tx.Ops = append(tx.Ops, &fs.Unlink{Parent: up.Ino, Name: path.Base(at), Dir: true})
-	}
-	return nil
+	tx.Pre = append(tx.Pre, fs.Pre{Kind: fs.PreEntry, Ino: dir.Ino, Name: path.Base(p), Child: main})
+	ops, err := triggers.Removal(ctx, h.files, p)
+	tx.Ops = append(tx.Ops, ops...)
+	return err
 }

@@ -30,6 +30,7 @@ type Options struct {
 	// The metadata and the other nodes.
 	Meta     fs.Meta // the node's own session
 	IsLeader func() bool
+	Upgraded func() bool // reports whether the metadata has format 5
 	Router   *metarouter.Router
 	Sessions *metarouter.Sessions
 	Peers    *peers.Set
