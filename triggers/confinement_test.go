@@ -97,6 +97,20 @@ func TestConfinement(t *testing.T) {
 	}
 }
 
+func TestConfinedFunctionReadsItsPrograms(t *testing.T) {
+	c := newCluster(t)
+	c.write("/tools/convert", "")
+	c.write("/home/key", "")
+	w, h := c.worldOf(fs.Cred{})
+	h.Confine(&script.Spec{Write: []string{"/out"}, Run: []string{"/tools/convert", "/home"}})
+	must(t, errOf(w.ReadFile("/tools/convert")))
+	for _, err := range []error{w.WriteFile("/tools/convert", nil), errOf(w.ReadDir("/tools")), errOf(w.ReadFile("/home/key")), errOf(w.ReadDir("/home"))} {
+		if !errors.Is(err, iofs.ErrPermission) {
+			t.Error(err)
+		}
+	}
+}
+
 func TestConfinedFunctionCannotDeploy(t *testing.T) {
 	for name, setUp := range map[string]func(w world) error{
 		"missing": func(w world) error { return nil },

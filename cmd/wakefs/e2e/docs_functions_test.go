@@ -92,7 +92,12 @@ func TestFunctionsDocScripts(t *testing.T) {
 		if strings.HasSuffix(file, "_test.go") {
 			continue
 		}
-		if _, err := script.Compile(strings.TrimSuffix(file, ".go"), map[string]string{file: src}); err != nil {
+		name := strings.TrimSuffix(file, ".go")
+		files, err := script.WithPlaceholders(name, map[string]string{file: src})
+		if err == nil {
+			_, err = script.Compile(name, files)
+		}
+		if err != nil {
 			t.Errorf("%v", err)
 		}
 	}

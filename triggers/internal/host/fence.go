@@ -16,7 +16,8 @@ type access int
 
 const (
 	look    access = iota // passes through it, or reads its attributes
-	read                  // reads its content, entries, target or extended attributes
+	read                  // reads its content, target or extended attributes
+	list                  // reads its entries
 	makeDir               // creates it as a folder
 	change                // anything else
 )
@@ -26,6 +27,7 @@ const (
 // everything.
 type fence struct {
 	read, write []string // read includes write
+	programs    []string // Spec.Run; the files among them may be read, but nothing below them
 	// scripts returns the paths that decide what fs.ScriptDir holds.
 	scripts func() ([]string, error)
 	refused error // explains the last refusal
@@ -38,7 +40,7 @@ func (h *Host) Confine(spec *script.Spec) {
 	}
 	var scripts []string
 	h.paths.fence = &fence{
-		read: slices.Concat(spec.Read, spec.Write), write: spec.Write,
+		read: slices.Concat(spec.Read, spec.Write), write: spec.Write, programs: spec.Run,
 		scripts: func() (_ []string, err error) {
 			if scripts == nil {
 				scripts, err = h.scriptPaths(h.ctx)
@@ -90,7 +92,10 @@ func (f *fence) admit(p string, what access) error {
 		onTheWay := (what == look || what == makeDir) && script.Within(folder, p)
 		return onTheWay || script.Within(p, folder)
 	}
-	if !slices.ContainsFunc(folders, covers) {
+	needed := func(program string) bool {
+		return script.IsProgramFile(program) && (what == read && p == program || what == look && script.Within(program, p))
+	}
+	if !slices.ContainsFunc(folders, covers) && !slices.ContainsFunc(f.programs, needed) {
 		return f.refuse(verb, p, "to allow that, add //wake:allow "+verb+" with a folder that contains it")
 	}
 	if what < makeDir {

@@ -34,7 +34,7 @@ func (h *Host) ReadDir(name, after string, limit int) ([]wake.Attr, error) {
 	if h.own.has(name) {
 		return h.own.readDir(name, after, limit)
 	}
-	dir, err := h.paths.resolveFor(h.ctx, read, name, true)
+	dir, err := h.paths.resolveFor(h.ctx, list, name, true)
 	if fs.KindOf(err) == fs.KindNotFound {
 		h.paths.missed.Keep()
 	}
