@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -45,9 +46,9 @@ func isHandler(d ast.Decl) bool {
 	return ok && fn.Recv == nil && (fn.Name.Name == "Handle" || fn.Name.Name == "HandleBatch")
 }
 
-// hasModule reports whether there is a go.mod in dir.
-func (s *search) hasModule(dir string) (bool, error) {
-	e, err := s.entry(path.Join(dir, script.ModuleFile))
+// hasFile reports whether there is a regular file of that name in dir.
+func (s *search) hasFile(dir, name string) (bool, error) {
+	e, err := s.entry(path.Join(dir, name))
 	return e != nil && e.Type().IsRegular(), err
 }
 
@@ -56,7 +57,7 @@ func (s *search) hasModule(dir string) (bool, error) {
 // The compiler reports the imports that lead nowhere.
 func (s *search) addPackages(f *Function) error {
 	root := path.Dir(f.Paths[0])
-	if ok, err := s.hasModule(root); !ok {
+	if ok, err := s.hasFile(root, script.ModuleFile); !ok {
 		return err
 	}
 	s.modules[root] = true
@@ -103,17 +104,23 @@ func (s *search) addPackage(f *Function, dir string) (imports []string, err erro
 	if err != nil {
 		return nil, err
 	}
-	s.packages[dir] = true
+	var paths []string
 	for _, p := range scriptsIn(dir, entries) {
 		o, err := s.outline(p)
 		if err != nil {
 			return nil, err
 		}
+		if o.directive { // it is another function, which the removal of f must spare
+			f.Err = fmt.Errorf("%q is in an imported package, which cannot have directives; move the function or the package",
+				f.Key(p))
+			return nil, nil
+		}
 		if !o.excluded {
-			f.Paths = append(f.Paths, p)
-			imports = append(imports, o.imports...)
+			paths, imports = append(paths, p), append(imports, o.imports...)
 		}
 	}
+	s.packages[dir] = true
+	f.Paths = append(f.Paths, paths...)
 	return imports, nil
 }
 
@@ -124,12 +131,12 @@ func (s *search) addPackage(f *Function, dir string) (imports []string, err erro
 // is no longer found loses its events. So a folder with a directive is never a package, and one
 // that is not imported is a package if nothing in it resembles a function.
 func (s *search) isPackage(dir string, scripts []string) (bool, error) {
-	if !s.belowModule(dir) {
-		return false, nil
+	if s.packages[dir] || !s.belowModule(dir) {
+		return s.packages[dir], nil
 	}
 	for _, p := range scripts {
 		o, err := s.outline(p)
-		if err != nil || o.directive || !o.plain && !s.packages[dir] {
+		if err != nil || o.directive || !o.plain {
 			return false, err
 		}
 	}
@@ -146,12 +153,16 @@ func (s *search) belowModule(dir string) bool {
 	return false
 }
 
-// isVendored reports whether dir holds libraries: it is a folder such as vendor/example.org beside
-// a go.mod. The dot tells it from the functions of a namespace that happens to be called vendor.
+// isVendored reports whether dir holds libraries. That is a folder vendor with the list that go mod
+// vendor writes, even after its function has been removed. The list comes last, so it is also a
+// folder such as vendor/example.org beside a go.mod. Otherwise vendor is a namespace like any other.
 func (s *search) isVendored(dir string) (bool, error) {
-	vendor := path.Dir(dir)
-	if path.Base(vendor) != script.VendorDir || !strings.Contains(path.Base(dir), ".") {
-		return false, nil
+	above := path.Dir(dir)
+	switch {
+	case path.Base(dir) == script.VendorDir:
+		return s.hasFile(dir, "modules.txt")
+	case path.Base(above) == script.VendorDir && strings.Contains(path.Base(dir), "."):
+		return s.hasFile(path.Dir(above), script.ModuleFile)
 	}
-	return s.hasModule(path.Dir(vendor))
+	return false, nil
 }

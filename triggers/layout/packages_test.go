@@ -33,7 +33,6 @@ func TestPackages(t *testing.T) {
 		"p/words/say_test.go":     "package words\nimport _ \"example.org/testing\"\n",
 		"p/words/gen.go":          "//go:build ignore\n\npackage main\nimport _ \"example.org/testing\"\n",
 		"p/unused/unused.go":      "package unused\n",
-		"p/vendor/modules.txt":    "",
 		dep + "dep.go":            "package dep\n",
 		dep + "dep_amd64.go":      "package dep\n",
 		dep + "dep_arm64.go":      "package dep\n",
@@ -45,7 +44,7 @@ func TestPackages(t *testing.T) {
 		name    string
 		changes map[string]string // a text that begins with -> makes a link
 		want    string
-		refused string // the compiler's error for p
+		refused string // why p cannot be deployed
 	}{
 		{name: "exactly the imported files", want: all},
 		{name: "no import", changes: map[string]string{"p/p.go": importing("fmt")}, want: "p: p/p.go"},
@@ -69,7 +68,7 @@ func TestPackages(t *testing.T) {
 		{
 			name:    "an imported function stays one",
 			changes: map[string]string{"p/p.go": importing("example.com/p/job"), "p/job/job.go": importing()},
-			want:    "p: p/go.mod p/job/job.go p/p.go; p.job: p/job/job.go", refused: "job/job.go:1:1: an imported package cannot",
+			want:    "p: p/go.mod p/p.go; p.job: p/job/job.go", refused: `"job/job.go" is in an imported package`,
 		},
 		{
 			name:    "a link to a folder",
@@ -80,6 +79,10 @@ func TestPackages(t *testing.T) {
 			name:    "a path that leaves the folder",
 			changes: map[string]string{"p/p.go": importing("example.com/p/../q"), "q/q.go": importing()},
 			want:    "p: p/go.mod p/p.go; q: q/q.go", refused: "not available",
+		},
+		{
+			name:    "libraries of a removed function",
+			changes: map[string]string{"q/vendor/modules.txt": "", "q/vendor/example.org/x/x.go": importing()}, want: all,
 		},
 		{
 			name:    "libraries of the whole folder",
@@ -107,12 +110,11 @@ func TestPackages(t *testing.T) {
 				t.Fatalf("found %s\nwant  %s", got, tt.want)
 			}
 			files, err := found[0].Read(fsys)
-			if err != nil {
-				t.Fatal(err)
+			if err == nil {
+				_, err = script.Compile("p", files)
 			}
-			_, err = script.Compile("p", files)
 			if (err == nil) != (tt.refused == "") || err != nil && !strings.Contains(err.Error(), tt.refused) {
-				t.Errorf("the compiler says %v, want %q", err, tt.refused)
+				t.Errorf("got %v, want %q", err, tt.refused)
 			}
 		})
 	}
