@@ -19,7 +19,7 @@ var journeys = []string{
 	// functions
 	"TestSamples", "TestArrivals", "TestFailingFunction", "TestRollback", "TestTriggerTest", "TestSeveralFiles",
 	"TestSettleJourney", "TestBatchJourney", "TestOrderJourney", "TestEveryJourney", "TestLimitJourney",
-	"TestWaitingJourney", "TestWhoseRightsAFunctionHas", "TestWatch",
+	"TestWaitingJourney", "TestWhoseRightsAFunctionHas", "TestWatch", "TestHelperPackages",
 	// history and quotas
 	"TestSnapshots", "TestTrash", "TestUndoOfFaultyFunction", "TestUndoAndQuotaOnFollower",
 	// disks and machines
