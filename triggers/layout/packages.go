@@ -155,7 +155,7 @@ func (s *search) belowModule(dir string) bool {
 
 // isVendored reports whether dir holds libraries. That is a folder vendor with the list that go mod
 // vendor writes, even after its function has been removed. The list comes last, so it is also a
-// folder such as vendor/example.org beside a go.mod. Otherwise vendor is a namespace like any other.
+// folder such as vendor/example.org beside a go.mod. Otherwise vendor is a mere namespace.
 func (s *search) isVendored(dir string) (bool, error) {
 	above := path.Dir(dir)
 	switch {
