@@ -216,7 +216,7 @@ func (t *txn) unlink(op *fs.Unlink, r *fs.OpResult) error {
 	if err := removable(n, op.Dir); err != nil {
 		return err
 	}
-	saved, savedName, err := t.savedAs(dir, n)
+	saved, savedName, err := t.savedAs(dir, n, op.Name)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -67,17 +68,21 @@ func (t *txn) mayContinue(old, n *inode) (bool, error) {
 // maxSave is how long after its rename the removal of a backup file counts as the end of a save.
 const maxSave = int64(10 * time.Second)
 
-// savedAs recognizes how vim and office programs save: they rename the file, make a new one, and
-// remove the first. If the Tx is about to remove such a backup file, savedAs returns the new file
-// and its name.
-func (t *txn) savedAs(dir, backup *inode) (n *inode, name string, err error) {
+// savedAs recognizes how editors such as vim save: they rename the file, make a new one, and remove
+// the first. If the Tx is about to remove such a backup file, savedAs returns the new file and its
+// name.
+func (t *txn) savedAs(dir, backup *inode, backupName string) (n *inode, name string, err error) {
 	justRenamed := backup.Former != "" && max(t.tx.Time-backup.Ctime, backup.Ctime-t.tx.Time) < maxSave
-	if !justRenamed || backup.Nlink != 1 || t.actor() == 0 {
+	if !justRenamed || t.actor() == 0 {
 		return nil, "", nil
 	}
 	paths := backup.formerPaths()
 	former := paths[len(paths)-1]
 	name = lastName(former)
+	// Which of several hard links was renamed is not recorded, but a backup is named after its file.
+	if backup.Nlink > 1 && !strings.Contains(backupName, name) {
+		return nil, "", nil
+	}
 	here, err := pathOf(nameIn{dir.Ino, name}, t.inode)
 	if err != nil || here != former {
 		return nil, "", err
@@ -99,7 +104,7 @@ func (t *txn) noteSave(dir, backup, n *inode, name string) error {
 	removal := &t.journal.steps[len(t.journal.steps)-1]
 	removal.at = at
 	removal.Path = ""
-	if backup.was.at.dir == dir.Ino {
+	if backup.Nlink == 0 && backup.was.at.dir == dir.Ino {
 		backup.savedAt = at
 	}
 	if err := t.noteStep(StepAdd, n, at, nameIn{}); err != nil {

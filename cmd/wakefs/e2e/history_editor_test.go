@@ -56,3 +56,18 @@ func TestSaveWithBackupFile(t *testing.T) {
 		t.Errorf("another user reads the past of a private file: %q, %v", out, err)
 	}
 }
+
+func TestSaveOfFileWithOtherLinks(t *testing.T) {
+	n := startNode(t)
+	n.prints(`mkdir d && printf old >d/f && ln d/f d/link && ln d/f d/spare`, "")
+	if err := saveAsVim(n.path("d/f"), "new"); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(n.path("d/spare")); err != nil { // a deletion, and no part of the save
+		t.Fatal(err)
+	}
+	n.ok("undo", n.path("d/spare"), "--since", "1h")
+	n.prints(`cat d/f d/link d/spare`, "newoldold")
+	n.ok("undo", n.path("d/f"), "--since", "1h", "--overwritten")
+	n.prints(`echo $(ls d) $(cat d/f) $(stat -c %h d/f)`, "f link spare old 3\n")
+}
