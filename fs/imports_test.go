@@ -54,8 +54,8 @@ var allowed = map[string]string{
 	"fs/node/internal/functions": `fs fs/client fs/disk fs/trust fs/wire chunks/ec triggers
 		./lifecycle ./metarouter ./peers`,
 	"fs/node/internal/api": `fs fs/acl fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/conscience chunks/protection meta
-		mount/s3 mount/s3/accesskey triggers triggers/script triggers/wake ./activity ./datadir ./diagnosis ./disks
-		./functions ./health ./metarouter ./peers ./scrub`,
+		mount/s3 mount/s3/accesskey triggers triggers/install triggers/script triggers/wake ./activity ./datadir
+		./diagnosis ./disks ./functions ./health ./metarouter ./peers ./scrub`,
 
 	"meta":                     "fs fs/disk/... meta/... chunks/conscience chunks/protection",
 	"meta/kv":                  "fs fs/disk/...",
@@ -96,7 +96,7 @@ var allowed = map[string]string{
 	"mount/s3/internal/objects":  "fs fs/acl fs/client ./checksum ./fault",
 	"mount/httpd":                "",
 	"mount/web": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire mount/httpd mount/s3 mount/s3/accesskey
-		mount/web/internal/... triggers triggers/examples triggers/script`,
+		mount/web/internal/... triggers triggers/examples triggers/install triggers/layout triggers/script`,
 	"mount/web/internal/listing":  "",
 	"mount/web/internal/picture":  "",
 	"mount/web/internal/sessions": "fs fs/disk",
@@ -113,6 +113,7 @@ var allowed = map[string]string{
 	"triggers/internal/egress":  "fs triggers/script triggers/wake",
 	"triggers/internal/command": "triggers/script triggers/wake",
 	"triggers/internal/chain":   "fs",
+	"triggers/install":          "fs fs/acl fs/client triggers triggers/internal/host ./layout ./script ./wake",
 	"triggers/wake":             "triggers/wake triggers/wake/internal/...",
 	"triggers/wake/internal":    "",
 	"triggers/examples":         "triggers/wake",
@@ -124,7 +125,8 @@ var allowed = map[string]string{
 	"triggers/worker/internal": "triggers/wake/... triggers/script/... triggers/worker/...",
 
 	"cmd/wakefs":                     "cmd/wakefs/internal/cli",
-	"cmd/wakefs/internal/cli":        "fs/... mount mount/s3/accesskey triggers/... ./manpage ./mountpoint",
+	"cmd/wakefs/internal/cli":        "fs/... mount mount/s3/accesskey triggers/... ./manpage ./mountpoint ./source",
+	"cmd/wakefs/internal/source":     "triggers/examples triggers/install triggers/layout triggers/script",
 	"cmd/wakefs/internal/manpage":    "",
 	"cmd/wakefs/internal/mountpoint": "mount",
 	"cmd/wakefs/e2e/internal":        "",

@@ -26,6 +26,15 @@ type Sample struct {
 	Folders []string
 }
 
+// Files returns the sample's files as package script takes them.
+func (s Sample) Files() map[string]string {
+	files := map[string]string{s.Name + ".go": string(s.Source)}
+	if s.Python != nil {
+		files[s.Name+".py"] = string(s.Python)
+	}
+	return files
+}
+
 // folders has the Folders of each sample, the watched one first.
 var folders = map[string]string{
 	"thumbnail": "/photos", "csv2json": "/inbox /outbox", "checksum": "/data", "chargeback": "/chargeback",

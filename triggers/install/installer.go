@@ -1,0 +1,243 @@
+package install
+
+import (
+	"context"
+	"errors"
+	"path"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/internal/host"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// An Installer changes the functions in a file system, as one user. It is safe for concurrent use.
+type Installer struct {
+	Meta    fs.Meta
+	Stripes *client.Stripes
+	Clock   func() int64 // ns since the Unix epoch
+	// Cred is the user, whose permissions apply. Only root may change the functions of others.
+	Cred fs.Cred
+	// Owner gets what root creates, unless the request or the folder has another owner.
+	Owner fs.Cred
+	// Check says why a script cannot go live; see triggers.Deployer.Check. It is not called for a
+	// plan that has been reviewed.
+	Check func(context.Context, *script.Program) (refused, err error)
+	// Inlined, if set, is told of each file that was written, as by client.Options.Inlined.
+	Inlined func(fs.Ino)
+}
+
+// maxTries bounds the attempts at a Tx that conflicts with other changes.
+const maxTries = 16
+
+// Run carries out a request, or only plans it. t is the function's registration, or nil. When Run
+// returns, the files are saved, and the deployer has yet to make them live.
+func (in *Installer) Run(ctx context.Context, q *Request, t *fs.Trigger) (p *Plan, err error) {
+	var written []fs.Ino
+	err = in.transact(ctx, func(v *view) (commit bool, err error) {
+		w := &writer{view: v, in: in}
+		if p, err = in.run(w, q, t); err != nil {
+			return false, err
+		}
+		written = w.written
+		return !q.DryRun, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, ino := range written {
+		if !q.DryRun && in.Inlined != nil {
+			in.Inlined(ino)
+		}
+	}
+	return p, nil
+}
+
+// transact calls f with a new speculation, and commits that if f says so.
+func (in *Installer) transact(ctx context.Context, f func(*view) (commit bool, err error)) (err error) {
+	attempt := func() error {
+		spec := in.Meta.Speculate(fs.SpeculateOptions{Cred: in.Cred, Time: in.Clock()})
+		defer spec.Close(ctx) // if this fails, the leader evicts it eventually
+		c := client.New(client.Options{Meta: spec, Stripes: in.Stripes, Clock: in.Clock})
+		root, err := (&host.Resolver{Client: c, UID: in.Cred.UID}).Resolve(ctx, fs.ScriptDir, true)
+		if err != nil {
+			return err
+		}
+		commit, err := f(&view{ctx: ctx, spec: spec, c: c, root: root})
+		if err != nil || !commit || len(spec.Tx().Ops) == 0 {
+			return err
+		}
+		_, err = in.Meta.Propose(ctx, spec.Tx(), fs.Committed)
+		return err
+	}
+	for range maxTries {
+		if err = attempt(); fs.KindOf(err) != fs.KindConflict {
+			break
+		}
+	}
+	return err
+}
+
+// run plans a request, and writes its files in the speculation.
+func (in *Installer) run(w *writer, q *Request, t *fs.Trigger) (*Plan, error) {
+	if q.Action != Set {
+		if err := CheckName(q.Name); err != nil {
+			return nil, err
+		}
+	}
+	old, err := in.find(w.view, q, t)
+	if err != nil {
+		return nil, err
+	}
+	main := ScriptPath(q.Name)
+	var now *Present
+	if old != nil {
+		now = &old.Present
+		if q.Action == Set {
+			main = old.paths[0]
+		}
+	}
+	owner, err := w.chooseOwner(q, main, old)
+	if err != nil {
+		return nil, err
+	}
+	p, err := Decide(q, now, owner)
+	if err != nil {
+		return nil, err
+	}
+	p.Same = p.Same && !w.chown
+	if q.Token == "" && !p.Same {
+		if err := in.check(w.ctx, p); err != nil {
+			return nil, err
+		}
+	}
+	if err := w.write(p, main, old, q); err != nil {
+		return nil, err
+	}
+	p.Same = len(w.spec.Tx().Ops) == 0 // its lock may differ
+	return p, Verify(w.view, q.Name, main, p.Files)
+}
+
+// check compiles and loads the planned version.
+func (in *Installer) check(ctx context.Context, p *Plan) error {
+	prog, err := script.Compile(p.Name, p.Files)
+	if err != nil {
+		return err
+	}
+	refused, err := in.Check(ctx, prog)
+	return errors.Join(refused, err)
+}
+
+// saved is a function's files in the file system.
+type saved struct {
+	Present
+	paths []string // beginning with the script's
+	attr  fs.Attr  // of the script
+}
+
+// find reads the function that a request is about. It returns nil if there is none.
+func (in *Installer) find(v *view, q *Request, t *fs.Trigger) (*saved, error) {
+	if t == nil {
+		return nil, nil
+	}
+	if in.Cred.UID != 0 && in.Cred.UID != t.Owner.UID {
+		return nil, q.refuse("another user has a function of this name")
+	}
+	main, attr, err := in.locate(v, t)
+	if fs.KindOf(err) == fs.KindNotFound {
+		return nil, q.refuse("its script has just been removed or replaced, or it is a watch; " +
+			"try again, or choose another name")
+	}
+	if err != nil {
+		return nil, err
+	}
+	if from, err := v.spec.GetXattr(v.ctx, attr.Ino, triggers.PublishedAttr); err == nil {
+		return nil, q.refuse("its script is published from %s: change it there", from)
+	}
+	s := &saved{attr: attr, Present: Present{Owner: t.Owner.UID, Version: t.Version, Refused: t.Refused != ""}}
+	if s.paths, s.Files, err = Read(v, t.Name, main); err != nil {
+		return nil, err
+	}
+	s.Lock, _ = in.lockOf(v, main)
+	if t.Version == "" {
+		return s, nil
+	}
+	stored, err := in.Meta.TriggerSource(v.ctx, t.Name, t.Version)
+	if err != nil {
+		return nil, err
+	}
+	s.Live, err = script.Unpack(t.Name, stored)
+	return s, err
+}
+
+// locate returns the path and the attributes of a registered script. KindNotFound if it is gone.
+func (in *Installer) locate(v *view, t *fs.Trigger) (string, fs.Attr, error) {
+	if t.Source == 0 {
+		return "", fs.Attr{}, fs.KindNotFound
+	}
+	root, err := in.Meta.Path(v.ctx, v.root.Ino) // it differs from fs.ScriptDir if that is a link
+	if err != nil {
+		return "", fs.Attr{}, err
+	}
+	whole, err := in.Meta.Path(v.ctx, t.Source)
+	if err != nil {
+		return "", fs.Attr{}, err
+	}
+	named := ScriptPath(t.Name)
+	// A script with several hard links may have another first name.
+	for _, main := range []string{named, path.Dir(named) + ".go", strings.TrimPrefix(whole, root+"/")} {
+		if a, err := v.lookup(path.Clean("./" + main)); err == nil && a.Ino == t.Source {
+			return main, a, nil
+		} else if fs.KindOf(err) == fs.KindAccess || fs.Undecided(err) {
+			return "", a, err
+		}
+	}
+	return "", fs.Attr{}, fs.KindNotFound
+}
+
+// lockOf returns the lock of the script at main, or nil. A lock is trusted if no other user can
+// have written it. Any other loses its label, by which an apply would take the function for its
+// own.
+func (in *Installer) lockOf(v *view, main string) (l *Lock, trusted bool) {
+	a, err := v.lookup(LockPath(main))
+	l = ReadLock(v, main)
+	if l == nil || err != nil {
+		return nil, false
+	}
+	trusted = (a.UID == 0 || a.UID == in.Cred.UID || a.UID == in.Owner.UID) && a.Mode&0o022 == 0
+	if !trusted {
+		l.Label = ""
+	}
+	return l, trusted
+}
+
+// An Origin says where a function was installed from.
+type Origin struct {
+	Lock
+	// Trusted is false if a user other than the Installer's may have written the lock.
+	Trusted bool `json:"trusted"`
+	// Differs says that the version has other files than those installed: it is edited or rolled
+	// back.
+	Differs bool `json:"differs,omitempty"`
+}
+
+// Origin returns where a function was installed from, or nil. files, unless nil, are those of one
+// of its versions.
+func (in *Installer) Origin(ctx context.Context, t *fs.Trigger, files map[string]string) (o *Origin, err error) {
+	err = in.transact(ctx, func(v *view) (bool, error) {
+		main, _, err := in.locate(v, t)
+		if err != nil {
+			return false, err
+		}
+		if l, trusted := in.lockOf(v, main); l != nil {
+			o = &Origin{Lock: *l, Trusted: trusted, Differs: len(files) > 0 && l.SHA256 != Sum(t.Name, files)}
+		}
+		return false, nil
+	})
+	if fs.KindOf(err) == fs.KindNotFound {
+		return nil, nil
+	}
+	return o, err
+}

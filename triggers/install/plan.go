@@ -1,0 +1,252 @@
+package install
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// An Action is what a Request does, named like its command.
+type Action string
+
+// The actions.
+const (
+	Install Action = "install" // add a function; the values in its files are ignored
+	Upgrade Action = "upgrade" // replace the files of an installation, and keep its values
+	Apply   Action = "apply"   // add or replace a function, with the values in its files
+	Set     Action = "set"     // change the values of any function
+)
+
+// A Request asks for a change of one function.
+type Request struct {
+	Action Action `json:"action"`
+	Name   string `json:"name"`
+	// Files are keyed for Name, as package script takes them; see Rename. Set has none.
+	Files map[string]string `json:"files,omitempty"`
+	// Lock says where Files came from. Its SHA256 is computed.
+	Lock   Lock              `json:"lock"`
+	Values map[string]string `json:"values,omitempty"`
+	Reset  []string          `json:"reset,omitempty"` // parameters that get their defaults again
+	// Owner is the user and group that it runs as. Without one, a function keeps its owner, and a
+	// new one gets the owner of its folder or else Installer.Owner.
+	Owner *fs.Cred `json:"owner,omitempty"`
+	// Force replaces files that were edited, or that were not installed by this action. For Set, it
+	// replaces files that are not live with those that are.
+	Force      bool `json:"force,omitempty"`
+	AllowWider bool `json:"allow_wider,omitempty"` // Set needs no such consent
+	DryRun     bool `json:"dry_run,omitempty"`
+	// Token, if set, is that of the plan which the user has agreed to.
+	Token string `json:"token,omitempty"`
+}
+
+// A Plan is what a Request does, for review.
+type Plan struct {
+	Name     string         `json:"name"`
+	Version  string         `json:"version"`
+	Previous string         `json:"previous,omitempty"` // the live version before
+	Owner    uint32         `json:"owner"`
+	Lock     *Lock          `json:"lock,omitempty"` // nil for Set
+	Params   []script.Param `json:"params,omitempty"`
+	Rights   []Line         `json:"rights"`            // see Describe
+	Changes  []Line         `json:"changes,omitempty"` // see Changes
+	Wider    []Line         `json:"wider,omitempty"`   // see Wider
+	// New says that there was no such function, and Same that there is nothing to change.
+	New  bool `json:"new,omitempty"`
+	Same bool `json:"same,omitempty"`
+	// Token identifies the plan, and the state that it starts from.
+	Token string `json:"token"`
+
+	// Before are the files of the live version, if any, and Files those of the new one.
+	Before, Files map[string]string `json:"-"`
+	Spec          *script.Spec      `json:"-"`
+}
+
+// Present is a function as a Request finds it.
+type Present struct {
+	Files map[string]string // as they are saved
+	Lock  *Lock             // nil if it has none
+	Owner uint32
+	// Live are the files of the live version, and Version is its name. Both may be empty.
+	Live    map[string]string
+	Version string
+	Refused bool // Files are not live because the deployer has refused them
+}
+
+// Decide returns the plan for a request, under which the function runs as owner. now is nil if
+// there is no such function. An error in the function's files is of type script.Errors.
+func Decide(q *Request, now *Present, owner uint32) (*Plan, error) {
+	files, err := q.baseFiles(now)
+	if err != nil {
+		return nil, err
+	}
+	if files, err = q.withValues(files); err != nil {
+		return nil, err
+	}
+	spec, err := script.Parse(q.Name, files)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{
+		Name: q.Name, Version: spec.Version, Owner: owner, Params: spec.Params, Rights: Describe(spec, owner),
+		New: now == nil, Files: files, Spec: spec,
+	}
+	if q.Action != Set {
+		if err := checkFolder(q.Name, files); err != nil {
+			return nil, err
+		}
+		p.Lock = new(q.Lock)
+		p.Lock.SHA256 = Sum(q.Name, files)
+	}
+	if now != nil {
+		p.compare(now)
+	}
+	state, _ := json.Marshal([]any{p, now, q.Owner}) // it cannot fail for these
+	sum := sha256.Sum256(state)
+	p.Token = hex.EncodeToString(sum[:])
+	switch {
+	case q.Token != "" && q.Token != p.Token:
+		return nil, q.refuse("it has changed since the review, so nothing was done; try again")
+	case len(p.Wider) > 0 && !q.AllowWider && !q.DryRun && q.Action != Set:
+		return nil, q.refuse("it would get wider rights; if you agree to that, pass --allow-wider")
+	}
+	return p, nil
+}
+
+// compare notes how the plan differs from what is there. A version that no longer parses, and a
+// function that was never live, have no rights to compare with, so all of the plan's count as
+// wider.
+func (p *Plan) compare(now *Present) {
+	p.Previous, p.Before = now.Version, now.Live
+	unchanged := maps.Equal(p.Files, now.Live) && maps.Equal(p.Files, now.Files)
+	p.Same = unchanged && !now.Refused && p.Owner == now.Owner
+	old, err := script.Parse(p.Name, now.Live)
+	if err != nil {
+		p.Wider = slices.DeleteFunc(slices.Clone(p.Rights), func(l Line) bool { return l.Text == "none" || l.What == "budget" })
+		return
+	}
+	p.Changes, p.Wider = Changes(old, p.Spec), Wider(old, p.Spec, now.Owner, p.Owner)
+}
+
+// baseFiles returns the function's new files with the values that they start from, or the reason
+// why the request may not replace what is there.
+func (q *Request) baseFiles(now *Present) (map[string]string, error) {
+	files := maps.Clone(q.Files)
+	if q.Action != Apply {
+		delete(files, script.ParamsFile(q.Name))
+	}
+	switch {
+	case !slices.Contains([]Action{Install, Upgrade, Apply, Set}, q.Action):
+		return nil, q.refuse("the node does not know this action")
+	case now == nil && (q.Action == Install || q.Action == Apply):
+		return files, nil
+	case now == nil:
+		return nil, q.refuse("no such function; see `wakefs function list`")
+	case q.Action == Install:
+		return nil, q.refuse("the function exists; choose another --name, or use `wakefs function upgrade`")
+	}
+	rolledBack := now.Version != "" && !now.Refused && !maps.Equal(now.Files, now.Live)
+	current := now.Files
+	if rolledBack {
+		current = now.Live
+	}
+	if !q.Force {
+		if err := q.mayReplace(now, rolledBack); err != nil {
+			return nil, err
+		}
+	}
+	switch q.Action {
+	case Set:
+		return current, nil
+	case Upgrade:
+		return q.keepValues(files, current)
+	}
+	return files, nil
+}
+
+// mayReplace returns an error if the request would discard what only Force may.
+func (q *Request) mayReplace(now *Present, rolledBack bool) error {
+	switch lock := now.Lock; {
+	case q.Action == Set && rolledBack:
+		return q.refuse("it was rolled back to version %.10s, and its files still hold the version that you left; "+
+			"save or upgrade it first, or pass --force to replace the files with the live version's", now.Version)
+	case q.Action == Set:
+		return nil
+	case lock == nil:
+		return q.refuse("the function exists, but was not installed by this command; --force replaces it")
+	case lock.Label != q.Lock.Label:
+		return q.refuse("the function was installed by %s; --force takes it over", lock.installer())
+	case q.Action == Upgrade && lock.SHA256 != Sum(q.Name, now.Files):
+		return q.refuse("its files were edited after they were installed; --force discards the edits")
+	}
+	return nil
+}
+
+func (l *Lock) installer() string {
+	if l.Label == "" {
+		return "`wakefs function install`"
+	}
+	return fmt.Sprintf("`wakefs function apply` with the label %q", l.Label)
+}
+
+// keepValues gives files the explicit values in old, except those of parameters that are gone.
+func (q *Request) keepValues(files, old map[string]string) (map[string]string, error) {
+	params, err := script.Params(q.Name, files)
+	if err != nil {
+		return nil, err
+	}
+	values, err := script.Values(q.Name, old)
+	if err != nil || len(values) == 0 || len(params) == 0 {
+		return files, err
+	}
+	for _, p := range params {
+		delete(values, p.Name)
+	}
+	files[script.ParamsFile(q.Name)] = old[script.ParamsFile(q.Name)]
+	return script.UnsetValues(q.Name, files, slices.Collect(maps.Keys(values))...)
+}
+
+// withValues applies Reset and Values.
+func (q *Request) withValues(files map[string]string) (map[string]string, error) {
+	if len(q.Reset) > 0 {
+		params, _ := script.Params(q.Name, files) // a wrong value may be the one to remove
+		values, err := script.Values(q.Name, files)
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range q.Reset {
+			if _, given := values[name]; !given && valueText(params, name) == noParam {
+				return nil, q.refuse("it has no parameter %q; see `wakefs function show %s`", name, q.Name)
+			}
+		}
+		if files, err = script.UnsetValues(q.Name, files, q.Reset...); err != nil {
+			return nil, err
+		}
+	}
+	return script.SetValues(q.Name, files, q.Values)
+}
+
+func (q *Request) refuse(format string, args ...any) error {
+	return fmt.Errorf("%s: %s", q.Name, fmt.Sprintf(format, args...))
+}
+
+// Rename returns a copy of a function's files that is keyed for another name.
+func Rename(files map[string]string, from, to string) (map[string]string, error) {
+	renamed := make(map[string]string, len(files))
+	for key, text := range files {
+		if ending, own := strings.CutPrefix(key, from); own && (ending == ".go" || key == script.ParamsFile(from)) {
+			key = to + ending
+		}
+		if _, taken := renamed[key]; taken {
+			return nil, errNameOfFile(to, key)
+		}
+		renamed[key] = text
+	}
+	return renamed, nil
+}

@@ -1,0 +1,194 @@
+package install
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// A Line is one statement of a review, such as "requests" and a URL. Its text comes from the
+// function's author, and may have any characters.
+type Line struct {
+	What string `json:"what"`
+	Text string `json:"text"`
+}
+
+// Describe says what a function may do if it runs as a user.
+func Describe(s *script.Spec, owner uint32) []Line {
+	lines := []Line{{"runs as", userText(owner)}}
+	add := func(what string, texts ...string) {
+		for _, text := range texts {
+			lines = append(lines, Line{what, text})
+		}
+	}
+	orNone := func(what string, texts []string) {
+		if len(texts) == 0 {
+			texts = []string{"none"}
+		}
+		add(what, texts...)
+	}
+	for i := range s.Rules {
+		add("wakes on", ruleText(&s.Rules[i]))
+	}
+	if s.Every != "" {
+		add("wakes on", "every "+s.Every)
+	}
+	if !s.Confined() {
+		add("files", allFiles(owner))
+	}
+	add("reads", s.Read...)
+	add("writes", s.Write...)
+	orNone("requests", s.HTTP)
+	add("connects to", s.TCP...)
+	orNone("programs", s.Run)
+	if s.Loopback {
+		add("loopback", loopbackText)
+	}
+	orNone("secrets", s.Secrets)
+	if s.NoHistory {
+		add("history", noHistoryText)
+	}
+	add("budget", budgetText(s))
+	return lines
+}
+
+const (
+	loopbackText  = "its programs may use TCP among themselves"
+	noHistoryText = "off: its changes cannot be undone"
+)
+
+// Wider lists what the function next may do that old may not, or that cannot be shown to lie within
+// what old may.
+//
+// Budgets, concurrency and rate limits are not rights: any function can use as much again in its
+// next call, and the node's settings cap them. Changes lists those.
+func Wider(old, next *script.Spec, oldOwner, owner uint32) (lines []Line) {
+	beyond := func(what string, had, wants []string, contain func([]string, string) bool) {
+		for _, text := range wants {
+			if !contain(had, text) {
+				lines = append(lines, Line{what, text})
+			}
+		}
+	}
+	if owner != oldOwner {
+		lines = append(lines, Line{"runs as", userText(owner) + " instead of " + userText(oldOwner)})
+	}
+	for i := range next.Rules {
+		if !rulesContain(old.Rules, &next.Rules[i]) {
+			lines = append(lines, Line{"wakes on", ruleText(&next.Rules[i])})
+		}
+	}
+	if next.Every != "" && next.Every != old.Every {
+		lines = append(lines, Line{"wakes on", "every " + next.Every})
+	}
+	if old.Confined() {
+		if !next.Confined() {
+			lines = append(lines, Line{"files", allFiles(owner)})
+		}
+		beyond("reads", slices.Concat(old.Read, old.Write), next.Read, foldersContain)
+		beyond("writes", old.Write, next.Write, foldersContain)
+	}
+	beyond("requests", old.HTTP, next.HTTP, PrefixesContain)
+	beyond("connects to", old.TCP, next.TCP, slices.Contains)
+	beyond("programs", old.Run, next.Run, slices.Contains)
+	if next.Loopback && !old.Loopback {
+		lines = append(lines, Line{"loopback", loopbackText})
+	}
+	beyond("secrets", old.Secrets, next.Secrets, slices.Contains)
+	if next.NoHistory && !old.NoHistory {
+		lines = append(lines, Line{"history", noHistoryText})
+	}
+	return lines
+}
+
+// Changes lists the values and the settings about resources that differ between two versions.
+func Changes(old, next *script.Spec) (lines []Line) {
+	add := func(what, from, to string) {
+		if from != to {
+			lines = append(lines, Line{what, from + " → " + to})
+		}
+	}
+	for _, p := range next.Params {
+		add(p.Name, valueText(old.Params, p.Name), valueText(next.Params, p.Name))
+	}
+	for _, p := range old.Params {
+		if valueText(next.Params, p.Name) == noParam {
+			add(p.Name, valueText(old.Params, p.Name), noParam)
+		}
+	}
+	add("budget", budgetText(old), budgetText(next))
+	add("concurrency", fmt.Sprint(old.Concurrency), fmt.Sprint(next.Concurrency))
+	add("limit", limitsText(old), limitsText(next))
+	return lines
+}
+
+const noParam = "(no such parameter)"
+
+func valueText(params []script.Param, name string) string {
+	switch i := slices.IndexFunc(params, func(p script.Param) bool { return p.Name == name }); {
+	case i < 0:
+		return noParam
+	case params[i].Value == "":
+		return `""`
+	default:
+		return params[i].Value
+	}
+}
+
+func userText(uid uint32) string {
+	if uid == 0 {
+		return "root"
+	}
+	return fmt.Sprintf("user %d", uid)
+}
+
+func allFiles(owner uint32) string { return "ALL that " + userText(owner) + " may read and write" }
+
+// ruleText formats a rule as in its directive.
+func ruleText(r *script.Rule) string {
+	var events []string
+	for _, e := range r.Events {
+		events = append(events, string(e))
+	}
+	if r.Folder {
+		events = append(events, script.Folder)
+	}
+	words := append([]string{strings.Join(events, ",")}, r.Globs...)
+	for _, not := range r.Exclude {
+		if not == script.Temporary { // a glob that only begins like it must not get its name
+			not = script.ExclusionText(not)
+		}
+		words = append(words, "!"+not)
+	}
+	return strings.Join(words, " ")
+}
+
+func budgetText(s *script.Spec) string {
+	size := func(n int64) string { return humanize.IBytes(uint64(n)) }
+	b := &s.Budget
+	text := fmt.Sprintf("cpu %s, wall %s, memory %s, read %s, write %s, %s operations",
+		b.CPU, b.Wall, size(b.Memory), size(b.Read), size(b.Write), humanize.Comma(b.Ops))
+	if s.Scratch > 0 {
+		text += ", scratch " + size(s.Scratch)
+	}
+	return text
+}
+
+func limitsText(s *script.Spec) string {
+	var limits []string
+	for _, l := range s.Limits {
+		if l.CPU > 0 {
+			limits = append(limits, fmt.Sprintf("cpu=%v/%v", l.CPU, l.Per))
+		} else {
+			limits = append(limits, fmt.Sprintf("calls=%d/%v", l.Calls, l.Per))
+		}
+	}
+	if limits == nil {
+		return "none"
+	}
+	return strings.Join(limits, " ")
+}

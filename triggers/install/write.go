@@ -1,0 +1,281 @@
+package install
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// A writer changes the files of one function in a speculation. It never writes into a file that
+// exists, which may have other names: it removes the name, and creates a new file.
+type writer struct {
+	*view
+	in *Installer
+
+	owner   fs.Cred // of new files and of the function's folders
+	chown   bool    // the function changes owner
+	written []fs.Ino
+}
+
+// chooseOwner decides whom the new files belong to, and returns the user that the function will run
+// as. That is the one user other than root who owns its script or a folder above it.
+func (w *writer) chooseOwner(q *Request, main string, old *saved) (uid uint32, err error) {
+	w.owner = w.in.Owner
+	switch {
+	case q.Owner != nil && w.in.Cred.UID != 0:
+		return 0, q.refuse("only root can choose a function's owner")
+	case q.Owner != nil:
+		w.owner = *q.Owner
+		w.chown = old != nil && (old.attr.UID != q.Owner.UID || old.attr.GID != q.Owner.GID)
+	case w.in.Cred.UID != 0:
+		w.owner = w.in.Cred
+	case old != nil:
+		w.owner = fs.Cred{UID: old.attr.UID, GID: old.attr.GID}
+	}
+	dir := path.Dir(main)
+	if w.chown {
+		dir = path.Dir(dir) // its own folder changes owner too
+	}
+	holder, folder, err := w.holder(dir)
+	chosen := q.Owner != nil || w.in.Cred.UID != 0 || old != nil && w.owner.UID != 0
+	switch {
+	case err != nil:
+		return 0, err
+	case holder.UID == 0 || holder.UID == w.owner.UID:
+		return w.owner.UID, nil
+	case chosen:
+		return 0, q.refuse("it cannot run as %s, because user %d owns %s; to share a folder, give it to root",
+			userText(w.owner.UID), holder.UID, absolute(folder))
+	case old == nil:
+		w.owner = fs.Cred{UID: holder.UID, GID: holder.GID}
+	}
+	return holder.UID, nil
+}
+
+// holder returns the outermost folder on the way to dir that does not belong to root, if any.
+func (w *writer) holder(dir string) (a fs.Attr, folder string, err error) {
+	if dir != "." {
+		if a, folder, err = w.holder(path.Dir(dir)); err != nil || a.UID != 0 {
+			return a, folder, err
+		}
+	}
+	a, err = w.lookup(dir)
+	if fs.KindOf(err) == fs.KindNotFound || err == nil && !a.IsDir() {
+		return fs.Attr{}, "", nil
+	}
+	return a, dir, err
+}
+
+// write makes the planned files the function's, with its script at main. It leaves alone those that
+// do not change.
+func (w *writer) write(p *Plan, main string, old *saved, q *Request) error {
+	next, err := Place(p.Name, main, p.Files)
+	if err != nil {
+		return err
+	}
+	var had map[string]string
+	if old != nil {
+		if had, err = Place(p.Name, old.paths[0], old.Files); err != nil {
+			return err
+		}
+	}
+	if _, stays := had[main]; !stays && !q.Force {
+		if err := w.checkFree(q, path.Dir(main)); err != nil {
+			return err
+		}
+	}
+	changed := slices.DeleteFunc(slices.Sorted(maps.Keys(next)), func(name string) bool {
+		text, ok := had[name]
+		return ok && text == next[name] && !w.chown
+	})
+	if len(changed) == 0 && !p.Same {
+		changed = []string{main} // the deployer takes only a new file for a new save
+	}
+	for _, name := range changed {
+		_, own := had[name]
+		if err := w.put(name, next[name], own || q.Force, old, main); err != nil {
+			return err
+		}
+	}
+	if old != nil {
+		gone := slices.DeleteFunc(slices.Clone(old.paths), func(name string) bool { _, ok := next[name]; return ok })
+		if err := w.removeAll(old.paths[0], gone); err != nil {
+			return err
+		}
+	}
+	lockStays := p.Lock == nil || old != nil && old.paths[0] == main && old.Lock != nil && *old.Lock == *p.Lock
+	if lockStays {
+		return nil
+	}
+	return w.putLock(LockPath(main), p.Lock)
+}
+
+// checkFree returns an error if a new installation's folder, or its name, is in use.
+func (w *writer) checkFree(q *Request, dir string) error {
+	for _, name := range []string{dir, dir + ".go"} {
+		_, err := w.lookup(name)
+		if err == nil {
+			return q.refuse("%s exists; move it away, or choose another name", absolute(name))
+		}
+		if fs.KindOf(err) != fs.KindNotFound {
+			return err
+		}
+	}
+	return nil
+}
+
+// put saves one file. It gets the permissions of the file that it replaces, or else of the script.
+func (w *writer) put(name, text string, replace bool, old *saved, main string) error {
+	dir, err := w.makeFolder(path.Dir(name), path.Dir(main))
+	if err != nil {
+		return err
+	}
+	like, err := w.lookup(name)
+	exists := err == nil
+	switch {
+	case exists && !replace:
+		return fs.Errorf("create", fs.KindExists, absolute(name), "it is no part of the function; move it away, or pass --force")
+	case !exists && fs.KindOf(err) != fs.KindNotFound:
+		return err
+	case old == nil || w.chown:
+		like = fs.Attr{}
+	case !exists || !like.IsRegular():
+		like = old.attr
+	}
+	rights, err := w.rightsOf(&like)
+	if err != nil {
+		return at(name, err)
+	}
+	if exists {
+		if err := w.propose(&fs.Unlink{Parent: dir.Ino, Name: path.Base(name)}); err != nil {
+			return at(name, err)
+		}
+	}
+	a, err := w.create(dir.Ino, path.Base(name), text)
+	if err == nil {
+		err = w.giveAway(&a)
+	}
+	if err == nil && rights != nil {
+		err = w.propose(&fs.SetXattr{Ino: a.Ino, Name: acl.Access, Value: rights.Bytes()})
+	}
+	return at(name, err)
+}
+
+// rightsOf returns the mode and ACL of a file as one list, or nil for the zero Attr.
+func (w *writer) rightsOf(a *fs.Attr) (acl.List, error) {
+	if a.Ino == 0 {
+		return nil, nil
+	}
+	list, err := acl.Read(w.ctx, w.in.Meta, a, acl.Access)
+	if list == nil {
+		list = acl.FromMode(a.Mode)
+	}
+	return list, err
+}
+
+// putLock saves the lock. It stays the installing user's, so that a later command can tell whether
+// the function's owner has written it.
+func (w *writer) putLock(name string, l *Lock) error {
+	dir, err := w.lookup(path.Dir(name))
+	if err != nil {
+		return err
+	}
+	err = w.propose(&fs.Unlink{Parent: dir.Ino, Name: path.Base(name)})
+	if err == nil || fs.KindOf(err) == fs.KindNotFound {
+		_, err = w.create(dir.Ino, path.Base(name), l.Text())
+	}
+	return at(name, err)
+}
+
+// maxInline is the most bytes in one extent.
+const maxInline = 16 << 10
+
+// create makes a file. Its data is part of the Tx, so nothing is stored unless that is committed.
+func (w *writer) create(dir fs.Ino, name, text string) (fs.Attr, error) {
+	a, err := w.c.Make(w.ctx, &w.in.Cred, &fs.Create{Parent: dir, Name: name, Mode: fs.ModeRegular | 0o644})
+	if err != nil {
+		return a, err
+	}
+	commit := &fs.Commit{Ino: a.Ino, Close: true}
+	for part := range slices.Chunk([]byte(text), maxInline) {
+		commit.Extents = append(commit.Extents, fs.Extent{Off: commit.MinSize, Len: int64(len(part)), Inline: part})
+		commit.MinSize += int64(len(part))
+	}
+	w.written = append(w.written, a.Ino)
+	return a, w.propose(commit)
+}
+
+// makeFolder returns a folder, and creates it if it is missing. Those from home down are the
+// function's own, and those above it namespaces.
+func (w *writer) makeFolder(dir, home string) (fs.Attr, error) {
+	if dir == "." {
+		return w.root, nil
+	}
+	own := len(dir) >= len(home)
+	parent, err := w.makeFolder(path.Dir(dir), home)
+	if err != nil {
+		return parent, err
+	}
+	a, err := w.lookup(dir)
+	missing := fs.KindOf(err) == fs.KindNotFound
+	if missing {
+		a, err = w.c.Make(w.ctx, &w.in.Cred, &fs.Create{Parent: parent.Ino, Name: path.Base(dir), Mode: fs.ModeDir | 0o755})
+	}
+	switch {
+	case err != nil:
+	case !a.IsDir():
+		err = fs.Errorf("mkdir", fs.KindNotDir, absolute(dir), "it is a link or a file; move it away")
+	case own && (missing || w.chown):
+		err = w.giveAway(&a)
+	case missing && parent.UID != 0 && w.in.Cred.UID == 0: // or its user could not use it
+		err = w.propose(&fs.SetAttr{Ino: a.Ino, Set: fs.SetUID | fs.SetGID, UID: parent.UID, GID: parent.GID})
+	}
+	return a, at(dir, err)
+}
+
+// giveAway gives what root has created to the function's owner.
+func (w *writer) giveAway(a *fs.Attr) error {
+	if w.in.Cred.UID != 0 || a.UID == w.owner.UID && a.GID == w.owner.GID {
+		return nil
+	}
+	return w.propose(&fs.SetAttr{Ino: a.Ino, Set: fs.SetUID | fs.SetGID, UID: w.owner.UID, GID: w.owner.GID})
+}
+
+// removeAll removes files of the script at main, and those of its folders that are empty then. Of a
+// script without a folder of its own it keeps the declared files, which others may declare too.
+func (v *view) removeAll(main string, paths []string) error {
+	ownsFolder, home := triggers.IsMain(absolute(main)), path.Dir(main)
+	for _, name := range paths {
+		namesake := name == main || name == script.ParamsFile(strings.TrimSuffix(main, ".go"))
+		if !ownsFolder && !namesake {
+			continue
+		}
+		err := v.unlink(name, false)
+		for dir := path.Dir(name); err == nil && ownsFolder && len(dir) >= len(home) && dir != "."; dir = path.Dir(dir) {
+			err = v.unlink(dir, true)
+		}
+		if err != nil && fs.KindOf(err) != fs.KindNotEmpty {
+			return err
+		}
+	}
+	return nil
+}
+
+func (v *view) unlink(name string, isDir bool) error {
+	dir, err := v.lookup(path.Dir(name))
+	if err != nil {
+		return err
+	}
+	return at(name, v.propose(&fs.Unlink{Parent: dir.Ino, Name: path.Base(name), Dir: isDir}))
+}
+
+func (v *view) propose(op fs.Op) error {
+	_, err := v.spec.Propose(v.ctx, &fs.Tx{Ops: []fs.Op{op}}, fs.Accepted)
+	return err
+}
