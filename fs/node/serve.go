@@ -52,9 +52,9 @@ func (n *Node) markStarted() {
 		Version: Version(), Started: n.started, MountPoint: n.cfg.Mount, Data: n.cfg.Data, Dir: n.dir,
 		Meta: n.meta, Session: n.session, Router: n.router, Peers: n.peers, Trust: n.trust,
 		Files: n.files, Servers: n.servers, Janitor: n.janitor.Load(), Scrubber: n.scrubber, Repair: &n.repair,
-		Functions: &n.functions, Output: n.output, Sandbox: n.pool.Layers, Programs: n.programStatus,
+		Functions: &n.functions, User: n.user(), Output: n.output, Sandbox: n.pool.Layers, Programs: n.programStatus,
 		S3Keys: n.s3.keys, S3Endpoint: n.s3.url, Console: n.web.links, Clock: n.clock, Log: n.log,
-		Disks: api.DiskParts{Manager: n.diskManager},
+		AllowHTTP: n.cfg.AllowHTTP, Disks: api.DiskParts{Manager: n.diskManager},
 	})
 	n.startDiskManager()
 	n.health.MarkStarted()

@@ -10,6 +10,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/install"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // The requests and responses. Each comment names the call that uses the type.
@@ -192,6 +194,10 @@ type (
 		Writers []string `json:"writers,omitempty"`
 		// Asked is the budget of its script, if --owner-budget makes Budget smaller.
 		Asked *Budget `json:"asked_budget,omitempty"`
+
+		Params    []script.Param  `json:"params,omitempty"`
+		Rights    []install.Line  `json:"rights,omitempty"`    // what it may do, as in a review
+		Installed *install.Origin `json:"installed,omitempty"` // nil if it has no lock
 	}
 )
 

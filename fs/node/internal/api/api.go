@@ -135,6 +135,8 @@ func (s *Server) calls() map[string]call {
 		"trigger.activity":    jsonCall(s.triggers.triggerActivity),
 		"trigger.recent":      jsonCall(s.triggers.triggerRecent),
 		"trigger.try":         jsonCall(s.triggers.triggerTry),
+		"trigger.install":     jsonCall(s.triggers.triggerInstall),
+		"trigger.applied":     jsonCall(s.triggers.triggerApplied),
 		"trigger.list":        jsonCall(s.triggers.triggerList),
 		"trigger.show":        jsonCall(s.triggers.triggerShow),
 		"trigger.set":         jsonCall(s.triggers.triggerSet),

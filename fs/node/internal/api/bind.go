@@ -18,6 +18,7 @@ import (
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/install"
 )
 
 // Parts are the parts of a node that the handlers use.
@@ -42,6 +43,8 @@ type Parts struct {
 	Disks    DiskParts
 
 	Functions *functions.Service
+	User      fs.Cred // who runs the node
+	AllowHTTP []string
 	Output    *triggers.Log
 	Sandbox   func() ([]string, error) // returns the layers of the workers' sandbox
 	Programs  func() admin.Programs
@@ -88,7 +91,11 @@ func (s *Server) Bind(p Parts) {
 	s.triggers = triggerHandlers{
 		session: p.Session, files: p.Files, output: p.Output, logs: &s.logs,
 		dispatcher: p.Functions.Dispatcher, deployer: p.Functions.Deployer, clock: p.Clock,
-		activity: new(activity.Record), held: p.Meta.HeldPaths,
+		activity: new(activity.Record), held: p.Meta.HeldPaths, installing: new(nameLocks), leading: p.Functions.Leading,
+		secrets: p.Functions.Secrets, allowHTTP: p.AllowHTTP,
+		installer: install.Installer{
+			Meta: p.Session, Stripes: p.Files.Stripes(), Clock: p.Clock, Owner: p.User, Inlined: p.Janitor.QueuePacking,
+		},
 	}
 	p.Output.Observe(s.triggers.activity.Add)
 	s.web = webHandlers{console: p.Console}

@@ -14,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/node/internal/activity"
 	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -28,6 +29,11 @@ type triggerHandlers struct {
 	deployer   func() *triggers.Deployer
 	held       func() ([]string, error) // see meta.Node.HeldPaths
 	clock      func() int64
+	installer  install.Installer // as root
+	installing *nameLocks
+	secrets    func() *triggers.Secrets
+	allowHTTP  []string
+	leading    func() bool
 }
 
 // functions returns all registrations except watches. One that has never been live gets the owner
@@ -227,7 +233,11 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 		// it parsed when it was deployed
 		if spec, err := script.Parse(t.Name, d.Files); err == nil {
 			d.HTTP, d.Secrets, d.Run = spec.HTTP, spec.Secrets, spec.Run
+			d.Params, d.Rights = spec.Params, install.Describe(spec, t.Owner.UID)
 		}
+	}
+	if d.Installed, err = h.installer.Origin(ctx, &t, d.Files); err != nil {
+		return d, err
 	}
 	if t.Source != 0 {
 		if d.Script, err = h.session.Path(ctx, t.Source); err != nil && fs.KindOf(err) != fs.KindNotFound {

@@ -1,0 +1,51 @@
+package admin
+
+import (
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/install"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+type (
+	// InstallRequest is the request of "trigger.install", which plans or makes changes of
+	// functions. Each is made or refused on its own. The response is an Installed for each, in the
+	// same order.
+	InstallRequest struct {
+		Functions []install.Request `json:"functions"`
+		// As is the user whose permissions apply. The zero value is root.
+		As fs.Cred `json:"as"`
+	}
+	// Installed is the outcome of an install.Request. Without an Error, and unless that was a dry
+	// run, the version of the plan is live.
+	Installed struct {
+		install.Plan
+		Diff string `json:"diff,omitempty"` // from the live version, for a dry run
+		// Needs lists what the cluster lacks for the function's calls to succeed.
+		Needs      []string `json:"needs,omitempty"`
+		Unrunnable string   `json:"unrunnable,omitempty"` // as in Function; not for a dry run
+		// Disabled says that the function is, and stays, disabled.
+		Disabled bool `json:"disabled,omitempty"`
+
+		Error  string        `json:"error,omitempty"`
+		Errors script.Errors `json:"errors,omitempty"` // Error in parts, if it is about the files
+	}
+	// AppliedRequest is the request of "trigger.applied". The response is the list of the Functions
+	// that an apply with this label has installed.
+	AppliedRequest struct {
+		Label string `json:"label"`
+	}
+
+	// Checked is what `wakefs function check` finds for one function.
+	Checked struct {
+		Name   string          `json:"name"`
+		Script string          `json:"script"` // its local path
+		Errors List[FileError] `json:"errors"`
+	}
+	// FileError is an error in a local file.
+	FileError struct {
+		File    string `json:"file"`
+		Line    int    `json:"line,omitempty"`   // from 1; 0 if it is about the whole function
+		Column  int    `json:"column,omitempty"` // from 1, in bytes
+		Message string `json:"message"`
+	}
+)

@@ -1,0 +1,189 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers/install"
+)
+
+// This file has the calls of `wakefs function install`, upgrade, set and apply.
+
+// triggerInstall saves all functions first, so that the deployer can take them in one scan.
+func (h *triggerHandlers) triggerInstall(ctx context.Context, q admin.InstallRequest) ([]admin.Installed, error) {
+	var names []string
+	for i := range q.Functions {
+		names = append(names, q.Functions[i].Name)
+	}
+	// Between a save and its deployment, a function looks as if it had been rolled back.
+	unlock, err := h.installing.lock(ctx, names)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	registered, err := h.settledFunctions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	in := h.installer
+	in.Cred, in.Check = q.As, h.deployer().Check
+	results := make([]admin.Installed, len(q.Functions))
+	var saved []*admin.Installed
+	for i := range q.Functions {
+		f, r := &q.Functions[i], &results[i]
+		p, err := in.Run(ctx, f, registered[f.Name])
+		if err == nil {
+			r.Plan, r.Needs = *p, h.needs(p)
+			r.Disabled = !p.New && registered[f.Name].Disabled
+			if f.DryRun && p.Previous != "" && p.Previous != p.Version {
+				r.Diff, err = admin.Diff(p.Previous[:10], p.Version[:10], p.Before, p.Files)
+			}
+		}
+		if err != nil {
+			r.Name, r.Error = f.Name, err.Error()
+			errors.As(err, &r.Errors)
+		} else if !f.DryRun {
+			saved = append(saved, r)
+		}
+	}
+	return results, h.awaitLive(ctx, saved)
+}
+
+// settledFunctions returns the registrations by name, once the saved scripts are live or refused.
+func (h *triggerHandlers) settledFunctions(ctx context.Context) (map[string]*fs.Trigger, error) {
+	if err := h.awaitDeployer(ctx); err != nil {
+		return nil, err
+	}
+	list, err := h.session.Triggers(ctx)
+	byName := make(map[string]*fs.Trigger, len(list))
+	for i := range list {
+		t := &list[i]
+		if r, ok := h.deployer().Rights(t.Name); ok && t.Version == "" { // it has no owner yet
+			t.Owner = r.Cred()
+		}
+		byName[t.Name] = t
+	}
+	return byName, err
+}
+
+// deployerTimeout is how long a change waits for the deployer, which may have many scripts to load.
+const deployerTimeout = 10 * time.Minute
+
+// awaitDeployer is Deployer.Settled, but gives up when the node stops leading.
+func (h *triggerHandlers) awaitDeployer(ctx context.Context) error {
+	for deadline := time.Now().Add(deployerTimeout); time.Now().Before(deadline) && h.leading(); {
+		soon, cancel := context.WithTimeout(ctx, time.Second)
+		err := h.deployer().Settled(soon)
+		cancel()
+		if err == nil || ctx.Err() != nil {
+			return ctx.Err()
+		}
+	}
+	return errors.New("the leader has changed, or is still busy with saved scripts; " +
+		"`wakefs function list` shows which versions are live")
+}
+
+// Deployer.Settled can return early on a busy machine, so a version counts as refused only if it is
+// still not live after several checks.
+const (
+	liveChecks = 10
+	livePoll   = 50 * time.Millisecond
+)
+
+// awaitLive waits until the saved versions are live, and sets the Error of those that are not.
+func (h *triggerHandlers) awaitLive(ctx context.Context, saved []*admin.Installed) error {
+	for check := 1; len(saved) > 0; check++ {
+		registered, err := h.settledFunctions(ctx)
+		if err != nil {
+			return fmt.Errorf("the files are saved, but may not be live: %w", err)
+		}
+		saved = slices.DeleteFunc(saved, func(r *admin.Installed) bool {
+			r.Error = whyNotLive(&r.Plan, registered[r.Name])
+			r.Unrunnable = h.dispatcher().Unrunnable(r.Name)
+			return r.Error == ""
+		})
+		if len(saved) == 0 || check == liveChecks {
+			break
+		}
+		if err := fs.Sleep(ctx, livePoll); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func whyNotLive(p *install.Plan, t *fs.Trigger) string {
+	switch {
+	case t != nil && t.Refused != "":
+		return p.Name + ": its files are saved, but were refused: " + t.Refused
+	case t == nil || t.Version != p.Version || t.Owner.UID != p.Owner:
+		return fmt.Sprintf("%s: its files were saved, but another change has overtaken them; see `wakefs function show %[1]s`",
+			p.Name)
+	}
+	return ""
+}
+
+func (h *triggerHandlers) triggerApplied(ctx context.Context, q admin.AppliedRequest) (rows []admin.Function, err error) {
+	if err := h.awaitDeployer(ctx); err != nil {
+		return nil, err
+	}
+	list, err := h.functions(ctx)
+	for i := 0; i < len(list) && err == nil; i++ {
+		var o *install.Origin
+		o, err = h.installer.Origin(ctx, &list[i], nil)
+		if o != nil && o.Label != "" && o.Label == q.Label {
+			rows = append(rows, h.rowOf(&list[i]))
+		}
+	}
+	return rows, err
+}
+
+// nameLocks lets one call at a time work on each function.
+type nameLocks struct {
+	mu   sync.Mutex
+	held map[string]chan struct{} // closed on release
+}
+
+// lock takes all the names at once, so that two calls cannot deadlock.
+func (l *nameLocks) lock(ctx context.Context, names []string) (unlock func(), err error) {
+	released := make(chan struct{})
+	for busy := l.try(names, released); busy != nil; busy = l.try(names, released) {
+		select {
+		case <-busy:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		for _, name := range names {
+			delete(l.held, name)
+		}
+		close(released)
+	}, nil
+}
+
+// try takes the names and returns nil, or else returns the channel of a call that holds one.
+func (l *nameLocks) try(names []string, released chan struct{}) chan struct{} {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, name := range names {
+		if busy := l.held[name]; busy != nil {
+			return busy
+		}
+	}
+	if l.held == nil {
+		l.held = make(map[string]chan struct{})
+	}
+	for _, name := range names {
+		l.held[name] = released
+	}
+	return nil
+}
