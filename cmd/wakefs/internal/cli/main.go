@@ -27,6 +27,7 @@ const (
 	exitNoNode  = 3
 	exitDamaged = 4
 	exitRemoved = 5
+	exitDiffers = 6
 )
 
 // Main runs the command in os.Args and exits the process.
@@ -115,7 +116,8 @@ with effects that happen exactly once.
   cp photo.jpg mnt/photos/                     …and mnt/photos/thumbs/photo.jpg appears
 
 Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node responds, 4 damage was found,
-5 this node was removed from the cluster, or fenced because its metadata is outdated.`,
+5 this node was removed from the cluster, or fenced because its metadata is outdated,
+6 a dry run of function apply found differences.`,
 		SilenceUsage: true, SilenceErrors: true,
 		Version: versionText(),
 	}

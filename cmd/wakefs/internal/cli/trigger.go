@@ -26,7 +26,8 @@ func newTrigger() *cobra.Command {
 		Long: `Write, inspect and control functions. To deploy one, save its script as triggers/NAME.go in the
 mounted file system: it is live when it is saved.`,
 	}
-	addCommands(cmd, "Write", newTriggerNew(), newTriggerTest())
+	addCommands(cmd, "Write", newTriggerNew(), newTriggerTest(), newTriggerCheck())
+	addCommands(cmd, "Install and configure", newTriggerInstall(), newTriggerUpgrade(), newTriggerSet(), newTriggerApply())
 	addCommands(cmd, "Inspect", newTriggerList(), newTriggerShow(), newTriggerLogs(), newTriggerWhy(), newTriggerWait())
 	addCommands(cmd, "Control", newTriggerRun(),
 		newTriggerSwitch("disable", "pause", "Stop running a function; its events stay queued", true),
@@ -145,6 +146,17 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 	if len(d.Secrets) > 0 {
 		fmt.Fprintf(w, "secrets\t%s\n", strings.Join(d.Secrets, " "))
 	}
+	for _, l := range slices.Concat(d.Rights, paramLines(d.Params)) {
+		if what, ok := shownRights[l.What]; ok {
+			fmt.Fprintf(w, "%s\t%s\n", what, readable(l.Text))
+		}
+	}
+	if o := d.Installed; o != nil {
+		fmt.Fprintf(w, "installed\t%s\n", originText(&o.Lock))
+		if o.Differs {
+			fmt.Fprintf(w, "\tthe live version has other files: it was edited or rolled back\n")
+		}
+	}
 	if !d.Next.IsZero() {
 		fmt.Fprintf(w, "next\t%s (%s)\n", d.Next.Format(time.RFC3339), humanize.Time(d.Next))
 	}
@@ -187,6 +199,12 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 		}
 	}
 	return nil
+}
+
+// shownRights has the labels of those lines of a review that printFunction does not make itself.
+var shownRights = map[string]string{
+	"connects to": "may connect to", "loopback": "loopback", "files": "files", "reads": "may read", "writes": "may write",
+	"history": "history", "parameter": "parameter",
 }
 
 func budgetText(b *admin.Budget) string {

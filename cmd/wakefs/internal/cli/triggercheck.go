@@ -1,0 +1,135 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/source"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers/install"
+	"github.com/wakefs/wakefs/triggers/layout"
+	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/worker"
+)
+
+func newTriggerCheck() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use: "check DIR", Short: "Compile and load all functions in a local folder, without a node",
+		Long: `Compile each function in a folder that is laid out like triggers, and load it in the sandbox. Errors
+are printed as FILE:LINE:COLUMN, and the exit code is then 1. A required parameter needs a value
+only if its function has a .params file.`,
+		Args: args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			functions, err := readLocal(a[0])
+			if err != nil {
+				return err
+			}
+			if len(functions) == 0 {
+				return fmt.Errorf("%s has no function", a[0])
+			}
+			results := checkLocal(cmd.Context(), functions)
+			if !asJSON {
+				return printChecked(cmd.OutOrStdout(), results, true)
+			}
+			return errors.Join(printJSON(cmd.OutOrStdout(), results), printChecked(io.Discard, results, false))
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return cmd
+}
+
+// A localFunction is a function in a folder of this machine.
+type localFunction struct {
+	name   string
+	script string // its path
+	files  map[string]string
+	lock   *install.Lock // if it was installed there
+	err    error         // why it cannot be read
+}
+
+// readLocal reads the functions in a folder.
+func readLocal(dir string) ([]localFunction, error) {
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		return nil, fmt.Errorf("%s is not a folder", dir)
+	}
+	fsys := layout.Local(dir)
+	found, err := source.List(fsys)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", dir, err)
+	}
+	functions, scripts := make([]localFunction, len(found)), make(map[string]string)
+	for i, f := range found {
+		l := &functions[i]
+		l.name, l.script, l.lock = f.Name, filepath.Join(dir, f.Paths[0]), install.ReadLock(fsys, f.Paths[0])
+		l.files, l.err = f.Read(fsys)
+		if l.err == nil {
+			l.err = checkText(l.files)
+		}
+		if other, taken := scripts[f.Name]; taken {
+			l.err = fmt.Errorf("%s already defines the function %s: give this script another name", other, f.Name)
+		}
+		scripts[f.Name] = l.script
+	}
+	return functions, nil
+}
+
+func checkLocal(ctx context.Context, functions []localFunction) (results []admin.Checked) {
+	pool := worker.NewPool(worker.Options{})
+	defer pool.Close()
+	for _, f := range functions {
+		files, err := f.files, f.err
+		if _, configured := files[script.ParamsFile(f.name)]; err == nil && !configured {
+			files, err = script.WithPlaceholders(f.name, files)
+		}
+		if err == nil {
+			err = load(ctx, pool, f.name, files)
+		}
+		results = append(results, f.checked(err))
+	}
+	return results
+}
+
+// checked returns the result for an error of the function, with the paths of this machine.
+func (f *localFunction) checked(err error) admin.Checked {
+	c := admin.Checked{Name: f.name, Script: f.script}
+	var list script.Errors
+	if err != nil && !errors.As(err, &list) {
+		list = script.Errors{{Msg: err.Error()}}
+	}
+	for _, e := range list {
+		file := f.script
+		if e.File == script.ParamsFile(f.name) {
+			file = script.ParamsFile(file[:len(file)-len(path.Ext(file))])
+		} else if _, ok := f.files[e.File]; ok && e.File != f.name+".go" {
+			file = filepath.Join(filepath.Dir(file), e.File)
+		}
+		c.Errors = append(c.Errors, admin.FileError{File: file, Line: e.Line, Column: e.Col, Message: e.Msg})
+	}
+	return c
+}
+
+// printChecked prints the errors of functions, and returns one if there are any.
+func printChecked(out io.Writer, results []admin.Checked, sayOK bool) error {
+	failed := 0
+	for _, c := range results {
+		failed += min(len(c.Errors), 1)
+		for _, e := range c.Errors {
+			fmt.Fprintln(out, script.Error{File: readable(e.File), Line: e.Line, Col: e.Column, Msg: e.Message})
+		}
+	}
+	if failed > 0 {
+		return fmt.Errorf("errors in %d of %s", failed, plural(len(results), "function", "functions"))
+	}
+	if sayOK {
+		fmt.Fprintf(out, "%s, no errors\n", plural(len(results), "function", "functions"))
+	}
+	return nil
+}

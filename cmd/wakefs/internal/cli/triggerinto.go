@@ -1,0 +1,153 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	iofs "io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers/install"
+	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/worker"
+)
+
+// installInto carries out a request in a local folder of functions, as a node does in /triggers.
+func installInto(ctx context.Context, dir string, q *install.Request) (*admin.Installed, error) {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, fmt.Errorf("--into needs a folder that exists: %w", err)
+	}
+	defer root.Close()
+	main, owner := install.ScriptPath(q.Name), uint32(os.Getuid())
+	now, paths, err := readInto(root, q)
+	if err != nil {
+		return nil, err
+	}
+	p, err := install.Decide(q, now, owner)
+	if err != nil {
+		return nil, err
+	}
+	p.Same = p.Same && now.Lock != nil && *now.Lock == *p.Lock
+	p.Rights[0].Text += " if it is live there, or else the owner that it is applied with"
+	done := &admin.Installed{Plan: *p}
+	if q.DryRun {
+		if now != nil {
+			done.Diff, err = admin.Diff("old", "new", now.Files, p.Files)
+		}
+		pool := worker.NewPool(worker.Options{})
+		defer pool.Close()
+		return done, errors.Join(err, load(ctx, pool, q.Name, p.Files))
+	}
+	files, err := install.Place(q.Name, main, p.Files)
+	if err != nil {
+		return nil, err
+	}
+	files[install.LockPath(main)] = p.Lock.Text()
+	if now == nil {
+		return done, createFolder(root, path.Dir(main), files)
+	}
+	if err := replaceFiles(root, append(paths, install.LockPath(main)), files, q.Force); err != nil {
+		return nil, err
+	}
+	return done, install.Verify(root.FS(), q.Name, main, p.Files)
+}
+
+// readInto returns the installation that a local folder has, or nil, and the paths of its files.
+func readInto(root *os.Root, q *install.Request) (*install.Present, []string, error) {
+	main := install.ScriptPath(q.Name)
+	for dir := path.Dir(main); dir != "."; dir = path.Dir(dir) {
+		if info, err := root.Lstat(dir); err == nil && !info.IsDir() {
+			return nil, nil, fmt.Errorf("%s is a link or a file; move it away", filepath.Join(root.Name(), dir))
+		}
+	}
+	if q.Action == install.Install {
+		for _, name := range []string{path.Dir(main), path.Dir(main) + ".go"} {
+			if _, err := root.Lstat(name); !errors.Is(err, iofs.ErrNotExist) {
+				return nil, nil, fmt.Errorf("%s exists; choose another --name, or use `wakefs function upgrade`",
+					filepath.Join(root.Name(), name))
+			}
+		}
+		return nil, nil, nil
+	}
+	paths, files, err := install.Read(root.FS(), q.Name, main)
+	now := &install.Present{Files: files, Live: files, Lock: install.ReadLock(root.FS(), main), Owner: uint32(os.Getuid())}
+	return now, paths, err
+}
+
+// createFolder fills a hidden folder, and then gives it its name. The next installation of that
+// name removes one that a killed command has left.
+func createFolder(root *os.Root, dir string, files map[string]string) (err error) {
+	hidden := hiddenName(dir)
+	if err := errors.Join(root.MkdirAll(path.Dir(dir), 0o755), root.RemoveAll(hidden), root.Mkdir(hidden, 0o755)); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, root.RemoveAll(hidden)) }()
+	for name, text := range files {
+		if err := writeNew(root, hidden+name[len(dir):], text); err != nil {
+			return err
+		}
+	}
+	return root.Rename(hidden, dir)
+}
+
+func hiddenName(name string) string {
+	return path.Join(path.Dir(name), "."+path.Base(name)+".installing")
+}
+
+// writeNew creates a file and its folders.
+func writeNew(root *os.Root, name, text string) error {
+	if err := root.MkdirAll(path.Dir(name), 0o755); err != nil {
+		return err
+	}
+	f, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	return errors.Join(err, f.Close())
+}
+
+// replaceFiles replaces the files at the paths old. Others in their folder, such as tests, stay. It
+// writes all new files under hidden names before it renames the first.
+func replaceFiles(root *os.Root, old []string, files map[string]string, force bool) (err error) {
+	names := slices.Sorted(maps.Keys(files))
+	for _, name := range names {
+		if _, err := root.Lstat(name); err == nil && !force && !slices.Contains(old, name) {
+			return fmt.Errorf("%s is no part of the function; move it away, or pass --force", filepath.Join(root.Name(), name))
+		}
+		defer func() { err = errors.Join(err, root.RemoveAll(hiddenName(name))) }()
+		if err := errors.Join(root.RemoveAll(hiddenName(name)), writeNew(root, hiddenName(name), files[name])); err != nil {
+			return err
+		}
+	}
+	for _, name := range names {
+		if err := root.Rename(hiddenName(name), name); err != nil {
+			return err
+		}
+	}
+	for _, name := range old {
+		if _, stays := files[name]; !stays {
+			err = errors.Join(err, root.RemoveAll(name))
+		}
+	}
+	return err
+}
+
+// load compiles a function, and loads it in the sandbox as a node does before it makes it live.
+func load(ctx context.Context, pool *worker.Pool, name string, files map[string]string) error {
+	prog, err := script.Compile(name, files)
+	if err != nil {
+		return err
+	}
+	outcome, err := pool.Load(ctx, prog)
+	if err == nil && outcome.Failed() {
+		return errors.New(outcome.Reason)
+	}
+	return err
+}

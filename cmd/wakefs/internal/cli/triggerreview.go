@@ -1,0 +1,138 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"unicode/utf8"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers/install"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// This file has what install, upgrade, set and apply share: their call, and how they show a plan.
+
+// installAll sends requests to the node, in as few calls as their size allows.
+func installAll(ctx context.Context, requests []install.Request) (all []admin.Installed, err error) {
+	const maxBytes = script.MaxSource // before a call's last function; JSON makes some bytes six
+	for len(requests) > 0 {
+		n := 0
+		for size := 0; n < len(requests) && size < maxBytes; n++ {
+			size += len(script.Pack(requests[n].Name, requests[n].Files))
+		}
+		part, err := call[[]admin.Installed](ctx, "trigger.install", admin.InstallRequest{Functions: requests[:n]})
+		if err != nil {
+			return all, err
+		}
+		all, requests = append(all, part...), requests[n:]
+	}
+	return all, nil
+}
+
+func installOne(ctx context.Context, q *install.Request) (*admin.Installed, error) {
+	all, err := installAll(ctx, []install.Request{*q})
+	if err != nil {
+		return nil, err
+	}
+	if all[0].Error != "" {
+		return nil, errors.New(all[0].Error)
+	}
+	return &all[0], nil
+}
+
+// checkText refuses what is not UTF-8, which JSON would silently change on its way to the node.
+func checkText(byName map[string]string) error {
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		if !utf8.ValidString(name) || !utf8.ValidString(byName[name]) {
+			return fmt.Errorf("%q is not text in UTF-8, as the files and values of a function must be", name)
+		}
+	}
+	return nil
+}
+
+// printReview prints what a function will be allowed to do, and how that differs from now.
+func printReview(out io.Writer, p *admin.Installed) {
+	fmt.Fprintf(out, "%s: %s\n", p.Name, originText(p.Lock))
+	lines := []install.Line{{What: "sha256", Text: p.Lock.SHA256}}
+	printLines(out, slices.Concat(lines, paramLines(p.Params), p.Rights, needLines(p), changeLines(&p.Plan)))
+}
+
+// printLines prints an indented table. A text cannot begin a line of its own, or a column.
+func printLines(out io.Writer, lines []install.Line) {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	for _, l := range lines {
+		fmt.Fprintf(w, "  %s\t%s\n", l.What, readable(l.Text))
+	}
+	_ = w.Flush() // the terminal
+}
+
+func paramLines(params []script.Param) (lines []install.Line) {
+	for _, p := range params {
+		text := p.Name + "=" + p.Value
+		if !p.Set {
+			text += " (default)"
+		}
+		if p.About != "" {
+			text += "  # " + clipText(p.About, 100)
+		}
+		lines = append(lines, install.Line{What: "parameter", Text: text})
+	}
+	return lines
+}
+
+// clipText keeps a long description from pushing the rest of a review off the screen.
+func clipText(text string, most int) string {
+	if runes := []rune(text); len(runes) > most {
+		return string(runes[:most]) + "…"
+	}
+	return text
+}
+
+func changeLines(p *install.Plan) (lines []install.Line) {
+	for _, l := range p.Changes {
+		lines = append(lines, install.Line{What: "changed", Text: l.What + ": " + l.Text})
+	}
+	for _, l := range p.Wider {
+		lines = append(lines, install.Line{What: "WIDER", Text: l.What + " " + l.Text})
+	}
+	return lines
+}
+
+func needLines(p *admin.Installed) (lines []install.Line) {
+	for _, text := range p.Needs {
+		lines = append(lines, install.Line{What: "needs", Text: text})
+	}
+	return lines
+}
+
+func printLive(out io.Writer, p *admin.Installed) {
+	state := "is live"
+	if p.Disabled {
+		state = "is in place, and the function stays disabled"
+	}
+	fmt.Fprintf(out, "%s: version %s %s\n", readable(p.Name), short(p.Version), state)
+	if p.Unrunnable != "" {
+		fmt.Fprintln(out, unrunnableText(p.Name, p.Unrunnable))
+	}
+}
+
+// originText says where a function's files came from.
+func originText(l *install.Lock) string {
+	var parts []string
+	if l.Source != "" {
+		parts = append(parts, strings.TrimSpace("from "+l.Source+" "+l.Ref))
+	}
+	if l.Commit != "" {
+		parts = append(parts, "commit "+short(l.Commit))
+	}
+	if l.Label != "" {
+		parts = append(parts, "by apply --label "+l.Label)
+	}
+	return readable(strings.Join(parts, ", "))
+}
