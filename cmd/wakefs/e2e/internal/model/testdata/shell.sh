@@ -67,6 +67,14 @@ call() {
   until cat "$M1/replies/$name" 2>/dev/null; do sleep 0.1; done
 }
 
+# confine USER READ WRITE saves the function $W-USER, which may use only these folders.
+confine() {
+  mkdir -p "$M1/requests/$W-$1"
+  printf 'Read: %s\nWrite: %s\n' "$2" "$3" | as "$1" "$M1/triggers" "cat >$W-$1.params"
+  cat "$MODEL/agent.go" "$MODEL/confined.txt" | sed "s/USER/$W-$1/" | as "$1" "$M1/triggers" "cat >$W-$1.go"
+  wakefs trigger wait
+}
+
 # read_past 1|2|console|function USER FOLDER prints what the user can read there.
 read_past() {
   local p
