@@ -108,8 +108,8 @@ type Dispatcher struct {
 	exclusive  int                             // active calls that block new ones; see setExclusive
 	networked  int                             // calls on this node that wait for the network
 	spareTimer bool                            // a timer will wake a runner when a spare slot opens
-	needs      map[string]needs                // of the triggers that run programs
-	runnable   []string                        // last result of Options.Runnable
+	needs      map[string]needs                // of the triggers that need grants
+	runnable   []string                        // last result of Options.grants
 	idle       bool                            // the node is idle
 	cpuIdle    float64                         // last result of Options.Idle
 	nextRuns   map[string]int64                // next time of each schedule, by Options.Clock
@@ -313,7 +313,7 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	needs := d.needsOf(ctx, list)
 	var runnable []string
 	if len(needs) > 0 {
-		runnable = d.o.Runnable()
+		runnable = d.o.grants()
 	}
 	m := make(map[string]fs.Trigger, len(list))
 	rules := make(map[string]sched.Rule, len(list))

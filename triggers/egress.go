@@ -2,14 +2,15 @@ package triggers
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 )
 
-// Outbound is a node's allowlist of URLs that functions may request, and its connection pool. It
-// is safe for concurrent use.
+// Outbound is a node's allowlist of URLs and TCP destinations, and its connection pool. It is
+// safe for concurrent use.
 type Outbound egress.Outbound
 
 // Public stands for every host with a public address in the allowlist of an Outbound.
@@ -23,6 +24,10 @@ func NewOutbound(allow []string) (*Outbound, error) {
 }
 
 func (o *Outbound) impl() *egress.Outbound { return (*egress.Outbound)(o) }
+
+// AllowTCP lets functions connect to destinations, each HOST:PORT. It must be called before o is
+// used.
+func (o *Outbound) AllowTCP(destinations []string) error { return o.impl().AllowTCP(destinations) }
 
 // Close closes idle connections.
 func (o *Outbound) Close() { o.impl().Close() }
@@ -53,6 +58,42 @@ func (c *HTTPCall) String() string {
 		s += fmt.Sprintf(", %d redirects", c.Hops)
 	}
 	return s
+}
+
+// TCPCall is the log record of one connection that a function or its program made or tried.
+type TCPCall struct {
+	Address  string        `json:"address"`
+	Sent     int64         `json:"sent_bytes"`
+	Received int64         `json:"received_bytes"`
+	Took     time.Duration `json:"took_ns"`
+	TLS      bool          `json:"tls,omitempty"` // by Conn.StartTLS
+	Error    string        `json:"error,omitempty"`
+}
+
+func (c *TCPCall) String() string {
+	s := fmt.Sprintf("tcp: %s: ", c.Address)
+	if c.Error != "" && c.Sent+c.Received == 0 {
+		return s + c.Error
+	}
+	s += fmt.Sprintf("sent %d bytes, received %d, in %s", c.Sent, c.Received, c.Took.Round(10*time.Microsecond))
+	if c.TLS {
+		s += ", with TLS"
+	}
+	if c.Error != "" {
+		s += ": " + c.Error
+	}
+	return s
+}
+
+// Network describes the requests and connections of a call, one on a line.
+func (e *Entry) Network() (lines []string) {
+	for i := range e.HTTP {
+		lines = append(lines, e.HTTP[i].String())
+	}
+	for i := range e.TCP {
+		lines = append(lines, e.TCP[i].String())
+	}
+	return lines
 }
 
 // Secrets holds the values that functions may use but that must not appear in logs. It is safe for
@@ -113,6 +154,28 @@ func (e *Entry) noteHTTP(calls []egress.Record, v egress.Redactor) {
 		c.URL, c.Error = clipTo(v.Redact(c.URL), maxURL), clipTo(v.Redact(c.Error), 2*maxURL)
 		e.HTTP = append(e.HTTP, HTTPCall(c))
 	}
+}
+
+// noteTCP is noteHTTP for connections.
+func (e *Entry) noteTCP(connections []egress.Connection, v egress.Redactor) {
+	for _, c := range connections[:min(len(connections), maxCalls-len(e.TCP))] {
+		c.Address, c.Error = v.Redact(c.Address), clipTo(v.Redact(c.Error), 2*maxURL)
+		e.TCP = append(e.TCP, TCPCall(c))
+	}
+}
+
+// explainConnections returns a line to add to the reason of a failure, about the last connection
+// that failed. A program sees only that its connection was reset.
+func explainConnections(connections []egress.Connection, reason string) string {
+	for _, c := range slices.Backward(connections) {
+		if strings.Contains(reason, "tcp: "+c.Address) {
+			break
+		}
+		if c.Error != "" {
+			return "\ntcp: " + c.Address + ": " + c.Error
+		}
+	}
+	return ""
 }
 
 // maxURL is the length in bytes at which a logged URL is cut.

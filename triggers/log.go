@@ -43,6 +43,7 @@ type Entry struct {
 	Ops     int64         `json:"ops,omitempty"`
 	// requests, which were sent whatever the result
 	HTTP      []HTTPCall `json:"http,omitempty"`
+	TCP       []TCPCall  `json:"tcp,omitempty"`     // connections, likewise
 	Effects   []string   `json:"effects,omitempty"` // descriptions of its changes
 	Conflicts int        `json:"conflicts,omitempty"`
 	// the paths of the first few files that it wrote or moved

@@ -26,7 +26,12 @@ type liveHost struct {
 	line      tail.Line
 	networked atomic.Bool
 	hostMu    atomic.Pointer[sync.Locker] // nil until the Pool shares the host
+
+	checkProgram func(file string) error
 }
+
+// CheckProgram returns an error unless the function may run a program of the file system.
+func (l *liveHost) CheckProgram(file string) error { return l.checkProgram(file) }
 
 // Output receives what the function logs and prints.
 func (l *liveHost) Output(text []byte) { l.line.Add(text) }

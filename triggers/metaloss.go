@@ -46,11 +46,11 @@ func (s *monitoredView) txErr() error {
 }
 
 // tooLarge returns the error of a call whose Tx does not fit into a message to the leader. The
-// leader has no such limit, so it runs the call itself unless that needs programs.
+// leader has no such limit, so it runs the call itself unless that needs programs or TCP.
 func tooLarge(spec *script.Spec, cause error) error {
 	err := fmt.Errorf("it read or changed too many files to be committed from another node than the leader; "+
 		"split the work into several calls: %w", cause)
-	if len(spec.Run) > 0 {
+	if len(spec.Run) > 0 || len(spec.TCP) > 0 {
 		return &functionError{msg: err.Error(), permanent: true}
 	}
 	return &failoverError{err: err, unfit: true}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -15,7 +14,7 @@ import (
 )
 
 // This file decides where there is room for a call: which slots are free, and which nodes have the
-// programs that it needs.
+// programs and other grants that it needs.
 //
 // A node has Options.Workers slots. A call gives up its slot while it waits for the network. It
 // continues as soon as the response arrives, and no new call starts until a slot is free again.
@@ -116,24 +115,7 @@ func (d *Dispatcher) setNetworkedLocked(c *activeCall, on bool) {
 	c.networked = on
 }
 
-// needs is what a version of a function requires of a node.
-type needs struct {
-	version  string
-	programs []string
-	http     bool // the same HTTP allowlist as the leader's
-}
-
-func needsOfSpec(version string, s *script.Spec) needs { return needs{version, s.Run, len(s.HTTP) > 0} }
-
-// missing returns the needed programs that are not among those of a node.
-func (n *needs) missing(runnable []string) []string {
-	return slices.DeleteFunc(slices.Clone(n.programs), func(name string) bool { return slices.Contains(runnable, name) })
-}
-
-// metBy reports whether a node has all needed programs.
-func (n *needs) metBy(runnable []string) bool { return len(n.missing(runnable)) == 0 }
-
-// needsOf returns the needs of those triggers that run programs. They are not part of a
+// needsOf returns the needs of the triggers that need grants. They are not part of a
 // registration, so it parses each version's directives once.
 func (d *Dispatcher) needsOf(ctx context.Context, list []fs.Trigger) map[string]needs {
 	all, live := make(map[string]needs), make(map[any]bool, len(list))
@@ -153,7 +135,7 @@ func (d *Dispatcher) needsOf(ctx context.Context, list []fs.Trigger) map[string]
 			n = parseNeeds(t, src)
 			d.parsed.Store(t.Name, n)
 		}
-		if len(n.programs) > 0 {
+		if len(n.grants) > 0 {
 			all[t.Name] = n
 		}
 	}
@@ -182,7 +164,7 @@ func (d *Dispatcher) suitsLocked(p *peer, n *needs) bool {
 	return p.accepts && p.Well && !p.unfit[n.version] && samePolicy && n.metBy(p.offer.Programs)
 }
 
-// blockedLocked reports whether no node that has a trigger's programs has a free slot. The call
+// blockedLocked reports whether no node that has a trigger's grants has a free slot. The call
 // then stays in the queue, where it holds no slot.
 func (d *Dispatcher) blockedLocked(trigger string) bool {
 	n, free, unplaced := d.needs[trigger], 0, 0
@@ -206,8 +188,8 @@ func (d *Dispatcher) blockedLocked(trigger string) bool {
 // are full or gone.
 var errNoNode = errors.New("no node with the function's programs has a free slot")
 
-// Unrunnable returns why no node can run a function's programs, and what to do about it. It
-// returns "" if a node can, or if the function runs none.
+// Unrunnable returns why no node has the programs or flags that a function needs, and what to do
+// about it. It returns "" if a node has, or if the function needs none.
 func (d *Dispatcher) Unrunnable(trigger string) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -215,30 +197,24 @@ func (d *Dispatcher) Unrunnable(trigger string) string {
 	return d.unrunnableLocked(&n, d.runnable)
 }
 
-// unrunnableLocked implements Unrunnable. here is the programs of this node.
+// unrunnableLocked implements Unrunnable. here is the grants of this node.
 func (d *Dispatcher) unrunnableLocked(n *needs, here []string) string {
 	if n.metBy(here) || slices.ContainsFunc(d.peers.list, func(p *peer) bool { return d.suitsLocked(p, n) }) {
 		return ""
 	}
-	names, anywhere := strings.Join(n.programs, " and "), slices.Clone(here)
+	names, anywhere := describeGrants(n.grants, "and"), slices.Clone(here)
 	for _, p := range d.peers.list {
 		anywhere = append(anywhere, p.offer.Programs...)
 		switch {
 		case !n.metBy(p.offer.Programs):
 		case !p.accepts || !p.Well:
-			return fmt.Sprintf("node %s may run %s, but takes no calls at present: see `wakefs status`", p.Name, names)
+			return fmt.Sprintf("node %s may %s, but takes no calls at present: see `wakefs status`", p.Name, names)
 		case p.unfit[n.version]:
-			return fmt.Sprintf("node %s may run %s, but cannot load the function: give it the leader's release", p.Name, names)
+			return fmt.Sprintf("node %s may %s, but cannot load the function: give it the leader's release", p.Name, names)
 		default:
-			return fmt.Sprintf("node %s may run %s, but its --allow-http differs from the leader's: make them the same",
+			return fmt.Sprintf("node %s may %s, but its --allow-http differs from the leader's: make them the same",
 				p.Name, names)
 		}
 	}
-	command := "wakefs up --allow-run " + strings.Join(n.programs, " --allow-run ")
-	if missing := n.missing(anywhere); len(missing) > 0 {
-		names = strings.Join(missing, " and ")
-		return fmt.Sprintf("no node may run %s: install %s on a node, and start it with `%s`; "+
-			"if you have, see `wakefs status` there", strings.Join(missing, " or "), names, command)
-	}
-	return fmt.Sprintf("no single node may run %s: install them on one node, and start it with `%s`", names, command)
+	return n.advise(anywhere)
 }

@@ -167,7 +167,7 @@ func (o *peerSet) anyIdleLocked() bool {
 // is lost.
 func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry) error {
 	ctx, n := c.ctx, needsOfSpec(t.Version, prog.Spec)
-	here := len(n.programs) == 0 || n.metBy(d.o.Runnable())
+	here := len(n.grants) == 0 || n.metBy(d.o.grants())
 	if !d.peers.any.Load() {
 		if !here {
 			return errNoNode
@@ -245,7 +245,7 @@ func (d *Dispatcher) place(c *activeCall, t *fs.Trigger, n *needs, here bool, ca
 			return p, p.Peer, nil
 		case ok:
 			return nil, Peer{}, nil
-		case len(n.programs) > 0:
+		case len(n.grants) > 0:
 			return nil, Peer{}, errNoNode
 		}
 		d.q.KeepLocal(t.Name, d.now()+int64(keepLocalFor))

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -69,7 +68,7 @@ type offer struct {
 	CPUs    int    `json:"cpus"`
 	HTTP    string `json:"http,omitempty"` // its HTTP allowlist
 	Started int64  `json:"started"`        // ns; a change may mean an upgrade
-	// Programs lists what functions can run there, sorted.
+	// Programs lists its grants: the programs that functions can run there, and some flags.
 	Programs []string `json:"programs,omitempty"`
 }
 
@@ -126,7 +125,7 @@ func (r *Runner) Running() int { return int(r.running.Load()) }
 func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 	a := response{Offer: offer{
 		Workers: r.o.Workers, CPUs: runtime.NumCPU(), HTTP: r.o.HTTP.impl().Policy(), Started: r.started,
-		Programs: r.o.Runnable(),
+		Programs: r.o.grants(),
 	}}
 	if len(req) == 0 {
 		a.Running = r.progress()
@@ -168,7 +167,7 @@ func (r *Runner) serve(ctx context.Context, q *task, a *response) error {
 	}
 	if n := needsOfSpec(t.Version, prog.Spec); !n.metBy(a.Offer.Programs) {
 		// not wasUnfit: the offer tells the leader, and the program may come back
-		return fmt.Errorf("it may not run %s", strings.Join(n.missing(a.Offer.Programs), " or "))
+		return fmt.Errorf("it may not %s", describeGrants(n.missing(a.Offer.Programs), "or"))
 	}
 	if len(prog.Spec.Secrets) > 0 {
 		if err := r.o.Secrets.Reload(); err != nil {
@@ -216,4 +215,5 @@ func (e *Entry) merge(x *Entry) {
 	e.Effects, e.Wrote = x.Effects, x.Wrote
 	e.ReadNear, e.ReadFar = e.ReadNear+x.ReadNear, e.ReadFar+x.ReadFar
 	e.HTTP = append(e.HTTP, x.HTTP[:min(len(x.HTTP), maxCalls-len(e.HTTP))]...)
+	e.TCP = append(e.TCP, x.TCP[:min(len(x.TCP), maxCalls-len(e.TCP))]...)
 }

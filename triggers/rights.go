@@ -92,7 +92,7 @@ func (d *Deployer) limitGroup(ctx context.Context, r *Rights, way []file) error 
 		if folder.Mode&fs.ModeSetGID == 0 || folder.GID != r.GID {
 			continue
 		}
-		writers, err := d.writersOf(ctx, folder)
+		writers, err := writersOf(ctx, d.c.Meta(), folder)
 		if err != nil {
 			return err
 		}
@@ -111,7 +111,7 @@ func (d *Deployer) limitGroup(ctx context.Context, r *Rights, way []file) error 
 // judgeFile refuses a file that the wrong users may write, or that the function's user may not
 // read.
 func (d *Deployer) judgeFile(ctx context.Context, r *Rights, f *file) error {
-	writers, err := d.writersOf(ctx, &f.attr)
+	writers, err := writersOf(ctx, d.c.Meta(), &f.attr)
 	if err != nil {
 		return err
 	}
@@ -150,9 +150,9 @@ func (d *Deployer) judgeFile(ctx context.Context, r *Rights, f *file) error {
 
 // writersOf returns who may write an inode besides its owner. The entry of the owning group has
 // that group's ID.
-func (d *Deployer) writersOf(ctx context.Context, a *fs.Attr) (writers []acl.Entry, err error) {
+func writersOf(ctx context.Context, meta fs.Meta, a *fs.Attr) (writers []acl.Entry, err error) {
 	const write = 2
-	list, err := acl.Read(ctx, d.c.Meta(), a, acl.Access)
+	list, err := acl.Read(ctx, meta, a, acl.Access)
 	if list == nil {
 		list = acl.FromMode(a.Mode)
 	}

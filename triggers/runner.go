@@ -166,6 +166,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	out.Reason, out.Output = v.Redact(out.Reason), v.Redact(out.Output)
 	e.note(&out)
 	e.noteHTTP(h.Requests(), v)
+	e.noteTCP(h.Connections(), v)
 	if err == nil && h.RefusedClaim() != nil { // whatever the function has made of it
 		err = claimFailure(h.RefusedClaim())
 	}
@@ -173,6 +174,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		if h.Refusal() != nil { // the function saw only "permission denied"
 			out.Reason += "\n" + v.Redact(h.Refusal().Error())
 		}
+		out.Reason += v.Redact(explainConnections(h.Connections(), out.Reason))
 		err = &functionError{out.Reason, out.Permanent, out.RetryAfter}
 		if view, ok := h.View().(*monitoredView); ok && view.lost {
 			err = &failoverError{err: fmt.Errorf("the metadata service did not respond: %w", err)}
@@ -205,6 +207,7 @@ func (r *Runner) invoke(ctx context.Context, t *fs.Trigger, prog *script.Program
 	h *host.Host,
 ) (worker.Outcome, error) {
 	l := &liveHost{Host: h, id: call[0].ID}
+	l.checkProgram = func(file string) error { return checkProgramFile(ctx, h.View(), t.Owner.UID, file) }
 	if l.id != 0 { // previews and trials have no invocation
 		var stop func()
 		ctx, stop = r.follow(ctx, l, call)
@@ -218,10 +221,11 @@ func (r *Runner) invoke(ctx context.Context, t *fs.Trigger, prog *script.Program
 }
 
 // conflicted reports whether something that a failed call read has changed since. That may have
-// caused the failure: a listed file can be gone when it is opened. A call that has sent HTTP
-// requests is not repeated for this.
+// caused the failure: a listed file can be gone when it is opened. A call that has used the
+// network is not repeated for this.
 func (r *Runner) conflicted(ctx context.Context, h *host.Host, out *worker.Outcome) bool {
-	if len(h.Requests()) > 0 || out.Result != worker.Failed && out.Result != worker.Panicked {
+	usedNetwork := len(h.Requests()) > 0 || len(h.Connections()) > 0
+	if usedNetwork || out.Result != worker.Failed && out.Result != worker.Panicked {
 		return false
 	}
 	tx := h.Tx()

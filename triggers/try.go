@@ -61,7 +61,7 @@ func (d *Dispatcher) preview(ctx context.Context, t *fs.Trigger, prog *script.Pr
 	e := entryOf(call, t, d.o.Clock())
 	e.Result, e.Latency = "done", 0
 	var err error
-	if n, here := needsOfSpec(t.Version, prog.Spec), d.o.Runnable(); n.metBy(here) {
+	if n, here := needsOfSpec(t.Version, prog.Spec), d.o.grants(); n.metBy(here) {
 		err = d.local.preview(ctx, t, prog, call, &e)
 	} else {
 		err = d.previewElsewhere(ctx, t, &n, here, call, draft, &e)

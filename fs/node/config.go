@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -50,6 +51,11 @@ type Config struct {
 	AllowHTTP []string // URL prefixes that functions may request, or "public"; empty: none
 	AllowRun  []string // programs that functions may run, each NAME or NAME=FILE; empty: none
 	RunPath   []string // paths of the machine that those programs can read, besides the system's
+
+	AllowTCP      []string // destinations that functions may connect to, each HOST:PORT; empty: none
+	AllowLoopback bool     // programs may have a loopback network; AllowTCP implies it
+	AllowRunFiles bool     // functions may run programs that are kept in the file system
+	Scratch       string   // folder for the /tmp of programs that ask for scratch space; empty: none
 
 	// OwnerBudget caps each call of every owner except root; each element is as in //wake:budget.
 	OwnerBudget []string
@@ -102,8 +108,8 @@ func (c *Config) Validate() error {
 	if err := cmp.Or(c.S3.validate(), c.Web.validate()); err != nil {
 		return err
 	}
-	if _, err := triggers.NewOutbound(c.AllowHTTP); err != nil {
-		return badConfig("--allow-http: %w; give URL prefixes such as https://hooks.example.com/, or public", err)
+	if _, err := c.outbound(); err != nil {
+		return err
 	}
 	if _, err := c.programs(c.Disk); err != nil {
 		return err
@@ -135,14 +141,45 @@ func (c *Config) Validate() error {
 	return nil
 }
 
-// programs parses c.AllowRun and c.RunPath. It refuses to show programs the node's own files or the
+// outbound parses c.AllowHTTP and c.AllowTCP.
+func (c *Config) outbound() (*triggers.Outbound, error) {
+	out, err := triggers.NewOutbound(c.AllowHTTP)
+	if err != nil {
+		return nil, badConfig("--allow-http: %w; give URL prefixes such as https://hooks.example.com/, or public", err)
+	}
+	if err := out.AllowTCP(c.AllowTCP); err != nil {
+		return nil, badConfig("--allow-tcp: %w", err)
+	}
+	return out, nil
+}
+
+// scratch returns the absolute path of c.Scratch, or "".
+func (c *Config) scratch() (string, error) {
+	if c.Scratch == "" {
+		return "", nil
+	}
+	if c.Mount != "" && checkNesting(c.Scratch, c.Mount) != nil {
+		return "", badConfig("--scratch %s overlaps the mount; give a folder on a local disk", c.Scratch)
+	}
+	if info, err := os.Stat(c.Scratch); err != nil || !info.IsDir() {
+		return "", badConfig("--scratch %s: there is no such folder; create it, best on a disk of its own", c.Scratch)
+	}
+	return filepath.Abs(c.Scratch)
+}
+
+// programs parses the settings for programs. It refuses to show them the node's own files or the
 // given disks, where they could read every user's data.
 func (c *Config) programs(disks []string) (*worker.Programs, error) {
 	programs, err := worker.AllowPrograms(c.AllowRun, c.RunPath)
 	if err != nil {
 		return nil, badConfig("%w", err)
 	}
-	for _, dir := range append([]string{c.Data, c.Mount}, disks...) {
+	scratch, err := c.scratch()
+	if err != nil {
+		return nil, err
+	}
+	programs.Allow(worker.Sandbox{Loopback: c.AllowLoopback || len(c.AllowTCP) > 0, Files: c.AllowRunFiles, Scratch: scratch})
+	for _, dir := range append([]string{c.Data, c.Mount, scratch}, disks...) {
 		if dir == "" {
 			continue
 		}

@@ -41,6 +41,9 @@ func (n *Node) openFunctions(ctx context.Context) error {
 	n.group.OnClose(func(context.Context) error { return n.pool.Close() })
 	// probe the sandbox early; Status reports the result
 	n.group.Go(func(context.Context) { _, _ = n.pool.Layers() })
+	if n.cfg.Scratch != "" { // this probe also deletes what a killed node has left there
+		n.group.Go(func(context.Context) { n.pool.ProgramStatus() })
+	}
 
 	if err := n.openFunctionService(); err != nil {
 		return err
@@ -77,7 +80,7 @@ func (n *Node) openFunctionService() error {
 	if err != nil {
 		return err
 	}
-	outbound, err := triggers.NewOutbound(n.cfg.AllowHTTP)
+	outbound, err := n.cfg.outbound()
 	if err != nil {
 		return err
 	}
@@ -96,7 +99,7 @@ func (n *Node) openFunctionService() error {
 // programStatus says which programs functions can run on this node.
 func (n *Node) programStatus() admin.Programs {
 	st := n.pool.ProgramStatus()
-	out := admin.Programs{Allowed: st.Allowed, Sandbox: st.Layers, Lacks: st.Lacks}
+	out := admin.Programs{Allowed: st.Allowed, Extras: st.Extras, TCP: n.cfg.AllowTCP, Sandbox: st.Layers, Lacks: st.Lacks}
 	if st.Err != nil {
 		out.Error = st.Err.Error()
 	}

@@ -331,7 +331,8 @@ func SetBudget(b *wake.Budget, word string) (key string, err error) {
 			err = fmt.Errorf("%q is not a number of operations", value)
 		}
 	default:
-		return "", fmt.Errorf("unknown budget %q; valid budgets are cpu, wall, memory, read, write and ops", key)
+		return "", fmt.Errorf("unknown budget %q; valid budgets are cpu, wall, memory, read, write and ops, "+
+			"and in a script scratch", key)
 	}
 	if err != nil {
 		err = fmt.Errorf("%s: %w", key, err)

@@ -15,9 +15,13 @@ import (
 // A Cmd is a program of the machine that a function runs, as in package os/exec. The script must
 // name the program in a //wake:allow run directive, and the node must allow it.
 //
-// The program runs in a sandbox without a network, and shares the function's budget. Its root
-// directory is the file system as the function sees it, so what it writes is committed with the
-// function's other changes, or not at all.
+// The program runs in a sandbox, and shares the function's budget. Its root directory is the file
+// system as the function sees it, so what it writes is committed with the function's other changes,
+// or not at all. It has no network, except for the destinations of //wake:allow tcp, which it
+// reaches by their names or IPv4 addresses, and its own sockets with //wake:allow loopback.
+//
+// A name that starts with a slash is the path of a program in the file system, which must pass the
+// same rule of ownership as a script. The program cannot change its own file.
 //
 // The program sees only what its arguments name:
 //   - An argument that is an absolute path, or has one after its first "=", names that file, or
@@ -35,8 +39,9 @@ import (
 //
 // Symbolic links lead only to what the program sees, and it can create only relative ones without
 // "..". It can do nothing that the function's owner cannot, and can never write to /triggers. Files
-// appear to belong to its user. It cannot execute them, or use extended attributes. An I/O error or
-// a lost write ends it and fails the command, even if it would have overlooked that.
+// appear to belong to its user. It cannot use extended attributes, and only a program of the file
+// system can execute files there. An I/O error or a lost write ends it and fails the command, even
+// if it would have overlooked that.
 //
 // The program also has the machine's /usr, its libraries and a few files in /etc, read-only, and an
 // empty /tmp that ends with it. /proc has its own processes, the measurements of CPUs, memory and
@@ -49,9 +54,10 @@ import (
 //   - cpu: all of its processes and threads.
 //   - memory: anonymous and shared pages, page tables and /tmp, but not libraries.
 //     JAVA_TOOL_OPTIONS tells Java the budget.
-//   - read and write: the data of files, and its standard input and output.
-//   - ops: each name that it looks up, creates or removes, each file that it opens or changes, and
-//     each 1,000 entries that it lists.
+//   - read and write: the data of files, its standard input and output, and its connections.
+//   - scratch: /tmp, which is then on a disk. /dev/shm stays in memory.
+//   - ops: each name that it looks up, creates or removes, each file that it opens or changes, each
+//     connection, and each 1,000 entries that it lists.
 //
 // Its locks hold only within its sandbox. So the call is postponed, five seconds at a time, while a
 // process on a mount has a lock on a file that the program opens for writing, or while the leader's

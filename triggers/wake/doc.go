@@ -33,8 +33,8 @@
 // it returns nil. Then they commit atomically, together with the acknowledgment of the event.
 //
 // If the handler returns an error, panics or exceeds its budget, its changes are discarded and the
-// event is retried. A handler may therefore run several times for one event. Requests sent with
-// [Context.HTTP] are the only effect that is not rolled back.
+// event is retried. A handler may therefore run several times for one event. What it sends with
+// [Context.HTTP] or over TCP is the only effect that is not rolled back.
 //
 // Package-level variables may keep their values between invocations on the same worker, but do not
 // rely on it.

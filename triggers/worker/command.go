@@ -160,12 +160,14 @@ func (s *server) startCommand(d *decoder) error {
 	if err := d.end(); err != nil {
 		return err
 	}
-	if name := spec.Args[0]; !slices.Contains(s.mayRun, name) {
+	if name := spec.Args[0]; !slices.Contains(s.spec.Run, name) {
 		return s.putCommandError(fmt.Errorf("the script does not declare it; add //wake:allow run %.64s: %w",
 			name, fs.ErrPermission))
 	}
+	spec.TCP, spec.Loopback, spec.Scratch = s.spec.TCP, s.spec.Loopback, s.spec.Scratch
 	s.beforeCommand = s.used()
-	return s.putCommandError(s.programs.start(spec, command.Call{Host: s.host, Meter: meter{s}, Lock: &s.hostMu}))
+	call := command.Call{Host: s.host, Meter: meter{s}, Lock: &s.hostMu, Dial: s.dial}
+	return s.putCommandError(s.programs.start(spec, call))
 }
 
 // putCommandError appends an error for the script, or returns it if it ends the invocation.
@@ -175,6 +177,9 @@ func (s *server) putCommandError(err error) error {
 	}
 	if errors.Is(err, command.ErrMemory) {
 		return &budgetError{fmt.Sprintf("memory budget of %s exceeded", formatSize(s.budget.Memory))}
+	}
+	if errors.Is(err, command.ErrScratch) {
+		return &budgetError{fmt.Sprintf("scratch budget of %s exceeded", formatSize(s.spec.Scratch))}
 	}
 	if _, ok := errors.AsType[*command.SandboxError](err); ok {
 		return &StartError{err}

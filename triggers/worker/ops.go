@@ -46,6 +46,8 @@ const (
 	opCommandInput
 	opCommandKill
 	opShare
+	opDial
+	opConn
 )
 
 // maxPage limits the directory entries that one call lists, so that they fit in a frame.

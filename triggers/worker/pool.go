@@ -293,10 +293,14 @@ func (p *Pool) reap() {
 // The worker is killed when ctx ends or a budget is exceeded, but Invoke waits for any call of host
 // that is in progress. host should therefore end its calls at that point too.
 //
-// If host implements wake.Outbound, the script can use it. If host has a method Key() string,
-// Context.Key returns its result. If it has a method Output([]byte), that receives the output while
-// the script runs. If it has a method SharedBy(sync.Locker), that receives the lock under which the
-// Pool uses host, so that the caller can use host too while the script runs.
+// If host implements wake.Outbound or wake.Dialer, the script can use it. A method
+// NoteWaiting(bool) learns when the script waits for a connection. A program of the file system
+// runs only if a method CheckProgram(path string) error accepts it.
+//
+// If host has a method Key() string, Context.Key returns its result. If it has a method
+// Output([]byte), that receives the output while the script runs. If it has a method
+// SharedBy(sync.Locker), that receives the lock under which the Pool uses host, so that the caller
+// can use host too while the script runs.
 func (p *Pool) Invoke(
 	ctx context.Context, prog *script.Program, e wake.Event, attempt int, budget wake.Budget, host wake.Host,
 ) (Outcome, error) {
@@ -344,7 +348,7 @@ func (p *Pool) run(
 		}
 		run := &run{
 			pool: p, p: w, prog: prog, events: events, attempt: attempt, key: key,
-			server: server{host: host, budget: budget, c: w.conn, mayRun: prog.Spec.Run},
+			server: server{host: host, budget: budget, c: w.conn, spec: prog.Spec},
 		}
 		if h, ok := host.(interface{ Output([]byte) }); ok {
 			run.out.tee = h.Output

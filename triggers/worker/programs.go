@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/triggers/internal/command"
+	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -24,12 +25,58 @@ func AllowPrograms(programs, paths []string) (*Programs, error) {
 	return &Programs{policy}, nil
 }
 
+// Sandbox says what else the sandbox of a program can have, if its script asks for it.
+type Sandbox struct {
+	Loopback bool   // a loopback network, which TCP needs too
+	Files    bool   // a program that is kept in the file system
+	Scratch  string // a /tmp below this directory; empty for none
+}
+
+// Allow sets what the sandbox can have. It must be called before p is used.
+func (p *Programs) Allow(s Sandbox) { p.policy.Extras = command.Extras(s) }
+
+// The parts of a Sandbox, as Runnable and Needs name them. Each is the node's flag for it.
+const (
+	GrantLoopback = "--allow-loopback"
+	GrantFiles    = "--allow-run-files"
+	GrantScratch  = "--scratch DIR"
+)
+
+func (s Sandbox) grants() (list []string) {
+	if s.Loopback {
+		list = append(list, GrantLoopback)
+	}
+	if s.Files {
+		list = append(list, GrantFiles)
+	}
+	if s.Scratch != "" {
+		list = append(list, GrantScratch)
+	}
+	return list
+}
+
+// Needs returns what Runnable must list for the programs of a script, apart from what TCP implies.
+func Needs(spec *script.Spec) []string {
+	list := slices.DeleteFunc(slices.Clone(spec.Run), script.IsProgramFile)
+	if len(list) < len(spec.Run) {
+		list = append(list, GrantFiles)
+	}
+	if spec.Loopback {
+		list = append(list, GrantLoopback)
+	}
+	if spec.Scratch > 0 {
+		list = append(list, GrantScratch)
+	}
+	return list
+}
+
 // Exposes returns the path through which programs could read some of dir, or "" if there is none.
 func (p *Programs) Exposes(dir string) string { return p.policy.Exposes(dir) }
 
 // ProgramStatus says whether a Pool can run programs.
 type ProgramStatus struct {
 	Allowed []string         // sorted
+	Extras  []string         // the Grant constants of what the sandbox can have
 	Missing map[string]error // those among them that cannot be started, and why
 	Layers  []string         // of their sandbox
 	Lacks   []string         // layers that the machine does not provide, each with its consequence
@@ -53,7 +100,7 @@ func newLauncher(o *Options, s *spawner) *launcher {
 		l.Policy = o.Programs.policy
 	}
 	l.noCgroup = errors.New("none is used")
-	if o.OwnCgroup && len(l.Policy.Names()) > 0 {
+	if o.OwnCgroup && l.Policy.AllowsAny() {
 		if g, err := command.AdoptCgroup(); err == nil {
 			l.Cgroup, l.noCgroup = g, nil
 		} else {
@@ -81,9 +128,10 @@ func (l *launcher) probe() ([]string, error) {
 func (p *Pool) ProgramStatus() ProgramStatus {
 	l := p.launcher
 	st := ProgramStatus{Allowed: l.Policy.Names(), Missing: map[string]error{}}
-	if len(st.Allowed) == 0 {
+	if !l.Policy.AllowsAny() {
 		return st
 	}
+	st.Extras = Sandbox(l.Policy.Extras).grants()
 	for _, name := range st.Allowed {
 		if _, err := l.Policy.Find(name); err != nil {
 			st.Missing[name] = err
@@ -102,10 +150,11 @@ func (p *Pool) ProgramStatus() ProgramStatus {
 	return st
 }
 
-// Runnable returns the sorted names of the programs that scripts can run now.
+// Runnable returns the sorted names of the programs that scripts can run now, followed by the Grant
+// constants of what their sandbox can have.
 func (p *Pool) Runnable() []string {
 	st := p.ProgramStatus()
-	return slices.DeleteFunc(st.Allowed, func(name string) bool { return st.Err != nil || st.Missing[name] != nil })
+	return slices.DeleteFunc(append(st.Allowed, st.Extras...), func(name string) bool { return st.Err != nil || st.Missing[name] != nil })
 }
 
 // programs are those that one invocation runs, one after the other. They share its budget with the

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
@@ -255,7 +256,7 @@ func FuzzServe(f *testing.F) {
 		defer r.Close()
 		defer w.Close()
 		host := waketest.NewHost(map[string]string{"/a": "1", "/d/b": "2"}, nil)
-		s := &server{host: host, budget: tight, c: newConn(w)}
+		s := &server{host: host, budget: tight, c: newConn(w), spec: new(script.Spec)}
 		defer s.close()
 		done := make(chan struct{})
 		go func() {

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -37,7 +38,10 @@ type server struct {
 	responseBody []byte          // the unread part of the last response body
 	stream       io.ReadCloser   // the body of a streamed response; nil if none is open
 
-	mayRun        []string // the programs that the script declares
+	conns map[uint64]*openConn // the script's TCP connections
+	poll  time.Duration        // how long the next wait for one of them takes
+
+	spec          *script.Spec // the script's directives
 	programs      programs
 	beforeCommand wake.Budget // what was used when the running program started
 
@@ -55,6 +59,9 @@ type openFile struct {
 func (s *server) close() {
 	s.killCommand()
 	s.closeStream()
+	for id := range s.conns {
+		s.closeConn(id)
+	}
 	s.hostMu.Lock()
 	defer s.hostMu.Unlock()
 	for id, f := range s.files {
@@ -68,7 +75,7 @@ func (s *server) close() {
 func (s *server) serve(payload []byte) error {
 	d := decoder{b: payload}
 	o := op(d.byte())
-	if o != opCommandNext && o != opCommandInput { // their number depends on timing
+	if o != opCommandNext && o != opCommandInput && o != opConn { // their number depends on timing
 		if err := s.countOp(); err != nil {
 			return err
 		}
@@ -97,6 +104,10 @@ func (s *server) dispatch(o op, d *decoder) error {
 		return s.onStream(o, d)
 	case opCommand, opCommandNext, opCommandInput, opCommandKill:
 		return s.onCommand(o, d)
+	case opDial:
+		return s.onDial(d)
+	case opConn:
+		return s.onConn(d)
 	}
 	s.hostMu.Lock()
 	defer s.hostMu.Unlock()

@@ -180,6 +180,7 @@ type (
 		HTTP     List[string]  `json:"http"`          // URL prefixes it may request
 		Secrets  List[string]  `json:"secrets"`       // names of the secrets it may read
 		Run      []string      `json:"run,omitempty"` // names of the programs it may run
+		TCP      []string      `json:"tcp,omitempty"` // where it may connect
 		Next     time.Time     `json:"next,omitzero"` // next scheduled run
 		Versions List[Version] `json:"versions"`
 		Script   string        `json:"script,omitempty"` // the path of the file that has its directives

@@ -182,6 +182,7 @@ type entry struct {
 	Batch   List[uint64]   `json:"batch"`
 	Chain   List[string]   `json:"chain"`
 	HTTP    List[httpCall] `json:"http"`
+	TCP     []tcpCall      `json:"tcp,omitempty"`
 	Effects List[string]   `json:"effects"`
 }
 
@@ -192,13 +193,21 @@ type httpCall struct {
 	Took     float64 `json:"took_seconds"`
 }
 
+type tcpCall struct {
+	triggers.TCPCall
+	Took float64 `json:"took_seconds"`
+}
+
 func newEntry(e *triggers.Entry) entry {
 	out := entry{
 		*e, e.Wall.Seconds(), e.CPU.Seconds(), e.Latency.Seconds(), e.Memory, e.Read, e.Written, e.Batch, e.Chain, nil,
-		e.Effects,
+		nil, e.Effects,
 	}
 	for _, c := range e.HTTP {
 		out.HTTP = append(out.HTTP, httpCall{c, c.Sent, c.Received, c.Took.Seconds()})
+	}
+	for _, c := range e.TCP {
+		out.TCP = append(out.TCP, tcpCall{c, c.Took.Seconds()})
 	}
 	return out
 }

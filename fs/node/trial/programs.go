@@ -24,6 +24,9 @@ func (o *Options) newPool(prog *script.Program) (*worker.Pool, error) {
 	settings := cmp.Or(o.Programs, new(Programs))
 	allow := slices.Clone(settings.AllowRun)
 	for _, name := range prog.Spec.Run {
+		if script.IsProgramFile(name) {
+			continue
+		}
 		if !slices.ContainsFunc(settings.AllowRun, func(given string) bool { return strings.HasPrefix(given, name+"=") }) {
 			allow = append(allow, name)
 		}
@@ -32,6 +35,11 @@ func (o *Options) newPool(prog *script.Program) (*worker.Pool, error) {
 	if err != nil {
 		return nil, badOption("%v", err)
 	}
+	sandbox := worker.Sandbox{Loopback: true, Files: true}
+	if prog.Spec.Scratch > 0 {
+		sandbox.Scratch = os.TempDir()
+	}
+	programs.Allow(sandbox)
 	return worker.NewPool(worker.Options{Programs: programs}), nil
 }
 

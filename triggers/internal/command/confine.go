@@ -50,7 +50,7 @@ func confine(p *plan) (hasLandlock bool, err error) {
 		hasLandlock, err = landlock()
 		return err
 	})
-	s.do("enable seccomp", installSeccomp)
+	s.do("enable seccomp", func() error { return installSeccomp(p.Network.Loopback) })
 	return hasLandlock, s.err
 }
 

@@ -13,7 +13,8 @@
 //   - init.go, rootdir.go, machine.go, confine.go, seccomp*.go: the init process
 //   - scope.go, implied.go: which files a program sees
 //   - view*.go: the FUSE file system, and the loop that serves it
-//   - usage.go, cgroup.go: CPU time and memory
+//   - usage.go, cgroup.go: CPU time and memory; scratch.go: a /tmp on a disk
+//   - network.go, relay.go: the loopback interface, and connections to the outside
 //
 // Staging the files instead would need a scratch disk, and would copy a film to read its header.
 // Pipes rule out every program that seeks. The view does not use package mount, which would bring

@@ -32,11 +32,17 @@ type plan struct {
 	Binds     []bind
 	TmpSize   int64  // bytes
 	Tasks     uint64 // processes and threads
+	Scratch   string // the machine's directory for /tmp; empty to keep that in memory
+	ExecView  bool   // files of the view can be executed
+	Network   network
 }
 
 // message is what an init process tells the node. The first carries the descriptor of the FUSE
-// connection, the second those of /proc and /tmp, and the last has Done set.
+// connection, the second those of /proc and /dev/shm, and the last has Done set.
 type message struct {
+	// If this is set, the message carries the socket that listens for it.
+	Destination string `json:",omitempty"`
+
 	Done     bool               `json:",omitempty"`
 	Landlock bool               `json:",omitempty"` // it was in force
 	Status   syscall.WaitStatus `json:",omitempty"`
@@ -105,6 +111,9 @@ func runProgram(result *message) error {
 		return fmt.Errorf("read the plan: %w", err)
 	}
 	if err := buildRoot(&p); err != nil {
+		return err
+	}
+	if err := p.Network.build(); err != nil {
 		return err
 	}
 	var err error

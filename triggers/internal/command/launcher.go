@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"context"
 	"encoding/gob"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -36,6 +38,11 @@ type Spec struct {
 	Paths, From []string
 	Stdin       bool // Process.Next asks for input
 	Combined    bool // standard error goes to standard output
+
+	// These come from the script's directives; see script.Spec.
+	TCP      []string
+	Loopback bool
+	Scratch  int64
 }
 
 // A Call is the function that a program runs for.
@@ -44,6 +51,8 @@ type Call struct {
 	Meter  Meter
 	Lock   sync.Locker // held while Host or Meter is used
 	Limits Limits
+	// Dial connects to one of Spec.TCP. It is called by several goroutines, without Lock.
+	Dial func(ctx context.Context, destination string) (wake.HostConn, error)
 }
 
 // Limits are what is left of a call's budget. The caller enforces them, by Process.Usage; here they
@@ -88,24 +97,44 @@ func maxTasks() uint64 { return uint64(max(256, 16*runtime.NumCPU())) }
 // Start starts a program. The caller must call Next until the program has ended, or Kill and Wait.
 // It must not hold call.Lock during any of these.
 func (l *Launcher) Start(spec *Spec, call Call) (*Process, error) {
-	file, err := l.Policy.Find(spec.Args[0])
+	if err := l.Policy.check(spec); err != nil {
+		return nil, err
+	}
+	file, err := l.find(spec.Args[0], call)
 	if err != nil {
 		return nil, err
 	}
 	return l.start(file, spec, call)
 }
 
+// find returns the file of a program, as the sandbox has it.
+func (l *Launcher) find(program string, call Call) (string, error) {
+	if !script.IsProgramFile(program) {
+		return l.Policy.Find(program)
+	}
+	host, ok := call.Host.(interface{ CheckProgram(file string) error })
+	if !ok {
+		return "", wake.ErrNotSupported
+	}
+	call.Lock.Lock()
+	defer call.Lock.Unlock()
+	return program, host.CheckProgram(program)
+}
+
 func (l *Launcher) start(file string, spec *Spec, call Call) (*Process, error) {
 	plan := &plan{
 		File: file, Args: append([]string{file}, spec.Args[1:]...), Dir: cmp.Or(spec.Dir, "/tmp"),
-		Env: environment(spec.Env, call.Limits.Memory), Binds: l.Policy.binds(), TmpSize: call.Limits.Memory, Tasks: maxTasks(),
+		Env: environment(spec.Env, call.Limits.Memory), Binds: l.Policy.binds(len(spec.TCP) > 0),
+		TmpSize: call.Limits.Memory, Tasks: maxTasks(),
+		Network: planNetwork(spec.Loopback, spec.TCP), ExecView: script.IsProgramFile(spec.Args[0]),
 	}
 	plan.UID, plan.UserNS = chooseUser()
 	scope, err := scopeOf(spec, plan.Binds, call)
 	if err != nil {
 		return nil, err
 	}
-	p := &Process{limits: call.Limits, done: make(chan struct{})}
+	p := &Process{limits: call.Limits, scratchLimit: spec.Scratch, done: make(chan struct{})}
+	p.relay = newRelay(call, p.fail)
 	p.view = newView(call, scope, spec.From, uint32(plan.UID), plan.Binds, p.fail)
 	if err := l.spawn(p, plan, spec); err != nil {
 		p.release()
@@ -129,8 +158,17 @@ func (l *Launcher) spawn(p *Process, plan *plan, spec *Spec) error {
 		sys.UidMappings = []syscall.SysProcIDMap{{ContainerID: plan.UID, HostID: os.Geteuid(), Size: 1}}
 		sys.GidMappings = []syscall.SysProcIDMap{{ContainerID: plan.UID, HostID: os.Getegid(), Size: 1}}
 		sys.AmbientCaps = []uintptr{unix.CAP_SYS_ADMIN}
+		if plan.Network.Loopback {
+			sys.AmbientCaps = append(sys.AmbientCaps, unix.CAP_NET_ADMIN, unix.CAP_NET_BIND_SERVICE)
+		}
 	}
 	var err error
+	if spec.Scratch > 0 {
+		if p.scratch, err = newScratch(l.Policy.Scratch); err != nil {
+			return fmt.Errorf("create its scratch space: %v", err) // not %w: the advice would not fit
+		}
+		plan.Scratch = p.scratch.tmp()
+	}
 	if l.Cgroup != "" {
 		if p.cgroup, err = l.Cgroup.child(p.limits.Memory, plan.Tasks); err != nil {
 			return fmt.Errorf("create a cgroup: %w", err)
@@ -229,14 +267,20 @@ func environment(own []string, memory int64) []string {
 	return env
 }
 
-// Probe builds a sandbox and runs the program true in it. It returns the names of the sandbox's
-// layers.
+// Probe builds a sandbox and runs the program true in it, with the loopback interface and scratch
+// space if they are allowed. It returns the names of the sandbox's layers. It first deletes the
+// scratch space that a killed node has left.
 func (l *Launcher) Probe() (layers []string, err error) {
 	file := search("true")
 	if file == "" {
 		return nil, errors.New("the program true is not installed, so the sandbox cannot be tested")
 	}
-	p, err := l.start(file, &Spec{Args: []string{"true"}}, Call{
+	spec := &Spec{Args: []string{"true"}, Loopback: l.Policy.Loopback}
+	if dir := l.Policy.Scratch; dir != "" {
+		spec.Scratch = 1 << 20
+		sweepScratch(dir)
+	}
+	p, err := l.start(file, spec, Call{
 		Lock: new(sync.Mutex), Limits: Limits{CPU: time.Minute, Memory: 64 << 20},
 	})
 	if err != nil {

@@ -29,8 +29,35 @@ var ownDirs = []string{"/proc", "/tmp", "/dev", "/etc"}
 
 // A Policy says which programs functions may run on a node, and what they see of the machine.
 type Policy struct {
+	Extras
 	programs map[string]string // the file for each name; empty to search for it
 	paths    []string          // in addition to systemPaths
+}
+
+// Extras are what a sandbox can have if its Spec asks for it. They are those of worker.Sandbox.
+type Extras struct {
+	Loopback bool
+	Files    bool
+	Scratch  string
+}
+
+// AllowsAny reports whether there is a program that functions may run.
+func (p *Policy) AllowsAny() bool { return len(p.programs) > 0 || p.Files }
+
+// check returns an error if a command asks for one of the Extras that it cannot have.
+func (e *Extras) check(spec *Spec) error {
+	var flag string
+	switch {
+	case script.IsProgramFile(spec.Args[0]) && !e.Files:
+		flag = "--allow-run-files"
+	case (spec.Loopback || len(spec.TCP) > 0) && !e.Loopback:
+		flag = "--allow-loopback"
+	case spec.Scratch > 0 && e.Scratch == "":
+		flag = "--scratch DIR"
+	default:
+		return nil
+	}
+	return errorf(fs.ErrPermission, "this node does not allow what it needs; start the node with %s", flag)
 }
 
 // NewPolicy returns the Policy that allows programs, each NAME or NAME=FILE, and shows them the
@@ -137,11 +164,11 @@ func (p *Policy) shows(path string) bool {
 
 // Exposes returns the path through which programs could read some of dir, or "" if there is none.
 func (p *Policy) Exposes(dir string) string {
-	if len(p.programs) == 0 {
+	if !p.AllowsAny() {
 		return ""
 	}
 	dir = resolved(dir)
-	for _, b := range p.binds() {
+	for _, b := range p.binds(false) {
 		if shown := resolved(b.Path); within(dir, shown) || within(shown, dir) {
 			return b.Path
 		}
@@ -169,9 +196,13 @@ type bind struct {
 	Extra bool   // it comes from --run-path
 }
 
-// binds lists what exists of the paths that programs see. None lies below another.
-func (p *Policy) binds() []bind {
+// binds lists what exists of the paths that programs see. None lies below another. A program
+// with TCP needs the machine's certificates, and the sandbox's own /etc/hosts.
+func (p *Policy) binds(tcp bool) []bind {
 	paths := slices.Clone(p.paths)
+	if tcp {
+		paths = append(slices.DeleteFunc(paths, func(at string) bool { return at == "/etc/hosts" }), certificates)
+	}
 	for _, glob := range systemPaths {
 		found, _ := filepath.Glob(glob) // the patterns are valid
 		paths = append(paths, found...)

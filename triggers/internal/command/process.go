@@ -24,6 +24,10 @@ type Process struct {
 	limits  Limits
 	view    *view
 	streams streams
+	relay   *relay
+
+	scratch      *scratch // nil if /tmp is in memory
+	scratchLimit int64    // bytes
 
 	done   chan struct{} // closed when no process, mount or open file is left
 	result message       // valid after done
@@ -47,6 +51,7 @@ func (p *Process) fail(err error) {
 	p.mu.Lock()
 	p.err = cmp.Or(p.err, err)
 	p.mu.Unlock()
+	p.relay.kill()
 	_ = p.init.Kill() // fails only if it has exited; the kernel ends the others with it
 }
 
@@ -101,12 +106,19 @@ func (p *Process) supervise() {
 		if err != nil {
 			break // the init process has died
 		}
-		switch len(fds) {
-		case 1:
+		switch {
+		case p.result.Destination != "":
+			p.relay.serve(fds[0], p.result.Destination)
+		case len(fds) == 1:
 			serving.Go(func() { p.view.serve(fds[0]) })
-		case 2:
+		case len(fds) == 2:
+			defer unix.Close(fds[0])
+			defer unix.Close(fds[1])
 			s := &sampler{proc: fds[0], tmp: fds[1], cgroup: p.cgroup, limits: p.limits}
 			sampling.Go(func() { s.run(stop, p.publish) })
+			if p.scratch != nil {
+				sampling.Go(func() { p.watchScratch(stop, s.proc) })
+			}
 		}
 	}
 	close(stop)
@@ -119,6 +131,7 @@ func (p *Process) supervise() {
 	_ = p.init.Kill() // fails only if it has exited
 	state, err := p.init.Wait()
 	serving.Wait()
+	p.relay.finish()
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -132,6 +145,12 @@ func (p *Process) supervise() {
 		if p.cgroup.outOfMemory() {
 			p.usage.Peak, p.err = max(p.usage.Peak, p.limits.Memory), ErrMemory
 		}
+	}
+}
+
+func (p *Process) watchScratch(stop <-chan struct{}, proc int) {
+	if err := p.scratch.watch(stop, proc, p.scratchLimit); err != nil {
+		p.fail(err)
 	}
 }
 
@@ -168,6 +187,7 @@ func (p *Process) receive() (fds []int, err error) {
 		p.fail(err)
 		return nil, err
 	}
+	p.result = message{}
 	return fds, json.Unmarshal(buf[:n], &p.result)
 }
 
@@ -178,6 +198,9 @@ func (p *Process) release() {
 	}
 	if p.cgroup != "" {
 		_ = os.Remove(string(p.cgroup)) // if it stays, the next start of the node removes it
+	}
+	if p.scratch != nil {
+		_ = p.scratch.remove() // likewise
 	}
 	if p.init == nil {
 		p.streams.close()

@@ -47,10 +47,13 @@ func buildRoot(p *plan) error {
 	for _, dev := range devices {
 		b.detach(dev, unix.MOUNT_ATTR_NOEXEC)
 	}
-	b.do("mount FUSE", mountView)
+	if p.Scratch != "" {
+		b.detachWith(p.Scratch, "/tmp", unix.MOUNT_ATTR_NODEV)
+	}
+	b.do("mount FUSE", func() error { return mountView(p.ExecView) })
 	b.mount("/proc", "proc", unix.MS_NOEXEC|unix.MS_RDONLY, "")
-	b.mount("/tmp", "tmpfs", 0, fmt.Sprintf("size=%d,nr_inodes=%d,mode=1777", p.TmpSize, max(1024, p.TmpSize/4096)))
 	b.mount("/dev", "tmpfs", unix.MS_NOEXEC, "size=1m,mode=755")
+	b.mountTmp(p)
 	b.mount("/etc", "tmpfs", unix.MS_NOEXEC, "size=1m,mode=755")
 	for _, m := range p.Binds {
 		b.attach(m)
@@ -59,15 +62,19 @@ func buildRoot(p *plan) error {
 		b.attach(bind{Path: dev, File: true})
 	}
 	for name, target := range map[string]string{
-		"fd": "/proc/self/fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2", "shm": "/tmp",
+		"fd": "/proc/self/fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2",
 	} {
 		b.attach(bind{Path: "/dev/" + name, Link: target})
 	}
-	for name, text := range map[string]string{
+	files := map[string]string{
 		"/etc/passwd": fmt.Sprintf("wakefs:x:%d:%[1]d::/tmp:/bin/false\n", p.UID),
 		"/etc/group":  fmt.Sprintf("wakefs:x:%d:\n", p.UID),
-		"/etc/hosts":  "127.0.0.1 localhost wakefs\n",
-	} {
+		"/etc/hosts":  "127.0.0.1 localhost wakefs\n" + p.Network.Hosts,
+	}
+	if p.Network.Loopback {
+		files["/etc/nsswitch.conf"] = "hosts: files\n" // there is no DNS
+	}
+	for name, text := range files {
 		if _, shown := b.trees[name]; !shown {
 			b.do("write "+name, func() error { return os.WriteFile(newRoot+name, []byte(text), 0o644) })
 		}
@@ -79,13 +86,13 @@ func buildRoot(p *plan) error {
 	// The OOM killer should prefer programs to the node, because a function can be retried.
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
 	b.do("change the root directory", changeRoot)
-	b.do("pass /proc and /tmp to the node", func() error {
+	b.do("pass /proc and /dev/shm to the node", func() error {
 		proc, err := unix.Open("/proc", unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 		if err != nil {
 			return err
 		}
 		defer unix.Close(proc)
-		tmp, err := unix.Open("/tmp", unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+		tmp, err := unix.Open("/dev/shm", unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 		if err != nil {
 			return err
 		}
@@ -95,11 +102,29 @@ func buildRoot(p *plan) error {
 	return b.err
 }
 
+// mountTmp mounts /tmp and /dev/shm. They are the same memory, unless there is scratch space.
+func (b *rootBuilder) mountTmp(p *plan) {
+	memory := fmt.Sprintf("size=%d,nr_inodes=%d,mode=1777", p.TmpSize, max(1024, p.TmpSize/4096))
+	if p.Scratch == "" {
+		b.mount("/tmp", "tmpfs", 0, memory)
+		b.attach(bind{Path: "/dev/shm", Link: "/tmp"})
+		return
+	}
+	b.do("bind /tmp", func() error { return b.move("/tmp") })
+	b.do("create /dev/shm", func() error { return makeMountPoint(bind{Path: "/dev/shm"}) })
+	b.mount("/dev/shm", "tmpfs", 0, memory)
+}
+
 // detach makes a read-only copy of what is mounted at and below a path. It needs Linux 5.12.
 func (b *rootBuilder) detach(at string, attr uint64) { b.detachFrom(at, at, attr) }
 
 // detachFrom is like detach, for a copy that is to be attached at another path.
 func (b *rootBuilder) detachFrom(from, at string, attr uint64) {
+	b.detachWith(from, at, attr|unix.MOUNT_ATTR_RDONLY)
+}
+
+// detachWith is like detachFrom, for a copy that may be writable.
+func (b *rootBuilder) detachWith(from, at string, attr uint64) {
 	b.do("bind "+at, func() error {
 		fd, err := unix.OpenTree(unix.AT_FDCWD, from, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_RECURSIVE)
 		if err != nil {
@@ -107,7 +132,7 @@ func (b *rootBuilder) detachFrom(from, at string, attr uint64) {
 		}
 		b.trees[at] = fd
 		return unix.MountSetattr(fd, "", unix.AT_EMPTY_PATH|unix.AT_RECURSIVE,
-			&unix.MountAttr{Attr_set: attr | unix.MOUNT_ATTR_RDONLY | unix.MOUNT_ATTR_NOSUID})
+			&unix.MountAttr{Attr_set: attr | unix.MOUNT_ATTR_NOSUID})
 	})
 }
 
@@ -122,9 +147,14 @@ func (b *rootBuilder) attach(m bind) {
 		if m.Link != "" {
 			return nil
 		}
-		defer unix.Close(b.trees[m.Path])
-		return unix.MoveMount(b.trees[m.Path], "", unix.AT_FDCWD, newRoot+m.Path, unix.MOVE_MOUNT_F_EMPTY_PATH)
+		return b.move(m.Path)
 	})
+}
+
+// move mounts a detached copy on its mount point in the new root.
+func (b *rootBuilder) move(at string) error {
+	defer unix.Close(b.trees[at])
+	return unix.MoveMount(b.trees[at], "", unix.AT_FDCWD, newRoot+at, unix.MOVE_MOUNT_F_EMPTY_PATH)
 }
 
 func makeMountPoint(m bind) error {
@@ -148,13 +178,16 @@ func (b *rootBuilder) mount(at, kind string, flags uintptr, options string) {
 
 // mountView mounts FUSE at newRoot and passes the connection to the node. The node cannot open the
 // device itself: that must happen in the user namespace that mounts it.
-func mountView() error {
+func mountView(executable bool) error {
 	fd, err := unix.Open("/dev/fuse", unix.O_RDWR|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return fmt.Errorf("open /dev/fuse: %w", err)
 	}
 	defer unix.Close(fd)
-	const flags = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC | unix.MS_NOATIME
+	flags := uintptr(unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOATIME)
+	if !executable {
+		flags |= unix.MS_NOEXEC
+	}
 	options := fmt.Sprintf("fd=%d,rootmode=40000,user_id=%d,group_id=%d,allow_other,max_read=%d",
 		fd, os.Geteuid(), os.Getegid(), maxTransfer)
 	if err := unix.Mount("wakefs-call", newRoot, "fuse.wakefs-call", flags, options); err != nil {

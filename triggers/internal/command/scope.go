@@ -6,12 +6,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // scope is the part of the file system that one program sees.
 type scope struct {
 	all      bool
+	program  string // the path of the program itself, if it is kept in the file system
 	givens   givens
 	named    map[string]bool            // paths that are visible, with everything below them
 	selected map[string][]string        // by path: the named paths that add options or a page to it
@@ -76,6 +78,10 @@ func scopeOf(spec *Spec, binds []bind, call Call) (*scope, error) {
 		}
 	}
 	s := newScope(paths)
+	if program := spec.Args[0]; script.IsProgramFile(program) {
+		s.program = program
+		s.addRoute(program)
+	}
 	var err error
 	s.givens, err = statGivens(call.Host, append(paths, spec.From...))
 	return s, err
@@ -95,6 +101,11 @@ func (s *scope) add(p string) {
 	if _, _, ok := cutCounter(name); ok && !slices.Contains(s.patterns[dir], name) {
 		s.patterns[dir] = append(s.patterns[dir], name)
 	}
+	s.addRoute(p)
+}
+
+// addRoute shows the directories on the way to a path.
+func (s *scope) addRoute(p string) {
 	for ; p != "/"; p = path.Dir(p) {
 		dir := path.Dir(p)
 		if s.routes[dir] == nil {

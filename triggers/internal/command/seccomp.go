@@ -50,7 +50,7 @@ var allowedCalls = []uint32{
 	unix.SYS_TIMERFD_CREATE, unix.SYS_TIMERFD_SETTIME, unix.SYS_TIMERFD_GETTIME, unix.SYS_PPOLL,
 	unix.SYS_PSELECT6, unix.SYS_EPOLL_CREATE1, unix.SYS_EPOLL_CTL, unix.SYS_EPOLL_PWAIT, unix.SYS_EPOLL_PWAIT2,
 	unix.SYS_EVENTFD2,
-	// Unix sockets; the filter lets no other kind be created
+	// sockets; the filter limits their kinds
 	unix.SYS_BIND, unix.SYS_LISTEN, unix.SYS_ACCEPT, unix.SYS_ACCEPT4, unix.SYS_CONNECT, unix.SYS_SHUTDOWN,
 	unix.SYS_GETSOCKNAME, unix.SYS_GETPEERNAME, unix.SYS_GETSOCKOPT, unix.SYS_SETSOCKOPT, unix.SYS_SENDTO,
 	unix.SYS_RECVFROM, unix.SYS_SENDMSG, unix.SYS_RECVMSG,
@@ -68,17 +68,19 @@ var allowedCalls = []uint32{
 
 // Offsets into struct seccomp_data.
 const (
-	dataNumber   = 0
-	dataArch     = 4
-	dataFirstArg = 16 // its low 32 bits
+	dataNumber    = 0
+	dataArch      = 4
+	dataFirstArg  = 16 // its low 32 bits
+	dataSecondArg = 24
+	dataThirdArg  = 32
 )
 
 // namespaceFlags are the flags of clone that create a namespace.
 const namespaceFlags = unix.CLONE_NEWNS | unix.CLONE_NEWCGROUP | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC |
 	unix.CLONE_NEWUSER | unix.CLONE_NEWPID | unix.CLONE_NEWNET
 
-// filter returns the seccomp program.
-func filter() []bpf.Instruction {
+// filter returns the seccomp program. It allows Unix sockets, and TCP over IPv4 if tcp is set.
+func filter(tcp bool) []bpf.Instruction {
 	allow := bpf.RetConstant{Val: unix.SECCOMP_RET_ALLOW}
 	fail := func(e unix.Errno) bpf.Instruction { return bpf.RetConstant{Val: unix.SECCOMP_RET_ERRNO | uint32(e)} }
 	program := []bpf.Instruction{
@@ -93,6 +95,21 @@ func filter() []bpf.Instruction {
 			bpf.LoadAbsolute{Off: dataFirstArg, Size: 4},
 			bpf.JumpIf{Cond: test, Val: value, SkipFalse: 1}, allow, fail(otherwise))
 	}
+	if tcp {
+		// Any other type or protocol could make the kernel load a module.
+		program = append(program,
+			bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.SYS_SOCKET, SkipFalse: 11},
+			bpf.LoadAbsolute{Off: dataFirstArg, Size: 4},
+			bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.AF_INET, SkipFalse: 8},
+			bpf.LoadAbsolute{Off: dataSecondArg, Size: 4},
+			bpf.ALUOpConstant{Op: bpf.ALUOpAnd, Val: ^uint32(unix.SOCK_NONBLOCK | unix.SOCK_CLOEXEC)},
+			bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.SOCK_STREAM, SkipFalse: 4},
+			bpf.LoadAbsolute{Off: dataThirdArg, Size: 4},
+			bpf.JumpIf{Cond: bpf.JumpEqual, Val: 0, SkipTrue: 1},
+			bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.IPPROTO_TCP, SkipFalse: 1},
+			allow, fail(unix.EPROTONOSUPPORT),
+			bpf.LoadAbsolute{Off: dataNumber, Size: 4})
+	}
 	allowIf(unix.SYS_CLONE, bpf.JumpBitsNotSet, namespaceFlags, unix.EPERM)
 	allowIf(unix.SYS_SOCKET, bpf.JumpEqual, unix.AF_UNIX, unix.EAFNOSUPPORT)
 	allowIf(unix.SYS_SOCKETPAIR, bpf.JumpEqual, unix.AF_UNIX, unix.EAFNOSUPPORT)
@@ -104,8 +121,8 @@ func filter() []bpf.Instruction {
 }
 
 // installSeccomp installs the filter on the calling thread, which must have no_new_privs.
-func installSeccomp() error {
-	raw, err := bpf.Assemble(filter())
+func installSeccomp(tcp bool) error {
+	raw, err := bpf.Assemble(filter(tcp))
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,8 @@ const (
 // clockTick is the unit of CPU times in /proc.
 const clockTick = 10 * time.Millisecond
 
-// sampler measures a sandbox through its own /proc and /tmp.
+// sampler measures a sandbox through its own /proc and /dev/shm, which is also its /tmp unless that
+// is on a disk.
 type sampler struct {
 	proc, tmp int
 	cgroup    Cgroup
@@ -47,8 +48,6 @@ type sampler struct {
 
 // run publishes samples until stop is closed.
 func (s *sampler) run(stop <-chan struct{}, publish func(Usage)) {
-	defer unix.Close(s.proc)
-	defer unix.Close(s.tmp)
 	s.window = time.Now()
 	timer := time.NewTimer(minSampleInterval)
 	defer timer.Stop()

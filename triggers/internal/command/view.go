@@ -47,6 +47,7 @@ type node struct {
 
 	visible    bool   // it is in the scope, with all below it; otherwise it is on the way there
 	implied    bool   // no argument names it or a directory above it; see implied.go
+	program    bool   // it is the program that runs, which must not change itself
 	missing    bool   // a directory on the way that the Host may not have yet
 	mountPoint bool   // it belongs to the sandbox, not to the Host
 	target     string // of a symbolic link that belongs to the sandbox
@@ -172,7 +173,8 @@ func (v *view) find(dir *node, name string) (*node, error) {
 	}
 	p := dir.below(name)
 	namers := v.scope.namers(dir.path(), name)
-	visible := dir.visible || len(namers) > 0
+	program := p == v.scope.program
+	visible := dir.visible || len(namers) > 0 || program
 	if p == "" || !visible && !v.scope.leadsOn(p) {
 		v.noteHidden(p)
 		return nil, nil
@@ -183,7 +185,7 @@ func (v *view) find(dir *node, name string) (*node, error) {
 	// The kernel follows symbolic links, so they lead only to what is visible anyway.
 	a, err := v.call.Host.Stat(p, false)
 	missing := errors.Is(err, fs.ErrNotExist)
-	implied := visible && !v.scope.named[p] && (!dir.visible || dir.implied)
+	implied := visible && !program && !v.scope.named[p] && (!dir.visible || dir.implied)
 	if implied && err == nil {
 		visible, err = v.reveals(p, &a, namers)
 		if err == nil && !visible && !v.scope.leadsOn(p) {
@@ -201,7 +203,7 @@ func (v *view) find(dir *node, name string) (*node, error) {
 	}
 	n := v.add(dir, name, a)
 	n.visible, n.missing = n.visible || visible, missing
-	n.implied = implied
+	n.implied, n.program = implied, n.program || program
 	return n, nil
 }
 

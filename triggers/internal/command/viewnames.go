@@ -22,6 +22,9 @@ func (n *node) mayChange() error {
 	if !n.visible {
 		return fs.ErrPermission
 	}
+	if n.program {
+		return wake.ErrReadOnly
+	}
 	for _, e := range n.names {
 		if within(e.dir.below(e.name), scriptDir) {
 			return wake.ErrReadOnly

@@ -20,25 +20,31 @@ func (o *Outbound) named(hostport string) bool {
 	return false
 }
 
-// dial connects only to addresses that are public or that the allowlist names. It checks the
-// address being dialed, after DNS resolution, so an earlier result for the name does not count.
+// dial connects for an HTTP request.
 func (o *Outbound) dial(ctx context.Context, network, hostport string) (net.Conn, error) {
+	return dialChecked(ctx, network, hostport, o.named(hostport),
+		"with --allow-http and a prefix that names exactly this host and port")
+}
+
+// dialChecked connects only to addresses that are public or that the allowlist names. It checks the
+// address being dialed, after DNS resolution, so an earlier result for the name does not count.
+// remedy says how to start the node if the address is refused.
+func dialChecked(ctx context.Context, network, hostport string, named bool, remedy string) (net.Conn, error) {
 	d := net.Dialer{Timeout: 30 * time.Second, Control: func(_, address string, _ syscall.RawConn) error {
-		return o.mayDial(hostport, address)
+		return mayDial(hostport, address, named, remedy)
 	}}
 	return d.DialContext(ctx, network, hostport)
 }
 
 // mayDial returns an error unless hostport may be reached at the address it resolved to.
-func (o *Outbound) mayDial(hostport, address string) error {
+func mayDial(hostport, address string, named bool, remedy string) error {
 	at, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return err
 	}
 	_, literal := netip.ParseAddr(strings.Trim(hostport[:strings.LastIndexByte(hostport, ':')], "[]"))
-	if !dialable(at.Addr(), o.named(hostport), literal == nil) {
-		return denied("%s resolves to %s, which is not public: "+
-			"start the node with --allow-http and a prefix that names exactly this host and port", hostport, at.Addr())
+	if !dialable(at.Addr(), named, literal == nil) {
+		return denied("%s resolves to %s, which is not public: start the node %s", hostport, at.Addr(), remedy)
 	}
 	return nil
 }

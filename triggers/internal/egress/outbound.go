@@ -1,17 +1,17 @@
-// Package egress controls what functions reach outside the file system: HTTP servers and secrets.
+// Package egress controls what functions reach outside the file system: servers and secrets.
 //
-// An Outbound is a node's allowlist of URLs and its connection pool. Secrets is its store of secret
+// An Outbound is a node's allowlist of URLs and TCP destinations. Secrets is its store of secret
 // values. A Scope combines both with one script's directives for the duration of one call.
 //
 // Invariants:
 //
-//   - A request, and each redirect, must be allowed by both the script and the node.
+//   - A request, each redirect and each connection must be allowed by both the script and the node.
 //   - The IP address is checked when it is dialed, after DNS resolution, which defeats server-side
 //     request forgery (SSRF) and DNS rebinding (address.go).
 //   - Every secret value that a function has read is redacted from its logs and errors (redact.go).
 //
-// Outbound and Secrets are safe for concurrent use, and a Scope is not. Secrets.mu is the only
-// lock; it is held while the SecretStore saves.
+// Outbound and Secrets are safe for concurrent use, and of a Scope only Dial is. Both locks are
+// leaves; Secrets.mu is held while the SecretStore saves.
 package egress
 
 import (
@@ -33,7 +33,10 @@ type Outbound struct {
 	prefixes []script.Prefix
 	policy   string // canonical form of the allowlist
 	client   *http.Transport
+	tcp      []string // destinations, in canonical form
 }
+
+const handshakeTimeout = 10 * time.Second
 
 // Public stands for every host with a public address in an allowlist.
 const Public = "public"
@@ -59,7 +62,7 @@ func NewOutbound(allow []string) (*Outbound, error) {
 		DisableCompression:     true, // no decompression bombs
 		MaxResponseHeaderBytes: 64 << 10,
 		MaxIdleConnsPerHost:    2, MaxIdleConns: 64, IdleConnTimeout: 30 * time.Second,
-		TLSHandshakeTimeout: 10 * time.Second,
+		TLSHandshakeTimeout: handshakeTimeout,
 	} // no proxy: it would resolve names without the address check
 	return o, nil
 }

@@ -99,7 +99,7 @@ func TestAddresses(t *testing.T) {
 		{"[64:ff9b::5db8:d822]:80", "[64:ff9b::5db8:d822]:80", false},
 		{"224.0.0.1:80", "224.0.0.1:80", false},
 	} {
-		if err := o.mayDial(tt.hostport, tt.address); (err == nil) != tt.ok {
+		if err := mayDial(tt.hostport, tt.address, o.named(tt.hostport), ""); (err == nil) != tt.ok {
 			t.Errorf("%s at %s: %v", tt.hostport, tt.address, err)
 		}
 	}

@@ -17,7 +17,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// A Scope is one call's access to HTTP and secrets. It implements wake.Outbound.
+// A Scope is one call's access to the network and secrets. It implements wake.Outbound and
+// wake.Dialer.
 type Scope struct {
 	// Waiting, if not nil, is called with true when a request is sent, and with false when its
 	// response has been read.
@@ -31,6 +32,7 @@ type Scope struct {
 	trial   bool // see Trial
 	key     string
 	calls   []Record
+	tcp     *connections
 }
 
 // A Record describes one request of a function. It has the fields of triggers.HTTPCall.
@@ -61,6 +63,7 @@ const (
 func NewScope(out *Outbound, secrets *Secrets, spec *script.Spec, owner uint32, call []fs.Invocation, mode Mode) Scope {
 	return Scope{
 		out: out, secrets: secrets, spec: spec, owner: owner, dryRun: mode != Live, trial: mode == Trial, key: keyOf(call),
+		tcp: new(connections),
 	}
 }
 

@@ -37,6 +37,9 @@ type Host struct {
 	// Run stands in for the programs that the script runs; if it is nil, they are refused. It can
 	// use the command's streams and change the World's files, and returns the program's exit code.
 	Run func(cmd *wake.Cmd) (exitCode int)
+	// Accept is the server for each connection that the script dials; if it is nil, they are refused.
+	// It runs in a goroutine, and hangs up by returning. The script's Close waits for that.
+	Accept func(p *Peer)
 
 	now func() time.Time
 
@@ -49,6 +52,7 @@ var (
 	_ wake.Host     = (*Host)(nil)
 	_ wake.Outbound = (*Host)(nil)
 	_ wake.Commands = (*Host)(nil)
+	_ wake.Dialer   = (*Host)(nil)
 )
 
 // RunCommand implements wake.Commands by calling Run.

@@ -5,10 +5,12 @@
 package symbols
 
 import (
+	"context"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"go/constant"
 	"go/token"
 	"reflect"
+	"time"
 )
 
 func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflect.Value) {
@@ -38,6 +40,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"FilesDir":         reflect.ValueOf(constant.MakeFromLiteral("\"/.function\"", token.STRING, 0)),
 		"MaxBody":          reflect.ValueOf(constant.MakeFromLiteral("16777216", token.INT, 0)),
 		"MaxCommand":       reflect.ValueOf(constant.MakeFromLiteral("524288", token.INT, 0)),
+		"MaxConnections":   reflect.ValueOf(constant.MakeFromLiteral("16", token.INT, 0)),
 		"MaxPixels":        reflect.ValueOf(constant.MakeFromLiteral("67108864", token.INT, 0)),
 		"Permanent":        reflect.ValueOf(wake.Permanent),
 		"Remove":           reflect.ValueOf(wake.Remove),
@@ -47,13 +50,16 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		// type definitions
 		"Budget":         reflect.ValueOf((*wake.Budget)(nil)),
 		"Cmd":            reflect.ValueOf((*wake.Cmd)(nil)),
+		"Conn":           reflect.ValueOf((*wake.Conn)(nil)),
 		"Context":        reflect.ValueOf((*wake.Context)(nil)),
+		"Dialer":         reflect.ValueOf((*wake.Dialer)(nil)),
 		"Event":          reflect.ValueOf((*wake.Event)(nil)),
 		"EventType":      reflect.ValueOf((*wake.EventType)(nil)),
 		"Exit":           reflect.ValueOf((*wake.Exit)(nil)),
 		"ExitError":      reflect.ValueOf((*wake.ExitError)(nil)),
 		"File":           reflect.ValueOf((*wake.File)(nil)),
 		"FileInfo":       reflect.ValueOf((*wake.FileInfo)(nil)),
+		"HostConn":       reflect.ValueOf((*wake.HostConn)(nil)),
 		"LogLine":        reflect.ValueOf((*wake.LogLine)(nil)),
 		"Match":          reflect.ValueOf((*wake.Match)(nil)),
 		"PermanentError": reflect.ValueOf((*wake.PermanentError)(nil)),
@@ -61,5 +67,49 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"Response":       reflect.ValueOf((*wake.Response)(nil)),
 		"RetryError":     reflect.ValueOf((*wake.RetryError)(nil)),
 		"Writer":         reflect.ValueOf((*wake.Writer)(nil)),
+
+		// interface wrapper definitions
+		"_Dialer":   reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Dialer)(nil)),
+		"_HostConn": reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_HostConn)(nil)),
 	}
+}
+
+// _github_com_wakefs_wakefs_triggers_wake_Dialer is an interface wrapper for Dialer type
+type _github_com_wakefs_wakefs_triggers_wake_Dialer struct {
+	IValue interface{}
+	WDial  func(ctx context.Context, address string) (wake.HostConn, error)
+}
+
+func (W _github_com_wakefs_wakefs_triggers_wake_Dialer) Dial(ctx context.Context, address string) (wake.HostConn, error) {
+	return W.WDial(ctx, address)
+}
+
+// _github_com_wakefs_wakefs_triggers_wake_HostConn is an interface wrapper for HostConn type
+type _github_com_wakefs_wakefs_triggers_wake_HostConn struct {
+	IValue       interface{}
+	WClose       func() error
+	WCloseWrite  func() error
+	WRead        func(p []byte) (n int, err error)
+	WSetDeadline func(t time.Time) error
+	WStartTLS    func() error
+	WWrite       func(p []byte) (n int, err error)
+}
+
+func (W _github_com_wakefs_wakefs_triggers_wake_HostConn) Close() error {
+	return W.WClose()
+}
+func (W _github_com_wakefs_wakefs_triggers_wake_HostConn) CloseWrite() error {
+	return W.WCloseWrite()
+}
+func (W _github_com_wakefs_wakefs_triggers_wake_HostConn) Read(p []byte) (n int, err error) {
+	return W.WRead(p)
+}
+func (W _github_com_wakefs_wakefs_triggers_wake_HostConn) SetDeadline(t time.Time) error {
+	return W.WSetDeadline(t)
+}
+func (W _github_com_wakefs_wakefs_triggers_wake_HostConn) StartTLS() error {
+	return W.WStartTLS()
+}
+func (W _github_com_wakefs_wakefs_triggers_wake_HostConn) Write(p []byte) (n int, err error) {
+	return W.WWrite(p)
 }

@@ -140,6 +140,9 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 	if len(d.HTTP) > 0 {
 		fmt.Fprintf(w, "may request\t%s\n", strings.Join(d.HTTP, " "))
 	}
+	if len(d.TCP) > 0 {
+		fmt.Fprintf(w, "may connect\t%s\n", strings.Join(d.TCP, " "))
+	}
 	if len(d.Run) > 0 {
 		fmt.Fprintf(w, "may run\t%s\n", strings.Join(d.Run, " "))
 	}
@@ -280,8 +283,8 @@ func printEntry(out io.Writer, e *admin.Entry, asJSON, whole bool) error {
 		fmt.Fprintf(out, "    used: cpu %s, wall %s, memory %s, read %s, wrote %s, %d operations\n",
 			e.CPU.Round(10*time.Microsecond), e.Wall.Round(10*time.Microsecond), humanize.IBytes(uint64(e.Memory)),
 			humanize.IBytes(uint64(e.Read)), humanize.IBytes(uint64(e.Written)), e.Ops)
-		for i := range e.HTTP {
-			fmt.Fprintf(out, "    %s\n", &e.HTTP[i])
+		for _, line := range e.Network() {
+			fmt.Fprintf(out, "    %s\n", line)
 		}
 		if e.CallChanges != nil {
 			printChanges(out, e.CallChanges)

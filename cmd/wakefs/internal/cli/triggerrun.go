@@ -186,9 +186,7 @@ func runOver(ctx context.Context, out io.Writer, q admin.RunRequest, quiet bool)
 func printPreview(out io.Writer, e *admin.Entry) {
 	fmt.Fprintf(out, "%s  %s in %s\n", cmp.Or(e.Path, e.Event), e.Result, e.Wall.Round(10*time.Microsecond))
 	texts := []string{e.Error, strings.TrimRight(e.Output, "\n")}
-	for i := range e.HTTP {
-		texts = append(texts, e.HTTP[i].String())
-	}
+	texts = append(texts, e.Network()...)
 	for _, text := range append(texts, e.Effects...) {
 		if text != "" {
 			fmt.Fprintf(out, "    %s\n", strings.ReplaceAll(text, "\n", "\n    "))

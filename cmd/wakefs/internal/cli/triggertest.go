@@ -87,8 +87,8 @@ func printTrial(out io.Writer, r *admin.Trial) {
 	if text := strings.TrimRight(r.Output, "\n"); text != "" {
 		fmt.Fprintf(out, "output:\n  %s\n", strings.ReplaceAll(text, "\n", "\n  "))
 	}
-	for i := range r.HTTP {
-		fmt.Fprintln(out, &r.HTTP[i])
+	for _, line := range r.Network() {
+		fmt.Fprintln(out, line)
 	}
 	if len(r.Files) == 0 {
 		fmt.Fprintln(out, "no file changed")

@@ -232,7 +232,7 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 		}
 		// it parsed when it was deployed
 		if spec, err := script.Parse(t.Name, d.Files); err == nil {
-			d.HTTP, d.Secrets, d.Run = spec.HTTP, spec.Secrets, spec.Run
+			d.HTTP, d.TCP, d.Secrets, d.Run = spec.HTTP, spec.TCP, spec.Secrets, spec.Run
 			d.Params, d.Rights = spec.Params, install.Describe(spec, t.Owner.UID)
 		}
 	}

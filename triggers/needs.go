@@ -1,0 +1,105 @@
+package triggers
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/worker"
+)
+
+// A node grants functions its programs, and what some of its flags allow. A grant is the name of
+// the program, or the flag as the operator writes it, such as "--allow-tcp db:5432". Nodes report
+// both kinds in one list, where release 0.3.0 takes a flag for a program that no script names.
+
+const grantTCP = "--allow-tcp "
+
+func isFlag(grant string) bool { return strings.HasPrefix(grant, "--") }
+
+// grants returns what this node grants at present.
+func (o *Options) grants() []string {
+	list := slices.Clip(o.Runnable())
+	for _, destination := range o.HTTP.impl().Destinations() {
+		list = append(list, grantTCP+destination)
+	}
+	return list
+}
+
+// needs is what a version of a function requires of a node.
+type needs struct {
+	version string
+	grants  []string
+	http    bool // the same HTTP allowlist as the leader's
+}
+
+func needsOfSpec(version string, s *script.Spec) needs {
+	n := needs{version: version, grants: worker.Needs(s), http: len(s.HTTP) > 0}
+	for _, destination := range s.TCP {
+		n.grants = append(n.grants, grantTCP+destination)
+	}
+	return n
+}
+
+// missing returns the needed grants that are not among those of a node.
+func (n *needs) missing(granted []string) []string {
+	return slices.DeleteFunc(slices.Clone(n.grants), func(g string) bool { return slices.Contains(granted, g) })
+}
+
+// metBy reports whether a node has all needed grants.
+func (n *needs) metBy(granted []string) bool { return len(n.missing(granted)) == 0 }
+
+// UpFlags returns the flags of `wakefs up` with which a node can run a script, apart from
+// --allow-http.
+func UpFlags(s *script.Spec) string { return flagsOf(needsOfSpec("", s).grants) }
+
+func flagsOf(grants []string) string {
+	flags := slices.Clone(grants)
+	for i, g := range flags {
+		if !isFlag(g) {
+			flags[i] = "--allow-run " + g
+		}
+	}
+	return strings.Join(flags, " ")
+}
+
+// describeGrants completes "the node may …". conjunction is "and" or "or".
+func describeGrants(grants []string, conjunction string) string {
+	var parts []string
+	conjunction = " " + conjunction + " "
+	if programs := slices.DeleteFunc(slices.Clone(grants), isFlag); len(programs) > 0 {
+		parts = append(parts, "run "+strings.Join(programs, conjunction))
+	}
+	for _, g := range grants {
+		switch {
+		case strings.HasPrefix(g, grantTCP):
+			parts = append(parts, "connect to "+g[len(grantTCP):])
+		case g == worker.GrantLoopback:
+			parts = append(parts, "give programs a loopback network")
+		case g == worker.GrantScratch:
+			parts = append(parts, "give programs scratch space")
+		case g == worker.GrantFiles:
+			parts = append(parts, "run programs that are kept in wakefs")
+		}
+	}
+	return strings.Join(parts, conjunction)
+}
+
+// advise says what to do if no node meets the needs. anywhere is the grants of all nodes.
+func (n *needs) advise(anywhere []string) string {
+	command := "wakefs up " + flagsOf(n.grants)
+	missing := n.missing(anywhere)
+	uninstalled := slices.DeleteFunc(slices.Clone(missing), isFlag)
+	switch {
+	case len(uninstalled) > 0:
+		return fmt.Sprintf("no node may %s: install %s on a node, and start it with `%s`; "+
+			"if you have, see `wakefs status` there", describeGrants(missing, "or"), strings.Join(uninstalled, " and "), command)
+	case len(missing) > 0:
+		return fmt.Sprintf("no node may %s: start one with `%s`; if you have, see `wakefs status` there",
+			describeGrants(missing, "or"), command)
+	case slices.ContainsFunc(n.grants, isFlag):
+		return fmt.Sprintf("no single node may %s: start one with `%s`", describeGrants(n.grants, "and"), command)
+	}
+	return fmt.Sprintf("no single node may %s: install them on one node, and start it with `%s`",
+		describeGrants(n.grants, "and"), command)
+}
