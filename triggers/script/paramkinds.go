@@ -115,17 +115,18 @@ func (p *Param) checkKind(value string) (err error) {
 
 // checkFolder returns the path of a folder without a slash at its end.
 func checkFolder(value string) (string, error) {
+	folder := path.Clean(value)
 	switch {
 	case !strings.HasPrefix(value, "/"):
 		return "", fmt.Errorf("%q does not start with /, the root of the file system", value)
 	case strings.ContainsFunc(value, unicode.IsControl):
 		return "", fmt.Errorf("%q has a control character", value)
 	case slices.Contains(strings.Split(value, "/"), ".."):
-		return "", fmt.Errorf("%q has .. in it; write %q", value, path.Clean(value))
-	case strings.HasSuffix(value, "/*") || strings.HasSuffix(value, "/**"):
-		return "", fmt.Errorf("%q is a glob; name the folder, as in %q", value, path.Dir(value))
+		return "", fmt.Errorf("%q has .. in it; write %q", value, folder)
+	case strings.HasSuffix(folder, "/*") || strings.HasSuffix(folder, "/**"):
+		return "", fmt.Errorf("%q is a glob; name the folder, as in %q", value, path.Dir(folder))
 	}
-	return path.Clean(value), nil
+	return folder, nil
 }
 
 // checkHost accepts HOST:PORT for one host.

@@ -166,7 +166,7 @@ func TestValuesInDirectives(t *testing.T) {
 // exactly the folder that it names.
 func FuzzValuesStayText(f *testing.F) {
 	for _, seed := range []string{
-		"my [own] files", "x !temporary /**", "a*", "{a,b}", `a\`, "a,/b", "${In}", "# no", "no", "007", "a: b", "'", "*x",
+		"my [own] files", "x !temporary /**", "a*", "*/", "{a,b}", `a\`, "a,/b", "${In}", "# no", "no", "007", "a: b", "'", "*x",
 		" a ", "a\n//wake:allow run sh", "\x1b[2J", "é\u2028", "~", strings.Repeat("long ", 100),
 	} {
 		f.Add(seed)
@@ -224,5 +224,20 @@ func TestPlaceholdersAreValid(t *testing.T) {
 	}
 	if err != nil {
 		t.Error(err)
+	}
+}
+
+// TestStoredVersion pins the stored form of a version with values and other files, and its hash.
+func TestStoredVersion(t *testing.T) {
+	const stored = `{"f.go":"//wake:on arrive ${In}/*\n//wake:files lib/x\npackage f\n\n//wake:param folder\nvar In string\n",` +
+		`"f.params":"In: /a\n","lib/x":"x"}` + "\n"
+	const version = "ceb8d20395a1947d86671657fd76ee4a573361919e62395b0847a27657b9a1a8"
+	files, err := script.Unpack("f", []byte(stored))
+	if err != nil || string(script.Pack("f", files)) != stored {
+		t.Fatalf("unpacked to %q, %v", files, err)
+	}
+	spec, err := script.Parse("f", files)
+	if err != nil || spec.Version != version || !spec.Wakes(wake.Arrive, "/a/b", "") {
+		t.Errorf("got %+v, %v", spec, err)
 	}
 }
