@@ -8,7 +8,9 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -29,9 +31,9 @@ func init() {
 		fmt.Printf("%s", reply)
 		return errors.Join(err, readErr)
 	}
-	// drop sends text on each of five connections, and exits at once.
+	// drop sends text on each of 40 connections, and exits at once.
 	actions["drop"] = func(a []string) error {
-		for range 5 {
+		for range 40 {
 			c, err := net.Dial("tcp", a[0])
 			if err != nil {
 				return err
@@ -99,14 +101,23 @@ func TestNetworkDeliversAfterTheExit(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
 	var got string
+	var open atomic.Int64
 	w := networkWorld(t, func(p *waketest.Peer) {
 		b, _ := io.ReadAll(p)
 		mu.Lock()
 		defer mu.Unlock()
 		got += string(b)
+		open.Add(-1)
 	})
+	w.call.Dial = func(ctx context.Context, destination string) (wake.HostConn, error) {
+		if open.Add(1) > wake.MaxConnections {
+			return nil, errors.New("too many connections")
+		}
+		time.Sleep(20 * time.Millisecond) // so that the program gets ahead
+		return w.Host.Dial(ctx, destination)
+	}
 	w.ok(withTCP(act("drop", "a.test:25", "bye "), "a.test:25"))
-	if want := strings.Repeat("bye ", 5); got != want {
+	if want := strings.Repeat("bye ", 40); got != want {
 		t.Errorf("the server got %q, want %q", got, want)
 	}
 }

@@ -11,12 +11,17 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // relay connects the listening sockets of one sandbox to their destinations.
 type relay struct {
 	call Call
 	fail func(error) // ends the program
+	// slots has an element for each open connection. Further ones wait: a program does not learn
+	// when the node has finished with a connection that it has closed.
+	slots chan struct{}
 
 	killed context.Context // ends when the program is killed, and breaks all connections
 	kill   context.CancelFunc
@@ -28,7 +33,7 @@ type relay struct {
 }
 
 func newRelay(call Call, fail func(error)) *relay {
-	r := &relay{call: call, fail: fail}
+	r := &relay{call: call, fail: fail, slots: make(chan struct{}, wake.MaxConnections)}
 	r.killed, r.kill = context.WithCancel(context.Background())
 	r.ended, r.end = context.WithCancel(r.killed)
 	return r
@@ -94,7 +99,11 @@ func (r *relay) start(fd int, destination string) error {
 	if err != nil {
 		return &SandboxError{fmt.Errorf("accept a connection: %w", err)}
 	}
-	r.running.Go(func() { r.connect(program.(*net.TCPConn), destination) })
+	r.slots <- struct{}{} // a kill frees all
+	r.running.Go(func() {
+		defer func() { <-r.slots }()
+		r.connect(program.(*net.TCPConn), destination)
+	})
 	return nil
 }
 
