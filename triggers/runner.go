@@ -207,7 +207,12 @@ func (r *Runner) invoke(ctx context.Context, t *fs.Trigger, prog *script.Program
 	h *host.Host,
 ) (worker.Outcome, error) {
 	l := &liveHost{Host: h, id: call[0].ID}
-	l.checkProgram = func(file string) error { return checkProgramFile(ctx, h.View(), t.Owner.UID, file) }
+	l.checkProgram = func(file string) error {
+		if r.trial { // it runs as root, on the files of its user
+			return nil
+		}
+		return checkProgramFile(ctx, h.View(), t.Owner.UID, file)
+	}
 	if l.id != 0 { // previews and trials have no invocation
 		var stop func()
 		ctx, stop = r.follow(ctx, l, call)

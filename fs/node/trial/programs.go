@@ -22,7 +22,7 @@ type Programs struct{ AllowRun, RunPath []string }
 // newPool returns a pool that can run the programs which the script names.
 func (o *Options) newPool(prog *script.Program) (*worker.Pool, error) {
 	settings := cmp.Or(o.Programs, new(Programs))
-	allow := slices.Clone(settings.AllowRun)
+	allow := slices.DeleteFunc(slices.Clone(settings.AllowRun), script.IsProgramFile)
 	for _, name := range prog.Spec.Run {
 		if script.IsProgramFile(name) {
 			continue
@@ -41,6 +41,32 @@ func (o *Options) newPool(prog *script.Program) (*worker.Pool, error) {
 	}
 	programs.Allow(sandbox)
 	return worker.NewPool(worker.Options{Programs: programs}), nil
+}
+
+// putPrograms copies the programs that a script runs from the file system to their paths. The
+// settings say which local file each is.
+func (o *Options) putPrograms(ctx context.Context, s *scratch, prog *script.Program) error {
+	given := cmp.Or(o.Programs, new(Programs)).AllowRun
+	for _, at := range prog.Spec.Run {
+		if !script.IsProgramFile(at) {
+			continue
+		}
+		i := slices.IndexFunc(given, func(setting string) bool { return strings.HasPrefix(setting, at+"=") })
+		if i < 0 {
+			return badOption("the script runs %s, which is kept in wakefs; pass a local copy with --allow-run %[1]s=FILE", at)
+		}
+		data, err := os.ReadFile(strings.TrimPrefix(given[i], at+"="))
+		if err != nil {
+			return err
+		}
+		if _, err := s.files.MkdirAll(ctx, &s.me, path.Dir(at), 0o755); err != nil {
+			return err
+		}
+		if err := s.files.WriteFile(ctx, &s.me, at, data, 0o755); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // putCompanions copies the files that a script may read by their paths in triggers.Dir: the other

@@ -73,6 +73,9 @@ func (o *Options) Run(ctx context.Context, report func(*admin.Trial)) error {
 	if err := s.putCompanions(ctx, o.Script); err != nil {
 		return err
 	}
+	if err := o.putPrograms(ctx, s, prog); err != nil {
+		return err
+	}
 	calls := slices.Collect(slices.Chunk(events, max(1, prog.Spec.Batch)))
 	failed := 0
 	for _, call := range calls {
