@@ -25,7 +25,7 @@ type sizes struct {
 	latencyEvents int           // files dropped one by one
 	invocations   int           // files dropped at once
 	drained       int           // events in the backlog that is drained
-	deploys       int           // versions saved in a round
+	deploys       int           // versions saved in a round, and few functions
 	backlog       int           // events that wait beside the foreground's work
 	hostile       int           // files for hostile handlers
 	foreground    time.Duration // of a measurement of it
@@ -79,7 +79,7 @@ func allNames() []string {
 		names = append(names, w.name)
 	}
 	return append(names, writersName, floorName, copyName, clusterName, remoteName, latencyName, invocationsName,
-		drainName, undoName, deployName, programsName, s3Name, s3MountName,
+		drainName, undoName, deployName, applyName, programsName, s3Name, s3MountName,
 		workerName, foregroundName, millionName, historyName, snapshotsName, spaceName, growthName)
 }
 
