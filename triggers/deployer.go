@@ -34,6 +34,7 @@ type Deployer struct {
 	listing *listing          // as of the last scan; like seen, owned by Run
 	seen    map[string]string // fingerprints of the processed scripts, by trigger name
 	judged  atomic.Pointer[judgement]
+	ahead   versionSet // see CheckAhead
 
 	since uint64        // position in the change feed before the last complete scan
 	idle  atomic.Uint64 // position up to which all changes are processed; 0 while busy
@@ -388,6 +389,9 @@ func (d *Deployer) Check(ctx context.Context, prog *script.Program) (refused, er
 	if what := prog.Spec.NeedsUpgrade(); what != "" && d.Upgraded != nil && !d.Upgraded() {
 		return fmt.Errorf("nodes of earlier releases cannot load a function with %s; "+
 			"install this release on all nodes, run `wakefs upgrade`, and save the script again", what), nil
+	}
+	if d.ahead.take(prog.Spec.Version) {
+		return nil, nil
 	}
 	out, err := d.pool.Load(ctx, prog)
 	if err != nil {

@@ -22,8 +22,8 @@ type Installer struct {
 	Cred fs.Cred
 	// Owner gets what root creates, unless the request or the folder has another owner.
 	Owner fs.Cred
-	// Check says why a script cannot go live; see triggers.Deployer.Check. It is not called for a
-	// plan that has been reviewed.
+	// Check says why a script cannot go live; see triggers.Deployer.CheckAhead. It is not called
+	// for a plan that has been reviewed.
 	Check func(context.Context, *script.Program) (refused, err error)
 	// Inlined, if set, is told of each file that was written, as by client.Options.Inlined.
 	Inlined func(fs.Ino)

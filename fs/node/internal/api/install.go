@@ -32,7 +32,7 @@ func (h *triggerHandlers) triggerInstall(ctx context.Context, q admin.InstallReq
 		return nil, err
 	}
 	in := h.installer
-	in.Cred, in.Check = q.As, h.deployer().Check
+	in.Cred, in.Check = q.As, h.deployer().CheckAhead
 	results := make([]admin.Installed, len(q.Functions))
 	var saved []*admin.Installed
 	for i := range q.Functions {
