@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -24,6 +26,15 @@ func installInto(ctx context.Context, dir string, q *install.Request) (*admin.In
 		return nil, fmt.Errorf("--into needs a folder that exists: %w", err)
 	}
 	defer root.Close()
+	lock, err := root.Open(".")
+	if err != nil {
+		return nil, err
+	}
+	defer lock.Close()
+	// Any other error means that the file system cannot lock a folder.
+	if unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) == unix.EWOULDBLOCK {
+		return nil, fmt.Errorf("another command is installing into %s; try again", dir)
+	}
 	main, owner := install.ScriptPath(q.Name), uint32(os.Getuid())
 	now, paths, err := readInto(root, q)
 	if err != nil {
