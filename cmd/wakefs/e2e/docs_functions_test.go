@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -31,13 +32,16 @@ const (
 // docBlock is a fenced block of a document.
 type docBlock struct {
 	doc, lang, note, text string
-	line                  int // of its first line
+	section               string // the heading of the second level above it
+	line                  int    // of its first line
 }
 
-// docBlocks returns the blocks of both documents, in reading order.
+// docBlocks returns the blocks of both documents, in reading order, except those that
+// TestSharingTutorial runs.
 func docBlocks(t *testing.T) []docBlock {
 	t.Helper()
-	return append(blocksOf(t, tutorialDoc), blocksOf(t, functionsDoc)...)
+	all := append(blocksOf(t, tutorialDoc), blocksOf(t, functionsDoc)...)
+	return slices.DeleteFunc(all, func(b docBlock) bool { return b.section == sharingSection })
 }
 
 func blocksOf(t *testing.T, doc string) []docBlock {
@@ -48,17 +52,19 @@ func blocksOf(t *testing.T, doc string) []docBlock {
 	}
 	var blocks []docBlock
 	var open *docBlock
-	note := ""
+	note, section := "", ""
 	for i, line := range strings.Split(string(b), "\n") {
 		lang, fence := strings.CutPrefix(line, "```")
 		switch {
 		case fence && open == nil:
-			open = &docBlock{doc: doc, lang: lang, note: note, line: i + 2}
+			open = &docBlock{doc: doc, lang: lang, note: note, section: section, line: i + 2}
 		case fence:
 			blocks = append(blocks, *open)
 			open, note = nil, ""
 		case open != nil:
 			open.text += line + "\n"
+		case strings.HasPrefix(line, "## "):
+			note, section = "", line[len("## "):]
 		case strings.HasPrefix(line, "<!-- "):
 			note = strings.TrimSuffix(strings.TrimPrefix(line, "<!-- "), " -->")
 		case line != "":
@@ -162,24 +168,7 @@ func TestFunctionsDocConsole(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	exe, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	bin := t.TempDir()
-	wrapper := fmt.Sprintf("#!/bin/sh\n%s=1 exec '%s' \"$@\"\n", beWakefs, exe)
-	if err := os.WriteFile(filepath.Join(bin, "wakefs"), []byte(wrapper), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	shell := func(line string) string {
-		ctx, cancel := context.WithTimeout(context.Background(), timeout)
-		defer cancel()
-		cmd := exec.CommandContext(ctx, "sh", "-c", line)
-		cmd.Dir = n.dir
-		cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "WAKEFS_DATA="+n.data, "GORACE=exitcode=66")
-		out, _ := cmd.CombinedOutput() // the document shows failures too
-		return string(out)
-	}
+	shell := n.shell()
 	for _, b := range docBlocks(t) {
 		if b.lang != "console" || b.note == "by hand" {
 			continue
@@ -189,6 +178,30 @@ func TestFunctionsDocConsole(t *testing.T) {
 		}
 	}
 	n.stop()
+}
+
+// shell returns a function that runs a command line in the node's folder, and returns its output.
+func (n *testNode) shell(env ...string) func(line string) string {
+	t := n.t
+	exe, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	bin := t.TempDir()
+	wrapper := fmt.Sprintf("#!/bin/sh\n%s=1 exec '%s' \"$@\"\n", beWakefs, exe)
+	if err := os.WriteFile(filepath.Join(bin, "wakefs"), []byte(wrapper), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	return func(line string) string {
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
+		defer cancel()
+		cmd := exec.CommandContext(ctx, "sh", "-c", line)
+		cmd.Dir = n.dir
+		cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "WAKEFS_DATA="+n.data, "GORACE=exitcode=66")
+		cmd.Env = append(cmd.Env, env...)
+		out, _ := cmd.CombinedOutput() // the document shows failures too
+		return string(out)
+	}
 }
 
 // consoleCommand is a line that is typed, and what is printed below it.
@@ -260,6 +273,21 @@ func normal(s string) string {
 
 // TestFunctionsDocGoTest runs the tests that the documents have, in a module of their own.
 func TestFunctionsDocGoTest(t *testing.T) {
+	files := docFiles(t)
+	tested := 0
+	for file, src := range files {
+		if name, ok := strings.CutSuffix(file, "_test.go"); ok {
+			tested++
+			goTest(t, map[string]string{name + ".go": files[name+".go"], file: src})
+		}
+	}
+	if tested == 0 {
+		t.Error("there is no test in the documents")
+	}
+}
+
+// goTest runs the tests among some files, in a module of their own.
+func goTest(t *testing.T, files map[string]string) {
 	if testing.Short() {
 		t.Skip("builds a module of its own")
 	}
@@ -271,41 +299,23 @@ func TestFunctionsDocGoTest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files := docFiles(t)
-	tested := 0
-	for file, src := range files {
-		name, ok := strings.CutSuffix(file, "_test.go")
-		if !ok {
-			continue
-		}
-		tested++
-		dir := t.TempDir()
-		mod, err := os.ReadFile(filepath.Join(root, "go.mod"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		sum, err := os.ReadFile(filepath.Join(root, "go.sum"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		own := strings.Replace(string(mod), "module github.com/wakefs/wakefs", "module mine", 1) +
-			"\nrequire github.com/wakefs/wakefs v0.0.0\nreplace github.com/wakefs/wakefs => " + root + "\n"
-		for name, text := range map[string]string{
-			"go.mod": own, "go.sum": string(sum), name + ".go": files[name+".go"], file: src,
-		} {
-			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
-		cmd := exec.Command(goTool, "test", "-mod=mod", ".")
-		cmd.Dir = dir
-		// With -trimpath, as in the Makefile, the standard library is not compiled again.
-		cmd.Env = append(os.Environ(), "GOFLAGS=-trimpath", "GOPROXY=off", "GOWORK=off", "CGO_ENABLED=0")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Errorf("%s: %v\n%s", file, err, out)
-		}
+	mod, err := os.ReadFile(filepath.Join(root, "go.mod"))
+	if err != nil {
+		t.Fatal(err)
 	}
-	if tested == 0 {
-		t.Error("there is no test in the documents")
+	sum, err := os.ReadFile(filepath.Join(root, "go.sum"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	files["go.sum"] = string(sum)
+	files["go.mod"] = strings.Replace(string(mod), "module github.com/wakefs/wakefs", "module mine", 1) +
+		"\nrequire github.com/wakefs/wakefs v0.0.0\nreplace github.com/wakefs/wakefs => " + root + "\n"
+	cmd := exec.Command(goTool, "test", "-mod=mod", ".")
+	cmd.Dir = t.TempDir()
+	saveFiles(t, cmd.Dir, files)
+	// With -trimpath, as in the Makefile, the standard library is not compiled again.
+	cmd.Env = append(os.Environ(), "GOFLAGS=-trimpath", "GOPROXY=off", "GOWORK=off", "CGO_ENABLED=0")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
 	}
 }
