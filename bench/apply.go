@@ -49,7 +49,8 @@ func (b *bench) applyOnce(ctx context.Context, n int) (first, again float64, err
 	}
 	for i := range n {
 		name := fmt.Sprint("applied", i)
-		script := handlerScript(name, fmt.Sprintf("\tc.Log(%q)\n\treturn nil", dir), "") // no worker has it yet
+		// With the folder in it, the version is one that no worker has loaded.
+		script := handlerScript(name, fmt.Sprintf("\tc.Log(%q)\n\treturn nil", dir), "")
 		if err := os.WriteFile(filepath.Join(dir, name+".go"), []byte(script), 0o644); err != nil {
 			return 0, 0, err
 		}
