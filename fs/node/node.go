@@ -114,6 +114,8 @@ type Node struct {
 	metrics     *metrics.Collector
 	metricsAddr string
 	stopMetrics func() error
+
+	skippedSamples []string // set while the node opens
 }
 
 // newNode returns a node of which no part is open yet.

@@ -23,7 +23,7 @@ type libraryItem struct {
 
 var libraryItems = sync.OnceValue(func() (items []libraryItem) {
 	for _, s := range examples.Library() {
-		spec, err := script.Parse(s.Name, map[string]string{s.Name + ".go": string(s.Source)})
+		spec, err := script.Parse(s.Name, s.Files())
 		if err != nil {
 			panic(err) // the samples are tested
 		}
@@ -98,6 +98,10 @@ func install(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.deployed(name, map[string]string{name + ".go": text}, "Installed",
+	saved := map[string]string{name + ".go": text}
+	if s.Python != nil {
+		saved[name+".py"] = string(s.Python)
+	}
+	return r.deployed(name, saved, "Installed",
 		admin.CommandLine("function", "new", name, "--like", s.Name)+" && "+r.shell("cp "+name+".go", triggers.Dir))
 }

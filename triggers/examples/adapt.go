@@ -13,15 +13,20 @@ var (
 
 // Adapt returns the sample's source for a function of another name, with other folders in place of
 // some of its Folders. The caller must check that the name is an identifier, and that the folders
-// have no characters with a meaning in Go strings or in globs.
+// have no characters with a meaning in Go strings or in globs. The source expects its Python as
+// NAME.py. To configure a sample without changing it, set its parameters instead.
 func (s *Sample) Adapt(name string, folders map[string]string) string {
-	src := packageClause.ReplaceAllString(string(s.Source), "package "+name)
-	return topFolder.ReplaceAllStringFunc(src, func(match string) string {
+	return topFolder.ReplaceAllStringFunc(s.rename(string(s.Source), name), func(match string) string {
 		if folder, ok := folders[match[1:]]; ok {
 			return match[:1] + folder
 		}
 		return match
 	})
+}
+
+// rename returns one of the sample's Go files for a function of another name.
+func (s *Sample) rename(src, name string) string {
+	return packageClause.ReplaceAllString(strings.ReplaceAll(src, s.Name+".py", name+".py"), "package "+name)
 }
 
 // Starter returns a short script to begin a function with. The name must be an identifier.

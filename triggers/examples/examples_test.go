@@ -68,7 +68,7 @@ func TestAPI(t *testing.T) {
 // its ops budget. With little memory or many open files, one operation moves 256 KiB.
 func TestOpsSuffice(t *testing.T) {
 	for _, s := range Library() {
-		spec, err := script.Parse(s.Name, map[string]string{s.Name + ".go": string(s.Source)})
+		spec, err := script.Parse(s.Name, s.Files())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -145,7 +145,7 @@ func TestLibraryRuns(t *testing.T) {
 	}
 	requests := map[string]string{ // the start of the request, for scripts that send one
 		"webhook": `POST https://hooks.example.com/files {"event":"arrive","path":"/notify/a",`,
-		"mirror":  "PUT https://my-bucket.s3.eu-central-1.amazonaws.com/a mirrored",
+		"mirror":  "PUT https://my-bucket.s3.example.com/a mirrored",
 	}
 	pool := worker.NewPool(worker.Options{})
 	defer pool.Close()
@@ -183,7 +183,7 @@ func TestLibraryRuns(t *testing.T) {
 				}
 				for name := range w.Files() {
 					_, given := files[name]
-					if !given && prog.Spec.Wakes(wake.Arrive, name, "") {
+					if !given && !prog.Spec.IgnoreOwn && prog.Spec.Wakes(wake.Arrive, name, "") {
 						t.Errorf("its output %s wakes it again", name)
 					}
 				}
@@ -216,7 +216,11 @@ func TestAdapt(t *testing.T) {
 			}
 		}
 		src := s.Adapt("mine", folders)
-		spec, err := script.Parse("mine", map[string]string{"mine.go": src})
+		files, err := script.WithPlaceholders("mine", map[string]string{"mine.go": src, "mine.py": string(s.Python)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		spec, err := script.Parse("mine", files)
 		if err != nil || !strings.Contains(src, "\npackage mine\n") {
 			t.Fatalf("%s: %v\n%s", s.Name, err, src)
 		}

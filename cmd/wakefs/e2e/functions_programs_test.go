@@ -41,7 +41,7 @@ func produce(t *testing.T, dir, program string, args ...string) string {
 	cmd.Dir, cmd.Stderr = dir, &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", program, err, &stderr)
+		t.Fatalf("%s: %v\n%s%s", program, err, out, &stderr)
 	}
 	return string(out)
 }

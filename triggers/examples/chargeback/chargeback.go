@@ -1,12 +1,14 @@
-// Records usage for billing. /chargeback/YYYY-MM-DD.csv has one line per hour, owner and top-level
-// folder, with the number of changes, the bytes written and the byte-seconds stored (3600
+// Records usage for billing. YYYY-MM-DD.csv in Out has one line per hour, owner and folder directly
+// below In, with the number of changes, the bytes written and the byte-seconds stored (3600
 // byte-seconds are one byte-hour).
 //
 // A file with several hard links is billed until the first one is removed. Reads and the resources
 // used by functions are not billed, because no event reports them.
 //
 //wake:every @hourly
-//wake:on close,remove,rename,folder /** !/chargeback/**
+//wake:on close,remove,rename,folder ${In}/** !${Out}/????-??-??.csv !${Out}/state/**
+//wake:allow read ${In}
+//wake:allow write ${Out}
 //wake:batch 1000 1s
 //wake:budget cpu=30s wall=120s memory=64MiB read=64MiB write=64MiB ops=100000
 //wake:concurrency 1
@@ -18,6 +20,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"sort"
 	"strconv"
 	"strings"
@@ -27,9 +30,20 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
+var (
+	// The folder whose use is billed.
+	//
+	//wake:param folder
+	In = "/"
+	// Where the daily reports and the running totals are kept.
+	//
+	//wake:param folder
+	Out = "/chargeback"
+)
+
 const (
 	header = "hour,owner,folder,changes,written,byte_seconds\n"
-	stored = "/chargeback/state/stored" // the time billed so far, and each account's stored bytes
+	stored = "state/stored" // in Out: the time billed so far, and each account's stored bytes
 )
 
 // usage is what one account used in one hour. An account has the form "owner,folder".
@@ -70,6 +84,9 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 		}
 		h.store(balance, now.Sub(since))
 		if e.Type != wake.Every {
+			if e.Type == wake.Rename && !billed(e.Path) {
+				e.Type, e.Path = wake.Remove, e.OldPath
+			}
 			account := fmt.Sprintf("%d,%s", e.UID, topFolder(e.Path))
 			u := h.used[account]
 			u.changes++
@@ -89,25 +106,28 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 	return saveBalance(c, balance, since)
 }
 
-// topFolder returns the first element of a path, or "/" for a file in the root. Control characters,
-// which could break a line, become question marks.
+// billed reports whether a path lies below In.
+func billed(p string) bool { return strings.HasPrefix(p, strings.TrimSuffix(In, "/")+"/") }
+
+// topFolder returns the folder directly below In that a path lies in, or else In. Control
+// characters, which could break a line, become question marks.
 func topFolder(p string) string {
-	first, _, below := strings.Cut(strings.TrimPrefix(p, "/"), "/")
+	first, _, below := strings.Cut(strings.TrimPrefix(p, strings.TrimSuffix(In, "/")+"/"), "/")
 	if !below {
-		return "/"
+		return In
 	}
-	return "/" + strings.Map(func(r rune) rune {
+	return path.Join(In, strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {
 			return '?'
 		}
 		return r
-	}, first)
+	}, first))
 }
 
 // advance returns the hour that contains at. If that is not h, it saves h and loads what was
 // already billed in the new hour.
 func (h *hour) advance(c *wake.Context, at time.Time) (*hour, error) {
-	report, name := "/chargeback/"+at.Format("2006-01-02.csv"), at.Format("15")
+	report, name := path.Join(Out, at.Format("2006-01-02.csv")), at.Format("15")
 	if h != nil {
 		if h.report == report && h.name == name {
 			return h, nil
@@ -154,7 +174,7 @@ func (h *hour) save(c *wake.Context) error {
 // book moves the size of the event's file from the account it was last billed to, which a per-file
 // note records, to its current account.
 func book(c *wake.Context, e wake.Event, account string, balance map[string]int64) error {
-	note := fmt.Sprintf("/chargeback/state/files/%03d/%d", e.Ino%1000, e.Ino)
+	note := path.Join(Out, fmt.Sprintf("state/files/%03d/%d", e.Ino%1000, e.Ino))
 	data, err := c.ReadFile(note)
 	known := err == nil
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -175,10 +195,15 @@ func book(c *wake.Context, e wake.Event, account string, balance map[string]int6
 			size = n
 		}
 	}
+	movedIn := false
+	if e.Type == wake.Rename && !billed(e.OldPath) {
+		info, err := c.Lstat(e.Path)
+		movedIn = err == nil && info.Mode().IsRegular()
+	}
 	switch {
 	case e.Type == wake.Remove && known:
 		return c.Remove(note)
-	case e.Type == wake.Close || known:
+	case e.Type == wake.Close || known || movedIn:
 		balance[account] += size
 		return c.WriteFile(note, []byte(fmt.Sprintf("%d %s", size, account)))
 	}
@@ -219,7 +244,7 @@ func format(hour string, used map[string]usage) string {
 // loadBalance reads the state file: a line with the time, then lines of the form BYTES ACCOUNT.
 func loadBalance(c *wake.Context) (map[string]int64, time.Time, error) {
 	balance := map[string]int64{}
-	data, err := c.ReadFile(stored)
+	data, err := c.ReadFile(path.Join(Out, stored))
 	if errors.Is(err, fs.ErrNotExist) {
 		return balance, time.Time{}, nil
 	}
@@ -236,7 +261,7 @@ func loadBalance(c *wake.Context) (map[string]int64, time.Time, error) {
 		}
 	}
 	if err != nil {
-		return nil, since, fmt.Errorf("%s: %w", stored, err)
+		return nil, since, fmt.Errorf("%s: %w", path.Join(Out, stored), err)
 	}
 	return balance, since, nil
 }
@@ -246,5 +271,5 @@ func saveBalance(c *wake.Context, balance map[string]int64, now time.Time) error
 	for account, n := range balance {
 		text += fmt.Sprintf("%d %s\n", n, account)
 	}
-	return c.WriteFile(stored, []byte(text))
+	return c.WriteFile(path.Join(Out, stored), []byte(text))
 }

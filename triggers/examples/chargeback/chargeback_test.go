@@ -120,11 +120,29 @@ func TestOddNames(t *testing.T) {
 
 func TestCorruptState(t *testing.T) {
 	for file, text := range map[string]string{
-		report: header + "03,1,/a,x,y,z\n", stored: "yesterday\n",
+		report: header + "03,1,/a,x,y,z\n", Out + "/" + stored: "yesterday\n",
 	} {
 		w := waketest.New(t, map[string]string{"/a/b": "x", file: text})
 		if err := HandleBatch(w.Context, []wake.Event{w.Event(wake.Close, "/a/b")}); err == nil {
 			t.Errorf("a damaged %s was accepted", file)
 		}
+	}
+}
+
+// A file is billed from when it is moved below In until it is moved out.
+func TestMovesAcrossIn(t *testing.T) {
+	In = "/projects"
+	t.Cleanup(func() { In = "/" })
+	w := waketest.New(t, map[string]string{"/projects/a/file": "12345"})
+	in := w.Event(wake.Rename, "/projects/a/file")
+	in.OldPath = "/elsewhere"
+	out := in
+	out.Path, out.OldPath, out.Time = in.OldPath, in.Path, in.Time.Add(10*time.Second)
+	later := wake.Event{Type: wake.Every, Time: out.Time.Add(time.Minute)}
+	if err := HandleBatch(w.Context, []wake.Event{in, out, later}); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := w.Read(report), header+"03,1000,/projects/a,2,0,50\n"; got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }

@@ -1,7 +1,8 @@
-// Keeps a SHA256SUMS manifest in each folder below /data, which sha256sum -c can verify. Only users
+// Keeps a SHA256SUMS manifest in each folder below In, which sha256sum -c can verify. Only users
 // who can read every file that has been in a folder can read its manifest.
 //
-//wake:on arrive,remove,rename,folder /data/** !/data/**/SHA256SUMS !temporary
+//wake:on arrive,remove,rename,folder ${In}/** !${In}/**/SHA256SUMS !temporary
+//wake:allow write ${In}
 //wake:budget cpu=60s wall=300s memory=64MiB read=64GiB write=16MiB ops=1000000
 //wake:concurrency 8
 package checksum
@@ -16,6 +17,13 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
+var (
+	// The folder whose files get checksums.
+	//
+	//wake:param folder
+	In = "/data"
+)
+
 const manifest = "SHA256SUMS"
 
 // Handle updates a file's line in its folder's manifest to match the file's current state.
@@ -24,7 +32,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if e.Type == wake.Rename {
 		file = e.OldPath // the new path gets its own arrive event
 	}
-	if !strings.HasPrefix(file, "/data/") || path.Base(file) == manifest {
+	if !strings.HasPrefix(file, strings.TrimSuffix(In, "/")+"/") || path.Base(file) == manifest {
 		return nil
 	}
 	sum, err := c.SHA256(file)

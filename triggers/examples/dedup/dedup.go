@@ -1,20 +1,29 @@
-// Deduplicates files below /archive. A file with the same contents, owner and permissions as an
-// earlier one is replaced with a hard link to it. Use this only for files that no longer change:
-// editing one of the links in place changes them all.
+// Deduplicates files below In. A file with the same contents, owner and permissions as an earlier
+// one is replaced with a hard link to it. Use this only for files that no longer change: editing
+// one of the links in place changes them all.
 //
-//wake:on arrive,folder /archive/** !/archive/.by-hash/** !temporary
+//wake:on arrive,folder ${In}/** !${In}/.by-hash/** !temporary
+//wake:allow write ${In}
 //wake:budget cpu=60s wall=300s memory=64MiB read=64GiB write=16MiB ops=1000000
 package dedup
 
 import (
 	"errors"
 	"io/fs"
+	"path"
 	"strings"
 
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-const notes = "/archive/.by-hash"
+var (
+	// The folder whose identical files become hard links.
+	//
+	//wake:param folder
+	In = "/archive"
+)
+
+const notes = ".by-hash" // the folder in In that has the path of each first copy
 
 // Handle replaces the new file with a link to an identical one, or records it as the first copy.
 func Handle(c *wake.Context, e wake.Event) error {
@@ -32,7 +41,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return err
 	}
 	// Record a path, not a hard link, which would keep the data after all copies are removed.
-	note := notes + "/" + sum[:2] + "/" + sum[2:]
+	note := path.Join(In, notes, sum[:2], sum[2:])
 	first, err := c.ReadFile(note)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -53,15 +62,16 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 // hideNotes makes the notes folder private, because the notes reveal the hash of each file.
 func hideNotes(c *wake.Context) error {
-	if info, err := c.Stat(notes); err == nil && info.Mode().Perm() == 0o700 {
+	dir := path.Join(In, notes)
+	if info, err := c.Stat(dir); err == nil && info.Mode().Perm() == 0o700 {
 		return nil
 	}
-	return errors.Join(c.MkdirAll(notes), c.Chmod(notes, 0o700))
+	return errors.Join(c.MkdirAll(dir), c.Chmod(dir, 0o700))
 }
 
 // equal reports whether first is a separate file that can replace second.
 func equal(c *wake.Context, first, second, sum string) (bool, error) {
-	if !strings.HasPrefix(first, "/archive/") {
+	if !strings.HasPrefix(first, strings.TrimSuffix(In, "/")+"/") {
 		return false, nil
 	}
 	a, err := c.Lstat(first)

@@ -2,12 +2,13 @@
 // are removed when they have not been written or moved for that long. A modification time preserved
 // by a copy does not count. A .expire in a subfolder overrides the one above it.
 //
-// The function runs every night, and for one folder when its .expire is saved. A user's .expire
+// The function runs on its schedule, and for one folder when its .expire is saved. A user's .expire
 // removes only files that belong to that user, are in that user's folders, or are in shared folders
-// without the sticky bit.
+// without the sticky bit. Nothing is removed from /triggers.
 //
-//wake:every "0 3 * * *"
-//wake:on arrive /**/.expire
+//wake:every "${When}"
+//wake:on arrive ${In}/**/.expire
+//wake:allow write ${In}
 //wake:budget cpu=300s wall=1h memory=128MiB read=16MiB write=1MiB ops=10000000
 //wake:concurrency 1
 package expire
@@ -23,14 +24,25 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
+var (
+	// The folder below which .expire files count.
+	//
+	//wake:param folder
+	In = "/"
+	// When to remove old files, in UTC.
+	//
+	//wake:param schedule
+	When = "0 3 * * *"
+)
+
 const rule = ".expire"
 
-// Handle applies the .expire file that arrived, or all of them on the nightly run.
+// Handle applies the .expire file that arrived, or all of them on the scheduled run.
 func Handle(c *wake.Context, e wake.Event) error {
 	files := []string{e.Path}
 	if e.Type == wake.Every {
 		var err error
-		if files, err = c.Glob("/**/" + rule); err != nil {
+		if files, err = rules(c); err != nil {
 			return err
 		}
 	}
@@ -68,6 +80,20 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return nil
 }
 
+// rules returns the .expire files below In. Glob would take a name such as [old] for a pattern.
+func rules(c *wake.Context) (files []string, err error) {
+	err = c.Walk(In, func(name string, info wake.FileInfo) error {
+		if info.Name() == rule && !info.IsDir() {
+			files = append(files, name)
+		}
+		return nil
+	})
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return files, err
+}
+
 // clean removes the files below folder that have not changed for the given number of days.
 func clean(c *wake.Context, folder string, days int, author wake.FileInfo) error {
 	oldest := c.Now().AddDate(0, 0, -days)
@@ -85,9 +111,14 @@ func clean(c *wake.Context, folder string, days int, author wake.FileInfo) error
 		case !mayRemove(author, folders[path.Dir(name)], info):
 			return nil
 		}
+		err := c.Remove(name)
+		if errors.Is(err, fs.ErrPermission) { // such as a script; go on with the other files
+			c.Logf("%v; it is kept", err)
+			return nil
+		}
 		removed++
 		bytes += info.Size()
-		return c.Remove(name)
+		return err
 	})
 	if err != nil {
 		return fmt.Errorf("%s: %w", folder, err)

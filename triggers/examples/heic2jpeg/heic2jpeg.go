@@ -1,4 +1,4 @@
-// Puts a JPEG copy next to each HEIC photo in /photos: a.heic gets a.heic.jpg, with the same EXIF
+// Puts a JPEG copy next to each HEIC photo below In: a.heic gets a.heic.jpg, with the same EXIF
 // data. A file with several images gets a.heic-1.jpg, a.heic-2.jpg and so on.
 //
 // It needs a node with libheif's converter:
@@ -6,15 +6,28 @@
 //	apt install libheif-examples
 //	wakefs up --allow-run heif-convert
 //
-//wake:on arrive,folder /photos/**/*.{heic,HEIC,heif,HEIF} !temporary
+//wake:on arrive,folder ${In}/**/*.{heic,HEIC,heif,HEIF} !temporary
+//wake:allow write ${In}
 //wake:allow run heif-convert
 package heic2jpeg
 
 import (
 	"errors"
 	"io/fs"
+	"strconv"
 
 	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+var (
+	// Where the photos arrive.
+	//
+	//wake:param folder
+	In = "/photos"
+	// The quality of the JPEG copies, from 0 to 100.
+	//
+	//wake:param
+	Quality = 90
 )
 
 // Handle converts one photo.
@@ -22,7 +35,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if _, err := c.Stat(e.Path); errors.Is(err, fs.ErrNotExist) {
 		return nil // it was removed in the meantime
 	}
-	cmd := c.Command("heif-convert", "-q", "90", e.Path, e.Path+".jpg")
+	cmd := c.Command("heif-convert", "-q", strconv.Itoa(Quality), e.Path, e.Path+".jpg")
 	cmd.Paths = []string{e.Path + "-%d.jpg"} // so that it can replace earlier results
 	cmd.From = []string{e.Path}              // whoever cannot read the photo cannot read the copy
 	err := cmd.Run()

@@ -1,11 +1,13 @@
-// Counts the lines, warnings and errors of the log files below /logs by hour, in UTC.
-// /rollup/YYYY-MM-DD/HH.csv has one row for each log.
+// Counts the lines, warnings and errors of the log files below In by hour, in UTC.
+// YYYY-MM-DD/HH.csv in Out has one row for each log.
 //
 // A rotated log has several parts, each with its own row. A part is identified by its first line,
 // so it is counted only once as it grows, is renamed to app.log.1 or app-2026-01-02.log, is copied,
 // or is compressed to app.log.2.gz. Only users who can read all logs of an hour can read its table.
 //
-//wake:on arrive /logs/**/*.log{,.[0-9]*,-[0-9]*,.gz} !/logs/**/*.{bz2,xz,zst} !temporary
+//wake:on arrive ${In}/**/*.log{,.[0-9]*,-[0-9]*,.gz} !${In}/**/*.{bz2,xz,zst} !temporary
+//wake:allow read ${In}
+//wake:allow write ${Out}
 //wake:budget cpu=300s wall=600s memory=64MiB read=4GiB write=64MiB ops=100000
 //wake:concurrency 4
 package logrollup
@@ -17,12 +19,24 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"regexp"
 	"sort"
 	"strconv"
 	"strings"
 
 	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+var (
+	// Where the log files arrive.
+	//
+	//wake:param folder
+	In = "/logs"
+	// Where the hourly tables go.
+	//
+	//wake:param folder
+	Out = "/rollup"
 )
 
 var header = []string{"log", "lines", "warnings", "errors", "part"}
@@ -63,11 +77,11 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if err != nil {
 		return err
 	}
-	log := rotation.ReplaceAllString(strings.TrimPrefix(e.Path, "/logs/"), "")
+	log := rotation.ReplaceAllString(strings.TrimPrefix(e.Path, strings.TrimSuffix(In, "/")+"/"), "")
 	part := fmt.Sprintf("%x", sha256.Sum256([]byte(first)))[:12]
 	for hour, n := range hours {
 		row := []string{log, strconv.Itoa(n.lines), strconv.Itoa(n.warnings), strconv.Itoa(n.errors), part}
-		if err := replace(c, "/rollup/"+hour+".csv", row, e.Path); err != nil {
+		if err := replace(c, path.Join(Out, hour+".csv"), row, e.Path); err != nil {
 			return err
 		}
 	}

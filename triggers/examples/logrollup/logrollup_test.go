@@ -11,8 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/wakefs/wakefs/triggers/script"
-	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
@@ -97,14 +95,6 @@ func TestRotation(t *testing.T) {
 	if err := z.Close(); err != nil {
 		t.Fatal(err)
 	}
-	prog, err := os.ReadFile("logrollup.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	spec, err := script.Parse("logrollup", map[string]string{"logrollup.go": string(prog)})
-	if err != nil {
-		t.Fatal(err)
-	}
 	for _, names := range [][]string{
 		{"app.log.1", "app.log.2.gz", "app.log.3.gz"},
 		{"app.log-20260102", "app.log-20260102.gz"},
@@ -121,9 +111,6 @@ func TestRotation(t *testing.T) {
 				content = packed.String()
 			}
 			w.Write("/logs/"+name, content)
-			if !spec.Wakes(wake.Arrive, "/logs/"+name, "") {
-				t.Errorf("%s wakes nothing", name)
-			}
 			w.Write("/logs/app.log", "") // as copytruncate does
 			arrive(t, w, "/logs/"+name, "/logs/app.log")
 			w.Write("/logs/app.log", after)

@@ -1,13 +1,13 @@
-// Mirrors the files below /mirror to an S3 bucket as they arrive, are removed or are renamed. A
-// file that S3 cannot take in one request, because it has more than 5 GiB or its name is not UTF-8,
+// Mirrors the files below In to an S3 bucket as they arrive, are removed or are renamed. A file
+// that S3 cannot take in one request, because it has more than 5 GiB or its name is not UTF-8,
 // becomes a dead letter.
 //
-// To use it, put your bucket and region into the allow directive and the constants, and set the
-// secrets s3-key-id and s3-key.
+// To use it, set Bucket and Region, add the two secrets, and start the node with --allow-http.
 //
-//wake:on arrive,remove,rename,folder /mirror/** !temporary
-//wake:allow http https://my-bucket.s3.eu-central-1.amazonaws.com/
-//wake:secret s3-key-id s3-key
+//wake:on arrive,remove,rename,folder ${In}/** !temporary
+//wake:allow read ${In}
+//wake:allow http ${Bucket}
+//wake:secret ${KeyID} ${Key}
 //wake:budget cpu=5m wall=2h read=11GiB write=6GiB
 //wake:attempts 10
 package mirror
@@ -19,6 +19,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/url"
+	"path"
 	"sort"
 	"strings"
 	"time"
@@ -27,13 +29,30 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-const (
-	root   = "/mirror/"
-	bucket = "my-bucket.s3.eu-central-1.amazonaws.com"
-	region = "eu-central-1"
-
-	maxSize = 5 << 30 // of one PUT; the budget allows for reading that twice and sending it once
+var (
+	// The folder to mirror.
+	//
+	//wake:param folder
+	In = "/mirror"
+	// The bucket's URL, such as https://NAME.s3.REGION.amazonaws.com/. Its path prefixes the keys.
+	//
+	//wake:param url
+	Bucket = "https://my-bucket.s3.example.com/"
+	// The bucket's region.
+	//
+	//wake:param
+	Region = "eu-central-1"
+	// The secret that holds the ID of the access key.
+	//
+	//wake:param secret
+	KeyID = "s3-key-id"
+	// The secret that holds the access key.
+	//
+	//wake:param secret
+	Key = "s3-key"
 )
+
+const maxSize = 5 << 30 // of one PUT; the budget allows for reading that twice and sending it once
 
 // Handle updates the bucket to match the current state of the event's file.
 func Handle(c *wake.Context, e wake.Event) error {
@@ -46,9 +65,12 @@ func Handle(c *wake.Context, e wake.Event) error {
 // sync uploads the file at name, or deletes its object if the file is gone. If the file changes in
 // the meantime, the function runs again.
 func sync(c *wake.Context, name string) error {
+	if !strings.HasPrefix(name, strings.TrimSuffix(In, "/")+"/") {
+		return nil
+	}
 	info, err := c.Lstat(name)
 	switch {
-	case !strings.HasPrefix(name, root), err == nil && !info.Mode().IsRegular():
+	case err == nil && !info.Mode().IsRegular():
 		return nil
 	case errors.Is(err, fs.ErrNotExist) && !utf8.ValidString(name):
 		return nil // it cannot be in the bucket
@@ -71,17 +93,22 @@ func sync(c *wake.Context, name string) error {
 // send signs and sends a request for the object of a file. sum is the SHA-256 digest of its body,
 // which S3 verifies.
 func send(c *wake.Context, r wake.Request, name, sum string) error {
-	id, err := c.Secret("s3-key-id")
+	id, err := c.Secret(KeyID)
 	if err != nil {
 		return err
 	}
-	key, err := c.Secret("s3-key")
+	key, err := c.Secret(Key)
 	if err != nil {
 		return err
 	}
-	path := escape("/" + strings.TrimPrefix(name, root))
-	r.URL, r.Header = "https://"+bucket+path, map[string]string{}
-	sign(r.Header, r.Method, bucket, path, sum, c.Now(), region, id, key)
+	bucket, err := url.Parse(Bucket)
+	if err != nil {
+		return err
+	}
+	host := strings.ToLower(bucket.Host)
+	object := escape(path.Join("/", bucket.Path, strings.TrimPrefix(name, In)))
+	r.URL, r.Header = bucket.Scheme+"://"+host+object, map[string]string{}
+	sign(r.Header, r.Method, host, object, sum, c.Now(), Region, id, key)
 	res, err := c.HTTP(r)
 	if err == nil && res.Status/100 != 2 {
 		err = fmt.Errorf("%s %s: status %d: %.500s", r.Method, name, res.Status, res.Body)

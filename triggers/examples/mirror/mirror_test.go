@@ -99,6 +99,7 @@ func (s *store) signed(r *http.Request, body []byte) bool {
 
 // worldOf returns a filesystem whose HTTP requests go to a store.
 func worldOf(t *testing.T, files map[string]string) (*waketest.World, *store) {
+	const bucket = "my-bucket.s3.example.com"
 	s := &store{t: t, objects: map[string]string{}}
 	srv := httptest.NewServer(s)
 	t.Cleanup(srv.Close)

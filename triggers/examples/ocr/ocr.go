@@ -1,34 +1,50 @@
-// Reads the text in each scanned image in /scans: /scans/a.png gives /text/scans/a.png.txt.
+// Reads the text in each scanned image below In: a.png gives a.png.txt in Out.
 //
 // It needs a node with tesseract:
 //
 //	apt install tesseract-ocr
 //	wakefs up --allow-run tesseract
 //
-//wake:on arrive,folder /scans/**/*.{png,PNG,jpg,JPG,jpeg,JPEG,tif,TIF,tiff,TIFF,bmp,webp} !temporary
+//wake:on arrive,folder ${In}/**/*.{png,PNG,jpg,JPG,jpeg,JPEG,tif,TIF,tiff,TIFF,bmp,webp} !temporary
+//wake:allow read ${In}
+//wake:allow write ${Out}
 //wake:allow run tesseract
 package ocr
 
 import (
 	"errors"
 	"io/fs"
+	"path"
+	"strings"
 
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// languages can be several, as in "eng+deu". Each needs its package, such as tesseract-ocr-deu.
-const languages = "eng"
+var (
+	// Where the images arrive.
+	//
+	//wake:param folder
+	In = "/scans"
+	// Where their text goes.
+	//
+	//wake:param folder
+	Out = "/text/scans"
+	// The languages, as in eng+deu. Each needs its package, such as tesseract-ocr-deu.
+	//
+	//wake:param
+	Languages = "eng"
+)
 
 // Handle reads one image.
 func Handle(c *wake.Context, e wake.Event) error {
 	if _, err := c.Stat(e.Path); errors.Is(err, fs.ErrNotExist) {
 		return nil // it was removed in the meantime
 	}
-	text, err := c.CreateFrom("/text"+e.Path+".txt", e.Path)
+	text, err := c.CreateFrom(path.Join(Out, strings.TrimPrefix(e.Path, In)+".txt"), e.Path)
 	if err != nil {
 		return err
 	}
-	cmd := c.Command("tesseract", e.Path, "stdout", "-l", languages)
+	cmd := c.Command("tesseract", e.Path, "stdout", "-l", Languages)
 	cmd.Env = []string{"OMP_THREAD_LIMIT=1"} // several calls at once use the CPUs better
 	cmd.Stdout = text
 	err = cmd.Run()

@@ -1,9 +1,11 @@
-// Converts JSON Lines to CSV tables partitioned by day. Each line of /events/NAME.jsonl goes to
-// /tables/date=YYYY-MM-DD/NAME.csv according to its "time" field. The columns are all the fields
-// that occur in the file. Lines that are not JSON objects in UTF-8 go to
-// /tables/rejected/NAME.jsonl. A file that arrives again replaces its earlier output.
+// Converts JSON Lines to CSV tables partitioned by day. Each line of NAME.jsonl below In goes to
+// date=YYYY-MM-DD/NAME.csv in Out, according to its time. The columns are all the fields that occur
+// in the file. Lines that are not JSON objects in UTF-8 go to rejected/NAME.jsonl in Out. A file
+// that arrives again replaces its earlier output.
 //
-//wake:on arrive,folder /events/**/*.{jsonl,JSONL} !temporary
+//wake:on arrive,folder ${In}/**/*.{jsonl,JSONL} !${Out}/rejected/** !temporary
+//wake:allow read ${In}
+//wake:allow write ${Out}
 //wake:budget cpu=120s wall=300s memory=512MiB read=128MiB write=512MiB ops=100000
 package partition
 
@@ -19,6 +21,21 @@ import (
 	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+var (
+	// Where the JSON Lines files arrive.
+	//
+	//wake:param folder
+	In = "/events"
+	// Where the tables go.
+	//
+	//wake:param folder
+	Out = "/tables"
+	// The field that holds a line's time, which begins with YYYY-MM-DD.
+	//
+	//wake:param
+	Field = "time"
 )
 
 // Handle writes the tables for the file that arrived.
@@ -38,7 +55,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		for column := range row {
 			columns[column] = true
 		}
-		day := day(row["time"])
+		day := day(row[Field])
 		days[day] = append(days[day], row)
 		return nil
 	})
@@ -48,7 +65,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if err != nil {
 		return err
 	}
-	name := strings.TrimSuffix(strings.TrimPrefix(e.Path, "/events/"), path.Ext(e.Path))
+	name := strings.TrimSuffix(strings.TrimPrefix(e.Path, strings.TrimSuffix(In, "/")+"/"), path.Ext(e.Path))
 	if err := dropOld(c, name); err != nil {
 		return err
 	}
@@ -58,7 +75,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 	sort.Strings(names)
 	for day, rows := range days {
-		if err := write(c, "/tables/date="+day+"/"+name+".csv", e.Path, names, rows); err != nil {
+		if err := write(c, path.Join(Out, "date="+day, name+".csv"), e.Path, names, rows); err != nil {
 			return err
 		}
 	}
@@ -66,7 +83,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if len(rejected) == 0 {
 		return nil
 	}
-	return c.WriteFileFrom("/tables/rejected/"+name+".jsonl", []byte(strings.Join(rejected, "")), e.Path)
+	return c.WriteFileFrom(path.Join(Out, "rejected", name+".jsonl"), []byte(strings.Join(rejected, "")), e.Path)
 }
 
 // parse returns the fields of a JSON object as strings. Nested values remain JSON.
@@ -103,19 +120,22 @@ func day(s string) string {
 
 // dropOld removes the output of an earlier version of the file.
 func dropOld(c *wake.Context, name string) error {
-	parts, err := c.ReadDir("/tables")
+	parts, err := c.ReadDir(Out)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
+	old := []string{path.Join(Out, "rejected", name+".jsonl")}
 	for _, part := range parts {
-		for _, old := range []string{".csv", ".jsonl"} {
-			err := c.Remove("/tables/" + part.Name() + "/" + name + old)
-			if err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return err
-			}
+		if part.IsDir() && strings.HasPrefix(part.Name(), "date=") { // Out may hold other files too
+			old = append(old, path.Join(Out, part.Name(), name+".csv"))
+		}
+	}
+	for _, file := range old {
+		if err := c.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
 		}
 	}
 	return nil

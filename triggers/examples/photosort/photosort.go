@@ -1,8 +1,9 @@
-// Sorts photos that arrive in /camera into /albums/YYYY/MM by their EXIF date, or into
-// /albums/undated if they have none. It reads JPEG, HEIC and many raw formats. A photo that is
+// Sorts photos that arrive below In into the albums YYYY/MM in Out by their EXIF date, or into the
+// album undated if they have none. It reads JPEG, HEIC and many raw formats. A photo that is
 // already in its album, as when a card is imported twice, is removed.
 //
-//wake:on arrive,folder /camera/** !temporary
+//wake:on arrive,folder ${In}/** !temporary
+//wake:allow write ${In} ${Out}
 //wake:budget cpu=30s wall=120s memory=64MiB read=4GiB write=1MiB ops=100000
 package photosort
 
@@ -21,6 +22,23 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
+var (
+	// Where the photos arrive.
+	//
+	//wake:param folder
+	In = "/camera"
+	// Where the albums are.
+	//
+	//wake:param folder
+	Out = "/albums"
+	// How much time an album covers: YYYY, YYYY/MM or YYYY/MM/DD.
+	//
+	//wake:param oneof=year,month,day
+	By = "month"
+)
+
+var layouts = map[string]string{"year": "2006", "month": "2006/01", "day": "2006/01/02"}
+
 var photos = regexp.MustCompile(`(?i)\.(jpe?g|hei[cf]|tiff?|dng|nef|cr2|arw)$`)
 
 // Handle moves the photo that arrived into its album.
@@ -35,9 +53,12 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if err != nil {
 		return err
 	}
-	album := "/albums/undated"
+	album := path.Join(Out, "undated")
 	if taken, ok := taken(head); ok {
-		album = "/albums/" + taken.Format("2006/01")
+		album = path.Join(Out, taken.Format(layouts[By]))
+	}
+	if path.Dir(e.Path) == album {
+		return nil // the albums lie within In, and the photo is no duplicate of itself
 	}
 	ext := path.Ext(e.Name)
 	to := path.Join(album, e.Name)

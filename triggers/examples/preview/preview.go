@@ -1,12 +1,15 @@
-// Gives each office document and PDF in /office a folder in /previews: /office/a.docx gets
-// /previews/a.docx/page.png with the first page, text.txt with all text, and a PDF.
+// Gives each office document and PDF below In a folder in Out: a.docx gets a.docx/page.png with the
+// first page, a.docx/text.txt with all text, and a PDF.
 //
 // It needs a node with LibreOffice and poppler:
 //
 //	apt install libreoffice-nogui poppler-utils
 //	wakefs up --allow-run soffice --allow-run pdftoppm --allow-run pdftotext
 //
-//wake:on arrive,folder /office/**/*.{pdf,PDF,doc,DOC,docx,odt,rtf,xls,XLS,xlsx,ods,ppt,PPT,pptx,odp} !temporary
+//wake:on arrive,folder ${In}/**/*.{pdf,PDF,doc,DOC,docx,odt,rtf,xls,XLS,xlsx,ods,ppt,PPT,pptx,odp} !temporary
+//wake:ignore own
+//wake:allow read ${In}
+//wake:allow write ${Out}
 //wake:allow run soffice pdftoppm pdftotext
 package preview
 
@@ -15,9 +18,25 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"strconv"
 	"strings"
 
 	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+var (
+	// Where the documents arrive.
+	//
+	//wake:param folder
+	In = "/office"
+	// Where their previews go.
+	//
+	//wake:param folder
+	Out = "/previews"
+	// The longer side of the first page's picture, in pixels.
+	//
+	//wake:param
+	Size = 1200
 )
 
 // Handle makes the preview of one document.
@@ -25,7 +44,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if _, err := c.Stat(e.Path); errors.Is(err, fs.ErrNotExist) {
 		return nil // it was removed in the meantime
 	}
-	dir := "/previews/" + strings.TrimPrefix(e.Path, "/office/")
+	dir := path.Join(Out, strings.TrimPrefix(e.Path, In))
+	if info, err := c.Lstat(dir); err == nil && info.Mode().IsRegular() {
+		dir += ".preview" // Out overlaps In, and a document has that name
+	}
 	if err := errors.Join(c.RemoveAll(dir), c.MkdirAll(dir)); err != nil {
 		return err
 	}
@@ -41,7 +63,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 				"or needs a part of LibreOffice that is not installed", e.Path))
 		}
 	}
-	if err := run(c, e, "pdftoppm", "-png", "-singlefile", "-scale-to", "1200", pdf, dir+"/page"); err != nil {
+	if err := run(c, e, "pdftoppm", "-png", "-singlefile", "-scale-to", strconv.Itoa(Size), pdf, dir+"/page"); err != nil {
 		return err
 	}
 	return run(c, e, "pdftotext", "-layout", pdf, dir+"/text.txt")

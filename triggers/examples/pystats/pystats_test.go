@@ -14,7 +14,7 @@ func TestHandle(t *testing.T) {
 	w := waketest.New(t, map[string]string{file: "data"})
 	exitCode := 0
 	w.Host.Run = func(cmd *wake.Cmd) int {
-		if !slices.Contains(cmd.Args, "/triggers/test.py") || !slices.Contains(cmd.Args, "/statistics/a.csv.json") ||
+		if !slices.Contains(cmd.Args, w.File("pystats.py")) || !slices.Contains(cmd.Args, "/statistics/a.csv.json") ||
 			!slices.Equal(cmd.From, []string{file}) {
 			t.Errorf("runs %v, from %q", cmd, cmd.From)
 		}

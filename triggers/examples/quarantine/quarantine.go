@@ -1,9 +1,11 @@
-// Moves files whose SHA-256 is on a blocklist to /quarantine, where only the script's owner can
-// read them. The list is /quarantine/hashes.txt. It has one hash per line, alone or as sha256sum
-// prints it, and # starts a comment. Files with temporary names are checked too, because a bad file
-// may keep such a name.
+// Moves files whose SHA-256 is on a blocklist to Out, where only the script's owner can read them.
+// The list is hashes.txt in Out. It has one hash per line, alone or as sha256sum prints it, and #
+// starts a comment. Files with temporary names are checked too, because a bad file may keep such a
+// name.
 //
-//wake:on arrive,folder /** !/quarantine/**
+//wake:on arrive,folder ${In}/**
+//wake:ignore own
+//wake:allow write ${In} ${Out}
 //wake:budget cpu=60s wall=300s memory=64MiB read=64GiB write=1MiB ops=1000000
 //wake:concurrency 8
 package quarantine
@@ -18,7 +20,16 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-const list = "/quarantine/hashes.txt"
+var (
+	// The folder whose files are checked.
+	//
+	//wake:param folder
+	In = "/"
+	// Where listed files are moved. The list is hashes.txt in this folder.
+	//
+	//wake:param folder
+	Out = "/quarantine"
+)
 
 // Handle quarantines the file that arrived if its hash is on the list.
 func Handle(c *wake.Context, e wake.Event) error {
@@ -36,7 +47,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if err != nil || why == "" {
 		return err
 	}
-	folder := "/quarantine/" + sum
+	folder := path.Join(Out, sum)
+	if strings.HasPrefix(e.Path, folder+"/") {
+		return nil // it is in quarantine already
+	}
 	if err := errors.Join(c.MkdirAll(folder), c.Chmod(folder, 0o700)); err != nil {
 		return err
 	}
@@ -53,7 +67,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 // lookup returns the line of the list that has the hash, or "" if there is none.
 func lookup(c *wake.Context, sum string) (why string, err error) {
-	err = c.Grep(list, `(?i)^\s*`+sum, func(m wake.Match) error {
+	err = c.Grep(path.Join(Out, "hashes.txt"), `(?i)^\s*`+sum, func(m wake.Match) error {
 		why = strings.TrimSpace(m.Text)
 		return fs.SkipAll
 	})

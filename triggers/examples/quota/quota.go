@@ -1,13 +1,15 @@
-// Reports the disk usage of the folders in /home. /quota/report.csv lists each folder's files,
-// bytes and limit. The limits are not enforced.
+// Reports the disk usage of the folders directly below In. report.csv in Out lists each folder's
+// files, bytes and limit. The limits are not enforced.
 //
-// Set limits in /quota/limits.csv with lines of the form FOLDER,BYTES, such as /home/ada,10GiB. The
+// Set limits in limits.csv in Out with lines of the form FOLDER,BYTES, such as /home/ada,10GiB. The
 // folder * sets the default. Semicolons or tabs may replace the commas, as spreadsheets write them,
 // and further columns are ignored. The report says so if a limit cannot be read. A folder is
 // measured a few seconds after a file in it arrives or is removed, and all folders are measured
 // when the limits are saved.
 //
-//wake:on arrive,remove /home/*/** /quota/limits.csv
+//wake:on arrive,remove ${In}/*/** ${Out}/limits.csv !${Out}/report.csv
+//wake:allow read ${In}
+//wake:allow write ${Out}
 //wake:batch 1000 5s
 //wake:order trigger
 //wake:budget cpu=60s wall=300s memory=128MiB read=64MiB write=16MiB ops=1000000
@@ -20,6 +22,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"path"
 	"regexp"
 	"sort"
 	"strconv"
@@ -29,9 +32,21 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
+var (
+	// The folder whose subfolders are measured.
+	//
+	//wake:param folder
+	In = "/home"
+	// Where limits.csv is read, and report.csv is written.
+	//
+	//wake:param folder
+	Out = "/quota"
+)
+
+// The files in Out.
 const (
-	report = "/quota/report.csv"
-	limits = "/quota/limits.csv"
+	report = "report.csv"
+	limits = "limits.csv"
 )
 
 var header = []string{"folder", "files", "bytes", "limit", "percent", "state", "measured"}
@@ -48,17 +63,17 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 	}
 	todo := map[string]bool{}
 	for _, e := range events {
-		if e.Path != limits {
-			name, _, _ := strings.Cut(strings.TrimPrefix(e.Path, "/home/"), "/")
-			todo["/home/"+name] = true
+		if e.Path != path.Join(Out, limits) {
+			name, _, _ := strings.Cut(strings.TrimPrefix(e.Path, strings.TrimSuffix(In, "/")+"/"), "/")
+			todo[path.Join(In, name)] = true
 			continue
 		}
-		folders, err := c.Glob("/home/*")
+		folders, err := c.ReadDir(In)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		for _, folder := range folders {
-			todo[folder] = true
+			todo[path.Join(In, folder.Name())] = true
 		}
 	}
 	for folder := range todo {
@@ -144,7 +159,7 @@ func parseSize(s string) (int64, error) {
 // readLimits returns the limits by folder, as they are written.
 func readLimits(c *wake.Context) (map[string]string, error) {
 	allowed := map[string]string{}
-	err := c.EachLine(limits, func(line string) error {
+	err := c.EachLine(path.Join(Out, limits), func(line string) error {
 		if folder, limit, ok := parseLimit(line); ok {
 			allowed[strings.TrimRight(folder, "/ ")] = limit
 		}
@@ -191,7 +206,7 @@ func parseLimit(line string) (folder, limit string, ok bool) {
 // readReport returns the rows of the report by folder.
 func readReport(c *wake.Context) (map[string][]string, error) {
 	rows := map[string][]string{}
-	err := c.EachCSV(report, func(fields map[string]string) error {
+	err := c.EachCSV(path.Join(Out, report), func(fields map[string]string) error {
 		row := make([]string, len(header))
 		for i, column := range header {
 			row[i] = fields[column]
@@ -217,5 +232,5 @@ func save(c *wake.Context, rows map[string][]string) error {
 	if err := errors.Join(w.Write(header), w.WriteAll(list)); err != nil {
 		return err
 	}
-	return c.WriteFile(report, out.Bytes())
+	return c.WriteFile(path.Join(Out, report), out.Bytes())
 }

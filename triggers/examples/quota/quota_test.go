@@ -18,7 +18,7 @@ func TestHandleBatch(t *testing.T) {
 			t.Fatal(err)
 		}
 		want = "folder,files,bytes,limit,percent,state,measured\n" + want
-		if got := w.Read(report); got != want {
+		if got := w.Read("/quota/report.csv"); got != want {
 			t.Errorf("got\n%swant\n%s", got, want)
 		}
 	}
@@ -60,7 +60,7 @@ func TestOddFiles(t *testing.T) {
 		want := "folder,files,bytes,limit,percent,state,measured\n/home/?,1,0,,,no limit" + now +
 			"/home/ada,1,1,much,,the limit is no size such as 10GiB" + now +
 			"/home/bob,1,0,2048,0.0,ok" + now + "\"/home/c\nd\",1,1,,,no limit" + now + "/home/eve,1,2,,,no limit,then\n"
-		if got := w.Read(report); got != want {
+		if got := w.Read("/quota/report.csv"); got != want {
 			t.Errorf("got\n%swant\n%s", got, want)
 		}
 	}

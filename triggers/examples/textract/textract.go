@@ -1,13 +1,15 @@
-// Extracts the text of the documents in /documents into /text, where tools like grep can search it.
-// It reads PDF, .docx and .odt files, and text files inside .zip archives. Removing a document
-// removes its text.
+// Extracts the text of the documents below In into Out, where tools like grep can search it. It
+// reads PDF, .docx and .odt files, and text files inside .zip archives. Removing a document removes
+// its text.
 //
 // In a PDF it reads uncompressed and Flate-compressed streams, and maps character codes with each
 // font's ToUnicode table, or else as Latin-1. That covers most output of office suites, browsers
 // and TeX, but not scanned or encrypted documents. Where it has reason to doubt its result, it says
 // so in the log and in the last line of the text. The sample preview reads such files with poppler.
 //
-//wake:on arrive,remove,rename,folder /documents/**/*.{pdf,zip,docx,odt,PDF,ZIP,DOCX,ODT} !temporary
+//wake:on arrive,remove,rename,folder ${In}/**/*.{pdf,zip,docx,odt,PDF,ZIP,DOCX,ODT} !temporary
+//wake:allow read ${In}
+//wake:allow write ${Out}
 //wake:budget cpu=120s wall=300s memory=256MiB read=256MiB write=64MiB ops=10000
 package textract
 
@@ -31,6 +33,17 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
+var (
+	// Where the documents arrive.
+	//
+	//wake:param folder
+	In = "/documents"
+	// Where their text goes.
+	//
+	//wake:param folder
+	Out = "/text"
+)
+
 const (
 	maxDocument = 100 << 20 // maximum document size, in bytes
 	maxText     = 32 << 20  // maximum bytes to decompress: a small file can expand to terabytes
@@ -42,11 +55,11 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if e.Type == wake.Rename {
 		document = e.OldPath // the new path gets its own arrive event
 	}
-	name, ok := strings.CutPrefix(document, "/documents/")
+	name, ok := strings.CutPrefix(document, strings.TrimSuffix(In, "/")+"/")
 	if !ok {
 		return nil
 	}
-	result := "/text/" + name + ".txt"
+	result := path.Join(Out, name+".txt")
 	text, doubt, err := extract(c, document)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

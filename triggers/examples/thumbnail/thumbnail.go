@@ -1,8 +1,9 @@
-// Makes a thumbnail of each photo in /photos, at most 256 pixels wide or high, in a thumbs folder
-// next to the photo. If that is not possible, as for HEIC and raw files, thumbs/NAME.txt explains
-// why. Removing a photo removes its thumbnail.
+// Makes a thumbnail of each photo below In, in a thumbs folder next to the photo. If that is not
+// possible, as for HEIC and raw files, thumbs/NAME.txt explains why. Removing a photo removes its
+// thumbnail.
 //
-//wake:on arrive,remove,rename,folder /photos/** !/photos/**/thumbs/* !temporary
+//wake:on arrive,remove,rename,folder ${In}/** !${In}/**/thumbs/* !temporary
+//wake:allow write ${In}
 //wake:budget cpu=20s wall=60s memory=1GiB read=1GiB write=16MiB ops=10000
 package thumbnail
 
@@ -15,7 +16,16 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-const size = 256 // length of the longer side, in pixels
+var (
+	// Where the photos arrive.
+	//
+	//wake:param folder
+	In = "/photos"
+	// The longer side of a thumbnail, in pixels.
+	//
+	//wake:param
+	Size = 256
+)
 
 // Handle updates a photo's thumbnail to match the photo's current state.
 func Handle(c *wake.Context, e wake.Event) error {
@@ -23,7 +33,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if e.Type == wake.Rename {
 		photo = e.OldPath // the new path gets its own arrive event
 	}
-	if !strings.HasPrefix(photo, "/photos/") {
+	if !strings.HasPrefix(photo, strings.TrimSuffix(In, "/")+"/") {
 		return nil
 	}
 	thumb := path.Join(path.Dir(photo), "thumbs", path.Base(photo))
@@ -37,7 +47,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return nil
 	}
 
-	err := c.Thumbnail(photo, thumb, size)
+	err := c.Thumbnail(photo, thumb, Size)
 	switch {
 	case err == nil:
 		return c.RemoveAll(reason)

@@ -1,12 +1,15 @@
-// Turns each video in /videos into an MP4 file that browsers play, with a poster image:
-// /videos/trip/a.mov gives /web/trip/a.mov.mp4 and /web/trip/a.mov.jpg. Both appear together.
+// Turns each video below In into an MP4 file that browsers play, with a poster image: trip/a.mov
+// gives trip/a.mov.mp4 and trip/a.mov.jpg in Out. Both appear together.
 //
 // It needs a node with ffmpeg:
 //
 //	apt install ffmpeg
 //	wakefs up --allow-run ffmpeg
 //
-//wake:on arrive,folder /videos/**/*.{mov,MOV,mp4,MP4,m4v,mkv,webm,avi,AVI,mts,MTS,mpg,wmv} !temporary
+//wake:on arrive,folder ${In}/**/*.{mov,MOV,mp4,MP4,m4v,mkv,webm,avi,AVI,mts,MTS,mpg,wmv} !temporary
+//wake:ignore own
+//wake:allow read ${In}
+//wake:allow write ${Out}
 //wake:allow run ffmpeg
 //wake:budget cpu=8h wall=2h memory=2GiB
 //wake:concurrency 2
@@ -15,9 +18,25 @@ package transcode
 import (
 	"errors"
 	"io/fs"
+	"path"
 	"strings"
 
 	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+var (
+	// Where the videos arrive.
+	//
+	//wake:param folder
+	In = "/videos"
+	// Where the MP4 files and posters go.
+	//
+	//wake:param folder
+	Out = "/web"
+	// The speed of the encoder. A slower one makes smaller files.
+	//
+	//wake:param oneof=ultrafast,veryfast,medium,slow
+	Preset = "veryfast"
 )
 
 // Handle transcodes one video.
@@ -25,10 +44,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if _, err := c.Stat(e.Path); errors.Is(err, fs.ErrNotExist) {
 		return nil // it was removed in the meantime
 	}
-	out := "/web/" + strings.TrimPrefix(e.Path, "/videos/")
+	out := path.Join(Out, strings.TrimPrefix(e.Path, In))
 	cmd := c.Command("ffmpeg", "-y", "-v", "error", "-stats", "-i", e.Path,
 		// H.264 needs an even width and height. With faststart, playing begins during the download.
-		"-vf", "scale=trunc(iw/2)*2:trunc(ih/2)*2", "-pix_fmt", "yuv420p", "-c:v", "libx264", "-preset", "veryfast",
+		"-vf", "scale=trunc(iw/2)*2:trunc(ih/2)*2", "-pix_fmt", "yuv420p", "-c:v", "libx264", "-preset", Preset,
 		"-c:a", "aac", "-movflags", "+faststart", out+".mp4",
 		// The poster is a typical one of the first frames. With -update, a % in the name is no pattern.
 		"-vf", "scale='min(1280,iw)':-2,thumbnail=30", "-frames:v", "1", "-update", "1", out+".jpg")

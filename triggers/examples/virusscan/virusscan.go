@@ -1,15 +1,17 @@
-// Scans the files that arrive in /uploads for viruses, and moves infected ones to /infected, which
-// only the function's owner can enter. The log names each of them.
+// Scans the files that arrive below In for viruses, and moves infected ones to Out. If the function
+// creates that folder, only its owner can enter it. The log names each infected file.
 //
 // It needs a node with ClamAV and its signatures, which freshclam keeps up to date:
 //
 //	apt install clamav
 //	wakefs up --allow-run clamscan --run-path /var/lib/clamav
 //
-// If the file system has a folder /signatures, the signatures in it are used instead. Files
-// with temporary names are scanned too, because anybody can give a file such a name.
+// Files with temporary names are scanned too, because anybody can give a file such a name.
 //
-//wake:on arrive,folder /uploads/**
+//wake:on arrive,folder ${In}/**
+//wake:ignore own
+//wake:allow read ${Signatures}
+//wake:allow write ${In} ${Out}
 //wake:allow run clamscan
 //wake:batch 100 2s
 //wake:concurrency 1
@@ -23,12 +25,22 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-const (
-	infected   = "/infected"
-	signatures = "/signatures"
-
-	found = 1 // clamscan's exit code if a file is infected
+var (
+	// Where the files arrive.
+	//
+	//wake:param folder
+	In = "/uploads"
+	// Where infected files are moved.
+	//
+	//wake:param folder
+	Out = "/infected"
+	// If this folder exists, its signatures are used in place of the node's.
+	//
+	//wake:param folder
+	Signatures = "/signatures"
 )
+
+const found = 1 // clamscan's exit code if a file is infected
 
 // HandleBatch scans many files at once, because loading the signatures takes many seconds.
 func HandleBatch(c *wake.Context, events []wake.Event) error {
@@ -46,19 +58,19 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 	if len(files) == 0 {
 		return nil
 	}
-	if _, err := c.Stat(infected); errors.Is(err, fs.ErrNotExist) {
-		if err := errors.Join(c.MkdirAll(infected), c.Chmod(infected, 0o700)); err != nil {
+	if _, err := c.Stat(Out); errors.Is(err, fs.ErrNotExist) {
+		if err := errors.Join(c.MkdirAll(Out), c.Chmod(Out, 0o700)); err != nil {
 			return err
 		}
 	}
 	// A file that is too large to scan, or has a password, counts as infected: by default it would
 	// pass.
 	args := []string{
-		"--no-summary", "--infected", "--move=" + infected,
+		"--no-summary", "--infected", "--move=" + Out,
 		"--max-filesize=2000M", "--max-scansize=4000M", "--alert-exceeds-max", "--alert-encrypted",
 	}
-	if _, err := c.Stat(signatures); err == nil {
-		args = append(args, "--database="+signatures)
+	if _, err := c.Stat(Signatures); err == nil {
+		args = append(args, "--database="+Signatures)
 	}
 	err := c.Command("clamscan", append(args, files...)...).Run()
 	var exit *wake.ExitError

@@ -28,7 +28,7 @@ func TestHandleBatch(t *testing.T) {
 			t.Errorf("exit code %d: %v", exitCode, err)
 		}
 	}
-	if info, err := w.Stat(infected); err != nil || info.Mode().Perm() != 0o700 {
-		t.Errorf("%s: %+v, %v", infected, info, err)
+	if info, err := w.Stat(Out); err != nil || info.Mode().Perm() != 0o700 {
+		t.Errorf("%s: %+v, %v", Out, info, err)
 	}
 }

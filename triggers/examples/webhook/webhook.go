@@ -1,15 +1,16 @@
-// Notifies a web service of each file that arrives below /notify, with a JSON POST request.
+// Notifies a web service of each file that arrives below In, with a JSON POST request.
 //
-// The X-Signature header holds the HMAC-SHA256 of the body, keyed with the secret webhook-key, so
+// The X-Signature header holds the HMAC-SHA256 of the body, keyed with the secret named by Key, so
 // the service can authenticate the request. A request may be sent twice, with the same
 // Idempotency-Key. File names need not be valid UTF-8, so the "uri" field has the exact path,
 // percent-encoded.
 //
-// To use it, put your URL into the allow directive and the constant, and set the secret.
+// To use it, set URL, add the secret, and start the node with --allow-http.
 //
-//wake:on arrive,folder /notify/** !temporary
-//wake:allow http https://hooks.example.com/
-//wake:secret webhook-key
+//wake:on arrive,folder ${In}/** !temporary
+//wake:allow read ${In}
+//wake:allow http ${URL}
+//wake:secret ${Key}
 //wake:attempts 10
 package webhook
 
@@ -21,16 +22,30 @@ import (
 	"fmt"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-const hook = "https://hooks.example.com/files"
+var (
+	// Where the files arrive.
+	//
+	//wake:param folder
+	In = "/notify"
+	// Where to post the reports.
+	//
+	//wake:param url
+	URL = "https://hooks.example.com/files"
+	// The secret that signs them.
+	//
+	//wake:param secret
+	Key = "webhook-key"
+)
 
 // Handle posts the event to the web service.
 func Handle(c *wake.Context, e wake.Event) error {
-	key, err := c.Secret("webhook-key")
+	key, err := c.Secret(Key)
 	if err != nil {
 		return err
 	}
@@ -43,7 +58,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 	mac := hmac.New(sha256.New, []byte(key))
 	mac.Write(body)
-	res, err := c.HTTP(wake.Request{Method: "POST", URL: hook, Body: body, Header: map[string]string{
+	res, err := c.HTTP(wake.Request{Method: "POST", URL: URL, Body: body, Header: map[string]string{
 		"Content-Type":    "application/json",
 		"Idempotency-Key": c.Key(),
 		"X-Signature":     "sha256=" + hex.EncodeToString(mac.Sum(nil)),
@@ -54,7 +69,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if res.Status/100 == 2 {
 		return nil
 	}
-	err = fmt.Errorf("%s: status %d", hook, res.Status)
+	service, _, _ := strings.Cut(URL, "?") // the query may hold a key
+	err = fmt.Errorf("%s: status %d", service, res.Status)
 	// A busy service says when to come back. For a day, that uses up no attempt.
 	seconds, bad := strconv.Atoi(res.Header["Retry-After"])
 	if bad == nil && c.Now().Sub(e.Time) < 24*time.Hour {

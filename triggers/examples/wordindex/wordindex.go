@@ -1,4 +1,4 @@
-// Keeps a search index of the text files in /docs. /index/words/WORD lists the files that contain a
+// Keeps a search index of the text files below In. words/WORD in Out lists the files that contain a
 // word and how often, most frequent first. For example, cat /index/words/garden finds every text
 // that mentions a garden.
 //
@@ -7,7 +7,9 @@
 //
 //	wakefs function run wordindex --over '/docs/FOLDER/**'
 //
-//wake:on arrive,remove,rename,attrib,folder /docs/**/*.{txt,md,TXT,MD} !temporary
+//wake:on arrive,remove,rename,attrib,folder ${In}/**/*.{txt,md,TXT,MD} !${Out}/files/* !temporary
+//wake:allow read ${In}
+//wake:allow write ${Out}
 //wake:batch 50 1s
 //wake:budget cpu=30s wall=300s memory=256MiB read=1GiB write=1GiB ops=1000000
 //wake:concurrency 1
@@ -27,6 +29,17 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
+var (
+	// The folder whose text files are indexed.
+	//
+	//wake:param folder
+	In = "/docs"
+	// Where the index is kept.
+	//
+	//wake:param folder
+	Out = "/index"
+)
+
 // maxWords limits how many distinct words of a file are indexed; the most frequent are kept. Each
 // word is a file, and one invocation can write only so many.
 const maxWords = 20_000
@@ -42,7 +55,7 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 		if e.Type == wake.Rename {
 			file = e.OldPath // the new path gets its own arrive event
 		}
-		if !strings.HasPrefix(file, "/docs/") {
+		if !strings.HasPrefix(file, strings.TrimSuffix(In, "/")+"/") {
 			continue
 		}
 		words, err := wordsOf(c, file)
@@ -98,13 +111,13 @@ func isPublic(c *wake.Context, file string) (bool, error) {
 }
 
 // compare adds to changes the differences between a file's words and those last indexed, which are
-// kept in /index/files.
+// kept in the folder files of Out.
 func compare(c *wake.Context, file string, words counts, changes map[string]counts) error {
 	memo := url.PathEscape(file)
 	if len(memo) > 255 { // the maximum length of a file name
 		memo = fmt.Sprintf("%x", sha256.Sum256([]byte(file)))
 	}
-	memo = "/index/files/" + memo
+	memo = path.Join(Out, "files", memo)
 	old, err := load(c, memo)
 	if err != nil {
 		return err
@@ -133,7 +146,7 @@ func compare(c *wake.Context, file string, words counts, changes map[string]coun
 
 // set updates the counts of the given files in a word's list.
 func set(c *wake.Context, word string, files counts) error {
-	list := "/index/words/" + word
+	list := path.Join(Out, "words", word)
 	all, err := load(c, list)
 	if err != nil {
 		return err

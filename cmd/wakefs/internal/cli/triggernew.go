@@ -1,18 +1,20 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
+	gobuild "go/build"
 	"go/token"
-	iofs "io/fs"
+	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/wakefs/wakefs/fs/node/trial"
 	"github.com/wakefs/wakefs/triggers/examples"
+	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -23,42 +25,23 @@ func newTriggerNew() *cobra.Command {
 		Aliases: []string{"add"},
 		Short:   "Create a starter script and its test in this directory",
 		Long: `Create a starter script and its test in this directory: NAME.go and NAME_test.go.
-With --like the script is a copy of a sample. No node is needed, and nothing is deployed.`,
+With --like they are copies of a sample and of its test. No node is needed, and nothing is deployed.`,
 		Example: "  wakefs function new invoices --like csv2json\n  wakefs function test invoices.go --file orders.csv",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			name := a[0]
-			if !token.IsIdentifier(name) {
-				return usagef("invalid script name %q: use letters, digits and _, such as resize_photos", name)
+			if !token.IsIdentifier(name) || !layout.IsScript(name+".go") || !goBuilds(name+".go") {
+				return usagef("invalid script name %q: use letters, digits and _, such as resize_photos, "+
+					"without _ at the start, or an ending that means something to Go, such as _test or _windows", name)
 			}
-			src, python, err := scaffold(name, like)
+			files, err := scaffold(name, like)
 			if err != nil {
 				return err
 			}
-			test, err := scaffoldTest(name, src)
-			if err != nil {
+			if err := createAll(files); err != nil {
 				return err
 			}
-			if err := create(name+".go", src); err != nil {
-				return err
-			}
-			if err := create(name+"_test.go", test); err != nil {
-				return err
-			}
-			files := []string{name + ".go"}
-			if python != "" {
-				if err := create(name+".py", python); err != nil {
-					return err
-				}
-				files = []string{name + ".py", name + ".go"}
-			}
-			fmt.Fprintf(cmd.OutOrStdout(),
-				"wrote %s and %s_test.go\n\ntry it:      wakefs function test %s.go --file SAMPLE\n"+
-					"test it:     %s\ndeploy it:   cp %s MOUNT/triggers/\n",
-				strings.Join(files, ", "), name, name, howToTest(name), strings.Join(files, " "))
-			if spec, err := script.Parse(name, map[string]string{name + ".go": src}); err == nil && len(spec.Run) > 0 {
-				fmt.Fprintf(cmd.OutOrStdout(), "allow it:    wakefs up --allow-run %s\n", strings.Join(spec.Run, " --allow-run "))
-			}
+			printNextSteps(cmd.OutOrStdout(), name, files)
 			return nil
 		},
 	}
@@ -67,12 +50,60 @@ With --like the script is a copy of a sample. No node is needed, and nothing is 
 	return cmd
 }
 
+// goBuilds reports whether the go command compiles a file of this name.
+func goBuilds(file string) bool {
+	ctx := gobuild.Default
+	ctx.OpenFile = func(string) (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("package p")), nil }
+	ok, err := ctx.MatchFile(".", file)
+	return ok && err == nil
+}
+
+// printNextSteps says how to try, test and deploy a new function.
+func printNextSteps(out io.Writer, name string, files map[string]string) {
+	var written []string
+	for p := range files {
+		first, _, _ := strings.Cut(p, "/")
+		written = append(written, first)
+	}
+	slices.Sort(written)
+	written = slices.Compact(written)
+	deployed := name + ".go"
+	if _, ok := files[name+".py"]; ok {
+		deployed = name + ".py " + deployed
+	}
+	own := maps.Clone(files)
+	delete(own, name+"_test.go")
+	fmt.Fprintf(out, "wrote %s\n\n", strings.Join(written, ", "))
+	if required := requiredParams(name, own); len(required) > 0 {
+		fmt.Fprintf(out, "set it up:   write the lines \"%s: VALUE\" into %s\n",
+			strings.Join(required, `: VALUE", "`), script.ParamsFile(name))
+		deployed = script.ParamsFile(name) + " " + deployed
+	}
+	fmt.Fprintf(out, "try it:      wakefs function test %s.go --file SAMPLE\n", name)
+	fmt.Fprintf(out, "test it:     %s\n", howToTest(name, written))
+	fmt.Fprintf(out, "deploy it:   cp %s MOUNT/triggers/\n", deployed)
+	if spec, err := script.Parse(name, own); err == nil && len(spec.Run) > 0 {
+		fmt.Fprintf(out, "allow it:    wakefs up --allow-run %s\n", strings.Join(spec.Run, " --allow-run "))
+	}
+}
+
+// requiredParams returns the names of a valid script's parameters that have no default.
+func requiredParams(name string, files map[string]string) (names []string) {
+	params, _ := script.Params(name, files)
+	for _, p := range params {
+		if p.Required {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
 // howToTest returns the commands that run a new script's test. If the directory holds another
 // script, which is another package, they first move the new one into its own directory.
-func howToTest(name string) string {
+func howToTest(name string, written []string) string {
 	var steps []string
 	if scripts, _ := filepath.Glob("*.go"); len(scripts) > 2 {
-		steps = append(steps, fmt.Sprintf("mkdir %s && mv %[1]s.go %[1]s_test.go %[1]s && cd %[1]s", name))
+		steps = append(steps, fmt.Sprintf("mkdir %s && mv %s %[1]s && cd %[1]s", name, strings.Join(written, " ")))
 	}
 	mod, ok := goMod()
 	if !ok {
@@ -107,82 +138,54 @@ func sampleNames() []string {
 	return names
 }
 
-// create writes a new file, and fails if it exists.
-func create(name, content string) error {
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	if errors.Is(err, iofs.ErrExist) {
-		return fmt.Errorf("%s already exists: choose another name, or remove it", name)
+// createAll writes new files. It writes none if one of them is in the way.
+func createAll(files map[string]string) error {
+	names := slices.Sorted(maps.Keys(files))
+	for _, name := range names {
+		_, err := os.Lstat(name)
+		old, _ := os.ReadFile(name)
+		shared := filepath.Dir(name) == "testdata" && string(old) == files[name] // with a copy
+		if err == nil && !shared {
+			return fmt.Errorf("%s already exists: choose another name or directory, or remove it", name)
+		}
 	}
-	if err != nil {
-		return err
+	for _, name := range names {
+		if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(name, []byte(files[name]), 0o644); err != nil {
+			return err
+		}
 	}
-	_, err = f.WriteString(content)
-	return errors.Join(err, f.Close())
+	return nil
 }
 
-// scaffold returns the source of a new script, and that of the Python script that it runs, if any.
-func scaffold(name, like string) (src, python string, err error) {
+// scaffold returns the files of a new function and of its test.
+func scaffold(name, like string) (map[string]string, error) {
 	if like == "" {
-		return examples.Starter(name), "", nil
+		test := strings.ReplaceAll(starterTest, "NAME", name)
+		return map[string]string{name + ".go": examples.Starter(name), name + "_test.go": test}, nil
 	}
 	for _, s := range examples.Library() {
 		if s.Name == like {
-			return s.Adapt(name, nil), string(s.Python), nil
+			return s.Copy(name)
 		}
 	}
-	return "", "", usagef("--like %s: there is no such sample%s; there are %s",
+	return nil, usagef("--like %s: there is no such sample%s; there are %s",
 		like, script.DidYouMean(like, sampleNames()), strings.Join(sampleNames(), ", "))
 }
 
-// scaffoldTest returns a skeleton test for a script.
-func scaffoldTest(name, src string) (string, error) {
-	prog, err := script.Compile(name, map[string]string{name + ".go": src})
-	if err != nil {
-		return "", err
-	}
-	file, event, files := "", `w.Arrive("FILE")`, `map[string]string{"FILE": "hello\n"}`
-	if len(prog.Spec.Rules) == 0 {
-		event, files = `wake.Event{Type: wake.Every, Time: waketest.Time}`, "nil"
-	} else {
-		typ := prog.Spec.Rules[0].Events[0]
-		file = trial.PlaceFor(prog, typ, "sample")
-		if typ != "arrive" {
-			event = fmt.Sprintf("w.Event(%q, %q)", typ, "FILE")
-		}
-	}
-	if prog.Spec.Batch > 0 {
-		event = "[]wake.Event{" + event + "}"
-	}
-	programs := ""
-	if len(prog.Spec.Run) > 0 {
-		programs = newTestPrograms
-	}
-	text := strings.NewReplacer("HANDLER", prog.Spec.Handler(), "EVENT", event, "FILES", files, "PROGRAMS", programs).
-		Replace(newTest)
-	if !strings.Contains(text, "wake.Event") && programs == "" {
-		text = strings.Replace(text, "\t\"github.com/wakefs/wakefs/triggers/wake\"\n", "", 1)
-	}
-	return strings.NewReplacer("FILE", file, "NAME", name).Replace(text), nil
-}
-
-const newTestPrograms = `
-	w.Host.Run = func(cmd *wake.Cmd) int {
-		t.Log("runs", cmd) // write the program's results here, with w.Write or to cmd.Stdout
-		return 0
-	}`
-
-const newTest = `package NAME
+const starterTest = `package NAME
 
 import (
 	"testing"
 
-	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-func TestHANDLER(t *testing.T) {
-	w := waketest.New(t, FILES)PROGRAMS
-	if err := HANDLER(w.Context, EVENT); err != nil {
+func TestHandle(t *testing.T) {
+	w := waketest.New(t, map[string]string{"/inbox/sample": "hello\n"})
+	if err := Handle(w.Context, w.Arrive("/inbox/sample")); err != nil {
 		t.Fatal(err)
 	}
 	for name, content := range w.Files() {

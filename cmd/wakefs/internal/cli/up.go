@@ -216,7 +216,7 @@ func serve(ctx context.Context, n *node.Node, cfg *node.Config, out io.Writer) e
 	if err := summary(&st, cfg, n, out); err != nil {
 		return err
 	}
-	printSamples(out, cfg)
+	printSamples(out, cfg, n.SkippedSamples())
 	var unmounted <-chan struct{}
 	if cfg.Mount != "" {
 		unmounted = mountpoint.Announce(cfg.Mount)
