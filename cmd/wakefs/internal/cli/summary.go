@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -51,19 +52,25 @@ func summary(st *admin.Status, cfg *node.Config, n *node.Node, out io.Writer) er
 		fmt.Fprintf(w, "http\t%s\n", strings.Join(cfg.AllowHTTP, ", "))
 	}
 	fmt.Fprintf(w, "sandbox\t%s\n", strings.Join(st.Sandbox, ", "))
-	if len(cfg.AllowRun) > 0 {
+	if len(cfg.AllowRun) > 0 || cfg.AllowRunFiles || len(cfg.AllowTCP) > 0 {
 		printPrograms(w, &st.Programs)
 	}
 	return w.Flush()
 }
 
-// printPrograms adds the rows about the programs that functions can run to a table.
+// printPrograms adds the rows about the programs and destinations of functions to a table.
 func printPrograms(w io.Writer, p *admin.Programs) {
-	if len(p.Allowed) == 0 {
+	if len(p.TCP) > 0 {
+		fmt.Fprintf(w, "tcp\t%s\n", strings.Join(p.TCP, ", "))
+	}
+	if len(p.Allowed)+len(p.Extras) == 0 {
 		fmt.Fprintln(w, "programs\tnone; wakefs up --allow-run NAME lets functions run one")
 		return
 	}
-	fmt.Fprintf(w, "programs\t%s\n", strings.Join(p.Allowed, ", "))
+	fmt.Fprintf(w, "programs\t%s\n", cmp.Or(strings.Join(p.Allowed, ", "), "only those kept in wakefs"))
+	if len(p.Extras) > 0 {
+		fmt.Fprintf(w, "\twith: %s\n", strings.Join(p.Extras, ", "))
+	}
 	for _, m := range p.Missing {
 		fmt.Fprintf(w, "\t%s cannot run: %s\n", m.Name, m.Reason)
 	}
