@@ -15,6 +15,14 @@ import (
 // milliseconds, in which another process may copy a whole folder. The deployer finds those arrivals
 // in the change feed and queues them.
 
+// recentChanges is the change feed since before the last complete scan. All functions that a scan
+// deploys share it, so that deploying many does not look up the saves of all for each.
+type recentChanges struct {
+	since  uint64   // its first position
+	read   int      // how many of its changes are in inodes
+	inodes []fs.Ino // in order; those that could not arrive are dropped until they change again
+}
+
 // catchUp queues the arrivals between saved (ns) and the registration of a new function. Later ones
 // are queued already, and none is handled until catchUp returns. A file that is still open for
 // writing arrives when it is closed.
@@ -22,14 +30,14 @@ func (d *Deployer) catchUp(ctx context.Context, s *script.Spec, saved int64) err
 	if !slices.ContainsFunc(s.Rules, func(r script.Rule) bool { return slices.Contains(r.Events, wake.Arrive) }) {
 		return nil
 	}
-	var changed []fs.Ino
-	if err := d.changedSince(ctx, func(ino fs.Ino) { changed = append(changed, ino) }); err != nil {
+	if err := d.readChanges(ctx); err != nil {
 		return err
 	}
 	tx := &fs.Tx{Time: d.clock()}
 	done := make(map[fs.Ino]bool)
 	closing := time.Now().Add(debounce) // the release of a closed file may be in flight
-	for _, ino := range changed {
+	var kept []fs.Ino
+	for _, ino := range d.recent.inodes {
 		if done[ino] {
 			continue
 		}
@@ -38,16 +46,21 @@ func (d *Deployer) catchUp(ctx context.Context, s *script.Spec, saved int64) err
 			_ = fs.Sleep(ctx, time.Millisecond)
 		}
 		if d.dispatcher.isWritten(ino) {
+			kept = append(kept, ino)
 			continue
 		}
 		ev, err := d.arrival(ctx, ino)
 		if err != nil {
 			return err
 		}
+		if ev.Ino != 0 {
+			kept = append(kept, ino)
+		}
 		if ev.Time >= saved && s.Wakes(wake.Arrive, ev.Path, "") {
 			tx.Ops = append(tx.Ops, &fs.Enqueue{Trigger: s.Name, Event: ev})
 		}
 	}
+	d.recent.inodes = kept
 	if len(tx.Ops) == 0 {
 		return nil
 	}
@@ -82,14 +95,14 @@ func (d *Deployer) dropDuplicates(ctx context.Context, trigger string) error {
 	}
 }
 
-// changedSince calls f with each inode that changed since the last complete scan, as far back as
-// the change feed reaches.
-func (d *Deployer) changedSince(ctx context.Context, f func(fs.Ino)) error {
+// readChanges brings d.recent up to date, from as far back as the change feed reaches. It starts
+// at the beginning, because a read that finds only the deployer's own changes would wait.
+func (d *Deployer) readChanges(ctx context.Context) error {
 	_, end, err := d.c.Meta().Changes(ctx, 0)
 	if err != nil {
 		return err
 	}
-	for at := d.since; at < end; {
+	for at, n := d.recent.since, 0; at < end; {
 		// the rest may be our own changes, which the feed omits
 		soon, cancel := context.WithTimeout(ctx, 10*time.Millisecond)
 		changes, next, err := d.c.Meta().Changes(soon, at)
@@ -99,6 +112,11 @@ func (d *Deployer) changedSince(ctx context.Context, f func(fs.Ino)) error {
 		}
 		at = next
 		for _, ch := range changes {
+			n++
+			if n <= d.recent.read {
+				continue
+			}
+			d.recent.read = n
 			ino := ch.Ino
 			if ch.Name != "" {
 				a, err := d.c.Meta().Lookup(ctx, ch.Parent, ch.Name)
@@ -107,10 +125,9 @@ func (d *Deployer) changedSince(ctx context.Context, f func(fs.Ino)) error {
 				}
 				ino = a.Ino
 			}
-			if ino == 0 {
-				continue
+			if ino != 0 {
+				d.recent.inodes = append(d.recent.inodes, ino)
 			}
-			f(ino)
 		}
 	}
 	return nil

@@ -36,8 +36,8 @@ type Deployer struct {
 	judged  atomic.Pointer[judgement]
 	ahead   versionSet // see CheckAhead
 
-	since uint64        // position in the change feed before the last complete scan
-	idle  atomic.Uint64 // position up to which all changes are processed; 0 while busy
+	recent recentChanges // owned by Run
+	idle   atomic.Uint64 // position up to which all changes are processed; 0 while busy
 }
 
 // NewDeployer returns a Deployer; call Run to start it. It test-loads scripts in pool, and notifies
@@ -69,7 +69,7 @@ func (d *Deployer) Run(ctx context.Context) error {
 			_ = fs.Sleep(ctx, time.Second)
 		}
 		if done {
-			d.since = before
+			d.recent = recentChanges{since: before}
 		}
 		at, quiet, err = d.await(ctx, at, done)
 	}
