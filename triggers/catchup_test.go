@@ -38,6 +38,7 @@ func TestManyFunctionsCatchUp(t *testing.T) {
 	}
 	c.write("/in", "it arrives before the deployment")
 	c.settle(d)
+	c.meta = own // another session may not see the last commit in the queue yet
 	for i := range functions {
 		if paths, _ := c.waitingFor(fmt.Sprint("f", i)); !slices.Equal(paths, []string{"/in"}) {
 			t.Errorf("f%d has events for %q", i, paths)
