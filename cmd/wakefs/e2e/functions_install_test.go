@@ -110,6 +110,7 @@ func TestInstallSetAndUpgrade(t *testing.T) {
 	n.exits(exitOK, "remove a")
 	n.exits(exitOK, "install "+src+" --yes --name a")
 	n.exits(exitOK, "install csv2json --yes", "is live")
+	n.exits(exitOK, "install transcode --dry-run", "needs", "--allow-run ffmpeg")
 
 	// A script that lacks a value has never been live.
 	n.write("triggers/byhand.go", greeter("v3", "//wake:param", "var Needed int"))

@@ -21,8 +21,7 @@ type (
 		install.Plan
 		Diff string `json:"diff,omitempty"` // from the live version, for a dry run
 		// Needs lists what the cluster lacks for the function's calls to succeed.
-		Needs      []string `json:"needs,omitempty"`
-		Unrunnable string   `json:"unrunnable,omitempty"` // as in Function; not for a dry run
+		Needs []string `json:"needs,omitempty"`
 		// Disabled says that the function is, and stays, disabled.
 		Disabled bool `json:"disabled,omitempty"`
 

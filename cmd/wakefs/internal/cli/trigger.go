@@ -206,7 +206,7 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 
 // shownRights has the labels of those lines of a review that printFunction does not make itself.
 var shownRights = map[string]string{
-	"connects to": "may connect to", "loopback": "loopback", "files": "files", "reads": "may read", "writes": "may write",
+	"loopback": "loopback", "files": "files", "reads": "may read", "writes": "may write",
 	"history": "history", "parameter": "parameter",
 }
 

@@ -117,9 +117,6 @@ func printLive(out io.Writer, p *admin.Installed) {
 		state = "is in place, and the function stays disabled"
 	}
 	fmt.Fprintf(out, "%s: version %s %s\n", readable(p.Name), short(p.Version), state)
-	if p.Unrunnable != "" {
-		fmt.Fprintln(out, unrunnableText(p.Name, p.Unrunnable))
-	}
 }
 
 // originText says where a function's files came from.

@@ -34,16 +34,12 @@ in their sandbox. The files that lie next to the script are in /triggers.`,
 		Example: `  wakefs function test csv2json.go --file orders.csv --as /inbox/orders.csv
   wakefs function test tidy.go --file downloads --as /tmp`,
 		Args: args(cobra.ExactArgs(1)),
-		RunE: func(cmd *cobra.Command, a []string) error {
-			o.Script, o.Values = a[0], make(map[string]string)
-			for _, pair := range values {
-				name, value, ok := strings.Cut(pair, "=")
-				if !ok {
-					return usagef("--set %q is not of the form NAME=VALUE", pair)
-				}
-				o.Values[name] = value
+		RunE: func(cmd *cobra.Command, a []string) (err error) {
+			o.Script = a[0]
+			if o.Values, err = parseValues(values); err != nil {
+				return err
 			}
-			err := o.Run(cmd.Context(), func(res *admin.Trial) {
+			err = o.Run(cmd.Context(), func(res *admin.Trial) {
 				if asJSON {
 					_ = printJSON(cmd.OutOrStdout(), res) // the reader may have closed the pipe
 				} else {

@@ -22,5 +22,8 @@ func (h *triggerHandlers) needs(p *install.Plan) (list []string) {
 			list = append(list, fmt.Sprintf("wakefs secret add %s --owner %d", name, p.Owner))
 		}
 	}
+	if !h.dispatcher().CouldRun(p.Spec) {
+		list = append(list, "a node with "+triggers.UpFlags(p.Spec))
+	}
 	return list
 }

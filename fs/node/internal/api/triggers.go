@@ -236,9 +236,7 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 			d.Params, d.Rights = spec.Params, install.Describe(spec, t.Owner.UID)
 		}
 	}
-	if d.Installed, err = h.installer.Origin(ctx, &t, d.Files); err != nil {
-		return d, err
-	}
+	d.Installed, _ = h.installer.Origin(ctx, &t, d.Files) // the rest is worth showing without it
 	if t.Source != 0 {
 		if d.Script, err = h.session.Path(ctx, t.Source); err != nil && fs.KindOf(err) != fs.KindNotFound {
 			return d, err
