@@ -15,6 +15,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/install"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write testdata from what is printed now")
@@ -102,7 +104,15 @@ func outputs() map[string]any {
 				TriggerVersion: fs.TriggerVersion{Version: "6a80c0b513", Size: 448, Deployed: at.UnixNano()}, Saved: at,
 			}},
 			Files: map[string]string{"thumbnail.go": "package thumbnail\n"}, Recent: List[Entry]{{Entry: done}},
+			Params: []script.Param{{Name: "In", Type: "string", Kind: "folder", Default: "/photos", Value: "/a", Set: true}},
+			Rights: []install.Line{{What: "runs as", Text: "user 1000"}},
+			Installed: &install.Origin{Trusted: true, Differs: true, Lock: install.Lock{
+				Source: "https://example.com/t.git", Function: "thumbnail", Ref: "v1", Commit: "9f2c", SHA256: "5be1", Label: "ci",
+			}},
 		},
+		"trigger-check": []Checked{{
+			Name: "a", Script: "f/a.go", Errors: List[FileError]{{File: "f/a.go", Line: 3, Column: 1, Message: "undefined: x"}},
+		}},
 		"trigger-dead":    List[Invocation]{letter},
 		"trigger-waiting": Waiting{Total: 3, Invocations: List[Invocation]{waiting}},
 		"trigger-logs":    Entry{Entry: done},
