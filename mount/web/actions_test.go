@@ -318,9 +318,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 	v.post("/functions/slow/remove", "confirmed=yes").want(t, 303, "")
 	v.get("/functions/slow").want(t, 404, "")
 
-	v.post("/library/pystats", "name=stats&/measurements=/lab/in&/statistics=/lab/out").want(t, 303, "")
+	review := v.post("/library/pystats", "name=stats&value.In=/lab/in&value.Out=/lab/out").want(t, 200, "python3")
+	v.post("/library/pystats", review.agreed()).want(t, 303, "")
 	v.get("/functions/stats").want(t, 200, "wakefs up --allow-run python3").want(t, 200, "/lab/in/**/*.csv")
-	v.get("/files/triggers/stats.py").want(t, 200, "import")
+	v.get("/files/triggers/stats/pystats.py").want(t, 200, "import")
 }
 
 // longQueues checks that each of many dead letters is on one of the pages.

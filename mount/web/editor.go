@@ -49,7 +49,7 @@ type draft struct {
 	Path  string
 	Text  string
 	Base  base
-	Files []string // the names of the function's files, if it has several
+	Files []string // the function's files without its libraries, if it has several
 	Stale bool     // the live version is not what the files have
 
 	Unsaved  bool   // the text has come from the browser
@@ -60,9 +60,9 @@ type draft struct {
 	Problem  error
 	Conflict bool // somebody else has saved the file
 
-	key   string            // of Path in files
-	files map[string]string // as the deployer names them
-	owner fs.Cred
+	saved *savedFunction
+	file  string            // Path in saved
+	files map[string]string // as check has found them
 }
 
 // A draftError is a reason why a script would be refused.
@@ -84,16 +84,16 @@ func newFunction(r *request) (reply, error) {
 
 // openDraft reads the files of the URL's function, or begins a new one.
 func (r *request) openDraft() (*draft, error) {
-	d := &draft{Name: r.PathValue("name"), files: map[string]string{}}
-	d.key = d.Name + ".go"
+	d := &draft{Name: r.PathValue("name")}
 	f, err := r.function("")
 	if errors.Is(err, errNoFunction) && checkFunctionName(d.Name) == nil {
-		d.Path, d.Text, d.owner = path.Join(triggers.Dir, d.key), examples.Starter(d.Name), r.user.files.Cred
-		d.owner.Groups = nil
+		d.Path, d.Text = path.Join(triggers.Dir, d.Name+".go"), examples.Starter(d.Name)
+		d.saved = r.savedAt(d.Name, d.Path)
+		d.saved.owner = fs.Cred{UID: r.user.files.Cred.UID, GID: r.user.files.Cred.GID}
 		if r.user.Admin() {
-			d.owner = r.s.o.Owner
+			d.saved.owner = r.s.o.Owner
 		}
-		d.Base.Owner = d.owner.UID
+		d.file, d.Base.Owner = d.saved.main, d.saved.owner.UID
 		if err = r.user.files.CheckPut(r.Context(), d.Path, 0, false); fs.KindOf(err) == fs.KindExists {
 			err = forbidden(d.Path + " exists, and is not a function of yours; choose another name")
 		}
@@ -101,16 +101,17 @@ func (r *request) openDraft() (*draft, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if f.Script == "" {
-		return nil, missing("the function's script has been removed")
-	}
-	if from, err := r.user.files.Xattr(r.Context(), f.Script, triggers.PublishedAttr); err == nil {
-		return nil, invalid("the script is published from %s: edit it there", from)
-	}
-	if err := d.read(r, f.Script); err != nil {
+	if d.saved, err = r.openFunction(&f); err != nil {
 		return nil, err
 	}
-	d.Stale = f.Version != "" && !maps.Equal(d.files, f.Files)
+	if err := d.open(r.field("file")); err != nil {
+		return nil, err
+	}
+	files, err := d.saved.read()
+	if err != nil && err != d.saved.Err { // an edit may correct that one
+		return nil, err
+	}
+	d.Stale = f.Version != "" && !maps.Equal(files, f.Files)
 	if recent, err := r.recent(admin.RecentRequest{Trigger: d.Name, Last: callsShown}); err == nil {
 		if i := slices.IndexFunc(recent.Entries, func(e admin.Entry) bool { return e.Event == "arrive" }); i >= 0 {
 			d.Try = recent.Entries[i].Path
@@ -119,52 +120,34 @@ func (r *request) openDraft() (*draft, error) {
 	return d, nil
 }
 
-// read reads the files of the function whose directives are in main, and selects the one that the
-// request names.
-func (d *draft) read(r *request, main string) error {
-	paths := []string{main}
-	if triggers.IsMain(main) {
-		list, _, err := r.user.files.List(r.Context(), path.Dir(main), "", 1000)
-		if err != nil {
-			return err
-		}
-		for _, e := range list {
-			if e.Attr.IsRegular() && triggers.IsScript(e.Name) && e.Name != path.Base(main) {
-				paths = append(paths, path.Join(path.Dir(main), e.Name))
-			}
-		}
+// filesListed is how many of a function's files a page links to.
+const filesListed = 100
+
+// open reads one of the function's files, given its path from the script's folder, or else the
+// script.
+func (d *draft) open(name string) (err error) {
+	s := d.saved
+	dir := path.Dir(s.main)
+	d.file = s.main
+	if name != "" {
+		d.file = path.Join(dir, name)
 	}
-	left := int64(script.MaxSource)
-	for i, p := range paths {
-		a, b, err := r.user.files.Head(r.Context(), p, left)
-		left -= a.Size
-		if err != nil {
-			return err
-		} else if left < 0 {
-			return invalid("the source is larger than %s; shorten it on a mount", size(script.MaxSource))
-		}
-		key := path.Base(p)
-		if i == 0 {
-			key, d.owner = d.key, fs.Cred{UID: a.UID, GID: a.GID}
-		}
-		if a.UID != d.owner.UID && a.UID != 0 { // the deployer refuses that too
-			return invalid("%s belongs to user %d and %s to user %d: all files of a function must have the same owner",
-				p, a.UID, main, d.owner.UID)
-		}
-		d.files[key] = string(b)
-		if len(paths) > 1 {
-			d.Files = append(d.Files, path.Base(p))
-		}
-		if i == 0 || path.Base(p) == r.field("file") {
-			d.Path, d.Text, d.Base, d.key = p, string(b), base{a.Ino, a.DataVersion, d.owner.UID}, key
-		}
-	}
-	if file := r.field("file"); file != "" && file != path.Base(d.Path) {
+	if !slices.Contains(s.Paths, d.file) {
 		return missing("the function has no such file")
 	}
-	if !r.user.owns(d.owner.UID) { // a trial runs as the owner
-		return forbidden("the script belongs to another user now")
+	for _, p := range s.Paths {
+		p = strings.TrimPrefix(p, dir+"/")
+		if len(s.Paths) > 1 && len(d.Files) < filesListed && !strings.HasPrefix(p, "vendor/") {
+			d.Files = append(d.Files, p)
+		}
 	}
+	if d.Text, err = s.text(d.file); err != nil {
+		return err
+	}
+	if err := s.checkOwner(d.file); err != nil {
+		return err
+	}
+	d.Path, d.Base = s.path(d.file), base{s.attrs[d.file].Ino, s.attrs[d.file].DataVersion, s.owner.UID}
 	if string(triggers.AppendPrintable(nil, []byte(d.Text))) != d.Text {
 		return invalid("%s has control characters, which the editor would change; edit it on a mount", d.Path)
 	}
@@ -226,12 +209,18 @@ func (d *draft) check(r *request, call bool) (err error) {
 			return err
 		}
 	}
+	d.saved.drafts[d.file] = d.Text
+	if err := d.saved.find(); err != nil {
+		return err
+	}
+	if d.files, err = d.saved.read(); err != nil {
+		return err
+	}
 	turn := r.s.turn(r.user.session.Key, call)
 	select {
 	case turn <- struct{}{}:
 		defer func() { <-turn }()
-		d.files[d.key] = d.Text
-		q := admin.TryRequest{Trigger: d.Name, Files: d.files, Owner: d.owner, Call: call, Path: []byte(d.Try)}
+		q := admin.TryRequest{Trigger: d.Name, Files: d.files, Owner: d.saved.owner, Call: call, Path: []byte(d.Try)}
 		d.Tried, err = admin.Call[admin.Tried](ctx, r.s.o.Node, "trigger.try", q)
 	case <-ctx.Done():
 	}
@@ -239,7 +228,7 @@ func (d *draft) check(r *request, call bool) (err error) {
 		return fmt.Errorf("the trial has not ended within %s; try a smaller file", duration(maxTrialTime))
 	}
 	for _, e := range d.Tried.Errors {
-		d.Errors = append(d.Errors, draftError{e, e.Line > 0 && e.File == d.key})
+		d.Errors = append(d.Errors, draftError{e, e.Line > 0 && e.File == d.saved.Key(d.file)})
 	}
 	d.Checked = err == nil
 	return err

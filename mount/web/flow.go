@@ -132,6 +132,18 @@ func globsOf(rule string) []string {
 	return globs
 }
 
+// folderOf returns the deepest folder that contains all that a glob matches.
+func folderOf(glob string) string {
+	var start []byte
+	for i := 0; i < len(glob) && strings.IndexByte("*?[{", glob[i]) < 0; i++ {
+		if glob[i] == '\\' && i+1 < len(glob) {
+			i++
+		}
+		start = append(start, glob[i])
+	}
+	return path.Dir(string(start) + "x")
+}
+
 // inputsOf returns the folders below which rules match, and their schedules.
 func inputsOf(rules []string) (inputs []string) {
 	for _, rule := range rules {
@@ -140,10 +152,7 @@ func inputsOf(rules []string) (inputs []string) {
 			continue
 		}
 		for _, glob := range globsOf(rule) {
-			if i := strings.IndexAny(glob, `*?[{\`); i >= 0 {
-				glob = glob[:i] + "x"
-			}
-			inputs = append(inputs, path.Dir(glob))
+			inputs = append(inputs, folderOf(glob))
 		}
 	}
 	slices.Sort(inputs)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers/install"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // Rows of the tables of functions, calls and events.
@@ -50,6 +52,7 @@ type functionData struct {
 	Letters part[admin.Invocation]
 	Waiting part[admin.Invocation]
 	Over    string // a glob for running it over old files
+	Newer   bool   // the library has another version of it
 }
 
 // A callRow is a log entry with the share of its budget that it used most of.
@@ -90,7 +93,9 @@ func function(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &functionData{FunctionDetail: f}
+	d := &functionData{FunctionDetail: f, Newer: newerSample(&f) != nil}
+	// The page shows the budget that applies, which may be less than the script asks for.
+	d.Rights = slices.DeleteFunc(d.Rights, func(l install.Line) bool { return l.What == "budget" })
 	for _, rule := range f.On {
 		if globs := globsOf(rule); d.Over == "" && len(globs) > 0 && !strings.HasPrefix(rule, "every ") {
 			d.Over = globs[0]
@@ -195,3 +200,6 @@ func callPage(r *request) (reply, error) {
 
 // Limited reports whether a rate limit holds the function back.
 func (d *functionData) Limited() bool { return time.Now().Before(d.LimitedUntil) }
+
+// LacksValues reports whether the reason for a refusal names the file of the function's values.
+func (d *functionData) LacksValues() bool { return strings.Contains(d.Refused, script.ParamsFile("")) }

@@ -1,107 +1,97 @@
 package web
 
 import (
-	"bytes"
-	"path"
-	"regexp"
+	"fmt"
+	"net/http"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/examples"
+	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // A libraryItem is a sample with what it needs.
 type libraryItem struct {
 	examples.Sample
-	Spec      *script.Spec
-	Installed bool // the user has a function of its name
+	Spec      *script.Spec // with placeholders for the required values
+	Installed bool         // the user has a function of its name
 }
 
 var libraryItems = sync.OnceValue(func() (items []libraryItem) {
 	for _, s := range examples.Library() {
-		spec, err := script.Parse(s.Name, s.Files())
+		item := libraryItem{Sample: s}
+		files, err := script.WithPlaceholders(s.Name, s.Files())
+		if err == nil {
+			item.Spec, err = script.Parse(s.Name, files)
+		}
 		if err != nil {
 			panic(err) // the samples are tested
 		}
-		items = append(items, libraryItem{Sample: s, Spec: spec})
+		items = append(items, item)
 	}
 	return items
 })
 
-func (r *request) library() []libraryItem {
+// library returns the samples, and a function that reports whether the user has a function of a
+// name.
+func (r *request) library() (items []libraryItem, taken func(name string) bool) {
 	own, _ := r.functions() // the library is worth showing without them
-	items := slices.Clone(libraryItems())
-	for i := range items {
-		items[i].Installed = slices.ContainsFunc(own, func(a admin.Activity) bool { return a.Name == items[i].Name })
+	taken = func(name string) bool {
+		return slices.ContainsFunc(own, func(a admin.Activity) bool { return a.Name == name })
 	}
-	return items
+	items = slices.Clone(libraryItems())
+	for i := range items {
+		items[i].Installed = taken(items[i].Name)
+	}
+	return items, taken
 }
 
 func library(r *request) (reply, error) {
-	return &page{template: "library", Title: "Library", Section: "library", Data: r.library()}, nil
+	items, _ := r.library()
+	return &page{template: "library", Title: "Library", Section: "library", Data: items}, nil
 }
 
-func (r *request) sample() (*libraryItem, error) {
-	items := r.library()
-	if i := slices.IndexFunc(items, func(s libraryItem) bool { return s.Name == r.PathValue("sample") }); i >= 0 {
-		return &items[i], nil
+// installSample shows a sample with the form that installs it, and takes that form.
+func installSample(r *request) (reply, error) {
+	items, taken := r.library()
+	i := slices.IndexFunc(items, func(s libraryItem) bool { return s.Name == r.PathValue("sample") })
+	if i < 0 {
+		return nil, missing("the library has no such sample")
 	}
-	return nil, missing("the library has no such sample")
-}
-
-func samplePage(r *request) (reply, error) {
-	s, err := r.sample()
+	s := &items[i]
+	params, err := script.Params(s.Name, s.Files())
 	if err != nil {
 		return nil, err
 	}
-	return &page{template: "sample", Title: s.Name, Section: "library", Data: struct {
+	c := &change{Inputs: r.inputs(params), Back: "/library"}
+	c.Request = install.Request{Action: install.Install, Name: s.Name, Lock: install.Lock{Source: s.Name}}
+	sources, _ := sourcesOf(s.Name, s.Files())
+	c.form = &page{template: "sample", Title: s.Name, Section: "library", Data: struct {
 		*libraryItem
-		File sourceFile
-	}{s, sourceFileOf(s.Name+".go", string(s.Source))}}, nil
-}
-
-// plainFolder matches the paths that mean the same in a glob, a directive and a Go string.
-var plainFolder = regexp.MustCompile(`^(/[\pL\pN\pM_.+-]+)+$`)
-
-func install(r *request) (reply, error) {
-	s, err := r.sample()
-	if err != nil {
-		return nil, err
-	}
-	name, folders := r.field("name"), map[string]string{}
-	if err := checkFunctionName(name); err != nil {
-		return nil, err
-	}
-	for _, f := range s.Folders {
-		folders[f] = path.Clean("/" + r.field(f))
-		if !plainFolder.MatchString(folders[f]) {
-			return nil, invalid("in place of %s, give a folder whose names have only letters, digits and . _ + -; "+
-				"for another, edit the script afterwards", f)
+		Change  *change
+		Sources []sourceFile
+	}{s, c, sources}}
+	if r.Method != http.MethodPost {
+		for n := 2; taken(c.Name); n++ {
+			c.Name = fmt.Sprint(s.Name, n)
 		}
+		return c.form, nil
 	}
-	ctx, files, p := r.Context(), r.user.files, path.Join(triggers.Dir, name)
-	text := s.Adapt(name, folders)
-	err = files.CheckPut(ctx, p+".go", 0, false)
-	if err == nil && len(s.Folders) > 0 { // the function creates the others
-		err = files.MkdirAll(ctx, folders[s.Folders[0]])
+
+	c.Name = r.field("name")
+	c.NameProblem = install.CheckName(c.Name)
+	if c.NameProblem == nil {
+		c.Files, c.NameProblem = install.Rename(s.Files(), s.Name, c.Name)
 	}
-	if err == nil && s.Python != nil {
-		err = files.Put(ctx, p+".py", bytes.NewReader(s.Python), -1, false)
+	if taken(c.Name) {
+		c.NameProblem = invalid("you have a function of this name; choose another")
 	}
-	if err == nil {
-		err = files.Put(ctx, p+".go", strings.NewReader(text), -1, false)
+	// The folder that a sample watches is created now. The function creates the others.
+	watched := c.Inputs[slices.IndexFunc(c.Inputs, func(in *input) bool { return in.Name == examples.Watched })]
+	if watched.Problem == nil {
+		watched.Problem = r.user.files.CheckMkdirAll(r.Context(), watched.Text)
 	}
-	if err != nil {
-		return nil, err
-	}
-	saved := map[string]string{name + ".go": text}
-	if s.Python != nil {
-		saved[name+".py"] = string(s.Python)
-	}
-	return r.deployed(name, saved, "Installed",
-		admin.CommandLine("function", "new", name, "--like", s.Name)+" && "+r.shell("cp "+name+".go", triggers.Dir))
+	return c.submit(r, func() error { return r.user.files.MkdirAll(r.Context(), watched.Text) })
 }

@@ -21,9 +21,10 @@ func TestInputsOf(t *testing.T) {
 	for rule, want := range map[string]string{
 		"arrive,folder /photos/** !/photos/**/thumbs/* !temporary": "[/photos]",
 		"arrive /in/a*.csv /quota/limits.csv /in/b":                "[/in /quota]",
-		"close /**":                "[/]",
-		"arrive /My Scans/{a,b}/*": "[/My Scans]",
-		"every */5 * * * *":        "[every */5 * * * *]",
+		`arrive /a \[1\]/**`:                                       "[/a [1]]",
+		"close /**":                                                "[/]",
+		"arrive /My Scans/{a,b}/*":                                 "[/My Scans]",
+		"every */5 * * * *":                                        "[every */5 * * * *]",
 	} {
 		if got := fmt.Sprint(inputsOf([]string{rule})); got != want {
 			t.Errorf("%s: %s, want %s", rule, got, want)

@@ -78,7 +78,8 @@ func (p *page) render(r *request, whole bool) ([]byte, error) {
 			return nil, err
 		}
 	}
-	// Templates escape what has a meaning in HTML. This escapes what would not show, or reorder text.
+	// Templates escape what has a meaning in HTML. This escapes what would not show, or reorder
+	// text.
 	return triggers.AppendPrintable(make([]byte, 0, b.Len()), b.Bytes()), nil
 }
 

@@ -56,6 +56,9 @@ var routes = []route{
 	{"GET /new-function", author, newFunction},
 	{"GET /functions/{name}/edit", author, editor},
 	{"POST /functions/{name}/edit", author, submitDraft},
+	{"GET /functions/{name}/values", author, changeValues},
+	{"POST /functions/{name}/values", author, changeValues},
+	{"POST /functions/{name}/upgrade", author, upgrade},
 	{"POST /functions/{name}/rollback", author, rollback},
 	{"POST /functions/{name}/disable", author, setDisabled(true)},
 	{"POST /functions/{name}/enable", author, setDisabled(false)},
@@ -64,8 +67,8 @@ var routes = []route{
 	{"POST /functions/{name}/remove", administrator, removeFunction},
 
 	{"GET /library", reader, library},
-	{"GET /library/{sample}", reader, samplePage},
-	{"POST /library/{sample}", author, install},
+	{"GET /library/{sample}", reader, installSample},
+	{"POST /library/{sample}", author, installSample},
 
 	{"GET /cluster", administrator, cluster},
 	{"GET /cluster/{node}", administrator, nodePage},

@@ -68,6 +68,9 @@ var uses = map[string]use{
 	"GET /new-function":                {scriptKey, "/new-function?name=fresh", "", 303},
 	"GET /functions/{name}/edit":       {scriptKey, "/functions/mine/edit", "", 200},
 	"POST /functions/{name}/edit":      {scriptKey, "/functions/mine/edit", "do=save&text=broken", 409},
+	"GET /functions/{name}/values":     {scriptKey, "/functions/mine/values", "", 200},
+	"POST /functions/{name}/values":    {scriptKey, "/functions/mine/values", "", 303},
+	"POST /functions/{name}/upgrade":   {scriptKey, "/functions/mine/upgrade", "", 400},
 	"POST /functions/{name}/rollback":  {scriptKey, "/functions/mine/rollback?version=VERSION", "", 303},
 	"POST /functions/{name}/disable":   {scriptKey, "/functions/mine/disable", "", 303},
 	"POST /functions/{name}/enable":    {scriptKey, "/functions/mine/enable", "", 303},
@@ -77,7 +80,7 @@ var uses = map[string]use{
 
 	"GET /library":           {readOnlyKey, "/library", "", 200},
 	"GET /library/{sample}":  {readOnlyKey, "/library/mirror", "", 200},
-	"POST /library/{sample}": {scriptKey, "/library/thumbnail", `name=x&/photos=/a"b`, 400},
+	"POST /library/{sample}": {scriptKey, "/library/thumbnail", "name=x&value.In=/home&value.Size=big", 400},
 
 	"GET /cluster":                {administrator, "/cluster", "", 200},
 	"GET /cluster/{node}":         {administrator, "/cluster/NODE", "", 200},
@@ -277,7 +280,7 @@ func (w *furnished) checkGrants() {
 		"/rename/home/in/good": "to=/other/x", "/rename/home/in": "to=../x", "/mkdir/": "name=new", "/put/new/file": "", "/put/file": "",
 		"/restore/.past/before/home/in/good": "to=/other/x", "/restore/.past/before/home/private": "to=/home/x",
 		"/share/home/private": "for=1h", "/functions/mine/rollback?version=FORMER": "", "/put/triggers/theirs.go?replace=yes": "",
-		"/library/thumbnail": "name=x&/photos=/other/x",
+		"/library/thumbnail": "name=x&value.In=/other/x",
 	} {
 		refused(v, "POST", use{target: target, form: form})
 	}

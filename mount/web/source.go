@@ -3,11 +3,13 @@ package web
 import (
 	"cmp"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/web/internal/listing"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // maxColored is the size up to which a source is shown in color, which makes it three times as
@@ -22,10 +24,55 @@ type sourceFile struct {
 }
 
 func sourceFileOf(name, text string) sourceFile {
-	if len(text) > maxColored {
+	if len(text) > maxColored || path.Ext(name) != ".go" {
 		return sourceFile{Name: name, Plain: text}
 	}
 	return sourceFile{Name: name, Lines: listing.Go(text)}
+}
+
+// sourcesOf returns the files of a function that fit on one page, beginning with the script and its
+// values, and the names of the others.
+func sourcesOf(name string, files map[string]string) (shown []sourceFile, others []string) {
+	rank := map[string]int{name + ".go": -2, script.ParamsFile(name): -1}
+	names := slices.Sorted(maps.Keys(files))
+	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(rank[a], rank[b]) })
+	room := maxColored
+	for _, file := range names {
+		cost := len(files[file]) + 256 // for its frame
+		if rank[file] == 0 && (cost > room || strings.HasPrefix(file, "vendor/")) {
+			others = append(others, file)
+			continue
+		}
+		room -= cost
+		shown = append(shown, sourceFileOf(file, files[file]))
+	}
+	return shown, others
+}
+
+// maxDiff is how many bytes and lines of a difference a page shows.
+const maxDiff, maxDiffLines = 24 << 10, 600
+
+// A diff is the start of a unified diff.
+type diff struct {
+	Spans []listing.Span
+	More  int // lines that are left out
+}
+
+func diffOf(text string) (d diff) {
+	var shown strings.Builder
+	lines := 0
+	for line := range strings.Lines(text) {
+		lines++
+		if d.More > 0 || lines > maxDiffLines || shown.Len()+len(line) > maxDiff {
+			d.More++
+		} else {
+			shown.WriteString(line)
+		}
+	}
+	if text != "" {
+		d.Spans = listing.Diff(shown.String())
+	}
+	return d
 }
 
 // version returns the URL's function with the files of a version, or of the live one, and that
@@ -66,7 +113,8 @@ type sourceData struct {
 	admin.FunctionDetail
 	Shown, Before string
 	Sources       []sourceFile
-	Diff          []listing.Span
+	Others        part[string] // the names of the files that are not shown
+	Diff          diff
 }
 
 func source(r *request) (reply, error) {
@@ -75,9 +123,18 @@ func source(r *request) (reply, error) {
 		return nil, err
 	}
 	d := &sourceData{FunctionDetail: f, Shown: version}
-	for _, name := range slices.Sorted(maps.Keys(f.Files)) {
-		d.Sources = append(d.Sources, sourceFileOf(name, f.Files[name]))
+	p := &page{template: "source", Title: "Source of " + f.Name, Section: "functions", Data: d}
+	if name := r.field("file"); name != "" {
+		text, ok := f.Files[name]
+		if !ok {
+			return nil, missing("the version has no such file")
+		}
+		d.Sources = []sourceFile{sourceFileOf(name, text)}
+		return p, nil
 	}
+	var others []string
+	d.Sources, others = sourcesOf(f.Name, f.Files)
+	d.Others = paginate(r, "page", others, filesListed)
 	slices.SortStableFunc(d.Versions, func(a, b admin.Version) int { return b.Saved.Compare(a.Saved) })
 	if i := slices.IndexFunc(d.Versions, func(v admin.Version) bool { return v.Version == version }); i+1 < len(d.Versions) {
 		// it may be another owner's
@@ -86,8 +143,8 @@ func source(r *request) (reply, error) {
 			if err != nil {
 				return nil, err
 			}
-			d.Before, d.Diff = before, listing.Diff(text)
+			d.Before, d.Diff = before, diffOf(text)
 		}
 	}
-	return &page{template: "source", Title: "Source of " + f.Name, Section: "functions", Data: d}, nil
+	return p, nil
 }

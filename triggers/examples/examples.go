@@ -35,6 +35,9 @@ func (s Sample) Files() map[string]string {
 	return files
 }
 
+// Watched is the parameter of each sample that names the folder which it watches.
+const Watched = "In"
+
 // folders has the Folders of each sample, the watched one first.
 var folders = map[string]string{
 	"thumbnail": "/photos", "csv2json": "/inbox /outbox", "checksum": "/data", "chargeback": "/chargeback",

@@ -27,8 +27,8 @@ func specOf(t *testing.T, name string) *script.Spec {
 func TestSamplesAreConfinedAndDescribed(t *testing.T) {
 	for _, s := range Library() {
 		spec := specOf(t, s.Name)
-		if !spec.Confined() || len(spec.Params) == 0 {
-			t.Errorf("%s is not confined, or has no parameters", s.Name)
+		if !spec.Confined() || spec.Params[0].Name != Watched {
+			t.Errorf("%s is not confined, or its first parameter is not %s", s.Name, Watched)
 		}
 		for _, p := range spec.Params {
 			if p.About == "" {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/examples"
+	"github.com/wakefs/wakefs/triggers/install"
 )
 
 const screenshots = "../../../bin/screenshots"
@@ -151,4 +152,36 @@ func TestScreenshots(t *testing.T) {
 	b.open("/")
 	b.see("#verdict", "no quorum")
 	b.shootAll("down", "overview", "/", "files", "/files/photos")
+}
+
+// TestScreenshotsOfChanges saves the pages that install, configure and upgrade a function.
+func TestScreenshotsOfChanges(t *testing.T) {
+	if err := os.MkdirAll(screenshots, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	n := startNode(t, "--web", testkit.Addr(t))
+	b := newBrowser(t)
+	b.tolerate("status of 400")
+	b.logIn(n)
+	b.open("/library/mirror")
+	b.fill(`[name="value.Bucket"]`, "backups.example.com")
+	b.click("#review", "")
+	b.shoot("change-form")
+	b.fill(`[name="value.Bucket"]`, "https://backups.example.com/")
+	b.click("#review", "")
+	b.shoot("change-install")
+	b.click("#confirm", "")
+	b.shoot("change-function")
+
+	old := strings.Replace(string(examples.Library()[0].Source), "arrive,remove,", "arrive,", 1)
+	lock := install.Lock{Source: "thumbnail", SHA256: install.Sum("small", map[string]string{"small.go": old})}
+	n.write("triggers/small/small.lock", lock.Text())
+	n.write("triggers/small/small.params", "Size: 64\n")
+	n.write("triggers/small/small.go", old)
+	n.ok("function", "wait")
+	b.shootAll("change", "values", "/functions/small/values", "editor", "/functions/small/edit?file=small.params",
+		"newer", "/functions/small")
+	b.click("#upgrade", "")
+	b.await(`document.querySelector("details").open = true`)
+	b.shoot("change-upgrade")
 }

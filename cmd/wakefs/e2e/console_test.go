@@ -191,12 +191,27 @@ func manageFiles(n *testNode, b *browser) {
 	n.expect("docs/trip/day 1/plan.txt", "first")
 
 	b.open("/library/csv2json")
-	b.fill(`[name="/inbox"]`, "/lab/in")
-	b.fill(`[name="/outbox"]`, "/lab/out")
-	b.click("#install", "")
+	b.fill(`[name="value.In"]`, "/lab/in")
+	b.fill(`[name="value.Out"]`, "lab/out")
+	b.tolerate("400 .Bad Request.") // the status of the form with its error
+	b.click("#review", "")
+	b.see(".inputs .error", "does not start with /")
+	b.fill(`[name="value.Out"]`, "/lab/out")
+	b.click("#review", "")
+	b.see("#rights", "/lab/in")
+	b.click("#confirm", "")
 	b.see(".banner", "Installed as version")
 	n.write("lab/in/a.csv", "x\n1\n")
 	b.see("#calls", "/lab/out/a.json")
+
+	b.click("#change", "")
+	b.fill(`[name="value.Out"]`, "/lab/json")
+	b.click("#review", "")
+	b.await(`(e => e && !e.form.checkValidity() && (e.checked = true))(document.querySelector("#wider input"))`)
+	b.click("#confirm", "")
+	b.see("#params", "/lab/json")
+	n.write("lab/in/b.csv", "x\n1\n")
+	b.see("#calls", "/lab/json/b.json")
 }
 
 // hostileText checks that no name, content or log line becomes markup or runs.

@@ -55,13 +55,20 @@ func (o *op) mkdirAll(p string) (fs.Attr, error) {
 
 // MkdirAll creates a folder and its missing parents, unless it exists.
 func (u *FS) MkdirAll(ctx context.Context, p string) error {
+	return u.mkdirAllBy(ctx, p, u.change)
+}
+
+// CheckMkdirAll returns the error that MkdirAll would.
+func (u *FS) CheckMkdirAll(ctx context.Context, p string) error { return u.mkdirAllBy(ctx, p, u.view) }
+
+func (u *FS) mkdirAllBy(ctx context.Context, p string, run func(context.Context, func(*op) error) error) error {
 	if a, err := u.Stat(ctx, p); err == nil && a.IsDir() {
 		return nil
 	}
 	if err := u.writable(p, true); err != nil {
 		return err
 	}
-	return u.change(ctx, func(o *op) error { _, err := o.mkdirAll(p); return err })
+	return run(ctx, func(o *op) error { _, err := o.mkdirAll(p); return err })
 }
 
 // put creates a file and its folders. fill gives it its content while it has no name yet.
