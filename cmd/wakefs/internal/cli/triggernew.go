@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/examples"
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -82,8 +83,15 @@ func printNextSteps(out io.Writer, name string, files map[string]string) {
 	fmt.Fprintf(out, "try it:      wakefs function test %s.go --file SAMPLE\n", name)
 	fmt.Fprintf(out, "test it:     %s\n", howToTest(name, written))
 	fmt.Fprintf(out, "deploy it:   cp %s MOUNT/triggers/\n", deployed)
-	if spec, err := script.Parse(name, own); err == nil && len(spec.Run) > 0 {
-		fmt.Fprintf(out, "allow it:    wakefs up --allow-run %s\n", strings.Join(spec.Run, " --allow-run "))
+	own, _ = script.WithPlaceholders(name, own) // Parse reports what is wrong
+	if spec, err := script.Parse(name, own); err == nil && triggers.UpFlags(spec) != "" {
+		flags := triggers.UpFlags(spec)
+		for _, p := range spec.Params {
+			if p.Required && p.Kind == "host" {
+				flags = strings.ReplaceAll(flags, p.Value, "HOST:PORT")
+			}
+		}
+		fmt.Fprintf(out, "allow it:    wakefs up %s\n", flags)
 	}
 }
 
