@@ -3,6 +3,7 @@ package e2e
 import (
 	"crypto/md5"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io/fs"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/wakefs/wakefs/triggers/examples"
 )
@@ -258,5 +260,22 @@ func TestSampleBeforeAnUpgrade(t *testing.T) {
 	n.start()
 	if _, err := os.Stat(n.path("triggers/dedup.go")); err == nil {
 		t.Error("--sample has added a second function of the installed one's name")
+	}
+}
+
+// A rule in the root covers /triggers, which the confined sample must pass over.
+func TestExpireKeepsScripts(t *testing.T) {
+	dir, old := t.TempDir(), time.Now().AddDate(0, 0, -9)
+	for name, content := range map[string]string{".expire": "7", "triggers/old.txt": "", "uploads/old": ""} {
+		p := filepath.Join(dir, name)
+		err := errors.Join(os.MkdirAll(filepath.Dir(p), 0o755), os.WriteFile(p, []byte(content), 0o644), os.Chtimes(p, old, old))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	out, stderr, code := runWakefs(t, "function", "test", "../../../triggers/examples/expire",
+		"--file", dir, "--as", "/", "--event", "every")
+	if code != 0 || !strings.Contains(out, "removed /uploads/old") || strings.Contains(out, "removed /triggers") {
+		t.Errorf("exit %d: %s%s", code, out, stderr)
 	}
 }
