@@ -35,6 +35,13 @@ func (c *Config) checkSamples() error {
 				name, script.DidYouMean(name, known), strings.Join(known, ", "))
 		}
 	}
+	for _, s := range c.WantedSamples() {
+		params, _ := script.Params(s.Name, s.Files()) // the samples are valid
+		if i := slices.IndexFunc(params, func(p script.Param) bool { return p.Required }); i >= 0 {
+			return badConfig("--sample %s: it has no default for %s; start the node without it, "+
+				"and run `wakefs function install %[1]s --set %[2]s=VALUE`", s.Name, params[i].Name)
+		}
+	}
 	return nil
 }
 

@@ -53,7 +53,7 @@ func TestAPI(t *testing.T) {
 		"func Handle(c *wake.Context, e wake.Event) error { return nil }\n\n"
 	for _, typ := range []reflect.Type{
 		reflect.TypeFor[*wake.Context](), reflect.TypeFor[*wake.File](), reflect.TypeFor[*wake.Writer](),
-		reflect.TypeFor[*wake.Cmd](),
+		reflect.TypeFor[*wake.Cmd](), reflect.TypeFor[*wake.Conn](),
 	} {
 		for i := range typ.NumMethod() {
 			src += fmt.Sprintf("var _ = (%s).%s\n", typ, typ.Method(i).Name)
@@ -68,10 +68,7 @@ func TestAPI(t *testing.T) {
 // its ops budget. With little memory or many open files, one operation moves 256 KiB.
 func TestOpsSuffice(t *testing.T) {
 	for _, s := range Library() {
-		spec, err := script.Parse(s.Name, s.Files())
-		if err != nil {
-			t.Fatal(err)
-		}
+		spec := specOf(t, s.Name)
 		// What a program reads and writes takes no operations.
 		if b := spec.Budget; len(spec.Run) == 0 && b.Ops < (b.Read+b.Write)/(256<<10)+1000 {
 			t.Errorf("%s: ops=%d is too low for read=%d MiB and write=%d MiB", s.Name, b.Ops, b.Read>>20, b.Write>>20)
@@ -149,8 +146,11 @@ func TestLibraryRuns(t *testing.T) {
 	}
 	pool := worker.NewPool(worker.Options{})
 	defer pool.Close()
-	// The end-to-end tests run the others, with their programs.
-	scripts := slices.DeleteFunc(Library(), func(s Sample) bool { return bytes.Contains(s.Source, []byte("//wake:allow run")) })
+	// The end-to-end tests run the others, with their programs and servers.
+	scripts := slices.DeleteFunc(Library(), func(s Sample) bool {
+		spec := specOf(t, s.Name)
+		return len(spec.Run) > 0 || len(spec.TCP) > 0
+	})
 	if len(scripts) != len(tests) {
 		t.Errorf("%d scripts, %d tests", len(scripts), len(tests))
 	}

@@ -125,7 +125,8 @@ func TestSamplesRunPrograms(t *testing.T) {
 		if s.Python != nil {
 			a.write("triggers/"+s.Name+".py", string(s.Python))
 		}
-		if bytes.Contains(s.Source, []byte("//wake:allow run")) {
+		// TestSamplePostgres has the server that postgres needs.
+		if bytes.Contains(s.Source, []byte("//wake:allow run")) && s.Name != "postgres" {
 			a.deploy(s.Name, string(s.Source))
 		}
 	}

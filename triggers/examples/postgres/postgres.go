@@ -1,0 +1,142 @@
+// Adds the rows of each CSV file that arrives to a table of PostgreSQL, with psql. The file's
+// header names the columns, and an empty cell is NULL. Create the table first. The user must be
+// allowed to create tables, and the rows of a file must fit into the memory budget.
+//
+// A call may run twice, so the transaction that adds the rows also records a hash of the file's
+// path and rows, in the table wakefs_loaded. A file that is recorded there adds nothing. A file
+// that has changed adds all of its rows again.
+//
+//	apt install postgresql-client
+//	wakefs up --allow-run psql --allow-tcp db.example.com:5432
+//	wakefs secret add postgres-password
+//
+//wake:on arrive,folder ${In}/**/*.csv !temporary
+//wake:allow read ${In}
+//wake:allow run psql
+//wake:allow tcp ${Server}
+//wake:secret ${Password}
+//wake:attempts 10
+package postgres
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// Where the CSV files arrive.
+//
+//wake:param folder
+var In = "/rows"
+
+// The database server, as HOST:PORT.
+//
+//wake:param host
+var Server string
+
+// The database.
+//
+//wake:param
+var Database = "postgres"
+
+// The table that gets the rows, as NAME or SCHEMA.NAME.
+//
+//wake:param
+var Table string
+
+// The database user.
+//
+//wake:param
+var User = "wakefs"
+
+// The secret that holds the user's password.
+//
+//wake:param secret
+var Password = "postgres-password"
+
+// Whether to use TLS and check the server's certificate, only use TLS, or do without.
+//
+//wake:param oneof=verify-full,require,disable
+var SSLMode = "verify-full"
+
+// The file with the authorities for verify-full, on the node's machine. One outside /etc/ssl/certs
+// needs --run-path.
+//
+//wake:param
+var RootCert = "/etc/ssl/certs/ca-certificates.crt"
+
+// Handle loads one file.
+func Handle(c *wake.Context, e wake.Event) error {
+	columns, rows, err := readRows(c, e.Path)
+	if errors.Is(err, wake.ErrFormat) {
+		return wake.Permanent(err)
+	}
+	if err != nil || len(rows) == 0 {
+		return err
+	}
+	password, err := c.Secret(Password)
+	if err != nil {
+		return err
+	}
+	table, list := quote(strings.Split(Table, "."), "."), quote(columns, ", ")
+	hash := sha256.New()
+	fmt.Fprintf(hash, "%q %q %q\n", table, e.Path, list)
+	hash.Write(rows)
+
+	// The statements are arguments, so psql takes nothing on its input for a command.
+	cmd := c.Command("psql", "--no-psqlrc", "--no-password", "--quiet", "--single-transaction", "--set=ON_ERROR_STOP=1",
+		"-c", "create table if not exists wakefs_loaded (hash text primary key, at timestamptz default now())",
+		"-c", "create temporary table wakefs_rows on commit drop as select "+list+" from "+table+" with no data",
+		"-c", "copy wakefs_rows from stdin",
+		"-c", fmt.Sprintf("with first as (insert into wakefs_loaded values ('%x') on conflict do nothing returning 1) "+
+			"insert into %s (%s) select * from wakefs_rows where exists (select from first)", hash.Sum(nil), table, list))
+	colon := strings.LastIndexByte(Server, ':')
+	cmd.Env = []string{
+		"PGHOST=" + Server[:colon], "PGPORT=" + Server[colon+1:], "PGDATABASE=" + Database, "PGUSER=" + User,
+		"PGPASSWORD=" + password, "PGSSLMODE=" + SSLMode, "PGCLIENTENCODING=UTF8", "PGCONNECT_TIMEOUT=30",
+		"PGOPTIONS=-c client_min_messages=warning",
+	}
+	if SSLMode == "verify-full" {
+		cmd.Env = append(cmd.Env, "PGSSLROOTCERT="+RootCert)
+	}
+	cmd.Stdin = bytes.NewReader(rows)
+	return cmd.Run()
+}
+
+// escape keeps a cell within its column, in the text format of COPY.
+var escape = strings.NewReplacer(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`)
+
+// readRows returns the columns of a file, and its rows in the text format of COPY.
+func readRows(c *wake.Context, file string) (columns []string, rows []byte, err error) {
+	err = c.EachCSV(file, func(row map[string]string) error {
+		if columns == nil {
+			columns = slices.Sorted(maps.Keys(row))
+		}
+		cells := make([]string, len(columns))
+		for i, column := range columns {
+			if strings.Contains(column+row[column], "\x00") {
+				return fmt.Errorf("%s has a zero byte, which PostgreSQL cannot store: %w", file, wake.ErrFormat)
+			}
+			cells[i] = cmp.Or(escape.Replace(row[column]), `\N`)
+		}
+		rows = append(rows, strings.Join(cells, "\t")+"\n"...)
+		return nil
+	})
+	return columns, rows, err
+}
+
+// quote returns names as identifiers of SQL.
+func quote(names []string, separator string) string {
+	quoted := make([]string, len(names))
+	for i, name := range names {
+		quoted[i] = `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
+	}
+	return strings.Join(quoted, separator)
+}
