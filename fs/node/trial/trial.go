@@ -25,10 +25,12 @@ type Options struct {
 	As     string // the sample's path in the file system; empty for one that wakes the script
 	Event  string // the event type; empty for arrive or, failing that, the script's first
 
-	Values map[string]string // of parameters, in place of those beside the script
-
+	Values   *Values   // nil to use only those beside the script
 	Programs *Programs // nil if the script's programs need no settings
 }
+
+// Values are values of a script's parameters, by name.
+type Values map[string]string
 
 // OptionError reports an invalid option.
 type OptionError struct{ msg string }
@@ -47,8 +49,8 @@ func (o *Options) Run(ctx context.Context, report func(*admin.Trial)) error {
 	if err != nil {
 		return err
 	}
-	if len(o.Values) > 0 {
-		if files, err = script.SetValues(name, files, o.Values); err != nil {
+	if o.Values != nil && len(*o.Values) > 0 {
+		if files, err = script.SetValues(name, files, *o.Values); err != nil {
 			return err
 		}
 	}

@@ -34,11 +34,13 @@ in their sandbox. The files that lie next to the script are in /triggers.`,
 		Example: `  wakefs function test csv2json.go --file orders.csv --as /inbox/orders.csv
   wakefs function test tidy.go --file downloads --as /tmp`,
 		Args: args(cobra.ExactArgs(1)),
-		RunE: func(cmd *cobra.Command, a []string) (err error) {
+		RunE: func(cmd *cobra.Command, a []string) error {
 			o.Script = a[0]
-			if o.Values, err = parseValues(values); err != nil {
+			given, err := parseValues(values)
+			if err != nil {
 				return err
 			}
+			o.Values = new(trial.Values(given))
 			err = o.Run(cmd.Context(), func(res *admin.Trial) {
 				if asJSON {
 					_ = printJSON(cmd.OutOrStdout(), res) // the reader may have closed the pipe
