@@ -36,7 +36,7 @@ func (d *Dispatcher) CouldRun(s *script.Spec) bool {
 	if len(n.grants) == 0 {
 		return true
 	}
-	here := d.o.Runnable()
+	here := d.o.grants()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.unrunnableLocked(&n, here) == ""
