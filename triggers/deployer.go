@@ -22,6 +22,8 @@ type Deployer struct {
 	// Upgraded reports whether the metadata has format 5, so that every node can load every script.
 	// If it is nil, that is assumed. Set it before Run.
 	Upgraded func() bool
+	// Drain, if set, returns when all acknowledged changes are in the change feed.
+	Drain func(context.Context) error
 
 	c          *client.Client // has its own session
 	pool       Pool
@@ -113,6 +115,9 @@ const feedPause = 5 * time.Millisecond
 
 // Settled waits until all scripts saved before the call are live or refused.
 func (d *Deployer) Settled(ctx context.Context) error {
+	if d.Drain != nil {
+		_ = d.Drain(ctx) // it fails if ctx has ended, or the term, and the deployer with it
+	}
 	target := uint64(0) // the end of the feed at the call
 	for ctx.Err() == nil {
 		at := d.idle.Load()

@@ -86,7 +86,7 @@ func (n *Node) openFunctionService() error {
 	}
 	n.group.OnClose(func(context.Context) error { outbound.Close(); return nil })
 	n.functions.Open(n.group, functions.Options{
-		Meta: n.session, IsLeader: n.meta.Leads, Upgraded: n.meta.Upgraded,
+		Meta: n.session, IsLeader: n.meta.Leads, Upgraded: n.meta.Upgraded, Drain: n.meta.Drain,
 		Router: n.router, Sessions: n.sessions, Peers: n.peers,
 		Stripes: n.stripes, Janitor: n.janitor.Load(), Writing: n.files.Writing, User: n.user(),
 		Pool: n.pool, Runnable: n.pool.Runnable, Output: n.output, HTTP: outbound, Workers: n.cfg.Workers,

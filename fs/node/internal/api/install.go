@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -52,7 +51,7 @@ func (h *triggerHandlers) triggerInstall(ctx context.Context, q admin.InstallReq
 			saved = append(saved, r)
 		}
 	}
-	return results, h.awaitLive(ctx, saved, registered)
+	return results, h.awaitLive(ctx, saved)
 }
 
 // settledFunctions returns the registrations by name, once the saved scripts are live or refused.
@@ -89,40 +88,20 @@ func (h *triggerHandlers) awaitDeployer(ctx context.Context) error {
 		"`wakefs function list` shows which versions are live")
 }
 
-// A Tx is acknowledged when it is durable, and enters the change feed only once it is applied. So
-// Deployer.Settled can return before the deployer has seen it. A registration that has not changed
-// is polled for up to noticeWait.
-const (
-	noticeWait = 30 * time.Second
-	noticePoll = 5 * time.Millisecond
-)
-
-// awaitLive waits until the saved versions are live, and sets the Error of those that are not.
-// before has the registrations from before the save.
-func (h *triggerHandlers) awaitLive(ctx context.Context, saved []*admin.Installed, before map[string]*fs.Trigger) error {
-	for deadline := time.Now().Add(noticeWait); len(saved) > 0; {
-		late := time.Now().After(deadline)
-		now, err := h.settledFunctions(ctx)
-		if err != nil {
-			return fmt.Errorf("the files are saved, but may not be live: %w", err)
-		}
-		saved = slices.DeleteFunc(saved, func(r *admin.Installed) bool {
-			r.Error = whyNotLive(&r.Plan, now[r.Name])
-			return r.Error == "" || late || !sameSave(before[r.Name], now[r.Name])
-		})
-		if len(saved) > 0 && fs.Sleep(ctx, noticePoll) != nil {
-			return ctx.Err()
-		}
+// awaitLive waits until the saved versions are live or refused, and sets the Error of those that
+// are not live.
+func (h *triggerHandlers) awaitLive(ctx context.Context, saved []*admin.Installed) error {
+	if len(saved) == 0 {
+		return nil
+	}
+	now, err := h.settledFunctions(ctx)
+	if err != nil {
+		return fmt.Errorf("the files are saved, but may not be live: %w", err)
+	}
+	for _, r := range saved {
+		r.Error = whyNotLive(&r.Plan, now[r.Name])
 	}
 	return nil
-}
-
-// sameSave reports whether two registrations, which may be nil, are the outcome of one save.
-func sameSave(a, b *fs.Trigger) bool {
-	if a == nil || b == nil {
-		return a == b
-	}
-	return a.Source == b.Source && a.Deployed == b.Deployed && a.Refused == b.Refused
 }
 
 func whyNotLive(p *install.Plan, t *fs.Trigger) string {

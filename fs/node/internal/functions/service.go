@@ -30,7 +30,8 @@ type Options struct {
 	// The metadata and the other nodes.
 	Meta     fs.Meta // the node's own session
 	IsLeader func() bool
-	Upgraded func() bool // reports whether the metadata has format 5
+	Upgraded func() bool                 // reports whether the metadata has format 5
+	Drain    func(context.Context) error // see meta.Node.Drain
 	Router   *metarouter.Router
 	Sessions *metarouter.Sessions
 	Peers    *peers.Set
