@@ -159,6 +159,13 @@ func TestCheckAndApply(t *testing.T) {
 	saveFiles(t, dir, map[string]string{"team/g.params": "Needed: x\n"})
 	n.exits(exitFailed, "check --json "+dir, `"file": "`+dir+`/team/g.params"`, `"line": 1`)
 	saveFiles(t, dir, map[string]string{"team/g.params": "Needed: 1\n"})
+	if err := os.Symlink(src+"/lib.go", dir+"/link.go"); err != nil {
+		t.Fatal(err)
+	}
+	n.exits(exitFailed, apply+" --dry-run", "link.go", "stay within")
+	if err := os.Remove(dir + "/link.go"); err != nil {
+		t.Fatal(err)
+	}
 	n.deploy("byhand", strings.Replace(greeter("hand"), `"/in"`, `"/hand"`, 1))
 	n.exits(exitFailed, apply, "--force")
 	n.exits(6, apply+" --force --dry-run --exit-code", "+ lib", "~ byhand", "2 to add, 1 to change")

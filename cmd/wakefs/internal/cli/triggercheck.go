@@ -57,9 +57,11 @@ type localFunction struct {
 
 // readLocal reads the functions in a folder.
 func readLocal(dir string) ([]localFunction, error) {
-	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		return nil, fmt.Errorf("%s is not a folder", dir)
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, fmt.Errorf("give a folder of functions: %w", err)
 	}
+	defer root.Close()
 	fsys := layout.Local(dir)
 	found, err := source.List(fsys)
 	if err != nil {
@@ -69,6 +71,11 @@ func readLocal(dir string) ([]localFunction, error) {
 	for i, f := range found {
 		l := &functions[i]
 		l.name, l.script, l.lock = f.Name, filepath.Join(dir, f.Paths[0]), install.ReadLock(fsys, f.Paths[0])
+		for _, p := range f.Paths { // a proposed change must not make a CI job print its secrets
+			if _, err := root.Stat(p); err != nil {
+				f.Err = fmt.Errorf("%w; a link must be relative, and stay within %s", err, dir)
+			}
+		}
 		l.files, l.err = f.Read(fsys)
 		if l.err == nil {
 			l.err = checkText(l.files)
