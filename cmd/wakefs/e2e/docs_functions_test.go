@@ -256,6 +256,7 @@ var varying = []struct {
 	{regexp.MustCompile(`\b\d[\d.]*(ns|µs|ms|s)\b`), "DURATION"},
 	{regexp.MustCompile(`\b[\d.]+/s\b`), "RATE"},
 	{regexp.MustCompile(`\b[\d.]+ [KM]iB\b`), "MEMORY"},
+	{regexp.MustCompile(`\bmemory \d+ B\b`), "memory MEMORY"}, // as much as an idle worker
 	{regexp.MustCompile(`\(\d{3,} bytes\)`), "(BYTES)"},
 	{regexp.MustCompile(`\b[0-9a-f]{10}\b`), "VERSION"},
 	{regexp.MustCompile(`#\d+`), "#N"},
