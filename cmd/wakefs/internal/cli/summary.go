@@ -104,10 +104,6 @@ func printSamples(out io.Writer, cfg *node.Config, skipped []string) {
 			continue
 		}
 		fmt.Fprintf(out, "  %-10s  %s\n", s.Name, s.About)
-		if required := requiredParams(s.Name, s.Files()); len(required) > 0 {
-			fmt.Fprintf(out, "  %-10s  it is refused until it has values: wakefs function set %s %s=…\n",
-				"", s.Name, strings.Join(required, "=… "))
-		}
 	}
 	if len(skipped) > 0 {
 		fmt.Fprintln(out, "Nodes of earlier releases cannot load the samples. Install this release on all nodes, "+
