@@ -28,7 +28,7 @@ type sampleCase struct {
 	want   []string // patterns for all files that exist afterwards, one for each
 }
 
-func contentOf(t *testing.T, file string) string {
+func sampleInput(t *testing.T, file string) string {
 	t.Helper()
 	b, err := os.ReadFile(file)
 	if err != nil {
@@ -39,7 +39,7 @@ func contentOf(t *testing.T, file string) string {
 
 // plainSamples returns a case for each sample that needs only files.
 func plainSamples(t *testing.T) []sampleCase {
-	data := func(name string) string { return contentOf(t, "../../../triggers/examples/"+name) }
+	data := func(name string) string { return sampleInput(t, "../../../triggers/examples/"+name) }
 	photo := data("photosort/testdata/may.jpg")
 	return []sampleCase{
 		{"thumbnail", []string{"Size=8"}, []string{"In/d/a.jpg", photo}, []string{"In/d/a.jpg", "In/d/thumbs/a.jpg"}},
@@ -170,12 +170,12 @@ func TestProgramSamplesInOddFolders(t *testing.T) {
 	produce(t, local, "heif-enc", "-o", "a.heic", "a.png")
 	n.write("my signatures/own.hdb", fmt.Sprintf("%x:10:Own.Sample\n", md5.Sum([]byte("a bad file"))))
 	sideBySide(n, []sampleCase{
-		{"transcode", []string{"Preset=ultrafast"}, []string{"In/a.mov", contentOf(t, local+"/a.mov")},
+		{"transcode", []string{"Preset=ultrafast"}, []string{"In/a.mov", sampleInput(t, local+"/a.mov")},
 			[]string{"In/a.mov", "Out/a.mov.mp4", "Out/a.mov.jpg"}},
-		{"ocr", nil, []string{"In/a.png", contentOf(t, local+"/a.png")}, []string{"In/a.png", "Out/a.png.txt"}},
+		{"ocr", nil, []string{"In/a.png", sampleInput(t, local+"/a.png")}, []string{"In/a.png", "Out/a.png.txt"}},
 		{"preview", []string{"Size=100"}, []string{"In/a.rtf", `{\rtf1 text}`},
 			[]string{"In/a.rtf", "Out/a.rtf*/a.pdf", "Out/a.rtf*/page.png", "Out/a.rtf*/text.txt"}},
-		{"heic2jpeg", []string{"Quality=50"}, []string{"In/a.heic", contentOf(t, local+"/a.heic")},
+		{"heic2jpeg", []string{"Quality=50"}, []string{"In/a.heic", sampleInput(t, local+"/a.heic")},
 			[]string{"In/a.heic", "In/a.heic.jpg"}},
 		{"virusscan", []string{"Signatures=/my signatures"}, []string{"In/d/a", "a bad file"}, []string{"Out/a"}},
 		{"pystats", nil, []string{"In/a.csv", "x\n1\n"}, []string{"In/a.csv", "Out/a.csv.json"}},
@@ -216,9 +216,9 @@ func TestCopiesOfSamplesPassTheirTests(t *testing.T) {
 	}
 	const module = "github.com/wakefs/wakefs"
 	dir := t.TempDir()
-	mod := strings.Replace(contentOf(t, root+"/go.mod"), "module "+module, "module mine", 1) +
+	mod := strings.Replace(sampleInput(t, root+"/go.mod"), "module "+module, "module mine", 1) +
 		fmt.Sprintf("require %s v0.0.0\nreplace %[1]s => %q\n", module, root)
-	for name, content := range map[string]string{"go.mod": mod, "go.sum": contentOf(t, root+"/go.sum")} {
+	for name, content := range map[string]string{"go.mod": mod, "go.sum": sampleInput(t, root+"/go.sum")} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644); err != nil {
 			t.Fatal(err)
 		}
