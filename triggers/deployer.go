@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -331,7 +330,11 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 			return false, false, err
 		}
 		if !same {
-			if refused, err = d.Check(ctx, prog); err != nil {
+			refused, err = d.checkValuesKept(ctx, old, f, files)
+			if refused == nil && err == nil {
+				refused, err = d.Check(ctx, prog)
+			}
+			if err != nil {
 				return false, false, err
 			}
 		} else if refused == nil {
@@ -419,37 +422,6 @@ func (d *Deployer) read(f sources) (files map[string]string, refused, err error)
 		return nil, err, nil
 	}
 	return files, nil, err
-}
-
-// holdForValues refuses a script that was renamed without the values of its parameters, and would
-// run with its defaults. The function stays live under its former name until they follow.
-func (d *Deployer) holdForValues(ctx context.Context, from *fs.Trigger, name string, f sources,
-	files map[string]string,
-) (held bool, err error) {
-	_, hasValues := files[script.ParamsFile(name)]
-	if hasValues || from.Version == "" || !script.CompanionsOf([]byte(files[name+".go"])).Params {
-		return false, nil
-	}
-	stored, err := d.c.Meta().TriggerSource(ctx, from.Name, from.Version)
-	if err != nil {
-		return false, err
-	}
-	live, err := script.Unpack(from.Name, stored)
-	if err != nil || live[script.ParamsFile(from.Name)] == "" {
-		return false, err
-	}
-	d.listing.kept[from.Name] = true
-	values := script.ParamsFile(strings.TrimSuffix(f[0].path, ".go"))
-	refused := fmt.Errorf("the script was renamed to %s without its values: move them to %s, "+
-		"or create that file empty to use the defaults", f[0].path, values)
-	if from.Refused == refused.Error() {
-		return true, nil
-	}
-	if err := d.markAll(ctx, f, refused); err != nil {
-		return true, err
-	}
-	d.record(Entry{Trigger: from.Name, Path: f[0].path, Result: "refused", Error: refused.Error(), owner: &from.Owner})
-	return true, d.propose(ctx, &fs.SetTrigger{Name: from.Name, Source: from.Source, Disabled: from.Disabled, Refused: refused.Error()})
 }
 
 // RefusedAttr is the extended attribute that holds the reason why a script was refused.

@@ -55,12 +55,41 @@ func (c *cluster) change(do func(w world) error) {
 	c.files.Changed(fs.Change{})
 }
 
-// The earlier version comes back although no file is newer than the live one, as after a rollback.
-func TestRemovedValuesRestoreDefaults(t *testing.T) {
-	c, _ := configured(t)
-	c.change(func(w world) error { return w.Remove(Dir + "/f.params") })
+func TestMissingValuesAreRefused(t *testing.T) {
+	for _, lose := range []func(w world) error{
+		func(w world) error { return w.Truncate(Dir+"/f.params", 0) },
+		func(w world) error { return w.Rename(Dir+"/f.params", Dir+"/f.params~") },
+	} {
+		c, d := configured(t)
+		c.change(lose)
+		for _, d := range []*Deployer{d, c.idleDeployer()} {
+			c.settle(d)
+			c.wantRule("f", "/mine/*", "/triggers/f.params is missing or empty")
+		}
+		c.write(Dir+"/f.params", "In: /mine\n")
+		c.settle(d)
+		c.wantRule("f", "/mine/*", "")
+		c.write(Dir+"/f.params", "# none\n")
+		c.settle(d)
+		c.wantRule("f", "/default/*", "")
+	}
+}
+
+// An earlier version comes back although no file is newer than the live one, as after a rollback.
+func TestRemovedFileGoesLive(t *testing.T) {
+	c := newClusterWith(t, new(recordingPool))
+	d := c.idleDeployer()
+	c.write(Dir+"/f/f.go", quietScript)
+	c.settle(d)
+	first := c.registered()["f"].Version
+	c.write(Dir+"/f/more.go", "package main\n")
+	c.settle(d)
+	second := c.registered()["f"].Version
+	c.change(func(w world) error { return w.Remove(Dir + "/f/more.go") })
 	c.settle(c.idleDeployer())
-	c.wantRule("f", "/default/*", "")
+	if now := c.registered()["f"].Version; first == second || now != first {
+		t.Errorf("the versions are %.8s, %.8s and %.8s", first, second, now)
+	}
 }
 
 func TestRolledBackValuesOutlastRestart(t *testing.T) {

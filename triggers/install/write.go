@@ -94,8 +94,11 @@ func (w *writer) write(p *Plan, main string, old *saved, q *Request) error {
 		text, ok := had[name]
 		return ok && text == next[name] && !w.chown
 	})
-	if len(changed) == 0 && !p.Same {
-		changed = []string{main} // the deployer takes only a new file for a new save
+	// The deployer takes only a new file for a new save, and only a new script without values.
+	values := script.ParamsFile(p.Name)
+	dropsValues := p.Before[values] != "" && p.Files[values] == ""
+	if (len(changed) == 0 && !p.Same || dropsValues) && !slices.Contains(changed, main) {
+		changed = append(changed, main)
 	}
 	for _, name := range changed {
 		_, own := had[name]
