@@ -45,7 +45,8 @@ func (b *bench) applyOnce(ctx context.Context, n int) (first, again float64, err
 	}
 	defer os.RemoveAll(dir)
 	apply := func() error {
-		return program(ctx, b.node.binary, "--data", b.node.data, "function", "apply", dir, "--label", applyName, "--prune", "--yes")
+		return program(ctx, b.node.binary, "--data", b.node.data, "function", "apply", dir, "--label", applyName,
+			"--prune", "--force", "--yes")
 	}
 	for i := range n {
 		name := fmt.Sprint("applied", i)

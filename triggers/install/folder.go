@@ -26,7 +26,8 @@ func CheckName(name string) error {
 	parts := strings.Split(name, ".")
 	invalid := func(part string) bool { return !namePart.MatchString(part) || !layout.IsNamespace(part) }
 	if len(parts) > layout.MaxDepth || slices.ContainsFunc(parts, invalid) || !layout.IsScript(name+".go") {
-		return fmt.Errorf("%q cannot be the name of a function: use letters, digits, _ and -, such as resize_photos", name)
+		return fmt.Errorf("%q cannot be the name of a function: use letters, digits, _ and -, "+
+			"such as resize_photos, but not testdata or the ending _test", name)
 	}
 	return nil
 }

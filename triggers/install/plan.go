@@ -183,7 +183,8 @@ func (q *Request) mayReplace(now *Present, rolledBack bool) error {
 	case lock.Label != q.Lock.Label:
 		return q.refuse("the function was installed by %s; --force takes it over", lock.installer())
 	case q.Action == Upgrade && lock.SHA256 != Sum(q.Name, now.Files):
-		return q.refuse("its files were edited after they were installed; --force discards the edits")
+		return q.refuse("its files were edited after they were installed, or replaced by `set --force`; " +
+			"--force discards that")
 	}
 	return nil
 }

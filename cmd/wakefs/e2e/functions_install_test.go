@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -110,6 +111,19 @@ func TestInstallSetAndUpgrade(t *testing.T) {
 	n.exits(exitOK, "remove a")
 	n.exits(exitOK, "install "+src+" --yes --name a")
 	n.exits(exitOK, "install csv2json --yes", "is live")
+	n.exits(exitOK, "disable csv2json")
+	n.write("inbox/waits.csv", "a\n1\n")
+	n.eventually("the event waits", func() error {
+		if len(n.waiting()) == 0 {
+			return errors.New("none does")
+		}
+		return nil
+	})
+	n.exits(exitOK, "set csv2json In="+n.path("tables"), "is a host path", "dead letters: 1")
+	n.exits(exitOK, "set csv2json --reset In")
+	n.exits(exitOK, "enable csv2json")
+	n.exits(exitOK, "wait csv2json")
+	n.prints("ls outbox", "waits.json\n")
 	n.exits(exitOK, "install transcode --dry-run", "needs", "--allow-run ffmpeg")
 
 	// A script that lacks a value has never been live.
@@ -159,6 +173,11 @@ func TestCheckAndApply(t *testing.T) {
 	saveFiles(t, dir, map[string]string{"team/g.params": "Needed: x\n"})
 	n.exits(exitFailed, "check --json "+dir, `"file": "`+dir+`/team/g.params"`, `"line": 1`)
 	saveFiles(t, dir, map[string]string{"team/g.params": "Needed: 1\n"})
+	saveFiles(t, dir, map[string]string{"team/gg.params": "Word: lost\n"})
+	n.exits(exitFailed, "check "+dir, "gg.params", "belongs to no function")
+	if err := os.Remove(dir + "/team/gg.params"); err != nil {
+		t.Fatal(err)
+	}
 	if err := os.Symlink(src+"/lib.go", dir+"/link.go"); err != nil {
 		t.Fatal(err)
 	}
@@ -202,7 +221,8 @@ func TestCheckAndApply(t *testing.T) {
 	if err := os.RemoveAll(dir + "/team"); err != nil {
 		t.Fatal(err)
 	}
-	n.exits(exitOK, "apply "+t.TempDir()+" --label other --prune --yes", "0 to remove")
+	n.exits(exitFailed, "apply "+t.TempDir()+" --label ci --prune --yes", "has no function")
+	n.exits(exitOK, "apply "+t.TempDir()+" --label other --prune --force --yes", "0 to remove")
 	n.exits(exitUsage, "apply "+dir+" --prune --yes", "--label")
 	n.exits(exitOK, apply+" --prune", "- team.g (0 waiting events)")
 	if all := n.triggers(); len(all) != 2 {

@@ -91,7 +91,7 @@ func describeScheme(s []string) string {
 	return strings.Join(s, ", ")
 }
 
-// printSamples lists the sample functions that were asked for, and what they still need.
+// printSamples lists the sample functions that were asked for.
 func printSamples(out io.Writer, cfg *node.Config, skipped []string) {
 	samples := cfg.WantedSamples()
 	if len(samples) == 0 {

@@ -67,6 +67,9 @@ func (o *application) run(cmd *cobra.Command, dir string) error {
 	if err != nil {
 		return err
 	}
+	if len(functions) == 0 && !(o.prune && o.template.Force) {
+		return fmt.Errorf("%s has no function; to remove all with the label, pass --prune and --force", dir)
+	}
 	if err := o.plan(ctx, out, functions); err != nil {
 		return err
 	}

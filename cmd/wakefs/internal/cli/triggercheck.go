@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	iofs "io/fs"
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -85,7 +87,33 @@ func readLocal(dir string) ([]localFunction, error) {
 		}
 		scripts[f.Name] = l.script
 	}
-	return functions, nil
+	return functions, checkValuesAreUsed(dir, fsys, found)
+}
+
+// checkValuesAreUsed returns an error for a file of values that belongs to no function. The one
+// that it was meant for would get its defaults.
+func checkValuesAreUsed(dir string, fsys iofs.FS, functions []layout.Function) error {
+	used := make(map[string]bool)
+	for _, f := range functions {
+		if f.Err != nil { // its paths are incomplete
+			used[script.ParamsFile(strings.TrimSuffix(f.Paths[0], ".go"))] = true
+		}
+		for _, p := range f.Paths {
+			used[p] = true
+		}
+	}
+	return iofs.WalkDir(fsys, ".", func(p string, e iofs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case e.IsDir() && p != "." && (!layout.IsNamespace(e.Name()) || e.Name() == script.VendorDir):
+			return iofs.SkipDir
+		case !e.IsDir() && e.Name()[0] != '.' && strings.HasSuffix(p, script.ParamsFile("")) && !used[p]:
+			return fmt.Errorf("%q belongs to no function: it must lie beside a script with parameters, and have its name",
+				filepath.Join(dir, p))
+		}
+		return nil
+	})
 }
 
 func checkLocal(ctx context.Context, functions []localFunction) (results []admin.Checked) {

@@ -110,7 +110,8 @@ func (o *installation) recallSource(cmd *cobra.Command) error {
 		origin = d.Installed
 	}
 	if origin == nil || origin.Source == "" {
-		return fmt.Errorf("%s was not installed by `wakefs function install`; to replace it, give a SOURCE and --force", name)
+		return fmt.Errorf("%s was not installed by `wakefs function install`; to replace it, give a SOURCE and "+
+			"--force, or if it is published from a local folder, give that with --into", name)
 	}
 	again := source.Again(&origin.Lock, o.source.Ref)
 	if !origin.Trusted && !again.IsSample() { // its owner could make root read any folder

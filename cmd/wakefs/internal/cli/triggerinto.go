@@ -96,7 +96,7 @@ func readInto(root *os.Root, q *install.Request) (*install.Present, []string, er
 func createFolder(root *os.Root, dir string, files map[string]string) (err error) {
 	hidden := hiddenName(dir)
 	if err := errors.Join(root.MkdirAll(path.Dir(dir), 0o755), root.RemoveAll(hidden), root.Mkdir(hidden, 0o755)); err != nil {
-		return err
+		return fmt.Errorf("--into needs a folder that you may write, such as a subfolder of triggers that is yours: %w", err)
 	}
 	defer func() { err = errors.Join(err, root.RemoveAll(hidden)) }()
 	for name, text := range files {

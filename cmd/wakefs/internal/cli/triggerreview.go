@@ -11,6 +11,7 @@ import (
 	"text/tabwriter"
 	"unicode/utf8"
 
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -104,9 +105,19 @@ func changeLines(p *install.Plan) (lines []install.Line) {
 	return lines
 }
 
+// needLines returns what keeps a function from doing its work.
 func needLines(p *admin.Installed) (lines []install.Line) {
 	for _, text := range p.Needs {
 		lines = append(lines, install.Line{What: "needs", Text: text})
+	}
+	for _, param := range p.Params {
+		if advice := mountpoint.PathHint(param.Value); advice != "" && param.Kind == "folder" {
+			lines = append(lines, install.Line{What: "warning", Text: param.Name + ": " + advice})
+		}
+	}
+	if p.Stranded > 0 {
+		lines = append(lines, install.Line{What: "warning", Text: "waiting events about files outside its new folders, " +
+			fmt.Sprintf("which will probably become dead letters: %d", p.Stranded)})
 	}
 	return lines
 }

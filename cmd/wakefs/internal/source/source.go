@@ -73,6 +73,9 @@ func (s Source) parse() (kind, Source, error) {
 	case s.Text[0] == '.' || s.Text[0] == '/':
 		k = folder
 		s.Text, err = filepath.Abs(s.Text)
+		if s.Ref != "" && strings.HasSuffix(s.Text, ".go") {
+			return k, s, fmt.Errorf("the script %s has no versions to choose from; leave out --ref", s.Text)
+		}
 		if s.Ref != "" || strings.HasSuffix(s.Text, ".git") {
 			k, s.Text = repository, (&url.URL{Scheme: "file", Path: s.Text}).String()
 		}

@@ -1,11 +1,13 @@
 package api
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/install"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // needs lists what an administrator must still allow or add for a planned function. The leader's
@@ -26,4 +28,24 @@ func (h *triggerHandlers) needs(p *install.Plan) (list []string) {
 		list = append(list, "a node with "+triggers.UpFlags(p.Spec))
 	}
 	return list
+}
+
+// stranded counts the waiting events of a function that are about files outside its planned
+// folders.
+func (h *triggerHandlers) stranded(ctx context.Context, p *install.Plan) (n int) {
+	const examined = 10_000
+	if p.New || p.Same || !p.Spec.Confined() {
+		return 0
+	}
+	waiting, _ := h.session.Waiting(ctx, p.Name, 0, examined, false) // it is only a warning
+	folders := slices.Concat(p.Spec.Read, p.Spec.Write)
+	inside := func(file string) bool {
+		return slices.ContainsFunc(folders, func(folder string) bool { return script.Within(file, folder) })
+	}
+	for _, inv := range waiting {
+		if e := inv.Event; e.Path != "" && !inside(e.Path) && (e.OldPath == "" || !inside(e.OldPath)) {
+			n++
+		}
+	}
+	return n
 }
