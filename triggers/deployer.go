@@ -184,10 +184,11 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 		}
 		rights[name] = r
 		now := f.fingerprint() + r.fingerprint()
-		if d.seen[name] == now {
+		was := byName[name]
+		// Without a registration, the function was removed, and an undo has brought its files back.
+		if d.seen[name] == now && was != nil {
 			continue
 		}
-		was := byName[name]
 		if was != nil && isWatch(was) { // the script would get the watch's events
 			err := fmt.Errorf("%s is the name of a watch: give the script another name", name)
 			if err := d.markAll(ctx, f, err); err != nil {

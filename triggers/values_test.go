@@ -185,3 +185,14 @@ func TestRemoval(t *testing.T) {
 		t.Errorf("left: %q", left)
 	}
 }
+
+// An undo of `wakefs function remove` brings back the very file that the deployer has seen.
+func TestRemovedFunctionComesBack(t *testing.T) {
+	c, d := configured(t)
+	c.change(func(w world) error { return w.Rename(Dir+"/f.go", "/trash") })
+	c.do(&fs.DropTrigger{Name: "f"})
+	c.settle(d)
+	c.change(func(w world) error { return w.Rename("/trash", Dir+"/f.go") })
+	c.settle(d)
+	c.wantRule("f", "/mine/*", "")
+}
