@@ -156,6 +156,12 @@ func (q *Request) baseFiles(now *Present) (map[string]string, error) {
 	if rolledBack {
 		current = now.Live
 	}
+	// The deployer keeps the live values while their file is missing, and so does a change.
+	values := script.ParamsFile(q.Name)
+	if now.Refused && current[values] == "" && now.Live[values] != "" {
+		current = maps.Clone(current)
+		current[values] = now.Live[values]
+	}
 	if !q.Force {
 		if err := q.mayReplace(now, rolledBack); err != nil {
 			return nil, err

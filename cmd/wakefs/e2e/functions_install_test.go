@@ -108,6 +108,12 @@ func TestInstallSetAndUpgrade(t *testing.T) {
 	n.exits(exitOK, "upgrade a --yes --force")
 	n.greets("a/7", "v2 hi")
 
+	if err := os.Remove(n.path("triggers/a/a.params")); err != nil {
+		t.Fatal(err)
+	}
+	n.exits(exitOK, "set a Count=2")
+	n.greets("a/kept", "v2 hi")
+
 	n.exits(exitOK, "remove a")
 	n.exits(exitOK, "install "+src+" --yes --name a")
 	n.exits(exitOK, "install csv2json --yes", "is live")
