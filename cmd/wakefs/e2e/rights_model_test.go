@@ -495,7 +495,25 @@ func (m *rightsModel) copies() {
 		}
 		lines, results = append(lines, source+" "+result), append(results, result)
 	}
+	planted := make([]os.FileInfo, len(results))
+	for i, result := range results {
+		if path.Dir(result) == out {
+			planted[i], _ = os.Lstat(m.n.path(result)) // nil if there is no link
+		}
+	}
 	replies := m.runFunction("copies", lines)
+	// The kernel learns of a call's changes one by one, so it can show the reply and an old name.
+	m.n.eventually("the results have replaced the links", func() error {
+		for i, link := range planted {
+			if link == nil || replies[i] != "ok" {
+				continue
+			}
+			if now, err := os.Lstat(m.n.path(results[i])); err == nil && os.SameFile(now, link) {
+				return fmt.Errorf("copy %s: the link is still there", lines[i])
+			}
+		}
+		return nil
+	})
 	m.asUser(func() {
 		for p := range before {
 			if b, err := os.ReadFile(m.local + p); err == nil {
