@@ -203,6 +203,7 @@ func TestRecoveredAlone(t *testing.T) {
 	at := testkit.Addr(t)
 	nodes, files := threeNodesWithFiles(t, at)
 	a, b, c := nodes[0], nodes[1], nodes[2]
+	c.waitForReplicas(3) // a and b are a quorum, so even c's own write may be missing from c's log
 	c.kill()
 	if _, stderr, code := c.run("recover", "--yes"); code != exitFailed ||
 		!strings.Contains(stderr, "is running and belongs to this file system") {
