@@ -2,7 +2,6 @@ package meta
 
 import (
 	"errors"
-	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
@@ -64,14 +63,17 @@ func Promote(o Options) error {
 	return withClosedDir("promote metadata", o, (*raftlog.Log).RecoverAsSoleVoter)
 }
 
-// LastChange returns when the newest entry in the directory o.Dir was made, by its leader's clock,
-// or the zero time if the log is empty. It has the same errors as Promote.
-func LastChange(o Options) (at time.Time, err error) {
+// LogEnd describes the last entry that a member has stored.
+type LogEnd = raftlog.End
+
+// ReadLogEnd returns the last entry in the directory o.Dir, by which the member to promote is
+// chosen. It has the same errors as Promote.
+func ReadLogEnd(o Options) (end LogEnd, err error) {
 	err = withClosedDir("inspect metadata", o, func(l *raftlog.Log) (err error) {
-		at, err = l.LastAppendTime()
+		end, err = l.ReadEnd()
 		return err
 	})
-	return at, err
+	return end, err
 }
 
 // withClosedDir opens the directory of a node that is not running, and calls use with its log.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -233,4 +234,41 @@ func TestRecoveredAlone(t *testing.T) {
 	a.rejoin(c, c.flags[3])
 	b.rejoin(c, c.flags[3])
 	checkIntact(t, []*testNode{c, a, b}, files)
+}
+
+// logEnd returns the term and the index that `wakefs recover` prints for a stopped node.
+func (n *testNode) logEnd() []uint64 {
+	n.t.Helper()
+	out := n.ok("recover")
+	_, position, _ := strings.Cut(out, "Its log ends at ")
+	var term, index uint64
+	if _, err := fmt.Sscanf(position, "term %d, index %d.", &term, &index); err != nil {
+		n.t.Fatalf("recover does not say where the log ends (%v):\n%s", err, out)
+	}
+	return []uint64{term, index}
+}
+
+// TestRecoverShowsNewestReplica has two replicas that are one file apart. The advice of recover
+// must lead to the one with that file, although its node was killed right after the close.
+func TestRecoverShowsNewestReplica(t *testing.T) {
+	nodes, files := threeNodesWithFiles(t, testkit.Addr(t))
+	lost, behind, newest := nodes[0], nodes[1], nodes[2]
+	behind.kill()
+	newest.write("last", "acknowledged") // no quorum is left without newest
+	newest.kill()
+	lost.kill()
+	end := newest.logEnd()
+	if other := behind.logEnd(); slices.Compare(other, end) >= 0 {
+		t.Fatalf("the log without the last file ends at %v, and the one with it at %v", other, end)
+	}
+	newest.ok("recover", "--yes")
+	if after := newest.logEnd(); !slices.Equal(after, end) {
+		t.Errorf("the log ended at %v, but the raft snapshot that replaced it at %v", end, after)
+	}
+	newest.start()
+	behind.rejoin(newest, newest.flags[3])
+	behind.expect("last", "acknowledged")
+	for _, name := range files {
+		behind.expect(name, block(name))
+	}
 }

@@ -33,16 +33,33 @@ func (l *Log) onlySelf() raft.Configuration {
 	return raft.Configuration{Servers: []raft.Server{self}}
 }
 
-// LastAppendTime returns when the last entry was made, by its leader's clock, or the zero time if
-// the log is empty. It is called instead of Start, and leaves the Log closed.
-func (l *Log) LastAppendTime() (time.Time, error) {
-	if err := l.openStores(); err != nil {
-		return time.Time{}, err
+// End describes the last entry that a member has stored. Of two members, the one with the higher
+// Term, or with the same Term and the higher Index, has every committed entry that the other has
+// (the Raft paper, section 5.4.1). Time cannot decide that, because the leaders' clocks may differ.
+type End struct {
+	Term, Index uint64    // zero if the member has received nothing
+	Time        time.Time // by the leader's clock; zero if the entry is only in a raft snapshot
+}
+
+// ReadEnd returns the End of the log, or that of the newest raft snapshot if the log is empty. It
+// is called instead of Start, and leaves the Log closed.
+func (l *Log) ReadEnd() (_ End, err error) {
+	if err := l.openStores(); err != nil { // empties a log that ends before the snapshot
+		return End{}, err
 	}
-	var e raft.Log
+	defer func() { err = errors.Join(err, l.closeStores()) }()
 	last, err := l.wal.LastIndex()
-	if err == nil && last > 0 {
-		err = l.wal.GetLog(last, &e)
+	if err != nil {
+		return End{}, err
 	}
-	return e.AppendedAt, errors.Join(err, l.closeStores())
+	if last > 0 {
+		var e raft.Log
+		err := l.wal.GetLog(last, &e)
+		return End{Term: e.Term, Index: e.Index, Time: e.AppendedAt}, err
+	}
+	newest, err := l.snaps.LoadNewest()
+	if err != nil || newest == nil {
+		return End{}, err
+	}
+	return End{Term: newest.Term, Index: newest.Index}, nil
 }

@@ -50,13 +50,15 @@ func Recover(ctx context.Context, data string, sure bool, out io.Writer, log *sl
 		fmt.Fprintf(out, `This makes the replica in %s the only voter. Use it only if a quorum of the
 voters is lost for good:
 
-  - changes that they acknowledged after this node last heard from them are lost
+  - acknowledged changes that had not reached this replica are lost, even if they were
+    made on this node's mount
   - the replicas of all other nodes are fenced. Each node can rejoin with a new token,
     and keeps the data on its disks
 
 %s
 
-If several nodes are left, use the one with the newest metadata, and stop the others.
+If several nodes are left, stop them all and run this command on each. Use the one with
+the highest term and, among those, the highest index.
 If you are sure, add --yes; then start the node as usual. Nothing was changed.
 `, data, age)
 		return nil
@@ -88,10 +90,14 @@ Only for nodes that will never return: wakefs node remove NAME --lost
 // describeAge describes the last change in a stopped node's replica. A node that was excluded from
 // the raft group, or unreachable, has missed everything since.
 func describeAge(data string, log *slog.Logger) (string, error) {
-	at, err := meta.LastChange(meta.Options{Dir: datadir.MetaDir(data), Logger: log})
-	if err != nil || at.IsZero() {
-		return "The age of this node's metadata is unknown: its log has no dated entry.", err
+	end, err := meta.ReadLogEnd(meta.Options{Dir: datadir.MetaDir(data), Logger: log})
+	if err != nil {
+		return "", err
 	}
-	return fmt.Sprintf("This node's latest change is from %s (%s).",
-		stamp(at), humanize.RelTime(at, time.Now().Add(time.Second), "ago", "from now")), nil
+	age := "The age of this node's metadata is unknown: its log has no dated entry."
+	if !end.Time.IsZero() {
+		age = fmt.Sprintf("This node's latest change is from %s (%s).",
+			stamp(end.Time), humanize.RelTime(end.Time, time.Now().Add(time.Second), "ago", "from now"))
+	}
+	return fmt.Sprintf("%s\nIts log ends at term %d, index %d.", age, end.Term, end.Index), nil
 }
