@@ -108,10 +108,21 @@ func (d *Deployer) limitGroup(ctx context.Context, r *Rights, way []file) error 
 	return nil
 }
 
-// judgeFile refuses a file that the wrong users may write, or that the function's user may not
-// read.
-func (d *Deployer) judgeFile(ctx context.Context, r *Rights, f *file) error {
-	writers, err := writersOf(ctx, d.c.Meta(), &f.attr)
+// CheckAuthors says why a file cannot be part of a user's function: it is another user's, or the
+// wrong users may write it. refused is empty if it can.
+func CheckAuthors(ctx context.Context, meta fs.Meta, user uint32, path string, a fs.Attr) (refused string, err error) {
+	if a.UID != user && a.UID != 0 {
+		return fmt.Sprintf("%s belongs to user %d, but the function to user %d; remove it, or review it and run chown on it",
+			path, a.UID, user), nil
+	}
+	r := Rights{UID: user}
+	err = r.judgeWriters(ctx, meta, &file{path: path, attr: a})
+	return r.Refused, err
+}
+
+// judgeWriters refuses a file that the wrong users may write, and notes its other writers.
+func (r *Rights) judgeWriters(ctx context.Context, meta fs.Meta, f *file) error {
+	writers, err := writersOf(ctx, meta, &f.attr)
 	if err != nil {
 		return err
 	}
@@ -127,6 +138,15 @@ func (d *Deployer) judgeFile(ctx context.Context, r *Rights, f *file) error {
 		case !slices.Contains(r.Writers, who):
 			r.Writers = append(r.Writers, who)
 		}
+	}
+	return nil
+}
+
+// judgeFile refuses a file that the wrong users may write, or that the function's user may not
+// read.
+func (d *Deployer) judgeFile(ctx context.Context, r *Rights, f *file) error {
+	if err := r.judgeWriters(ctx, d.c.Meta(), f); err != nil {
+		return err
 	}
 	if r.Refused != "" || f.attr.UID == r.UID {
 		return nil

@@ -160,6 +160,9 @@ func (in *Installer) find(v *view, q *Request, t *fs.Trigger) (*saved, error) {
 	if s.paths, s.Files, err = Read(v, t.Name, main); err != nil {
 		return nil, err
 	}
+	if err := in.checkAuthors(v, q, s); err != nil {
+		return nil, err
+	}
 	s.Lock, _ = in.lockOf(v, main)
 	if t.Version == "" {
 		return s, nil

@@ -23,55 +23,6 @@ type writer struct {
 	written []fs.Ino
 }
 
-// chooseOwner decides whom the new files belong to, and returns the user that the function will run
-// as. That is the one user other than root who owns its script or a folder above it.
-func (w *writer) chooseOwner(q *Request, main string, old *saved) (uid uint32, err error) {
-	w.owner = w.in.Owner
-	switch {
-	case q.Owner != nil && w.in.Cred.UID != 0:
-		return 0, q.refuse("only root can choose a function's owner")
-	case q.Owner != nil:
-		w.owner = *q.Owner
-		w.chown = old != nil && (old.attr.UID != q.Owner.UID || old.attr.GID != q.Owner.GID)
-	case w.in.Cred.UID != 0:
-		w.owner = w.in.Cred
-	case old != nil:
-		w.owner = fs.Cred{UID: old.attr.UID, GID: old.attr.GID}
-	}
-	dir := path.Dir(main)
-	if w.chown {
-		dir = path.Dir(dir) // its own folder changes owner too
-	}
-	holder, folder, err := w.holder(dir)
-	chosen := q.Owner != nil || w.in.Cred.UID != 0 || old != nil && w.owner.UID != 0
-	switch {
-	case err != nil:
-		return 0, err
-	case holder.UID == 0 || holder.UID == w.owner.UID:
-		return w.owner.UID, nil
-	case chosen:
-		return 0, q.refuse("it cannot run as %s, because user %d owns %s; to share a folder, give it to root",
-			userText(w.owner.UID), holder.UID, absolute(folder))
-	case old == nil:
-		w.owner = fs.Cred{UID: holder.UID, GID: holder.GID}
-	}
-	return holder.UID, nil
-}
-
-// holder returns the outermost folder on the way to dir that does not belong to root, if any.
-func (w *writer) holder(dir string) (a fs.Attr, folder string, err error) {
-	if dir != "." {
-		if a, folder, err = w.holder(path.Dir(dir)); err != nil || a.UID != 0 {
-			return a, folder, err
-		}
-	}
-	a, err = w.lookup(dir)
-	if fs.KindOf(err) == fs.KindNotFound || err == nil && !a.IsDir() {
-		return fs.Attr{}, "", nil
-	}
-	return a, dir, err
-}
-
 // write makes the planned files the function's, with its script at main. It leaves alone those that
 // do not change.
 func (w *writer) write(p *Plan, main string, old *saved, q *Request) error {
@@ -112,6 +63,11 @@ func (w *writer) write(p *Plan, main string, old *saved, q *Request) error {
 			return err
 		}
 	}
+	if w.chown {
+		if err := w.checkNoOtherScript(q, path.Dir(main), next); err != nil {
+			return err
+		}
+	}
 	lockStays := p.Lock == nil || old != nil && old.paths[0] == main && old.Lock != nil && *old.Lock == *p.Lock
 	if lockStays {
 		return nil
@@ -133,7 +89,8 @@ func (w *writer) checkFree(q *Request, dir string) error {
 	return nil
 }
 
-// put saves one file. It gets the permissions of the file that it replaces, or else of the script.
+// put saves one file. It gets the permissions of the function's file that it replaces, or else of
+// the script.
 func (w *writer) put(name, text string, replace bool, old *saved, main string) error {
 	dir, err := w.makeFolder(path.Dir(name), path.Dir(main))
 	if err != nil {
@@ -148,7 +105,7 @@ func (w *writer) put(name, text string, replace bool, old *saved, main string) e
 		return err
 	case old == nil || w.chown:
 		like = fs.Attr{}
-	case !exists || !like.IsRegular():
+	case !slices.Contains(old.paths, name):
 		like = old.attr
 	}
 	rights, err := w.rightsOf(&like)
@@ -165,6 +122,9 @@ func (w *writer) put(name, text string, replace bool, old *saved, main string) e
 		err = w.giveAway(&a)
 	}
 	if err == nil && rights != nil {
+		if a.GID != like.GID {
+			limitGroup(rights)
+		}
 		err = w.propose(&fs.SetXattr{Ino: a.Ino, Name: acl.Access, Value: rights.Bytes()})
 	}
 	return at(name, err)
@@ -180,6 +140,13 @@ func (w *writer) rightsOf(a *fs.Attr) (acl.List, error) {
 		list = acl.FromMode(a.Mode)
 	}
 	return list, err
+}
+
+// limitGroup leaves the owning group no permission that all other users lack.
+func limitGroup(list acl.List) {
+	group := slices.IndexFunc(list, func(e acl.Entry) bool { return e.Tag == acl.OwningGroup })
+	other := slices.IndexFunc(list, func(e acl.Entry) bool { return e.Tag == acl.Other })
+	list[group].Perm &= list[other].Perm
 }
 
 // putLock saves the lock. It stays the installing user's, so that a later command can tell whether
@@ -234,20 +201,14 @@ func (w *writer) makeFolder(dir, home string) (fs.Attr, error) {
 	case err != nil:
 	case !a.IsDir():
 		err = fs.Errorf("mkdir", fs.KindNotDir, absolute(dir), "it is a link or a file; move it away")
-	case own && (missing || w.chown):
+	case own && w.chown:
+		err = w.handOver(&a)
+	case own && missing:
 		err = w.giveAway(&a)
 	case missing && parent.UID != 0 && w.in.Cred.UID == 0: // or its user could not use it
 		err = w.propose(&fs.SetAttr{Ino: a.Ino, Set: fs.SetUID | fs.SetGID, UID: parent.UID, GID: parent.GID})
 	}
 	return a, at(dir, err)
-}
-
-// giveAway gives what root has created to the function's owner.
-func (w *writer) giveAway(a *fs.Attr) error {
-	if w.in.Cred.UID != 0 || a.UID == w.owner.UID && a.GID == w.owner.GID {
-		return nil
-	}
-	return w.propose(&fs.SetAttr{Ino: a.Ino, Set: fs.SetUID | fs.SetGID, UID: w.owner.UID, GID: w.owner.GID})
 }
 
 // removeAll removes files of the script at main, and those of its folders that are empty then. Of a
