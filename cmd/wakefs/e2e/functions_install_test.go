@@ -73,6 +73,9 @@ func TestInstallSetAndUpgrade(t *testing.T) {
 		t.Fatalf("the review is not plain text, or has installed something: %q", review)
 	}
 	n.exits(exitFailed, "install "+src+" --yes --sha256 00", "sha256")
+	for _, flag := range []string{"--sha256", "--owner", "--into", "--ref"} {
+		n.exits(exitUsage, "install "+src+" --yes "+flag+"=", flag+" is empty")
+	}
 	n.exits(exitUsage, "install --upload-pack=x")
 	n.exits(exitFailed, "install "+src+" --yes --set Wrod=x", "Word")
 	n.exits(exitOK, "install "+src+" --yes --name a --set In=/a")
@@ -214,7 +217,11 @@ func TestCheckAndApply(t *testing.T) {
 
 	saveFiles(t, src, map[string]string{"lib.go": greeter("lib2", "//wake:secret token")})
 	saveFiles(t, dir, map[string]string{"lib/NOTES": "stay"})
+	if err := os.Chmod(dir+"/lib/lib.params", 0o600); err != nil {
+		t.Fatal(err)
+	}
 	n.exits(exitOK, "upgrade lib --into "+dir+" --yes --allow-wider")
+	n.prints("stat -c %a "+dir+"/lib/lib.params", "600\n")
 	if left, _ := filepath.Glob(dir + "/lib/*"); len(left) != 4 {
 		t.Errorf("the local installation has %q", left)
 	}
@@ -224,9 +231,18 @@ func TestCheckAndApply(t *testing.T) {
 	n.exits(exitOK, apply+" --allow-wider", "~ lib")
 	n.greets("lib/2", "lib2 hello")
 
-	if err := os.RemoveAll(dir + "/team"); err != nil {
-		t.Fatal(err)
+	mustMove(t, dir+"/team", dir+"/.team")
+	for _, target := range []string{".team", "missing"} {
+		if err := os.Symlink(target, dir+"/team"); err != nil {
+			t.Fatal(err)
+		}
+		n.exits(exitFailed, apply+" --prune", dir+"/team", "is a link")
+		if err := os.Remove(dir + "/team"); err != nil {
+			t.Fatal(err)
+		}
 	}
+	n.exits(exitUsage, apply+" --owner=", "--owner is empty")
+	n.exits(exitUsage, apply+" --label=", "--label is empty")
 	n.exits(exitFailed, "apply "+t.TempDir()+" --label ci --prune --yes", "has no function")
 	n.exits(exitOK, "apply "+t.TempDir()+" --label other --prune --force --yes", "0 to remove")
 	n.exits(exitUsage, "apply "+dir+" --prune --yes", "--label")

@@ -35,12 +35,13 @@ at once, but not all at the same moment. Owners, versions and waiting events sta
 functions stay disabled.`,
 		Example: `  wakefs function apply functions --label shop --dry-run --exit-code
   wakefs function apply functions --label shop --prune --yes`,
-		Args: args(cobra.ExactArgs(1)),
+		Args:    args(cobra.ExactArgs(1)),
+		PreRunE: refuseEmptyFlags,
 		RunE: func(cmd *cobra.Command, a []string) (err error) {
 			switch {
 			case o.exitCode && !o.dryRun:
 				return usagef("--exit-code needs --dry-run")
-			case o.template.Lock.Label == "" || o.prune && !cmd.Flags().Changed("label"):
+			case o.prune && !cmd.Flags().Changed("label"):
 				return usagef("give a --label of this folder's own, so that --prune spares the functions of other folders")
 			}
 			if o.template.Owner, err = parseOwner(o.owner); err != nil {

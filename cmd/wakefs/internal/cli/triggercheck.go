@@ -87,12 +87,13 @@ func readLocal(dir string) ([]localFunction, error) {
 		}
 		scripts[f.Name] = l.script
 	}
-	return functions, checkValuesAreUsed(dir, fsys, found)
+	return functions, checkNothingSkipped(dir, fsys, found)
 }
 
-// checkValuesAreUsed returns an error for a file of values that belongs to no function. The one
-// that it was meant for would get its defaults.
-func checkValuesAreUsed(dir string, fsys iofs.FS, functions []layout.Function) error {
+// checkNothingSkipped returns an error for what package layout passes over, although it may be
+// meant to count. A function with misplaced values would get its defaults, and one behind a link
+// would be pruned. In fsys, a link to a file is that file.
+func checkNothingSkipped(dir string, fsys iofs.FS, functions []layout.Function) error {
 	used := make(map[string]bool)
 	for _, f := range functions {
 		if f.Err != nil { // its paths are incomplete
@@ -108,6 +109,9 @@ func checkValuesAreUsed(dir string, fsys iofs.FS, functions []layout.Function) e
 			return err
 		case e.IsDir() && p != "." && (!layout.IsNamespace(e.Name()) || e.Name() == script.VendorDir):
 			return iofs.SkipDir
+		case e.Type() == iofs.ModeSymlink && layout.IsNamespace(e.Name()):
+			return fmt.Errorf("%q is a link, but not to a file: put its target in its place, or remove it",
+				filepath.Join(dir, p))
 		case !e.IsDir() && e.Name()[0] != '.' && strings.HasSuffix(p, script.ParamsFile("")) && !used[p]:
 			return fmt.Errorf("%q belongs to no function: it must lie beside a script with parameters, and have its name",
 				filepath.Join(dir, p))

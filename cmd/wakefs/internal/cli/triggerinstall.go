@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/source"
 	"github.com/wakefs/wakefs/fs"
@@ -39,6 +40,18 @@ func (o *installation) addFlags(cmd *cobra.Command) {
 	f.StringVar(&o.into, "into", "", "a local folder of functions to write to, instead of a node")
 	f.BoolVarP(&o.yes, "yes", "y", false, "do not ask")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only show the review")
+	cmd.PreRunE = refuseEmptyFlags
+}
+
+// refuseEmptyFlags catches an unset shell variable. Taken as absent, --owner would mean root, and
+// --sha256 any files.
+func refuseEmptyFlags(cmd *cobra.Command, _ []string) (err error) {
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if f.Changed && f.Value.String() == "" {
+			err = usagef("--%s is empty: give it a value, or leave it out", f.Name)
+		}
+	})
+	return err
 }
 
 const ownerHelp = "the user that it runs as: a name, or UID[:GID] (default: its present owner, or the node's user)"

@@ -100,7 +100,7 @@ func createFolder(root *os.Root, dir string, files map[string]string) (err error
 	}
 	defer func() { err = errors.Join(err, root.RemoveAll(hidden)) }()
 	for name, text := range files {
-		if err := writeNew(root, hidden+name[len(dir):], text); err != nil {
+		if err := writeNew(root, hidden+name[len(dir):], text, 0o644); err != nil {
 			return err
 		}
 	}
@@ -112,11 +112,11 @@ func hiddenName(name string) string {
 }
 
 // writeNew creates a file and its folders.
-func writeNew(root *os.Root, name, text string) error {
+func writeNew(root *os.Root, name, text string, perm iofs.FileMode) error {
 	if err := root.MkdirAll(path.Dir(name), 0o755); err != nil {
 		return err
 	}
-	f, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	f, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, perm)
 	if err != nil {
 		return err
 	}
@@ -129,11 +129,15 @@ func writeNew(root *os.Root, name, text string) error {
 func replaceFiles(root *os.Root, old []string, files map[string]string, force bool) (err error) {
 	names := slices.Sorted(maps.Keys(files))
 	for _, name := range names {
-		if _, err := root.Lstat(name); err == nil && !force && !slices.Contains(old, name) {
-			return fmt.Errorf("%s is no part of the function; move it away, or pass --force", filepath.Join(root.Name(), name))
+		perm := iofs.FileMode(0o644)
+		if info, err := root.Lstat(name); err == nil {
+			if !force && !slices.Contains(old, name) {
+				return fmt.Errorf("%s is no part of the function; move it away, or pass --force", filepath.Join(root.Name(), name))
+			}
+			perm &= info.Mode() // private values stay private
 		}
 		defer func() { err = errors.Join(err, root.RemoveAll(hiddenName(name))) }()
-		if err := errors.Join(root.RemoveAll(hiddenName(name)), writeNew(root, hiddenName(name), files[name])); err != nil {
+		if err := errors.Join(root.RemoveAll(hiddenName(name)), writeNew(root, hiddenName(name), files[name], perm)); err != nil {
 			return err
 		}
 	}
