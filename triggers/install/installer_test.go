@@ -143,7 +143,7 @@ func TestLifeOfAnInstallation(t *testing.T) {
 	w.refused(next, "--allow-wider")
 	next.AllowWider = true
 	must(t, w.run(next))
-	w.expect("f:1002:755 [NOTES:1001:644 data:1002:755 [b:1002:644] f.go:1002:644 f.lock:0:644 f.params:1002:644]")
+	w.expect("f:1002:755 [NOTES:1001:644 data:1002:755 [b:1002:600] f.go:1002:600 f.lock:0:644 f.params:1002:600]")
 }
 
 func TestPlantedNamesAreNotUsed(t *testing.T) {

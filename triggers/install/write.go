@@ -103,7 +103,7 @@ func (w *writer) put(name, text string, replace bool, old *saved, main string) e
 		return fs.Errorf("create", fs.KindExists, absolute(name), "it is no part of the function; move it away, or pass --force")
 	case !exists && fs.KindOf(err) != fs.KindNotFound:
 		return err
-	case old == nil || w.chown:
+	case old == nil:
 		like = fs.Attr{}
 	case !slices.Contains(old.paths, name):
 		like = old.attr
@@ -111,6 +111,9 @@ func (w *writer) put(name, text string, replace bool, old *saved, main string) e
 	rights, err := w.rightsOf(&like)
 	if err != nil {
 		return at(name, err)
+	}
+	if w.chown { // a private file stays private, and only its new owner may write it
+		rights = acl.FromMode(0o600 | like.Mode&0o044)
 	}
 	if exists {
 		if err := w.propose(&fs.Unlink{Parent: dir.Ino, Name: path.Base(name)}); err != nil {
