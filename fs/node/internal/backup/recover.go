@@ -57,8 +57,8 @@ voters is lost for good:
 
 %s
 
-If several nodes are left, stop them all and run this command on each. Use the one with
-the highest term and, among those, the highest index.
+If several nodes are left, stop them all and run this command on each, without --yes.
+Recover only the one with the highest term and, among those, the highest index.
 If you are sure, add --yes; then start the node as usual. Nothing was changed.
 `, data, age)
 		return nil
