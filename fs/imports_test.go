@@ -87,6 +87,7 @@ var allowed = map[string]string{
 	"mount":                      "fs fs/acl fs/client mount/device mount/internal/kcache",
 	"mount/internal/kcache":      "fs",
 	"mount/device":               "fs",
+	"mount/keeper":               "fs",
 	"mount/s3":                   "fs fs/client mount/httpd mount/s3/...",
 	"mount/s3/s3test":            "mount/s3/internal/sign",
 	"mount/s3/accesskey":         "fs",
@@ -125,7 +126,7 @@ var allowed = map[string]string{
 	"triggers/worker/internal": "triggers/wake/... triggers/script/... triggers/worker/...",
 
 	"cmd/wakefs":                     "cmd/wakefs/internal/cli",
-	"cmd/wakefs/internal/cli":        "fs/... mount mount/s3/accesskey triggers/... ./manpage ./mountpoint ./source",
+	"cmd/wakefs/internal/cli":        "fs/... mount mount/keeper mount/s3/accesskey triggers/... ./manpage ./mountpoint ./source",
 	"cmd/wakefs/internal/source":     "triggers/examples triggers/install triggers/layout triggers/script",
 	"cmd/wakefs/internal/manpage":    "",
 	"cmd/wakefs/internal/mountpoint": "mount",

@@ -135,7 +135,7 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node responds, 4 damage was fo
 	}
 	dataFlag = root.PersistentFlags().Lookup("data")
 	cobra.EnableCommandSorting = false
-	addCommands(root, "Run and mount", newUp(), newStatus(), newWeb(), newMount(), newUmount())
+	addCommands(root, "Run and mount", newUp(), newStatus(), newWeb(), newMount(), newUmount(), newKeep())
 	addCommands(root, "Functions and events", newTrigger(), newSecret(), newWatch())
 	addCommands(root, "Files and their history", newCp(), newLog(), newUndo(), newSnapshot(), newHistory(), newQuota())
 	addCommands(root, "Access", newS3(), newToken())
@@ -144,7 +144,7 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node responds, 4 damage was fo
 	addCommands(root, "Other", newVersion(), manpage.Command(serviceFile, args(cobra.NoArgs)))
 	// These commands write binary data or control the terminal. The output of all others is
 	// sanitized.
-	raw := []string{"up", "mount", "status", "watch", "cp", "backup", "man"}
+	raw := []string{"up", "mount", "keep", "status", "watch", "cp", "backup", "man"}
 	for _, cmd := range root.Commands() {
 		if !slices.Contains(raw, cmd.Name()) {
 			cmd.SetOut(printableWriter(root.OutOrStdout))
