@@ -231,6 +231,8 @@ type MetaStatus struct {
 	Degraded uint64 // stripes with missing shards
 	Sessions []SessionInfo
 	System   SystemID // the file system
+	// Generation changes when the metadata is restored or recovered. It is empty if unknown.
+	Generation string `json:"-"`
 }
 
 // Orphan is an inode that has lost its last name. Mark distinguishes this loss from earlier ones of
@@ -271,7 +273,8 @@ type Lock struct {
 	Start, End int64 // bytes, both inclusive; End MaxSize: to the end
 	PID        uint32
 	Wait       bool
-	// reclaims a lock held under the previous leader; new locks wait for a grace period
+	// Again reclaims a lock held under the previous leader; new locks wait for a grace period. In
+	// TestLock, it asks whether another session has had a conflicting lock in the meantime.
 	Again bool
 }
 

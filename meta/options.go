@@ -105,6 +105,8 @@ type Options struct {
 	// WaitForNodes makes no placement group writable while only one of several nodes is reachable.
 	// By default, new data is then stored on that node alone.
 	WaitForNodes bool
+	// Generation is reported as fs.MetaStatus.Generation.
+	Generation string
 	// Election is the election timeout. After a leader falls silent, an election starts within one
 	// to two times this. The default is 500 ms.
 	Election time.Duration

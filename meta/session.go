@@ -213,6 +213,29 @@ func (n *Node) beginSession(ctx context.Context, name string) (*session, error) 
 // Attach returns the service for an existing session, when a client fails over to this node.
 // Errors: KindStale (no such session), KindNotLeader, KindUnavailable.
 func (n *Node) Attach(ctx context.Context, id fs.SessionID) (fs.Meta, error) {
+	s, err := n.findSession(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	if s.kind.Caches() { // its subscription at the previous leader may still seem alive to it
+		s.caching.Store(true)
+	}
+	return newService(n, s), nil
+}
+
+// Resume is like Attach, for the session of this node's previous process, whose cache is gone. The
+// caller must number its Txs itself.
+func (n *Node) Resume(ctx context.Context, id fs.SessionID) (fs.Meta, error) {
+	s, err := n.findSession(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	n.leases.SessionResumed(id)
+	return newService(n, s), nil
+}
+
+// findSession returns a session that is live or was suspended.
+func (n *Node) findSession(ctx context.Context, id fs.SessionID) (*session, error) {
 	if err := n.leaderCheck.check(ctx); err != nil {
 		return nil, err
 	}
@@ -223,14 +246,7 @@ func (n *Node) Attach(ctx context.Context, id fs.SessionID) (fs.Meta, error) {
 	if err != nil {
 		return nil, checkStoreError(n, err)
 	}
-	s, err := n.resumeSession(ctx, newSession(id, info.Name))
-	if err != nil {
-		return nil, err
-	}
-	if s.kind.Caches() { // its subscription at the previous leader may still seem alive to it
-		s.caching.Store(true)
-	}
-	return newService(n, s), nil
+	return n.resumeSession(ctx, newSession(id, info.Name))
 }
 
 // endSession commits the end of a session, and releases its locks, its lease and its orphans.

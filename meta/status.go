@@ -59,6 +59,7 @@ func (n *Node) Status() (fs.MetaStatus, error) {
 		st.Sessions, err = state.Sessions(n.store)
 	}
 	if err == nil {
+		st.Generation = n.opts.Generation
 		st.System, err = state.System(n.store)
 	}
 	n.storeMu.RUnlock()

@@ -35,6 +35,13 @@ func (e generation) number() int {
 	return n
 }
 
+// Generation returns a name for the generation that is the same on all of its nodes. It also covers
+// a restore into a new data directory, which starts over with other keys.
+func (a *Authority) Generation() string {
+	sum := sha256.Sum256(append([]byte("generation "), a.Sessions...))
+	return fmt.Sprintf("%x/%s", sum[:8], a.Era)
+}
+
 // NewGeneration starts a new generation for the node with the data directory dir, which fences all
 // other nodes. It does nothing if dir has no trust.json.
 func NewGeneration(dir disk.FS) error {

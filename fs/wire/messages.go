@@ -180,7 +180,8 @@ func appendMetaStatus(b []byte, s *fs.MetaStatus) []byte {
 				return fs.AppendInt(b, i.Seen)
 			})
 		})
-		return fs.AppendBytes(b, s.System)
+		b = fs.AppendBytes(b, s.System)
+		return fs.AppendBytes(b, s.Generation)
 	})
 }
 
@@ -198,6 +199,7 @@ func decodeMetaStatus(d *fs.Decoder) (s fs.MetaStatus) {
 			})
 		})
 		s.System = fs.SystemID(r.String())
+		s.Generation = r.String()
 	})
 	return s
 }

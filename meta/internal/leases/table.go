@@ -106,6 +106,17 @@ func (t *Table) SessionOpened(name string) {
 	t.countLocked()
 }
 
+// SessionResumed is called when a new process continues a session. A sole mount never registers,
+// and no other can take its locks, so it is no longer waited for.
+func (t *Table) SessionResumed(id fs.SessionID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.unclaimed) == 1 && len(t.holders) == 0 {
+		delete(t.unclaimed, id)
+		t.countLocked()
+	}
+}
+
 // SessionEnded removes a session.
 func (t *Table) SessionEnded(id fs.SessionID) {
 	t.mu.Lock()

@@ -25,6 +25,7 @@ type Table struct {
 	// every file.
 	blocked   map[lockOwner][]*lockWaiter
 	suspended map[fs.SessionID][]fs.Lock // see Suspend
+	history   history
 }
 
 // lockKey separates an inode's flock locks from its POSIX locks. The two kinds never conflict.
@@ -94,6 +95,9 @@ func (t *Table) Set(ctx context.Context, session fs.SessionID, l fs.Lock) error 
 	}
 	if _, blocked := f.conflict(want); !blocked {
 		f.put(want)
+		if !l.Again && l.Type != fs.Unlock {
+			t.history.granted(key, want)
+		}
 		t.grantLocked(key, f) // an unlock or a downgrade may unblock waiters
 		t.mu.Unlock()
 		return nil
@@ -131,7 +135,8 @@ func (t *Table) Set(ctx context.Context, session fs.SessionID, l fs.Lock) error 
 	return fs.E("lock", fs.KindInterrupted, "", ctx.Err())
 }
 
-// Test returns a lock that would block l, or one with type Unlock.
+// Test returns a lock that would block l, or one with type Unlock. With l.Again, it looks for a
+// lock that another session was granted after this one's instead.
 func (t *Table) Test(session fs.SessionID, l fs.Lock) (fs.Lock, error) {
 	key, want, err := lockRequest("test lock", session, l)
 	if err != nil {
@@ -142,7 +147,11 @@ func (t *Table) Test(session fs.SessionID, l fs.Lock) (fs.Lock, error) {
 	if err := t.awaitClosingLocked(context.Background(), key, want); err != nil {
 		return fs.Lock{}, err
 	}
-	if f := t.files[key]; f != nil {
+	f := t.files[key]
+	if l.Again {
+		f, want = t.history.of(key), bySession(want)
+	}
+	if f != nil {
 		if h, blocked := f.conflict(want); blocked {
 			return fs.Lock{
 				Ino: l.Ino, Flock: l.Flock, Owner: h.owner, Type: h.typ, Start: h.start, End: h.end, PID: h.pid,
@@ -196,6 +205,7 @@ func (t *Table) Reset(cause error) {
 	}
 	clear(t.files)
 	clear(t.blocked)
+	t.history = history{}
 }
 
 func lockRequest(op string, session fs.SessionID, l fs.Lock) (lockKey, heldLock, error) {
@@ -288,6 +298,7 @@ func (t *Table) grantLocked(key lockKey, f *fileLocks) {
 			if _, blocked := f.conflict(w.want); !blocked {
 				t.dropWaiterLocked(f, w)
 				f.put(w.want)
+				t.history.granted(key, w.want)
 				w.granted <- nil
 				again = true
 				break

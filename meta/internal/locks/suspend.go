@@ -17,6 +17,7 @@ func (t *Table) Suspend(session fs.SessionID) {
 			if h.session == session {
 				held = append(held, fs.Lock{
 					Ino: key.ino, Flock: key.flock, Owner: h.owner, Type: h.typ, Start: h.start, End: h.end, PID: h.pid,
+					Again: true,
 				})
 			}
 		}

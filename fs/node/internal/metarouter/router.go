@@ -86,6 +86,17 @@ func (r *Router) OpenSession(ctx context.Context, name string) (fs.Meta, error) 
 	return r.remote.OpenSession(ctx, name)
 }
 
+// Resume implements client.Resumer. A node needs no token, since it has the key.
+func (r *Router) Resume(ctx context.Context, id fs.SessionID, name string, _ []byte) (fs.Meta, error) {
+	if r.local.Leads() || !r.Others() {
+		s, err := r.local.Resume(ctx, id)
+		if err == nil || !r.Others() {
+			return s, err
+		}
+	}
+	return r.remote.Adopt(id, name, r.key, 0), nil
+}
+
 // SetNodes updates the list of nodes.
 func (r *Router) SetNodes(nodes []fs.Member) {
 	r.nodes.Store(&nodes)
