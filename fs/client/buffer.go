@@ -3,12 +3,15 @@ package client
 import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
+	"github.com/wakefs/wakefs/fs/kept"
 )
 
 // buffer collects written bytes that become one stripe or inline extents. While it is a file's
 // current buffer, its data grows and is guarded by file.mu. Afterwards it is immutable.
 type buffer struct {
-	data []byte
+	data   []byte
+	memory *kept.Memory // nil if data is on the heap
+	block  *kept.Cell   // holds data otherwise
 
 	done   chan struct{} // closed when the upload has ended; nil before it starts
 	stripe fs.Stripe     // valid once done is closed, if err is nil
@@ -16,10 +19,11 @@ type buffer struct {
 	busy   bool // a straggler may still read data, so it must not be pooled
 }
 
-func newBuffer(hint int) *buffer {
-	b := &buffer{}
-	b.data = stripe.GetBuffer(hint)
-	return b
+func (c *Client) newBuffer() *buffer {
+	if c.o.Kept == nil {
+		return &buffer{}
+	}
+	return &buffer{memory: c.o.Kept.memory}
 }
 
 // isDone reports whether the upload has ended.
@@ -50,18 +54,34 @@ func (b *buffer) growth(n int) int64 {
 func (b *buffer) append(p []byte) int {
 	pos := len(b.data)
 	if need := pos + len(p); need > cap(b.data) {
-		grown := append(stripe.GetBuffer(need), b.data...)
-		stripe.PutBuffer(b.data)
-		b.data = grown
+		b.grow(need)
 	}
 	b.data = append(b.data, p...)
 	return pos
 }
 
+func (b *buffer) grow(need int) {
+	if b.memory != nil {
+		b.block = b.memory.PutBlock(b.block, kept.Buffer, b.data, int(stripe.BufferSize(need)))
+		b.data = b.block.Bytes()[:len(b.data)]
+		return
+	}
+	grown := append(stripe.GetBuffer(need), b.data...)
+	if b.data != nil {
+		stripe.PutBuffer(b.data)
+	}
+	b.data = grown
+}
+
 // release returns the buffer's memory to the budget and the pool.
-func (b *buffer) release(m *stripe.Budget) {
-	m.Release(int64(cap(b.data)))
-	if !b.busy {
+func (b *buffer) release(c *Client) {
+	c.budget.Release(int64(cap(b.data)))
+	switch {
+	case b.memory != nil && b.busy:
+		c.stripes.AfterStragglers(func() { b.memory.Free(b.block) })
+	case b.memory != nil:
+		b.memory.Free(b.block)
+	case !b.busy:
 		stripe.PutBuffer(b.data)
 	}
 	b.data = nil

@@ -18,6 +18,8 @@ type Options struct {
 	Stripes *Stripes
 	Clock   func() int64 // ns since the Unix epoch
 	Log     *slog.Logger // nil discards the log
+	// Kept, if set, is Meta. Another process can then continue where this client stops.
+	Kept *KeptSession
 
 	// Relaxed is the mount option durability=fsync: close makes a file's writes visible, and only
 	// fsync waits until they are durable.
@@ -204,6 +206,10 @@ func (c *Client) put(f *file) bool {
 		return false
 	}
 	delete(c.mu.files, f.ino)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.log.Close()
+	f.mu.log = nil
 	return true
 }
 

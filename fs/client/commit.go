@@ -102,7 +102,7 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 	var refused error // the error for the deferred attributes
 	var attr fs.Attr
 	if err == nil {
-		attr, refused, err = f.proposeAndResolve(ctx, o.wait, op, &attrs)
+		attr, refused, err = f.proposeAndResolve(f.forCommit(ctx, bufs), o.wait, op, &attrs)
 		undecided = err != nil && fs.Undecided(err)
 		if err == nil && f.c.cache != nil {
 			f.c.cache.Committed(&attr, op)
@@ -129,10 +129,11 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 	if f.c.o.Inlined != nil && len(op.Extents) > 0 && op.Extents[0].Inline != nil {
 		f.c.o.Inlined(f.ino)
 	}
+	f.mu.log.Discard(lastID(bufs)) // the session has done that, unless the commit was in doubt
 	f.mu.bufs = append([]*buffer(nil), f.mu.bufs[len(bufs):]...)
 	f.mu.spans.drop(func(b *buffer) bool { return slices.Contains(bufs, b) })
 	for _, b := range bufs {
-		b.release(f.c.budget)
+		b.release(f.c)
 	}
 	if op.Held {
 		f.mu.held = hold
@@ -284,6 +285,7 @@ func (f *file) discardLocked(ctx context.Context) {
 // discardAndUnlock is discardLocked for a caller that also holds f.mu.
 func (f *file) discardAndUnlock(ctx context.Context) {
 	bufs, undecided := f.mu.bufs, f.mu.undecided
+	f.mu.log.Discard(lastID(bufs))
 	f.mu.bufs, f.mu.cur, f.mu.spans, f.mu.dirty, f.mu.reported = nil, nil, nil, 0, 0
 	f.mu.Unlock()
 	for _, b := range bufs {
@@ -297,6 +299,6 @@ func (f *file) discardAndUnlock(ctx context.Context) {
 				_ = f.c.stripes.Delete(ctx, b.stripe) // the janitor sweeps any shards that remain
 			}
 		}
-		b.release(f.c.budget)
+		b.release(f.c)
 	}
 }

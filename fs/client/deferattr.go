@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client/internal/writelog"
 )
 
 // maxDeferral is the longest that attribute changes are deferred, and thus hidden from other
@@ -55,17 +56,37 @@ func (c *Client) DeferSetAttr(cred *fs.Cred, op *fs.SetAttr) (fs.Attr, bool) {
 	p.cred, p.at = fs.Cred{UID: cred.UID, GID: cred.GID}, c.o.Clock()
 	p.op.Ino = op.Ino
 	p.add(op)
-	if p.timer == nil {
-		p.timer = time.AfterFunc(maxDeferral, func() {
-			if err := f.flushDeferred(context.Background()); err != nil {
-				c.o.Log.Info("could not commit the deferred attributes of a new file; retrying at close",
-					"ino", f.ino, "err", err)
-			}
-		})
-	}
+	f.scheduleDeferredLocked()
 	f.mu.keepTimes = f.mu.keepTimes || op.Set&(fs.SetMtime|fs.SetMtimeNow) != 0
+	f.mu.log.Update(func(s *writelog.State) { s.Deferred, s.KeepTimes = string(p.tx().Append(nil)), f.mu.keepTimes })
 	f.overlayLocked(&a)
 	return a, true
+}
+
+func (p *deferredAttr) tx() *fs.Tx { return &fs.Tx{Time: p.at, Cred: p.cred, Ops: []fs.Op{&p.op}} }
+
+func (f *file) scheduleDeferredLocked() {
+	if f.mu.deferred.timer != nil {
+		return
+	}
+	f.mu.deferred.timer = time.AfterFunc(maxDeferral, func() {
+		if err := f.flushDeferred(context.Background()); err != nil {
+			f.c.o.Log.Info("could not commit the deferred attributes of a new file; retrying at close",
+				"ino", f.ino, "err", err)
+		}
+	})
+}
+
+// restoreDeferredLocked defers the attributes of writelog.State.Deferred again.
+func (f *file) restoreDeferredLocked(encoded string) {
+	var tx fs.Tx
+	tx.Decode(&fs.Decoder{B: []byte(encoded)})
+	for _, op := range tx.Ops {
+		if op, ok := op.(*fs.SetAttr); ok {
+			f.mu.deferred = deferredAttr{op: *op, cred: tx.Cred, at: tx.Time}
+			f.scheduleDeferredLocked()
+		}
+	}
 }
 
 // add merges a later change into the deferred ones.
@@ -132,7 +153,7 @@ func (f *file) flushDeferred(ctx context.Context) error {
 	if !p.pending() {
 		return nil
 	}
-	_, err := f.c.meta.Propose(ctx, &fs.Tx{Time: p.at, Cred: p.cred, Ops: []fs.Op{&p.op}}, fs.Accepted)
+	_, err := f.c.meta.Propose(f.forCommit(ctx, nil), p.tx(), fs.Accepted)
 	if err != nil { // they stay deferred, and close reports the error
 		return err
 	}

@@ -19,6 +19,7 @@
 // # Internal packages
 //
 //   - session: reconnection, failover and replay of unconfirmed Txs (OpenReconnecting)
+//   - writelog: uncommitted changes in memory that outlives the process (KeptSession)
 //   - metacache: the metadata cache, with leases, write-through, prefetch and read-ahead
 //   - stripe: erasure-coded reads and writes, timeouts and backoff (Stripes)
 //   - janitor: repair, compaction and rebalancing (Janitor)

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client/internal/writelog"
 )
 
 // file is the client's state of an open inode, shared by all its handles.
@@ -24,7 +25,10 @@ type file struct {
 		cur   *buffer   // receives further writes; if nil, the next write starts a buffer
 		// spans are one appended run, which starts at the committed end of the file
 		appends    bool
-		committing bool // a commit is in flight, so that end is unknown
+		committing bool  // a commit is in flight, so that end is unknown
+		moved      int64 // how far such runs have been moved in all, in bytes
+
+		log *writelog.File // nil without a KeptSession, and before the first writer
 
 		dirty    int64 // time of the oldest uncommitted write, ns; 0 if there is none
 		unsynced bool  // the last commit was accepted, but may not be durable
@@ -160,9 +164,16 @@ func (f *file) overlayLocked(a *fs.Attr) {
 // moves buffered appends past whatever others have appended in the meantime.
 func (f *file) endLocked(size int64) int64 {
 	if f.mu.appends && !f.mu.committing && len(f.mu.spans) > 0 {
-		f.mu.spans.move(size - f.mu.spans[0].off)
+		f.moveLocked(size - f.mu.spans[0].off)
 	}
 	return max(size, f.mu.spans.end())
+}
+
+func (f *file) moveLocked(by int64) {
+	if by != 0 {
+		f.mu.spans.move(by)
+		f.mu.moved += by
+	}
 }
 
 func (f *file) isUndecided() bool {

@@ -197,6 +197,7 @@ func (f *file) newHandle(flags OpenFlags) *Handle {
 	defer f.mu.Unlock()
 	if writes {
 		f.mu.writers++
+		f.keepLocked()
 	}
 	return &Handle{f: f, flags: flags, since: f.mu.writes}
 }

@@ -5,13 +5,16 @@ import (
 	"math"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client/internal/session"
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
+	"github.com/wakefs/wakefs/fs/client/internal/writelog"
 )
 
 // Limits on a file's uncommitted data. A write that exceeds them commits it.
 const (
-	maxBuffers = 16   // stripes
-	maxSpans   = 4096 // extents in one Tx
+	maxBuffers = 16           // stripes
+	maxSpans   = 4096         // extents in one Tx
+	maxRecords = 4 * maxSpans // writes in kept memory, which may have been overwritten
 )
 
 // write buffers p at off, or at the end of the file if atEnd is set, and returns the offset used.
@@ -28,13 +31,17 @@ func (f *file) write(ctx context.Context, p []byte, off int64, atEnd bool) (int6
 		return 0, err
 	}
 	f.mu.appends = atEnd && (f.mu.appends || len(f.mu.spans) == 0)
-	sealed := f.writeLocked(p, off)
+	sealed, pieces := f.writeLocked(p, off)
+	records := f.mu.log.Wrote(writelog.Write{
+		Request: session.NoteOf(ctx).Request, Time: now, Appends: f.mu.appends, Moved: f.mu.moved, Pieces: pieces,
+	})
 	if f.mu.dirty == 0 {
 		f.mu.dirty = now
 	}
 	f.mu.mtime, f.mu.keepTimes, f.mu.wrote = now, false, true
 	f.mu.writes++
-	manySpans, manyBuffers := len(f.mu.spans) > maxSpans, len(f.mu.bufs) > maxBuffers
+	manySpans := len(f.mu.spans) > maxSpans || records > maxRecords
+	manyBuffers := len(f.mu.bufs) > maxBuffers
 	if len(sealed) > 0 {
 		manyBuffers = len(f.mu.bufs) > f.c.stripes.Unflushed(maxBuffers)
 	}
@@ -110,27 +117,31 @@ func (f *file) needLocked(p []byte, off int64) (bytes int64) {
 }
 
 // writeLocked copies p into buffers and returns those that became full, for the caller to upload.
-func (f *file) writeLocked(p []byte, off int64) (sealed []*buffer) {
+// pieces are the places in kept memory that it has added.
+func (f *file) writeLocked(p []byte, off int64) (sealed []*buffer, pieces []writelog.Piece) {
 	if s := f.inPlaceLocked(len(p), off); s != nil {
 		s := s.slice(off, off+int64(len(p)))
 		copy(s.bytes(), p)
-		return nil
+		return nil, nil
 	}
 	for len(p) > 0 {
 		if f.mu.cur == nil {
-			f.mu.cur = newBuffer(min(len(p), fs.MaxStripe))
+			f.mu.cur = f.c.newBuffer()
 			f.mu.bufs = append(f.mu.bufs, f.mu.cur)
 		}
 		b := f.mu.cur
 		n := min(len(p), b.room())
 		pos := b.append(p[:n])
 		f.mu.spans.insert(span{off: off, end: off + int64(n), buf: b, pos: pos})
+		if b.block != nil {
+			pieces = append(pieces, writelog.Piece{Buffer: b.block.ID(), Off: off, Pos: pos, Len: n})
+		}
 		p, off = p[n:], off+int64(n)
 		if b.room() == 0 {
 			sealed = append(sealed, f.sealLocked())
 		}
 	}
-	return sealed
+	return sealed, pieces
 }
 
 // sealLocked ends the writes to the current buffer, and returns it for the caller to upload.

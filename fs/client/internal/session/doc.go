@@ -8,6 +8,9 @@
 //
 // File locks are reasserted after a new session or a new leader (locks.go).
 //
+// Keep adds a fourth, the death of the process: the Txs and locks are recorded in kept memory
+// (kept.go), from which the next process continues (resume.go).
+//
 // Invariants:
 //
 //   - A Tx is applied at most once. Replay keeps its session ID and Seq, and a Tx enters a new
@@ -16,5 +19,5 @@
 //   - If an accepted Tx may have been lost, the next Sync reports that, once.
 //
 // Lock order: heldLocks.mu, reopenToken, failoverToken, reconnecting.mu. Only the last is never
-// held during a request.
+// held during a request. journal.mu is a leaf.
 package session

@@ -9,6 +9,13 @@ import (
 // Propose implements fs.Meta. It proposes a Tx in a new session only after KindStale, which
 // guarantees that the old session did not apply it.
 func (r *reconnecting) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+	return r.propose(ctx, tx, wait, func(fs.Meta) error { return nil })
+}
+
+// propose is Propose, and calls prepare before each attempt.
+func (r *reconnecting) propose(
+	ctx context.Context, tx *fs.Tx, wait fs.Wait, prepare func(fs.Meta) error,
+) (fs.Result, error) {
 	full, inDoubt := false, false
 	r.mu.Lock()
 	before := r.mu.changes
@@ -16,6 +23,9 @@ func (r *reconnecting) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs
 	res, err := retry(ctx, r, func(s fs.Meta) (fs.Result, error) {
 		if tx.Session != s.Session() {
 			tx.Session, tx.Seq = 0, 0
+		}
+		if err := prepare(s); err != nil {
+			return fs.Result{}, err
 		}
 		res, err := s.Propose(ctx, tx, wait)
 		if inDoubt && fs.KindOf(err) == fs.KindStale { // an earlier attempt may have been applied
@@ -42,9 +52,15 @@ func (r *reconnecting) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs
 	}
 	if full {
 		// backpressure; if ctx ends first, a later call confirms the Txs
-		_, _ = retry(ctx, r, func(s fs.Meta) (struct{}, error) { return struct{}{}, r.confirmQuietly(ctx, s) })
+		_ = r.awaitCommits(ctx)
 	}
 	return res, err
+}
+
+// awaitCommits retries confirmQuietly.
+func (r *reconnecting) awaitCommits(ctx context.Context) error {
+	_, err := retry(ctx, r, func(s fs.Meta) (struct{}, error) { return struct{}{}, r.confirmQuietly(ctx, s) })
+	return err
 }
 
 // upToDate reports whether Sync has nothing to wait for and no loss to report.

@@ -38,6 +38,7 @@ type reconnecting struct {
 	next          fs.Meta       // the session at the new leader, until replay has finished
 	reopenToken   chan struct{} // holds a token unless a session is being opened
 	closed        atomic.Bool   // set by Close; stops all retries
+	resuming      atomic.Bool   // set during Resume, for which a new session is of no use
 
 	mu struct {
 		sync.Mutex
@@ -60,6 +61,13 @@ func Open(ctx context.Context, service fs.MetaService, name string, log *slog.Lo
 	if err != nil {
 		return nil, err
 	}
+	r := newReconnecting(service, name, log)
+	r.mu.session = s
+	r.mu.term, err = term(ctx, s)
+	return r, err
+}
+
+func newReconnecting(service fs.MetaService, name string, log *slog.Logger) *reconnecting {
 	r := &reconnecting{
 		service: service, name: name, log: log,
 		reopenToken: make(chan struct{}, 1), failoverToken: make(chan struct{}, 1),
@@ -67,9 +75,7 @@ func Open(ctx context.Context, service fs.MetaService, name string, log *slog.Lo
 	r.failoverToken <- struct{}{}
 	r.mover, _ = service.(Mover)
 	r.reopenToken <- struct{}{}
-	r.mu.session = s
-	r.mu.term, err = term(ctx, s)
-	return r, err
+	return r
 }
 
 func term(ctx context.Context, s fs.Meta) (uint64, error) {
@@ -114,7 +120,9 @@ func (r *reconnecting) recoverFrom(ctx context.Context, s fs.Meta, err error) er
 		}
 		return nil
 	case fs.KindStale:
-		return r.reopen(ctx, s)
+		if !r.resuming.Load() {
+			return r.reopen(ctx, s)
+		}
 	}
 	return err
 }

@@ -16,15 +16,18 @@ func (r *reconnecting) Lock(ctx context.Context, want fs.Lock) error {
 	if want.Type == fs.Unlock {
 		r.locks.mu.Lock()
 		defer r.locks.mu.Unlock()
+		r.locks.recordLocked(want)
 		_, err := retry(ctx, r, call)
-		if err == nil {
-			r.locks.recordLocked(want)
-		}
 		return err
 	}
+	before := r.locks.surrender(want)
 	_, err := retry(ctx, r, call)
 	if err == nil {
 		r.locks.record(want)
+	} else if want.Type == fs.LockRead { // a failed downgrade changes nothing
+		for _, l := range before {
+			r.locks.record(l)
+		}
 	}
 	return err
 }

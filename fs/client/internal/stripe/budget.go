@@ -62,6 +62,9 @@ func (b *Budget) TryAcquire(bytes int64) bool {
 	return true
 }
 
+// Overdraw acquires bytes that are already in use, even beyond the limit.
+func (b *Budget) Overdraw(bytes int64) { b.Release(-bytes) }
+
 // Release returns acquired bytes to the budget.
 func (b *Budget) Release(bytes int64) {
 	if bytes == 0 {

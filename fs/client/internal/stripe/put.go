@@ -87,8 +87,12 @@ func (s *Store) put(
 		if !good {
 			done = s.abandon(fs.ShardAddr{PG: pg.ID, Stripe: id})
 		}
+		ended := make(chan struct{})
+		s.stragglers.Store(ended, nil)
 		go func() {
 			finish()
+			s.stragglers.Delete(ended)
+			close(ended)
 			done()
 		}()
 	} else {
@@ -98,6 +102,20 @@ func (s *Store) put(
 		err = nil
 	}
 	return w, err
+}
+
+// AfterStragglers calls f in the background, once no write that has returned reads its data.
+func (s *Store) AfterStragglers(f func()) {
+	var all []chan struct{}
+	for ended := range s.stragglers.Range {
+		all = append(all, ended.(chan struct{}))
+	}
+	go func() {
+		for _, ended := range all {
+			<-ended
+		}
+		f()
+	}()
 }
 
 // shardResult is a server's response to the write of one shard.

@@ -35,6 +35,8 @@ type Store struct {
 
 	capacity atomic.Uint64 // of all disks in the cluster map, in bytes
 
+	stragglers sync.Map // has a chan struct{} for each busy put, closed when its last shard ends
+
 	mu struct {
 		sync.Mutex
 		m       fs.ClusterMap
