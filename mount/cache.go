@@ -22,7 +22,7 @@ func (m *Mount) Invalidate(list []fs.Change) { m.cache.Invalidate(list) }
 func (m *Mount) DropsPages() bool { return m.direct }
 
 // Holds reports whether the kernel still references an inode, with or without a name.
-func (m *Mount) Holds(ino fs.Ino) bool { return m.cache.Holds(ino) }
+func (m *Mount) Holds(ino fs.Ino) bool { return m.kernel.Recovering() || m.cache.Holds(ino) }
 
 // Evict asks the kernel to let go of an inode that has neither a name nor a handle. Holds becomes
 // false soon afterwards, unless a program still uses the inode.

@@ -25,6 +25,9 @@ var extended = map[fs.Flags]uint32{fs.Immutable: 0x8, fs.AppendOnly: 0x10, fs.No
 func (m *Mount) Ioctl(_ <-chan struct{}, in *gofuse.IoctlIn, arg []byte, _ *gofuse.IoctlOut, res []byte) gofuse.Status {
 	r := m.begin("ioctl", &in.InHeader)
 	defer r.end()
+	if r.settled() {
+		return gofuse.OK
+	}
 	switch {
 	case in.Cmd == unix.FS_IOC_GETFLAGS && len(res) >= 4, in.Cmd == getExtended && len(res) >= extendedSize:
 		a, err := m.c.GetAttr(r.ctx, fs.Ino(in.NodeId))
@@ -45,7 +48,7 @@ func (m *Mount) Ioctl(_ <-chan struct{}, in *gofuse.IoctlIn, arg []byte, _ *gofu
 		return gofuse.OK
 	case in.Cmd == unix.FS_IOC_SETFLAGS && len(arg) >= 4:
 		op := &fs.SetAttr{Ino: fs.Ino(in.NodeId), Set: fs.SetFlags, Flags: fs.Flags(binary.NativeEndian.Uint32(arg))}
-		_, err := m.c.SetAttr(r.ctx, cred(&in.InHeader), op)
+		_, err := m.c.SetAttr(r.effect(), cred(&in.InHeader), op)
 		return m.status("chattr", in.NodeId, err)
 	}
 	return gofuse.Status(syscall.ENOTTY)

@@ -15,7 +15,7 @@ import (
 func (m *Mount) Create(_ <-chan struct{}, in *gofuse.CreateIn, name string, out *gofuse.CreateOut) gofuse.Status {
 	r := m.begin("create", &in.InHeader)
 	defer r.end()
-	h, a, err := m.createOrOpen(&r, in, name)
+	h, a, err := r.openOnce(in.Flags, func() (*client.Handle, fs.Attr, error) { return m.createOrOpen(&r, in, name) })
 	if err != nil {
 		return m.status("create", in.NodeId, err)
 	}
@@ -28,7 +28,7 @@ func (m *Mount) Create(_ <-chan struct{}, in *gofuse.CreateIn, name string, out 
 // has created since the kernel looked the name up.
 func (m *Mount) createOrOpen(r *request, in *gofuse.CreateIn, name string) (*client.Handle, fs.Attr, error) {
 	for {
-		h, a, err := m.c.Create(r.ctx, m.actor(&in.InHeader), fs.Ino(in.NodeId), name, in.Mode, in.Umask, openFlags(in.Flags))
+		h, a, err := m.c.Create(r.effect(), m.actor(&in.InHeader), fs.Ino(in.NodeId), name, in.Mode, in.Umask, openFlags(in.Flags))
 		if fs.KindOf(err) != fs.KindExists || in.Flags&unix.O_EXCL != 0 {
 			return h, a, err
 		}
@@ -57,7 +57,7 @@ func (m *Mount) openExisting(r *request, in *gofuse.CreateIn, name string) (*cli
 			return nil, a, err
 		}
 	}
-	return m.c.Open(r.ctx, m.actor(&in.InHeader), a.Ino, openFlags(in.Flags))
+	return m.c.Open(r.effect(), m.actor(&in.InHeader), a.Ino, openFlags(in.Flags))
 }
 
 // mayOpen checks an open(O_CREAT) of an existing file if the mode bits are enough to decide. In

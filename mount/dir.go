@@ -21,12 +21,15 @@ func (m *Mount) OpenDir(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOu
 	if err != nil {
 		return m.status("opendir", in.NodeId, err)
 	}
-	out.Fh = m.handles.add(&handle{dir: d})
+	o := &handle{dir: d}
+	out.Fh = r.id
+	m.handles.add(r.id, o)
+	m.handles.keep(r.id, o)
 	return gofuse.OK
 }
 
 // ReleaseDir implements gofuse.RawFileSystem.
-func (m *Mount) ReleaseDir(in *gofuse.ReleaseIn) { m.handles.remove(in.Fh) }
+func (m *Mount) ReleaseDir(in *gofuse.ReleaseIn) { m.release(in.Fh) }
 
 // FsyncDir implements gofuse.RawFileSystem. It makes all namespace changes so far durable.
 func (m *Mount) FsyncDir(_ <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status {
@@ -74,7 +77,7 @@ func (m *Mount) readDir(
 ) gofuse.Status {
 	o := m.handles.get(in.Fh)
 	if o == nil || o.dir == nil {
-		return badHandle
+		return m.unusable(in.Fh)
 	}
 	pos := in.Offset
 	if pos < firstEntry {

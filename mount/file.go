@@ -12,7 +12,18 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 )
 
-const badHandle = gofuse.Status(syscall.EBADF)
+func (m *Mount) isLost(fh uint64) bool {
+	o := m.handles.get(fh)
+	return o != nil && o.lost != 0
+}
+
+// unusable returns the status of a request whose handle is not what it needs.
+func (m *Mount) unusable(fh uint64) gofuse.Status {
+	if m.isLost(fh) {
+		return gofuse.EIO
+	}
+	return gofuse.EBADF
+}
 
 func openFlags(flags uint32) client.OpenFlags {
 	var f client.OpenFlags
@@ -39,7 +50,9 @@ func openFlags(flags uint32) client.OpenFlags {
 // the old end.
 func (m *Mount) opened(r *request, h *client.Handle, a *fs.Attr, flags uint32, out *gofuse.OpenOut) {
 	o := &handle{file: h}
-	out.Fh = m.handles.add(o)
+	out.Fh = r.id
+	m.handles.add(r.id, o)
+	defer m.handles.keep(r.id, o)
 	m.handles.awaitPriming(r.ctx, a.Ino)
 	writes := h.Flags()&client.Write != 0
 	if !m.direct && m.handles.writers(a.Ino) > 0 {
@@ -115,7 +128,9 @@ func (m *Mount) Open(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) 
 	if in.Flags&unix.O_TRUNC != 0 {
 		who = m.actor(&in.InHeader)
 	}
-	h, a, err := m.c.Open(r.ctx, who, fs.Ino(in.NodeId), openFlags(in.Flags))
+	h, a, err := r.openOnce(in.Flags, func() (*client.Handle, fs.Attr, error) {
+		return m.c.Open(r.effect(), who, fs.Ino(in.NodeId), openFlags(in.Flags))
+	})
 	if err != nil {
 		return m.staleStatus("open", in.NodeId, err)
 	}
@@ -130,7 +145,9 @@ func (m *Mount) Open(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) 
 func (m *Mount) Tmpfile(_ <-chan struct{}, in *gofuse.CreateIn, out *gofuse.CreateOut) gofuse.Status {
 	r := m.begin("tmpfile", &in.InHeader)
 	defer r.end()
-	h, a, err := m.c.Create(r.ctx, m.actor(&in.InHeader), fs.Ino(in.NodeId), "", in.Mode, in.Umask, openFlags(in.Flags))
+	h, a, err := r.openOnce(in.Flags, func() (*client.Handle, fs.Attr, error) {
+		return m.c.Create(r.effect(), m.actor(&in.InHeader), fs.Ino(in.NodeId), "", in.Mode, in.Umask, openFlags(in.Flags))
+	})
 	if err != nil {
 		return m.status("tmpfile", in.NodeId, err)
 	}
@@ -145,7 +162,7 @@ func (m *Mount) Read(_ <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gofuse.R
 	defer r.end()
 	o := m.handles.get(in.Fh)
 	if o == nil || o.file == nil {
-		return nil, badHandle
+		return nil, m.unusable(in.Fh)
 	}
 	h := o.file
 	// direct reads skip GETATTR, so check here for writes by other mounts
@@ -175,7 +192,7 @@ func (m *Mount) Writev(_ <-chan struct{}, in *gofuse.WriteIn, data [][]byte) (ui
 	defer r.end()
 	o := m.handles.get(in.Fh)
 	if o == nil || o.file == nil {
-		return 0, badHandle
+		return 0, m.unusable(in.Fh)
 	}
 	h := o.file
 	o.flushed.Store(false)
@@ -190,9 +207,11 @@ func (m *Mount) Writev(_ <-chan struct{}, in *gofuse.WriteIn, data [][]byte) (ui
 	cached := in.WriteFlags&gofuse.WRITE_CACHE != 0
 	atEnd := in.Flags&unix.O_APPEND != 0 && !cached && (m.shared() || m.cache.IsAppend(h.Ino(), int64(in.Offset)))
 	n := 0
-	for _, p := range data {
-		if err := h.WriteAt(r.ctx, p, int64(in.Offset)+int64(n), atEnd); err != nil {
-			return uint32(n), m.status("write", in.NodeId, err)
+	for _, p := range data { // package device passes one
+		if !r.settled() {
+			if err := h.WriteAt(r.effect(), p, int64(in.Offset)+int64(n), atEnd); err != nil {
+				return uint32(n), m.status("write", in.NodeId, err)
+			}
 		}
 		n += len(p)
 	}
@@ -207,11 +226,11 @@ func (m *Mount) Writev(_ <-chan struct{}, in *gofuse.WriteIn, data [][]byte) (ui
 func (m *Mount) Flush(_ <-chan struct{}, in *gofuse.FlushIn) gofuse.Status {
 	r := m.begin("flush", &in.InHeader)
 	defer r.end()
+	m.unlock(r.ctx, fs.Ino(in.NodeId), owner{id: in.LockOwner})
 	o := m.handles.get(in.Fh)
 	if o == nil || o.file == nil {
-		return badHandle
+		return m.unusable(in.Fh)
 	}
-	m.unlock(r.ctx, o.file.Ino(), owner{id: in.LockOwner})
 	if o.file.FlushWaits() {
 		m.kernel.MayWait()
 	}
@@ -223,17 +242,25 @@ func (m *Mount) Flush(_ <-chan struct{}, in *gofuse.FlushIn) gofuse.Status {
 
 // Release implements gofuse.RawFileSystem. The last descriptor is gone, so an error can only be
 // logged.
-func (m *Mount) Release(_ <-chan struct{}, in *gofuse.ReleaseIn) {
-	o := m.handles.remove(in.Fh)
-	if o == nil || o.file == nil {
+func (m *Mount) Release(_ <-chan struct{}, in *gofuse.ReleaseIn) { m.release(in.Fh) }
+
+func (m *Mount) release(fh uint64) {
+	o := m.handles.remove(fh)
+	if o == nil {
 		return
 	}
-	for _, w := range m.locks.ownersOf(o.file.Ino(), in.Fh) {
-		m.unlock(m.ctx, o.file.Ino(), w)
+	defer m.memory.Free(o.record)
+	for _, w := range m.locks.ownersOf(o.ino(), fh) {
+		m.unlock(m.ctx, o.ino(), w)
 	}
-	if err := o.file.Release(m.ctx); err != nil {
+	if o.file == nil {
+		return
+	}
+	err := o.file.Release(m.ctx)
+	leftToSuccessor := m.memory != nil && m.memory.Frozen()
+	if err != nil && !leftToSuccessor {
 		m.log.Error("could not store a file's buffered data at its last close; the data is lost",
-			"ino", in.NodeId, "err", err)
+			"ino", o.ino(), "err", err)
 	}
 }
 
@@ -243,7 +270,7 @@ func (m *Mount) Fsync(_ <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status {
 	defer r.end()
 	h := m.handles.file(in.Fh)
 	if h == nil {
-		return badHandle
+		return m.unusable(in.Fh)
 	}
 	m.kernel.MayWait()
 	return m.status("fsync", in.NodeId, h.Fsync(r.ctx))
@@ -255,7 +282,10 @@ func (m *Mount) Fallocate(_ <-chan struct{}, in *gofuse.FallocateIn) gofuse.Stat
 	defer r.end()
 	h := m.handles.file(in.Fh)
 	if h == nil {
-		return badHandle
+		return m.unusable(in.Fh)
+	}
+	if r.settled() {
+		return gofuse.OK
 	}
 	const known = unix.FALLOC_FL_KEEP_SIZE | unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_ZERO_RANGE
 	if in.Mode&^known != 0 {
@@ -274,7 +304,7 @@ func (m *Mount) Fallocate(_ <-chan struct{}, in *gofuse.FallocateIn) gofuse.Stat
 	if in.Mode&unix.FALLOC_FL_ZERO_RANGE != 0 {
 		mode |= client.AllocZero
 	}
-	return m.status("fallocate", in.NodeId, h.Allocate(r.ctx, mode, int64(in.Offset), int64(in.Length)))
+	return m.status("fallocate", in.NodeId, h.Allocate(r.effect(), mode, int64(in.Offset), int64(in.Length)))
 }
 
 // Lseek implements gofuse.RawFileSystem: SEEK_DATA and SEEK_HOLE.
@@ -283,7 +313,7 @@ func (m *Mount) Lseek(_ <-chan struct{}, in *gofuse.LseekIn, out *gofuse.LseekOu
 	defer r.end()
 	h := m.handles.file(in.Fh)
 	if h == nil {
-		return badHandle
+		return m.unusable(in.Fh)
 	}
 	if in.Whence != unix.SEEK_DATA && in.Whence != unix.SEEK_HOLE {
 		return gofuse.EINVAL
@@ -304,12 +334,18 @@ func (m *Mount) CopyFileRange(_ <-chan struct{}, in *gofuse.CopyFileRangeIn) (ui
 	r := m.begin("copy_file_range", &in.InHeader)
 	defer r.end()
 	src, dst := m.handles.file(in.FhIn), m.handles.file(in.FhOut)
-	if src == nil || dst == nil {
-		return 0, badHandle
+	if src == nil {
+		return 0, m.unusable(in.FhIn)
+	}
+	if dst == nil {
+		return 0, m.unusable(in.FhOut)
+	}
+	if end, settled := m.kernel.Outcome(r.id); settled {
+		return uint32(end - in.OffOut), gofuse.OK
 	}
 	if err := m.killPrivOf(r.ctx, &in.InHeader, dst.Ino()); err != nil {
 		return 0, m.status("copy_file_range", in.NodeId, err)
 	}
-	n, err := client.CopyRange(r.ctx, src, int64(in.OffIn), dst, int64(in.OffOut), int64(min(in.Len, 1<<30)))
+	n, err := client.CopyRange(r.effect(), src, int64(in.OffIn), dst, int64(in.OffOut), int64(min(in.Len, 1<<30)))
 	return uint32(n), m.status("copy_file_range", in.NodeId, err)
 }

@@ -2,29 +2,44 @@ package mount
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/kept"
 )
 
 // handle is an open file or directory, which the kernel refers to by number.
 type handle struct {
 	file    *client.Handle // nil for a directory
 	dir     *client.Dir
+	lost    fs.Ino      // instead of file, if the handle has not survived a takeover
+	record  *kept.Cell  // nil without a keeper
 	flushed atomic.Bool // a descriptor was closed, and nothing has been written since
 	direct  atomic.Bool // it has FOPEN_DIRECT_IO
 }
 
 func (o *handle) writes() bool { return o.file != nil && o.file.Flags()&client.Write != 0 }
 
+func (o *handle) ino() fs.Ino {
+	switch {
+	case o.file != nil:
+		return o.file.Ino()
+	case o.dir != nil:
+		return o.dir.Ino()
+	}
+	return o.lost
+}
+
 // handles is the table of the kernel's file handles.
 type handles struct {
-	next atomic.Uint64
-	mu   sync.RWMutex
-	m    map[uint64]*handle
+	memory *kept.Memory // may be nil; immutable
+
+	mu sync.RWMutex
+	m  map[uint64]*handle
 
 	writing map[fs.Ino][]*handle
 	reading map[fs.Ino]int           // the number of read-only handles
@@ -36,9 +51,13 @@ func (h *handles) init() {
 	h.priming = make(map[fs.Ino]chan struct{})
 }
 
-func (h *handles) add(o *handle) uint64 {
-	fh := h.next.Add(1)
+// add adds a handle. It replaces one from an earlier attempt of the same request.
+func (h *handles) add(fh uint64, o *handle) {
 	h.mu.Lock()
+	defer h.mu.Unlock()
+	if earlier := h.removeLocked(fh); earlier != nil {
+		o.record = earlier.record
+	}
 	h.m[fh] = o
 	switch {
 	case o.writes():
@@ -46,8 +65,12 @@ func (h *handles) add(o *handle) uint64 {
 	case o.file != nil:
 		h.reading[o.file.Ino()]++
 	}
-	h.mu.Unlock()
-	return fh
+}
+
+func (h *handles) all() map[uint64]*handle {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return maps.Clone(h.m)
 }
 
 // beginPriming reports whether a file's only handle is read-only. If so, further opens wait until
@@ -121,6 +144,10 @@ func (h *handles) file(fh uint64) *client.Handle {
 func (h *handles) remove(fh uint64) *handle {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	return h.removeLocked(fh)
+}
+
+func (h *handles) removeLocked(fh uint64) *handle {
 	o := h.m[fh]
 	delete(h.m, fh)
 	if o == nil || o.file == nil {

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/kept"
 )
 
 var lockTypes = map[uint32]fs.LockType{unix.F_UNLCK: fs.Unlock, unix.F_RDLCK: fs.LockRead, unix.F_WRLCK: fs.LockWrite}
@@ -70,6 +71,9 @@ func (m *Mount) SetLkw(cancel <-chan struct{}, in *gofuse.LkIn) gofuse.Status {
 }
 
 func (m *Mount) lock(ctx context.Context, in *gofuse.LkIn, l fs.Lock) gofuse.Status {
+	if l.Type != fs.Unlock && m.isLost(in.Fh) {
+		return gofuse.EIO
+	}
 	w := owner{l.Owner, l.Flock}
 	// a new process may reuse the owner ID of one that has exited
 	if err := m.locks.awaitRelease(ctx, l.Ino, w); err != nil {
@@ -155,9 +159,16 @@ type owner struct {
 
 // lockTable tracks the owners that may hold locks, and the handle through which each last locked.
 type lockTable struct {
+	memory *kept.Memory // may be nil; immutable
+
 	mu        sync.Mutex
-	m         map[fs.Ino]map[owner]uint64
+	m         map[fs.Ino]map[owner]lastLock
 	releasing map[ownerOf]chan struct{} // closed once the owner's locks are released
+}
+
+type lastLock struct {
+	fh     uint64
+	record *kept.Cell // nil without a keeper
 }
 
 type ownerOf struct {
@@ -169,12 +180,29 @@ func (t *lockTable) record(ino fs.Ino, w owner, fh uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.m == nil {
-		t.m, t.releasing = make(map[fs.Ino]map[owner]uint64), make(map[ownerOf]chan struct{})
+		t.m, t.releasing = make(map[fs.Ino]map[owner]lastLock), make(map[ownerOf]chan struct{})
 	}
 	if t.m[ino] == nil {
-		t.m[ino] = make(map[owner]uint64)
+		t.m[ino] = make(map[owner]lastLock)
 	}
-	t.m[ino][w] = fh
+	last := t.m[ino][w]
+	if t.memory != nil && last.fh != fh {
+		last.record = t.memory.Put(last.record, kept.LockOwner, encodeOwner(ino, w, fh))
+	}
+	t.m[ino][w] = lastLock{fh, last.record}
+}
+
+// all returns the owners and their handles.
+func (t *lockTable) all() map[ownerOf]uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := map[ownerOf]uint64{}
+	for ino, owners := range t.m {
+		for w, last := range owners {
+			all[ownerOf{ino, w}] = last.fh
+		}
+	}
+	return all
 }
 
 // beginRelease removes an owner and reports whether it was present. If so, the caller must call
@@ -182,7 +210,8 @@ func (t *lockTable) record(ino fs.Ino, w owner, fh uint64) {
 func (t *lockTable) beginRelease(ino fs.Ino, w owner) (done func(), ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if _, ok := t.m[ino][w]; !ok {
+	last, ok := t.m[ino][w]
+	if !ok {
 		return nil, false
 	}
 	delete(t.m[ino], w)
@@ -197,6 +226,7 @@ func (t *lockTable) beginRelease(ino fs.Ino, w owner) (done func(), ok bool) {
 		if t.releasing[k] == end {
 			delete(t.releasing, k)
 		}
+		t.memory.Free(last.record)
 		close(end)
 	}, true
 }
@@ -223,7 +253,7 @@ func (t *lockTable) ownersOf(ino fs.Ino, fh uint64) []owner {
 	defer t.mu.Unlock()
 	var owners []owner
 	for w, x := range t.m[ino] {
-		if x == fh {
+		if x.fh == fh {
 			owners = append(owners, w)
 		}
 	}

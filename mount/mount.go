@@ -33,6 +33,11 @@
 // and the state machine moves it behind any concurrent append. A change clears setuid and setgid in
 // the mount, which knows the caller, and file capabilities in the state machine.
 //
+// # Restarts
+//
+// With Options.Keeper, handles and lock owners are also recorded in kept memory, and the next
+// process continues with Resume. A handle's number is the ID of the request that opened it.
+//
 // # Arrival
 //
 // FLUSH comes for every close of a descriptor, including dups and children's. It makes the file
@@ -59,6 +64,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/kept"
 	"github.com/wakefs/wakefs/mount/device"
 	"github.com/wakefs/wakefs/mount/internal/kcache"
 )
@@ -69,6 +75,8 @@ type Options struct {
 	Dir    string // the mount point, normally an empty directory
 	Hides  bool   // allow a non-empty Dir, whose files the mount hides
 	Log    *slog.Logger
+	// Keeper, if set, makes the mount outlive the process. Client must use its memory.
+	Keeper *Keeper
 
 	// AllowOther gives access to users other than the mounting one. It is implied for root.
 	AllowOther bool
@@ -105,6 +113,7 @@ type Mount struct {
 	c      *client.Client
 	log    *slog.Logger
 	kernel *device.Conn
+	memory *kept.Memory // nil without a keeper
 
 	direct bool // handles may use FOPEN_DIRECT_IO; otherwise all I/O uses the page cache
 
@@ -125,15 +134,45 @@ type Mount struct {
 // New mounts the file system and waits until it serves requests. Its errors explain what is wrong
 // with the mount point or with FUSE, and how to fix it.
 func New(o Options) (*Mount, error) {
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
-	}
-	if err := o.Check(); err != nil {
+	m := newMount(o)
+	if err := m.o.Check(); err != nil {
 		return nil, err
 	}
 	root := os.Geteuid() == 0
 	if !root && (o.Suid || o.Dev) {
 		return nil, fs.Errorf("mount", fs.KindPermission, o.Dir, "only root can mount with setuid programs or device files")
+	}
+	kernel, err := m.openConnection()
+	if root && (errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES)) {
+		return nil, fs.Errorf("mount", fs.KindPermission, o.Dir,
+			"root may not mount here: a container needs --device /dev/fuse --cap-add SYS_ADMIN --security-opt apparmor=unconfined")
+	}
+	if err != nil {
+		return nil, fs.Errorf("mount", fs.KindOther, o.Dir,
+			"%w; check that FUSE is loaded (modprobe fuse) and that this user may mount (package fuse3)", err)
+	}
+	m.connect(kernel)
+	m.serve()
+	if err := kernel.Ready(); err != nil {
+		_ = device.Unmount(o.Dir, true)
+		return nil, fs.Errorf("mount", fs.KindOther, o.Dir, "the new mount is not responding: %w", err)
+	}
+	if err := raiseReadAhead(o.Dir); err != nil {
+		m.log.Debug("read-ahead stays at the kernel's default", "err", err)
+	}
+	if o.Keeper != nil {
+		if err := m.keep(); err != nil {
+			o.Keeper.keeping.Link.Drop()
+			return nil, errors.Join(err, device.Unmount(o.Dir, true))
+		}
+	}
+	go m.cache.Run()
+	return m, nil
+}
+
+func newMount(o Options) *Mount {
+	if o.Log == nil {
+		o.Log = slog.New(slog.DiscardHandler)
 	}
 	m := &Mount{
 		RawFileSystem: gofuse.NewDefaultRawFileSystem(),
@@ -143,7 +182,23 @@ func New(o Options) (*Mount, error) {
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.handles.init()
 	m.wal.init()
-	kernel, err := device.Open(m, o.Dir, &gofuse.MountOptions{
+	if o.Keeper != nil {
+		m.memory = o.Keeper.Memory()
+		m.handles.memory, m.locks.memory = m.memory, m.memory
+	}
+	return m
+}
+
+func (m *Mount) openConnection() (*device.Conn, error) {
+	if m.o.Keeper != nil {
+		return device.OpenKept(m, m.o.Dir, m.fuseOptions(), m.o.Keeper.keeping, m.log)
+	}
+	return device.Open(m, m.o.Dir, m.fuseOptions(), m.log)
+}
+
+func (m *Mount) fuseOptions() *gofuse.MountOptions {
+	o, root := &m.o, os.Geteuid() == 0
+	return &gofuse.MountOptions{
 		AllowOther:           o.AllowOther || root,
 		Options:              options(root),
 		DirectMountFlags:     o.flags(),
@@ -164,15 +219,11 @@ func New(o Options) (*Mount, error) {
 		ExtraCapabilities: gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_DONT_MASK | gofuse.CAP_ASYNC_DIO |
 			gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_DIRECT_IO_ALLOW_MMAP | gofuse.CAP_HAS_RESEND |
 			gofuse.CAP_EXPORT_SUPPORT | gofuse.CAP_SETXATTR_EXT,
-	}, o.Log)
-	if root && (errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES)) {
-		return nil, fs.Errorf("mount", fs.KindPermission, o.Dir,
-			"root may not mount here: a container needs --device /dev/fuse --cap-add SYS_ADMIN --security-opt apparmor=unconfined")
 	}
-	if err != nil {
-		return nil, fs.Errorf("mount", fs.KindOther, o.Dir,
-			"%w; check that FUSE is loaded (modprobe fuse) and that this user may mount (package fuse3)", err)
-	}
+}
+
+// connect prepares the mount for the requests of a kernel.
+func (m *Mount) connect(kernel *device.Conn) {
 	m.kernel, m.direct = kernel, m.direct && kernel.Offers(gofuse.CAP_DIRECT_IO_ALLOW_MMAP)
 	m.cache = kcache.New(kernel, kcache.Host{
 		AutoInvalidate: m.direct,
@@ -182,21 +233,16 @@ func New(o Options) (*Mount, error) {
 		GetAttr:        m.c.GetAttr,
 		Readers:        m.handles.readers,
 		Writers:        m.handles.writers,
+		Memory:         m.memory,
 	})
 	kernel.OnAnswer(m.cache.Replied)
+}
+
+func (m *Mount) serve() {
 	go func() {
-		kernel.Serve()
+		m.kernel.Serve()
 		close(m.done)
 	}()
-	if err := kernel.Ready(); err != nil {
-		_ = device.Unmount(o.Dir, true)
-		return nil, fs.Errorf("mount", fs.KindOther, o.Dir, "the new mount is not responding: %w", err)
-	}
-	if err := raiseReadAhead(o.Dir); err != nil {
-		m.log.Debug("read-ahead stays at the kernel's default", "err", err)
-	}
-	go m.cache.Run()
-	return m, nil
 }
 
 // mapsDirect reports whether the kernel version supports shared mappings of FOPEN_DIRECT_IO
@@ -262,6 +308,9 @@ func (m *Mount) Close(ctx context.Context) error {
 	m.closing.Do(func() {
 		err = m.unmount(ctx)
 		m.cache.Close()
+		if m.o.Keeper != nil {
+			m.o.Keeper.keeping.Link.Drop()
+		}
 	})
 	return err
 }

@@ -151,9 +151,25 @@ func At(dir string) (string, error) {
 // isOurs reports whether a wakefs, dead or alive, is mounted at an absolute path. It reads only
 // the mount table: mountinfo.Mounted would stat the path, which fails or hangs on a dead mount.
 func isOurs(abs string) (bool, error) {
-	found, err := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) {
-		ours := m.Mountpoint == abs && m.FSType == "fuse.wakefs"
-		return !ours, ours
-	})
+	found, err := oursAt(abs)
 	return len(found) > 0, err
+}
+
+func oursAt(abs string) ([]*mountinfo.Info, error) {
+	return mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) {
+		return m.Mountpoint != abs || m.FSType != "fuse.wakefs", false
+	})
+}
+
+// deviceAt returns the device number of the topmost wakefs at dir, or 0 if there is none.
+func deviceAt(dir string) (number uint64, err error) {
+	abs, err := realPath(dir)
+	if err != nil {
+		return 0, err
+	}
+	found, err := oursAt(abs)
+	for _, m := range found {
+		number = unix.Mkdev(uint32(m.Major), uint32(m.Minor))
+	}
+	return number, err
 }

@@ -154,7 +154,7 @@ func (m *Mount) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.Att
 	if !set(gofuse.FATTR_MTIME_NOW, fs.SetMtimeNow) && set(gofuse.FATTR_MTIME, fs.SetMtime) {
 		op.Mtime = join(in.Mtime, in.Mtimensec)
 	}
-	if op.Set&fs.SetSize == 0 && op.Set&(fs.SetMode|fs.SetUID|fs.SetGID|fs.SetAtime|fs.SetMtime) != 0 {
+	if op.Set&fs.SetSize == 0 && op.Set&(fs.SetMode|fs.SetUID|fs.SetGID|fs.SetAtime|fs.SetMtime) != 0 && !r.settled() {
 		if err := m.stillOwner(r.ctx, &in.InHeader); err != nil {
 			return m.status("setattr", in.NodeId, err)
 		}
@@ -164,7 +164,7 @@ func (m *Mount) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.Att
 			return m.status("setattr", in.NodeId, err)
 		}
 	}
-	a, err := m.c.SetAttr(r.ctx, m.actor(&in.InHeader), op)
+	a, err := r.changeOnce(func(ctx context.Context) (fs.Attr, error) { return m.c.SetAttr(ctx, m.actor(&in.InHeader), op) })
 	if err != nil {
 		return m.status("setattr", in.NodeId, err)
 	}
@@ -175,7 +175,7 @@ func (m *Mount) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.Att
 
 func (m *Mount) make(r *request, h *gofuse.InHeader, op *fs.Create, out *gofuse.EntryOut) gofuse.Status {
 	op.Parent = fs.Ino(h.NodeId)
-	a, err := m.c.Make(r.ctx, m.actor(h), op)
+	a, err := r.changeOnce(func(ctx context.Context) (fs.Attr, error) { return m.c.Make(ctx, m.actor(h), op) })
 	if err != nil {
 		return m.status("create", h.NodeId, err)
 	}
@@ -220,7 +220,9 @@ func (m *Mount) Link(_ <-chan struct{}, in *gofuse.LinkIn, name string, out *gof
 	r := m.begin("link", &in.InHeader)
 	defer r.end()
 	a, err := withGroups(&in.InHeader, func(caller *fs.Cred) (fs.Attr, error) {
-		return m.c.Link(r.ctx, caller, fs.Ino(in.Oldnodeid), fs.Ino(in.NodeId), name)
+		return r.changeOnce(func(ctx context.Context) (fs.Attr, error) {
+			return m.c.Link(ctx, caller, fs.Ino(in.Oldnodeid), fs.Ino(in.NodeId), name)
+		})
 	})
 	if err != nil {
 		return m.status("link", in.Oldnodeid, err)
@@ -233,7 +235,10 @@ func (m *Mount) Link(_ <-chan struct{}, in *gofuse.LinkIn, name string, out *gof
 func (m *Mount) Unlink(_ <-chan struct{}, h *gofuse.InHeader, name string) gofuse.Status {
 	r := m.begin("unlink", h)
 	defer r.end()
-	a, err := m.c.Unlink(r.ctx, m.actor(h), fs.Ino(h.NodeId), name, false)
+	if r.settled() {
+		return gofuse.OK
+	}
+	a, err := m.c.Unlink(r.effect(), m.actor(h), fs.Ino(h.NodeId), name, false)
 	if err == nil {
 		m.cache.Unlinked(&a)
 	}
@@ -244,7 +249,10 @@ func (m *Mount) Unlink(_ <-chan struct{}, h *gofuse.InHeader, name string) gofus
 func (m *Mount) Rmdir(_ <-chan struct{}, h *gofuse.InHeader, name string) gofuse.Status {
 	r := m.begin("rmdir", h)
 	defer r.end()
-	_, err := m.c.Unlink(r.ctx, m.actor(h), fs.Ino(h.NodeId), name, true)
+	if r.settled() {
+		return gofuse.OK
+	}
+	_, err := m.c.Unlink(r.effect(), m.actor(h), fs.Ino(h.NodeId), name, true)
 	return m.status("rmdir", h.NodeId, err)
 }
 
@@ -252,6 +260,9 @@ func (m *Mount) Rmdir(_ <-chan struct{}, h *gofuse.InHeader, name string) gofuse
 func (m *Mount) Rename(_ <-chan struct{}, in *gofuse.RenameIn, oldName, newName string) gofuse.Status {
 	r := m.begin("rename", &in.InHeader)
 	defer r.end()
+	if r.settled() {
+		return gofuse.OK
+	}
 	if in.Flags&^(unix.RENAME_NOREPLACE|unix.RENAME_EXCHANGE|unix.RENAME_WHITEOUT) != 0 {
 		return gofuse.EINVAL
 	}
@@ -269,7 +280,7 @@ func (m *Mount) Rename(_ <-chan struct{}, in *gofuse.RenameIn, oldName, newName 
 	m.cache.Renaming(from, to)
 	replaced, err := withGroups(&in.InHeader, func(caller *fs.Cred) (fs.Attr, error) {
 		caller.Process = m.threads.processOf(in.Pid)
-		return m.c.Rename(r.ctx, caller, op)
+		return m.c.Rename(r.effect(), caller, op)
 	})
 	if err == nil {
 		m.cache.Renamed(from, to, op.Exchange)

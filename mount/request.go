@@ -17,6 +17,7 @@ import (
 type request struct {
 	ctx     context.Context
 	m       *Mount
+	id      uint64
 	op      string
 	start   time.Time
 	cache   kcache.Request
@@ -25,7 +26,7 @@ type request struct {
 
 // begin starts a request. Each handler calls it first, and defers end.
 func (m *Mount) begin(op string, h *gofuse.InHeader) request {
-	r := request{ctx: m.ctx, m: m, op: op, cache: m.cache.Begin(h.Pid, h.Unique)}
+	r := request{ctx: m.ctx, m: m, id: h.Unique, op: op, cache: m.cache.Begin(h.Pid, h.Unique)}
 	if m.o.Observe != nil {
 		r.start = time.Now()
 	}

@@ -69,6 +69,9 @@ func copyOut(dest, v []byte) (uint32, gofuse.Status) {
 func (m *Mount) SetXAttr(_ <-chan struct{}, in *gofuse.SetXAttrIn, name string, data []byte) gofuse.Status {
 	r := m.begin("setxattr", &in.InHeader)
 	defer r.end()
+	if r.settled() {
+		return gofuse.OK
+	}
 	if err := m.mayChangeXattr(r.ctx, &in.InHeader, name); err != nil {
 		return m.status("setxattr", in.NodeId, err)
 	}
@@ -89,7 +92,7 @@ func (m *Mount) SetXAttr(_ <-chan struct{}, in *gofuse.SetXAttrIn, name string, 
 	if in.SetXAttrFlags&gofuse.SETXATTR_ACL_KILL_SGID != 0 && name == acl.Access {
 		op.Flags |= fs.XattrKillGID
 	}
-	return m.status("setxattr", in.NodeId, m.c.SetXattr(r.ctx, cred(&in.InHeader), op))
+	return m.status("setxattr", in.NodeId, m.c.SetXattr(r.effect(), cred(&in.InHeader), op))
 }
 
 // mayChangeXattr calls stillOwner for ACLs. For other attributes, the kernel refreshes the inode
@@ -117,9 +120,12 @@ func plainACL(name string, v []byte) (mode uint32, ok bool) {
 func (m *Mount) RemoveXAttr(_ <-chan struct{}, h *gofuse.InHeader, name string) gofuse.Status {
 	r := m.begin("removexattr", h)
 	defer r.end()
+	if r.settled() {
+		return gofuse.OK
+	}
 	if err := m.mayChangeXattr(r.ctx, h, name); err != nil {
 		return m.status("removexattr", h.NodeId, err)
 	}
 	op := &fs.SetXattr{Ino: fs.Ino(h.NodeId), Name: name, Flags: fs.XattrRemove}
-	return m.status("removexattr", h.NodeId, m.c.SetXattr(r.ctx, cred(h), op))
+	return m.status("removexattr", h.NodeId, m.c.SetXattr(r.effect(), cred(h), op))
 }

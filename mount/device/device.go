@@ -7,7 +7,9 @@
 // slept longest, and that takes longer than most replies. This package uses a variant of the
 // leader/followers pattern instead; see readerRole.
 //
-// readerRole.mu is a leaf lock.
+// OpenKept and Resume do the same for a connection that passes from one process to the next.
+//
+// Lock order: keeping.reading, readerRole.mu.
 package device
 
 import (
@@ -22,6 +24,8 @@ import (
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/kept"
 )
 
 // Conn is a mounted file system. It is safe for concurrent use.
@@ -33,11 +37,13 @@ type Conn struct {
 	offered  uint64
 	log      *slog.Logger
 	onReply  func(thread uint32, unique uint64) // may be nil
+	kept     *keeping                           // nil without a keeper
 
-	reader    readerRole
-	predictor predictor
-	workers   sync.WaitGroup
-	buffers   sync.Pool // *[]byte, large enough for any request or reply
+	reader     readerRole
+	predictor  predictor
+	workers    sync.WaitGroup
+	maxMessage int       // bytes of any request or reply
+	buffers    sync.Pool // *[]byte of that size
 
 	ending sync.Once
 	gone   chan struct{}
@@ -47,6 +53,10 @@ type Conn struct {
 // fusermount. Programs that access it block until Serve is called. o.MaxWrite is required. The file
 // system's Init and OnUnmount are never called.
 func Open(fsys gofuse.RawFileSystem, dir string, o *gofuse.MountOptions, log *slog.Logger) (*Conn, error) {
+	return open(fsys, dir, o, nil, log)
+}
+
+func open(fsys gofuse.RawFileSystem, dir string, o *gofuse.MountOptions, k *keeping, log *slog.Logger) (*Conn, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err
@@ -55,15 +65,9 @@ func Open(fsys gofuse.RawFileSystem, dir string, o *gofuse.MountOptions, log *sl
 	if err != nil {
 		return nil, err
 	}
-	c := &Conn{
-		dir: dir, file: os.NewFile(uintptr(fd), "/dev/fuse"), fd: fd, protocol: gofuse.NewProtocolServer(fsys, o),
-		log: log, gone: make(chan struct{}),
-	}
-	c.predictor.cpus = runtime.NumCPU()
-	size := max(o.MaxWrite, maxXattr) + smallMessage
-	c.buffers.New = func() any { return new(make([]byte, size)) }
-	if err = c.handshake(); err == nil {
-		err = c.reader.open(fd, func() { c.workers.Go(c.serve) })
+	c := newConn(fsys, dir, fd, o, k, log)
+	if err = c.handshake(o); err == nil {
+		err = c.prepareReader()
 	}
 	if err != nil {
 		return nil, errors.Join(err, c.file.Close(), Unmount(dir, true))
@@ -71,19 +75,45 @@ func Open(fsys gofuse.RawFileSystem, dir string, o *gofuse.MountOptions, log *sl
 	return c, nil
 }
 
+func newConn(fsys gofuse.RawFileSystem, dir string, fd int, o *gofuse.MountOptions, k *keeping, log *slog.Logger) *Conn {
+	c := &Conn{
+		dir: dir, file: os.NewFile(uintptr(fd), "/dev/fuse"), fd: fd, protocol: gofuse.NewProtocolServer(fsys, o),
+		log: log, kept: k, maxMessage: max(o.MaxWrite, maxXattr) + smallMessage, gone: make(chan struct{}),
+	}
+	c.predictor.cpus = runtime.NumCPU()
+	c.buffers.New = func() any { return new(make([]byte, c.maxMessage)) }
+	return c
+}
+
 // handshake handles INIT, the first request.
-func (c *Conn) handshake() error {
+func (c *Conn) handshake(o *gofuse.MountOptions) error {
 	w := &worker{Conn: c}
+	defer w.freeSlot()
 	if err := w.read(); err != nil {
 		return fmt.Errorf("reading the kernel's first request: %w", err)
 	}
-	// an older kernel sends a shorter struct, and the rest stays zero
-	c.offered = as[gofuse.InitIn](w.smallIn[:]).Flags64()
-	w.handle()
+	w.negotiate()
+	if c.kept != nil {
+		c.kept.Memory.Put(nil, kept.Connection, agreement(w.in[0], w.out[0], o))
+	}
 	w.writeReply()
+	return nil
+}
+
+// negotiate builds the reply to INIT.
+func (w *worker) negotiate() {
+	copy(w.smallIn[:], w.in[0]) // an older kernel sends a shorter struct, and the rest stays zero
+	w.offered = as[gofuse.InitIn](w.smallIn[:]).Flags64()
+	w.handle()
+}
+
+func (c *Conn) prepareReader() error {
 	// This must follow os.NewFile, which would add a non-blocking descriptor to the runtime's
 	// poller. Each request would then wake the poller.
-	return unix.SetNonblock(c.fd, true)
+	if err := unix.SetNonblock(c.fd, true); err != nil {
+		return err
+	}
+	return c.reader.open(c.fd, func() { c.workers.Go(c.serve) })
 }
 
 // Offers reports whether the kernel has a capability, one of the gofuse.CAP_ constants.
@@ -93,10 +123,17 @@ func (c *Conn) Offers(capability uint64) bool { return c.offered&capability != 0
 // thread and the request's ID. Call it before Serve. The function must not block.
 func (c *Conn) OnAnswer(f func(thread uint32, unique uint64)) { c.onReply = f }
 
-// Serve handles requests until the connection has ended and all handlers have returned.
+// Serve handles requests until the connection has ended or is paused, and all handlers have
+// returned.
 func (c *Conn) Serve() {
+	if c.kept != nil {
+		c.serveInherited()
+	}
 	c.reader.begin()
 	c.workers.Wait()
+	if c.paused() { // the kernel's caches are still invalidated, until the process exits
+		return
+	}
 	c.reader.close()
 	_ = c.file.Close() // the connection has already ended
 }

@@ -2,12 +2,15 @@ package device
 
 import (
 	"encoding/binary"
+	"iter"
+	"slices"
 	"unsafe"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/mount/keeper"
 )
 
 // An invalidation fails only if the kernel has nothing to invalidate or the mount is gone, so most
@@ -25,21 +28,49 @@ func (c *Conn) InvalidateAttr(ino fs.Ino) error {
 
 // DropPages invalidates an inode's attributes and pages. It waits for requests that read the file.
 func (c *Conn) DropPages(ino fs.Ino) {
-	_ = notify(c, gofuse.NOTIFY_INVAL_INODE, gofuse.NotifyInvalInodeOut{Ino: uint64(ino)}, nil)
+	c.notifyBlocking(notification(gofuse.NOTIFY_INVAL_INODE, gofuse.NotifyInvalInodeOut{Ino: uint64(ino)}, 0))
 }
 
 // DropName removes a dentry. Like a deletion, that detaches the working directories and mounts at
 // and below it (d_invalidate in fs/dcache.c). It waits for requests that hold the directory's lock.
-func (c *Conn) DropName(dir fs.Ino, name string) { c.invalidateName(dir, name, 0) }
+func (c *Conn) DropName(dir fs.Ino, name string) { c.notifyBlocking(nameNotification(dir, name, 0)) }
 
 // ExpireName ends a dentry's TTL, so that the kernel looks the name up again at its next use. It
 // waits as DropName does. A kernel that does not offer CAP_HAS_EXPIRE_ONLY may treat it as
 // DropName.
-func (c *Conn) ExpireName(dir fs.Ino, name string) { c.invalidateName(dir, name, gofuse.EXPIRE_ONLY) }
+func (c *Conn) ExpireName(dir fs.Ino, name string) {
+	c.notifyBlocking(nameNotification(dir, name, gofuse.EXPIRE_ONLY))
+}
 
-func (c *Conn) invalidateName(dir fs.Ino, name string, flags uint32) {
-	_ = notify(c, gofuse.NOTIFY_INVAL_ENTRY,
-		gofuse.NotifyInvalEntryOut{Parent: uint64(dir), NameLen: uint32(len(name)), Flags: flags}, []byte(name+"\x00"))
+// ExpireNames is ExpireName for many names, with few round trips to a keeper.
+func (c *Conn) ExpireNames(names iter.Seq2[fs.Ino, string]) {
+	const batchSize = keeper.MaxNotify / (2*replyHeader + fs.MaxName + 1)
+	var batch [][]byte
+	for dir, name := range names {
+		batch = append(batch, nameNotification(dir, name, gofuse.EXPIRE_ONLY))
+		if len(batch) == batchSize {
+			c.notifyBlocking(batch...)
+			batch = batch[:0]
+		}
+	}
+	if len(batch) > 0 {
+		c.notifyBlocking(batch...)
+	}
+}
+
+func nameNotification(dir fs.Ino, name string, flags uint32) []byte {
+	body := gofuse.NotifyInvalEntryOut{Parent: uint64(dir), NameLen: uint32(len(name)), Flags: flags}
+	return append(notification(gofuse.NOTIFY_INVAL_ENTRY, body, len(name)+1), name+"\x00"...)
+}
+
+// notifyBlocking sends notifications that may wait for a request: through the keeper, if any.
+func (c *Conn) notifyBlocking(list ...[]byte) {
+	if c.kept != nil && c.kept.Link.Notify(slices.Concat(list...)) || c.paused() {
+		return
+	}
+	for _, n := range list {
+		_ = c.write(n, nil)
+	}
 }
 
 // Prune drops those dentries of an inode that nothing uses. If none is left, the kernel forgets the
@@ -55,15 +86,24 @@ func (c *Conn) StorePages(ino fs.Ino, data []byte) error {
 	return notify(c, gofuse.NOTIFY_STORE_CACHE, gofuse.NotifyStoreOut{Nodeid: uint64(ino), Size: uint32(len(data))}, data)
 }
 
-// notify sends a notification, which has the format of a reply without a request ID. go-fuse
-// defines the codes negated.
+// notify sends a notification.
 func notify[T any](c *Conn, code int32, body T, rest []byte) error {
+	return c.write(notification(code, body, len(rest)), rest)
+}
+
+// notification returns the start of a notification, which rest bytes follow. It has the format of a
+// reply without a request ID. go-fuse defines the codes negated.
+func notification[T any](code int32, body T, rest int) []byte {
 	m := struct {
 		gofuse.OutHeader
 		body T
 	}{body: body}
 	head := unsafe.Slice((*byte)(unsafe.Pointer(&m)), unsafe.Sizeof(m))
-	m.Length, m.Status = uint32(len(head)+len(rest)), -code
+	m.Length, m.Status = uint32(len(head)+rest), -code
+	return head
+}
+
+func (c *Conn) write(head, rest []byte) error {
 	raw, err := c.file.SyscallConn()
 	if err != nil {
 		return err

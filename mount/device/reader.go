@@ -77,6 +77,9 @@ func (p *readerRole) begin() { p.beforeHandle(false) }
 func (p *readerRole) end() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.ended { // the descriptors may be closed
+		return
+	}
 	p.ended = true
 	p.unpark.Broadcast()
 	// fails only if the counter overflows

@@ -5,6 +5,8 @@ import (
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/kept"
 )
 
 // The opcodes that this package distinguishes, from linux/fuse.h.
@@ -13,6 +15,7 @@ const (
 	opGetXattr    = 22
 	opListXattr   = 23
 	opReadDir     = 28
+	opSetLkw      = 33
 	opIoctl       = 39
 	opReadDirPlus = 44
 )
@@ -22,7 +25,8 @@ const (
 	// During an outage, thousands of requests may be waiting.
 	smallMessage = 4<<10 + fixedPart
 	// fixedPart is an upper bound on the header and fixed struct of any message, in bytes.
-	fixedPart = 512
+	fixedPart   = 512
+	replyHeader = 16
 	// maxXattr is the kernel's limit on an extended attribute and on the list of them, in bytes.
 	maxXattr = 64 << 10
 )
@@ -33,11 +37,16 @@ type worker struct {
 	in, out           [1][]byte // the request and its reply
 	largeIn, largeOut *[]byte   // from Conn.buffers; nil if the small buffer is used
 	smallIn, smallOut [smallMessage]byte
+
+	// With a keeper, these replace smallIn and largeIn.
+	slot  *kept.Slot
+	inbox *kept.Cell
 }
 
 // serve is the main loop of a worker.
 func (c *Conn) serve() {
 	w := &worker{Conn: c}
+	defer w.freeSlot()
 	for c.reader.await() {
 		for w.next() && w.process() {
 		}
@@ -82,20 +91,26 @@ func (w *worker) process() bool {
 
 // read reads one request. The kernel requires a buffer that fits the largest.
 func (w *worker) read() error {
-	buf := w.buffers.Get().(*[]byte)
-	n, err := unix.Read(w.fd, *buf)
-	for err == unix.EINTR || err == unix.ENOENT { // ENOENT: the request was withdrawn
-		n, err = unix.Read(w.fd, *buf)
+	if w.kept != nil {
+		return w.readKept()
 	}
-	if n > smallMessage {
-		w.in[0], w.largeIn = (*buf)[:n], buf
+	buf := w.buffers.Get().(*[]byte)
+	request, err := w.readInto(*buf)
+	if len(request) > smallMessage {
+		w.in[0], w.largeIn = request, buf
 		return nil
 	}
-	if err == nil {
-		w.in[0] = append(w.smallIn[:0], (*buf)[:n]...)
-	}
+	w.in[0] = append(w.smallIn[:0], request...)
 	w.buffers.Put(buf)
 	return err
+}
+
+func (c *Conn) readInto(buf []byte) (request []byte, err error) {
+	n, err := unix.Read(c.fd, buf)
+	for err == unix.EINTR || err == unix.ENOENT { // ENOENT: the request was withdrawn
+		n, err = unix.Read(c.fd, buf)
+	}
+	return buf[:max(n, 0)], err
 }
 
 // replySize returns the maximum size of a request's reply beyond its fixed part, in bytes.
@@ -120,16 +135,23 @@ func (w *worker) handle() {
 	}
 	n, status := w.protocol.HandleRequest(w.in[:], w.out[:])
 	if !status.Ok() { // go-fuse cannot parse the request, but the caller needs a reply
-		const headerOnly = 16
-		n = headerOnly
-		*as[gofuse.OutHeader](w.out[0]) = gofuse.OutHeader{Length: headerOnly, Status: -int32(status),
-			Unique: as[gofuse.InHeader](w.in[0]).Unique}
+		n = len(errorReply(w.out[0], as[gofuse.InHeader](w.in[0]).Unique, status))
 	}
 	w.out[0] = w.out[0][:n]
 }
 
+// errorReply builds a reply in buf.
+func errorReply(buf []byte, request uint64, status gofuse.Status) []byte {
+	*as[gofuse.OutHeader](buf) = gofuse.OutHeader{Length: replyHeader, Status: -int32(status), Unique: request}
+	return buf[:replyHeader]
+}
+
 // writeReply sends the reply and releases both buffers.
 func (w *worker) writeReply() {
+	if w.paused() {
+		return
+	}
+	kept.CrashPoint()
 	if len(w.out[0]) > 0 {
 		// ENOENT means that the caller is no longer waiting.
 		if _, err := unix.Write(w.fd, w.out[0]); err != nil && err != unix.ENOENT && err != unix.ENODEV {
@@ -139,6 +161,7 @@ func (w *worker) writeReply() {
 			w.onReply(h.Pid, h.Unique)
 		}
 	}
+	w.endRequest()
 	for _, buf := range [...]*[]byte{w.largeIn, w.largeOut} {
 		if buf != nil {
 			w.buffers.Put(buf)

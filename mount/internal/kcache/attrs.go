@@ -211,6 +211,8 @@ func (n *inodeTable) beginRevoke(ino fs.Ino) (leased bool) {
 func (k *Cache) DropAttr(ino fs.Ino) {
 	if k.inodes.beginRevoke(ino) {
 		k.revoke(ino)
+	} else if k.uncounted(ino) && !k.host.Shared() {
+		_ = k.kernel.InvalidateAttr(ino) // the kernel may not have it
 	}
 }
 

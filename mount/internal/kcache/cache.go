@@ -2,9 +2,11 @@ package kcache
 
 import (
 	"context"
+	"iter"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/kept"
 )
 
 // Kernel sends notifications to the kernel. *device.Conn implements it.
@@ -17,9 +19,9 @@ type Kernel interface {
 	// DropName drops a dentry, and detaches the working directories and mounts at and below it. It
 	// waits for requests that hold the directory's lock.
 	DropName(dir fs.Ino, name string)
-	// ExpireName ends a dentry's TTL, and detaches nothing. It waits as DropName does, and requires
-	// Host.CanExpire.
-	ExpireName(dir fs.Ino, name string)
+	// ExpireNames ends the TTL of dentries, and detaches nothing. It waits as DropName does, and
+	// requires Host.CanExpire.
+	ExpireNames(iter.Seq2[fs.Ino, string])
 	// Prune drops an inode's unused dentries. It fails if the kernel cannot do that.
 	Prune(ino fs.Ino) error
 	// MayWait announces that the calling handler is about to block.
@@ -31,7 +33,7 @@ type Host struct {
 	// AutoInvalidate is true if the kernel drops a file's pages by itself when it sees a new size
 	// or mtime.
 	AutoInvalidate bool
-	// CanExpire is true if the kernel supports Kernel.ExpireName.
+	// CanExpire is true if the kernel supports Kernel.ExpireNames.
 	CanExpire bool
 	// Shared reports whether other mounts may change the file system.
 	Shared func() bool
@@ -42,6 +44,8 @@ type Host struct {
 	GetAttr func(context.Context, fs.Ino) (fs.Attr, error)
 	// Readers and Writers return the number of a file's read-only and writable handles.
 	Readers, Writers func(fs.Ino) int
+	// Memory is nil unless the mount can pass to another process.
+	Memory *kept.Memory
 }
 
 // Cache tracks what the kernel has cached of one mount, and keeps it coherent. It is safe for
@@ -57,12 +61,17 @@ type Cache struct {
 	leases    dentryLeases
 	dirs      dirNames
 	changes   changeQueue
+	grants    *grantLog
+	inherited bool // see Inherit
 }
 
 // New returns the Cache of a kernel that has cached nothing yet. The caller must also start Run.
 func New(kernel Kernel, host Host) *Cache {
 	k := &Cache{kernel: kernel, host: host}
 	k.changes.init()
+	if host.Memory != nil {
+		k.grants = &grantLog{memory: host.Memory}
+	}
 	return k
 }
 

@@ -23,8 +23,8 @@
 //     mounts below it. A name that may still be valid is expired.
 //
 // Lock order: an inodeShard comes before replies.mu and the locks of Host.Readers and Host.Writers.
-// All other mutexes are leaves. None is held during Host.GetAttr or a notification that
-// may wait.
+// It also comes before grantLog.mu. All other mutexes are leaves. None is held during Host.GetAttr
+// or a notification that may wait.
 //
 // # Why the TTLs differ
 //

@@ -101,8 +101,13 @@ func (k *Cache) Forget(ino fs.Ino, lookups uint64) bool {
 	return gone
 }
 
-// CachedOwner reports whether the kernel has cached uid as the inode's owner.
+// CachedOwner reports whether the kernel may have cached uid as the inode's owner.
 func (k *Cache) CachedOwner(ino fs.Ino, uid uint32) (owns bool) {
-	k.inodes.update(ino, func(c *cachedAttr) { owns = c.owner == uid })
+	owns = k.inherited
+	k.inodes.update(ino, func(c *cachedAttr) {
+		if c.checked != 0 { // this process has sent its attributes
+			owns = c.owner == uid
+		}
+	})
 	return owns
 }

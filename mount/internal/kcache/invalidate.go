@@ -1,6 +1,7 @@
 package kcache
 
 import (
+	"iter"
 	"sync"
 	"time"
 
@@ -88,7 +89,7 @@ func (k *Cache) invalidate(c fs.Change) {
 	}
 	switch {
 	case c.Ino == 0:
-	case c.Data && !k.host.AutoInvalidate && k.inodes.known(c.Ino):
+	case c.Data && !k.host.AutoInvalidate && (k.inherited || k.inodes.known(c.Ino)):
 		// this kernel does not drop pages by itself
 		k.DropPages(c.Ino)
 	case !recalled:
@@ -119,13 +120,19 @@ func (k *Cache) invalidateAll() {
 // without its directory's lock, so a reply that is in flight can renew the TTL after the first time
 // (fuse_dentry_revalidate in fs/fuse/dir.c).
 func (k *Cache) expire(names []Dentry) {
-	all := func() {
-		for _, d := range names {
-			k.kernel.ExpireName(d.Dir, d.Name)
-		}
-	}
+	all := func() { k.kernel.ExpireNames(eachName(names)) }
 	time.AfterFunc(applyWithin, all)
 	all()
+}
+
+func eachName(names []Dentry) iter.Seq2[fs.Ino, string] {
+	return func(yield func(fs.Ino, string) bool) {
+		for _, d := range names {
+			if !yield(d.Dir, d.Name) {
+				return
+			}
+		}
+	}
 }
 
 // Invalidate revokes the kernel's leases on the attributes and names that another session has

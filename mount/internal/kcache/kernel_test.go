@@ -2,6 +2,7 @@ package kcache
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"sync"
 	"syscall"
@@ -40,12 +41,14 @@ func (f *fakeKernel) DropPages(fs.Ino)               { f.record("drop pages") }
 func (f *fakeKernel) MayWait()                       {}
 func (f *fakeKernel) DropName(_ fs.Ino, name string) { f.record("drop " + name) }
 
-func (f *fakeKernel) ExpireName(dir fs.Ino, name string) {
-	if f.old { // it ignores the flag
-		f.DropName(dir, name)
-		return
+func (f *fakeKernel) ExpireNames(names iter.Seq2[fs.Ino, string]) {
+	for dir, name := range names {
+		if f.old { // it ignores the flag
+			f.DropName(dir, name)
+		} else {
+			f.record("expire " + name)
+		}
 	}
-	f.record("expire " + name)
 }
 
 func (f *fakeKernel) Prune(fs.Ino) error {

@@ -17,6 +17,9 @@ const abandonAfter = time.Second
 // Holds reports whether the kernel still references an inode, with or without a name, and Evict has
 // not given up that reference.
 func (k *Cache) Holds(ino fs.Ino) bool {
+	if k.uncounted(ino) {
+		return k.kernel.InvalidateAttr(ino) == nil
+	}
 	p := k.inodes.lock(ino)
 	defer p.mu.Unlock()
 	v := p.m[ino]
@@ -31,6 +34,9 @@ func (k *Cache) Holds(ino fs.Ino) bool {
 func (k *Cache) Evict(ino fs.Ino) {
 	if k.kernel.Prune(ino) == nil {
 		return
+	}
+	if k.uncounted(ino) {
+		k.countInherited(ino)
 	}
 	p := k.inodes.lock(ino)
 	defer p.mu.Unlock()

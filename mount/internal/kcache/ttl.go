@@ -94,12 +94,12 @@ func (k *Cache) GrantName(r *Request, dir fs.Ino, name string, a *fs.Attr) time.
 		k.longNames.shortUntil.Store(time.Now().Add(ShortTTL + replyLatency).UnixNano())
 		return ShortTTL
 	}
-	return k.trackedTTL()
+	return k.trackedTTL(Dentry{dir, name})
 }
 
 // trackedTTL returns the TTL of a name in longNames.
-func (k *Cache) trackedTTL() time.Duration {
-	if !k.host.CanExpire {
+func (k *Cache) trackedTTL(d Dentry) time.Duration {
+	if !k.host.CanExpire || !k.grants.add(d) {
 		return ShortTTL
 	}
 	return longTTL
@@ -118,6 +118,8 @@ func (k *Cache) attrTTL(r *Request, a *fs.Attr) time.Duration {
 	case r.longGen != k.longNames.gen.Load() || k.host.Writers(a.Ino) > 0:
 		// possibly stale, or about to be changed by a commit
 		return ShortTTL
+	case !k.grants.add(Dentry{Dir: a.Ino}):
+		return ShortTTL
 	}
 	return longTTL
 }
@@ -128,7 +130,7 @@ func (k *Cache) GrantNegative(r *Request, dir fs.Ino, name string) time.Duration
 		return 0
 	}
 	if !k.host.Shared() && k.longNames.add(dir, name, r.longGen, time.Now()) {
-		return k.trackedTTL()
+		return k.trackedTTL(Dentry{dir, name})
 	}
 	return 0
 }

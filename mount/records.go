@@ -1,0 +1,71 @@
+package mount
+
+import (
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/kept"
+)
+
+// This file has the records of handles and lock owners in kept memory.
+
+type handleState uint8
+
+const (
+	openFile handleState = iota
+	openDir
+	lostFile
+)
+
+type handleRecord struct {
+	number uint64
+	ino    fs.Ino
+	state  handleState
+	flags  client.OpenFlags
+	direct bool
+}
+
+// keep records a handle, before the kernel learns of it.
+func (h *handles) keep(fh uint64, o *handle) {
+	if h.memory == nil {
+		return
+	}
+	state, flags := lostFile, client.OpenFlags(0)
+	if o.file != nil {
+		state, flags = openFile, o.file.Flags()
+	} else if o.dir != nil {
+		state = openDir
+	}
+	b := fs.AppendUint(make([]byte, 0, 32), fh)
+	b = fs.AppendUint(b, o.ino())
+	b = fs.AppendUint(b, state)
+	b = fs.AppendUint(b, flags)
+	b = fs.AppendBool(b, o.direct.Load())
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	o.record = h.memory.Put(o.record, kept.Handle, b)
+}
+
+func decodeHandle(b []byte) handleRecord {
+	d := fs.Decoder{B: b}
+	return handleRecord{
+		number: d.Uint(), ino: fs.Ino(d.Uint()), state: handleState(d.Uint()), flags: client.OpenFlags(d.Uint()),
+		direct: d.Bool(),
+	}
+}
+
+func encodeOwner(ino fs.Ino, w owner, fh uint64) []byte {
+	b := fs.AppendUint(make([]byte, 0, 32), ino)
+	b = fs.AppendUint(b, w.id)
+	b = fs.AppendBool(b, w.flock)
+	return fs.AppendUint(b, fh)
+}
+
+// restore adds the owners of the previous process.
+func (t *lockTable) restore() {
+	for _, cell := range t.memory.Inherit(kept.LockOwner) {
+		d := fs.Decoder{B: cell.Bytes()}
+		ino, w, fh := fs.Ino(d.Uint()), owner{id: d.Uint(), flock: d.Bool()}, d.Uint()
+		t.record(ino, w, fh)
+		t.memory.Free(cell)
+	}
+}
