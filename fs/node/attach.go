@@ -26,6 +26,7 @@ type AttachConfig struct {
 	// directory for this machine's credentials; empty for the user's default
 	State     string
 	Dir       string        // mount point; empty for none, see Attached.Files
+	Keeper    string        // as in Config
 	Hides     bool          // allow a mount point that is not empty
 	Patience  time.Duration // timeout of requests while the cluster is unreachable; 0 for none
 	Relaxed   bool          // durability=fsync
@@ -69,6 +70,9 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 			a = nil
 		}
 	}()
+	if err := a.dialKeeper(ctx, cfg.Keeper, cfg.Dir, log); err != nil {
+		return a, err
+	}
 	c, err := cfg.contact(ctx)
 	if err != nil {
 		return a, err
@@ -84,11 +88,19 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	if cfg.Dir == "" && !env.cachesWithoutMount {
 		name, shared, files = "copy "+peers.HostName(), nil, nil
 	}
-	session, err := client.OpenReconnecting(ctx, service, name, log.With("part", "metadata"))
+	if err := a.resumeSession(ctx, service, name, log); err != nil {
+		return a, err
+	}
+	session, err := a.openSession(ctx, func() (fs.Meta, error) {
+		return client.OpenReconnecting(ctx, service, name, log.With("part", "metadata"))
+	})
 	if err != nil {
 		return a, err
 	}
 	a.group.OnClose(func(ctx context.Context) error {
+		if a.paused {
+			return nil
+		}
 		ctx, cancel := context.WithTimeout(ctx, unmountWait)
 		defer cancel()
 		// after a timeout the session expires by itself
@@ -113,18 +125,22 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	if err := stripes.Refresh(ctx); err != nil {
 		return a, err
 	}
+	o := mount.Options{
+		Dir: cfg.Dir, Log: log.With("part", "mount"), Remote: always, Patience: cfg.Patience, Suid: cfg.Suid,
+		Dev: cfg.Dev, Hides: cfg.Hides,
+	}
+	if err := a.resumeMount(ctx, o); err != nil {
+		return a, err
+	}
 	a.group.Go(a.files.Run)
 	a.group.Go(func(ctx context.Context) { cluster.follow(ctx, stripes.Refresh) })
-	if cfg.Dir == "" {
+	if cfg.Dir == "" || a.keeper.Inherited() {
 		return a, nil
 	}
 	if err := fs.Sleep(ctx, sessionPropagation); err != nil {
 		return a, err
 	}
-	return a, a.attach(mount.Options{
-		Dir: cfg.Dir, Log: log.With("part", "mount"), Remote: always, Patience: cfg.Patience, Suid: cfg.Suid,
-		Dev: cfg.Dev, Hides: cfg.Hides,
-	})
+	return a, a.attach(o)
 }
 
 // Files returns the client through which this process can use the file system directly.
@@ -139,5 +155,7 @@ func (a *Attached) Close(ctx context.Context) error {
 		a.log.Warn("waiting for the node: buffered writes are not stored yet; press ^C again to discard them")
 	})
 	defer slow.Stop()
+	defer a.closeKeeper()
+	a.pause(true)
 	return errors.Join(a.frontend.close(ctx), a.group.Close(ctx))
 }

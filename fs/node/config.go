@@ -24,6 +24,9 @@ type Config struct {
 	Data      string // data directory: metadata, logs, the socket and, by default, the disks
 	Mount     string // mount point; empty: none
 	Suid, Dev bool   // honor setuid bits and device files on the mount
+	// Keeper is the socket of the mount's keeper, or empty. With one, Close only pauses the mount,
+	// which the next process can resume once this one has exited.
+	Keeper string
 	// MountHides allows a mount point that is not empty. The mount hides its files.
 	MountHides bool
 	// LocalLocks leaves file locks to the local kernel, so other mounts do not see them.
@@ -179,7 +182,7 @@ func (c *Config) programs(disks []string) (*worker.Programs, error) {
 		return nil, err
 	}
 	programs.Allow(worker.Sandbox{Loopback: c.AllowLoopback || len(c.AllowTCP) > 0, Files: c.AllowRunFiles, Scratch: scratch})
-	for _, dir := range append([]string{c.Data, c.Mount, scratch}, disks...) {
+	for _, dir := range append([]string{c.Data, c.mountPath(), scratch}, disks...) {
 		if dir == "" {
 			continue
 		}

@@ -15,8 +15,10 @@ import (
 
 // openData inspects the disks, then creates and locks the data directory.
 func (n *Node) openData(context.Context) error {
-	if err := datadir.ReleaseStaleLock(n.cfg.Data, n.cfg.Mount, n.log); err != nil {
-		return err
+	if !n.keeper.Inherited() {
+		if err := datadir.ReleaseStaleLock(n.cfg.Data, n.cfg.Mount, n.log); err != nil {
+			return err
+		}
 	}
 	if err := n.findDisks(); err != nil {
 		return err // nothing has been written yet
@@ -137,7 +139,7 @@ func (n *Node) startDiskManager() {
 // could read.
 func (c *Config) checkNewDisk(path string) error {
 	if c.Mount != "" {
-		below := datadir.Within(path, c.Mount) || datadir.Within(datadir.Resolve(path), datadir.Resolve(c.Mount))
+		below := datadir.Within(path, c.Mount) || datadir.Within(datadir.Resolve(path), c.mountPath())
 		if below {
 			return fmt.Errorf("%s is below the mount point %s; give a folder on a disk of this machine", path, c.Mount)
 		}

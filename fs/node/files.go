@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +21,10 @@ type frontend struct {
 	mount atomic.Pointer[mount.Mount]
 
 	shared atomic.Bool // other mounts exist, so the kernel's caches can become stale
+
+	keeper *mount.Keeper       // nil if the mount ends with the process; see keeper.go
+	kept   *client.KeptSession // nil without a keeper
+	paused bool                // the mount and its session are left to the next process
 }
 
 // open creates the client. The mount may follow later.
@@ -47,6 +52,7 @@ func (v *frontend) open(o client.Options) {
 			m.Invalidate(list)
 		}
 	}
+	o.Kept = v.kept
 	v.files = client.New(o)
 }
 
@@ -55,7 +61,7 @@ func (v *frontend) attach(o mount.Options) error {
 	if err := mount.Detach(o.Dir); err != nil {
 		return err
 	}
-	o.Client = v.files
+	o.Client, o.Keeper = v.files, v.keeper
 	m, err := mount.New(o)
 	if err == nil {
 		v.mount.Store(m)
@@ -77,6 +83,9 @@ const unmountWait = 5 * time.Second
 
 // close unmounts and makes all writes durable.
 func (v *frontend) close(ctx context.Context) error {
+	if v.paused {
+		return v.closePaused(ctx)
+	}
 	var err error
 	if m := v.mount.Load(); m != nil {
 		timeout, cancel := context.WithTimeout(ctx, unmountWait)
@@ -112,15 +121,22 @@ func severalMounts(sessions []fs.SessionInfo, name string) bool {
 	return false
 }
 
-// openClient creates the mount's client and starts the janitor.
+// openClient creates the mount's client, resumes a paused mount, and starts the janitor.
 func (n *Node) openClient(ctx context.Context) error {
-	s, err := n.sessions.Await(ctx, n.mountName())
+	s, err := n.openSession(ctx, func() (fs.Meta, error) { return n.sessions.Await(ctx, n.mountName()) })
 	if err != nil {
 		return err
 	}
 	n.mountGroup = lifecycle.New(n.group.Context(), n.log)
-	n.mountGroup.OnClose(func(ctx context.Context) error { return n.sessions.Close(ctx, s) })
+	n.mountGroup.OnClose(func(ctx context.Context) error {
+		if n.paused {
+			return nil
+		}
+		return n.sessions.Close(ctx, s)
+	})
 	storing, abandoned := n.openStoring()
+	// A resumed session has decided all Txs of the previous process.
+	abandoned.Sessions = slices.DeleteFunc(abandoned.Sessions, func(id fs.SessionID) bool { return id == s.Session() })
 	o := client.Options{
 		Meta: s, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "files"), Postpones: true,
 		Relaxed: n.cfg.Relaxed, Distant: n.router.Others, Shared: n.shared.Load, Storing: storing,
@@ -142,6 +158,9 @@ func (n *Node) openClient(ctx context.Context) error {
 	janitor.Victims, janitor.Stranded = n.meta, n.meta.Stranded
 	n.janitor.Store(janitor)
 	n.stripes.Degraded = janitor.QueueRepair
+	if err := n.resumeMount(ctx, n.mountOptions()); err != nil {
+		return err
+	}
 	n.mountGroup.Go(n.files.Run)
 	n.group.Go(janitorFiles.Run)
 	n.group.Go(janitor.Run)
@@ -149,20 +168,23 @@ func (n *Node) openClient(ctx context.Context) error {
 	return nil
 }
 
-// openMount mounts the file system, if a mount point is configured.
-func (n *Node) openMount(ctx context.Context) error {
-	if n.cfg.Mount == "" {
-		return nil
-	}
-	o := mount.Options{
+func (n *Node) mountOptions() mount.Options {
+	return mount.Options{
 		Dir: n.cfg.Mount, Log: n.log.With("part", "mount"), Observe: n.metrics.ObserveRequest, Suid: n.cfg.Suid,
 		Dev: n.cfg.Dev, LocalLocks: n.cfg.LocalLocks, Hides: n.cfg.MountHides,
+		Remote: n.router.Others, Shared: n.shared.Load,
 	}
-	o.Remote, o.Shared = n.router.Others, n.shared.Load
+}
+
+// openMount mounts the file system, if a mount point is configured and no mount was resumed.
+func (n *Node) openMount(ctx context.Context) error {
+	if n.cfg.Mount == "" || n.keeper.Inherited() {
+		return nil
+	}
 	if n.router.Others() {
 		if err := fs.Sleep(ctx, sessionPropagation); err != nil {
 			return err
 		}
 	}
-	return n.attach(o)
+	return n.attach(n.mountOptions())
 }

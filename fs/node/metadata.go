@@ -27,6 +27,7 @@ func (n *Node) openMeta(ctx context.Context) error {
 		o.Name = n.layout.Node
 	}
 	o.WaitForNodes, o.History, o.SnapshotEvery = n.cfg.WaitForNodes, n.cfg.History, n.cfg.SnapshotEvery
+	o.Generation = n.trust.Generation()
 	n.tuneMeta(&o)
 	m, err := meta.Open(o)
 	if err != nil {

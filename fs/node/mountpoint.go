@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/mount"
 )
 
@@ -20,7 +21,7 @@ const unmountGrace = time.Second
 // has created a file system or waited for a quorum.
 func (n *Node) checkMountPoint(ctx context.Context) error {
 	dir := n.cfg.Mount
-	if dir == "" {
+	if dir == "" || n.keeper.Inherited() {
 		return nil
 	}
 	for end := time.Now().Add(unmountGrace); ; {
@@ -58,4 +59,16 @@ func isDead(at string, wait time.Duration) bool {
 	case <-time.After(wait):
 		return false
 	}
+}
+
+// mountPath returns the mount point without symbolic links, or "". It sends no request to a mount,
+// which may be paused.
+func (c *Config) mountPath() string {
+	if c.Mount == "" {
+		return ""
+	}
+	if at, err := mount.At(c.Mount); err == nil && at != "" {
+		return at
+	}
+	return datadir.Resolve(c.Mount)
 }

@@ -121,8 +121,13 @@ type Node struct {
 // newNode returns a node of which no part is open yet.
 func newNode(cfg Config, env environment, log *slog.Logger) *Node {
 	n := &Node{cfg: cfg, log: log, environment: env, started: time.Now(), group: lifecycle.New(context.Background(), log)}
+	var checkMount func() error
+	if cfg.Keeper != "" {
+		checkMount = n.checkKeptMount
+	}
 	n.health = health.New(health.Options{
 		MountPoint: cfg.Mount,
+		CheckMount: checkMount,
 		Ping:       func(ctx context.Context) error { _, err := n.session.Status(ctx); return err },
 		ReplicaErr: func() error { return n.meta.Stopped() },
 		Following:  func() error { _, err := n.meta.Condition(); return err },
@@ -151,6 +156,7 @@ func open(ctx context.Context, cfg Config, env environment, log *slog.Logger) (*
 	}
 	n := newNode(cfg, env, log)
 	for _, step := range []func(context.Context) error{
+		n.openKeeper,
 		n.openData,
 		n.checkMountPoint,
 		n.openMetrics,
@@ -160,6 +166,7 @@ func open(ctx context.Context, cfg Config, env environment, log *slog.Logger) (*
 		n.openMeta,
 		n.openWire,
 		n.openRouter,
+		n.resumeMountSession,
 		n.openDisks,
 		n.openStripes,
 		n.openCopies,

@@ -24,8 +24,13 @@ const (
 // Close stops the node: first the sources of work, then the background goroutines, then the parts
 // they use, in reverse order of opening. It returns all errors.
 func (n *Node) Close(ctx context.Context) error {
+	defer n.closeKeeper()
+	started := n.health.Started()
 	n.health.MarkStopping()
 	stopped := errors.Join(n.web.close(ctx), n.s3.close(ctx))
+	if !n.isFenced() {
+		n.pause(started)
+	}
 	err := n.flush(ctx)
 	err = errors.Join(stopped, err, n.closeMountSession(ctx))
 	if n.meta != nil {
@@ -55,7 +60,7 @@ func (n *Node) flush(ctx context.Context) error {
 	flushCtx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	err := n.frontend.close(flushCtx)
-	if err != nil && flushCtx.Err() != nil && ctx.Err() == nil {
+	if err != nil && !n.paused && flushCtx.Err() != nil && ctx.Err() == nil {
 		return fmt.Errorf("%s, so the last writes that were not synced are lost: %w", cause, err)
 	}
 	return err

@@ -178,9 +178,11 @@ func (p *Policy) Exposes(dir string) string {
 
 // resolved returns an absolute path without symbolic links. Its end need not exist.
 func resolved(path string) string {
-	path, _ = filepath.Abs(path) // fails only without a working directory
-	if real, err := filepath.EvalSymlinks(path); err == nil {
-		return real
+	path, _ = filepath.Abs(path)                 // fails only without a working directory
+	if _, err := os.Readlink(path); err == nil { // unlike Lstat, it waits for no paused mount
+		if real, err := filepath.EvalSymlinks(path); err == nil {
+			return real
+		}
 	}
 	if dir := filepath.Dir(path); dir != path {
 		return filepath.Join(resolved(dir), filepath.Base(path))

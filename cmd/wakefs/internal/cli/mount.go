@@ -81,6 +81,7 @@ Each flag is also a variable: --token-file is $WAKEFS_TOKEN_FILE.`,
 	f.BoolVar(&cfg.Suid, "suid", false, "honor setuid bits on the mount (root only)")
 	f.BoolVar(&cfg.Dev, "dev", false, "allow device files on the mount (root only)")
 	writes.add(f)
+	f.StringVar(&cfg.Keeper, "keeper", "", keeperUsage)
 	f.BoolVarP(&verbose, "verbose", "v", false, "log more")
 	f.BoolVar(&toSyslog, "syslog", false, "log to syslog instead of standard error")
 	if err := f.MarkHidden("syslog"); err != nil { // for mount(8)

@@ -147,6 +147,7 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 	})
 	addFlags(cmd, "Options of the mount", func(f *pflag.FlagSet) {
 		writes.add(f)
+		f.StringVar(&cfg.Keeper, "keeper", "", keeperUsage)
 		f.BoolVar(&cfg.LocalLocks, "local-locks", false,
 			"enforce file locks on this mount only, which makes databases on it faster")
 		f.BoolVar(&cfg.Suid, "suid", false, "honor setuid bits on the mount, as a root file system needs (root only)")
@@ -157,6 +158,8 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 	mark(f, isOnce, "replace-disks", "wipe")
 	return cmd
 }
+
+const keeperUsage = "the socket of \"wakefs keep\", with which a restart or crash only pauses the mount (default: none)"
 
 // writeFlags are the write-related flags that up and mount share.
 type writeFlags struct{ durability, buffers string }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/mount"
 )
 
 // Prepare creates the last element of the mount point if it is missing, and checks that this user
@@ -19,7 +21,7 @@ import (
 // fails, undo removes what Prepare created.
 func Prepare(dir string) (undo func(), err error) {
 	undo = func() {}
-	if dir == "" {
+	if dir == "" || isMounted(dir) {
 		return undo, nil
 	}
 	switch err := os.Mkdir(dir, 0o755); {
@@ -75,4 +77,10 @@ func mayMount(dir string) error {
 // wakefsMounts lists the mounts of wakefs without touching them, so a dead one does not block it.
 func wakefsMounts() ([]*mountinfo.Info, error) {
 	return mountinfo.GetMounts(mountinfo.FSTypeFilter("fuse.wakefs"))
+}
+
+// isMounted reports whether wakefs is mounted at dir. Using a paused mount would block.
+func isMounted(dir string) bool {
+	at, err := mount.At(dir)
+	return err == nil && at != ""
 }

@@ -19,12 +19,12 @@ import (
 // Seal makes the mount point immutable. Call it early: a node may wait for a quorum before it
 // mounts. Some file systems and containers do not allow it, which is not an error.
 func Seal(dir string) {
-	if !AtBoot(dir) {
+	if !AtBoot(dir) || isMounted(dir) {
 		return
 	}
 	f, err := os.Open(dir)
 	if err != nil {
-		return // the stale mount of a killed node, which sealed it already
+		return // mounting reports the problem
 	}
 	defer f.Close()
 	var at unix.Statx_t

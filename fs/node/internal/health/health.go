@@ -20,6 +20,7 @@ import (
 // Options configure a Checker. It calls the functions only after MarkStarted.
 type Options struct {
 	MountPoint string                      // empty if the node has no mount
+	CheckMount func() error                // if set, it replaces the request to the mount
 	Ping       func(context.Context) error // makes a request to the metadata leader
 	ReplicaErr func() error                // returns why the node's own replica stopped, or nil
 	Following  func() error                // returns why it does not follow the log now, or nil
@@ -122,6 +123,9 @@ func (h *Checker) ReplicaErr() error {
 }
 
 func (h *Checker) statMount() error {
+	if h.o.CheckMount != nil {
+		return h.o.CheckMount()
+	}
 	var st unix.Statfs_t
 	if err := unix.Statfs(h.o.MountPoint, &st); err != nil {
 		return fmt.Errorf("%s: %w", h.o.MountPoint, err)

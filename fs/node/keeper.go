@@ -1,0 +1,124 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/mount"
+)
+
+// A takeover has these steps, of which only the first runs if no mount is paused:
+//
+//  1. dialKeeper, before anything uses the mount point.
+//  2. resumeSession, as soon as there is a leader, whose grace period for locks is short.
+//  3. resumeMount, before the client releases orphans and before functions see files as closed.
+
+func (v *frontend) dialKeeper(ctx context.Context, socket, dir string, log *slog.Logger) (err error) {
+	if socket != "" && dir != "" {
+		v.keeper, err = mount.DialKeeper(ctx, socket, dir, log.With("part", "mount"))
+	}
+	return err
+}
+
+func (v *frontend) resumeSession(ctx context.Context, service client.Resumer, name string, log *slog.Logger) (err error) {
+	if !v.keeper.Inherited() {
+		return nil
+	}
+	v.kept, err = client.ResumeSession(ctx, service, name, v.keeper.Memory(), log.With("part", "metadata"))
+	if kind := fs.KindOf(err); kind == fs.KindStale || kind == fs.KindCorrupt {
+		return v.keeper.Abandon(err)
+	}
+	return err
+}
+
+// openSession returns the resumed session, or else one from open.
+func (v *frontend) openSession(ctx context.Context, open func() (fs.Meta, error)) (fs.Meta, error) {
+	if v.kept != nil {
+		return v.kept, nil
+	}
+	s, err := open()
+	if err != nil || v.keeper == nil {
+		return s, err
+	}
+	if v.kept, err = client.NewKeptSession(ctx, s, v.keeper.Memory()); err != nil {
+		return nil, err // the session expires
+	}
+	return v.kept, nil
+}
+
+func (v *frontend) resumeMount(ctx context.Context, o mount.Options) error {
+	if !v.keeper.Inherited() {
+		return nil
+	}
+	o.Client, o.Keeper = v.files, v.keeper
+	m, err := mount.Resume(ctx, o)
+	v.mount.Store(m)
+	return err
+}
+
+// pause leaves the mount and its session to the next process, if the keeper has them. A process
+// that has failed to start leaves only what it has inherited.
+func (v *frontend) pause(started bool) {
+	m := v.mount.Load()
+	if m == nil {
+		v.paused = v.keeper.Inherited()
+	} else if started || v.keeper.Inherited() {
+		v.paused = m.Pause()
+	}
+}
+
+// closePaused is close after a successful pause. It stores the buffered writes, because there may
+// be no next process.
+func (v *frontend) closePaused(ctx context.Context) error {
+	defer v.keeper.Memory().Freeze()
+	if v.mount.Load() == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, flushWait)
+	defer cancel()
+	if err := v.files.SyncAll(ctx); err != nil {
+		return fmt.Errorf("the last writes are only in the keeper's memory; "+
+			"start again before its timeout to store them: %w", err)
+	}
+	return nil
+}
+
+// closeKeeper is the last step of a process. One that has paused its mount must exit instead.
+func (v *frontend) closeKeeper() {
+	if v.keeper != nil && (!v.paused || v.mount.Load() == nil) {
+		v.keeper.Close()
+	}
+}
+
+func (n *Node) openKeeper(ctx context.Context) error {
+	return n.dialKeeper(ctx, n.cfg.Keeper, n.cfg.Mount, n.log)
+}
+
+func (n *Node) resumeMountSession(ctx context.Context) error {
+	return n.resumeSession(ctx, n.router, n.mountName(), n.log)
+}
+
+// checkKeptMount replaces the probe that sends a request to the mount; see device.Conn.Keep.
+func (n *Node) checkKeptMount() error {
+	at, err := mount.At(n.cfg.Mount)
+	if err == nil && at == "" {
+		return fmt.Errorf("%s is no longer mounted", n.cfg.Mount)
+	}
+	return err
+}
+
+// isFenced reports whether the node is fenced, so that no successor could serve its mount.
+func (n *Node) isFenced() bool {
+	if n.fence == nil {
+		return false
+	}
+	select {
+	case <-n.fence.Done():
+		return true
+	default:
+		return false
+	}
+}
