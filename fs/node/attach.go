@@ -66,6 +66,7 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	a = &Attached{group: lifecycle.New(context.Background(), log), log: log}
 	defer func() {
 		if err != nil {
+			a.keepInherited()
 			err = errors.Join(err, a.Close(context.WithoutCancel(ctx)))
 			a = nil
 		}
@@ -156,6 +157,5 @@ func (a *Attached) Close(ctx context.Context) error {
 	})
 	defer slow.Stop()
 	defer a.closeKeeper()
-	a.pause(true)
 	return errors.Join(a.frontend.close(ctx), a.group.Close(ctx))
 }

@@ -28,7 +28,8 @@ func (v *frontend) resumeSession(ctx context.Context, service client.Resumer, na
 		return nil
 	}
 	v.kept, err = client.ResumeSession(ctx, service, name, v.keeper.Memory(), log.With("part", "metadata"))
-	if kind := fs.KindOf(err); kind == fs.KindStale || kind == fs.KindCorrupt {
+	switch fs.KindOf(err) {
+	case fs.KindStale, fs.KindCorrupt, fs.KindReadOnly: // the last after a change of token
 		return v.keeper.Abandon(err)
 	}
 	return err
@@ -59,14 +60,19 @@ func (v *frontend) resumeMount(ctx context.Context, o mount.Options) error {
 	return err
 }
 
-// pause leaves the mount and its session to the next process, if the keeper has them. A process
-// that has failed to start leaves only what it has inherited.
-func (v *frontend) pause(started bool) {
-	m := v.mount.Load()
-	if m == nil {
-		v.paused = v.keeper.Inherited()
-	} else if started || v.keeper.Inherited() {
+// Pause leaves the mount and its session to the next process, if a keeper has them. The caller then
+// calls Close, which does not unmount, and exits.
+func (v *frontend) Pause() {
+	if m := v.mount.Load(); m != nil {
 		v.paused = m.Pause()
+	}
+}
+
+// keepInherited is Pause for a process that has failed to start. A mount of its own ends.
+func (v *frontend) keepInherited() {
+	if v.keeper.Inherited() {
+		v.paused = true
+		v.Pause()
 	}
 }
 
@@ -108,17 +114,4 @@ func (n *Node) checkKeptMount() error {
 		return fmt.Errorf("%s is no longer mounted", n.cfg.Mount)
 	}
 	return err
-}
-
-// isFenced reports whether the node is fenced, so that no successor could serve its mount.
-func (n *Node) isFenced() bool {
-	if n.fence == nil {
-		return false
-	}
-	select {
-	case <-n.fence.Done():
-		return true
-	default:
-		return false
-	}
 }

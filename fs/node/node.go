@@ -179,6 +179,7 @@ func open(ctx context.Context, cfg Config, env environment, log *slog.Logger) (*
 		n.openWeb,
 	} {
 		if err := step(ctx); err != nil {
+			n.keepInherited()
 			return nil, errors.Join(exportPast(err), n.Close(context.WithoutCancel(ctx)))
 		}
 	}

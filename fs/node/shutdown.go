@@ -25,12 +25,8 @@ const (
 // they use, in reverse order of opening. It returns all errors.
 func (n *Node) Close(ctx context.Context) error {
 	defer n.closeKeeper()
-	started := n.health.Started()
 	n.health.MarkStopping()
 	stopped := errors.Join(n.web.close(ctx), n.s3.close(ctx))
-	if !n.isFenced() {
-		n.pause(started)
-	}
 	err := n.flush(ctx)
 	err = errors.Join(stopped, err, n.closeMountSession(ctx))
 	if n.meta != nil {

@@ -42,7 +42,7 @@ func Main() {
 		// not signal.Ignore, which child processes inherit
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), ends...)
+	ctx, stop := signalContext(ends)
 	do := run
 	if isMountHelper(os.Args[0]) {
 		do = mountHelper
@@ -50,6 +50,24 @@ func Main() {
 	code := do(ctx, os.Args[1:])
 	stop()
 	os.Exit(code)
+}
+
+// signalled is the cause of a context that a signal has ended.
+type signalled struct{ os.Signal }
+
+func (s signalled) Error() string { return s.String() + " signal received" }
+func (s signalled) Unwrap() error { return context.Canceled }
+
+// signalContext is like signal.NotifyContext, whose cause names the signal only in its text.
+func signalContext(ends []os.Signal) (ctx context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	received := make(chan os.Signal, 1)
+	signal.Notify(received, ends...)
+	go func() { cancel(signalled{<-received}) }()
+	return ctx, func() {
+		signal.Stop(received)
+		cancel(nil)
+	}
 }
 
 // hasTerminal reports whether the process has a controlling terminal.

@@ -126,6 +126,9 @@ func attach(ctx context.Context, cfg node.AttachConfig, wait time.Duration, out 
 	notify("READY=1")
 	select {
 	case <-ctx.Done():
+		if pauses(ctx) {
+			a.Pause()
+		}
 	case <-a.Unmounted():
 		fmt.Fprintln(out, cfg.Dir, "was unmounted")
 	case <-unmounted:

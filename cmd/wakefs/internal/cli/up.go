@@ -159,7 +159,13 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 	return cmd
 }
 
-const keeperUsage = "the socket of \"wakefs keep\", with which a restart or crash only pauses the mount (default: none)"
+const keeperUsage = "the socket of \"wakefs keep\", with which SIGTERM or a crash only pauses the mount (default: none)"
+
+// pauses reports whether ctx was ended by a signal other than SIGINT, which always unmounts.
+func pauses(ctx context.Context) bool {
+	s, ok := errors.AsType[signalled](context.Cause(ctx))
+	return ok && s.Signal != os.Interrupt
+}
 
 // writeFlags are the write-related flags that up and mount share.
 type writeFlags struct{ durability, buffers string }
@@ -204,6 +210,9 @@ func up(ctx context.Context, cfg node.Config, out io.Writer, log *slog.Logger) e
 	}
 	go watchDataDir(ctx, abs(cfg.Data), log)
 	if err := serve(ctx, n, &cfg, out); err != nil {
+		if pauses(ctx) { // the signal came before the node was ready
+			n.Pause()
+		}
 		_ = n.Close(context.WithoutCancel(ctx)) // report the first error
 		return err
 	}
@@ -228,6 +237,9 @@ func serve(ctx context.Context, n *node.Node, cfg *node.Config, out io.Writer) e
 	notify("READY=1")
 	select {
 	case <-ctx.Done():
+		if pauses(ctx) {
+			n.Pause()
+		}
 	case <-n.Unmounted():
 		fmt.Fprintln(out, cfg.Mount, "was unmounted")
 	case <-unmounted:
