@@ -38,7 +38,7 @@ NO_RACE := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/u
   ./triggers/internal/sched ./triggers/wake/...
 # Tests that are too long for `make test-all`, or need an idle machine, have a build tag.
 # The last -tags wins, so these repeat the one above.
-ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model
+ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model,survive,crashpoints
 files-with = $(shell grep -rlx --include='*_test.go' '//go:build $(1)' .)
 # $(call tagged,TAG): the arguments of `go test` for the tests with that tag, and for no others.
 tagged = -tags=pebblegozstd,$(1) -count=1 \
@@ -176,6 +176,12 @@ upgrade: deps build ## upgrade three nodes under load from releases 0.2.0 and 0.
 databases: deps build ## PostgreSQL and a file system image overwrite small disks for 20 minutes
 	@./.ci/deps postgresql fio e2fsprogs
 	$(PLAIN_NODES) $(GO) test -v -timeout 90m $(call tagged,databases)
+
+.PHONY: survive
+survive: deps build ## programs on a mount with a keeper, through 1,000 kills (WAKEFS_KILLS) in each of three setups
+	@./.ci/deps postgresql git
+	$(GO) build -tags=pebblegozstd,crashpoints -o bin/wakefs-crashing ./cmd/wakefs
+	WAKEFS_BIN=$(CURDIR)/bin/wakefs-crashing $(GO) test -v -timeout 4h -parallel 2 $(call tagged,survive)
 
 .PHONY: soak
 soak: deps build ## one node, 300 rounds of kills, lost or corrupt disks, lost or stale metadata

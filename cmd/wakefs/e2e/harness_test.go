@@ -323,6 +323,18 @@ func (n *testNode) ok(args ...string) string {
 	return out
 }
 
+// script runs shell commands in a node's directory, and returns their output.
+func (n *testNode) script(format string, args ...any) string {
+	n.t.Helper()
+	cmd := exec.Command("bash", "-euc", fmt.Sprintf(format, args...))
+	cmd.Dir = n.dir
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		n.t.Fatalf("%s: %v\n%s\n%s", cmd.Args[2], err, out, n.ok("status"))
+	}
+	return strings.TrimSpace(string(out))
+}
+
 // waiting returns the events that wait.
 func (n *testNode) waiting() []admin.Invocation {
 	n.t.Helper()

@@ -26,18 +26,6 @@ func startTightNode(t *testing.T) (*testNode, time.Duration) {
 	return n, time.Duration(envInt(t, "WAKEFS_MINUTES", 20)) * time.Minute
 }
 
-// script runs shell commands in a node's directory, and returns their output.
-func (n *testNode) script(format string, args ...any) string {
-	n.t.Helper()
-	cmd := exec.Command("bash", "-euc", fmt.Sprintf(format, args...))
-	cmd.Dir = n.dir
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		n.t.Fatalf("%s: %v\n%s\n%s", cmd.Args[2], err, out, n.ok("status"))
-	}
-	return strings.TrimSpace(string(out))
-}
-
 func TestPostgres(t *testing.T) {
 	n, length := startTightNode(t)
 	found, err := filepath.Glob("/usr/lib/postgresql/*/bin")
