@@ -16,7 +16,15 @@ const (
 	Stranger             // not admitted yet: only the Admission call
 	Revoked              // admission was revoked: nothing
 	Unsure               // the node cannot look up the peer at the moment: nothing for now
+
+	ReadOnlyMount // a Mount that may not change, lock or watch files
+	QuotaMount    // a Mount that may also make the Quotas call
 )
+
+// admitted reports whether the peer is known to be a member.
+func (role Role) admitted() bool {
+	return role == Owner || role == Mount || role == ReadOnlyMount || role == QuotaMount
+}
 
 // Peer is an optional interface of a connection that reports its peer's role. The role may change,
 // so the server checks it for every call. The peer of any other connection is an Owner.
@@ -29,16 +37,22 @@ const Admission = "admit"
 // files anyway, so it may make this call.
 const Watching = "watch"
 
-// mountMethods are the methods that a Mount may call. mayPropose further restricts its Txs.
-var mountMethods = [methodEnd]bool{
-	mOpenSession: true, mCloseSession: true, mPropose: true, mSync: true, mKeepAlive: true, mLock: true, mTestLock: true,
+// Quotas is the name of the administration call that lists and sets quotas.
+const Quotas = "quota"
+
+// readMethods are the methods that every mount may call.
+var readMethods = [methodEnd]bool{
+	mOpenSession: true, mCloseSession: true, mSync: true, mKeepAlive: true,
 	mChanges: true, mRecalls: true, mLease: true,
 	mLookup: true, mGetAttr: true, mReadDir: true, mNames: true, mReadlink: true, mGetXattr: true, mListXattr: true,
 	mExtents: true, mPath: true, mStatFS: true,
 	mClusterMap: true, mMetaStatus: true,
-	// no delete: the sweep collects unreferenced shards
-	mShardPut: true, mShardGet: true, mShardStatus: true,
+	mShardGet: true, mShardStatus: true,
 }
+
+// writeMethods are the other methods that a Mount may call. mayPropose further restricts its Txs.
+// It deletes no shards: the sweep collects those that are unreferenced.
+var writeMethods = [methodEnd]bool{mPropose: true, mLock: true, mTestLock: true, mShardPut: true}
 
 // may reports whether the role may make the request. Nothing must have been decoded from r yet.
 func (role Role) may(r *request) bool {
@@ -46,7 +60,11 @@ func (role Role) may(r *request) bool {
 	case Owner:
 		return true
 	case Mount:
-		return mountMethods[r.head.method] || r.isAdminCall(Watching)
+		return readMethods[r.head.method] || writeMethods[r.head.method] || r.isAdminCall(Watching)
+	case ReadOnlyMount: // not Watching, which also stores and ends named watches
+		return readMethods[r.head.method]
+	case QuotaMount:
+		return Mount.may(r) || r.isAdminCall(Quotas)
 	case Stranger:
 		return r.isAdminCall(Admission)
 	}
@@ -89,6 +107,9 @@ func (role Role) refuse(op string) error {
 		return fs.Errorf(op, fs.KindPermission, "", "this machine has not been admitted; it needs a token")
 	case Revoked:
 		return fs.Errorf(op, fs.KindPermission, "", "this machine no longer has access: its token was revoked")
+	case ReadOnlyMount:
+		return fs.Errorf(op, fs.KindReadOnly, "",
+			"this machine was admitted with a read-only token; use another token, with another --state")
 	}
 	if role == Unsure {
 		return fs.Errorf(op, fs.KindUnavailable, "",

@@ -160,10 +160,10 @@ func (s *Server) ServeConn(nc net.Conn) {
 		}
 		return
 	}
-	if c.role() > Mount {
+	if !c.role().admitted() {
 		end := time.AfterFunc(min(s.opts.Stall, unadmittedTimeout), func() {
 			// check again: a node that was still starting may know the peer by now
-			if c.role() > Mount {
+			if !c.role().admitted() {
 				c.fail(errNotAdmitted)
 			}
 		})
@@ -192,7 +192,7 @@ func (s *Server) ServeConn(nc net.Conn) {
 	c.wait()
 	switch err := c.cause(); {
 	case err == nil || errors.Is(err, io.EOF):
-	case c.role() > Mount:
+	case !c.role().admitted():
 		s.refused.log(s.opts.Log, peerName(nc), err)
 	default:
 		s.opts.Log.Warn("connection failed", "peer", peerName(nc), "class", c.class.String(), "err", err)

@@ -221,7 +221,7 @@ const decodeFactor = 16
 
 // readRequest reads the body of a request and adds it to running.
 func (c *serverConn) readRequest(h header) (*request, error) {
-	if int(h.msg)+int(h.bulk) > unadmittedMaxFrame && c.role() > Mount {
+	if int(h.msg)+int(h.bulk) > unadmittedMaxFrame && !c.role().admitted() {
 		return nil, fmt.Errorf("a frame of %d bytes is too large for a peer that is not admitted", int(h.msg)+int(h.bulk))
 	}
 	if h.method >= methodEnd {
