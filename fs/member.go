@@ -9,20 +9,26 @@ const (
 	NodeMember                    // stores, serves and administers: may do everything
 )
 
-// Member is an admitted machine, or a token that has not been used yet.
+// Member is an admitted machine, or a token that can admit one.
 type Member struct {
 	ID      string // 8 random hexadecimal digits; of a node also its name in failure domains
 	Epoch   Epoch  // counts the changes of this record
 	Role    MemberRole
 	Name    string // the machine's host name, for display
 	Created int64  // ns
-	Expires int64  // when an unused token expires, in ns
+	Expires int64  // when an unused token expires, in ns; 0 for never
 	Joined  int64  // ns; 0 until the token is used
 	Secret  []byte // SHA-256 of the token's secret; empty once used
 	Addr    string // a node's advertised host:port, or empty
 	Meta    string // a node's name in raft; see meta.Node.Name
 	Leaving bool   // the node is being removed
 	Far     bool   // the node has a slow link and replicates no metadata
+
+	// The other fields are for mounts, and need metadata format 5.
+	Reusable bool   // the token stays unused: each machine that it admits gets a record of its own
+	ReadOnly bool   // the machine may change nothing
+	Quotas   bool   // the machine may also set quotas
+	Token    string // the ID of the reusable token that admitted the machine, or empty
 }
 
 // Append encodes the member as a framed record.
@@ -39,8 +45,16 @@ func (m *Member) Append(b []byte) []byte {
 		b = AppendBytes(b, m.Addr)
 		b = AppendBytes(b, m.Meta)
 		b = AppendBool(b, m.Leaving)
-		if m.Far { // omitted if false, which keeps the encoding of older records
-			b = AppendBool(b, true)
+		// Unset fields at the end are omitted, which keeps the encoding of older records.
+		format5 := m.Reusable || m.ReadOnly || m.Quotas || m.Token != ""
+		if m.Far || format5 {
+			b = AppendBool(b, m.Far)
+		}
+		if format5 {
+			b = AppendBool(b, m.Reusable)
+			b = AppendBool(b, m.ReadOnly)
+			b = AppendBool(b, m.Quotas)
+			b = AppendBytes(b, m.Token)
 		}
 		return b
 	})
@@ -55,5 +69,8 @@ func (m *Member) Decode(d *Decoder) {
 		Leaving: r.Bool(),
 	}
 	m.Far = len(r.B) > 0 && r.Bool()
+	if len(r.B) > 0 {
+		m.Reusable, m.ReadOnly, m.Quotas, m.Token = r.Bool(), r.Bool(), r.Bool(), r.String()
+	}
 	d.join(&r)
 }

@@ -5,6 +5,7 @@
 // authority's fingerprint, so that the new machine can verify the node before it sends anything
 // secret, and a single-use secret that expires. A mount receives a certificate for a key that it
 // generated itself, and uses that from then on (Identity). A node receives the authority's key.
+// A token for mounts can also be reusable, or give fewer or more rights (Terms).
 //
 // The metadata holds the list of admitted members, and a certificate is valid only while its member
 // is on that list. Certificates do not expire, because small machines often have a wrong clock. A

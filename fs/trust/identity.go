@@ -115,28 +115,31 @@ func path(dir string, authority [sha256.Size]byte) string {
 }
 
 // Join redeems a token at the node at addr, saves the resulting identity in dir and returns it. If
-// dir already has an identity for that file system, Join returns it and does not use the token.
+// dir already has an identity for that file system, Join returns it and does not use the token,
+// unless the identity came from another reusable token. So such a token can be replaced on all of
+// its machines before it is revoked.
 func Join(ctx context.Context, dir, addr, token, name string) (*Identity, error) {
 	t, err := parse(token)
 	if err != nil {
 		return nil, err
 	}
-	if id, err := load(path(dir, t.authority)); err == nil {
-		return id, nil
-	} else if !errors.Is(err, os.ErrNotExist) {
+	id, err := load(path(dir, t.authority))
+	if errors.Is(err, os.ErrNotExist) {
+		return Rejoin(ctx, dir, addr, token, name)
+	}
+	if err != nil {
 		return nil, err
 	}
-	return Rejoin(ctx, dir, addr, token, name)
+	if from := id.reusableToken(); from != "" && from != t.member {
+		return Rejoin(ctx, dir, addr, token, name)
+	}
+	return id, nil
 }
 
-// CameFrom reports whether the identity was obtained with token.
+// CameFrom reports whether the identity was obtained with token, and has used it up.
 func (id *Identity) CameFrom(token string) bool {
 	t, err := parse(token)
-	if err != nil {
-		return false
-	}
-	cert, err := x509.ParseCertificate(id.cert.Certificate[0])
-	return err == nil && cert.Subject.CommonName == t.member
+	return err == nil && id.subject().CommonName == t.member
 }
 
 // Rejoin is like Join, but always uses the token, and replaces an identity that dir already has.

@@ -7,7 +7,6 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
@@ -21,7 +20,7 @@ import (
 	"github.com/wakefs/wakefs/fs/wire"
 )
 
-// Member describes an admitted machine, or a token that is not used yet.
+// Member describes an admitted machine, or a token that can admit one.
 type Member struct {
 	ID      string    `json:"id"`
 	Role    string    `json:"role"` // mount or node
@@ -33,6 +32,8 @@ type Member struct {
 	Name   string    `json:"name,omitempty"`
 	Joined time.Time `json:"joined,omitzero"`
 	Addr   string    `json:"addr,omitempty"` // a node's advertised address
+	Terms
+	Token string `json:"token,omitempty"` // the ID of the reusable token that admitted the machine
 }
 
 var roleNames = [...]string{fs.MountMember: "mount", fs.NodeMember: "node"}
@@ -57,6 +58,7 @@ func describe(m *fs.Member) Member {
 	return Member{
 		ID: m.ID, Role: roleNames[min(int(m.Role), len(roleNames)-1)], Created: at(m.Created), Expires: at(m.Expires),
 		Name: m.Name, Joined: at(m.Joined), Addr: m.Addr,
+		Terms: Terms{Reusable: m.Reusable, ReadOnly: m.ReadOnly, Quotas: m.Quotas}, Token: m.Token,
 	}
 }
 
@@ -292,13 +294,29 @@ var encoding = base64.RawURLEncoding
 
 const maxMembers = 10000
 
+var errTooManyMembers = fs.Errorf("token", fs.KindTooBig, "",
+	"%d machines are already admitted; revoke those that are no longer used", maxMembers)
+
 // Token issues a single-use token that admits one machine until it expires.
 func (a *Authority) Token(ctx context.Context, role fs.MemberRole, life time.Duration) (string, Member, error) {
+	return a.TokenWith(ctx, role, life, Terms{})
+}
+
+// TokenWith is like Token, with terms. If there are any, the caller must have checked that the
+// metadata has format 5. A reusable token whose life is 0 never expires.
+func (a *Authority) TokenWith(ctx context.Context, role fs.MemberRole, life time.Duration, t Terms) (string, Member, error) {
+	if err := t.Check(role); err != nil {
+		return "", Member{}, fs.E("token", fs.KindInvalid, "", err)
+	}
 	secret := make([]byte, secretSize)
 	_, _ = rand.Read(secret) // never fails
 	sum := sha256.Sum256(secret)
 	m := fs.Member{
 		ID: NewID(), Role: role, Created: a.now().UnixNano(), Expires: a.now().Add(life).UnixNano(), Secret: sum[:],
+		Reusable: t.Reusable, ReadOnly: t.ReadOnly, Quotas: t.Quotas,
+	}
+	if t.Reusable && life == 0 {
+		m.Expires = 0
 	}
 	if err := a.write(); err != nil { // the token depends on the authority, so that must be durable
 		return "", Member{}, err
@@ -308,15 +326,16 @@ func (a *Authority) Token(ctx context.Context, role fs.MemberRole, life time.Dur
 		return "", Member{}, err
 	}
 	for i := range list {
-		if list[i].Joined == 0 && a.now().UnixNano() > list[i].Expires+int64(expiredRetention) {
+		// A reusable token stays, because its machines would be revoked with it.
+		unused := list[i].Joined == 0 && !list[i].Reusable
+		if unused && a.now().UnixNano() > list[i].Expires+int64(expiredRetention) {
 			if err := a.Revoke(ctx, list[i].ID); err != nil && fs.KindOf(err) != fs.KindNotFound {
 				return "", Member{}, err
 			}
 		}
 	}
 	if len(list) >= maxMembers {
-		return "", Member{}, fs.Errorf("token", fs.KindTooBig, "",
-			"%d machines are already admitted; revoke those that are no longer used", len(list))
+		return "", Member{}, errTooManyMembers
 	}
 	if err := a.put(ctx, &m); err != nil {
 		return "", Member{}, err
@@ -375,6 +394,17 @@ func (a *Authority) Admit(ctx context.Context, q Request) (Answer, error) {
 	if q.AskRemoved {
 		return a.answerRemoval(ctx, q.Member)
 	}
+	for {
+		resp, err := a.admit(ctx, q)
+		if fs.KindOf(err) != fs.KindConflict {
+			return resp, err
+		}
+	}
+}
+
+// admit is one attempt of Admit. It returns KindConflict if a reusable token was used or revoked
+// meanwhile.
+func (a *Authority) admit(ctx context.Context, q Request) (Answer, error) {
 	refuse := func(format string, args ...any) (Answer, error) {
 		return Answer{}, fs.Errorf("token", fs.KindPermission, "",
 			format+"; run `wakefs token add` on the node to get a new one", args...)
@@ -392,7 +422,7 @@ func (a *Authority) Admit(ctx context.Context, q Request) (Answer, error) {
 		return refuse("this token was already used by %s", m.Name)
 	case subtle.ConstantTimeCompare(sum[:], m.Secret) != 1:
 		return refuse(unknown)
-	case a.now().UnixNano() > m.Expires:
+	case m.Expires != 0 && a.now().UnixNano() > m.Expires:
 		return refuse("this token expired at %s", time.Unix(0, m.Expires).UTC().Format(time.RFC3339))
 	case m.Role == fs.MountMember && len(q.Key) == 0:
 		return refuse("this token is for a mount, not for a node (which needs --role node)")
@@ -403,6 +433,9 @@ func (a *Authority) Admit(ctx context.Context, q Request) (Answer, error) {
 		if err := a.checkFormat(&q); err != nil {
 			return Answer{}, err
 		}
+	}
+	if m.Reusable {
+		return a.admitAnother(ctx, m, q)
 	}
 	resp, err := a.issueCredentials(&m, q.Key)
 	if err != nil {
@@ -429,7 +462,7 @@ func (a *Authority) issueCredentials(m *fs.Member, mountKey []byte) (resp Answer
 	if _, ok := public.(ed25519.PublicKey); err != nil || !ok {
 		return resp, fs.Errorf("token", fs.KindInvalid, "", "invalid public key")
 	}
-	resp.Cert, err = a.sign(pkix.Name{CommonName: m.ID}, public, x509.ExtKeyUsageClientAuth)
+	resp.Cert, err = a.sign(mountSubject(m), public, x509.ExtKeyUsageClientAuth)
 	return resp, err
 }
 
@@ -459,6 +492,10 @@ func (a *Authority) role(id string, of generation) wire.Role {
 		return wire.Revoked // fenced; it finds that out when it checks this node's certificate
 	case m.Role == fs.NodeMember:
 		return wire.Owner
+	case m.ReadOnly:
+		return wire.ReadOnlyMount
+	case m.Quotas:
+		return wire.QuotaMount
 	}
 	return wire.Mount
 }

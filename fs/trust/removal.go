@@ -17,7 +17,7 @@ const (
 	maxRemoved  = 1000            // older IDs are forgotten
 )
 
-// Revoke invalidates a token, and revokes the access of the machine that used it. It returns
+// Revoke invalidates a token, and revokes the access of the machines that used it. It returns
 // KindNotFound for an unknown ID.
 func (a *Authority) Revoke(ctx context.Context, id string) error {
 	err := a.drop(ctx, id)
@@ -34,13 +34,13 @@ func (a *Authority) Revoke(ctx context.Context, id string) error {
 }
 
 // drop deletes a member, and records the removal if it is a node. It returns KindConflict if
-// another removal was recorded meanwhile.
+// another removal was recorded meanwhile, or the machines of a reusable token have changed.
 func (a *Authority) drop(ctx context.Context, id string) error {
 	members, err := a.registry().Members(ctx)
 	if err != nil {
 		return err
 	}
-	tx := &fs.Tx{Time: a.now().UnixNano(), Ops: []fs.Op{&fs.DropMember{ID: id}}}
+	tx := &fs.Tx{Time: a.now().UnixNano(), Ops: append(dropAdmitted(members, id), &fs.DropMember{ID: id})}
 	isNode := func(m fs.Member) bool { return m.ID == id && m.Role == fs.NodeMember && m.Joined != 0 }
 	if slices.ContainsFunc(members, isNode) {
 		old, err := a.registry().Note(ctx, removedNote)
