@@ -214,11 +214,13 @@ const (
 
 type (
 	// TokenRequest asks "token.new" for a token that is valid for Expires, or "token.revoke" to
-	// revoke one.
+	// revoke one. "token.terms" makes a token with Terms, which never expires if it is reusable and
+	// Expires is 0. It is a call of its own because "token.new" of 0.3.0 would ignore them.
 	TokenRequest struct {
 		ID      string        `json:"id,omitempty"`
 		Expires time.Duration `json:"expires,omitempty"`
 		Role    string        `json:"role,omitempty"` // "mount" (the default) or "node"
+		trust.Terms
 	}
 	// Token is the response to "token.new". "token.list" returns a list of members.
 	Token struct {

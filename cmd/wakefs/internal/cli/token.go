@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
@@ -33,11 +34,12 @@ func newTokenAdd() *cobra.Command {
 		Use:   "add",
 		Short: "Print a new token that lets another machine mount or join",
 		Long: `Print a token that lets another machine mount the file system or, with --role node, join the
-cluster. It can be used once, before it expires. The machine then stays admitted until the token
-is removed. That machine's UIDs are trusted as they are, including root.
+cluster. It can be used before it expires, and only once unless it is --reusable. A machine then
+stays admitted until the token is removed. Its UIDs are trusted as they are, including root.
 A node is trusted with everything.`,
 		Example: `  wakefs token add             # on a node, which runs with --listen 0.0.0.0:7400
   wakefs mount box:7400 /mnt/wakefs --token wakefs1.…    # on the other machine
+  wakefs token add --reusable --read-only
   wakefs token add --role node
   wakefs up --data DIR --disk /disk1 --join box:7400 --token wakefs1.…`,
 		Args: args(cobra.NoArgs),
@@ -45,10 +47,21 @@ A node is trusted with everything.`,
 			if q.Expires <= 0 || q.Expires > admin.MaxTokenLife {
 				return usagef("--expires %v: need a time up to %v, such as 24h", q.Expires, admin.MaxTokenLife)
 			}
-			if _, ok := trust.RoleOf(q.Role); !ok {
+			role, ok := trust.RoleOf(q.Role)
+			if !ok {
 				return usagef("--role %s: need mount or node", q.Role)
 			}
-			t, err := call[admin.Token](cmd.Context(), "token.new", q)
+			if err := q.Check(role); err != nil {
+				return usagef("%v", err)
+			}
+			if q.Reusable && !cmd.Flags().Changed("expires") {
+				q.Expires = 0
+			}
+			name := "token.new"
+			if q.Terms != (trust.Terms{}) {
+				name = "token.terms"
+			}
+			t, err := call[admin.Token](cmd.Context(), name, q)
 			if err != nil {
 				return err
 			}
@@ -61,6 +74,10 @@ A node is trusted with everything.`,
 	}
 	cmd.Flags().DurationVar(&q.Expires, "expires", q.Expires, "how long the token can be used")
 	cmd.Flags().StringVar(&q.Role, "role", "mount", "the machine's role: mount, or node to store data (wakefs up --join)")
+	cmd.Flags().BoolVar(&q.Reusable, "reusable", false,
+		"let any number of machines mount with the token; it expires only if --expires is given")
+	cmd.Flags().BoolVar(&q.ReadOnly, "read-only", false, "let the machine read all files, and change none")
+	cmd.Flags().BoolVar(&q.Quotas, "quotas", false, "let the machine also set quotas, as the Kubernetes driver does")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
@@ -88,16 +105,40 @@ func printTokens(out io.Writer, list []trust.Member) error {
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "ID\tMADE\tUSED")
+	admitted := map[string]int{} // by the ID of the reusable token
 	for _, m := range list {
-		used := "by " + m.Name + " " + humanize.Time(m.Joined)
-		switch {
-		case m.Name != "":
-		case time.Now().After(m.Expires):
-			used = "never; it has expired"
-		default:
-			used = "not yet; it expires " + humanize.Time(m.Expires)
+		admitted[m.Token]++
+	}
+	for _, m := range list {
+		used := tokenUse(&m, admitted[m.ID])
+		if m.ReadOnly {
+			used += "; read-only"
+		}
+		if m.Quotas {
+			used += "; may set quotas"
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\n", m.ID, humanize.Time(m.Created), used)
 	}
 	return w.Flush()
+}
+
+// tokenUse says which machine has used a token or, if it is reusable, how many.
+func tokenUse(m *trust.Member, admitted int) string {
+	reused := "by " + english.Plural(admitted, "machine", "")
+	expired := !m.Expires.IsZero() && time.Now().After(m.Expires)
+	switch {
+	case m.Token != "":
+		return "by " + m.Name + " " + humanize.Time(m.Joined) + ", with the token " + m.Token
+	case m.Name != "":
+		return "by " + m.Name + " " + humanize.Time(m.Joined)
+	case m.Reusable && expired:
+		return reused + "; it has expired"
+	case m.Reusable && m.Expires.IsZero():
+		return reused + "; reusable"
+	case m.Reusable:
+		return reused + "; reusable until " + humanize.Time(m.Expires)
+	case expired:
+		return "never; it has expired"
+	}
+	return "not yet; it expires " + humanize.Time(m.Expires)
 }

@@ -87,7 +87,7 @@ func (s *Server) Bind(p Parts) {
 		repair: p.Repair, assessor: &s.assessor, mounts: &s.mounts, nodes: &s.nodes, reporter: &s.reporter,
 		running: p.Functions.Running, sandbox: p.Sandbox, programs: p.Programs,
 	}
-	s.tokens = tokenHandlers{trust: p.Trust, session: p.Session}
+	s.tokens = tokenHandlers{trust: p.Trust, session: p.Session, upgraded: p.Meta.Upgraded}
 	s.triggers = triggerHandlers{
 		session: p.Session, files: p.Files, output: p.Output, logs: &s.logs,
 		dispatcher: p.Functions.Dispatcher, deployer: p.Functions.Deployer, clock: p.Clock,

@@ -11,13 +11,15 @@ import (
 
 // tokenHandlers serve `wakefs token` and admit machines that present a token.
 type tokenHandlers struct {
-	trust   *trust.Authority
-	session fs.Meta
+	trust    *trust.Authority
+	session  fs.Meta
+	upgraded func() bool // no node of an older release can serve the metadata
 }
 
-// tokenNew creates a token that admits one machine.
+// tokenNew creates a token.
 func (h *tokenHandlers) tokenNew(ctx context.Context, q admin.TokenRequest) (admin.Token, error) {
-	if q.Expires <= 0 || q.Expires > admin.MaxTokenLife {
+	forever := q.Reusable && q.Expires == 0
+	if !forever && (q.Expires <= 0 || q.Expires > admin.MaxTokenLife) {
 		return admin.Token{}, fs.Errorf("token", fs.KindInvalid, "",
 			"invalid token lifetime %v: expected more than 0 and at most %v", q.Expires, admin.MaxTokenLife)
 	}
@@ -25,7 +27,12 @@ func (h *tokenHandlers) tokenNew(ctx context.Context, q admin.TokenRequest) (adm
 	if !ok {
 		return admin.Token{}, fs.Errorf("token", fs.KindInvalid, "", "invalid role %q: expected mount or node", q.Role)
 	}
-	text, m, err := h.trust.Token(ctx, role, q.Expires)
+	if q.Terms != (trust.Terms{}) && !h.upgraded() {
+		return admin.Token{}, fs.Errorf("token", fs.KindInvalid, "",
+			"no token was made, because a node of an older release could still serve this file system, and would "+
+				"take it for an ordinary one: upgrade all nodes, and run `wakefs upgrade` first")
+	}
+	text, m, err := h.trust.TokenWith(ctx, role, q.Expires, q.Terms)
 	return admin.Token{Text: text, Member: m}, err
 }
 
