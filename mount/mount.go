@@ -91,6 +91,8 @@ type Options struct {
 	// Suid and Dev enable setuid programs and device files, as a root file system needs. Only root
 	// may set them.
 	Suid, Dev bool
+	// ReadOnly makes the kernel refuse all changes.
+	ReadOnly bool
 	// LocalLocks leaves file locks to the kernel. They then apply only within this mount, and cost
 	// no request.
 	LocalLocks bool
@@ -200,7 +202,7 @@ func (m *Mount) fuseOptions() *gofuse.MountOptions {
 	o, root := &m.o, os.Geteuid() == 0
 	return &gofuse.MountOptions{
 		AllowOther:           o.AllowOther || root,
-		Options:              options(root),
+		Options:              o.options(root),
 		DirectMountFlags:     o.flags(),
 		FsName:               "wakefs",
 		Name:                 "wakefs",
@@ -267,9 +269,12 @@ func atLeast(release string, major, minor int) bool {
 
 // options returns the textual mount options. Mounts are noatime, because each read would otherwise
 // cost a metadata change.
-func options(root bool) []string {
+func (o *Options) options(root bool) []string {
 	if root {
 		return []string{"default_permissions"}
+	}
+	if o.ReadOnly {
+		return []string{"default_permissions", "noatime", "ro"}
 	}
 	return []string{"default_permissions", "noatime"} // for fusermount
 }
@@ -282,6 +287,9 @@ func (o *Options) flags() uintptr {
 	}
 	if !o.Dev {
 		flags |= unix.MS_NODEV
+	}
+	if o.ReadOnly {
+		flags |= unix.MS_RDONLY
 	}
 	return flags
 }
