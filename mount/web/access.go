@@ -104,6 +104,9 @@ func revokeToken(r *request) (reply, error) {
 	if m.Name != "" {
 		text = "The machine " + m.Name + " loses its access, and programs on its mounts get errors."
 	}
+	if m.Reusable {
+		text = "All machines that it has admitted lose their access, and programs on their mounts get errors."
+	}
 	if !r.confirmed() {
 		return r.ask("Revoke the token "+m.ID+"?",
 			question{Text: []string{text}, Command: command, Button: "Revoke", Danger: true, Back: "/access"}), nil
