@@ -29,10 +29,10 @@ PLAIN_NODES := WAKEFS_BIN=$(CURDIR)/bin/wakefs
 PROGRAMS := $(PLAIN_NODES) WAKEFS_RACE_BIN=$(CURDIR)/bin/wakefs-race
 E2E := ./cmd/wakefs/e2e
 # Each other package is also tested with the race detector, unless it is named here. These have no
-# goroutines of ours, so the detector finds nothing, and takes ten times as long. sdktest is here
-# because the SDKs take long to compile.
+# goroutines of ours, so the detector finds nothing, and takes ten times as long. sdktest and
+# wakefs-csi are here because the SDKs and gRPC take long to compile.
 NO_RACE := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/undo ./meta/state \
-  ./chunks/protection ./meta/internal/placement \
+  ./chunks/protection ./meta/internal/placement ./cmd/wakefs-csi/... \
   ./mount/web/internal/... ./fs/node/internal/activity ./triggers/internal/written \
   ./mount/posixtest ./mount/s3/sdktest ./triggers/conformance/random ./triggers/examples/... \
   ./triggers/internal/sched ./triggers/wake/...
@@ -57,6 +57,10 @@ build: ## build bin/wakefs, one static binary
 	@mkdir -p bin
 	@[ -e bin/wakefs ] || echo "The first build compiles all dependencies and takes a few minutes."
 	$(GO) build $(if $(wildcard bin/wakefs),,-v) -o bin/wakefs ./cmd/wakefs
+
+.PHONY: csi
+csi: ## build bin/wakefs-csi, the driver for Kubernetes
+	$(GO) build -o bin/wakefs-csi ./cmd/wakefs-csi
 
 .PHONY: deb
 deb: build ## Debian packages in bin, for amd64 and arm64 (ARCHS=amd64: only that)

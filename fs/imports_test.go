@@ -135,6 +135,9 @@ var allowed = map[string]string{
 	"cmd/wakefs/e2e/internal":        "",
 	"cmd/wakefs/e2e/internal/model":  "fs/node/admin fs/testkit fs/wire mount/s3/s3test",
 
+	"cmd/wakefs-csi":                 "cmd/wakefs-csi/internal/driver",
+	"cmd/wakefs-csi/internal/driver": "fs fs/trust fs/wire",
+
 	"bench": "fs/... chunks/... mount/device mount/s3/s3test bench/...",
 }
 
@@ -218,6 +221,19 @@ func TestImportDirections(t *testing.T) {
 			if strings.HasPrefix(imp, "github.com/traefik/yaegi") && !strings.HasPrefix(name, "triggers/worker") {
 				t.Errorf("%s imports %s: only triggers/worker may", name, imp)
 			}
+		}
+	}
+}
+
+// TestNodeHasNoGRPC keeps the initializers of gRPC out of the start of each node and worker.
+func TestNodeHasNoGRPC(t *testing.T) {
+	for program, want := range map[string]bool{"wakefs": false, "wakefs-csi": true} {
+		out, err := exec.Command("go", "list", "-deps", module+"/cmd/"+program).CombinedOutput()
+		if err != nil {
+			t.Fatalf("go list: %v: %s", err, out)
+		}
+		if got := strings.Contains(string(out), "google.golang.org/grpc"); got != want {
+			t.Errorf("%s links gRPC: %v, want %v", program, got, want)
 		}
 	}
 }
