@@ -39,7 +39,9 @@ func (m *machine) hasSize(name string, want int64) {
 // TestSanity runs the conformance suite of the Kubernetes project, which is a tool in go.mod.
 func TestSanity(t *testing.T) {
 	m := newMachine(t)
-	out := m.output(exec.Command("go", "tool", "csi-sanity", "--ginkgo.no-color", "--csi.endpoint", m.endpoint(),
+	// `go tool` would ignore GOFLAGS, and so compile gRPC and the standard library again.
+	out := m.output(exec.Command("go", "run", "github.com/kubernetes-csi/csi-test/v5/cmd/csi-sanity",
+		"--ginkgo.no-color", "--csi.endpoint", m.endpoint(),
 		"--csi.mountdir", m.path("target"), "--csi.stagingdir", m.path("staging")))
 	// It skips the cases of capabilities that the driver does not announce.
 	if got := regexp.MustCompile(`\d+ Passed`).FindString(out); got != "35 Passed" {
