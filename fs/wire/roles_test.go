@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -65,5 +66,25 @@ func TestRoleResolvedLate(t *testing.T) {
 			}
 		}
 		t.Run(fmt.Sprint(known), func(t *testing.T) { testkit.Simulate(t, run) })
+	}
+}
+
+func TestRolesOfMounts(t *testing.T) {
+	for m := range method(methodEnd) {
+		var r request
+		r.head.method = m
+		changes := slices.Contains([]method{mPropose, mShardPut, mLock, mTestLock}, m)
+		if ReadOnlyMount.may(&r) != (Mount.may(&r) && !changes) || QuotaMount.may(&r) != Mount.may(&r) {
+			t.Errorf("method %d: mount %v, read-only %v, quotas %v", m, Mount.may(&r), ReadOnlyMount.may(&r), QuotaMount.may(&r))
+		}
+	}
+	for name, allowed := range map[string][]Role{Watching: {Mount, QuotaMount}, Quotas: {QuotaMount}, "token.new": nil} {
+		r := request{d: fs.Decoder{B: fs.AppendBytes(nil, name)}}
+		r.head.method = mAdminCall
+		for _, role := range []Role{Mount, ReadOnlyMount, QuotaMount} {
+			if role.may(&r) != slices.Contains(allowed, role) {
+				t.Errorf("role %d may call %s: %v", role, name, role.may(&r))
+			}
+		}
 	}
 }

@@ -102,7 +102,11 @@ func (n *testNode) upgradeFormat() {
 	if code == exitOK || !strings.Contains(stderr, "no way back") {
 		n.t.Fatalf("upgrade without --yes: exit %d, %s", code, stderr)
 	}
+	for _, terms := range []string{"--read-only", "--reusable", "--quotas"} {
+		n.says(exitFailed, []string{"token", "add", terms}, "run `wakefs upgrade` first")
+	}
 	n.ok("upgrade", "--yes")
+	n.ok("token", "add", "--read-only")
 	n.says(exitOK, []string{"upgrade"}, "the newest")
 }
 
