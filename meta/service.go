@@ -144,6 +144,11 @@ func (svc *service) Lock(ctx context.Context, l fs.Lock) error {
 		if err := svc.n.leases.AwaitLockReclaim(ctx); err != nil {
 			return err
 		}
+		if s := svc.session(); s.caching.Load() {
+			if err := svc.n.leases.AwaitOwnReclaim(ctx, s.id); err != nil {
+				return err
+			}
+		}
 	}
 	return svc.n.locks.Set(ctx, svc.session().id, l)
 }

@@ -86,7 +86,7 @@ func (t *Table) resignLocked() {
 	for _, h := range t.holders {
 		close(h.removed)
 	}
-	t.holders, t.unclaimed = map[fs.SessionID]*holder{}, nil
+	t.holders, t.unclaimed, t.lockGraceEnd = map[fs.SessionID]*holder{}, nil, time.Time{}
 	t.countLocked()
 }
 
@@ -244,6 +244,26 @@ func (t *Table) AwaitLockReclaim(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// ownLockGrace is how much longer a session's own requests wait for it to reclaim its locks.
+const ownLockGrace = 30 * time.Second
+
+// AwaitOwnReclaim waits until a caching session has registered, which follows the reclaiming of its
+// locks. If it is late, its programs would otherwise take each other's locks.
+func (t *Table) AwaitOwnReclaim(ctx context.Context, id fs.SessionID) error {
+	for {
+		t.mu.Lock()
+		h := t.holders[id]
+		wait := (h == nil || !h.registered) && time.Since(t.lockGraceEnd) < ownLockGrace
+		t.mu.Unlock()
+		if !wait {
+			return nil
+		}
+		if err := fs.Sleep(ctx, 5*time.Millisecond); err != nil {
+			return fs.E("lock", fs.KindInterrupted, "", err)
+		}
+	}
 }
 
 // enqueue queues an invalidation.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -12,6 +13,8 @@ import (
 // must reassert them after a failover. The record never has more than the leader has granted: a
 // lock is added after its request, and removed or weakened before it.
 type heldLocks struct {
+	passes atomic.Uint64 // counts the times that reassert has sent the list; changed under mu
+
 	mu      sync.Mutex
 	list    []fs.Lock    // those of one owner do not overlap
 	kept    *lockRecords // nil without kept memory
@@ -25,12 +28,24 @@ func sameOwner(a, b *fs.Lock) bool {
 
 // record records that a lock was granted or released.
 func (h *heldLocks) record(l fs.Lock) {
-	if l.Type == fs.LockClosing {
-		return
-	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.recordLocked(l)
+}
+
+// recordSince is like record, for a request that began after a number of passes. It returns false
+// if the request must be repeated: a later pass has omitted the lock, or put back a weaker one.
+func (h *heldLocks) recordSince(passes uint64, l fs.Lock) bool {
+	if l.Type == fs.LockClosing {
+		return true
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.passes.Load() != passes {
+		return false
+	}
+	h.recordLocked(l)
+	return true
 }
 
 func (h *heldLocks) recordLocked(l fs.Lock) {
@@ -94,6 +109,7 @@ func (h *heldLocks) reassert(ctx context.Context, s fs.Meta) (lost []fs.Lock, er
 	if h.session == s && h.term == now {
 		return nil, nil
 	}
+	defer h.passes.Add(1)
 	for _, l := range h.list {
 		switch err := s.Lock(ctx, l); fs.KindOf(err) {
 		case fs.KindLast: // no error

@@ -1,6 +1,9 @@
 package session
 
 import (
+	"context"
+	"errors"
+	"log/slog"
 	"math/rand/v2"
 	"testing"
 
@@ -26,7 +29,7 @@ func TestHeldLocks(t *testing.T) {
 		}
 		h.record(l)
 		apply(&want, l)
-		h.record(fs.Lock{Ino: 1, Owner: l.Owner, Type: fs.LockClosing, End: fs.MaxSize})
+		h.recordSince(0, fs.Lock{Ino: 1, Owner: l.Owner, Type: fs.LockClosing, End: fs.MaxSize})
 		var got [3][16]fs.LockType
 		for _, l := range h.list {
 			apply(&got, l)
@@ -37,5 +40,36 @@ func TestHeldLocks(t *testing.T) {
 		if len(h.list) > 200 {
 			t.Fatalf("%d locks are remembered", len(h.list))
 		}
+	}
+}
+
+// oneLock is a leader that knows one lock, and calls granted before it responds to a request.
+type oneLock struct {
+	fs.Meta
+	held    fs.LockType
+	granted func()
+}
+
+func (s *oneLock) Status(context.Context) (fs.MetaStatus, error) { return fs.MetaStatus{Term: 1}, nil }
+
+func (s *oneLock) Lock(_ context.Context, l fs.Lock) error {
+	s.held = l.Type
+	if granted := s.granted; granted != nil {
+		s.granted = nil
+		granted()
+	}
+	return nil
+}
+
+// TestReassertDuringUpgrade reasserts a read lock while the response to its upgrade is in flight.
+func TestReassertDuringUpgrade(t *testing.T) {
+	leader, r := &oneLock{}, newReconnecting(nil, "", slog.Default())
+	r.mu.session = leader
+	read := r.Lock(t.Context(), fs.Lock{Type: fs.LockRead})
+	var reasserted error
+	leader.granted = func() { _, reasserted = r.locks.reassert(t.Context(), leader) }
+	write := r.Lock(t.Context(), fs.Lock{Type: fs.LockWrite})
+	if err := errors.Join(read, write, reasserted); err != nil || leader.held != fs.LockWrite {
+		t.Errorf("the leader has a lock of type %d: %v", leader.held, err)
 	}
 }

@@ -96,6 +96,7 @@ func (k *keptSession) resumeLocks(ctx context.Context) (err error) {
 	if k.locks.list, err = k.locks.kept.inherit(); err != nil {
 		return err
 	}
+	k.locks.session, k.locks.term = k.session(), k.mu.term
 	for _, l := range slices.Clone(k.locks.list) {
 		other, err := retry(ctx, k.reconnecting, func(s fs.Meta) (fs.Lock, error) {
 			if err := s.Lock(ctx, l); err != nil {

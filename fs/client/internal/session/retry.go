@@ -21,15 +21,18 @@ func (r *reconnecting) Lock(ctx context.Context, want fs.Lock) error {
 		return err
 	}
 	before := r.locks.surrender(want)
-	_, err := retry(ctx, r, call)
-	if err == nil {
-		r.locks.record(want)
-	} else if want.Type == fs.LockRead { // a failed downgrade changes nothing
-		for _, l := range before {
-			r.locks.record(l)
+	for {
+		pass := r.locks.passes.Load()
+		_, err := retry(ctx, r, call)
+		if err != nil && want.Type == fs.LockRead { // a failed downgrade changes nothing
+			for _, l := range before {
+				r.locks.record(l)
+			}
+		}
+		if err != nil || r.locks.recordSince(pass, want) {
+			return err
 		}
 	}
-	return err
 }
 
 // TestLock implements fs.Meta.
