@@ -75,7 +75,7 @@ If you are sure, add --yes; then start the node as usual. Nothing was changed.
 		return err
 	}
 	l.Alone = true
-	if err := errors.Join(trust.NewGeneration(dir), l.Save(dir)); err != nil {
+	if err := errors.Join(newGeneration(dir), l.Save(dir)); err != nil {
 		return fmt.Errorf("the recovery is incomplete: run it again (%w)", err)
 	}
 	fmt.Fprintf(out, `%s
@@ -85,6 +85,13 @@ that still has its disks, with a token of its own (wakefs token add --role node)
 Only for nodes that will never return: wakefs node remove NAME --lost
 `, age, data, cmp.Or(own, "HOST:PORT"))
 	return nil
+}
+
+// newGeneration fences the other nodes and the paused mounts. A node that has never issued a token
+// stores no generation, so there the session key marks it.
+func newGeneration(dir disk.FS) error {
+	_, err := datadir.RenewSessionKey(dir)
+	return errors.Join(err, trust.NewGeneration(dir))
 }
 
 // describeAge describes the last change in a stopped node's replica. A node that was excluded from

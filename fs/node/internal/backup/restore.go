@@ -19,7 +19,6 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs/node/internal/fencing"
-	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/meta"
 )
 
@@ -70,7 +69,7 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 		return errors.Join(err, disk.RemoveAll(dir, fresh))
 	}
 	// start the new generation before the metadata appears
-	if err := trust.NewGeneration(dir); err != nil {
+	if err := newGeneration(dir); err != nil {
 		return err
 	}
 	if err := errors.Join(dir.Rename(fresh, filepath.Base(datadir.MetaDir(data))), dir.SyncDir(".")); err != nil {

@@ -127,7 +127,12 @@ func SessionKey(data string) ([]byte, error) {
 	if err != nil && fs.KindOf(err) != fs.KindNotFound && !errors.Is(err, iofs.ErrNotExist) {
 		return nil, err
 	}
-	key = make([]byte, 32)
+	return RenewSessionKey(dir)
+}
+
+// RenewSessionKey replaces that secret. A node that has a trust.json uses the one there instead.
+func RenewSessionKey(dir disk.FS) ([]byte, error) {
+	key := make([]byte, 32)
 	if _, err := rand.Read(key); err != nil {
 		return nil, err
 	}
