@@ -62,6 +62,11 @@ func (b *bench) growth(ctx context.Context) error {
 		}
 	}
 	text := thousands(int64(copies)*growthTree) + " files"
+	if b.node.kept {
+		if err := b.pauses(ctx, b.node, text); err != nil {
+			return err
+		}
+	}
 	took, err := b.node.restart(ctx)
 	if err != nil {
 		return err

@@ -34,6 +34,7 @@ type config struct {
 	disks  int      // disk folders of the node
 	rounds int      // measurements per workload and side
 	files  int      // number of files in the growth step
+	keeper bool     // all nodes have one
 	quick  bool
 	json   bool
 	only   string // regular expression over workload names
@@ -105,6 +106,7 @@ func command() *cobra.Command {
 	f.IntVar(&c.disks, "disks", 3, "disk folders of the node")
 	f.IntVar(&c.rounds, "rounds", 3, "measurements per workload and side; the median counts")
 	f.IntVar(&c.files, "files", 0, "how many small files the steps growth, snapshots, space and console make (default a million)")
+	f.BoolVar(&c.keeper, "keeper", false, "give each mount a keeper; the step growth then measures its pauses")
 	f.BoolVar(&c.quick, "quick", false, "shrink everything to under a minute; for smoke tests, not for measurements")
 	f.BoolVar(&c.json, "json", false, "print JSON instead of a table")
 	f.StringVar(&c.only, "only", "", "run only workloads whose name matches this `REGEX`")

@@ -29,7 +29,9 @@ type node struct {
 	more   []string // flags
 	listen string   // the address in its --listen, if any
 	server string   // if set, the process is only a mount of the node at this address
+	kept   bool     // its mount has a keeper
 
+	keeper *exec.Cmd // nil unless it runs
 	cmd    *exec.Cmd
 	exited chan struct{} // closed when the process is gone
 }
@@ -42,7 +44,7 @@ func newNode(c *config, dir string) (*node, error) {
 	}
 	n := &node{
 		binary: binary, data: filepath.Join(dir, "data"), mount: filepath.Join(dir, "mnt"), disks: c.disks,
-		log: filepath.Join(dir, "node.log"),
+		log: filepath.Join(dir, "node.log"), kept: c.keeper,
 	}
 	return n, os.MkdirAll(n.mount, 0o755)
 }
@@ -62,6 +64,13 @@ func (n *node) start(ctx context.Context) (float64, error) {
 		cmd = exec.Command(n.binary, "mount", n.server, n.mount, "--state", n.data)
 	}
 	cmd.Args = append(cmd.Args, n.more...)
+	if n.kept {
+		socket, err := n.startKeeper()
+		if err != nil {
+			return 0, err
+		}
+		cmd.Args = append(cmd.Args, "--keeper", socket)
+	}
 	cmd.Stderr = logFile
 	// Use our own pipe, because Wait would close StdoutPipe's reader while we read it.
 	out, in, err := os.Pipe()
@@ -129,11 +138,16 @@ func (n *node) died(when string) error {
 }
 
 // stop interrupts the node. If it does not exit, stop kills it and removes its mount.
-func (n *node) stop() error {
+func (n *node) stop() (err error) {
+	defer func() { err = errors.Join(err, n.stopKeeper()) }()
 	if n.cmd == nil {
 		return nil
 	}
-	n.cmd.Process.Signal(unix.SIGTERM)
+	signal := unix.SIGTERM
+	if n.kept { // that would only pause its mount
+		signal = unix.SIGINT
+	}
+	n.cmd.Process.Signal(signal)
 	select {
 	case <-n.exited:
 		if code := n.cmd.ProcessState.ExitCode(); code != 0 {

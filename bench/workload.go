@@ -78,8 +78,8 @@ func allNames() []string {
 	for _, w := range workloads {
 		names = append(names, w.name)
 	}
-	return append(names, writersName, floorName, copyName, clusterName, remoteName, latencyName, invocationsName,
-		drainName, undoName, deployName, applyName, programsName, s3Name, s3MountName,
+	return append(names, writersName, floorName, copyName, clusterName, remoteName, keeperName, latencyName,
+		invocationsName, drainName, undoName, deployName, applyName, programsName, s3Name, s3MountName,
 		workerName, foregroundName, millionName, historyName, snapshotsName, spaceName, growthName)
 }
 
