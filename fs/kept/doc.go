@@ -4,7 +4,7 @@
 //
 // A Memory consists of cells. A record is an immutable cell with a checksum. A block is a cell that
 // its owner, or the kernel, changes in place. A Slot is a block that describes a request in
-// progress. docs/FORMATS.md has the layout.
+// progress. FORMAT.md has the layout.
 //
 // Invariants:
 //

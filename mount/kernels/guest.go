@@ -15,7 +15,10 @@ import (
 )
 
 // job describes the tests that the host wants run.
-type job struct{ Package, Run string }
+type job struct {
+	Package, Run string
+	Kills        string // the value of WAKEFS_KILLS
+}
 
 // Where the archive has it, and the source.
 const (
@@ -93,7 +96,7 @@ func runTests() error {
 	}
 	tests := exec.Command("/tests", "-test.v", "-test.run="+j.Run, "-test.timeout=2h")
 	tests.Dir = filepath.Join("/", sourceDir, j.Package)
-	tests.Env = append(os.Environ(), "WAKEFS_BIN=/wakefs", "WAKEFS_CGROUP_CONTROLLERS=1")
+	tests.Env = append(os.Environ(), "WAKEFS_BIN=/wakefs", "WAKEFS_CGROUP_CONTROLLERS=1", "WAKEFS_KILLS="+j.Kills)
 	tests.Stdout, tests.Stderr = os.Stdout, os.Stderr
 	run := func() error {
 		if err := tests.Run(); err != nil {

@@ -68,6 +68,7 @@ func main() {
 	flag.StringVar(&o.arch, "arch", runtime.GOARCH, "amd64 or arm64")
 	flag.StringVar(&o.Package, "package", posixSuite, "whose tests to run: the `folder`, from here")
 	flag.StringVar(&o.Run, "run", "", "only the tests that match, as go test -run takes it")
+	flag.StringVar(&o.Kills, "kills", "20", "how often the tests of the keeper kill a mount")
 	flag.StringVar(&o.cache, "cache", "bin/kernels", "`folder` that keeps unpacked kernels")
 	flag.IntVar(&o.memory, "memory", 4096, "memory of the booted machine, MiB")
 	flag.BoolVar(&o.all, "v", false, "print also what passes")

@@ -95,7 +95,8 @@ func TestPostgresThroughKills(t *testing.T) {
 	k.script("chmod 755 . && install -d -o postgres -m 700 mnt/pg socket")
 	as := fmt.Sprintf("setpriv --reuid postgres --regid postgres --init-groups env PGHOST=%s/socket PGDATA=%s %s/",
 		k.dir, k.path("pg"), found[0])
-	t.Cleanup(func() { _ = exec.Command("bash", "-c", as+"pg_ctl stop -m immediate").Run() }) // if it still runs
+	// if it still runs
+	t.Cleanup(func() { _ = exec.Command("bash", "-c", as+"pg_ctl stop -m immediate").Run() })
 	k.underKills(func() {
 		k.script("%sinitdb --data-checksums", as)
 		k.script(`%spg_ctl start -w -t 600 -l socket/log -o "-h '' -k $PWD/socket -c shared_buffers=4MB"`, as)

@@ -29,6 +29,7 @@ type survivor struct {
 	dir    string
 	random *rand.Rand
 	stop   *atomic.Bool
+	rest   time.Duration // between rounds
 	rounds atomic.Int64
 }
 
@@ -40,6 +41,7 @@ var survivors = map[string]func(*survivor){
 
 func (s *survivor) more() bool {
 	s.rounds.Add(1)
+	time.Sleep(s.rest)
 	return !s.stop.Load() && !s.t.Failed()
 }
 
@@ -101,7 +103,6 @@ func (s *survivor) appends() {
 			s.must(f.Truncate(0))
 			want = want[:0]
 		}
-		time.Sleep(5 * time.Millisecond) // spares the disk
 	}
 	s.must(f.Sync())
 	s.holds(f, want)
@@ -268,6 +269,8 @@ func surviveKills(t *testing.T, kills int, nodes ...*keptNode) {
 		t.Cleanup(func() { k.must(unix.Unmount(bind, unix.MNT_DETACH)) })
 		for _, name := range slices.Sorted(maps.Keys(survivors)) {
 			s := &survivor{t: t, dir: filepath.Join(bind, name), stop: &stop, random: rand.New(rand.NewPCG(random.Uint64(), 0))}
+			// The programs on the other nodes leave some CPU to one that starts.
+			s.rest = time.Duration(len(nodes)-1) * 20 * time.Millisecond
 			k.must(os.Mkdir(s.dir, 0o755))
 			all = append(all, s)
 			running.Go(func() { survivors[name](s) })
