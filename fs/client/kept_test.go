@@ -188,3 +188,16 @@ func TestKeptSessionOutrunsWindow(t *testing.T) {
 	_, err := p.files.Lookup(ctx, fs.RootIno, "later")
 	p.must(err)
 }
+
+// TestFrozenSessionKeepsItsLocks unlocks in a process that is stopping. The writes under the lock
+// are left to the successor, and so must the lock be.
+func TestFrozenSessionKeepsItsLocks(t *testing.T) {
+	p, ctx := newKeptProcess(t), t.Context()
+	lock := fs.Lock{Ino: p.file.Ino(), Type: fs.LockWrite}
+	p.must(p.files.Meta().Lock(ctx, lock))
+	p.memory.Freeze()
+	unlocked := p.files.Meta().Lock(ctx, fs.Lock{Ino: lock.Ino})
+	if err := p.Meta.Lock(ctx, lock); unlocked == nil || fs.KindOf(err) != fs.KindWouldBlock {
+		t.Errorf("the unlock returned %v, and another session's lock %v", unlocked, err)
+	}
+}

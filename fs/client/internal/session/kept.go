@@ -67,6 +67,9 @@ type keptSession struct {
 	}
 }
 
+// errFrozen refuses a change that the next process would not know of.
+var errFrozen = fs.Errorf("session", fs.KindCanceled, "", "it is left to the next process")
+
 func newKept(r *reconnecting, m *kept.Memory, files Files) *keptSession {
 	k := &keptSession{reconnecting: r, files: files, allocToken: make(chan struct{}, 1)}
 	k.allocToken <- struct{}{}
@@ -100,6 +103,9 @@ func (k *keptSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 	})
 	if err != nil {
 		k.journal.remove(r)
+		if k.journal.memory.Frozen() { // the record may have stayed, so the Tx is undecided
+			return res, errFrozen
+		}
 		return res, err
 	}
 	k.files.Applied(tx, &res, note)
@@ -117,7 +123,7 @@ func (k *keptSession) record(ctx context.Context, tx *fs.Tx, note Note) (*txReco
 	for pause := time.Duration(0); ; pause = time.Millisecond { // the oldest Tx may be in flight
 		r, span := k.journal.add(tx, note)
 		if k.journal.memory.Frozen() {
-			return r, fs.Errorf("propose", fs.KindCanceled, "", "the session is left to the next process")
+			return r, errFrozen
 		}
 		if r != nil {
 			if span >= confirmSpan && !k.confirming.Swap(true) {

@@ -11,7 +11,12 @@ import (
 
 // Lock implements fs.Meta.
 func (r *reconnecting) Lock(ctx context.Context, want fs.Lock) error {
-	call := func(s fs.Meta) (struct{}, error) { return struct{}{}, s.Lock(ctx, want) }
+	call := func(s fs.Meta) (struct{}, error) {
+		if records := r.locks.kept; records != nil && records.memory.Frozen() {
+			return struct{}{}, errFrozen
+		}
+		return struct{}{}, s.Lock(ctx, want)
+	}
 	// hold the mutex, so that reassert cannot retake a lock that was just released
 	if want.Type == fs.Unlock {
 		r.locks.mu.Lock()
