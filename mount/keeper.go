@@ -19,6 +19,7 @@ type Keeper struct {
 	log       *slog.Logger
 	dialed    time.Time // the previous process had exited by then
 	inherited string    // the mount point of that process, or "" if there is none to resume
+	mounted   bool      // it was still mounted when this process started
 }
 
 // DialKeeper connects to the keeper of the mount at dir, an absolute path. While that mount is
@@ -42,7 +43,7 @@ func DialKeeper(ctx context.Context, socket, dir string, log *slog.Logger) (*Kee
 }
 
 func (k *Keeper) inherit(left *keeper.Inheritance, dir string) (err error) {
-	k.inherited = left.Dir
+	k.inherited, k.mounted = left.Dir, !isUnmounted(left.Dir)
 	if k.keeping.Memory, err = kept.Open(left.Memory); err != nil {
 		return k.Abandon(err)
 	}
@@ -73,6 +74,10 @@ func (k *Keeper) Abandon(why error) (err error) {
 func (k *Keeper) endInherited(why error) {
 	k.log.Warn("cannot resume the paused mount, so it is mounted afresh; restart the programs that were using it",
 		"dir", k.inherited, "err", why)
+	k.drop()
+}
+
+func (k *Keeper) drop() {
 	k.keeping.Link.Drop()
 	if err := Detach(k.inherited); err != nil {
 		k.log.Warn("cannot remove the previous mount", "err", err)

@@ -330,9 +330,7 @@ func (m *Mount) unmount(ctx context.Context) error {
 	default:
 	}
 	// After an unmount from outside, copies in other mount namespaces may keep the connection.
-	at, err := At(m.o.Dir)
-	mounted := at != "" || err != nil
-	if mounted && device.Unmount(m.o.Dir, false) != nil {
+	if !isUnmounted(m.o.Dir) && device.Unmount(m.o.Dir, false) != nil {
 		m.log.Warn("the mount has open files; detaching it", "dir", m.o.Dir)
 		if err := device.Unmount(m.o.Dir, true); err != nil {
 			return fs.Errorf("unmount", fs.KindOther, m.o.Dir, "%w; try `fusermount3 -uz %s`", err, m.o.Dir)

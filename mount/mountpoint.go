@@ -173,3 +173,9 @@ func deviceAt(dir string) (number uint64, err error) {
 	}
 	return number, err
 }
+
+// isUnmounted reports whether wakefs is certainly not mounted at dir.
+func isUnmounted(dir string) bool {
+	at, err := At(dir)
+	return err == nil && at == ""
+}

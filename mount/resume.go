@@ -31,7 +31,7 @@ func (m *Mount) Pause() bool {
 		return false
 	default:
 	}
-	if at, err := At(m.o.Dir); err == nil && at == "" {
+	if isUnmounted(m.o.Dir) {
 		return false
 	}
 	m.kernel.Pause()
@@ -55,6 +55,10 @@ func Resume(ctx context.Context, o Options) (*Mount, error) {
 	kernel, err := m.resumeConnection()
 	if err != nil {
 		m.releaseAll()
+		if o.Keeper.mounted && isUnmounted(o.Dir) {
+			o.Keeper.drop()
+			return nil, fs.Errorf("mount", fs.KindOther, o.Dir, "it was unmounted during the start; start again to mount it")
+		}
 		o.Keeper.endInherited(err)
 		return nil, nil
 	}

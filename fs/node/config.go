@@ -24,7 +24,7 @@ type Config struct {
 	Data      string // data directory: metadata, logs, the socket and, by default, the disks
 	Mount     string // mount point; empty: none
 	Suid, Dev bool   // honor setuid bits and device files on the mount
-	// Keeper is the socket of the mount's keeper, or empty; see Node.Pause.
+	// Keeper is the socket of the mount's keeper, or empty; see Node.PauseOnClose.
 	Keeper string
 	// MountHides allows a mount point that is not empty. The mount hides its files.
 	MountHides bool

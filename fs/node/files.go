@@ -24,6 +24,7 @@ type frontend struct {
 
 	keeper *mount.Keeper       // nil if the mount ends with the process; see keeper.go
 	kept   *client.KeptSession // nil without a keeper
+	pauses bool                // see PauseOnClose
 	paused bool                // the mount and its session are left to the next process
 }
 
@@ -83,6 +84,7 @@ const unmountWait = 5 * time.Second
 
 // close unmounts and makes all writes durable.
 func (v *frontend) close(ctx context.Context) error {
+	v.paused = v.pause()
 	if v.paused {
 		return v.closePaused(ctx)
 	}

@@ -60,20 +60,19 @@ func (v *frontend) resumeMount(ctx context.Context, o mount.Options) error {
 	return err
 }
 
-// Pause leaves the mount and its session to the next process, if a keeper has them. The caller then
-// calls Close, which does not unmount, and exits.
-func (v *frontend) Pause() {
-	if m := v.mount.Load(); m != nil {
-		v.paused = m.Pause()
-	}
-}
+// PauseOnClose makes Close leave the mount and its session to the next process, if a keeper has
+// them. The process must then exit.
+func (v *frontend) PauseOnClose() { v.pauses = true }
 
-// keepInherited is Pause for a process that has failed to start. A mount of its own ends.
-func (v *frontend) keepInherited() {
-	if v.keeper.Inherited() {
-		v.paused = true
-		v.Pause()
+// keepInherited is PauseOnClose for a process that has failed to start. A mount of its own ends.
+func (v *frontend) keepInherited() { v.pauses = v.keeper.Inherited() }
+
+// pause reports whether the mount is left to the next process.
+func (v *frontend) pause() bool {
+	if m := v.mount.Load(); m != nil {
+		return v.pauses && m.Pause()
 	}
+	return v.pauses && v.keeper.Inherited()
 }
 
 // closePaused is close after a successful pause. It stores the buffered writes, because there may

@@ -103,6 +103,7 @@ func (s *survivor) appends() {
 			s.must(f.Truncate(0))
 			want = want[:0]
 		}
+		time.Sleep(time.Duration(len(data)) * time.Second / (5 << 20)) // spares the disk
 	}
 	s.must(f.Sync())
 	s.holds(f, want)
@@ -270,7 +271,7 @@ func surviveKills(t *testing.T, kills int, nodes ...*keptNode) {
 		for _, name := range slices.Sorted(maps.Keys(survivors)) {
 			s := &survivor{t: t, dir: filepath.Join(bind, name), stop: &stop, random: rand.New(rand.NewPCG(random.Uint64(), 0))}
 			// The programs on the other nodes leave some CPU to one that starts.
-			s.rest = time.Duration(len(nodes)-1) * 20 * time.Millisecond
+			s.rest = time.Millisecond + time.Duration(len(nodes)-1)*40*time.Millisecond
 			k.must(os.Mkdir(s.dir, 0o755))
 			all = append(all, s)
 			running.Go(func() { survivors[name](s) })

@@ -127,7 +127,7 @@ func attach(ctx context.Context, cfg node.AttachConfig, wait time.Duration, out 
 	select {
 	case <-ctx.Done():
 		if pauses(ctx) {
-			a.Pause()
+			a.PauseOnClose()
 		}
 	case <-a.Unmounted():
 		fmt.Fprintln(out, cfg.Dir, "was unmounted")

@@ -211,7 +211,7 @@ func up(ctx context.Context, cfg node.Config, out io.Writer, log *slog.Logger) e
 	go watchDataDir(ctx, abs(cfg.Data), log)
 	if err := serve(ctx, n, &cfg, out); err != nil {
 		if pauses(ctx) { // the signal came before the node was ready
-			n.Pause()
+			n.PauseOnClose()
 		}
 		_ = n.Close(context.WithoutCancel(ctx)) // report the first error
 		return err
@@ -238,7 +238,7 @@ func serve(ctx context.Context, n *node.Node, cfg *node.Config, out io.Writer) e
 	select {
 	case <-ctx.Done():
 		if pauses(ctx) {
-			n.Pause()
+			n.PauseOnClose()
 		}
 	case <-n.Unmounted():
 		fmt.Fprintln(out, cfg.Mount, "was unmounted")
