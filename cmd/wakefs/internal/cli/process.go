@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -39,19 +40,22 @@ func setUpProcess(out, logTo io.Writer, verbose bool) (io.Writer, *slog.Logger) 
 	return bestEffortWriter{out}, slog.New(slog.NewTextHandler(withSeverity(logTo), &slog.HandlerOptions{Level: level}))
 }
 
-// stop shuts the process down by calling end. A second signal exits at once.
+// stop shuts the process down by calling end. A repeated signal exits at once. Two different ones
+// do not: at shutdown, a server may get SIGTERM from systemd and SIGINT from its keeper.
 func stop(ctx context.Context, out io.Writer, end func(context.Context) error) error {
 	notify("STOPPING=1")
 	fmt.Fprintln(out, "stopping")
 	again := make(chan os.Signal, 1)
 	signal.Notify(again, os.Interrupt, syscall.SIGTERM)
-	asked := ctx.Err() != nil
+	first, _ := errors.AsType[signalled](context.Cause(ctx)) // there is none after an unmount
+	seen := map[os.Signal]bool{first.Signal: true}
 	go func() {
-		if !asked { // after an unmount, systemd's signal is the first
-			<-again
+		for sig := range again {
+			if seen[sig] {
+				os.Exit(exitFailed)
+			}
+			seen[sig] = true
 		}
-		<-again
-		os.Exit(exitFailed)
 	}()
 	return end(context.WithoutCancel(ctx))
 }
