@@ -1,10 +1,10 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
-	"runtime/debug"
 
 	"github.com/spf13/cobra"
 
@@ -15,19 +15,32 @@ import (
 func newKeep() *cobra.Command {
 	var o keeper.Options
 	cmd := &cobra.Command{
-		Use:   "keep SOCKET",
+		Use:   "keep {SOCKET | -- COMMAND...}",
 		Short: "Hold a mount while the process that serves it restarts",
 		Long: `Hold a mount while the process that serves it restarts. Give the same SOCKET to "wakefs up" or
 "wakefs mount" as --keeper, and run both as the same user. A restart, an upgrade or a crash of
 that process is then a pause: open files, locks and buffered writes are kept.
 
-Each mount needs a keeper of its own. Stopping the keeper ends a mount that is paused.`,
-		Example: `  wakefs keep /run/wakefs/keeper.sock &
+Each mount needs a keeper of its own. Stopping the keeper ends a mount that is paused.
+
+With "up" or "mount" as COMMAND, the keeper runs that process itself. It starts it again for as
+long as there is a mount to hold, and otherwise exits with its exit code. SIGUSR1 restarts it from
+the binary that is now on disk; ^C or SIGTERM unmounts and stops both. Any other COMMAND runs as it
+does without "keep", and so does one with --keeper, --replace-disks or --wipe.`,
+		Example: `  wakefs keep -- up --mount /mnt/wakefs
+
+  wakefs keep /run/wakefs/keeper.sock &
   wakefs up --mount /mnt/wakefs --keeper /run/wakefs/keeper.sock`,
-		Args: args(cobra.ExactArgs(1)),
+		Args: args(socketOrCommand),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if o.Timeout <= 0 || o.Timeout > keeper.MaxTimeout {
 				return usagef("--timeout %v: need a time such as 5m, up to %v", o.Timeout, keeper.MaxTimeout)
+			}
+			if cmd.ArgsLenAtDash() == 0 {
+				return supervise(cmd.Context(), a, o)
+			}
+			if err := shrinkProcess(); err != nil {
+				return err
 			}
 			out, log := setUpProcess(cmd.OutOrStdout(), os.Stderr, true)
 			o.Log = log
@@ -35,17 +48,33 @@ Each mount needs a keeper of its own. Stopping the keeper ends a mount that is p
 			if err != nil {
 				return err
 			}
-			debug.FreeOSMemory() // that of the packages' initializers
 			fmt.Fprintln(out, "ready")
 			notify("READY=1")
-			dead, err := k.Run(cmd.Context())
-			if at, unseen := mount.At(dead); dead != "" && unseen == nil && at != "" {
-				err = errors.Join(err, mount.Detach(dead))
-			}
-			return err
+			return keep(cmd.Context(), k)
 		},
 	}
 	cmd.Flags().DurationVar(&o.Timeout, "timeout", keeper.DefaultTimeout,
 		"how long programs wait for the next process before they get errors")
 	return cmd
+}
+
+func socketOrCommand(cmd *cobra.Command, a []string) error {
+	isSocket := cmd.ArgsLenAtDash() < 0 && len(a) == 1
+	isCommand := cmd.ArgsLenAtDash() == 0 && len(a) > 0
+	switch {
+	case !isSocket && !isCommand:
+		return errors.New("need either a socket, or -- and a command")
+	case isCommand && cmd.Flags().Changed("data"):
+		return errors.New("--data belongs to the command: put it after --")
+	}
+	return nil
+}
+
+// keep runs the keeper until ctx ends, and removes the dead mount that it may leave.
+func keep(ctx context.Context, k *keeper.Keeper) error {
+	dead, err := k.Run(ctx)
+	if at, unseen := mount.At(dead); dead != "" && unseen == nil && at != "" {
+		err = errors.Join(err, mount.Detach(dead))
+	}
+	return err
 }

@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"bytes"
+	"log/slog"
+	"strings"
+
+	"github.com/moby/sys/mountinfo"
+
+	"github.com/wakefs/wakefs/mount"
+)
+
+// supervisedMount makes what mount(8) and umount(8) did hold across the restarts of `wakefs mount`.
+// A server that cannot take a mount over mounts afresh, and knows nothing of ro or noexec.
+//
+// remember is called between servers, and Write while one runs.
+type supervisedMount struct {
+	dir   string
+	log   *slog.Logger
+	flags uintptr // the restrictions that the mount had when the last server exited
+}
+
+// remember notes the mount's restrictions. It returns false if the mount was unmounted.
+func (m *supervisedMount) remember() bool {
+	flags, mounted, err := restrictionsAt(m.dir)
+	if err != nil {
+		m.log.Error("cannot read the mount's options; check them with findmnt", "dir", m.dir, "err", err)
+		return true
+	}
+	m.flags = flags
+	return mounted
+}
+
+// Write takes a server's output, and restores the restrictions when it is ready.
+func (m *supervisedMount) Write(output []byte) (int, error) {
+	if !bytes.Contains(output, []byte("ready\n")) {
+		return len(output), nil
+	}
+	flags, mounted, err := restrictionsAt(m.dir)
+	if mounted && m.flags&^flags != 0 {
+		err = remount(m.dir, func(has uintptr) uintptr { return has | m.flags })
+	}
+	if err != nil {
+		m.log.Error("cannot restore the mount's options; run `mount -o remount` on it", "dir", m.dir, "err", err)
+	}
+	return len(output), nil
+}
+
+// restrictionsAt reads the mount table, because statfs would wait for a paused mount.
+func restrictionsAt(dir string) (flags uintptr, mounted bool, err error) {
+	at, err := mount.At(dir)
+	if at == "" {
+		return 0, false, err
+	}
+	mounts, err := mountinfo.GetMounts(mountinfo.FSTypeFilter("fuse.wakefs"))
+	for _, m := range mounts {
+		if m.Mountpoint == at { // the last is on top
+			flags, mounted = flagsAfter(0, strings.Split(m.Options, ",")), true
+		}
+	}
+	return flags, mounted, err
+}
