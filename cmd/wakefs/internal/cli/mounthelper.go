@@ -25,8 +25,9 @@ import (
 //
 //	/sbin/mount.TYPE NODE DIR [-fnsv] [-N NAMESPACE] [-t TYPE] [-o OPTIONS]
 //
-// When wakefs is started through a link of that name, it runs `wakefs mount` in the background and
-// exits once the mount is ready. The options are the flags of `wakefs mount`.
+// When wakefs is started through a link of that name, it runs `wakefs mount` in the background,
+// under `wakefs keep`, and exits once the mount is ready. The options are the flags of
+// `wakefs mount`.
 
 // The exit codes of mount(8).
 const (
@@ -139,7 +140,7 @@ func mountOptionsOf(options []string, sloppy bool) (env []string, err error) {
 	return env, nil
 }
 
-// background starts `wakefs mount` and returns when the mount is ready.
+// background starts `wakefs mount` with a keeper, and returns when the mount is ready.
 func background(ctx context.Context, node, dir string, env []string) error {
 	if at, err := mount.At(dir); err == nil && at != "" {
 		var st unix.Statfs_t
@@ -148,7 +149,7 @@ func background(ctx context.Context, node, dir string, env []string) error {
 			return nil
 		}
 	}
-	cmd := exec.Command("/proc/self/exe", "mount", "--syslog", "--", node, dir)
+	cmd := exec.Command("/proc/self/exe", "keep", "--", "mount", "--syslog", "--", node, dir)
 	cmd.Args[0] = "wakefs"
 	cmd.Env = append(os.Environ(), env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
