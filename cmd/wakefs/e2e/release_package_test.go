@@ -11,7 +11,7 @@ import (
 )
 
 // TestPackage builds the Debian package around a stand-in binary and checks its contents: valid
-// settings, a working unit, links for mount(8), the manual with its link targets, and the licenses.
+// settings, working units, links for mount(8), the manual with its link targets, and the licenses.
 func TestPackage(t *testing.T) {
 	bin := os.Getenv("WAKEFS_BIN")
 	if bin == "" {
@@ -52,6 +52,14 @@ func TestPackage(t *testing.T) {
 	start := regexp.MustCompile(`(?m)^ExecStart=(\S+) up --config (\S+)$`).FindSubmatch(unit)
 	if start == nil {
 		t.Fatalf("the unit starts something else:\n%s", unit)
+	}
+	keeper, err := os.ReadFile(root + "/lib/systemd/system/wakefs-keeper.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	socket := regexp.MustCompile(`(?m)^ExecStart=/usr/bin/wakefs keep (\S+)$`).FindSubmatch(keeper)
+	if socket == nil || !strings.Contains(string(unit), "WAKEFS_KEEPER="+string(socket[1])+" ") {
+		t.Errorf("the node does not use the socket of its keeper:\n%s\n%s", unit, keeper)
 	}
 	for _, file := range []string{
 		string(start[1]), string(start[2]), "/usr/sbin/mount.wakefs", "/usr/share/man/man1/wakefs.1.gz",
