@@ -154,6 +154,11 @@ kernels: ## the programs' sandbox, the keeper and the POSIX suite on two kernels
 	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package $(E2E) --run '$(KEEPER_TESTS)' $(KERNELS_FLAGS))
 	./bin/wakefs-kernels $(KERNELS_FLAGS)
 
+.PHONY: systemd
+systemd: build ## the Debian package under systemd, in qemu, as root on amd64; EARLIER=FILE.deb adds an upgrade from that
+	@./.ci/deps qemu-system-x86 mmdebstrap e2fsprogs
+	./cmd/wakefs/dist/vmtest/run bin/wakefs bin/systemd $(EARLIER)
+
 .PHONY: fuzz-scripts
 fuzz-scripts: ## compare scripts with the Go compiler: Go's own test programs and 1,000 random ones
 	WAKEFS_GO_TEST=$${WAKEFS_GO_TEST:-.} WAKEFS_SEED=$${WAKEFS_SEED:-$$RANDOM} \
