@@ -165,8 +165,7 @@ func TestMountHelperKeeps(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root mounts from /etc/fstab")
 	}
-	// With S3, the node's own mount caches names only briefly, so other mounts start sooner.
-	n := startNode(t, "--disks", "1", "--s3", "127.0.0.1:0")
+	n := startNode(t, "--disks", "1")
 	n.write("f", "x")
 	fstab := func(t *testing.T, options string) (*testNode, supervised) {
 		m := newNode(t)

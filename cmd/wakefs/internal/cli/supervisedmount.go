@@ -2,8 +2,11 @@ package cli
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
 	"strings"
+	"syscall"
+	"time"
 
 	"github.com/moby/sys/mountinfo"
 
@@ -31,19 +34,33 @@ func (m *supervisedMount) remember() bool {
 	return mounted
 }
 
+// restoreTimeout is how long Write tries to make a mount read-only.
+const restoreTimeout = time.Minute
+
 // Write takes a server's output, and restores the restrictions when it is ready.
 func (m *supervisedMount) Write(output []byte) (int, error) {
 	if !bytes.Contains(output, []byte("ready\n")) {
 		return len(output), nil
 	}
-	flags, mounted, err := restrictionsAt(m.dir)
-	if mounted && m.flags&^flags != 0 {
-		err = remount(m.dir, func(has uintptr) uintptr { return has | m.flags })
+	// The kernel refuses ro while a program that came first has a file open for writing.
+	deadline := time.Now().Add(restoreTimeout)
+	err := m.restore()
+	for errors.Is(err, syscall.EBUSY) && time.Now().Before(deadline) {
+		time.Sleep(10 * time.Millisecond)
+		err = m.restore()
 	}
 	if err != nil {
 		m.log.Error("cannot restore the mount's options; run `mount -o remount` on it", "dir", m.dir, "err", err)
 	}
 	return len(output), nil
+}
+
+func (m *supervisedMount) restore() error {
+	flags, mounted, err := restrictionsAt(m.dir)
+	if !mounted || m.flags&^flags == 0 {
+		return err
+	}
+	return remount(m.dir, func(has uintptr) uintptr { return has | m.flags })
 }
 
 // restrictionsAt reads the mount table, because statfs would wait for a paused mount.
