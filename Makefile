@@ -38,7 +38,7 @@ NO_RACE := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/u
   ./triggers/internal/sched ./triggers/wake/...
 # Tests that are too long for `make test-all`, or need an idle machine, have a build tag.
 # The last -tags wins, so these repeat the one above.
-ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model,survive,crashpoints
+ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model,survive,crashpoints,kubernetes
 files-with = $(shell grep -rlx --include='*_test.go' '//go:build $(1)' .)
 # $(call tagged,TAG): the arguments of `go test` for the tests with that tag, and for no others.
 tagged = -tags=pebblegozstd,$(1) -count=1 \
@@ -195,6 +195,17 @@ survive: deps build ## programs on a mount with a keeper, through 1,000 kills (W
 	@./.ci/deps postgresql git
 	$(GO) build -tags=pebblegozstd,crashpoints -o bin/wakefs-crashing ./cmd/wakefs
 	WAKEFS_BIN=$(CURDIR)/bin/wakefs-crashing $(GO) test -v -timeout 4h -parallel 2 $(call tagged,survive)
+
+# Debian has none of Kubernetes' servers.
+bin/kubernetes/bin/kubelet:
+	@command -v micromamba >/dev/null || { echo "this needs micromamba: install it, then try again" >&2; exit 1; }
+	micromamba create -qy -p $(CURDIR)/bin/kubernetes --override-channels -c conda-forge \
+	  kubernetes-server=1.34 kubernetes-client=1.34 etcd coredns
+
+.PHONY: kubernetes
+kubernetes: deps build csi bin/kubernetes/bin/kubelet ## the manifests on a real Kubernetes, with kills and upgrades; needs root (five minutes)
+	@./.ci/deps containerd runc containernetworking-plugins busybox-static iproute2
+	PATH="$(CURDIR)/bin/kubernetes/bin:$$PATH" $(GO) test -v -timeout 40m $(call tagged,kubernetes)
 
 .PHONY: soak
 soak: deps build ## one node, 300 rounds of kills, lost or corrupt disks, lost or stale metadata
