@@ -20,6 +20,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"unsafe"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
@@ -45,8 +46,9 @@ type Conn struct {
 	maxMessage int       // bytes of any request or reply
 	buffers    sync.Pool // *[]byte of that size
 
-	ending sync.Once
-	gone   chan struct{}
+	refusing atomic.Bool
+	ending   sync.Once
+	gone     chan struct{}
 }
 
 // Open mounts a file system at dir: directly if o.DirectMountStrict is set, and otherwise through
@@ -141,6 +143,10 @@ func (c *Conn) Serve() {
 // MayWait announces that the calling handler is likely to block, so that another worker starts
 // reading requests without waiting for the watchdog.
 func (c *Conn) MayWait() { c.reader.preempt() }
+
+// Refuse fails all requests from now on, also those whose handlers are running. A process calls it
+// before its last flush, so that it acknowledges no write that the flush could miss.
+func (c *Conn) Refuse() { c.refusing.Store(true) }
 
 // Gone returns a channel that is closed when the connection has ended. A handler that blocks for
 // long must then return.

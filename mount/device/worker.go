@@ -16,6 +16,7 @@ const (
 	opListXattr   = 23
 	opReadDir     = 28
 	opSetLkw      = 33
+	opInterrupt   = 36
 	opIoctl       = 39
 	opReadDirPlus = 44
 )
@@ -133,11 +134,22 @@ func (w *worker) handle() {
 		w.largeOut = w.buffers.Get().(*[]byte)
 		w.out[0] = *w.largeOut
 	}
-	n, status := w.protocol.HandleRequest(w.in[:], w.out[:])
-	if !status.Ok() { // go-fuse cannot parse the request, but the caller needs a reply
+	var n int
+	var status gofuse.Status // an error if go-fuse cannot parse the request
+	if !w.refused() {
+		n, status = w.protocol.HandleRequest(w.in[:], w.out[:])
+	}
+	if w.refused() { // the kernel ignores this for a request that takes no reply
+		status = gofuse.Status(unix.ENOTCONN)
+	}
+	if !status.Ok() {
 		n = len(errorReply(w.out[0], as[gofuse.InHeader](w.in[0]).Unique, status))
 	}
 	w.out[0] = w.out[0][:n]
+}
+
+func (w *worker) refused() bool {
+	return w.refusing.Load() && as[gofuse.InHeader](w.in[0]).Opcode != opInterrupt
 }
 
 // errorReply builds a reply in buf.
