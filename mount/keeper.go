@@ -44,6 +44,7 @@ func DialKeeper(ctx context.Context, socket, dir string, log *slog.Logger) (*Kee
 
 func (k *Keeper) inherit(left *keeper.Inheritance, dir string) (err error) {
 	k.inherited, k.mounted = left.Dir, !isUnmounted(left.Dir)
+	k.keeping.Restrictions = restrictionsAt(left.Dir) // a fresh mount must not undo a remount
 	if k.keeping.Memory, err = kept.Open(left.Memory); err != nil {
 		return k.Abandon(err)
 	}

@@ -91,8 +91,8 @@ type Options struct {
 	// Suid and Dev enable setuid programs and device files, as a root file system needs. Only root
 	// may set them.
 	Suid, Dev bool
-	// ReadOnly makes the kernel refuse all changes.
-	ReadOnly bool
+	// ReadOnly makes the kernel refuse all changes, and NoExec the execution of files.
+	ReadOnly, NoExec bool
 	// LocalLocks leaves file locks to the kernel. They then apply only within this mount, and cost
 	// no request.
 	LocalLocks bool
@@ -202,7 +202,7 @@ func (m *Mount) fuseOptions() *gofuse.MountOptions {
 	o, root := &m.o, os.Geteuid() == 0
 	return &gofuse.MountOptions{
 		AllowOther:           o.AllowOther || root,
-		Options:              o.options(root),
+		Options:              []string{"default_permissions"},
 		DirectMountFlags:     o.flags(),
 		FsName:               "wakefs",
 		Name:                 "wakefs",
@@ -267,19 +267,8 @@ func atLeast(release string, major, minor int) bool {
 	return a > major || a == major && b >= minor
 }
 
-// options returns the textual mount options. Mounts are noatime, because each read would otherwise
-// cost a metadata change.
-func (o *Options) options(root bool) []string {
-	if root {
-		return []string{"default_permissions"}
-	}
-	if o.ReadOnly {
-		return []string{"default_permissions", "noatime", "ro"}
-	}
-	return []string{"default_permissions", "noatime"} // for fusermount
-}
-
-// flags returns the mount(2) flags for a mount by root.
+// flags returns the flags for mount(2). Mounts are noatime, because each read would otherwise cost
+// a metadata change.
 func (o *Options) flags() uintptr {
 	flags := uintptr(unix.MS_NOATIME)
 	if !o.Suid {
@@ -290,6 +279,9 @@ func (o *Options) flags() uintptr {
 	}
 	if o.ReadOnly {
 		flags |= unix.MS_RDONLY
+	}
+	if o.NoExec {
+		flags |= unix.MS_NOEXEC
 	}
 	return flags
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/moby/sys/mountinfo"
@@ -172,6 +173,26 @@ func deviceAt(dir string) (number uint64, err error) {
 		number = unix.Mkdev(uint32(m.Major), uint32(m.Minor))
 	}
 	return number, err
+}
+
+// restrictionsAt returns the flags ro and noexec of the wakefs at dir, if there is one.
+func restrictionsAt(dir string) (flags uintptr) {
+	abs, err := realPath(dir)
+	if err != nil {
+		return 0
+	}
+	found, _ := oursAt(abs) // without the mount table, mounting fails too
+	for _, m := range found {
+		for option := range strings.SplitSeq(m.Options, ",") {
+			switch option {
+			case "ro":
+				flags |= unix.MS_RDONLY
+			case "noexec":
+				flags |= unix.MS_NOEXEC
+			}
+		}
+	}
+	return flags
 }
 
 // isUnmounted reports whether wakefs is certainly not mounted at dir.

@@ -32,6 +32,8 @@ type AttachConfig struct {
 	Relaxed   bool          // durability=fsync
 	Buffers   uint64        // limit of the write buffers in bytes; 0 for client.DefaultBuffers
 	Suid, Dev bool
+	// as in mount.Options
+	ReadOnly, NoExec bool
 }
 
 // Attached is a client-only mount: it stores no data and runs no functions.
@@ -73,6 +75,11 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	}()
 	if err := a.dialKeeper(ctx, cfg.Keeper, cfg.Dir, log); err != nil {
 		return a, err
+	}
+	if cfg.Dir != "" && !a.keeper.Inherited() {
+		if _, err := awaitUnmount(ctx, cfg.Dir); err != nil {
+			return a, err
+		}
 	}
 	c, err := cfg.contact(ctx)
 	if err != nil {
@@ -129,7 +136,7 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	readOnly := c.id != nil && c.id.ReadOnly() // the nodes then refuse locks too
 	o := mount.Options{
 		Dir: cfg.Dir, Log: log.With("part", "mount"), Remote: always, Patience: cfg.Patience, Suid: cfg.Suid,
-		Dev: cfg.Dev, Hides: cfg.Hides, ReadOnly: readOnly, LocalLocks: readOnly,
+		Dev: cfg.Dev, Hides: cfg.Hides, ReadOnly: readOnly || cfg.ReadOnly, NoExec: cfg.NoExec, LocalLocks: readOnly,
 	}
 	if err := a.resumeMount(ctx, o); err != nil {
 		return a, err

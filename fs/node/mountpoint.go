@@ -15,7 +15,7 @@ import (
 
 // unmountGrace is how long the start waits for an existing mount, which may be unmounting, to go
 // away.
-const unmountGrace = time.Second
+const unmountGrace = 2 * time.Second
 
 // checkMountPoint fails early if the mount would fail. The mount is the last step, after the node
 // has created a file system or waited for a quorum.
@@ -24,25 +24,34 @@ func (n *Node) checkMountPoint(ctx context.Context) error {
 	if dir == "" || n.keeper.Inherited() {
 		return nil
 	}
-	for end := time.Now().Add(unmountGrace); ; {
-		at, err := mount.At(dir)
-		if err != nil || at != "" && isDead(at, time.Until(end)) {
-			return nil // a dead mount is removed before mounting
-		}
-		if at == "" {
-			break
-		}
-		if time.Now().After(end) {
-			return fs.Errorf("mount", fs.KindOther, dir,
-				"already a mount point: run `wakefs umount %s` first, or choose another directory", dir)
-		}
-		if err := fs.Sleep(ctx, 20*time.Millisecond); err != nil {
-			return err
-		}
+	if free, err := awaitUnmount(ctx, dir); !free {
+		return err
 	}
 	// hidden files are logged when mounting
 	o := mount.Options{Dir: dir, Hides: n.cfg.MountHides, Log: slog.New(slog.DiscardHandler)}
 	return o.Check()
+}
+
+// awaitUnmount fails if wakefs is mounted at dir, and stays so. A dead mount is no error, because it
+// is removed before mounting, but dir is not free then.
+func awaitUnmount(ctx context.Context, dir string) (free bool, err error) {
+	for end := time.Now().Add(unmountGrace); ; {
+		at, err := mount.At(dir)
+		if err != nil || at != "" && isDead(at, time.Until(end)) {
+			return false, nil
+		}
+		if at == "" {
+			return true, nil
+		}
+		if time.Now().After(end) {
+			return false, fs.Errorf("mount", fs.KindOther, dir,
+				"already a mount point: run `wakefs umount %s` first, or choose another directory; "+
+					"to resume a paused mount, name its socket with --keeper", dir)
+		}
+		if err := fs.Sleep(ctx, 20*time.Millisecond); err != nil {
+			return false, err
+		}
+	}
 }
 
 // isDead reports whether the process that served a mount has exited. A live mount without a quorum

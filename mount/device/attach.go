@@ -12,21 +12,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// flagNames are the flags of mount(2) that fusermount does not set by itself.
+var flagNames = map[string]uintptr{"ro": unix.MS_RDONLY, "noexec": unix.MS_NOEXEC, "noatime": unix.MS_NOATIME}
+
 // attach mounts a new connection at dir and returns its descriptor, with close-on-exec set.
-func attach(dir string, o *gofuse.MountOptions) (fd int, err error) {
+func attach(dir string, o *gofuse.MountOptions, flags uintptr) (fd int, err error) {
 	words := append([]string{fmt.Sprint("max_read=", o.MaxWrite)}, o.Options...)
 	if o.AllowOther {
 		words = append(words, "allow_other")
 	}
 	options := strings.Join(words, ",")
 	if !o.DirectMountStrict {
+		for name, flag := range flagNames {
+			if flags&flag != 0 {
+				options += "," + name
+			}
+		}
 		return attachByHelper(dir, fmt.Sprintf("%s,fsname=%s,subtype=%s", options, o.FsName, o.Name))
 	}
 	if fd, err = unix.Open("/dev/fuse", unix.O_RDWR|unix.O_CLOEXEC, 0); err != nil {
 		return -1, err
 	}
 	options += fmt.Sprintf(",fd=%d,rootmode=%o,user_id=%d,group_id=%d", fd, unix.S_IFDIR, os.Geteuid(), os.Getegid())
-	if err := unix.Mount(o.FsName, dir, "fuse."+o.Name, o.DirectMountFlags, options); err != nil {
+	if err := unix.Mount(o.FsName, dir, "fuse."+o.Name, flags, options); err != nil {
 		return -1, errors.Join(err, unix.Close(fd))
 	}
 	return fd, nil

@@ -63,7 +63,11 @@ func open(fsys gofuse.RawFileSystem, dir string, o *gofuse.MountOptions, k *keep
 	if err != nil {
 		return nil, err
 	}
-	fd, err := attach(dir, o)
+	flags := o.DirectMountFlags
+	if k != nil {
+		flags |= k.Restrictions
+	}
+	fd, err := attach(dir, o, flags)
 	if err != nil {
 		return nil, err
 	}

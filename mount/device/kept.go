@@ -24,6 +24,9 @@ import (
 type Keeping struct {
 	Link   *keeper.Link
 	Memory *kept.Memory
+	// Restrictions are more flags for mount(2). Like those of a remount, they need not be known to
+	// the next process.
+	Restrictions uintptr
 }
 
 // keeping is the state of a kept connection.

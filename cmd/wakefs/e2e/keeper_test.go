@@ -250,3 +250,16 @@ func TestKeeperLostLock(t *testing.T) {
 	k.expect("lost", "the other's")
 	n.expect("intact", "buffered")
 }
+
+// TestKeeperIsNotNamed starts servers at a paused mount without --keeper. They must not wait for it.
+func TestKeeperIsNotNamed(t *testing.T) {
+	n := startNode(t, "--disks", "1")
+	k := n.newMount().keep()
+	resume := k.pause(syscall.SIGKILL)
+	for _, args := range [][]string{{"mount", n.data, k.mnt}, {"up", "--data", k.data, "--mount", k.mnt}} {
+		if _, stderr, code := runWakefs(t, args...); code != exitFailed || !strings.Contains(stderr, "--keeper") {
+			t.Errorf("%s: exit %d: %s", args[0], code, stderr)
+		}
+	}
+	resume()
+}

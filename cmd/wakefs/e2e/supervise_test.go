@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/moby/sys/mountinfo"
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
@@ -76,6 +77,20 @@ func (n *testNode) expectEnded(s supervised) {
 	})
 	if at, err := mount.At(n.mnt); at != "" || err != nil {
 		n.t.Errorf("%s is still mounted: %v", n.mnt, err)
+	}
+}
+
+// expectRestricted checks that the mount is ro and noexec. Its superblock must be read-only too, or
+// it would be writable in the mount namespaces to which it has propagated.
+func (n *testNode) expectRestricted() {
+	n.t.Helper()
+	if err := os.WriteFile(n.path("refused"), nil, 0o644); !errors.Is(err, unix.EROFS) {
+		n.t.Errorf("a write returns %v", err)
+	}
+	found, err := mountinfo.GetMounts(mountinfo.SingleEntryFilter(n.mnt))
+	succeed(n.t, err)
+	if m := found[0]; !strings.Contains(m.Options, "noexec") || !strings.HasPrefix(m.VFSOptions, "ro,") {
+		n.t.Errorf("the mount has the options %s, and its superblock %s", m.Options, m.VFSOptions)
 	}
 }
 
@@ -167,13 +182,16 @@ func TestMountHelperKeeps(t *testing.T) {
 	}
 	n := startNode(t, "--disks", "1")
 	n.write("f", "x")
-	fstab := func(t *testing.T, options string) (*testNode, supervised) {
-		m := newNode(t)
+	helper := func(m *testNode, options string) {
 		cmd := wakefsCommand(t.Context(), "mount")
 		cmd.Args = []string{"mount.wakefs", n.data, m.mnt, "-o", options}
 		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
+			m.t.Fatalf("%v: %s", err, out)
 		}
+	}
+	fstab := func(t *testing.T, options string) (*testNode, supervised) {
+		m := newNode(t)
+		helper(m, options)
 		return m, m.supervisedServer()
 	}
 	// pause kills the server. The next one starts only after meanwhile has returned.
@@ -200,22 +218,23 @@ func TestMountHelperKeeps(t *testing.T) {
 		pause(t, server, func() error { return unix.Unmount(m.mnt, unix.MNT_DETACH) })
 		m.expectEnded(server)
 	})
-	t.Run("a fresh mount is read-only again", func(t *testing.T) {
-		m, server := fstab(t, "ro")
-		busy, err := os.Open(m.path("f"))
-		succeed(t, err)
-		defer busy.Close()
-		pause(t, server, func() error { return mount.Abort(m.mnt) })
-		m.expect("f", "x")
-		m.eventually("the mount is read-only", func() error {
-			if err := os.WriteFile(m.path("g"), nil, 0o644); !errors.Is(err, unix.EROFS) {
-				return fmt.Errorf("a write returns %v", err)
+	for _, remounted := range []bool{false, true} {
+		t.Run(fmt.Sprint("a fresh mount is read-only again, remounted=", remounted), func(t *testing.T) {
+			m, server := fstab(t, map[bool]string{false: "ro,noexec", true: "defaults"}[remounted])
+			if remounted {
+				helper(m, "remount,ro,noexec")
 			}
-			return nil
+			m.expectRestricted()
+			busy, err := os.Open(m.path("f"))
+			succeed(t, err)
+			defer busy.Close()
+			pause(t, server, func() error { return mount.Abort(m.mnt) })
+			m.expect("f", "x")
+			m.expectRestricted()
+			succeed(t, syscall.Kill(server.keeper, syscall.SIGTERM))
+			m.expectEnded(server)
 		})
-		m.ok("umount", m.mnt)
-		m.expectEnded(server)
-	})
+	}
 	t.Run("a shutdown signals both processes", func(t *testing.T) {
 		m, server := fstab(t, "durability=fsync")
 		m.write("shutdown", "buffered")

@@ -15,6 +15,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount"
 )
 
 func newMount() *cobra.Command {
@@ -80,6 +81,8 @@ Each flag is also a variable: --token-file is $WAKEFS_TOKEN_FILE.`,
 		"timeout after which programs get an error while the node is unreachable (default: none)")
 	f.BoolVar(&cfg.Suid, "suid", false, "honor setuid bits on the mount (root only)")
 	f.BoolVar(&cfg.Dev, "dev", false, "allow device files on the mount (root only)")
+	f.BoolVar(&cfg.ReadOnly, "read-only", false, "refuse changes on the mount")
+	f.BoolVar(&cfg.NoExec, "noexec", false, "refuse to execute the files on the mount")
 	writes.add(f)
 	f.StringVar(&cfg.Keeper, "keeper", "", keeperUsage)
 	f.BoolVarP(&verbose, "verbose", "v", false, "log more")
@@ -102,11 +105,15 @@ func attach(ctx context.Context, cfg node.AttachConfig, wait time.Duration, out 
 	}
 	mountpoint.Seal(cfg.Dir)
 	cfg.Hides = mountpoint.AtBoot(cfg.Dir)
+	paused := cfg.Keeper != "" && !isUnmounted(cfg.Dir)
 	a, err := node.Attach(ctx, cfg, log)
 	deadline := time.Now().Add(wait)
 	for fs.KindOf(err) == fs.KindUnavailable && time.Now().Before(deadline) {
 		if fs.Sleep(ctx, attachRetry) != nil {
 			break
+		}
+		if paused && isUnmounted(cfg.Dir) {
+			return fmt.Errorf("%s was unmounted during the start; start again to mount it", cfg.Dir)
 		}
 		a, err = node.Attach(ctx, cfg, log)
 	}
@@ -135,4 +142,10 @@ func attach(ctx context.Context, cfg node.AttachConfig, wait time.Duration, out 
 		fmt.Fprintln(out, cfg.Dir, "was unmounted")
 	}
 	return stop(ctx, out, a.Close)
+}
+
+// isUnmounted reports whether wakefs is certainly not mounted at dir.
+func isUnmounted(dir string) bool {
+	at, err := mount.At(dir)
+	return err == nil && at == ""
 }

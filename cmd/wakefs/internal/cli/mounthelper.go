@@ -91,7 +91,7 @@ func mountHelper(ctx context.Context, args []string) int {
 		return exitOK
 	}
 	if slices.Contains(opts, "remount") {
-		if err := remount(f.Arg(1), func(has uintptr) uintptr { return flagsAfter(has, opts) }); err != nil {
+		if err := remount(f.Arg(1), opts); err != nil {
 			fmt.Fprintf(os.Stderr, "mount.wakefs: remount %s: %v; it must be mounted, and only root can remount it\n",
 				f.Arg(1), err)
 			return mountFailed
@@ -100,14 +100,6 @@ func mountHelper(ctx context.Context, args []string) int {
 	}
 	if err := background(ctx, f.Arg(0), f.Arg(1), env); err != nil {
 		fmt.Fprintln(os.Stderr, "mount.wakefs: "+err.Error())
-		return mountFailed
-	}
-	flags := flagsAfter(0, opts) &^ privileged // `wakefs mount` has applied those
-	if flags == 0 {
-		return exitOK
-	}
-	if err := remount(f.Arg(1), func(has uintptr) uintptr { return has&^unix.MS_RDONLY | flags }); err != nil {
-		fmt.Fprintf(os.Stderr, "mount.wakefs: %s is mounted, but its options could not be applied: %v\n", f.Arg(1), err)
 		return mountFailed
 	}
 	return exitOK
@@ -136,6 +128,13 @@ func mountOptionsOf(options []string, sloppy bool) (env []string, err error) {
 		case !sloppy:
 			return nil, fmt.Errorf("unknown option %s; the options are the flags in `wakefs mount --help`, without --", name)
 		}
+	}
+	flags := flagsAfter(0, options)
+	if flags&unix.MS_RDONLY != 0 {
+		env = append(env, variable("read-only")+"=true")
+	}
+	if flags&unix.MS_NOEXEC != 0 {
+		env = append(env, variable("noexec")+"=true")
 	}
 	return env, nil
 }
@@ -206,13 +205,14 @@ func flagsAfter(has uintptr, options []string) uintptr {
 	return has
 }
 
-// remount changes the flags of the mount at dir.
-func remount(dir string, change func(has uintptr) uintptr) error {
+// remount changes the flags of the mount at dir. ro and rw also apply to its copies in other mount
+// namespaces.
+func remount(dir string, options []string) error {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
 		return err
 	}
 	// statfs(2) has the same bits for these as mount(2)
 	has := uintptr(st.Flags) & (unix.MS_RDONLY | unix.MS_NOEXEC | privileged | unix.MS_NOATIME)
-	return unix.Mount("", dir, "", unix.MS_REMOUNT|unix.MS_BIND|change(has), "")
+	return unix.Mount("", dir, "", unix.MS_REMOUNT|flagsAfter(has, options), "")
 }

@@ -33,14 +33,14 @@ const (
 // service manager does.
 type supervisor struct {
 	// binary is a path, so that a restart runs an upgraded file. Later releases must therefore
-	// accept args, and print "ready".
-	binary         string
-	args           []string
-	stdout, stderr io.Writer
-	log            *slog.Logger
-	keeper         *keeper.Keeper
-	restart        chan os.Signal
-	mount          *supervisedMount // nil for a node
+	// accept args.
+	binary     string
+	args       []string
+	stderr     io.Writer
+	log        *slog.Logger
+	keeper     *keeper.Keeper
+	restart    chan os.Signal
+	mountPoint string // that of `wakefs mount`, which must not undo an unmount; "" for a node
 }
 
 // supervise runs a command line, with a keeper if it needs one. It accepts any command, because it
@@ -98,7 +98,7 @@ func newSupervisor(server *cobra.Command) (*supervisor, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot find the binary of wakefs: %w; check that /proc is mounted", err)
 	}
-	s := &supervisor{binary: binary, stdout: os.Stdout, stderr: os.Stderr, restart: make(chan os.Signal, 1)}
+	s := &supervisor{binary: binary, stderr: os.Stderr, restart: make(chan os.Signal, 1)}
 	signal.Notify(s.restart, syscall.SIGUSR1)
 	logTo := io.Writer(os.Stderr)
 	if server.Flags().Changed("syslog") {
@@ -108,11 +108,9 @@ func newSupervisor(server *cobra.Command) (*supervisor, error) {
 		// The mount helper reads only the errors of the first start.
 		s.stderr = io.MultiWriter(bestEffortWriter{os.Stderr}, bestEffortWriter{logTo})
 	}
-	out, log := setUpProcess(os.Stdout, logTo, false)
-	s.log = log
+	_, s.log = setUpProcess(os.Stdout, logTo, false)
 	if server.Name() == "mount" {
-		s.mount = &supervisedMount{dir: server.Flags().Arg(1), log: log}
-		s.stdout = io.MultiWriter(s.mount, out)
+		s.mountPoint = server.Flags().Arg(1)
 	}
 	return s, nil
 }
@@ -143,7 +141,7 @@ func (s *supervisor) run(ctx context.Context) error {
 		if !s.keeper.Holds() || fs.Sleep(ctx, delay) != nil || ctx.Err() != nil {
 			return serverError(err)
 		}
-		if s.mount != nil && !s.mount.remember() {
+		if s.mountPoint != "" && isUnmounted(s.mountPoint) {
 			return serverError(err)
 		}
 		if err != nil {
@@ -158,7 +156,7 @@ func (s *supervisor) run(ctx context.Context) error {
 // it unmount.
 func (s *supervisor) serve(ctx context.Context) error {
 	cmd := exec.Command(s.binary, s.args...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, s.stdout, s.stderr
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, s.stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // or a terminal's ^C would reach it twice
 	if err := withHugePages(cmd.Start); err != nil {
 		return err
