@@ -38,6 +38,9 @@ func AdoptCgroup() (Cgroup, error) {
 	if err != nil {
 		return "", err
 	}
+	if filepath.Base(string(own)) == nodeCgroup && !own.delegated() { // see adopt
+		own = Cgroup(filepath.Dir(string(own)))
+	}
 	if !own.delegated() {
 		return "", errors.New("none is delegated")
 	}
@@ -79,6 +82,12 @@ func (g Cgroup) adopt() error {
 	}
 	if err := leaf.set("cgroup.procs", os.Getpid()); err != nil {
 		return err
+	}
+	// A keeper that has started the node must make way too. It starts the next one from the leaf.
+	if parent := os.Getppid(); slices.Contains(strings.Fields(string(g.get("cgroup.procs"))), strconv.Itoa(parent)) {
+		if err := leaf.set("cgroup.procs", parent); err != nil {
+			return err
+		}
 	}
 	for _, controller := range sandboxControllers {
 		_ = g.set("cgroup.subtree_control", "+"+controller) // controllers tells which there are
