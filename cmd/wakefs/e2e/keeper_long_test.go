@@ -118,13 +118,14 @@ func (k *keptNode) underKills(work func()) {
 	before, last := k.kills(), 0
 	go func() {
 		defer close(stopped)
-		for next, killed := 10*time.Millisecond, time.Now(); ; {
+		for next := 10 * time.Millisecond; ; {
 			select {
 			case <-stop:
 				return
 			case <-time.After(next):
 			}
-			last, killed = k.signal(syscall.SIGKILL), time.Now()
+			last = k.signal(syscall.SIGKILL)
+			killed := time.Now()
 			for !k.replaced(last) && time.Since(killed) < timeout {
 				time.Sleep(10 * time.Millisecond)
 			}
