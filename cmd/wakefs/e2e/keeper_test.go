@@ -107,6 +107,14 @@ func TestKeeperFileArrivesOnce(t *testing.T) {
 // TestKeeperHoldsOrphan uses a deleted file that has no handle, after the successor has been asked
 // about it.
 func TestKeeperHoldsOrphan(t *testing.T) {
+	var major, minor int
+	release, err := os.ReadFile("/proc/sys/kernel/osrelease")
+	succeed(t, err)
+	_, err = fmt.Sscanf(string(release), "%d.%d", &major, &minor)
+	succeed(t, err)
+	if major < 6 || major == 6 && minor < 18 {
+		t.Skip("needs Linux 6.18; see the limits in docs/KEEPER.md")
+	}
 	k := newNode(t).keep()
 	k.write("held", "content")
 	fd, err := unix.Open(k.path("held"), unix.O_PATH|unix.O_CLOEXEC, 0)
