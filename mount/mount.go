@@ -301,8 +301,8 @@ func (m *Mount) remote() bool { return m.o.Remote != nil && m.o.Remote() }
 func (m *Mount) Done() <-chan struct{} { return m.done }
 
 // Close unmounts the file system. A busy mount is detached: it leaves the directory tree
-// immediately, and is served until its last file is closed. If ctx ends first, Close logs a warning,
-// and programs get errors. No write succeeds after Close, so Client.SyncAll then stores them all.
+// immediately, and is served until its last file is closed. If ctx ends first, Close logs a
+// warning, and programs get errors. No write succeeds after Close, so Client.SyncAll misses none.
 func (m *Mount) Close(ctx context.Context) error {
 	var err error
 	m.closing.Do(func() {

@@ -32,8 +32,8 @@ func (n *Node) checkMountPoint(ctx context.Context) error {
 	return o.Check()
 }
 
-// awaitUnmount fails if wakefs is mounted at dir, and stays so. A dead mount is no error, because it
-// is removed before mounting, but dir is not free then.
+// awaitUnmount fails if wakefs is mounted at dir, and stays so. A dead mount is no error, because
+// it is removed before mounting, but dir is not free then.
 func awaitUnmount(ctx context.Context, dir string) (free bool, err error) {
 	for end := time.Now().Add(unmountGrace); ; {
 		at, err := mount.At(dir)

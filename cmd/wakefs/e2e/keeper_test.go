@@ -259,7 +259,7 @@ func TestKeeperLostLock(t *testing.T) {
 	n.expect("intact", "buffered")
 }
 
-// TestKeeperIsNotNamed starts servers at a paused mount without --keeper. They must not wait for it.
+// TestKeeperIsNotNamed starts servers at a paused mount without --keeper. They must not wait.
 func TestKeeperIsNotNamed(t *testing.T) {
 	n := startNode(t, "--disks", "1")
 	k := n.newMount().keep()
