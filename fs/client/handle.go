@@ -37,6 +37,9 @@ func (c *Client) Open(ctx context.Context, cred *fs.Cred, ino fs.Ino, flags Open
 		c.put(f)
 		return nil, fs.Attr{}, err
 	}
+	if flags&Write != 0 && c.o.Postpones {
+		c.quotas.presume()
+	}
 	f.mu.Lock()
 	f.mu.validated, f.mu.dir = cmp.Or(f.mu.validated, attr.Version), quotaKey(&attr)
 	f.mu.Unlock()

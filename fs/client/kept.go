@@ -90,6 +90,14 @@ func (c *Client) Reopen(ctx context.Context, ino fs.Ino, flags OpenFlags, touche
 	f.mu.Lock()
 	f.mu.touched, f.mu.dir = f.mu.touched || touched, quotaKey(&attr)
 	f.mu.Unlock()
+	c.quotas.presume()
+	if flags&Write != 0 && c.quotas.exist.Load() {
+		// Inherited writes count only in the quotas that their file knows of.
+		if _, err := f.reserveRoom(ctx, 0); err != nil {
+			c.put(f)
+			return nil, attr, err
+		}
+	}
 	return f.newHandle(flags), attr, nil
 }
 
@@ -97,7 +105,10 @@ func (c *Client) Reopen(ctx context.Context, ino fs.Ino, flags OpenFlags, touche
 func (c *Client) ReopenDir(ino fs.Ino) *Dir { return &Dir{c: c, ino: ino} }
 
 // Reopened drops what the previous process has left of files that no handle refers to.
-func (c *Client) Reopened() { c.o.Kept.writes.Restored() }
+func (c *Client) Reopened() {
+	c.o.Kept.writes.Restored()
+	c.quotas.discard() // they were made before all writes were restored
+}
 
 // keepLocked starts to record the changes of a file that gets a writer, after restoring those of
 // the previous process.

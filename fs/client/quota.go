@@ -26,6 +26,7 @@ const maxQuotaDirs = 1024
 // quotaEstimates is what a client knows about quotas. mu is locked last.
 type quotaEstimates struct {
 	exist atomic.Bool // the leader has said so; without quotas, a write costs no more than this load
+	heard atomic.Bool // exist reflects a response of the leader, or a call of presume
 
 	mu   sync.Mutex
 	dirs map[fs.Ino]quotasOfDir
@@ -52,18 +53,33 @@ func quotaKey(a *fs.Attr) fs.Ino {
 
 // observe notes whether a Tx's result says that there are quotas.
 func (e *quotaEstimates) observe(ops []fs.Op, res *fs.Result) {
-	if len(res.Ops) == 0 || res.Ops[0].ID2 != fs.HasQuotas {
+	if len(res.Ops) == 0 {
 		return
 	}
 	switch ops[0].(type) {
 	case *fs.Create, *fs.SetAttr, *fs.Commit:
+		if res.Ops[0].ID2 == fs.HasQuotas {
+			e.exist.Store(true)
+		}
+		e.heard.Store(true)
+	}
+}
+
+// presume makes the next write ask for its quotas, in a process that has committed nothing yet.
+func (e *quotaEstimates) presume() {
+	if !e.heard.Load() {
 		e.exist.Store(true)
+		e.heard.Store(true)
 	}
 }
 
 // refused discards the estimates after the leader has refused something that they admitted.
 func (e *quotaEstimates) refused() {
 	e.exist.Store(true)
+	e.discard()
+}
+
+func (e *quotaEstimates) discard() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	clear(e.dirs)
@@ -119,15 +135,8 @@ func (f *file) admit(ctx context.Context, off, n int64, atEnd bool) error {
 	if !c.quotas.exist.Load() || tooLarge {
 		return nil
 	}
-	known, fits := f.takeRoom(n)
-	if !known {
-		if _, err := f.refreshQuotas(ctx); err != nil {
-			return err
-		}
-		_, fits = f.takeRoom(n)
-	}
-	if fits {
-		return nil
+	if fits, err := f.reserveRoom(ctx, n); fits || err != nil {
+		return err
 	}
 	if !atEnd {
 		var err error
@@ -152,6 +161,18 @@ func (f *file) admit(ctx context.Context, off, n int64, atEnd bool) error {
 	}
 	f.takeRoom(n)
 	return err
+}
+
+// reserveRoom is like takeRoom, but asks the leader if the quotas are not known.
+func (f *file) reserveRoom(ctx context.Context, n int64) (fits bool, err error) {
+	if known, fits := f.takeRoom(n); known {
+		return fits, nil
+	}
+	if _, err := f.refreshQuotas(ctx); err != nil {
+		return false, err
+	}
+	_, fits = f.takeRoom(n)
+	return fits, nil
 }
 
 // takeRoom is quotaEstimates.take for the file's directory.

@@ -271,3 +271,32 @@ func TestKeeperIsNotNamed(t *testing.T) {
 	}
 	resume()
 }
+
+// TestKeeperAndQuota fills a quota in a process that has committed nothing yet. The write must
+// fail, and not the close, which would lose what was acknowledged.
+func TestKeeperAndQuota(t *testing.T) {
+	k := newNode(t, "--disks", "1").keep()
+	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM, syscall.SIGINT} {
+		dir := signal.String()
+		k.must(os.Mkdir(k.path(dir), 0o755))
+		k.ok("quota", "add", "/"+dir, "64KiB")
+		idle, f := k.buffered(dir+"/idle"), k.buffered(dir+"/file")
+		if signal == syscall.SIGINT {
+			k.must(errors.Join(idle.Close(), f.Close()))
+		}
+		k.restart(signal)
+		var err error
+		if signal == syscall.SIGINT {
+			f, err = os.OpenFile(f.Name(), os.O_WRONLY|os.O_APPEND, 0)
+			k.must(err)
+		}
+		rest := strings.Repeat("x", 64<<10-2*len("buffered"))
+		_, err = f.WriteString(rest)
+		k.must(err)
+		if _, err := f.WriteString("y"); !errors.Is(err, unix.EDQUOT) {
+			t.Errorf("%v: a write beyond the quota returns %v", signal, err)
+		}
+		k.must(f.Close())
+		k.expect(dir+"/file", "buffered"+rest)
+	}
+}
