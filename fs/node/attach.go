@@ -76,6 +76,7 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	if err := a.dialKeeper(ctx, cfg.Keeper, cfg.Dir, log); err != nil {
 		return a, err
 	}
+	ctx = a.startContext(ctx)
 	if cfg.Dir != "" && !a.keeper.Inherited() {
 		if _, err := awaitUnmount(ctx, cfg.Dir); err != nil {
 			return a, err

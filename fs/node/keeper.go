@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
@@ -21,6 +22,17 @@ func (v *frontend) dialKeeper(ctx context.Context, socket, dir string, log *slog
 		v.keeper, err = mount.DialKeeper(ctx, socket, dir, log.With("part", "mount"))
 	}
 	return err
+}
+
+// startContext returns the context for the rest of a start. A takeover outlasts ctx for a while,
+// because only it can store the writes that a crash has left in the keeper's memory.
+func (v *frontend) startContext(ctx context.Context) context.Context {
+	if !v.keeper.Inherited() {
+		return ctx
+	}
+	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	context.AfterFunc(ctx, func() { time.AfterFunc(flushWait, cancel) })
+	return later
 }
 
 func (v *frontend) resumeSession(ctx context.Context, service client.Resumer, name string, log *slog.Logger) (err error) {
@@ -96,10 +108,6 @@ func (v *frontend) closeKeeper() {
 	if v.keeper != nil && (!v.paused || v.mount.Load() == nil) {
 		v.keeper.Close()
 	}
-}
-
-func (n *Node) openKeeper(ctx context.Context) error {
-	return n.dialKeeper(ctx, n.cfg.Keeper, n.cfg.Mount, n.log)
 }
 
 func (n *Node) resumeMountSession(ctx context.Context) error {

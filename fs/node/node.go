@@ -155,8 +155,11 @@ func open(ctx context.Context, cfg Config, env environment, log *slog.Logger) (*
 		cfg.Mount = datadir.Abs(cfg.Mount)
 	}
 	n := newNode(cfg, env, log)
+	if err := n.dialKeeper(ctx, cfg.Keeper, cfg.Mount, n.log); err != nil {
+		return nil, errors.Join(err, n.Close(context.WithoutCancel(ctx)))
+	}
+	ctx = n.startContext(ctx)
 	for _, step := range []func(context.Context) error{
-		n.openKeeper,
 		n.openData,
 		n.checkMountPoint,
 		n.openMetrics,

@@ -93,6 +93,13 @@ func (k *Keeper) Holds() bool {
 	return k.mount != nil
 }
 
+// Paused reports whether the keeper has a mount that waits for a server.
+func (k *Keeper) Paused() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.paused != nil
+}
+
 // Run serves until ctx ends. A mount that has no server then is aborted. Run returns the mount
 // point at which it leaves a dead mount, or "".
 func (k *Keeper) Run(ctx context.Context) (dead string, err error) {
@@ -111,6 +118,8 @@ func (k *Keeper) Run(ctx context.Context) (dead string, err error) {
 	k.stop()
 	k.mu.Lock()
 	if k.mount != nil {
+		k.o.Log.Warn("the paused mount ends with its keeper; if its server had crashed, "+
+			"the writes that were not synced are lost", "dir", k.mount.dir)
 		k.aborted = k.mount.dir
 		k.abortLocked()
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/mount"
 )
 
@@ -212,6 +213,15 @@ func TestMountHelperKeeps(t *testing.T) {
 		n.expect("crash", "buffered")
 		m.ok("umount", m.mnt)
 		m.expectEnded(server)
+	})
+	t.Run("stop during the restart after a crash", func(t *testing.T) {
+		m, server := fstab(t, "durability=fsync")
+		m.write("restart", "buffered")
+		succeed(t, syscall.Kill(server.pid, syscall.SIGKILL))
+		testkit.Until(t, "the next server runs", func() bool { return m.supervisedServer().pid != server.pid })
+		succeed(t, syscall.Kill(server.keeper, syscall.SIGTERM))
+		m.expectEnded(server)
+		n.expect("restart", "buffered")
 	})
 	t.Run("umount while paused", func(t *testing.T) {
 		m, server := fstab(t, "defaults")

@@ -29,6 +29,9 @@ const (
 	maxRestartDelay = 2 * time.Second
 )
 
+// lastStartWait is how long a stop waits for a server that is being restarted.
+const lastStartWait = 15 * time.Second
+
 // supervisor implements `wakefs keep -- COMMAND`: a keeper that also starts its servers, where no
 // service manager does.
 type supervisor struct {
@@ -75,7 +78,7 @@ func supervise(ctx context.Context, line []string, o keeper.Options) (err error)
 	keeping, stopKeeping := context.WithCancel(context.WithoutCancel(ctx))
 	kept := make(chan error)
 	go func() { kept <- keep(keeping, s.keeper) }()
-	err = s.run(ctx)
+	err = s.run(s.untilServed(ctx))
 	stopKeeping()
 	return errors.Join(err, <-kept)
 }
@@ -127,6 +130,19 @@ func makeKeeperDir() (string, error) {
 		all = errors.Join(all, err)
 	}
 	return "", fmt.Errorf("cannot create a folder for the keeper's socket; make one of these writable:\n%w", all)
+}
+
+// untilServed returns a context that ends after ctx, once the mount has a server again or
+// lastStartWait has passed. Only a server can store the writes that a crash has left.
+func (s *supervisor) untilServed(ctx context.Context) context.Context {
+	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	context.AfterFunc(ctx, func() {
+		for began := time.Now(); s.keeper.Paused() && time.Since(began) < lastStartWait; {
+			time.Sleep(10 * time.Millisecond)
+		}
+		cancel()
+	})
+	return later
 }
 
 // run starts one server after another while there is a mount, and returns the last one's result.

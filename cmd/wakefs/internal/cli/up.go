@@ -209,10 +209,11 @@ func up(ctx context.Context, cfg node.Config, out io.Writer, log *slog.Logger) e
 		return err
 	}
 	go watchDataDir(ctx, abs(cfg.Data), log)
-	if err := serve(ctx, n, &cfg, out); err != nil {
-		if pauses(ctx) { // the signal came before the node was ready
-			n.PauseOnClose()
-		}
+	err = serve(ctx, n, &cfg, out)
+	if pauses(ctx) {
+		n.PauseOnClose()
+	}
+	if err != nil {
 		_ = n.Close(context.WithoutCancel(ctx)) // report the first error
 		return err
 	}
@@ -222,6 +223,9 @@ func up(ctx context.Context, cfg node.Config, out io.Writer, log *slog.Logger) e
 // serve prints the node's summary and waits until the node should stop.
 func serve(ctx context.Context, n *node.Node, cfg *node.Config, out io.Writer) error {
 	st, err := n.Status(ctx)
+	if ctx.Err() != nil { // the signal came during the start
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -237,9 +241,6 @@ func serve(ctx context.Context, n *node.Node, cfg *node.Config, out io.Writer) e
 	notify("READY=1")
 	select {
 	case <-ctx.Done():
-		if pauses(ctx) {
-			n.PauseOnClose()
-		}
 	case <-n.Unmounted():
 		fmt.Fprintln(out, cfg.Mount, "was unmounted")
 	case <-unmounted:
