@@ -16,7 +16,10 @@ func (m *Mount) keep() error {
 	if err != nil {
 		return err
 	}
-	m.memory.Put(nil, kept.Mount, fs.AppendInt(fs.AppendUint(nil, number), m.wal.marker))
+	b := fs.AppendUint(nil, number)
+	b = fs.AppendInt(b, m.wal.marker)
+	b = fs.AppendUint(b, uint64(m.o.flags()))
+	m.memory.Put(nil, kept.Mount, b)
 	return m.kernel.Keep()
 }
 
@@ -81,13 +84,15 @@ func (m *Mount) resumeConnection() (*device.Conn, error) {
 		return nil, kept.Damaged("the mount")
 	}
 	d := fs.Decoder{B: records[0].Bytes()}
+	previous, marker, flags := d.Uint(), d.Int(), d.Uint()
+	m.o.Keeper.keeping.Restrictions &^= uintptr(flags) // those of settings, which may have changed
 	number, err := deviceAt(m.o.Dir)
-	if err == nil && number != d.Uint() {
+	if err == nil && number != previous {
 		err = errors.New("it has been unmounted")
 	}
 	var kernel *device.Conn
 	if err == nil {
-		m.wal.marker = d.Int()
+		m.wal.marker = marker
 		kernel, err = device.Resume(m, m.o.Dir, m.fuseOptions(), m.o.Keeper.keeping, m.log)
 	}
 	if err != nil {

@@ -300,3 +300,13 @@ func TestKeeperAndQuota(t *testing.T) {
 		k.expect(dir+"/file", "buffered"+rest)
 	}
 }
+
+func TestKeeperFollowsReadOnlyFlag(t *testing.T) {
+	k := startNode(t, "--disks", "1").newMount().keep()
+	k.must(os.WriteFile(k.dir+"/flags", []byte("--read-only --noexec"), 0o644))
+	k.restart(syscall.SIGTERM)
+	k.expectRestricted()
+	k.must(os.Remove(k.dir + "/flags"))
+	k.restart(syscall.SIGTERM)
+	k.write("file", "writable again")
+}

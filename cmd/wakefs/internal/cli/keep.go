@@ -64,6 +64,8 @@ func socketOrCommand(cmd *cobra.Command, a []string) error {
 	switch {
 	case !isSocket && !isCommand:
 		return errors.New("need either a socket, or -- and a command")
+	case isSocket && (a[0] == "up" || a[0] == "mount"):
+		return fmt.Errorf("need -- before a command: wakefs keep -- %s", a[0])
 	case isCommand && cmd.Flags().Changed("data"):
 		return errors.New("--data belongs to the command: put it after --")
 	}
