@@ -80,12 +80,17 @@ func (c *Client) open(ctx context.Context, cred *fs.Cred, f *file, flags OpenFla
 func (c *Client) Create(
 	ctx context.Context, cred *fs.Cred, dir fs.Ino, name string, mode, umask uint32, flags OpenFlags,
 ) (*Handle, fs.Attr, error) {
-	attr, err := c.Make(ctx, cred, &fs.Create{Parent: dir, Name: name, Mode: fs.ModeRegular | mode&^fs.ModeType,
-		Umask: umask})
+	ino, _, err := c.meta.Alloc(ctx)
 	if err != nil {
+		return nil, fs.Attr{}, err
+	}
+	f := c.get(ino) // first, or a keep-alive could release a file that has no name
+	op := &fs.Create{Parent: dir, Name: name, Ino: ino, Mode: fs.ModeRegular | mode&^fs.ModeType, Umask: umask}
+	attr, err := c.proposeOne(ctx, cred, op)
+	if err != nil {
+		c.putAndDiscard(ctx, f)
 		return nil, attr, err
 	}
-	f := c.get(attr.Ino)
 	f.mu.Lock()
 	f.mu.touched, f.mu.fresh, f.mu.validated = true, flags&Write != 0, attr.Version
 	if name != "" {

@@ -145,3 +145,37 @@ func TestCachedOrphansAreEvicted(t *testing.T) {
 		}
 	})
 }
+
+// lateResponse is a service whose response to a Tx arrives only after meanwhile has returned.
+type lateResponse struct {
+	fs.Meta
+	meanwhile func()
+}
+
+func (m lateResponse) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+	defer m.meanwhile()
+	return m.Meta.Propose(ctx, tx, wait)
+}
+
+// TestUnnamedFileIsHeldFromItsCreation lets the leader ask about a file of O_TMPFILE, which begins
+// as an orphan, before Create has returned.
+func TestUnnamedFileIsHeldFromItsCreation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, ctx := testcluster.New(t), t.Context()
+		keepAlive := func() {
+			time.Sleep(time.Second)
+			if err := w.Client.KeepAlive(ctx); err != nil {
+				t.Error(err)
+			}
+			time.Sleep(time.Second)
+		}
+		w.Client = client.New(client.Options{Meta: lateResponse{w.Meta, keepAlive}, Stripes: w.Stripes, Clock: w.Clock.Load})
+		h, _, err := w.Client.Create(ctx, testcluster.Root, fs.RootIno, "", 0o600, 0, client.Write)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := w.Meta.GetAttr(ctx, h.Ino()); err != nil {
+			t.Errorf("the open file is gone: %v", err)
+		}
+	})
+}
