@@ -46,11 +46,21 @@ func TestHeldLocks(t *testing.T) {
 // oneLock is a leader that knows one lock, and calls granted before it responds to a request.
 type oneLock struct {
 	fs.Meta
+	term    uint64
 	held    fs.LockType
 	granted func()
 }
 
-func (s *oneLock) Status(context.Context) (fs.MetaStatus, error) { return fs.MetaStatus{Term: 1}, nil }
+func (s *oneLock) Status(context.Context) (fs.MetaStatus, error) {
+	return fs.MetaStatus{Term: s.term}, nil
+}
+
+// Recalls reaches the next leader.
+func (s *oneLock) Recalls(context.Context, uint64) ([]fs.Change, uint64, error) {
+	s.term++
+	s.held = fs.Unlock
+	return nil, 1, nil
+}
 
 func (s *oneLock) Lock(_ context.Context, l fs.Lock) error {
 	s.held = l.Type
@@ -70,6 +80,16 @@ func TestReassertDuringUpgrade(t *testing.T) {
 	leader.granted = func() { _, reasserted = r.locks.reassert(t.Context(), leader) }
 	write := r.Lock(t.Context(), fs.Lock{Type: fs.LockWrite})
 	if err := errors.Join(read, write, reasserted); err != nil || leader.held != fs.LockWrite {
+		t.Errorf("the leader has a lock of type %d: %v", leader.held, err)
+	}
+}
+
+func TestLeaderChangesAfterReassert(t *testing.T) {
+	leader, r := &oneLock{}, newReconnecting(nil, "", slog.Default())
+	r.mu.session = leader
+	locked := r.Lock(t.Context(), fs.Lock{Type: fs.LockWrite})
+	_, _, polled := r.Recalls(t.Context(), 0)
+	if err := errors.Join(locked, polled); err != nil || leader.held != fs.LockWrite {
 		t.Errorf("the leader has a lock of type %d: %v", leader.held, err)
 	}
 }

@@ -219,20 +219,27 @@ func (r *reconnecting) Recalls(ctx context.Context, done uint64) ([]fs.Change, u
 	s := r.session()
 	// the leader may be new; its grace period lets this session reclaim its locks first
 	if done == 0 {
-		lost, err := r.locks.reassert(ctx, s)
-		for i := range lost {
-			r.log.Error("a file lock was lost in a failover: another program now holds it", "ino", lost[i].Ino,
-				"pid", lost[i].PID)
-		}
-		if err != nil {
+		if err := r.reassertLocks(ctx, s); err != nil {
 			return nil, 0, r.recoverAndFail(ctx, s, err)
 		}
 	}
 	changes, next, err := s.Recalls(ctx, done)
+	if err == nil && done == 0 { // yet another leader may have responded
+		err = r.reassertLocks(ctx, s)
+	}
 	if err != nil && ctx.Err() == nil {
 		err = r.recoverAndFail(ctx, s, err)
 	}
 	return changes, next, err
+}
+
+func (r *reconnecting) reassertLocks(ctx context.Context, s fs.Meta) error {
+	lost, err := r.locks.reassert(ctx, s)
+	for i := range lost {
+		r.log.Error("a file lock was lost in a failover: another program now holds it", "ino", lost[i].Ino,
+			"pid", lost[i].PID)
+	}
+	return err
 }
 
 // Lease implements fs.Meta. It is not retried: without a lease, the cache sends ordinary requests.
