@@ -614,6 +614,30 @@ func (d *Dispatcher) Postponed(id fs.InvocationID) (until time.Time, reason stri
 	return time.Unix(0, p.Until+d.wallOffset()), p.Reason
 }
 
+// AwaitFetch waits until the invocations queued by now have been fetched, or a page of them.
+// Released merges only those arrivals that were fetched while their file was open.
+func (d *Dispatcher) AwaitFetch(ctx context.Context) error {
+	var newest fs.InvocationID
+	for {
+		d.mu.Lock()
+		cursor, closed := d.cursor, d.closed
+		d.mu.Unlock()
+		page, err := d.o.Meta.Waiting(ctx, "", cursor, fetchLimit, false)
+		if err != nil || closed || len(page) == 0 {
+			return err
+		}
+		if newest == 0 {
+			newest = page[len(page)-1].ID
+		}
+		if page[0].ID > newest {
+			return nil
+		}
+		if err := fs.Sleep(ctx, time.Millisecond); err != nil {
+			return err
+		}
+	}
+}
+
 // Released notifies the dispatcher that the last writer has closed a file. It blocks only on the
 // dispatcher's mutex.
 func (d *Dispatcher) Released(ino fs.Ino) {

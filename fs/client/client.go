@@ -54,6 +54,9 @@ type Options struct {
 	Evict func(fs.Ino)
 	// Released, if set, is called when the last writer of a file releases it. It must not block.
 	Released func(fs.Ino)
+	// AwaitArrivals, if set, is called before that if the file was announced more than once, while
+	// Writing is still true. It returns when those who merge the arrivals have seen them all.
+	AwaitArrivals func(context.Context)
 	// Shared, if set, reports whether other mounts may change the file system. While it returns
 	// true, the client caches metadata under leases. Shared must not block.
 	//

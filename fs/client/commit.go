@@ -94,6 +94,7 @@ func (f *file) commitNow(ctx context.Context, o flushOptions) error {
 	}
 	if announce {
 		f.mu.wrote, f.mu.touched = false, false
+		f.mu.announcements++
 	}
 	f.mu.Unlock()
 

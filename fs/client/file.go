@@ -54,6 +54,8 @@ type file struct {
 
 		// created or truncated since the last announcement; the last close announces it
 		touched bool
+		// how often it was announced since it last had no writer; inherited ones count as several
+		announcements int
 
 		// validated is the oldest version that a cache above the client can hold; see Revalidate.
 		// The client's own writes pass through such a cache.

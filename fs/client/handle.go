@@ -171,6 +171,9 @@ func (h *Handle) Release(ctx context.Context) error {
 		if f.fullReported(err) {
 			f.discardReported(ctx, err)
 		}
+		if last {
+			f.awaitArrivals(ctx)
+		}
 		if c.addWriters(f, -1) == 0 && c.o.Released != nil {
 			c.o.Released(f.ino)
 		}
@@ -180,6 +183,16 @@ func (h *Handle) Release(ctx context.Context) error {
 	}
 	c.putAndDiscard(ctx, f)
 	return err
+}
+
+func (f *file) awaitArrivals(ctx context.Context) {
+	f.mu.Lock()
+	several := f.mu.announcements > 1
+	f.mu.announcements = 0
+	f.mu.Unlock()
+	if several && f.c.o.AwaitArrivals != nil && !f.c.remote() {
+		f.c.o.AwaitArrivals(ctx)
+	}
 }
 
 // putAndDiscard drops a reference to a file. With the last, it frees any data that could not be

@@ -89,6 +89,7 @@ func (c *Client) Reopen(ctx context.Context, ino fs.Ino, flags OpenFlags, touche
 	f := c.get(ino)
 	f.mu.Lock()
 	f.mu.touched, f.mu.dir = f.mu.touched || touched, quotaKey(&attr)
+	f.mu.announcements += 2
 	f.mu.Unlock()
 	c.quotas.presume()
 	if flags&Write != 0 && c.quotas.exist.Load() {

@@ -145,6 +145,11 @@ func (n *Node) openClient(ctx context.Context) error {
 		Ragged:   func(ino fs.Ino) { n.janitor.Load().QueueCompaction(ino) },
 		Inlined:  func(ino fs.Ino) { n.janitor.Load().QueuePacking(ino) },
 		Released: n.functions.Released,
+		AwaitArrivals: func(ctx context.Context) {
+			if n.mount.Load() != nil { // a failed takeover releases its files before functions start
+				n.functions.AwaitFetch(ctx)
+			}
+		},
 	}
 	n.frontend.open(o)
 	own, err := n.sessions.Open(ctx, n.group, "janitor")

@@ -221,3 +221,17 @@ func TestArriveInTemporaryFolder(t *testing.T) {
 		t.Errorf("%d events, want those of two files", f.Queued)
 	}
 }
+
+// TestArrivalsOfOneOpenAreMerged closes copies of a descriptor, as a shell's commands do. These
+// closes wait for no disk, so the last one overtakes the dispatcher.
+func TestArrivalsOfOneOpenAreMerged(t *testing.T) {
+	n := startNode(t, "--disks", "1", "--durability", "fsync")
+	n.deploy("collect", collectScript)
+	n.script(`mkdir mnt/in; for i in $(seq 20); do { echo a >&3; echo b >&3; } 3>mnt/in/$i; done`)
+	n.ok("function", "wait")
+	out, err := os.ReadFile(n.path("out"))
+	succeed(t, err)
+	if strings.Count(string(out), "<") != 20 || strings.Count(string(out), ">a\nb\n") != 20 {
+		t.Errorf("20 files arrived as %q", out)
+	}
+}

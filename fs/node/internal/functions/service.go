@@ -61,7 +61,7 @@ type Options struct {
 }
 
 // A Service runs functions on one node. It is safe for concurrent use. Before Open, only Leading,
-// LeaderSince and Released may be called.
+// LeaderSince, AwaitFetch and Released may be called.
 type Service struct {
 	o        Options
 	ctx      context.Context        // canceled when the node stops
@@ -86,6 +86,28 @@ func (sv *Service) LeaderSince() time.Time {
 		return l.began
 	}
 	return time.Time{}
+}
+
+// fetchTimeout limits AwaitFetch.
+const fetchTimeout = 10 * time.Second
+
+// AwaitFetch waits until the dispatcher has the events of all accepted Txs. After a takeover, it
+// may have to start first. If that fails, a file's duplicate arrivals are not merged.
+func (sv *Service) AwaitFetch(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	for sv.leader.Load() == nil && fs.Sleep(ctx, 5*time.Millisecond) == nil {
+	}
+	if !sv.Leading() {
+		return
+	}
+	err := sv.o.Drain(ctx)
+	if err == nil {
+		err = sv.Dispatcher().AwaitFetch(ctx)
+	}
+	if err != nil {
+		sv.o.Log.Warn("cannot merge the arrivals of a file; its functions may run again", "err", err)
+	}
 }
 
 // Released notifies the dispatcher, if there is one, that the last writer has closed a file.
