@@ -1,5 +1,5 @@
 // Package sign verifies the signatures of S3 requests, of their bodies and of upload forms, and
-// makes presigned URLs.
+// makes signed requests and presigned URLs.
 //
 // Parse or ParseForm returns the Claim of a request. The caller looks up the secret of its key and
 // calls Verify. Only then may it trust the request, and read its body through NewBody.
