@@ -93,6 +93,7 @@ var allowed = map[string]string{
 	"mount/s3":                   "fs fs/client mount/httpd mount/s3/...",
 	"mount/s3/s3test":            "mount/s3/internal/sign",
 	"mount/s3/accesskey":         "fs",
+	"mount/s3/bucket":            "fs mount/s3/internal/sign",
 	"mount/s3/internal/fault":    "fs fs/client",
 	"mount/s3/internal/sign":     "./fault",
 	"mount/s3/internal/checksum": "fs ./fault",
