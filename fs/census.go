@@ -16,4 +16,7 @@ type CensusRow struct {
 
 	Sparse uint64 // the part of Garbage that is in mostly dead stripes
 	Shared uint64 // stripes that may have more garbage than is counted; see Stripe.MayOverlap
+
+	// The parts of Stripes and Bytes that have a usable Stripe.Offsite.
+	OffsiteStripes, OffsiteBytes uint64
 }

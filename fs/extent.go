@@ -73,6 +73,8 @@ type Stripe struct {
 	Past, Reclaimable int64
 	// Cloned says that some of its data has been cloned. It is never set before format 5.
 	Cloned bool
+	// Offsite is set by Locate.
+	Offsite Location
 }
 
 // MayOverlap reports whether several references may share bytes, so that Live exceeds the data in
@@ -91,15 +93,19 @@ func (s *Stripe) Append(b []byte) []byte {
 		b = AppendUint(b, s.Len)
 		b = AppendInt(b, s.Live)
 		b = AppendUint(b, s.Missing)
-		hasCounts := s.Past|s.Reclaimable != 0 || s.Cloned
+		located := s.Offsite != Location{}
+		hasCounts := s.Past|s.Reclaimable != 0 || s.Cloned || located
 		if s.WrittenTo != 0 || hasCounts {
 			b = AppendUint(b, s.WrittenTo)
 		}
 		if hasCounts {
 			b = AppendInt(AppendInt(b, s.Past), s.Reclaimable)
 		}
-		if s.Cloned {
-			b = AppendBool(b, true)
+		if s.Cloned || located {
+			b = AppendBool(b, s.Cloned)
+		}
+		if located {
+			b = s.Offsite.Append(b)
 		}
 		return b
 	})
@@ -111,6 +117,7 @@ func (s *Stripe) Decode(d *Decoder) {
 	*s = Stripe{
 		ID: StripeID(r.Uint()), PG: PGID(r.Uint32()), Len: r.Uint32(), Live: r.Int(), Missing: r.Uint32(),
 		WrittenTo: r.Uint32(), Past: r.Int(), Reclaimable: r.Int(), Cloned: r.Bool(),
+		Offsite: DecodeLocation(&r),
 	}
 	d.join(&r)
 }

@@ -55,6 +55,7 @@ const (
 	opPrune
 	opUpgrade
 	opMove
+	opLocate
 )
 
 func newOp(c OpCode) Op {
@@ -145,6 +146,8 @@ func newOp(c OpCode) Op {
 		return new(Upgrade)
 	case opMove:
 		return new(Move)
+	case opLocate:
+		return new(Locate)
 	}
 	return nil
 }

@@ -51,6 +51,8 @@ type Node struct {
 	restoring sync.RWMutex
 	// exporting is held while a checkpoint is saved as a copy or a backup.
 	exporting sync.Mutex
+	// cutting is held while there is a Cut.
+	cutting sync.Mutex
 	// repairing is held by Check.
 	repairing sync.Mutex
 	// counting is held while the usage of a quota is counted.
@@ -81,6 +83,8 @@ type Node struct {
 	fenced atomic.Uint32
 	// losses counts the terms that ended with accepted Txs that were not applied.
 	losses atomic.Uint64
+	// changes counts the accepted Txs that are not housekeeping.
+	changes atomic.Uint64
 	// applied is the raft index of the last entry in the store. The applying goroutine writes it.
 	applied atomic.Uint64
 	// lastEntry identifies the last applied entry. The applying goroutine owns it.

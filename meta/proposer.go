@@ -98,6 +98,9 @@ func (p *proposer) enqueueLocked(tx *fs.Tx, delta *kv.Overlay, effects state.Eff
 	p.bytes += len(e.data) - before
 	e.txs = append(e.txs, accepted{gen: p.gen, session: tx.Session, delta: delta, effects: effects})
 	p.n.stats.txs.Add(1)
+	if !isHousekeeping(tx) {
+		p.n.changes.Add(1)
+	}
 
 	p.n.mu.Lock()
 	p.n.mu.pending.Add(delta, p.gen, tx.Session)

@@ -11,7 +11,6 @@ package protection
 import (
 	"cmp"
 	"maps"
-	"math/bits"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
@@ -39,6 +38,8 @@ type Report struct {
 
 	// Lost data has too few shards, even if all disks return that were not declared lost.
 	Lost Amount
+	// Offsite is the part of Lost that has been sent to an off-site copy.
+	Offsite Amount
 	// Unreadable data has too few shards on the available disks. It includes Lost.
 	Unreadable Amount
 	// Needed is the unreadable data that is not lost, and has shards on the disks that were taken
@@ -58,6 +59,18 @@ type Report struct {
 	WritesBelow bool
 	// SingleCopy says that new data is stored only once, although Target asks for more.
 	SingleCopy bool
+}
+
+// SeparateOffsite takes Offsite out of Lost and Unreadable if the copy is available, and otherwise
+// makes it zero.
+func (r *Report) SeparateOffsite(available bool) {
+	if !available {
+		r.Offsite = Amount{}
+	}
+	for _, a := range []*Amount{&r.Lost, &r.Unreadable} {
+		a.Stripes -= r.Offsite.Stripes
+		a.Bytes -= r.Offsite.Bytes
+	}
 }
 
 // Assess reports what the data survives if the disks in without are taken away. A shard counts if
@@ -125,7 +138,9 @@ func (a *assessment) addWrites(pg *fs.PG) {
 
 func (a *assessment) addRow(pg *fs.PG, row *fs.CensusRow) {
 	lost := row.Missing | a.layout.lost(pg)
-	if bits.OnesCount32(lost) > int(pg.Scheme.M) {
+	if a.layout.HasLost(pg, row.Missing) {
+		a.Offsite.Stripes += row.OffsiteStripes
+		a.Offsite.Bytes += row.OffsiteBytes
 		a.Lost.add(row)
 		a.Unreadable.add(row)
 		return

@@ -4,7 +4,7 @@ import "github.com/wakefs/wakefs/fs"
 
 // Count takes a census from a list of stripes, for callers that cannot get the leader's. It calls
 // page for the stripes after an ID, in order, until there are none. It counts only Stripes and
-// Bytes.
+// Bytes, and their off-site parts.
 func Count(page func(after fs.StripeID) ([]fs.Stripe, error)) ([]fs.CensusRow, error) {
 	var rows []fs.CensusRow
 	index := map[fs.CensusRow]int{} // by a row without its counts
@@ -25,6 +25,10 @@ func Count(page func(after fs.StripeID) ([]fs.Stripe, error)) ([]fs.CensusRow, e
 			row := &rows[index[key]]
 			row.Stripes++
 			row.Bytes += uint64(s.Len)
+			if s.Offsite.Usable() {
+				row.OffsiteStripes++
+				row.OffsiteBytes += uint64(s.Len)
+			}
 		}
 	}
 }

@@ -40,6 +40,12 @@ func (l Layout) lost(pg *fs.PG) uint32 {
 	return mask(pg, func(id fs.ServerID) bool { return l.servers[id] == nil || l.servers[id].Lost })
 }
 
+// HasLost reports whether a stripe that misses some shards has too few left on the disks that are
+// not lost.
+func (l Layout) HasLost(pg *fs.PG, missing uint32) bool {
+	return bits.OnesCount32(missing|l.lost(pg)) > int(pg.Scheme.M)
+}
+
 // Unavailable returns the members of a group that are lost or have failed.
 func (l Layout) Unavailable(pg *fs.PG) uint32 {
 	return l.lost(pg) | mask(pg, func(id fs.ServerID) bool { return l.failed[id] })

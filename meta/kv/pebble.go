@@ -47,6 +47,8 @@ type Options struct {
 	// Eager compacts after every flush, and makes commits wait for that. It writes more, but old
 	// values take less space, which would otherwise be up to twice that of the live ones.
 	Eager bool
+	// ReadOnly opens an existing database without changing its files.
+	ReadOnly bool
 }
 
 // Pebble is an ordered store on disk. Its write-ahead log is disabled, because the raft log makes
@@ -85,6 +87,7 @@ func OpenPebble(dir string, o Options) (*Pebble, error) {
 	po := &pebble.Options{
 		FS:                          o.FS,
 		Cache:                       cache,
+		ReadOnly:                    o.ReadOnly,
 		DisableWAL:                  true,
 		FormatMajorVersion:          pebble.FormatValueSeparation,
 		MemTableSize:                memTable,
@@ -384,6 +387,9 @@ const closeTimeout = 2 * time.Second
 // and its files stay open until the process exits.
 func (p *Pebble) Close() error {
 	flushed, err := p.db.AsyncFlush()
+	if errors.Is(err, pebble.ErrReadOnly) {
+		return p.closeFlushed()
+	}
 	if err != nil {
 		return ioError("flush", err)
 	}
@@ -392,16 +398,20 @@ func (p *Pebble) Close() error {
 	for before := p.log.errors.Load(); ; {
 		select {
 		case <-flushed:
-			if err := p.db.Close(); err != nil {
-				return ioError("close", err)
-			}
-			return nil
+			return p.closeFlushed()
 		case <-t.C: // wait for a slow disk, but not for a failing one
 			if p.log.errors.Load() > before {
 				return ioError("close", *p.log.last.Load())
 			}
 		}
 	}
+}
+
+func (p *Pebble) closeFlushed() error {
+	if err := p.db.Close(); err != nil {
+		return ioError("close", err)
+	}
+	return nil
 }
 
 // Snapshot is a consistent read-only view of the database. It must be closed, because it prevents

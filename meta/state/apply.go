@@ -318,6 +318,8 @@ func (t *txn) administer(op fs.Op, r *fs.OpResult) error {
 		return t.forget(op)
 	case *fs.Missing:
 		return t.missing(op)
+	case *fs.Locate:
+		return t.locateStripe(op)
 	case *fs.CloseSession:
 		return t.closeSession(op)
 	case *fs.PutServer:

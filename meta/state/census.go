@@ -13,8 +13,11 @@ import (
 type census []fs.CensusRow
 
 // totals returns the fields of a row that are sums, in the order in which they are stored.
-func totals(r *fs.CensusRow) [7]*uint64 {
-	return [...]*uint64{&r.Stripes, &r.Bytes, &r.Garbage, &r.History, &r.Snapshots, &r.Sparse, &r.Shared}
+func totals(r *fs.CensusRow) [9]*uint64 {
+	return [...]*uint64{
+		&r.Stripes, &r.Bytes, &r.Garbage, &r.History, &r.Snapshots, &r.Sparse, &r.Shared,
+		&r.OffsiteStripes, &r.OffsiteBytes,
+	}
 }
 
 func isEmptyRow(r *fs.CensusRow) bool { return *r == fs.CensusRow{PG: r.PG, Missing: r.Missing} }
@@ -30,6 +33,9 @@ func rowOf(s *fs.Stripe) fs.CensusRow {
 	}
 	if s.MayOverlap() {
 		row.Shared = 1
+	}
+	if s.Offsite.Usable() {
+		row.OffsiteStripes, row.OffsiteBytes = 1, row.Bytes
 	}
 	return row
 }
@@ -91,6 +97,9 @@ func (t *txn) addToCensus(changes census) error {
 		t.buf = t.buf[:0]
 		for _, n := range totals(&row) {
 			t.buf = fs.AppendUint(t.buf, *n)
+		}
+		if row.OffsiteStripes|row.OffsiteBytes == 0 {
+			t.buf = t.buf[:len(t.buf)-2] // missing fields read as zero
 		}
 		t.v.Set(t.key, t.buf)
 	}

@@ -35,3 +35,13 @@ func Note(r kv.Reader, name string) ([]byte, error) {
 	}
 	return bytes.Clone(v), nil
 }
+
+// Notes returns all notes by name.
+func Notes(r kv.Reader) (map[string][]byte, error) {
+	notes := map[string][]byte{}
+	err := scan(r, []byte{tagNote}, tagEnd(tagNote), false, func(k, v []byte) (bool, error) {
+		notes[string(k[1:])] = bytes.Clone(v)
+		return true, nil
+	})
+	return notes, wrapErr("notes", "", err)
+}

@@ -65,8 +65,7 @@ func (t *txn) addStripes(list []fs.Stripe) error {
 			}
 			return err
 		}
-		s := &stripe{Stripe: *n, made: true, dirty: true}
-		s.Live, s.WrittenTo, s.Past, s.Reclaimable, s.Cloned = 0, 0, 0, 0, false
+		s := &stripe{Stripe: fs.Stripe{ID: n.ID, PG: n.PG, Len: n.Len, Missing: n.Missing}, made: true, dirty: true}
 		if err := t.markIfMoved(&s.Stripe, n.WrittenTo); err != nil {
 			return err
 		}
@@ -174,6 +173,26 @@ func (t *txn) missing(op *fs.Missing) error {
 	}
 	s.Stripe.Missing = op.Set
 	s.dirty = true
+	return nil
+}
+
+func (t *txn) locateStripe(op *fs.Locate) error {
+	if !t.c.Indexed() {
+		return errNotIndexed()
+	}
+	if op.At.Pack == 0 {
+		return invalid("the location of stripe %d has no pack", op.Stripe)
+	}
+	s, err := t.stripe(op.Stripe)
+	if err == fs.KindNotFound {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if !op.At.Damaged || op.At.Pack == s.Offsite.Pack {
+		s.Offsite, s.dirty = op.At, true
+	}
 	return nil
 }
 

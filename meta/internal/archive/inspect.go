@@ -32,28 +32,33 @@ func RestoredFilesOn(dir string, lost func(fs.Stripe, fs.PG) bool, f func(path s
 		if err != nil || len(gone) == 0 {
 			return err
 		}
-		last := fs.Ino(0)
-		for from := (fs.Spot{}); ; {
-			files, next, err := state.FilesOn(r, func(id fs.StripeID) bool { return gone[id] }, from, readBatch)
-			if err != nil {
+		return PathsOn(r, gone, f)
+	})
+}
+
+// PathsOn calls f with the path of each file that has data in one of some stripes.
+func PathsOn(r kv.Reader, stripes map[fs.StripeID]bool, f func(path string)) error {
+	last := fs.Ino(0)
+	for from := (fs.Spot{}); ; {
+		files, next, err := state.FilesOn(r, func(id fs.StripeID) bool { return stripes[id] }, from, readBatch)
+		if err != nil {
+			return err
+		}
+		for _, ino := range files {
+			path, err := state.Path(r, ino)
+			if err != nil && fs.KindOf(err) != fs.KindNotFound {
 				return err
 			}
-			for _, ino := range files {
-				path, err := state.Path(r, ino)
-				if err != nil && fs.KindOf(err) != fs.KindNotFound {
-					return err
-				}
-				if path != "" && ino != last {
-					f(path)
-				}
-				last = ino
+			if path != "" && ino != last {
+				f(path)
 			}
-			from = next
-			if from == (fs.Spot{}) {
-				return nil
-			}
+			last = ino
 		}
-	})
+		from = next
+		if from == (fs.Spot{}) {
+			return nil
+		}
+	}
 }
 
 // pickStripes returns the live stripes for which pick returns true.

@@ -78,6 +78,17 @@ func (f *Found) findIntact(file *copiedFile) (raftsnap.File, error) {
 		"the copy of %v is corrupt on every disk", f.Taken)
 }
 
+// Install creates a metadata directory from the checkpoint. Errors: KindExists.
+func (c *Checkpoint) Install(dir string) error {
+	files, _, err := raftsnap.ListFiles(c.Disk, c.Dir)
+	if err != nil {
+		return err
+	}
+	return install(dir, &copyRecord{Version: c.Version, Copy: c.Copy}, func(w io.Writer) error {
+		return raftsnap.WriteStream(w, files, c.Applied, c.Version)
+	})
+}
+
 // install atomically creates a metadata directory that holds only a raft snapshot, whose content
 // stream writes. A node that opens the directory restores its store from that snapshot.
 func install(dir string, c *copyRecord, stream func(io.Writer) error) error {

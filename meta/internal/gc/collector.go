@@ -35,6 +35,8 @@ type Collector struct {
 	retained atomic.Pointer[map[fs.ServerID]int64]
 	// expectedAt is when Expect was last called, or shards were deleted.
 	expectedAt atomic.Pointer[time.Time]
+	// hold is the argument of Hold, or nil.
+	hold atomic.Pointer[func(fs.StripeID) bool]
 }
 
 // NewCollector returns a Collector. It deletes nothing until Run is called.
@@ -50,7 +52,9 @@ func (c *Collector) Expect() { c.expectedAt.Store(new(time.Now())) }
 
 // Expects reports whether space is about to be freed, or was so recently that writers may not see
 // it yet.
-func (c *Collector) Expects() bool { return time.Since(*c.expectedAt.Load()) < busyFor }
+func (c *Collector) Expects() bool {
+	return time.Since(*c.expectedAt.Load()) < busyFor || c.holdGivesWay()
+}
 
 // Kick notifies Run that stripes have died.
 func (c *Collector) Kick() {
@@ -126,11 +130,15 @@ func (c *Collector) Run(ctx context.Context) {
 func (c *Collector) collect(ctx context.Context) (scanned time.Duration, err error) {
 	p := &pass{c: c, unreachable: map[fs.ServerID]bool{}}
 	now := c.cfg.Clock()
-	err = p.sweep(ctx, func(s *state.DeadStripe, _ *fs.PG) bool {
-		return time.Duration(now-s.Died).Abs() >= c.cfg.KeepDead // a writer's clock may be ahead
+	err = p.sweep(ctx, func(s *state.DeadStripe, pg *fs.PG) bool {
+		expired := time.Duration(now-s.Died).Abs() >= c.cfg.KeepDead // a writer's clock may be ahead
+		return expired && !c.holds(s.ID, pg)
 	})
 	if excess := c.excess(*c.retained.Load()); err == nil && len(excess) > 0 {
 		err = p.sweep(ctx, func(s *state.DeadStripe, pg *fs.PG) (evict bool) {
+			if c.holds(s.ID, pg) {
+				return false
+			}
 			for _, id := range pg.Members {
 				evict = evict || excess[id] > 0
 			}
