@@ -74,6 +74,11 @@ func (j *Janitor) QueuePacking(ino fs.Ino) { j.tasks.QueuePacking(ino) }
 // Repair rebuilds a stripe's shards where it can, and records which are still missing.
 func (j *Janitor) Repair(ctx context.Context, st fs.Stripe) error { return j.tasks.Repair(ctx, st) }
 
+// Refill replaces a stripe whose shards are lost by a new one with the data of its off-site copy.
+func (j *Janitor) Refill(ctx context.Context, lost fs.Stripe, data []byte) error {
+	return j.tasks.Refill(ctx, lost, data)
+}
+
 // Compact rewrites a file's fragments. It skips a file that changes in the meantime.
 func (j *Janitor) Compact(ctx context.Context, ino fs.Ino) error { return j.tasks.Compact(ctx, ino) }
 

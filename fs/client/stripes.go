@@ -17,6 +17,9 @@ type Stripes struct {
 	// Patient is set while the cluster has disks on other machines. Reads and writes then wait out
 	// an outage instead of failing.
 	Patient atomic.Bool
+	// Fetch, if set, fills dst from the off-site copy of a stripe that the disks cannot provide,
+	// starting at off. It returns KindNotFound if there is none. Set it before use.
+	Fetch func(ctx context.Context, id fs.StripeID, off int, dst []byte) error
 
 	store *stripe.Store
 }
@@ -27,6 +30,12 @@ func NewStripes(m fs.Maintenance, servers fs.Servers, seed uint64) *Stripes {
 	s := new(Stripes)
 	s.store = stripe.New(stripe.Config{
 		Maintenance: m, Servers: servers, Seed: seed, Remote: s.Patient.Load,
+		Fetch: func(ctx context.Context, id fs.StripeID, off int, dst []byte) error {
+			if s.Fetch == nil {
+				return fs.KindNotFound
+			}
+			return s.Fetch(ctx, id, off, dst)
+		},
 		Degraded: func(id fs.StripeID) {
 			if s.Degraded != nil {
 				s.Degraded(id)
@@ -57,6 +66,12 @@ func (s *Stripes) Write(
 // extent is stale and must be looked up again.
 func (s *Stripes) Read(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
 	return s.store.Read(ctx, e, skip, dst)
+}
+
+// ReadWhole fills dst, which has the length of the stripe, from the disks. Unlike Read, it does not
+// wait out an outage.
+func (s *Stripes) ReadWhole(ctx context.Context, st *fs.Stripe, dst []byte) error {
+	return s.store.TryRead(ctx, &fs.Extent{Len: int64(st.Len), PG: st.PG, Stripe: st.ID, StripeLen: st.Len}, 0, dst)
 }
 
 // Repair rebuilds a stripe's missing and corrupt shards, and returns a bit mask of those that are

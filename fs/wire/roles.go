@@ -40,6 +40,10 @@ const Watching = "watch"
 // Quotas is the name of the administration call that lists and sets quotas.
 const Quotas = "quota"
 
+// Fetching is the name of the administration call that reads a stripe from the off-site copy. Every
+// mount may make it, just as it may read shards.
+const Fetching = "offsite.fetch"
+
 // readMethods are the methods that every mount may call.
 var readMethods = [methodEnd]bool{
 	mOpenSession: true, mCloseSession: true, mSync: true, mKeepAlive: true,
@@ -60,9 +64,9 @@ func (role Role) may(r *request) bool {
 	case Owner:
 		return true
 	case Mount:
-		return readMethods[r.head.method] || writeMethods[r.head.method] || r.isAdminCall(Watching)
+		return ReadOnlyMount.may(r) || writeMethods[r.head.method] || r.isAdminCall(Watching)
 	case ReadOnlyMount: // not Watching, which also stores and ends named watches
-		return readMethods[r.head.method]
+		return readMethods[r.head.method] || r.isAdminCall(Fetching)
 	case QuotaMount:
 		return Mount.may(r) || r.isAdminCall(Quotas)
 	case Stranger:

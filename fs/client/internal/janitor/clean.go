@@ -163,11 +163,11 @@ func (j *Janitor) appendUsed(ctx context.Context, data []byte, v *fs.Victim, op 
 	return data, nil
 }
 
-// repoint commits the steps of a Move into the new stripe st.
-func (j *Janitor) repoint(ctx context.Context, ranges []fs.MovedRange, st fs.Stripe) error {
-	for stripes := []fs.Stripe{st}; ; stripes = nil {
-		op := &fs.Move{To: st.ID, Ranges: ranges, Stripes: stripes}
-		res, err := j.meta.Propose(ctx, &fs.Tx{Time: j.clock(), Ops: []fs.Op{op}}, fs.Committed)
+// repoint commits the steps of a Move into the new stripe st, the first together with also.
+func (j *Janitor) repoint(ctx context.Context, ranges []fs.MovedRange, st fs.Stripe, also ...fs.Op) error {
+	for stripes := []fs.Stripe{st}; ; stripes, also = nil, nil {
+		ops := append([]fs.Op{&fs.Move{To: st.ID, Ranges: ranges, Stripes: stripes}}, also...)
+		res, err := j.meta.Propose(ctx, &fs.Tx{Time: j.clock(), Ops: ops}, fs.Committed)
 		if err != nil && stripes != nil && !fs.Undecided(err) {
 			_ = j.stripes.Delete(ctx, st) // Sweep removes any shards that remain
 		}

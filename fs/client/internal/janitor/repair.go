@@ -59,7 +59,9 @@ func (j *Janitor) repair(ctx context.Context, st fs.Stripe) error {
 		if now, gone := j.meta.Stripe(ctx, st.ID); gone != nil || now.Live == 0 {
 			return nil // the stripe is being deleted
 		}
-		j.warn("repairing a lost stripe", err)
+		if !st.Offsite.Usable() { // otherwise the leader refills it
+			j.warn("repairing a lost stripe", err)
+		}
 	} else if err != nil {
 		return err
 	}

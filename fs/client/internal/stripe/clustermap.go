@@ -31,6 +31,7 @@ func (s *Store) SetMap(m fs.ClusterMap) {
 	}
 	s.mu.m, s.mu.byID, s.mu.loaded, s.mu.fetched = m, byID, true, time.Now()
 	s.mu.absent = slices.ContainsFunc(m.PGs, hasAbsent)
+	s.mu.diskless = disklessGroups(&m)
 	capacity := uint64(0)
 	for _, st := range m.Status {
 		capacity += st.Capacity

@@ -121,11 +121,14 @@ type shortageError struct {
 
 func (e *shortageError) Unwrap() error { return e.error }
 
+// mayBeDead reports whether the stripe may be being deleted, or have been replaced after its loss.
+func (e *shortageError) mayBeDead() bool { return e.unknown > 0 || len(e.awaited) == 0 }
+
 // readWithRetries is Read in a cluster.
 func (s *Store) readWithRetries(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
 	retried := false // the map is fresh, so shards that are not found have not merely moved
 	return s.retryDuringOutage(ctx, func(bool) error {
-		err := s.read(ctx, e, skip, dst)
+		err := s.readOrFetch(ctx, e, skip, dst)
 		if err == nil {
 			return nil
 		}
@@ -134,7 +137,7 @@ func (s *Store) readWithRetries(ctx context.Context, e *fs.Extent, skip int, dst
 		case !errors.As(err, &short):
 		case len(short.awaited) == 0 && retried: // perhaps restriped while the read waited
 			err = fs.E("read stripe", fs.KindNotFound, "", err)
-		case short.unknown > 0 && s.isDead(ctx, e.Stripe):
+		case short.mayBeDead() && s.isDead(ctx, e.Stripe):
 			err = fs.E("read stripe", fs.KindNotFound, "", err)
 		case s.takeCensus(ctx, short.awaited).unreachable > 0:
 			err = outageError{err}

@@ -12,7 +12,7 @@ import (
 
 // Read fills dst from a striped extent, starting skip bytes into it. It reads only the shards that
 // hold those bytes. If a shard fails, it reconstructs the range from the other shards (a degraded
-// read).
+// read), and if too many fail, it turns to the off-site copy.
 //
 // Read returns KindUnavailable if too few shards are readable. It returns KindNotFound if the
 // stripe has been deleted, which means that the extent is stale and must be looked up again.
@@ -20,15 +20,16 @@ func (s *Store) Read(ctx context.Context, e *fs.Extent, skip int, dst []byte) er
 	if s.cfg.Remote() {
 		return s.readWithRetries(ctx, e, skip, dst)
 	}
-	err := s.read(ctx, e, skip, dst)
+	err := s.readOrFetch(ctx, e, skip, dst)
 	var short *shortageError
-	if errors.As(err, &short) && short.unknown > 0 && s.isDead(ctx, e.Stripe) { // it is being deleted
+	if errors.As(err, &short) && short.mayBeDead() && s.isDead(ctx, e.Stripe) {
 		return fs.E("read stripe", fs.KindNotFound, "", err)
 	}
 	return err
 }
 
-// TryRead is like Read, but does not wait out an outage. It is for background work.
+// TryRead is like Read, but reads only the disks, and does not wait out an outage. It is for
+// background work.
 func (s *Store) TryRead(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
 	return s.read(ctx, e, skip, dst)
 }

@@ -1,6 +1,7 @@
 package stripe
 
 import (
+	"context"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -9,7 +10,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Config holds a Store's dependencies. All fields are required.
+// Config holds a Store's dependencies. All fields but Fetch are required.
 type Config struct {
 	Maintenance fs.Maintenance // provides the cluster map and receives failure reports
 	Servers     fs.Servers
@@ -21,6 +22,9 @@ type Config struct {
 	// Remote reports whether the cluster has disks on other machines. Reads and writes then wait
 	// out an outage instead of failing. It must not block.
 	Remote func() bool
+	// Fetch fills dst from the off-site copy of a stripe, starting at off. It returns KindNotFound
+	// if there is no such copy, or if the stripe is dead.
+	Fetch func(ctx context.Context, id fs.StripeID, off int, dst []byte) error
 }
 
 // Store places, writes, reads and repairs stripes. It is safe for concurrent use, and one instance
@@ -44,6 +48,8 @@ type Store struct {
 		loaded  bool              // m has been set
 		fetched time.Time         // when that last happened
 		absent  bool              // some group of m has absent members
+		// diskless holds the groups of m whose members are all lost.
+		diskless map[fs.PGID]bool
 
 		rng          *rand.Rand
 		load         map[fs.PGID]int64         // bytes in flight
