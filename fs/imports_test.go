@@ -57,7 +57,10 @@ var allowed = map[string]string{
 		./lifecycle ./metarouter ./peers`,
 	"fs/node/internal/api": `fs fs/acl fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/conscience chunks/protection meta
 		mount/s3 mount/s3/accesskey triggers triggers/install triggers/script triggers/wake ./activity ./datadir
-		./diagnosis ./disks ./functions ./health ./metarouter ./peers ./scrub`,
+		./diagnosis ./disks ./functions ./health ./metarouter ./offsite ./peers ./scrub`,
+	"fs/node/internal/offsite": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/protection meta
+		mount/s3/bucket ./datadir ./offsite/repo`,
+	"fs/node/internal/offsite/repo": "fs mount/s3/bucket",
 
 	"meta":                     "fs fs/disk/... meta/... chunks/conscience chunks/protection",
 	"meta/kv":                  "fs fs/disk/...",

@@ -123,6 +123,9 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	cluster.Meta, cluster.service, cluster.servers = session, service, servers
 	stripes := client.NewStripes(cluster, client.WithTimeouts(servers), rand.Uint64())
 	stripes.Patient.Store(true)
+	fetcher := &remoteFetcher{cluster: cluster, options: options, nodes: map[string]*wire.Admin{}}
+	a.group.OnClose(fetcher.close)
+	stripes.Fetch = fetcher.fetch
 	if cfg.Buffers > 0 {
 		stripes.LimitBuffers(int64(cfg.Buffers))
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/chunks"
+	"github.com/wakefs/wakefs/fs/node/internal/offsite"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/triggers"
@@ -19,6 +20,8 @@ type environment struct {
 	dialer  func(wire.Dialer) wire.Dialer
 	newPool func(worker.Options) pool
 	openLog func(data string) (*triggers.Log, error)
+
+	dialBucket offsite.Dialer
 
 	cachesWithoutMount bool // an Attached without a mount point behaves like one with
 
@@ -39,6 +42,7 @@ func thisMachine() environment {
 			}
 			return triggers.OpenLog(filepath.Join(logs, "functions.jsonl"))
 		},
+		dialBucket: offsite.DialS3,
 		tuneMeta:   func(*meta.Options) {},
 		tuneChunks: func(*chunks.Options) {},
 	}

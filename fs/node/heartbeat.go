@@ -15,6 +15,7 @@ const heartbeatInterval = time.Second
 func (n *Node) openStripes(ctx context.Context) error {
 	n.stripes = client.NewStripes(serverLearner{n.session, n}, n.servers, uint64(n.clock()))
 	n.stripes.LimitBuffers(int64(n.cfg.Buffers))
+	n.connectOffsite()
 	if err := n.heartbeat(ctx); err != nil {
 		return err
 	}
@@ -33,6 +34,7 @@ func (n *Node) openStripes(ctx context.Context) error {
 					n.log.Warn("cannot send a heartbeat with the status of the disks; retrying every second", "err", err)
 				}
 				failing = err != nil
+				n.offsite.Tick()
 			case <-ctx.Done():
 				return
 			}

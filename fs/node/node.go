@@ -17,6 +17,7 @@
 //	lifecycle   goroutines and cleanups that stop together
 //	metarouter  sessions that follow the metadata leader
 //	metrics     Prometheus metrics
+//	offsite     the copy in an S3 bucket; restore from it
 //	peers       the other nodes and their liveness
 //	scrub       daily checks of shards and metadata
 //
@@ -47,6 +48,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/internal/lifecycle"
 	"github.com/wakefs/wakefs/fs/node/internal/metarouter"
 	"github.com/wakefs/wakefs/fs/node/internal/metrics"
+	"github.com/wakefs/wakefs/fs/node/internal/offsite"
 	"github.com/wakefs/wakefs/fs/node/internal/peers"
 	"github.com/wakefs/wakefs/fs/node/internal/scrub"
 	"github.com/wakefs/wakefs/fs/trust"
@@ -74,6 +76,7 @@ type Node struct {
 	janitor  atomic.Pointer[client.Janitor]
 	scrubber *scrub.Scrubber
 	repair   api.RepairETA
+	offsite  *offsite.Service
 
 	// Changes of the disks.
 	diskManager *disks.Manager
@@ -175,6 +178,7 @@ func open(ctx context.Context, cfg Config, env environment, log *slog.Logger) (*
 		n.openCopies,
 		n.openClient,
 		n.openScrub,
+		n.openOffsite,
 		n.openFunctions,
 		n.openMount,
 		n.makeFolders,

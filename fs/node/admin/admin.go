@@ -45,6 +45,8 @@ type (
 		Degraded uint64        `json:"degraded"` // stripes with missing shards
 		// stripes known to be lost
 		Lost uint64 `json:"lost"`
+		// stripes that only the off-site copy has; they are neither Lost nor Unreadable
+		OffsiteOnly uint64 `json:"offsite_only_stripes"`
 		// stripes with too few reachable disks
 		Unreadable uint64 `json:"unreadable"`
 		Dead       uint64 `json:"dead"` // stripes awaiting deletion
@@ -70,6 +72,8 @@ type (
 		// Space and Format are nil without a leader, or if that runs a release without format 5.
 		Space  *Space  `json:"space,omitempty"`
 		Format *Format `json:"format,omitempty"`
+		// Offsite is nil in the same cases.
+		Offsite *Offsite `json:"offsite,omitempty"`
 	}
 	// DataDir describes the disk of the data directory, which holds the metadata.
 	DataDir struct {
@@ -278,6 +282,9 @@ type CheckReport struct {
 	Problems List[string] `json:"problems"` // descriptions of the first problems
 	Files    List[string] `json:"files"`    // paths of the first hundred files that have lost data
 
+	// OffsiteOnly counts the stripes that only the off-site copy has. They are not among the above.
+	OffsiteOnly uint64 `json:"offsite_only_stripes"`
+
 	Metadata MetadataCheck `json:"metadata"`
 }
 
@@ -349,7 +356,7 @@ type Watch struct {
 
 // Damaged reports whether the check found damage that it did not repair.
 func (r *CheckReport) Damaged() bool {
-	return r.Missing+r.Corrupt+r.Lost+r.Dangling > r.Repaired || r.Lost+r.Dangling > 0 || r.Metadata.Damaged()
+	return r.Missing+r.Corrupt+r.Lost+r.Dangling > r.Repaired || r.Lost+r.Dangling+r.OffsiteOnly > 0 || r.Metadata.Damaged()
 }
 
 // Trial describes one call of a script that was run without a node.

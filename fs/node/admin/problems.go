@@ -16,10 +16,12 @@ const (
 	ProblemDiskFailed      = "disk-failed"
 	ProblemMetadataFull    = "metadata-full" // the disk of a data directory is full, or nearly so
 	ProblemDiskFull        = "disk-full"
+	ProblemOffsiteOnly     = "offsite-only"   // data is in the off-site copy, but not on the disks
 	ProblemNoRedundancy    = "no-redundancy"  // data would not survive one more failure
 	ProblemNoSpareVoter    = "no-spare-voter" // the quorum would not survive the loss of a voter
 	ProblemBelowTarget     = "below-target"   // data has redundancy, but less than was asked for
 	ProblemDegraded        = "degraded"       // stripes are missing shards
+	ProblemOffsiteLate     = "offsite-late"   // changes have waited too long for an off-site point
 	ProblemNoSandbox       = "no-sandbox"     // functions cannot run on this node
 	ProblemNoProgram       = "no-program"     // a program that is allowed cannot run on this node
 )
@@ -31,6 +33,7 @@ const (
 	RemarkUnusableSpace = "unusable-space" // much space cannot hold protected data
 	RemarkSharedDevice  = "shared-device"  // several disks of this node are on one device
 	RemarkRightsChange  = "rights-change"  // the next save of a function will give it other rights
+	RemarkOffsite       = "offsite"        // the off-site copy is read-only, or an attempt has failed
 )
 
 // Problem is something that keeps a cluster from being healthy, or else a remark.

@@ -42,6 +42,7 @@ type Server struct {
 	logs     logHandlers
 	mounts   mountHandlers
 	nodes    nodeHandlers
+	offsite  offsiteHandlers
 	peer     peerHandlers
 	protect  protectHandlers
 	quotas   quotaHandlers
@@ -97,6 +98,7 @@ func (s *Server) Register(w *wire.Server, h *health.Checker, process string, app
 func (s *Server) calls() map[string]call {
 	routes := map[string]call{
 		wire.Admission:    jsonCall(s.tokens.admit),
+		wire.Fetching:     s.offsite.fetch,
 		"status":          jsonCall(s.status.status),
 		censusCall:        jsonCall(s.assessor.ownCensus),
 		eraseCall:         jsonCall(s.erase.eraseHere),
@@ -130,6 +132,9 @@ func (s *Server) calls() map[string]call {
 		"node.drain":          jsonCall(s.nodes.nodeDrain),
 		"node.far":            jsonCall(s.nodes.nodeFar),
 		"node.remove":         jsonCall(s.nodes.nodeRemove),
+		"offsite.set":         jsonCall(s.offsite.set),
+		"offsite.off":         jsonCall(s.offsite.off),
+		"offsite.status":      jsonCall(s.offsite.status),
 		"protect":             jsonCall(s.protect.protect),
 		"upgrade":             jsonCall(s.upgrade.upgrade),
 		"trigger.activity":    jsonCall(s.triggers.triggerActivity),
@@ -167,6 +172,7 @@ func (s *Server) streams() map[string]stream {
 		ownLogs:        s.logs.logsHere,
 		"fsck":         s.fsck.fsck,
 		"backup":       s.forward.streamToLeader("backup", s.peer.backup),
+		"offsite.sync": s.forward.streamToLeader("offsite.sync", s.offsite.sync),
 		"trigger.logs": s.forward.streamToLeader("trigger.logs", s.triggers.triggerLogs),
 		"trigger.run":  s.forward.streamToLeader("trigger.run", s.triggers.triggerRun),
 		"undo":         s.forward.streamToLeader("undo", s.undo.undo),

@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/internal/disks"
 	"github.com/wakefs/wakefs/fs/node/internal/functions"
 	"github.com/wakefs/wakefs/fs/node/internal/metarouter"
+	"github.com/wakefs/wakefs/fs/node/internal/offsite"
 	"github.com/wakefs/wakefs/fs/node/internal/peers"
 	"github.com/wakefs/wakefs/fs/node/internal/scrub"
 	"github.com/wakefs/wakefs/fs/trust"
@@ -41,6 +42,7 @@ type Parts struct {
 	Scrubber *scrub.Scrubber
 	Repair   *RepairETA
 	Disks    DiskParts
+	Offsite  *offsite.Service
 
 	Functions *functions.Service
 	User      fs.Cred // who runs the node
@@ -61,11 +63,17 @@ type Parts struct {
 func (s *Server) Bind(p Parts) {
 	s.forward = forwarder{router: p.Router, peers: p.Peers, isLeader: p.Meta.Leads, dispatching: p.Functions.Leading}
 	s.disks.bind(s, p)
-	s.assessor = assessor{session: p.Session, meta: p.Meta, peers: p.Peers, leader: p.Router.Leader, moving: new(RepairETA)}
+	s.assessor = assessor{
+		session: p.Session, meta: p.Meta, peers: p.Peers, leader: p.Router.Leader, moving: new(RepairETA),
+		canFetch: p.Offsite.CanFetch,
+	}
 	s.erase = eraseHandlers{
 		meta: p.Meta, session: p.Session, janitor: p.Janitor, disks: p.Servers.Local, peers: p.Peers, reporter: &s.reporter,
 	}
-	s.fsck = fsckHandlers{session: p.Session, meta: p.Meta, servers: p.Servers, janitor: p.Janitor, scrubber: p.Scrubber}
+	s.fsck = fsckHandlers{
+		session: p.Session, meta: p.Meta, servers: p.Servers, janitor: p.Janitor, scrubber: p.Scrubber,
+		canFetch: p.Offsite.CanFetch,
+	}
 	s.history = historyHandlers{meta: p.Meta, session: p.Session, reporter: &s.reporter}
 	s.logs = logHandlers{session: p.Session, output: p.Output, router: p.Router, peers: p.Peers, log: p.Log}
 	s.mounts = mountHandlers{meta: p.Meta, forward: &s.forward, removals: &s.removals}
@@ -75,8 +83,9 @@ func (s *Server) Bind(p Parts) {
 	}
 	s.reporter = reporter{
 		data: p.Data, meta: p.Meta, peers: p.Peers, scrubber: p.Scrubber, running: p.Functions.Running,
-		rights: p.Functions.RightsChanges,
+		rights: p.Functions.RightsChanges, offsite: p.Offsite,
 	}
+	s.offsite = offsiteHandlers{service: p.Offsite}
 	s.peer = peerHandlers{meta: p.Meta, scrubber: p.Scrubber, run: p.Functions.ServeRun}
 	s.protect = protectHandlers{session: p.Session, upgraded: p.Meta.Upgraded, status: &s.status, clock: p.Clock}
 	s.s3 = s3Handlers{session: p.Session, keys: p.S3Keys, endpoint: p.S3Endpoint}

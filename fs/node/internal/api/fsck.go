@@ -23,6 +23,7 @@ type fsckHandlers struct {
 	servers  fs.Servers
 	janitor  *client.Janitor
 	scrubber *scrub.Scrubber
+	canFetch func(context.Context) (bool, error) // reports whether there is an off-site copy
 }
 
 // maxProblems bounds the problems and files that a report lists.
@@ -32,6 +33,8 @@ const maxProblems = 100
 type fsckReport struct {
 	admin.CheckReport
 	lost map[fs.StripeID]bool // up to maxLost lost stripes, enough to find maxProblems files
+	// hasCopy says that the locations of stripes lead to an off-site copy.
+	hasCopy bool
 }
 
 // maxLost is how many lost stripes are remembered.
@@ -63,7 +66,10 @@ func (h *fsckHandlers) fsck(ctx context.Context, req []byte, w io.Writer) error 
 	if err != nil {
 		return err
 	}
-	r := &fsckReport{admin.CheckReport{Phase: "metadata", Of: 1}, make(map[fs.StripeID]bool)}
+	r := &fsckReport{CheckReport: admin.CheckReport{Phase: "metadata", Of: 1}, lost: make(map[fs.StripeID]bool)}
+	if r.hasCopy, err = h.canFetch(ctx); err != nil {
+		return err
+	}
 	if err := writeLine(w, &r.CheckReport); err != nil {
 		return err
 	}
@@ -231,6 +237,14 @@ func (h *fsckHandlers) fsckStripe(ctx context.Context, q admin.CheckRequest, pg 
 		})
 	}
 	wg.Wait()
+	intact := len(slices.DeleteFunc(slices.Clone(errs), func(err error) bool { return err != nil }))
+	if intact < int(pg.Scheme.K) && r.hasCopy && st.Offsite.Usable() {
+		if now, err := h.session.Stripe(ctx, st.ID); err == nil && now.Live > 0 {
+			r.OffsiteOnly++
+			h.janitor.QueueRepair(st.ID) // the janitor records the loss, which starts the refill
+		}
+		return nil
+	}
 	bad := 0
 	for i, err := range errs {
 		r.Shards++

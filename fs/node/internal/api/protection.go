@@ -22,6 +22,8 @@ type assessor struct {
 	peers   *peers.Set
 	leader  func() (addr string, err error)
 	moving  *RepairETA // observes the bytes to move
+
+	canFetch func(context.Context) (bool, error) // reports whether there is an off-site copy
 }
 
 // ownCensus serves censusCall. It refuses on a follower, whose replica may be out of date.
@@ -60,6 +62,13 @@ func (h *assessor) assess(
 		return nil, diagnosis.Data{}, err
 	}
 	p, data := describeProtection(m, census)
+	if data.Offsite.Stripes > 0 {
+		available, err := h.canFetch(ctx)
+		if err != nil {
+			return nil, diagnosis.Data{}, err
+		}
+		data.SeparateOffsite(available)
+	}
 	if inForce {
 		h.moving.Observe(p.ToMove)
 		p.Left = h.moving.left(p.ToMove).Seconds()

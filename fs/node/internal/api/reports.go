@@ -9,6 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs/node/internal/diagnosis"
+	"github.com/wakefs/wakefs/fs/node/internal/offsite"
 	"github.com/wakefs/wakefs/fs/node/internal/peers"
 	"github.com/wakefs/wakefs/fs/node/internal/scrub"
 	"github.com/wakefs/wakefs/meta"
@@ -35,9 +36,10 @@ type report struct {
 	KnowsHistory bool `json:"knows_history,omitempty"`
 	// Format is nil if its replica has stopped, or its release has no format 5.
 	Format *admin.Format `json:"format,omitempty"`
-	// Space and History are sent only by the leader.
+	// Space, History and Offsite are sent only by the leader.
 	Space   *admin.Space        `json:"space,omitempty"`
 	History *admin.HistoryState `json:"history,omitempty"`
+	Offsite *admin.Offsite      `json:"offsite,omitempty"`
 	// Rights lists the functions whose next save would have other rights. Only the leader sends it.
 	Rights []triggers.RightsChange `json:"rights,omitempty"`
 	// Roles holds the admin.Meta constants by member name. Only the leader sends it.
@@ -50,6 +52,7 @@ type reporter struct {
 	meta     *meta.Node
 	peers    *peers.Set
 	scrubber *scrub.Scrubber
+	offsite  *offsite.Service
 	running  func() int
 	rights   func() []triggers.RightsChange
 }
@@ -66,6 +69,7 @@ func (h *reporter) own() report {
 	if h.meta.Leads() {
 		r.Roles = rolesOf(h.meta)
 		r.Space = spaceOf(h.meta)
+		r.Offsite = offsiteOf(h.offsite)
 		r.Rights = h.rights()
 		r.Violations, _ = h.scrubber.Findings()
 		if st, err := h.meta.HistoryState(); err == nil { // it may have just stopped leading

@@ -85,6 +85,7 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 	facts.SharedDevices = h.disks.SharedDevices()
 	st.Remarks = append(diagnosis.Remarks(facts), diagnosis.SpaceRemarks(&st)...)
 	st.Remarks = append(st.Remarks, rightsRemarks(reports)...)
+	st.Remarks = append(st.Remarks, diagnosis.OffsiteRemarks(&st)...)
 	st.Problems = diagnosis.Problems(facts)
 	st.Healthy = len(st.Problems) == 0
 	return st, nil
@@ -138,7 +139,7 @@ func (h *statusHandlers) examine(
 	roles, oldLeader := rolesOf(h.reporter.meta), false
 	for _, r := range reports {
 		if r != nil && r.Roles[m.Leader] == admin.MetaLeads {
-			st.History, st.Space, st.Format = r.History, r.Space, r.Format
+			st.History, st.Space, st.Format, st.Offsite = r.History, r.Space, r.Format, r.Offsite
 			oldLeader = r.Format == nil
 			roles = r.Roles // this node's replica may be out of date, or no member
 		}
@@ -241,6 +242,7 @@ func (h *statusHandlers) metrics(ctx context.Context) (admin.Status, error) {
 	}
 	if h.reporter.meta.Leads() {
 		st.Space = spaceOf(h.reporter.meta)
+		st.Offsite = offsiteOf(h.reporter.offsite)
 	}
 	_, err = h.addCluster(ctx, &st, &m, &cluster)
 	return st, err
@@ -262,6 +264,7 @@ func (h *statusHandlers) addCluster(
 	st.Capacity, st.Free = size.Capacity, size.Free
 	st.Stripes, st.Degraded, st.Dead = m.Stripes, m.Degraded, m.Dead
 	st.Protection, st.Lost, st.Unreadable = report, data.Lost.Stripes, data.Unreadable.Stripes
+	st.OffsiteOnly = data.Offsite.Stripes
 	st.RepairLeft = h.repair.left(m.Degraded).Seconds()
 	for _, s := range m.Sessions {
 		st.Sessions = append(st.Sessions, s.Name)

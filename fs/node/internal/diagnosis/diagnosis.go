@@ -50,8 +50,9 @@ type Disk struct {
 var order = []string{
 	admin.ProblemWrongFileSystem, admin.ProblemNoLeader, admin.ProblemDataDeleted, admin.ProblemLost, admin.ProblemUnreadable,
 	admin.ProblemMetadataDamage, admin.ProblemNotWritable, admin.ProblemUnreachable, admin.ProblemReplica,
-	admin.ProblemDiskFailed, admin.ProblemMetadataFull, admin.ProblemDiskFull, admin.ProblemNoRedundancy,
-	admin.ProblemNoSpareVoter, admin.ProblemBelowTarget, admin.ProblemDegraded, admin.ProblemNoSandbox, admin.ProblemNoProgram,
+	admin.ProblemDiskFailed, admin.ProblemMetadataFull, admin.ProblemDiskFull, admin.ProblemOffsiteOnly,
+	admin.ProblemNoRedundancy, admin.ProblemNoSpareVoter, admin.ProblemBelowTarget, admin.ProblemDegraded,
+	admin.ProblemOffsiteLate, admin.ProblemNoSandbox, admin.ProblemNoProgram,
 }
 
 // Problems returns all that is wrong, worst first.
@@ -67,6 +68,7 @@ func Problems(f Facts) []admin.Problem {
 		d.checkStripes()
 		d.checkProtection()
 		d.checkWritable()
+		d.checkOffsite()
 	}
 	if f.Sandbox != nil {
 		d.add(admin.ProblemNoSandbox, "", "functions cannot run on this node: "+f.Sandbox.Error(),
@@ -202,12 +204,14 @@ func (d *diagnosis) checkStripes() {
 				"otherwise restore the files from a backup or delete them; to list them, run", "fsck")
 	}
 	if st.Unreadable > st.Lost {
-		d.add(admin.ProblemUnreadable, "",
-			count(st.Unreadable-st.Lost, "stripe", "stripes")+" cannot be read, because too few disks are available",
-			"bring the missing nodes and disks back before you replace any")
+		what := count(st.Unreadable-st.Lost, "stripe", "stripes") + " cannot be read, because too few disks are available"
+		if st.Offsite != nil && st.Offsite.URL != "" {
+			what += " (the off-site copy serves those that it has)"
+		}
+		d.add(admin.ProblemUnreadable, "", what, "bring the missing nodes and disks back before you replace any")
 	}
-	if st.Degraded > st.Lost {
-		d.add(admin.ProblemDegraded, "", count(st.Degraded-st.Lost, "stripe is", "stripes are")+" missing shards",
+	if gone := st.Lost + st.OffsiteOnly; st.Degraded > gone {
+		d.add(admin.ProblemDegraded, "", count(st.Degraded-gone, "stripe is", "stripes are")+" missing shards",
 			"they are rebuilt if there are enough disks; follow that with", "status", "--watch")
 	}
 }

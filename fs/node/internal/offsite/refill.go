@@ -1,0 +1,139 @@
+package offsite
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta"
+)
+
+const (
+	// refillBytes is how much is stored at once, in at most refillWorkers stripes.
+	refillBytes   = fs.MaxStripe
+	refillWorkers = 16
+	// joinTime is how long the last awaited node takes to get its disks into placement groups.
+	joinTime = 5 * time.Second
+)
+
+// A refiller moves the stripes that the disks have lost from the bucket into new stripes. They are
+// placed like any new data, so the present disks need not resemble the lost ones.
+type refiller struct {
+	*Service
+	retry backoff
+	// retryDamaged spaces the attempts on damaged objects, which an operator may bring back.
+	retryDamaged backoff
+}
+
+func (s *Service) runRefill(ctx context.Context) {
+	r := refiller{s, backoff{longest: time.Minute}, backoff{longest: time.Hour}}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.wakeRefill:
+		}
+		if !reached(r.retry.until) {
+			continue
+		}
+		err := r.refillIfNeeded(ctx)
+		if err != nil && ctx.Err() == nil && r.retry.pause == 0 {
+			s.o.Log.Warn("cannot refill the disks from the off-site copy; will retry", "err", err)
+		}
+		r.retry.note(err != nil)
+		s.status.update(func(a *activity) { a.refillErr = err })
+	}
+}
+
+func (r *refiller) refillIfNeeded(ctx context.Context) error {
+	term, err := r.o.Meta.Term()
+	if err != nil {
+		return nil // the next leader goes on
+	}
+	t, err := r.targetIn(term)
+	if err != nil || t.Browse {
+		return nil // Status says why
+	}
+	if t.Nodes > 0 {
+		return r.awaitNodes(ctx, term, t)
+	}
+	report, err := assess(term)
+	if err != nil {
+		return err
+	}
+	someLost := report.Lost.Stripes > report.Offsite.Stripes
+	withDamaged := someLost && reached(r.retryDamaged.until)
+	if withDamaged || !someLost {
+		r.retryDamaged.note(someLost)
+	}
+	if report.Offsite.Stripes == 0 && !withDamaged {
+		return nil
+	}
+	isLost, err := lossTest(term)
+	if err != nil {
+		return err
+	}
+	pick := func(s *fs.Stripe) bool { return (s.Offsite.Usable() || s.Offsite.Damaged && withDamaged) && isLost(s) }
+	return eachBatch(ctx, term, pick, func(list []fs.Stripe) error { return r.refill(ctx, term, t, list) })
+}
+
+// awaitNodes ends the wait for good once enough nodes have disks.
+func (r *refiller) awaitNodes(ctx context.Context, term meta.Term, t *target) error {
+	m, err := term.Map()
+	if err != nil {
+		return err
+	}
+	nodes := map[string]bool{}
+	for _, s := range m.Servers {
+		if !s.Lost {
+			nodes[s.Node()] = true
+		}
+	}
+	if len(nodes) < t.Nodes {
+		return nil
+	}
+	if err := fs.Sleep(ctx, joinTime); err != nil {
+		return err
+	}
+	next := t.settings
+	next.Nodes = 0
+	put, err := r.putSettings(&next, t.sealed)
+	if err != nil {
+		return err
+	}
+	return term.Commit(ctx, put)
+}
+
+func (r *refiller) refill(ctx context.Context, term meta.Term, t *target, list []fs.Stripe) error {
+	var bad []fs.Stripe
+	room := semaphore.NewWeighted(refillBytes)
+	workers, working := errgroup.WithContext(ctx)
+	err := readStripes(working, t.repo, list, func(s *fs.Stripe, data []byte, damage error) error {
+		if damage != nil {
+			if len(bad) == 0 && !s.Offsite.Damaged {
+				r.o.Log.Error("data is lost on the disks, and damaged in the bucket; `wakefs fsck` lists the files", "err", damage)
+			}
+			bad = append(bad, *s)
+			return nil
+		}
+		if _, err := r.targetIn(term); err != nil { // the term is over, or the copy is off
+			return err
+		}
+		weight := max(int64(len(data)), refillBytes/refillWorkers)
+		if err := room.Acquire(working, weight); err != nil {
+			return err
+		}
+		workers.Go(func() error {
+			defer room.Release(weight)
+			err := r.o.Janitor().Refill(ctx, *s, data)
+			r.status.update(func(a *activity) { a.refillErr = err })
+			return err
+		})
+		return nil
+	})
+	return cmp.Or(workers.Wait(), err, markDamaged(ctx, term, bad))
+}

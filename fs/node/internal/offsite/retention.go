@@ -1,0 +1,108 @@
+package offsite
+
+import (
+	"slices"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/internal/offsite/repo"
+)
+
+const (
+	// Points stay for keepIntervals intervals, but at most keepAll. The first of each hour stays
+	// for keepHourly, and the first of each day for as long as the settings say.
+	keepIntervals = 24
+	keepAll       = 6 * time.Hour
+	keepHourly    = 2 * day
+	// packGrace is how long a pack outlasts the last point that needed it, so that a site which was
+	// restored from that point has time to refill.
+	packGrace = 7 * day
+)
+
+// A stamp is the time of a point, by two clocks. Time is measured only between points, so a copy
+// that gets no new points loses no old ones.
+type stamp struct {
+	Node   time.Time `json:"node"`
+	Bucket time.Time `json:"bucket"`
+}
+
+func stampOf(p repo.PointInfo) stamp { return stamp{p.Taken, p.Stored} }
+
+// since returns the time that both clocks agree has passed, so that no single jump expires
+// anything. A node's clock that has gone back, as on a board without a battery, is ignored.
+func (s stamp) since(earlier stamp) time.Duration {
+	passed := s.Bucket.Sub(earlier.Bucket)
+	if byNode := s.Node.Sub(earlier.Node); byNode >= 0 {
+		return min(passed, byNode)
+	}
+	return passed
+}
+
+// thin divides points, given oldest first. A point's age counts from the next one, because until
+// then it was the way back from every change. The newest two therefore stay.
+func thin(points []repo.PointInfo, every, keep time.Duration) (kept, expired []repo.PointInfo) {
+	last := len(points) - 1
+	for i, p := range points {
+		firstOf := func(period time.Duration) bool {
+			return i == 0 || !points[i-1].Taken.Truncate(period).Equal(p.Taken.Truncate(period))
+		}
+		age := stampOf(points[last]).since(stampOf(points[min(i+1, last)]))
+		recent := age < min(keepAll, keepIntervals*every)
+		hourly := age < keepHourly && firstOf(time.Hour)
+		if age < keep && (recent || hourly || firstOf(day)) {
+			kept = append(kept, p)
+		} else {
+			expired = append(expired, p)
+		}
+	}
+	return kept, expired
+}
+
+// unusedPacks are packs that nothing needed when the newest point had the number After.
+type unusedPacks struct {
+	Packs repo.PackSet `json:"packs"`
+	After uint64       `json:"after"`
+	Since *stamp       `json:"since,omitempty"` // of a later point, once there is one
+}
+
+// maxUnusedRuns bounds the note. Other unused packs are noticed once these are deleted.
+const maxUnusedRuns = 16 << 10
+
+// ageUnused returns the next version of the list, given the packs that nothing needs now, and those
+// of its entries whose grace is over.
+func ageUnused(list []unusedPacks, unneeded repo.PackSet, newest repo.PointInfo) (next, due []unusedPacks) {
+	now, runs := stampOf(newest), 0
+	for _, old := range list {
+		u := unusedPacks{After: old.After, Since: old.Since}
+		for id := range old.Packs.All {
+			if unneeded.Has(id) {
+				u.Packs.Add(id)
+			}
+		}
+		if len(u.Packs) == 0 {
+			continue
+		}
+		if u.Since == nil && newest.Number > u.After {
+			u.Since = &now
+		}
+		next = append(next, u)
+		runs += len(u.Packs)
+		if u.Since != nil && now.since(*u.Since) >= packGrace {
+			due = append(due, u)
+		}
+	}
+	fresh := unusedPacks{After: newest.Number}
+	for id := range unneeded.All {
+		if runs+len(fresh.Packs) < maxUnusedRuns && !lists(next, id) {
+			fresh.Packs.Add(id)
+		}
+	}
+	if len(fresh.Packs) > 0 {
+		next = append(next, fresh)
+	}
+	return next, due
+}
+
+func lists(list []unusedPacks, id fs.PackID) bool {
+	return slices.ContainsFunc(list, func(u unusedPacks) bool { return u.Packs.Has(id) })
+}

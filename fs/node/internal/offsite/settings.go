@@ -1,0 +1,157 @@
+package offsite
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/internal/offsite/repo"
+	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/mount/s3/bucket"
+)
+
+// The notes in the metadata. Each holds JSON.
+const (
+	settingsNote = "offsite"         // settings, encrypted by the authority; absent while off
+	journalNote  = "offsite/journal" // journal
+	unusedNote   = "offsite/unused"  // []unusedPacks
+)
+
+// The defaults of the settings.
+const (
+	DefaultEvery = 15 * time.Minute
+	DefaultKeep  = 30 * day
+)
+
+const day = 24 * time.Hour
+
+type settings struct {
+	Recovery admin.Recovery `json:"recovery"`
+	Every    time.Duration  `json:"every"`
+	Keep     time.Duration  `json:"keep"`
+	Limit    int64          `json:"limit,omitempty"` // bytes per second
+
+	// A restore sets these.
+	ReadOnly bool `json:"read_only,omitempty"`
+	Browse   bool `json:"browse,omitempty"`
+	Nodes    int  `json:"nodes,omitempty"` // the refill waits for so many
+}
+
+// journal is what the next leader must know about the rounds.
+type journal struct {
+	Copy     []byte    `json:"copy"`     // see copyID; it stays while the copy is off
+	Reserved uint64    `json:"reserved"` // the highest number that a point may have got
+	Point    string    `json:"point,omitempty"`
+	Taken    time.Time `json:"taken,omitzero"`
+	// WaitingSince is the time of the oldest change that an unfinished round was to save.
+	WaitingSince time.Time `json:"waiting_since,omitzero"`
+}
+
+// copyID identifies a copy wherever it is moved, without revealing its key.
+func copyID(r *admin.Recovery) []byte {
+	sum := sha256.Sum256(r.Key)
+	return sum[:16]
+}
+
+// A Dialer returns the client of a bucket.
+type Dialer func(bucket.Config) (bucket.Bucket, error)
+
+// DialS3 is the Dialer for real servers. The connections of a client close when they are idle.
+func DialS3(c bucket.Config) (bucket.Bucket, error) { return bucket.Open(c) }
+
+func (dial Dialer) open(r *admin.Recovery, limit int64) (*repo.Repo, error) {
+	b, err := dial(bucket.Config{
+		URL: r.URL, Region: r.Region, CA: r.CA, KeyID: r.KeyID, Secret: r.Secret, SessionToken: r.SessionToken,
+		Limit: limit,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return repo.New(b, r.Key)
+}
+
+// A target is one version of the settings, with the copy that they name. It is immutable.
+type target struct {
+	settings
+	sealed []byte // the note
+	repo   *repo.Repo
+}
+
+var (
+	errOff    = errors.New("there is no off-site copy; start one with `wakefs offsite set`")
+	errLocked = errors.New("the settings of the off-site copy cannot be decrypted; " +
+		"run `wakefs offsite set --recovery FILE` with its recovery file")
+	errReadOnly = errors.New("this file system was restored from the off-site copy, and only reads it; " +
+		"if the old site is gone for good, run `wakefs offsite set --take-over`")
+)
+
+// targetIn returns the leader's target, errOff or errLocked.
+func (s *Service) targetIn(term meta.Term) (*target, error) {
+	sealed, err := term.Note(settingsNote)
+	if err != nil {
+		return nil, err
+	}
+	return s.targetOf(sealed)
+}
+
+// targetOf returns the target for a value of the note, errOff or errLocked.
+func (s *Service) targetOf(sealed []byte) (*target, error) {
+	if len(sealed) == 0 {
+		s.target.Store(nil)
+		return nil, errOff
+	}
+	if t := s.target.Load(); t != nil && bytes.Equal(t.sealed, sealed) {
+		return t, nil
+	}
+	plain, err := s.o.Trust.Unseal(settingsNote, sealed)
+	if err != nil {
+		return nil, errLocked
+	}
+	t := &target{sealed: sealed}
+	if err := json.Unmarshal(plain, &t.settings); err != nil {
+		return nil, err
+	}
+	if t.repo, err = s.o.Dial.open(&t.Recovery, t.Limit); err != nil {
+		return nil, err
+	}
+	s.target.Store(t)
+	return t, nil
+}
+
+// putSettings returns the operation that replaces the note old.
+func (s *Service) putSettings(next *settings, old []byte) (*fs.PutNote, error) {
+	plain, err := json.Marshal(next)
+	if err != nil {
+		return nil, err
+	}
+	sealed, err := s.o.Trust.Seal(settingsNote, plain)
+	return &fs.PutNote{Name: settingsNote, Value: sealed, Old: old}, err
+}
+
+// readNote decodes a note. It returns the zero value if there is none.
+func readNote[T any](term meta.Term, name string) (value T, raw []byte, err error) {
+	raw, err = term.Note(name)
+	if err == nil && len(raw) > 0 {
+		err = json.Unmarshal(raw, &value)
+	}
+	return value, raw, err
+}
+
+// updateNote changes a note, in one Tx with also.
+func updateNote[T any](ctx context.Context, term meta.Term, name string, change func(*T), also ...fs.Op) error {
+	value, old, err := readNote[T](term, name)
+	if err != nil {
+		return err
+	}
+	change(&value)
+	raw, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return term.Commit(ctx, append(also, &fs.PutNote{Name: name, Value: raw, Old: old})...)
+}
