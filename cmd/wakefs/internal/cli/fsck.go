@@ -37,9 +37,7 @@ Exit code 4 means that damage was found and not all of it was repaired.`,
 				printCheck(out, &last)
 			}
 			if err == nil && last.Damaged() {
-				err = &exitError{
-					exitDamaged, errors.New("damage was found; `wakefs fsck --repair` rebuilds what can be rebuilt"),
-				}
+				err = &exitError{exitDamaged, adviceFor(last)}
 			}
 			return err
 		},
@@ -49,6 +47,15 @@ Exit code 4 means that damage was found and not all of it was repaired.`,
 		"rebuild damaged shards, repair the metadata, and put files without a name into /lost+found")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
+}
+
+// adviceFor returns the error for a check that has found damage.
+func adviceFor(r admin.CheckReport) error {
+	r.OffsiteOnly = 0
+	if !r.Damaged() {
+		return errors.New("some data is not on the disks; `wakefs offsite status` shows the refill")
+	}
+	return errors.New("damage was found; `wakefs fsck --repair` rebuilds what can be rebuilt")
 }
 
 // runFsck runs the check with a progress bar on a terminal, and returns its last report.
@@ -102,8 +109,11 @@ func printCheck(out io.Writer, r *admin.CheckReport) {
 		fmt.Fprintf(out, "%d faults in the metadata, %d repaired; it differs on %d nodes\n",
 			m.Violations, m.Repaired, len(m.Different))
 	}
+	if r.OffsiteOnly > 0 {
+		fmt.Fprintf(out, "%s only in the off-site bucket, which was not read\n", plural(int(r.OffsiteOnly), "stripe is", "stripes are"))
+	}
 	if r.Missing+r.Corrupt+r.Lost+r.Dangling == 0 {
-		if faults == 0 {
+		if faults+r.OffsiteOnly == 0 {
 			fmt.Fprintln(out, "clean")
 		}
 		return

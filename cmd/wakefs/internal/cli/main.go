@@ -158,7 +158,7 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node responds, 4 damage was fo
 	addCommands(root, "Files and their history", newCp(), newLog(), newUndo(), newSnapshot(), newHistory(), newQuota())
 	addCommands(root, "Access", newS3(), newToken())
 	addCommands(root, "Disks and machines", newDisk(), newNodes(), newProtect(), newExplain(), newUpgrade())
-	addCommands(root, "Check, back up and restore", newFsck(), newBackup(), newRestore(), newRecover())
+	addCommands(root, "Check, back up and restore", newFsck(), newBackup(), newOffsite(), newRestore(), newRecover())
 	addCommands(root, "Other", newVersion(), manpage.Command(serviceFile, args(cobra.NoArgs)))
 	// These commands write binary data or control the terminal. The output of all others is
 	// sanitized.

@@ -228,6 +228,9 @@ func printStatus(out io.Writer, st *admin.Status) error {
 	} else if noLeader(st) {
 		fmt.Fprintln(w, "protection\tunknown without a leader")
 	}
+	if st.Offsite != nil && st.Offsite.State != admin.OffsiteOff {
+		fmt.Fprintf(w, "off-site\t%s\n", st.Offsite.Summary())
+	}
 	fmt.Fprintf(w, "functions\t%d running; sandbox: %s\n", st.Running, strings.Join(st.Sandbox, ", "))
 	printPrograms(w, &st.Programs)
 	printRemarks(w, st.Remarks)
@@ -293,7 +296,7 @@ func printFiles(w io.Writer, st *admin.Status) {
 	if slices.ContainsFunc(st.Problems, func(p admin.Problem) bool { return p.Kind == admin.ProblemNoRedundancy }) {
 		health = "some without redundancy"
 	}
-	if rest := st.Degraded - min(st.Lost, st.Degraded); rest > 0 {
+	if rest := st.Degraded - min(st.Lost+st.OffsiteOnly, st.Degraded); rest > 0 {
 		health = fmt.Sprintf("%s are missing shards and being rebuilt", humanize.Comma(int64(rest)))
 		if st.RepairLeft > 0 {
 			health += fmt.Sprintf(", about %v left", time.Duration(st.RepairLeft*float64(time.Second)))
@@ -304,6 +307,10 @@ func printFiles(w io.Writer, st *admin.Status) {
 	}
 	if st.Unreadable > st.Lost {
 		health += fmt.Sprintf("; %s CANNOT BE READ until more disks are back", humanize.Comma(int64(st.Unreadable-st.Lost)))
+	}
+	if st.OffsiteOnly > 0 {
+		health = fmt.Sprintf("%s only in the off-site bucket, %s", humanize.Comma(int64(st.OffsiteOnly)),
+			strings.Replace(health, "all healthy", "all others healthy", 1))
 	}
 	if st.Lost > 0 {
 		health = strings.Replace(health, "all healthy", "all others healthy",

@@ -1,0 +1,140 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	iofs "io/fs"
+	"math"
+	"os"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/fs/node"
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+// offsiteFlags are the arguments of `offsite set`.
+type offsiteFlags struct {
+	url, recovery, region, ca string
+	every, keep, limit        string
+	nodes                     int
+	takeOver, asJSON          bool
+}
+
+// minOffsiteLimit is the lowest --limit, in bytes per second.
+const minOffsiteLimit = 1000
+
+func newOffsiteSet() *cobra.Command {
+	var f offsiteFlags
+	cmd := &cobra.Command{
+		Use:   "set [URL]",
+		Short: "Start the copy, or change its settings",
+		Long: `Start a copy at URL, which is http(s)://HOST/BUCKET/PREFIX, or change the settings that are given.
+With --recovery, the credentials are taken from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and
+AWS_SESSION_TOKEN, and saved in that file with the address and the encryption key. If the file
+exists, its key stays. Nothing can be restored without it, so keep it in another place.`,
+		Example: `  wakefs offsite set https://s3.example.com/bucket/site --recovery recovery.json
+  wakefs offsite set --every 1h --limit 2MiB
+  wakefs offsite set --take-over    # after a restore`,
+		Args: args(cobra.MaximumNArgs(1)), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, a []string) error {
+			if len(a) > 0 {
+				f.url = strings.TrimRight(a[0], "/")
+			}
+			if err := f.apply(cmd.Context()); err != nil {
+				return err
+			}
+			if f.recovery != "" {
+				fmt.Fprintf(cmd.ErrOrStderr(), "Keep %s secret, and in another place: nothing can be restored without it.\n", f.recovery)
+			}
+			return showOffsite(cmd, f.asJSON)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.recovery, "recovery", "", "the recovery `file` to create or update")
+	flags.StringVar(&f.every, "every", "", "the `interval` between points, while files change (at first 15m)")
+	flags.StringVar(&f.keep, "keep", "", "the `age` up to which points are kept (at first 30d)")
+	flags.StringVar(&f.limit, "limit", "", "the most `bytes` to send per second, such as 2MiB; 0 for no limit")
+	flags.StringVar(&f.region, "region", "", "the bucket's region (default: as the server says)")
+	flags.StringVar(&f.ca, "ca", "", "a PEM `file` with the authority of the server's certificate, if that is private")
+	flags.BoolVar(&f.takeOver, "take-over", false, "after a restore: write the copy from now on, in place of the old site")
+	flags.IntVar(&f.nodes, "nodes", 0, "after a restore with --nodes: wait for this number instead")
+	flags.BoolVar(&f.asJSON, "json", false, "print JSON")
+	return cmd
+}
+
+func (f *offsiteFlags) apply(ctx context.Context) error {
+	q, err := f.request()
+	if err == nil && f.recovery != "" {
+		err = f.saveRecovery(ctx, &q)
+	}
+	if err == nil {
+		_, err = call[admin.Recovery](ctx, "offsite.set", q)
+	}
+	return err
+}
+
+func (f *offsiteFlags) request() (q admin.OffsiteRequest, err error) {
+	q.Nodes, q.TakeOver = f.nodes, f.takeOver
+	var ok bool
+	switch {
+	case *f == offsiteFlags{asJSON: f.asJSON}:
+		return q, usagef("give a URL and --recovery FILE, or a setting to change")
+	case f.recovery == "" && f.url+f.region+f.ca != "":
+		return q, usagef("a URL, --region and --ca need --recovery FILE, in which they are saved")
+	case f.nodes < 0:
+		return q, usagef("--nodes %d: give a positive number", f.nodes)
+	}
+	if f.every != "" {
+		q.Every, ok = admin.ParseAge(f.every)
+		if !ok || q.Every < node.MinOffsiteEvery || q.Every > node.MaxOffsiteEvery {
+			return q, usagef("--every %s: give a time from %v to %s, such as 15m", f.every,
+				node.MinOffsiteEvery, wholeUnits(node.MaxOffsiteEvery.Seconds()))
+		}
+	}
+	if f.keep != "" {
+		q.Keep, ok = admin.ParseAge(f.keep)
+		if !ok || q.Keep < node.MinOffsiteEvery {
+			return q, usagef("--keep %s: give a time of at least %v, such as 30d", f.keep, node.MinOffsiteEvery)
+		}
+	}
+	if f.limit != "" {
+		limit, err := humanize.ParseBytes(strings.TrimSuffix(f.limit, "/s"))
+		if err != nil || limit > math.MaxInt64 || limit != 0 && limit < minOffsiteLimit {
+			return q, usagef("--limit %s: give the bytes per second, from 1kB on, such as 2MiB, or 0 for no limit", f.limit)
+		}
+		q.Limit = new(int64(limit))
+	}
+	return q, nil
+}
+
+// saveRecovery has the node try the bucket, and saves the key before anything is encrypted with it.
+func (f *offsiteFlags) saveRecovery(ctx context.Context, q *admin.OffsiteRequest) error {
+	r, err := loadRecovery(f.recovery)
+	isNew := errors.Is(err, iofs.ErrNotExist) && f.url != ""
+	if err != nil && !isNew {
+		return err
+	}
+	q.Moved = !isNew && f.url != "" && f.url != r.URL
+	r.URL, r.Region = cmp.Or(f.url, r.URL), cmp.Or(f.region, r.Region)
+	if id := os.Getenv("AWS_ACCESS_KEY_ID"); id != "" {
+		r.KeyID, r.Secret, r.SessionToken = id, os.Getenv("AWS_SECRET_ACCESS_KEY"), os.Getenv("AWS_SESSION_TOKEN")
+	}
+	if f.ca != "" {
+		pem, err := readSmallFile(f.ca)
+		if err != nil {
+			return err
+		}
+		r.CA = string(pem)
+	}
+	trial := *q
+	trial.Recovery, trial.DryRun = r, true
+	if q.Recovery, err = call[admin.Recovery](ctx, "offsite.set", trial); err != nil {
+		return err
+	}
+	return writeRecovery(f.recovery, &q.Recovery)
+}
