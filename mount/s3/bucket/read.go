@@ -87,7 +87,9 @@ func (s *S3) readRange(res *http.Response, off int64, into []byte) *failure {
 		var last int64
 		size = -1 // remains if the header has "*"
 		n, _ := fmt.Sscanf(stated, "bytes %d-%d/%d", &first, &last, &size)
-		covered = n >= 2 && 0 <= first && first <= off && end-1 <= last
+		lengthFits := res.ContentLength < 0 || res.ContentLength == last-first+1
+		valid := n >= 2 && first >= 0 && lengthFits
+		covered = valid && first <= off && end-1 <= last
 	}
 	if 0 <= size && size < end {
 		return tooShort(end)
