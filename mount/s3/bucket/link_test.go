@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -137,4 +138,21 @@ func BenchmarkPut(b *testing.B) {
 	for b.Loop() {
 		want(b, s.Put(b.Context(), "a", data), success)
 	}
+}
+
+func TestEarlyRefusalIsNotLost(t *testing.T) {
+	const refusal = "<Error><Code>AccessDenied</Code></Error>"
+	// The server drops the connection if the upload that it has refused still arrives.
+	server := func(w http.ResponseWriter, _ *http.Request) {
+		conn, in, _ := http.NewResponseController(w).Hijack()
+		defer conn.Close()
+		fmt.Fprintf(conn, "HTTP/1.1 403 Forbidden\r\nContent-Length: %d\r\n\r\n", len(refusal))
+		_ = conn.SetReadDeadline(time.Now().Add(time.Second))
+		if _, err := in.ReadByte(); err != nil {
+			fmt.Fprint(conn, refusal)
+		}
+	}
+	synctest.Test(t, func(t *testing.T) {
+		want(t, putLarge(t.Context(), newMock(t, Config{}, server)), fs.KindPermission)
+	})
 }

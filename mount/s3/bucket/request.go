@@ -33,6 +33,7 @@ type request struct {
 	header   http.Header
 	body     []byte
 	read     func(*http.Response) *failure // judges each response; nil is success
+	retried  bool                          // an attempt has failed
 }
 
 // do sends a request until it succeeds, fails for good, or reaches one of the limits.
@@ -62,6 +63,7 @@ func (s *S3) do(ctx context.Context, r request) error {
 		if fs.Sleep(ctx, pause) != nil {
 			return checkContext(ctx, r.op, r.name)
 		}
+		r.retried = true
 	}
 	return fs.Errorf(r.op, fs.KindUnavailable, r.name, "the server keeps redirecting; check the URL and the region")
 }
@@ -92,11 +94,12 @@ func (b *backoff) after(f *failure) (time.Duration, bool) {
 func (s *S3) attempt(ctx context.Context, at endpoint, r request) *failure {
 	ctx, dog := watch(ctx)
 	defer dog.stop()
-	u := at.url(r.key, r.query)
-	req := &http.Request{Method: r.method, URL: u, Host: u.Host, Header: http.Header{
-		"User-Agent":      {"wakefs"},
-		"Accept-Encoding": {"identity"},
-	}}
+	req, err := http.NewRequestWithContext(ctx, r.method, at.url(r.key, r.query).String(), nil)
+	if err != nil {
+		return final(fs.KindInvalid, "%s; check the URL", s.plain(err.Error()))
+	}
+	req.Header.Set("User-Agent", "wakefs")
+	req.Header.Set("Accept-Encoding", "identity")
 	maps.Copy(req.Header, r.header)
 	if len(r.body) > 0 {
 		body := newUpload(ctx, r.body, s.pacer, dog)
@@ -106,6 +109,9 @@ func (s *S3) attempt(ctx context.Context, at endpoint, r request) *failure {
 	}
 	if len(r.body) >= expectFrom && !s.noExpect.Load() {
 		req.Header.Set("Expect", "100-continue")
+		// To keep a connection, net/http sends the body even after a refusal. A server may then
+		// reset the connection, which hides the refusal. So a retry does not ask to keep it.
+		req.Close = r.retried
 	}
 	signer := sign.Signer{
 		KeyID: s.config.KeyID, Secret: s.config.Secret, SessionToken: s.config.SessionToken, Region: at.region,
@@ -113,7 +119,7 @@ func (s *S3) attempt(ctx context.Context, at endpoint, r request) *failure {
 	if err := signer.Sign(req, time.Now()); err != nil {
 		return final(fs.KindInvalid, "the request cannot be signed: %v", err)
 	}
-	res, err := s.transport.RoundTrip(req.WithContext(ctx))
+	res, err := s.transport.RoundTrip(req)
 	if err != nil {
 		return s.broken(dog.blame(err))
 	}
