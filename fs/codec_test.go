@@ -113,7 +113,10 @@ func TestRecordsGrow(t *testing.T) {
 			a.Now |= 1
 		}
 		if s, ok := rec.(*Stripe); ok {
-			s.Cloned = true
+			s.Offsite.Pack |= 1
+		}
+		if v, ok := rec.(*TriggerVersion); ok {
+			v.HasOwner = true
 		}
 		b := rec.Append(nil)
 		d := Decoder{B: b}

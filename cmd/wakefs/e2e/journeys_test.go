@@ -35,7 +35,7 @@ var journeys = []string{
 // detector, and `make test-all` once more with it.
 var racedJourneys = []string{
 	"TestJourney", "TestOutboundJourney", "TestS3Commands", "TestMountWithToken", "TestKillWhileWriting",
-	"TestCorruptShards", "TestDiskJourney", "TestKeeperJourney",
+	"TestCorruptShards", "TestDiskJourney", "TestKeeperJourney", "TestOffsiteJourney",
 }
 
 // selectTests applies WAKEFS_E2E, which is "journeys", "others", or empty for all tests. The flag

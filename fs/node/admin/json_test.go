@@ -147,6 +147,12 @@ func outputs() map[string]any {
 		},
 		"history-forget": Forgotten{Path: "/app/key", Files: 1},
 		"snapshot-list":  List[Snapshot]{{Name: "before", Path: "/.past/before", Taken: at}},
+		"offsite-status": Offsite{
+			State: OffsiteOn, URL: "https://s3.example.com/bucket/site", Every: 900, Keep: 86400, Point: "000042", PointAt: at,
+			Error: "no route", Progress: &OffsiteProgress{"sending data", 1, 2}, RefillError: "no space", AwaitsNodes: 3,
+		},
+		"offsite-sync":   OffsiteSync{Point: "000042", Sent: 4096},
+		"offsite-verify": OffsiteVerdict{OffsitePoint: OffsitePoint{Name: "000042", TakenAt: at, Inodes: 40, Bytes: 8192}},
 		"version":        Build{Version: "0.1.0", Go: "go1.26.8", Platform: "linux/amd64"},
 		"watch":          triggers.EventOf(&waiting.Invocation),
 	}

@@ -74,7 +74,8 @@ func (c *stripeCache) find(id fs.StripeID) (e *cacheEntry, isNew bool) {
 		e, isNew = &cacheEntry{id: id, loaded: make(chan struct{})}, true
 	}
 	if isNew && len(c.entries) == cachedStripes {
-		if i = slices.IndexFunc(c.entries, (*cacheEntry).isLoaded); i < 0 {
+		i = slices.IndexFunc(c.entries, (*cacheEntry).isLoaded)
+		if i < 0 {
 			return c.entries[0], false
 		}
 	}

@@ -47,6 +47,9 @@ func (w *writer) survey(ctx context.Context, d depth) ([]string, error) {
 	startPhase(w.s.status.setProgress, "listing the bucket", 0)
 	v := &surveyor{writer: w}
 	err := w.checkOwner(ctx)
+	if err != nil && fs.KindOf(err) != fs.KindUnavailable {
+		v.needPoint() // the copy may be gone, so even an idle file system must fall behind
+	}
 	if err == nil { // before the packs, so that a point which arrives meanwhile seems to lack none
 		err = v.readNewestPoint(ctx)
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // While programs use the file system, each pack takes at least yieldFactor times as long as reading
-// and sealing it did, but it is not delayed beyond maxYield. A slow link makes that pause by itself.
+// and sealing it did, up to maxYield. A slow link makes that pause by itself.
 const (
 	yieldFactor = 16
 	maxYield    = time.Second
