@@ -41,6 +41,9 @@ func (t Term) WithCut(ctx context.Context, use func(context.Context, *Cut) error
 	}
 	n.cutting.Lock()
 	defer n.cutting.Unlock()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	n.cancelCut.Store(&cancel)
 	c := &Cut{Disk: disk.Sub(n.dir.FS, cutDir), Changes: t.Changes(), n: n}
 	if err := n.proposer.drain(ctx); err != nil {
 		return err
@@ -60,8 +63,6 @@ func (t Term) WithCut(ctx context.Context, use func(context.Context, *Cut) error
 	if c.Image, err = OpenImage(n.dir.FS, cutDir); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
 	go n.cancelIfShort(ctx, cancel)
 	err = use(ctx, c)
 	if err != nil && ctx.Err() != nil {
@@ -76,4 +77,18 @@ func (n *Node) cancelIfShort(ctx context.Context, cancel context.CancelCauseFunc
 			cancel(fs.Errorf("copy metadata", fs.KindNoSpace, "", "the metadata disk is nearly full; free some space on it"))
 		}
 	}
+}
+
+// endCut cancels the present Cut, if there is one, and waits until its files are deleted.
+func (n *Node) endCut(ctx context.Context, cause error) error {
+	for !n.cutting.TryLock() {
+		if cancel := n.cancelCut.Load(); cancel != nil {
+			(*cancel)(cause)
+		}
+		if err := fs.Sleep(ctx, erasePoll); err != nil {
+			return err
+		}
+	}
+	n.cutting.Unlock()
+	return nil
 }

@@ -25,7 +25,7 @@ import (
 //  2. Stripes have bytes that nothing refers to (EraseGarbage).
 //  3. Dead stripes are retained for backups (EraseGarbage).
 //  4. Segments have the records of deleted shards (each chunk server).
-//  5. The store's tables, the raft snapshots and the log have inline data (EraseReplica).
+//  5. The store's tables, a Cut, the raft snapshots and the log have inline data (EraseReplica).
 //  6. So have the copies of the metadata on the data disks (ReplaceCopies).
 //
 // The leader does the first three, and then every node the rest.
@@ -156,6 +156,9 @@ func (n *Node) EraseReplica(ctx context.Context, index uint64, advance func() er
 		}
 	}
 	if err := n.eraseStore(ctx); err != nil {
+		return err
+	}
+	if err := n.endCut(ctx, errors.New("`wakefs history erase` has interrupted it; try again")); err != nil {
 		return err
 	}
 	return n.raft.EraseLog(ctx, advance)

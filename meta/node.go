@@ -51,8 +51,9 @@ type Node struct {
 	restoring sync.RWMutex
 	// exporting is held while a checkpoint is saved as a copy or a backup.
 	exporting sync.Mutex
-	// cutting is held while there is a Cut.
-	cutting sync.Mutex
+	// cutting is held while there is a Cut, and cancelCut ends its use.
+	cutting   sync.Mutex
+	cancelCut atomic.Pointer[context.CancelCauseFunc]
 	// repairing is held by Check.
 	repairing sync.Mutex
 	// counting is held while the usage of a quota is counted.

@@ -102,6 +102,10 @@ Backups of the metadata that were made before it no longer restore all files.`,
 				fmt.Fprintf(cmd.OutOrStdout(), "erased deleted content on %s, and rewrote %s\n",
 					plural(r.Nodes, "node", "nodes"), plural(r.Stripes, "stripe", "stripes"))
 			}
+			if st, failed := call[admin.Offsite](cmd.Context(), "offsite.status", nil); failed == nil && st.URL != "" {
+				fmt.Fprintf(cmd.ErrOrStderr(), "The off-site copy at %s may still have it. To be rid of it, "+
+					"start over at a new URL, and delete the old objects.\n", st.URL)
+			}
 			if err == nil && r.Open > 0 {
 				err = fmt.Errorf("%s still open, and not erased; find the programs with `lsof +L1`, end them, and repeat this",
 					plural(r.Open, "deleted file is", "deleted files are"))
