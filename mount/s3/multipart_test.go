@@ -117,7 +117,13 @@ func TestUploadsAreSwept(t *testing.T) {
 	for _, step := range []struct {
 		later time.Duration
 		left  int // besides the folders of the bucket and of ended uploads
-	}{{0, 3}, {2 * time.Hour, 2}, {8 * 24 * time.Hour, 2}, {8*24*time.Hour + time.Hour, 0}} {
+	}{
+		{0, 3},
+		{2 * time.Hour, 4}, // with the folder of receipts
+		{8 * 24 * time.Hour, 4},
+		{8*24*time.Hour + time.Hour, 2},
+		{31 * 24 * time.Hour, 1},
+	} {
 		w.ahead.Store(int64(step.later))
 		if err := w.server.Sweep(t.Context()); err != nil {
 			t.Fatal(err)
@@ -127,6 +133,41 @@ func TestUploadsAreSwept(t *testing.T) {
 		}
 	}
 	w.complete("404 NoSuchUpload", "bkt/idle", idle)
+}
+
+func TestReceipts(t *testing.T) {
+	w := newWorld(t)
+	sweep := func(days time.Duration) {
+		t.Helper()
+		w.ahead.Store(int64(days * 24 * time.Hour))
+		defer w.ahead.Store(0)
+		if err := w.server.Sweep(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	oldest := w.upload("bkt/f", "oldest")
+	slow := w.upload("bkt/f", "slow")
+	quick := w.upload("bkt/f", "quick")
+	w.complete("200", "bkt/f", oldest)
+	w.complete("200", "bkt/f", quick)
+	sweep(1)
+	w.complete("200", "bkt/f", slow)
+	sweep(6)
+	w.want("204", "DELETE", "bkt/f", "")
+
+	sweep(30)
+	w.complete("200", "bkt/f", oldest)
+	w.complete("404 NoSuchUpload", "bkt/other", oldest)
+
+	w.server.LimitReceipts(2)
+	sweep(30)
+	w.complete("404 NoSuchUpload", "bkt/f", oldest)
+	w.complete("200", "bkt/f", quick)
+
+	sweep(32)
+	w.complete("404 NoSuchUpload", "bkt/f", quick)
+	w.complete("200", "bkt/f", slow)
+	w.want("404 NoSuchKey", "GET", "bkt/f", "") // no repetition has made it again
 }
 
 func TestCopiedPartsHaveTheirMD5(t *testing.T) {

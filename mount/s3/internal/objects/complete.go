@@ -36,20 +36,24 @@ type ChosenPart struct {
 }
 
 // Complete joins an upload's parts into the object, without moving data, and returns its digest.
-// For an hour, the same request gets the same answer again.
+// While the upload has a receipt, the same request gets the same response again.
 func (s *Store) Complete(ctx context.Context, c *Completion) (checksum.Digest, error) {
 	d, err := s.complete(ctx, c)
 	if err == nil {
 		return d, nil
 	}
 	// An earlier or a concurrent request may have done it, and removed the parts.
-	if u, notEnded := s.findUpload(ctx, &c.Ref, c.ID, true); notEnded == nil {
-		if d, ok := checksum.Decode(u.xattrs[resultXattr]); ok && d.MD5 == c.md5() {
-			return d, nil
-		}
-		return d, errNoUpload()
+	u, lookupErr := s.endedUpload(ctx, &c.Ref, c.ID)
+	if fault.NoSuchUpload.Matches(lookupErr) {
+		return d, err
 	}
-	return d, err
+	if lookupErr != nil { // NoSuchUpload would make the client send the object again
+		return d, lookupErr
+	}
+	if d, ok := checksum.Decode(u.xattrs[resultXattr]); ok && d.MD5 == c.md5() {
+		return d, nil
+	}
+	return d, errNoUpload()
 }
 
 // md5 returns the Digest.MD5 of the object that the request asks for.

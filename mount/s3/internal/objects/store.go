@@ -30,6 +30,9 @@ type Options struct {
 
 // Store is the objects of a file system. It is safe for concurrent use.
 type Store struct {
+	// MaxReceipts is how many receipts a Sweep leaves at most. It must not change during one.
+	MaxReceipts int
+
 	o              Options
 	writer, reader fs.ObjectReader
 	files          *client.Client // of the writer
@@ -55,7 +58,7 @@ const (
 func New(o Options) (*Store, error) {
 	s := &Store{
 		o: o, proposals: make(chan struct{}, maxProposals), streams: make(chan struct{}, maxStreams),
-		held: map[fs.Ino]int{},
+		held: map[fs.Ino]int{}, MaxReceipts: defaultMaxReceipts,
 	}
 	s.files = client.New(client.Options{
 		Meta: o.Writer, Stripes: o.Stripes, Clock: o.Clock, Log: o.Log, Holds: s.holds, Inlined: o.Inlined,

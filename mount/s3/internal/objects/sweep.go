@@ -13,7 +13,7 @@ import (
 // How long uploads stay after their last change.
 const (
 	keepOpen  = 7 * 24 * time.Hour
-	keepEnded = time.Hour
+	keepEnded = time.Hour // a completed one then becomes a receipt
 )
 
 // end adds the end of an upload to a Tx. ended is the folder of that name.
@@ -72,7 +72,7 @@ func (s *Store) removeUpload(ctx context.Context, u *Upload) error {
 	return unlessGone(err)
 }
 
-// Sweep aborts the uploads that are abandoned or whose bucket is gone, and forgets those that have
+// Sweep aborts the uploads that are abandoned or whose bucket is gone, and retires those that have
 // ended. Several nodes may do so at once, but a node's own calls must not be concurrent.
 //
 // An upload is aborted by the second call that finds it old and unchanged, so that a node whose
@@ -92,6 +92,9 @@ func (s *Store) Sweep(ctx context.Context) error {
 		return err
 	}
 	return s.eachEntry(ctx, w.Steps[1].Attr.Ino, "", func(e *fs.Dirent) (bool, error) {
+		if e.Name == receiptsDir {
+			return true, s.sweepReceipts(ctx, e.Attr.Ino)
+		}
 		if e.Name != endedDir {
 			return true, s.sweepBucket(ctx, e.Name, abandoned)
 		}
@@ -99,7 +102,7 @@ func (s *Store) Sweep(ctx context.Context) error {
 			if s.o.Clock()-u.Attr.Ctime < int64(keepEnded) {
 				return nil
 			}
-			return s.removeUpload(ctx, u)
+			return s.retire(ctx, u)
 		})
 	})
 }

@@ -19,12 +19,14 @@ import (
 //
 //	fs.UploadDir/BUCKET/ID/00001    a part; BUCKET is the bucket's inode number
 //	fs.UploadDir/ended/ID           an upload that was completed or aborted
+//	fs.UploadDir/receipts/ID        a completed one, after an hour; see receipts.go
 //
 // The folder belongs to the upload's user, and has the object's attributes and uploadXattr. Its
 // move to ended is what ends an upload. Only the owner of the root may enter fs.UploadDir, but a Tx
 // checks just the folders that it changes, so those below it are open to all like /tmp.
 const (
 	endedDir    = "ended"
+	receiptsDir = "receipts"
 	uploadXattr = "user.s3.upload" // Settings, as JSON
 	resultXattr = "user.s3.result" // the digest of a completed upload
 	copiedXattr = "user.s3.copied" // empty; marks a part that may have any number of extents
@@ -105,6 +107,9 @@ func (s *Store) sharedFolder(ctx context.Context, name string) (dir fs.Attr, err
 	return dir, err
 }
 
+// idPrefix returns how the ID of an upload begins, given the time of its start in ns.
+func idPrefix(started int64) string { return fmt.Sprintf("%016x", started) }
+
 // StartUpload begins a multipart upload and returns its ID. Later IDs sort behind earlier ones.
 func (s *Store) StartUpload(ctx context.Context, w *Write, a checksum.Algorithm, composite bool) (string, error) {
 	p, err := s.checkWrite(ctx, w, 0)
@@ -119,7 +124,7 @@ func (s *Store) StartUpload(ctx context.Context, w *Write, a checksum.Algorithm,
 	if err != nil {
 		return "", err
 	}
-	id := fmt.Sprintf("%016x%s", s.o.Clock(), rand.Text())
+	id := idPrefix(s.o.Clock()) + rand.Text()
 	_, err = s.change(ctx, func(fs.ObjectReader) (*fs.Tx, error) {
 		parent, err := s.sharedFolder(ctx, inodeName(bucket))
 		if err != nil {
@@ -139,18 +144,16 @@ func (s *Store) StartUpload(ctx context.Context, w *Write, a checksum.Algorithm,
 
 // Upload returns an open upload for an object. Only its user and root may use it.
 func (s *Store) Upload(ctx context.Context, ref *Ref, id string) (*Upload, error) {
-	return s.findUpload(ctx, ref, id, false)
+	return s.findUpload(ctx, ref, id, "")
 }
 
-func (s *Store) findUpload(ctx context.Context, ref *Ref, id string, ended bool) (*Upload, error) {
+// findUpload looks in a folder of fs.UploadDir, by default in that of the bucket's open uploads.
+func (s *Store) findUpload(ctx context.Context, ref *Ref, id, folder string) (*Upload, error) {
 	b, err := s.Bucket(ctx, ref.Cred, ref.Bucket)
 	if err != nil {
 		return nil, err
 	}
-	folder := inodeName(b.Attr.Ino)
-	if ended {
-		folder = endedDir
-	}
+	folder = cmp.Or(folder, inodeName(b.Attr.Ino))
 	w, err := walkUploads(ctx, s.reader, folder, id)
 	if err != nil {
 		return nil, err
