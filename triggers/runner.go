@@ -161,6 +161,15 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		mode = egress.DryRun
 	}
 	h.Scope = egress.NewScope(r.o.HTTP.impl(), r.o.Secrets.impl(), prog.Spec, t.Owner.UID, call, mode)
+	// A call sees the changes of earlier calls before they are durable. If a crash took one back
+	// after a request had acted on it, no function could keep track of what it has sent.
+	h.Scope.Sync = func(ctx context.Context) error {
+		err := meta.Sync(ctx)
+		if err != nil && ctx.Err() == nil {
+			waited.Store(true)
+		}
+		return err
+	}
 	out, err := r.invoke(ctx, t, prog, call, h)
 	v := h.Redactor()
 	out.Reason, out.Output = v.Redact(out.Reason), v.Redact(out.Output)

@@ -23,6 +23,8 @@ type Scope struct {
 	// Waiting, if not nil, is called with true when a request is sent, and with false when its
 	// response has been read.
 	Waiting func(bool)
+	// Sync, if not nil, is called before each HTTP request, which is not sent if it fails.
+	Sync func(context.Context) error
 
 	out     *Outbound
 	secrets *Secrets     // nil: no secrets
@@ -165,6 +167,11 @@ func (x *exchange) send(ctx context.Context, r *wake.Request, file io.ReaderAt, 
 		x.sent.Add(size)
 		// Report success, so that the dry run shows what else the function would do.
 		return wake.Response{Status: 200, Header: map[string]string{}}, nil
+	}
+	if o.Sync != nil {
+		if err := o.Sync(ctx); err != nil {
+			return none, fmt.Errorf("not sent, because earlier changes are not yet durable: %w", err)
+		}
 	}
 	if file != nil && size > 0 {
 		setBody(req, file, size, &x.sent)

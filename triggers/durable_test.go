@@ -1,0 +1,41 @@
+package triggers
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// neverDurable is a session that loses what it has accepted.
+type neverDurable struct{ fs.Meta }
+
+func (neverDurable) Sync(context.Context) error { return fs.KindUnavailable }
+
+func TestNoRequestBeforeEarlierCallsAreDurable(t *testing.T) {
+	var sent atomic.Bool
+	srv := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		sent.Store(true)
+	}))
+	defer srv.Close()
+	out, err := NewOutbound([]string{srv.URL})
+	must(t, err)
+	defer out.Close()
+	r := newCluster(t).d.local
+	r.o.HTTP = out
+	r.o.Meta = neverDurable{r.o.Meta}
+	source := "//wake:on arrive /none\n//wake:allow http " + srv.URL + "\n" + transfer
+	prog, err := script.Compile("t", map[string]string{"t.go": source})
+	must(t, err)
+	trigger := Registration(prog)
+	call := []fs.Invocation{{Event: fs.Event{Path: srv.URL}}}
+	err = r.attempt(t.Context(), &trigger, prog, call, new(Entry), false)
+	if _, usesNoAttempt := errors.AsType[*failoverError](err); !usesNoAttempt || sent.Load() {
+		t.Errorf("sent: %t; %v", sent.Load(), err)
+	}
+}
