@@ -36,6 +36,16 @@ func (i FileInfo) Info() (fs.FileInfo, error) { return i, nil } // never fails
 func (i FileInfo) Sys() any                   { return nil }
 func (i FileInfo) String() string             { return fs.FormatFileInfo(i) }
 
+// DataVersion returns the Version at the last change of the content. A rename, a chmod or new times
+// leave it as it is. A file still has the content of an event if it has the event's Ino, and its
+// DataVersion is at most the event's Version.
+func (i FileInfo) DataVersion() uint64 { return i.attr.DataVersion }
+
+// OpenForWriting reports whether a program is known to have the file open for writing, and so may
+// have written more than the handler can see. Only Stat and Lstat report it, and only for calls on
+// the leader and programs on its own mount. It is not checked again when the call commits.
+func (i FileInfo) OpenForWriting() bool { return i.attr.OpenForWriting }
+
 const (
 	// firstRead is the initial read-ahead of a File, in bytes.
 	firstRead = 16 << 10

@@ -30,6 +30,9 @@ type Attr struct {
 	ModTime    time.Time
 	AccessTime time.Time
 	ChangeTime time.Time
+
+	DataVersion    uint64 // the Version at the last change of the content
+	OpenForWriting bool   // see FileInfo.OpenForWriting
 }
 
 // A Change lists the attributes for SetAttr to set. Nil fields are left unchanged.

@@ -2,6 +2,7 @@ package wake
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -21,6 +22,10 @@ type Request struct {
 	// whatever its size. The file is created as by Create or, if BodyFile is set, as by CreateFrom
 	// with that source. With any other status it is left alone, and the body is in Response.Body.
 	ResponseFile string
+
+	// BodyOffset and BodyLength select the bytes of BodyFile to send, which must lie within it. A
+	// BodyLength of 0 means up to its end. Only these bytes count against the budgets.
+	BodyOffset, BodyLength int64
 }
 
 // A Response is the server's reply to a Request.
@@ -48,8 +53,8 @@ type Outbound interface {
 // streamer is an optional Host interface for bodies that need not fit in memory.
 type streamer interface {
 	// StreamHTTP is like Outbound.HTTP, but returns the response body as a stream, which the caller
-	// must close. If file is not nil, it is a file of this Host, and its first size bytes are the
-	// request body. It may be read until the stream is closed.
+	// must close. If file is not nil, it is a file of this Host, and the request body is its size
+	// bytes from r.BodyOffset on. It may be read until the stream is closed.
 	StreamHTTP(ctx context.Context, r Request, file io.ReaderAt, size int64) (Response, io.ReadCloser, error)
 }
 
@@ -57,7 +62,9 @@ type streamer interface {
 // status is not an error: check Response.Status.
 //
 // Unlike changes to files, a request is not rolled back if the handler fails, and the next attempt
-// sends it again. Send [Context.Key] with it so that the server can detect duplicates.
+// sends it again. Send [Context.Key] with it so that the server can detect duplicates. A
+// request is sent only when all that the handler has read is durable, so a crash cannot take back a
+// file that the server has learned of.
 //
 // The request body counts against the write budget, the response body against the read budget, and
 // the time against the wall-clock budget. Reading BodyFile and writing ResponseFile count as well.
@@ -80,6 +87,9 @@ func (c *Context) HTTP(r Request) (Response, error) {
 	out, ok := c.host.(Outbound)
 	if !ok {
 		return Response{}, fmt.Errorf("http: %w", ErrNotSupported)
+	}
+	if r.BodyFile == "" && (r.BodyOffset != 0 || r.BodyLength != 0) {
+		return Response{}, fmt.Errorf("http: BodyOffset and BodyLength need a BodyFile: %w", fs.ErrInvalid)
 	}
 	c.written.Add(int64(len(r.Body)))
 	if r.BodyFile != "" || r.ResponseFile != "" {
@@ -110,7 +120,11 @@ func (c *Context) transfer(out Outbound, r Request) (Response, error) {
 		if r.ResponseFile != "" && c.names(r.ResponseFile, f) {
 			return Response{}, fmt.Errorf("http: BodyFile and ResponseFile are the same file: %w", fs.ErrInvalid)
 		}
-		file, size = f.h, f.Size()
+		file = f.h
+		size, err = r.bodySize(f)
+		if err != nil {
+			return Response{}, err
+		}
 		c.read.Add(size)
 		c.written.Add(size)
 	}
@@ -135,6 +149,16 @@ func (c *Context) transfer(out Outbound, r Request) (Response, error) {
 		return Response{}, err
 	}
 	return res, nil
+}
+
+// bodySize returns how many bytes of f, its BodyFile, a request sends.
+func (r *Request) bodySize(f *File) (int64, error) {
+	rest := f.Size() - r.BodyOffset
+	if r.BodyOffset < 0 || r.BodyLength < 0 || r.BodyLength > rest {
+		return 0, fmt.Errorf("http: BodyOffset %d and BodyLength %d must lie within the %d bytes of %s: %w",
+			r.BodyOffset, r.BodyLength, f.Size(), r.BodyFile, fs.ErrInvalid)
+	}
+	return cmp.Or(r.BodyLength, rest), nil
 }
 
 // names reports whether name leads to the open file f.
@@ -174,7 +198,7 @@ type buffered struct{ Outbound }
 func (b buffered) StreamHTTP(ctx context.Context, r Request, file io.ReaderAt, size int64) (Response, io.ReadCloser, error) {
 	if file != nil {
 		r.Body = make([]byte, size)
-		if _, err := io.ReadFull(io.NewSectionReader(file, 0, size), r.Body); err != nil {
+		if _, err := io.ReadFull(io.NewSectionReader(file, r.BodyOffset, size), r.Body); err != nil {
 			return Response{}, nil, pathErr("read", r.BodyFile, err)
 		}
 	}

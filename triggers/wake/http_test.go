@@ -44,3 +44,27 @@ func TestOutbound(t *testing.T) {
 		t.Errorf("without Outbound: %v, %v", err, err2)
 	}
 }
+
+func TestBodyRange(t *testing.T) {
+	w := waketest.New(t, map[string]string{"/f": "abcde"})
+	w.Host.Serve = func(r wake.Request) (wake.Response, error) {
+		return wake.Response{Status: 200, Body: r.Body}, nil
+	}
+	for at, want := range map[[2]int64]string{{0, 0}: "abcde", {1, 2}: "bc", {3, 0}: "de", {5, 0}: ""} {
+		before := w.Left().Write
+		res, err := w.HTTP(wake.Request{BodyFile: "/f", BodyOffset: at[0], BodyLength: at[1]})
+		charged := before - w.Left().Write
+		if err != nil || string(res.Body) != want || charged != int64(len(want)) {
+			t.Errorf("%v: sent %q for %d bytes of the budget, %v", at, res.Body, charged, err)
+		}
+	}
+	for _, r := range []wake.Request{
+		{BodyFile: "/f", BodyOffset: -1}, {BodyFile: "/f", BodyLength: -1},
+		{BodyFile: "/f", BodyOffset: 6}, {BodyFile: "/f", BodyOffset: 3, BodyLength: 3},
+		{Body: []byte("abcde"), BodyOffset: 1},
+	} {
+		if _, err := w.HTTP(r); !errors.Is(err, fs.ErrInvalid) {
+			t.Errorf("%+v: %v", r, err)
+		}
+	}
+}

@@ -110,6 +110,8 @@ func (c *conn) putAttr(a *wake.Attr) {
 	c.putTime(a.ModTime)
 	c.putTime(a.AccessTime)
 	c.putTime(a.ChangeTime)
+	c.putUint(a.DataVersion)
+	c.putBool(a.OpenForWriting)
 }
 
 func (d *decoder) attr() wake.Attr {
@@ -117,6 +119,7 @@ func (d *decoder) attr() wake.Attr {
 		Name: d.string(), Mode: fs.FileMode(d.uint()), Size: d.int(), UID: uint32(d.uint()), GID: uint32(d.uint()),
 		Nlink: uint32(d.uint()), Ino: d.uint(), Version: d.uint(),
 		ModTime: d.time(), AccessTime: d.time(), ChangeTime: d.time(),
+		DataVersion: d.uint(), OpenForWriting: d.bool(),
 	}
 }
 

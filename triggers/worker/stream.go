@@ -59,7 +59,13 @@ func (h *client) StreamHTTP(
 	}
 	h.http.Lock()
 	if err = h.sendBody(&r); err == nil {
-		lost := h.call(opOpenStream, func(c *conn) { c.putRequest(&r); c.putUint(id); c.putInt(size) }, func(d *decoder) {
+		put := func(c *conn) {
+			c.putRequest(&r)
+			c.putUint(id)
+			c.putInt(r.BodyOffset)
+			c.putInt(size)
+		}
+		lost := h.call(opOpenStream, put, func(d *decoder) {
 			if err = d.error(); err == nil {
 				res = d.head()
 			}
@@ -103,8 +109,9 @@ func (s *server) onStream(o op, d *decoder) error {
 }
 
 func (s *server) openStream(d *decoder) error {
-	r, id, size := s.request(d), d.uint(), d.int()
-	if id != 0 && s.files[id].flag&wake.OpenRead == 0 || size < 0 {
+	r, id, offset, size := s.request(d), d.uint(), d.int(), d.int()
+	badRange := offset < 0 || size < 0 || size > math.MaxInt64-offset
+	if id != 0 && s.files[id].flag&wake.OpenRead == 0 || badRange {
 		d.fail("bad request body")
 	}
 	if err := d.end(); err != nil {
@@ -121,7 +128,8 @@ func (s *server) openStream(d *decoder) error {
 		if err := s.countWrite(n); err != nil {
 			return err
 		}
-		file = sharedFile{s, id}
+		// The Host gets only the range, and a request without an offset.
+		file = io.NewSectionReader(sharedFile{s, id}, offset, size)
 	}
 	res, body, err := streamerOf(s.host).StreamHTTP(s.ctx, r, file, size)
 	s.stream = body

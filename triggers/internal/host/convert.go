@@ -77,7 +77,7 @@ func fromMode(m iofs.FileMode) uint32 {
 func toAttr(name string, a *fs.Attr) wake.Attr {
 	return wake.Attr{
 		Name: name, Mode: toMode(a.Mode), Size: a.Size, UID: a.UID, GID: a.GID, Nlink: a.Nlink,
-		Ino: uint64(a.Ino), Version: uint64(a.Version),
+		Ino: uint64(a.Ino), Version: uint64(a.Version), DataVersion: uint64(a.DataVersion),
 		ModTime: time.Unix(0, a.Mtime), AccessTime: time.Unix(0, a.Atime), ChangeTime: time.Unix(0, a.Ctime),
 	}
 }

@@ -26,7 +26,9 @@ func (h *Host) Stat(name string, follow bool) (wake.Attr, error) {
 		return wake.Attr{}, toScript(err)
 	}
 	h.reads.Saw(&a)
-	return toAttr(path.Base(name), &a), nil
+	attr := toAttr(path.Base(name), &a)
+	attr.OpenForWriting = a.IsRegular() && h.Writing != nil && h.Writing(a.Ino)
+	return attr, nil
 }
 
 // ReadDir implements wake.Host.

@@ -159,6 +159,7 @@ func (h *Host) drop(dir *node, name string) {
 func (h *Host) touch(n *node) {
 	n.attr.ModTime = h.now()
 	h.changed(n)
+	n.attr.DataVersion = n.attr.Version
 }
 
 func (h *Host) changed(n *node) {
@@ -579,6 +580,7 @@ func (f *file) Close() error {
 	defer f.h.mu.Unlock()
 	if f.written {
 		f.h.changed(f.n)
+		f.n.attr.DataVersion = f.n.attr.Version
 	}
 	return nil
 }
