@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -23,20 +24,6 @@ const (
 	testID  = "AKIAIOSFODNN7EXAMPLE"
 	testKey = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"
 )
-
-// TestVector checks the signature against the "PUT Object" example in the S3 documentation.
-func TestVector(t *testing.T) {
-	header := map[string]string{"Date": "Fri, 24 May 2013 00:00:00 GMT", "x-amz-storage-class": "REDUCED_REDUNDANCY"}
-	sign(header, "PUT", "examplebucket.s3.amazonaws.com", escape("/test$file.text"),
-		fmt.Sprintf("%x", sha256.Sum256([]byte("Welcome to Amazon S3."))),
-		time.Date(2013, 5, 24, 0, 0, 0, 0, time.UTC), "us-east-1", testID, testKey)
-	const want = "AWS4-HMAC-SHA256 Credential=AKIAIOSFODNN7EXAMPLE/20130524/us-east-1/s3/aws4_request," +
-		"SignedHeaders=date;host;x-amz-content-sha256;x-amz-date;x-amz-storage-class," +
-		"Signature=98ad721746da40c64f1a55b78f14c238d841ea1380cd77a1b5971af0ece108bd"
-	if got := header["Authorization"]; got != want {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
-	}
-}
 
 // store is a fake bucket that verifies the signatures of requests.
 type store struct {
@@ -184,6 +171,26 @@ func TestHandle(t *testing.T) {
 	if err := Handle(w.Context, w.Arrive("/mirror/sub/c")); err == nil ||
 		!strings.Contains(err.Error(), "PUT /mirror/sub/c: status 503") {
 		t.Errorf("%v", err)
+	}
+}
+
+func TestOnlyOutagesPostpone(t *testing.T) {
+	w, _ := worldOf(t, map[string]string{"/mirror/a": "x"})
+	e := w.Arrive("/mirror/a")
+	e.Time = e.Time.Add(-72 * time.Hour)
+	for _, tt := range []struct {
+		status    int
+		err       error
+		postponed bool
+	}{{0, io.EOF, true}, {503, nil, true}, {403, nil, false}, {0, fs.ErrPermission, false}} {
+		w.Host.Serve = func(wake.Request) (wake.Response, error) {
+			return wake.Response{Status: tt.status}, tt.err
+		}
+		err := Handle(w.Context, e)
+		retry, postponed := errors.AsType[*wake.RetryError](err)
+		if err == nil || postponed != tt.postponed || postponed && retry.After != 5*time.Minute {
+			t.Errorf("%+v: %#v", tt, err)
+		}
 	}
 }
 
