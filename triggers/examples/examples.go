@@ -14,7 +14,7 @@ import (
 //go:embed expire/expire.go partition/partition.go quota/quota.go webhook/webhook.go mirror/mirror.go
 //go:embed transcode/transcode.go ocr/ocr.go preview/preview.go heic2jpeg/heic2jpeg.go virusscan/virusscan.go
 //go:embed pystats/pystats.go pystats/pystats.py
-//go:embed email/email.go mqtt/mqtt.go postgres/postgres.go
+//go:embed email/email.go mqtt/mqtt.go postgres/postgres.go send/send.go
 var sources embed.FS
 
 // A Sample is an example trigger, to be written to /triggers/NAME.go.
@@ -47,7 +47,7 @@ var folders = map[string]string{
 	"quota": "/home /quota", "webhook": "/notify", "mirror": "/mirror", "transcode": "/videos /web",
 	"ocr": "/scans /text", "preview": "/office /previews", "heic2jpeg": "/photos",
 	"virusscan": "/uploads /infected /signatures", "pystats": "/measurements /statistics",
-	"email": "/email", "mqtt": "/announce", "postgres": "/rows",
+	"email": "/email", "mqtt": "/announce", "postgres": "/rows", "send": "/send /sending",
 }
 
 // library lists all examples in display order.
@@ -68,6 +68,7 @@ var library = []Sample{
 	{Name: "quota", About: "/quota/report.csv compares the size of each folder in /home with /quota/limits.csv"},
 	{Name: "webhook", About: "each file that arrives in /notify is reported to a web service in a signed JSON POST"},
 	{Name: "mirror", About: "files in /mirror are mirrored to an S3 bucket, including removals and renames"},
+	{Name: "send", About: "files in /send are copied or moved to another cluster, once each, over a bad link"},
 	{Name: "email", About: "each file in /email is sent as the attachment of an email, by SMTP"},
 	{Name: "mqtt", About: "each file that arrives in /announce is reported to an MQTT broker"},
 	{Name: "postgres", About: "the rows of CSV files in /rows are added to a table of PostgreSQL, by psql"},

@@ -1,0 +1,361 @@
+package send
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/wake/waketest"
+)
+
+// centre is a bucket that records each file that appears in it.
+type centre struct {
+	open      map[string]*upload // by ID
+	completed map[string]bool
+	arrived   map[string][]string // the contents of each key, in order
+	started   int
+	mostOpen  int
+	received  int // bytes of parts
+}
+
+type upload struct {
+	key   string
+	parts []string
+}
+
+func respond(status int, root, content string) wake.Response {
+	return wake.Response{Status: status, Body: fmt.Appendf(nil, "<%s>%s</%[1]s>", root, content)}
+}
+
+func tagOf(part string) string { return fmt.Sprint(crc32.ChecksumIEEE([]byte(part))) }
+
+func (u *upload) describe(i int) string {
+	return fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", i+1, tagOf(u.parts[i]))
+}
+
+func (c *centre) serve(r wake.Request) wake.Response {
+	target, _ := url.Parse(r.URL)
+	query := target.Query()
+	id := query.Get("uploadId")
+	u := c.open[id]
+	switch {
+	case id == "" && r.Method == "POST":
+		c.started++
+		id = fmt.Sprintf("%06d", c.started)
+		c.open[id] = &upload{key: strings.TrimPrefix(target.Path, "/inbox/")}
+		c.mostOpen = max(c.mostOpen, len(c.open))
+		return respond(200, "InitiateMultipartUploadResult", "<UploadId>"+id+"</UploadId>")
+	case id == "":
+		var list []string
+		for id, u := range c.open {
+			if u.key == query.Get("prefix") {
+				key := url.QueryEscape(u.key)
+				list = append(list, "<Upload><Key>"+key+"</Key><UploadId>"+id+"</UploadId></Upload>")
+			}
+		}
+		slices.Sort(list)
+		return respond(200, "ListMultipartUploadsResult", strings.Join(list, ""))
+	case c.completed[id] && r.Method == "POST":
+		return respond(200, "CompleteMultipartUploadResult", "")
+	case u == nil:
+		return respond(404, "Error", "<Code>NoSuchUpload</Code>")
+	case r.Method == "DELETE":
+		delete(c.open, id)
+		return wake.Response{Status: 204}
+	case r.Method == "PUT":
+		number, _ := strconv.Atoi(query.Get("partNumber"))
+		u.parts = append(u.parts[:number-1], string(r.Body))
+		c.received += len(r.Body)
+		return wake.Response{Status: 200, Header: map[string]string{"Etag": tagOf(u.parts[number-1])}}
+	case r.Method == "POST":
+		for i := range u.parts {
+			if !strings.Contains(string(r.Body), u.describe(i)) {
+				return respond(400, "Error", "<Code>InvalidPart</Code>")
+			}
+		}
+		c.arrived[u.key] = append(c.arrived[u.key], strings.Join(u.parts, ""))
+		c.completed[id] = true
+		delete(c.open, id)
+		return respond(200, "CompleteMultipartUploadResult", "")
+	}
+	after, _ := strconv.Atoi(query.Get("part-number-marker"))
+	if after == len(u.parts) {
+		return respond(200, "ListPartsResult", "")
+	}
+	return respond(200, "ListPartsResult", u.describe(after)+"<IsTruncated>true</IsTruncated>")
+}
+
+// site is a file system with a queue of events and a clock. Unlike a node, it does not take back
+// the changes of a failed call.
+type site struct {
+	*waketest.World
+	centre
+	t      *testing.T
+	budget wake.Budget
+	now    time.Time
+	queue  []wake.Event
+	failed []error
+}
+
+func newSite(t *testing.T, mode string) *site {
+	before := Mode
+	t.Cleanup(func() { Mode = before })
+	Mode = mode
+	s := &site{World: waketest.New(t, nil), t: t, budget: waketest.Budget, now: waketest.Time}
+	s.centre = centre{
+		open: map[string]*upload{}, completed: map[string]bool{}, arrived: map[string][]string{},
+	}
+	s.Host.Secrets = map[string]string{KeyID: "an ID", Key: "a key"}
+	s.Host.Serve = s.pass
+	return s
+}
+
+func (s *site) pass(r wake.Request) (wake.Response, error) { return s.serve(r), nil }
+
+// at lets fault handle the nth request from now on.
+func (s *site) at(n int, fault func(wake.Request) (wake.Response, error)) {
+	s.t.Cleanup(func() {
+		if n > 0 {
+			s.t.Error("there were too few requests for the fault")
+		}
+	})
+	s.Host.Serve = func(r wake.Request) (wake.Response, error) {
+		n--
+		if n == 0 {
+			return fault(r)
+		}
+		return s.pass(r)
+	}
+}
+
+func (s *site) put(name, content string) {
+	s.Write(In+"/"+name, content)
+	s.queue = append(s.queue, s.Arrive(In+"/"+name))
+}
+
+// waker is a Host that queues an event for each ticket that is written.
+type waker struct {
+	*waketest.Host
+	s *site
+}
+
+func (w waker) SetAttr(name string, change wake.Change) error {
+	if strings.Contains(name, ".tickets/") {
+		w.s.queue = append(w.s.queue, w.s.Arrive(name))
+	}
+	return w.Host.SetAttr(name, change)
+}
+
+// step handles the first event.
+func (s *site) step() {
+	e := s.queue[0]
+	s.queue = s.queue[1:]
+	c := wake.NewContext(waker{s.Host, s}, wake.Invocation{
+		Trigger: "test", Budget: s.budget, Started: s.now, Now: func() time.Time { return s.now },
+	})
+	err := Handle(c, e)
+	if retry, ok := errors.AsType[*wake.RetryError](err); ok {
+		s.now = s.now.Add(retry.After)
+		s.queue = append(s.queue, e)
+	} else if err != nil {
+		s.failed = append(s.failed, err)
+	}
+	if left := c.Left(); left.Read == 0 || left.Write == 0 {
+		s.t.Error("a call has used up its budget")
+	}
+}
+
+// drain handles all events, which must leave no upload and no ticket.
+func (s *site) drain() {
+	s.t.Helper()
+	for calls := 0; len(s.queue) > 0; calls++ {
+		if calls > 10_000 {
+			s.t.Fatal("the events do not end")
+		}
+		s.step()
+	}
+	tickets, _ := s.Glob(State + "/*.tickets/*/*")
+	if len(s.open)+len(tickets)+len(s.failed) > 0 {
+		s.t.Errorf("%d open uploads, tickets %q, errors %v", len(s.open), tickets, s.failed)
+	}
+}
+
+func (s *site) want(key string, contents ...string) {
+	s.t.Helper()
+	if got := s.arrived[key]; !slices.Equal(got, contents) {
+		s.t.Errorf("%q arrived as %.8q, want %.8q", key, got, contents)
+	}
+}
+
+func (s *site) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// eachRequest runs a test for each of the requests that a small and a large file take.
+func eachRequest(t *testing.T, name string, test func(s *site, n int, content string)) {
+	for size, requests := range map[int]int{1: 4, minPart + 1: 6} {
+		for n := 1; n <= requests; n++ {
+			t.Run(fmt.Sprintf("%s/%d bytes/request %d", name, size, n), func(t *testing.T) {
+				s := newSite(t, "move")
+				content := strings.Repeat("1", size)
+				s.put("f", content)
+				test(s, n, content)
+				if s.Exists(In + "/f") {
+					t.Error("the file was not removed")
+				}
+			})
+		}
+	}
+}
+
+func TestBadLink(t *testing.T) {
+	for name, fault := range map[string]func(*site, wake.Request) (wake.Response, error){
+		"lost response, and uploads expire": func(s *site, r wake.Request) (wake.Response, error) {
+			s.serve(r)
+			clear(s.open)
+			return wake.Response{}, io.EOF
+		},
+		"login page": func(*site, wake.Request) (wake.Response, error) {
+			return respond(200, "html", "Please log in"), nil
+		},
+	} {
+		eachRequest(t, name, func(s *site, n int, content string) {
+			s.at(n, func(r wake.Request) (wake.Response, error) { return fault(s, r) })
+			s.drain()
+			s.want("f", content)
+		})
+	}
+}
+
+func TestChangeWhileSending(t *testing.T) {
+	eachRequest(t, "in time", func(s *site, n int, old string) {
+		changed := strings.Repeat("2", len(old))
+		var before []string
+		s.at(n, func(r wake.Request) (wake.Response, error) {
+			res := s.serve(r)
+			before = slices.Repeat([]string{old}, len(s.arrived))
+			s.put("f", changed)
+			return res, nil
+		})
+		s.drain()
+		s.want("f", append(before, changed)...)
+	})
+	eachRequest(t, "delayed", func(s *site, n int, _ string) {
+		var delayed wake.Request
+		s.at(n, func(r wake.Request) (wake.Response, error) {
+			delayed = r
+			s.put("f", "newer")
+			return wake.Response{}, io.EOF
+		})
+		s.drain()
+		s.serve(delayed)
+		s.want("f", "newer")
+	})
+}
+
+func TestHalfWrittenFileWaits(t *testing.T) {
+	s := newSite(t, "move")
+	s.put("f", "old old")
+	s.Write(In+"/f", "new old")
+	s.drain()
+	s.put("f", "new new")
+	s.drain()
+	s.want("f", "new new")
+}
+
+func TestRenamedOrRemoved(t *testing.T) {
+	s := newSite(t, "move")
+	s.put("renamed", "1")
+	s.put("removed", "2")
+	s.step()
+	s.step()
+	s.must(s.Remove(In + "/removed"))
+	s.must(s.Rename(In+"/renamed", In+"/new"))
+	s.queue = append(s.queue, s.Arrive(In+"/new"))
+	s.drain()
+	s.want("renamed")
+	s.want("removed")
+	s.want("new", "1")
+}
+
+func TestCopySendsEachVersionOnce(t *testing.T) {
+	const name = "a b/ü+&%41#?"
+	s := newSite(t, "copy")
+	for _, content := range []string{"", "full"} {
+		s.put(name, content)
+		for range 2 {
+			s.must(s.Chmod(In+"/"+name, 0o600))
+			s.queue = append(s.queue, s.Arrive(In+"/"+name))
+			s.drain()
+		}
+	}
+	s.must(s.Remove(In + "/" + name))
+	s.queue = append(s.queue, s.Event(wake.Remove, In+"/"+name))
+	s.drain()
+	s.want(name, "", "full")
+	if left := s.Files(); len(left) > 0 {
+		t.Errorf("left %q", slices.Collect(maps.Keys(left)))
+	}
+}
+
+func TestLargerThanTheBudget(t *testing.T) {
+	s := newSite(t, "copy")
+	s.budget.Read = 12 << 20
+	content := strings.Repeat("abc", minPart)
+	s.put("f", content)
+	s.drain()
+	s.want("f", content)
+	if s.received != len(content) {
+		t.Errorf("sent %d bytes for %d", s.received, len(content))
+	}
+}
+
+func TestBacklogAfterDaysOffline(t *testing.T) {
+	const files = 2000
+	s := newSite(t, "move")
+	s.Host.Serve = func(wake.Request) (wake.Response, error) { return wake.Response{}, io.EOF }
+	for i := range files {
+		s.put(fmt.Sprint(i), fmt.Sprint("content ", i))
+	}
+	for s.now.Sub(waketest.Time) < 10*24*time.Hour {
+		s.step()
+	}
+	s.Host.Serve = s.pass
+	s.drain()
+	for i := range files {
+		s.want(fmt.Sprint(i), fmt.Sprint("content ", i))
+	}
+	if s.mostOpen > 200 {
+		t.Errorf("%d uploads were open at once", s.mostOpen)
+	}
+}
+
+func TestRefusedFilesStay(t *testing.T) {
+	long := strings.Repeat("folder/", 150) + "f"
+	for name, reason := range map[string]string{
+		"\xff": "UTF-8", "a\nb": "control", `a\b`: "backslash", long: "1024",
+		"\uffff": "XML", "f": "AccessDenied",
+	} {
+		s := newSite(t, "move")
+		s.Host.Serve = func(wake.Request) (wake.Response, error) {
+			return respond(403, "Error", "<Code>AccessDenied</Code>"), nil
+		}
+		s.put(name, "x")
+		s.step()
+		if !strings.Contains(fmt.Sprint(s.failed), reason) || !s.Exists(In+"/"+name) {
+			t.Errorf("%.20q: %v", name, s.failed)
+		}
+	}
+}
