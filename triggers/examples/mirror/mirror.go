@@ -94,7 +94,8 @@ func sync(c *wake.Context, name string) error {
 // isKey reports whether a request can name the object of a file.
 func isKey(name string) bool {
 	refused := func(r rune) bool { return r < ' ' || r == 0x7f || r == '\\' }
-	return utf8.ValidString(name) && !strings.ContainsFunc(name, refused)
+	key := strings.TrimPrefix(name, In)
+	return utf8.ValidString(key) && !strings.ContainsFunc(key, refused)
 }
 
 // send signs and sends a request for the object of a file.
