@@ -277,6 +277,15 @@ func (w *sendWorld) backlog(files int) {
 	w.must(os.Rename(w.site.path("move/old"), w.site.path("move/new")))
 	w.expect("move/new/f", "renamed")
 	w.await("failed requests", func() bool { return dropped.Load() > int64(files) })
-	w.link.set(nil)
+	var completions atomic.Int64
+	w.link.set(func(r *http.Request) linkFault {
+		if isCompletion(r) {
+			completions.Add(1)
+		}
+		return passRequest
+	})
+	for n := int64(0); n < int64(files); n += 100 { // the timeout applies to each hundred
+		w.await("progress with the backlog", func() bool { return completions.Load() > n })
+	}
 	w.check("a backlog")
 }
