@@ -5,7 +5,6 @@ import (
 	iofs "io/fs"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"testing/fstest"
@@ -19,12 +18,23 @@ import (
 // This file says where the files of an installation go. Its paths start at the folder of all
 // functions.
 
-var namePart = regexp.MustCompile(`^[\pL\pN_][\pL\pN_-]{0,63}$`)
+// maxNamePart limits each part of a name, in characters.
+const maxNamePart = 64
+
+// isNamePart reports whether s may stand between the dots of a name. A regular expression for this
+// would take 8 ms to compile, at the start of every command and worker.
+func isNamePart(s string) bool {
+	if s == "" || s[0] == '-' || utf8.RuneCountInString(s) > maxNamePart {
+		return false
+	}
+	forbidden := func(r rune) bool { return !unicode.In(r, unicode.L, unicode.N) && r != '_' && r != '-' }
+	return !strings.ContainsFunc(s, forbidden)
+}
 
 // CheckName returns an error if no installation can have this name.
 func CheckName(name string) error {
 	parts := strings.Split(name, ".")
-	invalid := func(part string) bool { return !namePart.MatchString(part) || !layout.IsNamespace(part) }
+	invalid := func(part string) bool { return !isNamePart(part) || !layout.IsNamespace(part) }
 	if len(parts) > layout.MaxDepth || slices.ContainsFunc(parts, invalid) || !layout.IsScript(name+".go") {
 		return fmt.Errorf("%q cannot be the name of a function: use letters, digits, _ and -, "+
 			"such as resize_photos, but not testdata or the ending _test", name)

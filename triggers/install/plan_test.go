@@ -146,6 +146,11 @@ func TestCheckName(t *testing.T) {
 		}
 	}
 	must(t, CheckName("billing.2nd-größe_a"))
+	longest := strings.Repeat("ö", 64)
+	must(t, CheckName(longest))
+	if CheckName(longest+"a") == nil {
+		t.Error("65 characters are accepted")
+	}
 }
 
 func must(t *testing.T, err error) {
