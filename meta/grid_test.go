@@ -187,7 +187,10 @@ func (g *grid) client() (*wire.MetaClient, fs.Meta) {
 // converged waits until all nodes that are up have the same state.
 func (g *grid) converged() {
 	g.t.Helper()
+	began := time.Now()
 	until(g.t, "the same state on all nodes", func() bool {
+		// Hashing takes no simulated time, so until cannot see that it is expensive.
+		time.Sleep(min(time.Since(began)/20, time.Second))
 		sums := map[uint32]bool{}
 		for _, x := range g.up() {
 			sums[storeSum(g.t, x.node)] = true
