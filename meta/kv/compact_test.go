@@ -4,14 +4,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // TestCompactInSteps deletes every other value, and checks that the steps free their space.
 func TestCompactInSteps(t *testing.T) {
 	const keys, size = 1200, 10_000
-	p, err := OpenPebble("db", Options{FS: vfs.NewMem()})
+	p, err := OpenPebble("db", Options{FS: bulkFS()})
 	if err != nil {
 		t.Fatal(err)
 	}

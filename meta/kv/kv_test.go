@@ -15,6 +15,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/disk/pebblefs"
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
@@ -66,6 +68,10 @@ func openMem(t testing.TB, o Options) *Pebble {
 	}
 	return p
 }
+
+// bulkFS returns a file system in memory for tests that write megabytes. Under the race detector
+// Pebble's own overwrites each buffer that it is given, byte by byte.
+func bulkFS() vfs.FS { return pebblefs.New(disk.NewMem()) }
 
 func views(t testing.TB) ([]view, func()) {
 	base := NewMem()
@@ -385,7 +391,7 @@ func TestCacheIsNeverStale(t *testing.T) {
 // Compaction must not rewrite the old keys repeatedly.
 func TestOldDataIsNotRewritten(t *testing.T) {
 	merged := func(apart []byte) (bytes uint64) {
-		p := openMem(t, Options{MemTable: 256 << 10, Apart: apart})
+		p := openMem(t, Options{FS: bulkFS(), MemTable: 256 << 10, Apart: apart})
 		defer p.Close()
 		noise := rand.NewChaCha8([32]byte{})
 		value := make([]byte, 4<<10)
