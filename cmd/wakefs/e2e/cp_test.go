@@ -285,12 +285,12 @@ func TestCopyToFullDisk(t *testing.T) {
 	}
 }
 
-// same compares two trees with GNU find and sha256sum.
+// same compares two trees by the attributes that GNU find lists, and by the files' bytes.
 func same(t *testing.T, a, b string) {
 	t.Helper()
 	list := func(dir string) []byte {
 		cmd := exec.Command("sh", "-c",
-			`find . -printf '%P %y %m %l %TY%Tm%Td%TH%TM%TS' \( -type f -printf ' %s' -o -true \) -print0 | sort -z; find . -type f -print0 | sort -z | xargs -0 sha256sum`)
+			`find . -printf '%P %y %m %l %TY%Tm%Td%TH%TM%TS' \( -type f -printf ' %s' -o -true \) -print0 | sort -z`)
 		cmd.Dir = dir
 		out, err := cmd.CombinedOutput()
 		if err != nil {
@@ -302,6 +302,26 @@ func same(t *testing.T, a, b string) {
 	for i := range x {
 		if i >= len(y) || !bytes.Equal(x[i], y[i]) {
 			t.Fatalf("%s differs from %s:\n%.300q\n%.300q", b, a, x[i:min(i+3, len(x))], y[min(i, len(y)):min(i+3, len(y))])
+		}
+	}
+	var want, got bytes.Buffer
+	read := func(into *bytes.Buffer, path string) {
+		f, err := os.Open(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		into.Reset()
+		if _, err := into.ReadFrom(f); err != nil {
+			t.Fatal(err)
+		}
+	}
+	files := produce(t, a, "find", ".", "-type", "f", "-print0")
+	for name := range strings.FieldsFuncSeq(files, func(r rune) bool { return r == 0 }) {
+		read(&want, filepath.Join(a, name))
+		read(&got, filepath.Join(b, name))
+		if !bytes.Equal(want.Bytes(), got.Bytes()) {
+			t.Fatalf("%s differs from %s in the content of %q", b, a, name)
 		}
 	}
 }

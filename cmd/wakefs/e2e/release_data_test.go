@@ -162,7 +162,17 @@ func unzstd(t *testing.T, name string) []byte {
 
 func unpack(t *testing.T, archive, dir string) {
 	t.Helper()
-	r := tar.NewReader(strings.NewReader(string(unzstd(t, archive))))
+	packed, err := os.Open(archive)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer packed.Close()
+	stream, err := zstd.NewReader(packed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(false))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stream.Close()
+	r := tar.NewReader(stream)
 	for {
 		h, err := r.Next()
 		if err == io.EOF {
