@@ -12,14 +12,16 @@ loopback = 127.0.0.1:$(if $(shell grep -s ":$$(printf %04X $(1)) 0*:0000 0A" /pr
 S3 ?= $(call loopback,9000)
 WEB ?= $(call loopback,7480)
 ARCHS ?= amd64 arm64
+PACKAGES ?= ./...
 # pebblegozstd selects Pebble's compression in Go: the one in C takes minutes to compile in race
 # builds, and the format is the same. With the same flags everywhere the code is compiled only twice:
 # as released, and with the race detector, which needs cgo. -trimpath binaries need GOROOT set.
 export GOFLAGS += -tags=pebblegozstd -trimpath
 export CGO_ENABLED = 0
 export GOROOT := $(shell $(GO) env GOROOT)
-# .ci/races suppresses reports that are not our races. Test processes exit without a delay.
-export GORACE := atexit_sleep_ms=0 suppressions='$(CURDIR)/.ci/races'
+# .ci/races suppresses reports that are not our races. Test processes exit without a delay. The
+# detector clears its records of buffers up to 8 MiB in place, and so avoids two faults per page.
+export GORACE := atexit_sleep_ms=0 clear_shadow_mmap_threshold=16777216 suppressions='$(CURDIR)/.ci/races'
 # make lint runs vet, which would otherwise analyze all dependencies again for each kind of build.
 TEST_FLAGS ?= -count=1 -timeout 20m -parallel 4 -vet=off
 # Each pass of the tests keeps its events in bin/results, for the summary and for
@@ -36,6 +38,13 @@ NO_RACE := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/u
   ./mount/web/internal/... ./fs/node/internal/activity ./triggers/internal/written \
   ./mount/posixtest ./mount/s3/sdktest ./triggers/conformance/random ./triggers/examples/... \
   ./triggers/internal/sched ./triggers/wake/...
+# These libraries only compute: key exchange, signatures, matching, and the blocks of Pebble's
+# tables. Race builds leave them without instrumentation. Add none that has goroutines or atomics,
+# or that fills a map or a slice under a sync.Once: the detector would report races that are none.
+COMPUTE := crypto/ecdh $(addprefix crypto/internal/fips140/,edwards25519/... mlkem sha3) regexp \
+  $(addprefix github.com/cockroachdb/pebble/v2/,sstable/colblk internal/compact internal/invalidating)
+# Reports of races need no debug information.
+RACE := -race -gcflags=all=-dwarf=false $(foreach p,$(COMPUTE),'-gcflags=$(p)=-dwarf=false -race=false')
 # Tests that are too long for `make test-all`, or need an idle machine, have a build tag.
 # The last -tags wins, so these repeat the one above.
 ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model,survive,crashpoints,kubernetes
@@ -108,18 +117,18 @@ test-all: deps gcc ## all that must pass: lint, test, test-race, test-sim and te
 
 .PHONY: test-race
 test-race: deps gcc programs build ## the packages with goroutines, under the race detector
-	$(PROGRAMS) $(TEST) --raw-command -- env CGO_ENABLED=1 $(GO) test -json -race $(TEST_FLAGS) \
+	$(PROGRAMS) $(TEST) --raw-command -- env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS) \
 	  $$($(GO) list ./... | grep -vxF "$$($(GO) list $(E2E) $(NO_RACE))")
 
 .PHONY: test-sim
 test-sim: gcc ## whole clusters in virtual time, with faults and an operator: 20 seeds, and 2 with -race
 	$(TEST) -- $(TEST_FLAGS) $(SIM)
 	$(GOTESTSUM) --format pkgname --jsonfile bin/results/$@-race.json --raw-command -- \
-	  env CGO_ENABLED=1 $(GO) test -json -race $(TEST_FLAGS) $(SIM)
+	  env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS) $(SIM)
 
 .PHONY: test-e2e
 test-e2e: deps gcc programs build ## the end-to-end tests that make test leaves out, or runs without the race detector
-	CGO_ENABLED=1 $(GO) build -race -o bin/wakefs-race ./cmd/wakefs
+	CGO_ENABLED=1 $(GO) build $(RACE) -ldflags=-w -o bin/wakefs-race ./cmd/wakefs
 	$(PROGRAMS) WAKEFS_E2E=others $(TEST) -- $(TEST_FLAGS) -parallel 6 $(E2E)
 
 .PHONY: stress
@@ -127,8 +136,8 @@ stress: deps build ## the tests with the build tag stress, one at a time; needs 
 	$(PROGRAMS) $(TEST) -- -timeout 20m -p 1 -parallel 1 $(call tagged,stress)
 
 .PHONY: race
-race: gcc ## all tests with the race detector
-	CGO_ENABLED=1 $(GO) test -race $(TEST_FLAGS) ./...
+race: gcc ## all tests with the race detector (PACKAGES=./meta: only those)
+	CGO_ENABLED=1 $(GO) test $(RACE) $(TEST_FLAGS) $(PACKAGES)
 
 .PHONY: lint
 lint: ## gofmt, go vet and staticcheck, also of tagged tests; apidiff against the releases
