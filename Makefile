@@ -22,8 +22,10 @@ export GOROOT := $(shell $(GO) env GOROOT)
 # .ci/races suppresses reports that are not our races. Test processes exit without a delay. The
 # detector clears its records of buffers up to 8 MiB in place, and so avoids two faults per page.
 export GORACE := atexit_sleep_ms=0 clear_shadow_mmap_threshold=16777216 suppressions='$(CURDIR)/.ci/races'
+# The compiler, the linker and vet collect garbage less often. The tests keep the default.
+TOOLS := -toolexec='env GOGC=400'
 # make lint runs vet, which would otherwise analyze all dependencies again for each kind of build.
-TEST_FLAGS ?= -count=1 -timeout 20m -parallel 4 -vet=off
+TEST_FLAGS ?= -count=1 -timeout 20m -parallel 4 -vet=off $(TOOLS)
 # Each pass of the tests keeps its events in bin/results, for the summary and for
 # `gotestsum tool slowest`.
 TEST = $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --jsonfile bin/results/$@.json
@@ -128,7 +130,7 @@ test-sim: gcc ## whole clusters in virtual time, with faults and an operator: 20
 
 .PHONY: test-e2e
 test-e2e: deps gcc programs build ## the end-to-end tests that make test leaves out, or runs without the race detector
-	CGO_ENABLED=1 $(GO) build $(RACE) -ldflags=-w -o bin/wakefs-race ./cmd/wakefs
+	CGO_ENABLED=1 $(GO) build $(TOOLS) $(RACE) -ldflags=-w -o bin/wakefs-race ./cmd/wakefs
 	$(PROGRAMS) WAKEFS_E2E=others $(TEST) -- $(TEST_FLAGS) -parallel 6 $(E2E)
 
 .PHONY: stress
@@ -142,9 +144,9 @@ race: gcc ## all tests with the race detector (PACKAGES=./meta: only those)
 .PHONY: lint
 lint: ## gofmt, go vet and staticcheck, also of tagged tests; apidiff against the releases
 	@out=$$(gofmt -l .); if [ -n "$$out" ]; then echo "not gofmt-ed:"; echo "$$out"; exit 1; fi
-	$(GO) vet $(ALL_TAGS) ./...
+	$(GO) vet $(TOOLS) $(ALL_TAGS) ./...
 	GOGC=400 GOMEMLIMIT=2GiB $(GO) run $(STATICCHECK) $(ALL_TAGS) ./...
-	GO=$(GO) ./.ci/apidiff
+	GOGC=400 GO=$(GO) ./.ci/apidiff
 
 .PHONY: fuzz
 fuzz: ## each fuzz target for 20 s
