@@ -26,6 +26,10 @@ export GORACE := atexit_sleep_ms=0 clear_shadow_mmap_threshold=16777216 suppress
 TOOLS := -toolexec='env GOGC=400'
 # make lint runs vet, which would otherwise analyze all dependencies again for each kind of build.
 TEST_FLAGS ?= -count=1 -timeout 20m -parallel 4 -vet=off $(TOOLS)
+# Many packages' tests spend time waiting, so one more package runs than there are processors.
+AT_ONCE ?= $(shell echo $$(($$(nproc) + 1)))
+# All packages. In the order of the alphabet, the worker's slow tests would run last and alone.
+ORDERED := ./triggers/worker ./...
 # Each pass of the tests keeps its events in bin/results, for the summary and for
 # `gotestsum tool slowest`.
 TEST = $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --jsonfile bin/results/$@.json
@@ -104,7 +108,7 @@ run: deps build ## run a node with the sample functions; it mounts ./mnt, serves
 .PHONY: test
 test: deps build ## the unit tests, and each feature's main journey through a real mount (five minutes)
 	@./.ci/deps python3 curl
-	$(PLAIN_NODES) WAKEFS_E2E=journeys $(TEST) -- $(TEST_FLAGS) ./...
+	$(PLAIN_NODES) WAKEFS_E2E=journeys $(TEST) -- $(TEST_FLAGS) -p $(AT_ONCE) $(ORDERED)
 
 .PHONY: test-all
 test-all: deps gcc ## all that must pass: lint, test, test-race, test-sim and test-e2e (20 minutes)
@@ -120,7 +124,7 @@ test-all: deps gcc ## all that must pass: lint, test, test-race, test-sim and te
 .PHONY: test-race
 test-race: deps gcc programs build ## the packages with goroutines, under the race detector
 	$(PROGRAMS) $(TEST) --raw-command -- env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS) \
-	  $$($(GO) list ./... | grep -vxF "$$($(GO) list $(E2E) $(NO_RACE))")
+	  -p $(AT_ONCE) $$($(GO) list $(ORDERED) | grep -vxF "$$($(GO) list $(E2E) $(NO_RACE))")
 
 .PHONY: test-sim
 test-sim: gcc ## whole clusters in virtual time, with faults and an operator: 20 seeds, and 2 with -race
