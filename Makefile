@@ -12,16 +12,24 @@ loopback = 127.0.0.1:$(if $(shell grep -s ":$$(printf %04X $(1)) 0*:0000 0A" /pr
 S3 ?= $(call loopback,9000)
 WEB ?= $(call loopback,7480)
 ARCHS ?= amd64 arm64
+PACKAGES ?= ./...
 # pebblegozstd selects Pebble's compression in Go: the one in C takes minutes to compile in race
 # builds, and the format is the same. With the same flags everywhere the code is compiled only twice:
 # as released, and with the race detector, which needs cgo. -trimpath binaries need GOROOT set.
 export GOFLAGS += -tags=pebblegozstd -trimpath
 export CGO_ENABLED = 0
 export GOROOT := $(shell $(GO) env GOROOT)
-# .ci/races suppresses reports that are not our races. Test processes exit without a delay.
-export GORACE := atexit_sleep_ms=0 suppressions='$(CURDIR)/.ci/races'
+# .ci/races suppresses reports that are not our races. Test processes exit without a delay. The
+# detector clears its records of buffers up to 8 MiB in place, and so avoids two faults per page.
+export GORACE := atexit_sleep_ms=0 clear_shadow_mmap_threshold=16777216 suppressions='$(CURDIR)/.ci/races'
+# The compiler, the linker and vet collect garbage less often. The tests keep the default.
+TOOLS := -toolexec='env GOGC=400'
 # make lint runs vet, which would otherwise analyze all dependencies again for each kind of build.
-TEST_FLAGS ?= -count=1 -timeout 20m -parallel 4 -vet=off
+TEST_FLAGS ?= -count=1 -timeout 20m -parallel 4 -vet=off $(TOOLS)
+# Many packages' tests spend time waiting, so one more package runs than there are processors.
+AT_ONCE ?= $(shell echo $$(($$(nproc) + 1)))
+# All packages. In the order of the alphabet, the worker's slow tests would run last and alone.
+ORDERED := ./triggers/worker ./...
 # Each pass of the tests keeps its events in bin/results, for the summary and for
 # `gotestsum tool slowest`.
 TEST = $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --jsonfile bin/results/$@.json
@@ -36,6 +44,13 @@ NO_RACE := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/u
   ./mount/web/internal/... ./fs/node/internal/activity ./triggers/internal/written \
   ./mount/posixtest ./mount/s3/sdktest ./triggers/conformance/random ./triggers/examples/... \
   ./triggers/internal/sched ./triggers/wake/...
+# These libraries only compute: key exchange, signatures, matching, and the blocks of Pebble's
+# tables. Race builds leave them without instrumentation. Add none that has goroutines or atomics,
+# or that fills a map or a slice under a sync.Once: the detector would report races that are none.
+COMPUTE := crypto/ecdh $(addprefix crypto/internal/fips140/,edwards25519/... mlkem sha3) regexp \
+  $(addprefix github.com/cockroachdb/pebble/v2/,sstable/colblk internal/compact internal/invalidating)
+# Reports of races need no debug information.
+RACE := -race -gcflags=all=-dwarf=false $(foreach p,$(COMPUTE),'-gcflags=$(p)=-dwarf=false -race=false')
 # Tests that are too long for `make test-all`, or need an idle machine, have a build tag.
 # The last -tags wins, so these repeat the one above.
 ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model,survive,crashpoints,kubernetes
@@ -93,7 +108,7 @@ run: deps build ## run a node with the sample functions; it mounts ./mnt, serves
 .PHONY: test
 test: deps build ## the unit tests, and each feature's main journey through a real mount (five minutes)
 	@./.ci/deps python3 curl
-	$(PLAIN_NODES) WAKEFS_E2E=journeys $(TEST) -- $(TEST_FLAGS) ./...
+	$(PLAIN_NODES) WAKEFS_E2E=journeys $(TEST) -- $(TEST_FLAGS) -p $(AT_ONCE) $(ORDERED)
 
 .PHONY: test-all
 test-all: deps gcc ## all that must pass: lint, test, test-race, test-sim and test-e2e (20 minutes)
@@ -108,18 +123,18 @@ test-all: deps gcc ## all that must pass: lint, test, test-race, test-sim and te
 
 .PHONY: test-race
 test-race: deps gcc programs build ## the packages with goroutines, under the race detector
-	$(PROGRAMS) $(TEST) --raw-command -- env CGO_ENABLED=1 $(GO) test -json -race $(TEST_FLAGS) \
-	  $$($(GO) list ./... | grep -vxF "$$($(GO) list $(E2E) $(NO_RACE))")
+	$(PROGRAMS) $(TEST) --raw-command -- env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS) \
+	  -p $(AT_ONCE) $$($(GO) list $(ORDERED) | grep -vxF "$$($(GO) list $(E2E) $(NO_RACE))")
 
 .PHONY: test-sim
 test-sim: gcc ## whole clusters in virtual time, with faults and an operator: 20 seeds, and 2 with -race
 	$(TEST) -- $(TEST_FLAGS) $(SIM)
 	$(GOTESTSUM) --format pkgname --jsonfile bin/results/$@-race.json --raw-command -- \
-	  env CGO_ENABLED=1 $(GO) test -json -race $(TEST_FLAGS) $(SIM)
+	  env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS) $(SIM)
 
 .PHONY: test-e2e
 test-e2e: deps gcc programs build ## the end-to-end tests that make test leaves out, or runs without the race detector
-	CGO_ENABLED=1 $(GO) build -race -o bin/wakefs-race ./cmd/wakefs
+	CGO_ENABLED=1 $(GO) build $(TOOLS) $(RACE) -ldflags=-w -o bin/wakefs-race ./cmd/wakefs
 	$(PROGRAMS) WAKEFS_E2E=others $(TEST) -- $(TEST_FLAGS) -parallel 6 $(E2E)
 
 .PHONY: stress
@@ -127,15 +142,15 @@ stress: deps build ## the tests with the build tag stress, one at a time; needs 
 	$(PROGRAMS) $(TEST) -- -timeout 20m -p 1 -parallel 1 $(call tagged,stress)
 
 .PHONY: race
-race: gcc ## all tests with the race detector
-	CGO_ENABLED=1 $(GO) test -race $(TEST_FLAGS) ./...
+race: gcc ## all tests with the race detector (PACKAGES=./meta: only those)
+	CGO_ENABLED=1 $(GO) test $(RACE) $(TEST_FLAGS) $(PACKAGES)
 
 .PHONY: lint
 lint: ## gofmt, go vet and staticcheck, also of tagged tests; apidiff against the releases
 	@out=$$(gofmt -l .); if [ -n "$$out" ]; then echo "not gofmt-ed:"; echo "$$out"; exit 1; fi
-	$(GO) vet $(ALL_TAGS) ./...
+	$(GO) vet $(TOOLS) $(ALL_TAGS) ./...
 	GOGC=400 GOMEMLIMIT=2GiB $(GO) run $(STATICCHECK) $(ALL_TAGS) ./...
-	GO=$(GO) ./.ci/apidiff
+	GOGC=400 GO=$(GO) ./.ci/apidiff
 
 .PHONY: fuzz
 fuzz: ## each fuzz target for 20 s
