@@ -132,17 +132,17 @@ func (c *Collector) collect(ctx context.Context) (scanned time.Duration, err err
 	now := c.cfg.Clock()
 	err = p.sweep(ctx, func(s *state.DeadStripe, pg *fs.PG) bool {
 		expired := time.Duration(now-s.Died).Abs() >= c.cfg.KeepDead // a writer's clock may be ahead
-		return expired && !c.holds(s.ID, pg)
+		return (expired || p.isLost(s, pg)) && !c.holds(s.ID, pg)
 	})
 	if excess := c.excess(*c.retained.Load()); err == nil && len(excess) > 0 {
 		err = p.sweep(ctx, func(s *state.DeadStripe, pg *fs.PG) (evict bool) {
 			if c.holds(s.ID, pg) {
 				return false
 			}
-			for _, id := range pg.Members {
+			for _, id := range holders(s, pg) {
 				evict = evict || excess[id] > 0
 			}
-			for _, id := range pg.Members {
+			for _, id := range holders(s, pg) {
 				if evict {
 					excess[id] -= shardBytes(s, pg)
 				}
@@ -154,6 +154,19 @@ func (c *Collector) collect(ctx context.Context) (scanned time.Duration, err err
 		err = p.failed
 	}
 	return p.scanned, err
+}
+
+// holders returns the members of a group that have their shard of a stripe.
+func holders(s *state.DeadStripe, pg *fs.PG) (list []fs.ServerID) {
+	if s.Missing == 0 {
+		return pg.Members
+	}
+	for i, id := range pg.Members {
+		if s.Missing&(1<<i) == 0 {
+			list = append(list, id)
+		}
+	}
+	return list
 }
 
 // shardBytes returns the disk space of one shard of a stripe: a header, the data and a checksum for
@@ -173,6 +186,12 @@ type pass struct {
 	lost        map[fs.ServerID]bool // their shards count as deleted
 	failed      error                // the error of the last unreachable server
 	scanned     time.Duration
+}
+
+// isLost reports whether no disk has a shard of a stripe, as after a refill. Nothing is left to
+// retain then.
+func (p *pass) isLost(s *state.DeadStripe, pg *fs.PG) bool {
+	return !slices.ContainsFunc(holders(s, pg), func(id fs.ServerID) bool { return !p.lost[id] })
 }
 
 // sweep deletes the dead stripes that doomed selects, and records the space of the others.
@@ -210,7 +229,7 @@ func (p *pass) sweep(ctx context.Context, doomed func(*state.DeadStripe, *fs.PG)
 				picked = append(picked, s.Stripe)
 				continue
 			}
-			for _, id := range pg.Members {
+			for _, id := range holders(s, &pg) {
 				retained[id] += shardBytes(s, &pg)
 			}
 		}
