@@ -10,6 +10,7 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs/node/internal/disks"
+	"github.com/wakefs/wakefs/fs/node/internal/offsite"
 	"github.com/wakefs/wakefs/meta"
 )
 
@@ -49,6 +50,9 @@ func (n *Node) findDisks() (err error) {
 	}
 	if meta.Exists(datadir.MetaDir(n.cfg.Data)) || n.layout.Joined() {
 		return nil
+	}
+	if err := offsite.CheckNoRestore(n.cfg.Data); err != nil {
+		return err
 	}
 	if err := datadir.CheckMounted(append([]string{n.cfg.Data}, n.cfg.Disk...)...); err != nil {
 		return err

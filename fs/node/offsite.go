@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"sync"
 
@@ -56,7 +57,7 @@ func (c *OffsiteCopy) List(ctx context.Context) ([]admin.OffsitePoint, error) {
 func (c *OffsiteCopy) Verify(ctx context.Context, point string) (_ admin.OffsiteVerdict, err error) {
 	path, err := os.MkdirTemp("", "wakefs-verify-")
 	if err != nil {
-		return admin.OffsiteVerdict{}, err
+		return admin.OffsiteVerdict{}, fmt.Errorf("%w; name a folder for the metadata in TMPDIR", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(path)) }()
 	scratch, err := disk.OpenDir(path)

@@ -198,7 +198,7 @@ func (c *scenario) newSite(disks int) *loneSite {
 	s.insert(s.cfg.Data, 1<<30)
 	for i := range disks {
 		s.cfg.Disk = append(s.cfg.Disk, fmt.Sprint(s.cfg.Data, "-disk", i))
-		s.insert(s.cfg.Disk[i], 1<<30)
+		s.insert(s.cfg.Disk[i], 8<<30)
 	}
 	c.Cleanup(s.stop)
 	return s
@@ -213,6 +213,11 @@ func (s *loneSite) insert(path string, capacity int64) {
 
 func (s *loneSite) start() *loneSite {
 	s.Helper()
+	s.must(s.tryStart())
+	return s
+}
+
+func (s *loneSite) tryStart() (err error) {
 	env := thisMachine()
 	env.clock = func() int64 { return s.now().UnixNano() + s.skew.Load() }
 	env.newPool = func(worker.Options) pool { return inProcess{} }
@@ -220,10 +225,8 @@ func (s *loneSite) start() *loneSite {
 	env.tuneMeta = func(o *meta.Options) { o.Reserve, o.OldFormat = 1<<20, s.oldFormat }
 	env.dialBucket = s.dial
 	log := slog.New(slog.NewTextHandler(s.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
-	var err error
 	s.node, err = open(context.Background(), s.cfg, env, log.With("site", s.cfg.Data))
-	s.must(err)
-	return s
+	return err
 }
 
 func (s *loneSite) stop() {

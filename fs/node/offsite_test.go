@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 func TestOffsiteSchedule(t *testing.T) {
@@ -248,8 +250,9 @@ func loseDisksAndHeal(c *scenario, lost int) {
 	s.write("/unsent")
 	s.stop()
 	for _, path := range s.cfg.Disk[:lost] {
-		s.insert(path, 1<<30)
+		s.insert(path, 8<<30) // large enough to retain dead stripes
 	}
+	s.cfg.KeepDeleted = time.Hour
 	s.start().has("/sent")
 	_, err := s.trySync(false)
 	c.refused(err, "cannot be read") // the disks may come back
@@ -271,7 +274,70 @@ func loseDisksAndHeal(c *scenario, lost int) {
 	time.Sleep(30 * time.Second)
 	c.bucket.disconnect()
 	s.remove("/unsent")
-	s.has("/sent").reports()
+	if st := s.has("/sent").reports(); st.Used < siteFile*3/2 {
+		c.Errorf("the disks are said to hold %+v", st.Disks)
+	}
+}
+
+// TestOffsiteHealsAfterFirstReplacement gives up only one of two failed disks.
+func TestOffsiteHealsAfterFirstReplacement(t *testing.T) {
+	runScenario(t, func(c *scenario) {
+		s := c.copiedSite(time.Hour, "/a")
+		s.stop()
+		s.cfg.KeepDeleted = time.Hour
+		s.insert(s.cfg.Disk[0], 1<<30)
+		s.insert(s.cfg.Disk[1], 1<<30)
+		s.start()
+		node := admin.Dial(admin.Socket(s.cfg.Data))
+		defer node.Close()
+		_, err := admin.Call[any](c.Context(), node, "disk.replace", admin.DiskRequest{Disk: "1", LoseFiles: true})
+		c.must(err)
+		time.Sleep(45 * time.Second)
+		c.bucket.disconnect()
+		s.has("/a")
+	})
+}
+
+func TestOffsiteSyncResumesAfterRestart(t *testing.T) {
+	runScenario(t, func(c *scenario) {
+		s := c.copiedSite(time.Hour)
+		s.write("/a")
+		c.bucket.disconnect()
+		_, err := s.trySync(false)
+		c.refused(err, "the link is down")
+		s.stop()
+		c.bucket.reconnect()
+		s.start()
+		time.Sleep(5 * time.Second)
+		c.restored(1, OffsiteRestore{}).has("/a")
+	})
+}
+
+// TestOffsiteInterruptedRestore cuts the power at each step of a restore. A node must then have
+// all files, or refuse to start until the restore is repeated.
+func TestOffsiteInterruptedRestore(t *testing.T) {
+	runScenario(t, func(c *scenario) {
+		c.copiedSite(time.Hour, "/a").stop()
+		first, data, rng := c.newSite(0), disk.NewMem(), testkit.Rand(c.T)
+		watched := disk.NewFaulty(data)
+		var images []*disk.Mem
+		watched.Add(disk.Fault{Op: disk.OpRename, Hook: func() { images = append(images, data.Crashed(rng)) }})
+		disk.Simulate(first.cfg.Data, watched)
+		_, err := (&OffsiteCopy{c.reader()}).Restore(c.Context(), &first.cfg, OffsiteRestore{})
+		if err != nil || len(images) < 4 {
+			c.Fatalf("%d steps, %v", len(images), err)
+		}
+		for _, image := range images {
+			s := c.newSite(1)
+			disk.Simulate(s.cfg.Data, image)
+			c.refused(s.tryStart(), "has not finished")
+			_, err := (&OffsiteCopy{c.reader()}).Restore(c.Context(), &s.cfg, OffsiteRestore{})
+			c.must(err)
+			s.start().has("/a").stop()
+		}
+		disk.Simulate(first.cfg.Data, data.Crashed(rng))
+		first.start().has("/a")
+	})
 }
 
 func TestOffsiteRefillWaits(t *testing.T) {
@@ -308,6 +374,9 @@ func TestOffsiteOffAndElsewhere(t *testing.T) {
 		c.bucket.reconnect()
 		c.must(s.set(admin.OffsiteRequest{Recovery: c.recovery}))
 		s.sync()
+		if st := s.reports(); st.Offsite.Every != 10 {
+			c.Errorf("the settings have become %+v", st.Offsite)
+		}
 		if sent := c.bucket.bytes.Load(); sent > siteFile*5/2 {
 			c.Errorf("%d bytes were sent for two files", sent)
 		}

@@ -112,14 +112,16 @@ func TestOffsiteJourney(t *testing.T) {
 
 	b.setOn(site, "certificate", b.url, "--recovery", b.recovery)
 	b.setOn(b.testNode, "this very file system", b.key.Endpoint+"/copy/loop", "--recovery", "loop.json")
+	b.setOn(site, "outside the mount", b.url, "--recovery", "mnt/recovery.json")
 	b.receive(site)
 	b.setOn(site, "name a new file", b.url+"2", "--recovery", b.recovery)
 	b.prints("stat -c %a "+b.recovery+"; ! grep -rla CANARY copy; find copy -name '*CANARY*'", "600\n")
 	site.says(exitOK, []string{"status"}, "the newest point is")
 	site.says(exitFailed, []string{"restore", "--offsite", b.recovery}, site.data)
+	site.ok("offsite", "sync")
 	site.kill()
 
-	n := b.restore("2")
+	n := b.restore("2", "--point", "1")
 	n.start()
 	n.hasTree("photos", photos)
 	n.write("in/a", "")
@@ -130,7 +132,7 @@ func TestOffsiteJourney(t *testing.T) {
 	n.hasTree(".past/before/photos", before)
 	n.says(exitOK, []string{"fsck"}, "clean")
 	show()
-	n.ok("offsite", "set", "--take-over")
+	n.says(exitOK, []string{"offsite", "set", "--take-over"}, "lacks the changes from point 000001")
 	n.ok("offsite", "sync")
 	n.says(exitOK, []string{"offsite", "verify", "--recovery", b.recovery}, "is intact")
 

@@ -31,7 +31,7 @@ type Offsite struct {
 	Waiting      float64 `json:"waiting_seconds"`
 	WaitingBytes uint64  `json:"waiting_bytes"` // of the stripes that are not in the bucket
 	Late         bool    `json:"late"`          // changes have waited for four intervals
-	// Error is that of the last attempt to write to the bucket, or to delete from it.
+	// Error is that of the leader's last attempt to write or delete or, while read-only, to read.
 	Error    string           `json:"error,omitempty"`
 	Progress *OffsiteProgress `json:"progress,omitempty"` // nil unless a round is under way
 

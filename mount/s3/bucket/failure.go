@@ -51,7 +51,7 @@ func (s *S3) broken(err error) *failure {
 	text := s.plain(err.Error())
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return final(fs.KindUnavailable,
-			"%s; check the URL and this machine's clock, or give the certificate of the server's authority (CA)", text)
+			"%s; check the URL and this machine's clock, or give the certificate of the server's authority (CA) with --ca", text)
 	}
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 		return final(fs.KindUnavailable, "the server does not speak TLS; check the URL's scheme and port")

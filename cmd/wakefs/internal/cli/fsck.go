@@ -49,11 +49,17 @@ Exit code 4 means that damage was found and not all of it was repaired.`,
 	return cmd
 }
 
+// onlyInHistory is the advice for lost data that no present file has.
+const onlyInHistory = "only the trash or a snapshot has the lost data; `wakefs history remove PATH` removes a file from them"
+
 // adviceFor returns the error for a check that has found damage.
 func adviceFor(r admin.CheckReport) error {
 	r.OffsiteOnly = 0
 	if !r.Damaged() {
-		return errors.New("some data is not on the disks; `wakefs offsite status` shows the refill")
+		return errors.New("some data is not on the disks; `wakefs offsite status` says why")
+	}
+	if r.Lost > 0 && len(r.Files) == 0 {
+		return errors.New("damage was found; " + onlyInHistory)
 	}
 	return errors.New("damage was found; `wakefs fsck --repair` rebuilds what can be rebuilt")
 }

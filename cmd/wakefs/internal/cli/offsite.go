@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
@@ -137,12 +138,19 @@ Exit code 4 means that the point lacks data which the disks have lost.`,
 func runOffsiteSync(cmd *cobra.Command, q admin.OffsiteSyncRequest, quiet bool) (last admin.OffsiteSync, err error) {
 	progress := newProgressDisplay(quiet)
 	defer progress.end()
-	err = stream(cmd.Context(), "offsite.sync", q, func(line []byte) error {
-		last = admin.OffsiteSync{}
-		err := json.Unmarshal(line, &last)
-		progress.show(last.Progress)
-		return err
-	})
+	for again := true; again; {
+		begun := false
+		err = stream(cmd.Context(), "offsite.sync", q, func(line []byte) error {
+			begun, last = true, admin.OffsiteSync{}
+			err := json.Unmarshal(line, &last)
+			progress.show(last.Progress)
+			return err
+		})
+		again = begun && fs.KindOf(err) == fs.KindUnavailable // there may be a new leader
+	}
+	if err != nil && cmd.Context().Err() != nil {
+		return last, errors.New("interrupted; the node goes on, and `wakefs offsite status` shows how far")
+	}
 	if err == nil && last.Point == "" {
 		err = errors.New("the node stopped before the point was made; run the command again")
 	}
@@ -167,7 +175,7 @@ func newOffsiteOff() *cobra.Command {
 			if _, err := call[struct{}](cmd.Context(), "offsite.off", q); err != nil {
 				return err
 			}
-			fmt.Fprintln(cmd.OutOrStdout(), "The off-site copy is off. What is in the bucket stays, and needs its recovery file.")
+			fmt.Fprintln(cmd.OutOrStdout(), "The off-site copy is off. Its objects stay; `wakefs offsite set --recovery FILE` resumes it.")
 			return nil
 		},
 	}

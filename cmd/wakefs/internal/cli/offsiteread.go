@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -32,7 +33,11 @@ func withCopy[T any](file string, quiet bool, use func(*node.OffsiteCopy) (T, er
 	if err != nil {
 		return none, err
 	}
-	return use(c)
+	result, err := use(c)
+	if fs.KindOf(err) == fs.KindCanceled {
+		err = errors.New("interrupted; nothing was changed")
+	}
+	return result, err
 }
 
 func newOffsiteList() *cobra.Command {
@@ -46,9 +51,14 @@ func newOffsiteList() *cobra.Command {
 				return err
 			}
 			if asJSON {
-				return printJSON(cmd.OutOrStdout(), list)
+				err = printJSON(cmd.OutOrStdout(), list)
+			} else {
+				err = printPoints(cmd.OutOrStdout(), list)
 			}
-			return printPoints(cmd.OutOrStdout(), list)
+			if err == nil && slices.ContainsFunc(list, func(p admin.OffsitePoint) bool { return p.Damaged }) {
+				err = &exitError{exitDamaged, errors.New("some points cannot be read; if all, the recovery file may be the wrong one")}
+			}
+			return err
 		},
 	}
 	cmd.Flags().StringVar(&file, "recovery", "", "the recovery `file`")
@@ -101,7 +111,9 @@ The metadata is kept in $TMPDIR meanwhile. Exit code 4 means that damage was fou
 			} else {
 				printOffsiteVerdict(cmd.OutOrStdout(), &verdict)
 			}
-			if err == nil && verdict.Damaged {
+			if err == nil && verdict.Damaged && verdict.Lost > 0 {
+				err = &exitError{exitDamaged, errors.New("damage was found; see `wakefs fsck` on the site, or try an earlier --point")}
+			} else if err == nil && verdict.Damaged {
 				err = &exitError{exitDamaged, errors.New("damage was found; " +
 					"if the site still runs, `wakefs offsite sync --check` makes a new point from its disks")}
 			}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	iofs "io/fs"
 	"math"
 	"os"
@@ -45,7 +46,7 @@ exists, its key stays. Nothing can be restored without it, so keep it in another
 			if len(a) > 0 {
 				f.url = strings.TrimRight(a[0], "/")
 			}
-			if err := f.apply(cmd.Context()); err != nil {
+			if err := f.apply(cmd.Context(), cmd.ErrOrStderr()); err != nil {
 				return err
 			}
 			if f.recovery != "" {
@@ -67,15 +68,47 @@ exists, its key stays. Nothing can be restored without it, so keep it in another
 	return cmd
 }
 
-func (f *offsiteFlags) apply(ctx context.Context) error {
+func (f *offsiteFlags) apply(ctx context.Context, warnings io.Writer) error {
 	q, err := f.request()
 	if err == nil && f.recovery != "" {
 		err = f.saveRecovery(ctx, &q)
 	}
-	if err == nil {
-		_, err = call[admin.Recovery](ctx, "offsite.set", q)
+	if err == nil && f.takeOver {
+		err = warnOfNewerPoints(ctx, q, warnings)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = call[admin.Recovery](ctx, "offsite.set", q)
+	if err != nil && f.recovery != "" {
+		return fmt.Errorf("%w; %s was written, so name the same file when you try again", err, f.recovery)
 	}
 	return err
+}
+
+// warnOfNewerPoints points out what a take-over leaves behind.
+func warnOfNewerPoints(ctx context.Context, q admin.OffsiteRequest, warnings io.Writer) error {
+	st, err := call[admin.Offsite](ctx, "offsite.status", nil)
+	if err != nil || st.State != admin.OffsiteReadOnly {
+		return err
+	}
+	q.DryRun = true
+	recovery, err := call[admin.Recovery](ctx, "offsite.set", q)
+	if err != nil {
+		return err
+	}
+	c, err := node.OpenOffsite(recovery, newProgressDisplay(true).show)
+	if err != nil {
+		return err
+	}
+	points, err := c.List(ctx)
+	if err != nil { // only the node may have a way to the bucket
+		fmt.Fprintf(warnings, "Cannot tell whether the bucket has newer points than this file system: %v\n", err)
+	} else if n := len(points); n > 0 && points[n-1].Name != st.Point {
+		fmt.Fprintf(warnings, "This file system lacks the changes from point %s to %s. They will be in no later point: "+
+			"get what you need of them soon, with `wakefs restore --offsite --browse --point`.\n", st.Point, points[n-1].Name)
+	}
+	return nil
 }
 
 func (f *offsiteFlags) request() (q admin.OffsiteRequest, err error) {
@@ -114,6 +147,9 @@ func (f *offsiteFlags) request() (q admin.OffsiteRequest, err error) {
 
 // saveRecovery has the node try the bucket, and saves the key before anything is encrypted with it.
 func (f *offsiteFlags) saveRecovery(ctx context.Context, q *admin.OffsiteRequest) error {
+	if at, err := locate(ctx, f.recovery); err == nil && at.mount != "" {
+		return usagef("%s would be lost together with the file system; give a path outside the mount", f.recovery)
+	}
 	r, err := loadRecovery(f.recovery)
 	isNew := errors.Is(err, iofs.ErrNotExist) && f.url != ""
 	if err != nil && !isNew {

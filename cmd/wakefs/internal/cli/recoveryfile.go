@@ -44,6 +44,15 @@ func loadRecovery(name string) (r admin.Recovery, err error) {
 	return r, nil
 }
 
+// isRecoveryFile reads only a regular file, so that it takes nothing out of a pipe.
+func isRecoveryFile(name string) bool {
+	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	_, err := loadRecovery(name)
+	return err == nil
+}
+
 // writeRecovery replaces a file atomically and durably. Only its owner can read it.
 func writeRecovery(name string, r *admin.Recovery) (err error) {
 	defer func() {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"log/slog"
 
 	"github.com/spf13/cobra"
@@ -39,6 +40,9 @@ files from the bucket while it refills the disks.`,
 			file := ""
 			if len(a) > 0 {
 				file = a[0]
+			}
+			if isRecoveryFile(file) {
+				return fmt.Errorf("%s is a recovery file, not a backup; name it with --offsite", file)
 			}
 			return node.Restore(&cfg, lost, file, cmd.InOrStdin(), cmd.OutOrStdout())
 		},

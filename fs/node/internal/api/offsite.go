@@ -12,7 +12,10 @@ import (
 )
 
 // offsiteHandlers serve `wakefs offsite`.
-type offsiteHandlers struct{ service *offsite.Service }
+type offsiteHandlers struct {
+	service *offsite.Service
+	leads   func() bool
+}
 
 func (h *offsiteHandlers) set(ctx context.Context, q admin.OffsiteRequest) (admin.Recovery, error) {
 	recovery, err := h.service.Set(ctx, q)
@@ -36,7 +39,11 @@ func (h *offsiteHandlers) sync(ctx context.Context, req []byte, w io.Writer) err
 	if err := json.Unmarshal(req, &q); err != nil {
 		return fs.E("call", fs.KindInvalid, "", err)
 	}
-	return withoutKind(h.service.Sync(ctx, q, func(r admin.OffsiteSync) error { return writeLine(w, r) }))
+	err := h.service.Sync(ctx, q, func(r admin.OffsiteSync) error { return writeLine(w, r) })
+	if err != nil && !h.leads() {
+		return fs.Errorf("off-site sync", fs.KindUnavailable, "", "the leader has changed; try again")
+	}
+	return withoutKind(err)
 }
 
 // withoutKind keeps a caller from taking an unavailable bucket for an unavailable node.

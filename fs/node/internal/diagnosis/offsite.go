@@ -32,6 +32,8 @@ func (d *diagnosis) checkOffsite() {
 func (d *diagnosis) explainRefill(o *admin.Offsite) {
 	what := humanize.IBytes(d.Data.Offsite.Bytes) + " of data is only in the off-site bucket"
 	switch {
+	case o.State == admin.OffsiteReadOnly && o.Error != "" && o.RefillError == "":
+		d.add(admin.ProblemOffsiteOnly, "", what+", and the last read has failed: "+o.Error, "check the bucket")
 	case o.Browse:
 		d.add(admin.ProblemOffsiteOnly, "", what+", and is read from there", "to refill the disks, restore without --browse")
 	case o.AwaitsNodes > 0:

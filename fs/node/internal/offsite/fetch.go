@@ -46,6 +46,9 @@ func (s *Service) download(ctx context.Context, id fs.StripeID) ([]byte, error) 
 		// A program must see an I/O error, and not, say, the bucket's lack of permission.
 		err = fs.E("read from the off-site copy", fs.KindUnavailable, "", err)
 	}
+	if ctx.Err() == nil {
+		s.status.update(func(a *activity) { a.fetchErr = err })
+	}
 	return data, err
 }
 

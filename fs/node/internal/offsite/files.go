@@ -28,7 +28,7 @@ func (r *round) sendFiles(ctx context.Context, cut *meta.Cut) error {
 		present[info.Name] = true
 	}
 	maps.DeleteFunc(r.tables, func(name string, _ []repo.Hash) bool { return !present[name] })
-	progress := startPhase(r.s.status.setProgress, "sending metadata", total)
+	r.upload.startPhase("sending metadata", total)
 	isUnsent := func(h repo.Hash) bool { return !r.packs.keeps(r.pieces[h].At) }
 	for _, info := range cut.Files {
 		hashes, known := r.tables[info.Name]
@@ -41,7 +41,7 @@ func (r *round) sendFiles(ctx context.Context, cut *meta.Cut) error {
 		file := repo.File{Name: info.Name}
 		for _, h := range hashes {
 			file.Pieces = append(file.Pieces, repo.Piece{Blob: r.pieces[h], Hash: h})
-			progress.add(r.pieces[h].Size)
+			r.upload.count(r.pieces[h].Size)
 		}
 		r.point.Files = append(r.point.Files, file)
 	}

@@ -121,7 +121,7 @@ func (r *Reader) download(ctx context.Context, info repo.PointInfo, d disk.FS, d
 		if damage != nil {
 			return damage
 		}
-		progress.add(blobs[i].Size)
+		progress.add(uint64(blobs[i].Size))
 		return places[i].write(d, data)
 	})
 }

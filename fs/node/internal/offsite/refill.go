@@ -18,6 +18,9 @@ const (
 	refillWorkers = 16
 	// joinTime is how long the last awaited node takes to get its disks into placement groups.
 	joinTime = 5 * time.Second
+	// failureWait is how long a disk must have failed before a refill does without it. To a new
+	// leader, all disks seem to have failed at first.
+	failureWait = 30 * time.Second
 )
 
 // A refiller moves the stripes that the disks have lost from the bucket into new stripes. They are
@@ -27,10 +30,13 @@ type refiller struct {
 	retry backoff
 	// retryDamaged spaces the attempts on damaged objects, which an operator may bring back.
 	retryDamaged backoff
+
+	term        meta.Term
+	failedSince map[fs.ServerID]time.Time // as seen in that term
 }
 
 func (s *Service) runRefill(ctx context.Context) {
-	r := refiller{s, backoff{longest: time.Minute}, backoff{longest: time.Hour}}
+	r := refiller{Service: s, retry: backoff{longest: time.Minute}, retryDamaged: backoff{longest: time.Hour}}
 	for {
 		select {
 		case <-ctx.Done():
@@ -61,24 +67,59 @@ func (r *refiller) refillIfNeeded(ctx context.Context) error {
 	if t.Nodes > 0 {
 		return r.awaitNodes(ctx, term, t)
 	}
-	report, err := assess(term)
+	isLost, err := r.lossTest(term)
 	if err != nil {
 		return err
 	}
-	someLost := report.Lost.Stripes > report.Offsite.Stripes
-	withDamaged := someLost && reached(r.retryDamaged.until)
-	if withDamaged || !someLost {
-		r.retryDamaged.note(someLost)
+	census, err := term.Census()
+	if err != nil {
+		return err
 	}
-	if report.Offsite.Stripes == 0 && !withDamaged {
+	var usable, others uint64
+	for _, row := range census {
+		if isLost(&fs.Stripe{PG: row.PG, Missing: row.Missing}) {
+			usable += row.OffsiteStripes
+			others += row.Stripes - row.OffsiteStripes
+		}
+	}
+	withDamaged := others > 0 && reached(r.retryDamaged.until)
+	if withDamaged || others == 0 {
+		r.retryDamaged.note(others > 0)
+	}
+	if usable == 0 && !withDamaged {
 		return nil
 	}
-	isLost, err := lossTest(term)
-	if err != nil {
-		return err
-	}
 	pick := func(s *fs.Stripe) bool { return (s.Offsite.Usable() || s.Offsite.Damaged && withDamaged) && isLost(s) }
-	return eachBatch(ctx, term, pick, func(list []fs.Stripe) error { return r.refill(ctx, term, t, list) })
+	return eachBatch(ctx, term, pick, func(list []fs.Stripe) (err error) {
+		if err = r.refill(ctx, term, t, list); err == nil {
+			isLost, err = r.lossTest(term) // disks may be back
+		}
+		return err
+	})
+}
+
+// lossTest returns the test for the stripes to refill. Operators replace failed disks one at a
+// time, and wait for each, so the first must not need the second.
+func (r *refiller) lossTest(term meta.Term) (func(*fs.Stripe) bool, error) {
+	m, err := term.Map()
+	if err != nil {
+		return nil, err
+	}
+	since := map[fs.ServerID]time.Time{}
+	for i, s := range m.Servers {
+		if m.Status[i].Failed == "" {
+			continue
+		}
+		since[s.ID] = time.Now()
+		if known, ok := r.failedSince[s.ID]; ok && r.term == term {
+			since[s.ID] = known
+		}
+		if time.Since(since[s.ID]) < failureWait {
+			m.Status[i].Failed = ""
+		}
+	}
+	r.term, r.failedSince = term, since
+	return lossTest(&m), nil
 }
 
 // awaitNodes ends the wait for good once enough nodes have disks.

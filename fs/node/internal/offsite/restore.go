@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -84,7 +85,18 @@ func prepare(dir disk.FS, data string, slots []datadir.Slot) error {
 	if err := datadir.CheckFolders(&datadir.Layout{}, slots); err != nil {
 		return err
 	}
-	return removeUnfinished(dir)
+	return errors.Join(removeUnfinished(dir), dir.MkdirAll(downloadDir), dir.SyncDir("."))
+}
+
+// CheckNoRestore refuses to create a file system in a data directory in which a restore has begun.
+func CheckNoRestore(data string) error {
+	dir, err := disk.OpenDir(filepath.Join(data, downloadDir))
+	if err != nil {
+		return nil // whatever else is wrong with the directory is reported when it is opened
+	}
+	defer dir.Close() // nothing was written
+	return fmt.Errorf("`wakefs restore --offsite` has not finished in %s: run it again, "+
+		"or for a new file system, give another --data", data)
 }
 
 func removeUnfinished(dir disk.FS) error {
@@ -145,6 +157,7 @@ func (r *Reader) restoredNotes(
 			return nil, err
 		}
 	}
-	notes[journalNote], err = json.Marshal(journal{Copy: copyID(&r.recovery), Point: info.Name(), Taken: info.Taken})
+	j := journal{Copy: copyID(&r.recovery), Schedule: s.schedule, Point: info.Name(), Taken: info.Taken}
+	notes[journalNote], err = json.Marshal(j)
 	return notes, err
 }

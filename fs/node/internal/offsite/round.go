@@ -49,9 +49,12 @@ func (w *writer) round(ctx context.Context) (result admin.OffsiteSync, err error
 	if r.upload, err = w.newUpload(); err != nil {
 		return result, err
 	}
-	if r.isLost, err = lossTest(w.term); err != nil {
+	m, err := w.term.Map()
+	if err != nil {
 		return result, err
 	}
+	m.Status = nil // a point waits for the disks that may come back
+	r.isLost = lossTest(&m)
 	if err := r.sendBacklog(ctx); err != nil {
 		return result, err
 	}
@@ -87,14 +90,15 @@ func (r *round) sendBacklog(ctx context.Context) error {
 // sendPass sends about as many bytes of new stripes as are waiting. A faster writer would otherwise
 // keep it going for ever.
 func (r *round) sendPass(ctx context.Context, backlog uint64) error {
-	progress := startPhase(r.s.status.setProgress, "sending data", backlog)
+	r.upload.startPhase("sending data", backlog)
 	err := r.term.EachLiveStripe(ctx, func(s *fs.Stripe) error {
 		isNew := !s.Offsite.Usable()
-		if r.packs.keeps(s.Offsite) || r.isLost(s) || isNew && progress.now.At == backlog {
+		if r.packs.keeps(s.Offsite) || r.isLost(s) || isNew && backlog == 0 {
 			return nil
 		}
 		if isNew {
-			progress.add(s.Len)
+			backlog -= min(backlog, uint64(s.Len))
+			defer r.upload.count(s.Len)
 		}
 		if !r.isLive(s.ID) || r.s.o.Stripes.ReadWhole(ctx, s, r.buf[:s.Len]) != nil {
 			return ctx.Err() // sendLate deals with it, if the point needs it
@@ -156,7 +160,7 @@ func (r *round) sendLate(ctx context.Context, cut *meta.Cut) error {
 		_, found := slices.BinarySearchFunc(late, id, func(s fs.Stripe, id fs.StripeID) int { return cmp.Compare(s.ID, id) })
 		return found
 	})
-	progress := startPhase(r.s.status.setProgress, "sending the newest data", bytes)
+	r.upload.startPhase("sending the newest data", bytes)
 	for i := range late {
 		s := &late[i]
 		if err := r.s.o.Stripes.ReadWhole(ctx, s, r.buf[:s.Len]); err != nil {
@@ -167,7 +171,7 @@ func (r *round) sendLate(ctx context.Context, cut *meta.Cut) error {
 			return err
 		}
 		r.point.Late = append(r.point.Late, fs.Locate{Stripe: s.ID, At: at})
-		progress.add(s.Len)
+		r.upload.count(s.Len)
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ type change struct {
 	term    meta.Term
 	system  fs.SystemID
 	oldNote []byte
-	old     settings // the defaults if the copy is off or locked
+	old     settings // only the schedule, if the copy is off or locked
 	next    settings
 	// related says that this file system has written the copy in next, or was restored from it.
 	related bool
@@ -56,7 +56,7 @@ func (s *Service) Set(ctx context.Context, q admin.OffsiteRequest) (admin.Recove
 }
 
 func (s *Service) planChange(ctx context.Context, q admin.OffsiteRequest) (c *change, err error) {
-	c = &change{OffsiteRequest: q, old: settings{Every: DefaultEvery, Keep: DefaultKeep}}
+	c = &change{OffsiteRequest: q}
 	if format, err := s.o.Meta.Format(); err != nil || !format.Complete {
 		return nil, cmp.Or(err, fmt.Errorf("an off-site copy needs metadata format %d; run `wakefs upgrade`", meta.NewestFormat))
 	}
@@ -78,6 +78,7 @@ func (s *Service) planChange(ctx context.Context, q admin.OffsiteRequest) (c *ch
 	if err != nil {
 		return nil, err
 	}
+	c.old.schedule = cmp.Or(c.old.schedule, j.Schedule, schedule{Every: DefaultEvery, Keep: DefaultKeep})
 	c.next = merge(c.old, &q)
 	c.related = bytes.Equal(j.Copy, copyID(&c.next.Recovery))
 	return c, c.validate()
@@ -111,6 +112,8 @@ func (c *change) validate() error {
 	switch {
 	case c.next.Every < MinEvery || c.next.Every > MaxEvery || c.next.Keep <= 0 || c.next.Limit < 0:
 		return fs.Errorf("off-site copy", fs.KindInvalid, "", "the interval, the retention or the limit is out of range")
+	case c.Keep != 0 && c.Keep < c.next.Every:
+		return fmt.Errorf("--keep %v is less than the interval of %v; for a month, give 30d", c.Keep, c.next.Every)
 	case c.next.Recovery.KeyID == "" || c.next.Recovery.Secret == "":
 		return errors.New("the bucket's credentials are missing; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	case c.Nodes != 0 && c.old.Nodes == 0:
@@ -244,6 +247,7 @@ func (s *Service) commitChange(ctx context.Context, c *change) error {
 		if !c.related {
 			*j = journal{Copy: copyID(&c.next.Recovery)}
 		}
+		j.Schedule = c.next.schedule
 		if j.WaitingSince.IsZero() && !c.next.ReadOnly {
 			j.WaitingSince = s.now() // so a round begins at once
 		}

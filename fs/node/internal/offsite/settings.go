@@ -30,11 +30,15 @@ const (
 
 const day = 24 * time.Hour
 
+type schedule struct {
+	Every time.Duration `json:"every"`
+	Keep  time.Duration `json:"keep"`
+	Limit int64         `json:"limit,omitempty"` // bytes per second
+}
+
 type settings struct {
 	Recovery admin.Recovery `json:"recovery"`
-	Every    time.Duration  `json:"every"`
-	Keep     time.Duration  `json:"keep"`
-	Limit    int64          `json:"limit,omitempty"` // bytes per second
+	schedule
 
 	// A restore sets these.
 	ReadOnly bool `json:"read_only,omitempty"`
@@ -44,7 +48,10 @@ type settings struct {
 
 // journal is what the next leader must know about the rounds.
 type journal struct {
-	Copy     []byte    `json:"copy"`     // see copyID; it stays while the copy is off
+	// These two outlast the settings, for a copy that is resumed.
+	Copy     []byte   `json:"copy"` // see copyID
+	Schedule schedule `json:"schedule"`
+
 	Reserved uint64    `json:"reserved"` // the highest number that a point may have got
 	Point    string    `json:"point,omitempty"`
 	Taken    time.Time `json:"taken,omitzero"`
@@ -83,7 +90,7 @@ type target struct {
 }
 
 var (
-	errOff    = errors.New("there is no off-site copy; start one with `wakefs offsite set`")
+	errOff    = errors.New("there is no off-site copy; start or resume one with `wakefs offsite set`")
 	errLocked = errors.New("the settings of the off-site copy cannot be decrypted; " +
 		"run `wakefs offsite set --recovery FILE` with its recovery file")
 	errReadOnly = errors.New("this file system was restored from the off-site copy, and only reads it; " +

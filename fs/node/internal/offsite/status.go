@@ -23,7 +23,7 @@ type activity struct {
 	waitingSince time.Time
 	progress     *admin.OffsiteProgress // immutable; nil unless the writer works
 
-	writeErr, pruneErr, refillErr error
+	writeErr, pruneErr, refillErr, fetchErr error
 }
 
 // A tracker guards the activity. The zero value is ready to use.
@@ -90,13 +90,17 @@ func (s *Service) Status() (admin.Offsite, error) {
 		RefillStripes: report.Offsite.Stripes, RefillBytes: report.Offsite.Bytes, RefillError: textOf(a.refillErr),
 		Browse: t.Browse, AwaitsNodes: t.Nodes,
 	}
+	if st.RefillStripes > 0 {
+		st.Error = textOf(a.fetchErr)
+	}
 	if !t.ReadOnly {
 		waiting := max(ageAt(time.Now(), a.waitingSince), ageAt(s.now(), j.WaitingSince))
 		st.State, st.Progress = admin.OffsiteOn, a.progress
 		st.Waiting, st.Late = waiting.Seconds(), waiting >= lateAfter*t.Every
 		st.Error = textOf(cmp.Or(a.writeErr, a.pruneErr))
 	}
-	_, st.WaitingBytes, err = countBytes(term)
+	_, unsent, err := countBytes(term)
+	st.WaitingBytes = unsent - min(unsent, report.Lost.Bytes-report.Offsite.Bytes)
 	return st, err
 }
 
@@ -156,7 +160,7 @@ func startPhase(report func(*admin.OffsiteProgress), phase string, bytes uint64)
 	return m
 }
 
-func (m *meter) add(bytes uint32) {
-	m.now.At = min(m.now.At+uint64(bytes), m.now.Of)
+func (m *meter) add(bytes uint64) {
+	m.now.At = min(m.now.At+bytes, m.now.Of)
 	m.report(new(m.now))
 }

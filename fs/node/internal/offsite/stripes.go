@@ -62,16 +62,19 @@ func markDamaged(ctx context.Context, term meta.Term, list []fs.Stripe) error {
 	return term.Commit(ctx, ops...)
 }
 
-// lossTest returns a function that reports whether the disks have lost a stripe for good.
-func lossTest(term meta.Term) (func(*fs.Stripe) bool, error) {
-	m, err := term.Map()
-	layout := protection.NewLayout(&m)
+// lossTest returns a function that reports whether the disks have lost a stripe. The disks that
+// have failed in m.Status count as lost for a stripe that has lost other shards.
+func lossTest(m *fs.ClusterMap) func(*fs.Stripe) bool {
+	layout, withoutFailures := protection.NewLayout(m), protection.NewLayout(&fs.ClusterMap{Servers: m.Servers})
 	groups := make(map[fs.PGID]*fs.PG, len(m.PGs))
 	for i := range m.PGs {
 		groups[m.PGs[i].ID] = &m.PGs[i]
 	}
 	return func(s *fs.Stripe) bool {
 		pg := groups[s.PG]
-		return pg != nil && layout.HasLost(pg, s.Missing)
-	}, err
+		if pg == nil || s.Missing|withoutFailures.Unavailable(pg) == 0 {
+			return false
+		}
+		return layout.HasLost(pg, s.Missing|layout.Unavailable(pg))
+	}
 }

@@ -174,7 +174,7 @@ func (v *surveyor) readPacks(ctx context.Context, d depth) error {
 	return eachBatch(ctx, v.term, func(s *fs.Stripe) bool { return chosen(s.Offsite) }, func(list []fs.Stripe) error {
 		var bad []fs.Stripe
 		err := readStripes(ctx, v.repo, list, func(s *fs.Stripe, _ []byte, damage error) error {
-			progress.add(s.Len)
+			progress.add(uint64(s.Len))
 			if damage != nil {
 				bad = append(bad, *s)
 				v.found(repo.PackName(s.Offsite.Pack))

@@ -20,9 +20,12 @@ type upload struct {
 	w      *writer
 	packer *repo.Packer
 	sent   uint64 // bytes
+	// progress gets the bytes that count has been called with, once they are stored.
+	progress *meter
 
 	// Of the pack that is being filled.
 	located []fs.Op
+	counted uint64
 	began   time.Time
 	changes uint64 // the term's Changes when the pack before was full
 }
@@ -31,6 +34,14 @@ func (w *writer) newUpload() (*upload, error) {
 	packer, err := w.repo.NewPacker(w.packs.nextID)
 	return &upload{w: w, packer: packer, began: time.Now(), changes: w.term.Changes()}, err
 }
+
+// startPhase begins a phase of so many bytes.
+func (u *upload) startPhase(name string, bytes uint64) {
+	u.progress, u.counted = startPhase(u.w.s.status.setProgress, name, bytes), 0
+}
+
+// count notes bytes of the phase that are done with the next flush.
+func (u *upload) count(bytes uint32) { u.counted += uint64(bytes) }
 
 // add returns where data will be. The inventory has that location once it is true.
 func (u *upload) add(ctx context.Context, data []byte) (fs.Location, error) {
@@ -75,8 +86,9 @@ func (u *upload) flush(ctx context.Context) error {
 	}
 	u.w.packs.add(id, size)
 	u.sent += uint64(size)
+	u.progress.add(u.counted)
 	located := u.located
-	u.located = nil
+	u.located, u.counted = nil, 0
 	if len(located) == 0 {
 		return nil
 	}

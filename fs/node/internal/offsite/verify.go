@@ -3,7 +3,6 @@ package offsite
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
@@ -85,14 +84,14 @@ func (v *verifier) checkStripes(ctx context.Context, image *meta.Image) (map[fs.
 	locate := func(s *fs.Stripe) bool {
 		s.Offsite = locationIn(v.point, s)
 		if s.Offsite.Pack == 0 {
-			fail(s, fmt.Sprintf("the site had lost %d stripes before they were sent", v.point.Lost))
+			fail(s, "the site had lost some data before it was sent")
 		}
 		return s.Offsite.Pack != 0
 	}
 	progress := startPhase(v.progress, "reading data", v.point.Bytes)
 	return bad, eachBatch(ctx, image, locate, func(list []fs.Stripe) error {
 		return readStripes(ctx, v.repo, list, func(s *fs.Stripe, _ []byte, damage error) error {
-			progress.add(s.Len)
+			progress.add(uint64(s.Len))
 			if damage != nil {
 				fail(s, damage.Error())
 			}

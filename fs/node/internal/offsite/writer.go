@@ -100,6 +100,9 @@ func (w *writer) sync(ctx context.Context, check bool) (result admin.OffsiteSync
 	if check {
 		depth = readAll
 	}
+	if err := w.recordWait(ctx); err != nil { // the next leader then goes on at once
+		return result, err
+	}
 	damaged, err := w.survey(ctx, depth)
 	if err == nil {
 		result, err = w.round(ctx)
@@ -117,7 +120,11 @@ func (w *writer) recordWait(ctx context.Context) error {
 	if err != nil || !j.WaitingSince.IsZero() {
 		return err
 	}
-	since := w.s.now().Add(-ageAt(time.Now(), w.s.status.get().waitingSince))
+	waited := ageAt(time.Now(), w.s.status.observe(w.term).waitingSince)
+	if waited == 0 {
+		return nil
+	}
+	since := w.s.now().Add(-waited)
 	return updateNote(ctx, w.term, journalNote, func(j *journal) { j.WaitingSince = since })
 }
 
@@ -150,7 +157,11 @@ func (w *writer) notePruned(ctx context.Context, err error) {
 func (w *writer) checkOwner(ctx context.Context) error {
 	owner, err := w.repo.Owner(ctx)
 	if fs.KindOf(err) == fs.KindCorrupt {
-		return fmt.Errorf("%w; if the bucket is the right one, run `wakefs offsite set --take-over`", err)
+		return fmt.Errorf("%w; if the objects were moved, run `wakefs offsite set NEWURL --recovery FILE`, "+
+			"and otherwise `wakefs offsite set --take-over`", err)
+	}
+	if fs.KindOf(err) == fs.KindPermission {
+		return fmt.Errorf("%w; `wakefs offsite set --recovery FILE` takes new credentials", err)
 	}
 	if err == nil && owner != w.system {
 		return fmt.Errorf("file system %s has taken the off-site copy over; "+
