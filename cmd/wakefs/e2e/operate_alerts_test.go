@@ -36,6 +36,10 @@ var healthy = map[string]string{
 	`wakefs_mount_request_seconds_bucket{instance="a",op="flush",le="+Inf"}`: `0+100x3000`,
 	`wakefs_trigger_dead_letters{instance="a",trigger="f"}`:                  `0+0x3000`,
 	`wakefs_trigger_backlog{instance="a",trigger="f"}`:                       `5+0x3000`,
+	`wakefs_offsite_info{instance="a",state="on"}`:                           `1+0x3000`,
+	`wakefs_offsite_point_age_seconds{instance="a"}`:                         `0+60x3000`,
+	`wakefs_offsite_waiting_seconds{instance="a"}`:                           `3000+0x3000`,
+	`wakefs_offsite_interval_seconds{instance="a"}`:                          `900+0x3000`,
 }
 
 // faults holds, for each alert, the one series that differs when it should fire.
@@ -61,6 +65,9 @@ var faults = map[string][2]string{
 	"WakefsFullInAWeek":       {`wakefs_free_bytes{instance="a"}`, `5e11-1e8x3000`},
 	"WakefsDeadLetters":       {`wakefs_trigger_dead_letters{instance="a",trigger="f"}`, `2+0x3000`},
 	"WakefsBacklog":           {`wakefs_trigger_backlog{instance="a",trigger="f"}`, `500+0x3000`},
+	"WakefsOffsiteLate":       {`wakefs_offsite_waiting_seconds{instance="a"}`, `3600+0x3000`},
+	"WakefsOffsiteLocked":     {`wakefs_offsite_info{instance="a",state="locked"}`, `1+0x3000`},
+	"WakefsOffsiteOnly":       {`wakefs_offsite_only_stripes{instance="a"}`, `7+0x3000`},
 }
 
 // TestAlerts checks that no alert fires for a healthy node, and that each fault fires only its own.
@@ -101,7 +108,7 @@ func TestAlerts(t *testing.T) {
 	if err := os.WriteFile(file, []byte(b.String()), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command(promtool, "test", "rules", file).CombinedOutput(); err != nil {
+	if out, err := exec.Command(promtool, "test", "rules", file, "testdata/offsite-alerts.yml").CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

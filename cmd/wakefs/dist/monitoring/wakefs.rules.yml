@@ -121,7 +121,7 @@ groups:
           description: The log of {{ $labels.instance }} names the node. Run `wakefs fsck` to see that it was replaced, and check that machine's memory and disk.
           runbook: docs/OPERATING.md#checking-the-metadata
       - alert: WakefsNotRepaired
-        expr: max(wakefs_degraded_stripes) > 0
+        expr: max(wakefs_degraded_stripes) > (max(wakefs_offsite_only_stripes) or vector(0))
         for: 6h
         labels: {severity: ticket}
         annotations:
@@ -144,6 +144,35 @@ groups:
           summary: There is too little space to protect the data
           description: Some data stays below the target until there is more. `wakefs status` says which disks to add, and where.
           runbook: docs/OPERATING.md#reaching-the-target
+      - alert: WakefsOffsiteLate
+        # An old point is no fault, because an idle file system makes no new ones.
+        expr: max(wakefs_offsite_waiting_seconds) >= 4 * max(wakefs_offsite_interval_seconds)
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: >-
+            Changes have waited {{ $value | humanizeDuration }} for the off-site copy, which has
+            {{ with query "max(wakefs_offsite_point_age_seconds)" -}}
+            a newest point that is {{ . | first | value | humanizeDuration }} old
+            {{- else }}no point yet{{ end }}
+          description: They are lost if the site is. `wakefs offsite status` shows the error or the progress.
+          runbook: docs/OPERATING.md#alerts-of-the-off-site-copy
+      - alert: WakefsOffsiteLocked
+        expr: max(wakefs_offsite_info{state="locked"}) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: The off-site copy has stopped, because its settings cannot be decrypted
+          description: It gets no new points, and serves no reads. Run `wakefs offsite set --recovery FILE` with its recovery file.
+          runbook: docs/OPERATING.md#alerts-of-the-off-site-copy
+      - alert: WakefsOffsiteOnly
+        expr: max(wakefs_offsite_only_stripes) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value | humanize }} stripes are only in the off-site bucket"
+          description: They are not lost, but are read from the bucket until the disks are refilled. `wakefs offsite status` shows the refill.
+          runbook: docs/OPERATING.md#alerts-of-the-off-site-copy
       - alert: WakefsFullInAWeek
         # A two-day window and one day of history keep an initial import from looking like a trend.
         expr: min(predict_linear(wakefs_free_bytes[2d], 7 * 86400)) < 0 and count(wakefs_free_bytes offset 1d)

@@ -167,6 +167,7 @@ func (m *Collector) collectNode(ctx context.Context, out *scrape) error {
 	if st.Protection != nil {
 		collectProtection(st.Protection, out)
 	}
+	collectOffsite(&st, out)
 	for _, o := range st.Mounts {
 		if m.src.Leading() { // only the leader reports mounts
 			out.gauge(mountSilent, o.Silent, o.Name)

@@ -75,4 +75,15 @@ var (
 		"Violations in the metadata that the last scrub or fsck left unrepaired. Reported by the leader.")
 	scrubDifferences = desc("metadata_differences_total", "Diverged metadata replicas that this node found as the leader.")
 	collectProblem   = desc("collect_error", "The metrics could not be collected.")
+
+	offsiteInfo = desc("offsite_info",
+		"Always 1. The label gives the off-site copy's state (on, read-only, locked). Reported by the leader.", "state")
+	offsitePointAge = desc("offsite_point_age_seconds", "Age of the newest off-site point. Reported by the leader.")
+	offsiteWaiting  = desc("offsite_waiting_seconds",
+		"Age of the oldest change that no off-site point has, or 0. Reported by the leader.")
+	offsiteInterval     = desc("offsite_interval_seconds", "Interval between off-site points. Reported by the leader.")
+	offsiteWaitingBytes = desc("offsite_waiting_bytes",
+		"Bytes of the stripes that are not in the off-site bucket. Reported by the leader.")
+	offsiteOnly = desc("offsite_only_stripes",
+		"Stripes that only the off-site bucket has. They count as degraded, but not as lost. Reported by the leader.")
 )
