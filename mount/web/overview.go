@@ -37,6 +37,7 @@ type overviewData struct {
 	Status   *admin.Status // for administrators
 	Meaning  string        // of the problems, for the data
 	Repair   repair
+	Offsite  string
 	Growth   string // of the files in the last hour
 
 	Unknown   error // why nothing is known about the functions
@@ -81,6 +82,7 @@ func overview(r *request) (reply, error) {
 
 func (d *overviewData) addStatus(s *Server, st *admin.Status) {
 	d.Status, d.Repair = st, s.repairs.describe(st)
+	d.Offsite = describeOffsite(st.Offsite)
 	if len(st.Problems) > 0 {
 		d.Well, d.Headline, d.Meaning = false, sentence(st.Problems[0].What), meaningOf(st)
 	}

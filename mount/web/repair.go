@@ -3,6 +3,7 @@ package web
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,6 +22,10 @@ func meaningOf(st *admin.Status) string {
 		return "Some files have lost data."
 	case st.Unreadable > 0:
 		return "Some files cannot be read until their disks are back."
+	case st.OffsiteOnly > 0 && !st.Writable():
+		return "Some files can be read only while the off-site bucket is reachable, and no new data can be stored."
+	case st.OffsiteOnly > 0:
+		return "Nothing is lost, but some files can be read only while the off-site bucket is reachable."
 	case !st.Writable():
 		return "All files can be read, but no new data can be stored."
 	case has(admin.ProblemNoRedundancy):
@@ -88,13 +93,14 @@ func describeMove(p *admin.Protection) repair {
 	return repair{Text: text + ".", Running: true}
 }
 
-func (r *repairs) describe(st *admin.Status) repair {
-	left := fmt.Sprintf("Repair: %s of %s left", count(st.Degraded, "stripe"), number(st.Stripes))
+// describeRebuild describes the work among the disks. Its text is empty if there is none.
+func describeRebuild(st *admin.Status) repair {
+	degraded := st.Degraded - min(st.OffsiteOnly, st.Degraded)
+	estimated := st.RepairLeft > 0 && st.OffsiteOnly == 0 // the estimate includes the refill
+	left := fmt.Sprintf("Repair: %s of %s left", count(degraded, "stripe"), number(st.Stripes))
 	away := slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.Unresponsive && n.State != admin.NodeDrained })
 	switch moving := movingGroups(st); {
-	case st.Leader == "":
-		return repair{}
-	case st.Degraded > 0 && st.RepairLeft > 0:
+	case degraded > 0 && estimated:
 		return repair{Text: left + ", about " + seconds(st.RepairLeft) + " to go.", Running: true}
 	case toMove(st) > 0 && !away:
 		return describeMove(st.Protection)
@@ -103,8 +109,24 @@ func (r *repairs) describe(st *admin.Status) repair {
 			count(moving, "placement group"), len(st.Groups)), Running: true}
 	case away:
 		return repair{Text: "Repair waits for the node to return. After ten minutes other disks take its place, if there are enough."}
-	case st.Degraded > 0:
+	case degraded > 0:
 		return repair{Text: left + ".", Running: true}
+	}
+	return repair{}
+}
+
+func (r *repairs) describe(st *admin.Status) repair {
+	if st.Leader == "" {
+		return repair{}
+	}
+	work := describeRebuild(st)
+	if st.OffsiteOnly > 0 {
+		refill := describeRefill(st)
+		work.Text = strings.TrimSpace(refill.Text + " " + work.Text)
+		work.Running = work.Running || refill.Running
+	}
+	if work.Text != "" {
+		return work
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
