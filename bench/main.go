@@ -105,7 +105,8 @@ func command() *cobra.Command {
 		"compare the step s3 with the server at this `URL`, http://ACCESS_KEY:SECRET@HOST:PORT/BUCKET; with several, the best counts")
 	f.IntVar(&c.disks, "disks", 3, "disk folders of the node")
 	f.IntVar(&c.rounds, "rounds", 3, "measurements per workload and side; the median counts")
-	f.IntVar(&c.files, "files", 0, "how many small files the steps growth, snapshots, space and console make (default a million)")
+	f.IntVar(&c.files, "files", 0,
+		"how many small files the steps growth, snapshots, space, offsite and console make (default a million)")
 	f.BoolVar(&c.keeper, "keeper", false, "give each mount a keeper; the step growth then measures its pauses")
 	f.BoolVar(&c.quick, "quick", false, "shrink everything to under a minute; for smoke tests, not for measurements")
 	f.BoolVar(&c.json, "json", false, "print JSON instead of a table")

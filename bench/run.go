@@ -143,7 +143,8 @@ func (b *bench) steps() []step {
 		step{s3Name, b.s3}, step{s3MountName, b.s3Mount},
 		step{workerName, b.workers}, step{foregroundName, b.foreground}, step{millionName, b.million},
 		step{consoleName, b.console}, step{historyName, b.history}, step{snapshotsName, b.snapshots},
-		step{spaceName, b.space}, step{growthName, b.growth})
+		step{spaceName, b.space}, step{offsiteName, b.offsite}, step{offsiteWritesName, b.offsiteWrites},
+		step{growthName, b.growth})
 	var chosen []step
 	for _, s := range all {
 		if b.config.match.MatchString(s.name) {

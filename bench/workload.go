@@ -36,17 +36,21 @@ type sizes struct {
 	capacities    int           // how many times that step overwrites them
 	video         time.Duration // length of the one that is transcoded
 	settle        time.Duration // pause before memory is measured
+	offsite       offsiteSizes
 }
 
 var (
 	fullSizes = sizes{stream: 1 << 30, randomFile: 256 << 20, randomOps: 5000, smallFiles: 4000, syncedFiles: 1000,
 		walInserts: 3000, deleteInserts: 500, latencyEvents: 300, invocations: 5000, drained: 20000, deploys: 20,
 		backlog: 100_000, hostile: 300, foreground: 10 * time.Second, million: 1_000_000, many: 1_000_000, looks: 5000,
-		smallDisk: 512 << 20, capacities: 10, video: 30 * time.Second, settle: 3 * time.Second}
+		smallDisk: 512 << 20, capacities: 10, video: 30 * time.Second, settle: 3 * time.Second,
+		offsite: offsiteSizes{files: 1_000_000, rounds: 30, started: time.Minute, written: 15 * time.Second,
+			idle: 35 * time.Second, backlog: 1 << 30}}
 	quickSizes = sizes{stream: 64 << 20, randomFile: 16 << 20, randomOps: 500, smallFiles: 400, syncedFiles: 100,
 		treeEntries: 800, walInserts: 200, deleteInserts: 50, latencyEvents: 30, invocations: 300, drained: 1000, deploys: 5,
 		backlog: 10_000, hostile: 100, foreground: time.Second, million: 20_000, many: 2 * growthTree, looks: 500,
-		smallDisk: 96 << 20, capacities: 1, video: time.Second, settle: 300 * time.Millisecond}
+		smallDisk: 96 << 20, capacities: 1, video: time.Second, settle: 300 * time.Millisecond,
+		offsite: offsiteSizes{files: 2000, rounds: 3, idle: time.Second, backlog: 128 << 20}}
 )
 
 // work measures something in an empty directory, whatever filesystem that is on. It may leave what
@@ -80,7 +84,8 @@ func allNames() []string {
 	}
 	return append(names, writersName, floorName, copyName, clusterName, remoteName, keeperName, latencyName,
 		invocationsName, drainName, undoName, deployName, applyName, programsName, s3Name, s3MountName,
-		workerName, foregroundName, millionName, historyName, snapshotsName, spaceName, growthName)
+		workerName, foregroundName, millionName, historyName, snapshotsName, spaceName,
+		offsiteName, offsiteWritesName, growthName)
 }
 
 // timed returns how many seconds f took.
