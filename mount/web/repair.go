@@ -59,7 +59,7 @@ func (r *repairs) observe(st *admin.Status) {
 	if st.Leader == "" {
 		return
 	}
-	wanted := st.Degraded > 0 || movingGroups(st) > 0 || toMove(st) > 0
+	wanted := st.Degraded > 0 || st.OffsiteOnly > 0 || movingGroups(st) > 0 || toMove(st) > 0
 	if r.wanted && !wanted {
 		r.ended = time.Now()
 	}
@@ -95,8 +95,9 @@ func describeMove(p *admin.Protection) repair {
 
 // describeRebuild describes the work among the disks. Its text is empty if there is none.
 func describeRebuild(st *admin.Status) repair {
+	// Stripes that are only in the bucket may be among the degraded, so this is a lower bound.
 	degraded := st.Degraded - min(st.OffsiteOnly, st.Degraded)
-	estimated := st.RepairLeft > 0 && st.OffsiteOnly == 0 // the estimate includes the refill
+	estimated := st.RepairLeft > 0 && st.OffsiteOnly == 0 // the estimate may include the refill
 	left := fmt.Sprintf("Repair: %s of %s left", count(degraded, "stripe"), number(st.Stripes))
 	away := slices.ContainsFunc(st.Nodes, func(n admin.Node) bool { return n.Unresponsive && n.State != admin.NodeDrained })
 	switch moving := movingGroups(st); {

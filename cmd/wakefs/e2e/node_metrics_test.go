@@ -62,8 +62,8 @@ func TestMetrics(t *testing.T) {
 	n.stop()
 }
 
-// makePointForMetrics gives a node an off-site copy, without which it lacks some of the metrics that
-// the alerts use.
+// makePointForMetrics gives a node an off-site copy, without which it lacks some of the metrics
+// that the alerts use.
 func makePointForMetrics(t *testing.T, n *testNode) {
 	t.Helper()
 	bucket := startNode(t, "--disks", "1", "--s3", "127.0.0.1:0")

@@ -121,7 +121,7 @@ groups:
           description: The log of {{ $labels.instance }} names the node. Run `wakefs fsck` to see that it was replaced, and check that machine's memory and disk.
           runbook: docs/OPERATING.md#checking-the-metadata
       - alert: WakefsNotRepaired
-        expr: max(wakefs_degraded_stripes) > (max(wakefs_offsite_only_stripes) or vector(0))
+        expr: max(wakefs_degraded_stripes) > 0
         for: 6h
         labels: {severity: ticket}
         annotations:

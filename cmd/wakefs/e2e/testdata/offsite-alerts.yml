@@ -1,14 +1,7 @@
-# Cases for TestAlerts that depend on several series, or on an alert's text.
+# Cases for TestAlerts that check an alert's text.
 rule_files: [../../dist/monitoring/wakefs.rules.yml]
 evaluation_interval: 30m
 tests:
-  - name: a long refill is not a failed repair
-    interval: 1m
-    input_series:
-      - {series: wakefs_degraded_stripes, values: 7+0x480}
-      - {series: wakefs_offsite_only_stripes, values: 7+0x480}
-    alert_rule_test:
-      - {alertname: WakefsNotRepaired, eval_time: 8h, exp_alerts: []}
   - name: a late copy gives the age of its newest point
     interval: 1m
     input_series:

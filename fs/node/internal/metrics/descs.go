@@ -85,5 +85,5 @@ var (
 	offsiteWaitingBytes = desc("offsite_waiting_bytes",
 		"Bytes of the stripes that are not in the off-site bucket. Reported by the leader.")
 	offsiteOnly = desc("offsite_only_stripes",
-		"Stripes that only the off-site bucket has. They count as degraded, but not as lost. Reported by the leader.")
+		"Stripes that only the off-site bucket has. They are neither unreadable nor lost. Reported by the leader.")
 )
