@@ -40,6 +40,8 @@ type config struct {
 	only   string // regular expression over workload names
 	list   bool
 
+	viaMount bool // the step offsite writes its files through the mount
+
 	match *regexp.Regexp // compiled only
 	sizes *sizes         // of the workloads, by quick
 }
@@ -108,6 +110,8 @@ func command() *cobra.Command {
 	f.IntVar(&c.files, "files", 0,
 		"how many small files the steps growth, snapshots, space, offsite and console make (default a million)")
 	f.BoolVar(&c.keeper, "keeper", false, "give each mount a keeper; the step growth then measures its pauses")
+	f.BoolVar(&c.viaMount, "via-mount", false,
+		"make the files of the step offsite through the mount, which is slower than wakefs cp and gives each its own stripe")
 	f.BoolVar(&c.quick, "quick", false, "shrink everything to under a minute; for smoke tests, not for measurements")
 	f.BoolVar(&c.json, "json", false, "print JSON instead of a table")
 	f.StringVar(&c.only, "only", "", "run only workloads whose name matches this `REGEX`")

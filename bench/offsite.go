@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
 // offsiteName is the step that copies many files off site, changes some, and restores them.
@@ -84,21 +85,33 @@ func (r *offsiteRun) anyFile() string {
 	return fileInTree(filepath.Join(r.site.mount, fmt.Sprint(rand.IntN(r.copies))), rand.IntN(r.tree))
 }
 
-func (r *offsiteRun) fill(ctx context.Context) error {
-	tree := filepath.Join(r.site.dir, "tree")
-	for i := range r.tree {
-		path := fileInTree(tree, i)
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			return err
-		}
-		if err := create(path, noise(uint64(i), offsiteFile), false); err != nil {
+func (r *offsiteRun) writeTree(ctx context.Context, tree string) error {
+	for i := 0; i < r.tree; i += growthFiles {
+		if err := os.MkdirAll(filepath.Dir(fileInTree(tree, i)), 0o755); err != nil {
 			return err
 		}
 	}
+	return parallel(ctx, 32, r.tree, func(i int) error {
+		return create(fileInTree(tree, i), noise(uint64(i), offsiteFile), false)
+	})
+}
+
+// addCopy uses `wakefs cp`, whose files share stripes, or the mount, which gives each its own.
+func (r *offsiteRun) addCopy(ctx context.Context, tree, name string) error {
+	if r.b.config.viaMount {
+		return r.writeTree(ctx, filepath.Join(r.site.mount, name))
+	}
+	return program(ctx, r.site.binary, "--data", r.site.data, "cp", "-r", tree, "wakefs:/"+name)
+}
+
+func (r *offsiteRun) fill(ctx context.Context) error {
+	tree := filepath.Join(r.site.dir, "tree")
+	if err := r.writeTree(ctx, tree); err != nil {
+		return err
+	}
 	r.b.say.say("%s: copying the files in", offsiteName)
 	for i := range r.copies {
-		err := program(ctx, r.site.binary, "--data", r.site.data, "cp", "-r", tree, fmt.Sprint("wakefs:/", i))
-		if err != nil {
+		if err := r.addCopy(ctx, tree, fmt.Sprint(i)); err != nil {
 			return err
 		}
 		if i%10 == 9 || i == r.copies-1 {
@@ -114,8 +127,13 @@ func (r *offsiteRun) settle(ctx context.Context) error {
 	if _, err := r.site.restart(ctx); err != nil {
 		return err
 	}
+	st, err := ask[admin.Status](ctx, r.site.node, "status", nil)
+	if err != nil {
+		return err
+	}
+	r.put("stripes", count, goal{}, float64(st.Stripes))
 	sweep := time.Now().Add(r.b.sizes.offsite.started)
-	err := parallel(ctx, 1, r.files()/50, func(int) error {
+	err = parallel(ctx, 1, r.files()/50, func(int) error {
 		_, err := os.Lstat(r.anyFile())
 		return err
 	})
