@@ -111,7 +111,7 @@ test: deps build ## the unit tests, and each feature's main journey through a re
 	$(PLAIN_NODES) WAKEFS_E2E=journeys $(TEST) -- $(TEST_FLAGS) -p $(AT_ONCE) $(ORDERED)
 
 .PHONY: test-all
-test-all: deps gcc ## all that must pass: lint, test, test-race, test-sim and test-e2e (20 minutes)
+test-all: deps gcc ## all that must pass: lint, test, test-race, test-sim and test-e2e (25 minutes)
 	@$(MAKE) --no-print-directory lint build & compiling=$$!; \
 	  $(MAKE) --no-print-directory programs; installed=$$?; wait $$compiling && exit $$installed
 	@rm -rf bin/results
