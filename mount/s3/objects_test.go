@@ -4,7 +4,9 @@ import (
 	"context"
 	"crypto/md5"
 	"fmt"
+	"io"
 	"net"
+	"net/http/httptrace"
 	"net/url"
 	"slices"
 	"strings"
@@ -297,4 +299,29 @@ func TestRacingDeletesLeaveNoFolder(t *testing.T) {
 	}
 	wg.Wait()
 	w.lists()
+}
+
+func TestQuotaCountsOverlappingParts(t *testing.T) {
+	w := newWorld(t)
+	w.propose(&fs.SetHistory{Mode: fs.HistoryOn})
+	w.propose(&fs.SetQuota{Dir: w.attr("/bkt").Ino, MaxBytes: 100 << 10})
+	admitted := make(chan struct{})
+	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{
+		Got100Continue: func() { close(admitted) },
+	})
+	part := noise(1, 60<<10)
+	slow := must(w.Request(ctx, "PUT", "bkt/slow?partNumber=1&uploadId="+w.upload("bkt/slow").id, []byte(part)))
+	slow.Header.Set("Expect", "100-continue")
+	body, sender := io.Pipe()
+	defer sender.Close()
+	slow.Body = body
+	result := make(chan string, 1)
+	go func() { result <- outcome(must(w.Send(slow))) }()
+	<-admitted
+	w.upload("bkt/fast", part)
+	must(io.WriteString(sender, part))
+	sender.Close()
+	if got := <-result; got != "403 QuotaExceeded" {
+		t.Errorf("the part that ended last got %s", got)
+	}
 }

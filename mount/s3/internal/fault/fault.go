@@ -103,7 +103,8 @@ func From(err error) *Error {
 	case fs.KindAccess, fs.KindPermission:
 		return AccessDenied.New("the permissions of the file or its folder do not allow this")
 	case fs.KindQuota:
-		return QuotaExceeded.New("this would exceed a folder's quota; delete objects, or have the quota raised")
+		return QuotaExceeded.New("this would exceed a folder's quota; delete objects, " +
+			"abort unfinished uploads, or have the quota raised")
 	case fs.KindNoSpace:
 		return InsufficientStorage.New("the file system is full")
 	case fs.KindUnsupported:

@@ -75,6 +75,15 @@ func (s *Store) partRoom(ctx context.Context, u *Upload, number int) (int64, err
 	return p.room(), nil
 }
 
+// checkPart returns an error unless quotas allow a part of this size.
+func (s *Store) checkPart(ctx context.Context, u *Upload, number int, size int64) error {
+	room, err := s.partRoom(ctx, u, number)
+	if err == nil && size > max(room, 0) {
+		return fs.KindQuota
+	}
+	return err
+}
+
 // quotasByPrefix returns the bytes that are left in the quotas above a key, by the prefix of the
 // keys that each covers. It leaves out the root's, which counts the parts itself.
 func (s *Store) quotasByPrefix(ctx context.Context, p *place) (map[string]int64, error) {
@@ -101,6 +110,11 @@ func (s *Store) PutPart(ctx context.Context, u *Upload, number int, in *Input) (
 		return Object{}, err
 	}
 	return s.upload(ctx, in, room, func(content *client.Content, digest string) (fs.Result, error) {
+		if room != fs.MaxSize { // other parts may have taken it meanwhile
+			if err := s.checkPart(ctx, u, number, content.Size); err != nil {
+				return fs.Result{}, err
+			}
+		}
 		tx := &fs.Tx{Cred: u.ref.Cred}
 		ino, err := s.createFile(ctx, tx, u.Attr.Ino, content)
 		if err != nil {
@@ -125,10 +139,8 @@ func (s *Store) publishPart(
 // CopyPart makes a part that shares a range of src. It reads the range for the part's ETag.
 // ErrChanged means that src has changed.
 func (s *Store) CopyPart(ctx context.Context, u *Upload, number int, src *Object, off, n int64) (Object, error) {
-	if room, err := s.partRoom(ctx, u, number); err != nil {
+	if err := s.checkPart(ctx, u, number, n); err != nil {
 		return Object{}, err
-	} else if n > max(room, 0) {
-		return Object{}, fs.KindQuota
 	}
 	digest, err := s.digestOf(ctx, src, off, n, u.Algorithm)
 	if err != nil {
