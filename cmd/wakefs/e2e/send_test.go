@@ -170,6 +170,7 @@ func TestSendBetweenClusters(t *testing.T) {
 	w.changeBetweenParts()
 	w.writerDuringCompletion()
 	w.killDuringCompletion()
+	w.smallQuota()
 	w.backlog(envInt(t, "WAKEFS_SEND_FILES", 150))
 }
 
@@ -249,6 +250,23 @@ func (w *sendWorld) writerDuringCompletion() {
 	w.expect("move/log", "one")
 	w.expect("move/log", "one two")
 	w.check("a writer during the completion")
+}
+
+// smallQuota lets the first parts of two files fill the centre's quota.
+func (w *sendWorld) smallQuota() {
+	w.centre.ok("quota", "add", w.centre.path("inbox"), "10MiB")
+	halfway := map[string]bool{}
+	w.link.set(func(r *http.Request) linkFault {
+		if r.URL.Query().Get("partNumber") == "2" && len(halfway) < 2 {
+			halfway[r.URL.Path] = true
+			return dropRequest
+		}
+		return passRequest
+	})
+	w.put("move/first", twoParts(3))
+	w.put("move/second", twoParts(4))
+	w.check("a quota with room for one file")
+	w.centre.ok("quota", "remove", w.centre.path("inbox"))
 }
 
 func (w *sendWorld) killDuringCompletion() {

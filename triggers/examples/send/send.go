@@ -51,7 +51,7 @@ var (
 	// The URL of a bucket at the centre, such as https://centre.example.com/inbox/.
 	//
 	//wake:param url
-	Bucket = "https://centre.example.com/inbox/"
+	Bucket string
 	// The folder in the bucket that gets the files. Give each site its own.
 	//
 	//wake:param
@@ -96,6 +96,8 @@ const (
 
 var (
 	errUnavailable = errors.New("waiting for the centre")
+	errFull        = fmt.Errorf("%w to have room", errUnavailable)
+	errTurn        = errors.New("waiting for a smaller file, because the centre has too little room")
 	errYield       = errors.New("the next call sends the remaining parts")
 	errOpen        = errors.New("waiting for a program to close the file")
 	errChanged     = errors.New("the file has changed")
@@ -110,6 +112,12 @@ type ticket struct {
 	Key     string   // in the bucket
 	Upload  string   // its ID
 	Parts   []string // their ETags, once all are sent
+	After   string   // the path of a file that it has given way to
+}
+
+// precedes reports whether t still needs room at the centre, and gets it before other.
+func (t *ticket) precedes(other *ticket) bool {
+	return len(t.Parts) == 0 && (t.Size < other.Size || t.Size == other.Size && t.Path < other.Path)
 }
 
 // A call is one run of the function.
@@ -130,7 +138,7 @@ func Handle(ctx *wake.Context, e wake.Event) error {
 	switch {
 	case errors.Is(err, errYield), unavailable && c.sentPart:
 		return wake.RetryAfter(100*time.Millisecond, err)
-	case errors.Is(err, errOpen), unavailable:
+	case errors.Is(err, errOpen), errors.Is(err, errTurn), unavailable:
 		age := c.Now().Sub(e.Time)
 		return wake.RetryAfter(min(max(age/4, time.Second), longest), err)
 	}
@@ -264,6 +272,11 @@ func (c *call) advance(t *ticket) error {
 
 // sendParts is step 2. The centre keeps the progress, so it may take any number of calls.
 func (c *call) sendParts(t *ticket) error {
+	if t.After != "" {
+		if other, _ := c.load(c.ticketOf(t.After)); other != nil && other.precedes(t) {
+			return fmt.Errorf("%w: %q", errTurn, t.After)
+		}
+	}
 	tags, err := c.listParts(t)
 	if err != nil {
 		return err
@@ -277,13 +290,46 @@ func (c *call) sendParts(t *ticket) error {
 			}
 			tags[number], err = c.putPart(t, number, offset, min(size, t.Size-offset))
 			// A change comes first, because it may be why the part has failed.
-			if err := cmp.Or(c.check(t), err); err != nil {
+			err = cmp.Or(c.check(t), err)
+			if errors.Is(err, errFull) && number > 1 {
+				return c.giveWay(t, err)
+			}
+			if err != nil {
 				return err
 			}
 			c.sentPart = true
 		}
 		t.Parts = append(t.Parts, tags[number])
 	}
+	return c.save(t)
+}
+
+// giveWay frees the room that a ticket's parts take at the centre, and lets it wait for the next
+// smaller file. Otherwise the first parts of several files could fill a quota for ever. The
+// smallest file keeps its parts, and gets the error full.
+func (c *call) giveWay(t *ticket, full error) error {
+	var next *ticket
+	err := c.Walk(path.Join(State, c.Trigger()+".tickets"), func(name string, info wake.FileInfo) error {
+		if info.IsDir() {
+			return nil
+		}
+		other, _ := c.load(name)
+		if other != nil && other.precedes(t) && (next == nil || next.precedes(other)) {
+			next = other
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if next == nil {
+		return full
+	}
+	if err := c.abort(t); err != nil {
+		return err
+	}
+	t.Parts = nil
+	t.After = next.Path
 	return c.save(t)
 }
 
@@ -450,6 +496,7 @@ func (c *call) start(t *ticket) error {
 	doc, err := c.fetch(r, t.Key, "uploads", "InitiateMultipartUploadResult")
 	t.Upload = doc.UploadID
 	t.Parts = nil
+	t.After = ""
 	return err
 }
 
@@ -576,7 +623,7 @@ func (c *call) request(r wake.Request, key, query string) (res wake.Response, er
 
 // transient has the codes of the refusals below status 500 that are worth waiting out.
 var transient = []string{
-	"IncompleteBody", "QuotaExceeded", "RequestTimeout", "RequestTimeTooSkewed", "TooManyUploads",
+	"IncompleteBody", "RequestTimeout", "RequestTimeTooSkewed", "TooManyUploads",
 }
 
 // refusal returns the error of a response without a 2xx status.
@@ -587,10 +634,12 @@ func refusal(res wake.Response) error {
 		return unexpected(res)
 	case doc.Code == "NoSuchUpload":
 		return errNoUpload
+	case doc.Code == "QuotaExceeded" || res.Status == 507:
+		return fmt.Errorf("%w: %s", errFull, doc.Message)
 	case res.Status >= 500 || res.Status == 429 || slices.Contains(transient, doc.Code):
 		return fmt.Errorf("%w: %s: %s", errUnavailable, doc.Code, doc.Message)
 	}
-	return fmt.Errorf("%s refuses the file: %s: %s; correct that, and run `wakefs function retry`",
+	return fmt.Errorf("%s refuses the file: %s: %s; correct that, and retry any dead letters",
 		Bucket, doc.Code, doc.Message)
 }
 

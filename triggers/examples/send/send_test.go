@@ -25,6 +25,7 @@ type centre struct {
 	started   int
 	mostOpen  int
 	received  int // bytes of parts
+	quota     int // bytes of parts that it holds at once, if not 0
 }
 
 type upload struct {
@@ -40,6 +41,15 @@ func tagOf(part string) string { return fmt.Sprint(crc32.ChecksumIEEE([]byte(par
 
 func (u *upload) describe(i int) string {
 	return fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", i+1, tagOf(u.parts[i]))
+}
+
+func (c *centre) held() (bytes int) {
+	for _, u := range c.open {
+		for _, part := range u.parts {
+			bytes += len(part)
+		}
+	}
+	return bytes
 }
 
 func (c *centre) serve(r wake.Request) wake.Response {
@@ -71,6 +81,8 @@ func (c *centre) serve(r wake.Request) wake.Response {
 	case r.Method == "DELETE":
 		delete(c.open, id)
 		return wake.Response{Status: 204}
+	case r.Method == "PUT" && c.quota > 0 && c.held()+len(r.Body) > c.quota:
+		return respond(403, "Error", "<Code>QuotaExceeded</Code>")
 	case r.Method == "PUT":
 		number, _ := strconv.Atoi(query.Get("partNumber"))
 		u.parts = append(u.parts[:number-1], string(r.Body))
@@ -110,6 +122,7 @@ func newSite(t *testing.T, mode string) *site {
 	before := Mode
 	t.Cleanup(func() { Mode = before })
 	Mode = mode
+	Bucket = "https://centre.example.com/inbox/"
 	s := &site{World: waketest.New(t, nil), t: t, budget: waketest.Budget, now: waketest.Time}
 	s.centre = centre{
 		open: map[string]*upload{}, completed: map[string]bool{}, arrived: map[string][]string{},
@@ -320,6 +333,41 @@ func TestLargerThanTheBudget(t *testing.T) {
 	if s.received != len(content) {
 		t.Errorf("sent %d bytes for %d", s.received, len(content))
 	}
+}
+
+// The first parts of three files fill the quota, which has room for any one of them.
+func TestFilesTakeTurnsInAQuota(t *testing.T) {
+	s := newSite(t, "move")
+	s.budget.Read = 12 << 20 // a part for each call
+	s.quota = 3 * minPart
+	content := strings.Repeat("x", minPart+1)
+	names := []string{"a", "b", "c"}
+	for _, name := range names {
+		s.put(name, content)
+	}
+	s.drain()
+	for _, name := range names {
+		s.want(name, content)
+	}
+}
+
+func TestFullCentreGetsNoPartAgainAndAgain(t *testing.T) {
+	s := newSite(t, "move")
+	s.budget.Read = 12 << 20
+	s.quota = minPart
+	content := strings.Repeat("x", minPart+1)
+	s.put("b", content)
+	s.put("a", content)
+	for range 50 {
+		s.step()
+	}
+	if s.received != 2*minPart {
+		t.Errorf("sent %d bytes, want one part of each file", s.received)
+	}
+	s.quota = 0
+	s.drain()
+	s.want("a", content)
+	s.want("b", content)
 }
 
 func TestBacklogAfterDaysOffline(t *testing.T) {
