@@ -73,8 +73,9 @@ func (s *simulation) healthy() error {
 }
 
 // intact returns an error unless fsck finds all shards, consistent metadata and equal replicas.
-func (s *simulation) intact() error {
-	p := s.nodes()[0].proc.Load()
+func (s *simulation) intact() error { return s.intactOn(s.nodes()[0].proc.Load()) }
+
+func (s *simulation) intactOn(p *process) error {
 	c := admin.Dial(admin.Socket(p.dir))
 	defer c.Close()
 	var r admin.CheckReport

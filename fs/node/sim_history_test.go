@@ -61,11 +61,13 @@ func (a *archivist) step() {
 	if len(a.snapshots) > 4 {
 		name := a.snapshots[1] // the first stays through everything
 		a.snapshots = append(a.snapshots[:1], a.snapshots[2:]...)
+		change := a.s.ledger.begin(noValue, "/.past/"+name+archived)
 		_, err := l.files.Unlink(l.ctx, &fs.Cred{}, fs.PastIno, name, true)
 		if err == nil {
 			err = syncAll(l.ctx, l.files)
 		}
 		if a.acked(l, "deleting snapshot "+name, err) {
+			change.ack()
 			a.s.named.Add(-1)
 		}
 	}
@@ -74,6 +76,7 @@ func (a *archivist) step() {
 		return
 	}
 	a.s.named.Add(1)
+	change := a.s.ledger.begin(string(contentOf(name)), "/.past/"+name+archived)
 	_, err := l.files.Make(l.ctx, &fs.Cred{}, &fs.Create{Parent: fs.PastIno, Name: name, Mode: fs.ModeDir})
 	if err == nil {
 		err = syncAll(l.ctx, l.files)
@@ -81,6 +84,7 @@ func (a *archivist) step() {
 	if !a.acked(l, "taking snapshot "+name, err) {
 		return
 	}
+	change.ack()
 	a.snapshots = append(a.snapshots, name)
 	if a.rng.IntN(2) == 0 {
 		dir, base, err := l.files.Parent(l.ctx, archived)

@@ -36,6 +36,8 @@ type machine struct {
 	skew atomic.Int64 // clock offset, ns
 	proc atomic.Pointer[process]
 	zone string
+	// restoredFrom is nil for the machines of the cluster.
+	restoredFrom *faultyBucket
 	// layout is what bays returns. Only the holder of busy replaces it.
 	layout atomic.Pointer[[]*disk.Mem]
 
@@ -145,7 +147,13 @@ func (p *process) healDisks(syncTime time.Duration) {
 
 func (x *machine) environment(p *process) environment {
 	return environment{
-		clock: func() int64 { return time.Now().UnixNano() + x.skew.Load() },
+		clock: func() int64 {
+			now := time.Now().Add(time.Duration(x.skew.Load()))
+			if x.s.offsite != nil {
+				x.s.offsite.witness.readClock(p, now)
+			}
+			return now.UnixNano()
+		},
 		dialer: func(dial wire.Dialer) wire.Dialer {
 			return func(ctx context.Context, addr string) (net.Conn, error) {
 				return dial(context.WithValue(ctx, processKey{}, p), addr)
@@ -153,6 +161,7 @@ func (x *machine) environment(p *process) environment {
 		},
 		newPool:            func(worker.Options) pool { return inProcess{x.s.handle} },
 		openLog:            func(string) (*triggers.Log, error) { return triggers.OpenLog("") },
+		dialBucket:         x.bucketDialer(p),
 		cachesWithoutMount: true,
 		tuneMeta:           x.s.tuneMeta,
 		tuneChunks:         func(*chunks.Options) {},

@@ -31,6 +31,9 @@ func (s *simulation) operate(rng *rand.Rand) {
 	if s.oldFormat {
 		operator{s, split(rng)}.upgradeFormat()
 	}
+	if s.offsite != nil {
+		s.offsite.start()
+	}
 	for range 3 + rng.IntN(4) {
 		o := operator{s, split(rng)}
 		time.Sleep(upTo(o.rng, 15*time.Second))

@@ -38,6 +38,8 @@ func (s *simulation) writeOldFiles() {
 	}
 	s.must("writing "+volume, p.files.WriteFile(p.ctx, &fs.Cred{}, volume, make([]byte, volumeSize), 0o666))
 	s.must("writing /old", p.files.WriteFile(p.ctx, &fs.Cred{}, "/old", filled(300<<10, 1), 0o666))
+	s.ledger.beginBlocks(0, volumeSize, 0).ack()
+	s.ledger.beginFile("/old", filled(300<<10, 1)).ack()
 }
 
 func filled(n int, with uint32) []byte {
@@ -82,7 +84,11 @@ func (w *overwriter) step() (written int) {
 	for i := range offsets {
 		offsets[i] = w.rng.IntN((volumeSize-size)/blockLen+1) * blockLen
 	}
+	change := w.s.ledger.beginBlocks(number, size, offsets...)
 	acked := w.acked(l, "overwriting "+volume, overwrite(l.ctx, l.files, filled(size, number), offsets))
+	if acked {
+		change.ack()
+	}
 	for _, off := range offsets {
 		for i := off / blockLen; i < (off+size)/blockLen; i++ {
 			if acked && len(w.blocks[i]) == 1 { // a write with an unknown outcome may still arrive

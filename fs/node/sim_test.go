@@ -30,7 +30,8 @@ import (
 // (sim_faults_test.go) and an operator does chores (sim_operator_test.go, sim_disks_test.go).
 // What the status says is compared with the shards on the disks (sim_judge_test.go), and a lack of
 // space with what the users keep (sim_space_test.go). In the end nothing acknowledged may be lost,
-// and everything must work again (sim_check_test.go).
+// and everything must work again (sim_check_test.go). Every third seed also keeps a copy off site,
+// and restores it (sim_offsite_test.go).
 //
 // A seed fixes the cluster, its faults and its chores, but not the order of goroutines that are
 // ready at the same instant, so a failure replays often but not always. WAKEFS_SEED sets the first
@@ -90,6 +91,7 @@ type simulation struct {
 	oldFormat    bool // the file system is created without format 5
 	archivist    *archivist
 	overwriter   *overwriter
+	offsite      *offsiteKeeper // nil without an off-site copy
 
 	calm       sync.RWMutex // each fault holds it for reading
 	idle       sync.RWMutex // each operation of a user holds it for reading
@@ -138,6 +140,9 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 	}
 	s.keepsHistory, s.oldFormat = seed%4 != 0, seed%5 == 0
 	s.workload.init()
+	if seed%3 == 0 {
+		s.offsite = newOffsiteKeeper(s, seed)
+	}
 	wire.Simulate(s.net)
 	if os.Getenv("WAKEFS_LOG") != "" {
 		s.log = slog.NewTextHandler(os.Stdout, nil)
@@ -168,6 +173,9 @@ func (s *simulation) run() {
 	s.faults.Go(func() { s.injectFaults(faults) })
 	s.operate(chores)
 	s.faults.Wait()
+	if s.offsite != nil {
+		s.offsite.stop()
+	}
 	s.logf("all faults and chores have ended")
 
 	s.awaitWork()
@@ -176,9 +184,14 @@ func (s *simulation) run() {
 	stopOverwriter()
 	stopStatus()
 	s.check()
+	afterFire := func() {}
+	if s.offsite != nil {
+		afterFire = s.offsite.finish()
+	}
 	for _, x := range slices.Backward(s.allMachines()) {
 		x.stop()
 	}
+	afterFire()
 	cleanedUp := s.expect("killed processes have freed their memory")
 	s.background.Wait()
 	cleanedUp()

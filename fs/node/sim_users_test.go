@@ -34,6 +34,8 @@ type workload struct {
 	spent atomic.Int64 // bytes; see affords
 	named atomic.Int64 // snapshots that may exist
 
+	ledger ledger
+
 	wmu     sync.Mutex
 	files   []string // acknowledged files in /in
 	lines   map[string]bool
@@ -43,6 +45,7 @@ type workload struct {
 
 func (w *workload) init() {
 	w.stirred, w.lines, w.names = make(chan struct{}), make(map[string]bool), make(map[string]content)
+	w.ledger.items = make(map[string][]*revision)
 }
 
 // content is the possible contents of a file after an operation with an unknown outcome. The empty
@@ -101,6 +104,7 @@ func (s *simulation) prepareFiles() {
 	}
 	for i := range registers + 1 {
 		write(fmt.Sprint("/register", i), []byte("0"), 0)
+		s.ledger.begin("0", fmt.Sprint("/register", i)).ack()
 	}
 	pace := pick(s.rng, "concurrency 8", "settle 2s", "batch 5 2s")
 	s.logf("the function has //wake:%s", pace)
@@ -258,7 +262,9 @@ func (u *user) deliver(l *process) {
 	if !u.s.affords(name) {
 		return
 	}
+	change := u.s.ledger.beginFile("/in/"+name, contentOf(name))
 	if u.acked(l, "writing "+name, l.files.WriteFile(l.ctx, &fs.Cred{}, "/in/"+name, contentOf(name), 0o666)) {
+		change.ack()
 		u.s.wmu.Lock()
 		u.s.files = append(u.s.files, name)
 		u.s.wmu.Unlock()
@@ -296,7 +302,9 @@ func (u *user) append(l *process) {
 	u.s.wmu.Lock()
 	u.s.lines[line] = false
 	u.s.wmu.Unlock()
+	change := u.s.ledger.begin(line, lineItem(line))
 	if u.acked(l, "appending "+line, appendLine(l.ctx, l.files, "/logs/"+line[:1], line)) {
+		change.ack()
 		u.s.wmu.Lock()
 		u.s.lines[line] = true
 		u.s.wmu.Unlock()
@@ -373,7 +381,12 @@ func (u *user) write(l *process) {
 		return
 	}
 	op := porcupine.Operation{ClientId: u.id, Input: in, Call: u.since(), Metadata: l.addr}
+	change := new(revision) // the ledger has no modes
+	if r < registers {
+		change = u.s.ledger.begin(in.value, "/register"+in.name)
+	}
 	if u.acked(l, "replacing register "+in.name, set()) {
+		change.ack()
 		op.Return = u.since()
 	} else { // it may take effect at any later time
 		op.ClientId, op.Return = 1000+u.id*100000+u.n, 1<<62
@@ -458,11 +471,14 @@ func (u *user) changeOwn(l *process) {
 	case !sure || was[0] == "": // overwrite whatever was there
 		text := fmt.Sprintf("%d.%d", u.id, u.n)
 		set(from, append(slices.Clone(was), text, "part"))
+		change := s.ledger.beginFile(from, []byte(text))
 		if u.acked(l, "making "+from, l.files.WriteFile(l.ctx, &fs.Cred{}, from, []byte(text), 0o666)) {
+			change.ack()
 			set(from, content{text})
 		}
 	case u.rng.IntN(2) == 0:
 		set(from, content{was[0], ""})
+		change := s.ledger.begin(noValue, from)
 		dir, base, err := l.files.Parent(l.ctx, from)
 		if err == nil {
 			_, err = l.files.Unlink(l.ctx, &fs.Cred{}, dir.Ino, base, false)
@@ -471,12 +487,17 @@ func (u *user) changeOwn(l *process) {
 			err = syncAll(l.ctx, l.files)
 		}
 		if u.acked(l, "removing "+from, err) {
+			change.ack()
 			set(from, content{""})
 		}
 	case from != to:
 		set(from, content{was[0], ""})
 		set(to, content{then[0], was[0]})
+		departure := s.ledger.begin(noValue, from)
+		arrival := s.ledger.begin(was[0], to)
 		if u.acked(l, "moving "+from+" to "+to, rename(l.ctx, l.files, from, to)) {
+			departure.ack()
+			arrival.ack()
 			set(from, content{""})
 			set(to, content{was[0]})
 		}

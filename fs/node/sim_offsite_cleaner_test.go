@@ -1,0 +1,117 @@
+//go:build sim
+
+package node
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+// The files that are written after a round has sent its backlog, and before its cut.
+const (
+	movedFile    = "/moved"    // by the cleaner, after the cut
+	replacedFile = "/replaced" // by a user, after the cut
+)
+
+// syncWhileCleaning makes a point whose newest stripes die between its cut and their upload, which
+// random faults seldom achieve. Its writes run while the round is stalled, and so cannot have
+// waited for the bucket.
+func (k *offsiteKeeper) syncWhileCleaning() (point string) {
+	defer k.expect("a point is made while the cleaner works")()
+	k.setOffsite(admin.OffsiteRequest{Every: time.Hour, Keep: time.Hour})
+	time.Sleep(2 * time.Second) // until the round for the new settings has begun
+	k.sync(false)
+	nodes := k.nodes()
+	leader := nodes[slices.IndexFunc(nodes, (*machine).leads)].proc.Load()
+	p := pick(k.rng, k.running()...)
+
+	afterCut := func() {
+		k.writePromptly(p, replacedFile, 200<<10)
+		k.provokeCleaner(leader)
+		time.Sleep(3 * time.Second) // dead stripes would be deleted by now
+	}
+	beforeCut := func() {
+		k.writePromptly(p, replacedFile, 300<<10)
+		k.writeMostlyGarbage(p)
+		leader.data.Add(disk.Fault{Op: disk.OpRead, Path: "meta/cut/*", Count: 1, Hook: afterCut})
+	}
+	k.writePromptly(p, "/backlog", 200<<10)
+	k.bucket.beforePut.Store(&beforeCut)
+	point = k.sync(false)
+	if k.witness.count("moves during a cut", 0) == 0 {
+		k.fatalf("the round has not read its cut")
+	}
+	return point
+}
+
+// writePromptly writes a file that does not compress, and returns its content.
+func (k *offsiteKeeper) writePromptly(p *process, name string, size int) []byte {
+	data := slices.Concat(telltale, noiseOf(fmt.Sprint(name, size), size))
+	change := k.ledger.beginFile(name, data)
+	k.must("writing "+name, p.files.WriteFile(p.ctx, &fs.Cred{}, name, data, 0o666))
+	change.ack()
+	if took := time.Since(change.during.from); took > 2*time.Second {
+		k.fatalf("writing %s on a healthy cluster took %v", name, took)
+	}
+	return data
+}
+
+// writeMostlyGarbage leaves movedFile in a stripe that is worth cleaning.
+func (k *offsiteKeeper) writeMostlyGarbage(p *process) {
+	const left = 100 << 10
+	data := k.writePromptly(p, movedFile, 8*left)
+	a, err := p.files.Resolve(p.ctx, movedFile, true)
+	k.must("looking up "+movedFile, err)
+	change := k.ledger.begin(string(data[:left]), movedFile)
+	_, err = p.files.SetAttr(p.ctx, &fs.Cred{}, &fs.SetAttr{Ino: a.Ino, Set: fs.SetSize, Size: left})
+	k.must("truncating "+movedFile, errors.Join(err, syncAll(p.ctx, p.files)))
+	change.ack()
+}
+
+// provokeCleaner keeps a disk of movedFile short of space until the file is in another stripe. It
+// leaves so much that the cut's hold must not be evicted.
+func (k *offsiteKeeper) provokeCleaner(p *process) {
+	old := k.extentOf(p, movedFile)
+	cluster, err := p.node.session.ClusterMap(p.ctx)
+	k.must("reading the map", err)
+	group := cluster.PGs[slices.IndexFunc(cluster.PGs, func(pg fs.PG) bool { return pg.ID == old.PG })]
+	server := group.Members[0]
+	d := k.diskOf(server)
+	defer d.SetForeign(0)
+	for foreign := int64(0); k.extentOf(p, movedFile).Stripe == old.Stripe; time.Sleep(3 * time.Second) {
+		cluster, err := p.node.session.ClusterMap(p.ctx)
+		k.must("reading the map", err)
+		st := cluster.Status[slices.IndexFunc(cluster.Status, func(st fs.ServerStatus) bool { return st.ID == server })]
+		lowMark := int64(min(st.Capacity/3, 4*fs.MaxStripe)) // as in meta/internal/gc
+		foreign = max(0, foreign+int64(st.Free)-lowMark*3/4)
+		k.logf("disk %d has %d of %d KiB free, and other programs take %d", server, st.Free>>10, st.Capacity>>10, foreign>>10)
+		d.SetForeign(foreign)
+	}
+	k.witness.count("moves during a cut", 1)
+}
+
+func (k *offsiteKeeper) extentOf(p *process, name string) fs.Extent {
+	a, err := p.files.Resolve(p.ctx, name, true)
+	k.must("looking up "+name, err)
+	_, extents, err := p.node.session.Extents(p.ctx, a.Ino, 0, 1)
+	k.must("locating "+name, err)
+	return extents[0]
+}
+
+func (k *offsiteKeeper) diskOf(server fs.ServerID) *disk.Mem {
+	for _, x := range k.nodes() {
+		for bay, d := range x.bays() {
+			if d != nil && k.diskAt(x, bay) == fmt.Sprint(server) {
+				return d
+			}
+		}
+	}
+	k.fatalf("no node has disk %d", server)
+	return nil
+}
