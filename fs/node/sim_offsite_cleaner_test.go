@@ -19,14 +19,16 @@ const (
 	replacedFile = "/replaced" // by a user, after the cut
 )
 
+const enlargedDisk = 2 << 30 // bytes
+
 // syncWhileCleaning makes a point whose newest stripes die between its cut and their upload, which
 // random faults seldom achieve. Its writes run while the round is stalled, and so cannot have
 // waited for the bucket.
 func (k *offsiteKeeper) syncWhileCleaning() (point string) {
 	defer k.expect("a point is made while the cleaner works")()
 	k.setOffsite(admin.OffsiteRequest{Every: time.Hour, Keep: time.Hour})
-	time.Sleep(2 * time.Second) // until the round for the new settings has begun
-	k.sync(false)
+	k.enlargeDisks()
+	k.sync(false) // no other round is due after this one
 	nodes := k.nodes()
 	leader := nodes[slices.IndexFunc(nodes, (*machine).leads)].proc.Load()
 	p := pick(k.rng, k.running()...)
@@ -74,26 +76,44 @@ func (k *offsiteKeeper) writeMostlyGarbage(p *process) {
 	change.ack()
 }
 
-// provokeCleaner keeps a disk of movedFile short of space until the file is in another stripe. It
-// leaves so much that the cut's hold must not be evicted.
+// enlargeDisks makes room between the free space at which the cleaner starts, a tenth of a disk,
+// and that at which a hold is evicted, a twentieth. On a small disk, one stripe is more than that.
+func (k *offsiteKeeper) enlargeDisks() {
+	for _, x := range k.nodes() {
+		for _, d := range x.disks() {
+			d.SetCapacity(enlargedDisk)
+		}
+	}
+	k.until("the leader knows the new size of the disks", func() error {
+		for _, st := range k.clusterMap(k.anyNode(k.rng)).Status {
+			if st.Capacity < enlargedDisk/2 && k.diskOf(st.ID) != nil {
+				return fmt.Errorf("one is %+v", st)
+			}
+		}
+		return nil
+	})
+}
+
+// provokeCleaner keeps a disk of movedFile short of space until the file is in another stripe.
 func (k *offsiteKeeper) provokeCleaner(p *process) {
 	old := k.extentOf(p, movedFile)
-	cluster, err := p.node.session.ClusterMap(p.ctx)
-	k.must("reading the map", err)
-	group := cluster.PGs[slices.IndexFunc(cluster.PGs, func(pg fs.PG) bool { return pg.ID == old.PG })]
-	server := group.Members[0]
-	d := k.diskOf(server)
+	m := k.clusterMap(p)
+	group := m.PGs[slices.IndexFunc(m.PGs, func(pg fs.PG) bool { return pg.ID == old.PG })]
+	st := m.Status[slices.IndexFunc(m.Status, func(st fs.ServerStatus) bool { return st.ID == group.Members[0] })]
+	k.logf("disk %d runs short of space during a cut", st.ID)
+	d := k.diskOf(st.ID)
+	d.SetForeign(int64(st.Free - st.Capacity*7/100))
 	defer d.SetForeign(0)
-	for foreign := int64(0); k.extentOf(p, movedFile).Stripe == old.Stripe; time.Sleep(3 * time.Second) {
-		cluster, err := p.node.session.ClusterMap(p.ctx)
-		k.must("reading the map", err)
-		st := cluster.Status[slices.IndexFunc(cluster.Status, func(st fs.ServerStatus) bool { return st.ID == server })]
-		lowMark := int64(min(st.Capacity/3, 4*fs.MaxStripe)) // as in meta/internal/gc
-		foreign = max(0, foreign+int64(st.Free)-lowMark*3/4)
-		k.logf("disk %d has %d of %d KiB free, and other programs take %d", server, st.Free>>10, st.Capacity>>10, foreign>>10)
-		d.SetForeign(foreign)
+	for k.extentOf(p, movedFile).Stripe == old.Stripe {
+		time.Sleep(100 * time.Millisecond)
 	}
 	k.witness.count("moves during a cut", 1)
+}
+
+func (k *offsiteKeeper) clusterMap(p *process) fs.ClusterMap {
+	m, err := p.node.session.ClusterMap(p.ctx)
+	k.must("reading the cluster map", err)
+	return m
 }
 
 func (k *offsiteKeeper) extentOf(p *process, name string) fs.Extent {
@@ -104,6 +124,7 @@ func (k *offsiteKeeper) extentOf(p *process, name string) fs.Extent {
 	return extents[0]
 }
 
+// diskOf returns nil for a disk that no node uses.
 func (k *offsiteKeeper) diskOf(server fs.ServerID) *disk.Mem {
 	for _, x := range k.nodes() {
 		for bay, d := range x.bays() {
@@ -112,6 +133,5 @@ func (k *offsiteKeeper) diskOf(server fs.ServerID) *disk.Mem {
 			}
 		}
 	}
-	k.fatalf("no node has disk %d", server)
 	return nil
 }

@@ -83,13 +83,26 @@ func (k *offsiteKeeper) harmBucket(rng *rand.Rand, done <-chan struct{}) {
 	for sleepUnless(done, upTo(rng, 30*time.Second)) {
 		condition := pick(rng, bucketDown, bucketStalled, bucketFull, bucketSlow, bucketSlow, bucketFlaky, bucketFlaky)
 		length := upTo(rng, pick(rng, 20*time.Second, 45*time.Second, 150*time.Second))
-		k.calm.RLock()
+		if k.awaitsHealth() {
+			continue
+		}
 		k.logf("the bucket is %s for %v", condition, length.Round(time.Millisecond))
 		k.bucket.set(condition)
-		sleepUnless(done, length)
+		for length > 0 && !k.awaitsHealth() && sleepUnless(done, min(length, time.Second)) {
+			length -= time.Second
+		}
 		k.bucket.set(bucketHealthy)
-		k.calm.RUnlock()
+		k.logf("the bucket's fault has ended")
 	}
+}
+
+// awaitsHealth reports whether a chore needs a healthy cluster, and so a copy that is not late.
+func (s *simulation) awaitsHealth() bool {
+	if !s.calm.TryRLock() {
+		return true
+	}
+	s.calm.RUnlock()
+	return false
 }
 
 // trySync runs `wakefs offsite sync` on a node, which may be nil, and returns the point.
@@ -144,7 +157,7 @@ func (k *offsiteKeeper) finish() (afterFire func()) {
 func (k *offsiteKeeper) letWeeksPass() {
 	const step = 8 * 24 * time.Hour
 	// New settings make the leader prune at once.
-	q := admin.OffsiteRequest{Every: time.Hour, Keep: time.Second}
+	q := admin.OffsiteRequest{Every: time.Hour, Keep: time.Hour}
 	for _, condition := range []bucketCondition{bucketHealthy, bucketHealthy, bucketFlakyDeletes, bucketHealthy} {
 		k.bucket.skew.Add(int64(step))
 		for _, x := range k.allMachines() {
