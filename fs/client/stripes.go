@@ -74,6 +74,9 @@ func (s *Stripes) ReadWhole(ctx context.Context, st *fs.Stripe, dst []byte) erro
 	return s.store.TryRead(ctx, &fs.Extent{Len: int64(st.Len), PG: st.PG, Stripe: st.ID, StripeLen: st.Len}, 0, dst)
 }
 
+// Gone reports whether an error of ReadWhole means that no disk which may return would help.
+func Gone(err error) bool { return stripe.Gone(err) }
+
 // Repair rebuilds a stripe's missing and corrupt shards, and returns a bit mask of those that are
 // still missing. It returns KindCorrupt if the stripe is lost.
 func (s *Stripes) Repair(ctx context.Context, st fs.Stripe, owner fs.Owner) (missing uint32, err error) {

@@ -279,6 +279,26 @@ func loseDisksAndHeal(c *scenario, lost int) {
 	}
 }
 
+// A stripe that is committed after its group has changed counts as missing until a repair looks.
+func TestOffsiteSendsWhatOnlySeemsLost(t *testing.T) {
+	runScenario(t, func(c *scenario) {
+		s := c.copiedSite(time.Hour)
+		s.write("/a")
+		a, err := s.node.files.Resolve(c.Context(), "/a", true)
+		c.must(err)
+		_, extents, err := s.node.session.Extents(c.Context(), a.Ino, 0, 1)
+		c.must(err)
+		mark := &fs.Missing{Stripe: extents[0].Stripe, Set: 0b111}
+		_, err = s.node.session.Propose(c.Context(), &fs.Tx{Ops: []fs.Op{mark}}, fs.Committed)
+		c.must(err)
+		if result := s.sync(); result.Lost != 0 {
+			c.Errorf("the point is %+v", result)
+		}
+		s.stop()
+		c.restored(1, OffsiteRestore{}).has("/a")
+	})
+}
+
 // TestOffsiteHealsAfterFirstReplacement gives up only one of two failed disks.
 func TestOffsiteHealsAfterFirstReplacement(t *testing.T) {
 	runScenario(t, func(c *scenario) {

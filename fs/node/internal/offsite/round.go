@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/node/internal/offsite/repo"
 	"github.com/wakefs/wakefs/meta"
@@ -136,7 +137,8 @@ func (r *round) findLate(ctx context.Context, cut *meta.Cut) (late []fs.Stripe, 
 		r.point.Bytes += uint64(s.Len)
 		switch {
 		case r.packs.has(s.Offsite):
-		case r.isLost(s):
+		case r.isLost(s) && client.Gone(r.s.o.Stripes.ReadWhole(ctx, s, r.buf[:s.Len])):
+			// Only the read is proof: shards that may have moved count as missing until a repair.
 			r.point.Lost++
 		case len(late) == maxLate:
 			return errors.New("data is written faster than it is sent, or much of it cannot be read; " +
