@@ -183,7 +183,8 @@ func (s *Store) mayWait(w *spaceWait, m *fs.ClusterMap, now time.Time) bool {
 		stored += st.LiveBytes
 	}
 	first := !w.begun()
-	if first || stored < w.stored {
+	// The cleaner does not settle for a single copy, so it waits for an absent node.
+	if first || stored < w.stored || s.mu.absent {
 		w.progress = now
 	}
 	w.stored = stored
