@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -13,9 +14,8 @@ func (s *Store) readOrFetch(ctx context.Context, e *fs.Extent, skip int, dst []b
 	if s.cfg.Fetch == nil {
 		return s.read(ctx, e, skip, dst)
 	}
-	off := int(e.StripeOff) + skip
 	if s.hasNoDisks(e.PG) { // as after a restore
-		fetchErr := s.cfg.Fetch(ctx, e.Stripe, off, dst)
+		fetchErr := s.cfg.Fetch(ctx, e.Stripe, int(e.StripeOff)+skip, dst)
 		if fetchErr == nil {
 			return nil
 		}
@@ -25,11 +25,36 @@ func (s *Store) readOrFetch(ctx context.Context, e *fs.Extent, skip int, dst []b
 	if _, short := errors.AsType[*shortageError](err); !short && !Gone(err) {
 		return err
 	}
-	fetchErr := s.cfg.Fetch(ctx, e.Stripe, off, dst)
+	fetchErr := s.fetchUntilReadable(ctx, e, skip, dst)
 	if fetchErr == nil {
 		return nil
 	}
 	return explainRead(err, fetchErr)
+}
+
+// fetchUntilReadable fills dst from the off-site copy, or from the disks if they return first. The
+// fault that has cut them off may also have silenced the bucket.
+func (s *Store) fetchUntilReadable(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var fromDisks []byte
+	var polling sync.WaitGroup
+	polling.Go(func() {
+		for fs.Sleep(ctx, maxOutageRetry) == nil {
+			if buf := make([]byte, len(dst)); s.read(ctx, e, skip, buf) == nil {
+				fromDisks = buf
+				cancel()
+				return
+			}
+		}
+	})
+	err := s.cfg.Fetch(ctx, e.Stripe, int(e.StripeOff)+skip, dst)
+	cancel()
+	polling.Wait()
+	if fromDisks != nil {
+		copy(dst, fromDisks)
+		return nil
+	}
+	return err
 }
 
 // explainRead returns the outcome of a read that the off-site copy could not serve. The copy's

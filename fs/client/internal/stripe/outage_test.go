@@ -2,6 +2,7 @@ package stripe_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"syscall"
 	"testing"
@@ -65,6 +66,29 @@ func TestOneOfTwoHostsIsDown(t *testing.T) {
 		}
 		hosts[0].Down.Store(true)
 		w.Must(errors.Join(read(w, "/a"), read(w, "/b"), read(w, "/c")))
+	})
+}
+
+func TestSilentBucketDoesNotProlongOutage(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		w, hosts := startHosts(t, 2, meta.Options{})
+		asked := false
+		w.Client.Stripes().Fetch = func(ctx context.Context, _ fs.StripeID, _ int, dst []byte) error {
+			asked = true
+			err := fs.Sleep(ctx, time.Minute)
+			clear(dst)
+			return errors.Join(fs.KindUnavailable, err)
+		}
+		for _, h := range hosts {
+			h.Down.Store(true)
+			time.AfterFunc(10*time.Second, func() { h.Down.Store(false) })
+		}
+		began := time.Now()
+		w.Must(read(w, "/old"))
+		if took := time.Since(began); !asked || took > 20*time.Second {
+			t.Errorf("the read took %v; it has asked the bucket: %v", took, asked)
+		}
 	})
 }
 
