@@ -29,6 +29,10 @@ type offsiteKeeper struct {
 	stop     func()
 }
 
+// hasOffsiteCopy leaves out two of the quick seeds, because a copy adds about five seconds of CPU
+// time. Seed 3 also runs under the race detector, and seed 18 is among the longest.
+func hasOffsiteCopy(seed uint64) bool { return seed%3 == 0 && seed != 3 && seed != 18 }
+
 func newOffsiteKeeper(s *simulation, seed uint64) *offsiteKeeper {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	k := &offsiteKeeper{operator: operator{s, rng}, quick: seed <= quickSeeds}

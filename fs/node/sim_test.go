@@ -140,7 +140,7 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 	}
 	s.keepsHistory, s.oldFormat = seed%4 != 0, seed%5 == 0
 	s.workload.init()
-	if seed%3 == 0 && seed > 3 { // seed 3 also runs under the race detector, and must stay short
+	if hasOffsiteCopy(seed) {
 		s.offsite = newOffsiteKeeper(s, seed)
 	}
 	wire.Simulate(s.net)
