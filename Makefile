@@ -227,7 +227,7 @@ soak: deps build ## one node, 300 rounds of kills, lost or corrupt disks, lost o
 	$(PLAIN_NODES) $(GO) test -v -timeout 5h $(call tagged,soak)
 
 .PHONY: bench
-bench: deps build ## compare a node with the local disk (45 minutes; BENCH_FLAGS=--quick takes one)
+bench: deps build ## compare a node with the local disk (an hour; BENCH_FLAGS=--quick takes minutes)
 	$(GO) build -o bin/wakefs-bench ./bench
 	./bin/wakefs-bench --wakefs bin/wakefs $(BENCH_FLAGS)
 

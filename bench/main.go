@@ -2,7 +2,7 @@
 // workloads alternately on its mount and in a plain directory on the same disk, and prints medians,
 // ratios and the project's goals.
 //
-//	make bench                          # everything, in about 45 minutes
+//	make bench                          # everything, in about an hour
 //	go run ./bench --quick              # everything small, in under a minute
 //	go run ./bench --only 'sqlite'      # some steps
 //	go run ./bench --beside /mnt/other  # compare with another mount instead
