@@ -2,11 +2,7 @@ package web
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"embed"
-	"fmt"
 	"html/template"
-	iofs "io/fs"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -15,33 +11,10 @@ import (
 	"github.com/wakefs/wakefs/triggers"
 )
 
-//go:embed templates static
-var assets embed.FS
-
 // templates are parsed on first use, so that no other process of this binary pays for them.
 var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(formats).ParseFS(assets, "templates/*.html"))
 })
-
-// assetVersion changes with the static files, so that browsers can keep them.
-var assetVersion = sync.OnceValue(func() string {
-	sum := sha256.New()
-	for _, name := range []string{"console.css", "console.js", "icon.svg"} {
-		b, _ := assets.ReadFile("static/" + name) // it is embedded
-		sum.Write(b)
-	}
-	return fmt.Sprintf("%.6x", sum.Sum(nil))
-})
-
-func static(r *request) (reply, error) {
-	name := "static/" + r.PathValue("name")
-	if info, err := iofs.Stat(assets, name); err != nil || info.IsDir() {
-		return notFound(r)
-	}
-	r.w.Header().Set("Cache-Control", "max-age=604800")
-	http.ServeFileFS(r.w, r.Request, assets, name)
-	return nil, nil
-}
 
 // A page is what a template gets. The template of its name writes the content of <main>.
 type page struct {

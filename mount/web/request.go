@@ -3,7 +3,6 @@ package web
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"net/http"
 	"net/url"
 	"path"
@@ -11,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -24,49 +22,6 @@ type request struct {
 	user *user // nil on a route for anybody
 	// asked is set if an action has only asked for confirmation, or only checked something.
 	asked bool
-}
-
-// A reply is a *page or a redirect. It is nil if the handler has written the response.
-type reply interface{ send(*request) }
-
-// A redirect leads to a page, which shows the notice if that has a text.
-type redirect struct {
-	to string
-	notice
-}
-
-// A notice says what an action has done, and which command does the same.
-type notice struct {
-	Text, Command string
-	at            time.Time
-}
-
-func done(to, text, command string) reply { return redirect{to, notice{text, command, time.Now()}} }
-
-// noticeLife is how long a notice waits for the browser to follow its redirect.
-const noticeLife = time.Minute
-
-func (d redirect) send(r *request) {
-	if s := r.s; d.Text != "" {
-		s.mu.Lock()
-		for hash, n := range s.notices {
-			if time.Since(n.at) > noticeLife {
-				delete(s.notices, hash)
-			}
-		}
-		s.notices[r.user.session.Hash] = d.notice
-		s.mu.Unlock()
-	}
-	r.w.Header().Set("Location", d.to)
-	r.w.WriteHeader(http.StatusSeeOther)
-}
-
-func (r *request) takeNotice() notice {
-	r.s.mu.Lock()
-	defer r.s.mu.Unlock()
-	n := r.s.notices[r.user.session.Hash]
-	delete(r.s.notices, r.user.session.Hash)
-	return n
 }
 
 // maxForm bounds a form, which may have a script with each byte escaped.
@@ -146,82 +101,6 @@ func (r *request) field(name string) string { return r.Form.Get(name) }
 
 // filePath returns the path in the file system that the URL names.
 func (r *request) filePath() string { return path.Clean("/" + r.PathValue("path")) }
-
-// A refusal is an error of the console itself, with a text for the page.
-type refusal struct {
-	status int
-	error
-}
-
-func invalid(format string, args ...any) error {
-	return refusal{http.StatusBadRequest, fs.Errorf("", fs.KindOther, "", format, args...)}
-}
-
-func forbidden(text string) error { return refusal{http.StatusForbidden, errors.New(text)} }
-
-func missing(text string) error { return refusal{http.StatusNotFound, errors.New(text)} }
-
-func notFound(*request) (reply, error) { return nil, missing("the console has no such page") }
-
-// statusOf returns the HTTP status of an error.
-func statusOf(err error) int {
-	if r := (refusal{}); errors.As(err, &r) {
-		return r.status
-	}
-	switch fs.KindOf(err) {
-	case fs.KindNotFound, fs.KindNotDir:
-		return http.StatusNotFound
-	case fs.KindAccess, fs.KindPermission, fs.KindReadOnly:
-		return http.StatusForbidden
-	case fs.KindExists, fs.KindConflict, fs.KindNotEmpty, fs.KindIsDir:
-		return http.StatusConflict
-	case fs.KindInvalid, fs.KindNameTooLong, fs.KindCrossDevice:
-		return http.StatusBadRequest
-	case fs.KindTooBig:
-		return http.StatusRequestEntityTooLarge
-	case fs.KindNoSpace, fs.KindQuota:
-		return http.StatusInsufficientStorage
-	case fs.KindUnavailable, fs.KindTimeout, fs.KindNotLeader, fs.KindStale, fs.KindCanceled:
-		return http.StatusServiceUnavailable
-	case fs.KindUnsupported:
-		return http.StatusNotImplemented
-	}
-	return http.StatusInternalServerError
-}
-
-// failure returns the reply for an error.
-func (r *request) failure(err error) reply {
-	status, isGet := statusOf(err), r.Method != http.MethodPost
-	if status == http.StatusUnauthorized && isGet && r.Header.Get("Accept") != eventStream {
-		return redirect{to: "/login?next=" + url.QueryEscape(r.URL.RequestURI())}
-	}
-	data := struct {
-		Text, Advice string
-		Unsaved      string // the text of the editor
-		Waiting      bool   // for the cluster
-	}{Text: err.Error()}
-	if !isGet && r.Form == nil && strings.HasSuffix(r.Pattern, "/edit") && r.parseForm(author) == nil {
-		data.Unsaved = r.field("text")
-	}
-	p := &page{template: "failure", Title: "That did not work", status: status, Data: &data}
-	switch status {
-	case http.StatusNotFound:
-		p.Title = "Not found"
-	case http.StatusForbidden, http.StatusUnauthorized:
-		p.Title = "Not allowed"
-	case http.StatusServiceUnavailable:
-		p.Title, p.Live, data.Waiting = "The cluster does not answer", isGet, isGet
-		if kind := fs.KindOf(err); kind == fs.KindCanceled || kind == fs.KindTimeout {
-			data.Text = "no leader has responded"
-		}
-		data.Advice = "This node may have lost its quorum, or the nodes are electing a leader. " +
-			"The page comes back by itself."
-		if !isGet {
-			data.Advice = "The action may or may not have taken effect. Check that when the cluster is back."
-		}
-	}
-	return p
-}
 
 // call makes an admin call. An action waits for as long as the browser does.
 func call[A any](r *request, name string, q any) (A, error) {

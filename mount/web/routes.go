@@ -1,5 +1,7 @@
 package web
 
+import "slices"
+
 // A role is what a route demands. Each includes the ones before it.
 type role int
 
@@ -20,7 +22,9 @@ type route struct {
 }
 
 // routes lists all that the console serves. A GET changes nothing.
-var routes = []route{
+var routes = slices.Concat(siteRoutes, fileRoutes, functionRoutes)
+
+var siteRoutes = []route{
 	{"GET /static/{name}", anybody, static},
 	{"GET /login", anybody, loginPage},
 	{"GET /login/link", anybody, linkPage},
@@ -32,43 +36,6 @@ var routes = []route{
 
 	{"GET /{$}", reader, overview},
 	{"GET /flow", reader, flow},
-
-	{"GET /files/{path...}", reader, browse},
-	{"GET /download/{path...}", reader, download},
-	{"GET /image/{path...}", reader, image},
-	{"POST /share/{path...}", reader, share},
-	{"POST /upload/{path...}", writer, uploadForm},
-	{"POST /put/{path...}", writer, put},
-	{"POST /mkdir/{path...}", writer, mkdir},
-	{"POST /rename/{path...}", writer, rename},
-	{"POST /delete/{path...}", writer, remove},
-	{"POST /restore/{path...}", writer, restore},
-	{"POST /undo/{path...}", administrator, undoPath},
-
-	{"GET /functions", reader, functions},
-	{"GET /functions/{name}", reader, function},
-	{"GET /functions/{name}/log", reader, functionLog},
-	{"GET /functions/{name}/calls/{id}", reader, callPage},
-	{"GET /functions/{name}/source", reader, source},
-	{"POST /functions/{name}/retry", writer, retry},
-	{"POST /functions/{name}/drop", writer, drop},
-	{"POST /functions/{name}/cancel", writer, cancel},
-	{"GET /new-function", author, newFunction},
-	{"GET /functions/{name}/edit", author, editor},
-	{"POST /functions/{name}/edit", author, submitDraft},
-	{"GET /functions/{name}/values", author, changeValues},
-	{"POST /functions/{name}/values", author, changeValues},
-	{"POST /functions/{name}/upgrade", author, upgrade},
-	{"POST /functions/{name}/rollback", author, rollback},
-	{"POST /functions/{name}/disable", author, setDisabled(true)},
-	{"POST /functions/{name}/enable", author, setDisabled(false)},
-	{"POST /functions/{name}/run", author, runOver},
-	{"POST /functions/{name}/undo", administrator, undoFunction},
-	{"POST /functions/{name}/remove", administrator, removeFunction},
-
-	{"GET /library", reader, library},
-	{"GET /library/{sample}", reader, installSample},
-	{"POST /library/{sample}", author, installSample},
 
 	{"GET /cluster", administrator, cluster},
 	{"GET /cluster/{node}", administrator, nodePage},

@@ -33,7 +33,14 @@ type use struct {
 
 // uses has every route. ID stands for a call of the function mine, VERSION for its version, NODE
 // for the node and TOKEN for a token.
-var uses = map[string]use{
+var uses = func() map[string]use {
+	all := maps.Clone(siteUses)
+	maps.Copy(all, fileUses)
+	maps.Copy(all, functionUses)
+	return all
+}()
+
+var siteUses = map[string]use{
 	"GET /static/{name}": {nobody, "/static/console.css", "", 200},
 	"GET /login":         {nobody, "/login", "", 200},
 	"GET /login/link":    {nobody, "/login/link?token=wrong", "", 200},
@@ -44,43 +51,6 @@ var uses = map[string]use{
 	"GET /":              {readOnlyKey, "/nothing", "", 404},
 	"GET /{$}":           {readOnlyKey, "/", "", 200},
 	"GET /flow":          {readOnlyKey, "/flow", "", 200},
-
-	"GET /files/{path...}":    {readOnlyKey, "/files/home/in/good", "", 200},
-	"GET /download/{path...}": {readOnlyKey, "/download/home/in/good", "", 200},
-	"GET /image/{path...}":    {readOnlyKey, "/image/home/in/good", "", 303},
-	"POST /share/{path...}":   {readOnlyKey, "/share/home/in/good", "for=1h", 200},
-	"POST /upload/{path...}":  {narrowKey, "/upload/home", "", 400},
-	"POST /put/{path...}":     {narrowKey, "/put/home/put?replace=yes", "text", 204},
-	"POST /mkdir/{path...}":   {narrowKey, "/mkdir/home", "name=new", 303},
-	"POST /rename/{path...}":  {narrowKey, "/rename/home/in/good", "to=bad", 409},
-	"POST /delete/{path...}":  {narrowKey, "/delete/home/in", "", 200},
-	"POST /restore/{path...}": {narrowKey, "/restore/.past/before/home/in/good?to=/home/in/good", "", 200},
-	"POST /undo/{path...}":    {administrator, "/undo/home", "since=1h", 200},
-
-	"GET /functions":                   {readOnlyKey, "/functions", "", 200},
-	"GET /functions/{name}":            {readOnlyKey, "/functions/mine", "", 200},
-	"GET /functions/{name}/log":        {readOnlyKey, "/functions/mine/log", "", 200},
-	"GET /functions/{name}/calls/{id}": {readOnlyKey, "/functions/mine/calls/ID", "", 200},
-	"GET /functions/{name}/source":     {scriptKey, "/functions/mine/source", "", 200},
-	"POST /functions/{name}/retry":     {narrowKey, "/functions/mine/retry?id=999", "", 404},
-	"POST /functions/{name}/drop":      {narrowKey, "/functions/mine/drop", "", 200},
-	"POST /functions/{name}/cancel":    {narrowKey, "/functions/mine/cancel?id=x", "", 400},
-	"GET /new-function":                {scriptKey, "/new-function?name=fresh", "", 303},
-	"GET /functions/{name}/edit":       {scriptKey, "/functions/mine/edit", "", 200},
-	"POST /functions/{name}/edit":      {scriptKey, "/functions/mine/edit", "do=save&text=broken", 409},
-	"GET /functions/{name}/values":     {scriptKey, "/functions/mine/values", "", 200},
-	"POST /functions/{name}/values":    {scriptKey, "/functions/mine/values", "", 303},
-	"POST /functions/{name}/upgrade":   {scriptKey, "/functions/mine/upgrade", "", 400},
-	"POST /functions/{name}/rollback":  {scriptKey, "/functions/mine/rollback?version=VERSION", "", 303},
-	"POST /functions/{name}/disable":   {scriptKey, "/functions/mine/disable", "", 303},
-	"POST /functions/{name}/enable":    {scriptKey, "/functions/mine/enable", "", 303},
-	"POST /functions/{name}/run":       {scriptKey, "/functions/mine/run", "over=/**", 200},
-	"POST /functions/{name}/undo":      {administrator, "/functions/mine/undo?version=VERSION", "", 200},
-	"POST /functions/{name}/remove":    {administrator, "/functions/mine/remove", "", 200},
-
-	"GET /library":           {readOnlyKey, "/library", "", 200},
-	"GET /library/{sample}":  {readOnlyKey, "/library/mirror", "", 200},
-	"POST /library/{sample}": {scriptKey, "/library/thumbnail", "name=x&value.In=/home&value.Size=big", 400},
 
 	"GET /cluster":                {administrator, "/cluster", "", 200},
 	"GET /cluster/{node}":         {administrator, "/cluster/NODE", "", 200},

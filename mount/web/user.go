@@ -127,3 +127,9 @@ func (u *user) unrunnable(reason string) string {
 	}
 	return "no node can run its programs at present; ask an administrator to allow them"
 }
+
+// UserName returns the name of a user ID, or the number if it has none.
+func (u *user) UserName(uid uint32) string { return fmt.Sprint(uid) }
+
+// GroupName returns the name of a group ID, or the number if it has none.
+func (u *user) GroupName(gid uint32) string { return fmt.Sprint(gid) }

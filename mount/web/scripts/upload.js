@@ -1,0 +1,122 @@
+// Uploads
+
+let uploading = 0;
+
+// filesOf yields the files at and below an entry of a drop, each with its path from there.
+async function* filesOf(entry, folder) {
+  const path = folder + entry.name;
+  if (entry.isFile) {
+    yield { path, file: await new Promise((resolve, reject) => entry.file(resolve, reject)) };
+    return;
+  }
+  const reader = entry.createReader();
+  const read = () => new Promise((resolve, reject) => reader.readEntries(resolve, reject));
+  for (let some = await read(); some.length > 0; some = await read()) {
+    for (const child of some) yield* filesOf(child, path + "/");
+  }
+}
+
+// send posts a file. Unlike fetch, XMLHttpRequest reports progress.
+function send(url, file, progress, signal) {
+  return new Promise((resolve, reject) => {
+    const request = new XMLHttpRequest();
+    request.open("POST", url);
+    request.setRequestHeader("Content-Type", "application/octet-stream");
+    request.upload.onprogress = (event) => progress(event.loaded);
+    request.onloadend = () => {
+      if (request.status === 204) return resolve();
+      reject(new Error(request.status ? messageOf(request.responseText) : "The upload broke off, and nothing of it was kept."));
+    };
+    signal.addEventListener("abort", () => request.abort());
+    request.send(file);
+  });
+}
+
+function messageOf(html) {
+  return $(".message", new DOMParser().parseFromString(html, "text/html"))?.textContent ?? "The node has refused it.";
+}
+
+// upload sends files to a folder, whose path is escaped. list is a promise of paths with their files.
+async function upload(folder, list) {
+  const label = element("span", { textContent: "Reading…" }), bar = element("progress", { ariaLabel: "Upload" });
+  const button = element("button", { className: "small aside", textContent: "Stop" });
+  const item = element("li", { className: "card" }, button, label, bar), stop = new AbortController();
+  const problems = [];
+  let files = [], finished = 0, kept = 0, replace; // replace is undefined until the user is asked
+  button.onclick = () => stop.abort();
+  $("#uploads").append(item);
+  uploading++;
+
+  async function sendOne({ path, file }) {
+    const url = site("/put") + folder.replace(/\/$/, "") + "/" + path.split("/").map(encodeURIComponent).join("/");
+    const answer = await fetch(`${url}?check=${file.size}`, { method: "POST", signal: stop.signal });
+    const check = answer.ok ? await answer.json() : { error: messageOf(await answer.text()) };
+    if (check.error) throw new Error(check.error);
+    if (check.exists) {
+      const others = files.length > 1 ? ", and all others of this upload that exist" : "";
+      replace ??= confirm(`${path} exists, with ${check.exists}. Replace it${others}?`);
+      if (!replace) return void kept++;
+    }
+    let counted = 0;
+    await send(url + (check.exists ? "?replace=yes" : ""), file, (sent) => {
+      bar.value += sent - counted;
+      counted = sent;
+    }, stop.signal);
+    finished++;
+  }
+
+  try {
+    files = await list;
+  } catch (error) {
+    problems.push(`The files cannot be read: ${error.message}`);
+  }
+  Object.assign(bar, { max: files.reduce((sum, f) => sum + f.file.size, 1), value: 0 });
+  const queue = files.values();
+  await Promise.all([1, 2, 3].map(async () => {
+    for (const f of queue) {
+      if (stop.signal.aborted) return;
+      label.textContent = files.length > 1 ? `${finished} of ${files.length}: ${f.path}` : f.path;
+      await sendOne(f).catch((error) => stop.signal.aborted || problems.push(`${f.path}: ${error.message}`));
+    }
+  }));
+  uploading--;
+  bar.remove();
+  label.textContent = `Uploaded ${finished} of ${files.length}.` + (kept ? ` Kept ${kept} as before.` : "");
+  Object.assign(button, { textContent: "Close", onclick: () => item.remove() });
+  item.append(...problems.slice(0, 5).map((text) => element("p", { className: "error", textContent: text })));
+  if (problems.length > 5) item.append(element("p", { textContent: `${problems.length - 5} more have failed.` }));
+  if (problems.length === 0) setTimeout(() => item.remove(), 4000);
+}
+
+function acceptUploads() {
+  const plain = (files) => [...files].map((file) => ({ path: file.name, file }));
+  const mark = (zone) => {
+    for (const e of $$(".dropping")) e.classList.toggle("dropping", e === zone);
+    zone?.classList.add("dropping");
+  };
+  document.addEventListener("change", ({ target: input }) => {
+    if (input.type !== "file" || !input.form.hasAttribute("data-upload")) return;
+    upload(input.form.elements.folder?.value ?? input.form.dataset.upload, plain(input.files));
+    input.value = "";
+  });
+  document.addEventListener("dragover", (event) => {
+    if (!event.dataTransfer.types.includes("Files")) return;
+    const zone = event.target.closest("[data-drop]");
+    event.preventDefault(); // elsewhere, the browser would open the file
+    event.dataTransfer.dropEffect = zone ? "copy" : "none";
+    mark(zone);
+  });
+  document.addEventListener("dragleave", () => mark(null));
+  document.addEventListener("drop", (event) => {
+    const zone = event.target.closest("[data-drop]"), { items, files } = event.dataTransfer;
+    mark(null);
+    if (!zone || files.length === 0) return;
+    event.preventDefault();
+    const entries = [...items].filter((item) => item.kind === "file").map((item) => item.webkitGetAsEntry());
+    const all = async () => (await Promise.all(entries.map((e) => Array.fromAsync(filesOf(e, ""))))).flat();
+    upload(zone.dataset.drop, entries.some((e) => e?.isDirectory) ? all() : plain(files));
+  });
+  addEventListener("beforeunload", (event) => uploading > 0 && event.preventDefault());
+}
+
+acceptUploads();
