@@ -56,7 +56,12 @@ func (s *Server) handler(rt route) http.HandlerFunc {
 
 // survive logs a panic. net/http would hide it, and in a stream's goroutine it would end the node.
 func (r *request) survive() {
-	if p := recover(); p != nil {
+	p := recover()
+	if _, inStream := r.w.(nowhere); p == http.ErrAbortHandler {
+		if !inStream {
+			panic(p) // net/http breaks the connection
+		}
+	} else if p != nil {
 		r.s.o.Log.Error("a page of the console panicked; please report this", "route", r.Pattern, "panic", p,
 			"stack", string(debug.Stack()))
 		http.Error(r.w, "The page has failed; see the node's log.", http.StatusInternalServerError)

@@ -49,6 +49,7 @@ type Options struct {
 // A Server is the console of one node. It is an http.Handler, and safe for concurrent use.
 type Server struct {
 	o        Options
+	prefix   string // the path of the public URL, without a final slash
 	mux      *http.ServeMux
 	files    *client.Client
 	sessions *sessions.Store
@@ -124,3 +125,6 @@ func (s *Server) audit(message string, args ...any) {
 	record.Add(args...)
 	_ = s.o.Log.Handler().Handle(context.Background(), record) // as a Logger does
 }
+
+// site returns the path at which browsers reach one of the console's.
+func (s *Server) site(path string) string { return s.prefix + path }

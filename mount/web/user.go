@@ -45,6 +45,9 @@ func (u *user) Admin() bool  { return u.role() >= administrator }
 func (u *user) Author() bool { return u.role() >= author }
 func (u *user) Writer() bool { return u.role() >= writer }
 
+// Viewer reports whether the user sees everything, as viewers and administrators do.
+func (u *user) Viewer() bool { return u.Admin() }
+
 // Scripts reports whether the user's grant has the folder of the scripts, and with it their logs.
 func (u *user) Scripts() bool { return u.key == nil || u.key.Grants(accesskey.ScriptBucket) }
 
