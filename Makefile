@@ -97,8 +97,11 @@ gcc: ## install a C compiler for the race detector, if it is missing
 SAMPLE_PROGRAMS := ffmpeg tesseract-ocr tesseract-ocr-eng libreoffice-writer-nogui fonts-dejavu-core \
   poppler-utils libheif-examples clamav python3
 
+bin/axe.min.js: .ci/axe
+	./.ci/axe $@
+
 .PHONY: programs
-programs: ## install the programs that the tests of the samples, the README, the console and the model run
+programs: bin/axe.min.js ## install the programs that the tests of the samples, the README, the console and the model run
 	@./.ci/deps $(SAMPLE_PROGRAMS) curl chromium acl attr
 
 .PHONY: run
@@ -232,7 +235,7 @@ bench: deps build ## compare a node with the local disk (an hour; BENCH_FLAGS=--
 	./bin/wakefs-bench --wakefs bin/wakefs $(BENCH_FLAGS)
 
 .PHONY: screenshots
-screenshots: deps build ## save each page of the console in bin/screenshots, and the README's picture
+screenshots: deps build bin/axe.min.js ## save each page of the console in bin/screenshots, and the README's picture
 	@./.ci/deps chromium fonts-dejavu-core
 	$(PLAIN_NODES) $(GO) test -timeout 20m $(call tagged,screenshots)
 

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 
 	"github.com/wakefs/wakefs/fs/testkit"
@@ -21,11 +20,7 @@ const screenshots = "../../../bin/screenshots"
 
 func (b *browser) look(scheme string, width int64, scale float64) {
 	b.t.Helper()
-	if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
-		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}},
-	}); err != nil {
-		b.t.Fatal(err)
-	}
+	b.prefer(scheme)
 	if err := chromedp.Do(b.ctx, chromedp.EmulateViewport(width, 700, chromedp.EmulateScale(scale))); err != nil {
 		b.t.Fatal(err)
 	}
@@ -42,7 +37,8 @@ func (b *browser) save(file string, picture chromedp.Action[[]byte]) {
 	}
 }
 
-// shoot saves the open page in light and dark, wide and narrow. No page may scroll sideways.
+// shoot saves the open page in light and dark, wide and narrow. No page may scroll sideways, and
+// each must be accessible.
 func (b *browser) shoot(name string) {
 	b.t.Helper()
 	for _, scheme := range []string{"light", "dark"} {
@@ -54,6 +50,7 @@ func (b *browser) shoot(name string) {
 			b.save(filepath.Join(screenshots, fmt.Sprintf("%s-%s-%d.png", name, scheme, width)), chromedp.FullScreenshot(100))
 		}
 	}
+	b.accessible()
 }
 
 // shootAll takes pairs of a name and a path.

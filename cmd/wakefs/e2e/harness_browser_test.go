@@ -20,6 +20,7 @@ import (
 
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/page"
+	"github.com/chromedp/cdproto/security"
 	"github.com/chromedp/chromedp"
 )
 
@@ -96,11 +97,23 @@ func (b *browser) tolerate(errors string) {
 	b.expected = regexp.MustCompile(errors)
 }
 
+// useSite makes open use another URL of the console, such as a proxy's. It may have a path prefix
+// and a self-signed certificate.
+func (b *browser) useSite(url string) {
+	b.t.Helper()
+	b.site = strings.TrimSuffix(url, "/")
+	ignore := security.SetIgnoreCertificateErrorsParams{Ignore: true}
+	if _, err := chromedp.Call(b.ctx, security.SetIgnoreCertificateErrors, ignore); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
 // logIn opens the link that `wakefs web` prints.
 func (b *browser) logIn(n *testNode) {
 	b.t.Helper()
 	link := strings.TrimSpace(n.ok("web"))
-	b.site, _, _ = strings.Cut(link, "/login")
+	site, _, _ := strings.Cut(link, "/login")
+	b.useSite(site)
 	b.await(`location.assign(%s), true`, link)
 	b.see("#use-link", "Log in")
 	b.click("#use-link", "")
@@ -113,10 +126,11 @@ func (b *browser) open(path string) {
 	b.leave(func() { b.await(`!window.left || (location.assign(%s), true)`, b.site+path) })
 }
 
-// leave calls f, and waits until another page has loaded.
+// leave calls f, and waits until another page has loaded or a form shows its response.
 func (b *browser) leave(f func()) {
 	b.t.Helper()
-	b.await(`window.left = true`)
+	b.await(`document.addEventListener("answered", () => window.left = false, {once: true}),
+		window.left = true`)
 	f()
 	b.await(`!window.left && document.readyState == "complete"`)
 }
@@ -156,11 +170,16 @@ func (b *browser) see(selector, text string) {
 	b.await(`[...document.querySelectorAll(%s)].some(e => e.checkVisibility() && e.textContent.includes(%s))`, selector, text)
 }
 
+// findControl is the expression for the first element within the user's reach that matches a
+// selector and has a text.
+const findControl = `[...document.querySelectorAll(%s)].find(e => e.checkVisibility() &&
+	e.textContent.includes(%s) && (e.closest(":modal") || !document.querySelector(":modal")))`
+
 // click follows the first link or presses the first button that matches a selector and has a text.
 func (b *browser) click(selector, text string) {
 	b.t.Helper()
 	b.leave(func() {
-		b.await(`!window.left || [...document.querySelectorAll(%s)].find(e => e.checkVisibility() && e.textContent.includes(%s))
+		b.await(`!window.left || `+findControl+`
 			?.dispatchEvent(new MouseEvent("click", {bubbles: true, cancelable: true})) !== undefined`, selector, text)
 	})
 }
