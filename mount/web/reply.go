@@ -35,7 +35,20 @@ func done(to, text, command string) redirect {
 // noticeLife is how long a notice waits for the browser to follow its redirect.
 const noticeLife = time.Minute
 
+// scripts/forms.js marks its requests with scriptHeader, and follows locationHeader itself.
+const scriptHeader, locationHeader = "Wakefs-Script", "Wakefs-Location"
+
+// send gives the notice to the script, which carries it to the next page whichever node serves
+// that. For a browser without JavaScript, this node keeps it. A cookie would reach all nodes, but
+// another port of the host could forge one, with its Undo button.
 func (d redirect) send(r *request) {
+	if r.Header.Get(scriptHeader) != "" {
+		r.w.Header().Set(locationHeader, r.s.site(d.to))
+		if d.Text != "" {
+			(&page{template: "nothing", Notice: d.notice}).send(r)
+		}
+		return
+	}
 	if s := r.s; d.Text != "" {
 		s.mu.Lock()
 		for hash, n := range s.notices {
@@ -46,7 +59,7 @@ func (d redirect) send(r *request) {
 		s.notices[r.user.session.Hash] = d.notice
 		s.mu.Unlock()
 	}
-	r.w.Header().Set("Location", d.to)
+	r.w.Header().Set("Location", r.s.site(d.to))
 	r.w.WriteHeader(http.StatusSeeOther)
 }
 

@@ -86,8 +86,10 @@ func firstMinute(n *testNode, b *browser) {
 	if err := os.WriteFile(photo, []byte(landscape(n.t, 1, 600)), 0o644); err != nil {
 		n.t.Fatal(err)
 	}
-	b.click("nav a", "Flow")
+	b.accessible()
+	b.enter("nav a", "Flow")
 	b.see(".box.function", "thumbnail")
+	b.accessible()
 	b.await(`new MutationObserver(changes => window.traveled = (window.traveled ?? "") + changes.flatMap(c => [...c.addedNodes]).map(e => e.textContent))
 		.observe(document.querySelector("#travelers"), {childList: true}), true`)
 	b.drop(`[data-drop="/photos"]`, photo)
@@ -103,9 +105,9 @@ func firstMinute(n *testNode, b *browser) {
 
 func editAndUndo(n *testNode, b *browser) {
 	n.write("inbox/note.txt", "four")
-	b.click("nav a", "Functions")
-	b.fill(`[name=name]`, "measure")
-	b.click("button", "Write it")
+	b.enter("nav a", "Functions")
+	b.typeInto(`[name=name]`, "measure")
+	b.enter("button", "Write it")
 	b.click("#save", "")
 	b.see(".banner", "Saved as version")
 	b.click("#edit", "")
@@ -138,6 +140,7 @@ func editAndUndo(n *testNode, b *browser) {
 	b.click("button", "Make live")
 	b.click("#versions tr:has([action*=rollback]) .undo", "")
 	b.see(".dialog", "This takes back 1 call")
+	b.accessible()
 	n.expect("docs/precious", "7\n")
 	b.click("#confirm", "")
 	b.see(".dialog", "Took back 1 call")
@@ -175,8 +178,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	n.ok("trigger", "wait", "echo")
 	clean := func(text string) {
 		n.t.Helper()
-		b.see("main", text)
-		b.await(`!document.querySelector("#injected, [onerror], [onload], main script") && !document.body.textContent.includes("\u202e")`)
+		b.see("main, dialog", text)
+		b.await(`!document.querySelector("#injected, [onerror], [onload], body script") && !document.body.textContent.includes("\u202e")`)
 	}
 	for _, path := range []string{"/", "/flow", "/history", "/functions/echo", "/functions/echo/log", "/files/odd"} {
 		b.open(path)

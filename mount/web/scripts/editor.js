@@ -34,8 +34,13 @@ function assistEditor(form) {
     event.preventDefault();
     form.requestSubmit($("#save"));
   });
-  for (const link of $$("[data-line]")) link.onclick = () => void setTimeout(goTo, 0, link.dataset);
-  form.addEventListener("submit", () => (unsaved = false));
+  form.addEventListener("click", ({ target }) => target.dataset.line && setTimeout(goTo, 0, target.dataset));
+  form.addEventListener("page", (event) => {
+    event.preventDefault();
+    for (const id of ["#base", "#response", "#gutter"]) patch($(id), $(id, event.detail));
+    scrollTo(0, 0);
+  });
+  form.addEventListener("done", () => (unsaved = false));
   addEventListener("beforeunload", (event) => unsaved && event.preventDefault());
 }
 

@@ -1,7 +1,8 @@
 // Following changes
 
 // patch makes an element like another, and keeps the nodes that stay, so that the focus, what was
-// typed and running animations survive.
+// typed and running animations survive. An element with data-keep is left as it is, and one that a
+// script has added with data-local stays.
 function patch(old, fresh) {
   if (old.nodeType !== Node.ELEMENT_NODE) {
     if (old.nodeValue !== fresh.nodeValue) old.nodeValue = fresh.nodeValue;
@@ -9,17 +10,20 @@ function patch(old, fresh) {
   }
   if (old.hasAttribute("data-keep") || old.isEqualNode(fresh)) return;
   for (const name of old.getAttributeNames()) {
-    if (!fresh.hasAttribute(name)) old.removeAttribute(name);
+    const usersState = name === "open" || name === "aria-busy";
+    if (!usersState && !fresh.hasAttribute(name)) old.removeAttribute(name);
   }
   for (const { name, value } of fresh.attributes) {
     if (old.getAttribute(name) !== value) old.setAttribute(name, value);
   }
   // A form for another action is another form: a click must not hit what has moved under it.
-  const key = (n) => [n.nodeName, n.id, n.getAttribute?.("action")].join(" ");
+  const identity = (n) => ["id", "action"].map((name) => n.getAttribute?.(name)).join("");
+  const key = (n) => `${n.nodeName} ${identity(n)}`;
   let next = old.firstChild;
   for (const child of [...fresh.childNodes]) {
+    while (isLocal(next)) next = next.nextSibling;
     let match = next;
-    while (match && child.id && key(match) !== key(child)) match = match.nextSibling;
+    while (match && identity(child) && key(match) !== key(child)) match = match.nextSibling;
     if (!match || key(match) !== key(child)) {
       old.insertBefore(child, next);
       continue;
@@ -31,9 +35,11 @@ function patch(old, fresh) {
   while (next) next = removeAndAdvance(next);
 }
 
+const isLocal = (node) => node?.hasAttribute?.("data-local");
+
 function removeAndAdvance(node) {
   const next = node.nextSibling;
-  node.remove();
+  if (!isLocal(node)) node.remove();
   return next;
 }
 
@@ -41,7 +47,7 @@ const here = location.pathname.slice(site("").length) + location.search;
 const beganWaiting = !!$("[data-waiting]");
 
 function update(html) {
-  const fresh = new DOMParser().parseFromString(html, "text/html");
+  const fresh = parsePage(html);
   if (beganWaiting) { // it may lack the frame, and the page that it stands for may not be live
     if (!$("[data-waiting]", fresh)) location.reload();
     return;
@@ -80,7 +86,8 @@ function follow(url) {
     // EventSource does not tell a node that is away from a login that has ended.
     const answer = await fetch(site("/pulse"), { redirect: "manual", signal: AbortSignal.timeout(3000) }).catch(() => null);
     if (answer?.type === "opaqueredirect") {
-      location.assign(site("/login?next=") + encodeURIComponent(here));
+      // An outcome may have a secret, which stays until the user closes it.
+      if (!$("[data-done]")) navigate(site("/login?next=") + encodeURIComponent(here));
       return;
     }
     showAway(!answer?.ok);
