@@ -5,8 +5,10 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/web/internal/wording"
 	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -42,7 +44,7 @@ func (c *change) submit(r *request, prepare func() error) (reply, error) {
 	}
 	addValues(&c.Request, c.Inputs)
 	c.DryRun = true
-	c.Problem = c.send(r)
+	c.Problem = r.reworded(c.send(r))
 	if c.Problem != nil {
 		return c.refuse(c.Problem), nil
 	}
@@ -81,7 +83,8 @@ func (c *change) send(r *request) error {
 	}
 	c.Plan = all[0]
 	if c.Plan.Error != "" {
-		return refusal{http.StatusConflict, errors.New(c.Plan.Error)}
+		reason := wording.Advice(strings.TrimPrefix(c.Plan.Error, c.Name+": "), r.user.Admin())
+		return refusal{http.StatusConflict, errors.New(reason)}
 	}
 	return nil
 }
@@ -140,7 +143,7 @@ func changeValues(r *request) (reply, error) {
 	}
 	files, err := saved.read()
 	if err != nil {
-		return nil, invalid("%v", err)
+		return nil, invalid("%s", r.user.Explain(err))
 	}
 	if f.Version != "" && f.Refused == "" && !maps.Equal(files, f.Files) {
 		return nil, refusal{http.StatusConflict, errors.New("the function was rolled back, and its files still hold the " +

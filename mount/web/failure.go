@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/mount/web/internal/wording"
 )
 
 // A refusal is an error of the console itself, with a text for the page.
@@ -51,6 +52,22 @@ func statusOf(err error) int {
 	return http.StatusInternalServerError
 }
 
+// Explain returns the text of an error for a page. u is nil before a login.
+func (u *user) Explain(err error) string {
+	if errors.As(err, new(refusal)) {
+		return err.Error()
+	}
+	return wording.Of(err, u != nil && u.Admin())
+}
+
+// reworded returns an error with the text of Explain, for a form to show. It keeps nil.
+func (r *request) reworded(err error) error {
+	if err == nil {
+		return nil
+	}
+	return refusal{statusOf(err), errors.New(r.user.Explain(err))}
+}
+
 // failure returns the reply for an error.
 func (r *request) failure(err error) reply {
 	status, isGet := statusOf(err), r.Method != http.MethodPost
@@ -61,7 +78,7 @@ func (r *request) failure(err error) reply {
 		Text, Advice string
 		Unsaved      string // the text of the editor
 		Waiting      bool   // for the cluster
-	}{Text: err.Error()}
+	}{Text: r.user.Explain(err)}
 	if !isGet && r.Form == nil && strings.HasSuffix(r.Pattern, "/edit") && r.parseForm(author) == nil {
 		data.Unsaved = r.field("text")
 	}

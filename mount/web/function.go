@@ -2,6 +2,8 @@ package web
 
 import (
 	"cmp"
+	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -135,18 +137,29 @@ func (r *request) search(q admin.LogsRequest) (list []admin.Entry, err error) {
 	return r.user.entries(list), err
 }
 
+type logData struct {
+	admin.LogsRequest
+	Name    string
+	Calls   part[callRow]
+	Problem string // of the search
+}
+
 func functionLog(r *request) (reply, error) {
 	f, err := r.function("")
 	if err != nil {
 		return nil, err
 	}
-	q := admin.LogsRequest{Trigger: f.Name, Grep: r.field("grep"), Failed: r.field("failed") != "", Last: 1000}
-	list, err := r.search(q)
-	return &page{template: "log", Title: "Log of " + f.Name, Section: "functions", Data: struct {
-		admin.LogsRequest
-		Name  string
-		Calls part[callRow]
-	}{q, f.Name, paginate(r, "page", callRows(list, &f.Budget), 40)}}, err
+	d := &logData{Name: f.Name}
+	d.LogsRequest = admin.LogsRequest{Trigger: f.Name, Grep: r.field("grep"), Failed: r.field("failed") != "", Last: 1000}
+	p := &page{template: "log", Title: "Log of " + f.Name, Section: "functions", Data: d}
+	if _, err := regexp.Compile(d.Grep); err != nil {
+		p.status = http.StatusBadRequest
+		d.Problem = `This is not a regular expression. To search for a sign such as ( or *, put \ before it.`
+		return p, nil
+	}
+	list, err := r.search(d.LogsRequest)
+	d.Calls = paginate(r, "page", callRows(list, &f.Budget), 40)
+	return p, err
 }
 
 // maxChanges is how many of a call's changes its page lists.

@@ -119,7 +119,7 @@ func rollback(r *request) (reply, error) {
 	}
 	command := admin.CommandLine("function", "rollback", f.Name, short(version))
 	if err == nil && !own {
-		return r.ask(fmt.Sprintf("Run version %s as user %d?", short(version), f.Owner), question{
+		return r.ask(fmt.Sprintf("Run version %s as user %s?", short(version), r.user.UserName(f.Owner)), question{
 			Text: []string{"The log does not show that this version was that user's. Another may have written it, " +
 				"and it would now run with that user's permissions and secrets. Read its source first."},
 			Command: command, Button: "Make live", Danger: true, Back: functionURL(f.Name) + "/source?version=" + short(version),

@@ -91,7 +91,7 @@ func installSample(r *request) (reply, error) {
 	// The folder that a sample watches is created now. The function creates the others.
 	watched := c.Inputs[slices.IndexFunc(c.Inputs, func(in *input) bool { return in.Name == examples.Watched })]
 	if watched.Problem == nil {
-		watched.Problem = r.user.files.CheckMkdirAll(r.Context(), watched.Text)
+		watched.Problem = r.reworded(r.user.files.CheckMkdirAll(r.Context(), watched.Text))
 	}
 	return c.submit(r, func() error { return r.user.files.MkdirAll(r.Context(), watched.Text) })
 }
