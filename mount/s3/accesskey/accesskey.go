@@ -3,17 +3,15 @@
 package accesskey
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/mount/internal/sealed"
 )
 
 // Key is an access key. A request needs both its grant and the file permissions of its Cred.
@@ -47,90 +45,10 @@ type Sealer interface {
 	Unseal(what string, sealed []byte) ([]byte, error)
 }
 
-const (
-	note    = "s3 keys"
-	maxKeys = 1000
-	// cacheFor is how long a node may go on accepting a key without looking again.
-	cacheFor    = time.Second
-	metaTimeout = 30 * time.Second // for the metadata, as during an election
-)
+const maxKeys = 1000
 
-// Ring is the set of keys. It is safe for concurrent use.
-type Ring struct {
-	meta   fs.Meta
-	sealer Sealer
-	cache  atomic.Pointer[state]
-}
-
-// state is the note at one time. It is immutable.
-type state struct {
-	asked  time.Time
-	sealed []byte
-	keys   []Key // by name
-	byID   map[string]*Key
-}
-
-// NewRing returns the keys of the file system that m belongs to.
-func NewRing(m fs.Meta, sealer Sealer) *Ring { return &Ring{meta: m, sealer: sealer} }
-
-// load reads the note. After a restore without the certificate authority it cannot be decrypted.
-// Its keys are of no use then, so there are none, and the next update replaces the note.
-func (r *Ring) load(ctx context.Context) (*state, error) {
-	ctx, cancel := context.WithTimeout(ctx, metaTimeout)
-	defer cancel()
-	s := &state{asked: time.Now(), byID: map[string]*Key{}}
-	var err error
-	if s.sealed, err = r.meta.Note(ctx, note); err != nil {
-		return nil, err
-	}
-	if old := r.cache.Load(); old != nil && bytes.Equal(old.sealed, s.sealed) {
-		s.keys, s.byID = old.keys, old.byID
-	} else if len(s.sealed) > 0 {
-		if s.keys, err = r.decode(s.sealed); err != nil {
-			return nil, err
-		}
-		for i := range s.keys {
-			s.byID[s.keys[i].ID] = &s.keys[i]
-		}
-	}
-	r.cache.Store(s)
-	return s, nil
-}
-
-func (r *Ring) decode(sealed []byte) (keys []Key, err error) {
-	b, err := r.sealer.Unseal(note, sealed)
-	if fs.KindOf(err) == fs.KindCorrupt {
-		return nil, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(b, &keys)
-	}
-	return keys, err
-}
-
-// Lookup returns the key with an ID, or nil. The caller must not modify it.
-func (r *Ring) Lookup(ctx context.Context, id string) (*Key, error) {
-	if s := r.cache.Load(); s != nil && time.Since(s.asked) < cacheFor && s.byID[id] != nil {
-		return s.byID[id], nil
-	}
-	s, err := r.load(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return s.byID[id], nil
-}
-
-// List returns all keys by name, with their secrets.
-func (r *Ring) List(ctx context.Context) ([]Key, error) {
-	s, err := r.load(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return append([]Key{}, s.keys...), nil
-}
-
-// Add stores a key, and returns it with a new ID and secret. KindExists if its name is taken.
-func (r *Ring) Add(ctx context.Context, k Key) (Key, error) {
+// Generate checks a key, and returns it with a new ID and secret.
+func Generate(k Key) (Key, error) {
 	if ok, _ := regexp.MatchString(`^\w[\w.@-]{0,63}$`, k.Name); !ok { // the pattern is valid
 		return Key{}, fs.Errorf("add key", fs.KindInvalid, "",
 			"the name %q is not 1 to 64 letters, digits and . _ - @", k.Name)
@@ -141,55 +59,122 @@ func (r *Ring) Add(ctx context.Context, k Key) (Key, error) {
 	}
 	k.ID, k.Secret = "WK"+rand.Text()[:18], (rand.Text() + strings.ToLower(rand.Text()))[:40]
 	k.Created, k.Buckets = time.Now().UTC().Truncate(time.Second), append([]string{}, k.Buckets...)
-	return k, r.update(ctx, func(keys []Key) ([]Key, error) {
-		i, taken := slices.BinarySearchFunc(keys, k.Name,
-			func(k Key, name string) int { return strings.Compare(k.Name, name) })
-		if taken {
-			return nil, fs.Errorf("add key", fs.KindExists, k.Name, "choose another name, or remove that key first")
+	return k, nil
+}
+
+// Keys is a list that is sorted by name.
+type Keys []Key
+
+func (l Keys) search(name string) (int, bool) {
+	return slices.BinarySearchFunc(l, name, func(k Key, name string) int { return strings.Compare(k.Name, name) })
+}
+
+func (l Keys) withID(id string) *Key {
+	for i := range l {
+		if l[i].ID == id {
+			return &l[i]
 		}
-		if len(keys) >= maxKeys {
-			return nil, fs.Errorf("add key", fs.KindInvalid, k.Name, "there are %d keys already; remove some", maxKeys)
+	}
+	return nil
+}
+
+// Insert adds a key. KindExists if its name or its ID is taken.
+func (l *Keys) Insert(k Key) error {
+	i, taken := l.search(k.Name)
+	switch {
+	case taken:
+		return fs.Errorf("add key", fs.KindExists, k.Name, "choose another name, or remove that key first")
+	case l.withID(k.ID) != nil:
+		return fs.Errorf("add key", fs.KindExists, k.Name, "another key has the ID %s; choose a new one", k.ID)
+	case len(*l) >= maxKeys:
+		return fs.Errorf("add key", fs.KindInvalid, k.Name, "there are %d keys already; remove some", maxKeys)
+	}
+	*l = slices.Insert(*l, i, k)
+	return nil
+}
+
+// Ring is the set of keys. It is safe for concurrent use.
+type Ring struct {
+	note *sealed.Note[Keys]
+}
+
+// NewRing returns the keys of the file system that m belongs to.
+func NewRing(m fs.Meta, sealer Sealer) *Ring { return &Ring{sealed.New[Keys](m, sealer, "s3 keys")} }
+
+// Lookup returns the key with an ID, or nil. The caller must not modify it.
+func (r *Ring) Lookup(ctx context.Context, id string) (*Key, error) {
+	keys, err := r.note.Recent(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if k := keys.withID(id); k != nil {
+		return k, nil
+	}
+	if keys, err = r.note.Current(ctx); err != nil { // it may be new
+		return nil, err
+	}
+	return keys.withID(id), nil
+}
+
+// List returns all keys by name, with their secrets.
+func (r *Ring) List(ctx context.Context) ([]Key, error) {
+	keys, err := r.note.Current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return append([]Key{}, *keys...), nil
+}
+
+// ShareKey is the name of the key that signs links unless another is chosen.
+const ShareKey = "share"
+
+// Signer returns the key with a name. It makes ShareKey on first use, which reads as root.
+func (r *Ring) Signer(ctx context.Context, name string) (Key, error) {
+	for {
+		keys, err := r.note.Current(ctx)
+		if err != nil {
+			return Key{}, err
 		}
-		return slices.Insert(keys, i, k), nil
-	})
+		if i, ok := keys.search(name); ok {
+			return (*keys)[i], nil
+		}
+		if name != ShareKey {
+			return Key{}, fs.Errorf("key", fs.KindNotFound, name, "`wakefs s3 key list` shows the names")
+		}
+		k, err := r.Add(ctx, Key{Name: name, GIDs: []uint32{0}, AllBuckets: true, ReadOnly: true})
+		if fs.KindOf(err) != fs.KindExists {
+			return k, err
+		}
+	}
+}
+
+// Add stores a key, and returns it with a new ID and secret. KindExists if its name is taken.
+func (r *Ring) Add(ctx context.Context, k Key) (Key, error) {
+	k, err := Generate(k)
+	if err != nil {
+		return Key{}, err
+	}
+	return k, r.note.Update(ctx, func(keys *Keys, _ *fs.Tx) error { return keys.Insert(k) })
 }
 
 // Remove deletes a key, and returns when no node accepts it any more.
 func (r *Ring) Remove(ctx context.Context, name string) error {
-	err := r.update(ctx, func(keys []Key) ([]Key, error) {
-		i := slices.IndexFunc(keys, func(k Key) bool { return k.Name == name })
-		if i < 0 {
-			return nil, fs.Errorf("remove key", fs.KindNotFound, name, "`wakefs s3 key list` shows the names")
+	err := r.note.Update(ctx, func(keys *Keys, _ *fs.Tx) error {
+		i, ok := keys.search(name)
+		if !ok {
+			return fs.Errorf("remove key", fs.KindNotFound, name, "`wakefs s3 key list` shows the names")
 		}
-		return slices.Delete(keys, i, i+1), nil
+		*keys = slices.Delete(*keys, i, i+1)
+		return nil
 	})
 	if err != nil {
 		return err
 	}
-	return fs.Sleep(ctx, cacheFor)
+	return fs.Sleep(ctx, sealed.CacheFor)
 }
 
-// update replaces the keys with what edit makes of a copy.
-func (r *Ring) update(ctx context.Context, edit func([]Key) ([]Key, error)) error {
-	for {
-		s, err := r.load(ctx)
-		if err != nil {
-			return err
-		}
-		keys, err := edit(slices.Clone(s.keys))
-		if err != nil {
-			return err
-		}
-		b, err := json.Marshal(keys)
-		if err == nil {
-			b, err = r.sealer.Seal(note, b)
-		}
-		if err == nil {
-			_, err = r.meta.Propose(ctx, &fs.Tx{Ops: []fs.Op{&fs.PutNote{Name: note, Value: b, Old: s.sealed}}},
-				fs.Committed)
-		}
-		if fs.KindOf(err) != fs.KindConflict {
-			return err
-		}
-	}
+// Stage adds the operation to tx that stores what edit makes of a copy of the keys. The Tx
+// conflicts if they change in the meantime.
+func (r *Ring) Stage(ctx context.Context, tx *fs.Tx, edit func(*Keys) error) error {
+	return r.note.Stage(ctx, tx, edit)
 }
