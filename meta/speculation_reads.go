@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/meta/state"
 )
 
@@ -120,8 +121,10 @@ func (s *speculation) Readlink(ctx context.Context, ino fs.Ino) (string, error) 
 // GetXattr implements fs.Namespace.
 func (s *speculation) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte, error) {
 	return track(ctx, s, func(rs *readSet) ([]byte, error) {
-		if err := rs.checkAccess(ino, state.MayRead); err != nil {
-			return nil, err
+		if !acl.IsName(name) { // like the mode, an ACL can be read without permission
+			if err := rs.checkAccess(ino, state.MayRead); err != nil {
+				return nil, err
+			}
 		}
 		rs.version(ino)
 		if rs.hides(name) {
