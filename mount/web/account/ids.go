@@ -1,0 +1,118 @@
+package account
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// New users and groups get their IDs from this range. It lies above those of login.defs(5) and
+// systemd, and below the subordinate IDs of containers.
+const firstID, lastID = 70_000, 99_999
+
+// counterNote has the last ID that was chosen, in decimal. Files outlive their owners, so no ID is
+// chosen twice. The note is not encrypted, so that this also holds when a restore loses the users.
+const counterNote = "last user id"
+
+// identity checks the identity of a new user, or chooses one.
+func (e *edit) identity(id *Identity) (*Identity, error) {
+	if id == nil {
+		n, err := e.newID()
+		return &Identity{UID: n, GID: n}, err
+	}
+	if id.UID == 0 {
+		return nil, invalid("the user ID 0 is root's; choose the role administrator instead")
+	}
+	if max(id.UID, id.GID) == ^uint32(0) {
+		return nil, invalid("%d cannot be an ID; choose a smaller one", ^uint32(0))
+	}
+	if other := e.WithUID(id.UID); other != nil {
+		return nil, invalid("the user ID %d belongs to %s; choose another", id.UID, other.Name)
+	}
+	if err := e.reserve(id.UID); err != nil {
+		return nil, err
+	}
+	return id, e.reserve(id.GID)
+}
+
+// lastChosen returns the value of the counter, and adds it to the Tx.
+func (e *edit) lastChosen() (uint32, error) {
+	if e.counter == nil {
+		old, err := e.s.meta.Note(e.ctx, counterNote)
+		if err != nil {
+			return 0, err
+		}
+		e.counter = &fs.PutNote{Name: counterNote, Old: old, Value: old}
+		e.tx.Ops = append(e.tx.Ops, e.counter)
+	}
+	if id, ok := ParseID(string(e.counter.Value)); ok {
+		return max(id, firstID-1), nil
+	}
+	return firstID - 1, nil
+}
+
+// reserve makes sure that an ID is never chosen.
+func (e *edit) reserve(id uint32) error {
+	last, err := e.lastChosen()
+	if err == nil && id > last && id <= lastID {
+		e.counter.Value = strconv.AppendUint(nil, uint64(id), 10)
+	}
+	return err
+}
+
+func (e *edit) newID() (uint32, error) {
+	last, err := e.lastChosen()
+	if err != nil {
+		return 0, err
+	}
+	keys, err := e.s.keys.List(e.ctx)
+	if err != nil {
+		return 0, err
+	}
+	var taken []uint32
+	for _, k := range keys {
+		taken = append(append(taken, k.UID), k.GIDs...)
+	}
+	for id := last + 1; id <= lastID; id++ {
+		if !slices.Contains(taken, id) {
+			return id, e.reserve(id)
+		}
+	}
+	return 0, invalid("the IDs up to %d are used up; give one yourself", lastID)
+}
+
+// group returns the ID of one of Settings.Groups, and adds the group if its name is new.
+func (e *edit) group(text string) (uint32, error) {
+	if gid, ok := ParseID(text); ok {
+		return gid, e.reserve(gid)
+	}
+	name, number, numbered := strings.Cut(text, ":")
+	gid, valid := ParseID(number)
+	known, exists := e.GroupID(name)
+	switch {
+	case numbered && !valid:
+		return 0, invalid("%.70q is not a group; write NAME, GID or NAME:GID", text)
+	case exists && numbered && gid != known:
+		return 0, invalid("the group %s has the ID %d; leave out the number", name, known)
+	case exists:
+		return known, nil
+	case numbered && e.GroupName(gid) != "":
+		return 0, invalid("the group %d is named %s; use that name", gid, e.GroupName(gid))
+	case len(e.Groups) >= maxGroups:
+		return 0, invalid("%d groups have names already; give this one by its number", maxGroups)
+	}
+	err := e.checkFree(name)
+	if err == nil && !numbered {
+		gid, err = e.newID()
+	}
+	if err != nil {
+		return 0, err
+	}
+	if e.Groups == nil {
+		e.Groups = map[string]uint32{}
+	}
+	e.Groups[name] = gid
+	return gid, e.reserve(gid)
+}
