@@ -40,7 +40,7 @@ var allowed = map[string]string{
 	"fs/client/internal/janitor":     "fs chunks/ec chunks/protection ./stripe",
 	"fs/client/internal/testcluster": "fs fs/client fs/testkit chunks meta",
 
-	"fs/node":                     "fs/... meta chunks/... mount mount/httpd mount/s3/... mount/web triggers/...",
+	"fs/node":                     "fs/... meta chunks/... mount mount/httpd mount/s3/... mount/web/... triggers/...",
 	"fs/node/internal/activity":   "fs/node/admin triggers",
 	"fs/node/internal/lifecycle":  "fs fs/client",
 	"fs/node/internal/diagnosis":  "fs chunks/protection fs/node/admin",
@@ -57,12 +57,12 @@ var allowed = map[string]string{
 		./lifecycle ./metarouter ./peers`,
 	"fs/node/internal/api": `fs fs/acl fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/conscience chunks/protection meta
 		mount/s3 mount/s3/accesskey triggers triggers/install triggers/script triggers/wake ./activity ./datadir
-		./diagnosis ./disks ./functions ./health ./metarouter ./offsite ./peers ./scrub`,
+		./diagnosis ./disks ./functions ./health ./metarouter ./offsite ./peers ./scrub mount/web/account`,
 	"fs/node/internal/offsite": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/protection meta
 		mount/s3/bucket ./datadir ./offsite/repo`,
 	"fs/node/internal/offsite/repo": "fs mount/s3/bucket",
 
-	"meta":                     "fs fs/disk/... meta/... chunks/conscience chunks/protection",
+	"meta":                     "fs fs/acl fs/disk/... meta/... chunks/conscience chunks/protection",
 	"meta/kv":                  "fs fs/disk/...",
 	"meta/wal":                 "fs fs/disk",
 	"meta/state":               "fs fs/acl meta/kv",
@@ -95,7 +95,9 @@ var allowed = map[string]string{
 	"mount/keeper":               "fs",
 	"mount/s3":                   "fs fs/client mount/httpd mount/s3/...",
 	"mount/s3/s3test":            "mount/s3/internal/sign",
-	"mount/s3/accesskey":         "fs",
+	"mount/s3/accesskey":         "fs mount/internal/sealed",
+	"mount/internal/sealed":      "fs",
+	"mount/web/account":          "fs mount/internal/sealed mount/s3/accesskey",
 	"mount/s3/bucket":            "fs mount/s3/internal/sign",
 	"mount/s3/internal/fault":    "fs fs/client",
 	"mount/s3/internal/sign":     "./fault",
@@ -103,7 +105,7 @@ var allowed = map[string]string{
 	"mount/s3/internal/objects":  "fs fs/acl fs/client ./checksum ./fault",
 	"mount/httpd":                "",
 	"mount/web": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire mount/httpd mount/s3 mount/s3/accesskey
-		mount/web/internal/... triggers triggers/examples triggers/install triggers/layout triggers/script`,
+		fs/acl mount/web/... triggers triggers/examples triggers/install triggers/layout triggers/script`,
 	"mount/web/internal/wording":  "fs",
 	"mount/web/internal/listing":  "",
 	"mount/web/internal/picture":  "",
@@ -133,7 +135,7 @@ var allowed = map[string]string{
 	"triggers/worker/internal": "triggers/wake/... triggers/script/... triggers/worker/...",
 
 	"cmd/wakefs":                     "cmd/wakefs/internal/cli",
-	"cmd/wakefs/internal/cli":        "fs/... mount mount/keeper mount/s3/accesskey triggers/... ./manpage ./mountpoint ./source",
+	"cmd/wakefs/internal/cli":        "fs/... mount mount/keeper mount/s3/accesskey mount/web/account triggers/... ./manpage ./mountpoint ./source",
 	"cmd/wakefs/internal/source":     "triggers/examples triggers/install triggers/layout triggers/script",
 	"cmd/wakefs/internal/manpage":    "",
 	"cmd/wakefs/internal/mountpoint": "mount",

@@ -72,8 +72,9 @@ type Config struct {
 	// reachable. By default their data is stored on that node, and copied when another returns.
 	WaitForNodes bool
 
-	S3  S3Config
-	Web WebConfig
+	S3    S3Config
+	Web   WebConfig
+	First FirstConfig
 }
 
 // validZone reports whether a zone's name can be an element of fs.ServerInfo.Domain.
@@ -107,7 +108,7 @@ func (c *Config) Validate() error {
 	if _, err := c.ownerBudget(); err != nil {
 		return err
 	}
-	if err := cmp.Or(c.S3.validate(), c.Web.validate()); err != nil {
+	if err := cmp.Or(c.S3.validate(), c.Web.validate(), c.First.validate()); err != nil {
 		return err
 	}
 	if _, err := c.outbound(); err != nil {

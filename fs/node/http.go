@@ -1,10 +1,12 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
 	"net/http"
+	"regexp"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/internal/lifecycle"
@@ -17,8 +19,18 @@ type httpServer struct {
 	flag     string // that gives its address
 	listener net.Listener
 	cert     *httpd.Certificate // nil for plain HTTP
-	url      string
-	requests *lifecycle.Group // the server itself, which Close stops first
+	url      string             // the public one if that is configured, without a final slash
+	requests *lifecycle.Group   // the server itself, which Close stops first
+}
+
+// validURL reports whether a text can be the public URL of a server. Its path needs no escaping.
+func validURL(text string, mayHavePath bool) bool {
+	pattern := `^https?://([\w.-]+|\[[\da-fA-F:.]+\])(:\d{1,5})?`
+	if mayHavePath {
+		pattern += `(/[\w~-][\w.~-]*)*`
+	}
+	ok, _ := regexp.MatchString(pattern+`/?$`, text) // the pattern is valid
+	return ok
 }
 
 // loadCertificate returns nil for plain HTTP. log gets the errors of later renewals.
@@ -56,7 +68,8 @@ func (n *Node) listenHTTP(s *httpServer, flag, addr, host, cert, certKey string)
 	} else if host == "" {
 		host, _, _ = net.SplitHostPort(addr)
 	}
-	s.flag, s.listener, s.url = flag, l, scheme+net.JoinHostPort(host, port)
+	s.flag, s.listener = flag, l
+	s.url = cmp.Or(s.url, scheme+net.JoinHostPort(host, port))
 	return nil
 }
 

@@ -54,6 +54,7 @@ import (
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/mount/web/account"
 	"github.com/wakefs/wakefs/triggers"
 )
 
@@ -112,6 +113,7 @@ type Node struct {
 	wire        *wire.Server
 	s3          objectServer
 	web         console
+	users       *account.Store
 	api         api.Server
 	health      *health.Checker
 	metrics     *metrics.Collector
@@ -180,6 +182,7 @@ func open(ctx context.Context, cfg Config, env environment, log *slog.Logger) (*
 		n.openScrub,
 		n.openOffsite,
 		n.openFunctions,
+		n.openUsers,
 		n.openMount,
 		n.makeFolders,
 		n.openS3,

@@ -18,11 +18,16 @@ type S3Config struct {
 	Listen        string // TCP address; empty: no server
 	Cert, CertKey string // PEM files for TLS; empty: plain HTTP
 	Domain        string // BUCKET.Domain is a bucket's host; empty: only paths name buckets
+	URL           string // at which clients reach it through a proxy; empty: that of Listen
 	Log           string // file for the access log; empty: none
 }
 
 func (c *S3Config) validate() error {
 	switch {
+	case c.Listen == "" && c.URL != "":
+		return badConfig("--s3-url needs --s3, such as --s3 127.0.0.1:9000")
+	case c.URL != "" && !validURL(c.URL, false):
+		return badConfig("--s3-url %s: need a URL without a path, such as https://s3.example.com", c.URL)
 	case c.Listen == "" && *c != S3Config{}:
 		return badConfig("--s3-cert, --s3-cert-key, --s3-domain and --s3-log need --s3, such as --s3 127.0.0.1:9000")
 	case (c.Cert == "") != (c.CertKey == ""):
@@ -46,12 +51,12 @@ func (n *Node) listenS3(context.Context) error {
 	}
 	// A lone mount learns of others' changes some milliseconds late, and would deny a new upload.
 	n.shared.Store(true)
+	n.s3.url = strings.TrimSuffix(cfg.URL, "/")
 	return n.listenHTTP(&n.s3.httpServer, "s3", cfg.Listen, cfg.Domain, cfg.Cert, cfg.CertKey)
 }
 
 // openS3 starts serving S3, if an address is configured.
 func (n *Node) openS3(ctx context.Context) (err error) {
-	n.s3.keys = accesskey.NewRing(n.session, n.trust)
 	if n.s3.listener == nil {
 		return nil
 	}

@@ -54,6 +54,7 @@ func (n *Node) markStarted() {
 		Files: n.files, Servers: n.servers, Janitor: n.janitor.Load(), Scrubber: n.scrubber, Repair: &n.repair,
 		Functions: &n.functions, User: n.user(), Output: n.output, Sandbox: n.pool.Layers, Programs: n.programStatus,
 		S3Keys: n.s3.keys, S3Endpoint: n.s3.url, Console: n.web.links, Clock: n.clock, Log: n.log,
+		ConsoleURL: n.web.url, Users: n.users,
 		AllowHTTP: n.cfg.AllowHTTP, Disks: api.DiskParts{Manager: n.diskManager}, Offsite: n.offsite,
 	})
 	n.startDiskManager()

@@ -2,6 +2,8 @@ package node
 
 import (
 	"context"
+	"net/netip"
+	"strings"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/node/internal/api"
@@ -12,10 +14,39 @@ import (
 type WebConfig struct {
 	Listen        string // TCP address; empty: no console
 	Cert, CertKey string // PEM files for TLS; empty: plain HTTP
+	URL           string // at which browsers reach it through a proxy; it may have a path
+	// Proxies are the addresses and networks, separated by commas, whose headers are believed.
+	Proxies    string
+	UserHeader string // in which those name the user; empty: no single sign-on
+}
+
+func (c *WebConfig) proxies() (networks []netip.Prefix, err error) {
+	for text := range strings.FieldsSeq(strings.ReplaceAll(c.Proxies, ",", " ")) {
+		network, err := netip.ParsePrefix(text)
+		if addr, addrErr := netip.ParseAddr(text); addrErr == nil {
+			network, err = addr.Unmap().Prefix(addr.Unmap().BitLen())
+		}
+		if err != nil || network.Bits() == 0 {
+			return nil, badConfig("--web-proxies %s: need the proxy's IP address or network, such as 10.0.0.2", text)
+		}
+		networks = append(networks, network)
+	}
+	return networks, nil
 }
 
 func (c *WebConfig) validate() error {
+	proxies, err := c.proxies()
 	switch {
+	case err != nil:
+		return err
+	case c.Listen == "" && c.URL+c.Proxies+c.UserHeader != "":
+		return badConfig("--web-url, --web-proxies and --web-user-header need --web, such as --web 127.0.0.1:7480")
+	case c.URL != "" && !validURL(c.URL, true):
+		return badConfig("--web-url %s: need a URL such as https://example.com/files", c.URL)
+	case c.UserHeader != "" && len(proxies) == 0:
+		return badConfig("--web-user-header needs --web-proxies, the addresses that may send that header")
+	case strings.ContainsAny(c.UserHeader, ": "):
+		return badConfig("--web-user-header %s: need only a header's name, such as Remote-User", c.UserHeader)
 	case c.Listen == "" && *c != WebConfig{}:
 		return badConfig("--web-cert and --web-cert-key need --web, such as --web 127.0.0.1:7480")
 	case (c.Cert == "") != (c.CertKey == ""):
@@ -38,6 +69,7 @@ func (n *Node) listenWeb(context.Context) error {
 	if cfg.Cert == "" && !loopback(cfg.Listen) {
 		n.log.Warn("the console is served without TLS, so the network can read its logins; see --web-cert", "addr", cfg.Listen)
 	}
+	n.web.url = strings.TrimSuffix(cfg.URL, "/")
 	return n.listenHTTP(&n.web.httpServer, "web", cfg.Listen, "", cfg.Cert, cfg.CertKey)
 }
 
@@ -50,11 +82,17 @@ func (n *Node) openWeb(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	proxies, err := n.cfg.Web.proxies()
+	if err != nil {
+		return err
+	}
 	self := admin.Dial(admin.Socket(n.cfg.Data))
 	n.group.OnClose(func(context.Context) error { self.Close(); return nil })
 	server := web.New(web.Options{
 		URL: n.web.url, Node: self, Meta: session, Stripes: n.stripes, Inlined: n.janitor.Load().QueuePacking,
-		Keys: n.s3.keys, Dir: n.dir, Owner: n.user(), Mount: n.cfg.Mount, Clock: n.clock, Log: n.log.With("part", "web"),
+		Users: n.users, S3URL: n.s3.url,
+		Proxy: &web.Proxy{Public: n.cfg.Web.URL != "", Networks: proxies, UserHeader: n.cfg.Web.UserHeader},
+		Keys:  n.s3.keys, Dir: n.dir, Owner: n.user(), Mount: n.cfg.Mount, Clock: n.clock, Log: n.log.With("part", "web"),
 	})
 	n.serveHTTP(&n.web.httpServer, server)
 	n.web.requests.Go(server.Run)

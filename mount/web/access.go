@@ -3,12 +3,12 @@ package web
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/trust"
+	"github.com/wakefs/wakefs/mount/s3"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -37,22 +37,41 @@ func access(r *request) (reply, error) {
 	}}, err
 }
 
-func addKey(r *request) (reply, error) {
+// maxKeyFolders bounds the buckets of a key from a form, since all keys share one note.
+const maxKeyFolders = 32
+
+// keyForm returns the name and the grant of a new key.
+func (r *request) keyForm() (admin.S3Key, error) {
 	k := admin.S3Key{
 		Name: r.field("name"), AllBuckets: r.field("all") != "", ReadOnly: r.field("readonly") != "",
 	}
-	for _, folder := range strings.Fields(strings.ReplaceAll(r.field("buckets"), ",", " ")) {
+	for _, folder := range r.words("buckets") {
 		name := strings.Trim(folder, "/")
 		if strings.Contains(name, "/") {
-			return nil, invalid("a key is valid for whole folders in /, and %q lies deeper; "+
+			return k, invalid("a key is valid for whole folders in /, and %q lies deeper; "+
 				"name its top folder, and limit the key's user by file permissions", clip(60, folder))
+		}
+		if err := s3.CheckBucket(name); err != nil {
+			return k, err
 		}
 		k.Buckets = append(k.Buckets, name)
 	}
+	if len(k.Buckets) > maxKeyFolders && !r.user.Admin() {
+		return k, invalid("a key can name %d folders; name fewer, or none for all", maxKeyFolders)
+	}
+	return k, nil
+}
+
+func addKey(r *request) (reply, error) {
+	k, err := r.keyForm()
+	if err != nil {
+		return nil, err
+	}
 	who := strings.TrimSpace(r.field("user"))
-	var err error
-	if k.UID, k.GIDs, err = accesskey.ParseIdentity(who); err != nil {
-		return nil, invalid("the user %q: %v; give a name, or UID[:GID[:GID…]]", who, err)
+	if a := r.user.directory().Named(who); a != nil {
+		k.UID, k.GIDs = a.UID, a.GIDs
+	} else if k.UID, k.GIDs, err = accesskey.ParseIdentity(who); err != nil {
+		return nil, invalid("there is no user %.70q; give a name, or UID[:GID[:GID…]]", who)
 	}
 	if !k.AllBuckets && len(k.Buckets) == 0 {
 		return nil, invalid("say what the key is for: some folders, or all")
@@ -117,11 +136,11 @@ func revokeToken(r *request) (reply, error) {
 
 func setSecret(r *request) (reply, error) {
 	q := admin.SecretRequest{Name: r.field("name"), Value: r.PostForm.Get("value")}
-	owner, err := strconv.ParseUint(r.field("owner"), 10, 32)
-	q.Owner = uint32(owner)
+	owner, err := r.user.userID(strings.TrimSpace(r.field("owner")))
 	if err != nil {
-		return nil, invalid("give the owner as a UID")
+		return nil, err
 	}
+	q.Owner = owner
 	if err := script.CheckSecretName(q.Name); err != nil {
 		return nil, invalid("%v", err)
 	}
@@ -131,7 +150,7 @@ func setSecret(r *request) (reply, error) {
 		return nil, err
 	}
 	if r.field("replace") == "" && slices.ContainsFunc(list, func(s triggers.SecretInfo) bool { return s.Name == q.Name }) {
-		return nil, invalid("the secret %s has a value; go back and choose to replace it, which loses that value", q.Name)
+		return nil, invalid("the secret %s has a value; choose to replace it, which loses that value", q.Name)
 	}
 	if _, err = call[struct{}](r, "secret.set", q); fs.KindOf(err) == fs.KindOther {
 		err = invalid("%v", err) // the value is unfit

@@ -1,72 +1,19 @@
 package web
 
 import (
+	"cmp"
 	"crypto/subtle"
 	"errors"
-	"fmt"
-	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
+	"github.com/wakefs/wakefs/mount/web/account"
 	"github.com/wakefs/wakefs/mount/web/internal/sessions"
 )
-
-var errNoLogin = refusal{http.StatusUnauthorized, errors.New("your login has ended; log in again")}
-
-// cookieName includes the port, because browsers share cookies among the ports of a host.
-func (r *request) cookieName() string {
-	_, port, _ := net.SplitHostPort(r.Host) // empty if it is the default
-	return "wakefs" + port
-}
-
-// admit sets r.user, and returns an error unless that has a role.
-func (r *request) admit(need role) error {
-	r.user = nil
-	if need == anybody {
-		return nil
-	}
-	cookie, err := r.Cookie(r.cookieName())
-	if err != nil {
-		return errNoLogin
-	}
-	session, ok := r.s.sessions.Find(cookie.Value)
-	if !ok {
-		return errNoLogin
-	}
-	var key *accesskey.Key
-	if session.Key != "" {
-		if key, err = r.lookUpKey(session.Key); err != nil {
-			return err
-		} else if key == nil {
-			return errNoLogin
-		}
-	}
-	r.user = r.s.newUser(session, key)
-	switch {
-	case r.user.role() >= need:
-		return nil
-	case need == administrator:
-		return forbidden("this is for administrators, who log in with a link from `wakefs web`")
-	case key.ReadOnly:
-		return forbidden("your key is read-only; ask an administrator for another")
-	}
-	return forbidden("this needs a key for the bucket triggers; ask an administrator for one")
-}
-
-func (r *request) lookUpKey(id string) (*accesskey.Key, error) {
-	ctx, cancel := r.s.withMetaTimeout(r.Context())
-	defer cancel()
-	return r.s.o.Keys.Lookup(ctx, id)
-}
-
-func (r *request) setCookie(token string, seconds int) {
-	http.SetCookie(r.w, &http.Cookie{
-		Name: r.cookieName(), Value: token, Path: "/", MaxAge: seconds, HttpOnly: true, SameSite: http.SameSiteStrictMode,
-		Secure: r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https",
-	})
-}
 
 // logIn begins a session for a key or, if that is nil, for an administrator.
 func (r *request) logIn(key *accesskey.Key) {
@@ -78,11 +25,33 @@ func (r *request) logIn(key *accesskey.Key) {
 	if err != nil {
 		r.s.o.Log.Warn("cannot save a session of the console; it ends when the node restarts", "err", err)
 	}
-	r.setCookie(token, int(sessions.Life.Seconds()))
+	r.setCookie(loginCookie, token, sessions.Life)
 	if session, ok := r.s.sessions.Find(token); ok {
-		r.s.audit("login to the console", "who", r.s.newUser(session, key).Name(), "login", session.Name(),
-			"from", r.RemoteAddr)
+		r.recordLogin(r.sessionUser(session, key))
 	}
+}
+
+func (r *request) logInAccount(a *account.User) {
+	login := a.NewLogin()
+	r.setCookie(loginCookie, login.String(), account.LoginLife)
+	r.setCookie(browserCookie, a.NewBrowser().String(), account.BrowserLife)
+	u := r.accountUser(a, login)
+	r.recordLogin(u)
+	if r.user != nil { // the notice is for the new login
+		r.user = u
+	}
+}
+
+func (r *request) recordLogin(u *user) {
+	r.s.audit("login to the console", "who", u.Name(), "login", u.session.Name(), "from", r.from())
+}
+
+// startPage returns the page that a person sees first.
+func startPage(a *account.User) string {
+	if a.Role == account.Member {
+		return fileURL(cmp.Or(a.Home, "/"))
+	}
+	return "/"
 }
 
 // next returns the page of the console that a login leads to.
@@ -95,7 +64,8 @@ func (r *request) next() string {
 }
 
 func (r *request) loginForm(status int, problem string) reply {
-	return &page{template: "login", Title: "Log in", status: status, Data: struct{ Problem, Next string }{problem, r.next()}}
+	data := struct{ Problem, Next, Name string }{problem, r.next(), r.PostForm.Get("key")}
+	return &page{template: "login", Title: "Log in", status: status, Data: data}
 }
 
 func loginPage(r *request) (reply, error) { return r.loginForm(http.StatusOK, ""), nil }
@@ -117,34 +87,86 @@ func loginWithLink(r *request) (reply, error) {
 	return redirect{to: "/"}, nil
 }
 
-func loginWithKey(r *request) (reply, error) {
-	key, err := r.lookUpKey(strings.TrimSpace(r.PostForm.Get("key")))
+// loginWithSecret takes a name and a password, or an access key and its secret.
+func loginWithSecret(r *request) (reply, error) {
+	name, secret := strings.TrimSpace(r.PostForm.Get("key")), r.PostForm.Get("secret")
+	ctx, cancel := r.s.withMetaTimeout(r.Context())
+	defer cancel()
+	d, err := r.s.o.Users.Current(ctx)
 	if err != nil {
 		return nil, err
 	}
-	// Guesses at one key do not lock out the others behind the same proxy.
-	caller, _, _ := net.SplitHostPort(r.RemoteAddr) // it is valid
-	if key != nil {
-		caller += " " + key.ID
+	key, err := r.s.o.Keys.Lookup(ctx, name)
+	if err != nil {
+		return nil, err
 	}
-	secret := []byte(strings.TrimSpace(r.PostForm.Get("secret")))
-	ok, wait := r.s.throttle.Try(caller, func() bool {
-		return key != nil && subtle.ConstantTimeCompare(secret, []byte(key.Secret)) == 1
+	var ok bool
+	a, next := d.Named(name), r.next()
+	if a == nil && key != nil {
+		ok, err = r.checkSecret(key, strings.TrimSpace(secret))
+	} else {
+		ok, err = r.checkPassword(a, secret)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case !ok:
+		r.s.o.Log.Warn("wrong login to the console", "from", r.from())
+		return r.loginForm(http.StatusForbidden, "The name or the password is wrong."), nil
+	case a == nil:
+		r.logIn(key)
+		return redirect{to: next}, nil
+	case next == "/":
+		next = startPage(a)
+	}
+	r.logInAccount(a)
+	return redirect{to: next}, nil
+}
+
+func (r *request) checkSecret(key *accesskey.Key, secret string) (bool, error) {
+	// Guesses at one key do not hold up the others behind the same address.
+	return r.attempt(&r.s.strangers, r.network()+" "+key.ID, func() bool {
+		return subtle.ConstantTimeCompare([]byte(secret), []byte(key.Secret)) == 1
 	})
-	if wait > 0 {
-		r.w.Header().Set("Retry-After", fmt.Sprint(int(wait.Seconds())+1))
-		return r.loginForm(http.StatusTooManyRequests,
-			fmt.Sprintf("The last attempt was wrong. Try again in %s.", count(int(wait.Seconds())+1, "second"))), nil
+}
+
+// checkPassword checks the password of a user, who is nil if the name is unknown.
+func (r *request) checkPassword(a *account.User, text string) (bool, error) {
+	gate, caller := &r.s.strangers, r.network()
+	var password account.Password
+	if a != nil {
+		password = a.Password
+		if a.Knows(account.ParseToken(r.cookie(browserCookie))) {
+			gate, caller = &r.s.regulars, a.Name
+		}
 	}
-	if !ok {
-		r.s.o.Log.Warn("wrong login to the console", "from", r.RemoteAddr)
-		return r.loginForm(http.StatusForbidden, "The access key or its secret is wrong."), nil
+	return r.attempt(gate, caller, func() bool { return password.Matches(text) })
+}
+
+// network returns the browser's address or, for IPv6, the network that one subscriber has.
+func (r *request) network() string {
+	addr := r.from()
+	return netip.PrefixFrom(addr, min(addr.BitLen(), 64)).Masked().String()
+}
+
+func (r *request) attempt(gate *sessions.Gate, caller string, check func() bool) (bool, error) {
+	ok, err := gate.Try(r.Context(), caller, check)
+	if errors.Is(err, sessions.ErrBusy) {
+		r.w.Header().Set("Retry-After", "60")
+		err = refusal{http.StatusTooManyRequests, err}
 	}
-	r.logIn(key)
-	return redirect{to: r.next()}, nil
+	return ok, err
 }
 
 func logout(r *request) (reply, error) {
-	r.setCookie("", -1)
-	return redirect{to: "/login"}, r.s.sessions.End(r.user.session)
+	r.setCookie(loginCookie, "", -time.Second)
+	if r.user.ByProxy() {
+		return nil, invalid("you are logged in by single sign-on; log out there")
+	}
+	if !r.user.Person() {
+		return redirect{to: "/login"}, r.s.sessions.End(r.user.session)
+	}
+	ctx, cancel := r.s.withMetaTimeout(r.Context())
+	defer cancel()
+	return redirect{to: "/login"}, r.s.o.Users.LogOut(ctx, r.user.account, r.user.login)
 }

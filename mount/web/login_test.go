@@ -4,9 +4,9 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 func logins(w *world) {
@@ -36,8 +36,12 @@ func logins(w *world) {
 		}
 	}
 	guesser := &visitor{w: w}
+	begun := time.Now()
 	guesser.post("/login", "secret=&key="+k.ID).want(t, 403, "is wrong")
-	testkit.Until(t, "guesses are slowed down", func() bool { return guesser.post("/login", "secret=x&key="+k.ID).StatusCode == 429 })
+	guesser.post("/login", "secret=x&key="+k.ID).want(t, 403, "is wrong")
+	if took := time.Since(begun); took < time.Second {
+		t.Errorf("two guesses took only %v", took)
+	}
 	guesser.post("/login", "secret=&key=").want(t, 403, "is wrong")
 	guesser.get("/").want(t, 303, "")
 

@@ -31,12 +31,14 @@ type page struct {
 	Health  health
 	Notice  notice
 	Version string
+	Prefix  string
 }
 
 // render returns a page's HTML, or only its live parts.
 func (p *page) render(r *request, whole bool) ([]byte, error) {
 	p.User, p.Version = r.user, assetVersion()
-	if r.user != nil && r.user.Admin() {
+	p.Prefix = r.s.prefix
+	if r.user != nil && r.user.Viewer() {
 		p.Health = r.health()
 	}
 	parts := []string{"top", p.template, "bottom"}
@@ -53,7 +55,7 @@ func (p *page) render(r *request, whole bool) ([]byte, error) {
 	}
 	// Templates escape what has a meaning in HTML. This escapes what would not show, or reorder
 	// text.
-	return triggers.AppendPrintable(make([]byte, 0, b.Len()), b.Bytes()), nil
+	return triggers.AppendPrintable(make([]byte, 0, b.Len()), r.s.addPrefix(b.Bytes())), nil
 }
 
 func (p *page) send(r *request) {

@@ -31,6 +31,7 @@ const maxForm = 3*script.MaxSource + 64<<10
 func (s *Server) handler(rt route) http.HandlerFunc {
 	return func(w http.ResponseWriter, hr *http.Request) {
 		r := &request{Request: hr, s: s, w: w}
+		r.Pattern = rt.pattern // without the prefix
 		defer r.survive()
 		var answer reply
 		err := r.admit(rt.role)
@@ -89,8 +90,8 @@ func (r *request) parseForm(role role) error {
 // record logs an action. Forms are left out, because they may have secrets.
 func (r *request) record(err error) {
 	r.s.acted.Store(new(time.Now()))
-	args := []any{"who", r.user.Name(), "login", r.user.session.Name(), "from", r.RemoteAddr, "action", r.URL.RequestURI()}
-	for _, field := range []string{"name", "to", "over", "since", "folder", "role"} {
+	args := []any{"who", r.user.Name(), "login", r.user.session.Name(), "from", r.from(), "action", r.URL.RequestURI()}
+	for _, field := range []string{"name", "to", "over", "since", "folder", "role", "groups", "with", "may", "owner", "group"} {
 		if value := r.PostForm.Get(field); value != "" {
 			args = append(args, field, clip(200, value))
 		}

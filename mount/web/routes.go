@@ -2,15 +2,17 @@ package web
 
 import "slices"
 
-// A role is what a route demands. Each includes the ones before it.
+// A role is what a route demands; see user.has.
 type role int
 
 const (
 	anybody       role = iota
 	reader             // is logged in
-	writer             // has a key that is not read-only
-	author             // has such a key for the folder of the scripts
-	administrator      // has logged in with a link
+	writer             // is no viewer, and has no read-only key
+	author             // is a writer, and has no key that leaves out the folder of the scripts
+	person             // has an account
+	viewer             // sees everything
+	administrator      // has that role, or has logged in with a link
 )
 
 // A route's handler checks what its role does not say: permissions and grants for paths, and the
@@ -29,7 +31,10 @@ var siteRoutes = []route{
 	{"GET /login", anybody, loginPage},
 	{"GET /login/link", anybody, linkPage},
 	{"POST /login/link", anybody, loginWithLink},
-	{"POST /login", anybody, loginWithKey},
+	{"POST /login", anybody, loginWithSecret},
+	{"GET /invitation", anybody, invitationPage},
+	{"POST /invitation", anybody, acceptInvitation},
+	{"GET /public/{path...}", anybody, sharedFile},
 	{"POST /logout", reader, logout},
 	{"GET /pulse", reader, pulse},
 	{"GET /", reader, notFound},
@@ -37,17 +42,37 @@ var siteRoutes = []route{
 	{"GET /{$}", reader, overview},
 	{"GET /flow", reader, flow},
 
-	{"GET /cluster", administrator, cluster},
-	{"GET /cluster/{node}", administrator, nodePage},
+	{"GET /cluster", viewer, cluster},
+	{"GET /cluster/{node}", viewer, nodePage},
 	{"POST /cluster/add", administrator, addMachine},
 	{"POST /cluster/{node}/drain", administrator, drain},
 	{"POST /cluster/{node}/remove", administrator, removeNode},
 
-	{"GET /history", administrator, history},
+	{"GET /history", viewer, history},
 	{"POST /history/on", administrator, startHistory},
 	{"POST /history/snapshot", administrator, takeSnapshot},
 	{"POST /history/snapshot/delete", administrator, deleteSnapshot},
 	{"POST /history/quota", administrator, setQuota},
+
+	{"GET /permissions/{path...}", reader, permissionsPage},
+	{"POST /permissions/{path...}", writer, setPermissions},
+	{"POST /chown/{path...}", writer, chown},
+	{"POST /grant/{path...}", writer, grantAccess},
+	{"POST /revoke/{path...}", writer, revokeAccess},
+	{"GET /shared", person, sharedPage},
+
+	{"GET /account", person, accountPage},
+	{"POST /account/password", person, changePassword},
+	{"POST /account/key", person, addOwnKey},
+	{"POST /account/key/revoke", person, revokeOwnKey},
+	{"POST /account/links/revoke", person, revokeLinks},
+
+	{"GET /users", administrator, usersPage},
+	{"POST /users", administrator, addUser},
+	{"GET /users/{user}", administrator, userPage},
+	{"POST /users/{user}", administrator, changeUser},
+	{"POST /users/{user}/invite", administrator, inviteUser},
+	{"POST /users/{user}/remove", administrator, removeUser},
 
 	{"GET /access", administrator, access},
 	{"POST /access/key", administrator, addKey},

@@ -14,14 +14,35 @@ import (
 	"github.com/wakefs/wakefs/mount/web"
 )
 
-// The callers, each of whom may do all that the ones before may.
+// The callers. Up to the administrator, who has used a link, each may do all that the ones before
+// may. The others have accounts.
 const (
 	nobody = iota
 	readOnlyKey
 	narrowKey // for /home
 	scriptKey // for /home and /triggers
 	administrator
+	member // ada
+	viewer
+	namedAdministrator
 )
+
+// allowed reports whether a caller may use a route that is for least.
+func allowed(caller, least int) bool {
+	switch {
+	case least == member:
+		return caller >= member
+	case least == viewer:
+		return seesAll(caller)
+	case caller == member:
+		return least <= scriptKey
+	case caller == viewer:
+		return least <= readOnlyKey
+	}
+	return caller >= least
+}
+
+func seesAll(caller int) bool { return caller == administrator || caller >= viewer }
 
 // A use is a request to a route, the least caller who may make it, and the status that all who may
 // get.
@@ -52,17 +73,41 @@ var siteUses = map[string]use{
 	"GET /{$}":           {readOnlyKey, "/", "", 200},
 	"GET /flow":          {readOnlyKey, "/flow", "", 200},
 
-	"GET /cluster":                {administrator, "/cluster", "", 200},
-	"GET /cluster/{node}":         {administrator, "/cluster/NODE", "", 200},
+	"GET /cluster":                {viewer, "/cluster", "", 200},
+	"GET /cluster/{node}":         {viewer, "/cluster/NODE", "", 200},
 	"POST /cluster/add":           {administrator, "/cluster/add", "role=mount", 200},
 	"POST /cluster/{node}/drain":  {administrator, "/cluster/NODE/drain", "", 200},
 	"POST /cluster/{node}/remove": {administrator, "/cluster/NODE/remove", "", 200},
 
-	"GET /history":                  {administrator, "/history", "", 200},
+	"GET /history":                  {viewer, "/history", "", 200},
 	"POST /history/on":              {administrator, "/history/on", "confirmed=yes", 303},
 	"POST /history/snapshot":        {administrator, "/history/snapshot", "name=again", 303},
 	"POST /history/snapshot/delete": {administrator, "/history/snapshot/delete?name=again", "confirmed=yes", 303},
 	"POST /history/quota":           {administrator, "/history/quota", "folder=/home&size=1GiB&files=1000", 303},
+
+	"GET /invitation":       {nobody, "/invitation?token=wrong", "", 403},
+	"POST /invitation":      {nobody, "/invitation", "token=wrong&password=0123456789&again=0123456789", 403},
+	"GET /public/{path...}": {nobody, "/public/home/in/good?token=wrong", "", 403},
+
+	"GET /permissions/{path...}":  {readOnlyKey, "/permissions/home/in", "", 200},
+	"POST /permissions/{path...}": {narrowKey, "/permissions/home/in/good", "bits=666", 303},
+	"POST /chown/{path...}":       {narrowKey, "/chown/home/in/good", "group=ada", 303},
+	"POST /grant/{path...}":       {narrowKey, "/grant/home/in/good", "with=vera", 303},
+	"POST /revoke/{path...}":      {narrowKey, "/revoke/home/in/good", "with=vera", 303},
+	"GET /shared":                 {member, "/shared", "", 200},
+
+	"GET /account":               {member, "/account", "", 200},
+	"POST /account/password":     {member, "/account/password", "password=short", 400},
+	"POST /account/key":          {member, "/account/key", "name=laptop", 200},
+	"POST /account/key/revoke":   {member, "/account/key/revoke?name=narrow", "confirmed=yes", 404},
+	"POST /account/links/revoke": {member, "/account/links/revoke", "", 200},
+
+	"GET /users":                {administrator, "/users", "", 200},
+	"POST /users":               {administrator, "/users", "name=new&role=viewer", 200},
+	"GET /users/{user}":         {administrator, "/users/ada", "", 200},
+	"POST /users/{user}":        {administrator, "/users/new", "role=user&groups=lab", 303},
+	"POST /users/{user}/invite": {administrator, "/users/new/invite", "", 200},
+	"POST /users/{user}/remove": {administrator, "/users/new/remove", "", 200},
 
 	"GET /access":                {administrator, "/access", "", 200},
 	"POST /access/key":           {administrator, "/access/key", "name=new&user=7:8&buckets=home", 200},
@@ -77,6 +122,7 @@ var siteUses = map[string]use{
 type furnished struct {
 	*world
 	keys   map[int]admin.S3Key
+	people map[int]*visitor
 	filler *strings.Replacer // for uses
 }
 
@@ -119,6 +165,11 @@ func furnish(t *testing.T) *furnished {
 	w.keys[readOnlyKey] = w.addKey(admin.S3Key{Name: "read", Buckets: []string{"home"}, ReadOnly: true})
 	w.keys[narrowKey] = w.addKey(admin.S3Key{Name: "narrow", Buckets: []string{"home", "triggers.txt"}})
 	w.keys[scriptKey] = w.addKey(admin.S3Key{Name: "scripts", Buckets: []string{"home", "triggers"}})
+	w.people = map[int]*visitor{
+		member:             w.addUser("name=ada&uid=1001&home=/home/in"),
+		viewer:             w.addUser("name=vera&role=viewer"),
+		namedAdministrator: w.addUser("name=boss&role=administrator&home=/other/boss"),
+	}
 	call := ask[admin.Recent](w.world, "trigger.recent", admin.RecentRequest{Path: []byte("/home/in/good"), Last: 1}).Entries[0]
 	token := ask[admin.Token](w.world, "token.new", admin.TokenRequest{Expires: admin.MaxTokenLife})
 	w.filler = strings.NewReplacer("ID", fmt.Sprint(call.Invocation), "VERSION", call.Version, "FORMER", former,
@@ -134,6 +185,8 @@ func (w *furnished) visitor(caller int) *visitor {
 		return &visitor{w: w.world, name: "nobody", cookie: name + "=forged"}
 	case administrator:
 		return w.logInAdmin()
+	case member, viewer, namedAdministrator:
+		return w.people[caller]
 	}
 	return w.logIn(w.keys[caller])
 }
@@ -166,21 +219,31 @@ func inOrder() []string {
 
 // checkRoles makes every request as every caller.
 func (w *furnished) checkRoles() {
-	for caller := nobody; caller <= administrator; caller++ {
+	for caller := nobody; caller <= namedAdministrator; caller++ {
 		v := w.visitor(caller)
 		for _, pattern := range inOrder() {
 			u, isGet := uses[pattern], strings.HasPrefix(pattern, "GET")
 			if u.status == 0 {
-				continue // logins in actions_test.go has it
+				continue // logins in login_test.go has it
 			}
-			status := u.status
+			if caller == namedAdministrator && u.least == administrator && !isGet {
+				// The other administrator has done it, and much cannot be done twice.
+				if r := w.use(v, pattern, u); r.StatusCode == 401 || r.StatusCode == 403 || r.StatusCode >= 500 {
+					w.t.Errorf("%s gives %s %d", pattern, v.name, r.StatusCode)
+				}
+				continue
+			}
+			status, refused := u.status, !allowed(caller, u.least)
+			if caller == viewer && pattern == "GET /functions/{name}/source" {
+				refused = false
+			}
 			if caller == nobody && u.least > nobody {
 				status = map[bool]int{true: 303, false: 401}[isGet]
-			} else if caller < u.least {
+			} else if refused {
 				status = 403
 			}
 			r := w.use(v, pattern, u).want(w.t, status, "")
-			if status == 303 && caller < u.least && !strings.HasPrefix(r.Header.Get("Location"), "/login?") {
+			if status == 303 && refused && !strings.HasPrefix(r.Header.Get("Location"), "/login?") {
 				w.t.Errorf("%s sends %s to %s", pattern, v.name, r.Header.Get("Location"))
 			}
 			if !isGet || u.least == nobody {
@@ -190,7 +253,7 @@ func (w *furnished) checkRoles() {
 			switch {
 			case caller == nobody:
 				r.want(w.t, 401, "")
-			case caller < u.least && !strings.Contains(r.text, "Not allowed"), caller < administrator && strings.Contains(r.text, "HIDDEN"):
+			case refused && !strings.Contains(r.text, "Not allowed"), !seesAll(caller) && strings.Contains(r.text, "HIDDEN"):
 				w.t.Errorf("the stream of %s gives %s %d\n%s", pattern, v.name, r.StatusCode, r.text)
 			}
 		}
@@ -232,7 +295,7 @@ func (w *furnished) checkGrants() {
 				"/.past/deleted/other/file", "/.past/before/home/vault/bad",
 			} {
 				_, route, _ := strings.Cut(before, " ")
-				refused(v, pattern, use{target: route + p + "?replace=yes", form: "to=/home/x&name=x&for=1h&since=1h&confirmed=yes"})
+				refused(v, pattern, use{target: route + p + "?replace=yes", form: "to=/home/x&name=x&for=1h&since=1h&with=vera&group=ada&confirmed=yes"})
 			}
 		}
 		if strings.Contains(pattern, "/functions/{name}") {
@@ -268,7 +331,7 @@ func (w *furnished) checkGrants() {
 	w.chmod("/home/roots", 0o777)
 	refused(v, "POST", use{target: "/rename/home/roots/x.go", form: "to=/triggers/x.go"})
 	refused(v, "POST", use{target: "/rename/home/roots", form: "to=/triggers/roots"})
-	w.admin.post(w.filler.Replace("/functions/mine/rollback?version=FORMER"), "").want(w.t, 200, "as user 1001?")
+	w.admin.post(w.filler.Replace("/functions/mine/rollback?version=FORMER"), "").want(w.t, 200, "as user ada?")
 	narrow := w.visitor(narrowKey)
 	refused(narrow, "GET", use{target: "/download/triggers.txt"})
 	refused(narrow, "POST", use{target: "/put/triggers/x.go"})
@@ -280,6 +343,7 @@ var link = regexp.MustCompile(`(?:href|src)="(/[^"#]*)`)
 func (w *furnished) checkLinks() {
 	for caller, hidden := range map[int][]string{
 		readOnlyKey: {"HIDDEN", "SCRIPTS", "/other/in/bad", "theirs"}, scriptKey: {"HIDDEN", "/functions/theirs"}, administrator: nil,
+		member: {"vault/HIDDEN", "HIDDEN now", "HIDDEN then", "/functions/theirs"}, viewer: nil,
 	} {
 		v, seen, assets := w.visitor(caller), map[string]bool{"/": true}, 0
 		for _, name := range []string{"console.css", "console.js", "icon.svg", "file.svg", "folder.svg"} {
@@ -287,7 +351,7 @@ func (w *furnished) checkLinks() {
 		}
 		for todo := []string{"/"}; len(todo) > 0; todo = todo[1:] {
 			r := v.get(todo[0])
-			if r.StatusCode >= 500 || caller == administrator && r.StatusCode == 403 || len(r.text)+assets > 150_000 {
+			if r.StatusCode >= 500 || seesAll(caller) && r.StatusCode == 403 || len(r.text)+assets > 150_000 {
 				w.t.Errorf("%s gives %s %d with %d bytes", todo[0], v.name, r.StatusCode, len(r.text))
 			}
 			for _, word := range hidden {

@@ -17,6 +17,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,18 +28,22 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
+	"github.com/wakefs/wakefs/mount/web/account"
 	"github.com/wakefs/wakefs/mount/web/internal/sessions"
 )
 
 // Options configure a Server. All are required, unless they say otherwise.
 type Options struct {
-	URL     string      // scheme, host and port at which browsers reach it
+	URL     string      // at which browsers reach it; it may have a path, but no final slash
+	Proxy   *Proxy      // may be nil
+	S3URL   string      // empty if the node serves no S3
 	Node    *wire.Admin // the node's admin API
 	Meta    fs.Meta     // a session of its own
 	Stripes *client.Stripes
 	Inlined func(fs.Ino) // see client.Options
 	Keys    *accesskey.Ring
-	Dir     disk.FS // the data directory, for the sessions
+	Users   *account.Store // nil for none
+	Dir     disk.FS        // the data directory, for the sessions
 	// Owner is the node's user, who owns what administrators create.
 	Owner fs.Cred
 	Mount string       // the node's mount point, for the commands that pages show; may be empty
@@ -53,8 +58,11 @@ type Server struct {
 	mux      *http.ServeMux
 	files    *client.Client
 	sessions *sessions.Store
-	throttle sessions.Throttle
+	proxy    Proxy
 	stopping chan struct{} // closed when Run ends
+
+	// Browsers that have logged in before have a gate of their own, which strangers cannot fill.
+	regulars, strangers sessions.Gate
 
 	status   shared[admin.Status]
 	activity shared[[]admin.Activity]
@@ -88,9 +96,16 @@ func New(o Options) *Server {
 		return admin.Call[[]admin.Activity](ctx, o.Node, "trigger.activity", nil)
 	}
 	s.acted.Store(new(time.Time))
-	for _, r := range routes {
-		s.mux.Handle(r.pattern, s.handler(r))
+	if o.Proxy != nil {
+		s.proxy = *o.Proxy
 	}
+	if o.Users == nil {
+		s.o.Users = account.None(o.Meta)
+	}
+	if public, err := url.Parse(o.URL); err == nil {
+		s.prefix = public.Path
+	}
+	s.register()
 	return s
 }
 
@@ -125,6 +140,3 @@ func (s *Server) audit(message string, args ...any) {
 	record.Add(args...)
 	_ = s.o.Log.Handler().Handle(context.Background(), record) // as a Logger does
 }
-
-// site returns the path at which browsers reach one of the console's.
-func (s *Server) site(path string) string { return s.prefix + path }

@@ -89,7 +89,7 @@ func (r *request) version(prefix string) (f admin.FunctionDetail, version string
 		return f, "", missing("the function has no version yet, because its script was refused")
 	}
 	version = f.Versions[i].Version
-	if r.user.Admin() || version == f.Version {
+	if r.user.Viewer() || version == f.Version {
 		return f, version, nil
 	}
 	own, err := r.deployedByOwner(&f, version)

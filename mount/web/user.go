@@ -1,25 +1,34 @@
 package web
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/s3"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
+	"github.com/wakefs/wakefs/mount/web/account"
 	"github.com/wakefs/wakefs/mount/web/internal/sessions"
 	"github.com/wakefs/wakefs/mount/web/internal/userfs"
 )
 
-// A user is who has made a request. The exported methods are for templates.
+// A user is who has made a request: a person with an account, the holder of an access key, or with
+// neither an administrator who has used a link. The exported methods are for templates.
 type user struct {
-	session sessions.Session
-	key     *accesskey.Key // nil for an administrator
+	names
+	account *account.User
+	login   account.Token // of the account; zero with single sign-on
+	key     *accesskey.Key
+	session sessions.Session // for an account it is not stored, and only tells logins apart
 	files   *userfs.FS
 }
 
-func (s *Server) newUser(session sessions.Session, key *accesskey.Key) *user {
-	u := &user{session, key, &userfs.FS{Files: s.files, Clock: s.o.Clock, WithTimeout: s.withMetaTimeout}}
+// sessionUser returns the holder of a key or, if that is nil, an administrator.
+func (r *request) sessionUser(session sessions.Session, key *accesskey.Key) *user {
+	s := r.s
+	u := &user{names: s.newNames(r.Context()), key: key, session: session}
+	u.files = &userfs.FS{Files: s.files, Clock: s.o.Clock, WithTimeout: s.withMetaTimeout}
 	if key == nil {
 		u.files.Owner = s.o.Owner
 	} else {
@@ -29,30 +38,74 @@ func (s *Server) newUser(session sessions.Session, key *accesskey.Key) *user {
 	return u
 }
 
-func (u *user) role() role {
-	switch {
-	case u.key == nil:
-		return administrator
-	case u.key.ReadOnly:
-		return reader
-	case u.Scripts():
-		return author
+// accountUser returns a person. Viewers and administrators reach the files as root.
+func (r *request) accountUser(a *account.User, login account.Token) *user {
+	u := r.sessionUser(sessions.Of("user "+a.Name, login.ID), nil)
+	u.account, u.login = a, login
+	if !u.Viewer() {
+		u.files.Cred = a.Cred()
 	}
-	return writer
+	return u
 }
 
-func (u *user) Admin() bool  { return u.role() >= administrator }
-func (u *user) Author() bool { return u.role() >= author }
-func (u *user) Writer() bool { return u.role() >= writer }
+func (u *user) has(need role) bool {
+	switch need {
+	case writer:
+		return u.Writer()
+	case author:
+		return u.Author()
+	case person:
+		return u.Person()
+	case viewer:
+		return u.Viewer()
+	case administrator:
+		return u.Admin()
+	}
+	return true
+}
+
+func (u *user) hasRole(role account.Role) bool { return u.Person() && u.account.Role == role }
+
+func (u *user) Person() bool { return u.account != nil }
+func (u *user) Author() bool { return u.Writer() && u.Scripts() }
+
+func (u *user) Admin() bool {
+	byLink := u.account == nil && u.key == nil
+	return byLink || u.hasRole(account.Administrator)
+}
 
 // Viewer reports whether the user sees everything, as viewers and administrators do.
-func (u *user) Viewer() bool { return u.Admin() }
+func (u *user) Viewer() bool { return u.Admin() || u.hasRole(account.Viewer) }
+
+func (u *user) Writer() bool {
+	if u.key != nil {
+		return !u.key.ReadOnly
+	}
+	return u.Admin() || u.hasRole(account.Member)
+}
 
 // Scripts reports whether the user's grant has the folder of the scripts, and with it their logs.
 func (u *user) Scripts() bool { return u.key == nil || u.key.Grants(accesskey.ScriptBucket) }
 
+// Is reports whether the user has the account with a name.
+func (u *user) Is(name string) bool { return u.Person() && u.account.Name == name }
+
+// ByProxy reports whether the login is a proxy's, which the console cannot end.
+func (u *user) ByProxy() bool { return u.Person() && u.login == account.Token{} }
+
+// Home returns the folder in which the user's files begin.
+func (u *user) Home() string {
+	if u.hasRole(account.Member) {
+		return cmp.Or(u.account.Home, "/")
+	}
+	return "/"
+}
+
 func (u *user) Name() string {
-	if u.key == nil {
+	switch {
+	case u.Person():
+		return u.account.Name
+	case u.key == nil:
 		return "administrator"
 	}
 	return fmt.Sprintf("%s (uid %d)", u.key.Name, u.key.UID)
@@ -60,13 +113,13 @@ func (u *user) Name() string {
 
 // owner returns the user whose functions this one sees, or nil for all.
 func (u *user) owner() *uint32 {
-	if u.key == nil {
+	if u.Viewer() {
 		return nil
 	}
-	return &u.key.UID
+	return &u.files.Cred.UID
 }
 
-func (u *user) owns(uid uint32) bool { return u.key == nil || u.key.UID == uid }
+func (u *user) owns(uid uint32) bool { return u.Viewer() || u.files.Cred.UID == uid }
 
 // sees reports whether the user may learn what one of their functions has done at a path. A call
 // without a path may have been anywhere.
@@ -85,7 +138,7 @@ func (u *user) hides(p string) bool { return !u.sees(p) }
 // entries returns those that the user may see, without the paths beyond the grant.
 func (u *user) entries(list []admin.Entry) []admin.Entry {
 	list = slices.DeleteFunc(list, func(e admin.Entry) bool {
-		if u.key == nil {
+		if u.Viewer() {
 			return false
 		}
 		own := e.Owner != nil && u.owns(*e.Owner)
@@ -95,7 +148,7 @@ func (u *user) entries(list []admin.Entry) []admin.Entry {
 		if e := &list[i]; !u.Scripts() {
 			e.Wrote, e.Effects = slices.DeleteFunc(e.Wrote, u.hides), nil
 		}
-		if !u.Admin() {
+		if !u.Viewer() {
 			list[i].Node = ""
 		}
 	}
@@ -125,14 +178,8 @@ func (u *user) functions(all []admin.Activity) (own []admin.Activity) {
 
 // unrunnable keeps the names of nodes from those who are not administrators.
 func (u *user) unrunnable(reason string) string {
-	if reason == "" || u.Admin() {
+	if reason == "" || u.Viewer() {
 		return reason
 	}
 	return "no node can run its programs at present; ask an administrator to allow them"
 }
-
-// UserName returns the name of a user ID, or the number if it has none.
-func (u *user) UserName(uid uint32) string { return fmt.Sprint(uid) }
-
-// GroupName returns the name of a group ID, or the number if it has none.
-func (u *user) GroupName(gid uint32) string { return fmt.Sprint(gid) }

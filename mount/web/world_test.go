@@ -3,6 +3,7 @@ package web_test
 import (
 	"context"
 	"fmt"
+	"html"
 	"io"
 	"log/slog"
 	"net/http"
@@ -220,4 +221,32 @@ func (w *world) logIn(k admin.S3Key) *visitor {
 // refresh makes the next pages show all that has happened, as after any action.
 func (w *world) refresh() {
 	w.admin.post("/mkdir/", "name=triggers").want(w.t, 303, "")
+}
+
+const password = "correct horse"
+
+var copyable = regexp.MustCompile(`(?s)<pre id="copy"[^>]*>(.*?)</pre>`)
+
+// copied returns the text that a page offers to copy, without the console's address.
+func (w *world) copied(r response) string {
+	w.t.Helper()
+	match := copyable.FindStringSubmatch(r.want(w.t, 200, `id="copy"`).text)
+	if match == nil {
+		w.t.FailNow()
+	}
+	return strings.TrimPrefix(html.UnescapeString(match[1]), w.node.ConsoleURL())
+}
+
+// accept sets a password with an invitation.
+func (v *visitor) accept(invitation, password string) response {
+	v.w.t.Helper()
+	return v.post(invitation, url.Values{"password": {password}, "again": {password}}.Encode())
+}
+
+// addUser sends the form that adds a user, and logs in by the invitation.
+func (w *world) addUser(form string) *visitor {
+	w.t.Helper()
+	v := &visitor{w: w, name: form}
+	v.accept(w.copied(w.admin.post("/users", form)), password).want(w.t, 303, "")
+	return v
 }

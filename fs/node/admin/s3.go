@@ -38,7 +38,7 @@ type S3Share struct {
 
 // S3ShareKey is the name of the key that signs links unless another is chosen. It is made when it
 // is first needed, and can read all that root can.
-const S3ShareKey = "share"
+const S3ShareKey = accesskey.ShareKey
 
 // S3Public is the request of "s3.public".
 type S3Public struct {

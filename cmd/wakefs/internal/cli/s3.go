@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/mount/s3/accesskey"
 )
 
 func newS3() *cobra.Command {
@@ -56,7 +55,7 @@ every node. It acts as a user, so file permissions and quotas apply as on a moun
 			if !k.AllBuckets && len(k.Buckets) == 0 {
 				return usagef("say what the key is for: --bucket NAME, or --all-buckets")
 			}
-			if k.UID, k.GIDs, err = accesskey.ParseIdentity(cmp.Or(who, strconv.Itoa(os.Getuid()))); err != nil {
+			if k.UID, k.GIDs, err = parseIdentity(cmd.Context(), cmp.Or(who, strconv.Itoa(os.Getuid()))); err != nil {
 				return usagef("--user %s: %w; need USER or UID[:GID[:GID…]]", who, err)
 			}
 			k.Name = a[0]

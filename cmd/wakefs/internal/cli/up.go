@@ -115,6 +115,15 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 			"TCP address that serves the console, such as 127.0.0.1:7480; wakefs web prints a link that logs in")
 		f.StringVar(&cfg.Web.Cert, "web-cert", "", "a PEM file with the certificate for the console over TLS; it is read again when it changes")
 		f.StringVar(&cfg.Web.CertKey, "web-cert-key", "", "a PEM file with that certificate's private key")
+		f.StringVar(&cfg.Web.URL, "web-url", "",
+			"the URL at which browsers reach the console through a proxy, such as https://example.com/files")
+		f.StringVar(&cfg.Web.Proxies, "web-proxies", "",
+			"the IP addresses or networks of the proxies whose headers are believed, separated by commas")
+		f.StringVar(&cfg.Web.UserHeader, "web-user-header", "",
+			"the header in which those proxies name the user, for single sign-on, such as Remote-User")
+		f.StringVar(&cfg.First.AdminPasswordFile, "first-admin-password-file", "",
+			"a file with the password of an administrator, who is added once for the file system")
+		f.StringVar(&cfg.First.Admin, "first-admin", "", "the name of that administrator (default: admin)")
 		f.StringVar(&cfg.Metrics, "metrics", "",
 			"TCP address that serves metrics for Prometheus at /metrics, such as 127.0.0.1:9400")
 	})
@@ -124,6 +133,10 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 		f.StringVar(&cfg.S3.Cert, "s3-cert", "", "a PEM file with the certificate for S3 over TLS; it is read again when it changes")
 		f.StringVar(&cfg.S3.CertKey, "s3-cert-key", "", "a PEM file with that certificate's private key")
 		f.StringVar(&cfg.S3.Domain, "s3-domain", "", "the host name of S3, such as s3.example.com; BUCKET.s3.example.com then works too")
+		f.StringVar(&cfg.S3.URL, "s3-url", "",
+			"the URL at which clients reach S3 through a proxy, such as https://s3.example.com")
+		f.StringVar(&cfg.First.S3KeysFile, "first-s3-keys-file", "",
+			"a JSON file with access keys, which are added once for the file system")
 		f.StringVar(&cfg.S3.Log, "s3-log", "", "a file that gets a line of JSON for each S3 request (default: none)")
 	})
 	addFlags(cmd, "Several machines", func(f *pflag.FlagSet) {

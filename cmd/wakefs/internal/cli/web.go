@@ -17,7 +17,8 @@ func newWeb() *cobra.Command {
 		Use:   "web",
 		Short: "Print a link that logs in to the console",
 		Long: `Print a link that logs in to this node's console, as an administrator. It works once, within
-ten minutes. The node must run with --web. Other users log in with an access key.`,
+ten minutes. The node must run with --web. Others log in with a password (see "wakefs user")
+or an access key.`,
 		Example: "  xdg-open \"$(wakefs web)\"",
 		Args:    args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -28,7 +29,7 @@ ten minutes. The node must run with --web. Other users log in with an access key
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&q.LogOut, "log-out", false, "end all logins to this node's console instead")
+	cmd.Flags().BoolVar(&q.LogOut, "log-out", false, "end all logins to this node's console instead, and those of users on all nodes")
 	return cmd
 }
 

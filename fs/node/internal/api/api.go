@@ -55,6 +55,7 @@ type Server struct {
 	triggers triggerHandlers
 	undo     undoHandlers
 	upgrade  upgradeHandlers
+	users    userHandlers
 	watch    watchHandlers
 	web      webHandlers
 }
@@ -110,6 +111,11 @@ func (s *Server) calls() map[string]call {
 		"token.new":       jsonCall(s.tokens.tokenNew),
 		"token.list":      jsonCall(s.tokens.tokenList),
 		"token.revoke":    jsonCall(s.tokens.tokenRevoke),
+		"user.add":        jsonCall(s.users.add),
+		"user.list":       jsonCall(s.users.list),
+		"user.set":        jsonCall(s.users.set),
+		"user.invite":     jsonCall(s.users.invite),
+		"user.remove":     jsonCall(s.users.remove),
 		"web":             jsonCall(s.web.web),
 		"watch":           s.watch.withMountPoint(s.forward.toLeader("watch", jsonCall(s.watch.watch))),
 		scrub.VerifyCall:  jsonCall(s.peer.verify),

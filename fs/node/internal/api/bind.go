@@ -16,8 +16,10 @@ import (
 	"github.com/wakefs/wakefs/fs/node/internal/peers"
 	"github.com/wakefs/wakefs/fs/node/internal/scrub"
 	"github.com/wakefs/wakefs/fs/trust"
+	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
+	"github.com/wakefs/wakefs/mount/web/account"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/install"
 )
@@ -54,6 +56,8 @@ type Parts struct {
 	S3Keys     *accesskey.Ring
 	S3Endpoint string  // empty if the node does not serve S3
 	Console    Console // nil if it serves none
+	ConsoleURL string
+	Users      *account.Store
 
 	Clock func() int64 // ns since the Unix epoch
 	Log   *slog.Logger
@@ -107,9 +111,14 @@ func (s *Server) Bind(p Parts) {
 		},
 	}
 	p.Output.Observe(s.triggers.activity.Add)
-	s.web = webHandlers{console: p.Console}
+	s.web = webHandlers{console: p.Console, users: p.Users}
 	s.undo = undoHandlers{meta: p.Meta, triggers: &s.triggers, running: make(chan struct{}, 1)}
 	s.upgrade = upgradeHandlers{meta: p.Meta, session: p.Session, reporter: &s.reporter}
 	s.quotas = quotaHandlers{meta: p.Meta, files: p.Files}
+	s.users = userHandlers{users: p.Users, consoleURL: p.ConsoleURL, homes: homes{
+		files: client.New(client.Options{Meta: p.Session, Stripes: p.Files.Stripes(), Clock: p.Clock}),
+		owner: p.User, clock: p.Clock,
+		setQuota: s.forward.toLeader(wire.Quotas, jsonCall(s.quotas.quota)),
+	}}
 	s.watch = watchHandlers{session: p.Session, watches: p.Functions.Watches, mountPoint: p.MountPoint}
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -98,29 +97,10 @@ func (h *s3Handlers) share(ctx context.Context, q admin.S3Share) (string, error)
 		return "", fs.Errorf("share", fs.KindInvalid, q.Endpoint,
 			"need an endpoint such as https://s3.example.com, without a path")
 	}
-	k, err := h.signingKey(ctx, cmp.Or(q.Key, admin.S3ShareKey))
+	k, err := h.keys.Signer(ctx, cmp.Or(q.Key, admin.S3ShareKey))
 	if err != nil {
 		return "", err
 	}
 	bucket, key, _ := strings.Cut(strings.Trim(q.Path, "/"), "/")
 	return s3.Share(ctx, h.session, endpoint, &k, bucket, key, q.For)
-}
-
-func (h *s3Handlers) signingKey(ctx context.Context, name string) (accesskey.Key, error) {
-	for {
-		list, err := h.keys.List(ctx)
-		if err != nil {
-			return accesskey.Key{}, err
-		}
-		if i := slices.IndexFunc(list, func(k accesskey.Key) bool { return k.Name == name }); i >= 0 {
-			return list[i], nil
-		}
-		if name != admin.S3ShareKey {
-			return accesskey.Key{}, fs.Errorf("key", fs.KindNotFound, name, "`wakefs s3 key list` shows the names")
-		}
-		k, err := h.keys.Add(ctx, accesskey.Key{Name: name, GIDs: []uint32{0}, AllBuckets: true, ReadOnly: true})
-		if fs.KindOf(err) != fs.KindExists {
-			return k, err
-		}
-	}
 }

@@ -2,9 +2,11 @@ package api
 
 import (
 	"context"
+	"errors"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/web/account"
 )
 
 // A Console admits browsers to a node's web pages.
@@ -18,16 +20,17 @@ type Console interface {
 // webHandlers serve `wakefs web`.
 type webHandlers struct {
 	console Console // nil if the node has none
+	users   *account.Store
 }
 
 // web returns a link, or nothing if it has logged everybody out.
-func (h *webHandlers) web(_ context.Context, q admin.WebRequest) (string, error) {
+func (h *webHandlers) web(ctx context.Context, q admin.WebRequest) (string, error) {
 	switch {
 	case h.console == nil:
 		return "", fs.Errorf("web", fs.KindInvalid, "",
 			"this node serves no console; start it with --web, such as --web 127.0.0.1:7480")
 	case q.LogOut:
-		return "", h.console.LogOutAll()
+		return "", errors.Join(h.console.LogOutAll(), h.users.LogOutAll(ctx))
 	}
 	return h.console.Link(), nil
 }

@@ -1,4 +1,5 @@
-// Package sessions keeps who is logged in to a node's console.
+// Package sessions keeps who is logged in to a node's console with a link or an access key, and
+// slows down guessing.
 //
 // A browser holds a random token. The node stores only its hash, in a file of the data directory,
 // so that open pages go on after a restart. Login links are kept in memory.
@@ -39,6 +40,9 @@ type Session struct {
 	Key     string    `json:"key,omitempty"` // the ID of an access key; empty for an administrator
 	Expires time.Time `json:"expires"`
 }
+
+// Of returns a Session that stands for a login that is kept elsewhere.
+func Of(key, id string) Session { return Session{Hash: hash(key + " " + id), Key: key} }
 
 // Name identifies the session in a log, without revealing its token.
 func (s *Session) Name() string { return s.Hash[:8] }

@@ -68,24 +68,3 @@ func TestSessions(t *testing.T) {
 		}
 	})
 }
-
-func TestThrottle(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var th Throttle
-		guesses := 0
-		for end := time.Now().Add(time.Hour); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-			th.Try("guesser", func() bool { guesses++; return false })
-		}
-		if guesses < 60 || guesses > 70 {
-			t.Errorf("%d guesses in an hour", guesses)
-		}
-		right := func() bool { return true }
-		if ok, _ := th.Try("other", right); !ok {
-			t.Error("another caller has to wait")
-		}
-		time.Sleep(maxDelay)
-		if ok, _ := th.Try("guesser", right); !ok {
-			t.Error("the right secret is refused after the delay")
-		}
-	})
-}

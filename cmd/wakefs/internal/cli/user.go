@@ -1,0 +1,192 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/s3/accesskey"
+	"github.com/wakefs/wakefs/mount/web/account"
+)
+
+func newUser() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "user",
+		Short: "List, add and remove the people who log in to the console",
+		Long: `Manage the people who log in to the console. They need no account on any machine.
+
+A user may do what the user's ID and groups could do on a mount. A viewer sees all files,
+functions and nodes, and changes nothing. An administrator may do everything.`,
+		Example: `  wakefs user add ada --group lab --quota 50GiB
+  wakefs user list
+  wakefs user remove ada`,
+	}
+	cmd.AddCommand(newList("user.list", "List the users", printUsers), newUserAdd(), newUserSet(),
+		newUserInvite(), newUserRemove())
+	return cmd
+}
+
+// userCommand is a subcommand of `wakefs user` that takes a name.
+type userCommand struct {
+	q           admin.UserRequest
+	home, quota string
+	id          string
+	asJSON      bool
+}
+
+// complete makes cmd send the request to a method, and print the response.
+func (c *userCommand) complete(cmd *cobra.Command, method string, show func(io.Writer, admin.User) error) {
+	cmd.Args = args(cobra.ExactArgs(1))
+	cmd.Flags().BoolVar(&c.asJSON, "json", false, "print JSON")
+	cmd.RunE = func(cmd *cobra.Command, a []string) error {
+		c.q.Name = a[0]
+		if err := c.parseFlags(cmd); err != nil {
+			return err
+		}
+		u, err := call[admin.User](cmd.Context(), method, c.q)
+		if err != nil {
+			return err
+		}
+		if c.asJSON {
+			return printJSON(cmd.OutOrStdout(), u)
+		}
+		return show(cmd.OutOrStdout(), u)
+	}
+}
+
+func (c *userCommand) addSettings(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar((*string)(&c.q.Role), "role", "", "user, viewer or administrator")
+	f.StringSliceVar(&c.q.Groups, "group", nil, "a group: NAME, which is made on first use, GID, or NAME:GID; repeat it")
+	f.StringVar(&c.home, "home", "", `the home folder, from the root of the file system, or "" for none`)
+	f.StringVar(&c.quota, "quota", "", "the most bytes in the home folder, such as 50GiB, or 0 for no limit")
+}
+
+func (c *userCommand) parseFlags(cmd *cobra.Command) error {
+	if cmd.Flags().Changed("home") {
+		c.q.Home = &c.home
+	}
+	if err := c.q.ParseQuota(c.quota); err != nil {
+		return usagef("--quota: %w", err)
+	}
+	if err := c.q.ParseID(c.id); err != nil {
+		return usagef("--uid: %w", err)
+	}
+	if err := cmp.Or(c.q.Role, account.Member).Check(); err != nil {
+		return usagef("--role: %w", err)
+	}
+	return nil
+}
+
+func newUserAdd() *cobra.Command {
+	var c userCommand
+	cmd := &cobra.Command{
+		Use:   "add NAME",
+		Short: "Add a user, and print a link that sets the password",
+		Long: `Add a user, and print a link with which that person sets a password. By default the role is
+user, the ID is a new one, and the home folder is /home/NAME. A viewer gets no home folder.`,
+		Example: `  wakefs user add ada --group lab --quota 50GiB
+  wakefs user add bob --uid 1001 --role administrator`,
+	}
+	c.complete(cmd, "user.add", func(out io.Writer, u admin.User) error {
+		if err := printUser(out, u); err != nil || u.Invitation == "" {
+			return err
+		}
+		fmt.Fprintln(out)
+		return printInvitation(out, u)
+	})
+	c.addSettings(cmd)
+	cmd.Flags().StringVar(&c.id, "uid", "", "an existing ID: an account of this machine, or UID[:GID[:GID…]]")
+	cmd.Flags().BoolVar(&c.q.NoPassword, "no-password", false, "make no link; for single sign-on")
+	return cmd
+}
+
+func newUserSet() *cobra.Command {
+	var c userCommand
+	cmd := &cobra.Command{
+		Use:   "set NAME",
+		Short: "Change a user's role, groups, home folder or quota",
+		Long: `Change a user. What is not given stays as it is. --group replaces all groups, and --group ""
+removes them. No files move to a new home folder.`,
+		Example: "  wakefs user set ada --group lab --group office",
+	}
+	c.complete(cmd, "user.set", printUser)
+	c.addSettings(cmd)
+	return cmd
+}
+
+func newUserInvite() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "invite NAME",
+		Short: "Print a new link that sets a user's password",
+		Long: `Print a new link that sets a user's password. An earlier link stops working. The present
+password and logins hold until the link is used.`,
+	}
+	new(userCommand).complete(cmd, "user.invite", printInvitation)
+	return cmd
+}
+
+func newUserRemove() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "remove NAME",
+		Aliases: []string{"rm"},
+		Short:   "Remove a user, with all logins, shared links and access keys",
+		Long: `Remove a user, with all logins and shared links, and all access keys that act as the user's
+ID. The user's files stay, and the user's functions go on running.`,
+	}
+	new(userCommand).complete(cmd, "user.remove", func(out io.Writer, u admin.User) error {
+		for _, key := range u.RemovedKeys {
+			fmt.Fprintf(out, "Revoked the key %s.\n", key)
+		}
+		_, err := fmt.Fprintf(out, "Removed %s. The files and functions of user ID %d stay.\n", u.Name, u.UID)
+		return err
+	})
+	return cmd
+}
+
+func printInvitation(out io.Writer, u admin.User) error {
+	fmt.Fprintf(out, "Send this link to %s. It sets a password once, within seven days.\n", u.Name)
+	if strings.HasPrefix(u.Invitation, "/") {
+		fmt.Fprintln(out, "This node serves no console, so put the address of one that does in front of it.")
+	}
+	_, err := fmt.Fprintln(out, u.Invitation)
+	return err
+}
+
+func printUser(out io.Writer, u admin.User) error { return printUsers(out, []admin.User{u}) }
+
+func printUsers(out io.Writer, list []admin.User) error {
+	if len(list) == 0 {
+		_, err := fmt.Fprintln(out, "No users: `wakefs user add NAME` adds one.")
+		return err
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "NAME\tUID\tROLE\tGROUPS\tHOME\tLOGIN")
+	for _, u := range list {
+		groups := cmp.Or(strings.Join(u.Groups, ", "), "-")
+		home := readable(cmp.Or(u.Home, "-"))
+		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\n", u.Name, u.UID, u.Role, groups, home, u.Login())
+	}
+	return w.Flush()
+}
+
+// parseIdentity is like accesskey.ParseIdentity, but also knows the users of the file system.
+func parseIdentity(ctx context.Context, who string) (uid uint32, gids []uint32, err error) {
+	uid, gids, err = accesskey.ParseIdentity(who)
+	if err == nil {
+		return uid, gids, nil
+	}
+	users, _ := call[[]admin.User](ctx, "user.list", nil) // without them, the name stays unknown
+	for _, u := range users {
+		if u.Name == account.Fold(who) {
+			return u.UID, u.GIDs, nil
+		}
+	}
+	return 0, nil, err
+}

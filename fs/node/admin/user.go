@@ -1,0 +1,85 @@
+package admin
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/wakefs/wakefs/mount/s3/accesskey"
+	"github.com/wakefs/wakefs/mount/web/account"
+)
+
+// UserRequest is the request of "user.add" and "user.set", and with only a name of "user.invite"
+// and "user.remove".
+type UserRequest struct {
+	Name string `json:"name"`
+	account.Settings
+	Quota *int64 `json:"quota,omitempty"` // of the home folder, in bytes; 0 for none
+
+	// Only for "user.add".
+	ID         *account.Identity `json:"id,omitempty"`          // nil to have one chosen
+	NoPassword bool              `json:"no_password,omitempty"` // make no invitation
+}
+
+// ParseQuota sets Quota, unless size is empty.
+func (q *UserRequest) ParseQuota(size string) error {
+	if size == "" {
+		return nil
+	}
+	n, err := humanize.ParseBytes(size)
+	if err != nil || n > math.MaxInt64 {
+		return fmt.Errorf("%.40q is not a size; give one such as 10GiB, or 0 for no limit", size)
+	}
+	q.Quota = new(int64(n))
+	return nil
+}
+
+// ParseID sets ID and adds its groups, unless id is empty; see accesskey.ParseIdentity.
+func (q *UserRequest) ParseID(id string) error {
+	if id == "" {
+		return nil
+	}
+	uid, gids, err := accesskey.ParseIdentity(id)
+	if err != nil {
+		return fmt.Errorf("%.40q is not a user ID; give a number, UID:GID, or an account of this machine", id)
+	}
+	q.ID = &account.Identity{UID: uid, GID: gids[0]}
+	for _, gid := range gids[1:] {
+		q.Groups = append(q.Groups, fmt.Sprint(gid))
+	}
+	return nil
+}
+
+// User is the response to the calls "user.*", or an element of that to "user.list".
+type User struct {
+	Name         string       `json:"name"`
+	UID          uint32       `json:"uid"`
+	GIDs         []uint32     `json:"gids"`   // the primary group first
+	Groups       []string     `json:"groups"` // all but that one, by name if they have one
+	Role         account.Role `json:"role"`
+	Home         string       `json:"home"`
+	Created      time.Time    `json:"created"`
+	HasPassword  bool         `json:"has_password"`
+	InvitedUntil time.Time    `json:"invited_until,omitzero"`
+
+	// Invitation is the link from "user.add" and "user.invite". It is only a path if the node serves
+	// no console.
+	Invitation string `json:"invitation,omitempty"`
+	// RemovedKeys are the names of the keys that "user.remove" has revoked.
+	RemovedKeys []string `json:"removed_keys,omitempty"`
+}
+
+// Login says in a few words how the user can log in.
+func (u User) Login() string {
+	switch {
+	case u.HasPassword:
+		return "password"
+	case u.InvitedUntil.IsZero():
+		return "single sign-on"
+	case time.Now().Before(u.InvitedUntil):
+		return "invited"
+	}
+	return "invitation expired"
+}

@@ -1,0 +1,109 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"path"
+	"unicode/utf8"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/web/account"
+)
+
+const (
+	homeParent = "/home"
+	maxHome    = 255 // bytes of the path
+)
+
+// homes makes the home folders of users.
+type homes struct {
+	files    *client.Client
+	owner    fs.Cred // of the folders above them
+	setQuota call
+	clock    func() int64
+}
+
+// cleanHome checks and cleans the path of a home folder, if there is one.
+func cleanHome(home *string) error {
+	if home == nil || *home == "" {
+		return nil
+	}
+	*home = path.Clean(*home)
+	if !path.IsAbs(*home) || *home == "/" || len(*home) > maxHome || !utf8.ValidString(*home) {
+		return fs.Errorf("", fs.KindInvalid, "", "%.70q cannot be a home folder; "+
+			"give a path of up to %d bytes from the root, such as /home/ada", *home, maxHome)
+	}
+	return nil
+}
+
+// provide makes a user's home folder unless it exists, and sets its quota unless that is nil.
+func (h *homes) provide(ctx context.Context, u *account.User, home string, quota *int64) error {
+	if home == "" {
+		if quota != nil {
+			return fs.Errorf("", fs.KindInvalid, "", "a quota needs a home folder; give %s one", u.Name)
+		}
+		return nil
+	}
+	a, err := h.files.Resolve(ctx, home, false)
+	switch {
+	case fs.KindOf(err) == fs.KindNotFound:
+		return h.create(ctx, u, home, quota)
+	case err != nil:
+		return err
+	case !a.IsDir():
+		return fs.Errorf("", fs.KindInvalid, "", "%s is not a folder; choose another home", home)
+	case a.UID != u.UID:
+		return fs.Errorf("", fs.KindInvalid, "", "%s exists and belongs to user ID %d; "+
+			"add the user with that ID, or choose another home folder", home, a.UID)
+	}
+	return h.limit(ctx, home, quota)
+}
+
+// create makes a folder that only the user may enter. By its default ACL, what is made in it stays
+// private when a colleague may pass through to a shared folder, and the user may use what others
+// make there, such as root's functions.
+func (h *homes) create(ctx context.Context, u *account.User, home string, quota *int64) error {
+	const private = 0o700
+	root, name := &fs.Cred{}, path.Base(home)
+	parent, err := h.files.MkdirAll(ctx, &h.owner, path.Dir(home), 0o755)
+	if err != nil {
+		return err
+	}
+	dir, err := h.files.Make(ctx, root, &fs.Create{Parent: parent.Ino, Name: name, Mode: fs.ModeDir | private})
+	if err != nil {
+		return err
+	}
+	inherited := acl.FromMode(private).With(acl.Entry{Tag: acl.NamedUser, ID: u.UID, Perm: 7})
+	err = h.commit(ctx,
+		&fs.SetXattr{Ino: dir.Ino, Name: acl.Access, Value: acl.FromMode(private).Bytes()},
+		&fs.SetXattr{Ino: dir.Ino, Name: acl.Default, Value: inherited.Bytes()},
+		&fs.SetAttr{Ino: dir.Ino, Set: fs.SetUID | fs.SetGID, UID: u.UID, GID: u.GIDs[0]})
+	if err == nil {
+		err = h.limit(ctx, home, quota)
+	}
+	if err != nil {
+		return errors.Join(err, h.commit(ctx, &fs.Unlink{Parent: parent.Ino, Name: name, Dir: true}))
+	}
+	return nil
+}
+
+func (h *homes) commit(ctx context.Context, ops ...fs.Op) error {
+	_, err := h.files.Meta().Propose(ctx, &fs.Tx{Time: h.clock(), Ops: ops}, fs.Committed)
+	return err
+}
+
+func (h *homes) limit(ctx context.Context, home string, quota *int64) error {
+	if quota == nil {
+		return nil
+	}
+	request, err := json.Marshal(admin.QuotaRequest{Path: []byte(home), MaxBytes: quota})
+	if err != nil {
+		return err
+	}
+	_, err = h.setQuota(ctx, request)
+	return err
+}

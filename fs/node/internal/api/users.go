@@ -1,0 +1,116 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/web/account"
+)
+
+// userHandlers serve `wakefs user`, on any node.
+type userHandlers struct {
+	users      *account.Store
+	homes      homes
+	consoleURL string // empty if this node serves no console
+}
+
+func (h *userHandlers) list(ctx context.Context, _ struct{}) (admin.List[admin.User], error) {
+	d, err := h.users.Current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var list admin.List[admin.User]
+	for _, u := range d.Users {
+		list = append(list, describeUser(d, u))
+	}
+	return list, nil
+}
+
+func describeUser(d *account.Directory, u *account.User) admin.User {
+	out := admin.User{
+		Name: u.Name, UID: u.UID, GIDs: u.GIDs, Groups: []string{}, Role: u.Role, Home: u.Home,
+		Created: u.Created, HasPassword: !u.Password.IsZero(), InvitedUntil: u.InvitedUntil,
+	}
+	for _, gid := range u.GIDs[1:] {
+		out.Groups = append(out.Groups, cmp.Or(d.GroupName(gid), fmt.Sprint(gid)))
+	}
+	return out
+}
+
+func (h *userHandlers) describe(ctx context.Context, u *account.User) (admin.User, error) {
+	d, err := h.users.Current(ctx)
+	if err != nil {
+		return admin.User{}, err
+	}
+	return describeUser(d, u), nil
+}
+
+// add adds a user, and takes that back if the home folder cannot be made as asked.
+func (h *userHandlers) add(ctx context.Context, q admin.UserRequest) (admin.User, error) {
+	if err := cleanHome(q.Home); err != nil {
+		return admin.User{}, err
+	}
+	if q.Home == nil && q.Role != account.Viewer {
+		q.Home = new(path.Join(homeParent, account.Fold(q.Name)))
+	}
+	u, err := h.users.Add(ctx, q.Name, q.ID, q.Settings)
+	if err != nil {
+		return admin.User{}, err
+	}
+	if err := h.homes.provide(ctx, u, u.Home, q.Quota); err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaderWait)
+		defer cancel()
+		return admin.User{}, errors.Join(err, h.users.Retract(ctx, u))
+	}
+	if q.NoPassword {
+		return h.describe(ctx, u)
+	}
+	return h.invite(ctx, q)
+}
+
+func (h *userHandlers) set(ctx context.Context, q admin.UserRequest) (admin.User, error) {
+	if err := cleanHome(q.Home); err != nil {
+		return admin.User{}, err
+	}
+	u, err := h.users.Get(ctx, q.Name)
+	if err != nil {
+		return admin.User{}, err
+	}
+	if q.Home != nil || q.Quota != nil {
+		if err := h.homes.provide(ctx, u, *cmp.Or(q.Home, &u.Home), q.Quota); err != nil {
+			return admin.User{}, err
+		}
+	}
+	if u, err = h.users.Set(ctx, u, q.Settings); err != nil {
+		return admin.User{}, err
+	}
+	return h.describe(ctx, u)
+}
+
+func (h *userHandlers) invite(ctx context.Context, q admin.UserRequest) (admin.User, error) {
+	u, err := h.users.Get(ctx, q.Name)
+	if err != nil {
+		return admin.User{}, err
+	}
+	u, link, err := h.users.Invite(ctx, u)
+	if err != nil {
+		return admin.User{}, err
+	}
+	out, err := h.describe(ctx, u)
+	out.Invitation = h.consoleURL + link
+	return out, err
+}
+
+func (h *userHandlers) remove(ctx context.Context, q admin.UserRequest) (admin.User, error) {
+	u, err := h.users.Get(ctx, q.Name)
+	if err != nil {
+		return admin.User{}, err
+	}
+	out := describeUser(h.users.Last(), u)
+	out.RemovedKeys, err = h.users.Remove(ctx, u)
+	return out, err
+}

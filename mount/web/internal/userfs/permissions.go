@@ -1,0 +1,170 @@
+package userfs
+
+import (
+	"context"
+	"path"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
+)
+
+// accessList returns an inode's ACL, or the one that its mode stands for.
+func accessList(ctx context.Context, from acl.Source, a *fs.Attr) (acl.List, error) {
+	list, err := acl.Read(ctx, from, a, acl.Access)
+	if list == nil {
+		list = acl.FromMode(a.Mode)
+	}
+	return list, err
+}
+
+// Permissions returns the attributes and the ACL of a path.
+func (u *FS) Permissions(ctx context.Context, p string) (a fs.Attr, list acl.List, err error) {
+	err = u.view(ctx, func(o *op) (err error) {
+		if a, err = o.resolve(p); err == nil {
+			list, err = accessList(o.ctx, o.spec, &a)
+		}
+		return err
+	})
+	return a, list, at(p, err)
+}
+
+// Controls reports whether the user may change an inode's permissions.
+func (u *FS) Controls(a *fs.Attr) bool { return u.Cred.UID == 0 || u.Cred.UID == a.UID }
+
+// An inodeEdit changes the owner or the permissions of one inode.
+type inodeEdit func(*op, *fs.Attr) error
+
+// editACL returns the edit that replaces an access ACL.
+func editACL(f func(acl.List) acl.List) inodeEdit {
+	return func(o *op, a *fs.Attr) error {
+		list, err := accessList(o.ctx, o.spec, a)
+		if err == nil {
+			_, err = o.propose(&fs.SetXattr{Ino: a.Ino, Name: acl.Access, Value: f(list).Bytes()})
+		}
+		return err
+	}
+}
+
+// controlled resolves a file or folder whose permissions the user may change.
+func (o *op) controlled(p string) (fs.Attr, error) {
+	a, err := o.resolve(p)
+	switch {
+	case err != nil:
+		return a, err
+	case !a.IsDir() && !a.IsRegular():
+		return a, fs.Errorf("", fs.KindInvalid, p, "it is neither a file nor a folder; use a mount")
+	case !o.Controls(&a):
+		return a, fs.Errorf("", fs.KindPermission, p, "ask its owner or an administrator")
+	}
+	return a, o.writable(p, a.IsDir())
+}
+
+func (u *FS) editOne(ctx context.Context, p string, edit inodeEdit) (a fs.Attr, err error) {
+	err = u.change(ctx, func(o *op) (err error) {
+		if a, err = o.controlled(p); err != nil {
+			return err
+		}
+		return edit(o, &a)
+	})
+	return a, at(p, err)
+}
+
+// editBatch is the number of entries that one Tx edits.
+const editBatch = 128
+
+// editTree edits a path and the files and folders below it. It leaves out those that the user may
+// not change or list, and returns their number.
+func (u *FS) editTree(ctx context.Context, p string, edit inodeEdit) (skipped int, err error) {
+	a, err := u.editOne(ctx, p, edit)
+	if err != nil || !a.IsDir() {
+		return 0, err
+	}
+	if err := u.editBelow(ctx, p, edit, &skipped); err != nil {
+		return skipped, fs.Errorf("", fs.KindOf(err), p, "only a part is changed, so try again: %v", err)
+	}
+	return skipped, nil
+}
+
+func (u *FS) editBelow(ctx context.Context, dir string, edit inodeEdit, skipped *int) error {
+	for after := ""; ; {
+		page, more, err := u.List(ctx, dir, after, editBatch)
+		var left int
+		if err == nil && len(page) > 0 {
+			err = u.change(ctx, func(o *op) (err error) {
+				left, err = o.editEntries(dir, page, edit)
+				return err
+			})
+		}
+		switch {
+		case fs.KindOf(err) == fs.KindAccess:
+			*skipped++
+			return nil
+		case fs.KindOf(err) == fs.KindNotFound: // it has just been deleted
+			return nil
+		case err != nil:
+			return err
+		}
+		*skipped += left
+		for _, e := range page {
+			after = e.Name
+			if !e.Attr.IsDir() {
+				continue
+			}
+			if err := u.editBelow(ctx, path.Join(dir, e.Name), edit, skipped); err != nil {
+				return err
+			}
+		}
+		if !more {
+			return nil
+		}
+	}
+}
+
+func (o *op) editEntries(dir string, page []fs.Dirent, edit inodeEdit) (skipped int, err error) {
+	parent, err := o.resolve(dir)
+	if err != nil {
+		return 0, err
+	}
+	for _, e := range page {
+		a, err := o.spec.Lookup(o.ctx, parent.Ino, e.Name)
+		if err == nil && (a.IsDir() || a.IsRegular()) {
+			err = edit(o, &a)
+		}
+		if kind := fs.KindOf(err); kind == fs.KindPermission {
+			skipped++
+		} else if err != nil && kind != fs.KindNotFound {
+			return 0, err
+		}
+	}
+	return skipped, nil
+}
+
+// SetPermissions sets what the owner, the group and other users may do. Unlike with chmod, the
+// group's bits are not the mask of an ACL, so the users whom that names keep what they have.
+func (u *FS) SetPermissions(ctx context.Context, p string, mode uint32) error {
+	_, err := u.editOne(ctx, p, editACL(func(list acl.List) acl.List {
+		for _, e := range acl.FromMode(mode) {
+			list = list.With(e)
+		}
+		return list
+	}))
+	return err
+}
+
+// Chown sets the group, and the owner unless that is nil. If below is set, it is like editTree.
+func (u *FS) Chown(ctx context.Context, p string, uid *uint32, gid uint32, below bool) (skipped int, err error) {
+	edit := func(o *op, a *fs.Attr) error {
+		set := &fs.SetAttr{Ino: a.Ino, Set: fs.SetGID, GID: gid}
+		if uid != nil {
+			set.Set |= fs.SetUID
+			set.UID = *uid
+		}
+		_, err := o.propose(set)
+		return err
+	}
+	if below {
+		return u.editTree(ctx, p, edit)
+	}
+	_, err = u.editOne(ctx, p, edit)
+	return 0, err
+}

@@ -1,0 +1,75 @@
+package userfs
+
+import (
+	"context"
+	"path"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
+)
+
+// How many entries a search for shared paths looks at: in one folder, and in all.
+const maxSharedInFolder, maxSharedInAll = 2000, 20_000
+
+// Shared is a path of another owner whose ACL names a user, or a group of that user.
+type Shared struct {
+	Path     string
+	Attr     fs.Attr
+	Writable bool
+}
+
+// SharedWith returns what is shared with a user in the root, in the given folders and behind
+// passages, which the user cannot list. The folders must include those above them.
+func (u *FS) SharedWith(ctx context.Context, cred fs.Cred, folders map[string]bool) (found []Shared, complete bool, err error) {
+	return u.findShared(ctx, cred, Shared{Path: "/", Attr: fs.Attr{Ino: fs.RootIno}}, folders)
+}
+
+// findShared searches below top, breadth first. If folders is nil, top is a passage. It lists as
+// root, but enters only what cred may, and returns only what cred may read.
+func (u *FS) findShared(ctx context.Context, cred fs.Cred, top Shared, folders map[string]bool) (found []Shared, complete bool, err error) {
+	ctx, cancel := u.WithTimeout(ctx)
+	defer cancel()
+	type place struct {
+		Shared
+		behindPassage bool
+	}
+	m, seen, complete := u.Files.Meta(), 0, true
+	for queue := []place{{top, folders == nil}}; len(queue) > 0; queue = queue[1:] {
+		dir := queue[0]
+		if seen >= maxSharedInAll {
+			return found, false, nil
+		}
+		page, err := m.ReadDir(ctx, dir.Attr.Ino, "", maxSharedInFolder)
+		if err != nil && fs.KindOf(err) != fs.KindNotFound {
+			return nil, false, err
+		}
+		seen += len(page)
+		complete = complete && len(page) < maxSharedInFolder
+		for _, e := range page {
+			if e.Attr.UID == cred.UID || e.Attr.Mode&0o077 == 0 {
+				continue
+			}
+			list, err := accessList(ctx, m, &e.Attr)
+			if err != nil && fs.KindOf(err) != fs.KindNotFound {
+				return nil, false, err
+			}
+			s := Shared{path.Join(dir.Path, e.Name), e.Attr, list.Permits(&e.Attr, &cred, PermWrite)}
+			named := namesUser(list, &cred)
+			behindPassage := named || dir.behindPassage
+			enters := e.Attr.IsDir() && list.Permits(&e.Attr, &cred, PermSearch)
+			if named && list.Permits(&e.Attr, &cred, PermRead) {
+				found = append(found, s)
+			} else if enters && (behindPassage || folders[s.Path]) {
+				queue = append(queue, place{s, behindPassage})
+			}
+		}
+	}
+	return found, complete, nil
+}
+
+func namesUser(list acl.List, cred *fs.Cred) bool {
+	return slices.ContainsFunc(list, func(e acl.Entry) bool {
+		return e.Tag == acl.NamedUser && e.ID == cred.UID || e.Tag == acl.NamedGroup && cred.Member(e.ID)
+	})
+}

@@ -1,0 +1,180 @@
+package web
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/web/account"
+)
+
+// A userRow is a user with the quota of the home folder, if that has one.
+type userRow struct {
+	admin.User
+	Quota *admin.Quota
+}
+
+func (r *request) userRows() (rows []userRow, err error) {
+	list, err := call[[]admin.User](r, "user.list", nil)
+	if err != nil {
+		return nil, err
+	}
+	quotas, err := r.quotasByPath()
+	for _, u := range list {
+		rows = append(rows, userRow{u, quotas[u.Home]})
+	}
+	return rows, err
+}
+
+func (r *request) quotasByPath() (map[string]*admin.Quota, error) {
+	list, err := call[[]admin.Quota](r, "quota", admin.QuotaRequest{})
+	if fs.KindOf(err) == fs.KindUnsupported { // a leader of release 0.2.0 has none
+		return nil, nil
+	}
+	quotas := map[string]*admin.Quota{}
+	for i := range list {
+		quotas[list[i].Path] = &list[i]
+	}
+	return quotas, err
+}
+
+func usersPage(r *request) (reply, error) {
+	rows, err := r.userRows()
+	filter := account.Fold(r.field("q"))
+	rows = slices.DeleteFunc(rows, func(u userRow) bool {
+		return !strings.Contains(u.Name, filter) && !slices.Contains(u.Groups, filter)
+	})
+	return &page{template: "users", Title: "Users", Section: "users", Data: struct {
+		Users        part[userRow]
+		Filter       string
+		SingleSignOn bool
+	}{paginate(r, "page", rows, accessPage), filter, r.s.proxy.UserHeader != ""}}, err
+}
+
+// namedUser returns the user of the URL.
+func (r *request) namedUser() (userRow, error) {
+	rows, err := r.userRows()
+	if err != nil {
+		return userRow{}, err
+	}
+	i := slices.IndexFunc(rows, func(u userRow) bool { return u.Name == r.PathValue("user") })
+	if i < 0 {
+		return userRow{}, missing("there is no such user")
+	}
+	return rows[i], nil
+}
+
+func userPage(r *request) (reply, error) {
+	u, err := r.namedUser()
+	return &page{template: "user", Title: u.Name, Section: "users", Data: u}, err
+}
+
+// words returns the items of a field, which commas or spaces separate. It never returns nil.
+func (r *request) words(field string) []string {
+	return append([]string{}, strings.Fields(strings.ReplaceAll(r.field(field), ",", " "))...)
+}
+
+// userForm returns the request of the form, and the command that makes it.
+func (r *request) userForm(verb, name string) (q admin.UserRequest, command string, err error) {
+	q.Name = name
+	q.Role = account.Role(r.field("role"))
+	q.Groups = r.words("groups")
+	q.NoPassword = r.field("sso") != ""
+	args := []string{"user", verb, name}
+	flag := func(name string) string {
+		value := strings.TrimSpace(r.field(name))
+		if value != "" {
+			args = append(args, "--"+name, value)
+		}
+		return value
+	}
+	flag("role")
+	if len(q.Groups) > 0 || verb == "set" {
+		args = append(args, "--group", strings.Join(q.Groups, ","))
+	}
+	if q.NoPassword {
+		args = append(args, "--no-password")
+	}
+	if home := flag("home"); home != "" {
+		q.Home = &home
+	}
+	if err := cmp.Or(q.ParseQuota(flag("quota")), q.ParseID(flag("uid"))); err != nil {
+		return q, "", invalid("%v", err)
+	}
+	return q, admin.CommandLine(args...), nil
+}
+
+func addUser(r *request) (reply, error) {
+	q, command, err := r.userForm("add", r.field("name"))
+	if err != nil {
+		return nil, err
+	}
+	u, err := call[admin.User](r, "user.add", q)
+	if q.NoPassword {
+		return done("/users", "Added "+u.Name+".", command), err
+	}
+	return r.showInvitation(&u, command), err
+}
+
+func (r *request) showInvitation(u *admin.User, command string) reply {
+	return report("An invitation for "+u.Name, outcome{
+		Text: []string{"Send this link to " + u.Name + ". It sets a password once, within seven days."},
+		Copy: r.baseURL() + strings.TrimPrefix(u.Invitation, r.s.o.URL), Command: command, Back: "/users",
+	})
+}
+
+func inviteUser(r *request) (reply, error) {
+	u, err := call[admin.User](r, "user.invite", admin.UserRequest{Name: r.PathValue("user")})
+	return r.showInvitation(&u, admin.CommandLine("user", "invite", u.Name)), err
+}
+
+func changeUser(r *request) (reply, error) {
+	u, err := r.namedUser()
+	if err != nil {
+		return nil, err
+	}
+	q, command, err := r.userForm("set", u.Name)
+	if err != nil {
+		return nil, err
+	}
+	if r.user.Is(u.Name) && q.Role != account.Administrator {
+		return nil, invalid("you cannot give up your own role; ask another administrator")
+	}
+	if q.Home == nil {
+		q.Home, command = new(""), command+" --home ''"
+	} else if *q.Home == u.Home {
+		q.Home = nil // it may have been removed, or given away
+	}
+	_, err = call[admin.User](r, "user.set", q)
+	return done("/users", "Saved the changes to "+u.Name+".", command), err
+}
+
+func removeUser(r *request) (reply, error) {
+	u, err := r.namedUser()
+	if err != nil {
+		return nil, err
+	}
+	if r.user.Is(u.Name) {
+		return nil, invalid("you cannot remove yourself; ask another administrator")
+	}
+	command := admin.CommandLine("user", "remove", u.Name)
+	if r.confirmed() {
+		_, err = call[admin.User](r, "user.remove", admin.UserRequest{Name: u.Name})
+		return done("/users", "Removed "+u.Name+".", command), err
+	}
+	q := question{Command: command, Button: "Remove", Danger: true, Back: "/users"}
+	keys, err := call[[]admin.S3Key](r, "s3.key.list", nil)
+	for _, k := range keys {
+		if k.UID == u.UID {
+			q.Details = append(q.Details, k.Name)
+		}
+	}
+	q.Text = []string{
+		fmt.Sprintf("The files of user ID %d stay, and its functions go on running.", u.UID),
+		"The user's logins and shared links end, and so does each key of that ID.",
+	}
+	return r.ask("Remove "+u.Name+"?", q), err
+}
