@@ -1,18 +1,14 @@
 package web
 
 import (
-	"bytes"
-	"fmt"
 	iofs "io/fs"
-	"net/http"
 	"path"
-	"regexp"
 	"slices"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/mount/web/internal/userfs"
+	"github.com/wakefs/wakefs/mount/web/internal/preview"
 )
 
 const (
@@ -28,7 +24,9 @@ type fileData struct {
 	Mode   string
 	Target string // of a symbolic link
 
-	Image      bool
+	Kind       preview.Kind
+	Table      *preview.Table
+	AsText     bool // instead of the table
 	Text       string
 	Cut        bool
 	Unreadable error
@@ -49,31 +47,14 @@ type fileVersion struct {
 	Own bool // the user may see the call that made it
 }
 
-// trashSuffix is what the trash adds to a name that it has more than once.
-var trashSuffix = regexp.MustCompile(`~\d+$`)
-
-// formerPath returns the path that a file in the trash has probably had. A name may also have ended
-// like that by itself, so restoring asks first.
-func (r *request) formerPath(p string) string {
-	if path.Dir(p) == userfs.Past {
-		return "/"
-	}
-	dir, name := r.formerPath(path.Dir(p)), path.Base(p)
-	plain := trashSuffix.ReplaceAllString(name, "")
-	exists := func(dir string) bool {
-		_, err := r.user.files.Stat(r.Context(), path.Join(dir, plain))
-		return err == nil
-	}
-	if plain != name && plain != "" && (exists(path.Dir(p)) || exists(dir)) {
-		name = plain
-	}
-	return path.Join(dir, name)
-}
-
 func (r *request) file(at place) (reply, error) {
 	d := &fileData{place: at, Mode: iofs.FileMode(at.Attr.Mode & fs.ModePerm).String()[1:]}
 	if at.Trash {
-		d.Present = r.formerPath(at.Path)
+		kept, err := r.user.files.StatKept(r.Context(), at.Path)
+		if err != nil {
+			return nil, err
+		}
+		d.Present = kept.Former
 	}
 	switch {
 	case at.Attr.IsRegular():
@@ -98,7 +79,8 @@ func (r *request) missingFile(p string, notFound error) (reply, error) {
 	if err != nil || !slices.ContainsFunc(list, func(a admin.Activity) bool { return slices.Contains(inputsOf(a.On), p) }) {
 		return nil, notFound
 	}
-	folder := &folderData{place: d.place, Base: escapePath(p) + "/", Missing: true, Watchers: r.watchers(p)}
+	folder := &folderData{place: d.place, Missing: true, Watchers: r.watchers(p)}
+	folder.Editable = r.user.Writer()
 	return &page{template: "folder", Title: path.Base(p), Section: "files", Live: true, Data: folder}, nil
 }
 
@@ -107,35 +89,24 @@ func (d *fileData) addPreview(r *request) error {
 	if err != nil {
 		return err
 	}
-	d.Image = rasterType(head) != "" && a.Size <= previewImage
-	if d.Image || !isText(head) {
+	d.Kind, _ = preview.Detect(d.Present, head)
+	if d.Kind == preview.Image && a.Size > previewImage {
+		d.Kind = preview.Other
+		return nil
+	} else if d.Kind != preview.Other {
 		return nil
 	}
 	d.Cut = int64(len(head)) < a.Size
-	if end := bytes.LastIndexByte(head, '\n'); d.Cut && end > 0 {
-		head = head[:end]
+	text, ok := preview.Text(head, !d.Cut)
+	if !ok {
+		return nil
 	}
-	d.Text = string(head)
+	d.Text = text
+	if preview.ByName(d.Present) == preview.Sheet {
+		d.Table = preview.ParseTable(text, !d.Cut)
+		d.AsText = r.field("view") == "text"
+	}
 	return nil
-}
-
-// isText reports whether the start of a file is worth showing as text.
-func isText(head []byte) bool {
-	odd := len(head) - len(bytes.ToValidUTF8(head, nil))
-	return bytes.IndexByte(head, 0) < 0 && odd <= 8+len(head)/8
-}
-
-// rasterType returns the media type of an image that can hold no script, or "".
-func rasterType(head []byte) string {
-	switch kind := http.DetectContentType(head); kind {
-	case "image/jpeg", "image/png", "image/gif", "image/webp":
-		return kind
-	case "image/bmp": // also a text that begins with BM
-		if !isText(head) {
-			return kind
-		}
-	}
-	return ""
 }
 
 // addProvenance adds the versions of a file and the calls that it woke, as far as the user may see
@@ -186,6 +157,3 @@ func (r *request) finds(p string) bool {
 	_, err := r.user.files.Stat(r.Context(), p)
 	return err == nil
 }
-
-// Owner returns the user and group of the file.
-func (d *fileData) Owner() string { return fmt.Sprintf("%d:%d", d.Attr.UID, d.Attr.GID) }

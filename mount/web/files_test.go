@@ -114,7 +114,7 @@ func pages(w *world) {
 	seen := 0
 	for next := []string{"", ""}; next != nil; {
 		r := w.admin.get("/files/many"+html.UnescapeString(next[1])).want(w.t, 200, fmt.Sprintf("<bdi>n%03d", seen))
-		seen += strings.Count(r.text, "<tr><td>")
+		seen += strings.Count(r.text, "<tr id=")
 		next = regexp.MustCompile(`href="([^"]*)" rel="next"`).FindStringSubmatch(r.text)
 		if len(r.text) > 110_000 {
 			w.t.Errorf("a page has %d bytes", len(r.text))

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"net/url"
 	"path"
 	"slices"
 	"strings"
@@ -11,30 +10,32 @@ import (
 )
 
 const (
-	folderPage = 100 // entries
-	maxCrumbs  = 6
-	// folderWeight bounds the names on a page, in bytes, which are there several times and escaped.
-	folderWeight = 6 << 10
-	// maxSmallImage is the size up to which an image stands for its own thumbnail.
-	maxSmallImage = 256 << 10
+	maxCrumbs    = 6
+	crumbsWeight = 3000 // bytes of their links, beyond the first
+	// maxSorted is how many entries a folder may have to be sorted. The metadata has them only in
+	// the order of their bytes, so each page reads all of them.
+	maxSorted           = 5000
+	maxSortedInPast     = 1000
+	maxSortedThoroughly = 50_000
 )
 
 // A place is what the pages of files and folders have in common.
 type place struct {
-	Path    string
-	Crumbs  []string // the paths of the nearest folders above it, without the root
-	Deep    bool     // there are more
-	Past    bool
-	Trash   bool
-	Present string // the path that it stands for
-	Attr    fs.Attr
+	Path      string
+	Crumbs    []string // the paths of the nearest folders above it, without the root
+	Deep      bool     // there are more
+	Past      bool
+	Trash     bool
+	Present   string // the path that it stands for
+	Attr      fs.Attr
+	Removable bool // the user may rename, move and delete it
 }
 
 func placeOf(p string, a fs.Attr) place {
 	x := place{Path: p, Past: userfs.InPast(p), Present: userfs.Present(p), Attr: a}
-	x.Trash = p == userfs.Trash || strings.HasPrefix(p, userfs.Trash+"/")
+	x.Trash = userfs.InTrash(p)
 	for dir := path.Dir(p); dir != "/"; dir = path.Dir(dir) {
-		x.Deep = len(x.Crumbs) == maxCrumbs
+		x.Deep = len(x.Crumbs) == maxCrumbs || len(x.Crumbs)*weightOf(p) > crumbsWeight
 		if x.Deep {
 			break
 		}
@@ -51,103 +52,147 @@ func browse(r *request) (reply, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if a.IsDir() {
-		return r.folder(placeOf(p, a))
+	at := placeOf(p, a)
+	if p != "/" {
+		dir, err := r.parentAt(path.Dir(p))
+		if err != nil {
+			return nil, err
+		}
+		at.Removable = dir.editable && r.user.files.MayRemove(&dir.attr, &a)
 	}
-	return r.file(placeOf(p, a))
+	if a.IsDir() {
+		return r.folder(at)
+	}
+	return r.file(at)
 }
 
-type folderEntry struct {
-	fs.Dirent
-	Link    string     // relative to the folder's URL
-	Thumb   string     // likewise, below /image
-	Version fs.Version // of Thumb
-	Kind    string     // folder, link or file
+// A parentFolder has what decides whether the user may remove its entries.
+type parentFolder struct {
+	attr     fs.Attr
+	editable bool
+}
+
+func (r *request) parentAt(p string) (dir parentFolder, err error) {
+	if !r.user.Writer() || userfs.InPast(p) {
+		return dir, nil
+	}
+	if dir.attr, err = r.user.files.Stat(r.Context(), p); err == nil {
+		dir.editable, err = r.user.files.MayEdit(r.Context(), &dir.attr)
+	}
+	return dir, err
 }
 
 type folderData struct {
 	place
-	Base        string // the escaped path, with a final slash
-	Entries     []folderEntry
-	From        string
-	First, Next string // URLs
-	Watchers    []string
-	Missing     bool // it does not exist yet
-	HasPast     bool
-	HasTrash    bool // for this folder
+	fileList
+	Editable bool // the user may add to it
+	Watchers []string
+	Missing  bool // it does not exist yet
+	HasPast  bool
 }
 
 func (r *request) folder(at place) (reply, error) {
-	d := &folderData{place: at, From: r.field("from"), Base: strings.TrimSuffix(escapePath(at.Path), "/") + "/"}
-	after := r.field("after")
-	if d.From != "" { // the greatest name before it, or near enough
-		last := d.From[len(d.From)-1]
-		after = d.From[:len(d.From)-1] + string([]byte{max(last, 1) - 1, 0xff, 0xff})
-	}
-	list, more, err := r.user.files.List(r.Context(), at.Path, after, folderPage)
+	dir, err := r.parentAt(at.Path)
 	if err != nil {
 		return nil, err
 	}
-	thumbs, weight := r.thumbnails(at.Path, after, list), 0
-	for _, e := range list {
-		weight += len(e.Name) + len(d.Base)/3
-		if weight > folderWeight && len(d.Entries) > 0 {
-			more = true
-			break
-		}
-		d.Entries = append(d.Entries, entryOf(e, thumbs))
+	d := &folderData{place: at, fileList: r.newFileList(at.Path, byName), Editable: dir.editable}
+	d.parents[at.Path] = dir
+	if d.Query != "" {
+		err = d.search(r)
+	} else {
+		err = d.list(r)
 	}
-	if more {
-		d.Next = "?after=" + url.QueryEscape(d.Entries[len(d.Entries)-1].Name)
+	if err == nil {
+		err = d.finish(r)
 	}
-	if after != "" {
-		d.First = fileURL(at.Path)
+	if err != nil {
+		return nil, err
 	}
 	if !at.Past {
 		_, err := r.user.files.Stat(r.Context(), userfs.Past)
 		d.HasPast, d.Watchers = err == nil, r.watchers(at.Path)
-		_, err = r.user.files.Stat(r.Context(), path.Join(userfs.Trash, at.Path))
-		d.HasTrash = err == nil
 	}
-	return &page{template: "folder", Title: path.Base(at.Path), Section: "files", Live: !at.Past, Data: d}, nil
+	live := !at.Past && d.Query == "" && !d.Thorough
+	title := path.Base(at.Path)
+	if at.Path == "/" {
+		title = "Files"
+	}
+	return &page{template: "folder", Title: title, Section: "files", Live: live, Data: d}, nil
 }
 
-func isImage(name string) bool {
-	return slices.Contains([]string{".jpg", ".jpeg", ".png", ".gif", ".webp", ".bmp"}, strings.ToLower(path.Ext(name)))
-}
-
-// thumbnails returns the versions of the files that the sample function thumbnail has made for a
-// page of a folder, by name. The node itself decodes no images.
-func (r *request) thumbnails(dir, after string, page []fs.Dirent) map[string]fs.Version {
-	if !slices.ContainsFunc(page, func(e fs.Dirent) bool { return e.Attr.IsRegular() }) {
+// list sorts the folder, unless it is too large or the request goes on in the order of the bytes.
+func (d *folderData) list(r *request) error {
+	if r.field("from") != "" || r.field("after") != "" {
+		return d.listUnsorted(r)
+	}
+	limit := maxSorted
+	if d.Thorough {
+		limit = maxSortedThoroughly
+	} else if d.Past {
+		limit = maxSortedInPast
+	}
+	list, more, err := r.user.files.Names(r.Context(), d.Path, "", limit)
+	hasAttrs := d.Past
+	if err == nil && !more && !hasAttrs && d.Order != byName {
+		list, more, err = r.user.files.List(r.Context(), d.Path, "", limit)
+		hasAttrs = true
+	}
+	if err != nil {
+		return err
+	}
+	if more {
+		d.SortLimit = limit
+		return d.listUnsorted(r)
+	}
+	d.sortAndCut(rowsOf(list))
+	if hasAttrs {
 		return nil
 	}
-	// The folder may be missing.
-	list, _, _ := r.user.files.List(r.Context(), path.Join(dir, "thumbs"), after, 2*folderPage)
-	thumbs := make(map[string]fs.Version, len(list))
-	for _, e := range list {
-		if e.Attr.IsRegular() && e.Attr.Size <= maxSmallImage && isImage(e.Name) {
-			thumbs[e.Name] = e.Attr.DataVersion
-		}
-	}
-	return thumbs
+	return d.addAttrs(r)
 }
 
-func entryOf(e fs.Dirent, thumbs map[string]fs.Version) folderEntry {
-	x := folderEntry{Dirent: e, Link: url.PathEscape(e.Name), Kind: "file"}
-	switch {
-	case e.Attr.IsDir():
-		x.Kind = "folder"
-	case !e.Attr.IsRegular():
-		x.Kind = "link"
-	case thumbs[e.Name] != 0:
-		x.Thumb, x.Version = "thumbs/"+x.Link, thumbs[e.Name]
-	case thumbs[e.Name+".png"] != 0:
-		x.Thumb, x.Version = "thumbs/"+x.Link+".png", thumbs[e.Name+".png"]
-	case isImage(e.Name) && e.Attr.Size <= maxSmallImage:
-		x.Thumb, x.Version = x.Link, e.Attr.DataVersion
+// addAttrs completes the rows of a page, and drops those whose files have just gone.
+func (d *folderData) addAttrs(r *request) error {
+	var names []string
+	for _, row := range d.Rows {
+		names = append(names, row.Name)
 	}
-	return x
+	attrs, err := r.user.files.Attrs(r.Context(), d.Path, names)
+	for _, row := range d.Rows {
+		*row.Attr = attrs[row.Name]
+	}
+	d.Rows = slices.DeleteFunc(d.Rows, func(row *fileRow) bool { return row.Attr.Ino == 0 })
+	return err
+}
+
+func (d *folderData) listUnsorted(r *request) error {
+	d.Unsorted, d.From = true, r.field("from")
+	after := r.field("after")
+	if d.From != "" {
+		after = userfs.Before(d.From)
+	}
+	list, more, err := r.user.files.List(r.Context(), d.Path, after, folderPage)
+	if err != nil {
+		return err
+	}
+	rows := rowsOf(list)
+	d.Rows = rows[:d.fitting(slices.All(rows))]
+	if more || len(d.Rows) < len(rows) {
+		d.Next = d.With("from", "", "after", d.Rows[len(d.Rows)-1].Name)
+	}
+	if after != "" {
+		d.First = d.With("from", "", "after", "")
+	}
+	return nil
+}
+
+func rowsOf(list []fs.Dirent) []*fileRow {
+	rows := make([]*fileRow, len(list))
+	for i := range list {
+		rows[i] = &fileRow{Name: list[i].Name, path: list[i].Name, Attr: &list[i].Attr}
+	}
+	return rows
 }
 
 // watchers returns the first few of the user's functions that have a rule for a folder.

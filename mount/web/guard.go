@@ -9,8 +9,17 @@ import (
 )
 
 // Pages run only the console's own script, and load nothing from elsewhere.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
+	"media-src 'self'; frame-src 'self'; connect-src 'self'; " +
 	"form-action 'self'; frame-ancestors 'none'; base-uri 'none'"
+
+// A user's file runs no script, and has an origin of its own.
+const filePolicy = "sandbox; default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'"
+
+// pdfPolicy has no sandbox, in which a browser may refuse to start its viewer. The media type and
+// nosniff keep the file from being a page, and the policy would allow it no script.
+const pdfPolicy = "default-src 'none'; object-src 'self'; style-src 'unsafe-inline'; " +
+	"form-action 'none'; frame-ancestors 'self'"
 
 var crossOrigin http.CrossOriginProtection
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/mount/web/internal/preview"
 	"github.com/wakefs/wakefs/mount/web/internal/userfs"
 )
 
@@ -32,9 +33,8 @@ func download(r *request) (reply, error) {
 		return nil, err
 	}
 	defer f.Close()
-	name := strings.ToValidUTF8(path.Base(r.filePath()), "_")
-	r.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
-	r.serveFile(f, "application/octet-stream")
+	r.nameFile("attachment", path.Base(r.filePath()))
+	r.serveFile(f, "application/octet-stream", filePolicy)
 	return nil, nil
 }
 
@@ -46,23 +46,61 @@ func image(r *request) (reply, error) {
 	}
 	if err == nil {
 		defer f.Close()
-		head := make([]byte, 512)
-		n, _ := f.ReadAt(head, 0) // what cannot be read is no image
-		if kind := rasterType(head[:n]); kind != "" {
-			r.serveFile(f, kind)
+		// What cannot be read is no image.
+		if kind, mediaType, _ := r.detect(f); kind == preview.Image {
+			r.serveFile(f, mediaType, filePolicy)
 			return nil, nil
 		}
 	}
 	return redirect{to: "/static/file.svg"}, nil
 }
 
+// media serves a video, a sound or a PDF for the browser's own player or viewer.
+func media(r *request) (reply, error) {
+	f, err := r.user.files.Open(r.Context(), r.filePath())
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	kind, mediaType, err := r.detect(f)
+	if err != nil {
+		return nil, err
+	}
+	if kind == preview.Other {
+		return nil, invalid("%s is no video, sound or PDF; download it instead", r.filePath())
+	}
+	r.nameFile("inline", path.Base(r.filePath()))
+	if kind == preview.PDF {
+		r.serveFile(f, mediaType, pdfPolicy)
+	} else {
+		r.serveFile(f, mediaType, filePolicy)
+	}
+	return nil, nil
+}
+
+func (r *request) detect(f *userfs.File) (kind preview.Kind, mediaType string, err error) {
+	head := make([]byte, preview.HeadSize)
+	n, err := f.ReadAt(head, 0)
+	if err != nil && err != io.EOF {
+		return preview.Other, "", err
+	}
+	kind, mediaType = preview.Detect(r.filePath(), head[:n])
+	return kind, mediaType, nil
+}
+
+// nameFile gives the name under which a browser saves the response.
+func (r *request) nameFile(disposition, name string) {
+	params := map[string]string{"filename": strings.ToValidUTF8(name, "_")}
+	r.w.Header().Set("Content-Disposition", mime.FormatMediaType(disposition, params))
+}
+
 func (r *request) embedsImage() bool { return strings.HasPrefix(r.Header.Get("Accept"), "image/") }
 
 // serveFile sends a user's file, which a browser must never run as a page of the console's origin.
-func (r *request) serveFile(f *userfs.File, kind string) {
+func (r *request) serveFile(f *userfs.File, mediaType, policy string) {
 	h := r.w.Header()
-	h.Set("Content-Type", kind)
-	h.Set("Content-Security-Policy", "sandbox; default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'")
+	h.Set("Content-Type", mediaType)
+	h.Set("Content-Security-Policy", policy)
 	h.Set("Cache-Control", "private, no-cache")
 	h.Set("ETag", fmt.Sprintf(`"%x-%x"`, uint64(f.Attr.Ino), uint64(f.Attr.DataVersion)))
 	http.ServeContent(r.w, r.Request, "", time.Time{}, f)
@@ -94,6 +132,15 @@ func (r *request) receive(p string, body io.Reader, length int64, replace bool) 
 		return errTooLarge
 	}
 	return r.user.files.Put(r.Context(), p, &upload{r: body, until: time.Now().Add(maxUploadTime)}, length, replace)
+}
+
+// putFolder creates an empty folder of a drop, for the script.
+func putFolder(r *request) (reply, error) {
+	err := r.user.files.MkdirAll(r.Context(), r.filePath())
+	if err == nil {
+		r.w.WriteHeader(http.StatusNoContent)
+	}
+	return nil, err
 }
 
 // put takes one file as the body, from the script. With the parameter check, which has the file's

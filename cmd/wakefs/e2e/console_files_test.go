@@ -35,11 +35,14 @@ func manageFiles(n *testNode, b *browser) {
 	b.click("#provenance button", "Restore")
 	b.click("#confirm", "")
 	b.see("#preview", "first")
+	b.tap("#more", "")
+	b.tap("#menu button", "Rename")
 	b.fill("[name=to]", "plan.txt")
 	b.click("button", "Rename")
 	n.expect("docs/trip/day 1/plan.txt", "first")
 
 	b.open("/files/docs/trip")
+	b.tap("#more", "")
 	b.click("#delete", "")
 	b.see(".dialog", ", and 2 folders")
 	b.click("#confirm", "")
@@ -49,6 +52,9 @@ func manageFiles(n *testNode, b *browser) {
 		}
 		return nil
 	})
+	b.click("#toolbar a", "Trash")
+	b.tap("#more", "")
+	b.tap("#menu button", "Undo all")
 	b.click("button", "Bring back")
 	b.click("#confirm", "")
 	n.expect("docs/trip/day 1/plan.txt", "first")

@@ -142,6 +142,7 @@ func TestScreenshots(t *testing.T) {
 	b.click("#dead a.error", "")
 	b.shoot("broken-call")
 	b.open("/files/photos")
+	b.tap("#more", "")
 	b.click("#delete", "")
 	b.shoot("broken-question")
 	second.kill()

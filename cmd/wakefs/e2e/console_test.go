@@ -192,6 +192,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		clean(script)
 		b.click(".crumbs a", "<img")
 	}
+	b.tap("#more", "")
 	b.click("#delete", "")
 	clean("3 files")
 	b.open("/functions/echo")

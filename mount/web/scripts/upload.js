@@ -2,7 +2,8 @@
 
 let uploading = 0;
 
-// filesOf yields the files at and below an entry of a drop, each with its path from there.
+// filesOf yields the files at and below an entry of a drop, each with its path from there. An empty
+// folder has only a path.
 async function* filesOf(entry, folder) {
   const path = folder + entry.name;
   if (entry.isFile) {
@@ -11,7 +12,9 @@ async function* filesOf(entry, folder) {
   }
   const reader = entry.createReader();
   const read = () => new Promise((resolve, reject) => reader.readEntries(resolve, reject));
-  for (let some = await read(); some.length > 0; some = await read()) {
+  let some = await read();
+  if (some.length === 0) yield { path };
+  for (; some.length > 0; some = await read()) {
     for (const child of some) yield* filesOf(child, path + "/");
   }
 }
@@ -48,7 +51,12 @@ async function upload(folder, list) {
   uploading++;
 
   async function sendOne({ path, file }) {
-    const url = site("/put") + folder.replace(/\/$/, "") + "/" + path.split("/").map(encodeURIComponent).join("/");
+    const target = folder.replace(/\/$/, "") + "/" + path.split("/").map(encodeURIComponent).join("/");
+    if (!file) {
+      await send(site("/put-folder") + target, null, () => {}, stop.signal);
+      return void finished++;
+    }
+    const url = site("/put") + target;
     const answer = await fetch(`${url}?check=${file.size}`, { method: "POST", signal: stop.signal });
     const check = answer.ok ? await answer.json() : { error: messageOf(await answer.text()) };
     if (check.error) throw new Error(check.error);
@@ -70,7 +78,7 @@ async function upload(folder, list) {
   } catch (error) {
     problems.push(`The files cannot be read: ${error.message}`);
   }
-  Object.assign(bar, { max: files.reduce((sum, f) => sum + f.file.size, 1), value: 0 });
+  Object.assign(bar, { max: files.reduce((sum, f) => sum + (f.file?.size ?? 0), 1), value: 0 });
   const queue = files.values();
   await Promise.all([1, 2, 3].map(async () => {
     for (const f of queue) {
@@ -89,11 +97,14 @@ async function upload(folder, list) {
 }
 
 function acceptUploads() {
-  const plain = (files) => [...files].map((file) => ({ path: file.name, file }));
+  const plain = (files) => [...files].map((file) => ({ path: file.webkitRelativePath || file.name, file }));
   const mark = (zone) => {
     for (const e of $$(".dropping")) e.classList.toggle("dropping", e === zone);
     zone?.classList.add("dropping");
   };
+  document.addEventListener("click", ({ target }) => {
+    if (target.dataset?.choose) document.getElementById(target.dataset.choose).click();
+  });
   document.addEventListener("change", ({ target: input }) => {
     if (input.type !== "file" || !input.form.hasAttribute("data-upload")) return;
     upload(input.form.elements.folder?.value ?? input.form.dataset.upload, plain(input.files));

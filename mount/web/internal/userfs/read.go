@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"path"
+	"slices"
+	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
@@ -46,23 +48,72 @@ func (u *FS) Xattr(ctx context.Context, p, name string) (value []byte, err error
 
 // List returns up to limit entries of a folder with names greater than after, and whether more
 // follow.
-func (u *FS) List(ctx context.Context, p, after string, limit int) (list []fs.Dirent, more bool, err error) {
+func (u *FS) List(ctx context.Context, p, after string, limit int) ([]fs.Dirent, bool, error) {
+	return u.list(ctx, p, after, limit, fs.Speculation.ReadDir)
+}
+
+// Names is like List but faster, because each entry may have only its inode number and type.
+func (u *FS) Names(ctx context.Context, p, after string, limit int) ([]fs.Dirent, bool, error) {
+	return u.list(ctx, p, after, limit, fs.Speculation.Names)
+}
+
+type readDirFunc func(fs.Speculation, context.Context, fs.Ino, string, int) ([]fs.Dirent, error)
+
+func (u *FS) list(
+	ctx context.Context, p, after string, limit int, read readDirFunc,
+) (list []fs.Dirent, more bool, err error) {
+	isTop := Present(p) == "/"
 	err = u.view(ctx, func(o *op) error {
 		dir, err := o.resolve(p)
 		for full := true; err == nil && full && len(list) <= limit; {
 			var page []fs.Dirent
-			page, err = o.spec.ReadDir(o.ctx, dir.Ino, after, limit+1)
+			want := min(limit+1, walkPage)
+			page, err = read(o.spec, o.ctx, dir.Ino, after, want)
+			list = slices.Grow(list, len(page))
 			for i := range page {
 				after = page[i].Name
-				if o.covers(path.Join(p, after), page[i].Attr.IsDir()) {
+				if !isTop || o.covers(path.Join(p, after), page[i].Attr.IsDir()) {
 					list = append(list, page[i])
 				}
 			}
-			full = len(page) > limit
+			full = len(page) == want
 		}
 		return err
 	})
 	return list[:min(len(list), limit)], len(list) > limit, at(p, err)
+}
+
+// Before returns the argument "after" with which a listing begins at a name.
+func Before(name string) string {
+	end := len(name) - 1
+	lower := name[:end] + string([]byte{max(name[end], 1) - 1})
+	return lower + strings.Repeat("\xff", max(fs.MaxName-len(lower), 0))
+}
+
+// Attrs returns the attributes of those of the names that a folder has. Names that are neighbours
+// share a request.
+func (u *FS) Attrs(ctx context.Context, p string, names []string) (map[string]fs.Attr, error) {
+	const neighbours = 34
+	attrs := make(map[string]fs.Attr, len(names))
+	names = slices.Sorted(slices.Values(names))
+	err := u.view(ctx, func(o *op) error {
+		dir, err := o.resolve(p)
+		for more := true; err == nil && more && len(names) > 0; {
+			var page []fs.Dirent
+			page, err = o.spec.ReadDir(o.ctx, dir.Ino, Before(names[0]), neighbours)
+			for _, e := range page {
+				next, wanted := slices.BinarySearch(names, e.Name)
+				if wanted && o.covers(path.Join(p, e.Name), e.Attr.IsDir()) {
+					attrs[e.Name] = e.Attr
+					next++
+				}
+				names = names[next:]
+			}
+			more = len(page) == neighbours
+		}
+		return err
+	})
+	return attrs, at(p, err)
 }
 
 // A File is open for reading. It stays readable if it is deleted.

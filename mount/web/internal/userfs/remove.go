@@ -8,90 +8,142 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// MaxRemoved is how many files and folders one removal may take.
-const MaxRemoved = 100_000
+// MaxTree is how many files and folders one removal or restoration may take.
+const MaxTree = 100_000
 
-const walkPage = 1024
-
-// Tree sums up a file, or a folder with all below it.
-type Tree struct {
-	Files, Folders int
-	Bytes          int64
+// A Forecast says what RemoveAll would remove, and what of it the user could not restore as it is.
+type Forecast struct {
+	Tree
+	Unkept     int // entries that the flag fs.NoDump keeps out of the trash
+	Unreadable int // files that the user may not copy
+	Foreign    int // entries whose copies would have another owner
+	Linked     int // files with several names, whose copies would have one
+	Attributed int // folders with extended attributes, of which the trash has only the access ACL
 }
 
-// walk calls visit for p and all below it, each folder after its entries.
-func (u *FS) walk(ctx context.Context, p string, visit func(p string, parent fs.Ino, a *fs.Attr) error) error {
-	var parent, a fs.Attr
-	err := u.view(ctx, func(o *op) (err error) {
-		if a, err = o.resolve(p); err != nil {
+// Restorable returns how many of the entries the user could bring back from the trash.
+func (f *Forecast) Restorable() int { return f.Entries() - f.Unkept - f.Unreadable }
+
+// A target is an entry that is to be removed.
+type target struct {
+	Entry
+	parent *fs.Attr
+	unkept bool // it has the flag fs.NoDump, or a directory above it has
+}
+
+func (t *target) child(e Entry) *target {
+	return &target{e, &t.Attr, t.unkept || e.Attr.Flags&fs.NoDump != 0}
+}
+
+// walk calls visit for the paths and all below them, each folder after its entries.
+func (u *FS) walk(ctx context.Context, paths []string, visit func(*target) error) error {
+	var descend func(*target) error
+	descend = func(t *target) error {
+		if t.Attr.IsDir() {
+			err := u.Each(ctx, t.Entry, func(e Entry) error { return descend(t.child(e)) })
+			if err != nil {
+				return err
+			}
+		}
+		return visit(t)
+	}
+	for _, p := range paths {
+		top := new(target)
+		err := u.view(ctx, func(o *op) error {
+			a, err := o.follow(p, func(a fs.Attr) { top = top.child(Entry{Attr: a}) })
+			if err != nil {
+				return err
+			}
+			top.Path = p
+			return u.writable(p, a.IsDir())
+		})
+		if err == nil {
+			err = descend(top)
+		}
+		if err != nil {
 			return err
 		}
-		parent, err = o.resolve(path.Dir(p))
-		return errors.Join(err, u.writable(p, a.IsDir()))
+	}
+	return nil
+}
+
+// Measure returns what RemoveAll would remove. The error is KindTooBig if that is more than
+// MaxTree, and KindAccess if RemoveAll would stop for lack of a permission.
+func (u *FS) Measure(ctx context.Context, paths []string) (f Forecast, err error) {
+	var editable fs.Ino // the last directory that was checked
+	err = u.walk(ctx, paths, func(t *target) (err error) {
+		allowed := u.MayRemove(t.parent, &t.Attr)
+		if allowed && t.parent.Ino != editable {
+			editable = t.parent.Ino
+			allowed, err = u.MayEdit(ctx, t.parent)
+		}
+		switch {
+		case err != nil:
+			return at(t.Path, err)
+		case !allowed:
+			return fs.Errorf("delete", fs.KindAccess, t.Path,
+				"nothing was deleted; ask the owner of its folder")
+		case f.Entries() == MaxTree:
+			return fs.Errorf("delete", fs.KindTooBig, paths[0],
+				"that is more than %d entries; delete parts of it, or use rm -r on a mount", MaxTree)
+		}
+		return at(t.Path, u.addToForecast(ctx, &f, t))
 	})
+	return f, err
+}
+
+func (u *FS) addToForecast(ctx context.Context, f *Forecast, t *target) error {
+	a := &t.Attr
+	f.add(a)
+	if t.unkept {
+		f.Unkept++
+		return nil
+	}
+	readable, err := u.permits(ctx, a, maskRead)
 	if err != nil {
 		return err
 	}
-	var descend func(p string, parent fs.Ino, a *fs.Attr) error
-	descend = func(p string, parent fs.Ino, a *fs.Attr) error {
-		if len(p) > MaxPath {
-			return tooLong(p)
-		}
-		for after, more := "", a.IsDir(); more; {
-			var page []fs.Dirent
-			if err := u.view(ctx, func(o *op) (err error) {
-				page, err = o.spec.ReadDir(o.ctx, a.Ino, after, walkPage)
-				if err == nil && len(page) > 0 { // the folder may be readable, but not searchable
-					_, err = o.spec.Lookup(o.ctx, a.Ino, page[0].Name)
-				}
-				return at(p, err)
-			}); err != nil {
-				return err
-			}
-			for i := range page {
-				after = page[i].Name
-				if err := descend(path.Join(p, after), a.Ino, &page[i].Attr); err != nil {
-					return err
-				}
-			}
-			more = len(page) == walkPage
-		}
-		return visit(p, parent, a)
-	}
-	return descend(p, parent.Ino, &a)
-}
-
-// Measure returns what RemoveAll would remove. KindTooBig if that is more than MaxRemoved.
-func (u *FS) Measure(ctx context.Context, p string) (t Tree, err error) {
-	err = u.walk(ctx, p, func(_ string, _ fs.Ino, a *fs.Attr) error {
-		if a.IsDir() {
-			t.Folders++
-		} else {
-			t.Files, t.Bytes = t.Files+1, t.Bytes+a.Size
-		}
-		if t.Files+t.Folders > MaxRemoved {
-			return fs.Errorf("delete", fs.KindTooBig, p,
-				"it has more than %d entries; delete parts of it, or use rm -r on a mount", MaxRemoved)
-		}
+	if !readable {
+		f.Unreadable++
 		return nil
-	})
-	return t, err
+	}
+	if u.Cred.UID != 0 && a.UID != u.Cred.UID {
+		f.Foreign++
+	}
+	if a.IsDir() && a.HasXattr {
+		f.Attributed++
+	}
+	if !a.IsDir() && a.Nlink > 1 {
+		f.Linked++
+	}
+	return nil
 }
 
-// RemoveAll removes a file, or a folder with all below it. It stops at the first error. Each name
-// goes in a Tx of its own, as with rm, so that an undo can bring back a part.
-func (u *FS) RemoveAll(ctx context.Context, p string) error {
+// RemoveAll removes files, and folders with all below them. It stops at the first error, and
+// returns what it has removed and when. Each name goes in a Tx of its own, as with rm, so that an
+// undo can bring back a part.
+func (u *FS) RemoveAll(ctx context.Context, paths []string) (gone Tree, during Period, err error) {
 	m := u.Files.Meta()
-	err := u.walk(ctx, p, func(p string, parent fs.Ino, a *fs.Attr) error {
+	during.From = u.Clock()
+	during.To = during.From
+	err = u.walk(ctx, paths, func(t *target) error {
 		ctx, cancel := u.WithTimeout(ctx)
 		defer cancel()
-		_, err := m.Propose(ctx, &fs.Tx{
-			Time: u.Clock(), Cred: u.Cred, Check: true,
-			Ops: []fs.Op{&fs.Unlink{Parent: parent, Name: path.Base(p), Dir: a.IsDir()}},
-		}, fs.Accepted)
-		return at(p, err)
+		during.To = max(during.To, u.Clock()) // the clock may be set back
+		unlink := &fs.Unlink{Parent: t.parent.Ino, Name: path.Base(t.Path), Dir: t.Attr.IsDir()}
+		tx := &fs.Tx{Time: during.To, Cred: u.Cred, Check: true, Ops: []fs.Op{unlink}}
+		if _, err := m.Propose(ctx, tx, fs.Accepted); err != nil {
+			return at(t.Path, err)
+		}
+		gone.add(&t.Attr)
+		return nil
 	})
+	return gone, during, errors.Join(err, u.sync(ctx))
+}
+
+// sync waits until the changes that were only accepted are committed.
+func (u *FS) sync(ctx context.Context) error {
 	ctx, cancel := u.WithTimeout(ctx)
 	defer cancel()
-	return errors.Join(err, m.Sync(ctx))
+	return u.Files.Meta().Sync(ctx)
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"path"
-	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
@@ -15,25 +14,29 @@ import (
 // Restore makes to a copy of a file in the past. The copy shares its data, and has its permissions
 // and, if root makes it, its owner. So have the folders that are missing above it.
 func (u *FS) Restore(ctx context.Context, from, to string, replace bool) error {
-	return u.change(ctx, func(o *op) error {
-		old, err := o.readable(from)
-		if err == nil {
-			err = o.writable(to, false)
-		}
-		if err == nil {
-			_, err = o.restoreFolder(path.Dir(from), path.Dir(to))
-		}
-		if err != nil {
+	return u.change(ctx, func(o *op) error { return o.restoreFile(from, to, replace) })
+}
+
+func (o *op) restoreFile(from, to string, replace bool) error {
+	old, err := o.readable(from)
+	if err == nil {
+		err = o.writable(to, false)
+	}
+	if err == nil {
+		_, err = o.restoreFolder(path.Dir(from), path.Dir(to))
+	}
+	if err != nil {
+		return err
+	}
+	return o.put(to, replace, func(ino fs.Ino) error {
+		if err := o.clone(old.Ino, ino, old.Size); err != nil {
 			return err
 		}
-		return o.put(to, replace, func(ino fs.Ino) error {
-			if err := o.clone(old.Ino, ino, old.Size); err != nil {
-				return err
-			}
-			return o.copyRights(&old, ino, true)
-		})
+		return o.copyRights(&old, ino)
 	})
 }
+
+const ownerAll = 0o700
 
 // restoreFolder resolves a folder, and creates it like one in the past if it is missing. A file may
 // have been private only because its folder was.
@@ -47,10 +50,11 @@ func (o *op) restoreFolder(from, to string) (fs.Attr, error) {
 		a, err = o.restoreFolder(path.Dir(from), path.Dir(to))
 	}
 	if err == nil {
-		a, err = o.create(a.Ino, path.Base(to), fs.ModeDir|0o700)
+		a, err = o.create(a.Ino, path.Base(to), fs.ModeDir|ownerAll)
 	}
 	if err == nil {
-		err = o.copyRights(&old, a.Ino, true)
+		old.Mode |= ownerAll // or nothing could be restored in it
+		err = o.copyRights(&old, a.Ino)
 	}
 	return a, at(to, err)
 }
@@ -74,9 +78,9 @@ func (o *op) clone(src, dst fs.Ino, size int64) error {
 	return errors.Join(err, to.Release(o.ctx))
 }
 
-// copyRights gives a new inode the owner, the mode and the ACLs of another, as far as the user may.
-// With all, it also copies the other extended attributes.
-func (o *op) copyRights(from *fs.Attr, to fs.Ino, all bool) error {
+// copyRights gives a new inode the owner, mode, mtime, ACLs and other extended attributes of
+// another, as far as the user may.
+func (o *op) copyRights(from *fs.Attr, to fs.Ino) error {
 	// It may have inherited one from its folder.
 	_, err := o.propose(&fs.SetXattr{Ino: to, Name: acl.Access, Flags: fs.XattrRemove})
 	if err != nil && fs.KindOf(err) != fs.KindNoAttr {
@@ -87,27 +91,35 @@ func (o *op) copyRights(from *fs.Attr, to fs.Ino, all bool) error {
 		return err
 	}
 	for _, name := range names {
-		wanted := all || strings.HasPrefix(name, "system.")
-		if !wanted || name == "security.capability" {
+		if name == "security.capability" {
 			continue
 		}
 		value, err := o.spec.GetXattr(o.ctx, from.Ino, name)
 		if err == nil {
 			_, err = o.propose(&fs.SetXattr{Ino: to, Name: name, Value: value})
 		}
-		if kind := fs.KindOf(err); err != nil && kind != fs.KindPermission && kind != fs.KindAccess {
+		if err != nil && !IsDenied(err) {
 			return err
 		}
 	}
-	set := &fs.SetAttr{Ino: to, Set: fs.SetMode, Mode: from.Mode & fs.ModePerm, UID: from.UID, GID: from.GID}
+	set := o.ownerAndTime(from, to)
+	set.Set |= fs.SetMode
+	set.Mode = from.Mode & fs.ModePerm
 	if from.IsDir() {
 		set.Mode |= from.Mode & (fs.ModeSticky | fs.ModeSetGID)
 	}
+	_, err = o.propose(set)
+	return err
+}
+
+// ownerAndTime returns the operation that gives a new inode the mtime of another, and its owner and
+// group as far as the user may.
+func (o *op) ownerAndTime(from *fs.Attr, to fs.Ino) *fs.SetAttr {
+	set := &fs.SetAttr{Ino: to, Set: fs.SetMtime, Mtime: from.Mtime, UID: from.UID, GID: from.GID}
 	if o.Cred.UID == 0 {
 		set.Set |= fs.SetUID | fs.SetGID
 	} else if o.Cred.Member(from.GID) {
 		set.Set |= fs.SetGID
 	}
-	_, err = o.propose(set)
-	return err
+	return set
 }

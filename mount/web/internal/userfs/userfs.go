@@ -102,7 +102,12 @@ func (u *FS) view(ctx context.Context, f func(*op) error) error {
 }
 
 // change calls f with a new speculation, and commits that.
-func (u *FS) change(ctx context.Context, f func(*op) error) (err error) {
+func (u *FS) change(ctx context.Context, f func(*op) error) error {
+	return u.commit(ctx, fs.Committed, f)
+}
+
+// commit is like change, but returns at the stage that wait names.
+func (u *FS) commit(ctx context.Context, wait fs.Wait, f func(*op) error) (err error) {
 	for range maxTries {
 		err = u.view(ctx, func(o *op) error {
 			if err := f(o); err != nil {
@@ -114,7 +119,7 @@ func (u *FS) change(ctx context.Context, f func(*op) error) (err error) {
 					return err
 				}
 			}
-			_, err := u.Files.Meta().Propose(o.ctx, tx, fs.Committed)
+			_, err := u.Files.Meta().Propose(o.ctx, tx, wait)
 			return client.MarkUndecided(err)
 		})
 		if fs.KindOf(err) != fs.KindConflict {
@@ -136,7 +141,10 @@ func at(p string, err error) error {
 }
 
 // resolve returns the attributes of a path.
-func (o *op) resolve(p string) (fs.Attr, error) {
+func (o *op) resolve(p string) (fs.Attr, error) { return o.follow(p, func(fs.Attr) {}) }
+
+// follow is like resolve, and calls step for the root and each name of the path.
+func (o *op) follow(p string, step func(fs.Attr)) (fs.Attr, error) {
 	if !o.Granted(p) {
 		return fs.Attr{}, notGranted(p)
 	}
@@ -144,6 +152,7 @@ func (o *op) resolve(p string) (fs.Attr, error) {
 		return fs.Attr{}, tooLong(p)
 	}
 	a, err := o.spec.GetAttr(o.ctx, fs.RootIno)
+	step(a)
 	for name := range strings.SplitSeq(p, "/") {
 		switch {
 		case err != nil || name == "":
@@ -151,6 +160,7 @@ func (o *op) resolve(p string) (fs.Attr, error) {
 			err = fs.KindNotDir
 		default:
 			a, err = o.c.Lookup(o.ctx, a.Ino, name)
+			step(a)
 		}
 	}
 	if err == nil && !o.covers(p, a.IsDir()) {

@@ -197,27 +197,50 @@ func (u *FS) Rewrite(ctx context.Context, p string, ino fs.Ino, version fs.Versi
 
 // Rename moves a file or folder to a path that is free.
 func (u *FS) Rename(ctx context.Context, from, to string) error {
+	return u.change(ctx, func(o *op) error { return o.rename(from, to) })
+}
+
+// Move moves files and folders into a folder in which their names are free: all of them, or none.
+func (u *FS) Move(ctx context.Context, paths []string, dir string) error {
 	return u.change(ctx, func(o *op) error {
-		a, err := o.resolve(from)
-		if err != nil {
-			return err
-		}
-		var dirs [2]fs.Attr
-		for i, p := range []string{from, to} {
-			if err = o.writable(p, a.IsDir()); err == nil {
-				dirs[i], err = o.resolve(path.Dir(p))
-			}
-			if err != nil {
+		for _, p := range paths {
+			if err := o.rename(p, path.Join(dir, path.Base(p))); err != nil {
 				return err
 			}
 		}
-		_, err = o.c.Rename(o.ctx, &o.Cred, &fs.Rename{
-			Parent: dirs[0].Ino, Name: path.Base(from), NewParent: dirs[1].Ino, NewName: path.Base(to), NoReplace: true,
-		})
-		if fs.KindOf(err) == fs.KindCrossDevice {
-			return fs.Errorf("move", fs.KindAccess, from,
-				"only files of your own user and groups can be moved into %s; upload a copy instead", fs.ScriptDir)
-		}
-		return at(to, err)
+		return nil
 	})
+}
+
+func (o *op) rename(from, to string) error {
+	a, err := o.resolve(from)
+	if err != nil {
+		return err
+	}
+	if a.IsDir() && strings.HasPrefix(to, from+"/") {
+		return fs.Errorf("move", fs.KindInvalid, from, "a folder cannot be moved into itself")
+	}
+	var dirs [2]fs.Attr
+	for i, p := range []string{from, to} {
+		if err = o.writable(p, a.IsDir()); err == nil {
+			dirs[i], err = o.resolve(path.Dir(p))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	_, err = o.c.Rename(o.ctx, &o.Cred, &fs.Rename{
+		Parent: dirs[0].Ino, Name: path.Base(from), NewParent: dirs[1].Ino, NewName: path.Base(to), NoReplace: true,
+	})
+	if fs.KindOf(err) == fs.KindCrossDevice && !strings.HasPrefix(to+"/", fs.ScriptDir+"/") {
+		return fs.Errorf("move", fs.KindCrossDevice, from,
+			"a folder cannot move to another quota; make a folder there, and move the files into it")
+	} else if fs.KindOf(err) == fs.KindCrossDevice {
+		return fs.Errorf("move", fs.KindAccess, from,
+			"only files of your own user and groups can be moved into %s; upload a copy instead", fs.ScriptDir)
+	}
+	if fs.KindOf(err) == fs.KindExists {
+		return nameTaken(to)
+	}
+	return at(to, err)
 }

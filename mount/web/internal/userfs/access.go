@@ -1,0 +1,52 @@
+package userfs
+
+import (
+	"context"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
+)
+
+// This file predicts what the metadata service will allow, so that pages offer only that. Nothing
+// here grants access.
+
+// The masks of access(2).
+const (
+	maskRead = 4
+	maskEdit = 2 | 1 // of a directory's entries
+)
+
+const protectedFlags = fs.Immutable | fs.AppendOnly
+
+func (u *FS) permits(ctx context.Context, a *fs.Attr, mask uint32) (bool, error) {
+	if u.Cred.UID == 0 {
+		return true, nil
+	}
+	ctx, cancel := u.WithTimeout(ctx)
+	defer cancel()
+	list, err := acl.Read(ctx, u.Files.Meta(), a, acl.Access)
+	return list.Permits(a, &u.Cred, mask), err
+}
+
+// MayEdit reports whether the user may add entries to a folder.
+func (u *FS) MayEdit(ctx context.Context, dir *fs.Attr) (bool, error) {
+	if dir.Ino.IsPast() || dir.Flags&fs.Immutable != 0 {
+		return false, nil
+	}
+	return u.permits(ctx, dir, maskEdit)
+}
+
+// MayRemove reports whether the user may remove or rename an entry of a folder for which MayEdit is
+// true.
+func (u *FS) MayRemove(dir, a *fs.Attr) bool {
+	if (dir.Flags|a.Flags)&protectedFlags != 0 {
+		return false
+	}
+	uid := u.Cred.UID
+	return dir.Mode&fs.ModeSticky == 0 || uid == 0 || uid == a.UID || uid == dir.UID
+}
+
+// MightRead is false if the attributes alone show that the user may not read a file or folder.
+func (u *FS) MightRead(a *fs.Attr) bool {
+	return u.Cred.UID == 0 || a.HasXattr || acl.List(nil).Permits(a, &u.Cred, maskRead)
+}

@@ -1,0 +1,204 @@
+package userfs
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"math"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// Always is the period that has every time.
+var Always = Period{math.MinInt64, math.MaxInt64}
+
+// deletionPause is the time without a removal that separates two deletions.
+const deletionPause = 10 * time.Second
+
+// maxProblems is how many errors a Restoration keeps.
+const maxProblems = 20
+
+// A Restoration is the result of RestoreAll.
+type Restoration struct {
+	Tree             // what was restored
+	Left     int     // entries whose names are taken, or for which the user lacks a permission
+	Problems []error // of the first of those
+}
+
+// note counts an error that concerns only one entry, and returns any other.
+func (r *Restoration) note(err error) error {
+	if !IsDenied(err) && !IsMissing(err) && fs.KindOf(err) != fs.KindExists {
+		return err
+	}
+	r.Left++
+	if len(r.Problems) < maxProblems {
+		r.Problems = append(r.Problems, err)
+	}
+	return nil
+}
+
+func tooManyToRestore(p string) error {
+	return fs.Errorf("restore", fs.KindTooBig, p,
+		"it has more than %d entries; restore parts of it, or use cp -a on a mount", MaxTree)
+}
+
+// keptIn returns the newest entry for each name of a folder in the past. It leaves out the files
+// that were deleted outside the period, and those that were only overwritten.
+func (u *FS) keptIn(ctx context.Context, dir Kept, during Period) ([]Kept, error) {
+	newest := map[string]Kept{}
+	err := u.Each(ctx, dir.Entry, func(e Entry) error {
+		if !e.Attr.IsDir() && !during.has(e.Attr.Ctime) {
+			return nil
+		}
+		name, err := u.formerName(ctx, e)
+		if err != nil {
+			return err
+		}
+		// A deleted file has its plain name, which is listed first, unless a folder has that.
+		other, known := newest[name]
+		isVersion := !e.Attr.IsDir() && name != path.Base(e.Path)
+		if known && e.Attr.Ctime > other.Attr.Ctime || !known && !isVersion {
+			newest[name] = Kept{e, path.Join(dir.Former, name)}
+		}
+		if len(newest) > MaxTree {
+			return tooManyToRestore(dir.Former)
+		}
+		return nil
+	})
+	byPath := func(a, b Kept) int { return strings.Compare(a.Former, b.Former) }
+	return slices.SortedFunc(maps.Values(newest), byPath), err
+}
+
+// A Choice is an entry in the past, with what was deleted below it in a period.
+type Choice struct {
+	Kept
+	During Period
+}
+
+// LastDeletion returns the period in which a folder's last entries were deleted, and how many were
+// deleted before. In a snapshot the period is Always. KindTooBig for more than MaxTree entries.
+func (u *FS) LastDeletion(ctx context.Context, top Kept) (last Period, earlier int, err error) {
+	var times []int64
+	var descend func(Kept) error
+	descend = func(k Kept) error {
+		times = append(times, k.Attr.Ctime)
+		if len(times) > MaxTree {
+			return tooManyToRestore(top.Former)
+		}
+		if !k.Attr.IsDir() {
+			return nil
+		}
+		list, err := u.keptIn(ctx, k, Always)
+		if IsDenied(err) {
+			return nil // RestoreAll reports it
+		}
+		for i := 0; i < len(list) && err == nil; i++ {
+			err = descend(list[i])
+		}
+		return err
+	}
+	if err := descend(top); err != nil || !InTrash(top.Path) {
+		return Always, 0, err
+	}
+	slices.Sort(times)
+	first := len(times) - 1
+	for first > 0 && times[first]-times[first-1] < int64(deletionPause) {
+		first--
+	}
+	return Period{times[first], Always.To}, first, nil
+}
+
+// RestoreAll copies entries of the past to their former paths, as Restore does, and folders with
+// what is in them. It replaces nothing, so it can be repeated after an error.
+func (u *FS) RestoreAll(ctx context.Context, choices []Choice) (r Restoration, err error) {
+	for i := 0; i < len(choices) && err == nil; i++ {
+		err = r.note(u.restoreTree(ctx, choices[i].Kept, choices[i].During, &r))
+	}
+	return r, errors.Join(err, u.sync(ctx))
+}
+
+func (u *FS) restoreTree(ctx context.Context, k Kept, during Period, r *Restoration) error {
+	if err := u.writable(k.Former, k.Attr.IsDir()); err != nil {
+		return err
+	}
+	if !k.Attr.IsDir() {
+		err := u.commit(ctx, fs.Accepted, func(o *op) error { return o.restoreEntry(k) })
+		if err == nil {
+			r.add(&k.Attr)
+		}
+		return err
+	}
+	list, err := u.keptIn(ctx, k, during)
+	if err != nil {
+		return err
+	}
+	var created fs.Ino
+	if during.has(k.Attr.Ctime) { // else it is made only if something below it is restored
+		if created, err = u.restoreEmptyFolder(ctx, k); err != nil {
+			return err
+		}
+	}
+	if created != 0 {
+		r.add(&k.Attr)
+	}
+	for _, child := range list {
+		if err := r.note(u.restoreTree(ctx, child, during, r)); err != nil {
+			return err
+		}
+	}
+	if created == 0 || k.Attr.Mode&ownerAll == ownerAll {
+		return nil
+	}
+	return u.commit(ctx, fs.Accepted, func(o *op) error {
+		return at(k.Former, o.copyRights(&k.Attr, created))
+	})
+}
+
+// restoreEmptyFolder creates a folder like one in the past. It returns 0 if there is one.
+func (u *FS) restoreEmptyFolder(ctx context.Context, k Kept) (created fs.Ino, err error) {
+	a, err := u.Stat(ctx, k.Former)
+	if err == nil && !a.IsDir() {
+		return 0, nameTaken(k.Former)
+	} else if fs.KindOf(err) != fs.KindNotFound {
+		return 0, err
+	}
+	err = u.commit(ctx, fs.Accepted, func(o *op) (err error) {
+		a, err = o.restoreFolder(k.Path, k.Former)
+		return err
+	})
+	return a.Ino, err
+}
+
+func nameTaken(p string) error {
+	return fs.Errorf("", fs.KindExists, p, "rename or delete what has the name now")
+}
+
+// restoreEntry restores a regular file, a symbolic link or a special file.
+func (o *op) restoreEntry(k Kept) error {
+	if _, err := o.resolve(k.Former); err == nil {
+		return nameTaken(k.Former)
+	}
+	if k.Attr.IsRegular() {
+		return o.restoreFile(k.Path, k.Former, false)
+	}
+	dir, err := o.restoreFolder(path.Dir(k.Path), path.Dir(k.Former))
+	if err != nil {
+		return err
+	}
+	old := &k.Attr
+	create := &fs.Create{Parent: dir.Ino, Name: path.Base(k.Former), Mode: old.Mode, Rdev: old.Rdev}
+	if old.Mode&fs.ModeType == fs.ModeSymlink {
+		if create.Target, err = o.spec.Readlink(o.ctx, old.Ino); err != nil {
+			return at(k.Path, err)
+		}
+	}
+	a, err := o.c.Make(o.ctx, &o.Cred, create)
+	if err == nil {
+		_, err = o.propose(o.ownerAndTime(old, a.Ino))
+	}
+	return at(k.Former, err)
+}

@@ -1,0 +1,230 @@
+package userfs
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// The trash has no list of deletions. It has each deleted file at its former path, with the time of
+// the deletion as its ctime, and a folder's ctime is that of the last deletion in it or of itself.
+
+// A Period is a span of time in ns since the Unix epoch, with both of its ends.
+type Period struct{ From, To int64 }
+
+func (p Period) has(t int64) bool { return p.From <= t && t <= p.To }
+
+// A Kept is an entry of the trash or of a snapshot.
+type Kept struct {
+	Entry
+	Former string // the path that it had
+}
+
+// InTrash reports whether a path is that of the trash, or below it.
+func InTrash(p string) bool { return p == Trash || strings.HasPrefix(p, Trash+"/") }
+
+// trashSuffix is what the trash adds to a name that it has more than once.
+var trashSuffix = regexp.MustCompile(`~\d+(\.\d+)?$`)
+
+// formerName returns the name that an entry in the past has had. That may have ended like a suffix
+// by itself, as PROGRA~1 does.
+func (u *FS) formerName(ctx context.Context, e Entry) (string, error) {
+	name := path.Base(e.Path)
+	suffix := trashSuffix.FindString(name)
+	if suffix == "" || !InTrash(e.Path) {
+		return name, nil
+	}
+	if e.Attr.IsDir() {
+		return formerFolderName(e), nil
+	}
+	ctx, cancel := u.WithTimeout(ctx)
+	defer cancel()
+	numbered, err := u.Files.Meta().Path(ctx, e.Attr.Ino) // always has the file's suffix
+	if path.Base(numbered) == name {
+		name = strings.TrimSuffix(name, suffix)
+	}
+	return name, at(e.Path, err)
+}
+
+// formerFolderName is formerName for a folder of the trash, whose suffix is its number there.
+func formerFolderName(e Entry) string {
+	number := uint64(e.Attr.Ino - fs.TrashIno + fs.RootIno)
+	name := path.Base(e.Path)
+	plain := strings.TrimSuffix(name, fmt.Sprint("~", number))
+	if plain == "" || plain == "." || plain == ".." {
+		return name
+	}
+	return plain
+}
+
+// StatKept returns an entry in the past, with the path that it had.
+func (u *FS) StatKept(ctx context.Context, p string) (Kept, error) {
+	k := Kept{Entry{Path: "/"}, "/"}
+	var way []fs.Attr
+	err := u.view(ctx, func(o *op) error {
+		_, err := o.follow(p, func(a fs.Attr) { way = append(way, a) })
+		return err
+	})
+	if err != nil {
+		return k, err
+	}
+	for i, name := range strings.Split(p[1:], "/") {
+		k.Entry = Entry{path.Join(k.Path, name), way[i+1]}
+		if Present(k.Path) == "/" {
+			continue
+		}
+		if name, err = u.formerName(ctx, k.Entry); err != nil {
+			return k, err
+		}
+		k.Former = path.Join(k.Former, name)
+	}
+	return k, nil
+}
+
+// FindDeleted returns the entries of the trash for those of the paths that were deleted in a
+// period.
+func (u *FS) FindDeleted(ctx context.Context, paths []string, during Period) ([]Kept, error) {
+	var list []Kept
+	for _, p := range paths {
+		e, err := u.findDeleted(ctx, p, during)
+		if err == nil {
+			list = append(list, Kept{e, p})
+		} else if !IsMissing(err) {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+func (u *FS) findDeleted(ctx context.Context, p string, during Period) (Entry, error) {
+	a, err := u.Stat(ctx, Trash+p)
+	if err != nil || during.has(a.Ctime) {
+		return Entry{Trash + p, a}, err
+	}
+	// A folder, or a later deletion, has the plain name.
+	dir, name := path.Split(Trash + p)
+	others, _, err := u.List(ctx, path.Clean(dir), name+"~", walkPage)
+	if err != nil {
+		return Entry{}, err
+	}
+	for _, other := range others {
+		e := Entry{dir + other.Name, other.Attr}
+		if !during.has(e.Attr.Ctime) {
+			continue
+		}
+		if former, err := u.formerName(ctx, e); err != nil || former == name {
+			return e, err
+		}
+	}
+	return Entry{}, fs.KindNotFound
+}
+
+// A trashScan compares folders of the trash with the present ones.
+type trashScan struct {
+	scan
+	newest map[string]Kept // by former path
+}
+
+// Deleted returns what is missing below a folder and in the trash, as far as the user could restore
+// it. A deleted folder is one entry. The folder must come from Stat.
+func (u *FS) Deleted(ctx context.Context, top Entry, budget Budget) ([]Kept, Found, error) {
+	s := &trashScan{scan{left: budget}, map[string]Kept{}}
+	err := u.view(ctx, func(o *op) error {
+		s.op = o
+		folders, err := s.foldersFor(top.Path)
+		if err != nil {
+			return err
+		}
+		for _, kept := range folders {
+			if err := s.compare(kept, top); err != nil {
+				return err
+			}
+		}
+		return s.run()
+	})
+	return slices.Collect(maps.Values(s.newest)), s.Found, err
+}
+
+// maxSuperseded is how many earlier folders of one name a trashScan looks for.
+const maxSuperseded = 32
+
+// foldersFor returns the folders of the trash that stand for a path. The trash begins another
+// whenever a folder's permissions have changed.
+func (s *trashScan) foldersFor(p string) (folders []Entry, err error) {
+	if p == "/" {
+		a, err := s.resolve(Trash)
+		if IsMissing(err) {
+			return nil, nil
+		}
+		return []Entry{{Trash, a}}, err
+	}
+	parents, err := s.foldersFor(path.Dir(p))
+	if err != nil {
+		return nil, err
+	}
+	name := path.Base(p)
+	for _, dir := range parents {
+		if s.left <= 0 {
+			s.Stopped = true
+			break
+		}
+		a, err := s.lookup(dir.Attr.Ino, name)
+		if IsDenied(err) {
+			continue
+		} else if err != nil && !IsMissing(err) {
+			return nil, err
+		}
+		list, err := s.spec.ReadDir(s.ctx, dir.Attr.Ino, name+"~", maxSuperseded)
+		if err != nil && !IsDenied(err) {
+			return nil, err
+		}
+		s.left -= requestCost + Budget(len(list))*pastNameCost
+		for _, d := range append(list, fs.Dirent{Name: name, Attr: a}) {
+			e := Entry{path.Join(dir.Path, d.Name), d.Attr}
+			if e.Attr.IsDir() && formerFolderName(e) == name {
+				folders = append(folders, e)
+			}
+		}
+	}
+	return folders, nil
+}
+
+// compare queues a folder of the trash, for which the present has one too.
+func (s *trashScan) compare(kept, present Entry) error {
+	editable, err := s.MayEdit(s.ctx, &present.Attr)
+	if err != nil {
+		return err
+	}
+	s.enter(kept, func(_ fs.Ino, e Entry) error {
+		wanted := editable && s.MightRead(&e.Attr)
+		if !wanted && !e.Attr.IsDir() {
+			return nil
+		}
+		name, err := s.formerName(s.ctx, e)
+		if err != nil {
+			return err
+		}
+		if !e.Attr.IsDir() && name != path.Base(e.Path) { // an earlier version
+			s.left -= requestCost
+			return nil
+		}
+		former := path.Join(present.Path, name)
+		a, err := s.lookup(present.Attr.Ino, name)
+		switch {
+		case err == nil && a.IsDir() && e.Attr.IsDir():
+			return s.compare(e, Entry{former, a})
+		case !IsMissing(err):
+			return err
+		case wanted && e.Attr.Ctime > s.newest[former].Attr.Ctime:
+			s.newest[former] = Kept{e, former}
+		}
+		return nil
+	})
+	return nil
+}

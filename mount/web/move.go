@@ -1,0 +1,139 @@
+package web
+
+import (
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/mount/web/internal/names"
+	"github.com/wakefs/wakefs/mount/web/internal/userfs"
+)
+
+const (
+	pickerNames  = 20_000 // among which the picker looks for folders
+	pickerWeight = 30_000 // bytes of HTML for them
+)
+
+// A folderPicker is the dialog in which a user chooses where a selection goes.
+type folderPicker struct {
+	place
+	Folders  []string // paths
+	More     bool
+	Obstacle string // why the selection cannot go here
+
+	Action, Back string
+	Fields       url.Values
+}
+
+// move moves a selection to the folder in the field "to". Without that, it shows the picker at the
+// folder in "open", or in "typed". Only the last is not escaped.
+func move(r *request) (reply, error) {
+	s, err := r.selected()
+	if err != nil {
+		return nil, err
+	}
+	if !r.Form.Has("to") {
+		return r.pickFolder(s)
+	}
+	to, err := unescapePath(r.field("to"))
+	if err != nil {
+		return nil, err
+	}
+	s.paths = slices.DeleteFunc(s.paths, func(p string) bool { return path.Dir(p) == to })
+	if len(s.paths) == 0 {
+		return nil, invalid("that is in %s already; choose another folder", to)
+	}
+	r.recordSelection(s)
+	if err := r.user.files.Move(r.Context(), s.paths, to); err != nil {
+		return nil, err
+	}
+	next := r.backTo(s.dir)
+	if !r.Form.Has("selection") {
+		next = fileURL(to)
+	}
+	command := r.shellFor("mv -n", append(slices.Clone(s.paths), to)...)
+	result := done(next, "Moved "+s.String()+" to "+clip(80, to)+".", command)
+	result.Undo = moveBack(s, to)
+	return result, nil
+}
+
+func unescapePath(escaped string) (string, error) {
+	p, err := url.PathUnescape(escaped)
+	if err != nil || !strings.HasPrefix(p, "/") {
+		return "", invalid("%q is no escaped path that begins with /", clip(60, escaped))
+	}
+	return path.Clean(p), nil
+}
+
+// moveBack returns the opposite of a move, or nil if the items have come from several folders.
+func moveBack(s selection, to string) *submission {
+	from, moved := path.Dir(s.paths[0]), selection{dir: to}
+	for _, p := range s.paths {
+		if path.Dir(p) != from {
+			return nil
+		}
+		moved.paths = append(moved.paths, path.Join(to, path.Base(p)))
+	}
+	fields := moved.fields()
+	fields.Set("to", escapePath(from))
+	return &submission{Action: "/move" + escapePath(to), Fields: fields}
+}
+
+func (r *request) pickFolder(s selection) (_ reply, err error) {
+	r.asked = true
+	p := s.dir
+	if r.Form.Has("open") {
+		if p, err = unescapePath(r.field("open")); err != nil {
+			return nil, err
+		}
+	} else if r.field("typed") != "" {
+		p = path.Clean("/" + r.field("typed"))
+	}
+	dir, err := r.parentAt(p)
+	if err != nil {
+		return nil, err
+	}
+	d := &folderPicker{place: placeOf(p, dir.attr), Fields: url.Values{}}
+	d.Action, d.Back = "/move"+escapePath(r.filePath()), r.backTo(r.filePath())
+	d.Fields["item"], d.Fields["selection"] = r.Form["item"], r.Form["selection"]
+	switch {
+	case s.covers(p):
+		d.Obstacle = "A folder cannot be moved into itself."
+	case !slices.ContainsFunc(s.paths, func(item string) bool { return path.Dir(item) != p }):
+		d.Obstacle = "Choose the folder to move to."
+	case !dir.editable:
+		d.Obstacle = "You may not add to this folder."
+	}
+	return &page{template: "folderPicker", Title: "Move " + s.String(), Data: d}, d.addFolders(r, s)
+}
+
+func (d *folderPicker) addFolders(r *request, s selection) error {
+	if d.Past {
+		return invalid("nothing can be moved into %s; choose a folder of the present", d.Path)
+	}
+	list, more, err := r.user.files.Names(r.Context(), d.Path, "", pickerNames)
+	d.More = more || userfs.IsDenied(err)
+	if err != nil && !userfs.IsDenied(err) {
+		return err
+	}
+	weight := 0
+	for _, e := range list {
+		if !e.Attr.IsDir() {
+			continue
+		}
+		p := path.Join(d.Path, e.Name)
+		weight += rowWeight/5 + 2*weightOf(p)
+		if weight > pickerWeight {
+			d.More = true
+			break
+		}
+		if !s.covers(p) {
+			d.Folders = append(d.Folders, p)
+		}
+	}
+	slices.SortFunc(d.Folders, func(a, b string) int {
+		return strings.Compare(names.Key(path.Base(a)), names.Key(path.Base(b)))
+	})
+	return nil
+}
