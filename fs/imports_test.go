@@ -108,7 +108,7 @@ var allowed = map[string]string{
 		fs/acl mount/web/... triggers triggers/examples triggers/install triggers/layout triggers/script`,
 	"mount/web/internal/wording":   "fs",
 	"mount/web/internal/listing":   "",
-	"mount/web/internal/names":     "",
+	"mount/web/internal/filename":  "",
 	"mount/web/internal/picture":   "",
 	"mount/web/internal/preview":   "triggers/wake",
 	"mount/web/internal/sessions":  "fs fs/disk",

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/mount/web/internal/names"
+	"github.com/wakefs/wakefs/mount/web/internal/filename"
 	"github.com/wakefs/wakefs/mount/web/internal/preview"
 	"github.com/wakefs/wakefs/mount/web/internal/userfs"
 )
@@ -200,7 +200,7 @@ func (l *fileList) compare(a, b *fileRow) int {
 // sortAndCut sorts all rows, and keeps the page that the request asks for.
 func (l *fileList) sortAndCut(rows []*fileRow) {
 	for _, row := range rows {
-		row.key = names.Key(row.Name)
+		row.key = filename.Key(row.Name)
 		if row.Attr.IsDir() {
 			l.Sum.Folders++
 		}

@@ -4,7 +4,7 @@ import (
 	"path"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/mount/web/internal/names"
+	"github.com/wakefs/wakefs/mount/web/internal/filename"
 	"github.com/wakefs/wakefs/mount/web/internal/userfs"
 )
 
@@ -27,7 +27,7 @@ func (l *fileList) matcher() (func(string) bool, error) {
 	if len(l.Query) > fs.MaxName {
 		return nil, invalid("a search can have at most %d bytes; give a part of a name", fs.MaxName)
 	}
-	return names.Matcher(l.Query), nil
+	return filename.Matcher(l.Query), nil
 }
 
 func (d *folderData) search(r *request) error {

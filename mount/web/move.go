@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/wakefs/wakefs/mount/web/internal/names"
+	"github.com/wakefs/wakefs/mount/web/internal/filename"
 	"github.com/wakefs/wakefs/mount/web/internal/userfs"
 )
 
@@ -133,7 +133,7 @@ func (d *folderPicker) addFolders(r *request, s selection) error {
 		}
 	}
 	slices.SortFunc(d.Folders, func(a, b string) int {
-		return strings.Compare(names.Key(path.Base(a)), names.Key(path.Base(b)))
+		return strings.Compare(filename.Key(path.Base(a)), filename.Key(path.Base(b)))
 	})
 	return nil
 }

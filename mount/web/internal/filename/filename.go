@@ -1,5 +1,5 @@
-// Package names orders and matches the names of files as people read them.
-package names
+// Package filename orders and matches the names of files as people read them.
+package filename
 
 import (
 	"strings"
