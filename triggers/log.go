@@ -64,6 +64,8 @@ type Entry struct {
 	owner *fs.Cred
 	// resumed says that the call was postponed before, so Latency is not the time to wake.
 	resumed bool
+	// previewed is set only by the preview of a draft.
+	previewed []PreviewFile
 }
 
 // A Log keeps all entries as JSON lines in a file that is rotated by size, and the newest in

@@ -372,5 +372,6 @@ func (p *Peer) send(ctx context.Context, q *task, e *Entry) (*response, error) {
 		return nil, &failoverError{err: fmt.Errorf("the node did not respond: %w", err)}
 	}
 	e.merge(&a.Entry)
+	e.previewed = a.Previewed
 	return a, a.err()
 }

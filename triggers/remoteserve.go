@@ -101,6 +101,8 @@ type response struct {
 	RetryAfter time.Duration `json:"retry_after_ns,omitempty"`
 
 	Running []progress `json:"running,omitempty"`
+
+	Previewed []PreviewFile `json:"previewed,omitempty"` // see Entry.Previewed
 }
 
 // err returns the error that a local attempt would have returned.
@@ -177,7 +179,8 @@ func (r *Runner) serve(ctx context.Context, q *task, a *response) error {
 	a.Entry.Time = time.Unix(0, q.started)
 	var n reads
 	if q.preview {
-		err = r.preview(ctx, t, prog, q.call, &a.Entry)
+		err = r.preview(ctx, t, prog, q.call, &a.Entry, len(q.draft) > 0)
+		a.Previewed = a.Entry.previewed
 	} else {
 		err = r.attempt(n.counting(ctx), t, prog, q.call, &a.Entry, true)
 	}

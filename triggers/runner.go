@@ -128,10 +128,16 @@ func (r *Runner) commit(ctx context.Context, h *host.Host, tx *fs.Tx, long bool)
 	return err
 }
 
-// preview is like attempt, but sends no HTTP request and discards the changes.
-func (r *Runner) preview(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry) error {
+// preview is like attempt, but sends no HTTP request and discards the changes. For a draft, it
+// first reads the files that were written.
+func (r *Runner) preview(
+	ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry, draft bool,
+) error {
 	h, _, err := r.call(ctx, t, prog, call, e, true)
 	if err == nil {
+		if draft {
+			e.previewed = previewFiles(h, e.Wrote)
+		}
 		h.Abandon(context.WithoutCancel(ctx))
 		closeView(ctx, h)
 	}

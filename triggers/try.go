@@ -62,7 +62,7 @@ func (d *Dispatcher) preview(ctx context.Context, t *fs.Trigger, prog *script.Pr
 	e.Result, e.Latency = "done", 0
 	var err error
 	if n, here := needsOfSpec(t.Version, prog.Spec), d.o.grants(); n.metBy(here) {
-		err = d.local.preview(ctx, t, prog, call, &e)
+		err = d.local.preview(ctx, t, prog, call, &e, len(draft) > 0)
 	} else {
 		err = d.previewElsewhere(ctx, t, &n, here, call, draft, &e)
 	}

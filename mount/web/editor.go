@@ -52,11 +52,12 @@ type draft struct {
 	Files []string // the function's files without its libraries, if it has several
 	Stale bool     // the live version is not what the files have
 
-	Unsaved  bool   // the text has come from the browser
+	Watched  string // the folder in which the file picker begins
 	Try      string // the path to try it on
 	Checked  bool
 	Errors   []draftError
 	Tried    admin.Tried
+	Results  []trialResult
 	Problem  error
 	Conflict bool // somebody else has saved the file
 
@@ -112,6 +113,9 @@ func (r *request) openDraft() (*draft, error) {
 		return nil, err
 	}
 	d.Stale = f.Version != "" && !maps.Equal(files, f.Files)
+	if inputs := inputsOf(f.On); len(inputs) > 0 && path.IsAbs(inputs[0]) {
+		d.Watched = inputs[0]
+	}
 	if recent, err := r.recent(admin.RecentRequest{Trigger: d.Name, Last: callsShown}); err == nil {
 		if i := slices.IndexFunc(recent.Entries, func(e admin.Entry) bool { return e.Event == "arrive" }); i >= 0 {
 			d.Try = recent.Entries[i].Path
@@ -177,13 +181,12 @@ func submitDraft(r *request) (reply, error) {
 			"or given to another user; copy your text, and open the function again")}
 	}
 	if err != nil {
-		d = &draft{Name: r.PathValue("name"), Base: opened, Text: text, Unsaved: true, Problem: err}
+		d = &draft{Name: r.PathValue("name"), Base: opened, Text: text, Problem: err}
 		p := d.page()
 		p.status = statusOf(err)
 		return p, nil
 	}
 	now := d.Base
-	d.Unsaved = text != d.Text
 	d.Text, d.Base, d.Try, r.asked = text, opened, r.field("try"), r.field("do") == "check"
 	d.Problem = d.check(r, r.field("do") == "try")
 	if d.Problem != nil || len(d.Errors) > 0 || r.field("do") != "save" {
@@ -230,7 +233,7 @@ func (d *draft) check(r *request, call bool) (err error) {
 	for _, e := range d.Tried.Errors {
 		d.Errors = append(d.Errors, draftError{e, e.Line > 0 && e.File == d.saved.Key(d.file)})
 	}
-	d.Checked = err == nil
+	d.Checked, d.Results = err == nil, r.trialResults(&d.Tried)
 	return err
 }
 

@@ -12,6 +12,7 @@ var functionRoutes = []route{
 	{"GET /new-function", author, newFunction},
 	{"GET /functions/{name}/edit", author, editor},
 	{"POST /functions/{name}/edit", author, submitDraft},
+	{"GET /pick/{path...}", author, pickFile},
 	{"GET /functions/{name}/values", author, changeValues},
 	{"POST /functions/{name}/values", author, changeValues},
 	{"POST /functions/{name}/upgrade", author, upgrade},

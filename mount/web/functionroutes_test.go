@@ -12,6 +12,7 @@ var functionUses = map[string]use{
 	"GET /new-function":                {scriptKey, "/new-function?name=fresh", "", 303},
 	"GET /functions/{name}/edit":       {scriptKey, "/functions/mine/edit", "", 200},
 	"POST /functions/{name}/edit":      {scriptKey, "/functions/mine/edit", "do=save&text=broken", 409},
+	"GET /pick/{path...}":              {scriptKey, "/pick/home", "", 200},
 	"GET /functions/{name}/values":     {scriptKey, "/functions/mine/values", "", 200},
 	"POST /functions/{name}/values":    {scriptKey, "/functions/mine/values", "", 303},
 	"POST /functions/{name}/upgrade":   {scriptKey, "/functions/mine/upgrade", "", 400},

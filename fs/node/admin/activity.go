@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -65,6 +66,8 @@ type (
 		Errors script.Errors `json:"errors,omitempty"` // why it would be refused
 		Call   *Entry        `json:"call,omitempty"`
 		Asleep bool          `json:"asleep,omitempty"` // no rule matches Path
+		// Files has what the call would have written. A node of an earlier release leaves it out.
+		Files []triggers.PreviewFile `json:"files,omitempty"`
 	}
 )
 

@@ -2,7 +2,8 @@
 //
 // POST forms are sent by fetch, so that the browser's history has no entry that would send one
 // again. A form or button with data-native is left to the browser. Unless the response leads to
-// another page, the document gets the event "answered" once it is shown.
+// another page, the document gets the event "answered" once it is shown. The form gets "done"
+// before a redirect, and "page" with any other page, which it may show in its own way.
 
 const parsePage = (html) => new DOMParser().parseFromString(html, "text/html");
 
@@ -71,7 +72,6 @@ function showPage(page) {
 // navigate loads a page, even if it is the present one.
 function navigate(to) {
   const url = new URL(to, location);
-  document.dispatchEvent(new Event("leaving"));
   location.assign(url);
   if (url.hash && url.href === location.href) location.reload();
 }

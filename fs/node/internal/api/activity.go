@@ -81,6 +81,6 @@ func (h *triggerHandlers) triggerTry(ctx context.Context, q admin.TryRequest) (r
 		q.Owner = saved.Cred()
 	}
 	e, err := h.dispatcher().PreviewDraft(ctx, q.Trigger, q.Files, prog, q.Owner, ev)
-	r.Call = &admin.Entry{Entry: e}
+	r.Call, r.Files = &admin.Entry{Entry: e}, e.Previewed()
 	return r, err
 }
