@@ -8,8 +8,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// The requests and responses that only the console makes. The leader answers from memory, so they
-// cover the time for which it has led.
+// The requests and responses that only the console makes. The leader answers from memory. Of the
+// calls under former leaders it has only summaries, which lack a Version.
 type (
 	// Activity is an element of the response to "trigger.activity", which is sorted by name.
 	Activity struct {
@@ -49,6 +49,8 @@ type (
 		// The attempts of the selected owner's functions in each minute of the last hour, oldest first.
 		Calls  [Minutes]uint64 `json:"calls"`
 		Failed [Minutes]uint64 `json:"failed"`
+		// Partial says that these may lack calls under a former leader.
+		Partial bool `json:"partial,omitempty"`
 	}
 
 	// TryRequest is the request of "trigger.try", which checks a script that is not saved, and calls

@@ -1,5 +1,6 @@
 // Package activity sums up the function log as it is written: how often each function was called in
-// the last hour, and into which folders it writes.
+// the last hour, and into which folders it writes. A new leader inherits the calls of former ones
+// from the functions' journals in the file system.
 package activity
 
 import (
@@ -21,6 +22,9 @@ const maxOutputs = 3
 type Record struct {
 	mu        sync.Mutex
 	functions map[string]*function
+	// inherited has calls of former leaders, newest first. None is missing from completeSince on.
+	inherited     []triggers.Entry
+	completeSince time.Time
 }
 
 type function struct {
@@ -42,6 +46,11 @@ func minuteOf(t time.Time) int64 { return max(t.Unix(), 0) / 60 }
 func (r *Record) Add(e *triggers.Entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.addLocked(e, false)
+}
+
+// addLocked counts an entry. An inherited one may be older than those before it.
+func (r *Record) addLocked(e *triggers.Entry, inherited bool) {
 	if e.Result == "removed" {
 		delete(r.functions, e.Trigger)
 	}
@@ -56,9 +65,14 @@ func (r *Record) Add(e *triggers.Entry) {
 		}
 		r.functions[e.Trigger] = f
 	}
-	f.lastAt, f.last = e.Time.Add(e.Wall), e.Path
-	n := minuteOf(f.lastAt)
+	if !inherited || end(e).After(f.lastAt) {
+		f.lastAt, f.last = end(e), e.Path
+	}
+	n := minuteOf(end(e))
 	m := &f.minutes[n%admin.Minutes]
+	if inherited && m.number > n {
+		return
+	}
 	if m.number != n {
 		*m = minute{number: n}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/internal/activity"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -17,6 +18,7 @@ import (
 // This file has the calls about functions that only the console makes.
 
 func (h *triggerHandlers) triggerActivity(ctx context.Context, _ struct{}) ([]admin.Activity, error) {
+	h.inherit(ctx)
 	list, err := h.functions(ctx)
 	rows, now := make([]admin.Activity, len(list)), time.Unix(0, h.clock())
 	for i := range list {
@@ -33,7 +35,7 @@ func (h *triggerHandlers) triggerActivity(ctx context.Context, _ struct{}) ([]ad
 // maxRecent bounds the entries in one response.
 const maxRecent = 200
 
-func (h *triggerHandlers) triggerRecent(_ context.Context, q admin.RecentRequest) (r admin.Recent, _ error) {
+func (h *triggerHandlers) triggerRecent(ctx context.Context, q admin.RecentRequest) (r admin.Recent, _ error) {
 	path := strings.ToValidUTF8(string(q.Path), "\uFFFD") // as in an entry that was read from the file
 	isPath := func(p string) bool { return p == string(q.Path) || p == path }
 	match := func(e *triggers.Entry) bool {
@@ -42,7 +44,16 @@ func (h *triggerHandlers) triggerRecent(_ context.Context, q admin.RecentRequest
 		ofPath := path == "" || isPath(e.Path) || slices.ContainsFunc(e.Paths, isPath)
 		return ofFunction && ofOwner && ofPath && ofInvocation(e, q.Invocation)
 	}
-	for _, e := range h.output.Newest(min(q.Last, maxRecent), match) {
+	r.Partial = !h.inherit(ctx) || h.activity.Partial(time.Unix(0, h.clock()))
+	n := min(q.Last, maxRecent)
+	list := h.output.Newest(n, match)
+	// An owner can write to a journal, so it is no evidence of what has happened to a file.
+	if former := h.activity.Inherited(n, match); len(former) > 0 && path == "" {
+		list = append(list, former...)
+		slices.SortStableFunc(list, activity.NewestFirst)
+		list = list[:min(len(list), n)]
+	}
+	for _, e := range list {
 		r.Entries = append(r.Entries, admin.Entry{Entry: e})
 	}
 	r.Calls, r.Failed = h.activity.Hour(&q, time.Unix(0, h.clock()))

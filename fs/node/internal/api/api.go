@@ -101,6 +101,7 @@ func (s *Server) calls() map[string]call {
 		wire.Admission:    jsonCall(s.tokens.admit),
 		wire.Fetching:     s.offsite.fetch,
 		"status":          jsonCall(s.status.status),
+		"traffic":         jsonCall(s.reporter.allTraffic),
 		censusCall:        jsonCall(s.assessor.ownCensus),
 		eraseCall:         jsonCall(s.erase.eraseHere),
 		"s3.key.add":      jsonCall(s.s3.keyAdd),

@@ -87,7 +87,7 @@ func (s *Server) Bind(p Parts) {
 	}
 	s.reporter = reporter{
 		data: p.Data, meta: p.Meta, peers: p.Peers, scrubber: p.Scrubber, running: p.Functions.Running,
-		rights: p.Functions.RightsChanges, offsite: p.Offsite,
+		rights: p.Functions.RightsChanges, offsite: p.Offsite, disks: p.Servers.Local,
 	}
 	s.offsite = offsiteHandlers{service: p.Offsite, leads: p.Meta.Leads}
 	s.peer = peerHandlers{meta: p.Meta, scrubber: p.Scrubber, run: p.Functions.ServeRun}
@@ -105,7 +105,7 @@ func (s *Server) Bind(p Parts) {
 		session: p.Session, files: p.Files, output: p.Output, logs: &s.logs,
 		dispatcher: p.Functions.Dispatcher, deployer: p.Functions.Deployer, clock: p.Clock,
 		activity: new(activity.Record), held: p.Meta.HeldPaths, installing: new(nameLocks), leading: p.Functions.Leading,
-		secrets: p.Functions.Secrets, allowHTTP: p.AllowHTTP,
+		secrets: p.Functions.Secrets, allowHTTP: p.AllowHTTP, inheritance: new(inheritance),
 		installer: install.Installer{
 			Meta: p.Session, Stripes: p.Files.Stripes(), Clock: p.Clock, Owner: p.User, Inlined: p.Janitor.QueuePacking,
 		},

@@ -9,6 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs/node/internal/diagnosis"
+	"github.com/wakefs/wakefs/fs/node/internal/disks"
 	"github.com/wakefs/wakefs/fs/node/internal/offsite"
 	"github.com/wakefs/wakefs/fs/node/internal/peers"
 	"github.com/wakefs/wakefs/fs/node/internal/scrub"
@@ -44,6 +45,8 @@ type report struct {
 	Rights []triggers.RightsChange `json:"rights,omitempty"`
 	// Roles holds the admin.Meta constants by member name. Only the leader sends it.
 	Roles map[string]string `json:"roles,omitempty"`
+	// Traffic is nil if its release does not count that.
+	Traffic *admin.Traffic `json:"traffic,omitempty"`
 }
 
 // A reporter makes this node's report, and collects those of the others.
@@ -55,11 +58,14 @@ type reporter struct {
 	offsite  *offsite.Service
 	running  func() int
 	rights   func() []triggers.RightsChange
+	disks    *disks.Local
 }
 
 func (h *reporter) own() report {
 	r := report{ID: h.peers.Self(), Data: datadir.Abs(h.data), DataDeleted: datadir.Deleted(h.data), Running: h.running()}
 	r.KnowsHistory = true
+	since, reads, writes := h.disks.Traffic()
+	r.Traffic = &admin.Traffic{Since: since, Reads: admin.Transfers(reads), Writes: admin.Transfers(writes)}
 	r.Format = formatOf(h.meta)
 	r.Mistaken = h.peers.Mistaken()
 	var err error
@@ -126,6 +132,18 @@ func (h *reporter) collect(ctx context.Context) map[string]*report {
 	}
 	calls.Wait()
 	return reports
+}
+
+// allTraffic serves "traffic".
+func (h *reporter) allTraffic(ctx context.Context, _ struct{}) (map[string]*admin.Traffic, error) {
+	all := map[string]*admin.Traffic{}
+	for id, r := range h.collect(ctx) {
+		all[id] = nil
+		if r != nil {
+			all[id] = r.Traffic
+		}
+	}
+	return all, nil
 }
 
 // addReports combines the leader's view of each node with the node's own report.

@@ -34,6 +34,8 @@ type triggerHandlers struct {
 	secrets    func() *triggers.Secrets
 	allowHTTP  []string
 	leading    func() bool
+
+	inheritance *inheritance
 }
 
 // functions returns all registrations except watches. One that has never been live gets the owner

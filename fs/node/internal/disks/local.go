@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
@@ -27,11 +28,15 @@ type Local struct {
 	opened   []Disk // copied on write
 
 	cpu cpuMeter
+
+	started       time.Time // immutable
+	reads, writes transferMeter
 }
 
 func newLocal() *Local {
 	return &Local{
 		m: make(map[fs.ServerID]fs.ShardStore), paths: make(map[fs.ServerID]string), hostFS: make(map[fs.ServerID]string),
+		started: time.Now(),
 	}
 }
 
@@ -211,7 +216,12 @@ type localDisk struct {
 // Get implements fs.ShardStore.
 func (d localDisk) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) error {
 	triggers.NoteRead(ctx, len(dst), true)
-	return d.ShardStore.Get(ctx, addr, off, dst)
+	return d.l.reads.measure(len(dst), func() error { return d.ShardStore.Get(ctx, addr, off, dst) })
+}
+
+// Put implements fs.ShardStore.
+func (d localDisk) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data []byte) error {
+	return d.l.writes.measure(len(data), func() error { return d.ShardStore.Put(ctx, addr, owner, data) })
 }
 
 // Status implements fs.ShardStore.
