@@ -106,6 +106,7 @@ var allowed = map[string]string{
 	"mount/httpd":                "",
 	"mount/web": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire mount/httpd mount/s3 mount/s3/accesskey
 		fs/acl mount/web/... triggers triggers/examples triggers/install triggers/layout triggers/script`,
+	"mount/web/internal/trend":     "fs fs/disk fs/node/admin",
 	"mount/web/internal/wording":   "fs",
 	"mount/web/internal/listing":   "",
 	"mount/web/internal/filename":  "",

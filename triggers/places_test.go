@@ -324,7 +324,11 @@ func TestProgramsOfASingleNode(t *testing.T) {
 
 func TestPreviewOnANodeWithThePrograms(t *testing.T) {
 	write := func(s *scene) worker.Outcome {
-		if err := s.host.Mkdir("/made", 0o755); err != nil {
+		f, _, err := s.host.Open("/made", wake.OpenWrite|wake.OpenCreate, 0o644)
+		if err == nil {
+			err = f.Close()
+		}
+		if err != nil {
 			return worker.Outcome{Result: worker.Failed, Reason: err.Error()}
 		}
 		return succeeded
@@ -349,6 +353,9 @@ func TestPreviewOnANodeWithThePrograms(t *testing.T) {
 		e, err := s.d.PreviewDraft(t.Context(), "draft", files, prog, fs.Cred{}, fs.Event{Type: fs.EventArrive})
 		if err != nil || e.Result != "done" || e.Node != "b" || !slices.Contains(e.Effects, "create made") {
 			t.Errorf("a draft: %+v, %v", e, err)
+		}
+		if files := e.Previewed(); len(files) != 1 || files[0].Path != "/made" {
+			t.Errorf("the other node has sent the files %+v", files)
 		}
 		if _, err := s.meta.Lookup(t.Context(), fs.RootIno, "made"); fs.KindOf(err) != fs.KindNotFound {
 			t.Errorf("the preview has had an effect: %v", err)

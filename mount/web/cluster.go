@@ -15,13 +15,17 @@ type clusterData struct {
 	NodePart  part[admin.Node]
 	MountPart part[admin.Mount]
 	Coding    []string
+
+	ProblemPart, RemarkPart part[admin.Problem]
 }
 
 func cluster(r *request) (reply, error) {
 	st, err := r.status()
 	d := &clusterData{
 		Status: st, Repair: r.s.repairs.describe(&st), NodePart: paginate(r, "nodes", st.Nodes, 50),
-		MountPart: paginate(r, "mounts", st.Mounts, 50),
+		MountPart:   paginate(r, "mounts", st.Mounts, 50),
+		ProblemPart: paginate(r, "problems", st.Problems, problemsPage),
+		RemarkPart:  paginate(r, "notes", st.Remarks, problemsPage),
 	}
 	for _, g := range st.Groups {
 		if g.Writable && !slices.Contains(d.Coding, g.Scheme) {
@@ -59,12 +63,12 @@ func nodePage(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	disks, err := call[[]admin.Explained](r, "explain", admin.ExplainRequest{What: n.ID})
+	disks, err := call[[]diskScore](r, "explain", admin.ExplainRequest{What: n.ID})
 	return &page{template: "node", Title: nodeLabel(&n), Section: "cluster", Live: true, Data: struct {
 		admin.Node
-		Problems []admin.Problem
-		Scores   part[admin.Explained]
-	}{n, problems, paginate(r, "page", disks, 24)}}, err
+		Problems part[admin.Problem]
+		Scores   part[diskScore]
+	}{n, paginate(r, "problems", problems, problemsPage), paginate(r, "page", disks, 12)}}, err
 }
 
 func addMachine(r *request) (reply, error) {

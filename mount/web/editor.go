@@ -49,8 +49,8 @@ type draft struct {
 	Path  string
 	Text  string
 	Base  base
-	Files []string // the function's files without its libraries, if it has several
-	Stale bool     // the live version is not what the files have
+	Files part[string] // the function's files without its libraries, if it has several
+	Stale bool         // the live version is not what the files have
 
 	Watched  string // the folder in which the file picker begins
 	Try      string // the path to try it on
@@ -105,7 +105,7 @@ func (r *request) openDraft() (*draft, error) {
 	if d.saved, err = r.openFunction(&f); err != nil {
 		return nil, err
 	}
-	if err := d.open(r.field("file")); err != nil {
+	if err := d.open(r, r.field("file")); err != nil {
 		return nil, err
 	}
 	files, err := d.saved.read()
@@ -129,7 +129,7 @@ const filesListed = 100
 
 // open reads one of the function's files, given its path from the script's folder, or else the
 // script.
-func (d *draft) open(name string) (err error) {
+func (d *draft) open(r *request, name string) (err error) {
 	s := d.saved
 	dir := path.Dir(s.main)
 	d.file = s.main
@@ -139,12 +139,14 @@ func (d *draft) open(name string) (err error) {
 	if !slices.Contains(s.Paths, d.file) {
 		return missing("the function has no such file")
 	}
+	var names []string
 	for _, p := range s.Paths {
 		p = strings.TrimPrefix(p, dir+"/")
-		if len(s.Paths) > 1 && len(d.Files) < filesListed && !strings.HasPrefix(p, "vendor/") {
-			d.Files = append(d.Files, p)
+		if len(s.Paths) > 1 && !strings.HasPrefix(p, "vendor/") {
+			names = append(names, p)
 		}
 	}
+	d.Files = paginate(r, "page", names, filesListed)
 	if d.Text, err = s.text(d.file); err != nil {
 		return err
 	}

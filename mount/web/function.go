@@ -53,6 +53,7 @@ type functionData struct {
 	Calls   []callRow
 	Letters part[admin.Invocation]
 	Waiting part[admin.Invocation]
+	History part[admin.Version]
 	Over    string // a glob for running it over old files
 	Newer   bool   // the library has another version of it
 }
@@ -96,6 +97,7 @@ func function(r *request) (reply, error) {
 		return nil, err
 	}
 	d := &functionData{FunctionDetail: f, Newer: newerSample(&f) != nil}
+	d.History = paginate(r, "versions", f.Versions, eventsShown)
 	// The page shows the budget that applies, which may be less than the script asks for.
 	d.Rights = slices.DeleteFunc(d.Rights, func(l install.Line) bool { return l.What == "budget" })
 	for _, rule := range f.On {
@@ -112,7 +114,7 @@ func function(r *request) (reply, error) {
 	}
 	if err == nil && f.Backlog > 0 {
 		var waiting []admin.Invocation
-		waiting, err = r.waiting(f.Name, 10*eventsShown)
+		waiting, err = r.oldestWaiting(f.Name)
 		d.Waiting = paginate(r, "waiting", waiting, eventsShown)
 	}
 	return &page{template: "function", Title: f.Name, Section: "functions", Live: true, Data: d}, err
@@ -165,6 +167,9 @@ func functionLog(r *request) (reply, error) {
 // maxChanges is how many of a call's changes its page lists.
 const maxChanges = 100
 
+// How many of a call's attempts are looked up, and how many of them are on a page.
+const maxAttempts, attemptsPage = 200, 3
+
 type attempt struct {
 	admin.Entry
 	Usages []usage
@@ -173,7 +178,7 @@ type attempt struct {
 type callData struct {
 	Name     string
 	ID       uint64
-	Attempts []attempt // newest first
+	Attempts part[attempt] // newest first
 	Changes  part[admin.PathChange]
 	Undone   bool
 }
@@ -187,9 +192,14 @@ func callPage(r *request) (reply, error) {
 	if d.ID, err = strconv.ParseUint(r.PathValue("id"), 10, 64); err != nil || d.ID == 0 {
 		return notFound(r)
 	}
-	recent, err := r.recent(admin.RecentRequest{Trigger: f.Name, Invocation: d.ID, Last: 5})
-	if err == nil && len(recent.Entries) == 0 {
-		recent.Entries, err = r.search(admin.LogsRequest{Trigger: f.Name, Invocation: d.ID, Last: 5})
+	recent, err := r.recent(admin.RecentRequest{Trigger: f.Name, Invocation: d.ID, Last: maxAttempts})
+	isSummary := func(e admin.Entry) bool { return e.Version == "" } // see admin.Recent
+	if err == nil && (len(recent.Entries) == 0 || slices.ContainsFunc(recent.Entries, isSummary)) {
+		var found []admin.Entry
+		found, err = r.search(admin.LogsRequest{Trigger: f.Name, Invocation: d.ID, Last: maxAttempts})
+		if len(found) >= len(recent.Entries) {
+			recent.Entries = found
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -197,8 +207,15 @@ func callPage(r *request) (reply, error) {
 	if len(recent.Entries) == 0 {
 		return nil, missing("the log has no attempt of this call: it has not run yet, or too long ago")
 	}
+	var attempts []attempt
 	for _, e := range recent.Entries {
-		d.Attempts = append(d.Attempts, attempt{e, usages(&e, &f.Budget)})
+		attempts = append(attempts, attempt{e, usages(&e, &f.Budget)})
+	}
+	d.Attempts = paginate(r, "attempts", attempts, attemptsPage)
+	p := &page{template: "call", Title: "Call " + strconv.FormatUint(d.ID, 10), Section: "functions", Data: d}
+	// The owner can edit a summary, and give it the number of another user's call.
+	if isSummary(recent.Entries[0]) && !r.user.Viewer() {
+		return p, nil
 	}
 	c, err := call[admin.CallChanges](r, "undo.call", admin.CallRequest{Invocation: d.ID})
 	if fs.KindOf(err) == fs.KindNotFound { // history does not have it
@@ -208,7 +225,7 @@ func callPage(r *request) (reply, error) {
 		return r.user.hides(c.Path) || c.From != "" && r.user.hides(c.From)
 	})
 	d.Changes, d.Undone = paginate(r, "page", c.Changes, maxChanges), c.Undone
-	return &page{template: "call", Title: "Call " + strconv.FormatUint(d.ID, 10), Section: "functions", Data: d}, err
+	return p, err
 }
 
 // Limited reports whether a rate limit holds the function back.

@@ -131,15 +131,3 @@ func TestOpenPages(t *testing.T) {
 		}
 	})
 }
-
-func TestSamples(t *testing.T) {
-	var s samples
-	begin := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
-	for i := range uint64(100) {
-		s.add(sample{begin.Add(time.Duration(i) * time.Minute), 10 * i, 1000 + i/90, 1000 - i})
-	}
-	changes, grown := s.hour(sample{begin.Add(99*time.Minute + time.Second), 993, 1001, 900})
-	if changes[0] != 10 || changes[admin.Minutes-1] != 3 || grown != 10 || len(s.list) != admin.Minutes {
-		t.Errorf("%v, grown by %d, %d samples", changes, grown, len(s.list))
-	}
-}

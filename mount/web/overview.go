@@ -14,6 +14,8 @@ type chart struct {
 	Total uint64
 	Bars  string
 	Alarm bool
+	// Partial says that Total is a lower bound.
+	Partial bool
 }
 
 func newChart(label string, minutes [admin.Minutes]uint64, top uint64) chart {
@@ -28,17 +30,20 @@ func newChart(label string, minutes [admin.Minutes]uint64, top uint64) chart {
 func callCharts(recent *admin.Recent) []chart {
 	failures := newChart("Failures", recent.Failed, slices.Max(recent.Calls[:]))
 	failures.Alarm = failures.Total > 0
-	return []chart{newChart("Calls", recent.Calls, 0), failures}
+	calls := newChart("Calls", recent.Calls, 0)
+	calls.Partial, failures.Partial = recent.Partial, recent.Partial
+	return []chart{calls, failures}
 }
 
 type overviewData struct {
 	Well     bool
 	Headline string
-	Status   *admin.Status // for administrators
+	Status   *admin.Status // for viewers and administrators
 	Meaning  string        // of the problems, for the data
 	Repair   repair
 	Offsite  string
-	Growth   string // of the files in the last hour
+	Graphs   *graphs
+	Problems part[admin.Problem] // besides the first
 
 	Unknown   error // why nothing is known about the functions
 	Functions int
@@ -47,23 +52,23 @@ type overviewData struct {
 	Entries   []admin.Entry
 }
 
-const newestEntries = 12
+const newestEntries, problemsPage = 12, 10
 
 func overview(r *request) (reply, error) {
 	d := &overviewData{Well: true}
 	p := &page{template: "overview", Title: "Overview", Section: "overview", Live: true, Data: d}
-	if r.user.Admin() {
+	if r.user.Viewer() {
 		st, err := r.status()
 		if err != nil {
 			return nil, err
 		}
-		d.addStatus(r.s, &st)
+		d.addStatus(r, &st)
 		if st.Leader == "" {
 			return p, nil
 		}
 	}
 	d.Unknown = d.addFunctions(r)
-	if d.Unknown != nil && !r.user.Admin() {
+	if d.Unknown != nil && !r.user.Viewer() {
 		return nil, d.Unknown
 	}
 	switch troubled := d.Troubled.Total; {
@@ -72,7 +77,7 @@ func overview(r *request) (reply, error) {
 		d.Well, d.Headline = false, "One function needs attention."
 	case troubled > 1:
 		d.Well, d.Headline = false, number(troubled)+" functions need attention."
-	case !r.user.Admin() && d.Functions == 0:
+	case !r.user.Viewer() && d.Functions == 0:
 		d.Headline = "You have no functions yet."
 	default:
 		d.Headline = "All is well."
@@ -80,18 +85,16 @@ func overview(r *request) (reply, error) {
 	return p, nil
 }
 
-func (d *overviewData) addStatus(s *Server, st *admin.Status) {
-	d.Status, d.Repair = st, s.repairs.describe(st)
+func (d *overviewData) addStatus(r *request, st *admin.Status) {
+	d.Status, d.Repair = st, r.s.repairs.describe(st)
+	d.Graphs = graphsOf(r.s.samples.Sums, time.Now(), r.field("span") == "hour")
+	if d.Graphs.empty && st.Leader == "" { // and nothing will be measured
+		d.Graphs = nil
+	}
 	d.Offsite = describeOffsite(st.Offsite)
 	if len(st.Problems) > 0 {
 		d.Well, d.Headline, d.Meaning = false, sentence(st.Problems[0].What), meaningOf(st)
-	}
-	if st.Leader != "" {
-		changes, grown := s.samples.hour(sample{time.Now(), st.Applied, st.Capacity, st.Free})
-		d.Charts, d.Growth = []chart{newChart("Changes", changes, 0)}, size(grown)+" more used in the last hour"
-		if grown < 0 {
-			d.Growth = size(-grown) + " freed in the last hour"
-		}
+		d.Problems = paginate(r, "problems", st.Problems[1:], problemsPage)
 	}
 }
 
@@ -104,7 +107,7 @@ func (d *overviewData) addFunctions(r *request) error {
 	d.Troubled = paginate(r, "page", slices.DeleteFunc(list, func(a admin.Activity) bool { return !troubled(&a) }), 10)
 	recent, err := r.recent(admin.RecentRequest{Last: newestEntries})
 	if err == nil {
-		d.Charts, d.Entries = append(d.Charts, callCharts(&recent)...), recent.Entries
+		d.Charts, d.Entries = callCharts(&recent), recent.Entries
 	}
 	return err
 }

@@ -117,7 +117,7 @@ func (s *Server) Run(ctx context.Context) {
 	defer close(s.stopping)
 	var sampler sync.WaitGroup
 	defer sampler.Wait()
-	sampler.Go(func() { s.samples.run(ctx, s.o.Meta) })
+	sampler.Go(func() { s.samples.run(ctx, &s.o) })
 	for fs.Sleep(ctx, keepAliveEvery) == nil {
 		if err := s.files.KeepAlive(ctx); err != nil && ctx.Err() == nil {
 			s.o.Log.Warn("session keep-alive failed", "err", err)

@@ -3,14 +3,18 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/examples"
 	"github.com/wakefs/wakefs/triggers/install"
@@ -182,4 +186,63 @@ func TestScreenshotsOfChanges(t *testing.T) {
 	b.click("#upgrade", "")
 	b.await(`document.querySelector("details").open = true`)
 	b.shoot("change-upgrade")
+}
+
+// inventDay gives a stopped node made-up measurements of the last day, with a gap.
+func inventDay(n *testNode) {
+	var points []map[string]any
+	for ago := 24 * 60; ago > 0; ago-- {
+		if ago/60 == 9 {
+			continue
+		}
+		load := func(phase float64) admin.Transfers {
+			x := max(0, 0.6+math.Sin(float64(ago)/200+phase)+0.3*math.Sin(float64(ago)/17))
+			return admin.Transfers{Count: uint64(900 * x), Bytes: uint64(9e8 * x), Took: time.Duration(x * (1 + x) * 2e9 / phase)}
+		}
+		points = append(points, map[string]any{
+			"at": time.Now().Truncate(time.Minute).Add(time.Duration(-ago) * time.Minute), "seconds": 60,
+			"writes": load(1), "reads": load(3), "changes": load(1).Count, "used": (4000 - ago) << 25, "capacity": 170 << 30,
+		})
+	}
+	text, err := json.Marshal(points)
+	if err == nil {
+		err = os.WriteFile(filepath.Join(n.data, "trend.json"), text, 0o600)
+	}
+	if err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+// TestScreenshotsOfWork saves the graphs of a day, a trial, and a form with an error.
+func TestScreenshotsOfWork(t *testing.T) {
+	if err := os.MkdirAll(screenshots, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	n := startNode(t, "--sample", "thumbnail", "--web", testkit.Addr(t))
+	n.ok("history", "on")
+	n.stop()
+	inventDay(n)
+	n.start()
+	n.write("photos/hills.jpg", landscape(t, 1, 900))
+	n.ok("function", "wait")
+	b := newBrowser(t)
+	b.tolerate("status of 40[04]")
+	b.logIn(n)
+	b.shootAll("work", "day", "/", "hour", "/?span=hour", "log", "/functions/thumbnail/log?grep=(")
+	b.open("/functions/thumbnail/edit")
+	b.fill("#text", "// a draft")
+	b.open("/functions/thumbnail/edit")
+	b.click("#try", "")
+	b.shoot("work-trial")
+	b.await(`document.querySelector("#pick").click(), true`)
+	b.see("#picker", "hills.jpg")
+	b.shoot("work-picker")
+	b.open("/history")
+	b.fill("[name=name]", "a/b")
+	b.click("#snapshot", "")
+	b.shoot("work-error")
+	b.fill("[name=folder]", "/nowhere")
+	b.fill("[name=size]", "1GiB")
+	b.click("#quotas button", "Set")
+	b.shoot("work-quota")
 }

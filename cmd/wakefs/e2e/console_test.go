@@ -65,7 +65,9 @@ func TestConsole(t *testing.T) {
 	n.ok("trigger", "wait")
 	b := newBrowser(t)
 	b.logIn(n)
-	for _, part := range []func(*testNode, *browser){firstMinute, editAndUndo, manageFiles, hostileText} {
+	for _, part := range []func(*testNode, *browser){
+		firstMinute, formsByKeyboard, editByKeyboard, editAndUndo, manageFiles, hostileText,
+	} {
 		part(n, b)
 	}
 	t.Run("as an ordinary user", func(part *testing.T) {
@@ -127,6 +129,7 @@ func editAndUndo(n *testNode, b *browser) {
 	b.click("#try", "")
 	b.see("#tried", "got note.txt")
 	b.see("#tried", "/docs/precious")
+	b.see("#tried .results pre", "4")
 	n.expect("docs/precious", "precious")
 	b.click("#save", "")
 	b.see(".banner", "Saved as version")
@@ -268,12 +271,16 @@ func TestConsoleDuringOutage(t *testing.T) {
 	b.click("nav a", "Cluster")
 	b.click(fmt.Sprintf(`#nodes a[href$=%q]`, first.nodes()[addr].ID), "")
 	b.see("#disks", "latency")
-	b.click("#drain", "")
-	b.click("#confirm", "")
+	b.accessible()
+	b.enter("#drain", "")
+	b.enter("#confirm", "")
 	b.click("#remove", "")
 	b.click("#confirm", "")
 	b.see(".banner", "Removed")
 	b.click("nav a", "Cluster")
-	b.click("button", "Add")
+	b.accessible()
+	b.enter("button", "Add")
 	b.see("#copy", "--join 127.")
+	b.enter("dialog a", "Done")
+	b.await(`!document.querySelector("#copy")`)
 }

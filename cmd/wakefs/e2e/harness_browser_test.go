@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/security"
@@ -61,6 +62,11 @@ func newBrowser(t *testing.T) *browser {
 	})
 	if err := chromedp.Do(ctx); err != nil {
 		t.Fatal("cannot start chromium:", err)
+	}
+	// Without a desktop, no window has the focus, and so no element matches :focus.
+	focused := emulation.SetFocusEmulationEnabledParams{Enabled: true}
+	if _, err := chromedp.Call(ctx, emulation.SetFocusEmulationEnabled, focused); err != nil {
+		t.Fatal(err)
 	}
 	messages, dialogs := chromedp.Console(ctx), chromedp.Events(ctx, page.JavascriptDialogOpening)
 	listeners.Go(func() {

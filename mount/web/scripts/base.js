@@ -20,6 +20,9 @@ function showLocalTimes(root) {
     e.title = e.textContent;
     e.textContent = day(t) === day(new Date()) ? `${clock}:${two(t.getSeconds())}` : `${day(t)} ${clock}`;
   }
+  for (const e of $$("[data-clock]", root)) {
+    e.textContent = new Date(Number(e.dataset.clock)).toTimeString().slice(0, 5);
+  }
 }
 
 // site returns the URL of one of the console's paths, which a proxy may serve below a prefix. The

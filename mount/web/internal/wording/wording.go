@@ -42,7 +42,8 @@ var phrases = map[fs.Kind]phrase{
 // Of returns the text of an error. An administrator, who has a shell, still gets the commands for
 // which the console has no page.
 func Of(err error, admin bool) string {
-	if e := new(fs.Error); errors.As(err, &e) && err.Error() != e.Error() { // the caller has added to it
+	// What a caller has added to an error stays.
+	if e := new(fs.Error); errors.As(err, &e) && err.Error() != e.Error() {
 		return strings.Replace(err.Error(), e.Error(), Of(e, admin), 1)
 	}
 	kind, object, detail := parse(err)
