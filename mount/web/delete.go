@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"fmt"
+	"net/url"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/web/internal/userfs"
@@ -32,14 +33,20 @@ func remove(r *request) (reply, error) {
 		return nil, fmt.Errorf("after deleting %s: %w", describeTree(gone), err)
 	}
 	result := done(r.backTo(s.dir), "Deleted "+s.String()+": "+describeTree(gone)+".", command)
+	fields := s.fields()
+	if !s.fitsForm() { // the undo is of all that the folder has lost in that time
+		fields = url.Values{}
+		s.paths = []string{s.dir}
+	} else if r.Form.Has("selection") {
+		fields.Set("selection", r.field("selection"))
+	}
 	kept, err := r.user.files.FindDeleted(r.Context(), s.paths, during)
+	_, keeps := r.trashAdvice()
 	switch {
 	case err != nil:
 		result.Text += " The trash cannot be read: " + err.Error()
-	case len(kept) > 0 && forecast.Restorable() > 0:
-		fields := s.fields()
+	case keeps && len(kept) > 0 && forecast.Restorable() > 0:
 		fields.Set("deletion", fmt.Sprint(during.From, during.To, gone.Entries()))
-		fields.Set("selection", r.field("selection"))
 		result.Undo = &submission{Action: "/undelete" + escapePath(s.dir), Fields: fields}
 	}
 	return result, nil
@@ -80,10 +87,11 @@ func (r *request) undoAdvice(f *userfs.Forecast) []string {
 		}
 	}
 	add(f.Unkept, "item", "The trash will not keep %s, because of the flag that chattr +d sets.")
-	add(f.Unreadable, "file", "You may not read %s, which only the owner or an administrator "+
+	add(f.Unreadable, "item", "You may not read %s, which only the owner or an administrator "+
 		"can bring back.")
 	add(f.Foreign, "item", "After an undo, you would own %s of other users.")
-	add(f.Linked, "hard link", "An undo would bring back %s as a separate file each.")
+	add(f.Linked, "hard link", "An undo would bring back %s as a separate file each, "+
+		"unless its other names are out of your reach.")
 	add(f.Attributed, "folder", "An undo would bring back %s without extended attributes, "+
 		"such as the sharing of files that are added later.")
 	return text
@@ -113,5 +121,5 @@ func undelete(r *request) (reply, error) {
 		choices = append(choices, userfs.Choice{Kept: k, During: during})
 	}
 	r.recordSelection(s)
-	return r.restoreAll(choices, deleted, r.backTo(s.dir))
+	return r.restoreAll(choices, deleted, r.backTo(r.filePath()))
 }

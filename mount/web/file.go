@@ -143,7 +143,10 @@ func (d *fileData) addProvenance(r *request) error {
 				by.Input = ""
 			}
 		}
-		d.Provenance = append(d.Provenance, fileEvent{at: v.Modified, Version: &x})
+		if born := time.Unix(0, d.Attr.Btime); v.Current && born.After(x.Modified) {
+			x.Modified = born // a restored file has its old mtime
+		}
+		d.Provenance = append(d.Provenance, fileEvent{at: x.Modified, Version: &x})
 	}
 	slices.SortStableFunc(d.Provenance, func(a, b fileEvent) int { return b.at.Compare(a.at) })
 	return err

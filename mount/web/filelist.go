@@ -53,6 +53,8 @@ type fileList struct {
 	First, Previous, Next string // URLs
 	// The actions that some row allows.
 	CanRemove, CanRestore bool
+	// Whole is the version of the folder, if all of its pages can be selected at once.
+	Whole fs.Version
 
 	Unsorted  bool   // it is in the order of the bytes
 	SortLimit int    // which the folder exceeds
@@ -197,16 +199,22 @@ func (l *fileList) compare(a, b *fileRow) int {
 	return cmp.Or(order, strings.Compare(a.key, b.key), strings.Compare(a.path, b.path))
 }
 
+func (l *fileList) sort(rows []*fileRow) {
+	for _, row := range rows {
+		row.key = filename.Key(row.Name)
+	}
+	slices.SortFunc(rows, l.compare)
+}
+
 // sortAndCut sorts all rows, and keeps the page that the request asks for.
 func (l *fileList) sortAndCut(rows []*fileRow) {
 	for _, row := range rows {
-		row.key = filename.Key(row.Name)
 		if row.Attr.IsDir() {
 			l.Sum.Folders++
 		}
 	}
 	l.Sum.Files = len(rows) - l.Sum.Folders
-	slices.SortFunc(rows, l.compare)
+	l.sort(rows)
 	start, _ := strconv.Atoi(l.params.Get("skip")) // else the first page
 	start = max(start, 0)
 	if start >= len(rows) {
@@ -228,7 +236,9 @@ func (l *fileList) fitting(rows iter.Seq2[int, *fileRow]) (n int) {
 	weight := 10 * base // the forms around the rows
 	for _, row := range rows {
 		weight += rowWeight + 2*base + 3*weightOf(row.path) + 2*weightOf(row.Name)
-		weight += 3 * weightOf(row.Where)
+		if row.Where != "" {
+			weight += rowWeight/2 + weightOf(row.Where)
+		}
 		if n == folderPage || n > 0 && weight > folderWeight {
 			break
 		}

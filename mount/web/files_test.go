@@ -116,7 +116,7 @@ func pages(w *world) {
 		r := w.admin.get("/files/many"+html.UnescapeString(next[1])).want(w.t, 200, fmt.Sprintf("<bdi>n%03d", seen))
 		seen += strings.Count(r.text, "<tr id=")
 		next = regexp.MustCompile(`href="([^"]*)" rel="next"`).FindStringSubmatch(r.text)
-		if len(r.text) > 110_000 {
+		if len(r.text) > 80_000 { // the script and the styles take the rest of 150 kB
 			w.t.Errorf("a page has %d bytes", len(r.text))
 		}
 	}

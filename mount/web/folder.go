@@ -52,6 +52,9 @@ func browse(r *request) (reply, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	if step := r.field("step"); step != "" {
+		return r.stepFrom(p, step == "previous")
+	}
 	at := placeOf(p, a)
 	if p != "/" {
 		dir, err := r.parentAt(path.Dir(p))
@@ -146,6 +149,9 @@ func (d *folderData) list(r *request) error {
 		return d.listUnsorted(r)
 	}
 	d.sortAndCut(rowsOf(list))
+	if len(d.Rows) < len(list) && len(list) <= maxSorted && d.Path != "/" {
+		d.Whole = d.Attr.Version
+	}
 	if hasAttrs {
 		return nil
 	}

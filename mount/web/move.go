@@ -66,11 +66,11 @@ func unescapePath(escaped string) (string, error) {
 	return path.Clean(p), nil
 }
 
-// moveBack returns the opposite of a move, or nil if the items have come from several folders.
+// moveBack returns the opposite of a move, or nil if the items are many or from several folders.
 func moveBack(s selection, to string) *submission {
 	from, moved := path.Dir(s.paths[0]), selection{dir: to}
 	for _, p := range s.paths {
-		if path.Dir(p) != from {
+		if path.Dir(p) != from || !s.fitsForm() {
 			return nil
 		}
 		moved.paths = append(moved.paths, path.Join(to, path.Base(p)))
@@ -96,7 +96,9 @@ func (r *request) pickFolder(s selection) (_ reply, err error) {
 	}
 	d := &folderPicker{place: placeOf(p, dir.attr), Fields: url.Values{}}
 	d.Action, d.Back = "/move"+escapePath(r.filePath()), r.backTo(r.filePath())
-	d.Fields["item"], d.Fields["selection"] = r.Form["item"], r.Form["selection"]
+	for _, name := range []string{"item", "whole", "selection"} {
+		d.Fields[name] = r.Form[name]
+	}
 	switch {
 	case s.covers(p):
 		d.Obstacle = "A folder cannot be moved into itself."

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"fmt"
 	"net/url"
 	"path"
 	"slices"
@@ -25,6 +26,8 @@ func (r *request) selected() (selection, error) {
 		return s, err
 	}
 	switch {
+	case r.Form.Has("whole"):
+		return r.wholeFolder(s.dir)
 	case len(items) > maxSelected:
 		return s, invalid("select at most %d files and folders at a time", maxSelected)
 	case len(items) == 0 && r.Form.Has("selection"):
@@ -48,6 +51,30 @@ func (r *request) selected() (selection, error) {
 	}
 	return s, nil
 }
+
+// wholeFolder selects all entries of a folder, if they are those of the version in the field
+// "whole". A file that has arrived since must not be deleted unseen.
+func (r *request) wholeFolder(dir string) (selection, error) {
+	s := selection{dir: dir}
+	list, more, err := r.user.files.Names(r.Context(), dir, "", maxSorted)
+	if err != nil {
+		return s, err
+	}
+	a, err := r.user.files.Stat(r.Context(), dir)
+	if err != nil {
+		return s, err
+	}
+	if more || len(list) == 0 || fmt.Sprint(a.Version) != r.field("whole") {
+		return s, invalid("%s has changed since you selected all of it; select it again", dir)
+	}
+	for _, e := range list {
+		s.paths = append(s.paths, path.Join(dir, e.Name))
+	}
+	return s, nil
+}
+
+// fitsForm reports whether a form can name each of the items.
+func (s selection) fitsForm() bool { return len(s.paths) <= maxSelected }
 
 // covers reports whether a path is selected, or below one that is.
 func (s selection) covers(p string) bool {
@@ -84,8 +111,11 @@ func quotedName(p string) string { return "“" + clip(60, path.Base(p)) + "”"
 
 // details lists the paths for a question.
 func (s selection) details() (lines []string) {
-	for _, p := range s.paths {
+	for _, p := range s.paths[:min(len(s.paths), maxSelected)] {
 		lines = append(lines, clip(120, p))
+	}
+	if more := len(s.paths) - len(lines); more > 0 {
+		lines = append(lines, "… and "+number(more)+" more")
 	}
 	return lines
 }
@@ -100,9 +130,9 @@ func (r *request) shellFor(command string, paths ...string) string {
 
 // recordSelection logs the items of an action, which its URL lacks.
 func (r *request) recordSelection(s selection) {
-	if r.Form.Has("item") {
+	if r.Form.Has("item") || r.Form.Has("whole") {
 		r.s.audit("selection in the console",
-			"who", r.user.Name(), "action", r.URL.RequestURI(), "items", s.fields()["item"])
+			"who", r.user.Name(), "action", r.URL.RequestURI(), "items", s.details())
 	}
 }
 

@@ -3,10 +3,14 @@
 package e2e
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"image/png"
 	"os"
 	"testing"
 
+	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/wakefs/wakefs/fs/testkit"
@@ -38,6 +42,9 @@ func TestScreenshotsOfFiles(t *testing.T) {
 		"audio": "/tone.mp3", "pdf": "/letter.pdf", "table": "/prices.csv", "list": "",
 	} {
 		b.open("/files/team" + path)
+		if name == "pdf" {
+			n.eventually("the viewer shows the document", b.showsPaper)
+		}
 		shoot(name)
 	}
 	b.open("/files/team")
@@ -58,4 +65,23 @@ func TestScreenshotsOfFiles(t *testing.T) {
 	shoot("deleted")
 	b.click("#toolbar a", "Trash")
 	shoot("trash")
+}
+
+// showsPaper looks for a white page in the frame, whose viewer no script can look into.
+func (b *browser) showsPaper() error {
+	shot, err := chromedp.Run(b.ctx, chromedp.Screenshot(chromedp.CSS("iframe")))
+	if err != nil {
+		return err
+	}
+	picture, err := png.Decode(bytes.NewReader(shot))
+	if err != nil {
+		return err
+	}
+	size := picture.Bounds().Size()
+	toolbar, _, _, _ := picture.At(size.X/2, 2).RGBA()
+	paper, _, _, _ := picture.At(size.X/2, size.Y/4).RGBA()
+	if toolbar == 0xffff || paper != 0xffff {
+		return errors.New("there is no white page below a toolbar")
+	}
+	return nil
 }

@@ -52,7 +52,7 @@ func (n *testNode) holds(script string) {
 // TestFileManager has an ordinary user in the browser, and judges by the mount.
 func TestFileManager(t *testing.T) {
 	needRoot(t)
-	for _, program := range []string{"unzip", "ffmpeg"} {
+	for _, program := range []string{"python3", "ffmpeg"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skip(program + " is not installed; `make programs` installs it")
 		}
@@ -91,7 +91,8 @@ func filesByKeyboard(n *testNode, b *browser) {
 	b.press("a", kb.ModifierCtrl)
 	b.tabTo("#picked button", "zip")
 	b.press(kb.Enter)
-	n.holds("cd " + n.dir + "; LC_ALL=C.UTF-8 unzip -oq work.zip -d unpacked; " + intact + "unpacked")
+	n.holds("cd " + n.dir + "; test -e work.zip; python3 -X utf8 -m zipfile -e work.zip unpacked; " +
+		intact + "unpacked -x link") // Python unpacks a link as a file
 
 	b.leave(func() { b.press(kb.Delete) })
 	b.see(".dialog", "/home/work/note 10.txt")
@@ -121,7 +122,9 @@ func filesByKeyboard(n *testNode, b *browser) {
 	n.prepare("rm -r home/work/plans")
 	b.enter("#toolbar a", "Trash")
 	b.tabTo(rowOf("plans")+" input", "")
-	b.press(" " + kb.Tab + kb.Tab + kb.Enter)
+	b.press(" ")
+	b.tabTo(rowOf("plans")+" .more", "")
+	b.press(kb.Enter)
 	b.accessible()
 	b.enter("#row-menu button", "Restore")
 	n.holds("diff -r --no-dereference home/work/plans " + n.dir + "/original/plans")

@@ -9,7 +9,6 @@ const menuItems = (menu) => $$("a, button", menu).filter((item) => item.checkVis
 function openMenu(menu, button) {
   menuButton = button;
   button.focus();
-  $(".form-error", menu)?.remove();
   menu.showPopover();
   const { top, bottom, right } = button.getBoundingClientRect(), { style } = document.documentElement;
   const y = bottom + menu.offsetHeight + 8 < innerHeight ? bottom + 4 : top - menu.offsetHeight - 4;
@@ -24,6 +23,7 @@ function rowMenu(row) {
   const isFolder = !!$(".folder", row), isLink = !!$(".link", row), closed = "closed" in row.dataset;
   const hidden = { "/download": closed || isFolder || isLink, "/zip": closed || !isFolder, "/permissions": isLink };
   menu.ariaLabel = `Actions for ${name}`;
+  $("bdi", menu).textContent = name;
   for (const link of $$("[data-route]", menu)) {
     link.href = site(link.dataset.route) + menu.dataset.base + item;
     link.hidden = hidden[link.dataset.route];

@@ -11,7 +11,10 @@ function acceptSelection() {
     picked = new Set(all.filter((box) => box.checked).map((box) => box.value));
     if (all.length === 0) return;
     const whole = picked.size === all.length;
-    const text = `${picked.size} selected` + (whole && $(".sum .pager") ? " on this page" : "");
+    const otherPages = $("#whole input") ?? {};
+    otherPages.checked &&= whole;
+    let text = `${picked.size} selected` + (whole && $(".sum .pager") ? " on this page" : "");
+    if (otherPages.checked) text = "All pages selected";
     if ($("#picked-count").textContent !== text) $("#picked-count").textContent = text;
     Object.assign($("#pick-all"), { checked: whole, indeterminate: picked.size > 0 && !whole });
   }
@@ -22,6 +25,7 @@ function acceptSelection() {
 
   document.addEventListener("click", ({ target, shiftKey }) => {
     if (target.id === "pick-all") return pick(boxes(), target.checked);
+    if (target.name === "whole") return show();
     const row = target.closest("#rows tbody tr");
     if (!row || target.closest("a, button")) return;
     const all = boxes(), box = $("input", row), to = all.indexOf(box);
@@ -31,7 +35,8 @@ function acceptSelection() {
     anchor = box.value;
     pick(all.slice(Math.min(from, to), Math.max(from, to) + 1), !picked.has(box.value));
   });
-  document.addEventListener("reset", () => {
+  document.addEventListener("reset", ({ target }) => {
+    if (target.id !== "picked") return;
     pick(boxes(), false);
     $("#pick-all")?.focus();
   });

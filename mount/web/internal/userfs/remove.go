@@ -35,12 +35,19 @@ func (t *target) child(e Entry) *target {
 	return &target{e, &t.Attr, t.unkept || e.Attr.Flags&fs.NoDump != 0}
 }
 
+func (t *target) unlink() fs.Op {
+	return &fs.Unlink{Parent: t.parent.Ino, Name: path.Base(t.Path), Dir: t.Attr.IsDir()}
+}
+
 // walk calls visit for the paths and all below them, each folder after its entries.
 func (u *FS) walk(ctx context.Context, paths []string, visit func(*target) error) error {
 	var descend func(*target) error
 	descend = func(t *target) error {
 		if t.Attr.IsDir() {
 			err := u.Each(ctx, t.Entry, func(e Entry) error { return descend(t.child(e)) })
+			if IsDenied(err) && u.mayRmdir(ctx, t) {
+				err = nil
+			}
 			if err != nil {
 				return err
 			}
@@ -65,6 +72,15 @@ func (u *FS) walk(ctx context.Context, paths []string, visit func(*target) error
 		}
 	}
 	return nil
+}
+
+// mayRmdir reports whether a folder is empty and may be removed, which needs no right to read it.
+func (u *FS) mayRmdir(ctx context.Context, t *target) bool {
+	err := u.view(ctx, func(o *op) error {
+		_, err := o.propose(t.unlink())
+		return err
+	})
+	return err == nil
 }
 
 // Measure returns what RemoveAll would remove. The error is KindTooBig if that is more than
@@ -130,8 +146,7 @@ func (u *FS) RemoveAll(ctx context.Context, paths []string) (gone Tree, during P
 		ctx, cancel := u.WithTimeout(ctx)
 		defer cancel()
 		during.To = max(during.To, u.Clock()) // the clock may be set back
-		unlink := &fs.Unlink{Parent: t.parent.Ino, Name: path.Base(t.Path), Dir: t.Attr.IsDir()}
-		tx := &fs.Tx{Time: during.To, Cred: u.Cred, Check: true, Ops: []fs.Op{unlink}}
+		tx := &fs.Tx{Time: during.To, Cred: u.Cred, Check: true, Ops: []fs.Op{t.unlink()}}
 		if _, err := m.Propose(ctx, tx, fs.Accepted); err != nil {
 			return at(t.Path, err)
 		}

@@ -133,7 +133,9 @@ func (u *FS) restoreTree(ctx context.Context, k Kept, during Period, r *Restorat
 		return err
 	}
 	list, err := u.keptIn(ctx, k, during)
-	if err != nil {
+	if IsDenied(err) && !during.has(k.Attr.Ctime) {
+		return nil // it is from another deletion
+	} else if err != nil {
 		return err
 	}
 	var created fs.Ino
@@ -161,7 +163,9 @@ func (u *FS) restoreTree(ctx context.Context, k Kept, during Period, r *Restorat
 // restoreEmptyFolder creates a folder like one in the past. It returns 0 if there is one.
 func (u *FS) restoreEmptyFolder(ctx context.Context, k Kept) (created fs.Ino, err error) {
 	a, err := u.Stat(ctx, k.Former)
-	if err == nil && !a.IsDir() {
+	// Files that were private because of their folder must not land in that of another user.
+	sameOwner := a.UID == k.Attr.UID || a.UID == u.Cred.UID
+	if err == nil && (!a.IsDir() || !sameOwner) {
 		return 0, nameTaken(k.Former)
 	} else if fs.KindOf(err) != fs.KindNotFound {
 		return 0, err
@@ -183,7 +187,14 @@ func (o *op) restoreEntry(k Kept) error {
 		return nameTaken(k.Former)
 	}
 	if k.Attr.IsRegular() {
-		return o.restoreFile(k.Path, k.Former, false)
+		if err := o.restoreFile(k.Path, k.Former, false); err != nil {
+			return err
+		}
+		a, err := o.resolve(k.Former)
+		if err == nil { // getting its name has set the time
+			_, err = o.propose(&fs.SetAttr{Ino: a.Ino, Set: fs.SetMtime, Mtime: k.Attr.Mtime})
+		}
+		return at(k.Former, err)
 	}
 	dir, err := o.restoreFolder(path.Dir(k.Path), path.Dir(k.Former))
 	if err != nil {

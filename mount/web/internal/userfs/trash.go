@@ -107,6 +107,12 @@ func (u *FS) findDeleted(ctx context.Context, p string, during Period) (Entry, e
 	if err != nil || during.has(a.Ctime) {
 		return Entry{Trash + p, a}, err
 	}
+	if a.IsDir() {
+		// If the folder is still there, the deletion was of what it had.
+		if now, err := u.Stat(ctx, p); err == nil && now.IsDir() && now.Btime < during.From {
+			return Entry{Trash + p, a}, nil
+		}
+	}
 	// A folder, or a later deletion, has the plain name.
 	dir, name := path.Split(Trash + p)
 	others, _, err := u.List(ctx, path.Clean(dir), name+"~", walkPage)

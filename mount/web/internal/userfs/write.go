@@ -1,6 +1,7 @@
 package userfs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -197,14 +198,15 @@ func (u *FS) Rewrite(ctx context.Context, p string, ino fs.Ino, version fs.Versi
 
 // Rename moves a file or folder to a path that is free.
 func (u *FS) Rename(ctx context.Context, from, to string) error {
-	return u.change(ctx, func(o *op) error { return o.rename(from, to) })
+	return u.change(ctx, func(o *op) error { return o.rename(from, to, map[string]fs.Ino{}) })
 }
 
 // Move moves files and folders into a folder in which their names are free: all of them, or none.
 func (u *FS) Move(ctx context.Context, paths []string, dir string) error {
 	return u.change(ctx, func(o *op) error {
+		dirs := map[string]fs.Ino{}
 		for _, p := range paths {
-			if err := o.rename(p, path.Join(dir, path.Base(p))); err != nil {
+			if err := o.rename(p, path.Join(dir, path.Base(p)), dirs); err != nil {
 				return err
 			}
 		}
@@ -212,26 +214,35 @@ func (u *FS) Move(ctx context.Context, paths []string, dir string) error {
 	})
 }
 
-func (o *op) rename(from, to string) error {
-	a, err := o.resolve(from)
+// rename moves one name. dirs has the folders that the operation has resolved before.
+func (o *op) rename(from, to string, dirs map[string]fs.Ino) error {
+	for _, p := range []string{from, to} {
+		if err := o.writable(p, true); err != nil {
+			return err
+		}
+		if dir := path.Dir(p); dirs[dir] == 0 {
+			a, err := o.resolve(dir)
+			if err != nil {
+				return err
+			}
+			dirs[dir] = a.Ino
+		}
+	}
+	rename := &fs.Rename{
+		Parent: dirs[path.Dir(from)], Name: path.Base(from),
+		NewParent: dirs[path.Dir(to)], NewName: path.Base(to), NoReplace: true,
+	}
+	a, err := o.spec.Lookup(o.ctx, rename.Parent, rename.Name)
 	if err != nil {
+		return at(from, err)
+	}
+	if err := cmp.Or(o.writable(from, a.IsDir()), o.writable(to, a.IsDir())); err != nil {
 		return err
 	}
 	if a.IsDir() && strings.HasPrefix(to, from+"/") {
 		return fs.Errorf("move", fs.KindInvalid, from, "a folder cannot be moved into itself")
 	}
-	var dirs [2]fs.Attr
-	for i, p := range []string{from, to} {
-		if err = o.writable(p, a.IsDir()); err == nil {
-			dirs[i], err = o.resolve(path.Dir(p))
-		}
-		if err != nil {
-			return err
-		}
-	}
-	_, err = o.c.Rename(o.ctx, &o.Cred, &fs.Rename{
-		Parent: dirs[0].Ino, Name: path.Base(from), NewParent: dirs[1].Ino, NewName: path.Base(to), NoReplace: true,
-	})
+	_, err = o.c.Rename(o.ctx, &o.Cred, rename)
 	if fs.KindOf(err) == fs.KindCrossDevice && !strings.HasPrefix(to+"/", fs.ScriptDir+"/") {
 		return fs.Errorf("move", fs.KindCrossDevice, from,
 			"a folder cannot move to another quota; make a folder there, and move the files into it")
