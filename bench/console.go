@@ -25,6 +25,8 @@ const consoleName = "console"
 var consolePages = []string{
 	"/", "/flow", "/files/many", "/functions", "/functions/waits", "/cluster", "/files/many/0000007", "/functions/f1",
 	"/files/many?from=0019000", "/history", "/functions/waits/edit", "/library", "/access",
+	"/files/many?sort=size", "/files/many?q=nothing", "/files/many?q=7", "/files/?q=nothing",
+	"/files/sorted", "/files/sorted?sort=time", "/trash/",
 }
 
 // A console is a browser that has logged in.
@@ -62,7 +64,7 @@ func (b *bench) console(ctx context.Context) (err error) {
 		return fmt.Errorf("logging in to the console: %s", res.Status)
 	}
 	for _, step := range []func(context.Context, *node, *console) error{
-		b.upload, b.crowd, b.timePages, b.costOfPages, b.besidePages,
+		b.upload, b.zipLarge, b.crowd, b.timePages, b.searchAll, b.zipMany, b.costOfPages, b.besidePages,
 	} {
 		if err := step(ctx, n, c); err != nil {
 			return err
@@ -124,7 +126,11 @@ func (b *bench) upload(ctx context.Context, n *node, c *console) error {
 // crowd creates the files, a tenth of which wait for a function, and a function for each thousand.
 func (b *bench) crowd(ctx context.Context, n *node, _ *console) error {
 	files := b.growthCopies() * growthTree
-	if _, err := n.folders("many", "in"); err != nil {
+	if _, err := n.folders("many", "in", "sorted"); err != nil {
+		return err
+	}
+	const sortable = 5000 // the most that a page sorts
+	if err := n.createEmpty(ctx, "sorted", min(files, sortable), 0); err != nil {
 		return err
 	}
 	if _, err := n.deploy(ctx, "waits", handlerScript("many", "\treturn nil", "")); err != nil {
@@ -189,7 +195,7 @@ func (n *node) createEmpty(ctx context.Context, folder string, files, arriving i
 // timePages measures each page when nothing that pages share is fresh.
 func (b *bench) timePages(ctx context.Context, _ *node, c *console) error {
 	var assets, heaviest int64
-	for _, name := range []string{"console.css", "console.js", "icon.svg", "file.svg", "folder.svg"} {
+	for _, name := range []string{"console.css", "console.js", "icon.svg", "icons.svg", "file.svg", "folder.svg"} {
 		size, err := c.get(ctx, "/static/"+name, "")
 		assets += size
 		if err != nil {
