@@ -41,6 +41,9 @@ var consoleKinds = []kind{
 		return c.inConsole("rename", from, "to", strings.Repeat("../", len(above(from)))+to, cmd)
 	}},
 	{"console: delete", 2, deleteInConsole},
+	{"console: delete a selection, and undo", 2, deleteSelection},
+	{"console: move a selection", 2, moveSelection},
+	{"console: zip", 2, downloadZip},
 }
 
 func deleteInConsole(c *chooser) []step {
