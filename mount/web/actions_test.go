@@ -16,7 +16,7 @@ import (
 func TestActions(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	for _, part := range []func(*world){transfers, brokenUploads, rights, otherUsers, pages, saving, changingOwners, queues, longQueues, settings, logins} {
+	for _, part := range []func(*world){transfers, brokenUploads, rights, otherUsers, pages, saving, changingOwners, queues, longQueues, settings, viewing, logins} {
 		part(w)
 	}
 }

@@ -2,11 +2,10 @@ package web
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"slices"
 	"time"
-
-	"github.com/dustin/go-humanize"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/web/internal/picture"
@@ -48,7 +47,7 @@ type series struct {
 
 var measures = []measure{
 	{
-		"Throughput", "Data to and from all disks, with parity and repair. Reads from a cache are not " +
+		"Throughput", "Data to and from all disks, with parity and repair. Reads from a mount's cache are not " +
 			"counted, and small files only once they have left the metadata.",
 		1024, func(v float64) string { return size(int64(v)) + "/s" },
 		[]series{
@@ -75,7 +74,7 @@ var measures = []measure{
 	},
 	{
 		"Changes", "Entries of the metadata's log. One may hold several changes to files, or the cluster's own.",
-		1000, func(v float64) string { return humanize.CommafWithDigits(v, 1) + "/min" },
+		1000, formatPerMinute,
 		[]series{{"Entries", func(p *trend.Point) float64 { return 60 * float64(p.Changes) / p.Seconds }}},
 	},
 }
@@ -86,6 +85,13 @@ func meanLatency(t admin.Transfers) float64 {
 		return math.NaN()
 	}
 	return 1e6 * t.Took.Seconds() / float64(t.Count)
+}
+
+func formatPerMinute(n float64) string {
+	if n < 10 {
+		return fmt.Sprintf("%.2g/min", n)
+	}
+	return number(int64(math.Round(n))) + "/min"
 }
 
 func formatLatency(microseconds float64) string {

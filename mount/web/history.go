@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -82,6 +83,9 @@ func startHistory(r *request) (reply, error) {
 
 func takeSnapshot(r *request) (reply, error) {
 	name := r.field("name")
+	if strings.Contains(name, "/") {
+		return nil, invalid("the name of a snapshot cannot have a slash; use a hyphen instead")
+	}
 	_, err := call[admin.Snapshot](r, "snapshot.create", admin.SnapshotRequest{Name: []byte(name)})
 	return done("/history", "Took the snapshot "+name+".", admin.CommandLine("snapshot", "add", name)), err
 }

@@ -1,9 +1,12 @@
 package e2e
 
 import (
+	"encoding/json"
 	"strings"
 
 	"github.com/chromedp/chromedp/kb"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
 // formsByKeyboard goes through an error, a notice and a question, and then back.
@@ -48,7 +51,8 @@ func formsByKeyboard(n *testNode, b *browser) {
 	b.accessible()
 }
 
-// editByKeyboard types into a script, loses the login, and tries the draft on a photo.
+// editByKeyboard types into a script, loses the login, and tries the draft on a photo. Another
+// user who logs in meanwhile is not offered the draft.
 func editByKeyboard(n *testNode, b *browser) {
 	b.enter("#edit", "")
 	b.tabTo("#text", "")
@@ -64,6 +68,15 @@ func editByKeyboard(n *testNode, b *browser) {
 	b.tolerate("401 .Unauthorized.")
 	n.ok("web", "--log-out")
 	b.see("h1", "Log in")
+	var key admin.NewS3Key
+	out := n.ok("s3", "key", "add", "colleague", "--json", "--bucket", "triggers")
+	if err := json.Unmarshal([]byte(out), &key); err != nil {
+		n.t.Fatal(err)
+	}
+	b.fill("[name=key]", key.ID)
+	b.fill("[name=secret]", key.Secret)
+	b.enter("button", "Log in")
+	b.await(`document.querySelector("#colors") && document.querySelector("#draft").hidden`)
 	b.logIn(n)
 	b.open("/functions/thumbnail/edit")
 	b.tabTo("#restore", "")

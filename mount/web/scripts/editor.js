@@ -10,7 +10,7 @@ const goTokens = new RegExp([
 const goKeywords = new Set(`break case chan const continue default defer else fallthrough for func go
 goto if import interface map package range return select struct switch type var`.split(/\s/));
 
-// goLines cuts Go source into lines of [class, text], as internal/listing does.
+// goLines cuts Go source into lines of [class, text]. It need not be valid.
 function goLines(source) {
   const lines = [[]];
   for (const { 0: token, groups } of source.matchAll(goTokens)) {

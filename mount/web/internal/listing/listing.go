@@ -52,8 +52,6 @@ func classOf(tok token.Token, lit string) string {
 		return "comment"
 	case tok == token.STRING, tok == token.CHAR:
 		return "string"
-	case tok == token.INT, tok == token.FLOAT, tok == token.IMAG:
-		return "number"
 	case tok.IsKeyword():
 		return "keyword"
 	}

@@ -30,6 +30,8 @@ const (
 	saveEvery = 15 * time.Minute
 	// readTimeout keeps a reading close to the start of its minute.
 	readTimeout = 15 * time.Second
+	// minMeasured keeps the first seconds after a start from standing for a whole minute.
+	minMeasured = 30 * time.Second
 )
 
 // A Reading is the state of the cluster's counters.
@@ -78,7 +80,8 @@ func (r *Record) Run(ctx context.Context, dir disk.FS, log *slog.Logger,
 		now.at = time.Now()
 		minute := now.at.Truncate(time.Minute)
 		if err == nil { // else there is no quorum, which leaves a gap
-			if minute.Sub(last.at.Truncate(time.Minute)) == time.Minute {
+			adjacent := minute.Sub(last.at.Truncate(time.Minute)) == time.Minute
+			if adjacent && now.at.Sub(last.at) >= minMeasured {
 				r.add(between(&last, &now))
 				unsaved += time.Minute
 			}
