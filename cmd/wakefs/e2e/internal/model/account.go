@@ -11,7 +11,7 @@ import (
 	"github.com/wakefs/wakefs/mount/s3/s3test"
 )
 
-// An account is a user's access key, in an S3 client and in a browser that has logged in with it.
+// An account is a user's access key, in an S3 client, and a browser that has logged in.
 type account struct {
 	s3      *s3test.Client
 	browser *http.Client
@@ -26,15 +26,11 @@ func (m *Model) addAccounts() error {
 		}
 		m.accounts[u] = a
 	}
-	return nil
+	return m.addPeople()
 }
 
 func (m *Model) addAccount(u *user) (*account, error) {
-	ids := fmt.Sprint(u.uid, ":", u.gid)
-	for _, g := range u.groups {
-		ids += fmt.Sprint(":", g)
-	}
-	out, err := m.wakefs("s3", "key", "add", u.name, "--user", ids, "--all-buckets", "--bucket", "triggers", "--json")
+	out, err := m.wakefs("s3", "key", "add", u.name, "--user", u.ids(), "--all-buckets", "--bucket", "triggers", "--json")
 	if err != nil {
 		return nil, err
 	}

@@ -29,7 +29,7 @@ type kind struct {
 
 func allKinds() []kind {
 	return slices.Concat(mountKinds(), s3Kinds, consoleKinds, functionKinds, programKinds(), resultKinds,
-		probeKinds, cpKinds, pastKinds, undoKinds, quotaKinds, codeKinds, confinedKinds)
+		probeKinds, cpKinds, pastKinds, undoKinds, quotaKinds, codeKinds, confinedKinds, peopleKinds)
 }
 
 // A chooser draws the arguments of steps. Paths are relative to the top of the world.

@@ -3,6 +3,7 @@ package model
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os/exec"
 	"regexp"
 	"runtime"
@@ -32,6 +33,15 @@ var (
 	users    = []*user{ada, bob, eve}
 	everyone = []*user{ada, bob, eve, root}
 )
+
+// ids returns the user and the groups, as commands take them.
+func (u *user) ids() string {
+	ids := fmt.Sprint(u.uid, ":", u.gid)
+	for _, g := range u.groups {
+		ids += fmt.Sprint(":", g)
+	}
+	return ids
+}
 
 // withoutGroups returns the user as a function acts.
 func (u *user) withoutGroups() *user { return &user{name: u.name, uid: u.uid, gid: u.gid} }

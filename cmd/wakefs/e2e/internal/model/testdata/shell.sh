@@ -135,5 +135,9 @@ for user in "${!IDS[@]}"; do
   curl -sS -c "$T/cookie-$user" "http://$WEB/login" -d "key=${KEY[$user]%%:*}" \
     --data-urlencode "secret=${KEY[$user]#*:}"
 done
+for user in ada bob; do
+  curl -sS -c "$T/cookie-$user" -d password=correct+horse -d again=correct+horse \
+    "$(wakefs user add "$user" --uid "${IDS[$user]}" --home '' | tail -n 1)"
+done
 wakefs trigger wait
 MARK=$(date -u +%FT%T.%NZ)

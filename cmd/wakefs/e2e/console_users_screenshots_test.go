@@ -1,0 +1,17 @@
+//go:build screenshots
+
+package e2e
+
+import (
+	"os"
+	"testing"
+)
+
+func TestScreenshotsOfUsers(t *testing.T) {
+	needRoot(t)
+	if err := os.MkdirAll(screenshots, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	p, b := startProxied(t), newBrowser(t)
+	p.meetColleagues(b, func(name string) { b.shoot("people-" + name) })
+}
