@@ -157,7 +157,7 @@ func TestInvitations(t *testing.T) {
 func TestNoIDIsChosenTwice(t *testing.T) {
 	onTwoNodes(t, func(t *testing.T, ctx context.Context, one, two *Store) {
 		must(one.keys.Add(ctx, accesskey.Key{Name: "camera", UID: firstID + 5, GIDs: []uint32{0}, AllBuckets: true}))
-		must(one.Remove(ctx, must(one.Add(ctx, "given", &Identity{firstID + 1, 100}, Settings{}))))
+		must(one.Remove(ctx, must(one.Add(ctx, "given", &Identity{firstID + 1, lastID}, Settings{}))))
 		var adding sync.WaitGroup
 		for i, s := range slices.Repeat([]*Store{one, two}, 5) {
 			adding.Go(func() { must(s.Add(ctx, fmt.Sprint("u", i), nil, Settings{Groups: []string{fmt.Sprint("g", i)}})) })
@@ -241,7 +241,7 @@ func TestStoredForm(t *testing.T) {
 		"salt": "MDEyMzQ1Njc4OWFiY2RlZg==", "hash": "9w2sgotQuXivPhUX2UxdGRICIiopzFzjCaKjb7xjDcI="}}],
 		"groups": {"lab": 7}}`
 	d := must(open(&notes{values: map[string][]byte{"users": []byte(note)}}, "").Current(t.Context()))
-	u := d.LoggedIn(ParseToken("ada~9999999999~ID~p5tDdD72cHLKHP30-wjBK7FABoZDR-zC"))
+	u := d.LoggedIn(ParseToken("ada~9999999999~ID~a79b43743ef67072ca1cfdf4fb08c12b"))
 	if u == nil || u.UID != 70000 || u.Role != Viewer || d.GroupName(u.GIDs[1]) != "lab" {
 		t.Fatalf("the user is %+v", u)
 	}

@@ -1,8 +1,7 @@
 package account
 
 import (
-	"slices"
-	"strconv"
+	"math/big"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
@@ -12,9 +11,10 @@ import (
 // systemd, and below the subordinate IDs of containers.
 const firstID, lastID = 70_000, 99_999
 
-// counterNote has the last ID that was chosen, in decimal. Files outlive their owners, so no ID is
-// chosen twice. The note is not encrypted, so that this also holds when a restore loses the users.
-const counterNote = "last user id"
+// usedNote is a big-endian number whose bit n says that firstID+n has been in use. Files outlive
+// their owners, so no ID is chosen twice. The note is not encrypted, so that this also holds when a
+// restore loses the users.
+const usedNote = "used user ids"
 
 // identity checks the identity of a new user, or chooses one.
 func (e *edit) identity(id *Identity) (*Identity, error) {
@@ -37,46 +37,49 @@ func (e *edit) identity(id *Identity) (*Identity, error) {
 	return id, e.reserve(id.GID)
 }
 
-// lastChosen returns the value of the counter, and adds it to the Tx.
-func (e *edit) lastChosen() (uint32, error) {
-	if e.counter == nil {
-		old, err := e.s.meta.Note(e.ctx, counterNote)
+// usedIDs returns the value of usedNote, and adds that to the Tx.
+func (e *edit) usedIDs() (*big.Int, error) {
+	if e.used == nil {
+		old, err := e.s.meta.Note(e.ctx, usedNote)
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
-		e.counter = &fs.PutNote{Name: counterNote, Old: old, Value: old}
-		e.tx.Ops = append(e.tx.Ops, e.counter)
+		e.used = &fs.PutNote{Name: usedNote, Old: old, Value: old}
+		e.tx.Ops = append(e.tx.Ops, e.used)
 	}
-	if id, ok := ParseID(string(e.counter.Value)); ok {
-		return max(id, firstID-1), nil
-	}
-	return firstID - 1, nil
+	return new(big.Int).SetBytes(e.used.Value), nil
 }
 
 // reserve makes sure that an ID is never chosen.
 func (e *edit) reserve(id uint32) error {
-	last, err := e.lastChosen()
-	if err == nil && id > last && id <= lastID {
-		e.counter.Value = strconv.AppendUint(nil, uint64(id), 10)
+	if id < firstID || id > lastID {
+		return nil
+	}
+	used, err := e.usedIDs()
+	if err == nil {
+		e.used.Value = used.SetBit(used, int(id-firstID), 1).Bytes()
 	}
 	return err
 }
 
 func (e *edit) newID() (uint32, error) {
-	last, err := e.lastChosen()
-	if err != nil {
-		return 0, err
-	}
 	keys, err := e.s.keys.List(e.ctx)
 	if err != nil {
 		return 0, err
 	}
-	var taken []uint32
 	for _, k := range keys {
-		taken = append(append(taken, k.UID), k.GIDs...)
+		for _, id := range append([]uint32{k.UID}, k.GIDs...) {
+			if err := e.reserve(id); err != nil {
+				return 0, err
+			}
+		}
 	}
-	for id := last + 1; id <= lastID; id++ {
-		if !slices.Contains(taken, id) {
+	used, err := e.usedIDs()
+	if err != nil {
+		return 0, err
+	}
+	for id := uint32(firstID); id <= lastID; id++ {
+		if used.Bit(int(id-firstID)) == 0 {
 			return id, e.reserve(id)
 		}
 	}

@@ -139,10 +139,10 @@ func outlastCaches(ctx context.Context, err error) error {
 // An edit is one attempt to change the directory.
 type edit struct {
 	*Directory
-	s       *Store
-	ctx     context.Context
-	tx      *fs.Tx
-	counter *fs.PutNote // in tx, once an ID has been chosen
+	s    *Store
+	ctx  context.Context
+	tx   *fs.Tx
+	used *fs.PutNote // in tx, once an ID has been chosen
 }
 
 func (s *Store) update(ctx context.Context, f func(*edit) error) error {

@@ -4,7 +4,7 @@ import (
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/base64"
+	"encoding/hex"
 	"fmt"
 	"strconv"
 	"strings"
@@ -45,7 +45,7 @@ func (t Token) String() string { return fmt.Sprintf("%s~%d~%s~%s", t.Signer, t.E
 func (t Token) sum(secret, purpose string) string {
 	mac := hmac.New(sha256.New, []byte(secret))
 	fmt.Fprintf(mac, "wakefs~%s~%d~%s~%s", t.Signer, t.Expires, t.ID, purpose)
-	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:24])
+	return hex.EncodeToString(mac.Sum(nil)[:16]) // chats cut punctuation off the end of a link
 }
 
 // Expired reports whether the token's time is over.
