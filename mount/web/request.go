@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -131,12 +132,12 @@ func lines[A any](r *request, name string, q any, each func(*A)) error {
 	})
 }
 
-// shell returns a command of the system for paths in the file system.
+// shell returns a command of the system for paths in the file system. Only administrators get one.
 func (r *request) shell(command string, paths ...string) string {
-	mount := r.s.o.Mount
-	if mount == "" || !r.user.Admin() {
-		mount = "MOUNT"
+	if !r.user.Admin() {
+		return ""
 	}
+	mount := cmp.Or(r.s.o.Mount, "MOUNT")
 	for _, p := range paths {
 		command += strings.TrimPrefix(admin.CommandLine(path.Join(mount, p)), "wakefs")
 	}
