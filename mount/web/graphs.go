@@ -47,7 +47,8 @@ type series struct {
 
 var measures = []measure{
 	{
-		"Throughput", "Data to and from all disks, with parity and repair. Reads from a mount's cache are not " +
+		"Throughput",
+		"Data to and from all disks, with parity and repair. Reads from a mount's cache are not " +
 			"counted, and small files only once they have left the metadata.",
 		1024, func(v float64) string { return size(int64(v)) + "/s" },
 		[]series{
@@ -65,7 +66,8 @@ var measures = []measure{
 		},
 	},
 	{
-		"Space", "Room for files, after parity. History, and other programs' data on the same disks, use it too.",
+		"Space",
+		"Room for files, after parity. History, and other programs' data on the same disks, use it too.",
 		1024, func(v float64) string { return size(int64(v)) },
 		[]series{
 			{"Used", func(p *trend.Point) float64 { return float64(p.Used) }},
@@ -73,9 +75,12 @@ var measures = []measure{
 		},
 	},
 	{
-		"Changes", "Entries of the metadata's log. One may hold several changes to files, or the cluster's own.",
+		"Changes",
+		"Entries of the metadata's log. One may hold several changes to files, or the cluster's own.",
 		1000, formatPerMinute,
-		[]series{{"Entries", func(p *trend.Point) float64 { return 60 * float64(p.Changes) / p.Seconds }}},
+		[]series{{"Entries", func(p *trend.Point) float64 {
+			return 60 * float64(p.Changes) / p.Seconds
+		}}},
 	},
 }
 
@@ -128,7 +133,9 @@ type graph struct {
 type graphLine struct{ Name, Path, Latest, Peak string }
 
 // graphsOf draws the day or the hour before now. sums is trend.Record.Sums.
-func graphsOf(sums func(time.Time, time.Duration, int) []trend.Point, now time.Time, hour bool) *graphs {
+func graphsOf(
+	sums func(time.Time, time.Duration, int) []trend.Point, now time.Time, hour bool,
+) *graphs {
 	span, step := trend.Kept, 10*time.Minute
 	if hour {
 		span, step = time.Hour, time.Minute

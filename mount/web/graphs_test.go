@@ -17,7 +17,9 @@ func TestGraphs(t *testing.T) {
 			t.Errorf("steps of %v from %v", step, from)
 		}
 		idle := trend.Point{Seconds: 60}
-		busy := trend.Point{Seconds: 60, Writes: admin.Transfers{Count: 100, Bytes: 180 << 20, Took: time.Second}}
+		busy := trend.Point{
+			Seconds: 60, Writes: admin.Transfers{Count: 100, Bytes: 180 << 20, Took: time.Second},
+		}
 		return append(make([]trend.Point, n-5), busy, idle, idle, trend.Point{}, busy)
 	}, now, true)
 	throughput, latency := g.List[0], g.List[1]

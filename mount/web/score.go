@@ -31,7 +31,9 @@ func (d diskScore) Why() string {
 	if len(d.Terms) == 0 {
 		return ""
 	}
-	least := slices.MinFunc(d.Terms, func(a, b admin.Term) int { return cmp.Compare(a.Worth, b.Worth) })
+	least := slices.MinFunc(d.Terms, func(a, b admin.Term) int {
+		return cmp.Compare(a.Worth, b.Worth)
+	})
 	if least.Worth >= 0.9 {
 		return "Nothing lowers its score much."
 	}

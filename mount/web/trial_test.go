@@ -40,7 +40,8 @@ func TestTrial(t *testing.T) {
 	w.write(ada, "/other/file", "", 0o644)
 	w.write(ada, "/triggers/mine.go", copier("/home/new/*", "/home/out", ""), 0o644)
 	w.settle()
-	w.admin.post("/access/secret", fmt.Sprint("name=hook&value=swordfish+of+ada&owner=", ada)).want(t, 303, "")
+	w.admin.post("/access/secret", fmt.Sprint("name=hook&value=swordfish+of+ada&owner=", ada)).
+		want(t, 303, "")
 	v := w.logIn(w.addKey(admin.S3Key{Name: "author", Buckets: []string{"home", "triggers"}}))
 
 	form := v.edit("/functions/mine/edit", "try", revealer)
@@ -59,7 +60,8 @@ func TestTrial(t *testing.T) {
 	v.get("/pick/home/in/no/such?near").want(t, 200, "/pick/home/in?after=49")
 	v.get("/pick/home/in?after=49").want(t, 200, `value="/home/in/50"`)
 	v.get("/pick/other").want(t, 403, "")
-	if root := v.get("/pick/other/file?near").want(t, 200, "/pick/home"); strings.Contains(root.text, "/other") {
+	root := v.get("/pick/other/file?near").want(t, 200, "/pick/home")
+	if strings.Contains(root.text, "/other") {
 		t.Error("the picker lists a folder beyond the grant")
 	}
 }

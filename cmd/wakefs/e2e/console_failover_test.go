@@ -37,7 +37,8 @@ func TestOverviewAfterFailover(t *testing.T) {
 	api := admin.Dial(admin.Socket(survivor.data))
 	defer api.Close()
 	survivor.eventually("the new leader knows the call", func() error {
-		r, err := admin.Call[admin.Recent](t.Context(), api, "trigger.recent", admin.RecentRequest{Last: 9})
+		r, err := admin.Call[admin.Recent](t.Context(), api, "trigger.recent",
+			admin.RecentRequest{Last: 9})
 		calls, listed := uint64(0), 0
 		for _, n := range r.Calls {
 			calls += n

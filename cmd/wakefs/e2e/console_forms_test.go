@@ -30,7 +30,7 @@ func formsByKeyboard(n *testNode, b *browser) {
 	b.enter("#confirm", "")
 	b.see("#notice", "Deleted the snapshot")
 	b.enter("nav a", "Cluster")
-	b.await(`history.back(), true`)
+	b.await(`location.pathname != "/cluster" || (history.back(), true)`)
 	b.await(`document.querySelector("#snapshots") && !document.querySelector(".modal")`)
 	b.leave(func() { b.await(`!window.left || (location.reload(), true)`) })
 	b.see("#snapshots", "")

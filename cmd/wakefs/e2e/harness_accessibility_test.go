@@ -63,7 +63,8 @@ func (b *browser) accessible() {
 // press sends key events to the element with the focus: a text, or keys such as kb.Escape.
 func (b *browser) press(keys string, modifiers ...kb.Modifier) {
 	b.t.Helper()
-	if err := chromedp.Do(b.ctx, chromedp.KeyEvent(keys, chromedp.KeyModifiers(modifiers...))); err != nil {
+	events := chromedp.KeyEvent(keys, chromedp.KeyModifiers(modifiers...))
+	if err := chromedp.Do(b.ctx, events); err != nil {
 		b.t.Fatalf("cannot press %q: %v", keys, err)
 	}
 }

@@ -7,14 +7,15 @@ const goTokens = new RegExp([
   /(?<number>\d[\w.]*)/,
   /[\w\x80-\uffff]+|[^]/,
 ].map((part) => part.source).join("|"), "g");
-const goKeywords = new Set(`break case chan const continue default defer else fallthrough for func go
-goto if import interface map package range return select struct switch type var`.split(/\s/));
+const goKeywords = new Set(`break case chan const continue default defer else fallthrough for func
+go goto if import interface map package range return select struct switch type var`.split(/\s/));
 
 // goLines cuts Go source into lines of [class, text]. It need not be valid.
 function goLines(source) {
   const lines = [[]];
   for (const { 0: token, groups } of source.matchAll(goTokens)) {
-    const kind = goKeywords.has(token) ? "keyword" : Object.keys(groups).find((k) => groups[k]) ?? "";
+    const group = Object.keys(groups).find((name) => groups[name]) ?? "";
+    const kind = goKeywords.has(token) ? "keyword" : group;
     token.split("\n").forEach((text, i) => {
       if (i > 0) lines.push([]);
       const last = lines.at(-1).at(-1);

@@ -91,7 +91,9 @@ function showResponse(form, button, response, page) {
     return;
   }
   showLocalTimes(page);
-  for (const f of $$("form[method=post]:not([action])", page)) f.setAttribute("action", response.url);
+  for (const f of $$("form[method=post]:not([action])", page)) {
+    f.setAttribute("action", response.url);
+  }
   const handled = !form.dispatchEvent(new CustomEvent("page", { detail: page, cancelable: true }));
   if (handled) return;
   for (const dialog of $$("dialog[open]")) dialog.close();

@@ -25,7 +25,9 @@ func (r *Record) Inherit(journals, own []triggers.Entry, since time.Time) {
 		invocation  uint64
 		millisecond int64
 	}
-	keyOf := func(e *triggers.Entry) key { return key{e.Trigger, e.Invocation, e.Time.UnixMilli() % 60_000} }
+	keyOf := func(e *triggers.Entry) key {
+		return key{e.Trigger, e.Invocation, e.Time.UnixMilli() % 60_000}
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all := slices.Concat(own, r.inherited)

@@ -13,8 +13,14 @@ func TestCallsOfFormerLeaders(t *testing.T) {
 	now := time.Date(2026, 1, 2, 3, 4, 5, 6e6, time.Local)
 	calls := []triggers.Entry{
 		{Result: "done", Attempt: 1, Event: "every", Output: "one\ntwo", Node: "box 2"},
-		{Result: "dead", Attempt: 3, Event: "arrive", Path: "/a \"b\"  \n\xff", Error: "no", Output: "out"},
-		{Result: "done", Attempt: 1, Event: "arrive", Path: "/c", Paths: []string{"/c", "/d"}, Batch: []uint64{3, 9}},
+		{
+			Result: "dead", Attempt: 3, Event: "arrive", Path: "/a \"b\"  \n\xff",
+			Error: "no", Output: "out",
+		},
+		{
+			Result: "done", Attempt: 1, Event: "arrive", Path: "/c",
+			Paths: []string{"/c", "/d"}, Batch: []uint64{3, 9},
+		},
 	}
 	text := []byte("the end of a line\n    and of its output\n")
 	for i := range calls {
@@ -40,7 +46,8 @@ func TestCallsOfFormerLeaders(t *testing.T) {
 	a := admin.Activity{Name: "f", Owner: 7}
 	r.Fill(&a, now)
 	inherited := r.Inherited(9, func(*triggers.Entry) bool { return true })
-	if a.Calls != 3 || a.Failed != 1 || a.Last != "/c" || len(inherited) != 2 || inherited[0].Invocation != 2 {
+	if a.Calls != 3 || a.Failed != 1 || a.Last != "/c" ||
+		len(inherited) != 2 || inherited[0].Invocation != 2 {
 		t.Errorf("each call must count once: %+v, %+v", a, inherited)
 	}
 	if !r.Partial(now) || r.Partial(now.Add(time.Hour)) {

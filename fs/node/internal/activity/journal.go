@@ -14,7 +14,8 @@ import (
 // summary matches the first line of triggers.Entry.AppendText.
 var summary = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(\d\S+ \S+)  .+?  ([a-z]+)` +
-		`(?:  #(\d+)(?: attempt (\d+))?  (\w+)(?: ("(?:\\.|[^"\\])*"))?(?: and (\d+) more)?  (\S+)(?:  on (.*))?)?$`)
+		`(?:  #(\d+)(?: attempt (\d+))?  (\w+)(?: ("(?:\\.|[^"\\])*"))?` +
+		`(?: and (\d+) more)?  (\S+)(?:  on (.*))?)?$`)
 })
 
 // ParseJournal returns the calls in a part of a function's log in the file system, oldest first.
@@ -54,7 +55,8 @@ func parseCall(m, body []string) (e triggers.Entry, ok bool) {
 	path, pathErr := strconv.Unquote(cmp.Or(m[6], `""`))
 	more, moreErr := strconv.Atoi(cmp.Or(m[7], "0"))
 	wall, wallErr := time.ParseDuration(m[8])
-	if cmp.Or(timeErr, idErr, attemptErr, pathErr, moreErr, wallErr) != nil || more > 0 && more >= len(body) {
+	lacksFiles := more > 0 && more >= len(body)
+	if cmp.Or(timeErr, idErr, attemptErr, pathErr, moreErr, wallErr) != nil || lacksFiles {
 		return e, false
 	}
 	e = triggers.Entry{

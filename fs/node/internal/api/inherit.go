@@ -56,7 +56,9 @@ func (h *triggerHandlers) inherit(ctx context.Context) bool {
 
 // readJournals returns the newest calls of all functions, and the time from which none is missing.
 // With an error, it returns those that it could read.
-func (h *triggerHandlers) readJournals(ctx context.Context) (all []triggers.Entry, since time.Time, err error) {
+func (h *triggerHandlers) readJournals(ctx context.Context) (
+	all []triggers.Entry, since time.Time, err error,
+) {
 	list, err := h.functions(ctx)
 	for i := 0; i < len(list) && ctx.Err() == nil; i++ {
 		t := &list[i]

@@ -16,7 +16,9 @@ import (
 
 // writing returns the counters of a node that has written a byte each second.
 func writing(since time.Time) *admin.Traffic {
-	return &admin.Traffic{Since: since, Writes: admin.Transfers{Bytes: uint64(time.Since(since).Seconds())}}
+	return &admin.Traffic{
+		Since: since, Writes: admin.Transfers{Bytes: uint64(time.Since(since).Seconds())},
+	}
 }
 
 // rates shows the bytes per second of each point, - for a gap, and ? after a partial one.

@@ -18,8 +18,11 @@ var counterparts = []counterpart{
 	{"`wakefs function upgrade`", "choose another name, or upgrade it on its page", true},
 	{"`wakefs function list`", "see Functions", true},
 	{"`wakefs function diff ", "read its source, and save that in the editor if you trust it", true},
-	{"--again needs", "running the events again needs another live version: save a corrected script, " +
-		"or make an earlier version live", true},
+	{
+		"--again needs",
+		"running the events again needs another live version: save a corrected script, " +
+			"or make an earlier version live", true,
+	},
 	{" --allow-wider", "agree to that in the review", true},
 	{" --force", "install the sample under another name, or change the function in the editor", true},
 	{"`wakefs function ", "see the function's page", true},

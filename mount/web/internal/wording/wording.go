@@ -19,13 +19,15 @@ type phrase struct{ what, advice string }
 const askAdmin = "ask an administrator"
 
 var phrases = map[fs.Kind]phrase{
-	fs.KindNotFound:    {"_ was not found", "check the name; it may have been moved or deleted"},
-	fs.KindExists:      {"_ already exists", "choose another name"},
-	fs.KindNotDir:      {"_ is not a folder, or lies below a file", "check the path"},
-	fs.KindIsDir:       {"_ is a folder", "name a file"},
-	fs.KindNotEmpty:    {"_ is not empty", "move or delete what is in it first"},
-	fs.KindPermission:  {"this is not permitted for _", "ask its owner or an administrator"},
-	fs.KindAccess:      {"you may not do this with _ (permission denied)", "ask its owner or an administrator"},
+	fs.KindNotFound:   {"_ was not found", "check the name; it may have been moved or deleted"},
+	fs.KindExists:     {"_ already exists", "choose another name"},
+	fs.KindNotDir:     {"_ is not a folder, or lies below a file", "check the path"},
+	fs.KindIsDir:      {"_ is a folder", "name a file"},
+	fs.KindNotEmpty:   {"_ is not empty", "move or delete what is in it first"},
+	fs.KindPermission: {"this is not permitted for _", "ask its owner or an administrator"},
+	fs.KindAccess: {
+		"you may not do this with _ (permission denied)", "ask its owner or an administrator",
+	},
 	fs.KindInvalid:     {"this is not possible for _", "check the name and the values"},
 	fs.KindNameTooLong: {"_ has too long a name", "choose a shorter one"},
 	fs.KindTooBig:      {"_ is too large", "divide it into smaller parts"},
@@ -77,7 +79,8 @@ func parse(err error) (kind fs.Kind, object, detail string) {
 	}
 	detail = err.Error()
 	// Of an error within another, only the text crosses the wire.
-	if _, rest, ok := strings.Cut(": "+detail+": ", ": "+kind.String()+": "); ok && kind != fs.KindOther {
+	_, rest, ok := strings.Cut(": "+detail+": ", ": "+kind.String()+": ")
+	if ok && kind != fs.KindOther {
 		detail = strings.TrimSuffix(rest, ": ")
 	}
 	return kind, object, detail

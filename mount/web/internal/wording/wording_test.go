@@ -15,7 +15,8 @@ func TestOf(t *testing.T) {
 		err         error
 		admin, user string // user is empty if it is the same
 	}{
-		{denied, "you may not do this with /a_b --force (permission denied): ask its owner or an administrator", ""},
+		{denied, "you may not do this with /a_b --force (permission denied): " +
+			"ask its owner or an administrator", ""},
 		{fs.KindIsDir, "it is a folder: name a file", ""},
 		{
 			fmt.Errorf("2 of 3 were moved: %w", fs.E("rename", fs.KindExists, "/b", nil)),
@@ -42,7 +43,8 @@ func TestOf(t *testing.T) {
 		},
 		{
 			errors.New("its files were edited, or replaced by `set --force`; --force discards that"),
-			"its files were edited; install the sample under another name, or change the function in the editor", "",
+			"its files were edited; " +
+				"install the sample under another name, or change the function in the editor", "",
 		},
 	} {
 		for admin, want := range map[bool]string{true: c.admin, false: cmp.Or(c.user, c.admin)} {
