@@ -196,7 +196,10 @@ func (l *fileList) compare(a, b *fileRow) int {
 	if l.Descending {
 		order = -order
 	}
-	return cmp.Or(order, strings.Compare(a.key, b.key), strings.Compare(a.path, b.path))
+	if order != 0 {
+		return order
+	}
+	return cmp.Or(strings.Compare(a.key, b.key), strings.Compare(a.path, b.path))
 }
 
 func (l *fileList) sort(rows []*fileRow) {

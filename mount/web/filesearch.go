@@ -10,7 +10,7 @@ import (
 
 // What a search may do within the time of a page, and when the user asks for more.
 const (
-	quickBudget     userfs.Budget = 50_000
+	quickBudget     userfs.Budget = 30_000
 	thoroughBudget  userfs.Budget = 2_000_000
 	quickMatches                  = 200
 	thoroughMatches               = 2000

@@ -15,7 +15,7 @@ const (
 	// maxSorted is how many entries a folder may have to be sorted. The metadata has them only in
 	// the order of their bytes, so each page reads all of them.
 	maxSorted           = 5000
-	maxSortedInPast     = 1000
+	maxSortedInPast     = 500
 	maxSortedThoroughly = 50_000
 )
 
@@ -114,7 +114,10 @@ func (r *request) folder(at place) (reply, error) {
 	}
 	if !at.Past {
 		_, err := r.user.files.Stat(r.Context(), userfs.Past)
-		d.HasPast, d.Watchers = err == nil, r.watchers(at.Path)
+		d.HasPast = err == nil
+	}
+	if !at.Past && d.Query == "" {
+		d.Watchers = r.watchers(at.Path)
 	}
 	live := !at.Past && d.Query == "" && !d.Thorough
 	title := path.Base(at.Path)

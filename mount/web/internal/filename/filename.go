@@ -3,6 +3,7 @@ package filename
 
 import (
 	"strings"
+	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
 )
@@ -10,12 +11,16 @@ import (
 // fold removes the differences of case, and the accents of Latin, Greek and Cyrillic letters. It
 // also makes the two forms equal in which systems store an accented letter.
 func fold(name string) string {
+	name = strings.ToLower(name)
+	if utf8.RuneCountInString(name) == len(name) { // ASCII
+		return name
+	}
 	return strings.Map(func(r rune) rune {
 		if r >= 0x300 && r <= 0x36f {
 			return -1
 		}
 		return r
-	}, norm.NFD.String(strings.ToLower(name)))
+	}, norm.NFD.String(name))
 }
 
 // Key returns a string by which a name sorts without regard to case and accents, and with numbers

@@ -57,6 +57,9 @@ func (u *FS) Names(ctx context.Context, p, after string, limit int) ([]fs.Dirent
 	return u.list(ctx, p, after, limit, fs.Speculation.Names)
 }
 
+// listPage is how many entries one request asks for at most.
+const listPage = 8192
+
 type readDirFunc func(fs.Speculation, context.Context, fs.Ino, string, int) ([]fs.Dirent, error)
 
 func (u *FS) list(
@@ -67,16 +70,18 @@ func (u *FS) list(
 		dir, err := o.resolve(p)
 		for full := true; err == nil && full && len(list) <= limit; {
 			var page []fs.Dirent
-			want := min(limit+1, walkPage)
+			want := min(limit+1, listPage)
 			page, err = read(o.spec, o.ctx, dir.Ino, after, want)
-			list = slices.Grow(list, len(page))
-			for i := range page {
-				after = page[i].Name
-				if !isTop || o.covers(path.Join(p, after), page[i].Attr.IsDir()) {
-					list = append(list, page[i])
-				}
-			}
 			full = len(page) == want
+			if full {
+				after = page[want-1].Name
+			}
+			list = append(list, page...)
+			if isTop {
+				list = slices.DeleteFunc(list, func(e fs.Dirent) bool {
+					return !o.covers(path.Join(p, e.Name), e.Attr.IsDir())
+				})
+			}
 		}
 		return err
 	})

@@ -3,6 +3,7 @@ package userfs
 import (
 	"context"
 	"path"
+	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -80,10 +81,11 @@ func (s *scan) readPage(dir *scanned) error {
 	if err := s.checkSearch(dir.Attr.Ino, page[0].Name); err != nil {
 		return err
 	}
+	prefix := strings.TrimSuffix(dir.Path, "/") + "/"
 	isTop := Present(dir.Path) == "/"
 	for i := 0; i < len(page) && !s.Full; i++ {
 		dir.after = page[i].Name
-		e := Entry{path.Join(dir.Path, dir.after), page[i].Attr}
+		e := Entry{prefix + dir.after, page[i].Attr}
 		if isTop && !s.covers(e.Path, e.Attr.IsDir()) {
 			continue
 		}
