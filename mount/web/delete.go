@@ -21,8 +21,12 @@ func remove(r *request) (reply, error) {
 	command := r.shellFor("rm -r", s.paths...)
 	if !r.confirmed() {
 		text := []string{"This deletes " + describeTree(forecast.Tree) + "."}
+		text = append(text, r.undoAdvice(&forecast)...)
+		if forecast.Folders > 0 {
+			text = append(text, r.quotaAdvice(s))
+		}
 		return r.ask("Delete "+s.String()+"?", question{
-			Text: append(text, r.undoAdvice(&forecast)...), Details: s.details(), Command: command,
+			Text: text, Details: s.details(), Command: command,
 			Button: "Delete", Danger: true, Back: r.backTo(r.filePath()),
 		}), nil
 	}
@@ -95,6 +99,20 @@ func (r *request) undoAdvice(f *userfs.Forecast) []string {
 	add(f.Attributed, "folder", "An undo would bring back %s without extended attributes, "+
 		"such as the sharing of files that are added later.")
 	return text
+}
+
+// quotaAdvice says whether a deletion takes a quota with it, which the trash does not keep.
+func (r *request) quotaAdvice(s selection) string {
+	quotas, err := call[[]admin.Quota](r, "quota", admin.QuotaRequest{})
+	if err != nil {
+		return "If a deleted folder has a quota, an undo would not bring that back."
+	}
+	for _, q := range quotas {
+		if s.covers(q.Path) {
+			return "An undo would not bring back the quota of " + clip(80, q.Path) + "."
+		}
+	}
+	return ""
 }
 
 // undelete is the Undo of remove. Its fields give no rights: it copies from the trash as the user.

@@ -102,9 +102,12 @@ func (row *fileRow) Time() time.Time {
 	return time.Unix(0, row.Attr.Mtime)
 }
 
+// listParams are what the links of a list carry on.
+var listParams = []string{"sort", "reverse", "view", "q", "thorough", "skip", "from", "after"}
+
 func (r *request) newFileList(dir string, usual fileOrder) fileList {
 	l := fileList{dir: dir, params: url.Values{}, parents: map[string]parentFolder{}, Order: usual}
-	for _, name := range []string{"sort", "reverse", "view", "q", "thorough", "skip", "from", "after"} {
+	for _, name := range listParams {
 		if value := r.field(name); value != "" {
 			l.params.Set(name, value)
 		}
@@ -153,7 +156,9 @@ type fileColumn struct {
 // Columns returns the headings that sort the list.
 func (l *fileList) Columns() []fileColumn {
 	columns := []fileColumn{
-		{Order: byName, Label: "Name"}, {Order: bySize, Label: "Size"}, {Order: byTime, Label: "Modified"},
+		{Order: byName, Label: "Name"},
+		{Order: bySize, Label: "Size"},
+		{Order: byTime, Label: "Modified"},
 	}
 	if userfs.InTrash(l.dir) {
 		columns[2].Label = "Deleted"

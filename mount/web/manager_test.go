@@ -129,7 +129,8 @@ func (d desk) act(target, form string) (undo func() response) {
 	}
 	notice = notice[strings.LastIndex(notice, "<form"):]
 	fields := url.Values{}
-	for _, m := range regexp.MustCompile(`name="(.*?)" value="(.*?)"`).FindAllStringSubmatch(notice, -1) {
+	field := regexp.MustCompile(`name="(.*?)" value="(.*?)"`)
+	for _, m := range field.FindAllStringSubmatch(notice, -1) {
 		fields.Add(m[1], html.UnescapeString(m[2]))
 	}
 	action := regexp.MustCompile(`action="(.*?)"`).FindStringSubmatch(notice)[1]
@@ -312,13 +313,16 @@ func (d desk) undoingInPart() {
 	d.create("/home/part/cache", fs.ModeRegular|0o644, "a", "b")
 	d.write(0, "/home/part/private", "SECRET", 0o600)
 	d.write(0, "/home/part/public", "text", 0o644)
-	d.commit(0, 0, &fs.SetAttr{Ino: d.lookup("/home/part/cache").Ino, Set: fs.SetFlags, Flags: fs.NoDump})
+	cache := d.lookup("/home/part/cache")
+	d.commit(0, 0, &fs.SetAttr{Ino: cache.Ino, Set: fs.SetFlags, Flags: fs.NoDump})
 	d.post("/delete/home/part/cache/a", "").want(d.t, 200, "You cannot undo this.")
 	if d.act("/delete/home/part/cache/a", "confirmed=yes") != nil {
 		d.t.Error("an undo is offered for a file that the trash lacks")
 	}
 	d.post("/delete/home", "item=part&item=roots&confirmed=yes").want(d.t, 403, "othing was deleted")
+	d.admin.post("/history/quota", "folder=/home/part&files=100").want(d.t, 303, "")
 	d.post("/delete/home/part", "").want(d.t, 200, "will not keep 2 items").
+		want(d.t, 200, "the quota of /home/part").
 		want(d.t, 200, "may not read 1 item").want(d.t, 200, "would own 1 item")
 	d.act("/delete/home/part", "confirmed=yes")().want(d.t, 200, "but not 3 items")
 	d.lists("/files/home/part", "public")

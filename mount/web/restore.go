@@ -106,7 +106,8 @@ func restoreAs(r *request) (reply, error) {
 		return done(fileURL(to), "Restored.", command), err
 	}
 	old, _, err := r.user.files.Head(r.Context(), from, 0)
-	title, q := "Restore as "+to+"?", question{Command: command, Button: "Restore", Back: fileURL(from)}
+	title := "Restore as " + to + "?"
+	q := question{Command: command, Button: "Restore", Back: fileURL(from)}
 	q.Text = []string{fmt.Sprintf("This copies %s, which has %s and belongs to user %s.",
 		from, size(old.Size), r.user.UserName(old.UID))}
 	if exists {

@@ -161,7 +161,8 @@ func writeMedia(n *testNode, dir string) {
 		n.t.Fatal(err)
 	}
 	n.write(dir+"/letter.pdf", string(letter))
-	n.write(dir+"/prices.csv", "\ufeffItem;Price;Remark\r\nBolt;1,50;\"M8; <b>zinc</b>\"\r\nNut;0,25;\r\n")
+	n.write(dir+"/prices.csv",
+		"\ufeffItem;Price;Remark\r\nBolt;1,50;\"M8; <b>zinc</b>\"\r\nNut;0,25;\r\n")
 	n.prepare("cd " + dir + `; ffmpeg="ffmpeg -nostdin -v error"
 		$ffmpeg -f lavfi -i testsrc=d=2:r=5 test.mov
 		$ffmpeg -i test.mov test.mov.mp4

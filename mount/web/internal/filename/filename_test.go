@@ -3,7 +3,9 @@ package filename
 import "testing"
 
 func TestOrder(t *testing.T) {
-	list := []string{".hidden", "0", "2", "010", "99999999999999999999999", "a", "Ärger", "b2x", "B10", "日本"}
+	list := []string{
+		".hidden", "0", "2", "010", "99999999999999999999999", "a", "Ärger", "b2x", "B10", "日本",
+	}
 	for i := 1; i < len(list); i++ {
 		if Key(list[i-1]) >= Key(list[i]) {
 			t.Errorf("%q does not come before %q", list[i-1], list[i])

@@ -46,7 +46,8 @@ func TestCutTable(t *testing.T) {
 	content := strings.Repeat("größe,\"two\nlines\"\n", 6)
 	for end := len(content) - 40; end < len(content); end++ {
 		table := tableOf(content[:end], false)
-		if last := table.Rows[len(table.Rows)-1]; !table.MoreRows || last[0]+last[1] != "größetwo\nlines" {
+		last := table.Rows[len(table.Rows)-1]
+		if !table.MoreRows || last[0]+last[1] != "größetwo\nlines" {
 			t.Errorf("%d bytes are read as %+v", end, table)
 		}
 	}

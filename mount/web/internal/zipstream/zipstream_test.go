@@ -25,13 +25,15 @@ func TestZip64(t *testing.T) {
 	f, err := os.Create(dir + "/zip")
 	check(t, err)
 	defer f.Close()
-	w := NewWriter(io.NewOffsetWriter(f, hole), func() (Spool, error) { return os.Create(dir + "/spool") })
+	newSpool := func() (Spool, error) { return os.Create(dir + "/spool") }
+	w := NewWriter(io.NewOffsetWriter(f, hole), newSpool)
 	w.out.n = hole
 	for i := range entries {
 		name := fmt.Sprint("é", i)
 		check(t, w.Add(Header{name, 0o100640, modified, int64(len(name))}, strings.NewReader(name)))
 	}
-	check(t, w.list(&entry{Header: Header{Name: "large", Size: 5 << 30}, packed: 5<<30 + 1, offset: 6 << 30}))
+	onlyListed := Header{Name: "large", Size: 5 << 30}
+	check(t, w.list(&entry{Header: onlyListed, packed: 5<<30 + 1, offset: 6 << 30}))
 	if cap(w.pending) > 2*maxPending {
 		t.Errorf("%d bytes of the directory are in memory", cap(w.pending))
 	}
@@ -40,7 +42,8 @@ func TestZip64(t *testing.T) {
 
 	z, err := zip.NewReader(f, int64(w.out.n))
 	check(t, err)
-	if large := z.File[entries]; large.UncompressedSize64 != 5<<30 || large.CompressedSize64 != 5<<30+1 {
+	large := z.File[entries]
+	if large.UncompressedSize64 != 5<<30 || large.CompressedSize64 != 5<<30+1 {
 		t.Errorf("the large entry is %+v", large.FileHeader)
 	}
 	for _, i := range []int{0, entries / 2, entries - 1} {

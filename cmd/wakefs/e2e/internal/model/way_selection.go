@@ -37,7 +37,9 @@ func selectionText(u *user, verb string, paths []string) string {
 }
 
 // postSelection posts paths with one more field. The model's names need no escaping.
-func (w *world) postSelection(u *user, verb string, paths []string, field, value string) (outcome, error) {
+func (w *world) postSelection(
+	u *user, verb string, paths []string, field, value string,
+) (outcome, error) {
 	form := url.Values{"item": paths, field: {value}}
 	return w.console(u, "POST", url.URL{Path: "/" + verb + w.abs(".")}, form.Encode())
 }
@@ -67,7 +69,9 @@ func moveSelection(c *chooser) []step {
 			lines = append(lines, sh(`test ! -e %[2]s -a ! -L %[2]s && mv -T %[1]s %[2]s`, p, to))
 		}
 		return w.act(action{
-			product:   func() (outcome, error) { return w.postSelection(u, "move", paths, "to", w.abs(dir)) },
+			product: func() (outcome, error) {
+				return w.postSelection(u, "move", paths, "to", w.abs(dir))
+			},
 			twin:      w.onTwin(u, strings.Join(lines, " && ")),
 			atomic:    true,
 			mayRefuse: w.tree.hasLinkOn(paths[0], paths[1], dir),
@@ -88,7 +92,9 @@ func deleteSelection(c *chooser) []step {
 	return []step{{text: text, take: func(w *world) error {
 		before, began := w.tree, time.Now().UnixNano()
 		err := w.act(action{
-			product:   func() (outcome, error) { return w.postSelection(u, "delete", paths, "confirmed", "yes") },
+			product: func() (outcome, error) {
+				return w.postSelection(u, "delete", paths, "confirmed", "yes")
+			},
 			twin:      w.onTwin(u, sh("rm -r %s %s", paths[0], paths[1])),
 			cause:     deletes,
 			mayRefuse: w.tree.hasLinkOn(paths...),
