@@ -80,7 +80,9 @@ func (b *balanced) want(n *testNode, path, form string, status int, text string)
 func TestUsersInACluster(t *testing.T) {
 	t.Parallel()
 	passwordFile := fileWith(t, "\ufeff"+password+"\r\n")
-	keysFile := fileWith(t, usersDocBlock(t, "The first administrator", "json"))
+	const secret = "0123456789abcdef"
+	keys := usersDocBlock(t, "The first administrator", "json")
+	keysFile := fileWith(t, strings.NewReplacer("SECRET", secret, "ANOTHER", secret).Replace(keys))
 	flags := func(more ...string) []string {
 		return append(more, "--web", testkit.Addr(t), "--s3", testkit.Addr(t),
 			"--first-admin-password-file", passwordFile, "--first-s3-keys-file", keysFile)
@@ -99,7 +101,7 @@ func TestUsersInACluster(t *testing.T) {
 			t.Errorf("the key %s gets %+v, %v; want %d", id, res, err, status)
 		}
 	}
-	readByS3(rest[0], "backup", "REPLACE-WITH-A-SECRET", 200)
+	readByS3(rest[0], "backup", secret, 200)
 
 	boss, ada, escaped := &balanced{t: t}, &balanced{t: t}, url.QueryEscape(password)
 	boss.want(leader, "/login", "key=admin&secret="+escaped, 303, "")
@@ -128,7 +130,7 @@ func TestUsersInACluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	leader.start()
-	readByS3(leader, "backup", "REPLACE-WITH-A-SECRET", 403)
+	readByS3(leader, "backup", secret, 403)
 	boss.want(leader, "/users", "", 200, "admin")
 
 	rest[0].kill()

@@ -34,6 +34,8 @@ func Parse(text []byte, owner fs.Cred) (Keys, error) {
 		as := owner
 		if g.UID != nil {
 			as = fs.Cred{UID: *g.UID, GID: *g.UID}
+		} else if len(g.GIDs) > 0 {
+			return nil, fmt.Errorf("the key %q has gids, so it needs a uid too", g.Name)
 		}
 		g.Key.UID = as.UID
 		if len(g.GIDs) == 0 {
@@ -57,6 +59,9 @@ func adopt(given Key) (Key, error) {
 	if !validID || !validSecret {
 		return Key{}, fmt.Errorf("the key %q needs an access_key of 3 to 128 letters, digits and . _ -, "+
 			"and a secret_key of 16 to 128 ASCII characters without spaces", given.Name)
+	}
+	if !given.AllBuckets && len(given.Buckets) == 0 {
+		return Key{}, fmt.Errorf("the key %q needs a bucket; give buckets, or all_buckets", given.Name)
 	}
 	k, err := Generate(given)
 	k.ID, k.Secret = given.ID, given.Secret

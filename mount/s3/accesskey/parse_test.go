@@ -21,6 +21,7 @@ func TestParse(t *testing.T) {
 		`[{KEY, "all_buckets": false}]`:      "a bucket",
 		`[{KEY}, {KEY, "name": "other"}]`:    "another key has the ID",
 		`[{KEY}] [{KEY}]`:                    "one list",
+		`[{KEY, "gids": [33]}]`:              "needs a uid",
 		`{KEY}`:                              "need JSON",
 		``:                                   "need JSON",
 	} {

@@ -225,6 +225,7 @@ func TestRefusedUsers(t *testing.T) {
 		for _, group := range []string{"lab:8", "other:7", "x:y", "kim", "4294967295"} {
 			refused("new", nil, Settings{Groups: []string{group}})
 		}
+		refused("new", &Identity{65534, 1}, Settings{})
 		refused("new", &Identity{0, 0}, Settings{})
 		refused("new", &Identity{1001, 1}, Settings{})
 		refused("new", nil, Settings{Role: "boss"})

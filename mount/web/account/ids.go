@@ -11,6 +11,8 @@ import (
 // systemd, and below the subordinate IDs of containers.
 const firstID, lastID = 70_000, 99_999
 
+const anonymous = 65534
+
 // usedNote is a big-endian number whose bit n says that firstID+n has been in use. Files outlive
 // their owners, so no ID is chosen twice. The note is not encrypted, so that this also holds when a
 // restore loses the users.
@@ -24,6 +26,9 @@ func (e *edit) identity(id *Identity) (*Identity, error) {
 	}
 	if id.UID == 0 {
 		return nil, invalid("the user ID 0 is root's; choose the role administrator instead")
+	}
+	if id.UID == anonymous {
+		return nil, invalid("anybody reads public buckets as user ID %d; choose another", anonymous)
 	}
 	if max(id.UID, id.GID) == ^uint32(0) {
 		return nil, invalid("%d cannot be an ID; choose a smaller one", ^uint32(0))

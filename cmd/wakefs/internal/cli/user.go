@@ -64,11 +64,18 @@ func (c *userCommand) addSettings(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar((*string)(&c.q.Role), "role", "", "user, viewer or administrator")
 	f.StringSliceVar(&c.q.Groups, "group", nil, "a group: NAME, which is made on first use, GID, or NAME:GID; repeat it")
-	f.StringVar(&c.home, "home", "", `the home folder, from the root of the file system, or "" for none`)
+	f.StringVar(&c.home, "home", "", `the home folder, in a mount or from the root, or "" for none`)
 	f.StringVar(&c.quota, "quota", "", "the most bytes in the home folder, such as 50GiB, or 0 for no limit")
 }
 
 func (c *userCommand) parseFlags(cmd *cobra.Command) error {
+	if c.home != "" {
+		at, err := locate(cmd.Context(), c.home)
+		if err != nil {
+			return err
+		}
+		c.home = at.path
+	}
 	if cmd.Flags().Changed("home") {
 		c.q.Home = &c.home
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"path"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/fs"
@@ -33,7 +34,9 @@ func cleanHome(home *string) error {
 		return nil
 	}
 	*home = path.Clean(*home)
-	if !path.IsAbs(*home) || *home == "/" || len(*home) > maxHome || !utf8.ValidString(*home) {
+	top, _, _ := strings.Cut(strings.TrimPrefix(*home, "/"), "/")
+	inPresent := path.IsAbs(*home) && top != "" && top != fs.PastName
+	if !inPresent || len(*home) > maxHome || !utf8.ValidString(*home) {
 		return fs.Errorf("", fs.KindInvalid, "", "%.70q cannot be a home folder; "+
 			"give a path of up to %d bytes from the root, such as /home/ada", *home, maxHome)
 	}
@@ -48,6 +51,9 @@ func (h *homes) provide(ctx context.Context, u *account.User, home string, quota
 		}
 		return nil
 	}
+	if err := h.checkWay(ctx, u, home); err != nil {
+		return err
+	}
 	a, err := h.files.Resolve(ctx, home, false)
 	switch {
 	case fs.KindOf(err) == fs.KindNotFound:
@@ -61,6 +67,28 @@ func (h *homes) provide(ctx context.Context, u *account.User, home string, quota
 			"add the user with that ID, or choose another home folder", home, a.UID)
 	}
 	return h.limit(ctx, home, quota)
+}
+
+// checkWay returns an error if the user may not enter one of the folders above a home.
+func (h *homes) checkWay(ctx context.Context, u *account.User, home string) error {
+	const search = 1
+	for dir := path.Dir(home); dir != "/"; dir = path.Dir(dir) {
+		a, err := h.files.Resolve(ctx, dir, false)
+		if fs.KindOf(err) == fs.KindNotFound {
+			continue
+		} else if err != nil {
+			return err
+		}
+		list, err := acl.Read(ctx, h.files.Meta(), &a, acl.Access)
+		if err != nil {
+			return err
+		}
+		if !a.IsDir() || !list.Permits(&a, new(u.Cred()), search) {
+			return fs.Errorf("", fs.KindInvalid, "", "%s may not enter %s; "+
+				"change its permissions, or choose another home folder", u.Name, dir)
+		}
+	}
+	return nil
 }
 
 // create makes a folder that only the user may enter. By its default ACL, what is made in it stays
