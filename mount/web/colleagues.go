@@ -3,9 +3,11 @@ package web
 import (
 	"math"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/mount/web/account"
 	"github.com/wakefs/wakefs/mount/web/internal/userfs"
 )
@@ -14,16 +16,36 @@ import (
 func (r *request) colleague() (c userfs.Colleague, name string, err error) {
 	u := r.user
 	name, isGroup := strings.CutPrefix(strings.TrimSpace(r.field("with")), "group:")
+	e, parse := acl.Entry{Tag: acl.NamedUser}, u.userID
 	if _, named := u.directory().Groups[account.Fold(name)]; named || isGroup {
-		gid, err := u.groupID(name)
-		return userfs.GroupColleague(gid), "the group " + u.GroupName(gid), err
+		e.Tag, parse = acl.NamedGroup, u.groupID
 	}
-	uid, err := u.userID(name)
-	cred := fs.Cred{UID: uid, GID: math.MaxUint32}
-	if a := u.directory().WithUID(uid); a != nil {
-		cred = a.Cred()
+	e.ID, err = parse(name)
+	return u.colleagueOf(e), u.entryName(e), err
+}
+
+// entryName returns whom an entry of an ACL names.
+func (n *names) entryName(e acl.Entry) string {
+	if e.Tag == acl.NamedGroup {
+		return "the group " + n.GroupName(e.ID)
 	}
-	return userfs.UserColleague(cred), u.UserName(uid), err
+	return n.UserName(e.ID)
+}
+
+func (n *names) colleagueOf(e acl.Entry) userfs.Colleague {
+	if e.Tag == acl.NamedGroup {
+		var members []uint32
+		for _, a := range n.directory().Users {
+			if slices.Contains(a.GIDs, e.ID) {
+				members = append(members, a.UID)
+			}
+		}
+		return userfs.GroupColleague(e.ID, members)
+	}
+	if a := n.directory().WithUID(e.ID); a != nil {
+		return userfs.UserColleague(a.Cred())
+	}
+	return userfs.UserColleague(fs.Cred{UID: e.ID, GID: math.MaxUint32})
 }
 
 func grantAccess(r *request) (reply, error) {
@@ -69,6 +91,16 @@ func revokeAccess(r *request) (reply, error) {
 	c, name, err := r.colleague()
 	if err != nil {
 		return nil, err
+	}
+	a, err := r.user.files.Stat(r.Context(), p)
+	if err != nil {
+		return nil, err
+	}
+	if a.IsDir() && !r.confirmed() {
+		return r.ask("Stop sharing "+path.Base(p)+" with "+name+"?", question{
+			Text:   []string{"This also ends their access to all that is shared separately below it."},
+			Button: "Stop sharing", Danger: true, Back: permissionsURL(p),
+		}), nil
 	}
 	skipped, err := r.user.files.Unshare(r.Context(), p, c)
 	if err != nil {

@@ -48,7 +48,7 @@ func remove(r *request) (reply, error) {
 	_, keeps := r.trashAdvice()
 	switch {
 	case err != nil:
-		result.Text += " The trash cannot be read: " + err.Error()
+		result.Text += " The trash cannot be read: " + r.user.Explain(err)
 	case keeps && len(kept) > 0 && forecast.Restorable() > 0:
 		fields.Set("deletion", fmt.Sprint(during.From, during.To, gone.Entries()))
 		result.Undo = &submission{Action: "/undelete" + escapePath(s.dir), Fields: fields}
@@ -139,5 +139,6 @@ func undelete(r *request) (reply, error) {
 		choices = append(choices, userfs.Choice{Kept: k, During: during})
 	}
 	r.recordSelection(s)
+	r.user.files.Undoing = true
 	return r.restoreAll(choices, deleted, r.backTo(r.filePath()))
 }

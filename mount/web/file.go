@@ -130,7 +130,7 @@ func (d *fileData) addProvenance(r *request) error {
 		if v.Current {
 			v.Path = d.Path // JSON keeps only UTF-8
 		}
-		if !r.user.Admin() && r.user.files.CheckRead(r.Context(), v.Path) != nil {
+		if !r.user.Viewer() && r.user.files.CheckRead(r.Context(), v.Path) != nil {
 			continue
 		}
 		x := fileVersion{FileVersion: v}
@@ -154,7 +154,7 @@ func (d *fileData) addProvenance(r *request) error {
 
 // finds reports whether the user could learn of a path by browsing.
 func (r *request) finds(p string) bool {
-	if r.user.Admin() || p == "" {
+	if r.user.Viewer() || p == "" {
 		return true
 	}
 	_, err := r.user.files.Stat(r.Context(), p)

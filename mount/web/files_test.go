@@ -56,7 +56,7 @@ func transfers(w *world) {
 	body, kind = form("", "large", "other")
 	v.send("POST", "/upload/new/folder", body, "Content-Type", kind).want(t, 409, "already exists")
 	v.post("/put/new/folder/large?check=5", "").want(t, 200, `"exists":"5.0`)
-	v.post("/put/new/folder/large/x?check=5", "").want(t, 200, "not a directory")
+	v.post("/put/new/folder/large/x?check=5", "").want(t, 200, "is not a folder")
 	v.post("/put/new/huge?check=99000000000", "").want(t, 200, "up to 16 GiB")
 
 	v.post("/put/new/folder/large?replace=yes", "small").want(t, 204, "")

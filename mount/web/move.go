@@ -21,6 +21,7 @@ type folderPicker struct {
 	Folders  []string // paths
 	More     bool
 	Obstacle string // why the selection cannot go here
+	Reshare  string // how its sharing would follow
 
 	Action, Back string
 	Fields       url.Values
@@ -55,7 +56,15 @@ func move(r *request) (reply, error) {
 	command := r.shellFor("mv -n", append(slices.Clone(s.paths), to)...)
 	result := done(next, "Moved "+s.String()+" to "+clip(80, to)+".", command)
 	result.Undo = moveBack(s, to)
-	return result, nil
+	if !r.Form.Has("reshare") {
+		return result, nil
+	}
+	if result.Undo != nil {
+		result.Undo.Fields.Set("reshare", "yes")
+	}
+	text, err := r.reshare(s, to)
+	result.Text += text
+	return result, err
 }
 
 func unescapePath(escaped string) (string, error) {
@@ -106,6 +115,12 @@ func (r *request) pickFolder(s selection) (_ reply, err error) {
 		d.Obstacle = "Choose the folder to move to."
 	case !dir.editable:
 		d.Obstacle = "You may not add to this folder."
+	default:
+		plan, err := r.resharingFor(s, p)
+		if err != nil {
+			return nil, err
+		}
+		d.Reshare = plan.describe(r.user)
 	}
 	return &page{template: "folderPicker", Title: "Move " + s.String(), Data: d}, d.addFolders(r, s)
 }

@@ -39,7 +39,9 @@ type box struct {
 
 // A grant is a named entry of an ACL.
 type grant struct {
+	entry     acl.Entry
 	Name, May string
+	Flaw      string // why it does less than it says
 	With      string // for the field of that name
 }
 
@@ -63,13 +65,14 @@ func permissionsPage(r *request) (reply, error) {
 			d.addClass("The group "+u.GroupName(a.GID), e.Perm, 3)
 		case e.Tag == acl.Other:
 			d.addClass("Everybody else", e.Perm, 0)
-		case e.Tag == acl.NamedGroup:
-			grants = append(grants, grant{"The group " + u.GroupName(e.ID), may(e.Perm), fmt.Sprint("group:", e.ID)})
-		case e.ID != a.UID:
-			grants = append(grants, grant{u.UserName(e.ID), may(e.Perm), fmt.Sprint(e.ID)})
+		case e.Tag == acl.NamedGroup || e.ID != a.UID:
+			grants = append(grants, grant{entry: e})
 		}
 	}
 	d.Grants = paginate(r, "page", grants, accessPage)
+	if err := d.describeGrants(r); err != nil {
+		return nil, err
+	}
 	if d.MayChange && u.key == nil {
 		all := u.directory()
 		for _, other := range all.Users[:min(len(all.Users), maxSuggestions)] {
@@ -78,6 +81,35 @@ func permissionsPage(r *request) (reply, error) {
 		d.Groups = slices.Sorted(maps.Keys(all.Groups))[:min(len(all.Groups), maxSuggestions)]
 	}
 	return &page{template: "permissions", Title: "Share " + path.Base(p), Section: "files", Data: d}, nil
+}
+
+func (d *permissionsData) describeGrants(r *request) error {
+	inherited, err := r.user.files.Inherited(r.Context(), &d.Attr)
+	if err != nil {
+		return err
+	}
+	for i := range d.Grants.Rows {
+		g := &d.Grants.Rows[i]
+		g.Name = r.user.entryName(g.entry)
+		g.May = may(g.entry.Perm)
+		g.With = fmt.Sprint(g.entry.ID)
+		if g.entry.Tag == acl.NamedGroup {
+			g.With = "group:" + g.With
+		}
+		if g.entry.Perm&userfs.PermRead == 0 || !d.MayChange {
+			continue
+		}
+		admitted, err := r.user.files.Admits(r.Context(), d.Path, r.user.colleagueOf(g.entry))
+		switch {
+		case err != nil:
+			return err
+		case !admitted:
+			g.Flaw = "A folder above this is closed to them."
+		case d.Attr.IsDir() && !slices.ContainsFunc(inherited, g.entry.Same):
+			g.Flaw = "New files are not included."
+		}
+	}
+	return nil
 }
 
 func (d *permissionsData) addClass(name string, perm uint16, shift int) {
@@ -161,9 +193,13 @@ func chown(r *request) (reply, error) {
 
 func holdsScripts(p string) bool { return strings.HasPrefix(p+"/", fs.ScriptDir+"/") }
 
-func leftOut(skipped int) string {
-	if skipped == 0 {
+func leftOut(s userfs.Skipped) string {
+	if s.Count == 0 {
 		return ""
 	}
-	return " This leaves out " + count(skipped, "item") + " that you may not change."
+	list := clip(400, strings.Join(s.Paths, ", "))
+	if more := s.Count - len(s.Paths); more > 0 {
+		list += " and " + number(more) + " more"
+	}
+	return " But access to " + list + " stays as it was. Only the owner or an administrator can change that."
 }

@@ -76,7 +76,7 @@ func (r *request) restoreAll(choices []userfs.Choice, expected int, back string)
 			o.Text = append(o.Text, "The rest exists again, or is not in the trash.")
 		}
 		for _, problem := range got.Problems {
-			o.Details = append(o.Details, clip(300, problem.Error()))
+			o.Details = append(o.Details, clip(300, r.user.Explain(problem)))
 		}
 		return report("Restored in part", o), nil
 	}

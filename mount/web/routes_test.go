@@ -346,7 +346,7 @@ func (w *furnished) checkLinks() {
 		member: {"vault/HIDDEN", "HIDDEN now", "HIDDEN then", "/functions/theirs"}, viewer: nil,
 	} {
 		v, seen, assets := w.visitor(caller), map[string]bool{"/": true}, 0
-		for _, name := range []string{"console.css", "console.js", "icon.svg", "file.svg", "folder.svg"} {
+		for _, name := range []string{"console.css", "console.js", "icon.svg", "icons.svg", "file.svg", "folder.svg"} {
 			assets += len(v.get("/static/"+name).want(w.t, 200, "").text)
 		}
 		for todo := []string{"/"}; len(todo) > 0; todo = todo[1:] {

@@ -61,7 +61,7 @@ func (l *fileList) addPictures(r *request) error {
 			row.Thumb = fmt.Sprintf("%s?v=%d", row.Link(), row.Attr.DataVersion)
 		}
 		for _, name := range row.thumbNames() {
-			if a := thumbs[name]; isImageUpTo(maxSmallImage, name, &a) {
+			if a := thumbs[name]; isImageUpTo(maxSmallImage, name, &a) && r.user.files.MightRead(&a) {
 				row.Thumb = fmt.Sprintf("thumbs/%s?v=%d", escapePath(name), a.DataVersion)
 			}
 		}

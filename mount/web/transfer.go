@@ -163,7 +163,7 @@ func put(r *request) (reply, error) {
 	if _, err := fmt.Sscan(r.field("check"), &length); err != nil || length > maxUpload {
 		answer.Error = errTooLarge.Error()
 	} else if err := r.user.files.CheckPut(r.Context(), p, length, true); err != nil {
-		answer.Error = err.Error()
+		answer.Error = r.user.Explain(err)
 	} else if a, err := r.user.files.Stat(r.Context(), p); err == nil {
 		answer.Exists = size(a.Size)
 	}

@@ -169,7 +169,7 @@ func removeUser(r *request) (reply, error) {
 	keys, err := call[[]admin.S3Key](r, "s3.key.list", nil)
 	for _, k := range keys {
 		if k.UID == u.UID {
-			q.Details = append(q.Details, k.Name)
+			q.Details = append(q.Details, "the key "+k.Name)
 		}
 	}
 	q.Text = []string{

@@ -13,7 +13,9 @@ func TestUsers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	ada, bob := w.addUser("name=Ada&quota=1MiB"), w.addUser("name=bob&groups=lab")
-	for _, part := range []func(w *world, ada, bob *visitor){homes, colleagues, passages, downloadLinks, passwords} {
+	for _, part := range []func(w *world, ada, bob *visitor){
+		homes, results, colleagues, formerShares, passages, downloadLinks, passwords,
+	} {
 		part(w, ada, bob)
 	}
 }
@@ -50,6 +52,7 @@ func homes(w *world, ada, bob *visitor) {
 
 	for form, refusal := range map[string]string{
 		"name=eve&home=/home/ada": "belongs to user ID", "name=eve&role=viewer&quota=1GiB": "needs a home folder",
+		"name=eve&home=/.past/x": "cannot be a home folder", "name=eve&home=/home/ada/eve": "may not enter",
 		"name=eve&home=/": "cannot be a home folder", "name=eve&quota=much": "not a size",
 	} {
 		w.admin.post("/users", form).want(w.t, 400, refusal)
@@ -74,17 +77,70 @@ func colleagues(w *world, ada, bob *visitor) {
 	ada.acts("/grant"+plans, "with=bob&may=change", "may view and change")
 	bob.put(plans+"/his/c", 204)
 	ada.reads(200, plans+"/his/c")
+	ada.acts("/grant"+plans, "with=bob&may=change", "access to "+plans+"/his, "+plans+"/his/c stays")
 	bob.post("/grant"+plans, "with=4242").want(w.t, 403, "")
 	bob.post("/grant"+plans+"/his", "with=4242").want(w.t, 403, "may not enter")
 
+	ada.put("/home/ada/draft/d", 204)
+	ada.post("/move/home/ada/draft", "open="+plans).want(w.t, 200, "Also share it with bob<")
+	ada.acts("/move/home/ada/draft", "reshare=on&to="+plans, "It is shared as that folder is.<")
+	bob.reads(200, plans+"/draft/d")
+	ada.post("/delete"+plans, "").want(w.t, 200, "1 folder without extended attributes")
+	ada.post("/move"+plans+"/draft", "open=/home/ada").want(w.t, 200, "Also stop sharing it with bob<")
+	ada.acts("/move"+plans+"/draft", "reshare=on&to=/home/ada", "It is shared as that folder is.<")
+	bob.reads(403, "/home/ada/draft/d")
+
 	// The passage stays for as long as something lies behind it.
 	ada.acts("/grant/home/ada/diary", "with=bob", "Shared")
-	bob.acts("/revoke"+plans+"/his", "with=ada", "No longer")
-	ada.acts("/revoke"+plans, "with=bob", "No longer shared with bob.</")
+	bob.acts("/revoke"+plans+"/his", "with=ada&confirmed=yes", "No longer")
+	ada.acts("/revoke"+plans, "with=bob&confirmed=yes", "No longer shared with bob.</")
 	bob.reads(403, plans+"/old/a", plans+"/his/c")
 	bob.reads(200, "/home/ada/diary")
 	ada.acts("/revoke/home/ada/diary", "with=bob", "No longer")
 	ada.get("/permissions/home/ada").want(w.t, 200, "Nobody beyond")
+}
+
+// formerShares checks that a restored file is shared as its folder is now, and that the page says
+// if a share does not work.
+func formerShares(w *world, ada, bob *visitor) {
+	const top, gone, kept = "/home/ada/top", "/home/ada/top/gone", "/home/ada/top/kept"
+	for _, dir := range []string{gone, kept} {
+		ada.put(dir+"/file", 204)
+		ada.acts("/grant"+dir, "with=bob&may=change", "Shared")
+	}
+	ask[admin.Snapshot](w, "snapshot.create", admin.SnapshotRequest{Name: []byte("shared")})
+	ada.acts("/revoke"+gone, "with=bob&confirmed=yes", "No longer")
+	for _, p := range []string{gone, kept + "/file"} {
+		ada.acts("/delete"+p, "confirmed=yes", "Deleted")
+		ada.acts("/restore/.past/shared"+p, "", "Restored")
+	}
+	bob.reads(403, gone+"/file")
+	bob.put(gone+"/new", 403)
+	bob.reads(200, kept+"/file")
+	ada.put(gone+"/later", 204)
+	for _, p := range []string{gone, gone + "/file", gone + "/later"} {
+		ada.get("/permissions"+p).want(w.t, 200, "Nobody beyond")
+	}
+
+	ada.acts("/grant"+top, "with=lab", "Shared")
+	bob.get("/files"+top).want(w.t, 200, "gone")
+	ada.acts("/revoke"+top, "with=lab&confirmed=yes", "No longer")
+	ada.get("/permissions"+kept).want(w.t, 200, "A folder above this is closed")
+	ada.post("/revoke/home/ada", "with=bob").want(w.t, 200, "shared separately")
+	ada.acts("/revoke/home/ada", "with=bob&confirmed=yes", "Nobody beyond")
+}
+
+// results checks that a user can read what a function of root makes in the home folder, and delete
+// its folders once an administrator has handed them over.
+func results(w *world, ada, _ *visitor) {
+	w.write(0, "/triggers/copy.go", copier("/home/ada/pics/*", "/home/ada/pics/small/new", ""), 0o644)
+	w.settle()
+	ada.put("/home/ada/pics/a", 204)
+	w.settle()
+	ada.reads(200, "/home/ada/pics/small/new/a")
+	ada.post("/delete/home/ada/pics", "").want(w.t, 403, "ask the owner of its folder")
+	w.admin.acts("/chown/home/ada/pics", "owner=ada&group=ada&below=on", "are saved")
+	ada.acts("/delete/home/ada/pics", "confirmed=yes", "Deleted")
 }
 
 func passages(w *world, ada, bob *visitor) {

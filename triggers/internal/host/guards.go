@@ -91,7 +91,7 @@ func (h *Host) Guards(source, result string) ([]wake.Attr, error) {
 // that class. With an ACL the group bits of a mode are its mask, not what the group may do.
 func (h *Host) accessACL(a *fs.Attr) (list acl.List, denied iofs.FileMode, err error) {
 	list, err = acl.Read(h.ctx, h.spec, a, acl.Access)
-	if fs.KindOf(err) == fs.KindAccess { // it may deny anything
+	if fs.KindOf(err) == fs.KindAccess { // an earlier release hides it, and it may deny anything
 		return nil, 0o077, nil
 	}
 	h.reads.SawACL(a.Ino, list)

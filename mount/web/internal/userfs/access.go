@@ -10,12 +10,6 @@ import (
 // This file predicts what the metadata service will allow, so that pages offer only that. Nothing
 // here grants access.
 
-// The masks of access(2).
-const (
-	maskRead = 4
-	maskEdit = 2 | 1 // of a directory's entries
-)
-
 const protectedFlags = fs.Immutable | fs.AppendOnly
 
 func (u *FS) permits(ctx context.Context, a *fs.Attr, mask uint32) (bool, error) {
@@ -33,7 +27,7 @@ func (u *FS) MayEdit(ctx context.Context, dir *fs.Attr) (bool, error) {
 	if dir.Ino.IsPast() || dir.Flags&fs.Immutable != 0 {
 		return false, nil
 	}
-	return u.permits(ctx, dir, maskEdit)
+	return u.permits(ctx, dir, PermWrite|PermSearch)
 }
 
 // MayRemove reports whether the user may remove or rename an entry of a folder for which MayEdit is
@@ -48,5 +42,6 @@ func (u *FS) MayRemove(dir, a *fs.Attr) bool {
 
 // MightRead is false if the attributes alone show that the user may not read a file or folder.
 func (u *FS) MightRead(a *fs.Attr) bool {
-	return u.Cred.UID == 0 || a.HasXattr || acl.List(nil).Permits(a, &u.Cred, maskRead)
+	mayHaveEntry := a.HasXattr && a.Mode&0o040 != 0 // the mask of an ACL
+	return u.Cred.UID == 0 || mayHaveEntry || acl.List(nil).Permits(a, &u.Cred, PermRead)
 }

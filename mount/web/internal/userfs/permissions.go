@@ -2,6 +2,7 @@ package userfs
 
 import (
 	"context"
+	"errors"
 	"path"
 
 	"github.com/wakefs/wakefs/fs"
@@ -39,11 +40,23 @@ func editACL(f func(acl.List) acl.List) inodeEdit {
 	return func(o *op, a *fs.Attr) error {
 		list, err := accessList(o.ctx, o.spec, a)
 		if err == nil {
-			_, err = o.propose(&fs.SetXattr{Ino: a.Ino, Name: acl.Access, Value: f(list).Bytes()})
+			err = o.setACL(a, acl.Access, f(list))
 		}
 		return err
 	}
 }
+
+// setACL also updates a, for further edits.
+func (o *op) setACL(a *fs.Attr, name string, list acl.List) error {
+	_, err := o.propose(&fs.SetXattr{Ino: a.Ino, Name: name, Value: list.Bytes()})
+	a.HasXattr = true
+	if name == acl.Access {
+		a.Mode = a.Mode&^0o777 | list.Mode()
+	}
+	return err
+}
+
+var errSpecial = errors.New("it is neither a file nor a folder; use a mount")
 
 // controlled resolves a file or folder whose permissions the user may change.
 func (o *op) controlled(p string) (fs.Attr, error) {
@@ -52,7 +65,7 @@ func (o *op) controlled(p string) (fs.Attr, error) {
 	case err != nil:
 		return a, err
 	case !a.IsDir() && !a.IsRegular():
-		return a, fs.Errorf("", fs.KindInvalid, p, "it is neither a file nor a folder; use a mount")
+		return a, fs.E("", fs.KindInvalid, p, errSpecial)
 	case !o.Controls(&a):
 		return a, fs.Errorf("", fs.KindPermission, p, "ask its owner or an administrator")
 	}
@@ -69,15 +82,28 @@ func (u *FS) editOne(ctx context.Context, p string, edit inodeEdit) (a fs.Attr, 
 	return a, at(p, err)
 }
 
+// Skipped is what an edit has left as it is, because the user may not change it.
+type Skipped struct {
+	Count int
+	Paths []string // the first few
+}
+
+// Add adds paths.
+func (s *Skipped) Add(paths ...string) {
+	const named = 3
+	s.Count += len(paths)
+	s.Paths = append(s.Paths, paths[:min(len(paths), named-len(s.Paths))]...)
+}
+
 // editBatch is the number of entries that one Tx edits.
 const editBatch = 128
 
 // editTree edits a path and the files and folders below it. It leaves out those that the user may
-// not change or list, and returns their number.
-func (u *FS) editTree(ctx context.Context, p string, edit inodeEdit) (skipped int, err error) {
+// not change or list.
+func (u *FS) editTree(ctx context.Context, p string, edit inodeEdit) (skipped Skipped, err error) {
 	a, err := u.editOne(ctx, p, edit)
 	if err != nil || !a.IsDir() {
-		return 0, err
+		return skipped, err
 	}
 	if err := u.editBelow(ctx, p, edit, &skipped); err != nil {
 		return skipped, fs.Errorf("", fs.KindOf(err), p, "only a part is changed, so try again: %v", err)
@@ -85,10 +111,10 @@ func (u *FS) editTree(ctx context.Context, p string, edit inodeEdit) (skipped in
 	return skipped, nil
 }
 
-func (u *FS) editBelow(ctx context.Context, dir string, edit inodeEdit, skipped *int) error {
+func (u *FS) editBelow(ctx context.Context, dir string, edit inodeEdit, skipped *Skipped) error {
 	for after := ""; ; {
 		page, more, err := u.List(ctx, dir, after, editBatch)
-		var left int
+		var left []string
 		if err == nil && len(page) > 0 {
 			err = u.change(ctx, func(o *op) (err error) {
 				left, err = o.editEntries(dir, page, edit)
@@ -97,14 +123,14 @@ func (u *FS) editBelow(ctx context.Context, dir string, edit inodeEdit, skipped 
 		}
 		switch {
 		case fs.KindOf(err) == fs.KindAccess:
-			*skipped++
+			skipped.Add(dir + "/…")
 			return nil
 		case fs.KindOf(err) == fs.KindNotFound: // it has just been deleted
 			return nil
 		case err != nil:
 			return err
 		}
-		*skipped += left
+		skipped.Add(left...)
 		for _, e := range page {
 			after = e.Name
 			if !e.Attr.IsDir() {
@@ -120,10 +146,10 @@ func (u *FS) editBelow(ctx context.Context, dir string, edit inodeEdit, skipped 
 	}
 }
 
-func (o *op) editEntries(dir string, page []fs.Dirent, edit inodeEdit) (skipped int, err error) {
+func (o *op) editEntries(dir string, page []fs.Dirent, edit inodeEdit) (skipped []string, err error) {
 	parent, err := o.resolve(dir)
 	if err != nil {
-		return 0, err
+		return skipped, err
 	}
 	for _, e := range page {
 		a, err := o.spec.Lookup(o.ctx, parent.Ino, e.Name)
@@ -131,9 +157,9 @@ func (o *op) editEntries(dir string, page []fs.Dirent, edit inodeEdit) (skipped 
 			err = edit(o, &a)
 		}
 		if kind := fs.KindOf(err); kind == fs.KindPermission {
-			skipped++
+			skipped = append(skipped, path.Join(dir, e.Name))
 		} else if err != nil && kind != fs.KindNotFound {
-			return 0, err
+			return skipped, err
 		}
 	}
 	return skipped, nil
@@ -152,7 +178,7 @@ func (u *FS) SetPermissions(ctx context.Context, p string, mode uint32) error {
 }
 
 // Chown sets the group, and the owner unless that is nil. If below is set, it is like editTree.
-func (u *FS) Chown(ctx context.Context, p string, uid *uint32, gid uint32, below bool) (skipped int, err error) {
+func (u *FS) Chown(ctx context.Context, p string, uid *uint32, gid uint32, below bool) (skipped Skipped, err error) {
 	edit := func(o *op, a *fs.Attr) error {
 		set := &fs.SetAttr{Ino: a.Ino, Set: fs.SetGID, GID: gid}
 		if uid != nil {
@@ -166,5 +192,5 @@ func (u *FS) Chown(ctx context.Context, p string, uid *uint32, gid uint32, below
 		return u.editTree(ctx, p, edit)
 	}
 	_, err = u.editOne(ctx, p, edit)
-	return 0, err
+	return skipped, err
 }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"path"
+	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 )
 
 // MaxTree is how many files and folders one removal or restoration may take.
@@ -98,7 +100,7 @@ func (u *FS) Measure(ctx context.Context, paths []string) (f Forecast, err error
 			return at(t.Path, err)
 		case !allowed:
 			return fs.Errorf("delete", fs.KindAccess, t.Path,
-				"nothing was deleted; ask the owner of its folder")
+				"nothing was deleted; ask the owner of its folder, or an administrator")
 		case f.Entries() == MaxTree:
 			return fs.Errorf("delete", fs.KindTooBig, paths[0],
 				"that is more than %d entries; delete parts of it, or use rm -r on a mount", MaxTree)
@@ -115,7 +117,7 @@ func (u *FS) addToForecast(ctx context.Context, f *Forecast, t *target) error {
 		f.Unkept++
 		return nil
 	}
-	readable, err := u.permits(ctx, a, maskRead)
+	readable, err := u.permits(ctx, a, PermRead)
 	if err != nil {
 		return err
 	}
@@ -127,12 +129,36 @@ func (u *FS) addToForecast(ctx context.Context, f *Forecast, t *target) error {
 		f.Foreign++
 	}
 	if a.IsDir() && a.HasXattr {
-		f.Attributed++
+		lost, err := u.losesAttributes(ctx, t)
+		if err != nil {
+			return err
+		}
+		if lost {
+			f.Attributed++
+		}
 	}
 	if !a.IsDir() && a.Nlink > 1 {
 		f.Linked++
 	}
 	return nil
+}
+
+// losesAttributes reports whether a folder has extended attributes besides its access ACL, and the
+// default ACL that a copy would inherit.
+func (u *FS) losesAttributes(ctx context.Context, t *target) (bool, error) {
+	ctx, cancel := u.WithTimeout(ctx)
+	defer cancel()
+	m := u.Files.Meta()
+	names, err := m.ListXattr(ctx, t.Attr.Ino)
+	if err != nil || len(slices.DeleteFunc(slices.Clone(names), acl.IsName)) > 0 {
+		return true, err
+	}
+	own, err := acl.Read(ctx, m, &t.Attr, acl.Default)
+	if err != nil {
+		return false, err
+	}
+	inherited, err := acl.Read(ctx, m, t.parent, acl.Default)
+	return !slices.Equal(own, inherited), err
 }
 
 // RemoveAll removes files, and folders with all below them. It stops at the first error, and

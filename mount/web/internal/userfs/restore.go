@@ -32,7 +32,7 @@ func (o *op) restoreFile(from, to string, replace bool) error {
 		if err := o.clone(old.Ino, ino, old.Size); err != nil {
 			return err
 		}
-		return o.copyRights(&old, ino)
+		return o.copyRights(&old, ino, to)
 	})
 }
 
@@ -54,7 +54,7 @@ func (o *op) restoreFolder(from, to string) (fs.Attr, error) {
 	}
 	if err == nil {
 		old.Mode |= ownerAll // or nothing could be restored in it
-		err = o.copyRights(&old, a.Ino)
+		err = o.copyRights(&old, a.Ino, to)
 	}
 	return a, at(to, err)
 }
@@ -79,8 +79,8 @@ func (o *op) clone(src, dst fs.Ino, size int64) error {
 }
 
 // copyRights gives a new inode the owner, mode, mtime, ACLs and other extended attributes of
-// another, as far as the user may.
-func (o *op) copyRights(from *fs.Attr, to fs.Ino) error {
+// another, as far as the user may. p is the path that the inode has, or will get.
+func (o *op) copyRights(from *fs.Attr, to fs.Ino, p string) error {
 	// It may have inherited one from its folder.
 	_, err := o.propose(&fs.SetXattr{Ino: to, Name: acl.Access, Flags: fs.XattrRemove})
 	if err != nil && fs.KindOf(err) != fs.KindNoAttr {
@@ -108,8 +108,10 @@ func (o *op) copyRights(from *fs.Attr, to fs.Ino) error {
 	if from.IsDir() {
 		set.Mode |= from.Mode & (fs.ModeSticky | fs.ModeSetGID)
 	}
-	_, err = o.propose(set)
-	return err
+	if _, err = o.propose(set); err != nil {
+		return err
+	}
+	return o.endFormerShares(to, p)
 }
 
 // ownerAndTime returns the operation that gives a new inode the mtime of another, and its owner and

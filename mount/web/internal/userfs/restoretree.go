@@ -156,7 +156,7 @@ func (u *FS) restoreTree(ctx context.Context, k Kept, during Period, r *Restorat
 		return nil
 	}
 	return u.commit(ctx, fs.Accepted, func(o *op) error {
-		return at(k.Former, o.copyRights(&k.Attr, created))
+		return at(k.Former, o.copyRights(&k.Attr, created, k.Former))
 	})
 }
 

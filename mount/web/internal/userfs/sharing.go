@@ -23,23 +23,35 @@ const (
 
 // A Colleague is a user or a group to share with.
 type Colleague struct {
-	entry acl.Entry // without permissions
-	cred  fs.Cred
+	entry   acl.Entry // without permissions
+	cred    fs.Cred
+	members []uint32 // of a group, as far as they are known
 }
 
 // UserColleague returns the Colleague for a user.
 func UserColleague(cred fs.Cred) Colleague {
-	return Colleague{acl.Entry{Tag: acl.NamedUser, ID: cred.UID}, cred}
+	return Colleague{acl.Entry{Tag: acl.NamedUser, ID: cred.UID}, cred, nil}
 }
 
 // GroupColleague returns the Colleague for the members of a group.
-func GroupColleague(gid uint32) Colleague {
-	return Colleague{acl.Entry{Tag: acl.NamedGroup, ID: gid}, fs.Cred{UID: math.MaxUint32, GID: gid}}
+func GroupColleague(gid uint32, members []uint32) Colleague {
+	anyMember := fs.Cred{UID: math.MaxUint32, GID: gid}
+	return Colleague{acl.Entry{Tag: acl.NamedGroup, ID: gid}, anyMember, members}
 }
 
 func (c Colleague) with(perm uint16) acl.Entry {
 	c.entry.Perm = perm
 	return c.entry
+}
+
+// withoutPassages removes the passages of a group's members, which would override its entry.
+func (c Colleague) withoutPassages(list acl.List) acl.List {
+	for _, e := range slices.Clone(list) {
+		if e.Tag == acl.NamedUser && e.Perm == PermSearch && slices.Contains(c.members, e.ID) {
+			list = list.Without(e)
+		}
+	}
+	return list
 }
 
 // A Passage is what sharing a path opens above it.
@@ -122,23 +134,17 @@ func (o *op) extendPassage(way *Passage, step string, c Colleague) error {
 }
 
 // Share lets a colleague read, or also change, a path and what is or will be made below it. way is
-// from PassageTo. It returns the number of entries that the user may not share.
-func (u *FS) Share(ctx context.Context, p string, c Colleague, write bool, way Passage) (skipped int, err error) {
+// from PassageTo.
+func (u *FS) Share(ctx context.Context, p string, c Colleague, write bool, way Passage) (skipped Skipped, err error) {
 	perm := uint16(PermRead)
 	if write {
 		perm |= PermWrite
 	}
 	skipped, err = u.editTree(ctx, p, func(o *op, a *fs.Attr) error {
-		e := c.with(perm)
-		if a.IsDir() || a.Mode&0o100 != 0 {
-			e.Perm |= PermSearch
+		if err := o.grant(a, c.with(perm)); err != nil || !a.IsDir() || len(c.members) == 0 {
+			return err
 		}
-		if a.IsDir() {
-			if err := o.shareNewEntries(a, e); err != nil {
-				return err
-			}
-		}
-		return editACL(func(list acl.List) acl.List { return list.With(e) })(o, a)
+		return editACL(c.withoutPassages)(o, a)
 	})
 	open := editACL(func(list acl.List) acl.List { return list.With(c.with(PermSearch)) })
 	for _, dir := range way.Folders {
@@ -147,6 +153,33 @@ func (u *FS) Share(ctx context.Context, p string, c Colleague, write bool, way P
 		}
 	}
 	return skipped, err
+}
+
+// grant adds an entry to the ACLs of one inode. It may search or run what the owner may.
+func (o *op) grant(a *fs.Attr, e acl.Entry) error {
+	e.Perm &^= PermSearch
+	if a.IsDir() || a.Mode&0o100 != 0 {
+		e.Perm |= PermSearch
+	}
+	if a.IsDir() {
+		if err := o.shareNewEntries(a, e); err != nil {
+			return err
+		}
+	}
+	return editACL(func(list acl.List) acl.List { return list.With(e) })(o, a)
+}
+
+func (o *op) revoke(a *fs.Attr, e acl.Entry) error {
+	for _, name := range []string{acl.Access, acl.Default} {
+		list, err := acl.Read(o.ctx, o.spec, a, name)
+		if err == nil && slices.ContainsFunc(list, e.Same) {
+			err = o.setACL(a, name, list.Without(e))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // shareNewEntries adds an entry to a folder's default ACL, and one with which the folder's owner
@@ -168,25 +201,13 @@ func (o *op) shareNewEntries(dir *fs.Attr, e acl.Entry) error {
 	if dir.UID != 0 {
 		inherited = inherited.With(acl.Entry{Tag: acl.NamedUser, ID: dir.UID, Perm: 7})
 	}
-	_, err = o.propose(&fs.SetXattr{Ino: dir.Ino, Name: acl.Default, Value: inherited.With(e).Bytes()})
-	return err
+	return o.setACL(dir, acl.Default, inherited.With(e))
 }
 
 // Unshare removes a colleague's entries from a path and all below it, and the passages that then
-// lead to nothing. It returns the number of entries that the user may not change.
-func (u *FS) Unshare(ctx context.Context, p string, c Colleague) (skipped int, err error) {
-	skipped, err = u.editTree(ctx, p, func(o *op, a *fs.Attr) error {
-		for _, name := range []string{acl.Access, acl.Default} {
-			list, err := acl.Read(o.ctx, o.spec, a, name)
-			if err == nil && slices.ContainsFunc(list, c.entry.Same) {
-				_, err = o.propose(&fs.SetXattr{Ino: a.Ino, Name: name, Value: list.Without(c.entry).Bytes()})
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+// lead to nothing.
+func (u *FS) Unshare(ctx context.Context, p string, c Colleague) (skipped Skipped, err error) {
+	skipped, err = u.editTree(ctx, p, func(o *op, a *fs.Attr) error { return o.revoke(a, c.entry) })
 	for dir := path.Dir(p); dir != "/" && err == nil; dir = path.Dir(dir) {
 		err = u.closePassage(ctx, dir, c)
 	}

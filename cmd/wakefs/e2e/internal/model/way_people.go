@@ -86,8 +86,8 @@ func (c *chooser) changeRights(verb, p string, form url.Values, line string) []s
 	}}}
 }
 
-// A sharing grants or revokes a colleague's access. No program does the same, so the twin adopts the
-// result, and the kernel says whom that admits.
+// A sharing grants or revokes a colleague's access. No program does the same, so the twin adopts
+// the result, and the kernel says whom that admits.
 type sharing struct {
 	verb, path, may string
 	by, with        *user

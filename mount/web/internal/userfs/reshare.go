@@ -1,0 +1,151 @@
+package userfs
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
+)
+
+// A Resharing is the difference in whom two folders share their new entries with. A rename leaves
+// ACLs as they are, but people expect what they move to be shared as its new folder is.
+type Resharing struct{ Lose, Gain []acl.Entry }
+
+// IsZero reports whether there is no difference.
+func (r Resharing) IsZero() bool { return len(r.Lose)+len(r.Gain) == 0 }
+
+// Resharing compares two folders.
+func (u *FS) Resharing(ctx context.Context, from, to string) (r Resharing, err error) {
+	err = u.view(ctx, func(o *op) error {
+		before, err := o.colleaguesOf(from)
+		if err != nil {
+			return err
+		}
+		after, err := o.colleaguesOf(to)
+		for _, e := range before {
+			if !slices.ContainsFunc(after, e.Same) {
+				r.Lose = append(r.Lose, e)
+			}
+		}
+		for _, e := range after {
+			if !slices.Contains(before, e) {
+				r.Gain = append(r.Gain, e)
+			}
+		}
+		return err
+	})
+	return r, err
+}
+
+// colleaguesOf returns the entries of a folder's default ACL that let others read.
+func (o *op) colleaguesOf(dir string) ([]acl.Entry, error) {
+	a, err := o.resolve(dir)
+	if err != nil {
+		return nil, err
+	}
+	list, err := acl.Read(o.ctx, o.spec, &a, acl.Default)
+	if list == nil {
+		return nil, at(dir, err)
+	}
+	self := UserColleague(o.Cred).entry
+	return slices.DeleteFunc(list.Effective(), func(e acl.Entry) bool {
+		return !e.Named() || e.Perm&PermRead == 0 || e.Same(self)
+	}), nil
+}
+
+// Reshare applies a difference to a path and all below it.
+func (u *FS) Reshare(ctx context.Context, p string, r Resharing, skipped *Skipped) error {
+	edit := func(o *op, a *fs.Attr) error {
+		for _, e := range r.Lose {
+			if err := o.revoke(a, e); err != nil {
+				return err
+			}
+		}
+		for _, e := range r.Gain {
+			if err := o.grant(a, e); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	a, err := u.editOne(ctx, p, edit)
+	if fs.KindOf(err) == fs.KindPermission {
+		skipped.Add(p)
+	} else if err != nil && !errors.Is(err, errSpecial) {
+		return err
+	}
+	if !a.IsDir() {
+		return nil
+	}
+	return u.editBelow(ctx, p, edit, skipped)
+}
+
+// Inherited returns the default ACL of a folder, or nil.
+func (u *FS) Inherited(ctx context.Context, dir *fs.Attr) (acl.List, error) {
+	ctx, cancel := u.WithTimeout(ctx)
+	defer cancel()
+	return acl.Read(ctx, u.Files.Meta(), dir, acl.Default)
+}
+
+// endFormerShares keeps a copy from the past from reviving a share that has ended. If the folder of
+// p has a default ACL, the copy's named entries keep only what that ACL grants them, or that of
+// the file that the copy replaces.
+func (o *op) endFormerShares(restored fs.Ino, p string) error {
+	dir, err := o.resolve(path.Dir(p))
+	if err != nil || o.Undoing {
+		return err
+	}
+	inherited, err := acl.Read(o.ctx, o.spec, &dir, acl.Default)
+	if inherited == nil {
+		return err
+	}
+	present := inherited.Effective()
+	if replaced, err := o.resolve(p); err == nil && replaced.Ino != restored {
+		list, err := accessList(o.ctx, o.spec, &replaced)
+		if err != nil {
+			return err
+		}
+		present = list.Effective()
+	}
+	a, err := o.spec.GetAttr(o.ctx, restored)
+	if err != nil {
+		return err
+	}
+	for _, name := range []string{acl.Access, acl.Default} {
+		list, err := acl.Read(o.ctx, o.spec, &a, name)
+		if list != nil {
+			err = o.setACL(&a, name, limitedTo(present, list))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func limitedTo(present []acl.Entry, list acl.List) acl.List {
+	for _, e := range slices.Backward(list.Effective()) { // groups first
+		allowed := uint16(list.Mode() & 7)
+		if i := slices.IndexFunc(present, e.Same); i >= 0 {
+			allowed |= present[i].Perm
+		}
+		if !e.Named() || e.Perm&^allowed == 0 {
+			continue
+		}
+		// Without an entry a user falls back to the groups or to the others, which may grant more.
+		grantsMore := func(other acl.Entry) bool {
+			return other.Tag > acl.NamedUser && other.Perm&^e.Perm != 0
+		}
+		needed := slices.ContainsFunc(present, e.Same) || slices.ContainsFunc(list.Effective(), grantsMore)
+		if needed {
+			e.Perm &= allowed
+			list = list.With(e)
+		} else {
+			list = list.Without(e)
+		}
+	}
+	return list
+}
