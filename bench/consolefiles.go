@@ -52,7 +52,8 @@ func (b *bench) zip(
 	peak, watched := before, make(chan error)
 	go func() {
 		var err error
-		for now := before; err == nil && fs.Sleep(watching, 20*time.Millisecond) == nil; {
+		var now int64
+		for err == nil && fs.Sleep(watching, 20*time.Millisecond) == nil {
 			now, err = procField(status, "VmRSS:")
 			peak = max(peak, now)
 		}
