@@ -15,14 +15,16 @@ const (
 	milliseconds
 	megabytes // 10^6 bytes
 	count
+	switches // context switches
+	percent
 )
 
 func (u unit) String() string {
-	return [...]string{"/s", "MiB/s", "s", "ms", "MB", ""}[u]
+	return [...]string{"/s", "MiB/s", "s", "ms", "MB", "", "switches", "%"}[u]
 }
 
 // lessIsBetter reports whether smaller values are better.
-func (u unit) lessIsBetter() bool { return u == seconds || u == milliseconds || u == megabytes }
+func (u unit) lessIsBetter() bool { return u != perSecond && u != mibPerSecond && u != count }
 
 // goal is the project's target for a metric's median. The zero value sets none.
 type goal struct {

@@ -26,24 +26,12 @@ var remoteGoals = map[string]goal{
 // remoteMount measures a `wakefs mount` that a token has admitted, over TLS on this machine,
 // alternating with the single node.
 func (b *bench) remoteMount(ctx context.Context) (err error) {
-	nodes, err := b.threeNodes(ctx, remoteName)
+	nodes, err := b.mountedCluster(ctx, remoteName)
 	defer func() { err = errors.Join(err, releaseAll(nodes)) }()
 	if err != nil {
 		return err
 	}
-	token, err := nodes[0].ask(ctx, "token")
-	if err != nil {
-		return err
-	}
-	client, err := newNode(b.config, filepath.Join(b.dir, remoteName, "client"))
-	if err != nil {
-		return err
-	}
-	client.server, client.more = nodes[0].listen, []string{"--token", strings.TrimSpace(string(token))}
-	nodes = append(nodes, client)
-	if _, err := client.start(ctx); err != nil {
-		return err
-	}
+	client := nodes[len(nodes)-1]
 	if err := b.rest(ctx); err != nil {
 		return err
 	}
@@ -55,6 +43,28 @@ func (b *bench) remoteMount(ctx context.Context) (err error) {
 		}
 	}
 	return nil
+}
+
+// mountedCluster starts three nodes and then a client-only mount of them, and returns them in that
+// order. It returns those that run even on error.
+func (b *bench) mountedCluster(ctx context.Context, step string) ([]*node, error) {
+	nodes, err := b.threeNodes(ctx, step)
+	if err != nil {
+		return nodes, err
+	}
+	token, err := nodes[0].ask(ctx, "token")
+	if err != nil {
+		return nodes, err
+	}
+	client, err := newNode(b.config, filepath.Join(b.dir, step, "client"))
+	if err != nil {
+		return nodes, err
+	}
+	client.server = nodes[0].listen
+	client.more = []string{"--token", strings.TrimSpace(string(token))}
+	nodes = append(nodes, client)
+	_, err = client.start(ctx)
+	return nodes, err
 }
 
 // compareRemote runs a workload alternately on the client's mount and the single node's.

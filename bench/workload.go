@@ -82,7 +82,8 @@ func allNames() []string {
 	for _, w := range workloads {
 		names = append(names, w.name)
 	}
-	return append(names, writersName, floorName, copyName, clusterName, remoteName, keeperName, latencyName,
+	return append(names, writersName, floorName, copyName, clusterName, remoteName, keeperName,
+		idleCostName, workCostName, untarCostName, latencyName,
 		invocationsName, drainName, undoName, deployName, applyName, programsName, s3Name, s3MountName,
 		workerName, foregroundName, millionName, historyName, snapshotsName, spaceName,
 		offsiteName, offsiteWritesName, growthName)
