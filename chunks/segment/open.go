@@ -148,6 +148,7 @@ func (s *Store) openPebble() (*pebble.DB, error) {
 		EventListener: &pebble.EventListener{BackgroundError: s.backgroundError,
 			DataCorruption: s.indexCorrupt},
 	}
+	o.Experimental.CompactionScheduler = pebblefs.NewScheduler()
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 	}

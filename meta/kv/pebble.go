@@ -13,6 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/wakefs/wakefs/fs/disk/pebblefs"
 )
 
 // Options configures a Pebble. The zero value selects the defaults.
@@ -119,6 +121,7 @@ func OpenPebble(dir string, o Options) (*Pebble, error) {
 		backlog.limit = maxMemTables * int64(memTable)
 		limitSpace(po)
 	}
+	po.Experimental.CompactionScheduler = pebblefs.NewScheduler()
 	po.Experimental.SpanPolicyFunc = func(start []byte) (pebble.SpanPolicy, []byte, error) {
 		return pebble.SpanPolicy{}, o.splitKey(start), nil
 	}

@@ -1,5 +1,6 @@
 // Package pebblefs adapts a disk.FS to Pebble's vfs.FS, so that a test can crash, fill and corrupt
-// the database's disk together with everything else on it.
+// the database's disk together with everything else on it. It also has the compaction scheduler
+// that all databases use.
 package pebblefs
 
 import (
