@@ -402,6 +402,51 @@ func simulateFollowerRedirects(t *testing.T) {
 	}
 }
 
+// TestLeadershipChangesAreSignaled cuts off a leader. Watchers that look only after a signal learn
+// that it has resigned, and that another node leads.
+func TestLeadershipChangesAreSignaled(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, simulateLeadershipChangesAreSignaled)
+}
+
+func simulateLeadershipChangesAreSignaled(t *testing.T) {
+	c := newCluster(t, 3, nil)
+	var leads [3]atomic.Bool
+	for i := range leads {
+		n := c.node(i)
+		go func() {
+			for {
+				changed := n.LeadershipChanged()
+				leads[i].Store(n.Leads())
+				select {
+				case <-changed:
+				case <-t.Context().Done():
+					return
+				}
+			}
+		}()
+	}
+	leaderOtherThan := func(old int) (leader int) {
+		testkit.Eventually(t, "the watchers know of one new leader", func() error {
+			var known []int
+			for i := range leads {
+				if leads[i].Load() {
+					known = append(known, i)
+				}
+			}
+			if len(known) != 1 || known[0] == old {
+				return fmt.Errorf("they know of %v", known)
+			}
+			leader = known[0]
+			return nil
+		})
+		return leader
+	}
+	first := leaderOtherThan(len(leads))
+	c.isolate(first, true)
+	leaderOtherThan(first)
+}
+
 // TestAcceptedTxLostInFailover isolates a leader that has an accepted Tx. Sync reports the loss, no
 // session sees the Tx, and replaying it at the new leader applies it.
 func TestAcceptedTxLostInFailover(t *testing.T) {

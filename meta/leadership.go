@@ -69,6 +69,10 @@ func (n *Node) Leads() bool {
 	return n.mu.serving
 }
 
+// LeadershipChanged returns a channel that is closed when the result of Leads may have changed.
+// Call it before Leads, so that no change is missed.
+func (n *Node) LeadershipChanged() <-chan struct{} { return n.leadership.wait() }
+
 // WaitLeader waits until this node serves, or knows that another one leads.
 func (n *Node) WaitLeader(ctx context.Context) error {
 	for {

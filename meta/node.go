@@ -67,6 +67,7 @@ type Node struct {
 	locks       *locks.Table
 	feed        *feed.Feed
 	invocations *waitQueue // wakes the callers of Waiting
+	leadership  waitQueue  // see LeadershipChanged
 
 	// The parts that work in the background.
 	reaper    *gc.Reaper

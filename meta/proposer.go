@@ -185,6 +185,7 @@ func (p *proposer) begin(term uint64, era era, opening *fs.Tx) error {
 	p.n.mu.pending.Reset()
 	p.n.mu.serving = true
 	p.n.mu.Unlock()
+	p.n.leadership.wake()
 	_, err := p.submitLocked(nil, opening, false)
 	return err
 }
@@ -210,6 +211,7 @@ func (p *proposer) end(cause error) {
 	p.n.mu.pending.Reset()
 	p.n.mu.serving = false
 	p.n.mu.Unlock()
+	p.n.leadership.wake()
 	p.Unlock()
 	for _, v := range views {
 		v.close()

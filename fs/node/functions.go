@@ -88,6 +88,8 @@ func (n *Node) openFunctionService() error {
 	n.functions.Open(n.group, functions.Options{
 		Meta: n.session, IsLeader: n.meta.Leads, Upgraded: n.meta.Upgraded, Drain: n.meta.Drain,
 		Router: n.router, Sessions: n.sessions, Peers: n.peers,
+		LeadershipChanged: n.meta.LeadershipChanged,
+
 		Stripes: n.stripes, Janitor: n.janitor.Load(), Writing: n.files.Writing, User: n.user(),
 		Pool: n.pool, Runnable: n.pool.Runnable, Output: n.output, HTTP: outbound, Workers: n.cfg.Workers,
 		OwnerLimits: limits, OwnerBudget: budget, CPUIdle: n.servers.CPUIdle,

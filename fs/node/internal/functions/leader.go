@@ -24,8 +24,8 @@ type leader struct {
 	ended      atomic.Bool // leadership was lost
 }
 
-// leadershipPoll is how often a node checks whether it is the leader.
-const leadershipPoll = 100 * time.Millisecond
+// leadRetry is the pause after the dispatcher has failed to start.
+const leadRetry = 100 * time.Millisecond
 
 // FollowLeadership starts the dispatcher whenever this node becomes the leader, and stops it when
 // the node loses leadership or ctx is canceled.
@@ -39,21 +39,33 @@ func (sv *Service) FollowLeadership(ctx context.Context) {
 		}
 	}
 	defer end()
-	t := time.NewTicker(leadershipPoll)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.C:
-		}
+	onEachChange(ctx, sv.o.LeadershipChanged, func() (ok bool) {
 		switch leads := sv.o.IsLeader(); {
 		case leads && !sv.Leading():
 			if err := sv.Lead(ctx); err != nil && ctx.Err() == nil {
 				sv.o.Log.Warn("cannot start functions on this node; retrying", "err", err)
+				return false
 			}
 		case !leads && sv.Leading():
 			end()
+		}
+		return true
+	})
+}
+
+// onEachChange calls adapt at once, after each change, and leadRetry after it has failed, until ctx
+// is canceled. nextChange returns a channel that the next change closes.
+func onEachChange(ctx context.Context, nextChange func() <-chan struct{}, adapt func() (ok bool)) {
+	for ctx.Err() == nil {
+		changed := nextChange() // first, so that a change during adapt is not lost
+		var retry <-chan time.Time
+		if !adapt() {
+			retry = time.After(leadRetry)
+		}
+		select {
+		case <-changed:
+		case <-retry:
+		case <-ctx.Done():
 		}
 	}
 }

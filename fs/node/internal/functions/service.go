@@ -36,6 +36,8 @@ type Options struct {
 	Sessions *metarouter.Sessions
 	Peers    *peers.Set
 
+	LeadershipChanged func() <-chan struct{} // see meta.Node.LeadershipChanged
+
 	// The files.
 	Stripes *client.Stripes
 	Janitor *client.Janitor
