@@ -45,6 +45,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	nc = wire.RawIO(nc)
 	begin := &peeked{Conn: nc, r: bufio.NewReaderSize(nc, 16)}
 	return &peer{Conn: begin, begin: begin, a: l.a, conf: l.conf, plain: l.plain}, nil
 }

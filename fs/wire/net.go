@@ -143,7 +143,7 @@ func clientTLS(ctx context.Context, nc net.Conn, addr string, conf *tls.Config) 
 		conf = conf.Clone()
 		conf.ServerName = host
 	}
-	tc := tls.Client(Batched(nc), conf)
+	tc := tls.Client(Batched(RawIO(nc)), conf)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		_ = nc.Close() // err is the more useful error
 		return nil, err
