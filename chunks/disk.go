@@ -71,11 +71,9 @@ func (d *Disk) detach(cause error) error {
 
 // monitor closes the server when it fails, and keeps trying to reopen it.
 func (d *Disk) monitor(ctx context.Context, interval time.Duration) {
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-time.After(fs.UntilTick(interval)):
 		case <-ctx.Done():
 			return
 		}

@@ -220,13 +220,11 @@ func (s *Server) Failed() error { return s.store().Failed() }
 // probe checks the disk periodically, so that its loss is detected even while the server is idle.
 func (s *Server) probe(ctx context.Context) {
 	defer s.stopped.Done()
-	tick := time.NewTicker(s.opts.ProbeEvery)
-	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-time.After(fs.UntilTick(s.opts.ProbeEvery)):
 		}
 		if err := s.store().Probe(ctx); err != nil && s.store().Failed() != nil && !s.reopen(ctx) {
 			return

@@ -28,3 +28,22 @@ func TestSleep(t *testing.T) {
 		}
 	})
 }
+
+func TestUntilTick(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now() // a full hour
+		for _, c := range []struct{ work, period, until time.Duration }{
+			{0, time.Second, time.Second},
+			{300 * time.Millisecond, time.Second, 2 * time.Second},
+			{time.Second - 1, time.Second, 3 * time.Second},
+			{0, 2 * time.Second, 4 * time.Second},
+			{2500 * time.Millisecond, time.Second, 7 * time.Second},
+		} {
+			time.Sleep(c.work)
+			time.Sleep(UntilTick(c.period))
+			if got := time.Since(began); got != c.until {
+				t.Errorf("%+v: the tick came at %v", c, got)
+			}
+		}
+	})
+}

@@ -146,7 +146,7 @@ func (c *Client) Run(ctx context.Context) {
 		wg.Go(func() { c.cache.Run(ctx, c.o.Shared) })
 	}
 	wg.Go(func() { // separate, so that a slow disk cannot delay the keep-alives
-		for fs.Sleep(ctx, keepAliveEvery) == nil {
+		for fs.Sleep(ctx, fs.UntilTick(keepAliveEvery)) == nil {
 			c.writeBack(ctx)
 		}
 	})

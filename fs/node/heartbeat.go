@@ -20,11 +20,9 @@ func (n *Node) openStripes(ctx context.Context) error {
 		return err
 	}
 	n.group.Go(func(ctx context.Context) {
-		t := time.NewTicker(heartbeatInterval)
-		defer t.Stop()
 		for failing := false; ; {
 			select {
-			case <-t.C:
+			case <-time.After(fs.UntilTick(heartbeatInterval)):
 				err := n.heartbeat(ctx)
 				if n.router.Others() && fs.KindOf(err) == fs.KindPermission {
 					n.fence.Trip(n.fence.ConfirmRemoval(ctx))

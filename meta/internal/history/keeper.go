@@ -123,7 +123,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			k.cfg.Logger.Debug("the upkeep of history failed, and will be retried", "err", err)
 		}
-		tick = time.After(checkEvery)
+		tick = time.After(fs.UntilTick(checkEvery))
 	}
 }
 

@@ -95,12 +95,10 @@ func (p *Placer) Kick() {
 // Run plans until the Placer's context ends: when it is kicked, and periodically, because a server
 // that falls silent causes no event.
 func (p *Placer) Run() {
-	tick := time.NewTicker(placeInterval)
-	defer tick.Stop()
 	for {
 		select {
 		case <-p.work:
-		case <-tick.C:
+		case <-time.After(fs.UntilTick(placeInterval)):
 		case <-p.ctx.Done():
 			return
 		}

@@ -180,7 +180,7 @@ func (l *Log) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	every := func(interval time.Duration, f func()) {
 		running.Go(func() {
-			for fs.Sleep(ctx, interval) == nil {
+			for fs.Sleep(ctx, fs.UntilTick(interval)) == nil {
 				f()
 			}
 		})

@@ -22,7 +22,7 @@ const (
 // finishRemovals releases the disks that have been drained, until ctx is canceled.
 func (m *Manager) finishRemovals(ctx context.Context) {
 	unneededSince := map[string]time.Time{} // by UUID
-	for failing := false; fs.Sleep(ctx, drainPoll) == nil; {
+	for failing := false; fs.Sleep(ctx, fs.UntilTick(drainPoll)) == nil; {
 		if !m.leaving.Load() {
 			clear(unneededSince)
 			continue

@@ -33,7 +33,7 @@ func (f *Fence) ExplainRollback(err error) error {
 // WatchFork fences the node if its replica stops because the leader's log contradicts it. stopped
 // returns the replica's error.
 func (f *Fence) WatchFork(ctx context.Context, stopped func() error) {
-	for fs.Sleep(ctx, time.Second) == nil {
+	for fs.Sleep(ctx, fs.UntilTick(time.Second)) == nil {
 		if err, ok := f.ExplainRollback(stopped()).(conflictError); ok {
 			f.Trip(err)
 			return

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node/internal/lifecycle"
 	"github.com/wakefs/wakefs/fs/node/internal/peers"
@@ -101,11 +102,9 @@ func (h *remoteNodes) run(ctx context.Context, d *triggers.Dispatcher) error {
 			a.Close()
 		}
 	}()
-	t := time.NewTicker(peerRefresh)
-	defer t.Stop()
 	for {
 		select {
-		case <-t.C:
+		case <-time.After(fs.UntilTick(peerRefresh)):
 			h.refresh(ctx, d)
 		case <-ctx.Done():
 			return nil

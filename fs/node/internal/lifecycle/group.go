@@ -81,11 +81,9 @@ func (g *Group) Close(ctx context.Context) error {
 // KeepAlive renews sessions that have no client to renew them, until the group is canceled.
 func (g *Group) KeepAlive(sessions ...fs.Meta) {
 	g.Go(func(ctx context.Context) {
-		t := time.NewTicker(2 * time.Second)
-		defer t.Stop()
 		for {
 			select {
-			case <-t.C:
+			case <-time.After(fs.UntilTick(2 * time.Second)):
 				for _, s := range sessions {
 					if err := client.KeepSessionAlive(ctx, s); err != nil && ctx.Err() == nil {
 						g.log.Warn("session keep-alive failed", "session", s.Session(), "err", err)

@@ -27,7 +27,7 @@ func (s *Set) Mistaken() string {
 
 // LogMistaken logs an error whenever Mistaken begins to report something, until ctx is canceled.
 func (s *Set) LogMistaken(ctx context.Context, log *slog.Logger) {
-	for logged := false; fs.Sleep(ctx, time.Second) == nil; {
+	for logged := false; fs.Sleep(ctx, fs.UntilTick(time.Second)) == nil; {
 		what := s.Mistaken()
 		if what != "" && !logged {
 			log.Error(what + ": is the data directory wrong, or its volume not mounted? See `wakefs status`")
