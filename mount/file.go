@@ -55,6 +55,9 @@ func (m *Mount) opened(r *request, h *client.Handle, a *fs.Attr, flags uint32, o
 	defer m.handles.keep(r.id, o)
 	m.handles.awaitPriming(r.ctx, a.Ino)
 	writes := h.Flags()&client.Write != 0
+	if !writes && m.o.LocalLocks { // a reader's FLUSH would only release locks
+		out.OpenFlags |= gofuse.FOPEN_NOFLUSH
+	}
 	if !m.direct && m.handles.writers(a.Ino) > 0 {
 		// Written data is in the pages before it reaches the mount, so dropping them would expose
 		// old data.

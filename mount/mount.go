@@ -23,7 +23,7 @@
 // A file of up to 16 KiB is pushed into the page cache on open, so reading it takes two requests.
 // The second is the FLUSH that releases the process's locks; with FOPEN_NOFLUSH they would last as
 // long as a child has the descriptor. Locks are also released at the RELEASE of the handle that
-// last took them, which covers OFD locks.
+// last took them, which covers OFD locks. With Options.LocalLocks, readers send no FLUSH.
 //
 // A directory is listed in inode order, and a position is derived from the entry's number and name.
 // It stays valid across descriptors, removals and restarts, as an NFS server requires.
