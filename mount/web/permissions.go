@@ -20,6 +20,7 @@ type permissionsData struct {
 	Path          string
 	Attr          fs.Attr
 	MayChange     bool
+	Sticky        bool
 	Classes       []class
 	Grants        part[grant]
 	Users, Groups []string // to suggest
@@ -53,7 +54,7 @@ func permissionsPage(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &permissionsData{Path: p, Attr: a}
+	d := &permissionsData{Path: p, Attr: a, Sticky: a.Mode&fs.ModeSticky != 0}
 	changeable := p != "/" && !userfs.InPast(p) && (a.IsDir() || a.IsRegular())
 	d.MayChange = changeable && u.Writer() && u.files.Controls(&a)
 	var grants []grant
@@ -151,7 +152,12 @@ func setPermissions(r *request) (reply, error) {
 		mode |= uint32(bits)
 	}
 	command := r.shell(fmt.Sprintf("setfacl -m u::%d,g::%d,o::%d", mode>>6, mode>>3&7, mode&7), p)
-	err := r.user.files.SetPermissions(r.Context(), p, mode)
+	var sticky *bool
+	if values, offered := r.PostForm["sticky"]; offered {
+		sticky = new(slices.Contains(values, "yes"))
+		command = "" // it would take two
+	}
+	err := r.user.files.SetPermissions(r.Context(), p, mode, sticky)
 	return done(permissionsURL(p), "The permissions are saved.", command), err
 }
 

@@ -167,13 +167,25 @@ func (o *op) editEntries(dir string, page []fs.Dirent, edit inodeEdit) (skipped 
 
 // SetPermissions sets what the owner, the group and other users may do. Unlike with chmod, the
 // group's bits are not the mask of an ACL, so the users whom that names keep what they have.
-func (u *FS) SetPermissions(ctx context.Context, p string, mode uint32) error {
-	_, err := u.editOne(ctx, p, editACL(func(list acl.List) acl.List {
+// It also sets the sticky bit, unless that is nil.
+func (u *FS) SetPermissions(ctx context.Context, p string, mode uint32, sticky *bool) error {
+	setClasses := editACL(func(list acl.List) acl.List {
 		for _, e := range acl.FromMode(mode) {
 			list = list.With(e)
 		}
 		return list
-	}))
+	})
+	_, err := u.editOne(ctx, p, func(o *op, a *fs.Attr) error {
+		if err := setClasses(o, a); err != nil || sticky == nil {
+			return err
+		}
+		set := &fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: a.Mode &^ fs.ModeSticky}
+		if *sticky {
+			set.Mode |= fs.ModeSticky
+		}
+		_, err := o.propose(set)
+		return err
+	})
 	return err
 }
 
