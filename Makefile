@@ -236,7 +236,7 @@ bench: deps build ## compare a node with the local disk (an hour; BENCH_FLAGS=--
 
 .PHONY: screenshots
 screenshots: deps build bin/axe.min.js ## save each page of the console in bin/screenshots, and the README's picture
-	@./.ci/deps chromium fonts-dejavu-core
+	@./.ci/deps chromium fonts-dejavu-core ffmpeg nginx-light openssl curl
 	$(PLAIN_NODES) $(GO) test -timeout 20m $(call tagged,screenshots)
 
 .PHONY: cover
