@@ -18,8 +18,10 @@ func limitSpace(po *pebble.Options) {
 	po.L0StopWritesThreshold = 1000 // flushes must go on while compactions wait for room
 	po.CompactionConcurrencyRange = func() (int, int) { return 1, 1 }
 	po.LBaseMaxBytes = int64(maxMemTables * po.MemTableSize)
+	// A table may overlap ten times this size in the next level. One that has only a few deletions
+	// rewrites nearly all of that, which must fit even into a full disk's reserve.
 	for i := range po.TargetFileSizes {
-		po.TargetFileSizes[i] = int64(po.MemTableSize)
+		po.TargetFileSizes[i] = int64(po.MemTableSize / 4)
 	}
 }
 
