@@ -43,6 +43,7 @@ import (
 //     result depends on another session's uncommitted Tx. One that asked for fs.Committed waits for
 //     step 5, or for step 6 if others will read the effect directly from the store (receipt.apply).
 //     Either way it then waits until the invalidations are confirmed or the leases have expired.
+//     On a nearly full disk, a Tx that made before-images may also wait for a compaction.
 //
 // Invariants:
 //
@@ -103,6 +104,9 @@ func (n *Node) propose(ctx context.Context, svc *service, tx *fs.Tx, wait fs.Wai
 		}
 	}
 	invalidations.Wait(ctx)
+	if rc.copied > 0 && n.raft != nil {
+		n.raft.PaceCopies(ctx, rc.copied)
+	}
 	return rc.result, err
 }
 
@@ -115,6 +119,7 @@ type receipt struct {
 	changes  []fs.Change // to be invalidated in the caches of other sessions
 	replayed bool        // a previous leader may have committed the Tx
 	write    *entry      // an entry that the caller must pass to writeDirect
+	copied   int         // see state.Effects
 }
 
 // need returns the stage of the entry that the caller will wait for.
@@ -203,7 +208,7 @@ func (p *proposer) submitLocked(s *session, tx *fs.Tx, urgent bool) (receipt, er
 	e := p.enqueueLocked(logged, v.delta, v.effects)
 	eff := &v.effects
 	rc := receipt{
-		result: v.result, entry: e, foreign: v.foreign > 0, changes: eff.Changes,
+		result: v.result, entry: e, foreign: v.foreign > 0, changes: eff.Changes, copied: eff.Copied,
 		apply: eff.Triggers || eff.Map || eff.Sessions || eff.Unqueued || len(eff.Orphans) > 0,
 	}
 	p.n.sessions.setLastEntryLocked(s, e)

@@ -28,6 +28,7 @@ type Effects struct {
 	Upgraded bool        // it began the upgrade to format 5
 	Objects  bool        // it did what releases without fs/object.go would do otherwise, or not at all
 	KeptFor  fs.TxNum    // a named snapshot for which the Tx made before-images, or 0
+	Copied   int         // bytes of the before-images that it wrote
 }
 
 // Machine applies Txs. Its caches are fully determined by the contents of the view, so it can be

@@ -226,6 +226,7 @@ func (t *txn) putImage(m *image) error {
 	}
 	t.buf = append(fs.AppendBool(fs.AppendUint(t.buf[:0], m.born), m.reclaimable), m.val...)
 	t.v.Set(keyImage(m.key, m.died), t.buf)
+	t.eff.Copied += m.size()
 	return nil
 }
 

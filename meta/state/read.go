@@ -186,6 +186,23 @@ func GetXattr(r kv.Reader, ino fs.Ino, name string) ([]byte, error) {
 	return append([]byte{}, v...), nil
 }
 
+// XattrBytes returns the size of a present inode's extended attributes, or 0 if it does not exist.
+func XattrBytes(r kv.Reader, ino fs.Ino) (bytes int, err error) {
+	n, err := getInode(r, ino)
+	if err == fs.KindNotFound {
+		return 0, nil
+	}
+	if err != nil || n.Xattrs == 0 {
+		return 0, wrapErr("listxattr", "", err)
+	}
+	lo, hi := key1(nil, tagXattr, ino), key1(nil, tagXattr, ino+1)
+	err = scan(r, lo, hi, false, func(k, v []byte) (bool, error) {
+		bytes += len(k) + len(v)
+		return true, nil
+	})
+	return bytes, wrapErr("listxattr", "", err)
+}
+
 // ListXattr returns the names of the extended attributes in order.
 func ListXattr(r kv.Reader, ino fs.Ino) ([]string, error) {
 	if ino.IsPast() {

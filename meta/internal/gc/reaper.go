@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	reapExtents  = 512  // extents that one Tx deletes
-	reapFiles    = 256  // small files that one Tx deletes
-	recoverBatch = 1024 // orphans per read in Recover
+	reapExtents  = 512     // extents that one Tx deletes
+	reapFiles    = 256     // small files that one Tx deletes
+	reapXattrs   = 1 << 20 // bytes of attributes that one Tx deletes, and that history may copy
+	recoverBatch = 1024    // orphans per read in Recover
 )
 
 // Reaper deletes the orphans that no session has open. Its methods may be called concurrently.
@@ -109,8 +110,11 @@ func (r *Reaper) reapOrphans(ctx context.Context) error {
 			return nil
 		}
 		for len(inos) > 0 {
-			k := min(len(inos), reapFiles)
-			left, err := r.reap(ctx, inos[:k])
+			k, err := r.batchSize(inos)
+			var left []fs.Ino
+			if err == nil {
+				left, err = r.reap(ctx, inos[:k])
+			}
 			if err != nil {
 				r.orphans.add(inos, nil) // without holders they are ready again at once
 				return err
@@ -118,6 +122,21 @@ func (r *Reaper) reapOrphans(ctx context.Context) error {
 			inos = append(left, inos[k:]...)
 		}
 	}
+}
+
+// batchSize returns how many of the orphans the next Tx takes, which is at least one.
+func (r *Reaper) batchSize(inos []fs.Ino) (k int, err error) {
+	err = r.host.Read(func(from kv.Reader) error {
+		for total := 0; k < min(len(inos), reapFiles) && total < reapXattrs; k++ {
+			bytes, err := state.XattrBytes(from, inos[k])
+			if err != nil {
+				return err
+			}
+			total += bytes
+		}
+		return nil
+	})
+	return k, err
 }
 
 // reap deletes some extents of each orphan, and returns the orphans that have more.

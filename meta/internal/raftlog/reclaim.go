@@ -3,6 +3,7 @@ package raftlog
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -21,6 +22,10 @@ const maxReclaimWait = 10 * time.Second
 // reclaimer schedules the attempts to reclaim space.
 type reclaimer struct {
 	wanted chan struct{} // has a value if a writer has asked for an attempt
+
+	// See pace.go.
+	copied  atomic.Int64       // bytes since the disk last had room for them
+	copiers chan chan struct{} // each asks for a pass, and is closed after it
 
 	// Owned by the goroutine of keepReclaiming.
 	index uint64    // the applied index at the last attempt
@@ -85,6 +90,9 @@ func (l *Log) keepReclaiming(ctx context.Context) {
 			l.reclaimSpace(ctx)
 		case <-l.reclaimer.wanted:
 			l.reclaimForWriters(ctx)
+		case done := <-l.reclaimer.copiers:
+			l.reclaimOriginals(ctx)
+			close(done)
 		}
 	}
 }
