@@ -6,7 +6,7 @@
 //   - compaction: rewrite fragmented files into full stripes (compact.go)
 //   - packing: move the inline data of small files into shared stripes (pack.go)
 //   - reclaim: find the files that compaction and packing have missed (reclaim.go)
-//   - rebalancing: copy shards to the new members of placement groups (rebalance.go)
+//   - rebalancing: copy shards to the new members of placement groups (rebalance.go, copies.go)
 //   - restriping: rewrite the data of groups that cannot protect it (restripe.go)
 //   - sweep: delete shards that the metadata does not refer to (sweep.go)
 //

@@ -33,7 +33,9 @@ type Janitor struct {
 	counts     Counts
 	failing    map[string]time.Time // failing tasks → time of the last warning
 
-	passed map[slot]bool // slots that the previous rebalance pass covered; owned by runRebalance
+	// Owned by runRebalance.
+	passed map[slot]bool                 // slots that the previous pass covered
+	copies map[destination][]fs.StripeID // see copies.go
 
 	retryLost bool      // whether this repair pass includes lost stripes; owned by Run
 	lostTried time.Time // when a pass last did; owned by Run
@@ -105,6 +107,7 @@ func New(cfg Config) *Janitor {
 		fragmented:    make(map[fs.Ino]time.Time),
 		inlined:       make(map[fs.Ino]time.Time),
 		passed:        make(map[slot]bool),
+		copies:        make(map[destination][]fs.StripeID),
 		failing:       make(map[string]time.Time),
 	}
 }

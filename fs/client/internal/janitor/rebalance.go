@@ -27,6 +27,15 @@ type slot struct {
 	index int
 }
 
+// shards returns the addresses of the shards that some stripes have in the slot.
+func (s slot) shards(stripes []fs.StripeID) []fs.ShardAddr {
+	addrs := make([]fs.ShardAddr, len(stripes))
+	for i, id := range stripes {
+		addrs[i] = fs.ShardAddr{PG: s.pg, Stripe: id, Index: uint8(s.index)}
+	}
+	return addrs
+}
+
 // migration is the move of a slot to one of this node's servers.
 type migration struct {
 	slot
@@ -35,7 +44,7 @@ type migration struct {
 	stripes []fs.StripeID // stripes that have a shard in the slot, in order
 
 	mu     sync.Mutex
-	copied int
+	copied []fs.StripeID
 	failed error
 	broken bool // the new server has failed or is full
 }
@@ -56,6 +65,7 @@ func (j *Janitor) runRebalance(ctx context.Context) {
 			return
 		case <-move.C:
 			j.warn("rebalancing", j.rebalance(ctx))
+			j.warn("cleaning up after rebalancing", j.sweepCopies(ctx))
 		case <-restripe.C:
 			j.warn("restriping", j.restripe(ctx))
 		}
@@ -95,6 +105,7 @@ func (j *Janitor) rebalance(ctx context.Context) error {
 		clear(j.passed)
 		return nil
 	}
+	defer j.noteCopies(list)
 	if err := j.copyAll(ctx, list); err != nil {
 		return err
 	}
@@ -109,7 +120,7 @@ func (j *Janitor) rebalance(ctx context.Context) error {
 				failed = m.failed
 				continue
 			}
-			if m.copied > 0 || !before[m.slot] {
+			if len(m.copied) > 0 || !before[m.slot] {
 				continue
 			}
 			done, err := j.takeOver(ctx, m)
@@ -214,7 +225,7 @@ func (j *Janitor) copyShard(ctx context.Context, m *migration, st fs.Stripe) err
 		return ctx.Err()
 	}
 	m.mu.Lock()
-	m.copied++
+	m.copied = append(m.copied, st.ID)
 	m.mu.Unlock()
 	j.count(func(c *Counts) { c.Moved++ })
 	return fs.Sleep(ctx, time.Since(began)) // leave half of the time to foreground I/O
@@ -260,11 +271,7 @@ func (j *Janitor) takeOver(ctx context.Context, m *migration) (done bool, err er
 		return true, err
 	}
 	for part := range slices.Chunk(m.stripes, stripeBatch) {
-		addrs := make([]fs.ShardAddr, len(part))
-		for i, id := range part {
-			addrs[i] = fs.ShardAddr{PG: pg.ID, Stripe: id, Index: uint8(m.index)}
-		}
-		if j.stripes.DeleteShards(ctx, old, addrs) != nil {
+		if j.stripes.DeleteShards(ctx, old, m.shards(part)) != nil {
 			break // Sweep removes the shards that remain
 		}
 	}

@@ -29,7 +29,7 @@ func (w *clockWatch) advanced() time.Duration {
 // Sweep deletes this node's shards that are older than age and that the metadata does not refer to.
 // Such shards remain when a writer crashes or gives up before its Tx.
 func (j *Janitor) Sweep(ctx context.Context, age time.Duration) error {
-	if time.Unix(0, j.clock()).Before(j.sweepAfter()) {
+	if !j.maySweep() {
 		return nil
 	}
 	old := j.clock() - int64(age)
@@ -47,7 +47,13 @@ func (j *Janitor) Sweep(ctx context.Context, age time.Duration) error {
 				break
 			}
 			after = page[len(page)-1].Addr
-			if err := j.sweepPage(ctx, id, store, page, old); err != nil {
+			var addrs []fs.ShardAddr
+			for _, shard := range page {
+				if shard.Written <= old {
+					addrs = append(addrs, shard.Addr)
+				}
+			}
+			if err := j.deleteStrays(ctx, id, store, addrs); err != nil {
 				return err
 			}
 		}
@@ -55,23 +61,32 @@ func (j *Janitor) Sweep(ctx context.Context, age time.Duration) error {
 	return nil
 }
 
-func (j *Janitor) sweepPage(
-	ctx context.Context, id fs.ServerID, store fs.ShardStore, page []fs.ShardInfo, old int64,
+func (j *Janitor) maySweep() bool { return !time.Unix(0, j.clock()).Before(j.sweepAfter()) }
+
+// deleteStrays deletes those of a server's shards that the metadata does not refer to.
+func (j *Janitor) deleteStrays(
+	ctx context.Context, id fs.ServerID, store fs.ShardStore, addrs []fs.ShardAddr,
 ) error {
-	var stray []fs.ShardAddr
-	for i := range page {
-		if page[i].Written > old {
-			continue
+	var stray, stale []fs.ShardAddr
+	for _, addr := range addrs {
+		switch st, err := j.meta.Stripe(ctx, addr.Stripe); {
+		case err != nil && fs.KindOf(err) != fs.KindNotFound:
+			return err
+		case err != nil, st.PG != addr.PG: // in that case the writer has abandoned this copy
+			stray = append(stray, addr)
+		case j.isStaleCopy(ctx, id, addr):
+			stale = append(stale, addr)
 		}
-		st, err := j.meta.Stripe(ctx, page[i].Addr.Stripe)
-		if err != nil && fs.KindOf(err) != fs.KindNotFound {
+	}
+	if len(stale) > 0 { // the server may have been given their slots during the checks
+		if err := j.stripes.Refresh(ctx); err != nil {
 			return err
 		}
-		// if the stripe is in another group, the writer abandoned this copy
-		if err == nil && st.PG == page[i].Addr.PG && !j.isStaleCopy(ctx, id, page[i].Addr) {
-			continue
+	}
+	for _, addr := range stale {
+		if pg, err := j.stripes.Group(ctx, addr.PG); err == nil && !belongsOn(id, &pg, addr) {
+			stray = append(stray, addr)
 		}
-		stray = append(stray, page[i].Addr)
 	}
 	if len(stray) == 0 {
 		return nil
@@ -84,19 +99,25 @@ func (j *Janitor) sweepPage(
 }
 
 // isStaleCopy reports whether rebalancing left a shard behind on one of this node's servers: its
-// slot belongs to another server, which holds the shard.
+// slot was never added to the group, or belongs to another server, which holds the shard.
 func (j *Janitor) isStaleCopy(ctx context.Context, on fs.ServerID, addr fs.ShardAddr) bool {
 	pg, err := j.stripes.Group(ctx, addr.PG)
-	if err != nil || int(addr.Index) >= len(pg.Members) || pg.Members[addr.Index] == on || slices.Contains(pg.Next, on) {
+	if err != nil || belongsOn(on, &pg, addr) {
 		return false
 	}
-	return j.stripes.InPlace(ctx, pg, addr)
+	return int(addr.Index) >= len(pg.Members) || j.stripes.InPlace(ctx, pg, addr)
+}
+
+// belongsOn reports whether a server has a shard's slot, or may be about to get it.
+func belongsOn(id fs.ServerID, pg *fs.PG, addr fs.ShardAddr) bool {
+	member := int(addr.Index) < len(pg.Members) && pg.Members[addr.Index] == id
+	return member || slices.Contains(pg.Next, id)
 }
 
 // DeleteUncommitted closes the sessions of a process that has died, and deletes those of its
 // stripes that the metadata does not know. It leaves the shards on unreachable servers to Sweep.
 func (j *Janitor) DeleteUncommitted(ctx context.Context, sessions []fs.SessionID, stripes []fs.StripeID) error {
-	if time.Unix(0, j.clock()).Before(j.sweepAfter()) {
+	if !j.maySweep() {
 		return nil
 	}
 	for _, id := range sessions { // a Tx that is still on its way must fail
