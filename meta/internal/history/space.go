@@ -145,7 +145,7 @@ func (k *Keeper) giveWay(ctx context.Context, until time.Time) error {
 		k.freedAt.Store(int64(k.uptime()))
 	}
 	if err == nil && released > 0 {
-		err = k.noteGaveWay(ctx, &s)
+		err = k.noteGaveWay(ctx, &s, missing == 0)
 	}
 	if err != nil {
 		return err
@@ -190,7 +190,7 @@ func GaveWay(r kv.Reader) (time.Time, error) {
 	return time.Time{}, err
 }
 
-func (k *Keeper) noteGaveWay(ctx context.Context, s *Space) error {
+func (k *Keeper) noteGaveWay(ctx context.Context, s *Space, forMetadata bool) error {
 	now := k.cfg.Clock()
 	op := &fs.PutNote{Name: gaveWayNote, Value: strconv.AppendInt(nil, now, 10)}
 	var last time.Time
@@ -204,7 +204,7 @@ func (k *Keeper) noteGaveWay(ctx context.Context, s *Space) error {
 		return err
 	}
 	k.cfg.Logger.Warn("space is short, so the oldest automatic history was deleted; see `wakefs history`",
-		"free", humanize.IBytes(s.Free), "metadata_disk_full", s.MetadataLow)
+		"free", humanize.IBytes(s.Free), "metadata_disk_full", s.MetadataLow, "for_metadata", forMetadata)
 	_, err = k.commit(ctx, false, op)
 	return err
 }
