@@ -45,6 +45,13 @@ type gridNode struct {
 func newGrid(t testing.TB) *grid {
 	g := &grid{t: t, net: wire.NewMemory(), dir: t.TempDir()}
 	t.Cleanup(func() {
+		// The leader stops last. A successor would be stopped while it waits for its first barrier,
+		// which raft may then never resolve, and synctest would report that goroutine.
+		for _, x := range g.up() {
+			if !x.node.Leads() {
+				x.stop()
+			}
+		}
 		for _, x := range g.nodes {
 			x.stop()
 		}
