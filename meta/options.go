@@ -81,8 +81,8 @@ type Options struct {
 	// Queue limits the encoded size of the Txs that are accepted but not applied, in bytes. The
 	// default is 16 MiB.
 	Queue int
-	// Retention is the minimum number of log entries kept behind a raft snapshot. The default is
-	// 64.
+	// Retention is the minimum number of log entries kept behind a raft snapshot, unless the disk
+	// is short of space. The default is 64.
 	Retention uint64
 	// RetainBytes is how much log is kept for unreachable members, in bytes. The default is 64 MiB.
 	// For a member that is reachable or is receiving a raft snapshot, up to 16 times as much is

@@ -21,7 +21,7 @@ import (
 type Host interface {
 	// Admit sees each request from the transport except heartbeats, and may modify it. If it
 	// returns false, it is responsible for the response, and raft does not get the request.
-	Admit(rpc raft.RPC) bool
+	Admit(rpc *raft.RPC) bool
 	// Follows reports whether the member is a follower in exactly this term.
 	Follows(term uint64) bool
 }
@@ -96,7 +96,7 @@ func (g *Gate) run(requests <-chan raft.RPC) {
 		case rpc := <-g.heartbeats:
 			g.send(g.toRaft, rpc)
 		case rpc := <-requests:
-			if g.host.Admit(rpc) {
+			if g.host.Admit(&rpc) {
 				g.deliver(rpc)
 			}
 		case <-g.closed:

@@ -21,7 +21,7 @@ func (m *member) Consumer() <-chan raft.RPC            { return m.requests }
 func (m *member) SetHeartbeatHandler(f func(raft.RPC)) { m.heartbeat = f }
 func (m *member) Follows(term uint64) bool             { return m.follows.Load() == term }
 
-func (m *member) Admit(raft.RPC) bool {
+func (m *member) Admit(*raft.RPC) bool {
 	if m.admitting != nil {
 		<-m.admitting
 	}

@@ -39,7 +39,7 @@ func (a *admission) Follows(term uint64) bool {
 }
 
 // Admit implements raftgate.Host. Requests of former leaders are left to raft, which refuses them.
-func (a *admission) Admit(rpc raft.RPC) bool {
+func (a *admission) Admit(rpc *raft.RPC) bool {
 	switch req := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
 		return req.Term < a.l.term.Load() || a.admitEntries(rpc, req)
@@ -49,7 +49,7 @@ func (a *admission) Admit(rpc raft.RPC) bool {
 	return true
 }
 
-func (a *admission) admitEntries(rpc raft.RPC, req *raft.AppendEntriesRequest) bool {
+func (a *admission) admitEntries(rpc *raft.RPC, req *raft.AppendEntriesRequest) bool {
 	l := a.l
 	if req.PrevLogEntry == 0 && len(req.Entries) == 0 {
 		return true // a heartbeat
@@ -72,12 +72,13 @@ func (a *admission) admitEntries(rpc raft.RPC, req *raft.AppendEntriesRequest) b
 	if req.PrevLogEntry == l.snaps.LastIndex() && l.hasEntry(req.PrevLogEntry, req.PrevLogTerm) {
 		req.PrevLogEntry, req.PrevLogTerm = 0, 0
 	}
+	l.paceEntries(rpc, req.Entries)
 	return true
 }
 
 // admitSnapshot withholds a snapshot from raft if this member has entries beyond it. Raft would
 // drop those although it has acknowledged them, and panic when they are committed.
-func (a *admission) admitSnapshot(rpc raft.RPC, req *raft.InstallSnapshotRequest) bool {
+func (a *admission) admitSnapshot(rpc *raft.RPC, req *raft.InstallSnapshotRequest) bool {
 	l := a.l
 	last, err := l.lastIndex()
 	if err == nil && last <= req.LastLogIndex {

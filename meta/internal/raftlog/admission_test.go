@@ -68,7 +68,7 @@ func TestSnapshotNeverDropsAcknowledgedEntries(t *testing.T) {
 		response := make(chan raft.RPCResponse, 1)
 		q := &raft.InstallSnapshotRequest{Term: 3, LastLogIndex: c.index, LastLogTerm: c.term}
 		got := "installed"
-		if !a.Admit(raft.RPC{Command: q, Reader: strings.NewReader("state"), RespChan: response}) {
+		if !a.Admit(&raft.RPC{Command: q, Reader: strings.NewReader("state"), RespChan: response}) {
 			got = "refused"
 			if r := <-response; r.Error == nil && r.Response.(*raft.InstallSnapshotResponse).Success {
 				got = "acknowledged"

@@ -166,7 +166,7 @@ func New(cfg Config, host Host, dir *datadir.Dir, snaps *raftsnap.Store, ballast
 		halted:     make(chan struct{}),
 	}
 	l.spaceStep, l.reclaimer.wanted = maxSpaceStep, make(chan struct{}, 1)
-	l.reclaimer.copiers = make(chan chan struct{})
+	l.reclaimer.turns = make(chan chan struct{})
 	if space, err := dir.FS.Space(); err == nil { // otherwise checkSpace reports it
 		l.scaleTo(space)
 	}

@@ -87,23 +87,27 @@ func (l *Log) write(logs []*raft.Log, wait bool) error {
 	if err != nil {
 		return err
 	}
-	size := 0
-	for _, e := range logs {
-		size += len(e.Data)
-	}
-	l.tail.add(logs[0].Index, size)
+	l.tail.add(logs[0].Index, sizeOf(logs))
 	return nil
 }
 
-// DeleteRange implements raft.LogStore. Raft keeps only a fixed number of entries behind a
-// snapshot, so the range is shortened to retain those that lagging members need.
+// sizeOf returns the bytes of data in some entries.
+func sizeOf(entries []*raft.Log) (bytes int) {
+	for _, e := range entries {
+		bytes += len(e.Data)
+	}
+	return bytes
+}
+
+// DeleteRange implements raft.LogStore. Raft keeps only one entry behind a snapshot, so the range
+// is shortened to retain those that lagging members need.
 func (s logStore) DeleteRange(first, last uint64) error {
 	end, err := s.Log.LastIndex()
 	if err != nil {
 		return err
 	}
 	if last < end { // compaction, not truncation
-		last = min(last, s.l.lastUnneeded())
+		last = min(last, s.l.lastUnneeded(), s.l.beforeRetention(end))
 		if last < first {
 			return nil
 		}
@@ -111,6 +115,22 @@ func (s logStore) DeleteRange(first, last uint64) error {
 		s.l.members.truncated(first)
 	}
 	return s.Log.DeleteRange(first, last)
+}
+
+// beforeRetention returns the index before the last Config.Retention entries of a log that ends at
+// end. Those may be larger than the reserve, so a disk that is short of space keeps only a few
+// bytes of them. It also keeps what a member needs that is not far behind, since a raft snapshot
+// may not fit on that member's disk.
+func (l *Log) beforeRetention(end uint64) uint64 {
+	keep := end + 1 - min(l.cfg.Retention, end)
+	if !l.lowSpace.Load() {
+		return keep - 1
+	}
+	keep = max(keep, l.tail.from(l.spaceStep))
+	if need := l.transport.firstNeeded(); need > max(l.tail.from(l.cfg.RetainBytes/2), 1) {
+		keep = min(keep, need-1) // raft also reads the entry before the first one that it sends
+	}
+	return keep - 1
 }
 
 // lastUnneeded returns the index of the last entry that need not be retained for other members.

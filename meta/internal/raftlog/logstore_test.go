@@ -42,3 +42,31 @@ func TestLogRetention(t *testing.T) {
 	l.lowSpace.Store(true)
 	want("a disk that is nearly full", all)
 }
+
+func TestRetentionOfLargeEntries(t *testing.T) {
+	l := &Log{
+		cfg: Config{Retention: 64, RetainBytes: 160}, spaceStep: 20,
+		transport: &transport{maxSilence: time.Hour, followers: map[raft.ServerID]*follower{}},
+	}
+	for i := uint64(1); i <= 100; i++ {
+		l.tail.add(i, 10)
+	}
+	for _, c := range []struct {
+		lowSpace          bool
+		end, member, want uint64
+	}{
+		{false, 10, 10, 0},
+		{false, 100, 100, 36},
+		{true, 100, 100, 98},
+		{true, 100, 94, 93},
+		{true, 100, 50, 98},
+	} {
+		l.lowSpace.Store(c.lowSpace)
+		l.transport.updateFollower("b", func(f *follower) {
+			f.lastResponse, f.lastIndex = time.Now(), c.member
+		})
+		if got := l.beforeRetention(c.end); got != c.want {
+			t.Errorf("%+v: entries up to %d may be deleted", c, got)
+		}
+	}
+}

@@ -95,7 +95,7 @@ func (l *Log) raftConfig() *raft.Config {
 	conf.BatchApplyCh = true // Append never blocks: the host has fewer than maxAppend in flight
 	conf.NoSnapshotRestoreOnStart = true
 	conf.SnapshotThreshold = 8192
-	conf.TrailingLogs = l.cfg.Retention
+	conf.TrailingLogs = 1 // logStore.DeleteRange retains more
 	conf.NotifyCh = l.notify
 	conf.ShutdownOnRemove = false // a removed member may be added again
 	conf.Logger = newRaftLogger(l.cfg.Logger, l.members.soleVoter.Load)

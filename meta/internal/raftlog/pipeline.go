@@ -36,6 +36,10 @@ const commitIndexInterval = 20 * time.Millisecond
 // even if commitIndexInterval has not passed.
 const commitIndexLag = 16
 
+// commitIndexBytes is the size from which a request always has the commit index. The member cannot
+// drop entries from its log before it has applied them.
+const commitIndexBytes = 256 << 10
+
 func newPipeline(inner raft.AppendPipeline, durable, quorumIndex func() uint64, onAck func(uint64, time.Time)) *pipeline {
 	p := &pipeline{
 		AppendPipeline: inner, durable: durable, quorumIndex: quorumIndex, onAck: onAck,
@@ -78,7 +82,7 @@ func (p *pipeline) AppendEntries(
 ) (raft.AppendFuture, error) {
 	now := time.Now()
 	if len(req.Entries) == 0 || req.LeaderCommitIndex >= p.sentCommit+commitIndexLag ||
-		now.Sub(p.sentCommitAt) > commitIndexInterval {
+		now.Sub(p.sentCommitAt) > commitIndexInterval || sizeOf(req.Entries) >= commitIndexBytes {
 		p.sentCommit, p.sentCommitAt = min(req.LeaderCommitIndex, p.durable()), now
 	}
 	req.LeaderCommitIndex = p.sentCommit

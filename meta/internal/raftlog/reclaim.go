@@ -9,7 +9,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// The intervals between two attempts to reclaim space, on a full disk and on a nearly full one.
+// The intervals between two attempts to reclaim space, on a disk that is full or nearly so, and on
+// one that is only low on space.
 const (
 	reclaimWhenFull = 5 * time.Second
 	reclaimWhenLow  = time.Minute
@@ -24,8 +25,8 @@ type reclaimer struct {
 	wanted chan struct{} // has a value if a writer has asked for an attempt
 
 	// See pace.go.
-	copied  atomic.Int64       // bytes since the disk last had room for them
-	copiers chan chan struct{} // each asks for a pass, and is closed after it
+	written atomic.Int64       // bytes since the disk last had room for them
+	turns   chan chan struct{} // each asks for a pass, and is closed after it
 
 	// Owned by the goroutine of keepReclaiming.
 	index uint64    // the applied index at the last attempt
@@ -90,8 +91,8 @@ func (l *Log) keepReclaiming(ctx context.Context) {
 			l.reclaimSpace(ctx)
 		case <-l.reclaimer.wanted:
 			l.reclaimForWriters(ctx)
-		case done := <-l.reclaimer.copiers:
-			l.reclaimOriginals(ctx)
+		case done := <-l.reclaimer.turns:
+			l.takeTurn(ctx)
 			close(done)
 		}
 	}
@@ -120,7 +121,7 @@ func (l *Log) reclaimForWriters(ctx context.Context) {
 
 // reclaimSpace makes a pass if space is short, and the state has changed since the last one.
 func (l *Log) reclaimSpace(ctx context.Context) {
-	due := l.full.Load() || l.lowSpace.Load() && time.Since(l.reclaimer.at) >= reclaimWhenLow
+	due := l.nearlyFull.Load() || l.lowSpace.Load() && time.Since(l.reclaimer.at) >= reclaimWhenLow
 	if due && l.host.Applied() != l.reclaimer.index {
 		l.reclaimPass(ctx)
 	}
