@@ -204,7 +204,8 @@ func (k *Keeper) noteGaveWay(ctx context.Context, s *Space, forMetadata bool) er
 		return err
 	}
 	k.cfg.Logger.Warn("space is short, so the oldest automatic history was deleted; see `wakefs history`",
-		"free", humanize.IBytes(s.Free), "metadata_disk_full", s.MetadataLow, "for_metadata", forMetadata)
+		"free", humanize.IBytes(s.Free), "metadata_disk_full", s.MetadataLow,
+		"for_metadata", forMetadata)
 	_, err = k.commit(ctx, false, op)
 	return err
 }

@@ -72,7 +72,7 @@ func (j *Janitor) deleteStrays(
 		switch st, err := j.meta.Stripe(ctx, addr.Stripe); {
 		case err != nil && fs.KindOf(err) != fs.KindNotFound:
 			return err
-		case err != nil, st.PG != addr.PG: // in that case the writer has abandoned this copy
+		case err != nil, st.PG != addr.PG: // a copy in another group was abandoned by its writer
 			stray = append(stray, addr)
 		case j.isStaleCopy(ctx, id, addr):
 			stale = append(stale, addr)
