@@ -58,7 +58,7 @@ func TestFileManager(t *testing.T) {
 		}
 	}
 	n := startNode(t, "--web", testkit.Addr(t))
-	n.prepare(`mkdir -p home/archive home/work/plans/empty; cd home/work
+	n.prepare(`mkdir -p home/archive home/team/plans/empty; cd home/team
 		for i in 1 2 3 10; do echo $i >"note $i.txt"; done
 		head -c 3000000 /dev/urandom >plans/größe.bin; ln -s ../nowhere plans/link
 		chown -hR 1001:1001 ..; cp -a . ` + n.dir + "/original")
@@ -86,20 +86,20 @@ func filesByKeyboard(n *testNode, b *browser) {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	b.open("/files/home/work")
+	b.open("/files/home/team")
 	b.accessible()
 	b.press("a", kb.ModifierCtrl)
 	b.tabTo("#picked button", "zip")
 	b.press(kb.Enter)
-	n.holds("cd " + n.dir + "; test -e work.zip; python3 -X utf8 -m zipfile -e work.zip unpacked; " +
+	n.holds("cd " + n.dir + "; test -e team.zip; python3 -X utf8 -m zipfile -e team.zip unpacked; " +
 		intact + "unpacked -x link") // Python unpacks a link as a file
 
 	b.leave(func() { b.press(kb.Delete) })
-	b.see(".dialog", "/home/work/note 10.txt")
+	b.see(".dialog", "/home/team/note 10.txt")
 	b.enter("#confirm", "")
-	n.holds(`test -z "$(ls home/work)"`)
+	n.holds(`test -z "$(ls home/team)"`)
 	b.enter("#undo", "")
-	n.holds(intact + "home/work")
+	n.holds(intact + "home/team")
 
 	b.tabTo(rowOf("note 2.txt")+" input", "")
 	b.press(kb.ArrowDown, kb.ModifierShift)
@@ -110,16 +110,16 @@ func filesByKeyboard(n *testNode, b *browser) {
 	b.enter("#confirm", "")
 	n.holds(`test "$(cat home/archive/* | xargs)" = "2 3"`)
 	b.enter("#undo", "")
-	n.holds(intact + "home/work")
+	n.holds(intact + "home/team")
 
 	b.tabTo(rowOf("note 1.txt")+" button", "")
 	b.press(kb.Enter)
 	b.tabTo("#row-menu button", "Rename")
 	b.press(kb.Enter)
 	b.leave(func() { b.press("first" + kb.Enter) })
-	n.expect("home/work/first.txt", "1\n")
+	n.expect("home/team/first.txt", "1\n")
 
-	n.prepare("rm -r home/work/plans")
+	n.prepare("rm -r home/team/plans")
 	b.enter("#toolbar a", "Trash")
 	b.tabTo(rowOf("plans")+" input", "")
 	b.press(" ")
@@ -127,11 +127,11 @@ func filesByKeyboard(n *testNode, b *browser) {
 	b.press(kb.Enter)
 	b.accessible()
 	b.enter("#row-menu button", "Restore")
-	n.holds("diff -r --no-dereference home/work/plans " + n.dir + "/original/plans")
+	n.holds("diff -r --no-dereference home/team/plans " + n.dir + "/original/plans")
 
 	b.typeInto("[name=q]", "*.BIN")
 	b.leave(func() { b.press(kb.Enter) })
-	b.see(rowOf("größe.bin"), "in /home/work/plans")
+	b.see(rowOf("größe.bin"), "in /home/team/plans")
 }
 
 func filesByMouse(n *testNode, b *browser) {
@@ -142,16 +142,16 @@ func filesByMouse(n *testNode, b *browser) {
 	b.await(`uploading == 0`)
 
 	// The ticks stay with their files while a live update reorders the rows.
-	b.open("/files/home/work?sort=size")
+	b.open("/files/home/team?sort=size")
 	b.tap(rowOf("first.txt")+" input", "")
 	b.await(`document.querySelector(%s).dispatchEvent(
 		new MouseEvent("click", {bubbles: true, shiftKey: true}))`, rowOf("note 3.txt")+" input")
-	n.write("home/work/note 3.txt", "the largest now")
-	n.write("home/work/new", "2\n")
+	n.write("home/team/note 3.txt", "the largest now")
+	n.write("home/team/new", "2\n")
 	b.see(rowOf("new"), "")
 	b.click("#picked button", "Delete")
 	b.click("#confirm", "")
-	n.holds(`test "$(ls home/work | xargs)" = "new note 10.txt plans"`)
+	n.holds(`test "$(ls home/team | xargs)" = "new note 10.txt plans"`)
 }
 
 // writeMedia writes a file of each kind that has a preview. The film is made as in the README.
