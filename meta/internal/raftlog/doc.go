@@ -14,7 +14,8 @@
 //   - Membership: config.go tracks the raft configuration, and reconfigure.go changes it.
 //   - Network: transport.go, stream.go, pipeline.go.
 //   - Fencing of members that have forgotten or diverged: admission.go, rollback.go, resync.go.
-//   - Disk space: space.go; condition.go tells the leader which members have room.
+//   - Disk space: space.go watches it, reclaim.go frees it, and pace.go slows the writes that
+//     cannot be refused. condition.go tells the leader which members have room.
 //
 // A single voter becomes one of several, and back, while it runs, because reopening would end its
 // sessions. Its shortcuts are therefore decided for each entry, by Log.SoleVoter.
