@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/leases"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
@@ -19,8 +20,9 @@ import (
 //     the pending writes and the Tx joins the open entry (proposer.submit). It is now accepted: its
 //     result is known, but a failover can still lose it.
 //
-//  3. Invalidate. Without the lock, the caller queues invalidations for the other sessions that may
-//     have cached what the Tx changed (package leases).
+//  3. Invalidate. The caller queues invalidations for the other sessions that may have cached what
+//     the Tx changed (package leases). It still holds the lock, so that Node.AwaitCaches finds the
+//     invalidations of every accepted Tx.
 //
 //  4. Dispatch. The open entry goes to the log when it is full, when a caller needs it applied,
 //     when enough writers wait for it (group commit), or after a batch delay (groupcommit.go).
@@ -68,6 +70,7 @@ import (
 //	step           goroutine             holds
 //	validate       caller                proposer, Node.mu for reading
 //	accept         caller                proposer, Node.mu for writing
+//	invalidate     caller                proposer
 //	dispatch       any                   proposer
 //	direct write   caller, timer or new  none of these
 //	write store    FSM                   Node.storeMu for writing
@@ -87,9 +90,8 @@ func (n *Node) propose(ctx context.Context, svc *service, tx *fs.Tx, wait fs.Wai
 		n.leases.TrackTx(svc.session().id, tx)
 	}
 	rc, err := n.submit(ctx, svc, tx, wait == fs.Committed)
-	invalidations := n.leases.Invalidate(tx.Session, rc.changes)
 	if rc.replayed {
-		n.leases.IncludeOldLeases(&invalidations)
+		n.leases.IncludeOldLeases(&rc.invalidations)
 	}
 	if rc.write != nil {
 		n.proposer.writeDirect(rc.write, false)
@@ -103,7 +105,7 @@ func (n *Node) propose(ctx context.Context, svc *service, tx *fs.Tx, wait fs.Wai
 			return fs.Result{}, lost
 		}
 	}
-	invalidations.Wait(ctx)
+	rc.invalidations.Wait(ctx)
 	if rc.copied > 0 && n.raft != nil {
 		n.raft.PaceCopies(ctx, rc.copied)
 	}
@@ -120,6 +122,8 @@ type receipt struct {
 	replayed bool        // a previous leader may have committed the Tx
 	write    *entry      // an entry that the caller must pass to writeDirect
 	copied   int         // see state.Effects
+
+	invalidations leases.Pending // of changes
 }
 
 // need returns the stage of the entry that the caller will wait for.
@@ -165,6 +169,7 @@ func (p *proposer) submit(svc *service, tx *fs.Tx, urgent bool) (receipt, error)
 	}
 	p.canWrite = urgent // a caller that waits anyway may as well do the write
 	rc, err := p.submitLocked(s, tx, urgent)
+	rc.invalidations = p.n.leases.Invalidate(tx.Session, rc.changes)
 	rc.write = p.takeWriteLocked()
 	return rc, err
 }

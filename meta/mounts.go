@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"context"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -42,4 +43,22 @@ func (n *Node) Mounts() []Mount {
 		}
 	}
 	return out
+}
+
+// AwaitCaches waits until no mount has a lease on what the Txs accepted so far have changed. That
+// takes at most fs.LeaseExpiry.
+//
+// Only the session that proposes a Tx waits for its invalidations, and others can read its effects
+// sooner. Whoever tells a user of another session's work calls AwaitCaches first.
+func (n *Node) AwaitCaches(ctx context.Context) error {
+	n.proposer.Lock()
+	leading := n.proposer.leading
+	unconfirmed := n.leases.Unconfirmed()
+	n.leases.IncludeOldLeases(&unconfirmed)
+	n.proposer.Unlock()
+	if !leading { // only the leader gets confirmations
+		return fs.Sleep(ctx, fs.LeaseExpiry)
+	}
+	unconfirmed.Wait(ctx)
+	return ctx.Err()
 }

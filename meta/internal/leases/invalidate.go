@@ -75,8 +75,22 @@ func (t *Table) Invalidate(own fs.SessionID, changes []fs.Change) (p Pending) {
 	return p
 }
 
-// IncludeOldLeases makes a replayed Tx wait for the leases of the previous leader, which may have
-// committed the Tx and failed before its invalidations were confirmed.
+// Unconfirmed returns a wait for all invalidations that have been queued so far.
+func (t *Table) Unconfirmed() Pending {
+	now := time.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := Pending{table: t, deadline: now}
+	for _, h := range t.holders {
+		if h.confirmed < h.next && now.Before(h.leaseEnd) {
+			p.await(h, h.next)
+		}
+	}
+	return p
+}
+
+// IncludeOldLeases makes p wait for the leases of the previous leader, which may have committed a
+// Tx and failed before its invalidations were confirmed.
 func (t *Table) IncludeOldLeases(p *Pending) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
