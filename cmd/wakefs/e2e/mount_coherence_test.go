@@ -8,7 +8,6 @@ import (
 	"hash/crc32"
 	"io"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -22,7 +21,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
@@ -358,77 +356,5 @@ func modelStep(r *rand.Rand) (name string, do func(*modelSide) string) {
 	return on("fstat"), func(s *modelSide) string {
 		var st unix.Stat_t
 		return statOutcome(&st, unix.Fstat(s.fds[slot], &st))
-	}
-}
-
-// relay forwards a mount's connections to the node's socket, and can cut them.
-type relay struct {
-	dir string // looks like a data directory
-
-	mu    sync.Mutex
-	links []*relayLink
-}
-
-type relayLink struct {
-	mount, node net.Conn
-	silent      atomic.Bool // hide the disconnect from the node
-}
-
-func startRelay(t *testing.T, n *testNode) *relay {
-	t.Helper()
-	dir, err := os.MkdirTemp(n.dir, "relay")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l, err := net.Listen("unix", admin.Socket(dir))
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := &relay{dir: dir}
-	var accepting, copying sync.WaitGroup
-	accepting.Go(func() {
-		for mount, err := l.Accept(); err == nil; mount, err = l.Accept() {
-			node, err := net.Dial("unix", admin.Socket(n.data))
-			if err != nil { // the node has ended
-				mount.Close()
-				continue
-			}
-			link := &relayLink{mount: mount, node: node}
-			r.mu.Lock()
-			r.links = append(r.links, link)
-			r.mu.Unlock()
-			copying.Go(func() {
-				_, _ = io.Copy(node, mount) // it ends with either connection
-				if !link.silent.Load() {
-					node.Close()
-				}
-			})
-			copying.Go(func() {
-				_, _ = io.Copy(mount, node)
-				mount.Close()
-				_, _ = io.Copy(io.Discard, node)
-			})
-		}
-	})
-	t.Cleanup(func() {
-		l.Close()
-		accepting.Wait()
-		for _, link := range r.links {
-			link.mount.Close()
-			link.node.Close()
-		}
-		copying.Wait()
-	})
-	return r
-}
-
-// cut ends the mount's connections. With silent they stay open for the node, as behind a router
-// that has forgotten them.
-func (r *relay) cut(silent bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, link := range r.links {
-		link.silent.Store(silent)
-		link.mount.Close()
 	}
 }

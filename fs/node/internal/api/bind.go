@@ -106,6 +106,7 @@ func (s *Server) Bind(p Parts) {
 		dispatcher: p.Functions.Dispatcher, deployer: p.Functions.Deployer, clock: p.Clock,
 		activity: new(activity.Record), held: p.Meta.HeldPaths, installing: new(nameLocks), leading: p.Functions.Leading,
 		secrets: p.Functions.Secrets, allowHTTP: p.AllowHTTP, inheritance: new(inheritance),
+		awaitCaches: p.Meta.AwaitCaches,
 		installer: install.Installer{
 			Meta: p.Session, Stripes: p.Files.Stripes(), Clock: p.Clock, Owner: p.User, Inlined: p.Janitor.QueuePacking,
 		},
@@ -120,5 +121,8 @@ func (s *Server) Bind(p Parts) {
 		owner: p.User, clock: p.Clock,
 		setQuota: s.forward.toLeader(wire.Quotas, jsonCall(s.quotas.quota)),
 	}}
-	s.watch = watchHandlers{session: p.Session, watches: p.Functions.Watches, mountPoint: p.MountPoint}
+	s.watch = watchHandlers{
+		session: p.Session, watches: p.Functions.Watches, mountPoint: p.MountPoint,
+		awaitCaches: p.Meta.AwaitCaches,
+	}
 }

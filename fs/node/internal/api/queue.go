@@ -136,12 +136,21 @@ func (h *triggerHandlers) triggerCancel(ctx context.Context, q admin.CancelReque
 // maxWaiting bounds the invocations in one response.
 const maxWaiting = 10_000
 
-// waitEvery is the polling interval of triggerWait.
+// triggerWait returns when the functions are idle, and every mount shows their results.
+func (h *triggerHandlers) triggerWait(ctx context.Context, q admin.WaitRequest) (none struct{}, err error) {
+	err = h.awaitIdle(ctx, q)
+	if err != nil {
+		return none, err
+	}
+	return none, h.awaitCaches(ctx)
+}
+
+// waitEvery is the polling interval of awaitIdle.
 const waitEvery = 20 * time.Millisecond
 
-// triggerWait returns when two consecutive polls find no work. One is not enough, because a
+// awaitIdle returns when two consecutive polls find no work. One is not enough, because a
 // function's output may wake another function.
-func (h *triggerHandlers) triggerWait(ctx context.Context, q admin.WaitRequest) (none struct{}, err error) {
+func (h *triggerHandlers) awaitIdle(ctx context.Context, q admin.WaitRequest) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, q.Timeout)
 	defer cancel()
 	var busy string
@@ -163,11 +172,11 @@ func (h *triggerHandlers) triggerWait(ctx context.Context, q admin.WaitRequest) 
 			}
 		}
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			return none, fs.Errorf("function wait", fs.KindTimeout, "", "still busy after %v: %s", q.Timeout, busy)
+			return fs.Errorf("function wait", fs.KindTimeout, "", "still busy after %v: %s", q.Timeout, busy)
 		}
-		return none, err
+		return err
 	}
-	return none, nil
+	return nil
 }
 
 // busyWith describes the remaining work, or returns "" if there is none.

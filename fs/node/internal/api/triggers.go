@@ -35,6 +35,7 @@ type triggerHandlers struct {
 	allowHTTP  []string
 	leading    func() bool
 
+	awaitCaches func(context.Context) error // see meta.Node.AwaitCaches
 	inheritance *inheritance
 }
 

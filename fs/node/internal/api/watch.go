@@ -14,13 +14,18 @@ import (
 
 // watchHandlers serve `wakefs watch`.
 type watchHandlers struct {
-	session    fs.Meta
-	watches    func() *triggers.Watches
-	mountPoint string
+	session     fs.Meta
+	watches     func() *triggers.Watches
+	mountPoint  string
+	awaitCaches func(context.Context) error // see meta.Node.AwaitCaches
 }
 
+// watch returns the next events, once every mount shows what they report.
 func (h *watchHandlers) watch(ctx context.Context, q triggers.WatchRequest) (a admin.WatchAnswer, err error) {
 	a.Events, err = h.watches().Next(ctx, q)
+	if err == nil && len(a.Events) > 0 {
+		err = h.awaitCaches(ctx)
+	}
 	return a, err
 }
 
