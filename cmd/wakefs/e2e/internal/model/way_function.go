@@ -2,6 +2,7 @@ package model
 
 import (
 	"cmp"
+	"context"
 	_ "embed"
 	"errors"
 	"fmt"
@@ -11,6 +12,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
 var (
@@ -61,6 +64,14 @@ func (w *world) call(u *user, verb, p, arg string) (outcome, error) {
 	err = await(w.timeout, read)
 	if err != nil {
 		return outcome{}, faultf("events: a call has not taken effect once", "%v", err)
+	}
+	if verb != readVerb.name && verb != listVerb.name {
+		// The reply can be read while mounts still cache the other files that the call has changed.
+		q := admin.WaitRequest{Trigger: u.name, Timeout: w.timeout}
+		_, err = admin.Call[struct{}](context.Background(), w.node, "trigger.wait", q)
+		if err != nil {
+			return outcome{}, err
+		}
 	}
 	// A second effect may still follow. An undo of the call removes the reply.
 	w.cleanups = append(w.cleanups, func() error { return unlessMissing(read()) })

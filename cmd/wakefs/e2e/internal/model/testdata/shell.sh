@@ -65,6 +65,7 @@ call() {
   local name=$W.$(date +%s%N)
   printf '%s\n' "$2" "$3" "${4-}" >"$M1/requests/$1/$name"
   until cat "$M1/replies/$name" 2>/dev/null; do sleep 0.1; done
+  wakefs trigger wait "$1"
 }
 
 # confine USER READ WRITE saves the function $W-USER, which may use only these folders.
