@@ -75,6 +75,12 @@ type Attr struct {
 	// Implied marks a directory that exists only for the sake of what is in it; see Prune. Moving
 	// it, or setting its mode, owner, flags or extended attributes, clears the mark.
 	Implied bool
+	// Appended marks a file that has been written with O_APPEND, as logs are. Any change by a leader
+	// of release 0.4.0 or earlier clears it.
+	Appended bool
+	// Writing says that a mount has recorded UseWrite for the file. It is not stored, and only a
+	// Speculation's GetAttr sets it.
+	Writing bool
 }
 
 // IsDir reports whether the inode is a directory.
@@ -102,7 +108,8 @@ func (a *Attr) Append(b []byte) []byte {
 		b = AppendUint(b, a.DataVersion)
 		b = AppendUint(b, a.Parent)
 		b = AppendBool(b, a.HasXattr)
-		object := a.Digest != "" || a.Implied
+		written := a.Appended || a.Writing
+		object := a.Digest != "" || a.Implied || written
 		if a.Flags != 0 || a.Now != 0 || object { // rarely set
 			b = AppendUint(b, a.Flags)
 		}
@@ -111,6 +118,9 @@ func (a *Attr) Append(b []byte) []byte {
 		}
 		if object {
 			b = AppendBool(AppendBytes(b, a.Digest), a.Implied)
+		}
+		if written {
+			b = AppendBool(AppendBool(b, a.Appended), a.Writing)
 		}
 		return b
 	})
@@ -124,6 +134,7 @@ func (a *Attr) Decode(d *Decoder) {
 		Size: r.Int(), Used: r.Int(), Atime: r.Int(), Mtime: r.Int(), Ctime: r.Int(), Btime: r.Int(),
 		Version: Version(r.Uint()), DataVersion: Version(r.Uint()), Parent: Ino(r.Uint()), HasXattr: r.Bool(),
 		Flags: Flags(r.Uint32()), Now: Ino(r.Uint()), Digest: r.String(), Implied: r.Bool(),
+		Appended: r.Bool(), Writing: r.Bool(),
 	}
 	d.join(&r)
 }

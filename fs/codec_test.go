@@ -179,8 +179,8 @@ func TestErrorText(t *testing.T) {
 			t.Errorf("%q, want %q", got, c.want)
 		}
 	}
-	if len(kindNames) != int(KindLast) {
-		t.Errorf("%d names for %d kinds", len(kindNames), KindLast)
+	if len(kindNames) != int(KindLockLost)+1 {
+		t.Errorf("%d names for %d kinds", len(kindNames), KindLockLost+1)
 	}
 }
 

@@ -44,7 +44,8 @@ const (
 	KindCanceled    // EINTR: the caller gave up
 	KindTimeout     // ETIMEDOUT
 	KindBudget      // EDQUOT: a function exceeded its budget
-	KindLast        // the kind of a nil error; also the number of kinds
+	KindLast        // the kind of a nil error; releases have fixed its value
+	KindLockLost    // EIO: the leader has given the session's locks on the file to another
 )
 
 var kindNames = [...]string{
@@ -53,7 +54,7 @@ var kindNames = [...]string{
 	"file too large", "buffer too small", "no space left", "quota exceeded", "too many links",
 	"too many symbolic links", "crosses a device", "would block", "deadlock", "interrupted", "not supported",
 	"read-only", "stale", "conflict", "corrupt data", "unavailable", "not the leader", "canceled", "timed out",
-	"budget exceeded",
+	"budget exceeded", "no error", "lock lost",
 }
 
 func (k Kind) String() string {

@@ -35,8 +35,8 @@ type Meta interface {
 	//
 	// An error means that nothing was or will be applied, except for KindUnavailable, KindTimeout
 	// and context errors. After those, the same Tx may be proposed again with the Seq that it was
-	// given, and is applied at most once. Other errors are those of the operations, and
-	// KindConflict for a precondition.
+	// given, and is applied at most once. Other errors are those of the operations,
+	// KindConflict for a precondition, and KindLockLost.
 	Propose(ctx context.Context, tx *Tx, wait Wait) (Result, error)
 
 	// Sync returns when all accepted Txs of this session are committed, or with the error that lost
@@ -54,7 +54,10 @@ type Meta interface {
 	KeepAlive(ctx context.Context, released []Orphan) (asked []Orphan, err error)
 
 	// Lock takes or releases a lock. With l.Wait it blocks until it is granted or ctx
-	// ends (KindInterrupted). Errors: KindWouldBlock, KindDeadlock (POSIX locks).
+	// ends (KindInterrupted). Errors: KindWouldBlock, KindDeadlock (POSIX locks), KindLockLost.
+	//
+	// Even without l.Wait, Lock and TestLock wait for a mount that may have held a conflicting lock
+	// under the previous leader, until it has reclaimed its locks or its session is suspended.
 	Lock(ctx context.Context, l Lock) error
 	// TestLock returns a lock that would block l, or one with Type Unlock.
 	TestLock(ctx context.Context, l Lock) (Lock, error)
@@ -96,9 +99,14 @@ type Wait uint8
 const (
 	// Accepted means validated and queued for the log. A crash of the leader may still lose the Tx
 	// and all that were accepted after it, as a local disk loses unsynced writes.
+	//
+	// With several voters, a mount's Tx is committed instead. Programs outlive the leader there,
+	// and another mount could contradict what they have been told before the Tx is replayed.
 	Accepted Wait = iota
 	// Committed means synced to the disks of a quorum.
 	Committed
+	// Queued is like Accepted, without the exception for mounts.
+	Queued
 )
 
 // Namespace has the reads that file system calls need.
@@ -262,6 +270,9 @@ const (
 	// release its locks in a moment if that was the last. A leader of release 0.2.0 or earlier
 	// returns KindInvalid.
 	LockClosing
+	// LockAcknowledge ends KindLockLost for a file: the session has dropped what its programs wrote
+	// under the lost locks. A leader of release 0.4.0 or earlier returns KindInvalid.
+	LockAcknowledge
 )
 
 // Lock is a POSIX record lock, or with Flock one of flock(2).
@@ -273,9 +284,11 @@ type Lock struct {
 	Start, End int64 // bytes, both inclusive; End MaxSize: to the end
 	PID        uint32
 	Wait       bool
-	// Again reclaims a lock held under the previous leader; new locks wait for a grace period. In
-	// TestLock, it asks whether another session has had a conflicting lock in the meantime.
+	// Again reclaims a lock that the session holds, for example at a new leader. It never waits.
 	Again bool
+	// Acknowledges says that the session answers KindLockLost with LockAcknowledge. Mounts of
+	// release 0.4.0 or earlier do not.
+	Acknowledges bool
 }
 
 // SpeculateOptions sets the identity with which a Speculation reads and writes.

@@ -17,6 +17,44 @@ type Tx struct {
 	// Chain is the causal chain: the triggers whose functions led to this Tx, oldest first. It is
 	// empty for a program's own changes.
 	Chain []string
+	// Use records how the session has the file of the last operation open from now on. A leader of
+	// release 0.4.0 or earlier ignores it.
+	Use Use
+}
+
+// Use says how a mount has a file open. The leader keeps a file in use that has lost its last name,
+// even while the mount's session is suspended.
+type Use uint8
+
+// The uses.
+const (
+	UseUnchanged Use = iota
+	UseNone          // the file is closed
+	UseRead
+	// UseWrite also makes the file's arrivals wait. It raises the file's Version, so that a function
+	// that has found the file closed does not commit.
+	UseWrite
+)
+
+// ChangesContent returns the files whose bytes or size the Tx may change.
+func (t *Tx) ChangesContent() (files []Ino) {
+	for _, op := range t.Ops {
+		switch op := op.(type) {
+		case *Commit:
+			if len(op.Extents) > 0 || op.MinSize > 0 {
+				files = append(files, op.Ino)
+			}
+		case *SetAttr:
+			if op.Set&SetSize != 0 {
+				files = append(files, op.Ino)
+			}
+		case *Punch:
+			files = append(files, op.Ino)
+		case *Clone:
+			files = append(files, op.Dst)
+		}
+	}
+	return files
 }
 
 // PreKind says what a precondition is about.
@@ -42,6 +80,8 @@ type Pre struct {
 // Result is the result of a Tx: one OpResult for each operation.
 type Result struct {
 	Ops []OpResult
+	// Committed says that the Tx is committed, although the caller has asked only for Accepted.
+	Committed bool
 }
 
 // OpResult is the result of one operation.
@@ -76,6 +116,9 @@ func (t *Tx) Append(b []byte) []byte {
 		b = AppendUint(b, uint(len(t.Chain)))
 		for _, c := range t.Chain {
 			b = AppendBytes(b, c)
+		}
+		if t.Use != UseUnchanged {
+			b = AppendUint(b, t.Use)
 		}
 		return b
 	})
@@ -117,6 +160,7 @@ func (t *Tx) Decode(d *Decoder) {
 			t.Chain[i] = r.String()
 		}
 	}
+	t.Use = Use(r.Uint())
 	d.join(&r)
 }
 
@@ -146,6 +190,9 @@ func (x *Result) Append(b []byte) []byte {
 			b = AppendUint(b, o.ID)
 			b = AppendUint(b, o.ID2)
 		}
+		if x.Committed {
+			b = AppendBool(b, true)
+		}
 		return b
 	})
 }
@@ -161,5 +208,6 @@ func (x *Result) Decode(d *Decoder) {
 			x.Ops[i].ID, x.Ops[i].ID2 = r.Uint(), r.Uint()
 		}
 	}
+	x.Committed = r.Bool()
 	d.join(&r)
 }

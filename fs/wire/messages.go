@@ -229,7 +229,8 @@ func appendLock(b []byte, l *fs.Lock) []byte {
 		b = fs.AppendInt(b, l.End)
 		b = fs.AppendUint(b, l.PID)
 		b = fs.AppendBool(b, l.Wait)
-		return fs.AppendBool(b, l.Again)
+		b = fs.AppendBool(b, l.Again)
+		return fs.AppendBool(b, l.Acknowledges)
 	})
 }
 
@@ -237,7 +238,7 @@ func decodeLock(d *fs.Decoder) (l fs.Lock) {
 	record(d, func(r *fs.Decoder) {
 		l = fs.Lock{
 			Ino: fs.Ino(r.Uint()), Flock: r.Bool(), Owner: r.Uint(), Type: fs.LockType(r.Uint()),
-			Start: r.Int(), End: r.Int(), PID: r.Uint32(), Wait: r.Bool(), Again: r.Bool(),
+			Start: r.Int(), End: r.Int(), PID: r.Uint32(), Wait: r.Bool(), Again: r.Bool(), Acknowledges: r.Bool(),
 		}
 	})
 	return l
