@@ -22,7 +22,7 @@ type Options struct {
 	Kept *KeptSession
 
 	// Relaxed is the mount option durability=fsync: close makes a file's writes visible, and only
-	// fsync waits until they are durable.
+	// fsync waits until they, or any other changes, are durable.
 	Relaxed bool
 	// Distant reports whether the client is remote, so that the cluster cannot call Client.Writing
 	// to find open files. A remote client announces a file when its last writer releases it, not at
@@ -223,15 +223,29 @@ func (c *Client) propose(ctx context.Context, cred *fs.Cred, wait fs.Wait, ops .
 
 // proposeIf is like propose, with preconditions.
 func (c *Client) proposeIf(ctx context.Context, cred *fs.Cred, pre []fs.Pre, wait fs.Wait, ops ...fs.Op) (fs.Result, error) {
-	tx := &fs.Tx{Time: c.o.Clock(), Pre: pre, Ops: ops}
+	tx := c.newTx(cred, ops...)
+	tx.Pre = pre
+	return c.proposeTx(ctx, tx, wait)
+}
+
+// newTx returns a Tx on behalf of cred, which may be nil.
+func (c *Client) newTx(cred *fs.Cred, ops ...fs.Op) *fs.Tx {
+	tx := &fs.Tx{Time: c.o.Clock(), Ops: ops}
 	if cred != nil {
 		tx.Cred = *cred
+	}
+	return tx
+}
+
+func (c *Client) proposeTx(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+	if wait == fs.Accepted && c.o.Relaxed {
+		wait = fs.Queued
 	}
 	res, err := c.meta.Propose(ctx, tx, wait)
 	if fs.KindOf(err) == fs.KindQuota {
 		c.quotas.refused()
 	}
-	c.quotas.observe(ops, &res)
+	c.quotas.observe(tx.Ops, &res)
 	return res, err
 }
 

@@ -153,7 +153,7 @@ func (f *file) flushDeferred(ctx context.Context) error {
 	if !p.pending() {
 		return nil
 	}
-	_, err := f.c.meta.Propose(f.forCommit(ctx, nil), p.tx(), fs.Accepted)
+	_, err := f.c.proposeTx(f.forCommit(ctx, nil), p.tx(), fs.Accepted)
 	if err != nil { // they stay deferred, and close reports the error
 		return err
 	}

@@ -64,6 +64,9 @@ func servePropose(ctx context.Context, m fs.Meta, r *request) error {
 	wait := fs.Wait(r.d.Uint())
 	var tx fs.Tx
 	tx.Decode(&r.d)
+	if len(r.d.B) > 0 { // see appendProposal
+		wait = fs.Wait(r.d.Uint())
+	}
 	if err := r.malformed(); err != nil {
 		return err
 	}

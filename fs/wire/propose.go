@@ -116,7 +116,7 @@ func (s *metaSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 		}
 		switch {
 		case err == nil:
-			s.ack(o, wait)
+			s.ack(o, wait == fs.Committed || res.Committed)
 			return res, nil
 		case ctx.Err() != nil && (retryable(err) || errors.Is(err, ctx.Err())):
 			s.drop(o)
@@ -143,10 +143,10 @@ func (s *metaSession) try(ctx context.Context, o *pendingTx, wait fs.Wait) (fs.R
 	done, res, err := o.State.done, o.State.result, o.State.err
 	o.State.done = false
 	s.mu.Unlock()
-	if done && (err != nil || wait == fs.Accepted) {
+	if done && (err != nil || s.waitAtOldLeader(wait) == fs.Accepted) {
 		return res, err
 	}
-	cl.req = append(fs.AppendUint(cl.req, wait), o.Tx...)
+	cl.req = s.appendProposal(cl.req, o, wait)
 	cc, _, err := s.c.main.slots[0].conn(ctx)
 	if err == nil {
 		err = cc.do(ctx, cl)
@@ -160,6 +160,27 @@ func (s *metaSession) try(ctx context.Context, o *pendingTx, wait fs.Wait) (fs.R
 		s.reconnectAfter(cc, err)
 	}
 	return res, s.checkStale(err)
+}
+
+// appendProposal encodes the request of mPropose. A leader of release 0.4.0 or earlier reads only the
+// stage before the Tx. Later ones prefer the stage after it.
+func (s *metaSession) appendProposal(b []byte, o *pendingTx, wait fs.Wait) []byte {
+	b = fs.AppendUint(b, s.waitAtOldLeader(wait))
+	b = append(b, o.Tx...)
+	return fs.AppendUint(b, wait)
+}
+
+// waitAtOldLeader returns the stage that gives the guarantees of wait at any leader, however many
+// voters it has.
+func (s *metaSession) waitAtOldLeader(wait fs.Wait) fs.Wait {
+	kind, _ := fs.ParseSessionName(s.name)
+	switch {
+	case wait == fs.Queued:
+		return fs.Accepted
+	case kind == fs.SessionMount:
+		return fs.Committed
+	}
+	return wait
 }
 
 // checkStale unregisters the session if err says that it has ended, so that its Txs are not
@@ -195,8 +216,8 @@ func (s *metaSession) track(tx *fs.Tx) *pendingTx {
 }
 
 // ack records that the Tx's success is being returned to the caller.
-func (s *metaSession) ack(o *pendingTx, wait fs.Wait) {
-	if wait == fs.Committed {
+func (s *metaSession) ack(o *pendingTx, committed bool) {
+	if committed {
 		s.drop(o)
 		return
 	}
@@ -352,7 +373,7 @@ const replayBatch = 16
 func (s *metaSession) replayOne(ctx context.Context, cc *clientConn, o *pendingTx) error {
 	cl := s.newCall("propose", mPropose)
 	defer cl.free()
-	cl.req = append(fs.AppendUint(cl.req, fs.Accepted), o.Tx...)
+	cl.req = s.appendProposal(cl.req, o, fs.Queued)
 	var res fs.Result
 	err := cc.do(ctx, cl)
 	if err == nil {

@@ -109,7 +109,7 @@ func (k *keptSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 		return res, err
 	}
 	k.files.Applied(tx, &res, note)
-	if wait == fs.Committed {
+	if isCommitted(&res, wait) {
 		k.journal.confirm(earlier, r)
 	} else if r != nil {
 		k.journal.accept(r)

@@ -32,14 +32,14 @@ func (r *reconnecting) propose(
 			return res, fs.E("propose", fs.KindTimeout, "", err)
 		}
 		inDoubt = fs.KindOf(err) != fs.KindStale && tx.Seq != 0
-		if err == nil && wait == fs.Accepted && !r.retain(s, tx) {
+		if err == nil && !isCommitted(&res, wait) && !r.retain(s, tx) {
 			return res, fs.Errorf("propose", fs.KindUnavailable, "", "leadership has changed")
 		}
 		return res, err
 	})
 	if err == nil {
 		r.mu.Lock()
-		if wait == fs.Accepted {
+		if !isCommitted(&res, wait) {
 			r.mu.accepted++
 			if !OnlyAnnounces(tx) { // the leader announces the file itself when the session ends
 				r.mu.changes++
@@ -56,6 +56,9 @@ func (r *reconnecting) propose(
 	}
 	return res, err
 }
+
+// isCommitted reports whether a Tx that has succeeded needs no Sync.
+func isCommitted(res *fs.Result, wait fs.Wait) bool { return wait == fs.Committed || res.Committed }
 
 // awaitCommits retries confirmQuietly.
 func (r *reconnecting) awaitCommits(ctx context.Context) error {

@@ -43,7 +43,7 @@ type reconnecting struct {
 	mu struct {
 		sync.Mutex
 		session   fs.Meta
-		accepted  uint64 // Txs proposed with fs.Accepted
+		accepted  uint64 // Txs that were acknowledged before their commit
 		synced    uint64 // how many of those a Sync has confirmed
 		changes   uint64 // accepted Txs whose loss would be visible; see OnlyAnnounces
 		committed uint64 // how many of those are committed, because a later Tx or Sync is

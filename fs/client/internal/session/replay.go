@@ -54,7 +54,7 @@ func (r *reconnecting) failOver(ctx context.Context, old fs.Meta) error {
 		r.mu.Unlock()
 		tx := new(fs.Tx)
 		tx.Decode(&fs.Decoder{B: e.Tx})
-		_, err := r.next.Propose(ctx, tx, fs.Accepted)
+		_, err := r.next.Propose(ctx, tx, fs.Queued)
 		// after KindStale the session is gone, and the next request opens a new one
 		if err != nil && fs.Undecided(err) && !errors.Is(err, fs.KindStale) {
 			return err
