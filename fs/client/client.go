@@ -275,3 +275,5 @@ func (c *Client) SyncAll(ctx context.Context) error {
 }
 
 func (c *Client) remote() bool { return c.o.Distant != nil && c.o.Distant() }
+
+func (c *Client) shared() bool { return c.o.Shared != nil && c.o.Shared() }

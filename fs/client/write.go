@@ -25,6 +25,9 @@ func (f *file) write(ctx context.Context, p []byte, off int64, atEnd bool) (int6
 	if err := f.admit(ctx, off, int64(len(p)), atEnd); err != nil {
 		return 0, err
 	}
+	if err := f.separateAppends(ctx, atEnd); err != nil {
+		return 0, err
+	}
 	now := f.c.o.Clock()
 	off, err := f.reserveAndLock(ctx, p, off, atEnd)
 	if err != nil {
