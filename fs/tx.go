@@ -36,6 +36,18 @@ const (
 	UseWrite
 )
 
+// UseOp returns an operation that changes nothing, for a Tx that only records a Use.
+func UseOp(ino Ino) Op { return &Commit{Ino: ino, KeepTimes: true} }
+
+// OnlyRecordsUse reports whether the Tx does nothing but record a Use.
+func (t *Tx) OnlyRecordsUse() bool {
+	if t.Use == UseUnchanged || len(t.Ops) != 1 {
+		return false
+	}
+	op, ok := t.Ops[0].(*Commit)
+	return ok && op.KeepTimes && !op.Close && !op.Held && !op.KillPriv && len(t.ChangesContent()) == 0
+}
+
 // ChangesContent returns the files whose bytes or size the Tx may change.
 func (t *Tx) ChangesContent() (files []Ino) {
 	for _, op := range t.Ops {

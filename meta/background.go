@@ -10,7 +10,10 @@ import (
 
 // startBackground starts the work that a leader does on its own. It runs until the node closes.
 func (n *Node) startBackground() {
-	n.every(func() time.Duration { return n.opts.SessionTTL / expiryChecks }, n.expireSessions)
+	n.every(func() time.Duration { return n.opts.SessionTTL / expiryChecks }, func(ctx context.Context) {
+		n.expireSessions(ctx)
+		n.sweepLockMarks(ctx)
+	})
 	n.every(func() time.Duration { return 20 * n.opts.SessionTTL }, n.closeSuspended)
 	n.every(func() time.Duration { return time.Minute }, n.resumeQuotas)
 	n.every(func() time.Duration { return 10 * time.Second }, n.resumeUpgrade)

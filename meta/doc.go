@@ -8,7 +8,7 @@
 //     proposer.go, groupcommit.go, directwrite.go and apply.go. entry.go has the format of an
 //     entry.
 //   - Reads: read.go, leadercheck.go.
-//   - Sessions: session.go, service.go (fs.Meta).
+//   - Sessions: session.go, service.go (fs.Meta), suspend.go, locks.go.
 //   - Optimistic transactions of functions: speculation.go, readview.go.
 //   - Snapshots and the rest of history: history.go.
 //   - Life cycle: open.go, node.go, leadership.go, members.go.
@@ -40,8 +40,8 @@
 //
 // Lock order: Node.repairing; Node.exporting; Node.restoring; the proposer or Node.storeMu;
 // Node.mu; sessionTable.mu. The locks of the internal packages come after these, except the one
-// that serializes raftlog's configuration changes. The proposer's lock and Node.mu are never held
-// while waiting for the log.
+// that serializes raftlog's configuration changes, and the lock table's, which precedes
+// sessionTable.mu. The proposer's lock and Node.mu are never held while waiting for the log.
 //
 // # Members
 //

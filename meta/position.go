@@ -40,20 +40,33 @@ func putEntryID(v kv.View, index uint64, id entryID) {
 	v.Set(state.LastEntryKey, fs.AppendUint(fs.AppendUint(fs.AppendUint(nil, index), id.term), id.number))
 }
 
+// storedEntryID returns the ID of the last applied entry, or the zero ID if that is not known.
+func storedEntryID(r kv.Reader) (entryID, error) {
+	index, err := storedIndex(r)
+	if err != nil {
+		return entryID{}, err
+	}
+	v, _, err := r.Get(state.LastEntryKey)
+	if err != nil {
+		return entryID{}, err
+	}
+	d := fs.Decoder{B: v}
+	at, id := d.Uint(), entryID{d.Uint(), d.Uint()}
+	if d.Err != nil || at != index {
+		return entryID{}, nil
+	}
+	return id, nil
+}
+
 // loadPosition reads the applied index and the last entry's ID from the store.
 func (n *Node) loadPosition() error {
 	index, err := storedIndex(n.store)
 	if err != nil {
 		return err
 	}
-	v, _, err := n.store.Get(state.LastEntryKey)
+	id, err := storedEntryID(n.store)
 	if err != nil {
 		return err
-	}
-	d := fs.Decoder{B: v}
-	at, id := d.Uint(), entryID{d.Uint(), d.Uint()}
-	if d.Err != nil || at != index {
-		id = entryID{}
 	}
 	if err := n.fenceForStore(); err != nil {
 		return err

@@ -57,6 +57,12 @@ func readPending[T any](n *Node, newView func() *pending.View, f func(kv.Reader)
 	return out, v.Foreign(), err
 }
 
+// readAccepted runs f on the state after all accepted Txs, without waiting for their commit.
+func readAccepted[T any](n *Node, f func(kv.Reader) (T, error)) (T, error) {
+	out, _, err := readPending(n, func() *pending.View { return n.mu.pending.View(n.store, 0) }, f)
+	return out, checkStoreError(n, err)
+}
+
 // readApplied runs f on the store alone. It fails if the node does not serve.
 func readApplied[T any](n *Node, f func(r kv.Reader) (T, error)) (T, error) {
 	n.storeMu.RLock()

@@ -76,9 +76,11 @@ func (s *speculation) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.A
 func (s *speculation) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
 	return track(ctx, s, func(rs *readSet) (fs.Attr, error) {
 		a, err := state.GetAttr(rs.of(ino), ino)
-		if err == nil && !a.IsDir() {
-			rs.version(ino)
+		if err != nil || a.IsDir() {
+			return a, err
 		}
+		rs.version(ino)
+		a.Writing, err = state.Writing(rs.base, ino)
 		return a, err
 	})
 }

@@ -50,12 +50,12 @@ func TestResumedSessionDeduplicates(t *testing.T) {
 	}
 }
 
-// TestResumedSessionKeepsUncontestedLocks checks that an outage costs only the locks that another
-// session holds when it ends.
+// TestResumedSessionKeepsUncontestedLocks checks that an outage costs only the locks on the files
+// that another session has locked meanwhile.
 func TestResumedSessionKeepsUncontestedLocks(t *testing.T) {
 	n := memory(t, Options{SessionTTL: time.Hour})
-	lock := func(m fs.Meta, at int64) error {
-		return m.Lock(t.Context(), fs.Lock{Ino: fs.RootIno, Type: fs.LockWrite, Start: at, End: at})
+	lock := func(m fs.Meta, ino fs.Ino) error {
+		return m.Lock(t.Context(), fs.Lock{Ino: ino, Type: fs.LockWrite})
 	}
 	silent := openSession(t, n, "silent")
 	if err := errors.Join(lock(silent, 10), lock(silent, 20)); err != nil {

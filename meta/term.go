@@ -104,6 +104,9 @@ func (t Term) Changes() uint64 { return t.n.changes.Load() }
 
 // isHousekeeping reports whether a Tx is of the kinds that an idle file system makes too.
 func isHousekeeping(tx *fs.Tx) bool {
+	if tx.OnlyRecordsUse() {
+		return true
+	}
 	for _, op := range tx.Ops {
 		switch op.(type) {
 		case *fs.Alloc, *fs.Begin, *fs.OpenSession, *fs.CloseSession, *fs.PutMember, *fs.DropMember:

@@ -27,6 +27,7 @@ type Effects struct {
 	History  bool        // the mode of history was set, or a hold was released
 	Upgraded bool        // it began the upgrade to format 5
 	Objects  bool        // it did what releases without fs/object.go would do otherwise, or not at all
+	Opened   bool        // it raised a Version for fs.UseWrite, which release 0.4.0 would not
 	KeptFor  fs.TxNum    // a named snapshot for which the Tx made before-images, or 0
 	Copied   int         // bytes of the before-images that it wrote
 }
@@ -176,6 +177,9 @@ func (t *txn) run() (res fs.Result, retried bool, err error) {
 		if err := t.apply(op, &res.Ops[i]); err != nil {
 			return res, false, wrapErr(describe(op), "", err)
 		}
+	}
+	if err := t.recordUse(&res); err != nil {
+		return res, false, err
 	}
 	return res, false, t.finish(&res)
 }
@@ -442,6 +446,9 @@ func (t *txn) finish(res *fs.Result) error {
 		return err
 	}
 	t.flushInodes()
+	if err := t.forgetOpeners(); err != nil {
+		return err
+	}
 	if err := t.chargeQuotas(); err != nil {
 		return err
 	}

@@ -37,11 +37,21 @@ func Note(r kv.Reader, name string) ([]byte, error) {
 }
 
 // Notes returns all notes by name.
-func Notes(r kv.Reader) (map[string][]byte, error) {
+func Notes(r kv.Reader) (map[string][]byte, error) { return NotesWithPrefix(r, "") }
+
+// NotesWithPrefix returns the notes whose names begin with prefix, by their whole names.
+func NotesWithPrefix(r kv.Reader, prefix string) (map[string][]byte, error) {
 	notes := map[string][]byte{}
-	err := scan(r, []byte{tagNote}, tagEnd(tagNote), false, func(k, v []byte) (bool, error) {
-		notes[string(k[1:])] = bytes.Clone(v)
+	err := scanNotes(r, prefix, func(k, v []byte) { notes[string(k[1:])] = bytes.Clone(v) })
+	return notes, wrapErr("notes", "", err)
+}
+
+// scanNotes calls fn for the notes whose names begin with prefix, which must be ASCII.
+func scanNotes(r kv.Reader, prefix string, fn func(k, v []byte)) error {
+	end := NoteKey(prefix)
+	end[len(end)-1]++
+	return scan(r, NoteKey(prefix), end, false, func(k, v []byte) (bool, error) {
+		fn(k, v)
 		return true, nil
 	})
-	return notes, wrapErr("notes", "", err)
 }

@@ -99,6 +99,9 @@ func (t *txn) closeSession(op *fs.CloseSession) error {
 	}
 	if !op.Suspend {
 		t.v.Delete(t.key)
+		if err := t.closeFilesOf(op.ID); err != nil {
+			return err
+		}
 	}
 	var keys [][]byte // the held files, and at most Window results
 	collect := func(k, _ []byte) (bool, error) {

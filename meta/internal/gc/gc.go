@@ -33,8 +33,10 @@ type Host interface {
 	Commit(ctx context.Context, tx *fs.Tx) (fs.Result, error)
 }
 
-// Config configures a Reaper and a Collector. The Reaper uses only Clock and Logger.
+// Config configures a Reaper and a Collector. The Reaper uses only Keeps, Clock and Logger.
 type Config struct {
+	// Keeps reports whether an orphan must stay although all live sessions have released it.
+	Keeps func(fs.Ino) (bool, error)
 	// Servers is used to delete shards. If it is nil, dead stripes are never deleted.
 	Servers fs.Servers
 	// ServerStatus returns the latest report of a chunk server.

@@ -226,7 +226,27 @@ func (t *Table) Renew(id fs.SessionID) uint64 {
 	return h.next
 }
 
-// lockGrace is how long sessions have to reclaim their file locks at a new leader.
+// Registered reports whether a session has registered in this term.
+func (t *Table) Registered(id fs.SessionID) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	h := t.holders[id]
+	return h != nil && h.registered
+}
+
+// HasOthers reports whether a session other than id has been seen to cache in this term.
+func (t *Table) HasOthers(id fs.SessionID) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	others := len(t.holders)
+	if t.holders[id] != nil {
+		others--
+	}
+	return others > 0
+}
+
+// lockGrace is how long sessions have to reclaim those file locks at a new leader that have no mark
+// in the log. Leaders of release 0.4.0 or earlier write no marks, and a sole voter may lose its last.
 const lockGrace = 2 * time.Second
 
 // AwaitLockReclaim waits until no session can hold a file lock that this leader does not know

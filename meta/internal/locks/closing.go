@@ -48,10 +48,11 @@ func (f *fileLocks) endClosing(o lockOwner) {
 	}
 }
 
-// awaitClosingLocked waits for the announced closes of the locks that conflict with want, unless
-// another lock conflicts too. Closes that are announced later do not prolong the wait. It unlocks
-// mu while it waits.
-func (t *Table) awaitClosingLocked(ctx context.Context, key lockKey, want heldLock) error {
+// closingConflicts returns the announced closes of the locks that conflict with want, unless another
+// lock conflicts too.
+func (t *Table) closingConflicts(key lockKey, want heldLock) []closing {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	f := t.files[key]
 	if f == nil || len(f.closing) == 0 || want.typ == fs.Unlock {
 		return nil
@@ -66,9 +67,13 @@ func (t *Table) awaitClosingLocked(ctx context.Context, key lockKey, want heldLo
 			awaited = append(awaited, *c)
 		}
 	}
-	t.mu.Unlock()
-	defer t.mu.Lock()
-	for _, c := range awaited {
+	return awaited
+}
+
+// awaitClosing waits for the closingConflicts of want. Closes that are announced later do not
+// prolong the wait.
+func (t *Table) awaitClosing(ctx context.Context, key lockKey, want heldLock) error {
+	for _, c := range t.closingConflicts(key, want) {
 		select {
 		case <-c.ended:
 		case <-time.After(time.Until(c.until)):

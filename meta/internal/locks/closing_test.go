@@ -25,14 +25,14 @@ func TestRequestAwaitsAnnouncedClose(t *testing.T) {
 	} {
 		for call, try := range map[string]func(*testing.T, *Table, fs.Lock) bool{
 			"Set": func(t *testing.T, table *Table, l fs.Lock) bool { return table.Set(t.Context(), requester, l) == nil },
-			"Test": func(_ *testing.T, table *Table, l fs.Lock) bool {
-				l, err := table.Test(requester, l)
+			"Test": func(t *testing.T, table *Table, l fs.Lock) bool {
+				l, err := table.Test(t.Context(), requester, l)
 				return err == nil && l.Type == fs.Unlock
 			},
 		} {
 			t.Run(name+"/"+call, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					table := New()
+					table := newLog().lead(holder, other, requester)
 					set := func(session fs.SessionID, typ fs.LockType) {
 						if err := table.Set(t.Context(), session, fs.Lock{Ino: 1, Flock: true, Type: typ}); err != nil {
 							t.Error(err)

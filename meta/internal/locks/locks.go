@@ -1,15 +1,8 @@
-// Package locks is the leader's table of advisory file locks: flock(2) and POSIX record locks.
-//
-// Locks live in memory only, because databases take several per transaction and a raft entry for
-// each would be too slow. They are lost with the leadership, and sessions reclaim them at the next
-// leader. Blocked requests are granted in order of arrival. A POSIX request that would deadlock is
-// refused.
-//
-// A Table has one mutex, under which no other lock is taken.
 package locks
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 
@@ -23,9 +16,13 @@ type Table struct {
 	files map[lockKey]*fileLocks
 	// blocked indexes the waiting requests by owner, so that deadlock detection need not visit
 	// every file.
-	blocked   map[lockOwner][]*lockWaiter
-	suspended map[fs.SessionID][]fs.Lock // see Suspend
-	history   history
+	blocked map[lockOwner][]*lockWaiter
+
+	host        Host // of this term
+	marks       map[fs.Ino]map[fs.SessionID]*mark
+	suspended   map[fs.SessionID]bool
+	unreclaimed map[fs.SessionID]bool // sessions that have inherited marks
+	changed     chan struct{}         // closed when marks or sessions change; nil if no request waits
 }
 
 // lockKey separates an inode's flock locks from its POSIX locks. The two kinds never conflict.
@@ -60,12 +57,21 @@ type lockWaiter struct {
 	granted chan error // buffered
 }
 
-// New returns an empty table that accepts requests.
+// New returns a table that refuses requests until Open is called.
 func New() *Table {
 	return &Table{
-		files: map[lockKey]*fileLocks{}, blocked: map[lockOwner][]*lockWaiter{}, suspended: map[fs.SessionID][]fs.Lock{},
+		cause:       fs.E("lock", fs.KindUnavailable, "", nil),
+		files:       map[lockKey]*fileLocks{},
+		blocked:     map[lockOwner][]*lockWaiter{},
+		marks:       map[fs.Ino]map[fs.SessionID]*mark{},
+		suspended:   map[fs.SessionID]bool{},
+		unreclaimed: map[fs.SessionID]bool{},
 	}
 }
+
+// errStartOver says that a request has waited for something else than its lock. The table was
+// unlocked meanwhile, so all checks must be repeated.
+var errStartOver = errors.New("start over")
 
 // Set implements fs.Meta.Lock: it acquires or releases a lock for a session.
 func (t *Table) Set(ctx context.Context, session fs.SessionID, l fs.Lock) error {
@@ -73,41 +79,76 @@ func (t *Table) Set(ctx context.Context, session fs.SessionID, l fs.Lock) error 
 		t.announceClose(lockKey{l.Ino, l.Flock}, lockOwner{session, l.Owner})
 		return nil
 	}
+	if l.Type == fs.LockAcknowledge {
+		return t.repeat(func() error { return t.acknowledgeLocked(ctx, session, l.Ino) })
+	}
 	key, want, err := lockRequest("lock", session, l)
 	if err != nil {
 		return err
 	}
-	t.mu.Lock()
 	if !l.Wait {
-		if err := t.awaitClosingLocked(ctx, key, want); err != nil {
-			t.mu.Unlock()
+		if err := t.awaitClosing(ctx, key, want); err != nil {
 			return err
 		}
 	}
-	if t.cause != nil {
-		defer t.mu.Unlock()
-		return t.cause
+	return t.repeat(func() error {
+		if err := t.admitLocked(ctx, key, want, &l); err != nil {
+			return err
+		}
+		return t.setLocked(ctx, key, want, l.Wait)
+	})
+}
+
+// repeat calls attempt with the table locked, until it returns something else than errStartOver.
+func (t *Table) repeat(attempt func() error) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for t.cause == nil {
+		if err := attempt(); err != errStartOver {
+			return err
+		}
 	}
+	return t.cause
+}
+
+// admitLocked returns nil once the locks in memory are enough to decide a request.
+func (t *Table) admitLocked(ctx context.Context, key lockKey, want heldLock, l *fs.Lock) error {
+	if t.suspended[want.session] { // its next request resumes it
+		return fs.E("lock", fs.KindUnavailable, "", nil)
+	}
+	if m := t.marks[key.ino][want.session]; m != nil && m.lost {
+		return t.refuseLocked(ctx, m, want, l)
+	}
+	if want.typ == fs.Unlock {
+		return nil
+	}
+	if !l.Again {
+		if t.awaitsReclaimLocked(key.ino, want) {
+			return t.awaitChangeLocked(ctx)
+		}
+		if victim := t.victimLocked(key, want); victim != nil {
+			return t.revokeLocked(ctx, victim)
+		}
+	}
+	return t.markLocked(ctx, key.ino, want)
+}
+
+// setLocked grants, refuses or queues a request. It unlocks mu while it waits.
+func (t *Table) setLocked(ctx context.Context, key lockKey, want heldLock, wait bool) error {
 	f := t.files[key]
 	if f == nil {
 		f = &fileLocks{}
 		t.files[key] = f
 	}
-	if _, blocked := f.conflict(want); !blocked {
+	if _, blocked := f.conflict(want, nil); !blocked {
 		f.put(want)
-		if !l.Again && l.Type != fs.Unlock {
-			t.history.granted(key, want)
-		}
 		t.grantLocked(key, f) // an unlock or a downgrade may unblock waiters
-		t.mu.Unlock()
 		return nil
 	}
-	if !l.Wait {
-		t.mu.Unlock()
+	if !wait {
 		return fs.E("lock", fs.KindWouldBlock, "", nil)
 	}
 	if !key.flock && t.deadlockLocked(key, want) {
-		t.mu.Unlock()
 		return fs.E("lock", fs.KindDeadlock, "", nil)
 	}
 	if key.flock { // flock(2) releases the old lock when a conversion has to wait
@@ -117,15 +158,18 @@ func (t *Table) Set(ctx context.Context, session fs.SessionID, l fs.Lock) error 
 	w := &lockWaiter{key: key, want: want, granted: make(chan error, 1)}
 	f.waiters = append(f.waiters, w)
 	t.blocked[want.lockOwner] = append(t.blocked[want.lockOwner], w)
-	t.mu.Unlock()
+	return t.awaitGrantLocked(ctx, w)
+}
 
+func (t *Table) awaitGrantLocked(ctx context.Context, w *lockWaiter) error {
+	t.mu.Unlock()
 	select {
 	case err := <-w.granted:
+		t.mu.Lock()
 		return err
 	case <-ctx.Done():
 	}
 	t.mu.Lock()
-	defer t.mu.Unlock()
 	select {
 	case err := <-w.granted: // granted in the meantime
 		return err
@@ -135,60 +179,63 @@ func (t *Table) Set(ctx context.Context, session fs.SessionID, l fs.Lock) error 
 	return fs.E("lock", fs.KindInterrupted, "", ctx.Err())
 }
 
-// Test returns a lock that would block l, or one with type Unlock. With l.Again, it looks for a
-// lock that another session was granted after this one's instead.
-func (t *Table) Test(session fs.SessionID, l fs.Lock) (fs.Lock, error) {
+// Test returns a lock that would block l, or one with type Unlock. The locks of suspended sessions
+// would not block it.
+func (t *Table) Test(ctx context.Context, session fs.SessionID, l fs.Lock) (fs.Lock, error) {
 	key, want, err := lockRequest("test lock", session, l)
 	if err != nil {
 		return fs.Lock{}, err
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if err := t.awaitClosingLocked(context.Background(), key, want); err != nil {
+	if err := t.awaitClosing(ctx, key, want); err != nil {
 		return fs.Lock{}, err
 	}
-	f := t.files[key]
-	if l.Again {
-		f, want = t.history.of(key), bySession(want)
-	}
-	if f != nil {
-		if h, blocked := f.conflict(want); blocked {
-			return fs.Lock{
-				Ino: l.Ino, Flock: l.Flock, Owner: h.owner, Type: h.typ, Start: h.start, End: h.end, PID: h.pid,
-			}, nil
-		}
-	}
 	l.Type = fs.Unlock
-	return l, nil
+	err = t.repeat(func() error {
+		if t.awaitsReclaimLocked(key.ino, want) {
+			return t.awaitChangeLocked(ctx)
+		}
+		if h, blocked := t.files[key].conflict(want, t.suspended); blocked {
+			l = fs.Lock{Ino: l.Ino, Flock: l.Flock, Owner: h.owner, Type: h.typ, Start: h.start, End: h.end, PID: h.pid}
+		}
+		return nil
+	})
+	return l, err
 }
 
-// ReleaseSession releases a session's locks and fails its waiting requests.
+// ReleaseSession releases the locks of a session that has ended, and fails its waiting requests.
 func (t *Table) ReleaseSession(session fs.SessionID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.suspended, session)
-	t.releaseLocked(session, fs.KindStale)
-}
-
-// releaseLocked releases a session's locks, and fails its waiting requests with an error of kind.
-func (t *Table) releaseLocked(session fs.SessionID, kind fs.Kind) {
-	for key, f := range t.files {
-		for _, w := range slices.Clone(f.waiters) {
-			if w.want.session == session {
-				t.cancelWaiterLocked(w)
-				w.granted <- fs.E("lock", kind, "", nil)
-			}
-		}
-		f.held = slices.DeleteFunc(f.held, func(h heldLock) bool { return h.session == session })
-		t.grantLocked(key, f)
+	delete(t.unreclaimed, session)
+	for m := range t.marksOfLocked(session) { // Sweep drops them
+		m.inherited = false
+		m.lost = false
 	}
+	for key := range t.files {
+		t.releaseLocked(key, session, fs.E("lock", fs.KindStale, "", nil))
+	}
+	t.notifyLocked()
 }
 
-// Open makes the table accept requests again after Reset.
-func (t *Table) Open() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.cause = nil
+// releaseLocked releases a session's locks on a file, and fails its waiting requests with cause.
+func (t *Table) releaseLocked(key lockKey, session fs.SessionID, cause error) {
+	f := t.files[key]
+	if f == nil {
+		return
+	}
+	t.failWaitersLocked(f, session, cause)
+	f.held = slices.DeleteFunc(f.held, func(h heldLock) bool { return h.session == session })
+	t.grantLocked(key, f)
+}
+
+func (t *Table) failWaitersLocked(f *fileLocks, session fs.SessionID, cause error) {
+	for _, w := range slices.Clone(f.waiters) {
+		if w.want.session == session {
+			t.dropWaiterLocked(f, w)
+			w.granted <- cause
+		}
+	}
 }
 
 // Reset releases all locks, and fails waiting and future requests with cause. It is called when the
@@ -205,7 +252,9 @@ func (t *Table) Reset(cause error) {
 	}
 	clear(t.files)
 	clear(t.blocked)
-	t.history = history{}
+	clear(t.marks)
+	clear(t.unreclaimed)
+	t.notifyLocked()
 }
 
 func lockRequest(op string, session fs.SessionID, l fs.Lock) (lockKey, heldLock, error) {
@@ -220,16 +269,17 @@ func lockRequest(op string, session fs.SessionID, l fs.Lock) (lockKey, heldLock,
 	return lockKey{l.Ino, l.Flock}, h, nil
 }
 
-// conflict finds another owner's lock that conflicts with want.
-func (f *fileLocks) conflict(want heldLock) (heldLock, bool) {
-	if want.typ == fs.Unlock {
+// conflict finds another owner's lock that conflicts with want, except among the ignored sessions.
+// f may be nil.
+func (f *fileLocks) conflict(want heldLock, ignored map[fs.SessionID]bool) (heldLock, bool) {
+	if f == nil || want.typ == fs.Unlock {
 		return heldLock{}, false
 	}
 	for _, h := range f.held {
 		if h.start > want.end {
 			break
 		}
-		if h.excludes(&want) {
+		if h.excludes(&want) && !ignored[h.session] {
 			return h, true
 		}
 	}
@@ -237,8 +287,13 @@ func (f *fileLocks) conflict(want heldLock) (heldLock, bool) {
 }
 
 func (h *heldLock) excludes(w *heldLock) bool {
-	return h.lockOwner != w.lockOwner && h.start <= w.end && w.start <= h.end &&
-		(h.typ == fs.LockWrite || w.typ == fs.LockWrite)
+	return h.lockOwner != w.lockOwner && h.clashes(w)
+}
+
+// clashes reports whether two locks would exclude each other if they had different owners.
+func (h *heldLock) clashes(w *heldLock) bool {
+	overlap := h.start <= w.end && w.start <= h.end
+	return overlap && (h.typ == fs.LockWrite || w.typ == fs.LockWrite)
 }
 
 // put sets the owner's lock type for a range. The owner's existing locks there are trimmed or
@@ -295,14 +350,18 @@ func (t *Table) grantLocked(key lockKey, f *fileLocks) {
 	for again := true; again; {
 		again = false
 		for _, w := range f.waiters {
-			if _, blocked := f.conflict(w.want); !blocked {
-				t.dropWaiterLocked(f, w)
-				f.put(w.want)
-				t.history.granted(key, w.want)
-				w.granted <- nil
-				again = true
-				break
+			if _, blocked := f.conflict(w.want, t.suspended); blocked {
+				continue
 			}
+			t.dropWaiterLocked(f, w)
+			if t.victimLocked(key, w.want) != nil || t.awaitsReclaimLocked(key.ino, w.want) {
+				w.granted <- errStartOver
+			} else {
+				f.put(w.want)
+				w.granted <- nil
+			}
+			again = true
+			break
 		}
 	}
 	if len(f.held) == 0 && len(f.waiters) == 0 {

@@ -1,0 +1,128 @@
+package locks
+
+import (
+	"context"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+var errLost = fs.Errorf("", fs.KindLockLost, "",
+	"another mount has taken a lock on the file during an outage of this one; open the file again")
+
+// Suspend lets other sessions take the locks of a silent one. Its waiting requests fail with
+// KindUnavailable.
+func (t *Table) Suspend(session fs.SessionID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.suspended[session] = true
+	for key, f := range t.files {
+		t.failWaitersLocked(f, session, fs.E("lock", fs.KindUnavailable, "", nil))
+		t.grantLocked(key, f)
+	}
+	t.notifyLocked()
+}
+
+// Resume ends a suspension.
+func (t *Table) Resume(session fs.SessionID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.suspended, session)
+}
+
+// victimLocked returns the mark of a suspended session that may hold a lock in conflict with want.
+// It returns nil if there is none, or if a live session blocks the request anyway.
+func (t *Table) victimLocked(key lockKey, want heldLock) *mark {
+	if len(t.suspended) == 0 {
+		return nil
+	}
+	f := t.files[key]
+	if _, blocked := f.conflict(want, t.suspended); blocked {
+		return nil
+	}
+	if h, blocked := f.conflict(want, nil); blocked {
+		return t.marks[key.ino][h.session]
+	}
+	for _, m := range t.marks[key.ino] {
+		if m.inherited && t.suspended[m.session] && m.cover.clashes(&want) {
+			return m
+		}
+	}
+	return nil
+}
+
+// revokeLocked fences a mark's session, and then releases its locks on the file. Sessions other than
+// mounts need no fence, because their Txs have preconditions.
+func (t *Table) revokeLocked(ctx context.Context, m *mark) error {
+	if m.storing {
+		return t.awaitChangeLocked(ctx)
+	}
+	if m.reclaims {
+		m.lost = true // first, so that no Tx of the session follows the fence in the log
+		m.inUse = t.hasLocksLocked(m)
+		if err := t.storeLocked([]*mark{m}, nil); err != nil {
+			return err
+		}
+		t.host.Revoked(m.session, m.ino)
+	}
+	t.releaseMarkedLocked(m)
+	return errStartOver
+}
+
+func (t *Table) releaseMarkedLocked(m *mark) {
+	m.inherited = false
+	for _, key := range m.keys() {
+		t.releaseLocked(key, m.session, errLost)
+	}
+}
+
+// refuseLocked answers a request of a session that has lost its locks on the file.
+//
+// A mount of release 0.4.0 or earlier acknowledges nothing. Its next lock counts as the
+// acknowledgement, if it held no lock or has unlocked the whole file since, as a close does.
+func (t *Table) refuseLocked(ctx context.Context, m *mark, want heldLock, l *fs.Lock) error {
+	switch {
+	case l.Acknowledges:
+		return errLost
+	case l.Again:
+		m.inUse = true
+		return fs.E("lock", fs.KindWouldBlock, "", nil)
+	case want.typ == fs.Unlock:
+		wholeFile := want.start == 0 && want.end == fs.MaxSize
+		m.inUse = m.inUse && !wholeFile
+		return nil
+	case m.inUse:
+		return errLost
+	}
+	return t.acknowledgeLocked(ctx, m.session, m.ino)
+}
+
+// acknowledgeLocked lifts a session's fence on a file, if there is one.
+func (t *Table) acknowledgeLocked(ctx context.Context, session fs.SessionID, ino fs.Ino) error {
+	m := t.marks[ino][session]
+	if m == nil || !m.lost {
+		return nil
+	}
+	if m.storing {
+		return t.awaitChangeLocked(ctx)
+	}
+	t.releaseMarkedLocked(m) // the revocation may have failed halfway
+	if err := t.storeLocked(nil, []*mark{m}); err != nil {
+		return err
+	}
+	return errStartOver
+}
+
+// CheckFence returns KindLockLost if a Tx changes a file on which its session has lost locks.
+func (t *Table) CheckFence(tx *fs.Tx) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.marks) == 0 {
+		return nil
+	}
+	for _, ino := range tx.ChangesContent() {
+		if m := t.marks[ino][tx.Session]; m != nil && m.lost {
+			return errLost
+		}
+	}
+	return nil
+}

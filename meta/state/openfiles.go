@@ -1,0 +1,201 @@
+package state
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+)
+
+// This file records which mounts have a file open; see fs.Use. Each such file has a note, which
+// members of earlier releases store without knowing it.
+
+// OpenFileNotes is the prefix of those notes' names. The inode number follows.
+const OpenFileNotes = "open/"
+
+func keyOpeners(ino fs.Ino) []byte {
+	return strconv.AppendUint(NoteKey(OpenFileNotes), uint64(ino), 10)
+}
+
+// opener is a session that has a file open.
+type opener struct {
+	session fs.SessionID
+	use     fs.Use
+	closed  fs.Version // the file's inode.Closed when the session opened it
+}
+
+type openers []opener
+
+func (list openers) append(b []byte) []byte {
+	for _, o := range list {
+		b = fs.AppendRecord(b, func(b []byte) []byte {
+			b = fs.AppendUint(b, o.session)
+			b = fs.AppendUint(b, o.use)
+			return fs.AppendUint(b, o.closed)
+		})
+	}
+	return b
+}
+
+func (list *openers) decode(d *fs.Decoder) {
+	for len(d.B) > 0 && d.Err == nil {
+		r := d.Record()
+		*list = append(*list, opener{fs.SessionID(r.Uint()), fs.Use(r.Uint()), fs.Version(r.Uint())})
+		join(d, &r)
+	}
+}
+
+func getOpeners(r kv.Reader, key []byte) (list openers, err error) {
+	_, err = load(r, key, list.decode)
+	return list, err
+}
+
+// recordUse applies fs.Tx.Use, after the operations.
+func (t *txn) recordUse(res *fs.Result) error {
+	use := t.tx.Use
+	if use == fs.UseUnchanged {
+		return nil
+	}
+	if use > fs.UseWrite || len(res.Ops) == 0 || t.tx.Session == 0 {
+		return invalid("use %d is unknown, or lacks a file or a session", use)
+	}
+	last := &res.Ops[len(res.Ops)-1]
+	n, err := t.file(last.Attr.Ino)
+	if err != nil {
+		return err
+	}
+	if use == fs.UseWrite && !n.changed && !n.made {
+		ctime := n.Ctime
+		t.bump(n)
+		n.Ctime = ctime
+		last.Attr = n.Attr
+		t.eff.Opened = true
+	}
+	return t.putOpener(keyOpeners(n.Ino), opener{t.tx.Session, use, n.Closed})
+}
+
+// putOpener replaces a session's entry in a file's note. fs.UseNone removes the entry.
+func (t *txn) putOpener(key []byte, next opener) error {
+	list, err := getOpeners(t.v, key)
+	if err != nil {
+		return err
+	}
+	before := len(list)
+	list = slices.DeleteFunc(list, func(o opener) bool { return o.session == next.session })
+	switch {
+	case next.use != fs.UseNone:
+		t.v.Set(key, append(list, next).append(nil))
+	case len(list) == before:
+	case len(list) == 0:
+		t.v.Delete(key)
+	default:
+		t.v.Set(key, list.append(nil))
+	}
+	return nil
+}
+
+// closeFilesOf removes a session from the notes of all open files.
+func (t *txn) closeFilesOf(id fs.SessionID) error {
+	var keys [][]byte
+	err := scanNotes(t.v, OpenFileNotes, func(k, _ []byte) { keys = append(keys, bytes.Clone(k)) })
+	if err != nil {
+		return err
+	}
+	for _, key := range keys {
+		if err := t.putOpener(key, opener{session: id, use: fs.UseNone}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// forgetOpeners deletes the notes of the files that the Tx has deleted.
+func (t *txn) forgetOpeners() error {
+	for _, n := range t.inodes.list {
+		if !n.gone || !n.IsRegular() {
+			continue
+		}
+		key := keyOpeners(n.Ino)
+		_, found, err := t.v.Get(key)
+		if err != nil {
+			return storage(err)
+		}
+		if found {
+			t.v.Delete(key)
+		}
+	}
+	return nil
+}
+
+// Presence says what is known of a mount.
+type Presence uint8
+
+// The values, in ascending order.
+const (
+	// Absent means that its session has ended, or that it is suspended while a newer session has its
+	// name, as after a restart without a keeper.
+	Absent Presence = iota
+	Suspended
+	Live
+)
+
+func presenceOf(r kv.Reader, id fs.SessionID) (Presence, error) {
+	var s session
+	found, err := load(r, key1(nil, tagSession, id), s.decode)
+	if err != nil || !found {
+		return Absent, err
+	}
+	if s.Suspended == 0 {
+		return Live, nil
+	}
+	live, err := Sessions(r)
+	replaces := func(other fs.SessionInfo) bool { return other.Name == s.Name && other.ID > id }
+	if err != nil || slices.ContainsFunc(live, replaces) {
+		return Absent, err
+	}
+	return Suspended, nil
+}
+
+// OpenBy returns the highest Presence among the mounts that have recorded a use of a file.
+func OpenBy(r kv.Reader, ino fs.Ino) (Presence, error) {
+	list, err := getOpeners(r, keyOpeners(ino))
+	if err != nil {
+		return Absent, err
+	}
+	highest := Absent
+	for _, o := range list {
+		p, err := presenceOf(r, o.session)
+		if err != nil {
+			return Absent, err
+		}
+		highest = max(highest, p)
+	}
+	return highest, nil
+}
+
+// Writing reports whether a mount may still be writing a file that has a name. A suspended mount may
+// never return, so it counts only until the file is completed without it.
+func Writing(r kv.Reader, ino fs.Ino) (bool, error) {
+	list, err := getOpeners(r, keyOpeners(ino))
+	if err != nil || len(list) == 0 {
+		return false, err
+	}
+	var n inode
+	found, err := load(r, key1(nil, tagInode, ino), n.decode)
+	if err != nil || !found || n.Nlink == 0 {
+		return false, err
+	}
+	for _, o := range list {
+		p, err := presenceOf(r, o.session)
+		if err != nil {
+			return false, err
+		}
+		unfinished := p == Suspended && o.closed == n.Closed
+		if o.use == fs.UseWrite && (p == Live || unfinished) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
