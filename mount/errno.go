@@ -36,6 +36,7 @@ var errnos = map[fs.Kind]syscall.Errno{
 	fs.KindConflict:    syscall.EAGAIN,
 	fs.KindCanceled:    syscall.EINTR,
 	fs.KindTimeout:     syscall.ETIMEDOUT,
+	fs.KindLockLost:    syscall.EIO, // the client has logged the loss
 	fs.KindBudget:      syscall.EDQUOT,
 }
 

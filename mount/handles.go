@@ -20,6 +20,8 @@ type handle struct {
 	record  *kept.Cell  // nil without a keeper
 	flushed atomic.Bool // a descriptor was closed, and nothing has been written since
 	direct  atomic.Bool // it has FOPEN_DIRECT_IO
+
+	locksOthers atomic.Bool // it has locks on other files; see markDatabase
 }
 
 func (o *handle) writes() bool { return o.file != nil && o.file.Flags()&client.Write != 0 }

@@ -71,8 +71,8 @@ func (m *Mount) SetLkw(cancel <-chan struct{}, in *gofuse.LkIn) gofuse.Status {
 }
 
 func (m *Mount) lock(ctx context.Context, in *gofuse.LkIn, l fs.Lock) gofuse.Status {
-	if l.Type != fs.Unlock && m.isLost(in.Fh) {
-		return gofuse.EIO
+	if failed := m.handleStatus("setlk", in.Fh); !failed.Ok() && l.Type != fs.Unlock {
+		return failed
 	}
 	w := owner{l.Owner, l.Flock}
 	// a new process may reuse the owner ID of one that has exited
@@ -82,10 +82,19 @@ func (m *Mount) lock(ctx context.Context, in *gofuse.LkIn, l fs.Lock) gofuse.Sta
 	if l.Type != fs.Unlock { // record it first, so that a concurrent close releases it
 		m.locks.record(l.Ino, w, in.Fh)
 	}
-	if err := m.guardWAL(ctx, l); err != nil {
+	if err := m.guardWAL(ctx, in.Fh, l); err != nil {
 		return m.status("setlk", in.NodeId, err)
 	}
-	return m.status("setlk", in.NodeId, m.setLock(ctx, l))
+	if err := m.setLock(ctx, l); err != nil {
+		return m.status("setlk", in.NodeId, err)
+	}
+	// Even an unlock reports a failure, since the program may have read or written without the lock.
+	failed := m.handleStatus("setlk", in.Fh)
+	if !failed.Ok() && l.Type != fs.Unlock {
+		l.Type = fs.Unlock
+		return cmp.Or(m.status("setlk", in.NodeId, m.setLock(ctx, l)), failed)
+	}
+	return failed
 }
 
 // setLock takes or releases a lock. With other mounts, locks also keep the content coherent, as on
@@ -121,7 +130,7 @@ func (m *Mount) unlock(ctx context.Context, ino fs.Ino, w owner) {
 	release := func() {
 		defer done()
 		l := fs.Lock{Ino: ino, Flock: w.flock, Owner: w.id, Type: fs.Unlock, End: fs.MaxSize}
-		if err := m.setLock(m.ctx, l); err != nil {
+		if err := m.setLock(m.ctx, l); err != nil && fs.KindOf(err) != fs.KindLockLost {
 			m.log.Error("could not release a lock at close, or store the data written under it", "ino", ino, "err", err)
 		}
 	}

@@ -164,7 +164,15 @@ func (m *Mount) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.Att
 			return m.status("setattr", in.NodeId, err)
 		}
 	}
-	a, err := r.changeOnce(func(ctx context.Context) (fs.Attr, error) { return m.c.SetAttr(ctx, m.actor(&in.InHeader), op) })
+	setAttr := m.c.SetAttr
+	if in.Valid&gofuse.FATTR_FH != 0 {
+		if h := m.handles.file(in.Fh); h != nil {
+			setAttr = h.SetAttr
+		} else if m.isLost(in.Fh) {
+			return gofuse.EIO
+		}
+	}
+	a, err := r.changeOnce(func(ctx context.Context) (fs.Attr, error) { return setAttr(ctx, m.actor(&in.InHeader), op) })
 	if err != nil {
 		return m.status("setattr", in.NodeId, err)
 	}

@@ -29,8 +29,28 @@ func (h *handles) keep(fh uint64, o *handle) {
 	if h.memory == nil {
 		return
 	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.keepLocked(fh, o)
+}
+
+// keepAgain updates the records of a file's handles.
+func (h *handles) keepAgain(ino fs.Ino) {
+	if h.memory == nil {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for fh, o := range h.m {
+		if o.ino() == ino {
+			h.keepLocked(fh, o)
+		}
+	}
+}
+
+func (h *handles) keepLocked(fh uint64, o *handle) {
 	state, flags := lostFile, client.OpenFlags(0)
-	if o.file != nil {
+	if o.file != nil && o.file.Err() == nil {
 		state, flags = openFile, o.file.Flags()
 	} else if o.dir != nil {
 		state = openDir
@@ -40,8 +60,6 @@ func (h *handles) keep(fh uint64, o *handle) {
 	b = fs.AppendUint(b, state)
 	b = fs.AppendUint(b, flags)
 	b = fs.AppendBool(b, o.direct.Load())
-	h.mu.Lock()
-	defer h.mu.Unlock()
 	o.record = h.memory.Put(o.record, kept.Handle, b)
 }
 

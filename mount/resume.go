@@ -140,6 +140,11 @@ func (m *Mount) adoptHandles() (outdated map[fs.Ino]bool) {
 			}
 		}
 	}
+	for k, fh := range m.locks.all() {
+		if o := m.handles.get(fh); o != nil && o.ino() != k.ino {
+			o.locksOthers.Store(true)
+		}
+	}
 	m.releaseStrayLocks()
 	return outdated
 }

@@ -54,8 +54,11 @@ type Options struct {
 	Evict func(fs.Ino)
 	// Released, if set, is called when the last writer of a file releases it. It must not block.
 	Released func(fs.Ino)
-	// AwaitArrivals, if set, is called before that if the file was announced more than once, while
-	// Writing is still true. It returns when those who merge the arrivals have seen them all.
+	// Failed, if set, is called when open handles of a file have failed for good, before their
+	// writes are dropped; see Handle.Err. It must not block.
+	Failed func(fs.Ino)
+	// AwaitArrivals, if set, is called before Released if the file was announced more than once,
+	// while Writing is still true. It returns when those who merge the arrivals have seen them all.
 	AwaitArrivals func(context.Context)
 	// Shared, if set, reports whether other mounts may change the file system. While it returns
 	// true, the client caches metadata under leases. Shared must not block.
@@ -119,6 +122,7 @@ func New(o Options) *Client {
 	}
 	c.mu.files = make(map[fs.Ino]*file)
 	c.mu.orphans = make(map[fs.Ino]heldOrphan)
+	c.followLockLosses()
 	return c
 }
 
@@ -147,6 +151,7 @@ func (c *Client) Run(ctx context.Context) {
 	}
 	wg.Go(func() { // separate, so that a slow disk cannot delay the keep-alives
 		for fs.Sleep(ctx, fs.UntilTick(keepAliveEvery)) == nil {
+			c.keepOpenOrphans(ctx)
 			c.writeBack(ctx)
 		}
 	})
@@ -162,17 +167,12 @@ func (c *Client) Run(ctx context.Context) {
 // writeBack flushes files whose oldest unflushed write is older than writeBackAfter.
 func (c *Client) writeBack(ctx context.Context) {
 	old := c.o.Clock() - int64(writeBackAfter)
-	c.mu.Lock()
-	var files []*file
-	for _, f := range c.mu.files {
-		if f.dirtySince(old) {
-			f.refs++
-			files = append(files, f)
-		}
-	}
-	c.mu.Unlock()
-	for _, f := range files {
-		if err := f.commit(ctx, flushOptions{wait: fs.Committed}); err != nil && ctx.Err() == nil {
+	for _, f := range c.getFiles(func(f *file) bool { return f.dirtySince(old) }) {
+		err := f.commit(ctx, flushOptions{wait: fs.Committed})
+		switch {
+		case fs.KindOf(err) == fs.KindQuota && c.budget.Exhausted(): // functions and uploads share it
+			f.failForQuota(ctx, err)
+		case err != nil && ctx.Err() == nil && fs.KindOf(err) != fs.KindLockLost:
 			c.o.Log.Warn("write-back failed; the data stays in memory until the next fsync or close",
 				"ino", f.ino, "err", err)
 		}
@@ -187,10 +187,24 @@ func (c *Client) get(ino fs.Ino) *file {
 	f := c.mu.files[ino]
 	if f == nil {
 		f = &file{c: c, ino: ino}
+		f.mu.use = fs.UseNone
 		c.mu.files[ino] = f
 	}
 	f.refs++
 	return f
+}
+
+// getFiles takes a reference to each open file that is chosen. It calls chosen with mu held.
+func (c *Client) getFiles(chosen func(*file) bool) (files []*file) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, f := range c.mu.files {
+		if chosen(f) {
+			f.refs++
+			files = append(files, f)
+		}
+	}
+	return files
 }
 
 // peek returns an inode's file without taking a reference, or nil if it is not open.
@@ -252,17 +266,8 @@ func (c *Client) proposeTx(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Res
 // SyncAll flushes every open file and waits until all changes are durable. It does not repeat
 // the KindNoSpace or KindQuota that a Flush has returned.
 func (c *Client) SyncAll(ctx context.Context) error {
-	c.mu.Lock()
-	files := make([]*file, 0, len(c.mu.files))
-	for _, f := range c.mu.files {
-		if f.hasUncommitted() {
-			f.refs++
-			files = append(files, f)
-		}
-	}
-	c.mu.Unlock()
 	var first error
-	for _, f := range files {
+	for _, f := range c.getFiles((*file).hasUncommitted) {
 		if err := f.commit(ctx, flushOptions{wait: fs.Committed}); first == nil && !f.fullReported(err) {
 			first = err
 		}

@@ -14,7 +14,8 @@
 // cover from the buffers, and the rest from the committed extents (read.go).
 //
 // A file that a writer has finished is announced: its last commit marks it as
-// complete, which fires the triggers for its arrival.
+// complete, which fires the triggers for its arrival. A remote mount also records which files it
+// has open (use.go). Handles fail when their locks are lost (failure.go).
 //
 // # Internal packages
 //

@@ -86,20 +86,34 @@ func (c *Client) Reopen(ctx context.Context, ino fs.Ino, flags OpenFlags, touche
 	if err != nil {
 		return nil, attr, err
 	}
-	f := c.get(ino)
-	f.mu.Lock()
-	f.mu.touched, f.mu.dir = f.mu.touched || touched, quotaKey(&attr)
-	f.mu.announcements += 2
-	f.mu.Unlock()
-	c.quotas.presume()
-	if flags&Write != 0 && c.quotas.exist.Load() {
-		// Inherited writes count only in the quotas that their file knows of.
-		if _, err := f.reserveRoom(ctx, 0); err != nil {
-			c.put(f)
-			return nil, attr, err
+	return c.openWith(ctx, ino, flags, func(f *file) (fs.Attr, error) {
+		f.inheritUse()
+		f.mu.Lock()
+		f.mu.touched = f.mu.touched || touched
+		f.mu.dir = quotaKey(&attr)
+		f.mu.announcements += 2
+		f.mu.Unlock()
+		c.quotas.presume()
+		if flags&Write == 0 {
+			return attr, nil
 		}
+		if c.quotas.exist.Load() {
+			// Inherited writes count only in the quotas that their file knows of.
+			if _, err := f.reserveRoom(ctx, 0); err != nil {
+				return attr, err
+			}
+		}
+		return attr, f.recordUse(ctx, fs.Queued)
+	})
+}
+
+// inheritUse notes that the previous process may have recorded any use of the file.
+func (f *file) inheritUse() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.mu.use == fs.UseNone && f.c.recordsUse() && !f.ino.IsPast() {
+		f.mu.use = useUnknown
 	}
-	return f.newHandle(flags), attr, nil
 }
 
 // ReopenDir is like Reopen, for a directory.
@@ -107,7 +121,11 @@ func (c *Client) ReopenDir(ino fs.Ino) *Dir { return &Dir{c: c, ino: ino} }
 
 // Reopened drops what the previous process has left of files that no handle refers to.
 func (c *Client) Reopened() {
-	c.o.Kept.writes.Restored()
+	for _, ino := range c.o.Kept.writes.Restored() {
+		f := c.get(ino)
+		f.inheritUse()
+		c.putUnopened(context.Background(), f)
+	}
 	c.quotas.discard() // they were made before all writes were restored
 }
 

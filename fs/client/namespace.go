@@ -88,8 +88,18 @@ func (c *Client) invalidate(ino fs.Ino) {
 func (c *Client) SetAttr(ctx context.Context, cred *fs.Cred, op *fs.SetAttr) (fs.Attr, error) {
 	f := c.peek(op.Ino)
 	if f == nil {
-		return c.setAttrInSteps(ctx, cred, op)
+		return c.setAttrInSteps(ctx, cred, op, c.proposeTx)
 	}
+	return c.setAttrOf(ctx, cred, f, nil, op)
+}
+
+// SetAttr is like Client.SetAttr, but a handle that has failed does not change the size.
+func (h *Handle) SetAttr(ctx context.Context, cred *fs.Cred, op *fs.SetAttr) (fs.Attr, error) {
+	return h.f.c.setAttrOf(ctx, cred, h.f, h, op)
+}
+
+// setAttrOf changes an open file, through a handle unless via is nil.
+func (c *Client) setAttrOf(ctx context.Context, cred *fs.Cred, f *file, via *Handle, op *fs.SetAttr) (fs.Attr, error) {
 	if attr, ok := c.DeferSetAttr(cred, op); ok {
 		return attr, nil
 	}
@@ -97,7 +107,7 @@ func (c *Client) SetAttr(ctx context.Context, cred *fs.Cred, op *fs.SetAttr) (fs
 		return fs.Attr{}, err
 	}
 	if op.Set&fs.SetSize != 0 {
-		return c.resize(ctx, cred, f, op)
+		return c.resize(ctx, cred, f, via, op)
 	}
 	attr, err := c.proposeOne(ctx, cred, op)
 	if err != nil {
@@ -114,14 +124,16 @@ func (c *Client) SetAttr(ctx context.Context, cred *fs.Cred, op *fs.SetAttr) (fs
 }
 
 // setAttrInSteps proposes op. A file with many extents is truncated from its end, in several Txs.
-func (c *Client) setAttrInSteps(ctx context.Context, cred *fs.Cred, op *fs.SetAttr) (fs.Attr, error) {
+func (c *Client) setAttrInSteps(
+	ctx context.Context, cred *fs.Cred, op *fs.SetAttr, propose func(context.Context, *fs.Tx, fs.Wait) (fs.Result, error),
+) (fs.Attr, error) {
 	if op.Set&fs.SetSize == 0 {
 		return c.proposeOne(ctx, cred, op)
 	}
 	for more := fs.SetStep; ; more |= fs.SetResume {
 		step := *op
 		step.Set |= more
-		res, err := c.propose(ctx, cred, fs.Accepted, &step)
+		res, err := propose(ctx, c.newTx(cred, &step), fs.Accepted)
 		if err != nil {
 			return fs.Attr{}, err
 		}
@@ -132,7 +144,7 @@ func (c *Client) setAttrInSteps(ctx context.Context, cred *fs.Cred, op *fs.SetAt
 }
 
 // resize truncates or extends a file that this client has open.
-func (c *Client) resize(ctx context.Context, cred *fs.Cred, f *file, op *fs.SetAttr) (fs.Attr, error) {
+func (c *Client) resize(ctx context.Context, cred *fs.Cred, f *file, via *Handle, op *fs.SetAttr) (fs.Attr, error) {
 	if op.Size > 0 {
 		if err := f.commit(ctx, flushOptions{wait: fs.Accepted}); err != nil {
 			return fs.Attr{}, err
@@ -140,7 +152,12 @@ func (c *Client) resize(ctx context.Context, cred *fs.Cred, f *file, op *fs.SetA
 	}
 	f.flush.Lock()
 	defer f.flush.Unlock()
-	attr, err := c.setAttrInSteps(ctx, cred, op)
+	if via != nil {
+		if err := via.Err(); err != nil {
+			return fs.Attr{}, err
+		}
+	}
+	attr, err := c.setAttrInSteps(ctx, cred, op, f.propose)
 	if err != nil {
 		f.invalidate() // some steps may have been done
 		return attr, err

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
@@ -46,6 +47,9 @@ func (h *Handle) Allocate(ctx context.Context, mode AllocMode, off, length int64
 	}
 	f.flush.Lock()
 	defer f.flush.Unlock()
+	if err := h.Err(); err != nil {
+		return err
+	}
 	var err error
 	if mode&(AllocPunch|AllocZero) != 0 {
 		_, err = c.inSteps(ctx, length, func(done int64) fs.Op {
@@ -148,6 +152,9 @@ func CopyRange(ctx context.Context, src *Handle, srcOff int64, dst *Handle, dstO
 	f := dst.f
 	f.flush.Lock()
 	defer f.flush.Unlock()
+	if err := cmp.Or(src.Err(), dst.Err()); err != nil {
+		return 0, err
+	}
 	done, err := c.inSteps(ctx, length, func(done int64) fs.Op {
 		return &fs.Clone{Src: src.f.ino, SrcOff: srcOff + done, Dst: f.ino, DstOff: dstOff + done, Len: length - done, Step: true}
 	})

@@ -18,7 +18,8 @@ const (
 )
 
 // write buffers p at off, or at the end of the file if atEnd is set, and returns the offset used.
-func (f *file) write(ctx context.Context, p []byte, off int64, atEnd bool) (int64, error) {
+func (h *Handle) write(ctx context.Context, p []byte, off int64, atEnd bool) (int64, error) {
+	f := h.f
 	if len(p) == 0 {
 		return off, nil
 	}
@@ -29,7 +30,7 @@ func (f *file) write(ctx context.Context, p []byte, off int64, atEnd bool) (int6
 		return 0, err
 	}
 	now := f.c.o.Clock()
-	off, err := f.reserveAndLock(ctx, p, off, atEnd)
+	off, err := h.reserveAndLock(ctx, p, off, atEnd)
 	if err != nil {
 		return 0, err
 	}
@@ -61,7 +62,8 @@ func (f *file) write(ctx context.Context, p []byte, off int64, atEnd bool) (int6
 // reserveAndLock acquires buffer memory for p and returns the offset to write at, with mu locked on
 // success. If memory is short, it commits this file's full buffers, or else reclaims or waits for
 // memory from other files.
-func (f *file) reserveAndLock(ctx context.Context, p []byte, off int64, atEnd bool) (int64, error) {
+func (h *Handle) reserveAndLock(ctx context.Context, p []byte, off int64, atEnd bool) (int64, error) {
+	f := h.f
 	m := f.c.budget
 	have := int64(0) // bytes acquired for this write
 	for {
@@ -78,10 +80,14 @@ func (f *file) reserveAndLock(ctx context.Context, p []byte, off int64, atEnd bo
 		} else {
 			f.mu.Lock()
 		}
+		err := h.errLocked()
 		if off > math.MaxInt64-int64(len(p)) {
+			err = fs.E("write", fs.KindTooBig, "", nil)
+		}
+		if err != nil {
 			f.mu.Unlock()
 			m.Release(have)
-			return 0, fs.E("write", fs.KindTooBig, "", nil)
+			return 0, err
 		}
 		need := f.needLocked(p, off)
 		if need <= have || m.TryAcquire(need-have) {
@@ -90,10 +96,10 @@ func (f *file) reserveAndLock(ctx context.Context, p []byte, off int64, atEnd bo
 		}
 		full := len(f.mu.bufs) > 0 && f.mu.bufs[0] != f.mu.cur
 		f.mu.Unlock()
-		var err error
+		reclaim := func(ctx context.Context) (bool, error) { return f.c.reclaim(ctx, f) }
 		if full {
 			err = f.commit(ctx, flushOptions{wait: fs.Accepted, stored: true})
-		} else if err = m.Acquire(ctx, need-have, f.c.reclaim); err == nil {
+		} else if err = m.Acquire(ctx, need-have, reclaim); err == nil {
 			have = need
 		}
 		if err != nil {

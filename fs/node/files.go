@@ -44,6 +44,11 @@ func (v *frontend) open(o client.Options) {
 			m.Changed(c)
 		}
 	}
+	o.Failed = func(ino fs.Ino) {
+		if m := v.mount.Load(); m != nil {
+			m.Failed(ino)
+		}
+	}
 	o.Prompt = func() bool {
 		m := v.mount.Load()
 		return m != nil && !m.DropsPages()

@@ -14,7 +14,7 @@ import (
 // A takeover has these steps, of which only the first runs if no mount is paused:
 //
 //  1. dialKeeper, before anything uses the mount point.
-//  2. resumeSession, as soon as there is a leader, whose grace period for locks is short.
+//  2. resumeSession, as soon as there is a leader, where other mounts may wait for the locks.
 //  3. resumeMount, before the client releases orphans and before functions see files as closed.
 
 func (v *frontend) dialKeeper(ctx context.Context, socket, dir string, log *slog.Logger) (err error) {
@@ -87,6 +87,10 @@ func (v *frontend) pause() bool {
 	return v.pauses && v.keeper.Inherited()
 }
 
+// keepOpenWait limits how long a pause waits for the leader to record the open files. The other
+// nodes may be stopping too.
+const keepOpenWait = 2 * time.Second
+
 // closePaused is close after a successful pause. It stores the buffered writes, because there may
 // be no next process.
 func (v *frontend) closePaused(ctx context.Context) error {
@@ -100,6 +104,9 @@ func (v *frontend) closePaused(ctx context.Context) error {
 		return fmt.Errorf("the last writes are only in the keeper's memory; "+
 			"start again before its timeout to store them: %w", err)
 	}
+	ctx, cancel = context.WithTimeout(ctx, keepOpenWait)
+	defer cancel()
+	v.files.KeepOpenFiles(ctx)
 	return nil
 }
 

@@ -120,16 +120,19 @@ func (c *Cache) Run(ctx context.Context, wanted func() bool) {
 		c.mu.Unlock()
 		c.prefetches.Wait()
 	}()
+	// A session that has subscribed does so with each leader, which waits for that to grant locks.
+	subscribed := false
 	for {
 		c.deactivate()
 		pause := fs.LeaseTTL // lets the kernel's leases expire too
-		if !wanted() {
+		if !subscribed && !wanted() {
 			pause = time.Second
 		}
 		if fs.Sleep(ctx, pause) != nil {
 			return
 		}
-		if wanted() {
+		if subscribed || wanted() {
+			subscribed = true
 			c.subscribe(ctx)
 		}
 	}

@@ -6,7 +6,8 @@
 //   - Failover. If the session runs on this node's own metadata and the node loses leadership, the
 //     session moves to the new leader and replays its unconfirmed Txs there (replay.go).
 //
-// File locks are reasserted after a new session or a new leader (locks.go).
+// File locks are reasserted at a new leader, and after a suspension (locks.go). The client is told
+// of those that are lost (lostlocks.go).
 //
 // Keep adds a fourth, the death of the process: the Txs and locks are recorded in kept memory
 // (kept.go), from which the next process continues (resume.go).

@@ -45,7 +45,7 @@ type Files interface {
 	// Applied records the consequences of a Tx. If the process dies before Propose has returned,
 	// the successor may call it again.
 	Applied(*fs.Tx, *fs.Result, Note)
-	// Lose records that a lock on a file was lost between two processes, and Lost reports that.
+	// Lose records that a file's open handles must fail, and Lost reports that.
 	Lose(fs.Ino)
 	Lost(fs.Ino) bool
 }

@@ -45,7 +45,7 @@ func (r *lockRecords) save(owner fs.Lock, all []fs.Lock) {
 func (r *lockRecords) inherit() (all []fs.Lock, err error) {
 	for _, cell := range r.memory.Inherit(kept.Locks) {
 		d := fs.Decoder{B: cell.Bytes()}
-		l := fs.Lock{Ino: fs.Ino(d.Uint()), Flock: d.Bool(), Owner: d.Uint(), Again: true}
+		l := fs.Lock{Ino: fs.Ino(d.Uint()), Flock: d.Bool(), Owner: d.Uint(), Again: true, Acknowledges: true}
 		r.byOwner[ownerOf(&l)] = cell
 		for len(d.B) > 0 {
 			l.Type, l.Start, l.End, l.PID = fs.LockType(d.Uint()), d.Int(), d.Int(), d.Uint32()

@@ -13,13 +13,73 @@ import (
 // must reassert them after a failover. The record never has more than the leader has granted: a
 // lock is added after its request, and removed or weakened before it.
 type heldLocks struct {
-	passes atomic.Uint64 // counts the times that reassert has sent the list; changed under mu
+	// passes counts the events that outdate a response in flight: reassert has sent the list,
+	// locks were lost, or a fence was lifted. It is changed under mu.
+	passes  atomic.Uint64
+	session atomic.Uint64 // the ID of the session that has the locks; changed under mu
+	lost    sync.Map      // the files whose loss is not acknowledged yet; added under mu
 
-	mu      sync.Mutex
-	list    []fs.Lock    // those of one owner do not overlap
-	kept    *lockRecords // nil without kept memory
-	session fs.Meta      // the session in which the locks were last asserted
-	term    uint64       // the raft term at that time
+	mu     sync.Mutex
+	list   []fs.Lock    // those of one owner do not overlap
+	kept   *lockRecords // nil without kept memory
+	term   uint64       // the raft term in which the locks were last asserted
+	onLoss func(fs.Ino) // may be nil; see LockLosses
+}
+
+// Lock implements fs.Meta.
+func (r *reconnecting) Lock(ctx context.Context, want fs.Lock) error {
+	want.Acknowledges = true
+	if want.Type == fs.Unlock {
+		return r.unlock(ctx, want)
+	}
+	before := r.locks.surrender(want)
+	for {
+		pass := r.locks.passes.Load()
+		_, err := retry(ctx, r, func(s fs.Meta) (struct{}, error) {
+			return struct{}{}, r.locks.unlessLost(ctx, s, []fs.Ino{want.Ino}, func() error {
+				return r.locks.send(ctx, s, want)
+			})
+		})
+		failed := err != nil && fs.KindOf(err) != fs.KindLockLost
+		if failed && want.Type == fs.LockRead { // a failed downgrade changes nothing
+			for _, l := range before {
+				r.locks.record(l)
+			}
+		}
+		if err != nil || r.locks.recordSince(pass, want) {
+			return err
+		}
+	}
+}
+
+// unlock holds the mutex throughout, so that reassert cannot retake a lock that was just released.
+func (r *reconnecting) unlock(ctx context.Context, l fs.Lock) error {
+	h := &r.locks
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	held := h.holdsLocked(l.Ino)
+	h.recordLocked(l)
+	_, err := retry(ctx, r, func(s fs.Meta) (struct{}, error) { return struct{}{}, h.send(ctx, s, l) })
+	if fs.KindOf(err) != fs.KindLockLost {
+		return err
+	}
+	if !held {
+		return nil
+	}
+	h.loseLocked(l.Ino)
+	return err
+}
+
+// send makes one request, unless the next process would not know of it.
+func (h *heldLocks) send(ctx context.Context, s fs.Meta, l fs.Lock) error {
+	if h.kept != nil && h.kept.memory.Frozen() {
+		return errFrozen
+	}
+	return s.Lock(ctx, l)
+}
+
+func (h *heldLocks) holdsLocked(ino fs.Ino) bool {
+	return slices.ContainsFunc(h.list, func(l fs.Lock) bool { return l.Ino == ino })
 }
 
 func sameOwner(a, b *fs.Lock) bool {
@@ -97,32 +157,32 @@ func (h *heldLocks) surrender(want fs.Lock) (before []fs.Lock) {
 	return before
 }
 
-// reassert takes all recorded locks again if the session or the term has changed. It drops and
-// returns the locks that another owner has taken in the meantime.
-func (h *heldLocks) reassert(ctx context.Context, s fs.Meta) (lost []fs.Lock, err error) {
+// reassert takes all recorded locks again, if the term has changed or always is set. Those that the
+// leader refuses are lost.
+func (h *heldLocks) reassert(ctx context.Context, s fs.Meta, always bool) error {
 	now, err := term(ctx, s)
 	if err != nil {
-		return nil, err
+		return err
 	}
+	h.follow(s)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.session == s && h.term == now {
-		return nil, nil
+	if h.term == now && !always {
+		return nil
 	}
 	defer h.passes.Add(1)
-	for _, l := range h.list {
+	for _, l := range slices.Clone(h.list) {
+		if h.isLost(l.Ino) {
+			continue
+		}
 		switch err := s.Lock(ctx, l); fs.KindOf(err) {
 		case fs.KindLast: // no error
-		case fs.KindWouldBlock:
-			lost = append(lost, l)
+		case fs.KindLockLost, fs.KindWouldBlock: // the latter if the lock had no mark
+			h.loseLocked(l.Ino)
 		default:
-			return lost, err
+			return err
 		}
 	}
-	for i := range lost {
-		h.list = slices.DeleteFunc(h.list, func(o fs.Lock) bool { return o == lost[i] })
-		h.kept.save(ownerOf(&lost[i]), h.list)
-	}
-	h.session, h.term = s, now
-	return lost, nil
+	h.term = now
+	return nil
 }

@@ -55,6 +55,8 @@ func (s *oneLock) Status(context.Context) (fs.MetaStatus, error) {
 	return fs.MetaStatus{Term: s.term}, nil
 }
 
+func (s *oneLock) Session() fs.SessionID { return 1 }
+
 // Recalls reaches the next leader.
 func (s *oneLock) Recalls(context.Context, uint64) ([]fs.Change, uint64, error) {
 	s.term++
@@ -77,7 +79,7 @@ func TestReassertDuringUpgrade(t *testing.T) {
 	r.mu.session = leader
 	read := r.Lock(t.Context(), fs.Lock{Type: fs.LockRead})
 	var reasserted error
-	leader.granted = func() { _, reasserted = r.locks.reassert(t.Context(), leader) }
+	leader.granted = func() { reasserted = r.locks.reassert(t.Context(), leader, true) }
 	write := r.Lock(t.Context(), fs.Lock{Type: fs.LockWrite})
 	if err := errors.Join(read, write, reasserted); err != nil || leader.held != fs.LockWrite {
 		t.Errorf("the leader has a lock of type %d: %v", leader.held, err)

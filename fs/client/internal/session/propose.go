@@ -27,7 +27,11 @@ func (r *reconnecting) propose(
 		if err := prepare(s); err != nil {
 			return fs.Result{}, err
 		}
-		res, err := s.Propose(ctx, tx, wait)
+		var res fs.Result
+		err := r.locks.unlessLost(ctx, s, tx.ChangesContent(), func() (err error) {
+			res, err = s.Propose(ctx, tx, wait)
+			return err
+		})
 		if inDoubt && fs.KindOf(err) == fs.KindStale { // an earlier attempt may have been applied
 			return res, fs.E("propose", fs.KindTimeout, "", err)
 		}
@@ -124,7 +128,7 @@ func (r *reconnecting) confirmQuietly(ctx context.Context, s fs.Meta) error {
 // OnlyAnnounces reports whether a Tx merely marks a file as complete or closed. Such a Tx changes
 // nothing that a reader can see.
 func OnlyAnnounces(tx *fs.Tx) bool {
-	if len(tx.Ops) != 1 {
+	if len(tx.Ops) != 1 || tx.Use == fs.UseWrite {
 		return false
 	}
 	op, ok := tx.Ops[0].(*fs.Commit)

@@ -63,6 +63,7 @@ func Open(ctx context.Context, service fs.MetaService, name string, log *slog.Lo
 	}
 	r := newReconnecting(service, name, log)
 	r.mu.session = s
+	r.locks.follow(s)
 	r.mu.term, err = term(ctx, s)
 	return r, err
 }

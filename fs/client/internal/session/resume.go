@@ -49,6 +49,7 @@ func Resume(
 			return nil, err
 		}
 	}
+	k.locks.lost.Clear() // the handles of these files will not be reopened
 	return k, nil
 }
 
@@ -90,32 +91,21 @@ func (k *keptSession) resultOf(ctx context.Context, seq fs.Seq) (res fs.Result, 
 	return res, err == nil, err
 }
 
-// resumeLocks takes the recorded locks again. A lock is lost if another session has it, or has had
-// it in the meantime.
+// resumeLocks takes the recorded locks again.
 func (k *keptSession) resumeLocks(ctx context.Context) (err error) {
+	k.locks.follow(k.session())
 	if k.locks.list, err = k.locks.kept.inherit(); err != nil {
 		return err
 	}
-	k.locks.session, k.locks.term = k.session(), k.mu.term
-	for _, l := range slices.Clone(k.locks.list) {
-		other, err := retry(ctx, k.reconnecting, func(s fs.Meta) (fs.Lock, error) {
-			if err := s.Lock(ctx, l); err != nil {
-				return l, err
-			}
-			return s.TestLock(ctx, l)
-		})
-		if err != nil && fs.KindOf(err) != fs.KindWouldBlock {
-			return err
-		}
-		if err != nil || other.Type != fs.Unlock {
-			k.log.Error("another mount has taken a file lock during the pause; "+
-				"programs get errors until they open the file again", "ino", l.Ino, "pid", l.PID)
-			k.files.Lose(l.Ino)
-			l.Type = fs.Unlock
-			k.locks.record(l)
-		}
-	}
-	return nil
+	k.OnLockLoss(func(ino fs.Ino) {
+		k.log.Error("a file lock was lost during the pause; programs get errors until they open the file again",
+			"ino", ino)
+		k.files.Lose(ino)
+	})
+	_, err = retry(ctx, k.reconnecting, func(s fs.Meta) (struct{}, error) {
+		return struct{}{}, k.locks.reassert(ctx, s, true)
+	})
+	return err
 }
 
 // replayAll proposes the recorded Txs again, and waits until they are committed.
@@ -141,7 +131,7 @@ func (k *keptSession) replay(ctx context.Context, r *txRecord, tx *fs.Tx, note N
 	var res fs.Result
 	var refusal, err error
 	applied := false
-	if tx.Session == k.Session() && !k.files.Lost(note.File) {
+	if tx.Session == k.Session() && !slices.ContainsFunc(tx.ChangesContent(), k.files.Lost) {
 		res, refusal = k.reconnecting.Propose(ctx, tx, fs.Accepted)
 		applied = refusal == nil
 	}
@@ -157,10 +147,24 @@ func (k *keptSession) replay(ctx context.Context, r *txRecord, tx *fs.Tx, note N
 			k.files.Applied(tx, &res, note)
 		}
 		k.journal.accept(r)
-	case acknowledged && refusal != nil:
-		return cannotResume("another mount's change conflicts with one that was not committed yet (%v)", refusal)
+	case acknowledged && refusal != nil && !tx.OnlyRecordsUse():
+		k.loseTx(tx, refusal)
+		k.journal.remove(r)
 	default:
 		k.journal.remove(r)
 	}
 	return nil
+}
+
+// loseTx handles an acknowledged Tx that the leader has lost, and now refuses. The files that it
+// wrote fail, and so does the next Sync.
+func (k *keptSession) loseTx(tx *fs.Tx, refusal error) {
+	k.log.Error("a change from just before the crash is lost, because another mount's change conflicts with it",
+		"err", refusal)
+	for _, ino := range tx.ChangesContent() {
+		k.files.Lose(ino)
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.mu.lost = fs.Errorf("sync", fs.KindOther, "", "a change from just before a crash is lost: %v", refusal)
 }

@@ -9,37 +9,6 @@ import (
 // This file holds the remaining methods of fs.Meta. Unless noted, each is retried until the service
 // responds.
 
-// Lock implements fs.Meta.
-func (r *reconnecting) Lock(ctx context.Context, want fs.Lock) error {
-	call := func(s fs.Meta) (struct{}, error) {
-		if records := r.locks.kept; records != nil && records.memory.Frozen() {
-			return struct{}{}, errFrozen
-		}
-		return struct{}{}, s.Lock(ctx, want)
-	}
-	// hold the mutex, so that reassert cannot retake a lock that was just released
-	if want.Type == fs.Unlock {
-		r.locks.mu.Lock()
-		defer r.locks.mu.Unlock()
-		r.locks.recordLocked(want)
-		_, err := retry(ctx, r, call)
-		return err
-	}
-	before := r.locks.surrender(want)
-	for {
-		pass := r.locks.passes.Load()
-		_, err := retry(ctx, r, call)
-		if err != nil && want.Type == fs.LockRead { // a failed downgrade changes nothing
-			for _, l := range before {
-				r.locks.record(l)
-			}
-		}
-		if err != nil || r.locks.recordSince(pass, want) {
-			return err
-		}
-	}
-}
-
 // TestLock implements fs.Meta.
 func (r *reconnecting) TestLock(ctx context.Context, want fs.Lock) (fs.Lock, error) {
 	return retry(ctx, r, func(s fs.Meta) (fs.Lock, error) { return s.TestLock(ctx, want) })
@@ -217,29 +186,19 @@ func (r *reconnecting) Extents(
 // invalidations.
 func (r *reconnecting) Recalls(ctx context.Context, done uint64) ([]fs.Change, uint64, error) {
 	s := r.session()
-	// the leader may be new; its grace period lets this session reclaim its locks first
-	if done == 0 {
-		if err := r.reassertLocks(ctx, s); err != nil {
+	if done == 0 { // the leader may be new, or may have suspended the session
+		if err := r.locks.reassert(ctx, s, true); err != nil {
 			return nil, 0, r.recoverAndFail(ctx, s, err)
 		}
 	}
 	changes, next, err := s.Recalls(ctx, done)
 	if err == nil && done == 0 { // yet another leader may have responded
-		err = r.reassertLocks(ctx, s)
+		err = r.locks.reassert(ctx, s, false)
 	}
 	if err != nil && ctx.Err() == nil {
 		err = r.recoverAndFail(ctx, s, err)
 	}
 	return changes, next, err
-}
-
-func (r *reconnecting) reassertLocks(ctx context.Context, s fs.Meta) error {
-	lost, err := r.locks.reassert(ctx, s)
-	for i := range lost {
-		r.log.Error("a file lock was lost in a failover: another program now holds it", "ino", lost[i].Ino,
-			"pid", lost[i].PID)
-	}
-	return err
 }
 
 // Lease implements fs.Meta. It is not retried: without a lease, the cache sends ordinary requests.

@@ -131,6 +131,13 @@ func (b *Budget) acquireOwn(ctx context.Context, bytes int64, reclaim func(conte
 	}
 }
 
+// Exhausted reports whether a writer is waiting for memory.
+func (b *Budget) Exhausted() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.waiting) > 0
+}
+
 // cancel removes a waiter from the queue and returns err.
 func (b *Budget) cancel(c *waiter, err error) error {
 	b.mu.Lock()

@@ -104,17 +104,20 @@ func (f *File) Restore() (State, []Write, map[uint64]*kept.Cell) {
 	return f.state, writes, buffers
 }
 
-// Restored drops the inherited files that have not been opened, and forgets which were lost.
-func (l *Log) Restored() {
+// Restored drops and returns the inherited files that have not been opened, and forgets which were
+// lost.
+func (l *Log) Restored() (dropped []fs.Ino) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, f := range l.files {
 		if !f.open {
 			l.removeLocked(f)
+			dropped = append(dropped, f.ino)
 		}
 	}
 	for _, cell := range l.lost {
 		l.memory.Free(cell)
 	}
 	clear(l.lost)
+	return dropped
 }

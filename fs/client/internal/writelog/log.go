@@ -77,6 +77,9 @@ func (l *Log) update(ino fs.Ino, change func(f *File, s *State)) {
 // Applied implements session.Files. It does to the records what the client is about to do to its
 // own state.
 func (l *Log) Applied(tx *fs.Tx, res *fs.Result, note session.Note) {
+	if tx.OnlyRecordsUse() {
+		return
+	}
 	last := &res.Ops[len(res.Ops)-1]
 	outcome, finished := uint64(last.Attr.Ino), true
 	for _, op := range tx.Ops {
@@ -110,6 +113,14 @@ func (l *Log) Lose(ino fs.Ino) {
 	l.lost[ino] = l.memory.Put(l.lost[ino], kept.LostFile, fs.AppendUint(nil, ino))
 	l.mu.Unlock()
 	l.update(ino, func(f *File, s *State) { s.through = f.newestLocked() })
+}
+
+// Settled ends the effect of Lose, once the records of the file's handles say that they have failed.
+func (l *Log) Settled(ino fs.Ino) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.memory.Free(l.lost[ino])
+	delete(l.lost, ino)
 }
 
 // Lost implements session.Files.

@@ -1,0 +1,114 @@
+package session
+
+import (
+	"context"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// LockLosses is the part of a session through which its client learns of lost locks. From the loss
+// to its acknowledgement, locks on the file and changes of its content fail with KindLockLost.
+type LockLosses interface {
+	// OnLockLoss sets the function that is called once for each loss. It must not block.
+	OnLockLoss(func(fs.Ino))
+	// AcknowledgeLoss says that nothing that was written under the lost locks will be proposed.
+	AcknowledgeLoss(fs.Ino)
+}
+
+// ErrLockLost is the error of a request that relies on a lost lock.
+var ErrLockLost = fs.Errorf("", fs.KindLockLost, "",
+	"a lock on the file was lost during an outage of this mount; open the file again")
+
+// OnLockLoss implements LockLosses.
+func (r *reconnecting) OnLockLoss(f func(fs.Ino)) {
+	r.locks.mu.Lock()
+	defer r.locks.mu.Unlock()
+	r.locks.onLoss = f
+}
+
+// AcknowledgeLoss implements LockLosses. The leader is told when it next refuses a request.
+func (r *reconnecting) AcknowledgeLoss(ino fs.Ino) { r.locks.lost.Delete(ino) }
+
+func (h *heldLocks) isLost(ino fs.Ino) bool {
+	_, lost := h.lost.Load(ino)
+	return lost
+}
+
+// loseLocked reports the loss of all locks on a file, and then forgets them.
+func (h *heldLocks) loseLocked(ino fs.Ino) {
+	h.passes.Add(1)
+	if h.onLoss != nil && !h.isLost(ino) {
+		h.lost.Store(ino, nil)
+		h.onLoss(ino)
+	}
+	for _, l := range slices.Clone(h.list) {
+		if l.Ino == ino {
+			l.Type = fs.Unlock
+			h.recordLocked(l)
+		}
+	}
+}
+
+// follow loses all locks if s has replaced the session that had them. The leader no longer knows
+// whether another mount has taken them in between.
+func (h *heldLocks) follow(s fs.Meta) {
+	id := uint64(s.Session())
+	if h.session.Load() == id {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.session.Load() == id {
+		return
+	}
+	for len(h.list) > 0 {
+		h.loseLocked(h.list[0].Ino)
+	}
+	h.passes.Add(1)
+	h.session.Store(id)
+}
+
+// unlessLost makes a request that must not succeed after the loss of a lock on one of the files. The
+// leader also fences a session that only may have held a lock. If it held none, the request is
+// repeated, and its program notices nothing.
+func (h *heldLocks) unlessLost(ctx context.Context, s fs.Meta, files []fs.Ino, request func() error) error {
+	for {
+		h.follow(s)
+		pass := h.passes.Load()
+		if slices.ContainsFunc(files, h.isLost) {
+			return ErrLockLost
+		}
+		if err := request(); fs.KindOf(err) != fs.KindLockLost {
+			return err
+		}
+		if err := h.resolveFence(ctx, s, files, pass); err != nil {
+			return err
+		}
+	}
+}
+
+// resolveFence handles the leader's refusal of a request that began after a number of passes. It
+// returns nil if the request is to be repeated.
+func (h *heldLocks) resolveFence(ctx context.Context, s fs.Meta, files []fs.Ino, pass uint64) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.passes.Load() != pass { // another request may have resolved it
+		return nil
+	}
+	defer h.passes.Add(1)
+	for _, ino := range files {
+		if h.holdsLocked(ino) {
+			h.loseLocked(ino)
+			return ErrLockLost
+		}
+		if h.isLost(ino) {
+			return ErrLockLost
+		}
+		err := h.send(ctx, s, fs.Lock{Ino: ino, Type: fs.LockAcknowledge, Again: true})
+		if err != nil && fs.KindOf(err) != fs.KindInvalid { // a leader without fences has taken over
+			return err
+		}
+	}
+	return nil
+}

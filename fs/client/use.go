@@ -1,0 +1,163 @@
+package client
+
+import (
+	"context"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// A remote mount tells the leader which files it has open for writing, and which deleted files it
+// still reads; see fs.Use. The record travels with the Tx that creates, truncates or announces the
+// file, and has a Tx of its own only if there is no other. file.flush orders these Txs.
+
+// useUnknown is the use of a file while a Tx that changes it is in flight, or after that has failed.
+const useUnknown = fs.UseUnchanged
+
+func (c *Client) recordsUse() bool { return c.o.Shared != nil && c.remote() }
+
+// useChangeLocked returns the use that the leader must be told of, or fs.UseUnchanged.
+func (f *file) useChangeLocked() fs.Use {
+	use := fs.UseNone
+	switch {
+	case !f.c.recordsUse():
+	case f.mu.writers > 0 || f.mu.opening > 0:
+		use = fs.UseWrite
+	case f.mu.pinned && f.mu.handles > 0:
+		use = fs.UseRead
+	}
+	if use == f.mu.use {
+		return fs.UseUnchanged
+	}
+	return use
+}
+
+// propose proposes a Tx whose last operation is about the file, along with any change of its use.
+// The caller holds f.flush.
+func (f *file) propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+	f.mu.Lock()
+	before := f.mu.use
+	if tx.Use == fs.UseUnchanged {
+		tx.Use = f.useChangeLocked()
+	}
+	if tx.Use != fs.UseUnchanged {
+		f.mu.use = useUnknown
+	}
+	f.mu.Unlock()
+	res, err := f.c.proposeTx(ctx, tx, wait)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	refused := err != nil && !fs.Undecided(err) && fs.KindOf(err) != fs.KindLockLost
+	switch {
+	case tx.Use == fs.UseUnchanged:
+	case err == nil:
+		f.mu.use = tx.Use
+	case refused:
+		f.mu.use = before
+	}
+	return res, err
+}
+
+// recordUse brings the leader's record up to date. It is no error if the file is gone, or if the
+// leader takes no Tx from this mount for lack of space or rights.
+func (f *file) recordUse(ctx context.Context, wait fs.Wait) error {
+	f.mu.Lock()
+	current := f.useChangeLocked() == fs.UseUnchanged
+	f.mu.Unlock()
+	if current {
+		return nil
+	}
+	err := finishInBackground(ctx, func(ctx context.Context) error { return f.recordUseNow(ctx, wait) })
+	switch fs.KindOf(err) {
+	case fs.KindNotFound, fs.KindNoSpace, fs.KindReadOnly:
+		return nil
+	}
+	return err
+}
+
+func (f *file) recordUseNow(ctx context.Context, wait fs.Wait) error {
+	f.flush.Lock()
+	defer f.flush.Unlock()
+	tx := f.c.newTx(nil, fs.UseOp(f.ino))
+	f.mu.Lock()
+	tx.Use = f.useChangeLocked()
+	if tx.Use == fs.UseUnchanged {
+		f.mu.Unlock()
+		return nil
+	}
+	f.mu.use = useUnknown
+	f.mu.Unlock()
+	res, err := f.propose(ctx, tx, wait)
+	if err != nil {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if a := &res.Ops[0].Attr; a.DataVersion <= f.mu.validated {
+		f.ownVersionLocked(a.Version)
+	}
+	return nil
+}
+
+// countOpening adjusts the number of opens for writing that have no handle yet.
+func (f *file) countOpening(flags OpenFlags, more int) {
+	if flags&Write == 0 {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.opening += more
+}
+
+// putUnopened drops a reference that has not become a handle. If the leader may have recorded a use
+// for it, that is taken back in the background.
+func (c *Client) putUnopened(ctx context.Context, f *file) {
+	f.mu.Lock()
+	current := f.useChangeLocked() == fs.UseUnchanged
+	f.mu.Unlock()
+	if current {
+		c.putAndDiscard(ctx, f)
+		return
+	}
+	go func() {
+		ctx := context.WithoutCancel(ctx)
+		if err := f.recordUse(ctx, fs.Queued); err != nil {
+			c.o.Log.Warn("cannot record that a file is closed; its functions may wait until this mount ends",
+				"ino", f.ino, "err", err)
+		}
+		c.putAndDiscard(ctx, f)
+	}()
+}
+
+// KeepOpenFiles asks the leader to keep all open files, even if they are deleted while the session
+// is suspended. A mount calls it before a planned pause.
+func (c *Client) KeepOpenFiles(ctx context.Context) {
+	c.pin(ctx, func(ino fs.Ino) bool { return !ino.IsPast() })
+}
+
+// keepOpenOrphans is like KeepOpenFiles, for the files that are known to be deleted.
+func (c *Client) keepOpenOrphans(ctx context.Context) {
+	c.pin(ctx, func(ino fs.Ino) bool {
+		_, orphan := c.mu.orphans[ino]
+		return orphan
+	})
+}
+
+// pin records the use of the chosen open files until their last close. It calls chosen with mu held.
+func (c *Client) pin(ctx context.Context, chosen func(fs.Ino) bool) {
+	if !c.recordsUse() {
+		return
+	}
+	for _, f := range c.getFiles(func(f *file) bool { return chosen(f.ino) }) {
+		f.mu.Lock()
+		pinned := f.mu.pinned
+		f.mu.pinned = true
+		f.mu.Unlock()
+		if !pinned && ctx.Err() == nil {
+			if err := f.recordUse(ctx, fs.Queued); err != nil {
+				c.o.Log.Info("cannot record that a file is open; if it is deleted, it lasts only through a short outage",
+					"ino", f.ino, "err", err)
+			}
+		}
+		c.putAndDiscard(ctx, f)
+	}
+}
