@@ -42,10 +42,10 @@ func (d *Deployer) catchUp(ctx context.Context, s *script.Spec, saved int64) err
 			continue
 		}
 		done[ino] = true
-		for d.dispatcher.isWritten(ino) && time.Now().Before(closing) && ctx.Err() == nil {
+		for d.dispatcher.o.isWritten(ino) && time.Now().Before(closing) && ctx.Err() == nil {
 			_ = fs.Sleep(ctx, time.Millisecond)
 		}
-		if d.dispatcher.isWritten(ino) {
+		if d.dispatcher.o.isWritten(ino) {
 			kept = append(kept, ino)
 			continue
 		}

@@ -43,9 +43,13 @@ type Options struct {
 	// OwnerBudget caps the budget of each call of every owner except root. A zero field caps
 	// nothing.
 	OwnerBudget fs.Budget
-	// Writing reports whether a file is open for writing. Its arrival is held back until Released
-	// is called. nil: never.
+	// Writing reports whether this node's mount has a file open for writing. Its arrival is held back
+	// until Released is called. nil: never.
 	Writing func(fs.Ino) bool
+	// RecordedWriter is like Writing, for the mounts that record fs.UseWrite. The dispatcher polls it
+	// for the arrivals that it holds back.
+	RecordedWriter func(fs.Ino) bool
+
 	HTTP    *Outbound // nil: functions cannot make requests
 	Secrets *Secrets  // nil: no secrets
 	// Runnable returns the sorted names of the programs that functions can run on this node. The
@@ -115,6 +119,7 @@ type Dispatcher struct {
 	nextRuns   map[string]int64                // next time of each schedule, by Options.Clock
 	nextDue    int64                           // the earliest of those; 0 if there is none
 	nextWakeup int64                           // when the timer loop wakes next, by now
+	sawWriters bool                            // the next wakeup is early in any case, so that not every brief hold causes one
 	triggers   map[string]fs.Trigger
 	held       map[string]bool // triggers paused by the deployer
 	closed     bool
@@ -134,7 +139,7 @@ func NewDispatcher(o Options) *Dispatcher {
 		history = append(history, sched.PastCall{Trigger: e.Trigger, Time: e.Time, Wall: e.Wall, CPU: e.CPU})
 	}
 	q := sched.New(sched.Options{
-		OwnerLimits: o.OwnerLimits, History: history, Writing: o.Writing,
+		OwnerLimits: o.OwnerLimits, History: history, Writing: o.isWritten,
 		EventSize: eventSize, MaxBatchSize: worker.MaxBatch,
 	})
 	d := &Dispatcher{
@@ -230,6 +235,7 @@ func (d *Dispatcher) timerLoop(ctx context.Context) {
 			d.o.Log.Warn("cannot queue a scheduled event; retrying", "err", err)
 			_ = fs.Sleep(ctx, time.Second)
 		}
+		d.releaseClosed(ctx)
 		left := d.o.Idle()
 		quiet := d.policy.Update(left)
 		d.mu.Lock()
@@ -251,6 +257,10 @@ func (d *Dispatcher) untilNext() time.Duration {
 	if d.q.HasIdleWork() {
 		wait = idleEvery
 	}
+	if d.q.WaitsForWriters() || d.sawWriters {
+		wait = writersEvery
+		d.sawWriters = false
+	}
 	now := d.now()
 	if at := d.q.NextWakeup(); at != 0 {
 		wait = min(wait, time.Duration(at-now))
@@ -266,6 +276,10 @@ func (d *Dispatcher) untilNext() time.Duration {
 func (d *Dispatcher) pokeLocked() {
 	if at := d.q.NextWakeup(); at != 0 && at < d.nextWakeup {
 		d.nextWakeup = at
+		d.wakeTimerLoop()
+	}
+	if d.q.WaitsForWriters() && d.nextWakeup-d.now() > int64(writersEvery) {
+		d.sawWriters = true
 		d.wakeTimerLoop()
 	}
 }
@@ -350,8 +364,6 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	}
 	return nil
 }
-
-func (d *Dispatcher) isWritten(ino fs.Ino) bool { return d.o.Writing != nil && d.o.Writing(ino) }
 
 // hold pauses or resumes a trigger, from the next Refresh on.
 func (d *Dispatcher) hold(trigger string, on bool) {
@@ -612,57 +624,6 @@ func (d *Dispatcher) Postponed(id fs.InvocationID) (until time.Time, reason stri
 		return time.Time{}, ""
 	}
 	return time.Unix(0, p.Until+d.wallOffset()), p.Reason
-}
-
-// AwaitFetch waits until the invocations queued by now have been fetched, or a page of them.
-// Released merges only those arrivals that were fetched while their file was open.
-func (d *Dispatcher) AwaitFetch(ctx context.Context) error {
-	var newest fs.InvocationID
-	for {
-		d.mu.Lock()
-		cursor, closed := d.cursor, d.closed
-		d.mu.Unlock()
-		page, err := d.o.Meta.Waiting(ctx, "", cursor, fetchLimit, false)
-		if err != nil || closed || len(page) == 0 {
-			return err
-		}
-		if newest == 0 {
-			newest = page[len(page)-1].ID
-		}
-		if page[0].ID > newest {
-			return nil
-		}
-		if err := fs.Sleep(ctx, time.Millisecond); err != nil {
-			return err
-		}
-	}
-}
-
-// Released notifies the dispatcher that the last writer has closed a file. It blocks only on the
-// dispatcher's mutex.
-func (d *Dispatcher) Released(ino fs.Ino) {
-	if !d.q.WaitsForWriters() {
-		return
-	}
-	d.mu.Lock()
-	others := d.q.Released(ino, d.now())
-	d.cond.Signal()
-	d.mu.Unlock()
-	if len(others) > 0 {
-		go d.forget(others)
-	}
-}
-
-// forget drops invocations from the metadata. The queue remembers them until then, so that they are
-// not offered again.
-func (d *Dispatcher) forget(ids []fs.InvocationID) {
-	tx := &fs.Tx{Time: d.o.Clock(), Ops: []fs.Op{&fs.Requeue{IDs: ids, Drop: true}}}
-	if _, err := d.o.Meta.Propose(context.Background(), tx, fs.Accepted); err != nil {
-		d.o.Log.Warn("cannot drop duplicate arrivals of a file; its functions will run again", "err", err)
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.q.Forget(ids...)
 }
 
 // Limited returns the time until which rate limits hold back a trigger's waiting events, or zero if

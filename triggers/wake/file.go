@@ -42,8 +42,9 @@ func (i FileInfo) String() string             { return fs.FormatFileInfo(i) }
 func (i FileInfo) DataVersion() uint64 { return i.attr.DataVersion }
 
 // OpenForWriting reports whether a program is known to have the file open for writing, and so may
-// have written more than the handler can see. Only Stat and Lstat report it, and only for calls on
-// the leader and programs on its own mount. It is not checked again when the call commits.
+// have written more than the handler can see. Only Stat and Lstat report it. If a program opens the
+// file afterwards, a call that changes or removes the file is repeated. The exception is a program
+// on a single node's own mount, which is noticed only once its writes are committed.
 func (i FileInfo) OpenForWriting() bool { return i.attr.OpenForWriting }
 
 const (

@@ -27,7 +27,8 @@ func (h *Host) Stat(name string, follow bool) (wake.Attr, error) {
 	}
 	h.reads.Saw(&a)
 	attr := toAttr(path.Base(name), &a)
-	attr.OpenForWriting = a.IsRegular() && h.Writing != nil && h.Writing(a.Ino)
+	writtenHere := a.IsRegular() && h.Writing != nil && h.Writing(a.Ino)
+	attr.OpenForWriting = a.Writing || writtenHere
 	return attr, nil
 }
 

@@ -1,6 +1,7 @@
 package sched
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
@@ -11,11 +12,12 @@ import (
 // inherit.
 func (q *Queue) holdIfOpen(l *lane, inv fs.Invocation) bool {
 	ino := inv.Event.Ino
-	if !q.writing(ino) {
+	behindOthers := len(q.open[ino]) > 0 // Released is still to come, and merges them
+	if !behindOthers && !q.writing(ino) {
 		return false
 	}
 	q.openCount.Add(1)
-	if !q.writing(ino) { // closed before WaitsForWriters could see the count
+	if !behindOthers && !q.writing(ino) { // closed before WaitsForWriters could see the count
 		q.openCount.Add(-1)
 		return false
 	}
@@ -25,16 +27,20 @@ func (q *Queue) holdIfOpen(l *lane, inv fs.Invocation) bool {
 }
 
 // Released makes the arrivals of a file ready after its last writer has closed it. It keeps the
-// newest of each trigger, and returns the duplicates, which the caller must drop and pass to
-// Forget.
+// newest of each trigger, which may still be settling. It returns the duplicates, which the caller
+// must drop and pass to Forget.
 func (q *Queue) Released(ino fs.Ino, now int64) (others []fs.InvocationID) {
 	list := q.open[ino]
 	delete(q.open, ino)
 	q.openCount.Add(-int32(len(list)))
 	for i, inv := range list {
 		q.lane(inv.Trigger).held--
-		if slices.ContainsFunc(list[i+1:],
-			func(x fs.Invocation) bool { return x.Trigger == inv.Trigger && x.Event.Path == inv.Event.Path }) {
+		repeats := func(x fs.Invocation) bool {
+			return x.Trigger == inv.Trigger && x.Event.Path == inv.Event.Path && x.Event.Type == fs.EventArrive
+		}
+		settling := q.settling[debounceKeys(&inv)[0]]
+		unsettled := settling != nil && settling.inv.ID > inv.ID && repeats(settling.inv)
+		if unsettled || slices.ContainsFunc(list[i+1:], repeats) {
 			others = append(others, inv.ID)
 			continue
 		}
@@ -42,6 +48,14 @@ func (q *Queue) Released(ino fs.Ino, now int64) (others []fs.InvocationID) {
 	}
 	return others
 }
+
+// Settles reports whether an arrival of the file is held back for a trigger that debounces.
+func (q *Queue) Settles(ino fs.Ino) bool {
+	return slices.ContainsFunc(q.open[ino], func(inv fs.Invocation) bool { return q.rules[inv.Trigger].Settle })
+}
+
+// OpenFiles returns the files whose arrivals are held back.
+func (q *Queue) OpenFiles() []fs.Ino { return slices.Sorted(maps.Keys(q.open)) }
 
 // WaitsForWriters reports whether any arrival is waiting for its file to be closed. Unlike the
 // other methods, it may be called without the caller's lock.

@@ -41,8 +41,10 @@ type Options struct {
 	// The files.
 	Stripes *client.Stripes
 	Janitor *client.Janitor
-	Writing func(fs.Ino) bool // reports whether a file is open for writing
+	Writing func(fs.Ino) bool // reports whether this node's mount has a file open for writing
 	User    fs.Cred           // owns the folders of the functions' logs
+
+	RecordedWriter func(fs.Ino) bool // see triggers.Options
 
 	// Execution; see triggers.Options.
 	Pool        triggers.Pool
