@@ -110,7 +110,10 @@ func TestRecordsGrow(t *testing.T) {
 			pg.Absent |= 1 // its last field is left out if it is zero
 		}
 		if a, ok := rec.(*Attr); ok {
-			a.Now |= 1
+			a.Appended = true
+		}
+		if res, ok := rec.(*Result); ok {
+			res.Committed = true
 		}
 		if s, ok := rec.(*Stripe); ok {
 			s.Offsite.Pack |= 1

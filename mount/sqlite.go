@@ -21,9 +21,9 @@ import (
 // mount. That lock is released with the others when the file is closed, and it works with a leader
 // of any release.
 //
-// A silent mount loses its locks only on the files that another locks, but SQLite writes the log and
-// the database under the locks of DATABASE-shm. So those two files get the marker too, and a mount
-// that takes the database over makes the leader fence the silent one on them.
+// A silent mount loses its locks only on the files that another locks, but SQLite writes the log
+// and the database under the locks of DATABASE-shm. So those two files get the marker too, and a
+// mount that takes the database over makes the leader fence the silent one on them.
 const (
 	walInUseByte = 128     // UNIX_SHM_DMS in SQLite's os_unix.c
 	firstMarker  = 1 << 62 // marker bytes start here
@@ -96,8 +96,8 @@ func (m *Mount) guardWAL(ctx context.Context, fh uint64, l fs.Lock) error {
 	return m.markDatabase(ctx, fh, l, strings.TrimSuffix(filepath.Base(path), "-shm"))
 }
 
-// markDatabase puts the marker on the database and the log beside the file that l locks. These locks
-// belong to that file's handle, and end with it.
+// markDatabase puts the marker on the database and the log beside the file that l locks. These
+// locks belong to that file's handle, and end with it.
 func (m *Mount) markDatabase(ctx context.Context, fh uint64, l fs.Lock, database string) error {
 	o := m.handles.get(fh)
 	if o == nil || !m.shared() {

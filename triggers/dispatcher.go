@@ -119,7 +119,7 @@ type Dispatcher struct {
 	nextRuns   map[string]int64                // next time of each schedule, by Options.Clock
 	nextDue    int64                           // the earliest of those; 0 if there is none
 	nextWakeup int64                           // when the timer loop wakes next, by now
-	sawWriters bool                            // the next wakeup is early in any case, so that not every brief hold causes one
+	sawWriters bool                            // it is to be early; see pokeLocked
 	triggers   map[string]fs.Trigger
 	held       map[string]bool // triggers paused by the deployer
 	closed     bool
@@ -279,7 +279,7 @@ func (d *Dispatcher) pokeLocked() {
 		d.wakeTimerLoop()
 	}
 	if d.q.WaitsForWriters() && d.nextWakeup-d.now() > int64(writersEvery) {
-		d.sawWriters = true
+		d.sawWriters = true // even if the hold ends first, or each brief one would wake the loop
 		d.wakeTimerLoop()
 	}
 }

@@ -118,3 +118,24 @@ func TestNoQuotaCostsNoRequest(t *testing.T) {
 		w.fits("close", h.Flush(t.Context()))
 	})
 }
+
+// TestQuotaStopsOnlyItsOwnWriters fills the write buffers with data that a quota then refuses.
+func TestQuotaStopsOnlyItsOwnWriters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, ctx := newQuotaCase(t), t.Context()
+		w.limit(0)
+		w.Stripes.LimitBuffers(client.MinBuffers)
+		dir, err := w.Client.Make(ctx, testcluster.Root, &fs.Create{Parent: fs.RootIno, Name: "dir", Mode: fs.ModeDir})
+		w.fits("mkdir", err)
+		refused, _, err := w.Client.Create(ctx, testcluster.Root, dir.Ino, "refused", 0o644, 0, client.Write)
+		w.fits("create", err)
+		w.fits("write", w.write(refused, 0, client.MinBuffers>>10))
+		w.fits("quota", w.Node.SetQuota(ctx, fs.SetQuota{Dir: dir.Ino, MaxBytes: 1}))
+
+		other := w.Create("other")
+		w.fits("a write outside the quota", w.write(other, 0, 1024))
+		w.fits("its close", other.Flush(ctx))
+		w.fits("no quota", w.Node.SetQuota(ctx, fs.SetQuota{Dir: dir.Ino}))
+		w.exceeds("the close of the file whose writes were dropped", refused.Flush(ctx))
+	})
+}

@@ -10,7 +10,8 @@ import (
 // still reads; see fs.Use. The record travels with the Tx that creates, truncates or announces the
 // file, and has a Tx of its own only if there is no other. file.flush orders these Txs.
 
-// useUnknown is the use of a file while a Tx that changes it is in flight, or after that has failed.
+// useUnknown is the use of a file while a Tx that changes it is in flight, or after that has
+// failed.
 const useUnknown = fs.UseUnchanged
 
 func (c *Client) recordsUse() bool { return c.o.Shared != nil && c.remote() }
@@ -142,7 +143,8 @@ func (c *Client) keepOpenOrphans(ctx context.Context) {
 	})
 }
 
-// pin records the use of the chosen open files until their last close. It calls chosen with mu held.
+// pin records the use of the chosen open files until their last close. It calls chosen with mu
+// held.
 func (c *Client) pin(ctx context.Context, chosen func(fs.Ino) bool) {
 	if !c.recordsUse() {
 		return

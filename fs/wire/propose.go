@@ -162,8 +162,8 @@ func (s *metaSession) try(ctx context.Context, o *pendingTx, wait fs.Wait) (fs.R
 	return res, s.checkStale(err)
 }
 
-// appendProposal encodes the request of mPropose. A leader of release 0.4.0 or earlier reads only the
-// stage before the Tx. Later ones prefer the stage after it.
+// appendProposal encodes the request of mPropose. A leader of release 0.4.0 or earlier reads only
+// the stage before the Tx. Later ones prefer the stage after it.
 func (s *metaSession) appendProposal(b []byte, o *pendingTx, wait fs.Wait) []byte {
 	b = fs.AppendUint(b, s.waitAtOldLeader(wait))
 	b = append(b, o.Tx...)

@@ -175,8 +175,8 @@ func OpenBy(r kv.Reader, ino fs.Ino) (Presence, error) {
 	return highest, nil
 }
 
-// Writing reports whether a mount may still be writing a file that has a name. A suspended mount may
-// never return, so it counts only until the file is completed without it.
+// Writing reports whether a mount may still be writing a file that has a name. A suspended mount
+// may never return, so it counts only until the file is completed without it.
 func Writing(r kv.Reader, ino fs.Ino) (bool, error) {
 	list, err := getOpeners(r, keyOpeners(ino))
 	if err != nil || len(list) == 0 {

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/testkit"
@@ -233,7 +234,7 @@ func TestFarNode(t *testing.T) {
 }
 
 // TestLeaderLost kills the leader. Files, locks and functions must keep working on the other nodes,
-// and the old leader must catch up.
+// and the old leader must catch up. Its own mount keeps a lock until its session is suspended.
 func TestLeaderLost(t *testing.T) {
 	detectRaces(t)
 	nodes := threeNodes(t, testkit.Addr(t))
@@ -281,6 +282,15 @@ func Handle(c *wake.Context, e wake.Event) error {
 		t.Fatal(err)
 	}
 
+	lastHeard := time.Now()
+	dying, err := os.Create(a.path("leader's lock"))
+	if err == nil {
+		err = syscall.Flock(int(dying.Fd()), syscall.LOCK_EX)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	// attached to the node that will be killed
 	m := a.mountAt(at, "--token", strings.TrimSpace(a.ok("token")), "--state", t.TempDir())
 	stop, written := make(chan struct{}), make(chan int, 3)
@@ -323,6 +333,14 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 	end()
 	want := <-written + <-written + <-written
+	_ = dying.Close() // its mount is gone
+	next, err := os.Open(c.path("leader's lock"))
+	if err == nil {
+		err = errors.Join(syscall.Flock(int(next.Fd()), syscall.LOCK_EX), next.Close())
+	}
+	if silent := time.Since(lastHeard); err != nil || silent < 30*time.Second {
+		t.Errorf("the lock of the leader's mount, after %v: %v", silent, err)
+	}
 	m.stop()
 	a.start()
 	for _, n := range []*testNode{a, b, c} {

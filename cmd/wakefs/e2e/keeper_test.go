@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -229,9 +230,11 @@ func TestKeeperCannotResume(t *testing.T) {
 }
 
 // TestKeeperLostLock lets another mount take a lock, and release it, while its holder is paused.
+// The holder's session must be suspended first.
 func TestKeeperLostLock(t *testing.T) {
 	n := newNode(t).keep()
 	k := n.newMount().keep()
+	lastHeard := time.Now()
 	lost, intact := k.buffered("lost"), k.buffered("intact")
 	k.must(errors.Join(unix.Flock(int(lost.Fd()), unix.LOCK_EX), unix.Flock(int(intact.Fd()), unix.LOCK_EX), lost.Sync()))
 	_, err := lost.WriteAt([]byte("outdated"), 0)
@@ -241,6 +244,9 @@ func TestKeeperLostLock(t *testing.T) {
 	other, err := os.OpenFile(n.path("lost"), os.O_RDWR, 0)
 	k.must(err)
 	k.must(unix.Flock(int(other.Fd()), unix.LOCK_EX|unix.LOCK_NB))
+	if silent := time.Since(lastHeard); silent < 30*time.Second {
+		t.Errorf("the lock was given away after %v", silent)
+	}
 	_, err = other.WriteString("the other's")
 	k.must(errors.Join(err, unix.Flock(int(other.Fd()), unix.LOCK_UN), other.Close()))
 	resume()

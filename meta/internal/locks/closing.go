@@ -48,8 +48,8 @@ func (f *fileLocks) endClosing(o lockOwner) {
 	}
 }
 
-// closingConflicts returns the announced closes of the locks that conflict with want, unless another
-// lock conflicts too.
+// closingConflicts returns the announced closes of the locks that conflict with want, unless
+// another lock conflicts too.
 func (t *Table) closingConflicts(key lockKey, want heldLock) []closing {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,8 +1,8 @@
 // Package locks is the leader's table of advisory file locks: flock(2) and POSIX record locks.
 //
 // Locks live in memory only, because databases take several per transaction and a raft entry for
-// each would be too slow. Mounts reclaim their locks at the next leader. The log only says whom that
-// leader must wait for: it has a mark for each mount that may hold locks on a file (marks.go).
+// each would be too slow. Mounts reclaim their locks at the next leader. The log only says whom
+// that leader must wait for: it has a mark for each mount that may hold locks on a file (marks.go).
 //
 // Blocked requests are granted in order of arrival. A POSIX request that would deadlock is refused.
 //

@@ -151,7 +151,8 @@ func (t *Table) Reclaimed(session fs.SessionID) {
 }
 
 // awaitsReclaimLocked reports whether a live session may hold a lock that conflicts with want, and
-// that is not in the table. That includes want's own session, whose programs exclude each other too.
+// that is not in the table. That includes want's own session, whose programs exclude each other
+// too.
 func (t *Table) awaitsReclaimLocked(ino fs.Ino, want heldLock) bool {
 	for _, m := range t.marks[ino] {
 		if m.inherited && !t.suspended[m.session] && m.cover.clashes(&want) {

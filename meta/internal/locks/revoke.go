@@ -50,8 +50,8 @@ func (t *Table) victimLocked(key lockKey, want heldLock) *mark {
 	return nil
 }
 
-// revokeLocked fences a mark's session, and then releases its locks on the file. Sessions other than
-// mounts need no fence, because their Txs have preconditions.
+// revokeLocked fences a mark's session, and then releases its locks on the file. Sessions other
+// than mounts need no fence, because their Txs have preconditions.
 func (t *Table) revokeLocked(ctx context.Context, m *mark) error {
 	if m.storing {
 		return t.awaitChangeLocked(ctx)

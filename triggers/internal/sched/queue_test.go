@@ -492,3 +492,30 @@ func TestFairWindow(t *testing.T) {
 		}
 	}
 }
+
+// The close of a file that was open for longer than its quiet time begins that time anew.
+func TestCloseRestartsSettling(t *testing.T) {
+	const quiet = 100
+	q := newTestQueue(map[string]Rule{"t": {Concurrency: 10, Settle: true}})
+	open := true
+	q.writing = func(fs.Ino) bool { return open }
+	arrive := func(id fs.InvocationID, now int64) {
+		i := inv(id, "t", 1)
+		i.Event.Type = fs.EventArrive
+		i.Event.Time = now
+		i.RetryAt = now + quiet
+		q.Arrived(id, now)
+		q.Offer(i, now)
+	}
+	arrive(1, 1)
+	q.Promote(500)
+	open = false
+	arrive(2, 500)
+	if dropped, ready := q.Released(1, 500), q.ids(500); fmt.Sprint(dropped, ready) != "[1] []" {
+		t.Errorf("at the close, %v are dropped and %v are ready", dropped, ready)
+	}
+	q.Promote(500 + quiet)
+	if ready := fmt.Sprint(q.ids(500 + quiet)); ready != "[2]" {
+		t.Errorf("ready once the file is quiet: %s", ready)
+	}
+}

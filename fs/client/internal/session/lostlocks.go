@@ -69,8 +69,8 @@ func (h *heldLocks) follow(s fs.Meta) {
 	h.session.Store(id)
 }
 
-// unlessLost makes a request that must not succeed after the loss of a lock on one of the files. The
-// leader also fences a session that only may have held a lock. If it held none, the request is
+// unlessLost makes a request that must not succeed after the loss of a lock on one of the files.
+// The leader also fences a session that only may have held a lock. If it held none, the request is
 // repeated, and its program notices nothing.
 func (h *heldLocks) unlessLost(ctx context.Context, s fs.Meta, files []fs.Ino, request func() error) error {
 	for {

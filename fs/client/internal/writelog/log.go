@@ -115,7 +115,8 @@ func (l *Log) Lose(ino fs.Ino) {
 	l.update(ino, func(f *File, s *State) { s.through = f.newestLocked() })
 }
 
-// Settled ends the effect of Lose, once the records of the file's handles say that they have failed.
+// Settled ends the effect of Lose, once the records of the file's handles say that they have
+// failed.
 func (l *Log) Settled(ino fs.Ino) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -1,0 +1,112 @@
+package meta
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// These tests check what a mount has been told against what the next leader knows.
+
+func (c *cluster) isolateNode(n *Node) {
+	for i := range c.peers {
+		if c.node(i) == n {
+			c.isolate(i, true)
+		}
+	}
+}
+
+func TestMountIsToldOnlyWhatIsCommitted(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		lead := c.leader()
+		m := openSession(t, lead, fs.SessionMount.Name("a"))
+		res, err := m.Propose(t.Context(), createTx(t, m, fs.RootIno, "first"), fs.Accepted)
+		if err != nil || !res.Committed {
+			t.Fatalf("%+v, %v", res, err)
+		}
+		c.isolateNode(lead)
+		mustCreate(t, m, "queued", fs.Queued)
+		_, err = m.Propose(t.Context(), createTx(t, m, fs.RootIno, "claimed"), fs.Accepted)
+		if fs.KindOf(err) != fs.KindUnavailable {
+			t.Errorf("a change at a leader without a quorum: %v", err)
+		}
+	})
+}
+
+func TestLockOfMountThatStallsWithItsLeader(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		const ttl = 30 * time.Second
+		ctx := t.Context()
+		c := newCluster(t, 3, func(o *Options) { o.SessionTTL = ttl })
+		lead := c.leader()
+		holder := openSession(t, lead, fs.SessionMount.Name("holder"))
+		create := createTx(t, holder, fs.RootIno, "file")
+		l := fs.Lock{Ino: create.Ops[0].(*fs.Create).Ino, Flock: true, Type: fs.LockWrite, Acknowledges: true}
+		create.Ops = append(create.Ops, &fs.Commit{Ino: l.Ino, MinSize: 1})
+		_, err := holder.Propose(ctx, create, fs.Accepted)
+		if err := errors.Join(err, holder.Lock(ctx, l)); err != nil {
+			t.Fatal(err)
+		}
+		c.isolateNode(lead)
+		stalled := time.Now()
+		time.Sleep(ttl / 2)
+
+		other := openSession(t, c.leader(), "other")
+		err = other.Lock(ctx, fs.Lock{Ino: fs.RootIno, Type: fs.LockWrite})
+		if took := time.Since(stalled); err != nil || took >= ttl {
+			t.Errorf("a lock on another file, after %v: %v", took, err)
+		}
+		err = other.Lock(ctx, l)
+		if took := time.Since(stalled); err != nil || took < ttl {
+			t.Errorf("the held lock, after %v: %v", took, err)
+		}
+		holder, err = c.leader().Attach(ctx, holder.Session())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := holder.Propose(ctx, create, fs.Accepted); err != nil {
+			t.Errorf("the replay of a write from before the loss: %v", err)
+		}
+		truncate := &fs.Tx{Ops: []fs.Op{&fs.SetAttr{Ino: l.Ino, Set: fs.SetSize}}}
+		if _, err := holder.Propose(ctx, truncate, fs.Accepted); !errors.Is(err, fs.KindLockLost) {
+			t.Errorf("a truncation after it: %v", err)
+		}
+	})
+}
+
+// TestOpenFilesAtNextLeader checks that the records survive a term, unless its leader was of a
+// release that ignores closes.
+func TestOpenFilesAtNextLeader(t *testing.T) {
+	t.Parallel()
+	for _, maintained := range []bool{true, false} {
+		testkit.Simulate(t, func(t *testing.T) {
+			c := newCluster(t, 3, nil)
+			lead := c.leader()
+			m := openSession(t, lead, fs.SessionMount.Name("a"))
+			create := createTx(t, m, fs.RootIno, "file")
+			create.Use = fs.UseWrite
+			ino := create.Ops[0].(*fs.Create).Ino
+			if !maintained {
+				term, err := m.Note(t.Context(), termNote)
+				if err != nil {
+					t.Fatal(err)
+				}
+				create.Ops = []fs.Op{&fs.PutNote{Name: termNote, Old: term, Value: encodeTerm(0)}, create.Ops[0]}
+			}
+			if _, err := m.Propose(t.Context(), create, fs.Accepted); err != nil {
+				t.Fatal(err)
+			}
+			c.isolateNode(lead)
+			time.Sleep(15 * time.Second)
+			if writing, err := c.leader().Writing(ino); err != nil || writing != maintained {
+				t.Errorf("maintained %v: open for writing: %v, %v", maintained, writing, err)
+			}
+		})
+	}
+}
