@@ -297,7 +297,8 @@ func TestHistoryOnReleasedData(t *testing.T) {
 			nodes := releasedNodes(t, archive)
 			startAll(nodes...)
 			n := nodes[len(nodes)-1]
-			if !strings.Contains(archive, "c5384dd") { // release 0.3.0 began with history
+			const withHistory = 4 // the first format that has it
+			if formatOf(archive) < withHistory {
 				checkWithoutHistory(t, nodes)
 			}
 			n.ok("history", "on")
@@ -310,9 +311,10 @@ func TestHistoryOnReleasedData(t *testing.T) {
 				t.Fatal(want, err)
 			}
 			_, _ = n.shellAs(0, "rm -rf ./*") // immutable files stay
+			format := fmt.Sprint(max(formatOf(archive), withHistory))
 			for _, n := range nodes {
-				n.eventually("the format is 4", func() error {
-					if b, err := os.ReadFile(n.data + "/meta/FORMAT"); string(b) != "4\n" {
+				n.eventually("the format is "+format, func() error {
+					if b, err := os.ReadFile(n.data + "/meta/FORMAT"); string(b) != format+"\n" {
 						return fmt.Errorf("%q, %v", b, err)
 					}
 					return nil

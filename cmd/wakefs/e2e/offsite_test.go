@@ -199,22 +199,23 @@ func TestOffsiteRestoresCluster(t *testing.T) {
 	third.readBlocks(files)
 }
 
-var saveOffsite = flag.String("save-offsite", "", "archive an off-site copy of this build as testdata/offsite/NAME.tar.zst")
+var saveOffsite = flag.String("save-offsite", "", "copy a release's data with this build, to testdata/offsite/COMMIT.tar.zst")
 
-// TestOffsiteFormats restores the copy that each format has made of a release's data directory.
+// TestOffsiteFormats restores the copies that were made of the releases' data directories.
 func TestOffsiteFormats(t *testing.T) {
 	needRoot(t)
-	const source = "testdata/released/c5384dd/clean"
+	source := func(release string) string { return "testdata/released/" + release + "/clean" }
 	if *saveOffsite != "" {
-		saveCopy(t, source+".tar.zst", "testdata/offsite/"+*saveOffsite+".tar.zst")
+		saveCopy(t, source(*saveOffsite)+".tar.zst", "testdata/offsite/"+*saveOffsite+".tar.zst")
 	}
-	var want released
-	exact(t, unzstd(t, source+".json.zst"), &want)
 	archives, err := filepath.Glob("testdata/offsite/*.tar.zst")
 	if err != nil || len(archives) == 0 {
 		t.Fatal(archives, err)
 	}
 	for _, archive := range archives {
+		var want released
+		release := strings.TrimSuffix(filepath.Base(archive), ".tar.zst")
+		exact(t, unzstd(t, source(release)+".json.zst"), &want)
 		b := startBucket(t)
 		unpack(t, archive, b.path("copy"))
 		var r admin.Recovery
@@ -229,6 +230,7 @@ func TestOffsiteFormats(t *testing.T) {
 		want.compareFiles(t, n)
 		want.compareTriggers(t, n)
 		want.compareQuotas(t, n)
+		want.compareUsers(t, n)
 		want.compareObjects(t, n)
 	}
 }

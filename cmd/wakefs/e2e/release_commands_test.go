@@ -92,6 +92,7 @@ var printed = []string{
 	"explain 1", "fsck", "history", "node list", "quota", "s3 key list", "secret list", "snapshot list", "status",
 	"status --ready", "token list", "trigger dead", "trigger history NAME", "trigger list", "trigger logs",
 	"trigger show NAME", "trigger waiting NAME", "trigger why /in/x", "version",
+	"disk list", "log /in/x", "offsite status", "protect", "user list",
 }
 
 // compareKeys checks that every command's JSON still has the keys of each release. It needs a
@@ -101,6 +102,7 @@ func (n *testNode) compareKeys(function string) {
 	n.ok("quota", "/in", "1GiB", "--files", "1000")
 	n.ok("s3", "key", "add", "listed", "--all-buckets")
 	n.ok("snapshot", "create", "listed")
+	n.ok("user", "add", "listed")
 	var now []string
 	for _, output := range printed {
 		out := n.ok(append(strings.Fields(strings.Replace(output, "NAME", function, 1)), "--json")...)

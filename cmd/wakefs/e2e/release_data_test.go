@@ -24,6 +24,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/mount/s3/s3test"
 )
 
@@ -50,7 +51,16 @@ type released struct {
 		Secret string            `json:"secret_key"`
 		ETags  map[string]string // by bucket and key
 	}
+
+	// Since release 0.4.0.
+	Users []map[string]any
 }
+
+// releasedFormats has the newest metadata format of each release.
+var releasedFormats = map[string]int{"7327b49": 1, beforeHistory: 3, beforeFormat5: 4, withFormat5: 5}
+
+// formatOf returns the newest format of the release that has stored an archive.
+func formatOf(archive string) int { return releasedFormats[filepath.Base(filepath.Dir(archive))] }
 
 // TestReleased opens the data directories that each release stored, with all that is in them: a
 // node that was stopped, one that was killed, and three nodes that were killed at once. All of it
@@ -74,7 +84,7 @@ func TestReleased(t *testing.T) {
 			}
 			for _, upgrade := range []bool{false, true} {
 				startAll(nodes...)
-				if upgrade {
+				if upgrade && formatOf(archive) < meta.NewestFormat {
 					nodes[0].upgradeFormat()
 				}
 				for _, n := range nodes {
@@ -82,6 +92,7 @@ func TestReleased(t *testing.T) {
 					want.compareTriggers(t, n)
 				}
 				want.compareQuotas(t, nodes[0])
+				want.compareUsers(t, nodes[0])
 				want.compareObjects(t, nodes[0])
 				if out, stderr, code := nodes[0].run("fsck"); code != 0 {
 					t.Errorf("fsck: exit %d\n%s%s", code, out, stderr)
@@ -271,6 +282,17 @@ func (r *released) compareQuotas(t *testing.T, n *testNode) {
 	keys := []string{"path", "max_bytes", "max_files", "used_bytes", "files"}
 	if a, b := only(r.Quotas, keys), only(got, keys); !slices.Equal(a, b) {
 		t.Errorf("the quotas were %s, are %s", a, b)
+	}
+}
+
+// compareUsers compares the users of the console.
+func (r *released) compareUsers(t *testing.T, n *testNode) {
+	t.Helper()
+	var got []map[string]any
+	exact(t, []byte(n.ok("user", "list", "--json")), &got)
+	keys := []string{"name", "role", "uid"}
+	if a, b := only(r.Users, keys), only(got, keys); !slices.Equal(a, b) {
+		t.Errorf("the users were %s, are %s", a, b)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 // TestRollingUpgrade builds each release from the git history, runs three nodes and a mount with
 // it, and upgrades the nodes under load.
 func TestRollingUpgrade(t *testing.T) {
-	for _, release := range []string{beforeHistory, beforeFormat5} {
+	for _, release := range []string{beforeHistory, beforeFormat5, withFormat5} {
 		t.Run(release, func(t *testing.T) { upgradeUnderLoad(t, release, buildRelease(t, release)) })
 	}
 }
@@ -66,6 +66,34 @@ func TestGoingBack(t *testing.T) {
 		n.readBlocks(files)
 		n.expect(".past/before/old0", block("old0"))
 		n.ok("fsck")
+	}
+}
+
+// TestGoingBackWithOffsiteCopy lets release 0.4.0 and this version take turns on one file system
+// and its off-site copy. Each must also restore the points of the other.
+func TestGoingBackWithOffsiteCopy(t *testing.T) {
+	b, n := startBucket(t), newNode(t)
+	running, other := buildRelease(t, withFormat5), os.Getenv("WAKEFS_BIN")
+	n.bin = running
+	n.start()
+	b.receive(n)
+	var files []string
+	for i, end := range []func(){n.stop, n.kill, n.kill, n.stop} {
+		end()
+		running, other = other, running
+		n.bin = running
+		n.start()
+		files = append(files, n.writeBlocks(fmt.Sprint("turn", i, "-"))...)
+		n.readBlocks(files)
+		n.ok("fsck")
+		n.ok("offsite", "sync")
+
+		back := newNode(t)
+		back.bin = other
+		b.script("%s restore --offsite %s --browse --data %s", other, b.recovery, back.data)
+		back.start()
+		back.readBlocks(files)
+		back.stop()
 	}
 }
 

@@ -10,12 +10,15 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/wakefs/wakefs/meta"
 )
 
 // The releases that can run beside this version.
 const (
-	beforeHistory = "10a41b0" // 0.2.0
-	beforeFormat5 = "c5384dd" // 0.3.0
+	beforeHistory = "10a41b0"  // 0.2.0
+	beforeFormat5 = "c5384dd"  // 0.3.0
+	withFormat5   = "60de0a81" // 0.4.0
 )
 
 // TestUpgradeFromReleasedData starts three nodes on the data of release 0.2.0, and restarts them
@@ -31,6 +34,7 @@ func TestUpgradeFromReleasedData(t *testing.T) {
 func upgradeUnderLoad(t *testing.T, release, old string) {
 	releasedCluster := "testdata/released/" + release + "/cluster"
 	lacksHistory := old != "" && release == beforeHistory
+	hasOldFormat := releasedFormats[release] < meta.NewestFormat
 	if os.Geteuid() != 0 {
 		t.Skip("needs root: the released files belong to several users")
 	}
@@ -83,7 +87,7 @@ func upgradeUnderLoad(t *testing.T, release, old string) {
 		writers[i].start()
 		n.awaitHealthy() // as an operator would, before the next node
 		awaitWrites(-1)
-		if old != "" && i < len(nodes)-1 {
+		if old != "" && hasOldFormat && i < len(nodes)-1 {
 			if _, stderr, code := n.run("upgrade", "--yes"); code != exitFailed {
 				t.Fatalf("upgrade beside a released node: exit %d, %s", code, stderr)
 			}
@@ -100,7 +104,9 @@ func upgradeUnderLoad(t *testing.T, release, old string) {
 	if _, err := os.Stat(client.path(".past/upgraded")); (err != nil) != lacksHistory {
 		t.Errorf("only a mount that knows history may show the past: %v", err)
 	}
-	nodes[2].upgradeFormat()
+	if hasOldFormat {
+		nodes[2].upgradeFormat()
+	}
 	awaitWrites(-1)
 
 	var written []string
