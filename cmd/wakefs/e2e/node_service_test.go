@@ -85,3 +85,28 @@ func unseal(dir string) {
 		_ = f.Close()
 	}
 }
+
+// TestCrashIsNoUsageError checks that a crash ends a node by a signal, after which systemd starts
+// it again, and that the kernel dumps no core even where that is allowed.
+func TestCrashIsNoUsageError(t *testing.T) {
+	t.Setenv("GOTRACEBACK", "")
+	n := newNode(t, "--disks", "1")
+	n.bin = filepath.Join(n.dir, "with-core-dumps")
+	wrapper := "#!/bin/sh\nulimit -c $(ulimit -Hc) && exec \"$WAKEFS_BIN\" \"$@\"\n"
+	if err := os.WriteFile(n.bin, []byte(wrapper), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	n.start()
+	if err := n.cmd.Process.Signal(syscall.SIGSEGV); err != nil {
+		t.Fatal(err)
+	}
+	end := <-n.ended
+	status := n.cmd.ProcessState.Sys().(syscall.WaitStatus)
+	n.cmd = nil
+	if status.Signal() != syscall.SIGABRT || status.CoreDump() {
+		t.Errorf("the crash ends with %v", end)
+	}
+	if !strings.Contains(n.log.String(), "SIGSEGV") {
+		t.Error("the log does not name the cause")
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -64,4 +65,18 @@ func TestStopLimit(t *testing.T) {
 			t.Errorf("the process exits %v after the signal", took)
 		}
 	})
+}
+
+// TestServiceOutwaitsStopLimit checks that systemd lets a node that hangs report its stacks.
+func TestServiceOutwaitsStopLimit(t *testing.T) {
+	unit, err := os.ReadFile("../../dist/wakefs.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, rest, _ := strings.Cut(string(unit), "\nTimeoutStopSec=")
+	value, _, _ := strings.Cut(rest, "\n")
+	seconds, err := strconv.Atoi(value)
+	if err != nil || time.Duration(seconds)*time.Second <= stopLimit+time.Second {
+		t.Errorf("TimeoutStopSec is %q, and a node may take %v to stop", value, stopLimit)
+	}
 }

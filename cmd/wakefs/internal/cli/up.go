@@ -206,6 +206,9 @@ func up(ctx context.Context, cfg node.Config, out io.Writer, log *slog.Logger) e
 	if err := cmp.Or(cfg.Validate(), checkData(cfg.Data)); err != nil {
 		return err
 	}
+	if err := abortOnCrash(); err != nil {
+		log.Warn("a crash may leave a core dump with files and keys; turn core dumps off for this process", "err", err)
+	}
 	limitStop(ctx, log)
 	undo, err := mountpoint.Prepare(cfg.Mount)
 	if err != nil {
