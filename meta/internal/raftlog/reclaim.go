@@ -29,8 +29,9 @@ type reclaimer struct {
 	turns   chan chan struct{} // each asks for a pass, and is closed after it
 
 	// Owned by the goroutine of keepReclaiming.
-	index uint64    // the applied index at the last attempt
-	at    time.Time // when that began
+	index      uint64    // the applied index at the last attempt
+	at         time.Time // when that began
+	unfinished bool      // one of its compactions has failed
 
 	mu       sync.Mutex
 	relief   chan struct{} // closed when the waiting writers may go on; nil if none has asked
@@ -119,10 +120,13 @@ func (l *Log) reclaimForWriters(ctx context.Context) {
 	}
 }
 
-// reclaimSpace makes a pass if space is short, and the state has changed since the last one.
+// reclaimSpace makes a pass if space is short, and the last one has left work or the state has
+// changed since. A pass runs out of room if Pebble's own compactions have rewritten tables that the
+// snapshot still pins. Only the snapshot of the next pass frees those.
 func (l *Log) reclaimSpace(ctx context.Context) {
 	due := l.nearlyFull.Load() || l.lowSpace.Load() && time.Since(l.reclaimer.at) >= reclaimWhenLow
-	if due && l.host.Applied() != l.reclaimer.index {
+	hasWork := l.reclaimer.unfinished || l.host.Applied() != l.reclaimer.index
+	if due && hasWork {
 		l.reclaimPass(ctx)
 	}
 }
@@ -147,6 +151,7 @@ func (l *Log) reclaimPass(ctx context.Context) {
 			return err
 		}
 		from, err = l.host.CompactStep(ctx, from, space.Free/2)
+		l.reclaimer.unfinished = err != nil
 		return err
 	}
 	try(l.wal.DropSpares) // the snapshot may need their space
