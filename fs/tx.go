@@ -34,6 +34,9 @@ const (
 	// UseWrite also makes the file's arrivals wait. It raises the file's Version, so that a function
 	// that has found the file closed does not commit.
 	UseWrite
+	// UseClosing follows UseWrite when a writer has closed a descriptor, which may have been the
+	// last. The arrivals then wait only until the session is suspended.
+	UseClosing
 )
 
 // UseOp returns an operation that changes nothing, for a Tx that only records a Use.

@@ -276,6 +276,30 @@ func TestFunctionsSeeWritersOfOtherMounts(t *testing.T) {
 	})
 }
 
+// TestStallAroundClose stalls a mount after a close whose release has not reached the leader.
+func TestStallAroundClose(t *testing.T) {
+	withTwoMounts(t, func(t *testing.T, a, b *remoteMount) {
+		ctx := t.Context()
+		flushed := func(name string) *client.Handle {
+			h := a.create(name, "page 1")
+			a.must(h.Flush(ctx))
+			return h
+		}
+		closed, reopened, continued, finished := flushed("1"), flushed("2"), flushed("3"), flushed("4")
+		a.open(reopened.Ino(), client.Write)
+		a.must(reopened.Release(ctx))
+		for _, h := range []*client.Handle{continued, finished} {
+			a.must(errors.Join(h.WriteAt(ctx, []byte("page 2"), 0, true), h.Fsync(ctx)))
+		}
+		a.must(finished.Flush(ctx))
+		a.stall()
+		b.seenAsWritten("after a close", closed.Ino(), false)
+		b.seenAsWritten("after a close and an open", reopened.Ino(), true)
+		b.seenAsWritten("after the close of a duplicate", continued.Ino(), true)
+		b.seenAsWritten("after the close of both", finished.Ino(), false)
+	})
+}
+
 func TestAppendsAreSeenOnlyInTheirPlace(t *testing.T) {
 	withTwoMounts(t, func(t *testing.T, a, b *remoteMount) {
 		ctx := t.Context()

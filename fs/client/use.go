@@ -21,6 +21,8 @@ func (f *file) useChangeLocked() fs.Use {
 	use := fs.UseNone
 	switch {
 	case !f.c.recordsUse():
+	case f.mu.writers > 0 && f.mu.closing:
+		use = fs.UseClosing
 	case f.mu.writers > 0 || f.mu.opening > 0:
 		use = fs.UseWrite
 	case f.mu.pinned && f.mu.handles > 0:
@@ -107,6 +109,14 @@ func (f *file) countOpening(flags OpenFlags, more int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.opening += more
+	f.mu.closing = false
+}
+
+// noteClose records that a writer is closing a descriptor.
+func (f *file) noteClose() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.closing = f.mu.opening == 0 && (f.mu.wrote || f.mu.touched)
 }
 
 // putUnopened drops a reference that has not become a handle. If the leader may have recorded a use

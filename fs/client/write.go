@@ -44,6 +44,7 @@ func (h *Handle) write(ctx context.Context, p []byte, off int64, atEnd bool) (in
 	}
 	f.mu.mtime, f.mu.keepTimes, f.mu.wrote = now, false, true
 	f.mu.writes++
+	f.mu.closing = false
 	manySpans := len(f.mu.spans) > maxSpans || records > maxRecords
 	manyBuffers := len(f.mu.bufs) > maxBuffers
 	if len(sealed) > 0 {

@@ -58,7 +58,7 @@ func (t *txn) recordUse(res *fs.Result) error {
 	if use == fs.UseUnchanged {
 		return nil
 	}
-	if use > fs.UseWrite || len(res.Ops) == 0 || t.tx.Session == 0 {
+	if use > fs.UseClosing || len(res.Ops) == 0 || t.tx.Session == 0 {
 		return invalid("use %d is unknown, or lacks a file or a session", use)
 	}
 	last := &res.Ops[len(res.Ops)-1]
@@ -94,6 +94,20 @@ func (t *txn) putOpener(key []byte, next opener) error {
 		t.v.Set(key, list.append(nil))
 	}
 	return nil
+}
+
+// announceFor emits the close event that a silent session owes. If that session has gone on writing
+// since, the event does not count as a completion, so its arrival waits.
+func (t *txn) announceFor(id fs.SessionID, n *inode) error {
+	list, err := getOpeners(t.v, keyOpeners(n.Ino))
+	if err != nil {
+		return err
+	}
+	unfinished := slices.Contains(list, opener{id, fs.UseWrite, n.Closed})
+	if err := t.emitClosed(n); err != nil || !unfinished {
+		return err
+	}
+	return t.putOpener(keyOpeners(n.Ino), opener{id, fs.UseWrite, n.Closed})
 }
 
 // closeFilesOf removes a session from the notes of all open files.
@@ -192,8 +206,9 @@ func Writing(r kv.Reader, ino fs.Ino) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		unfinished := p == Suspended && o.closed == n.Closed
-		if o.use == fs.UseWrite && (p == Live || unfinished) {
+		writes := p == Live && o.use != fs.UseRead
+		stalled := p == Suspended && o.use == fs.UseWrite && o.closed == n.Closed
+		if writes || stalled {
 			return true, nil
 		}
 	}

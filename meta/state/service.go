@@ -118,7 +118,7 @@ func (t *txn) closeSession(op *fs.CloseSession) error {
 			continue // it has been deleted
 		}
 		if err == nil {
-			err = t.emitClosed(n)
+			err = t.announceFor(op.ID, n)
 		}
 		if err != nil {
 			return err
