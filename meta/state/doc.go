@@ -16,6 +16,7 @@
 //   - access.go: permissions and ACLs
 //   - events.go, queue.go: events, triggers and their invocations
 //   - service.go: sessions, ID allocation, chunk servers, placement groups, members and notes
+//   - openfiles.go: the files that mounts have open
 //   - images.go, holds.go: before-images, and the snapshots and undo records that hold them
 //   - scratch.go, undo.go, undofolders.go: making undo records, and taking their Txs back
 //   - gaps.go: what history has lost
