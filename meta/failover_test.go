@@ -80,6 +80,26 @@ func TestLockOfMountThatStallsWithItsLeader(t *testing.T) {
 	})
 }
 
+// TestMountFindsNextLeaderAtOnce checks that its probe does not wait for the locks to be reclaimed.
+func TestMountFindsNextLeaderAtOnce(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		g, lead := steadyGrid(t, 3)
+		service, plain := g.client()
+		if err := plain.Close(t.Context()); err != nil { // the probe could use that session
+			t.Fatal(err)
+		}
+		m := openSession(t, service, fs.SessionMount.Name("remote"))
+		mustCreate(t, m, "before", fs.Accepted)
+		lead.cutOff(true)
+		began := time.Now()
+		mustCreate(t, m, "after", fs.Accepted)
+		if took := time.Since(began); took > 20*time.Second {
+			t.Errorf("the failover took %v", took)
+		}
+	})
+}
+
 // TestOpenFilesAtNextLeader checks that the records survive a term, unless its leader was of a
 // release that ignores closes.
 func TestOpenFilesAtNextLeader(t *testing.T) {

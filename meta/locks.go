@@ -29,9 +29,10 @@ func (svc *service) TestLock(ctx context.Context, l fs.Lock) (fs.Lock, error) {
 	if err := svc.ready(ctx); err != nil {
 		return fs.Lock{}, err
 	}
-	// A mount of release 0.4.0 asks whether a lock that it has just reclaimed was lost in between.
-	// Lock would have refused it then.
-	if l.Again {
+	// Two requests precede a mount's reclaim, and so must not wait for it. With fs.Unlock, a client
+	// probes for the leader. With Again, a mount of release 0.4.0 asks whether a lock was lost, which
+	// Lock has told it already.
+	if l.Type == fs.Unlock || l.Again {
 		l.Type = fs.Unlock
 		return l, nil
 	}
