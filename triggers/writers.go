@@ -21,6 +21,13 @@ func (o *Options) isWritten(ino fs.Ino) bool {
 	return o.RecordedWriter != nil && o.RecordedWriter(ino)
 }
 
+// WaitsForWriter reports whether an invocation is held back because its file is open for writing.
+func (d *Dispatcher) WaitsForWriter(inv *fs.Invocation) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.q.IsHeldBack(inv)
+}
+
 // releaseClosed releases the arrivals whose files have no writer any more. It first fetches the
 // arrivals that those closes have queued, which supersede the waiting ones.
 func (d *Dispatcher) releaseClosed(ctx context.Context) {

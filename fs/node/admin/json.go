@@ -130,6 +130,8 @@ type Invocation struct {
 	Output string `json:"last_output,omitempty"`
 	// Postponed is the reason that the function gave for waiting until RetryAt.
 	Postponed string `json:"postponed,omitempty"`
+	// Open says that the event waits until its file is no longer open for writing.
+	Open bool `json:"open_for_writing,omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -149,10 +151,11 @@ func (i Invocation) MarshalJSON() ([]byte, error) {
 		Node      string    `json:"node,omitempty"`
 		Output    string    `json:"last_output,omitempty"`
 		Postponed string    `json:"postponed,omitempty"`
+		Open      bool      `json:"open_for_writing,omitempty"`
 		fs.Invocation
 	}{
 		triggers.EventOf(&i.Invocation), i.Trigger, i.Attempt, i.Error, i.Dead, retry, i.Since, i.Node, i.Output,
-		i.Postponed, i.Invocation,
+		i.Postponed, i.Open, i.Invocation,
 	})
 }
 

@@ -49,6 +49,11 @@ func (q *Queue) Released(ino fs.Ino, now int64) (others []fs.InvocationID) {
 	return others
 }
 
+// IsHeldBack reports whether an invocation waits for its file to be closed.
+func (q *Queue) IsHeldBack(inv *fs.Invocation) bool {
+	return slices.ContainsFunc(q.open[inv.Event.Ino], func(x fs.Invocation) bool { return x.ID == inv.ID })
+}
+
 // Settles reports whether an arrival of the file is held back for a trigger that debounces.
 func (q *Queue) Settles(ino fs.Ino) bool {
 	return slices.ContainsFunc(q.open[ino], func(inv fs.Invocation) bool { return q.rules[inv.Trigger].Settle })

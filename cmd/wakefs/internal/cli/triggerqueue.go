@@ -61,6 +61,8 @@ func printWaiting(out io.Writer, list *admin.Waiting) {
 		fmt.Fprintf(out, "  %s", humanize.Time(time.Unix(0, inv.Event.Time)))
 		if !inv.Since.IsZero() {
 			fmt.Fprintf(out, ", running for %v on %s", time.Since(inv.Since).Round(100*time.Millisecond), inv.Node)
+		} else if inv.Open {
+			fmt.Fprint(out, ", waiting until its writers have closed the file")
 		} else if inv.RetryAt > time.Now().UnixNano() {
 			fmt.Fprintf(out, ", to run %s", humanize.Time(time.Unix(0, inv.RetryAt)))
 		}

@@ -118,6 +118,7 @@ func (h *triggerHandlers) triggerWaiting(ctx context.Context, q admin.WaitingReq
 		} else if until, reason := d.Postponed(inv.ID); !until.IsZero() {
 			inv.RetryAt, inv.Postponed = until.UnixNano(), reason
 		}
+		inv.Open = d.WaitsForWriter(&inv.Invocation)
 		if _, known := l.Unrunnable[inv.Trigger]; !known {
 			l.Unrunnable[inv.Trigger] = d.Unrunnable(inv.Trigger)
 		}
