@@ -113,6 +113,7 @@ func (f *file) inheritUse() {
 	defer f.mu.Unlock()
 	if f.mu.use == fs.UseNone && f.c.recordsUse() && !f.ino.IsPast() {
 		f.mu.use = useUnknown
+		f.mu.pinned = true // it may have been deleted during the pause
 	}
 }
 

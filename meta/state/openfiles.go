@@ -189,6 +189,30 @@ func OpenBy(r kv.Reader, ino fs.Ino) (Presence, error) {
 	return highest, nil
 }
 
+// OpenOrphans returns the deleted files of which some mount has recorded a use.
+func OpenOrphans(r kv.Reader) ([]fs.Ino, error) {
+	notes, err := NotesWithPrefix(r, OpenFileNotes)
+	if err != nil {
+		return nil, err
+	}
+	var list []fs.Ino
+	for name := range notes {
+		ino, err := strconv.ParseUint(name[len(OpenFileNotes):], 10, 64)
+		if err != nil {
+			return nil, corrupt(NoteKey(name), err)
+		}
+		_, orphan, err := r.Get(key1(nil, tagOrphan, ino))
+		if err != nil {
+			return nil, storage(err)
+		}
+		if orphan {
+			list = append(list, fs.Ino(ino))
+		}
+	}
+	slices.Sort(list)
+	return list, nil
+}
+
 // Writing reports whether a mount may still be writing a file that has a name. A suspended mount
 // may never return, so it counts only until the file is completed without it.
 func Writing(r kv.Reader, ino fs.Ino) (bool, error) {
