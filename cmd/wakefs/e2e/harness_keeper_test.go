@@ -67,7 +67,7 @@ func (k *keptNode) spawn(input, program string, args ...string) *exec.Cmd {
 	if args[0] == "keep" { // its "ready" is not the server's
 		cmd.Stdout = nil
 	}
-	if err := cmd.Start(); err != nil {
+	if err := k.net.do(cmd.Start); err != nil {
 		k.t.Fatal(err)
 	}
 	return cmd

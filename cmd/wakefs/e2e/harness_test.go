@@ -24,6 +24,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/e2e/internal/isolate"
+	"github.com/wakefs/wakefs/cmd/wakefs/e2e/internal/mounts"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/cli"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/testkit"
@@ -37,6 +38,7 @@ const beWakefs = "WAKEFS_TEST_AS_WAKEFS"
 
 func TestMain(m *testing.M) {
 	worker.Main()
+	mounts.Main()
 	if os.Getenv(beWakefs) == "1" {
 		cli.Main()
 	}

@@ -1,0 +1,105 @@
+package mounts
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Archiver is the function that must be deployed. It has the guards that the manual recommends.
+const Archiver = `//wake:on arrive /work/scans/*
+//wake:settle 1s
+package main
+
+import "github.com/wakefs/wakefs/triggers/wake"
+
+func Handle(c *wake.Context, e wake.Event) error {
+	info, err := c.Stat(e.Path)
+	if err != nil || info.Ino() != e.Ino || info.DataVersion() > e.Version || info.OpenForWriting() {
+		return nil
+	}
+	data, err := c.ReadFile(e.Path)
+	if err != nil {
+		return err
+	}
+	if err := c.WriteFileFrom("/work/archive/"+e.Name, data, e.Path); err != nil {
+		return err
+	}
+	return c.Remove(e.Path)
+}
+`
+
+// scanner writes a first page and closes the file. It opens it again at once, and adds pages for
+// longer than Archiver waits.
+var scanner = workload{
+	name: "settle", runs: bothCurrent, pace: 15 * time.Second, holds: true, judge: judgeScans,
+	start: func(w *worker) (step, error) { return w.scan, nil },
+}
+
+func (r record) page() string { return strings.Repeat(r.token(), 20) }
+
+func (w *worker) scan(r *record) error {
+	r.File = "scans/" + r.token()
+	if err := os.WriteFile(w.path(r.File), []byte(r.page()), 0o644); err != nil {
+		return err
+	}
+	r.Pages = 1
+	f, err := os.OpenFile(w.path(r.File), os.O_WRONLY|os.O_APPEND, 0)
+	if errors.Is(err, unix.ENOENT) {
+		return nil // the scanner was delayed, and the file has rightly settled
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(w.addPages(r, f), f.Close())
+}
+
+func (w *worker) addPages(r *record, f *os.File) error {
+	var stat unix.Statx_t
+	err := unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH|unix.AT_STATX_FORCE_SYNC, unix.STATX_NLINK, &stat)
+	if err != nil {
+		return os.NewSyscallError("statx", err)
+	}
+	if stat.Nlink == 0 {
+		return nil // it has settled between the lookup and the open
+	}
+	for range 4 {
+		if _, err := f.WriteString(r.page()); err != nil {
+			return err
+		}
+		r.Pages++
+		w.hold()
+		time.Sleep(500 * time.Millisecond)
+	}
+	return nil
+}
+
+// AwaitArchives waits for the function to take all scans. The judge reports those that it leaves.
+func (a *Agent) AwaitArchives(None, *None) error {
+	for began := time.Now(); time.Since(began) < a.config.Patience; time.Sleep(250 * time.Millisecond) {
+		left, err := os.ReadDir(a.path("scans"))
+		if err != nil || len(left) == 0 {
+			return err
+		}
+	}
+	return nil
+}
+
+func judgeScans(t *trial, records []record) {
+	for _, r := range records {
+		if !r.acknowledged() {
+			continue
+		}
+		if exists(t.Final(r.File)) {
+			t.broken("each scan is archived", "%v was left", r)
+			continue
+		}
+		want := strings.Repeat(r.page(), r.Pages)
+		if got := t.content("archive/" + r.token()); got != want {
+			t.broken("archives are whole", "%v wrote %d bytes, and its archive has %d", r, len(want), len(got))
+		}
+	}
+}
