@@ -53,7 +53,7 @@ COMPUTE := crypto/ecdh $(addprefix crypto/internal/fips140/,edwards25519/... mlk
 RACE := -race -gcflags=all=-dwarf=false $(foreach p,$(COMPUTE),'-gcflags=$(p)=-dwarf=false -race=false')
 # Tests that are too long for `make test-all`, or need an idle machine, have a build tag.
 # The last -tags wins, so these repeat the one above.
-ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model,survive,crashpoints,kubernetes
+ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model,survive,crashpoints,kubernetes,mounts
 files-with = $(shell grep -rlx --include='*_test.go' '//go:build $(1)' .)
 # $(call tagged,TAG): the arguments of `go test` for the tests with that tag, and for no others.
 tagged = -tags=pebblegozstd,$(1) -count=1 \
@@ -213,6 +213,11 @@ survive: deps build ## programs on a mount with a keeper, through 1,000 kills (W
 	@./.ci/deps postgresql git
 	$(GO) build -tags=pebblegozstd,crashpoints -o bin/wakefs-crashing ./cmd/wakefs
 	WAKEFS_BIN=$(CURDIR)/bin/wakefs-crashing $(GO) test -v -timeout 4h -parallel 2 $(call tagged,survive)
+
+.PHONY: mounts
+mounts: deps build ## locks, claims, logs and databases on several mounts, through 500 faults (WAKEFS_FAULTS); needs root
+	@./.ci/deps postgresql iproute2
+	$(PLAIN_NODES) $(GO) test -v -timeout 12h $(call tagged,mounts)
 
 # Debian has none of Kubernetes' servers.
 bin/kubernetes/bin/kubelet:

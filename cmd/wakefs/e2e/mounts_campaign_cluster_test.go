@@ -26,6 +26,7 @@ type mountCampaign struct {
 	bridge  *bridge
 	servers []*keptNode
 	agents  []*rpc.Client
+	faults  int
 	outages []mounts.Outage
 	exits   [mounts.Count]int // how often a fault has ended each server
 }

@@ -100,6 +100,7 @@ func randomMountFaults(seed uint64, count int) []mountFault {
 			f := mountFault{kind: kinds[(firstKind[i]+turn)%len(kinds)], length: lengths[i]}
 			f.hold = random.IntN(4) > 0
 			f.victim = roles[random.IntN(len(roles))]
+			f.election = f.victim == roleRemote && random.IntN(2) == 0
 			f.striker = f.victim
 			if random.IntN(2) == 0 {
 				f.striker = roles[random.IntN(len(roles))]

@@ -24,7 +24,7 @@ func TestMountsThroughFaults(t *testing.T) {
 		c.inject(f)
 	}
 	c.stopWorkers()
-	logVerdicts(t, len(c.outages), c.judge())
+	logVerdicts(t, c.faults, c.judge())
 }
 
 type mountFaultKind string
@@ -54,21 +54,23 @@ const (
 )
 
 type mountFault struct {
-	kind    mountFaultKind
-	length  time.Duration // at least
-	victim  mountRole
-	striker mountRole // the fault follows a reply to this mount
-	hold    bool      // the striker's programs are in their critical sections
+	kind     mountFaultKind
+	length   time.Duration // at least
+	victim   mountRole
+	striker  mountRole // the fault follows a reply to this mount
+	hold     bool      // the striker's programs are in their critical sections
+	election bool      // the leader is killed and started again before the victim returns
 }
 
 func (f mountFault) String() string {
-	return fmt.Sprintf("%s of the %s for %v, after a reply to the %s (holding: %t)",
-		f.kind, f.victim, f.length, f.striker, f.hold)
+	return fmt.Sprintf("%s of the %s for %v, after a reply to the %s (holding: %t, election: %t)",
+		f.kind, f.victim, f.length, f.striker, f.hold, f.election)
 }
 
 // inject causes a fault, ends it, and waits until every worker has recovered.
 func (c *mountCampaign) inject(f mountFault) {
-	number := len(c.outages)
+	number := c.faults
+	c.faults++
 	roles := c.roles(number)
 	victim := roles[f.victim]
 	others := slices.Delete(slices.Clone(c.agents), victim, victim+1)
@@ -91,11 +93,24 @@ func (c *mountCampaign) inject(f mountFault) {
 		c.call("AwaitSteps", struck, others...)
 	}
 
+	if f.election {
+		c.replaceLeader()
+	}
 	heal()
 	c.call("Healed", mounts.None{}, c.agents...)
 	c.call("AwaitClaims", mounts.None{}, c.agents...)
 	c.call("AwaitSteps", mounts.Now(), c.agents...)
 	c.outages = append(c.outages, mounts.Outage{Mount: victim, Began: began, Ended: mounts.Now()})
+}
+
+// replaceLeader makes the cluster forget all that is not in the raft log. All nodes must be running.
+func (c *mountCampaign) replaceLeader() {
+	leader := c.roles(0)[roleLeader]
+	began := mounts.Now()
+	c.t.Logf("%v the leader, on mount %d, is killed too", began, leader)
+	c.exits[leader]++
+	c.servers[leader].restart(syscall.SIGKILL)
+	c.outages = append(c.outages, mounts.Outage{Mount: leader, Began: began, Ended: mounts.Now()})
 }
 
 // roles returns a mount for each role. The followers take turns.

@@ -182,7 +182,7 @@ func (a *Agent) await(what string, done func(*worker) bool) error {
 		for _, w := range a.workers {
 			if !done(w) {
 				w.hurry()
-				late = append(late, w.load.name)
+				late = append(late, fmt.Sprintf("%s (last error: %v)", w.load.name, w.lastError.Load()))
 			}
 		}
 		if len(late) == 0 {

@@ -35,7 +35,7 @@ var (
 	})
 	// lockProbe asks whether the lock of fcntlCounter is free.
 	lockProbe = workload{
-		name: "F_GETLK", runs: always, pace: 2 * time.Second, judge: judgeProbes, excuses: lostLock,
+		name: "F_GETLK", runs: currentNodes, pace: 2 * time.Second, judge: judgeProbes, excuses: lostLock,
 		start: func(w *worker) (step, error) { return w.probe, nil },
 	}
 )
@@ -112,7 +112,7 @@ func (w *worker) increment(r *record, f *os.File) error {
 }
 
 func (w *worker) probe(r *record) error {
-	r.File = w.config.contended("counters/fcntl", w.mount)
+	r.File = "counters/fcntl"
 	f, err := os.Open(w.path(r.File))
 	if err != nil {
 		return err
@@ -171,7 +171,7 @@ func judgeProbes(t *trial, records []record) {
 			continue
 		}
 		for _, holder := range t.records[fcntlCounter.name] {
-			held := holder.File == probe.File && holder.Locked < probe.Began && probe.Ended < holder.Unlocked
+			held := holder.Locked < probe.Began && probe.Ended < holder.Unlocked
 			if held && probe.Ended.since(holder.Began) < minSilence {
 				t.broken("a held lock is not reported as free", "%v missed the lock of %v", probe, holder)
 			}

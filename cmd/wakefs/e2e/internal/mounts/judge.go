@@ -108,13 +108,13 @@ func (t *trial) struck(r record) bool {
 }
 
 // outageAge returns for how long an outage had lasted when an operation that met it ended.
-func (t *trial) outageAge(r record) time.Duration {
+func (t *trial) outageAge(r record) (age time.Duration) {
 	for _, o := range t.outages {
 		if o.overlaps(r) {
-			return r.Ended.since(o.Began)
+			age = max(age, r.Ended.since(o.Began))
 		}
 	}
-	return 0
+	return age
 }
 
 // part returns up to length bytes of content, from an offset on.

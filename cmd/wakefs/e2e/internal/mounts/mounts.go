@@ -53,6 +53,7 @@ func (c *Config) currentLeaders() bool { return !slices.Contains(c.Earlier[:Remo
 
 func always(*Config, int) bool               { return true }
 func currentMount(c *Config, mount int) bool { return !c.Earlier[mount] }
+func currentNodes(c *Config, _ int) bool     { return c.currentLeaders() }
 func bothCurrent(c *Config, mount int) bool  { return !c.Earlier[mount] && c.currentLeaders() }
 func oneCurrent(c *Config, mount int) bool   { return !c.Earlier[mount] || c.currentLeaders() }
 

@@ -19,6 +19,7 @@ type worker struct {
 	mustHold  atomic.Bool
 	holding   atomic.Bool
 	succeeded atomic.Int64 // the Instant of the last acknowledgement
+	lastError atomic.Value // a string; empty if the last step succeeded
 }
 
 func newWorker(a *Agent, load workload) *worker {
@@ -42,6 +43,7 @@ func (w *worker) run() {
 func (w *worker) take(do step) {
 	r := w.perform(w.load.name, w.steps, do)
 	w.steps++
+	w.lastError.Store(r.Error)
 	if r.acknowledged() {
 		w.succeeded.Store(int64(r.Ended))
 	}
