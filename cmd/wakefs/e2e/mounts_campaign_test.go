@@ -97,10 +97,11 @@ func (c *mountCampaign) inject(f mountFault) {
 		c.replaceLeader()
 	}
 	heal()
+	healed := mounts.Now()
 	c.call("Healed", mounts.None{}, c.agents...)
 	c.call("AwaitClaims", mounts.None{}, c.agents...)
 	c.call("AwaitSteps", mounts.Now(), c.agents...)
-	c.outages = append(c.outages, mounts.Outage{Mount: victim, Began: began, Ended: mounts.Now()})
+	c.outages = append(c.outages, mounts.Outage{Mount: victim, Began: began, Healed: healed, Ended: mounts.Now()})
 }
 
 // replaceLeader makes the cluster forget all that is not in the raft log. All nodes must be running.
@@ -110,7 +111,7 @@ func (c *mountCampaign) replaceLeader() {
 	c.t.Logf("%v the leader, on mount %d, is killed too", began, leader)
 	c.exits[leader]++
 	c.servers[leader].restart(syscall.SIGKILL)
-	c.outages = append(c.outages, mounts.Outage{Mount: leader, Began: began, Ended: mounts.Now()})
+	c.outages = append(c.outages, mounts.Outage{Mount: leader, Began: began, Healed: mounts.Now(), Ended: mounts.Now()})
 }
 
 // roles returns a mount for each role. The followers take turns.

@@ -125,7 +125,7 @@ func (w *worker) probe(r *record) error {
 
 // lostLock excuses EIO on a mount that has been silent for long enough to lose its locks.
 func lostLock(t *trial, r record) bool {
-	cutOff := t.struck(r) && t.outageAge(r) >= minSilence
+	cutOff := t.struck(r) && t.afterLongSilence(r)
 	return strings.Contains(r.Error, unix.EIO.Error()) && (cutOff || t.starved(r))
 }
 

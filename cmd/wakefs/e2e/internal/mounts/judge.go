@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"time"
 )
 
 // Outage is the time from just before a fault until all workers have recovered from it.
 type Outage struct {
 	Mount        int
 	Began, Ended Instant
+	Healed       Instant // when the victim was running and connected again
 }
 
 func (o Outage) overlaps(r record) bool { return r.Began < o.Ended && o.Began < r.Ended }
@@ -107,14 +107,13 @@ func (t *trial) struck(r record) bool {
 	return slices.ContainsFunc(t.outages, func(o Outage) bool { return o.Mount == r.Mount && o.overlaps(r) })
 }
 
-// outageAge returns for how long an outage had lasted when an operation that met it ended.
-func (t *trial) outageAge(r record) (age time.Duration) {
-	for _, o := range t.outages {
-		if o.overlaps(r) {
-			age = max(age, r.Ended.since(o.Began))
-		}
-	}
-	return age
+// afterLongSilence reports whether an operation met an outage that may have cost its victim locks.
+// A victim needs some time to reconnect, and on a slow machine any time.
+func (t *trial) afterLongSilence(r record) bool {
+	return slices.ContainsFunc(t.outages, func(o Outage) bool {
+		brief := t.Timed && o.Healed.since(o.Began) < minSilence/2
+		return !brief && o.overlaps(r) && r.Ended.since(o.Began) >= minSilence
+	})
 }
 
 // part returns up to length bytes of content, from an offset on.

@@ -31,7 +31,7 @@ var (
 
 // startSQLite returns a step that inserts a row. It keeps its connection until a step fails.
 func startSQLite(w *worker, file, journal string) step {
-	source := fmt.Sprintf("file:%s?_txlock=immediate&_pragma=busy_timeout(10)&_pragma=journal_mode(%s)"+
+	source := fmt.Sprintf("file:%s?_txlock=immediate&_pragma=journal_mode(%s)"+
 		"&_pragma=synchronous(full)&_pragma=wal_autocheckpoint(20)", w.path(file), journal)
 	var db *sql.DB
 	return func(r *record) (err error) {
@@ -41,7 +41,7 @@ func startSQLite(w *worker, file, journal string) step {
 				return err
 			}
 		}
-		tx, err := db.Begin()
+		tx, err := begin(db)
 		if isBusy(err) {
 			r.Refused = true
 			return err
@@ -58,14 +58,24 @@ func startSQLite(w *worker, file, journal string) step {
 	}
 }
 
+// begin does not wait for another writer, because SQLite's polling would cost too much CPU time.
+func begin(db *sql.DB) (*sql.Tx, error) {
+	if _, err := db.Exec("pragma busy_timeout = 0"); err != nil {
+		return nil, err
+	}
+	return db.Begin()
+}
+
 func isBusy(err error) bool {
 	failure, ok := errors.AsType[*sqlite.Error](err)
 	return ok && failure.Code() == sqlite3.SQLITE_BUSY
 }
 
+// insert does wait for readers, or on a slow machine their attempts would make every commit fail.
 func (w *worker) insert(r *record, tx *sql.Tx) error {
 	r.Locked = Now()
-	_, err := tx.Exec(`create table if not exists steps(token unique, filler);
+	_, err := tx.Exec(`pragma busy_timeout = 60000;
+		create table if not exists steps(token unique, filler);
 		insert into steps values(?, randomblob(200))`, r.token())
 	if err != nil {
 		return errors.Join(err, tx.Rollback())
@@ -80,7 +90,7 @@ func (w *worker) insert(r *record, tx *sql.Tx) error {
 func lostDatabase(t *trial, r record) bool {
 	ioError := strings.Contains(r.Error, "disk I/O error")
 	journalGone := strings.Contains(r.Error, fmt.Sprintf("(%d)", sqlite3.SQLITE_IOERR_DELETE_NOENT))
-	affected := (t.struck(r) || journalGone) && t.outageAge(r) >= minSilence
+	affected := (t.struck(r) || journalGone) && t.afterLongSilence(r)
 	return ioError && (affected || t.starved(r))
 }
 

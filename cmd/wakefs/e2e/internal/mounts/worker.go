@@ -29,23 +29,37 @@ func newWorker(a *Agent, load workload) *worker {
 
 func (w *worker) run() {
 	for !w.stopping.Load() {
-		w.take(w.next)
-		select {
-		case <-w.wake:
-		case <-time.After(time.Duration((0.5 + w.random.Float64()) * float64(w.load.pace))):
-		}
+		w.pause(w.take(w.next))
 	}
 	if w.finish != nil {
 		w.take(w.finish)
 	}
 }
 
-func (w *worker) take(do step) {
+func (w *worker) take(do step) record {
 	r := w.perform(w.load.name, w.steps, do)
 	w.steps++
 	w.lastError.Store(r.Error)
 	if r.acknowledged() {
 		w.succeeded.Store(int64(r.Ended))
+	}
+	return r
+}
+
+// pause waits longer after a slow step, so that the workers do not overwhelm a busy machine.
+func (w *worker) pause(last record) {
+	select {
+	case <-w.wake: // it was meant for the last step
+	default:
+	}
+	if w.stopping.Load() {
+		return
+	}
+	usual := time.Duration((0.5 + w.random.Float64()) * float64(w.load.pace))
+	backoff := min(20*last.took(), 3*w.load.pace)
+	select {
+	case <-w.wake:
+	case <-time.After(usual + backoff):
 	}
 }
 
