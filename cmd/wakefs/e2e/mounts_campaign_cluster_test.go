@@ -162,7 +162,7 @@ func (c *mountCampaign) judge() []mounts.Verdict {
 	return verdicts
 }
 
-// keepEvidence adds the servers' logs to the records if the test has failed, and else removes these.
+// keepEvidence adds the servers' logs to the records of a failed test. It removes those of others.
 func (c *mountCampaign) keepEvidence() {
 	if !c.t.Failed() {
 		succeed(c.t, os.RemoveAll(c.config.Dir))

@@ -36,8 +36,8 @@ const (
 	faultPartition mountFaultKind = "partition"
 )
 
-// firstSignal begins each kind of fault. Cutting a link takes too long to be aimed, so the victim of
-// a partition is frozen until that is done.
+// firstSignal begins each kind of fault. Cutting a link takes too long to be aimed, so the victim
+// of a partition is frozen until that is done.
 var firstSignal = map[mountFaultKind]syscall.Signal{
 	faultFreeze:    syscall.SIGSTOP,
 	faultKill:      syscall.SIGKILL,
@@ -104,7 +104,7 @@ func (c *mountCampaign) inject(f mountFault) {
 	c.outages = append(c.outages, mounts.Outage{Mount: victim, Began: began, Healed: healed, Ended: mounts.Now()})
 }
 
-// replaceLeader makes the cluster forget all that is not in the raft log. All nodes must be running.
+// replaceLeader makes the cluster forget all that is not in the raft log. All nodes must run.
 func (c *mountCampaign) replaceLeader() {
 	leader := c.roles(0)[roleLeader]
 	began := mounts.Now()
@@ -125,7 +125,7 @@ func (c *mountCampaign) roles(turn int) map[mountRole]int {
 	return map[mountRole]int{roleLeader: leader, roleFollower: follower, roleRemote: mounts.Remote}
 }
 
-// disable takes a mount's server out of service until heal is called. strike sends the first signal.
+// disable takes a server out of service until heal is called. strike sends the first signal.
 func (c *mountCampaign) disable(victim int, kind mountFaultKind, strike func()) (heal func()) {
 	k := c.servers[victim]
 	switch kind {

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// There are two logs. Each has appenders on two mounts, and followers on all. So some followers read
+// There are two logs. Each has appenders on two mounts, and followers on all. So some read
 // beside buffered appends, and others on a mount that knows of no writer.
 func logFile(number int) string { return fmt.Sprint("logs/", number%2) }
 

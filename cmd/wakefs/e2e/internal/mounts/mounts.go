@@ -1,7 +1,7 @@
 // Package mounts has the programs and the judge of a campaign of faults against several mounts.
 //
 // Each mount has an Agent: a process that runs one worker for each workload. A worker repeats its
-// step at a slow pace, and records each outcome on the local disk. Judge compares these records with
+// step at a slow pace, and records each outcome on the local disk. Judge compares the records with
 // a copy of the final files. It asks wakefs nothing.
 //
 // Slow workers are seldom in a critical section by chance, so faults are aimed. An agent stops its
