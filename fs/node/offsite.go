@@ -27,8 +27,22 @@ func (n *Node) connectOffsite() {
 	n.offsite = offsite.New(offsite.Options{
 		Meta: n.meta, Session: n.session, Trust: n.trust, Stripes: n.stripes, Dial: n.dialBucket,
 		Janitor: n.janitor.Load, Busy: n.metrics.MountBusy, Clock: n.clock, Log: n.log.With("part", "offsite"),
+		FetchFromLeader: n.fetchFromLeader,
 	})
 	n.stripes.Fetch = n.offsite.Fetch
+}
+
+func (n *Node) fetchFromLeader(ctx context.Context, id fs.StripeID, off int, dst []byte) error {
+	addr, err := n.router.Leader()
+	if err != nil {
+		return err
+	}
+	if addr == "" || addr == n.peers.Addr() {
+		return fs.Errorf("read from the off-site copy", fs.KindUnavailable, "", "the leader is changing; try again")
+	}
+	leader := n.peers.Admin(addr)
+	defer leader.Close()
+	return offsite.FetchFrom(ctx, leader, id, off, dst)
 }
 
 // openOffsite starts the rounds and the refill, which wait until there is a copy.

@@ -187,13 +187,14 @@ type loneSite struct {
 	*scenario
 	cfg       Config
 	oldFormat bool
-	skew      atomic.Int64 // ns by which its clock is ahead
-	node      *Node        // nil while it is stopped
+	skew      atomic.Int64         // ns by which its clock is ahead
+	disks     map[string]*disk.Mem // by path
+	node      *Node                // nil while it is stopped
 }
 
 func (c *scenario) newSite(disks int) *loneSite {
 	c.sites++
-	s := &loneSite{scenario: c}
+	s := &loneSite{scenario: c, disks: map[string]*disk.Mem{}}
 	s.cfg = Config{Data: fmt.Sprint("/site", c.sites), Disks: 1, Workers: 1, Buffers: 64 << 20, SnapshotEvery: time.Minute}
 	s.insert(s.cfg.Data, 1<<30)
 	for i := range disks {
@@ -208,6 +209,7 @@ func (c *scenario) newSite(disks int) *loneSite {
 func (s *loneSite) insert(path string, capacity int64) {
 	d := disk.NewMem()
 	d.SetCapacity(capacity)
+	s.disks[path] = d
 	disk.Simulate(path, d)
 }
 
@@ -335,4 +337,13 @@ func (s *loneSite) reports(want ...string) admin.Status {
 		s.Fatalf("%s has the problems %q, want %q", s.cfg.Data, st.Problems, want)
 	}
 	return st
+}
+
+// call makes an admin call, which must succeed.
+func (s *loneSite) call(name string, request any) {
+	s.Helper()
+	node := admin.Dial(admin.Socket(s.cfg.Data))
+	defer node.Close()
+	_, err := admin.Call[any](s.Context(), node, name, request)
+	s.must(err)
 }

@@ -11,19 +11,39 @@ import (
 // data is the whole stripe, as read from the off-site copy. The new stripe has the same bytes, and
 // so keeps the location.
 func (j *Janitor) Refill(ctx context.Context, lost fs.Stripe, data []byte) error {
-	_, id, err := j.meta.Alloc(ctx)
+	st, err := j.writeCopy(ctx, data)
 	if err != nil {
 		return err
+	}
+	whole := fs.MovedRange{From: lost.ID, StripeRange: fs.StripeRange{Len: lost.Len}}
+	lost.Offsite.Damaged = false
+	return j.repoint(ctx, []fs.MovedRange{whole}, st, &fs.Locate{Stripe: st.ID, At: lost.Offsite})
+}
+
+// RefillRanges is Refill for data that is valid only in some ranges, which are sorted and do not
+// overlap. The references to other ranges stay with the lost stripe.
+func (j *Janitor) RefillRanges(ctx context.Context, lost fs.StripeID, data []byte, valid []fs.StripeRange) error {
+	st, err := j.writeCopy(ctx, data)
+	if err != nil {
+		return err
+	}
+	moved := make([]fs.MovedRange, len(valid))
+	for i, r := range valid {
+		moved[i] = fs.MovedRange{From: lost, StripeRange: r, ToOff: r.Off}
+	}
+	return j.repoint(ctx, moved, st)
+}
+
+// writeCopy stores data as a new stripe, and does not retain it.
+func (j *Janitor) writeCopy(ctx context.Context, data []byte) (fs.Stripe, error) {
+	_, id, err := j.meta.Alloc(ctx)
+	if err != nil {
+		return fs.Stripe{}, err
 	}
 	own := append(stripe.GetBuffer(len(data)), data...)
 	st, busy, err := j.stripes.TryWrite(ctx, id, fs.Owner{}, own)
 	if !busy {
 		stripe.PutBuffer(own)
 	}
-	if err != nil {
-		return err
-	}
-	whole := fs.MovedRange{From: lost.ID, StripeRange: fs.StripeRange{Len: lost.Len}}
-	lost.Offsite.Damaged = false
-	return j.repoint(ctx, []fs.MovedRange{whole}, st, &fs.Locate{Stripe: id, At: lost.Offsite})
+	return st, err
 }

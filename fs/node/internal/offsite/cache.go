@@ -5,34 +5,32 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/wakefs/wakefs/fs"
 )
 
-// A stripe can be decrypted only as a whole, and programs read it in many small parts.
+// A blob can be decrypted only as a whole, and programs read it in many small parts.
 const (
-	cachedStripes = 8
-	cacheFor      = 30 * time.Second
+	cacheEntries = 8
+	cacheFor     = 30 * time.Second
 )
 
-// stripeCache holds the stripes that were fetched last, and shares the downloads in flight, of
-// which there are at most cachedStripes. The zero value is ready to use.
-type stripeCache struct {
+// A cache holds the values that were fetched last, and shares the downloads in flight, of
+// which there are at most cacheEntries. The zero value is ready to use.
+type cache[K comparable, V any] struct {
 	mu      sync.Mutex
-	entries []*cacheEntry // the least recently used first
+	entries []*cacheEntry[K, V] // the least recently used first
 }
 
-type cacheEntry struct {
-	id   fs.StripeID
-	used time.Time // guarded by stripeCache.mu
+type cacheEntry[K comparable, V any] struct {
+	id   K
+	used time.Time // guarded by cache.mu
 
 	loaded    chan struct{} // closed when the other fields are set
-	data      []byte
+	data      V
 	err       error
 	abandoned bool // the context of the caller that loaded it has ended
 }
 
-func (e *cacheEntry) isLoaded() bool {
+func (e *cacheEntry[K, V]) isLoaded() bool {
 	select {
 	case <-e.loaded:
 		return true
@@ -41,8 +39,8 @@ func (e *cacheEntry) isLoaded() bool {
 	}
 }
 
-// get returns a stripe, which the caller must not change. It calls load unless another caller has.
-func (c *stripeCache) get(ctx context.Context, id fs.StripeID, load func() ([]byte, error)) ([]byte, error) {
+// get returns a value, which the caller must not change. It calls load unless another caller has.
+func (c *cache[K, V]) get(ctx context.Context, id K, load func() (V, error)) (V, error) {
 	for {
 		e, isNew := c.find(id)
 		if isNew {
@@ -54,7 +52,8 @@ func (c *stripeCache) get(ctx context.Context, id fs.StripeID, load func() ([]by
 		select {
 		case <-e.loaded:
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			var none V
+			return none, ctx.Err()
 		}
 		if e.id == id && (e.err == nil || !e.abandoned) {
 			return e.data, e.err
@@ -62,19 +61,19 @@ func (c *stripeCache) get(ctx context.Context, id fs.StripeID, load func() ([]by
 	}
 }
 
-// find returns a stripe's entry or, if there is no room for one, another to wait for.
-func (c *stripeCache) find(id fs.StripeID) (e *cacheEntry, isNew bool) {
+// find returns a key's entry or, if there is no room for one, another to wait for.
+func (c *cache[K, V]) find(id K) (e *cacheEntry[K, V], isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.entries = slices.DeleteFunc(c.entries, func(e *cacheEntry) bool { return e.isLoaded() && e.err != nil })
-	i := slices.IndexFunc(c.entries, func(e *cacheEntry) bool { return e.id == id })
+	c.entries = slices.DeleteFunc(c.entries, func(e *cacheEntry[K, V]) bool { return e.isLoaded() && e.err != nil })
+	i := slices.IndexFunc(c.entries, func(e *cacheEntry[K, V]) bool { return e.id == id })
 	if i >= 0 {
 		e = c.entries[i]
 	} else {
-		e, isNew = &cacheEntry{id: id, loaded: make(chan struct{})}, true
+		e, isNew = &cacheEntry[K, V]{id: id, loaded: make(chan struct{})}, true
 	}
-	if isNew && len(c.entries) == cachedStripes {
-		i = slices.IndexFunc(c.entries, (*cacheEntry).isLoaded)
+	if isNew && len(c.entries) == cacheEntries {
+		i = slices.IndexFunc(c.entries, (*cacheEntry[K, V]).isLoaded)
 		if i < 0 {
 			return c.entries[0], false
 		}
@@ -87,9 +86,9 @@ func (c *stripeCache) find(id fs.StripeID) (e *cacheEntry, isNew bool) {
 	return e, isNew
 }
 
-// expire frees the stripes that have not been read for a while.
-func (c *stripeCache) expire() {
+// expire frees the values that have not been read for a while.
+func (c *cache[K, V]) expire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.entries = slices.DeleteFunc(c.entries, func(e *cacheEntry) bool { return e.isLoaded() && time.Since(e.used) > cacheFor })
+	c.entries = slices.DeleteFunc(c.entries, func(e *cacheEntry[K, V]) bool { return e.isLoaded() && time.Since(e.used) > cacheFor })
 }

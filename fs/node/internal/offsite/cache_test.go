@@ -13,7 +13,7 @@ import (
 
 func TestCacheSharesAndBoundsDownloads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var c stripeCache
+		var c cache[fs.StripeID, []byte]
 		var loads, running atomic.Int32
 		read := func(stripes int) {
 			var readers sync.WaitGroup
@@ -23,7 +23,7 @@ func TestCacheSharesAndBoundsDownloads(t *testing.T) {
 					data, err := c.get(t.Context(), id, func() ([]byte, error) {
 						loads.Add(1)
 						defer running.Add(-1)
-						if running.Add(1) > cachedStripes {
+						if running.Add(1) > cacheEntries {
 							t.Error("too many downloads run at once")
 						}
 						return []byte{byte(id)}, fs.Sleep(t.Context(), time.Second)
@@ -35,12 +35,12 @@ func TestCacheSharesAndBoundsDownloads(t *testing.T) {
 			}
 			readers.Wait()
 		}
-		read(cachedStripes)
-		read(cachedStripes)
-		if loads.Load() != cachedStripes {
-			t.Errorf("%d downloads for %d stripes", loads.Load(), cachedStripes)
+		read(cacheEntries)
+		read(cacheEntries)
+		if loads.Load() != cacheEntries {
+			t.Errorf("%d downloads for %d stripes", loads.Load(), cacheEntries)
 		}
-		read(5 * cachedStripes)
+		read(5 * cacheEntries)
 		time.Sleep(2 * cacheFor)
 		c.expire()
 		if len(c.entries) > 0 {
@@ -51,7 +51,7 @@ func TestCacheSharesAndBoundsDownloads(t *testing.T) {
 
 func TestInterruptedReaderFailsNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var c stripeCache
+		var c cache[fs.StripeID, []byte]
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		go c.get(ctx, 1, func() ([]byte, error) { return nil, fs.Sleep(ctx, time.Hour) })

@@ -9,7 +9,8 @@
 // Each node has a Service. On the leader, one goroutine does all the writing (writer.go): it lists
 // the bucket and reads a sample (survey.go), makes points (round.go), and deletes what is no longer
 // kept (prune.go). Another brings back what the disks have lost (refill.go). On any node, a read
-// that finds too few shards is served from the bucket (fetch.go).
+// that finds too few shards is served from the bucket (fetch.go). Both also find the data that was
+// moved into new stripes after it was sent (salvage.go).
 //
 // A Reader needs only the recovery file. It restores a point as a new file system that has lost all
 // of its disks, so the same fetch and refill do the rest.
@@ -21,7 +22,7 @@
 //  3. Nothing that a kept point or the live metadata names is deleted. The newest point stays.
 //  4. Only the owner writes. It checks that before each round, each point and each deletion.
 //  5. No write waits for the bucket.
-//  6. A stripe that is lost does not block points. They record the loss.
+//  6. A stripe that is lost does not block points. They record what could not be salvaged.
 //  7. A restored file system knows no address, key or disk of the old one.
 //
 // No lock is held during I/O, except Service.setting.

@@ -1,6 +1,7 @@
 package offsite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -11,7 +12,10 @@ import (
 
 // Fetch implements client.Stripes.Fetch.
 func (s *Service) Fetch(ctx context.Context, id fs.StripeID, off int, dst []byte) error {
-	data, err := s.cache.get(ctx, id, func() ([]byte, error) { return s.download(ctx, id) })
+	data, err := s.stripeCache.get(ctx, id, func() ([]byte, error) { return s.download(ctx, id) })
+	if err == errNotSent {
+		return s.fetchMoved(ctx, id, off, dst)
+	}
 	if err != nil {
 		return err
 	}
@@ -22,25 +26,69 @@ func (s *Service) Fetch(ctx context.Context, id fs.StripeID, off int, dst []byte
 	return nil
 }
 
+var errNotSent = errors.New("the stripe has no location")
+
 func (s *Service) download(ctx context.Context, id fs.StripeID) ([]byte, error) {
 	stripe, err := s.o.Session.Stripe(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	if stripe.Live == 0 || stripe.Offsite.Pack == 0 {
+	if stripe.Live == 0 {
 		return nil, fs.KindNotFound
 	}
+	if stripe.Offsite.Pack == 0 {
+		return nil, errNotSent
+	}
+	var data []byte
+	err = s.readCopy(ctx, func(t *target) (err error) {
+		data, err = t.repo.Read(ctx, repo.BlobOf(&stripe))
+		return err
+	})
+	return data, err
+}
+
+// fetchMoved is Fetch for a stripe that has not been sent. That needs the metadata, of which not
+// every node has a replica.
+func (s *Service) fetchMoved(ctx context.Context, id fs.StripeID, off int, dst []byte) error {
+	if hasCopy, err := s.CanFetch(ctx); err != nil || !hasCopy {
+		return cmp.Or[error](err, fs.KindNotFound)
+	}
+	term, err := s.o.Meta.Term()
+	if err != nil {
+		return s.o.FetchFromLeader(ctx, id, off, dst)
+	}
+	found, err := s.salvageCache.get(ctx, id, func() (found salvaged, err error) {
+		keep := func(_ fs.StripeID, part salvaged) error {
+			found = part
+			return nil
+		}
+		err = s.readCopy(ctx, func(t *target) error {
+			return s.salvage(ctx, t, term, []fs.Stripe{{ID: id}}, keep)
+		})
+		return found, err
+	})
+	if err != nil {
+		return err
+	}
+	if !found.has(off, len(dst)) {
+		return fs.KindNotFound
+	}
+	copy(dst, found.data[off:])
+	return nil
+}
+
+// readCopy calls read on behalf of a program. It returns KindNotFound if there is no copy.
+func (s *Service) readCopy(ctx context.Context, read func(*target) error) error {
 	sealed, err := s.o.Session.Note(ctx, settingsNote)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	t, err := s.targetOf(sealed)
 	if errors.Is(err, errOff) {
-		return nil, fs.KindNotFound
+		return fs.KindNotFound
 	}
-	var data []byte
 	if err == nil {
-		data, err = t.repo.Read(ctx, repo.BlobOf(&stripe))
+		err = read(t)
 	}
 	if err != nil && ctx.Err() == nil && fs.KindOf(err) != fs.KindCorrupt {
 		// A program must see an I/O error, and not, say, the bucket's lack of permission.
@@ -49,7 +97,7 @@ func (s *Service) download(ctx context.Context, id fs.StripeID) ([]byte, error) 
 	if ctx.Err() == nil {
 		s.status.update(func(a *activity) { a.fetchErr = err })
 	}
-	return data, err
+	return err
 }
 
 // ServeFetch serves the call wire.Fetching.
@@ -63,7 +111,7 @@ func (s *Service) ServeFetch(ctx context.Context, request []byte) ([]byte, error
 	return data, s.Fetch(ctx, id, int(off), data)
 }
 
-// FetchFrom is Fetch for a mount, which has no key, and asks a node.
+// FetchFrom is Fetch by another node, as for a mount, which has no key.
 func FetchFrom(ctx context.Context, node *wire.Admin, id fs.StripeID, off int, dst []byte) error {
 	request := fs.AppendUint(nil, id)
 	request = fs.AppendUint(request, uint(off))

@@ -28,7 +28,8 @@ const (
 type refiller struct {
 	*Service
 	retry backoff
-	// retryDamaged spaces the attempts on damaged objects, which an operator may bring back.
+	// retryDamaged spaces the attempts on damaged objects, which an operator may bring back, and on
+	// stripes that were not sent.
 	retryDamaged backoff
 
 	term        meta.Term
@@ -90,10 +91,18 @@ func (r *refiller) refillIfNeeded(ctx context.Context) error {
 		return nil
 	}
 	pick := func(s *fs.Stripe) bool { return (s.Offsite.Usable() || s.Offsite.Damaged && withDamaged) && isLost(s) }
-	return eachBatch(ctx, term, pick, func(list []fs.Stripe) (err error) {
+	err = eachBatch(ctx, term, pick, func(list []fs.Stripe) (err error) {
 		if err = r.refill(ctx, term, t, list); err == nil {
 			isLost, err = r.lossTest(term) // disks may be back
 		}
+		return err
+	})
+	if err != nil || !withDamaged {
+		return err
+	}
+	unsent := func(s *fs.Stripe) bool { return s.Offsite.Pack == 0 && isLost(s) }
+	return eachBatch(ctx, term, unsent, func(list []fs.Stripe) error {
+		_, err := r.salvageToDisks(ctx, t, term, list)
 		return err
 	})
 }

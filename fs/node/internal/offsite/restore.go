@@ -157,7 +157,7 @@ func (r *Reader) restoredNotes(
 			return nil, err
 		}
 	}
-	j := journal{Copy: copyID(&r.recovery), Schedule: s.schedule, Point: info.Name(), Taken: info.Taken}
+	j := journal{Copy: copyID(&r.recovery), Schedule: s.schedule, Point: info.Name(), Taken: info.Taken, Base: identify(info, p)}
 	notes[journalNote], err = json.Marshal(j)
 	return notes, err
 }

@@ -41,7 +41,17 @@ type round struct {
 // maxLate bounds the memory of a round, and the size of a point.
 const maxLate = 100_000
 
-func (w *writer) round(ctx context.Context) (result admin.OffsiteSync, err error) {
+var errSalvaged = errors.New("lost data is being brought back from the last point; try again")
+
+func (w *writer) round(ctx context.Context) (admin.OffsiteSync, error) {
+	result, err := w.tryRound(ctx)
+	if errors.Is(err, errSalvaged) {
+		return w.tryRound(ctx)
+	}
+	return result, err
+}
+
+func (w *writer) tryRound(ctx context.Context) (result admin.OffsiteSync, err error) {
 	began := time.Now()
 	if err := w.checkOwner(ctx); err != nil {
 		return result, err
@@ -124,7 +134,8 @@ func (r *round) sendCut(ctx context.Context, cut *meta.Cut) (err error) {
 	if r.point.Inodes, err = cut.Inodes(); err != nil {
 		return err
 	}
-	for _, step := range []func(context.Context, *meta.Cut) error{r.sendLate, r.sendFiles, r.listPacks, r.addSecrets} {
+	steps := []func(context.Context, *meta.Cut) error{r.sendLate, r.salvageLost, r.sendFiles, r.listPacks, r.addSecrets}
+	for _, step := range steps {
 		if err := step(ctx, cut); err != nil {
 			return err
 		}
@@ -176,6 +187,28 @@ func (r *round) sendLate(ctx context.Context, cut *meta.Cut) error {
 		r.upload.count(s.Len)
 	}
 	return nil
+}
+
+// salvageLost returns errSalvaged if the base point had data that the cut has lost. This point
+// would become the base, and make that loss final.
+func (r *round) salvageLost(ctx context.Context, cut *meta.Cut) error {
+	if r.point.Lost == 0 {
+		return nil
+	}
+	var outcome error
+	unsent := func(s *fs.Stripe) bool { return locationIn(&r.point, s).Pack == 0 }
+	err := eachBatch(ctx, cut, unsent, func(list []fs.Stripe) error {
+		some, err := r.s.salvageToDisks(ctx, r.target, cut, list)
+		if some {
+			outcome = errSalvaged
+		}
+		return err
+	})
+	if err != nil {
+		// The kind is dropped, because full disks must not pass for a full bucket.
+		return fmt.Errorf("cannot bring lost data back from the last point: %v", err)
+	}
+	return outcome
 }
 
 // explainUnreadable returns the error of a round that needs a stripe. If that is lost, the failed
@@ -248,6 +281,7 @@ func (r *round) writePoint(ctx context.Context) error {
 	r.learnPieces(&r.point)
 	err = updateNote(ctx, r.term, journalNote, func(j *journal) {
 		j.Point, j.Taken, j.WaitingSince = r.info.Name(), r.info.Taken, time.Time{}
+		j.Base = identify(r.info, &r.point)
 	})
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/internal/offsite/repo"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/meta"
 )
@@ -23,6 +24,8 @@ type Options struct {
 	Trust   *trust.Authority
 	Stripes *client.Stripes
 	Dial    Dialer
+	// FetchFromLeader calls Fetch on the leader, if that is another node.
+	FetchFromLeader func(ctx context.Context, id fs.StripeID, off int, dst []byte) error
 
 	Janitor func() *client.Janitor // is called only by Run
 	Busy    func() bool            // reports whether programs use this node's mount
@@ -35,8 +38,11 @@ type Options struct {
 type Service struct {
 	o      Options
 	target atomic.Pointer[target] // the last one that was used
-	cache  stripeCache
 	status tracker
+
+	stripeCache  cache[fs.StripeID, []byte]
+	salvageCache cache[fs.StripeID, salvaged]
+	pieceCache   cache[repo.Hash, []byte]
 
 	wakeWriter, wakeRefill chan struct{} // capacity 1
 	syncs                  chan *syncRequest
@@ -60,7 +66,9 @@ func (s *Service) now() time.Time { return time.Unix(0, s.o.Clock()).UTC() }
 
 // Tick lets Run look for work, if this node leads and has a copy. Call it about once a second.
 func (s *Service) Tick() {
-	s.cache.expire()
+	s.stripeCache.expire()
+	s.salvageCache.expire()
+	s.pieceCache.expire()
 	if !s.o.Meta.Leads() {
 		return
 	}

@@ -57,6 +57,32 @@ type journal struct {
 	Taken    time.Time `json:"taken,omitzero"`
 	// WaitingSince is the time of the oldest change that an unfinished round was to save.
 	WaitingSince time.Time `json:"waiting_since,omitzero"`
+	// Base is the newest point that this very metadata has made, or was restored from. Point may be
+	// another site's. A leader of release 0.4.0 drops it.
+	Base pointID `json:"base,omitzero"`
+}
+
+// A pointID identifies a point. Its name does not, because a clone may use the same.
+type pointID struct {
+	Number uint64    `json:"number"`
+	Taken  time.Time `json:"taken"`
+	Digest []byte    `json:"digest"` // of the metadata's files
+}
+
+func identify(info repo.PointInfo, p *repo.Point) pointID {
+	sum := sha256.New()
+	for _, f := range p.Files {
+		for _, piece := range f.Pieces {
+			sum.Write(piece.Hash[:])
+		}
+	}
+	return pointID{info.Number, info.Taken, sum.Sum(nil)}
+}
+
+func (id pointID) info() repo.PointInfo { return repo.PointInfo{Number: id.Number, Taken: id.Taken} }
+
+func (id pointID) is(p *repo.Point) bool {
+	return bytes.Equal(id.Digest, identify(id.info(), p).Digest)
 }
 
 // copyID identifies a copy wherever it is moved, without revealing its key.
@@ -140,9 +166,14 @@ func (s *Service) putSettings(next *settings, old []byte) (*fs.PutNote, error) {
 	return &fs.PutNote{Name: settingsNote, Value: sealed, Old: old}, err
 }
 
+// A noteSource is the live metadata, or a cut of it.
+type noteSource interface {
+	Note(name string) ([]byte, error)
+}
+
 // readNote decodes a note. It returns the zero value if there is none.
-func readNote[T any](term meta.Term, name string) (value T, raw []byte, err error) {
-	raw, err = term.Note(name)
+func readNote[T any](from noteSource, name string) (value T, raw []byte, err error) {
+	raw, err = from.Note(name)
 	if err == nil && len(raw) > 0 {
 		err = json.Unmarshal(raw, &value)
 	}
