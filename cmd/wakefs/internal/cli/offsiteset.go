@@ -62,7 +62,7 @@ exists, its key stays. Nothing can be restored without it, so keep it in another
 	flags.StringVar(&f.limit, "limit", "", "the most `bytes` to send per second, such as 2MiB; 0 for no limit")
 	flags.StringVar(&f.region, "region", "", "the bucket's region (default: as the server says)")
 	flags.StringVar(&f.ca, "ca", "", "a PEM `file` with the authority of the server's certificate, if that is private")
-	flags.BoolVar(&f.takeOver, "take-over", false, "after a restore: write the copy from now on, in place of the old site")
+	flags.BoolVar(&f.takeOver, "take-over", false, "write the copy from now on, in place of the old site or a clone")
 	flags.IntVar(&f.nodes, "nodes", 0, "after a restore with --nodes: wait for this number instead")
 	flags.BoolVar(&f.asJSON, "json", false, "print JSON")
 	return cmd

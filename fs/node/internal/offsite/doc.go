@@ -20,7 +20,8 @@
 //  1. A point is written after everything that it names, and needs no other point.
 //  2. A location is committed only after its pack is stored. It is replaced, never cleared.
 //  3. Nothing that a kept point or the live metadata names is deleted. The newest point stays.
-//  4. Only the owner writes. It checks that before each round, each point and each deletion.
+//  4. Only the owner writes. It checks that before each round, each point and each deletion. Of
+//     its clones, only the one that has made the newest point writes (rival.go).
 //  5. No write waits for the bucket.
 //  6. A stripe that is lost does not block points. They record what could not be salvaged.
 //  7. A restored file system knows no address, key or disk of the old one.

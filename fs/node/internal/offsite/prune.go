@@ -15,6 +15,9 @@ func (w *writer) prune(ctx context.Context) error {
 	if err != nil || len(points) == 0 {
 		return err
 	}
+	if err := w.checkNoRival(ctx); err != nil {
+		return err
+	}
 	newest := points[len(points)-1]
 	if _, err := w.repo.Point(ctx, newest); err != nil { // all ages are measured from it
 		return err

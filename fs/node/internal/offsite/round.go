@@ -53,7 +53,7 @@ func (w *writer) round(ctx context.Context) (admin.OffsiteSync, error) {
 
 func (w *writer) tryRound(ctx context.Context) (result admin.OffsiteSync, err error) {
 	began := time.Now()
-	if err := w.checkOwner(ctx); err != nil {
+	if err := w.checkSoleWriter(ctx); err != nil {
 		return result, err
 	}
 	r := &round{writer: w, buf: make([]byte, repo.MaxBlob)}
@@ -264,13 +264,13 @@ func (r *round) addSecrets(_ context.Context, cut *meta.Cut) error {
 // writePoint reserves the point's number by a commit. The point of a deposed leader may still
 // arrive, but never counts as newer than those of the next.
 func (r *round) writePoint(ctx context.Context) error {
+	if err := r.checkSoleWriter(ctx); err != nil {
+		return err
+	}
 	err := updateNote(ctx, r.term, journalNote, func(j *journal) {
-		j.Reserved = max(j.Reserved, r.lastPoint) + 1
+		j.Reserved++
 		r.info.Number = j.Reserved
 	})
-	if err == nil {
-		err = r.checkOwner(ctx)
-	}
 	if err == nil {
 		err = r.repo.PutPoint(ctx, r.info, &r.point)
 	}

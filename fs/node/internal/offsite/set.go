@@ -36,6 +36,10 @@ type change struct {
 	next    settings
 	// related says that this file system has written the copy in next, or was restored from it.
 	related bool
+	// locked says that the old settings cannot be decrypted.
+	locked bool
+	// inherited is the number of the newest point that this file system takes over, or 0.
+	inherited uint64
 }
 
 // Set starts a copy, or changes its settings.
@@ -69,7 +73,9 @@ func (s *Service) planChange(ctx context.Context, q admin.OffsiteRequest) (c *ch
 	if c.oldNote, err = c.term.Note(settingsNote); err != nil {
 		return nil, err
 	}
-	if t, err := s.targetOf(c.oldNote); err == nil {
+	t, err := s.targetOf(c.oldNote)
+	c.locked = errors.Is(err, errLocked)
+	if err == nil {
 		c.old = t.settings
 	} else if q.Recovery.URL == "" {
 		return nil, err
@@ -160,7 +166,12 @@ func (s *Service) claim(ctx context.Context, c *change) error {
 	case err != nil:
 		return err
 	case owner == c.system:
+		// Restored metadata that needs the recovery file does not know the later points.
+		takesOver := c.TakeOver || c.old.ReadOnly || c.locked || !c.related
 		c.next.ReadOnly = false
+		if takesOver {
+			return c.inherit(ctx, r)
+		}
 		return nil
 	case !c.related:
 		return fmt.Errorf("%s has the copy of another file system; give another prefix and recovery file, "+
@@ -170,11 +181,24 @@ func (s *Service) claim(ctx context.Context, c *change) error {
 		if c.DryRun {
 			return nil
 		}
-		return r.Claim(ctx, c.system)
+		if err := r.Claim(ctx, c.system); err != nil {
+			return err
+		}
+		return c.inherit(ctx, r)
 	case damaged && !c.old.ReadOnly:
 		return fmt.Errorf("the owner of %s cannot be read; if no other site writes there, add --take-over", at)
 	}
 	c.next.ReadOnly = true
+	return nil
+}
+
+// inherit makes the points in the bucket this file system's own.
+func (c *change) inherit(ctx context.Context, r *repo.Repo) error {
+	points, err := r.Points(ctx)
+	if err != nil || len(points) == 0 {
+		return err
+	}
+	c.inherited = points[len(points)-1].Number
 	return nil
 }
 
@@ -246,6 +270,9 @@ func (s *Service) commitChange(ctx context.Context, c *change) error {
 	return updateNote(ctx, c.term, journalNote, func(j *journal) {
 		if !c.related {
 			*j = journal{Copy: copyID(&c.next.Recovery)}
+		}
+		if c.inherited != 0 {
+			j.supersede(c.inherited)
 		}
 		j.Schedule = c.next.schedule
 		if j.WaitingSince.IsZero() && !c.next.ReadOnly {

@@ -96,7 +96,8 @@ func (s *Service) Status() (admin.Offsite, error) {
 	if !t.ReadOnly {
 		waiting := max(ageAt(time.Now(), a.waitingSince), ageAt(s.now(), j.WaitingSince))
 		st.State, st.Progress = admin.OffsiteOn, a.progress
-		st.Waiting, st.Late = waiting.Seconds(), waiting >= lateAfter*t.Every
+		st.Waiting = waiting.Seconds()
+		st.Late = waiting >= lateAfter*t.Every || errors.Is(a.writeErr, errRival)
 		st.Error = textOf(cmp.Or(a.writeErr, a.pruneErr))
 	}
 	_, unsent, err := countBytes(term)

@@ -46,10 +46,7 @@ type surveyor struct {
 func (w *writer) survey(ctx context.Context, d depth) ([]string, error) {
 	startPhase(w.s.status.setProgress, "listing the bucket", 0)
 	v := &surveyor{writer: w}
-	err := w.checkOwner(ctx)
-	if err != nil && fs.KindOf(err) != fs.KindUnavailable {
-		v.needPoint() // the copy may be gone, so even an idle file system must fall behind
-	}
+	err := w.checkSoleWriter(ctx)
 	if err == nil { // before the packs, so that a point which arrives meanwhile seems to lack none
 		err = v.readNewestPoint(ctx)
 	}
@@ -73,9 +70,9 @@ func (v *surveyor) found(object string) {
 }
 
 // needPoint makes a round due, although nothing may have changed.
-func (v *surveyor) needPoint() {
-	v.roundAt = time.Time{}
-	v.s.status.update(func(a *activity) {
+func (w *writer) needPoint() {
+	w.roundAt = time.Time{}
+	w.s.status.update(func(a *activity) {
 		if a.waitingSince.IsZero() {
 			a.waitingSince = time.Now()
 		}
@@ -89,7 +86,6 @@ func (v *surveyor) readNewestPoint(ctx context.Context) error {
 		return err
 	}
 	for _, info := range slices.Backward(points) {
-		v.lastPoint = max(v.lastPoint, info.Number)
 		p, err := v.repo.Point(ctx, info)
 		if damage, ok := errors.AsType[*fs.Error](err); ok && damage.Kind == fs.KindCorrupt {
 			v.found(damage.Path)

@@ -20,13 +20,13 @@ type writer struct {
 	system fs.SystemID
 
 	// What the bucket has, from the last survey on.
-	packs     inventory
-	lastPoint uint64                  // the highest number in the listing
-	pieces    map[repo.Hash]repo.Blob // of the metadata's files
-	tables    map[string][]repo.Hash  // the pieces of this store's tables, by name
+	packs  inventory
+	pieces map[repo.Hash]repo.Blob // of the metadata's files
+	tables map[string][]repo.Hash  // the pieces of this store's tables, by name
 
 	// The schedule, on the monotonic clock.
 	surveyAt, roundAt time.Time
+	checkAt           time.Time // when an idle site next looks for another writer
 	pruneDue          bool
 	retry             backoff
 }
@@ -63,7 +63,7 @@ func (w *writer) doWhatIsDue(ctx context.Context) (err error) {
 	if !reached(w.retry.until) {
 		return nil
 	}
-	if reached(w.surveyAt) || w.roundIsDue() {
+	if reached(w.surveyAt) || reached(w.checkAt) || w.roundIsDue() {
 		err = w.noteOutcome(ctx, w.surveyAndRound(ctx))
 	}
 	// A full bucket fails every round until something is deleted.
@@ -87,11 +87,14 @@ func (w *writer) surveyAndRound(ctx context.Context) error {
 		w.surveyAt = time.Now().Add(min(day, max(w.Keep/4, w.Every)))
 		w.pruneDue = true
 	}
-	if !w.roundIsDue() {
-		return nil
+	if w.roundIsDue() {
+		_, err := w.round(ctx)
+		return err
 	}
-	_, err := w.round(ctx)
-	return err
+	if reached(w.checkAt) {
+		return w.checkSoleWriter(ctx)
+	}
+	return nil
 }
 
 // sync makes a point now. It trusts no earlier listing.
