@@ -60,7 +60,7 @@ func TestOffsiteRetention(t *testing.T) {
 	runScenario(t, func(c *scenario) {
 		const day = 24 * time.Hour
 		s := c.copiedSite(time.Hour, "/stays", "/0")
-		c.must(s.set(admin.OffsiteRequest{Keep: 3 * day}))
+		c.must(s.set(admin.OffsiteRequest{Keep: 3 * day, Prune: true}))
 		fileIn := map[string]string{s.sync().Point: "/0"}
 		slow := c.restored(1, OffsiteRestore{Browse: true})
 		slow.stop()

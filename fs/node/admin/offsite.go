@@ -95,6 +95,8 @@ type OffsiteRequest struct {
 	Limit    *int64        `json:"limit,omitempty"` // bytes per second
 	Nodes    int           `json:"nodes,omitempty"` // see Offsite.AwaitsNodes
 	TakeOver bool          `json:"take_over,omitempty"`
+	// Prune applies the retention to the existing points too. They otherwise keep a longer one.
+	Prune bool `json:"prune,omitempty"`
 	// Moved says that the key belongs to a copy at another URL, which must be found at this one.
 	Moved bool `json:"moved,omitempty"`
 	// DryRun changes nothing, so that the recovery file can be saved before its key is used.

@@ -23,7 +23,7 @@ type offsiteFlags struct {
 	url, recovery, region, ca string
 	every, keep, limit        string
 	nodes                     int
-	takeOver, asJSON          bool
+	takeOver, prune, asJSON   bool
 }
 
 // minOffsiteLimit is the lowest --limit, in bytes per second.
@@ -52,6 +52,12 @@ exists, its key stays. Nothing can be restored without it, so keep it in another
 			if f.recovery != "" {
 				fmt.Fprintf(cmd.ErrOrStderr(), "Keep %s secret, and in another place: nothing can be restored without it.\n", f.recovery)
 			}
+			if strings.HasSuffix(f.keep, "m") {
+				fmt.Fprintf(cmd.ErrOrStderr(), "In --keep %s, m means minutes; a month is 30d.\n", f.keep)
+			}
+			if f.keep != "" && f.url == "" && !f.prune {
+				fmt.Fprintln(cmd.ErrOrStderr(), "The existing points stay at least as long as before, unless you add --prune.")
+			}
 			return showOffsite(cmd, f.asJSON)
 		},
 	}
@@ -59,6 +65,7 @@ exists, its key stays. Nothing can be restored without it, so keep it in another
 	flags.StringVar(&f.recovery, "recovery", "", "the recovery `file` to create or update")
 	flags.StringVar(&f.every, "every", "", "the `interval` between points, while files change (at first 15m)")
 	flags.StringVar(&f.keep, "keep", "", "the `age` up to which points are kept (at first 30d)")
+	flags.BoolVar(&f.prune, "prune", false, "apply a shorter --keep or --every to the existing points too, which deletes some")
 	flags.StringVar(&f.limit, "limit", "", "the most `bytes` to send per second, such as 2MiB; 0 for no limit")
 	flags.StringVar(&f.region, "region", "", "the bucket's region (default: as the server says)")
 	flags.StringVar(&f.ca, "ca", "", "a PEM `file` with the authority of the server's certificate, if that is private")
@@ -113,6 +120,7 @@ func warnOfNewerPoints(ctx context.Context, q admin.OffsiteRequest, warnings io.
 
 func (f *offsiteFlags) request() (q admin.OffsiteRequest, err error) {
 	q.Nodes, q.TakeOver = f.nodes, f.takeOver
+	q.Prune = f.prune
 	var ok bool
 	switch {
 	case *f == offsiteFlags{asJSON: f.asJSON}:

@@ -22,7 +22,7 @@ func (w *writer) prune(ctx context.Context) error {
 	if _, err := w.repo.Point(ctx, newest); err != nil { // all ages are measured from it
 		return err
 	}
-	kept, expired := thin(points, w.Every, w.Keep)
+	kept, expired := w.divide(points)
 	for _, info := range expired {
 		if err := w.checkOwner(ctx); err != nil {
 			return err

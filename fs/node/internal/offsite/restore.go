@@ -143,9 +143,9 @@ func (r *Reader) install(
 func (r *Reader) restoredNotes(
 	authority *trust.Authority, info repo.PointInfo, p *repo.Point, o RestoreOptions,
 ) (notes map[string][]byte, err error) {
-	var s settings
-	if err := json.Unmarshal(p.Secrets[settingsNote], &s); err != nil {
-		return nil, fmt.Errorf("the settings in point %s: %w", info.Name(), err)
+	s, err := settingsIn(info, p)
+	if err != nil {
+		return nil, err
 	}
 	s.Recovery, s.ReadOnly, s.Browse, s.Nodes = r.recovery, true, o.Browse, o.Nodes
 	if p.Secrets[settingsNote], err = json.Marshal(s); err != nil {
@@ -160,4 +160,12 @@ func (r *Reader) restoredNotes(
 	j := journal{Copy: copyID(&r.recovery), Schedule: s.schedule, Point: info.Name(), Taken: info.Taken, Base: identify(info, p)}
 	notes[journalNote], err = json.Marshal(j)
 	return notes, err
+}
+
+// settingsIn returns the settings with which a point was made.
+func settingsIn(info repo.PointInfo, p *repo.Point) (s settings, err error) {
+	if err := json.Unmarshal(p.Secrets[settingsNote], &s); err != nil {
+		return s, fmt.Errorf("the settings in point %s: %w", info.Name(), err)
+	}
+	return s, nil
 }

@@ -1,6 +1,7 @@
 package offsite
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -36,6 +37,45 @@ func (s stamp) since(earlier stamp) time.Duration {
 		return min(passed, byNode)
 	}
 	return passed
+}
+
+// A retention is the settings that apply to the points up to a number.
+type retention struct {
+	Through uint64        `json:"through"`
+	Every   time.Duration `json:"every"`
+	Keep    time.Duration `json:"keep"`
+}
+
+// honor makes s keep the points up to a number for at least as long as old would. A change of the
+// settings thus deletes no point.
+func (s *schedule) honor(old schedule, through uint64) {
+	for _, r := range append(slices.Clip(old.Earlier), retention{through, old.Every, old.Keep}) {
+		longer := r.Every > s.Every || r.Keep > s.Keep
+		if longer && r.Through > 0 && !slices.Contains(s.Earlier, r) {
+			s.Earlier = append(s.Earlier, r)
+		}
+	}
+}
+
+// divide is thin for all retentions of a schedule.
+func (s *schedule) divide(points []repo.PointInfo) (kept, expired []repo.PointInfo) {
+	stays := map[string]bool{}
+	for _, r := range append(slices.Clip(s.Earlier), retention{math.MaxUint64, s.Every, s.Keep}) {
+		list, _ := thin(points, r.Every, r.Keep)
+		for _, p := range list {
+			if p.Number <= r.Through {
+				stays[p.Name()] = true
+			}
+		}
+	}
+	for _, p := range points {
+		if stays[p.Name()] {
+			kept = append(kept, p)
+		} else {
+			expired = append(expired, p)
+		}
+	}
+	return kept, expired
 }
 
 // thin divides points, given oldest first. A point's age counts from the next one, because until

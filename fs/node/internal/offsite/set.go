@@ -84,9 +84,14 @@ func (s *Service) planChange(ctx context.Context, q admin.OffsiteRequest) (c *ch
 	if err != nil {
 		return nil, err
 	}
-	c.old.schedule = cmp.Or(c.old.schedule, j.Schedule, schedule{Every: DefaultEvery, Keep: DefaultKeep})
+	if t == nil {
+		c.old.schedule = j.Schedule
+	}
 	c.next = merge(c.old, &q)
 	c.related = bytes.Equal(j.Copy, copyID(&c.next.Recovery))
+	if c.related && !q.Prune {
+		c.next.honor(c.old.schedule, j.Reserved)
+	}
 	return c, c.validate()
 }
 
@@ -106,7 +111,9 @@ func merge(old settings, q *admin.OffsiteRequest) settings {
 		r.KeyID, r.Secret, r.SessionToken = given.KeyID, given.Secret, given.SessionToken
 	}
 	r.Region, r.CA = cmp.Or(given.Region, r.Region), cmp.Or(given.CA, r.CA)
-	next.Every, next.Keep = cmp.Or(q.Every, old.Every), cmp.Or(q.Keep, old.Keep)
+	next.Every = cmp.Or(q.Every, old.Every, DefaultEvery)
+	next.Keep = cmp.Or(q.Keep, old.Keep, DefaultKeep)
+	next.Earlier = nil
 	next.Nodes = cmp.Or(q.Nodes, old.Nodes)
 	if q.Limit != nil {
 		next.Limit = *q.Limit
@@ -192,14 +199,34 @@ func (s *Service) claim(ctx context.Context, c *change) error {
 	return nil
 }
 
-// inherit makes the points in the bucket this file system's own.
+// inherit makes the points in the bucket this file system's own. They keep their retention, which
+// may be longer than the one that was restored.
 func (c *change) inherit(ctx context.Context, r *repo.Repo) error {
 	points, err := r.Points(ctx)
 	if err != nil || len(points) == 0 {
 		return err
 	}
 	c.inherited = points[len(points)-1].Number
+	info, p, err := newestIntact(ctx, r, points)
+	if err != nil || p == nil || c.Prune {
+		return err
+	}
+	theirs, err := settingsIn(info, p)
+	if err != nil {
+		return err
+	}
+	c.next.honor(theirs.schedule, c.inherited)
 	return nil
+}
+
+// newestIntact returns the newest of some points that can be read with the key, or nil.
+func newestIntact(ctx context.Context, r *repo.Repo, points []repo.PointInfo) (repo.PointInfo, *repo.Point, error) {
+	for _, info := range slices.Backward(points) {
+		if p, err := r.Point(ctx, info); fs.KindOf(err) != fs.KindCorrupt {
+			return info, p, err
+		}
+	}
+	return repo.PointInfo{}, nil, nil
 }
 
 // checkKey returns an error unless some point was written with the key.
@@ -208,10 +235,8 @@ func checkKey(ctx context.Context, r *repo.Repo, at string) error {
 	if err != nil {
 		return err
 	}
-	for _, info := range slices.Backward(points) {
-		if _, err := r.Point(ctx, info); fs.KindOf(err) != fs.KindCorrupt {
-			return err
-		}
+	if _, p, err := newestIntact(ctx, r, points); p != nil || err != nil {
+		return err
 	}
 	return fmt.Errorf("%s has other objects, or a copy with another key; give an unused prefix, "+
 		"or the recovery file of that copy", at)

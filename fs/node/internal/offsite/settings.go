@@ -34,6 +34,8 @@ type schedule struct {
 	Every time.Duration `json:"every"`
 	Keep  time.Duration `json:"keep"`
 	Limit int64         `json:"limit,omitempty"` // bytes per second
+	// Earlier has the longer retentions that older points still enjoy.
+	Earlier []retention `json:"earlier,omitempty"`
 }
 
 type settings struct {
