@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	// Points stay for keepIntervals intervals, but at most keepAll. The first of each hour stays
-	// for keepHourly, and the first of each day for as long as the settings say.
+	// Points stay for keepIntervals intervals, but at most keepAll. The last of each hour stays
+	// for keepHourly, and the last of each day for as long as the settings say. A point that was the
+	// newest for a night or a weekend is thus always among them.
 	keepIntervals = 24
 	keepAll       = 6 * time.Hour
 	keepHourly    = 2 * day
@@ -83,13 +84,15 @@ func (s *schedule) divide(points []repo.PointInfo) (kept, expired []repo.PointIn
 func thin(points []repo.PointInfo, every, keep time.Duration) (kept, expired []repo.PointInfo) {
 	last := len(points) - 1
 	for i, p := range points {
-		firstOf := func(period time.Duration) bool {
-			return i == 0 || !points[i-1].Taken.Truncate(period).Equal(p.Taken.Truncate(period))
+		next := points[min(i+1, last)]
+		lastOf := func(period time.Duration) bool {
+			return !next.Taken.Truncate(period).Equal(p.Taken.Truncate(period))
 		}
-		age := stampOf(points[last]).since(stampOf(points[min(i+1, last)]))
+		age := stampOf(points[last]).since(stampOf(next))
 		recent := age < min(keepAll, keepIntervals*every)
-		hourly := age < keepHourly && firstOf(time.Hour)
-		if age < keep && (recent || hourly || firstOf(day)) {
+		hourly := age < keepHourly && lastOf(time.Hour)
+		daily := i == 0 || lastOf(day)
+		if age < keep && (recent || hourly || daily) {
 			kept = append(kept, p)
 		} else {
 			expired = append(expired, p)

@@ -42,6 +42,14 @@ func TestThinning(t *testing.T) {
 	}
 }
 
+func TestThinningKeepsStateBeforePause(t *testing.T) {
+	friday := pointAt(17 * time.Hour)
+	points := []repo.PointInfo{pointAt(9 * time.Hour), friday, pointAt(3 * day), pointAt(6 * day)}
+	if kept, _ := thin(points, DefaultEvery, DefaultKeep); !slices.Contains(kept, friday) {
+		t.Errorf("only %v are kept", kept)
+	}
+}
+
 func TestOneWrongClockExpiresNothing(t *testing.T) {
 	for _, jump := range []time.Duration{-3650 * day, 3650 * day} {
 		byNode, byBucket := pointAt(3*time.Hour), pointAt(3*time.Hour)
