@@ -8,6 +8,7 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/disk/pebblefs"
 	"github.com/wakefs/wakefs/meta/internal/archive"
+	"github.com/wakefs/wakefs/meta/internal/history"
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
@@ -63,6 +64,10 @@ func (m *Image) Check() ([]string, error) {
 func (m *Image) PathsOn(stripes map[fs.StripeID]bool, f func(path string)) error {
 	return archive.PathsOn(m.store, stripes, f)
 }
+
+// FrozenHistoryNote is the name of a note. While it is set, history neither expires nor is evicted,
+// and no automatic snapshot is taken.
+const FrozenHistoryNote = history.FrozenNote
 
 // Adoption says what the files of a Cut need to become a file system of their own.
 type Adoption = state.Adoption

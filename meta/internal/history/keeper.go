@@ -63,6 +63,7 @@ type Keeper struct {
 
 	elected     atomic.Bool  // Lead was called since the last pass
 	reclaimable atomic.Bool  // as of the last pass, some stripes would die with automatic history
+	frozen      atomic.Bool  // as of the last pass, FrozenNote is set
 	freedAt     atomic.Int64 // when stripes last did, by uptime; 0 if never
 	started     time.Time
 
@@ -127,6 +128,9 @@ func (k *Keeper) Run(ctx context.Context) {
 	}
 }
 
+// FrozenNote is the name of a note. While it is set, the Keeper neither takes nor releases a hold.
+const FrozenNote = "history frozen"
+
 var errNoHistory = errors.New("history has not been started")
 
 // pass does what is due. It returns after about checkEvery, with a Kick if there is more.
@@ -139,6 +143,17 @@ func (k *Keeper) pass(ctx context.Context) error {
 		return errNoHistory
 	}
 	until := time.Now().Add(checkEvery)
+	err = k.host.Read(func(r kv.Reader) error {
+		note, err := state.Note(r, FrozenNote)
+		k.frozen.Store(len(note) > 0)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if k.frozen.Load() {
+		return k.trim(ctx, until, true)
+	}
 	// A step that fails, as a snapshot does on a full disk, must not keep the others from running.
 	return errors.Join(k.giveWay(ctx, until), k.notePause(ctx), k.takeSnapshot(ctx), k.expire(ctx, until),
 		k.trim(ctx, until, true))

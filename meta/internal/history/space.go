@@ -82,6 +82,9 @@ func (k *Keeper) freedWithin(d time.Duration) bool {
 // It needs the present counters, because a fast writer can delete files and fill the disks between
 // two passes. Orphans become reclaimable once they are reaped; if they stay, history is paused.
 func (k *Keeper) Reclaiming(c *state.Counters) bool {
+	if k.frozen.Load() {
+		return false
+	}
 	willBeReaped := c.History.Mode == fs.HistoryOn && c.Orphans > 0
 	return c.History.Reclaimable > Crumbs || willBeReaped || k.reclaimable.Load() || k.freedWithin(freeingTime)
 }

@@ -23,7 +23,7 @@ import (
 type RestoreOptions struct {
 	Point  string // a name or a number; empty for the newest
 	Nodes  int    // the refill waits until so many nodes have joined
-	Browse bool   // refill nothing, and disable all functions
+	Browse bool   // refill nothing, keep all history, and disable all functions
 }
 
 const (
@@ -152,6 +152,9 @@ func (r *Reader) restoredNotes(
 		return nil, err
 	}
 	notes = map[string][]byte{unusedNote: nil}
+	if o.Browse {
+		notes[meta.FrozenHistoryNote] = []byte("browsing")
+	}
 	for name, plain := range p.Secrets {
 		if notes[name], err = authority.Seal(name, plain); err != nil {
 			return nil, err

@@ -329,5 +329,10 @@ func (s *Service) Off(ctx context.Context, q admin.OffsiteOffRequest) error {
 	}
 	defer resume()
 	forgetWait := func(j *journal) { j.WaitingSince = time.Time{} }
-	return updateNote(ctx, term, journalNote, forgetWait, &fs.PutNote{Name: settingsNote, Old: old})
+	frozen, err := term.Note(meta.FrozenHistoryNote) // by a restore for browsing, which ends here
+	if err != nil {
+		return err
+	}
+	return updateNote(ctx, term, journalNote, forgetWait,
+		&fs.PutNote{Name: settingsNote, Old: old}, &fs.PutNote{Name: meta.FrozenHistoryNote, Old: frozen})
 }
