@@ -3,24 +3,32 @@ package offsite
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/internal/offsite/repo"
 )
 
-// prune deletes the points that have expired, and the packs whose grace is over.
-func (w *writer) prune(ctx context.Context) error {
+// prune deletes the points that have expired, and the packs whose grace is over. From a full bucket
+// it also deletes what failed rounds have left.
+func (w *writer) prune(ctx context.Context, full bool) error {
 	startPhase(w.s.status.setProgress, "deleting old points", 0)
 	points, err := w.repo.Points(ctx)
-	if err != nil || len(points) == 0 {
+	if err != nil || len(points) == 0 && !full {
 		return err
 	}
 	if err := w.checkNoRival(ctx); err != nil {
 		return err
 	}
-	newest := points[len(points)-1]
-	if _, err := w.repo.Point(ctx, newest); err != nil { // all ages are measured from it
-		return err
+	var newest repo.PointInfo
+	var lastPack fs.PackID
+	if len(points) > 0 {
+		newest = points[len(points)-1]
+		p, err := w.repo.Point(ctx, newest) // all ages are measured from it
+		if err != nil {
+			return err
+		}
+		lastPack = p.Packs.Last()
 	}
 	kept, expired := w.divide(points)
 	for _, info := range expired {
@@ -35,12 +43,44 @@ func (w *writer) prune(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var stalled time.Duration
+	if full {
+		stalled = ageAt(w.s.now(), newest.Taken)
+	}
+	// The commit also proves that no later leader had stored a pack when the bucket was listed.
 	var due []unusedPacks
-	err = updateNote(ctx, w.term, unusedNote, func(list *[]unusedPacks) { *list, due = ageUnused(*list, unneeded, newest) })
+	err = updateNote(ctx, w.term, unusedNote, func(list *[]unusedPacks) {
+		*list, due = ageUnused(*list, unneeded, newest, stalled)
+	})
 	if err != nil {
 		return err
 	}
+	if full {
+		left, err := w.neverInPoint(unneeded, newest, lastPack)
+		if err != nil {
+			return err
+		}
+		due = append(due, unusedPacks{Packs: left})
+	}
 	return w.deletePacks(ctx, due)
+}
+
+// neverInPoint returns those of some packs that were stored after all that any point names. No
+// restored site reads them, so they need no grace.
+func (w *writer) neverInPoint(packs repo.PackSet, newest repo.PointInfo, lastPack fs.PackID) (later repo.PackSet, err error) {
+	j, _, err := readNote[journal](w.term, journalNote)
+	if err != nil {
+		return nil, err
+	}
+	if newest.Number != j.Reserved && j.LastPack == 0 {
+		return nil, nil // a point with unknown packs may still arrive
+	}
+	for id := range packs.All {
+		if id > max(lastPack, j.LastPack) {
+			later.Add(id)
+		}
+	}
+	return later, nil
 }
 
 // findUnneeded returns the packs that neither the points nor the live metadata name.
@@ -57,6 +97,11 @@ func (w *writer) findUnneeded(ctx context.Context, points []repo.PointInfo) (rep
 		}
 		for id := range p.Packs.All {
 			tally.add(fs.Location{Pack: id, Len: 1})
+		}
+	}
+	for _, hashes := range w.tables { // a round that has failed need not send them again
+		for _, h := range hashes {
+			tally.add(w.pieces[h].At)
 		}
 	}
 	err := w.term.EachLiveStripe(ctx, func(s *fs.Stripe) error {

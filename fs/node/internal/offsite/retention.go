@@ -112,9 +112,13 @@ type unusedPacks struct {
 const maxUnusedRuns = 16 << 10
 
 // ageUnused returns the next version of the list, given the packs that nothing needs now, and those
-// of its entries whose grace is over.
-func ageUnused(list []unusedPacks, unneeded repo.PackSet, newest repo.PointInfo) (next, due []unusedPacks) {
-	now, runs := stampOf(newest), 0
+// of its entries whose grace is over. A full bucket takes no point that would show the time, so
+// stalled is then the age of the newest, and otherwise 0.
+func ageUnused(
+	list []unusedPacks, unneeded repo.PackSet, newest repo.PointInfo, stalled time.Duration,
+) (next, due []unusedPacks) {
+	now := stamp{newest.Taken.Add(stalled), newest.Stored.Add(stalled)}
+	runs := 0
 	for _, old := range list {
 		u := unusedPacks{After: old.After, Since: old.Since}
 		for id := range old.Packs.All {
@@ -125,7 +129,7 @@ func ageUnused(list []unusedPacks, unneeded repo.PackSet, newest repo.PointInfo)
 		if len(u.Packs) == 0 {
 			continue
 		}
-		if u.Since == nil && newest.Number > u.After {
+		if u.Since == nil && (newest.Number > u.After || stalled > 0) {
 			u.Since = &now
 		}
 		next = append(next, u)

@@ -83,7 +83,7 @@ func TestGraceOfPacks(t *testing.T) {
 			unneeded.Add(id)
 		}
 		var due []unusedPacks
-		list, due = ageUnused(list, unneeded, pointAt(step.newest))
+		list, due = ageUnused(list, unneeded, pointAt(step.newest), 0)
 		var got []fs.PackID
 		for _, u := range due {
 			got = slices.AppendSeq(got, u.Packs.All)

@@ -71,6 +71,7 @@ func (w *writer) isForeign(ctx context.Context, info repo.PointInfo, j *journal)
 // supersede lets the next point follow the bucket's newest, whichever site has made that.
 func (j *journal) supersede(newest uint64) {
 	j.Reserved = max(j.Reserved, newest)
+	j.LastPack = 0
 	if j.Reserved == j.Base.Number {
 		j.Reserved++ // another site may have used that number too
 	}

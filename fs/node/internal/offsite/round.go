@@ -269,6 +269,7 @@ func (r *round) writePoint(ctx context.Context) error {
 	}
 	err := updateNote(ctx, r.term, journalNote, func(j *journal) {
 		j.Reserved++
+		j.LastPack = max(j.LastPack, r.point.Packs.Last())
 		r.info.Number = j.Reserved
 	})
 	if err == nil {

@@ -62,6 +62,8 @@ type journal struct {
 	// Base is the newest point that this very metadata has made, or was restored from. Point may be
 	// another site's. A leader of release 0.4.0 drops it.
 	Base pointID `json:"base,omitzero"`
+	// LastPack is the highest pack that a point up to Reserved may name, or 0 if that is unknown.
+	LastPack fs.PackID `json:"last_pack,omitempty"`
 }
 
 // A pointID identifies a point. Its name does not, because a clone may use the same.

@@ -67,9 +67,10 @@ func (w *writer) doWhatIsDue(ctx context.Context) (err error) {
 		err = w.noteOutcome(ctx, w.surveyAndRound(ctx))
 	}
 	// A full bucket fails every round until something is deleted.
-	if w.pruneDue && (err == nil || fs.KindOf(err) == fs.KindNoSpace) {
+	full := fs.KindOf(err) == fs.KindNoSpace
+	if full || w.pruneDue && err == nil {
 		w.pruneDue = false
-		w.notePruned(ctx, w.prune(ctx))
+		w.notePruned(ctx, w.prune(ctx, full))
 	}
 	return err
 }

@@ -31,6 +31,14 @@ func (s PackSet) Has(id fs.PackID) bool {
 	return i < len(s) && s[i].First <= id
 }
 
+// Last returns the highest ID in the set, or 0.
+func (s PackSet) Last() fs.PackID {
+	if len(s) == 0 {
+		return 0
+	}
+	return s[len(s)-1].Last
+}
+
 // All yields the packs in order.
 func (s PackSet) All(yield func(fs.PackID) bool) {
 	for _, run := range s {

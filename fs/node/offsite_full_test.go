@@ -1,0 +1,99 @@
+//go:build sim
+
+package node
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+// stored returns the bytes in the main bucket.
+func (c *scenario) stored() (bytes int) {
+	for _, name := range c.objects("") {
+		bytes += len(c.object(name))
+	}
+	return bytes
+}
+
+// limitBucket refuses uploads while the main bucket has more than some bytes.
+func (c *scenario) limitBucket(bytes int) {
+	c.bucket.intercept(func(request string) error {
+		if strings.HasPrefix(request, "put") && c.stored() > bytes {
+			return fs.Errorf("put", fs.KindNoSpace, "", "the bucket is full")
+		}
+		return nil
+	})
+}
+
+func TestOffsiteFullBucketDropsFailedUpload(t *testing.T) {
+	runScenario(t, func(c *scenario) {
+		s := c.newSite(1).start()
+		c.limitBucket(siteFile * 5 / 2)
+		for range 2 { // before the first point, and after it
+			s.write("/x", "/y", "/z")
+			c.must(s.set(newCopyAt(mainURL, 10*time.Second)))
+			_, err := s.trySync(false)
+			c.refused(err, "is full")
+			s.remove("/x")
+			s.remove("/y")
+			s.remove("/z")
+			s.write("/a")
+			time.Sleep(25 * time.Second)
+			s.reports()
+			c.restored(1, OffsiteRestore{}).has("/a").stop()
+		}
+		for _, name := range c.objects("points/") {
+			if v := c.verify(strings.TrimPrefix(name, "points/")); v.Damaged {
+				c.Errorf("the verdict is %+v", v)
+			}
+		}
+	})
+}
+
+// TestOffsiteFullBucketEndsGrace has data that only an expired point needed. It must stay for a
+// week, and then go, although no new point shows that time has passed.
+func TestOffsiteFullBucketEndsGrace(t *testing.T) {
+	runScenario(t, func(c *scenario) {
+		s := c.newSite(1).start()
+		s.write("/x", "/y")
+		q := newCopyAt(mainURL, 10*time.Second)
+		q.Keep = q.Every
+		c.must(s.set(q))
+		s.sync()
+		slow := c.restored(1, OffsiteRestore{Browse: true})
+		s.remove("/x")
+		s.remove("/y")
+		s.pointsOverTime(time.Minute)
+		c.limitBucket(2 * siteFile)
+		s.write("/a")
+		time.Sleep(45 * time.Second)
+		s.reports(admin.ProblemOffsiteLate)
+		slow.has("/x", "/y").stop()
+
+		c.skipped.Add(int64(8 * 24 * time.Hour))
+		time.Sleep(25 * time.Second)
+		c.restored(1, OffsiteRestore{}).has("/a")
+	})
+}
+
+// TestOffsiteFullBucketSparesDelayedPoint has a point that no listing shows for a while.
+func TestOffsiteFullBucketSparesDelayedPoint(t *testing.T) {
+	runScenario(t, func(c *scenario) {
+		s := c.copiedSite(10*time.Second, "/a")
+		s.write("/b")
+		name := "points/" + s.sync().Point
+		point := c.object(name)
+		c.replace(name, nil)
+		c.limitBucket(0)
+		s.remove("/b")
+		s.stop()
+		s.start()
+		time.Sleep(25 * time.Second)
+		c.replace(name, point)
+		c.restored(1, OffsiteRestore{}).has("/a", "/b")
+	})
+}
