@@ -121,7 +121,9 @@ func (d drillSite) refill(b *faultyBucket, point string) {
 	b.set(bucketFlaky)
 	d.until("point "+point+" is refilled", func() error {
 		st, err := command[admin.Status](p, "status", struct{}{})
-		if err == nil && (!st.Healthy || st.Offsite == nil || st.Offsite.RefillStripes > 0) {
+		// It is late until it takes the copy over.
+		unhealthy := slices.ContainsFunc(st.Problems, func(p admin.Problem) bool { return p.Kind != admin.ProblemOffsiteLate })
+		if err == nil && (unhealthy || st.Offsite == nil || st.Offsite.RefillStripes > 0) {
 			err = fmt.Errorf("the problems are %q, and the copy is %+v", st.Problems, st.Offsite)
 		}
 		return err

@@ -22,6 +22,8 @@ func (d *diagnosis) checkOffsite() {
 	case o.State == admin.OffsiteLocked:
 		d.add(admin.ProblemOffsiteLate, "", "the off-site copy has stopped, because its settings cannot be decrypted",
 			"with its recovery file, run", "offsite", "set", "--recovery", "FILE")
+	case o.Late && o.State == admin.OffsiteReadOnly:
+		d.add(admin.ProblemOffsiteLate, "", behind, "if the old site is gone for good, run", "offsite", "set", "--take-over")
 	case o.Late && o.Error != "":
 		d.add(admin.ProblemOffsiteLate, "", behind+": "+o.Error, "once that is resolved, run", "offsite", "sync")
 	case o.Late:

@@ -18,7 +18,7 @@ func collectOffsite(st *admin.Status, out *scrape) {
 	if o.Point != "" {
 		out.gauge(offsitePointAge, o.PointAge)
 	}
-	if o.State == admin.OffsiteOn {
+	if !o.Browse {
 		out.gauge(offsiteWaiting, o.Waiting)
 		out.gauge(offsiteInterval, o.Every)
 	}

@@ -36,7 +36,11 @@ func TestOffsiteSeries(t *testing.T) {
 			"info/on=1 interval_seconds=900 only_stripes=7 point_age_seconds=60 waiting_bytes=0 waiting_seconds=0",
 		},
 		{
-			&admin.Offsite{State: admin.OffsiteReadOnly, Every: 900, Point: "p", PointAge: 60},
+			&admin.Offsite{State: admin.OffsiteReadOnly, Every: 900, Waiting: 30},
+			"info/read-only=1 interval_seconds=900 only_stripes=7 waiting_bytes=0 waiting_seconds=30",
+		},
+		{
+			&admin.Offsite{State: admin.OffsiteReadOnly, Browse: true, Every: 900, Point: "p", PointAge: 60},
 			"info/read-only=1 only_stripes=7 point_age_seconds=60 waiting_bytes=0",
 		},
 	} {

@@ -2,6 +2,7 @@ package offsite
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -124,8 +125,11 @@ func (s *Service) withWriter(ctx context.Context, work func(*writer, context.Con
 	if err != nil {
 		return err
 	}
-	if t.ReadOnly {
+	if t.Browse {
 		return errReadOnly
+	}
+	if t.ReadOnly {
+		return cmp.Or(s.recordWait(ctx, term), errReadOnly)
 	}
 	if s.writer == nil || s.writer.term != term || !bytes.Equal(s.writer.sealed, t.sealed) {
 		if s.writer, err = s.newWriter(ctx, term, t); err != nil {

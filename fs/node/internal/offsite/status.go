@@ -70,7 +70,7 @@ func (s *Service) Status() (admin.Offsite, error) {
 	case errors.Is(err, errOff):
 		return admin.Offsite{State: admin.OffsiteOff}, nil
 	case errors.Is(err, errLocked):
-		return admin.Offsite{State: admin.OffsiteLocked}, nil
+		return admin.Offsite{State: admin.OffsiteLocked, Late: true}, nil
 	case err != nil:
 		return admin.Offsite{}, err
 	}
@@ -93,11 +93,13 @@ func (s *Service) Status() (admin.Offsite, error) {
 	if st.RefillStripes > 0 {
 		st.Error = textOf(a.fetchErr)
 	}
-	if !t.ReadOnly {
+	if !t.Browse {
 		waiting := max(ageAt(time.Now(), a.waitingSince), ageAt(s.now(), j.WaitingSince))
-		st.State, st.Progress = admin.OffsiteOn, a.progress
 		st.Waiting = waiting.Seconds()
 		st.Late = waiting >= lateAfter*t.Every || errors.Is(a.writeErr, errRival)
+	}
+	if !t.ReadOnly {
+		st.State, st.Progress = admin.OffsiteOn, a.progress
 		st.Error = textOf(cmp.Or(a.writeErr, a.pruneErr))
 	}
 	_, unsent, err := countBytes(term)

@@ -77,7 +77,7 @@ func (w *writer) doWhatIsDue(ctx context.Context) (err error) {
 
 func (w *writer) surveyAndRound(ctx context.Context) error {
 	if w.roundIsDue() {
-		if err := w.recordWait(ctx); err != nil {
+		if err := w.s.recordWait(ctx, w.term); err != nil {
 			return err
 		}
 	}
@@ -104,7 +104,7 @@ func (w *writer) sync(ctx context.Context, check bool) (result admin.OffsiteSync
 	if check {
 		depth = readAll
 	}
-	if err := w.recordWait(ctx); err != nil { // the next leader then goes on at once
+	if err := w.s.recordWait(ctx, w.term); err != nil { // the next leader then goes on at once
 		return result, err
 	}
 	damaged, err := w.survey(ctx, depth)
@@ -119,17 +119,17 @@ func (w *writer) sync(ctx context.Context, check bool) (result admin.OffsiteSync
 }
 
 // recordWait saves since when changes have waited, so that restarts do not hide an outage.
-func (w *writer) recordWait(ctx context.Context) error {
-	j, _, err := readNote[journal](w.term, journalNote)
+func (s *Service) recordWait(ctx context.Context, term meta.Term) error {
+	j, _, err := readNote[journal](term, journalNote)
 	if err != nil || !j.WaitingSince.IsZero() {
 		return err
 	}
-	waited := ageAt(time.Now(), w.s.status.observe(w.term).waitingSince)
+	waited := ageAt(time.Now(), s.status.observe(term).waitingSince)
 	if waited == 0 {
 		return nil
 	}
-	since := w.s.now().Add(-waited)
-	return updateNote(ctx, w.term, journalNote, func(j *journal) { j.WaitingSince = since })
+	since := s.now().Add(-waited)
+	return updateNote(ctx, term, journalNote, func(j *journal) { j.WaitingSince = since })
 }
 
 // noteOutcome records how an attempt has ended, and returns err.
