@@ -121,6 +121,7 @@ type watchedBucket struct {
 	now         func() time.Time
 	puts, bytes atomic.Int64
 	modified    sync.Map
+	unlisted    sync.Map // the names that listings leave out
 	hook        atomic.Pointer[func(request string) error]
 }
 
@@ -175,6 +176,9 @@ func (b *watchedBucket) List(ctx context.Context, prefix string, visit func(buck
 		return err
 	}
 	return b.Mem.List(ctx, prefix, func(o bucket.Object) error {
+		if _, hidden := b.unlisted.Load(o.Name); hidden {
+			return nil
+		}
 		if at, ok := b.modified.Load(o.Name); ok {
 			o.Modified = at.(time.Time)
 		}

@@ -32,10 +32,16 @@ func NewReader(r admin.Recovery, dial Dialer, progress func(*admin.OffsiteProgre
 
 func (r *Reader) points(ctx context.Context) ([]repo.PointInfo, error) {
 	// The loss of one line of text must not prevent a restore. Verify reports it.
-	if err := r.repo.CheckFormat(ctx); err != nil && fs.KindOf(err) != fs.KindCorrupt {
+	formatErr := r.repo.CheckFormat(ctx)
+	if err := unlessDamage(formatErr); err != nil {
 		return nil, err
 	}
-	return r.repo.Points(ctx)
+	points, err := r.repo.Points(ctx)
+	if err == nil && len(points) == 0 && formatErr != nil {
+		return nil, fmt.Errorf("%s has no off-site copy: the objects are gone, or the recovery file has the wrong address",
+			r.recovery.URL)
+	}
+	return points, err
 }
 
 // describe takes a nil point for a damaged one.

@@ -3,6 +3,7 @@ package offsite
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -127,10 +128,19 @@ func (v *surveyor) listPacks(ctx context.Context) error {
 		return err
 	}
 	for id := range v.newest.All {
-		if _, listed := v.packs.index(id); !listed {
-			v.found(repo.PackName(id))
+		if _, listed := v.packs.index(id); listed {
+			continue
 		}
+		if err := v.confirmAbsent(ctx, id); err != nil {
+			return err
+		}
+		v.found(repo.PackName(id))
 	}
+	m, err := v.term.Map()
+	if err != nil {
+		return err
+	}
+	isLost := lossTest(&m)
 	// Stripes also lack their packs in a new copy, and in older metadata. That is no damage.
 	isAbsent := func(at fs.Location) bool {
 		absent := at.Usable() && !v.packs.has(at)
@@ -146,11 +156,29 @@ func (v *surveyor) listPacks(ctx context.Context) error {
 	}
 	return eachBatch(ctx, v.term, func(s *fs.Stripe) bool { return isAbsent(s.Offsite) }, func(list []fs.Stripe) error {
 		v.needPoint()
+		for i := range list {
+			pack := list[i].Offsite.Pack
+			_, listed := v.packs.index(pack)
+			if listed || v.newest.Has(pack) || !isLost(&list[i]) { // what the disks have is just sent again
+				continue
+			}
+			if err := v.confirmAbsent(ctx, pack); err != nil {
+				return err
+			}
+		}
 		return markDamaged(ctx, v.term, list)
 	})
 }
 
-// readPacks finds the packs that are altered.
+// confirmAbsent returns an error if the bucket has a pack that it has not listed.
+func (v *surveyor) confirmAbsent(ctx context.Context, id fs.PackID) error {
+	if err := v.repo.ProbePack(ctx, id); err != nil {
+		return unlessDamage(err)
+	}
+	return fmt.Errorf("the bucket's listing lacks %s, which exists; if that lasts, check the server", repo.PackName(id))
+}
+
+// readPacks finds the packs that are altered, and the damaged ones that are intact again.
 func (v *surveyor) readPacks(ctx context.Context, d depth) error {
 	sample := sampleOf(v.newest)
 	chosen := func(at fs.Location) bool {
@@ -167,16 +195,27 @@ func (v *surveyor) readPacks(ctx context.Context, d depth) error {
 	if err := v.readPieces(ctx, chosen); err != nil {
 		return err
 	}
-	return eachBatch(ctx, v.term, func(s *fs.Stripe) bool { return chosen(s.Offsite) }, func(list []fs.Stripe) error {
+	pick := func(s *fs.Stripe) bool {
+		_, listed := v.packs.index(s.Offsite.Pack)
+		return chosen(s.Offsite) || d == readAll && listed
+	}
+	return eachBatch(ctx, v.term, pick, func(list []fs.Stripe) error {
 		var bad []fs.Stripe
+		var cleared []fs.Op
 		err := readStripes(ctx, v.repo, list, func(s *fs.Stripe, _ []byte, damage error) error {
 			progress.add(uint64(s.Len))
 			if damage != nil {
 				bad = append(bad, *s)
 				v.found(repo.PackName(s.Offsite.Pack))
+			} else if s.Offsite.Damaged {
+				s.Offsite.Damaged = false
+				cleared = append(cleared, &fs.Locate{Stripe: s.ID, At: s.Offsite})
 			}
 			return nil
 		})
+		if err == nil && len(cleared) > 0 {
+			err = v.term.Commit(ctx, cleared...)
+		}
 		return errors.Join(err, markDamaged(ctx, v.term, bad))
 	})
 }

@@ -74,6 +74,12 @@ func (r *Repo) EachPack(ctx context.Context, visit func(id fs.PackID, size int64
 	})
 }
 
+// ProbePack reads the first byte of a pack.
+func (r *Repo) ProbePack(ctx context.Context, id fs.PackID) error {
+	_, err := r.readRange(ctx, nil, fs.Location{Pack: id, Len: 1})
+	return err
+}
+
 // DeletePack deletes a pack, if it exists.
 func (r *Repo) DeletePack(ctx context.Context, id fs.PackID) error {
 	return r.bucket.Delete(ctx, PackName(id))
