@@ -31,7 +31,6 @@ func TestFinalFaults(t *testing.T) {
 		"full":         {refuse(507, "InsufficientStorage"), fs.KindNoSpace, "make room"},
 		"archived":     {refuse(403, "InvalidObjectState"), fs.KindUnavailable, "archive"},
 		"unknown code": {refuse(400, "Odd"), fs.KindInvalid, "Odd (no)"},
-		"long pause":   {refuse(503, "SlowDown", "Retry-After: 3600"), fs.KindUnavailable, "later"},
 		"proxy's 404":  {respond(404, html), fs.KindUnavailable, "proxy"},
 		"empty 404":    {respond(404, ""), fs.KindUnavailable, "proxy"},
 		"proxy's 413":  {respond(413, html), fs.KindUnavailable, "limit"},
@@ -53,6 +52,7 @@ func TestFinalFaults(t *testing.T) {
 func TestTransientFaults(t *testing.T) {
 	for name, server := range map[string]http.HandlerFunc{
 		"SlowDown":       refuse(503, "SlowDown"),
+		"long pause":     refuse(503, "SlowDown", "Retry-After: 60"),
 		"RequestTimeout": refuse(400, "RequestTimeout"),
 		"BadDigest":      refuse(400, "BadDigest"),
 		"error in a 200": refuse(200, "InternalError"),

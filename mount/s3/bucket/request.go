@@ -80,11 +80,14 @@ func (b *backoff) after(f *failure) (time.Duration, bool) {
 		b.timeouts++
 	}
 	exhausted := b.left == 0 || b.timeouts == maxTimeouts
-	if !f.retry || exhausted || f.after > b.left {
+	if !f.retry || exhausted {
 		return 0, false
 	}
 	jittered := b.next/2 + rand.N(b.next/2)
-	pause := min(max(jittered, f.after), b.left)
+	pause := min(jittered, b.left)
+	if f.after <= b.left { // MinIO asks for a minute, however brief its trouble is
+		pause = max(pause, f.after)
+	}
 	b.left -= pause
 	b.next *= 2
 	return pause, true
