@@ -23,6 +23,7 @@ type failure struct {
 	after    time.Duration // the pause that the server asks for
 	region   string        // where the server says the bucket is
 	location *url.URL      // where the server redirects to
+	virtual  bool          // the server needs the bucket's name in the host
 }
 
 func final(kind fs.Kind, format string, args ...any) *failure {

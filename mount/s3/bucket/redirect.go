@@ -9,11 +9,18 @@ import (
 )
 
 // redirect returns where to repeat a request that failed at an endpoint. If that is nowhere, it
-// returns the failure to go on with. A region is remembered, and a Location is used only once.
+// returns the failure to go on with. A region and the style of the address are remembered, and a
+// Location is used only once.
 func (s *S3) redirect(at endpoint, key string, f *failure) (endpoint, *failure) {
+	if f.virtual && !at.virtual {
+		home := *s.endpoint.Load()
+		home.virtual = true
+		s.endpoint.Store(&home)
+		return home, nil
+	}
 	otherRegion := validRegion(f.region) && f.region != at.region
 	if otherRegion && s.config.Region != "" {
-		return at, final(fs.KindInvalid, "the bucket is in the region %s, not in %s; correct the region or leave it out",
+		return at, final(fs.KindInvalid, "the bucket is in the region %s, not in %s; give that one with --region",
 			s.plain(f.region), at.region)
 	}
 	if validRegion(f.region) && at.inRegion(f.region) != at {

@@ -38,6 +38,7 @@ func TestRedirectsFollowed(t *testing.T) {
 			"s3.ap-east-1.amazonaws.com ap-east-1", true},
 		{"307 at Amazon", "https://bkt.s3.amazonaws.com", moveTo("https://bkt.s3-us-west-2.amazonaws.com/a"),
 			"bkt.s3-us-west-2.amazonaws.com us-west-2", false},
+		{"bucket in the host", "https://s3.test/bkt", refuse(403, "SecondLevelDomainForbidden"), "bkt.s3.test us-east-1", true},
 		{"307 to https", "http://s3.test/bkt", moveTo("https://s3.test:9000/bkt/a"), "s3.test:9000 us-east-1", false},
 	} {
 		virtual(t, c.name, func(t *testing.T) {

@@ -86,6 +86,9 @@ func adviceFor(code string, res *http.Response) *failure {
 		return transient(adviceLater)
 	case "BadDigest", "InvalidDigest", "IncompleteBody":
 		return transient("the upload was damaged on its way; " + adviceLink)
+	case "SecondLevelDomainForbidden", "PathStyleDomainForbidden", "VirtualHostDomainRequired":
+		// These are from Alibaba OSS, Tencent COS and Huawei OBS.
+		return &failure{kind: fs.KindInvalid, text: "write the URL as https://HOST/BUCKET/PREFIX", virtual: true}
 	case "NoSuchBucket":
 		return final(fs.KindInvalid, "create the bucket, or correct its name in the URL")
 	case "ExpiredToken", "InvalidToken", "InvalidTokenId", "TokenRefreshRequired":
