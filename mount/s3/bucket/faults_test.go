@@ -120,6 +120,15 @@ func TestUnusualResponses(t *testing.T) {
 	}
 }
 
+func TestPutWithoutReceiptIsReadBack(t *testing.T) {
+	for stored, kind := range map[string]fs.Kind{content: success, "other data": fs.KindUnavailable} {
+		virtual(t, stored, func(t *testing.T) {
+			m := newMock(t, Config{}, respond(200, "", "Etag: x"), respond(200, stored, "Etag: x"))
+			want(t, put(t.Context(), m), kind)
+		})
+	}
+}
+
 func TestPauses(t *testing.T) {
 	virtual(t, "Retry-After", func(t *testing.T) {
 		m := newMock(t, Config{}, respond(429, "", "Retry-After: 3"), healthy)

@@ -24,14 +24,32 @@ func (s *S3) Put(ctx context.Context, name string, data []byte) error {
 		"Content-Md5":  {base64.StdEncoding.EncodeToString(sum[:])},
 		"Content-Type": {"application/octet-stream"},
 	}
+	var credible bool
 	read := func(res *http.Response) *failure {
 		// A server that encrypts may have an ETag that is not the MD5.
-		tagged := fromS3(res) && res.Header.Get("Etag") != ""
-		return s.readReceipt(res, tagged || etagIs(res, sum))
+		credible = fromS3(res) || etagIs(res, sum)
+		return s.readReceipt(res, res.Header.Get("Etag") != "")
 	}
-	return s.do(ctx, request{
+	err := s.do(ctx, request{
 		op: opPut, name: name, method: http.MethodPut, key: s.prefix + name, header: header, body: data, read: read,
 	})
+	if err != nil || credible {
+		return err
+	}
+	return s.readBack(ctx, name, data)
+}
+
+// readBack compares the end of an object, after a receipt that any web server could have sent.
+func (s *S3) readBack(ctx context.Context, name string, data []byte) error {
+	tail := make([]byte, min(len(data), 1024))
+	err := s.GetRange(ctx, name, int64(len(data)-len(tail)), tail)
+	if kind := fs.KindOf(err); err != nil && kind != fs.KindNotFound && kind != fs.KindCorrupt {
+		return err
+	}
+	if err != nil || len(tail) == 0 || !bytes.HasSuffix(data, tail) {
+		return fs.Errorf(opPut, fs.KindUnavailable, name, "the server does not return what it has accepted; "+adviceNotS3)
+	}
+	return nil
 }
 
 // Delete implements Bucket.
