@@ -80,6 +80,10 @@ func (f *offsiteFlags) apply(ctx context.Context, warnings io.Writer) error {
 	if err == nil && f.recovery != "" {
 		err = f.saveRecovery(ctx, &q)
 	}
+	if err == nil && q.Recovery.SessionToken != "" {
+		fmt.Fprintf(warnings, "These credentials are temporary. When they expire, the copy stops, and %s no longer "+
+			"opens it. Give a key without AWS_SESSION_TOKEN instead.\n", f.recovery)
+	}
 	if err == nil && f.takeOver {
 		err = warnOfNewerPoints(ctx, q, warnings)
 	}
