@@ -3,6 +3,7 @@
 package node
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -50,6 +51,22 @@ func (k *offsiteKeeper) syncWhileCleaning() (point string) {
 		k.fatalf("the round has not read its cut")
 	}
 	return point
+}
+
+// fetchMovedFile checks that every node finds movedFile in the bucket, although no round has sent
+// the stripe that the cleaner has moved it to.
+func (k *offsiteKeeper) fetchMovedFile() {
+	for _, x := range k.nodes() {
+		p := x.proc.Load()
+		want, err := readFile(p.ctx, p.files, movedFile)
+		k.must("reading "+movedFile, err)
+		e := k.extentOf(p, movedFile)
+		got := make([]byte, e.Len)
+		k.must(x.addr+" cannot fetch "+movedFile, p.node.offsite.Fetch(p.ctx, e.Stripe, int(e.StripeOff), got))
+		if !bytes.HasPrefix(want, got) {
+			k.fatalf("%s fetches other data than %s has", x.addr, movedFile)
+		}
+	}
 }
 
 // writePromptly writes a file that does not compress, and returns its content.

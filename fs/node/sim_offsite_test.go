@@ -19,7 +19,7 @@ import (
 // is made while the cleaner moves its data (sim_offsite_cleaner_test.go), and weeks pass. Then the
 // site is gone. Its points are restored (sim_offsite_drill_test.go), also from damaged objects
 // (sim_offsite_damage_test.go), and compared (sim_offsite_compare_test.go) with what the users have
-// done (sim_offsite_ledger_test.go).
+// done (sim_offsite_ledger_test.go). A clone of it must not write (sim_offsite_clone_test.go).
 type offsiteKeeper struct {
 	operator
 	bucket   *faultyBucket
@@ -144,10 +144,13 @@ func (k *offsiteKeeper) sync(check bool) string {
 func (k *offsiteKeeper) finish() (afterFire func()) {
 	k.bucket.late.Wait()
 	newest := k.syncWhileCleaning()
+	k.fetchMovedFile()
+	runClone := k.cloneLeader()
 	before := k.bucket.clone()
 	k.letWeeksPass()
 	after := k.bucket.clone()
 	return func() {
+		runClone(after)
 		site := drillSite{k, k.net.newAddress()}
 		site.restoreAll(before, newest)
 		for _, point := range after.points() {
