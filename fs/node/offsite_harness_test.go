@@ -121,6 +121,7 @@ type watchedBucket struct {
 	now         func() time.Time
 	puts, bytes atomic.Int64
 	modified    sync.Map
+	unlisted    sync.Map // the names that listings leave out
 	hook        atomic.Pointer[func(request string) error]
 }
 
@@ -175,6 +176,9 @@ func (b *watchedBucket) List(ctx context.Context, prefix string, visit func(buck
 		return err
 	}
 	return b.Mem.List(ctx, prefix, func(o bucket.Object) error {
+		if _, hidden := b.unlisted.Load(o.Name); hidden {
+			return nil
+		}
 		if at, ok := b.modified.Load(o.Name); ok {
 			o.Modified = at.(time.Time)
 		}
@@ -187,13 +191,14 @@ type loneSite struct {
 	*scenario
 	cfg       Config
 	oldFormat bool
-	skew      atomic.Int64 // ns by which its clock is ahead
-	node      *Node        // nil while it is stopped
+	skew      atomic.Int64         // ns by which its clock is ahead
+	disks     map[string]*disk.Mem // by path
+	node      *Node                // nil while it is stopped
 }
 
 func (c *scenario) newSite(disks int) *loneSite {
 	c.sites++
-	s := &loneSite{scenario: c}
+	s := &loneSite{scenario: c, disks: map[string]*disk.Mem{}}
 	s.cfg = Config{Data: fmt.Sprint("/site", c.sites), Disks: 1, Workers: 1, Buffers: 64 << 20, SnapshotEvery: time.Minute}
 	s.insert(s.cfg.Data, 1<<30)
 	for i := range disks {
@@ -208,6 +213,7 @@ func (c *scenario) newSite(disks int) *loneSite {
 func (s *loneSite) insert(path string, capacity int64) {
 	d := disk.NewMem()
 	d.SetCapacity(capacity)
+	s.disks[path] = d
 	disk.Simulate(path, d)
 }
 
@@ -335,4 +341,13 @@ func (s *loneSite) reports(want ...string) admin.Status {
 		s.Fatalf("%s has the problems %q, want %q", s.cfg.Data, st.Problems, want)
 	}
 	return st
+}
+
+// call makes an admin call, which must succeed.
+func (s *loneSite) call(name string, request any) {
+	s.Helper()
+	node := admin.Dial(admin.Socket(s.cfg.Data))
+	defer node.Close()
+	_, err := admin.Call[any](s.Context(), node, name, request)
+	s.must(err)
 }

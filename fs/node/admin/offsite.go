@@ -30,7 +30,9 @@ type Offsite struct {
 	// Waiting is the age of the oldest change that no point has, or 0. A new leader assumes one.
 	Waiting      float64 `json:"waiting_seconds"`
 	WaitingBytes uint64  `json:"waiting_bytes"` // of the stripes that are not in the bucket
-	Late         bool    `json:"late"`          // changes have waited for four intervals
+	// Late says that changes have waited for four intervals, that a clone writes the copy, or that
+	// it is locked.
+	Late bool `json:"late"`
 	// Error is that of the leader's last attempt to write or delete or, while read-only, to read.
 	Error    string           `json:"error,omitempty"`
 	Progress *OffsiteProgress `json:"progress,omitempty"` // nil unless a round is under way
@@ -95,6 +97,8 @@ type OffsiteRequest struct {
 	Limit    *int64        `json:"limit,omitempty"` // bytes per second
 	Nodes    int           `json:"nodes,omitempty"` // see Offsite.AwaitsNodes
 	TakeOver bool          `json:"take_over,omitempty"`
+	// Prune applies the retention to the existing points too. They otherwise keep a longer one.
+	Prune bool `json:"prune,omitempty"`
 	// Moved says that the key belongs to a copy at another URL, which must be found at this one.
 	Moved bool `json:"moved,omitempty"`
 	// DryRun changes nothing, so that the recovery file can be saved before its key is used.

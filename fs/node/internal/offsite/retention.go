@@ -1,6 +1,7 @@
 package offsite
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -9,8 +10,9 @@ import (
 )
 
 const (
-	// Points stay for keepIntervals intervals, but at most keepAll. The first of each hour stays
-	// for keepHourly, and the first of each day for as long as the settings say.
+	// Points stay for keepIntervals intervals, but at most keepAll. The last of each hour stays
+	// for keepHourly, and the last of each day for as long as the settings say. A point that was the
+	// newest for a night or a weekend is thus always among them.
 	keepIntervals = 24
 	keepAll       = 6 * time.Hour
 	keepHourly    = 2 * day
@@ -38,18 +40,59 @@ func (s stamp) since(earlier stamp) time.Duration {
 	return passed
 }
 
+// A retention is the settings that apply to the points up to a number.
+type retention struct {
+	Through uint64        `json:"through"`
+	Every   time.Duration `json:"every"`
+	Keep    time.Duration `json:"keep"`
+}
+
+// honor makes s keep the points up to a number for at least as long as old would. A change of the
+// settings thus deletes no point.
+func (s *schedule) honor(old schedule, through uint64) {
+	for _, r := range append(slices.Clip(old.Earlier), retention{through, old.Every, old.Keep}) {
+		longer := r.Every > s.Every || r.Keep > s.Keep
+		if longer && r.Through > 0 && !slices.Contains(s.Earlier, r) {
+			s.Earlier = append(s.Earlier, r)
+		}
+	}
+}
+
+// divide is thin for all retentions of a schedule.
+func (s *schedule) divide(points []repo.PointInfo) (kept, expired []repo.PointInfo) {
+	stays := map[string]bool{}
+	for _, r := range append(slices.Clip(s.Earlier), retention{math.MaxUint64, s.Every, s.Keep}) {
+		list, _ := thin(points, r.Every, r.Keep)
+		for _, p := range list {
+			if p.Number <= r.Through {
+				stays[p.Name()] = true
+			}
+		}
+	}
+	for _, p := range points {
+		if stays[p.Name()] {
+			kept = append(kept, p)
+		} else {
+			expired = append(expired, p)
+		}
+	}
+	return kept, expired
+}
+
 // thin divides points, given oldest first. A point's age counts from the next one, because until
 // then it was the way back from every change. The newest two therefore stay.
 func thin(points []repo.PointInfo, every, keep time.Duration) (kept, expired []repo.PointInfo) {
 	last := len(points) - 1
 	for i, p := range points {
-		firstOf := func(period time.Duration) bool {
-			return i == 0 || !points[i-1].Taken.Truncate(period).Equal(p.Taken.Truncate(period))
+		next := points[min(i+1, last)]
+		lastOf := func(period time.Duration) bool {
+			return !next.Taken.Truncate(period).Equal(p.Taken.Truncate(period))
 		}
-		age := stampOf(points[last]).since(stampOf(points[min(i+1, last)]))
+		age := stampOf(points[last]).since(stampOf(next))
 		recent := age < min(keepAll, keepIntervals*every)
-		hourly := age < keepHourly && firstOf(time.Hour)
-		if age < keep && (recent || hourly || firstOf(day)) {
+		hourly := age < keepHourly && lastOf(time.Hour)
+		daily := i == 0 || lastOf(day)
+		if age < keep && (recent || hourly || daily) {
 			kept = append(kept, p)
 		} else {
 			expired = append(expired, p)
@@ -69,9 +112,13 @@ type unusedPacks struct {
 const maxUnusedRuns = 16 << 10
 
 // ageUnused returns the next version of the list, given the packs that nothing needs now, and those
-// of its entries whose grace is over.
-func ageUnused(list []unusedPacks, unneeded repo.PackSet, newest repo.PointInfo) (next, due []unusedPacks) {
-	now, runs := stampOf(newest), 0
+// of its entries whose grace is over. A full bucket takes no point that would show the time, so
+// stalled is then the age of the newest, and otherwise 0.
+func ageUnused(
+	list []unusedPacks, unneeded repo.PackSet, newest repo.PointInfo, stalled time.Duration,
+) (next, due []unusedPacks) {
+	now := stamp{newest.Taken.Add(stalled), newest.Stored.Add(stalled)}
+	runs := 0
 	for _, old := range list {
 		u := unusedPacks{After: old.After, Since: old.Since}
 		for id := range old.Packs.All {
@@ -82,7 +129,7 @@ func ageUnused(list []unusedPacks, unneeded repo.PackSet, newest repo.PointInfo)
 		if len(u.Packs) == 0 {
 			continue
 		}
-		if u.Since == nil && newest.Number > u.After {
+		if u.Since == nil && (newest.Number > u.After || stalled > 0) {
 			u.Since = &now
 		}
 		next = append(next, u)

@@ -42,6 +42,14 @@ func TestThinning(t *testing.T) {
 	}
 }
 
+func TestThinningKeepsStateBeforePause(t *testing.T) {
+	friday := pointAt(17 * time.Hour)
+	points := []repo.PointInfo{pointAt(9 * time.Hour), friday, pointAt(3 * day), pointAt(6 * day)}
+	if kept, _ := thin(points, DefaultEvery, DefaultKeep); !slices.Contains(kept, friday) {
+		t.Errorf("only %v are kept", kept)
+	}
+}
+
 func TestOneWrongClockExpiresNothing(t *testing.T) {
 	for _, jump := range []time.Duration{-3650 * day, 3650 * day} {
 		byNode, byBucket := pointAt(3*time.Hour), pointAt(3*time.Hour)
@@ -75,7 +83,7 @@ func TestGraceOfPacks(t *testing.T) {
 			unneeded.Add(id)
 		}
 		var due []unusedPacks
-		list, due = ageUnused(list, unneeded, pointAt(step.newest))
+		list, due = ageUnused(list, unneeded, pointAt(step.newest), 0)
 		var got []fs.PackID
 		for _, u := range due {
 			got = slices.AppendSeq(got, u.Packs.All)

@@ -2,6 +2,7 @@ package offsite
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -12,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/internal/offsite/repo"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/meta"
 )
@@ -23,6 +25,8 @@ type Options struct {
 	Trust   *trust.Authority
 	Stripes *client.Stripes
 	Dial    Dialer
+	// FetchFromLeader calls Fetch on the leader, if that is another node.
+	FetchFromLeader func(ctx context.Context, id fs.StripeID, off int, dst []byte) error
 
 	Janitor func() *client.Janitor // is called only by Run
 	Busy    func() bool            // reports whether programs use this node's mount
@@ -35,8 +39,11 @@ type Options struct {
 type Service struct {
 	o      Options
 	target atomic.Pointer[target] // the last one that was used
-	cache  stripeCache
 	status tracker
+
+	stripeCache  cache[fs.StripeID, []byte]
+	salvageCache cache[fs.StripeID, salvaged]
+	pieceCache   cache[repo.Hash, []byte]
 
 	wakeWriter, wakeRefill chan struct{} // capacity 1
 	syncs                  chan *syncRequest
@@ -60,7 +67,9 @@ func (s *Service) now() time.Time { return time.Unix(0, s.o.Clock()).UTC() }
 
 // Tick lets Run look for work, if this node leads and has a copy. Call it about once a second.
 func (s *Service) Tick() {
-	s.cache.expire()
+	s.stripeCache.expire()
+	s.salvageCache.expire()
+	s.pieceCache.expire()
 	if !s.o.Meta.Leads() {
 		return
 	}
@@ -116,8 +125,11 @@ func (s *Service) withWriter(ctx context.Context, work func(*writer, context.Con
 	if err != nil {
 		return err
 	}
-	if t.ReadOnly {
+	if t.Browse {
 		return errReadOnly
+	}
+	if t.ReadOnly {
+		return cmp.Or(s.recordWait(ctx, term), errReadOnly)
 	}
 	if s.writer == nil || s.writer.term != term || !bytes.Equal(s.writer.sealed, t.sealed) {
 		if s.writer, err = s.newWriter(ctx, term, t); err != nil {

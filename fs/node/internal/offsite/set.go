@@ -36,6 +36,10 @@ type change struct {
 	next    settings
 	// related says that this file system has written the copy in next, or was restored from it.
 	related bool
+	// locked says that the old settings cannot be decrypted.
+	locked bool
+	// inherited is the number of the newest point that this file system takes over, or 0.
+	inherited uint64
 }
 
 // Set starts a copy, or changes its settings.
@@ -69,7 +73,9 @@ func (s *Service) planChange(ctx context.Context, q admin.OffsiteRequest) (c *ch
 	if c.oldNote, err = c.term.Note(settingsNote); err != nil {
 		return nil, err
 	}
-	if t, err := s.targetOf(c.oldNote); err == nil {
+	t, err := s.targetOf(c.oldNote)
+	c.locked = errors.Is(err, errLocked)
+	if err == nil {
 		c.old = t.settings
 	} else if q.Recovery.URL == "" {
 		return nil, err
@@ -78,9 +84,14 @@ func (s *Service) planChange(ctx context.Context, q admin.OffsiteRequest) (c *ch
 	if err != nil {
 		return nil, err
 	}
-	c.old.schedule = cmp.Or(c.old.schedule, j.Schedule, schedule{Every: DefaultEvery, Keep: DefaultKeep})
+	if t == nil {
+		c.old.schedule = j.Schedule
+	}
 	c.next = merge(c.old, &q)
 	c.related = bytes.Equal(j.Copy, copyID(&c.next.Recovery))
+	if c.related && !q.Prune {
+		c.next.honor(c.old.schedule, j.Reserved)
+	}
 	return c, c.validate()
 }
 
@@ -100,7 +111,9 @@ func merge(old settings, q *admin.OffsiteRequest) settings {
 		r.KeyID, r.Secret, r.SessionToken = given.KeyID, given.Secret, given.SessionToken
 	}
 	r.Region, r.CA = cmp.Or(given.Region, r.Region), cmp.Or(given.CA, r.CA)
-	next.Every, next.Keep = cmp.Or(q.Every, old.Every), cmp.Or(q.Keep, old.Keep)
+	next.Every = cmp.Or(q.Every, old.Every, DefaultEvery)
+	next.Keep = cmp.Or(q.Keep, old.Keep, DefaultKeep)
+	next.Earlier = nil
 	next.Nodes = cmp.Or(q.Nodes, old.Nodes)
 	if q.Limit != nil {
 		next.Limit = *q.Limit
@@ -160,7 +173,12 @@ func (s *Service) claim(ctx context.Context, c *change) error {
 	case err != nil:
 		return err
 	case owner == c.system:
+		// Restored metadata that needs the recovery file does not know the later points.
+		takesOver := c.TakeOver || c.old.ReadOnly || c.locked || !c.related
 		c.next.ReadOnly = false
+		if takesOver {
+			return c.inherit(ctx, r)
+		}
 		return nil
 	case !c.related:
 		return fmt.Errorf("%s has the copy of another file system; give another prefix and recovery file, "+
@@ -170,12 +188,45 @@ func (s *Service) claim(ctx context.Context, c *change) error {
 		if c.DryRun {
 			return nil
 		}
-		return r.Claim(ctx, c.system)
+		if err := r.Claim(ctx, c.system); err != nil {
+			return err
+		}
+		return c.inherit(ctx, r)
 	case damaged && !c.old.ReadOnly:
 		return fmt.Errorf("the owner of %s cannot be read; if no other site writes there, add --take-over", at)
 	}
 	c.next.ReadOnly = true
 	return nil
+}
+
+// inherit makes the points in the bucket this file system's own. They keep their retention, which
+// may be longer than the one that was restored.
+func (c *change) inherit(ctx context.Context, r *repo.Repo) error {
+	points, err := r.Points(ctx)
+	if err != nil || len(points) == 0 {
+		return err
+	}
+	c.inherited = points[len(points)-1].Number
+	info, p, err := newestIntact(ctx, r, points)
+	if err != nil || p == nil || c.Prune {
+		return err
+	}
+	theirs, err := settingsIn(info, p)
+	if err != nil {
+		return err
+	}
+	c.next.honor(theirs.schedule, c.inherited)
+	return nil
+}
+
+// newestIntact returns the newest of some points that can be read with the key, or nil.
+func newestIntact(ctx context.Context, r *repo.Repo, points []repo.PointInfo) (repo.PointInfo, *repo.Point, error) {
+	for _, info := range slices.Backward(points) {
+		if p, err := r.Point(ctx, info); fs.KindOf(err) != fs.KindCorrupt {
+			return info, p, err
+		}
+	}
+	return repo.PointInfo{}, nil, nil
 }
 
 // checkKey returns an error unless some point was written with the key.
@@ -184,10 +235,8 @@ func checkKey(ctx context.Context, r *repo.Repo, at string) error {
 	if err != nil {
 		return err
 	}
-	for _, info := range slices.Backward(points) {
-		if _, err := r.Point(ctx, info); fs.KindOf(err) != fs.KindCorrupt {
-			return err
-		}
+	if _, p, err := newestIntact(ctx, r, points); p != nil || err != nil {
+		return err
 	}
 	return fmt.Errorf("%s has other objects, or a copy with another key; give an unused prefix, "+
 		"or the recovery file of that copy", at)
@@ -247,6 +296,9 @@ func (s *Service) commitChange(ctx context.Context, c *change) error {
 		if !c.related {
 			*j = journal{Copy: copyID(&c.next.Recovery)}
 		}
+		if c.inherited != 0 {
+			j.supersede(c.inherited)
+		}
 		j.Schedule = c.next.schedule
 		if j.WaitingSince.IsZero() && !c.next.ReadOnly {
 			j.WaitingSince = s.now() // so a round begins at once
@@ -277,5 +329,10 @@ func (s *Service) Off(ctx context.Context, q admin.OffsiteOffRequest) error {
 	}
 	defer resume()
 	forgetWait := func(j *journal) { j.WaitingSince = time.Time{} }
-	return updateNote(ctx, term, journalNote, forgetWait, &fs.PutNote{Name: settingsNote, Old: old})
+	frozen, err := term.Note(meta.FrozenHistoryNote) // by a restore for browsing, which ends here
+	if err != nil {
+		return err
+	}
+	return updateNote(ctx, term, journalNote, forgetWait,
+		&fs.PutNote{Name: settingsNote, Old: old}, &fs.PutNote{Name: meta.FrozenHistoryNote, Old: frozen})
 }

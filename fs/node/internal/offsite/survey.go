@@ -3,6 +3,7 @@ package offsite
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -46,10 +47,7 @@ type surveyor struct {
 func (w *writer) survey(ctx context.Context, d depth) ([]string, error) {
 	startPhase(w.s.status.setProgress, "listing the bucket", 0)
 	v := &surveyor{writer: w}
-	err := w.checkOwner(ctx)
-	if err != nil && fs.KindOf(err) != fs.KindUnavailable {
-		v.needPoint() // the copy may be gone, so even an idle file system must fall behind
-	}
+	err := w.checkSoleWriter(ctx)
 	if err == nil { // before the packs, so that a point which arrives meanwhile seems to lack none
 		err = v.readNewestPoint(ctx)
 	}
@@ -73,9 +71,9 @@ func (v *surveyor) found(object string) {
 }
 
 // needPoint makes a round due, although nothing may have changed.
-func (v *surveyor) needPoint() {
-	v.roundAt = time.Time{}
-	v.s.status.update(func(a *activity) {
+func (w *writer) needPoint() {
+	w.roundAt = time.Time{}
+	w.s.status.update(func(a *activity) {
 		if a.waitingSince.IsZero() {
 			a.waitingSince = time.Now()
 		}
@@ -89,7 +87,6 @@ func (v *surveyor) readNewestPoint(ctx context.Context) error {
 		return err
 	}
 	for _, info := range slices.Backward(points) {
-		v.lastPoint = max(v.lastPoint, info.Number)
 		p, err := v.repo.Point(ctx, info)
 		if damage, ok := errors.AsType[*fs.Error](err); ok && damage.Kind == fs.KindCorrupt {
 			v.found(damage.Path)
@@ -131,10 +128,19 @@ func (v *surveyor) listPacks(ctx context.Context) error {
 		return err
 	}
 	for id := range v.newest.All {
-		if _, listed := v.packs.index(id); !listed {
-			v.found(repo.PackName(id))
+		if _, listed := v.packs.index(id); listed {
+			continue
 		}
+		if err := v.confirmAbsent(ctx, id); err != nil {
+			return err
+		}
+		v.found(repo.PackName(id))
 	}
+	m, err := v.term.Map()
+	if err != nil {
+		return err
+	}
+	isLost := lossTest(&m)
 	// Stripes also lack their packs in a new copy, and in older metadata. That is no damage.
 	isAbsent := func(at fs.Location) bool {
 		absent := at.Usable() && !v.packs.has(at)
@@ -150,11 +156,29 @@ func (v *surveyor) listPacks(ctx context.Context) error {
 	}
 	return eachBatch(ctx, v.term, func(s *fs.Stripe) bool { return isAbsent(s.Offsite) }, func(list []fs.Stripe) error {
 		v.needPoint()
+		for i := range list {
+			pack := list[i].Offsite.Pack
+			_, listed := v.packs.index(pack)
+			if listed || v.newest.Has(pack) || !isLost(&list[i]) { // what the disks have is just sent again
+				continue
+			}
+			if err := v.confirmAbsent(ctx, pack); err != nil {
+				return err
+			}
+		}
 		return markDamaged(ctx, v.term, list)
 	})
 }
 
-// readPacks finds the packs that are altered.
+// confirmAbsent returns an error if the bucket has a pack that it has not listed.
+func (v *surveyor) confirmAbsent(ctx context.Context, id fs.PackID) error {
+	if err := v.repo.ProbePack(ctx, id); err != nil {
+		return unlessDamage(err)
+	}
+	return fmt.Errorf("the bucket's listing lacks %s, which exists; if that lasts, check the server", repo.PackName(id))
+}
+
+// readPacks finds the packs that are altered, and the damaged ones that are intact again.
 func (v *surveyor) readPacks(ctx context.Context, d depth) error {
 	sample := sampleOf(v.newest)
 	chosen := func(at fs.Location) bool {
@@ -171,16 +195,27 @@ func (v *surveyor) readPacks(ctx context.Context, d depth) error {
 	if err := v.readPieces(ctx, chosen); err != nil {
 		return err
 	}
-	return eachBatch(ctx, v.term, func(s *fs.Stripe) bool { return chosen(s.Offsite) }, func(list []fs.Stripe) error {
+	pick := func(s *fs.Stripe) bool {
+		_, listed := v.packs.index(s.Offsite.Pack)
+		return chosen(s.Offsite) || d == readAll && listed
+	}
+	return eachBatch(ctx, v.term, pick, func(list []fs.Stripe) error {
 		var bad []fs.Stripe
+		var cleared []fs.Op
 		err := readStripes(ctx, v.repo, list, func(s *fs.Stripe, _ []byte, damage error) error {
 			progress.add(uint64(s.Len))
 			if damage != nil {
 				bad = append(bad, *s)
 				v.found(repo.PackName(s.Offsite.Pack))
+			} else if s.Offsite.Damaged {
+				s.Offsite.Damaged = false
+				cleared = append(cleared, &fs.Locate{Stripe: s.ID, At: s.Offsite})
 			}
 			return nil
 		})
+		if err == nil && len(cleared) > 0 {
+			err = v.term.Commit(ctx, cleared...)
+		}
 		return errors.Join(err, markDamaged(ctx, v.term, bad))
 	})
 }

@@ -20,13 +20,13 @@ type writer struct {
 	system fs.SystemID
 
 	// What the bucket has, from the last survey on.
-	packs     inventory
-	lastPoint uint64                  // the highest number in the listing
-	pieces    map[repo.Hash]repo.Blob // of the metadata's files
-	tables    map[string][]repo.Hash  // the pieces of this store's tables, by name
+	packs  inventory
+	pieces map[repo.Hash]repo.Blob // of the metadata's files
+	tables map[string][]repo.Hash  // the pieces of this store's tables, by name
 
 	// The schedule, on the monotonic clock.
 	surveyAt, roundAt time.Time
+	checkAt           time.Time // when an idle site next looks for another writer
 	pruneDue          bool
 	retry             backoff
 }
@@ -63,20 +63,21 @@ func (w *writer) doWhatIsDue(ctx context.Context) (err error) {
 	if !reached(w.retry.until) {
 		return nil
 	}
-	if reached(w.surveyAt) || w.roundIsDue() {
+	if reached(w.surveyAt) || reached(w.checkAt) || w.roundIsDue() {
 		err = w.noteOutcome(ctx, w.surveyAndRound(ctx))
 	}
 	// A full bucket fails every round until something is deleted.
-	if w.pruneDue && (err == nil || fs.KindOf(err) == fs.KindNoSpace) {
+	full := fs.KindOf(err) == fs.KindNoSpace
+	if full || w.pruneDue && err == nil {
 		w.pruneDue = false
-		w.notePruned(ctx, w.prune(ctx))
+		w.notePruned(ctx, w.prune(ctx, full))
 	}
 	return err
 }
 
 func (w *writer) surveyAndRound(ctx context.Context) error {
 	if w.roundIsDue() {
-		if err := w.recordWait(ctx); err != nil {
+		if err := w.s.recordWait(ctx, w.term); err != nil {
 			return err
 		}
 	}
@@ -87,11 +88,14 @@ func (w *writer) surveyAndRound(ctx context.Context) error {
 		w.surveyAt = time.Now().Add(min(day, max(w.Keep/4, w.Every)))
 		w.pruneDue = true
 	}
-	if !w.roundIsDue() {
-		return nil
+	if w.roundIsDue() {
+		_, err := w.round(ctx)
+		return err
 	}
-	_, err := w.round(ctx)
-	return err
+	if reached(w.checkAt) {
+		return w.checkSoleWriter(ctx)
+	}
+	return nil
 }
 
 // sync makes a point now. It trusts no earlier listing.
@@ -100,7 +104,7 @@ func (w *writer) sync(ctx context.Context, check bool) (result admin.OffsiteSync
 	if check {
 		depth = readAll
 	}
-	if err := w.recordWait(ctx); err != nil { // the next leader then goes on at once
+	if err := w.s.recordWait(ctx, w.term); err != nil { // the next leader then goes on at once
 		return result, err
 	}
 	damaged, err := w.survey(ctx, depth)
@@ -115,17 +119,17 @@ func (w *writer) sync(ctx context.Context, check bool) (result admin.OffsiteSync
 }
 
 // recordWait saves since when changes have waited, so that restarts do not hide an outage.
-func (w *writer) recordWait(ctx context.Context) error {
-	j, _, err := readNote[journal](w.term, journalNote)
+func (s *Service) recordWait(ctx context.Context, term meta.Term) error {
+	j, _, err := readNote[journal](term, journalNote)
 	if err != nil || !j.WaitingSince.IsZero() {
 		return err
 	}
-	waited := ageAt(time.Now(), w.s.status.observe(w.term).waitingSince)
+	waited := ageAt(time.Now(), s.status.observe(term).waitingSince)
 	if waited == 0 {
 		return nil
 	}
-	since := w.s.now().Add(-waited)
-	return updateNote(ctx, w.term, journalNote, func(j *journal) { j.WaitingSince = since })
+	since := s.now().Add(-waited)
+	return updateNote(ctx, term, journalNote, func(j *journal) { j.WaitingSince = since })
 }
 
 // noteOutcome records how an attempt has ended, and returns err.
