@@ -127,6 +127,7 @@ func (a *Agent) Struck(fault int, _ *None) error {
 		if (i+fault)%2 == 0 {
 			w.release()
 		}
+		w.hurry() // even a brief fault meets each workload
 	}
 	a.claiming.Go(func() {
 		for job := range jobsPerFault {
