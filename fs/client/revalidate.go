@@ -9,7 +9,14 @@ import (
 // Publish commits any buffered writes to a file. When it returns, other sessions can see them.
 func (c *Client) Publish(ctx context.Context, ino fs.Ino) error {
 	f := c.peek(ino)
-	if f == nil || !f.hasUncommitted() {
+	if f == nil {
+		return nil
+	}
+	// A write that is only queued could be replayed over that of the lock's next holder.
+	if c.o.Relaxed && c.remote() {
+		return f.commit(ctx, flushOptions{wait: fs.Committed})
+	}
+	if !f.hasUncommitted() {
 		return nil
 	}
 	return f.commit(ctx, flushOptions{wait: fs.Accepted})
