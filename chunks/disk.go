@@ -89,6 +89,9 @@ func (d *Disk) monitor(ctx context.Context, interval time.Duration) {
 				d.log.Warn("closing a failed disk returned an error", "err", err)
 			}
 		}
+		if ctx.Err() != nil { // closing a hung disk takes any time
+			return
+		}
 		reopened, err := d.open()
 		if err != nil {
 			d.log.Debug("the disk is still unavailable", "err", err)

@@ -6,6 +6,9 @@
 // with fault injection, for tests. Absent stands in for a server whose disk could not be opened, so
 // that a node can start without it.
 //
+// A server fails if its disk does not pass a self-test in time (probe.go). Its callers then stop
+// waiting for the disk (abandon.go).
+//
 // Subpackages: ec does erasure coding, segment stores shards on a disk, and conscience scores
 // servers and chooses placement groups.
 //
@@ -13,10 +16,12 @@
 package chunks
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -37,6 +42,10 @@ type Options struct {
 
 	CPUIdle func() float64 // returns the node's idle CPU fraction, 0 to 1; default always 1
 
+	// Indispensable reports whether nothing can go on without this disk. If it hangs then, calls
+	// wait for it instead of failing. By default it never is.
+	Indispensable func() bool
+
 	// bytes per second that the scrub reads; default 8 MiB; negative disables it
 	ScrubRate  int64
 	ScrubEvery time.Duration // from the end of one scrub to the next; default 24 h
@@ -56,6 +65,9 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	if o.CPUIdle == nil {
 		o.CPUIdle = func() float64 { return 1 }
+	}
+	if o.Indispensable == nil {
+		o.Indispensable = func() bool { return false }
 	}
 	if o.ScrubRate == 0 {
 		o.ScrubRate = 8 << 20
@@ -93,6 +105,7 @@ type Server struct {
 	load    loadStats
 
 	stop    context.CancelFunc
+	closing <-chan struct{} // closed by stop
 	stopped sync.WaitGroup
 	scrubs  scrubState
 }
@@ -114,6 +127,7 @@ func Open(o Options) (*Server, error) {
 	s.current.Store(store)
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
+	s.closing = ctx.Done()
 	s.stopped.Add(1)
 	go s.probe(ctx)
 	if o.ScrubRate > 0 {
@@ -143,25 +157,46 @@ func (s *Server) UUID() string { return s.store().UUID() }
 func (s *Server) Put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data []byte) error {
 	start := s.begin()
 	s.load.beginWrite(start)
-	err := s.store().Put(ctx, addr, owner, data)
+	err := s.put(ctx, addr, owner, data)
 	now := s.opts.Now()
 	s.load.end(now, err)
 	s.load.endWrite(start, now, err)
 	return err
 }
 
+func (s *Server) put(ctx context.Context, addr fs.ShardAddr, owner fs.Owner, data []byte) error {
+	if !isAbandonable(ctx) {
+		return s.store().Put(ctx, addr, owner, data)
+	}
+	private := bytes.Clone(data)
+	return s.await(func() error { return s.store().Put(ctx, addr, owner, private) })
+}
+
 // Get implements fs.ShardStore.
 func (s *Server) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) error {
 	s.begin()
-	err := s.store().Get(ctx, addr, off, dst)
+	err := s.get(ctx, addr, off, dst)
 	s.load.end(s.opts.Now(), err)
 	return err
+}
+
+func (s *Server) get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte) error {
+	if len(dst) > 0 && !isAbandonable(ctx) {
+		return s.store().Get(ctx, addr, off, dst)
+	}
+	private := make([]byte, len(dst))
+	if err := s.await(func() error { return s.store().Get(ctx, addr, off, private) }); err != nil {
+		return err
+	}
+	copy(dst, private)
+	return nil
 }
 
 // Delete implements fs.ShardStore.
 func (s *Server) Delete(ctx context.Context, addrs []fs.ShardAddr) error {
 	s.begin()
-	err := s.store().Delete(ctx, addrs)
+	private := slices.Clone(addrs)
+	err := s.await(func() error { return s.store().Delete(ctx, private) })
 	s.load.end(s.opts.Now(), err)
 	return err
 }
@@ -169,7 +204,7 @@ func (s *Server) Delete(ctx context.Context, addrs []fs.ShardAddr) error {
 // List implements fs.ShardStore.
 func (s *Server) List(ctx context.Context, after fs.ShardAddr, limit int) ([]fs.ShardInfo, error) {
 	s.begin()
-	list, err := s.store().List(ctx, after, limit)
+	list, err := awaitResult(s, func() ([]fs.ShardInfo, error) { return s.store().List(ctx, after, limit) })
 	s.load.end(s.opts.Now(), err)
 	return list, err
 }
@@ -177,7 +212,7 @@ func (s *Server) List(ctx context.Context, after fs.ShardAddr, limit int) ([]fs.
 // Verify implements fs.ShardStore.
 func (s *Server) Verify(ctx context.Context, addr fs.ShardAddr) (fs.ShardInfo, error) {
 	s.begin()
-	info, err := s.store().Verify(ctx, addr)
+	info, err := awaitResult(s, func() (fs.ShardInfo, error) { return s.store().Verify(ctx, addr) })
 	s.load.end(s.opts.Now(), err)
 	return info, err
 }
@@ -216,21 +251,6 @@ func (s *Server) Corrupt() []fs.ShardAddr { return s.store().Corrupt() }
 
 // Failed returns the reason why the server has stopped serving, or nil.
 func (s *Server) Failed() error { return s.store().Failed() }
-
-// probe checks the disk periodically, so that its loss is detected even while the server is idle.
-func (s *Server) probe(ctx context.Context) {
-	defer s.stopped.Done()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(fs.UntilTick(s.opts.ProbeEvery)):
-		}
-		if err := s.store().Probe(ctx); err != nil && s.store().Failed() != nil && !s.reopen(ctx) {
-			return
-		}
-	}
-}
 
 // reopen rebuilds the index from the segments if the store failed because of it. In the meantime
 // calls return KindUnavailable, and other disks serve them. It returns false if the store has

@@ -27,6 +27,7 @@ const (
 type loadStats struct {
 	mu       sync.Mutex
 	last     time.Time   // time of the latest sample
+	used     time.Time   // when the latest request began
 	latency  float64     // seconds
 	queue    float64     // requests
 	errors   float64     // 0..1
@@ -40,6 +41,14 @@ func (f *loadStats) begin(now time.Time) {
 	f.decayLocked(now)
 	f.queue += queueWeight * (float64(f.inFlight) - f.queue)
 	f.inFlight++
+	f.used = now
+}
+
+// activity returns the number of requests in flight, and when the latest one began.
+func (f *loadStats) activity() (inFlight int, used time.Time) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.inFlight, f.used
 }
 
 func (f *loadStats) end(now time.Time, err error) {

@@ -80,16 +80,12 @@ func verifyRecord(f disk.File, addr fs.ShardAddr, e *entry) error {
 	return verify(f, e.off, addr, e.length)
 }
 
-// classifyReadError determines why reading a record failed: the disk is gone, the record has moved,
+// classifyReadError determines why reading a record failed: the record has moved, the disk is bad,
 // or the shard is corrupt. An unreadable sector and a missing segment count as corruption too,
 // since the shard must be reconstructed from others.
 func (s *Store) classifyReadError(op string, addr fs.ShardAddr, e entry, cause error) error {
 	if f := s.failed(); f != nil {
 		return f
-	}
-	if gone := s.fsys.Check(); gone != nil {
-		s.fail(gone)
-		return s.failed()
 	}
 	now, ok, err := s.ix.get(addr)
 	if err != nil {
@@ -97,6 +93,9 @@ func (s *Store) classifyReadError(op string, addr fs.ShardAddr, e entry, cause e
 	}
 	if !ok || now.seg != e.seg || now.off != e.off {
 		return errMoved
+	}
+	if err := s.selfTest(); err != nil {
+		return err
 	}
 	s.markCorrupt(addr)
 	if errors.Is(cause, fs.KindNotFound) {
@@ -202,16 +201,20 @@ func (s *Store) Stats() Stats {
 	return st
 }
 
-// Probe checks that the disk is still present and refreshes its free space. It blocks if the disk
-// does.
+// Probe checks that the disk is still present and refreshes its free space. It uses only what the
+// kernel has cached, so a sleeping disk sleeps on. It blocks if the disk does.
 func (s *Store) Probe(ctx context.Context) error {
 	if err := s.enter(ctx); err != nil {
 		return err
 	}
 	defer s.leave()
 	if err := s.fsys.Check(); err != nil {
-		s.fail(err)
+		s.Fail(err)
 		return s.failed()
+	}
+	// A file system that has shut down refuses even a read from its cache.
+	if _, err := s.fsys.format.ReadAt(make([]byte, 1), 0); err != nil && err != io.EOF {
+		return s.diskError(err)
 	}
 	if _, err := s.refreshSpace(); err != nil {
 		return s.diskError(err)

@@ -38,15 +38,19 @@ func (s *Store) Close() error {
 	if errors.Is(err, fs.KindNoSpace) {
 		err = nil // only the index is affected, and the segments have all the data
 	}
-	err = errors.Join(err, s.handles.closeAll(), s.fsys.close(), s.lock.Close())
+	err = errors.Join(err, s.closeFiles())
 	if s.failed() != nil {
 		return nil
 	}
 	return err
 }
 
-// closeIndex closes the database. An abandoned one would block forever, so only its lock is
-// released, which lets the disk be reopened.
+// closeFiles closes all that is still open, so that the disk can be unmounted or reopened.
+func (s *Store) closeFiles() error {
+	return errors.Join(s.indexFiles.revoke(), s.handles.closeAll(), s.fsys.close(), s.lock.Close())
+}
+
+// closeIndex closes the database. It does not wait for an abandoned one, which would block forever.
 func (s *Store) closeIndex() error {
 	closed := make(chan error, 1)
 	go func() { closed <- s.ix.db.Close() }()
@@ -55,7 +59,7 @@ func (s *Store) closeIndex() error {
 		s.released = true
 		return err
 	case <-s.abandoned:
-		return s.unlockIndex()
+		return nil
 	case <-s.broken:
 	}
 	select {
@@ -63,7 +67,7 @@ func (s *Store) closeIndex() error {
 		s.released = true
 		return err
 	case <-s.abandoned:
-		return s.unlockIndex()
+		return nil
 	case <-time.After(closeWait):
 		return nil
 	}

@@ -23,6 +23,9 @@ const (
 // it.
 const CopiesDir = "metadata"
 
+// expectedNames are the entries of a data directory, besides segments, that are not foreign.
+var expectedNames = []string{formatFile, formatFile + ".tmp", lockFile, testFile, indexDir, CopiesDir, "lost+found"}
+
 // format is the content of format.json, which identifies a data directory.
 type format struct {
 	Format  string      `json:"format"`
@@ -59,8 +62,7 @@ func Inspect(fsys disk.FS) (Identity, error) {
 	for _, e := range list {
 		if n, ok := parseSegmentName(e.Name); ok {
 			segments = append(segments, n)
-		} else if !slices.Contains([]string{formatFile, formatFile + ".tmp", lockFile, indexDir, CopiesDir, "lost+found"},
-			e.Name) {
+		} else if !slices.Contains(expectedNames, e.Name) {
 			id.Foreign = e.Name
 		}
 	}
@@ -192,7 +194,7 @@ func Wipe(fsys disk.FS) error {
 		}
 	}
 	// Remove format.json last, so that an interrupted wipe leaves the directory identifiable.
-	for _, name := range []string{indexDir, CopiesDir, formatFile, formatFile + ".tmp"} {
+	for _, name := range []string{indexDir, CopiesDir, testFile, formatFile, formatFile + ".tmp"} {
 		if err := disk.RemoveAll(fsys, name); err != nil {
 			return err
 		}

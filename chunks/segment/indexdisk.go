@@ -2,36 +2,29 @@ package segment
 
 import (
 	"errors"
-	"io"
 	"path"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// indexDisk is the disk as the index sees it. It keeps the index's lock in Store.unlockIndex, and
-// keeps the index working when other programs have filled the disk.
+// indexDisk is the disk as the index sees it. It keeps the index working when other programs have
+// filled the disk.
 type indexDisk struct {
 	disk.FS
 	s *Store
 }
 
-// Lock implements disk.FS.
-func (d indexDisk) Lock(name string) (io.Closer, error) {
-	lock, err := d.FS.Lock(name)
-	if err != nil {
-		return nil, err
+// SyncDir implements disk.FS. Pebble may panic at an error of this call, so the error fails the
+// store instead, which then takes no flush for durable.
+func (d indexDisk) SyncDir(name string) error {
+	if err := d.FS.SyncDir(name); err != nil {
+		d.s.Fail(err)
 	}
-	d.s.unlockIndex = sync.OnceValue(lock.Close)
-	return closerFunc(d.s.unlockIndex), nil
+	return nil
 }
-
-type closerFunc func() error
-
-func (f closerFunc) Close() error { return f() }
 
 // OpenFile implements disk.FS.
 func (d indexDisk) OpenFile(name string, flag disk.Flag) (disk.File, error) {

@@ -149,7 +149,7 @@ func (l *appendLog) syncTail(t *tail) error {
 		var info disk.Info
 		if info, err = t.h.f.Stat(); err == nil && info.Links == 0 {
 			err = fs.Errorf("sync segment", fs.KindUnavailable, segmentName(t.id), "the file was removed while in use")
-			l.s.fail(err)
+			l.s.Fail(err)
 		}
 	}
 	if err == nil {

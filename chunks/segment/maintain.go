@@ -151,7 +151,7 @@ func (s *Store) awaitFlush(done <-chan struct{}) error {
 		case <-done:
 			s.indexFull.Store(false)
 			s.loggedFull.Store(false)
-			return nil
+			return s.failed() // see indexDisk.SyncDir
 		case <-s.broken:
 			return s.failed()
 		case <-tick.C:
@@ -180,7 +180,7 @@ func (l pebbleLogger) Errorf(format string, args ...any) {
 }
 
 func (l pebbleLogger) Fatalf(format string, args ...any) {
-	l.s.fail(fs.Errorf("index", fs.KindOther, "", format, args...))
+	l.s.Fail(fs.Errorf("index", fs.KindOther, "", format, args...))
 	l.s.abandonIndex()
 }
 
@@ -190,12 +190,8 @@ func (s *Store) backgroundError(err error) {
 	if pebble.IsCorruptionError(err) {
 		return // indexCorrupt handles it, and Pebble does not retry immediately
 	}
-	if s.failed() == nil {
-		if gone := s.fsys.Check(); gone != nil {
-			s.fail(gone)
-		} else if s.hopeless(err) {
-			s.fail(err)
-		}
+	if s.selfTest() == nil && s.hopeless(err) {
+		s.Fail(err)
 	}
 	if s.failed() != nil {
 		s.abandonIndex()

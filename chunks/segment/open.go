@@ -37,6 +37,7 @@ func Open(fsys disk.FS, o Options) (*Store, error) {
 		wakeup:   make(chan struct{}, 1),
 		inflight: make(map[fs.ShardAddr]chan struct{}), corrupt: make(map[fs.ShardAddr]struct{}),
 	}
+	s.indexFiles = &revocableDisk{FS: s.fsys}
 	s.log = &appendLog{s: s, nextID: 1}
 	s.log.indexedOne.L = &s.log.mu
 	if err := s.open(); err != nil {
@@ -45,7 +46,7 @@ func Open(fsys disk.FS, o Options) (*Store, error) {
 		} else if s.ix != nil {
 			_ = s.closeIndex() // err says why the store has failed
 		}
-		err = errors.Join(err, s.handles.closeAll(), s.fsys.close(), lock.Close())
+		err = errors.Join(err, s.closeFiles())
 		if s.damaged.Load() && !o.NewIndex {
 			o.NewIndex = true
 			return Open(fsys, o)
@@ -54,7 +55,7 @@ func Open(fsys disk.FS, o Options) (*Store, error) {
 	}
 	s.serving.Store(true)
 	if s.damaged.Load() { // a Pebble compaction found corruption during Open
-		s.fail(errIndexCorrupt)
+		s.Fail(errIndexCorrupt)
 	}
 	s.done.Add(1)
 	go s.maintain(s.ix.garbage() > 0)
@@ -63,7 +64,10 @@ func Open(fsys disk.FS, o Options) (*Store, error) {
 }
 
 func (s *Store) open() error {
-	var err error
+	err := testDisk(s.fsys)
+	if err != nil {
+		return err
+	}
 	if s.uuid, err = ensureFormat(s.fsys, &s.opts); err != nil {
 		return err
 	}
@@ -105,6 +109,9 @@ func (s *Store) openIndex() error {
 			return err
 		}
 	}
+	if err := s.selfTest(); err != nil {
+		return err
+	}
 	s.opts.Logger.Warn("rebuilding corrupt index from the segments", "err", err)
 	if err := disk.RemoveAll(s.fsys, indexDir); err != nil {
 		return err
@@ -123,7 +130,7 @@ var errIndexCorrupt = errors.New("the index is corrupt")
 func (s *Store) indexCorrupt(info pebble.DataCorruptionInfo) {
 	s.damaged.Store(true)
 	if s.serving.Load() {
-		s.fail(fmt.Errorf("%w: %v", errIndexCorrupt, info.Details))
+		s.Fail(fmt.Errorf("%w: %v", errIndexCorrupt, info.Details))
 	}
 }
 
@@ -134,7 +141,7 @@ func (s *Store) openPebble() (*pebble.DB, error) {
 		defer cache.Unref() // the database has its own reference
 	}
 	o := &pebble.Options{
-		FS:                          pebblefs.New(indexDisk{s.fsys, s}),
+		FS:                          pebblefs.New(indexDisk{s.indexFiles, s}),
 		Cache:                       cache,
 		DisableWAL:                  true,
 		MemTableSize:                1 << 20,
@@ -169,7 +176,7 @@ func (s *Store) openPebble() (*pebble.DB, error) {
 	if s.indexFull.Load() {
 		err = errIndexFull
 	}
-	return nil, errors.Join(err, s.unlockIndex())
+	return nil, err
 }
 
 // recover indexes the records that the index does not cover yet.
@@ -281,6 +288,12 @@ func (s *Store) recoverSegment(id uint32, last bool) error {
 	}
 	if len(r.suspects) > 0 {
 		end = r.suspects[0].e.off
+	}
+	// What could not be read is about to be discarded, which is right only if the disk works.
+	if info.Size > end {
+		if err := s.selfTest(); err != nil {
+			return err
+		}
 	}
 	if !known && r.found == 0 && !whole {
 		// The segment was created just before a crash: the file exists, but has no header.

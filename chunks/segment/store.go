@@ -15,10 +15,10 @@
 //   - The index records how far it covers each segment, in the same batch as the entries.
 //   - A record is freed only once the index that no longer refers to it is durable.
 //   - After a failed sync, nothing more is appended to that segment.
-//   - Once the disk is found missing, every call returns KindUnavailable.
+//   - Once the disk is found missing or fails a self-test, every call returns KindUnavailable.
 //
 // Lock order: Store.life, Store.maintMu, index.applyMu, appendLog.mu, index.mu, Store.ballastMu.
-// The locks of handles and cache slots, Store.spaceMu and Store.mu are leaves.
+// The locks of handles and cache slots, Store.spaceMu, Store.testMu and Store.mu are leaves.
 package segment
 
 import (
@@ -65,7 +65,7 @@ type Store struct {
 
 	abandoned   chan struct{} // closed by abandonIndex
 	abandonOnce sync.Once
-	unlockIndex func() error // set when the index is opened
+	indexFiles  *revocableDisk // immutable
 	wakeup      chan struct{}
 	done        sync.WaitGroup // the maintenance goroutine
 	checked     atomic.Int64   // when the disk's presence was last checked, in Unix ns
@@ -82,6 +82,7 @@ type Store struct {
 	hasBallast bool
 
 	maintMu sync.Mutex // held while space is reclaimed
+	testMu  sync.Mutex // held during a self-test
 
 	mu sync.Mutex
 	// Puts in flight; the channel is created by the first waiter and closed at the end
@@ -144,8 +145,11 @@ func (s *Store) failed() error {
 	return nil
 }
 
-// fail marks the store as permanently failed.
-func (s *Store) fail(err error) {
+// Broken returns a channel that is closed when the store fails.
+func (s *Store) Broken() <-chan struct{} { return s.broken }
+
+// Fail marks the store as permanently failed. It does not wait for the disk.
+func (s *Store) Fail(err error) {
 	f := &failure{fs.E("shard store", fs.KindUnavailable, "", err)}
 	if s.failure.CompareAndSwap(nil, f) {
 		s.opts.Logger.Error("chunk server failed", "uuid", s.UUID(), "err", err)
@@ -158,7 +162,9 @@ func (s *Store) enter(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return contextError(err)
 	}
-	s.life.RLock()
+	if !s.life.TryRLock() { // Close has begun, and may be waiting for a hung disk
+		return errClosed
+	}
 	select {
 	case <-s.closing:
 		s.life.RUnlock()
@@ -186,13 +192,13 @@ func (s *Store) checkPresent() error {
 		return nil
 	}
 	if err := s.fsys.Check(); err != nil {
-		s.fail(err)
+		s.Fail(err)
 		return s.failed()
 	}
 	return nil
 }
 
-// diskError classifies an I/O error. It fails the store if the disk is gone or read-only.
+// diskError classifies an I/O error. It fails the store unless the disk still works.
 func (s *Store) diskError(err error) error {
 	if f := s.failed(); f != nil {
 		return f
@@ -200,12 +206,11 @@ func (s *Store) diskError(err error) error {
 	if errors.Is(err, fs.KindNoSpace) || err == errClosed {
 		return err
 	}
-	if gone := s.fsys.Check(); gone != nil {
-		s.fail(gone)
-		return s.failed()
+	if failure := s.selfTest(); failure != nil {
+		return failure
 	}
 	if errors.Is(err, fs.KindReadOnly) { // a file system remounts itself read-only after an error
-		s.fail(err)
+		s.Fail(err)
 		return s.failed()
 	}
 	return err
@@ -213,7 +218,7 @@ func (s *Store) diskError(err error) error {
 
 // indexError fails the store, which cannot serve anything without its index.
 func (s *Store) indexError(err error) error {
-	s.fail(errors.Join(errors.New("the index cannot be used"), err))
+	s.Fail(errors.Join(errors.New("the index cannot be used"), err))
 	return s.failed()
 }
 

@@ -175,7 +175,7 @@ func TestCrash(t *testing.T) {
 
 // abandon stops a store as a power loss would, without writing anything more.
 func abandon(s *Store) {
-	s.fail(errors.New("power failure"))
+	s.Fail(errors.New("power failure"))
 	s.Close()
 }
 
