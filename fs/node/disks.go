@@ -100,6 +100,13 @@ func (n *Node) openCopyDirs() (copies []disk.FS) {
 	return copies
 }
 
+// closeCopyDir closes what openCopyDirs has opened at a path, so that the disk can be unmounted.
+func (n *Node) closeCopyDir(path string) {
+	if closeDir := n.copyDirs[path]; closeDir != nil {
+		_ = closeDir() // Close reports the error
+	}
+}
+
 // openDisks opens and registers a chunk server on each disk, and saves the resulting layout.
 func (n *Node) openDisks(ctx context.Context) error {
 	for _, s := range n.removed {
@@ -110,7 +117,7 @@ func (n *Node) openDisks(ctx context.Context) error {
 	}
 	manager, layout, before, err := disks.Open(ctx, disks.Options{
 		Slots: n.slots, Layout: &n.layout, Replace: n.cfg.Replace, Zone: n.cfg.Zone, Meta: n.session, Servers: n.servers,
-		Group: n.group, OnCorrupt: n.onCorrupt, Tune: n.tuneChunks, Clock: n.clock, Log: n.log,
+		Group: n.group, OnCorrupt: n.onCorrupt, Released: n.closeCopyDir, Tune: n.tuneChunks, Clock: n.clock, Log: n.log,
 	})
 	if err != nil {
 		return err
@@ -131,11 +138,6 @@ func (n *Node) openDisks(ctx context.Context) error {
 func (n *Node) startDiskManager() {
 	n.diskManager.Start(disks.Host{
 		Data: n.cfg.Data, Dir: n.dir, CheckPath: n.cfg.checkNewDisk, Need: n.api.DiskNeed, Changed: n.copier.CopySoon,
-		Released: func(path string) {
-			if closeDir := n.copyDirs[path]; closeDir != nil {
-				_ = closeDir() // Close reports the error
-			}
-		},
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/wakefs/wakefs/chunks"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
@@ -170,7 +171,7 @@ func (n *Node) openClient(ctx context.Context) error {
 	}
 	n.mountGroup.Go(n.files.Run)
 	n.group.Go(janitorFiles.Run)
-	n.group.Go(janitor.Run)
+	n.group.Go(func(ctx context.Context) { janitor.Run(chunks.Abandonable(ctx)) })
 	n.group.Go(func(ctx context.Context) { n.deleteUncommitted(ctx, abandoned) })
 	return nil
 }

@@ -86,7 +86,7 @@ type fault struct {
 func (s *simulation) inject(rng *rand.Rand, x *machine) fault {
 	p := x.proc.Load()
 	heal := func() { p.healDisks(s.syncTime) }
-	choices := 11
+	choices := 12
 	if !x.isNode() {
 		choices = 5 // it has no disks
 	}
@@ -120,11 +120,24 @@ func (s *simulation) inject(rng *rand.Rand, x *machine) fault {
 		d.Add(disk.Fault{Op: disk.OpSync, Hook: func() { time.Sleep(each) }})
 		return fault{fmt.Sprintf("takes %v to sync its %s", each, name), slowdown, heal, false}
 	case 8:
-		op := pick(rng, disk.OpSync, disk.OpWrite, disk.OpRead)
+		op := pickCall(rng)
+		err := pick(rng, syscall.EIO, syscall.EIO, syscall.EROFS, syscall.ENODEV, syscall.EUCLEAN, syscall.EACCES,
+			syscall.ENOENT, syscall.EINVAL)
 		disks := present(p.disks)
 		i := rng.IntN(len(disks))
-		disks[i].Add(disk.Fault{Op: op, Err: syscall.EIO})
-		return fault{fmt.Sprintf("fails every %s on its data disk %d", op, i), diskError, heal, false}
+		disks[i].Add(disk.Fault{Op: op, Err: err})
+		return fault{fmt.Sprintf("fails the calls %q on its data disk %d with %q", op, i, err), diskError, heal, false}
+	case 9:
+		op := pickCall(rng)
+		disks := present(p.disks)
+		i := rng.IntN(len(disks))
+		thaw := make(chan struct{})
+		disks[i].Add(disk.Fault{Op: op, Hook: func() { <-thaw }})
+		undo := func() {
+			heal()
+			close(thaw)
+		}
+		return fault{fmt.Sprintf("hangs in the calls %q on its data disk %d", op, i), diskError, undo, false}
 	default:
 		d, name := pickDisk(rng, x.data, x.disks())
 		space, err := d.Space()
@@ -136,6 +149,14 @@ func (s *simulation) inject(rng *rand.Rand, x *machine) fault {
 		}
 		return fault{"has a full " + name, kind, func() { d.SetForeign(0) }, false}
 	}
+}
+
+// pickCall returns a kind of call to a disk, mostly one that every shard needs.
+func pickCall(rng *rand.Rand) disk.Op {
+	other := pick(rng, disk.OpOpen, disk.OpRename, disk.OpLink, disk.OpRemove, disk.OpMkdir, disk.OpReadDir, disk.OpStat,
+		disk.OpSyncDir, disk.OpLock, disk.OpSpace, disk.OpCheck, disk.OpTruncate, disk.OpPreallocate, disk.OpPunch,
+		disk.OpFileStat)
+	return pick(rng, disk.OpAny, disk.OpSync, disk.OpWrite, disk.OpRead, other, other)
 }
 
 // othersCanLead reports whether two voters besides x are there to take over.

@@ -53,23 +53,29 @@ func TestSimulation(t *testing.T) {
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			var s *simulation
-			defer func() {
-				// Pebble's goroutines outlive a database whose disk has failed, which synctest
-				// reports.
-				if r := recover(); r != nil && (s == nil || !s.passed || !s.hadBadDisk()) {
-					panic(r)
-				}
-			}()
-			testkit.Simulate(t, func(t *testing.T) {
+			simulate(t, seed, func(s *simulation) {
 				fmt.Printf("to repeat: WAKEFS_SEED=%d WAKEFS_SCHEDULES=1 make schedules\n", seed)
-				runtime.GOMAXPROCS(1) // faster, and closer to deterministic
-				debug.SetGCPercent(400)
-				s = newSimulation(t, seed)
 				s.run()
 			})
 		})
 	}
+}
+
+// simulate calls run with a new simulation, in a process of its own.
+func simulate(t *testing.T, seed uint64, run func(*simulation)) {
+	var s *simulation
+	defer func() {
+		// Pebble's goroutines outlive a database whose disk has failed, which synctest reports.
+		if r := recover(); r != nil && (s == nil || !s.passed || !s.hadBadDisk()) {
+			panic(r)
+		}
+	}()
+	testkit.Simulate(t, func(t *testing.T) {
+		runtime.GOMAXPROCS(1) // faster, and closer to deterministic
+		debug.SetGCPercent(400)
+		s = newSimulation(t, seed)
+		run(s)
+	})
 }
 
 // quickSeeds is the number of seeds that `make test` runs.

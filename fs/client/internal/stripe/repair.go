@@ -3,6 +3,7 @@ package stripe
 import (
 	"context"
 	"math/bits"
+	"time"
 
 	"github.com/wakefs/wakefs/chunks/ec"
 	"github.com/wakefs/wakefs/fs"
@@ -59,11 +60,8 @@ func (s *Store) Repair(ctx context.Context, st fs.Stripe, owner fs.Owner) (missi
 		}
 	}
 	for _, i := range append(lost, misplaced...) {
-		store, err := s.cfg.Servers.Server(pg.Members[i])
-		if err == nil {
-			err = store.Put(ctx, fs.ShardAddr{PG: pg.ID, Stripe: st.ID, Index: uint8(i)}, owner, shards[i])
-		}
-		if err != nil {
+		addr := fs.ShardAddr{PG: pg.ID, Stripe: st.ID, Index: uint8(i)}
+		if err := s.writeBack(ctx, pg.Members[i], addr, owner, shards[i]); err != nil {
 			if ctx.Err() != nil {
 				return 0, ctx.Err()
 			}
@@ -71,4 +69,18 @@ func (s *Store) Repair(ctx context.Context, st fs.Stripe, owner fs.Owner) (missi
 		}
 	}
 	return missing, nil
+}
+
+// writeBackTimeout keeps a hung disk of another node from holding up all repairs. The shard is then
+// recorded as missing, and left to that node.
+const writeBackTimeout = time.Minute
+
+func (s *Store) writeBack(ctx context.Context, to fs.ServerID, addr fs.ShardAddr, owner fs.Owner, data []byte) error {
+	store, err := s.cfg.Servers.Server(to)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, writeBackTimeout)
+	defer cancel()
+	return store.Put(ctx, addr, owner, data)
 }

@@ -74,6 +74,7 @@ func (c *Copier) Run(ctx context.Context) {
 	copies, position := time.NewTicker(CopyInterval), time.NewTicker(positionEvery)
 	defer copies.Stop()
 	defer position.Stop()
+	var noted uint64
 	for {
 		select {
 		case <-copies.C:
@@ -81,7 +82,10 @@ func (c *Copier) Run(ctx context.Context) {
 		case <-c.soon:
 			c.saveCopies(ctx, copyRate)
 		case <-position.C:
-			c.NotePosition()
+			if now := c.meta.Position(); now != noted { // idle disks may sleep
+				noted = now
+				c.NotePosition()
+			}
 		case <-ctx.Done():
 			return
 		}
@@ -169,7 +173,7 @@ func (c *Copier) NotePosition() {
 		if d.Server.Failed() != nil {
 			continue
 		}
-		if err := c.meta.NotePosition(d.FS); err != nil {
+		if err := d.Server.Do(func() error { return c.meta.NotePosition(d.FS) }); err != nil {
 			c.log.Info("cannot record the metadata's position on a disk", "disk", d.Path, "err", err)
 		}
 	}
@@ -178,6 +182,15 @@ func (c *Copier) NotePosition() {
 // saveCopies copies the metadata to the disks, unless it is unchanged since the last copy. A rate
 // of 0 is unthrottled.
 func (c *Copier) saveCopies(ctx context.Context, rate int64) {
+	st, err := c.meta.Status()
+	if err != nil {
+		return
+	}
+	if st.Applied == c.last { // unchanged, or this node has no replica
+		c.copied.Store(time.Now().UnixNano())
+		return
+	}
+	c.NotePosition() // a hung disk fails here, and so does not hold up the copies to the others
 	var to []disks.Disk
 	var targets []disk.FS
 	for _, d := range c.disks() {
@@ -185,12 +198,7 @@ func (c *Copier) saveCopies(ctx context.Context, rate int64) {
 			to, targets = append(to, d), append(targets, d.FS)
 		}
 	}
-	st, err := c.meta.Status()
-	if err == nil && st.Applied == c.last { // unchanged, or this node has no replica
-		c.copied.Store(time.Now().UnixNano())
-		return
-	}
-	if err != nil || len(to) == 0 {
+	if len(to) == 0 {
 		return
 	}
 	start, good := time.Now(), 0

@@ -27,7 +27,7 @@ func (m *Manager) Add(ctx context.Context, path string) (fs.ServerID, error) {
 	if err != nil {
 		return 0, err
 	}
-	slot, err := m.inspectNew(ctx, &cluster, path, 0)
+	slot, err := m.inspectNew(&cluster, path, 0)
 	if err != nil {
 		return 0, err
 	}
@@ -36,7 +36,7 @@ func (m *Manager) Add(ctx context.Context, path string) (fs.ServerID, error) {
 
 // inspectNew returns the slot for a new disk, if the folder is fit for one. It may be that of the
 // disk replaced, unless that is 0.
-func (m *Manager) inspectNew(ctx context.Context, cluster *fs.ClusterMap, path string, replaced fs.ServerID) (datadir.Slot, error) {
+func (m *Manager) inspectNew(cluster *fs.ClusterMap, path string, replaced fs.ServerID) (datadir.Slot, error) {
 	refuse := func(err error) (datadir.Slot, error) {
 		return datadir.Slot{}, fs.E("add disk", fs.KindInvalid, "", err)
 	}
@@ -47,7 +47,7 @@ func (m *Manager) inspectNew(ctx context.Context, cluster *fs.ClusterMap, path s
 	if err := m.host.CheckPath(path); err != nil {
 		return refuse(err)
 	}
-	if err := m.checkApart(ctx, cluster, path, replaced); err != nil {
+	if err := m.checkApart(cluster, path, replaced); err != nil {
 		return datadir.Slot{}, err
 	}
 	if err := datadir.CheckMounted(path); err != nil {
@@ -75,7 +75,7 @@ func (m *Manager) inspectNew(ctx context.Context, cluster *fs.ClusterMap, path s
 }
 
 // checkApart refuses a path that is another disk of this node, or overlaps with one.
-func (m *Manager) checkApart(ctx context.Context, cluster *fs.ClusterMap, path string, replaced fs.ServerID) error {
+func (m *Manager) checkApart(cluster *fs.ClusterMap, path string, replaced fs.ServerID) error {
 	resolved := datadir.Resolve(path)
 	for id, other := range m.Servers.Paths() {
 		at := datadir.Resolve(other)
@@ -83,7 +83,7 @@ func (m *Manager) checkApart(ctx context.Context, cluster *fs.ClusterMap, path s
 		case id == replaced && other == path:
 		case at == resolved:
 			s, err := m.own(cluster, id)
-			if err == nil && !m.works(ctx, &s) {
+			if err == nil && !m.works(&s) {
 				return fs.Errorf("add disk", fs.KindInvalid, path,
 					"this is the folder of disk %d, which cannot be used: %s", id, replaceAdvice(id))
 			}
@@ -116,7 +116,7 @@ func (m *Manager) checkContent(cluster *fs.ClusterMap, s *datadir.Slot) error {
 	case known == nil && s.ID.System != m.system:
 		return fmt.Errorf("%s is a disk of another file system, or is damaged, and may have the only copy of files; "+
 			"give an empty folder", s.Path)
-	case known != nil && (!known.Lost || m.served[known.ID] != nil) && !m.addedHalfway(known):
+	case known != nil && (!known.Lost || m.Servers.Path(known.ID) != "") && !m.addedHalfway(known):
 		return fmt.Errorf("%s is disk %d or a copy of it, and that disk has not been removed; "+
 			"see `wakefs disk list` for where it belongs", s.Path, known.ID)
 	}
@@ -125,7 +125,7 @@ func (m *Manager) checkContent(cluster *fs.ClusterMap, s *datadir.Slot) error {
 
 // addedHalfway reports whether a disk is registered for this node, which does not serve it.
 func (m *Manager) addedHalfway(s *fs.ServerInfo) bool {
-	return s.Node() == m.node && m.served[s.ID] == nil
+	return s.Node() == m.node && m.Servers.Path(s.ID) == ""
 }
 
 func findUUID(cluster *fs.ClusterMap, uuid string) *fs.ServerInfo {
@@ -157,7 +157,7 @@ func (m *Manager) add(ctx context.Context, cluster *fs.ClusterMap, s *datadir.Sl
 		id, err = m.register(ctx, info)
 	}
 	if err != nil {
-		m.Servers.remove(0, info.UUID)
+		m.Servers.noteClosed(info.UUID)
 		return 0, fs.Errorf("add disk", fs.KindOf(err), s.Path,
 			"%w; repeat the command, or the node may add the disk at its next start", errors.Join(err, server.Close()))
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/wakefs/wakefs/chunks"
 	"github.com/wakefs/wakefs/fs"
 )
 
@@ -68,7 +69,7 @@ func (m *Manager) finishRemoval(ctx context.Context, uuid string, unneededSince 
 	if time.Since(since) < drainSettle {
 		return nil
 	}
-	if m.works(ctx, s) {
+	if m.works(s) {
 		if err := m.handOver(ctx, s.ID); err != nil {
 			return err
 		}
@@ -85,6 +86,7 @@ var errUncommitted = errors.New("the disk has the only copy of a write that is n
 // handOver copies the shards of uncommitted writes to the disks that have taken over from id. The
 // drain knows only committed stripes, and an upload or a function may commit long after it wrote.
 func (m *Manager) handOver(ctx context.Context, id fs.ServerID) error {
+	ctx = chunks.Abandonable(ctx)
 	from := m.served[id]
 	return eachShard(ctx, m.Meta, from, func(pg *fs.PG, s *fs.ShardInfo) error {
 		st, err := m.Meta.Stripe(ctx, s.Addr.Stripe)

@@ -40,13 +40,13 @@ func startManager(t *testing.T) *Manager {
 	must(t, err)
 	m, layout, _, err := Open(ctx, Options{
 		Slots: slots, Layout: &datadir.Layout{Version: datadir.Version, Node: "node"}, Meta: session, Servers: servers,
-		Group: group, Clock: func() int64 { return time.Now().UnixNano() }, Log: log,
+		Group: group, Clock: func() int64 { return time.Now().UnixNano() }, Log: log, Released: func(string) {},
 		Tune: func(o *chunks.Options) { o.Segment.SegmentSize, o.Segment.Preallocate = 4<<20, 256<<10 },
 	})
 	must(t, err)
 	must(t, layout.Save(dir))
 	m.Start(Host{
-		Data: "/sim", Dir: dir, CheckPath: func(string) error { return nil }, Released: func(string) {}, Changed: func() {},
+		Data: "/sim", Dir: dir, CheckPath: func(string) error { return nil }, Changed: func() {},
 		Need: func(context.Context, fs.ServerID, bool) (Need, error) { return Need{}, nil },
 	})
 	return m

@@ -49,11 +49,18 @@ func (l *Local) Add(id fs.ServerID, path string, s fs.ShardStore) {
 
 // remove forgets a chunk server.
 func (l *Local) remove(id fs.ServerID, uuid string) {
+	l.noteClosed(uuid)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.m, id)
 	delete(l.paths, id)
 	delete(l.hostFS, id)
+}
+
+// noteClosed takes a disk out of those that Opened returns.
+func (l *Local) noteClosed(uuid string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.opened = slices.DeleteFunc(slices.Clone(l.opened), func(o Disk) bool { return o.Server.UUID() == uuid })
 }
 

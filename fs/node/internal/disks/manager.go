@@ -28,8 +28,6 @@ type Host struct {
 	CheckPath func(path string) error
 	// Need asks the leader how much data needs a disk. With assess, it also fills in Need.Lost.
 	Need func(ctx context.Context, id fs.ServerID, assess bool) (Need, error)
-	// Released is called when the node should no longer keep a disk's folder open.
-	Released func(path string)
 	// Changed is called when a disk has been added or removed.
 	Changed func()
 }
@@ -102,12 +100,13 @@ func (m *Manager) own(cluster *fs.ClusterMap, id fs.ServerID) (fs.ServerInfo, er
 }
 
 // works reports whether a disk of this node is in its folder and serves requests.
-func (m *Manager) works(ctx context.Context, s *fs.ServerInfo) bool {
-	d := m.served[s.ID]
-	if d == nil {
+func (m *Manager) works(s *fs.ServerInfo) bool {
+	opened := m.Servers.Opened()
+	i := slices.IndexFunc(opened, func(d Disk) bool { return d.Server.UUID() == s.UUID })
+	if i < 0 || m.served[s.ID] == nil {
 		return false
 	}
-	st, err := d.Status(ctx)
-	slot := datadir.Slot{Path: m.Servers.Path(s.ID)}
-	return err == nil && st.Failed == "" && slot.CheckPresent(s.UUID) == nil
+	slot := datadir.Slot{Path: opened[i].Path}
+	uuid := s.UUID
+	return opened[i].Server.Do(func() error { return slot.CheckPresent(uuid) }) == nil
 }

@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -31,6 +32,7 @@ type Options struct {
 	Servers   *Cluster              // receives the servers
 	Group     *lifecycle.Group      // closes them
 	OnCorrupt func(fs.ShardAddr)    // called when a server finds a corrupt shard
+	Released  func(path string)     // called when a disk has failed or is removed, to close its folder
 	Tune      func(*chunks.Options) // adjusts the options of each server
 	Clock     func() int64          // ns since the Unix epoch
 	Log       *slog.Logger
@@ -39,10 +41,11 @@ type Options struct {
 // An opener opens and closes the disks of a node. It is not safe for concurrent use.
 type opener struct {
 	Options
-	node   string // as in Layout, which the node goes on changing
-	system fs.SystemID
-	cache  *pebble.Cache // shared by the indexes of all disks
-	served map[fs.ServerID]*chunks.Disk
+	node    string // as in Layout, which the node goes on changing
+	system  fs.SystemID
+	cache   *pebble.Cache // shared by the indexes of all disks
+	served  map[fs.ServerID]*chunks.Disk
+	closing sync.WaitGroup // the removed disks that are not closed yet
 }
 
 // Open opens and registers a chunk server on each disk. A missing disk is left out, and reads
@@ -63,6 +66,7 @@ func (p *opener) close(context.Context) (err error) {
 	for _, d := range p.served {
 		err = errors.Join(err, d.Close())
 	}
+	p.closing.Wait()
 	p.cache.Unref()
 	return err
 }
@@ -186,6 +190,7 @@ func (p *opener) serveDisk(id fs.ServerID, s *datadir.Slot, uuid string, here ch
 	back := datadir.Slot{Path: s.Path, ID: segment.Identity{UUID: uuid, System: p.system}}
 	log := p.Log.With("part", "chunks", "disk", s.Path)
 	reopen := func() (chunks.Opened, error) {
+		p.Released(back.Path)
 		if err := back.CheckPresent(uuid); err != nil {
 			return nil, err
 		}
@@ -242,7 +247,7 @@ func (p *opener) openServer(s *datadir.Slot) (o openedDisk, err error) {
 	options := chunks.Options{
 		ID: 1, Disk: dir, Segment: segment.Options{Cache: p.cache, System: p.system, UUID: s.ID.UUID},
 		Logger: p.Log.With("part", "chunks", "disk", s.Path), CPUIdle: p.Servers.CPUIdle,
-		OnCorrupt: p.OnCorrupt,
+		OnCorrupt: p.OnCorrupt, Indispensable: p.Servers.onOneDevice,
 	}
 	p.Tune(&options)
 	server, err := chunks.Open(options)

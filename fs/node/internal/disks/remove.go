@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/dustin/go-humanize"
 
@@ -48,7 +50,7 @@ func (m *Manager) remove(ctx context.Context, id fs.ServerID, accept Accept, rep
 	if err := checkRemaining(&cluster, &s, accept); err != nil {
 		return err
 	}
-	if s.Lost || !m.works(ctx, &s) {
+	if s.Lost || !m.works(&s) {
 		if err := m.checkLoss(ctx, &s, accept); err != nil {
 			return err
 		}
@@ -125,7 +127,7 @@ func (m *Manager) Replace(ctx context.Context, old fs.ServerID, path string, acc
 	if path == paths[old] {
 		return m.replaceInPlace(ctx, &cluster, s, path, accept)
 	}
-	if !m.works(ctx, &s) {
+	if !m.works(&s) {
 		if err := m.checkLoss(ctx, &s, accept); err != nil {
 			return 0, err
 		}
@@ -137,7 +139,7 @@ func (m *Manager) Replace(ctx context.Context, old fs.ServerID, path string, acc
 		}
 	}
 	if id == 0 {
-		slot, err := m.inspectNew(ctx, &cluster, path, 0)
+		slot, err := m.inspectNew(&cluster, path, 0)
 		if err != nil {
 			return 0, err
 		}
@@ -161,7 +163,7 @@ func (m *Manager) replaceInPlace(
 	if slot.CheckPresent(old.UUID) == nil {
 		return 0, refusal(old.ID, "it is still in %s; put an empty disk there, or give the folder of the new disk too", path)
 	}
-	slot, err := m.inspectNew(ctx, cluster, path, old.ID)
+	slot, err := m.inspectNew(cluster, path, old.ID)
 	if err != nil {
 		return 0, err
 	}
@@ -176,7 +178,7 @@ func (m *Manager) replaceInPlace(
 	}
 	id, err := m.add(ctx, cluster, &slot)
 	if err == nil {
-		m.release(&old)
+		m.release(old)
 	}
 	return id, err
 }
@@ -275,22 +277,37 @@ func (m *Manager) giveUp(ctx context.Context, s fs.ServerInfo) error {
 	if err := m.changeLayout(func(l *datadir.Layout) { l.RemoveDisk(s.UUID) }); err != nil {
 		return err
 	}
-	m.release(&s)
+	m.release(s)
 	m.host.Changed()
 	return nil
 }
 
-// release closes a disk, so that it can be unmounted.
-func (m *Manager) release(s *fs.ServerInfo) {
+// closeTimeout is how long a removed disk stays listed while it is being closed.
+const closeTimeout = 30 * time.Second
+
+// release closes a disk, so that it can be unmounted. It does not wait for that, because the disk
+// may hang.
+func (m *Manager) release(s fs.ServerInfo) {
 	d, path := m.served[s.ID], m.Servers.Path(s.ID)
 	if d == nil {
 		return
 	}
 	delete(m.served, s.ID)
-	if err := d.Close(); err != nil {
-		m.Log.Warn("closing a removed disk returned an error", "disk", path, "err", err)
-	}
-	m.host.Released(path)
-	m.Servers.remove(s.ID, s.UUID)
-	m.Log.Warn("a disk was removed", "disk", path, "id", s.ID)
+	m.Released(path)
+	m.Servers.noteClosed(s.UUID)
+	forget := sync.OnceFunc(func() {
+		m.Servers.remove(s.ID, s.UUID)
+		m.Log.Warn("a disk was removed", "disk", path, "id", s.ID)
+	})
+	overdue := time.AfterFunc(closeTimeout, func() {
+		m.Log.Warn("a removed disk hangs, and cannot be unmounted until it responds", "disk", path)
+		forget()
+	})
+	m.closing.Go(func() {
+		if err := d.Close(); err != nil {
+			m.Log.Warn("closing a removed disk returned an error", "disk", path, "err", err)
+		}
+		overdue.Stop()
+		forget()
+	})
 }

@@ -19,3 +19,12 @@ func (l *Local) SharedDevices() (sets [][]string) {
 	slices.SortFunc(sets, slices.Compare)
 	return sets
 }
+
+// onOneDevice reports whether all disks of the cluster are on one file system of this host.
+func (c *Cluster) onOneDevice() bool {
+	c.updating.Lock()
+	hasRemote := c.hasRemote
+	c.updating.Unlock()
+	ids := c.ids()
+	return !hasRemote && (len(ids) == 0 || c.sharers(ids[0]) == uint64(len(ids)))
+}

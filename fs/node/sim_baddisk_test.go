@@ -1,0 +1,65 @@
+//go:build sim
+
+package node
+
+import (
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+// TestBadDiskIsReplaced replaces a disk that is still failing or hanging. The stripes have two
+// parity shards, so writers leave the missing one to a repair, which runs into the disk too.
+func TestBadDiskIsReplaced(t *testing.T) {
+	for name, harm := range map[string]func(d *disk.Faulty, hang func()){
+		"writes fail": func(d *disk.Faulty, _ func()) { d.Add(disk.Fault{Op: disk.OpWrite, Err: syscall.EIO}) },
+		"writes hang": func(d *disk.Faulty, hang func()) { d.Add(disk.Fault{Op: disk.OpWrite, Hook: hang}) },
+		"all hangs":   func(d *disk.Faulty, hang func()) { d.Add(disk.Fault{Hook: hang}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			runExercise(t, [][]int64{{30, 30, 30, 30, 30, 30}}, func(c *exercise) {
+				x := c.nodes()[0]
+				id := c.diskAt(x, 0)
+				bad := c.first().disks[0]
+				c.first().disks[0] = nil // so that nothing heals it
+				thaw := make(chan struct{})
+				defer close(thaw)
+				c.brokeDisk = true
+				harm(bad, func() { <-thaw })
+				c.writeFiles()
+				c.awaitReport(admin.ProblemDiskFailed)
+				c.readFiles()
+
+				c.plug(x, newDisk(c.rng, 30))
+				x.busy.Lock()
+				c.takeOut(x, 0, admin.DiskRequest{Disk: id})
+				c.plug(x, newDisk(c.rng, 30))
+				c.awaitHealth()
+			})
+		})
+	}
+}
+
+// TestOnlyDiskPauses freezes the only disk. A writer has nowhere else to go, and must wait.
+func TestOnlyDiskPauses(t *testing.T) {
+	runExercise(t, [][]int64{{30}}, func(c *exercise) {
+		thaw := time.Now().Add(2 * time.Minute)
+		c.first().disks[0].Add(disk.Fault{Op: disk.OpWrite, Hook: func() { time.Sleep(time.Until(thaw)) }})
+		c.writeFiles()
+	})
+}
+
+func TestIdleDiskIsNotWritten(t *testing.T) {
+	runExercise(t, [][]int64{{30}}, func(c *exercise) {
+		d := c.nodes()[0].disks()[0]
+		time.Sleep(5 * time.Minute)
+		before := d.Syncs()
+		time.Sleep(10 * time.Minute)
+		if n := d.Syncs() - before; n > 0 {
+			c.fatalf("an idle disk was synced %d times", n)
+		}
+	})
+}
