@@ -100,9 +100,10 @@ func (o Options) withDefaults() (Options, error) {
 
 // Server is one chunk server. It implements fs.ShardStore.
 type Server struct {
-	opts    Options                       // immutable
-	current atomic.Pointer[segment.Store] // replaced when the index is rebuilt
-	load    loadStats
+	opts     Options                       // immutable
+	current  atomic.Pointer[segment.Store] // replaced when the index is rebuilt
+	rebuilds atomic.Int64
+	load     loadStats
 
 	stop    context.CancelFunc
 	closing <-chan struct{} // closed by stop
@@ -252,6 +253,9 @@ func (s *Server) Corrupt() []fs.ShardAddr { return s.store().Corrupt() }
 // Failed returns the reason why the server has stopped serving, or nil.
 func (s *Server) Failed() error { return s.store().Failed() }
 
+// Rebuilds returns how often the index was rebuilt since Open. Shards may be gone after that.
+func (s *Server) Rebuilds() int64 { return s.rebuilds.Load() }
+
 // reopen rebuilds the index from the segments if the store failed because of it. In the meantime
 // calls return KindUnavailable, and other disks serve them. It returns false if the store has
 // failed permanently.
@@ -267,6 +271,7 @@ func (s *Server) reopen(ctx context.Context) bool {
 		s.opts.Logger.Error("rebuilding the disk's index failed, and will be retried at the next start", "err", err)
 		return false
 	}
+	s.rebuilds.Add(1)
 	s.current.Store(store)
 	s.opts.Logger.Warn("rebuilt the disk's corrupt index")
 	return ctx.Err() == nil

@@ -48,7 +48,7 @@ var allowed = map[string]string{
 	"fs/node/internal/metrics":    "fs/node/admin ./health",
 	"fs/node/internal/datadir":    "fs fs/disk chunks/segment mount",
 	"fs/node/internal/peers":      "fs fs/node/admin fs/trust fs/wire meta",
-	"fs/node/internal/scrub":      "fs fs/node/admin meta ./peers",
+	"fs/node/internal/scrub":      "fs fs/node/admin meta ./disks ./peers",
 	"fs/node/internal/metarouter": "fs fs/client fs/wire meta ./lifecycle ./peers",
 	"fs/node/internal/fencing":    "fs fs/disk fs/node/admin fs/trust fs/wire meta ./datadir ./peers",
 	"fs/node/internal/disks":      "fs fs/client fs/disk fs/wire chunks/... triggers ./datadir ./lifecycle",

@@ -56,6 +56,10 @@ func (s *Store) accessAt(addr fs.ShardAddr, e *entry, req request) error {
 	if req.whole {
 		return verifyRecord(h.f, addr, e)
 	}
+	// An empty read asks whether the shard is there, and the index alone may be wrong about that.
+	if len(req.dst) == 0 && e.length > 0 && s.doubtful[e.seg] {
+		req = request{off: int(e.length) - 1, dst: make([]byte, 1)}
+	}
 	r := readers.Get()
 	defer r.release()
 	return r.read(h.f, e.off, addr, e.length, req.off, req.dst)

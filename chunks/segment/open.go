@@ -37,6 +37,7 @@ func Open(fsys disk.FS, o Options) (*Store, error) {
 		wakeup:   make(chan struct{}, 1),
 		inflight: make(map[fs.ShardAddr]chan struct{}), corrupt: make(map[fs.ShardAddr]struct{}),
 	}
+	s.doubtful = make(map[uint32]bool)
 	s.indexFiles = &revocableDisk{FS: s.fsys}
 	s.log = &appendLog{s: s, nextID: 1}
 	s.log.indexedOne.L = &s.log.mu
@@ -269,6 +270,9 @@ func (s *Store) recoverSegment(id uint32, last bool) error {
 		return err
 	}
 	st, known := s.ix.stat(id)
+	if known && info.Size != st.pos {
+		s.doubtful[id] = true
+	}
 	sc := scanner{f: h.f, size: info.Size, gen: st.gen}
 	var b [headerLen]byte
 	n, _ := h.f.ReadAt(b[:], 0) // an unreadable header counts as corrupt

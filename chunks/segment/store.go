@@ -54,6 +54,10 @@ type Store struct {
 	failure atomic.Pointer[failure]
 	broken  chan struct{} // closed at the first failure
 
+	// doubtful holds the segments whose length at Open was not the one in the index. After a crash
+	// they are newer than the index, but in a copy of a disk that was in use they may be older.
+	doubtful map[uint32]bool
+
 	found      []suspect   // corrupt records found by Open
 	paused     atomic.Bool // a failed write of the index has already waited for indexRetry
 	indexFull  atomic.Bool // the latest index flush ran out of space

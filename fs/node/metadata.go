@@ -119,7 +119,7 @@ func (n *Node) openCopies(ctx context.Context) error {
 
 // openScrub starts the periodic scrubs of the shards and the metadata.
 func (n *Node) openScrub(context.Context) error {
-	n.scrubber = scrub.New(n.meta, n.session, n.peers, n.servers.All, n.clock, n.log)
+	n.scrubber = scrub.New(n.meta, n.session, n.peers, n.servers.Openings, n.clock, n.log)
 	n.group.Go(n.scrubber.RunShards)
 	n.group.Go(n.scrubber.RunMetadata)
 	return nil

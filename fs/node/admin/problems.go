@@ -21,6 +21,7 @@ const (
 	ProblemNoSpareVoter    = "no-spare-voter" // the quorum would not survive the loss of a voter
 	ProblemBelowTarget     = "below-target"   // data has redundancy, but less than was asked for
 	ProblemDegraded        = "degraded"       // stripes are missing shards
+	ProblemDiskUnchecked   = "disk-unchecked" // a disk was opened, and may lack shards
 	ProblemOffsiteLate     = "offsite-late"   // changes have waited too long for an off-site point
 	ProblemNoSandbox       = "no-sandbox"     // functions cannot run on this node
 	ProblemNoProgram       = "no-program"     // a program that is allowed cannot run on this node

@@ -65,6 +65,9 @@ func (h *diskHandlers) need(ctx context.Context, q needRequest) (disks.Need, err
 	if !q.Assess {
 		return need, nil
 	}
+	if err := h.reporter.requireChecked(ctx, h.session); err != nil {
+		return disks.Need{}, err
+	}
 	report, err := h.meta.Assess(ctx, q.ID)
 	need.Lost = report.Needed.Bytes
 	return need, err

@@ -16,11 +16,12 @@ import (
 // diskHandlers serve `wakefs disk`. A change runs on the node that has the disk, and asks the
 // leader what depends on it (disklist.go).
 type diskHandlers struct {
-	manager *disks.Manager
-	local   *disks.Local
-	session fs.Meta
-	meta    *meta.Node
-	peers   *peers.Set
+	manager  *disks.Manager
+	local    *disks.Local
+	session  fs.Meta
+	meta     *meta.Node
+	peers    *peers.Set
+	reporter *reporter
 
 	leaderShow, leaderNeed call
 }
@@ -35,7 +36,8 @@ const (
 	diskNeedCall  = "disk.need"  // a disks.Need, from the leader
 )
 
-func (h *diskHandlers) bind(_ *Server, p Parts) {
+func (h *diskHandlers) bind(s *Server, p Parts) {
+	h.reporter = &s.reporter
 	h.manager, h.local, h.session, h.meta, h.peers = p.Disks.Manager, p.Servers.Local, p.Session, p.Meta, p.Peers
 }
 

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"sync"
 
@@ -197,13 +199,9 @@ func (h *fsckHandlers) fsckFile(ctx context.Context, ino fs.Ino, r *fsckReport) 
 
 // fsckStripes checks that every stripe has its shards.
 func (h *fsckHandlers) fsckStripes(ctx context.Context, q admin.CheckRequest, w io.Writer, r *fsckReport) error {
-	cluster, err := h.session.ClusterMap(ctx)
+	groups, err := scrub.Groups(ctx, h.session)
 	if err != nil {
 		return err
-	}
-	groups := make(map[fs.PGID]fs.PG, len(cluster.PGs))
-	for _, g := range cluster.PGs {
-		groups[g.ID] = g
 	}
 	var after fs.StripeID
 	for {
@@ -217,7 +215,7 @@ func (h *fsckHandlers) fsckStripes(ctx context.Context, q admin.CheckRequest, w 
 				continue // being deleted
 			}
 			r.Stripes++
-			if err := h.fsckStripe(ctx, q, groups[st.PG], st, r); err != nil {
+			if err := h.fsckStripe(ctx, q, groups, st, r); err != nil {
 				return err
 			}
 		}
@@ -228,15 +226,42 @@ func (h *fsckHandlers) fsckStripes(ctx context.Context, q admin.CheckRequest, w 
 	}
 }
 
-func (h *fsckHandlers) fsckStripe(ctx context.Context, q admin.CheckRequest, pg fs.PG, st fs.Stripe, r *fsckReport) error {
-	errs := make([]error, len(pg.Members))
-	var wg sync.WaitGroup
-	for i, m := range pg.Members {
-		wg.Go(func() {
-			errs[i] = h.checkShard(ctx, q.Quick, m, fs.ShardAddr{PG: pg.ID, Stripe: st.ID, Index: uint8(i)})
-		})
+// checkShards returns the group of a stripe, and the result of checking each of its shards. Shards
+// move, so it believes an error only if the group is the same afterwards. It updates groups.
+func (h *fsckHandlers) checkShards(
+	ctx context.Context, quick bool, groups map[fs.PGID]fs.PG, st fs.Stripe,
+) (fs.PG, []error, error) {
+	for {
+		pg, known := groups[st.PG]
+		errs := make([]error, len(pg.Members))
+		var wg sync.WaitGroup
+		for i, m := range pg.Members {
+			wg.Go(func() {
+				errs[i] = h.checkShard(ctx, quick, m, fs.ShardAddr{PG: pg.ID, Stripe: st.ID, Index: uint8(i)})
+			})
+		}
+		wg.Wait()
+		if known && errors.Join(errs...) == nil {
+			return pg, errs, nil
+		}
+		fresh, err := scrub.Groups(ctx, h.session)
+		if err != nil {
+			return pg, nil, err
+		}
+		maps.Copy(groups, fresh)
+		if slices.Equal(pg.Members, groups[st.PG].Members) {
+			return pg, errs, nil
+		}
 	}
-	wg.Wait()
+}
+
+func (h *fsckHandlers) fsckStripe(
+	ctx context.Context, q admin.CheckRequest, groups map[fs.PGID]fs.PG, st fs.Stripe, r *fsckReport,
+) error {
+	pg, errs, err := h.checkShards(ctx, q.Quick, groups, st)
+	if err != nil {
+		return err
+	}
 	intact := len(slices.DeleteFunc(slices.Clone(errs), func(err error) bool { return err != nil }))
 	if intact < int(pg.Scheme.K) && r.hasCopy && st.Offsite.Usable() {
 		if now, err := h.session.Stripe(ctx, st.ID); err == nil && now.Live > 0 {
@@ -274,11 +299,13 @@ func (h *fsckHandlers) fsckStripe(ctx context.Context, q admin.CheckRequest, pg 
 		if len(r.lost) < maxLost {
 			r.lost[st.ID] = true
 		}
-		h.janitor.QueueRepair(st.ID) // the janitor records the loss for Status
+		h.recordDamage(ctx, q.Quick, st.ID, errs, r)
+		h.janitor.QueueRepair(st.ID) // the janitor also looks on the former disks of the group
 		r.problem("stripe %x is lost: %d shards are left, and %d are needed", uint64(st.ID), len(errs)-bad, pg.Scheme.K)
 		return nil
 	}
 	if !q.Repair {
+		h.recordDamage(ctx, q.Quick, st.ID, errs, r)
 		return nil
 	}
 	if err := h.janitor.Repair(ctx, st); err != nil {
@@ -289,6 +316,19 @@ func (h *fsckHandlers) fsckStripe(ctx context.Context, q admin.CheckRequest, pg 
 		r.Repaired += uint64(bad)
 	}
 	return nil
+}
+
+// recordDamage marks the shards of a stripe that are still gone, for the status and the janitor.
+func (h *fsckHandlers) recordDamage(ctx context.Context, quick bool, id fs.StripeID, errs []error, r *fsckReport) {
+	if !slices.ContainsFunc(errs, scrub.Gone) {
+		return
+	}
+	err := h.scrubber.MarkStripe(ctx, id, func(on fs.ServerID, addr fs.ShardAddr) bool {
+		return scrub.Gone(h.checkShard(ctx, quick, on, addr))
+	})
+	if err != nil {
+		r.problem("the damage of stripe %x could not be recorded: %v", uint64(id), err)
+	}
 }
 
 func (h *fsckHandlers) checkShard(ctx context.Context, quick bool, id fs.ServerID, a fs.ShardAddr) error {

@@ -339,6 +339,9 @@ func (h *nodeHandlers) nodeRemove(ctx context.Context, q admin.NodeRequest) (str
 		return refuse("no other node can hold the metadata: add one, or run `wakefs node far --undo` for a far one")
 	}
 	if q.Lost && !q.LoseFiles {
+		if err := h.reporter.requireChecked(ctx, h.session); err != nil {
+			return struct{}{}, err
+		}
 		if loses, err := disks.LosesFilesWithout(ctx, h.session, h.servers, node.ID); err != nil {
 			return struct{}{}, err
 		} else if loses {

@@ -31,6 +31,8 @@ type report struct {
 	ReplicaErr  string         `json:"replica_error,omitempty"`
 	Violations  uint64         `json:"violations,omitempty"`
 	Running     int            `json:"running,omitempty"`
+	// Unchecked lists its disks whose shards it has not seen since it last opened them.
+	Unchecked []fs.ServerID `json:"unchecked,omitempty"`
 	// Mistaken says that nodes of another file system take this one for theirs.
 	Mistaken string `json:"mistaken,omitempty"`
 	// KnowsHistory is false for a release that must not serve a file system that keeps history.
@@ -64,6 +66,7 @@ type reporter struct {
 func (h *reporter) own() report {
 	r := report{ID: h.peers.Self(), Data: datadir.Abs(h.data), DataDeleted: datadir.Deleted(h.data), Running: h.running()}
 	r.KnowsHistory = true
+	r.Unchecked = h.scrubber.Unchecked()
 	since, reads, writes := h.disks.Traffic()
 	r.Traffic = &admin.Traffic{Since: since, Reads: admin.Transfers(reads), Writes: admin.Transfers(writes)}
 	r.Format = formatOf(h.meta)
@@ -107,9 +110,9 @@ const reportTimeout = 2 * time.Second
 // collect asks all known nodes at once. It returns the reports by node ID; a node that does not
 // respond has a nil report.
 func (h *reporter) collect(ctx context.Context) map[string]*report {
+	own := h.own()
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	own := h.own()
 	reports := map[string]*report{own.ID: &own}
 	var mu sync.Mutex
 	var calls sync.WaitGroup

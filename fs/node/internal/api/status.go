@@ -132,9 +132,16 @@ func (h *statusHandlers) examine(
 			cluster.Status[i].Failed = d.Failed
 		}
 	}
-	data, err := h.addCluster(ctx, st, m, withoutSilent(cluster, reports))
+	reachable := withoutSilent(cluster, reports)
+	data, err := h.addCluster(ctx, st, m, reachable)
 	if err != nil {
 		return diagnosis.Facts{}, err
+	}
+	unchecked := uncheckedDisks(&cluster, reports)
+	if len(unchecked) > 0 {
+		if st.Protection.Survives, err = h.assessor.survivesWithout(ctx, reachable, unchecked); err != nil {
+			return diagnosis.Facts{}, err
+		}
 	}
 	roles, oldLeader := rolesOf(h.reporter.meta), false
 	for _, r := range reports {
@@ -160,6 +167,9 @@ func (h *statusHandlers) examine(
 		full := is.Free < admin.FullBelow && !s.Draining && !cleaning
 		if at >= 0 && !s.Lost && (is.Failed != "" || full) {
 			nodes[at].BadDisks = append(nodes[at].BadDisks, diagnosis.Disk{ID: uint32(s.ID), Failed: is.Failed})
+		}
+		if at >= 0 && slices.Contains(unchecked, s.ID) {
+			nodes[at].Unchecked = append(nodes[at].Unchecked, uint32(s.ID))
 		}
 	}
 	h.assessor.addNodes(st.Protection, nodes)

@@ -38,6 +38,7 @@ type Node struct {
 	Violations  uint64 // found in the metadata by its last check
 	Mistaken    string // that nodes of another file system take it for one of theirs
 	BadDisks    []Disk
+	Unchecked   []uint32 // its disks that may lack shards
 }
 
 // Disk is a disk that takes no new data.
@@ -52,7 +53,7 @@ var order = []string{
 	admin.ProblemMetadataDamage, admin.ProblemNotWritable, admin.ProblemUnreachable, admin.ProblemReplica,
 	admin.ProblemDiskFailed, admin.ProblemMetadataFull, admin.ProblemDiskFull, admin.ProblemOffsiteOnly,
 	admin.ProblemNoRedundancy, admin.ProblemNoSpareVoter, admin.ProblemBelowTarget, admin.ProblemDegraded,
-	admin.ProblemOffsiteLate, admin.ProblemNoSandbox, admin.ProblemNoProgram,
+	admin.ProblemDiskUnchecked, admin.ProblemOffsiteLate, admin.ProblemNoSandbox, admin.ProblemNoProgram,
 }
 
 // Problems returns all that is wrong, worst first.

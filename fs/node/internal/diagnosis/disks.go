@@ -6,7 +6,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
-// checkDisks reports a node's failed and full disks.
+// checkDisks reports a node's failed, full and unchecked disks.
 func (d *diagnosis) checkDisks(n *Node) {
 	for _, disk := range n.BadDisks {
 		name := fmt.Sprintf("disk %d of %s", disk.ID, n.label())
@@ -18,5 +18,9 @@ func (d *diagnosis) checkDisks(n *Node) {
 		} else {
 			d.add(admin.ProblemDiskFull, n.ID, name+" is full", d.fullAdvice())
 		}
+	}
+	for _, id := range n.Unchecked {
+		d.add(admin.ProblemDiskUnchecked, n.ID, fmt.Sprintf("disk %d of %s is being checked for missing shards", id, n.label()),
+			"take no other disk or node away meanwhile, and follow that with", "status", "--watch")
 	}
 }

@@ -21,6 +21,7 @@ import (
 type Local struct {
 	mu     sync.RWMutex
 	m      map[fs.ServerID]fs.ShardStore
+	uuids  map[fs.ServerID]string
 	paths  map[fs.ServerID]string
 	hostFS map[fs.ServerID]string // the host file system of each disk, once known
 	// retained is the bytes of dead shards that each server keeps for older metadata backups.
@@ -36,7 +37,7 @@ type Local struct {
 func newLocal() *Local {
 	return &Local{
 		m: make(map[fs.ServerID]fs.ShardStore), paths: make(map[fs.ServerID]string), hostFS: make(map[fs.ServerID]string),
-		started: time.Now(),
+		uuids: make(map[fs.ServerID]string), started: time.Now(),
 	}
 }
 
@@ -53,6 +54,7 @@ func (l *Local) remove(id fs.ServerID, uuid string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.m, id)
+	delete(l.uuids, id)
 	delete(l.paths, id)
 	delete(l.hostFS, id)
 }
@@ -245,6 +247,8 @@ type Disk struct {
 	Path   string
 	FS     disk.FS
 	Server *chunks.Server
+
+	blank bool // see Opening
 }
 
 // noteOpened records an open disk, replacing an earlier one at the same path.

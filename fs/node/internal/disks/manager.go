@@ -101,12 +101,10 @@ func (m *Manager) own(cluster *fs.ClusterMap, id fs.ServerID) (fs.ServerInfo, er
 
 // works reports whether a disk of this node is in its folder and serves requests.
 func (m *Manager) works(s *fs.ServerInfo) bool {
-	opened := m.Servers.Opened()
-	i := slices.IndexFunc(opened, func(d Disk) bool { return d.Server.UUID() == s.UUID })
-	if i < 0 || m.served[s.ID] == nil {
+	d := m.Servers.Openings()[s.ID]
+	if !d.Works() || m.served[s.ID] == nil {
 		return false
 	}
-	slot := datadir.Slot{Path: opened[i].Path}
-	uuid := s.UUID
-	return opened[i].Server.Do(func() error { return slot.CheckPresent(uuid) }) == nil
+	slot := datadir.Slot{Path: m.Servers.Path(s.ID)}
+	return d.Server.Do(func() error { return slot.CheckPresent(d.Server.UUID()) }) == nil
 }

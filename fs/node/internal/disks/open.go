@@ -208,6 +208,7 @@ func (p *opener) serveDisk(id fs.ServerID, s *datadir.Slot, uuid string, here ch
 		return o, err
 	}, reopenInterval, log)
 	p.served[id] = d
+	p.Servers.setUUID(id, uuid)
 	p.Servers.Add(id, s.Path, d)
 	if here != nil {
 		p.Servers.setHostFS(id, fileSystemOf(s.Path))
@@ -254,7 +255,7 @@ func (p *opener) openServer(s *datadir.Slot) (o openedDisk, err error) {
 	if err != nil {
 		return o, err
 	}
-	p.Servers.noteOpened(Disk{s.Path, dir, server})
+	p.Servers.noteOpened(Disk{s.Path, dir, server, s.ID.Blank()})
 	return openedDisk{server, dir}, nil
 }
 

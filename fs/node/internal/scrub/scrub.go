@@ -4,6 +4,7 @@
 // need the metadata. Every node looks for shards that its disks should hold but lack (shards.go).
 // The leader checks the invariants of the metadata and compares the digests of all replicas at one
 // raft index (verify.go). Both run daily; fsck also runs the second on demand.
+// A disk that has been opened counts for no protection until the first has ended (unchecked.go).
 //
 // Scrubber.verifying serializes verifications and is held during calls to other nodes, whose
 // handlers do not take it.
@@ -18,6 +19,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/internal/disks"
 	"github.com/wakefs/wakefs/fs/node/internal/peers"
 	"github.com/wakefs/wakefs/meta"
 )
@@ -35,9 +37,13 @@ type Scrubber struct {
 	meta    *meta.Node
 	session fs.Meta
 	peers   *peers.Set
-	disks   func() map[fs.ServerID]fs.ShardStore
+	disks   func() map[fs.ServerID]disks.Opening
 	clock   func() int64
 	log     *slog.Logger
+
+	wake    chan struct{}         // makes RunShards look for unchecked disks now; capacity 1
+	checked sync.Map              // fs.ServerID → the disks.Opening that was last checked
+	marked  map[fs.ShardAddr]bool // corrupt shards that are marked as missing; owned by RunShards
 
 	verifying   sync.Mutex                // held during a verification of the metadata
 	at          atomic.Pointer[time.Time] // end of the last one; nil if there was none
@@ -45,11 +51,13 @@ type Scrubber struct {
 	differences atomic.Uint64             // diverged replicas, summed over all of them
 }
 
-// New returns a Scrubber for the replica m and the node's own chunk servers, which disks returns.
-func New(m *meta.Node, session fs.Meta, set *peers.Set, disks func() map[fs.ServerID]fs.ShardStore,
+// New returns a Scrubber for the replica m and the node's own disks, which openings returns.
+func New(m *meta.Node, session fs.Meta, set *peers.Set, openings func() map[fs.ServerID]disks.Opening,
 	clock func() int64, log *slog.Logger,
 ) *Scrubber {
-	return &Scrubber{meta: m, session: session, peers: set, disks: disks, clock: clock, log: log}
+	return &Scrubber{
+		meta: m, session: session, peers: set, disks: openings, clock: clock, log: log, wake: make(chan struct{}, 1),
+	}
 }
 
 // Findings returns how many violations the last verification left unrepaired (0 unless this node
