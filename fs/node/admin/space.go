@@ -24,5 +24,6 @@ func (s *Space) Reclaiming() bool {
 // Kinds of remark.
 const (
 	RemarkShortOfSpace = "short-of-space"
+	RemarkMakingRoom   = "making-room"
 	RemarkOldFormat    = "old-format"
 )

@@ -13,8 +13,8 @@
 //  2. A lost member's shards are marked missing before another server takes its place.
 //  3. A new leader changes nothing until every server has reported, or Config.ReportTTL has passed.
 //  4. All waits are measured on the monotonic clock.
-//  5. A group that meets the target (package protection) and has no lost or draining member never
-//     moves, and full disks never lower the tolerance of new data.
+//  5. A group that meets the target (package protection) and has no lost or draining member moves
+//     only to make room (room.go), and full disks never lower the tolerance of new data.
 //
 // A Placer has one mutex. It is never held while the Host is called.
 //
@@ -31,5 +31,6 @@
 //
 // In a move (fs.PG.Next), the new member's node copies or computes the shards, and takes the place
 // once a full pass finds nothing left. Parity grows the same way, one member at a time, so 1+0
-// becomes 1+1 without rewriting data. Width and balance never start a move.
+// becomes 1+1 without rewriting data. Width and balance never start a move while the cluster
+// has room.
 package placement

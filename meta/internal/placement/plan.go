@@ -21,6 +21,7 @@ import (
 //   - A lost member is replaced by a healthy server outside the group, if there is one.
 //   - Members move off draining disks, and out of domains that hold too many. A group that has too
 //     little parity for that gets more (see rebalance).
+//   - Members move off full disks if that lets writers use space on others (see makeRoom).
 //   - While only one of several hosts is reachable, see planOutage.
 //
 // Apart from rng, plan is pure.
@@ -29,6 +30,9 @@ func plan(state cluster, pgs []fs.PG, rng *rand.Rand) []fs.PG {
 	all := slices.Clone(pgs)
 	for _, i := range p.leastProtectedFirst() {
 		all[i] = p.revise(pgs[i])
+	}
+	p.makeRoom(all)
+	for i := range all {
 		if all[i].Writable {
 			p.writable = append(p.writable, all[i])
 		}

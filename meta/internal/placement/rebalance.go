@@ -31,7 +31,7 @@ const (
 func (p *planner) rebalance(pg *fs.PG) prospect {
 	// A move is no longer needed once a drain is canceled, or an unreachable host is back.
 	isSound := !slices.ContainsFunc(pg.Members, p.leaves) && p.layout.Meets(pg, p.target)
-	if len(pg.Next) > 0 && p.movePossible(pg) && !isSound {
+	if len(pg.Next) > 0 && p.movePossible(pg) && (!isSound || p.makesRoom(pg)) {
 		return moving
 	}
 	p.cancelMove(pg)

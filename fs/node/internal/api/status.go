@@ -83,7 +83,7 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 	_, facts.Sandbox = h.sandbox()
 	facts.Status = &st
 	facts.SharedDevices = h.disks.SharedDevices()
-	st.Remarks = append(diagnosis.Remarks(facts), diagnosis.SpaceRemarks(&st)...)
+	st.Remarks = append(diagnosis.Remarks(facts), diagnosis.SpaceRemarks(facts)...)
 	st.Remarks = append(st.Remarks, rightsRemarks(reports)...)
 	st.Remarks = append(st.Remarks, diagnosis.OffsiteRemarks(&st)...)
 	st.Problems = diagnosis.Problems(facts)

@@ -18,6 +18,10 @@ type Data struct {
 	protection.Report
 	protection.Space
 	Setting fs.Protection
+
+	// See protection.MakingRoom.
+	MakingRoom bool
+	LeftToCopy uint64
 }
 
 // checkProtection reports readable data, and new data, that survives less than the target.

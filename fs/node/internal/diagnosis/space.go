@@ -12,6 +12,9 @@ import (
 // fullAdvice says what takes the space on full disks, and what to do about it.
 func (d *diagnosis) fullAdvice() string {
 	const advice = "delete files, or add a disk or a node"
+	if d.Data.MakingRoom {
+		return "wait: " + d.roomProgress()
+	}
 	s := d.Status.Space
 	if s == nil {
 		return advice
@@ -28,10 +31,19 @@ func (d *diagnosis) fullAdvice() string {
 		files, strings.Join(s.SnapshotNames, ", "), humanize.IBytes(s.Snapshots), advice)
 }
 
+func (d *diagnosis) roomProgress() string {
+	return "shards are moving from full disks to one with room, " + humanize.IBytes(d.Data.LeftToCopy) + " left"
+}
+
 // SpaceRemarks returns what an operator should know about space and the format, although it is no
 // fault.
-func SpaceRemarks(st *admin.Status) []admin.Problem {
-	d := diagnosis{Facts: Facts{Status: st}}
+func SpaceRemarks(f Facts) []admin.Problem {
+	d := diagnosis{Facts: f}
+	st := f.Status
+	if f.Data.MakingRoom {
+		d.add(admin.RemarkMakingRoom, "", d.roomProgress(), "their space is free when that ends; follow it with",
+			"status", "--watch")
+	}
 	if st.Space != nil && st.Space.Short {
 		d.add(admin.RemarkShortOfSpace, "",
 			"a disk is nearly full, so overwritten and moved data is deleted at once, and backups of the metadata go stale early",
