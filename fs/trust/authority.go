@@ -16,6 +16,7 @@
 package trust
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/sha256"
@@ -200,10 +201,15 @@ func (a *Authority) write() error {
 	return a.writeLocked()
 }
 
+// writeLocked makes the file current and durable. That needs no space if nothing has changed.
 func (a *Authority) writeLocked() error {
 	b, err := a.storedLocked()
 	if err != nil {
 		return err
 	}
-	return disk.WriteFile(a.dir, file, append(b, '\n'))
+	b = append(b, '\n')
+	if stored, err := disk.ReadFile(a.dir, file, maxState); err == nil && bytes.Equal(stored, b) {
+		return a.dir.SyncDir(".") // the last write may have failed at this step
+	}
+	return disk.WriteFile(a.dir, file, b)
 }
