@@ -46,9 +46,11 @@ func (n *Node) openRouter(ctx context.Context) error {
 	if n.cfg.Join != "" && !slices.Contains(seeds, n.cfg.Join) {
 		seeds = append(seeds, n.cfg.Join)
 	}
-	n.group.Go(func(ctx context.Context) { n.tracker.FindMoved(ctx, nodes, seeds, n.health.Started) })
 	n.router = metarouter.New(n.meta, n.peers, n.trust.SessionKey(), nodes, seeds)
 	n.served.Router.Store(n.router)
+	if n.listener != nil {
+		n.group.Go(func(ctx context.Context) { n.tracker.FindMoved(ctx, seeds, n.router.Remote().SetAddrs) })
+	}
 	n.group.OnClose(func(context.Context) error { n.router.Close(); return nil })
 	n.sessions = metarouter.NewSessions(n.router, n.fence, n.health.SetWaiting, n.log)
 	if !n.router.Others() {

@@ -21,7 +21,7 @@ func (n *Node) newServer() *wire.Server {
 	n.wire.ServeMeta(&n.served)
 	n.wire.ServeRaft(n.raft)
 	n.wire.ServeShards(n.servers) // including remote disks, for clients that reach only this node
-	n.api.Register(n.wire, n.health, n.peers.Process(), n.meta.Position)
+	n.api.Register(n.wire, n.health, n.tracker, n.peers.Process(), n.meta.Position)
 	return n.wire
 }
 

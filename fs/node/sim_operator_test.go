@@ -40,7 +40,8 @@ func (s *simulation) operate(rng *rand.Rand) {
 		s.stir(o.rng)
 		pick(o.rng, o.join, o.join, o.drain, o.drain, o.far, o.restart, o.upgrade, o.moveAddress,
 			o.loseNode, o.rollBack, o.clone, o.recover, o.restore, o.addDisks, o.plugDisk, o.removeDisk,
-			o.replaceDisk, o.breakDisk, o.swapDisks, o.moveDisks, o.protect, o.protect, o.fill, o.rollBackDisk)()
+			o.replaceDisk, o.breakDisk, o.swapDisks, o.moveDisks, o.protect, o.protect, o.fill, o.rollBackDisk,
+			o.moveAddresses)()
 	}
 }
 
@@ -221,9 +222,7 @@ func (o operator) upgradeFormat() {
 
 // moveAddress restarts a node at a new address.
 func (o operator) moveAddress() {
-	// The others ask a replica of the metadata for the new address. If they know none that stays,
-	// they need --join, as OPERATING.md says.
-	if len(o.nodes()) < 3 || o.voters() < 2 {
+	if len(o.nodes()) < 2 { // the mount would know no other address
 		return
 	}
 	if x := o.pickNode(); x != nil {

@@ -63,9 +63,10 @@ type Server struct {
 var errStarting = fs.Errorf("call", fs.KindUnavailable, "", "the node is starting; try again")
 
 // Register adds the routes to w. Until h reports that the node has started, only the health, the
-// report and the replica's position, which applied returns, are served; other calls fail with
-// KindUnavailable.
-func (s *Server) Register(w *wire.Server, h *health.Checker, process string, applied func() uint64) {
+// report, the addresses and the replica's position, which applied returns, are served; other calls
+// fail with KindUnavailable.
+func (s *Server) Register(w *wire.Server, h *health.Checker, t *peers.Tracker, process string, applied func() uint64) {
+	w.Handle(peers.AddressesCall, jsonCall(t.Exchange))
 	w.Handle(peers.HealthCall, jsonCall(func(ctx context.Context, _ struct{}) (admin.Health, error) {
 		return h.Check(ctx), nil
 	}))

@@ -2,59 +2,120 @@ package peers
 
 import (
 	"context"
+	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/meta"
 )
 
-// movedNode is a node that was found at an address other than its listed one.
-type movedNode struct{ id, listed, found string }
+// A node records a new address in the metadata. That takes a quorum, which may need this very node.
+// So a node without a leader searches: it exchanges all addresses that it knows with whichever node
+// responds at one of them. A node with a leader only calls those that the leader misses. An address
+// is a hint until this node has dialed it, and the certificate there has shown whose it is.
 
-// FindMoved probes the addresses in seeds for a known node that has moved, until started returns
-// true. If all nodes change address at once, every list is outdated, and only --join names a
-// current address.
-func (t *Tracker) FindMoved(ctx context.Context, nodes []fs.Member, seeds []string, started func() bool) {
-	for len(seeds) > 0 && !started() {
-		for _, addr := range seeds {
-			id := t.nodeAt(ctx, addr)
-			i := slices.IndexFunc(nodes, func(o fs.Member) bool { return o.ID == id })
-			if i >= 0 && nodes[i].Meta != "" && nodes[i].Addr != addr {
-				t.moved.Store(&movedNode{id: id, listed: nodes[i].Addr, found: addr})
-				// If candidates exist, so does a leader, and Update takes over.
-				t.candidates.CompareAndSwap(nil, &[]meta.Candidate{{Name: nodes[i].Meta, Addr: addr}})
+// AddressesCall is the admin call that exchanges lists of addresses. A node serves it while it
+// starts.
+const AddressesCall = "node.addresses"
+
+const (
+	searchInterval = time.Second
+	// leaderlessAfter is how long heartbeats must have failed before a node searches.
+	leaderlessAfter = 3 * time.Second
+	exchangeTimeout = 3 * time.Second
+)
+
+// Exchange serves AddressesCall. It takes another node's addresses as hints, and returns those that
+// this node knows.
+func (t *Tracker) Exchange(_ context.Context, theirs []string) ([]string, error) {
+	t.addHints(theirs)
+	return t.addresses(), nil
+}
+
+func (t *Tracker) addHints(addrs []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.hints = distinct(t.hints, addrs)
+}
+
+// addresses returns this node's address, and those at which nodes are listed or were found.
+func (t *Tracker) addresses() []string {
+	addrs := []string{t.set.addr}
+	for _, o := range t.set.Nodes() {
+		addrs = append(addrs, o.Addr)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return distinct(addrs, slices.Collect(maps.Values(t.met)))
+}
+
+// distinct returns each address in some lists once.
+func distinct(lists ...[]string) []string {
+	all := slices.DeleteFunc(slices.Concat(lists...), func(addr string) bool { return addr == "" })
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// FindMoved keeps the nodes in touch until ctx is canceled. seeds are further addresses to try.
+// After each search it calls found with all addresses at which the leader may be. This node must
+// have an address.
+func (t *Tracker) FindMoved(ctx context.Context, seeds []string, found func(addrs ...string)) {
+	for fs.Sleep(ctx, fs.UntilTick(searchInterval)) == nil {
+		t.mu.Lock()
+		hints := t.hints
+		t.hints = nil
+		missed := t.missed
+		hasLeader := time.Since(t.updated) < leaderlessAfter
+		t.mu.Unlock()
+		if hasLeader {
+			t.exchangeWith(ctx, missed)
+			continue
+		}
+		t.noteMet(t.exchangeWith(ctx, distinct(t.addresses(), seeds, hints)))
+		found(distinct(t.addresses(), seeds)...)
+	}
+}
+
+// exchangeWith makes AddressesCall at each address, and returns the IDs of the other nodes that
+// have responded, by address.
+func (t *Tracker) exchangeWith(ctx context.Context, addrs []string) map[string]string {
+	met := map[string]string{}
+	var mu sync.Mutex
+	var calls sync.WaitGroup
+	for _, addr := range addrs {
+		if addr == t.set.addr {
+			continue
+		}
+		calls.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
+			defer cancel()
+			theirs, err := Call[[]string](ctx, t.set, addr, AddressesCall, t.addresses())
+			responded := err == nil || fs.KindOf(err) == fs.KindUnsupported // by an earlier release
+			id := t.set.identity.NodeAt(addr)
+			if !responded || id == "" || id == t.set.self {
 				return
 			}
-		}
-		if fs.Sleep(ctx, time.Second) != nil {
-			return
-		}
+			t.addHints(theirs)
+			mu.Lock()
+			defer mu.Unlock()
+			met[addr] = id
+		})
 	}
+	calls.Wait()
+	return met
 }
 
-// nodeAt returns the ID of the node at addr, or "" if none responds.
-func (t *Tracker) nodeAt(ctx context.Context, addr string) string {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
-	defer cancel()
-	c, err := t.set.options.Dial(ctx, addr)
-	if err != nil {
-		return ""
+// noteMet records where nodes were met. Of a node's addresses, it prefers the listed one.
+func (t *Tracker) noteMet(nodeAt map[string]string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for addr, id := range nodeAt {
+		t.met[id] = addr
 	}
-	_ = c.Close() // nothing was sent
-	return t.set.identity.NodeAt(addr)
-}
-
-// addressOf returns a node's current address. The list is outdated until a moved node has enrolled
-// again, which may need that node's own vote.
-func (t *Tracker) addressOf(o *fs.Member) string {
-	m := t.moved.Load()
-	if m == nil || m.id != o.ID {
-		return o.Addr
+	for _, o := range t.set.Nodes() {
+		if nodeAt[o.Addr] == o.ID {
+			t.met[o.ID] = o.Addr
+		}
 	}
-	if m.listed == o.Addr {
-		return m.found
-	}
-	t.moved.Store(nil)
-	return o.Addr
 }

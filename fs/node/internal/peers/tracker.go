@@ -1,8 +1,10 @@
 package peers
 
 import (
+	"cmp"
 	"log/slog"
-	"sync/atomic"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -16,21 +18,39 @@ type Tracker struct {
 	set *Set
 	log *slog.Logger
 
-	alive      map[string]bool // by node ID, as of the last heartbeat; owned by Update
-	candidates atomic.Pointer[[]meta.Candidate]
-	moved      atomic.Pointer[movedNode]
+	alive map[string]bool // by node ID, as of the last heartbeat; owned by Update
+
+	mu         sync.Mutex
+	updated    time.Time         // when Update was last called
+	candidates []meta.Candidate  // as of then, with their listed addresses
+	missed     []string          // the addresses of the nodes that were not alive then
+	met        map[string]string // by node ID: where a search has met it
+	hints      []string          // addresses to try; see moved.go
 }
 
 // NewTracker returns a Tracker that knows no candidates yet.
-func NewTracker(set *Set, log *slog.Logger) *Tracker { return &Tracker{set: set, log: log} }
+func NewTracker(set *Set, log *slog.Logger) *Tracker {
+	return &Tracker{set: set, log: log, met: map[string]string{}}
+}
 
-// Candidates returns the nodes that may be in the raft configuration.
+// Candidates returns the nodes that may be in the raft configuration, with their current addresses.
+// Before the first Update it returns only those that a search has met. That list lacks this node,
+// and so changes no membership.
 func (t *Tracker) Candidates() []meta.Candidate {
-	known := t.candidates.Load()
-	if known == nil {
-		return nil
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	list := slices.Clone(t.candidates)
+	if t.updated.IsZero() {
+		for _, o := range t.set.Nodes() {
+			if t.met[o.ID] != "" && o.Meta != "" {
+				list = append(list, meta.Candidate{Name: o.Meta, Host: o.ID})
+			}
+		}
 	}
-	return *known
+	for i, c := range list {
+		list[i].Addr = cmp.Or(t.met[c.Host], c.Addr)
+	}
+	return list
 }
 
 // heartbeatGrace is how long a new leader waits for heartbeats before it considers a node down.
@@ -66,7 +86,7 @@ func (t *Tracker) Update(nodes []fs.Member, m *fs.ClusterMap, leaderSince time.T
 		}
 		if o.Meta != "" {
 			list = append(list, meta.Candidate{
-				Name: o.Meta, Addr: t.addressOf(&o), Host: o.ID, Zone: zones[o.ID],
+				Name: o.Meta, Addr: o.Addr, Host: o.ID, Zone: zones[o.ID],
 				Alive: alive[o.ID] || o.ID == t.set.self, Leaving: o.Leaving || o.Far,
 			})
 		}
@@ -74,5 +94,22 @@ func (t *Tracker) Update(nodes []fs.Member, m *fs.ClusterMap, leaderSince time.T
 	if heard {
 		t.alive = alive
 	}
-	t.candidates.Store(&list)
+	t.publish(list)
+}
+
+// publish replaces the candidates, and forgets what a search has found once they are up to date.
+func (t *Tracker) publish(list []meta.Candidate) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.updated = time.Now()
+	t.candidates = list
+	t.missed = nil
+	for _, c := range list {
+		if c.Alive || c.Addr == t.met[c.Host] { // a node enrolls before its first heartbeat
+			delete(t.met, c.Host)
+		}
+		if !c.Alive && c.Addr != "" {
+			t.missed = append(t.missed, c.Addr)
+		}
+	}
 }

@@ -1,0 +1,90 @@
+//go:build sim
+
+package node
+
+import (
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+)
+
+// moveAddresses gives new addresses to all nodes but one.
+func (o operator) moveAddresses() {
+	o.whenHealthy(func() {
+		nodes := o.nodes()
+		o.rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+		o.renumber(nodes[1:])
+		o.startTogether(nodes[1:], "")
+	})
+}
+
+// renumber stops nodes, and gives them new addresses.
+func (o operator) renumber(nodes []*machine) {
+	for _, x := range nodes {
+		addr := o.net.newAddress()
+		o.logf("%s moves to %s", x.addr, addr)
+		x.stop()
+		x.addr = addr
+	}
+}
+
+// startTogether starts nodes that may need each other for a quorum. join may be empty.
+func (o operator) startTogether(nodes []*machine, join string) {
+	var starts sync.WaitGroup
+	for _, x := range nodes {
+		via := join
+		if via == x.addr {
+			via = ""
+		}
+		starts.Go(func() { o.must(x.addr+" does not start", x.start(via, "")) })
+	}
+	starts.Wait()
+}
+
+func TestNodesFindEachOther(t *testing.T) {
+	for name, move := range map[string]func(*exercise, []*machine){
+		"two move while one runs": func(c *exercise, nodes []*machine) {
+			c.renumber(nodes[1:])
+			c.startTogether(nodes[1:], "")
+		},
+		"all stop and two move": func(c *exercise, nodes []*machine) {
+			c.renumber(nodes[1:])
+			nodes[0].stop()
+			c.startTogether(nodes, "")
+		},
+		"all move and one is named": func(c *exercise, nodes []*machine) {
+			c.renumber(nodes)
+			c.startTogether(nodes, nodes[0].addr)
+		},
+		"they exchange their addresses": func(c *exercise, nodes []*machine) {
+			for _, x := range nodes {
+				x.stop()
+			}
+			nodes[0].addr, nodes[1].addr, nodes[2].addr = nodes[1].addr, nodes[2].addr, nodes[0].addr
+			c.startTogether(nodes, "")
+		},
+		"the only one with metadata moves": func(c *exercise, nodes []*machine) {
+			for _, x := range nodes[1:] {
+				ask[admin.Node](c.operator, "node.far", admin.NodeRequest{Node: x.addr})
+			}
+			time.Sleep(15 * time.Second)
+			c.renumber(nodes[:1])
+			c.startTogether(nodes[:1], "")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runExercise(t, [][]int64{{30}, {30}, {30}}, func(c *exercise) {
+				c.until("all nodes vote", func() error {
+					if c.voters() < 3 {
+						return errors.New("some do not")
+					}
+					return nil
+				})
+				move(c, c.nodes())
+			})
+		})
+	}
+}
