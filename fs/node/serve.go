@@ -55,7 +55,8 @@ func (n *Node) markStarted() {
 		Functions: &n.functions, User: n.user(), Output: n.output, Sandbox: n.pool.Layers, Programs: n.programStatus,
 		S3Keys: n.s3.keys, S3Endpoint: n.s3.url, Console: n.web.links, Clock: n.clock, Log: n.log,
 		ConsoleURL: n.web.url, Users: n.users,
-		AllowHTTP: n.cfg.AllowHTTP, Disks: api.DiskParts{Manager: n.diskManager}, Offsite: n.offsite,
+		AllowHTTP: n.cfg.AllowHTTP, Offsite: n.offsite,
+		Disks: api.DiskParts{Manager: n.diskManager, CopiesSize: n.copier.Size},
 	})
 	n.startDiskManager()
 	n.health.MarkStarted()

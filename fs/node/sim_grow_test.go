@@ -4,8 +4,12 @@ package node
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
@@ -26,6 +30,31 @@ func TestAddedSpaceCanBeWritten(t *testing.T) {
 		})
 		for range more / piece {
 			c.must("writing to the added space", c.writeFile(piece))
+		}
+	})
+}
+
+// TestCopiesLeaveRoomForFiles asks a half-full disk for a small copy of the metadata, and for one
+// that would fit only into its reserves.
+func TestCopiesLeaveRoomForFiles(t *testing.T) {
+	runExercise(t, [][]int64{{30}}, func(c *exercise) {
+		p := c.first()
+		c.must("writing a large file", c.writeFile(15<<20))
+		inline := make([]byte, 16000)
+		random := rand.NewChaCha8([32]byte{})
+		for i := range 620 {
+			_, _ = random.Read(inline) // never fails
+			c.must("writing a small file", p.files.WriteFile(p.ctx, &fs.Cred{}, fmt.Sprint("/small", i), inline, 0o666))
+			if i == 40 || i == 619 {
+				p.node.copier.CopySoon()
+				time.Sleep(10 * time.Second)
+			}
+		}
+		c.must("writing beside the copies", c.writeFile(2<<20))
+		time.Sleep(2 * heartbeatInterval)
+		st, _ := ask[admin.Status](c.operator, "status", struct{}{})
+		if !strings.Contains(fmt.Sprint(st.Remarks), "copies of the metadata take") {
+			c.fatalf("the status does not name the copies: %q", st.Remarks)
 		}
 	})
 }

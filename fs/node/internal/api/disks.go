@@ -26,8 +26,11 @@ type diskHandlers struct {
 	leaderShow, leaderNeed call
 }
 
-// DiskParts are the parts of a node that only the diskHandlers use.
-type DiskParts struct{ Manager *disks.Manager }
+// DiskParts are the parts of a node that concern only its own disks.
+type DiskParts struct {
+	Manager    *disks.Manager
+	CopiesSize func() uint64 // returns the bytes that copies of the metadata take on them
+}
 
 // The calls between nodes.
 const (

@@ -33,6 +33,8 @@ type report struct {
 	Running     int            `json:"running,omitempty"`
 	// Unchecked lists its disks whose shards it has not seen since it last opened them.
 	Unchecked []fs.ServerID `json:"unchecked,omitempty"`
+	// Copies is the space that copies of the metadata take on its data disks.
+	Copies uint64 `json:"copies_bytes,omitempty"`
 	// Mistaken says that nodes of another file system take this one for theirs.
 	Mistaken string `json:"mistaken,omitempty"`
 	// KnowsHistory is false for a release that must not serve a file system that keeps history.
@@ -61,11 +63,14 @@ type reporter struct {
 	running  func() int
 	rights   func() []triggers.RightsChange
 	disks    *disks.Local
+
+	copiesSize func() uint64
 }
 
 func (h *reporter) own() report {
 	r := report{ID: h.peers.Self(), Data: datadir.Abs(h.data), DataDeleted: datadir.Deleted(h.data), Running: h.running()}
 	r.KnowsHistory = true
+	r.Copies = h.copiesSize()
 	r.Unchecked = h.scrubber.Unchecked()
 	since, reads, writes := h.disks.Traffic()
 	r.Traffic = &admin.Traffic{Since: since, Reads: admin.Transfers(reads), Writes: admin.Transfers(writes)}
@@ -173,7 +178,7 @@ func addReports(rows []admin.Node, reports map[string]*report) []diagnosis.Node 
 		}
 		nodes[i] = diagnosis.Node{
 			Node: *row, Starting: r.Starting, Data: r.Data, DataDeleted: r.DataDeleted, ReplicaErr: r.ReplicaErr,
-			Violations: r.Violations, Mistaken: r.Mistaken,
+			Violations: r.Violations, Mistaken: r.Mistaken, Copies: r.Copies,
 		}
 	}
 	return nodes

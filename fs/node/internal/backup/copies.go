@@ -43,7 +43,8 @@ type Copier struct {
 
 	// when a disk last held the current metadata, ns; at first, the node's start
 	copied atomic.Int64
-	last   uint64 // applied index at the last complete copy; owned by Run, then by Close
+	size   atomic.Uint64 // see Size
+	last   uint64        // applied index at the last complete copy; owned by Run, then by Close
 }
 
 // NewCopier returns a Copier from the replica m to the disks that open returns. started is when
@@ -74,6 +75,7 @@ func (c *Copier) Run(ctx context.Context) {
 	copies, position := time.NewTicker(CopyInterval), time.NewTicker(positionEvery)
 	defer copies.Stop()
 	defer position.Stop()
+	c.measure()
 	var noted uint64
 	for {
 		select {
@@ -195,7 +197,7 @@ func (c *Copier) saveCopies(ctx context.Context, rate int64) {
 	var targets []disk.FS
 	for _, d := range c.disks() {
 		if d.Server.Failed() == nil && len(to) < copyDisks {
-			to, targets = append(to, d), append(targets, d.FS)
+			to, targets = append(to, d), append(targets, withoutReserves(d))
 		}
 	}
 	if len(to) == 0 {
@@ -210,6 +212,7 @@ func (c *Copier) saveCopies(ctx context.Context, rate int64) {
 			c.log.Warn("cannot copy the metadata to a disk; older copies remain", "disk", to[i].Path, "err", err)
 		}
 	}
+	c.measure()
 	if good > 0 {
 		c.copied.Store(start.UnixNano())
 	}

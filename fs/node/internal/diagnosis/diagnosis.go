@@ -37,6 +37,7 @@ type Node struct {
 	ReplicaErr  string // why it does not follow the raft log
 	Violations  uint64 // found in the metadata by its last check
 	Mistaken    string // that nodes of another file system take it for one of theirs
+	Copies      uint64 // bytes that copies of the metadata take on its data disks
 	BadDisks    []Disk
 	Unchecked   []uint32 // its disks that may lack shards
 }

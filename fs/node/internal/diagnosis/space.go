@@ -48,6 +48,7 @@ func SpaceRemarks(f Facts) []admin.Problem {
 		d.add(admin.RemarkShortOfSpace, "",
 			"a disk is nearly full, so overwritten and moved data is deleted at once, and backups of the metadata go stale early",
 			"back up the metadata more often, or add a disk")
+		d.remarkOnWithheldSpace()
 	}
 	// A refused write leaves the disks with room for a few shards, so that none counts as full.
 	if st.Space != nil && st.Space.Short && (st.Space.Full || st.Space.Snapshots > 0) {
@@ -65,4 +66,24 @@ func SpaceRemarks(f Facts) []admin.Problem {
 		d.add(admin.RemarkOldFormat, "", "the metadata is being upgraded", "to wait for that, run", "upgrade")
 	}
 	return d.found
+}
+
+// copiesShare is the divisor for the part of all disks from which metadata copies are mentioned.
+const copiesShare = 100
+
+// remarkOnWithheldSpace names the space that files cannot have, although no data takes it.
+func (d *diagnosis) remarkOnWithheldSpace() {
+	var copies uint64
+	for i := range d.Nodes {
+		n := &d.Nodes[i]
+		copies += n.Copies
+		if n.State == admin.NodeDrained {
+			d.add(admin.RemarkShortOfSpace, n.ID, n.label()+" is drained, and takes no data",
+				"to use its disks again, run", "node", "drain", "--undo", n.ID)
+		}
+	}
+	if copies > d.Data.Raw/copiesShare {
+		d.add(admin.RemarkShortOfSpace, "", "copies of the metadata take "+humanize.IBytes(copies)+" of the disks",
+			"a full disk keeps only its newest, which `wakefs restore` needs")
+	}
 }
