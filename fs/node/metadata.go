@@ -54,9 +54,7 @@ func (n *Node) openRouter(ctx context.Context) error {
 	n.group.OnClose(func(context.Context) error { n.router.Close(); return nil })
 	n.sessions = metarouter.NewSessions(n.router, n.fence, n.health.SetWaiting, n.log)
 	if !n.router.Others() {
-		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
-		defer cancel()
-		if err := n.meta.WaitLeader(ctx); err != nil {
+		if err := n.awaitOwnElection(ctx); err != nil {
 			return err
 		}
 	}
@@ -83,6 +81,17 @@ func (n *Node) openRouter(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// awaitOwnElection waits until a node that knows no others leads. The only voter gets there however
+// slow its machine is. With other voters it may never, so that wait is limited.
+func (n *Node) awaitOwnElection(ctx context.Context) error {
+	if members := n.meta.Members(); len(members) == 1 && members[0].Name == n.meta.Name() {
+		return n.meta.WaitLeader(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	return n.meta.WaitLeader(ctx)
 }
 
 // identify checks that the data directory belongs to the file system in the metadata, and records

@@ -3,6 +3,7 @@
 package node
 
 import (
+	"log/slog"
 	"syscall"
 	"testing"
 	"time"
@@ -61,5 +62,21 @@ func TestIdleDiskIsNotWritten(t *testing.T) {
 		if n := d.Syncs() - before; n > 0 {
 			c.fatalf("an idle disk was synced %d times", n)
 		}
+	})
+}
+
+// TestLoneNodeStartsOnASlowDisk checks that no deadline ends the start of the only voter.
+func TestLoneNodeStartsOnASlowDisk(t *testing.T) {
+	runExercise(t, [][]int64{{30}}, func(c *exercise) {
+		x := c.nodes()[0]
+		x.stop()
+		p := x.newProcess()
+		p.data.Add(disk.Fault{Op: disk.OpSync, Hook: func() { time.Sleep(20 * time.Second) }})
+		n, err := open(p.ctx, p.config(), x.environment(p), slog.New(c.log))
+		c.must("the node does not start", err)
+		p.healDisks(c.syncTime)
+		c.must("stopping the node", n.Close(p.ctx))
+		p.release()
+		x.restart()
 	})
 }
