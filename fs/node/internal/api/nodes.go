@@ -44,7 +44,7 @@ func (h *nodeHandlers) nodes(ctx context.Context) ([]admin.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, err := h.rows(ctx, &m, rolesOf(h.meta), math.MaxInt)
+	list, err := h.rows(ctx, &m, spaceOf(h.meta), rolesOf(h.meta), math.MaxInt)
 	running := h.dispatcher().Running()
 	for i := range list {
 		list[i].Running = running[list[i].ID]
@@ -78,7 +78,7 @@ const stripeSample = 4096
 // rows returns all nodes, sorted by name. To follow drains, it examines up to limit stripes. It may
 // run on any node.
 func (h *nodeHandlers) rows(
-	ctx context.Context, m *fs.ClusterMap, roles map[string]string, limit int,
+	ctx context.Context, m *fs.ClusterMap, space *admin.Space, roles map[string]string, limit int,
 ) ([]admin.Node, error) {
 	members, err := h.session.Members(ctx)
 	if err != nil {
@@ -118,7 +118,7 @@ func (h *nodeHandlers) rows(
 			row.Failed++
 			continue
 		}
-		if st.Free < admin.FullBelow {
+		if st.Free < admin.FullBelow && !isCleaning(m, space) {
 			row.Full++
 		}
 		row.Capacity, row.Free, row.Stored = row.Capacity+st.Capacity, row.Free+st.Free, row.Stored+st.LiveBytes

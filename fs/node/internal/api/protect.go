@@ -37,7 +37,7 @@ func (h *protectHandlers) protect(ctx context.Context, q admin.ProtectRequest) (
 	if err != nil {
 		return admin.ProtectAnswer{}, err
 	}
-	rows, err := h.status.nodes.rows(ctx, &cluster, rolesOf(h.status.reporter.meta), 0)
+	rows, err := h.status.nodes.rows(ctx, &cluster, nil, rolesOf(h.status.reporter.meta), 0)
 	if err != nil {
 		return admin.ProtectAnswer{}, err
 	}

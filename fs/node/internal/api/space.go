@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/meta"
 )
@@ -35,4 +36,10 @@ func spaceOf(replica *meta.Node) *admin.Space {
 		}
 	}
 	return s
+}
+
+// isCleaning reports whether a writer that finds a disk full only has to wait. No node counts as
+// full then. space may be nil.
+func isCleaning(m *fs.ClusterMap, space *admin.Space) bool {
+	return space.Reclaiming() && !awaitsDisks(m)
 }

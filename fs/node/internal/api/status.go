@@ -151,7 +151,7 @@ func (h *statusHandlers) examine(
 			roles = r.Roles // this node's replica may be out of date, or no member
 		}
 	}
-	if st.Nodes, err = h.nodes.rows(ctx, &cluster, roles, stripeSample); err != nil {
+	if st.Nodes, err = h.nodes.rows(ctx, &cluster, st.Space, roles, stripeSample); err != nil {
 		return diagnosis.Facts{}, err
 	}
 	for i := range st.Nodes {
@@ -160,7 +160,7 @@ func (h *statusHandlers) examine(
 		}
 	}
 	nodes := addReports(st.Nodes, reports)
-	cleaning := st.Space.Reclaiming() && !awaitsDisks(&cluster) // writers only wait then
+	cleaning := isCleaning(&cluster, st.Space)
 	for i, s := range cluster.Servers {
 		at := slices.IndexFunc(nodes, func(n diagnosis.Node) bool { return n.ID == s.Node() })
 		is := &cluster.Status[i]

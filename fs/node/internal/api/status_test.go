@@ -71,7 +71,7 @@ func TestNodeStates(t *testing.T) {
 			stripes: []fs.Stripe{{ID: 1, PG: 1, Live: 1}},
 			members: []fs.Member{{ID: "a", Role: fs.NodeMember, Joined: 1, Addr: "a:7400", Meta: "a"}},
 		}}
-		rows, err := h.rows(t.Context(), &m, nil, stripeSample)
+		rows, err := h.rows(t.Context(), &m, nil, nil, stripeSample)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -113,6 +113,19 @@ func TestRemovedNodesLeaveTheMounts(t *testing.T) {
 	} {
 		if got := r.explains(&meta.Mount{Name: c.name, Heard: removed.Add(c.heard)}, removed.Add(c.now)); got != c.hidden {
 			t.Errorf("%+v: hidden is %v", c, got)
+		}
+	}
+}
+
+// TestNodeIsNotFullOfHistory checks that the list of nodes agrees with the status, for which the
+// space of automatic history is free.
+func TestNodeIsNotFullOfHistory(t *testing.T) {
+	m := mapOf(fs.Scheme{K: 1}, "f")
+	h := nodeHandlers{peers: selfOnly(t), session: fixedState{}}
+	for want, space := range map[string]*admin.Space{admin.NodeFull: {Files: 1 << 30}, admin.NodeOK: {History: 1 << 30}} {
+		rows, err := h.rows(t.Context(), &m, space, nil, stripeSample)
+		if err != nil || len(rows) != 1 || rows[0].State != want {
+			t.Errorf("with %+v: got %+v, %v, want %s", space, rows, err, want)
 		}
 	}
 }
