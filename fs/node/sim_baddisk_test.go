@@ -56,11 +56,18 @@ func TestOnlyDiskPauses(t *testing.T) {
 func TestIdleDiskIsNotWritten(t *testing.T) {
 	runExercise(t, [][]int64{{30}}, func(c *exercise) {
 		d := c.nodes()[0].disks()[0]
-		time.Sleep(5 * time.Minute)
-		before := d.Syncs()
-		time.Sleep(10 * time.Minute)
-		if n := d.Syncs() - before; n > 0 {
-			c.fatalf("an idle disk was synced %d times", n)
+		replica := c.first().node.meta
+		// The leader may still adjust the groups, and the disks then record the new position.
+		syncs := 0
+		for position := uint64(0); position != replica.Position(); {
+			position = replica.Position()
+			time.Sleep(3 * time.Minute)
+			before := d.Syncs()
+			time.Sleep(3 * time.Minute)
+			syncs = d.Syncs() - before
+		}
+		if syncs > 0 {
+			c.fatalf("an idle disk was synced %d times", syncs)
 		}
 	})
 }

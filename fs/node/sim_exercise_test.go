@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/wakefs/wakefs/chunks"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/admin"
@@ -25,7 +26,9 @@ func runExercise(t *testing.T, nodes [][]int64, steps func(*exercise)) {
 	t.Parallel()
 	simulate(t, 1, func(s *simulation) {
 		defer s.spawn(s.watchdog)()
-		s.keepsHistory = false // automatic snapshots would change the metadata all the time
+		// Automatic snapshots, and scores that follow the real CPUs, would change the metadata.
+		s.keepsHistory = false
+		s.tuneChunks = func(o *chunks.Options) { o.CPUIdle = nil }
 		c := &exercise{operator: operator{s, s.rng}}
 		for _, sizes := range nodes {
 			c.startNode(sizes)

@@ -3,6 +3,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"syscall"
@@ -86,7 +87,7 @@ type fault struct {
 func (s *simulation) inject(rng *rand.Rand, x *machine) fault {
 	p := x.proc.Load()
 	heal := func() { p.healDisks(s.syncTime) }
-	choices := 12
+	choices := 11
 	if !x.isNode() {
 		choices = 5 // it has no disks
 	}
@@ -120,24 +121,7 @@ func (s *simulation) inject(rng *rand.Rand, x *machine) fault {
 		d.Add(disk.Fault{Op: disk.OpSync, Hook: func() { time.Sleep(each) }})
 		return fault{fmt.Sprintf("takes %v to sync its %s", each, name), slowdown, heal, false}
 	case 8:
-		op := pickCall(rng)
-		err := pick(rng, syscall.EIO, syscall.EIO, syscall.EROFS, syscall.ENODEV, syscall.EUCLEAN, syscall.EACCES,
-			syscall.ENOENT, syscall.EINVAL)
-		disks := present(p.disks)
-		i := rng.IntN(len(disks))
-		disks[i].Add(disk.Fault{Op: op, Err: err})
-		return fault{fmt.Sprintf("fails the calls %q on its data disk %d with %q", op, i, err), diskError, heal, false}
-	case 9:
-		op := pickCall(rng)
-		disks := present(p.disks)
-		i := rng.IntN(len(disks))
-		thaw := make(chan struct{})
-		disks[i].Add(disk.Fault{Op: op, Hook: func() { <-thaw }})
-		undo := func() {
-			heal()
-			close(thaw)
-		}
-		return fault{fmt.Sprintf("hangs in the calls %q on its data disk %d", op, i), diskError, undo, false}
+		return harmDisk(rng, present(p.disks), heal)
 	default:
 		d, name := pickDisk(rng, x.data, x.disks())
 		space, err := d.Space()
@@ -149,6 +133,26 @@ func (s *simulation) inject(rng *rand.Rand, x *machine) fault {
 		}
 		return fault{"has a full " + name, kind, func() { d.SetForeign(0) }, false}
 	}
+}
+
+// harmDisk makes one kind of call fail or hang on one of the disks.
+func harmDisk(rng *rand.Rand, disks []*disk.Faulty, heal func()) fault {
+	op := pickCall(rng)
+	i := rng.IntN(len(disks))
+	calls := fmt.Sprintf("every %s on its data disk %d", cmp.Or(op, "call"), i)
+	if rng.IntN(3) == 0 {
+		thaw := make(chan struct{})
+		disks[i].Add(disk.Fault{Op: op, Hook: func() { <-thaw }})
+		undo := func() {
+			heal()
+			close(thaw)
+		}
+		return fault{"hangs in " + calls, diskError, undo, false}
+	}
+	err := pick(rng, syscall.EIO, syscall.EIO, syscall.EROFS, syscall.ENODEV, syscall.EUCLEAN, syscall.EACCES,
+		syscall.ENOENT, syscall.EINVAL)
+	disks[i].Add(disk.Fault{Op: op, Err: err})
+	return fault{fmt.Sprintf("fails %s with %q", calls, err), diskError, heal, false}
 }
 
 // pickCall returns a kind of call to a disk, mostly one that every shard needs.

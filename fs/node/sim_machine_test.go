@@ -14,7 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/wakefs/wakefs/chunks"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/disk"
@@ -164,7 +163,7 @@ func (x *machine) environment(p *process) environment {
 		dialBucket:         x.bucketDialer(p),
 		cachesWithoutMount: true,
 		tuneMeta:           x.s.tuneMeta,
-		tuneChunks:         func(*chunks.Options) {},
+		tuneChunks:         x.s.tuneChunks,
 	}
 }
 

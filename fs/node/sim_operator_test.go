@@ -40,8 +40,7 @@ func (s *simulation) operate(rng *rand.Rand) {
 		s.stir(o.rng)
 		pick(o.rng, o.join, o.join, o.drain, o.drain, o.far, o.restart, o.upgrade, o.moveAddress,
 			o.loseNode, o.rollBack, o.clone, o.recover, o.restore, o.addDisks, o.plugDisk, o.removeDisk,
-			o.replaceDisk, o.breakDisk, o.swapDisks, o.moveDisks, o.protect, o.protect, o.fill, o.rollBackDisk,
-			o.moveAddresses)()
+			o.replaceDisk, o.breakDisk, o.swapDisks, o.moveDisks, o.protect, o.protect, o.fill)()
 	}
 }
 

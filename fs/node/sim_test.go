@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/chunks"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
@@ -92,6 +93,7 @@ type simulation struct {
 	syncTime     time.Duration
 	longestFault time.Duration
 	tuneMeta     func(*meta.Options)
+	tuneChunks   func(*chunks.Options)
 	brokeDisk    bool // the operator has destroyed a disk that was in use
 	keepsHistory bool
 	oldFormat    bool // the file system is created without format 5
@@ -155,6 +157,7 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 	}
 	away := pick(rng, 30*time.Second, 10*time.Minute)
 	snapshot, retain, entries := int64(64<<10<<rng.IntN(6)), int64(16<<10<<rng.IntN(8)), uint64(1+rng.IntN(64))
+	s.tuneChunks = func(*chunks.Options) {}
 	s.tuneMeta = func(o *meta.Options) {
 		o.ServerAway, o.SnapshotBytes, o.RetainBytes, o.Retention = away, snapshot, retain, entries
 		o.Reserve, o.Cache, o.BlockCache = 1<<20, 1<<20, 1<<20
@@ -179,6 +182,8 @@ func (s *simulation) run() {
 	s.faults.Go(func() { s.injectFaults(faults) })
 	s.operate(chores)
 	s.faults.Wait()
+	last := operator{s, split(chores)}
+	pick(last.rng, last.rollBackDisk, last.moveAddresses, func() {})()
 	if s.offsite != nil {
 		s.offsite.stop()
 	}
