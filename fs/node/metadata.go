@@ -46,15 +46,15 @@ func (n *Node) openRouter(ctx context.Context) error {
 	if n.cfg.Join != "" && !slices.Contains(seeds, n.cfg.Join) {
 		seeds = append(seeds, n.cfg.Join)
 	}
-	n.group.Go(func(ctx context.Context) { n.tracker.FindMoved(ctx, nodes, seeds, n.health.Started) })
 	n.router = metarouter.New(n.meta, n.peers, n.trust.SessionKey(), nodes, seeds)
 	n.served.Router.Store(n.router)
+	if n.listener != nil {
+		n.group.Go(func(ctx context.Context) { n.tracker.FindMoved(ctx, seeds, n.router.Remote().SetAddrs) })
+	}
 	n.group.OnClose(func(context.Context) error { n.router.Close(); return nil })
 	n.sessions = metarouter.NewSessions(n.router, n.fence, n.health.SetWaiting, n.log)
 	if !n.router.Others() {
-		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
-		defer cancel()
-		if err := n.meta.WaitLeader(ctx); err != nil {
+		if err := n.awaitOwnElection(ctx); err != nil {
 			return err
 		}
 	}
@@ -81,6 +81,17 @@ func (n *Node) openRouter(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// awaitOwnElection waits until a node that knows no others leads. The only voter gets there however
+// slow its machine is. With other voters it may never, so that wait is limited.
+func (n *Node) awaitOwnElection(ctx context.Context) error {
+	if members := n.meta.Members(); len(members) == 1 && members[0].Name == n.meta.Name() {
+		return n.meta.WaitLeader(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	return n.meta.WaitLeader(ctx)
 }
 
 // identify checks that the data directory belongs to the file system in the metadata, and records
@@ -119,7 +130,7 @@ func (n *Node) openCopies(ctx context.Context) error {
 
 // openScrub starts the periodic scrubs of the shards and the metadata.
 func (n *Node) openScrub(context.Context) error {
-	n.scrubber = scrub.New(n.meta, n.session, n.peers, n.servers.All, n.clock, n.log)
+	n.scrubber = scrub.New(n.meta, n.session, n.peers, n.servers.Openings, n.clock, n.log)
 	n.group.Go(n.scrubber.RunShards)
 	n.group.Go(n.scrubber.RunMetadata)
 	return nil

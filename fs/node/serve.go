@@ -21,7 +21,7 @@ func (n *Node) newServer() *wire.Server {
 	n.wire.ServeMeta(&n.served)
 	n.wire.ServeRaft(n.raft)
 	n.wire.ServeShards(n.servers) // including remote disks, for clients that reach only this node
-	n.api.Register(n.wire, n.health, n.peers.Process(), n.meta.Position)
+	n.api.Register(n.wire, n.health, n.tracker, n.peers.Process(), n.meta.Position)
 	return n.wire
 }
 
@@ -55,7 +55,8 @@ func (n *Node) markStarted() {
 		Functions: &n.functions, User: n.user(), Output: n.output, Sandbox: n.pool.Layers, Programs: n.programStatus,
 		S3Keys: n.s3.keys, S3Endpoint: n.s3.url, Console: n.web.links, Clock: n.clock, Log: n.log,
 		ConsoleURL: n.web.url, Users: n.users,
-		AllowHTTP: n.cfg.AllowHTTP, Disks: api.DiskParts{Manager: n.diskManager}, Offsite: n.offsite,
+		AllowHTTP: n.cfg.AllowHTTP, Offsite: n.offsite,
+		Disks: api.DiskParts{Manager: n.diskManager, CopiesSize: n.copier.Size},
 	})
 	n.startDiskManager()
 	n.health.MarkStarted()

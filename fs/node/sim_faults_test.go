@@ -3,6 +3,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"syscall"
@@ -120,11 +121,7 @@ func (s *simulation) inject(rng *rand.Rand, x *machine) fault {
 		d.Add(disk.Fault{Op: disk.OpSync, Hook: func() { time.Sleep(each) }})
 		return fault{fmt.Sprintf("takes %v to sync its %s", each, name), slowdown, heal, false}
 	case 8:
-		op := pick(rng, disk.OpSync, disk.OpWrite, disk.OpRead)
-		disks := present(p.disks)
-		i := rng.IntN(len(disks))
-		disks[i].Add(disk.Fault{Op: op, Err: syscall.EIO})
-		return fault{fmt.Sprintf("fails every %s on its data disk %d", op, i), diskError, heal, false}
+		return harmDisk(rng, present(p.disks), heal)
 	default:
 		d, name := pickDisk(rng, x.data, x.disks())
 		space, err := d.Space()
@@ -136,6 +133,34 @@ func (s *simulation) inject(rng *rand.Rand, x *machine) fault {
 		}
 		return fault{"has a full " + name, kind, func() { d.SetForeign(0) }, false}
 	}
+}
+
+// harmDisk makes one kind of call fail or hang on one of the disks.
+func harmDisk(rng *rand.Rand, disks []*disk.Faulty, heal func()) fault {
+	op := pickCall(rng)
+	i := rng.IntN(len(disks))
+	calls := fmt.Sprintf("every %s on its data disk %d", cmp.Or(op, "call"), i)
+	if rng.IntN(3) == 0 {
+		thaw := make(chan struct{})
+		disks[i].Add(disk.Fault{Op: op, Hook: func() { <-thaw }})
+		undo := func() {
+			heal()
+			close(thaw)
+		}
+		return fault{"hangs in " + calls, diskError, undo, false}
+	}
+	err := pick(rng, syscall.EIO, syscall.EIO, syscall.EROFS, syscall.ENODEV, syscall.EUCLEAN, syscall.EACCES,
+		syscall.ENOENT, syscall.EINVAL)
+	disks[i].Add(disk.Fault{Op: op, Err: err})
+	return fault{fmt.Sprintf("fails %s with %q", calls, err), diskError, heal, false}
+}
+
+// pickCall returns a kind of call to a disk, mostly one that every shard needs.
+func pickCall(rng *rand.Rand) disk.Op {
+	other := pick(rng, disk.OpOpen, disk.OpRename, disk.OpLink, disk.OpRemove, disk.OpMkdir, disk.OpReadDir, disk.OpStat,
+		disk.OpSyncDir, disk.OpLock, disk.OpSpace, disk.OpCheck, disk.OpTruncate, disk.OpPreallocate, disk.OpPunch,
+		disk.OpFileStat)
+	return pick(rng, disk.OpAny, disk.OpSync, disk.OpWrite, disk.OpRead, other, other)
 }
 
 // othersCanLead reports whether two voters besides x are there to take over.

@@ -221,9 +221,7 @@ func (o operator) upgradeFormat() {
 
 // moveAddress restarts a node at a new address.
 func (o operator) moveAddress() {
-	// The others ask a replica of the metadata for the new address. If they know none that stays,
-	// they need --join, as OPERATING.md says.
-	if len(o.nodes()) < 3 || o.voters() < 2 {
+	if len(o.nodes()) < 2 { // the mount would know no other address
 		return
 	}
 	if x := o.pickNode(); x != nil {

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/chunks"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
@@ -53,23 +54,29 @@ func TestSimulation(t *testing.T) {
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			var s *simulation
-			defer func() {
-				// Pebble's goroutines outlive a database whose disk has failed, which synctest
-				// reports.
-				if r := recover(); r != nil && (s == nil || !s.passed || !s.hadBadDisk()) {
-					panic(r)
-				}
-			}()
-			testkit.Simulate(t, func(t *testing.T) {
+			simulate(t, seed, func(s *simulation) {
 				fmt.Printf("to repeat: WAKEFS_SEED=%d WAKEFS_SCHEDULES=1 make schedules\n", seed)
-				runtime.GOMAXPROCS(1) // faster, and closer to deterministic
-				debug.SetGCPercent(400)
-				s = newSimulation(t, seed)
 				s.run()
 			})
 		})
 	}
+}
+
+// simulate calls run with a new simulation, in a process of its own.
+func simulate(t *testing.T, seed uint64, run func(*simulation)) {
+	var s *simulation
+	defer func() {
+		// Pebble's goroutines outlive a database whose disk has failed, which synctest reports.
+		if r := recover(); r != nil && (s == nil || !s.passed || !s.hadBadDisk()) {
+			panic(r)
+		}
+	}()
+	testkit.Simulate(t, func(t *testing.T) {
+		runtime.GOMAXPROCS(1) // faster, and closer to deterministic
+		debug.SetGCPercent(400)
+		s = newSimulation(t, seed)
+		run(s)
+	})
 }
 
 // quickSeeds is the number of seeds that `make test` runs.
@@ -86,6 +93,7 @@ type simulation struct {
 	syncTime     time.Duration
 	longestFault time.Duration
 	tuneMeta     func(*meta.Options)
+	tuneChunks   func(*chunks.Options)
 	brokeDisk    bool // the operator has destroyed a disk that was in use
 	keepsHistory bool
 	oldFormat    bool // the file system is created without format 5
@@ -149,6 +157,7 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 	}
 	away := pick(rng, 30*time.Second, 10*time.Minute)
 	snapshot, retain, entries := int64(64<<10<<rng.IntN(6)), int64(16<<10<<rng.IntN(8)), uint64(1+rng.IntN(64))
+	s.tuneChunks = func(*chunks.Options) {}
 	s.tuneMeta = func(o *meta.Options) {
 		o.ServerAway, o.SnapshotBytes, o.RetainBytes, o.Retention = away, snapshot, retain, entries
 		o.Reserve, o.Cache, o.BlockCache = 1<<20, 1<<20, 1<<20
@@ -173,6 +182,8 @@ func (s *simulation) run() {
 	s.faults.Go(func() { s.injectFaults(faults) })
 	s.operate(chores)
 	s.faults.Wait()
+	last := operator{s, split(chores)}
+	pick(last.rng, last.rollBackDisk, last.moveAddresses, func() {})()
 	if s.offsite != nil {
 		s.offsite.stop()
 	}

@@ -16,17 +16,21 @@ import (
 // diskHandlers serve `wakefs disk`. A change runs on the node that has the disk, and asks the
 // leader what depends on it (disklist.go).
 type diskHandlers struct {
-	manager *disks.Manager
-	local   *disks.Local
-	session fs.Meta
-	meta    *meta.Node
-	peers   *peers.Set
+	manager  *disks.Manager
+	local    *disks.Local
+	session  fs.Meta
+	meta     *meta.Node
+	peers    *peers.Set
+	reporter *reporter
 
 	leaderShow, leaderNeed call
 }
 
-// DiskParts are the parts of a node that only the diskHandlers use.
-type DiskParts struct{ Manager *disks.Manager }
+// DiskParts are the parts of a node that concern only its own disks.
+type DiskParts struct {
+	Manager    *disks.Manager
+	CopiesSize func() uint64 // returns the bytes that copies of the metadata take on them
+}
 
 // The calls between nodes.
 const (
@@ -35,7 +39,8 @@ const (
 	diskNeedCall  = "disk.need"  // a disks.Need, from the leader
 )
 
-func (h *diskHandlers) bind(_ *Server, p Parts) {
+func (h *diskHandlers) bind(s *Server, p Parts) {
+	h.reporter = &s.reporter
 	h.manager, h.local, h.session, h.meta, h.peers = p.Disks.Manager, p.Servers.Local, p.Session, p.Meta, p.Peers
 }
 

@@ -31,6 +31,10 @@ type report struct {
 	ReplicaErr  string         `json:"replica_error,omitempty"`
 	Violations  uint64         `json:"violations,omitempty"`
 	Running     int            `json:"running,omitempty"`
+	// Unchecked lists its disks whose shards it has not seen since it last opened them.
+	Unchecked []fs.ServerID `json:"unchecked,omitempty"`
+	// Copies is the space that copies of the metadata take on its data disks.
+	Copies uint64 `json:"copies_bytes,omitempty"`
 	// Mistaken says that nodes of another file system take this one for theirs.
 	Mistaken string `json:"mistaken,omitempty"`
 	// KnowsHistory is false for a release that must not serve a file system that keeps history.
@@ -59,11 +63,15 @@ type reporter struct {
 	running  func() int
 	rights   func() []triggers.RightsChange
 	disks    *disks.Local
+
+	copiesSize func() uint64
 }
 
 func (h *reporter) own() report {
 	r := report{ID: h.peers.Self(), Data: datadir.Abs(h.data), DataDeleted: datadir.Deleted(h.data), Running: h.running()}
 	r.KnowsHistory = true
+	r.Copies = h.copiesSize()
+	r.Unchecked = h.scrubber.Unchecked()
 	since, reads, writes := h.disks.Traffic()
 	r.Traffic = &admin.Traffic{Since: since, Reads: admin.Transfers(reads), Writes: admin.Transfers(writes)}
 	r.Format = formatOf(h.meta)
@@ -107,9 +115,9 @@ const reportTimeout = 2 * time.Second
 // collect asks all known nodes at once. It returns the reports by node ID; a node that does not
 // respond has a nil report.
 func (h *reporter) collect(ctx context.Context) map[string]*report {
+	own := h.own()
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	own := h.own()
 	reports := map[string]*report{own.ID: &own}
 	var mu sync.Mutex
 	var calls sync.WaitGroup
@@ -170,7 +178,7 @@ func addReports(rows []admin.Node, reports map[string]*report) []diagnosis.Node 
 		}
 		nodes[i] = diagnosis.Node{
 			Node: *row, Starting: r.Starting, Data: r.Data, DataDeleted: r.DataDeleted, ReplicaErr: r.ReplicaErr,
-			Violations: r.Violations, Mistaken: r.Mistaken,
+			Violations: r.Violations, Mistaken: r.Mistaken, Copies: r.Copies,
 		}
 	}
 	return nodes

@@ -83,7 +83,7 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 	_, facts.Sandbox = h.sandbox()
 	facts.Status = &st
 	facts.SharedDevices = h.disks.SharedDevices()
-	st.Remarks = append(diagnosis.Remarks(facts), diagnosis.SpaceRemarks(&st)...)
+	st.Remarks = append(diagnosis.Remarks(facts), diagnosis.SpaceRemarks(facts)...)
 	st.Remarks = append(st.Remarks, rightsRemarks(reports)...)
 	st.Remarks = append(st.Remarks, diagnosis.OffsiteRemarks(&st)...)
 	st.Problems = diagnosis.Problems(facts)
@@ -132,9 +132,16 @@ func (h *statusHandlers) examine(
 			cluster.Status[i].Failed = d.Failed
 		}
 	}
-	data, err := h.addCluster(ctx, st, m, withoutSilent(cluster, reports))
+	reachable := withoutSilent(cluster, reports)
+	data, err := h.addCluster(ctx, st, m, reachable)
 	if err != nil {
 		return diagnosis.Facts{}, err
+	}
+	unchecked := uncheckedDisks(&cluster, reports)
+	if len(unchecked) > 0 {
+		if st.Protection.Survives, err = h.assessor.survivesWithout(ctx, reachable, unchecked); err != nil {
+			return diagnosis.Facts{}, err
+		}
 	}
 	roles, oldLeader := rolesOf(h.reporter.meta), false
 	for _, r := range reports {
@@ -144,7 +151,7 @@ func (h *statusHandlers) examine(
 			roles = r.Roles // this node's replica may be out of date, or no member
 		}
 	}
-	if st.Nodes, err = h.nodes.rows(ctx, &cluster, roles, stripeSample); err != nil {
+	if st.Nodes, err = h.nodes.rows(ctx, &cluster, st.Space, roles, stripeSample); err != nil {
 		return diagnosis.Facts{}, err
 	}
 	for i := range st.Nodes {
@@ -153,13 +160,16 @@ func (h *statusHandlers) examine(
 		}
 	}
 	nodes := addReports(st.Nodes, reports)
-	cleaning := st.Space.Reclaiming() && !awaitsDisks(&cluster) // writers only wait then
+	cleaning := isCleaning(&cluster, st.Space)
 	for i, s := range cluster.Servers {
 		at := slices.IndexFunc(nodes, func(n diagnosis.Node) bool { return n.ID == s.Node() })
 		is := &cluster.Status[i]
 		full := is.Free < admin.FullBelow && !s.Draining && !cleaning
 		if at >= 0 && !s.Lost && (is.Failed != "" || full) {
 			nodes[at].BadDisks = append(nodes[at].BadDisks, diagnosis.Disk{ID: uint32(s.ID), Failed: is.Failed})
+		}
+		if at >= 0 && slices.Contains(unchecked, s.ID) {
+			nodes[at].Unchecked = append(nodes[at].Unchecked, uint32(s.ID))
 		}
 	}
 	h.assessor.addNodes(st.Protection, nodes)

@@ -43,7 +43,8 @@ type Copier struct {
 
 	// when a disk last held the current metadata, ns; at first, the node's start
 	copied atomic.Int64
-	last   uint64 // applied index at the last complete copy; owned by Run, then by Close
+	size   atomic.Uint64 // see Size
+	last   uint64        // applied index at the last complete copy; owned by Run, then by Close
 }
 
 // NewCopier returns a Copier from the replica m to the disks that open returns. started is when
@@ -74,6 +75,8 @@ func (c *Copier) Run(ctx context.Context) {
 	copies, position := time.NewTicker(CopyInterval), time.NewTicker(positionEvery)
 	defer copies.Stop()
 	defer position.Stop()
+	c.measure()
+	var noted uint64
 	for {
 		select {
 		case <-copies.C:
@@ -81,7 +84,10 @@ func (c *Copier) Run(ctx context.Context) {
 		case <-c.soon:
 			c.saveCopies(ctx, copyRate)
 		case <-position.C:
-			c.NotePosition()
+			if now := c.meta.Position(); now != noted { // idle disks may sleep
+				noted = now
+				c.NotePosition()
+			}
 		case <-ctx.Done():
 			return
 		}
@@ -169,7 +175,7 @@ func (c *Copier) NotePosition() {
 		if d.Server.Failed() != nil {
 			continue
 		}
-		if err := c.meta.NotePosition(d.FS); err != nil {
+		if err := d.Server.Do(func() error { return c.meta.NotePosition(d.FS) }); err != nil {
 			c.log.Info("cannot record the metadata's position on a disk", "disk", d.Path, "err", err)
 		}
 	}
@@ -178,19 +184,23 @@ func (c *Copier) NotePosition() {
 // saveCopies copies the metadata to the disks, unless it is unchanged since the last copy. A rate
 // of 0 is unthrottled.
 func (c *Copier) saveCopies(ctx context.Context, rate int64) {
+	st, err := c.meta.Status()
+	if err != nil {
+		return
+	}
+	if st.Applied == c.last { // unchanged, or this node has no replica
+		c.copied.Store(time.Now().UnixNano())
+		return
+	}
+	c.NotePosition() // a hung disk fails here, and so does not hold up the copies to the others
 	var to []disks.Disk
 	var targets []disk.FS
 	for _, d := range c.disks() {
 		if d.Server.Failed() == nil && len(to) < copyDisks {
-			to, targets = append(to, d), append(targets, d.FS)
+			to, targets = append(to, d), append(targets, withoutReserves(d))
 		}
 	}
-	st, err := c.meta.Status()
-	if err == nil && st.Applied == c.last { // unchanged, or this node has no replica
-		c.copied.Store(time.Now().UnixNano())
-		return
-	}
-	if err != nil || len(to) == 0 {
+	if len(to) == 0 {
 		return
 	}
 	start, good := time.Now(), 0
@@ -202,6 +212,7 @@ func (c *Copier) saveCopies(ctx context.Context, rate int64) {
 			c.log.Warn("cannot copy the metadata to a disk; older copies remain", "disk", to[i].Path, "err", err)
 		}
 	}
+	c.measure()
 	if good > 0 {
 		c.copied.Store(start.UnixNano())
 	}

@@ -37,7 +37,9 @@ type Node struct {
 	ReplicaErr  string // why it does not follow the raft log
 	Violations  uint64 // found in the metadata by its last check
 	Mistaken    string // that nodes of another file system take it for one of theirs
+	Copies      uint64 // bytes that copies of the metadata take on its data disks
 	BadDisks    []Disk
+	Unchecked   []uint32 // its disks that may lack shards
 }
 
 // Disk is a disk that takes no new data.
@@ -52,7 +54,7 @@ var order = []string{
 	admin.ProblemMetadataDamage, admin.ProblemNotWritable, admin.ProblemUnreachable, admin.ProblemReplica,
 	admin.ProblemDiskFailed, admin.ProblemMetadataFull, admin.ProblemDiskFull, admin.ProblemOffsiteOnly,
 	admin.ProblemNoRedundancy, admin.ProblemNoSpareVoter, admin.ProblemBelowTarget, admin.ProblemDegraded,
-	admin.ProblemOffsiteLate, admin.ProblemNoSandbox, admin.ProblemNoProgram,
+	admin.ProblemDiskUnchecked, admin.ProblemOffsiteLate, admin.ProblemNoSandbox, admin.ProblemNoProgram,
 }
 
 // Problems returns all that is wrong, worst first.

@@ -12,6 +12,9 @@ import (
 // fullAdvice says what takes the space on full disks, and what to do about it.
 func (d *diagnosis) fullAdvice() string {
 	const advice = "delete files, or add a disk or a node"
+	if d.Data.MakingRoom {
+		return "wait: " + d.roomProgress()
+	}
 	s := d.Status.Space
 	if s == nil {
 		return advice
@@ -28,14 +31,24 @@ func (d *diagnosis) fullAdvice() string {
 		files, strings.Join(s.SnapshotNames, ", "), humanize.IBytes(s.Snapshots), advice)
 }
 
+func (d *diagnosis) roomProgress() string {
+	return "shards are moving from full disks to one with room, " + humanize.IBytes(d.Data.LeftToCopy) + " left"
+}
+
 // SpaceRemarks returns what an operator should know about space and the format, although it is no
 // fault.
-func SpaceRemarks(st *admin.Status) []admin.Problem {
-	d := diagnosis{Facts: Facts{Status: st}}
+func SpaceRemarks(f Facts) []admin.Problem {
+	d := diagnosis{Facts: f}
+	st := f.Status
+	if f.Data.MakingRoom {
+		d.add(admin.RemarkMakingRoom, "", d.roomProgress(), "their space is free when that ends; follow it with",
+			"status", "--watch")
+	}
 	if st.Space != nil && st.Space.Short {
 		d.add(admin.RemarkShortOfSpace, "",
 			"a disk is nearly full, so overwritten and moved data is deleted at once, and backups of the metadata go stale early",
 			"back up the metadata more often, or add a disk")
+		d.remarkOnWithheldSpace()
 	}
 	// A refused write leaves the disks with room for a few shards, so that none counts as full.
 	if st.Space != nil && st.Space.Short && (st.Space.Full || st.Space.Snapshots > 0) {
@@ -53,4 +66,24 @@ func SpaceRemarks(st *admin.Status) []admin.Problem {
 		d.add(admin.RemarkOldFormat, "", "the metadata is being upgraded", "to wait for that, run", "upgrade")
 	}
 	return d.found
+}
+
+// copiesShare is the divisor for the part of all disks from which metadata copies are mentioned.
+const copiesShare = 100
+
+// remarkOnWithheldSpace names the space that files cannot have, although no data takes it.
+func (d *diagnosis) remarkOnWithheldSpace() {
+	var copies uint64
+	for i := range d.Nodes {
+		n := &d.Nodes[i]
+		copies += n.Copies
+		if n.State == admin.NodeDrained {
+			d.add(admin.RemarkShortOfSpace, n.ID, n.label()+" is drained, and takes no data",
+				"to use its disks again, run", "node", "drain", "--undo", n.ID)
+		}
+	}
+	if copies > d.Data.Raw/copiesShare {
+		d.add(admin.RemarkShortOfSpace, "", "copies of the metadata take "+humanize.IBytes(copies)+" of the disks",
+			"a full disk keeps only its newest, which `wakefs restore` needs")
+	}
 }
