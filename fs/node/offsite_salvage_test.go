@@ -4,6 +4,7 @@ package node
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -112,6 +113,15 @@ func loseMovedData(c *scenario, history bool) {
 	}
 	s.failDisks()
 	check(s)
+	node := admin.Dial(admin.Socket(s.cfg.Data))
+	defer node.Close()
+	var report admin.CheckReport
+	c.must(admin.Lines(c.Context(), node, "fsck", admin.CheckRequest{}, func(line []byte) error {
+		return json.Unmarshal(line, &report)
+	}))
+	if slices.Contains(report.Files, "/log") || !slices.Contains(report.Files, "/changed") {
+		c.Errorf("fsck calls %q lost", report.Files)
+	}
 
 	// No point may record the loss while the one before cannot be read.
 	c.bucket.intercept(func(request string) error {

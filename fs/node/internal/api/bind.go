@@ -76,7 +76,7 @@ func (s *Server) Bind(p Parts) {
 	}
 	s.fsck = fsckHandlers{
 		session: p.Session, meta: p.Meta, servers: p.Servers, janitor: p.Janitor, scrubber: p.Scrubber,
-		canFetch: p.Offsite.CanFetch,
+		canFetch: p.Offsite.CanFetch, hasMoved: p.Offsite.HasMoved,
 	}
 	s.history = historyHandlers{meta: p.Meta, session: p.Session, reporter: &s.reporter}
 	s.logs = logHandlers{session: p.Session, output: p.Output, router: p.Router, peers: p.Peers, log: p.Log}

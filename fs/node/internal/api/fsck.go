@@ -26,6 +26,7 @@ type fsckHandlers struct {
 	janitor  *client.Janitor
 	scrubber *scrub.Scrubber
 	canFetch func(context.Context) (bool, error) // reports whether there is an off-site copy
+	hasMoved func(context.Context, fs.Stripe) (bool, error)
 }
 
 // maxProblems bounds the problems and files that a report lists.
@@ -37,6 +38,8 @@ type fsckReport struct {
 	lost map[fs.StripeID]bool // up to maxLost lost stripes, enough to find maxProblems files
 	// hasCopy says that the locations of stripes lead to an off-site copy.
 	hasCopy bool
+	// bucketFailed says that the copy is not asked again, because each attempt may take long.
+	bucketFailed bool
 }
 
 // maxLost is how many lost stripes are remembered.
@@ -263,7 +266,7 @@ func (h *fsckHandlers) fsckStripe(
 		return err
 	}
 	intact := len(slices.DeleteFunc(slices.Clone(errs), func(err error) bool { return err != nil }))
-	if intact < int(pg.Scheme.K) && r.hasCopy && st.Offsite.Usable() {
+	if intact < int(pg.Scheme.K) && r.hasCopy && h.inBucket(ctx, st, r) {
 		if now, err := h.session.Stripe(ctx, st.ID); err == nil && now.Live > 0 {
 			r.OffsiteOnly++
 			h.janitor.QueueRepair(st.ID) // the janitor records the loss, which starts the refill
@@ -329,6 +332,19 @@ func (h *fsckHandlers) recordDamage(ctx context.Context, quick bool, id fs.Strip
 	if err != nil {
 		r.problem("the damage of stripe %x could not be recorded: %v", uint64(id), err)
 	}
+}
+
+// inBucket reports whether the off-site copy has a stripe, or its data from before that was moved.
+func (h *fsckHandlers) inBucket(ctx context.Context, st fs.Stripe, r *fsckReport) bool {
+	if st.Offsite.Pack != 0 || r.bucketFailed {
+		return st.Offsite.Usable()
+	}
+	has, err := h.hasMoved(ctx, st)
+	if err != nil {
+		r.bucketFailed = true
+		r.problem("the off-site copy may have some of the data that is called lost, but cannot be read: %v", err)
+	}
+	return has
 }
 
 func (h *fsckHandlers) checkShard(ctx context.Context, quick bool, id fs.ServerID, a fs.ShardAddr) error {

@@ -8,6 +8,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/internal/offsite/repo"
 	"github.com/wakefs/wakefs/fs/wire"
+	"github.com/wakefs/wakefs/meta"
 )
 
 // Fetch implements client.Stripes.Fetch.
@@ -75,6 +76,28 @@ func (s *Service) fetchMoved(ctx context.Context, id fs.StripeID, off int, dst [
 	}
 	copy(dst, found.data[off:])
 	return nil
+}
+
+// HasMoved reports whether the copy has all that is in use of a stripe that has not been sent. A
+// node that does not lead can tell that only of a stripe without garbage.
+func (s *Service) HasMoved(ctx context.Context, stripe fs.Stripe) (bool, error) {
+	uses := []meta.Use{{Extent: fs.Extent{Len: int64(stripe.Len)}}}
+	if term, err := s.o.Meta.Term(); err == nil {
+		if uses, err = term.UsesOf(stripe.ID); err != nil {
+			return false, err
+		}
+	}
+	buf := make([]byte, stripe.Len)
+	for _, u := range uses {
+		err := s.fetchMoved(ctx, stripe.ID, int(u.StripeOff), buf[:u.Len])
+		if fs.KindOf(err) == fs.KindNotFound {
+			return false, nil
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	return len(uses) > 0, nil
 }
 
 // readCopy calls read on behalf of a program. It returns KindNotFound if there is no copy.
