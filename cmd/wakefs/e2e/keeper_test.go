@@ -230,12 +230,18 @@ func TestKeeperCannotResume(t *testing.T) {
 }
 
 // TestKeeperLostLock lets another mount take a lock, and release it, while its holder is paused.
-// The holder's session must be suspended first.
+// The holder's session must be suspended first. It also loses the log of an SQLite database that
+// the other mount attaches to.
 func TestKeeperLostLock(t *testing.T) {
 	n := newNode(t).keep()
 	k := n.newMount().keep()
 	lastHeard := time.Now()
 	lost, intact := k.buffered("lost"), k.buffered("intact")
+	attach := func(shm *os.File) error {
+		return unix.FcntlFlock(shm.Fd(), unix.F_SETLK, &unix.Flock_t{Type: unix.F_RDLCK, Start: 128, Len: 1})
+	}
+	wal := k.buffered("db-wal")
+	k.must(attach(k.buffered("db-shm")))
 	k.must(errors.Join(unix.Flock(int(lost.Fd()), unix.LOCK_EX), unix.Flock(int(intact.Fd()), unix.LOCK_EX), lost.Sync()))
 	_, err := lost.WriteAt([]byte("outdated"), 0)
 	k.must(err)
@@ -249,11 +255,14 @@ func TestKeeperLostLock(t *testing.T) {
 	}
 	_, err = other.WriteString("the other's")
 	k.must(errors.Join(err, unix.Flock(int(other.Fd()), unix.LOCK_UN), other.Close()))
+	shm, err := os.Open(n.path("db-shm"))
+	k.must(err)
+	k.must(errors.Join(attach(shm), shm.Close()))
 	resume()
 	for range 2 {
 		_, readErr := lost.ReadAt(make([]byte, 1), 0)
 		_, writeErr := lost.WriteString("x")
-		for _, err := range []error{readErr, writeErr, lost.Sync()} {
+		for _, err := range []error{readErr, writeErr, lost.Sync(), lost.Truncate(0), wal.Sync()} {
 			if !errors.Is(err, unix.EIO) {
 				t.Errorf("using a file whose lock was lost: %v", err)
 			}
