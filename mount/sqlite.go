@@ -100,7 +100,7 @@ func (m *Mount) guardWAL(ctx context.Context, fh uint64, l fs.Lock) error {
 // locks belong to that file's handle, and end with it.
 func (m *Mount) markDatabase(ctx context.Context, fh uint64, l fs.Lock, database string) error {
 	o := m.handles.get(fh)
-	if o == nil || !m.shared() {
+	if o == nil {
 		return nil
 	}
 	shm, err := m.c.GetAttr(ctx, l.Ino)

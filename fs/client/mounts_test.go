@@ -276,7 +276,12 @@ func TestFunctionsSeeWritersOfOtherMounts(t *testing.T) {
 		b.close(h)
 		b.seenAsWritten("after another mount has written it anew", ino, false)
 		b.seenAsWritten("before a restart of the mount", other, true)
+		mayReturn, err := b.node.HasSuspendedMount()
+		b.must(err)
 		newRemoteMount(t, a.node, "a")
+		if still, err := b.node.HasSuspendedMount(); !mayReturn || still || err != nil {
+			t.Errorf("the suspended mount counts before its restart: %v; after it: %v, %v", mayReturn, still, err)
+		}
 		b.seenAsWritten("after it", other, false)
 	})
 }

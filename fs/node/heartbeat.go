@@ -97,6 +97,11 @@ func (n *Node) heartbeat(ctx context.Context) error {
 	}
 	n.repair.Observe(st.Degraded)
 	shared := n.router.Others() || n.s3.listener != nil || severalMounts(st.Sessions, n.mountName())
+	if !shared { // unlike a new mount, one that returns does not wait until this one has noticed it
+		if shared, err = n.meta.HasSuspendedMount(); err != nil {
+			return err
+		}
+	}
 	if was := n.shared.Swap(shared); shared && !was {
 		if m := n.frontend.mount.Load(); m != nil {
 			m.Changed(fs.Change{}) // invalidate what the kernel cached with a long TTL

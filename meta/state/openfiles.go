@@ -172,6 +172,27 @@ func presenceOf(r kv.Reader, id fs.SessionID) (Presence, error) {
 	return Suspended, nil
 }
 
+// HasSuspendedMount reports whether the Presence of some mount is Suspended.
+func HasSuspendedMount(r kv.Reader) (bool, error) {
+	suspended, err := SuspendedSessions(r)
+	if err != nil {
+		return false, err
+	}
+	for id := range suspended {
+		info, err := GetSession(r, id)
+		if err != nil {
+			return false, err
+		}
+		if info.Kind() != fs.SessionMount {
+			continue
+		}
+		if p, err := presenceOf(r, id); err != nil || p == Suspended {
+			return p == Suspended, err
+		}
+	}
+	return false, nil
+}
+
 // OpenBy returns the highest Presence among the mounts that have recorded a use of a file.
 func OpenBy(r kv.Reader, ino fs.Ino) (Presence, error) {
 	list, err := getOpeners(r, keyOpeners(ino))
