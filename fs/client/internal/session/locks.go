@@ -171,13 +171,15 @@ func (h *heldLocks) reassert(ctx context.Context, s fs.Meta, always bool) error 
 		return nil
 	}
 	defer h.passes.Add(1)
+	lost := map[fs.Ino]bool{}
 	for _, l := range slices.Clone(h.list) {
-		if h.isLost(l.Ino) {
+		if lost[l.Ino] {
 			continue
 		}
 		switch err := s.Lock(ctx, l); fs.KindOf(err) {
 		case fs.KindLast: // no error
 		case fs.KindLockLost, fs.KindWouldBlock: // the latter if the lock had no mark
+			lost[l.Ino] = true
 			h.loseLocked(l.Ino)
 		default:
 			return err
