@@ -23,21 +23,25 @@ type remoteMount struct {
 	node *meta.Node
 	txs  atomic.Int32
 	stop func()
+	dead atomic.Bool // its Txs do not arrive
 }
 
 type countingSession struct {
 	fs.Meta
-	txs *atomic.Int32
+	m *remoteMount
 }
 
 func (s countingSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
-	s.txs.Add(1)
+	if s.m.dead.Load() {
+		return fs.Result{}, fs.KindCanceled
+	}
+	s.m.txs.Add(1)
 	return s.Meta.Propose(ctx, tx, wait)
 }
 
 func (m *remoteMount) OpenSession(ctx context.Context, name string) (fs.Meta, error) {
 	s, err := m.node.OpenSession(ctx, name)
-	return countingSession{s, &m.txs}, err
+	return countingSession{s, m}, err
 }
 
 func withTwoMounts(t *testing.T, test func(t *testing.T, a, b *remoteMount)) {
@@ -295,6 +299,8 @@ func TestStallAroundClose(t *testing.T) {
 			a.must(h.Flush(ctx))
 			return h
 		}
+		redirected := flushed("0")
+		time.Sleep(time.Second)
 		closed, reopened, continued, finished := flushed("1"), flushed("2"), flushed("3"), flushed("4")
 		a.open(reopened.Ino(), client.Write)
 		a.must(reopened.Release(ctx))
@@ -302,7 +308,9 @@ func TestStallAroundClose(t *testing.T) {
 			a.must(errors.Join(h.WriteAt(ctx, []byte("page 2"), 0, true), h.Fsync(ctx)))
 		}
 		a.must(finished.Flush(ctx))
+		a.dead.Store(true)
 		a.stall()
+		b.seenAsWritten("after a close that no release has followed", redirected.Ino(), true)
 		b.seenAsWritten("after a close", closed.Ino(), false)
 		b.seenAsWritten("after a close and an open", reopened.Ino(), true)
 		b.seenAsWritten("after the close of a duplicate", continued.Ino(), true)

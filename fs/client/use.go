@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -116,7 +117,36 @@ func (f *file) countOpening(flags OpenFlags, more int) {
 func (f *file) noteClose() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.stopExpectingReleaseLocked()
 	f.mu.closing = f.mu.opening == 0 && (f.mu.wrote || f.mu.touched)
+}
+
+// releaseWithin is how soon the kernel releases a file after its last close.
+const releaseWithin = 300 * time.Millisecond
+
+// expectRelease takes fs.UseClosing back unless the file is released soon. The descriptor that was
+// closed had a duplicate then, as it has in every redirection of a shell.
+func (f *file) expectRelease() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.mu.use != fs.UseClosing {
+		return
+	}
+	f.stopExpectingReleaseLocked()
+	f.mu.unreleased = time.AfterFunc(releaseWithin, func() {
+		f.mu.Lock()
+		f.mu.closing = false
+		f.mu.Unlock()
+		if err := f.recordUse(context.Background(), fs.Queued); err != nil {
+			f.c.o.Log.Info("cannot record that a file is still open; its next commit does", "ino", f.ino, "err", err)
+		}
+	})
+}
+
+func (f *file) stopExpectingReleaseLocked() {
+	if f.mu.unreleased != nil {
+		f.mu.unreleased.Stop()
+	}
 }
 
 // putUnopened drops a reference that has not become a handle. If the leader may have recorded a use
