@@ -36,6 +36,9 @@ func (d *Dispatcher) releaseClosed(ctx context.Context) {
 	}
 	d.mu.Lock()
 	files := d.q.OpenFiles()
+	for _, ino := range files { // or a file that is never idle would fill its trigger's window
+		d.dropDuplicatesLocked(d.q.MergeHeld(ino))
+	}
 	d.mu.Unlock()
 	files = slices.DeleteFunc(files, d.o.isWritten)
 	if len(files) == 0 {
@@ -91,8 +94,11 @@ func (d *Dispatcher) Released(ino fs.Ino) {
 }
 
 func (d *Dispatcher) releaseLocked(ino fs.Ino) {
-	others := d.q.Released(ino, d.now())
+	d.dropDuplicatesLocked(d.q.Released(ino, d.now()))
 	d.cond.Signal()
+}
+
+func (d *Dispatcher) dropDuplicatesLocked(others []fs.InvocationID) {
 	if len(others) > 0 {
 		go d.forget(others)
 	}

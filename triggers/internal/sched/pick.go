@@ -119,6 +119,12 @@ func (q *Queue) pickOne(l *lane) []fs.Invocation {
 		if !q.unblocked(&inv, nil) {
 			continue
 		}
+		if !q.ran(&inv) && q.holdIfOpen(l, inv) { // its file was opened while it waited its turn
+			l.items = slices.Delete(l.items, i, i+1)
+			l.held--
+			i--
+			continue
+		}
 		q.claim(&inv)
 		if i == 0 {
 			l.items = l.items[1:]

@@ -189,7 +189,7 @@ func (q *Queue) put(inv fs.Invocation, due, now int64) {
 		q.delay(l, inv, due)
 		return
 	}
-	if inv.Event.Type == fs.EventArrive && inv.Attempt == 0 && q.writing != nil && q.holdIfOpen(l, inv) {
+	if q.holdIfOpen(l, inv) {
 		return
 	}
 	l.held++

@@ -519,3 +519,24 @@ func TestCloseRestartsSettling(t *testing.T) {
 		t.Errorf("ready once the file is quiet: %s", ready)
 	}
 }
+
+// A file that is opened again while its arrival waits its turn holds that back too. However often
+// it is closed meanwhile, it takes one place in the window.
+func TestArrivalOfReopenedFile(t *testing.T) {
+	q := newTestQueue(map[string]Rule{"t": {Concurrency: 10}})
+	open := false
+	q.writing = func(ino fs.Ino) bool { return open && ino == 1 }
+	for n, ino := range []fs.Ino{1, 2, 1, 1} {
+		i := inv(fs.InvocationID(n+1), "t", ino)
+		i.Event.Type = fs.EventArrive
+		q.Offer(i, 0)
+		open = true
+	}
+	if ready, dropped := q.ids(0), q.MergeHeld(1); fmt.Sprint(ready, dropped, q.Len()) != "[2] [3 1] 1" {
+		t.Errorf("%v are ready, %v are dropped, and %d wait", ready, dropped, q.Len())
+	}
+	open = false
+	if dropped, ready := q.Released(1, 0), q.ids(0); fmt.Sprint(dropped, ready) != "[] [4]" {
+		t.Errorf("at the close, %v are dropped and %v are ready", dropped, ready)
+	}
+}

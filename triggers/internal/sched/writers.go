@@ -11,6 +11,9 @@ import (
 // it did. Every close of a descriptor queues an arrival, including those that a shell's commands
 // inherit.
 func (q *Queue) holdIfOpen(l *lane, inv fs.Invocation) bool {
+	if inv.Event.Type != fs.EventArrive || inv.Attempt > 0 || q.writing == nil {
+		return false
+	}
 	ino := inv.Event.Ino
 	behindOthers := len(q.open[ino]) > 0 // Released is still to come, and merges them
 	if !behindOthers && !q.writing(ino) {
@@ -26,25 +29,39 @@ func (q *Queue) holdIfOpen(l *lane, inv fs.Invocation) bool {
 	return true
 }
 
-// Released makes the arrivals of a file ready after its last writer has closed it. It keeps the
-// newest of each trigger, which may still be settling. It returns the duplicates, which the caller
-// must drop and pass to Forget.
+// Released makes the arrivals of a file ready after its last writer has closed it. It returns
+// duplicates, as MergeHeld does.
 func (q *Queue) Released(ino fs.Ino, now int64) (others []fs.InvocationID) {
+	others = q.MergeHeld(ino)
 	list := q.open[ino]
 	delete(q.open, ino)
 	q.openCount.Add(-int32(len(list)))
-	for i, inv := range list {
+	for _, inv := range list {
 		q.lane(inv.Trigger).held--
-		repeats := func(x fs.Invocation) bool {
-			return x.Trigger == inv.Trigger && x.Event.Path == inv.Event.Path && x.Event.Type == fs.EventArrive
+		q.put(inv, now, now)
+	}
+	return others
+}
+
+// MergeHeld keeps only the newest arrival of an open file for each trigger, which may still be
+// settling. It returns the duplicates, which the caller must drop and pass to Forget.
+func (q *Queue) MergeHeld(ino fs.Ino) (others []fs.InvocationID) {
+	list := q.open[ino]
+	delete(q.open, ino)
+	for _, inv := range list {
+		supersedes := func(x fs.Invocation) bool {
+			same := x.Trigger == inv.Trigger && x.Event.Path == inv.Event.Path
+			return same && x.Event.Type == fs.EventArrive && x.ID > inv.ID
 		}
 		settling := q.settling[debounceKeys(&inv)[0]]
-		unsettled := settling != nil && settling.inv.ID > inv.ID && repeats(settling.inv)
-		if unsettled || slices.ContainsFunc(list[i+1:], repeats) {
-			others = append(others, inv.ID)
+		unsettled := settling != nil && supersedes(settling.inv)
+		if !unsettled && !slices.ContainsFunc(list, supersedes) {
+			q.open[ino] = append(q.open[ino], inv)
 			continue
 		}
-		q.put(inv, now, now)
+		q.lane(inv.Trigger).held--
+		q.openCount.Add(-1)
+		others = append(others, inv.ID)
 	}
 	return others
 }
