@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -181,7 +182,9 @@ func TestSuspendedSessionIsNotFencedInVain(t *testing.T) {
 }
 
 // TestFenceOfEarlierRelease plays a mount that does not know fs.LockAcknowledge.
-func TestFenceOfEarlierRelease(t *testing.T) {
+func TestFenceOfEarlierRelease(t *testing.T) { synctest.Test(t, fenceEarlierRelease) }
+
+func fenceEarlierRelease(t *testing.T) {
 	table := newLog().lead()
 	l := fs.Lock{Ino: 7, Type: fs.LockWrite}
 	expect(t, "the first lock", table.Set(t.Context(), first, l), nil)
@@ -193,6 +196,11 @@ func TestFenceOfEarlierRelease(t *testing.T) {
 	expect(t, "a lock before the close", table.Set(t.Context(), first, l), fs.KindLockLost)
 	expect(t, "the close", table.Set(t.Context(), first, fs.Lock{Ino: 7, End: fs.MaxSize}), nil)
 	expect(t, "the close's write", write(table, first), fs.KindLockLost)
+	request := start(t, table, first, l)
+	time.Sleep(oldWriteBack / 2)
+	expect(t, "a write that another descriptor has kept", write(table, first), fs.KindLockLost)
+	time.Sleep(oldWriteBack)
+	expect(t, "a lock meanwhile", request(), fs.KindLockLost)
 	expect(t, "a new lock", table.Set(t.Context(), first, l), nil)
 	expect(t, "a write under it", write(table, first), nil)
 }

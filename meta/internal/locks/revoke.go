@@ -2,6 +2,7 @@ package locks
 
 import (
 	"context"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -93,7 +94,33 @@ func (t *Table) refuseLocked(ctx context.Context, m *mark, want heldLock, l *fs.
 	case m.inUse:
 		return errLost
 	}
+	if err := t.awaitWriteBackLocked(ctx, m); err != nil {
+		return err
+	}
 	return t.acknowledgeLocked(ctx, m.session, m.ino)
+}
+
+// oldWriteBack is the time in which a mount of release 0.4.0 or earlier retries its buffered
+// writes.
+const oldWriteBack = 8 * time.Second
+
+// awaitWriteBackLocked returns errLost if such a mount still has refused writes. It keeps them
+// while any descriptor of the file is open, and would commit them under its next lock. Only its
+// retries show that, so this unlocks mu and waits for one.
+func (t *Table) awaitWriteBackLocked(ctx context.Context, m *mark) error {
+	before := m.refusals
+	t.mu.Unlock()
+	err := fs.Sleep(ctx, oldWriteBack)
+	t.mu.Lock()
+	switch {
+	case err != nil:
+		return fs.E("lock", fs.KindInterrupted, "", err)
+	case t.marks[m.ino][m.session] != m || !m.lost:
+		return errStartOver
+	case m.refusals != before:
+		return errLost
+	}
+	return nil
 }
 
 // acknowledgeLocked lifts a session's fence on a file, if there is one.
@@ -121,6 +148,7 @@ func (t *Table) CheckFence(tx *fs.Tx) error {
 	}
 	for _, ino := range tx.ChangesContent() {
 		if m := t.marks[ino][tx.Session]; m != nil && m.lost {
+			m.refusals++
 			return errLost
 		}
 	}
