@@ -88,7 +88,9 @@ func (w *worker) insert(r *record, tx *sql.Tx) error {
 // lostDatabase excuses I/O errors once a mount can have lost its locks. They are not confined to
 // that mount: the journal is not fenced, so the loser may delete that of another transaction.
 func lostDatabase(t *trial, r record) bool {
-	ioError := strings.Contains(r.Error, "disk I/O error")
+	// SQLite reports EIO from a read as corruption (unixRead). judgeSQLite would find a real one.
+	readFailed := strings.Contains(r.Error, "database disk image is malformed")
+	ioError := strings.Contains(r.Error, "disk I/O error") || readFailed
 	journalGone := strings.Contains(r.Error, fmt.Sprintf("(%d)", sqlite3.SQLITE_IOERR_DELETE_NOENT))
 	affected := (t.struck(r) || journalGone) && t.afterLongSilence(r)
 	return ioError && (affected || t.starved(r))
