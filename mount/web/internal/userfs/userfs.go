@@ -109,21 +109,26 @@ func (u *FS) change(ctx context.Context, f func(*op) error) error {
 }
 
 // commit is like change, but returns at the stage that wait names.
-func (u *FS) commit(ctx context.Context, wait fs.Wait, f func(*op) error) (err error) {
-	for range maxTries {
-		err = u.view(ctx, func(o *op) error {
-			if err := f(o); err != nil {
+func (u *FS) commit(ctx context.Context, wait fs.Wait, f func(*op) error) error {
+	return u.retryConflicts(ctx, func(o *op) error {
+		if err := f(o); err != nil {
+			return err
+		}
+		tx := o.spec.Tx()
+		if o.finish != nil && len(tx.Ops) > 0 { // one that could not be fetched only conflicts
+			if err := o.finish(tx); err != nil {
 				return err
 			}
-			tx := o.spec.Tx()
-			if o.finish != nil && len(tx.Ops) > 0 { // one that could not be fetched only conflicts
-				if err := o.finish(tx); err != nil {
-					return err
-				}
-			}
-			_, err := u.Files.Meta().Propose(o.ctx, tx, wait)
-			return client.MarkUndecided(err)
-		})
+		}
+		_, err := u.Files.Meta().Propose(o.ctx, tx, wait)
+		return client.MarkUndecided(err)
+	})
+}
+
+// retryConflicts is like view, but starts over if f returns KindConflict.
+func (u *FS) retryConflicts(ctx context.Context, f func(*op) error) (err error) {
+	for range maxTries {
+		err = u.view(ctx, f)
 		if fs.KindOf(err) != fs.KindConflict {
 			break
 		}

@@ -48,6 +48,9 @@ func (o *op) mkdirAll(p string) (fs.Attr, error) {
 		if a, err = o.mkdirAll(path.Dir(p)); err == nil {
 			a, err = o.create(a.Ino, path.Base(p), fs.ModeDir|0o777)
 		}
+		if fs.KindOf(err) == fs.KindExists { // created since the lookup, so the operation starts over
+			err = fs.KindConflict
+		}
 	} else if err == nil && !a.IsDir() {
 		err = fs.KindNotDir
 	}
@@ -60,7 +63,9 @@ func (u *FS) MkdirAll(ctx context.Context, p string) error {
 }
 
 // CheckMkdirAll returns the error that MkdirAll would.
-func (u *FS) CheckMkdirAll(ctx context.Context, p string) error { return u.mkdirAllBy(ctx, p, u.view) }
+func (u *FS) CheckMkdirAll(ctx context.Context, p string) error {
+	return u.mkdirAllBy(ctx, p, u.retryConflicts)
+}
 
 func (u *FS) mkdirAllBy(ctx context.Context, p string, run func(context.Context, func(*op) error) error) error {
 	if a, err := u.Stat(ctx, p); err == nil && a.IsDir() {
@@ -102,7 +107,9 @@ func (o *op) put(p string, replace bool, fill func(fs.Ino) error) error {
 
 // CheckPut returns the error that Put would return now for a file of that size.
 func (u *FS) CheckPut(ctx context.Context, p string, size int64, replace bool) error {
-	err := u.view(ctx, func(o *op) error { return o.put(p, replace, func(fs.Ino) error { return nil }) })
+	err := u.retryConflicts(ctx, func(o *op) error {
+		return o.put(p, replace, func(fs.Ino) error { return nil })
+	})
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,66 @@
+package userfs
+
+import (
+	"context"
+	"sync"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/meta"
+)
+
+// overtakenMeta calls rival before each change to a speculation.
+type overtakenMeta struct {
+	fs.Meta
+	fs.ObjectReader
+	rival func()
+}
+
+func (m overtakenMeta) Speculate(o fs.SpeculateOptions) fs.Speculation {
+	return overtakenSpeculation{m.Meta.Speculate(o), m.rival}
+}
+
+type overtakenSpeculation struct {
+	fs.Speculation
+	rival func()
+}
+
+func (s overtakenSpeculation) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+	s.rival()
+	return s.Speculation.Propose(ctx, tx, wait)
+}
+
+// A browser uploads the files of a new folder side by side, and each upload creates the folder.
+func TestFolderIsCreatedByAnotherMeanwhile(t *testing.T) {
+	ctx := t.Context()
+	for name, operation := range map[string]func(*FS) error{
+		"MkdirAll":      func(u *FS) error { return u.MkdirAll(ctx, "/trip/day") },
+		"CheckMkdirAll": func(u *FS) error { return u.CheckMkdirAll(ctx, "/trip/day") },
+		"CheckPut":      func(u *FS) error { return u.CheckPut(ctx, "/trip/plan", 1, false) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			must := func(err error) {
+				t.Helper()
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			clock := func() int64 { return 1e18 }
+			node, err := meta.Memory(meta.Options{Clock: clock})
+			must(err)
+			defer func() { must(node.Close()) }()
+			session, err := node.OpenSession(ctx, "test")
+			must(err)
+			reader, err := fs.AsObjectReader(session)
+			must(err)
+			overtaken := &overtakenMeta{Meta: session, ObjectReader: reader}
+			files := client.New(client.Options{Meta: overtaken, Stripes: client.NewStripes(session, nil, 1), Clock: clock})
+			overtaken.rival = sync.OnceFunc(func() {
+				_, err := files.MkdirAll(ctx, &fs.Cred{}, "/trip", 0o755)
+				must(err)
+			})
+			must(operation(&FS{Files: files, Clock: clock, WithTimeout: context.WithCancel}))
+		})
+	}
+}
