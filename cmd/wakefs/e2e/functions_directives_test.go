@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -213,7 +214,16 @@ func TestDirectivesSurviveKill(t *testing.T) {
 	detectRaces(t)
 	n := startNode(t)
 	n.deploy("calm", scriptOf("//wake:on arrive /in/*\n//wake:settle 3s", one, `
-	return c.WriteFile("/calm/"+e.Name, []byte(fmt.Sprint(e.Size)))`))
+	name := "/calm/" + e.Name
+	sizes := ""
+	if c.Exists(name) {
+		old, err := c.ReadFile(name)
+		if err != nil {
+			return err
+		}
+		sizes = string(old)
+	}
+	return c.WriteFile(name, []byte(sizes+fmt.Sprint(e.Size)))`))
 	// Each event adds a byte to its file: one handled twice shows.
 	n.deploy("bulk", scriptOf("//wake:on arrive /in/*\n//wake:batch 7 2s\n//wake:order none\n//wake:retry 50", many, `
 	for _, e := range events {
@@ -246,19 +256,27 @@ func TestDirectivesSurviveKill(t *testing.T) {
 		if b := rows["bulk"]; b.Done != kills*files || b.Backlog != 0 || b.Dead != 0 {
 			return fmt.Errorf("%+v", b)
 		}
-		if c := rows["calm"]; c.Backlog != 0 || c.Done != c.Queued {
+		if c := rows["calm"]; c.Backlog != 0 || c.Dead != 0 {
 			return fmt.Errorf("%+v", c)
 		}
 		return nil
 	})
+	// A later write supersedes an arrival that is still settling, or that waits for this very writer.
+	onceEach := []string{"3", "13", "23", "123"}
+	calls := 0
 	for i := range files {
 		b, err := os.ReadFile(n.path(fmt.Sprintf("bulk/%d", i)))
 		if err != nil || string(b) != strings.Repeat(".", kills) {
 			t.Errorf("the batches of file %d: %q, %v", i, b, err)
 		}
-		if b, err := os.ReadFile(n.path(fmt.Sprintf("calm/%d", i))); err != nil || string(b) != fmt.Sprint(kills) {
-			t.Errorf("file %d was quiet with %q bytes, %v", i, b, err)
+		b, err = os.ReadFile(n.path(fmt.Sprintf("calm/%d", i)))
+		if err != nil || !slices.Contains(onceEach, string(b)) {
+			t.Errorf("file %d was quiet at the sizes %q, %v", i, b, err)
 		}
+		calls += len(b)
+	}
+	if c := n.triggers()["calm"]; int(c.Done) != calls {
+		t.Errorf("the files show %d calls: %+v", calls, c)
 	}
 	n.stop()
 }
