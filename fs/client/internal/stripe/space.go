@@ -110,6 +110,39 @@ func (s *Store) askForRoom(ctx context.Context) room {
 	return free
 }
 
+// awaitRegularRoom is askForRoom, but waits a moment while only spare groups can take n bytes. They
+// are narrow, and need more space than df has promised. The leader is about to free some space, or
+// to form groups without the full disk.
+func (s *Store) awaitRegularRoom(ctx context.Context, n int) room {
+	free := s.askForRoom(ctx)
+	if len(free) == 0 {
+		return nil
+	}
+	for began := time.Now(); s.avoidsSpares(n, free, began); free = s.askForRoom(ctx) {
+		if _, err := s.reportFull(ctx); err != nil || fs.Sleep(ctx, spacePoll) != nil {
+			break // a spare will do
+		}
+	}
+	return free
+}
+
+// avoidsSpares reports whether only spare groups can take n bytes, and a write that has waited
+// since began should go on waiting.
+func (s *Store) avoidsSpares(n int, free room, began time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	usable := slices.DeleteFunc(s.withRoomLocked(s.mu.m.PGs, n, free), func(pg fs.PG) bool { return !pg.Writable })
+	if len(usable) == 0 || slices.ContainsFunc(usable, func(pg fs.PG) bool { return pg.Weight > 0 }) {
+		return false
+	}
+	// The writes behind one that has waited in vain do not wait.
+	if time.Since(began) < spaceGrace && time.Since(s.mu.tookSpare) > rememberFull {
+		return true
+	}
+	s.mu.tookSpare = time.Now()
+	return false
+}
+
 // withRoomLocked returns the groups that can take n more bytes, beside those in flight.
 func (s *Store) withRoomLocked(pgs []fs.PG, n int, free room) []fs.PG {
 	left := maps.Clone(free)
@@ -164,15 +197,23 @@ func (w *spaceWait) begun() bool { return !w.progress.IsZero() }
 
 // awaitSpace pauses, and reports whether a write that has found the disks full should try again.
 func (s *Store) awaitSpace(ctx context.Context, w *spaceWait) bool {
+	m, err := s.reportFull(ctx)
+	if err != nil {
+		return false // the caller reports that the disks are full
+	}
+	return s.mayWait(w, &m, time.Now()) && fs.Sleep(ctx, spacePoll) == nil
+}
+
+// reportFull makes the leader probe the full servers, and adopts its cluster map.
+func (s *Store) reportFull(ctx context.Context) (fs.ClusterMap, error) {
 	m, err := s.cfg.Maintenance.ReportStatus(ctx, complaints(s.recentlyFull()))
 	if fs.KindOf(err) == fs.KindPermission { // a mount without a node
 		m, err = s.cfg.Maintenance.ClusterMap(ctx)
 	}
-	if err != nil {
-		return false // the caller reports that the disks are full
+	if err == nil {
+		s.SetMap(m)
 	}
-	s.SetMap(m)
-	return s.mayWait(w, &m, time.Now()) && fs.Sleep(ctx, spacePoll) == nil
+	return m, err
 }
 
 func (s *Store) mayWait(w *spaceWait, m *fs.ClusterMap, now time.Time) bool {

@@ -56,6 +56,7 @@ type Store struct {
 		writeBackoff map[fs.ServerID]*backoff  // servers that failed their last write
 		full         map[fs.ServerID]time.Time // when a server last had no room for a shard
 		gaveUp       time.Time                 // when a write last stopped waiting for space
+		tookSpare    time.Time                 // when a write last settled for a spare group's room
 		// abandoned holds the failed writes (with Index 0) whose shards are being deleted.
 		abandoned map[fs.ShardAddr]chan struct{}
 	}

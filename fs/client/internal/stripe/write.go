@@ -81,7 +81,7 @@ func (s *Store) write(
 				return fs.Stripe{}, busy, err
 			}
 		}
-		room := s.askForRoom(ctx)
+		room := s.awaitRegularRoom(ctx, len(data))
 		pg, done, ok := s.pick(len(data), ignoreBackoff, o.skipAbsent, room)
 		if !ok && s.lacksOnlyRoom(len(data), room) {
 			return fs.Stripe{}, busy, errFull()
