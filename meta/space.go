@@ -181,7 +181,8 @@ func (h backgroundHost) NearlyFull(m *fs.ClusterMap) bool {
 }
 
 // Cleanable implements placement.Host. It counts a server's garbage only if some stripe on it must
-// be empty enough for the cleaner.
+// be empty enough for the cleaner. History counts only while it is evicted, which one full disk
+// among others with room does not cause.
 func (h backgroundHost) Cleanable(m *fs.ClusterMap) (map[fs.ServerID]uint64, error) {
 	if !slices.ContainsFunc(m.Status, gc.IsShort) {
 		return nil, nil
@@ -190,7 +191,15 @@ func (h backgroundHost) Cleanable(m *fs.ClusterMap) (map[fs.ServerID]uint64, err
 	if err != nil {
 		return nil, err
 	}
-	garbage, stored := s.byServer(garbageAndHistory), s.byServer(func(r *fs.CensusRow) uint64 { return r.Bytes })
+	whole, err := h.Space()
+	if err != nil {
+		return nil, err
+	}
+	freeable := allGarbage
+	if whole.Short() {
+		freeable = garbageAndHistory
+	}
+	garbage, stored := s.byServer(freeable), s.byServer(func(r *fs.CensusRow) uint64 { return r.Bytes })
 	nearlyFull := h.NearlyFull(m)
 	maps.DeleteFunc(garbage, func(id fs.ServerID, bytes uint64) bool {
 		return !gc.WorthCleaning(bytes, stored[id], nearlyFull)

@@ -34,6 +34,21 @@ func TestAddedSpaceCanBeWritten(t *testing.T) {
 	})
 }
 
+// TestTrashOnASmallDisk fills the small disks with the trash, which stays because the large ones
+// have room. Writers must then use those, and not wait for the small ones.
+func TestTrashOnASmallDisk(t *testing.T) {
+	runExercise(t, [][]int64{{20, 20, 90, 90}}, func(c *exercise) {
+		p := c.first()
+		_, err := command[admin.History](p, "history.set", admin.HistoryRequest{On: true, MinAge: new(0.0)})
+		c.must("turning history on", err)
+		c.must("writing a file", p.files.WriteFile(p.ctx, &fs.Cred{}, "/old", filled(16<<20, 1), 0o666))
+		_, err = p.files.Unlink(p.ctx, &fs.Cred{}, fs.RootIno, "old", false)
+		c.must("deleting it", err)
+		time.Sleep(time.Minute)
+		c.fill()
+	})
+}
+
 // TestCopiesLeaveRoomForFiles asks a half-full disk for a small copy of the metadata, and for one
 // that would fit only into its reserves.
 func TestCopiesLeaveRoomForFiles(t *testing.T) {

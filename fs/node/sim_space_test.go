@@ -72,6 +72,29 @@ func (s *simulation) mirroredCapacity() int64 {
 	return int64(capacity)
 }
 
+// logPlacement prints the leader's disks, and the groups that have data or get some.
+func (s *simulation) logPlacement() {
+	for _, p := range s.running() {
+		if p.node == nil || !p.node.meta.Leads() {
+			continue
+		}
+		m, mapErr := p.node.session.ClusterMap(p.ctx)
+		census, censusErr := p.node.meta.Census()
+		s.logf("%s leads; reclaiming: %v; errors: %v, %v", p.addr, m.Reclaiming, mapErr, censusErr)
+		for i, st := range m.Status {
+			d := m.Servers[i]
+			s.logf("disk %d of %s: %d KiB free, %d KiB stored; draining: %v, lost: %v, failed: %q",
+				d.ID, d.Addr, st.Free>>10, st.LiveBytes>>10, d.Draining, d.Lost, st.Failed)
+		}
+		for _, pg := range m.PGs {
+			rows := slices.DeleteFunc(slices.Clone(census), func(r fs.CensusRow) bool { return r.PG != pg.ID })
+			if pg.Writable || len(rows) > 0 {
+				s.logf("group %v has %v", pg, rows)
+			}
+		}
+	}
+}
+
 // awaitHealth waits until the cluster is healthy, and the judge agrees.
 func (o operator) awaitHealth() {
 	o.untilWithRoom("the cluster is healthy", func() error {

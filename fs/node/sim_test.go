@@ -37,7 +37,7 @@ import (
 // A seed fixes the cluster, its faults and its chores, but not the order of goroutines that are
 // ready at the same instant, so a failure replays often but not always. WAKEFS_SEED sets the first
 // seed and WAKEFS_SCHEDULES their number. WAKEFS_LOG=1 adds the nodes' logs and, on failure, the
-// stacks of all goroutines.
+// stacks of all goroutines and the placement of the data.
 func TestSimulation(t *testing.T) {
 	first, count := uint64(1), uint64(quickSeeds)
 	if testkit.Race {
@@ -248,6 +248,8 @@ func (s *simulation) fatalf(format string, args ...any) {
 	s.logf("FAILED: "+format, args...)
 	if os.Getenv("WAKEFS_LOG") != "" {
 		_ = pprof.Lookup("goroutine").WriteTo(os.Stdout, 1) // best effort
+		go s.logPlacement() // the leader may be stuck
+		time.Sleep(time.Millisecond)
 	}
 	os.Exit(1)
 }

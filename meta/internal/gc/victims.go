@@ -42,6 +42,8 @@ const (
 	// restFactor is how long a long search that found nothing is not repeated, as a multiple of the
 	// time that it took.
 	restFactor = 10
+	// minRest keeps a short search from running for each poll of a writer that waits for space.
+	minRest = 250 * time.Millisecond
 	// deletionWait is how long a round waits for the previous victims to be deleted.
 	deletionWait = 250 * time.Millisecond
 	// busyFor is how long it may take until writers see the space that a round has freed.
@@ -284,7 +286,7 @@ func (f *VictimFinder) searchHidden(r kv.Reader, p *pressure, best state.Fill) (
 		return emptiest(list, roundVictims), nil
 	}
 	if !s.useful {
-		f.restUntil = time.Now().Add(restFactor * s.took)
+		f.restUntil = time.Now().Add(max(restFactor*s.took, minRest))
 	}
 	var exhausted time.Time
 	if !s.found {

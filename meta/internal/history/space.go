@@ -60,6 +60,9 @@ func (s *Space) shortfall() uint64 {
 	return 0
 }
 
+// Short reports whether history is evicted to free space on the data disks.
+func (s *Space) Short() bool { return s.shortfall() > 0 }
+
 // metadataLimit returns how many bytes of metadata history may take.
 func (s *Space) metadataLimit() uint64 {
 	if s.MetadataLow {
