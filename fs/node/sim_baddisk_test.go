@@ -44,6 +44,28 @@ func TestBadDiskIsReplaced(t *testing.T) {
 	}
 }
 
+// TestNewDiskHangs adds a disk while the command to add another one is stuck.
+func TestNewDiskHangs(t *testing.T) {
+	for name, op := range map[string]disk.Op{"in syncs": disk.OpSync, "in all calls": disk.OpAny} {
+		t.Run(name, func(t *testing.T) {
+			runExercise(t, [][]int64{{30, 30}}, func(c *exercise) {
+				x, p := c.nodes()[0], c.first()
+				defer c.changeHardware()()
+				x.swap(2, newDisk(c.rng, 30))
+				thaw := make(chan struct{})
+				p.disks[2].Add(disk.Fault{Op: op, Hook: func() { <-thaw }})
+				awaitAdded := c.spawn(func(<-chan struct{}) {
+					c.changeDisk(x, 2, "", "disk.add", admin.DiskRequest{Path: p.bayPath(2)})
+				})
+				time.Sleep(time.Second)
+				c.plug(x, newDisk(c.rng, 30))
+				close(thaw)
+				awaitAdded()
+			})
+		})
+	}
+}
+
 // TestOnlyDiskPauses freezes the only disk. A writer has nowhere else to go, and must wait.
 func TestOnlyDiskPauses(t *testing.T) {
 	runExercise(t, [][]int64{{30}}, func(c *exercise) {

@@ -1,6 +1,7 @@
 package disks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ const maxDisks = 64
 // be missing, empty, or a disk that was removed from this file system. Errors: KindInvalid and
 // KindExists, after which nothing has changed; those of the metadata.
 func (m *Manager) Add(ctx context.Context, path string) (fs.ServerID, error) {
+	m.awaitResponse(path)
 	if err := m.begin(ctx); err != nil {
 		return 0, err
 	}
@@ -31,7 +33,15 @@ func (m *Manager) Add(ctx context.Context, path string) (fs.ServerID, error) {
 	if err != nil {
 		return 0, err
 	}
-	return m.add(ctx, &cluster, &slot)
+	return m.add(ctx, &slot, 0)
+}
+
+// awaitResponse reads a folder, and so blocks while its disk hangs. A change calls it before it
+// takes its turn, for which all others wait.
+func (m *Manager) awaitResponse(path string) {
+	if filepath.IsAbs(path) && m.host.CheckPath(filepath.Clean(path)) == nil {
+		_, _ = datadir.Inspect("", []string{path}, nil) // inspectNew reports what is wrong
+	}
 }
 
 // inspectNew returns the slot for a new disk, if the folder is fit for one. It may be that of the
@@ -136,14 +146,25 @@ func findUUID(cluster *fs.ClusterMap, uuid string) *fs.ServerInfo {
 	return &cluster.Servers[i]
 }
 
-// add opens, records, registers and serves the disk in a slot.
-func (m *Manager) add(ctx context.Context, cluster *fs.ClusterMap, s *datadir.Slot) (fs.ServerID, error) {
+// add opens, records, registers and serves the disk in a slot. replaced is as for inspectNew.
+func (m *Manager) add(ctx context.Context, s *datadir.Slot, replaced fs.ServerID) (fs.ServerID, error) {
+	// Other changes go on meanwhile, because no server watches this disk yet, and it may hang.
+	m.end()
 	server, err := m.openServer(s)
+	m.turn <- struct{}{}
 	if err != nil {
 		return 0, fs.E("add disk", fs.KindOf(err), s.Path, err)
 	}
-	info := fs.ServerInfo{UUID: server.UUID(), Domain: m.unusedDomain(cluster)}
-	if known := findUUID(cluster, info.UUID); known != nil {
+	cluster, err := m.currentMap(ctx)
+	if err == nil {
+		err = cmp.Or(m.checkApart(&cluster, s.Path, replaced), m.checkContent(&cluster, s))
+	}
+	if err != nil {
+		m.Servers.noteClosed(server.UUID())
+		return 0, errors.Join(err, server.Close())
+	}
+	info := fs.ServerInfo{UUID: server.UUID(), Domain: m.unusedDomain(&cluster)}
+	if known := findUUID(&cluster, info.UUID); known != nil {
 		info.ID = known.ID // which ends its being lost
 	}
 	err = m.changeLayout(func(l *datadir.Layout) {

@@ -106,6 +106,7 @@ func (m *Manager) Keep(ctx context.Context, id fs.ServerID) error {
 // disk's ID. If path is empty, the new disk is in the folder of the old one. Errors: as for Add and
 // Remove. If the new disk was added before the error, that says so, and the call may be repeated.
 func (m *Manager) Replace(ctx context.Context, old fs.ServerID, path string, accept Accept) (fs.ServerID, error) {
+	m.awaitResponse(cmp.Or(path, m.Servers.Path(old)))
 	if err := m.begin(ctx); err != nil {
 		return 0, err
 	}
@@ -143,7 +144,7 @@ func (m *Manager) Replace(ctx context.Context, old fs.ServerID, path string, acc
 		if err != nil {
 			return 0, err
 		}
-		id, err = m.add(ctx, &cluster, &slot)
+		id, err = m.add(ctx, &slot, 0)
 		if err != nil {
 			return 0, err
 		}
@@ -176,7 +177,7 @@ func (m *Manager) replaceInPlace(
 	if _, err := m.register(ctx, old); err != nil {
 		return 0, err
 	}
-	id, err := m.add(ctx, cluster, &slot)
+	id, err := m.add(ctx, &slot, old.ID)
 	if err == nil {
 		m.release(old)
 	}
