@@ -3,6 +3,7 @@
 package node
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -45,7 +46,10 @@ func TestOffsiteRefusesStaleClone(t *testing.T) {
 		c.must(twin.set(admin.OffsiteRequest{Recovery: c.recovery})) // as for new credentials
 		time.Sleep(15 * time.Second)
 		twin.isShutOut()
-		s.reports()
+		time.Sleep(15 * time.Second)
+		if st := s.reports(); !strings.Contains(fmt.Sprint(st.Remarks), "a clone of this site") {
+			c.Errorf("the real site has not noticed its clone: %q", st.Remarks)
+		}
 		c.restored(1, OffsiteRestore{}).has("/real").cannotRead("/test")
 	})
 }

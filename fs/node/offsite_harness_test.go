@@ -144,7 +144,9 @@ func (b *watchedBucket) Put(ctx context.Context, name string, data []byte) error
 	if err := b.before("put " + name); err != nil {
 		return err
 	}
-	b.puts.Add(1)
+	if name != "refused" { // a clone's notice is no part of the copy
+		b.puts.Add(1)
+	}
 	b.bytes.Add(int64(len(data)))
 	b.modified.Store(name, b.now())
 	return b.Mem.Put(ctx, name, data)

@@ -53,7 +53,7 @@ func newWitness(s *simulation, r admin.Recovery) *witness {
 	return w
 }
 
-var opaqueName = regexp.MustCompile(`^(format|owner|packs/[0-9a-f]{16}|points/[0-9_.-]+Z)$`)
+var opaqueName = regexp.MustCompile(`^(format|owner|refused|packs/[0-9a-f]{16}|points/[0-9_.-]+Z)$`)
 
 // checkOpaque verifies that an object shows no name, content or key.
 func (w *witness) checkOpaque(name string, data []byte) {

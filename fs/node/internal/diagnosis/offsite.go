@@ -59,7 +59,7 @@ func OffsiteRemarks(st *admin.Status) []admin.Problem {
 		d.add(admin.RemarkOffsite, "", "changes are not copied off site, because this file system only reads the bucket",
 			"if the old site is gone for good, run", "offsite", "set", "--take-over")
 	case o.Error != "":
-		d.add(admin.RemarkOffsite, "", "the off-site copy has an error: "+o.Error, "it is retried")
+		d.add(admin.RemarkOffsite, "", "the off-site copy has an error: "+o.Error, "the copy goes on, and retries what has failed")
 	}
 	return d.found
 }

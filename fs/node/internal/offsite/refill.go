@@ -31,6 +31,7 @@ type refiller struct {
 	// retryDamaged spaces the attempts on damaged objects, which an operator may bring back, and on
 	// stripes that were not sent.
 	retryDamaged backoff
+	withoutCopy  uint64 // how many such stripes were lost at the last look
 
 	term        meta.Term
 	failedSince map[fs.ServerID]time.Time // as seen in that term
@@ -83,6 +84,10 @@ func (r *refiller) refillIfNeeded(ctx context.Context) error {
 			others += row.Stripes - row.OffsiteStripes
 		}
 	}
+	if others > r.withoutCopy { // these have not been looked for yet
+		r.retryDamaged.note(false)
+	}
+	r.withoutCopy = others
 	withDamaged := others > 0 && reached(r.retryDamaged.until)
 	if withDamaged || others == 0 {
 		r.retryDamaged.note(others > 0)

@@ -2,6 +2,7 @@ package offsite
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,10 +15,17 @@ import (
 // A clone of a site has its ID and its keys, so the owner's object cannot tell them apart. Their
 // journals can: a writer commits the number of a point before it stores that. The site that makes
 // the next point goes on, and the other stops until an operator lets it take over. Metadata that
-// was rolled back stops for the same reason.
+// was rolled back stops for the same reason. The site that has stopped changes one small object
+// with each attempt, so that the other knows of it.
 
 var errRival = errors.New("a clone of it writes there too, or its metadata was restored; " +
 	"stop any clone, and run `wakefs offsite set --take-over` on the real site")
+
+var errCloneRefused = errors.New("a clone of this site has tried to write the copy within the last hour, " +
+	"and was refused; run `wakefs offsite off` on whichever of the two is the clone")
+
+// reportCloneFor is how long the status has errCloneRefused after the clone's last attempt.
+const reportCloneFor = time.Hour
 
 // checkSoleWriter returns an error unless this site is the owner, and has made the newest point.
 func (w *writer) checkSoleWriter(ctx context.Context) error {
@@ -28,10 +36,30 @@ func (w *writer) checkSoleWriter(ctx context.Context) error {
 	if err != nil && fs.KindOf(err) != fs.KindUnavailable {
 		w.needPoint() // the copy may be gone, so even an idle file system must fall behind
 	}
+	if errors.Is(err, errRival) {
+		w.refusal = new(rand.Text())
+		return errors.Join(err, w.repo.PutRefusal(ctx, *w.refusal))
+	}
+	if err == nil {
+		err = w.lookForClone(ctx)
+	}
 	if err == nil {
 		w.checkAt = time.Now().Add(w.Every)
 	}
 	return err
+}
+
+// lookForClone notes whether a clone has been refused since the last call.
+func (w *writer) lookForClone(ctx context.Context) error {
+	text, err := w.repo.Refusal(ctx)
+	if err != nil {
+		return err
+	}
+	if w.refusal != nil && text != "" && text != *w.refusal {
+		w.s.status.update(func(a *activity) { a.cloneSeen = time.Now() })
+	}
+	w.refusal = &text
+	return nil
 }
 
 func (w *writer) checkNoRival(ctx context.Context) error {

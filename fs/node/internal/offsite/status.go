@@ -22,6 +22,7 @@ type activity struct {
 	// waitingSince is when the first change was seen that no point has, or zero.
 	waitingSince time.Time
 	progress     *admin.OffsiteProgress // immutable; nil unless the writer works
+	cloneSeen    time.Time              // when a clone was last found to have been refused
 
 	writeErr, pruneErr, refillErr, fetchErr error
 }
@@ -101,6 +102,9 @@ func (s *Service) Status() (admin.Offsite, error) {
 	if !t.ReadOnly {
 		st.State, st.Progress = admin.OffsiteOn, a.progress
 		st.Error = textOf(cmp.Or(a.writeErr, a.pruneErr))
+		if st.Error == "" && time.Since(a.cloneSeen) < reportCloneFor {
+			st.Error = errCloneRefused.Error()
+		}
 	}
 	_, unsent, err := countBytes(term)
 	st.WaitingBytes = unsent - min(unsent, report.Lost.Bytes-report.Offsite.Bytes)

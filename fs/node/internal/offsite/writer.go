@@ -24,6 +24,8 @@ type writer struct {
 	pieces map[repo.Hash]repo.Blob // of the metadata's files
 	tables map[string][]repo.Hash  // the pieces of this store's tables, by name
 
+	refusal *string // the bucket's repo.Refusal; nil until it is known
+
 	// The schedule, on the monotonic clock.
 	surveyAt, roundAt time.Time
 	checkAt           time.Time // when an idle site next looks for another writer

@@ -1,7 +1,8 @@
 // Package repo reads and writes the objects of an off-site copy. It has no policy.
 //
 //	format        a line of plain text with the version of this layout
-//	owner         sealed: the ID of the file system that may write; the only one that is replaced
+//	owner         sealed: the ID of the file system that may write; it can be replaced
+//	refused       sealed, optional: random text, replaced by each attempt of a clone to write
 //	packs/ID      sealed blobs, back to back: stripes, and pieces of the metadata's files
 //	points/NAME   sealed: where all of the file system is at one moment; see Point
 //
@@ -36,9 +37,10 @@ const KeySize = 32
 const FormatObject = "format"
 
 const (
-	ownerObject = "owner"
-	formatText  = "wakefs off-site copy, format %d\n"
-	format      = 1
+	ownerObject   = "owner"
+	refusedObject = "refused"
+	formatText    = "wakefs off-site copy, format %d\n"
+	format        = 1
 	// maxObject limits a sealed object that is not a pack, before and after compression.
 	maxObject = 256 << 20
 )
@@ -133,4 +135,18 @@ func (r *Repo) Claim(ctx context.Context, owner fs.SystemID) error {
 // Abandon undoes the Claim of a copy that has no other objects.
 func (r *Repo) Abandon(ctx context.Context) error {
 	return errors.Join(r.bucket.Delete(ctx, ownerObject), r.bucket.Delete(ctx, FormatObject))
+}
+
+// Refusal returns the text of the latest PutRefusal, or "".
+func (r *Repo) Refusal(ctx context.Context) (string, error) {
+	text, err := r.getSealed(ctx, refusedObject)
+	if fs.KindOf(err) == fs.KindCorrupt { // it is usually missing, and no point needs it
+		return "", nil
+	}
+	return string(text), err
+}
+
+// PutRefusal records that a clone of the site that writes the copy has tried to write it too.
+func (r *Repo) PutRefusal(ctx context.Context, text string) error {
+	return r.putSealed(ctx, refusedObject, []byte(text))
 }
