@@ -80,6 +80,14 @@ func (n *Node) Members() []Member {
 	return members
 }
 
+// SilentMembers returns the names of the members that have not responded to this leader for d.
+func (n *Node) SilentMembers(d time.Duration) []string {
+	if n.raft == nil {
+		return nil
+	}
+	return n.raft.SilentMembers(d)
+}
+
 // AddVoter makes a node a voter. That node was opened with Options.Join, or is already a member. It
 // starts as a non-voter and is promoted once it has caught up, so an unreachable node never affects
 // the quorum. Errors: KindNotLeader, KindUnavailable, those of ctx.

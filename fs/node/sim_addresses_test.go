@@ -4,6 +4,8 @@ package node
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -87,4 +89,20 @@ func TestNodesFindEachOther(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestFirewalledNodeIsNotHealthy closes the port of a follower, whose own calls go on working.
+func TestFirewalledNodeIsNotHealthy(t *testing.T) {
+	runExercise(t, [][]int64{{60}, {60}}, func(c *exercise) {
+		x := c.nodes()[1] // of two nodes, only the first votes
+		c.net.firewalled.Store(x.addr, nil)
+		defer c.net.firewalled.Clear()
+		c.net.CutAll(x.addr, c.first().addr)
+		time.Sleep(time.Minute)
+		st, err := command[admin.Status](x.proc.Load(), "status", struct{}{})
+		c.must("asking for the status", err)
+		if st.Healthy || !strings.Contains(fmt.Sprint(st.Problems), "firewall") {
+			c.fatalf("the node reports %q", st.Problems)
+		}
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/wakefs/wakefs/fs/wire"
@@ -21,6 +22,7 @@ const maxAddresses = 40
 // network is the simulated network. Its partitions may overlap.
 type network struct {
 	*wire.Memory
+	firewalled sync.Map // the addresses to which no process can connect
 
 	mu     sync.Mutex
 	used   int
@@ -50,6 +52,9 @@ func (n *network) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	p, _ := ctx.Value(processKey{}).(*process)
 	if p == nil { // a command, or a probe without credentials
 		return n.Memory.Dial(ctx, addr)
+	}
+	if _, refuses := n.firewalled.Load(addr); refuses {
+		return nil, syscall.ECONNREFUSED
 	}
 	nc, err := n.DialFrom(p.addr)(ctx, addr)
 	if err == nil && p.dead.Load() {

@@ -300,6 +300,17 @@ func (l *Log) Members() []Member {
 	return out
 }
 
+// SilentMembers returns the names of the members that have not responded to this leader for d.
+func (l *Log) SilentMembers(d time.Duration) (names []string) {
+	for _, m := range l.Members() {
+		f, elected := l.transport.follower(raft.ServerID(m.Name))
+		if m.Name != l.cfg.Name && time.Since(f.lastResponse) > d && time.Since(elected) > d {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
 // Peer is the name and address of a voter.
 type Peer struct {
 	Name string

@@ -49,6 +49,8 @@ type report struct {
 	Rights []triggers.RightsChange `json:"rights,omitempty"`
 	// Roles holds the admin.Meta constants by member name. Only the leader sends it.
 	Roles map[string]string `json:"roles,omitempty"`
+	// Silent lists the members that do not respond to it. Only the leader sends it.
+	Silent []string `json:"silent,omitempty"`
 	// Traffic is nil if its release does not count that.
 	Traffic *admin.Traffic `json:"traffic,omitempty"`
 }
@@ -82,6 +84,7 @@ func (h *reporter) own() report {
 	}
 	if h.meta.Leads() {
 		r.Roles = rolesOf(h.meta)
+		r.Silent = h.meta.SilentMembers(memberSilence)
 		r.Space = spaceOf(h.meta)
 		r.Offsite = offsiteOf(h.offsite)
 		r.Rights = h.rights()
@@ -108,6 +111,9 @@ func rolesOf(replica *meta.Node) map[string]string {
 	}
 	return roles
 }
+
+// memberSilence is how long a member may fail to respond to the leader before that is reported.
+const memberSilence = 10 * time.Second
 
 // reportTimeout is how long a node may take to report.
 const reportTimeout = 2 * time.Second

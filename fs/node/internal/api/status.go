@@ -82,6 +82,7 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 	}
 	_, facts.Sandbox = h.sandbox()
 	facts.Status = &st
+	facts.Unreached = h.unreached(reports)
 	facts.SharedDevices = h.disks.SharedDevices()
 	st.Remarks = append(diagnosis.Remarks(facts), diagnosis.SpaceRemarks(facts)...)
 	st.Remarks = append(st.Remarks, rightsRemarks(reports)...)
@@ -89,6 +90,17 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 	st.Problems = diagnosis.Problems(facts)
 	st.Healthy = len(st.Problems) == 0
 	return st, nil
+}
+
+// unreached returns this node's ID if the leader cannot connect to it, and otherwise "". The node's
+// own calls to the others do not show that.
+func (h *statusHandlers) unreached(reports map[string]*report) string {
+	for _, r := range reports {
+		if r != nil && slices.Contains(r.Silent, h.reporter.meta.Name()) && time.Since(h.started) > memberSilence {
+			return h.reporter.peers.Self()
+		}
+	}
+	return ""
 }
 
 // rightsRemarks names the functions whose next save would have other rights.

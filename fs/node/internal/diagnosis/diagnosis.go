@@ -26,6 +26,7 @@ type Facts struct {
 	OldLeader     bool       // its release knows no target
 	SharedDevices [][]string // the paths of this node's disks that share a device
 	Sandbox       error      // why functions cannot run on this node
+	Unreached     string     // this node's ID, if it does not respond to the leader
 }
 
 // Node is a node with what it has said about itself.
@@ -123,6 +124,10 @@ func (d *diagnosis) checkNode(n *Node) {
 		d.add(admin.ProblemUnreachable, n.ID, n.label()+" is starting", "if that lasts, see its log")
 		return
 	}
+	if d.Unreached != "" && n.ID == d.Unreached && n.acknowledges() {
+		d.add(admin.ProblemUnreachable, n.ID, n.label()+" is running, but the leader cannot reach it",
+			"if that lasts, check its firewall and its advertised address")
+	}
 	if n.Mistaken != "" {
 		d.add(admin.ProblemWrongFileSystem, n.ID, n.Mistaken,
 			"if this node belongs to that file system, its data directory is wrong or not mounted: stop it, save any "+
@@ -200,14 +205,20 @@ func (d *diagnosis) explainNoLeader() {
 
 func (d *diagnosis) checkStripes() {
 	st := d.Status
+	hasCopy := st.Offsite != nil && st.Offsite.URL != ""
 	if st.Lost > 0 {
-		d.add(admin.ProblemLost, "", count(st.Lost, "stripe is", "stripes are")+" lost",
-			"if a disk that was given up still exists, `wakefs disk add` brings it back; "+
-				"otherwise restore the files from a backup or delete them; to list them, run", "fsck")
+		what := count(st.Lost, "stripe is", "stripes are") + " lost"
+		files := "otherwise restore the files from a backup or delete them"
+		if hasCopy { // it may have their data in other stripes, which only a search can tell
+			what += " on the disks"
+			files = "what the off-site copy has is read from there; restore or delete only the files that it lacks"
+		}
+		d.add(admin.ProblemLost, "", what,
+			"if a disk that was given up still exists, `wakefs disk add` brings it back; "+files+"; to list them, run", "fsck")
 	}
 	if st.Unreadable > st.Lost {
 		what := count(st.Unreadable-st.Lost, "stripe", "stripes") + " cannot be read, because too few disks are available"
-		if st.Offsite != nil && st.Offsite.URL != "" {
+		if hasCopy {
 			what += " (the off-site copy serves those that it has)"
 		}
 		d.add(admin.ProblemUnreadable, "", what, "bring the missing nodes and disks back before you replace any")
