@@ -156,6 +156,7 @@ func TestDiskRefusals(t *testing.T) {
 
 	// A disk that was given up by mistake can be taken back.
 	n.ok("disk", "remove", "1", "--lose-files", "--wait=false")
+	n.says(exitFailed, []string{"disk", "remove", "1", "--lose-files"}, "other disks that have failed")
 	n.says(exitFailed, []string{"disk", "remove", "3"}, "--less-protection")
 	n.says(exitOK, []string{"disk", "add", disks[0] + ".away"}, "is now disk 1")
 	for _, name := range files {

@@ -156,7 +156,7 @@ func (f *removalFlags) text(cmd *cobra.Command) io.Writer {
 func (f *removalFlags) follow(cmd *cobra.Command, d *admin.ClusterDisk, result any) error {
 	out := f.text(cmd)
 	if f.wait && !f.request.Undo {
-		if err := awaitRemoved(cmd.Context(), d, out); err != nil {
+		if err := awaitRemoved(cmd.Context(), d, f.request.LoseFiles, out); err != nil {
 			return err
 		}
 	}
@@ -181,7 +181,7 @@ func (f *removalFlags) follow(cmd *cobra.Command, d *admin.ClusterDisk, result a
 const removalStall = time.Minute
 
 // awaitRemoved prints the progress of a removal until it is complete, and keeps d up to date.
-func awaitRemoved(ctx context.Context, d *admin.ClusterDisk, out io.Writer) error {
+func awaitRemoved(ctx context.Context, d *admin.ClusterDisk, loseFiles bool, out io.Writer) error {
 	last, changed := "", time.Now()
 	for d.State != admin.DiskRemoved {
 		if d.State != admin.DiskDraining && d.State != admin.DiskRebuilding {
@@ -190,6 +190,9 @@ func awaitRemoved(ctx context.Context, d *admin.ClusterDisk, out io.Writer) erro
 		if state := clusterDiskState(d); state != last {
 			fmt.Fprintln(out, state)
 			last, changed = state, time.Now()
+		} else if loseFiles && needsFailedDisks(ctx, d) {
+			return fmt.Errorf("disk %d is given up, but the rest of its data cannot be rebuilt without other disks that "+
+				"have failed; bring those back or give them up too: `%s` shows them", d.ID, commandLine("disk", "list"))
 		} else if time.Since(changed) > removalStall {
 			fmt.Fprintf(out, "%s; no progress for %v, and `%s` shows if something is missing\n",
 				state, removalStall, commandLine("status"))
@@ -207,6 +210,15 @@ func awaitRemoved(ctx context.Context, d *admin.ClusterDisk, out io.Writer) erro
 		*d = now
 	}
 	return nil
+}
+
+// needsFailedDisks reports whether all that is left to rebuild of a disk waits for the operator.
+func needsFailedDisks(ctx context.Context, d *admin.ClusterDisk) bool {
+	st, err := call[admin.Status](ctx, "status", nil)
+	if err != nil || st.Offsite != nil && st.Offsite.URL != "" { // the copy may have the data
+		return false
+	}
+	return d.LeftStripes > 0 && st.Unreadable >= st.Lost+d.LeftStripes
 }
 
 // fileSystemSize returns the size that df shows, or 0 if the node does not say.
