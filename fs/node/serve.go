@@ -56,7 +56,7 @@ func (n *Node) markStarted() {
 		S3Keys: n.s3.keys, S3Endpoint: n.s3.url, Console: n.web.links, Clock: n.clock, Log: n.log,
 		ConsoleURL: n.web.url, Users: n.users,
 		AllowHTTP: n.cfg.AllowHTTP, Offsite: n.offsite,
-		Disks: api.DiskParts{Manager: n.diskManager, CopiesSize: n.copier.Size},
+		Disks: api.DiskParts{Manager: n.diskManager, Copier: n.copier},
 	})
 	n.startDiskManager()
 	n.health.MarkStarted()

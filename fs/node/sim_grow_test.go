@@ -71,5 +71,6 @@ func TestCopiesLeaveRoomForFiles(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(st.Remarks), "copies of the metadata take") {
 			c.fatalf("the status does not name the copies: %q", st.Remarks)
 		}
+		c.must("after a copy was refused", c.reports(admin.RemarkStaleCopy))
 	})
 }

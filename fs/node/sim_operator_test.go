@@ -336,21 +336,29 @@ func (o operator) clone() {
 
 // recover cuts the power of all nodes and makes the leader's replica the only one.
 func (o operator) recover() {
-	o.newGeneration("recovered", func(x *machine) { x.kill(o.rng) }, func(p *process) error {
+	o.newGeneration("recovered", (*machine).isNode, func(x *machine) { x.kill(o.rng) }, func(p *process) error {
 		return Recover(p.ctx, p.dir, true, io.Discard, slog.New(o.log))
 	})
 }
 
 // restore stops all nodes and rebuilds the metadata from the copy on the leader's data disk.
+// Full disks take no copy, and an older one would lack acknowledged changes.
 func (o operator) restore() {
-	o.newGeneration("restored", (*machine).stop, func(p *process) error {
+	hasRoom := func(x *machine) bool {
+		p := x.proc.Load()
+		return slices.ContainsFunc(p.node.servers.Status(p.ctx), func(d fs.ServerStatus) bool {
+			return d.Free > d.Capacity/20+4<<20
+		})
+	}
+	o.newGeneration("restored", hasRoom, (*machine).stop, func(p *process) error {
 		cfg := p.config()
 		return errors.Join(disk.RemoveAll(p.data, "meta"), Restore(&cfg, 0, "", nil, io.Discard))
 	})
 }
 
-// newGeneration ends all nodes, repairs the leader, and lets the others rejoin it.
-func (o operator) newGeneration(how string, end func(*machine), repair func(*process) error) {
+// newGeneration ends all nodes, repairs the leader, and lets the others rejoin it. It does
+// nothing unless the leader satisfies fit.
+func (o operator) newGeneration(how string, fit func(*machine) bool, end func(*machine), repair func(*process) error) {
 	o.whenHealthy(func() {
 		nodes := o.nodes()
 		i := slices.IndexFunc(nodes, func(x *machine) bool { return x.proc.Load().node.meta.Leads() })
@@ -358,6 +366,9 @@ func (o operator) newGeneration(how string, end func(*machine), repair func(*pro
 			o.fatalf("a healthy cluster has no leader")
 		}
 		first := nodes[i]
+		if !fit(first) {
+			return
+		}
 		o.logf("all nodes are stopped, and %s is %s", first.addr, how)
 		for _, x := range slices.Concat(nodes[:i], nodes[i+1:], nodes[i:i+1]) {
 			end(x)

@@ -248,7 +248,7 @@ func (s *simulation) fatalf(format string, args ...any) {
 	s.logf("FAILED: "+format, args...)
 	if os.Getenv("WAKEFS_LOG") != "" {
 		_ = pprof.Lookup("goroutine").WriteTo(os.Stdout, 1) // best effort
-		go s.logPlacement() // the leader may be stuck
+		go s.logPlacement()                                 // the leader may be stuck
 		time.Sleep(time.Millisecond)
 	}
 	os.Exit(1)

@@ -87,7 +87,7 @@ func (s *Server) Bind(p Parts) {
 	}
 	s.reporter = reporter{
 		data: p.Data, meta: p.Meta, peers: p.Peers, scrubber: p.Scrubber, running: p.Functions.Running,
-		rights: p.Functions.RightsChanges, offsite: p.Offsite, disks: p.Servers.Local, copiesSize: p.Disks.CopiesSize,
+		rights: p.Functions.RightsChanges, offsite: p.Offsite, disks: p.Servers.Local, copier: p.Disks.Copier,
 	}
 	s.offsite = offsiteHandlers{service: p.Offsite, leads: p.Meta.Leads}
 	s.peer = peerHandlers{meta: p.Meta, scrubber: p.Scrubber, run: p.Functions.ServeRun}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/internal/backup"
 	"github.com/wakefs/wakefs/fs/node/internal/disks"
 	"github.com/wakefs/wakefs/fs/node/internal/peers"
 	"github.com/wakefs/wakefs/meta"
@@ -28,8 +29,8 @@ type diskHandlers struct {
 
 // DiskParts are the parts of a node that concern only its own disks.
 type DiskParts struct {
-	Manager    *disks.Manager
-	CopiesSize func() uint64 // returns the bytes that copies of the metadata take on them
+	Manager *disks.Manager
+	Copier  *backup.Copier
 }
 
 // The calls between nodes.

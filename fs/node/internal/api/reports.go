@@ -7,6 +7,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/internal/backup"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs/node/internal/diagnosis"
 	"github.com/wakefs/wakefs/fs/node/internal/disks"
@@ -35,6 +36,8 @@ type report struct {
 	Unchecked []fs.ServerID `json:"unchecked,omitempty"`
 	// Copies is the space that copies of the metadata take on its data disks.
 	Copies uint64 `json:"copies_bytes,omitempty"`
+	// CopyFailed says that none of those disks has taken the latest copy.
+	CopyFailed bool `json:"copy_failed,omitempty"`
 	// Mistaken says that nodes of another file system take this one for theirs.
 	Mistaken string `json:"mistaken,omitempty"`
 	// KnowsHistory is false for a release that must not serve a file system that keeps history.
@@ -65,14 +68,14 @@ type reporter struct {
 	running  func() int
 	rights   func() []triggers.RightsChange
 	disks    *disks.Local
-
-	copiesSize func() uint64
+	copier   *backup.Copier
 }
 
 func (h *reporter) own() report {
 	r := report{ID: h.peers.Self(), Data: datadir.Abs(h.data), DataDeleted: datadir.Deleted(h.data), Running: h.running()}
 	r.KnowsHistory = true
-	r.Copies = h.copiesSize()
+	r.Copies = h.copier.Size()
+	r.CopyFailed = h.copier.Failed()
 	r.Unchecked = h.scrubber.Unchecked()
 	since, reads, writes := h.disks.Traffic()
 	r.Traffic = &admin.Traffic{Since: since, Reads: admin.Transfers(reads), Writes: admin.Transfers(writes)}
@@ -184,7 +187,7 @@ func addReports(rows []admin.Node, reports map[string]*report) []diagnosis.Node 
 		}
 		nodes[i] = diagnosis.Node{
 			Node: *row, Starting: r.Starting, Data: r.Data, DataDeleted: r.DataDeleted, ReplicaErr: r.ReplicaErr,
-			Violations: r.Violations, Mistaken: r.Mistaken, Copies: r.Copies,
+			Violations: r.Violations, Mistaken: r.Mistaken, Copies: r.Copies, CopyFailed: r.CopyFailed,
 		}
 	}
 	return nodes

@@ -44,6 +44,7 @@ type Copier struct {
 	// when a disk last held the current metadata, ns; at first, the node's start
 	copied atomic.Int64
 	size   atomic.Uint64 // see Size
+	failed atomic.Bool   // see Failed
 	last   uint64        // applied index at the last complete copy; owned by Run, then by Close
 }
 
@@ -59,6 +60,9 @@ func NewCopier(m *meta.Node, session fs.Meta, open func() []disks.Disk, started 
 
 // Age returns the time since a disk last held the current metadata, or since the node started.
 func (c *Copier) Age() time.Duration { return time.Since(time.Unix(0, c.copied.Load())) }
+
+// Failed reports whether no disk has taken the latest copy.
+func (c *Copier) Failed() bool { return c.failed.Load() }
 
 // CopySoon asks for a copy now, because the node's disks have changed. The older copies need the
 // former disks, and may have left with them.
@@ -195,7 +199,7 @@ func (c *Copier) saveCopies(ctx context.Context, rate int64) {
 	c.NotePosition() // a hung disk fails here, and so does not hold up the copies to the others
 	var to []disks.Disk
 	var targets []disk.FS
-	for _, d := range c.disks() {
+	for _, d := range fullLast(c.disks()) {
 		if d.Server.Failed() == nil && len(to) < copyDisks {
 			to, targets = append(to, d), append(targets, withoutReserves(d))
 		}
@@ -213,6 +217,7 @@ func (c *Copier) saveCopies(ctx context.Context, rate int64) {
 		}
 	}
 	c.measure()
+	c.failed.Store(good == 0)
 	if good > 0 {
 		c.copied.Store(start.UnixNano())
 	}
@@ -220,4 +225,17 @@ func (c *Copier) saveCopies(ctx context.Context, rate int64) {
 		c.last = st.Applied
 	}
 	c.log.Info("metadata copied", "disks", good, "took", time.Since(start))
+}
+
+// fullLast moves the disks to the end that may have no room for a copy.
+func fullLast(all []disks.Disk) []disks.Disk {
+	var roomy, full []disks.Disk
+	for _, d := range all {
+		if space := d.Server.Stats().Space; space.Free < space.Total/10 {
+			full = append(full, d)
+		} else {
+			roomy = append(roomy, d)
+		}
+	}
+	return append(roomy, full...)
 }

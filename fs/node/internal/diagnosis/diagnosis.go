@@ -39,6 +39,7 @@ type Node struct {
 	Violations  uint64 // found in the metadata by its last check
 	Mistaken    string // that nodes of another file system take it for one of theirs
 	Copies      uint64 // bytes that copies of the metadata take on its data disks
+	CopyFailed  bool   // none of those disks has taken the latest copy
 	BadDisks    []Disk
 	Unchecked   []uint32 // its disks that may lack shards
 }

@@ -20,6 +20,12 @@ func Remarks(f Facts) []admin.Problem {
 		d.remarkOnZones()
 		d.remarkOnUnusableSpace()
 	}
+	for _, n := range f.Nodes {
+		if n.CopyFailed {
+			d.add(admin.RemarkStaleCopy, n.ID, "no disk of "+n.label()+" has taken the latest copy of the metadata",
+				"if they are full, delete files or add a disk; until then, save the metadata with `wakefs backup`")
+		}
+	}
 	for _, paths := range f.SharedDevices {
 		d.add(admin.RemarkSharedDevice, "",
 			fmt.Sprintf("%d disks of this node are on one device, and fail together: %s", len(paths), strings.Join(paths, ", ")),
