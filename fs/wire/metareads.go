@@ -350,6 +350,7 @@ func (s *metaSession) Members(ctx context.Context) ([]fs.Member, error) {
 	if err := s.call(ctx, cl); err != nil {
 		return nil, err
 	}
+	cl.keep() // Secret aliases the reply buffer
 	return decodeList(&cl.d, decodeMember), cl.decodeErr()
 }
 
