@@ -34,6 +34,16 @@ func TestAddedSpaceCanBeWritten(t *testing.T) {
 	})
 }
 
+// TestSmallDiskFillsFirst leaves one disk full, and plenty of room on the others. No shard moves
+// then, so the cluster must be healthy as it is.
+func TestSmallDiskFillsFirst(t *testing.T) {
+	runExercise(t, [][]int64{{30, 90, 90}}, func(c *exercise) {
+		for range 30 {
+			c.must("writing a file", c.writeFile(2<<20))
+		}
+	})
+}
+
 // TestTrashOnASmallDisk fills the small disks with the trash, which stays because the large ones
 // have room. Writers must then use those, and not wait for the small ones.
 func TestTrashOnASmallDisk(t *testing.T) {

@@ -89,6 +89,7 @@ func (h *nodeHandlers) rows(
 		by[row.ID] = &row
 	}
 	draining := map[fs.ServerID]*admin.Node{}
+	isFull := fullDisks(m, space)
 	for i, s := range m.Servers {
 		if s.Lost {
 			continue
@@ -118,7 +119,7 @@ func (h *nodeHandlers) rows(
 			row.Failed++
 			continue
 		}
-		if st.Free < admin.FullBelow && !isCleaning(m, space) {
+		if isFull[s.ID] {
 			row.Full++
 		}
 		row.Capacity, row.Free, row.Stored = row.Capacity+st.Capacity, row.Free+st.Free, row.Stored+st.LiveBytes

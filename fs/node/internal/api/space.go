@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 
+	"github.com/wakefs/wakefs/chunks/protection"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/meta"
@@ -42,4 +43,20 @@ func spaceOf(replica *meta.Node) *admin.Space {
 // full then. space may be nil.
 func isCleaning(m *fs.ClusterMap, space *admin.Space) bool {
 	return space.Reclaiming() && !awaitsDisks(m)
+}
+
+// fullDisks returns the disks whose lack of space needs an operator. The smaller and older disks
+// fill up with shards first, which is no fault while the others can take new data.
+func fullDisks(m *fs.ClusterMap, space *admin.Space) map[fs.ServerID]bool {
+	if isCleaning(m, space) {
+		return nil
+	}
+	whole := protection.Measure(m)
+	hasRoom := whole.Free >= max(whole.Capacity/10, 2*admin.FullBelow) && space != nil && !space.Full
+	full := map[fs.ServerID]bool{}
+	for i, st := range m.Status {
+		ofShards := st.LiveBytes > st.Capacity/4*3
+		full[m.Servers[i].ID] = st.Free < admin.FullBelow && !(ofShards && hasRoom)
+	}
+	return full
 }

@@ -172,11 +172,11 @@ func (h *statusHandlers) examine(
 		}
 	}
 	nodes := addReports(st.Nodes, reports)
-	cleaning := isCleaning(&cluster, st.Space)
+	isFull := fullDisks(&cluster, st.Space)
 	for i, s := range cluster.Servers {
 		at := slices.IndexFunc(nodes, func(n diagnosis.Node) bool { return n.ID == s.Node() })
 		is := &cluster.Status[i]
-		full := is.Free < admin.FullBelow && !s.Draining && !cleaning
+		full := isFull[s.ID] && !s.Draining
 		if at >= 0 && !s.Lost && (is.Failed != "" || full) {
 			nodes[at].BadDisks = append(nodes[at].BadDisks, diagnosis.Disk{ID: uint32(s.ID), Failed: is.Failed})
 		}
@@ -185,7 +185,7 @@ func (h *statusHandlers) examine(
 		}
 	}
 	h.assessor.addNodes(st.Protection, nodes)
-	return diagnosis.Facts{Nodes: nodes, Data: data, Cleaning: cleaning, OldLeader: oldLeader}, nil
+	return diagnosis.Facts{Nodes: nodes, Data: data, Cleaning: isCleaning(&cluster, st.Space), OldLeader: oldLeader}, nil
 }
 
 // withoutSilent returns a map in which the disks of nodes that have not reported count as failed.
