@@ -80,7 +80,7 @@ func readLocal(dir string) ([]localFunction, error) {
 		}
 		l.files, l.err = f.Read(fsys)
 		if l.err == nil {
-			l.err = checkText(l.files)
+			l.err = errors.Join(checkText(l.files), source.RefusePointers(l.files))
 		}
 		if other, taken := scripts[f.Name]; taken {
 			l.err = fmt.Errorf("%s already defines the function %s: give this script another name", other, f.Name)

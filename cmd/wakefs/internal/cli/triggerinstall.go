@@ -32,7 +32,7 @@ type installation struct {
 
 func (o *installation) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&o.source.Ref, "ref", "", "the tag, branch or whole commit ID in a git repository, or a module's version")
+	f.StringVar(&o.source.Ref, "ref", "", "the tag, branch or commit ID in a git repository, or a module's version")
 	f.StringVar(&o.source.Function, "function", "", "which function of the source, if it has several")
 	f.StringArrayVar(&o.values, "set", nil, "PARAMETER=VALUE; repeat it")
 	f.StringVar(&o.owner, "owner", "", ownerHelp)

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -88,6 +90,9 @@ func open(dir string, lock install.Lock) (*Package, error) {
 	f.Name = suggestName(f.Name, lock.Source)
 	f.Paths = slices.DeleteFunc(f.Paths, func(p string) bool { return path.Ext(p) == ".params" })
 	files, err := f.Read(root.FS())
+	if err == nil {
+		err = RefusePointers(files)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", lock.Source, err)
 	}
@@ -133,8 +138,27 @@ func refuseLinks(fsys fs.FS, dir string) error {
 	})
 }
 
+var lfsPointer = regexp.MustCompile(`^version https://git-lfs\.github\.com/spec/v1\r?\n(ext-.*\n)*oid sha256:`)
+
+// RefusePointers returns an error if one of a function's files is the pointer that Git LFS stores
+// in its place. Repositories have those, and so do modules and checkouts without git-lfs.
+func RefusePointers(files map[string]string) error {
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if lfsPointer.MatchString(files[name]) {
+			return fmt.Errorf("%q is only a Git LFS pointer; run `git lfs pull` in a clone, and use that folder", name)
+		}
+	}
+	return nil
+}
+
+// majorVersion matches the end of a module's path that is no part of its name.
+var majorVersion = regexp.MustCompile(`[/.]v[0-9]+$`)
+
 // suggestName returns a function's name without its namespace. A main.go is named after its folder.
 func suggestName(name, source string) string {
+	if k, _, err := (Source{Text: source}).parse(); err == nil && k == module {
+		source = majorVersion.ReplaceAllString(source, "")
+	}
 	parts := strings.Split(name, ".")
 	parts = append([]string{strings.TrimSuffix(path.Base(source), ".git")}, parts...)
 	last := len(parts) - 1

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -31,16 +32,15 @@ func (d *download) git(input string, maxOutput int64, args ...string) ([]byte, e
 // repository fetches one commit, and returns a folder with its files. It reads them from git's
 // objects, because a checkout would apply the repository's attributes and so run filters.
 func (d *download) repository(url, ref string) (dir, commit string, err error) {
-	const short = 4096 // bytes of output
-	if _, err := d.git("", short, "init", "--quiet", "--bare", "--template="); err != nil {
-		return "", "", err
+	ref = cmp.Or(ref, "HEAD")
+	revision, err := d.fetch("sha1", url, ref)
+	if err != nil && d.usesSHA256(url) {
+		revision, err = d.fetch("sha256", url, ref)
 	}
-	_, err = d.git("", short, "fetch", "--quiet", "--depth=1", "--no-tags", "--no-recurse-submodules", "--",
-		url, cmp.Or(ref, "HEAD"))
 	if err != nil {
 		return "", "", err
 	}
-	out, err := d.git("", short, "rev-parse", "--verify", "FETCH_HEAD^{commit}")
+	out, err := d.git("", shortOutput, "rev-parse", "--verify", revision+"^{commit}")
 	if err != nil {
 		return "", "", err
 	}
@@ -50,6 +50,41 @@ func (d *download) repository(url, ref string) (dir, commit string, err error) {
 		err = d.extract(dir, entries)
 	}
 	return dir, commit, err
+}
+
+const shortOutput = 4096 // bytes
+
+// abbreviatedID matches what may be the beginning of a commit's ID.
+var abbreviatedID = regexp.MustCompile(`^[0-9a-f]{7,39}$`)
+
+// fetch makes a new repository that has ref, and returns what that is called there. It always gives
+// a depth, which rules out git's dumb HTTP protocol: nothing would bound its many files.
+func (d *download) fetch(hash, url, ref string) (revision string, err error) {
+	if err := os.RemoveAll(filepath.Join(d.temp, "git")); err != nil {
+		return "", err
+	}
+	create := slices.Concat(gitSettings, []string{"init", "--quiet", "--bare", "--template="})
+	if _, err := d.run("", shortOutput, []string{"GIT_DEFAULT_HASH=" + hash}, "git", create...); err != nil {
+		return "", err
+	}
+	fetch := func(depth string, refs ...string) error {
+		args := []string{"fetch", "--quiet", "--depth=" + depth, "--no-tags", "--no-recurse-submodules", "--", url}
+		_, err := d.git("", shortOutput, append(args, refs...)...)
+		return err
+	}
+	err = fetch("1", ref)
+	if err == nil || !abbreviatedID.MatchString(ref) {
+		return "FETCH_HEAD", err
+	}
+	const wholeHistory = "2147483647" // a server takes only whole IDs
+	return ref, fetch(wholeHistory, "refs/heads/*:refs/fetched/heads/*", "refs/tags/*:refs/fetched/tags/*")
+}
+
+// usesSHA256 reports whether a repository is known to name its objects by SHA-256.
+func (d *download) usesSHA256(url string) bool {
+	const hexDigits = 64
+	out, err := d.git("", shortOutput, "ls-remote", "--", url, "HEAD")
+	return err == nil && bytes.IndexByte(out, '\t') == hexDigits
 }
 
 // A treeEntry is a file in a commit.

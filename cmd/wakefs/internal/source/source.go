@@ -19,6 +19,8 @@ import (
 	"time"
 	"unicode"
 
+	"golang.org/x/mod/semver"
+
 	"github.com/wakefs/wakefs/triggers/examples"
 	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -29,6 +31,8 @@ type Source struct {
 	Text     string // a sample, ./folder, ./script.go, a git URL, or module/path@version
 	Ref      string // a tag, branch or commit, or a module's version; empty for the newest
 	Function string // which one, if there are several
+
+	atLeast string // the installed version of a module whose latest one is wanted
 }
 
 // A Package is a fetched function.
@@ -102,10 +106,13 @@ func (s Source) parse() (kind, Source, error) {
 // Again returns the source of an installation's next version. An empty ref means the tag or branch
 // that it was installed from, or a module's latest version.
 func Again(l *install.Lock, ref string) Source {
+	s := Source{Text: l.Source, Ref: ref, Function: l.Function}
 	if l.Commit != "" {
-		ref = cmp.Or(ref, l.Ref)
+		s.Ref = cmp.Or(ref, l.Ref)
+	} else if ref == "" {
+		s.atLeast = l.Ref
 	}
-	return Source{Text: l.Source, Ref: ref, Function: l.Function}
+	return s
 }
 
 // IsSample reports whether a source is in the built-in library.
@@ -142,6 +149,10 @@ func (s Source) Fetch(ctx context.Context, limits Limits) (p *Package, err error
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot fetch %s: %s", lock.Source, withoutCredentials(err.Error()))
+	}
+	if k == module && semver.Compare(lock.Ref, s.atLeast) < 0 {
+		return nil, fmt.Errorf("the latest release of %s is %s, which is older than the installed %s; "+
+			"choose a branch or a version with --ref", lock.Source, lock.Ref, s.atLeast)
 	}
 	return open(dir, lock)
 }

@@ -102,6 +102,13 @@ func TestFoldersAndRepositories(t *testing.T) {
 		"a link":                 {files: files{"f.go": function, "a.py": "→/etc/passwd"}, want: `"a.py" is a symbolic link`},
 		"a linked script":        {files: files{"f.go": "→../f.go"}, want: `"f.go" is a symbolic link`},
 		"a file above":           {files: files{"f/f.go": function + "//wake:files ../key\n", "key": ""}, want: "f[f.go]"},
+		"an LFS pointer": {
+			files: files{
+				"f.go": function + "//wake:files a\n",
+				"a":    "version https://git-lfs.github.com/spec/v1\noid sha256:" + strings.Repeat("0", 64) + "\nsize 9\n",
+			},
+			want: `"a" is only a Git LFS pointer`,
+		},
 		"too large": {
 			files: files{"f.go": function + "//wake:files a\n", "a": strings.Repeat("a", 2<<20)}, want: "larger than",
 		},
@@ -123,11 +130,25 @@ func TestRefs(t *testing.T) {
 	t.Setenv("GIT_OBJECT_DIRECTORY", "/nothing") // as in a hook of another repository
 	for ref, want := range map[string]string{"v1": first, first: first, "": second} {
 		p, err := Source{Text: "file://" + dir, Ref: ref}.Fetch(t.Context(), DefaultLimits)
-		if err != nil || p.Lock.Commit != want || Again(&p.Lock, "") != (Source{"file://" + dir, ref, "f"}) {
+		if err != nil || p.Lock.Commit != want || Again(&p.Lock, "") != (Source{Text: "file://" + dir, Ref: ref, Function: "f"}) {
 			t.Errorf("%q gives %+v, %v", ref, p, err)
 		}
 	}
 	expect(t, Source{Text: dir, Ref: "v2"}, DefaultLimits, "v2")
+	expect(t, Source{Text: dir, Ref: first[:8]}, DefaultLimits, "f[f.go]")
+}
+
+func TestRepositoryWithSHA256(t *testing.T) {
+	t.Setenv("GIT_DEFAULT_HASH", "sha256")
+	dir := repositoryOf(t, map[string]string{"f.go": function})
+	t.Setenv("GIT_DEFAULT_HASH", "sha1")
+	expect(t, Source{Text: "file://" + dir}, DefaultLimits, "f[f.go]")
+}
+
+func TestMajorVersionIsNoName(t *testing.T) {
+	if name := suggestName("main", "example.com/orders/v2"); name != "orders" {
+		t.Errorf("the function is called %s", name)
+	}
 }
 
 func TestRefusedSources(t *testing.T) {
@@ -262,6 +283,9 @@ func TestModules(t *testing.T) {
 	expect(t, Source{Text: "example.com/f@v1.2.0"}, DefaultLimits, "cannot fetch example.com/f")
 	p, err := Source{Text: "example.com/f"}.Fetch(t.Context(), DefaultLimits)
 	if err != nil || p.Lock.Ref != "v1.1.0" || Again(&p.Lock, "").Ref != "" {
-		t.Errorf("the latest version is %+v, %v", p, err)
+		t.Fatalf("the latest version is %+v, %v", p, err)
 	}
+	p.Lock.Ref = "v1.1.1-0.20260101000000-0123456789ab" // as from @main
+	expect(t, Again(&p.Lock, ""), DefaultLimits, "older than")
+	expect(t, Again(&p.Lock, "v1.1.0"), DefaultLimits, "f[b.go f.go]")
 }
