@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	iofs "io/fs"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -63,10 +61,8 @@ func installInto(ctx context.Context, dir string, q *install.Request) (*admin.In
 	if now == nil {
 		return done, createFolder(root, path.Dir(main), files)
 	}
-	if err := replaceFiles(root, append(paths, install.LockPath(main)), files, q.Force); err != nil {
-		return nil, err
-	}
-	return done, install.Verify(root.FS(), q.Name, main, p.Files)
+	swap := folderSwap{root: root, old: append(paths, install.LockPath(main)), files: files, force: q.Force}
+	return done, swap.run(func(next iofs.FS) error { return install.Verify(next, q.Name, main, p.Files) })
 }
 
 // readInto returns the installation that a local folder has, or nil, and the paths of its files.
@@ -122,36 +118,6 @@ func writeNew(root *os.Root, name, text string, perm iofs.FileMode) error {
 	}
 	_, err = f.WriteString(text)
 	return errors.Join(err, f.Close())
-}
-
-// replaceFiles replaces the files at the paths old. Others in their folder, such as tests, stay. It
-// writes all new files under hidden names before it renames the first.
-func replaceFiles(root *os.Root, old []string, files map[string]string, force bool) (err error) {
-	names := slices.Sorted(maps.Keys(files))
-	for _, name := range names {
-		perm := iofs.FileMode(0o644)
-		if info, err := root.Lstat(name); err == nil {
-			if !force && !slices.Contains(old, name) {
-				return fmt.Errorf("%s is no part of the function; move it away, or pass --force", filepath.Join(root.Name(), name))
-			}
-			perm &= info.Mode() // private values stay private
-		}
-		defer func() { err = errors.Join(err, root.RemoveAll(hiddenName(name))) }()
-		if err := errors.Join(root.RemoveAll(hiddenName(name)), writeNew(root, hiddenName(name), files[name], perm)); err != nil {
-			return err
-		}
-	}
-	for _, name := range names {
-		if err := root.Rename(hiddenName(name), name); err != nil {
-			return err
-		}
-	}
-	for _, name := range old {
-		if _, stays := files[name]; !stays {
-			err = errors.Join(err, root.RemoveAll(name))
-		}
-	}
-	return err
 }
 
 // load compiles a function, and loads it in the sandbox as a node does before it makes it live.
