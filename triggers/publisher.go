@@ -8,10 +8,10 @@ import (
 	"io"
 	iofs "io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
@@ -34,7 +34,11 @@ type Publisher struct {
 	host  string
 	owner fs.Cred
 	log   *slog.Logger
-	known map[string]os.FileInfo // the published host files, by name; owned by Run
+
+	// Run owns the rest.
+	known map[string]os.FileInfo // the published host files, by name
+	paths map[string][]string    // their names, by function
+	gone  map[string]bool        // those that were missing when the scan began
 }
 
 // NewPublisher returns a Publisher for the folder host. Its scripts belong to owner.
@@ -93,8 +97,8 @@ func (p *Publisher) Run(ctx context.Context) error {
 // sync makes Dir match the host folder. An editor moves a script aside while it saves, so one is
 // withdrawn only if it is missing both before and after the debounce time.
 func (p *Publisher) sync(ctx context.Context, w *fsnotify.Watcher) error {
-	missing := p.missing()
-	if len(missing) > 0 {
+	p.gone = p.missing()
+	if len(p.gone) > 0 {
 		if err := fs.Sleep(ctx, debounce); err != nil {
 			return err
 		}
@@ -106,7 +110,7 @@ func (p *Publisher) sync(ctx context.Context, w *fsnotify.Watcher) error {
 	for name := range p.known {
 		if !here[name] {
 			delete(p.known, name)
-			here[name] = !missing[name] // if it has only just gone, the next scan decides
+			here[name] = !p.gone[name] // if it has only just gone, the next scan decides
 		}
 	}
 	dir, err := p.c.Resolve(ctx, Dir, true)
@@ -152,32 +156,86 @@ func (p *Publisher) syncFunctions(ctx context.Context, folder iofs.FS, here map[
 		return err
 	}
 	var incomplete error
+	paths := make(map[string][]string)
 	for _, f := range functions {
 		if f.Err != nil {
 			incomplete = errors.Join(incomplete, fmt.Errorf("%s: %w", f.Name, f.Err))
 			continue
 		}
-		for _, name := range slices.Backward(f.Paths) { // the script last, when it has all it needs
-			if here[name] {
-				continue
-			}
-			src, err := readHead(folder, name)
-			if err != nil {
-				continue // removed concurrently; a notification follows
-			}
-			here[name] = true
-			if len(src) == 0 && IsScript(name) {
-				continue // an editor has truncated it
-			}
-			if err := p.followRename(ctx, name); err != nil {
-				return err
-			}
-			if err := p.publish(ctx, name, src); err != nil {
-				return err
-			}
+		publish := func(p *Publisher) error { return p.syncFunction(ctx, folder, &f, here) }
+		if f.Several {
+			err = p.inOneStep(ctx, publish)
+		} else {
+			err = publish(p)
+		}
+		if err != nil {
+			return err
+		}
+		paths[f.Name] = f.Paths
+	}
+	p.paths = paths
+	return incomplete
+}
+
+// inOneStep commits all that change does in one Tx, so that the deployer never finds a part of it.
+func (p *Publisher) inOneStep(ctx context.Context, change func(*Publisher) error) error {
+	clock := func() int64 { return time.Now().UnixNano() }
+	spec := p.c.Meta().Speculate(fs.SpeculateOptions{Cred: p.owner, Time: clock()})
+	defer spec.Close(ctx) // if this fails, the leader evicts it eventually
+	draft := *p
+	draft.c = client.New(client.Options{Meta: spec, Stripes: p.c.Stripes(), Clock: clock})
+	draft.known = maps.Clone(p.known)
+	if err := change(&draft); err != nil {
+		return err
+	}
+	if tx := spec.Tx(); len(tx.Ops) > 0 {
+		defer p.c.Changed(fs.Change{})
+		if _, err := p.c.Meta().Propose(ctx, tx, fs.Committed); err != nil {
+			return err
 		}
 	}
-	return incomplete
+	p.known = draft.known
+	return nil
+}
+
+// syncFunction publishes the files of one function, and withdraws those that it has lost.
+func (p *Publisher) syncFunction(ctx context.Context, folder iofs.FS, f *layout.Function, here map[string]bool) error {
+	for _, name := range f.Paths {
+		if here[name] {
+			continue
+		}
+		src, err := readHead(folder, name)
+		if err != nil {
+			continue // removed concurrently; a notification follows
+		}
+		here[name] = true
+		if len(src) == 0 && IsScript(name) {
+			continue // an editor has truncated it
+		}
+		if err := p.followRename(ctx, name); err != nil {
+			return err
+		}
+		if err := p.publish(ctx, name, src); err != nil {
+			return err
+		}
+	}
+	for _, name := range p.paths[f.Name] {
+		if !p.gone[name] || here[name] {
+			continue
+		}
+		dir, base, err := p.c.Parent(ctx, Dir+"/"+name)
+		var a fs.Attr
+		if err == nil {
+			a, err = p.c.Lookup(ctx, dir.Ino, base)
+		}
+		if err == nil {
+			err = p.withdrawFile(ctx, dir.Ino, name, &a)
+		}
+		if ignoreGone(err) != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readHead reads a file, but no more of it than the deployer needs to refuse it as too large.
@@ -285,17 +343,28 @@ func (p *Publisher) withdraw(ctx context.Context, dir fs.Ino, at string, here ma
 				return err
 			}
 		}
-		if here[name] || !e.Attr.IsRegular() || !e.Attr.HasXattr {
+		if here[name] {
 			continue
 		}
-		from, err := p.c.Meta().GetXattr(ctx, e.Attr.Ino, PublishedAttr)
-		if err != nil || string(from) != p.host {
-			continue
-		}
-		if _, err := p.c.Unlink(ctx, &p.owner, dir, e.Name, false); err != nil {
+		if err := p.withdrawFile(ctx, dir, name, &e.Attr); err != nil {
 			return err
 		}
-		p.log.Info("script withdrawn", "from", p.host, "script", Dir+"/"+name)
 	}
+	return nil
+}
+
+// withdrawFile removes a file from dir if it was published from the host folder.
+func (p *Publisher) withdrawFile(ctx context.Context, dir fs.Ino, name string, a *fs.Attr) error {
+	if !a.IsRegular() || !a.HasXattr {
+		return nil
+	}
+	from, err := p.c.Meta().GetXattr(ctx, a.Ino, PublishedAttr)
+	if err != nil || string(from) != p.host {
+		return nil
+	}
+	if _, err := p.c.Unlink(ctx, &p.owner, dir, path.Base(name), false); err != nil {
+		return err
+	}
+	p.log.Info("script withdrawn", "from", p.host, "script", Dir+"/"+name)
 	return nil
 }

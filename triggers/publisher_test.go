@@ -1,19 +1,24 @@
 package triggers
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestPublisherOutwaitsEditor: a scan begins while an editor has moved a script aside. Withdrawing
-// it would remove the function and its waiting events.
+// it would stop the function.
 func TestPublisherOutwaitsEditor(t *testing.T) {
 	w, err := fsnotify.NewWatcher() // outside virtual time, which its reader would stop
 	must(t, err)
@@ -47,4 +52,40 @@ func TestPublisherOutwaitsEditor(t *testing.T) {
 			t.Error("the removed script is still published")
 		}
 	})
+}
+
+// observed calls look after each Tx of a session.
+type observed struct {
+	fs.Meta
+	look func()
+}
+
+func (m observed) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+	defer m.look()
+	return m.Meta.Propose(ctx, tx, wait)
+}
+
+// The deployer finds the folder quiet after each Tx, as it does if the publisher stalls.
+func TestFunctionIsPublishedInOneStep(t *testing.T) {
+	w, err := fsnotify.NewWatcher()
+	must(t, err)
+	defer w.Close()
+	c, host := newClusterWith(t, new(recordingPool)), t.TempDir()
+	d := c.idleDeployer()
+	c.write(Dir+"/README", "")
+	m := observed{c.meta, func() { c.settle(d) }}
+	p, err := NewPublisher(client.New(client.Options{Meta: m, Stripes: c.files.Stripes(), Clock: c.clock}), host, fs.Cred{}, discard)
+	must(t, err)
+	for _, version := range []string{"old", "new"} {
+		must(t, errors.Join(os.RemoveAll(host+"/f"), os.Mkdir(host+"/f", 0o755)))
+		for name, text := range map[string]string{
+			"f.go": "//wake:files *.txt\n" + quietScript, "large.txt": strings.Repeat("x", 500_000), version + ".txt": "",
+		} {
+			must(t, os.WriteFile(host+"/f/"+name, []byte(text+"// "+version), 0o644))
+		}
+		must(t, p.sync(t.Context(), w))
+	}
+	if got := c.results(); !slices.Equal(got, []string{"deployed", "deployed"}) {
+		t.Errorf("the log has %q", got)
+	}
 }
