@@ -3,7 +3,6 @@ package triggers
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -26,14 +25,14 @@ type Watches struct {
 	idle    map[string]*time.Timer // expiry timers of the ephemeral watches
 }
 
-// NewWatches returns the watches of a node. It removes ephemeral watches left from the previous
-// run.
+// NewWatches returns the watches of a node. The clients of ephemeral watches that an earlier leader
+// has served get the usual time to return.
 func NewWatches(ctx context.Context, meta fs.Meta, writing func(fs.Ino) bool, clock func() int64) (*Watches, error) {
 	w := &Watches{meta: meta, writing: writing, clock: clock, idle: make(map[string]*time.Timer)}
 	list, err := meta.Triggers(ctx)
 	for _, t := range list {
 		if isWatch(&t) && t.Idle {
-			err = errors.Join(err, w.forget(ctx, t.Name))
+			w.renew(t.Name, false)
 		}
 	}
 	return w, err
@@ -69,6 +68,9 @@ type WatchRequest struct {
 	NoWait bool              `json:"no_wait,omitempty"` // return at once if there are no events
 	Busy   bool              `json:"busy,omitempty"`    // keep-alive only: return no events
 	Forget bool              `json:"forget,omitempty"`  // remove the watch instead
+	// Started says that the client has used the watch before. If an ephemeral one has ended since,
+	// the request fails, because a new one would hide the gap.
+	Started bool `json:"started,omitempty"`
 }
 
 // WatchEvent is an event as a watch delivers it.
@@ -217,6 +219,11 @@ func (w *Watches) begin(ctx context.Context, name string, q *WatchRequest) error
 	if err != nil {
 		return err
 	}
+	exists := slices.ContainsFunc(list, func(t fs.Trigger) bool { return t.Name == name })
+	if q.Started && !q.Keep && !exists {
+		return fs.Errorf("watch", fs.KindNotFound, "", "the watch was silent for %v and has ended, so it has missed "+
+			"events; use --name for one that keeps them", watchExpiry)
+	}
 	match := matchOf(rule)
 	for i := range list {
 		if t := &list[i]; t.Name == name {
@@ -254,7 +261,7 @@ func (w *Watches) renew(name string, keep bool) {
 		w.idle[name] = time.AfterFunc(watchExpiry, func() {
 			ctx, cancel := context.WithTimeout(context.Background(), watchPoll)
 			defer cancel()
-			_ = w.forget(ctx, name) // on error, the next start removes it
+			_ = w.forget(ctx, name) // on error, the next leader removes it
 		})
 	}
 }

@@ -195,7 +195,6 @@ type watcher struct {
 	mount       string            // the local mount point; the node's if empty
 	out         io.Writer
 	errs        io.Writer
-	started     bool // the node has responded at least once
 	unreachable bool // the last request failed to reach it
 }
 
@@ -221,7 +220,7 @@ func (w *watcher) send(ctx context.Context, q triggers.WatchRequest) (a admin.Wa
 
 func (w *watcher) run(ctx context.Context) error {
 	err := w.watch(ctx)
-	if err != nil && !w.started {
+	if err != nil && !w.q.Started {
 		return err // the watch never started
 	}
 	if !w.q.Keep || len(w.q.Done) > 0 { // acknowledge handled events, even after ^C
@@ -248,7 +247,7 @@ func (w *watcher) watch(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		w.q.Done, w.started, w.unreachable = nil, true, false
+		w.q.Done, w.q.Started, w.unreachable = nil, true, false
 		if w.once && len(a.Events) == 0 {
 			return nil
 		}
@@ -278,7 +277,7 @@ const watchRetry = time.Second
 // shouldRetry reports whether err is a temporary outage of the node, and if so waits before
 // returning. The node retains the events of a named watch in the meantime.
 func (w *watcher) shouldRetry(ctx context.Context, err error) bool {
-	if e := (*exitError)(nil); !errors.As(err, &e) || e.code != exitNoNode || !w.started || !w.q.Keep || w.once {
+	if e := (*exitError)(nil); !errors.As(err, &e) || e.code != exitNoNode || !w.q.Started || !w.q.Keep || w.once {
 		return false
 	}
 	if !w.unreachable {

@@ -1,0 +1,32 @@
+package triggers
+
+import (
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+func TestUnnamedWatchHidesNoGap(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		c := newClusterWith(t, new(recordingPool))
+		q := WatchRequest{Name: "w", Events: "arrive", Globs: []string{"/*"}, NoWait: true}
+		askNewLeader := func() ([]WatchEvent, error) {
+			w, err := NewWatches(t.Context(), c.meta, func(fs.Ino) bool { return false }, c.clock)
+			must(t, err)
+			return w.Next(t.Context(), q)
+		}
+		_, err := askNewLeader()
+		must(t, err)
+		q.Started = true
+		c.write("/a", "x")
+		if events, err := askNewLeader(); len(events) != 1 {
+			t.Errorf("after an election: %v, %v", events, err)
+		}
+		time.Sleep(2 * watchExpiry)
+		if _, err := askNewLeader(); fs.KindOf(err) != fs.KindNotFound {
+			t.Errorf("after its expiry: %v", err)
+		}
+	})
+}
