@@ -12,6 +12,12 @@ import (
 // not yet released them. It includes what has only been accepted. Errors: KindNotLeader.
 func (n *Node) HeldPaths() ([]string, error) { return readAccepted(n, state.HeldPaths) }
 
+// A HeldFile is an element of HeldPaths, with what is known of its release.
+type HeldFile = state.HeldFile
+
+// HeldFiles is HeldPaths with details.
+func (n *Node) HeldFiles() ([]HeldFile, error) { return readAccepted(n, state.HeldFiles) }
+
 // Writing reports whether a mount has recorded that it has a file open for writing. It reads the
 // applied state, so the arrival that a writer's close has queued is visible once it returns false.
 // Errors: KindNotLeader.
