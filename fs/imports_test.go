@@ -122,6 +122,7 @@ var allowed = map[string]string{
 	"triggers/internal/host":    "fs fs/acl fs/client triggers/script triggers/wake ./egress ./fold ./rebase ./written",
 	"triggers/internal/rebase":  "fs fs/acl",
 	"triggers/internal/sched":   "fs",
+	"triggers/internal/unfold":  "fs",
 	"triggers/internal/written": "",
 	"triggers/internal/tail":    "",
 	"triggers/internal/egress":  "fs triggers/script triggers/wake",
