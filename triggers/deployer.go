@@ -1,6 +1,7 @@
 package triggers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,6 +37,8 @@ type Deployer struct {
 	seen    map[string]string // fingerprints of the processed scripts, by trigger name
 	judged  atomic.Pointer[judgement]
 	ahead   versionSet // see CheckAhead
+	orders  orders
+	expires map[string]time.Time // of the missing functions; owned by Run
 
 	recent recentChanges // owned by Run
 	idle   atomic.Uint64 // position up to which all changes are processed; 0 while busy
@@ -51,11 +54,12 @@ func NewDeployer(
 		finder: layout.Finder{Version: contentVersion}, listing: newListing(new(scriptTree)), seen: make(map[string]string),
 	}
 	d.judged.Store(&judgement{})
+	d.orders.reset()
 	return d
 }
 
 // Run deploys saved scripts until ctx is canceled. A single file that compiles goes live at once.
-// Functions of several files, refusals and removals are debounced until the folder is quiet,
+// Functions of several files, refusals and absences are debounced until the folder is quiet,
 // because editors and cp write in several steps.
 func (d *Deployer) Run(ctx context.Context) error {
 	var at uint64
@@ -78,12 +82,16 @@ func (d *Deployer) Run(ctx context.Context) error {
 }
 
 // await waits until a script may have changed. If the last scan was not done, it also returns, with
-// quiet set, when nothing has changed for the debounce time.
+// quiet set, when nothing has changed for the debounce time. Otherwise it does so when a missing
+// function expires.
 func (d *Deployer) await(ctx context.Context, at uint64, done bool) (next uint64, quiet bool, err error) {
-	moment := ctx
+	moment, deadline := ctx, d.nextExpiry()
 	if !done {
+		deadline = time.Now().Add(debounce)
+	}
+	if !deadline.IsZero() {
 		var cancel context.CancelFunc
-		moment, cancel = context.WithTimeout(ctx, debounce)
+		moment, cancel = context.WithDeadline(ctx, deadline)
 		defer cancel()
 	}
 	for {
@@ -124,8 +132,11 @@ func (d *Deployer) Settled(ctx context.Context) error {
 			soon, cancel := context.WithTimeout(ctx, time.Millisecond)
 			_, next, err := d.c.Meta().Changes(soon, at)
 			cancel()
-			if err != nil && ctx.Err() == nil {
-				return nil // no changes since
+			if fs.KindOf(err) == fs.KindTimeout && ctx.Err() == nil {
+				return nil // no changes since: the feed returns those that it has before it waits
+			}
+			if err != nil {
+				return err
 			}
 			target = next
 		}
@@ -147,6 +158,7 @@ func (d *Deployer) concerns(ch *fs.Change) bool {
 // scan deploys the scripts that differ from the last scan. Unless quiet is set and the folder is as
 // it was then, it defers some changes and returns done = false.
 func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) {
+	d.orders.reset()
 	registered, err := d.c.Meta().Triggers(ctx)
 	if err != nil {
 		return false, err
@@ -162,8 +174,8 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 	if err != nil {
 		return false, err
 	}
-	// A change may have begun since the debounce time ended. Acting on half of it could remove a
-	// function whose script an editor has moved aside, and its waiting events with it.
+	// A change may have begun since the debounce time ended. Acting on half of it could make a
+	// mixture of two versions live.
 	quiet = quiet && here.fingerprint() == d.listing.fingerprint()
 	d.listing = here
 	for name, f := range d.listing.duplicates { // the script that has a name keeps it
@@ -182,9 +194,13 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 		if err != nil {
 			return false, err
 		}
+		was := byName[name]
+		if reservedAgainst(was, &r) {
+			d.listing.reserved[name] = f
+			continue
+		}
 		rights[name] = r
 		now := f.fingerprint() + r.fingerprint()
-		was := byName[name]
 		// Without a registration, the function was removed, and an undo has brought its files back.
 		if d.seen[name] == now && was != nil {
 			continue
@@ -196,10 +212,11 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 			}
 			continue
 		}
-		if was == nil {
-			was = d.renamed(registered, f)
+		disabled := was != nil && was.Disabled
+		if was == nil || was.Version == "" {
+			was = cmp.Or(d.renamed(registered, f, &r), was)
 		}
-		did, later, err := d.deploy(ctx, name, f, &r, was, quiet)
+		did, later, err := d.deploy(ctx, name, f, &r, was, disabled, quiet)
 		if err != nil {
 			return false, err
 		}
@@ -209,23 +226,21 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 		changed = changed || did
 	}
 	if quiet {
-		for name, t := range byName {
-			if _, ok := d.listing.scripts[name]; !ok && t.Source != 0 && !d.listing.kept[name] {
-				if err := d.remove(ctx, t); err != nil {
-					return false, err
-				}
-				changed = true
+		swept, err := d.sweep(ctx, registered)
+		if err != nil {
+			return false, err
+		}
+		changed = changed || swept
+		for name, f := range d.listing.reserved {
+			if err := d.refuseName(ctx, name, f, errReserved(byName[name])); err != nil {
+				return false, err
 			}
 		}
 		for name, f := range d.listing.duplicates {
-			err := fmt.Errorf("%s already defines the function %s: give this script another name",
+			taken := fmt.Errorf("%s already defines the function %s: give this script another name",
 				d.listing.scripts[name][0].path, name)
-			marked, merr := d.mark(ctx, &f[0].attr, err)
-			if merr != nil {
-				return false, merr
-			}
-			if marked {
-				d.record(Entry{Trigger: name, Path: f[0].path, Result: "refused", Error: err.Error()})
+			if err := d.refuseName(ctx, name, f, taken); err != nil {
+				return false, err
 			}
 		}
 	}
@@ -237,34 +252,58 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 	return done, err
 }
 
-// renamed returns the registration that the script has under a former name, or nil. That name may
-// already belong to another script.
-func (d *Deployer) renamed(registered []fs.Trigger, f sources) *fs.Trigger {
-	for i := range registered {
-		t := &registered[i]
-		if now, ok := d.listing.scripts[t.Name]; t.Source == f[0].attr.Ino && !(ok && now[0].attr.Ino == t.Source) {
-			return t
-		}
+// refuseName tells a script why it cannot have its name. The function of that name stays as it is.
+func (d *Deployer) refuseName(ctx context.Context, name string, f sources, refused error) error {
+	marked, err := d.mark(ctx, &f[0].attr, refused)
+	if marked && err == nil {
+		d.record(Entry{Trigger: name, Path: f[0].path, Result: "refused", Error: refused.Error()})
 	}
-	return nil
+	return err
 }
 
-// remove unregisters a function whose script is gone. If the script was renamed (see deploy), the
-// new name inherits the waiting events.
-func (d *Deployer) remove(ctx context.Context, t *fs.Trigger) error {
+// renamed returns the registration that the script has under a former name, or nil. That name may
+// already belong to another script. Of several, it prefers one that has only just lost the script.
+func (d *Deployer) renamed(registered []fs.Trigger, f sources, r *Rights) (former *fs.Trigger) {
+	for i := range registered {
+		t := &registered[i]
+		now, ok := d.listing.scripts[t.Name]
+		moved := t.Source == f[0].attr.Ino && !(ok && now[0].attr.Ino == t.Source)
+		if moved && !reservedAgainst(t, r) && (former == nil || IsMissing(former)) {
+			former = t
+		}
+	}
+	return former
+}
+
+// successorOf returns the new name of a function that deploy has ended after a rename, or "".
+func (d *Deployer) successorOf(t *fs.Trigger) string {
 	for name, f := range d.listing.scripts {
 		if f[0].attr.Ino == t.Source && len(t.On) == 0 && t.Every == "" {
-			err := reassign(ctx, d.c.Meta(), t.Name, name, d.clock)
-			// the new name may not be registered
-			if err != nil && fs.KindOf(err) != fs.KindNotFound {
-				return err
-			}
+			return name
+		}
+	}
+	return ""
+}
+
+// remove unregisters a function. Its successor, if it has one, inherits the waiting events.
+func (d *Deployer) remove(ctx context.Context, t *fs.Trigger, successor string) error {
+	if successor != "" {
+		err := d.dropHiddenFrom(ctx, t, successor)
+		if err == nil {
+			err = reassign(ctx, d.c.Meta(), t.Name, successor, d.clock)
+		}
+		if ignoreGone(err) != nil { // the new name may not be registered
+			return err
 		}
 	}
 	if _, err := DropWaiting(ctx, d.c.Meta(), t.Name, d.clock); err != nil {
 		return err
 	}
-	if err := d.propose(ctx, &fs.DropTrigger{Name: t.Name}); err != nil {
+	ops, err := unregistration(ctx, d.c.Meta(), t.Name)
+	if err != nil {
+		return err
+	}
+	if err := d.propose(ctx, ops...); err != nil {
 		return err
 	}
 	delete(d.seen, t.Name)
@@ -274,9 +313,9 @@ func (d *Deployer) remove(ctx context.Context, t *fs.Trigger) error {
 
 // deploy makes a script live or records why it is refused, and reports whether a registration
 // changed. Unless quiet is set, it defers a refusal and sets later. old is the script's
-// registration, if any, which has another name after a rename.
+// registration, if any, which has another name after a rename. disabled is the state of name.
 func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights, old *fs.Trigger,
-	quiet bool,
+	disabled, quiet bool,
 ) (changed, later bool, err error) {
 	if len(f) == 1 && f[0].attr.Size == 0 {
 		return false, false, nil // an editor has truncated it; the content follows
@@ -285,7 +324,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 	if kept || err != nil {
 		return false, false, err
 	}
-	disabled := old != nil && old.Disabled
+	disabled = disabled || old != nil && old.Disabled
 	var from *fs.Trigger // the former name, whose events the script inherits
 	if old != nil && old.Name != name {
 		if _, ok := d.listing.scripts[old.Name]; !ok {
@@ -338,6 +377,8 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 			if err != nil {
 				return false, false, err
 			}
+		} else if refused == nil && IsMissing(old) {
+			return true, false, d.resume(ctx, old, f)
 		} else if refused == nil {
 			return false, false, d.markAll(ctx, f, nil)
 		}
@@ -349,12 +390,11 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 		return false, false, err
 	}
 	if refused != nil {
-		if old != nil && old.Refused == refused.Error() {
-			return false, false, nil
+		if old == nil {
+			old = &fs.Trigger{Name: name, Disabled: disabled}
 		}
-		d.record(Entry{Trigger: name, Path: f[0].path, Result: "refused", Error: refused.Error(), owner: &owner})
-		err := d.propose(ctx, &fs.SetTrigger{Name: name, Source: main.Ino, Disabled: disabled, Refused: refused.Error()})
-		return true, false, err
+		changed, err = d.refuse(ctx, old, f, r, refused)
+		return changed, false, err
 	}
 	fresh := old == nil || old.Version == "" // otherwise the previous version caught all arrivals
 	inherits := owner.UID != 0 && (fresh || old.Owner.UID != owner.UID)
@@ -390,6 +430,25 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 		err = d.catchUp(ctx, prog.Spec, f.saved())
 	}
 	return true, false, err
+}
+
+// refuse records in t why the script f is not live, and reports whether that changed t.
+func (d *Deployer) refuse(ctx context.Context, t *fs.Trigger, f sources, r *Rights, refused error) (bool, error) {
+	next := *t
+	next.Refused = withRefusal(t, refused)
+	if t.Version == "" || r.UID == t.Owner.UID { // commands must find a script that was replaced
+		next.Source = f[0].attr.Ino
+	}
+	if next.Refused != t.Refused {
+		d.record(Entry{Trigger: t.Name, Path: f[0].path, Result: "refused", Error: refused.Error(), owner: new(r.Cred())})
+	}
+	switch {
+	case next.Refused == t.Refused && next.Source == t.Source:
+		return false, nil
+	case t.Version != "" && next.Source != t.Source:
+		return true, d.proposeAt(ctx, t.Deployed, &fs.PutTrigger{Trigger: next})
+	}
+	return true, d.propose(ctx, &fs.SetTrigger{Name: t.Name, Source: next.Source, Disabled: t.Disabled, Refused: next.Refused})
 }
 
 // Check loads a script in a worker, which then stays warm for the first event. refused says why the
@@ -457,11 +516,6 @@ func (d *Deployer) mark(ctx context.Context, a *fs.Attr, refused error) (bool, e
 		op.Flags = fs.XattrRemove
 	}
 	return true, d.c.SetXattr(ctx, &fs.Cred{}, op)
-}
-
-func (d *Deployer) propose(ctx context.Context, ops ...fs.Op) error {
-	_, err := d.c.Meta().Propose(ctx, &fs.Tx{Time: d.clock(), Ops: ops}, fs.Committed)
-	return err
 }
 
 func (d *Deployer) record(e Entry) {

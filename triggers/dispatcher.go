@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
+	"github.com/wakefs/wakefs/triggers/internal/unfold"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -83,6 +84,8 @@ type Dispatcher struct {
 	local *Runner
 	peers peerSet
 
+	unfolder *unfold.Unfolder
+
 	started     time.Time // with a monotonic reading; see now
 	startedWall int64     // Options.Clock at that time
 
@@ -144,7 +147,7 @@ func NewDispatcher(o Options) *Dispatcher {
 	})
 	d := &Dispatcher{
 		o: o, local: &Runner{o: o}, q: q, poke: make(chan struct{}, 1), idle: true, cpuIdle: 1,
-		started: started, startedWall: wall,
+		started: started, startedWall: wall, unfolder: &unfold.Unfolder{Meta: o.Meta, Clock: o.Clock},
 		triggers: make(map[string]fs.Trigger), held: make(map[string]bool),
 		underway: make(map[fs.InvocationID]*activeCall), schedules: make(map[string]script.Schedule),
 	}
@@ -393,7 +396,7 @@ func ruleOf(t *fs.Trigger) sched.Rule {
 		Watch: IsWatch(t.Name), Order: t.Order, Owner: t.Owner.UID, Limits: t.Limits, Version: t.Version,
 		CPU: t.Budget.CPU,
 	}
-	if !t.Disabled && t.Version != "" {
+	if !t.Disabled && t.Version != "" && !IsMissing(t) {
 		r.Concurrency = max(1, int(t.Concurrency))
 	}
 	return r
@@ -476,8 +479,13 @@ func (d *Dispatcher) fetchLocked(ctx context.Context) {
 }
 
 // noteSeenLocked tells the queue when the invocations of a page were queued, as far as that is
-// known without trusting a wall clock.
+// known without trusting a wall clock, and tells the unfolder of the moves among them.
 func (d *Dispatcher) noteSeenLocked(page []fs.Invocation, now int64) {
+	for i := range page {
+		if t, known := d.triggers[page[i].Trigger]; !known || unfold.Concerns(&t) {
+			d.unfolder.Note(&page[i])
+		}
+	}
 	switch n := len(page); {
 	case n == 0:
 	case d.caughtUp:
@@ -515,14 +523,11 @@ func (d *Dispatcher) refillLocked(ctx context.Context, trigger string, after fs.
 	}
 }
 
-// unfoldEntries is how many entries of a moved folder get their events in one Tx.
-const unfoldEntries = 256
-
 // unfoldLocked expands a moved folder into events for its files. It releases mu during the Tx.
 func (d *Dispatcher) unfoldLocked(ctx context.Context, inv fs.Invocation) {
+	noted := d.cursor
 	d.mu.Unlock()
-	tx := &fs.Tx{Time: d.o.Clock(), Chain: inv.Event.Chain, Ops: []fs.Op{&fs.Unfold{ID: inv.ID, Entries: unfoldEntries}}}
-	_, err := d.o.Meta.Propose(ctx, tx, fs.Accepted)
+	err := d.unfolder.Step(ctx, &inv, noted)
 	// a conflict means it is no longer queued
 	failed := err != nil && ctx.Err() == nil && fs.KindOf(err) != fs.KindConflict
 	if failed {

@@ -23,5 +23,5 @@
 // Lock order: Dispatcher.mu is a leaf, and is never held during I/O.
 //
 // A version's source is registered by a Tx, so a rollback only moves a pointer. The Deployer acts
-// on a refusal, a removal or a directory only after 50 ms without a change.
+// on a refusal, a missing script (missing.go) or a directory only after 50 ms without a change.
 package triggers

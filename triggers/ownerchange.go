@@ -43,6 +43,18 @@ func (d *Deployer) dropHidden(ctx context.Context, t *fs.Trigger) error {
 	return nil
 }
 
+// dropHiddenFrom is dropHidden for the events that a renamed function is about to pass on.
+func (d *Deployer) dropHiddenFrom(ctx context.Context, t *fs.Trigger, successor string) error {
+	list, err := d.c.Meta().Triggers(ctx)
+	for _, next := range list {
+		if next.Name == successor && next.Owner.UID != 0 && next.Owner.UID != t.Owner.UID {
+			next.Name = t.Name
+			return d.dropHidden(ctx, &next)
+		}
+	}
+	return err
+}
+
 // hidden returns the invocations with a path in a folder that t's owner cannot list and enter.
 func (d *Deployer) hidden(ctx context.Context, t *fs.Trigger, list []fs.Invocation) (ids []fs.InvocationID, err error) {
 	h := host.New(ctx, d.c.Meta(), d.c.Stripes(), d.clock, t, nil)

@@ -200,7 +200,7 @@ func describeWriter(e acl.Entry) string {
 // rights. That holds for an unchanged script that the Deployer sees for the first time: an earlier
 // release, which went by the file's owner alone, may have deployed it.
 func (d *Deployer) keepsRights(ctx context.Context, name string, f sources, old *fs.Trigger, r *Rights) (bool, error) {
-	if d.seen[name] != "" || old == nil || !r.differ(old) {
+	if d.seen[name] != "" || old == nil || IsMissing(old) || !r.differ(old) {
 		return false, nil
 	}
 	main := &f[0].attr

@@ -82,7 +82,9 @@ func TestWhoseRights(t *testing.T) {
 		}, "1001:1001"},
 	} {
 		c.asRoot(func(w world, _ *host.Host) { must(t, w.RemoveAll(Dir)) })
-		c.settle(d)
+		for name := range c.registered() {
+			c.do(&fs.DropTrigger{Name: name})
+		}
 		c.asRoot(func(w world, _ *host.Host) {
 			w.folder(folder, tt.folder.uid, tt.folder.gid, tt.folder.mode)
 			w.script(f, tt.file.uid, tt.file.gid, tt.file.mode)

@@ -15,7 +15,8 @@ func (d *Dispatcher) schedule(ctx context.Context) error {
 	d.mu.Lock()
 	var list []fs.Trigger
 	for _, t := range d.triggers {
-		if t.Every != "" && !t.Disabled && t.Version != "" {
+		piledUp := IsMissing(&t) && t.Stats.Backlog > 0
+		if t.Every != "" && !t.Disabled && t.Version != "" && !piledUp {
 			list = append(list, t)
 		}
 	}

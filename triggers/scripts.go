@@ -100,12 +100,15 @@ type listing struct {
 	files      map[fs.Ino]bool            // the source files, and the folders on the way to Dir
 	// kept has the functions that stay registered although their script has another name now.
 	kept map[string]bool
+	// reserved has those of scripts whose name is kept for another user's missing function.
+	reserved map[string]sources
 }
 
 func newListing(tree *scriptTree) *listing {
 	return &listing{
 		scripts: make(map[string]sources), duplicates: make(map[string]sources), tree: tree,
 		functions: make(map[string]layout.Function), files: make(map[fs.Ino]bool), kept: make(map[string]bool),
+		reserved: make(map[string]sources),
 	}
 }
 

@@ -48,8 +48,7 @@ func (d *Deployer) upgrade(ctx context.Context, registered []fs.Trigger) error {
 		if !changed || t.Version == "" {
 			continue
 		}
-		_, err := d.c.Meta().Propose(ctx, &fs.Tx{Time: t.Deployed, Ops: []fs.Op{&fs.PutTrigger{Trigger: *t}}}, fs.Committed)
-		if err != nil {
+		if err := d.proposeAt(ctx, t.Deployed, &fs.PutTrigger{Trigger: *t}); err != nil {
 			return err
 		}
 	}

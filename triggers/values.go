@@ -3,6 +3,7 @@ package triggers
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
@@ -10,8 +11,8 @@ import (
 )
 
 // A function whose values go missing would run with its defaults, on other folders, and miss the
-// events of its own. That happens while an editor saves them, and when only the script is renamed.
-// So the deployer refuses it, and the version with the values stays live.
+// events of its own. That happens while an editor saves them, when git writes the script first,
+// and when only the script is renamed. So the deployer refuses it, and the values stay.
 
 // useDefaults says how to return to the defaults on purpose.
 const useDefaults = "to use the defaults, write only a comment (#) into that file"
@@ -19,33 +20,38 @@ const useDefaults = "to use the defaults, write only a comment (#) into that fil
 // valuesPath returns where the values of a script are.
 func valuesPath(f sources) string { return script.ParamsFile(strings.TrimSuffix(f[0].path, ".go")) }
 
-// lostValues returns the files of the live version if that has values, and the saved files of the
-// function called name need them but have none. Otherwise it returns nil.
+// lostValues reports whether the saved files of the function called name have no values, but a
+// parameter to which the live version gives one.
 func (d *Deployer) lostValues(ctx context.Context, live *fs.Trigger, name string, files map[string]string,
-) (map[string]string, error) {
+) (bool, error) {
 	hasValues := files[script.ParamsFile(name)] != ""
 	if hasValues || live.Version == "" || !script.CompanionsOf([]byte(files[name+".go"])).Params {
-		return nil, nil
+		return false, nil
 	}
 	stored, err := d.c.Meta().TriggerSource(ctx, live.Name, live.Version)
 	if err != nil {
-		return nil, err
+		return false, err
 	}
 	before, err := script.Unpack(live.Name, stored)
-	if err != nil || before[script.ParamsFile(live.Name)] == "" {
-		return nil, err
+	if err != nil {
+		return false, err
 	}
-	return before, nil
+	values, _ := script.Values(live.Name, before) // they parsed when they were deployed
+	params, _ := script.Params(name, files)       // the compiler refuses such a script
+	return slices.ContainsFunc(params, func(p script.Param) bool {
+		_, given := values[p.Name]
+		return given
+	}), nil
 }
 
-// checkValuesKept refuses a script that is unchanged, but has lost its values. old may be nil.
+// checkValuesKept refuses a script that has lost its values. old may be nil.
 func (d *Deployer) checkValuesKept(ctx context.Context, old *fs.Trigger, f sources, files map[string]string,
 ) (refused, err error) {
-	if old == nil || old.Source != f[0].attr.Ino {
+	if old == nil {
 		return nil, nil
 	}
-	before, err := d.lostValues(ctx, old, old.Name, files)
-	if before == nil || before[old.Name+".go"] != files[old.Name+".go"] {
+	lost, err := d.lostValues(ctx, old, old.Name, files)
+	if !lost {
 		return nil, err
 	}
 	return fmt.Errorf("%s is missing or empty: restore it, or %s", valuesPath(f), useDefaults), nil
@@ -56,20 +62,20 @@ func (d *Deployer) checkValuesKept(ctx context.Context, old *fs.Trigger, f sourc
 func (d *Deployer) holdForValues(ctx context.Context, from *fs.Trigger, name string, f sources,
 	files map[string]string,
 ) (held bool, err error) {
-	before, err := d.lostValues(ctx, from, name, files)
-	if before == nil {
+	lost, err := d.lostValues(ctx, from, name, files)
+	if !lost {
 		return false, err
 	}
 	d.listing.kept[from.Name] = true
 	refused := fmt.Errorf("the script was renamed to %s without its values: move them to %s, or %s",
 		f[0].path, valuesPath(f), useDefaults)
-	if from.Refused == refused.Error() {
+	if Refusal(from) == refused.Error() {
 		return true, nil
 	}
 	if err := d.markAll(ctx, f, refused); err != nil {
 		return true, err
 	}
 	d.record(Entry{Trigger: from.Name, Path: f[0].path, Result: "refused", Error: refused.Error(), owner: &from.Owner})
-	op := &fs.SetTrigger{Name: from.Name, Source: from.Source, Disabled: from.Disabled, Refused: refused.Error()}
+	op := &fs.SetTrigger{Name: from.Name, Source: from.Source, Disabled: from.Disabled, Refused: withRefusal(from, refused)}
 	return true, d.propose(ctx, op)
 }

@@ -38,7 +38,7 @@ func MayRollBack(t *fs.Trigger, v *fs.TriggerVersion) error {
 // script that was rolled back, which a restart must not deploy again. refused is set if the version
 // it was rolled back to no longer compiles.
 func (d *Deployer) isLive(ctx context.Context, old, t *fs.Trigger, f sources) (same bool, refused, err error) {
-	if old == nil || old.Refused != "" || old.Source != t.Source || old.Owner.UID != t.Owner.UID ||
+	if old == nil || Refusal(old) != "" || old.Source != t.Source || old.Owner.UID != t.Owner.UID ||
 		old.Owner.GID != t.Owner.GID {
 		return false, nil, nil
 	}
@@ -83,9 +83,5 @@ func (d *Deployer) saveAfter(ctx context.Context, newest, live *fs.Trigger, save
 	if err != nil {
 		return err
 	}
-	tx := &fs.Tx{
-		Time: saved + 1, Ops: []fs.Op{&fs.PutTrigger{Trigger: *newest, Source: src}, &fs.PutTrigger{Trigger: *live}},
-	}
-	_, err = d.c.Meta().Propose(ctx, tx, fs.Committed)
-	return err
+	return d.proposeAt(ctx, saved+1, &fs.PutTrigger{Trigger: *newest, Source: src}, &fs.PutTrigger{Trigger: *live})
 }

@@ -87,7 +87,8 @@ func newFunction(r *request) (reply, error) {
 func (r *request) openDraft() (*draft, error) {
 	d := &draft{Name: r.PathValue("name")}
 	f, err := r.function("")
-	if errors.Is(err, errNoFunction) && checkFunctionName(d.Name) == nil {
+	scriptless := errors.Is(err, errNoFunction) || err == nil && f.Missing && f.Script == ""
+	if scriptless && checkFunctionName(d.Name) == nil {
 		d.Path, d.Text = path.Join(triggers.Dir, d.Name+".go"), examples.Starter(d.Name)
 		d.saved = r.savedAt(d.Name, d.Path)
 		d.saved.owner = fs.Cred{UID: r.user.files.Cred.UID, GID: r.user.files.Cred.GID}
@@ -97,6 +98,10 @@ func (r *request) openDraft() (*draft, error) {
 		d.file, d.Base.Owner = d.saved.main, d.saved.owner.UID
 		if err = r.user.files.CheckPut(r.Context(), d.Path, 0, false); fs.KindOf(err) == fs.KindExists {
 			err = forbidden(d.Path + " exists, and is not a function of yours; choose another name")
+			if f.Missing {
+				err = refusal{http.StatusConflict, errors.New("the function's script is missing, and " + d.Path +
+					" is empty or another user's; delete that file, or remove the function")}
+			}
 		}
 		return d, err
 	} else if err != nil {
@@ -261,7 +266,7 @@ func (r *request) deployed(name string, files map[string]string, verb, command s
 	for q := (admin.FunctionRequest{Trigger: name, Brief: true}); err == nil; err = fs.Sleep(ctx, deployPoll) {
 		switch f, err := admin.Call[admin.FunctionDetail](ctx, r.s.o.Node, "trigger.show", q); {
 		case err != nil || !r.user.owns(f.Owner):
-		case f.Version == spec.Version:
+		case f.Version == spec.Version && !f.Missing:
 			return done(functionURL(name), verb+" as version "+short(f.Version)+".", command), nil
 		case f.Refused != "":
 			return done(functionURL(name), verb+", but it is not live.", command), nil

@@ -128,7 +128,11 @@ func rollback(r *request) (reply, error) {
 	if err == nil {
 		_, err = call[string](r, "trigger.rollback", admin.FunctionRequest{Trigger: f.Name, Version: version})
 	}
-	return done(functionURL(f.Name), "Version "+short(version)+" is live.", command), err
+	state := " is live."
+	if f.State == admin.StateDisabled {
+		state = " is in place, and the function stays disabled."
+	}
+	return done(functionURL(f.Name), "Version "+short(version)+state, command), err
 }
 
 func runOver(r *request) (reply, error) {

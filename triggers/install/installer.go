@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
@@ -65,11 +66,14 @@ func (in *Installer) transact(ctx context.Context, f func(*view) (commit bool, e
 		if err != nil {
 			return err
 		}
-		commit, err := f(&view{ctx: ctx, spec: spec, c: c, root: root})
-		if err != nil || !commit || len(spec.Tx().Ops) == 0 {
+		v := &view{ctx: ctx, spec: spec, c: c, root: root}
+		commit, err := f(v)
+		if err != nil || !commit || len(spec.Tx().Ops)+len(v.notes) == 0 {
 			return err
 		}
-		_, err = in.Meta.Propose(ctx, spec.Tx(), fs.Committed)
+		tx := *spec.Tx()
+		tx.Ops = slices.Concat(tx.Ops, v.notes)
+		_, err = in.Meta.Propose(ctx, &tx, fs.Committed)
 		return err
 	}
 	for range maxTries {
@@ -117,6 +121,9 @@ func (in *Installer) run(w *writer, q *Request, t *fs.Trigger) (*Plan, error) {
 		return nil, err
 	}
 	p.Same = len(w.spec.Tx().Ops) == 0 // its lock may differ
+	if err := w.remember(q); err != nil {
+		return nil, err
+	}
 	return p, Verify(w.view, q.Name, main, p.Files)
 }
 
@@ -133,7 +140,7 @@ func (in *Installer) check(ctx context.Context, p *Plan) error {
 // saved is a function's files in the file system.
 type saved struct {
 	Present
-	paths []string // beginning with the script's
+	paths []string // beginning with the script's; none if it is Missing
 	attr  fs.Attr  // of the script
 }
 
@@ -144,6 +151,9 @@ func (in *Installer) find(v *view, q *Request, t *fs.Trigger) (*saved, error) {
 	}
 	if in.Cred.UID != 0 && in.Cred.UID != t.Owner.UID {
 		return nil, q.refuse("another user has a function of this name")
+	}
+	if triggers.IsMissing(t) && !triggers.HasScript(t) {
+		return in.findMissing(v, q, t)
 	}
 	main, attr, err := in.locate(v, t)
 	if fs.KindOf(err) == fs.KindNotFound {
@@ -164,20 +174,45 @@ func (in *Installer) find(v *view, q *Request, t *fs.Trigger) (*saved, error) {
 		return nil, err
 	}
 	s.Lock, _ = in.lockOf(v, main)
-	if t.Version == "" {
-		return s, nil
+	s.Live, err = in.liveFiles(v.ctx, t)
+	return s, err
+}
+
+// findMissing is find for a function that has only its registration left.
+func (in *Installer) findMissing(v *view, q *Request, t *fs.Trigger) (*saved, error) {
+	switch {
+	case q.Action == Set:
+		return nil, q.refuse("its script is missing; save or install it again first")
+	case t.Version == "":
+		return nil, nil
 	}
-	stored, err := in.Meta.TriggerSource(v.ctx, t.Name, t.Version)
+	live, err := in.liveFiles(v.ctx, t)
 	if err != nil {
 		return nil, err
 	}
-	s.Live, err = script.Unpack(t.Name, stored)
-	return s, err
+	label, err := in.Label(v.ctx, t)
+	now := Present{Files: live, Live: live, Owner: t.Owner.UID, Version: t.Version, Refused: true, Missing: true}
+	if label != "" {
+		now.Lock = &Lock{Label: label}
+	}
+	return &saved{Present: now, attr: fs.Attr{UID: t.Owner.UID, GID: t.Owner.GID}}, err
+}
+
+// liveFiles returns the files of a function's live version, if it has one.
+func (in *Installer) liveFiles(ctx context.Context, t *fs.Trigger) (map[string]string, error) {
+	if t.Version == "" {
+		return nil, nil
+	}
+	stored, err := in.Meta.TriggerSource(ctx, t.Name, t.Version)
+	if err != nil {
+		return nil, err
+	}
+	return script.Unpack(t.Name, stored)
 }
 
 // locate returns the path and the attributes of a registered script. KindNotFound if it is gone.
 func (in *Installer) locate(v *view, t *fs.Trigger) (string, fs.Attr, error) {
-	if t.Source == 0 {
+	if !triggers.HasScript(t) {
 		return "", fs.Attr{}, fs.KindNotFound
 	}
 	root, err := in.Meta.Path(v.ctx, v.root.Ino) // it differs from fs.ScriptDir if that is a link

@@ -23,12 +23,17 @@ func (w *writer) chooseOwner(q *Request, main string, old *saved) (uid uint32, e
 		return 0, q.refuse("only root can choose a function's owner")
 	case q.Owner != nil:
 		w.owner = *q.Owner
-		w.chown = old != nil && (old.attr.UID != q.Owner.UID || old.attr.GID != q.Owner.GID)
+		w.chown = old != nil && !old.Missing && (old.attr.UID != q.Owner.UID || old.attr.GID != q.Owner.GID)
 	case w.in.Cred.UID != 0:
 		w.owner = w.in.Cred
 	case old != nil:
 		w.owner = fs.Cred{UID: old.attr.UID, GID: old.attr.GID}
+	case q.Action == Apply:
+		if w.owner, err = w.ownerOfLabel(q.Lock.Label); err != nil {
+			return 0, err
+		}
 	}
+	w.intended = w.owner.UID
 	dir := path.Dir(main)
 	if w.chown {
 		dir = path.Dir(dir) // its own folder changes owner too

@@ -35,7 +35,7 @@ type Request struct {
 	Values map[string]string `json:"values,omitempty"`
 	Reset  []string          `json:"reset,omitempty"` // parameters that get their defaults again
 	// Owner is the user and group that it runs as. Without one, a function keeps its owner, and a
-	// new one gets the owner of its folder or else Installer.Owner.
+	// new one gets the owner of its folder, or that of its label, or else Installer.Owner.
 	Owner *fs.Cred `json:"owner,omitempty"`
 	// Force replaces files that were edited, or that were not installed by this action. For Set, it
 	// replaces files that are not live with those that are.
@@ -77,17 +77,25 @@ type Present struct {
 	Live    map[string]string
 	Version string
 	Refused bool // Files are not live because the deployer has refused them
+	Missing bool // its script is gone, and Files are those of Live
 }
 
 // Decide returns the plan for a request, under which the function runs as owner. now is nil if
 // there is no such function. An error in the function's files is of type script.Errors.
 func Decide(q *Request, now *Present, owner uint32) (*Plan, error) {
+	if now != nil && now.Missing && now.Owner != owner {
+		return nil, q.refuse("the name is kept for a function of %s, whose script is missing; "+
+			"choose another name, or run `wakefs function remove %s` first", userText(now.Owner), q.Name)
+	}
 	files, err := q.baseFiles(now)
 	if err != nil {
 		return nil, err
 	}
 	if files, err = q.withValues(files); err != nil {
 		return nil, err
+	}
+	if now != nil {
+		files = stateDefaults(q.Name, files, now.Live)
 	}
 	spec, err := script.Parse(q.Name, files)
 	if err != nil {
@@ -106,6 +114,9 @@ func Decide(q *Request, now *Present, owner uint32) (*Plan, error) {
 	}
 	if now != nil {
 		p.compare(now)
+	}
+	if q.Action == Install { // the user agrees to all of its rights
+		p.Wider = nil
 	}
 	state, _ := json.Marshal([]any{p, now, q.Owner}) // it cannot fail for these
 	sum := sha256.Sum256(state)
@@ -148,7 +159,7 @@ func (q *Request) baseFiles(now *Present) (map[string]string, error) {
 		return files, nil
 	case now == nil:
 		return nil, q.refuse("no such function; see `wakefs function list`")
-	case q.Action == Install:
+	case q.Action == Install && !now.Missing:
 		return nil, q.refuse("the function exists; choose another --name, or use `wakefs function upgrade`")
 	}
 	rolledBack := now.Version != "" && !now.Refused && !maps.Equal(now.Files, now.Live)
@@ -170,7 +181,7 @@ func (q *Request) baseFiles(now *Present) (map[string]string, error) {
 	switch q.Action {
 	case Set:
 		return current, nil
-	case Upgrade:
+	case Install, Upgrade:
 		return q.keepValues(files, current)
 	}
 	return files, nil
@@ -182,7 +193,7 @@ func (q *Request) mayReplace(now *Present, rolledBack bool) error {
 	case q.Action == Set && rolledBack:
 		return q.refuse("it was rolled back to version %.10s, and its files still hold the version that you left; "+
 			"save or upgrade it first, or pass --force to replace the files with the live version's", now.Version)
-	case q.Action == Set:
+	case q.Action == Set, q.Action == Install, now.Missing && lock == nil:
 		return nil
 	case lock == nil:
 		return q.refuse("the function exists, but was not installed by this command; --force replaces it")
@@ -217,6 +228,18 @@ func (q *Request) keepValues(files, old map[string]string) (map[string]string, e
 	}
 	files[script.ParamsFile(q.Name)] = old[script.ParamsFile(q.Name)]
 	return script.UnsetValues(q.Name, files, slices.Collect(maps.Keys(values))...)
+}
+
+// stateDefaults gives a function that loses its values a file which says so. The deployer never
+// takes the absence of that file for a wish.
+func stateDefaults(name string, files, live map[string]string) map[string]string {
+	values := script.ParamsFile(name)
+	if files[values] != "" || live[values] == "" || !script.CompanionsOf([]byte(files[name+".go"])).Params {
+		return files
+	}
+	files = maps.Clone(files)
+	files[values] = "# All parameters have their defaults, unless they are listed here.\n"
+	return files
 }
 
 // withValues applies Reset and Values.

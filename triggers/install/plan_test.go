@@ -98,6 +98,7 @@ func TestDecide(t *testing.T) {
 		},
 		"reset": {
 			q: Request{Action: Set, Reset: []string{"In"}}, now: live(version("In: /b\n"), ""),
+			values: "# All parameters have their defaults, unless they are listed here.\n",
 		},
 		"reset of a misspelling": {
 			q: Request{Action: Set, Reset: []string{"Inn"}}, now: live(version(""), ""), refusal: "Inn",

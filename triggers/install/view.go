@@ -16,6 +16,8 @@ import (
 // A view is the folder of all functions in a speculation, as an io/fs.FS. It never follows a link.
 // All that is read through it becomes a precondition of the speculation's Tx.
 type view struct {
+	notes []fs.Op // to commit with the speculation
+
 	ctx  context.Context
 	spec fs.Speculation
 	c    *client.Client // of spec

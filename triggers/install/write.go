@@ -1,6 +1,7 @@
 package install
 
 import (
+	iofs "io/fs"
 	"maps"
 	"path"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -18,9 +20,10 @@ type writer struct {
 	*view
 	in *Installer
 
-	owner   fs.Cred // of new files and of the function's folders
-	chown   bool    // the function changes owner
-	written []fs.Ino
+	owner    fs.Cred // of new files and of the function's folders
+	intended uint32  // the user that it is meant for, whoever owns its folders
+	chown    bool    // the function changes owner
+	written  []fs.Ino
 }
 
 // write makes the planned files the function's, with its script at main. It leaves alone those that
@@ -30,6 +33,9 @@ func (w *writer) write(p *Plan, main string, old *saved, q *Request) error {
 	if err != nil {
 		return err
 	}
+	if old != nil && old.Missing {
+		return w.restore(p, main, next, q)
+	}
 	var had map[string]string
 	if old != nil {
 		if had, err = Place(p.Name, old.paths[0], old.Files); err != nil {
@@ -37,7 +43,7 @@ func (w *writer) write(p *Plan, main string, old *saved, q *Request) error {
 		}
 	}
 	if _, stays := had[main]; !stays && !q.Force {
-		if err := w.checkFree(q, path.Dir(main)); err != nil {
+		if err := w.checkFree(q, main, nil); err != nil {
 			return err
 		}
 	}
@@ -45,10 +51,7 @@ func (w *writer) write(p *Plan, main string, old *saved, q *Request) error {
 		text, ok := had[name]
 		return ok && text == next[name] && !w.chown
 	})
-	// The deployer takes only a new file for a new save, and only a new script without values.
-	values := script.ParamsFile(p.Name)
-	dropsValues := p.Before[values] != "" && p.Files[values] == ""
-	if (len(changed) == 0 && !p.Same || dropsValues) && !slices.Contains(changed, main) {
+	if len(changed) == 0 && !p.Same { // the deployer takes only a new file for a new save
 		changed = append(changed, main)
 	}
 	for _, name := range changed {
@@ -75,18 +78,79 @@ func (w *writer) write(p *Plan, main string, old *saved, q *Request) error {
 	return w.putLock(LockPath(main), p.Lock)
 }
 
-// checkFree returns an error if a new installation's folder, or its name, is in use.
-func (w *writer) checkFree(q *Request, dir string) error {
-	for _, name := range []string{dir, dir + ".go"} {
-		_, err := w.lookup(name)
-		if err == nil {
-			return q.refuse("%s exists; move it away, or choose another name", absolute(name))
-		}
-		if fs.KindOf(err) != fs.KindNotFound {
+// restore writes all files of a function whose script is missing, over those that are left of it.
+func (w *writer) restore(p *Plan, main string, next map[string]string, q *Request) error {
+	left, err := Place(p.Name, main, p.Before)
+	if err != nil {
+		return err
+	}
+	delete(left, main) // a script there is another user's
+	if !q.Force {
+		if err := w.checkFree(q, main, left); err != nil {
 			return err
 		}
 	}
+	for _, name := range slices.Sorted(maps.Keys(next)) {
+		_, own := left[name]
+		if err := w.put(name, next[name], own || q.Force, nil, main); err != nil {
+			return err
+		}
+	}
+	if p.Files[script.ParamsFile(p.Name)] != "" { // they may have been private
+		values, err := w.lookup(script.ParamsFile(strings.TrimSuffix(main, ".go")))
+		if err == nil {
+			err = w.propose(&fs.SetAttr{Ino: values.Ino, Set: fs.SetMode, Mode: 0o600})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return w.putLock(LockPath(main), p.Lock)
+}
+
+// checkFree returns an error if the folder of a new script, or its name, is in use. The files in
+// own do not count.
+func (w *writer) checkFree(q *Request, main string, own map[string]string) error {
+	dir := path.Dir(main)
+	for _, name := range []string{dir, dir + ".go"} {
+		a, err := w.lookup(name)
+		if fs.KindOf(err) == fs.KindNotFound {
+			continue
+		}
+		free := false
+		if err == nil && name == dir {
+			free, err = w.isLeftOver(dir, &a, own)
+		}
+		if err != nil {
+			return err
+		}
+		if !free {
+			return q.refuse("%s exists; move it away, or choose another name", absolute(name))
+		}
+	}
 	return nil
+}
+
+// isLeftOver reports whether dir is a folder such as a removed function leaves: it has no script
+// but those in own, and no other user may change it or a folder in it.
+func (w *writer) isLeftOver(dir string, a *fs.Attr, own map[string]string) (bool, error) {
+	free := a.IsDir()
+	if !free {
+		return false, nil
+	}
+	err := iofs.WalkDir(w.view, dir, func(name string, _ iofs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		a, err := w.lookup(name)
+		_, isOwn := own[name]
+		shared := a.IsDir() && (a.UID != w.intended || a.Mode&0o022 != 0)
+		if shared || layout.IsScript(path.Base(name)) && !isOwn {
+			free = false
+		}
+		return err
+	})
+	return free, err
 }
 
 // put saves one file. It gets the permissions of the function's file that it replaces, or else of

@@ -370,7 +370,7 @@ func TestNamespaces(t *testing.T) {
 	state := func(name string, want bool) {
 		t.Helper()
 		n.eventually(fmt.Sprintf("%s is live: %v", name, want), func() error {
-			if r := n.triggers()[name]; (r.Version != "") != want {
+			if r := n.triggers()[name]; (r.State == "live") != want {
 				return fmt.Errorf("%+v", r)
 			}
 			return nil
@@ -402,6 +402,8 @@ func TestNamespaces(t *testing.T) {
 		t.Fatal(err)
 	}
 	state("text.upper", false)
+	n.ok("trigger", "remove", "text.upper")
+	n.ok("trigger", "remove", "deep.er.lower")
 	if rows := n.triggers(); len(rows) != 0 {
 		t.Errorf("left: %+v", rows)
 	}

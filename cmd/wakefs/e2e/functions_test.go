@@ -231,8 +231,8 @@ func TestPublish(t *testing.T) {
 	if err := os.Remove(filepath.Join(host, "upper.go")); err != nil {
 		t.Fatal(err)
 	}
-	n.eventually("upper is gone", func() error {
-		if _, ok := n.triggers()["upper"]; ok {
+	n.eventually("upper is missing", func() error {
+		if n.triggers()["upper"].State != "missing" {
 			return errors.New("still there")
 		}
 		return nil

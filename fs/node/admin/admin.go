@@ -120,6 +120,8 @@ type (
 		Failed     uint64    `json:"failed"`
 		Dead       uint64    `json:"dead"`
 		Backlog    uint64    `json:"backlog"`
+		// Missing says that its script has gone, and none has been accepted since. Its events wait.
+		Missing bool `json:"missing,omitempty"`
 		// LimitedUntil is the time until which a rate limit holds back the function's events.
 		LimitedUntil time.Time `json:"limited_until,omitzero"`
 		// Unrunnable says why no node can run the function's programs, and what to do. Its events
@@ -213,6 +215,7 @@ const MaxTokenLife = 365 * 24 * time.Hour
 const (
 	StateLive     = "live"
 	StateDisabled = "disabled" // its events stay queued
+	StateMissing  = "missing"  // see Function.Missing
 	StateRefused  = "refused"  // no version has ever been live
 )
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers/install"
 )
 
 func newTrigger() *cobra.Command {
@@ -70,6 +71,9 @@ func printTriggers(out io.Writer, rows []admin.Function) error {
 		return err
 	}
 	for _, r := range rows {
+		if r.Missing {
+			fmt.Fprintf(out, "\n%s\n", missingText(&r))
+		}
 		if r.Refused != "" {
 			fmt.Fprintf(out, "\n%s: the newest save was refused:\n  %s\n",
 				readable(r.Name), strings.ReplaceAll(r.Refused, "\n", "\n  "))
@@ -84,11 +88,24 @@ func printTriggers(out io.Writer, rows []admin.Function) error {
 	return nil
 }
 
+// missingText explains what becomes of a function whose script has gone.
+func missingText(f *admin.Function) string {
+	if f.Refused != "" {
+		return readable(f.Name) + ": its script was missing, so its events wait until a save is accepted."
+	}
+	return fmt.Sprintf("%s: its script is missing, so it does not run. Its events, versions and values are kept\n"+
+		"for a day, for a script of user %d. To discard them now: %s",
+		readable(f.Name), f.Owner, admin.CommandLine("function", "remove", f.Name))
+}
+
 // stateOf describes whether a function runs, including a refused save or a rate limit.
 func stateOf(f *admin.Function) string {
 	s := f.State
 	if s == admin.StateLive && f.Refused != "" {
 		s += " (new save refused)"
+	}
+	if f.Missing && f.State != admin.StateMissing {
+		s += " (script missing)"
 	}
 	if f.Unrunnable != "" {
 		s += ", no node can run it"
@@ -185,6 +202,9 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 	}
 	if err := w.Flush(); err != nil {
 		return err
+	}
+	if d.Missing {
+		fmt.Fprintf(out, "\n%s\n", missingText(&d.Function))
 	}
 	if d.Refused != "" {
 		fmt.Fprintf(out, "\nthe newest save was refused:\n  %s\n", strings.ReplaceAll(d.Refused, "\n", "\n  "))
@@ -347,8 +367,7 @@ oldest version. A version that a user other than root or the present owner has s
 			}
 			v, err := call[string](cmd.Context(), "trigger.rollback", q)
 			if err == nil {
-				fmt.Fprintf(cmd.OutOrStdout(), "%s: version %s is live\n", a[0], short(v))
-				warnOfUnknownAuthor(cmd, a[0], v)
+				reportRollback(cmd, a[0], v)
 			}
 			return err
 		},
@@ -357,10 +376,13 @@ oldest version. A version that a user other than root or the present owner has s
 	return cmd
 }
 
-// warnOfUnknownAuthor warns if nothing shows who has saved a version that is now live.
-func warnOfUnknownAuthor(cmd *cobra.Command, name, version string) {
+// reportRollback says which version is in place, and warns if nothing shows who has saved it.
+func reportRollback(cmd *cobra.Command, name, version string) {
 	q := admin.FunctionRequest{Trigger: name, Version: version, Brief: true}
 	d, err := call[admin.FunctionDetail](cmd.Context(), "trigger.show", q)
+	printLive(cmd.OutOrStdout(), &admin.Installed{
+		Plan: install.Plan{Name: name, Version: version}, Disabled: d.State == admin.StateDisabled,
+	})
 	known := func(v admin.Version) bool { return v.Version == version && v.SavedBy != nil }
 	if err != nil || !slices.ContainsFunc(d.Versions, known) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: nothing shows who saved this version, and it runs as the present owner; "+

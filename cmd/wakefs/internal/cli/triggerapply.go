@@ -53,7 +53,8 @@ functions stay disabled.`,
 	f := cmd.Flags()
 	f.StringVar(&o.template.Lock.Label, "label", "default", "marks the functions as this folder's")
 	f.BoolVar(&o.prune, "prune", false, "remove the functions with this label that the folder no longer has")
-	f.StringVar(&o.owner, "owner", "", ownerHelp)
+	f.StringVar(&o.owner, "owner", "",
+		"the user that they run as: a name, or UID[:GID]; the label remembers it for functions that are added later")
 	f.BoolVar(&o.template.AllowWider, "allow-wider", false, "agree to rights that the live versions do not have")
 	f.BoolVar(&o.template.Force, "force", false, "take over functions that were not applied with this label")
 	f.BoolVarP(&o.yes, "yes", "y", false, "do not ask")

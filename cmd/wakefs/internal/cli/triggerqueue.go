@@ -113,8 +113,8 @@ func newTriggerWait() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "wait [NAME]", Short: "Wait until one function, or all, have no waiting or running events",
 		Long: `Wait until saved scripts are live or refused, and no event is waiting or running. Use it in
-scripts and tests before reading a function's results. Dead letters and events of disabled
-functions do not count. A file that has just been closed is given two seconds to arrive.`,
+scripts and tests before reading a function's results. Dead letters and events of disabled or
+missing functions do not count. A file that has been closed but is yet to arrive does.`,
 		Example: "  cp *.jpg mnt/photos/ && wakefs function wait thumbnail && ls mnt/photos/thumbs",
 		Args:    args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {

@@ -104,7 +104,7 @@ func (s *Server) Bind(p Parts) {
 	s.triggers = triggerHandlers{
 		session: p.Session, files: p.Files, output: p.Output, logs: &s.logs,
 		dispatcher: p.Functions.Dispatcher, deployer: p.Functions.Deployer, clock: p.Clock,
-		activity: new(activity.Record), held: p.Meta.HeldPaths, installing: new(nameLocks), leading: p.Functions.Leading,
+		activity: new(activity.Record), held: p.Meta.HeldFiles, installing: new(nameLocks), leading: p.Functions.Leading,
 		secrets: p.Functions.Secrets, allowHTTP: p.AllowHTTP, inheritance: new(inheritance),
 		awaitCaches: p.Meta.AwaitCaches,
 		installer: install.Installer{

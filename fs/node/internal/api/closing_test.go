@@ -26,25 +26,27 @@ func TestClosedFileIsAwaited(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	heldAfter := func(ops ...fs.Op) []string {
-		if _, err := session.Propose(t.Context(), &fs.Tx{Ops: ops}, fs.Accepted); err != nil {
+	heldAfter := func(use fs.Use, ops ...fs.Op) []meta.HeldFile {
+		if _, err := session.Propose(t.Context(), &fs.Tx{Ops: ops, Use: use}, fs.Accepted); err != nil {
 			t.Fatal(err)
 		}
-		held, err := n.HeldPaths()
+		held, err := n.HeldFiles()
 		if err != nil {
 			t.Fatal(err)
 		}
 		return held
 	}
-	closed := heldAfter(&fs.Create{Parent: fs.RootIno, Name: "a.csv", Ino: ino, Mode: fs.ModeRegular},
+	closed := heldAfter(fs.UseUnchanged, &fs.Create{Parent: fs.RootIno, Name: "a.csv", Ino: ino, Mode: fs.ModeRegular},
 		&fs.Commit{Ino: ino, Held: true})
-	released := heldAfter(&fs.Commit{Ino: ino, Held: true, Close: true})
+	unanswered := heldAfter(fs.UseClosing, &fs.Commit{Ino: ino, Held: true})
+	duplicated := heldAfter(fs.UseWrite, fs.UseOp(ino))
+	released := heldAfter(fs.UseNone, &fs.Commit{Ino: ino, Held: true, Close: true})
 	on := func(glob string) *fs.Trigger {
 		return &fs.Trigger{On: []fs.Match{{Events: fs.EventArrive, Globs: []string{glob}}}}
 	}
 	synctest.Test(t, func(t *testing.T) {
 		c := closingFiles{}
-		want := func(when string, f *fs.Trigger, held []string, path string) {
+		want := func(when string, f *fs.Trigger, held []meta.HeldFile, path string) {
 			if got := c.awaited(f, held); got != path {
 				t.Errorf("%s: %q is awaited, want %q", when, got, path)
 			}
@@ -54,5 +56,7 @@ func TestClosedFileIsAwaited(t *testing.T) {
 		want("released", on("/*.csv"), released, "")
 		time.Sleep(releaseGrace)
 		want("still open", on("/*.csv"), closed, "")
+		want("its mount is silent", on("/*.csv"), unanswered, "/a.csv")
+		want("its mount has another descriptor", on("/*.csv"), duplicated, "")
 	})
 }

@@ -80,6 +80,9 @@ func (h *triggerHandlers) awaitDeployer(ctx context.Context) error {
 	for deadline := time.Now().Add(deployerTimeout); time.Now().Before(deadline) && h.leading(); {
 		soon, cancel := context.WithTimeout(ctx, time.Second)
 		err := h.deployer().Settled(soon)
+		if err != nil {
+			<-soon.Done() // it fails at once during an election
+		}
 		cancel()
 		if err == nil || ctx.Err() != nil {
 			return ctx.Err()
@@ -122,9 +125,9 @@ func (h *triggerHandlers) triggerApplied(ctx context.Context, q admin.AppliedReq
 	}
 	list, err := h.functions(ctx)
 	for i := 0; i < len(list) && err == nil; i++ {
-		var o *install.Origin
-		o, err = h.installer.Origin(ctx, &list[i], nil)
-		if o != nil && o.Label != "" && o.Label == q.Label {
+		var label string
+		label, err = h.installer.Label(ctx, &list[i])
+		if label != "" && label == q.Label {
 			rows = append(rows, h.rowOf(&list[i]))
 		}
 	}

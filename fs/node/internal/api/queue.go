@@ -186,8 +186,12 @@ func (h *triggerHandlers) busyWith(ctx context.Context, name string, closing clo
 		return "scripts in " + triggers.Dir, err
 	}
 	if name != "" {
-		if _, err := h.find(ctx, name); err != nil {
+		t, err := h.find(ctx, name)
+		if err != nil {
 			return "", err
+		}
+		if triggers.IsMissing(&t) {
+			return "", errMissing("function wait", name)
 		}
 	}
 	held, err := h.held() // first, because a release turns one of these into an event
@@ -201,7 +205,7 @@ func (h *triggerHandlers) busyWith(ctx context.Context, name string, closing clo
 	var busy []string
 	for i := range list {
 		t := &list[i]
-		if name != "" && t.Name != name || t.Disabled || t.Version == "" {
+		if name != "" && t.Name != name || functionState(t) != admin.StateLive {
 			continue
 		}
 		if p := closing.awaited(t, held); p != "" {

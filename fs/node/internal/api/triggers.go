@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/node/internal/activity"
+	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -27,7 +28,7 @@ type triggerHandlers struct {
 	activity   *activity.Record
 	dispatcher func() *triggers.Dispatcher
 	deployer   func() *triggers.Deployer
-	held       func() ([]string, error) // see meta.Node.HeldPaths
+	held       func() ([]meta.HeldFile, error)
 	clock      func() int64
 	installer  install.Installer // as root
 	installing *nameLocks
@@ -79,9 +80,9 @@ func (h *triggerHandlers) rows(ctx context.Context) ([]admin.Function, error) {
 
 func (h *triggerHandlers) rowOf(t *fs.Trigger) admin.Function {
 	r := admin.Function{
-		Name: t.Name, Version: t.Version, State: functionState(t), Refused: t.Refused, Owner: t.Owner.UID,
-		Deployed: time.Unix(0, t.Deployed),
-		Queued:   t.Stats.Queued, Done: t.Stats.Done, Failed: t.Stats.Failed, Dead: t.Stats.Dead, Backlog: t.Stats.Backlog,
+		Name: t.Name, Version: t.Version, State: functionState(t), Refused: triggers.Refusal(t), Owner: t.Owner.UID,
+		Deployed: time.Unix(0, t.Deployed), Missing: triggers.IsMissing(t),
+		Queued: t.Stats.Queued, Done: t.Stats.Done, Failed: t.Stats.Failed, Dead: t.Stats.Dead, Backlog: t.Stats.Backlog,
 	}
 	if t.Deployed != 0 {
 		r.DeployedAt = r.Deployed
@@ -98,6 +99,8 @@ func functionState(t *fs.Trigger) string {
 	switch {
 	case t.Disabled:
 		return admin.StateDisabled
+	case triggers.IsMissing(t):
+		return admin.StateMissing
 	case t.Version == "":
 		return admin.StateRefused
 	}
@@ -146,7 +149,7 @@ func whenOf(t *fs.Trigger) []string {
 
 // nextOf returns the next time of a trigger's schedule, or zero if it has none.
 func (h *triggerHandlers) nextOf(t *fs.Trigger) time.Time {
-	if t.Every == "" || t.Disabled || t.Version == "" {
+	if t.Every == "" || functionState(t) != admin.StateLive {
 		return time.Time{}
 	}
 	s, err := script.ParseSchedule(t.Every)
@@ -189,6 +192,20 @@ func (h *triggerHandlers) findSaved(ctx context.Context, name string) (fs.Trigge
 	_ = h.deployer().Settled(soon) // on timeout, use the current state
 	cancel()
 	return h.find(ctx, name)
+}
+
+// findSettled is findSaved for a change that a pending save would undo. It never goes by a state
+// that is out of date.
+func (h *triggerHandlers) findSettled(ctx context.Context, name string) (fs.Trigger, error) {
+	if err := h.awaitDeployer(ctx); err != nil {
+		return fs.Trigger{}, err
+	}
+	return h.find(ctx, name)
+}
+
+// errMissing is the error of a command that needs a function to run.
+func errMissing(op, name string) error {
+	return fs.Errorf(op, fs.KindNotFound, name, "its script is missing, so it does not run; save it again")
 }
 
 func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionRequest) (admin.FunctionDetail, error) {
@@ -240,7 +257,7 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 		}
 	}
 	d.Installed, _ = h.installer.Origin(ctx, &t, d.Files) // the rest is worth showing without it
-	if t.Source != 0 {
+	if triggers.HasScript(&t) {
 		if d.Script, err = h.session.Path(ctx, t.Source); err != nil && fs.KindOf(err) != fs.KindNotFound {
 			return d, err
 		}
@@ -268,7 +285,10 @@ func (h *triggerHandlers) propose(ctx context.Context, op fs.Op) (fs.OpResult, e
 func (h *triggerHandlers) triggerSet(ctx context.Context, q admin.FunctionRequest) (struct{}, error) {
 	t, err := h.findSaved(ctx, q.Trigger)
 	if err == nil {
-		_, err = h.propose(ctx, &fs.SetTrigger{Name: t.Name, Source: t.Source, Disabled: q.Drop, Refused: t.Refused})
+		err = h.deployer().SetDisabled(ctx, t.Name, q.Drop)
+	}
+	if err == nil {
+		err = h.dispatcher().Rescan(ctx)
 	}
 	return struct{}{}, err
 }
@@ -277,12 +297,12 @@ func (h *triggerHandlers) triggerSet(ctx context.Context, q admin.FunctionReques
 // script, the registration and any events queued since.
 func (h *triggerHandlers) triggerRemove(ctx context.Context, q admin.FunctionRequest) (struct{}, error) {
 	var none struct{}
-	t, err := h.findSaved(ctx, q.Trigger)
+	t, err := h.findSettled(ctx, q.Trigger)
 	if err != nil {
 		return none, err
 	}
-	tx := &fs.Tx{Time: h.clock(), Ops: []fs.Op{&fs.DropTrigger{Name: t.Name}}}
-	if t.Source != 0 {
+	tx := &fs.Tx{Time: h.clock()}
+	if triggers.HasScript(&t) {
 		if from, err := h.session.GetXattr(ctx, t.Source, triggers.PublishedAttr); err == nil {
 			return none, fs.Errorf("rm", fs.KindInvalid, t.Name, "its script is published from %s: remove it there", from)
 		}
@@ -299,7 +319,7 @@ func (h *triggerHandlers) triggerRemove(ctx context.Context, q admin.FunctionReq
 	if _, err := triggers.DropWaiting(ctx, h.session, t.Name, h.clock); err != nil {
 		return none, err
 	}
-	if _, err := h.session.Propose(ctx, tx, fs.Committed); err != nil {
+	if err := h.deployer().Unregister(ctx, h.session, t.Name, tx); err != nil {
 		return none, err
 	}
 	logged := h.output.Add(triggers.Entry{Time: time.Now(), Trigger: t.Name, Result: "removed"})

@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/triggers"
 )
 
 // undoHandlers serve `wakefs undo`, `function undo` and `log`. They run on the leader.
@@ -115,7 +116,7 @@ func (h *undoHandlers) checkUndo(ctx context.Context, q *admin.UndoRequest) (run
 			"--again needs another live version, or the same would happen again; "+
 				"save a corrected script, or run `wakefs function rollback %s`", q.Trigger)
 	}
-	return run, current && !t.Disabled, err
+	return run, current && !t.Disabled && !triggers.IsMissing(&t), err
 }
 
 func (h *undoHandlers) storedVersion(ctx context.Context, q *admin.UndoRequest) (string, error) {

@@ -14,9 +14,12 @@ import (
 // triggerRollback makes the requested version live, or by default one that was saved before the
 // live one, and returns it.
 func (h *triggerHandlers) triggerRollback(ctx context.Context, q admin.FunctionRequest) (string, error) {
-	t, err := h.findSaved(ctx, q.Trigger)
+	t, err := h.findSettled(ctx, q.Trigger)
 	if err != nil {
 		return "", err
+	}
+	if !triggers.HasScript(&t) && triggers.IsMissing(&t) {
+		return "", errMissing("rollback", t.Name)
 	}
 	versions, err := h.session.TriggerVersions(ctx, t.Name)
 	if err != nil {

@@ -1,0 +1,45 @@
+package e2e
+
+import (
+	"os"
+	"testing"
+)
+
+// TestMissingScript checks what the commands do with a function whose files have gone.
+func TestMissingScript(t *testing.T) {
+	n, dir := startNode(t), t.TempDir()
+	saveFiles(t, dir, map[string]string{"f.go": greeter("v1")})
+	lose := func(name string) {
+		t.Helper()
+		if err := os.RemoveAll(n.path("triggers", name)); err != nil {
+			t.Fatal(err)
+		}
+		n.exits(exitOK, "wait")
+	}
+	n.exits(exitOK, "install "+dir+" --set Word=kept --yes")
+	lose("f")
+	n.write("in/1", "x")
+	n.exits(exitOK, "list", "f: its script is missing", "function remove f")
+	for _, command := range []string{"wait f", "rollback f", "set f Word=other"} {
+		n.exits(exitFailed, command, "its script is missing")
+	}
+	n.exits(exitFailed, "install "+dir+" --owner 4321:4321 --yes", "the name is kept")
+	n.exits(exitOK, "install "+dir+" --yes")
+	n.expect("out/1", "v1 kept")
+
+	mustMove(t, n.path("triggers/f"), n.path("saved"))
+	n.exits(exitOK, "remove f")
+	n.expect("saved/f.go", greeter("v1"))
+
+	apply := "apply " + dir + " --label shop --prune --yes"
+	saveFiles(t, dir, map[string]string{"g.go": greeter("g")})
+	n.exits(exitOK, apply)
+	lose("f/f.go")
+	lose("g")
+	n.write("in/2", "x")
+	mustMove(t, dir+"/g.go", dir+"/.g.go")
+	n.exits(exitFailed, "apply "+dir+" --label other --yes", `the label "shop"`)
+	n.exits(exitOK, apply, "~ f", "g: removed")
+	n.expect("out/2", "v1 hello")
+	n.stop()
+}

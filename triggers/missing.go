@@ -1,0 +1,128 @@
+package triggers
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// Editors, git and install(1) take a script away for as long as they need. So its absence only
+// stops the function: the registration stays, and goes on collecting events. It runs again when a
+// script of the same user is accepted.
+//
+// The mark is stored in fs.Trigger.Refused, which nodes of all releases replicate and show. A
+// leader of an earlier release clears it with the next deployment.
+
+const (
+	// missingMark is stored, and must not change. A line end and a refusal may follow it.
+	missingMark = "its script is missing"
+	// keepMissing is how long one deployer must have found a script missing before it removes the
+	// function. Neither an outage nor a jump of the clock shortens that.
+	keepMissing = 24 * time.Hour
+)
+
+// IsMissing reports whether a function is stopped because its script went missing, and none has
+// been accepted since.
+func IsMissing(t *fs.Trigger) bool {
+	first, _, _ := strings.Cut(t.Refused, "\n")
+	return first == missingMark
+}
+
+// HasScript reports whether t.Source is the function's script, accepted or not. Otherwise that file
+// is deleted, or has been moved to a place where it is none.
+func HasScript(t *fs.Trigger) bool { return t.Source != 0 && t.Refused != missingMark }
+
+// Refusal returns why a function's newest save was refused, or "".
+func Refusal(t *fs.Trigger) string {
+	if !IsMissing(t) {
+		return t.Refused
+	}
+	_, reason, _ := strings.Cut(t.Refused, "\n")
+	return reason
+}
+
+// withRefusal returns the Refused of t, which may be nil, after a refused save. A stopped version
+// stays stopped: its script may have been removed because it does harm.
+func withRefusal(t *fs.Trigger, refused error) string {
+	if t != nil && t.Version != "" && IsMissing(t) {
+		return missingMark + "\n" + refused.Error()
+	}
+	return refused.Error()
+}
+
+// reservedAgainst reports whether t, which may be nil, is the missing function of another user.
+func reservedAgainst(t *fs.Trigger, r *Rights) bool {
+	return t != nil && t.Version != "" && IsMissing(t) && t.Owner.UID != r.UID
+}
+
+// errReserved is the refusal of a script that has the name of another user's missing function.
+func errReserved(t *fs.Trigger) error {
+	return fmt.Errorf("the name %s is kept for a function of user %d, whose script is missing; give this script "+
+		"to that user, choose another name, or run `wakefs function remove %[1]s` and save it again", t.Name, t.Owner.UID)
+}
+
+// sweep stops or removes the functions that have no script, and reports whether it changed any.
+func (d *Deployer) sweep(ctx context.Context, registered []fs.Trigger) (changed bool, err error) {
+	expires := make(map[string]time.Time)
+	for i := range registered {
+		t := &registered[i]
+		found := d.listing.scripts[t.Name] != nil && d.listing.reserved[t.Name] == nil
+		if found || t.Source == 0 || d.listing.kept[t.Name] {
+			continue
+		}
+		at, known := d.expires[t.Name]
+		if !known || HasScript(t) {
+			at = time.Now().Add(keepMissing)
+		}
+		successor := d.successorOf(t)
+		nothingToKeep := t.Version == "" && !t.Disabled
+		switch {
+		case successor != "" || nothingToKeep || !time.Now().Before(at):
+			changed = true
+			err = d.remove(ctx, t, successor)
+		case HasScript(t):
+			changed = true
+			expires[t.Name] = at
+			err = d.stop(ctx, t)
+		default:
+			expires[t.Name] = at
+		}
+		if err != nil {
+			return changed, err
+		}
+	}
+	d.expires = expires
+	return changed, nil
+}
+
+// nextExpiry returns when the first missing function is to be removed, or zero.
+func (d *Deployer) nextExpiry() (first time.Time) {
+	for _, at := range d.expires {
+		if first.IsZero() || at.Before(first) {
+			first = at
+		}
+	}
+	return first
+}
+
+// stop marks a function as missing.
+func (d *Deployer) stop(ctx context.Context, t *fs.Trigger) error {
+	delete(d.seen, t.Name)
+	err := d.propose(ctx, &fs.SetTrigger{Name: t.Name, Source: t.Source, Disabled: t.Disabled, Refused: missingMark})
+	if err == nil {
+		d.record(Entry{Trigger: t.Name, Result: "missing"})
+	}
+	return err
+}
+
+// resume lets a missing function run again with the version that it had.
+func (d *Deployer) resume(ctx context.Context, t *fs.Trigger, f sources) error {
+	if err := d.propose(ctx, &fs.SetTrigger{Name: t.Name, Source: t.Source, Disabled: t.Disabled}); err != nil {
+		return err
+	}
+	d.record(Entry{Trigger: t.Name, Version: t.Version, Path: f[0].path, Result: "deployed"})
+	return d.markAll(ctx, f, nil)
+}
