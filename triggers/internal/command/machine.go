@@ -34,6 +34,10 @@ const (
 	closedDir  = newRoot + "/dev/.dir"
 )
 
+// emptyLayer is the second layer that an overlay needs. It is a file system of its own, which the
+// overlays keep: if a layer's directory is removed, the kernel lists the whole overlay as empty.
+const emptyLayer = "/dev/.layer"
+
 // closeMachine runs when all is mounted, and /dev is still writable.
 func (b *rootBuilder) closeMachine(binds []bind) {
 	b.do("create the masks", func() error {
@@ -41,11 +45,16 @@ func (b *rootBuilder) closeMachine(binds []bind) {
 	})
 	b.do("mask /proc", maskProc)
 	b.replaceSettings()
+	b.do("create "+emptyLayer, func() error { return makeMountPoint(bind{Path: emptyLayer}) })
+	b.mount(emptyLayer, "tmpfs", unix.MS_NOEXEC|unix.MS_RDONLY, "size=4k,mode=555")
 	for _, m := range binds {
 		if m.Extra && !m.File {
 			b.do("close the sockets in "+m.Path, func() error { return closeSockets(newRoot + m.Path) })
 		}
 	}
+	b.do("remove "+emptyLayer, func() error {
+		return errors.Join(unix.Unmount(newRoot+emptyLayer, unix.MNT_DETACH), os.Remove(newRoot+emptyLayer))
+	})
 	b.do("remove the masks", func() error { return errors.Join(os.Remove(closedFile), os.Remove(closedDir)) })
 }
 
@@ -100,7 +109,7 @@ func closeSockets(dir string) error {
 	below := func(m *procfs.MountInfo) bool { return strings.HasPrefix(m.MountPoint, dir+"/") }
 	if plain && !slices.ContainsFunc(mounts, below) {
 		const flags = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV
-		if unix.Mount("overlay", dir, "overlay", flags, "lowerdir="+dir+":"+closedDir) == nil {
+		if unix.Mount("overlay", dir, "overlay", flags, "lowerdir="+dir+":"+newRoot+emptyLayer) == nil {
 			return nil
 		}
 	}

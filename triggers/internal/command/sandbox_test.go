@@ -95,6 +95,17 @@ func TestSocketsOfRunPath(t *testing.T) {
 	w.ok(act("dial", "unix", encode(dir+"/named")))
 }
 
+func TestRunPathCanBeListed(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if err := errors.Join(os.Chmod(dir, 0o755), os.WriteFile(dir+"/file", nil, 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	if got := newWorld(t, nil, dir).ok(shell(`ls "$1"`, dir)); got != "file\n" {
+		t.Errorf("the directory has %q", got)
+	}
+}
+
 func TestHarmlessCallsAndJavaHeap(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, nil)
