@@ -51,7 +51,8 @@ var actions = map[string]func(args []string) error{
 		}
 		return nil
 	},
-	"memfd": func([]string) error { _, err := unix.MemfdCreate("x", 0); return err },
+	"refusals": checkRefusals,
+	"memfd":    func([]string) error { _, err := unix.MemfdCreate("x", 0); return err },
 	"namespace": func([]string) error {
 		cmd := exec.Command(os.Args[0], "act", "getenv", "PATH")
 		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWUSER}

@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// allowedCalls lists the system calls of ordinary programs. All others fail with ENOSYS, as on an
-// older kernel, for which libraries have a fallback. That covers namespaces, mounts, ptrace, bpf,
-// perf, io_uring, userfaultfd, keys, splice, and memory that no process accounts for (memfd and
+// allowedCalls lists the system calls of ordinary programs. No other reaches the kernel. Except for
+// privilegedCalls and capset, they fail with ENOSYS, as on an older kernel, for which libraries have
+// a fallback. That covers io_uring, splice, and memory that no process accounts for (memfd and
 // System V).
 var allowedCalls = []uint32{
 	// files
@@ -66,6 +66,15 @@ var allowedCalls = []uint32{
 	unix.SYS_SETFSUID, unix.SYS_SETFSGID, unix.SYS_SETGROUPS, unix.SYS_SENDMMSG, unix.SYS_RECVMMSG,
 }
 
+// privilegedCalls fail with EPERM, as they do in a container without privileges. Programs that try
+// them expect no other error.
+var privilegedCalls = []uint32{
+	unix.SYS_UNSHARE, unix.SYS_SETNS, unix.SYS_MOUNT, unix.SYS_UMOUNT2, unix.SYS_PIVOT_ROOT, unix.SYS_CHROOT,
+	unix.SYS_PTRACE, unix.SYS_BPF, unix.SYS_PERF_EVENT_OPEN, unix.SYS_USERFAULTFD, unix.SYS_KEYCTL, unix.SYS_ADD_KEY,
+	unix.SYS_REQUEST_KEY, unix.SYS_SETHOSTNAME, unix.SYS_SETDOMAINNAME, unix.SYS_SETTIMEOFDAY, unix.SYS_CLOCK_SETTIME,
+	unix.SYS_SYSLOG,
+}
+
 // Offsets into struct seccomp_data.
 const (
 	dataNumber    = 0
@@ -110,6 +119,22 @@ func filter(tcp bool) []bpf.Instruction {
 			allow, fail(unix.EPROTONOSUPPORT),
 			bpf.LoadAbsolute{Off: dataNumber, Size: 4})
 	}
+	// Without netlink, getifaddrs fails. ZeroMQ aborts unless the error is one that it knows from
+	// other sandboxes.
+	program = append(program,
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.SYS_SOCKET, SkipFalse: 4},
+		bpf.LoadAbsolute{Off: dataFirstArg, Size: 4},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.AF_NETLINK, SkipFalse: 1},
+		fail(unix.EOPNOTSUPP),
+		bpf.LoadAbsolute{Off: dataNumber, Size: 4})
+	answer := func(call uint32, e unix.Errno) {
+		program = append(program, bpf.JumpIf{Cond: bpf.JumpEqual, Val: call, SkipFalse: 1}, fail(e))
+	}
+	for _, call := range privilegedCalls {
+		answer(call, unix.EPERM)
+	}
+	// Chromium aborts if it cannot drop its capabilities. It has none, so the call need do nothing.
+	answer(unix.SYS_CAPSET, 0)
 	allowIf(unix.SYS_CLONE, bpf.JumpBitsNotSet, namespaceFlags, unix.EPERM)
 	allowIf(unix.SYS_SOCKET, bpf.JumpEqual, unix.AF_UNIX, unix.EAFNOSUPPORT)
 	allowIf(unix.SYS_SOCKETPAIR, bpf.JumpEqual, unix.AF_UNIX, unix.EAFNOSUPPORT)
