@@ -162,6 +162,7 @@ func (p *Pool) Runnable() []string {
 type programs struct {
 	launcher *launcher
 	left     func() command.Limits // returns what the worker has left of the budget
+	failed   bool                  // the last one has; only for the invocation's goroutine
 
 	mu      sync.Mutex // a leaf lock
 	current *command.Process
@@ -187,6 +188,7 @@ func (ps *programs) running() *command.Process {
 
 func (ps *programs) wait() (wake.Exit, error) {
 	exit, err := ps.running().Wait()
+	ps.failed = exit.Code != 0
 	total := ps.usage()
 	ps.mu.Lock()
 	defer ps.mu.Unlock()

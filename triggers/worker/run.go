@@ -71,6 +71,9 @@ func (r *run) do(ctx context.Context) (Outcome, error) {
 		cpu, _ := r.p.cpu()
 		o.CPU, o.Memory = o.CPU+cpu-r.cpu, max(peak, r.p.memory())
 		o.Result, o.Reason, o.Permanent, o.RetryAfter = done.result, done.reason, done.advice.never, done.advice.after
+		if o.Result == Failed && programs.failed {
+			o.Reason += programs.launcher.Policy.Advice(o.Reason)
+		}
 		r.p.retire = done.leftover || done.result == Panicked || done.result == Broken
 		r.finish(&o)
 		r.pool.put(r.p)

@@ -8,7 +8,7 @@
 // what it writes is part of the function's transaction. No other process sees the mount. The kernel
 // ends every process of the sandbox with the init process, and that one with the node.
 //
-//   - policy.go: the programs and paths that the operator allows
+//   - policy.go: the programs and paths that the operator allows; missing.go: advice on the others
 //   - launcher.go: starting a sandbox; process.go: a running one; streams.go: its input and output
 //   - init.go, rootdir.go, machine.go, confine.go, seccomp*.go: the init process
 //   - scope.go, implied.go: which files a program sees
