@@ -20,22 +20,19 @@ type checked struct {
 	imports []string // the paths of the script's packages that it imports
 	spec    *Spec    // nil for an imported package or an ordinary program
 
+	vendored bool // it is a library, and not the script's own
+
 	pkg  *types.Package // set by check, like info
 	info *types.Info
 }
 
 // check type-checks the package and rejects what scripts may not do. It appends errors to c.errs.
 func (c *checked) check(im types.Importer) {
-	conf := types.Config{
-		GoVersion: goVersion, Importer: im, Sizes: sizes,
-		Error: func(err error) {
-			if e, ok := err.(types.Error); ok {
-				c.errorf(e.Pos, "%s%s", e.Msg, hint(e.Msg, im))
-			}
-		},
-	}
-	c.info = newInfo()
-	c.pkg, _ = conf.Check(c.path, c.fset, c.files, c.info) // conf.Error has reported the error
+	c.checkTypes(im, func(e types.Error) {
+		if !c.vendored || !c.isUnusedImport(e) {
+			c.errorf(e.Pos, "%s%s", e.Msg, hint(e.Msg, im))
+		}
+	})
 	if len(c.errs) > 0 {
 		return
 	}
@@ -43,6 +40,20 @@ func (c *checked) check(im types.Importer) {
 		c.handler()
 	}
 	c.names()
+}
+
+// checkTypes sets c.pkg and c.info.
+func (c *checked) checkTypes(im types.Importer, report func(types.Error)) {
+	conf := types.Config{
+		GoVersion: goVersion, Importer: im, Sizes: sizes,
+		Error: func(err error) {
+			if e, ok := err.(types.Error); ok {
+				report(e)
+			}
+		},
+	}
+	c.info = newInfo()
+	c.pkg, _ = conf.Check(c.path, c.fset, c.files, c.info) // conf.Error has reported the error
 }
 
 func advice(s string) string {
@@ -104,8 +115,8 @@ func (c *checked) names() {
 	for _, f := range c.files {
 		for _, group := range f.Comments {
 			for _, cm := range group.List {
-				if strings.HasPrefix(cm.Text, "//go:linkname") || strings.HasPrefix(cm.Text, "//go:embed") {
-					c.errorf(cm.Pos(), "%s is not available to scripts", strings.Fields(cm.Text)[0])
+				if what := hiddenDirective(cm); what != "" {
+					c.errorf(cm.Pos(), "%s is not available to scripts", what)
 				}
 			}
 		}
@@ -115,6 +126,14 @@ func (c *checked) names() {
 			}
 		}
 	}
+}
+
+// hiddenDirective returns the name of a directive of the Go compiler that scripts may not use, or "".
+func hiddenDirective(c *ast.Comment) string {
+	if strings.HasPrefix(c.Text, "//go:linkname") || strings.HasPrefix(c.Text, "//go:embed") {
+		return strings.Fields(c.Text)[0]
+	}
+	return ""
 }
 
 // hiddenName returns the qualified name of obj and reports whether scripts may not use it. Allowed

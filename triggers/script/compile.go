@@ -88,6 +88,7 @@ func compile(name string, files map[string]string, head func(*source) *Spec) (fi
 		Interpreted: func(p *types.Package) bool {
 			return p == own[last].Pkg || im.packages[p.Path()] != nil || shared.interpreted(p)
 		},
+		Vendored: im.isVendored, Callback: im.isCallback,
 		Refuse: func(pos token.Pos, why string) { s.errorf(pos, "%s", why) },
 	})
 	return file, s.err()

@@ -43,8 +43,11 @@ func IsBuiltIn(path string) bool {
 	return ok
 }
 
-// errStandard is Module.Folder's error for the paths of the standard library.
-var errStandard = errors.New("paths like it belong to the standard library")
+// Module.Folder's errors for packages that only wakefs itself could provide.
+var (
+	errStandard      = errors.New("paths like it belong to the standard library")
+	errBuiltInModule = errors.New("its module is built in, and cannot be replaced or extended")
+)
 
 // Folder returns where a package that is not built in must be, relative to the function's folder.
 // The error says why no folder can hold it.
@@ -59,7 +62,7 @@ func (m Module) Folder(path string) (string, error) {
 	case slices.Contains(standardRoots, first), !local && !strings.Contains(first, "."):
 		return "", errStandard
 	case slices.ContainsFunc(builtInModules, func(root string) bool { return within(path, root) }):
-		return "", errors.New("its module is built in, and cannot be replaced or extended")
+		return "", errBuiltInModule
 	case slices.Contains(strings.Split(path, "/"), VendorDir):
 		return "", errors.New("import a library by its own path, without vendor")
 	case local:
@@ -91,7 +94,7 @@ func mayImport(from, path string) bool {
 // platform is what build constraints see. It is the same on every node, and so has no architecture.
 // Its tags select the code of libraries that needs neither assembly nor package unsafe.
 var platform = build.Context{
-	GOOS: "linux", GOARCH: "none", Compiler: "gc", BuildTags: []string{"purego", "noasm", "safe", "appengine"},
+	GOOS: "linux", Compiler: "gc", BuildTags: []string{"purego", "noasm", "safe", "appengine"},
 	ReleaseTags: releaseTags(),
 }
 

@@ -25,12 +25,15 @@ type importer struct {
 	folders  map[string][]string // the names of the files in subfolders, sorted
 	packages map[string]*checked // by import path, without the main package
 	chain    []string            // the import paths that lead to the package being loaded
+
+	standIns  map[string]*types.Package // by import path; see vendored.go
+	templates bool                      // a package imports text/template or html/template
 }
 
 func newImporter(s *source, lib *library) *importer {
 	im := &importer{
 		source: s, lib: lib, module: ParseModule(s.text[ModuleFile]),
-		folders: map[string][]string{}, packages: map[string]*checked{},
+		folders: map[string][]string{}, packages: map[string]*checked{}, standIns: map[string]*types.Package{},
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.text)) {
 		im.folders[path.Dir(name)] = append(im.folders[path.Dir(name)], name)
@@ -50,6 +53,9 @@ func (im *importer) Import(path string) (*types.Package, error) {
 	if c := im.packages[path]; c != nil {
 		return c.pkg, nil
 	}
+	if p := im.standIns[path]; p != nil {
+		return p, nil
+	}
 	return im.lib.Import(path)
 }
 
@@ -62,6 +68,10 @@ func (im *importer) check(spec *Spec) []*checked {
 		return nil
 	}
 	all := append(im.initOrder(), main)
+	im.prune(all)
+	if len(im.errs) > 0 {
+		return nil
+	}
 	for _, c := range all {
 		c.check(im)
 		if len(im.errs) > 0 {
@@ -81,11 +91,17 @@ func (im *importer) imports(c *checked, from string) {
 				im.errorf(spec.Pos(), "malformed import path %s", spec.Path.Value)
 				continue
 			}
+			im.templates = im.templates || path == "text/template" || path == "html/template"
 			if IsBuiltIn(path) || slices.Contains(c.imports, path) || len(im.errs) >= maxErrors {
 				continue
 			}
-			c.imports = append(c.imports, path)
-			if err := im.load(from, path); err != nil {
+			if c.vendored && im.getsStandIn(spec, path) {
+				err = im.addStandIn(path)
+			} else {
+				c.imports = append(c.imports, path)
+				err = im.load(from, path)
+			}
+			if err != nil {
 				im.errorf(spec.Path.Pos(), "%v%s", err, im.trail(path))
 			}
 		}
@@ -113,7 +129,7 @@ func (im *importer) load(from, path string) error {
 	case im.packages[path] != nil:
 		return nil
 	}
-	c := &checked{source: im.source, path: path}
+	c := &checked{source: im.source, path: path, vendored: within(dir, VendorDir)}
 	im.packages[path] = c
 	before := len(im.errs)
 	for _, name := range im.folders[dir] {

@@ -11,6 +11,7 @@
 // # Pipeline
 //
 //	go/parser        parses the files; directive.go parses the directives in their comments
+//	reach            removes the code of libraries that cannot run and is not reached (vendored.go)
 //	go/types         checks types (check.go) against the allowed packages (allowed.go, library.go)
 //	ranges, order    rewrite the syntax tree where package ssa would differ from the Go compiler
 //	x/tools/go/ssa   builds SSA form (library.go), which resolves generics, promoted methods,
@@ -125,7 +126,7 @@ func parseFiles(fset *token.FileSet, name string, files map[string]string) (*sou
 		}
 		total += len(files[file])
 		if total > MaxSource {
-			return whole("the source is larger than %d bytes", MaxSource)
+			return whole("the source is larger than %d bytes, which includes the packages that it imports", MaxSource)
 		}
 		s.names = append(s.names, file)
 		s.text[file] = files[file]

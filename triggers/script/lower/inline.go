@@ -19,6 +19,10 @@ const (
 	maxInline      = 40  // instructions in an inlined function
 	maxInlined     = 400 // instructions inlined into one function, in total
 	maxInlineDepth = 5   // nesting depth
+
+	// Replaces maxInline for the functions of libraries, which have many callers that rarely run.
+	// It halves the memory of goldmark; see make libraries.
+	maxVendoredInline = 10
 )
 
 // inlineState describes how the calls of a function are lowered, and its own call site if it is
@@ -62,7 +66,11 @@ func (l *lowerer) isSimple(fn *ssa.Function) bool {
 }
 
 func (l *lowerer) isSmall(fn *ssa.Function) bool {
-	if !l.isSimple(fn) || size(fn) > maxInline {
+	limit := maxInline
+	if l.vendored(fn.Object()) {
+		limit = maxVendoredInline
+	}
+	if !l.isSimple(fn) || size(fn) > limit {
 		return false
 	}
 	for _, b := range fn.Blocks {

@@ -79,6 +79,10 @@ type Script struct {
 	Refuse      func(pos token.Pos, why string)
 	// the values of functions without a body that stand for large literals
 	Literals map[types.Object]object.Literal
+	// reports whether a package is a vendored library, whose code is kept small; may be nil
+	Vendored func(*types.Package) bool
+	// reports whether compiled code may call a method of such a library
+	Callback func(*types.Func) bool
 }
 
 // lowerer generates the program for one script.
@@ -161,7 +165,6 @@ func Program(s Script) *object.File {
 // fixed point, because dispatch depends on which types are converted to interfaces, and that
 // depends on the reachable functions.
 func (l *lowerer) functions() (dispatch string) {
-	registered := map[object.ID]bool{}
 	for {
 		for len(l.queue) > 0 {
 			v := l.queue[0]
@@ -173,6 +176,7 @@ func (l *lowerer) functions() (dispatch string) {
 		for i := 0; i < len(l.invokes); i++ {
 			dispatch += l.writeDispatch(l.invokes[i])
 		}
+		registered := map[object.ID]bool{} // anew, because further methods may be dispatched by now
 		for i := 0; i < len(l.order); i++ {
 			l.register(l.types[l.order[i]], registered)
 		}
@@ -261,6 +265,11 @@ func (l *lowerer) own(fn *ssa.Function) bool {
 		fn = fn.Origin()
 	}
 	return slices.Contains(l.packages, fn.Pkg)
+}
+
+// vendored reports whether a library declares obj, which may be nil.
+func (l *lowerer) vendored(obj types.Object) bool {
+	return l.Vendored != nil && obj != nil && obj.Pkg() != nil && l.Vendored(obj.Pkg())
 }
 
 // isInitializer reports whether fn initializes a package's variables and calls its init functions.

@@ -3,6 +3,7 @@ package lower
 import (
 	"fmt"
 	"go/types"
+	"slices"
 
 	"golang.org/x/tools/go/ssa"
 
@@ -22,11 +23,11 @@ func (l *lowerer) register(t types.Type, seen map[object.ID]bool) {
 	seen[id] = true
 	if !types.IsInterface(t) {
 		l.eachMethod(t, func(m *types.Func, fn *ssa.Function) {
-			fmt.Fprintf(&l.setup, "\trt.Method(%d, %q, %s)\n", id, l.method(m).Key(), l.funcValue(fn))
+			l.registerMethod(id, m, fn)
 		})
 		set := l.Program.MethodSets.MethodSet(t)
 		for i := range set.Len() {
-			if field, ok := l.embedded(set.At(i)); ok {
+			if field, ok := l.embedded(set.At(i)); ok && l.once(fmt.Sprint("promoted ", id, " ", i)) {
 				fmt.Fprintf(&l.setup, "\trt.Promoted(%d, %q, %d)\n", id, set.At(i).Obj().Name(), field)
 			}
 		}
@@ -46,6 +47,34 @@ func (l *lowerer) register(t types.Type, seen map[object.ID]bool) {
 	if l.named(t) != nil && !types.IsInterface(t) {
 		l.register(types.NewPointer(t), seen) // for addressable values
 	}
+}
+
+// registerMethod adds a method to the table of a type, if anything may look it up there: compiled
+// code, or a dispatch function that does not recognize its receiver.
+func (l *lowerer) registerMethod(id object.ID, m *types.Func, fn *ssa.Function) {
+	callback := !l.vendored(m) || l.Callback(m)
+	dispatched := func(v *invoke) bool { return v.method.Name() == m.Name() && l.method(v.method) == l.method(m) }
+	if !callback && !slices.ContainsFunc(l.invokes, dispatched) {
+		return
+	}
+	key := l.method(m).Key()
+	if !l.once(fmt.Sprint("method ", id, " ", key)) {
+		return
+	}
+	value := l.funcValue
+	if !callback && !l.recovers(fn) {
+		value = l.staticValue
+	}
+	fmt.Fprintf(&l.setup, "\trt.Method(%d, %q, %s)\n", id, key, value(fn))
+}
+
+// staticValue is like funcValue, but shares the code of the function's direct calls.
+func (l *lowerer) staticValue(fn *ssa.Function) string {
+	name := "s" + l.static(fn)
+	if l.once(name) {
+		l.global(name, l.typ(valueType(fn)), l.static(fn))
+	}
+	return name
 }
 
 // embedded returns the index of the embedded field that a method is promoted from, if that field

@@ -1,0 +1,45 @@
+package script
+
+import (
+	"go/types"
+
+	"github.com/wakefs/wakefs/triggers/script/internal/reach"
+)
+
+// A callback is a method of a script's type that compiled code may call. Other methods of libraries
+// are compiled only if interpreted code calls them, because the interpreter needs memory for each.
+
+// loadCallbacks sets l.callbacks to the methods of the built-in packages' interfaces, and those that
+// package rt looks up without one.
+func (l *library) loadCallbacks() error {
+	if l.callbacks != nil {
+		return nil
+	}
+	shapes := map[reach.Shape]bool{
+		{Name: "Error", Results: 1}:           true,
+		{Name: "Unwrap", Results: 1}:          true,
+		{Name: "Is", Params: 1, Results: 1}:   true,
+		{Name: "As", Params: 1, Results: 1}:   true,
+		{Name: "Peek", Params: 1, Results: 2}: true,
+	}
+	for _, path := range Packages() {
+		pkg, err := l.Import(path)
+		if err != nil {
+			return err
+		}
+		for _, name := range pkg.Scope().Names() {
+			if i, ok := pkg.Scope().Lookup(name).Type().Underlying().(*types.Interface); ok && !isHidden(path, name) {
+				for m := range i.Methods() {
+					shapes[reach.ShapeOf(m)] = true
+				}
+			}
+		}
+	}
+	l.callbacks = shapes
+	return nil
+}
+
+// isCallback implements lower.Script.Callback. A template can call any exported method.
+func (im *importer) isCallback(m *types.Func) bool {
+	return im.templates && m.Exported() || im.lib.callbacks[reach.ShapeOf(m)]
+}
