@@ -9,8 +9,8 @@ import (
 // A callback is a method of a script's type that compiled code may call. Other methods of libraries
 // are compiled only if interpreted code calls them, because the interpreter needs memory for each.
 
-// loadCallbacks sets l.callbacks to the methods of the built-in packages' interfaces, and those that
-// package rt looks up without one.
+// loadCallbacks sets l.callbacks to the methods of the built-in packages' interfaces, and those
+// that package rt looks up without one.
 func (l *library) loadCallbacks() error {
 	if l.callbacks != nil {
 		return nil

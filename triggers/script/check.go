@@ -128,7 +128,8 @@ func (c *checked) names() {
 	}
 }
 
-// hiddenDirective returns the name of a directive of the Go compiler that scripts may not use, or "".
+// hiddenDirective returns the name of a directive of the Go compiler that scripts may not use, or
+// "".
 func hiddenDirective(c *ast.Comment) string {
 	if strings.HasPrefix(c.Text, "//go:linkname") || strings.HasPrefix(c.Text, "//go:embed") {
 		return strings.Fields(c.Text)[0]

@@ -10,8 +10,8 @@ import (
 )
 
 // allowedCalls lists the system calls of ordinary programs. No other reaches the kernel. Except for
-// privilegedCalls and capset, they fail with ENOSYS, as on an older kernel, for which libraries have
-// a fallback. That covers io_uring, splice, and memory that no process accounts for (memfd and
+// privilegedCalls and capset, they fail with ENOSYS, as on an older kernel, for which libraries
+// have a fallback. That covers io_uring, splice, and memory that no process accounts for (memfd and
 // System V).
 var allowedCalls = []uint32{
 	// files

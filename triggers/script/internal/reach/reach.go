@@ -1,9 +1,10 @@
 // Package reach finds the declarations of libraries that a script reaches, and removes the others
 // if they need something that scripts cannot have.
 //
-// All of the script's own code is reached, and so is what initializes a library: its init functions,
-// and the variables whose values come from calls. A reached declaration reaches those that it names.
-// A method of a reached type is also reached if an interface method of its [Shape] is called.
+// All of the script's own code is reached, and so is what initializes a library: its init
+// functions, and the variables whose values come from calls. A reached declaration reaches those
+// that it names. A method of a reached type is also reached if an interface method of its [Shape]
+// is called.
 //
 // The package grants nothing. The compiler checks what remains as it checks a script, so a mistake
 // here leads to a refusal, or to the panic of a removed method.
