@@ -53,7 +53,7 @@ COMPUTE := crypto/ecdh $(addprefix crypto/internal/fips140/,edwards25519/... mlk
 RACE := -race -gcflags=all=-dwarf=false $(foreach p,$(COMPUTE),'-gcflags=$(p)=-dwarf=false -race=false')
 # Tests that are too long for `make test-all`, or need an idle machine, have a build tag.
 # The last -tags wins, so these repeat the one above.
-ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model,survive,crashpoints,kubernetes,mounts
+ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model,survive,crashpoints,kubernetes,mounts,libraries
 files-with = $(shell grep -rlx --include='*_test.go' '//go:build $(1)' .)
 # $(call tagged,TAG): the arguments of `go test` for the tests with that tag, and for no others.
 tagged = -tags=pebblegozstd,$(1) -count=1 \
@@ -102,7 +102,7 @@ bin/axe.min.js: .ci/axe
 
 .PHONY: programs
 programs: bin/axe.min.js ## install the programs that the tests of the samples, the README, the console and the model run
-	@./.ci/deps $(SAMPLE_PROGRAMS) curl chromium acl attr
+	@./.ci/deps $(SAMPLE_PROGRAMS) curl chromium acl attr jupyter-nbconvert python3-ipykernel
 
 .PHONY: run
 run: deps build ## run a node with the sample functions; it mounts ./mnt, serves the console and S3, and takes more FLAGS
@@ -181,6 +181,10 @@ systemd: build ## the Debian package under systemd, in qemu, as root on amd64; E
 fuzz-scripts: ## compare scripts with the Go compiler: Go's own test programs and 1,000 random ones
 	WAKEFS_GO_TEST=$${WAKEFS_GO_TEST:-.} WAKEFS_SEED=$${WAKEFS_SEED:-$$RANDOM} \
 	  WAKEFS_COUNT=$${WAKEFS_COUNT:-1000} $(GO) test -v -count=1 -timeout 14h ./triggers/conformance
+
+.PHONY: libraries
+libraries: ## download 24 popular libraries, and compare their output and CPU time in a script with compiled Go
+	$(GO) test -v -timeout 1h $(call tagged,libraries)
 
 .PHONY: campaign
 campaign: deps build ## exactly once: functions on 20,000 files while workers and the node are killed

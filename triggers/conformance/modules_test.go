@@ -54,6 +54,14 @@ func TestModules(t *testing.T) {
 
 // goRun returns the output of a module that the Go compiler has built.
 func goRun(t *testing.T, a *txtar.Archive) []byte {
+	return goCommand(t, extract(t, a), "run", libraryTags, "-gcflags=example.com/...=-N -l", ".")
+}
+
+// libraryTags selects the files of a library that scripts get.
+const libraryTags = "-tags=purego,noasm,safe,appengine"
+
+// extract returns a directory with the files of an archive.
+func extract(t *testing.T, a *txtar.Archive) string {
 	module, err := txtar.FS(a)
 	if err != nil {
 		t.Fatal(err)
@@ -62,12 +70,17 @@ func goRun(t *testing.T, a *txtar.Archive) []byte {
 	if err := os.CopyFS(dir, module); err != nil {
 		t.Fatal(err)
 	}
+	return dir
+}
+
+// goCommand runs the go command in dir, and returns its output.
+func goCommand(t *testing.T, dir string, args ...string) []byte {
 	var stderr strings.Builder
-	cmd := exec.CommandContext(t.Context(), "go", "run", "-tags=purego,noasm,safe,appengine", "-gcflags=example.com/...=-N -l", ".")
+	cmd := exec.CommandContext(t.Context(), "go", args...)
 	cmd.Dir, cmd.Env, cmd.Stderr = dir, append(os.Environ(), "CGO_ENABLED=0"), &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("go run: %v\n%s", err, &stderr)
+		t.Fatalf("go %s: %v\n%s", args[0], err, &stderr)
 	}
 	return out
 }
