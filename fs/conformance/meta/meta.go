@@ -58,6 +58,7 @@ func Run(t *testing.T, open func(t *testing.T) fs.MetaService) {
 		{"SpeculateConflicts", testSpeculateConflicts},
 		{"SpeculatePermissions", testSpeculatePermissions},
 		{"Placement", testPlacement},
+		{"Members", testMembers},
 		{"Status", testStatus},
 	}
 	for _, test := range tests {

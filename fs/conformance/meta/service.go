@@ -349,3 +349,23 @@ func testPlacement(e *env) {
 		return true
 	})
 }
+
+// testMembers checks that a list stays as it is during later calls.
+func testMembers(e *env) {
+	m := e.session("a")
+	var lists [][]fs.Member
+	secrets := []string{"one", "two", "six"}
+	for i, secret := range secrets {
+		member := fs.Member{ID: "00000001", Epoch: fs.Epoch(i + 1), Role: fs.MountMember, Secret: []byte(secret)}
+		_, err := m.Propose(e.ctx, &fs.Tx{Ops: []fs.Op{&fs.PutMember{Member: member}}}, fs.Committed)
+		e.ok(err)
+		list, err := m.Members(e.ctx)
+		e.ok(err)
+		lists = append(lists, list)
+	}
+	for i, list := range lists {
+		if len(list) != 1 || string(list[0].Secret) != secrets[i] {
+			e.Errorf("the list with the secret %q is now %+v", secrets[i], list)
+		}
+	}
+}
