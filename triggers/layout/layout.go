@@ -26,7 +26,8 @@ const (
 )
 
 // ErrTooLarge is the error for a function whose files exceed script.MaxSource.
-var ErrTooLarge = fmt.Errorf("the source is larger than %d bytes", script.MaxSource)
+var ErrTooLarge = fmt.Errorf("the source is larger than %d bytes, which includes the packages that it imports",
+	script.MaxSource)
 
 // IsScript reports whether a file with this name is the source of a function.
 func IsScript(name string) bool {

@@ -132,6 +132,6 @@
 // # Third-party libraries
 //
 // A function with a folder of its own and a go.mod can import its subfolders, and the libraries
-// that go mod vendor has copied there, if they import only the allowed packages. They are
-// interpreted like the script, in the same version of the language, whatever their go.mod says.
+// that go mod vendor has copied there, if the code that it reaches uses only the allowed packages.
+// They are interpreted like the script, in its version of Go, whatever their go.mod says.
 package wake
