@@ -30,6 +30,9 @@ const (
 
 // runModel runs seeds from WAKEFS_SEED on, and reports the shortest failure of each class.
 func runModel(t *testing.T, m *model.Model, seeds int) {
+	for _, f := range m.RunDirected() {
+		t.Error(f)
+	}
 	first := testkit.Seed(t)
 	var mu sync.Mutex
 	failures := map[string][]*model.Failure{}

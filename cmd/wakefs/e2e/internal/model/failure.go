@@ -67,10 +67,14 @@ func (m *Model) Reduce(f *Failure, deadline time.Time) *Failure {
 }
 
 func (m *Model) replay(seed uint64, steps []step) *Failure {
-	w := m.newWorld(seed, reducingTimeout)
-	return w.run(func(*world) []step {
+	return m.newWorld(seed, reducingTimeout).run(once(steps))
+}
+
+// once returns a source of steps that has just these.
+func once(steps []step) func(*world) []step {
+	return func(*world) []step {
 		all := steps
 		steps = nil
 		return all
-	})
+	}
 }

@@ -2,10 +2,12 @@ package model
 
 import (
 	"crypto/md5"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 )
 
 type etagAt struct{ path, etag string }
@@ -43,7 +45,7 @@ func (w *world) judgeObjects(c *change) error {
 			return faultf("objects: the metadata describes a former content", "%s has %s: %s", p, sumHeader, sum)
 		}
 		w.etags[etagAt{p, etag}] = e.content
-		err = w.judgeDownload(p, e)
+		err = errors.Join(w.judgeDownload(p, e), w.judgeDate(p, old, e))
 		if err != nil {
 			return err
 		}
@@ -69,4 +71,18 @@ func (w *world) judgeDownload(p string, e *entry) error {
 	}
 	w.etags[etagAt{p, etag}] = e.content
 	return nil
+}
+
+// judgeDate checks that a client which asks with the date of a former content gets the new one.
+// Dates cannot tell two contents of the same second apart.
+func (w *world) judgeDate(p string, old, e *entry) error {
+	if !old.isFile() || old.mtime/1e9 == e.mtime/1e9 {
+		return nil
+	}
+	date := time.Unix(0, old.mtime).UTC().Format(http.TimeFormat)
+	res, err := w.s3(root, "GET", w.name+"/"+p, "", "If-Modified-Since", date)
+	if err == nil && res.Status != http.StatusOK {
+		err = faultf("objects: the date of a former content is still valid", "%s: %d", p, res.Status)
+	}
+	return err
 }

@@ -90,6 +90,10 @@ func (w *world) openTrash(mount string) (string, tree, pastRule, error) {
 			}
 			listed = listed || e.content == l.entry().content
 		}
+		if l.cause == deletes && l.entry().isDir() && !showsFolder(got, l) {
+			return "", nil, nil, faultf("past: the trash lacks a folder's attributes", "%s was %v",
+				l.path, l.entry())
+		}
 		if !listed && l.belongsInTrash() {
 			return "", nil, nil, faultf("past: the trash does not list what a step "+string(l.cause), "%s, which was %v",
 				l.path, l.entry())
@@ -111,6 +115,13 @@ func (w *world) openTrash(mount string) (string, tree, pastRule, error) {
 		}
 		return may, may && len(versions[p]) == 1 && w.isUndisturbed(versions[p][0]), err
 	}, nil
+}
+
+// showsFolder reports whether the trash has a deleted folder as it was.
+func showsFolder(trash tree, l *loss) bool {
+	return slices.ContainsFunc(trash.paths(), func(p string) bool {
+		return withoutVersions(p) == withoutVersions(l.path) && sameFile(trash[p], l.entry())
+	})
 }
 
 // mayListTrash reports whether a user may learn the names in a folder of the trash. For each name,

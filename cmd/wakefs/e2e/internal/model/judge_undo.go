@@ -3,6 +3,7 @@ package model
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"path"
 	"slices"
 
@@ -149,6 +150,20 @@ func (w *world) judgeSingle(run *undoRun) error {
 		}
 		if run.before[p] == nil && e.mtime != was.mtime {
 			return faultf("undo: a folder comes back with another time", "%s", p)
+		}
+	}
+	return nil
+}
+
+// judgeFolderObjects checks that a complete undo brings back the objects that stood for folders.
+func (w *world) judgeFolderObjects(run *undoRun) error {
+	for _, dir := range w.mark.folders {
+		res, err := w.s3(root, "GET", w.name+"/"+dir+"/", "")
+		if err != nil {
+			return err
+		}
+		if res.Status != http.StatusOK && run.code == 0 && within(dir, run.dir) {
+			return faultf("undo: a folder's object stays missing", "%s/: %d", dir, res.Status)
 		}
 	}
 	return nil

@@ -35,10 +35,11 @@ func (l *loss) belongsInTrash() bool {
 
 // A mark is the moment to which an undo goes back.
 type mark struct {
-	time   time.Time
-	tree   tree
-	losses int     // that were before it
-	causes []cause // of each change since
+	time    time.Time
+	tree    tree
+	losses  int      // that were before it
+	causes  []cause  // of each change since
+	folders []string // whose objects S3 has deleted since
 }
 
 func (w *world) setMark() { w.mark = mark{time: time.Now(), tree: w.tree, losses: len(w.losses)} }

@@ -44,6 +44,11 @@ var consoleKinds = []kind{
 	{"console: delete a selection, and undo", 2, deleteSelection},
 	{"console: move a selection", 2, moveSelection},
 	{"console: zip", 2, downloadZip},
+	{"console: restore", 2, func(c *chooser) []step {
+		p := c.anything()
+		remove := c.onMount(root, on("rm -rf %s", p).that(deletes))
+		return []step{takeSnapshot(), remove, consoleRestore(p, c.tree[p].isFile() && c.oneIn(2))}
+	}},
 }
 
 func deleteInConsole(c *chooser) []step {
@@ -128,4 +133,43 @@ func (c *chooser) inConsole(verb, p, field, value string, cmd command) []step {
 		}
 		return w.act(action{product: product, twin: twin, cause: cmd.cause, mayRefuse: w.tree.hasLinkOn(cmd.paths...)})
 	}}}
+}
+
+// consoleRestore copies a deleted path out of the snapshot, with the contents and times of then.
+// With named, the form has the destination, as on the page of a file.
+func consoleRestore(p string, named bool) step {
+	text := sh("console root /restore/.past/$W/$W/%s -d confirmed=yes", p)
+	if named {
+		text += sh(" --data-urlencode to=/$W/%s", p)
+	}
+	return step{text: text, take: func(w *world) error {
+		if w.snapshot[p] == nil || w.tree[p] != nil {
+			return errUnsuited
+		}
+		form := url.Values{"confirmed": {"yes"}}
+		if named {
+			form.Set("to", w.abs(p))
+		}
+		target := url.URL{Path: "/restore/.past/" + w.name + w.abs(p)}
+		got, err := w.console(root, "POST", target, form.Encode())
+		if err != nil {
+			return err
+		}
+		after, err := w.look()
+		if err != nil {
+			return err
+		}
+		for _, name := range w.snapshot.paths() {
+			was, e := w.snapshot[name], after[name]
+			switch {
+			case !within(name, p) || got.noRoom: // hard links come back as copies, which need more
+			case e == nil || e.content != was.content:
+				return faultf("console: restore has another result", "%s was %v, and is %v", name, was, e)
+			case e.mtime != was.mtime:
+				return faultf("console: restore loses a time", "%s, which is %v", name, e)
+			}
+		}
+		w.succeed()
+		return w.adopt(after, change{})
+	}}
 }

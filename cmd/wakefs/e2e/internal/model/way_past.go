@@ -34,6 +34,12 @@ var pastKinds = []kind{
 			takeSnapshot(), c.onMount(root, c.saveByRename(p)), c.onMount(root, move), c.readPast(oneOf(c, snapshot, trash)),
 		}
 	}},
+	{"past: delete a folder with attributes", 1, func(c *chooser) []step {
+		dir := c.existing((*entry).isDir)
+		set := on("setfacl -dm "+c.aclEntry()+" %[1]s; setfattr -n user.tag -v kept %[1]s", dir)
+		remove := on("rm -rf %s", dir).that(deletes)
+		return []step{c.onMount(root, set), c.onMount(root, remove), c.readPast(trash)}
+	}},
 	{"past: forget", 1, func(c *chooser) []step {
 		p := c.existing((*entry).isFile)
 		return []step{c.onMount(root, c.saveWithBackup(p)), forget(p)}

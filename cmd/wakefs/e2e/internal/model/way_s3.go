@@ -205,18 +205,33 @@ func s3Delete(u *user, p string) step {
 		if !w.tree[p].isFile() {
 			return errUnsuited
 		}
-		twin := func() (outcome, error) {
-			line := sh("rm -f %s", p)
-			for _, dir := range above(p) {
-				_, err := os.Lstat(filepath.Join(w.top(0), dir))
-				if errors.Is(err, os.ErrNotExist) && w.inodes[w.tree[dir].ino].implied {
-					line += sh(" && rmdir %s", dir)
-				}
-			}
-			return w.onTwin(u, line)()
-		}
+		twin := func() (outcome, error) { return w.onTwin(u, sh("rm -f %s", p)+w.pruning(p))() }
 		return w.act(action{product: w.inS3(u, "DELETE", p, ""), twin: twin, cause: deletes, atomic: true})
 	}}
+}
+
+// s3DeleteFolder deletes the object that stands for a folder, which then goes with its last entry.
+func s3DeleteFolder(dir string) step {
+	return step{text: sh("s3 root DELETE $W/%s/", dir), take: func(w *world) error {
+		if !w.tree[dir].isDir() || w.inodes[w.tree[dir].ino].implied {
+			return errUnsuited
+		}
+		w.inodes[w.tree[dir].ino].implied = true
+		w.mark.folders = append(w.mark.folders, dir)
+		twin := func() (outcome, error) { return w.onTwin(root, "true"+w.pruning(dir+"/"))() }
+		return w.act(action{product: w.inS3(root, "DELETE", dir+"/", ""), twin: twin, cause: deletes})
+	}}
+}
+
+// pruning returns the commands that remove those implied folders above a key which S3 has removed.
+func (w *world) pruning(key string) (line string) {
+	for _, dir := range above(key) {
+		_, err := os.Lstat(filepath.Join(w.top(0), dir))
+		if errors.Is(err, os.ErrNotExist) && w.inodes[w.tree[dir].ino].implied {
+			line += sh(" && rmdir %s", dir)
+		}
+	}
+	return line
 }
 
 // A multipart upload has one part here.

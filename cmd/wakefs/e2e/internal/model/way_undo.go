@@ -39,10 +39,45 @@ var undoKinds = []kind{
 			c.onMount(u, c.writing(">%s", p).that(overwrites)), c.onMount(u, c.saveByRename(p)))
 		return []step{setMark(), overwrite, undo(".", overwrites)}
 	}},
+	{"undo: a save that removes another link", 2, func(c *chooser) []step {
+		p := c.existing((*entry).isFile)
+		link := path.Join(path.Dir(p), oneOf(c, fileNames...))
+		ln := c.onMount(root, on("ln -T %s %s", p, link).thatMoves())
+		return []step{ln, setMark(), c.saveAndUnlink(p, link), undo(".", deletes)}
+	}},
+	{"undo: a folder's object", 2, func(c *chooser) []step {
+		p := c.existing((*entry).isFile)
+		steps := []step{s3DeleteFolder(path.Dir(p)), s3Delete(root, p)}
+		if c.oneIn(2) {
+			slices.Reverse(steps)
+		}
+		return slices.Concat([]step{setMark()}, steps, []step{undo(".", deletes)})
+	}},
 	{"undo: a call", 3, func(c *chooser) []step {
 		call := oneOf(c, functionKinds...).choose(c)
 		return slices.Concat([]step{setMark()}, call, []step{undo(".", calls)})
 	}},
+}
+
+// saveAndUnlink returns the step in which one process saves a file as vim does, and then deletes
+// another name of the old version.
+func (c *chooser) saveAndUnlink(p, link string) step {
+	const program = `($p, $link, $text) = @ARGV; rename($p, "$p~") && open(F, ">", $p) && ` +
+		`print(F $text) && close(F) && unlink("$p~", $link) or die "$!\n"`
+	s := c.onMount(root, command{line: sh("perl -e %s %s %s %s", program, p, link, c.data().tag)})
+	return step{text: s.text, take: func(w *world) error {
+		file, other, earlier := w.tree[p], w.tree[link], len(w.losses)
+		if p == link || !file.isFile() || !other.isFile() || file.ino != other.ino {
+			return errUnsuited
+		}
+		err := s.take(w)
+		for _, l := range w.losses[earlier:] {
+			if l.path == link {
+				l.cause = deletes
+			}
+		}
+		return err
+	}}
 }
 
 // An undoRun is what an undo has done and said.
@@ -77,7 +112,10 @@ func undo(dir string, of cause) step {
 		if err == nil {
 			err = sameReports(dry, run.json)
 		}
-		for _, judge := range []func(*undoRun) error{w.judgeReport, w.judgeLosses, w.judgeRestored, w.judgeSingle} {
+		judges := []func(*undoRun) error{
+			w.judgeReport, w.judgeLosses, w.judgeRestored, w.judgeSingle, w.judgeFolderObjects,
+		}
+		for _, judge := range judges {
 			if err == nil {
 				err = judge(run)
 			}
