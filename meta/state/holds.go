@@ -134,9 +134,10 @@ func (f *File) pinned() bool { return f.Existed && f.from == 0 }
 // IsSnapshot reports whether the hold is a snapshot, and not an undo record.
 func (h *Hold) IsSnapshot() bool { return h.Kind == NamedSnapshot || h.Kind == AutomaticSnapshot }
 
-// IsDeletion reports whether the hold is of a program that did nothing but remove names.
+// IsDeletion reports whether the hold is of a program that did nothing but remove names, or the
+// object of a directory.
 func (h *Hold) IsDeletion() bool {
-	return h.Kind == RemovalRecord && len(h.Steps) > 0 &&
+	return h.deletedOnlyObject() || h.Kind == RemovalRecord && len(h.Steps) > 0 &&
 		!slices.ContainsFunc(h.Steps, func(s Step) bool { return s.Kind != StepRemove })
 }
 

@@ -92,11 +92,21 @@ func (t *txn) imply(op *fs.Imply) error {
 	} else {
 		err = t.mayEdit(parent)
 	}
-	if err == nil && n.Implied != op.Implied {
-		n.Implied = op.Implied
-		t.bump(n)
+	if err == nil {
+		t.setImplied(n, op.Implied)
 	}
 	return err
+}
+
+// setImplied deletes or makes the object that stands for a directory. History can take that back,
+// but the directory keeps its provenance, so that no other undo finds it changed.
+func (t *txn) setImplied(n *inode, implied bool) {
+	if n.Implied == implied {
+		return
+	}
+	n.Implied = implied
+	t.bump(n)
+	n.reimplied = t.upgraded() && !n.made
 }
 
 func (t *txn) prune(op *fs.Prune, r *fs.OpResult) error {

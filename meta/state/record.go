@@ -23,6 +23,7 @@ type inode struct {
 	edited    bool     // changed its content or attributes
 	dropped   bool     // removed one of its names
 	emptied   bool     // truncated it to 0 bytes
+	reimplied bool     // deleted or made the object that stands for the directory
 	relocated bool     // moved its data
 	reverted  bool     // gave it the content of an earlier time
 	purged    bool     // hid it from the existing holds
@@ -52,7 +53,9 @@ type inodeHistory struct {
 
 	// These exist from format 5 on.
 	Creator uint64 // the actor that created a file, or 0
-	Former  string // a file's last paths before it was renamed, each followed by a NUL
+	// Former has a file's last paths before it was renamed, each followed by a NUL. One more NUL says
+	// that Name is another hard link than the one that was renamed last.
+	Former string
 	// Series is the first of the files that this one has replaced in turn, or 0. ReplacedAs is the
 	// name at which the next one has replaced it. See replace.go.
 	Series     fs.Ino

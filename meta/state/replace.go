@@ -72,14 +72,14 @@ const maxSave = int64(10 * time.Second)
 // the first. If the Tx is about to remove such a backup file, savedAs returns the new file and its
 // name.
 func (t *txn) savedAs(dir, backup *inode, backupName string) (n *inode, name string, err error) {
-	justRenamed := backup.Former != "" && max(t.tx.Time-backup.Ctime, backup.Ctime-t.tx.Time) < maxSave
-	if !justRenamed || t.actor() == 0 {
+	recent := max(t.tx.Time-backup.Ctime, backup.Ctime-t.tx.Time) < maxSave
+	if !recent || !backup.wasRenamedTo(dir.Ino, backupName) || t.actor() == 0 {
 		return nil, "", nil
 	}
 	paths := backup.formerPaths()
 	former := paths[len(paths)-1]
 	name = lastName(former)
-	// Which of several hard links was renamed is not recorded, but a backup is named after its file.
+	// A backup is named after its file.
 	if backup.Nlink > 1 && !strings.Contains(backupName, name) {
 		return nil, "", nil
 	}

@@ -101,6 +101,18 @@ func (t *txn) rememberPath(n *inode, at nameIn) error {
 	return nil
 }
 
+// wasRenamedTo reports whether a name is the one that the file got for its last former path.
+func (n *inode) wasRenamedTo(dir fs.Ino, name string) bool {
+	return n.Former != "" && !strings.HasSuffix(n.Former, "\x00\x00") && n.Parent == dir && n.Name == name
+}
+
+// leaveName notes that another hard link takes the place of a name, which was not renamed to it.
+func (n *inode) leaveName(dir fs.Ino, name string) {
+	if n.wasRenamedTo(dir, name) {
+		n.Former += "\x00"
+	}
+}
+
 func (n *inode) formerPaths() []string {
 	return strings.FieldsFunc(n.Former, func(c rune) bool { return c == 0 })
 }

@@ -277,8 +277,9 @@ func (t *txn) removeFromTrash(id fs.Ino, record fs.TxNum) error {
 	return t.countEntry(id, -1)
 }
 
-// folder returns a folder as an inode in the past, with a view of its own.
-func (it *item) folder(id fs.Ino) pastInode {
+// folder returns a folder as an inode in the past, with a view of its own. It has the item's
+// access ACL, and the other attributes of the list.
+func (it *item) folder(id fs.Ino, list ...xattr) pastInode {
 	version := fs.Version(it.changed)
 	n := &inode{Attr: fs.Attr{
 		Ino: it.ino, Mode: it.mode, UID: it.uid, GID: it.gid, Size: dirSize, Version: version, DataVersion: version,
@@ -286,10 +287,14 @@ func (it *item) folder(id fs.Ino) pastInode {
 		Nlink: 1, // the number of subdirectories is unknown, as on btrfs
 	}}
 	v := kv.NewMem()
+	list = slices.DeleteFunc(list, func(x xattr) bool { return x.name == acl.Access })
 	if it.acl != nil {
-		n.Xattrs, n.HasXattr = 1, true
-		v.Set(keyName(nil, tagXattr, n.Ino, acl.Access), it.acl)
+		list = append(list, xattr{acl.Access, it.acl})
 	}
+	for _, x := range list {
+		v.Set(keyName(nil, tagXattr, n.Ino, x.name), x.value)
+	}
+	n.Xattrs, n.HasXattr = uint64(len(list)), len(list) > 0
 	v.Set(key1(nil, tagInode, n.Ino), n.append(nil))
 	p := pastInode{attr: n.Attr, view: v, n: n}
 	p.attr.Ino, p.attr.Parent = id, it.parent
@@ -322,7 +327,39 @@ func findFolder(r kv.Reader, id fs.Ino, it *item) (pastInode, error) {
 		}
 		p.n.Parent = above.ino
 	}
-	return p, p.compareWithNow(r)
+	if err := p.compareWithNow(r); err != nil {
+		return p, err
+	}
+	list, err := p.xattrsOfFolder(r)
+	if len(list) > 0 {
+		whole := it.folder(id, list...)
+		whole.n.Parent, whole.attr.Now = p.n.Parent, p.attr.Now
+		p = whole
+	}
+	return p, err
+}
+
+// xattrsOfFolder returns the attributes with which a folder's directory was removed. If it was not,
+// they are the present ones, provided that the same users may read those.
+func (p *pastInode) xattrsOfFolder(r kv.Reader) ([]xattr, error) {
+	lo := keyTrashList(p.attr.Ino, removals, "\x00")
+	newest, err := firstKeys(r, lo, kv.PrefixEnd(lo), 1)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(newest) > 0 && len(newest[0]) == len(lo)+8:
+		r = view{r, ^fs.TxNum(binary.BigEndian.Uint64(newest[0][len(lo):]))}
+	case p.attr.Now != 0:
+		return nil, nil
+	}
+	n, err := getInode(r, p.n.Ino)
+	if err == fs.KindNotFound {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return xattrs(r, n)
 }
 
 // pathInTrash returns an item's path below the trash. That of a file is NAME~RECORD, which stays

@@ -164,7 +164,7 @@ func (t *txn) writeUndoRecord() error {
 		if (n.data || n.edited) && !n.reverted {
 			n.restore = progress{}
 		}
-		lostContent := n.dropped || n.emptied
+		lostContent := n.dropped || n.emptied || n.reimplied && n.Implied
 		if mayLose && !j.wanted && lostContent {
 			var err error
 			if j.wanted, err = t.worthRecording(n); err != nil {
@@ -200,11 +200,15 @@ func (t *txn) newRecord() (Hold, error) {
 			}
 		}
 	}
-	removed := map[fs.Ino]nameIn{}
+	removed, ofUpload := map[fs.Ino]nameIn{}, map[fs.Ino]bool{}
 	for i := range j.steps {
 		s := &j.steps[i]
 		if err := t.fillPaths(s); err != nil {
 			return h, err
+		}
+		if h.Kind == RemovalRecord && s.endsUpload() {
+			ofUpload[s.Ino] = true
+			continue
 		}
 		h.Steps = append(h.Steps, s.Step)
 		if s.Kind == StepRemove {
@@ -212,7 +216,9 @@ func (t *txn) newRecord() (Hold, error) {
 		}
 	}
 	for _, n := range t.inodes.list {
-		if appeared := !n.was.named && n.Nlink > 0; n.edited || n.dropped || appeared {
+		appeared := !n.was.named && n.Nlink > 0
+		changed := n.edited || n.reimplied || n.dropped || appeared
+		if changed && !ofUpload[n.Ino] {
 			f, err := t.recordFile(n, removed[n.Ino])
 			if err != nil {
 				return h, err
@@ -226,11 +232,17 @@ func (t *txn) newRecord() (Hold, error) {
 	return h, nil
 }
 
+// endsUpload reports whether a step only clears away a multipart upload. The undo of the file that
+// it has replaced must not depend on its folder, which expires, nor keep its parts.
+func (s *Step) endsUpload() bool {
+	return isBelow(s.Path, fs.UploadDir) && isBelow(cmp.Or(s.OldPath, s.Path), fs.UploadDir)
+}
+
 // recordFile pins an inode for the Tx's undo record. removed is a name that it has lost, if any.
 func (t *txn) recordFile(n *inode, removed nameIn) (f File, err error) {
 	f = File{
 		Ino: n.Ino, Type: n.Mode & fs.ModeType, Existed: n.was.named, Exists: n.Nlink > 0,
-		Edited: n.edited || !n.was.named, edited: n.Edited, from: n.heldBy,
+		Edited: n.edited || n.reimplied || !n.was.named, edited: n.Edited, from: n.heldBy,
 	}
 	f.Path, err = t.path(n)
 	if err != nil || !f.pinned() && f.from != noHold {
@@ -442,6 +454,9 @@ func (t *txn) markUndone(first *Hold) (err error) {
 
 // planUndo checks that a record's files are as its Tx left them, and returns those to revert.
 func (t *txn) planUndo(h *Hold, force bool) (list []reversal, err error) {
+	if h.deletedOnlyObject() {
+		return nil, nil
+	}
 	var conflicts Conflicts
 	for i := range h.Files {
 		f := &h.Files[i]
@@ -539,6 +554,9 @@ func (t *txn) undoStep(v *reversal, end int64) error {
 // takeBack reverts the files, and then does the opposite of each step, the last first. It uses the
 // ordinary operations, with their rules and their events.
 func (t *txn) takeBack(h *Hold, list []reversal) error {
+	if h.deletedOnlyObject() {
+		return t.giveObjectBack(&h.Files[0])
+	}
 	for i := range list {
 		if err := t.revert(&list[i]); err != nil {
 			return err
@@ -632,8 +650,14 @@ func (t *txn) giveBack(s *Step) (err error) {
 		return t.link(&fs.Link{Ino: s.Ino, Parent: at.dir, Name: at.name}, &fs.OpResult{})
 	}
 	other, err := t.standIn(n.Ino)
-	if err != nil || other != n.Ino {
+	if err != nil {
 		return err
+	}
+	if other != n.Ino {
+		if n.Implied {
+			return nil
+		}
+		return t.giveObjectBack(&File{Ino: other, Path: s.Path})
 	}
 	dir, err := t.dir(at.dir)
 	if err != nil || n.Nlink > 0 {
@@ -694,6 +718,7 @@ func (t *txn) revert(v *reversal) error {
 	t.bump(n)
 	n.Mode, n.UID, n.GID, n.Flags, n.Atime, n.Mtime = old.Mode, old.UID, old.GID, old.Flags, old.Atime, old.Mtime
 	n.Edited, n.Origin, n.Partial, n.restore = old.Edited, old.Origin, false, progress{}
+	n.Implied = old.Implied
 	n.edited, n.reverted = true, true
 	if !attrib {
 		return nil

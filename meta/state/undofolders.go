@@ -30,6 +30,28 @@ func (t *txn) untouchedFolders(h *Hold) (map[fs.Ino]int64, error) {
 	return times, nil
 }
 
+// deletedOnlyObject reports whether a record is of the deletion of a directory's object, which has
+// left the directory to its entries.
+func (h *Hold) deletedOnlyObject() bool {
+	return h.Kind == RemovalRecord && len(h.Steps) == 0 && len(h.Files) == 1 && h.Files[0].Type == fs.ModeDir
+}
+
+// giveObjectBack makes a directory an object again. Its attributes stay as they are now.
+func (t *txn) giveObjectBack(f *File) error {
+	ino, err := t.standIn(f.Ino)
+	if err != nil {
+		return err
+	}
+	n, err := t.dir(ino)
+	if err == fs.KindNotFound {
+		return Conflicts{{ConflictGone, f.Ino, f.Path, nil}}.err()
+	}
+	if err == nil {
+		t.setImplied(n, false)
+	}
+	return err
+}
+
 // standIn returns the directory into which an undo puts the entries of dir. That is dir itself,
 // unless it was removed and then made anew with the same attributes, as S3 does with a prefix.
 func (t *txn) standIn(dir fs.Ino) (fs.Ino, error) {

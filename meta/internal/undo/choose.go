@@ -83,7 +83,8 @@ func (c *chooser) examine(h *state.Hold) error {
 	case err != nil:
 		return err
 	case !inside:
-		if h.IsDeletion() && h.UndoneBy == 0 && h.Steps[0].Type == fs.ModeDir && c.q.Trigger == "" {
+		removedFolder := h.IsDeletion() && len(h.Steps) > 0 && h.Steps[0].Type == fs.ModeDir
+		if removedFolder && h.UndoneBy == 0 && c.q.Trigger == "" {
 			c.candidates = append(c.candidates, candidate{h.Num, h.Steps[0].Ino, foldersOf(h)})
 		}
 		return nil
