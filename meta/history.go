@@ -51,6 +51,20 @@ func historyState(r kv.Reader) (HistoryState, error) {
 	return st, err
 }
 
+// SetHistory sets the mode of history; see fs.SetHistory. Errors: KindNotLeader, KindUnavailable,
+// KindInvalid.
+func (n *Node) SetHistory(ctx context.Context, mode fs.HistoryMode, minAge time.Duration) error {
+	for {
+		err := n.keeper.SetMode(ctx, &fs.SetHistory{Mode: mode, MinAge: int64(minAge)})
+		if fs.KindOf(err) != fs.KindConflict {
+			return err
+		}
+		if err := n.Drain(ctx); err != nil { // the keeper has just noted a loss
+			return err
+		}
+	}
+}
+
 // Snapshot describes a snapshot.
 type Snapshot struct {
 	Name      string

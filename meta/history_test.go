@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/history"
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
+	"github.com/wakefs/wakefs/meta/state"
 )
 
 // historyNode is a node in memory with history and one data disk, in virtual time.
@@ -402,6 +404,22 @@ func TestUpgradeCountsQuotasAnew(t *testing.T) {
 		list, err := h.Quotas(t.Context(), "")
 		if want := (fs.Quota{Dir: dir, MaxFiles: 9, Files: 1}); err != nil || len(list) != 1 || list[0].Quota != want {
 			t.Errorf("%+v, %v", list, err)
+		}
+	})
+}
+
+// An undo may follow the command at once, so the gap cannot wait for the keeper's next pass.
+func TestGapFollowsTheModeAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistoryNode(t, time.Hour)
+		h.propose(&fs.PutNote{Name: history.FrozenNote, Value: []byte("so that no pass helps")})
+		for _, mode := range []fs.HistoryMode{fs.HistoryOff, fs.HistoryOn} {
+			h.must(h.SetHistory(t.Context(), mode, 0))
+			gaps, err := readApplied(h.Node, state.Gaps)
+			h.must(err)
+			if len(gaps) != 1 || (gaps[0].Until == state.StillOpen) != (mode == fs.HistoryOff) {
+				t.Errorf("in mode %d the gaps are %+v", mode, gaps)
+			}
 		}
 	})
 }

@@ -177,8 +177,7 @@ func (k *Keeper) pauseOrResume(ctx context.Context, mode fs.HistoryMode, s *Spac
 	default:
 		return nil
 	}
-	_, err := k.commit(ctx, false, op)
-	return err
+	return k.SetMode(ctx, op)
 }
 
 // gaveWayNote holds when history last gave way, in decimal ns.

@@ -61,7 +61,7 @@ func (h *historyHandlers) set(ctx context.Context, q admin.HistoryRequest) (admi
 	if err != nil {
 		return admin.History{}, err
 	}
-	op := &fs.SetHistory{Mode: fs.HistoryOff, MinAge: int64(was.MinAge)}
+	mode, minAge := fs.HistoryOff, was.MinAge
 	if was.Mode == fs.HistoryNever {
 		if !q.On {
 			return h.describe(ctx, 0)
@@ -69,15 +69,15 @@ func (h *historyHandlers) set(ctx context.Context, q admin.HistoryRequest) (admi
 		if err := h.checkNodes(ctx); err != nil {
 			return admin.History{}, err
 		}
-		op.MinAge = int64(meta.DefaultMinAge)
+		minAge = meta.DefaultMinAge
 	}
 	if q.On {
-		op.Mode = fs.HistoryOn
+		mode = fs.HistoryOn
 	}
 	if q.MinAge != nil {
-		op.MinAge = int64(*q.MinAge * float64(time.Second))
+		minAge = time.Duration(*q.MinAge * float64(time.Second))
 	}
-	if err := h.commit(ctx, op); err != nil {
+	if err := h.meta.SetHistory(ctx, mode, minAge); err != nil {
 		return admin.History{}, err
 	}
 	return h.describe(ctx, 0)
