@@ -147,61 +147,61 @@ func (g *get) symlink(a fs.Attr, dst string, exists bool, existing *unix.Stat_t)
 
 // file copies a regular file. It sets the mtime last, so that an interrupted copy is not mistaken
 // for a complete one.
-func (g *get) file(a fs.Attr, dst string) (err error) {
+func (g *get) file(a fs.Attr, dst string) error {
+	if a.Size > client.MaxBulk { // keep it if it is deleted; for a small one that would double the cost
+		h, _, err := g.Client.Open(g.ctx, &g.Cred, a.Ino, client.Read)
+		if err != nil {
+			return err
+		}
+		defer h.Release(g.ctx) // releasing a read handle cannot fail
+	}
+	v, err := g.Client.Version(g.ctx, a.Ino, 0, fs.MaxSize)
+	if err != nil {
+		return err
+	}
 	out, err := os.OpenFile(dst, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	n := int64(0)
-	if a.Size <= client.MaxBulk && a.Used >= a.Size {
-		n, err = g.small(&a, out)
-	} else {
-		n, err = g.large(&a, out)
-	}
+	n, err := g.data(v, out)
 	if err = errors.Join(err, out.Close()); err != nil {
 		return err
 	}
-	if err := g.finish(&a, dst); err != nil {
+	if err := g.finish(&v.Attr, dst); err != nil {
 		return err
 	}
 	g.copied(n)
 	return nil
 }
 
-func (g *get) small(a *fs.Attr, out *os.File) (int64, error) {
-	buf := make([]byte, a.Size)
-	n, err := g.Client.ReadCommitted(g.ctx, a.Ino, buf)
-	if err == nil {
-		_, err = out.Write(buf[:n])
-	}
-	return int64(n), err
-}
-
-// large copies a file in chunks, skipping holes.
-func (g *get) large(a *fs.Attr, out *os.File) (n int64, err error) {
-	h, _, err := g.Client.Open(g.ctx, &g.Cred, a.Ino, client.Read)
-	if err != nil {
-		return 0, err
-	}
-	defer h.Release(g.ctx) // releasing a read handle cannot fail
-	buf := make([]byte, chunkSize)
-	for off := int64(0); ; {
-		data, err := h.Seek(g.ctx, off, false)
-		if fs.KindOf(err) == fs.KindNotFound { // the rest is a hole
-			return n, out.Truncate(max(a.Size, off))
+// data copies a version in chunks, skipping holes. If that is lost halfway, it returns errMixed, but
+// goes on with the newer ones: the copy of a growing log is still of use.
+func (g *get) data(v client.FileVersion, out *os.File) (n int64, failure error) {
+	size := v.Attr.Size
+	buf := make([]byte, min(size, chunkSize))
+	for off := int64(0); off < size; {
+		start, err := g.Client.NextData(g.ctx, &v, off)
+		if err == nil && start >= size {
+			return n, errors.Join(failure, out.Truncate(size))
+		}
+		off = min(start, size)
+		chunk := buf[:min(int64(len(buf)), size-off)]
+		if err == nil {
+			err = g.Client.ReadVersion(g.ctx, &v, chunk, off)
+		}
+		if errors.Is(err, client.ErrChanged) {
+			failure = errMixed
+			v, err = g.Client.Version(g.ctx, v.Attr.Ino, off, fs.MaxSize)
+		} else if err == nil {
+			_, err = out.WriteAt(chunk, off)
+			n += int64(len(chunk))
+			off += int64(len(chunk))
 		}
 		if err != nil {
 			return n, err
 		}
-		k, err := h.ReadAt(g.ctx, buf, data)
-		if err == nil && k > 0 {
-			_, err = out.WriteAt(buf[:k], data)
-		}
-		n, off = n+int64(k), data+int64(k)
-		if err != nil || k < len(buf) {
-			return n, err
-		}
 	}
+	return n, failure
 }
 
 // finish gives a local file the owner, attributes, mode and time of its source.

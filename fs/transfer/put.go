@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -111,7 +112,7 @@ func (p *put) copy(src string, st *unix.Stat_t, dir destDir, name string, existi
 			p.large(src, st, f, existing)
 			return nil
 		}
-		return p.small(src, f)
+		return p.small(src, st, f)
 	}
 	return errFileType
 }
@@ -213,7 +214,7 @@ func (p *put) symlink(src string, f client.NewFile, existing fs.Attr) error {
 }
 
 // small adds a small file to the bulk-create batch.
-func (p *put) small(src string, f client.NewFile) error {
+func (p *put) small(src string, st *unix.Stat_t, f client.NewFile) error {
 	in, err := os.Open(src)
 	if err != nil {
 		return err
@@ -224,8 +225,19 @@ func (p *put) small(src string, f client.NewFile) error {
 		return err
 	}
 	f.Data = p.buf[:n]
+	changed := checkUnchanged(in, st)
 	p.copied(int64(n)) // count it first: the failure callback subtracts it
 	_, err = p.bulk.Add(f)
+	return errors.Join(err, changed)
+}
+
+// checkUnchanged returns errMixed if a source has been written to since its stat. Its copy has the
+// earlier mtime, so the next run replaces it.
+func checkUnchanged(in *os.File, was *unix.Stat_t) error {
+	now, err := in.Stat()
+	if err == nil && (now.Size() != was.Size || !now.ModTime().Equal(time.Unix(was.Mtim.Unix()))) {
+		return errMixed
+	}
 	return err
 }
 
@@ -253,6 +265,7 @@ func (p *put) large(src string, st *unix.Stat_t, f client.NewFile, existing fs.A
 			return err
 		}
 		n, err := p.write(in, h, st.Size, sparse)
+		changed := checkUnchanged(in, st)
 		if err == nil {
 			err = h.Flush(p.ctx)
 		}
@@ -269,7 +282,7 @@ func (p *put) large(src string, st *unix.Stat_t, f client.NewFile, existing fs.A
 		if err == nil {
 			p.copied(n)
 		}
-		return err
+		return errors.Join(err, changed)
 	})
 }
 

@@ -56,6 +56,10 @@ const chunkSize = 1 << 20
 // errFileType is the error for special files.
 var errFileType = errors.New("only files, directories and symbolic links are copied")
 
+// errMixed is the error for a source that has changed under the copy, which stays.
+var errMixed = errors.New(
+	"a program wrote to it meanwhile, so the copy may mix two versions; copy it again, or from a snapshot")
+
 func (c *Copy) begin() {
 	c.jobs = make(chan struct{}, concurrency)
 	if c.into == nil {
