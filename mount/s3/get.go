@@ -96,24 +96,32 @@ var errCondition = fault.PreconditionFailed.New("the object does not meet a cond
 // evaluate applies the four conditions whose headers begin with prefix, in the order of RFC 9110.
 // It returns 200, 304 or 412.
 func evaluate(h http.Header, prefix string, o *objects.Object) int {
-	// since compares the object's time with a header's: 1 if it is later, -1 if not, 0 without one.
-	since := func(name string) int {
+	// since returns 1 if the key may have got its content after a header's date, -1 if not, and 0
+	// without a date. A file can come with an old mtime, so any date but the object's own is compared
+	// with the time of its arrival too.
+	since := func(name string, arrived int64) int {
 		value := h.Get(prefix + name)
 		if value == "" {
 			return 0
 		}
-		if t, err := http.ParseTime(value); err != nil {
+		t, err := http.ParseTime(value)
+		if err != nil {
 			return 0
-		} else if time.Unix(0, o.Attr.Mtime).Unix() > t.Unix() {
+		}
+		isOwn := time.Unix(0, o.Attr.Mtime).Unix() == t.Unix()
+		if !isOwn && time.Unix(0, max(o.Attr.Mtime, arrived)).After(t) {
 			return 1
 		}
 		return -1
 	}
+	// A folder's time also changes with its other entries. That may cost a download, but no refusal.
+	changed := since("If-Unmodified-Since", o.Attr.Ctime) > 0
+	unchanged := since("If-Modified-Since", max(o.Attr.Ctime, o.FolderMoved)) < 0
 	match, noneMatch := h.Get(prefix+"If-Match"), h.Get(prefix+"If-None-Match")
 	switch {
-	case match != "" && !objects.MatchETag(match, o.ETag()), match == "" && since("If-Unmodified-Since") > 0:
+	case match != "" && !objects.MatchETag(match, o.ETag()), match == "" && changed:
 		return http.StatusPreconditionFailed
-	case noneMatch != "" && objects.MatchETag(noneMatch, o.ETag()), noneMatch == "" && since("If-Modified-Since") < 0:
+	case noneMatch != "" && objects.MatchETag(noneMatch, o.ETag()), noneMatch == "" && unchanged:
 		return http.StatusNotModified
 	}
 	return http.StatusOK

@@ -75,7 +75,7 @@ func (s *Store) complete(ctx context.Context, c *Completion) (d checksum.Digest,
 	if err != nil {
 		return d, err
 	}
-	chosen, size, err := c.choose(stored)
+	chosen, err := c.choose(stored)
 	if err != nil {
 		return d, err
 	}
@@ -84,7 +84,7 @@ func (s *Store) complete(ctx context.Context, c *Completion) (d checksum.Digest,
 	if d, err = c.describe(u, chosen, w.Xattrs); err != nil {
 		return d, err
 	}
-	p, err := s.checkWrite(ctx, w, size)
+	p, err := s.checkWrite(ctx, w, 0) // the last Tx checks the quotas
 	if err != nil {
 		return d, err
 	}
@@ -101,9 +101,14 @@ func (s *Store) complete(ctx context.Context, c *Completion) (d checksum.Digest,
 		if _, err := s.Upload(ctx, &c.Ref, c.ID); err != nil {
 			return nil, err
 		}
-		p, tx, err := s.prepare(ctx, from, w, size)
+		p, tx, err := s.prepare(ctx, from, w, 0)
 		if err != nil {
 			return nil, err
+		}
+		if p.Room != fs.MaxSize { // a quota on the root must not count both the parts and the object
+			for i := range stored {
+				tx.Ops = append(tx.Ops, &fs.Unlink{Parent: u.Attr.Ino, Name: partName(stored[i].Number)})
+			}
 		}
 		u.end(tx, ended.Ino)
 		replaceXattrs(tx, u.Attr.Ino, nil, Xattrs{resultXattr: d.Encode()})
@@ -130,35 +135,36 @@ func (s *Store) joinParts(ctx context.Context, u *Upload, dir fs.Ino, parts []*P
 	return ino, release, err
 }
 
-// choose returns the stored parts that the request names, and their total size.
-func (c *Completion) choose(stored []Part) (chosen []*Part, size int64, err error) {
+// choose returns the stored parts that the request names.
+func (c *Completion) choose(stored []Part) (chosen []*Part, err error) {
+	var size int64
 	byNumber := make(map[int]*Part, len(stored))
 	for i := range stored {
 		byNumber[stored[i].Number] = &stored[i]
 	}
 	for i, want := range c.Parts {
 		if i > 0 && want.Number <= c.Parts[i-1].Number {
-			return nil, 0, fault.InvalidPartOrder.New("the parts must be listed in ascending order, each once")
+			return nil, fault.InvalidPartOrder.New("the parts must be listed in ascending order, each once")
 		}
 	}
 	for i, want := range c.Parts {
 		p := byNumber[want.Number]
 		switch {
 		case p == nil || strings.Trim(want.ETag, `"`) != strings.Trim(p.ETag(), `"`):
-			return nil, 0, fault.InvalidPart.New("there is no part %d with the ETag %s", want.Number, want.ETag)
+			return nil, fault.InvalidPart.New("there is no part %d with the ETag %s", want.Number, want.ETag)
 		case want.Algorithm != checksum.None && (want.Algorithm != p.Algorithm || want.Checksum != p.Checksum()):
-			return nil, 0, fault.InvalidPart.New("part %d does not have the %v %s", want.Number, want.Algorithm,
+			return nil, fault.InvalidPart.New("part %d does not have the %v %s", want.Number, want.Algorithm,
 				want.Checksum)
 		case p.Size < minPartSize && i < len(c.Parts)-1:
-			return nil, 0, fault.EntityTooSmall.New("part %d has %d bytes, but all parts except the last need 5 MiB",
+			return nil, fault.EntityTooSmall.New("part %d has %d bytes, but all parts except the last need 5 MiB",
 				p.Number, p.Size)
 		}
 		chosen, size = append(chosen, p), size+p.Size
 	}
 	if c.Size >= 0 && c.Size != size {
-		return nil, 0, fault.InvalidRequest.New("the parts have %d bytes, not the %d of x-amz-mp-object-size", size, c.Size)
+		return nil, fault.InvalidRequest.New("the parts have %d bytes, not the %d of x-amz-mp-object-size", size, c.Size)
 	}
-	return chosen, size, nil
+	return chosen, nil
 }
 
 // describe returns the object's digest, and adds the description of its parts to x.

@@ -84,7 +84,7 @@ func (s *Store) cloneInSteps(ctx context.Context, cred fs.Cred, op fs.Clone, pre
 // the object before it was held.
 func (s *Store) share(ctx context.Context, cred fs.Cred, dir fs.Ino, src *Object, off, n int64) (fs.Ino, func(), error) {
 	defer s.hold(src.Attr.Ino)()
-	ino, release, err := s.join(ctx, cred, dir, []piece{{attr: &src.Attr, off: off, len: n, fragmented: src.to < src.Size}})
+	ino, release, err := s.join(ctx, cred, dir, []piece{{attr: &src.Attr, off: off, len: n, fragmented: src.To < src.Size}})
 	if err == nil {
 		err = s.checkWhole(ctx, &src.Attr)
 	}

@@ -5,28 +5,27 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"sort"
 	"sync"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/mount/s3/internal/checksum"
 	"github.com/wakefs/wakefs/mount/s3/internal/fault"
 )
 
 // Object is a file or folder as it was at one moment.
 type Object struct {
-	Attr fs.Attr
+	client.FileVersion
 	Size int64 // 0 for a folder
 	checksum.Digest
 	Xattrs Xattrs
-
-	// The extents that overlap [from, to).
-	extents  []fs.Extent
-	from, to int64
+	// FolderMoved is the last time, in ns, at which one of its folders may have been moved. Only Stat
+	// sets it.
+	FolderMoved int64
 }
 
 func objectOf(a *fs.Attr) Object {
-	o := Object{Attr: *a, Digest: checksum.Of(a)}
+	o := Object{FileVersion: client.FileVersion{Attr: *a}, Digest: checksum.Of(a)}
 	if !a.IsDir() {
 		o.Size = a.Size
 	}
@@ -45,10 +44,15 @@ func (s *Store) Stat(ctx context.Context, ref *Ref, forRead bool) (*Object, erro
 		return nil, fs.KindAccess
 	}
 	o := objectOf(&p.last().Attr)
-	o.Xattrs, o.extents = xattrsOf(p.Xattrs), p.Extents
+	o.Xattrs, o.Extents = xattrsOf(p.Xattrs), p.Extents
 	o.Xattrs.dropStale(&o.Attr)
 	if p.AllExtents {
-		o.to = o.Size
+		o.To = o.Size
+	}
+	for i := 2; i < len(p.Steps)-1; i++ { // below the bucket
+		if a := &p.Steps[i].Attr; !a.Implied { // a move clears that
+			o.FolderMoved = max(o.FolderMoved, a.Ctime)
+		}
 	}
 	return &o, nil
 }
@@ -78,7 +82,6 @@ func CheckFile(ctx context.Context, m fs.Meta, ref *Ref) error {
 var ErrChanged = fault.ServiceUnavailable.New("a program keeps writing to the file; try again")
 
 const (
-	extentWindow = 256 << 20 // bytes of a file whose extents are fetched at once
 	// Up to maxStreams reads use two large buffers each, and the others one small one.
 	largeRead  = 1 << 20
 	smallRead  = 64 << 10
@@ -93,8 +96,8 @@ var (
 // Read writes n bytes of an object to w, from off on. They are all of the content that Stat saw,
 // even if the object is replaced or deleted meanwhile, or else the error is ErrChanged.
 func (s *Store) Read(ctx context.Context, o *Object, off, n int64, w io.Writer) error {
-	if len(o.extents) == 1 && o.extents[0].Off == 0 && int64(len(o.extents[0].Inline)) == o.Size {
-		_, err := w.Write(o.extents[0].Inline[off : off+n])
+	if len(o.Extents) == 1 && o.Extents[0].Off == 0 && int64(len(o.Extents[0].Inline)) == o.Size {
+		_, err := w.Write(o.Extents[0].Inline[off : off+n])
 		return err
 	}
 	defer s.hold(o.Attr.Ino)()
@@ -138,50 +141,14 @@ func (s *Store) stream(ctx context.Context, o *Object, off, end int64, w io.Writ
 }
 
 // readAt fills p with an object's bytes from off on.
-func (s *Store) readAt(ctx context.Context, o *Object, p []byte, off int64) (err error) {
-	if len(p) == 0 {
-		return nil
-	}
+func (s *Store) readAt(ctx context.Context, o *Object, p []byte, off int64) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*metaTimeout)
 	defer cancel()
-	for range 4 { // the janitor may move the data
-		if off < o.from || off+int64(len(p)) > o.to {
-			a, extents, err := s.o.Reader.Extents(ctx, o.Attr.Ino, off, extentWindow)
-			// an orphan's extents are complete for as long as its Used is
-			if fs.KindOf(err) == fs.KindNotFound || err == nil &&
-				(a.DataVersion != o.Attr.DataVersion || a.Used != o.Attr.Used) {
-				return ErrChanged
-			} else if err != nil {
-				return err
-			}
-			o.extents, o.from, o.to = extents, off, off+min(extentWindow, o.Size-off)
-		}
-		if err = s.readExtents(ctx, o.extents, p, off); fs.KindOf(err) != fs.KindNotFound {
-			return err
-		}
-		o.to = 0
+	err := s.durable.ReadVersion(ctx, &o.FileVersion, p, off)
+	if errors.Is(err, client.ErrChanged) {
+		return ErrChanged
 	}
-	return fs.Errorf("read", fs.KindCorrupt, "",
-		"the data of inode %d at offset %d is lost; `wakefs fsck` lists all affected files: %w",
-		o.Attr.Ino, off, err)
-}
-
-func (s *Store) readExtents(ctx context.Context, extents []fs.Extent, p []byte, off int64) error {
-	at, end := off, off+int64(len(p))
-	i := sort.Search(len(extents), func(i int) bool { return extents[i].End() > off })
-	for ; i < len(extents) && extents[i].Off < end; i++ {
-		e := &extents[i]
-		from, to := max(e.Off, at), min(e.End(), end)
-		clear(p[at-off : from-off])
-		if part := p[from-off : to-off]; e.Inline != nil {
-			copy(part, e.Inline[from-e.Off:])
-		} else if err := s.o.Stripes.Read(ctx, e, int(from-e.Off), part); err != nil {
-			return err
-		}
-		at = to
-	}
-	clear(p[at-off:])
-	return nil
+	return err
 }
 
 // Parts returns the sizes of the parts in which an object was uploaded, and their checksums if they

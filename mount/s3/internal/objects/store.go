@@ -35,6 +35,7 @@ type Store struct {
 
 	o              Options
 	writer, reader fs.ObjectReader
+	durable        *client.Client // of Options.Reader
 	files          *client.Client // of the writer
 	proposals      chan struct{}  // a semaphore
 	streams        chan struct{}  // a semaphore for reads with large buffers
@@ -60,6 +61,7 @@ func New(o Options) (*Store, error) {
 		o: o, proposals: make(chan struct{}, maxProposals), streams: make(chan struct{}, maxStreams),
 		held: map[fs.Ino]int{}, MaxReceipts: defaultMaxReceipts,
 	}
+	s.durable = client.New(client.Options{Meta: o.Reader, Stripes: o.Stripes, Clock: o.Clock})
 	s.files = client.New(client.Options{
 		Meta: o.Writer, Stripes: o.Stripes, Clock: o.Clock, Log: o.Log, Holds: s.holds, Inlined: o.Inlined,
 	})
