@@ -2,6 +2,7 @@ package userfs
 
 import (
 	"context"
+	"errors"
 	"io"
 	"path"
 	"slices"
@@ -121,40 +122,49 @@ func (u *FS) Attrs(ctx context.Context, p string, names []string) (map[string]fs
 	return attrs, at(p, err)
 }
 
-// A File is open for reading. It stays readable if it is deleted.
+// A File is one version of a file, open for reading. It stays readable if the file is deleted. If
+// the file is written to, reads may fail with client.ErrChanged.
 type File struct {
 	*io.SectionReader
 	Attr   fs.Attr
-	reader reader
+	reader *reader
 }
 
 type reader struct {
-	ctx context.Context
-	h   *client.Handle
+	ctx     context.Context
+	files   *client.Client
+	h       *client.Handle // keeps a deleted file
+	version client.FileVersion
 }
 
-func (r reader) ReadAt(p []byte, off int64) (int, error) {
-	n, err := r.h.ReadAt(r.ctx, p, off)
-	if err == nil && n < len(p) {
-		err = io.EOF
+func (r *reader) ReadAt(p []byte, off int64) (int, error) {
+	if err := r.files.ReadVersion(r.ctx, &r.version, p, off); err != nil {
+		return 0, err
 	}
-	return n, err
+	return len(p), nil
 }
 
 // Open opens a regular file. Reads end with ctx.
-func (u *FS) Open(ctx context.Context, p string) (f *File, err error) {
+func (u *FS) Open(ctx context.Context, p string) (*File, error) { return u.open(ctx, p, fs.MaxSize) }
+
+// open is Open for a caller that reads at most the first n bytes.
+func (u *FS) open(ctx context.Context, p string, n int64) (f *File, err error) {
 	err = u.view(ctx, func(o *op) error {
 		a, err := o.readable(p)
 		if err != nil {
 			return err
 		}
-		// The client follows no change feed, and another request may have the file open.
-		u.Files.Changed(fs.Change{Ino: a.Ino, Data: true})
-		h, a, err := u.Files.Open(o.ctx, nil, a.Ino, client.Read)
-		if err == nil {
-			f = &File{io.NewSectionReader(reader{ctx, h}, 0, a.Size), a, reader{ctx, h}}
+		h, _, err := u.Files.Open(o.ctx, nil, a.Ino, client.Read)
+		if err != nil {
+			return err
 		}
-		return err
+		v, err := u.Files.Version(o.ctx, a.Ino, 0, n)
+		if err != nil {
+			return errors.Join(err, h.Release(o.ctx))
+		}
+		r := &reader{ctx, u.Files, h, v}
+		f = &File{io.NewSectionReader(r, 0, v.Attr.Size), v.Attr, r}
+		return nil
 	})
 	return f, at(p, err)
 }
@@ -166,7 +176,7 @@ func (f *File) Close() { _ = f.reader.h.Release(f.reader.ctx) } // it cannot fai
 func (u *FS) Head(ctx context.Context, p string, limit int64) (fs.Attr, []byte, error) {
 	ctx, cancel := u.WithTimeout(ctx)
 	defer cancel()
-	f, err := u.Open(ctx, p)
+	f, err := u.open(ctx, p, limit)
 	if err != nil {
 		return fs.Attr{}, nil, err
 	}

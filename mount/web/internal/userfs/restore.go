@@ -28,12 +28,18 @@ func (o *op) restoreFile(from, to string, replace bool) error {
 	if err != nil {
 		return err
 	}
-	return o.put(to, replace, func(ino fs.Ino) error {
+	date := &fs.SetAttr{Set: fs.SetMtime, Mtime: old.Mtime}
+	err = o.put(to, replace, func(ino fs.Ino) error {
+		date.Ino = ino
 		if err := o.clone(old.Ino, ino, old.Size); err != nil {
 			return err
 		}
 		return o.copyRights(&old, ino, to)
 	})
+	if err == nil { // getting its name has set the time
+		_, err = o.propose(date)
+	}
+	return at(to, err)
 }
 
 const ownerAll = 0o700
@@ -45,12 +51,17 @@ func (o *op) restoreFolder(from, to string) (fs.Attr, error) {
 	if fs.KindOf(err) != fs.KindNotFound || Present(from) == "/" {
 		return a, err
 	}
+	return o.copyFolder(from, to)
+}
+
+// copyFolder is restoreFolder for a folder that is missing.
+func (o *op) copyFolder(from, to string) (a fs.Attr, err error) {
 	old, err := o.resolve(from)
 	if err == nil {
 		a, err = o.restoreFolder(path.Dir(from), path.Dir(to))
 	}
 	if err == nil {
-		a, err = o.create(a.Ino, path.Base(to), fs.ModeDir|ownerAll)
+		a, err = o.createFolder(a.Ino, path.Base(to), ownerAll)
 	}
 	if err == nil {
 		old.Mode |= ownerAll // or nothing could be restored in it

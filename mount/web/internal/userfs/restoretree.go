@@ -152,29 +152,31 @@ func (u *FS) restoreTree(ctx context.Context, k Kept, during Period, r *Restorat
 			return err
 		}
 	}
-	if created == 0 || k.Attr.Mode&ownerAll == ownerAll {
+	if created == 0 {
 		return nil
 	}
-	return u.commit(ctx, fs.Accepted, func(o *op) error {
+	return u.commit(ctx, fs.Accepted, func(o *op) error { // its entries have changed its time
 		return at(k.Former, o.copyRights(&k.Attr, created, k.Former))
 	})
 }
 
 // restoreEmptyFolder creates a folder like one in the past. It returns 0 if there is one.
 func (u *FS) restoreEmptyFolder(ctx context.Context, k Kept) (created fs.Ino, err error) {
-	a, err := u.Stat(ctx, k.Former)
-	// Files that were private because of their folder must not land in that of another user.
-	sameOwner := a.UID == k.Attr.UID || a.UID == u.Cred.UID
-	if err == nil && (!a.IsDir() || !sameOwner) {
-		return 0, nameTaken(k.Former)
-	} else if fs.KindOf(err) != fs.KindNotFound {
-		return 0, err
-	}
-	err = u.commit(ctx, fs.Accepted, func(o *op) (err error) {
-		a, err = o.restoreFolder(k.Path, k.Former)
+	err = u.commit(ctx, fs.Accepted, func(o *op) error {
+		created = 0
+		a, err := o.resolve(k.Former)
+		// Files that were private because of their folder must not land in that of another user.
+		sameOwner := a.UID == k.Attr.UID || a.UID == u.Cred.UID
+		if err == nil && (!a.IsDir() || !sameOwner) {
+			return nameTaken(k.Former)
+		} else if fs.KindOf(err) != fs.KindNotFound {
+			return err
+		}
+		a, err = o.copyFolder(k.Path, k.Former)
+		created = a.Ino
 		return err
 	})
-	return a.Ino, err
+	return created, err
 }
 
 func nameTaken(p string) error {
@@ -187,14 +189,7 @@ func (o *op) restoreEntry(k Kept) error {
 		return nameTaken(k.Former)
 	}
 	if k.Attr.IsRegular() {
-		if err := o.restoreFile(k.Path, k.Former, false); err != nil {
-			return err
-		}
-		a, err := o.resolve(k.Former)
-		if err == nil { // getting its name has set the time
-			_, err = o.propose(&fs.SetAttr{Ino: a.Ino, Set: fs.SetMtime, Mtime: k.Attr.Mtime})
-		}
-		return at(k.Former, err)
+		return o.restoreFile(k.Path, k.Former, false)
 	}
 	dir, err := o.restoreFolder(path.Dir(k.Path), path.Dir(k.Former))
 	if err != nil {

@@ -41,15 +41,22 @@ func (o *op) create(dir fs.Ino, name string, mode uint32) (fs.Attr, error) {
 	return a, err
 }
 
+// createFolder creates a folder that a lookup has missed. If another request has created it since,
+// the operation starts over.
+func (o *op) createFolder(dir fs.Ino, name string, perm uint32) (fs.Attr, error) {
+	a, err := o.create(dir, name, fs.ModeDir|perm)
+	if fs.KindOf(err) == fs.KindExists {
+		err = fs.KindConflict
+	}
+	return a, err
+}
+
 // mkdirAll resolves a folder, and creates it and its parents if they are missing.
 func (o *op) mkdirAll(p string) (fs.Attr, error) {
 	a, err := o.resolve(p)
 	if fs.KindOf(err) == fs.KindNotFound {
 		if a, err = o.mkdirAll(path.Dir(p)); err == nil {
-			a, err = o.create(a.Ino, path.Base(p), fs.ModeDir|0o777)
-		}
-		if fs.KindOf(err) == fs.KindExists { // created since the lookup, so the operation starts over
-			err = fs.KindConflict
+			a, err = o.createFolder(a.Ino, path.Base(p), 0o777)
 		}
 	} else if err == nil && !a.IsDir() {
 		err = fs.KindNotDir

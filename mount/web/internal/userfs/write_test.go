@@ -2,6 +2,7 @@ package userfs
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"testing"
 
@@ -38,6 +39,16 @@ func TestFolderIsCreatedByAnotherMeanwhile(t *testing.T) {
 		"MkdirAll":      func(u *FS) error { return u.MkdirAll(ctx, "/trip/day") },
 		"CheckMkdirAll": func(u *FS) error { return u.CheckMkdirAll(ctx, "/trip/day") },
 		"CheckPut":      func(u *FS) error { return u.CheckPut(ctx, "/trip/plan", 1, false) },
+		"Restore":       func(u *FS) error { return u.Restore(ctx, Past+"/s/old/plan", "/trip/plan", false) },
+		"RestoreAll": func(u *FS) error {
+			k, err := u.StatKept(ctx, Past+"/s/old")
+			if err != nil {
+				return err
+			}
+			k.Former = "/trip"
+			r, err := u.RestoreAll(ctx, []Choice{{k, Always}})
+			return errors.Join(append(r.Problems, err)...)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			must := func(err error) {
@@ -47,7 +58,7 @@ func TestFolderIsCreatedByAnotherMeanwhile(t *testing.T) {
 				}
 			}
 			clock := func() int64 { return 1e18 }
-			node, err := meta.Memory(meta.Options{Clock: clock})
+			node, err := meta.Memory(meta.Options{Clock: clock, History: true})
 			must(err)
 			defer func() { must(node.Close()) }()
 			session, err := node.OpenSession(ctx, "test")
@@ -56,6 +67,12 @@ func TestFolderIsCreatedByAnotherMeanwhile(t *testing.T) {
 			must(err)
 			overtaken := &overtakenMeta{Meta: session, ObjectReader: reader}
 			files := client.New(client.Options{Meta: overtaken, Stripes: client.NewStripes(session, nil, 1), Clock: clock})
+			old, err := files.MkdirAll(ctx, &fs.Cred{}, "/old", 0o755)
+			must(err)
+			_, err = files.Make(ctx, &fs.Cred{}, &fs.Create{Parent: old.Ino, Name: "plan", Mode: fs.ModeRegular})
+			must(err)
+			_, err = session.Propose(ctx, &fs.Tx{Ops: []fs.Op{&fs.Snapshot{Name: "s"}}}, fs.Committed)
+			must(err)
 			overtaken.rival = sync.OnceFunc(func() {
 				_, err := files.MkdirAll(ctx, &fs.Cred{}, "/trip", 0o755)
 				must(err)
