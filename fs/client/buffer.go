@@ -13,10 +13,11 @@ type buffer struct {
 	memory *kept.Memory // nil if data is on the heap
 	block  *kept.Cell   // holds data otherwise
 
-	done   chan struct{} // closed when the upload has ended; nil before it starts
-	stripe fs.Stripe     // valid once done is closed, if err is nil
-	err    error
-	busy   bool // a straggler may still read data, so it must not be pooled
+	done     chan struct{} // closed when the upload has ended; nil before it starts
+	stripe   fs.Stripe     // valid once done is closed, if err is nil
+	storedAt storedAt
+	err      error
+	busy     bool // a straggler may still read data, so it must not be pooled
 }
 
 func (c *Client) newBuffer() *buffer {

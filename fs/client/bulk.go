@@ -49,15 +49,16 @@ type Bulk struct {
 
 // batch holds the files of one Tx.
 type batch struct {
-	files  []NewFile
-	inos   []fs.Ino
-	at     []uint32 // each file's offset in data
-	data   []byte
-	xattrs int           // bytes
-	stored chan struct{} // closed once data is stored
-	stripe fs.Stripe
-	busy   bool
-	err    error
+	files    []NewFile
+	inos     []fs.Ino
+	at       []uint32 // each file's offset in data
+	data     []byte
+	xattrs   int           // bytes
+	stored   chan struct{} // closed once data is stored
+	stripe   fs.Stripe
+	storedAt storedAt
+	busy     bool
+	err      error
 }
 
 // NewBulk returns a Bulk that acts as cred, subject to permission checks. It calls failed, on
@@ -131,6 +132,7 @@ func (b *Bulk) send() {
 		defer close(x.stored)
 		_, id, err := b.c.meta.Alloc(b.ctx)
 		if err == nil {
+			x.storedAt = b.c.storingNow()
 			x.stripe, x.busy, err = b.c.stripes.Write(b.ctx, id, fs.Owner{Ino: x.inos[0]}, x.data)
 		}
 		x.err = err
@@ -166,7 +168,10 @@ func (b *Bulk) make(x *batch) error {
 		all[i] = i
 	}
 	err := b.tx(x, all, len(x.data) > 0)
-	if err == nil || fs.Undecided(err) { // the files may exist, so their stripe must stay
+	if err == nil {
+		return b.renewLate(x)
+	}
+	if fs.Undecided(err) { // the files may exist, so their stripe must stay
 		return err
 	}
 	// At least one file was refused. Retry each in its own Tx.
@@ -186,10 +191,21 @@ func (b *Bulk) make(x *batch) error {
 			used = true
 		}
 	}
-	if len(x.data) > 0 && !used {
+	if used {
+		return b.renewLate(x)
+	}
+	if len(x.data) > 0 {
 		_ = b.c.stripes.Delete(b.ctx, x.stripe) // the janitor sweeps any shards that remain
 	}
 	return nil
+}
+
+// renewLate calls renewIfLate for a batch that has been committed.
+func (b *Bulk) renewLate(x *batch) error {
+	if len(x.data) == 0 {
+		return nil
+	}
+	return b.c.renewIfLate(b.ctx, x.storedAt, x.stripe, x.inos[0], x.data)
 }
 
 // makeAlone creates a file of a batch with a stripe of its own.
@@ -199,12 +215,16 @@ func (b *Bulk) makeAlone(x *batch, i int) error {
 		return err
 	}
 	alone := &batch{files: x.files[i : i+1], inos: x.inos[i : i+1], at: []uint32{0}}
-	alone.stripe, _, err = b.c.stripes.Write(b.ctx, id, fs.Owner{Ino: x.inos[i]}, bytes.Clone(x.files[i].Data))
+	alone.data, alone.storedAt = bytes.Clone(x.files[i].Data), b.c.storingNow()
+	alone.stripe, _, err = b.c.stripes.Write(b.ctx, id, fs.Owner{Ino: x.inos[i]}, alone.data)
 	if err != nil {
 		return err
 	}
 	err = b.tx(alone, []int{0}, true)
-	if err != nil && !fs.Undecided(err) {
+	if err == nil {
+		return b.renewLate(alone)
+	}
+	if !fs.Undecided(err) {
 		_ = b.c.stripes.Delete(b.ctx, alone.stripe) // the janitor sweeps any shards that remain
 	}
 	return err

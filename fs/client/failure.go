@@ -21,7 +21,7 @@ type failures struct {
 	dropped  chan struct{} // closed when dropping returns to 0
 }
 
-// Err returns why the handle has failed for good, or nil: KindLockLost or KindQuota.
+// Err returns why the handle has failed for good, or nil: KindLockLost, KindQuota or KindCorrupt.
 func (h *Handle) Err() error {
 	h.f.mu.Lock()
 	defer h.f.mu.Unlock()

@@ -34,8 +34,13 @@ func (c *Client) Upload(ctx context.Context, u *Upload) error {
 	if see == nil {
 		see = func([]byte) {}
 	}
+	began := c.storingNow()
 	content, err := c.Store(ctx, LimitReader(u.Body, room, fs.KindQuota), u.Size, see)
 	if err != nil {
+		return err
+	}
+	if err := c.checkIfLate(ctx, began, &content); err != nil {
+		c.Discard(ctx, &content)
 		return err
 	}
 	ino, err := u.Commit(&content)

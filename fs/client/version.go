@@ -50,8 +50,8 @@ func (c *Client) slide(ctx context.Context, v *FileVersion, off, n int64) error 
 	return err
 }
 
-// ReadVersion fills dst with the bytes of v from off on, or returns ErrChanged. Beyond its size they
-// are zeros.
+// ReadVersion fills dst with the bytes of v from off on, or returns ErrChanged. Beyond its size
+// they are zeros.
 func (c *Client) ReadVersion(ctx context.Context, v *FileVersion, dst []byte, off int64) (err error) {
 	if len(dst) == 0 {
 		return nil

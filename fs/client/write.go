@@ -199,6 +199,7 @@ func (f *file) upload(ctx context.Context, b *buffer) {
 		b.err = err
 		return
 	}
+	b.storedAt = f.c.storingNow()
 	var busy bool
 	b.stripe, busy, b.err = f.c.stripes.Write(ctx, id, fs.Owner{Ino: f.ino, Off: f.firstOff(b)}, b.data)
 	b.busy = b.busy || busy

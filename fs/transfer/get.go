@@ -148,7 +148,7 @@ func (g *get) symlink(a fs.Attr, dst string, exists bool, existing *unix.Stat_t)
 // file copies a regular file. It sets the mtime last, so that an interrupted copy is not mistaken
 // for a complete one.
 func (g *get) file(a fs.Attr, dst string) error {
-	if a.Size > client.MaxBulk { // keep it if it is deleted; for a small one that would double the cost
+	if a.Size > client.MaxBulk { // a handle keeps a deleted file, but costs a request
 		h, _, err := g.Client.Open(g.ctx, &g.Cred, a.Ino, client.Read)
 		if err != nil {
 			return err
@@ -174,8 +174,8 @@ func (g *get) file(a fs.Attr, dst string) error {
 	return nil
 }
 
-// data copies a version in chunks, skipping holes. If that is lost halfway, it returns errMixed, but
-// goes on with the newer ones: the copy of a growing log is still of use.
+// data copies a version in chunks, skipping holes. If that is lost halfway, it returns errMixed,
+// but goes on with the newer ones: the copy of a growing log is still of use.
 func (g *get) data(v client.FileVersion, out *os.File) (n int64, failure error) {
 	size := v.Attr.Size
 	buf := make([]byte, min(size, chunkSize))
