@@ -5,19 +5,11 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
-
-// clockSlack is how far a search looks beyond Request.Since. A record has the time of its writer's
-// clock, so the times are only roughly in order.
-const clockSlack = int64(time.Hour)
-
-// absurdAge is how far beyond Request.Since a record's time says only that its clock was wrong.
-const absurdAge = int64(365 * 24 * time.Hour)
 
 // selection is the records of a run, newest first.
 type selection struct {
@@ -50,7 +42,7 @@ func choose(r kv.Reader, q *Request) (selection, error) {
 		if !h.IsSnapshot() && h.Time >= q.Since {
 			failed = c.examine(h)
 		}
-		return failed == nil && (q.Since == 0 || h.Time >= q.Since-clockSlack || h.Time < q.Since-absurdAge)
+		return failed == nil // each record has the date of its writer's clock, so they are in no order
 	})
 	if err = cmp.Or(err, failed); err != nil {
 		return selection{}, err

@@ -385,17 +385,20 @@ func TestVersions(t *testing.T) {
 	expect(t, "of a deleted file", versions(1), "3 /.past/deleted/f~ v1/in until removed=true")
 }
 
-// A record from a machine whose clock says 1970 must not hide the ones before it.
+// A record from a machine whose clock is behind must not hide the ones before it.
 func TestSinceLooksBeyondAWrongClock(t *testing.T) {
-	w := newWorld(t)
-	w.now = 50 * absurdAge
-	w.program("write /a 1; write /b 2")
-	since := w.now + 1
-	w.program("rm /a")
-	w.now = 0
-	w.program("rm /b")
-	w.undo(Request{Path: "/", Since: since})
-	w.has("/a=1")
+	const now = 50 * 365 * 24 * time.Hour
+	for _, behind := range []time.Duration{2 * time.Hour, now} {
+		w := newWorld(t)
+		w.now = int64(now)
+		w.program("write /a 1; write /b 2")
+		since := w.now + 1
+		w.program("rm /a")
+		w.now -= int64(behind)
+		w.program("rm /b")
+		w.undo(Request{Path: "/", Since: since})
+		w.has("/a=1")
+	}
 }
 
 // report returns the conflicts of outcomes, as "PATH REASON".
