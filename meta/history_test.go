@@ -31,8 +31,13 @@ type historyNode struct {
 const fileSize = 1 << 20
 
 func newHistoryNode(t *testing.T, every time.Duration) *historyNode {
+	return newHistoryNodeWith(t, Options{SnapshotEvery: every})
+}
+
+func newHistoryNodeWith(t *testing.T, o Options) *historyNode {
 	h := &historyNode{t: t, servers: &fakeServers{deleted: map[fs.ServerID][]fs.ShardAddr{}}}
-	h.Node = memory(t, Options{Servers: h.servers, FixedPlacement: true, History: true, SnapshotEvery: every})
+	o.Servers, o.FixedPlacement, o.History = h.servers, true, true
+	h.Node = memory(t, o)
 	h.m = openSession(t, h.Node, "a")
 	h.propose(&fs.PutServer{Info: fs.ServerInfo{UUID: "disk"}},
 		&fs.PutPG{PG: fs.PG{Scheme: fs.Scheme{K: 1}, Members: []fs.ServerID{1}, Writable: true, Weight: 1}})
@@ -91,6 +96,13 @@ func (h *historyNode) run(d time.Duration, other int) {
 	}
 }
 
+// leadForAWeek notes the hours of a week, which would take too long even in virtual time.
+func (h *historyNode) leadForAWeek() {
+	c, err := readApplied(h.Node, state.GetCounters)
+	h.must(err)
+	h.propose(&fs.PutNote{Name: history.HoursNote, Value: bytes.Repeat(fs.AppendUint(nil, c.History.TxNum), 7*24+1)})
+}
+
 // TestAutomaticSnapshots checks that snapshots are taken only after changes, and thinned out later.
 func TestAutomaticSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -129,6 +141,7 @@ func TestUndoRecordsExpire(t *testing.T) {
 		h.must(err)
 		synctest.Wait()
 		h.must(releaseAll(t.Context(), h.m))
+		h.leadForAWeek()
 		h.run(4*time.Minute, 0)
 		df, err := h.m.StatFS(t.Context())
 		if r := h.report(); r.Records != 1 || r.Reclaimable != fileSize || df.Free != df.Capacity || err != nil {
@@ -141,11 +154,11 @@ func TestUndoRecordsExpire(t *testing.T) {
 	})
 }
 
-// TestWrongClockCostsNoHistory deletes files on a machine whose clock says 1970. Their records must
-// stay, and must not keep a later one from expiring.
+// TestWrongClockCostsNoHistory deletes files on a machine whose clock says 1970, and on one whose
+// clock is eight days behind. Their records must stay for a week.
 func TestWrongClockCostsNoHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const wrong = 1100 // more than one search passes over
+		const wrong = 1100
 		h := newHistoryNode(t, 1000*time.Hour)
 		for i := range wrong + 1 {
 			ino, _, err := h.m.Alloc(t.Context())
@@ -160,8 +173,13 @@ func TestWrongClockCostsNoHistory(t *testing.T) {
 			h.must(err)
 		}
 		h.run(4*time.Minute, 0)
-		if _, err := h.m.Lookup(t.Context(), fs.TrashIno, "0"); err != nil || h.report().Records != wrong {
+		if _, err := h.m.Lookup(t.Context(), fs.TrashIno, "0"); err != nil || h.report().Records != wrong+1 {
 			t.Errorf("%+v; in the trash: %v", h.report(), err)
+		}
+		h.leadForAWeek()
+		h.run(2*time.Minute, 0)
+		if r := h.report(); r.Records != 0 {
+			t.Errorf("after a week: %+v", r)
 		}
 	})
 }

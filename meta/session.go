@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/gc"
 	"github.com/wakefs/wakefs/meta/internal/idalloc"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
@@ -56,7 +57,8 @@ func (s *session) touch(now int64) {
 // sessionTable holds the live sessions. Its methods that end in Locked need the proposer's lock.
 type sessionTable struct {
 	// held while a session is suspended or resumed; taken before all other locks
-	transition sync.Mutex
+	transition  sync.Mutex
+	suspensions gc.Ages[suspension]
 
 	mu   sync.Mutex
 	byID map[fs.SessionID]*session

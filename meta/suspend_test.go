@@ -2,8 +2,8 @@ package meta
 
 import (
 	"errors"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -75,16 +75,19 @@ func TestResumedSessionKeepsUncontestedLocks(t *testing.T) {
 }
 
 func TestSuspendedSessionIsClosedEventually(t *testing.T) {
-	var clock atomic.Int64
-	clock.Store(1)
-	n := memory(t, Options{Clock: clock.Load, SessionTTL: time.Hour})
+	synctest.Test(t, testSuspendedSessionIsClosedEventually)
+}
+
+func testSuspendedSessionIsClosedEventually(t *testing.T) {
+	n := memory(t, Options{SessionTTL: time.Hour})
 	m := openSession(t, n, "mount")
 	for _, c := range []struct {
 		away time.Duration
 		want error
 	}{{keepSuspended, nil}, {keepSuspended + 1, fs.KindStale}} {
 		silence(t, n)
-		clock.Add(int64(c.away))
+		n.closeSuspended(t.Context())
+		time.Sleep(c.away)
 		n.closeSuspended(t.Context())
 		if _, err := m.GetAttr(t.Context(), fs.RootIno); !errors.Is(err, c.want) {
 			t.Errorf("a read after %v: %v, want %v", c.away, err, c.want)

@@ -37,6 +37,8 @@ type Collector struct {
 	expectedAt atomic.Pointer[time.Time]
 	// hold is the argument of Hold, or nil.
 	hold atomic.Pointer[func(fs.StripeID) bool]
+
+	ages Ages[fs.StripeID] // of the dead stripes; owned by Run
 }
 
 // NewCollector returns a Collector. It deletes nothing until Run is called.
@@ -131,9 +133,12 @@ func (c *Collector) collect(ctx context.Context) (scanned time.Duration, err err
 	p := &pass{c: c, unreachable: map[fs.ServerID]bool{}}
 	now := c.cfg.Clock()
 	err = p.sweep(ctx, func(s *state.DeadStripe, pg *fs.PG) bool {
-		expired := time.Duration(now-s.Died).Abs() >= c.cfg.KeepDead // a writer's clock may be ahead
+		expired := c.ages.Of(s.ID, time.Duration(now-s.Died)) >= c.cfg.KeepDead
 		return (expired || p.isLost(s, pg)) && !c.holds(s.ID, pg)
 	})
+	if err == nil {
+		c.ages.EndRound()
+	}
 	if excess := c.excess(*c.retained.Load()); err == nil && len(excess) > 0 {
 		err = p.sweep(ctx, func(s *state.DeadStripe, pg *fs.PG) (evict bool) {
 			if c.holds(s.ID, pg) {

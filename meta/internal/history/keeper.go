@@ -2,7 +2,7 @@
 // whatever a hold sees; this package decides which holds there are.
 //
 // The Keeper takes the automatic snapshots, releases those and the undo records when they expire
-// (retention.go) or when space is short (space.go, evict.go), notes what is lost with them
+// (retention.go, hours.go) or when space is short (space.go, evict.go), notes what is lost
 // (gaps.go), and trims what released holds have kept. It never releases a named snapshot. All that
 // it needs is in the replicated state, so a new leader continues where the previous one stopped.
 // Forget removes files from all holds.
@@ -73,14 +73,13 @@ type Keeper struct {
 // term is what the Keeper remembers while its node leads.
 type term struct {
 	began     time.Time
-	oldest    fs.TxNum  // no undo record is older, so scans skip the tombstones before it
-	trimmed   fs.TxNum  // likewise, for the released holds in the current round of trimming
-	expiredAt time.Time // when expired holds were last looked for
-	shortAt   time.Time // since when the data disks have been short of space; zero if they are not
-	stuckAt   time.Time // since when there has also been nothing to reclaim
-	orphans   bool      // some deleted files had not been reaped when the counters were last read
-	watch     watch
-	resume    fs.TxNum    // where the next search for expired records begins
+	oldest    fs.TxNum    // no undo record is older, so scans skip the tombstones before it
+	trimmed   fs.TxNum    // likewise, for the released holds in the current round of trimming
+	expiredAt time.Time   // when expired holds were last looked for
+	shortAt   time.Time   // since when the data disks have been short of space; zero if they are not
+	stuckAt   time.Time   // since when there has also been nothing to reclaim
+	orphans   bool        // some deleted files had not been reaped when the counters were last read
+	hourBegan time.Time   // see countHours
 	searches  [2]position // see chooseVictims
 }
 
@@ -115,7 +114,7 @@ func (k *Keeper) Run(ctx context.Context) {
 			continue
 		}
 		if k.elected.Swap(false) {
-			k.term = term{began: time.Now()}
+			k.term = term{began: time.Now(), hourBegan: time.Now()}
 		}
 		err := k.pass(ctx)
 		if err == errNoHistory {

@@ -24,45 +24,6 @@ const (
 	expireEvery = time.Minute
 )
 
-// A clock can be wrong by decades, as on a board that has started without one. That must not cost
-// the history: neither all of it on the leader, nor the holds that such a machine dates. So an age
-// outside (-day, maxAge) is not believed, and that hold stays until a leader has had it for
-// keepRecords by its monotonic clock.
-const (
-	maxAge = 365 * day
-	// maxDoubted is how many such undo records one search passes over. The next goes on from there.
-	maxDoubted = 1000
-)
-
-// ages tells how old holds are.
-type ages struct {
-	now     int64    // ns since the Unix epoch
-	watched fs.TxNum // the holds up to this one are known to be older than keepRecords
-}
-
-// of returns the age of a hold, and whether that is believed.
-func (a ages) of(h *state.Hold) (age time.Duration, believed bool) {
-	age = time.Duration(a.now - h.Time)
-	if age > -day && age < maxAge {
-		return age, true
-	}
-	return maxAge, h.Num <= a.watched
-}
-
-// A watch follows which holds a leader has had for keepRecords or longer.
-type watch struct {
-	since         time.Time
-	watched, next fs.TxNum
-}
-
-// advance returns the newest such hold, given the last number in use.
-func (w *watch) advance(last fs.TxNum) fs.TxNum {
-	if time.Since(w.since) >= keepRecords {
-		*w = watch{time.Now(), w.next, last}
-	}
-	return w.watched
-}
-
 // takeSnapshot takes an automatic snapshot if the interval has passed and anything has changed.
 func (k *Keeper) takeSnapshot(ctx context.Context) error {
 	due := false
@@ -97,8 +58,8 @@ func expiredSnapshots(list []state.Hold, ages ages, every time.Duration) (expire
 		firstOf := func(period time.Duration) bool {
 			return i == 0 || list[i-1].Time/int64(period) != list[i].Time/int64(period)
 		}
-		switch age, believed := ages.of(&list[i+1]); {
-		case !believed, age < min(keepAll, keepIntervals*every):
+		switch age := ages.of(&list[i+1]); {
+		case age < min(keepAll, keepIntervals*every):
 		case age < keepHourly && firstOf(time.Hour):
 		case age < keepDaily && firstOf(day):
 		default:
@@ -119,7 +80,10 @@ func (k *Keeper) expire(ctx context.Context, until time.Time) error {
 	if err != nil || !due {
 		return err
 	}
-	ages := ages{k.cfg.Clock(), k.term.watch.advance(h.TxNum)}
+	ages, err := k.countHours(ctx, h.TxNum)
+	if err != nil {
+		return err
+	}
 	var expired []fs.TxNum
 	err = k.host.Read(func(r kv.Reader) error {
 		list, err := state.AutomaticSnapshots(r)
@@ -145,24 +109,14 @@ func (k *Keeper) expire(ctx context.Context, until time.Time) error {
 		}
 	}
 	for err == nil {
-		doubted, from := 0, k.term.resume
-		resume := fs.TxNum(0)
-		expired, err = k.oldestHolds(from, batchHolds, func(h *state.Hold) (take, more bool) {
-			age, believed := ages.of(h)
+		expired, err = k.oldestHolds(batchHolds, func(h *state.Hold) (take, more bool) {
 			if h.IsSnapshot() {
 				return false, true
 			}
-			if !believed && !off {
-				doubted++
-				if doubted == maxDoubted {
-					resume = h.Num
-				}
-				return false, resume == 0
-			}
-			return off || age >= keepRecords, off || age >= keepRecords
+			take = off || ages.of(h) >= keepRecords
+			return take, take
 		})
 		if err != nil || len(expired) == 0 {
-			k.term.resume = resume
 			break
 		}
 		if err = k.release(ctx, expired, true); err == nil && !time.Now().Before(until) {
@@ -177,9 +131,8 @@ func (k *Keeper) expire(ctx context.Context, until time.Time) error {
 }
 
 // oldestHolds returns up to limit holds that pick takes, few enough for one Tx. It offers every
-// automatic snapshot and undo record, oldest first, for as long as pick wants more. It may skip
-// those before from.
-func (k *Keeper) oldestHolds(from fs.TxNum, limit int, pick func(*state.Hold) (take, more bool)) (list []fs.TxNum, err error) {
+// automatic snapshot and undo record, oldest first, for as long as pick wants more.
+func (k *Keeper) oldestHolds(limit int, pick func(*state.Hold) (take, more bool)) (list []fs.TxNum, err error) {
 	files, done := 0, false
 	offer := func(h *state.Hold) bool {
 		take, more := pick(h)
@@ -197,8 +150,8 @@ func (k *Keeper) oldestHolds(from fs.TxNum, limit int, pick func(*state.Hold) (t
 		if err != nil || done {
 			return err
 		}
-		first := from <= k.term.oldest
-		return state.EachHold(r, max(from, k.term.oldest), math.MaxUint64, false, func(h *state.Hold) bool {
+		first := true
+		return state.EachHold(r, k.term.oldest, math.MaxUint64, false, func(h *state.Hold) bool {
 			if first {
 				k.term.oldest, first = h.Num, h.IsSnapshot()
 			}

@@ -1,12 +1,15 @@
 package history
 
 import (
+	"context"
+	"math"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
 
@@ -15,8 +18,12 @@ func TestRetention(t *testing.T) {
 	const every = 15 * time.Minute
 	var list []state.Hold
 	now := time.Duration(0)
+	var hours []fs.TxNum
 	expire := func() {
-		expired := expiredSnapshots(list, ages{now: int64(now)}, every)
+		for time.Duration(len(hours)+1)*time.Hour <= now {
+			hours = append(hours, list[len(list)-1].Num)
+		}
+		expired := expiredSnapshots(list, ages{int64(now), hours}, every)
 		list = slices.DeleteFunc(list, func(h state.Hold) bool { return slices.Contains(expired, h.Num) })
 	}
 	for ; now < 30*day; now += every {
@@ -32,8 +39,8 @@ func TestRetention(t *testing.T) {
 	if oldest := now - time.Duration(list[0].Time); oldest < keepDaily || oldest > keepDaily+day || len(list) > 24+48+14 {
 		t.Errorf("%d snapshots reach back %v", len(list), oldest)
 	}
-	for _, wrong := range []time.Duration{-30 * maxAge, now + 2*maxAge} {
-		if expired := expiredSnapshots(list, ages{now: int64(wrong)}, every); len(expired) > 0 {
+	for _, wrong := range []time.Duration{-10000 * day, now + 20*day, now + 1000*day} {
+		if expired := expiredSnapshots(list, ages{int64(wrong), hours}, every); len(expired) > 0 {
 			t.Errorf("with a clock that is off by %v, %d snapshots expire", wrong-now, len(expired))
 		}
 	}
@@ -45,19 +52,43 @@ func TestRetention(t *testing.T) {
 	}
 }
 
-// TestWatch checks that a hold with an absurd time is kept for one to two weeks.
-func TestWatch(t *testing.T) {
+// memoryHost is a state that always leads.
+type memoryHost struct {
+	Host
+	v *kv.Mem
+}
+
+func (h memoryHost) Read(f func(kv.Reader) error) error { return f(h.v) }
+
+func (h memoryHost) Commit(_ context.Context, tx *fs.Tx) (fs.Result, error) {
+	res, _, err := state.NewMachine().Apply(h.v, tx)
+	return res, err
+}
+
+// TestHoursAreCounted makes a hold with an absurd date each day, and each under another leader.
+func TestHoursAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var w watch
-		for today := range fs.TxNum(30) { // one hold a day
-			a := ages{time.Now().UnixNano(), w.advance(today + 1)}
+		host := memoryHost{v: kv.NewMem()}
+		err := state.Format(host.v, 1)
+		for today := range fs.TxNum(30) {
+			k := NewKeeper(host, Config{Clock: func() int64 { return time.Now().UnixNano() }})
+			k.term.hourBegan = time.Now()
+			var a ages
+			for i := 0; i < 48 && err == nil; i++ {
+				time.Sleep(30 * time.Minute)
+				a, err = k.countHours(t.Context(), today+1)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
 			for made := range today + 1 {
-				_, expires := a.of(&state.Hold{Num: made + 1})
-				if days := today - made; expires && days < 7 || !expires && days >= 14 {
-					t.Fatalf("on day %d, the hold of day %d expires: %v", today, made, expires)
+				want := min(time.Duration(today+1-made)*day-time.Hour, keepDaily)
+				for _, date := range []int64{0, math.MaxInt64} {
+					if age := a.of(&state.Hold{Num: made + 1, Time: date}); age != want {
+						t.Fatalf("after day %d, the hold of day %d has the age %v", today, made, age)
+					}
 				}
 			}
-			time.Sleep(day)
 		}
 	})
 }

@@ -33,6 +33,8 @@ const (
 	// History leaves reservePercent of the data disks free, but no more than maxReserve bytes.
 	reservePercent = 15
 	maxReserve     = 16 << 30
+	// writersNeed is the room, in bytes, for the stripes in flight on small disks.
+	writersNeed = 16 * fs.MaxStripe
 	// metadataShare is the inverse of the part of the metadata disk that history may take.
 	metadataShare = 10
 	// trifle is how many bytes of metadata are not worth freeing.
@@ -49,9 +51,12 @@ const (
 func (s *Space) reserve() uint64 { return min(s.Capacity/100*reservePercent, maxReserve) }
 
 // shortfall returns how many bytes history should give up. It leaves its reserve free. It also
-// gives way when writers outrun the cleaner, which would otherwise copy it again and again.
+// gives way when writers outrun the cleaner, which would otherwise copy it again and again. Missing
+// disks may return with their space, so meanwhile it stays until writers are about to run out.
 func (s *Space) shortfall() uint64 {
 	switch reserve := s.reserve(); {
+	case s.Partial && s.Cheap >= max(reserve/4, writersNeed):
+		return 0
 	case s.Free < reserve:
 		return reserve + reserve/4 - s.Free
 	case s.Cheap < reserve/4:
