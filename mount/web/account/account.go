@@ -63,6 +63,9 @@ type User struct {
 	LinkEpoch  int `json:"link_epoch,omitempty"`
 	// LoggedOut has the IDs of logins that have ended early, and their expiry in Unix seconds.
 	LoggedOut map[string]int64 `json:"logged_out,omitempty"`
+	// ExpiredThrough is the latest expiry that was dropped from LoggedOut. No login up to it is valid,
+	// even if the clock that dropped it was ahead.
+	ExpiredThrough int64 `json:"expired_through,omitempty"`
 }
 
 // Cred returns the user's identity in the file system.

@@ -263,3 +263,22 @@ func FuzzToken(f *testing.F) {
 		}
 	})
 }
+
+// Each bubble starts at the same time, so the second is a node whose clock is not ahead.
+func TestClockThatIsAheadRevivesNoLogin(t *testing.T) {
+	m := &notes{values: map[string][]byte{}}
+	var ended Token
+	synctest.Test(t, func(t *testing.T) {
+		s, ctx := open(m, ""), t.Context()
+		u := must(s.Add(ctx, "ada", &Identity{1001, 1001}, Settings{}))
+		ended = u.NewLogin()
+		must(0, s.LogOut(ctx, u, ended))
+		time.Sleep(2 * LoginLife)
+		must(0, s.LogOut(ctx, u, u.NewLogin()))
+	})
+	synctest.Test(t, func(t *testing.T) {
+		if must(open(m, "").Current(t.Context())).LoggedIn(ended) != nil {
+			t.Error("the login is valid again")
+		}
+	})
+}

@@ -3,7 +3,6 @@ package account
 import (
 	"context"
 	"fmt"
-	"maps"
 	"net/url"
 	"time"
 )
@@ -27,7 +26,7 @@ func (u *User) NewLogin() Token { return Sign(u.Name, u.Secret, u.loginPurpose()
 // LoggedIn returns the user of a login that has not ended, or nil.
 func (d *Directory) LoggedIn(t Token) *User {
 	u := d.Named(t.Signer)
-	if u == nil || !t.Valid(u.Secret, u.loginPurpose()) || u.LoggedOut[t.ID] != 0 {
+	if u == nil || !t.Valid(u.Secret, u.loginPurpose()) || u.LoggedOut[t.ID] != 0 || t.Expires <= u.ExpiredThrough {
 		return nil
 	}
 	return u
@@ -65,6 +64,7 @@ func (s *Store) RevokeLinks(ctx context.Context, who *User) error {
 func (u *User) endLogins() {
 	u.LoginEpoch++
 	u.LoggedOut = nil
+	u.ExpiredThrough = 0
 }
 
 // LogOut ends one login.
@@ -74,7 +74,12 @@ func (s *Store) LogOut(ctx context.Context, who *User, login Token) error {
 			u.LoggedOut = map[string]int64{}
 		}
 		now := time.Now().Unix()
-		maps.DeleteFunc(u.LoggedOut, func(_ string, expires int64) bool { return expires < now })
+		for id, expires := range u.LoggedOut {
+			if expires < now {
+				u.ExpiredThrough = max(u.ExpiredThrough, expires)
+				delete(u.LoggedOut, id)
+			}
+		}
 		u.LoggedOut[login.ID] = login.Expires
 		if len(u.LoggedOut) > maxLoggedOut {
 			u.endLogins()
