@@ -16,6 +16,7 @@ type pageState struct {
 		version fs.Version // of the attributes
 		data    fs.Version // of the cached pages; 0 if unknown
 		opened  time.Time  // when an open told the kernel to drop older pages
+		reread  bool       // the kernel has read since, as it does once it has dropped them
 
 		// size is the file's size in the kernel, or 0 if that is unknown. before is the previous
 		// size if the kernel may still be using it, and otherwise -1.
@@ -52,6 +53,7 @@ func (t *pageState) read(ino fs.Ino, bytes int) {
 	defer p.mu.Unlock()
 	if p.ino == ino {
 		p.cached += int64(bytes)
+		p.reread = true
 	}
 }
 
@@ -110,20 +112,21 @@ func (t *pageState) open(a *fs.Attr) (stale, keep bool) {
 	defer p.mu.Unlock()
 	if p.ino != a.Ino {
 		p.ino, p.data, p.version, p.size, p.before = a.Ino, a.DataVersion, a.Version, 0, -1
-		p.opened, p.cached = time.Now(), a.Size
+		p.opened, p.reread, p.cached = time.Now(), false, a.Size
 		return true, false
 	}
 	stale, keep = p.version != a.Version, p.data == a.DataVersion
 	p.version = a.Version
 	if !keep {
-		p.data, p.opened = a.DataVersion, time.Now()
+		p.data, p.opened, p.reread = a.DataVersion, time.Now(), false
 	} else if !p.opened.IsZero() {
-		keep = time.Since(p.opened) > droppedWithin
+		keep = p.reread && time.Since(p.opened) > droppedWithin
 	}
 	return stale, keep
 }
 
-// droppedWithin is how long the kernel may take to drop pages after the reply to an open.
+// droppedWithin is how long the kernel may take to drop pages after the reply to an open. Until
+// then, a read may be that of an earlier handle.
 const droppedWithin = 10 * time.Millisecond
 
 // primed implements Cache.Primed.
