@@ -22,7 +22,8 @@ func (w *world) mayReadPast(u *user, then tree, p string) (may bool, err error) 
 		n := w.inodes[then[p].ino]
 		owns := int(n.last.uid) == u.uid
 		reaches := !n.hasMovedSince(then) || w.permitsLast(n)
-		may = w.permitsNow(then, p) && reaches && (owns || w.permitsLast(n.lastSuccessor()))
+		newest := n.lastSuccessor()
+		may = w.permitsNow(then, p) && reaches && (owns || newest == n || w.permitsLast(newest))
 		return nil
 	})
 	return may, err
@@ -90,7 +91,8 @@ func (w *world) openTrash(mount string) (string, tree, pastRule, error) {
 			}
 			listed = listed || e.content == l.entry().content
 		}
-		if l.cause == deletes && l.entry().isDir() && !showsFolder(got, l) {
+		isLast := w.inodes[l.entry().ino].last == l.entry() // no undo has brought it back
+		if l.cause == deletes && l.entry().isDir() && isLast && !showsFolder(got, l) {
 			return "", nil, nil, faultf("past: the trash lacks a folder's attributes", "%s was %v",
 				l.path, l.entry())
 		}

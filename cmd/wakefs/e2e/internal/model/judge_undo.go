@@ -84,10 +84,13 @@ func (w *world) judgeLosses(run *undoRun) error {
 	return nil
 }
 
-// madeAgain reports whether a folder has the same permissions as all that its path has lost.
+// madeAgain reports whether a folder has the attributes of all that its path has lost, and a quota
+// if one of those had.
 func (w *world) madeAgain(run *undoRun, p string) bool {
 	return run.before[p].isDir() && !slices.ContainsFunc(w.losses[w.mark.losses:], func(l *loss) bool {
-		differs := l.path == p && l.entry().permissions() != run.before[p].permissions()
+		lost, now := l.entry(), run.before[p]
+		lacksQuota := w.quotas[lost.ino] != limit{} && w.quotas[now.ino] == limit{}
+		differs := l.path == p && (!sameFile(lost, now) || lacksQuota)
 		return differs || l.cause != deletes && within(p, l.path)
 	})
 }
