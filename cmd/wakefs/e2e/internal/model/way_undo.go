@@ -95,7 +95,8 @@ type undoRun struct {
 func undo(dir string, of cause) step {
 	flag := undoFlags[of]
 	line := strings.TrimSpace(sh("wakefs undo /$W/%s --since $MARK ", dir) + flag)
-	return step{kind: "undo", text: line + " --dry-run; " + line, take: func(w *world) error {
+	text := line + " --dry-run; " + line + "; " + setMark().text
+	return step{kind: "undo", text: text, take: func(w *world) error {
 		if dir != "." && !w.tree[dir].isDir() {
 			return errUnsuited
 		}
