@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/history"
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
+	"github.com/wakefs/wakefs/meta/state"
 )
 
 // historyNode is a node in memory with history and one data disk, in virtual time.
@@ -29,8 +31,13 @@ type historyNode struct {
 const fileSize = 1 << 20
 
 func newHistoryNode(t *testing.T, every time.Duration) *historyNode {
+	return newHistoryNodeWith(t, Options{SnapshotEvery: every})
+}
+
+func newHistoryNodeWith(t *testing.T, o Options) *historyNode {
 	h := &historyNode{t: t, servers: &fakeServers{deleted: map[fs.ServerID][]fs.ShardAddr{}}}
-	h.Node = memory(t, Options{Servers: h.servers, FixedPlacement: true, History: true, SnapshotEvery: every})
+	o.Servers, o.FixedPlacement, o.History = h.servers, true, true
+	h.Node = memory(t, o)
 	h.m = openSession(t, h.Node, "a")
 	h.propose(&fs.PutServer{Info: fs.ServerInfo{UUID: "disk"}},
 		&fs.PutPG{PG: fs.PG{Scheme: fs.Scheme{K: 1}, Members: []fs.ServerID{1}, Writable: true, Weight: 1}})
@@ -89,6 +96,13 @@ func (h *historyNode) run(d time.Duration, other int) {
 	}
 }
 
+// leadForAWeek notes the hours of a week, which would take too long even in virtual time.
+func (h *historyNode) leadForAWeek() {
+	c, err := readApplied(h.Node, state.GetCounters)
+	h.must(err)
+	h.propose(&fs.PutNote{Name: history.HoursNote, Value: bytes.Repeat(fs.AppendUint(nil, c.History.TxNum), 7*24+1)})
+}
+
 // TestAutomaticSnapshots checks that snapshots are taken only after changes, and thinned out later.
 func TestAutomaticSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -127,6 +141,7 @@ func TestUndoRecordsExpire(t *testing.T) {
 		h.must(err)
 		synctest.Wait()
 		h.must(releaseAll(t.Context(), h.m))
+		h.leadForAWeek()
 		h.run(4*time.Minute, 0)
 		df, err := h.m.StatFS(t.Context())
 		if r := h.report(); r.Records != 1 || r.Reclaimable != fileSize || df.Free != df.Capacity || err != nil {
@@ -139,11 +154,11 @@ func TestUndoRecordsExpire(t *testing.T) {
 	})
 }
 
-// TestWrongClockCostsNoHistory deletes files on a machine whose clock says 1970. Their records must
-// stay, and must not keep a later one from expiring.
+// TestWrongClockCostsNoHistory deletes files on a machine whose clock says 1970, and on one whose
+// clock is eight days behind. Their records must stay for a week.
 func TestWrongClockCostsNoHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const wrong = 1100 // more than one search passes over
+		const wrong = 1100
 		h := newHistoryNode(t, 1000*time.Hour)
 		for i := range wrong + 1 {
 			ino, _, err := h.m.Alloc(t.Context())
@@ -158,8 +173,13 @@ func TestWrongClockCostsNoHistory(t *testing.T) {
 			h.must(err)
 		}
 		h.run(4*time.Minute, 0)
-		if _, err := h.m.Lookup(t.Context(), fs.TrashIno, "0"); err != nil || h.report().Records != wrong {
+		if _, err := h.m.Lookup(t.Context(), fs.TrashIno, "0"); err != nil || h.report().Records != wrong+1 {
 			t.Errorf("%+v; in the trash: %v", h.report(), err)
+		}
+		h.leadForAWeek()
+		h.run(2*time.Minute, 0)
+		if r := h.report(); r.Records != 0 {
+			t.Errorf("after a week: %+v", r)
 		}
 	})
 }
@@ -402,6 +422,22 @@ func TestUpgradeCountsQuotasAnew(t *testing.T) {
 		list, err := h.Quotas(t.Context(), "")
 		if want := (fs.Quota{Dir: dir, MaxFiles: 9, Files: 1}); err != nil || len(list) != 1 || list[0].Quota != want {
 			t.Errorf("%+v, %v", list, err)
+		}
+	})
+}
+
+// An undo may follow the command at once, so the gap cannot wait for the keeper's next pass.
+func TestGapFollowsTheModeAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistoryNode(t, time.Hour)
+		h.propose(&fs.PutNote{Name: history.FrozenNote, Value: []byte("so that no pass helps")})
+		for _, mode := range []fs.HistoryMode{fs.HistoryOff, fs.HistoryOn} {
+			h.must(h.SetHistory(t.Context(), mode, 0))
+			gaps, err := readApplied(h.Node, state.Gaps)
+			h.must(err)
+			if len(gaps) != 1 || (gaps[0].Until == state.StillOpen) != (mode == fs.HistoryOff) {
+				t.Errorf("in mode %d the gaps are %+v", mode, gaps)
+			}
 		}
 	})
 }

@@ -22,7 +22,8 @@ func (w *world) mayReadPast(u *user, then tree, p string) (may bool, err error) 
 		n := w.inodes[then[p].ino]
 		owns := int(n.last.uid) == u.uid
 		reaches := !n.hasMovedSince(then) || w.permitsLast(n)
-		may = w.permitsNow(then, p) && reaches && (owns || w.permitsLast(n.lastSuccessor()))
+		newest := n.lastSuccessor()
+		may = w.permitsNow(then, p) && reaches && (owns || newest == n || w.permitsLast(newest))
 		return nil
 	})
 	return may, err
@@ -90,6 +91,11 @@ func (w *world) openTrash(mount string) (string, tree, pastRule, error) {
 			}
 			listed = listed || e.content == l.entry().content
 		}
+		isLast := w.inodes[l.entry().ino].last == l.entry() // no undo has brought it back
+		if l.cause == deletes && l.entry().isDir() && isLast && !showsFolder(got, l) {
+			return "", nil, nil, faultf("past: the trash lacks a folder's attributes", "%s was %v",
+				l.path, l.entry())
+		}
 		if !listed && l.belongsInTrash() {
 			return "", nil, nil, faultf("past: the trash does not list what a step "+string(l.cause), "%s, which was %v",
 				l.path, l.entry())
@@ -111,6 +117,13 @@ func (w *world) openTrash(mount string) (string, tree, pastRule, error) {
 		}
 		return may, may && len(versions[p]) == 1 && w.isUndisturbed(versions[p][0]), err
 	}, nil
+}
+
+// showsFolder reports whether the trash has a deleted folder as it was.
+func showsFolder(trash tree, l *loss) bool {
+	return slices.ContainsFunc(trash.paths(), func(p string) bool {
+		return withoutVersions(p) == withoutVersions(l.path) && sameFile(trash[p], l.entry())
+	})
 }
 
 // mayListTrash reports whether a user may learn the names in a folder of the trash. For each name,

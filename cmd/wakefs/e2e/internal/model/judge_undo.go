@@ -3,6 +3,7 @@ package model
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"path"
 	"slices"
 
@@ -83,10 +84,13 @@ func (w *world) judgeLosses(run *undoRun) error {
 	return nil
 }
 
-// madeAgain reports whether a folder has the same permissions as all that its path has lost.
+// madeAgain reports whether a folder has the attributes of all that its path has lost, and a quota
+// if one of those had.
 func (w *world) madeAgain(run *undoRun, p string) bool {
 	return run.before[p].isDir() && !slices.ContainsFunc(w.losses[w.mark.losses:], func(l *loss) bool {
-		differs := l.path == p && l.entry().permissions() != run.before[p].permissions()
+		lost, now := l.entry(), run.before[p]
+		lacksQuota := w.quotas[lost.ino] != limit{} && w.quotas[now.ino] == limit{}
+		differs := l.path == p && (!sameFile(lost, now) || lacksQuota)
 		return differs || l.cause != deletes && within(p, l.path)
 	})
 }
@@ -149,6 +153,20 @@ func (w *world) judgeSingle(run *undoRun) error {
 		}
 		if run.before[p] == nil && e.mtime != was.mtime {
 			return faultf("undo: a folder comes back with another time", "%s", p)
+		}
+	}
+	return nil
+}
+
+// judgeFolderObjects checks that a complete undo brings back the objects that stood for folders.
+func (w *world) judgeFolderObjects(run *undoRun) error {
+	for _, dir := range w.mark.folders {
+		res, err := w.s3(root, "GET", w.name+"/"+dir+"/", "")
+		if err != nil {
+			return err
+		}
+		if res.Status != http.StatusOK && run.code == 0 && within(dir, run.dir) {
+			return faultf("undo: a folder's object stays missing", "%s/: %d", dir, res.Status)
 		}
 	}
 	return nil

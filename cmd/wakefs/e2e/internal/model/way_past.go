@@ -34,6 +34,12 @@ var pastKinds = []kind{
 			takeSnapshot(), c.onMount(root, c.saveByRename(p)), c.onMount(root, move), c.readPast(oneOf(c, snapshot, trash)),
 		}
 	}},
+	{"past: delete a folder with attributes", 1, func(c *chooser) []step {
+		dir := c.existing((*entry).isDir)
+		set := on("setfacl -dm "+c.aclEntry()+" %[1]s; setfattr -n user.tag -v kept %[1]s", dir)
+		remove := on("rm -rf %s", dir).that(deletes)
+		return []step{c.onMount(root, set), c.onMount(root, remove), c.readPast(trash)}
+	}},
 	{"past: forget", 1, func(c *chooser) []step {
 		p := c.existing((*entry).isFile)
 		return []step{c.onMount(root, c.saveWithBackup(p)), forget(p)}
@@ -104,7 +110,7 @@ func (c *chooser) readPast(where part) step {
 // forget checks that no content stays in the trash that has had the path, unless a copy had it too.
 // It ends what the judges expect of the past.
 func forget(p string) step {
-	return step{text: sh("wakefs history forget /$W/%s", p), take: func(w *world) error {
+	return step{text: sh("wakefs history forget /$W/%s; ", p) + setMark().text, take: func(w *world) error {
 		had := map[uint64]bool{}
 		for _, l := range w.losses {
 			had[l.entry().ino] = had[l.entry().ino] || l.path == p && l.entry().isFile()
