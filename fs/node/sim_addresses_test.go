@@ -5,11 +5,13 @@ package node
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
@@ -67,6 +69,20 @@ func TestNodesFindEachOther(t *testing.T) {
 			}
 			nodes[0].addr, nodes[1].addr, nodes[2].addr = nodes[1].addr, nodes[2].addr, nodes[0].addr
 			c.startTogether(nodes, "")
+		},
+		"a mount knows only a former leader": func(c *exercise, nodes []*machine) {
+			far := nodes[slices.IndexFunc(nodes, (*machine).leads)]
+			mount := &machine{s: c.simulation, addr: c.net.newAddress(), state: c.t.TempDir(), attachTo: far.addr}
+			c.must("the mount does not start", mount.start("", c.token("mount")))
+			defer mount.stop()
+			ask[admin.Node](c.operator, "node.far", admin.NodeRequest{Node: far.addr})
+			time.Sleep(15 * time.Second)
+			others := slices.DeleteFunc(nodes, func(x *machine) bool { return x == far })
+			c.renumber(others)
+			c.startTogether(others, "")
+			defer c.expect("the mount writes a file")()
+			p := mount.proc.Load()
+			c.must("writing on the mount", p.files.WriteFile(p.ctx, &fs.Cred{}, "/found", nil, 0o666))
 		},
 		"the only one with metadata moves": func(c *exercise, nodes []*machine) {
 			for _, x := range nodes[1:] {

@@ -184,6 +184,13 @@ func (t *sessions) serve(ctx context.Context, r *request, f metaHandler) error {
 	if lost := r.conn.checkLoss(); lost != nil {
 		return lost
 	}
+	// Clients look for the leader with this request. A former leader still has their sessions, and
+	// if it has left the raft group, only its Attacher knows the new one.
+	if r.head.method == mTestLock && fs.KindOf(err) == fs.KindUnavailable && t.attacher != nil {
+		if _, redirect := t.attacher.Attach(ctx, x.meta.Session()); leaderOf(redirect) != "" {
+			return redirect
+		}
+	}
 	if fs.KindOf(err) == fs.KindStale || err == nil && r.head.method == mCloseSession {
 		t.forget(x.meta.Session())
 	}
