@@ -135,11 +135,12 @@ func (j *Janitor) move(ctx context.Context, victims []fs.Victim, write writer) e
 		return err
 	}
 	var st fs.Stripe
+	stored := j.clock()
 	st, busy, err = write(ctx, id, fs.Owner{}, data)
 	if err != nil {
 		return err
 	}
-	return cmp.Or(j.repoint(ctx, op.Ranges, st), unreadable)
+	return cmp.Or(j.repoint(ctx, op.Ranges, st, stored), unreadable)
 }
 
 // appendUsed appends what is in use of a victim to data, and its ranges to op. After an error it
@@ -163,11 +164,14 @@ func (j *Janitor) appendUsed(ctx context.Context, data []byte, v *fs.Victim, op 
 	return data, nil
 }
 
-// repoint commits the steps of a Move into the new stripe st, the first together with also.
-func (j *Janitor) repoint(ctx context.Context, ranges []fs.MovedRange, st fs.Stripe, also ...fs.Op) error {
+// repoint commits the steps of a Move into the new stripe st, the first together with also. stored
+// is as for beforeSweep.
+func (j *Janitor) repoint(ctx context.Context, ranges []fs.MovedRange, st fs.Stripe, stored int64, also ...fs.Op) error {
+	ctx, cancel := j.beforeSweep(ctx, stored)
+	defer cancel()
 	for stripes := []fs.Stripe{st}; ; stripes, also = nil, nil {
 		ops := append([]fs.Op{&fs.Move{To: st.ID, Ranges: ranges, Stripes: stripes}}, also...)
-		res, err := j.meta.Propose(ctx, &fs.Tx{Time: j.clock(), Ops: ops}, fs.Committed)
+		res, err := j.propose(ctx, ops)
 		if err != nil && stripes != nil && !fs.Undecided(err) {
 			_ = j.stripes.Delete(ctx, st) // Sweep removes any shards that remain
 		}

@@ -114,8 +114,16 @@ func New(cfg Config) *Janitor {
 
 // commit proposes ops as one Tx and waits until it is committed.
 func (j *Janitor) commit(ctx context.Context, ops ...fs.Op) error {
-	_, err := j.meta.Propose(ctx, &fs.Tx{Time: j.clock(), Ops: ops}, fs.Committed)
+	_, err := j.propose(ctx, ops)
 	return err
+}
+
+// propose is commit with a result. Unlike fs.Meta, it begins nothing once ctx has ended.
+func (j *Janitor) propose(ctx context.Context, ops []fs.Op) (fs.Result, error) {
+	if err := ctx.Err(); err != nil {
+		return fs.Result{}, err
+	}
+	return j.meta.Propose(ctx, &fs.Tx{Time: j.clock(), Ops: ops}, fs.Committed)
 }
 
 // Counts returns the totals so far.

@@ -11,18 +11,20 @@ import (
 // data is the whole stripe, as read from the off-site copy. The new stripe has the same bytes, and
 // so keeps the location.
 func (j *Janitor) Refill(ctx context.Context, lost fs.Stripe, data []byte) error {
+	stored := j.clock()
 	st, err := j.writeCopy(ctx, data)
 	if err != nil {
 		return err
 	}
 	whole := fs.MovedRange{From: lost.ID, StripeRange: fs.StripeRange{Len: lost.Len}}
 	lost.Offsite.Damaged = false
-	return j.repoint(ctx, []fs.MovedRange{whole}, st, &fs.Locate{Stripe: st.ID, At: lost.Offsite})
+	return j.repoint(ctx, []fs.MovedRange{whole}, st, stored, &fs.Locate{Stripe: st.ID, At: lost.Offsite})
 }
 
 // RefillRanges is Refill for data that is valid only in some ranges, which are sorted and do not
 // overlap. The references to other ranges stay with the lost stripe.
 func (j *Janitor) RefillRanges(ctx context.Context, lost fs.StripeID, data []byte, valid []fs.StripeRange) error {
+	stored := j.clock()
 	st, err := j.writeCopy(ctx, data)
 	if err != nil {
 		return err
@@ -31,7 +33,7 @@ func (j *Janitor) RefillRanges(ctx context.Context, lost fs.StripeID, data []byt
 	for i, r := range valid {
 		moved[i] = fs.MovedRange{From: lost, StripeRange: r, ToOff: r.Off}
 	}
-	return j.repoint(ctx, moved, st)
+	return j.repoint(ctx, moved, st, stored)
 }
 
 // writeCopy stores data as a new stripe, and does not retain it.

@@ -93,11 +93,14 @@ func (j *Janitor) rewrite(ctx context.Context, files []*relocation, retries int,
 		return 0, err
 	}
 	var st fs.Stripe
+	stored := j.clock()
 	st, busy, err = write(ctx, id, fs.Owner{Ino: files[0].ino, Off: files[0].from[0].Off}, data)
 	if err != nil {
 		return 0, err
 	}
-	moved, err = j.relocate(ctx, files, st, retries)
+	inTime, cancel := j.beforeSweep(ctx, stored)
+	defer cancel()
+	moved, err = j.relocate(inTime, files, st, retries)
 	if moved == 0 && !fs.Undecided(err) {
 		_ = j.stripes.Delete(ctx, st) // Sweep removes any shards that remain
 	}

@@ -61,6 +61,13 @@ func (j *Janitor) Sweep(ctx context.Context, age time.Duration) error {
 	return nil
 }
 
+// beforeSweep returns the context for committing a stripe that was stored from the given time on,
+// in ns. It ends long before another node may sweep the shards, so that a node which was cut off or
+// suspended leaves the data where it is.
+func (j *Janitor) beforeSweep(ctx context.Context, stored int64) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, sweepAge/2-max(0, time.Duration(j.clock()-stored)))
+}
+
 func (j *Janitor) maySweep() bool { return !time.Unix(0, j.clock()).Before(j.sweepAfter()) }
 
 // deleteStrays deletes those of a server's shards that the metadata does not refer to.
