@@ -345,9 +345,9 @@ func (o operator) recover() {
 // Full disks take no copy, and an older one would lack acknowledged changes.
 func (o operator) restore() {
 	hasRoom := func(x *machine) bool {
-		p := x.proc.Load()
-		return slices.ContainsFunc(p.node.servers.Status(p.ctx), func(d fs.ServerStatus) bool {
-			return d.Free > d.Capacity/20+4<<20
+		return slices.ContainsFunc(x.disks(), func(d *disk.Mem) bool {
+			space, _ := d.Space()                   // never fails
+			return space.Free > space.Total/3+3<<20 // the reserves, and the copy
 		})
 	}
 	o.newGeneration("restored", hasRoom, (*machine).stop, func(p *process) error {
