@@ -11,7 +11,12 @@ import (
 
 // fullAdvice says what takes the space on full disks, and what to do about it.
 func (d *diagnosis) fullAdvice() string {
-	const advice = "delete files, or add a disk or a node"
+	advice := "delete files, or add a disk or a node"
+	if t := d.Data.Target; t.Zones > 0 {
+		advice += fmt.Sprintf(" (new data needs room in at least %d zones)", t.Zones+1)
+	} else if t.Nodes > 0 {
+		advice += fmt.Sprintf(" (new data needs room on at least %d nodes)", t.Nodes+1)
+	}
 	if d.Data.MakingRoom {
 		return "wait: " + d.roomProgress()
 	}
