@@ -190,7 +190,7 @@ func awaitRemoved(ctx context.Context, d *admin.ClusterDisk, loseFiles bool, out
 		if state := clusterDiskState(d); state != last {
 			fmt.Fprintln(out, state)
 			last, changed = state, time.Now()
-		} else if loseFiles && needsFailedDisks(ctx, d) {
+		} else if loseFiles && needsFailedDisks(ctx, d, time.Since(changed) > removalStall) {
 			return fmt.Errorf("disk %d is given up, but the rest of its data cannot be rebuilt without other disks that "+
 				"have failed; bring those back or give them up too: `%s` shows them", d.ID, commandLine("disk", "list"))
 		} else if time.Since(changed) > removalStall {
@@ -212,10 +212,11 @@ func awaitRemoved(ctx context.Context, d *admin.ClusterDisk, loseFiles bool, out
 	return nil
 }
 
-// needsFailedDisks reports whether all that is left to rebuild of a disk waits for the operator.
-func needsFailedDisks(ctx context.Context, d *admin.ClusterDisk) bool {
+// needsFailedDisks reports whether all that is left to rebuild of a disk waits for the operator. An
+// off-site copy may have the data, so with one the rebuild must have stalled too.
+func needsFailedDisks(ctx context.Context, d *admin.ClusterDisk, stalled bool) bool {
 	st, err := call[admin.Status](ctx, "status", nil)
-	if err != nil || st.Offsite != nil && st.Offsite.URL != "" { // the copy may have the data
+	if err != nil || !stalled && st.Offsite != nil && st.Offsite.URL != "" {
 		return false
 	}
 	return d.LeftStripes > 0 && st.Unreadable >= st.Lost+d.LeftStripes
