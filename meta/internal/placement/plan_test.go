@@ -28,7 +28,8 @@ func scores(list ...float64) []conscience.Candidate {
 // clusterOf returns a cluster without data, in which the servers with a score are nearly empty.
 func clusterOf(servers []conscience.Candidate) cluster {
 	c := cluster{servers: slices.Clone(servers), free: map[fs.ServerID]uint64{}}
-	c.stored = func() map[fs.PGID]uint64 { return nil }
+	c.stored = func() map[fs.PGID]uint64 { return byteEach }
+	c.headroom = func() uint64 { return 0 } // so nothing is rewritten
 	for i := range c.servers {
 		if s := &c.servers[i]; s.Score > 0 {
 			s.Free = s.Size << 40
@@ -37,6 +38,15 @@ func clusterOf(servers []conscience.Candidate) cluster {
 	}
 	return c
 }
+
+// byteEach gives some data to more groups than any of these tests has.
+var byteEach = func() map[fs.PGID]uint64 {
+	stored := map[fs.PGID]uint64{}
+	for id := range fs.PGID(10_000) {
+		stored[id] = 1
+	}
+	return stored
+}()
 
 // evolve applies one plan, and checks that a second plan is empty.
 func evolve(t *testing.T, pgs []fs.PG, servers []conscience.Candidate, rng *rand.Rand) []fs.PG {

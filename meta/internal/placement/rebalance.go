@@ -8,8 +8,10 @@ import (
 )
 
 const (
-	// maxMoving limits how many groups are moved at a time.
-	maxMoving = 4
+	// maxMoving limits how many groups with data are moved at a time, and maxMovingEmpty how many
+	// others. Those may be many more, and cost little.
+	maxMoving      = 4
+	maxMovingEmpty = 32
 	// maxShards is the width of fs.Stripe.Missing.
 	maxShards = 32
 	// minMoveRoom is the free space below which a server is no destination for moves, in bytes. Its
@@ -45,11 +47,25 @@ func (p *planner) rebalance(pg *fs.PG) prospect {
 	if !found {
 		return stuck
 	}
-	if len(p.moves) < maxMoving {
+	if p.mayStartMove(pg) {
 		pg.Next = p.nextMembers(pg, goal)
 		p.moves = append(p.moves, *pg)
 	}
 	return moving
+}
+
+// mayStartMove reports whether it is a group's turn. Data never waits for empty groups.
+func (p *planner) mayStartMove(pg *fs.PG) bool {
+	empty := 0
+	for i := range p.moves {
+		if p.stored()[p.moves[i].ID] == 0 {
+			empty++
+		}
+	}
+	if p.stored()[pg.ID] == 0 {
+		return empty < maxMovingEmpty
+	}
+	return len(p.moves)-empty < maxMoving
 }
 
 // leaves reports whether a server is lost or draining.

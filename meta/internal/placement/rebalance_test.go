@@ -142,3 +142,26 @@ func TestFullOrUnreachableHostMovesNothing(t *testing.T) {
 		}
 	}
 }
+
+// TestGroupsWithDataMoveFirst drains a disk that is in many groups, of which the last has data.
+func TestGroupsWithDataMoveFirst(t *testing.T) {
+	const groups = 3 * maxMovingEmpty
+	servers := hostsWithDisks(1, 1, 1)
+	servers[0].Info.Draining, servers[0].Score = true, 0
+	members := []fs.ServerID{servers[0].Info.ID, servers[1].Info.ID}
+	var pgs []fs.PG
+	for id := range fs.PGID(groups) {
+		pgs = append(pgs, fs.PG{ID: id + 1, Epoch: 1, Scheme: fs.Scheme{K: 1, M: 1}, Members: members, Weight: 1})
+	}
+	state := clusterOf(servers)
+	state.stored = func() map[fs.PGID]uint64 { return map[fs.PGID]uint64{groups: 1} }
+	var moving []fs.PGID
+	for _, pg := range plan(state, pgs, rand.New(rand.NewPCG(1, 0))) {
+		if len(pg.Next) > 0 {
+			moving = append(moving, pg.ID)
+		}
+	}
+	if len(moving) != maxMovingEmpty+1 || !slices.Contains(moving, groups) {
+		t.Errorf("the groups %v move", moving)
+	}
+}
