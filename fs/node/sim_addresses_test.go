@@ -13,15 +13,32 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/trust"
 )
 
 // moveAddresses gives new addresses to all nodes but one.
 func (o operator) moveAddresses() {
+	o.awaitInformedMounts()
 	o.whenHealthy(func() {
 		nodes := o.nodes()
 		o.rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 		o.renumber(nodes[1:])
 		o.startTogether(nodes[1:], "")
+	})
+}
+
+// awaitInformedMounts waits until the mounts know the addresses of all nodes. A mount cannot find a
+// cluster of which it knows only former addresses.
+func (o operator) awaitInformedMounts() {
+	o.until("the mounts know all nodes", func() error {
+		for _, mount := range o.allMachines() {
+			for _, x := range o.nodes() {
+				if !mount.isNode() && !trust.Remembers(mount.state, x.addr) {
+					return fmt.Errorf("%s does not know %s", mount.addr, x.addr)
+				}
+			}
+		}
+		return nil
 	})
 }
 

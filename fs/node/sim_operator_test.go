@@ -224,6 +224,7 @@ func (o operator) moveAddress() {
 	if len(o.nodes()) < 2 { // the mount would know no other address
 		return
 	}
+	o.awaitInformedMounts()
 	if x := o.pickNode(); x != nil {
 		defer x.busy.Unlock()
 		addr := o.net.newAddress()
