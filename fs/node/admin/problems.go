@@ -35,7 +35,7 @@ const (
 	RemarkSharedDevice  = "shared-device"  // several disks of this node are on one device
 	RemarkRightsChange  = "rights-change"  // the next save of a function will give it other rights
 	RemarkOffsite       = "offsite"        // the off-site copy is read-only, or an attempt has failed
-	RemarkStaleCopy     = "stale-copy"     // no disk of a node has taken the latest copy of the metadata
+	RemarkStaleCopy     = "stale-copy"     // a node's disks lack the latest copy of the metadata
 )
 
 // Problem is something that keeps a cluster from being healthy, or else a remark.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/fs/node/internal/backup"
 	"github.com/wakefs/wakefs/fs/node/internal/disks"
 	"github.com/wakefs/wakefs/fs/node/internal/peers"
 	"github.com/wakefs/wakefs/meta"
@@ -30,7 +29,7 @@ type diskHandlers struct {
 // DiskParts are the parts of a node that concern only its own disks.
 type DiskParts struct {
 	Manager *disks.Manager
-	Copier  *backup.Copier
+	Copier  Copier
 }
 
 // The calls between nodes.

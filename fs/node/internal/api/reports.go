@@ -7,7 +7,6 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
-	"github.com/wakefs/wakefs/fs/node/internal/backup"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs/node/internal/diagnosis"
 	"github.com/wakefs/wakefs/fs/node/internal/disks"
@@ -58,6 +57,12 @@ type report struct {
 	Traffic *admin.Traffic `json:"traffic,omitempty"`
 }
 
+// Copier describes the copies of the metadata on this node's data disks.
+type Copier interface {
+	Size() uint64 // the bytes that they take
+	Failed() bool // no disk has taken the latest
+}
+
 // A reporter makes this node's report, and collects those of the others.
 type reporter struct {
 	data     string // path of the data directory
@@ -68,7 +73,7 @@ type reporter struct {
 	running  func() int
 	rights   func() []triggers.RightsChange
 	disks    *disks.Local
-	copier   *backup.Copier
+	copier   Copier
 }
 
 func (h *reporter) own() report {
