@@ -97,6 +97,29 @@ func spansNodes(servers []fs.ServerInfo) bool { return Target(fs.Protection{}, s
 // writersShare is the divisor for the part of the space that rewriting leaves to writers.
 const writersShare = 5
 
+// Reclaimed returns a map whose disks have the space of garbage and of automatic history free.
+// Both are evicted as the disks fill up.
+func Reclaimed(m *fs.ClusterMap, census []fs.CensusRow) *fs.ClusterMap {
+	byGroup, byServer := map[fs.PGID]uint64{}, map[fs.ServerID]uint64{}
+	for _, row := range census {
+		byGroup[row.PG] += row.Garbage + row.History
+	}
+	for _, pg := range m.PGs {
+		for _, id := range pg.Members {
+			byServer[id] += byGroup[pg.ID] / uint64(max(pg.Scheme.K, 1))
+		}
+	}
+	out := *m
+	out.Status = slices.Clone(m.Status)
+	for i := range out.Status {
+		s := &out.Status[i]
+		gain := min(byServer[m.Servers[i].ID], s.LiveBytes)
+		s.Free += gain
+		s.LiveBytes -= gain
+	}
+	return &out
+}
+
 // Headroom returns how many bytes of data can be rewritten at the target before the space for such
 // data is 80 % full.
 func Headroom(m *fs.ClusterMap) uint64 { return headroom(m, nil) }

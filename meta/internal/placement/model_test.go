@@ -96,7 +96,7 @@ func unadjusted(s fs.ServerStatus) fs.ServerStatus { return s }
 
 func (w *model) survey() cluster {
 	w.m = w.placer.withStatus(w.m, unadjusted)
-	return w.placer.survey(&w.m, func() map[fs.PGID]uint64 { return w.data })
+	return w.placer.survey(&w.m, &lazyCensus{bytes: w.data})
 }
 
 // replan applies a plan, and reports whether it had any changes.

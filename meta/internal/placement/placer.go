@@ -122,7 +122,7 @@ func (p *Placer) place(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	state := p.survey(&m, census.stored)
+	state := p.survey(&m, &census)
 	state.countAsFree(cleanable)
 	changes := plan(state, m.PGs, rand.New(rand.NewPCG(m.Index, uint64(len(m.PGs)))))
 	if census.err != nil {

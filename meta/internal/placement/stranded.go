@@ -16,7 +16,7 @@ func (p *Placer) Stranded() ([]fs.PGID, error) {
 		return nil, err
 	}
 	census := lazyCensus{take: p.host.Census}
-	groups := stranded(p.survey(&m, census.stored), &m, census.rows)
+	groups := stranded(p.survey(&m, &census), &m, census.rows)
 	if census.err != nil {
 		return nil, census.err
 	}

@@ -32,14 +32,15 @@ type cluster struct {
 }
 
 // survey returns the present state of all servers in the map, which has their status.
-func (p *Placer) survey(m *fs.ClusterMap, stored func() map[fs.PGID]uint64) cluster {
+func (p *Placer) survey(m *fs.ClusterMap, census *lazyCensus) cluster {
 	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	out := cluster{
 		free: map[fs.ServerID]uint64{}, away: map[fs.ServerID]bool{}, overdue: map[fs.ServerID]bool{},
 		slow: p.slowLocked(now), protection: m.Protection, waitForHosts: p.cfg.WaitForHosts,
-		stored: stored, headroom: func() uint64 { return protection.Headroom(m) },
+		stored:   census.stored,
+		headroom: func() uint64 { return protection.Headroom(protection.Reclaimed(m, census.rows())) },
 	}
 	reachable := map[string]bool{}
 	for _, s := range m.Servers {

@@ -89,6 +89,7 @@ func describeProtection(m *fs.ClusterMap, census []fs.CensusRow) (*admin.Protect
 		return p, data
 	}
 	moving := slices.ContainsFunc(m.PGs, func(pg fs.PG) bool { return len(pg.Next) > 0 })
+	m = protection.Reclaimed(m, census)
 	p.Stalled = !moving && protection.Headroom(m) == 0
 	size, nodes := protection.Shortage(m, p.ToMove)
 	for _, id := range nodes {

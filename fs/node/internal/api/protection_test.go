@@ -28,6 +28,11 @@ func TestStalledNamesTheDiskToAdd(t *testing.T) {
 	if !p.Stalled || len(p.Add) != 1 || p.Add[0].NodeID != "b" || (p.Add[0].Size+gib/1000)/gib != 10 {
 		t.Errorf("with node b 80 %% full: %+v", p)
 	}
+	m.PGs = append(m.PGs, fs.PG{ID: 2, Scheme: fs.Scheme{K: 1, M: 1}, Members: []fs.ServerID{1, 4}})
+	trash := append(census, fs.CensusRow{PG: 2, Stripes: 1, Bytes: 8 * gib, History: 8 * gib})
+	if p, _ := describeProtection(&m, trash); p.Stalled || len(p.Add) > 0 {
+		t.Errorf("with node b 80 %% full of history: %+v", p)
+	}
 	m.Status[3].Failed = "silent"
 	if p, _ := describeProtection(&m, census); p.Stalled || len(p.Add) > 0 {
 		t.Errorf("with node b unreachable: %+v", p)
