@@ -34,6 +34,26 @@ func TestAddedSpaceCanBeWritten(t *testing.T) {
 	})
 }
 
+// TestRebuildOutgrowsASmallDisk gives up a large disk before its replacement is there. Its node's
+// small disk takes over, and has no room for all the shards.
+func TestRebuildOutgrowsASmallDisk(t *testing.T) {
+	runExercise(t, [][]int64{{200}, {20, 200}}, func(c *exercise) {
+		for range 15 {
+			c.must("writing a file", c.writeFile(2<<20))
+		}
+		defer c.changeHardware()()
+		x := c.nodes()[1]
+		id := c.diskAt(x, 1)
+		c.brokeDisk = true
+		x.swap(1, nil)
+		c.awaitReport(admin.ProblemDiskFailed)
+		ask[any](c.operator, "disk.remove", admin.DiskRequest{Disk: id, LoseFiles: true})
+		time.Sleep(time.Minute)
+		c.must("without room for the rebuild", c.reports(admin.ProblemDegraded))
+		c.plug(x, newDisk(c.rng, 200))
+	})
+}
+
 // TestSmallDiskFillsFirst leaves one disk full, and plenty of room on the others. No shard moves
 // then, so the cluster must be healthy as it is.
 func TestSmallDiskFillsFirst(t *testing.T) {

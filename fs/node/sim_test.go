@@ -249,7 +249,7 @@ func (s *simulation) fatalf(format string, args ...any) {
 	if os.Getenv("WAKEFS_LOG") != "" {
 		_ = pprof.Lookup("goroutine").WriteTo(os.Stdout, 1) // best effort
 		go s.logPlacement()                                 // the leader may be stuck
-		time.Sleep(time.Millisecond)
+		time.Sleep(100 * time.Millisecond)
 	}
 	os.Exit(1)
 }

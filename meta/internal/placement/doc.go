@@ -14,7 +14,7 @@
 //  3. A new leader changes nothing until every server has reported, or Config.ReportTTL has passed.
 //  4. All waits are measured on the monotonic clock.
 //  5. A group that meets the target (package protection) and has no lost or draining member moves
-//     only to make room (room.go), and full disks never lower the tolerance of new data.
+//     only to make room (room.go, repairs.go). Full disks never lower the tolerance of new data.
 //
 // A Placer has one mutex. It is never held while the Host is called.
 //

@@ -21,7 +21,8 @@ import (
 //   - A lost member is replaced by a healthy server outside the group, if there is one.
 //   - Members move off draining disks, and out of domains that hold too many. A group that has too
 //     little parity for that gets more (see rebalance).
-//   - Members move off full disks if that lets writers use space on others (see makeRoom).
+//   - Members move off full disks if that lets writers use space on others (see makeRoom), or
+//     if missing shards cannot be rebuilt there (see unblockRepairs).
 //   - While only one of several hosts is reachable, see planOutage.
 //
 // Apart from rng, plan is pure.
@@ -31,6 +32,7 @@ func plan(state cluster, pgs []fs.PG, rng *rand.Rand) []fs.PG {
 	for _, i := range p.leastProtectedFirst() {
 		all[i] = p.revise(pgs[i])
 	}
+	p.unblockRepairs(all)
 	p.makeRoom(all)
 	for i := range all {
 		if all[i].Writable {

@@ -89,9 +89,7 @@ func (p *planner) goalFor(pg *fs.PG) (g goal, found bool) {
 	if g.scheme.K == 0 && !leaving {
 		return g, false // known without the census
 	}
-	g.destinations = slices.DeleteFunc(all, func(c conscience.Candidate) bool {
-		return c.Free < p.slotBytes(pg)+p.incoming(c.Info.ID)+minMoveRoom
-	})
+	g.destinations = slices.DeleteFunc(all, func(c conscience.Candidate) bool { return !p.hasRoomFor(pg, c) })
 	if len(g.destinations) < len(all) {
 		g.scheme = p.leastScheme(pg, g.destinations)
 	}
@@ -151,6 +149,11 @@ func (p *planner) destinations(pg *fs.PG) []conscience.Candidate {
 func (p *planner) full(id fs.ServerID) bool {
 	free, works := p.free[id]
 	return works && free < minMoveRoom
+}
+
+// hasRoomFor reports whether a slot of a group fits on a server, beside those that move there.
+func (p *planner) hasRoomFor(pg *fs.PG, c conscience.Candidate) bool {
+	return c.Free >= p.slotBytes(pg)+p.incoming(c.Info.ID)+minMoveRoom
 }
 
 // slotBytes returns the bytes of shards that each member of a group holds.

@@ -29,6 +29,8 @@ type cluster struct {
 	// be slow, and are called only if a group must change.
 	stored   func() map[fs.PGID]uint64
 	headroom func() uint64
+	// census is called only if a disk is full.
+	census func() []fs.CensusRow
 }
 
 // survey returns the present state of all servers in the map, which has their status.
@@ -39,7 +41,7 @@ func (p *Placer) survey(m *fs.ClusterMap, census *lazyCensus) cluster {
 	out := cluster{
 		free: map[fs.ServerID]uint64{}, away: map[fs.ServerID]bool{}, overdue: map[fs.ServerID]bool{},
 		slow: p.slowLocked(now), protection: m.Protection, waitForHosts: p.cfg.WaitForHosts,
-		stored:   census.stored,
+		stored: census.stored, census: census.rows,
 		headroom: func() uint64 { return protection.Headroom(protection.Reclaimed(m, census.rows())) },
 	}
 	reachable := map[string]bool{}
