@@ -32,3 +32,19 @@ func TestStripeCommittedAfterMove(t *testing.T) {
 	}
 	w.check()
 }
+
+func TestChangedSlots(t *testing.T) {
+	now := fs.PG{Scheme: fs.Scheme{K: 2, M: 2}, Members: []fs.ServerID{1, 2, 3, 4}, Past: []fs.ServerID{5, 6, 7, 0}}
+	for want, writtenTo := range map[uint32][]fs.ServerID{
+		0b0010: {1, 6, 3, 4},
+		0b0101: {5, 2, 7, 4},
+		0b1000: {1, 2, 3},
+		0b1101: {5, 2},
+		0b0111: {9, 2, 3, 4}, // a slot has moved twice
+	} {
+		former := fs.PG{Members: writtenTo}
+		if got := changedSlots(&now, former.Fingerprint()); got != want {
+			t.Errorf("written to %v: got %04b, want %04b", writtenTo, got, want)
+		}
+	}
+}

@@ -75,8 +75,7 @@ func (t *txn) addStripes(list []fs.Stripe) error {
 }
 
 // markIfMoved marks a new stripe's shards as missing if its group has changed members since it was
-// written, as during a long outage of the writer. The move did not know of the stripe. Which
-// members changed is not recorded, so every shard that has ever moved is marked.
+// written, as during a long outage of the writer. The move did not know of the stripe.
 func (t *txn) markIfMoved(s *fs.Stripe, writtenTo uint32) error {
 	if writtenTo == 0 {
 		return nil
@@ -86,13 +85,7 @@ func (t *txn) markIfMoved(s *fs.Stripe, writtenTo uint32) error {
 	if err != nil || !ok || pg.Fingerprint() == writtenTo {
 		return err
 	}
-	moved := uint32(0)
-	for i, id := range pg.Past {
-		if id != 0 {
-			moved |= 1 << i
-		}
-	}
-	s.Missing |= max(moved, 1) // a repair examines all shards, so it finds an added one
+	s.Missing |= changedSlots(&pg, writtenTo)
 	return nil
 }
 
