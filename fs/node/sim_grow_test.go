@@ -67,11 +67,12 @@ func TestSmallDiskFillsFirst(t *testing.T) {
 // TestTrashOnASmallDisk fills the small disks with the trash, which stays because the large ones
 // have room. Writers must then use those, and not wait for the small ones.
 func TestTrashOnASmallDisk(t *testing.T) {
-	runExercise(t, [][]int64{{20, 20, 90, 90}}, func(c *exercise) {
+	runExercise(t, [][]int64{{20, 20, 20, 20, 120, 120}}, func(c *exercise) {
 		p := c.first()
 		_, err := command[admin.History](p, "history.set", admin.HistoryRequest{On: true, MinAge: new(0.0)})
 		c.must("turning history on", err)
-		c.must("writing a file", p.files.WriteFile(p.ctx, &fs.Cred{}, "/old", filled(16<<20, 1), 0o666))
+		c.must("writing a file", p.files.WriteFile(p.ctx, &fs.Cred{}, "/old", filled(32<<20, 1), 0o666))
+		time.Sleep(time.Minute)
 		_, err = p.files.Unlink(p.ctx, &fs.Cred{}, fs.RootIno, "old", false)
 		c.must("deleting it", err)
 		time.Sleep(time.Minute)
