@@ -97,18 +97,45 @@ func spansNodes(servers []fs.ServerInfo) bool { return Target(fs.Protection{}, s
 // writersShare is the divisor for the part of the space that rewriting leaves to writers.
 const writersShare = 5
 
+// onServers adds up, for each server, the bytes that share returns for one member of a row's group.
+func onServers(
+	m *fs.ClusterMap, census []fs.CensusRow, share func(row *fs.CensusRow, k uint64) uint64,
+) map[fs.ServerID]uint64 {
+	rows := map[fs.PGID][]*fs.CensusRow{}
+	for i := range census {
+		rows[census[i].PG] = append(rows[census[i].PG], &census[i])
+	}
+	bytes := map[fs.ServerID]uint64{}
+	for _, pg := range m.PGs {
+		for _, row := range rows[pg.ID] {
+			for _, id := range pg.Members {
+				bytes[id] += share(row, uint64(max(pg.Scheme.K, 1)))
+			}
+		}
+	}
+	return bytes
+}
+
+// LeftOver returns the bytes of shards that no stripe accounts for, such as those of a disk that
+// has returned after its data was rebuilt elsewhere. It counts only disks of which they take over a
+// tenth, and none that a move is filling.
+func LeftOver(m *fs.ClusterMap, census []fs.CensusRow) (bytes uint64) {
+	const perShard = 128 // its header and padding
+	needed := onServers(m, census, func(row *fs.CensusRow, k uint64) uint64 { return row.Bytes/k + row.Stripes*perShard })
+	for i, s := range m.Status {
+		id := m.Servers[i].ID
+		filling := func(pg fs.PG) bool { return slices.Contains(pg.Next, id) }
+		if s.Failed == "" && s.LiveBytes > needed[id]+s.Capacity/10 && !slices.ContainsFunc(m.PGs, filling) {
+			bytes += s.LiveBytes - needed[id]
+		}
+	}
+	return bytes
+}
+
 // Reclaimed returns a map whose disks have the space of garbage and of automatic history free.
 // Both are evicted as the disks fill up.
 func Reclaimed(m *fs.ClusterMap, census []fs.CensusRow) *fs.ClusterMap {
-	byGroup, byServer := map[fs.PGID]uint64{}, map[fs.ServerID]uint64{}
-	for _, row := range census {
-		byGroup[row.PG] += row.Garbage + row.History
-	}
-	for _, pg := range m.PGs {
-		for _, id := range pg.Members {
-			byServer[id] += byGroup[pg.ID] / uint64(max(pg.Scheme.K, 1))
-		}
-	}
+	byServer := onServers(m, census, func(row *fs.CensusRow, k uint64) uint64 { return (row.Garbage + row.History) / k })
 	out := *m
 	out.Status = slices.Clone(m.Status)
 	for i := range out.Status {

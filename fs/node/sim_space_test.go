@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
@@ -107,11 +108,24 @@ func (o operator) awaitHealth() {
 func (o operator) untilWithRoom(what string, f func() error) {
 	o.until(what, func() error {
 		err := f()
-		if err != nil && o.spaceIsTaken() && o.reportsMissingSpace() {
+		if err != nil && (o.spaceIsTaken() || o.reportsLeftOvers()) && o.reportsMissingSpace() {
 			o.enlargeSmallestNode()
 		}
 		return err
 	})
+}
+
+// reportsLeftOvers reports whether the status names left-over shards, and a disk was exchanged or
+// has been away for long enough to have some. They stay for a day.
+func (o operator) reportsLeftOvers() bool {
+	wasReplaced := func(r *faultRecord) bool {
+		return (r.kind == unreachable || r.kind == diskError) && r.to.Sub(r.from) >= o.movesAfter
+	}
+	if !o.brokeDisk && !o.hadFault(o.begun, wasReplaced) {
+		return false
+	}
+	st, _ := ask[admin.Status](o, "status", struct{}{})
+	return strings.Contains(fmt.Sprint(st.Remarks), "left over from an outage")
 }
 
 func (o operator) reportsMissingSpace() bool {

@@ -92,6 +92,7 @@ type simulation struct {
 	net          *network
 	syncTime     time.Duration
 	longestFault time.Duration
+	movesAfter   time.Duration // how long a disk may be away before its shards move
 	tuneMeta     func(*meta.Options)
 	tuneChunks   func(*chunks.Options)
 	brokeDisk    bool // the operator has destroyed a disk that was in use
@@ -156,6 +157,7 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 		s.log = slog.NewTextHandler(os.Stdout, nil)
 	}
 	away := pick(rng, 30*time.Second, 10*time.Minute)
+	s.movesAfter = away
 	snapshot, retain, entries := int64(64<<10<<rng.IntN(6)), int64(16<<10<<rng.IntN(8)), uint64(1+rng.IntN(64))
 	s.tuneChunks = func(*chunks.Options) {}
 	s.tuneMeta = func(o *meta.Options) {

@@ -80,6 +80,7 @@ func describeProtection(m *fs.ClusterMap, census []fs.CensusRow) (*admin.Protect
 	setting := m.Protection.WithDefaults()
 	data := diagnosis.Data{Report: protection.Assess(m, census), Space: protection.Measure(m), Setting: setting}
 	data.LeftToCopy, data.MakingRoom = protection.MakingRoom(m, census)
+	data.LeftOver = protection.LeftOver(m, census)
 	p := &admin.Protection{
 		Against: string(setting.Against), Failures: setting.Failures,
 		Target: admin.Tolerance(data.Target), Survives: admin.Tolerance(data.Survives), Critical: data.Critical,

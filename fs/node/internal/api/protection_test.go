@@ -82,3 +82,20 @@ func TestProtectNeedsTheUpgrade(t *testing.T) {
 		t.Errorf("the setting is %+v, %v", m.Protection, err)
 	}
 }
+
+// TestLeftOverShardsAreCounted has a third disk with shards, which is in no group any more.
+func TestLeftOverShardsAreCounted(t *testing.T) {
+	const gib = 1 << 30
+	m := mapOf(fs.Scheme{K: 1, M: 1}, "ooo")
+	for i := range m.Status {
+		m.Status[i].Capacity, m.Status[i].LiveBytes = 10*gib, 9*gib
+	}
+	census := []fs.CensusRow{{PG: 1, Stripes: 1, Bytes: 9 * gib}}
+	if _, data := describeProtection(&m, census); data.LeftOver != 9*gib {
+		t.Errorf("%d bytes are left over", data.LeftOver)
+	}
+	m.PGs[0].Next = []fs.ServerID{1, 3}
+	if _, data := describeProtection(&m, census); data.LeftOver != 0 {
+		t.Errorf("during a move to that disk, %d bytes are left over", data.LeftOver)
+	}
+}

@@ -22,6 +22,7 @@ type Data struct {
 	// See protection.MakingRoom.
 	MakingRoom bool
 	LeftToCopy uint64
+	LeftOver   uint64 // see protection.LeftOver
 }
 
 // checkProtection reports readable data, and new data, that survives less than the target.

@@ -87,6 +87,11 @@ func (d *diagnosis) remarkOnWithheldSpace() {
 				"to use its disks again, run", "node", "drain", "--undo", n.ID)
 		}
 	}
+	if d.Data.LeftOver > 0 {
+		d.add(admin.RemarkShortOfSpace, "",
+			"shards that are left over from an outage, or not committed yet, take "+humanize.IBytes(d.Data.LeftOver),
+			"those that no file gets are deleted within two days, or a week after older metadata was restored")
+	}
 	if copies > d.Data.Raw/copiesShare {
 		d.add(admin.RemarkShortOfSpace, "", "copies of the metadata take "+humanize.IBytes(copies)+" of the disks",
 			"a full disk keeps only its newest, which `wakefs restore` needs")
