@@ -1,12 +1,9 @@
 package web
 
 import (
-	"math"
 	"path"
-	"slices"
 	"strings"
 
-	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/mount/web/account"
 	"github.com/wakefs/wakefs/mount/web/internal/userfs"
@@ -21,7 +18,7 @@ func (r *request) colleague() (c userfs.Colleague, name string, err error) {
 		e.Tag, parse = acl.NamedGroup, u.groupID
 	}
 	e.ID, err = parse(name)
-	return u.colleagueOf(e), u.entryName(e), err
+	return u.files.Colleague(e), u.entryName(e), err
 }
 
 // entryName returns whom an entry of an ACL names.
@@ -30,22 +27,6 @@ func (n *names) entryName(e acl.Entry) string {
 		return "the group " + n.GroupName(e.ID)
 	}
 	return n.UserName(e.ID)
-}
-
-func (n *names) colleagueOf(e acl.Entry) userfs.Colleague {
-	if e.Tag == acl.NamedGroup {
-		var members []uint32
-		for _, a := range n.directory().Users {
-			if slices.Contains(a.GIDs, e.ID) {
-				members = append(members, a.UID)
-			}
-		}
-		return userfs.GroupColleague(e.ID, members)
-	}
-	if a := n.directory().WithUID(e.ID); a != nil {
-		return userfs.UserColleague(a.Cred())
-	}
-	return userfs.UserColleague(fs.Cred{UID: e.ID, GID: math.MaxUint32})
 }
 
 func grantAccess(r *request) (reply, error) {
@@ -68,22 +49,26 @@ func grantAccess(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if (len(way.Exposed) > 0 || way.Unchecked) && !r.confirmed() {
-		return r.askAboutPassage(p, name, way), nil
+	if way.Exposed.Count > 0 && !r.confirmed() {
+		return r.askAboutPassage(p, name, way, permissionsURL(p)), nil
 	}
 	skipped, err := r.user.files.Share(r.Context(), p, c, write, way)
 	return done(permissionsURL(p), "Shared with "+name+"."+leftOut(skipped), ""), err
 }
 
-func (r *request) askAboutPassage(p, name string, way userfs.Passage) reply {
-	q := question{Details: way.Exposed, Button: "Share anyway", Back: permissionsURL(p), Text: []string{
-		"To get there, " + name + " must be allowed to pass through " + way.Folders[0] + ". " +
-			"That lists nothing, but these are not private, and can then be opened by guessing their names:",
+func (r *request) askAboutPassage(p, name string, way userfs.Passage, back string) reply {
+	q := question{Details: listExposed(way.Exposed), Button: "Share anyway", Back: back, Text: []string{
+		"To get there, " + name + " must be allowed to pass through " + way.Folders[0] + ". That lists nothing. " +
+			"But sharing cannot close these, so they can then be opened by guessing their names:",
 	}}
-	if way.Unchecked {
-		q.Details = append(q.Details, "(possibly others, since not all were checked)")
-	}
 	return r.ask("Share "+path.Base(p)+" with "+name+"?", q)
+}
+
+func listExposed(e userfs.Exposed) []string {
+	if more := e.Count - len(e.Paths); more > 0 {
+		return append(e.Paths, "and "+number(more)+" more")
+	}
+	return e.Paths
 }
 
 func revokeAccess(r *request) (reply, error) {

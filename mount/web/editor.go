@@ -253,7 +253,7 @@ func (s *Server) turn(key string, trials bool) chan struct{} {
 func (d *draft) save(r *request) error {
 	text := strings.NewReader(d.Text)
 	if d.Base.Ino == 0 {
-		return r.user.files.Put(r.Context(), d.Path, text, text.Size(), false)
+		return r.user.files.Put(r.Context(), d.Path, userfs.Upload{Body: text, Size: text.Size()}, false)
 	}
 	return r.user.files.Rewrite(r.Context(), d.Path, d.Base.Ino, d.Base.Version, text, text.Size())
 }

@@ -23,6 +23,8 @@ type fileData struct {
 	Gone   bool // only its provenance is left
 	Mode   string
 	Target string // of a symbolic link
+	// Writable is set if the user may upload a new version.
+	Writable bool
 
 	Kind       preview.Kind
 	Table      *preview.Table
@@ -63,6 +65,11 @@ func (r *request) file(at place) (reply, error) {
 		d.Target, d.Unreadable = r.user.files.Readlink(r.Context(), at.Path)
 	}
 	if !at.Past && at.Attr.IsRegular() {
+		writable, err := r.user.files.MayWrite(r.Context(), &at.Attr)
+		if err != nil {
+			return nil, err
+		}
+		d.Writable = writable && r.user.Writer()
 		d.NoProvenance = d.addProvenance(r)
 	}
 	return &page{template: "file", Title: path.Base(at.Path), Section: "files", Live: !at.Past, Data: d}, nil

@@ -36,13 +36,18 @@ func rename(r *request) (reply, error) {
 	from := s.paths[0]
 	r.recordSelection(s)
 	to, err := r.destination(path.Dir(from))
-	if err == nil && to != from {
-		err = r.user.files.Rename(r.Context(), from, to)
+	if err != nil {
+		return nil, err
+	}
+	if to != from {
+		if err := r.user.files.Rename(r.Context(), from, to, r.confirmed()); err != nil {
+			return r.askIfExposed(err, s, path.Dir(to))
+		}
 	}
 	next := fileURL(to)
 	if r.Form.Has("selection") { // from a row
 		next = r.backTo(r.filePath())
 	}
 	text := "Renamed " + quotedName(from) + " to " + quotedName(to) + "."
-	return done(next, text, r.shell("mv -nT", from, to)), err
+	return done(next, text, r.shell("mv -nT", from, to)), nil
 }

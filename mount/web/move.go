@@ -1,6 +1,7 @@
 package web
 
 import (
+	"errors"
 	"net/url"
 	"path"
 	"slices"
@@ -46,8 +47,8 @@ func move(r *request) (reply, error) {
 		return nil, invalid("that is in %s already; choose another folder", to)
 	}
 	r.recordSelection(s)
-	if err := r.user.files.Move(r.Context(), s.paths, to); err != nil {
-		return nil, err
+	if err := r.user.files.Move(r.Context(), s.paths, to, r.confirmed()); err != nil {
+		return r.askIfExposed(err, s, to)
 	}
 	next := r.backTo(s.dir)
 	if !r.Form.Has("selection") {
@@ -65,6 +66,19 @@ func move(r *request) (reply, error) {
 	text, err := r.reshare(s, to)
 	result.Text += text
 	return result, err
+}
+
+// askIfExposed turns the refusal of a move that cannot be sealed into a question.
+func (r *request) askIfExposed(err error, s selection, dir string) (reply, error) {
+	refused, ok := errors.AsType[*userfs.ExposedError](err)
+	if !ok {
+		return nil, err
+	}
+	q := question{Details: listExposed(refused.Exposed), Button: "Move anyway", Back: r.backTo(s.dir), Text: []string{
+		"Colleagues may pass through " + clip(80, dir) + " to what is shared with them. " +
+			"You cannot close these, so they could be opened there by guessing their names:",
+	}}
+	return r.ask("Move "+s.String()+" to "+clip(80, dir)+"?", q), nil
 }
 
 func unescapePath(escaped string) (string, error) {

@@ -7,6 +7,7 @@ import (
 	osuser "os/user"
 	"sync"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/mount/web/account"
 )
 
@@ -27,6 +28,14 @@ func (s *Server) newNames(ctx context.Context) names {
 		return s.o.Users.Last() // a page is worth showing with older names
 	})
 	return names{directory, map[uint32]string{}, map[uint32]string{}}
+}
+
+// creds returns the identities of all users.
+func (n *names) creds() (all []fs.Cred) {
+	for _, a := range n.directory().Users {
+		all = append(all, a.Cred())
+	}
+	return all
 }
 
 // UserName returns the name of a user ID, or the number if it has none.

@@ -24,6 +24,10 @@ type permissionsData struct {
 	Classes       []class
 	Grants        part[grant]
 	Users, Groups []string // to suggest
+	// Unsealed are the entries that the guests of a folder can open. Partly is set if not all
+	// entries were looked at.
+	Unsealed []string
+	Partly   bool
 }
 
 // A class is the owner, the group or all other users, with a box for each permission.
@@ -74,6 +78,14 @@ func permissionsPage(r *request) (reply, error) {
 	if err := d.describeGrants(r); err != nil {
 		return nil, err
 	}
+	if d.MayChange {
+		open, complete, err := u.files.Unsealed(r.Context(), p)
+		if err != nil && !userfs.IsDenied(err) {
+			return nil, err
+		}
+		d.Unsealed = listExposed(open)
+		d.Partly = !complete
+	}
 	if d.MayChange && u.key == nil {
 		all := u.directory()
 		for _, other := range all.Users[:min(len(all.Users), maxSuggestions)] {
@@ -91,26 +103,35 @@ func (d *permissionsData) describeGrants(r *request) error {
 	}
 	for i := range d.Grants.Rows {
 		g := &d.Grants.Rows[i]
-		g.Name = r.user.entryName(g.entry)
+		colleague := r.user.files.Colleague(g.entry)
+		g.Name = r.user.entryName(colleague.Entry())
 		g.May = may(g.entry.Perm)
 		g.With = fmt.Sprint(g.entry.ID)
-		if g.entry.Tag == acl.NamedGroup {
+		if colleague.Entry().Tag == acl.NamedGroup {
 			g.With = "group:" + g.With
 		}
 		if g.entry.Perm&userfs.PermRead == 0 || !d.MayChange {
 			continue
 		}
-		admitted, err := r.user.files.Admits(r.Context(), d.Path, r.user.colleagueOf(g.entry))
+		admitted, err := r.user.files.Admits(r.Context(), d.Path, colleague)
 		switch {
 		case err != nil:
 			return err
 		case !admitted:
 			g.Flaw = "A folder above this is closed to them."
-		case d.Attr.IsDir() && !slices.ContainsFunc(inherited, g.entry.Same):
+		case d.Attr.IsDir() && !coversNewFiles(inherited, g.entry):
 			g.Flaw = "New files are not included."
 		}
 	}
 	return nil
+}
+
+// coversNewFiles reports whether a folder's default ACL gives the colleague of an entry her access.
+func coversNewFiles(inherited acl.List, e acl.Entry) bool {
+	allMayRead := inherited == nil || inherited.Mode()&userfs.PermRead != 0
+	onlyReads := e.Perm&userfs.PermWrite == 0
+	readsAsAll := allMayRead && onlyReads
+	return readsAsAll || slices.ContainsFunc(inherited, e.Same)
 }
 
 func (d *permissionsData) addClass(name string, perm uint16, shift int) {

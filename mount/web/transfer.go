@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"mime"
 	"net/http"
 	"net/url"
 	"path"
+	"strconv"
 	"strings"
 	"time"
 
@@ -127,11 +129,23 @@ func (u *upload) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (r *request) receive(p string, body io.Reader, length int64, replace bool) error {
-	if length > maxUpload {
+func (r *request) receive(p string, up userfs.Upload, replace bool) error {
+	if up.Size > maxUpload {
 		return errTooLarge
 	}
-	return r.user.files.Put(r.Context(), p, &upload{r: body, until: time.Now().Add(maxUploadTime)}, length, replace)
+	up.Body = &upload{r: up.Body, until: time.Now().Add(maxUploadTime)}
+	return r.user.files.Put(r.Context(), p, up, replace)
+}
+
+// modified returns the time in the parameter of that name, which has milliseconds since the Unix
+// epoch. It is zero if there is none, or none that a file can have.
+func (r *request) modified() time.Time {
+	const limit = math.MaxInt64 / int64(time.Millisecond)
+	ms, err := strconv.ParseInt(r.field("modified"), 10, 64)
+	if err != nil || ms > limit || ms < -limit {
+		return time.Time{}
+	}
+	return time.UnixMilli(ms)
 }
 
 // putFolder creates an empty folder of a drop, for the script.
@@ -148,7 +162,7 @@ func putFolder(r *request) (reply, error) {
 func put(r *request) (reply, error) {
 	p, replace := r.filePath(), r.field("replace") != ""
 	if !r.Form.Has("check") {
-		err := r.receive(p, r.Body, r.ContentLength, replace)
+		err := r.receive(p, userfs.Upload{Body: r.Body, Size: r.ContentLength, Modified: r.modified()}, replace)
 		if err == nil {
 			r.w.WriteHeader(http.StatusNoContent)
 		}
@@ -191,7 +205,7 @@ func uploadForm(r *request) (reply, error) {
 			dir, err = readPath(field)
 		case field.FileName() != "":
 			if err = checkName(field.FileName()); err == nil {
-				err = r.receive(path.Join(dir, field.FileName()), field, -1, false)
+				err = r.receive(path.Join(dir, field.FileName()), userfs.Upload{Body: field, Size: -1}, false)
 			}
 			if err == nil {
 				files++

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/s3"
@@ -29,6 +30,7 @@ func (r *request) sessionUser(session sessions.Session, key *accesskey.Key) *use
 	s := r.s
 	u := &user{names: s.newNames(r.Context()), key: key, session: session}
 	u.files = &userfs.FS{Files: s.files, Clock: s.o.Clock, WithTimeout: s.withMetaTimeout}
+	u.files.Accounts = sync.OnceValue(u.creds)
 	if key == nil {
 		u.files.Owner = s.o.Owner
 	} else {

@@ -40,18 +40,20 @@ function messageOf(html) {
 }
 
 // upload sends files to a folder, whose path is escaped. list is a promise of paths with their files.
-async function upload(folder, list) {
+// If version is given, it is the escaped path of the file that the only one of them replaces.
+async function upload(folder, list, version) {
   const label = element("span", { textContent: "Reading…" }), bar = element("progress", { ariaLabel: "Upload" });
   const button = element("button", { className: "small aside", textContent: "Stop" });
   const item = element("li", { className: "card" }, button, label, bar), stop = new AbortController();
   const problems = [];
-  let files = [], finished = 0, kept = 0, replace; // replace is undefined until the user is asked
+  let files = [], finished = 0, kept = 0;
+  let replace = version ? true : undefined; // undefined until the user is asked
   button.onclick = () => stop.abort();
   $("#uploads").append(item);
   uploading++;
 
   async function sendOne({ path, file }) {
-    const target = folder.replace(/\/$/, "") + "/" + path.split("/").map(encodeURIComponent).join("/");
+    const target = version ?? folder.replace(/\/$/, "") + "/" + path.split("/").map(encodeURIComponent).join("/");
     if (!file) {
       await send(site("/put-folder") + target, null, () => {}, stop.signal);
       return void finished++;
@@ -66,7 +68,7 @@ async function upload(folder, list) {
       if (!replace) return void kept++;
     }
     let counted = 0;
-    await send(url + (check.exists ? "?replace=yes" : ""), file, (sent) => {
+    await send(`${url}?modified=${file.lastModified}${check.exists ? "&replace=yes" : ""}`, file, (sent) => {
       bar.value += sent - counted;
       counted = sent;
     }, stop.signal);
@@ -107,7 +109,7 @@ function acceptUploads() {
   });
   document.addEventListener("change", ({ target: input }) => {
     if (input.type !== "file" || !input.form.hasAttribute("data-upload")) return;
-    upload(input.form.elements.folder?.value ?? input.form.dataset.upload, plain(input.files));
+    upload(input.form.elements.folder?.value ?? input.form.dataset.upload, plain(input.files), input.form.dataset.file);
     input.value = "";
   });
   document.addEventListener("dragover", (event) => {

@@ -30,6 +30,14 @@ func (u *FS) MayEdit(ctx context.Context, dir *fs.Attr) (bool, error) {
 	return u.permits(ctx, dir, PermWrite|PermSearch)
 }
 
+// MayWrite reports whether the user may give a file new content.
+func (u *FS) MayWrite(ctx context.Context, a *fs.Attr) (bool, error) {
+	if !a.IsRegular() || a.Ino.IsPast() || a.Flags&protectedFlags != 0 {
+		return false, nil
+	}
+	return u.permits(ctx, a, PermRead|PermWrite)
+}
+
 // MayRemove reports whether the user may remove or rename an entry of a folder for which MayEdit is
 // true.
 func (u *FS) MayRemove(dir, a *fs.Attr) bool {

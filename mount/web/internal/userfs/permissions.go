@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path"
+	"slices"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
@@ -21,12 +22,21 @@ func accessList(ctx context.Context, from acl.Source, a *fs.Attr) (acl.List, err
 // Permissions returns the attributes and the ACL of a path.
 func (u *FS) Permissions(ctx context.Context, p string) (a fs.Attr, list acl.List, err error) {
 	err = u.view(ctx, func(o *op) (err error) {
-		if a, err = o.resolve(p); err == nil {
-			list, err = accessList(o.ctx, o.spec, &a)
+		a, err = o.resolve(p)
+		if err != nil {
+			return err
 		}
+		list, err = accessList(o.ctx, o.spec, &a)
 		return err
 	})
 	return a, list, at(p, err)
+}
+
+// listOf is accessList for an inode that comes from a listing.
+func (u *FS) listOf(ctx context.Context, a *fs.Attr) (acl.List, error) {
+	ctx, cancel := u.WithTimeout(ctx)
+	defer cancel()
+	return accessList(ctx, u.Files.Meta(), a)
 }
 
 // Controls reports whether the user may change an inode's permissions.
@@ -39,10 +49,14 @@ type inodeEdit func(*op, *fs.Attr) error
 func editACL(f func(acl.List) acl.List) inodeEdit {
 	return func(o *op, a *fs.Attr) error {
 		list, err := accessList(o.ctx, o.spec, a)
-		if err == nil {
-			err = o.setACL(a, acl.Access, f(list))
+		if err != nil {
+			return err
 		}
-		return err
+		edited := f(list)
+		if slices.Equal(edited, list) {
+			return nil
+		}
+		return o.setACL(a, acl.Access, edited)
 	}
 }
 
@@ -113,14 +127,7 @@ func (u *FS) editTree(ctx context.Context, p string, edit inodeEdit) (skipped Sk
 
 func (u *FS) editBelow(ctx context.Context, dir string, edit inodeEdit, skipped *Skipped) error {
 	for after := ""; ; {
-		page, more, err := u.List(ctx, dir, after, editBatch)
-		var left []string
-		if err == nil && len(page) > 0 {
-			err = u.change(ctx, func(o *op) (err error) {
-				left, err = o.editEntries(dir, page, edit)
-				return err
-			})
-		}
+		page, more, err := u.editPage(ctx, dir, after, edit, skipped)
 		switch {
 		case fs.KindOf(err) == fs.KindAccess:
 			skipped.Add(dir + "/…")
@@ -130,7 +137,6 @@ func (u *FS) editBelow(ctx context.Context, dir string, edit inodeEdit, skipped 
 		case err != nil:
 			return err
 		}
-		skipped.Add(left...)
 		for _, e := range page {
 			after = e.Name
 			if !e.Attr.IsDir() {
@@ -146,16 +152,33 @@ func (u *FS) editBelow(ctx context.Context, dir string, edit inodeEdit, skipped 
 	}
 }
 
+// editPage edits the next entries of a folder in one Tx, and returns them.
+func (u *FS) editPage(
+	ctx context.Context, dir, after string, edit inodeEdit, skipped *Skipped,
+) (page []fs.Dirent, more bool, err error) {
+	page, more, err = u.List(ctx, dir, after, editBatch)
+	if err != nil || len(page) == 0 {
+		return nil, false, err
+	}
+	var left []string
+	err = u.change(ctx, func(o *op) (err error) {
+		left, err = o.editEntries(dir, page, edit)
+		return err
+	})
+	if err != nil {
+		return nil, false, err
+	}
+	skipped.Add(left...)
+	return page, more, nil
+}
+
 func (o *op) editEntries(dir string, page []fs.Dirent, edit inodeEdit) (skipped []string, err error) {
 	parent, err := o.resolve(dir)
 	if err != nil {
 		return skipped, err
 	}
 	for _, e := range page {
-		a, err := o.spec.Lookup(o.ctx, parent.Ino, e.Name)
-		if err == nil && (a.IsDir() || a.IsRegular()) {
-			err = edit(o, &a)
-		}
+		err := o.editEntry(parent.Ino, e.Name, edit)
 		if kind := fs.KindOf(err); kind == fs.KindPermission {
 			skipped = append(skipped, path.Join(dir, e.Name))
 		} else if err != nil && kind != fs.KindNotFound {
@@ -165,9 +188,20 @@ func (o *op) editEntries(dir string, page []fs.Dirent, edit inodeEdit) (skipped 
 	return skipped, nil
 }
 
+func (o *op) editEntry(dir fs.Ino, name string, edit inodeEdit) error {
+	a, err := o.spec.Lookup(o.ctx, dir, name)
+	if err != nil {
+		return err
+	}
+	if !a.IsDir() && !a.IsRegular() {
+		return nil
+	}
+	return edit(o, &a)
+}
+
 // SetPermissions sets what the owner, the group and other users may do. Unlike with chmod, the
 // group's bits are not the mask of an ACL, so the users whom that names keep what they have.
-// It also sets the sticky bit, unless that is nil.
+// It also sets the sticky bit, unless that is nil. A closed folder with a passage is sealed anew.
 func (u *FS) SetPermissions(ctx context.Context, p string, mode uint32, sticky *bool) error {
 	setClasses := editACL(func(list acl.List) acl.List {
 		for _, e := range acl.FromMode(mode) {
@@ -175,34 +209,94 @@ func (u *FS) SetPermissions(ctx context.Context, p string, mode uint32, sticky *
 		}
 		return list
 	})
-	_, err := u.editOne(ctx, p, func(o *op, a *fs.Attr) error {
-		if err := setClasses(o, a); err != nil || sticky == nil {
+	var seal *acl.Seal
+	_, err := u.editOne(ctx, p, func(o *op, a *fs.Attr) (err error) {
+		if err := o.passOnOther(a, uint16(mode&7)); err != nil {
 			return err
 		}
-		set := &fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: a.Mode &^ fs.ModeSticky}
-		if *sticky {
-			set.Mode |= fs.ModeSticky
+		if err := setClasses(o, a); err != nil {
+			return err
 		}
-		_, err := o.propose(set)
+		if sticky != nil {
+			if err := o.setSticky(a, *sticky); err != nil {
+				return err
+			}
+		}
+		if a.IsDir() {
+			seal, err = o.sealOf(a)
+		}
 		return err
 	})
+	if err != nil || seal == nil {
+		return err
+	}
+	_, err = u.seal(ctx, p)
+	if IsDenied(err) { // the owner has just closed the folder to herself
+		return nil
+	}
 	return err
 }
 
-// Chown sets the group, and the owner unless that is nil. If below is set, it is like editTree.
-func (u *FS) Chown(ctx context.Context, p string, uid *uint32, gid uint32, below bool) (skipped Skipped, err error) {
+// passOnOther copies the new permissions of "everybody else" to a folder's default ACL, without the
+// right to write, as the umask would. If they do not change, it opens nothing.
+func (o *op) passOnOther(dir *fs.Attr, perm uint16) error {
+	inherited, err := acl.Read(o.ctx, o.spec, dir, acl.Default)
+	if err != nil || inherited == nil {
+		return err
+	}
+	other := acl.Entry{Tag: acl.Other, Perm: perm &^ PermWrite}
+	if perm == uint16(dir.Mode&7) {
+		other.Perm = perm & uint16(inherited.Mode()&7)
+	}
+	return o.setACL(dir, acl.Default, inherited.With(other))
+}
+
+func (o *op) setSticky(a *fs.Attr, sticky bool) error {
+	set := &fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: a.Mode &^ fs.ModeSticky}
+	if sticky {
+		set.Mode |= fs.ModeSticky
+	}
+	_, err := o.propose(set)
+	return err
+}
+
+// Chown sets the group, and the owner unless that is nil. If below is set, it is like editTree. The
+// new owner takes the place of p's old owner in the ACLs.
+func (u *FS) Chown(ctx context.Context, p string, uid *uint32, gid uint32, below bool) (Skipped, error) {
+	top, err := u.Stat(ctx, p)
+	if err != nil {
+		return Skipped{}, err
+	}
 	edit := func(o *op, a *fs.Attr) error {
 		set := &fs.SetAttr{Ino: a.Ino, Set: fs.SetGID, GID: gid}
 		if uid != nil {
 			set.Set |= fs.SetUID
 			set.UID = *uid
 		}
-		_, err := o.propose(set)
-		return err
+		if _, err := o.propose(set); err != nil {
+			return err
+		}
+		if uid == nil || *uid == top.UID {
+			return nil
+		}
+		return o.replaceOwner(a, top.UID, *uid)
 	}
 	if below {
 		return u.editTree(ctx, p, edit)
 	}
 	_, err = u.editOne(ctx, p, edit)
-	return skipped, err
+	return Skipped{}, err
+}
+
+// replaceOwner removes the entries that a former owner has got from default ACLs, and gives the new
+// owner hers.
+func (o *op) replaceOwner(a *fs.Attr, former, owner uint32) error {
+	if err := o.revoke(a, acl.Entry{Tag: acl.NamedUser, ID: former}); err != nil {
+		return err
+	}
+	inherited, err := acl.Read(o.ctx, o.spec, a, acl.Default)
+	if err != nil || inherited == nil {
+		return err
+	}
+	return o.setACL(a, acl.Default, withOwner(inherited, owner))
 }

@@ -50,7 +50,7 @@ func (o *op) colleaguesOf(dir string) ([]acl.Entry, error) {
 	if list == nil {
 		return nil, at(dir, err)
 	}
-	self := UserColleague(o.Cred).entry
+	self := acl.Entry{Tag: acl.NamedUser, ID: o.Cred.UID}
 	return slices.DeleteFunc(list.Effective(), func(e acl.Entry) bool {
 		return !e.Named() || e.Perm&PermRead == 0 || e.Same(self)
 	}), nil

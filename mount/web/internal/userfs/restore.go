@@ -19,13 +19,13 @@ func (u *FS) Restore(ctx context.Context, from, to string, replace bool) error {
 
 func (o *op) restoreFile(from, to string, replace bool) error {
 	old, err := o.readable(from)
-	if err == nil {
-		err = o.writable(to, false)
-	}
-	if err == nil {
-		_, err = o.restoreFolder(path.Dir(from), path.Dir(to))
-	}
 	if err != nil {
+		return err
+	}
+	if err := o.writable(to, false); err != nil {
+		return err
+	}
+	if _, err := o.restoreFolder(path.Dir(from), path.Dir(to)); err != nil {
 		return err
 	}
 	date := &fs.SetAttr{Set: fs.SetMtime, Mtime: old.Mtime}
@@ -36,9 +36,10 @@ func (o *op) restoreFile(from, to string, replace bool) error {
 		}
 		return o.copyRights(&old, ino, to)
 	})
-	if err == nil { // getting its name has set the time
-		_, err = o.propose(date)
+	if err != nil {
+		return at(to, err)
 	}
+	_, err = o.propose(date) // getting its name has set the time
 	return at(to, err)
 }
 
@@ -55,19 +56,21 @@ func (o *op) restoreFolder(from, to string) (fs.Attr, error) {
 }
 
 // copyFolder is restoreFolder for a folder that is missing.
-func (o *op) copyFolder(from, to string) (a fs.Attr, err error) {
+func (o *op) copyFolder(from, to string) (fs.Attr, error) {
 	old, err := o.resolve(from)
-	if err == nil {
-		a, err = o.restoreFolder(path.Dir(from), path.Dir(to))
+	if err != nil {
+		return fs.Attr{}, err
 	}
-	if err == nil {
-		a, err = o.createFolder(a.Ino, path.Base(to), ownerAll)
+	parent, err := o.restoreFolder(path.Dir(from), path.Dir(to))
+	if err != nil {
+		return fs.Attr{}, err
 	}
-	if err == nil {
-		old.Mode |= ownerAll // or nothing could be restored in it
-		err = o.copyRights(&old, a.Ino, to)
+	a, err := o.createFolder(parent.Ino, path.Base(to), ownerAll)
+	if err != nil {
+		return fs.Attr{}, at(to, err)
 	}
-	return a, at(to, err)
+	old.Mode |= ownerAll // or nothing could be restored in it
+	return a, at(to, o.copyRights(&old, a.Ino, to))
 }
 
 // clone makes the empty file dst share the data of src.
@@ -81,12 +84,21 @@ func (o *op) clone(src, dst fs.Ino, size int64) error {
 	if err != nil {
 		return err
 	}
-	for off, n := int64(0), int64(0); off < size && err == nil; off += n {
-		if n, err = client.CopyRange(o.ctx, from, off, to, off, size-off); n == 0 && err == nil {
-			err = io.ErrUnexpectedEOF
+	return errors.Join(o.copyData(from, to, size), to.Release(o.ctx))
+}
+
+func (o *op) copyData(from, to *client.Handle, size int64) error {
+	for off := int64(0); off < size; {
+		n, err := client.CopyRange(o.ctx, from, off, to, off, size-off)
+		if err != nil {
+			return err
 		}
+		if n == 0 {
+			return io.ErrUnexpectedEOF
+		}
+		off += n
 	}
-	return errors.Join(err, to.Release(o.ctx))
+	return nil
 }
 
 // copyRights gives a new inode the owner, mode, mtime, ACLs and other extended attributes of
@@ -105,11 +117,7 @@ func (o *op) copyRights(from *fs.Attr, to fs.Ino, p string) error {
 		if name == "security.capability" {
 			continue
 		}
-		value, err := o.spec.GetXattr(o.ctx, from.Ino, name)
-		if err == nil {
-			_, err = o.propose(&fs.SetXattr{Ino: to, Name: name, Value: value})
-		}
-		if err != nil && !IsDenied(err) {
+		if err := o.copyXattr(from.Ino, to, name); err != nil && !IsDenied(err) {
 			return err
 		}
 	}
@@ -122,7 +130,19 @@ func (o *op) copyRights(from *fs.Attr, to fs.Ino, p string) error {
 	if _, err = o.propose(set); err != nil {
 		return err
 	}
-	return o.endFormerShares(to, p)
+	if err := o.endFormerShares(to, p); err != nil {
+		return err
+	}
+	return o.sealRestored(to, p)
+}
+
+func (o *op) copyXattr(from, to fs.Ino, name string) error {
+	value, err := o.spec.GetXattr(o.ctx, from, name)
+	if err != nil {
+		return err
+	}
+	_, err = o.propose(&fs.SetXattr{Ino: to, Name: name, Value: value})
+	return err
 }
 
 // ownerAndTime returns the operation that gives a new inode the mtime of another, and its owner and

@@ -22,19 +22,30 @@ type Shared struct {
 // SharedWith returns what is shared with a user in the root, in the given folders and behind
 // passages, which the user cannot list. The folders must include those above them.
 func (u *FS) SharedWith(ctx context.Context, cred fs.Cred, folders map[string]bool) (found []Shared, complete bool, err error) {
-	return u.findShared(ctx, cred, Shared{Path: "/", Attr: fs.Attr{Ino: fs.RootIno}}, folders)
+	root := Shared{Path: "/", Attr: fs.Attr{Ino: fs.RootIno}}
+	return u.findShared(ctx, cred, root, folders, func(list acl.List) bool { return namesUser(list, &cred) })
 }
 
-// findShared searches below top, breadth first. If folders is nil, top is a passage. It lists as
-// root, but enters only what cred may, and returns only what cred may read.
-func (u *FS) findShared(ctx context.Context, cred fs.Cred, top Shared, folders map[string]bool) (found []Shared, complete bool, err error) {
+// sharedBehind returns what is shared with a colleague herself below a folder that she may pass.
+func (u *FS) sharedBehind(ctx context.Context, dir Entry, c Colleague) (found []Shared, complete bool, err error) {
+	return u.findShared(ctx, c.cred, Shared{Path: dir.Path, Attr: dir.Attr}, nil, c.isNamedIn)
+}
+
+// findShared searches below top, breadth first, for the ACLs that names accepts. If folders is nil,
+// top is a passage. It lists as root, but enters only what cred may, and returns only what cred may
+// read.
+func (u *FS) findShared(
+	ctx context.Context, cred fs.Cred, top Shared, folders map[string]bool, names func(acl.List) bool,
+) (found []Shared, complete bool, err error) {
 	ctx, cancel := u.WithTimeout(ctx)
 	defer cancel()
 	type place struct {
 		Shared
 		behindPassage bool
 	}
-	m, seen, complete := u.Files.Meta(), 0, true
+	m := u.Files.Meta()
+	seen := 0
+	complete = true
 	for queue := []place{{top, folders == nil}}; len(queue) > 0; queue = queue[1:] {
 		dir := queue[0]
 		if seen >= maxSharedInAll {
@@ -55,12 +66,13 @@ func (u *FS) findShared(ctx context.Context, cred fs.Cred, top Shared, folders m
 				return nil, false, err
 			}
 			s := Shared{path.Join(dir.Path, e.Name), e.Attr, list.Permits(&e.Attr, &cred, PermWrite)}
-			named := namesUser(list, &cred)
+			named := names(list)
 			behindPassage := named || dir.behindPassage
 			enters := e.Attr.IsDir() && list.Permits(&e.Attr, &cred, PermSearch)
+			mayHideShares := behindPassage || folders[s.Path]
 			if named && list.Permits(&e.Attr, &cred, PermRead) {
 				found = append(found, s)
-			} else if enters && (behindPassage || folders[s.Path]) {
+			} else if enters && mayHideShares {
 				queue = append(queue, place{s, behindPassage})
 			}
 		}
@@ -70,6 +82,8 @@ func (u *FS) findShared(ctx context.Context, cred fs.Cred, top Shared, folders m
 
 func namesUser(list acl.List, cred *fs.Cred) bool {
 	return slices.ContainsFunc(list, func(e acl.Entry) bool {
-		return e.Tag == acl.NamedUser && e.ID == cred.UID || e.Tag == acl.NamedGroup && cred.Member(e.ID)
+		isUser := e.Tag == acl.NamedUser && e.ID == cred.UID
+		isGroup := e.Tag == acl.NamedGroup && cred.Member(e.ID)
+		return isUser || isGroup
 	})
 }

@@ -44,6 +44,8 @@ type FS struct {
 	Owner fs.Cred
 	// Grants reports whether the user may enter a folder in /. If it is nil, there is no limit.
 	Grants func(name string) bool
+	// Accounts returns the users whose groups are known. It may be nil.
+	Accounts func() []fs.Cred
 	// Undoing makes restored files keep their ACLs whole; see endFormerShares.
 	Undoing bool
 }

@@ -1,12 +1,12 @@
 package userfs
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
@@ -54,13 +54,17 @@ func (o *op) createFolder(dir fs.Ino, name string, perm uint32) (fs.Attr, error)
 // mkdirAll resolves a folder, and creates it and its parents if they are missing.
 func (o *op) mkdirAll(p string) (fs.Attr, error) {
 	a, err := o.resolve(p)
-	if fs.KindOf(err) == fs.KindNotFound {
-		if a, err = o.mkdirAll(path.Dir(p)); err == nil {
-			a, err = o.createFolder(a.Ino, path.Base(p), 0o777)
-		}
-	} else if err == nil && !a.IsDir() {
-		err = fs.KindNotDir
+	if err == nil && !a.IsDir() {
+		return a, at(p, fs.KindNotDir)
 	}
+	if fs.KindOf(err) != fs.KindNotFound {
+		return a, err
+	}
+	parent, err := o.mkdirAll(path.Dir(p))
+	if err != nil {
+		return parent, err
+	}
+	a, err = o.createFolder(parent.Ino, path.Base(p), 0o777)
 	return a, at(p, err)
 }
 
@@ -81,7 +85,10 @@ func (u *FS) mkdirAllBy(ctx context.Context, p string, run func(context.Context,
 	if err := u.writable(p, true); err != nil {
 		return err
 	}
-	return run(ctx, func(o *op) error { _, err := o.mkdirAll(p); return err })
+	return run(ctx, func(o *op) error {
+		_, err := o.mkdirAll(p)
+		return err
+	})
 }
 
 // put creates a file and its folders. fill gives it its content while it has no name yet.
@@ -100,31 +107,57 @@ func (o *op) put(p string, replace bool, fill func(fs.Ino) error) error {
 		return at(p, err)
 	}
 	a, err := o.create(dir.Ino, "", fs.ModeRegular|0o666)
-	if err == nil {
-		err = fill(a.Ino)
+	if err != nil {
+		return at(p, err)
 	}
-	if err == nil {
-		_, err = o.propose(&fs.Publish{Ino: a.Ino, Parent: dir.Ino, Name: path.Base(p)})
-		if fs.KindOf(err) == fs.KindInvalid {
-			return fs.Errorf("create", fs.KindInvalid, p, "if the leader runs release 0.2.0, upgrade it first")
-		}
+	if err := fill(a.Ino); err != nil {
+		return at(p, err)
+	}
+	_, err = o.propose(&fs.Publish{Ino: a.Ino, Parent: dir.Ino, Name: path.Base(p)})
+	if fs.KindOf(err) == fs.KindInvalid {
+		return fs.Errorf("create", fs.KindInvalid, p, "if the leader runs release 0.2.0, upgrade it first")
 	}
 	return at(p, err)
 }
 
 // CheckPut returns the error that Put would return now for a file of that size.
 func (u *FS) CheckPut(ctx context.Context, p string, size int64, replace bool) error {
-	err := u.retryConflicts(ctx, func(o *op) error {
+	_, err := u.planPut(ctx, p, size, replace)
+	return err
+}
+
+// planPut is CheckPut. It also reports whether the file must be rewritten in place, because the
+// user may write to it but not to its folder.
+func (u *FS) planPut(ctx context.Context, p string, size int64, replace bool) (inPlace bool, err error) {
+	err = u.retryConflicts(ctx, func(o *op) error {
 		return o.put(p, replace, func(fs.Ino) error { return nil })
 	})
-	if err != nil {
-		return err
+	if replace && fs.KindOf(err) == fs.KindAccess {
+		inPlace = u.mayRewrite(ctx, p)
+	}
+	if err != nil && !inPlace {
+		return false, err
 	}
 	room, err := u.room(ctx, p)
-	if err == nil && size > max(room, 0) {
-		err = fs.KindQuota
+	if err != nil {
+		return false, at(p, err)
 	}
-	return at(p, err)
+	if size > max(room, 0) {
+		return false, at(p, fs.KindQuota)
+	}
+	return inPlace, nil
+}
+
+func (u *FS) mayRewrite(ctx context.Context, p string) bool {
+	err := u.retryConflicts(ctx, func(o *op) error {
+		a, err := o.rewritable(p)
+		if err != nil {
+			return err
+		}
+		_, err = o.propose(&fs.SetAttr{Ino: a.Ino, Set: fs.SetSize})
+		return err
+	})
+	return err == nil
 }
 
 // room returns the size that quotas allow for a file.
@@ -143,27 +176,78 @@ func (u *FS) room(ctx context.Context, p string) (int64, error) {
 	return client.RoomAt(&w, len(names)), err
 }
 
-// Put creates a file with all that r yields, and the folders above it. size is the expected length,
-// or -1. Nothing of it is visible before r has ended, and nothing stays after an error of r. A file
-// that replaces another gets its permissions; see client.Client.InheritRights.
-func (u *FS) Put(ctx context.Context, p string, r io.Reader, size int64, replace bool) error {
-	if err := u.CheckPut(ctx, p, size, replace); err != nil {
+// An Upload is the content of a file, as it arrives.
+type Upload struct {
+	Body     io.Reader
+	Size     int64     // the expected length, or -1
+	Modified time.Time // zero for the present time
+}
+
+// date returns the operation that gives a file the upload's time, or none.
+func (up *Upload) date(ino fs.Ino) []fs.Op {
+	if up.Modified.IsZero() {
+		return nil
+	}
+	return []fs.Op{&fs.SetAttr{Ino: ino, Set: fs.SetMtime, Mtime: up.Modified.UnixNano()}}
+}
+
+// Put creates a file with all that the body yields, and the folders above it. Nothing of it is
+// visible before the body has ended, and nothing stays after an error of the body. A file that
+// replaces another gets its permissions; see client.Client.InheritRights.
+func (u *FS) Put(ctx context.Context, p string, up Upload, replace bool) error {
+	inPlace, err := u.planPut(ctx, p, up.Size, replace)
+	if err != nil {
 		return err
 	}
-	return u.upload(ctx, p, r, size, func(o *op, commit *fs.Commit) error {
-		old, missing := o.resolve(p)
-		err := o.put(p, replace, func(created fs.Ino) error {
-			commit.Ino = created
-			_, err := o.propose(commit)
-			return err
-		})
-		if err != nil || fs.KindOf(missing) == fs.KindNotFound {
-			return err
+	return u.upload(ctx, p, up.Body, up.Size, func(o *op, commit *fs.Commit) error {
+		if inPlace {
+			return o.putInPlace(p, &up, commit)
 		}
-		dir, err := o.resolve(path.Dir(p))
-		o.finish = func(tx *fs.Tx) error { return u.Files.InheritRights(o.ctx, tx, &dir, &old) }
-		return errors.Join(missing, err)
+		return o.putNew(p, &up, commit, replace)
 	})
+}
+
+func (o *op) putNew(p string, up *Upload, commit *fs.Commit, replace bool) error {
+	old, err := o.resolve(p)
+	replaces := err == nil
+	if !replaces && fs.KindOf(err) != fs.KindNotFound {
+		return err
+	}
+	err = o.put(p, replace, func(created fs.Ino) error {
+		commit.Ino = created
+		_, err := o.propose(commit)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	dir, err := o.resolve(path.Dir(p))
+	if err != nil {
+		return err
+	}
+	o.finish = func(tx *fs.Tx) error {
+		if replaces {
+			if err := o.Files.InheritRights(o.ctx, tx, &dir, &old); err != nil {
+				return err
+			}
+		}
+		tx.Ops = append(tx.Ops, up.date(commit.Ino)...) // getting its name has set the time
+		return nil
+	}
+	return nil
+}
+
+func (o *op) putInPlace(p string, up *Upload, commit *fs.Commit) error {
+	a, err := o.rewritable(p)
+	if err != nil {
+		return err
+	}
+	ops := rewriting(a.Ino, commit)
+	if o.Controls(&a) { // only its owner may set the time of a file
+		ops = append(ops, up.date(a.Ino)...)
+	}
+	_, err = o.propose(ops...)
+	return at(p, err)
 }
 
 // upload stores the data for a path, and then makes the change that gives it to a file. use must
@@ -195,77 +279,30 @@ var ErrChanged = errors.New("the file has changed since it was read")
 // of its data. The file stays the same, and so does its owner, whom a script runs as.
 func (u *FS) Rewrite(ctx context.Context, p string, ino fs.Ino, version fs.Version, r io.Reader, size int64) error {
 	return u.upload(ctx, p, r, size, func(o *op, commit *fs.Commit) error {
-		if err := o.writable(p, false); err != nil {
+		a, err := o.rewritable(p)
+		if err != nil {
 			return err
 		}
-		a, err := o.readable(p)
-		if err == nil && (a.Ino != ino || a.DataVersion != version) {
+		if a.Ino != ino || a.DataVersion != version {
 			return ErrChanged
 		}
-		if err == nil {
-			commit.Ino, commit.Close, commit.KillPriv = ino, true, true
-			_, err = o.propose(&fs.SetAttr{Ino: ino, Set: fs.SetSize}, commit)
-		}
+		_, err = o.propose(rewriting(ino, commit)...)
 		return at(p, err)
 	})
 }
 
-// Rename moves a file or folder to a path that is free.
-func (u *FS) Rename(ctx context.Context, from, to string) error {
-	return u.change(ctx, func(o *op) error { return o.rename(from, to, map[string]fs.Ino{}) })
+// rewritable resolves a file that the user may read, and that the grant lets her change.
+func (o *op) rewritable(p string) (fs.Attr, error) {
+	if err := o.writable(p, false); err != nil {
+		return fs.Attr{}, err
+	}
+	return o.readable(p)
 }
 
-// Move moves files and folders into a folder in which their names are free: all of them, or none.
-func (u *FS) Move(ctx context.Context, paths []string, dir string) error {
-	return u.change(ctx, func(o *op) error {
-		dirs := map[string]fs.Ino{}
-		for _, p := range paths {
-			if err := o.rename(p, path.Join(dir, path.Base(p)), dirs); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-// rename moves one name. dirs has the folders that the operation has resolved before.
-func (o *op) rename(from, to string, dirs map[string]fs.Ino) error {
-	for _, p := range []string{from, to} {
-		if err := o.writable(p, true); err != nil {
-			return err
-		}
-		if dir := path.Dir(p); dirs[dir] == 0 {
-			a, err := o.resolve(dir)
-			if err != nil {
-				return err
-			}
-			dirs[dir] = a.Ino
-		}
-	}
-	rename := &fs.Rename{
-		Parent: dirs[path.Dir(from)], Name: path.Base(from),
-		NewParent: dirs[path.Dir(to)], NewName: path.Base(to), NoReplace: true,
-	}
-	a, err := o.spec.Lookup(o.ctx, rename.Parent, rename.Name)
-	if err != nil {
-		return at(from, err)
-	}
-	if err := cmp.Or(o.writable(from, a.IsDir()), o.writable(to, a.IsDir())); err != nil {
-		return err
-	}
-	if a.IsDir() && strings.HasPrefix(to, from+"/") {
-		return fs.Errorf("move", fs.KindInvalid, from, "a folder cannot be moved into itself")
-	}
-	_, err = o.c.Rename(o.ctx, &o.Cred, rename)
-	if fs.KindOf(err) == fs.KindCrossDevice && !strings.HasPrefix(to+"/", fs.ScriptDir+"/") {
-		return fs.Errorf("move", fs.KindCrossDevice, from,
-			"a folder cannot move to another quota; make a folder there, and move the files into it")
-	} else if fs.KindOf(err) == fs.KindCrossDevice {
-		return fs.Errorf("move", fs.KindAccess, from,
-			"only files of your own user and groups can be moved into %s; upload a copy instead", fs.ScriptDir)
-	}
-	if fs.KindOf(err) == fs.KindExists {
-		return nameTaken(to)
-	}
-	return at(to, err)
+// rewriting returns the operations that replace all of a file's content.
+func rewriting(ino fs.Ino, commit *fs.Commit) []fs.Op {
+	commit.Ino = ino
+	commit.Close = true
+	commit.KillPriv = true
+	return []fs.Op{&fs.SetAttr{Ino: ino, Set: fs.SetSize}, commit}
 }

@@ -1,0 +1,122 @@
+package userfs
+
+import (
+	"cmp"
+	"context"
+	"path"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
+)
+
+// Rename moves a file or folder to a path that is free. It seals as Move does.
+func (u *FS) Rename(ctx context.Context, from, to string, anyway bool) error {
+	return u.move(ctx, []string{from}, anyway, func(string) string { return to })
+}
+
+// Move moves files and folders into a folder in which their names are free: all of them, or none.
+// If that folder is sealed, so are they. If the user may not seal one, the error is an
+// *ExposedError, unless anyway is set.
+func (u *FS) Move(ctx context.Context, paths []string, dir string, anyway bool) error {
+	return u.move(ctx, paths, anyway, func(p string) string { return path.Join(dir, path.Base(p)) })
+}
+
+func (u *FS) move(ctx context.Context, paths []string, anyway bool, target func(string) string) error {
+	return u.change(ctx, func(o *op) error {
+		m := &mover{op: o, folders: map[string]moveFolder{}}
+		for _, p := range paths {
+			if err := m.move(p, target(p)); err != nil {
+				return err
+			}
+		}
+		if m.exposed.Count > 0 && !anyway {
+			return &ExposedError{m.exposed}
+		}
+		return nil
+	})
+}
+
+// A mover is one attempt of a move.
+type mover struct {
+	*op
+	folders map[string]moveFolder // that it has resolved
+	exposed Exposed
+}
+
+type moveFolder struct {
+	ino  fs.Ino
+	seal *acl.Seal // nil if it has none
+}
+
+// folderOf returns the folder of a name that is to change.
+func (m *mover) folderOf(p string) (moveFolder, error) {
+	if err := m.writable(p, true); err != nil {
+		return moveFolder{}, err
+	}
+	dir := path.Dir(p)
+	if known, ok := m.folders[dir]; ok {
+		return known, nil
+	}
+	a, err := m.resolve(dir)
+	if err != nil {
+		return moveFolder{}, err
+	}
+	seal, err := m.sealOf(&a)
+	if err != nil {
+		return moveFolder{}, at(dir, err)
+	}
+	m.folders[dir] = moveFolder{a.Ino, seal}
+	return m.folders[dir], nil
+}
+
+// move moves one name.
+func (m *mover) move(from, to string) error {
+	source, err := m.folderOf(from)
+	if err != nil {
+		return err
+	}
+	target, err := m.folderOf(to)
+	if err != nil {
+		return err
+	}
+	a, err := m.spec.Lookup(m.ctx, source.ino, path.Base(from))
+	if err != nil {
+		return at(from, err)
+	}
+	if err := cmp.Or(m.writable(from, a.IsDir()), m.writable(to, a.IsDir())); err != nil {
+		return err
+	}
+	if a.IsDir() && strings.HasPrefix(to, from+"/") {
+		return fs.Errorf("move", fs.KindInvalid, from, "a folder cannot be moved into itself")
+	}
+	_, err = m.c.Rename(m.ctx, &m.Cred, &fs.Rename{
+		Parent: source.ino, Name: path.Base(from), NewParent: target.ino, NewName: path.Base(to), NoReplace: true,
+	})
+	if err != nil {
+		return explainMove(from, to, err)
+	}
+	if target.seal == nil || target.ino == source.ino {
+		return nil
+	}
+	exposed, err := m.sealEntry(target.seal, &a)
+	if exposed {
+		m.exposed.add(from)
+	}
+	return at(to, err)
+}
+
+func explainMove(from, to string, err error) error {
+	crosses := fs.KindOf(err) == fs.KindCrossDevice
+	switch {
+	case crosses && strings.HasPrefix(to+"/", fs.ScriptDir+"/"):
+		return fs.Errorf("move", fs.KindAccess, from,
+			"only files of your own user and groups can be moved into %s; upload a copy instead", fs.ScriptDir)
+	case crosses:
+		return fs.Errorf("move", fs.KindCrossDevice, from,
+			"a folder cannot move to another quota; make a folder there, and move the files into it")
+	case fs.KindOf(err) == fs.KindExists:
+		return nameTaken(to)
+	}
+	return at(to, err)
+}
