@@ -87,10 +87,18 @@ func addKey(r *request) (reply, error) {
 		args = append(args, "--read-only")
 	}
 	added, err := call[admin.NewS3Key](r, "s3.key.add", k)
+	if err != nil {
+		return nil, err
+	}
+	if r.user.Person() {
+		if err := r.s.o.Users.RecordKey(r.Context(), r.user.account, added.ID); err != nil {
+			return nil, fmt.Errorf("revoke the key %s, and add it again: %w", k.Name, err)
+		}
+	}
 	return report("The key "+k.Name, outcome{
 		Text: append([]string{"It logs in here, and to S3. Its secret is not shown again."}, added.Warnings...),
 		Copy: added.Exports(), Command: admin.CommandLine(args...), Back: "/access",
-	}), err
+	}), nil
 }
 
 func revokeKey(r *request) (reply, error) {

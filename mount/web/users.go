@@ -113,22 +113,33 @@ func addUser(r *request) (reply, error) {
 		return nil, err
 	}
 	u, err := call[admin.User](r, "user.add", q)
-	if q.NoPassword {
-		return done("/users", "Added "+u.Name+".", command), err
+	if err != nil {
+		return nil, err
 	}
-	return r.showInvitation(&u, command), err
+	if q.NoPassword {
+		return done("/users", "Added "+u.Name+".", command), nil
+	}
+	return r.showInvitation(&u, command)
 }
 
-func (r *request) showInvitation(u *admin.User, command string) reply {
+func (r *request) showInvitation(u *admin.User, command string) (reply, error) {
+	if r.user.Person() {
+		if err := r.s.o.Users.RecordInvitation(r.Context(), r.user.account, u.Invitation); err != nil {
+			return nil, fmt.Errorf("%s exists, but needs a new invitation: %w", u.Name, err)
+		}
+	}
 	return report("An invitation for "+u.Name, outcome{
 		Text: []string{"Send this link to " + u.Name + ". It sets a password once, within seven days."},
 		Copy: r.baseURL() + strings.TrimPrefix(u.Invitation, r.s.o.URL), Command: command, Back: "/users",
-	})
+	}), nil
 }
 
 func inviteUser(r *request) (reply, error) {
 	u, err := call[admin.User](r, "user.invite", admin.UserRequest{Name: r.PathValue("user")})
-	return r.showInvitation(&u, admin.CommandLine("user", "invite", u.Name)), err
+	if err != nil {
+		return nil, err
+	}
+	return r.showInvitation(&u, admin.CommandLine("user", "invite", u.Name))
 }
 
 func changeUser(r *request) (reply, error) {
@@ -166,15 +177,24 @@ func removeUser(r *request) (reply, error) {
 		return done("/users", "Removed "+u.Name+".", command), err
 	}
 	q := question{Command: command, Button: "Remove", Danger: true, Back: "/users"}
-	keys, err := call[[]admin.S3Key](r, "s3.key.list", nil)
-	for _, k := range keys {
-		if k.UID == u.UID {
-			q.Details = append(q.Details, "the key "+k.Name)
-		}
+	record, err := r.s.o.Users.Get(r.Context(), u.Name)
+	if err != nil {
+		return nil, err
+	}
+	ending, err := r.s.o.Users.BelongingsOf(r.Context(), record)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range ending.Keys {
+		q.Details = append(q.Details, "the key "+name)
+	}
+	for _, name := range ending.Invited {
+		q.Details = append(q.Details, "the invitation for "+name)
 	}
 	q.Text = []string{
-		fmt.Sprintf("The files of user ID %d stay, and its functions go on running.", u.UID),
-		"The user's logins and shared links end, and so does each key of that ID.",
+		fmt.Sprintf("The files of user ID %d stay. Its functions go on running, but without its groups.", u.UID),
+		"The user's logins and shared links end. So does each key of that ID, and each key and open " +
+			"invitation that the user has made in the console.",
 	}
-	return r.ask("Remove "+u.Name+"?", q), err
+	return r.ask("Remove "+u.Name+"?", q), nil
 }

@@ -73,17 +73,3 @@ func (e *edit) adaptKeys(u *User, before []uint32) error {
 		return nil
 	})
 }
-
-func (e *edit) removeKeys(u *User) (names []string, err error) {
-	names = []string{}
-	err = e.s.keys.Stage(e.ctx, e.tx, func(keys *accesskey.Keys) error {
-		for _, k := range *keys {
-			if k.UID == u.UID {
-				names = append(names, k.Name)
-			}
-		}
-		*keys = slices.DeleteFunc(*keys, func(k accesskey.Key) bool { return k.UID == u.UID })
-		return nil
-	})
-	return names, err
-}
