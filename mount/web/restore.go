@@ -68,7 +68,7 @@ func (r *request) restoreAll(choices []userfs.Choice, expected int, back string)
 	case got.Entries() == 0 && got.Left > 0:
 		return nil, fmt.Errorf("nothing was restored: %w", got.Problems[0])
 	}
-	if left := max(got.Left, expected-got.Entries()); left > 0 {
+	if left := max(got.Left, expected-got.Entries()-got.Remade); left > 0 {
 		o := outcome{Back: back}
 		o.Text = []string{"Restored " + describeTree(got.Tree) + ", but not " +
 			count(left, "item") + ". Nothing was replaced."}
@@ -85,6 +85,9 @@ func (r *request) restoreAll(choices []userfs.Choice, expected int, back string)
 		command = r.shell("cp -a", c.Path, c.Former)
 	}
 	text := "Restored " + formerOf(choices).String() + ": " + describeTree(got.Tree) + "."
+	if got.Remade > 0 {
+		text += " Kept " + count(got.Remade, "item") + " that a function or a user has just made anew."
+	}
 	return done(back, text, command), nil
 }
 

@@ -47,10 +47,11 @@ func (u *FS) walk(ctx context.Context, paths []string, visit func(*target) error
 	descend = func(t *target) error {
 		if t.Attr.IsDir() {
 			err := u.Each(ctx, t.Entry, func(e Entry) error { return descend(t.child(e)) })
-			if IsDenied(err) && u.mayRmdir(ctx, t) {
-				err = nil
+			if fs.KindOf(err) == fs.KindNotFound { // see RemoveAll
+				return nil
 			}
-			if err != nil {
+			isRemovable := IsDenied(err) && u.mayRmdir(ctx, t)
+			if err != nil && !isRemovable {
 				return err
 			}
 		}
@@ -66,10 +67,10 @@ func (u *FS) walk(ctx context.Context, paths []string, visit func(*target) error
 			top.Path = p
 			return u.writable(p, a.IsDir())
 		})
-		if err == nil {
-			err = descend(top)
-		}
 		if err != nil {
+			return err
+		}
+		if err := descend(top); err != nil {
 			return err
 		}
 	}
@@ -173,7 +174,11 @@ func (u *FS) RemoveAll(ctx context.Context, paths []string) (gone Tree, during P
 		defer cancel()
 		during.To = max(during.To, u.Clock()) // the clock may be set back
 		tx := &fs.Tx{Time: during.To, Cred: u.Cred, Check: true, Ops: []fs.Op{t.unlink()}}
-		if _, err := m.Propose(ctx, tx, fs.Accepted); err != nil {
+		_, err := m.Propose(ctx, tx, fs.Accepted)
+		if fs.KindOf(err) == fs.KindNotFound { // a function may remove a result with its source
+			return nil
+		}
+		if err != nil {
 			return at(t.Path, err)
 		}
 		gone.add(&t.Attr)

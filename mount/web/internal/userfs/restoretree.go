@@ -27,6 +27,11 @@ type Restoration struct {
 	Tree             // what was restored
 	Left     int     // entries whose names are taken, or for which the user lacks a permission
 	Problems []error // of the first of those
+	// Remade counts the entries that were created anew while the restoration ran, as by a function
+	// that a restored file has woken.
+	Remade int
+
+	begun int64 // ns since the Unix epoch
 }
 
 // note counts an error that concerns only one entry, and returns any other.
@@ -61,7 +66,9 @@ func (u *FS) keptIn(ctx context.Context, dir Kept, during Period) ([]Kept, error
 		// A deleted file has its plain name, which is listed first, unless a folder has that.
 		other, known := newest[name]
 		isVersion := !e.Attr.IsDir() && name != path.Base(e.Path)
-		if known && e.Attr.Ctime > other.Attr.Ctime || !known && !isVersion {
+		isNewer := known && e.Attr.Ctime > other.Attr.Ctime
+		isFirstDeletion := !known && !isVersion
+		if isNewer || isFirstDeletion {
 			newest[name] = Kept{e, path.Join(dir.Former, name)}
 		}
 		if len(newest) > MaxTree {
@@ -96,10 +103,15 @@ func (u *FS) LastDeletion(ctx context.Context, top Kept) (last Period, earlier i
 		if IsDenied(err) {
 			return nil // RestoreAll reports it
 		}
-		for i := 0; i < len(list) && err == nil; i++ {
-			err = descend(list[i])
+		if err != nil {
+			return err
 		}
-		return err
+		for _, child := range list {
+			if err := descend(child); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
 	if err := descend(top); err != nil || !InTrash(top.Path) {
 		return Always, 0, err
@@ -114,11 +126,26 @@ func (u *FS) LastDeletion(ctx context.Context, top Kept) (last Period, earlier i
 
 // RestoreAll copies entries of the past to their former paths, as Restore does, and folders with
 // what is in them. It replaces nothing, so it can be repeated after an error.
-func (u *FS) RestoreAll(ctx context.Context, choices []Choice) (r Restoration, err error) {
-	for i := 0; i < len(choices) && err == nil; i++ {
-		err = r.note(u.restoreTree(ctx, choices[i].Kept, choices[i].During, &r))
-	}
+func (u *FS) RestoreAll(ctx context.Context, choices []Choice) (Restoration, error) {
+	r := Restoration{begun: u.Clock()}
+	err := u.restoreEach(ctx, choices, &r)
 	return r, errors.Join(err, u.sync(ctx))
+}
+
+// restoreEach restores the folders before the files. A file may wake a function, which would
+// otherwise make its folder of results anew before the old one is back.
+func (u *FS) restoreEach(ctx context.Context, choices []Choice, r *Restoration) error {
+	for _, wantsFolder := range []bool{true, false} {
+		for _, c := range choices {
+			if c.Attr.IsDir() != wantsFolder {
+				continue
+			}
+			if err := r.note(u.restoreTree(ctx, c.Kept, c.During, r)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (u *FS) restoreTree(ctx context.Context, k Kept, during Period, r *Restoration) error {
@@ -126,31 +153,33 @@ func (u *FS) restoreTree(ctx context.Context, k Kept, during Period, r *Restorat
 		return err
 	}
 	if !k.Attr.IsDir() {
-		err := u.commit(ctx, fs.Accepted, func(o *op) error { return o.restoreEntry(k) })
-		if err == nil {
-			r.add(&k.Attr)
-		}
-		return err
+		return u.restoreLeaf(ctx, k, r)
 	}
 	list, err := u.keptIn(ctx, k, during)
 	if IsDenied(err) && !during.has(k.Attr.Ctime) {
 		return nil // it is from another deletion
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	var created fs.Ino
 	if during.has(k.Attr.Ctime) { // else it is made only if something below it is restored
-		if created, err = u.restoreEmptyFolder(ctx, k); err != nil {
+		created, err = u.restoreEmptyFolder(ctx, k)
+		if err != nil {
 			return err
 		}
+		if created != 0 {
+			r.add(&k.Attr)
+		} else if u.isRemade(ctx, k, r) {
+			r.Remade++
+		}
 	}
-	if created != 0 {
-		r.add(&k.Attr)
-	}
+	var children []Choice
 	for _, child := range list {
-		if err := r.note(u.restoreTree(ctx, child, during, r)); err != nil {
-			return err
-		}
+		children = append(children, Choice{child, during})
+	}
+	if err := u.restoreEach(ctx, children, r); err != nil {
+		return err
 	}
 	if created == 0 {
 		return nil
@@ -160,21 +189,45 @@ func (u *FS) restoreTree(ctx context.Context, k Kept, during Period, r *Restorat
 	})
 }
 
+// restoreLeaf restores anything but a folder.
+func (u *FS) restoreLeaf(ctx context.Context, k Kept, r *Restoration) error {
+	err := u.commit(ctx, fs.Accepted, func(o *op) error { return o.restoreEntry(k) })
+	if fs.KindOf(err) == fs.KindExists && u.isRemade(ctx, k, r) {
+		r.Remade++
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	r.add(&k.Attr)
+	return nil
+}
+
+// isRemade reports whether an entry's former path has one of its type that is newer than r.
+func (u *FS) isRemade(ctx context.Context, k Kept, r *Restoration) bool {
+	a, err := u.Stat(ctx, k.Former)
+	return err == nil && a.Btime > r.begun && a.Mode&fs.ModeType == k.Attr.Mode&fs.ModeType
+}
+
 // restoreEmptyFolder creates a folder like one in the past. It returns 0 if there is one.
 func (u *FS) restoreEmptyFolder(ctx context.Context, k Kept) (created fs.Ino, err error) {
 	err = u.commit(ctx, fs.Accepted, func(o *op) error {
 		created = 0
 		a, err := o.resolve(k.Former)
-		// Files that were private because of their folder must not land in that of another user.
-		sameOwner := a.UID == k.Attr.UID || a.UID == u.Cred.UID
-		if err == nil && (!a.IsDir() || !sameOwner) {
-			return nameTaken(k.Former)
-		} else if fs.KindOf(err) != fs.KindNotFound {
+		if fs.KindOf(err) == fs.KindNotFound {
+			a, err = o.copyFolder(k.Path, k.Former)
+			created = a.Ino
 			return err
 		}
-		a, err = o.copyFolder(k.Path, k.Former)
-		created = a.Ino
-		return err
+		if err != nil {
+			return err
+		}
+		// Files that were private because of their folder must not land in that of another user.
+		sameOwner := a.UID == k.Attr.UID || a.UID == u.Cred.UID
+		if !a.IsDir() || !sameOwner {
+			return nameTaken(k.Former)
+		}
+		return nil
 	})
 	return created, err
 }
@@ -203,8 +256,9 @@ func (o *op) restoreEntry(k Kept) error {
 		}
 	}
 	a, err := o.c.Make(o.ctx, &o.Cred, create)
-	if err == nil {
-		_, err = o.propose(o.ownerAndTime(old, a.Ino))
+	if err != nil {
+		return at(k.Former, err)
 	}
+	_, err = o.propose(o.ownerAndTime(old, a.Ino))
 	return at(k.Former, err)
 }
