@@ -1,7 +1,9 @@
 package web
 
 import (
+	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs/acl"
@@ -29,6 +31,51 @@ func (n *names) entryName(e acl.Entry) string {
 	return n.UserName(e.ID)
 }
 
+var errSharedScripts = invalid("whoever may change a script can act as its owner; " +
+	"give your colleague a folder of their own here instead")
+
+// maxTeams bounds the groups that each page of a folder suggests.
+const maxTeams = 30
+
+// teams returns the names of the user's groups, or of all for an administrator.
+func (u *user) teams() (names []string) {
+	if u.key != nil {
+		return nil
+	}
+	for name, gid := range u.directory().Groups {
+		if u.Admin() || u.files.Cred.Member(gid) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names[:min(len(names), maxTeams)]
+}
+
+// mkdirForTeam creates a folder that only its owner and those in the field "with" may use.
+func (r *request) mkdirForTeam(p string) (reply, error) {
+	c, name, err := r.colleague()
+	if err != nil {
+		return nil, err
+	}
+	if holdsScripts(p) {
+		return nil, errSharedScripts
+	}
+	way, err := r.user.files.PassageAbove(r.Context(), p, c)
+	if err != nil {
+		return nil, err
+	}
+	if way.Exposed.Count > 0 && !r.confirmed() {
+		return r.askAboutPassage(p, name, way, fileURL(path.Dir(p))), nil
+	}
+	if err := r.user.files.MkdirClosed(r.Context(), p); err != nil {
+		return nil, err
+	}
+	if _, err := r.user.files.Share(r.Context(), p, c, true, way); err != nil {
+		return nil, fmt.Errorf("the folder is made and closed, but share it again: %w", err)
+	}
+	return done(fileURL(p), "The folder is ready, and closed to all but "+name+".", ""), nil
+}
+
 func grantAccess(r *request) (reply, error) {
 	p, write := r.filePath(), r.field("may") == "change"
 	a, err := r.user.files.Stat(r.Context(), p)
@@ -42,8 +89,7 @@ func grantAccess(r *request) (reply, error) {
 	case name == r.user.UserName(a.UID):
 		return nil, invalid("this belongs to %s; name somebody else", name)
 	case write && holdsScripts(p):
-		return nil, invalid("whoever may change a script can act as its owner; " +
-			"give your colleague a folder of their own here instead")
+		return nil, errSharedScripts
 	}
 	way, err := r.user.files.PassageTo(r.Context(), p, c)
 	if err != nil {

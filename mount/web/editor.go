@@ -18,6 +18,7 @@ import (
 	"github.com/wakefs/wakefs/mount/web/internal/userfs"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/examples"
+	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -72,15 +73,32 @@ type draftError struct {
 	Here bool // it is at a line of the file in the editor
 }
 
-func checkFunctionName(name string) error {
-	if !token.IsIdentifier(name) || name == "_" || !triggers.IsScript(name+".go") {
-		return invalid("%q cannot be the name of a function: use letters, digits and _, such as resize_photos", clip(60, name))
+// newScriptPath returns the path of a new function's script. The parts of its name before the last
+// dot are folders.
+func newScriptPath(name string) (string, error) {
+	p := path.Join(triggers.Dir, strings.ReplaceAll(name, ".", "/")+".go")
+	last := name[strings.LastIndex(name, ".")+1:]
+	isPackage := token.IsIdentifier(last) && last != "_" && triggers.IsScript(last+".go")
+	hasBadFolders := last != name && install.CheckName(name) != nil
+	if !isPackage || hasBadFolders {
+		return "", invalid("%q cannot be the name of a function: use letters, digits and _, such as resize_photos", clip(60, name))
 	}
-	return nil
+	if triggers.IsMain(p) {
+		return "", invalid("a script with the name of its folder makes all of that folder one function; choose another name")
+	}
+	return p, nil
 }
 
+// newFunction leads to the editor. A name without a folder goes into the user's own, if she may not
+// write to the folder of the scripts.
 func newFunction(r *request) (reply, error) {
-	return redirect{to: functionURL(r.field("name")) + "/edit"}, checkFunctionName(r.field("name"))
+	name := r.field("name")
+	if !strings.Contains(name, ".") {
+		prefix, _ := r.user.namespace(r.Context())
+		name = prefix + name
+	}
+	_, err := newScriptPath(name)
+	return redirect{to: functionURL(name) + "/edit"}, err
 }
 
 // openDraft reads the files of the URL's function, or begins a new one.
@@ -88,8 +106,12 @@ func (r *request) openDraft() (*draft, error) {
 	d := &draft{Name: r.PathValue("name")}
 	f, err := r.function("")
 	scriptless := errors.Is(err, errNoFunction) || err == nil && f.Missing && f.Script == ""
-	if scriptless && checkFunctionName(d.Name) == nil {
-		d.Path, d.Text = path.Join(triggers.Dir, d.Name+".go"), examples.Starter(d.Name)
+	if p, badName := newScriptPath(d.Name); scriptless && badName == nil {
+		if r.user.isFunctionFolder(r.Context(), path.Dir(p)) {
+			return nil, invalid("all scripts in %s make one function; choose a name outside that folder", path.Dir(p))
+		}
+		d.Path = p
+		d.Text = examples.Starter(strings.TrimSuffix(path.Base(p), ".go"))
 		d.saved = r.savedAt(d.Name, d.Path)
 		d.saved.owner = fs.Cred{UID: r.user.files.Cred.UID, GID: r.user.files.Cred.GID}
 		if r.user.Admin() {

@@ -33,6 +33,8 @@ type fileData struct {
 	Cut        bool
 	Unreadable error
 
+	Pending      []pendingCall
+	MayWait      bool        // it may be in a queue that is too long to search
 	Provenance   []fileEvent // newest first
 	NoProvenance error
 }
@@ -41,7 +43,7 @@ type fileData struct {
 type fileEvent struct {
 	at      time.Time
 	Version *fileVersion
-	Call    *admin.Entry
+	Call    *fileCall
 }
 
 type fileVersion struct {
@@ -119,14 +121,8 @@ func (d *fileData) addPreview(r *request) error {
 // addProvenance adds the versions of a file and the calls that it woke, as far as the user may see
 // them.
 func (d *fileData) addProvenance(r *request) error {
-	recent, err := r.recent(admin.RecentRequest{Path: []byte(d.Path), Last: historyVersions})
-	if err != nil {
+	if err := d.addCalls(r); err != nil {
 		return err
-	}
-	for i := range recent.Entries {
-		if e := &recent.Entries[i]; e.Invocation != 0 {
-			d.Provenance = append(d.Provenance, fileEvent{at: e.Time, Call: e})
-		}
 	}
 	list, err := call[[]admin.FileVersion](r, "undo.versions", admin.VersionsRequest{Path: []byte(d.Path), Limit: historyVersions})
 	if err != nil && fs.KindOf(err) != fs.KindNotFound {

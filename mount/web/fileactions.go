@@ -10,6 +10,9 @@ func mkdir(r *request) (reply, error) {
 		return nil, err
 	}
 	p := path.Join(r.filePath(), r.field("name"))
+	if strings.TrimSpace(r.field("with")) != "" {
+		return r.mkdirForTeam(p)
+	}
 	return done(fileURL(p), "The folder is ready.", r.shell("mkdir -p", p)), r.user.files.MkdirAll(r.Context(), p)
 }
 

@@ -22,7 +22,7 @@ const (
 	folderPage = 100 // rows
 	// The bytes of HTML in the rows of a page, and in one row without its names.
 	folderWeight = 62_000
-	rowWeight    = 400
+	rowWeight    = 440
 )
 
 // A fileOrder is the column by which a list is sorted.
@@ -71,6 +71,7 @@ type fileRow struct {
 
 	Thumb               string // its URL, relative as Link is
 	Readable, Removable bool
+	Reach               userfs.Reach // empty in the past
 }
 
 // Link returns the escaped path from the list's folder.
@@ -244,6 +245,9 @@ func (l *fileList) fitting(rows iter.Seq2[int, *fileRow]) (n int) {
 	weight := 10 * base // the forms around the rows
 	for _, row := range rows {
 		weight += rowWeight + 2*base + 3*weightOf(row.path) + 2*weightOf(row.Name)
+		if row.Attr.IsDir() { // it takes drops
+			weight += base + weightOf(row.path)
+		}
 		if row.Where != "" {
 			weight += rowWeight/2 + weightOf(row.Where)
 		}
@@ -276,5 +280,36 @@ func (l *fileList) finish(r *request) error {
 		row.Removable = dir.editable && r.user.files.MayRemove(&dir.attr, row.Attr)
 		l.CanRemove = l.CanRemove || row.Removable
 	}
+	if err := l.addReaches(r); err != nil {
+		return err
+	}
 	return l.addPictures(r)
+}
+
+// addReaches says of each row of the present whether it is private, shared or open to all.
+func (l *fileList) addReaches(r *request) error {
+	if l.InPast() {
+		return nil
+	}
+	byFolder := map[string][]*fileRow{}
+	for _, row := range l.Rows {
+		if !row.Attr.Ino.IsPast() {
+			dir := path.Dir(path.Join(l.dir, row.path))
+			byFolder[dir] = append(byFolder[dir], row)
+		}
+	}
+	for dir, rows := range byFolder {
+		var attrs []*fs.Attr
+		for _, row := range rows {
+			attrs = append(attrs, row.Attr)
+		}
+		reaches, err := r.user.files.Reaches(r.Context(), dir, attrs)
+		if err != nil && !userfs.IsMissing(err) {
+			return err
+		}
+		for i, reach := range reaches {
+			rows[i].Reach = reach
+		}
+	}
+	return nil
 }

@@ -58,6 +58,9 @@ type flowData struct {
 }
 
 func flow(r *request) (reply, error) {
+	if !r.functionPages().Activity {
+		return r.toFiles(), nil
+	}
 	list, err := r.functions()
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/web/internal/userfs"
 )
 
@@ -90,7 +91,8 @@ type folderData struct {
 	fileList
 	Editable bool // the user may add to it
 	Watchers []string
-	Missing  bool // it does not exist yet
+	Teams    []string // to suggest for a new folder
+	Missing  bool     // it does not exist yet
 	HasPast  bool
 }
 
@@ -101,6 +103,9 @@ func (r *request) folder(at place) (reply, error) {
 	}
 	d := &folderData{place: at, fileList: r.newFileList(at.Path, byName), Editable: dir.editable}
 	d.parents[at.Path] = dir
+	if d.Editable {
+		d.Teams = r.user.teams()
+	}
 	if d.Query != "" {
 		err = d.search(r)
 	} else {
@@ -208,11 +213,22 @@ func rowsOf(list []fs.Dirent) []*fileRow {
 func (r *request) watchers(dir string) (names []string) {
 	list, _ := r.functions() // the folder is worth showing without them
 	for i := range list {
-		if len(names) < 8 && slices.ContainsFunc(inputsOf(list[i].On), func(in string) bool {
-			return in == dir || in == "/" || strings.HasPrefix(dir, in+"/")
-		}) {
+		if len(names) < 8 && watches(&list[i], dir) {
 			names = append(names, list[i].Name)
 		}
 	}
 	return names
+}
+
+// watches reports whether a function has a rule for a folder, or for one above it.
+func watches(a *admin.Activity, dir string) bool {
+	for _, rule := range a.On {
+		for _, glob := range globsOf(rule) {
+			in := folderOf(glob)
+			if in == dir || in == "/" || strings.HasPrefix(dir, in+"/") {
+				return true
+			}
+		}
+	}
+	return false
 }

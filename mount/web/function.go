@@ -19,6 +19,9 @@ import (
 const functionsPage, callsShown, eventsShown = 50, 20, 10
 
 func functions(r *request) (reply, error) {
+	if !r.functionPages().Catalog {
+		return r.toFiles(), nil
+	}
 	list, err := r.functions()
 	filter := r.field("q")
 	list = slices.DeleteFunc(list, func(a admin.Activity) bool { return !matches(&a, filter) })

@@ -74,8 +74,10 @@ func installSample(r *request) (reply, error) {
 		Sources []sourceFile
 	}{s, c, sources}}
 	if r.Method != http.MethodPost {
+		prefix, _ := r.user.namespace(r.Context())
+		c.Name = prefix + s.Name
 		for n := 2; taken(c.Name); n++ {
-			c.Name = fmt.Sprint(s.Name, n)
+			c.Name = fmt.Sprint(prefix, s.Name, n)
 		}
 		return c.form, nil
 	}

@@ -55,6 +55,9 @@ type overviewData struct {
 const newestEntries, problemsPage = 12, 10
 
 func overview(r *request) (reply, error) {
+	if !r.functionPages().Activity {
+		return r.toFiles(), nil
+	}
 	d := &overviewData{Well: true}
 	p := &page{template: "overview", Title: "Overview", Section: "overview", Live: true, Data: d}
 	if r.user.Viewer() {
@@ -77,8 +80,6 @@ func overview(r *request) (reply, error) {
 		d.Well, d.Headline = false, "One function needs attention."
 	case troubled > 1:
 		d.Well, d.Headline = false, number(troubled)+" functions need attention."
-	case !r.user.Viewer() && d.Functions == 0:
-		d.Headline = "You have no functions yet."
 	default:
 		d.Headline = "All is well."
 	}

@@ -29,6 +29,7 @@ type page struct {
 	// Set by render.
 	User    *user
 	Health  health
+	Pages   functionPages
 	Notice  notice
 	Version string
 	Prefix  string
@@ -40,6 +41,9 @@ func (p *page) render(r *request, whole bool) ([]byte, error) {
 	p.Prefix = r.s.prefix
 	if r.user != nil && r.user.Viewer() {
 		p.Health = r.health()
+	}
+	if r.user != nil && whole {
+		p.Pages = r.functionPages()
 	}
 	parts := []string{"top", p.template, "bottom"}
 	if !whole && p.Live {

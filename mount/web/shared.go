@@ -106,10 +106,15 @@ func (s *Server) withMetaTimeout(ctx context.Context) (context.Context, context.
 
 // functions returns the user's functions by name.
 func (r *request) functions() ([]admin.Activity, error) {
+	all, err := r.allFunctions()
+	return r.user.functions(all), err
+}
+
+// allFunctions returns the functions of all users, which callers must neither modify nor show.
+func (r *request) allFunctions() ([]admin.Activity, error) {
 	ctx, cancel := r.s.withMetaTimeout(r.Context())
 	defer cancel()
-	all, err := r.s.activity.get(ctx, r.s.freshSince())
-	return r.user.functions(all), err
+	return r.s.activity.get(ctx, r.s.freshSince())
 }
 
 // health is what every page tells an administrator about the cluster.
