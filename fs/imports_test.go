@@ -119,7 +119,8 @@ var allowed = map[string]string{
 
 	"triggers":                  "fs fs/acl fs/client fs/disk triggers/...",
 	"triggers/internal/fold":    "fs",
-	"triggers/internal/host":    "fs fs/acl fs/client triggers/script triggers/wake ./egress ./fold ./rebase ./written",
+	"triggers/internal/host":    "fs fs/acl fs/client triggers/script triggers/wake ./egress ./fold ./rebase ./result ./written",
+	"triggers/internal/result":  "fs fs/acl triggers/wake",
 	"triggers/internal/rebase":  "fs fs/acl",
 	"triggers/internal/sched":   "fs",
 	"triggers/internal/unfold":  "fs",
@@ -131,6 +132,7 @@ var allowed = map[string]string{
 	"triggers/install":          "fs fs/acl fs/client triggers triggers/internal/host ./layout ./script ./wake",
 	"triggers/wake":             "triggers/wake triggers/wake/internal/...",
 	"triggers/wake/internal":    "",
+	"triggers/wake/waketest":    "fs fs/acl triggers/internal/result triggers/wake",
 	"triggers/examples":         "triggers/wake",
 	"triggers/layout":           "triggers/script",
 	"triggers/script":           "triggers/wake triggers/script/...",

@@ -171,7 +171,12 @@ func TestImports(t *testing.T) {
 		"github.com/bmatcuk/doublestar/v4", "github.com/wakefs/wakefs/triggers/wake",
 		"golang.org/x/image", "golang.org/x/text",
 	}
-	for _, pattern := range []string{"*.go", "waketest/*.go"} {
+	// Package waketest shares the rules for results with the node. These packages are checked too.
+	plain := []string{
+		"github.com/wakefs/wakefs/fs", "github.com/wakefs/wakefs/fs/acl",
+		"github.com/wakefs/wakefs/triggers/internal/result",
+	}
+	for _, pattern := range []string{"*.go", "waketest/*.go", "../internal/result/*.go", "../../fs/acl/*.go", "../../fs/*.go"} {
 		names, err := filepath.Glob(pattern)
 		if err != nil || len(names) == 0 {
 			t.Fatal(names, err)
@@ -183,7 +188,7 @@ func TestImports(t *testing.T) {
 			}
 			for _, i := range f.Imports {
 				path := strings.Trim(i.Path.Value, `"`)
-				module := slices.ContainsFunc(allowed, func(m string) bool {
+				module := slices.Contains(plain, path) || slices.ContainsFunc(allowed, func(m string) bool {
 					return path == m || strings.HasPrefix(path, m+"/")
 				})
 				if strings.Contains(path, ".") && !module && !strings.HasSuffix(name, "_test.go") {

@@ -214,11 +214,7 @@ func (c *Context) WriteFile(name string, data []byte) error {
 	if err != nil {
 		return err
 	}
-	if _, err := w.Write(data); err != nil {
-		w.Close()
-		return err
-	}
-	return w.Close()
+	return w.writeAndClose(data)
 }
 
 // Stat returns the attributes of a file. It follows symbolic links.
@@ -291,10 +287,9 @@ func (c *Context) Readlink(name string) (string, error) {
 	return target, nil
 }
 
-// Mkdir creates a directory with mode 0755. Its parent must exist.
-func (c *Context) Mkdir(name string) error {
-	return c.onPath("mkdir", name, func(p string) error { return c.host.Mkdir(p, 0o755) })
-}
+// Mkdir creates a directory with mode 0755, or with the default ACL of its parent if that has one.
+// The parent must exist.
+func (c *Context) Mkdir(name string) error { return c.onPath("mkdir", name, c.makeDir) }
 
 // Chmod sets a file's permission bits and its setuid, setgid and sticky bits.
 func (c *Context) Chmod(name string, mode fs.FileMode) error {

@@ -303,21 +303,35 @@ func (c *Context) openWriter(op, name string, flag OpenFlag) (w *Writer, a Attr,
 	if err != nil {
 		return nil, a, err
 	}
-	w = &Writer{c: c, path: name}
+	var f HostFile
 	err = c.withParents(p, func() (err error) {
-		w.h, a, err = c.host.Open(p, flag, 0o644)
+		f, a, err = c.host.Open(p, flag, 0o644)
 		return err
 	})
 	if err != nil {
 		return nil, a, pathErr(op, name, err)
 	}
+	return c.newWriter(name, f), a, nil
+}
+
+// newWriter returns a Writer that End closes, unless the script does.
+func (c *Context) newWriter(name string, f HostFile) *Writer {
+	w := &Writer{c: c, path: name, h: f}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.mu.writers == nil {
 		c.mu.writers = map[*Writer]struct{}{}
 	}
 	c.mu.writers[w] = struct{}{}
-	return w, a, nil
+	return w
+}
+
+func (w *Writer) writeAndClose(data []byte) error {
+	if _, err := w.Write(data); err != nil {
+		w.Close()
+		return err
+	}
+	return w.Close()
 }
 
 // Write implements io.Writer.

@@ -39,7 +39,7 @@ func TestSeveralSources(t *testing.T) {
 		{owned{7, 8, 0o644}, owned{9, 9, 0o644}, owned{7, 8, 0o644}},
 		{owned{7, 8, 0o600}, owned{7, 8, 0o644}, owned{7, 8, 0o600}},
 		{owned{7, 8, 0o664}, owned{7, 8, 0o640}, owned{7, 8, 0o640}},
-		{owned{7, 8, 0o664}, owned{7, 9, 0o660}, owned{7, 8, 0o600}},
+		{owned{7, 8, 0o664}, owned{7, 9, 0o660}, owned{7, 8, 0o640}}, // the mask of an ACL for group 9
 		{owned{7, 8, 0o600}, owned{9, 8, 0o600}, owned{0, 8, 0o600}},
 		{owned{}, owned{7, 8, 0o640}, owned{7, 8, 0o640}}, // the table does not exist yet
 	} {

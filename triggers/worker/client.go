@@ -10,6 +10,7 @@ import (
 // client is the wake.Host inside a worker. It forwards each call to the node.
 type client struct {
 	http    sync.Mutex // held across the calls of one HTTP request; taken before mu
+	sources sync.Mutex // held across the calls for one result; taken before mu
 	command sync.Mutex // held while a program runs; taken before http
 	mu      sync.Mutex // serializes calls and output; guards c
 	c       *conn
@@ -128,22 +129,6 @@ func (h *client) ReadDir(path, after string, limit int) (page []wake.Attr, err e
 			}
 		})
 	return page, err
-}
-
-func (h *client) Guards(source, result string) (guards []wake.Attr, err error) {
-	if err := h.checked(source, result); err != nil {
-		return nil, err
-	}
-	err = h.call(opGuards,
-		func(c *conn) { c.putString(source); c.putString(result) },
-		func(d *decoder) {
-			if len(d.b) > 0 {
-				for range d.count() {
-					guards = append(guards, d.attr())
-				}
-			}
-		})
-	return guards, err
 }
 
 func (h *client) Readlink(path string) (target string, err error) {

@@ -1,9 +1,12 @@
 package worker
 
 import (
+	"errors"
 	"io"
 	"math"
 	"os"
+	"slices"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -15,37 +18,57 @@ import (
 
 // TestHost checks that a function sees the node's Host unchanged through the socket.
 func TestHost(t *testing.T) {
-	hosttest.Run(t, "../hosttest/testdata", func(t *testing.T) wake.Host {
-		fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		node, worker := os.NewFile(uintptr(fds[0]), "node"), os.NewFile(uintptr(fds[1]), "worker")
-		s := &server{
-			host:   waketest.NewHost(nil, nil),
-			budget: wake.Budget{Read: math.MaxInt64, Write: math.MaxInt64, Ops: math.MaxInt64}, c: newConn(node),
-		}
-		ended := make(chan error, 1)
-		go func() {
-			for {
-				_, payload, err := s.c.read()
-				if err == nil {
-					err = s.serve(payload)
-				}
-				if err != nil {
-					s.close()
-					ended <- err
-					return
-				}
+	hosttest.Run(t, "../hosttest/testdata", func(t *testing.T) wake.Host { return throughSocket(t) })
+}
+
+// TestResultOfManySources has more sources than fit into a frame. The first and the last decide.
+func TestResultOfManySources(t *testing.T) {
+	c := wake.NewContext(throughSocket(t), wake.Invocation{})
+	long := "/" + strings.Repeat("p", 200)
+	from := slices.Concat([]string{"/first"}, slices.Repeat([]string{long}, 10_000), []string{"/last"})
+	err := errors.Join(c.WriteFile("/first", nil), c.WriteFile(long, nil), c.WriteFile("/last", nil),
+		c.Chown("/first", 7, 8), c.Chown("/last", 7, 8), c.Chmod("/last", 0o640),
+		c.WriteFileFrom("/out/result", []byte("x"), from...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	info, err := c.Stat("/out/result")
+	if err != nil || info.UID() != 7 || info.Mode() != 0o640 || info.Size() != 1 {
+		t.Errorf("the result is %v, of user %d; %v", info, info.UID(), err)
+	}
+}
+
+// throughSocket returns a worker's Host, whose calls a server passes to an empty file system.
+func throughSocket(t *testing.T) wake.Host {
+	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	node, worker := os.NewFile(uintptr(fds[0]), "node"), os.NewFile(uintptr(fds[1]), "worker")
+	s := &server{
+		host:   waketest.NewHost(nil, nil),
+		budget: wake.Budget{Read: math.MaxInt64, Write: math.MaxInt64, Ops: math.MaxInt64}, c: newConn(node),
+	}
+	ended := make(chan error, 1)
+	go func() {
+		for {
+			_, payload, err := s.c.read()
+			if err == nil {
+				err = s.serve(payload)
 			}
-		}()
-		t.Cleanup(func() {
-			worker.Close()
-			if err := <-ended; err != io.EOF {
-				t.Error(err)
+			if err != nil {
+				s.close()
+				ended <- err
+				return
 			}
-			node.Close()
-		})
-		return &client{c: newConn(worker), die: func(err error) { t.Error(err); panic(err) }}
+		}
+	}()
+	t.Cleanup(func() {
+		worker.Close()
+		if err := <-ended; err != io.EOF {
+			t.Error(err)
+		}
+		node.Close()
 	})
+	return &client{c: newConn(worker), die: func(err error) { t.Error(err); panic(err) }}
 }

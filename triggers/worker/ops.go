@@ -40,7 +40,10 @@ const (
 	opOpenStream
 	opReadStream
 	opCloseStream
-	opGuards
+	opSources
+	opCreateResult
+	opRestrictResult
+	opMakeDir
 	opCommand
 	opCommandNext
 	opCommandInput

@@ -38,6 +38,9 @@ type server struct {
 	responseBody []byte          // the unread part of the last response body
 	stream       io.ReadCloser   // the body of a streamed response; nil if none is open
 
+	sources     []string // of the next result, as received so far
+	sourceBytes int
+
 	conns map[uint64]*openConn // the script's TCP connections
 	poll  time.Duration        // how long the next wait for one of them takes
 
@@ -120,7 +123,11 @@ func (s *server) dispatch(o op, d *decoder) error {
 		return s.onOpen(o, d)
 	case opGetXattr, opSetXattr, opListXattr, opRemoveXattr:
 		return s.onXattr(o, d)
-	case opStat, opReadDir, opReadlink, opGuards:
+	case opSources, opCreateResult, opRestrictResult:
+		return s.onResult(o, d)
+	case opMakeDir:
+		return s.onMakeDir(d)
+	case opStat, opReadDir, opReadlink:
 		return s.onLookup(o, d)
 	case opMkdir, opRemove, opRename, opSymlink, opLink, opSetAttr:
 		return s.onChange(o, d)
@@ -159,19 +166,6 @@ func (s *server) onLookup(o op, d *decoder) error {
 			return err
 		}
 		s.c.putAttr(&a)
-	case opGuards:
-		result := s.path(d)
-		if err := d.end(); err != nil {
-			return err
-		}
-		guards, err := s.guards(p, result)
-		if err != nil {
-			return err
-		}
-		s.c.putUint(uint64(len(guards)))
-		for i := range guards {
-			s.c.putAttr(&guards[i])
-		}
 	case opReadDir:
 		after, limit := d.string(), d.uint()
 		if limit < 1 || limit > maxPage {
@@ -199,23 +193,6 @@ func (s *server) onLookup(o op, d *decoder) error {
 		s.c.putString(target)
 	}
 	return nil
-}
-
-// guards asks the Host which attributes restrict access to source. If the Host has no Guards
-// method, only the file's own count.
-func (s *server) guards(source, result string) ([]wake.Attr, error) {
-	h, ok := s.host.(interface {
-		Guards(source, result string) ([]wake.Attr, error)
-	})
-	if !ok {
-		a, err := s.host.Stat(source, true)
-		return []wake.Attr{a}, err
-	}
-	guards, err := h.Guards(source, result)
-	if len(guards) > maxPage {
-		return nil, wake.ErrNameTooLong
-	}
-	return guards, err
 }
 
 func (s *server) onChange(o op, d *decoder) error {
@@ -337,14 +314,19 @@ func (s *server) onOpen(o op, d *decoder) error {
 	if err != nil {
 		return err
 	}
+	s.c.putUint(s.addFile(f, flag))
+	s.c.putAttr(&a)
+	return nil
+}
+
+// addFile returns the ID by which the worker uses an open file.
+func (s *server) addFile(f wake.HostFile, flag wake.OpenFlag) uint64 {
 	if s.files == nil {
 		s.files = map[uint64]openFile{}
 	}
 	s.lastID++
 	s.files[s.lastID] = openFile{f, flag}
-	s.c.putUint(s.lastID)
-	s.c.putAttr(&a)
-	return nil
+	return s.lastID
 }
 
 func (s *server) readWhole(p string) error {

@@ -48,7 +48,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if info, err := c.Lstat(dir); err == nil && info.Mode().IsRegular() {
 		dir += ".preview" // Out overlaps In, and a document has that name
 	}
-	if err := errors.Join(c.RemoveAll(dir), c.MkdirAll(dir)); err != nil {
+	// Made for a result, the folder can be deleted by the users of Out.
+	if err := errors.Join(c.RemoveAll(dir), c.WriteFileFrom(dir+"/text.txt", nil, e.Path)); err != nil {
 		return err
 	}
 	pdf := e.Path

@@ -41,9 +41,11 @@ func (g *givens) exists(p string) bool {
 	return ok
 }
 
-// guarder is the optional interface of a wake.Host that wake.Context.WriteFileFrom uses.
+// guarder is an optional interface of a wake.Host.
 type guarder interface {
-	Guards(source, result string) ([]wake.Attr, error)
+	// Guards returns the attributes of a file, and then those of the directories above it that do
+	// not contain other. Each mode has only what the inode's ACL grants to a whole class.
+	Guards(file, other string) ([]wake.Attr, error)
 }
 
 // reveals reports whether the program may see an existing file that the paths in namers imply.

@@ -75,11 +75,24 @@ func (v *view) makeDir(dir *node) error {
 	if err := v.makeDir(dir.names[0].dir); err != nil {
 		return err
 	}
-	if err := v.call.Host.Mkdir(dir.path(), 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := v.mkdirImplied(dir.path()); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	dir.missing = false
 	return nil
+}
+
+// dirMaker is an optional interface of a wake.Host; package wake documents it.
+type dirMaker interface {
+	MakeDir(path string, forResult bool) error
+}
+
+// mkdirImplied creates a directory that the program takes for granted.
+func (v *view) mkdirImplied(p string) error {
+	if host, ok := v.call.Host.(dirMaker); ok {
+		return host.MakeDir(p, len(v.from) > 0)
+	}
+	return v.call.Host.Mkdir(p, 0o755)
 }
 
 // newName calls create with the path of a new name, and replies with its node.

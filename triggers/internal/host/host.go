@@ -6,6 +6,7 @@
 // Abandon, and closes the View. A Resolver keeps symbolic links from leading a function to other
 // users' files, and fence.go a confined function within its folders. ownfiles.go serves the files
 // of the function's version. claims.go keeps programs away from databases that a mount has in use.
+// results.go lets package result give derived files their permissions.
 package host
 
 import (
@@ -27,6 +28,8 @@ type Host struct {
 	egress.Scope
 	// Writing, if set, reports whether the only mount of the node has a file open for writing.
 	Writing func(fs.Ino) bool
+	// Account, if set, decides who owns a result; see result.Deriver.
+	Account func(uid uint32) (*fs.Cred, error)
 
 	ctx   context.Context
 	meta  fs.Meta // the session, outside the transaction
@@ -43,8 +46,9 @@ type Host struct {
 	unread bool
 	wrote  written.List
 	claims claims
-	acls   pinnedACLs
 	reads  rebase.Reads
+	// setDirACL is set once the call has changed an ACL of a directory.
+	setDirACL bool
 }
 
 // inlineTotal is how many bytes of small files a call stores in its Tx. Further ones go to stripes,

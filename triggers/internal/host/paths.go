@@ -1,7 +1,6 @@
 package host
 
 import (
-	"errors"
 	iofs "io/fs"
 	"path"
 	"strings"
@@ -121,14 +120,7 @@ func (h *Host) open(name string, flag wake.OpenFlag, flags client.OpenFlags, mod
 			return h.open(target, flag, flags, mode)
 		}
 	}
-	if err != nil {
-		return nil, a, err
-	}
-	h.acls.pending = append(h.acls.pending, a.Ino)
-	if err := h.pinACLs(); err != nil {
-		return nil, a, errors.Join(err, handle.Release(h.ctx))
-	}
-	return handle, a, nil
+	return handle, a, err
 }
 
 // mayOpen checks the permissions that reads and writes will need, so that the caller learns of them
@@ -182,8 +174,12 @@ func (h *Host) at(what access, name string, do func(dir fs.Ino, base string) err
 
 // Mkdir implements wake.Host.
 func (h *Host) Mkdir(name string, perm iofs.FileMode) error {
+	return h.mkdir(name, fromMode(perm), h.umask)
+}
+
+func (h *Host) mkdir(name string, mode, umask uint32) error {
 	return h.atNew(makeDir, name, func(dir fs.Ino, base string) error {
-		a, err := h.c.Make(h.ctx, &h.cred, &fs.Create{Parent: dir, Name: base, Mode: fs.ModeDir | fromMode(perm), Umask: h.umask})
+		a, err := h.c.Make(h.ctx, &h.cred, &fs.Create{Parent: dir, Name: base, Mode: fs.ModeDir | mode, Umask: umask})
 		if err == nil {
 			h.reads.Made(dir, base, &a)
 		}
@@ -330,6 +326,9 @@ func (h *Host) setXattr(name string, op *fs.SetXattr) error {
 		return toScript(err)
 	}
 	op.Ino = a.Ino
+	if a.IsDir() && acl.IsName(op.Name) {
+		h.setDirACL = true
+	}
 	err = h.c.SetXattr(h.ctx, &h.cred, op)
 	if fs.KindOf(err) == fs.KindRange {
 		if len(op.Name) > fs.MaxName {

@@ -1,144 +1,179 @@
 package host
 
 import (
+	"errors"
 	iofs "io/fs"
 	"path"
-	"slices"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/triggers/internal/result"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// The permissions that lead to a file's content, as in an ACL.
-const (
-	mayRead   = 4
-	maySearch = 1
-)
+// CreateResult serves wake.Context.CreateFrom; see result.Deriver.Create.
+func (h *Host) CreateResult(name string, from []string) (wake.HostFile, error) {
+	return h.deriver().Create(name, from)
+}
 
-// Guards returns the attributes of source, followed by those of the folders that restrict access
-// to it but would not restrict access to result. Package wake derives a result's permissions from
-// them. Results do not get the source's ACL, so each mode has only what the inode's ACL grants to a
-// whole class.
-//
-// A result can have an ACL of its own, whose mask is the group bits of its mode. If that ACL names
-// a reader who may be unable to read the source, the source is reported without group bits.
-func (h *Host) Guards(source, result string) ([]wake.Attr, error) {
+// RestrictResult serves wake.Context.Inherit; see result.Deriver.Restrict.
+func (h *Host) RestrictResult(name string, from []string) error {
+	return h.deriver().Restrict(name, from)
+}
+
+func (h *Host) deriver() *result.Deriver {
+	d := &result.Deriver{Files: h, UID: h.cred.UID}
+	if h.Account != nil {
+		d.Account = func(uid uint32) (*fs.Cred, error) {
+			cred, err := h.Account(uid)
+			if err != nil {
+				return nil, errors.Join(wake.ErrIO, err)
+			}
+			return cred, nil
+		}
+	}
+	return d
+}
+
+// Barriers implements result.Files.
+func (h *Host) Barriers(source, name string) ([]result.Inode, error) {
 	if h.own.has(source) {
-		a, err := h.own.stat(source)
-		return []wake.Attr{a}, err
+		file, err := h.Inode(source)
+		return []result.Inode{file}, err
 	}
 	from, err := h.paths.Trail(h.ctx, source, true)
 	if err != nil {
 		return nil, toScript(err)
 	}
-	// The function depends on the source's attributes, so they become a precondition.
-	file, err := h.c.GetAttr(h.ctx, from.End().Ino)
+	file, err := h.inode(from.End().Ino)
 	if err != nil {
 		return nil, toScript(err)
 	}
-	h.reads.Saw(&file)
-	to, err := h.paths.Trail(h.ctx, path.Dir(result), true)
+	to, err := h.paths.Trail(h.ctx, path.Dir(name), true)
 	if err != nil && fs.KindOf(err) != fs.KindNotFound {
-		to = nil // no folder counts as shared; writing the result reports the error
+		to = nil // no directory counts as shared; writing the result reports the error
 	}
-	folders := from[:len(from)-1]
-	for i := 0; len(folders) > 0 && i < len(to) && folders[0].Ino == to[i].Ino; i++ {
-		folders = folders[1:]
+	dirs := from[:len(from)-1]
+	for i := 0; len(dirs) > 0 && i < len(to) && dirs[0].Ino == to[i].Ino; i++ {
+		dirs = dirs[1:]
 	}
-	var guards []wake.Attr
-	var barriers []barrier
-	for i, a := range append(Trail{file}, folders...) {
-		guard := toAttr("", &a)
-		list, denied, err := h.accessACL(&a)
+	barriers := []result.Inode{file}
+	for i := range dirs {
+		dir, err := h.dirInode(&dirs[i])
 		if err != nil {
 			return nil, toScript(err)
 		}
-		guard.Mode &^= denied
-		b := barrier{attr: guard, list: list, need: maySearch}
-		if i == 0 {
-			b.need = mayRead
-		}
-		if i == 0 || !b.isOpen() {
-			guards = append(guards, guard)
-		}
-		if !b.isOpen() {
-			barriers = append(barriers, b)
-		}
+		barriers = append(barriers, dir)
 	}
-	// Only where a group is let in and others are not does a result's mask matter.
-	onlyGroup := len(barriers) > 0 && !slices.ContainsFunc(barriers, barrier.stopsGroup)
-	if !onlyGroup || len(to) == 0 {
-		return guards, nil
-	}
-	h.acls.needed = true
-	if err := h.pinACLs(); err != nil {
-		return nil, toScript(err)
-	}
-	readers, err := h.namedReaders(result, to.End())
+	return barriers, nil
+}
+
+// Guards is Barriers for programs. Each mode has only what the inode's ACL grants to a whole class.
+func (h *Host) Guards(file, other string) ([]wake.Attr, error) {
+	barriers, err := h.Barriers(file, other)
 	if err != nil {
-		return nil, toScript(err)
+		return nil, err
 	}
-	for _, reader := range readers {
-		if slices.ContainsFunc(barriers, func(b barrier) bool { return !b.admits(reader) }) {
-			guards[0].Mode &^= 0o070
-		}
+	guards := make([]wake.Attr, len(barriers))
+	for i := range barriers {
+		guards[i] = toAttr("", &barriers[i].Attr)
+		guards[i].Mode &^= iofs.FileMode(barriers[i].ACL.Denied())
 	}
 	return guards, nil
 }
 
-// accessACL returns an inode's ACL, and the group and other bits that it denies to some user of
-// that class. With an ACL the group bits of a mode are its mask, not what the group may do.
-func (h *Host) accessACL(a *fs.Attr) (list acl.List, denied iofs.FileMode, err error) {
-	list, err = acl.Read(h.ctx, h.spec, a, acl.Access)
-	if fs.KindOf(err) == fs.KindAccess { // an earlier release hides it, and it may deny anything
-		return nil, 0o077, nil
+// Inode implements result.Files.
+func (h *Host) Inode(name string) (result.Inode, error) {
+	if h.own.has(name) {
+		a, err := h.own.stat(name)
+		return result.Inode{Attr: fs.Attr{Mode: fromMode(a.Mode), UID: a.UID, GID: a.GID}}, err
+	}
+	a, err := h.paths.Resolve(h.ctx, name, true)
+	if err != nil {
+		return result.Inode{}, toScript(err)
+	}
+	n, err := h.inode(a.Ino)
+	return n, toScript(err)
+}
+
+// inode reads the attributes and the ACL of an inode, which become a precondition of the call.
+func (h *Host) inode(ino fs.Ino) (result.Inode, error) {
+	a, err := h.c.GetAttr(h.ctx, ino)
+	if err != nil {
+		return result.Inode{}, err
+	}
+	h.reads.Saw(&a)
+	list, err := acl.Read(h.ctx, h.spec, &a, acl.Access)
+	if fs.KindOf(err) == fs.KindAccess { // a leader of an earlier release hides it, and it may deny anything
+		a.Mode &^= 0o077
+		return result.Inode{Attr: a}, nil
 	}
 	h.reads.SawACL(a.Ino, list)
-	return list, iofs.FileMode(list.Denied()), err
+	return result.Inode{Attr: a, ACL: list}, err
 }
 
-// namedReaders returns the users and groups whom an ACL of result may allow to read it: the one
-// that it has, or the one that a new file inherits from the nearest folder that exists.
-func (h *Host) namedReaders(result string, folder fs.Attr) ([]acl.Entry, error) {
-	entries, err := acl.Read(h.ctx, h.spec, &folder, acl.Default)
-	if err != nil {
-		return nil, err
+// dirInode returns a directory with its ACL. The transaction would make the directory's version a
+// precondition, so that every upload into a closed folder would repeat the calls on its neighbors.
+// Like the mode, the ACL is therefore read without one, unless the call may have changed it.
+func (h *Host) dirInode(dir *fs.Attr) (result.Inode, error) {
+	if !dir.HasXattr {
+		return result.Inode{Attr: *dir}, nil
 	}
-	existing, err := h.paths.Trail(h.ctx, result, true)
-	if err == nil { // otherwise it will be new, or writing it reports the error
-		file := existing.End()
-		list, _, err := h.accessACL(&file)
+	if h.setDirACL {
+		return h.inode(dir.Ino)
+	}
+	list, err := acl.Read(h.ctx, h.meta, dir, acl.Access)
+	var now fs.Attr
+	if err == nil {
+		now, err = h.meta.GetAttr(h.ctx, dir.Ino)
+	}
+	sameAttr := err == nil && now.Mode == dir.Mode && now.UID == dir.UID && now.GID == dir.GID
+	fitsMode := list == nil || list.Mode() == dir.Mode&0o777
+	if !sameAttr || !fitsMode { // the call has made or changed it, or another change is under way
+		return h.inode(dir.Ino)
+	}
+	return result.Inode{Attr: *dir, ACL: list}, nil
+}
+
+// SetACL implements result.Files.
+func (h *Host) SetACL(name string, list acl.List) error {
+	return h.setXattr(name, &fs.SetXattr{Name: acl.Access, Value: list.Bytes()})
+}
+
+// MakeDir creates one directory as mkdir(1) does with a umask of 022, so that a default ACL decides
+// who may change it. With forResult, it is MakeResultDir.
+func (h *Host) MakeDir(name string, forResult bool) error {
+	if forResult {
+		return h.MakeResultDir(name)
+	}
+	return h.mkdir(name, 0o777, 0o022)
+}
+
+// MakeResultDir implements result.Files.
+func (h *Host) MakeResultDir(name string) error {
+	return h.atNew(makeDir, name, func(parent fs.Ino, base string) error {
+		dir, err := h.c.GetAttr(h.ctx, parent)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		entries = append(entries, list...)
-	}
-	return slices.DeleteFunc(entries, func(e acl.Entry) bool {
-		named := e.Tag == acl.NamedUser || e.Tag == acl.NamedGroup
-		return !named || e.Perm&mayRead == 0
-	}), nil
-}
-
-// A barrier is a source, or a folder on the way to it.
-type barrier struct {
-	attr wake.Attr // without the bits that list denies to some
-	list acl.List
-	need uint16 // mayRead or maySearch
-}
-
-func (b barrier) stopsGroup() bool { return uint16(b.attr.Mode)>>3&b.need == 0 }
-
-// isOpen reports whether everyone passes.
-func (b barrier) isOpen() bool { return !b.stopsGroup() && uint16(b.attr.Mode)&b.need != 0 }
-
-// admits reports whether a user or group is certain to pass a barrier that does not stop its own
-// group. The groups of a user are unknown.
-func (b barrier) admits(who acl.Entry) bool {
-	isOwner := who.Tag == acl.NamedUser && who.ID == b.attr.UID
-	isGroup := who.Tag == acl.NamedGroup && who.ID == b.attr.GID
-	isNamed := slices.ContainsFunc(b.list, func(e acl.Entry) bool {
-		return e.Tag == who.Tag && e.ID == who.ID && e.Perm&b.need != 0
+		above, err := h.dirInode(&dir)
+		if err != nil {
+			return err
+		}
+		isRoot := h.cred.UID == 0
+		sameGroup := isRoot || dir.Mode&fs.ModeSetGID != 0 || dir.GID == h.cred.GID
+		umask := result.DirUmask(&above, sameGroup)
+		a, err := h.c.Make(h.ctx, &h.cred, &fs.Create{Parent: parent, Name: base, Mode: fs.ModeDir | 0o777, Umask: umask})
+		if err != nil {
+			return err
+		}
+		if isRoot && (a.UID != dir.UID || a.GID != dir.GID) {
+			a, err = h.c.SetAttr(h.ctx, &h.cred, &fs.SetAttr{Ino: a.Ino, Set: fs.SetUID | fs.SetGID, UID: dir.UID, GID: dir.GID})
+			if err != nil {
+				return err
+			}
+		}
+		h.reads.Made(parent, base, &a)
+		return nil
 	})
-	return isOwner || isGroup || isNamed
 }

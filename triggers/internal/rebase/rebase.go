@@ -41,11 +41,29 @@ func (r *Reads) Rebase(ctx context.Context, now Present, tx *fs.Tx) *fs.Tx {
 	}
 	next := &fs.Tx{Time: tx.Time, Cred: tx.Cred, Check: tx.Check, Chain: tx.Chain, Pre: b.pre}
 	for _, op := range tx.Ops {
-		if create, ok := op.(*fs.Create); !ok || b.moved[create.Ino] == 0 {
+		if !b.isObsolete(op) {
 			next.Ops = append(next.Ops, b.redirect(op))
 		}
 	}
 	return next
+}
+
+// completesDir reports whether op only gives a directory that the call has made the owner and
+// group that Made has recorded.
+func (r *Reads) completesDir(op *fs.SetAttr) bool {
+	g := r.made[op.Ino]
+	return g != nil && op.Set == fs.SetUID|fs.SetGID && op.UID == g.made.UID && op.GID == g.made.GID
+}
+
+// isObsolete reports whether op makes a directory for which another stands in.
+func (b *rebaser) isObsolete(op fs.Op) bool {
+	switch o := op.(type) {
+	case *fs.Create:
+		return b.moved[o.Ino] != 0
+	case *fs.SetAttr: // any but completesDir's would have kept the directory
+		return b.moved[o.Ino] != 0
+	}
+	return false
 }
 
 // noteWrites records the names that tx creates, and makes any change to what it writes a conflict.
@@ -76,7 +94,9 @@ func (r *Reads) noteWrites(tx *fs.Tx) {
 			replace(dentry{o.Parent, o.Name})
 			replace(dentry{o.NewParent, o.NewName})
 		case *fs.SetAttr:
-			write(o.Ino)
+			if !r.completesDir(o) {
+				write(o.Ino)
+			}
 		case *fs.SetXattr:
 			write(o.Ino)
 		case *fs.Commit:

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -87,6 +88,7 @@ type node struct {
 	target   string           // of a symbolic link
 	children map[string]*node // of a directory
 	xattrs   map[string][]byte
+	acl      acl.List // of a result whose mode cannot say who may use it; otherwise nil
 }
 
 // NewHost returns a Host that holds the given files, a map from absolute paths to contents. A path
@@ -382,6 +384,9 @@ func (h *Host) SetAttr(name string, ch wake.Change) error {
 	}
 	if ch.Mode != nil {
 		n.attr.Mode = n.attr.Mode.Type() | *ch.Mode&(fs.ModePerm|fs.ModeSetuid|fs.ModeSetgid|fs.ModeSticky)
+		if n.acl != nil {
+			n.acl.Chmod(uint32(ch.Mode.Perm()))
+		}
 	}
 	if (ch.UID != nil || ch.GID != nil) && !n.attr.Mode.IsDir() {
 		n.attr.Mode &^= fs.ModeSetuid | fs.ModeSetgid

@@ -122,11 +122,20 @@ func (h *Host) Lchown(name string, uid, gid uint32) error {
 }
 
 // Guards returns the attributes of source, followed by those of its parent directories that do not
-// contain result. [wake.Context.WriteFileFrom] and related methods derive a result's permissions
-// from them.
+// contain result. A result of that source is for the users who pass all of them.
 func (h *Host) Guards(source, result string) ([]wake.Attr, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	nodes, err := h.barriers(source, result)
+	var guards []wake.Attr
+	for _, n := range nodes {
+		guards = append(guards, n.info(""))
+	}
+	return guards, err
+}
+
+// barriers returns the nodes whose attributes Guards returns.
+func (h *Host) barriers(source, result string) ([]*node, error) {
 	from, to := walker{trail: []*node{h.root}}, walker{trail: []*node{h.root}}
 	if err := from.along(source, true); err != nil {
 		return nil, err
@@ -134,11 +143,11 @@ func (h *Host) Guards(source, result string) ([]wake.Attr, error) {
 	if err := to.along(path.Dir(result), true); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		to.trail = nil // assume no common directory; writing the result will report the error
 	}
-	guards := []wake.Attr{from.end().info("")}
+	nodes := []*node{from.end()}
 	for i, folder := range from.trail[:len(from.trail)-1] {
 		if i >= len(to.trail) || to.trail[i] != folder {
-			guards = append(guards, folder.info(""))
+			nodes = append(nodes, folder)
 		}
 	}
-	return guards, nil
+	return nodes, nil
 }

@@ -1,0 +1,215 @@
+// Package result gives the files that a function derives from other files their owner and ACL.
+// [wake.Context.WriteFileFrom] documents the rules. A node and package waketest both use a Deriver,
+// each on its own Files.
+//
+// The invariant is that no user other than its owner can read a result, unless she could read all
+// of its sources. The directories that contain both the source and the result guard both, so they
+// do not count.
+package result
+
+import (
+	"errors"
+	iofs "io/fs"
+	"path"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// An Inode is a file or directory with its access ACL, which may be nil.
+type Inode struct {
+	fs.Attr
+	ACL acl.List
+}
+
+// Files is the file system of one call. Its errors are those of a wake.Host.
+type Files interface {
+	wake.Host
+	// Barriers returns source, following symbolic links, and then the directories above it that do
+	// not contain result. result need not exist.
+	Barriers(source, result string) ([]Inode, error)
+	// Inode returns a file or directory, following symbolic links.
+	Inode(name string) (Inode, error)
+	// SetACL replaces an access ACL, and with it the permission bits.
+	SetACL(name string, list acl.List) error
+	// MakeResultDir creates one directory that is to hold results; see DirUmask.
+	MakeResultDir(name string) error
+}
+
+// A Deriver makes results on behalf of a function.
+type Deriver struct {
+	Files Files
+	UID   uint32 // of the function
+	// Account returns the identity of a user of the console, or nil if the ID has never had an
+	// account. Account may be nil.
+	Account func(uid uint32) (*fs.Cred, error)
+}
+
+// Create opens name for writing, as an empty file with the owner and ACL of a result of the sources
+// in from. It returns fs.ErrInvalid if there is no source.
+func (d *Deriver) Create(name string, from []string) (wake.HostFile, error) {
+	s, err := d.sourcesOf(name, from)
+	if err != nil {
+		return nil, err
+	}
+	kept, err := d.keepOrRemove(name, s)
+	if err != nil {
+		return nil, err
+	}
+	var f wake.HostFile
+	err = d.withParents(name, func() (err error) {
+		f, _, err = d.Files.Open(name, wake.OpenWrite|wake.OpenCreate|wake.OpenTrunc, 0o644)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	file, err := d.Files.Inode(name)
+	if err == nil {
+		err = d.restrict(name, &file, s, !kept)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// Restrict gives an existing file or directory the owner and ACL of a result. It returns
+// fs.ErrPermission instead of changing the owner of a file that has other hard links.
+func (d *Deriver) Restrict(name string, from []string) error {
+	s, err := d.sourcesOf(name, from)
+	if err != nil {
+		return err
+	}
+	file, err := d.Files.Inode(name)
+	if err != nil {
+		return err
+	}
+	if !file.IsDir() && file.Nlink > 1 && file.UID != s.owner {
+		return iofs.ErrPermission
+	}
+	return d.restrict(name, &file, s, true)
+}
+
+// keepOrRemove reports whether the result can be written into the file at name. Otherwise nothing
+// has that name afterwards.
+func (d *Deriver) keepOrRemove(name string, s *sources) (kept bool, err error) {
+	a, err := d.Files.Stat(name, false)
+	switch {
+	case errors.Is(err, iofs.ErrNotExist):
+		return false, nil
+	case err != nil:
+		return false, err
+	case a.Mode.IsDir():
+		return false, wake.ErrIsDir
+	case !a.Mode.IsRegular() || a.Nlink > 1: // never write through a link
+		return false, d.Files.Remove(name)
+	}
+	old, err := d.Files.Inode(name)
+	if err != nil {
+		return false, err
+	}
+	if !s.wouldLeakThrough(&old) {
+		return true, nil
+	}
+	err = d.Files.Remove(name)
+	if !errors.Is(err, iofs.ErrPermission) {
+		return false, err
+	}
+	// A function that may write the file but not its directory can only tighten the permissions.
+	if old.UID == s.owner {
+		return true, nil
+	}
+	if trusted, lookupErr := s.areReadableBy(old.UID); trusted || lookupErr != nil {
+		return true, lookupErr
+	}
+	return false, err
+}
+
+// withParents calls create, and once more after making the parent of name if that was missing.
+func (d *Deriver) withParents(name string, create func() error) error {
+	err := create()
+	parent := path.Dir(name)
+	if !errors.Is(err, iofs.ErrNotExist) || parent == "/" {
+		return err
+	}
+	made := d.withParents(parent, func() error { return d.Files.MakeResultDir(parent) })
+	if errors.Is(made, iofs.ErrExist) { // a dangling symbolic link
+		return err
+	}
+	if made != nil {
+		return made
+	}
+	return create()
+}
+
+// restrict sets the owner, group and ACL of a result. mayBeNew says that the call may have created
+// it.
+func (d *Deriver) restrict(name string, file *Inode, s *sources, mayBeNew bool) error {
+	if err := d.chown(name, file, s); err != nil {
+		return err
+	}
+	list := s.audience.List(file.UID, file.GID, file.IsDir())
+	if !file.IsDir() && file.Mode&(fs.ModeSetUID|fs.ModeSetGID|fs.ModeSticky) != 0 {
+		if err := d.Files.SetAttr(name, wake.Change{Mode: new(iofs.FileMode(list.Mode()))}); err != nil {
+			return err
+		}
+	}
+	// A new file inherits the default ACL that its directory has at the commit, which may name
+	// further readers by then. A precondition on the directory would make all calls that write there
+	// conflict, so the transaction sets the ACL even if it looks right.
+	couldGainReaders := mayBeNew && !s.audience.IsPublic()
+	if slices.Equal(list, file.list()) && !couldGainReaders {
+		return nil
+	}
+	return d.Files.SetACL(name, list)
+}
+
+// chown gives a result its owner and group as far as the function may, and updates file.
+func (d *Deriver) chown(name string, file *Inode, s *sources) error {
+	var change wake.Change
+	if d.UID == 0 && file.UID != s.owner {
+		change.UID = &s.owner
+	}
+	if file.GID != s.group {
+		change.GID = &s.group
+	}
+	if change == (wake.Change{}) {
+		return nil
+	}
+	err := d.Files.SetAttr(name, change)
+	if d.UID != 0 && errors.Is(err, iofs.ErrPermission) { // the ACL names the group instead
+		return nil
+	}
+	if change.UID != nil {
+		file.UID = s.owner
+	}
+	file.GID = s.group
+	return err
+}
+
+// list returns the ACL, or the one that the permission bits stand for.
+func (n *Inode) list() acl.List {
+	if n.ACL == nil {
+		return acl.FromMode(n.Mode)
+	}
+	return n.ACL
+}
+
+// DirUmask returns the umask for a directory of results that is created with mode 0777 in above,
+// where a default ACL takes the place of the umask. Whoever may remove the new directory from above
+// may empty it too, since she could replace it anyway. sameGroup says that it has the group of
+// above.
+func DirUmask(above *Inode, sameGroup bool) uint32 {
+	const usual = 0o022
+	if above.Mode&fs.ModeSticky != 0 {
+		return usual
+	}
+	writers := above.Mode &^ above.ACL.Denied()
+	if !sameGroup && writers&usual != usual {
+		return usual
+	}
+	return usual &^ writers
+}
