@@ -38,6 +38,7 @@ type Deployer struct {
 	judged  atomic.Pointer[judgement]
 	ahead   versionSet // see CheckAhead
 	orders  orders
+	rescans rescans
 	expires map[string]time.Time // of the missing functions; owned by Run
 
 	recent recentChanges // owned by Run
@@ -67,7 +68,9 @@ func (d *Deployer) Run(ctx context.Context) error {
 	for quiet := true; ctx.Err() == nil; {
 		done, before := true, at
 		if err == nil {
+			end := d.rescans.begin()
 			done, err = d.scan(ctx, quiet)
+			end(err)
 		}
 		if err != nil && ctx.Err() == nil {
 			d.log.Warn("cannot read the scripts; retrying", "dir", Dir, "err", err)
@@ -81,17 +84,21 @@ func (d *Deployer) Run(ctx context.Context) error {
 	return nil
 }
 
-// await waits until a script may have changed. If the last scan was not done, it also returns, with
-// quiet set, when nothing has changed for the debounce time. Otherwise it does so when a missing
-// function expires.
+// await waits until a script may have changed, or FollowAccounts asks for a scan. If the last scan
+// was not done, it also returns, with quiet set, when nothing has changed for the debounce time.
+// Otherwise it does so when a missing function expires.
 func (d *Deployer) await(ctx context.Context, at uint64, done bool) (next uint64, quiet bool, err error) {
-	moment, deadline := ctx, d.nextExpiry()
+	moment, interrupt := context.WithCancel(ctx)
+	defer interrupt()
+	requested := d.rescans.next().requested
+	defer context.AfterFunc(requested, interrupt)()
+	deadline := d.nextExpiry()
 	if !done {
 		deadline = time.Now().Add(debounce)
 	}
 	if !deadline.IsZero() {
 		var cancel context.CancelFunc
-		moment, cancel = context.WithDeadline(ctx, deadline)
+		moment, cancel = context.WithDeadline(moment, deadline)
 		defer cancel()
 	}
 	for {
@@ -99,6 +106,10 @@ func (d *Deployer) await(ctx context.Context, at uint64, done bool) (next uint64
 			d.idle.Store(at)
 		}
 		changes, next, err := d.c.Meta().Changes(moment, at)
+		if requested.Err() != nil {
+			d.idle.Store(0)
+			return at, false, nil
+		}
 		if err != nil {
 			if ctx.Err() == nil && moment.Err() != nil {
 				return at, true, nil
@@ -163,7 +174,11 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 	if err != nil {
 		return false, err
 	}
-	if err := d.upgrade(ctx, registered); err != nil {
+	if err := d.dispatcher.o.Accounts.Refresh(ctx); err != nil {
+		return false, err
+	}
+	changed, err := d.upgrade(ctx, registered)
+	if err != nil {
 		return false, err
 	}
 	byName := make(map[string]*fs.Trigger, len(registered))
@@ -184,7 +199,6 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 		}
 	}
 	done = quiet
-	changed := false
 	rights := make(map[string]Rights, len(d.listing.scripts))
 	for name, f := range d.listing.scripts {
 		r, err := d.rightsOf(ctx, f)
@@ -200,6 +214,11 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 			continue
 		}
 		rights[name] = r
+		regrouped, err := d.followAccount(ctx, was, &r)
+		if err != nil {
+			return false, err
+		}
+		changed = changed || regrouped
 		now := f.fingerprint() + r.fingerprint()
 		// Without a registration, the function was removed, and an undo has brought its files back.
 		if d.seen[name] == now && was != nil {

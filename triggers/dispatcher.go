@@ -51,8 +51,9 @@ type Options struct {
 	// for the arrivals that it holds back.
 	RecordedWriter func(fs.Ino) bool
 
-	HTTP    *Outbound // nil: functions cannot make requests
-	Secrets *Secrets  // nil: no secrets
+	Accounts Accounts  // nil: no user has one
+	HTTP     *Outbound // nil: functions cannot make requests
+	Secrets  *Secrets  // nil: no secrets
 	// Runnable returns the sorted names of the programs that functions can run on this node. The
 	// result changes when a program is installed or removed. nil: none.
 	Runnable func() []string
@@ -69,6 +70,9 @@ func (o *Options) setDefaults() {
 	}
 	if o.Runnable == nil {
 		o.Runnable = func() []string { return nil }
+	}
+	if o.Accounts == nil {
+		o.Accounts = noAccounts{}
 	}
 	if o.HTTP == nil {
 		o.HTTP = &Outbound{}

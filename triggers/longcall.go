@@ -23,6 +23,7 @@ import (
 type liveHost struct {
 	*host.Host
 	id        fs.InvocationID // the call's first
+	owner     fs.Cred
 	line      tail.Line
 	networked atomic.Bool
 	hostMu    atomic.Pointer[sync.Locker] // nil until the Pool shares the host
@@ -116,9 +117,13 @@ func (r *Runner) follow(ctx context.Context, l *liveHost, call []fs.Invocation) 
 }
 
 // overtaken reports whether a running call would conflict: something that it has read has changed,
-// or one of its events is no longer waiting. If it cannot tell, the commit will.
+// or one of its events is no longer waiting. If it cannot tell, the commit will. A call whose user
+// has left a group must start over too.
 func (r *Runner) overtaken(ctx context.Context, l *liveHost, call []fs.Invocation) bool {
 	if len(stillWaiting(ctx, r.o.Meta, call)) < len(call) {
+		return true
+	}
+	if owner, err := presentOwner(ctx, r.o.Accounts, l.owner); err == nil && !sameGroups(&owner, &l.owner) {
 		return true
 	}
 	mu := l.hostMu.Load()

@@ -16,7 +16,8 @@ import (
 
 // A function has no more rights than anybody who could have put its code there. Three checks see to
 // that: this file judges the path of a script, package client the files that are moved or linked
-// there, and MayRollBack the versions that were saved earlier.
+// there, and MayRollBack the versions that were saved earlier. accounts.go has the groups of the
+// users who have an account.
 
 // noGroup is the group of a function whose user may not be in the group of its script.
 const noGroup = 65534
@@ -27,10 +28,14 @@ type Rights struct {
 	Reason   string   // why they are not those of its file; empty if they are
 	Writers  []string // the groups and users whom its owner lets write it
 	Refused  string   // why it runs as nobody; empty if it may run
+	Groups   []uint32 // supplementary; only a user with an account has any
+
+	hasAccount bool
+	writers    []acl.Entry // of all its files, whether or not Writers names them
 }
 
 // Cred returns the identity that the function acts with.
-func (r *Rights) Cred() fs.Cred { return fs.Cred{UID: r.UID, GID: r.GID} }
+func (r *Rights) Cred() fs.Cred { return fs.Cred{UID: r.UID, GID: r.GID, Groups: r.Groups} }
 
 // differ reports whether t is live with other rights.
 func (r *Rights) differ(t *fs.Trigger) bool {
@@ -39,15 +44,38 @@ func (r *Rights) differ(t *fs.Trigger) bool {
 }
 
 // rightsOf judges a script. KindNotFound if it has just been removed.
-func (d *Deployer) rightsOf(ctx context.Context, f sources) (r Rights, err error) {
-	r = userOf(f)
-	if r.Refused == "" && r.UID != 0 {
-		err = d.limitGroup(ctx, &r, f[0].way)
+func (d *Deployer) rightsOf(ctx context.Context, f sources) (Rights, error) {
+	r := userOf(f)
+	for i := 0; i < len(f) && r.Refused == ""; i++ {
+		if err := r.judgeWriters(ctx, d.c.Meta(), &f[i]); err != nil {
+			return r, err
+		}
 	}
-	for i := 0; i < len(f) && r.Refused == "" && err == nil; i++ {
-		err = d.judgeFile(ctx, &r, &f[i])
+	if r.Refused != "" || r.UID == 0 {
+		return r, nil
 	}
-	return r, err
+	if err := d.chooseGroups(ctx, &r, f[0].way); err != nil {
+		return r, err
+	}
+	for i := 0; i < len(f) && r.Refused == ""; i++ {
+		if err := d.judgeReadable(ctx, &r, &f[i]); err != nil {
+			return r, err
+		}
+	}
+	return r, nil
+}
+
+// chooseGroups sets the groups of a user's function. way is the folders above its script.
+func (d *Deployer) chooseGroups(ctx context.Context, r *Rights, way []file) error {
+	account, ownGroup, err := d.dispatcher.o.Accounts.Identity(ctx, r.UID)
+	if err != nil {
+		return err
+	}
+	if account == nil {
+		return d.limitGroup(ctx, r, way)
+	}
+	r.joinGroups(account, ownGroup)
+	return nil
 }
 
 // userOf finds the one user, other than root, who owns a script or a folder above it.
@@ -126,6 +154,7 @@ func (r *Rights) judgeWriters(ctx context.Context, meta fs.Meta, f *file) error 
 	if err != nil {
 		return err
 	}
+	r.writers = append(r.writers, writers...)
 	for _, w := range writers {
 		who := describeWriter(w)
 		switch {
@@ -142,13 +171,9 @@ func (r *Rights) judgeWriters(ctx context.Context, meta fs.Meta, f *file) error 
 	return nil
 }
 
-// judgeFile refuses a file that the wrong users may write, or that the function's user may not
-// read.
-func (d *Deployer) judgeFile(ctx context.Context, r *Rights, f *file) error {
-	if err := r.judgeWriters(ctx, d.c.Meta(), f); err != nil {
-		return err
-	}
-	if r.Refused != "" || f.attr.UID == r.UID {
+// judgeReadable refuses a file that the function's user may not read.
+func (d *Deployer) judgeReadable(ctx context.Context, r *Rights, f *file) error {
+	if f.attr.UID == r.UID {
 		return nil
 	}
 	// The user gets the source, and the compiler's errors about it.
@@ -268,5 +293,5 @@ func (d *Deployer) RightsChanges() []RightsChange { return d.judged.Load().chang
 
 // fingerprint returns a string that changes whenever the outcome of a save would.
 func (r *Rights) fingerprint() string {
-	return fmt.Sprintln(r.UID, r.GID, r.Refused)
+	return fmt.Sprintln(r.UID, r.GID, r.Groups, r.Refused)
 }

@@ -35,7 +35,7 @@ type Runner struct {
 }
 
 // NewRunner returns a Runner that serves calls from the leader. It uses the options Meta, Stripes,
-// Pool, Clock, Workers, HTTP, Secrets and Runnable.
+// Pool, Clock, Workers, Accounts, HTTP, Secrets and Runnable.
 func NewRunner(o Options) *Runner {
 	o.setDefaults()
 	o.Meta = clusterMeta{o.Meta, true}
@@ -154,10 +154,23 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	if r.clustered.Load() {
 		meta = clusterMeta{Meta: meta}
 	}
+	owner, err := presentOwner(ctx, r.o.Accounts, t.Owner)
+	if err != nil {
+		return nil, nil, &failoverError{err: err}
+	}
+	t = new(*t)
+	t.Owner = owner
 	var waited atomic.Bool
 	h := host.New(client.NoteOutages(ctx, &waited), meta, r.o.Stripes, r.o.Clock, t,
 		chain.Extend(chainOf(call), t.Name))
 	h.Writing = r.o.Writing
+	h.Account = func(uid uint32) (*fs.Cred, error) {
+		cred, _, err := r.o.Accounts.Identity(ctx, uid)
+		if err != nil {
+			waited.Store(true)
+		}
+		return cred, err
+	}
 	h.Confine(prog.Spec)
 	h.ServeFiles(prog.Files)
 	mode := egress.Live
@@ -221,7 +234,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 func (r *Runner) invoke(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation,
 	h *host.Host,
 ) (worker.Outcome, error) {
-	l := &liveHost{Host: h, id: call[0].ID}
+	l := &liveHost{Host: h, id: call[0].ID, owner: t.Owner}
 	l.checkProgram = func(file string) error {
 		if r.trial { // it runs as root, on the files of its user
 			return nil

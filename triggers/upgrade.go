@@ -37,11 +37,17 @@ func restrict(t *fs.Trigger) (changed bool) {
 
 // upgrade updates registrations made by another release: it redefines !temporary and applies
 // restrict. Rules are stored as globs, and an unchanged script is never deployed again, so they
-// would otherwise stay outdated. Versions and their dates do not change.
-func (d *Deployer) upgrade(ctx context.Context, registered []fs.Trigger) error {
+// would otherwise stay outdated. It also removes the groups that a function's user has left,
+// whatever has become of its script. Versions and their dates do not change.
+func (d *Deployer) upgrade(ctx context.Context, registered []fs.Trigger) (upgraded bool, err error) {
 	for i := range registered {
 		t := &registered[i]
-		changed := restrict(t)
+		owner, err := presentOwner(ctx, d.dispatcher.o.Accounts, t.Owner)
+		if err != nil {
+			return upgraded, err
+		}
+		changed := restrict(t) || !sameGroups(&owner, &t.Owner)
+		t.Owner = owner
 		for k := range t.On {
 			changed = upgradeTemporary(&t.On[k]) || changed
 		}
@@ -49,8 +55,9 @@ func (d *Deployer) upgrade(ctx context.Context, registered []fs.Trigger) error {
 			continue
 		}
 		if err := d.proposeAt(ctx, t.Deployed, &fs.PutTrigger{Trigger: *t}); err != nil {
-			return err
+			return upgraded, err
 		}
+		upgraded = true
 	}
-	return nil
+	return upgraded, nil
 }

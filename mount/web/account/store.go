@@ -18,11 +18,16 @@ type Store struct {
 	meta      fs.Meta
 	keys      *accesskey.Ring
 	directory *sealed.Note[Directory]
+	removed   *sealed.Note[[]uint32] // see removedNote
 }
 
 // NewStore returns the users of the file system that m belongs to.
 func NewStore(m fs.Meta, sealer accesskey.Sealer, keys *accesskey.Ring) *Store {
-	return &Store{meta: m, keys: keys, directory: sealed.New[Directory](m, sealer, "users")}
+	return &Store{
+		meta: m, keys: keys,
+		directory: sealed.New[Directory](m, sealer, "users"),
+		removed:   sealed.New[[]uint32](m, sealer, removedNote),
+	}
 }
 
 // None returns a Store that finds no users and cannot add any, because it has no key.
@@ -113,6 +118,9 @@ func (s *Store) Set(ctx context.Context, who *User, set Settings) (*User, error)
 func (s *Store) Remove(ctx context.Context, who *User) (keys []string, err error) {
 	_, err = s.updateUser(ctx, who, func(e *edit, u *User) (err error) {
 		e.drop(u)
+		if err := e.noteRemoval(u); err != nil {
+			return err
+		}
 		keys, err = e.removeKeys(u)
 		return err
 	})

@@ -127,6 +127,7 @@ func (s *Server) calls() map[string]call {
 	}
 	for name, f := range map[string]call{ // served by the leader
 		mountList:             jsonCall(s.mounts.mounts),
+		followAccountsCall:    jsonCall(s.triggers.followAccounts),
 		"explain":             jsonCall(s.nodes.explain),
 		"history":             jsonCall(s.history.show),
 		"history.set":         jsonCall(s.history.set),

@@ -121,6 +121,7 @@ func (s *Server) Bind(p Parts) {
 		owner: p.User, clock: p.Clock,
 		setQuota: s.forward.toLeader(wire.Quotas, jsonCall(s.quotas.quota)),
 	}}
+	s.users.follow = s.forward.toLeader(followAccountsCall, jsonCall(s.triggers.followAccounts))
 	s.watch = watchHandlers{
 		session: p.Session, watches: p.Functions.Watches, mountPoint: p.MountPoint,
 		awaitCaches: p.Meta.AwaitCaches,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/install"
 )
 
@@ -77,9 +78,14 @@ const deployerTimeout = 10 * time.Minute
 
 // awaitDeployer is Deployer.Settled, but gives up when the node stops leading.
 func (h *triggerHandlers) awaitDeployer(ctx context.Context) error {
+	return h.whileLeading(ctx, func(ctx context.Context, d *triggers.Deployer) error { return d.Settled(ctx) })
+}
+
+// whileLeading repeats a wait for the deployer until it succeeds, or the node stops leading.
+func (h *triggerHandlers) whileLeading(ctx context.Context, wait func(context.Context, *triggers.Deployer) error) error {
 	for deadline := time.Now().Add(deployerTimeout); time.Now().Before(deadline) && h.leading(); {
 		soon, cancel := context.WithTimeout(ctx, time.Second)
-		err := h.deployer().Settled(soon)
+		err := wait(soon, h.deployer())
 		if err != nil {
 			<-soon.Done() // it fails at once during an election
 		}

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"path"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/web/account"
+	"github.com/wakefs/wakefs/triggers"
 )
 
 // userHandlers serve `wakefs user`, on any node.
@@ -16,6 +18,25 @@ type userHandlers struct {
 	users      *account.Store
 	homes      homes
 	consoleURL string // empty if this node serves no console
+	follow     call   // followAccountsCall, on the leader
+}
+
+// followAccountsCall returns when the functions have the groups of their users' accounts.
+const followAccountsCall = "trigger.accounts"
+
+func (h *triggerHandlers) followAccounts(ctx context.Context, _ struct{}) (struct{}, error) {
+	follow := func(ctx context.Context, d *triggers.Deployer) error { return d.FollowAccounts(ctx) }
+	return struct{}{}, h.whileLeading(ctx, follow)
+}
+
+// updateFunctions brings the functions in line with a user who has just been changed.
+func (h *userHandlers) updateFunctions(ctx context.Context, u *account.User) error {
+	_, err := h.follow(ctx, []byte("{}"))
+	if err == nil || fs.KindOf(err) == fs.KindUnsupported { // a leader of 0.4.0 or earlier
+		return nil
+	}
+	return fmt.Errorf("%s is changed, but that user's functions may still get the events of the former groups; "+
+		"run `wakefs user set` for any user to update them: %w", u.Name, err)
 }
 
 func (h *userHandlers) list(ctx context.Context, _ struct{}) (admin.List[admin.User], error) {
@@ -66,6 +87,11 @@ func (h *userHandlers) add(ctx context.Context, q admin.UserRequest) (admin.User
 		defer cancel()
 		return admin.User{}, errors.Join(err, h.users.Retract(ctx, u))
 	}
+	if q.ID != nil { // an ID that exists already may have functions
+		if err := h.updateFunctions(ctx, u); err != nil {
+			return admin.User{}, err
+		}
+	}
 	if q.NoPassword {
 		return h.describe(ctx, u)
 	}
@@ -86,6 +112,9 @@ func (h *userHandlers) set(ctx context.Context, q admin.UserRequest) (admin.User
 		}
 	}
 	if u, err = h.users.Set(ctx, u, q.Settings); err != nil {
+		return admin.User{}, err
+	}
+	if err := h.updateFunctions(ctx, u); err != nil {
 		return admin.User{}, err
 	}
 	return h.describe(ctx, u)
@@ -111,6 +140,8 @@ func (h *userHandlers) remove(ctx context.Context, q admin.UserRequest) (admin.U
 		return admin.User{}, err
 	}
 	out := describeUser(h.users.Last(), u)
-	out.RemovedKeys, err = h.users.Remove(ctx, u)
-	return out, err
+	if out.RemovedKeys, err = h.users.Remove(ctx, u); err != nil {
+		return out, err
+	}
+	return out, h.updateFunctions(ctx, u)
 }

@@ -93,7 +93,7 @@ func (sv *Service) Lead(ctx context.Context) (err error) {
 	others := newRemoteNodes(&sv.o)
 	f.dispatcher = triggers.NewDispatcher(triggers.Options{
 		ID: sv.o.Peers.Self(), Name: sv.o.Peers.DisplayName(sv.o.Peers.Self(), peers.HostName(), sv.o.Peers.Addr()),
-		Near: others.localBytes,
+		Near: others.localBytes, Accounts: sv.o.Accounts,
 		HTTP: sv.o.HTTP, Runnable: sv.o.Runnable, Secrets: f.secrets, Writing: sv.o.Writing, RecordedWriter: sv.o.RecordedWriter,
 		Meta: runs, Stripes: sv.o.Stripes, Pool: sv.o.Pool, Output: sv.o.Output, Clock: sv.o.Clock,
 		Log: sv.o.Log.With("part", "triggers"), Workers: sv.o.Workers,

@@ -49,6 +49,7 @@ type Options struct {
 	// Execution; see triggers.Options.
 	Pool        triggers.Pool
 	Output      *triggers.Log
+	Accounts    triggers.Accounts
 	HTTP        *triggers.Outbound
 	Runnable    func() []string // the programs that functions can run on this node
 	Workers     int
