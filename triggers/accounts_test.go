@@ -103,7 +103,7 @@ func TestGroupsFollowTheAccount(t *testing.T) {
 	}{
 		"unchanged":      {func(world) {}, "50 [1001 50]"},
 		"a refused save": {func(w world) { must(t, w.WriteFile(f, []byte("no Go"))) }, "50 [1001 50]"},
-		"missing":        {func(w world) { must(t, w.Remove(f)) }, "1001 [1001]"}, // until it is saved again
+		"missing":        {func(w world) { must(t, w.Remove(f)) }, "1001 [1001]"},
 	} {
 		c := newCluster(t)
 		account := c.withAccount(staff)

@@ -104,7 +104,7 @@ func (h *Host) inode(ino fs.Ino) (result.Inode, error) {
 	}
 	h.reads.Saw(&a)
 	list, err := acl.Read(h.ctx, h.spec, &a, acl.Access)
-	if fs.KindOf(err) == fs.KindAccess { // a leader of an earlier release hides it, and it may deny anything
+	if fs.KindOf(err) == fs.KindAccess { // an earlier release hides it, and it may deny anything
 		a.Mode &^= 0o077
 		return result.Inode{Attr: a}, nil
 	}
