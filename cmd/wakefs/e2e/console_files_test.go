@@ -17,7 +17,7 @@ func manageFiles(n *testNode, b *browser) {
 			n.t.Fatal("cannot write", trip, err)
 		}
 		b.open("/files/docs")
-		b.drop("#entries", trip)
+		b.drop("#toolbar", trip)
 		n.expect("docs/trip/day 1/plan #1?.txt", text)
 		b.await(`uploading == 0`)
 	}

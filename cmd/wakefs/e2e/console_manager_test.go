@@ -137,7 +137,7 @@ func filesByKeyboard(n *testNode, b *browser) {
 func filesByMouse(n *testNode, b *browser) {
 	n.prepare("mkdir -p " + n.dir + "/dropped/a/empty; echo text >" + n.dir + "/dropped/file")
 	b.open("/files/home/archive")
-	b.drop("#entries", filepath.Join(n.dir, "dropped"))
+	b.drop("#toolbar", filepath.Join(n.dir, "dropped"))
 	n.holds("diff -r home/archive/dropped " + n.dir + "/dropped")
 	b.await(`uploading == 0`)
 

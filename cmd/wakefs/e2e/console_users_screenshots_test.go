@@ -15,3 +15,10 @@ func TestScreenshotsOfUsers(t *testing.T) {
 	p, b := startProxied(t), newBrowser(t)
 	p.meetColleagues(b, func(name string) { b.shoot("people-" + name) })
 }
+
+func TestScreenshotsOfATeam(t *testing.T) {
+	if err := os.MkdirAll(screenshots, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	newTeam(t, func(b *browser, name string) { b.shoot("team-" + name) }).work()
+}
