@@ -8,6 +8,9 @@ import (
 	"github.com/wakefs/wakefs/fs/acl"
 )
 
+// nobody is an ID that no user and no group has.
+const nobody = math.MaxUint32
+
 // A Colleague is a user or a group to share with.
 type Colleague struct {
 	entry   acl.Entry // without permissions
@@ -46,8 +49,8 @@ func (u *FS) members(gid uint32) (uids []uint32) {
 
 // isOwnGroup reports whether a group is the primary group of the user with its ID, and of her alone.
 func (u *FS) isOwnGroup(gid uint32) bool {
-	cred, _ := u.account(gid)
-	return cred.GID == gid && slices.Equal(u.members(gid), []uint32{gid})
+	cred, known := u.account(gid)
+	return known && cred.GID == gid && slices.Equal(u.members(gid), []uint32{gid})
 }
 
 // Colleague returns the user or the group that an entry of an ACL stands for.
@@ -57,12 +60,12 @@ func (u *FS) Colleague(e acl.Entry) Colleague {
 	}
 	e.Perm = 0
 	if e.Tag == acl.NamedGroup {
-		anyMember := fs.Cred{UID: math.MaxUint32, GID: e.ID}
+		anyMember := fs.Cred{UID: nobody, GID: e.ID}
 		return Colleague{entry: e, cred: anyMember, members: u.members(e.ID)}
 	}
 	cred, known := u.account(e.ID)
 	if !known {
-		cred = fs.Cred{UID: e.ID, GID: math.MaxUint32}
+		cred = fs.Cred{UID: e.ID, GID: nobody}
 	}
 	return Colleague{entry: e, cred: cred, hasOwnGroup: u.isOwnGroup(e.ID)}
 }

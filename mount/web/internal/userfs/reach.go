@@ -2,7 +2,6 @@ package userfs
 
 import (
 	"context"
-	"math"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -82,8 +81,6 @@ func (u *FS) readLists(ctx context.Context, all []guarded) error {
 	return readers.Wait()
 }
 
-const nobody = math.MaxUint32
-
 func (u *FS) reachOf(entry *guarded, folders []guarded) Reach {
 	passes := func(cred fs.Cred) bool {
 		return !slices.ContainsFunc(folders, func(dir guarded) bool { return !dir.permits(&cred, PermSearch) })
@@ -96,8 +93,8 @@ func (u *FS) reachOf(entry *guarded, folders []guarded) Reach {
 		return Open
 	}
 	// What an administrator has put into a user's folder is that user's.
-	owner, _ := u.account(entry.attr.UID)
-	if owner.UID != entry.attr.UID {
+	owner, known := u.account(entry.attr.UID)
+	if !known {
 		owner = fs.Cred{UID: entry.attr.UID, GID: entry.attr.GID}
 	}
 	isGift := owner.UID == 0 || !passes(owner)
@@ -109,7 +106,10 @@ func (u *FS) reachOf(entry *guarded, folders []guarded) Reach {
 		return !isGift || !ownsFolder
 	}
 	namesColleague := func(g guarded) bool { return slices.ContainsFunc(u.strangersIn(&g), isColleague) }
-	if slices.ContainsFunc(u.accounts(), isColleague) || namesColleague(*entry) || slices.ContainsFunc(folders, namesColleague) {
+	if slices.ContainsFunc(u.accounts(), isColleague) {
+		return Common
+	}
+	if namesColleague(*entry) || slices.ContainsFunc(folders, namesColleague) {
 		return Common
 	}
 	return Private

@@ -14,22 +14,29 @@ import (
 
 // Stat returns the attributes of a path.
 func (u *FS) Stat(ctx context.Context, p string) (a fs.Attr, err error) {
-	err = u.view(ctx, func(o *op) (err error) { a, err = o.resolve(p); return err })
+	err = u.view(ctx, func(o *op) (err error) {
+		a, err = o.resolve(p)
+		return err
+	})
 	return a, err
 }
 
 // CheckRead returns an error unless p is a regular file that the user may read.
 func (u *FS) CheckRead(ctx context.Context, p string) error {
-	return u.view(ctx, func(o *op) error { _, err := o.readable(p); return err })
+	return u.view(ctx, func(o *op) error {
+		_, err := o.readable(p)
+		return err
+	})
 }
 
 // Readlink returns the target of a symbolic link.
 func (u *FS) Readlink(ctx context.Context, p string) (target string, err error) {
 	err = u.view(ctx, func(o *op) error {
 		a, err := o.resolve(p)
-		if err == nil {
-			target, err = o.spec.Readlink(o.ctx, a.Ino)
+		if err != nil {
+			return err
 		}
+		target, err = o.spec.Readlink(o.ctx, a.Ino)
 		return err
 	})
 	return target, at(p, err)
@@ -39,9 +46,10 @@ func (u *FS) Readlink(ctx context.Context, p string) (target string, err error) 
 func (u *FS) Xattr(ctx context.Context, p, name string) (value []byte, err error) {
 	err = u.view(ctx, func(o *op) error {
 		a, err := o.resolve(p)
-		if err == nil {
-			value, err = o.spec.GetXattr(o.ctx, a.Ino, name)
+		if err != nil {
+			return err
 		}
+		value, err = o.spec.GetXattr(o.ctx, a.Ino, name)
 		return err
 	})
 	return value, at(p, err)
@@ -69,10 +77,15 @@ func (u *FS) list(
 	isTop := Present(p) == "/"
 	err = u.view(ctx, func(o *op) error {
 		dir, err := o.resolve(p)
-		for full := true; err == nil && full && len(list) <= limit; {
-			var page []fs.Dirent
+		if err != nil {
+			return err
+		}
+		for full := true; full && len(list) <= limit; {
 			want := min(limit+1, listPage)
-			page, err = read(o.spec, o.ctx, dir.Ino, after, want)
+			page, err := read(o.spec, o.ctx, dir.Ino, after, want)
+			if err != nil {
+				return err
+			}
 			full = len(page) == want
 			if full {
 				after = page[want-1].Name
@@ -84,7 +97,7 @@ func (u *FS) list(
 				})
 			}
 		}
-		return err
+		return nil
 	})
 	return list[:min(len(list), limit)], len(list) > limit, at(p, err)
 }
@@ -104,9 +117,14 @@ func (u *FS) Attrs(ctx context.Context, p string, names []string) (map[string]fs
 	names = slices.Sorted(slices.Values(names))
 	err := u.view(ctx, func(o *op) error {
 		dir, err := o.resolve(p)
-		for more := true; err == nil && more && len(names) > 0; {
-			var page []fs.Dirent
-			page, err = o.spec.ReadDir(o.ctx, dir.Ino, Before(names[0]), neighbours)
+		if err != nil {
+			return err
+		}
+		for more := true; more && len(names) > 0; {
+			page, err := o.spec.ReadDir(o.ctx, dir.Ino, Before(names[0]), neighbours)
+			if err != nil {
+				return err
+			}
 			for _, e := range page {
 				next, wanted := slices.BinarySearch(names, e.Name)
 				if wanted && o.covers(path.Join(p, e.Name), e.Attr.IsDir()) {
@@ -117,7 +135,7 @@ func (u *FS) Attrs(ctx context.Context, p string, names []string) (map[string]fs
 			}
 			more = len(page) == neighbours
 		}
-		return err
+		return nil
 	})
 	return attrs, at(p, err)
 }

@@ -25,6 +25,9 @@ func (u *FS) Resharing(ctx context.Context, from, to string) (r Resharing, err e
 			return err
 		}
 		after, err := o.colleaguesOf(to)
+		if err != nil {
+			return err
+		}
 		for _, e := range before {
 			if !slices.ContainsFunc(after, e.Same) {
 				r.Lose = append(r.Lose, e)
@@ -35,7 +38,7 @@ func (u *FS) Resharing(ctx context.Context, from, to string) (r Resharing, err e
 				r.Gain = append(r.Gain, e)
 			}
 		}
-		return err
+		return nil
 	})
 	return r, err
 }
@@ -116,10 +119,13 @@ func (o *op) endFormerShares(restored fs.Ino, p string) error {
 	}
 	for _, name := range []string{acl.Access, acl.Default} {
 		list, err := acl.Read(o.ctx, o.spec, &a, name)
-		if list != nil {
-			err = o.setACL(&a, name, limitedTo(present, list))
-		}
 		if err != nil {
+			return err
+		}
+		if list == nil {
+			continue
+		}
+		if err := o.setACL(&a, name, limitedTo(present, list)); err != nil {
 			return err
 		}
 	}

@@ -123,10 +123,12 @@ func (u *FS) Search(
 			s.Full = true
 			return nil
 		}
-		if e.Attr, err = s.lookup(dir, path.Base(e.Path)); err == nil {
-			s.Entries = append(s.Entries, e)
+		e.Attr, err = s.lookup(dir, path.Base(e.Path))
+		if err != nil {
+			return err
 		}
-		return err
+		s.Entries = append(s.Entries, e)
+		return nil
 	}
 	s.enter(top, visit)
 	err := u.view(ctx, func(o *op) error {

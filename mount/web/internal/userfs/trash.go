@@ -93,11 +93,13 @@ func (u *FS) FindDeleted(ctx context.Context, paths []string, during Period) ([]
 	var list []Kept
 	for _, p := range paths {
 		e, err := u.findDeleted(ctx, p, during)
-		if err == nil {
-			list = append(list, Kept{e, p})
-		} else if !IsMissing(err) {
+		if IsMissing(err) {
+			continue
+		}
+		if err != nil {
 			return nil, err
 		}
+		list = append(list, Kept{e, p})
 	}
 	return list, nil
 }

@@ -161,21 +161,27 @@ func (o *op) follow(p string, step func(fs.Attr)) (fs.Attr, error) {
 		return fs.Attr{}, tooLong(p)
 	}
 	a, err := o.spec.GetAttr(o.ctx, fs.RootIno)
+	if err != nil {
+		return fs.Attr{}, at(p, err)
+	}
 	step(a)
 	for name := range strings.SplitSeq(p, "/") {
-		switch {
-		case err != nil || name == "":
-		case !a.IsDir():
-			err = fs.KindNotDir
-		default:
-			a, err = o.c.Lookup(o.ctx, a.Ino, name)
-			step(a)
+		if name == "" {
+			continue
 		}
+		if !a.IsDir() {
+			return a, at(p, fs.KindNotDir)
+		}
+		a, err = o.c.Lookup(o.ctx, a.Ino, name)
+		if err != nil {
+			return a, at(p, err)
+		}
+		step(a)
 	}
-	if err == nil && !o.covers(p, a.IsDir()) {
+	if !o.covers(p, a.IsDir()) {
 		return fs.Attr{}, notGranted(p)
 	}
-	return a, at(p, err)
+	return a, nil
 }
 
 // readable resolves a regular file that the user may read.
@@ -183,13 +189,13 @@ func (o *op) readable(p string) (fs.Attr, error) {
 	a, err := o.resolve(p)
 	switch {
 	case err != nil:
+		return a, err
 	case a.IsDir():
-		err = fs.KindIsDir
+		return a, at(p, fs.KindIsDir)
 	case !a.IsRegular():
-		err = fs.Errorf("open", fs.KindInvalid, p, "it is not a regular file")
-	default:
-		_, _, err = o.spec.Extents(o.ctx, a.Ino, 0, 1)
+		return a, fs.Errorf("open", fs.KindInvalid, p, "it is not a regular file")
 	}
+	_, _, err = o.spec.Extents(o.ctx, a.Ino, 0, 1)
 	return a, at(p, err)
 }
 
