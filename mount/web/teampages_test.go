@@ -1,15 +1,21 @@
 package web_test
 
 import (
+	"bytes"
 	"fmt"
+	"html"
+	"image"
+	"image/png"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/examples"
 )
 
 // lacks fails if a page has one of the texts.
@@ -30,6 +36,7 @@ func TestPagesOfATeam(t *testing.T) {
 	o.run(map[string]func(*office){
 		"team's folder": folderForTeam, "rows": rowsShowReach, "calls": foreignCalls, "pending": pendingCalls,
 		"own scripts": functionInOwnFolder, "time": uploadKeepsTime, "removal": removedAdministrator,
+		"album": undoOfAlbum,
 	})
 }
 
@@ -72,7 +79,7 @@ func rowsShowReach(o *office) {
 	o.ada.acts("/mkdir/r", "name=team&with=office", "is ready")
 	o.ada.put("/r/team/notes", 204)
 	o.ada.acts("/grant/home/ada/plans", "with=4242", "Shared")
-	row := regexp.MustCompile(`<bdi>([^<]*)</bdi></a>.*<b class="\w+">([^<]*)</b>`)
+	row := regexp.MustCompile(`<bdi>([^<]*)</bdi></a>.*<b class="[^"]+">([^<]*)</b>`)
 	for page, want := range map[string]string{
 		"/r":              "closed private, team shared, all open to all, secret private",
 		"/r/closed":       "inner private",
@@ -207,6 +214,36 @@ func uploadKeepsTime(o *office) {
 	if a, err := o.stat("/dated/far"); err != nil || a.Mtime < a.Btime {
 		o.t.Errorf("an impossible time has become %v, %v", time.Unix(0, a.Mtime), err)
 	}
+}
+
+// undoOfAlbum deletes and restores photos while the sample removes and makes their thumbnails.
+func undoOfAlbum(o *office) {
+	samples := examples.Library()
+	sample := samples[slices.IndexFunc(samples, func(s examples.Sample) bool { return s.Name == "thumbnail" })]
+	o.admin.acts("/mkdir/", "name=photos&with=office", "is ready")
+	for name, text := range sample.Files() {
+		o.write(0, "/triggers/thumbnail/"+name, text, 0o644)
+	}
+	o.settle()
+	var photo bytes.Buffer
+	check(o.t, png.Encode(&photo, image.NewGray(image.Rect(0, 0, 1, 1))))
+	var all []string
+	for i := range 40 {
+		name := fmt.Sprintf("/photos/trip/%d.png", i)
+		o.ada.post("/put"+name, photo.String()).want(o.t, 204, "")
+		all = append(all, name, fmt.Sprintf("/photos/trip/thumbs/%d.png", i))
+	}
+	o.settle()
+	deleted := o.ada.post("/delete/photos", "item=trip&confirmed=yes").want(o.t, 303, "")
+	page := o.ada.get(deleted.Header.Get("Location")).text
+	deletion := regexp.MustCompile(`name="deletion" value="([^"]*)"`).FindStringSubmatch(page)
+	if deletion == nil {
+		o.t.Fatal("the page offers no undo")
+	}
+	o.settle()
+	o.ada.acts("/undelete/photos", "item=trip&deletion="+url.QueryEscape(html.UnescapeString(deletion[1])), "Restored")
+	o.settle()
+	o.bob.reads(200, all...)
 }
 
 func removedAdministrator(o *office) {

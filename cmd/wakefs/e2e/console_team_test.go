@@ -13,7 +13,13 @@ import (
 // TestTeam is the main job in a folder that is closed to a team. After the first login, nobody
 // uses a shell or a permission box.
 func TestTeam(t *testing.T) {
-	newTeam(t, func(b *browser, _ string) { b.accessible() }).work()
+	checked := map[string]bool{}
+	newTeam(t, func(b *browser, page string) {
+		if !checked[page] { // axe-core takes seconds
+			b.accessible()
+		}
+		checked[page] = true
+	}).work()
 }
 
 // A team has one browser for its administrator, and one at which the others take turns.

@@ -13,7 +13,7 @@ import (
 // A Reach says who can use a file or folder, given the folders above it. Root does not count.
 type Reach string
 
-// The reaches. Pages show them as they are.
+// The reaches. Pages use them as labels and as classes.
 const (
 	Private Reach = "private" // its owner
 	Common  Reach = "shared"  // some other users or groups

@@ -128,7 +128,14 @@ func (u *FS) LastDeletion(ctx context.Context, top Kept) (last Period, earlier i
 // what is in them. It replaces nothing, so it can be repeated after an error.
 func (u *FS) RestoreAll(ctx context.Context, choices []Choice) (Restoration, error) {
 	r := Restoration{begun: u.Clock()}
-	err := u.restoreEach(ctx, choices, &r)
+	restorer := *u
+	restorer.pins = trashPins{}
+	for _, c := range choices {
+		if err := restorer.pinWay(ctx, c.Entry); err != nil {
+			return r, err
+		}
+	}
+	err := restorer.restoreEach(ctx, choices, &r)
 	return r, errors.Join(err, u.sync(ctx))
 }
 
@@ -176,6 +183,7 @@ func (u *FS) restoreTree(ctx context.Context, k Kept, during Period, r *Restorat
 	}
 	var children []Choice
 	for _, child := range list {
+		u.pins.pin(child.Entry)
 		children = append(children, Choice{child, during})
 	}
 	if err := u.restoreEach(ctx, children, r); err != nil {

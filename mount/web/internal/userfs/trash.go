@@ -54,13 +54,49 @@ func (u *FS) formerName(ctx context.Context, e Entry) (string, error) {
 
 // formerFolderName is formerName for a folder of the trash, whose suffix is its number there.
 func formerFolderName(e Entry) string {
-	number := uint64(e.Attr.Ino - fs.TrashIno + fs.RootIno)
 	name := path.Base(e.Path)
-	plain := strings.TrimSuffix(name, fmt.Sprint("~", number))
+	plain := strings.TrimSuffix(name, folderSuffix(e.Attr.Ino))
 	if plain == "" || plain == "." || plain == ".." {
 		return name
 	}
 	return plain
+}
+
+func folderSuffix(ino fs.Ino) string { return fmt.Sprint("~", uint64(ino-fs.TrashIno+fs.RootIno)) }
+
+// trashPins maps paths to the folders of the trash that had them when a restoration came to them.
+// As soon as something is deleted or replaced in a restored folder, as by a function that a restored
+// file wakes, the trash gives the name to a new folder, and adds a suffix to the old one.
+type trashPins map[string]fs.Ino
+
+// pin adds an entry, if it is a folder of the trash.
+func (pins trashPins) pin(e Entry) {
+	if e.Attr.IsDir() && InTrash(e.Path) {
+		pins[e.Path] = e.Attr.Ino
+	}
+}
+
+// pinWay pins an entry and the folders above it.
+func (u *FS) pinWay(ctx context.Context, e Entry) error {
+	for dir := path.Dir(e.Path); InTrash(dir) && u.pins[dir] == 0; dir = path.Dir(dir) {
+		a, err := u.Stat(ctx, dir)
+		if err != nil {
+			return err
+		}
+		u.pins.pin(Entry{dir, a})
+	}
+	u.pins.pin(e)
+	return nil
+}
+
+// lookupPinned looks a name up. If pinned is not 0, it looks for that folder, also with its suffix.
+func (o *op) lookupPinned(dir fs.Ino, name string, pinned fs.Ino) (fs.Attr, error) {
+	a, err := o.c.Lookup(o.ctx, dir, name)
+	if err != nil || pinned == 0 || a.Ino == pinned {
+		return a, err
+	}
+	suffix := folderSuffix(pinned)
+	return o.c.Lookup(o.ctx, dir, name[:min(len(name), fs.MaxName-len(suffix))]+suffix)
 }
 
 // StatKept returns an entry in the past, with the path that it had.

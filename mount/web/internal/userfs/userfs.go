@@ -48,6 +48,8 @@ type FS struct {
 	Accounts func() []fs.Cred
 	// Undoing makes restored files keep their ACLs whole; see endFormerShares.
 	Undoing bool
+
+	pins trashPins // set only in the copy that one restoration uses
 }
 
 // InPast reports whether a path is that of a snapshot or the trash, or below one.
@@ -165,14 +167,16 @@ func (o *op) follow(p string, step func(fs.Attr)) (fs.Attr, error) {
 		return fs.Attr{}, at(p, err)
 	}
 	step(a)
+	end := -1 // of the name in p
 	for name := range strings.SplitSeq(p, "/") {
+		end += 1 + len(name)
 		if name == "" {
 			continue
 		}
 		if !a.IsDir() {
 			return a, at(p, fs.KindNotDir)
 		}
-		a, err = o.c.Lookup(o.ctx, a.Ino, name)
+		a, err = o.lookupPinned(a.Ino, name, o.pins[p[:end]])
 		if err != nil {
 			return a, at(p, err)
 		}
