@@ -6,6 +6,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/wakefs/wakefs/cmd/wakefs/e2e/internal/model"
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
@@ -19,6 +20,15 @@ func TestModelOnOneNode(t *testing.T) {
 // TestModelOnThreeNodes runs the model with mounts on two nodes, and S3 and the console on the
 // third.
 func TestModelOnThreeNodes(t *testing.T) {
+	runModel(t, modelOnThreeNodes(t), envInt(t, "WAKEFS_SEEDS", seedsInLongRun))
+}
+
+// TestModelOfTeamsOnThreeNodes is TestModelOfTeams with many seeds, on three nodes.
+func TestModelOfTeamsOnThreeNodes(t *testing.T) {
+	runTeams(t, modelOnThreeNodes(t), envInt(t, "WAKEFS_SEEDS", seedsInLongRun))
+}
+
+func modelOnThreeNodes(t *testing.T) *model.Model {
 	needRoot(t)
 	listen, s3, console := testkit.Addr(t), testkit.Addr(t), testkit.Addr(t)
 	a := startNode(t, "--allow-run", "sh", "--disks", "1", "--listen", listen)
@@ -26,7 +36,7 @@ func TestModelOnThreeNodes(t *testing.T) {
 	a.join(listen, "--allow-run", "sh", "--s3", s3, "--web", console)
 	a.spread(3)
 	a.allVote()
-	runModel(t, newModel(t, [2]*testNode{a, b}, s3, console), envInt(t, "WAKEFS_SEEDS", seedsInLongRun))
+	return newModel(t, [2]*testNode{a, b}, s3, console)
 }
 
 // TestModelScripts checks that the steps which the model prints do the same when they are pasted.

@@ -21,6 +21,11 @@ func TestModel(t *testing.T) {
 	runModel(t, modelOnOneNode(t), envInt(t, "WAKEFS_SEEDS", seedsInTest))
 }
 
+// TestModelOfTeams runs some seeds whose judge knows only what people have meant.
+func TestModelOfTeams(t *testing.T) {
+	runTeams(t, modelOnOneNode(t), envInt(t, "WAKEFS_SEEDS", seedsInTest))
+}
+
 const (
 	seedsInTest = 24
 	seedsAtOnce = 4
@@ -28,16 +33,31 @@ const (
 	reducingTime = time.Minute
 )
 
-// runModel runs seeds from WAKEFS_SEED on, and reports the shortest failure of each class.
 func runModel(t *testing.T, m *model.Model, seeds int) {
 	for _, f := range m.RunDirected() {
 		t.Error(f)
 	}
+	if runSeeds(t, m, m.Run, seeds, seedsAtOnce) && seeds >= seedsInTest {
+		checkEachWaySucceeded(t, m.Succeeded())
+	}
+}
+
+func runTeams(t *testing.T, m *model.Model, seeds int) {
+	runSeeds(t, m, m.RunTeams, seeds, 2*seedsAtOnce) // changes to users mostly wait
+	must, mustNot, open := m.Verdicts()
+	t.Logf("a person had to read %d times, and must not %d times; %d cases were left open", must, mustNot, open)
+	if open > must || open > mustNot {
+		t.Error("the judge has left too much open")
+	}
+}
+
+// runSeeds runs seeds from WAKEFS_SEED on, and reports the shortest failure of each class.
+func runSeeds(t *testing.T, m *model.Model, run func(uint64) *model.Failure, seeds, atOnce int) (passed bool) {
 	first := testkit.Seed(t)
 	var mu sync.Mutex
 	failures := map[string][]*model.Failure{}
-	inParallel(seeds, func(i int) {
-		f := m.Run(first + uint64(i))
+	inSlots(atOnce, seeds, func(i int) {
+		f := run(first + uint64(i))
 		if f != nil {
 			t.Logf("seed %d: %s", f.Seed, f.Class())
 			mu.Lock()
@@ -46,18 +66,17 @@ func runModel(t *testing.T, m *model.Model, seeds int) {
 		}
 	})
 	succeeded := m.Succeeded()
+	maps.DeleteFunc(succeeded, func(_ string, n int) bool { return n == 0 })
 	t.Log("steps that succeeded:", succeeded)
-	if len(failures) == 0 && seeds >= seedsInTest {
-		checkEachWaySucceeded(t, succeeded)
-	}
 
 	classes := slices.Sorted(maps.Keys(failures))
-	inParallel(len(classes), func(i int) {
+	inSlots(atOnce, len(classes), func(i int) {
 		list := failures[classes[i]]
 		shortest := slices.MinFunc(list, func(a, b *model.Failure) int { return a.Steps() - b.Steps() })
 		reduced := m.Reduce(shortest, time.Now().Add(reducingTime))
 		t.Errorf("%d of %d seeds fail like %v", len(list), seeds, reduced)
 	})
+	return len(failures) == 0
 }
 
 // checkEachWaySucceeded fails if a way in has only been refused, as when a program is missing on
@@ -115,9 +134,11 @@ func newModel(t *testing.T, mounts [2]*testNode, s3, console string) *model.Mode
 }
 
 // inParallel calls f for the numbers below n, seedsAtOnce at a time.
-func inParallel(n int, f func(int)) {
+func inParallel(n int, f func(int)) { inSlots(seedsAtOnce, n, f) }
+
+func inSlots(atOnce, n int, f func(int)) {
 	var running sync.WaitGroup
-	slots := make(chan struct{}, seedsAtOnce)
+	slots := make(chan struct{}, atOnce)
 	for i := range n {
 		slots <- struct{}{}
 		running.Go(func() {

@@ -39,15 +39,7 @@ func (m *Model) addAccount(u *user) (*account, error) {
 	if err != nil {
 		return nil, err
 	}
-	jar, err := cookiejar.New(nil)
-	if err != nil {
-		return nil, err
-	}
-	browser := &http.Client{
-		Transport:     &http.Transport{MaxIdleConnsPerHost: 16},
-		Jar:           jar,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
+	browser := newBrowser()
 	res, err := browser.PostForm("http://"+m.Console+"/login", url.Values{"key": {key.ID}, "secret": {key.Secret}})
 	if err != nil {
 		return nil, err
@@ -57,4 +49,13 @@ func (m *Model) addAccount(u *user) (*account, error) {
 		return nil, fmt.Errorf("%s cannot log in to the console: %s", u.name, res.Status)
 	}
 	return &account{s3test.New("http://"+m.S3, key.ID, key.Secret), browser}, nil
+}
+
+func newBrowser() *http.Client {
+	jar, _ := cookiejar.New(nil) // it cannot fail without options
+	return &http.Client{
+		Transport:     &http.Transport{MaxIdleConnsPerHost: 16},
+		Jar:           jar,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
 }

@@ -9,6 +9,9 @@
 // are in judge_*.go, together with the steps that only they need. world.act takes a step on both
 // sides, and world.settle calls the judges that look at every change.
 //
+// The seeds of RunTeams have no twin. Their judge compares the kernel's answers on a mount with what
+// the people of an office have meant; see way_teams.go.
+//
 // Each step has a line of shell that does the same, so that a failure can be pasted.
 // testdata/shell.sh defines the commands in these lines.
 //
@@ -21,6 +24,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -62,13 +66,21 @@ type Model struct {
 	// the usage of any new quota, and one seed must not make the step of another fail.
 	counting sync.RWMutex
 
-	mu        sync.Mutex
-	succeeded map[string]int // steps that had an effect or a result, by kind
+	hasPeople bool       // ada and bob have accounts
+	hashing   sync.Mutex // held while the console hashes a password
+	verdicts  [must + 1]atomic.Int64
+
+	mu          sync.Mutex
+	offices     int // made so far
+	idleOffices []*office
+	colleagues  map[*user]*http.Client // the browsers of the offices' people
+	succeeded   map[string]int         // steps that had an effect or a result, by kind
 }
 
 // New prepares the file system: it adds keys and functions.
 func New(c Config) (*Model, error) {
 	m := &Model{Config: c, node: admin.Dial(admin.Socket(c.Data)), succeeded: map[string]int{}}
+	m.colleagues = map[*user]*http.Client{}
 	for _, k := range allKinds() {
 		if c.Without == nil || !c.Without.MatchString(k.name) {
 			m.kinds = append(m.kinds, k)

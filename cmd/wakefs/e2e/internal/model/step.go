@@ -35,8 +35,9 @@ func allKinds() []kind {
 // A chooser draws the arguments of steps. Paths are relative to the top of the world.
 type chooser struct {
 	*rand.Rand
-	tree tree
-	tags int
+	tree   tree
+	intent intent
+	tags   int
 }
 
 // There are few names, so that steps meet. Two differ only in what URLs confuse.

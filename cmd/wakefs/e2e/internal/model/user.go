@@ -43,8 +43,13 @@ func (u *user) ids() string {
 	return ids
 }
 
-// withoutGroups returns the user as a function acts.
-func (u *user) withoutGroups() *user { return &user{name: u.name, uid: u.uid, gid: u.gid} }
+// asFunction returns the user as her function acts: without an account, it has only one group.
+func (m *Model) asFunction(u *user) *user {
+	if m.hasPeople {
+		return u
+	}
+	return &user{name: u.name, uid: u.uid, gid: u.gid}
+}
 
 // do runs f on a thread that has the user's permissions, and ends with it.
 func (u *user) do(f func() error) error {

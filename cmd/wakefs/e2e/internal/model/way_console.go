@@ -65,7 +65,7 @@ func (w *world) console(u *user, method string, target url.URL, body string) (ou
 		return outcome{}, err
 	}
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	res, err := w.accounts[u].browser.Do(req)
+	res, err := w.browserOf(u).Do(req)
 	if err != nil {
 		return outcome{}, err
 	}

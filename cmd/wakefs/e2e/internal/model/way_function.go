@@ -2,7 +2,6 @@ package model
 
 import (
 	"cmp"
-	"context"
 	_ "embed"
 	"errors"
 	"fmt"
@@ -12,8 +11,6 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
 var (
@@ -30,10 +27,7 @@ func (m *Model) deployFunctions() (err error) {
 	}
 	err = errors.Join(err, os.WriteFile(m.mounted("triggers", watcher+".go"), []byte(watcherScript), 0o644))
 	for _, u := range everyone {
-		script := []byte(strings.ReplaceAll(agentScript, "USER", u.name))
-		err = errors.Join(err, makeFolder(m.mounted("requests", u.name), 0o755), u.do(func() error {
-			return os.WriteFile(m.mounted("triggers", u.name+".go"), script, 0o644)
-		}))
+		err = errors.Join(err, m.deployAgent(u))
 	}
 	if err != nil {
 		return err
@@ -65,10 +59,9 @@ func (w *world) call(u *user, verb, p, arg string) (outcome, error) {
 	if err != nil {
 		return outcome{}, faultf("events: a call has not taken effect once", "%v", err)
 	}
-	if verb != readVerb.name && verb != listVerb.name {
+	if verb != readVerb.name && verb != listVerb.name && verb != "readable" {
 		// The reply can be read while mounts still cache the other files that the call has changed.
-		q := admin.WaitRequest{Trigger: u.name, Timeout: w.timeout}
-		_, err = admin.Call[struct{}](context.Background(), w.node, "trigger.wait", q)
+		err = w.awaitFunction(u)
 		if err != nil {
 			return outcome{}, err
 		}
@@ -107,13 +100,13 @@ var (
 	}}
 	writeVerb  = verb{"write", func(p, text string) (string, error) { return "", writeFile(p, text, os.O_TRUNC) }}
 	appendVerb = verb{"append", func(p, text string) (string, error) { return "", writeFile(p, text, os.O_APPEND) }}
-	mkdirVerb  = verb{"mkdir", func(p, _ string) (string, error) { return "", os.MkdirAll(p, 0o755) }}
+	mkdirVerb  = verb{"mkdir", func(p, _ string) (string, error) { return "", os.MkdirAll(p, 0o777) }}
 	removeVerb = verb{"remove", func(p, _ string) (string, error) { return "", removeAll(p) }}
 	renameVerb = verb{"rename", func(p, to string) (string, error) {
-		return "", cmp.Or(os.MkdirAll(path.Dir(to), 0o755), unix.Rename(p, to))
+		return "", cmp.Or(os.MkdirAll(path.Dir(to), 0o777), unix.Rename(p, to))
 	}}
 	linkVerb = verb{"link", func(p, to string) (string, error) {
-		return "", cmp.Or(os.MkdirAll(path.Dir(to), 0o755), os.Link(p, to))
+		return "", cmp.Or(os.MkdirAll(path.Dir(to), 0o777), os.Link(p, to))
 	}}
 	chmodVerb = verb{"chmod", func(p, mode string) (string, error) {
 		bits, err := strconv.ParseUint(mode, 8, 32)
@@ -122,7 +115,7 @@ var (
 )
 
 func (v verb) onTwin(u *user, p, arg string) (want outcome, err error) {
-	err = u.withoutGroups().do(func() error {
+	err = u.do(func() error {
 		output, err := v.twin(p, arg)
 		want = shellOutcome(err == nil, output)
 		return nil
@@ -131,7 +124,7 @@ func (v verb) onTwin(u *user, p, arg string) (want outcome, err error) {
 }
 
 func writeFile(p, text string, flag int) error {
-	err := os.MkdirAll(path.Dir(p), 0o755)
+	err := os.MkdirAll(path.Dir(p), 0o777)
 	if err != nil {
 		return err
 	}
@@ -196,7 +189,7 @@ func (c *chooser) inFunction(v verb, p string, arg any) []step {
 			twinArg = path.Join(w.twin, twinArg)
 		}
 		product := func() (outcome, error) { return w.call(u, v.name, w.abs(p), realArg) }
-		twin := func() (outcome, error) { return v.onTwin(u, path.Join(w.twin, p), twinArg) }
+		twin := func() (outcome, error) { return v.onTwin(w.asFunction(u), path.Join(w.twin, p), twinArg) }
 		return w.actInCall(cmd, product, twin)
 	}}}
 }

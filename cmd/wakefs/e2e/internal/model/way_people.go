@@ -3,7 +3,6 @@ package model
 import (
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -54,18 +53,11 @@ func (m *Model) addPeople() error {
 		if err := json.Unmarshal([]byte(out), &added); err != nil {
 			return err
 		}
-		_, query, _ := strings.Cut(added.Invitation, "?")
-		target := url.URL{Scheme: "http", Host: m.Console, Path: "/invitation", RawQuery: query}
-		form := url.Values{"password": {"correct horse"}, "again": {"correct horse"}}
-		res, err := m.accounts[u].browser.PostForm(target.String(), form)
-		if err != nil {
+		if err := m.acceptInvitation(m.accounts[u].browser, &added); err != nil {
 			return err
 		}
-		res.Body.Close()
-		if res.StatusCode != http.StatusSeeOther {
-			return fmt.Errorf("%s cannot accept the invitation: %s", u.name, res.Status)
-		}
 	}
+	m.hasPeople = true
 	return nil
 }
 

@@ -19,6 +19,6 @@ func inProgram(u *user, cmd command) step {
 	}
 	return step{text: sh("call %s run /$W %s", u.name, cmd.line), take: func(w *world) error {
 		product := func() (outcome, error) { return w.call(u, "run", w.abs("."), cmd.line) }
-		return w.actInCall(cmd, product, w.onTwin(u.withoutGroups(), cmd.line))
+		return w.actInCall(cmd, product, w.onTwin(w.asFunction(u), cmd.line))
 	}}
 }

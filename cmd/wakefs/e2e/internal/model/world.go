@@ -33,6 +33,11 @@ type world struct {
 	unsure   bool // change.unsure was set for one of the steps so far
 	calls    int  // of the agents, so far
 	cleanups []func() error
+
+	// Of RunTeams.
+	office   *office
+	intent   intent
+	deletion *deletion // the last one, until it is restored
 }
 
 func (m *Model) newWorld(seed uint64, timeout time.Duration) *world {

@@ -1,7 +1,8 @@
 // The function through which a user acts. A request has a verb and its arguments, one on each line.
-// The reply is appended, so that a call which takes effect twice shows.
+// The reply is appended, so that a call which takes effect twice shows. A file of an office
+// that ends in the user's name gets an empty reply.
 //
-//wake:on arrive /requests/USER/*
+//wake:on arrive /requests/USER/* /office-*/**/*.USER
 //wake:allow run sh
 package main
 
@@ -16,6 +17,9 @@ import (
 )
 
 func Handle(c *wake.Context, e wake.Event) error {
+	if !strings.HasPrefix(e.Path, "/requests/") {
+		return appendTo(c, "/replies/"+e.Name, "")
+	}
 	request, err := c.ReadFile(e.Path)
 	if err != nil {
 		return err
@@ -66,6 +70,16 @@ func do(c *wake.Context, verb, p, arg string) (string, error) {
 	case "copy":
 		_, err := c.Copy(p, arg)
 		return "", err
+	case "join":
+		return "", c.WriteFileFrom(arg, nil, strings.Fields(p)...)
+	case "readable":
+		output := ""
+		for _, name := range strings.Fields(arg) {
+			if _, err := c.ReadFile(p + "/" + name); err == nil {
+				output += name + "\n"
+			}
+		}
+		return output, nil
 	case "unpack":
 		cmd := c.Command("sh", "-c", `mkdir "$1" && cat "$0" >"$1"/f`, p, arg)
 		cmd.From = []string{p}

@@ -98,6 +98,34 @@ whose_code() {
   rm -rf "$M1/triggers/$W" "$M1/code/$W"
 }
 
+# open_office adds the people of an office, whose folder is $O.
+O=/office-$W
+open_office() {
+  local person id=10000
+  mkdir "$M1$O"
+  for person in ann ben cat dan; do
+    IDS[$person]=$id:$id
+    id=$((id + 1))
+    mkdir "$M1/requests/$person"
+    sed "s/USER/$person/" "$MODEL/agent.go" | as "$person" "$M1/triggers" "cat >$person.go"
+  done
+  set_teams ann red
+  set_teams ben red blue
+  set_teams cat blue
+  set_teams dan
+  wakefs user set ann --home "$O/ann"
+  wakefs user set ben --home "$O/ben"
+}
+
+# set_teams PERSON [TEAM…] also adds a person who has no account.
+set_teams() {
+  local team flags=()
+  for team in "${@:2}"; do flags+=(--group "$team"); done
+  wakefs user set "$1" "${flags[@]:---group=}" 2>/dev/null ||
+    curl -sS -c "$T/cookie-$1" -d password=correct+horse -d again=correct+horse \
+      "$(wakefs user add "$1" --uid "${IDS[$1]}" --home '' "${flags[@]}" | tail -n 1)"
+}
+
 start() {
   local log=$T/log-$1
   "$BIN" "$@" >"$log" 2>&1 &

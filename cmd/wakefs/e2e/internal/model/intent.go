@@ -1,0 +1,209 @@
+package model
+
+import (
+	"maps"
+	"path"
+	"slices"
+)
+
+// An intent records what the people of an office have meant by their steps, in the terms of the
+// manual: owners, closed folders, shares and memberships. It knows nothing of ACLs. Its keys are
+// paths below the office's folder.
+type intent map[string]*meant
+
+// meant is who is meant to use a file or folder.
+type meant struct {
+	owner party
+	isDir bool
+	// may has those who are meant to read it, and whether they are also meant to change it.
+	may map[party]bool
+	// perhaps has those of whom the manual says nothing: mostly those who had it before a move.
+	perhaps map[party]bool
+}
+
+func (m *meant) has(p party) bool {
+	_, ok := m.may[p]
+	return ok
+}
+
+// doubt moves a party to those of whom nothing is known.
+func (m *meant) doubt(p party) {
+	delete(m.may, p)
+	m.perhaps[p] = true
+}
+
+func (m *meant) forget(p party) {
+	delete(m.may, p)
+	delete(m.perhaps, p)
+}
+
+// child returns what is meant for a new entry of a folder.
+func (m *meant) child(owner party, isDir bool) *meant {
+	return &meant{owner: owner, isDir: isDir, may: maps.Clone(m.may), perhaps: maps.Clone(m.perhaps)}
+}
+
+// closedTo returns a folder for one party.
+func closedTo(p party, owner party) *meant {
+	return &meant{owner: owner, isDir: true, may: map[party]bool{p: true}, perhaps: map[party]bool{}}
+}
+
+func (in intent) paths() []string { return slices.Sorted(maps.Keys(in)) }
+
+// below returns a path and all below it.
+func (in intent) below(dir string) []string {
+	return slices.DeleteFunc(in.paths(), func(p string) bool { return !within(p, dir) })
+}
+
+// ownersAbove returns the owners of the folders above a path.
+func (in intent) ownersAbove(p string) (owners []party) {
+	for _, dir := range above(p) {
+		owners = append(owners, in[dir].owner)
+	}
+	return owners
+}
+
+// ownsAll reports whether a person owns a path and all below it.
+func (in intent) ownsAll(person party, top string) bool {
+	return !slices.ContainsFunc(in.below(top), func(p string) bool { return in[p].owner != person })
+}
+
+func (in intent) share(top string, with party, change bool) {
+	for _, p := range in.below(top) {
+		in[p].forget(with)
+		in[p].may[with] = change
+	}
+}
+
+func (in intent) unshare(top string, with party) {
+	for _, p := range in.below(top) {
+		in[p].forget(with)
+	}
+}
+
+// close leaves an open folder to its owner and to those with whom it is shared.
+func (in intent) close(top string) {
+	dir := in[top]
+	delete(dir.may, everybody)
+	if dir.owner != administrator {
+		dir.may[dir.owner] = true
+	}
+	for _, p := range in.below(top)[1:] {
+		m := in[p]
+		wasOpen := m.has(everybody)
+		m.forget(everybody)
+		for with := range m.may {
+			if !dir.has(with) {
+				m.doubt(with)
+			}
+		}
+		for with := range dir.may {
+			switch {
+			case m.has(with):
+			case wasOpen:
+				m.may[with] = false
+			default:
+				m.doubt(with)
+			}
+		}
+	}
+}
+
+// chown gives a tree to a new owner, who takes the old one's place.
+func (in intent) chown(top string, to party) {
+	former := in[top].owner
+	for _, p := range in.below(top) {
+		m := in[p]
+		for _, owner := range append(in.ownersAbove(p), m.owner) {
+			if owner != former && owner != administrator && !m.has(owner) {
+				m.doubt(owner)
+			}
+		}
+	}
+	for _, p := range in.below(top) {
+		in[p].forget(former)
+		in[p].forget(to)
+		in[p].may[to] = true
+		in[p].owner = to
+	}
+}
+
+// move moves a tree into a folder. With reshare it is then shared as that folder is. What goes into
+// a closed folder is closed in either case.
+func (in intent) move(top, dir string, reshare bool) {
+	from, to := in[path.Dir(top)], in[dir]
+	moved := intent{}
+	for _, p := range in.below(top) {
+		old := in[p]
+		m := arriving(old, to)
+		for with := range joined(old.may, old.perhaps) {
+			isLost := with == everybody || reshare && from.has(with)
+			if !isLost && !m.has(with) {
+				m.doubt(with)
+			}
+		}
+		for with, change := range to.may {
+			// The console applies the difference between the two folders.
+			isDifference := !from.has(with) || from.may[with] != change
+			if reshare && with != everybody && isDifference {
+				m.forget(with)
+				m.may[with] = change
+			}
+		}
+		for _, owner := range in.ownersAbove(p) {
+			if owner != administrator && !m.has(owner) && !from.has(owner) {
+				m.doubt(owner)
+			}
+		}
+		moved[path.Join(dir, path.Base(top), p[len(top):])] = m
+	}
+	in.remove(top)
+	maps.Copy(in, moved)
+}
+
+// arriving returns what is meant for an entry that comes into a folder with the permissions that it
+// had: it is for those who had it, and have the folder.
+func arriving(old, dir *meant) *meant {
+	m := dir.child(old.owner, old.isDir)
+	for with := range dir.may {
+		switch {
+		case old.has(with):
+			m.may[with] = old.may[with]
+		case old.has(everybody):
+			m.may[with] = false
+		default:
+			m.doubt(with)
+		}
+	}
+	return m
+}
+
+// remove returns the entries that it has removed.
+func (in intent) remove(top string) intent {
+	removed := intent{}
+	for _, p := range in.below(top) {
+		removed[p] = in[p]
+		delete(in, p)
+	}
+	return removed
+}
+
+// restore puts a tree back, which was removed from a folder that was then as former says. That
+// revives no share of the folder that has ended since.
+func (in intent) restore(top string, removed intent, former *meant) {
+	dir := in[path.Dir(top)]
+	for p, old := range removed {
+		m := arriving(old, dir)
+		for with := range joined(old.may, old.perhaps) {
+			if !former.has(with) && !m.has(with) {
+				m.doubt(with)
+			}
+		}
+		in[p] = m
+	}
+}
+
+func joined(a, b map[party]bool) map[party]bool {
+	both := maps.Clone(a)
+	maps.Copy(both, b)
+	return both
+}

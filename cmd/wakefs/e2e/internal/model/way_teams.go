@@ -1,0 +1,446 @@
+package model
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/url"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// The steps of this file are those of an office that uses only the console and functions. They have
+// no twin. Each records what it means, and judge_intent.go checks the outcome. Names are unique, and
+// a person takes a step only where the manual lets her take all of it. Otherwise the administrator
+// does.
+
+const (
+	teamSteps      = 16 // of a seed, after the first
+	maxTeamFolders = 8
+)
+
+var (
+	shareKind       = kind{"teams: share", 5, shareWithTeam}
+	stopSharingKind = kind{"teams: stop sharing", 2, stopSharing}
+	closeKind       = kind{"teams: close", 1, closeFolder}
+)
+
+var teamKinds = []kind{
+	{"teams: folder", 3, makeTeamFolder},
+	{"teams: upload", 2, uploadForTeam},
+	shareKind,
+	stopSharingKind,
+	closeKind,
+	{"teams: move", 4, moveForTeam},
+	{"teams: delete and restore", 2, deleteAndRestore},
+	{"teams: chown", 1, handOver},
+	{"teams: join and leave", 2, changeTeams},
+	{"teams: remove a user", 1, removeUser},
+	{"teams: result", 4, makeResult},
+	{"teams: function", 2, tryFunction},
+}
+
+// RunTeams is like Run, with the steps of an office.
+func (m *Model) RunTeams(seed uint64) *Failure {
+	c := &chooser{Rand: rand.New(rand.NewPCG(seed, 1))}
+	attempts := 0
+	return m.newWorld(seed, testkit.Patience).run(func(w *world) []step {
+		c.intent = w.intent
+		attempts++
+		switch {
+		case len(w.taken) == 0:
+			return []step{openOffice(c.oneIn(2))}
+		case len(w.taken) <= teamSteps && attempts < 20*teamSteps:
+			return c.steps(teamKinds)
+		}
+		return nil
+	})
+}
+
+// Verdicts returns how often the intent has said that a person must read something, must not, or
+// has left that open.
+func (m *Model) Verdicts() (mustRead, mustNotRead, open int64) {
+	return m.verdicts[must].Load(), m.verdicts[mustNot].Load(), m.verdicts[undecided].Load()
+}
+
+// shared returns a path of the office from the root of the file system. The watcher ignores it.
+func (w *world) shared(p string) string { return path.Join("/office-"+w.name, p) }
+
+// post sends a form that the console must accept.
+func (w *world) post(by party, verb, p string, form url.Values) error {
+	got, err := w.console(w.office.user(by), "POST", url.URL{Path: "/" + verb + w.shared(p)}, form.Encode())
+	if err == nil && !got.ok {
+		return faultf("intent: the console refuses "+w.kind(), "%s posts %v to /%s/%s: %v", nameOf(by), form, verb, p, got)
+	}
+	return err
+}
+
+// teamStep returns a step that needs the given paths. do must change nothing before it returns
+// errUnsuited.
+func teamStep(text string, paths []string, do func(*world) error) []step {
+	return []step{{text: text, take: func(w *world) error {
+		if w.office == nil || slices.ContainsFunc(paths, func(p string) bool { return w.intent[p] == nil }) {
+			return errUnsuited
+		}
+		if err := do(w); err != nil {
+			return err
+		}
+		w.succeed()
+		return w.judgeIntent()
+	}}}
+}
+
+// by returns the person who takes a step, and notes her in its text.
+func (w *world) by(person party, can bool) party {
+	if person == administrator || !can || w.office.gone[w.office.user(person)] {
+		person = administrator
+	}
+	last := &w.taken[len(w.taken)-1]
+	last.text = "BY=" + nameOf(person) + "; " + last.text[strings.Index(last.text, "; ")+2:]
+	return person
+}
+
+// byLater begins the text of a step that calls world.by.
+const byLater = "BY=; "
+
+// openOffice makes two homes, a folder that is closed to a team, and one that everybody reads.
+func openOffice(inOneStep bool) step {
+	closing := "console root /mkdir$O -d name=team; console root /permissions$O/team -d bits=700; " +
+		"console root /grant$O/team -d with=red -d may=change"
+	if inOneStep {
+		closing = "console root /mkdir$O -d name=team -d with=red"
+	}
+	text := "open_office; " + closing +
+		"; console root /mkdir$O -d name=common; console root /grant$O/common -d with=blue -d may=change"
+	return step{kind: "teams: folder", text: text, take: func(w *world) error {
+		if err := errors.Join(makeFolder(w.mounted(w.shared(".")), 0o755), w.enterOffice()); err != nil {
+			return err
+		}
+		type request struct {
+			verb, path string
+			form       url.Values
+		}
+		requests := []request{
+			{"mkdir", ".", url.Values{"name": {"team"}}},
+			{"permissions", "team", url.Values{"bits": {"700"}}},
+			{"grant", "team", url.Values{"with": {w.office.name(red)}, "may": {"change"}}},
+		}
+		if inOneStep {
+			requests = []request{{"mkdir", ".", url.Values{"name": {"team"}, "with": {w.office.name(red)}}}}
+		}
+		requests = append(requests, request{"mkdir", ".", url.Values{"name": {"common"}}},
+			request{"grant", "common", url.Values{"with": {w.office.name(blue)}, "may": {"change"}}})
+		for _, r := range requests {
+			if err := w.post(administrator, r.verb, r.path, r.form); err != nil {
+				return err
+			}
+		}
+		w.intent = intent{
+			"ann": closedTo(ann, ann), "ben": closedTo(ben, ben),
+			"team": closedTo(red, administrator), "common": closedTo(blue, administrator),
+		}
+		w.intent["common"].may[everybody] = false
+		return w.judgeIntent()
+	}}
+}
+
+// recorded returns a path of the intent for which suits is true, or else a missing one.
+func (c *chooser) recorded(suits func(p string, m *meant) bool) string {
+	paths := slices.DeleteFunc(c.intent.paths(), func(p string) bool { return !suits(p, c.intent[p]) })
+	if len(paths) == 0 {
+		return "missing"
+	}
+	return oneOf(c, paths...)
+}
+
+func (c *chooser) teamFolder() string {
+	return c.recorded(func(_ string, m *meant) bool { return m.isDir })
+}
+
+// teamItem returns a file or folder that is in another folder.
+func (c *chooser) teamItem() string {
+	return c.recorded(func(p string, _ *meant) bool { return path.Dir(p) != "." })
+}
+
+func (c *chooser) freshName(prefix string) string {
+	c.tags++
+	return fmt.Sprint(prefix, c.tags)
+}
+
+// writerOf returns the first person from first on who may change a folder, or the administrator.
+func (w *world) writerOf(dir string, first party) party {
+	for i := range persons {
+		if person := persons[(int(first)+i)%len(persons)]; w.changes(person, dir) {
+			return w.by(person, true)
+		}
+	}
+	return w.by(administrator, true)
+}
+
+// controllerOf returns the owner of a path if she can change who uses all of it, and can open the
+// way there.
+func (w *world) controllerOf(p string) party {
+	owner := w.intent[p].owner
+	needsOthers := slices.ContainsFunc(above(p), func(dir string) bool {
+		return w.intent[dir].owner != owner && !w.intent[dir].has(everybody)
+	})
+	return w.by(owner, !needsOthers && w.ownsAndReaches(owner, p))
+}
+
+func (w *world) ownsAndReaches(person party, top string) bool {
+	return person != administrator && w.intent.ownsAll(person, top) && w.reads(person, top, w.intent[top]) == must
+}
+
+func makeTeamFolder(c *chooser) []step {
+	dir, name, first := c.teamFolder(), c.freshName("d"), oneOf(c, persons...)
+	return teamStep(byLater+sh("console $BY /mkdir$O/%s -d name=%s", dir, name), []string{dir}, func(w *world) error {
+		folders := slices.DeleteFunc(w.intent.paths(), func(p string) bool { return !w.intent[p].isDir })
+		if len(folders) >= maxTeamFolders {
+			return errUnsuited
+		}
+		by := w.writerOf(dir, first)
+		w.intent[path.Join(dir, name)] = w.intent[dir].child(by, true)
+		return w.post(by, "mkdir", dir, url.Values{"name": {name}})
+	})
+}
+
+func uploadForTeam(c *chooser) []step {
+	dir, first := c.teamFolder(), oneOf(c, persons...)
+	p := path.Join(dir, c.freshName("f"))
+	return teamStep(byLater+sh("console $BY /put$O/%s -d x", p), []string{dir}, func(w *world) error {
+		return w.uploadAs(w.writerOf(dir, first), p)
+	})
+}
+
+func (w *world) uploadAs(by party, p string) error {
+	w.intent[p] = w.intent[path.Dir(p)].child(by, false)
+	return w.post(by, "put", p, url.Values{"x": {""}})
+}
+
+func shareWithTeam(c *chooser) []step {
+	p := c.recorded(func(p string, _ *meant) bool { return path.Dir(p) != "." || c.oneIn(3) })
+	with, may := oneOf(c, ann, ben, cat, dan, red, blue), oneOf(c, "view", "change")
+	text := byLater + sh("console $BY /grant$O/%s -d with=%s -d may=%s", p, with, may)
+	return teamStep(text, []string{p}, func(w *world) error {
+		if w.intent[p].owner == with || w.isGone(with) {
+			return errUnsuited
+		}
+		by := w.controllerOf(p)
+		w.intent.share(p, with, may == "change")
+		return w.post(by, "grant", p, url.Values{"with": {w.office.name(with)}, "may": {may}})
+	})
+}
+
+func (w *world) isGone(p party) bool {
+	return slices.Contains(persons, p) && w.office.gone[w.office.user(p)]
+}
+
+// ownShares returns the parties with whom a path is shared, and not the folder above.
+func (in intent) ownShares(p string) []party {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(in[p].may)), func(with party) bool {
+		dir := in[path.Dir(p)]
+		isInherited := dir != nil && (dir.has(with) || dir.perhaps[with])
+		return isInherited || with == everybody || with == in[p].owner
+	})
+}
+
+func stopSharing(c *chooser) []step {
+	p := c.recorded(func(p string, _ *meant) bool { return len(c.intent.ownShares(p)) > 0 })
+	if c.intent[p] == nil {
+		return nil
+	}
+	with := oneOf(c, c.intent.ownShares(p)...)
+	text := byLater + sh("console $BY /revoke$O/%s -d with=%s -d confirmed=yes", p, with)
+	return teamStep(text, []string{p}, func(w *world) error {
+		if !slices.Contains(w.intent.ownShares(p), with) || w.isGone(with) {
+			return errUnsuited
+		}
+		by := w.controllerOf(p)
+		w.intent.unshare(p, with)
+		return w.post(by, "revoke", p, url.Values{"with": {w.office.name(with)}, "confirmed": {"yes"}})
+	})
+}
+
+func closeFolder(c *chooser) []step {
+	p := c.recorded(func(_ string, m *meant) bool { return m.isDir && m.has(everybody) })
+	return teamStep(byLater+sh("console $BY /permissions$O/%s -d bits=700", p), []string{p}, func(w *world) error {
+		if !w.intent[p].has(everybody) {
+			return errUnsuited
+		}
+		by := w.controllerOf(p)
+		w.intent.close(p)
+		return w.post(by, "permissions", p, url.Values{"bits": {"700"}})
+	})
+}
+
+func moveForTeam(c *chooser) []step {
+	p, dir, reshare := c.teamItem(), c.teamFolder(), !c.oneIn(4)
+	text := byLater + sh("console $BY /move$O/%s -d item=%s -d to=$O/%s", path.Dir(p), path.Base(p), dir)
+	if reshare {
+		text += " -d reshare=on"
+	}
+	return teamStep(text, []string{p, dir}, func(w *world) error {
+		if within(dir, p) || dir == path.Dir(p) {
+			return errUnsuited
+		}
+		owner := w.intent[p].owner
+		by := w.by(owner, w.ownsAndReaches(owner, p) && w.changes(owner, path.Dir(p)) && w.changes(owner, dir))
+		w.intent.move(p, dir, reshare)
+		form := url.Values{"item": {path.Base(p)}, "to": {w.shared(dir)}}
+		if reshare {
+			form.Set("reshare", "on")
+		}
+		return w.post(by, "move", path.Dir(p), form)
+	})
+}
+
+// A deletion is a tree that the world's snapshot has.
+type deletion struct {
+	top     string
+	removed intent
+	former  *meant // its folder
+}
+
+// deleteAndRestore returns the steps that delete a tree, change who has its folder, and restore it.
+func deleteAndRestore(c *chooser) []step {
+	p := c.teamItem()
+	dir := path.Dir(p)
+	text := takeSnapshot().text + sh("; console root /delete$O/%s -d confirmed=yes", p)
+	deleting := teamStep(text, []string{p}, func(w *world) error {
+		if err := errors.Join(w.dropSnapshot(), os.Mkdir(w.mounted(".past", w.name), 0o755)); err != nil {
+			return err
+		}
+		w.snapshot = w.tree
+		w.deletion = &deletion{p, w.intent.remove(p), w.intent[dir].child(w.intent[dir].owner, true)}
+		return w.post(administrator, "delete", p, url.Values{"confirmed": {"yes"}})
+	})
+	text = sh("console root /restore/.past/$W$O/%s -d confirmed=yes", p)
+	restoring := teamStep(text, []string{dir}, func(w *world) error {
+		if w.deletion == nil || w.deletion.top != p {
+			return errUnsuited
+		}
+		w.intent.restore(p, w.deletion.removed, w.deletion.former)
+		w.deletion = nil
+		got, err := w.console(root, "POST", url.URL{Path: "/restore/.past/" + w.name + w.shared(p)}, "confirmed=yes")
+		if err == nil && !got.ok {
+			return faultf("intent: the console refuses a restore", "%s: %v", p, got)
+		}
+		return err
+	})
+	between := c.steps([]kind{shareKind, stopSharingKind, closeKind})
+	return slices.Concat(deleting, between, restoring)
+}
+
+func handOver(c *chooser) []step {
+	isPrivate := func(in intent, p string) bool {
+		dir := in[path.Dir(p)]
+		isInOpenFolder := dir == nil || dir.has(everybody)
+		isClosed := !in[p].has(everybody) && !in[p].perhaps[everybody]
+		return in[p].isDir && in[p].has(in[p].owner) && isClosed && isInOpenFolder
+	}
+	p := c.recorded(func(p string, _ *meant) bool { return isPrivate(c.intent, p) })
+	to := oneOf(c, persons...)
+	text := sh("console root /chown$O/%s -d owner=%s -d group=%[2]s -d below=on", p, to)
+	return teamStep(text, []string{p}, func(w *world) error {
+		if !isPrivate(w.intent, p) || w.intent[p].owner == to || w.isGone(to) {
+			return errUnsuited
+		}
+		w.intent.chown(p, to)
+		name := w.office.name(to)
+		return w.post(administrator, "chown", p, url.Values{"owner": {name}, "group": {name}, "below": {"on"}})
+	})
+}
+
+func changeTeams(c *chooser) []step {
+	person := oneOf(c, persons...)
+	in := slices.DeleteFunc(slices.Clone(teams), func(party) bool { return c.oneIn(2) })
+	return teamStep(fmt.Sprint("set_teams ", person, " ", strings.Trim(fmt.Sprint(in), "[]")), nil, func(w *world) error {
+		if err := w.setTeams(person, in, ""); err != nil {
+			return err
+		}
+		return w.judgeFunction(person)
+	})
+}
+
+func removeUser(c *chooser) []step {
+	person := oneOf(c, persons...)
+	return teamStep(sh("wakefs user remove %s", person), nil, func(w *world) error {
+		if w.isGone(person) {
+			return errUnsuited
+		}
+		if err := w.removePerson(person); err != nil {
+			return err
+		}
+		return w.judgeFunction(person)
+	})
+}
+
+func tryFunction(c *chooser) []step {
+	person, dir := oneOf(c, persons...), c.teamFolder()
+	return teamStep(sh("touch $M1$O/%s/wakes.%s; wakefs trigger wait", dir, person), []string{dir}, func(w *world) error {
+		if err := w.judgeWaking(person, dir); err != nil {
+			return err
+		}
+		return w.judgeFunction(person)
+	})
+}
+
+// makeResult has a person upload a file, from which root's function or her own makes a result in a
+// new folder: by itself, with a program, or with a second source. She then deletes that folder.
+func makeResult(c *chooser) []step {
+	in, out, first := c.teamFolder(), c.teamFolder(), oneOf(c, persons...)
+	if c.oneIn(2) {
+		out = in
+	}
+	sources := []string{path.Join(in, c.freshName("f"))}
+	folder := path.Join(out, c.freshName("r"))
+	verb, isHers, target := oneOf(c, "join", "join", "unpack"), c.oneIn(3), folder
+	if verb == "join" {
+		target = folder + "/f"
+		if c.oneIn(2) {
+			sources = append(sources, c.recorded(func(_ string, m *meant) bool { return !m.isDir }))
+		}
+	}
+	caller := "root"
+	if isHers {
+		caller = "$BY"
+	}
+	text := byLater + fmt.Sprintf(`console $BY /put$O/%s -d x; call %s %s "$O/%s" $O/%s; `+
+		"console $BY /delete$O/%s -d confirmed=yes", sources[0], caller, verb, strings.Join(sources, " $O/"), target, folder)
+	return teamStep(text, append([]string{in, out}, sources[1:]...), func(w *world) error {
+		maker := w.writerOf(in, first)
+		if maker == administrator || !w.changes(maker, out) {
+			return errUnsuited
+		}
+		runsAs := root
+		if isHers {
+			runsAs = w.office.user(maker)
+			if other := sources[len(sources)-1]; len(sources) > 1 && w.reads(maker, other, w.intent[other]) != must {
+				return errUnsuited
+			}
+		}
+		if err := w.uploadAs(maker, sources[0]); err != nil {
+			return err
+		}
+		var from []string
+		for _, p := range sources {
+			from = append(from, w.shared(p))
+		}
+		got, err := w.call(runsAs, verb, strings.Join(from, " "), w.shared(target))
+		if err != nil {
+			return err
+		}
+		if !got.ok {
+			return faultf("intent: a function cannot make a result", "it %v", got)
+		}
+		if err := w.judgeTeamResult(folder+"/f", out, sources, maker, isHers); err != nil {
+			return err
+		}
+		return w.post(maker, "delete", folder, url.Values{"confirmed": {"yes"}})
+	})
+}
