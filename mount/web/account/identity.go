@@ -15,13 +15,17 @@ const removedNote = "removed users"
 // an account. A removed user has only the group of anonymous visitors. ownGroup says that no other
 // user is in the primary group, which has the user's ID.
 func (s *Store) Identity(ctx context.Context, uid uint32) (cred *fs.Cred, ownGroup bool, err error) {
-	d, err := s.Recent(ctx)
+	var everyone []*User
+	u, err := s.Find(ctx, func(d *Directory) *User { // Add does not wait for the other nodes
+		everyone = d.Users
+		return d.WithUID(uid)
+	})
 	if err != nil {
 		return nil, false, err
 	}
-	if u := d.WithUID(uid); u != nil {
+	if u != nil {
 		shares := func(other *User) bool { return other != u && slices.Contains(other.GIDs, u.GIDs[0]) }
-		return new(u.Cred()), u.GIDs[0] == uid && !slices.ContainsFunc(d.Users, shares), nil
+		return new(u.Cred()), u.GIDs[0] == uid && !slices.ContainsFunc(everyone, shares), nil
 	}
 	removed, err := s.removed.Recent(ctx)
 	if err != nil || !slices.Contains(*removed, uid) {
