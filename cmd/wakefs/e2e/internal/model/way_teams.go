@@ -182,12 +182,12 @@ func (w *world) writerOf(dir string, first party) party {
 	return w.by(administrator, true)
 }
 
-// controllerOf returns the owner of a path if she can change who uses all of it, and can open the
-// way there.
+// controllerOf returns the owner of a path if she can change who uses all of it, and can open and
+// seal the way there.
 func (w *world) controllerOf(p string) party {
 	owner := w.intent[p].owner
 	needsOthers := slices.ContainsFunc(above(p), func(dir string) bool {
-		return w.intent[dir].owner != owner && !w.intent[dir].has(everybody)
+		return !w.intent[dir].has(everybody) && !w.intent.ownsAll(owner, dir)
 	})
 	return w.by(owner, !needsOthers && w.ownsAndReaches(owner, p))
 }
@@ -225,14 +225,14 @@ func (w *world) uploadAs(by party, p string) error {
 func shareWithTeam(c *chooser) []step {
 	p := c.recorded(func(p string, _ *meant) bool { return path.Dir(p) != "." || c.oneIn(3) })
 	with, may := oneOf(c, ann, ben, cat, dan, red, blue), oneOf(c, "view", "change")
-	text := byLater + sh("console $BY /grant$O/%s -d with=%s -d may=%s", p, with, may)
+	text := byLater + sh("console $BY /grant$O/%s -d with=%s -d may=%s -d confirmed=yes", p, with, may)
 	return teamStep(text, []string{p}, func(w *world) error {
 		if w.intent[p].owner == with || w.isGone(with) {
 			return errUnsuited
 		}
 		by := w.controllerOf(p)
 		w.intent.share(p, with, may == "change")
-		return w.post(by, "grant", p, url.Values{"with": {w.office.name(with)}, "may": {may}})
+		return w.post(by, "grant", p, url.Values{"with": {w.office.name(with)}, "may": {may}, "confirmed": {"yes"}})
 	})
 }
 
