@@ -29,8 +29,8 @@ type Seal struct {
 	account func(uid uint32) (fs.Cred, bool)
 }
 
-// NewSeal returns the seal of a directory with an access ACL, which must not be nil. account returns
-// the groups of a user, if they are known.
+// NewSeal returns the seal of a directory with an access ACL, which must not be nil. account
+// returns the groups of a user, if they are known.
 func NewSeal(dir *fs.Attr, gate List, account func(uid uint32) (fs.Cred, bool)) *Seal {
 	s := &Seal{dir: *dir, gate: gate, account: account}
 	for _, e := range slices.Backward(gate.Effective()) {

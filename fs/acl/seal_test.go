@@ -33,7 +33,8 @@ func drawSealedInode(t *rapid.T, perms []uint16) (fs.Attr, List) {
 	return a, l
 }
 
-// identities returns each user with each choice of teams, but a user with an account only as she is.
+// identities returns each user with each choice of teams, but a user with an account only as she
+// is.
 func (c *sealCase) identities() (all []fs.Cred) {
 	for uid := uint32(1); uid <= 5; uid++ {
 		if cred, known := c.accounts[uid]; known {
@@ -119,8 +120,8 @@ func TestSealGivesNobodyAccess(t *testing.T) {
 	})
 }
 
-// If a list denies nobody the reading, all who may really enter go on reading. Those with an account
-// also go on writing, unless that was only by the owning group.
+// If a list denies nobody the reading, all who may really enter go on reading. Those with an
+// account also go on writing, unless that was only by the owning group.
 func TestSealKeepsInsiders(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		for range 20 {

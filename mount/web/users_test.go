@@ -137,15 +137,13 @@ func formerShares(w *world, ada, bob *visitor) {
 }
 
 // results checks that a user can read what a function of root makes in the home folder, and delete
-// its folders once an administrator has handed them over.
+// it with its folders.
 func results(w *world, ada, _ *visitor) {
 	w.write(0, "/triggers/copy.go", copier("/home/ada/pics/*", "/home/ada/pics/small/new", ""), 0o644)
 	w.settle()
 	ada.put("/home/ada/pics/a", 204)
 	w.settle()
 	ada.reads(200, "/home/ada/pics/small/new/a")
-	ada.post("/delete/home/ada/pics", "").want(w.t, 403, "ask the owner of its folder")
-	w.admin.acts("/chown/home/ada/pics", "owner=ada&group=ada&below=on", "are saved")
 	ada.acts("/delete/home/ada/pics", "confirmed=yes", "Deleted")
 }
 

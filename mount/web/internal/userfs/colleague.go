@@ -47,7 +47,8 @@ func (u *FS) members(gid uint32) (uids []uint32) {
 	return uids
 }
 
-// isOwnGroup reports whether a group is the primary group of the user with its ID, and of her alone.
+// isOwnGroup reports whether a group is the primary group of the user with its ID, and of her
+// alone.
 func (u *FS) isOwnGroup(gid uint32) bool {
 	cred, known := u.account(gid)
 	return known && cred.GID == gid && slices.Equal(u.members(gid), []uint32{gid})

@@ -21,7 +21,7 @@ type album struct {
 func newAlbum(t *testing.T, files ...string) *album {
 	a := &album{t: t}
 	var ticks atomic.Int64
-	clock := func() int64 { return 1e18 + ticks.Add(1e12) } // so that no file is too young for the trash
+	clock := func() int64 { return 1e18 + ticks.Add(1e12) } // files age enough for the trash
 	node, err := meta.Memory(meta.Options{Clock: clock, History: true})
 	a.must(err)
 	t.Cleanup(func() { a.must(node.Close()) })

@@ -12,7 +12,8 @@ import (
 
 // A folder with a passage is sealed: neither its entries nor its default ACL admit "everybody
 // else". Package acl computes the lists. Here they are applied before a passage opens, and to what
-// the console moves or restores into such a folder. A rename on a mount bypasses that; see Unsealed.
+// the console moves or restores into such a folder. A rename on a mount bypasses that; see
+// Unsealed.
 
 // Exposed names entries that the guests of their folder can open by guessing their names.
 type Exposed struct {

@@ -65,8 +65,8 @@ func formerFolderName(e Entry) string {
 func folderSuffix(ino fs.Ino) string { return fmt.Sprint("~", uint64(ino-fs.TrashIno+fs.RootIno)) }
 
 // trashPins maps paths to the folders of the trash that had them when a restoration came to them.
-// As soon as something is deleted or replaced in a restored folder, as by a function that a restored
-// file wakes, the trash gives the name to a new folder, and adds a suffix to the old one.
+// As soon as something is deleted or replaced in a restored folder, as by a function that a
+// restored file wakes, the trash gives the name to a new folder, and adds a suffix to the old one.
 type trashPins map[string]fs.Ino
 
 // pin adds an entry, if it is a folder of the trash.
