@@ -2,6 +2,11 @@ package model
 
 import (
 	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
 )
 
 // An outcome is what a user learns from a step.
@@ -27,6 +32,8 @@ type action struct {
 	sameErrors    bool // a failure has the same output and effects on both sides
 	// mayRefuse is set if the manual says that this way in can do less here than a local disk.
 	mayRefuse bool
+	// adjusted are the paths whose ACLs the console changes beyond what the twin's command does.
+	adjusted []string
 }
 
 // onTwin returns the twin's side of an action that a line of shell can do.
@@ -65,6 +72,11 @@ func (w *world) act(a action) error {
 	if err != nil {
 		return err
 	}
+	for _, p := range a.adjusted {
+		if err := w.adoptPermissions(p, after[p]); err != nil {
+			return err
+		}
+	}
 	if got.ok || a.sameErrors && !excused {
 		return w.settle(after, change{cause: a.cause})
 	}
@@ -73,6 +85,45 @@ func (w *world) act(a action) error {
 		return err
 	}
 	return w.adopt(after, change{cause: a.cause, unsure: got.noRoom && !a.atomic})
+}
+
+// adoptPermissions gives an entry of the twin the mode and ACLs that it has in wakefs, unless that
+// admits anybody but its former owner. judge_intent.go checks whom they leave out.
+func (w *world) adoptPermissions(p string, e *entry) error {
+	name := filepath.Join(w.twin, p)
+	twin, err := scanEntry(unix.AT_FDCWD, name, nil)
+	if err != nil || e == nil || e.isLink() || twin.permissions() == e.permissions() {
+		return unlessMissing(err)
+	}
+	if twin.uid != e.uid || twin.gid != e.gid || twin.isDir() != e.isDir() {
+		return nil // the comparison of the trees reports that
+	}
+	outsiders := slices.DeleteFunc(slices.Clone(users), func(u *user) bool {
+		wasOwner := w.tree[p] != nil && int(w.tree[p].uid) == u.uid
+		return wasOwner || u.access(name, unix.R_OK) == nil
+	})
+	if err := e.givePermissions(name); err != nil {
+		return err
+	}
+	if e.isDir() {
+		if err := unix.Setxattr(name, defaultACL, []byte(e.xattrs[defaultACL]), 0); err != nil {
+			return err
+		}
+	}
+	for _, u := range outsiders {
+		if u.access(name, unix.R_OK) == nil {
+			return faultf("rights: "+w.kind()+" admits another user", "%s reads %s, which is %v", u.name, p, e)
+		}
+	}
+	return nil
+}
+
+// sealedIn returns those of the paths whose folders have an ACL, and so may have a passage.
+func (t tree) sealedIn(paths ...string) []string {
+	return slices.DeleteFunc(paths, func(p string) bool {
+		dir := t[path.Dir(p)]
+		return dir == nil || dir.xattrs[accessACL] == ""
+	})
 }
 
 // judgeRefusal checks an action that has failed in wakefs, and may have got further on the twin.

@@ -15,6 +15,7 @@ type upload struct {
 	source        string // a command that prints the content
 	product       func() (outcome, error)
 	sharesFolders bool // the folders that it makes can be written by their group
+	rewrites      bool // it writes into a file that the user may write, in a folder that she may not
 }
 
 // upload is act for an upload. On the twin, the user makes the folders and renames a new file to
@@ -38,6 +39,10 @@ func (w *world) upload(up upload) error {
 func (w *world) uploadOnTwin(up upload, old *entry) (outcome, error) {
 	name := filepath.Join(w.twin, up.path)
 	mayWrite := up.user.access(name, unix.W_OK) == nil
+	isFolderClosed := up.user.access(filepath.Dir(name), unix.W_OK|unix.X_OK) != nil
+	if up.rewrites && isFolderClosed && old.isFile() && up.user.access(name, unix.R_OK|unix.W_OK) == nil {
+		return w.onTwin(up.user, up.source+sh(" >%s", up.path))()
+	}
 	line := sh("mkdir -p %s && umask 022 && ", path.Dir(up.path)) + up.source +
 		sh(" >%[1]s && mv -fT %[1]s %[2]s", path.Join(path.Dir(up.path), ".upload"), up.path)
 	if up.sharesFolders {

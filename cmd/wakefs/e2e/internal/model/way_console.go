@@ -115,23 +115,28 @@ func consolePut(u *user, p string, d data) step {
 		product := func() (outcome, error) {
 			return w.console(u, "POST", url.URL{Path: "/put" + w.abs(p), RawQuery: "replace=yes"}, d.String())
 		}
-		return w.upload(upload{user: u, path: p, source: d.print(), product: product})
+		return w.upload(upload{user: u, path: p, source: d.print(), product: product, rewrites: true})
 	}}
 }
 
 // inConsole returns the step that posts a form with one field, to do what the command does.
 func (c *chooser) inConsole(verb, p, field, value string, cmd command) []step {
 	u := c.userFor(cmd.paths[0])
-	text := sh("console %s /%s/$W/%s --data-urlencode %s", u.name, verb, p, field+"="+value)
+	text := sh("console %s /%s/$W/%s -d confirmed=yes --data-urlencode %s", u.name, verb, p, field+"="+value)
 	return []step{{text: text, take: func(w *world) error {
 		product := func() (outcome, error) {
-			return w.console(u, "POST", url.URL{Path: "/" + verb + w.abs(p)}, url.Values{field: {value}}.Encode())
+			form := url.Values{field: {value}, "confirmed": {"yes"}}
+			return w.console(u, "POST", url.URL{Path: "/" + verb + w.abs(p)}, form.Encode())
 		}
 		twin := w.onTwin(u, cmd.line)
 		if cmd.moves && w.crossesQuota(cmd.paths[0], cmd.paths[1]) {
 			return w.moveAcrossQuota(product, twin)
 		}
-		return w.act(action{product: product, twin: twin, cause: cmd.cause, mayRefuse: w.tree.hasLinkOn(cmd.paths...)})
+		a := action{product: product, twin: twin, cause: cmd.cause, mayRefuse: w.tree.hasLinkOn(cmd.paths...)}
+		if cmd.moves {
+			a.adjusted = w.tree.sealedIn(cmd.paths[1])
+		}
+		return w.act(a)
 	}}}
 }
 

@@ -27,7 +27,7 @@ func (m *Model) deployFunctions() (err error) {
 	}
 	err = errors.Join(err, os.WriteFile(m.mounted("triggers", watcher+".go"), []byte(watcherScript), 0o644))
 	for _, u := range everyone {
-		err = errors.Join(err, m.deployAgent(u))
+		err = errors.Join(err, m.deployAgent(u, ""))
 	}
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 
@@ -74,7 +75,11 @@ func (c *chooser) changeRights(verb, p string, form url.Values, line string) []s
 		product := func() (outcome, error) {
 			return w.console(u, "POST", url.URL{Path: "/" + verb + w.abs(p)}, form.Encode())
 		}
-		return w.act(action{product: product, twin: w.onTwin(u, line), atomic: true})
+		a := action{product: product, twin: w.onTwin(u, line), atomic: true}
+		if e := w.tree[p]; e.xattrs[accessACL] != "" || e.xattrs[defaultACL] != "" {
+			a.adjusted = []string{p}
+		}
+		return w.act(a)
 	}}}
 }
 
@@ -124,7 +129,8 @@ func (s sharing) controls(e *entry) bool { return s.by == root || int(e.uid) == 
 func (s sharing) judge(before, after tree, ok bool) error {
 	mayChange := map[uint64]bool{}
 	for p, e := range before {
-		if ok && s.controls(e) && (within(p, s.path) || within(s.path, p)) {
+		isBesideTheWay := s.verb == "grant" && slices.Contains(above(s.path), path.Dir(p))
+		if ok && s.controls(e) && (within(p, s.path) || within(s.path, p) || isBesideTheWay) {
 			mayChange[e.ino] = true
 		}
 	}

@@ -40,7 +40,7 @@ func selectionText(u *user, verb string, paths []string) string {
 func (w *world) postSelection(
 	u *user, verb string, paths []string, field, value string,
 ) (outcome, error) {
-	form := url.Values{"item": paths, field: {value}}
+	form := url.Values{"item": paths, field: {value}, "confirmed": {"yes"}}
 	return w.console(u, "POST", url.URL{Path: "/" + verb + w.abs(".")}, form.Encode())
 }
 
@@ -58,7 +58,7 @@ func moveSelection(c *chooser) []step {
 	if path.Dir(paths[0]) == dir || path.Dir(paths[1]) == dir {
 		return nil
 	}
-	text := selectionText(u, "move", paths) + sh(" -d to=/$W/%s", dir)
+	text := selectionText(u, "move", paths) + sh(" -d to=/$W/%s -d confirmed=yes", dir)
 	return append(steps, step{text: text, take: func(w *world) error {
 		var lines []string
 		for _, p := range paths {
@@ -75,6 +75,7 @@ func moveSelection(c *chooser) []step {
 			twin:      w.onTwin(u, strings.Join(lines, " && ")),
 			atomic:    true,
 			mayRefuse: w.tree.hasLinkOn(paths[0], paths[1], dir),
+			adjusted:  w.tree.sealedIn(path.Join(dir, path.Base(paths[0])), path.Join(dir, path.Base(paths[1]))),
 		})
 	}})
 }

@@ -1,8 +1,8 @@
 // The function through which a user acts. A request has a verb and its arguments, one on each line.
-// The reply is appended, so that a call which takes effect twice shows. A file of an office
-// that ends in the user's name gets an empty reply.
+// The reply is appended, so that a call which takes effect twice shows. Any other file that
+// wakes the function gets an empty reply.
 //
-//wake:on arrive /requests/USER/* /office-*/**/*.USER
+//wake:on arrive /requests/USER/*
 //wake:allow run sh
 package main
 

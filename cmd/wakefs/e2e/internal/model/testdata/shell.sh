@@ -107,7 +107,8 @@ open_office() {
     IDS[$person]=$id:$id
     id=$((id + 1))
     mkdir "$M1/requests/$person"
-    sed "s/USER/$person/" "$MODEL/agent.go" | as "$person" "$M1/triggers" "cat >$person.go"
+    echo "//wake:on arrive /office-*/**/*.USER" | cat "$MODEL/agent.go" - | sed "s/USER/$person/" |
+      as "$person" "$M1/triggers" "cat >$person.go"
   done
   set_teams ann red
   set_teams ben red blue
