@@ -114,6 +114,9 @@ func (r *request) openDraft() (*draft, error) {
 		d.Text = examples.Starter(strings.TrimSuffix(path.Base(p), ".go"))
 		d.saved = r.savedAt(d.Name, d.Path)
 		d.saved.owner = fs.Cred{UID: r.user.files.Cred.UID, GID: r.user.files.Cred.GID}
+		if r.user.Person() { // only an account gives a function further groups
+			d.saved.owner.Groups = r.user.files.Cred.Groups
+		}
 		if r.user.Admin() {
 			d.saved.owner = r.s.o.Owner
 		}

@@ -63,6 +63,7 @@ func TestSealedFolders(t *testing.T) {
 		"share": shareOpensNothingBeside, "foreign": shareAsksAboutForeignFiles, "move": moveSeals,
 		"restore": restoreSeals, "membership": guestJoinsAndLeaves, "old passages": oldPassages,
 		"permissions": closingReachesNewFiles, "owner": newOwner, "new version": newVersionOfSharedFile,
+		"move home": movedFolderPassesOnItsOwner,
 	})
 }
 
@@ -131,6 +132,16 @@ func moveSeals(o *office) {
 	o.eve.reads(200, "/common/his")
 	o.ada.acts("/move/common/his", "to=/c&confirmed=yes", "Moved")
 	o.ada.get("/permissions/c").want(o.t, 200, "<bdi>/c/his</bdi>")
+}
+
+func movedFolderPassesOnItsOwner(o *office) {
+	o.folderOf(0, "/crew", 0o700)
+	o.setACL("/crew", acl.Access, acl.FromMode(0o700).With(acl.Entry{Tag: acl.NamedUser, ID: bobID, Perm: 7}))
+	o.setACL("/crew", acl.Default, acl.FromMode(0o700).With(acl.Entry{Tag: acl.NamedUser, ID: eveID, Perm: 7}))
+	o.bob.put("/crew/plans/first", 204)
+	o.bob.acts("/move/crew/plans", "to=/home/bob&reshare=on", "Moved")
+	o.write(0, "/home/bob/plans/of-root", "text", 0o644)
+	o.bob.reads(200, "/home/bob/plans/of-root")
 }
 
 func restoreSeals(o *office) {

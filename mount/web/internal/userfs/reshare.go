@@ -12,7 +12,11 @@ import (
 
 // A Resharing is the difference in whom two folders share their new entries with. A rename leaves
 // ACLs as they are, but people expect what they move to be shared as its new folder is.
-type Resharing struct{ Lose, Gain []acl.Entry }
+type Resharing struct {
+	Lose, Gain []acl.Entry // without the user who moves
+	// toSelf is set if the new folder gives that user what others make there, as her home does.
+	toSelf bool
+}
 
 // IsZero reports whether there is no difference.
 func (r Resharing) IsZero() bool { return len(r.Lose)+len(r.Gain) == 0 }
@@ -28,6 +32,10 @@ func (u *FS) Resharing(ctx context.Context, from, to string) (r Resharing, err e
 		if err != nil {
 			return err
 		}
+		isSelf := acl.Entry{Tag: acl.NamedUser, ID: o.Cred.UID}.Same
+		r.toSelf = slices.ContainsFunc(after, isSelf)
+		before = slices.DeleteFunc(before, isSelf)
+		after = slices.DeleteFunc(after, isSelf)
 		for _, e := range before {
 			if !slices.ContainsFunc(after, e.Same) {
 				r.Lose = append(r.Lose, e)
@@ -43,7 +51,7 @@ func (u *FS) Resharing(ctx context.Context, from, to string) (r Resharing, err e
 	return r, err
 }
 
-// colleaguesOf returns the entries of a folder's default ACL that let others read.
+// colleaguesOf returns the entries of a folder's default ACL that let a user or a group read.
 func (o *op) colleaguesOf(dir string) ([]acl.Entry, error) {
 	a, err := o.resolve(dir)
 	if err != nil {
@@ -53,9 +61,8 @@ func (o *op) colleaguesOf(dir string) ([]acl.Entry, error) {
 	if list == nil {
 		return nil, at(dir, err)
 	}
-	self := acl.Entry{Tag: acl.NamedUser, ID: o.Cred.UID}
 	return slices.DeleteFunc(list.Effective(), func(e acl.Entry) bool {
-		return !e.Named() || e.Perm&PermRead == 0 || e.Same(self)
+		return !e.Named() || e.Perm&PermRead == 0
 	}), nil
 }
 
@@ -72,7 +79,10 @@ func (u *FS) Reshare(ctx context.Context, p string, r Resharing, skipped *Skippe
 				return err
 			}
 		}
-		return nil
+		if !r.toSelf || !a.IsDir() {
+			return nil
+		}
+		return o.shareNewEntries(a, acl.Entry{Tag: acl.NamedUser, ID: o.Cred.UID, Perm: permAll})
 	}
 	a, err := u.editOne(ctx, p, edit)
 	if fs.KindOf(err) == fs.KindPermission {
