@@ -53,6 +53,9 @@ func NewSeal(dir *fs.Attr, gate List, account func(uid uint32) (fs.Cred, bool)) 
 // Applies reports whether the directory is closed. If everybody may enter, nothing can be sealed.
 func (s *Seal) Applies() bool { return s.gate.Mode()&passagePerm == 0 }
 
+// Passages returns those of the directory.
+func (s *Seal) Passages() []Entry { return s.gate.Passages() }
+
 // Entry returns the sealed form of the access ACL l of an entry of the directory. It gives nobody
 // a permission that l denies. It returns l itself if there is nothing to close.
 func (s *Seal) Entry(a *fs.Attr, l List) List {

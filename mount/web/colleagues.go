@@ -20,6 +20,9 @@ func (r *request) colleague() (c userfs.Colleague, name string, err error) {
 		e.Tag, parse = acl.NamedGroup, u.groupID
 	}
 	e.ID, err = parse(name)
+	if err != nil && !isGroup {
+		err = invalid("there is no user or group %.70q; give a name from the list, or an ID", name)
+	}
 	return u.files.Colleague(e), u.entryName(e), err
 }
 
@@ -65,7 +68,7 @@ func (r *request) mkdirForTeam(p string) (reply, error) {
 		return nil, err
 	}
 	if way.Exposed.Count > 0 && !r.confirmed() {
-		return r.askAboutPassage(p, name, way, fileURL(path.Dir(p))), nil
+		return r.askAboutSharing(p, name, way, userfs.Exposed{}, fileURL(path.Dir(p))), nil
 	}
 	if err := r.user.files.MkdirClosed(r.Context(), p); err != nil {
 		return nil, err
@@ -95,18 +98,33 @@ func grantAccess(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if way.Exposed.Count > 0 && !r.confirmed() {
-		return r.askAboutPassage(p, name, way, permissionsURL(p)), nil
+	if !r.confirmed() {
+		closed, err := r.user.files.ClosedBelow(r.Context(), p, c)
+		if err != nil {
+			return nil, err
+		}
+		if way.Exposed.Count > 0 || closed.Count > 0 {
+			return r.askAboutSharing(p, name, way, closed, permissionsURL(p)), nil
+		}
 	}
 	skipped, err := r.user.files.Share(r.Context(), p, c, write, way)
 	return done(permissionsURL(p), "Shared with "+name+"."+leftOut(skipped), ""), err
 }
 
-func (r *request) askAboutPassage(p, name string, way userfs.Passage, back string) reply {
-	q := question{Details: listExposed(way.Exposed), Button: "Share anyway", Back: back, Text: []string{
-		"To get there, " + name + " must be allowed to pass through " + way.Folders[0] + ". That lists nothing. " +
-			"But sharing cannot close these, so they can then be opened by guessing their names:",
-	}}
+// askAboutSharing names what a share would open against expectations: beside the way, and closed
+// folders below it.
+func (r *request) askAboutSharing(p, name string, way userfs.Passage, closed userfs.Exposed, back string) reply {
+	q := question{Button: "Share anyway", Back: back}
+	if closed.Count > 0 {
+		q.Text = append(q.Text, "This also opens closed folders to "+name+": "+
+			clip(400, strings.Join(listExposed(closed), ", "))+
+			". To keep them closed, move them out first, or share only the other folders.")
+	}
+	if way.Exposed.Count > 0 {
+		q.Details = listExposed(way.Exposed)
+		q.Text = append(q.Text, "To get there, "+name+" must be allowed to pass through "+way.Folders[0]+
+			". That lists nothing. But sharing cannot close these, so they can then be opened by guessing their names:")
+	}
 	return r.ask("Share "+path.Base(p)+" with "+name+"?", q)
 }
 

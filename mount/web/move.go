@@ -2,6 +2,7 @@ package web
 
 import (
 	"errors"
+	"fmt"
 	"net/url"
 	"path"
 	"slices"
@@ -60,12 +61,18 @@ func move(r *request) (reply, error) {
 	if !r.Form.Has("reshare") {
 		return result, nil
 	}
+	outcome, err := r.reshare(s, to)
+	if err != nil {
+		return nil, fmt.Errorf("that has moved to %s, but check with whom it is shared: %w", to, err)
+	}
+	result.Text += " It is shared as that folder is." + leftOut(outcome.Skipped)
+	if outcome.Irreversible {
+		result.Undo = nil
+	}
 	if result.Undo != nil {
 		result.Undo.Fields.Set("reshare", "yes")
 	}
-	text, err := r.reshare(s, to)
-	result.Text += text
-	return result, err
+	return result, nil
 }
 
 // askIfExposed turns the refusal of a move that cannot be sealed into a question.

@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -59,18 +58,21 @@ func (u *user) entryNames(entries []acl.Entry) string {
 	return clip(400, strings.Join(slices.Compact(list), ", "))
 }
 
-// reshare makes the sharing of a selection that has moved follow it, and returns a notice.
-func (r *request) reshare(s selection, to string) (string, error) {
+// reshare makes the sharing of a selection that has moved follow it.
+func (r *request) reshare(s selection, to string) (outcome userfs.Reshared, err error) {
 	plan, err := r.resharingFor(s, to)
+	if err != nil {
+		return outcome, err
+	}
 	ctx := context.WithoutCancel(r.Context())
-	var skipped userfs.Skipped
 	for _, p := range s.paths {
-		if change := plan[path.Dir(p)]; err == nil && !change.IsZero() {
-			err = r.user.files.Reshare(ctx, path.Join(to, path.Base(p)), change, &skipped)
+		change := plan[path.Dir(p)]
+		if change.IsZero() {
+			continue
+		}
+		if err := r.user.files.Reshare(ctx, path.Join(to, path.Base(p)), change, &outcome); err != nil {
+			return outcome, err
 		}
 	}
-	if err != nil {
-		return "", fmt.Errorf("that has moved to %s, but check with whom it is shared: %w", to, err)
-	}
-	return " It is shared as that folder is." + leftOut(skipped), nil
+	return outcome, nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
@@ -63,7 +64,9 @@ func TestSealedFolders(t *testing.T) {
 		"share": shareOpensNothingBeside, "foreign": shareAsksAboutForeignFiles, "move": moveSeals,
 		"restore": restoreSeals, "membership": guestJoinsAndLeaves, "old passages": oldPassages,
 		"permissions": closingReachesNewFiles, "owner": newOwner, "new version": newVersionOfSharedFile,
-		"move home": movedFolderPassesOnItsOwner,
+		"move home": movedFolderPassesOnItsOwner, "closed below": closedFolderInTeamFolder,
+		"a colleague's file": moveAsksAboutTeamFile, "restore for a team": restoreLeavesTeamItsAccess,
+		"undo by a colleague": undoKeepsFormerOwner,
 	})
 }
 
@@ -142,6 +145,56 @@ func movedFolderPassesOnItsOwner(o *office) {
 	o.bob.acts("/move/crew/plans", "to=/home/bob&reshare=on", "Moved")
 	o.write(0, "/home/bob/plans/of-root", "text", 0o644)
 	o.bob.reads(200, "/home/bob/plans/of-root")
+}
+
+func closedFolderInTeamFolder(o *office) {
+	o.admin.acts("/mkdir/", "name=staff&with=office", "closed to all but")
+	o.admin.post("/mkdir/", "name=x&with=ofice").want(o.t, 400, "no user or group")
+	o.ada.put("/staff/open/plan", 204)
+	o.admin.acts("/grant/staff", "with=office&may=change", "Shared")
+	o.ada.acts("/mkdir/staff", "name=hr&with=eve&confirmed=yes", "closed to all but")
+	o.ada.put("/staff/hr/pay", 204)
+	o.admin.post("/grant/staff", "with=office&may=change").want(o.t, 200, "also opens closed folders")
+	o.bob.reads(403, "/staff/hr/pay")
+
+	for name, hasUndo := range map[string]bool{"open": true, "hr": false} {
+		moved := o.ada.post("/move/staff/"+name, "to=/home/ada&reshare=on").want(o.t, 303, "")
+		page := o.ada.get(moved.Header.Get("Location")).want(o.t, 200, "Moved")
+		if strings.Contains(page.text, ">Undo<") != hasUndo {
+			o.t.Errorf("the move of %s: an undo is offered: %v", name, !hasUndo)
+		}
+	}
+}
+
+func moveAsksAboutTeamFile(o *office) {
+	o.admin.acts("/mkdir/", "name=desk&with=office", "closed to all but")
+	o.admin.acts("/grant/desk", "with=eve&may=view", "Shared")
+	o.folderOf(adaID, "/hers", 0o700)
+	o.ada.put("/hers/lunch/menu", 204)
+	o.ada.acts("/grant/hers/lunch", "with=eve", "Shared")
+	o.bob.put("/desk/his", 204)
+	o.ada.post("/move/desk/his", "to=/hers&reshare=on").want(o.t, 200, "Move anyway")
+}
+
+func restoreLeavesTeamItsAccess(o *office) {
+	o.admin.acts("/mkdir/", "name=shelf&with=office", "closed to all but")
+	o.admin.acts("/grant/shelf", "with=bob&may=view", "Shared")
+	o.ada.put("/shelf/book", 204)
+	ask[admin.Snapshot](o.world, "snapshot.create", admin.SnapshotRequest{Name: []byte("shelf")})
+	o.ada.acts("/delete/shelf/book", "confirmed=yes", "Deleted")
+	o.admin.acts("/revoke/shelf", "with=bob&confirmed=yes", "No longer")
+	o.ada.acts("/restore/.past/shelf/shelf/book", "confirmed=yes", "Restored")
+	o.bob.reads(200, "/shelf/book")
+}
+
+func undoKeepsFormerOwner(o *office) {
+	o.admin.acts("/mkdir/", "name=room&with=office", "closed to all but")
+	o.ada.acts("/mkdir/room", "name=two&with=bob", "closed to all but")
+	o.ada.put("/room/two/note", 204)
+	began := time.Now().UnixNano()
+	o.bob.acts("/delete/room/two", "confirmed=yes", "Deleted")
+	o.bob.acts("/undelete/room", fmt.Sprintf("item=two&deletion=%d+%d+0", began, time.Now().UnixNano()), "Restored")
+	o.ada.reads(200, "/room/two/note")
 }
 
 func restoreSeals(o *office) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
@@ -45,8 +46,9 @@ type mover struct {
 }
 
 type moveFolder struct {
-	ino  fs.Ino
-	seal *acl.Seal // nil if it has none
+	ino    fs.Ino
+	seal   *acl.Seal // nil if it has none
+	guests []fs.Cred // who have a passage through it, if it has a seal
 }
 
 // folderOf returns the folder of a name that is to change.
@@ -66,8 +68,14 @@ func (m *mover) folderOf(p string) (moveFolder, error) {
 	if err != nil {
 		return moveFolder{}, at(dir, err)
 	}
-	m.folders[dir] = moveFolder{a.Ino, seal}
-	return m.folders[dir], nil
+	folder := moveFolder{ino: a.Ino, seal: seal}
+	if seal != nil {
+		for _, passage := range seal.Passages() {
+			folder.guests = append(folder.guests, m.Colleague(passage).cred)
+		}
+	}
+	m.folders[dir] = folder
+	return folder, nil
 }
 
 // move moves one name.
@@ -99,11 +107,28 @@ func (m *mover) move(from, to string) error {
 	if target.seal == nil || target.ino == source.ino {
 		return nil
 	}
-	exposed, err := m.sealEntry(target.seal, &a)
+	exposed, err := m.staysOpenIn(&target, &a)
 	if exposed {
 		m.exposed.add(from)
 	}
 	return at(to, err)
+}
+
+// staysOpenIn seals an entry that has moved into a sealed folder. It reports whether the folder's
+// guests can open the entry, and the user cannot change that.
+func (m *mover) staysOpenIn(target *moveFolder, a *fs.Attr) (bool, error) {
+	exposed, err := m.sealEntry(target.seal, a)
+	isSymlink := a.Mode&fs.ModeType == fs.ModeSymlink
+	if exposed || err != nil || isSymlink || m.Controls(a) {
+		return exposed, err
+	}
+	list, err := accessList(m.ctx, m.spec, a)
+	if err != nil {
+		return false, err
+	}
+	return slices.ContainsFunc(target.guests, func(guest fs.Cred) bool {
+		return guest.UID != a.UID && list.Permits(a, &guest, PermRead)
+	}), nil
 }
 
 func explainMove(from, to string, err error) error {

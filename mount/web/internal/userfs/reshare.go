@@ -16,6 +16,8 @@ type Resharing struct {
 	Lose, Gain []acl.Entry // without the user who moves
 	// toSelf is set if the new folder gives that user what others make there, as her home does.
 	toSelf bool
+	// regain is what the opposite move would grant.
+	regain []acl.Entry
 }
 
 // IsZero reports whether there is no difference.
@@ -37,6 +39,9 @@ func (u *FS) Resharing(ctx context.Context, from, to string) (r Resharing, err e
 		before = slices.DeleteFunc(before, isSelf)
 		after = slices.DeleteFunc(after, isSelf)
 		for _, e := range before {
+			if !slices.Contains(after, e) {
+				r.regain = append(r.regain, e)
+			}
 			if !slices.ContainsFunc(after, e.Same) {
 				r.Lose = append(r.Lose, e)
 			}
@@ -66,9 +71,29 @@ func (o *op) colleaguesOf(dir string) ([]acl.Entry, error) {
 	}), nil
 }
 
-// Reshare applies a difference to a path and all below it.
-func (u *FS) Reshare(ctx context.Context, p string, r Resharing, skipped *Skipped) error {
+// Reshared is the outcome of Reshare.
+type Reshared struct {
+	Skipped
+	// Irreversible is set if something was closed to a colleague of the old folder. The opposite move
+	// would open it.
+	Irreversible bool
+}
+
+// Reshare applies a difference to a path and all below it, and adds to the outcome.
+func (u *FS) Reshare(ctx context.Context, p string, r Resharing, outcome *Reshared) error {
+	var former []fs.Cred
+	for _, e := range r.regain {
+		former = append(former, u.Colleague(e).cred)
+	}
 	edit := func(o *op, a *fs.Attr) error {
+		list, err := accessList(o.ctx, o.spec, a)
+		if err != nil {
+			return err
+		}
+		excludes := func(cred fs.Cred) bool { return !list.Permits(a, &cred, PermRead) }
+		if slices.ContainsFunc(former, excludes) {
+			outcome.Irreversible = true
+		}
 		for _, e := range r.Lose {
 			if err := o.revoke(a, e); err != nil {
 				return err
@@ -86,14 +111,14 @@ func (u *FS) Reshare(ctx context.Context, p string, r Resharing, skipped *Skippe
 	}
 	a, err := u.editOne(ctx, p, edit)
 	if fs.KindOf(err) == fs.KindPermission {
-		skipped.Add(p)
+		outcome.Add(p)
 	} else if err != nil && !errors.Is(err, errSpecial) {
 		return err
 	}
 	if !a.IsDir() {
 		return nil
 	}
-	return u.editBelow(ctx, p, edit, skipped)
+	return u.editBelow(ctx, p, edit, &outcome.Skipped)
 }
 
 // Inherited returns the default ACL of a folder, or nil.
@@ -135,14 +160,14 @@ func (o *op) endFormerShares(restored fs.Ino, p string) error {
 		if list == nil {
 			continue
 		}
-		if err := o.setACL(&a, name, limitedTo(present, list)); err != nil {
+		if err := o.setACL(&a, name, o.limitedTo(present, list)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func limitedTo(present []acl.Entry, list acl.List) acl.List {
+func (o *op) limitedTo(present []acl.Entry, list acl.List) acl.List {
 	for _, e := range slices.Backward(list.Effective()) { // groups first
 		allowed := uint16(list.Mode() & 7)
 		if i := slices.IndexFunc(present, e.Same); i >= 0 {
@@ -155,8 +180,8 @@ func limitedTo(present []acl.Entry, list acl.List) acl.List {
 		grantsMore := func(other acl.Entry) bool {
 			return other.Tag > acl.NamedUser && other.Perm&^e.Perm != 0
 		}
-		needed := slices.ContainsFunc(present, e.Same) || slices.ContainsFunc(list.Effective(), grantsMore)
-		if needed {
+		wouldGain := slices.ContainsFunc(list.Effective(), grantsMore) && !o.isInTeamOf(present, e)
+		if slices.ContainsFunc(present, e.Same) || wouldGain {
 			e.Perm &= allowed
 			list = list.With(e)
 		} else {
@@ -164,4 +189,13 @@ func limitedTo(present []acl.Entry, list acl.List) acl.List {
 		}
 	}
 	return list
+}
+
+// isInTeamOf reports whether an entry names a user whom one of a folder's entries for groups admits.
+func (o *op) isInTeamOf(folder []acl.Entry, e acl.Entry) bool {
+	cred, known := o.account(e.ID)
+	admits := func(team acl.Entry) bool {
+		return team.Tag == acl.NamedGroup && team.Perm&PermRead != 0 && cred.Member(team.ID)
+	}
+	return e.Tag == acl.NamedUser && known && slices.ContainsFunc(folder, admits)
 }

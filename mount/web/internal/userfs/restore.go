@@ -130,10 +130,32 @@ func (o *op) copyRights(from *fs.Attr, to fs.Ino, p string) error {
 	if _, err = o.propose(set); err != nil {
 		return err
 	}
+	if err := o.keepFormerOwner(from, to); err != nil {
+		return err
+	}
 	if err := o.endFormerShares(to, p); err != nil {
 		return err
 	}
 	return o.sealRestored(to, p)
+}
+
+// keepFormerOwner names the owner of a deleted entry in the ACL of its copy, if a colleague undoes
+// the deletion and the owner could not read the copy.
+func (o *op) keepFormerOwner(old *fs.Attr, restored fs.Ino) error {
+	if !o.Undoing || old.UID == 0 || o.Controls(old) {
+		return nil
+	}
+	a, err := o.spec.GetAttr(o.ctx, restored)
+	if err != nil {
+		return err
+	}
+	owner := o.Colleague(acl.Entry{Tag: acl.NamedUser, ID: old.UID})
+	return editACL(func(list acl.List) acl.List {
+		if list.Permits(&a, &owner.cred, PermRead) {
+			return list
+		}
+		return list.With(owner.with(uint16(old.Mode >> 6 & permAll)))
+	})(o, &a)
 }
 
 func (o *op) copyXattr(from, to fs.Ino, name string) error {

@@ -193,6 +193,9 @@ func (in intent) restore(top string, removed intent, former *meant) {
 	dir := in[path.Dir(top)]
 	for p, old := range removed {
 		m := arriving(old, dir)
+		for with := range m.may {
+			m.may[with] = m.may[with] && dir.may[with]
+		}
 		for with := range joined(old.may, old.perhaps) {
 			if !former.has(with) && !m.has(with) {
 				m.doubt(with)
