@@ -289,6 +289,9 @@ type Lock struct {
 	// Acknowledges says that the session answers KindLockLost with LockAcknowledge. Mounts of
 	// release 0.4.0 or earlier do not.
 	Acknowledges bool
+	// Keep lets a mount's session keep the lock after its release, or this release to itself; see
+	// Delegator. Without it, the session keeps no lock on the file afterwards. The leader ignores it.
+	Keep bool
 }
 
 // SpeculateOptions sets the identity with which a Speculation reads and writes.

@@ -42,6 +42,32 @@ func (svc *service) TestLock(ctx context.Context, l fs.Lock) (fs.Lock, error) {
 	return svc.n.locks.Test(ctx, svc.session().id, l)
 }
 
+// LockAndKeep implements fs.Delegator.
+func (svc *service) LockAndKeep(ctx context.Context, l fs.Lock) (fs.DelegationID, error) {
+	if err := svc.Lock(ctx, l); err != nil {
+		return 0, err
+	}
+	return svc.n.locks.Delegate(svc.session().id, l.Ino), nil
+}
+
+// UpdateDelegations implements fs.Delegator.
+func (svc *service) UpdateDelegations(ctx context.Context, updates []fs.DelegationUpdate) ([]bool, error) {
+	err := svc.ready(ctx)
+	renewed := make([]bool, len(updates))
+	for i := 0; err == nil && i < len(updates); i++ {
+		renewed[i], err = svc.n.locks.Update(ctx, svc.session().id, &updates[i])
+	}
+	return renewed, err
+}
+
+// RecalledDelegations implements fs.Delegator.
+func (svc *service) RecalledDelegations(ctx context.Context, all bool) ([]fs.Delegation, error) {
+	if err := svc.ready(ctx); err != nil {
+		return nil, err
+	}
+	return svc.n.locks.Recalled(ctx, svc.session().id, all)
+}
+
 // awaitUnmarkedLocks gives mounts time to reclaim the locks that the log does not know of.
 func (svc *service) awaitUnmarkedLocks(ctx context.Context) error {
 	if err := svc.n.leases.AwaitLockReclaim(ctx); err != nil {

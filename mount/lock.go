@@ -85,6 +85,7 @@ func (m *Mount) lock(ctx context.Context, in *gofuse.LkIn, l fs.Lock) gofuse.Sta
 	if err := m.guardWAL(ctx, in.Fh, l); err != nil {
 		return m.status("setlk", in.NodeId, err)
 	}
+	l.Keep = m.shared() // the program may well lock again; a close ends that
 	if err := m.setLock(ctx, l); err != nil {
 		return m.status("setlk", in.NodeId, err)
 	}

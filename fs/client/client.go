@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client/internal/metacache"
+	"github.com/wakefs/wakefs/fs/client/internal/session"
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 )
 
@@ -148,6 +149,9 @@ func (c *Client) Run(ctx context.Context) {
 	wg.Go(func() { c.followChanges(ctx) })
 	if c.cache != nil {
 		wg.Go(func() { c.cache.Run(ctx, c.o.Shared) })
+	}
+	if s, ok := c.session().(session.Delegations); ok && c.cache != nil {
+		wg.Go(func() { s.RunDelegations(ctx) })
 	}
 	wg.Go(func() { // separate, so that a slow disk cannot delay the keep-alives
 		for fs.Sleep(ctx, fs.UntilTick(keepAliveEvery)) == nil {

@@ -110,11 +110,7 @@ func (f *file) failForQuota(ctx context.Context, refusal error) {
 
 // followLockLosses makes a file fail when the session loses its locks.
 func (c *Client) followLockLosses() {
-	m := c.o.Meta
-	if c.o.Kept != nil {
-		m = c.o.Kept.Meta
-	}
-	if losses, ok := m.(session.LockLosses); ok {
+	if losses, ok := c.session().(session.LockLosses); ok {
 		losses.OnLockLoss(func(ino fs.Ino) { c.failForLostLock(losses, ino) })
 	}
 }

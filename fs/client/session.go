@@ -29,6 +29,26 @@ func OpenReconnecting(ctx context.Context, service fs.MetaService, name string, 
 	return session.Open(ctx, service, name, log)
 }
 
+// session returns the client's session without its wrappers.
+func (c *Client) session() fs.Meta {
+	if c.o.Kept != nil {
+		return c.o.Kept.Meta
+	}
+	return c.o.Meta
+}
+
+// ReturnKeptLocks gives back the locks that programs have released and the session has kept, so
+// that no other mount has to wait for them during a pause.
+func (c *Client) ReturnKeptLocks(ctx context.Context) {
+	s, ok := c.session().(session.Delegations)
+	if !ok {
+		return
+	}
+	if err := s.ReturnDelegations(ctx); err != nil {
+		c.o.Log.Warn("could not give back released locks; other mounts may have to wait for them", "err", err)
+	}
+}
+
 // KeepSessionAlive sends a keep-alive for a session that has no open files, and releases all
 // orphans.
 func KeepSessionAlive(ctx context.Context, m fs.Meta) error {

@@ -106,6 +106,7 @@ func (v *frontend) closePaused(ctx context.Context) error {
 	}
 	ctx, cancel = context.WithTimeout(ctx, keepOpenWait)
 	defer cancel()
+	v.files.ReturnKeptLocks(ctx)
 	v.files.KeepOpenFiles(ctx)
 	return nil
 }

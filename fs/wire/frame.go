@@ -206,6 +206,8 @@ const (
 	mMisplaced
 	mWalk
 	mKeys
+	mUpdateDelegations
+	mRecalledDelegations
 
 	methodEnd
 )

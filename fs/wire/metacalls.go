@@ -40,6 +40,10 @@ func (s *metaSession) Lock(ctx context.Context, l fs.Lock) error {
 	cl := s.newCall("lock", mLock)
 	defer cl.free()
 	cl.req = appendLock(cl.req, &l)
+	return s.callLock(ctx, cl, &l)
+}
+
+func (s *metaSession) callLock(ctx context.Context, cl *call, l *fs.Lock) error {
 	if !l.Wait || l.Type == fs.Unlock {
 		return s.call(ctx, cl)
 	}

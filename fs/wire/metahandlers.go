@@ -58,6 +58,9 @@ var metaHandlers = map[method]metaHandler{
 	mWalk:            serveWalk,
 	mKeys:            serveKeys,
 	mSpeculationTx:   serveSpeculationTx,
+
+	mUpdateDelegations:   serveUpdateDelegations,
+	mRecalledDelegations: serveRecalledDelegations,
 }
 
 func servePropose(ctx context.Context, m fs.Meta, r *request) error {
@@ -116,10 +119,17 @@ func serveKeepAlive(ctx context.Context, m fs.Meta, r *request) error {
 
 func serveLock(ctx context.Context, m fs.Meta, r *request) error {
 	l := decodeLock(&r.d)
+	keep := r.d.Bool()
 	if err := r.malformed(); err != nil {
 		return err
 	}
-	return m.Lock(ctx, l)
+	delegator, ok := m.(fs.Delegator)
+	if !keep || !ok {
+		return m.Lock(ctx, l)
+	}
+	id, err := delegator.LockAndKeep(ctx, l)
+	r.out = fs.AppendUint(r.out, id)
+	return err
 }
 
 func serveTestLock(ctx context.Context, m fs.Meta, r *request) error {

@@ -61,7 +61,7 @@ func (s *Server) ServeMeta(svc fs.MetaService) {
 		switch m {
 		case mPropose:
 			h.retains = true // the state machine may retain parts of a Tx
-		case mChanges, mRecalls, mWaiting, mLock, mTestLock:
+		case mChanges, mRecalls, mWaiting, mLock, mTestLock, mRecalledDelegations:
 			h.longPoll = true
 		}
 		h.serve = func(ctx context.Context, r *request) error { return t.serve(ctx, r, serve) }

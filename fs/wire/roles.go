@@ -47,7 +47,7 @@ const Fetching = "offsite.fetch"
 // readMethods are the methods that every mount may call.
 var readMethods = [methodEnd]bool{
 	mOpenSession: true, mCloseSession: true, mSync: true, mKeepAlive: true,
-	mChanges: true, mRecalls: true, mLease: true,
+	mChanges: true, mRecalls: true, mLease: true, mRecalledDelegations: true,
 	mLookup: true, mGetAttr: true, mReadDir: true, mNames: true, mReadlink: true, mGetXattr: true, mListXattr: true,
 	mExtents: true, mPath: true, mStatFS: true,
 	mClusterMap: true, mMetaStatus: true,
@@ -56,7 +56,9 @@ var readMethods = [methodEnd]bool{
 
 // writeMethods are the other methods that a Mount may call. mayPropose further restricts its Txs.
 // It deletes no shards: the sweep collects those that are unreferenced.
-var writeMethods = [methodEnd]bool{mPropose: true, mLock: true, mTestLock: true, mShardPut: true}
+var writeMethods = [methodEnd]bool{
+	mPropose: true, mLock: true, mTestLock: true, mUpdateDelegations: true, mShardPut: true,
+}
 
 // may reports whether the role may make the request. Nothing must have been decoded from r yet.
 func (role Role) may(r *request) bool {

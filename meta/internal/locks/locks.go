@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -23,6 +24,9 @@ type Table struct {
 	suspended   map[fs.SessionID]bool
 	unreclaimed map[fs.SessionID]bool // sessions that have inherited marks
 	changed     chan struct{}         // closed when marks or sessions change; nil if no request waits
+
+	recalls   map[fs.SessionID]*recalls
+	contended map[fs.Ino]time.Time // when a request last met a conflicting lock
 }
 
 // lockKey separates an inode's flock locks from its POSIX locks. The two kinds never conflict.
@@ -66,6 +70,8 @@ func New() *Table {
 		marks:       map[fs.Ino]map[fs.SessionID]*mark{},
 		suspended:   map[fs.SessionID]bool{},
 		unreclaimed: map[fs.SessionID]bool{},
+		recalls:     map[fs.SessionID]*recalls{},
+		contended:   map[fs.Ino]time.Time{},
 	}
 }
 
@@ -86,8 +92,8 @@ func (t *Table) Set(ctx context.Context, session fs.SessionID, l fs.Lock) error 
 	if err != nil {
 		return err
 	}
-	if !l.Wait {
-		if err := t.awaitClosing(ctx, key, want); err != nil {
+	if !l.Wait && !l.Again {
+		if err := t.awaitReleases(ctx, key, want); err != nil {
 			return err
 		}
 	}
@@ -97,6 +103,15 @@ func (t *Table) Set(ctx context.Context, session fs.SessionID, l fs.Lock) error 
 		}
 		return t.setLocked(ctx, key, want, l.Wait)
 	})
+}
+
+// awaitReleases gives mounts time to release the locks that would make a request fail although
+// their programs are done with them.
+func (t *Table) awaitReleases(ctx context.Context, key lockKey, want heldLock) error {
+	if err := t.repeat(func() error { return t.awaitRecallsLocked(ctx, key, want, false) }); err != nil {
+		return err
+	}
+	return t.awaitClosing(ctx, key, want)
 }
 
 // repeat calls attempt with the table locked, until it returns something else than errStartOver.
@@ -126,8 +141,11 @@ func (t *Table) admitLocked(ctx context.Context, key lockKey, want heldLock, l *
 		if t.awaitsReclaimLocked(key.ino, want) {
 			return t.awaitChangeLocked(ctx)
 		}
+		if err := t.awaitRecallsLocked(ctx, key, want, l.Wait); err != nil {
+			return err
+		}
 		if victim := t.victimLocked(key, want); victim != nil {
-			return t.revokeLocked(ctx, victim)
+			return t.revokeLocked(ctx, victim, key, want)
 		}
 	}
 	return t.markLocked(ctx, key.ino, want)
@@ -186,13 +204,16 @@ func (t *Table) Test(ctx context.Context, session fs.SessionID, l fs.Lock) (fs.L
 	if err != nil {
 		return fs.Lock{}, err
 	}
-	if err := t.awaitClosing(ctx, key, want); err != nil {
+	if err := t.awaitReleases(ctx, key, want); err != nil {
 		return fs.Lock{}, err
 	}
 	l.Type = fs.Unlock
 	err = t.repeat(func() error {
 		if t.awaitsReclaimLocked(key.ino, want) {
 			return t.awaitChangeLocked(ctx)
+		}
+		if err := t.awaitRecallsLocked(ctx, key, want, false); err != nil {
+			return err
 		}
 		if h, blocked := t.files[key].conflict(want, t.suspended); blocked {
 			l = fs.Lock{Ino: l.Ino, Flock: l.Flock, Owner: h.owner, Type: h.typ, Start: h.start, End: h.end, PID: h.pid}
@@ -211,7 +232,9 @@ func (t *Table) ReleaseSession(session fs.SessionID) {
 	for m := range t.marksOfLocked(session) { // Sweep drops them
 		m.inherited = false
 		m.lost = false
+		t.endDelegationLocked(m)
 	}
+	t.dropRecallsLocked(session)
 	for key := range t.files {
 		t.releaseLocked(key, session, fs.E("lock", fs.KindStale, "", nil))
 	}
@@ -254,6 +277,10 @@ func (t *Table) Reset(cause error) {
 	clear(t.blocked)
 	clear(t.marks)
 	clear(t.unreclaimed)
+	clear(t.contended)
+	for session := range t.recalls {
+		t.dropRecallsLocked(session)
+	}
 	t.notifyLocked()
 }
 

@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -38,6 +40,8 @@ type mark struct {
 
 	cover heldLock // the strongest type of the locks, and a range that encloses them
 	lost  bool     // the locks were revoked, and the session has not acknowledged that
+
+	delegation *delegation // nil unless the session may keep released locks
 
 	stored    []byte // the value of its note, or nil
 	storing   bool   // the note is being changed
@@ -121,6 +125,7 @@ func (t *Table) addMarkLocked(m *mark) {
 }
 
 func (t *Table) removeMarkLocked(m *mark) {
+	t.endDelegationLocked(m)
 	delete(t.marks[m.ino], m.session)
 	if len(t.marks[m.ino]) == 0 {
 		delete(t.marks, m.ino)
@@ -238,6 +243,7 @@ const (
 func (t *Table) Sweep() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	maps.DeleteFunc(t.contended, func(_ fs.Ino, at time.Time) bool { return time.Since(at) >= contendedFor })
 	var all []*mark
 	for _, marks := range t.marks {
 		for _, m := range marks {
@@ -308,6 +314,16 @@ func (t *Table) awaitChangeLocked(ctx context.Context) error {
 	case <-ctx.Done():
 		return fs.E("lock", fs.KindInterrupted, "", ctx.Err())
 	}
+}
+
+// awaitChangeWithinLocked is like awaitChangeLocked, but waits no longer than limit.
+func (t *Table) awaitChangeWithinLocked(ctx context.Context, limit time.Duration) error {
+	bounded, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if err := t.awaitChangeLocked(bounded); ctx.Err() != nil {
+		return err
+	}
+	return errStartOver
 }
 
 func (t *Table) notifyLocked() {

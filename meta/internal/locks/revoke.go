@@ -51,11 +51,14 @@ func (t *Table) victimLocked(key lockKey, want heldLock) *mark {
 	return nil
 }
 
-// revokeLocked fences a mark's session, and then releases its locks on the file. Sessions other
-// than mounts need no fence, because their Txs have preconditions.
-func (t *Table) revokeLocked(ctx context.Context, m *mark) error {
+// revokeLocked fences a mark's session, and then releases its locks on the file, which block want.
+// Sessions other than mounts need no fence, because their Txs have preconditions.
+func (t *Table) revokeLocked(ctx context.Context, m *mark, key lockKey, want heldLock) error {
 	if m.storing {
 		return t.awaitChangeLocked(ctx)
+	}
+	if d := m.delegation; d != nil && time.Now().Before(d.until) {
+		return t.awaitChangeWithinLocked(ctx, time.Until(d.until))
 	}
 	if m.reclaims {
 		m.lost = true // first, so that no Tx of the session follows the fence in the log
@@ -65,11 +68,16 @@ func (t *Table) revokeLocked(ctx context.Context, m *mark) error {
 		}
 		t.host.Revoked(m.session, m.ino)
 	}
-	t.releaseMarkedLocked(m)
+	if m.delegation != nil {
+		t.takeConflictsLocked(m, key, want)
+	} else {
+		t.releaseMarkedLocked(m)
+	}
 	return errStartOver
 }
 
 func (t *Table) releaseMarkedLocked(m *mark) {
+	t.endDelegationLocked(m)
 	m.inherited = false
 	for _, key := range m.keys() {
 		t.releaseLocked(key, m.session, errLost)
@@ -81,6 +89,9 @@ func (t *Table) releaseMarkedLocked(m *mark) {
 // A mount of release 0.4.0 or earlier acknowledges nothing. Its next lock counts as the
 // acknowledgement, if it held no lock or has unlocked the whole file since, as a close does.
 func (t *Table) refuseLocked(ctx context.Context, m *mark, want heldLock, l *fs.Lock) error {
+	if m.delegation != nil && !m.storing { // a mount that used it would have ended it first
+		t.releaseMarkedLocked(m)
+	}
 	switch {
 	case l.Acknowledges:
 		return errLost

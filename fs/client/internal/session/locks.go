@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -19,47 +20,97 @@ type heldLocks struct {
 	session atomic.Uint64 // the ID of the session that has the locks; changed under mu
 	lost    sync.Map      // the files whose loss is not acknowledged yet; added under mu
 
-	mu     sync.Mutex
+	flights flights // requests begin under mu
+
+	mu     requestMutex
 	list   []fs.Lock    // those of one owner do not overlap
 	kept   *lockRecords // nil without kept memory
 	term   uint64       // the raft term in which the locks were last asserted
 	onLoss func(fs.Ino) // may be nil; see LockLosses
+
+	delegations map[fs.Ino]*delegation
+	asked       chan struct{} // gets a token when a delegation is asked for; nil unless RunDelegations runs
 }
 
 // Lock implements fs.Meta.
 func (r *reconnecting) Lock(ctx context.Context, want fs.Lock) error {
+	h := &r.locks
 	want.Acknowledges = true
-	if want.Type == fs.Unlock {
-		return r.unlock(ctx, want)
+	if want.Type == fs.LockClosing {
+		_, err := r.request(ctx, want)
+		return err
 	}
-	before := r.locks.surrender(want)
+	if err := h.mu.lockUnlessEnded(ctx); err != nil {
+		return err
+	}
+	if want.Type == fs.Unlock {
+		defer h.mu.Unlock()
+		return r.unlockLocked(ctx, want)
+	}
+	if done, err := r.useDelegationLocked(ctx, want); done || err != nil {
+		h.mu.Unlock()
+		return err
+	}
+	alone := h.flights.begin(want.Ino)
+	defer h.flights.end(want.Ino)
+	want.Keep = alone && r.mayKeepLocked(&want)
+	before := h.surrenderLocked(want)
+	h.mu.Unlock()
 	for {
-		pass := r.locks.passes.Load()
-		_, err := retry(ctx, r, func(s fs.Meta) (struct{}, error) {
-			return struct{}{}, r.locks.unlessLost(ctx, s, []fs.Ino{want.Ino}, func() error {
-				return r.locks.send(ctx, s, want)
-			})
-		})
+		pass := h.passes.Load()
+		g, err := r.request(ctx, want)
 		failed := err != nil && fs.KindOf(err) != fs.KindLockLost
 		if failed && want.Type == fs.LockRead { // a failed downgrade changes nothing
 			for _, l := range before {
-				r.locks.record(l)
+				h.record(l)
 			}
 		}
-		if err != nil || r.locks.recordSince(pass, want) {
+		if err != nil || h.recordSince(pass, want, g) {
 			return err
 		}
 	}
 }
 
-// unlock holds the mutex throughout, so that reassert cannot retake a lock that was just released.
-func (r *reconnecting) unlock(ctx context.Context, l fs.Lock) error {
+// grant is what comes with a lock.
+type grant struct {
+	delegation fs.DelegationID // 0 if there is none
+	sent       time.Time       // when the lock was requested
+}
+
+// request makes an ordinary request other than an unlock.
+func (r *reconnecting) request(ctx context.Context, want fs.Lock) (grant, error) {
+	return retry(ctx, r, func(s fs.Meta) (g grant, err error) {
+		err = r.locks.unlessLost(ctx, s, []fs.Ino{want.Ino}, func() (err error) {
+			leader, delegates := s.(fs.Delegator)
+			if !want.Keep || !delegates {
+				return r.locks.send(ctx, s, want)
+			}
+			if err := r.locks.checkFrozen(); err != nil {
+				return err
+			}
+			g.sent = time.Now()
+			g.delegation, err = leader.LockAndKeep(ctx, want)
+			return err
+		})
+		return g, err
+	})
+}
+
+// unlockLocked holds the mutex throughout, so that reassert cannot retake a lock that was just
+// released.
+func (r *reconnecting) unlockLocked(ctx context.Context, l fs.Lock) error {
 	h := &r.locks
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	done, err := r.useDelegationLocked(ctx, l)
+	if done {
+		return err
+	}
 	held := h.holdsLocked(l.Ino)
 	h.recordLocked(l)
-	_, err := retry(ctx, r, func(s fs.Meta) (struct{}, error) { return struct{}{}, h.send(ctx, s, l) })
+	if err != nil {
+		return err
+	}
+	h.flights.disturb(l.Ino)
+	_, err = retry(ctx, r, func(s fs.Meta) (struct{}, error) { return struct{}{}, h.send(ctx, s, l) })
 	if fs.KindOf(err) != fs.KindLockLost {
 		return err
 	}
@@ -72,14 +123,32 @@ func (r *reconnecting) unlock(ctx context.Context, l fs.Lock) error {
 
 // send makes one request, unless the next process would not know of it.
 func (h *heldLocks) send(ctx context.Context, s fs.Meta, l fs.Lock) error {
-	if h.kept != nil && h.kept.memory.Frozen() {
-		return errFrozen
+	if err := h.checkFrozen(); err != nil {
+		return err
 	}
 	return s.Lock(ctx, l)
 }
 
+// checkFrozen fails if the record in kept memory may lack changes of the list.
+func (h *heldLocks) checkFrozen() error {
+	if h.kept != nil && h.kept.memory.Frozen() {
+		return errFrozen
+	}
+	return nil
+}
+
 func (h *heldLocks) holdsLocked(ino fs.Ino) bool {
 	return slices.ContainsFunc(h.list, func(l fs.Lock) bool { return l.Ino == ino })
+}
+
+// heldLocked returns the locks that programs hold on a file.
+func (h *heldLocks) heldLocked(ino fs.Ino) (held []fs.Lock) {
+	for _, l := range h.list {
+		if l.Ino == ino {
+			held = append(held, l)
+		}
+	}
+	return held
 }
 
 func sameOwner(a, b *fs.Lock) bool {
@@ -95,16 +164,14 @@ func (h *heldLocks) record(l fs.Lock) {
 
 // recordSince is like record, for a request that began after a number of passes. It returns false
 // if the request must be repeated: a later pass has omitted the lock, or put back a weaker one.
-func (h *heldLocks) recordSince(passes uint64, l fs.Lock) bool {
-	if l.Type == fs.LockClosing {
-		return true
-	}
+func (h *heldLocks) recordSince(passes uint64, l fs.Lock, g grant) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.passes.Load() != passes {
 		return false
 	}
 	h.recordLocked(l)
+	h.adoptLocked(l, g.delegation, g.sent)
 	return true
 }
 
@@ -134,10 +201,8 @@ func (h *heldLocks) recordLocked(l fs.Lock) {
 
 func overlap(a, b *fs.Lock) bool { return sameOwner(a, b) && a.Start <= b.End && b.Start <= a.End }
 
-// surrender weakens the locks that a request may give up, and returns them as they were.
-func (h *heldLocks) surrender(want fs.Lock) (before []fs.Lock) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+// surrenderLocked weakens the locks that a request may give up, and returns them as they were.
+func (h *heldLocks) surrenderLocked(want fs.Lock) (before []fs.Lock) {
 	for _, l := range h.list {
 		downgrades := l.Type == fs.LockWrite && want.Type == fs.LockRead
 		// flock(2) releases the old lock when a conversion has to wait
@@ -171,6 +236,9 @@ func (h *heldLocks) reassert(ctx context.Context, s fs.Meta, always bool) error 
 		return nil
 	}
 	defer h.passes.Add(1)
+	if err := h.returnAllLocked(ctx, s); err != nil {
+		return err
+	}
 	lost := map[fs.Ino]bool{}
 	for _, l := range slices.Clone(h.list) {
 		if lost[l.Ino] {

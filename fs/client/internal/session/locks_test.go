@@ -29,7 +29,6 @@ func TestHeldLocks(t *testing.T) {
 		}
 		h.record(l)
 		apply(&want, l)
-		h.recordSince(0, fs.Lock{Ino: 1, Owner: l.Owner, Type: fs.LockClosing, End: fs.MaxSize})
 		var got [3][16]fs.LockType
 		for _, l := range h.list {
 			apply(&got, l)

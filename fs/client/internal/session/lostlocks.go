@@ -62,6 +62,7 @@ func (h *heldLocks) follow(s fs.Meta) {
 	if h.session.Load() == id {
 		return
 	}
+	clear(h.delegations)
 	for len(h.list) > 0 {
 		h.loseLocked(h.list[0].Ino)
 	}
@@ -97,6 +98,9 @@ func (h *heldLocks) resolveFence(ctx context.Context, s fs.Meta, files []fs.Ino,
 		return nil
 	}
 	defer h.passes.Add(1)
+	if slices.ContainsFunc(files, func(ino fs.Ino) bool { return h.delegations[ino] != nil }) {
+		return h.returnLocked(ctx, s, files) // that lifts the fence, if only kept locks were taken
+	}
 	for _, ino := range files {
 		if h.holdsLocked(ino) {
 			h.loseLocked(ino)

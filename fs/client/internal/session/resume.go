@@ -103,6 +103,9 @@ func (k *keptSession) resumeLocks(ctx context.Context) (err error) {
 		k.files.Lose(ino)
 	})
 	_, err = retry(ctx, k.reconnecting, func(s fs.Meta) (struct{}, error) {
+		if err := k.locks.returnInherited(ctx, s); err != nil {
+			return struct{}{}, err
+		}
 		return struct{}{}, k.locks.reassert(ctx, s, true)
 	})
 	return err
