@@ -24,15 +24,7 @@ var (
 		}
 		return unix.Flock(int(f.Fd()), unix.LOCK_UN)
 	})
-	// This lock belongs to the descriptor, or the probe's close would release it. SQLite has the
-	// kind that belongs to the process.
-	fcntlCounter = counter("fcntl", func(f *os.File, lock bool) error {
-		request := unix.Flock_t{Type: unix.F_UNLCK, Len: lineSize}
-		if lock {
-			request.Type = unix.F_WRLCK
-		}
-		return unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLKW, &request)
-	})
+	fcntlCounter = counter("fcntl", lockFirstLine)
 	// lockProbe asks whether the lock of fcntlCounter is free.
 	lockProbe = workload{
 		name: "F_GETLK", runs: currentNodes, pace: 2 * time.Second, judge: judgeProbes, excuses: lostLock,
@@ -42,6 +34,16 @@ var (
 
 // A locker takes or releases an exclusive lock.
 type locker func(f *os.File, lock bool) error
+
+// lockFirstLine takes a lock that belongs to the descriptor, or the probe's close would release it.
+// SQLite has the kind that belongs to the process.
+func lockFirstLine(f *os.File, lock bool) error {
+	request := unix.Flock_t{Type: unix.F_UNLCK, Len: lineSize}
+	if lock {
+		request.Type = unix.F_WRLCK
+	}
+	return unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLKW, &request)
+}
 
 func counter(name string, set locker) workload {
 	return workload{
@@ -63,7 +65,7 @@ func (c *Config) contended(file string, mount int) string {
 
 func (a *Agent) createCounters() error {
 	for mount := range Count {
-		for _, file := range []string{"counters/flock", "counters/fcntl"} {
+		for _, file := range []string{"counters/flock", "counters/fcntl", "counters/bursts"} {
 			if err := os.WriteFile(a.path(a.config.contended(file, mount)), countLine(0), 0o644); err != nil {
 				return err
 			}
@@ -78,13 +80,17 @@ func (w *worker) count(r *record, set locker) error {
 	if err != nil {
 		return err
 	}
+	return errors.Join(w.countIn(r, f, set), f.Close())
+}
+
+func (w *worker) countIn(r *record, f *os.File, set locker) error {
 	if err := set(f, true); err != nil {
-		return errors.Join(os.NewSyscallError("lock", err), f.Close())
+		return os.NewSyscallError("lock", err)
 	}
 	r.Locked = Now()
-	err = w.increment(r, f)
+	err := w.increment(r, f)
 	r.Unlocked = Now()
-	return errors.Join(err, os.NewSyscallError("unlock", set(f, false)), f.Close())
+	return errors.Join(err, os.NewSyscallError("unlock", set(f, false)))
 }
 
 func (w *worker) increment(r *record, f *os.File) error {

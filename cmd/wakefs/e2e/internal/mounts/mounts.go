@@ -81,7 +81,7 @@ type step func(*record) error
 // would get a copy of the others' descriptors.
 func workloads() []workload {
 	paced := []workload{
-		postgres, flockCounter, fcntlCounter, lockProbe, sqliteJournal, sqliteWAL,
+		postgres, flockCounter, fcntlCounter, burstCounter, lockProbe, sqliteJournal, sqliteWAL,
 		appender, follower(0), follower(1), scanner, temporary, bystander,
 	}
 	return slices.Concat(paced, claimWorkloads(), []workload{quota})
