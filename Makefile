@@ -240,6 +240,7 @@ soak: deps build ## one node, 300 rounds of kills, lost or corrupt disks, lost o
 
 .PHONY: bench
 bench: deps build ## compare a node with the local disk (an hour; BENCH_FLAGS=--quick takes minutes)
+	@./.ci/deps iproute2 rsync
 	$(GO) build -o bin/wakefs-bench ./bench
 	./bin/wakefs-bench --wakefs bin/wakefs $(BENCH_FLAGS)
 

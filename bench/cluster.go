@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wakefs/wakefs/bench/internal/link"
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
@@ -103,22 +104,37 @@ func releaseAll(nodes []*node) (err error) {
 
 // threeNodes starts three nodes with one disk each for a step, and waits until all vote and hold a
 // shard of each stripe. The first leads. It returns the running nodes even on error.
-func (b *bench) threeNodes(ctx context.Context, step string) (nodes []*node, err error) {
-	for i := range 3 {
-		// Each node gets its own address, so that no outgoing connection takes the port in the
-		// meantime.
-		l, err := net.Listen("tcp", "127.0.74."+strconv.Itoa(i+1)+":0")
+func (b *bench) threeNodes(ctx context.Context, step string) ([]*node, error) {
+	return b.threeNodesOn(ctx, step, make([]*link.Host, 3))
+}
+
+// listenAddress returns a free address for the i-th node, on its host or else on loopback.
+func listenAddress(host *link.Host, i int) (string, error) {
+	if host != nil {
+		return host.Addr + ":7400", nil
+	}
+	// Each node gets its own address, so that no outgoing connection takes the port in the meantime.
+	l, err := net.Listen("tcp", "127.0.74."+strconv.Itoa(i+1)+":0")
+	if err != nil {
+		return "", err
+	}
+	return l.Addr().String(), l.Close()
+}
+
+// threeNodesOn is like threeNodes, with a host for each node.
+func (b *bench) threeNodesOn(ctx context.Context, step string, hosts []*link.Host) (nodes []*node, err error) {
+	for i, host := range hosts {
+		at, err := listenAddress(host, i)
 		if err != nil {
 			return nodes, err
 		}
-		at := l.Addr().String()
-		l.Close()
 		c := *b.config
 		c.disks = 1
 		n, err := newNode(&c, filepath.Join(b.dir, step, "node"+strconv.Itoa(i+1)))
 		if err != nil {
 			return nodes, err
 		}
+		n.host = host
 		n.listen, n.more = at, []string{"--listen", at}
 		if i > 0 {
 			token, err := nodes[0].ask(ctx, "token", "--role", "node")

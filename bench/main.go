@@ -6,6 +6,7 @@
 //	go run ./bench --quick              # everything small, in under a minute
 //	go run ./bench --only 'sqlite'      # some steps
 //	go run ./bench --beside /mnt/other  # compare with another mount instead
+//	go run ./bench --only network --network-rows 'grep|ls'
 //	go run ./bench --only s3 --s3-peer http://KEY:SECRET@127.0.0.1:9000/bench
 //
 // A workload is a function of a directory, so it knows nothing of wakefs and its tests need no
@@ -19,6 +20,8 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -41,13 +44,40 @@ type config struct {
 	list   bool
 
 	viaMount bool // the step offsite writes its files through the mount
+	network  networkConfig
 
 	match *regexp.Regexp // compiled only
 	sizes *sizes         // of the workloads, by quick
 }
 
-func (c *config) validate() error {
+// networkConfig holds the flags of the step network.
+type networkConfig struct {
+	rtts       []time.Duration // of the mounts' links
+	mbit       float64
+	mountFlags []string
+	rows       string         // regular expression over the names of the rows
+	match      *regexp.Regexp // compiled rows
+}
+
+func (c *networkConfig) validate() error {
 	var err error
+	if c.match, err = regexp.Compile(c.rows); err != nil {
+		return fmt.Errorf("--network-rows: %w", err)
+	}
+	if !slices.ContainsFunc(networkRowNames(), c.match.MatchString) {
+		return fmt.Errorf("--network-rows matches none of %s", strings.Join(networkRowNames(), ", "))
+	}
+	if c.mbit < 0 || len(c.rtts) == 0 || slices.Min(c.rtts) < 0 {
+		return errors.New("--network-rtt and --network-mbit must be at least 0")
+	}
+	return nil
+}
+
+func (c *config) validate() error {
+	err := c.network.validate()
+	if err != nil {
+		return err
+	}
 	if c.match, err = regexp.Compile(c.only); err != nil {
 		return fmt.Errorf("--only: %w", err)
 	}
@@ -112,6 +142,13 @@ func command() *cobra.Command {
 	f.BoolVar(&c.keeper, "keeper", false, "give each mount a keeper; the step growth then measures its pauses")
 	f.BoolVar(&c.viaMount, "via-mount", false,
 		"make the files of the step offsite through the mount, which is slower than wakefs cp and gives each its own stripe")
+	f.DurationSliceVar(&c.network.rtts, "network-rtt", []time.Duration{time.Millisecond, 20 * time.Millisecond},
+		"the round-trip `TIMES` of the mount's link in the step network")
+	f.Float64Var(&c.network.mbit, "network-mbit", 1000, "the rate of each link in that step, in Mbit/s; 0 is no limit")
+	f.StringVar(&c.network.rows, "network-rows", "",
+		"run only the rows of that step that match this `REGEX`: "+strings.Join(networkRowNames(), ", "))
+	f.StringArrayVar(&c.network.mountFlags, "network-mount-flag", nil,
+		"a further `FLAG` for the mounts of that step, such as --durability=fsync; can be repeated")
 	f.BoolVar(&c.quick, "quick", false, "shrink everything to under a minute; for smoke tests, not for measurements")
 	f.BoolVar(&c.json, "json", false, "print JSON instead of a table")
 	f.StringVar(&c.only, "only", "", "run only workloads whose name matches this `REGEX`")

@@ -17,10 +17,11 @@ const (
 	count
 	switches // context switches
 	percent
+	forEach // round trips, entries or bytes for each operation
 )
 
 func (u unit) String() string {
-	return [...]string{"/s", "MiB/s", "s", "ms", "MB", "", "switches", "%"}[u]
+	return [...]string{"/s", "MiB/s", "s", "ms", "MB", "", "switches", "%", "each"}[u]
 }
 
 // lessIsBetter reports whether smaller values are better.
@@ -137,8 +138,10 @@ func number(v float64) string {
 		return fmt.Sprintf("%.0f", v)
 	case v >= 9.995:
 		return trim(fmt.Sprintf("%.1f", v))
-	default:
+	case v >= 0.0995:
 		return trim(fmt.Sprintf("%.2f", v))
+	default:
+		return trim(fmt.Sprintf("%.3f", v))
 	}
 }
 

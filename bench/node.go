@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/bench/internal/link"
 )
 
 const (
@@ -25,11 +27,12 @@ type node struct {
 	data   string // its data directory
 	mount  string // its mount point
 	disks  int
-	log    string   // file that takes what it says on stderr
-	more   []string // flags
-	listen string   // the address in its --listen, if any
-	server string   // if set, the process is only a mount of the node at this address
-	kept   bool     // its mount has a keeper
+	log    string     // file that takes what it says on stderr
+	more   []string   // flags
+	listen string     // the address in its --listen, if any
+	server string     // if set, the process is only a mount of the node at this address
+	kept   bool       // its mount has a keeper
+	host   *link.Host // where it runs; nil is this machine's own network
 
 	keeper *exec.Cmd // nil unless it runs
 	cmd    *exec.Cmd
@@ -79,7 +82,11 @@ func (n *node) start(ctx context.Context) (float64, error) {
 	}
 	cmd.Stdout = in
 	began := time.Now()
-	err = cmd.Start()
+	if n.host == nil {
+		err = cmd.Start()
+	} else {
+		err = n.host.Do(cmd.Start)
+	}
 	in.Close()
 	if err != nil {
 		out.Close()
