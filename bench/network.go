@@ -184,7 +184,7 @@ func (t *testbed) record(what string, u unit, g goal, value float64) {
 	t.put(sample{metric{fmt.Sprintf("link of %v: %s%s", t.rtt, t.row.title, what), u, g}, value})
 }
 
-// raftEntries returns the length of the raft log, as the node that is furthest ahead has applied it.
+// raftEntries returns the highest index of the raft log that a node has applied.
 func (t *testbed) raftEntries(ctx context.Context) (entries uint64, err error) {
 	for _, n := range t.nodes {
 		out, err := n.ask(ctx, "status", "--json")

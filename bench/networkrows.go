@@ -137,7 +137,7 @@ func (t *testbed) rsync(ctx context.Context) error {
 }
 
 // runIn runs a command in a directory, and returns its output. The shell enters the directory,
-// because Go's fork would hold up this process, and thus the network, until the mount has responded.
+// because Go's fork could hold up this process, and thus the network that the mount waits for.
 func runIn(ctx context.Context, dir string, command ...string) (string, error) {
 	args := append([]string{"-c", `cd "$0" && exec "$@"`, dir}, command...)
 	cmd := exec.CommandContext(ctx, "sh", args...)

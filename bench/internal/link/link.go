@@ -6,8 +6,8 @@
 //
 // # Sequential round trips
 //
-// Each host has a Lamport clock. A TCP payload carries its sender's clock, plus one if it comes from
-// a client or goes to one. The highest clock is thus the length of the longest chain of such
+// Each host has a Lamport clock. A TCP payload carries its sender's clock, plus one if it comes
+// from a client or goes to one. The highest clock is thus the length of the longest chain of such
 // payloads in which each was sent after the one before had arrived, and half of it is the number of
 // sequential round trips. Requests that are in flight together count once.
 //
