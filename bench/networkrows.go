@@ -125,13 +125,14 @@ func (t *testbed) rsync(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = t.measure(ctx, files, func() error {
+	caused, err := t.measure(ctx, files, func() error {
 		_, err := runIn(ctx, local, "rsync", "-a", "./", dir)
 		return err
 	})
 	if err != nil {
 		return err
 	}
+	t.record(", raft entries", forEach, goal{}, float64(caused.entries)/float64(files))
 	_, err = runIn(ctx, local, "diff", "-r", ".", dir)
 	return err
 }

@@ -48,7 +48,7 @@ var (
 		offsite: offsiteSizes{files: 1_000_000, rounds: 30, started: time.Minute, written: 15 * time.Second,
 			idle: 35 * time.Second, backlog: 1 << 30},
 		network: networkSizes{files: 500, tree: 1000, copied: 100, transactions: 200, reads: 1500, turns: 150,
-			large: 128 << 20}}
+			large: 256 << 20}}
 	quickSizes = sizes{stream: 64 << 20, randomFile: 16 << 20, randomOps: 500, smallFiles: 400, syncedFiles: 100,
 		treeEntries: 800, walInserts: 200, deleteInserts: 50, latencyEvents: 30, invocations: 300, drained: 1000, deploys: 5,
 		backlog: 10_000, hostile: 100, foreground: time.Second, million: 20_000, many: 2 * growthTree, looks: 500,

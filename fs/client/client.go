@@ -28,6 +28,9 @@ type Options struct {
 	// to find open files. A remote client announces a file when its last writer releases it, not at
 	// each close. The result may change from false to true. Nil means false.
 	Distant func() bool
+	// RemoteLeader reports whether the leader is another process. The client then fetches ahead, to
+	// save round trips. It applies only while Shared is true. Nil means false.
+	RemoteLeader func() bool
 	// InlineMax is the most dirty bytes that a flush stores inline in the Tx instead of in a
 	// stripe. The default is 16 KiB.
 	InlineMax int
@@ -117,7 +120,9 @@ func New(o Options) *Client {
 		c.budget = c.stripes.BudgetFor(o.Meta)
 	}
 	if o.Shared != nil {
-		c.cache = metacache.New(o.Meta, metacache.Config{Invalidate: c.recalled, ReadExtent: c.stripes.Read})
+		c.cache = metacache.New(o.Meta, metacache.Config{
+			Invalidate: c.recalled, Remote: c.remoteLeader, ReadExtent: c.stripes.Read,
+		})
 		c.meta = c.cache
 	}
 	c.mu.files = make(map[fs.Ino]*file)
@@ -280,5 +285,7 @@ func (c *Client) SyncAll(ctx context.Context) error {
 }
 
 func (c *Client) remote() bool { return c.o.Distant != nil && c.o.Distant() }
+
+func (c *Client) remoteLeader() bool { return c.o.RemoteLeader != nil && c.o.RemoteLeader() }
 
 func (c *Client) shared() bool { return c.o.Shared != nil && c.o.Shared() }

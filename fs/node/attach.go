@@ -131,7 +131,7 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	}
 	a.frontend.open(client.Options{
 		Meta: session, Stripes: stripes, Clock: env.clock, Log: files, Postpones: true, Relaxed: cfg.Relaxed,
-		Distant: always,
+		Distant: always, RemoteLeader: always,
 		Shared:  shared,
 	})
 	if err := stripes.Refresh(ctx); err != nil {

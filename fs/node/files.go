@@ -148,9 +148,10 @@ func (n *Node) openClient(ctx context.Context) error {
 	o := client.Options{
 		Meta: s, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "files"), Postpones: true,
 		Relaxed: n.cfg.Relaxed, Distant: n.router.Others, Shared: n.shared.Load, Storing: storing,
-		Ragged:   func(ino fs.Ino) { n.janitor.Load().QueueCompaction(ino) },
-		Inlined:  func(ino fs.Ino) { n.janitor.Load().QueuePacking(ino) },
-		Released: n.functions.Released,
+		RemoteLeader: func() bool { return n.router.Others() && !n.meta.Leads() },
+		Ragged:       func(ino fs.Ino) { n.janitor.Load().QueueCompaction(ino) },
+		Inlined:      func(ino fs.Ino) { n.janitor.Load().QueuePacking(ino) },
+		Released:     n.functions.Released,
 		AwaitArrivals: func(ctx context.Context) {
 			if n.mount.Load() != nil { // a failed takeover releases its files before functions start
 				n.functions.AwaitFetch(ctx)

@@ -17,6 +17,7 @@ type Cache struct {
 	epoch time.Time // the zero of monotime
 
 	active      atomic.Bool   // the leader invalidates this cache before it acknowledges a change
+	remote      atomic.Bool   // the last result of Config.Remote
 	leaseWanted chan struct{} // holds a token when a lease is needed
 
 	mu          sync.Mutex
@@ -39,6 +40,14 @@ type Cache struct {
 
 	contents, oldContents map[fs.Ino]*content // two generations of small-file content
 	contentBytes          int64               // size of contents
+
+	entryAllowance int             // for prefetched dentries
+	fileAllowance  allowance       // for read-ahead, in bytes; see readCost
+	dirAllowance   allowance       // for early listings
+	fileOrder      order           // in which files were last seen to be read
+	dirOrder       order           // in which directories were last seen to be listed
+	walked         map[fs.Ino]bool // the directories that the present walk has listed
+	earlyListings  map[fs.Ino]earlyListing
 
 	runCtx     context.Context // the context of prefetches; nil unless Run is running
 	prefetches sync.WaitGroup
@@ -70,6 +79,7 @@ type cachedDentry struct {
 type cachedListing struct {
 	version fs.Version
 	names   []listEntry
+	sorted  *sequences // nil if the directory was never listed
 }
 
 type listEntry struct {
@@ -84,6 +94,8 @@ type Config struct {
 	// before it acknowledges them to the leader. The host invalidates its own caches and the
 	// kernel's. It may block for up to fs.LeaseTTL.
 	Invalidate func([]fs.Change)
+	// Remote reports whether the leader is another process, so that prefetching pays.
+	Remote func() bool
 	// ReadExtent reads a striped extent, starting skip bytes into it. Read-ahead calls it.
 	ReadExtent func(ctx context.Context, e *fs.Extent, skip int, dst []byte) error
 }
@@ -96,11 +108,15 @@ func New(meta fs.Meta, cfg Config) *Cache {
 		listings: make(map[fs.Ino]cachedListing), patterns: make(map[fs.Ino]*accessPattern),
 		contents:  make(map[fs.Ino]*content),
 		leaseDone: make(chan struct{}),
+		walked:    make(map[fs.Ino]bool), earlyListings: make(map[fs.Ino]earlyListing), entryAllowance: maxEntryAllowance,
 	}
 }
 
 // Active reports whether the cache is subscribed to invalidations, and therefore in use.
 func (c *Cache) Active() bool { return c.active.Load() }
+
+// Remote reports whether the leader was another process when the cache last heard from it.
+func (c *Cache) Remote() bool { return c.remote.Load() }
 
 func (c *Cache) now() monotime { return monotime(time.Since(c.epoch)) }
 

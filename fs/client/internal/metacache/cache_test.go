@@ -298,6 +298,10 @@ func cachingClient(w *testcluster.Cluster, name string) (*client.Client, *atomic
 
 // remoteClient is like cachingClient, with added latency on each request.
 func remoteClient(w *testcluster.Cluster, name string, latency time.Duration) (*client.Client, *countingMeta) {
+	return startClient(w, name, latency, true)
+}
+
+func startClient(w *testcluster.Cluster, name string, latency time.Duration, remote bool) (*client.Client, *countingMeta) {
 	s, err := w.Node.OpenSession(w.T.Context(), fs.SessionMount.Name(name))
 	if err != nil {
 		w.T.Fatal(err)
@@ -305,7 +309,7 @@ func remoteClient(w *testcluster.Cluster, name string, latency time.Duration) (*
 	counted := &countingMeta{Meta: s, latency: latency}
 	c := client.New(client.Options{
 		Meta: counted, Stripes: w.Stripes, Clock: func() int64 { return w.Clock.Add(1000) },
-		Shared: func() bool { return true },
+		Shared: func() bool { return true }, RemoteLeader: func() bool { return remote },
 	})
 	var running sync.WaitGroup
 	running.Go(func() { c.Run(w.T.Context()) })
@@ -324,6 +328,7 @@ type countingMeta struct {
 	latency  time.Duration
 	requests atomic.Int64
 	contents atomic.Int64 // calls of Extents
+	entries  atomic.Int64 // returned by Names and ReadDir
 	listing  func()       // if set, called before each ReadDir
 }
 
@@ -348,7 +353,9 @@ func (m *countingMeta) GetXattr(ctx context.Context, ino fs.Ino, name string) ([
 func (m *countingMeta) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
 	time.Sleep(m.latency)
 	m.requests.Add(1)
-	return m.Meta.Names(ctx, dir, after, limit)
+	list, err := m.Meta.Names(ctx, dir, after, limit)
+	m.entries.Add(int64(len(list)))
+	return list, err
 }
 
 func (m *countingMeta) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
@@ -357,7 +364,9 @@ func (m *countingMeta) ReadDir(ctx context.Context, dir fs.Ino, after string, li
 	}
 	time.Sleep(m.latency)
 	m.requests.Add(1)
-	return m.Meta.ReadDir(ctx, dir, after, limit)
+	list, err := m.Meta.ReadDir(ctx, dir, after, limit)
+	m.entries.Add(int64(len(list)))
+	return list, err
 }
 
 func (m *countingMeta) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {

@@ -23,8 +23,10 @@
 // Leases are renewed only while the cache is in use, so an idle mount costs nothing and delays no
 // other mount. The first request after a pause goes to the leader while a new lease is on its way.
 //
-// On a slow link, the cache also prefetches directories (prefetch.go) and reads small files ahead
-// (readahead.go).
+// If the leader is another process, the cache also prefetches directories (prefetch.go), reads
+// small files ahead (readahead.go) and lists directories ahead of a walk (listahead.go). All that
+// uses the same requests and leases. It therefore counts toward fs.MaxLeased, and other mounts'
+// changes to what was prefetched wait for this mount's confirmation.
 //
 // Cache.mu is a leaf lock. It is never held during a request or a call of the host.
 package metacache

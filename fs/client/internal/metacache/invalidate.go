@@ -14,6 +14,7 @@ func (c *Cache) subscribe(ctx context.Context) {
 	if err != nil {
 		return
 	}
+	c.remote.Store(c.cfg.Remote())
 	c.mu.Lock()
 	c.resubscribe, c.applied = stop, at
 	c.mu.Unlock()
@@ -73,6 +74,8 @@ func (c *Cache) clearLocked() {
 	clear(c.complete)
 	clear(c.listings)
 	clear(c.patterns)
+	clear(c.walked)
+	clear(c.earlyListings)
 	clear(c.contents)
 	c.oldContents, c.contentBytes = nil, 0
 }

@@ -55,6 +55,7 @@ func (c *Cache) requestLease(ctx context.Context) {
 	sent, generation := c.now(), c.generation
 	c.mu.Unlock()
 	at, err := c.Meta.Lease(ctx)
+	c.remote.Store(c.cfg.Remote())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer func() {
@@ -88,7 +89,7 @@ func (c *Cache) wantLeaseLocked(now monotime) {
 	}
 }
 
-// awaitLeaseLocked waits for the next lease on a slow link, if an entry is invalid without one.
+// awaitLeaseLocked waits for a remote leader's next lease, if an entry is invalid without one.
 // That lease arrives sooner than the response to a new request would, and validates all other
 // entries as well. It unlocks mu while it waits.
 func (c *Cache) awaitLeaseLocked(ctx context.Context, sent monotime) {

@@ -15,6 +15,19 @@ func (c *Cache) Names(ctx context.Context, dir fs.Ino, after string, limit int) 
 	if !c.active.Load() || dir.IsPast() {
 		return c.Meta.Names(ctx, dir, after, limit)
 	}
+	if after != "" {
+		return c.names(ctx, dir, after, limit)
+	}
+	c.awaitEarlyListing(ctx, dir)
+	list, err := c.names(ctx, dir, "", limit)
+	if err == nil {
+		c.listAhead(dir)
+	}
+	return list, err
+}
+
+// names returns a page of a listing, from the cache if possible, and caches it.
+func (c *Cache) names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
 	c.mu.Lock()
 	req := c.beginLocked()
 	var version fs.Version // stays 0 for later pages, which are never a complete listing
@@ -50,7 +63,7 @@ func (c *Cache) Names(ctx context.Context, dir fs.Ino, after string, limit int) 
 		*a = fs.Attr{Ino: a.Ino, Mode: a.Mode & fs.ModeType}
 	}
 	if complete {
-		c.complete[dir], c.listings[dir] = version, cachedListing{version, names}
+		c.complete[dir], c.listings[dir] = version, cachedListing{version, names, new(sequences)}
 	}
 	return list, nil
 }

@@ -7,41 +7,58 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// On a slow link, one request costs about as much as many concurrent ones. The cache therefore
-// prefetches dentries (this file) and reads small files ahead (readahead.go) whenever the
-// round-trip time exceeds prefetchRTT.
+// If the leader is another process, one request costs about as much as many concurrent ones. The
+// cache then prefetches dentries (this file), reads small files ahead (readahead.go) and lists
+// directories ahead (listahead.go).
+//
+// Each of the three pays for its guesses from an allowance, which only the programs' own requests
+// fill. What is fetched in vain thus stays in proportion to what programs use.
 
 const (
-	prefetchRTT = monotime(5 * time.Millisecond)
 	// prefetchPage is the number of entries prefetched after repeated misses in a directory.
 	prefetchPage = 1024
 	// maxPrefetchMisses caps the number of misses in a large directory between two prefetches.
 	maxPrefetchMisses = 64
-	// maxContentSize is the size of the largest file that is cached or read ahead, in bytes.
-	maxContentSize = 16 << 10
-	// contentBudget is the size of each of the two generations of cached content, in bytes.
-	contentBudget = 2 << 20
-	// The read-ahead window, in files. It starts small and doubles while the reader keeps up.
-	minReadAhead, maxReadAhead = 4, 128
-	readAheadBytes             = 256 << 10
+	// A lookup that misses pays for one prefetched entry for each entryCost of the round-trip time.
+	// At most maxEntryAllowance entries are saved up, and a new cache starts with them.
+	entryCost         = monotime(100 * time.Microsecond)
+	maxEntryAllowance = 4 * prefetchPage
 	// maxPatterns is the number of directories whose access pattern is tracked.
 	maxPatterns = 32
+	// walkPause is the pause after which a walk through files or directories counts as ended.
+	walkPause = monotime(time.Second)
 )
+
+// allowance limits how much is fetched ahead of a walk. It lapses when the walk ends.
+type allowance struct {
+	left     int64
+	lastStep monotime
+}
+
+// step records a request that may belong to a walk. It reports whether the one before was recent.
+func (a *allowance) step(now monotime) (recent bool) {
+	recent = now < a.lastStep+walkPause
+	a.lastStep = now
+	if !recent {
+		a.left = 0
+	}
+	return recent
+}
+
+func (a *allowance) earn(amount, most int64) { a.left = min(a.left+amount, most) }
 
 // accessPattern tracks recent lookups and reads in one directory.
 type accessPattern struct {
 	misses, threshold int  // misses since the last prefetch, and how many trigger the next
 	listing           bool // a prefetch is in flight
 
-	order  []fs.Ino // the order in which the files are being read; nil if none was detected
-	last   fs.Ino   // the file read last
-	at     int      // position of last in order
-	upTo   int      // files before this position are cached or being fetched
-	window int      // the number of files in the next read-ahead
+	lastFile fs.Ino // the file read last
+	ahead    int    // the number of files after it that read-ahead has dealt with
+	lastDir  fs.Ino // the subdirectory listed last
 }
 
 func (c *Cache) prefetchingLocked() bool {
-	return c.rtt > prefetchRTT && c.active.Load() && c.runCtx != nil
+	return c.remote.Load() && c.active.Load() && c.runCtx != nil
 }
 
 func (c *Cache) patternLocked(dir fs.Ino) *accessPattern {
@@ -68,22 +85,26 @@ func (c *Cache) prefetchDirLocked(dir fs.Ino, name string) {
 	if !c.prefetchingLocked() {
 		return
 	}
+	c.entryAllowance = min(c.entryAllowance+1+int(c.rtt/entryCost), maxEntryAllowance)
 	p := c.patternLocked(dir)
 	p.misses++
-	if p.misses < p.threshold || p.listing {
+	if p.misses < p.threshold || p.listing || c.entryAllowance < prefetchPage {
 		return
 	}
+	c.entryAllowance -= prefetchPage
 	first := p.threshold == 2
 	p.misses, p.threshold, p.listing = 0, min(2*p.threshold, maxPrefetchMisses), true
 	c.startPrefetchLocked(func(ctx context.Context) {
+		var list []fs.Dirent
 		if first { // errors are ignored: a caller that needs an entry requests it again
 			_, _ = c.GetAttr(ctx, dir)
-			_, _ = c.Names(ctx, dir, "", prefetchPage)
+			list, _ = c.names(ctx, dir, "", prefetchPage)
 		} else {
-			_, _ = c.ReadDir(ctx, dir, name, prefetchPage)
+			list, _ = c.ReadDir(ctx, dir, name, prefetchPage)
 		}
 		c.mu.Lock()
+		defer c.mu.Unlock()
 		p.listing = false
-		c.mu.Unlock()
+		c.entryAllowance += prefetchPage - len(list)
 	})
 }

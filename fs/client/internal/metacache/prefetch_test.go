@@ -154,7 +154,7 @@ func TestReadAheadIsCoherent(t *testing.T) {
 	var inos [files]fs.Ino
 	write := func(c *client.Client, i int) {
 		t.Helper()
-		// some exceed the cache's size limit
+		// some are inline, and some are not
 		want[i] = bytes.Repeat([]byte{byte(r.Uint32())}, 1+r.IntN(20<<10))
 		if err := c.WriteFile(ctx, testcluster.Root, fmt.Sprintf("/%02d", i), want[i], 0o644); err != nil {
 			t.Fatal(err)

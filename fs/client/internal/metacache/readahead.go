@@ -1,50 +1,75 @@
 package metacache
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/wakefs/wakefs/fs"
 )
 
+const (
+	// maxContentSize is the size of the largest file that is read ahead, in bytes.
+	maxContentSize = 256 << 10
+	// maxContentExtents is the most extents that such a file may have.
+	maxContentExtents = 64
+	// maxWrittenSize is the size of the largest file that is cached when it is written, in bytes.
+	maxWrittenSize = 16 << 10
+	// contentBudget is the size of each of the two generations of cached content, in bytes.
+	contentBudget = 8 << 20
+	// fileCost is what a file counts beyond its bytes, for its request and its bookkeeping.
+	fileCost = 8 << 10
+	// Read-ahead reaches at most this many files, and this many bytes, ahead of the reader.
+	maxReadAhead      = 128
+	maxReadAheadBytes = 2 << 20
+	// readAheadGain is the multiple of its own cost for which a file that is read in order pays.
+	readAheadGain = 3
+)
+
 // content is the cached data of a small file.
 type content struct {
-	ready   chan struct{} // closed once the other fields are set
-	version fs.Version    // the DataVersion; 0 if the fetch failed
-	extents []fs.Extent   // all inline
+	version fs.Version    // the DataVersion
+	ready   chan struct{} // closed once extents is set
+	extents []fs.Extent   // all inline; nil if the fetch failed or found another version
 }
 
-// Content returns the attributes and all extents of a small file if its content is cached. Callers
-// use it when they are about to read the file, so it also starts read-ahead of the files that are
-// likely to be read next.
-func (c *Cache) Content(ctx context.Context, ino fs.Ino) (a fs.Attr, extents []fs.Extent, ok bool) {
+// Content returns the attributes and all extents of a small file if its content is cached. With
+// wait, it also waits for content that is being read ahead.
+func (c *Cache) Content(ctx context.Context, ino fs.Ino, wait bool) (a fs.Attr, extents []fs.Extent, ok bool) {
 	c.mu.Lock()
 	cached := c.attrs[ino]
-	a = cached.attr
-	if a.Size == 0 || a.Size > maxContentSize || !c.validLocked(cached.sent, c.now()) {
-		c.mu.Unlock()
-		return a, nil, false
-	}
-	if c.prefetchingLocked() {
-		c.readAheadLocked(&cached)
-	}
-	data := c.contents[ino]
-	if data == nil {
-		data = c.oldContents[ino]
-	}
+	data := c.contentLocked(&cached.attr)
+	valid := data != nil && c.validLocked(cached.sent, c.now())
 	c.mu.Unlock()
-	if data == nil {
+	if !valid {
 		return a, nil, false
+	}
+	if wait {
+		select {
+		case <-data.ready:
+		case <-ctx.Done():
+		}
 	}
 	select {
 	case <-data.ready:
-	case <-ctx.Done():
+		return cached.attr, data.extents, data.extents != nil
+	default:
 		return a, nil, false
 	}
-	return a, data.extents, data.version == a.DataVersion
+}
+
+// contentLocked returns the content of a file's present version, or nil.
+func (c *Cache) contentLocked(a *fs.Attr) *content {
+	data := cmp.Or(c.contents[a.Ino], c.oldContents[a.Ino])
+	if data == nil || data.version != a.DataVersion {
+		return nil
+	}
+	return data
 }
 
 func (c *Cache) insertContentLocked(ino fs.Ino, size int64, data *content) {
+	size = max(size, fileCost)
 	c.contentBytes += size
 	if c.contentBytes > contentBudget {
 		c.oldContents, c.contents, c.contentBytes = c.contents, make(map[fs.Ino]*content), size
@@ -53,9 +78,9 @@ func (c *Cache) insertContentLocked(ino fs.Ino, size int64, data *content) {
 }
 
 // Committed caches the content of a small file that op has just written in full, because programs
-// often read back what they wrote. It does so only on a slow link.
+// often read back what they wrote. It does so only if the leader is remote.
 func (c *Cache) Committed(a *fs.Attr, op *fs.Commit) {
-	if a.Size == 0 || a.Size > maxContentSize {
+	if a.Size == 0 || a.Size > maxWrittenSize {
 		return
 	}
 	end := int64(0)
@@ -79,105 +104,95 @@ func (c *Cache) Committed(a *fs.Attr, op *fs.Commit) {
 	c.insertContentLocked(a.Ino, a.Size, data)
 }
 
-// readAheadLocked records a read of a small file. If the files of its directory are being read in
-// order, it fetches the next ones in the background.
-func (c *Cache) readAheadLocked(file *cachedAttr) {
-	list, ino := c.listings[file.dir].names, file.attr.Ino
-	if len(list) == 0 {
+// ReadAhead records that a program reads the start of a file. If the files of its directory are
+// being read in order, it fetches this one and the next ones in the background. So it does at a
+// directory's first file, if those of another directory have just been read in order.
+func (c *Cache) ReadAhead(ino fs.Ino) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.prefetchingLocked() {
 		return
 	}
+	file := c.attrs[ino]
+	files := c.filesLocked(file.dir)
+	if _, listed := files.position(ino, byInode); !listed {
+		return
+	}
+	c.fileAllowance.step(c.now())
 	p := c.patternLocked(file.dir)
-	before := p.last
-	p.last = ino
-	if before == ino {
+	steps, known := files.distance(p.lastFile, ino, c.fileOrder)
+	o, follows := files.detect(p.lastFile, ino, c.fileOrder)
+	at, _ := files.position(ino, o)
+	overtaken := known && p.ahead > 0 && -maxSkip <= steps && steps <= 0
+	switch {
+	case overtaken: // by another thread of the reader
 		return
+	case follows && o == c.fileOrder:
+		p.ahead = max(p.ahead-steps, 0)
+	default:
+		p.ahead = 0
 	}
-	if at, ok := follows(p.order, p.at, ino); ok {
-		p.at = at
-	} else {
-		p.order, p.window = detectOrder(list, before, ino), minReadAhead
-		p.at = slices.Index(p.order, ino)
-		p.upTo = p.at + 1
+	p.lastFile = ino
+	c.fileOrder = o
+	if follows {
+		c.fileAllowance.earn(readAheadGain*readCost(&file.attr), maxReadAheadBytes)
 	}
-	if p.order == nil || p.upTo-p.at > p.window/2 {
-		return
+	if follows || at < maxSkip {
+		p.ahead = c.fetchFilesLocked(files.inos[o][at:], p.ahead)
 	}
-	bytes := int64(0)
-	for n := 0; n < p.window && p.upTo < len(p.order) && bytes < readAheadBytes; p.upTo++ {
-		a := c.attrs[p.order[p.upTo]].attr
-		if !a.IsRegular() || a.Size == 0 || a.Size > maxContentSize || c.hasContentLocked(&a) {
+}
+
+// readCost returns what reading a file ahead takes from the allowance.
+func readCost(a *fs.Attr) int64 {
+	if a.Size > maxContentSize {
+		return fileCost
+	}
+	return fileCost + a.Size
+}
+
+// fetchFilesLocked fetches small files from the start of a list, within the limits of read-ahead.
+// done is the number of files after the first that earlier calls have dealt with. It returns the
+// new number.
+func (c *Cache) fetchFilesLocked(files []fs.Ino, done int) int {
+	reach := int64(0)
+	for i, ino := range files[:min(len(files), maxReadAhead)] {
+		a := c.attrs[ino].attr
+		reach += readCost(&a)
+		if i <= done && done > 0 {
 			continue
 		}
-		n, bytes = n+1, bytes+a.Size
-		data := &content{ready: make(chan struct{})}
-		c.insertContentLocked(a.Ino, a.Size, data)
-		c.startPrefetchLocked(func(ctx context.Context) { c.fetchContent(ctx, a.Ino, data) })
-	}
-	p.window = min(2*p.window, maxReadAhead)
-}
-
-func (c *Cache) hasContentLocked(a *fs.Attr) bool {
-	data := c.contents[a.Ino]
-	if data == nil {
-		return false
-	}
-	select {
-	case <-data.ready:
-		return data.version == a.DataVersion
-	default:
-		return true
-	}
-}
-
-// maxSkip is the largest step through a directory that still counts as reading in order.
-const maxSkip = 8
-
-// follows returns the position of ino if it is at most maxSkip after at.
-func follows(order []fs.Ino, at int, ino fs.Ino) (int, bool) {
-	for i := at + 1; i < len(order) && i <= at+maxSkip; i++ {
-		if order[i] == ino {
-			return i, true
+		if reach > maxReadAheadBytes || c.fileAllowance.left <= 0 {
+			break
 		}
-	}
-	return 0, false
-}
-
-// detectOrder returns the directory's inodes in an order in which ino closely follows before, or
-// nil. It tries name order, which programs sort by, and inode order, which readdir returns.
-func detectOrder(list []listEntry, before, ino fs.Ino) []fs.Ino {
-	order := make([]fs.Ino, len(list))
-	for i := range list {
-		order[i] = list[i].ino
-	}
-	for range 2 {
-		if at := slices.Index(order, before); at >= 0 {
-			if _, ok := follows(order, at, ino); ok {
-				return order
-			}
+		if a.Size > 0 && a.Size <= maxContentSize && c.contentLocked(&a) == nil {
+			c.fileAllowance.left -= readCost(&a)
+			data := &content{version: a.DataVersion, ready: make(chan struct{})}
+			c.insertContentLocked(ino, a.Size, data)
+			c.startPrefetchLocked(func(ctx context.Context) { c.fetchContent(ctx, ino, data) })
 		}
-		slices.Sort(order)
+		done = i
 	}
-	return nil
+	return done
 }
 
-// fetchContent reads a whole small file and marks into as ready.
+// fetchContent reads a whole small file, all its extents at once, and marks into as ready.
 func (c *Cache) fetchContent(ctx context.Context, ino fs.Ino, into *content) {
 	defer close(into.ready)
 	attr, extents, err := c.Meta.Extents(ctx, ino, 0, maxContentSize)
-	if err != nil || attr.Size > maxContentSize {
+	if err != nil || attr.DataVersion != into.version || len(extents) > maxContentExtents {
 		return
 	}
-	own := make([]fs.Extent, 0, len(extents))
-	for i := range extents {
-		e := extents[i]
+	own := slices.Clone(extents)
+	errs := make([]error, len(own))
+	var reads sync.WaitGroup
+	for i, e := range extents {
 		if e.Inline == nil {
-			b := make([]byte, e.Len)
-			if c.cfg.ReadExtent(ctx, &e, 0, b) != nil {
-				return // a real read will report the error
-			}
-			e = fs.Extent{Off: e.Off, Len: e.Len, Inline: b}
+			own[i] = fs.Extent{Off: e.Off, Len: e.Len, Inline: make([]byte, e.Len)}
+			reads.Go(func() { errs[i] = c.cfg.ReadExtent(ctx, &e, 0, own[i].Inline) })
 		}
-		own = append(own, e)
 	}
-	into.extents, into.version = own, attr.DataVersion
+	reads.Wait()
+	if cmp.Or(errs...) == nil { // otherwise the program's own read reports the error
+		into.extents = own
+	}
 }
