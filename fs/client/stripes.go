@@ -61,6 +61,22 @@ func (s *Stripes) Write(
 	return s.store.Write(ctx, id, owner, data)
 }
 
+// UseRelays makes Write send only the data of a large stripe, to a node that computes the parity. If
+// that node fails, Write stores the stripe itself, under a new ID from m. Call it before any write.
+func (s *Stripes) UseRelays(m fs.Meta) {
+	s.store.UseRelays(func(ctx context.Context) (fs.StripeID, error) {
+		_, id, err := m.Alloc(ctx)
+		return id, err
+	})
+}
+
+// Relay serves fs.StripeRelay on a node. Data and busy are as for Write.
+func (s *Stripes) Relay(
+	ctx context.Context, st fs.Stripe, owner fs.Owner, data []byte,
+) (missing uint32, busy bool, err error) {
+	return s.store.Relay(ctx, st, owner, data)
+}
+
 // Read fills dst from a striped extent, starting skip bytes into it, and falls back to parity if a
 // shard fails. Errors: KindUnavailable if too few shards are readable, and KindNotFound if the
 // extent is stale and must be looked up again.

@@ -123,6 +123,9 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	cluster.Meta, cluster.service, cluster.servers = session, service, servers
 	stripes := client.NewStripes(cluster, client.WithTimeouts(servers), rand.Uint64())
 	stripes.Patient.Store(true)
+	if !c.local {
+		stripes.UseRelays(session)
+	}
 	fetcher := &remoteFetcher{cluster: cluster, options: options, nodes: map[string]*wire.Admin{}}
 	a.group.OnClose(fetcher.close)
 	stripes.Fetch = fetcher.fetch
@@ -132,7 +135,7 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	a.frontend.open(client.Options{
 		Meta: session, Stripes: stripes, Clock: env.clock, Log: files, Postpones: true, Relaxed: cfg.Relaxed,
 		Distant: always, RemoteLeader: always,
-		Shared:  shared,
+		Shared: shared,
 	})
 	if err := stripes.Refresh(ctx); err != nil {
 		return a, err

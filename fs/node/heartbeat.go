@@ -19,6 +19,7 @@ func (n *Node) openStripes(ctx context.Context) error {
 	if err := n.heartbeat(ctx); err != nil {
 		return err
 	}
+	n.relay.Store(n.stripes)
 	n.group.Go(func(ctx context.Context) {
 		for failing := false; ; {
 			select {

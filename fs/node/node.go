@@ -75,6 +75,7 @@ type Node struct {
 	servers  *disks.Cluster
 	stripes  *client.Stripes
 	janitor  atomic.Pointer[client.Janitor]
+	relay    atomic.Pointer[client.Stripes] // stripes, once they have a cluster map
 	scrubber *scrub.Scrubber
 	repair   api.RepairETA
 	offsite  *offsite.Service

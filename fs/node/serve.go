@@ -21,8 +21,20 @@ func (n *Node) newServer() *wire.Server {
 	n.wire.ServeMeta(&n.served)
 	n.wire.ServeRaft(n.raft)
 	n.wire.ServeShards(n.servers) // including remote disks, for clients that reach only this node
+	n.wire.ServeRelay(n.relayStripe)
 	n.api.Register(n.wire, n.health, n.tracker, n.peers.Process(), n.meta.Position)
 	return n.wire
+}
+
+// relayStripe encodes and stores a stripe for a mount without disks.
+func (n *Node) relayStripe(
+	ctx context.Context, st fs.Stripe, owner fs.Owner, data []byte,
+) (missing uint32, busy bool, err error) {
+	stripes := n.relay.Load()
+	if stripes == nil {
+		return 0, false, fs.Errorf("relay stripe", fs.KindUnavailable, "", "the node is still starting")
+	}
+	return stripes.Relay(ctx, st, owner, data)
 }
 
 // openWire starts serving on the socket and, if there is one, the TCP listener.

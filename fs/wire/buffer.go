@@ -55,7 +55,7 @@ func resize(b []byte, n int) []byte {
 // budget is a weighted semaphore that limits the memory for bulk data in flight, over all
 // connections of a server. Waiters are served in FIFO order, so that large requests do not starve.
 // It cannot deadlock: a call acquires at most once, and waits for nothing else that needs the
-// budget.
+// budget. A relay does wait for that of other servers, but relays hold only a part of it.
 type budget struct {
 	mu    sync.Mutex
 	free  int // bytes

@@ -3,11 +3,11 @@
 //
 // # Use
 //
-// Register services with a Server (ServeMeta, ServeShards, ServeRaft, Handle), then pass it
-// listeners (Serve). On the client side, MetaClient implements fs.MetaService, Servers implements
-// fs.Servers, and Admin calls the handlers registered with Handle. Listen and NetDialer provide
-// unix sockets and TCP, with or without TLS. Memory is an in-process network on which tests inject
-// delays, resets and partitions.
+// Register services with a Server (ServeMeta, ServeShards, ServeRelay, ServeRaft, Handle), then
+// pass it listeners (Serve). On the client side, MetaClient implements fs.MetaService, Servers
+// implements fs.Servers, and Admin calls the handlers registered with Handle. Listen and NetDialer
+// provide unix sockets and TCP, with or without TLS. Memory is an in-process network on which tests
+// inject delays, resets and partitions.
 //
 // # Protocol
 //

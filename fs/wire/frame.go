@@ -209,5 +209,8 @@ const (
 	mUpdateDelegations
 	mRecalledDelegations
 
+	// Bulk, for the node as a whole.
+	mStripePut
+
 	methodEnd
 )

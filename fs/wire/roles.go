@@ -57,7 +57,7 @@ var readMethods = [methodEnd]bool{
 // writeMethods are the other methods that a Mount may call. mayPropose further restricts its Txs.
 // It deletes no shards: the sweep collects those that are unreferenced.
 var writeMethods = [methodEnd]bool{
-	mPropose: true, mLock: true, mTestLock: true, mUpdateDelegations: true, mShardPut: true,
+	mPropose: true, mLock: true, mTestLock: true, mUpdateDelegations: true, mShardPut: true, mStripePut: true,
 }
 
 // may reports whether the role may make the request. Nothing must have been decoded from r yet.

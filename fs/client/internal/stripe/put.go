@@ -21,6 +21,7 @@ type putResult struct {
 type putOptions struct {
 	timeout time.Duration // stragglers are not given up on before this
 	all     bool          // no shard may be missing
+	leave   bool          // the shards of a failed attempt are left to the sweep
 }
 
 // put stores the shards of one stripe on one group, in parallel.
@@ -76,7 +77,7 @@ func (s *Store) put(
 			<-results
 		}
 		enc.Release()
-		if !good && !foreign {
+		if !good && !foreign && !o.leave {
 			// the janitor sweeps any shards that remain
 			_ = s.Delete(context.WithoutCancel(ctx), fs.Stripe{ID: id, PG: pg.ID})
 		}
@@ -84,7 +85,7 @@ func (s *Store) put(
 	w.busy = waiting > 0
 	if w.busy {
 		done := func() {}
-		if !good {
+		if !good && !o.leave {
 			done = s.abandon(fs.ShardAddr{PG: pg.ID, Stripe: id})
 		}
 		ended := make(chan struct{})

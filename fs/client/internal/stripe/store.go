@@ -41,6 +41,10 @@ type Store struct {
 
 	stragglers sync.Map // has a chan struct{} for each busy put, closed when its last shard ends
 
+	newID   func(context.Context) (fs.StripeID, error) // nil unless relays are used
+	relays  sync.Map                                   // machine → *relayState
+	relayed chan struct{}                              // a semaphore for the stripes of other writers
+
 	mu struct {
 		sync.Mutex
 		m       fs.ClusterMap
@@ -64,7 +68,7 @@ type Store struct {
 
 // New returns a Store. It fetches the cluster map on first use.
 func New(cfg Config) *Store {
-	s := &Store{cfg: cfg}
+	s := &Store{cfg: cfg, relayed: make(chan struct{}, maxRelayed)}
 	s.LimitBuffers(DefaultBuffers)
 	s.mu.rng = rand.New(rand.NewPCG(cfg.Seed, 0))
 	s.mu.load = make(map[fs.PGID]int64)

@@ -21,7 +21,8 @@ const (
 // Write stores data, which is 1 to fs.MaxStripe bytes long, as stripe id, and returns the stripe's
 // record for an fs.Commit. On return, at least K+1 shards are durable, or all of them if the scheme
 // has fewer, or all but those that the leader has waived (fs.PG.Absent); the record's Missing lists
-// any others. If a placement group fails, Write tries another.
+// any others. If a placement group fails, Write tries another. After UseRelays, the record may have
+// another ID.
 //
 // Write may overwrite the spare capacity of data. The caller must not change data during the call,
 // nor afterwards if busy is true: a straggler may still be reading it.
@@ -31,6 +32,11 @@ const (
 func (s *Store) Write(
 	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte,
 ) (st fs.Stripe, busy bool, err error) {
+	st, relayed, busy, err := s.writeThroughRelay(ctx, id, owner, data)
+	if relayed || err != nil {
+		return st, busy, err
+	}
+	id = st.ID
 	var wait spaceWait
 	for {
 		err = s.retryDuringOutage(ctx, func(outage bool) error {

@@ -1,0 +1,15 @@
+package fs
+
+import "context"
+
+// StripeRelay is a remote ShardStore whose node also encodes and stores whole stripes, so that the
+// writer need not send their parity.
+type StripeRelay interface {
+	// PutStripe stores data as the stripe st.ID in the group st.PG, whose members must be those of
+	// st.WrittenTo. It returns the value for Stripe.Missing; all other shards are durable, and they
+	// are more than K. Without data, it only checks that the node is a relay.
+	//
+	// After an error, any of the shards may be stored, or appear later, so the ID must not be used
+	// again. A node of release 0.4.0 or earlier returns KindUnsupported.
+	PutStripe(ctx context.Context, st Stripe, owner Owner, data []byte) (missing uint32, err error)
+}
