@@ -6,7 +6,8 @@
 // deletes stripes. health.go holds the timeouts and the backoff for slow and failing servers,
 // and outage.go decides between waiting and failing when too few are left.
 //
-// A process without disks lets a node compute the parity of large stripes (relay.go).
+// A process without disks lets a node compute the parity of large stripes (relay.go), unless its
+// link is fast (uplink.go).
 //
 // The package also manages the memory of write buffers: a pool (pool.go) and a Budget that bounds
 // their total size (budget.go).

@@ -2,6 +2,7 @@ package stripe
 
 import (
 	"context"
+	"math/bits"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -44,13 +45,49 @@ type relay struct {
 // before any write.
 func (s *Store) UseRelays(newID func(context.Context) (fs.StripeID, error)) { s.newID = newID }
 
+// writeLarge is Write for a stripe that a relay may encode.
+func (s *Store) writeLarge(
+	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte,
+) (st fs.Stripe, busy bool, err error) {
+	fast, end := s.uplink.begin()
+	sent := 0
+	defer func() { end(sent) }()
+	if !fast {
+		var relayed bool
+		st, relayed, busy, err = s.writeThroughRelay(ctx, id, owner, data)
+		if relayed {
+			sent = len(data)
+		}
+		if relayed || err != nil {
+			return st, busy, err
+		}
+		id = st.ID
+	}
+	st, straggles, err := s.writeShards(ctx, id, owner, data)
+	if err == nil {
+		sent = s.storedBytes(&st)
+	}
+	return st, busy || straggles, err
+}
+
+// storedBytes returns the size of the shards that a stripe has.
+func (s *Store) storedBytes(st *fs.Stripe) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	pg, known := s.mu.byID[st.PG]
+	if !known {
+		return 0
+	}
+	return (len(pg.Members) - bits.OnesCount32(st.Missing)) * pg.Scheme.ShardLen(int(st.Len))
+}
+
 // writeThroughRelay tries to store a stripe through a relay. If that does not happen, ok is false,
 // and st has the ID under which the caller must store it.
 func (s *Store) writeThroughRelay(
 	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte,
 ) (st fs.Stripe, ok, busy bool, err error) {
 	st.ID = id
-	if s.newID == nil || len(data) < minRelayed || fs.MayUseReserve(ctx) || len(s.recentlyFull()) > 0 {
+	if fs.MayUseReserve(ctx) || len(s.recentlyFull()) > 0 {
 		return st, false, false, nil
 	}
 	pg, done, ok := s.pick(len(data), false, false, nil)
@@ -174,9 +211,6 @@ func awaitRelay(ctx context.Context, node fs.ShardStore, size int, ended <-chan 
 func (s *Store) Relay(
 	ctx context.Context, st fs.Stripe, owner fs.Owner, data []byte,
 ) (missing uint32, busy bool, err error) {
-	if len(data) == 0 {
-		return 0, false, nil
-	}
 	select {
 	case s.relayed <- struct{}{}:
 	default:
@@ -189,6 +223,9 @@ func (s *Store) Relay(
 			<-s.relayed
 		}
 	}()
+	if len(data) == 0 {
+		return 0, false, nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, maxWriteTimeout)
 	defer cancel()
 	pg, err := s.Group(ctx, st.PG)

@@ -43,7 +43,8 @@ type Store struct {
 
 	newID   func(context.Context) (fs.StripeID, error) // nil unless relays are used
 	relays  sync.Map                                   // machine → *relayState
-	relayed chan struct{}                              // a semaphore for the stripes of other writers
+	uplink  uplink
+	relayed chan struct{} // a semaphore for the stripes of other writers
 
 	mu struct {
 		sync.Mutex

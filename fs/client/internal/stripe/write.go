@@ -32,11 +32,16 @@ const (
 func (s *Store) Write(
 	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte,
 ) (st fs.Stripe, busy bool, err error) {
-	st, relayed, busy, err := s.writeThroughRelay(ctx, id, owner, data)
-	if relayed || err != nil {
-		return st, busy, err
+	if s.newID == nil || len(data) < minRelayed {
+		return s.writeShards(ctx, id, owner, data)
 	}
-	id = st.ID
+	return s.writeLarge(ctx, id, owner, data)
+}
+
+// writeShards is Write without a relay.
+func (s *Store) writeShards(
+	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte,
+) (st fs.Stripe, busy bool, err error) {
 	var wait spaceWait
 	for {
 		err = s.retryDuringOutage(ctx, func(outage bool) error {
