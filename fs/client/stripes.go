@@ -61,8 +61,9 @@ func (s *Stripes) Write(
 	return s.store.Write(ctx, id, owner, data)
 }
 
-// UseRelays makes Write send only the data of a large stripe, to a node that computes the parity. If
-// that node fails, Write stores the stripe itself, under a new ID from m. Call it before any write.
+// UseRelays makes Write send only the data of a large stripe, to a node that computes the parity.
+// If that node fails, Write stores the stripe itself, under a new ID from m. Call it before any
+// write.
 func (s *Stripes) UseRelays(m fs.Meta) {
 	s.store.UseRelays(func(ctx context.Context) (fs.StripeID, error) {
 		_, id, err := m.Alloc(ctx)

@@ -39,8 +39,9 @@ func (s *metaSession) UpdateDelegations(ctx context.Context, updates []fs.Delega
 	return renewed, cl.decodeErr()
 }
 
-// callIfSupported makes a call, unless the leader lacks its method. An older node refuses the method
-// even if it does not lead, so the refusal counts only after a request that finds the leader.
+// callIfSupported makes a call, unless the leader lacks its method. An older node refuses the
+// method even if it does not lead, so the refusal counts only after a request that finds the
+// leader.
 func (s *metaSession) callIfSupported(ctx context.Context, cl *call) (supported bool, err error) {
 	if err := s.call(ctx, cl); fs.KindOf(err) != fs.KindUnsupported {
 		return true, err

@@ -17,8 +17,8 @@
 //     file nor change its content until it has acknowledged the loss.
 //  5. A mount with a delegation keeps locks that its programs have released (delegate.go). They
 //     exclude like all others, and only the mount's update or invariant 3 ends them. A conflicting
-//     request recalls the delegation and waits. It is never queued, or judged for deadlock, behind a
-//     kept lock of a live session, and a file with waiters is not delegated. A request that must
+//     request recalls the delegation and waits. It is never queued, or judged for deadlock, behind
+//     a kept lock of a live session, and a file with waiters is not delegated. A request that must
 //     not block is refused if the mount stays silent.
 //  6. A session with a delegation is fenced only when that has expired, and loses only the ranges
 //     that are asked for. Its fence is lifted if it then shows that its programs held none of them.

@@ -29,7 +29,7 @@ type heldLocks struct {
 	onLoss func(fs.Ino) // may be nil; see LockLosses
 
 	delegations map[fs.Ino]*delegation
-	asked       chan struct{} // gets a token when a delegation is asked for; nil unless RunDelegations runs
+	asked       chan struct{} // signals a request for one; nil unless RunDelegations runs
 }
 
 // Lock implements fs.Meta.

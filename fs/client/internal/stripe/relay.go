@@ -15,8 +15,8 @@ import (
 //
 // The relay makes one attempt, by the rules of put. After any failure the writer stores the stripe
 // itself, so all handling of outages and full disks stays in one place. It takes a new ID for that,
-// because the relay may still be at work. A relay deletes nothing, since the ID is only the caller's
-// word; the sweep collects what a failed attempt leaves.
+// because the relay may still be at work. A relay deletes nothing, since the ID is only the
+// caller's word; the sweep collects what a failed attempt leaves.
 
 const (
 	// minRelayed is the size from which the parity takes longer to send than the extra hop, in bytes.
@@ -206,8 +206,8 @@ func awaitRelay(ctx context.Context, node fs.ShardStore, size int, ended <-chan 
 	return fs.Errorf("store stripe", fs.KindUnavailable, "", "the node that was to encode it does not respond")
 }
 
-// Relay is the node's side of fs.StripeRelay. It may overwrite the spare capacity of data. If busy is
-// true, a straggler may still be reading the data.
+// Relay is the node's side of fs.StripeRelay. It may overwrite the spare capacity of data. If busy
+// is true, a straggler may still be reading the data.
 func (s *Store) Relay(
 	ctx context.Context, st fs.Stripe, owner fs.Owner, data []byte,
 ) (missing uint32, busy bool, err error) {

@@ -113,8 +113,8 @@ func (w *relayWorld) must(err error) {
 
 func (w *relayWorld) disk(id fs.ServerID) *chunks.Mem { return w.disks[id].(*chunks.Mem) }
 
-// write stores a stripe, and checks its record against the disks. It also returns the bytes sent for
-// each byte, and whether the stripe has its first ID.
+// write stores a stripe, and checks its record against the disks. It also returns the bytes sent
+// for each byte, and whether the stripe has its first ID.
 func (w *relayWorld) write() (st fs.Stripe, cost float64, firstID bool) {
 	w.t.Helper()
 	ctx := w.t.Context()

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// A relay saves a third of the writer's link, but the data crosses the network twice: that took 13 %
-// more CPU time in all, and as much of the rate where no link was full. So a writer sends the parity
-// itself while its link is seen to be faster than 1 Gbit/s. There, a relay gains 48 %.
+// A relay saves a third of the writer's link, but the data crosses the network twice: that took 13
+// % more CPU time in all, and as much of the rate where no link was full. So a writer sends the
+// parity itself while its link is seen to be faster than 1 Gbit/s. There, a relay gains 48 %.
 const (
 	fastUplink    = 135e6    // bytes per second
 	minUplinkLoad = 32 << 20 // bytes; less says nothing about the rate
