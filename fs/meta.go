@@ -289,8 +289,8 @@ type Lock struct {
 	// Acknowledges says that the session answers KindLockLost with LockAcknowledge. Mounts of
 	// release 0.4.0 or earlier do not.
 	Acknowledges bool
-	// Keep lets a mount's session keep the lock after its release, or this release to itself; see
-	// Delegator. Without it, the session keeps no lock on the file afterwards. The leader ignores it.
+	// Keep lets a mount's session keep the lock when its owner releases it; see Delegator. A request
+	// without it first gives back all kept locks on the file.
 	Keep bool
 }
 

@@ -8,12 +8,13 @@ import (
 
 // This file carries fs.Delegator.
 
-// LockAndKeep implements fs.Delegator. It is a lock request with a trailing flag, which a leader of
-// release 0.4.0 or earlier ignores.
+// LockAndKeep implements fs.Delegator. It is a lock request with Keep, which a leader of release
+// 0.4.0 or earlier ignores.
 func (s *metaSession) LockAndKeep(ctx context.Context, l fs.Lock) (fs.DelegationID, error) {
 	cl := s.newCall("lock", mLock)
 	defer cl.free()
-	cl.req = fs.AppendBool(appendLock(cl.req, &l), true)
+	l.Keep = true
+	cl.req = appendLock(cl.req, &l)
 	if err := s.callLock(ctx, cl, &l); err != nil {
 		return 0, err
 	}

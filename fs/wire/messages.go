@@ -230,7 +230,8 @@ func appendLock(b []byte, l *fs.Lock) []byte {
 		b = fs.AppendUint(b, l.PID)
 		b = fs.AppendBool(b, l.Wait)
 		b = fs.AppendBool(b, l.Again)
-		return fs.AppendBool(b, l.Acknowledges)
+		b = fs.AppendBool(b, l.Acknowledges)
+		return fs.AppendBool(b, l.Keep)
 	})
 }
 
@@ -239,6 +240,7 @@ func decodeLock(d *fs.Decoder) (l fs.Lock) {
 		l = fs.Lock{
 			Ino: fs.Ino(r.Uint()), Flock: r.Bool(), Owner: r.Uint(), Type: fs.LockType(r.Uint()),
 			Start: r.Int(), End: r.Int(), PID: r.Uint32(), Wait: r.Bool(), Again: r.Bool(), Acknowledges: r.Bool(),
+			Keep: r.Bool(),
 		}
 	})
 	return l

@@ -119,12 +119,11 @@ func serveKeepAlive(ctx context.Context, m fs.Meta, r *request) error {
 
 func serveLock(ctx context.Context, m fs.Meta, r *request) error {
 	l := decodeLock(&r.d)
-	keep := r.d.Bool()
 	if err := r.malformed(); err != nil {
 		return err
 	}
 	delegator, ok := m.(fs.Delegator)
-	if !keep || !ok {
+	if !l.Keep || !ok {
 		return m.Lock(ctx, l)
 	}
 	id, err := delegator.LockAndKeep(ctx, l)

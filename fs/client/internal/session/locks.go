@@ -126,6 +126,7 @@ func (h *heldLocks) send(ctx context.Context, s fs.Meta, l fs.Lock) error {
 	if err := h.checkFrozen(); err != nil {
 		return err
 	}
+	l.Keep = false
 	return s.Lock(ctx, l)
 }
 
@@ -193,7 +194,9 @@ func (h *heldLocks) recordLocked(l fs.Lock) {
 	})
 	h.list = append(h.list, rest...)
 	if l.Type != fs.Unlock {
-		l.Wait, l.Again = false, true
+		l.Wait = false
+		l.Keep = false
+		l.Again = true
 		h.list = append(h.list, l)
 	}
 	h.kept.save(ownerOf(&l), h.list)
