@@ -146,6 +146,10 @@ func (t *testbed) scaled(n int) int {
 	return n
 }
 
+func (t *testbed) shape(rtt time.Duration) link.Shape {
+	return link.Shape{ClientRTT: rtt, ServerRTT: nodeRTT, Mbit: t.config.network.mbit}
+}
+
 // effort is what a row's operations have caused.
 type effort struct {
 	link.Counts
@@ -159,7 +163,7 @@ func (t *testbed) measure(ctx context.Context, n int, operations func() error) (
 	if err != nil {
 		return effort{}, err
 	}
-	t.net.Set(link.Shape{ClientRTT: t.rtt, ServerRTT: nodeRTT, Mbit: t.config.network.mbit})
+	t.net.Set(t.shape(t.rtt))
 	t.net.Take()
 	took, err := timed(operations)
 	counts := t.net.Take()

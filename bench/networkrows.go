@@ -13,9 +13,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/bench/internal/link"
 	"github.com/wakefs/wakefs/bench/sqliteload"
 )
 
@@ -37,6 +39,8 @@ var networkRows = []networkRow{
 	{"turns", "turns of two mounts at a lock", goal{}, (*testbed).takeTurns},
 	{"random-cold", "random reads, cold", goal{atMost, 1.05}, (*testbed).readCold},
 	{"random-again", "random reads, after a remount", goal{}, (*testbed).readAgain},
+	{"random-cached", "random reads, after a remount with --cache", goal{atMost, 0.05}, (*testbed).readCached},
+	{"read", "MiB read, cold", goal{}, (*testbed).read},
 	{"write", "MiB written", goal{}, (*testbed).write},
 }
 
@@ -264,32 +268,47 @@ func setLock(f *os.File, kind int16) error {
 	}
 }
 
-func (t *testbed) readCold(ctx context.Context) error { return t.readRandomly(ctx, 0) }
+func (t *testbed) readCold(ctx context.Context) error { return t.readRandomly(ctx, false) }
 
-func (t *testbed) readAgain(ctx context.Context) error { return t.readRandomly(ctx, 1) }
+func (t *testbed) readAgain(ctx context.Context) error { return t.readRandomly(ctx, true) }
 
-// readRandomly reads pages of a large file on a new mount, after some earlier mounts have read the
-// same ones.
-func (t *testbed) readRandomly(ctx context.Context, earlier int) error {
+func (t *testbed) readCached(ctx context.Context) error {
+	cache, err := os.MkdirTemp(t.dir, "cache-")
+	if err != nil {
+		return err
+	}
+	flags := t.mount.more
+	t.mount.more = slices.Concat(flags, []string{"--cache", cache})
+	err = t.readRandomly(ctx, true)
+	t.mount.more = flags
+	return errors.Join(err, t.remount(ctx), os.RemoveAll(cache))
+}
+
+// readRandomly reads pages of a large file on a new mount. With again, an earlier mount has read
+// them across a short link.
+func (t *testbed) readRandomly(ctx context.Context, again bool) error {
 	size := t.sizes.network.large
 	path, err := t.input("large", func(path string) error { return writeStream(ctx, path, size) })
 	if err != nil {
 		return err
 	}
-	pages := rand.New(rand.NewPCG(5, 6)).Perm(int(size / page))[:t.scaled(t.sizes.network.reads)]
-	read := func() error { return readPages(path, pages) }
-	for range earlier {
+	pages := rand.New(rand.NewPCG(5, 6)).Perm(int(size / page))[:t.sizes.network.reads]
+	if again {
 		if err := t.remount(ctx); err != nil {
 			return err
 		}
-		if err := read(); err != nil {
+		t.net.Set(t.shape(time.Millisecond))
+		err := readPages(path, pages)
+		t.net.Set(link.Shape{})
+		if err != nil {
 			return err
 		}
 	}
 	if err := t.remount(ctx); err != nil {
 		return err
 	}
-	_, err = t.measure(ctx, len(pages), read)
+	pages = pages[:t.scaled(len(pages))]
+	_, err = t.measure(ctx, len(pages), func() error { return readPages(path, pages) })
 	return err
 }
 
@@ -312,6 +331,23 @@ func readPages(path string, pages []int) error {
 			return fmt.Errorf("%s: page %d is not what was written", path, p)
 		}
 	}
+	return nil
+}
+
+func (t *testbed) read(ctx context.Context) error {
+	size := t.sizes.network.large
+	path, err := t.input("large", func(path string) error { return writeStream(ctx, path, size) })
+	if err != nil {
+		return err
+	}
+	if err := t.remount(ctx); err != nil {
+		return err
+	}
+	caused, err := t.measure(ctx, int(size>>20), func() error { return readStream(ctx, path, size) })
+	if err != nil {
+		return err
+	}
+	t.record(", bytes received per byte", forEach, goal{atMost, 1.05}, float64(caused.Received)/float64(size))
 	return nil
 }
 

@@ -32,11 +32,12 @@ var allowed = map[string]string{
 	"fs/conformance":     "fs fs/disk fs/testkit",
 	"fs/testkit":         "",
 
-	"fs/client":                      "fs fs/acl fs/kept fs/client/internal/...",
+	"fs/client":                      "fs fs/acl fs/disk fs/kept fs/client/internal/...",
 	"fs/client/internal/session":     "fs fs/internal/replay fs/kept",
 	"fs/client/internal/writelog":    "fs fs/kept ./session",
 	"fs/client/internal/metacache":   "fs ./session",
 	"fs/client/internal/stripe":      "fs chunks/ec chunks/conscience chunks/protection",
+	"fs/client/internal/stripecache": "fs fs/disk",
 	"fs/client/internal/janitor":     "fs chunks/ec chunks/protection ./stripe",
 	"fs/client/internal/testcluster": "fs fs/client fs/testkit chunks meta",
 

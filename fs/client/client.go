@@ -10,6 +10,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client/internal/metacache"
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
+	"github.com/wakefs/wakefs/fs/client/internal/stripecache"
 )
 
 // Options configure a Client. Meta, Stripes and Clock are required.
@@ -18,6 +19,8 @@ type Options struct {
 	Stripes *Stripes
 	Clock   func() int64 // ns since the Unix epoch
 	Log     *slog.Logger // nil discards the log
+	// StripeCache, if set, serves reads of files.
+	StripeCache *StripeCache
 	// Kept, if set, is Meta. Another process can then continue where this client stops.
 	Kept *KeptSession
 
@@ -90,6 +93,8 @@ type Client struct {
 	budget   *stripe.Budget // limits the write buffers
 	inlined  atomic.Int64   // bytes that flushes have wanted to store inline; see Options.InlineTotal
 
+	stripeCache *stripecache.Cache // may be nil
+
 	openWriters atomic.Int64 // sum of the files' mu.writers
 
 	mu struct {
@@ -119,9 +124,12 @@ func New(o Options) *Client {
 		c.stripes = o.Stripes.store
 		c.budget = c.stripes.BudgetFor(o.Meta)
 	}
+	if o.StripeCache != nil {
+		c.stripeCache = o.StripeCache.cache
+	}
 	if o.Shared != nil {
 		c.cache = metacache.New(o.Meta, metacache.Config{
-			Invalidate: c.recalled, Remote: c.remoteLeader, ReadExtent: c.stripes.Read,
+			Invalidate: c.recalled, Remote: c.remoteLeader, Extents: c.extentsAndReader,
 		})
 		c.meta = c.cache
 	}
@@ -192,6 +200,7 @@ func (c *Client) get(ino fs.Ino) *file {
 	f := c.mu.files[ino]
 	if f == nil {
 		f = &file{c: c, ino: ino}
+		f.mu.epoch = c.stripeCache.Epoch()
 		f.mu.use = fs.UseNone
 		c.mu.files[ino] = f
 	}

@@ -62,7 +62,7 @@ func (c *Client) ReadVersion(ctx context.Context, v *FileVersion, dst []byte, of
 				return err
 			}
 		}
-		if err = c.readExtents(ctx, v.Extents, dst, off); fs.KindOf(err) != fs.KindNotFound {
+		if err = readExtents(ctx, c.stripes.Read, v.Extents, dst, off); fs.KindOf(err) != fs.KindNotFound {
 			return err
 		}
 		v.To = 0

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -31,6 +32,8 @@ type AttachConfig struct {
 	Patience  time.Duration // timeout of requests while the cluster is unreachable; 0 for none
 	Relaxed   bool          // durability=fsync
 	Buffers   uint64        // limit of the write buffers in bytes; 0 for client.DefaultBuffers
+	Cache     string        // directory for copies of stripes; empty for none
+	CacheSize int64         // of those, in bytes; at least client.MinStripeCache
 	Suid, Dev bool
 	// as in mount.Options
 	ReadOnly, NoExec bool
@@ -90,7 +93,8 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	cluster := &remoteMap{contact: c, log: log, dialFailed: make(chan struct{}, 1)}
 	options := c.options()
 	options.Dial = cluster.Dial
-	service := wire.NewMetaClient(options, c.addrs...)
+	var connections atomic.Uint64
+	service := wire.NewMetaClient(countConnections(options, &connections), c.addrs...)
 	a.group.OnClose(func(context.Context) error { service.Close(); return nil })
 	name, shared, files := fs.SessionMount.Name(peers.HostName()+":"+datadir.Abs(cfg.Dir)), always, log.With("part", "files")
 	// no cache to invalidate, and write errors go to the caller
@@ -129,10 +133,16 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	if cfg.Buffers > 0 {
 		stripes.LimitBuffers(int64(cfg.Buffers))
 	}
+	cache, err := a.openCache(&cfg, client.StripeCacheOptions{
+		Stripes: stripes, Connections: connections.Load, Log: log.With("part", "cache"),
+	})
+	if err != nil {
+		return a, err
+	}
 	a.frontend.open(client.Options{
 		Meta: session, Stripes: stripes, Clock: env.clock, Log: files, Postpones: true, Relaxed: cfg.Relaxed,
-		Distant: always, RemoteLeader: always,
-		Shared:  shared,
+		Distant: always, RemoteLeader: always, StripeCache: cache,
+		Shared: shared,
 	})
 	if err := stripes.Refresh(ctx); err != nil {
 		return a, err

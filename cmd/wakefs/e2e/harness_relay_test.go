@@ -16,7 +16,8 @@ import (
 type relay struct {
 	dir string // looks like a data directory
 
-	stalled sync.RWMutex // write-locked while nothing reaches the mount
+	stalled   sync.RWMutex // write-locked while nothing reaches the mount
+	delivered atomic.Int64 // bytes that have been passed to the mount
 
 	mu    sync.Mutex
 	links []*relayLink
@@ -57,7 +58,7 @@ func startRelay(t *testing.T, n *testNode) *relay {
 				}
 			})
 			copying.Go(func() {
-				_, _ = io.Copy(gatedWriter{mount, r.stalled.RLocker()}, node)
+				_, _ = io.Copy(gatedWriter{mount, r.stalled.RLocker(), &r.delivered}, node)
 				mount.Close()
 				_, _ = io.Copy(io.Discard, node)
 			})
@@ -97,14 +98,16 @@ func (r *relay) stall(d time.Duration) (over <-chan struct{}) {
 	return done
 }
 
-// gatedWriter writes under a lock.
+// gatedWriter writes under a lock, and counts the bytes.
 type gatedWriter struct {
-	to   io.Writer
-	gate sync.Locker
+	to    io.Writer
+	gate  sync.Locker
+	bytes *atomic.Int64
 }
 
 func (w gatedWriter) Write(p []byte) (int, error) {
 	w.gate.Lock()
 	defer w.gate.Unlock()
+	w.bytes.Add(int64(len(p)))
 	return w.to.Write(p)
 }

@@ -6,13 +6,16 @@ import (
 	"io"
 	"log/slog"
 	"log/syslog"
+	"math"
 	"os"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount"
@@ -24,7 +27,7 @@ func newMount() *cobra.Command {
 	var verbose, toSyslog bool
 	var wait time.Duration
 	var from settings
-	var tokenFile string
+	var tokenFile, cacheSize string
 	cmd := &cobra.Command{
 		Use:   "mount NODE DIR",
 		Short: "Mount the file system of a remote node, in the foreground",
@@ -58,6 +61,9 @@ Each flag is also a variable: --token-file is $WAKEFS_TOKEN_FILE.`,
 			if cfg.Relaxed, cfg.Buffers, err = writes.parse(); err != nil {
 				return from.blame(err)
 			}
+			if cfg.CacheSize, err = parseCacheSize(cacheSize); err != nil {
+				return from.blame(err)
+			}
 			logTo := io.Writer(os.Stderr)
 			if toSyslog {
 				if logTo, err = syslog.New(syslog.LOG_DAEMON|syslog.LOG_WARNING, "wakefs"); err != nil {
@@ -84,6 +90,9 @@ Each flag is also a variable: --token-file is $WAKEFS_TOKEN_FILE.`,
 	f.BoolVar(&cfg.ReadOnly, "read-only", false, "refuse changes on the mount")
 	f.BoolVar(&cfg.NoExec, "noexec", false, "refuse to execute the files on the mount")
 	writes.add(f)
+	f.StringVar(&cfg.Cache, "cache", "",
+		"directory on a local disk for copies of what programs read, which \"wakefs history erase\" does not reach")
+	f.StringVar(&cacheSize, "cache-size", "10GiB", "space that the copies in --cache may take")
 	f.StringVar(&cfg.Keeper, "keeper", "", keeperUsage)
 	f.BoolVarP(&verbose, "verbose", "v", false, "log more")
 	f.BoolVar(&toSyslog, "syslog", false, "log to syslog instead of standard error")
@@ -91,6 +100,14 @@ Each flag is also a variable: --token-file is $WAKEFS_TOKEN_FILE.`,
 		panic(err)
 	}
 	return cmd
+}
+
+func parseCacheSize(text string) (int64, error) {
+	size, err := humanize.ParseBytes(text)
+	if err != nil || size < client.MinStripeCache || size > math.MaxInt64 {
+		return 0, usagef("--cache-size %s: need a size such as 10GiB, at least %s", text, humanize.IBytes(client.MinStripeCache))
+	}
+	return int64(size), nil
 }
 
 // attachRetry is the time between attempts to reach a node with --wait.

@@ -96,9 +96,13 @@ type Config struct {
 	Invalidate func([]fs.Change)
 	// Remote reports whether the leader is another process, so that prefetching pays.
 	Remote func() bool
-	// ReadExtent reads a striped extent, starting skip bytes into it. Read-ahead calls it.
-	ReadExtent func(ctx context.Context, e *fs.Extent, skip int, dst []byte) error
+	// Extents returns the first length bytes of a file as fs.Meta.Extents does, and a reader for the
+	// striped extents among them. Read-ahead calls it.
+	Extents func(ctx context.Context, ino fs.Ino, length int64) (fs.Attr, []fs.Extent, ExtentReader, error)
 }
+
+// ExtentReader fills dst from a striped extent, starting skip bytes into it.
+type ExtentReader = func(ctx context.Context, e *fs.Extent, skip int, dst []byte) error
 
 // New returns a cache in front of meta. It passes every request through until Run activates it.
 func New(meta fs.Meta, cfg Config) *Cache {

@@ -178,7 +178,7 @@ func (c *Cache) fetchFilesLocked(files []fs.Ino, done int) int {
 // fetchContent reads a whole small file, all its extents at once, and marks into as ready.
 func (c *Cache) fetchContent(ctx context.Context, ino fs.Ino, into *content) {
 	defer close(into.ready)
-	attr, extents, err := c.Meta.Extents(ctx, ino, 0, maxContentSize)
+	attr, extents, read, err := c.cfg.Extents(ctx, ino, maxContentSize)
 	if err != nil || attr.DataVersion != into.version || len(extents) > maxContentExtents {
 		return
 	}
@@ -188,7 +188,7 @@ func (c *Cache) fetchContent(ctx context.Context, ino fs.Ino, into *content) {
 	for i, e := range extents {
 		if e.Inline == nil {
 			own[i] = fs.Extent{Off: e.Off, Len: e.Len, Inline: make([]byte, e.Len)}
-			reads.Go(func() { errs[i] = c.cfg.ReadExtent(ctx, &e, 0, own[i].Inline) })
+			reads.Go(func() { errs[i] = read(ctx, &e, 0, own[i].Inline) })
 		}
 	}
 	reads.Wait()

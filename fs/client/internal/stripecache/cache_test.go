@@ -1,0 +1,417 @@
+package stripecache
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// world is a file that consists of whole stripes, the nodes that have them, and a cache.
+type world struct {
+	t      *testing.T
+	mem    *disk.Mem
+	disk   *disk.Faulty
+	size   int64
+	cache  *Cache
+	length int // of each stripe
+
+	attr    fs.Attr
+	history int // selects the content; another history has other bytes under the same IDs
+	epoch   atomic.Uint64
+	fetched atomic.Int64 // bytes, by fills and by reads that have missed
+	onFetch func()       // if set, called by each fill
+}
+
+var noise = func() []byte {
+	b := make([]byte, fs.MaxStripe+1<<20)
+	rand.NewChaCha8([32]byte{}).Read(b)
+	return b
+}()
+
+// inWorld runs a test in virtual time. The cache has room for about the given number of stripes.
+func inWorld(t *testing.T, length, room int, test func(w *world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{t: t, mem: disk.NewMem(), length: length, attr: fs.Attr{Ino: 7, DataVersion: 3, Ctime: 1}}
+		w.size = int64(room) * key{len: int64(length)}.footprint()
+		w.disk = disk.NewFaulty(w.mem)
+		w.open()
+		defer func() { w.must(w.cache.Close()) }()
+		test(w)
+	})
+}
+
+func (w *world) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func (w *world) config() Config {
+	return Config{
+		Dir: w.disk, Size: w.size, Log: slog.New(slog.DiscardHandler),
+		Epoch: func() Epoch { return Epoch(w.epoch.Load()) },
+		Fetch: func(_ context.Context, e *fs.Extent, skip int, dst []byte) error {
+			if w.onFetch != nil {
+				w.onFetch()
+			}
+			w.fetched.Add(int64(copy(dst, w.content(e.Stripe)[skip:])))
+			return nil
+		},
+	}
+}
+
+// open starts a cache as a new process does, whose first epoch has the same number as the last's.
+func (w *world) open() {
+	var err error
+	w.epoch.Store(1)
+	w.cache, err = Open(w.config())
+	w.must(err)
+	synctest.Wait()
+}
+
+func (w *world) remount() {
+	w.must(w.cache.Close())
+	w.open()
+}
+
+func (w *world) content(id fs.StripeID) []byte {
+	return noise[int(id)*13+w.history*100_003:][:w.length]
+}
+
+// try reads from a stripe, and reports whether the cache has served that. It fails the test if a
+// byte is wrong.
+func (w *world) try(stripe, off, n int) bool {
+	w.t.Helper()
+	e := &fs.Extent{
+		Off: int64(stripe * w.length), Len: int64(w.length), PG: 1, Stripe: fs.StripeID(stripe + 1), StripeLen: uint32(w.length),
+	}
+	dst := make([]byte, n)
+	if !w.cache.Read(w.t.Context(), Source{&w.attr, w.cache.Epoch()}, e, off, dst) {
+		w.fetched.Add(int64(n))
+		return false
+	}
+	if !bytes.Equal(dst, w.content(e.Stripe)[off:off+n]) {
+		w.t.Errorf("%d bytes at %d of stripe %d are wrong", n, off, stripe)
+	}
+	return true
+}
+
+// read is like try, and then lets the fills finish.
+func (w *world) read(stripe, off, n int) bool {
+	w.t.Helper()
+	defer synctest.Wait()
+	return w.try(stripe, off, n)
+}
+
+// warm misses twice in each of the first stripes.
+func (w *world) warm(stripes int) {
+	for i := range stripes {
+		w.read(i, 0, 10)
+		w.read(i, 10, 10)
+	}
+}
+
+// wantHits reads once from each of the first stripes.
+func (w *world) wantHits(when string, stripes, want int) {
+	w.t.Helper()
+	hits := 0
+	for i := range stripes {
+		if w.read(i, w.length/2, 100) {
+			hits++
+		}
+	}
+	if hits != want {
+		w.t.Errorf("%s: %d hits in %d stripes, want %d", when, hits, stripes, want)
+	}
+}
+
+func (w *world) copies() (names []string, bytes int64) {
+	infos, err := w.mem.ReadDir(".")
+	w.must(err)
+	for _, info := range infos {
+		if strings.HasSuffix(info.Name, ".stripe") {
+			names = append(names, info.Name)
+			bytes += info.Size
+		}
+	}
+	return names, bytes
+}
+
+func TestSecondMissFetchesTheStripe(t *testing.T) {
+	for _, length := range []int{fs.MaxStripe, 3*blockSize + 1, blockSize, 301} {
+		inWorld(t, length, 4, func(w *world) {
+			w.wantHits("at first", 2, 0)
+			if got := w.fetched.Load(); got != 200 {
+				t.Errorf("first misses have fetched %d bytes", got)
+			}
+			w.warm(2)
+			w.remount()
+			w.fetched.Store(0)
+			r := testkit.Rand(w.t)
+			for range 200 {
+				off := r.IntN(length)
+				w.read(r.IntN(2), off, 1+r.IntN(min(length-off, 20_000)))
+			}
+			w.read(0, 0, length)
+			w.read(1, length-1, 1)
+			if got := w.fetched.Load(); got != 0 {
+				t.Errorf("stripes of %d bytes: %d bytes were fetched after a remount", length, got)
+			}
+		})
+	}
+}
+
+func TestSequentialReaderFetchesOnce(t *testing.T) {
+	inWorld(t, fs.MaxStripe, 4, func(w *world) {
+		for _, most := range []int64{3*fs.MaxStripe + largeRead, 0} {
+			for i := range 3 * fs.MaxStripe / largeRead {
+				w.try(i*largeRead/fs.MaxStripe, i*largeRead%fs.MaxStripe, largeRead)
+			}
+			synctest.Wait()
+			if got := w.fetched.Swap(0); got > most {
+				t.Errorf("%d bytes were fetched, want at most %d", got, most)
+			}
+		}
+	})
+}
+
+// TestReusedIDs gives the same stripe IDs other content, as a rollback does, or another file
+// system. The file has the same inode, version and size, and only its time differs.
+func TestReusedIDs(t *testing.T) {
+	for name, reconnect := range map[string]func(*world){
+		"remounted": (*world).remount,
+		"mounted":   func(w *world) { w.epoch.Add(1) },
+	} {
+		inWorld(t, 20_000, 10, func(w *world) {
+			w.warm(3)
+			w.attr.DataVersion++
+			w.attr.Ctime++
+			w.wantHits(name+", after a write elsewhere in the file", 3, 3)
+			reconnect(w)
+			w.wantHits(name+", with the same file", 3, 3)
+			reconnect(w)
+			w.history++
+			w.attr.Ctime++
+			w.wantHits(name+", in another history", 3, 0)
+			w.warm(3)
+			w.wantHits(name+", after fetching that", 3, 3)
+			if names, _ := w.copies(); len(names) != 3 {
+				t.Errorf("%s: the copies are %q", name, names)
+			}
+		})
+	}
+}
+
+// A stripe that was fetched while the connection changed may be of either history.
+func TestReconnectDuringFill(t *testing.T) {
+	inWorld(t, 20_000, 10, func(w *world) {
+		w.onFetch = func() { w.epoch.Add(1) }
+		served := w.read(0, 0, w.length)
+		if names, _ := w.copies(); served || len(names) > 0 {
+			t.Errorf("served: %v; the copies are %q", served, names)
+		}
+	})
+}
+
+// Files that share a stripe each need a witness. Fetching it for another one does not rewrite it.
+func TestEqualCopyStays(t *testing.T) {
+	inWorld(t, 1<<20, 10, func(w *world) {
+		w.warm(1)
+		before, _ := w.copies()
+		w.remount()
+		w.attr.Ino++
+		w.wantHits("another file", 1, 0)
+		w.warm(1)
+		if after, _ := w.copies(); len(after) != 1 || after[0] != before[0] {
+			t.Errorf("the equal copy %q was replaced by %q", before, after)
+		}
+		w.remount()
+		w.wantHits("the other file", 1, 1)
+	})
+}
+
+func TestDamagedCopies(t *testing.T) {
+	const length = 3 * blockSize
+	k := key{len: length}
+	edit := func(w *world, name string, change func(b []byte) []byte) {
+		b, err := disk.ReadFile(w.mem, name, 1<<20)
+		w.must(err)
+		w.must(disk.WriteFile(w.mem, name, change(b)))
+	}
+	for what, damage := range map[string]func(w *world, name, other string){
+		"a flipped bit": func(w *world, name, _ string) {
+			edit(w, name, func(b []byte) []byte {
+				b[k.blockAt(1)+5] ^= 1
+				return b
+			})
+		},
+		"zeros": func(w *world, name, _ string) {
+			edit(w, name, func(b []byte) []byte {
+				clear(b[k.blockAt(1):])
+				return b
+			})
+		},
+		"a misplaced block": func(w *world, name, _ string) {
+			edit(w, name, func(b []byte) []byte {
+				copy(b[k.blockAt(1):], b[k.blockAt(0):k.blockAt(1)])
+				return b
+			})
+		},
+		"another copy's blocks": func(w *world, name, other string) {
+			foreign, err := disk.ReadFile(w.mem, other, 1<<20)
+			w.must(err)
+			edit(w, name, func(b []byte) []byte { return append(b[:k.blockAt(0)], foreign[k.blockAt(0):]...) })
+		},
+		"truncation": func(w *world, name, _ string) { edit(w, name, func(b []byte) []byte { return b[:k.blockAt(1)+9] }) },
+		"removal":    func(w *world, name, _ string) { w.must(w.mem.Remove(name)) },
+	} {
+		for _, remount := range []bool{false, true} {
+			inWorld(t, length, 10, func(w *world) {
+				w.warm(2)
+				names, _ := w.copies()
+				damage(w, names[0], names[1])
+				if remount {
+					w.remount()
+				}
+				w.wantHits(what, 2, 1)
+				w.warm(2)
+				w.wantHits(what+", fetched again", 2, 2)
+			})
+		}
+	}
+}
+
+// TestCrashesAndFaults cuts the power, fills the disk and lets it fail, at random. The cache must
+// return no wrong byte and keep to its size, and it must work again on a healthy disk.
+func TestCrashesAndFaults(t *testing.T) {
+	const stripes, room = 12, 6
+	inWorld(t, 5*blockSize+77, room, func(w *world) {
+		r := testkit.Rand(w.t)
+		ops := []disk.Op{disk.OpOpen, disk.OpRead, disk.OpWrite, disk.OpRemove, disk.OpReadDir}
+		for range 300 {
+			switch r.IntN(6) {
+			case 0:
+				w.disk.Add(disk.Fault{Op: ops[r.IntN(len(ops))], Nth: 1 + r.IntN(5), Count: r.IntN(3), Err: syscall.EIO})
+			case 1:
+				w.disk.Add(disk.Fault{Op: disk.OpRead, Nth: 1 + r.IntN(5), Rot: true})
+			case 2:
+				w.disk.FullAfter(r.Int64N(w.size))
+			case 3:
+				w.must(w.mem.SyncDir("."))
+				crashed := w.mem.Crashed(r)
+				w.must(w.cache.Close())
+				w.mem = crashed
+				w.disk = disk.NewFaulty(crashed)
+				w.open()
+			case 4:
+				w.history = r.IntN(4)
+				w.attr.Ctime = int64(w.history) + 1
+				w.remount()
+			}
+			var readers sync.WaitGroup
+			for range 20 {
+				stripe := r.IntN(stripes)
+				off := r.IntN(2) * r.IntN(w.length)
+				readers.Go(func() { w.try(stripe, off, w.length-off) })
+			}
+			readers.Wait()
+			synctest.Wait()
+			if names, bytes := w.copies(); bytes > w.size {
+				t.Fatalf("%d copies take %d bytes, of %d", len(names), bytes, w.size)
+			}
+			w.disk.Heal()
+			time.Sleep(diskPause)
+			synctest.Wait()
+		}
+		for i := range room {
+			w.read(i, 0, w.length)
+		}
+		w.wantHits("on a healthy disk", room, room)
+	})
+}
+
+func TestSize(t *testing.T) {
+	inWorld(t, 100_000, 5, func(w *world) {
+		w.must(disk.WriteFile(w.mem, "notes.txt", []byte("not the cache's")))
+		for i := range 20 {
+			w.read(i, 0, w.length)
+			if !w.read(0, 0, 10) {
+				t.Fatalf("the stripe in use was evicted for stripe %d", i)
+			}
+		}
+		if names, bytes := w.copies(); len(names) != 5 || bytes > w.size {
+			t.Errorf("%d copies take %d bytes, of %d", len(names), bytes, w.size)
+		}
+		w.size /= 2
+		w.remount()
+		if names, bytes := w.copies(); len(names) != 2 || bytes > w.size {
+			t.Errorf("with half the size, %d copies take %d bytes, of %d", len(names), bytes, w.size)
+		}
+		_, err := w.mem.Stat("notes.txt")
+		w.must(err)
+	})
+}
+
+// A random reader of far more than fits must not fetch a stripe for every second read.
+func TestFewFillsWithoutHits(t *testing.T) {
+	inWorld(t, fs.MaxStripe, 2, func(w *world) {
+		r := testkit.Rand(w.t)
+		const reads = 5000
+		for range reads {
+			w.read(r.IntN(1000), blockSize, blockSize)
+		}
+		if got := w.fetched.Load(); got > w.size+maxAllowance+3*reads*blockSize {
+			t.Errorf("reading %d MiB has fetched %d MiB", reads*blockSize>>20, got>>20)
+		}
+	})
+}
+
+func TestHungDisk(t *testing.T) {
+	for _, op := range []disk.Op{disk.OpAny, disk.OpWrite} {
+		inWorld(t, 20_000, 1000, func(w *world) {
+			w.warm(2)
+			resume := make(chan struct{})
+			w.disk.Add(disk.Fault{Op: op, Hook: func() { <-resume }})
+			began := time.Now()
+			for i := range 1000 {
+				w.read(i, 0, w.length)
+			}
+			if took := time.Since(began); took > diskTimeout {
+				t.Errorf("reads have waited for %v", took)
+			}
+			w.disk.Heal()
+			close(resume)
+			synctest.Wait()
+			w.wantHits("after the disk has resumed", 2, 2)
+
+			resume = make(chan struct{})
+			defer close(resume)
+			w.disk.Add(disk.Fault{Op: op, Hook: func() { <-resume }})
+			w.read(999, 0, w.length)
+			w.must(w.cache.Close())
+			w.disk = disk.NewFaulty(disk.NewMem())
+			w.open()
+		})
+	}
+}
+
+func TestOneCacheInADirectory(t *testing.T) {
+	inWorld(t, 20_000, 10, func(w *world) {
+		if _, err := Open(w.config()); fs.KindOf(err) != fs.KindWouldBlock {
+			t.Errorf("a second cache: %v", err)
+		}
+	})
+}
