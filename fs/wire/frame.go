@@ -206,6 +206,11 @@ const (
 	mMisplaced
 	mWalk
 	mKeys
+	mUpdateDelegations
+	mRecalledDelegations
+
+	// Bulk, for the node as a whole.
+	mStripePut
 
 	methodEnd
 )
