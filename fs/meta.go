@@ -289,6 +289,9 @@ type Lock struct {
 	// Acknowledges says that the session answers KindLockLost with LockAcknowledge. Mounts of
 	// release 0.4.0 or earlier do not.
 	Acknowledges bool
+	// Keep lets a mount's session keep the lock when its owner releases it; see Delegator. A request
+	// without it first gives back all kept locks on the file.
+	Keep bool
 }
 
 // SpeculateOptions sets the identity with which a Speculation reads and writes.

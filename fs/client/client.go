@@ -9,7 +9,9 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client/internal/metacache"
+	"github.com/wakefs/wakefs/fs/client/internal/session"
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
+	"github.com/wakefs/wakefs/fs/client/internal/stripecache"
 )
 
 // Options configure a Client. Meta, Stripes and Clock are required.
@@ -18,6 +20,8 @@ type Options struct {
 	Stripes *Stripes
 	Clock   func() int64 // ns since the Unix epoch
 	Log     *slog.Logger // nil discards the log
+	// StripeCache, if set, serves reads of files.
+	StripeCache *StripeCache
 	// Kept, if set, is Meta. Another process can then continue where this client stops.
 	Kept *KeptSession
 
@@ -28,6 +32,9 @@ type Options struct {
 	// to find open files. A remote client announces a file when its last writer releases it, not at
 	// each close. The result may change from false to true. Nil means false.
 	Distant func() bool
+	// RemoteLeader reports whether the leader is another process. The client then fetches ahead, to
+	// save round trips. It applies only while Shared is true. Nil means false.
+	RemoteLeader func() bool
 	// InlineMax is the most dirty bytes that a flush stores inline in the Tx instead of in a
 	// stripe. The default is 16 KiB.
 	InlineMax int
@@ -87,6 +94,8 @@ type Client struct {
 	budget   *stripe.Budget // limits the write buffers
 	inlined  atomic.Int64   // bytes that flushes have wanted to store inline; see Options.InlineTotal
 
+	stripeCache *stripecache.Cache // may be nil
+
 	openWriters atomic.Int64 // sum of the files' mu.writers
 
 	mu struct {
@@ -116,8 +125,13 @@ func New(o Options) *Client {
 		c.stripes = o.Stripes.store
 		c.budget = c.stripes.BudgetFor(o.Meta)
 	}
+	if o.StripeCache != nil {
+		c.stripeCache = o.StripeCache.cache
+	}
 	if o.Shared != nil {
-		c.cache = metacache.New(o.Meta, metacache.Config{Invalidate: c.recalled, ReadExtent: c.stripes.Read})
+		c.cache = metacache.New(o.Meta, metacache.Config{
+			Invalidate: c.recalled, Remote: c.remoteLeader, Extents: c.extentsAndReader,
+		})
 		c.meta = c.cache
 	}
 	c.mu.files = make(map[fs.Ino]*file)
@@ -148,6 +162,9 @@ func (c *Client) Run(ctx context.Context) {
 	wg.Go(func() { c.followChanges(ctx) })
 	if c.cache != nil {
 		wg.Go(func() { c.cache.Run(ctx, c.o.Shared) })
+	}
+	if s, ok := c.session().(session.Delegations); ok && c.cache != nil {
+		wg.Go(func() { s.RunDelegations(ctx) })
 	}
 	wg.Go(func() { // separate, so that a slow disk cannot delay the keep-alives
 		for fs.Sleep(ctx, fs.UntilTick(keepAliveEvery)) == nil {
@@ -187,6 +204,7 @@ func (c *Client) get(ino fs.Ino) *file {
 	f := c.mu.files[ino]
 	if f == nil {
 		f = &file{c: c, ino: ino}
+		f.mu.epoch = c.stripeCache.Epoch()
 		f.mu.use = fs.UseNone
 		c.mu.files[ino] = f
 	}
@@ -280,5 +298,7 @@ func (c *Client) SyncAll(ctx context.Context) error {
 }
 
 func (c *Client) remote() bool { return c.o.Distant != nil && c.o.Distant() }
+
+func (c *Client) remoteLeader() bool { return c.o.RemoteLeader != nil && c.o.RemoteLeader() }
 
 func (c *Client) shared() bool { return c.o.Shared != nil && c.o.Shared() }

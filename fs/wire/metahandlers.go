@@ -58,6 +58,9 @@ var metaHandlers = map[method]metaHandler{
 	mWalk:            serveWalk,
 	mKeys:            serveKeys,
 	mSpeculationTx:   serveSpeculationTx,
+
+	mUpdateDelegations:   serveUpdateDelegations,
+	mRecalledDelegations: serveRecalledDelegations,
 }
 
 func servePropose(ctx context.Context, m fs.Meta, r *request) error {
@@ -119,7 +122,13 @@ func serveLock(ctx context.Context, m fs.Meta, r *request) error {
 	if err := r.malformed(); err != nil {
 		return err
 	}
-	return m.Lock(ctx, l)
+	delegator, ok := m.(fs.Delegator)
+	if !l.Keep || !ok {
+		return m.Lock(ctx, l)
+	}
+	id, err := delegator.LockAndKeep(ctx, l)
+	r.out = fs.AppendUint(r.out, id)
+	return err
 }
 
 func serveTestLock(ctx context.Context, m fs.Meta, r *request) error {
