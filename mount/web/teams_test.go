@@ -152,7 +152,7 @@ func closedFolderInTeamFolder(o *office) {
 	o.admin.post("/mkdir/", "name=x&with=ofice").want(o.t, 400, "no user or group")
 	o.ada.put("/staff/open/plan", 204)
 	o.admin.acts("/grant/staff", "with=office&may=change", "Shared")
-	o.ada.acts("/mkdir/staff", "name=hr&with=eve&confirmed=yes", "closed to all but")
+	o.ada.acts("/mkdir/staff", "name=hr&with=ada", "closed to all but")
 	o.ada.put("/staff/hr/pay", 204)
 	o.admin.post("/grant/staff", "with=office&may=change").want(o.t, 200, "also opens closed folders")
 	o.bob.reads(403, "/staff/hr/pay")
