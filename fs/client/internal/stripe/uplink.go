@@ -5,9 +5,10 @@ import (
 	"time"
 )
 
-// A relay saves a third of the writer's link, but the data crosses the network twice: that took 13
-// % more CPU time in all, and as much of the rate where no link was full. So a writer sends the
-// parity itself while its link is seen to be faster than 1 Gbit/s. There, a relay gains 48 %.
+// A relay saves a third of the writer's link, which gains up to 48 % when that link is the limit.
+// But the data crosses the network twice. That takes about 15 % more CPU time in all, and costs as
+// much of the rate where no link is full. So a writer sends the parity itself while its link is
+// seen to be faster than 1 Gbit/s.
 const (
 	fastUplink    = 135e6    // bytes per second
 	minUplinkLoad = 32 << 20 // bytes; less says nothing about the rate
