@@ -39,7 +39,7 @@ func NewSeal(dir *fs.Attr, gate List, account func(uid uint32) (fs.Cred, bool)) 
 		}
 		switch {
 		case e.Tag == Owner:
-			e = Entry{Tag: NamedUser, ID: dir.UID}
+			e = Entry{Tag: NamedUser, ID: dir.UID, Perm: e.Perm}
 		case e.Tag == OwningGroup && dir.GID != dir.UID: // else the group has only the owner
 			e = Entry{Tag: NamedGroup, ID: dir.GID}
 		}
@@ -77,13 +77,17 @@ func (s *Seal) Entry(a *fs.Attr, l List) List {
 		if isOwner || isOwningGroup || slices.ContainsFunc(l, e.Same) {
 			continue
 		}
+		mayReplace := e.Perm&mayWrite != 0
 		e.Perm = l.leastOfStrangers()
 		if cred, known := s.userOf(e); known {
-			// An entry for the user would override what her groups may do.
-			if sealed.admitsByGroup(a, &cred) {
+			// An entry for the user overrides what her groups may do, and outlasts her membership. If a
+			// group admits her, she gets one only if she could replace the file anyway.
+			e.Perm = l.permOf(a, &cred)
+			hasAllAtOnce := l.Permits(&fs.Attr{UID: a.UID, GID: a.GID, Mode: l.Mode()}, &cred, uint32(e.Perm))
+			needsEntry := mayReplace && hasAllAtOnce
+			if sealed.admitsByGroup(a, &cred) && !needsEntry {
 				continue
 			}
-			e.Perm = l.permOf(a, &cred)
 		}
 		if e.Perm != 0 {
 			sealed = sealed.With(e)

@@ -164,3 +164,17 @@ func TestSealClosesSharedPrimaryGroup(t *testing.T) {
 		}
 	}
 }
+
+// User 1 reads a colleague's file in her home as a member of team 11, and as everybody does.
+func TestSealOutlastsOwnersTeam(t *testing.T) {
+	gate := FromMode(0o700).With(Entry{NamedGroup, 1, 3})
+	seal := NewSeal(&fs.Attr{UID: 1, GID: 1, Mode: gate.Mode()}, gate, func(uid uint32) (fs.Cred, bool) {
+		return memberOfTeams(uid, 1), true
+	})
+	file := fs.Attr{UID: 2, GID: 2}
+	l := seal.Entry(&file, FromMode(0o644).With(Entry{NamedGroup, 6, 11}))
+	file.Mode = l.Mode()
+	if !l.Permits(&file, new(memberOfTeams(1, 0)), 4) {
+		t.Errorf("%v locks her out once she has left the team", l)
+	}
+}
