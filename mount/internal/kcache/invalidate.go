@@ -107,9 +107,10 @@ func (k *Cache) invalidateName(d Dentry) {
 	k.kernel.DropName(d.Dir, d.Name)
 }
 
-// invalidateAll expires all names with the long TTL, and invalidates all attributes. A kernel that
-// cannot expire names has none with that TTL.
+// invalidateAll expires all names with the long TTL, and invalidates all attributes and, at their
+// next open, all pages. A kernel that cannot expire names has none with that TTL.
 func (k *Cache) invalidateAll() {
+	k.pages.forgetContents()
 	if k.host.CanExpire {
 		k.expire(k.longNames.take())
 	}

@@ -129,6 +129,17 @@ func (t *pageState) open(a *fs.Attr) (stale, keep bool) {
 // then, a read may be that of an earlier handle.
 const droppedWithin = 10 * time.Millisecond
 
+// forgetContents makes the next open of each file drop its pages. A node that was rolled back gives
+// out the same versions again, for other contents.
+func (t *pageState) forgetContents() {
+	for i := range t.slots {
+		p := &t.slots[i]
+		p.mu.Lock()
+		p.data = 0
+		p.mu.Unlock()
+	}
+}
+
 // primed implements Cache.Primed.
 func (t *pageState) primed(a *fs.Attr) {
 	p := &t.slots[uint64(a.Ino)%uint64(len(t.slots))]

@@ -24,3 +24,18 @@ func TestPagesAreNotKeptBeforeTheKernelReadsAgain(t *testing.T) {
 		}
 	})
 }
+
+// After a rollback of the node, the same version can stand for other content.
+func TestPagesAreNotKeptAfterChangesWereLost(t *testing.T) {
+	pages := new(pageState)
+	a := &fs.Attr{Ino: 2, Version: 5, DataVersion: 5}
+	pages.open(a)
+	pages.primed(a)
+	if _, keep := pages.open(a); !keep {
+		t.Fatal("the pages of an unchanged file are dropped")
+	}
+	pages.forgetContents()
+	if _, keep := pages.open(a); keep {
+		t.Error("an open keeps pages from before")
+	}
+}
