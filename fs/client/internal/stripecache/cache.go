@@ -61,7 +61,7 @@ type entry struct {
 // Open locks the directory, and takes over the copies in it in the background. It returns
 // KindWouldBlock if another cache uses the directory.
 func Open(cfg Config) (*Cache, error) {
-	lock, err := cfg.Dir.Lock("lock")
+	lock, err := cfg.Dir.Lock("wakefs-cache.lock")
 	if err != nil {
 		return nil, err
 	}
