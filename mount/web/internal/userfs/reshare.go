@@ -191,7 +191,8 @@ func (o *op) limitedTo(present []acl.Entry, list acl.List) acl.List {
 	return list
 }
 
-// isInTeamOf reports whether an entry names a user whom one of a folder's entries for groups admits.
+// isInTeamOf reports whether an entry names a user whom one of a folder's entries for groups
+// admits.
 func (o *op) isInTeamOf(folder []acl.Entry, e acl.Entry) bool {
 	cred, known := o.account(e.ID)
 	admits := func(team acl.Entry) bool {

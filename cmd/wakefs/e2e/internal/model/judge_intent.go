@@ -145,8 +145,8 @@ func (w *world) compare(person party, p string, meant verdict, reads bool) error
 	return nil
 }
 
-// judgeTeamResult checks who can read the result at p, which is in a new folder below dir. The maker
-// has uploaded the first source. ownsIt says that her own function has made the result.
+// judgeTeamResult checks who can read the result at p, which is in a new folder below dir. The
+// maker has uploaded the first source. ownsIt says that her own function has made the result.
 func (w *world) judgeTeamResult(p, dir string, sources []string, maker party, ownsIt bool) error {
 	for _, person := range persons {
 		readable, err := w.readable(person, []string{p})

@@ -9,8 +9,8 @@
 // are in judge_*.go, together with the steps that only they need. world.act takes a step on both
 // sides, and world.settle calls the judges that look at every change.
 //
-// The seeds of RunTeams have no twin. Their judge compares the kernel's answers on a mount with what
-// the people of an office have meant; see way_teams.go.
+// The seeds of RunTeams have no twin. Their judge compares the kernel's answers on a mount with
+// what the people of an office have meant; see way_teams.go.
 //
 // Each step has a line of shell that does the same, so that a failure can be pasted.
 // testdata/shell.sh defines the commands in these lines.

@@ -15,9 +15,9 @@ import (
 )
 
 // The steps of this file are those of an office that uses only the console and functions. They have
-// no twin. Each records what it means, and judge_intent.go checks the outcome. Names are unique, and
-// a person takes a step only where the manual lets her take all of it. Otherwise the administrator
-// does.
+// no twin. Each records what it means, and judge_intent.go checks the outcome. Names are unique,
+// and a person takes a step only where the manual lets her take all of it. Otherwise the
+// administrator does.
 
 const (
 	teamSteps      = 16 // of a seed, after the first
