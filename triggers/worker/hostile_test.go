@@ -26,6 +26,12 @@ import "github.com/wakefs/wakefs/triggers/wake"
 `
 	const handle = "func Handle(c *wake.Context, e wake.Event) error {\n"
 	brief := func(b *wake.Budget) { b.CPU = 500 * time.Millisecond }
+	briefWithGarbage := func(b *wake.Budget) {
+		brief(b)
+		if testkit.Race { // the detector never releases its own memory
+			b.Memory = 4 << 30
+		}
+	}
 	tests := []struct {
 		name, body string
 		change     func(b *wake.Budget)
@@ -151,7 +157,7 @@ import "github.com/wakefs/wakefs/triggers/wake"
 			nil, Exceeded, []string{"memory budget of 64MiB exceeded"},
 		},
 		{
-			"width", "import \"fmt\"\n" + handle + "for { fmt.Sprintf(\"%999999d%999999d\", 1, 1) }\n}", brief, Exceeded,
+			"width", "import \"fmt\"\n" + handle + "for { fmt.Sprintf(\"%999999d%999999d\", 1, 1) }\n}", briefWithGarbage, Exceeded,
 			[]string{"cpu budget of 500ms exceeded"},
 		},
 		{
