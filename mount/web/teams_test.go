@@ -66,7 +66,7 @@ func TestSealedFolders(t *testing.T) {
 		"permissions": closingReachesNewFiles, "owner": newOwner, "new version": newVersionOfSharedFile,
 		"move home": movedFolderPassesOnItsOwner, "closed below": closedFolderInTeamFolder,
 		"a colleague's file": moveAsksAboutTeamFile, "restore for a team": restoreLeavesTeamItsAccess,
-		"undo by a colleague": undoKeepsFormerOwner,
+		"undo by a colleague": undoKeepsFormerOwner, "closing one's own": closedFolderPassesOnItsOwner,
 	})
 }
 
@@ -195,6 +195,14 @@ func undoKeepsFormerOwner(o *office) {
 	o.bob.acts("/delete/room/two", "confirmed=yes", "Deleted")
 	o.bob.acts("/undelete/room", fmt.Sprintf("item=two&deletion=%d+%d+0", began, time.Now().UnixNano()), "Restored")
 	o.ada.reads(200, "/room/two/note")
+}
+
+func closedFolderPassesOnItsOwner(o *office) {
+	o.folderOf(bobID, "/bobs", 0o755)
+	o.setACL("/bobs", acl.Default, acl.FromMode(0o755))
+	o.bob.acts("/permissions/bobs", "bits=700", "saved")
+	o.write(0, "/bobs/of-root", "text", 0o644)
+	o.bob.reads(200, "/bobs/of-root")
 }
 
 func restoreSeals(o *office) {

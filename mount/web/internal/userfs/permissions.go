@@ -248,6 +248,10 @@ func (o *op) passOnOther(dir *fs.Attr, perm uint16) error {
 	if perm == uint16(dir.Mode&7) {
 		other.Perm = perm & uint16(inherited.Mode()&7)
 	}
+	// The owner may have read what others make there only as everybody does.
+	if inherited.Mode()&PermRead != 0 && other.Perm&PermRead == 0 {
+		inherited = withOwner(inherited, dir.UID)
+	}
 	return o.setACL(dir, acl.Default, inherited.With(other))
 }
 
