@@ -48,8 +48,9 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if info, err := c.Lstat(dir); err == nil && info.Mode().IsRegular() {
 		dir += ".preview" // Out overlaps In, and a document has that name
 	}
-	// Made for a result, the folder can be deleted by the users of Out.
-	if err := errors.Join(c.RemoveAll(dir), c.WriteFileFrom(dir+"/text.txt", nil, e.Path)); err != nil {
+	// Unlike a folder from MkdirAll, one made for a result can be deleted by the users of Out.
+	empty := path.Join(dir, "empty")
+	if err := errors.Join(c.RemoveAll(dir), c.WriteFileFrom(empty, nil, e.Path), c.Remove(empty)); err != nil {
 		return err
 	}
 	pdf := e.Path
