@@ -89,7 +89,7 @@ func (p *proposer) enqueueLocked(tx *fs.Tx, delta *kv.Overlay, effects state.Eff
 	p.era = max(p.era, eraOfEffects(&effects))
 	e.data[0] = entryTxs + entryKinds*byte(p.era)
 	unknownToFormat := p.era == plainEra && effects.Objects
-	if unknownToFormat || effects.Opened { // an earlier release may still open the log
+	if unknownToFormat || effects.Revised { // an earlier release may still open the log
 		e.changesOnly = true
 	}
 	p.gen++

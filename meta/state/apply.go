@@ -27,7 +27,7 @@ type Effects struct {
 	History  bool        // the mode of history was set, or a hold was released
 	Upgraded bool        // it began the upgrade to format 5
 	Objects  bool        // it did what releases without fs/object.go would do otherwise, or not at all
-	Opened   bool        // it raised a Version for fs.UseWrite, which release 0.4.0 would not
+	Revised  bool        // it followed a rule that release 0.4.0 lacks; see txn.revised
 	KeptFor  fs.TxNum    // a named snapshot for which the Tx made before-images, or 0
 	Copied   int         // bytes of the before-images that it wrote
 }
@@ -41,6 +41,8 @@ type Machine struct {
 	// Shared, with NoEvents, is the state beneath the private view. The past is read from it,
 	// because a private view keeps no before-images.
 	Shared kv.Reader
+	// Replay is for the Txs in a log, which release 0.4.0 may have written; see txn.revised.
+	Replay bool
 
 	stepExtents int // replaces the constant, in tests
 	triggers    matcher
@@ -149,6 +151,17 @@ func (t *txn) end() {
 	clear(t.entries)
 	clear(t.events)
 	*t = keep
+}
+
+// revised reports whether to follow a rule that has changed since release 0.4.0. Call it only where
+// the outcome may differ.
+//
+// A single node logs Txs, and executes them again after a crash, perhaps with another release. That
+// must give the same state. So a Tx that follows a revised rule is logged as its changes, and a Tx
+// that is found in a log follows the rules of 0.4.0.
+func (t *txn) revised() bool {
+	t.eff.Revised = !t.m.Replay
+	return t.eff.Revised
 }
 
 func (t *txn) run() (res fs.Result, retried bool, err error) {

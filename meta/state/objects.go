@@ -106,7 +106,7 @@ func (t *txn) setImplied(n *inode, implied bool) {
 	}
 	n.Implied = implied
 	t.bump(n)
-	n.reimplied = t.upgraded() && !n.made
+	n.reimplied = t.upgraded() && !n.made && t.revised()
 }
 
 func (t *txn) prune(op *fs.Prune, r *fs.OpResult) error {

@@ -71,7 +71,7 @@ func (t *txn) recordUse(res *fs.Result) error {
 		t.bump(n)
 		n.Ctime = ctime
 		last.Attr = n.Attr
-		t.eff.Opened = true
+		t.eff.Revised = true
 	}
 	return t.putOpener(keyOpeners(n.Ino), opener{t.tx.Session, use, n.Closed})
 }
