@@ -99,7 +99,11 @@ func (t *txn) savedAs(dir, backup *inode, backupName string) (n *inode, name str
 
 // noteSave makes the removal of a backup file, which is the Tx's last step, a replacement at the
 // name that the file had before the save. The trash then has it there, and an undo puts it there.
+// The record of a call or an undo keeps its true steps, because it is taken back exactly.
 func (t *txn) noteSave(dir, backup, n *inode, name string) error {
+	if t.journal.wanted && t.revised() {
+		return t.noteReplacement(backup, n, name)
+	}
 	at := nameIn{dir.Ino, name}
 	removal := &t.journal.steps[len(t.journal.steps)-1]
 	removal.at = at

@@ -3,13 +3,11 @@ package state
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"math"
 	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
@@ -489,7 +487,7 @@ func (t *txn) planUndo(h *Hold, force bool) (list []reversal, err error) {
 		} else if err != nil {
 			return nil, err
 		}
-		if force && intact {
+		if force && intact && t.revised() {
 			opens, err := t.wouldOpen(&v)
 			if err != nil {
 				return nil, err
@@ -509,69 +507,6 @@ func (t *txn) planUndo(h *Hold, force bool) (list []reversal, err error) {
 		}
 	}
 	return list, conflicts.err()
-}
-
-var errClosedSince = errors.New("its owner, its permissions or its folder have changed since, and an undo could open it")
-
-// wouldOpen reports whether a file's former attributes may admit a user whom the present ones do
-// not. Keeping the present ones is no remedy: they could expose the former content.
-func (t *txn) wouldOpen(v *reversal) (bool, error) {
-	old, now := v.old.n, v.n
-	if old.UID != now.UID || old.GID != now.GID || old.Mode&^now.Mode&0o6777 != 0 {
-		return true, nil
-	}
-	if left, err := t.hasLeftClosedFolder(old, now); left || err != nil {
-		return left, err
-	}
-	before, err := xattrs(v.old.view, old)
-	if err != nil {
-		return false, err
-	}
-	after, err := xattrs(t.v, now)
-	differs := func(name string) bool { return !bytes.Equal(valueOf(before, name), valueOf(after, name)) }
-	return differs(acl.Access) || differs("security.capability"), err
-}
-
-// hasLeftClosedFolder reports whether a folder that was above a file, and is no longer, shuts
-// other users out.
-func (t *txn) hasLeftClosedFolder(old, now *inode) (bool, error) {
-	if old.Parent == now.Parent {
-		return false, nil
-	}
-	before, err := t.closedFolders(old.Parent)
-	if err != nil {
-		return false, err
-	}
-	after, err := t.closedFolders(now.Parent)
-	return slices.ContainsFunc(before, func(dir fs.Ino) bool { return !slices.Contains(after, dir) }), err
-}
-
-// closedFolders returns those of a directory and its ancestors that other users cannot search. One
-// that is gone counts as closed.
-func (t *txn) closedFolders(dir fs.Ino) (closed []fs.Ino, err error) {
-	for dir != fs.RootIno && dir != 0 {
-		n, err := t.inode(dir)
-		if err == fs.KindNotFound {
-			return append(closed, dir), nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		if n.Mode&0o001 == 0 {
-			closed = append(closed, dir)
-		}
-		dir = n.Parent
-	}
-	return closed, nil
-}
-
-func valueOf(list []xattr, name string) []byte {
-	for _, x := range list {
-		if x.name == name {
-			return x.value
-		}
-	}
-	return nil
 }
 
 // formerState returns a file as it was before a record's Tx.
@@ -603,7 +538,7 @@ func (t *txn) undoStep(v *reversal, end int64) error {
 	j := &t.journal
 	j.stepwise = true
 	if v.off == 0 {
-		m := Machine{NoEvents: true, Shared: t.shared()}
+		m := Machine{NoEvents: true, Shared: t.shared(), Replay: t.m.Replay}
 		m.t.journal.rehearsal = true
 		if _, _, err := m.Run(kv.NewOverlay(t.v.Base()), t.tx); err != nil {
 			return err
@@ -659,6 +594,8 @@ func (t *txn) takeBack(h *Hold, list []reversal) error {
 			delete(times, s.dir)
 		case isDamage(err):
 			return err
+		case err == errMovesOut:
+			conflicts = append(conflicts, Conflict{ConflictChanged, s.Ino, path, err})
 		case fs.KindOf(err) == fs.KindNotFound:
 			conflicts = append(conflicts, Conflict{ConflictGone, s.Ino, path, nil})
 		case fs.KindOf(err) == fs.KindExists:
@@ -669,6 +606,11 @@ func (t *txn) takeBack(h *Hold, list []reversal) error {
 	}
 	if len(conflicts) > 0 {
 		return conflicts.err()
+	}
+	if t.revised() {
+		if err := t.keepClosed(h); err != nil {
+			return err
+		}
 	}
 	for _, n := range t.inodes.list {
 		if before, ok := times[n.Ino]; ok && n.dirty {
@@ -691,6 +633,11 @@ func (t *txn) stepBack(s *Step) error {
 	}
 	if e, ok, err := t.entry(at.dir, at.name); err != nil || !ok || e.Ino != s.Ino {
 		return orElse(err, fs.KindNotFound)
+	}
+	if s.Kind != StepAdd && t.revised() {
+		if err := t.mayMoveBack(s); err != nil {
+			return err
+		}
 	}
 	switch s.Kind {
 	case StepSwapped:

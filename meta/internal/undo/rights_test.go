@@ -1,0 +1,135 @@
+package undo
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/meta/state"
+)
+
+func (w *world) chmod(path string, mode uint32) {
+	w.do(&fs.SetAttr{Ino: w.attr(path).Ino, Set: fs.SetMode, Mode: mode})
+}
+
+func TestUndoTakesNothingOutOfClosedFolder(t *testing.T) {
+	const start = "mkdir /pub; mkdir /priv; mkdir /priv/d; write /pub/a 1; write /priv/b 2; write /priv/d/c 3"
+	for _, c := range []struct {
+		name, call, after string
+		leftAt            string // the path that the undo reports, if /priv is closed
+	}{
+		{"an unchanged file moves back", "", "mv /pub/a /priv/b", ""},
+		{"a changed file", "", "mv /pub/a /priv/b; write /priv/b 4", "/priv/b"},
+		{"a file whose former folder has left", "", "mv /priv/d/c /priv/b; mv /priv/d /pub/d", "/priv/b"},
+		{"a deletion in a folder that has left", "", "rm /priv/d/c; mv /priv/d /pub/d", "/priv/d/c"},
+		{"a deletion in a folder that has moved within", "", "rm /priv/d/c; mv /priv/d /priv/e", ""},
+		{"an overwrite in a folder that has left", "", "empty /priv/d/c; mv /priv/d /pub/d", "/priv/d/c"},
+		{"a call's edit of a file that has left", "write /priv/b 4", "mv /priv/b /pub/b", "/priv/b"},
+		{"a call's move of an unchanged folder", "mv /pub /priv/in", "mkdir /priv/other", ""},
+		{"a call's move of a folder with a changed file", "mv /pub /priv/in", "write /priv/in/a 4", "/priv/in"},
+		{"a call's move of a folder that has got a file", "mv /pub /priv/in", "mv /priv/b /priv/in/b", "/priv/in"},
+		{"a call's exchange", "swap /pub/a /priv/b", "write /priv/b 4", "/priv/b"},
+	} {
+		for _, mode := range []uint32{0o755, 0o750} {
+			w := newWorld(t)
+			w.program(start)
+			w.chmod("/priv", mode)
+			if c.call != "" {
+				w.call("v1", "/in", c.call)
+			}
+			w.program(c.after)
+			p, list := w.undo(Request{Path: "/priv", Overwritten: true, Calls: true})
+			what := fmt.Sprintf("%s, mode %o", c.name, mode)
+			if mode == 0o755 || c.leftAt == "" {
+				expect(t, what, fmt.Sprint(p.Undone, report(list)), "1")
+			} else {
+				expect(t, what, fmt.Sprint(p.Undone, " ", report(list)), "0 "+c.leftAt+" changed")
+			}
+		}
+	}
+}
+
+const guest = 7
+
+// share sets an ACL with the mode's bits, and an entry for guest unless perm is 0.
+func (w *world) share(path, name string, mode uint32, perm uint16) {
+	list := acl.FromMode(mode)
+	if perm != 0 {
+		list = list.With(acl.Entry{Tag: acl.NamedUser, ID: guest, Perm: perm})
+	}
+	w.do(&fs.SetXattr{Ino: w.attr(path).Ino, Name: name, Value: list.Bytes()})
+}
+
+// may returns what guest may do with an inode, whatever its folder allows.
+func (w *world) may(path string) (rights string) {
+	a := w.attr(path)
+	for i, mask := range []uint32{state.MayRead, state.MayWrite} {
+		if state.Access(w.v, &a, &fs.Cred{UID: guest, GID: guest}, mask) == nil {
+			rights += "rw"[i : i+1]
+		}
+	}
+	return rights
+}
+
+func TestUndoRevivesNoShare(t *testing.T) {
+	for perm, want := range map[uint16]string{7: "rw", 5: "r", 1: "", 0: ""} {
+		w := newWorld(t)
+		w.program("mkdir /d")
+		w.share("/d", acl.Access, 0o700, 7)
+		w.share("/d", acl.Default, 0o700, 7)
+		w.ino += 2
+		w.do(&fs.Create{Parent: w.attr("/d").Ino, Name: "sub", Ino: w.ino - 1, Mode: fs.ModeDir | 0o777})
+		w.do(&fs.Create{Parent: w.ino - 1, Name: "a", Ino: w.ino, Mode: fs.ModeRegular | 0o666})
+		w.call("v1", "/in", "write /d/sub/a 1")
+		w.program("rm /d/sub/a; rm /d/sub")
+		w.share("/d", acl.Access, 0o700, perm)
+		w.undo(Request{Path: "/d"})
+		w.has("/d/ /d/sub/ /d/sub/a=1")
+		w.undo(Request{Trigger: "f", Version: "v1"}) // which has the file's former ACL too
+		w.ino++
+		w.do(&fs.Create{Parent: w.attr("/d/sub").Ino, Name: "new", Ino: w.ino, Mode: fs.ModeRegular | 0o666})
+		for _, path := range []string{"/d/sub", "/d/sub/a", "/d/sub/new"} {
+			expect(t, fmt.Sprintf("%s after a change of the share to %d", path, perm), w.may(path), want)
+		}
+	}
+}
+
+func TestUndoSealsWhatReturns(t *testing.T) {
+	w := newWorld(t)
+	w.program("mkdir /d; write /d/a 1")
+	w.chmod("/d", 0o700)
+	w.program("rm /d/a")
+	w.share("/d", acl.Access, 0o700, 1)
+	w.undo(Request{Path: "/d"})
+	w.has("/d/ /d/a=1")
+	expect(t, "a guest with a passage", w.may("/d/a"), "")
+}
+
+// A call is taken back exactly, even if it does what an editor does to save a file.
+func TestCallIsNoSave(t *testing.T) {
+	w := newWorld(t)
+	w.program("write /a old")
+	w.now += int64(60e9)
+	w.call("v1", "/in", "mv /a /a~; write /a new")
+	w.call("v2", "/in", "rm /a~")
+	w.undo(Request{Trigger: "f", Version: "v2"})
+	w.has("/a=new /a~=old")
+}
+
+// An undo that release 0.4.0 has logged is executed again after a crash, and must succeed again.
+func TestLoggedUndoFollowsItsOwnRules(t *testing.T) {
+	w := newWorld(t)
+	w.program("mkdir /priv; mkdir /priv/d; write /priv/d/a 1; write /b 2; empty /b")
+	w.chmod("/priv", 0o700)
+	w.chmod("/b", 0o600)
+	w.program("rm /priv/d/a; mv /priv/d /d")
+	_, list := w.undo(Request{Path: "/", Overwritten: true})
+	expect(t, "refused today", strings.Count(report(list), ReasonChanged), 2)
+	w.m.Replay = true
+	for _, o := range list {
+		w.do(&fs.Undo{Record: o.Record, Force: o.Conflicts[0].Path == "/b"})
+	}
+	w.has("/b=2 /d/ /d/a=1 /priv/")
+}

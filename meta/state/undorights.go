@@ -1,0 +1,263 @@
+package state
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/meta/kv"
+)
+
+// An undo acts as root, on a tree whose permissions may have changed since its record was made. It
+// gives nobody a right that such a change has withheld:
+//
+//   - It takes back no change of a file's owner or permissions that came later (wouldOpen).
+//   - Former content stays below the closed folders that were above it (keepClosed).
+//   - What returns to a folder follows the changes of that folder's shares (keepClosed).
+//   - Later work stays below the closed folders that are above it (mayMoveBack).
+//
+// A folder is closed if its mode lets other users not search it.
+
+var (
+	errClosedSince = errors.New("its owner or its permissions have changed since, and an undo could open it")
+	errMovedOut    = errors.New("it or its folder has left a closed folder since, and an undo could expose its former content")
+	errMovesOut    = errors.New("it or its former folder may have changed since, and an undo would move it out of a closed folder")
+)
+
+func isClosed(mode uint32) bool { return mode&MayExec == 0 }
+
+// wouldOpen reports whether a file's former attributes may admit a user whom the present ones do
+// not. Keeping the present ones is no remedy: they could expose the former content.
+func (t *txn) wouldOpen(v *reversal) (bool, error) {
+	old, now := v.old.n, v.n
+	if old.UID != now.UID || old.GID != now.GID || old.Mode&^now.Mode&0o6777 != 0 {
+		return true, nil
+	}
+	before, err := xattrs(v.old.view, old)
+	if err != nil {
+		return false, err
+	}
+	after, err := xattrs(t.v, now)
+	differs := func(name string) bool { return !bytes.Equal(valueOf(before, name), valueOf(after, name)) }
+	return differs(acl.Access) || differs(capability), err
+}
+
+func valueOf(list []xattr, name string) []byte {
+	for _, x := range list {
+		if x.name == name {
+			return x.value
+		}
+	}
+	return nil
+}
+
+// keepClosed compares the folders of the files that an undo has just brought back with those that
+// the trash has for them.
+func (t *txn) keepClosed(h *Hold) error {
+	var conflicts Conflicts
+	for i := range h.Files {
+		f := &h.Files[i]
+		if f.Before == 0 || t.journal.leave[f.Ino] {
+			continue
+		}
+		err := t.keepFileClosed(f)
+		if err == errMovedOut {
+			conflicts = append(conflicts, Conflict{ConflictChanged, f.Ino, f.Path, err})
+		} else if err != nil {
+			return err
+		}
+	}
+	return conflicts.err()
+}
+
+func (t *txn) keepFileClosed(f *File) error {
+	kept, err := getItem(t.v, f.Before)
+	if err != nil || kept.parent == fs.TrashIno {
+		return dangling(err, f.Before)
+	}
+	n, err := t.inode(f.Ino)
+	if err == fs.KindNotFound || err == nil && n.Nlink == 0 { // a folder that was made anew stands in
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	folder, err := getItem(t.v, kept.parent)
+	if err != nil {
+		return dangling(err, kept.parent)
+	}
+	dir := n.Parent
+	wasRemoved := kept.list == listed
+	if wasRemoved { // n.Parent may be that of another hard link
+		if dir, err = t.standIn(folder.ino); err != nil {
+			return err
+		}
+	}
+	above, err := t.lineage(dir)
+	if err != nil {
+		return err
+	}
+	if err := t.checkStillBelow(folder, above); err != nil {
+		return err
+	}
+	if !wasRemoved || len(above) == 0 {
+		return nil
+	}
+	return t.followShares(n, &folder, above[0])
+}
+
+// lineage returns a directory and its ancestors, without the root. It is empty if the directory has
+// been removed.
+func (t *txn) lineage(dir fs.Ino) (list []*inode, err error) {
+	for dir != fs.RootIno {
+		n, err := t.dir(dir)
+		if err == fs.KindNotFound {
+			return list, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		if len(list) > maxDepth {
+			return nil, fs.Errorf("", fs.KindCorrupt, "", "directories form a cycle at inode %d", dir)
+		}
+		list = append(list, n)
+		dir = n.Parent
+	}
+	return list, nil
+}
+
+// checkStillBelow returns errMovedOut if a folder of the trash, or one above it, is missing from a
+// lineage, and was closed then or is now.
+func (t *txn) checkStillBelow(folder item, lineage []*inode) error {
+	for {
+		dir, err := t.standIn(folder.ino)
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(lineage, func(n *inode) bool { return n.Ino == dir }) {
+			last, _, err := lastRights(t.v, dir)
+			if err != nil && err != fs.KindNotFound {
+				return err
+			}
+			if isClosed(folder.mode) || err == nil && isClosed(last.mode) {
+				return errMovedOut
+			}
+		}
+		parent := folder.parent
+		if parent == fs.TrashIno {
+			return nil
+		}
+		if folder, err = getItem(t.v, parent); err != nil {
+			return dangling(err, parent)
+		}
+	}
+}
+
+// followShares narrows the ACLs of an inode that has returned to dir, as the console would have if
+// it had been there all along. then is dir at the time of the removal.
+func (t *txn) followShares(n *inode, then *item, dir *inode) error {
+	now, err := loadACL(t.v, dir.Ino, acl.Access)
+	if err != nil || n.Mode&fs.ModeType == fs.ModeSymlink {
+		return err
+	}
+	var before acl.List
+	if then.acl != nil {
+		if before, err = acl.Parse(then.acl); err != nil {
+			return corrupt(keyItem(then.ino), err)
+		}
+	}
+	if slices.Equal(before, now) {
+		return nil
+	}
+	for _, name := range []string{acl.Access, acl.Default} {
+		list, err := loadACL(t.v, n.Ino, name)
+		if err != nil {
+			return err
+		}
+		if list == nil && name == acl.Access {
+			list = acl.FromMode(n.Mode)
+		}
+		narrowed := list.Follow(before, now)
+		hasOneName := n.IsDir() || n.Nlink == 1 // a seal would close it in its other folders too
+		if name == acl.Access && hasOneName && now.HasPassageBeyond(before) {
+			unknown := func(uint32) (fs.Cred, bool) { return fs.Cred{}, false }
+			narrowed = acl.NewSeal(&dir.Attr, now, unknown).Entry(&n.Attr, narrowed)
+		}
+		if slices.Equal(narrowed, list) {
+			continue
+		}
+		if err := t.setXattr(&fs.SetXattr{Ino: n.Ino, Name: name, Value: narrowed.Bytes()}, &fs.OpResult{}); err != nil {
+			return err
+		}
+		n.Edited = t.num // so that the undo of an earlier record does not take it back
+	}
+	return nil
+}
+
+// mayMoveBack returns errMovesOut if the opposite of a step would take later work out of a closed
+// folder, or take the inode out of one to a place where it has never been.
+func (t *txn) mayMoveBack(s *Step) error {
+	back, err := t.standIn(s.oldDir)
+	if err != nil || back == s.dir {
+		return err
+	}
+	if _, err := t.dir(back); err != nil {
+		return err
+	}
+	from, err := t.lineage(s.dir)
+	if err != nil {
+		return err
+	}
+	to, err := t.lineage(back)
+	if err != nil {
+		return err
+	}
+	isLeft := func(dir *inode) bool { return isClosed(dir.Mode) && !slices.Contains(to, dir) }
+	if !slices.ContainsFunc(from, isLeft) {
+		return nil
+	}
+	p, err := pathOf(nameIn{back, lastName(s.OldPath)}, t.inode)
+	if err != nil {
+		return err
+	}
+	changed, err := mayHaveChanged(t.v.Base(), s.Ino, t.journal.undoes)
+	if err == nil && (changed || p != s.OldPath) {
+		err = errMovesOut
+	}
+	return err
+}
+
+// maxCompared limits the inodes that mayHaveChanged reads, because other Txs wait meanwhile.
+const maxCompared = 10_000
+
+// mayHaveChanged reports whether an inode, or any below it, has changed since a record's Tx. A tree
+// that is too large to tell counts as changed.
+func mayHaveChanged(r kv.Reader, top fs.Ino, h *Hold) (bool, error) {
+	queue := []fs.Ino{top}
+	for i := 0; i < len(queue); i++ {
+		n, err := getInode(r, queue[i])
+		if err == fs.KindNotFound { // the record's Tx has removed it
+			continue
+		}
+		if err != nil || n.Edited > h.Num {
+			return true, err
+		}
+		if !n.IsDir() || n.Entries == 0 {
+			continue
+		}
+		hasOtherEntries := n.Mtime > h.Time
+		if hasOtherEntries || uint64(len(queue))+n.Entries > maxCompared {
+			return true, nil
+		}
+		entries, err := names(r, n.Ino, "", maxCompared)
+		if err != nil {
+			return true, err
+		}
+		for _, e := range entries {
+			queue = append(queue, e.Attr.Ino)
+		}
+	}
+	return false, nil
+}
