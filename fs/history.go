@@ -144,9 +144,10 @@ type Undo struct {
 	Again bool
 }
 
-// Purge removes a file, which must not be a directory, from all existing snapshots and undo
-// records, and deletes some of its before-images. The present file is not changed. The caller
-// repeats it until OpResult.ID is 0. KindConflict while the usage of a quota is being counted.
+// Purge removes a file from all existing snapshots and undo records, and deletes some of its
+// before-images. A directory stays in them, and loses its former extended attributes other than
+// ACLs. The present file is not changed. The caller repeats it until OpResult.ID is 0. KindConflict
+// while the usage of a quota is being counted.
 type Purge struct{ Ino Ino }
 
 // SetQuota limits the bytes and inodes below a directory; a limit of 0 is none. It must be alone in

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/kv"
@@ -101,4 +103,17 @@ func TestObjectsAreLoggedAsChanges(t *testing.T) {
 	if format := s.(*service).session().last.data[0]; format != entryChanges {
 		t.Errorf("the entry has format %d", format)
 	}
+}
+
+// TestRevisedRuleIsLoggedAsChanges checks that release 0.4.0 could replay the log of a single node.
+func TestRevisedRuleIsLoggedAsChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistoryNode(t, time.Hour)
+		h.propose(&fs.Purge{Ino: fs.RootIno})
+		h.proposer.Lock()
+		defer h.proposer.Unlock()
+		if format := h.m.(*service).session().last.data[0]; format%entryKinds != entryChanges%entryKinds {
+			t.Errorf("the entry has format %d", format)
+		}
+	})
 }

@@ -147,8 +147,9 @@ func costliest(r kv.Reader, limit int) (list []FileCost, err error) {
 }
 
 // Forget removes from all snapshots and undo records every file that has, or once had, the path or
-// one below it. It returns how many files that were. The present files and all folders stay. It may
-// be repeated after an error. Errors: KindNotLeader, KindUnavailable, and those of fs.Purge.
+// one below it, and the former attributes of such folders. It returns how many files and folders
+// that were. The present files stay. It may be repeated after an error. Errors: KindNotLeader,
+// KindUnavailable, and those of fs.Purge.
 func (n *Node) Forget(ctx context.Context, path string) (files int, err error) {
 	err = n.scanState(ctx, func(r kv.Reader) error {
 		files, err = history.Forget(ctx, backgroundHost{n}, r, path)

@@ -13,8 +13,10 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/meta/internal/history"
 	"github.com/wakefs/wakefs/meta/internal/raftsnap"
+	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
 
@@ -306,6 +308,48 @@ func TestForgetFollowsRenames(t *testing.T) {
 		if list, err := h.m.ReadDir(t.Context(), fs.TrashIno, "", 9); err != nil || len(list) != 1 || list[0].Name != "other" {
 			t.Errorf("the trash has %+v, %v", list, err)
 		}
+	})
+}
+
+// TestForgetFolderAttributes puts a secret into an attribute of a folder that stays, and of one
+// that is deleted but still open. Snapshots must keep the folders and their ACLs.
+func TestForgetFolderAttributes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistoryNode(t, time.Hour)
+		closed := acl.FromMode(0o750).With(acl.Entry{Tag: acl.NamedUser, ID: 7})
+		var dirs []fs.Ino
+		for _, name := range []string{"stays", "goes", "plain"} {
+			ino, _, err := h.m.Alloc(t.Context())
+			h.must(err)
+			dirs = append(dirs, ino)
+			h.propose(&fs.Create{Parent: fs.RootIno, Name: name, Ino: ino, Mode: fs.ModeDir | 0o755},
+				&fs.SetXattr{Ino: ino, Name: acl.Access, Value: closed.Bytes()})
+		}
+		h.propose(&fs.SetXattr{Ino: dirs[0], Name: "user.key", Value: []byte("SECRET")},
+			&fs.SetXattr{Ino: dirs[1], Name: "user.key", Value: []byte("SECRET")})
+		h.propose(&fs.Snapshot{Name: "before"})
+		h.propose(&fs.SetXattr{Ino: dirs[0], Name: "user.key", Flags: fs.XattrRemove},
+			&fs.SetXattr{Ino: dirs[0], Name: acl.Access, Flags: fs.XattrRemove})
+		h.propose(&fs.Unlink{Parent: fs.RootIno, Name: "goes", Dir: true})
+
+		if folders, err := h.Forget(t.Context(), "/"); err != nil || folders != 2 {
+			t.Errorf("forgot %d, %v", folders, err)
+		}
+		h.must(h.scanState(t.Context(), func(r kv.Reader) error {
+			for _, name := range []string{"stays", "goes"} {
+				a, err := state.ResolveFrom(r, fs.PastIno, "before/"+name)
+				h.must(err)
+				if names, err := state.ListXattr(r, a.Ino); err != nil || !slices.Equal(names, []string{acl.Access}) {
+					t.Errorf("the snapshot has %q of %s, %v", names, name, err)
+				}
+			}
+			return r.Scan(nil, nil, false, func(k, v []byte) bool {
+				if bytes.Contains(v, []byte("SECRET")) {
+					t.Errorf("the record %q has the secret", k)
+				}
+				return true
+			})
+		}))
 	})
 }
 

@@ -43,7 +43,8 @@ type tree map[fs.Ino]described
 type described struct {
 	state   string // attributes and provenance
 	ctime   int64
-	content string // data, target and xattrs
+	xattrs  []string
+	content string // data or target
 	entries map[string]fs.Ino
 }
 
@@ -146,7 +147,7 @@ func (s *randomFS) describe(ino fs.Ino, exact bool) described {
 	for _, name := range names {
 		v, err := GetXattr(s.v, ino, name)
 		s.must(err)
-		n.state += fmt.Sprintf(" %s=%x", name, v)
+		n.xattrs = append(n.xattrs, fmt.Sprintf("%s=%x", name, v))
 	}
 	if a.IsRegular() {
 		n.content = fmt.Sprintf("%x %x", s.read(s.v, ino, 0, 1<<20), s.read(s.v, ino, 17, 30))
@@ -470,15 +471,37 @@ func (s *randomFS) restore() {
 
 func (s *randomFS) purge() {
 	ino := oneOf(s, slices.Sorted(maps.Keys(s.copies[oneOf(s, s.holds())])))
+	isDir := slices.ContainsFunc(s.holds(), func(h fs.TxNum) bool { return s.copies[h][ino].entries != nil })
 	for more := ino != 0; more; {
 		_, r, err := s.try(&fs.Purge{Ino: ino})
-		if fs.KindOf(err) == fs.KindIsDir {
-			return
-		}
 		s.must(err)
-		more, s.purged[ino] = r.ID != 0, s.history().TxNum
+		more = r.ID != 0
 	}
+	if isDir {
+		s.purgedFolder(ino)
+		return
+	}
+	s.purged[ino] = s.history().TxNum
 	s.tally["purges"]++
+}
+
+// purgedFolder checks that the snapshots show a directory with no xattr that it no longer has.
+func (s *randomFS) purgedFolder(ino fs.Ino) {
+	present := s.tree(fs.RootIno, true)[ino].xattrs
+	for _, at := range s.holds() {
+		was, ok := s.copies[at][ino]
+		if h := s.hold(at); ok && h.IsSnapshot() {
+			shown := s.tree(h.Root, true)[ino].xattrs
+			for _, x := range shown {
+				if !slices.Contains(present, x) || !slices.Contains(was.xattrs, x) {
+					s.t.Fatalf("snapshot %d has %s of the purged directory %d", at, x, ino)
+				}
+			}
+			was.xattrs = shown
+			s.copies[at][ino] = was
+		}
+	}
+	s.tally["purges of directories"]++
 }
 
 func (s *randomFS) same(what string, got, want tree) {

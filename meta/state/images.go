@@ -334,57 +334,6 @@ func (t *txn) trimImage(ik []byte) error {
 	return t.putImage(&m)
 }
 
-// purge deletes the before-images of the inode's own record first, which hides it from every hold.
-// Their keys under tagFiled stay until Trim.
-func (t *txn) purge(op *fs.Purge, r *fs.OpResult) error {
-	if err := t.needHistory(); err != nil {
-		return err
-	}
-	if err := t.noQuotaCounting(); err != nil {
-		return err
-	}
-	switch n, err := t.inode(op.Ino); {
-	case err == fs.KindNotFound:
-	case err != nil:
-		return err
-	case n.IsDir():
-		return fs.KindIsDir
-	default:
-		n.Purged, n.purged, n.dirty = t.num, true, true
-	}
-	t.c.History.TxNum = t.num
-	left := t.stepBudget().extents
-	for _, tag := range []byte{tagInode, tagXattr, tagBack, tagExtent} {
-		keys, err := firstKeys(t.v, key1([]byte{tagImage}, tag, op.Ino), key1([]byte{tagImage}, tag, op.Ino+1), left+1)
-		if err != nil {
-			return err
-		}
-		for _, ik := range keys {
-			if left == 0 || t.moved >= stepBytes {
-				r.ID = 1
-				return nil
-			}
-			if err := t.purgeImage(ik); err != nil {
-				return err
-			}
-			left--
-		}
-	}
-	return nil
-}
-
-func (t *txn) purgeImage(ik []byte) error {
-	m, _, err := getImage(t.v, ik)
-	if err != nil {
-		return err
-	}
-	if n := new(inode); m.key[0] == tagInode && parse(ik, m.val, n.decode) == nil && n.IsDir() {
-		return fs.KindIsDir
-	}
-	t.moved += len(ik) + m.size()
-	return t.deleteImage(&m)
-}
-
 // relocatePast points the extents of a file in the past to new stripes. Each keeps its key and its
 // lifetime, whether it is a before-image or still part of the present file.
 func (t *txn) relocatePast(op *fs.Relocate) error {

@@ -427,12 +427,16 @@ func KeptAt(r kv.Reader, path string, limit int) (list []Kept, err error) {
 	return list[:min(len(list), limit)], wrapErr("history", path, err)
 }
 
-// EachKeptBelow calls fn for every former state of a file that had a path below a directory's.
-func EachKeptBelow(r kv.Reader, path string, fn func(Kept) error) error {
+// WalkTrash calls folder for each folder of the trash at or below a directory's path, and fn for
+// every former state of a file in them.
+func WalkTrash(r kv.Reader, path string, folder func(fs.Ino) error, fn func(Kept) error) error {
 	folders, err := trashFolders(r, path)
 	for len(folders) > 0 && err == nil {
 		dir := folders[len(folders)-1]
 		folders = folders[:len(folders)-1]
+		if err := folder(dir); err != nil {
+			return err
+		}
 		lo, hi := keyTrashList(dir, listed, ""), keyTrashList(dir, removals, "")
 		err = eachTrashEntry(r, lo, hi, func(e trashEntry) (bool, error) {
 			if e.record == folderRecord {

@@ -12,8 +12,8 @@ import (
 
 // Forgettable calls fn once for every file that has or had a path, or one below it, in the frozen
 // state r: now, in a snapshot, in the trash, or before it was renamed. fn gets the file's number,
-// and an inode of the present or the past that shows it. Symbolic links in the path are not
-// followed.
+// and an inode of the present or the past that shows it. A folder counts as a file if history has
+// former attributes of it. Symbolic links in the path are not followed.
 func Forgettable(r kv.Reader, path string, fn func(file, shown fs.Ino) error) error {
 	f := finder{r: r, seen: map[fs.Ino]bool{}, found: fn}
 	snapshots, err := state.Snapshots(r)
@@ -26,7 +26,7 @@ func Forgettable(r kv.Reader, path string, fn func(file, shown fs.Ino) error) er
 		}
 	}
 	add := func(k state.Kept) error { return f.add(k.Ino) }
-	if err := state.EachKeptBelow(r, path, add); err != nil {
+	if err := state.WalkTrash(r, path, f.addFolder, add); err != nil {
 		return err
 	}
 	kept, err := state.KeptAt(r, path, math.MaxInt)
@@ -80,6 +80,9 @@ func (f *finder) addTree(a *fs.Attr) error {
 	if !a.IsDir() {
 		return f.add(a.Ino)
 	}
+	if err := f.addFolder(a.Ino); err != nil {
+		return err
+	}
 	const page = 1024
 	for after := ""; ; {
 		list, err := state.Names(f.r, a.Ino, after, page)
@@ -90,6 +93,15 @@ func (f *finder) addTree(a *fs.Attr) error {
 			return err
 		}
 	}
+}
+
+// addFolder adds a folder of the present or the past, if there is anything to forget of it.
+func (f *finder) addFolder(ino fs.Ino) error {
+	has, err := state.HasFormerXattrs(f.r, ino)
+	if !has || err != nil {
+		return err
+	}
+	return f.add(ino)
 }
 
 // add adds a file of the present or the past.
