@@ -112,12 +112,19 @@ func (s *Store) complete(ctx context.Context, c *Completion) (d checksum.Digest,
 		}
 		u.end(tx, ended.Ino)
 		replaceXattrs(tx, u.Attr.Ino, nil, Xattrs{resultXattr: d.Encode()})
-		return tx, s.publish(ctx, tx, p, w, newFile{ino: ino, digest: d.Encode()})
+		return tx, s.publish(ctx, tx, p, w, newFile{ino: ino, size: sizeOf(chosen), digest: d.Encode()})
 	})
 	if err == nil {
 		s.tidy(s.removeParts(ctx, u))
 	}
 	return d, err
+}
+
+func sizeOf(parts []*Part) (size int64) {
+	for _, p := range parts {
+		size += p.Size
+	}
+	return size
 }
 
 // joinParts is join for the parts of an upload.
@@ -156,7 +163,6 @@ func (s *Store) withheldBy(ctx context.Context, parts []*Part) (Withheld, error)
 
 // choose returns the stored parts that the request names.
 func (c *Completion) choose(stored []Part) (chosen []*Part, err error) {
-	var size int64
 	byNumber := make(map[int]*Part, len(stored))
 	for i := range stored {
 		byNumber[stored[i].Number] = &stored[i]
@@ -178,9 +184,9 @@ func (c *Completion) choose(stored []Part) (chosen []*Part, err error) {
 			return nil, fault.EntityTooSmall.New("part %d has %d bytes, but all parts except the last need 5 MiB",
 				p.Number, p.Size)
 		}
-		chosen, size = append(chosen, p), size+p.Size
+		chosen = append(chosen, p)
 	}
-	if c.Size >= 0 && c.Size != size {
+	if size := sizeOf(chosen); c.Size >= 0 && c.Size != size {
 		return nil, fault.InvalidRequest.New("the parts have %d bytes, not the %d of x-amz-mp-object-size", size, c.Size)
 	}
 	return chosen, nil

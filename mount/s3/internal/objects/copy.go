@@ -139,7 +139,7 @@ func (s *Store) Copy(ctx context.Context, w *Write, src *Object, a checksum.Algo
 		return Object{}, err
 	}
 	maps.Copy(w.Xattrs, x)
-	f := newFile{digest: digest}
+	f := newFile{size: src.Size, digest: digest}
 	if src.Size > 0 {
 		var release func()
 		f.ino, release, err = s.share(ctx, w.Cred, p.parent().Attr.Ino, src, 0, src.Size, w.Withheld)
@@ -178,7 +178,7 @@ func (s *Store) SetMetadata(ctx context.Context, w *Write) (Object, error) {
 		tx.Time = s.o.Clock()
 		x := w.Xattrs
 		if a.IsRegular() {
-			x = x.withOrigin(a.Ino, a.DataVersion, tx.Time)
+			x = x.withOrigin(origin{size: a.Size, ino: a.Ino, version: a.DataVersion, mtime: tx.Time})
 		}
 		replaceXattrs(tx, a.Ino, old, x)
 		tx.Ops = append(tx.Ops, &fs.SetAttr{Ino: a.Ino, Set: fs.SetAtimeNow | fs.SetMtimeNow})

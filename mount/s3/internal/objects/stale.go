@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"fmt"
 	"hash/crc32"
 	"maps"
 	"slices"
@@ -13,13 +14,24 @@ import (
 // Clients store checksums, times and encodings as metadata, and believe them. When a program writes
 // into an object, the attributes stay, but describe the former content. S3 therefore records which
 // attributes it has set, and for which content, and hides them once that has changed. Those that a
-// program sets itself are never hidden. A copy, as by cp -a, takes the record along, and counts as
-// the same content while it has the upload's mtime.
+// program sets itself are in no record, and are sent.
+//
+// A copy, as by cp -a, takes the record along. It may go over a file that has the attributes of
+// another upload, and removes none of them. So a record is named after the names of its attributes:
+// a copy replaces it only if it replaces all of those too. A name for each upload would instead add
+// a record with each copy, until the file had room for no more.
 
-// originXattr has the file's inode number, data version and mtime, and then a hash of each
-// attribute that S3 has set, all as varints. The version is 0 beside a digest, which is removed by
-// any write.
+// originXattr is the prefix of the records' names. Release 0.4.0 gave all records this very name.
 const originXattr = "user.s3.origin"
+
+// An origin is the record of one upload. It is stored as varints, in the order of its fields.
+type origin struct {
+	size    int64 // not stored by release 0.4.0
+	ino     fs.Ino
+	version fs.Version // of the data; 0 beside a digest, which is removed by any write
+	mtime   int64
+	hashes  []uint32 // of the attributes
+}
 
 func describesContent(name string) bool {
 	return strings.HasPrefix(name, MetaXattrs) || name == HeaderXattrs+"content-encoding"
@@ -27,41 +39,89 @@ func describesContent(name string) bool {
 
 func hashXattr(name, value string) uint32 { return crc32.ChecksumIEEE([]byte(name + "\x00" + value)) }
 
-// withOrigin returns x and the record that it describes that version of a file.
-func (x Xattrs) withOrigin(ino fs.Ino, version fs.Version, mtime int64) Xattrs {
-	var hashes []byte
+// withOrigin returns x and the record that it describes the content which o names.
+func (x Xattrs) withOrigin(o origin) Xattrs {
+	var names, hashes []byte
 	for _, name := range slices.Sorted(maps.Keys(x)) {
 		if describesContent(name) {
+			names = fs.AppendBytes(names, name)
 			hashes = fs.AppendUint(hashes, hashXattr(name, x[name]))
 		}
 	}
-	if hashes == nil {
+	if names == nil {
 		return x
 	}
+	record := fs.AppendInt(nil, o.size)
+	record = fs.AppendUint(record, o.ino)
+	record = fs.AppendUint(record, o.version)
+	record = fs.AppendInt(record, o.mtime)
 	x = maps.Clone(x)
-	file := fs.AppendInt(fs.AppendUint(fs.AppendUint(nil, ino), version), mtime)
-	x[originXattr] = string(file) + string(hashes)
+	x[fmt.Sprintf("%s.%08x", originXattr, crc32.ChecksumIEEE(names))] = string(record) + string(hashes)
 	return x
 }
 
-// dropStale removes the record from a file's attributes, and those that describe a former content.
-func (x Xattrs) dropStale(a *fs.Attr) {
-	d := fs.Decoder{B: []byte(x[originXattr])}
-	delete(x, originXattr)
-	ino, version, mtime := fs.Ino(d.Uint()), fs.Version(d.Uint()), d.Int()
-	unchanged := version == a.DataVersion
-	if ino != a.Ino {
-		wholeSeconds := mtime - mtime%int64(time.Second) // which is all that tar keeps
-		unchanged = a.Mtime == mtime || a.Mtime == wholeSeconds
+// decodeOrigin decodes a record of the file a.
+func decodeOrigin(name, value string, a *fs.Attr) origin {
+	d := fs.Decoder{B: []byte(value)}
+	o := origin{size: a.Size}
+	if name != originXattr {
+		o.size = d.Int()
 	}
-	if unchanged || a.Digest != "" {
-		return
-	}
-	stale := map[uint32]bool{}
+	o.ino = fs.Ino(d.Uint())
+	o.version = fs.Version(d.Uint())
+	o.mtime = d.Int()
 	for len(d.B) > 0 && d.Err == nil {
-		stale[d.Uint32()] = true
+		o.hashes = append(o.hashes, d.Uint32())
+	}
+	return o
+}
+
+// resembles reports whether a file has the upload's size and mtime, as a copy of it does.
+func (o *origin) resembles(a *fs.Attr) bool {
+	wholeSeconds := o.mtime - o.mtime%int64(time.Second) // which is all that some archives keep
+	return a.Size == o.size && (a.Mtime == o.mtime || a.Mtime == wholeSeconds)
+}
+
+// describes reports whether a file has the upload's content.
+func (o *origin) describes(a *fs.Attr) bool {
+	hasOwnUpload := a.Digest != ""
+	if o.ino == a.Ino {
+		return hasOwnUpload || o.version == a.DataVersion
+	}
+	return !hasOwnUpload && o.resembles(a)
+}
+
+// wasCopied reports whether the record has come from another file, or has come back from one.
+func (o *origin) wasCopied(a *fs.Attr) bool {
+	return o.ino != a.Ino || !o.describes(a) && o.resembles(a)
+}
+
+// dropStale removes the records from a file's attributes, and the attributes that describe another
+// content.
+func (x Xattrs) dropStale(a *fs.Attr) {
+	var current []origin
+	recorded := map[uint32]bool{}
+	mayLackRecord := false
+	for name, value := range x {
+		if !strings.HasPrefix(name, originXattr) {
+			continue
+		}
+		delete(x, name)
+		o := decodeOrigin(name, value, a)
+		for _, hash := range o.hashes {
+			recorded[hash] = true
+		}
+		if o.describes(a) {
+			current = append(current, o)
+		}
+		if name == originXattr && o.wasCopied(a) { // it may have replaced another upload's record
+			mayLackRecord = true
+		}
 	}
 	maps.DeleteFunc(x, func(name, value string) bool {
-		return describesContent(name) && stale[hashXattr(name, value)]
+		hash := hashXattr(name, value)
+		// If two uploads resemble the file, nothing tells which of them it is.
+		isCurrent := len(current) == 1 && slices.Contains(current[0].hashes, hash)
+		return describesContent(name) && !isCurrent && (recorded[hash] || mayLackRecord)
 	})
 }

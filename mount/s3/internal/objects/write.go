@@ -61,7 +61,7 @@ func (s *Store) Put(ctx context.Context, w *Write, in *Input) (Object, error) {
 			if err != nil {
 				return nil, err
 			}
-			return tx, s.publish(ctx, tx, p, w, newFile{ino: ino, digest: digest})
+			return tx, s.publish(ctx, tx, p, w, newFile{ino: ino, size: content.Size, digest: digest})
 		})
 	})
 }
@@ -173,6 +173,7 @@ func (s *Store) makeFolders(ctx context.Context, tx *fs.Tx, p *place) (dir fs.In
 // newFile is an unnamed file that is to become an object.
 type newFile struct {
 	ino     fs.Ino
+	size    int64
 	digest  string
 	version fs.Version // of its data; needed only without a digest
 }
@@ -185,7 +186,8 @@ const strictTries = 8
 // its attributes first, while that causes no events.
 func (s *Store) publish(ctx context.Context, tx *fs.Tx, p *place, w *Write, f newFile) error {
 	tx.Time = s.o.Clock() // the object's mtime
-	replaceXattrs(tx, f.ino, nil, w.Xattrs.withOrigin(f.ino, f.version, tx.Time))
+	x := w.Xattrs.withOrigin(origin{size: f.size, ino: f.ino, version: f.version, mtime: tx.Time})
+	replaceXattrs(tx, f.ino, nil, x)
 	dir, err := s.makeFolders(ctx, tx, p)
 	tx.Ops = append(tx.Ops, &fs.Publish{Ino: f.ino, Parent: dir, Name: p.name(), Digest: f.digest})
 	if err != nil || !p.found() {
