@@ -4,6 +4,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/s3/s3test"
@@ -76,6 +77,115 @@ func restoreKeepsClosed(o *office) {
 	o.eve.reads(403, "/yard/not-eve")
 	o.chmod("/firm/hr", 0o755) // so that only its entries keep bob out
 	o.bob.reads(403, "/firm/hr/pay", "/firm/hr/later", "/yard/private", "/yard/shed/key")
+}
+
+// wantRights checks what a user may do with files, as "rw", "r" or "". It ignores their folders.
+func (o *office) wantRights(user fs.Cred, want string, names ...string) {
+	o.t.Helper()
+	for _, name := range names {
+		a, err := o.stat(name)
+		check(o.t, err)
+		list, err := acl.Read(o.t.Context(), o.files.Meta(), &a, acl.Access)
+		check(o.t, err)
+		got := ""
+		if list.Permits(&a, &user, 4) {
+			got += "r"
+		}
+		if list.Permits(&a, &user, 2) {
+			got += "w"
+		}
+		if got != want {
+			o.t.Errorf("%v has %q on %s, want %q; its ACL is %v", user, got, name, want, list)
+		}
+	}
+}
+
+func restoreKeepsLoweredShare(o *office) {
+	o.admin.acts("/mkdir/", "name=studio&with=office", "closed to all but")
+	for _, name := range []string{"plan", "kept", "saved", "team", "drafts/one"} {
+		o.ada.put("/studio/"+name, 204)
+	}
+	shared := []string{"plan", "kept", "saved", "drafts"}
+	for _, name := range shared {
+		o.admin.acts("/grant/studio/"+name, "with=eve&may=change&confirmed=yes", "Shared")
+	}
+	o.snapshot("tuesday")
+	o.ada.post("/put/studio/saved?replace=yes", "newer").want(o.t, 204, "")
+	for _, name := range shared {
+		o.admin.acts("/grant/studio/"+name, "with=eve&may=view&confirmed=yes", "Shared")
+	}
+	o.ada.acts("/grant/studio/team", "with=bob&may=view", "Shared")
+	const items = "item=plan&item=team&item=drafts"
+	o.ada.acts("/delete/studio", items+"&confirmed=yes", "Deleted")
+
+	o.ada.acts("/restore/.past/tuesday/studio", items, "Restored")
+	for _, name := range []string{"kept", "saved"} {
+		o.ada.acts("/restore/.past/tuesday/studio/"+name, "confirmed=yes&to=/studio/old-"+name, "Restored")
+	}
+	o.ada.put("/studio/drafts/later", 204)
+	lowered := []string{"/studio/plan", "/studio/old-kept", "/studio/old-saved", "/studio/drafts/one",
+		"/studio/drafts/later"}
+	o.eve.reads(200, lowered...)
+	o.wantRights(fs.Cred{UID: eveID, GID: eveID}, "r", lowered...)
+	o.eve.put("/studio/drafts/hers", 403)
+	o.bob.post("/put/studio/plan?replace=yes", "his").want(o.t, 204, "")
+	o.bob.reads(200, "/studio/team")
+	o.bob.post("/put/studio/team?replace=yes", "his").want(o.t, 403, "")
+}
+
+func restoreKeepsStrangersOut(o *office) {
+	const stranger, strangers = 7001, 7002
+	noUser := acl.Entry{Tag: acl.NamedUser, ID: stranger}
+	o.folderOf(0, "/park", 0o777)
+	o.folderOf(adaID, "/park/gate", 0o750)
+	o.folderOf(adaID, "/park/lawn", 0o755)
+	for _, name := range []string{"user", "group", "moved", "gate/key"} {
+		o.write(adaID, "/park/"+name, "text", 0o644)
+	}
+	o.setACL("/park/gate/key", acl.Access, acl.FromMode(0o600).With(acl.Entry{Tag: acl.NamedGroup, ID: adaID, Perm: 4}))
+	o.setACL("/park/lawn", acl.Default, acl.FromMode(0o755))
+	o.snapshot("wednesday")
+	o.setACL("/park/user", acl.Access, acl.FromMode(0o644).With(noUser))
+	o.setACL("/park/moved", acl.Access, acl.FromMode(0o644).With(noUser))
+	o.setACL("/park/group", acl.Access, acl.FromMode(0o644).With(acl.Entry{Tag: acl.NamedGroup, ID: strangers}))
+	o.setACL("/park/gate", acl.Access, acl.FromMode(0o750).With(noUser))
+	o.setACL("/park/lawn", acl.Default, acl.FromMode(0o755).With(noUser))
+	o.admin.acts("/move/park", "item=moved&to=/park/lawn", "Moved")
+	o.admin.acts("/delete/park", "item=user&item=group&item=lawn&confirmed=yes", "Deleted")
+
+	o.admin.acts("/restore/.past/wednesday/park", "item=user&item=group&item=moved&item=lawn", "Restored")
+	o.admin.acts("/restore/.past/wednesday/park/gate/key", "confirmed=yes&to=/park/key", "Restored")
+	o.ada.put("/park/lawn/later", 204)
+	o.wantRights(fs.Cred{UID: stranger, GID: adaID}, "", "/park/user", "/park/moved", "/park/key", "/park/lawn/later")
+	o.wantRights(fs.Cred{UID: 7003, GID: strangers}, "", "/park/group")
+	o.wantRights(fs.Cred{UID: 7003, GID: adaID}, "r", "/park/user", "/park/group", "/park/key")
+	o.eve.reads(200, "/park/user", "/park/group", "/park/lawn/later")
+	o.ada.reads(200, "/park/moved")
+}
+
+func restoreReturnsNoOwnership(o *office) {
+	o.folderOf(0, "/notices", 0o755)
+	o.write(0, "/notices/rota", "text", 0o644)
+	o.admin.acts("/chown/notices/rota", "owner=ada&group=ada", "saved")
+	o.snapshot("thursday")
+	o.admin.acts("/chown/notices/rota", "owner=bob&group=bob", "saved")
+	o.admin.acts("/delete/notices/rota", "confirmed=yes", "Deleted")
+	o.admin.acts("/restore/.past/thursday/notices", "item=rota", "Restored")
+	o.wantRights(fs.Cred{UID: adaID, GID: adaID}, "r", "/notices/rota")
+}
+
+func restoreKeepsPipeClosed(o *office) {
+	o.folderOf(0, "/pipes", 0o755)
+	dir, err := o.stat("/pipes")
+	check(o.t, err)
+	_, err = o.files.Make(o.t.Context(), cred(0), &fs.Create{Parent: dir.Ino, Name: "jobs", Mode: fs.ModeFIFO})
+	check(o.t, err)
+	o.chmod("/pipes/jobs", 0o666)
+	o.snapshot("friday")
+	o.chmod("/pipes/jobs", 0o644)
+	o.admin.acts("/delete/pipes", "item=jobs&confirmed=yes", "Deleted")
+	o.admin.acts("/restore/.past/friday/pipes", "item=jobs", "Restored")
+	o.wantRights(fs.Cred{UID: eveID, GID: eveID}, "r", "/pipes/jobs")
 }
 
 func restoreKeepsOwnShares(o *office) {

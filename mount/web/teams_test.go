@@ -69,7 +69,9 @@ func TestSealedFolders(t *testing.T) {
 		"undo by a colleague": undoKeepsFormerOwner, "closing one's own": closedFolderPassesOnItsOwner,
 		"restore a version": versionKeepsPresentRights, "restore what was closed": restoreKeepsClosed,
 		"restore for a nested team": restoreKeepsOwnShares, "a viewer's upload": viewerReplacesNothing,
-		"a long upload": uploadEndsWithItsUser,
+		"a long upload": uploadEndsWithItsUser, "restore a lowered share": restoreKeepsLoweredShare,
+		"restore what shuts out a stranger": restoreKeepsStrangersOut,
+		"restore what was given away":       restoreReturnsNoOwnership, "restore a pipe": restoreKeepsPipeClosed,
 	})
 }
 

@@ -1,6 +1,7 @@
 package userfs
 
 import (
+	"cmp"
 	"path"
 	"slices"
 
@@ -8,10 +9,10 @@ import (
 	"github.com/wakefs/wakefs/fs/acl"
 )
 
-// A copy from the past admits no reader whom the original refuses. The original's ACL does not say
-// who that is, because the past also needs the last permissions since, and those of each folder on
-// the way. Only the metadata service knows them, so this file asks it about each party that the
-// copy admits.
+// A copy from the past gives no right that has been taken away since: its ACLs are limited to the
+// last ones of the original, which since.go finds. It also admits no reader who cannot get to the
+// original, through the folders of then and those to which it has moved. The metadata service
+// decides that, so this file asks it about each party that the copy admits.
 
 // A party is a user, a group or everybody else: its entry in an ACL, and one user whom that covers.
 type party struct {
@@ -30,17 +31,30 @@ type comparison struct {
 	*op
 	original, restored guarded
 	pastWay, way       []guarded // the folders above them
+	later, laterWay    []guarded // what has become of the original and of pastWay
+	lost               bool      // see sequel
 }
 
 // closeLikeOriginal closes the copy that has the path to, or will get it, to all who cannot read
-// the original.
+// the original, and takes from it the rights that the original has lost.
 func (o *op) closeLikeOriginal(from Entry, restored fs.Ino, to string) error {
 	c, err := o.compareCopy(from, restored, to)
 	if err != nil {
 		return err
 	}
+	if err := c.findSequels(from.Path, to); err != nil {
+		return err
+	}
 	if err := c.checkOwner(); err != nil {
 		return err
+	}
+	if c.lost {
+		return c.makePrivate()
+	}
+	for i := range c.later {
+		if err := c.limitTo(&c.later[i]); err != nil {
+			return err
+		}
 	}
 	for _, p := range c.parties() {
 		refused, err := c.refusedTo(&p.cred)
@@ -72,6 +86,54 @@ func (o *op) compareCopy(from Entry, restored fs.Ino, to string) (*comparison, e
 		return nil, err
 	}
 	return c, c.readCopy(restored)
+}
+
+// findSequels finds out what has become of the original, which is at from, and of its folders.
+func (c *comparison) findSequels(from, to string) error {
+	a := &c.original.attr
+	// Now says nothing about a default ACL, of which only the trash has the last.
+	mayDiffer := a.Now != 0 || a.IsDir() && !InTrash(from)
+	hasChanged := func(dir guarded) bool { return dir.attr.Now != 0 }
+	if !mayDiffer && !slices.ContainsFunc(c.pastWay, hasChanged) {
+		return nil
+	}
+	k, err := c.StatKept(c.ctx, from)
+	if err != nil {
+		return err
+	}
+	memory := cmp.Or(c.memory, newRecollection())
+	if mayDiffer {
+		s, err := c.sequelOf(a, k.Former, memory)
+		if err != nil {
+			return err
+		}
+		c.later = s.later
+		c.lost = s.lost
+	}
+	leavesItsFolder := path.Dir(to) != path.Dir(k.Former)
+	former := k.Former
+	for _, dir := range slices.Backward(c.pastWay) {
+		former = path.Dir(former)
+		if !hasChanged(dir) {
+			continue
+		}
+		s, err := c.sequelOf(&dir.attr, former, memory)
+		if err != nil {
+			return err
+		}
+		c.laterWay = append(c.laterWay, s.later...)
+		c.lost = c.lost || s.lost && leavesItsFolder
+	}
+	return nil
+}
+
+// makePrivate closes the copy to all but its owner.
+func (c *comparison) makePrivate() error {
+	a := &c.restored.attr
+	if err := c.setACL(a, acl.Access, acl.FromMode(a.Mode&ownerAll)); err != nil || !a.IsDir() {
+		return err
+	}
+	return c.setACL(a, acl.Default, acl.FromMode(ownerAll))
 }
 
 func (c *comparison) readCopy(restored fs.Ino) error {
@@ -112,11 +174,10 @@ func (c *comparison) checkOwner() error {
 	if !known {
 		owner = fs.Cred{UID: a.UID, GID: a.GID}
 	}
-	if a.UID == 0 || a.UID == c.Cred.UID || !c.original.permits(&owner, PermRead) {
+	if a.UID == 0 || a.UID == c.Cred.UID {
 		return nil
 	}
-	reads, err := c.pastPermits(&c.original, &owner, PermRead)
-	if err != nil || reads {
+	if lost, err := c.hasLostOriginal(&owner); err != nil || !lost {
 		return err
 	}
 	if err := c.revoke(a, acl.Entry{Tag: acl.NamedUser, ID: a.UID}); err != nil {
@@ -128,6 +189,19 @@ func (c *comparison) checkOwner() error {
 	return c.readCopy(a.Ino)
 }
 
+// hasLostOriginal reports whether the original has got another owner, or is closed to its owner of
+// then.
+func (c *comparison) hasLostOriginal(owner *fs.Cred) (bool, error) {
+	if slices.ContainsFunc(c.later, func(g guarded) bool { return g.attr.UID != owner.UID }) {
+		return true, nil
+	}
+	if !c.original.permits(owner, PermRead) {
+		return false, nil
+	}
+	reads, err := c.pastPermits(&c.original, owner, PermRead)
+	return !reads, err
+}
+
 // parties returns all whom the copy could admit. The wider ones come first, so that a user needs an
 // entry of her own only if she is an exception.
 func (c *comparison) parties() []party {
@@ -135,8 +209,8 @@ func (c *comparison) parties() []party {
 		{acl.Entry{Tag: acl.Other}, fs.Cred{UID: nobody, GID: nobody}},
 		{acl.Entry{Tag: acl.OwningGroup}, fs.Cred{UID: nobody, GID: c.restored.attr.GID}},
 	}
-	var users []party
-	for _, g := range append([]guarded{c.original, c.restored}, c.way...) {
+	var users, strangers []party
+	for _, g := range slices.Concat([]guarded{c.original, c.restored}, c.way, c.pastWay, c.laterWay) {
 		owners := []acl.Entry{{Tag: acl.NamedUser, ID: g.attr.UID}, {Tag: acl.NamedGroup, ID: g.attr.GID}}
 		for _, e := range append(owners, g.list...) {
 			if e.Tag == acl.NamedGroup {
@@ -147,12 +221,21 @@ func (c *comparison) parties() []party {
 			}
 			cred, known := c.account(e.ID)
 			if !known {
-				users = append(users, party{e, fs.Cred{UID: e.ID, GID: nobody}})
+				strangers = append(strangers, party{e, fs.Cred{UID: e.ID, GID: nobody}})
 			} else if slices.ContainsFunc(c.original.list, e.Same) {
 				// Her share may have ended although one of her teams still admits her.
 				users = append(users, party{e, fs.Cred{UID: e.ID, GID: cred.GID}})
 			}
 		}
+	}
+	var allGroups []uint32
+	for _, p := range groups {
+		allGroups = append(allGroups, p.cred.GID)
+	}
+	users = append(users, strangers...)
+	for _, p := range strangers { // any group may admit her to the copy
+		p.cred.Groups = allGroups
+		users = append(users, p)
 	}
 	for _, cred := range c.accounts() {
 		users = append(users, party{acl.Entry{Tag: acl.NamedUser, ID: cred.UID}, cred})

@@ -13,9 +13,9 @@ import (
 )
 
 // Restore makes to a copy of a file in the past. The copy shares its data, and has its permissions
-// and, if root makes it, its owner, but admits no reader whom the file in the past refuses. The
-// same holds for the folders that are missing above it. A copy that replaces a file gets the owner
-// and the permissions of that file instead, as an upload does.
+// and, if root makes it, its owner, but gives no right that has been taken away since. The same
+// holds for the folders that are missing above it. A copy that replaces a file gets the owner and
+// the permissions of that file instead, as an upload does.
 func (u *FS) Restore(ctx context.Context, from, to string, replace bool) error {
 	return u.change(ctx, func(o *op) error { return o.restoreFile(from, to, replace) })
 }

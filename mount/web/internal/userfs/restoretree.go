@@ -131,6 +131,7 @@ func (u *FS) RestoreAll(ctx context.Context, choices []Choice) (Restoration, err
 	restorer := *u
 	restorer.pins = trashPins{}
 	restorer.answers = map[pastQuestion]bool{}
+	restorer.memory = newRecollection()
 	for _, c := range choices {
 		if err := restorer.pinWay(ctx, c.Entry); err != nil {
 			return r, err
@@ -267,6 +268,9 @@ func (o *op) restoreEntry(k Kept) error {
 	a, err := o.c.Make(o.ctx, &o.Cred, create)
 	if err != nil {
 		return at(k.Former, err)
+	}
+	if old.Mode&fs.ModeType != fs.ModeSymlink {
+		return at(k.Former, o.copyRights(k.Entry, a.Ino, k.Former))
 	}
 	_, err = o.propose(o.ownerAndTime(old, a.Ino))
 	return at(k.Former, err)

@@ -49,6 +49,7 @@ type FS struct {
 	// These are set only in the copy that one restoration uses.
 	pins    trashPins
 	answers map[pastQuestion]bool
+	memory  *recollection
 }
 
 // InPast reports whether a path is that of a snapshot or the trash, or below one.
