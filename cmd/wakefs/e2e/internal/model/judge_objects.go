@@ -31,7 +31,7 @@ func (w *world) judgeObjects(c *change) error {
 		if err != nil {
 			return err
 		}
-		etag, sum := res.Header.Get("ETag"), res.Header.Get(sumHeader)
+		etag := res.Header.Get("ETag")
 		former, known := w.etags[etagAt{p, etag}]
 		isMD5 := !strings.Contains(etag, "-")
 		switch {
@@ -41,8 +41,11 @@ func (w *world) judgeObjects(c *change) error {
 			return faultf("objects: the ETag is that of a former content", "%s: %s", p, etag)
 		case isMD5 && !revealsContent(etag, e.content):
 			return faultf("objects: the ETag is a wrong MD5", "%s: %s", p, etag)
-		case sum != "" && sum != base64Sum(e.content):
-			return faultf("objects: the metadata describes a former content", "%s has %s: %s", p, sumHeader, sum)
+		}
+		for _, name := range sumHeaders {
+			if sum := res.Header.Get(name); sum != "" && sum != base64Sum(e.content) {
+				return faultf("objects: the metadata describes a former content", "%s has %s: %s", p, name, sum)
+			}
 		}
 		w.etags[etagAt{p, etag}] = e.content
 		err = errors.Join(w.judgeDownload(p, e), w.judgeDate(p, old, e))

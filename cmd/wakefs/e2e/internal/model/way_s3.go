@@ -35,6 +35,14 @@ var s3Kinds = []kind{
 		p := c.key()
 		return []step{s3Copy(c.userFor(p), c.file(), p)}
 	}},
+	{"s3: one upload is copied over another", 2, func(c *chooser) []step {
+		from, to := c.fileName(), c.fileName()
+		copying := on("test -f %[1]s -a ! -L %[1]s && cp -aT %[1]s %[2]s", from, to)
+		return []step{
+			s3Put(root, to, c.data()), s3PutWith(root, from, c.data(), oneOf(c, sumHeaders...)),
+			c.onMount(root, copying),
+		}
+	}},
 	{"s3: delete", 3, func(c *chooser) []step {
 		p := c.file()
 		return []step{s3Delete(c.userFor(p), p)}
@@ -149,8 +157,9 @@ func s3List(u *user) step {
 	}}
 }
 
-// sumHeader is where rclone keeps the MD5 of what it uploads. It believes that later.
-const sumHeader = "x-amz-meta-md5chksum"
+// sumHeaders are where clients keep the MD5 of what they upload. They believe that later. The first
+// is rclone's.
+var sumHeaders = []string{"x-amz-meta-md5chksum", "x-amz-meta-md5"}
 
 func base64Sum(content string) string {
 	sum := md5.Sum([]byte(content))
@@ -173,7 +182,9 @@ func (w *world) s3Upload(up upload) error {
 	return err
 }
 
-func s3Put(u *user, p string, d data) step {
+func s3Put(u *user, p string, d data) step { return s3PutWith(u, p, d, sumHeaders[0]) }
+
+func s3PutWith(u *user, p string, d data, sumHeader string) step {
 	sum := base64Sum(d.String())
 	text := d.print() + sh(" | s3 %s PUT $W/%s '' -H %s", u.name, p, sumHeader+":"+sum)
 	return step{kind: "s3: put", text: text, take: func(w *world) error {

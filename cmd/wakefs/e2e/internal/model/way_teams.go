@@ -328,6 +328,7 @@ type deletion struct {
 	top     string
 	removed intent
 	former  *meant // its folder
+	denied  []denial
 }
 
 // teamSnapshot returns the step that takes the world's snapshot.
@@ -394,21 +395,30 @@ func uploadAsViewer(c *chooser) []step {
 	return append(granting(p, c.anyColleague(p), "view"), uploading...)
 }
 
-// deleteAndRestore returns the steps that take a snapshot, perhaps close a tree to a colleague,
-// delete the tree, change who has its folder, and restore the tree.
+// deleteAndRestore returns the steps that take a snapshot, perhaps take a right to a tree from
+// somebody, delete the tree, change who has its folder, and restore the tree.
 func deleteAndRestore(c *chooser) []step {
 	p := c.teamItem()
 	dir := path.Dir(p)
 	var closing []step
-	if c.oneIn(2) {
+	switch c.IntN(5) {
+	case 0, 1:
 		closing = revoking(p, c.anyColleague(p), intent.colleagues)
+	case 2:
+		closing = granting(p, c.anyColleague(p), "view")
+	case 3:
+		closing = shuttingOutStranger(p)
 	}
 	text := sh("console root /delete$O/%s -d confirmed=yes", p)
 	deleting := teamStep(text, []string{p}, func(w *world) error {
 		if !slices.Equal(w.inSnapshot.below(p), w.intent.below(p)) {
 			return errUnsuited
 		}
-		w.deletion = &deletion{p, w.intent.remove(p), w.intent[dir].child(w.intent[dir].owner, true)}
+		denied, err := w.denials(w.intent.below(p))
+		if err != nil {
+			return err
+		}
+		w.deletion = &deletion{p, w.intent.remove(p), w.intent[dir].child(w.intent[dir].owner, true), denied}
 		return w.post(administrator, "delete", p, url.Values{"confirmed": {"yes"}})
 	})
 	text = sh("console root /restore/.past/$W$O/%s -d confirmed=yes", p)
@@ -418,11 +428,27 @@ func deleteAndRestore(c *chooser) []step {
 		}
 		w.intent.restore(p, w.deletion.removed, w.deletion.former)
 		w.intent.keepClosed(w.inSnapshot, w.deletion.removed)
+		denied := w.deletion.denied
 		w.deletion = nil
-		return w.restoreFromSnapshot(p, url.Values{"confirmed": {"yes"}})
+		if err := w.restoreFromSnapshot(p, url.Values{"confirmed": {"yes"}}); err != nil {
+			return err
+		}
+		return w.judgeDenials(denied)
 	})
 	between := c.steps([]kind{shareKind, stopSharingKind, closeKind})
 	return slices.Concat(teamSnapshot(p), closing, deleting, between, restoring)
+}
+
+// shuttingOutStranger returns the step that closes a path to a user who has no account.
+func shuttingOutStranger(p string) []step {
+	line := sh("setfacl -nm u:%s:- ", strangerID)
+	return teamStep(line+sh("$M1$O/%s", p), []string{p}, func(w *world) error {
+		got, err := root.shell("/", line+quote(w.onMount(p)))
+		if err == nil && !got.ok {
+			err = fmt.Errorf("setfacl %v", got)
+		}
+		return err
+	})
 }
 
 func handOver(c *chooser) []step {
