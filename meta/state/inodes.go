@@ -158,7 +158,7 @@ func (t *txn) addName(n *inode, dir fs.Ino, name string) {
 		t.set(keyBack(t.key[:0], n.Ino, dir, name), nil)
 	}
 	n.Nlink++
-	n.leaveName(n.Parent, n.Name)
+	t.leaveName(n, n.Parent, n.Name)
 	n.Parent, n.Name = dir, name
 }
 
@@ -170,7 +170,7 @@ func (t *txn) dropName(n *inode, dir fs.Ino, name string) error {
 		return nil
 	}
 	t.remove(keyBack(t.key[:0], n.Ino, dir, name))
-	n.leaveName(dir, name)
+	t.leaveName(n, dir, name)
 	if n.Nlink > 1 && (n.Parent != dir || n.Name != name) {
 		return nil
 	}

@@ -73,7 +73,10 @@ const maxSave = int64(10 * time.Second)
 // name.
 func (t *txn) savedAs(dir, backup *inode, backupName string) (n *inode, name string, err error) {
 	recent := max(t.tx.Time-backup.Ctime, backup.Ctime-t.tx.Time) < maxSave
-	if !recent || !backup.wasRenamedTo(dir.Ino, backupName) || t.actor() == 0 {
+	if !recent || backup.Former == "" || t.actor() == 0 {
+		return nil, "", nil
+	}
+	if !backup.wasRenamedTo(dir.Ino, backupName) && t.revised() {
 		return nil, "", nil
 	}
 	paths := backup.formerPaths()

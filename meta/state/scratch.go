@@ -107,8 +107,8 @@ func (n *inode) wasRenamedTo(dir fs.Ino, name string) bool {
 }
 
 // leaveName notes that another hard link takes the place of a name, which was not renamed to it.
-func (n *inode) leaveName(dir fs.Ino, name string) {
-	if n.wasRenamedTo(dir, name) {
+func (t *txn) leaveName(n *inode, dir fs.Ino, name string) {
+	if n.wasRenamedTo(dir, name) && t.revised() {
 		n.Former += "\x00"
 	}
 }

@@ -206,7 +206,7 @@ func (t *txn) newRecord() (Hold, error) {
 		if err := t.fillPaths(s); err != nil {
 			return h, err
 		}
-		if h.Kind == RemovalRecord && s.endsUpload() {
+		if h.Kind == RemovalRecord && s.endsUpload() && t.revised() {
 			ofUpload[s.Ino] = true
 			continue
 		}
@@ -677,7 +677,7 @@ func (t *txn) giveBack(s *Step) (err error) {
 		return err
 	}
 	if other != n.Ino {
-		if n.Implied {
+		if n.Implied || !t.revised() {
 			return nil
 		}
 		return t.giveObjectBack(&File{Ino: other, Path: s.Path})
@@ -741,7 +741,9 @@ func (t *txn) revert(v *reversal) error {
 	t.bump(n)
 	n.Mode, n.UID, n.GID, n.Flags, n.Atime, n.Mtime = old.Mode, old.UID, old.GID, old.Flags, old.Atime, old.Mtime
 	n.Edited, n.Origin, n.Partial, n.restore = old.Edited, old.Origin, false, progress{}
-	n.Implied = old.Implied
+	if t.revised() {
+		n.Implied = old.Implied
+	}
 	n.edited, n.reverted = true, true
 	if !attrib {
 		return nil
