@@ -93,11 +93,44 @@ func (m *Mount) lock(ctx context.Context, in *gofuse.LkIn, l fs.Lock) gofuse.Sta
 	}
 	// Even an unlock reports a failure, since the program may have read or written without the lock.
 	failed := m.handleStatus("setlk", in.Fh)
-	if !failed.Ok() && l.Type != fs.Unlock {
-		l.Type = fs.Unlock
-		return cmp.Or(m.status("setlk", in.NodeId, m.setLock(ctx, l)), failed)
+	if l.Type == fs.Unlock {
+		return failed
+	}
+	if failed.Ok() {
+		failed = m.status("setlk", in.NodeId, m.checkSize(in))
+	}
+	if failed.Ok() {
+		return gofuse.OK
+	}
+	l.Type = fs.Unlock
+	if err := m.setLock(ctx, l); err != nil {
+		m.finishUnlock(ctx, l)
+		return m.status("setlk", in.NodeId, err)
 	}
 	return failed
+}
+
+// checkSize makes the kernel see what other sessions have appended to a file that has just been
+// locked. The lock is granted, so a signal does not interrupt this.
+func (m *Mount) checkSize(in *gofuse.LkIn) error {
+	if !m.cache.DoubtsSize(fs.Ino(in.NodeId)) {
+		return nil
+	}
+	h := m.handles.file(in.Fh)
+	if h == nil {
+		return nil
+	}
+	ctx := m.ctx
+	if m.remote() {
+		timeout := m.newRequestTimeout(in.Pid)
+		defer timeout.end()
+		ctx = timeout.ctx
+	}
+	err := m.cache.CheckSize(ctx, h.Ino(), h)
+	if fs.KindOf(err) == fs.KindNotFound { // a deleted file can still be locked
+		return nil
+	}
+	return err
 }
 
 // finishUnlock repeats a failed unlock in the background, if its caller has stopped waiting for the

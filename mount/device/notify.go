@@ -86,6 +86,13 @@ func (c *Conn) StorePages(ino fs.Ino, data []byte) error {
 	return notify(c, gofuse.NOTIFY_STORE_CACHE, gofuse.NotifyStoreOut{Nodeid: uint64(ino), Size: uint32(len(data))}, data)
 }
 
+// StoreByte stores one byte of a file in the page cache, and extends the kernel's size of the file
+// over it. It waits for requests that read the file.
+func (c *Conn) StoreByte(ino fs.Ino, off int64, value byte) {
+	body := gofuse.NotifyStoreOut{Nodeid: uint64(ino), Offset: uint64(off), Size: 1}
+	c.notifyBlocking(append(notification(gofuse.NOTIFY_STORE_CACHE, body, 1), value))
+}
+
 // notify sends a notification.
 func notify[T any](c *Conn, code int32, body T, rest []byte) error {
 	return c.write(notification(code, body, len(rest)), rest)

@@ -276,7 +276,13 @@ func modelStep(r *rand.Rand) (name string, do func(*modelSide) string) {
 	off := r.Int64N(10000)
 	on := func(what string) string { return fmt.Sprintf("%s of descriptor %d", what, slot) }
 	switch r.IntN(22) {
-	case 0, 1, 2:
+	case 0:
+		return "append to the journal with RWF_APPEND", func(s *modelSide) string {
+			_, err := unix.Pwritev2(s.journal, [][]byte{data[:min(len(data), 100)]}, -1, unix.RWF_APPEND)
+			end, unknown := unix.Seek(s.journal, 0, io.SeekCurrent)
+			return outcome(end, errors.Join(err, unknown))
+		}
+	case 1, 2:
 		return "append to the journal", func(s *modelSide) string {
 			end, err := unix.Seek(s.journal, 0, io.SeekEnd)
 			if err == nil {

@@ -146,6 +146,9 @@ func (k *Cache) GrantAttr(ctx context.Context, r *Request, a *fs.Attr, kind Repl
 	case known && (await || oldPages || kind&AlwaysApplied != 0):
 		k.replies.add(reply{thread: r.thread, unique: r.unique, ino: a.Ino, at: uptime()})
 	}
+	if !known || kind&AlwaysApplied != 0 || a.Size < v.size.atLeast {
+		v.size.atLeast = a.Size
+	}
 	if kind&NamesInode != 0 {
 		v.lookups++
 		v.namedFile, v.abandoned = a.IsRegular() && a.Nlink > 0, 0
@@ -246,6 +249,12 @@ func (k *Cache) tryRevoke(ino fs.Ino) bool {
 
 // DropPages invalidates a file's pages and attributes. It waits for requests that read the file.
 func (k *Cache) DropPages(ino fs.Ino) {
+	k.doubtSize(ino)
+	k.dropPages(ino)
+}
+
+// dropPages is DropPages for a caller that looks after the file's size.
+func (k *Cache) dropPages(ino fs.Ino) {
 	k.inodes.beginRevoke(ino)
 	k.revoke(ino)
 	crossing := func(c *cachedAttr) { c.crossed, c.confirmed = uptime()+crossFor, false }

@@ -17,6 +17,9 @@ type Kernel interface {
 	InvalidateAttr(ino fs.Ino) error
 	// DropPages drops an inode's pages and attributes. It waits for requests that read the file.
 	DropPages(ino fs.Ino)
+	// StoreByte stores one byte of a file in its page, and extends the file over it. It waits as
+	// DropPages does.
+	StoreByte(ino fs.Ino, off int64, value byte)
 	// DropName drops a dentry, and detaches the working directories and mounts at and below it. It
 	// waits for requests that hold the directory's lock.
 	DropName(dir fs.Ino, name string)

@@ -45,4 +45,7 @@
 // The kernel uses a file's new size before it has dropped the old pages. So after a change of a
 // file that has readers, replies go out one at a time until the pages are gone (drops.go). A
 // mapping causes no such reply, so there the mount drops the pages (mappings.go).
+//
+// Some system calls use the kernel's size of a file however old it is, so a lock extends that size
+// (size.go).
 package kcache

@@ -40,7 +40,7 @@ func (k *Cache) Reopened(ino fs.Ino) {
 	p := k.inodes.lock(ino)
 	defer p.mu.Unlock()
 	if _, ok := p.m[ino]; !ok {
-		p.m[ino] = inode{}
+		p.m[ino] = inode{size: cachedSize{doubtful: true}}
 	}
 }
 

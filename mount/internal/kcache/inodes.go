@@ -24,6 +24,8 @@ type inodeShard struct {
 	// revokedAt holds inodeTable.revocations as of the last revocation, by a hash of the inode
 	// number. It also covers inodes that the kernel does not know yet.
 	revokedAt [64]uint64
+	// checking has the files for which CheckSize runs. A channel is closed when that is done.
+	checking map[fs.Ino]chan struct{}
 }
 
 // inode is the kernel's state of one inode.
@@ -33,6 +35,7 @@ type inode struct {
 	namedFile bool          // a regular file, of which the kernel may keep an unused dentry
 	abandoned time.Duration // uptime from which the reference does not count; 0 for never
 	cached    cachedAttr
+	size      cachedSize
 }
 
 // lock returns the shard of an inode, locked.
@@ -41,6 +44,7 @@ func (n *inodeTable) lock(ino fs.Ino) *inodeShard {
 	p.mu.Lock()
 	if p.m == nil {
 		p.m = make(map[fs.Ino]inode)
+		p.checking = make(map[fs.Ino]chan struct{})
 	}
 	return p
 }

@@ -102,6 +102,7 @@ func (k *Cache) invalidate(c fs.Change) {
 		k.DropAttr(c.Ino)
 	}
 	if c.Data {
+		k.doubtSize(c.Ino)
 		k.mayBeMapped(c.Ino)
 	}
 }
@@ -123,6 +124,7 @@ func (k *Cache) invalidateAll() {
 	if k.host.CanExpire {
 		k.expire(k.longNames.take())
 	}
+	k.inodes.each(k.doubtSize)
 	k.inodes.each(k.DropAttr)
 	k.inodes.each(k.mayBeMapped)
 }

@@ -168,10 +168,16 @@ func (k *Cache) Primed(a *fs.Attr) { k.pages.primed(a) }
 func (k *Cache) Read(ino fs.Ino, bytes int) { k.pages.read(ino, bytes) }
 
 // Truncated records an open with O_TRUNC, after which the kernel considers the file empty.
-func (k *Cache) Truncated(ino fs.Ino) { k.pages.truncated(ino) }
+func (k *Cache) Truncated(ino fs.Ino) {
+	k.pages.truncated(ino)
+	k.Ends(ino, 0)
+}
 
 // Wrote records a successful write that, in the kernel's view, ended at end.
-func (k *Cache) Wrote(ino fs.Ino, end int64, appended bool) { k.pages.wrote(ino, end, appended) }
+func (k *Cache) Wrote(ino fs.Ino, end int64, appended bool) {
+	k.pages.wrote(ino, end, appended)
+	k.Grew(ino, end)
+}
 
 // IsAppend reports whether a write at off through an O_APPEND descriptor goes to the end of the
 // file. It does not if the caller chose the offset with RWF_NOAPPEND.

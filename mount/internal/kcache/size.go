@@ -1,0 +1,142 @@
+package kcache
+
+import (
+	"context"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// This file brings the kernel's size of a file up to date when a program takes a lock.
+//
+// An append, sendfile and copy_file_range use that size even after an invalidation, without asking
+// for a new one. Only a reply with attributes can set it, and the reply to a lock has none. But the
+// kernel extends a file over the data that a mount stores in its pages (fuse_notify_store in
+// fs/fuse/dev.c), so the mount stores the last byte. No notification makes a file shorter.
+
+// cachedSize describes the kernel's size of one file. The inodeShard's mutex guards it.
+type cachedSize struct {
+	// atLeast is a lower bound. Most replies can only lower it, since the kernel may discard them.
+	atLeast int64
+	// doubtful is true if another session may have extended the file since the last CheckSize.
+	doubtful bool
+}
+
+// FileReader reads an open file. *client.Handle implements it.
+type FileReader interface {
+	ReadAt(ctx context.Context, dst []byte, off int64) (int, error)
+}
+
+// updateSize calls change on a file's record, if the kernel knows the file.
+func (n *inodeTable) updateSize(ino fs.Ino, change func(*cachedSize)) {
+	p := n.lock(ino)
+	defer p.mu.Unlock()
+	if v, ok := p.m[ino]; ok {
+		change(&v.size)
+		p.m[ino] = v
+	}
+}
+
+// Grew records a reply after which the kernel extends a file to at least end.
+func (k *Cache) Grew(ino fs.Ino, end int64) {
+	k.inodes.updateSize(ino, func(s *cachedSize) { s.atLeast = max(s.atLeast, end) })
+}
+
+// Ends records a reply after which the kernel may cut a file off at end, such as a short read.
+func (k *Cache) Ends(ino fs.Ino, end int64) {
+	k.inodes.updateSize(ino, func(s *cachedSize) { s.atLeast = min(s.atLeast, end) })
+}
+
+// OpenedWithSize records the size that an open has found. Another mount may have extended the file
+// since the kernel has looked it up.
+func (k *Cache) OpenedWithSize(ino fs.Ino, size int64) {
+	if k.host.Shared() {
+		k.inodes.updateSize(ino, func(s *cachedSize) { s.doubtful = s.doubtful || s.atLeast < size })
+	}
+}
+
+func (k *Cache) doubtSize(ino fs.Ino) {
+	k.inodes.updateSize(ino, func(s *cachedSize) { s.doubtful = true })
+}
+
+// DoubtsSize reports whether a file needs CheckSize.
+func (k *Cache) DoubtsSize(ino fs.Ino) bool {
+	p := k.inodes.lock(ino)
+	defer p.mu.Unlock()
+	return p.m[ino].size.doubtful || p.checking[ino] != nil
+}
+
+// CheckSize returns once the kernel's size of an open file is no less than the true one. It waits
+// for requests that read the file.
+func (k *Cache) CheckSize(ctx context.Context, ino fs.Ino, file FileReader) error {
+	k.kernel.MayWait()
+	done, err := k.inodes.beginSizeCheck(ctx, ino)
+	if err != nil {
+		return err
+	}
+	defer done()
+	for {
+		a, err := k.host.GetAttr(ctx, ino)
+		if err != nil {
+			k.doubtSize(ino)
+			return err
+		}
+		var before int64
+		grown := false
+		k.inodes.updateSize(ino, func(s *cachedSize) {
+			before = s.atLeast
+			grown = before < a.Size
+			s.atLeast = max(before, a.Size) // in advance, so that a truncation can lower it again
+		})
+		if !grown {
+			return nil
+		}
+		stored, err := k.storeLastByte(ctx, &a, file)
+		if stored {
+			return nil
+		}
+		k.Ends(ino, before)
+		if err != nil {
+			k.doubtSize(ino)
+			return err
+		}
+	}
+}
+
+// beginSizeCheck waits until a file has no other check, and then clears its doubt.
+func (n *inodeTable) beginSizeCheck(ctx context.Context, ino fs.Ino) (done func(), err error) {
+	p := n.lock(ino)
+	for p.checking[ino] != nil {
+		other := p.checking[ino]
+		p.mu.Unlock()
+		select {
+		case <-other:
+		case <-ctx.Done():
+			return nil, fs.E("check size", fs.KindOf(ctx.Err()), "", ctx.Err())
+		}
+		p.mu.Lock()
+	}
+	end := make(chan struct{})
+	p.checking[ino] = end
+	p.mu.Unlock()
+	n.updateSize(ino, func(s *cachedSize) { s.doubtful = false })
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(p.checking, ino)
+		close(end)
+	}, nil
+}
+
+// storeLastByte extends the kernel's file to the size in a, unless the file has shrunk since.
+func (k *Cache) storeLastByte(ctx context.Context, a *fs.Attr, file FileReader) (stored bool, err error) {
+	// This writes back a mapping's change of the byte, which the store would undo. It also drops
+	// the zeros beyond the old end, which the new size would expose.
+	k.dropPages(a.Ino)
+	var last [1]byte
+	if n, err := file.ReadAt(ctx, last[:], a.Size-1); n == 0 || err != nil {
+		return false, err
+	}
+	k.kernel.StoreByte(a.Ino, a.Size-1, last[0])
+	k.dropPages(a.Ino) // a write may have changed the byte since it was read
+	return true, nil
+}
