@@ -4,8 +4,11 @@ import (
 	"errors"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/kept"
 )
 
 // program is a process on a mount.
@@ -114,6 +117,56 @@ func loseGuardingLock(t *testing.T, w *lockWorld, first string) {
 	}
 	w.a.locks(loser.request(database, fs.Unlock))
 	w.must(loser.buffers("afterwards").Fsync(ctx))
+}
+
+// TestLossOutlastsRestarts restarts a mount after the loss of a lock, and after each way to end it.
+func TestLossOutlastsRestarts(t *testing.T) {
+	inLockWorld(t, func(t *testing.T, w *lockWorld) {
+		p, ino := w.a.program(7), database
+		mkdir := func(name string) error {
+			_, err := p.Make(t.Context(), &p.cred, &fs.Create{Parent: fs.RootIno, Name: name, Mode: fs.ModeDir})
+			return err
+		}
+		for way, end := range map[string]func(){
+			"an unlock":  func() { w.a.locks(p.request(ino, fs.Unlock)) },
+			"a new lock": func() { w.a.locks(p.request(ino, fs.LockWrite)) },
+			"a new lock of another owner": func() {
+				l := p.request(ino, fs.LockWrite)
+				l.Owner++
+				w.a.locks(l)
+				l.Type = fs.Unlock
+				w.a.locks(l)
+			},
+			"an unlock by release 0.4.0": func() { // it frees only the record that it knows
+				w.a.memory.Freeze()
+				fd, err := unix.Dup(w.a.memory.FD())
+				w.must(err)
+				old, err := kept.Open(fd)
+				w.must(err)
+				old.Discard(kept.Locks)
+				w.must(old.Close())
+			},
+		} {
+			ino++
+			w.a.locks(p.request(ino, fs.LockWrite))
+			w.a.stall()
+			w.b.locks(waiting(record(ino, fs.LockWrite, 0)), fs.Lock{Ino: ino, End: fs.MaxSize})
+			w.a.resume()
+			w.a.locks(fs.Lock{Ino: ino, Owner: 7, Type: fs.Unlock}) // of one byte
+			for range 2 {
+				w.a.crash()
+				if err := mkdir(way); !errors.Is(err, fs.KindLockLost) {
+					t.Fatalf("before %s: %v", way, err)
+				}
+			}
+			end()
+			w.a.crash()
+			if err := mkdir(way); err != nil {
+				t.Fatalf("after %s: %v", way, err)
+			}
+			w.a.locks(p.request(ino, fs.Unlock))
+		}
+	})
 }
 
 // TestLocksThatTheLeaderRefuses checks that they apply within the mount, and reach the next leader.

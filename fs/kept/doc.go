@@ -30,6 +30,7 @@ const (
 	File                       // a file that is open for writing
 	Write                      // a buffered write
 	LostFile                   // a file whose handles must fail
+	LostLocks                  // an owner that has lost its locks on a file, and not released them
 )
 
 // The kinds of block.

@@ -292,12 +292,12 @@ func TestKeeperLostLock(t *testing.T) {
 	k.must(err)
 	k.must(errors.Join(attach(shm), shm.Close()))
 	resume()
-	linkErr := os.Link(k.path("journal"), k.path("published"))
-	attrErr := unix.Setxattr(k.path("journal"), "user.state", []byte("outdated"), 0)
-	if !errors.Is(linkErr, unix.EIO) || !errors.Is(attrErr, unix.EIO) {
-		t.Errorf("changing another file after the loss: %v, %v", linkErr, attrErr)
-	}
 	for range 2 {
+		linkErr := os.Link(k.path("journal"), k.path("published"))
+		attrErr := unix.Setxattr(k.path("journal"), "user.state", []byte("outdated"), 0)
+		if !errors.Is(linkErr, unix.EIO) || !errors.Is(attrErr, unix.EIO) {
+			t.Errorf("changing another file after the loss: %v, %v", linkErr, attrErr)
+		}
 		_, readErr := lost.ReadAt(make([]byte, 1), 0)
 		_, writeErr := lost.WriteString("x")
 		for _, err := range []error{readErr, writeErr, lost.Sync(), lost.Truncate(0), wal.Sync(), journal.Sync()} {
@@ -308,6 +308,10 @@ func TestKeeperLostLock(t *testing.T) {
 		k.restart(syscall.SIGKILL)
 	}
 	k.must(intact.Close())
+	if err := lost.Close(); !errors.Is(err, unix.EIO) {
+		t.Errorf("closing a file whose lock was lost: %v", err)
+	}
+	testkit.Until(t, "the close ends the loss", func() bool { return os.Mkdir(k.path("afterwards"), 0o755) == nil })
 	k.expect("lost", "the other's")
 	n.expect("intact", "buffered")
 	n.expect("journal", "buffered")

@@ -9,8 +9,8 @@
 // File locks are reasserted at a new leader, and after a suspension (locks.go). The client is told
 // of those that are lost (lostlocks.go), and of the processes that relied on them (holders.go).
 //
-// Keep adds a fourth, the death of the process: the Txs and locks are recorded in kept memory
-// (kept.go), from which the next process continues (resume.go).
+// Keep adds a fourth, the death of the process: the Txs, the locks and their losses are recorded in
+// kept memory (kept.go), from which the next process continues (resume.go).
 //
 // Invariants:
 //

@@ -39,8 +39,16 @@ type holding struct {
 	lost   bool
 }
 
-// update records what the owner of a request holds after it.
-func (t *holders) update(request *fs.Lock, all []fs.Lock) {
+// updateHoldersLocked records what the owner of a request holds after it.
+func (h *heldLocks) updateHoldersLocked(request *fs.Lock) {
+	for _, owner := range h.holders.update(request, h.list) {
+		h.kept.endLoss(owner, h.list)
+	}
+}
+
+// update records what the owner of a request holds after it, and returns the owners whose losses
+// end with that.
+func (t *holders) update(request *fs.Lock, all []fs.Lock) (ended []fs.Lock) {
 	now, process := holding{owner: ownerOf(request)}, uint32(0)
 	for i := range all {
 		if l := &all[i]; sameOwner(l, request) {
@@ -53,25 +61,45 @@ func (t *holders) update(request *fs.Lock, all []fs.Lock) {
 	defer func() { t.count.Store(int64(len(t.process))) }()
 	wholeFile := request.Flock || request.Start == 0 && request.End == fs.MaxSize
 	releasesAll := request.Type == fs.Unlock && wholeFile
-	t.removeLocked(t.process[now.owner], func(h holding) bool {
+	ended = t.removeLocked(t.process[now.owner], func(h holding) bool {
 		return h.owner == now.owner && (!h.lost || releasesAll || process != 0)
 	})
 	if process == 0 { // it holds nothing, or is in another PID namespace
-		return
+		return ended
 	}
-	t.removeLocked(process, func(h holding) bool { return h.lost && h.owner.Ino == request.Ino })
+	lostHere := func(h holding) bool { return h.lost && h.owner.Ino == request.Ino }
+	ended = append(ended, t.removeLocked(process, lostHere)...)
+	t.addLocked(process, now)
+	return ended
+}
+
+// restore adds the losses of the previous process.
+func (t *holders) restore(losses []loss) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, l := range losses {
+		t.addLocked(l.process, l.holding)
+	}
+	t.count.Store(int64(len(t.process)))
+}
+
+func (t *holders) addLocked(process uint32, h holding) {
 	if t.process == nil {
 		t.process = map[fs.Lock]uint32{}
 		t.holdings = map[uint32][]holding{}
 	}
-	t.process[now.owner] = process
-	t.holdings[process] = append(t.holdings[process], now)
+	t.process[h.owner] = process
+	t.holdings[process] = append(t.holdings[process], h)
 }
 
-func (t *holders) removeLocked(process uint32, chosen func(holding) bool) {
+// removeLocked removes holdings of a process, and returns the owners of those that were lost.
+func (t *holders) removeLocked(process uint32, chosen func(holding) bool) (lost []fs.Lock) {
 	rest := slices.DeleteFunc(t.holdings[process], func(h holding) bool {
 		if !chosen(h) {
 			return false
+		}
+		if h.lost {
+			lost = append(lost, h.owner)
 		}
 		delete(t.process, h.owner)
 		return true
@@ -81,17 +109,22 @@ func (t *holders) removeLocked(process uint32, chosen func(holding) bool) {
 	} else {
 		t.holdings[process] = rest
 	}
+	return lost
 }
 
-// lose records the loss of all locks on a file.
-func (t *holders) lose(ino fs.Ino) {
+// lose records the loss of all locks on a file, and returns their holdings.
+func (t *holders) lose(ino fs.Ino) (losses []loss) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, list := range t.holdings {
+	for process, list := range t.holdings {
 		for i := range list {
-			list[i].lost = list[i].lost || list[i].owner.Ino == ino
+			if h := &list[i]; h.owner.Ino == ino {
+				h.lost = true
+				losses = append(losses, loss{*h, process})
+			}
 		}
 	}
+	return losses
 }
 
 // guardsLocked returns the holdings on which a process's changes of a file depend, if they write.

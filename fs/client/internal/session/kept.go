@@ -74,7 +74,7 @@ func newKept(r *reconnecting, m *kept.Memory, files Files) *keptSession {
 	k := &keptSession{reconnecting: r, files: files, allocToken: make(chan struct{}, 1)}
 	k.allocToken <- struct{}{}
 	k.journal.memory = m
-	r.locks.kept = &lockRecords{memory: m, byOwner: map[fs.Lock]*kept.Cell{}}
+	r.locks.kept = &lockRecords{memory: m, byOwner: map[fs.Lock]*kept.Cell{}, losses: map[fs.Lock]*kept.Cell{}}
 	return k
 }
 

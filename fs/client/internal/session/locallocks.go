@@ -22,7 +22,7 @@ func (h *heldLocks) lockLocally(ctx context.Context, want fs.Lock) error {
 		free := h.conflictLocked(want).Type == fs.Unlock
 		if free {
 			h.recordLocked(want)
-			h.holders.update(&want, h.list)
+			h.updateHoldersLocked(&want)
 		}
 		h.mu.Unlock()
 		if free {

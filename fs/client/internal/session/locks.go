@@ -49,11 +49,11 @@ func (r *reconnecting) Lock(ctx context.Context, want fs.Lock) error {
 	if want.Type == fs.Unlock {
 		defer h.mu.Unlock()
 		err := r.unlockLocked(ctx, want)
-		h.holders.update(&want, h.list)
+		h.updateHoldersLocked(&want)
 		return err
 	}
 	if done, err := r.useDelegationLocked(ctx, want); done || err != nil {
-		h.holders.update(&want, h.list)
+		h.updateHoldersLocked(&want)
 		h.mu.Unlock()
 		return err
 	}
@@ -184,7 +184,7 @@ func (h *heldLocks) recordSince(passes uint64, l fs.Lock, g grant) bool {
 		return false
 	}
 	h.recordLocked(l)
-	h.holders.update(&l, h.list)
+	h.updateHoldersLocked(&l)
 	h.adoptLocked(l, g.delegation, g.sent)
 	return true
 }

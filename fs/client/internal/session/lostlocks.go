@@ -43,16 +43,19 @@ func (h *heldLocks) isLost(ino fs.Ino) bool {
 // loseLocked reports the loss of all locks on a file, and then forgets them.
 func (h *heldLocks) loseLocked(ino fs.Ino) {
 	h.passes.Add(1)
-	h.holders.lose(ino)
+	losses := h.holders.lose(ino)
 	if h.onLoss != nil && !h.isLost(ino) {
 		h.lost.Store(ino, nil)
 		h.onLoss(ino)
 	}
-	for _, l := range slices.Clone(h.list) {
-		if l.Ino == ino {
-			l.Type = fs.Unlock
-			h.recordLocked(l)
-		}
+	// If the process dies before this, the next one finds the locks, and loses them again.
+	for _, l := range losses {
+		h.kept.saveLoss(l)
+	}
+	held := h.heldLocked(ino)
+	h.list = slices.DeleteFunc(h.list, func(l fs.Lock) bool { return l.Ino == ino })
+	for _, l := range held {
+		h.kept.save(ownerOf(&l), nil)
 	}
 }
 

@@ -91,14 +91,19 @@ func (k *keptSession) resultOf(ctx context.Context, seq fs.Seq) (res fs.Result, 
 	return res, err == nil, err
 }
 
-// resumeLocks takes the recorded locks again.
+// resumeLocks takes the recorded locks again. A process that has lost one stays refused.
 func (k *keptSession) resumeLocks(ctx context.Context) (err error) {
 	k.locks.follow(k.session())
 	if k.locks.list, err = k.locks.kept.inherit(); err != nil {
 		return err
 	}
+	losses, err := k.locks.kept.inheritLosses(k.locks.list)
+	if err != nil {
+		return err
+	}
+	k.locks.holders.restore(losses)
 	for i := range k.locks.list {
-		k.locks.holders.update(&k.locks.list[i], k.locks.list)
+		k.locks.updateHoldersLocked(&k.locks.list[i])
 	}
 	k.OnLockLoss(func(ino fs.Ino) {
 		k.log.Error("a file lock was lost during the pause; programs get errors until they open the file again",
