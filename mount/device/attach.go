@@ -17,12 +17,8 @@ var flagNames = map[string]uintptr{"ro": unix.MS_RDONLY, "noexec": unix.MS_NOEXE
 
 // attach mounts a new connection at dir and returns its descriptor, with close-on-exec set.
 func attach(dir string, o *gofuse.MountOptions, flags uintptr) (fd int, err error) {
-	words := append([]string{fmt.Sprint("max_read=", o.MaxWrite)}, o.Options...)
-	if o.AllowOther {
-		words = append(words, "allow_other")
-	}
-	options := strings.Join(words, ",")
 	if !o.DirectMountStrict {
+		options := strings.Join(commonOptions(o), ",")
 		for name, flag := range flagNames {
 			if flags&flag != 0 {
 				options += "," + name
@@ -30,14 +26,31 @@ func attach(dir string, o *gofuse.MountOptions, flags uintptr) (fd int, err erro
 		}
 		return attachByHelper(dir, fmt.Sprintf("%s,fsname=%s,subtype=%s", options, o.FsName, o.Name))
 	}
-	if fd, err = unix.Open("/dev/fuse", unix.O_RDWR|unix.O_CLOEXEC, 0); err != nil {
+	if fd, err = openDevice(); err != nil {
 		return -1, err
 	}
-	options += fmt.Sprintf(",fd=%d,rootmode=%o,user_id=%d,group_id=%d", fd, unix.S_IFDIR, os.Geteuid(), os.Getegid())
+	options := strings.Join(directOptions(fd, o), ",")
 	if err := unix.Mount(o.FsName, dir, "fuse."+o.Name, flags, options); err != nil {
 		return -1, errors.Join(err, unix.Close(fd))
 	}
 	return fd, nil
+}
+
+func openDevice() (int, error) { return unix.Open("/dev/fuse", unix.O_RDWR|unix.O_CLOEXEC, 0) }
+
+// commonOptions returns the options that both the kernel and fusermount take.
+func commonOptions(o *gofuse.MountOptions) []string {
+	options := append([]string{fmt.Sprint("max_read=", o.MaxWrite)}, o.Options...)
+	if o.AllowOther {
+		options = append(options, "allow_other")
+	}
+	return options
+}
+
+// directOptions returns the options of a mount without fusermount.
+func directOptions(device int, o *gofuse.MountOptions) []string {
+	return append(commonOptions(o), fmt.Sprint("fd=", device), fmt.Sprintf("rootmode=%o", unix.S_IFDIR),
+		fmt.Sprint("user_id=", os.Geteuid()), fmt.Sprint("group_id=", os.Getegid()))
 }
 
 // attachByHelper mounts through fusermount, which passes the descriptor back over the socket named

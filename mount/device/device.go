@@ -49,11 +49,12 @@ type Conn struct {
 	refusing atomic.Bool
 	ending   sync.Once
 	gone     chan struct{}
+	unseal   func() // see replace
 }
 
 // Open mounts a file system at dir: directly if o.DirectMountStrict is set, and otherwise through
-// fusermount. Programs that access it block until Serve is called. o.MaxWrite is required. The file
-// system's Init and OnUnmount are never called.
+// fusermount. It replaces a dead mount there. Programs that access it block until Serve is called.
+// o.MaxWrite is required. The file system's Init and OnUnmount are never called.
 func Open(fsys gofuse.RawFileSystem, dir string, o *gofuse.MountOptions, log *slog.Logger) (*Conn, error) {
 	return open(fsys, dir, o, nil, log)
 }
@@ -67,15 +68,24 @@ func open(fsys gofuse.RawFileSystem, dir string, o *gofuse.MountOptions, k *keep
 	if k != nil {
 		flags |= k.Restrictions
 	}
-	fd, err := attach(dir, o, flags)
+	var fd int
+	unseal := func() {}
+	if IsDead(dir) {
+		fd, unseal, err = replace(dir, o, flags, log)
+	} else {
+		fd, err = attach(dir, o, flags)
+	}
 	if err != nil {
+		unseal()
 		return nil, err
 	}
 	c := newConn(fsys, dir, fd, o, k, log)
+	c.unseal = unseal
 	if err = c.handshake(o); err == nil {
 		err = c.prepareReader()
 	}
 	if err != nil {
+		unseal()
 		return nil, errors.Join(err, c.file.Close(), Unmount(dir, true))
 	}
 	return c, nil
@@ -85,6 +95,7 @@ func newConn(fsys gofuse.RawFileSystem, dir string, fd int, o *gofuse.MountOptio
 	c := &Conn{
 		dir: dir, file: os.NewFile(uintptr(fd), "/dev/fuse"), fd: fd, protocol: gofuse.NewProtocolServer(fsys, o),
 		log: log, kept: k, maxMessage: max(o.MaxWrite, maxXattr) + smallMessage, gone: make(chan struct{}),
+		unseal: func() {},
 	}
 	c.predictor.cpus = runtime.NumCPU()
 	c.buffers.New = func() any { return new(make([]byte, c.maxMessage)) }
@@ -132,6 +143,7 @@ func (c *Conn) OnAnswer(f func(thread uint32, unique uint64)) { c.onReply = f }
 // Serve handles requests until the connection has ended or is paused, and all handlers have
 // returned.
 func (c *Conn) Serve() {
+	defer c.unseal()
 	if c.kept != nil {
 		c.serveInherited()
 	}

@@ -81,6 +81,7 @@ func agreement(request, reply []byte, o *gofuse.MountOptions) []byte {
 // Pause leaves all unanswered and future requests to the next process. Handlers go on, but their
 // replies are dropped.
 func (c *Conn) Pause() {
+	c.unseal()
 	c.kept.reading.Lock()
 	defer c.kept.reading.Unlock()
 	c.kept.paused.Store(true)
