@@ -50,6 +50,16 @@ func ResumeSession(
 	return &KeptSession{s, m, writes}, nil
 }
 
+// UnstoredWrites returns how many buffered bytes the previous process has left of each file. m
+// cannot be resumed afterwards. Errors: KindCorrupt.
+func UnstoredWrites(m *kept.Memory) (map[fs.Ino]int64, error) {
+	writes, err := writelog.Load(m)
+	if err != nil {
+		return nil, err
+	}
+	return writes.Discard(), nil
+}
+
 // ForRequest returns the context for the one call that is a request's effect. With a KeptSession,
 // the request is settled (kept.Memory.Settle) if and only if that call takes effect. The outcome is
 // the inode that it made or changed or, for CopyRange, the end of the destination's range.

@@ -121,3 +121,19 @@ func (l *Log) Restored() (dropped []fs.Ino) {
 	clear(l.lost)
 	return dropped
 }
+
+// Discard takes the writes of all inherited files, and returns their bytes for each that has some.
+func (l *Log) Discard() map[fs.Ino]int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	bytes := map[fs.Ino]int64{}
+	for ino, f := range l.files {
+		_, writes, _ := f.Restore()
+		for _, w := range writes {
+			for _, p := range w.Pieces {
+				bytes[ino] += int64(p.Len)
+			}
+		}
+	}
+	return bytes
+}
