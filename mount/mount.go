@@ -136,11 +136,12 @@ type Mount struct {
 	done    chan struct{} // closed when the connection to the kernel has ended
 }
 
-// New mounts the file system and waits until it serves requests. Its errors explain what is wrong
-// with the mount point or with FUSE, and how to fix it.
+// New mounts the file system and waits until it serves requests. It replaces the dead mount of a
+// killed process. Its errors explain what is wrong with the mount point or with FUSE, and how to
+// fix it.
 func New(o Options) (*Mount, error) {
 	m := newMount(o)
-	if err := m.o.Check(); err != nil {
+	if err := m.o.prepare(); err != nil {
 		return nil, err
 	}
 	root := os.Geteuid() == 0
@@ -155,6 +156,9 @@ func New(o Options) (*Mount, error) {
 	if err != nil {
 		return nil, fs.Errorf("mount", fs.KindOther, o.Dir,
 			"%w; check that FUSE is loaded (modprobe fuse) and that this user may mount (package fuse3)", err)
+	}
+	if o.Keeper != nil {
+		o.Keeper.dead = false
 	}
 	m.connect(kernel)
 	m.serve()

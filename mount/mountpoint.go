@@ -69,28 +69,46 @@ const detachTimeout = 2 * time.Second
 // Detach removes the dead wakefs mount that a killed node leaves at dir. It leaves live mounts and
 // other file systems alone.
 func Detach(dir string) error {
+	_, err := detachDownTo(dir, 0)
+	return err
+}
+
+// detachDownTo is like Detach, but leaves a number of mounts at dir. It reports whether it has left
+// a dead one on top.
+func detachDownTo(dir string, leave int) (dead bool, err error) {
 	abs, err := realPath(dir)
 	if err != nil {
-		return err
+		return false, err
 	}
 	for deadline := time.Now().Add(detachTimeout); ; time.Sleep(20 * time.Millisecond) {
-		ours, err := isOurs(abs)
-		if err != nil || !ours {
-			return err
+		found, err := oursAt(abs)
+		if err != nil || len(found) == 0 {
+			return false, err
 		}
-		var st unix.Statfs_t // unlike stat, statfs is never served from the kernel's cache
-		err = unix.Statfs(abs, &st)
-		if err == nil && time.Now().Before(deadline) {
-			continue
+		if !device.IsDead(abs) {
+			if time.Now().Before(deadline) {
+				continue
+			}
+			return false, nil
 		}
-		if !errors.Is(err, unix.ENOTCONN) && !errors.Is(err, unix.ECONNABORTED) {
-			return nil
+		if len(found) <= leave {
+			return true, nil
 		}
 		if err := device.Unmount(abs, true); err != nil {
-			return fs.Errorf("mount", fs.KindOther, dir,
+			return false, fs.Errorf("mount", fs.KindOther, dir,
 				"cannot detach the dead mount: %w; try `fusermount3 -uz %s`", err, dir)
 		}
 	}
+}
+
+// prepare validates the mount point, unless it has a dead mount. That stays until the new mount
+// replaces it, so that no program writes to the bare directory.
+func (o *Options) prepare() error {
+	dead, err := detachDownTo(o.Dir, 1)
+	if dead || err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return o.Check()
 }
 
 // Abort aborts the FUSE connection of the mount at dir, whose server was killed but is stuck in the
@@ -199,4 +217,11 @@ func restrictionsAt(dir string) (flags uintptr) {
 func isUnmounted(dir string) bool {
 	at, err := At(dir)
 	return err == nil && at == ""
+}
+
+// isSameMount reports whether two paths lead to one place, at which wakefs is mounted.
+func isSameMount(a, b string) bool {
+	first, _ := At(a) // empty after an error
+	second, _ := At(b)
+	return first != "" && first == second
 }

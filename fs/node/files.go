@@ -63,11 +63,8 @@ func (v *frontend) open(o client.Options) {
 	v.files = client.New(o)
 }
 
-// attach mounts the file system, after removing a dead mount that a killed process left behind.
+// attach mounts the file system.
 func (v *frontend) attach(o mount.Options) error {
-	if err := mount.Detach(o.Dir); err != nil {
-		return err
-	}
 	o.Client, o.Keeper = v.files, v.keeper
 	m, err := mount.New(o)
 	if err == nil {

@@ -33,7 +33,7 @@ func (n *Node) checkMountPoint(ctx context.Context) error {
 }
 
 // awaitUnmount fails if wakefs is mounted at dir, and stays so. A dead mount is no error, because
-// it is removed before mounting, but dir is not free then.
+// the new mount replaces it, but dir is not free then.
 func awaitUnmount(ctx context.Context, dir string) (free bool, err error) {
 	for end := time.Now().Add(unmountGrace); ; {
 		at, err := mount.At(dir)

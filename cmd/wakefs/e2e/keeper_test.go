@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -189,11 +191,25 @@ func TestKeeperTimeout(t *testing.T) {
 func TestKeeperOfNodeWithoutMount(t *testing.T) {
 	k := newNode(t).keep("--timeout", "1h")
 	request := k.openRoot()
-	k.pause(syscall.SIGKILL)
+	k.write("closed", "content")
+	f := k.buffered("synced")
+	k.must(f.Sync())
+	_, err := f.WriteString(", more")
+	k.must(err)
+	var st unix.Stat_t
+	k.must(unix.Fstat(int(f.Fd()), &st))
+	resume := k.pause(syscall.SIGKILL)
 	k.must(os.WriteFile(k.dir+"/flags", []byte("--mount="), 0o644))
-	k.must(os.Remove(k.dir + "/hold"))
+	resume()
 	wantDisconnected(t, request())
 	k.awaitOutput("no mount point any more")
+	if _, output := k.process(); !strings.Contains(output, fmt.Sprintf("ino=%d bytes=%d", st.Ino, len(", more"))) {
+		t.Errorf("the log does not name the dropped write:\n%s", output)
+	}
+	k.must(os.Remove(k.dir + "/flags"))
+	k.restart(syscall.SIGTERM)
+	k.expect("closed", "content")
+	k.expect("synced", "buffered")
 }
 
 // TestKeeperCreatesNoFileSystem takes the data directory away during a pause, and puts it back.
@@ -216,16 +232,42 @@ func TestKeeperCreatesNoFileSystem(t *testing.T) {
 	k.expect("file", "buffered")
 }
 
+// keepsCreating creates a file in dir again and again, whatever the errors, until stop is called.
+func keepsCreating(dir string) (stop func()) {
+	var stopped atomic.Bool
+	var done sync.WaitGroup
+	done.Go(func() {
+		for !stopped.Load() {
+			_ = unix.Mknod(dir+"/created", unix.S_IFREG|0o644, 0)
+		}
+	})
+	return func() {
+		stopped.Store(true)
+		done.Wait()
+	}
+}
+
 // TestKeeperCannotResume changes things during a pause. Programs get errors, and a new mount works.
+// A program that goes on writing never reaches the bare folder.
 func TestKeeperCannotResume(t *testing.T) {
-	k := newNode(t).keep()
+	n := newNode(t)
+	bare, err := os.Open(n.mnt)
+	succeed(t, err)
+	defer bare.Close()
+	k := n.keep()
 	k.write("durable", "content")
 	afresh := func(reason string, change func()) {
 		t.Helper()
 		request := k.openRoot()
 		resume := k.pause(syscall.SIGKILL)
 		change()
+		if at, _ := mount.At(k.mnt); at != "" {
+			defer keepsCreating(k.mnt)()
+		}
 		resume()
+		if err := unix.Faccessat(int(bare.Fd()), "created", unix.F_OK, 0); !errors.Is(err, unix.ENOENT) {
+			t.Errorf("%s: looking for the file in the bare folder: %v", reason, err)
+		}
 		k.awaitOutput(reason)
 		wantDisconnected(t, request())
 		k.expect("durable", "content")
