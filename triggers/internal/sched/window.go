@@ -1,6 +1,7 @@
 package sched
 
 import (
+	"slices"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -102,9 +103,18 @@ func (q *Queue) BeginRead() { q.reads++ }
 func (q *Queue) EndRead() { q.reads-- }
 
 // Reload discards a trigger's waiting invocations, so that they are read from the metadata again.
+// Its urgent folders stay, because a refill reads no further than the window. If one of them has
+// left the metadata, its expansion finds that out.
 func (q *Queue) Reload(trigger string) {
+	folders := slices.Clone(q.folders)
 	q.drop(trigger)
 	q.Rewind(trigger)
+	for _, inv := range folders {
+		if inv.Trigger == trigger && q.rules[trigger].Renames {
+			q.known[inv.ID] = true
+			q.put(inv, 0, 0)
+		}
+	}
 }
 
 // Rewind makes the next refill read all of a trigger's waiting invocations again.
