@@ -72,6 +72,11 @@ type Event struct {
 	Time    int64    // ns
 	Chain   []string // the triggers that led to it, the oldest first
 	After   string   `json:",omitempty"` // EventFolder: entries up to this name are done
+
+	// For EventFolder, if Txs are numbered. Until is the Tx that moved or opened the folder; names
+	// from then on have events of their own. Files that are unchanged since before Since have
+	// arrived already. Release 0.4.0 drops both, which can only repeat events.
+	Since, Until TxNum `json:"-"`
 }
 
 // Supersedes reports whether an event can stand for an earlier one that is still settling. That

@@ -19,8 +19,12 @@ func (e *Event) Append(b []byte) []byte {
 		for i := range e.Chain {
 			b = AppendBytes(b, e.Chain[i])
 		}
-		if e.After != "" { // most have none
+		numbered := e.Since != 0 || e.Until != 0
+		if e.After != "" || numbered { // most have neither
 			b = AppendBytes(b, e.After)
+		}
+		if numbered {
+			b = AppendUint(AppendUint(b, e.Since), e.Until)
 		}
 		return b
 	})
@@ -48,6 +52,10 @@ func (e *Event) Decode(d *Decoder) {
 	}
 	if len(r.B) > 0 {
 		e.After = r.String()
+	}
+	if len(r.B) > 0 {
+		e.Since = TxNum(r.Uint())
+		e.Until = TxNum(r.Uint())
 	}
 	d.join(&r)
 }

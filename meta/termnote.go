@@ -18,7 +18,8 @@ func encodeTerm(term uint64) []byte { return fs.AppendUint(nil, term) }
 
 // takeOverNotes returns the operations with which a term begins to maintain those notes. After a
 // leader that has not recorded closes, it drops the notes of open files. Their arrivals would
-// otherwise wait for writers that are gone.
+// otherwise wait for writers that are gone. It also drops the marks of closed folders, which that
+// leader has not lowered.
 func takeOverNotes(r kv.Reader, term uint64) ([]fs.Op, error) {
 	maintained, err := state.Note(r, termNote)
 	if err != nil {
@@ -32,12 +33,14 @@ func takeOverNotes(r kv.Reader, term uint64) ([]fs.Op, error) {
 	if bytes.Equal(maintained, encodeTerm(last.term)) {
 		return ops, nil
 	}
-	outdated, err := state.NotesWithPrefix(r, state.OpenFileNotes)
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range slices.Sorted(maps.Keys(outdated)) {
-		ops = append(ops, &fs.PutNote{Name: name, Old: outdated[name]})
+	for _, prefix := range []string{state.OpenFileNotes, state.ClosedFolderNotes} {
+		outdated, err := state.NotesWithPrefix(r, prefix)
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range slices.Sorted(maps.Keys(outdated)) {
+			ops = append(ops, &fs.PutNote{Name: name, Old: outdated[name]})
+		}
 	}
 	return ops, nil
 }

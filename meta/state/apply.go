@@ -126,6 +126,7 @@ type txn struct {
 	stats   table[string, stats]
 	entries []fs.Change
 	events  []event
+	carried carried
 	closed  bool // this Tx closed its own session
 
 	// num is the Tx's number if it uses one, or 0 if it keeps no history.
@@ -449,6 +450,9 @@ func describe(op fs.Op) string {
 
 // finish writes the changed records and stores the result for deduplication.
 func (t *txn) finish(res *fs.Result) error {
+	if err := t.finishCarried(); err != nil {
+		return err
+	}
 	if err := t.settleEvents(); err != nil {
 		return err
 	}

@@ -18,8 +18,9 @@ func (t *txn) settleEvents() error {
 		e := &t.events[i]
 		carriesOld = carriesOld || !e.n.made && e.typ != fs.EventRemove && e.typ != fs.EventAttrib
 	}
-	// A folder event that stays announces the files below it, which would then arrive twice.
-	if slices.ContainsFunc(t.events, func(e event) bool { return e.typ == fs.EventFolder && (carriesOld || !e.n.made) }) {
+	// Without numbered Txs, a folder event that stays announces the new files below it too.
+	stays := func(e event) bool { return e.typ == fs.EventFolder && (carriesOld || !e.n.made) }
+	if slices.ContainsFunc(t.events, stays) && (t.num == 0 || !t.revised()) {
 		t.events = slices.DeleteFunc(t.events, func(e event) bool { return e.n.made && e.n.Nlink == 0 })
 		return nil
 	}
@@ -39,7 +40,7 @@ func (t *txn) settleEvents() error {
 		return rewrite
 	})
 	for _, e := range ofNew {
-		if e.n.Nlink == 0 || e.typ&(fs.EventRename|fs.EventRemove|fs.EventFolder) != 0 {
+		if e.n.Nlink == 0 || e.via != nil || e.typ&(fs.EventRename|fs.EventRemove|fs.EventFolder) != 0 {
 			continue
 		}
 		at, err := t.finalPath(&e)

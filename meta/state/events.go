@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
@@ -101,11 +102,23 @@ type event struct {
 	replaced      bool      // the removed name now refers to another file
 	moved         *fs.Event // the folder event that this one was expanded from
 	after         string    // for a folder event: see fs.Event
+	since         fs.TxNum  // likewise
+
+	// For names below a folder that the Tx has moved; see carried.go.
+	via        *event // the folder event that this one is a part of
+	withFolder *event // an arrival that stands for this one, for the triggers that get it
 
 	// For restricted triggers; see visible.go.
 	folders, oldFolders []*inode // the directories on path and oldPath, root first
 	before              *fs.Attr // previous attributes of a folder that may have become accessible
 }
+
+// withItself returns the folders on the path of a located folder event, and that folder.
+func (e *event) withItself() []*inode { return append(slices.Clip(e.folders), e.n) }
+
+// isNumbered reports whether events can rely on the numbers of the Txs that wrote inodes and
+// entries. These exist once history has been started.
+func (t *txn) isNumbered() bool { return t.num != 0 && !t.m.Replay }
 
 // wants reports whether any trigger subscribes to one of the types. If none does, callers skip
 // computing paths.
@@ -164,14 +177,16 @@ func (t *txn) emitFrom(typ fs.EventType, n *inode, before string) error {
 	return t.addEvent(event{typ: typ, n: n, path: p, oldPath: before})
 }
 
-// addEvent records an event unless it is a duplicate. Changes to scripts are deployments and wake
-// no trigger, nor do the parts of uploads.
+// isSilent reports whether a path has no events. Changes to scripts are deployments and wake no
+// trigger, nor do the parts of uploads.
+func isSilent(path string) bool {
+	return strings.HasPrefix(path, fs.ScriptDir+"/") || isBelow(path, fs.UploadDir)
+}
+
+// addEvent records an event unless it is a duplicate.
 func (t *txn) addEvent(e event) error {
-	if strings.HasPrefix(e.path, fs.ScriptDir+"/") {
-		return nil
-	}
-	if isBelow(e.path, fs.UploadDir) {
-		t.eff.Objects = true
+	if isSilent(e.path) {
+		t.eff.Objects = t.eff.Objects || isBelow(e.path, fs.UploadDir)
 		return nil
 	}
 	for i := len(t.events) - 1; i >= 0 && t.events[i].n == e.n; i-- {
@@ -242,7 +257,7 @@ func (t *txn) emitMoved(n *inode, before string) error {
 		return err
 	}
 	if n.IsDir() {
-		return t.emitFrom(fs.EventFolder, n, before)
+		return t.emitFolderMoved(n, before)
 	}
 	return t.arrive(n, before)
 }
@@ -288,11 +303,37 @@ func (t *txn) offer(w *subscriber, e *event) error {
 	if u := t.journal.undoes; u != nil && u.Trigger == w.name {
 		return nil // it would do again what is being undone
 	}
-	e, err := t.seenBy(w, e)
-	if err != nil || e == nil || !w.wakes(e) {
+	if e.withFolder != nil {
+		if instead, err := t.eventFor(w, e.withFolder); instead != nil || err != nil {
+			return err
+		}
+	}
+	e, err := t.eventFor(w, e)
+	if err != nil || e == nil {
 		return err
 	}
 	return t.enqueue(w, e)
+}
+
+// eventFor returns a located event as the trigger gets it, or nil if it does not.
+func (t *txn) eventFor(w *subscriber, e *event) (*event, error) {
+	if e.via != nil {
+		folder, err := t.eventFor(w, e.via)
+		if err != nil || folder == nil {
+			return nil, err
+		}
+		part := *e
+		part.moved = &fs.Event{Time: t.tx.Time, Until: t.num}
+		if folder.oldPath == "" { // it has come from a hidden place
+			part.oldPath = ""
+		}
+		e = &part
+	}
+	e, err := t.seenBy(w, e)
+	if err != nil || e == nil || !w.wakes(e) {
+		return nil, err
+	}
+	return e, nil
 }
 
 // enqueue stores an invocation. It becomes a dead letter at once if its trigger chain is too long.
@@ -306,8 +347,14 @@ func (t *txn) enqueue(w *subscriber, e *event) error {
 		Type: e.typ, Path: e.path, OldPath: e.oldPath, Ino: n.Ino, Mode: n.Mode, Version: n.Version,
 		Size: n.Size, UID: n.UID, GID: n.GID, Time: t.tx.Time, Chain: t.tx.Chain,
 	}}
-	if e.moved != nil && e.typ == fs.EventFolder {
-		inv.Event.Time, inv.Event.After = e.moved.Time, e.after
+	if e.typ == fs.EventFolder && t.num != 0 && t.revised() {
+		inv.Event.Since = e.since
+		inv.Event.Until = t.num
+	}
+	if e.typ == fs.EventFolder && e.moved != nil {
+		inv.Event.Time = e.moved.Time
+		inv.Event.Until = e.moved.Until
+		inv.Event.After = e.after
 	}
 	if len(t.tx.Chain) >= fs.MaxChain {
 		t.c.NextInvocation++

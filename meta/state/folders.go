@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
@@ -11,6 +12,10 @@ import (
 // scripts never see. Unfold replaces it with the events for a batch of entries, a similar
 // invocation for each subfolder among them, and one for the remaining entries. The expansion is
 // thus incremental, happens exactly once, and resumes after a restart.
+//
+// It reports the names that are older than the move; later ones have events of their own. Entries
+// record the Tx that wrote them once history has been started. Until then, the age of the inode
+// stands in, and package triggers/internal/unfold steps over the names that were moved in later.
 
 // watchesBelow reports whether a rule for folder events may match a file below one of the paths.
 func (w *subscriber) watchesBelow(paths ...string) bool {
@@ -25,6 +30,18 @@ func (w *subscriber) watchesBelow(paths ...string) bool {
 		}
 	}
 	return false
+}
+
+// followsFolder reports whether all rules that an expansion serves at the event's path also get
+// the files of any other folder that is moved there.
+func (w *subscriber) followsFolder(e *event) bool {
+	served := fs.EventUncovered
+	if e.oldPath == "" {
+		served = fs.EventArrive
+	}
+	return w.watchesBelow(e.path) && !slices.ContainsFunc(w.on, func(p pattern) bool {
+		return p.types&served != 0 && p.types&fs.EventFolder == 0 && mayBeBelow(p.globs, e.path)
+	})
 }
 
 // uncovers reports whether a move took the event's file or folder out of a rule's exclusions: the
@@ -73,6 +90,10 @@ func (t *txn) unfold(op *fs.Unfold) error {
 	}
 	s.Queued--
 	s.Backlog--
+	if inv.Event.Until != 0 && !t.revised() {
+		inv.Event.Since = 0
+		inv.Event.Until = 0
+	}
 	for i := range t.m.triggers.list {
 		if w := &t.m.triggers.list[i]; w.name == inv.Trigger {
 			return t.unfoldFor(w, &inv.Event, int(op.Entries))
@@ -94,37 +115,102 @@ func (t *txn) unfoldFor(w *subscriber, of *fs.Event, limit int) error {
 	if err != nil || now == "" { // it was removed
 		return err
 	}
+	rest := event{typ: fs.EventFolder, moved: of, n: dir, path: now, oldPath: of.OldPath, since: of.Since}
+	if err := t.locate(&rest); err != nil {
+		return err
+	}
+	if err := t.lowerMarks(w, rest.withItself(), of.Since); err != nil {
+		return err
+	}
 	list, err := names(t.v, dir.Ino, of.After, limit)
 	if err != nil {
 		return err
 	}
 	for i := range list {
-		n, err := t.inode(list[i].Attr.Ino)
-		if err != nil {
-			return dangling(err, list[i].Attr.Ino)
-		}
-		if n.Btime > of.Time { // created after the move
-			continue
-		}
-		e := event{moved: of, n: n, path: below(now, list[i].Name)}
-		if of.OldPath != "" { // otherwise the folder has become visible to the trigger
-			e.oldPath = below(of.OldPath, list[i].Name)
-		}
-		if err := t.locate(&e); err != nil {
+		if err := t.unfoldEntry(w, &rest, &list[i]); err != nil {
 			return err
-		}
-		for _, e.typ = range [...]fs.EventType{fs.EventRename, fs.EventArrive, fs.EventFolder} {
-			if e.typ == fs.EventArrive && !n.IsRegular() || e.typ == fs.EventFolder && !n.IsDir() {
-				continue
-			}
-			if err := t.offer(w, &e); err != nil {
-				return err
-			}
 		}
 	}
 	if len(list) == limit {
-		e := event{typ: fs.EventFolder, moved: of, n: dir, path: now, oldPath: of.OldPath, after: list[limit-1].Name}
-		return t.enqueue(w, &e)
+		rest.after = list[limit-1].Name
+		return t.enqueue(w, &rest)
 	}
 	return nil
+}
+
+// unfoldEntry queues a trigger's events for one entry of a moved folder.
+func (t *txn) unfoldEntry(w *subscriber, folder *event, entry *fs.Dirent) error {
+	n, err := t.inode(entry.Attr.Ino)
+	if err != nil {
+		return dangling(err, entry.Attr.Ino)
+	}
+	of := folder.moved
+	e := event{moved: of, n: n, path: below(folder.path, entry.Name)}
+	if of.OldPath != "" { // otherwise the folder has become visible to the trigger
+		e.oldPath = below(of.OldPath, entry.Name)
+	}
+	named, err := t.namedBy(nameIn{folder.n.Ino, entry.Name})
+	if err != nil {
+		return err
+	}
+	if named < of.Since { // otherwise all that is below the name is new here
+		e.since = of.Since
+	}
+	types := typesOwed(w, &e, named)
+	if len(types) == 0 {
+		return nil
+	}
+	if err := t.locate(&e); err != nil {
+		return err
+	}
+	for _, e.typ = range types {
+		if err := t.offer(w, &e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// typesOwed returns the types of the events that an expansion has for an entry, which the Tx named
+// has written.
+func typesOwed(w *subscriber, e *event, named fs.TxNum) []fs.EventType {
+	of, n := e.moved, e.n
+	switch {
+	case of.Until == 0 && n.Btime > of.Time: // created after the move
+		return nil
+	case of.Until != 0 && named >= of.Until:
+		// The name has events of its own. Those of a folder do not always extend to its contents.
+		byTheMove := named == of.Until && of.OldPath != "" // see carried.go
+		if n.IsDir() && !byTheMove && !w.followsFolder(e) {
+			return []fs.EventType{fs.EventFolder}
+		}
+		return nil
+	case !n.IsDir() && n.born < e.since:
+		return nil
+	}
+	return typesOfCarried(n)
+}
+
+// typesOfCarried returns the types of the events for an inode that has moved with its folder.
+func typesOfCarried(n *inode) []fs.EventType {
+	switch {
+	case n.IsRegular():
+		return []fs.EventType{fs.EventRename, fs.EventArrive}
+	case n.IsDir():
+		return []fs.EventType{fs.EventRename, fs.EventFolder}
+	}
+	return []fs.EventType{fs.EventRename}
+}
+
+// namedBy returns the Tx that wrote an entry, or 0 if that is not known.
+func (t *txn) namedBy(at nameIn) (fs.TxNum, error) {
+	key := keyName(nil, tagEntry, at.dir, at.name)
+	value, ok, err := t.v.Get(key)
+	if err != nil {
+		return 0, storage(err)
+	}
+	if !ok {
+		return 0, nil
+	}
+	return bornOf(t.v, key, value)
 }

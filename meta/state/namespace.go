@@ -220,6 +220,9 @@ func (t *txn) unlink(op *fs.Unlink, r *fs.OpResult) error {
 	if err != nil {
 		return err
 	}
+	if err := t.emitLeaving(dir, op.Name, n); err != nil {
+		return err
+	}
 	t.deleteEntry(dir, op.Name)
 	dir.Entries--
 	if err := t.emitRemoved(dir, op.Name, n, false); err != nil {
@@ -257,6 +260,9 @@ func (t *txn) release(dir *inode, name string, n *inode) error {
 	n.dropped = true
 	n.ReplacedAs = ""
 	if n.IsDir() {
+		if err := t.unmark(n); err != nil {
+			return err
+		}
 		t.removeQuota(n)
 		n.Nlink = 0
 		dir.Nlink--

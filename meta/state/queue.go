@@ -271,7 +271,7 @@ func (t *txn) dropTrigger(op *fs.DropTrigger) error {
 		t.v.Delete(k)
 	}
 	t.register(tr, true)
-	return nil
+	return t.dropMarks(op.Name)
 }
 
 // putInvocation stores and indexes a pending invocation (tagInvocation) or a dead letter

@@ -30,6 +30,14 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 	if err := t.mayCrossQuotas(&m, op.Exchange); err != nil {
 		return err
 	}
+	if err := t.emitLeaving(m.from, m.name, m.n); err != nil {
+		return err
+	}
+	if m.old != nil {
+		if err := t.emitLeaving(m.to, m.newName, m.old); err != nil {
+			return err
+		}
+	}
 	before, err := t.pathBelow(m.from, m.name)
 	if err != nil {
 		return err

@@ -12,8 +12,9 @@ import (
 // or a glob that spells out the next name.
 //
 // To such a trigger, a file that moves out of view is removed, and one that moves into view is
-// created. The files in a folder arrive when the folder becomes accessible to the owner. That is
-// needed because cp -a and tar keep a folder private while they fill it.
+// created. The files in a folder arrive when the folder becomes accessible to the owner, unless
+// they had arrived before it closed (closed.go). That is needed because cp -a and tar keep a folder
+// private while they fill it.
 
 // near reports whether a rule that includes all of types could match the path or something below
 // it.
@@ -150,18 +151,52 @@ func (t *txn) emitOpened(dir *inode) error {
 }
 
 // openedFor returns a folder's event if the change made the folder accessible to the trigger's
-// owner.
+// owner. It keeps the folder's mark up to date; see closed.go.
 func (t *txn) openedFor(w *subscriber, e *event) (*event, error) {
-	if was, err := t.permits(w, e.before, MayExec|MayRead); was || err != nil {
+	was, err := t.wasOpen(w, e.before)
+	if err != nil {
 		return nil, err
 	}
-	if is, err := t.permits(w, &e.n.Attr, MayExec|MayRead); !is {
+	is, err := t.permits(w, &e.n.Attr, MayExec|MayRead)
+	if err != nil || was == is {
 		return nil, err
 	}
-	if ok, err := t.sees(w, e.path, e.folders); !ok {
+	if was {
+		return nil, t.markClosed(w, e)
+	}
+	opened := *e
+	if opened.since, err = t.takeMark(w, e.n); err != nil {
 		return nil, err
 	}
-	return e, nil
+	visible, err := t.sees(w, e.path, e.folders)
+	if err != nil {
+		return nil, err
+	}
+	if visible {
+		return &opened, nil
+	}
+	// Its files arrive when the folders above it open. Without a mark that is all of them, which
+	// an expansion concludes from a name that is new.
+	if opened.since == 0 {
+		if opened.since, err = t.namedBy(nameIn{e.n.Parent, e.n.Name}); err != nil {
+			return nil, err
+		}
+	}
+	return nil, t.lowerMarks(w, e.folders, opened.since)
+}
+
+// wasOpen reports whether the trigger's owner could list and enter a folder before the Tx.
+func (t *txn) wasOpen(w *subscriber, before *fs.Attr) (bool, error) {
+	err := Access(t.v.Base(), before, &w.owner, MayExec|MayRead)
+	if err != nil && fs.KindOf(err) != fs.KindAccess {
+		return false, err
+	}
+	was := err == nil
+	byNewACL, err := t.permits(w, before, MayExec|MayRead)
+	if err != nil || was != byNewACL && !t.revised() {
+		return byNewACL, err
+	}
+	return was, nil
 }
 
 // mayKnow reports whether a trigger may receive an event for the file that is now at path.
