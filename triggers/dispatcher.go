@@ -530,8 +530,9 @@ func (d *Dispatcher) refillLocked(ctx context.Context, trigger string, after fs.
 // unfoldLocked expands a moved folder into events for its files. It releases mu during the Tx.
 func (d *Dispatcher) unfoldLocked(ctx context.Context, inv fs.Invocation) {
 	noted := d.cursor
+	t := d.triggers[inv.Trigger]
 	d.mu.Unlock()
-	err := d.unfolder.Step(ctx, &inv, noted)
+	err := d.unfolder.Step(ctx, &t, &inv, noted)
 	// a conflict means it is no longer queued
 	failed := err != nil && ctx.Err() == nil && fs.KindOf(err) != fs.KindConflict
 	if failed {

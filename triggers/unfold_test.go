@@ -1,6 +1,7 @@
 package triggers
 
 import (
+	iofs "io/fs"
 	"slices"
 	"testing"
 	"time"
@@ -65,4 +66,48 @@ func TestMovedFolderIsExpandedWhileItsFunctionWaits(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A disabled function's folder events wait, so all of chmod -R precedes their expansion.
+func TestOpenedTreeArrivesOnce(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		c := newClusterWith(t, new(recordingPool))
+		c.do(&fs.SetHistory{Mode: fs.HistoryOn})
+		chmod := func(mode iofs.FileMode, folders ...string) {
+			for _, p := range folders {
+				c.change(func(w world) error { return w.Chmod(p, mode) })
+			}
+		}
+		tree := []string{"/in", "/in/x", "/in/x/y"}
+		for _, dir := range tree {
+			c.write(dir+"/f", "x")
+		}
+		chmod(0o700, tree...)
+		f := fs.Trigger{
+			Name: "f", Version: "v", Disabled: true, Owner: fs.Cred{UID: ada, GID: ada},
+			On: []fs.Match{{Events: fs.EventArrive | fs.EventRestricted, Globs: []string{"/in/**"}}},
+		}
+		c.do(&fs.PutTrigger{Trigger: f, Source: []byte("no script")})
+		c.run()
+		defer c.stop()
+		chmod(0o755, tree...)
+		time.Sleep(time.Second)
+
+		// The events of a watch are expanded, and stay in the queue.
+		_, ids := c.waitingFor(f.Name)
+		f.Name = "watch:w"
+		c.do(&fs.PutTrigger{Trigger: f, Source: []byte("no script")})
+		c.do(&fs.Requeue{IDs: ids, To: f.Name})
+		time.Sleep(time.Second)
+		chmod(0o700, "/in")
+		c.write("/in/x/new", "x")
+		chmod(0o755, "/in")
+		time.Sleep(time.Second)
+
+		got, _ := c.waitingFor(f.Name)
+		slices.Sort(got)
+		if want := []string{"/in/f", "/in/x/f", "/in/x/new", "/in/x/y/f"}; !slices.Equal(got, want) {
+			t.Errorf("arrived: %q, want %q", got, want)
+		}
+	})
 }

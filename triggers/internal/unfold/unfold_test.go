@@ -1,0 +1,388 @@
+package unfold
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/meta"
+)
+
+// A model takes random steps in a file system with one trigger, and in a tree of its own. It stands
+// in for the dispatcher, and expands folder events whenever a test asks, in any order.
+type model struct {
+	t     *testing.T
+	rng   *rand.Rand
+	meta  fs.Meta
+	u     *Unfolder
+	f     fs.Trigger
+	now   int64
+	ino   fs.Ino
+	tree  map[string]*node // by path
+	steps []string
+
+	noted   fs.InvocationID
+	folders []fs.Invocation // not yet expanded
+	events  []fs.Event      // those that the function would get
+}
+
+type node struct {
+	ino         fs.Ino
+	dir, closed bool
+	carried     bool // it has moved with a folder
+}
+
+const top = "/top"
+
+func newModel(t *testing.T, rng *rand.Rand, history bool, types fs.EventType) *model {
+	m := &model{t: t, rng: rng, tree: map[string]*node{"/": {ino: fs.RootIno, dir: true}}}
+	n, err := meta.Memory(meta.Options{History: history})
+	m.must(err)
+	t.Cleanup(func() { m.must(n.Close()) })
+	m.meta, err = n.OpenSession(t.Context(), "test")
+	m.must(err)
+	m.u = &Unfolder{Meta: m.meta, Clock: m.clock}
+	m.ino = fs.Ino(m.do(nil, &fs.Alloc{Inos: 1 << 20}).Ops[0].ID)
+	m.f = fs.Trigger{
+		Name: "f", Version: "v", Disabled: true, Owner: fs.Cred{UID: 7, GID: 7},
+		On: []fs.Match{{Events: types, Globs: []string{top + "/**"}}},
+	}
+	m.do(nil, &fs.PutTrigger{Trigger: m.f, Source: []byte("no script")})
+	return m
+}
+
+func (m *model) must(err error) {
+	m.t.Helper()
+	if err != nil {
+		m.fail("%v", err)
+	}
+}
+
+func (m *model) fail(format string, args ...any) {
+	m.t.Helper()
+	var events []string
+	for _, e := range m.events {
+		events = append(events, fmt.Sprint(e.Type, " ", e.Path, " < ", e.OldPath))
+	}
+	m.t.Fatalf("%s\nafter\n%s\nwith the events\n%s", fmt.Sprintf(format, args...),
+		strings.Join(m.steps, "\n"), strings.Join(events, "\n"))
+}
+
+func (m *model) clock() int64 {
+	m.now++
+	return m.now
+}
+
+func (m *model) do(chain []string, ops ...fs.Op) fs.Result {
+	m.t.Helper()
+	res, err := m.meta.Propose(m.t.Context(), &fs.Tx{Time: m.clock(), Chain: chain, Ops: ops}, fs.Committed)
+	m.must(err)
+	return res
+}
+
+// expand takes up to limit steps of expansion.
+func (m *model) expand(limit int) {
+	m.t.Helper()
+	for ; ; limit-- {
+		list, err := m.meta.Waiting(m.t.Context(), "f", m.noted, 1<<20, false)
+		m.must(err)
+		for _, inv := range list {
+			m.u.Note(&inv)
+			m.noted = inv.ID
+			if inv.Event.Type == fs.EventFolder {
+				m.folders = append(m.folders, inv)
+			} else {
+				m.events = append(m.events, inv.Event)
+			}
+		}
+		if limit == 0 || len(m.folders) == 0 {
+			return
+		}
+		i := m.rng.IntN(len(m.folders))
+		m.steps = append(m.steps, "expand "+m.folders[i].Event.Path)
+		m.must(m.u.Step(m.t.Context(), &m.f, &m.folders[i], m.noted))
+		m.folders = slices.Delete(m.folders, i, i+1)
+	}
+}
+
+// drain expands all folder events, and returns the events since the last call.
+func (m *model) drain() []fs.Event {
+	m.t.Helper()
+	m.expand(-1)
+	events := m.events
+	m.events = nil
+	for _, e := range events {
+		m.steps = append(m.steps, fmt.Sprint("  event: ", e.Type, " ", e.Path, " < ", e.OldPath))
+	}
+	return events
+}
+
+// paths returns a path and those below it, parents first.
+func (m *model) paths(dir string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.tree)), func(p string) bool {
+		return p != dir && !strings.HasPrefix(p, dir+"/")
+	})
+}
+
+func (m *model) pick(want func(p string, n *node) bool) string {
+	list := slices.DeleteFunc(m.paths(top), func(p string) bool { return !want(p, m.tree[p]) })
+	if len(list) == 0 {
+		return ""
+	}
+	return list[m.rng.IntN(len(list))]
+}
+
+func isDir(_ string, n *node) bool  { return n.dir }
+func isFile(_ string, n *node) bool { return !n.dir }
+
+func (m *model) parent(p string) fs.Ino { return m.tree[path.Dir(p)].ino }
+
+func (m *model) create(p string, dir bool) []fs.Op {
+	m.ino++
+	m.tree[p] = &node{ino: m.ino, dir: dir}
+	op := &fs.Create{Parent: m.parent(p), Name: path.Base(p), Ino: m.ino, Mode: fs.ModeRegular | 0o644}
+	if dir {
+		m.steps = append(m.steps, "mkdir "+p)
+		op.Mode = fs.ModeDir | 0o755
+		return []fs.Op{op}
+	}
+	return append([]fs.Op{op}, m.write(p)...)
+}
+
+func (m *model) write(p string) []fs.Op {
+	m.steps = append(m.steps, "write "+p)
+	return []fs.Op{&fs.Commit{Ino: m.tree[p].ino, Extents: []fs.Extent{{Len: 1, Inline: []byte("x")}}, Close: true}}
+}
+
+func (m *model) removeAll(dir string) (ops []fs.Op) {
+	m.steps = append(m.steps, "rm -r "+dir)
+	for _, p := range slices.Backward(m.paths(dir)) {
+		ops = append(ops, &fs.Unlink{Parent: m.parent(p), Name: path.Base(p), Dir: m.tree[p].dir})
+		delete(m.tree, p)
+	}
+	return ops
+}
+
+func (m *model) move(from, to string) []fs.Op {
+	m.steps = append(m.steps, "mv "+from+" "+to)
+	op := &fs.Rename{Parent: m.parent(from), Name: path.Base(from), NewParent: m.parent(to), NewName: path.Base(to)}
+	for _, p := range m.paths(from) {
+		m.tree[p].carried = m.tree[p].carried || p != from
+		m.tree[to+p[len(from):]] = m.tree[p]
+		delete(m.tree, p)
+	}
+	return []fs.Op{op}
+}
+
+func (m *model) chmod(p string, closed bool) {
+	m.tree[p].closed = closed
+	mode := map[bool]uint32{true: 0o700, false: 0o755}[closed]
+	m.steps = append(m.steps, fmt.Sprintf("chmod %o %s", mode, p))
+	m.do(nil, &fs.SetAttr{Ino: m.tree[p].ino, Set: fs.SetMode, Mode: mode})
+}
+
+// newPath returns a path that nothing has had.
+func (m *model) newPath(dir string) string { return fmt.Sprint(dir, "/", m.clock()) }
+
+func (m *model) fill() {
+	m.do(nil, m.create(top, true)...)
+	for i := range 10 {
+		m.do(nil, m.create(m.newPath(m.pick(isDir)), i < 4)...)
+	}
+}
+
+// change makes one random change to the model's tree, and returns its operations.
+func (m *model) change() []fs.Op {
+	belowTop := func(p string, _ *node) bool { return p != top }
+	p := m.pick(belowTop)
+	if m.rng.IntN(2) == 0 {
+		p = m.pick(func(p string, n *node) bool { return p != top && n.dir })
+	}
+	switch kind := m.rng.IntN(8); {
+	case p == "" || kind < 2:
+		return m.create(m.newPath(m.pick(isDir)), kind == 0)
+	case kind == 2:
+		return m.removeAll(p)
+	case kind == 3 && m.pick(isFile) != "":
+		return m.write(m.pick(isFile))
+	}
+	outside := func(to string, n *node) bool { return n.dir && to != p && !strings.HasPrefix(to, p+"/") }
+	return m.move(p, m.newPath(m.pick(outside)))
+}
+
+// files returns the paths of the files, by inode.
+func (m *model) files() map[fs.Ino]string {
+	files := map[fs.Ino]string{}
+	for p, n := range m.tree {
+		if !n.dir {
+			files[n.ino] = p
+		}
+	}
+	return files
+}
+
+func arrivals(events []fs.Event, ino fs.Ino, p string) (n int) {
+	for _, e := range events {
+		if e.Type == fs.EventArrive && e.Ino == ino && e.Path == p {
+			n++
+		}
+	}
+	return n
+}
+
+func writes(ops []fs.Op, ino fs.Ino) (n int) {
+	for _, op := range ops {
+		if c, ok := op.(*fs.Commit); ok && c.Ino == ino {
+			n++
+		}
+	}
+	return n
+}
+
+// However a call mixes its changes, a function hears of the path that a file has left, and of the
+// path at which it ends. A file arrives no more often than it was written or, if it is older than
+// the call, moved.
+func TestRandomCalls(t *testing.T) {
+	rng := testkit.Rand(t)
+	for round := range 100 {
+		history := round%3 > 0
+		t.Run("", func(t *testing.T) {
+			m := newModel(t, rng, history, fs.EventArrive|fs.EventRename|fs.EventRemove|fs.EventFolder)
+			m.fill()
+			m.drain()
+			m.steps = append(m.steps, fmt.Sprint("a call, with history: ", history))
+			before := m.files()
+			had := map[fs.Ino][]string{}
+			for ino, p := range before {
+				had[ino] = []string{p}
+			}
+			var ops []fs.Op
+			for range 2 + rng.IntN(4) {
+				ops = append(ops, m.change()...)
+				for ino, p := range m.files() {
+					had[ino] = slices.Compact(append(had[ino], p))
+				}
+			}
+			m.do([]string{"caller"}, ops...)
+			events := m.drain()
+
+			after := m.files()
+			for ino, p := range before {
+				left := func(e fs.Event) bool {
+					return e.Ino == ino && (e.Type == fs.EventRename && e.OldPath == p || e.Type == fs.EventRemove && e.Path == p)
+				}
+				if after[ino] != p && !slices.ContainsFunc(events, left) {
+					m.fail("no event says that %s is gone", p)
+				}
+			}
+			for ino, p := range after {
+				n := arrivals(events, ino, p)
+				if before[ino] != p && n == 0 {
+					m.fail("%s does not arrive", p)
+				}
+				most := len(had[ino]) - 1 + writes(ops, ino)
+				if before[ino] == "" {
+					most = writes(ops, ino)
+				}
+				if history && n > most {
+					m.fail("%s arrives %d times", p, n)
+				}
+			}
+			for _, e := range events {
+				wasThere := e.OldPath == "" || e.Mode&fs.ModeType == fs.ModeDir || slices.Contains(had[e.Ino], e.OldPath)
+				if history && !wasThere {
+					m.fail("%s never was at %s", e.Path, e.OldPath)
+				}
+			}
+		})
+	}
+}
+
+// openAll is chmod -R a+rX, beside expansions.
+func (m *model) openAll() {
+	for _, p := range m.paths(top) {
+		m.chmod(p, false)
+		m.expand(m.rng.IntN(3) * m.rng.IntN(2))
+	}
+}
+
+func TestTreeThatOpensArrivesOnce(t *testing.T) {
+	rng := testkit.Rand(t)
+	for round := range 30 {
+		t.Run("", func(t *testing.T) {
+			m := newModel(t, rng, round%3 > 0, fs.EventArrive|fs.EventRestricted)
+			m.do(nil, m.create(top, true)...)
+			m.chmod(top, true)
+			for i := range 12 {
+				p := m.newPath(m.pick(isDir))
+				m.do(nil, m.create(p, i < 6)...)
+				m.chmod(p, rng.IntN(4) > 0)
+			}
+			m.openAll()
+			events := m.drain()
+			for ino, p := range m.files() {
+				if n := arrivals(events, ino, p); n != 1 {
+					m.fail("%s arrives %d times", p, n)
+				}
+			}
+		})
+	}
+}
+
+// However folders close and open, and however late their events are expanded, a function gets each
+// content of a file in the end. Closing and opening them alone then brings it nothing.
+func TestRandomClosings(t *testing.T) {
+	rng := testkit.Rand(t)
+	for round := range 100 {
+		t.Run("", func(t *testing.T) {
+			types := fs.EventArrive | fs.EventRestricted
+			if round%2 == 0 {
+				types |= fs.EventFolder
+			}
+			m := newModel(t, rng, true, types)
+			m.fill()
+			written := map[fs.Ino]int{} // how many events there were before a file was last written
+			for range 14 {
+				if p := m.pick(isDir); rng.IntN(2) == 0 {
+					m.chmod(p, !m.tree[p].closed)
+				} else {
+					ops := m.change()
+					for _, op := range ops {
+						if c, ok := op.(*fs.Commit); ok {
+							written[c.Ino] = len(m.events)
+						}
+					}
+					m.do(nil, ops...)
+				}
+				m.expand(rng.IntN(3) * rng.IntN(2))
+			}
+			folders := slices.DeleteFunc(m.paths(top), func(p string) bool { return !m.tree[p].dir })
+			chmodAll := func(closed bool) {
+				for _, i := range rng.Perm(len(folders)) {
+					m.chmod(folders[i], closed)
+					m.expand(rng.IntN(2))
+				}
+			}
+			chmodAll(false)
+			events := m.drain()
+			for ino, p := range m.files() {
+				since := events[written[ino]:]
+				owed := types&fs.EventFolder != 0 || !m.tree[p].carried
+				if owed && arrivals(since, ino, p) == 0 {
+					m.fail("%s does not arrive", p)
+				}
+			}
+			chmodAll(true)
+			chmodAll(false)
+			if again := m.drain(); len(again) > 0 {
+				m.fail("%s arrives again", again[0].Path)
+			}
+		})
+	}
+}
