@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path"
 	"strings"
 )
 
@@ -28,11 +27,11 @@ func newEventCounts() eventCounts {
 	return eventCounts{least: map[arrival]int{}, most: map[arrival]int{}}
 }
 
-// judgeEvents checks that each file arrives once that the step has written, moved or linked, and no
-// other file.
+// judgeEvents checks that each file arrives once that the step has written, moved or linked, alone
+// or with its folder, and no other file.
 func (w *world) judgeEvents(c *change) error {
 	counts := &w.events
-	due := false
+	due, foldersMoved := false, false
 	if c.undo {
 		// It takes back one change after another, so a file can return and then be replaced.
 		for _, l := range w.losses[w.mark.losses:] {
@@ -40,11 +39,11 @@ func (w *world) judgeEvents(c *change) error {
 		}
 	}
 	for p, e := range c.after {
-		old, dir := c.before[p], path.Dir(p)
+		old := c.before[p]
+		foldersMoved = foldersMoved || e.isDir() && movedHere(c, p)
 		written := old != nil && old.ino == e.ino && old.content != e.content
 		touched := old != nil && old.ino == e.ino && old.ctime != e.ctime
-		inMovedFolder := dir != "." && movedHere(c, dir)
-		named := (old == nil || old.ino != e.ino) && !inMovedFolder
+		named := old == nil || old.ino != e.ino
 		a := arrival{p, e.ino}
 		switch {
 		case !e.isFile():
@@ -56,6 +55,11 @@ func (w *world) judgeEvents(c *change) error {
 			due = true
 		case written || named || touched && (c.unsure || old.mtime != e.mtime):
 			counts.most[a]++ // the same content may have been written again
+		}
+	}
+	if foldersMoved { // their files have no events yet, so a flush could overtake those
+		if err := w.awaitIdle(watcher); err != nil {
+			return err
 		}
 	}
 	if !due {

@@ -105,6 +105,13 @@ var (
 	renameVerb = verb{"rename", func(p, to string) (string, error) {
 		return "", cmp.Or(os.MkdirAll(path.Dir(to), 0o777), unix.Rename(p, to))
 	}}
+	// moveAndWriteVerb moves a folder and writes a file into it, in one call.
+	moveAndWriteVerb = verb{"move-and-write", func(p, to string) (string, error) {
+		if _, err := renameVerb.twin(p, to); err != nil {
+			return "", err
+		}
+		return writeVerb.twin(to+"/f", "")
+	}}
 	linkVerb = verb{"link", func(p, to string) (string, error) {
 		return "", cmp.Or(os.MkdirAll(path.Dir(to), 0o777), os.Link(p, to))
 	}}
@@ -158,6 +165,10 @@ var functionKinds = []kind{
 	{"function: rename", 2, func(c *chooser) []step {
 		p := c.anything()
 		return c.inFunction(renameVerb, p, newName(c.nameFor(p)))
+	}},
+	{"function: move-and-write", 2, func(c *chooser) []step {
+		p := c.existing(func(e *entry) bool { return e.isDir() && e != c.tree["."] })
+		return c.inFunction(moveAndWriteVerb, p, newName(path.Join(path.Dir(p), oneOf(c, folderNames...))))
 	}},
 	{"function: link", 1, func(c *chooser) []step { return c.inFunction(linkVerb, c.file(), newName(c.fileName())) }},
 	{"function: chmod", 1, func(c *chooser) []step {

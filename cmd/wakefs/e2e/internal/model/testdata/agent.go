@@ -62,6 +62,11 @@ func do(c *wake.Context, verb, p, arg string) (string, error) {
 		return "", c.RemoveAll(p)
 	case "rename":
 		return "", c.Rename(p, arg)
+	case "move-and-write":
+		if err := c.Rename(p, arg); err != nil {
+			return "", err
+		}
+		return "", c.WriteFile(arg+"/f", nil)
 	case "link":
 		return "", c.Link(p, arg)
 	case "chmod":

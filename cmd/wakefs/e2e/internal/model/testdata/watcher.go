@@ -1,6 +1,6 @@
 // The function that logs the arrivals in each world.
 //
-//wake:on arrive /w*/** /flush/*
+//wake:on arrive,folder /w*/** /flush/*
 //wake:order trigger
 //wake:history off
 package main
