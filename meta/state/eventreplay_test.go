@@ -8,7 +8,7 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// A Tx that is not logged as its changes must have the same events when it is executed from the log.
+// A Tx that is not logged as its changes must have the same events when it is replayed.
 func TestEventsOfLoggedTxsReplay(t *testing.T) {
 	r := testkit.Rand(t)
 	logged, revised := 0, 0

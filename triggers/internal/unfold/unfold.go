@@ -3,8 +3,8 @@
 // An expansion leaves out what a later event reports. fs.Unfold cannot tell that in two cases, for
 // which an Unfolder remembers the events that the queue has shown:
 //
-//   - A subfolder was opened to the function's owner later, as by chmod -R. Its own event covers it,
-//     so the event that it has got from a folder above is dropped.
+//   - A subfolder was opened to the function's owner later, as by chmod -R. Its own event covers
+//     it, so the event that it has got from a folder above is dropped.
 //   - Until history is started, the metadata does not record when a name entered a folder. The
 //     Unfolder steps over the entries that were moved in later.
 //
@@ -154,8 +154,8 @@ func (u *Unfolder) narrow(ctx context.Context, tx *fs.Tx, t *fs.Trigger, inv *fs
 	return u.stepOver(ctx, tx, inv, &dir, noted)
 }
 
-// openedLater reports whether an event's folder has since become visible to the trigger, by an event
-// that announces all the files that this one would.
+// openedLater reports whether an event's folder has since become visible to the trigger, by an
+// event that announces all the files that this one would.
 func (u *Unfolder) openedLater(ctx context.Context, t *fs.Trigger, inv *fs.Invocation, dir *fs.Attr,
 	noted fs.InvocationID,
 ) (bool, error) {
