@@ -387,6 +387,17 @@ func (t *txn) addPending(inv *fs.Invocation, s *stats) {
 	t.putInvocation(tagInvocation, inv)
 }
 
+// supersedes is Event.Supersedes. In release 0.4.0, an event spared only the same change under
+// another hard link.
+func (t *txn) supersedes(e, earlier *fs.Event) bool {
+	isTwin := e.Ino == earlier.Ino && e.Time == earlier.Time && e.Path != earlier.Path
+	now, before := e.Supersedes(earlier), !isTwin
+	if now == before || t.revised() {
+		return now
+	}
+	return before
+}
+
 // debounce implements a trigger's settle time. It makes inv, which has the next ID, the invocation
 // that waits for its file and its path to stop changing. Earlier such invocations that it
 // supersedes, and that are not yet due, are removed as if they had never been queued. Their IDs
@@ -404,7 +415,7 @@ func (t *txn) debounce(inv *fs.Invocation, s *stats) error {
 			if err != nil {
 				return err
 			}
-			if ok && old.RetryAt > t.tx.Time && inv.Event.Supersedes(&old.Event) {
+			if ok && old.RetryAt > t.tx.Time && t.supersedes(&inv.Event, &old.Event) {
 				if err := t.endDebounce(&old); err != nil {
 					return err
 				}
