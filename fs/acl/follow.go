@@ -1,6 +1,10 @@
 package acl
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+)
 
 // entries is Effective for a list that may be nil.
 func (l List) entries() List {
@@ -13,11 +17,13 @@ func (l List) entries() List {
 // Follow returns the list of a file that has missed a change of its directory's access ACL from
 // before to now. Each named user and group loses what it has lost on the directory, and none gains.
 // Any of the lists may be nil.
-func (l List) Follow(before, now List) List {
-	before, now = before.entries(), now.entries()
+func (l List) Follow(before, now List) List { return l.follow(before.entries(), now.entries()) }
+
+// follow is Follow for effective entries.
+func (l List) follow(before, now List) List {
 	for _, e := range slices.Backward(l.entries()) { // groups first
 		had, has := before.permFor(e), now.permFor(e)
-		if !e.Named() || had&^has == 0 {
+		if !e.Named() || had&^has == 0 || has > passagePerm && e.Perm&had&^has == 0 {
 			continue
 		}
 		if has > passagePerm { // the share was lowered
@@ -35,6 +41,28 @@ func (l List) Follow(before, now List) List {
 		}
 	}
 	return l
+}
+
+// Within returns the list of a file whose named users and groups have no more than they have on a
+// directory, by its owner, its group, its access ACL or its default ACL. Any list may be nil.
+func (l List) Within(dir *fs.Attr, access, inherited List) List {
+	if access == nil {
+		access = FromMode(dir.Mode)
+	}
+	access, inherited = access.entries(), inherited.entries()
+	var all, shared List
+	for _, e := range l {
+		perm := access.permFor(e) | inherited.permFor(e)
+		if e.Tag == NamedUser && e.ID == dir.UID {
+			perm = mayAll
+		}
+		if e.Tag == NamedGroup && e.ID == dir.GID {
+			perm |= access.find(OwningGroup).Perm
+		}
+		all = append(all, Entry{e.Tag, mayAll, e.ID})
+		shared = append(shared, Entry{e.Tag, perm, e.ID})
+	}
+	return l.follow(all, shared)
 }
 
 // permFor returns the permissions of the list's entry for the same user, group or class, or 0.

@@ -11,6 +11,9 @@ func TestFollowGivesNobodyAccess(t *testing.T) {
 		c := drawSealCase(t, []uint16{0, 2, 4, 5, 6, 7})
 		_, now := drawSealedInode(t, []uint16{0, 1, 5, 7})
 		followed := c.list.Follow(c.gate, now)
+		if rapid.Bool().Draw(t, "within") {
+			followed = c.list.Within(&c.dir, c.gate, now)
+		}
 		if err := followed.check(); err != nil {
 			t.Fatalf("%v became %v: %v", c.list, followed, err)
 		}

@@ -21,7 +21,7 @@
 //   - images.go, holds.go: before-images, and the snapshots and undo records that hold them
 //   - purge.go: deleting those of one inode for good
 //   - scratch.go, undo.go, undofolders.go: making undo records, and taking their Txs back
-//   - undorights.go: what an undo must not open
+//   - undorights.go, undoshares.go: what an undo must not open
 //   - gaps.go: what history has lost
 //   - past.go, trash.go, trashnames.go: the read-only tree below fs.PastIno
 //   - rights.go: access control for that tree; replace.go: files that take the place of others

@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
 )
 
 // Editors do not write into a file: they put a new one in its place. Users still think of one file,
 // whose past closes when they make it private, and whose last save can be undone. So the files that
 // have replaced each other form a series, and each remembers the name at which the series went on.
-// No index leads from a series to its newest file: once that has left the name, only the owner may
-// read the earlier ones.
+// No index leads from a series to its newest file: once that has left the name, and is not in the
+// trash under it, only the owner may read the earlier ones.
 
 // replacement says how a file without a name has ended. It is zero if the file was only deleted.
 type replacement struct {
@@ -31,6 +32,45 @@ func (n *inode) replacement() replacement {
 		return replacement{}
 	}
 	return replacement{n.ReplacedAs, n.series()}
+}
+
+// rightsOfSeries returns the rights of the newest file of a series that went on in dir, or nil if
+// that file is not found.
+func rightsOfSeries(r kv.Reader, dir fs.Ino, next replacement) (*rights, error) {
+	taken, err := exists(r, keyName(nil, tagEntry, dir, next.name))
+	if err != nil {
+		return nil, err
+	}
+	if taken {
+		return rightsAt(r, dir, next.name, func(n *inode) bool { return n.series() == next.series })
+	}
+	last, err := rightsOfDeleted(r, dir, next)
+	if fs.KindOf(err) == fs.KindNotFound {
+		return nil, nil
+	}
+	return last, err
+}
+
+// rightsOfDeleted is rightsOfSeries for a series that has ended with a deletion at its name.
+func rightsOfDeleted(r kv.Reader, dir fs.Ino, next replacement) (*rights, error) {
+	id, err := lastDeletedIn(r, dir, next.name)
+	if err != nil {
+		return nil, err
+	}
+	it, err := getItem(r, id)
+	if err != nil {
+		return nil, err
+	}
+	deleted, err := getInode(At(r, it.record), it.ino)
+	if err != nil || deleted.series() != next.series {
+		return nil, err
+	}
+	last, named, err := lastRights(r, it.ino)
+	wentOn := named != nil || last.replaced.name != "" || last.parent != dir
+	if err != nil || wentOn {
+		return nil, err
+	}
+	return &last, nil
 }
 
 // noteReplacement notes that n takes a name which old has just lost.

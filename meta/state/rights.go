@@ -193,7 +193,7 @@ func (p *pastInode) since(r kv.Reader) (s since, err error) {
 		s.successor, err = rightsAt(r, p.n.Parent, name, func(n *inode) bool { return n.UID == p.n.UID })
 		return s, err
 	}
-	s.successor, err = rightsAt(r, s.last.parent, replaced.name, func(n *inode) bool { return n.series() == replaced.series })
+	s.successor, err = rightsOfSeries(r, s.last.parent, replaced)
 	s.unknown = s.successor == nil
 	return s, err
 }

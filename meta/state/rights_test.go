@@ -147,6 +147,34 @@ func TestThePastStaysClosed(t *testing.T) {
 	}
 }
 
+// TestSavedFileIsDeleted checks that the newest version in the trash stands for the earlier ones.
+func TestSavedFileIsDeleted(t *testing.T) {
+	const owner, other = 5, 7
+	for _, withFolder := range []bool{false, true} {
+		w := newUpgradedWorld(t)
+		w.cred = fs.Cred{UID: owner, GID: owner}
+		pub := w.mkdir(fs.RootIno, "pub")
+		w.file(pub, "f")
+		w.do(&fs.Snapshot{Name: "s"})
+		w.now += minAge
+		w.file(pub, "tmp")
+		w.do(&fs.Rename{Parent: pub, Name: "tmp", NewParent: pub, NewName: "f"})
+		w.now += minAge
+		w.do(&fs.Unlink{Parent: pub, Name: "f"})
+		if withFolder {
+			w.do(&fs.Unlink{Parent: fs.RootIno, Name: "pub", Dir: true})
+		}
+		w.reapAll()
+		if !w.mayRead(other, "s", "pub", "f") {
+			t.Errorf("with its folder: %v: others may not read the first version", withFolder)
+		}
+		w.releaseRecords()
+		if w.mayRead(other, "s", "pub", "f") {
+			t.Errorf("with its folder: %v: others may read it, though its last rights are unknown", withFolder)
+		}
+	}
+}
+
 // TestAnEditorsBackupFollowsTheFile saves a file as Emacs does. Another process removes the backup,
 // and then the file is closed.
 func TestAnEditorsBackupFollowsTheFile(t *testing.T) {

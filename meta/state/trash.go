@@ -427,6 +427,48 @@ func KeptAt(r kv.Reader, path string, limit int) (list []Kept, err error) {
 	return list[:min(len(list), limit)], wrapErr("history", path, err)
 }
 
+// lastDeletedIn returns the item of the file that has last lost a name in a directory, which may
+// have been removed too, or KindNotFound.
+func lastDeletedIn(r kv.Reader, dir fs.Ino, name string) (id fs.Ino, err error) {
+	folder, err := folderFor(r, dir)
+	if err != nil {
+		return 0, err
+	}
+	lo, hi := keyTrash(folder, listed, name, folderRecord-1), keyTrashList(folder, listed, name+"\x01")
+	err = eachTrashEntry(r, lo, hi, func(e trashEntry) (bool, error) {
+		id = e.id
+		return false, nil
+	})
+	if err == nil && id == 0 {
+		err = fs.KindNotFound
+	}
+	return id, err
+}
+
+// folderFor returns the newest folder for a directory's path, or for its removal, or KindNotFound.
+func folderFor(r kv.Reader, dir fs.Ino) (fs.Ino, error) {
+	_, named, err := lastRights(r, dir)
+	if err != nil {
+		return 0, err
+	}
+	if named == nil {
+		removal, err := newestPin(r, dir, 0, math.MaxUint64)
+		if err == nil && removal.show == 0 {
+			err = fs.KindNotFound
+		}
+		return removal.show, err
+	}
+	p, err := Path(r, dir)
+	folder := fs.TrashIno
+	for _, name := range strings.FieldsFunc(p, func(c rune) bool { return c == '/' }) {
+		folder, err = getTrashEntry(r, keyTrash(folder, listed, name, folderRecord))
+		if err != nil || folder == 0 {
+			return 0, orElse(err, fs.KindNotFound)
+		}
+	}
+	return folder, err
+}
+
 // WalkTrash calls folder for each folder of the trash at or below a directory's path, and fn for
 // every former state of a file in them.
 func WalkTrash(r kv.Reader, path string, folder func(fs.Ino) error, fn func(Kept) error) error {

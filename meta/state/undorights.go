@@ -15,7 +15,7 @@ import (
 //
 //   - It takes back no change of a file's owner or permissions that came later (wouldOpen).
 //   - Former content stays below the closed folders that were above it (keepClosed).
-//   - What returns to a folder follows the changes of that folder's shares (keepClosed).
+//   - What returns to a folder follows the changes of that folder's shares (undoshares.go).
 //   - Later work stays below the closed folders that are above it (mayMoveBack).
 //
 // A folder is closed if its mode lets other users not search it.
@@ -53,8 +53,8 @@ func valueOf(list []xattr, name string) []byte {
 	return nil
 }
 
-// keepClosed compares the folders of the files that an undo has just brought back with those that
-// the trash has for them.
+// keepClosed examines the files that an undo has just brought back or moved back. The trash has the
+// folders of the first kind as they were.
 func (t *txn) keepClosed(h *Hold) error {
 	var conflicts Conflicts
 	for i := range h.Files {
@@ -65,6 +65,18 @@ func (t *txn) keepClosed(h *Hold) error {
 		err := t.keepFileClosed(f)
 		if err == errMovedOut {
 			conflicts = append(conflicts, Conflict{ConflictChanged, f.Ino, f.Path, err})
+		} else if err != nil {
+			return err
+		}
+	}
+	for i := range h.Steps {
+		s := &h.Steps[i]
+		if s.oldDir == 0 || t.journal.leave[s.Ino] {
+			continue
+		}
+		err := t.followSinceMove(s)
+		if err == errSharedBeyond {
+			conflicts = append(conflicts, Conflict{ConflictChanged, s.Ino, s.Path, err})
 		} else if err != nil {
 			return err
 		}
@@ -105,7 +117,7 @@ func (t *txn) keepFileClosed(f *File) error {
 	if !wasRemoved || len(above) == 0 {
 		return nil
 	}
-	return t.followShares(n, &folder, above[0])
+	return t.followSinceRemoval(n, &folder, above[0])
 }
 
 // lineage returns a directory and its ancestors, without the root. It is empty if the directory has
@@ -153,47 +165,6 @@ func (t *txn) checkStillBelow(folder item, lineage []*inode) error {
 			return dangling(err, parent)
 		}
 	}
-}
-
-// followShares narrows the ACLs of an inode that has returned to dir, as the console would have if
-// it had been there all along. then is dir at the time of the removal.
-func (t *txn) followShares(n *inode, then *item, dir *inode) error {
-	now, err := loadACL(t.v, dir.Ino, acl.Access)
-	if err != nil || n.Mode&fs.ModeType == fs.ModeSymlink {
-		return err
-	}
-	var before acl.List
-	if then.acl != nil {
-		if before, err = acl.Parse(then.acl); err != nil {
-			return corrupt(keyItem(then.ino), err)
-		}
-	}
-	if slices.Equal(before, now) {
-		return nil
-	}
-	for _, name := range []string{acl.Access, acl.Default} {
-		list, err := loadACL(t.v, n.Ino, name)
-		if err != nil {
-			return err
-		}
-		if list == nil && name == acl.Access {
-			list = acl.FromMode(n.Mode)
-		}
-		narrowed := list.Follow(before, now)
-		hasOneName := n.IsDir() || n.Nlink == 1 // a seal would close it in its other folders too
-		if name == acl.Access && hasOneName && now.HasPassageBeyond(before) {
-			unknown := func(uint32) (fs.Cred, bool) { return fs.Cred{}, false }
-			narrowed = acl.NewSeal(&dir.Attr, now, unknown).Entry(&n.Attr, narrowed)
-		}
-		if slices.Equal(narrowed, list) {
-			continue
-		}
-		if err := t.setXattr(&fs.SetXattr{Ino: n.Ino, Name: name, Value: narrowed.Bytes()}, &fs.OpResult{}); err != nil {
-			return err
-		}
-		n.Edited = t.num // so that the undo of an earlier record does not take it back
-	}
-	return nil
 }
 
 // mayMoveBack returns errMovesOut if the opposite of a step would take later work out of a closed

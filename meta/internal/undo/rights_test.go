@@ -96,15 +96,33 @@ func TestUndoRevivesNoShare(t *testing.T) {
 	}
 }
 
+func TestMoveBackRevivesNoShare(t *testing.T) {
+	for perm, want := range map[uint16]string{7: "rw", 5: "r", 1: "", 0: ""} {
+		w := newWorld(t)
+		w.program("mkdir /done; mkdir /d; write /d/a 1; mkdir /d/sub")
+		w.share("/d", acl.Access, 0o700, 7)
+		w.share("/d/a", acl.Access, 0o600, 6)
+		w.share("/d/sub", acl.Access, 0o700, 7)
+		w.call("v1", "/in", "mv /d/a /done/a")
+		w.call("v1", "/in", "mv /d/sub /done/sub")
+		w.share("/d", acl.Access, 0o700, perm)
+		_, list := w.undo(Request{Trigger: "f", Version: "v1"})
+		expect(t, fmt.Sprint("after a change of the share to ", perm), w.may("/d/a"), want)
+		expect(t, fmt.Sprint("the folder is left after a change to ", perm), report(list) == "/done/sub changed", perm != 7)
+	}
+}
+
 func TestUndoSealsWhatReturns(t *testing.T) {
-	w := newWorld(t)
-	w.program("mkdir /d; write /d/a 1")
-	w.chmod("/d", 0o700)
-	w.program("rm /d/a")
-	w.share("/d", acl.Access, 0o700, 1)
-	w.undo(Request{Path: "/d"})
-	w.has("/d/ /d/a=1")
-	expect(t, "a guest with a passage", w.may("/d/a"), "")
+	for _, step := range []string{"rm /d/a", "mv /d/a /d/sub/a"} {
+		w := newWorld(t)
+		w.program("mkdir /d; mkdir /d/sub; write /d/a 1")
+		w.chmod("/d", 0o700)
+		w.call("v1", "/in", step)
+		w.share("/d", acl.Access, 0o700, 1)
+		w.undo(Request{Trigger: "f", Version: "v1"})
+		w.has("/d/ /d/a=1 /d/sub/")
+		expect(t, "a guest with a passage, after "+step, w.may("/d/a"), "")
+	}
 }
 
 // A call is taken back exactly, even if it does what an editor does to save a file.
