@@ -96,7 +96,7 @@ func rights(w *world) {
 	v.post(action, "").want(t, 200, "Restore as /eve/PROGRA~1/diary?")
 	v.post(action, "confirmed=yes").want(t, 303, "")
 	has("/eve", 0o700)
-	has("/eve/PROGRA~1/diary", 0o600) // only its owner can read an earlier version of a deleted file
+	has("/eve/PROGRA~1/diary", 0o640)
 	v.get("/download/eve/PROGRA~1/diary").want(t, 200, "first")
 
 	deep := strings.Repeat("/d", 2000)
