@@ -173,9 +173,27 @@ func (t *txn) pairArrivals() error {
 			return err
 		}
 		if last := len(moves) - 1; last >= 0 && moves[last].event.path == e.path {
-			e.withFolder = moves[last].event
-			e.withFolder.typ = fs.EventArrive
+			e.standIn = moves[last].event
+			e.standIn.typ = fs.EventArrive
 		}
 	}
 	return nil
+}
+
+// pairReplacements finds the files that have arrived with their folder, but whose path the Tx has
+// then given to another file. A trigger gets only the arrival of that one.
+func (t *txn) pairReplacements() {
+	if t.carried.moves == nil {
+		return
+	}
+	later := map[string]*event{}
+	for i := range slices.Backward(t.events) {
+		switch e := &t.events[i]; {
+		case e.typ != fs.EventArrive:
+		case e.n.Nlink > 0:
+			later[e.path] = e
+		case e.via != nil:
+			e.standIn = later[e.path]
+		}
+	}
 }

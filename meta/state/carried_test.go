@@ -86,6 +86,56 @@ func TestCallMovesFolderAndMovesNamesOut(t *testing.T) {
 	})
 }
 
+func TestCallMovesFolderOn(t *testing.T) {
+	withAndWithoutHistory(t, func(d *desk) {
+		d.trigger("new", fs.EventArrive|fs.EventFolder, "/in/**")
+		d.trigger("both", fs.EventArrive|fs.EventRename|fs.EventFolder, "/in/**/b")
+		d.call(d.moveBox(),
+			&fs.Rename{Parent: d.box, Name: "deep", NewParent: d.in, NewName: "deep"},
+			&fs.Rename{Parent: d.in, Name: "box", NewParent: d.in, NewName: "crate"})
+		d.wantEvents(
+			"new arrive /in/crate/a < /in/box/a", "new arrive /in/deep/b < /in/box/deep/b",
+			"both arrive /in/deep/b < /in/box/deep/b",
+			"both rename /in/deep/b < /desk/box/deep/b", "both rename /in/deep/b < /in/box/deep/b",
+		)
+	})
+}
+
+func TestFolderMovesOnBeforeItsExpansion(t *testing.T) {
+	d := newDesk(newHistoryWorld(t))
+	d.trigger("new", fs.EventArrive|fs.EventFolder, "/{in,later}/**/b")
+	d.trigger("uncovered", fs.EventArrive|fs.EventUncovered, "/**/b", "!/desk/**")
+	d.do(d.moveBox())
+	d.do(&fs.Rename{Parent: 1, Name: "in", NewParent: 1, NewName: "later"})
+	d.wantEvents(
+		"new arrive /later/box/deep/b < /in/box/deep/b", "uncovered arrive /later/box/deep/b < /desk/box/deep/b",
+	)
+}
+
+// An undo does not wake the function whose call it undoes.
+func TestUndoMovesFolderBeforeItsExpansion(t *testing.T) {
+	d := newDesk(newHistoryWorld(t))
+	d.trigger("new", fs.EventArrive|fs.EventFolder, "/{in,out}/**/b")
+	d.do(&fs.Enqueue{Trigger: "new", Event: fs.Event{Type: fs.EventArrive, Path: "/go"}})
+	d.do(&fs.Ack{ID: d.waiting()[0].ID}, &fs.Rename{Parent: 1, Name: "in", NewParent: 1, NewName: "out"})
+	c, err := GetCounters(d.v)
+	d.must(err)
+	d.wantEvents()
+	d.do(d.moveBox())
+	d.do(&fs.Undo{Record: c.History.TxNum})
+	d.wantEvents("new arrive /in/box/deep/b < /desk/box/deep/b")
+}
+
+func TestCallMovesFolderAndReplacesFiles(t *testing.T) {
+	d := newDesk(newHistoryWorld(t))
+	d.trigger("new", fs.EventArrive|fs.EventFolder, "/in/**")
+	d.call(slices.Concat([]fs.Op{d.moveBox()}, d.newFile(d.box, "tmp"), []fs.Op{
+		&fs.Rename{Parent: d.box, Name: "tmp", NewParent: d.box, NewName: "a"},
+		&fs.Unlink{Parent: d.deep, Name: "b"},
+	}, d.newFile(d.deep, "b"))...)
+	d.wantEvents("new arrive /in/box/a", "new arrive /in/box/deep/b")
+}
+
 func TestCallMovesFolderAndWritesIntoIt(t *testing.T) {
 	withAndWithoutHistory(t, func(d *desk) {
 		d.trigger("new", fs.EventArrive|fs.EventFolder, "/in/**")

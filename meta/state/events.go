@@ -105,8 +105,8 @@ type event struct {
 	since         fs.TxNum  // likewise
 
 	// For names below a folder that the Tx has moved; see carried.go.
-	via        *event // the folder event that this one is a part of
-	withFolder *event // an arrival that stands for this one, for the triggers that get it
+	via     *event // the folder event that this one is a part of
+	standIn *event // an arrival that stands for this one, for the triggers that get it
 
 	// For restricted triggers; see visible.go.
 	folders, oldFolders []*inode // the directories on path and oldPath, root first
@@ -287,9 +287,16 @@ func (w *subscriber) wakes(e *event) bool {
 
 // queueEvents queues an invocation for each event and each trigger that it wakes.
 func (t *txn) queueEvents() error {
+	t.pairReplacements()
 	for i := range t.events {
 		for j := range t.m.triggers.list {
-			if err := t.offer(&t.m.triggers.list[j], &t.events[i]); err != nil {
+			w, e := &t.m.triggers.list[j], &t.events[i]
+			if e.typ == fs.EventFolder {
+				if err := t.noteFolderEvent(w, e); err != nil {
+					return err
+				}
+			}
+			if err := t.offer(w, e); err != nil {
 				return err
 			}
 		}
@@ -300,11 +307,11 @@ func (t *txn) queueEvents() error {
 // offer queues a located event, in the form in which the trigger may see it, if the trigger
 // subscribes to it.
 func (t *txn) offer(w *subscriber, e *event) error {
-	if u := t.journal.undoes; u != nil && u.Trigger == w.name {
+	if t.undoesCallOf(w) {
 		return nil // it would do again what is being undone
 	}
-	if e.withFolder != nil {
-		if instead, err := t.eventFor(w, e.withFolder); instead != nil || err != nil {
+	if e.standIn != nil {
+		if instead, err := t.eventFor(w, e.standIn); instead != nil || err != nil {
 			return err
 		}
 	}
@@ -312,7 +319,19 @@ func (t *txn) offer(w *subscriber, e *event) error {
 	if err != nil || e == nil {
 		return err
 	}
-	return t.enqueue(w, e)
+	if e.typ != fs.EventFolder {
+		return t.enqueue(w, e)
+	}
+	folder := *e // other triggers share e
+	if err := t.overtake(w, &folder, e.path); err != nil {
+		return err
+	}
+	return t.enqueue(w, &folder)
+}
+
+// undoesCallOf reports whether the Tx undoes one of the trigger's calls.
+func (t *txn) undoesCallOf(w *subscriber) bool {
+	return t.journal.undoes != nil && t.journal.undoes.Trigger == w.name
 }
 
 // eventFor returns a located event as the trigger gets it, or nil if it does not.
@@ -347,7 +366,7 @@ func (t *txn) enqueue(w *subscriber, e *event) error {
 		Type: e.typ, Path: e.path, OldPath: e.oldPath, Ino: n.Ino, Mode: n.Mode, Version: n.Version,
 		Size: n.Size, UID: n.UID, GID: n.GID, Time: t.tx.Time, Chain: t.tx.Chain,
 	}}
-	if e.typ == fs.EventFolder && t.num != 0 && t.revised() {
+	if e.typ == fs.EventFolder && (t.num != 0 || e.since != 0) && t.revised() {
 		inv.Event.Since = e.since
 		inv.Event.Until = t.num
 	}

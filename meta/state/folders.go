@@ -16,6 +16,7 @@ import (
 // It reports the names that are older than the move; later ones have events of their own. Entries
 // record the Tx that wrote them once history has been started. Until then, the age of the inode
 // stands in, and package triggers/internal/unfold steps over the names that were moved in later.
+// If the folder itself moves on, see overtaken.go.
 
 // watchesBelow reports whether a rule for folder events may match a file below one of the paths.
 func (w *subscriber) watchesBelow(paths ...string) bool {
@@ -90,7 +91,7 @@ func (t *txn) unfold(op *fs.Unfold) error {
 	}
 	s.Queued--
 	s.Backlog--
-	if inv.Event.Until != 0 && !t.revised() {
+	if (inv.Event.Since != 0 || inv.Event.Until != 0) && !t.revised() {
 		inv.Event.Since = 0
 		inv.Event.Until = 0
 	}
@@ -121,6 +122,15 @@ func (t *txn) unfoldFor(w *subscriber, of *fs.Event, limit int) error {
 	}
 	if err := t.lowerMarks(w, rest.withItself(), of.Since); err != nil {
 		return err
+	}
+	woken, err := t.wokenSince(w)
+	if err != nil {
+		return err
+	}
+	if woken != 0 && woken <= of.Until {
+		if err := t.overtake(w, &rest, of.Path); err != nil {
+			return err
+		}
 	}
 	list, err := names(t.v, dir.Ino, of.After, limit)
 	if err != nil {
@@ -153,8 +163,8 @@ func (t *txn) unfoldEntry(w *subscriber, folder *event, entry *fs.Dirent) error 
 	if err != nil {
 		return err
 	}
-	if named < of.Since { // otherwise all that is below the name is new here
-		e.since = of.Since
+	if named < folder.since { // otherwise all that is below the name is new here
+		e.since = folder.since
 	}
 	types := typesOwed(w, &e, named)
 	if len(types) == 0 {
@@ -186,7 +196,7 @@ func typesOwed(w *subscriber, e *event, named fs.TxNum) []fs.EventType {
 		}
 		return nil
 	case !n.IsDir() && n.born < e.since:
-		return nil
+		return []fs.EventType{fs.EventRename}
 	}
 	return typesOfCarried(n)
 }

@@ -236,6 +236,10 @@ func arrivals(events []fs.Event, ino fs.Ino, p string) (n int) {
 	return n
 }
 
+func count(paths []string, p string) int {
+	return len(slices.DeleteFunc(slices.Clone(paths), func(q string) bool { return q != p }))
+}
+
 func writes(ops []fs.Op, ino fs.Ino) (n int) {
 	for _, op := range ops {
 		if c, ok := op.(*fs.Commit); ok && c.Ino == ino {
@@ -246,8 +250,8 @@ func writes(ops []fs.Op, ino fs.Ino) (n int) {
 }
 
 // However a call mixes its changes, a function hears of the path that a file has left, and of the
-// path at which it ends. A file arrives no more often than it was written or, if it is older than
-// the call, moved.
+// path at which it ends. It arrives there no more often than it was written or, if it is older
+// than the call, moved there.
 func TestRandomCalls(t *testing.T) {
 	rng := testkit.Rand(t)
 	for round := range 100 {
@@ -286,7 +290,7 @@ func TestRandomCalls(t *testing.T) {
 				if before[ino] != p && n == 0 {
 					m.fail("%s does not arrive", p)
 				}
-				most := len(had[ino]) - 1 + writes(ops, ino)
+				most := count(had[ino][1:], p) + writes(ops, ino)
 				if before[ino] == "" {
 					most = writes(ops, ino)
 				}
@@ -298,6 +302,55 @@ func TestRandomCalls(t *testing.T) {
 				wasThere := e.OldPath == "" || e.Mode&fs.ModeType == fs.ModeDir || slices.Contains(had[e.Ino], e.OldPath)
 				if history && !wasThere {
 					m.fail("%s never was at %s", e.Path, e.OldPath)
+				}
+			}
+		})
+	}
+}
+
+// However late the events of moved folders are expanded, each file arrives once at its final path,
+// and renames lead there. If the function ignores its own moves, a file that others have moved
+// arrives nevertheless.
+func TestRandomMoves(t *testing.T) {
+	rng := testkit.Rand(t)
+	for round := range 100 {
+		t.Run("", func(t *testing.T) {
+			m := newModel(t, rng, true, fs.EventArrive|fs.EventRename|fs.EventFolder)
+			m.fill()
+			m.drain()
+			before := m.files()
+			var last []fs.Op
+			for range 6 {
+				from := m.pick(func(p string, n *node) bool { return p != top && n.dir })
+				outside := func(to string, n *node) bool { return n.dir && !strings.HasPrefix(to+"/", from+"/") }
+				last = append(last, m.move(from, m.newPath(m.pick(outside)))...)
+				if rng.IntN(3) > 0 {
+					m.steps = append(m.steps, "commit")
+					m.do([]string{"caller"}, last...)
+					last = nil
+					m.expand(rng.IntN(3) * rng.IntN(2))
+				}
+			}
+			m.do([]string{"caller"}, append(last, m.create(m.newPath(top), true)...)...)
+			moved := m.files()
+			ignoresOwn := round%4 == 0
+			if ignoresOwn {
+				m.do([]string{"f"}, m.move(top, top+"-aside")...)
+				m.do([]string{"f"}, slices.Concat(m.create(top, true), m.move(top+"-aside", top+"/own"))...)
+			}
+			events := slices.DeleteFunc(m.drain(), func(e fs.Event) bool { return slices.Contains(e.Chain, "f") })
+
+			for ino, p := range m.files() {
+				if moved[ino] == before[ino] {
+					continue
+				}
+				n := arrivals(events, ino, p)
+				if ignoresOwn && n+arrivals(events, ino, moved[ino]) == 0 || !ignoresOwn && n != 1 {
+					m.fail("%s arrives %d times", p, n)
+				}
+				renamed := func(e fs.Event) bool { return e.Type == fs.EventRename && e.Ino == ino && e.Path == p }
+				if !ignoresOwn && !slices.ContainsFunc(events, renamed) {
+					m.fail("no rename leads to %s", p)
 				}
 			}
 		})
