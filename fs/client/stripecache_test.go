@@ -32,13 +32,18 @@ func (f *cachedFile) must(err error) {
 	}
 }
 
-// newCachedFile starts a file system whose file always has the same inode number and stripe ID.
+// newCachedFile starts a file system whose file always has the same inode number and stripe.
 func newCachedFile(t *testing.T, dir disk.FS, text string, now int64) *cachedFile {
 	f := &cachedFile{Cluster: testcluster.New(t), content: bytes.Repeat([]byte(text), 50_000)}
 	f.Clock.Add(now)
+	// The leader forms its groups one by one, so only the first is sure to be there.
+	groups, err := f.Meta.ClusterMap(t.Context())
+	f.must(err)
+	groups.PGs = groups.PGs[:1]
+	f.Stripes = client.NewStripes(f.Meta, f.Servers, 1)
+	f.Stripes.SetMap(groups)
 	ino := f.Create("f").Ino()
 	f.put(ino)
-	var err error
 	f.cache, err = client.OpenStripeCache(client.StripeCacheOptions{
 		Dir: dir, Size: client.MinStripeCache, Stripes: f.Stripes, Connections: f.connections.Load,
 		Log: slog.New(slog.DiscardHandler),
