@@ -113,16 +113,22 @@ test: deps build ## the unit tests, and each feature's main journey through a re
 	@./.ci/deps python3 curl
 	$(PLAIN_NODES) WAKEFS_E2E=journeys $(TEST) -- $(TEST_FLAGS) -p $(AT_ONCE) $(ORDERED)
 
+# The tests leave the processors idle for about a tenth of their time. Lint runs in those gaps: it has
+# no timeouts, and the lowest priority, so that it delays no test.
 .PHONY: test-all
 test-all: deps gcc ## all that must pass: lint, test, test-race, test-sim and test-e2e (25 minutes)
-	@$(MAKE) --no-print-directory lint build & compiling=$$!; \
+	@$(MAKE) --no-print-directory build & compiling=$$!; \
 	  $(MAKE) --no-print-directory programs; installed=$$?; wait $$compiling && exit $$installed
 	@rm -rf bin/results
-	@$(MAKE) --no-print-directory -k -o deps -o programs -o build test test-race test-sim test-e2e || { \
+	@chrt --idle 0 $(MAKE) --no-print-directory lint >bin/lint.log 2>&1 & linting=$$!; \
+	  $(MAKE) --no-print-directory -k -o deps -o programs -o build test test-race test-sim test-e2e; tested=$$?; \
+	  wait $$linting; linted=$$?; \
+	  cat bin/lint.log; \
 	  for f in $$(grep -lE '"Action":"(build-)?fail"' bin/results/*.json); do \
 	    printf '\nFailures of make %s\n' $$(basename $$f .json); \
 	    $(GOTESTSUM) --format none --hide-summary skipped --raw-command -- cat $$f; \
-	  done; exit 1; }
+	  done; \
+	  [ $$tested = 0 ] && [ $$linted = 0 ]
 
 .PHONY: test-race
 test-race: deps gcc programs build ## the packages with goroutines, under the race detector
