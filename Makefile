@@ -167,15 +167,15 @@ fuzz: ## each fuzz target for 20 s
 	  for f in $$($(GO) test -list '^Fuzz' $$p | grep ^Fuzz || true); do \
 	    echo "$$p $$f"; $(GO) test -run '^$$' -fuzz "^$$f$$" -fuzztime 20s $$p; done; done
 
-KEEPER_TESTS := ^TestKeeper(Journey|OfRemoteMount|FileArrivesOnce|LostLock|Timeout)
+KERNEL_TESTS := ^Test(Keeper(Journey|OfRemoteMount|FileArrivesOnce|LostLock|Timeout)|LockRenews|OldKernel)
 
 .PHONY: kernels
-kernels: ## the programs' sandbox, the keeper and the POSIX suite on two kernels of Debian 12, in qemu (30 minutes)
+kernels: ## the programs' sandbox, the keeper, the page cache and the POSIX suite on two kernels of Debian 12, in qemu (30 minutes)
 	@./.ci/deps $(if $(findstring arm64,$(KERNELS_FLAGS)),qemu-system-arm,qemu-system-x86)
 	$(GO) build -o bin/wakefs-kernels ./mount/kernels
 	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package ./triggers/internal/command $(KERNELS_FLAGS))
 	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package ./mount/device $(KERNELS_FLAGS))
-	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package $(E2E) --run '$(KEEPER_TESTS)' $(KERNELS_FLAGS))
+	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package $(E2E) --run '$(KERNEL_TESTS)' $(KERNELS_FLAGS))
 	./bin/wakefs-kernels $(KERNELS_FLAGS)
 
 .PHONY: systemd

@@ -1,7 +1,11 @@
 package mount
 
 import (
+	"cmp"
+	"context"
+
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/mount/internal/kcache"
 )
 
@@ -20,6 +24,16 @@ func (m *Mount) Invalidate(list []fs.Change) { m.cache.Invalidate(list) }
 // DropsPages reports whether the kernel drops a file's pages by itself when it sees new attributes.
 // If not, it serves stale pages, and zeros beyond them, until Changed is called.
 func (m *Mount) DropsPages() bool { return m.direct }
+
+// readAt reads a file through a handle of its own, since a program may close its own at any time.
+func (m *Mount) readAt(ctx context.Context, ino fs.Ino, dst []byte, off int64) (int, error) {
+	h, _, err := m.c.Open(ctx, nil, ino, client.Read)
+	if err != nil {
+		return 0, err
+	}
+	n, err := h.ReadAt(ctx, dst, off)
+	return n, cmp.Or(err, h.Release(m.ctx))
+}
 
 // Holds reports whether the kernel still references an inode, with or without a name.
 func (m *Mount) Holds(ino fs.Ino) bool { return m.kernel.Recovering() || m.cache.Holds(ino) }

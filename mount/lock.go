@@ -113,11 +113,7 @@ func (m *Mount) lock(ctx context.Context, in *gofuse.LkIn, l fs.Lock) gofuse.Sta
 // checkSize makes the kernel see what other sessions have appended to a file that has just been
 // locked. The lock is granted, so a signal does not interrupt this.
 func (m *Mount) checkSize(in *gofuse.LkIn) error {
-	if !m.cache.DoubtsSize(fs.Ino(in.NodeId)) {
-		return nil
-	}
-	h := m.handles.file(in.Fh)
-	if h == nil {
+	if !m.cache.DoubtsSize(fs.Ino(in.NodeId)) || m.handles.file(in.Fh) == nil {
 		return nil
 	}
 	ctx := m.ctx
@@ -126,7 +122,7 @@ func (m *Mount) checkSize(in *gofuse.LkIn) error {
 		defer timeout.end()
 		ctx = timeout.ctx
 	}
-	err := m.cache.CheckSize(ctx, h.Ino(), h)
+	err := m.cache.CheckSize(ctx, fs.Ino(in.NodeId))
 	if fs.KindOf(err) == fs.KindNotFound { // a deleted file can still be locked
 		return nil
 	}

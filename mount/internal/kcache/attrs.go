@@ -47,6 +47,10 @@ type cachedAttr struct {
 	stamp uint64
 	data  fs.Version // cached pages are no older than this, once drop is over
 	drop  *pageDrop  // nil unless the kernel may still have to drop older pages
+
+	// These two matter only if the kernel does not drop pages by itself.
+	opened   fs.Version // of the data at the last open without other writers
+	oldPages bool       // the next open must drop the pages
 }
 
 var (
@@ -59,6 +63,10 @@ func uptime() time.Duration { return time.Since(processStart) }
 
 func checkedOf(a *fs.Attr) uint64 {
 	return maphash.Comparable(hashSeed, [4]int64{a.Size, int64(a.Mode), int64(a.UID), int64(a.GID)})
+}
+
+func rightsOf(a *fs.Attr) uint64 {
+	return maphash.Comparable(hashSeed, [3]uint32{a.Mode, a.UID, a.GID})
 }
 
 func stampOf(a *fs.Attr) uint64 { return maphash.Comparable(hashSeed, [2]int64{a.Size, a.Mtime}) }
@@ -119,8 +127,16 @@ const (
 func (k *Cache) GrantAttr(ctx context.Context, r *Request, a *fs.Attr, kind ReplyKind) time.Duration {
 	arrived := uptime()
 	p, current := k.lockForReply(ctx, r, a)
+	if k.extendsFirst(p.m[a.Ino], a, kind, arrived) {
+		p.mu.Unlock()
+		_ = k.CheckSize(ctx, a.Ino) // the attributes are valid anyway, and the next lock tries again
+		p, current = k.inodes.lock(a.Ino), false
+	}
 	v, known := p.m[a.Ino]
 	c := &v.cached
+	if !known {
+		c.opened, c.oldPages = a.DataVersion, k.inherited
+	}
 	if c.drop != nil && (c.stamp != stampOf(a) || c.checked != checkedOf(a)) {
 		// the previous reply may have crossed this request, as an invalidation does
 		c.crossed = uptime() + crossFor
@@ -146,9 +162,7 @@ func (k *Cache) GrantAttr(ctx context.Context, r *Request, a *fs.Attr, kind Repl
 	case known && (await || oldPages || kind&AlwaysApplied != 0):
 		k.replies.add(reply{thread: r.thread, unique: r.unique, ino: a.Ino, at: uptime()})
 	}
-	if !known || kind&AlwaysApplied != 0 || a.Size < v.size.atLeast {
-		v.size.atLeast = a.Size
-	}
+	v.size.reply(a, !known || kind&AlwaysApplied != 0, arrived >= c.crossed)
 	if kind&NamesInode != 0 {
 		v.lookups++
 		v.namedFile, v.abandoned = a.IsRegular() && a.Nlink > 0, 0
@@ -250,15 +264,16 @@ func (k *Cache) tryRevoke(ino fs.Ino) bool {
 // DropPages invalidates a file's pages and attributes. It waits for requests that read the file.
 func (k *Cache) DropPages(ino fs.Ino) {
 	k.doubtSize(ino)
-	k.dropPages(ino)
+	k.dropPagesFrom(ino, 0)
 }
 
-// dropPages is DropPages for a caller that looks after the file's size.
-func (k *Cache) dropPages(ino fs.Ino) {
-	k.inodes.beginRevoke(ino)
-	k.revoke(ino)
+// dropPagesFrom is DropPages, from an offset on, for a caller that looks after the file's size.
+func (k *Cache) dropPagesFrom(ino fs.Ino, off int64) {
 	crossing := func(c *cachedAttr) { c.crossed, c.confirmed = uptime()+crossFor, false }
+	k.inodes.beginRevoke(ino)
+	k.inodes.update(ino, crossing) // revoke does not wait for the replies that follow
+	k.revoke(ino)
 	k.inodes.update(ino, crossing)
-	k.kernel.DropPages(ino)
+	k.kernel.DropPagesFrom(ino, off)
 	k.inodes.update(ino, crossing)
 }

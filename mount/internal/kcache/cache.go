@@ -15,10 +15,11 @@ type Kernel interface {
 	// InvalidateAttr drops an inode's attributes without waiting for a kernel lock. It returns
 	// ENOENT if the kernel does not have the inode.
 	InvalidateAttr(ino fs.Ino) error
-	// DropPages drops an inode's pages and attributes. It waits for requests that read the file.
-	DropPages(ino fs.Ino)
+	// DropPagesFrom drops an inode's attributes, and its pages from an offset on. It waits for
+	// requests that read the file.
+	DropPagesFrom(ino fs.Ino, off int64)
 	// StoreByte stores one byte of a file in its page, and extends the file over it. It waits as
-	// DropPages does.
+	// DropPagesFrom does.
 	StoreByte(ino fs.Ino, off int64, value byte)
 	// DropName drops a dentry, and detaches the working directories and mounts at and below it. It
 	// waits for requests that hold the directory's lock.
@@ -32,7 +33,7 @@ type Kernel interface {
 	MayWait()
 }
 
-// Host is what a Cache needs to know about its mount. Only GetAttr may block.
+// Host is what a Cache needs to know about its mount. Only GetAttr and ReadAt may block.
 type Host struct {
 	// AutoInvalidate is true if the kernel drops a file's pages by itself when it sees a new size
 	// or mtime.
@@ -46,6 +47,8 @@ type Host struct {
 	Leased func() bool
 	// GetAttr returns an inode's current attributes.
 	GetAttr func(context.Context, fs.Ino) (fs.Attr, error)
+	// ReadAt reads a file that the kernel has open.
+	ReadAt func(ctx context.Context, ino fs.Ino, dst []byte, off int64) (int, error)
 	// Readers and Writers return the number of a file's read-only and writable handles.
 	Readers, Writers func(fs.Ino) int
 	// Memory is nil unless the mount can pass to another process.

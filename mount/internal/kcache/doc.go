@@ -47,5 +47,5 @@
 // mapping causes no such reply, so there the mount drops the pages (mappings.go).
 //
 // Some system calls use the kernel's size of a file however old it is, so a lock extends that size
-// (size.go).
+// (size.go). Kernels before 6.6 leave all drops of pages to the mount (oldkernels.go).
 package kcache

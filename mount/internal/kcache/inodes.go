@@ -24,7 +24,8 @@ type inodeShard struct {
 	// revokedAt holds inodeTable.revocations as of the last revocation, by a hash of the inode
 	// number. It also covers inodes that the kernel does not know yet.
 	revokedAt [64]uint64
-	// checking has the files for which CheckSize runs. A channel is closed when that is done.
+	// checking has the files for which CheckSize or DropOldPages runs. A channel is closed when that
+	// is done.
 	checking map[fs.Ino]chan struct{}
 }
 

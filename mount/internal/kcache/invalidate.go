@@ -95,9 +95,7 @@ func (k *Cache) invalidate(c fs.Change) {
 	}
 	switch {
 	case c.Ino == 0:
-	case c.Data && !k.host.AutoInvalidate && (k.inherited || k.inodes.known(c.Ino)):
-		// this kernel does not drop pages by itself
-		k.DropPages(c.Ino)
+	case c.Data && !k.host.AutoInvalidate && k.dropPagesIfOpen(c.Ino):
 	case !recalled:
 		k.DropAttr(c.Ino)
 	}
@@ -124,6 +122,7 @@ func (k *Cache) invalidateAll() {
 	if k.host.CanExpire {
 		k.expire(k.longNames.take())
 	}
+	k.inodes.each(k.doubtPages)
 	k.inodes.each(k.doubtSize)
 	k.inodes.each(k.DropAttr)
 	k.inodes.each(k.mayBeMapped)

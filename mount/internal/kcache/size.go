@@ -19,11 +19,28 @@ type cachedSize struct {
 	atLeast int64
 	// doubtful is true if another session may have extended the file since the last CheckSize.
 	doubtful bool
+	// settled is the size in the last reply that no notification has crossed, or a smaller one since.
+	settled int64
+	// settledRights is a hash of the mode and owner in that reply.
+	settledRights uint64
 }
 
-// FileReader reads an open file. *client.Handle implements it.
-type FileReader interface {
-	ReadAt(ctx context.Context, dst []byte, off int64) (int, error)
+// reply records a reply that the kernel is certain to apply, or that is uncrossed, or neither.
+func (s *cachedSize) reply(a *fs.Attr, certain, uncrossed bool) {
+	s.end(a.Size)
+	if certain {
+		s.atLeast = a.Size
+	}
+	if certain || uncrossed {
+		s.settled = a.Size
+		s.settledRights = rightsOf(a)
+	}
+}
+
+// end records that the kernel may cut the file off at size.
+func (s *cachedSize) end(size int64) {
+	s.atLeast = min(s.atLeast, size)
+	s.settled = min(s.settled, size)
 }
 
 // updateSize calls change on a file's record, if the kernel knows the file.
@@ -43,7 +60,7 @@ func (k *Cache) Grew(ino fs.Ino, end int64) {
 
 // Ends records a reply after which the kernel may cut a file off at end, such as a short read.
 func (k *Cache) Ends(ino fs.Ino, end int64) {
-	k.inodes.updateSize(ino, func(s *cachedSize) { s.atLeast = min(s.atLeast, end) })
+	k.inodes.updateSize(ino, func(s *cachedSize) { s.end(end) })
 }
 
 // OpenedWithSize records the size that an open has found. Another mount may have extended the file
@@ -67,13 +84,14 @@ func (k *Cache) DoubtsSize(ino fs.Ino) bool {
 
 // CheckSize returns once the kernel's size of an open file is no less than the true one. It waits
 // for requests that read the file.
-func (k *Cache) CheckSize(ctx context.Context, ino fs.Ino, file FileReader) error {
+func (k *Cache) CheckSize(ctx context.Context, ino fs.Ino) error {
 	k.kernel.MayWait()
-	done, err := k.inodes.beginSizeCheck(ctx, ino)
+	done, err := k.inodes.beginCheck(ctx, ino)
 	if err != nil {
 		return err
 	}
 	defer done()
+	k.inodes.updateSize(ino, func(s *cachedSize) { s.doubtful = false })
 	for {
 		a, err := k.host.GetAttr(ctx, ino)
 		if err != nil {
@@ -90,7 +108,7 @@ func (k *Cache) CheckSize(ctx context.Context, ino fs.Ino, file FileReader) erro
 		if !grown {
 			return nil
 		}
-		stored, err := k.storeLastByte(ctx, &a, file)
+		stored, err := k.storeLastByte(ctx, &a)
 		if stored {
 			return nil
 		}
@@ -102,8 +120,8 @@ func (k *Cache) CheckSize(ctx context.Context, ino fs.Ino, file FileReader) erro
 	}
 }
 
-// beginSizeCheck waits until a file has no other check, and then clears its doubt.
-func (n *inodeTable) beginSizeCheck(ctx context.Context, ino fs.Ino) (done func(), err error) {
+// beginCheck waits until no other request is checking a file's size or pages.
+func (n *inodeTable) beginCheck(ctx context.Context, ino fs.Ino) (done func(), err error) {
 	p := n.lock(ino)
 	for p.checking[ino] != nil {
 		other := p.checking[ino]
@@ -118,7 +136,6 @@ func (n *inodeTable) beginSizeCheck(ctx context.Context, ino fs.Ino) (done func(
 	end := make(chan struct{})
 	p.checking[ino] = end
 	p.mu.Unlock()
-	n.updateSize(ino, func(s *cachedSize) { s.doubtful = false })
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -128,15 +145,15 @@ func (n *inodeTable) beginSizeCheck(ctx context.Context, ino fs.Ino) (done func(
 }
 
 // storeLastByte extends the kernel's file to the size in a, unless the file has shrunk since.
-func (k *Cache) storeLastByte(ctx context.Context, a *fs.Attr, file FileReader) (stored bool, err error) {
+func (k *Cache) storeLastByte(ctx context.Context, a *fs.Attr) (stored bool, err error) {
 	// This writes back a mapping's change of the byte, which the store would undo. It also drops
 	// the zeros beyond the old end, which the new size would expose.
-	k.dropPages(a.Ino)
+	k.dropPagesFrom(a.Ino, 0)
 	var last [1]byte
-	if n, err := file.ReadAt(ctx, last[:], a.Size-1); n == 0 || err != nil {
+	if n, err := k.host.ReadAt(ctx, a.Ino, last[:], a.Size-1); n == 0 || err != nil {
 		return false, err
 	}
 	k.kernel.StoreByte(a.Ino, a.Size-1, last[0])
-	k.dropPages(a.Ino) // a write may have changed the byte since it was read
+	k.dropPagesFrom(a.Ino, 0) // a write may have changed the byte since it was read
 	return true, nil
 }

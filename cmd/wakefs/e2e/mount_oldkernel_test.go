@@ -1,0 +1,104 @@
+package e2e
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"runtime"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// mountAsOnOldKernel returns a second mount that takes the kernel for one before 6.6. It uses the
+// page cache for all handles, and drops pages itself.
+func (n *testNode) mountAsOnOldKernel() *testNode {
+	const uname26 = 0x20000 // the personality in which uname reports 2.6
+
+	runtime.LockOSThread() // a child inherits the personality of the thread that starts it
+	defer runtime.UnlockOSThread()
+	before, _, errno := unix.RawSyscall(unix.SYS_PERSONALITY, uname26, 0, 0)
+	if errno != 0 {
+		n.t.Fatal(errno)
+	}
+	defer unix.RawSyscall(unix.SYS_PERSONALITY, before, 0, 0)
+	return n.mount()
+}
+
+// TestOldKernelSeesChanges uses files right after another mount has changed them, which is when
+// their pages are dropped.
+func TestOldKernelSeesChanges(t *testing.T) {
+	n := startNode(t)
+	m := n.mountAsOnOldKernel()
+
+	t.Run("a mapping of a file that has grown", func(t *testing.T) {
+		files := openOnBoth(t, "mapped", 1, m, n)
+		want := []byte{0}
+		for range 100 {
+			want = append(want, 0, 'm')
+			succeed(t, files[1].Truncate(int64(len(want))))
+			info, err := files[0].Stat()
+			succeed(t, err)
+			page, err := unix.Mmap(int(files[0].Fd()), 0, int(info.Size()), unix.PROT_WRITE, unix.MAP_SHARED)
+			succeed(t, err)
+			page[len(page)-1] = 'm'
+			succeed(t, errors.Join(unix.Msync(page, unix.MS_SYNC), unix.Munmap(page)))
+			if got, err := os.ReadFile(n.path("mapped")); !bytes.Equal(got, want) {
+				t.Fatalf("the file has %q, want %q: %v", got, want, err)
+			}
+		}
+	})
+
+	t.Run("an open of a file that was rewritten", func(t *testing.T) {
+		for round := range 100 {
+			want := bytes.Repeat([]byte{'a' + byte(round%26)}, 100-round/2)
+			succeed(t, os.WriteFile(n.path("rewritten"), want, 0o644))
+			f, err := os.OpenFile(m.path("rewritten"), os.O_RDWR, 0)
+			succeed(t, err)
+			_, err = unix.Pwritev2(int(f.Fd()), [][]byte{[]byte("m")}, 0, unix.RWF_APPEND)
+			succeed(t, err)
+			got, err := io.ReadAll(f)
+			succeed(t, errors.Join(err, f.Close()))
+			want = append(want, 'm')
+			if !bytes.Equal(got, want) {
+				t.Fatalf("read %q, want %q", got, want)
+			}
+		}
+	})
+
+	t.Run("a second open of a file that was overwritten", func(t *testing.T) {
+		files := openOnBoth(t, "overwritten", 1, m, n)
+		for round := range byte(100) {
+			_, err := files[1].WriteAt([]byte{round}, 0)
+			succeed(t, errors.Join(err, files[1].Sync()))
+			if got, err := os.ReadFile(m.path("overwritten")); !bytes.Equal(got, []byte{round}) {
+				t.Fatalf("read %v, want %d: %v", got, round, err)
+			}
+		}
+	})
+
+	t.Run("a reader of a log to which both mounts append", func(t *testing.T) {
+		open := func(m *testNode, flags int) *os.File {
+			f, err := os.OpenFile(m.path("log"), flags, 0o644)
+			succeed(t, err)
+			t.Cleanup(func() { f.Close() })
+			return f
+		}
+		there := open(n, os.O_WRONLY|os.O_APPEND|os.O_CREATE)
+		here, reader := open(m, os.O_WRONLY|os.O_APPEND), open(m, os.O_RDONLY)
+		for round := range 100 {
+			want := ""
+			for _, f := range [][]*os.File{{there}, {here}, {there, here}}[round%3] {
+				line := fmt.Sprintln(round, f == here)
+				_, err := f.WriteString(line)
+				succeed(t, errors.Join(err, f.Sync()))
+				want += line
+			}
+			if got, err := io.ReadAll(reader); string(got) != want {
+				t.Fatalf("read %q, want %q: %v", got, want, err)
+			}
+		}
+	})
+}

@@ -1,0 +1,102 @@
+package kcache
+
+import (
+	"context"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// This file is for kernels that do not drop a changed file's pages by themselves (before 6.6).
+//
+// The mount learns of a change after it has been acknowledged, which is just when programs ask for
+// the new attributes. A drop then makes the kernel discard those replies (attrs.go): fstat reports
+// the new size, while reads and mappings end at the old one. A reply that comes before the drop
+// exposes the zeros beyond the old end instead. So:
+//
+//  1. The pages of a file that is not open are dropped by its next open, once the kernel has the
+//     size. That open does not wait to be told of the change, but compares versions.
+//  2. Before a reply shows that an open file has grown, the mount drops the pages and extends the
+//     kernel's size itself, as for a lock (size.go).
+
+// doubtPages makes the next open of a file drop its pages.
+func (k *Cache) doubtPages(ino fs.Ino) {
+	k.inodes.update(ino, func(c *cachedAttr) { c.oldPages = true })
+}
+
+// dropPagesIfOpen drops the pages of a file that has changed, unless its next open can do that. It
+// reports whether it has, which invalidates the attributes too.
+func (k *Cache) dropPagesIfOpen(ino fs.Ino) bool {
+	k.doubtPages(ino) // first, so that an open that is not yet counted sees it
+	if !k.isOpen(ino) {
+		return false
+	}
+	k.DropPages(ino)
+	return true
+}
+
+func (k *Cache) isOpen(ino fs.Ino) bool { return k.host.Readers(ino)+k.host.Writers(ino) > 0 }
+
+// Opening records the attributes that an open has found, before Host counts its handle. If the file
+// has writers, a new version may be theirs, and a drop could race with their writes.
+func (k *Cache) Opening(a *fs.Attr) {
+	if k.host.AutoInvalidate || !k.host.Shared() {
+		return
+	}
+	k.inodes.update(a.Ino, func(c *cachedAttr) {
+		if c.opened != a.DataVersion && k.host.Writers(a.Ino) == 0 {
+			c.opened = a.DataVersion
+			c.oldPages = true
+		}
+	})
+}
+
+// DropOldPages returns once a file that is being opened has no outdated pages. Host must already
+// count the handle. Concurrent opens share one drop, which thus precedes all their writes.
+func (k *Cache) DropOldPages(ctx context.Context, ino fs.Ino) {
+	if !k.mayHaveOldPages(ino) {
+		return
+	}
+	k.kernel.MayWait()
+	if done, err := k.inodes.beginCheck(ctx, ino); err == nil { // if not, drop without waiting
+		defer done()
+	}
+	old := true
+	k.inodes.update(ino, func(c *cachedAttr) {
+		old = c.oldPages
+		c.oldPages = false
+	})
+	if old {
+		k.DropPages(ino)
+	}
+}
+
+func (k *Cache) mayHaveOldPages(ino fs.Ino) bool {
+	p := k.inodes.lock(ino)
+	defer p.mu.Unlock()
+	v, known := p.m[ino]
+	return v.cached.oldPages || p.checking[ino] != nil || !known && k.inherited
+}
+
+// WrotePastPages drops the pages that a direct write at off has outdated, before its reply makes
+// the kernel extend the file.
+func (k *Cache) WrotePastPages(ino fs.Ino, off int64) {
+	k.doubtPages(ino) // first, as in dropPagesIfOpen
+	if k.host.Readers(ino)+k.host.Writers(ino) > 1 {
+		k.kernel.MayWait()
+		k.dropPagesFrom(ino, off)
+	}
+}
+
+// extendsFirst reports whether rule 2 applies to a reply with the attributes a.
+func (k *Cache) extendsFirst(v inode, a *fs.Attr, kind ReplyKind, arrived time.Duration) bool {
+	switch {
+	case k.host.AutoInvalidate || kind&AlwaysApplied != 0 || a.Size <= v.size.settled:
+		return false
+	case rightsOf(a) != v.size.settledRights: // the extension would make the kernel discard those
+		return false
+	case k.host.Writers(a.Ino) > 0 && !k.host.Shared():
+		return arrived < v.cached.crossed // without a recent drop, the growth is most likely theirs
+	}
+	return k.isOpen(a.Ino)
+}
