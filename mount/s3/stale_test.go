@@ -82,6 +82,7 @@ func uploadAsRelease4(w *world, key, content string, headers ...string) {
 func TestHeadersStayWithTheirUpload(t *testing.T) {
 	w := newWorld(t)
 	releases := map[string]uploader{"now": uploadNow, "0.4.0": uploadAsRelease4}
+	putBack := map[string]string{"now": "A br", "0.4.0": "A"} // which has not recorded the size
 	for want, headers := range map[string][]string{
 		"B":        nil,
 		"B zip":    {"x-amz-meta-tool", "zip"},
@@ -107,7 +108,7 @@ func TestHeadersStayWithTheirUpload(t *testing.T) {
 				w.copyInPlace(dir+"backup", dir+"copy")
 				w.wantDescribed("overwritten twice", dir+"copy", "A a br")
 				w.copyInPlace(dir+"backup", dir+"a")
-				w.wantDescribed("put back", dir+"a", "A")
+				w.wantDescribed("put back", dir+"a", putBack[first])
 			}
 		}
 	}

@@ -33,8 +33,10 @@ type origin struct {
 	hashes  []uint32 // of the attributes
 }
 
+const encodingXattr = HeaderXattrs + "content-encoding"
+
 func describesContent(name string) bool {
-	return strings.HasPrefix(name, MetaXattrs) || name == HeaderXattrs+"content-encoding"
+	return strings.HasPrefix(name, MetaXattrs) || name == encodingXattr
 }
 
 func hashXattr(name, value string) uint32 { return crc32.ChecksumIEEE([]byte(name + "\x00" + value)) }
@@ -91,15 +93,17 @@ func (o *origin) describes(a *fs.Attr) bool {
 	return !hasOwnUpload && o.resembles(a)
 }
 
-// wasCopied reports whether the record has come from another file, or has come back from one.
-func (o *origin) wasCopied(a *fs.Attr) bool {
-	return o.ino != a.Ino || !o.describes(a) && o.resembles(a)
+// wasRewritten reports whether the upload's own file has been written, and resembles it again. A
+// copy may have been put back, or an edit may have kept the size and mtime. Neither changes the
+// encoding, but an edit outdates a checksum.
+func (o *origin) wasRewritten(a *fs.Attr) bool {
+	return o.ino == a.Ino && !o.describes(a) && o.resembles(a)
 }
 
 // dropStale removes the records from a file's attributes, and the attributes that describe another
 // content.
 func (x Xattrs) dropStale(a *fs.Attr) {
-	var current []origin
+	var current, rewritten []origin
 	recorded := map[uint32]bool{}
 	mayLackRecord := false
 	for name, value := range x {
@@ -114,14 +118,20 @@ func (x Xattrs) dropStale(a *fs.Attr) {
 		if o.describes(a) {
 			current = append(current, o)
 		}
-		if name == originXattr && o.wasCopied(a) { // it may have replaced another upload's record
-			mayLackRecord = true
+		if name == originXattr { // if a copy has brought it, it may have replaced another record
+			mayLackRecord = o.ino != a.Ino || o.wasRewritten(a)
+		} else if o.wasRewritten(a) {
+			rewritten = append(rewritten, o)
 		}
 	}
 	maps.DeleteFunc(x, func(name, value string) bool {
 		hash := hashXattr(name, value)
+		uploads := current
+		if name == encodingXattr && len(current) == 0 {
+			uploads = rewritten
+		}
 		// If two uploads resemble the file, nothing tells which of them it is.
-		isCurrent := len(current) == 1 && slices.Contains(current[0].hashes, hash)
+		isCurrent := len(uploads) == 1 && slices.Contains(uploads[0].hashes, hash)
 		return describesContent(name) && !isCurrent && (recorded[hash] || mayLackRecord)
 	})
 }
