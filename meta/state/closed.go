@@ -71,7 +71,7 @@ func (t *txn) markClosed(w *subscriber, e *event) error {
 func (t *txn) missedSince(w *subscriber, e *event) (fs.TxNum, error) {
 	var first fs.TxNum
 	for _, dir := range e.withItself() {
-		named, err := t.namedBy(nameIn{dir.Parent, dir.Name})
+		named, err := namedBy(t.v, nameIn{dir.Parent, dir.Name})
 		if err != nil || first != 0 && named >= first {
 			return 0, err
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
 )
 
 // Moving a folder changes the paths of all files in it, possibly millions, but a Tx must be short.
@@ -159,7 +160,7 @@ func (t *txn) unfoldEntry(w *subscriber, folder *event, entry *fs.Dirent) error 
 	if of.OldPath != "" { // otherwise the folder has become visible to the trigger
 		e.oldPath = below(of.OldPath, entry.Name)
 	}
-	named, err := t.namedBy(nameIn{folder.n.Ino, entry.Name})
+	named, err := namedBy(t.v, nameIn{folder.n.Ino, entry.Name})
 	if err != nil {
 		return err
 	}
@@ -213,14 +214,14 @@ func typesOfCarried(n *inode) []fs.EventType {
 }
 
 // namedBy returns the Tx that wrote an entry, or 0 if that is not known.
-func (t *txn) namedBy(at nameIn) (fs.TxNum, error) {
+func namedBy(r kv.Reader, at nameIn) (fs.TxNum, error) {
 	key := keyName(nil, tagEntry, at.dir, at.name)
-	value, ok, err := t.v.Get(key)
+	value, ok, err := r.Get(key)
 	if err != nil {
 		return 0, storage(err)
 	}
 	if !ok {
 		return 0, nil
 	}
-	return bornOf(t.v, key, value)
+	return bornOf(r, key, value)
 }

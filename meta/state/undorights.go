@@ -203,8 +203,8 @@ func (t *txn) mayMoveBack(s *Step) error {
 // maxCompared limits the inodes that mayHaveChanged reads, because other Txs wait meanwhile.
 const maxCompared = 10_000
 
-// mayHaveChanged reports whether an inode, or any below it, has changed since a record's Tx. A tree
-// that is too large to tell counts as changed.
+// mayHaveChanged reports whether an inode, or any below it, has changed or got its name since a
+// record's Tx. A tree that is too large to tell counts as changed.
 func mayHaveChanged(r kv.Reader, top fs.Ino, h *Hold) (bool, error) {
 	queue := []fs.Ino{top}
 	for i := 0; i < len(queue); i++ {
@@ -218,8 +218,7 @@ func mayHaveChanged(r kv.Reader, top fs.Ino, h *Hold) (bool, error) {
 		if !n.IsDir() || n.Entries == 0 {
 			continue
 		}
-		hasOtherEntries := n.Mtime > h.Time
-		if hasOtherEntries || uint64(len(queue))+n.Entries > maxCompared {
+		if uint64(len(queue))+n.Entries > maxCompared {
 			return true, nil
 		}
 		entries, err := names(r, n.Ino, "", maxCompared)
@@ -227,6 +226,10 @@ func mayHaveChanged(r kv.Reader, top fs.Ino, h *Hold) (bool, error) {
 			return true, err
 		}
 		for _, e := range entries {
+			named, err := namedBy(r, nameIn{n.Ino, e.Name})
+			if err != nil || named > h.Num {
+				return true, err
+			}
 			queue = append(queue, e.Attr.Ino)
 		}
 	}

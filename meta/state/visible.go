@@ -178,7 +178,7 @@ func (t *txn) openedFor(w *subscriber, e *event) (*event, error) {
 	// Its files arrive when the folders above it open. Without a mark that is all of them, which
 	// an expansion concludes from a name that is new.
 	if opened.since == 0 {
-		if opened.since, err = t.namedBy(nameIn{e.n.Parent, e.n.Name}); err != nil {
+		if opened.since, err = namedBy(t.v, nameIn{e.n.Parent, e.n.Name}); err != nil {
 			return nil, err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
@@ -49,6 +50,18 @@ func TestUndoTakesNothingOutOfClosedFolder(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestSlowClockHidesNoNewEntry(t *testing.T) {
+	w := newWorld(t)
+	w.program("mkdir /pub; mkdir /priv; write /priv/secret 1")
+	w.chmod("/priv", 0o700)
+	w.now += int64(time.Hour)
+	w.call("v1", "/in", "mv /pub /priv/in")
+	w.now -= int64(time.Minute)
+	w.program("mv /priv/secret /priv/in/secret")
+	_, list := w.undo(Request{Trigger: "f", Version: "v1"})
+	expect(t, "the report", report(list), "/priv/in changed")
 }
 
 const guest = 7
