@@ -65,7 +65,7 @@ func move(r *request) (reply, error) {
 	if err != nil {
 		return nil, fmt.Errorf("that has moved to %s, but check with whom it is shared: %w", to, err)
 	}
-	result.Text += " It is shared as that folder is." + leftOut(outcome.Skipped)
+	result.Text += " That folder's shares replace those of its former one." + leftOut(outcome.Skipped)
 	if outcome.Irreversible {
 		result.Undo = nil
 	}

@@ -87,11 +87,11 @@ func colleagues(w *world, ada, bob *visitor) {
 
 	ada.put("/home/ada/draft/d", 204)
 	ada.post("/move/home/ada/draft", "open="+plans).want(w.t, 200, "Also share it with bob<")
-	ada.acts("/move/home/ada/draft", "reshare=on&to="+plans, "It is shared as that folder is.<")
+	ada.acts("/move/home/ada/draft", "reshare=on&to="+plans, "shares replace those of its former one.<")
 	bob.reads(200, plans+"/draft/d")
 	ada.post("/delete"+plans, "").want(w.t, 200, "1 folder without extended attributes")
 	ada.post("/move"+plans+"/draft", "open=/home/ada").want(w.t, 200, "Also stop sharing it with bob<")
-	ada.acts("/move"+plans+"/draft", "reshare=on&to=/home/ada", "It is shared as that folder is.<")
+	ada.acts("/move"+plans+"/draft", "reshare=on&to=/home/ada", "shares replace those of its former one.<")
 	bob.reads(403, "/home/ada/draft/d")
 
 	// The passage stays for as long as something lies behind it.
