@@ -65,6 +65,41 @@ func (l List) Within(dir *fs.Attr, access, inherited List) List {
 	return l.follow(all, shared)
 }
 
+// WithoutNewcomers returns the list of a file that grants nothing to the users and groups who have
+// got a share of its directory, between the access ACLs before and now, unless it names them. Those
+// two lists may be nil.
+func (l List) WithoutNewcomers(before, now List) List {
+	if l.find(Other).Perm == 0 {
+		return l
+	}
+	before = before.entries()
+	for _, e := range now.entries() {
+		isNewcomer := e.Named() && e.Perm > passagePerm && before.permFor(e)&passagePerm == 0
+		if isNewcomer && !slices.ContainsFunc(l, e.Same) {
+			l = l.With(Entry{Tag: e.Tag, ID: e.ID})
+		}
+	}
+	return l
+}
+
+// MayGrantMore reports whether the list may give somebody a permission that another one denies, on
+// files with the same owner and group.
+func (l List) MayGrantMore(than List) bool {
+	l, than = l.entries(), than.entries()
+	var ofStrangers uint16 // what a user whom l does not name may get
+	for _, e := range l {
+		if e.Perm&^than.permFor(e) != 0 {
+			return true
+		}
+		if e.Tag > NamedUser {
+			ofStrangers |= e.Perm
+		}
+	}
+	return slices.ContainsFunc(than, func(e Entry) bool {
+		return !slices.ContainsFunc(l, e.Same) && ofStrangers&^e.Perm != 0
+	})
+}
+
 // permFor returns the permissions of the list's entry for the same user, group or class, or 0.
 func (l List) permFor(e Entry) uint16 {
 	if i := slices.IndexFunc(l, e.Same); i >= 0 {

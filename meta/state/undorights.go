@@ -13,10 +13,11 @@ import (
 // An undo acts as root, on a tree whose permissions may have changed since its record was made. It
 // gives nobody a right that such a change has withheld:
 //
-//   - It takes back no change of a file's owner or permissions that came later (wouldOpen).
+//   - It takes back no change of a file's owner or permissions that came later (wouldOpen),
+//     also if that was made to the file which has replaced it (checkSuccessor).
 //   - Former content stays below the closed folders that were above it (keepClosed).
 //   - What returns to a folder follows the changes of that folder's shares (undoshares.go).
-//   - Later work stays below the closed folders that are above it (mayMoveBack).
+//   - Later work stays below the closed folders that are above it (mayMoveBack, mayLinkBack).
 //
 // A folder is closed if its mode lets other users not search it.
 
@@ -24,6 +25,7 @@ var (
 	errClosedSince = errors.New("its owner or its permissions have changed since, and an undo could open it")
 	errMovedOut    = errors.New("it or its folder has left a closed folder since, and an undo could expose its former content")
 	errMovesOut    = errors.New("it or its former folder may have changed since, and an undo would move it out of a closed folder")
+	errLinksOut    = errors.New("it has changed since under another name, in a closed folder, and an undo would expose that")
 )
 
 func isClosed(mode uint32) bool { return mode&MayExec == 0 }
@@ -71,11 +73,18 @@ func (t *txn) keepClosed(h *Hold) error {
 	}
 	for i := range h.Steps {
 		s := &h.Steps[i]
-		if s.oldDir == 0 || t.journal.leave[s.Ino] {
-			continue
+		var err error
+		switch {
+		case t.journal.leave[s.Ino]:
+		case s.oldDir != 0:
+			err = t.followSinceMove(s)
+		case s.Kind == StepRemove:
+			err = t.mayLinkBack(s)
+			if err == nil && i+1 < len(h.Steps) {
+				err = t.checkSuccessor(s, &h.Steps[i+1])
+			}
 		}
-		err := t.followSinceMove(s)
-		if err == errSharedBeyond {
+		if err == errSharedBeyond || err == errLinksOut || err == errClosedSince {
 			conflicts = append(conflicts, Conflict{ConflictChanged, s.Ino, s.Path, err})
 		} else if err != nil {
 			return err
@@ -118,6 +127,78 @@ func (t *txn) keepFileClosed(f *File) error {
 		return nil
 	}
 	return t.followSinceRemoval(n, &folder, above[0])
+}
+
+// checkSuccessor returns errClosedSince if the next step has put another file in the place of a
+// removed one, and that has been closed since to somebody whom the returning file admits.
+func (t *txn) checkSuccessor(removal, next *Step) error {
+	replaces := next.Kind != StepRemove && next.at() == removal.at()
+	if !replaces || removal.Type != fs.ModeRegular || next.Type != fs.ModeRegular {
+		return nil
+	}
+	successor, err := getInode(t.v.Base(), next.Ino)
+	if err == fs.KindNotFound { // the record's Tx has removed it too
+		return nil
+	}
+	if err != nil || successor.Edited <= t.journal.undoes.Num {
+		return err
+	}
+	n, err := t.inode(removal.Ino)
+	if err != nil || n.Nlink == 0 { // the record's Tx had created it
+		return err
+	}
+	former, err := accessList(t.v, n)
+	if err != nil {
+		return err
+	}
+	present, err := accessList(t.v.Base(), successor)
+	if err != nil {
+		return err
+	}
+	hasOtherOwner := n.UID != successor.UID || n.GID != successor.GID
+	hasMorePrivileges := n.Mode&^successor.Mode&(fs.ModeSetUID|fs.ModeSetGID) != 0
+	if hasOtherOwner || hasMorePrivileges || former.MayGrantMore(present) {
+		return errClosedSince
+	}
+	return nil
+}
+
+// mayLinkBack returns errLinksOut if a file has changed since a step removed one of its names, and
+// each of the others is below a closed folder that this one was not in.
+func (t *txn) mayLinkBack(s *Step) error {
+	n, err := getInode(t.v.Base(), s.Ino)
+	if err == fs.KindNotFound { // it had been reaped
+		return nil
+	}
+	if err != nil || n.Nlink == 0 || n.Edited <= t.journal.undoes.Num {
+		return err
+	}
+	back, err := t.standIn(s.dir)
+	if err != nil {
+		return err
+	}
+	to, err := t.lineage(back)
+	if err != nil {
+		return err
+	}
+	dirs, err := foldersOfInode(t.v.Base(), n)
+	if err != nil {
+		return err
+	}
+	for _, dir := range dirs {
+		from, err := t.lineage(dir)
+		if err != nil || !leavesClosed(from, to) {
+			return err
+		}
+	}
+	return errLinksOut
+}
+
+// leavesClosed reports whether one lineage has a closed folder that another lacks.
+func leavesClosed(from, to []*inode) bool {
+	return slices.ContainsFunc(from, func(dir *inode) bool {
+		return isClosed(dir.Mode) && !slices.Contains(to, dir)
+	})
 }
 
 // lineage returns a directory and its ancestors, without the root. It is empty if the directory has
@@ -185,8 +266,7 @@ func (t *txn) mayMoveBack(s *Step) error {
 	if err != nil {
 		return err
 	}
-	isLeft := func(dir *inode) bool { return isClosed(dir.Mode) && !slices.Contains(to, dir) }
-	if !slices.ContainsFunc(from, isLeft) {
+	if !leavesClosed(from, to) {
 		return nil
 	}
 	p, err := pathOf(nameIn{back, lastName(s.OldPath)}, t.inode)

@@ -6,12 +6,14 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/meta/kv"
 )
 
 // A change of a folder's shares is applied to what the folder has at that moment. An undo applies
 // it to what returns later, as far as it takes rights away.
 
-var errSharedBeyond = errors.New("it is shared with more users than its former folder is now")
+var errSharedBeyond = errors.New("it is shared with more users than its former folder is now; " +
+	"end those shares before you move it")
 
 // followSinceRemoval narrows the ACLs of an inode that has got its name in dir back. then is dir at
 // the time of the removal.
@@ -27,10 +29,30 @@ func (t *txn) followSinceRemoval(n *inode, then *item, dir *inode) error {
 		}
 	}
 	follow := func(l acl.List) acl.List { return l.Follow(before, now) }
-	if _, err := t.narrow(n, follow); err != nil || !now.HasPassageBeyond(before) {
+	if _, err := t.narrow(n, follow); err != nil {
 		return err
 	}
-	return t.seal(n, dir, now)
+	if now.HasPassageBeyond(before) {
+		if err := t.seal(n, dir, now); err != nil {
+			return err
+		}
+	}
+	closed, err := wasClosed(t.v, *then)
+	if err != nil || !closed {
+		return err
+	}
+	return t.closeBy(n, func(l acl.List) acl.List { return l.WithoutNewcomers(before, now) })
+}
+
+// wasClosed reports whether a folder of the trash, or one above it, was closed.
+func wasClosed(r kv.Reader, folder item) (_ bool, err error) {
+	for !isClosed(folder.mode) && folder.parent != fs.TrashIno {
+		parent := folder.parent
+		if folder, err = getItem(r, parent); err != nil {
+			return false, dangling(err, parent)
+		}
+	}
+	return isClosed(folder.mode), nil
 }
 
 // followSinceMove narrows the ACLs of an inode that a step back has moved. History lacks the former
@@ -86,26 +108,38 @@ func (t *txn) narrow(n *inode, to func(acl.List) acl.List) (changed bool, err er
 	return changed, nil
 }
 
-// seal closes an entry of dir, whose access ACL is gate, to the guests who have a passage. It
-// leaves a file with several names alone, which it would close in its other folders too.
+// seal closes an entry of dir, whose access ACL is gate, to the guests who have a passage.
 func (t *txn) seal(n, dir *inode, gate acl.List) error {
+	noAccount := func(uint32) (fs.Cred, bool) { return fs.Cred{}, false }
+	seal := acl.NewSeal(&dir.Attr, gate, noAccount)
+	return t.closeBy(n, func(l acl.List) acl.List { return seal.Entry(&n.Attr, l) })
+}
+
+// closeBy applies a function to an inode's access ACL, or to that of its mode. It leaves a file
+// with several names alone, which it would close in its other folders too.
+func (t *txn) closeBy(n *inode, to func(acl.List) acl.List) error {
 	isPlainFile := n.IsRegular() && n.Nlink == 1
 	if !n.IsDir() && !isPlainFile {
 		return nil
 	}
-	list, err := loadACL(t.v, n.Ino, acl.Access)
+	list, err := accessList(t.v, n)
 	if err != nil {
 		return err
 	}
+	closed := to(list)
+	if slices.Equal(closed, list) {
+		return nil
+	}
+	return t.replaceACL(n, acl.Access, closed)
+}
+
+// accessList returns an inode's access ACL, or that of its mode.
+func accessList(r kv.Reader, n *inode) (acl.List, error) {
+	list, err := loadACL(r, n.Ino, acl.Access)
 	if list == nil {
 		list = acl.FromMode(n.Mode)
 	}
-	noAccount := func(uint32) (fs.Cred, bool) { return fs.Cred{}, false }
-	sealed := acl.NewSeal(&dir.Attr, gate, noAccount).Entry(&n.Attr, list)
-	if slices.Equal(sealed, list) {
-		return nil
-	}
-	return t.replaceACL(n, acl.Access, sealed)
+	return list, err
 }
 
 func (t *txn) replaceACL(n *inode, name string, list acl.List) error {

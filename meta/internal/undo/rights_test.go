@@ -52,6 +52,74 @@ func TestUndoTakesNothingOutOfClosedFolder(t *testing.T) {
 	}
 }
 
+func TestLinkExposesNoLaterWork(t *testing.T) {
+	for after, want := range map[string]string{
+		"":                                    "",
+		"; write /priv/a 2":                   "/pub/a changed",
+		"; write /priv/a 2; ln /priv/a /b":    "",
+		"; mv /priv/a /pub/b; write /pub/b 2": "",
+	} {
+		w := newWorld(t)
+		w.program("mkdir /pub; mkdir /priv; write /pub/a 1; ln /pub/a /priv/a")
+		w.chmod("/priv", 0o700)
+		w.program("rm /pub/a" + after)
+		_, list := w.undo(Request{Path: "/pub/a"})
+		expect(t, "after the removal"+after, report(list), want)
+	}
+}
+
+func TestUndoOfSaveOpensNothing(t *testing.T) {
+	shared := func(perm uint16) func(*world) {
+		return func(w *world) { w.share("/a", acl.Access, 0o600, perm) }
+	}
+	mode := func(mode uint32) func(*world) {
+		return func(w *world) { w.chmod("/a", mode) }
+	}
+	for _, c := range []struct {
+		name          string
+		before, after func(*world)
+		want          string
+	}{
+		{"made private", mode(0o644), mode(0o600), "/a changed"},
+		{"made public", mode(0o600), mode(0o644), ""},
+		{"no longer shared", shared(6), shared(0), "/a changed"},
+		{"shared for less", shared(6), shared(4), "/a changed"},
+		{"shared for more", shared(4), shared(6), ""},
+		{"closed to one user", mode(0o644), func(w *world) { w.share("/a", acl.Access, 0o644, 2) }, "/a changed"},
+		{"written", mode(0o644), func(w *world) { w.program("write /a later") }, ""},
+	} {
+		w := newWorld(t)
+		w.program("write /a old")
+		c.before(w)
+		w.program("write /new new; mv /new /a")
+		c.after(w)
+		_, list := w.undo(Request{Path: "/a", Overwritten: true})
+		expect(t, c.name, report(list), c.want)
+	}
+
+	w := newWorld(t)
+	w.program("write /a old; write /new new")
+	w.chmod("/new", 0o600) // as mktemp makes it, which is no decision about /a
+	w.program("mv /new /a")
+	w.undo(Request{Path: "/a", Overwritten: true})
+	w.has("/a=old /new=new")
+}
+
+func TestNewShareCoversNothingDeleted(t *testing.T) {
+	for mode, want := range map[uint32]string{0o700: "", 0o755: "r"} {
+		w := newWorld(t)
+		w.program("mkdir /d; mkdir /d/sub; mkdir /d/gone; write /d/a 1; write /d/sub/a 2")
+		w.chmod("/d", mode)
+		w.program("rm /d/a; rm /d/sub/a; rm /d/gone")
+		w.share("/d", acl.Access, mode, 5)
+		w.share("/d/sub", acl.Access, 0o755, 5)
+		w.undo(Request{Path: "/d"})
+		for _, path := range []string{"/d/a", "/d/sub/a", "/d/gone"} {
+			expect(t, fmt.Sprintf("%s in a folder of mode %o", path, mode), w.may(path), want)
+		}
+	}
+}
+
 func TestSlowClockHidesNoNewEntry(t *testing.T) {
 	w := newWorld(t)
 	w.program("mkdir /pub; mkdir /priv; write /priv/secret 1")
