@@ -289,6 +289,40 @@ func TestBusyListingSkipsAttrs(t *testing.T) {
 	}
 }
 
+// TestAttributesAreNoOlderThanARead reads a change whose invalidation is held up. tail -f would
+// take the old size for a truncation.
+func TestAttributesAreNoOlderThanARead(t *testing.T) {
+	w := testcluster.New(t)
+	ctx := t.Context()
+	c, session := remoteClient(w, "a", 0)
+	a, err := c.Make(ctx, testcluster.Root, &fs.Create{Parent: fs.RootIno, Name: "f", Mode: fs.ModeRegular | 0o644})
+	if err == nil {
+		_, err = c.GetAttr(ctx, a.Ino)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	var change sync.WaitGroup
+	defer change.Wait()
+	session.recalls.Lock()
+	defer session.recalls.Unlock()
+	change.Go(func() {
+		tx := &fs.Tx{Ops: []fs.Op{&fs.SetAttr{Ino: a.Ino, Set: fs.SetSize, Size: 1}}}
+		if _, err := w.Meta.Propose(ctx, tx, fs.Committed); err != nil {
+			t.Error(err)
+		}
+	})
+	w.Eventually("a read sees the change", func() error {
+		if n, err := c.ReadCommitted(ctx, a.Ino, make([]byte, 1)); n == 0 {
+			return fmt.Errorf("not yet: %v", err)
+		}
+		return nil
+	})
+	if a, err := c.GetAttr(ctx, a.Ino); a.Size != 1 {
+		t.Errorf("the size is %d: %v", a.Size, err)
+	}
+}
+
 // cachingClient starts a client with an active cache. It also returns the count of the client's
 // requests for dentries, attributes and listings.
 func cachingClient(w *testcluster.Cluster, name string) (*client.Client, *atomic.Int64) {
@@ -330,6 +364,14 @@ type countingMeta struct {
 	contents atomic.Int64 // calls of Extents
 	entries  atomic.Int64 // returned by Names and ReadDir
 	listing  func()       // if set, called before each ReadDir
+	recalls  sync.Mutex   // holds up the invalidations
+}
+
+func (m *countingMeta) Recalls(ctx context.Context, after uint64) ([]fs.Change, uint64, error) {
+	changes, next, err := m.Meta.Recalls(ctx, after)
+	m.recalls.Lock()
+	defer m.recalls.Unlock()
+	return changes, next, err
 }
 
 func (m *countingMeta) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {

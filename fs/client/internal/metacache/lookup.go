@@ -78,6 +78,21 @@ func (c *Cache) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
 	return a, err
 }
 
+// Extents implements fs.Meta. It may show a change whose invalidation is still on its way, so it
+// drops older attributes. A file would otherwise seem shorter than what was just read from it.
+func (c *Cache) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
+	a, extents, err := c.Meta.Extents(ctx, ino, off, length)
+	if err != nil || !c.active.Load() {
+		return a, extents, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if cached, ok := c.attrs[ino]; ok && cached.attr.Version < a.Version {
+		c.invalidateAttrLocked(ino)
+	}
+	return a, extents, nil
+}
+
 // hasNoXattrs reports whether an inode is known to have no extended attributes. The kernel requests
 // some before each use of a file, and so do programs that list files.
 func (c *Cache) hasNoXattrs(ino fs.Ino) bool {
