@@ -74,6 +74,7 @@ func (m *Mount) lock(ctx context.Context, in *gofuse.LkIn, l fs.Lock) gofuse.Sta
 	if failed := m.handleStatus("setlk", in.Fh); !failed.Ok() && l.Type != fs.Unlock {
 		return failed
 	}
+	m.endRecord(in.Fh)
 	w := owner{l.Owner, l.Flock}
 	// a new process may reuse the owner ID of one that has exited
 	if err := m.locks.awaitRelease(ctx, l.Ino, w); err != nil {

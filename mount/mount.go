@@ -7,8 +7,7 @@
 // Writable handles use FOPEN_DIRECT_IO, so their data goes straight into the client's buffers.
 // Read-only handles use the page cache and the kernel's read-ahead, and pages survive from one open
 // to the next while the content is unchanged. Kernels before 6.6 cannot create shared mappings of
-// direct handles, which SQLite's WAL and LMDB need, so there handles use the page cache, unless
-// they can only append.
+// direct handles, which SQLite's WAL and LMDB need, so there all handles use the page cache.
 //
 // The directories below hold the other ways to reach files: the S3 server (mount/s3) and the web
 // console (mount/web).
@@ -121,7 +120,7 @@ type Mount struct {
 	kernel *device.Conn
 	memory *kept.Memory // nil without a keeper
 
-	direct bool // handles with FOPEN_DIRECT_IO can be mapped; otherwise most use the page cache
+	direct bool // handles may use FOPEN_DIRECT_IO; otherwise all I/O uses the page cache
 
 	cache   *kcache.Cache
 	handles handles

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -41,4 +42,51 @@ func (f *file) separateAppends(ctx context.Context, atEnd bool) error {
 		return nil
 	}
 	return f.commit(ctx, flushOptions{wait: fs.Accepted})
+}
+
+// restWithin limits how long commits wait for the rest of a record, which may have none.
+const restWithin = 250 * time.Millisecond
+
+// startedRecord is an append that the next one may continue.
+type startedRecord struct {
+	by    *Handle
+	at    time.Time
+	ended chan struct{} // closed when it is no longer the file's
+}
+
+// AppendStart is like WriteAt with atEnd, for what may be only the first part of a record. Another
+// mount could append after a commit of that part. So commits wait for a moment, until the next
+// write or EndRecord.
+func (h *Handle) AppendStart(ctx context.Context, p []byte) error {
+	return h.write(ctx, p, 0, true, &startedRecord{by: h, at: time.Now(), ended: make(chan struct{})})
+}
+
+// setRecordLocked ends the started record, if any. next may be nil.
+func (f *file) setRecordLocked(next *startedRecord) {
+	if f.mu.record != nil {
+		close(f.mu.record.ended)
+	}
+	f.mu.record = next
+}
+
+// EndRecord says that the handle's last write has no rest.
+func (h *Handle) EndRecord() {
+	f := h.f
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.mu.record != nil && f.mu.record.by == h {
+		f.setRecordLocked(nil)
+	}
+}
+
+// awaitRecordLocked waits until no record is half written. It unlocks mu meanwhile.
+func (f *file) awaitRecordLocked() {
+	for r := f.mu.record; r != nil && time.Since(r.at) < restWithin; r = f.mu.record {
+		f.mu.Unlock()
+		select {
+		case <-r.ended:
+		case <-time.After(restWithin - time.Since(r.at)):
+		}
+		f.mu.Lock()
+	}
 }

@@ -336,3 +336,33 @@ func TestAppendsAreSeenOnlyInTheirPlace(t *testing.T) {
 		a.reads(here, "A1 b1 a2 b2 a3 ")
 	})
 }
+
+// TestRecordInTwoWritesStaysWhole lets a program close the log, and another mount append to it,
+// between the two parts of a record.
+func TestRecordInTwoWritesStaysWhole(t *testing.T) {
+	withTwoMounts(t, func(t *testing.T, a, b *remoteMount) {
+		ctx := t.Context()
+		log := a.create("log", "")
+		bystander, there := a.open(log.Ino(), client.Write), b.open(log.Ino(), client.Write)
+		a.must(log.AppendStart(ctx, []byte("first ")))
+		closed := make(chan error)
+		go func() { closed <- bystander.Flush(ctx) }()
+		synctest.Wait()
+		b.must(errors.Join(there.WriteAt(ctx, []byte("other "), 0, true), there.Fsync(ctx)))
+		a.must(log.WriteAt(ctx, []byte("second "), 0, true))
+		a.must(<-closed)
+		a.reads(log, "other first second ")
+
+		a.must(log.AppendStart(ctx, []byte("whole ")))
+		a.must(bystander.Flush(ctx)) // no rest comes
+		b.reads(b.open(log.Ino(), client.Read), "other first second whole ")
+
+		a.must(log.AppendStart(ctx, []byte("ended")))
+		log.EndRecord()
+		began := time.Now()
+		a.must(log.Fsync(ctx))
+		if waited := time.Since(began); waited > 100*time.Millisecond {
+			t.Errorf("the writer's own sync has waited for %v", waited)
+		}
+	})
+}

@@ -17,22 +17,22 @@ const (
 	maxRecords = 4 * maxSpans // writes in kept memory, which may have been overwritten
 )
 
-// write buffers p at off, or at the end of the file if atEnd is set, and returns the offset used.
-func (h *Handle) write(ctx context.Context, p []byte, off int64, atEnd bool) (int64, error) {
+// write buffers p at off, or at the end of the file if atEnd is set. record may be nil.
+func (h *Handle) write(ctx context.Context, p []byte, off int64, atEnd bool, record *startedRecord) error {
 	f := h.f
 	if len(p) == 0 {
-		return off, nil
+		return nil
 	}
 	if err := f.admit(ctx, off, int64(len(p)), atEnd); err != nil {
-		return 0, err
+		return err
 	}
 	if err := f.separateAppends(ctx, atEnd); err != nil {
-		return 0, err
+		return err
 	}
 	now := f.c.o.Clock()
 	off, err := h.reserveAndLock(ctx, p, off, atEnd)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	f.mu.appends = atEnd && (f.mu.appends || len(f.mu.spans) == 0)
 	sealed, pieces := f.writeLocked(p, off)
@@ -47,6 +47,7 @@ func (h *Handle) write(ctx context.Context, p []byte, off int64, atEnd bool) (in
 	f.mu.arrival.write()
 	f.mu.writes++
 	f.mu.closing = false
+	f.setRecordLocked(record)
 	manySpans := len(f.mu.spans) > maxSpans || records > maxRecords
 	manyBuffers := len(f.mu.bufs) > maxBuffers
 	if len(sealed) > 0 {
@@ -57,9 +58,9 @@ func (h *Handle) write(ctx context.Context, p []byte, off int64, atEnd bool) (in
 		f.startUpload(ctx, b)
 	}
 	if manySpans || manyBuffers {
-		return off, f.commit(ctx, flushOptions{wait: fs.Accepted, stored: !manySpans})
+		return f.commit(ctx, flushOptions{wait: fs.Accepted, stored: !manySpans})
 	}
-	return off, nil
+	return nil
 }
 
 // reserveAndLock acquires buffer memory for p and returns the offset to write at, with mu locked on

@@ -27,12 +27,8 @@ func (c *Conn) InvalidateAttr(ino fs.Ino) error {
 }
 
 // DropPages invalidates an inode's attributes and pages. It waits for requests that read the file.
-func (c *Conn) DropPages(ino fs.Ino) { c.DropPagesFrom(ino, 0) }
-
-// DropPagesFrom is like DropPages, but keeps the pages before the one that has the offset off.
-func (c *Conn) DropPagesFrom(ino fs.Ino, off int64) {
-	body := gofuse.NotifyInvalInodeOut{Ino: uint64(ino), Off: off}
-	c.notifyBlocking(notification(gofuse.NOTIFY_INVAL_INODE, body, 0))
+func (c *Conn) DropPages(ino fs.Ino) {
+	c.notifyBlocking(notification(gofuse.NOTIFY_INVAL_INODE, gofuse.NotifyInvalInodeOut{Ino: uint64(ino)}, 0))
 }
 
 // DropName removes a dentry. Like a deletion, that detaches the working directories and mounts at

@@ -3,10 +3,11 @@ package e2e
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -79,26 +80,48 @@ func TestOldKernelSeesChanges(t *testing.T) {
 		}
 	})
 
-	t.Run("a reader of a log to which both mounts append", func(t *testing.T) {
-		open := func(m *testNode, flags int) *os.File {
-			f, err := os.OpenFile(m.path("log"), flags, 0o644)
-			succeed(t, err)
-			t.Cleanup(func() { f.Close() })
-			return f
+	t.Run("a follower of a log that the other mount writes", func(t *testing.T) { followLog(t, n, m) })
+	t.Run("a follower of a log that its own mount writes", func(t *testing.T) { followLog(t, m, m) })
+}
+
+// followLog reads a log as tail -f does, while a program appends to it. tail takes a size below its
+// position for a truncation, and prints the file again.
+func followLog(t *testing.T, writing, reading *testNode) {
+	w, err := os.CreateTemp(writing.mnt, "log")
+	succeed(t, err)
+	name := filepath.Base(w.Name())
+	succeed(t, w.Close())
+	w, err = os.OpenFile(writing.path(name), os.O_WRONLY|os.O_APPEND, 0)
+	succeed(t, err)
+	defer w.Close()
+	r, err := os.Open(reading.path(name))
+	succeed(t, err)
+	defer r.Close()
+
+	const line, lines = "a line of the log\n", 300
+	written := make(chan error, 1)
+	go func() {
+		var err error
+		for i := 0; i < lines && err == nil; i++ {
+			_, err = w.WriteString(line)
+			err = errors.Join(err, w.Sync())
 		}
-		there := open(n, os.O_WRONLY|os.O_APPEND|os.O_CREATE)
-		here, reader := open(m, os.O_WRONLY|os.O_APPEND), open(m, os.O_RDONLY)
-		for round := range 100 {
-			want := ""
-			for _, f := range [][]*os.File{{there}, {here}, {there, here}}[round%3] {
-				line := fmt.Sprintln(round, f == here)
-				_, err := f.WriteString(line)
-				succeed(t, errors.Join(err, f.Sync()))
-				want += line
-			}
-			if got, err := io.ReadAll(reader); string(got) != want {
-				t.Fatalf("read %q, want %q: %v", got, want, err)
-			}
+		written <- err
+	}()
+	var got []byte
+	for complete := false; !complete; {
+		complete = len(written) > 0
+		more, err := io.ReadAll(r)
+		succeed(t, err)
+		got = append(got, more...)
+		info, err := r.Stat()
+		succeed(t, err)
+		if info.Size() < int64(len(got)) {
+			t.Fatalf("the size is %d, after %d bytes were read", info.Size(), len(got))
 		}
-	})
+	}
+	succeed(t, <-written)
+	if string(got) != strings.Repeat(line, lines) {
+		t.Errorf("read %d bytes of %d, with %d zeros", len(got), len(line)*lines, bytes.Count(got, []byte{0}))
+	}
 }

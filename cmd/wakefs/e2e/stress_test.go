@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -157,4 +158,39 @@ func TestCallLogOnAllNodes(t *testing.T) {
 		return nil
 	})
 	other.stop() // the rest have a quorum without it
+}
+
+// TestOldKernelKeepsRecordsWhole appends records that cross pages, which such a kernel sends in two
+// requests, while other programs commit the file. A mount waits only so long for the second.
+func TestOldKernelKeepsRecordsWhole(t *testing.T) {
+	const size, each = 1000, 500
+	n := startNode(t)
+	m := n.mountAsOnOldKernel()
+	n.write("log", "")
+	var writers sync.WaitGroup
+	for i, on := range []*testNode{n, m, m, m} {
+		writers.Go(func() {
+			for range each {
+				f, err := os.OpenFile(on.path("log"), os.O_RDWR|os.O_APPEND, 0)
+				if err == nil {
+					_, err = f.Write(bytes.Repeat([]byte{'a' + byte(i)}, size))
+					err = errors.Join(err, f.Close())
+				}
+				if err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	writers.Wait()
+	log, err := os.ReadFile(n.path("log"))
+	if err != nil || len(log) != 4*each*size {
+		t.Fatalf("the log has %d bytes: %v", len(log), err)
+	}
+	for record := range slices.Chunk(log, size) {
+		if bytes.Count(record, record[:1]) != size {
+			t.Fatalf("a record is torn: %q", slices.Compact(record))
+		}
+	}
 }

@@ -127,7 +127,7 @@ const (
 func (k *Cache) GrantAttr(ctx context.Context, r *Request, a *fs.Attr, kind ReplyKind) time.Duration {
 	arrived := uptime()
 	p, current := k.lockForReply(ctx, r, a)
-	if k.extendsFirst(p.m[a.Ino], a, kind, arrived) {
+	if k.extendsFirst(p.m[a.Ino], a, kind) {
 		p.mu.Unlock()
 		_ = k.CheckSize(ctx, a.Ino) // the attributes are valid anyway, and the next lock tries again
 		p, current = k.inodes.lock(a.Ino), false
@@ -264,16 +264,16 @@ func (k *Cache) tryRevoke(ino fs.Ino) bool {
 // DropPages invalidates a file's pages and attributes. It waits for requests that read the file.
 func (k *Cache) DropPages(ino fs.Ino) {
 	k.doubtSize(ino)
-	k.dropPagesFrom(ino, 0)
+	k.dropPages(ino)
 }
 
-// dropPagesFrom is DropPages, from an offset on, for a caller that looks after the file's size.
-func (k *Cache) dropPagesFrom(ino fs.Ino, off int64) {
+// dropPages is DropPages for a caller that looks after the file's size.
+func (k *Cache) dropPages(ino fs.Ino) {
 	crossing := func(c *cachedAttr) { c.crossed, c.confirmed = uptime()+crossFor, false }
 	k.inodes.beginRevoke(ino)
 	k.inodes.update(ino, crossing) // revoke does not wait for the replies that follow
 	k.revoke(ino)
 	k.inodes.update(ino, crossing)
-	k.kernel.DropPagesFrom(ino, off)
+	k.kernel.DropPages(ino)
 	k.inodes.update(ino, crossing)
 }

@@ -15,11 +15,10 @@ type Kernel interface {
 	// InvalidateAttr drops an inode's attributes without waiting for a kernel lock. It returns
 	// ENOENT if the kernel does not have the inode.
 	InvalidateAttr(ino fs.Ino) error
-	// DropPagesFrom drops an inode's attributes, and its pages from an offset on. It waits for
-	// requests that read the file.
-	DropPagesFrom(ino fs.Ino, off int64)
+	// DropPages drops an inode's pages and attributes. It waits for requests that read the file.
+	DropPages(ino fs.Ino)
 	// StoreByte stores one byte of a file in its page, and extends the file over it. It waits as
-	// DropPagesFrom does.
+	// DropPages does.
 	StoreByte(ino fs.Ino, off int64, value byte)
 	// DropName drops a dentry, and detaches the working directories and mounts at and below it. It
 	// waits for requests that hold the directory's lock.

@@ -37,7 +37,7 @@ func (f *fakeKernel) take() []string {
 }
 
 func (f *fakeKernel) InvalidateAttr(fs.Ino) error    { return nil }
-func (f *fakeKernel) DropPagesFrom(fs.Ino, int64)    { f.record("drop pages") }
+func (f *fakeKernel) DropPages(fs.Ino)               { f.record("drop pages") }
 func (f *fakeKernel) StoreByte(fs.Ino, int64, byte)  { f.record("store") }
 func (f *fakeKernel) MayWait()                       {}
 func (f *fakeKernel) DropName(_ fs.Ino, name string) { f.record("drop " + name) }

@@ -2,7 +2,6 @@ package kcache
 
 import (
 	"context"
-	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -16,8 +15,8 @@ import (
 //
 //  1. The pages of a file that is not open are dropped by its next open, once the kernel has the
 //     size. That open does not wait to be told of the change, but compares versions.
-//  2. Before a reply shows that an open file has grown, the mount drops the pages and extends the
-//     kernel's size itself, as for a lock (size.go).
+//  2. Before a reply shows that others have extended an open file, the mount drops the pages and
+//     extends the kernel's size itself, as for a lock (size.go).
 
 // doubtPages makes the next open of a file drop its pages.
 func (k *Cache) doubtPages(ino fs.Ino) {
@@ -78,25 +77,18 @@ func (k *Cache) mayHaveOldPages(ino fs.Ino) bool {
 	return v.cached.oldPages || p.checking[ino] != nil || !known && k.inherited
 }
 
-// WrotePastPages drops the pages that a direct write at off has outdated, before its reply makes
-// the kernel extend the file.
-func (k *Cache) WrotePastPages(ino fs.Ino, off int64) {
-	k.doubtPages(ino) // first, as in dropPagesIfOpen
-	if k.host.Readers(ino)+k.host.Writers(ino) > 1 {
-		k.kernel.MayWait()
-		k.dropPagesFrom(ino, off)
-	}
+// Writing records a write that is about to become visible. Rule 2 leaves its growth to the kernel,
+// which has the data in its pages.
+func (k *Cache) Writing(ino fs.Ino, end int64) {
+	k.inodes.updateSize(ino, func(s *cachedSize) { s.written = max(s.written, end) })
 }
 
-// extendsFirst reports whether rule 2 applies to a reply with the attributes a.
-func (k *Cache) extendsFirst(v inode, a *fs.Attr, kind ReplyKind, arrived time.Duration) bool {
-	switch {
-	case k.host.AutoInvalidate || kind&AlwaysApplied != 0 || a.Size <= v.size.settled:
+// extendsFirst reports whether rule 2 applies to a reply with the attributes a. The extension makes
+// the kernel discard the reply, so it is left out if the kernel may lack the mode or owner too.
+func (k *Cache) extendsFirst(v inode, a *fs.Attr, kind ReplyKind) bool {
+	if k.host.AutoInvalidate || kind&AlwaysApplied != 0 {
 		return false
-	case rightsOf(a) != v.size.settledRights: // the extension would make the kernel discard those
-		return false
-	case k.host.Writers(a.Ino) > 0 && !k.host.Shared():
-		return arrived < v.cached.crossed // without a recent drop, the growth is most likely theirs
 	}
-	return k.isOpen(a.Ino)
+	hasGrown := a.Size > max(v.size.settled, v.size.written)
+	return hasGrown && rightsOf(a) == v.size.settledRights && k.isOpen(a.Ino)
 }

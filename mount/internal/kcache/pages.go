@@ -171,6 +171,7 @@ func (k *Cache) Read(ino fs.Ino, bytes int) { k.pages.read(ino, bytes) }
 func (k *Cache) Truncated(ino fs.Ino) {
 	k.pages.truncated(ino)
 	k.Ends(ino, 0)
+	k.inodes.updateSize(ino, func(s *cachedSize) { s.written = 0 })
 }
 
 // Wrote records a successful write that, in the kernel's view, ended at end.

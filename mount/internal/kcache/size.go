@@ -21,8 +21,10 @@ type cachedSize struct {
 	doubtful bool
 	// settled is the size in the last reply that no notification has crossed, or a smaller one since.
 	settled int64
-	// settledRights is a hash of the mode and owner in that reply.
+	// settledRights is a hash of the mode and owner in that reply, or in the first after a takeover.
 	settledRights uint64
+	// written is the end of this mount's writes since the file may last have shrunk; see Writing.
+	written int64
 }
 
 // reply records a reply that the kernel is certain to apply, or that is uncrossed, or neither.
@@ -30,9 +32,12 @@ func (s *cachedSize) reply(a *fs.Attr, certain, uncrossed bool) {
 	s.end(a.Size)
 	if certain {
 		s.atLeast = a.Size
+		s.written = 0
 	}
 	if certain || uncrossed {
 		s.settled = a.Size
+	}
+	if certain || uncrossed || s.settledRights == 0 {
 		s.settledRights = rightsOf(a)
 	}
 }
@@ -63,6 +68,16 @@ func (k *Cache) Ends(ino fs.Ino, end int64) {
 	k.inodes.updateSize(ino, func(s *cachedSize) { s.end(end) })
 }
 
+// ReadDirectly records a direct read up to end, which may have seen a change before its recall.
+// fstat must not then report a smaller size, which tail -f would take for a truncation.
+func (k *Cache) ReadDirectly(ino fs.Ino, end int64) {
+	beyond := false
+	k.inodes.updateSize(ino, func(s *cachedSize) { beyond = end > max(s.atLeast, s.settled) })
+	if beyond {
+		k.DropAttr(ino)
+	}
+}
+
 // OpenedWithSize records the size that an open has found. Another mount may have extended the file
 // since the kernel has looked it up.
 func (k *Cache) OpenedWithSize(ino fs.Ino, size int64) {
@@ -72,7 +87,10 @@ func (k *Cache) OpenedWithSize(ino fs.Ino, size int64) {
 }
 
 func (k *Cache) doubtSize(ino fs.Ino) {
-	k.inodes.updateSize(ino, func(s *cachedSize) { s.doubtful = true })
+	k.inodes.updateSize(ino, func(s *cachedSize) {
+		s.doubtful = true
+		s.written = 0
+	})
 }
 
 // DoubtsSize reports whether a file needs CheckSize.
@@ -148,12 +166,12 @@ func (n *inodeTable) beginCheck(ctx context.Context, ino fs.Ino) (done func(), e
 func (k *Cache) storeLastByte(ctx context.Context, a *fs.Attr) (stored bool, err error) {
 	// This writes back a mapping's change of the byte, which the store would undo. It also drops
 	// the zeros beyond the old end, which the new size would expose.
-	k.dropPagesFrom(a.Ino, 0)
+	k.dropPages(a.Ino)
 	var last [1]byte
 	if n, err := k.host.ReadAt(ctx, a.Ino, last[:], a.Size-1); n == 0 || err != nil {
 		return false, err
 	}
 	k.kernel.StoreByte(a.Ino, a.Size-1, last[0])
-	k.dropPagesFrom(a.Ino, 0) // a write may have changed the byte since it was read
+	k.dropPages(a.Ino) // a write may have changed the byte since it was read
 	return true, nil
 }
