@@ -86,9 +86,12 @@ func colleagues(w *world, ada, bob *visitor) {
 	bob.post("/grant"+plans+"/his", "with=4242").want(w.t, 403, "may not enter")
 
 	ada.put("/home/ada/draft/d", 204)
+	ada.acts("/grant/home/ada/draft/d", "with=bob", "Shared")
 	ada.post("/move/home/ada/draft", "open="+plans).want(w.t, 200, "Also share it with bob<")
 	ada.acts("/move/home/ada/draft", "reshare=on&to="+plans, "shares replace those of its former one.<")
 	bob.reads(200, plans+"/draft/d")
+	ada.acts("/grant"+plans+"/draft/d", "with=bob", "Shared") // the share has replaced the passage
+	bob.get("/files"+plans+"/draft").want(w.t, 200, "")
 	ada.post("/delete"+plans, "").want(w.t, 200, "1 folder without extended attributes")
 	ada.post("/move"+plans+"/draft", "open=/home/ada").want(w.t, 200, "Also stop sharing it with bob<")
 	ada.acts("/move"+plans+"/draft", "reshare=on&to=/home/ada", "shares replace those of its former one.<")

@@ -85,6 +85,10 @@ func (u *FS) Reshare(ctx context.Context, p string, r Resharing, outcome *Reshar
 	for _, e := range r.regain {
 		former = append(former, u.Colleague(e).cred)
 	}
+	var gainers []Colleague
+	for _, e := range r.Gain {
+		gainers = append(gainers, u.Colleague(e))
+	}
 	edit := func(o *op, a *fs.Attr) error {
 		list, err := accessList(o.ctx, o.spec, a)
 		if err != nil {
@@ -99,8 +103,8 @@ func (u *FS) Reshare(ctx context.Context, p string, r Resharing, outcome *Reshar
 				return err
 			}
 		}
-		for _, e := range r.Gain {
-			if err := o.grant(a, e); err != nil {
+		for i, e := range r.Gain {
+			if err := o.grant(a, gainers[i], e.Perm); err != nil {
 				return err
 			}
 		}

@@ -28,33 +28,27 @@ func (u *FS) Share(ctx context.Context, p string, c Colleague, write bool, way P
 	if write {
 		perm |= PermWrite
 	}
-	skipped, err := u.editTree(ctx, p, func(o *op, a *fs.Attr) error {
-		if err := o.grant(a, c.with(perm)); err != nil {
-			return err
-		}
-		if !a.IsDir() {
-			return nil
-		}
-		return editACL(c.withoutPassages)(o, a)
-	})
+	skipped, err := u.editTree(ctx, p, func(o *op, a *fs.Attr) error { return o.grant(a, c, perm) })
 	if err != nil {
 		return skipped, err
 	}
 	return skipped, u.openPassage(ctx, way, c)
 }
 
-// grant adds an entry to the ACLs of one inode. It may search or run what the owner may.
-func (o *op) grant(a *fs.Attr, e acl.Entry) error {
-	e.Perm &^= PermSearch
+// grant adds a colleague's entry to the ACLs of one inode, in place of her passage. She may search
+// or run what the owner may.
+func (o *op) grant(a *fs.Attr, c Colleague, perm uint16) error {
+	e := c.with(perm &^ PermSearch)
 	if a.IsDir() || a.Mode&0o100 != 0 {
 		e.Perm |= PermSearch
 	}
-	if a.IsDir() {
-		if err := o.shareNewEntries(a, e); err != nil {
-			return err
-		}
+	if !a.IsDir() {
+		return editACL(func(list acl.List) acl.List { return list.With(e) })(o, a)
 	}
-	return editACL(func(list acl.List) acl.List { return list.With(e) })(o, a)
+	if err := o.shareNewEntries(a, e); err != nil {
+		return err
+	}
+	return editACL(func(list acl.List) acl.List { return c.withoutPassages(list.With(e)) })(o, a)
 }
 
 // revoke removes an entry from the ACLs of one inode.
