@@ -100,6 +100,9 @@ func (l List) MayGrantMore(than List) bool {
 	})
 }
 
+// OwningGroupPerm returns what the list, which must not be nil, grants to the owning group.
+func (l List) OwningGroupPerm() uint16 { return l.find(OwningGroup).Perm & l.groupClass().Perm }
+
 // permFor returns the permissions of the list's entry for the same user, group or class, or 0.
 func (l List) permFor(e Entry) uint16 {
 	if i := slices.IndexFunc(l, e.Same); i >= 0 {

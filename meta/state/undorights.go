@@ -25,6 +25,7 @@ var (
 	errClosedSince = errors.New("its owner or its permissions have changed since, and an undo could open it")
 	errMovedOut    = errors.New("it or its folder has left a closed folder since, and an undo could expose its former content")
 	errMovesOut    = errors.New("it or its former folder may have changed since, and an undo would move it out of a closed folder")
+	errNarrower    = errors.New("it has changed since, and its former version admits users whom it does not")
 	errLinksOut    = errors.New("it has changed since under another name, in a closed folder, and an undo would expose that")
 )
 
@@ -84,7 +85,7 @@ func (t *txn) keepClosed(h *Hold) error {
 				err = t.checkSuccessor(s, &h.Steps[i+1])
 			}
 		}
-		if err == errSharedBeyond || err == errLinksOut || err == errClosedSince {
+		if err == errSharedBeyond || err == errLinksOut || err == errNarrower {
 			conflicts = append(conflicts, Conflict{ConflictChanged, s.Ino, s.Path, err})
 		} else if err != nil {
 			return err
@@ -129,7 +130,7 @@ func (t *txn) keepFileClosed(f *File) error {
 	return t.followSinceRemoval(n, &folder, above[0])
 }
 
-// checkSuccessor returns errClosedSince if the next step has put another file in the place of a
+// checkSuccessor returns errNarrower if the next step has put another file in the place of a
 // removed one, and that has been closed since to somebody whom the returning file admits.
 func (t *txn) checkSuccessor(removal, next *Step) error {
 	replaces := next.Kind != StepRemove && next.at() == removal.at()
@@ -155,10 +156,12 @@ func (t *txn) checkSuccessor(removal, next *Step) error {
 	if err != nil {
 		return err
 	}
-	hasOtherOwner := n.UID != successor.UID || n.GID != successor.GID
+	// A series has one owner. Without one, it is a colleague's save that has brought another.
+	wasHandedOver := n.UID != successor.UID && n.series() == successor.series()
+	admitsOtherGroup := n.GID != successor.GID && former.OwningGroupPerm()&^uint16(successor.Mode&7) != 0
 	hasMorePrivileges := n.Mode&^successor.Mode&(fs.ModeSetUID|fs.ModeSetGID) != 0
-	if hasOtherOwner || hasMorePrivileges || former.MayGrantMore(present) {
-		return errClosedSince
+	if wasHandedOver || admitsOtherGroup || hasMorePrivileges || former.MayGrantMore(present) {
+		return errNarrower
 	}
 	return nil
 }

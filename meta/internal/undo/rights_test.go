@@ -68,6 +68,10 @@ func TestLinkExposesNoLaterWork(t *testing.T) {
 	}
 }
 
+func (w *world) chown(path string, uid, gid uint32) {
+	w.do(&fs.SetAttr{Ino: w.attr(path).Ino, Set: fs.SetUID | fs.SetGID, UID: uid, GID: gid})
+}
+
 func TestUndoOfSaveOpensNothing(t *testing.T) {
 	shared := func(perm uint16) func(*world) {
 		return func(w *world) { w.share("/a", acl.Access, 0o600, perm) }
@@ -86,6 +90,13 @@ func TestUndoOfSaveOpensNothing(t *testing.T) {
 		{"shared for less", shared(6), shared(4), "/a changed"},
 		{"shared for more", shared(4), shared(6), ""},
 		{"closed to one user", mode(0o644), func(w *world) { w.share("/a", acl.Access, 0o644, 2) }, "/a changed"},
+		{"given away", mode(0o644), func(w *world) { w.chown("/a", guest, 0) }, "/a changed"},
+		{"given to another group", mode(0o640), func(w *world) {
+			w.chmod("/a", 0o640)
+			w.chown("/a", 0, guest)
+		}, "/a changed"},
+		{"a colleague's, and written", func(w *world) { w.chown("/a", guest, guest) },
+			func(w *world) { w.program("write /a later") }, ""},
 		{"written", mode(0o644), func(w *world) { w.program("write /a later") }, ""},
 	} {
 		w := newWorld(t)
