@@ -37,8 +37,11 @@ func openFlags(flags uint32) client.OpenFlags {
 func (m *Mount) opened(r *request, h *client.Handle, a *fs.Attr, flags uint32, out *gofuse.OpenOut) {
 	o := &handle{file: h}
 	out.Fh = r.id
-	m.cache.Opening(a)
-	m.handles.add(r.id, o)
+	if m.direct {
+		m.handles.add(r.id, o)
+	} else {
+		m.addOnOldKernel(r, o, a)
+	}
 	defer m.handles.keep(r.id, o)
 	m.handles.awaitPriming(r.ctx, a.Ino)
 	m.cache.OpenedWithSize(a.Ino, a.Size)
@@ -46,13 +49,13 @@ func (m *Mount) opened(r *request, h *client.Handle, a *fs.Attr, flags uint32, o
 	if !writes && m.o.LocalLocks { // a reader's FLUSH would only release locks
 		out.OpenFlags |= gofuse.FOPEN_NOFLUSH
 	}
-	if !m.direct {
-		if m.keepsPagesOnOldKernel(r, a) {
-			out.OpenFlags |= gofuse.FOPEN_KEEP_CACHE
-		}
+	if !m.direct && m.handles.writers(a.Ino) > 0 {
+		// Written data is in the pages before it reaches the mount, so dropping them would expose
+		// old data.
+		out.OpenFlags |= gofuse.FOPEN_KEEP_CACHE
 		return
 	}
-	if writes || flags&unix.O_DIRECT != 0 || m.mayGrow(a) {
+	if m.direct && (writes || flags&unix.O_DIRECT != 0 || m.mayGrow(a)) {
 		out.OpenFlags |= gofuse.FOPEN_DIRECT_IO | gofuse.FOPEN_PARALLEL_DIRECT_WRITES
 		o.direct.Store(true)
 		return
@@ -62,20 +65,18 @@ func (m *Mount) opened(r *request, h *client.Handle, a *fs.Attr, flags uint32, o
 	}
 }
 
-// keepsPagesOnOldKernel prepares an open where all handles use the page cache, and reports whether
-// the kernel may keep the file's pages.
-func (m *Mount) keepsPagesOnOldKernel(r *request, a *fs.Attr) bool {
-	m.cache.DropOldPages(r.ctx, a.Ino)
-	writers := m.handles.writers(a.Ino)
-	if writers == 0 {
-		return m.cache.Opened(a)
+// addOnOldKernel adds a handle, and drops the file's pages if others have changed it, which such a
+// kernel does not do by itself.
+func (m *Mount) addOnOldKernel(r *request, o *handle, a *fs.Attr) {
+	wasOpen := m.handles.readers(a.Ino)+m.handles.writers(a.Ino) > 0
+	if m.shared() && !wasOpen {
+		m.cache.OpeningFirst(a)
 	}
-	// Written data is in the pages before it reaches the mount, so dropping them could expose old
-	// data. Only the client can tell whether another mount has changed the file too.
-	if m.shared() && writers+m.handles.readers(a.Ino) > 1 {
+	m.handles.add(r.id, o)
+	m.cache.DropOldPages(r.ctx, a.Ino)
+	if m.shared() && wasOpen { // only the client can tell their changes from those of this mount
 		m.c.Revalidate(r.ctx, a.Ino, m.cache.DropPages)
 	}
-	return true
 }
 
 // mayGrow reports whether a file is likely to grow while a reader has it open. Programs that follow
@@ -94,7 +95,7 @@ var primeBuffers = sync.Pool{New: func() any { return new([maxPrimed]byte) }}
 // reports whether the cache now holds the current content. Storing pages takes their locks, which
 // are free as long as the file has no other handle.
 func (m *Mount) primePages(r *request, h *client.Handle, a *fs.Attr) bool {
-	if a.Size == 0 || a.Size > maxPrimed {
+	if !m.direct || a.Size == 0 || a.Size > maxPrimed {
 		return false
 	}
 	done, ok := m.handles.beginPriming(a.Ino)

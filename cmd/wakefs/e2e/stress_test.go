@@ -194,3 +194,45 @@ func TestOldKernelKeepsRecordsWhole(t *testing.T) {
 		}
 	}
 }
+
+// TestOldKernelShrinksUnderLock lets two mounts rewrite a file in turns, while a program on each
+// keeps opening it without a lock.
+func TestOldKernelShrinksUnderLock(t *testing.T) {
+	n := startNode(t)
+	mounts := []*testNode{n.mountAsOnOldKernel(), n.mountAsOnOldKernel()}
+	files := openOnBoth(t, "f", 0, mounts...)
+	turn := func(f *os.File, size int) error {
+		if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX); err != nil {
+			return err
+		}
+		got := make([]byte, 16<<10)
+		read, err := syscall.Pread(int(f.Fd()), got, 0)
+		if err == nil && bytes.Contains(got[:read], []byte{0}) {
+			err = fmt.Errorf("read zeros among %d bytes", read)
+		}
+		_, written := f.WriteAt(bytes.Repeat([]byte{'x'}, size), 0)
+		return errors.Join(err, written, f.Truncate(int64(size)), syscall.Flock(int(f.Fd()), syscall.LOCK_UN))
+	}
+	var holders, readers sync.WaitGroup
+	var done atomic.Bool
+	for i, m := range mounts {
+		readers.Go(func() {
+			for !done.Load() {
+				if _, err := os.ReadFile(m.path("f")); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+		holders.Go(func() {
+			for round := 0; round < 2000 && !t.Failed(); round++ {
+				if err := turn(files[i], 1+(round*7919+i*4001)%9000); err != nil {
+					t.Errorf("round %d: %v", round, err)
+				}
+			}
+		})
+	}
+	holders.Wait()
+	done.Store(true)
+	readers.Wait()
+}

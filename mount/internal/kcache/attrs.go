@@ -49,7 +49,7 @@ type cachedAttr struct {
 	drop  *pageDrop  // nil unless the kernel may still have to drop older pages
 
 	// These two matter only if the kernel does not drop pages by itself.
-	opened   fs.Version // of the data at the last open without other writers
+	opened   fs.Version // of the data at the last open of the closed file
 	oldPages bool       // the next open must drop the pages
 }
 

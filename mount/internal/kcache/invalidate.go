@@ -93,11 +93,11 @@ func (k *Cache) invalidate(c fs.Change) {
 			k.DropAttr(c.Parent)
 		}
 	}
-	switch {
-	case c.Ino == 0:
-	case c.Data && !k.host.AutoInvalidate && k.dropPagesIfOpen(c.Ino):
-	case !recalled:
+	if c.Ino != 0 && !recalled {
 		k.DropAttr(c.Ino)
+	}
+	if c.Ino != 0 && c.Data && !k.host.AutoInvalidate {
+		k.contentChanged(c.Ino)
 	}
 	if c.Data {
 		k.doubtSize(c.Ino)

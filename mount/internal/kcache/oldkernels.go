@@ -17,33 +17,34 @@ import (
 //     size. That open does not wait to be told of the change, but compares versions.
 //  2. Before a reply shows that others have extended an open file, the mount drops the pages and
 //     extends the kernel's size itself, as for a lock (size.go).
+//  3. Beside other mounts, a change of an open file gets one drop, from whichever comes first: its
+//     notice, an open or a lock (Host.Revalidate). A second could cross a read under that lock,
+//     from which the kernel was to learn that the file has shrunk. The program would get zeros.
 
 // doubtPages makes the next open of a file drop its pages.
 func (k *Cache) doubtPages(ino fs.Ino) {
 	k.inodes.update(ino, func(c *cachedAttr) { c.oldPages = true })
 }
 
-// dropPagesIfOpen drops the pages of a file that has changed, unless its next open can do that. It
-// reports whether it has, which invalidates the attributes too.
-func (k *Cache) dropPagesIfOpen(ino fs.Ino) bool {
-	k.doubtPages(ino) // first, so that an open that is not yet counted sees it
-	if !k.isOpen(ino) {
-		return false
+// contentChanged drops the pages of a file that has changed, unless its next open can do that.
+func (k *Cache) contentChanged(ino fs.Ino) {
+	if k.host.Shared() && k.isOpen(ino) {
+		k.host.Revalidate(ino)
+		return
 	}
-	k.DropPages(ino)
-	return true
+	k.doubtPages(ino) // first, so that an open that is not yet counted sees it
+	if k.isOpen(ino) {
+		k.DropPages(ino)
+	}
 }
 
 func (k *Cache) isOpen(ino fs.Ino) bool { return k.host.Readers(ino)+k.host.Writers(ino) > 0 }
 
-// Opening records the attributes that an open has found, before Host counts its handle. If the file
-// has writers, a new version may be theirs, and a drop could race with their writes.
-func (k *Cache) Opening(a *fs.Attr) {
-	if k.host.AutoInvalidate || !k.host.Shared() {
-		return
-	}
+// OpeningFirst records the attributes that the open of a closed file has found beside other mounts,
+// before Host counts its handle.
+func (k *Cache) OpeningFirst(a *fs.Attr) {
 	k.inodes.update(a.Ino, func(c *cachedAttr) {
-		if c.opened != a.DataVersion && k.host.Writers(a.Ino) == 0 {
+		if c.opened != a.DataVersion {
 			c.opened = a.DataVersion
 			c.oldPages = true
 		}
