@@ -109,7 +109,7 @@ func (s *Seal) Default(l List) List {
 	// A new entry gets the primary group of its maker, which a guest may be in. So the permissions
 	// of the owning group go to the directory's group by name.
 	group := Entry{Tag: NamedGroup, ID: s.dir.GID}
-	group.Perm = sealed.find(OwningGroup).Perm & sealed.groupClass().Perm
+	group.Perm = sealed.OwningGroupPerm()
 	isInsider := slices.ContainsFunc(s.insider, group.Same)
 	if isInsider && group.Perm != 0 && !slices.ContainsFunc(sealed, group.Same) {
 		sealed = sealed.With(group)
@@ -120,7 +120,7 @@ func (s *Seal) Default(l List) List {
 // closesGroup reports whether the seal also closes the owning group of an entry. It does if the
 // directory does not name that group, and no insider can lose by it.
 func (s *Seal) closesGroup(a *fs.Attr, l List) bool {
-	hasAccess := l.find(OwningGroup).Perm&l.groupClass().Perm != 0
+	hasAccess := l.OwningGroupPerm() != 0
 	hasOnlyOwner := a.GID == a.UID
 	isNamed := slices.ContainsFunc(s.gate, Entry{Tag: NamedGroup, ID: a.GID}.Same)
 	if !hasAccess || hasOnlyOwner || isNamed {
