@@ -241,7 +241,7 @@ func (m *Mount) connect(kernel *device.Conn) {
 		Leased:         m.c.Caching,
 		GetAttr:        m.c.GetAttr,
 		ReadAt:         m.readAt,
-		Revalidate:     func(ino fs.Ino) { m.c.Revalidate(m.ctx, ino, m.cache.DropPages) },
+		Revalidate:     func(ino fs.Ino, drop func(fs.Ino)) { m.c.Revalidate(m.ctx, ino, drop) },
 		Readers:        m.handles.readers,
 		Writers:        m.handles.writers,
 		Memory:         m.memory,

@@ -3,6 +3,7 @@ package e2e
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -52,19 +53,36 @@ func TestOldKernelSeesChanges(t *testing.T) {
 		}
 	})
 
-	t.Run("an open of a file that was rewritten", func(t *testing.T) {
+	// Each file is new here. One that has just been open may still get a drop, which can hide that
+	// it has shrunk (docs/REFERENCE.md).
+	t.Run("an append to a closed file that has shrunk", func(t *testing.T) {
 		for round := range 100 {
-			want := bytes.Repeat([]byte{'a' + byte(round%26)}, 100-round/2)
-			succeed(t, os.WriteFile(n.path("rewritten"), want, 0o644))
-			f, err := os.OpenFile(m.path("rewritten"), os.O_RDWR, 0)
+			name := fmt.Sprint("shrunk", round)
+			succeed(t, os.WriteFile(n.path(name), []byte("the longer content"), 0o644))
+			_, err := os.Stat(m.path(name))
+			succeed(t, errors.Join(err, os.WriteFile(n.path(name), []byte("short"), 0o644)))
+			f, err := os.OpenFile(m.path(name), os.O_RDWR, 0)
 			succeed(t, err)
-			_, err = unix.Pwritev2(int(f.Fd()), [][]byte{[]byte("m")}, 0, unix.RWF_APPEND)
+			_, err = unix.Pwritev2(int(f.Fd()), [][]byte{[]byte("er")}, 0, unix.RWF_APPEND)
 			succeed(t, err)
 			got, err := io.ReadAll(f)
 			succeed(t, errors.Join(err, f.Close()))
-			want = append(want, 'm')
-			if !bytes.Equal(got, want) {
-				t.Fatalf("read %q, want %q", got, want)
+			if string(got) != "shorter" {
+				t.Fatalf("read %q, want \"shorter\"", got)
+			}
+		}
+	})
+
+	t.Run("an open for writing of a file that was overwritten", func(t *testing.T) {
+		n.write("reopened", "x")
+		for round := range byte(100) {
+			succeed(t, overwrite(n.path("reopened"), []byte{round}))
+			f, err := os.OpenFile(m.path("reopened"), os.O_RDWR, 0)
+			succeed(t, err)
+			got, err := io.ReadAll(f)
+			succeed(t, errors.Join(err, f.Close()))
+			if !bytes.Equal(got, []byte{round}) {
+				t.Fatalf("read %v, want %d", got, round)
 			}
 		}
 	})

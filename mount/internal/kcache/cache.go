@@ -49,8 +49,8 @@ type Host struct {
 	GetAttr func(context.Context, fs.Ino) (fs.Attr, error)
 	// ReadAt reads a file that the kernel has open.
 	ReadAt func(ctx context.Context, ino fs.Ino, dst []byte, off int64) (int, error)
-	// Revalidate calls DropPages if another session has changed an open file since the last call.
-	Revalidate func(fs.Ino)
+	// Revalidate calls drop if another session has changed an open file since the last call.
+	Revalidate func(ino fs.Ino, drop func(fs.Ino))
 	// Readers and Writers return the number of a file's read-only and writable handles.
 	Readers, Writers func(fs.Ino) int
 	// Memory is nil unless the mount can pass to another process.

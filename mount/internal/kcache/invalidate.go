@@ -160,6 +160,7 @@ func (k *Cache) Invalidate(list []fs.Change) {
 	for _, c := range list {
 		if c.Ino != 0 {
 			k.revoke(c.Ino)
+			k.revalidateAgain(c.Ino)
 		}
 	}
 	if len(revoked) > 0 {

@@ -2,6 +2,7 @@ package kcache
 
 import (
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -75,4 +76,30 @@ func TestOnlyChangedNamesAreDropped(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestNoticeBeforeRecall lets an old kernel's mount hear of a change while it still has the former
+// attributes. The open file's pages must be dropped all the same, and only once.
+func TestNoticeBeforeRecall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kernel := &fakeKernel{old: true}
+		yes, one := func() bool { return true }, func(fs.Ino) int { return 1 }
+		k := New(kernel, Host{Shared: yes, Leased: yes, Readers: one, Writers: one})
+		var seesChange atomic.Bool
+		k.host.Revalidate = func(ino fs.Ino, drop func(fs.Ino)) {
+			if seesChange.Swap(false) {
+				drop(ino)
+			}
+		}
+		go k.Run()
+		defer k.Close()
+		k.Changed(fs.Change{Ino: 3, Data: true})
+		synctest.Wait()
+		seesChange.Store(true)
+		k.Invalidate([]fs.Change{{Ino: 3}})
+		synctest.Wait()
+		if got := kernel.take(); !slices.Equal(got, []string{"drop pages"}) {
+			t.Errorf("the kernel was told %q", got)
+		}
+	})
 }

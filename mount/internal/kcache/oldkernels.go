@@ -29,12 +29,28 @@ func (k *Cache) doubtPages(ino fs.Ino) {
 // contentChanged drops the pages of a file that has changed, unless its next open can do that.
 func (k *Cache) contentChanged(ino fs.Ino) {
 	if k.host.Shared() && k.isOpen(ino) {
-		k.host.Revalidate(ino)
-		return
+		k.host.Revalidate(ino, k.dropPagesIfOpen) // it may be closed by then
+	} else {
+		k.dropPagesIfOpen(ino)
 	}
-	k.doubtPages(ino) // first, so that an open that is not yet counted sees it
-	if k.isOpen(ino) {
+}
+
+func (k *Cache) dropPagesIfOpen(ino fs.Ino) {
+	open := k.isOpen(ino)
+	if !open {
+		k.doubtPages(ino)
+		open = k.isOpen(ino) // an open may have just missed the doubt
+	}
+	if open {
 		k.DropPages(ino)
+	}
+}
+
+// revalidateAgain repeats contentChanged after a recall. The change's notice may have come first,
+// when Host.Revalidate still saw the leased attributes.
+func (k *Cache) revalidateAgain(ino fs.Ino) {
+	if !k.host.AutoInvalidate && k.isOpen(ino) {
+		k.changes.add(fs.Change{Ino: ino, Data: true})
 	}
 }
 
