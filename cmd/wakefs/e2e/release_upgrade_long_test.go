@@ -18,7 +18,7 @@ import (
 // TestRollingUpgrade builds each release from the git history, runs three nodes and a mount with
 // it, and upgrades the nodes under load.
 func TestRollingUpgrade(t *testing.T) {
-	for _, release := range []string{beforeHistory, beforeFormat5, withFormat5} {
+	for _, release := range []string{beforeHistory, beforeFormat5, withFormat5, withKeptLocks} {
 		t.Run(release, func(t *testing.T) { upgradeUnderLoad(t, release, buildRelease(t, release)) })
 	}
 }
@@ -69,11 +69,18 @@ func TestGoingBack(t *testing.T) {
 	}
 }
 
-// TestGoingBackWithOffsiteCopy lets release 0.4.0 and this version take turns on one file system
-// and its off-site copy. Each must also restore the points of the other.
+// TestGoingBackWithOffsiteCopy goes back to each release that has the newest format.
 func TestGoingBackWithOffsiteCopy(t *testing.T) {
+	for _, release := range []string{withFormat5, withKeptLocks} {
+		t.Run(release, func(t *testing.T) { takeTurns(t, buildRelease(t, release)) })
+	}
+}
+
+// takeTurns lets the program old and this version take turns on one file system and its off-site
+// copy. Each must also restore the points of the other.
+func takeTurns(t *testing.T, old string) {
 	b, n := startBucket(t), newNode(t)
-	running, other := buildRelease(t, withFormat5), os.Getenv("WAKEFS_BIN")
+	running, other := old, os.Getenv("WAKEFS_BIN")
 	n.bin = running
 	n.start()
 	b.receive(n)

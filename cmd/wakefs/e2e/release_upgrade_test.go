@@ -19,6 +19,7 @@ const (
 	beforeHistory = "10a41b0"  // 0.2.0
 	beforeFormat5 = "c5384dd"  // 0.3.0
 	withFormat5   = "60de0a81" // 0.4.0
+	withKeptLocks = "8b0e8247" // 0.5.0
 )
 
 // TestUpgradeFromReleasedData starts three nodes on the data of release 0.2.0, and restarts them
