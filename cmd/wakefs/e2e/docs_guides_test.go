@@ -1,0 +1,68 @@
+package e2e
+
+import (
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs/node"
+)
+
+// These tests check that each kind of sentence is on its page; see "Words and documents" in
+// docs/CONTRIBUTING.md.
+
+// mayNameReleases are the pages in docs that are no guides, and need to name a release.
+var mayNameReleases = []string{"UPGRADING.md", "DESIGN.md", "PERFORMANCE.md", "CONTRIBUTING.md", "TROUBLESHOOTING.md"}
+
+// dottedNumber matches all of a version or an address, so that 10.0.4.0 is not taken for 0.4.0.
+var dottedNumber = regexp.MustCompile(`\d+(?:\.\d+)+`)
+
+func TestGuidesNameNoRelease(t *testing.T) {
+	pages := manualPages(t, repoRoot)
+	releases := []string{dottedNumber.FindString(node.Version())}
+	tableRow := regexp.MustCompile(`(?m)^\| (\d+\.\d+\.\d+) \|`)
+	for _, m := range tableRow.FindAllStringSubmatch(pages[repoRoot+"/docs/UPGRADING.md"], -1) {
+		releases = append(releases, m[1])
+	}
+	if len(releases) == 1 {
+		t.Fatal("UPGRADING.md has no table of releases")
+	}
+
+	for path, text := range pages {
+		if filepath.Dir(path) != repoRoot+"/docs" || slices.Contains(mayNameReleases, filepath.Base(path)) {
+			continue
+		}
+		for i, line := range strings.Split(text, "\n") {
+			for _, number := range dottedNumber.FindAllString(line, -1) {
+				if slices.Contains(releases, number) {
+					t.Errorf("%s:%d names release %s; move that to UPGRADING.md", path, i+1, number)
+				}
+			}
+		}
+	}
+}
+
+// TestKnownLimitsBeginWithDangers checks that the rows that can lose or expose data stand first in
+// each table.
+func TestKnownLimitsBeginWithDangers(t *testing.T) {
+	page := manualPages(t, repoRoot)[repoRoot+"/docs/KNOWN-LIMITS.md"]
+	danger := regexp.MustCompile(`\*\*Can (lose|expose) data\.\*\*`)
+	tables := strings.Split(page, "|---|---|---|\n")[1:]
+	if len(tables) == 0 {
+		t.Fatal("KNOWN-LIMITS.md has no tables")
+	}
+
+	for _, table := range tables {
+		rows, _, _ := strings.Cut(table, "\n\n")
+		afterHarmless := false
+		for row := range strings.Lines(rows) {
+			if !danger.MatchString(row) {
+				afterHarmless = true
+			} else if afterHarmless {
+				t.Errorf("move this row to the top of its table: %s", row)
+			}
+		}
+	}
+}
