@@ -157,12 +157,12 @@ func ruleText(r *script.Rule) string {
 	if r.Folder {
 		events = append(events, script.Folder)
 	}
-	words := append([]string{strings.Join(events, ",")}, r.Globs...)
+	words := []string{strings.Join(events, ","), script.GlobsText(r.Globs, nil)}
 	for _, not := range r.Exclude {
 		if not == script.Temporary { // a glob that only begins like it must not get its name
 			not = script.ExclusionText(not)
 		}
-		words = append(words, "!"+not)
+		words = append(words, "!"+script.QuotePath(not))
 	}
 	return strings.Join(words, " ")
 }

@@ -46,7 +46,7 @@ func (d *directives) confineRules() {
 			base := globBase(glob)
 			if !slices.ContainsFunc(folders, func(folder string) bool { return Within(base, folder) }) {
 				d.errorf(d.rules[i], "%q is not within the folders that the function may read; add //wake:allow read %s",
-					glob, base)
+					glob, QuotePath(base))
 			}
 		}
 	}

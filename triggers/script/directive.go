@@ -65,6 +65,8 @@ func (s *source) parseDirectives() *Spec {
 		}
 	}
 	d.budgetForPrograms()
+	setsAttempts := d.seen["attempts"].IsValid() || d.seen["retry"].IsValid()
+	d.spec.WaitsForServers = !setsAttempts && len(d.spec.HTTP)+len(d.spec.TCP) > 0
 	if len(s.errs) == 0 {
 		d.contradictions()
 		d.requirePrograms()
@@ -98,12 +100,31 @@ func words(pos token.Pos, text string) []word {
 
 func (d *directives) directive(pos token.Pos, text string) {
 	parts := words(pos, text)
-	verb, args := strings.TrimPrefix(parts[0].text, prefix), parts[1:]
+	verb := strings.TrimPrefix(parts[0].text, prefix)
+	if !slices.Contains(takesPaths, verb) {
+		d.apply(pos, verb, parts[1:], text)
+		return
+	}
+
+	parts, closed := pathWords(pos, text)
+	if !closed {
+		d.errorf(parts[len(parts)-1].pos, "the closing quote is missing")
+		return
+	}
+	before := len(d.errs)
+	d.apply(pos, verb, parts[1:], text)
+	if len(d.errs) > before {
+		d.adviseQuotes(verb, parts[1:], before)
+	}
+}
+
+// apply parses the arguments of a directive, whose whole line is text.
+func (d *directives) apply(pos token.Pos, verb string, args []word, text string) {
 	if verb != "files" && verb != "every" {
-		before := len(d.errs)
+		before, given := len(d.errs), len(args)
 		args = d.expandAll(verb, args)
 		// Optional parameters that are empty grant nothing.
-		unused := len(args) < len(parts)-1 && (verb == "secret" && len(args) == 0 || verb == "allow" && len(args) == 1)
+		unused := len(args) < given && (verb == "secret" && len(args) == 0 || verb == "allow" && len(args) == 1)
 		confines := unused && verb == "allow" && (args[0].text == "read" || args[0].text == "write")
 		if len(d.errs) > before || unused && !confines {
 			return

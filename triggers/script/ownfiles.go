@@ -30,7 +30,7 @@ func CompanionsOf(src []byte) (c Companions) {
 		if tok != token.COMMENT {
 			continue
 		}
-		parts := words(token.NoPos, strings.TrimRight(text, "\r"))
+		parts, _ := pathWords(token.NoPos, strings.TrimRight(text, "\r")) // Parse reports an open quote
 		c.Params = c.Params || parts[0].text == paramDirective
 		for _, a := range parts[1:] {
 			if parts[0].text == prefix+"files" && isFilesGlob(a.text) {

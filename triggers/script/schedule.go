@@ -1,25 +1,31 @@
 package script
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
 	"github.com/robfig/cron/v3"
 )
 
-// Schedule is the timetable of a trigger with //wake:every, in UTC. It is immutable.
+// Schedule is the timetable of a trigger with //wake:every. It is immutable.
 type Schedule struct{ cron cron.Schedule }
 
 // minEvery is the shortest interval of a schedule.
 const minEvery = time.Second
 
 // ParseSchedule parses five cron fields (minute, hour, day of month, month, day of week), a name
-// such as @hourly, @daily, @weekly, @monthly or @yearly, or @every with a duration.
+// such as @hourly, @daily, @weekly, @monthly or @yearly, or @every with a duration. All but the last
+// may be followed by the IANA name of a time zone, and are in UTC otherwise.
 func ParseSchedule(text string) (Schedule, error) {
 	if strings.HasPrefix(text, "TZ=") || strings.HasPrefix(text, "CRON_TZ=") {
-		return Schedule{}, errors.New("time zones are not supported; schedules are in UTC")
+		_, rest, _ := strings.Cut(text, "=")
+		zone, times, _ := strings.Cut(rest, " ")
+		return Schedule{}, fmt.Errorf("the time zone comes last; write %q", cmp.Or(times, "@daily")+" "+zone)
 	}
+	text, zoneName := cutZone(text)
 	if _, err := time.ParseDuration(text); err == nil {
 		return Schedule{}, errors.New("write @every " + text)
 	}
@@ -36,7 +42,20 @@ func ParseSchedule(text string) (Schedule, error) {
 	if s.Next(time.Unix(0, 0).UTC()).IsZero() {
 		return Schedule{}, errors.New("no date matches it")
 	}
-	return Schedule{s}, nil
+	if zoneName == "" {
+		return Schedule{s}, nil
+	}
+
+	spec, ok := s.(*cron.SpecSchedule)
+	if !ok {
+		return Schedule{}, errors.New("@every counts elapsed time, so it takes no time zone; " +
+			`for a time of day, write five fields, as in "0 7 * * * Europe/Berlin"`)
+	}
+	zone, err := loadZone(zoneName)
+	if err != nil {
+		return Schedule{}, err
+	}
+	return Schedule{zoned{spec, zone}}, nil
 }
 
 // Next returns the first scheduled time after base. For @every, base must itself be a scheduled

@@ -19,6 +19,9 @@ type Spec struct {
 	Concurrency int `json:"concurrency"`
 	// including the first; then the event is a dead letter
 	Attempts int `json:"attempts"`
+	// It may use the network and does not set Attempts, so a call whose server is unreachable or busy
+	// uses none.
+	WaitsForServers bool `json:"waits_for_servers,omitempty"`
 
 	Module Module `json:"module,omitempty"` // set if it has packages of its own
 

@@ -31,17 +31,18 @@ func (d *directives) settle(pos token.Pos, args []word) {
 	}
 }
 
-// every parses the rest of the line, which may be quoted, as a schedule.
+// every parses the rest of the line, as a schedule. Quotes may enclose it, with or without its
+// time zone.
 func (d *directives) every(pos token.Pos, args []word, text string) {
 	if len(args) == 0 {
-		d.errorf(pos, "usage: //wake:every \"MINUTE HOUR DAY MONTH WEEKDAY\", or @hourly, or @every 30s")
+		d.errorf(pos, "usage: //wake:every \"MINUTE HOUR DAY MONTH WEEKDAY [ZONE]\", or @hourly, or @every 30s")
 		return
 	}
 	rest := text[args[0].pos-pos:]
-	if n := len(rest); n >= 2 && rest[0] == '"' && rest[n-1] == '"' {
-		rest = rest[1 : n-1]
+	if quoted, after, closed := strings.Cut(rest[1:], `"`); rest[0] == '"' && closed {
+		rest = quoted + after
 	}
-	rest = d.expand("every", word{rest, args[0].pos})
+	rest = strings.TrimRight(d.expand("every", word{rest, args[0].pos}), " ") // a zone may be optional
 	if _, err := ParseSchedule(rest); err != nil {
 		d.errorf(args[0].pos, "%q is not a valid schedule: %v", rest, err)
 		return

@@ -156,11 +156,7 @@ func rulesOf(prog *script.Program) string {
 	var rules []string
 	t := triggers.Registration(prog)
 	for _, m := range t.On {
-		text := m.Events.String() + " " + strings.Join(m.Globs, " ")
-		for _, not := range m.Not {
-			text += " !" + script.ExclusionText(not)
-		}
-		rules = append(rules, text)
+		rules = append(rules, m.Events.String()+" "+script.GlobsText(m.Globs, m.Not))
 	}
 	if t.Every != "" {
 		rules = append(rules, "every "+t.Every)
