@@ -10,7 +10,7 @@
 //     request forgery (SSRF) and DNS rebinding (address.go).
 //   - Every secret value that a function has read is redacted from its logs and errors (redact.go).
 //
-// Outbound and Secrets are safe for concurrent use, and of a Scope only Dial is. Both locks are
+// Outbound and Secrets are safe for concurrent use, and of a Scope only Dial is. All locks are
 // leaves; Secrets.mu is held while the SecretStore saves.
 package egress
 

@@ -27,7 +27,7 @@ func scopeOf(t *testing.T, node, says []string) *Scope {
 		t.Fatal(err)
 	}
 	t.Cleanup(out.Close)
-	return &Scope{out: out, spec: &script.Spec{HTTP: says}}
+	return new(NewScope(out, nil, &script.Spec{HTTP: says, Budget: script.DefaultBudget()}, 0, nil, Live))
 }
 
 func TestDialable(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"sync/atomic"
 
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -31,9 +30,9 @@ var reservedHeaders = map[string]bool{
 // fileBuffer is how much of a file is read at once for a request body, in bytes.
 const fileBuffer = 1 << 20
 
-// setBody makes the first size bytes of a file the body of a request. It stores in sent how far the
+// setBody makes the first size bytes of a file the body of a request. It reports to sent how far the
 // file has been read.
-func setBody(req *http.Request, file io.ReaderAt, size int64, sent *atomic.Int64) {
+func setBody(req *http.Request, file io.ReaderAt, size int64, sent func(end int64)) {
 	req.ContentLength = size
 	req.GetBody = func() (io.ReadCloser, error) { // also called after a redirect
 		r := io.NewSectionReader(meteredFile{file, sent}, 0, size)
@@ -42,15 +41,15 @@ func setBody(req *http.Request, file io.ReaderAt, size int64, sent *atomic.Int64
 	req.Body, _ = req.GetBody()
 }
 
-// meteredFile records the end of the last read.
+// meteredFile reports the end of each read.
 type meteredFile struct {
 	io.ReaderAt
-	end *atomic.Int64
+	report func(end int64)
 }
 
 func (f meteredFile) ReadAt(p []byte, off int64) (int, error) {
 	n, err := f.ReaderAt.ReadAt(p, off)
-	f.end.Store(off + int64(n))
+	f.report(off + int64(n))
 	return n, err
 }
 

@@ -25,6 +25,9 @@ type Scope struct {
 	Waiting func(bool)
 	// Sync, if not nil, is called before each HTTP request, which is not sent if it fails.
 	Sync func(context.Context) error
+	// MaxSilence is how long a server must have been silent when the call runs out of time, for that
+	// to be an Outage. The default is half of the script's wall budget.
+	MaxSilence time.Duration
 
 	out     *Outbound
 	secrets *Secrets     // nil: no secrets
@@ -35,6 +38,7 @@ type Scope struct {
 	key     string
 	calls   []Record
 	tcp     *connections
+	outages *outages
 }
 
 // A Record describes one request of a function. It has the fields of triggers.HTTPCall.
@@ -65,7 +69,7 @@ const (
 func NewScope(out *Outbound, secrets *Secrets, spec *script.Spec, owner uint32, call []fs.Invocation, mode Mode) Scope {
 	return Scope{
 		out: out, secrets: secrets, spec: spec, owner: owner, dryRun: mode != Live, trial: mode == Trial, key: keyOf(call),
-		tcp: new(connections),
+		tcp: new(connections), outages: new(outages), MaxSilence: spec.Budget.Wall / 2,
 	}
 }
 
@@ -127,9 +131,12 @@ func (o *Scope) StreamHTTP(
 // An exchange is a request in progress. Reading it yields the response body, and closing it records
 // the request.
 type exchange struct {
+	ctx     context.Context
 	scope   *Scope
 	record  Record
+	server  string // the host of the URL
 	started time.Time
+	active  atomic.Int64  // the time from started to the last progress of the upload, ns
 	waiting bool          // Scope.Waiting was called with true
 	sent    atomic.Int64  // bytes of the request body
 	body    io.ReadCloser // of the response
@@ -138,7 +145,9 @@ type exchange struct {
 
 // begin sends a request and returns the response without its body.
 func (o *Scope) begin(ctx context.Context, r *wake.Request, file io.ReaderAt, size int64) (wake.Response, *exchange, error) {
-	x := &exchange{scope: o, record: Record{Method: r.Method, URL: "?", Held: o.dryRun}, started: time.Now(), body: http.NoBody}
+	x := &exchange{
+		ctx: ctx, scope: o, record: Record{Method: r.Method, URL: "?", Held: o.dryRun}, started: time.Now(), body: http.NoBody,
+	}
 	x.sent.Store(int64(len(r.Body)))
 	res, err := x.send(ctx, r, file, size)
 	if err != nil {
@@ -156,6 +165,7 @@ func (x *exchange) send(ctx context.Context, r *wake.Request, file io.ReaderAt, 
 		return none, err
 	}
 	x.record.Method, x.record.URL = req.Method, withoutQuery(req.URL)
+	x.server = req.URL.Host
 	if err := o.check(req.URL); err != nil {
 		return none, err
 	}
@@ -175,7 +185,7 @@ func (x *exchange) send(ctx context.Context, r *wake.Request, file io.ReaderAt, 
 		}
 	}
 	if file != nil && size > 0 {
-		setBody(req, file, size, &x.sent)
+		setBody(req, file, size, x.noteSent)
 	}
 	x.waiting = o.Waiting != nil
 	if x.waiting {
@@ -186,13 +196,26 @@ func (x *exchange) send(ctx context.Context, r *wake.Request, file io.ReaderAt, 
 	}
 	var res *http.Response
 	if res, x.record.Hops, err = o.out.do(req, o.check); err != nil {
+		silent := time.Since(x.started) - time.Duration(x.active.Load())
+		x.noteOutage(o.outageOf(ctx, x.server, err, silent))
 		return none, err
 	}
+	x.noteOutage(busy(x.server, res))
 	x.body = res.Body
 	if x.dog != nil {
 		x.body = &watchedBody{ReadCloser: res.Body, dog: x.dog}
 	}
 	return headOf(res), nil
+}
+
+// noteSent records that the request body has been read up to an offset.
+func (x *exchange) noteSent(end int64) {
+	x.sent.Store(end)
+	x.active.Store(int64(time.Since(x.started)))
+}
+
+func (x *exchange) noteOutage(outage *Outage) {
+	x.scope.outages.note(x.record.Method+" "+x.record.URL, outage)
 }
 
 // fail records an error, and returns it with the request's method and URL.
@@ -202,9 +225,13 @@ func (x *exchange) fail(err error) error {
 }
 
 func (x *exchange) Read(p []byte) (int, error) {
+	began := time.Now()
 	n, err := x.body.Read(p)
 	x.record.Received += n
 	if err != nil && err != io.EOF {
+		if outage := x.scope.outageOf(x.ctx, x.server, err, time.Since(began)); outage != nil {
+			x.noteOutage(outage)
+		}
 		// Not %w: an error that matches io.EOF would pass for the end of the body.
 		err = x.fail(fmt.Errorf("the response broke off after %d bytes: %v", x.record.Received, err))
 	}

@@ -67,7 +67,7 @@ func (o *Scope) NoteWaiting(on bool) {
 
 // Dial implements wake.Dialer. It is safe for concurrent use.
 func (o *Scope) Dial(ctx context.Context, address string) (wake.HostConn, error) {
-	c := &conn{ctx: ctx, all: o.tcp, record: &Connection{Address: "?"}, started: time.Now()}
+	c := &conn{ctx: ctx, scope: o, all: o.tcp, record: &Connection{Address: "?"}, started: time.Now()}
 	destination, err := script.ParseDestination(address)
 	if err == nil {
 		c.record.Address = destination
@@ -78,12 +78,18 @@ func (o *Scope) Dial(ctx context.Context, address string) (wake.HostConn, error)
 	}
 	if err == nil {
 		c.raw, err = o.out.connect(ctx, destination)
+		var outage *Outage
+		if err != nil {
+			outage = o.outageOf(ctx, destination, err, time.Since(c.started))
+		}
+		o.outages.note(destination, outage)
 	}
 	if err != nil {
 		defer c.unregister()
 		return nil, c.fail(err)
 	}
 	c.stream = c.raw
+	c.active = time.Now()
 	c.detach = context.AfterFunc(ctx, func() { c.raw.Close() })
 	return c, nil
 }
@@ -114,6 +120,7 @@ func (o *Outbound) connect(ctx context.Context, destination string) (*net.TCPCon
 // conn implements wake.HostConn.
 type conn struct {
 	ctx     context.Context
+	scope   *Scope
 	all     *connections
 	record  *Connection
 	started time.Time
@@ -124,6 +131,11 @@ type conn struct {
 	}
 	detach func() bool // from ctx
 	closed sync.Once
+
+	// all.mu guards the rest.
+	active   time.Time // of the last transfer
+	answered bool      // the last transfer was from the server
+	finished bool      // CloseWrite was called
 }
 
 // register records the connection and counts it as open, even if that is one too many.
@@ -173,17 +185,23 @@ func (c *conn) count(total *int64, n int, err error) (int, error) {
 
 func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.stream.Read(p)
+	defer c.watchTransfer(true, n, err)
 	return c.count(&c.record.Received, n, err)
 }
 
 func (c *conn) Write(p []byte) (int, error) {
 	n, err := c.stream.Write(p)
+	defer c.watchTransfer(false, n, err)
 	return c.count(&c.record.Sent, n, err)
 }
 
 func (c *conn) SetDeadline(t time.Time) error { return c.raw.SetDeadline(t) }
 
 func (c *conn) CloseWrite() error {
+	c.all.mu.Lock()
+	c.finished = true
+	c.all.mu.Unlock()
+
 	if err := c.stream.CloseWrite(); err != nil {
 		return c.fail(err)
 	}
@@ -199,7 +217,9 @@ func (c *conn) StartTLS() error {
 	c.stream = secure // whatever happens, nothing more is sent in the clear
 	ctx, cancel := context.WithTimeout(c.ctx, handshakeTimeout)
 	defer cancel()
+	began := time.Now()
 	if err := secure.HandshakeContext(ctx); err != nil {
+		c.scope.outages.note(c.record.Address, c.scope.outageOf(c.ctx, c.record.Address, err, time.Since(began)))
 		// Not %w: an error that matches io.EOF would pass for the end of the data.
 		return c.fail(fmt.Errorf("TLS: %v", err))
 	}
