@@ -485,7 +485,7 @@ func (d *Deployer) Check(ctx context.Context, prog *script.Program) (refused, er
 		return nil, err
 	}
 	if out.Failed() {
-		return errors.New(out.Reason), nil
+		return errors.New(out.Reason + budgetAdvice(out.Reason, prog.Spec, nil)), nil
 	}
 	return nil, nil
 }

@@ -624,8 +624,8 @@ func (d *Dispatcher) Underway() map[fs.InvocationID]Underway {
 	return m
 }
 
-// Postponed returns until when an event waits because its function returned wake.RetryAfter, and
-// the reason that it gave. The time is zero if the event does not wait for that.
+// Postponed returns until when an event waits because its function returned wake.RetryAfter or its
+// server is unavailable, and the reason. The time is zero if the event does not wait for that.
 func (d *Dispatcher) Postponed(id fs.InvocationID) (until time.Time, reason string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -73,7 +73,7 @@ type Entry struct {
 const (
 	ResultDone      = "done"
 	ResultFailed    = "failed"    // it is retried
-	ResultPostponed = "postponed" // the function has asked to be called later
+	ResultPostponed = "postponed" // the function has asked for that, or waits for a server
 	ResultDead      = "dead"      // the event has become a dead letter
 	ResultDropped   = "dropped"   // the event needs no call any more
 

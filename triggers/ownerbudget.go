@@ -1,9 +1,6 @@
 package triggers
 
 import (
-	"errors"
-	"strings"
-
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -30,15 +27,4 @@ func (d *Dispatcher) Budget(t *fs.Trigger) (b fs.Budget, capped []string) {
 	limit("write", &b.Write, most.Write)
 	limit("ops", &b.Ops, most.Ops)
 	return b, capped
-}
-
-// blameCap tells a function that has exceeded a capped budget that its script cannot raise it. It
-// goes by the worker's text, which is all that a node of any release reports.
-func blameCap(err error, capped []string) {
-	failure, ok := errors.AsType[*functionError](err)
-	for _, name := range capped {
-		if ok && strings.HasPrefix(failure.msg, name+" budget of ") {
-			failure.msg += "\nthat is the most for any user but root; an operator can raise it with --owner-budget"
-		}
-	}
 }

@@ -121,7 +121,7 @@ func (s *stage) join(node string, programs ...string) {
 	}()
 	r := NewRunner(Options{
 		Meta: session, Stripes: s.d.o.Stripes, Clock: s.clock, Workers: 4, Runnable: s.runnableOn(node),
-		Pool: stagePool{stage: s, node: node}, Secrets: s.d.o.Secrets,
+		Pool: stagePool{stage: s, node: node}, Secrets: s.d.o.Secrets, HTTP: s.d.o.HTTP,
 	})
 	s.install(node, programs...)
 	s.mu.Lock()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -97,8 +98,9 @@ type response struct {
 	Entry  Entry   `json:"entry"` // the attempt's usage, output and effects
 
 	// With wasFailure, the fields of the functionError:
-	Permanent  bool          `json:"permanent,omitempty"`
-	RetryAfter time.Duration `json:"retry_after_ns,omitempty"`
+	Permanent  bool           `json:"permanent,omitempty"`
+	RetryAfter time.Duration  `json:"retry_after_ns,omitempty"`
+	Outage     *egress.Outage `json:"outage,omitempty"` // release 0.5.0 reports none
 
 	Running []progress `json:"running,omitempty"`
 
@@ -112,7 +114,7 @@ func (a *response) err() error {
 	case wasDone:
 		return nil
 	case wasFailure:
-		return &functionError{a.Error, a.Permanent, a.RetryAfter}
+		return &functionError{a.Error, a.Permanent, a.RetryAfter, a.Outage}
 	case wasRefused:
 		return fs.E("propose", a.Kind, "", cause)
 	}
@@ -146,6 +148,7 @@ func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 	}
 	if failed, ok := err.(*functionError); ok {
 		a.Error, a.Permanent, a.RetryAfter = failed.msg, failed.permanent, failed.retryAfter
+		a.Outage = failed.outage
 	} else if err != nil {
 		a.Error = err.Error()
 	}

@@ -104,14 +104,14 @@ func (d *Dispatcher) run(c *activeCall) (again []fs.Invocation, used sched.Usage
 		err = nil
 		_ = fs.Sleep(ctx, time.Duration(rand.Int64N(int64(min(e.Conflicts, 20))*int64(time.Millisecond))))
 	}
-	blameCap(err, capped)
-	return d.conclude(ctx, call, &t, err, &e), used
+	explainBudget(err, prog.Spec, capped)
+	return d.conclude(ctx, call, &t, prog.Spec, err, &e), used
 }
 
 // conclude records how a call has ended, given the error of its last run. It returns the
 // invocations that must be retried.
 func (d *Dispatcher) conclude(
-	ctx context.Context, call []fs.Invocation, t *fs.Trigger, err error, e *Entry,
+	ctx context.Context, call []fs.Invocation, t *fs.Trigger, spec *script.Spec, err error, e *Entry,
 ) (again []fs.Invocation) {
 	switch {
 	case context.Cause(ctx) == errCanceled:
@@ -139,6 +139,12 @@ func (d *Dispatcher) conclude(
 	if start := (*worker.StartError)(nil); errors.As(err, &start) {
 		d.o.Log.Warn("cannot start a worker for a function; retrying", "trigger", t.Name, "err", err)
 		return d.retryLater(call)
+	}
+	// This comes before the check for a file that is gone, which the function may not need.
+	if failure, ok := err.(*functionError); ok && spec.WaitsForServers && failure.blamesServer() {
+		if again := d.awaitServer(call, failure, e); again != nil {
+			return again
+		}
 	}
 	if d.gone(ctx, call) {
 		e.Result = ResultDropped
@@ -183,12 +189,22 @@ func (d *Dispatcher) retryLater(call []fs.Invocation) []fs.Invocation {
 // postpone delays the invocations of a call as its function has asked, without using up an attempt.
 func (d *Dispatcher) postpone(call []fs.Invocation, asked *functionError, e *Entry) []fs.Invocation {
 	p := sched.Postponement{Until: d.now() + int64(asked.retryAfter), Reason: clipTo(asked.msg, maxBatchError)}
-	d.mu.Lock()
-	d.q.Postpone(call, p)
-	d.mu.Unlock()
+	p.Outage, _ = d.continueOutage(call, asked.outage)
+	p.Outage.Asked = true
+	again := d.delay(call, p)
+
 	e.Result = ResultPostponed
 	e.Error = asked.Error()
 	d.record(e)
+	return again
+}
+
+// delay records a postponement, and returns the invocations to retry.
+func (d *Dispatcher) delay(call []fs.Invocation, p sched.Postponement) []fs.Invocation {
+	d.mu.Lock()
+	d.q.Postpone(call, p)
+	d.mu.Unlock()
+
 	again := slices.Clone(call)
 	for i := range again {
 		again[i].RetryAt = p.Until

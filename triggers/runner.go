@@ -45,8 +45,9 @@ func NewRunner(o Options) *Runner {
 // functionError is a failure of the function itself.
 type functionError struct {
 	msg        string
-	permanent  bool          // no retry can succeed
-	retryAfter time.Duration // if not 0, it asked to be called again after this, using no attempt
+	permanent  bool           // no retry can succeed
+	retryAfter time.Duration  // if not 0, it asked to be called again after this, using no attempt
+	outage     *egress.Outage // a server that was unavailable, or nil
 }
 
 func (e *functionError) Error() string {
@@ -180,6 +181,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		mode = egress.DryRun
 	}
 	h.Scope = egress.NewScope(r.o.HTTP.impl(), r.o.Secrets.impl(), prog.Spec, t.Owner.UID, call, mode)
+	h.Scope.MaxSilence = time.Duration(t.Budget.Wall) / 2
 	// A call sees the changes of earlier calls before they are durable. If a crash took one back
 	// after a request had acted on it, no function could keep track of what it has sent.
 	h.Scope.Sync = func(ctx context.Context) error {
@@ -203,7 +205,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 			out.Reason += "\n" + v.Redact(h.Refusal().Error())
 		}
 		out.Reason += v.Redact(explainConnections(h.Connections(), out.Reason))
-		err = &functionError{out.Reason, out.Permanent, out.RetryAfter}
+		err = &functionError{out.Reason, out.Permanent, out.RetryAfter, outageBehind(&out, &h.Scope)}
 		if view, ok := h.View().(*monitoredView); ok && view.lost {
 			err = &failoverError{err: fmt.Errorf("the metadata service did not respond: %w", err)}
 		} else if waited.Load() && !dryRun { // the wait has probably used up its wall budget

@@ -26,6 +26,7 @@ func Try(ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, 
 	e := entryOf(call, &t, clock())
 	e.Batch, e.Latency = nil, 0 // there is no queue
 	err := r.attempt(ctx, &t, prog, call, &e, false)
+	explainBudget(err, prog.Spec, nil)
 	e.Result = ResultDone
 	if err != nil {
 		e.Result = ResultFailed
@@ -68,7 +69,7 @@ func (d *Dispatcher) preview(ctx context.Context, t *fs.Trigger, prog *script.Pr
 	} else {
 		err = d.previewElsewhere(ctx, t, &n, here, call, draft, &e)
 	}
-	blameCap(err, capped)
+	explainBudget(err, prog.Spec, capped)
 	if failed, ok := err.(*functionError); ok {
 		e.Result = ResultFailed
 		e.Error = failed.Error()

@@ -6,7 +6,7 @@ import (
 
 // pickBatch returns a batch that is ready: it is full, its oldest event has waited long enough, or
 // it is a retry. A failed batch is never mixed with other events. Its members are recognized by
-// their common RetryAt.
+// their common RetryAt, or their Outage.
 func (q *Queue) pickBatch(l *lane, r *Rule, now int64) []fs.Invocation {
 	if now < l.batchDue && len(l.items) < r.Batch {
 		return nil // not due, and newer events cannot change that
@@ -19,6 +19,9 @@ func (q *Queue) pickBatch(l *lane, r *Rule, now int64) []fs.Invocation {
 	for i := 0; i < len(l.items) && i < maxSkip+r.Batch && !full; i++ {
 		inv := l.items[i]
 		if len(call) > 0 && (inv.Attempt != call[0].Attempt || inv.Attempt > 0 && inv.RetryAt != call[0].RetryAt) {
+			continue
+		}
+		if len(call) > 0 && q.postponed[inv.ID].Outage.Call != q.postponed[call[0].ID].Outage.Call {
 			continue
 		}
 		if !q.unblocked(&inv, mine) {
@@ -39,7 +42,7 @@ func (q *Queue) pickBatch(l *lane, r *Rule, now int64) []fs.Invocation {
 	if len(call) == 0 {
 		return nil
 	}
-	if !full && call[0].Attempt == 0 {
+	if !full && call[0].Attempt == 0 && q.postponed[call[0].ID].Outage.Tries == 0 {
 		if due := q.oldest(call) + int64(r.BatchWait); now < due {
 			l.batchDue = due
 			for _, inv := range call {

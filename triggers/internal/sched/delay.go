@@ -6,13 +6,15 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// A Postponement is a function's request to be called again later. It exists only in memory.
+// A Postponement delays a call without using up an attempt, because its function has asked for that
+// or its server is unavailable. It exists only in memory.
 type Postponement struct {
 	Until  int64
 	Reason string
+	Outage Outage
 }
 
-// Postpone records the request of a running call, so that it also holds if the invocations are read
+// Postpone records the delay of a running call, so that it also holds if the invocations are read
 // from the metadata again. The caller passes them to Finish as retries.
 func (q *Queue) Postpone(call []fs.Invocation, p Postponement) {
 	for i := range call {

@@ -147,6 +147,9 @@ func (q *Queue) finish(call, again []fs.Invocation, cpu, now int64) {
 	}
 	l.running--
 	q.charge(l, call[0].ID, now)
+	if len(again) == 0 {
+		q.resumeAfter(q.postponed[call[0].ID].Outage)
+	}
 	for _, inv := range call {
 		if slices.ContainsFunc(again, func(x fs.Invocation) bool { return x.ID == inv.ID }) {
 			continue
@@ -165,6 +168,8 @@ func (q *Queue) finish(call, again []fs.Invocation, cpu, now int64) {
 		if i := slices.IndexFunc(call, func(x fs.Invocation) bool { return x.ID == inv.ID }); i >= 0 &&
 			call[i].Attempt == inv.Attempt {
 			inv.RetryAt = call[i].RetryAt
+		} else {
+			q.endOutage(inv.ID)
 		}
 		q.put(inv, due, now)
 	}

@@ -8,7 +8,7 @@
 //   - fair share: worker time is divided evenly among owners, then among each owner's triggers
 //     (fairshare.go)
 //   - ordering: events of one file, directory or trigger run one at a time (order.go)
-//   - retry backoff and debouncing: an invocation waits until it is due (delay.go)
+//   - retry backoff and debouncing: an invocation waits until it is due (delay.go, outage.go)
 //   - rate limits on calls and CPU time, in sliding windows (limit.go)
 //   - batching (batch.go), and running only on idle nodes (idle.go)
 //
@@ -233,6 +233,7 @@ func (q *Queue) Configure(rules map[string]Rule) {
 		next, ok := rules[name]
 		if l := q.lanes[name]; l != nil && next.Version != r.Version {
 			l.peakCPU = 0
+			q.resume(func(o *Outage) bool { return o.Trigger == name }) // it may name another server
 		}
 		if !ok {
 			q.drop(name)

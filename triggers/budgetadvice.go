@@ -1,0 +1,127 @@
+package triggers
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// exceededBudget returns the budget that the reason of a failure names, such as "cpu". It goes by
+// the worker's text, which is all that a node of any release reports.
+func exceededBudget(reason string) string {
+	name, _, found := strings.Cut(reason, " budget of ")
+	if !found {
+		return ""
+	}
+	return name
+}
+
+// explainBudget adds advice to the failure of a function that has exceeded a budget. capped names
+// the budgets that its script cannot raise.
+func explainBudget(err error, s *script.Spec, capped []string) {
+	if failure, ok := errors.AsType[*functionError](err); ok {
+		failure.msg += budgetAdvice(failure.msg, s, capped)
+	}
+}
+
+// budgetAdvice returns lines to add to the reason of a failure, with the directive that raises the
+// exceeded budget, and the usual cause. It returns "" for other failures.
+func budgetAdvice(reason string, s *script.Spec, capped []string) string {
+	name := exceededBudget(reason)
+	value, cause := raisedBudget(name, s), usualCause(name, s)
+	switch {
+	case cause == "":
+		return ""
+	case slices.Contains(capped, name):
+		return "\nthat is the most for any user but root; an operator can raise it with --owner-budget\nusual cause: " + cause
+	case value == "":
+		return "\nthat is the most that a script can ask for; divide the work among several calls\nusual cause: " + cause
+	}
+	return fmt.Sprintf("\nto allow more, write //wake:budget %s=%s\nusual cause: %s", name, value, cause)
+}
+
+// usualCause returns why functions usually exceed a budget, or "" if there is no such budget.
+func usualCause(name string, s *script.Spec) string {
+	runsPrograms := len(s.Run) > 0
+	switch {
+	case name == "cpu" && runsPrograms:
+		return "its programs count too, with all their threads; the script's own loops are interpreted, and so are slow"
+	case name == "cpu":
+		return "the script's own loops are interpreted, and so are slow; leave work on each pixel or byte to a " +
+			"standard package, a helper such as c.Thumbnail, or a program"
+	case name == "wall":
+		return "it waits for a slow server or program, or sleeps; to wait for long, return wake.RetryAfter"
+	case name == "memory" && runsPrograms && s.Scratch == 0:
+		return "its programs count too, and so do their files in /tmp, unless //wake:budget scratch=10GiB puts those on disk"
+	case name == "memory" && runsPrograms:
+		return "its programs count too, and so does their output, if the script collects it"
+	case name == "memory":
+		return "it holds a whole file or a decoded image; c.Open and c.EachLine read a file in pieces"
+	case name == "read":
+		return "a large file, or one that is read several times; what it receives from the network counts too"
+	case name == "write":
+		return "a large result; what it sends over the network counts too"
+	case name == "ops":
+		return "it visits every file of a large folder; each call of c.Stat, c.Open and the like counts"
+	case name == "scratch":
+		return "a program keeps large temporary files in /tmp"
+	}
+	return ""
+}
+
+// raiseBy is the least factor by which the advice raises a budget. How much a call would have
+// needed is unknown, since it was killed.
+const raiseBy = 4
+
+// raisedBudget returns a larger value for a budget, as a directive has it, or "" if there is none.
+func raisedBudget(name string, s *script.Spec) string {
+	b, usual := &s.Budget, script.DefaultBudget()
+	switch name {
+	case "cpu":
+		return raisedDuration(b.CPU)
+	case "wall":
+		return raisedDuration(b.Wall)
+	case "memory":
+		return raisedSize(b.Memory, 1<<40)
+	case "read":
+		return raisedSize(b.Read, 1<<60)
+	case "write":
+		return raisedSize(b.Write, 1<<60)
+	case "scratch":
+		return raisedSize(s.Scratch, 1<<60)
+	case "ops":
+		return fmt.Sprint(max(10*b.Ops, usual.Ops))
+	}
+	return ""
+}
+
+func raisedDuration(d time.Duration) string {
+	const longest = 24 * time.Hour
+	want := min(raiseBy*d, longest)
+	switch {
+	case d >= longest:
+		return ""
+	case want > time.Hour:
+		return fmt.Sprintf("%dh", (want+time.Hour-1)/time.Hour)
+	case want > 30*time.Second:
+		return fmt.Sprintf("%dm", (want+time.Minute-1)/time.Minute)
+	}
+	return fmt.Sprintf("%ds", (want+time.Second-1)/time.Second)
+}
+
+func raisedSize(bytes, largest int64) string {
+	const mib, gib = 1 << 20, 1 << 30
+	if bytes >= largest {
+		return ""
+	}
+
+	want := min(raiseBy*bytes, largest)
+	if want >= gib {
+		return fmt.Sprintf("%dGiB", (want+gib-1)/gib)
+	}
+	return fmt.Sprintf("%dMiB", max(1, (want+mib-1)/mib))
+}

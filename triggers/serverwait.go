@@ -1,0 +1,104 @@
+package triggers
+
+import (
+	"fmt"
+	"math/bits"
+	"strings"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/egress"
+	"github.com/wakefs/wakefs/triggers/internal/sched"
+	"github.com/wakefs/wakefs/triggers/worker"
+)
+
+// A call that fails while one of its servers is unreachable or busy is postponed, and uses no
+// attempt, unless its script sets //wake:attempts. The node that runs the call reports the outage,
+// and the leader decides. As with wake.RetryAfter, the wait is only in the leader's memory: it
+// writes nothing to the metadata, and a new leader tries at once and begins the wait anew.
+
+// outageBehind returns the outage that may have caused a failure, or nil. No server makes a
+// function exceed a budget other than wall, or crashes its worker.
+func outageBehind(out *worker.Outcome, scope *egress.Scope) *egress.Outage {
+	timedOut := out.Result == worker.Exceeded && exceededBudget(out.Reason) == "wall"
+	if out.Result != worker.Failed && out.Result != worker.Panicked && !timedOut {
+		return nil
+	}
+
+	outage := scope.Outage()
+	if outage != nil {
+		outage.Cause = clipTo(scope.Redactor().Redact(outage.Cause), maxURL)
+	}
+	return outage
+}
+
+// blamesServer reports whether a server was unavailable, and the function has not said itself when
+// to try again.
+func (e *functionError) blamesServer() bool {
+	return e.outage != nil && !e.permanent && e.retryAfter == 0
+}
+
+// continueOutage returns the wait of a call, including the run that has just failed, and
+// whether its cause has changed.
+func (d *Dispatcher) continueOutage(call []fs.Invocation, found *egress.Outage) (o sched.Outage, changed bool) {
+	if found == nil {
+		return o, false
+	}
+
+	d.mu.Lock()
+	last, _ := d.q.Postponed(call[0].ID)
+	d.mu.Unlock()
+
+	o = sched.Outage{
+		Trigger: call[0].Trigger, Cause: found.Cause, Busy: found.Busy, Since: last.Outage.Since,
+		Tries: last.Outage.Tries + 1, Call: call[0].ID,
+	}
+	if o.Tries == 1 {
+		o.Since = d.now()
+	}
+	return o, o.Cause != last.Outage.Cause
+}
+
+// awaitServer postpones a call that has found a server unavailable. It returns nil if the call has
+// waited too long, and then adds that to the failure.
+func (d *Dispatcher) awaitServer(call []fs.Invocation, failure *functionError, e *Entry) (again []fs.Invocation) {
+	outage, changed := d.continueOutage(call, failure.outage)
+	waited := time.Duration(d.now() - outage.Since)
+	if waited >= sched.MaxOutage {
+		failure.msg += fmt.Sprintf("\nit has waited for %.0f hours, and %s", waited.Hours(), outage.Cause)
+		return nil
+	}
+
+	delay := max(sched.OutageBackoff(waited, e.Wall).Round(time.Second), failure.outage.RetryAfter)
+	reason := strings.TrimRight(failure.msg, "\n") + "\n" + outage.Cause
+	again = d.delay(call, sched.Postponement{
+		Until: d.now() + int64(delay), Reason: clipTo(reason, maxBatchError), Outage: outage,
+	})
+
+	e.Result = ResultPostponed
+	e.Error = fmt.Sprintf("again in %v: %s", delay, reason)
+	if outage.Tries > 1 {
+		e.Error += fmt.Sprintf(" (try %d in %v)", outage.Tries, waited.Round(time.Second))
+	}
+	// Thousands of events may be tried hundreds of times each, which would flush the log. It gets
+	// the tries 1, 2, 4, 8 and so on, and those that have another cause than the last.
+	if changed || bits.OnesCount(uint(outage.Tries)) == 1 {
+		d.record(e)
+	} else {
+		d.o.Output.stats.note(e)
+	}
+	return again
+}
+
+// ServerWait returns why events of a function wait for a server, and since when. The cause is empty
+// if none does.
+func (d *Dispatcher) ServerWait(trigger string) (cause string, since time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	o, ok := d.q.Outage(trigger)
+	if !ok {
+		return "", time.Time{}
+	}
+	return o.Cause, time.Unix(0, o.Since+d.wallOffset())
+}
