@@ -1,7 +1,8 @@
 // Sends each file that arrives as the attachment of an email, by SMTP with TLS.
 //
 // A call may run twice, and then sends the email again. Both have the same Message-ID, by which
-// many mailboxes, but not all, drop the second.
+// many mailboxes, but not all, drop the second. While the server is unreachable or defers the
+// email, the event waits, for up to a day.
 //
 //	wakefs up --allow-tcp smtp.example.com:587
 //	wakefs secret add smtp-password
@@ -11,7 +12,6 @@
 //wake:allow tcp ${Server}
 //wake:secret ${Password}
 //wake:budget wall=5m
-//wake:attempts 10
 package email
 
 import (
@@ -70,6 +70,15 @@ var Password = "smtp-password"
 
 // Handle sends one file.
 func Handle(c *wake.Context, e wake.Event) error {
+	err := mailFile(c, e)
+	var reply *textproto.Error
+	if errors.As(err, &reply) && reply.Code/100 == 4 && c.Now().Sub(e.Time) < 24*time.Hour {
+		return wake.RetryAfter(time.Minute, err) // the server is busy, or greylists
+	}
+	return err
+}
+
+func mailFile(c *wake.Context, e wake.Event) error {
 	from, err := mail.ParseAddress(From)
 	if err != nil {
 		return fmt.Errorf("the parameter From: %w", err)
@@ -152,7 +161,7 @@ func logIn(c *wake.Context, smtp *textproto.Conn) error {
 	err = ask(smtp, 235, "AUTH PLAIN "+base64.StdEncoding.EncodeToString([]byte("\x00"+User+"\x00"+password)))
 	var reply *textproto.Error
 	if errors.As(err, &reply) { // its text may repeat the command, and base64 is not redacted
-		return fmt.Errorf("%s refuses the login of %s, with code %d", Server, User, reply.Code)
+		return &textproto.Error{Code: reply.Code, Msg: Server + " refuses the login of " + User}
 	}
 	return err
 }

@@ -77,6 +77,17 @@ func TestSends(t *testing.T) {
 	}
 }
 
+func TestWaitsForBusyServer(t *testing.T) {
+	Server, From, To = "smtp.example.com:587", "files@example.com", "a@example.com"
+	for greeting, waits := range map[string]bool{"421 too busy": true, "554 go away": false} {
+		w := waketest.New(t, map[string]string{In + "/a": ""})
+		w.Host.Accept = func(p *waketest.Peer) { fmt.Fprintf(p, "%s\r\n", greeting) }
+		if err := Handle(w.Context, w.Arrive(In+"/a")); errors.As(err, new(*wake.RetryError)) != waits {
+			t.Errorf("%s: %#v", greeting, err)
+		}
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	for refused, wantPermanent := range map[string]bool{"STARTTLS": false, "AUTH": false, "RCPT": true} {
 		_, message, err := deliver(t, "a.txt", "text", refused)

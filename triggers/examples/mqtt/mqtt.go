@@ -2,7 +2,7 @@
 //
 // A call may run twice, and then publishes the message again. Both have the same "id", by which a
 // subscriber can drop the second. File names need not be valid UTF-8, so the "uri" field has the
-// exact path, percent-encoded.
+// exact path, percent-encoded. While the broker is unavailable, the events wait, for up to a day.
 //
 //	wakefs up --allow-tcp mqtt.example.com:8883
 //	wakefs secret add mqtt-password
@@ -11,7 +11,6 @@
 //wake:allow read ${In}
 //wake:allow tcp ${Server}
 //wake:secret ${Password}
-//wake:attempts 10
 package mqtt
 
 import (
@@ -65,6 +64,9 @@ const (
 	cleanSession, withLogin = 0x02, 0xc0
 )
 
+// unavailable is the code with which a broker refuses a connection for the present.
+const unavailable = 3
+
 // Handle publishes one message.
 func Handle(c *wake.Context, e wake.Event) error {
 	if Topic == "" || strings.ContainsAny(Topic, "+#") {
@@ -94,6 +96,9 @@ func Handle(c *wake.Context, e wake.Event) error {
 	code, err := exchange(conn, connect, hello, connectAck)
 	if err != nil {
 		return err
+	}
+	if code == unavailable && c.Now().Sub(e.Time) < 24*time.Hour {
+		return wake.RetryAfter(time.Minute, fmt.Errorf("%s reports that it is unavailable", Server))
 	}
 	if code != 0 {
 		return fmt.Errorf("%s refuses the connection, with code %d (4 and 5 mean a wrong login)", Server, code)

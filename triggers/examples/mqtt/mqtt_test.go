@@ -1,10 +1,12 @@
 package mqtt
 
 import (
+	"errors"
 	"io"
 	"strings"
 	"testing"
 
+	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
@@ -32,6 +34,14 @@ func TestPublishes(t *testing.T) {
 		`{"id":"` + waketest.Key + `","path":"/in/a b","size":4,"time":"2026-01-02T03:04:05Z","uri":"/in/a%20b"}` + "\xe0\x00"
 	if err != nil || got != want {
 		t.Errorf("%v\ngot  %q\nwant %q", err, got, want)
+	}
+}
+
+func TestWaitsForUnavailableBroker(t *testing.T) {
+	for code, waits := range map[string]bool{"\x03": true, "\x05": false} {
+		if _, err := announce(t, "\x20\x02\x00"+code); errors.As(err, new(*wake.RetryError)) != waits {
+			t.Errorf("code %q: %#v", code, err)
+		}
 	}
 }
 

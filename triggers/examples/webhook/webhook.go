@@ -3,7 +3,7 @@
 // The X-Signature header holds the HMAC-SHA256 of the body, keyed with the secret named by Key, so
 // the service can authenticate the request. A request may be sent twice, with the same
 // Idempotency-Key. File names need not be valid UTF-8, so the "uri" field has the exact path,
-// percent-encoded.
+// percent-encoded. While the service is unreachable or busy, the events wait, for up to a day.
 //
 // To use it, set URL, add the secret, and start the node with --allow-http.
 //
@@ -11,7 +11,6 @@
 //wake:allow read ${In}
 //wake:allow http ${URL}
 //wake:secret ${Key}
-//wake:attempts 10
 package webhook
 
 import (
@@ -21,7 +20,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
@@ -70,11 +68,5 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return nil
 	}
 	service, _, _ := strings.Cut(URL, "?") // the query may hold a key
-	err = fmt.Errorf("%s: status %d", service, res.Status)
-	// A busy service says when to come back. For a day, that uses up no attempt.
-	seconds, bad := strconv.Atoi(res.Header["Retry-After"])
-	if bad == nil && c.Now().Sub(e.Time) < 24*time.Hour {
-		return wake.RetryAfter(time.Duration(min(max(seconds, 1), 3600))*time.Second, err)
-	}
-	return err // the event will be retried
+	return fmt.Errorf("%s: status %d", service, res.Status)
 }

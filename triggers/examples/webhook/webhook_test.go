@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io/fs"
 	"testing"
-	"time"
 
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
@@ -47,22 +46,5 @@ func TestHandle(t *testing.T) {
 	want = `{"event":"arrive","path":"/notify/ä b\n\ufffd","size":0,"time":"2026-01-02T03:04:05Z","uri":"/notify/%C3%A4%20b%0A%FF","version":1}`
 	if err := Handle(w.Context, w.Arrive("/notify/ä b\n\xff")); err != nil || calls != 3 {
 		t.Errorf("%d calls, %v", calls, err)
-	}
-}
-
-func TestBusyService(t *testing.T) {
-	w := waketest.New(t, map[string]string{"/notify/a": ""})
-	w.Host.Secrets = map[string]string{"webhook-key": "the key of the hook"}
-	w.Host.Serve = func(wake.Request) (wake.Response, error) {
-		return wake.Response{Status: 429, Header: map[string]string{"Retry-After": "30"}}, nil
-	}
-	e := w.Arrive("/notify/a")
-	if retry, ok := errors.AsType[*wake.RetryError](Handle(w.Context, e)); !ok || retry.After != 30*time.Second {
-		t.Errorf("%+v", retry)
-	}
-	e.Time = e.Time.Add(-25 * time.Hour)
-	err := Handle(w.Context, e)
-	if _, ok := errors.AsType[*wake.RetryError](err); ok || err == nil {
-		t.Errorf("after a day: %#v", err)
 	}
 }
