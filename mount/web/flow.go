@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/web/internal/picture"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 const (
@@ -127,12 +128,7 @@ func matches(a *admin.Activity, text string) bool {
 
 // globsOf returns the globs of a rule, as admin.Function.On has it, without its exclusions.
 func globsOf(rule string) []string {
-	rule, _, _ = strings.Cut(rule, " !")
-	globs := strings.Split(rule, " /")[1:]
-	for i := range globs {
-		globs[i] = "/" + globs[i]
-	}
-	return globs
+	return slices.DeleteFunc(script.SplitRule(rule), func(word string) bool { return !path.IsAbs(word) })
 }
 
 // folderOf returns the deepest folder that contains all that a glob matches.

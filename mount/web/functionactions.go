@@ -165,6 +165,10 @@ func runOver(r *request) (reply, error) {
 		ask.Text = []string{"This calls the function once, as its schedule would."}
 	} else if q.DryRun {
 		ask.Text = append(ask.Text, fmt.Sprintf("%s matches %s.", q.Over, count(last.Matched, "file")))
+		if last.OutsideRules > 0 {
+			ask.Text = append(ask.Text, fmt.Sprintf("Warning: no rule of the function matches %d of them, such as %s.",
+				last.OutsideRules, clip(200, last.FirstOutsideRules)))
+		}
 	}
 	return r.ask("Run "+f.Name+"?", ask), err
 }

@@ -172,6 +172,10 @@ func TestRunOver(t *testing.T) {
 	if r := n.triggers()["upper"]; r.Queued != 0 {
 		t.Errorf("a dry run has queued something: %+v", r)
 	}
+	const warning = `warning: no rule of upper matches "/old/0/0.txt" and 50 more`
+	if _, stderr, _ := n.run("function", "run", "upper", "--over", "/old/0/*", "--dry-run"); !strings.HasPrefix(stderr, warning) {
+		t.Errorf("a run outside the rule: %s", stderr)
+	}
 	// A dry run shows the effects and commits nothing.
 	if out := n.ok("trigger", "run", "upper", "--over", "/old/0/{1,2}.txt", "--dry-run", "--effects"); !strings.Contains(out,
 		"/old/0/1.txt  done") ||

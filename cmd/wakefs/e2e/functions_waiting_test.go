@@ -105,3 +105,47 @@ func TestWaitingJourney(t *testing.T) {
 		t.Errorf("%v: %s", err, &stderr)
 	}
 }
+
+// TestBusyServer follows the call of a function with the default settings, in a folder with a space
+// in its name, while its server is busy.
+func TestBusyServer(t *testing.T) {
+	var available atomic.Bool
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if !available.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	}))
+	t.Cleanup(srv.Close)
+	n := startNode(t, "--allow-http", srv.URL)
+	n.deploy("hook", scriptOf("//wake:on arrive \"/Scanned Documents/*.pdf\"\n//wake:allow http "+srv.URL, one, `
+	if res, _ := c.HTTP(wake.Request{URL: "`+srv.URL+`"}); res.Status != 200 {
+		return errors.New("no luck")
+	}
+	return c.WriteFile("/out/"+e.Name, []byte("told"))`))
+	n.write("Scanned Documents/a.pdf", "x")
+	n.write("Scanned Documents/b.jpg", "x")
+
+	cause := srv.Listener.Addr().String() + " is busy: status 503"
+	n.shows("function list", "waiting for a server", cause, `arrive "/Scanned Documents/*.pdf"`)
+	n.shows("function waiting", "postponed: no luck", cause)
+	if out := n.ok("function", "why", "/Scanned Documents/a.pdf"); !strings.Contains(out, "waiting") {
+		t.Errorf("function why: %s", out)
+	}
+	if _, stderr, code := n.run("function", "wait", "--timeout", "500ms"); code != exitFailed {
+		t.Errorf("function wait: exit %d, %s", code, stderr)
+	}
+
+	available.Store(true)
+	n.expect("out/a.pdf", "told")
+	n.ok("function", "wait")
+	if r := n.triggers()["hook"]; r.Failed != 0 || r.Outage != "" {
+		t.Errorf("%+v", r)
+	}
+
+	for glob, warns := range map[string]bool{"/Scanned Documents/*.pdf": false, "/Scanned Documents/*": true} {
+		_, stderr, code := n.run("function", "run", "hook", "--over", glob)
+		if warned := strings.Contains(stderr, `no rule of hook matches "/Scanned Documents/b.jpg"`); warned != warns || code != 0 {
+			t.Errorf("run over %s: exit %d, %s", glob, code, stderr)
+		}
+	}
+}

@@ -129,6 +129,10 @@ type (
 		// Unrunnable says why no node can run the function's programs, and what to do. Its events
 		// wait until one can.
 		Unrunnable string `json:"unrunnable,omitempty"`
+		// Outage names an unreachable or busy server for which events wait, and what it does.
+		Outage string `json:"outage,omitempty"`
+		// OutageSince is when the present leader first found it so.
+		OutageSince time.Time `json:"outage_since,omitzero"`
 		// Pace covers the time since this node started. It is absent if the function was not
 		// called.
 		Pace *Pace `json:"pace,omitempty"`
@@ -335,9 +339,12 @@ type RunReport struct {
 	Matched uint64 `json:"matched"`      // files that match the glob and the time
 	Queued  uint64 `json:"queued"`       // matched files that were queued
 	// matched files skipped because an event is already waiting
-	Waiting uint64       `json:"waiting"`
-	Last    string       `json:"last,omitempty"` // everything up to this path is done
-	Paths   List[string] `json:"paths"`          // dry run: the files matched since the last report
+	Waiting uint64 `json:"waiting"`
+	// matched files for which no rule of the function would wake it, and the first of them
+	OutsideRules      uint64       `json:"outside_rules,omitempty"`
+	FirstOutsideRules string       `json:"first_outside_rules,omitempty"`
+	Last              string       `json:"last,omitempty"` // everything up to this path is done
+	Paths             List[string] `json:"paths"`          // dry run: the files matched since the last report
 	// Previews describe what the function would have done for the files since the last report.
 	Previews List[Entry] `json:"previews"`
 	Done     bool        `json:"done"`

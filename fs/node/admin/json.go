@@ -128,7 +128,7 @@ type Invocation struct {
 	Node  string    `json:"node,omitempty"`         // where that call runs
 	// Output is the last line that the call has logged or printed. It may have control characters.
 	Output string `json:"last_output,omitempty"`
-	// Postponed is the reason that the function gave for waiting until RetryAt.
+	// Postponed is why it waits until RetryAt without using up an attempt.
 	Postponed string `json:"postponed,omitempty"`
 	// Open says that the event waits until its file is no longer open for writing.
 	Open bool `json:"open_for_writing,omitempty"`

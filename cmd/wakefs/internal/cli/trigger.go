@@ -17,6 +17,7 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/install"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 func newTrigger() *cobra.Command {
@@ -81,11 +82,26 @@ func printTriggers(out io.Writer, rows []admin.Function) error {
 		if r.Unrunnable != "" {
 			fmt.Fprintf(out, "\n%s\n", unrunnableText(r.Name, r.Unrunnable))
 		}
-		if advice := mountpoint.RuleHint(r.On); advice != "" {
+		if r.Outage != "" {
+			fmt.Fprintf(out, "\n%s\n", outageText(&r))
+		}
+		if advice := ruleHint(r.On); advice != "" {
 			fmt.Fprintf(out, "\n%s: %s\n", readable(r.Name), advice)
 		}
 	}
 	return nil
+}
+
+// ruleHint returns the mountpoint.PathHint of the first glob of the rules that has one.
+func ruleHint(on []string) string {
+	for _, rule := range on {
+		for _, word := range script.SplitRule(rule) {
+			if advice := mountpoint.PathHint(word); advice != "" {
+				return advice
+			}
+		}
+	}
+	return ""
 }
 
 // missingText explains what becomes of a function whose script has gone.
@@ -109,6 +125,9 @@ func stateOf(f *admin.Function) string {
 	}
 	if f.Unrunnable != "" {
 		s += ", no node can run it"
+	}
+	if f.Outage != "" {
+		s += ", waiting for a server"
 	}
 	if !f.LimitedUntil.IsZero() {
 		s += ", limited until " + f.LimitedUntil.Local().Format(time.TimeOnly)
@@ -212,7 +231,10 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 	if d.Unrunnable != "" {
 		fmt.Fprintf(out, "\n%s\n", unrunnableText(d.Name, d.Unrunnable))
 	}
-	if advice := mountpoint.RuleHint(d.On); advice != "" {
+	if d.Outage != "" {
+		fmt.Fprintf(out, "\n%s\n", outageText(&d.Function))
+	}
+	if advice := ruleHint(d.On); advice != "" {
 		fmt.Fprintf(out, "\n%s\n", advice)
 	}
 	if len(d.Recent) > 0 {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -89,20 +90,34 @@ func unrunnableText(name, why string) string {
 	return fmt.Sprintf("The events of %s wait, because %s.", readable(name), why)
 }
 
-// unrunnableEvery is how often `function wait` looks for events that no node can run.
-const unrunnableEvery = 2 * time.Second
+// outageText explains why events of a function wait for a server.
+func outageText(f *admin.Function) string {
+	return fmt.Sprintf("Events of %s have waited since %s, because %s.\nThey are tried again; see `%s`.",
+		readable(f.Name), f.OutageSince.Local().Format(time.DateTime), readable(f.Outage),
+		admin.CommandLine("function", "waiting", f.Name))
+}
 
-// reportUnrunnable prints once why no node can run the waiting events of a function, or of any if
-// name is empty. It returns when ctx ends.
-func reportUnrunnable(ctx context.Context, out io.Writer, name string) {
+// obstaclesEvery is how often `function wait` looks for events that wait for a node or a server.
+const obstaclesEvery = 2 * time.Second
+
+// reportObstacles prints once why the events of a function, or of any if name is empty, wait for a
+// node or a server. It returns when ctx ends.
+func reportObstacles(ctx context.Context, out io.Writer, name string) {
 	said := make(map[string]string)
-	for fs.Sleep(ctx, unrunnableEvery) == nil {
+	for fs.Sleep(ctx, obstaclesEvery) == nil {
 		list, _ := call(ctx, admin.ListFunctions, admin.None{}) // the wait itself reports errors
 		for _, f := range list {
 			awaited := (name == "" || f.Name == name) && f.State == admin.StateLive && f.Backlog > 0
-			if awaited && f.Unrunnable != "" && said[f.Name] != f.Unrunnable {
-				said[f.Name] = f.Unrunnable
+			obstacle := cmp.Or(f.Unrunnable, f.Outage)
+			if !awaited || obstacle == "" || said[f.Name] == obstacle {
+				continue
+			}
+
+			said[f.Name] = obstacle
+			if f.Unrunnable != "" {
 				fmt.Fprintln(out, unrunnableText(f.Name, f.Unrunnable))
+			} else {
+				fmt.Fprintln(out, outageText(&f))
 			}
 		}
 	}
@@ -114,7 +129,8 @@ func newTriggerWait() *cobra.Command {
 		Use: "wait [NAME]", Short: "Wait until one function, or all, have no waiting or running events",
 		Long: `Wait until saved scripts are live or refused, and no event is waiting or running. Use it in
 scripts and tests before reading a function's results. Dead letters and events of disabled or
-missing functions do not count. A file that has been closed but is yet to arrive does.`,
+missing functions do not count. A file that has been closed but is yet to arrive does, and so does
+an event that waits for an unreachable or busy server.`,
 		Example: "  cp *.jpg mnt/photos/ && wakefs function wait thumbnail && ls mnt/photos/thumbs",
 		Args:    args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -123,7 +139,7 @@ missing functions do not count. A file that has been closed but is yet to arrive
 			}
 			ctx, stop := context.WithCancel(cmd.Context())
 			var reporting sync.WaitGroup
-			reporting.Go(func() { reportUnrunnable(ctx, cmd.ErrOrStderr(), q.Trigger) })
+			reporting.Go(func() { reportObstacles(ctx, cmd.ErrOrStderr(), q.Trigger) })
 			_, err := call(ctx, admin.AwaitIdle, q)
 			stop()
 			reporting.Wait()

@@ -27,6 +27,9 @@ func newTriggerRun() *cobra.Command {
 of the queue. Files that already have a waiting event are skipped, so an interrupted run can be
 repeated; it also prints where to resume.
 
+The glob replaces those of the function's rules. There is a warning if it selects files that they do
+not match; --dry-run gives it before anything is queued.
+
 Without --over, a scheduled function runs once, as if it were due.`,
 		Example: `  wakefs function run tidy
   wakefs function run thumbnail --over '/photos/**' --dry-run --effects
@@ -57,6 +60,7 @@ Without --over, a scheduled function runs once, as if it were due.`,
 				}
 			}
 			last, err := runOver(cmd.Context(), cmd.OutOrStdout(), q, asJSON || byHand && !q.Effects)
+			warnOutsideRules(cmd.ErrOrStderr(), &last, &q)
 			if err != nil {
 				if last.Last != "" && !byHand {
 					err = fmt.Errorf("%w\n%d files are queued; resume with: wakefs function run %s --over '%s' --after '%s'",
@@ -98,6 +102,25 @@ func checkScheduled(ctx context.Context, name string) error {
 		return usagef("--over is missing: say which files, as in --over '/photos/**'; only a scheduled function runs without it")
 	}
 	return err
+}
+
+// warnOutsideRules warns of the files of a run for which the function would not have woken.
+func warnOutsideRules(out io.Writer, r *admin.RunReport, q *admin.RunRequest) {
+	if r.OutsideRules == 0 {
+		return
+	}
+
+	files := fmt.Sprintf("%q", r.FirstOutsideRules)
+	if r.OutsideRules > 1 {
+		files += fmt.Sprintf(" and %d more", r.OutsideRules-1)
+	}
+	fmt.Fprintf(out, "warning: no rule of %s matches %s, but --over replaces the rules' globs\n", readable(q.Trigger), files)
+	if q.DryRun {
+		fmt.Fprintf(out, "to leave such files out, give --over a glob from `%s`\n", admin.CommandLine("function", "show", q.Trigger))
+		return
+	}
+	fmt.Fprintf(out, "if that is a mistake, stop it with `%s`, and see `%s`\n",
+		admin.CommandLine("function", "disable", q.Trigger), admin.CommandLine("function", "waiting", q.Trigger))
 }
 
 // printRunByHand prints the outcome of a run without files.

@@ -172,7 +172,7 @@ func (i *inquiry) covered(f *admin.Function) (covers bool, excluded string) {
 func (i *inquiry) rulesOf(f *admin.Function) (rules []*script.Rule, texts []string) {
 	for _, arrivals := range []bool{true, false} {
 		for _, text := range f.On {
-			words := strings.Fields(text)
+			words := script.SplitRule(text)
 			rule, err := script.ParseRule(words[0], words[1:])
 			// a schedule does not parse
 			if err == nil && (!arrivals || slices.Contains(rule.Events, wake.Arrive)) {

@@ -32,18 +32,6 @@ func PathHint(path string) string {
 	return ""
 }
 
-// RuleHint applies PathHint to the globs of a function's rules, as `function list` prints them.
-func RuleHint(on []string) string {
-	for _, rule := range on {
-		for _, word := range strings.Fields(rule) {
-			if advice := PathHint(word); advice != "" {
-				return advice
-			}
-		}
-	}
-	return ""
-}
-
 // Split divides a host path into the local mount point of wakefs that contains it and the path
 // below that, which begins with a slash. Both are empty if it is in no mount. The path need not
 // exist. Symbolic links are followed, except for a last element inside the mount.

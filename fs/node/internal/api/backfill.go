@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -214,11 +215,23 @@ func excluded(t *fs.Trigger, p string) bool {
 	return out
 }
 
+// withinRules reports whether one of the trigger's rules selects p, for events of any type.
+func withinRules(t *fs.Trigger, p string) bool {
+	match := func(glob string) bool { return doublestar.MatchUnvalidated(glob, p) }
+	return slices.ContainsFunc(t.On, func(on fs.Match) bool {
+		return slices.ContainsFunc(on.Globs, match) && !slices.ContainsFunc(on.Not, match)
+	})
+}
+
 // visit handles a file if the request selects it.
 func (b *backfill) visit(ctx context.Context, p string, a *fs.Attr) error {
 	b.at = p
 	if a.IsRegular() && max(a.Mtime, a.Ctime) >= b.q.Since && doublestar.MatchUnvalidated(b.q.Over, p) &&
 		(p == b.q.Over || !excluded(b.t, p)) {
+		if !withinRules(b.t, p) {
+			b.r.OutsideRules++
+			b.r.FirstOutsideRules = cmp.Or(b.r.FirstOutsideRules, p)
+		}
 		return b.handle(ctx, arrivalOf(p, a, b.h.clock()))
 	}
 	return b.flushIfFull(ctx)

@@ -215,6 +215,8 @@ func (h *triggerHandlers) busyWith(ctx context.Context, name string, closing clo
 			what := fmt.Sprintf("%d events of %s", t.Stats.Backlog, t.Name)
 			if why := h.dispatcher().Unrunnable(t.Name); why != "" {
 				what += " (" + why + ")"
+			} else if cause, _ := h.dispatcher().ServerWait(t.Name); cause != "" {
+				what += " (" + cause + ")"
 			}
 			busy = append(busy, what)
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -88,6 +87,7 @@ func (h *triggerHandlers) rowOf(t *fs.Trigger) admin.Function {
 		r.DeployedAt = r.Deployed
 	}
 	r.LimitedUntil, r.Unrunnable = h.dispatcher().Limited(t.Name), h.dispatcher().Unrunnable(t.Name)
+	r.Outage, r.OutageSince = h.dispatcher().ServerWait(t.Name)
 	r.On = rulesOf(t)
 	if p, ok := h.output.Pace(t.Name); ok {
 		r.Pace = &admin.Pace{Pace: p}
@@ -110,11 +110,7 @@ func functionState(t *fs.Trigger) string {
 // rulesOf formats what wakes a trigger, in the syntax of the directives.
 func rulesOf(t *fs.Trigger) (rules []string) {
 	for _, m := range t.On {
-		s := m.Events.String() + " " + strings.Join(m.Globs, " ")
-		for _, not := range m.Not {
-			s += " !" + script.ExclusionText(not)
-		}
-		rules = append(rules, s)
+		rules = append(rules, m.Events.String()+" "+script.GlobsText(m.Globs, m.Not))
 	}
 	if t.Every != "" {
 		rules = append(rules, "every "+t.Every)
