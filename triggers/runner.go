@@ -174,6 +174,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	}
 	h.Confine(prog.Spec)
 	h.ServeFiles(prog.Files)
+	h.SetEventFiles(filesOf(call))
 	mode := egress.Live
 	if r.trial {
 		mode = egress.Trial
@@ -193,6 +194,9 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	}
 	out, err := r.invoke(ctx, t, prog, call, h)
 	v := h.Redactor()
+	if refusal := h.Refusal(); refusal != nil && !out.Failed() && len(prog.Spec.Run) > 0 {
+		out.Output += "wakefs: " + refusal.Error() + "\n" // a program may have overlooked it
+	}
 	out.Reason, out.Output = v.Redact(out.Reason), v.Redact(out.Output)
 	e.note(&out)
 	e.noteHTTP(h.Requests(), v)
@@ -305,6 +309,16 @@ func eventOf(e *fs.Event) wake.Event {
 		Ino: uint64(e.Ino), Version: uint64(e.Version), Size: e.Size, UID: e.UID, GID: e.GID,
 		Time: time.Unix(0, e.Time), Chain: chain.Names(e.Chain),
 	}
+}
+
+// filesOf returns the paths of the files that a call's events are about.
+func filesOf(call []fs.Invocation) (paths []string) {
+	for i := range call {
+		if e := &call[i].Event; e.Path != "" && e.Type != fs.EventRemove {
+			paths = append(paths, e.Path)
+		}
+	}
+	return paths
 }
 
 func budgetOf(b *fs.Budget) wake.Budget {

@@ -27,6 +27,7 @@ import (
 //   - An argument that is an absolute path, or has one after its first "=", names that file, or
 //     that directory with everything in it.
 //   - A path x also names x.txt, x-1.png and x_old, and %d or %03d in a name stands for any number.
+//   - All programs of a call see its work folder, [Context.TempDir].
 //   - Next to a named path the program can create files, but not replace those that it does not
 //     see. Missing parent directories are created.
 //
@@ -39,9 +40,10 @@ import (
 //
 // Symbolic links lead only to what the program sees, and it can create only relative ones without
 // "..". It can do nothing that the function's owner cannot, and can never write to /triggers. Files
-// appear to belong to its user. It cannot use extended attributes, and only a program of the file
-// system can execute files there. An I/O error or a lost write ends it and fails the command, even
-// if it would have overlooked that.
+// appear to belong to its user. It cannot use extended attributes. It can execute those of the
+// function's own files that begin with "#!", and other files only if it is itself a program of the
+// file system. An I/O error or a lost write ends it and fails the command, even if it would have
+// overlooked that.
 //
 // The program also has the machine's /usr, its libraries and a few files in /etc, read-only, and an
 // empty /tmp that ends with it. /proc has its own processes, the measurements of CPUs, memory and
@@ -62,6 +64,9 @@ import (
 //   - ops: each name that it looks up, creates or removes, each file that it opens or changes, each
 //     connection, and each 1,000 entries that it lists.
 //
+// The call's log names what the program may have overlooked, even if it succeeds: the existing
+// files that it looked for and did not see, the writes that were refused, and what it left in /tmp.
+//
 // Its locks hold only within its sandbox. So the call is postponed, five seconds at a time, while a
 // process on a mount has a lock on a file that the program opens for writing, or while the leader's
 // own mount has such an SQLite database open for writing.
@@ -76,8 +81,16 @@ type Cmd struct {
 	// Paths lists further paths that the program sees. "/" is all that the function's owner may see.
 	Paths []string
 	// From lists source files. If it is set, each file that the program writes gets its owner and
-	// permissions from them, as with [Context.WriteFileFrom].
+	// permissions from them, as with [Context.WriteFileFrom]. A file that it extends, or reads and
+	// then replaces, is also its own source. The program may move or remove the sources.
 	From []string
+	// Results is a folder that the program sees whole, and that need not exist: it is created with
+	// its first file.
+	Results string
+	// State is a folder that keeps what the program writes beside the function's own files, where it
+	// finds that again in later calls. The folder is created with its first file. It must belong to
+	// the function's user, and have mode 0700. Without it, [FilesDir] is read-only.
+	State string
 
 	// Stdin is the program's standard input. If it is nil, the input is empty.
 	Stdin io.Reader
@@ -227,8 +240,10 @@ func (cmd *Cmd) check() error {
 		return fmt.Errorf("run %.64s: %s: %w", cmd.Args[0], fmt.Sprintf(format, args...), fs.ErrInvalid)
 	}
 	paths := append(append([]string{}, cmd.Paths...), cmd.From...)
-	if cmd.Dir != "" {
-		paths = append(paths, cmd.Dir)
+	for _, dir := range []string{cmd.Dir, cmd.Results, cmd.State} {
+		if dir != "" {
+			paths = append(paths, dir)
+		}
 	}
 	size := 0
 	for _, list := range [][]string{cmd.Args, cmd.Env, paths} {

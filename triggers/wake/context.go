@@ -281,7 +281,7 @@ func (c *Context) Remove(name string) error {
 // Rename moves a file or directory to newName, replacing any file or empty directory there. It
 // creates the missing parent directories of newName.
 func (c *Context) Rename(oldName, newName string) error {
-	return c.onPaths("rename", oldName, newName, c.host.Rename)
+	return c.onPaths("rename", oldName, newName, c.rename)
 }
 
 // Link creates newName as a hard link to the file oldName. It creates the missing parent

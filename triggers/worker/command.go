@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/triggers/internal/command"
@@ -37,6 +39,18 @@ func (d *decoder) strings() (list []string) {
 	return list
 }
 
+// dir decodes the absolute path of a directory, which may be empty, and cleans it.
+func (d *decoder) dir() string {
+	p := d.string()
+	if p == "" {
+		return ""
+	}
+	if !path.IsAbs(p) || strings.IndexByte(p, 0) >= 0 {
+		d.fail("bad path")
+	}
+	return path.Clean(p)
+}
+
 // RunCommand implements wake.Commands.
 func (h *client) RunCommand(cmd *wake.Cmd) (exit wake.Exit, err error) {
 	h.command.Lock()
@@ -45,7 +59,9 @@ func (h *client) RunCommand(cmd *wake.Cmd) (exit wake.Exit, err error) {
 		for _, list := range [][]string{cmd.Args, cmd.Env, cmd.Paths, cmd.From} {
 			c.putStrings(list)
 		}
-		c.putString(cmd.Dir)
+		for _, dir := range []string{cmd.Dir, cmd.Results, cmd.State} {
+			c.putString(dir)
+		}
 		c.putBool(cmd.Stdin != nil)
 		c.putBool(cmd.Stdout == cmd.Stderr) // wake.Cmd passes a pointer as Stderr
 	}, func(d *decoder) { err = d.error() })
@@ -144,6 +160,7 @@ func (s *server) onCommand(o op, d *decoder) error {
 		return s.countRead(len(e.Data))
 	}
 	exit, err := s.programs.wait()
+	s.notes.add(s.command, p)
 	used := s.used()
 	exit.Used.Read, exit.Used.Write = used.Read-s.beforeCommand.Read, used.Write-s.beforeCommand.Write
 	exit.Used.Ops = used.Ops - s.beforeCommand.Ops
@@ -153,6 +170,7 @@ func (s *server) onCommand(o op, d *decoder) error {
 
 func (s *server) startCommand(d *decoder) error {
 	spec := &command.Spec{Args: d.strings(), Env: d.strings(), Paths: d.strings(), From: d.strings(), Dir: d.string()}
+	spec.Results, spec.State = d.dir(), d.dir()
 	spec.Stdin, spec.Combined = d.bool(), d.bool()
 	if len(spec.Args) == 0 || s.programs.running() != nil {
 		d.fail("bad command")
@@ -165,7 +183,7 @@ func (s *server) startCommand(d *decoder) error {
 			name, fs.ErrPermission))
 	}
 	spec.TCP, spec.Loopback, spec.Scratch = s.spec.TCP, s.spec.Loopback, s.spec.Scratch
-	s.beforeCommand = s.used()
+	s.command, s.beforeCommand = spec, s.used()
 	call := command.Call{Host: s.host, Meter: meter{s}, Lock: &s.hostMu, Dial: s.dial}
 	return s.putCommandError(s.programs.start(spec, call))
 }

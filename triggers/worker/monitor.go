@@ -19,13 +19,14 @@ const monitorIdleTicks = 100
 
 // watched is one running invocation.
 type watched struct {
-	p        *process
-	programs *programs // that the worker runs; they count as part of it
-	budget   wake.Budget
-	started  time.Time
-	cpu      time.Duration // the process's CPU clock at the start
-	memory   int64         // in use, in bytes; guarded by monitor.mu
-	peak     int64         // the highest value of memory; guarded by monitor.mu
+	p          *process
+	programs   *programs    // that the worker runs; they count as part of it
+	workMemory func() int64 // returns the bytes that its work folder takes
+	budget     wake.Budget
+	started    time.Time
+	cpu        time.Duration // the process's CPU clock at the start
+	memory     int64         // in use, in bytes; guarded by monitor.mu
+	peak       int64         // the highest value of memory; guarded by monitor.mu
 
 	starved   time.Duration // time spent runnable but waiting for a CPU
 	polled    time.Time     // when the worker was last polled
@@ -138,7 +139,7 @@ func (w *watched) account(cpu time.Duration) (ran time.Duration) {
 // poll.
 func (w *watched) poll() (ran time.Duration) {
 	program := w.programs.usage()
-	w.memory = w.p.memory() + program.Memory
+	w.memory = w.p.memory() + program.Memory + w.workMemory()
 	w.peak = max(w.peak, w.memory)
 	cpu, _ := w.p.cpu()
 	ran = w.account(cpu)

@@ -53,8 +53,10 @@ func (r *run) do(ctx context.Context) (Outcome, error) {
 	}
 	programs := &r.server.programs
 	programs.launcher, programs.left = r.pool.launcher, r.left
+	r.server.work = r.server.newWorkFolder(r.pool.launcher.Policy.Scratch)
 	watch := &watched{
-		p: r.p, programs: programs, budget: r.server.budget, started: r.started, cpu: r.cpu, polled: r.started, polledCPU: r.cpu,
+		p: r.p, programs: programs, workMemory: r.server.work.memory, budget: r.server.budget,
+		started: r.started, cpu: r.cpu, polled: r.started, polledCPU: r.cpu,
 	}
 	r.pool.monitor.add(watch)
 	stop := context.AfterFunc(ctx, func() { watch.kill(errCanceled) })
@@ -98,7 +100,8 @@ func (r *run) do(ctx context.Context) (Outcome, error) {
 // there is none, the monitor is about to end the invocation.
 func (r *run) left() command.Limits {
 	cpu, _ := r.p.cpu()
-	return command.Limits{CPU: r.server.budget.CPU - (cpu - r.cpu), Memory: max(1<<20, r.server.budget.Memory-r.p.memory())}
+	memory := r.server.budget.Memory - r.p.memory() - r.server.work.memory()
+	return command.Limits{CPU: r.server.budget.CPU - (cpu - r.cpu), Memory: max(1<<20, memory)}
 }
 
 func (r *run) stale() error {
@@ -116,6 +119,7 @@ func (r *run) finish(o *Outcome) {
 	if r.out.cut {
 		o.Output += cutNote
 	}
+	r.server.notes.apply(o)
 }
 
 // exchange loads the script if necessary, starts the handler and serves its calls until it is done.

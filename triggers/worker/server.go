@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/wakefs/wakefs/triggers/internal/command"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -46,7 +47,10 @@ type server struct {
 
 	spec          *script.Spec // the script's directives
 	programs      programs
-	beforeCommand wake.Budget // what was used when the running program started
+	command       *command.Spec // of the running program
+	beforeCommand wake.Budget   // what was used when that started
+	notes         notes
+	work          workFolder
 
 	read, written, ops atomic.Int64 // a program's file system counts too
 	files              map[uint64]openFile
@@ -71,6 +75,9 @@ func (s *server) close() {
 		f.Close() // the invocation is over, so there is no caller to report to
 		delete(s.files, id)
 	}
+	if s.work.space != nil {
+		_ = s.work.space.Close() // nothing in it is needed any more
+	}
 }
 
 // serve serves one call. An error is fatal for the worker: it violated the protocol, exceeded a
@@ -86,6 +93,9 @@ func (s *server) serve(payload []byte) error {
 	s.c.begin(kindReply)
 	s.c.putByte(0)
 	err := s.dispatch(o, &d)
+	s.notes.seeResult(o, err)
+	err = cmp.Or(s.work.check(), err)
+
 	var over *budgetError
 	if errors.Is(err, errProtocol) || errors.As(err, &over) || errors.As(err, new(*StartError)) {
 		return err
@@ -141,6 +151,7 @@ func (s *server) path(d *decoder) string {
 	if d.err == nil && (!strings.HasPrefix(p, "/") || path.Clean(p) != p || strings.IndexByte(p, 0) >= 0) {
 		d.fail("bad path")
 	}
+	s.notes.seePath(p)
 	return p
 }
 

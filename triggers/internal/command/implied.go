@@ -108,7 +108,7 @@ func (v *view) makeWay(p string) error {
 		return nil
 	}
 	if !replaceable {
-		return fs.ErrPermission
+		return v.refuse(p)
 	}
 	err := v.call.Host.Remove(p)
 	if err == nil {

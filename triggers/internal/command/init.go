@@ -33,7 +33,7 @@ type plan struct {
 	TmpSize   int64  // bytes
 	Tasks     uint64 // processes and threads
 	Scratch   string // the machine's directory for /tmp; empty to keep that in memory
-	ExecView  bool   // files of the view can be executed
+	ExecView  bool   // files of the view can be executed, as far as it allows
 	Network   network
 }
 
@@ -49,6 +49,8 @@ type message struct {
 	Error    string             `json:",omitempty"` // why the program did not start
 	Errno    syscall.Errno      `json:",omitempty"` // the cause of Error
 	Sandbox  bool               `json:",omitempty"` // the sandbox failed, not the start of the program
+
+	Discarded Discarded `json:",omitzero"`
 }
 
 // maxMessage limits an encoded message, in bytes.
@@ -135,5 +137,6 @@ func runProgram(result *message) error {
 	if result.Status, err = awaitProgram(pid); err != nil {
 		return fmt.Errorf("wait for %s: %w", p.File, err)
 	}
+	result.Discarded = findDiscarded(p.Binds)
 	return nil
 }

@@ -36,6 +36,8 @@ type Spec struct {
 	Args, Env   []string
 	Dir         string
 	Paths, From []string
+	Results     string
+	State       string
 	Stdin       bool // Process.Next asks for input
 	Combined    bool // standard error goes to standard output
 
@@ -126,16 +128,17 @@ func (l *Launcher) start(file string, spec *Spec, call Call) (*Process, error) {
 		File: file, Args: append([]string{file}, spec.Args[1:]...), Dir: cmp.Or(spec.Dir, "/tmp"),
 		Env: environment(spec.Env, call.Limits.Memory), Binds: l.Policy.binds(len(spec.TCP) > 0),
 		TmpSize: call.Limits.Memory, Tasks: maxTasks(),
-		Network: planNetwork(spec.Loopback, spec.TCP), ExecView: script.IsProgramFile(spec.Args[0]),
+		Network: planNetwork(spec.Loopback, spec.TCP),
 	}
 	plan.UID, plan.UserNS = chooseUser()
 	scope, err := scopeOf(spec, plan.Binds, call)
 	if err != nil {
 		return nil, err
 	}
+	plan.ExecView = scope.program != "" || scope.named[wake.FilesDir]
 	p := &Process{limits: call.Limits, scratchLimit: spec.Scratch, done: make(chan struct{})}
 	p.relay = newRelay(call, p.fail)
-	p.view = newView(call, scope, spec.From, uint32(plan.UID), plan.Binds, p.fail)
+	p.view = newView(call, scope, spec, uint32(plan.UID), plan.Binds, p.fail)
 	if err := l.spawn(p, plan, spec); err != nil {
 		p.release()
 		return nil, &SandboxError{err}

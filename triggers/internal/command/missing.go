@@ -15,14 +15,25 @@ import (
 var (
 	complaint = regexp.MustCompile(
 		`(?i)no such file|not found|not exist|(cannot|can't|could not|unable to|failed to) (open|find|read|load)`)
+	noModule  = regexp.MustCompile(`No module named|there is no package called|Cannot find module|Can't locate \S+ in @INC`)
+	noNetwork = regexp.MustCompile(
+		`(?i)could not resolve host|failure in name resolution|name or service not known|network is unreachable|` +
+			`address family not supported|couldn't connect to server|urlopen error`)
 	machinePath = regexp.MustCompile(`(?:^|[^\w./*-])(/(?:etc|opt|srv|var)(?:/[\w.+@-]*\w)+)`)
 )
 
 // Advice returns what to add to the error of a program, if that complains about a path of the
-// machine that the sandbox lacks. Otherwise it returns "".
+// machine, a module or the network, which the sandbox lacks. Otherwise it returns "".
 func (p *Policy) Advice(failure string) string {
 	// wake.ExitError joins the last lines of standard error in this way.
 	for _, line := range slices.Backward(strings.Split(failure, " / ")) {
+		switch {
+		case noModule.MatchString(line):
+			return "; programs have only the modules below /usr, and those that //wake:files declares: install it " +
+				"there, or start the node with --allow-run python3=/opt/venv/bin/python --run-path /opt/venv"
+		case noNetwork.MatchString(line):
+			return "; a program reaches only the servers that its function declares with //wake:allow tcp HOST:PORT"
+		}
 		if !complaint.MatchString(line) {
 			continue
 		}

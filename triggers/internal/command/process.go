@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -31,6 +32,7 @@ type Process struct {
 
 	done   chan struct{} // closed when no process, mount or open file is left
 	result message       // valid after done
+	notes  []string      // of the view; valid after done
 
 	mu    sync.Mutex // a leaf lock
 	usage Usage
@@ -95,6 +97,18 @@ func (p *Process) Wait() (wake.Exit, error) {
 	return exit, p.result.err()
 }
 
+// Notes says where the sandbox has made a difference that the program may have overlooked. Each
+// note follows the program's name. Wait must have returned.
+func (p *Process) Notes() []string {
+	if d := p.Discarded(); d.Count > 0 {
+		return append(slices.Clip(p.notes), d.Note())
+	}
+	return p.notes
+}
+
+// Discarded returns the files that the program has left in its /tmp. Wait must have returned.
+func (p *Process) Discarded() Discarded { return p.result.Discarded }
+
 // supervise serves and samples the sandbox until it has ended, and cleans up.
 func (p *Process) supervise() {
 	defer close(p.done)
@@ -110,7 +124,7 @@ func (p *Process) supervise() {
 		case p.result.Destination != "":
 			p.relay.serve(fds[0], p.result.Destination)
 		case len(fds) == 1:
-			serving.Go(func() { p.view.serve(fds[0]) })
+			serving.Go(func() { p.notes = p.view.serve(fds[0]) })
 		case len(fds) == 2:
 			defer unix.Close(fds[0])
 			defer unix.Close(fds[1])

@@ -14,6 +14,7 @@ import (
 type scope struct {
 	all      bool
 	program  string // the path of the program itself, if it is kept in the file system
+	results  string // a directory that the program may take for granted
 	givens   givens
 	named    map[string]bool            // paths that are visible, with everything below them
 	selected map[string][]string        // by path: the named paths that add options or a page to it
@@ -36,7 +37,7 @@ func namedPaths(spec *Spec) (list []string) {
 			list = append(list, arg)
 		}
 	}
-	for _, p := range append([]string{spec.Dir}, spec.Paths...) {
+	for _, p := range append([]string{spec.Dir, spec.Results}, spec.Paths...) {
 		list = append(list, path.Clean(p))
 	}
 	if slices.ContainsFunc(list, func(p string) bool { return within(p, wake.FilesDir) }) {
@@ -49,7 +50,7 @@ func namedPaths(spec *Spec) (list []string) {
 
 func newScope(paths []string) *scope {
 	s := &scope{
-		named: map[string]bool{}, patterns: map[string][]string{}, parents: map[string]bool{},
+		named: map[string]bool{wake.WorkDir: true}, patterns: map[string][]string{}, parents: map[string]bool{},
 		selected: map[string][]string{}, routes: map[string]map[string]bool{},
 	}
 	for _, p := range paths {
@@ -74,10 +75,11 @@ func scopeOf(spec *Spec, binds []bind, call Call) (*scope, error) {
 			paths = append(paths, p)
 		} else if _, err := call.Host.Stat(p, false); err == nil && p != covering[i] {
 			return nil, errorf(fs.ErrInvalid, "%q is hidden from programs, because their sandbox has its own %s; "+
-				"keep the file elsewhere, or pass it through Stdin", p, covering[i])
+				"keep the file elsewhere, such as in c.TempDir(), or pass it through Stdin", p, covering[i])
 		}
 	}
 	s := newScope(paths)
+	s.results = spec.Results
 	if program := spec.Args[0]; script.IsProgramFile(program) {
 		s.program = program
 		s.addRoute(program)
@@ -140,8 +142,8 @@ func (s *scope) namers(dir, name string) (list []string) {
 	return list
 }
 
-// leadsOn reports whether p is a directory on the way to a named path.
-func (s *scope) leadsOn(p string) bool { return len(s.routes[p]) > 0 }
+// leadsOn reports whether p is a directory on the way to a named path, or to the results.
+func (s *scope) leadsOn(p string) bool { return len(s.routes[p]) > 0 || p == s.results }
 
 const digits = "0123456789"
 

@@ -34,8 +34,11 @@ type view struct {
 	open      int                 // files that are open in the Host
 	writers   int                 // those among them that are open for writing
 	hidden    []string            // paths outside the scope that the program looked for
-	concealed map[string]bool     // implied paths that it must not see; true if it may replace one
-	failed    bool                // every further change is refused
+	misses    misses
+	state     state
+	held      map[string]bool // the sources that the Host remembers; see holdSources
+	concealed map[string]bool // implied paths that it must not see; true if it may replace one
+	failed    bool            // every further change is refused
 }
 
 // node is a file or directory that the kernel knows.
@@ -52,10 +55,13 @@ type node struct {
 	mountPoint bool   // it belongs to the sandbox, not to the Host
 	target     string // of a symbolic link that belongs to the sandbox
 
+	overlay *overlay // set if it shows the state directory too
+
 	file    wake.HostFile // shared by all descriptors
 	flag    wake.OpenFlag
 	opens   int
 	created bool        // by this program; not set for a directory on the way
+	read    bool        // the program has read its content
 	written bool        // its content has changed
 	pending wake.Change // applied at the last close, since a file made read-only may still be written
 }
@@ -67,12 +73,12 @@ type entry struct {
 }
 
 // newView returns the view for a program. fail ends the program with an error.
-func newView(call Call, s *scope, from []string, owner uint32, binds []bind, fail func(error)) *view {
+func newView(call Call, s *scope, spec *Spec, owner uint32, binds []bind, fail func(error)) *view {
 	v := &view{
-		RawFileSystem: fuse.NewDefaultRawFileSystem(), call: call, scope: s, from: from,
+		RawFileSystem: fuse.NewDefaultRawFileSystem(), call: call, scope: s, from: spec.From,
 		owner: fuse.Owner{Uid: owner, Gid: owner}, fail: fail, started: time.Now(),
 		nodes: []*node{nil}, byIno: map[uint64]*node{}, listings: map[uint64]*listing{},
-		concealed: map[string]bool{},
+		concealed: map[string]bool{}, held: map[string]bool{}, state: state{dir: spec.State},
 	}
 	v.add(nil, "", v.emptyDir()).visible = s.all
 	for _, dir := range ownDirs {
@@ -86,8 +92,10 @@ func newView(call Call, s *scope, from []string, owner uint32, binds []bind, fai
 	return v
 }
 
+func (v *view) root() *node { return v.nodes[fuse.FUSE_ROOT_ID] }
+
 func (v *view) addMountPoint(b bind) {
-	n := v.nodes[fuse.FUSE_ROOT_ID]
+	n := v.root()
 	for name := range strings.SplitSeq(b.Path[1:], "/") {
 		if n.children[name] == nil {
 			child := v.add(n, name, v.emptyDir())
@@ -159,6 +167,9 @@ func (n *node) path() string {
 
 // below returns the path of a name in a directory, or "" if the directory has been removed.
 func (n *node) below(name string) string {
+	if n.overlay != nil && !n.overlay.own[name] {
+		return path.Join(n.overlay.rest, name)
+	}
 	if dir := n.path(); dir != "" {
 		return path.Join(dir, name)
 	}
@@ -171,10 +182,11 @@ func (v *view) find(dir *node, name string) (*node, error) {
 	if n := dir.children[name]; n != nil {
 		return n, nil
 	}
+	v.preferCopy(dir, name)
 	p := dir.below(name)
 	namers := v.scope.namers(dir.path(), name)
 	program := p == v.scope.program
-	visible := dir.visible || len(namers) > 0 || program
+	visible := dir.visible || len(namers) > 0 || program || p == wake.WorkDir
 	if p == "" || !visible && !v.scope.leadsOn(p) {
 		v.noteHidden(p)
 		return nil, nil
@@ -204,22 +216,7 @@ func (v *view) find(dir *node, name string) (*node, error) {
 	n := v.add(dir, name, a)
 	n.visible, n.missing = n.visible || visible, missing
 	n.implied, n.program = implied, n.program || program
-	return n, nil
-}
-
-// maxHidden is how many hidden paths are reported.
-const maxHidden = 5
-
-// systemDirs are where programs look for optional settings and data. That is not worth reporting.
-var systemDirs = []string{
-	"/sys", "/selinux", "/var", "/run", "/opt", "/root", "/system", "/lib32", "/libx32", "/lib64",
-}
-
-func (v *view) noteHidden(p string) {
-	system := slices.ContainsFunc(systemDirs, func(dir string) bool { return within(p, dir) })
-	if p != "" && !system && !slices.Contains(v.hidden, p) {
-		v.hidden = append(v.hidden[max(0, len(v.hidden)+1-maxHidden):], p) // keep the last ones
-	}
+	return n, v.overlayState(n)
 }
 
 // abort ends the program, and makes its command fail with err unless that is nil.

@@ -2,10 +2,8 @@ package command
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
-	"slices"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -34,11 +32,12 @@ func (v *view) Create(_ <-chan struct{}, in *fuse.CreateIn, name string, out *fu
 	defer restore()
 	f, a, err := v.call.Host.Open(p, readWrite|wake.OpenCreate|wake.OpenExcl, perm|0o600)
 	if err != nil {
-		return v.status(err)
+		return v.status(v.noteReadOnly(p, err))
 	}
 	n := v.add(dir, name, a)
 	n.visible, n.created, n.written, n.opens = true, true, true, 1
 	v.attach(n, f, readWrite)
+	v.noteCreated(n)
 	if perm|0o600 != perm {
 		perm = a.Mode.Perm()&^0o600 | perm&0o600
 		n.attr.Mode, n.pending.Mode = perm, &perm
@@ -65,8 +64,14 @@ func (v *view) useUmask(mode, umask uint32) (perm fs.FileMode, restore func()) {
 
 func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	n, flag := v.nodes[in.NodeId], wake.OpenRead
+	if in.Flags&openToExecute != 0 && !v.mayExecute(n) {
+		return fuse.EACCES
+	}
 	if in.Flags&unix.O_ACCMODE != unix.O_RDONLY {
 		if err := n.mayChange(); err != nil {
+			return v.status(err)
+		}
+		if err := v.copyUp(n); err != nil {
 			return v.status(err)
 		}
 		flag = readWrite
@@ -77,7 +82,7 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 			err = v.reopen(n, wake.OpenWrite) // it may write the file, but not read it
 		}
 		if err != nil {
-			return v.status(err)
+			return v.status(v.noteReadOnly(n.path(), err))
 		}
 	}
 	n.opens++
@@ -86,6 +91,15 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 		out.OpenFlags = fuse.FOPEN_DIRECT_IO
 	}
 	return fuse.OK
+}
+
+// openToExecute is the kernel's FMODE_EXEC, which it passes among the flags of an open.
+const openToExecute = 0x20
+
+// mayExecute reports whether a file can be executed. The mount allows that only for a program that
+// is kept in the file system, or that has the function's own files.
+func (v *view) mayExecute(n *node) bool {
+	return v.scope.program != "" || within(n.path(), wake.FilesDir) || v.inState(n.path())
 }
 
 // reopen opens a file in the Host, in place of the handle that its node has.
@@ -158,6 +172,7 @@ func (v *view) Read(_ <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadRe
 	if n.file == nil || v.failed {
 		return nil, fuse.EIO
 	}
+	n.read = true
 	got, err := n.file.ReadAt(buf[:in.Size], int64(in.Offset))
 	if err != nil && err != io.EOF {
 		v.lost(n, "read", err)
@@ -198,12 +213,24 @@ func (v *view) FsyncDir(<-chan struct{}, *fuse.FsyncIn) fuse.Status { return fus
 func (v *view) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
 	n := v.nodes[in.NodeId]
 	err := n.mayChange()
+	if err == nil && changesFile(n, in) {
+		err = v.copyUp(n)
+	}
 	if err == nil && n.attr.Mode&fs.ModeSymlink == 0 { // the Host would follow a link
 		err = v.change(n, in)
 	}
 	out.SetTimeout(cacheTimeout)
 	v.fillAttr(n, &out.Attr)
 	return v.status(err)
+}
+
+// changesFile reports whether a request sets another size, mode or time of modification.
+func changesFile(n *node, in *fuse.SetAttrIn) bool {
+	size, setsSize := in.GetSize()
+	mode, setsMode := in.GetMode()
+	mtime, setsTime := in.GetMTime()
+	return setsSize && int64(size) != n.attr.Size || setsMode && fs.FileMode(mode).Perm() != n.attr.Mode.Perm() ||
+		setsTime && !mtime.Equal(n.attr.ModTime)
 }
 
 func (v *view) change(n *node, in *fuse.SetAttrIn) error {
@@ -245,7 +272,7 @@ func (v *view) applyPending(n *node) error {
 type truncater interface{ Truncate(size int64) error }
 
 func (v *view) truncate(n *node, size int64) error {
-	overwrite := size == 0 && len(v.from) > 0 && !n.created && len(n.names) == 1
+	overwrite := size == 0 && len(v.from) > 0 && !n.created && len(n.names) == 1 && !v.inState(n.path())
 	if size == n.attr.Size && !overwrite {
 		return nil
 	}
@@ -263,66 +290,6 @@ func (v *view) truncate(n *node, size int64) error {
 	}
 	if err == nil {
 		n.attr.Size, n.written = size, true
-	}
-	return err
-}
-
-// recreate empties an earlier result as wake.Context.CreateFrom does. That replaces the file if it
-// has other names, or if a user who must not read the result could have it open.
-func (v *view) recreate(n *node) error {
-	flag := n.flag
-	v.detach(n)
-	w, err := v.context().CreateFrom(n.path(), v.from...)
-	if err == nil {
-		err = w.Close()
-	}
-	if err == nil && flag != 0 {
-		err = v.reopen(n, flag)
-	}
-	delete(v.byIno, n.attr.Ino)
-	n.created = true
-	return v.abort(err)
-}
-
-func (v *view) context() *wake.Context { return wake.NewContext(v.call.Host, wake.Invocation{}) }
-
-// finish closes what the kernel has not released, and applies wake.Cmd.From.
-func (v *view) finish() {
-	for _, n := range v.nodes[1:] {
-		v.detach(n)
-		if v.failed {
-			continue
-		}
-		v.lost(n, "change", v.applyPending(n))
-		if len(v.from) > 0 && (n.written || n.created) && n.path() != "" {
-			if err := v.inherit(n); err != nil {
-				_ = v.abort(fmt.Errorf("give %s the permissions of its sources: %w", n.path(), err))
-			}
-		}
-	}
-}
-
-// linkOwner is an optional interface of a wake.Host.
-type linkOwner interface {
-	Lchown(path string, uid, gid uint32) error
-}
-
-// inherit gives a result the owner and permissions of its sources. A symbolic link gets the owner
-// of the first: functions follow a link of root's anywhere, and whoever owns its directory can move
-// it.
-func (v *view) inherit(n *node) error {
-	if n.attr.Mode&fs.ModeSymlink == 0 {
-		return v.context().Inherit(n.path(), v.from...)
-	}
-	host, ok := v.call.Host.(linkOwner)
-	i := slices.IndexFunc(v.from, v.scope.givens.exists)
-	if !ok || i < 0 {
-		return nil
-	}
-	source := v.scope.givens.attrs[v.from[i]]
-	err := host.Lchown(n.path(), source.UID, source.GID)
-	if errors.Is(err, fs.ErrPermission) { // only root can give it away
-		return nil
 	}
 	return err
 }

@@ -43,8 +43,7 @@ func (v *view) mayName(dir *node, name string) (string, error) {
 	case within(p, scriptDir):
 		return "", wake.ErrReadOnly
 	case !dir.visible && !v.scope.parents[dir.path()]:
-		v.noteHidden(p)
-		return "", fs.ErrPermission
+		return "", v.refuse(p)
 	}
 	if err := v.countOp(); err != nil {
 		return "", err
@@ -58,11 +57,13 @@ func (v *view) mayName(dir *node, name string) (string, error) {
 	if !dir.visible && !v.scope.sees(dir.path(), name) {
 		// It must not replace what it does not see.
 		if _, err := v.call.Host.Stat(p, false); err == nil {
-			v.noteHidden(p)
-			return "", fs.ErrPermission
+			return "", v.refuse(p)
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return "", err
 		}
+	}
+	if dir.overlay != nil && v.inState(p) {
+		return p, v.makeState(dir.overlay)
 	}
 	return p, v.makeDir(dir)
 }
@@ -99,7 +100,7 @@ func (v *view) mkdirImplied(p string) error {
 func (v *view) newName(dir uint64, name string, out *fuse.EntryOut, create func(p string) error) fuse.Status {
 	p, err := v.mayName(v.nodes[dir], name)
 	if err == nil {
-		err = create(p)
+		err = v.noteReadOnly(p, create(p))
 	}
 	if err != nil {
 		return v.status(err)
@@ -137,6 +138,9 @@ func (v *view) Link(_ <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.E
 	if old.mayChange() != nil || !old.attr.Mode.IsRegular() || old.path() == "" {
 		return fuse.EPERM
 	}
+	if crossesWork(old.path(), v.nodes[in.NodeId].below(name)) {
+		return fuse.EXDEV
+	}
 	return v.newName(in.NodeId, name, out, func(p string) error {
 		if old.created && len(v.from) > 0 { // a file with several names cannot change its owner
 			if err := v.inherit(old); err != nil {
@@ -146,6 +150,9 @@ func (v *view) Link(_ <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.E
 		return v.call.Host.Link(old.path(), p)
 	})
 }
+
+// crossesWork reports whether just one of two paths is in the work folder.
+func crossesWork(a, b string) bool { return within(a, wake.WorkDir) != within(b, wake.WorkDir) }
 
 // Readlink refuses a link that the Host would not follow, because the kernel is about to.
 func (v *view) Readlink(_ <-chan struct{}, h *fuse.InHeader) ([]byte, fuse.Status) {
@@ -178,6 +185,9 @@ func (v *view) mayRemove(dir *node, name string) (*node, error) {
 	if err := v.countOp(); err != nil {
 		return nil, err
 	}
+	if err := v.holdSources(n); err != nil {
+		return nil, err
+	}
 	return n, v.makeDir(n)
 }
 
@@ -185,7 +195,7 @@ func (v *view) Unlink(_ <-chan struct{}, h *fuse.InHeader, name string) fuse.Sta
 	dir := v.nodes[h.NodeId]
 	_, err := v.mayRemove(dir, name)
 	if err == nil {
-		err = v.call.Host.Remove(dir.below(name))
+		err = v.noteReadOnly(dir.below(name), v.call.Host.Remove(dir.below(name)))
 	}
 	if err == nil {
 		dir.remove(name)
@@ -202,6 +212,14 @@ func (v *view) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newName str
 		return fuse.EINVAL
 	}
 	from, to := v.nodes[in.NodeId], v.nodes[in.Newdir]
+	if crossesWork(from.below(oldName), to.below(newName)) {
+		return fuse.EXDEV
+	}
+	// What leaves the state directory must be copied, so that all of it becomes a result.
+	if n := from.children[oldName]; n != nil && !n.created && v.inState(n.path()) && !v.inState(to.below(newName)) {
+		return fuse.EXDEV
+	}
+
 	n, err := v.mayRemove(from, oldName)
 	if err != nil {
 		return v.status(err)
@@ -209,9 +227,17 @@ func (v *view) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newName str
 	if n.attr.Mode&fs.ModeSymlink != 0 && !to.visible { // it would lead to what is hidden there
 		return fuse.EPERM
 	}
+	if old := to.children[newName]; old != nil {
+		if err := v.copyUp(old); err != nil {
+			return v.status(err)
+		}
+	}
 	p, err := v.mayName(to, newName)
 	if err == nil {
-		err = v.call.Host.Rename(from.below(oldName), p)
+		err = v.holdSources(to.children[newName])
+	}
+	if err == nil {
+		err = v.noteReadOnly(p, v.call.Host.Rename(from.below(oldName), p))
 	}
 	if err == nil {
 		from.unlink(oldName)
@@ -274,9 +300,17 @@ func (v *view) rewind(l *listing) {
 		_, _ = v.find(dir, name) // what cannot be looked up is not listed
 	}
 	*l = listing{dir: dir, local: map[string]bool{}, done: !dir.visible || dir.path() == ""}
+	if !dir.visible {
+		record(&v.misses.listed, dir.path())
+	}
+	if dir.overlay != nil {
+		for _, name := range slices.Collect(maps.Keys(dir.overlay.own)) {
+			_, _ = v.find(dir, name)
+		}
+	}
 	l.page = []fuse.DirEntry{{Name: ".", Mode: unix.S_IFDIR}, {Name: "..", Mode: unix.S_IFDIR}}
 	for _, name := range slices.Sorted(maps.Keys(dir.children)) {
-		if n := dir.children[name]; l.done || n.missing {
+		if n := dir.children[name]; l.done || n.missing || dir.overlay != nil && dir.overlay.own[name] {
 			l.page, l.local[name] = append(l.page, fuse.DirEntry{Name: name, Mode: fileType(n.attr.Mode)}), true
 		}
 	}
@@ -286,8 +320,12 @@ func (v *view) nextPage(l *listing) error {
 	if err := v.countOp(); err != nil {
 		return err
 	}
-	attrs, err := v.call.Host.ReadDir(l.dir.path(), l.after, pageSize)
-	if err != nil && !(l.dir.missing && errors.Is(err, fs.ErrNotExist)) {
+	p, mayLack := l.dir.path(), l.dir.missing
+	if l.dir.overlay != nil {
+		p, mayLack = l.dir.overlay.rest, true
+	}
+	attrs, err := v.call.Host.ReadDir(p, l.after, pageSize)
+	if err != nil && !(mayLack && errors.Is(err, fs.ErrNotExist)) {
 		return err
 	}
 	l.first, l.page, l.done = l.first+uint64(len(l.page)), l.page[:0], len(attrs) == 0

@@ -20,8 +20,8 @@ type fuseBuffers struct{ in, out [maxTransfer + 8<<10]byte }
 var bufferPool = sync.Pool{New: func() any { return new(fuseBuffers) }}
 
 // serve answers the kernel's requests in turn, until the last process of the sandbox has gone and
-// the mount with it. It closes fd.
-func (v *view) serve(fd int) {
+// the mount with it. It closes fd, and returns the notes for the call's log.
+func (v *view) serve(fd int) (notes []string) {
 	protocol := fuse.NewProtocolServer(v, &fuse.MountOptions{
 		MaxWrite: maxTransfer, MaxBackground: 16, ExtraCapabilities: fuse.CAP_WRITEBACK_CACHE | fuse.CAP_DONT_MASK,
 		DisableReadDirPlus: true, EnableSymlinkCaching: true, ExplicitDataCacheControl: true,
@@ -57,6 +57,7 @@ func (v *view) serve(fd int) {
 	v.call.Lock.Lock()
 	defer v.call.Lock.Unlock()
 	v.finish()
+	return v.notes()
 }
 
 // errorReply writes the reply to a request that could not be parsed, and returns its size. Both

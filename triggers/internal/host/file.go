@@ -63,11 +63,12 @@ func (f *File) WriteAt(p []byte, off int64) (int, error) {
 
 // Share is the optional method of a wake.HostFile.
 func (f *File) Share(src wake.HostFile, size int64) (int64, error) {
-	if own, ok := src.(ownFile); ok { // it has no stripes, and is small
-		return io.Copy(io.NewOffsetWriter(f, 0), io.NewSectionReader(own, 0, size))
-	}
 	from, ok := src.(*File)
-	if !ok || from.flag&wake.OpenRead == 0 || f.flag&wake.OpenWrite == 0 {
+	if !ok { // the function's own files and those of its work folder have no stripes
+		buf := make([]byte, max(1, min(size, 1<<20)))
+		return io.CopyBuffer(io.NewOffsetWriter(f, 0), io.NewSectionReader(src, 0, size), buf)
+	}
+	if from.flag&wake.OpenRead == 0 || f.flag&wake.OpenWrite == 0 {
 		return 0, iofs.ErrPermission
 	}
 	n, err := client.CopyRange(f.h.ctx, from.f, 0, f.f, 0, size)

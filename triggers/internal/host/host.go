@@ -5,8 +5,9 @@
 // Its user then commits the result of Fold while it holds the locks of LockClaims, or calls
 // Abandon, and closes the View. A Resolver keeps symbolic links from leading a function to other
 // users' files, and fence.go a confined function within its folders. ownfiles.go serves the files
-// of the function's version. claims.go keeps programs away from databases that a mount has in use.
-// results.go lets package result give derived files their permissions.
+// of the function's version, and work.go its work folder. claims.go keeps programs away from
+// databases that a mount has in use. results.go and origins.go let package result give derived
+// files their permissions. peek.go looks at what a program was not shown.
 package host
 
 import (
@@ -40,6 +41,8 @@ type Host struct {
 	cred  fs.Cred
 	clock func() int64
 	own   *ownFiles // nil if the function has none
+	work  workFolder
+	held  map[string][]origin // by path; see HoldSource
 	// umask is that of a program, while it creates a file or directory.
 	umask uint32
 	// paths resolves every path of the function; the client's own methods follow any link.

@@ -59,6 +59,9 @@ func (o *ownFiles) stat(name string) (wake.Attr, error) {
 	}
 	if text, ok := o.file(name); ok {
 		a.Size = int64(len(text))
+		if strings.HasPrefix(text, "#!") { // a version has no modes
+			a.Mode = 0o755
+		}
 		return a, nil
 	}
 	if len(o.entries(name)) == 0 {

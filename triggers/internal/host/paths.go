@@ -8,11 +8,15 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/memfs"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // Stat implements wake.Host.
 func (h *Host) Stat(name string, follow bool) (wake.Attr, error) {
+	if h.inWork(name) {
+		return h.workFiles().Stat(name, follow)
+	}
 	if h.own.has(name) {
 		return h.own.stat(name)
 	}
@@ -36,6 +40,9 @@ func (h *Host) Stat(name string, follow bool) (wake.Attr, error) {
 
 // ReadDir implements wake.Host.
 func (h *Host) ReadDir(name, after string, limit int) ([]wake.Attr, error) {
+	if h.inWork(name) {
+		return h.workFiles().ReadDir(name, after, limit)
+	}
 	if h.own.has(name) {
 		return h.own.readDir(name, after, limit)
 	}
@@ -66,6 +73,9 @@ func (h *Host) ReadDir(name, after string, limit int) ([]wake.Attr, error) {
 
 // Open implements wake.Host.
 func (h *Host) Open(name string, flag wake.OpenFlag, perm iofs.FileMode) (wake.HostFile, wake.Attr, error) {
+	if h.inWork(name) {
+		return h.workFiles().Open(name, flag, perm&^iofs.FileMode(h.umask))
+	}
 	if h.own.has(name) {
 		return h.own.open(name, flag)
 	}
@@ -181,6 +191,9 @@ func (h *Host) Mkdir(name string, perm iofs.FileMode) error {
 }
 
 func (h *Host) mkdir(name string, mode, umask uint32) error {
+	if h.inWork(name) {
+		return h.workFiles().Mkdir(name, toMode(mode&^umask))
+	}
 	return h.atNew(makeDir, name, func(dir fs.Ino, base string) error {
 		a, err := h.c.Make(h.ctx, &h.cred, &fs.Create{Parent: dir, Name: base, Mode: fs.ModeDir | mode, Umask: umask})
 		if err == nil {
@@ -192,6 +205,9 @@ func (h *Host) mkdir(name string, mode, umask uint32) error {
 
 // Remove implements wake.Host.
 func (h *Host) Remove(name string) error {
+	if h.inWork(name) {
+		return h.workFiles().Remove(name)
+	}
 	return h.at(change, name, func(dir fs.Ino, base string) error {
 		a, err := h.c.Lookup(h.ctx, dir, base)
 		if err == nil {
@@ -206,6 +222,9 @@ func (h *Host) Remove(name string) error {
 
 // Rename implements wake.Host.
 func (h *Host) Rename(oldName, newName string) error {
+	if h.inWork(oldName) || h.inWork(newName) {
+		return h.withinWork((*memfs.FS).Rename, oldName, newName)
+	}
 	return h.at(change, oldName, func(from fs.Ino, base string) error {
 		to, newBase, err := h.paths.parentFor(h.ctx, change, newName)
 		if err == nil {
@@ -220,6 +239,9 @@ func (h *Host) Rename(oldName, newName string) error {
 
 // Symlink implements wake.Host.
 func (h *Host) Symlink(target, name string) error {
+	if h.inWork(name) {
+		return h.symlinkInWork(target, name)
+	}
 	return h.atNew(change, name, func(dir fs.Ino, base string) error {
 		_, err := h.c.Make(h.ctx, &h.cred, &fs.Create{Parent: dir, Name: base, Mode: fs.ModeSymlink | 0o777, Target: target})
 		return err
@@ -228,6 +250,9 @@ func (h *Host) Symlink(target, name string) error {
 
 // Readlink implements wake.Host.
 func (h *Host) Readlink(name string) (string, error) {
+	if h.inWork(name) {
+		return h.workFiles().Readlink(name)
+	}
 	if h.own.has(name) {
 		return "", h.own.ifExists(name, iofs.ErrInvalid)
 	}
@@ -241,6 +266,9 @@ func (h *Host) Readlink(name string) (string, error) {
 
 // Link implements wake.Host.
 func (h *Host) Link(oldName, newName string) error {
+	if h.inWork(oldName) || h.inWork(newName) {
+		return h.withinWork((*memfs.FS).Link, oldName, newName)
+	}
 	a, err := h.paths.resolveFor(h.ctx, change, oldName, false)
 	if err != nil {
 		return toScript(err)
@@ -253,6 +281,9 @@ func (h *Host) Link(oldName, newName string) error {
 
 // SetAttr implements wake.Host.
 func (h *Host) SetAttr(name string, ch wake.Change) error {
+	if h.inWork(name) {
+		return h.workFiles().SetAttr(name, ch)
+	}
 	a, err := h.paths.resolveFor(h.ctx, change, name, true)
 	if err != nil {
 		return toScript(err)
@@ -285,6 +316,9 @@ func (h *Host) SetUmask(mask iofs.FileMode) { h.umask = uint32(mask) }
 
 // Lchown gives a symbolic link that a program has created to the owner of its sources.
 func (h *Host) Lchown(name string, uid, gid uint32) error {
+	if h.inWork(name) {
+		return nil
+	}
 	a, err := h.paths.resolveFor(h.ctx, change, name, false)
 	if err == nil {
 		_, err = h.c.SetAttr(h.ctx, &h.cred, &fs.SetAttr{Ino: a.Ino, Set: fs.SetUID | fs.SetGID, UID: uid, GID: gid})
@@ -294,6 +328,9 @@ func (h *Host) Lchown(name string, uid, gid uint32) error {
 
 // GetXattr implements wake.Host.
 func (h *Host) GetXattr(name, attr string) ([]byte, error) {
+	if h.inWork(name) {
+		return h.workFiles().GetXattr(name, attr)
+	}
 	if h.own.has(name) {
 		return nil, h.own.ifExists(name, wake.ErrNoXattr)
 	}
@@ -324,6 +361,9 @@ func (h *Host) RemoveXattr(name, attr string) error {
 }
 
 func (h *Host) setXattr(name string, op *fs.SetXattr) error {
+	if h.inWork(name) {
+		return wake.ErrNotSupported
+	}
 	a, err := h.paths.resolveFor(h.ctx, change, name, true)
 	if err != nil {
 		return toScript(err)
@@ -344,6 +384,9 @@ func (h *Host) setXattr(name string, op *fs.SetXattr) error {
 
 // ListXattr implements wake.Host.
 func (h *Host) ListXattr(name string) ([]string, error) {
+	if h.inWork(name) {
+		return h.workFiles().ListXattr(name)
+	}
 	if h.own.has(name) {
 		return nil, h.own.ifExists(name, nil)
 	}

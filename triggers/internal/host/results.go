@@ -3,7 +3,6 @@ package host
 import (
 	"errors"
 	iofs "io/fs"
-	"path"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
@@ -13,11 +12,17 @@ import (
 
 // CreateResult serves wake.Context.CreateFrom; see result.Deriver.Create.
 func (h *Host) CreateResult(name string, from []string) (wake.HostFile, error) {
+	if h.inWork(name) {
+		return h.createInWork(name, from)
+	}
 	return h.deriver().Create(name, from)
 }
 
 // RestrictResult serves wake.Context.Inherit; see result.Deriver.Restrict.
 func (h *Host) RestrictResult(name string, from []string) error {
+	if h.inWork(name) {
+		return h.restrictInWork(name, from)
+	}
 	return h.deriver().Restrict(name, from)
 }
 
@@ -36,7 +41,16 @@ func (h *Host) deriver() *result.Deriver {
 }
 
 // Barriers implements result.Files.
-func (h *Host) Barriers(source, name string) ([]result.Inode, error) {
+func (h *Host) Barriers(source, name string) ([][]result.Inode, error) {
+	if h.remembered(source) {
+		return h.rememberedBarriers(source, name)
+	}
+	barriers, err := h.presentBarriers(source, name)
+	return [][]result.Inode{barriers}, err
+}
+
+// presentBarriers is Barriers for the file that is at source now.
+func (h *Host) presentBarriers(source, name string) ([]result.Inode, error) {
 	if h.own.has(source) {
 		file, err := h.Inode(source)
 		return []result.Inode{file}, err
@@ -49,10 +63,7 @@ func (h *Host) Barriers(source, name string) ([]result.Inode, error) {
 	if err != nil {
 		return nil, toScript(err)
 	}
-	to, err := h.paths.Trail(h.ctx, path.Dir(name), true)
-	if err != nil && fs.KindOf(err) != fs.KindNotFound {
-		to = nil // no directory counts as shared; writing the result reports the error
-	}
+	to := h.trailAbove(name)
 	dirs := from[:len(from)-1]
 	for i := 0; len(dirs) > 0 && i < len(to) && dirs[0].Ino == to[i].Ino; i++ {
 		dirs = dirs[1:]
@@ -70,7 +81,7 @@ func (h *Host) Barriers(source, name string) ([]result.Inode, error) {
 
 // Guards is Barriers for programs. Each mode has only what the inode's ACL grants to a whole class.
 func (h *Host) Guards(file, other string) ([]wake.Attr, error) {
-	barriers, err := h.Barriers(file, other)
+	barriers, err := h.presentBarriers(file, other)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +154,7 @@ func (h *Host) SetACL(name string, list acl.List) error {
 // MakeDir creates one directory as mkdir(1) does with a umask of 022, so that a default ACL decides
 // who may change it. With forResult, it is MakeResultDir.
 func (h *Host) MakeDir(name string, forResult bool) error {
-	if forResult {
+	if forResult && !h.inWork(name) {
 		return h.MakeResultDir(name)
 	}
 	return h.mkdir(name, 0o777, 0o022)

@@ -28,8 +28,9 @@ type Inode struct {
 type Files interface {
 	wake.Host
 	// Barriers returns source, following symbolic links, and then the directories above it that do
-	// not contain result. result need not exist.
-	Barriers(source, result string) ([]Inode, error)
+	// not contain result. result need not exist. A source that stands for others, as a file in the
+	// work folder does, has one such list for each.
+	Barriers(source, result string) ([][]Inode, error)
 	// Inode returns a file or directory, following symbolic links.
 	Inode(name string) (Inode, error)
 	// SetACL replaces an access ACL, and with it the permission bits.

@@ -47,22 +47,15 @@ func (d *Deriver) sourcesOf(name string, from []string) (*sources, error) {
 	s := &sources{account: remembering(d.Account)}
 	seen := map[string]bool{} // many sources have few different permissions
 	for _, source := range from {
-		inodes, err := d.Files.Barriers(source, name)
+		chains, err := d.Files.Barriers(source, name)
 		if source == name && d.isUnwritten(name, err) {
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		for i, n := range inodes {
-			b := barrier{Inode: n, need: maySearch, sourceOwner: inodes[0].UID}
-			if i == 0 {
-				b.need = mayRead
-			}
-			if key := fmt.Sprint(b.need, b.sourceOwner, b.UID, b.GID, b.Mode, b.ACL); !seen[key] {
-				seen[key] = true
-				s.barriers = append(s.barriers, b)
-			}
+		for _, inodes := range chains {
+			s.add(inodes, seen)
 		}
 	}
 	if len(s.barriers) == 0 {
@@ -72,6 +65,20 @@ func (d *Deriver) sourcesOf(name string, from []string) (*sources, error) {
 		return nil, err
 	}
 	return s, s.chooseOwner(d.UID)
+}
+
+// add adds a source and the directories above it, unless equal barriers have been seen.
+func (s *sources) add(inodes []Inode, seen map[string]bool) {
+	for i, n := range inodes {
+		b := barrier{Inode: n, need: maySearch, sourceOwner: inodes[0].UID}
+		if i == 0 {
+			b.need = mayRead
+		}
+		if key := fmt.Sprint(b.need, b.sourceOwner, b.UID, b.GID, b.Mode, b.ACL); !seen[key] {
+			seen[key] = true
+			s.barriers = append(s.barriers, b)
+		}
+	}
 }
 
 // isUnwritten reports whether err, from a lookup of name, means that there is no earlier result:

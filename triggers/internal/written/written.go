@@ -21,6 +21,11 @@ func (l *List) Add(path string) {
 	}
 }
 
+// Has reports whether the list has a file at or below a path.
+func (l *List) Has(path string) bool {
+	return slices.ContainsFunc(l.paths, func(p string) bool { return p == path || strings.HasPrefix(p, path+"/") })
+}
+
 // Remove records that a name was removed.
 func (l *List) Remove(path string) {
 	l.paths = slices.DeleteFunc(l.paths, func(p string) bool { return p == path })

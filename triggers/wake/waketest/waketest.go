@@ -16,7 +16,6 @@ package waketest
 import (
 	"io/fs"
 	"path"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -94,12 +93,16 @@ func (w *World) Write(name, data string) {
 	}
 }
 
-// Files returns the contents of all regular files, by path, without those of Load.
+// Files returns the contents of all regular files, by path, without those of Load and of
+// the work folder.
 func (w *World) Files() map[string]string {
 	w.tb.Helper()
 	files := map[string]string{}
 	err := w.Walk("/", func(name string, info wake.FileInfo) error {
-		if info.Type() == fs.FileMode(0) && !strings.HasPrefix(name, wake.FilesDir+"/") {
+		if info.IsDir() && (name == wake.FilesDir || name == wake.WorkDir) {
+			return fs.SkipDir
+		}
+		if info.Type() == fs.FileMode(0) {
 			files[name] = w.Read(name)
 		}
 		return nil

@@ -46,6 +46,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"Remove":           reflect.ValueOf(wake.Remove),
 		"Rename":           reflect.ValueOf(wake.Rename),
 		"RetryAfter":       reflect.ValueOf(wake.RetryAfter),
+		"WorkDir":          reflect.ValueOf(constant.MakeFromLiteral("\"/.wakefs-work\"", token.STRING, 0)),
 
 		// type definitions
 		"Budget":         reflect.ValueOf((*wake.Budget)(nil)),

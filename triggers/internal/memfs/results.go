@@ -1,4 +1,4 @@
-package waketest
+package memfs
 
 import (
 	iofs "io/fs"
@@ -11,22 +11,22 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// CreateResult serves [wake.Context.CreateFrom]. Tests do not call it.
-func (h *Host) CreateResult(name string, from []string) (wake.HostFile, error) {
-	return h.deriver().Create(name, from)
+// CreateResult serves [wake.Context.CreateFrom].
+func (t *FS) CreateResult(name string, from []string) (wake.HostFile, error) {
+	return t.deriver().Create(name, from)
 }
 
-// RestrictResult serves [wake.Context.Inherit]. Tests do not call it.
-func (h *Host) RestrictResult(name string, from []string) error {
-	return h.deriver().Restrict(name, from)
+// RestrictResult serves [wake.Context.Inherit].
+func (t *FS) RestrictResult(name string, from []string) error {
+	return t.deriver().Restrict(name, from)
 }
 
-func (h *Host) deriver() *result.Deriver { return &result.Deriver{Files: resultFiles{h}} }
+func (t *FS) deriver() *result.Deriver { return &result.Deriver{Files: resultFiles{t}} }
 
-// resultFiles is a Host as result.Files.
-type resultFiles struct{ *Host }
+// resultFiles is an FS as result.Files.
+type resultFiles struct{ *FS }
 
-func (f resultFiles) Barriers(source, name string) ([]result.Inode, error) {
+func (f resultFiles) Barriers(source, name string) ([][]result.Inode, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	nodes, err := f.barriers(source, name)
@@ -34,7 +34,7 @@ func (f resultFiles) Barriers(source, name string) ([]result.Inode, error) {
 	for _, n := range nodes {
 		inodes = append(inodes, n.inode())
 	}
-	return inodes, err
+	return [][]result.Inode{inodes}, err
 }
 
 func (f resultFiles) Inode(name string) (result.Inode, error) {

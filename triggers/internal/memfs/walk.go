@@ -1,4 +1,4 @@
-package waketest
+package memfs
 
 import (
 	"errors"
@@ -9,14 +9,11 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// owner is the user and group of new files, including the symbolic links that a function creates.
-const owner = 1000
-
 // walk resolves name to its parent directory, its last element and its node, which is nil if it
 // does not exist. If follow is set, a symbolic link in the last element is followed. The parent of
 // the root is nil.
-func (h *Host) walk(name string, follow bool) (dir *node, last string, n *node, err error) {
-	w := walker{trail: []*node{h.root}}
+func (t *FS) walk(name string, follow bool) (dir *node, last string, n *node, err error) {
+	w := t.newWalker()
 	err = w.along(name, follow)
 	switch {
 	case err == nil && w.last == "":
@@ -34,7 +31,10 @@ type walker struct {
 	trail []*node // the nodes from the root down, excluding followed symbolic links
 	last  string  // name of the last node in trail, or of a final element missing from it
 	links int
+	owner uint32 // of the function
 }
+
+func (t *FS) newWalker() walker { return walker{trail: []*node{t.root}, owner: t.o.UID} }
 
 func (w *walker) end() *node { return w.trail[len(w.trail)-1] }
 
@@ -81,7 +81,7 @@ func (w *walker) through(link *node) error {
 	if w.links > maxLinks {
 		return wake.ErrLoop
 	}
-	foreign := link.attr.UID != 0 && link.attr.UID != owner
+	foreign := link.attr.UID != 0 && link.attr.UID != w.owner
 	if foreign && backtracks(link.target) {
 		return fs.ErrPermission
 	}
@@ -108,25 +108,24 @@ func backtracks(target string) bool {
 	return false
 }
 
-// Lchown sets the owner and group of a file without following a symbolic link. A test can use it to
-// create another user's link, which a function follows only to that user's files.
-func (h *Host) Lchown(name string, uid, gid uint32) error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	n, err := h.find(name, false)
+// Lchown sets the owner and group of a file without following a symbolic link.
+func (t *FS) Lchown(name string, uid, gid uint32) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n, err := t.find(name, false)
 	if err == nil {
 		n.attr.UID, n.attr.GID = uid, gid
-		h.changed(n)
+		t.changed(n)
 	}
 	return err
 }
 
 // Guards returns the attributes of source, followed by those of its parent directories that do not
 // contain result. A result of that source is for the users who pass all of them.
-func (h *Host) Guards(source, result string) ([]wake.Attr, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	nodes, err := h.barriers(source, result)
+func (t *FS) Guards(source, result string) ([]wake.Attr, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	nodes, err := t.barriers(source, result)
 	var guards []wake.Attr
 	for _, n := range nodes {
 		guards = append(guards, n.info(""))
@@ -135,8 +134,8 @@ func (h *Host) Guards(source, result string) ([]wake.Attr, error) {
 }
 
 // barriers returns the nodes whose attributes Guards returns.
-func (h *Host) barriers(source, result string) ([]*node, error) {
-	from, to := walker{trail: []*node{h.root}}, walker{trail: []*node{h.root}}
+func (t *FS) barriers(source, result string) ([]*node, error) {
+	from, to := t.newWalker(), t.newWalker()
 	if err := from.along(source, true); err != nil {
 		return nil, err
 	}

@@ -1,0 +1,171 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// A program may overlook that a file is missing or that a write has failed, and exit with 0. So the
+// view records where the sandbox has made a difference, and the call's log says so.
+
+const (
+	// maxMissed limits each list of misses. Programs look for few paths outside their scope.
+	maxMissed = 256
+	// maxNamed is how many paths one note names.
+	maxNamed = 3
+)
+
+// misses are what a program has asked for in vain.
+type misses struct {
+	sought   []string // paths outside its scope that it looked for; they need not exist
+	listed   []string // directories of which it was shown only a part
+	refused  []string // paths outside its scope that it tried to write
+	readOnly []string // the function's own files that it tried to write
+}
+
+func record(list *[]string, p string) {
+	if p != "" && len(*list) < maxMissed && !slices.Contains(*list, p) {
+		*list = append(*list, p)
+	}
+}
+
+// maxHidden is how many hidden paths an Exit has.
+const maxHidden = 5
+
+// systemDirs are where programs look for optional settings and data. That is not worth reporting.
+var systemDirs = []string{"/sys", "/selinux", "/var", "/run", "/system", "/lib32", "/libx32", "/lib64"}
+
+// optionalDirs are such places too, but users also keep their own files there.
+var optionalDirs = []string{"/opt", "/root"}
+
+func withinAny(p string, dirs []string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return within(p, dir) })
+}
+
+// noteHidden records that the program has looked for a path outside its scope.
+func (v *view) noteHidden(p string) {
+	if p == "" || withinAny(p, systemDirs) {
+		return
+	}
+	record(&v.misses.sought, p)
+	if !withinAny(p, optionalDirs) && !slices.Contains(v.hidden, p) {
+		v.hidden = append(v.hidden[max(0, len(v.hidden)+1-maxHidden):], p) // keep the last ones
+	}
+}
+
+// refuse records that the program may not write at a path outside its scope.
+func (v *view) refuse(p string) error {
+	v.noteHidden(p)
+	if !withinAny(p, systemDirs) {
+		record(&v.misses.refused, p)
+	}
+	return fs.ErrPermission
+}
+
+// noteReadOnly records a change to one of the function's own files that has failed with err, which
+// it returns.
+func (v *view) noteReadOnly(p string, err error) error {
+	if errors.Is(err, wake.ErrReadOnly) && within(p, wake.FilesDir) {
+		record(&v.misses.readOnly, p)
+	}
+	return err
+}
+
+// peeker is an optional interface of a wake.Host.
+type peeker interface {
+	// Peek returns those of the paths that exist, and up to limit names in each of the directories.
+	// The call does not depend on the answer.
+	Peek(paths, dirs []string, limit int) (existing []string, names map[string][]string)
+}
+
+// notes explains the misses that have made a difference. Each note follows the program's name.
+func (v *view) notes() (notes []string) {
+	add := func(paths []string, format string) {
+		if len(paths) > 0 {
+			notes = append(notes, fmt.Sprintf(format, someOf(paths, len(paths))))
+		}
+	}
+
+	m := &v.misses
+	sought := slices.DeleteFunc(slices.Clone(m.sought), func(p string) bool {
+		return v.nodeAt(p) != nil || slices.Contains(m.refused, p) // it has made or replaced that file
+	})
+	existing, unlisted := v.withheld(sought)
+	onMachine := slices.DeleteFunc(sought, func(p string) bool { return slices.Contains(existing, p) || !isMachineDir(p) })
+
+	add(existing, "looked for %s, which exists but was hidden from it; if it needs that, add the path to Cmd.Paths")
+	add(unlisted, "listed a folder and was not shown %s; if it needs that, add the folder to Cmd.Paths")
+	add(onMachine, "looked in %s, but sees only the system's folders of the machine; "+
+		"if it needs more, start the node with --run-path PATH")
+	add(m.refused, "was not allowed to write %s; name the path or its folder in an argument or in Cmd.Paths")
+	add(m.readOnly, "could not change %s, because the function's own files are read-only; "+
+		"with Cmd.State it can write there, but not remove what //wake:files declares")
+	add(v.keptInState(), "wrote beside its script; that is kept for its next run, as %s")
+	add(v.unchangedCopies(), "got %s in place of the function's own file, which it once changed; "+
+		"remove that copy to go back")
+	return notes
+}
+
+// withheld returns the existing ones of the sought paths, and entries that listings have left out.
+func (v *view) withheld(sought []string) (existing, unlisted []string) {
+	host, ok := v.call.Host.(peeker)
+	if !ok || len(sought)+len(v.misses.listed) == 0 {
+		return nil, nil
+	}
+
+	existing, names := host.Peek(sought, v.misses.listed, pageSize)
+	for _, dir := range v.misses.listed {
+		for _, name := range names[dir] {
+			p := path.Join(dir, name)
+			if v.nodeAt(p) == nil && !slices.Contains(existing, p) {
+				unlisted = append(unlisted, p)
+			}
+		}
+	}
+	return existing, unlisted
+}
+
+// nodeAt returns the node that the kernel knows at a path, or nil.
+func (v *view) nodeAt(p string) *node {
+	n := v.root()
+	for name := range strings.SplitSeq(p[1:], "/") {
+		n = n.children[name]
+		if n == nil {
+			return nil
+		}
+	}
+	return n
+}
+
+// isMachineDir reports whether p is a directory in the machine's root, such as /home. Deeper paths
+// are not looked at: the log would tell any user which files the machine has. The listing waits for
+// no mount, as a stat could.
+func isMachineDir(p string) bool {
+	if path.Dir(p) != "/" {
+		return false
+	}
+	entries, _ := os.ReadDir("/") // without them there is no note
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.IsDir() && e.Name() == p[1:] })
+}
+
+// someOf names the first few of a number of paths.
+func someOf(paths []string, total int) string {
+	var quoted []string
+	for _, p := range paths[:min(len(paths), maxNamed)] {
+		quoted = append(quoted, strconv.Quote(p))
+	}
+
+	text := strings.Join(quoted, ", ")
+	if total > len(quoted) {
+		text += fmt.Sprintf(" and %d more", total-len(quoted))
+	}
+	return text
+}

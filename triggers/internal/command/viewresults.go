@@ -1,0 +1,129 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// This file applies wake.Cmd.From. What a program writes derives from those sources. A file that it
+// extends, or reads and then replaces, derives from its earlier content too: otherwise the last
+// upload would decide who reads a table of all.
+
+// sourceHolder is an optional interface of a wake.Host.
+type sourceHolder interface {
+	// HoldSource makes results derive from a file as it is now, until ReleaseSources.
+	HoldSource(path string) error
+	ReleaseSources()
+}
+
+// holdSources must be called before a file or directory loses its name or its content, since
+// results get their permissions only when the program has ended. n may be nil.
+func (v *view) holdSources(n *node) error {
+	host, ok := v.call.Host.(sourceHolder)
+	if !ok || n == nil || len(v.from) == 0 {
+		return nil
+	}
+
+	p := n.path()
+	sources := slices.DeleteFunc(slices.Clone(v.from), func(source string) bool { return !within(source, p) })
+	if n.read && !n.created && !v.inState(p) {
+		sources = append(sources, p)
+	}
+	for _, source := range sources {
+		if v.held[source] {
+			continue
+		}
+		err := host.HoldSource(source)
+		if errors.Is(err, fs.ErrNotExist) { // inherit reports that, unless it is the result itself
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		v.held[source] = true
+	}
+	return nil
+}
+
+// sourcesOf returns the sources of a file that the program has written.
+func (v *view) sourcesOf(n *node) []string {
+	p := n.path()
+	keepsEarlier := !n.created || v.held[p]
+	if keepsEarlier && !slices.Contains(v.from, p) {
+		return append([]string{p}, v.from...)
+	}
+	return v.from
+}
+
+// recreate empties an earlier result as wake.Context.CreateFrom does. That replaces the file if it
+// has other names, or if a user who must not read the result could have it open.
+func (v *view) recreate(n *node) error {
+	if err := v.holdSources(n); err != nil {
+		return v.abort(err)
+	}
+
+	flag := n.flag
+	v.detach(n)
+	w, err := v.context().CreateFrom(n.path(), v.from...)
+	if err == nil {
+		err = w.Close()
+	}
+	if err == nil && flag != 0 {
+		err = v.reopen(n, flag)
+	}
+	delete(v.byIno, n.attr.Ino)
+	n.created = true
+	return v.abort(err)
+}
+
+func (v *view) context() *wake.Context { return wake.NewContext(v.call.Host, wake.Invocation{}) }
+
+// finish closes what the kernel has not released, and applies wake.Cmd.From.
+func (v *view) finish() {
+	if host, ok := v.call.Host.(sourceHolder); ok {
+		defer host.ReleaseSources()
+	}
+
+	for _, n := range v.nodes[1:] {
+		v.detach(n)
+		if v.failed {
+			continue
+		}
+		v.lost(n, "change", v.applyPending(n))
+		isResult := (n.written || n.created) && n.path() != "" && !v.inState(n.path())
+		if len(v.from) > 0 && isResult {
+			if err := v.inherit(n); err != nil {
+				_ = v.abort(fmt.Errorf("give %s the permissions of its sources: %w", n.path(), err))
+			}
+		}
+	}
+}
+
+// linkOwner is an optional interface of a wake.Host.
+type linkOwner interface {
+	Lchown(path string, uid, gid uint32) error
+}
+
+// inherit gives a result the owner and permissions of its sources. A symbolic link gets the owner
+// of the first: functions follow a link of root's anywhere, and whoever owns its directory can move
+// it.
+func (v *view) inherit(n *node) error {
+	if n.attr.Mode&fs.ModeSymlink == 0 {
+		return v.context().Inherit(n.path(), v.sourcesOf(n)...)
+	}
+	host, ok := v.call.Host.(linkOwner)
+	i := slices.IndexFunc(v.from, v.scope.givens.exists)
+	if !ok || i < 0 {
+		return nil
+	}
+	source := v.scope.givens.attrs[v.from[i]]
+	err := host.Lchown(n.path(), source.UID, source.GID)
+	if errors.Is(err, fs.ErrPermission) { // only root can give it away
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,97 @@
+package waketest
+
+import (
+	"io/fs"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// Stat implements wake.Host.
+func (h *Host) Stat(name string, follow bool) (wake.Attr, error) { return h.files.Stat(name, follow) }
+
+// ReadDir implements wake.Host.
+func (h *Host) ReadDir(name, after string, limit int) ([]wake.Attr, error) {
+	return h.files.ReadDir(name, after, limit)
+}
+
+// Open implements wake.Host.
+func (h *Host) Open(name string, flag wake.OpenFlag, perm fs.FileMode) (wake.HostFile, wake.Attr, error) {
+	return h.files.Open(name, flag, perm)
+}
+
+// Mkdir implements wake.Host.
+func (h *Host) Mkdir(name string, perm fs.FileMode) error { return h.files.Mkdir(name, perm) }
+
+// Remove implements wake.Host.
+func (h *Host) Remove(name string) error { return h.files.Remove(name) }
+
+// Rename implements wake.Host.
+func (h *Host) Rename(oldPath, newPath string) error { return h.files.Rename(oldPath, newPath) }
+
+// Symlink implements wake.Host.
+func (h *Host) Symlink(target, name string) error { return h.files.Symlink(target, name) }
+
+// Readlink implements wake.Host.
+func (h *Host) Readlink(name string) (string, error) { return h.files.Readlink(name) }
+
+// Link implements wake.Host.
+func (h *Host) Link(oldPath, newPath string) error { return h.files.Link(oldPath, newPath) }
+
+// SetAttr implements wake.Host.
+func (h *Host) SetAttr(name string, ch wake.Change) error { return h.files.SetAttr(name, ch) }
+
+// GetXattr implements wake.Host.
+func (h *Host) GetXattr(name, attr string) ([]byte, error) { return h.files.GetXattr(name, attr) }
+
+// SetXattr implements wake.Host.
+func (h *Host) SetXattr(name, attr string, value []byte, flag wake.XattrFlag) error {
+	return h.files.SetXattr(name, attr, value, flag)
+}
+
+// ListXattr implements wake.Host.
+func (h *Host) ListXattr(name string) ([]string, error) { return h.files.ListXattr(name) }
+
+// RemoveXattr implements wake.Host.
+func (h *Host) RemoveXattr(name, attr string) error { return h.files.RemoveXattr(name, attr) }
+
+// Lchown sets the owner and group of a file without following a symbolic link. A test can use it to
+// create another user's link, which a function follows only to that user's files.
+func (h *Host) Lchown(name string, uid, gid uint32) error { return h.files.Lchown(name, uid, gid) }
+
+// Guards returns the attributes of source, followed by those of its parent directories that do not
+// contain result. A result of that source is for the users who pass all of them.
+func (h *Host) Guards(source, result string) ([]wake.Attr, error) {
+	return h.files.Guards(source, result)
+}
+
+// CreateResult serves [wake.Context.CreateFrom]. Tests do not call it.
+func (h *Host) CreateResult(name string, from []string) (wake.HostFile, error) {
+	return h.files.CreateResult(name, from)
+}
+
+// RestrictResult serves [wake.Context.Inherit]. Tests do not call it.
+func (h *Host) RestrictResult(name string, from []string) error {
+	return h.files.RestrictResult(name, from)
+}
+
+// content is a memfs.Content in the test's memory.
+type content struct{ data []byte }
+
+func (c *content) Load(p []byte, off int64) error {
+	n := copy(p, c.data[min(off, int64(len(c.data))):])
+	clear(p[n:])
+	return nil
+}
+
+func (c *content) Store(p []byte, off int64) error {
+	if missing := off + int64(len(p)) - int64(len(c.data)); missing > 0 {
+		c.data = append(c.data, make([]byte, missing)...)
+	}
+	copy(c.data[off:], p)
+	return nil
+}
+
+func (c *content) Cut(size int64) error {
+	c.data = c.data[:min(size, int64(len(c.data)))]
+	return nil
+}
