@@ -34,8 +34,7 @@ func Starter(name string) string { return strings.ReplaceAll(starter, "NAME", na
 
 const starter = `// NAME writes the length of each file that arrives in /inbox beside it.
 //
-//wake:on arrive /inbox/** !/inbox/**/*.length !temporary
-//wake:budget cpu=2s wall=10s memory=64MiB
+//wake:on arrive,folder /inbox/** !/inbox/**/*.length !temporary
 package NAME
 
 import (
@@ -46,11 +45,14 @@ import (
 
 // Handle is called for each file, once it is complete.
 func Handle(c *wake.Context, e wake.Event) error {
+	if !c.Exists(e.Path) {
+		return nil // it was removed in the meantime
+	}
 	data, err := c.ReadFile(e.Path)
 	if err != nil {
 		return err
 	}
 	c.Log("got", e.Name)
-	return c.WriteFile(e.Path+".length", []byte(fmt.Sprintln(len(data))))
+	return c.WriteFileFrom(e.Path+".length", []byte(fmt.Sprintln(len(data))), e.Path)
 }
 `
