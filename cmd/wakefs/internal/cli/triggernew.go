@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/wrap"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/examples"
 	"github.com/wakefs/wakefs/triggers/layout"
@@ -21,20 +22,39 @@ import (
 
 func newTriggerNew() *cobra.Command {
 	var like string
+	var around wrap.Options
 	cmd := &cobra.Command{
-		Use:     "new NAME [--like SAMPLE]",
+		Use:     "new NAME [--like SAMPLE | --run SCRIPT]",
 		Aliases: []string{"add"},
-		Short:   "Create a starter script and its test in this directory",
+		Short:   "Create a starter script, or the function around a script that you have",
 		Long: `Create a starter script and its test in this directory: NAME.go and NAME_test.go.
-With --like they are copies of a sample and of its test. No node is needed, and nothing is deployed.`,
-		Example: "  wakefs function new invoices --like csv2json\n  wakefs function test invoices.go --file orders.csv",
-		Args:    args(cobra.ExactArgs(1)),
+With --like they are copies of a sample and of its test. No node is needed, and nothing is deployed.
+
+With --run it creates the folder NAME, with a function that runs your script in Python, shell
+or another interpreted language as "SCRIPT FILE RESULTS": FILE has arrived, and RESULTS is the
+folder for its results. The folder gets copies of the script and of the files beside it that it
+mentions; edit those from then on. The script runs in a sandbox. For one that needs the whole
+machine, see "wakefs watch --exec".`,
+		Example: `  wakefs function new invoices --like csv2json
+  wakefs function test invoices.go --file orders.csv
+
+  wakefs function new convert --run ./convert.py --in /scans --out /text --match '*.pdf'
+  wakefs function test convert --file letter.pdf`,
+		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			name := a[0]
 			if !token.IsIdentifier(name) || !layout.IsScript(name+".go") || !goBuilds(name+".go") {
 				return usagef("invalid script name %q: use letters, digits and _, such as resize_photos, "+
 					"without _ at the start, or an ending that means something to Go, such as _test or _windows", name)
 			}
+			if around.Script != "" {
+				around.Name = name
+				return wrapScript(cmd.OutOrStdout(), cmd.ErrOrStderr(), around)
+			}
+			if slices.ContainsFunc([]string{"in", "out", "match"}, cmd.Flags().Changed) {
+				return usagef("--in, --out and --match go with --run; for another function, edit the script that this writes")
+			}
+
 			files, err := scaffold(name, like)
 			if err != nil {
 				return err
@@ -47,6 +67,11 @@ With --like they are copies of a sample and of its test. No node is needed, and 
 		},
 	}
 	cmd.Flags().StringVar(&like, "like", "", "start from a sample: "+strings.Join(sampleNames(), ", "))
+	cmd.Flags().StringVar(&around.Script, "run", "", "write the function around this script")
+	cmd.Flags().StringVar(&around.In, "in", "/inbox", "with --run: the folder in wakefs where the files arrive")
+	cmd.Flags().StringVar(&around.Out, "out", "/outbox", "with --run: the folder in wakefs for the results")
+	cmd.Flags().StringVar(&around.Match, "match", "*", "with --run: the names of the files to handle, such as '*.{csv,CSV}'")
+	cmd.MarkFlagsMutuallyExclusive("like", "run")
 	completeFlag(cmd, "like", sampleNames())
 	return cmd
 }

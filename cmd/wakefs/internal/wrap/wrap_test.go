@@ -1,0 +1,92 @@
+package wrap
+
+import (
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// wrapped writes files, and returns the function around the one called main.
+func wrapped(t *testing.T, main string, files map[string]string) *Function {
+	t.Helper()
+	dir := t.TempDir()
+	for name, text := range files {
+		at := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(at), 0o755), os.WriteFile(at, []byte(text), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	f, err := New(Options{Name: "f", Script: filepath.Join(dir, main), In: "/in", Out: "/out", Match: "*"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := script.Compile("f", f.Files); err != nil {
+		t.Fatalf("%v\n%s", err, f.Files["f.go"])
+	}
+	return f
+}
+
+func TestNeighbors(t *testing.T) {
+	f := wrapped(t, "job.py", map[string]string{
+		"job.py": `#!/usr/bin/env python3
+# usage: job.py sample.csv out/
+import sys, helper
+from parts.table import read
+out = sys.argv[2]
+rates = open("rates [2024].csv")
+logo, keys, big = Path(__file__).parent / "logo.png", open(".env"), open("big.txt")
+pages = glob("*.tmpl") + glob(out + "/*.html")
+`,
+		"helper.py": "open('templates/a')", "templates/a": "", "parts/table.py": "", "parts/__pycache__/x.pyc": "\xff",
+		"rates [2024].csv": "", "page.tmpl": "", "logo.png": "\xff", ".env": "", "big.txt": strings.Repeat("x", 1<<20),
+		"sample.csv": "", "out/old.html": "", "index.html": "", "bin/x": "", "other-job.py": "",
+	})
+
+	want := []string{"f.go", "helper.py", "job.py", "page.tmpl", "parts/table.py", "rates [2024].csv", "templates/a"}
+	if got := slices.Sorted(maps.Keys(f.Files)); !slices.Equal(got, want) {
+		t.Errorf("files %q", got)
+	}
+	var unfit []string
+	for _, p := range f.Unfit {
+		unfit = append(unfit, filepath.Base(p))
+	}
+	if !slices.Equal(unfit, []string{".env", "big.txt", "logo.png"}) {
+		t.Errorf("unfit %q", unfit)
+	}
+	if !slices.Equal(f.Unmentioned, []string{"bin", "index.html", "other-job.py", "out", "sample.csv"}) {
+		t.Errorf("unmentioned %q", f.Unmentioned)
+	}
+}
+
+func TestInterpreter(t *testing.T) {
+	t.Setenv("VIRTUAL_ENV", "")
+	for _, tt := range []struct{ name, text, command, flags string }{
+		{"a.py", "print(1)", `"python3", c.File`, ""},
+		{"a", "#!/bin/bash -eu\r\n", `"bash", "-eu", c.File`, ""},
+		{"a b.sh", "#!/usr/bin/env -S perl -w\n", `"perl", "-w", c.File("a b.sh")`, ""},
+		{"a.py", "#!/opt/v/bin/python\n", `"python", c.File`, "--allow-run python=/opt/v/bin/python --run-path /opt/v"},
+	} {
+		f := wrapped(t, tt.name, map[string]string{tt.name: tt.text})
+		if !strings.Contains(f.Files["f.go"], "c.Command("+tt.command) || f.NodeFlags != tt.flags {
+			t.Errorf("%q needs %q:\n%s", tt.text, f.NodeFlags, f.Files["f.go"])
+		}
+	}
+}
+
+func TestWarnings(t *testing.T) {
+	t.Setenv("API_TOKEN", "x")
+	f := wrapped(t, "a.sh", map[string]string{
+		"a.sh": "# see /etc/comment.conf\n. /etc/job.conf\n/usr/bin/curl -u $API_TOKEN $UNSET >/out/a 2>/dev/null <~/list ~/x\n",
+	})
+	want := []string{"names /etc/job.conf", "home folder", "variable API_TOKEN", "network"}
+	if !slices.EqualFunc(f.Warnings, want, strings.Contains) {
+		t.Errorf("%q", f.Warnings)
+	}
+}
