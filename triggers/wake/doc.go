@@ -36,6 +36,10 @@
 // event is retried. A handler may therefore run several times for one event. What it sends with
 // [Context.HTTP] or over TCP is the only effect that is not rolled back.
 //
+// A handler that fails while one of its servers is unreachable or busy is tried again for a day
+// without using up attempts, unless the script sets //wake:attempts. Any error will do, except
+// those of [Permanent] and [RetryAfter], which keep their meaning.
+//
 // Package-level variables may keep their values between invocations on the same worker, but do not
 // rely on it.
 //
