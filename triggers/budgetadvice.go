@@ -56,7 +56,7 @@ func usualCause(name string, s *script.Spec) string {
 	case name == "wall":
 		return "it waits for a slow server or program, or sleeps; to wait for long, return wake.RetryAfter"
 	case name == "memory" && runsPrograms && s.Scratch == 0:
-		return "its programs count too, and so do their files in /tmp, unless //wake:budget scratch=10GiB puts those on disk"
+		return "its programs count too, and so do the files in /tmp and c.TempDir(), unless //wake:budget scratch=10GiB puts those on disk"
 	case name == "memory" && runsPrograms:
 		return "its programs count too, and so does their output, if the script collects it"
 	case name == "memory":
@@ -68,7 +68,7 @@ func usualCause(name string, s *script.Spec) string {
 	case name == "ops":
 		return "it visits every file of a large folder; each call of c.Stat, c.Open and the like counts"
 	case name == "scratch":
-		return "a program keeps large temporary files in /tmp"
+		return "there are large files in c.TempDir(), or in a program's /tmp"
 	}
 	return ""
 }

@@ -21,8 +21,8 @@ import (
 // These tests check docs/TUTORIAL.md and docs/FUNCTIONS.md: their scripts compile, their commands
 // print what they show when run in order in one folder, and the reference's lists are complete.
 //
-// A comment <!-- NAME.go --> before a Go block names its file. <!-- by hand --> before a console
-// block skips it.
+// A comment <!-- NAME.go --> or <!-- NAME.sh --> before a block names its file. <!-- by hand -->
+// before a console block skips it.
 
 const (
 	tutorialDoc  = "../../../docs/TUTORIAL.md"
@@ -174,8 +174,14 @@ func TestFunctionsDocLists(t *testing.T) {
 // TestFunctionsDocConsole runs the documents' commands against a node and compares the output,
 // except for times, sizes and the like.
 func TestFunctionsDocConsole(t *testing.T) {
-	n := startNode(t)
-	for file, src := range docFiles(t) {
+	n := startNode(t, allowRun(t, "bash")...)
+	files := docFiles(t)
+	for _, b := range docBlocks(t) {
+		if strings.HasSuffix(b.note, ".sh") {
+			files[b.note] = b.text
+		}
+	}
+	for file, src := range files {
 		if err := os.WriteFile(filepath.Join(n.dir, file), []byte(src), 0o644); err != nil {
 			t.Fatal(err)
 		}

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const ffmpegSection = "\n## ffmpeg, exactly once\n"
+const ffmpegSection = "\n## Your scripts and ffmpeg, exactly once\n"
 
 // indentedBlock matches a block of commands in the README, with its indentation.
 var indentedBlock = regexp.MustCompile(`(?m)^\n(    .*\n(?:\n*    .*\n)*)`)
@@ -165,6 +165,8 @@ func TestReadme(t *testing.T) {
 func TestReadmeFFmpeg(t *testing.T) {
 	allowRun(t, "ffmpeg")
 	u := newReadmeUser(t)
-	u.follow(readme(t))
+	if out := u.follow(readme(t)); !strings.Contains(out, "\n2 words\n") {
+		t.Errorf("the script's result is not in the output:\n%s", out)
+	}
 	checkVideo(t, u.path("mnt/web/test.mov.mp4"))
 }
