@@ -138,7 +138,7 @@ func (s *search) open(main string, whole bool) (Function, error) {
 		return f, err
 	}
 	if len(f.Paths) > MaxFiles {
-		f.Paths, f.Err = f.Paths[:MaxFiles], fmt.Errorf("the function has more than %d files", MaxFiles)
+		f.Paths, f.Err = f.Paths[:MaxFiles], f.tooMany(s.fsys)
 	}
 	return f, nil
 }

@@ -96,6 +96,9 @@ func (f *Function) Read(fsys fs.FS) (map[string]string, error) {
 			return nil, &ConflictError{Function: f.Name, Path: p}
 		}
 		text, err := readFile(fsys, p, room)
+		if errors.Is(err, ErrTooLarge) {
+			return nil, f.tooLarge(fsys)
+		}
 		if err != nil {
 			return nil, err
 		}

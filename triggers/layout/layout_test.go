@@ -82,6 +82,32 @@ func TestUnreadableFunctions(t *testing.T) {
 	}
 }
 
+func TestLargeLibraryIsNamed(t *testing.T) {
+	for want, library := range map[string]func(files map[string]string){
+		`library "example.org/sheets" has 1.0 MiB, library "example.org/small" has 13 B; build a program`: func(files map[string]string) {
+			files["f/vendor/example.org/sheets/xl/big.go"] = strings.Repeat(" ", script.MaxSource+1)
+		},
+		`more than 1000 files: library "example.org/sheets" has 1000 files`: func(files map[string]string) {
+			for i := range layout.MaxFiles {
+				files[fmt.Sprint("f/vendor/example.org/sheets/xl/f", i, ".go")] = "package xl"
+			}
+		},
+	} {
+		files := map[string]string{
+			"f/f.go":                          `package f; import ("example.org/small"; "example.org/sheets/xl")`,
+			"f/go.mod":                        "module example.com/f",
+			"f/vendor/modules.txt":            "# example.org/sheets v1.0.0\n## explicit\nexample.org/sheets/xl\n",
+			"f/vendor/example.org/small/s.go": "package small",
+		}
+		library(files)
+		fsys := folderOf(files)
+		f, err := layout.Open(fsys, "f/f.go")
+		if _, readErr := f.Read(fsys); err != nil || readErr == nil || !strings.Contains(readErr.Error(), want) {
+			t.Errorf("%v; want %q", errors.Join(err, readErr), want)
+		}
+	}
+}
+
 // countingFolder counts the files that are opened.
 type countingFolder struct {
 	fstest.MapFS
