@@ -66,14 +66,26 @@ func (c *Context) Grep(name, expr string, each func(Match) error) error {
 // is called "columnN", counting from 1, and a repeated name becomes "name_2". Leading spaces are
 // dropped if every separator is followed by a space; trailing spaces are kept.
 //
+// The call's log says what is skipped: a title, labels and comments above the header, and below it
+// comments and a short footer after an empty line, unless they have the table's width. A row of
+// that width is always delivered, even if it has units or totals.
+//
 // A malformed record, such as the last one of a truncated file, is skipped. EachCSV delivers the
 // other rows and then returns ErrFormat with the line number. It gives up after 100 malformed
-// records. If the encoding, separator or header is ambiguous, it returns ErrFormat at once.
+// records. If the encoding, separator or header is ambiguous, or the first row looks like data, it
+// returns ErrFormat at once, and names the option of [Context.EachRow] that decides it. In a table
+// of texts alone, a missing header usually goes unnoticed.
 //
 // The file may also be an Excel workbook (.xlsx), whatever its name. EachCSV then reads its first
 // sheet, as described at [Context.EachSheetRow].
 func (c *Context) EachCSV(name string, each func(row map[string]string) error) error {
-	return c.table(name, func(t *table) error { return t.each(each) })
+	return c.EachRow(name, TableOptions{}, each)
+}
+
+// EachRow is like [Context.EachCSV], but can be told the separator, the header's line or that there
+// is none, and the length of the footer. Invalid options fail with fs.ErrInvalid.
+func (c *Context) EachRow(name string, options TableOptions, each func(row map[string]string) error) error {
+	return c.table(name, options, false, func(t *table) error { return t.each(each) })
 }
 
 // EachJSON calls each for every object in a JSON file. The file holds either a sequence of objects,

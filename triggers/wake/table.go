@@ -2,77 +2,187 @@ package wake
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/csv"
 	"fmt"
 	"io"
+	"io/fs"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/wakefs/wakefs/triggers/wake/internal/tabular"
 	"github.com/wakefs/wakefs/triggers/wake/internal/xlsx"
 )
 
-// A table reads a CSV file or a worksheet that has a header. If the first records are ambiguous,
-// opening it fails with an error that says how to fix the file.
-type table struct {
-	read    func() (record []string, line int, err error) // the next record, and its line number
-	columns []string                                      // unique names
+// TableOptions say what [Context.EachRow] and [Context.TableToJSON] need not detect. With the zero
+// value they read a file as [Context.EachCSV] does.
+type TableOptions struct {
+	// Separator is the character between the values of a CSV file, such as ";". A tab is "\t" or
+	// "tab".
+	Separator string
+	// HeaderLine is the line with the column names, counting from 1 as an editor or a spreadsheet
+	// does. The lines above it are skipped. With NoHeader, it is the line of the first row.
+	HeaderLine int
+	// NoHeader says that the first row is data. The columns are "column1", "column2" and so on.
+	NoHeader bool
+	// FooterRows is the number of rows to skip at the end, such as totals, up to 1,000. Empty rows
+	// do not count.
+	FooterRows int
+	// Sheet is the worksheet of a workbook. The default is the first one that is not hidden.
+	Sheet string
+}
 
-	bad    error // the error of the first skipped record
-	badNum int   // number of skipped records
+// maxFooterRows limits TableOptions.FooterRows, because that many rows are kept in memory.
+const maxFooterRows = 1000
+
+// hints checks the options.
+func (o TableOptions) hints() (tabular.Hints, error) {
+	h := tabular.Hints{Line: o.HeaderLine, NoHeader: o.NoHeader}
+	invalid := func(format string, args ...any) (tabular.Hints, error) {
+		return h, &contextError{fmt.Sprintf(format, args...), fs.ErrInvalid}
+	}
+
+	switch r, size := utf8.DecodeRuneInString(o.Separator); {
+	case o.Separator == "":
+	case o.Separator == "tab" || o.Separator == `\t`:
+		h.Separator = '\t'
+	case size == len(o.Separator) && tabular.IsSeparator(r):
+		h.Separator = r
+	default:
+		return invalid("Separator is %q, but must be tab, or one character other than a quote or a line break", o.Separator)
+	}
+
+	switch {
+	case o.HeaderLine < 0:
+		return invalid("HeaderLine is %d, but lines count from 1; for a table without a header, set NoHeader", o.HeaderLine)
+	case o.FooterRows < 0 || o.FooterRows > maxFooterRows:
+		return invalid("FooterRows is %d, but must be 0 to %d", o.FooterRows, maxFooterRows)
+	}
+	return h, nil
+}
+
+// A rowReader returns the next record of a file. Its fields are valid until the next call.
+type rowReader func() (tabular.Row, error)
+
+// A table reads the rows of a CSV file or a worksheet. Every record below the header that is not
+// empty is either delivered, reported as malformed, or named in the log.
+type table struct {
+	read    rowReader
+	columns []string                         // unique names
+	logf    func(format string, args ...any) // adds to the call's log
+
+	rows     int    // number of delivered rows
+	gap      bool   // an empty record precedes the next one
+	spaced   bool   // some delivered rows have empty lines between them
+	footer   []int  // the lines of the remarks that are a footer if no row follows
+	comments []int  // the line of the first comment, and of the last
+	bad      error  // the error of the first skipped record
+	badNum   int    // number of skipped records
+	remedy   string // for that record, or ""
 }
 
 // maxBad is the number of malformed records after which reading stops.
 const maxBad = 100
 
-// table opens a CSV file, or the first sheet of a workbook, and calls read with it.
-func (c *Context) table(name string, read func(*table) error) error {
+// table opens a CSV file or a sheet of a workbook, and calls read with it. If workbook is set, the
+// file must be one.
+func (c *Context) table(name string, o TableOptions, workbook bool, read func(*table) error) error {
+	hints, err := o.hints()
+	if err != nil {
+		return pathErr("read", name, err)
+	}
+
+	use := func(rows rowReader, layout tabular.Layout, err error) error {
+		if err != nil {
+			return err
+		}
+		t := &table{read: rows}
+		t.logf = func(format string, args ...any) { c.Logf("%s: %s", name, fmt.Sprintf(format, args...)) }
+		if err := t.begin(layout, o); err != nil {
+			return err
+		}
+		return read(t)
+	}
 	return c.decode(name, func(f source, r *bufio.Reader) error {
-		use := func(t *table, err error) error {
-			if err != nil {
-				return err
-			}
-			return read(t)
+		if m := magic(r); workbook || m == zipMagic || m == oleMagic {
+			return use(openSheet(f, r, o.Sheet, hints))
 		}
-		if m := magic(r); m == zipMagic || m == oleMagic {
-			return use(sheetTable(f, r, ""))
-		}
-		return readText(r, true, func(r *bufio.Reader) error { return use(csvTable(r)) })
+		return readText(r, true, func(r *bufio.Reader) error { return use(openCSV(r, hints)) })
 	})
 }
 
-// csvTable reads a CSV file through its header. It detects the separator.
-func csvTable(r *bufio.Reader) (*table, error) {
-	sample, err := r.Peek(bufferSize / 4)
-	comma, header, ambiguity := findHeader(sample, err != nil)
-	if ambiguity != nil {
-		return nil, &badRecord{ambiguity}
+// begin reads through the header. If the file has no row, the table has no columns.
+func (t *table) begin(layout tabular.Layout, o TableOptions) error {
+	first, err := t.read()
+	for first.Line < layout.Line && (err == nil || isSkippedCell(err, layout.Line)) {
+		first, err = t.read()
 	}
-	rows := &csvRows{lines: &lineReader{r: r}}
-	rows.in = csv.NewReader(rows.lines)
-	rows.in.Comma, rows.in.FieldsPerRecord, rows.in.ReuseRecord = comma, -1, true
-	rows.in.TrimLeadingSpace = spaced(sample, comma)
-	t := &table{read: rows.read}
-	return t, t.readHeader(header)
+	switch {
+	case err == io.EOF:
+		return nil
+	case isMalformed(err):
+		return &badRecord{err}
+	case err != nil:
+		return err
+	}
+
+	if layout.Note != "" {
+		t.logf("%s", layout.Note)
+	}
+	if o.NoHeader {
+		t.columns = columnNames(make([]string, len(first.Fields)))
+		t.read = startingWith(first, t.read)
+	} else if layout.Width > 0 && tabular.Fits(first.Fields, layout.Width) {
+		t.columns = columnNames(first.Fields[:layout.Width])
+	} else {
+		t.columns = columnNames(first.Fields)
+	}
+	if o.FooterRows > 0 {
+		t.read = withoutLast(o.FooterRows, t.read)
+	}
+	return nil
 }
 
-// readHeader reads through the header, which is in the given line. If there is none, the table has
-// no columns.
-func (t *table) readHeader(header int) error {
-	for {
-		record, line, err := t.read()
-		switch {
-		case err == io.EOF:
-			return nil
-		case isMalformed(err):
-			return &badRecord{err}
-		case err != nil:
-			return err
-		case line >= header:
-			t.columns = columnNames(record)
-			return nil
+// isSkippedCell reports whether err is about a cell above the given row of a worksheet.
+func isSkippedCell(err error, row int) bool {
+	cell, ok := err.(*xlsx.CellError)
+	return ok && cell.Row < row
+}
+
+// startingWith puts a row back.
+func startingWith(first tabular.Row, rest rowReader) rowReader {
+	returned := false
+	return func() (tabular.Row, error) {
+		if returned {
+			return rest()
 		}
+		returned = true
+		return first, nil
+	}
+}
+
+// withoutLast leaves out empty records, and the last n others, even if they are malformed.
+func withoutLast(n int, read rowReader) rowReader {
+	type record struct {
+		row tabular.Row
+		err error
+	}
+	var ahead []record
+	return func() (tabular.Row, error) {
+		for len(ahead) <= n {
+			row, err := read()
+			if err != nil && !isMalformed(err) {
+				return row, err
+			}
+			if err != nil || tabular.Filled(row.Fields) > 0 {
+				row.Fields = slices.Clone(row.Fields)
+				ahead = append(ahead, record{row, err})
+			}
+		}
+		next := ahead[0]
+		ahead = ahead[1:]
+		return next.row, next.err
 	}
 }
 
@@ -97,126 +207,115 @@ func (t *table) each(f func(row map[string]string) error) error {
 }
 
 // next returns the values of the next row, or io.EOF. They are valid until the next call. Empty
-// rows and malformed records are skipped; the latter are reported in place of io.EOF.
+// rows, comments, a footer and malformed records are skipped; the latter are reported in place of
+// io.EOF.
 func (t *table) next() ([]string, error) {
 	for len(t.columns) > 0 {
-		record, line, err := t.read()
-		if err == io.EOF && t.bad != nil {
-			return nil, t.skipped("")
-		}
-		if err == nil {
-			if max(len(record), len(t.columns)) > 1 && filled(record) == 0 {
-				continue
-			}
-			if fits(record, len(t.columns)) {
-				return record[:len(t.columns)], nil
-			}
-			err = &csv.ParseError{StartLine: line, Line: line, Column: 1, Err: csv.ErrFieldCount}
-		}
-		if !isMalformed(err) {
-			return nil, err
-		}
-		t.badNum++
-		if t.bad == nil {
-			t.bad = err
-		}
-		if t.badNum == maxBad {
+		if t.badNum >= maxBad {
 			return nil, t.skipped(", and the rest of the file")
 		}
+
+		row, err := t.read()
+		switch {
+		case err == io.EOF:
+			return nil, t.end()
+		case isMalformed(err):
+			t.reject(err, "")
+			continue
+		case err != nil:
+			return nil, err
+		}
+
+		t.gap = t.gap || row.Gap
+		if max(len(row.Fields), len(t.columns)) > 1 && tabular.Filled(row.Fields) == 0 {
+			t.gap = true
+			continue
+		}
+		if tabular.Fits(row.Fields, len(t.columns)) {
+			t.rejectFooter()
+			t.spaced = t.spaced || t.gap && t.rows > 0
+			t.rows, t.gap = t.rows+1, false
+			return row.Fields[:len(t.columns)], nil
+		}
+		t.misfit(row)
 	}
 	return nil, io.EOF
 }
 
-// csvRows reads the records of a CSV file.
-type csvRows struct {
-	in    *csv.Reader
-	lines *lineReader // the source of in
+// misfit takes a record that has another width than the table.
+func (t *table) misfit(row tabular.Row) {
+	setApart := t.gap && !t.spaced && t.rows > 0
+	switch {
+	case tabular.IsComment(row.Fields):
+		t.comments = append(t.comments[:min(len(t.comments), 1)], row.Line)
+	case setApart && tabular.IsRemark(row.Fields, len(t.columns)) && len(t.footer) < tabular.MaxFooter:
+		t.footer = append(t.footer, row.Line)
+	case t.rows > 0 && len(row.Fields) < len(t.columns) && tabular.StartsWithText(row.Fields):
+		t.reject(errWidth(row.Line), "if it is a footer, "+tabular.Set("FooterRows"))
+	case len(row.Fields) > len(t.columns) && (t.rows == 0 || t.gap):
+		t.reject(errWidth(row.Line), fmt.Sprintf("the header has only %d; if that is a mistake, %s",
+			len(t.columns), tabular.Set("Separator, HeaderLine or FooterRows")))
+	default:
+		t.reject(errWidth(row.Line), "")
+	}
 }
 
-func (t *csvRows) read() (record []string, line int, err error) {
-	record, err = t.in.Read()
-	if bareQuote(err) {
-		record = splitLine(t.lines.line, t.in.Comma, t.in.TrimLeadingSpace)
-		if record != nil {
-			return record, err.(*csv.ParseError).Line, nil
-		}
-	}
-	if err == nil {
-		line, _ = t.in.FieldPos(0)
-	}
-	return record, line, err
+func errWidth(line int) error {
+	return &csv.ParseError{StartLine: line, Line: line, Column: 1, Err: csv.ErrFieldCount}
 }
 
-// bareQuote reports whether err is about a quote inside an unquoted value of a single-line record.
-// splitLine can parse such a record.
-func bareQuote(err error) bool {
-	parse, ok := err.(*csv.ParseError)
-	return ok && parse.Err == csv.ErrBareQuote && parse.StartLine == parse.Line
+// reject counts a malformed record.
+func (t *table) reject(err error, remedy string) {
+	t.rejectFooter()
+	t.badNum++
+	t.gap = false
+	if t.bad == nil {
+		t.bad, t.remedy = err, remedy
+	}
+}
+
+// rejectFooter counts the remarks so far as malformed records, because more than remarks follows.
+func (t *table) rejectFooter() {
+	if len(t.footer) == 0 {
+		return
+	}
+	if t.bad == nil {
+		t.bad, t.remedy = errWidth(t.footer[0]), "if a footer begins there, "+tabular.Set("FooterRows")
+	}
+	t.badNum += len(t.footer)
+	t.footer = nil
+}
+
+// end reports what was skipped, and returns io.EOF if no record was malformed.
+func (t *table) end() error {
+	switch len(t.comments) {
+	case 1:
+		t.logf("the comment in line %d is skipped", t.comments[0])
+	case 2:
+		t.logf("comments are skipped, the first in line %d and the last in line %d", t.comments[0], t.comments[1])
+	}
+	if len(t.columns) == 2 && len(t.footer) >= t.rows { // they may be a list below its labels
+		t.rejectFooter()
+	}
+	if len(t.footer) > 0 {
+		t.logf("the footer from line %d on is skipped", t.footer[0])
+	}
+
+	if t.bad != nil {
+		return t.skipped("")
+	}
+	return io.EOF
 }
 
 func (t *table) skipped(more string) error {
-	if t.badNum == 1 {
-		return &badRecord{t.bad}
+	err := t.bad
+	if t.badNum > 1 {
+		err = fmt.Errorf("%w (the first of %d skipped records%s)", err, t.badNum, more)
 	}
-	return &badRecord{fmt.Errorf("%w (the first of %d skipped records%s)", t.bad, t.badNum, more)}
-}
-
-// lineReader returns at most one line per Read, so that the line in which package csv finds an
-// error is available.
-type lineReader struct {
-	r    *bufio.Reader
-	line []byte // the current line, as far as it has been read
-	rest []byte // the part not yet returned by Read
-}
-
-// Read implements io.Reader.
-func (l *lineReader) Read(p []byte) (int, error) {
-	if len(l.rest) == 0 {
-		if bytes.HasSuffix(l.line, []byte("\n")) {
-			l.line = l.line[:0]
-		}
-		piece, err := l.r.ReadSlice('\n')
-		if len(piece) == 0 {
-			return 0, err
-		}
-		l.line = append(l.line, piece...)
-		l.rest = piece
+	if t.remedy != "" {
+		err = fmt.Errorf("%w; %s", err, t.remedy)
 	}
-	n := copy(p, l.rest)
-	l.rest = l.rest[n:]
-	return n, nil
-}
-
-// splitLine splits a line that has quotes inside unquoted values, as in 5" pipe,2. It returns nil
-// if the line is malformed in another way.
-func splitLine(text []byte, comma rune, trim bool) (fields []string) {
-	for rest, more := strings.TrimRight(string(text), "\r\n"), true; more; {
-		if trim {
-			rest = strings.TrimLeft(rest, " \t")
-		}
-		value := ""
-		if quoted, ok := strings.CutPrefix(rest, `"`); ok {
-			end := 0
-			for end < len(quoted) && (quoted[end] != '"' || strings.HasPrefix(quoted[end:], `""`)) {
-				if quoted[end] == '"' {
-					end++
-				}
-				end++
-			}
-			if end == len(quoted) {
-				return nil
-			}
-			value, rest = strings.ReplaceAll(quoted[:end], `""`, `"`), quoted[end+1:]
-			if rest != "" && !strings.HasPrefix(rest, string(comma)) {
-				return nil
-			}
-			_, rest, more = strings.Cut(rest, string(comma))
-		} else {
-			value, rest, more = strings.Cut(rest, string(comma))
-		}
-		fields = append(fields, value)
-	}
-	return fields
+	return &badRecord{err}
 }
 
 // isMalformed reports whether err concerns only one record.
@@ -249,232 +348,4 @@ func columnNames(header []string) []string {
 		names[i] = unique
 	}
 	return names
-}
-
-// separators lists the candidate separators, most common first.
-const separators = ",;\t|"
-
-// findHeader detects the separator and the header's line number in a sample from the start of a
-// file. whole is set if the sample is the entire file. The error describes an ambiguity.
-func findHeader(sample []byte, whole bool) (comma rune, line int, ambiguity error) {
-	candidates := separators
-	first, _, _ := bytes.Cut(sample, []byte("\n"))
-	first = bytes.Trim(first, "\"\r")
-	given := len(first) > 4 && strings.EqualFold(string(first[:4]), "sep=")
-	if given {
-		candidates = string(first[4:])
-		if r, size := utf8.DecodeRune(first[4:]); size != len(first)-4 || r == '"' {
-			return 0, 0, fmt.Errorf("line 1: %q is not a valid separator", candidates)
-		}
-	}
-	best := layout{comma: ',', line: 1}
-	var rival *layout
-	for _, comma := range candidates {
-		l := layOut(sample, comma, whole, given)
-		switch {
-		case l.sure > best.sure || l.sure == best.sure && l.sure == irregular && l.width > best.width:
-			best, rival = l, nil
-		case l.sure == best.sure && l.sure > irregular && !spaced(sample, best.comma):
-			rival = &l
-		case l.sure == best.sure && l.sure > irregular:
-			best, rival = l, nil
-		}
-	}
-	if rival != nil {
-		return 0, 0, fmt.Errorf("line %d: %.80q could be separated by %q or by %q; add a line such as sep=%c above it",
-			best.line, first, best.comma, rival.comma, rival.comma)
-	}
-	if given && best.comma == ',' {
-		best.comma, _ = utf8.DecodeRuneInString(candidates)
-	}
-	return best.comma, best.line, best.ambiguity
-}
-
-// spaced reports whether every separator is followed by a space. In that case it is either
-// punctuation in prose, or the space is part of the separator.
-func spaced(sample []byte, comma rune) bool {
-	return comma != '\t' && bytes.Count(sample, []byte(string(comma))) == bytes.Count(sample, []byte(string(comma)+" "))
-}
-
-// A layout describes how a sample parses with one separator.
-type layout struct {
-	comma     rune
-	sure      certainty
-	width     int   // number of fields in the first record
-	line      int   // line number of the header
-	ambiguity error // set if another line could be the header
-}
-
-type certainty uint8
-
-const (
-	single    certainty = iota // every row has one field
-	irregular                  // rows differ in their number of fields
-	titled                     // all rows below a title have the same number of fields
-	regular                    // all rows have the same number of fields
-)
-
-// row is a non-empty record of the sample.
-type row struct {
-	fields []string
-	line   int
-	gap    bool // an empty line or record precedes it
-}
-
-// layOut parses the sample with comma as the separator and finds the header.
-func layOut(sample []byte, comma rune, whole, given bool) layout {
-	rows := sampleRows(sample, comma, whole)
-	if given && len(rows) > 0 {
-		rows = rows[1:] // skip the sep= line
-	}
-	return layOutRows(rows, comma)
-}
-
-// layOutRows finds the header: the first row, or the first below a title.
-func layOutRows(rows []row, comma rune) layout {
-	l := layout{comma: comma, line: 1}
-	if len(rows) == 0 {
-		return l
-	}
-	l.line, l.width = rows[0].line, len(rows[0].fields)
-	start := 0
-	for start < len(rows) && !sameWidth(rows[start:]) {
-		start++
-	}
-	header := start
-	for i := start + 1; i < min(len(rows), start+10); i++ {
-		if filled(rows[i].fields) > filled(rows[header].fields) {
-			header = i
-		}
-	}
-	switch {
-	case header > 0 && len(rows)-header > 1 && len(rows[header].fields) > 1 && areNames(rows[header].fields) &&
-		isTitle(rows[:header], rows[header:]):
-		l.sure, l.line = titled, rows[header].line
-	case start == 0 && l.width > 1:
-		l.sure = regular
-		if filled(rows[0].fields)+1 < filled(rows[header].fields) && areNames(rows[header].fields) &&
-			hasNumbersBelow(rows[header:]) {
-			l.ambiguity = fmt.Errorf("line %d: %.80q lacks column names, but line %d has them; "+
-				"remove one of the two lines",
-				l.line, strings.Join(rows[0].fields, string(comma)), rows[header].line)
-		}
-	case start == 0:
-		l.sure = single
-	default:
-		l.sure = irregular
-		if start < 10 && len(rows)-start > 1 && len(rows[start].fields) > 1 && areNames(rows[start].fields) {
-			l.ambiguity = fmt.Errorf("line %d: %.80q could be a title or an incomplete header, "+
-				"because line %d has %d fields; put an empty line below a title, or name all columns",
-				l.line, strings.Join(rows[0].fields, string(comma)), rows[start].line, len(rows[start].fields))
-		}
-	}
-	return l
-}
-
-// sampledRows is how many rows are examined to find the header.
-const sampledRows = 100
-
-// sampleRows reads the first records of a sample, stopping at a malformed one.
-func sampleRows(sample []byte, comma rune, whole bool) []row {
-	in := csv.NewReader(bytes.NewReader(sample))
-	in.Comma, in.FieldsPerRecord, in.TrimLeadingSpace = comma, -1, spaced(sample, comma)
-	var rows []row
-	gap := false
-	for len(rows) < sampledRows {
-		if rest := bytes.TrimPrefix(sample[in.InputOffset():], []byte("\r")); bytes.HasPrefix(rest, []byte("\n")) {
-			gap = true
-		}
-		start := in.InputOffset()
-		fields, err := in.Read()
-		line := 0
-		if bareQuote(err) {
-			fields = splitLine(bytes.TrimLeft(sample[start:in.InputOffset()], "\r\n"), comma,
-				in.TrimLeadingSpace)
-			if fields != nil {
-				line, err = err.(*csv.ParseError).Line, nil
-			}
-		} else if err == nil {
-			line, _ = in.FieldPos(0)
-		}
-		// the last record may be truncated
-		if err != nil || !whole && in.InputOffset() == int64(len(sample)) {
-			break
-		}
-		if len(fields) > 1 && filled(fields) == 0 {
-			gap = true
-			continue
-		}
-		rows = append(rows, row{fields, line, gap})
-		gap = false
-	}
-	return rows
-}
-
-// fits reports whether a record has the given number of columns. Extra empty fields are allowed.
-func fits(record []string, columns int) bool {
-	return len(record) >= columns && filled(record[columns:]) == 0
-}
-
-func sameWidth(rows []row) bool {
-	for _, r := range rows {
-		if !fits(r.fields, len(rows[0].fields)) {
-			return false
-		}
-	}
-	return true
-}
-
-// filled counts the non-empty fields.
-func filled(fields []string) (n int) {
-	for _, f := range fields {
-		if strings.TrimSpace(f) != "" {
-			n++
-		}
-	}
-	return n
-}
-
-// areNames reports whether a record could be a header: it has several values and none is a number.
-func areNames(fields []string) bool {
-	for _, f := range fields {
-		if isNumber(f) {
-			return false
-		}
-	}
-	return filled(fields) > 1
-}
-
-func isNumber(field string) bool {
-	return strings.ContainsAny(field, "0123456789") && strings.Trim(field, "0123456789.,:-/+% €$") == ""
-}
-
-// isTitle reports whether the rows above a possible header are clearly a title: an empty line
-// follows them, or each has a single value that does not look like a column name.
-func isTitle(above, table []row) bool {
-	if table[0].gap {
-		return true
-	}
-	words := false
-	for _, r := range above {
-		if filled(r.fields) != 1 {
-			return false
-		}
-		words = words || strings.Contains(strings.TrimSpace(strings.Join(r.fields, "")), " ")
-	}
-	return words || len(above[0].fields) > 2 || hasNumbersBelow(table)
-}
-
-// hasNumbersBelow reports whether some named column contains only numbers.
-func hasNumbersBelow(table []row) bool {
-	for column, name := range table[0].fields {
-		numbers := name != ""
-		for _, r := range table[1:] {
-			numbers = numbers && column < len(r.fields) && isNumber(r.fields[column])
-		}
-		if numbers {
-			return true
-		}
-	}
-	return false
 }

@@ -115,18 +115,21 @@ func TestUnusualCSV(t *testing.T) {
 	}
 }
 
+// where ends the errors that name an option.
+const where = " (in wake.TableOptions, or as the function's parameter)"
+
 // TestAmbiguousCSV checks that ambiguous files are rejected, and that the error gives the line, the
 // problem and the fix.
 func TestAmbiguousCSV(t *testing.T) {
 	for _, tt := range []struct{ text, want string }{
-		{"a,b;c\n1,2;3\n", `line 1: "a,b;c" could be separated by ',' or by ';'; add a line such as sep=; above it`},
+		{"a,b;c\n1,2;3\n", `line 1: "a,b;c" could be separated by ',' or by ';'; add a line such as sep=; above it, or set Separator` + where},
 		{
 			"name\nAda,Ulm\nBob,Bonn\n",
-			`line 1: "name" could be a title or an incomplete header, because line 2 has 2 fields; put an empty line below a title, or name all columns`,
+			`line 1: "name" could be a title or an incomplete header, because line 2 has 2 fields; put an empty line below a title, name all columns, or set HeaderLine=2` + where,
 		},
 		{
 			"Details,,,Values\nname,city,day,price\nJosé,Ulm,2026-01-02,2\n",
-			`line 1: "Details,,,Values" lacks column names, but line 2 has them; remove one of the two lines`,
+			`line 1: "Details,,,Values" lacks column names, but line 2 has them; remove one of the two lines, or set HeaderLine=2` + where,
 		},
 		{"a,b\nÄ,ö\nJos\xe9,2\n", `line 3: "Jos\xe9" is not UTF-8, unlike the rest of the file; save the file as UTF-8`},
 		{"a,b\n1,W\xb3adys\xb3aw\n", `line 2: "W\xb3adys\xb3aw" is neither UTF-8 nor Windows-1252; save the file as UTF-8`},
@@ -139,7 +142,10 @@ func TestAmbiguousCSV(t *testing.T) {
 			`line 2: "\xc1\xc0\xbe\xb9\xb6\xf4" is neither UTF-8 nor Windows-1252; save the file as UTF-8`,
 		},
 		{"a;b\n1;2,5\n2;3,5;x\n", "record on line 3: wrong number of fields"},
-		{"a\n1,2\n3,4\n", "record on line 2: wrong number of fields (the first of 2 skipped records)"},
+		{
+			"a\n1,2\n3,4\n", "record on line 2: wrong number of fields (the first of 2 skipped records); " +
+				"the header has only 1; if that is a mistake, set Separator, HeaderLine or FooterRows" + where,
+		},
 		{"sep=;\na;b\n1\n", "record on line 3: wrong number of fields"},
 	} {
 		got, err := rows(t, tt.text)

@@ -39,11 +39,16 @@ func DecodeText(data []byte) (string, error) {
 // records were skipped, the array has all other rows and the error is ErrFormat. dst inherits the
 // owner and permissions of src. CSVToJSON streams.
 func (c *Context) CSVToJSON(src, dst string) (rows int, err error) {
+	return c.TableToJSON(src, dst, TableOptions{})
+}
+
+// TableToJSON is like [Context.CSVToJSON], for a file that is read as by [Context.EachRow].
+func (c *Context) TableToJSON(src, dst string, options TableOptions) (rows int, err error) {
 	w, err := c.createBeside(dst, src)
 	if err != nil {
 		return 0, err
 	}
-	err = c.table(src, func(t *table) (err error) {
+	err = c.table(src, options, false, func(t *table) (err error) {
 		rows, err = csvToJSON(w, t)
 		return err
 	})

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/wakefs/wakefs/triggers/wake/internal/tabular"
 	"github.com/wakefs/wakefs/triggers/wake/internal/xlsx"
 )
 
@@ -41,13 +42,7 @@ func (c *Context) Sheets(name string) (sheets []string, err error) {
 // of columns. Files in .xls or .ods format and workbooks with a password are refused; LibreOffice
 // converts the first two.
 func (c *Context) EachSheetRow(name, sheet string, each func(row map[string]string) error) error {
-	return c.decode(name, func(f source, r *bufio.Reader) error {
-		t, err := sheetTable(f, r, sheet)
-		if err != nil {
-			return err
-		}
-		return t.each(each)
-	})
+	return c.table(name, TableOptions{Sheet: sheet}, true, func(t *table) error { return t.each(each) })
 }
 
 // The first bytes of an .xlsx file, and of an .xls file or a workbook with a password.
@@ -89,27 +84,30 @@ func sheetNames(book *xlsx.Book) (names []string) {
 	return names
 }
 
-// sheetTable reads a worksheet through its header.
-func sheetTable(f source, r *bufio.Reader, name string) (*table, error) {
+// openSheet finds the table in a worksheet, and returns a reader of the sheet's rows.
+func openSheet(f source, r *bufio.Reader, name string, h tabular.Hints) (_ rowReader, l tabular.Layout, err error) {
 	book, err := openBook(f, r)
 	if err != nil {
-		return nil, err
+		return nil, l, err
 	}
 	i := slices.IndexFunc(book.Sheets, func(s xlsx.Info) bool { return s.Name == name || name == "" && !s.Hidden })
 	if i < 0 {
-		return nil, &badRecord{fmt.Errorf("it has no sheet %q, only %q", name, sheetNames(book))}
+		return nil, l, &badRecord{fmt.Errorf("it has no sheet %q, only %q", name, sheetNames(book))}
 	}
 	sheet, err := book.Sheet(book.Sheets[i])
 	if err != nil {
-		return nil, bookError(err)
+		return nil, l, bookError(err)
 	}
+
 	rows := &sheetRows{sheet: sheet}
-	l := layOutRows(rows.sample(), ',')
-	if l.ambiguity != nil {
-		return nil, &badRecord{l.ambiguity}
+	sample := rows.sample(h.Line)
+	if len(sample) == 0 && h.Line > 1 && rows.ahead[0].err == io.EOF {
+		return nil, l, &badRecord{fmt.Errorf("it has no row %d, which HeaderLine names", h.Line)}
 	}
-	t := &table{read: rows.read}
-	return t, t.readHeader(l.line)
+	if l, err = tabular.Find(sample, h); err != nil {
+		return nil, l, &badRecord{err}
+	}
+	return rows.read, l, nil
 }
 
 // sheetRows gives the rows of a worksheet the same width, as saving it as CSV would. That is the
@@ -126,22 +124,25 @@ type sheetRow struct {
 	err    error
 }
 
-// sample reads ahead, and returns the first rows.
-func (s *sheetRows) sample() (rows []row) {
-	for size, last := 0, 0; len(s.ahead) < sampledRows && (size < bufferSize || len(rows) < 2); {
+// sample reads ahead, and returns the first rows. It discards those above the row first.
+func (s *sheetRows) sample(first int) (rows []tabular.Row) {
+	for size, last := 0, 0; len(s.ahead) < tabular.SampledRows && (size < bufferSize || len(rows) < 2); {
 		cells, number, err := s.sheet.Next()
+		if number < first && (err == nil || isSkippedCell(err, first)) {
+			continue
+		}
 		s.ahead = append(s.ahead, sheetRow{cells, number, err})
 		if _, cell := err.(*xlsx.CellError); err != nil && !cell {
 			break
 		}
-		rows, last = append(rows, row{cells, number, number > last+1}), number
+		rows, last = append(rows, tabular.Row{Fields: cells, Line: number, Gap: number > last+1}), number
 		s.width = max(s.width, len(cells))
 		for _, c := range cells {
 			size += len(c) + 1
 		}
 	}
 	for i := range rows {
-		rows[i].fields = s.widen(rows[i].fields)
+		rows[i].Fields = s.widen(rows[i].Fields)
 	}
 	return rows
 }
@@ -150,15 +151,17 @@ func (s *sheetRows) widen(cells []string) []string {
 	return append(cells, make([]string, max(0, s.width-len(cells)))...)
 }
 
-func (s *sheetRows) read() (record []string, line int, err error) {
+func (s *sheetRows) read() (_ tabular.Row, err error) {
+	var record []string
+	var line int
 	if len(s.ahead) > 0 {
 		record, line, err = s.ahead[0].cells, s.ahead[0].number, s.ahead[0].err
 		s.ahead = s.ahead[1:]
 	} else {
 		record, line, err = s.sheet.Next()
 	}
-	if err == nil && !fits(s.widen(record), s.width) {
+	if err == nil && !tabular.Fits(s.widen(record), s.width) {
 		err = &xlsx.CellError{Row: line, Column: len(record), Problem: "is in a column without a name; give it one in the header"}
 	}
-	return s.widen(record), line, bookError(err)
+	return tabular.Row{Fields: s.widen(record), Line: line}, bookError(err)
 }
