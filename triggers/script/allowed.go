@@ -14,6 +14,7 @@ const WakePath = "github.com/wakefs/wakefs/triggers/wake"
 const (
 	yamlPath = "go.yaml.in/yaml/v4"
 	zstdPath = "github.com/klauspost/compress/zstd"
+	textRoot = "golang.org/x/text" // a part of this module; see isReplaceable
 )
 
 // allowed maps the packages that scripts may import to the names in them that scripts may not use.
@@ -34,13 +35,29 @@ var allowed = map[string][]string{
 	"container/list":       nil,
 	"container/ring":       nil,
 	"context":              {"AfterFunc"},
+	"crypto":               {"RegisterHash"},
+	"crypto/aes":           nil,
+	"crypto/cipher":        nil,
+	"crypto/des":           nil,
+	"crypto/ecdh":          nil,
+	"crypto/ecdsa":         nil,
+	"crypto/ed25519":       nil,
+	"crypto/elliptic":      nil,
+	"crypto/hkdf":          nil,
 	"crypto/hmac":          nil,
 	"crypto/md5":           nil,
+	"crypto/mlkem":         nil,
+	"crypto/pbkdf2":        nil,
 	"crypto/rand":          nil,
+	"crypto/rc4":           nil,
+	"crypto/rsa":           nil,
 	"crypto/sha1":          nil,
 	"crypto/sha256":        nil,
 	"crypto/sha3":          nil,
 	"crypto/sha512":        nil,
+	"crypto/subtle":        {"WithDataIndependentTiming"},
+	"crypto/x509":          {"SystemCertPool", "SetFallbackRoots"},
+	"crypto/x509/pkix":     nil,
 	"encoding":             nil,
 	"encoding/ascii85":     nil,
 	"encoding/asn1":        nil,
@@ -93,6 +110,7 @@ var allowed = map[string][]string{
 	"net/url":              nil,
 	"path":                 nil,
 	"regexp":               nil,
+	"regexp/syntax":        nil,
 	"sort":                 nil,
 	"strconv":              nil,
 	"strings":              nil,
@@ -105,29 +123,28 @@ var allowed = map[string][]string{
 	"text/tabwriter": nil,
 	"text/template":  {"ParseFiles", "ParseGlob", "Template.ParseFiles", "Template.ParseGlob"},
 	"time":           {"AfterFunc"},
+	"time/tzdata":    nil,
 	"unicode":        nil,
 	"unicode/utf16":  nil,
 	"unicode/utf8":   nil,
 
-	yamlPath: nil, // see only
-	zstdPath: nil,
+	// See only for the names of these.
+	"io/ioutil": nil, "net": nil, "net/http": nil, "os": nil, "path/filepath": nil, yamlPath: nil,
+
+	zstdPath:                       nil,
+	textRoot + "/cases":            nil,
+	textRoot + "/encoding":         nil,
+	textRoot + "/encoding/charmap": nil,
+	textRoot + "/encoding/unicode": nil,
+	textRoot + "/language":         nil,
+	textRoot + "/runes":            nil,
+	textRoot + "/transform":        nil,
+	textRoot + "/unicode/norm":     nil,
 
 	// These names are for programs that run scripts, not for scripts.
 	WakePath: {"NewContext", "End", "Invocation", "Host", "HostFile", "Outbound", "OpenFlag", "OpenRead",
 		"OpenWrite", "OpenCreate", "OpenExcl", "OpenTrunc", "Attr", "Change", "XattrFlag", "XattrAny", "XattrCreate",
 		"XattrReplace", "Commands"},
-}
-
-// only lists all the names that scripts may use, for packages of which they get a small part. Of
-// package yaml that is the interface of its version 3: the options and plugins of version 4 would
-// not see the methods of a script's types.
-var only = map[string][]string{
-	yamlPath: {
-		"Marshal", "Unmarshal", "NewEncoder", "NewDecoder", "Encoder", "Decoder", "Marshaler", "Unmarshaler", "IsZeroer",
-		"LoadError", "LoadErrors", "Mark", "Node", "Kind", "DocumentNode", "SequenceNode", "MappingNode", "ScalarNode",
-		"AliasNode", "Style", "TaggedStyle", "DoubleQuotedStyle", "SingleQuotedStyle", "LiteralStyle", "FoldedStyle",
-		"FlowStyle",
-	},
 }
 
 // isHidden reports whether scripts may not use a name of a package. A method is named TYPE.METHOD.
@@ -168,25 +185,3 @@ func Generic() []string { return slices.Sorted(maps.Keys(generic)) }
 
 // Native reports whether the worker implements the named function of a generic package.
 func Native(path, name string) bool { return slices.Contains(generic[path], name) }
-
-// alternatives holds the advice for unavailable packages that script authors are likely to import.
-var alternatives = map[string]string{
-	"os":            "use the methods of wake.Context",
-	"io/ioutil":     "use the methods of wake.Context",
-	"path/filepath": "use package path and the methods of wake.Context",
-	"net":           "use HTTP of wake.Context, with a directive //wake:allow http URLPREFIX",
-	"net/http":      "use HTTP of wake.Context, with a directive //wake:allow http URLPREFIX",
-	"os/exec":       "use Command of wake.Context, with a directive //wake:allow run PROGRAM",
-	"flag":          "scripts have no arguments; read a file with wake.Context.ReadFile",
-	"reflect":       "scripts run without reflection",
-	"unsafe":        "scripts run without unsafe code",
-	"syscall":       "scripts run without system calls",
-	"runtime":       "scripts cannot reach the runtime",
-	"embed":         "read the file with wake.Context.ReadFile",
-	"C":             "scripts run without cgo",
-
-	"gopkg.in/yaml.v2": useYAML, "gopkg.in/yaml.v3": useYAML, "go.yaml.in/yaml/v3": useYAML, "sigs.k8s.io/yaml": useYAML,
-	"compress/zstd": `use "` + zstdPath + `"`,
-}
-
-const useYAML = `use "` + yamlPath + `"`

@@ -9,12 +9,9 @@ import (
 // A callback is a method of a script's type that compiled code may call. Other methods of libraries
 // are compiled only if interpreted code calls them, because the interpreter needs memory for each.
 
-// loadCallbacks sets l.callbacks to the methods of the built-in packages' interfaces, and those
+// loadCallbacks sets im.callbacks to the methods of the built-in packages' interfaces, and those
 // that package rt looks up without one.
-func (l *library) loadCallbacks() error {
-	if l.callbacks != nil {
-		return nil
-	}
+func (im *importer) loadCallbacks() error {
 	shapes := map[reach.Shape]bool{
 		{Name: "Error", Results: 1}:           true,
 		{Name: "Unwrap", Results: 1}:          true,
@@ -23,7 +20,10 @@ func (l *library) loadCallbacks() error {
 		{Name: "Peek", Params: 1, Results: 2}: true,
 	}
 	for _, path := range Packages() {
-		pkg, err := l.Import(path)
+		if isSpecialized(path) && !im.builtIns[path] {
+			continue
+		}
+		pkg, err := im.lib.Import(path)
 		if err != nil {
 			return err
 		}
@@ -35,11 +35,17 @@ func (l *library) loadCallbacks() error {
 			}
 		}
 	}
-	l.callbacks = shapes
+	im.callbacks = shapes
 	return nil
 }
 
+// isSpecialized reports whether the interfaces of a package count only for scripts that import it.
+// Each callback makes more code of a library count as reached, which could refuse a script that an
+// earlier release accepted.
+func isSpecialized(path string) bool { return within(path, "crypto") || isReplaceable(path) }
+
 // isCallback implements lower.Script.Callback. A template can call any exported method.
 func (im *importer) isCallback(m *types.Func) bool {
-	return im.templates && m.Exported() || im.lib.callbacks[reach.ShapeOf(m)]
+	templates := im.builtIns["text/template"] || im.builtIns["html/template"]
+	return templates && m.Exported() || im.callbacks[reach.ShapeOf(m)]
 }

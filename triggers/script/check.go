@@ -1,6 +1,7 @@
 package script
 
 import (
+	"cmp"
 	"go/ast"
 	"go/types"
 	"strings"
@@ -33,10 +34,7 @@ func (c *checked) check(im types.Importer) {
 			c.errorf(e.Pos, "%s%s", e.Msg, hint(e.Msg, im))
 		}
 	})
-	if len(c.errs) > 0 {
-		return
-	}
-	if c.spec != nil {
+	if c.spec != nil && len(c.errs) == 0 {
 		c.handler()
 	}
 	c.names()
@@ -109,7 +107,9 @@ func isNamed(t types.Type, path, name string) bool {
 func (c *checked) names() {
 	for id, obj := range c.info.Uses {
 		if what, hidden := hiddenName(obj); hidden {
-			c.errorf(id.Pos(), "%s is not available to scripts", what)
+			_, name, _ := strings.Cut(what, ".")
+			instead := cmp.Or(replacement(obj.Pkg().Path(), name), alternatives[obj.Pkg().Path()])
+			c.errorf(id.Pos(), "%s is not available to scripts%s", what, advice(instead))
 		}
 	}
 	for _, f := range c.files {
@@ -155,7 +155,8 @@ func hiddenName(obj types.Object) (name string, hidden bool) {
 	return obj.Pkg().Name() + "." + name, forbidden[path] || isHidden(path, name)
 }
 
-// forbidden lists the packages that would let a script do more than compute.
+// forbidden lists the packages that would let a script do more than compute. Of those in only, such
+// as os, no allowed name leads to a value of a type that is not allowed too.
 var forbidden = map[string]bool{
-	"reflect": true, "unsafe": true, "os": true, "runtime": true, "syscall": true, "net": true, "internal/reflectlite": true,
+	"reflect": true, "unsafe": true, "runtime": true, "syscall": true, "internal/reflectlite": true,
 }

@@ -3,6 +3,7 @@ package script
 import (
 	"fmt"
 	"go/types"
+	"maps"
 	"regexp"
 	"slices"
 )
@@ -17,12 +18,14 @@ var (
 func hint(msg string, lib types.Importer) string {
 	if m := undefinedName.FindStringSubmatch(msg); m != nil {
 		for _, p := range slices.Backward(Packages()) { // prefer text/template to html/template
-			if packageName(p) == m[1] && p != "math/rand/v2" {
+			if packageName(p) == m[1] && p != "math/rand/v2" && p != textRoot+"/encoding" {
 				return fmt.Sprintf(": add import %q", p)
 			}
 		}
-		if what := alternatives[m[1]]; what != "" {
-			return fmt.Sprintf(", and package %s is not available to scripts: %s", m[1], what)
+		for _, p := range slices.Sorted(maps.Keys(alternatives)) {
+			if packageName(p) == m[1] {
+				return fmt.Sprintf(", and package %s is not available to scripts: %s", p, alternatives[p])
+			}
 		}
 	}
 	m := missingMember.FindStringSubmatch(msg)

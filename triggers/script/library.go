@@ -17,8 +17,6 @@ import (
 
 	"golang.org/x/tools/go/gcexportdata"
 	"golang.org/x/tools/go/ssa"
-
-	"github.com/wakefs/wakefs/triggers/script/internal/reach"
 )
 
 //go:generate go run ./internal/genexport export.zip
@@ -34,8 +32,6 @@ type library struct {
 	files    map[string]*zip.File
 	packages map[string]*types.Package
 	sources  map[string]*sourcePackage // packages whose functions are compiled with the script
-
-	callbacks map[reach.Shape]bool // see loadCallbacks
 }
 
 type sourcePackage struct {

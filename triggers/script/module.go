@@ -37,11 +37,17 @@ func ParseModule(text string) Module {
 	return Module(m[1])
 }
 
-// IsBuiltIn reports whether a package is one of [Packages]. No folder can replace it.
+// IsBuiltIn reports whether a package is one of [Packages], and no folder can replace it.
 func IsBuiltIn(path string) bool {
 	_, ok := allowed[path]
-	return ok
+	return ok && !isReplaceable(path)
 }
+
+// isReplaceable reports whether a package is of the module x/text, which is built in only for
+// scripts that have no copy of it. Its packages share internal types, so one that is not built in
+// cannot work with those that are. A script gets all of them from one place, and so never meets two
+// packages of one path.
+func isReplaceable(path string) bool { return within(path, textRoot) }
 
 // Module.Folder's errors for packages that only wakefs itself could provide.
 var (

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/wakefs/wakefs/triggers/script/internal/reach"
 )
 
 // mainPath is the path that the type checker knows the script's top-level files by.
@@ -26,19 +28,34 @@ type importer struct {
 	packages map[string]*checked // by import path, without the main package
 	chain    []string            // the import paths that lead to the package being loaded
 
+	ownText bool // the script has its own copy of x/text; see isReplaceable
+
+	builtIns  map[string]bool           // the built-in packages that are imported
 	standIns  map[string]*types.Package // by import path; see vendored.go
-	templates bool                      // a package imports text/template or html/template
+	callbacks map[reach.Shape]bool      // see loadCallbacks
 }
 
 func newImporter(s *source, lib *library) *importer {
 	im := &importer{
 		source: s, lib: lib, module: ParseModule(s.text[ModuleFile]),
 		folders: map[string][]string{}, packages: map[string]*checked{}, standIns: map[string]*types.Package{},
+		builtIns: map[string]bool{},
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.text)) {
 		im.folders[path.Dir(name)] = append(im.folders[path.Dir(name)], name)
 	}
+
+	text, err := im.module.Folder(textRoot + "/any")
+	for dir := range im.folders {
+		im.ownText = im.ownText || err == nil && (within(dir, path.Dir(text)) || within(string(im.module), textRoot))
+	}
 	return im
+}
+
+// isBuiltIn reports whether this script gets a package from the library.
+func (im *importer) isBuiltIn(path string) bool {
+	_, ok := allowed[path]
+	return ok && !(im.ownText && isReplaceable(path))
 }
 
 // close removes the files that the importer has parsed from the library's file set.
@@ -91,19 +108,42 @@ func (im *importer) imports(c *checked, from string) {
 				im.errorf(spec.Pos(), "malformed import path %s", spec.Path.Value)
 				continue
 			}
-			im.templates = im.templates || path == "text/template" || path == "html/template"
-			if IsBuiltIn(path) || slices.Contains(c.imports, path) || len(im.errs) >= maxErrors {
+			if im.isBuiltIn(path) {
+				im.builtIns[path] = true
+				continue
+			}
+			if slices.Contains(c.imports, path) || len(im.errs) >= maxErrors {
 				continue
 			}
 			if c.vendored && im.getsStandIn(spec, path) {
-				err = im.addStandIn(path)
+				im.addStandIn(path)
 			} else {
 				c.imports = append(c.imports, path)
 				err = im.load(from, path)
 			}
 			if err != nil {
 				im.errorf(spec.Path.Pos(), "%v%s", err, im.trail(path))
+				im.adviseUses(f, spec, path)
 			}
+		}
+	}
+}
+
+// adviseUses reports those uses in f of an unavailable package that have a replacement.
+func (im *importer) adviseUses(f *ast.File, spec *ast.ImportSpec, path string) {
+	qualifier := packageName(path)
+	if spec.Name != nil {
+		qualifier = spec.Name.Name
+	}
+
+	for n := range ast.Preorder(f) {
+		use, ok := n.(*ast.SelectorExpr)
+		if !ok {
+			continue
+		}
+		x, _ := use.X.(*ast.Ident)
+		if instead := replacement(path, use.Sel.Name); instead != "" && x.String() == qualifier {
+			im.errorf(use.Sel.Pos(), "%s.%s is not available to scripts: %s", packageName(path), use.Sel.Name, instead)
 		}
 	}
 }
@@ -191,13 +231,14 @@ func (im *importer) unavailable(path string, why error) error {
 	case why == errStandard && within(path, string(im.module)):
 		what = fmt.Sprintf("%v; give the module a path such as example.com/%s", why, im.module)
 	case why == errStandard:
+		what = "if it is in the standard library, " + useProgram
 	case why != nil:
 		what = why.Error()
 	case hasFile:
 		what = ModuleFile + " needs a line such as: module example.com/" + im.name
 	default:
-		what = "only the standard library, YAML and zstd are built in; give the function a folder of its own " +
-			"with a go.mod, and run go mod vendor there"
+		what = "only the standard library, YAML, zstd and parts of x/text are built in; give the function " +
+			"a folder of its own with a go.mod, and run go mod vendor there"
 	}
 	return fmt.Errorf("package %q is not available to scripts%s", path, advice(what))
 }

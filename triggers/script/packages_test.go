@@ -2,6 +2,7 @@ package script
 
 import (
 	"go/token"
+	"slices"
 	"strings"
 	"testing"
 
@@ -55,7 +56,7 @@ func TestPackagesRefused(t *testing.T) {
 		{"internal of a subfolder", a + "/internal/i", "-- a/internal/i/i.go --|package i", "use of internal package"},
 		{"a relative path", "./a", inA, "write the module's path"},
 		{"through vendor", "example.com/s/vendor/example.org/dep", inDep, "without vendor"},
-		{"a vendored os", "os", "-- vendor/os/os.go --|package os", `package "os" is not available`},
+		{"a vendored syscall", "syscall", "-- vendor/syscall/s.go --|package syscall", `package "syscall" is not available`},
 		{"a vendored main", "main", "-- vendor/main/m.go --|package m", `package "main" is not available`},
 		{"a module in the library", "internal/abi", "-- go.mod --|module internal|-- abi/a.go --|package abi", "standard library"},
 		{
@@ -74,23 +75,52 @@ func TestPackagesRefused(t *testing.T) {
 
 func TestBuiltInPackagesCannotBeReplaced(t *testing.T) {
 	for _, path := range Packages() {
-		if _, err := Compile("s", withPackages(path, "-- vendor/"+path+"/x.go --|not Go")); err != nil {
+		if _, err := Compile("s", withPackages(path, "-- vendor/"+path+"/x.go --|not Go")); (err == nil) != IsBuiltIn(path) {
+			t.Errorf("%s: %v", path, err)
+		}
+		if _, err := Compile("s", withPackages(path, "")); err != nil {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
 	// By now the library has every package whose types a script can meet.
 	for path := range shared.packages {
 		for _, m := range []Module{"example.com/s", Module(strings.Split(path, "/")[0])} {
-			if dir, err := m.Folder(path); err == nil {
+			if dir, err := m.Folder(path); err == nil && !isReplaceable(path) {
 				t.Errorf("module %s could declare %s in %s", m, path, dir)
 			}
 		}
 	}
 }
 
+// TestTextComesFromOnePlace checks that a script with its own copy of a part of x/text meets no
+// compiled type of that module, whose unexported fields the copy could use.
+func TestTextComesFromOnePlace(t *testing.T) {
+	const charmap = textRoot + "/encoding/charmap"
+	for _, archive := range []string{
+		"-- vendor/" + textRoot + "/encoding/internal/identifier/i.go --|package identifier",
+		"-- go.mod --|module " + textRoot,
+		"-- go.mod --|module " + textRoot + "/encoding/internal",
+		"-- go.mod --|module golang.org/x|-- text/transform/t.go --|package transform",
+	} {
+		if _, err := Compile("s", withPackages(charmap, archive)); err == nil || !strings.Contains(err.Error(), "has no Go file") {
+			t.Errorf("%s: %v", archive, err)
+		}
+	}
+
+	lib := openLibrary(t)
+	for _, path := range slices.DeleteFunc(Packages(), isReplaceable) {
+		importFrom(t, lib, path)
+	}
+	for path := range lib.packages {
+		if isReplaceable(path) {
+			t.Errorf("another built-in package has types of %s", path)
+		}
+	}
+}
+
 func TestPackagesStayInTheirCompilation(t *testing.T) {
 	const dep, inDep = "example.org/dep", "-- vendor/example.org/dep/dep.go --|package dep|"
-	for _, text := range []string{"var X int", "func {", "var X = Y", `import _ "os"`} {
+	for _, text := range []string{"var X int", "func {", "var X = Y", `import _ "syscall"`} {
 		_, err := Compile("s", withPackages(dep, inDep+text))
 		if (err == nil) != (text == "var X int") {
 			t.Fatalf("%s: %v", text, err)

@@ -12,7 +12,8 @@
 //
 //	go/parser        parses the files; directive.go parses the directives in their comments
 //	reach            removes the code of libraries that cannot run and is not reached (vendored.go)
-//	go/types         checks types (check.go) against the allowed packages (allowed.go, library.go)
+//	go/types         checks types (check.go) against the allowed packages (allowed.go, partial.go,
+//	                 library.go); instead.go has the advice for all else
 //	ranges, order    rewrite the syntax tree where package ssa would differ from the Go compiler
 //	x/tools/go/ssa   builds SSA form (library.go), which resolves generics, promoted methods,
 //	                 loop variables and deferred closures

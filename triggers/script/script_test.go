@@ -230,8 +230,8 @@ func TestRejected(t *testing.T) {
 		{"unused import", head + "import \"fmt\"\n" + handle + "return nil }", `s.go:4:8: "fmt" imported and not used`},
 		{"missing import", head + handle + "fmt.Println(); return nil }", `s.go:4:52: undefined: fmt: add import "fmt"`},
 		{
-			"forbidden package without import", head + handle + "os.Exit(1); return nil }",
-			"s.go:4:52: undefined: os, and package os is not available to scripts: use the methods",
+			"forbidden package without import", head + handle + "exec.Command(``); return nil }",
+			"s.go:4:52: undefined: exec, and package os/exec is not available to scripts: use c.Command",
 		},
 		{
 			"misspelled", head + handle + "c.Lgo(e.Path); return nil }",
@@ -250,11 +250,11 @@ func TestRejected(t *testing.T) {
 		{"no error", head + "func Handle(c *wake.Context, e wake.Event) { }", "s.go:4:6: Handle must be"},
 		{
 			"os", head + "import \"os\"\n" + handle + "os.Exit(1); return nil }",
-			`s.go:4:8: package "os" is not available to scripts: use the methods of wake.Context`,
+			`s.go:5:55: os.Exit is not available to scripts: return an error`,
 		},
 		{
 			"net", head + "import \"net/http\"\n" + handle + "http.Get(``); return nil }",
-			`s.go:4:8: package "net/http" is not available to scripts: use HTTP of wake.Context, with a directive //wake:allow http URLPREFIX`,
+			`s.go:5:57: http.Get is not available to scripts: use c.HTTP(wake.Request{…}), with a directive //wake:allow http URLPREFIX`,
 		},
 		{
 			"unsafe", head + "import \"unsafe\"\n" + handle + "_ = unsafe.Sizeof(1); return nil }",
@@ -268,14 +268,14 @@ func TestRejected(t *testing.T) {
 		{"runtime", head + "import \"runtime\"\n" + handle + "runtime.GC(); return nil }", `s.go:4:8: package "runtime"`},
 		{"cgo", head + "import \"C\"\n" + handle + "return nil }", `s.go:4:8: package "C"`},
 		{"embed", head + "import _ \"embed\"\n" + handle + "return nil }", `s.go:4:10: package "embed"`},
-		{"blank os", head + "import _ \"os\"\n" + handle + "return nil }", `s.go:4:10: package "os"`},
+		{"blank", head + "import _ \"os/signal\"\n" + handle + "return nil }", `s.go:4:10: package "os/signal"`},
 		{
 			"the API by its name", "//wake:on arrive /**\npackage main\nimport \"wake\"\n" + handle + "return nil }",
 			`s.go:3:8: package "wake" is not available to scripts: its path is "github.com/wakefs/wakefs/triggers/wake"`,
 		},
 		{
 			"third party", head + "import \"example.org/x\"\n" + handle + "return nil }",
-			`s.go:4:8: package "example.org/x" is not available to scripts: only the standard library, YAML and zstd are built in`,
+			`s.go:4:8: package "example.org/x" is not available to scripts: only the standard library, YAML, zstd and parts of x/text are built in`,
 		},
 		{
 			"interpreter", head + "import \"github.com/traefik/yaegi/interp\"\n" + handle + "return nil }",

@@ -12,14 +12,7 @@ import (
 )
 
 // A vendored library is judged by the code that the script reaches. It may import a package that
-// scripts cannot have, and gets a stand-in for it, which has only synonyms and constants.
-
-// synonyms lists the names of unavailable packages that mean the same in a built-in one.
-var synonyms = map[string]struct{ builtIn, names string }{
-	"io/ioutil":     {"io", "Discard NopCloser ReadAll"},
-	"os":            {"io/fs", "DirEntry FileInfo FileMode PathError ErrClosed ErrExist ErrInvalid ErrNotExist ErrPermission"},
-	"path/filepath": {"path", "Base Clean Dir Ext IsAbs Join Split"},
-}
+// scripts cannot have, and gets a stand-in for it, which has only constants.
 
 // magicNumbers lists the constants of type uint32 that libraries use to recognize files.
 var magicNumbers = map[string]map[string]uint64{
@@ -44,24 +37,13 @@ func (im *importer) getsStandIn(spec *ast.ImportSpec, path string) bool {
 	return err == errStandard || err == errBuiltInModule
 }
 
-func (im *importer) addStandIn(path string) error {
+func (im *importer) addStandIn(path string) {
 	pkg := types.NewPackage(path, packageName(path))
-	if same, ok := synonyms[path]; ok {
-		builtIn, err := im.lib.Import(same.builtIn)
-		if err != nil {
-			return err
-		}
-		pkg.SetImports([]*types.Package{builtIn})
-		for name := range strings.FieldsSeq(same.names) {
-			pkg.Scope().Insert(builtIn.Scope().Lookup(name))
-		}
-	}
 	for name, value := range magicNumbers[path] {
 		pkg.Scope().Insert(types.NewConst(token.NoPos, pkg, name, types.Typ[types.Uint32], constant.MakeUint64(value)))
 	}
 	pkg.MarkComplete()
 	im.standIns[path] = pkg
-	return nil
 }
 
 // prune removes the code of libraries that scripts cannot have. If the script reaches some of it,
@@ -70,7 +52,7 @@ func (im *importer) prune(all []*checked) {
 	if !slices.ContainsFunc(all, func(c *checked) bool { return c.vendored }) {
 		return
 	}
-	if err := im.lib.loadCallbacks(); err != nil {
+	if err := im.loadCallbacks(); err != nil {
 		im.errs = append(im.errs, Error{File: im.name, Msg: err.Error()})
 		return
 	}
@@ -80,7 +62,7 @@ func (im *importer) prune(all []*checked) {
 		packages = append(packages, &reach.Package{Types: c.pkg, Files: c.files, Info: c.info, Library: c.vendored})
 	}
 	reported := map[[2]string]bool{}
-	for _, use := range reach.Prune(packages, reach.Rules{Unavailable: im.unavailableUse, Callbacks: im.lib.callbacks}) {
+	for _, use := range reach.Prune(packages, reach.Rules{Unavailable: im.unavailableUse, Callbacks: im.callbacks}) {
 		needed, _, _ := strings.Cut(use.What, ".")
 		if key := [2]string{use.Package, needed}; !reported[key] {
 			reported[key] = true

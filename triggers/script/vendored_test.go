@@ -22,7 +22,7 @@ func TestLibraryIsRefusedForWhatIsReached(t *testing.T) {
 	for _, tt := range []struct{ name, text, want string }{
 		{
 			"a call", os + "func F() { g() }|func g() { os.Getpid() }",
-			"vendor/example.org/dep/dep.go:4:12: library example.org/dep uses os.Getpid, which is not available to " +
+			"vendor/example.org/dep/dep.go:4:15: library example.org/dep uses os.Getpid, which is not available to " +
 				"scripts (reached through main.main, dep.F, dep.g)",
 		},
 		{"init", os + "func F() {}|func init() { os.Getpid() }", "through dep.init)"},
@@ -35,13 +35,14 @@ func TestLibraryIsRefusedForWhatIsReached(t *testing.T) {
 		{"a generic type", os + "type G[X any] []X|func (G[X]) M() { os.Getpid() }|func F() { G[int]{}.M() }", "dep.G.M)"},
 		{"a callback", os + "type T int|func (*T) String() string { return os.TempDir() }|func F() { _ = T(1) }", "dep.T.String)"},
 		{"another name", `import u "unsafe"|func F() { _ = u.Sizeof(1) }`, "uses unsafe.Sizeof"},
-		{"no synonym", `import "io/ioutil"|func F() { ioutil.ReadFile("") }`, "uses io/ioutil.ReadFile"},
+		{"a part of a package", `import "io/ioutil"|func F() { ioutil.ReadFile("") }`, "uses ioutil.ReadFile"},
 		{"a hidden name", `import "time"|func F() { _ = time.AfterFunc }`, "uses time.AfterFunc"},
 		{"a hidden method", `import "encoding/json"|func F() { new(json.MarshalerError).Type.Kind() }`, "uses reflect."},
 		{"assembly", "func F()", "uses assembly"},
 		{"embed", `import _ "embed"|//go:embed x|var x string|func F() { _ = x }`, "uses //go:embed"},
-		{"side effects", `import _ "time/tzdata"|func F() {}`, `package "time/tzdata" is not available`},
-		{"no qualifier", `import . "os"|func F() { Getpid() }`, `package "os" is not available`},
+		{"side effects", `import _ "expvar"|func F() {}`, `package "expvar" is not available`},
+		{"no qualifier", `import . "syscall"|func F() { Getpid() }`, `package "syscall" is not available`},
+		{"a hidden name without one", `import . "os"|func F() { Getpid() }`, "uses os.Getpid"},
 		{"cgo", `import "C"|func F() {}`, "without cgo"},
 		{"a type error", `func F() {}|func g() int { return "" }`, "cannot use"},
 	} {

@@ -26,6 +26,23 @@ func TestLibraryInSandbox(t *testing.T) {
 			body:   `c.Log(time.LoadLocation("Europe/Oslo")); _, err := time.LoadLocation("Europe/Olso"); c.Log(err)`,
 			output: "Europe/Oslo <nil>\nunknown time zone Europe/Olso\n",
 		},
+		{
+			name: "errors of os", imports: `"os"`,
+			body: `_, err := c.ReadFile("/none"); _, also := c.Stat("/none"); c.Mkdir("/d")
+				c.Log(os.IsNotExist(err), os.IsNotExist(also), os.IsExist(err), os.IsExist(c.Mkdir("/d")))`,
+			output: "true true false true\n",
+		},
+		{
+			name: "keys", imports: `"crypto/ecdsa"; "crypto/elliptic"; "crypto/rand"; "crypto/rsa"`,
+			body:   `_, a := ecdsa.GenerateKey(elliptic.P256(), rand.Reader); _, b := rsa.GenerateKey(rand.Reader, 1024); c.Log(a, b)`,
+			output: "<nil> <nil>\n",
+		},
+		{
+			name: "the machine's authorities", imports: `"crypto/x509"; "errors"`,
+			body: `_, err := (&x509.Certificate{Raw: []byte{1}}).Verify(x509.VerifyOptions{})
+				c.Log(errors.As(err, new(x509.SystemRootsError)))`,
+			output: "true\n",
+		},
 		{name: "random bytes", imports: `"crypto/rand"`, body: `c.Log(rand.Text() != rand.Text())`, output: "true\n"},
 		{
 			name: "zstd", imports: `"bytes"; "io"; "github.com/klauspost/compress/zstd"`,

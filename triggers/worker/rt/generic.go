@@ -1,7 +1,10 @@
 package rt
 
 import (
+	"crypto/hkdf"
+	"crypto/pbkdf2"
 	"fmt"
+	"hash"
 	"hash/maphash"
 	"iter"
 	"math/rand/v2"
@@ -53,6 +56,14 @@ func (p *Program) generic(name string, id object.ID) (reflect.Value, error) {
 			}
 			return []reflect.Value{reflect.ValueOf(rand.N(a[0].Uint())).Convert(t.Out(0))}
 		})
+	case "crypto/hkdf.Expand":
+		return make(p.derivation(hkdf.Expand[hash.Hash]))
+	case "crypto/hkdf.Extract":
+		return make(p.derivation(hkdf.Extract[hash.Hash]))
+	case "crypto/hkdf.Key":
+		return make(p.derivation(hkdf.Key[hash.Hash]))
+	case "crypto/pbkdf2.Key":
+		return make(p.derivation(pbkdf2.Key[hash.Hash]))
 	case "slices.overlaps":
 		return make(func(a []reflect.Value) []reflect.Value { return one(overlap(a[0], a[1])) })
 	case "iter.Pull", "iter.Pull2":
@@ -67,6 +78,17 @@ func (p *Program) generic(name string, id object.ID) (reflect.Value, error) {
 		return make(func(a []reflect.Value) []reflect.Value { return one(ptr(a[0]).CompareAndSwap(raw(a[1]), raw(a[2]))) })
 	}
 	return reflect.Value{}, fmt.Errorf("there is no function %s", name)
+}
+
+// derivation implements all instances of a key derivation function by the one for hash.Hash. Its
+// first argument creates a hash of the instance's type.
+func (p *Program) derivation(derive any) func([]reflect.Value) []reflect.Value {
+	return func(a []reflect.Value) []reflect.Value {
+		newHash := func() hash.Hash {
+			return p.wrapped(a[0].Call(nil)[0].Interface(), reflect.TypeFor[hash.Hash]()).Interface().(hash.Hash)
+		}
+		return reflect.ValueOf(derive).Call(append([]reflect.Value{reflect.ValueOf(newHash)}, a[1:]...))
+	}
 }
 
 // overlap reports whether two slices of one type share memory.

@@ -67,6 +67,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"Response":       reflect.ValueOf((*wake.Response)(nil)),
 		"RetryError":     reflect.ValueOf((*wake.RetryError)(nil)),
 		"S3Key":          reflect.ValueOf((*wake.S3Key)(nil)),
+		"TableOptions":   reflect.ValueOf((*wake.TableOptions)(nil)),
 		"Writer":         reflect.ValueOf((*wake.Writer)(nil)),
 
 		// interface wrapper definitions
