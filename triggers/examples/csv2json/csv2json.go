@@ -26,12 +26,29 @@ var (
 	//
 	//wake:param folder
 	Out = "/outbox"
+	// The character between the values, such as ; or tab. It is detected if this is empty.
+	//
+	//wake:param
+	Separator = ""
+	// The line with the column names, counting from 1. It is detected if this is 0.
+	//
+	//wake:param
+	HeaderLine = 0
+	// Whether the files begin with data. Their columns are then column1, column2 and so on.
+	//
+	//wake:param
+	NoHeader = false
+	// How many rows to skip at the end of a file, such as totals.
+	//
+	//wake:param
+	FooterRows = 0
 )
 
 // Handle converts the file that arrived.
 func Handle(c *wake.Context, e wake.Event) error {
 	out := path.Join(Out, strings.TrimPrefix(strings.TrimSuffix(e.Path, path.Ext(e.Path))+".json", In))
-	rows, err := c.CSVToJSON(e.Path, out)
+	options := wake.TableOptions{Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows}
+	rows, err := c.TableToJSON(e.Path, out, options)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // the file was removed after the event
 	}

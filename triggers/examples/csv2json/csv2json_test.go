@@ -86,3 +86,18 @@ func TestSpreadsheetDialects(t *testing.T) {
 		}
 	}
 }
+
+func TestFileWithoutHeader(t *testing.T) {
+	w := waketest.New(t, map[string]string{"/inbox/a.csv": "1,5\n2,5\nEnd\n"})
+	err := Handle(w.Context, w.Arrive("/inbox/a.csv"))
+	if got := w.Files()["/outbox/a.json.error"]; err != nil || !strings.Contains(got, "NoHeader=true") {
+		t.Errorf("%q, %v", got, err)
+	}
+
+	Separator, NoHeader, FooterRows = ";", true, 1
+	defer func() { Separator, NoHeader, FooterRows = "", false, 0 }()
+	err = Handle(w.Context, w.Arrive("/inbox/a.csv"))
+	if got := w.Read("/outbox/a.json"); err != nil || got != "[\n  {\"column1\": \"1,5\"},\n  {\"column1\": \"2,5\"}\n]\n" {
+		t.Errorf("%q, %v", got, err)
+	}
+}

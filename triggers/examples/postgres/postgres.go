@@ -72,6 +72,26 @@ var SSLMode = "verify-full"
 //wake:param
 var RootCert = "/etc/ssl/certs/ca-certificates.crt"
 
+// The character between the values, such as ; or tab. It is detected if this is empty.
+//
+//wake:param
+var Separator = ""
+
+// The line with the column names, counting from 1. It is detected if this is 0.
+//
+//wake:param
+var HeaderLine = 0
+
+// Whether the files begin with data. Their columns are then column1, column2 and so on.
+//
+//wake:param
+var NoHeader = false
+
+// How many rows to skip at the end of a file, such as totals.
+//
+//wake:param
+var FooterRows = 0
+
 // Handle loads one file.
 func Handle(c *wake.Context, e wake.Event) error {
 	columns, rows, err := readRows(c, e.Path)
@@ -115,7 +135,8 @@ var escape = strings.NewReplacer(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`)
 
 // readRows returns the columns of a file, and its rows in the text format of COPY.
 func readRows(c *wake.Context, file string) (columns []string, rows []byte, err error) {
-	err = c.EachCSV(file, func(row map[string]string) error {
+	options := wake.TableOptions{Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows}
+	err = c.EachRow(file, options, func(row map[string]string) error {
 		if columns == nil {
 			columns = slices.Sorted(maps.Keys(row))
 		}

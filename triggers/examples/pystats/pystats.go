@@ -1,5 +1,6 @@
 // Runs a Python script on each CSV file below In: a.csv gives a.csv.json in Out. The script,
-// pystats.py, lies next to this file, and is part of the function's version.
+// pystats.py, lies next to this file, and is part of the function's version. It gets the rows as
+// JSON, so it need not know how the table was saved.
 //
 // It needs a node with Python, or with a virtual environment that has your packages:
 //
@@ -31,15 +32,51 @@ var (
 	//
 	//wake:param folder
 	Out = "/statistics"
+	// The character between the values, such as ; or tab. It is detected if this is empty.
+	//
+	//wake:param
+	Separator = ""
+	// The line with the column names, counting from 1. It is detected if this is 0.
+	//
+	//wake:param
+	HeaderLine = 0
+	// Whether the files begin with data. Their columns are then column1, column2 and so on.
+	//
+	//wake:param
+	NoHeader = false
+	// How many rows to skip at the end of a file, such as totals.
+	//
+	//wake:param
+	FooterRows = 0
+	// The decimal mark of the numbers, for files in which 1.234 or 1,234 could mean either.
+	//
+	//wake:param oneof=detect,point,comma
+	Decimal = "detect"
 )
 
 // Handle runs the script on one file.
 func Handle(c *wake.Context, e wake.Event) error {
-	if _, err := c.Stat(e.Path); errors.Is(err, fs.ErrNotExist) {
-		return nil // it was removed in the meantime
-	}
 	out := path.Join(Out, strings.TrimPrefix(e.Path, In)+".json")
-	cmd := c.Command("python3", c.File("pystats.py"), e.Path, out)
+	rows := out + ".rows" // never visible, because this call removes it again
+	options := wake.TableOptions{Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows}
+	_, err := c.TableToJSON(e.Path, rows, options)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil // it was removed in the meantime
+	case errors.Is(err, wake.ErrFormat):
+		return wake.Permanent(err)
+	case err != nil:
+		return err
+	}
+
+	cmd := c.Command("python3", c.File("pystats.py"), e.Path, rows, out, Decimal)
 	cmd.From = []string{e.Path} // whoever cannot read the table cannot read the result
-	return cmd.Run()
+	notes, err := cmd.Output()
+	if err != nil {
+		return err
+	}
+	for note := range strings.Lines(string(notes)) {
+		c.Log(strings.TrimSpace(note))
+	}
+	return c.Remove(rows)
 }
