@@ -188,7 +188,7 @@ func TestWaitForServerOutlastsChanges(t *testing.T) {
 		s.remove("/f/0")
 
 		s.stop()
-		next := &cluster{t: t, d: NewDispatcher(s.d.o)} // the stage goes on telling the old one of its peers
+		next := &cluster{t: t, d: NewDispatcher(s.d.o)} // the stage still uses s.d
 		next.run()
 		time.Sleep(20 * time.Minute)
 		s.wantStats("f", 0, 0, 0, 1)

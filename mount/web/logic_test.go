@@ -24,6 +24,7 @@ func TestInputsOf(t *testing.T) {
 		`arrive /a \[1\]/**`:                                       "[/a [1]]",
 		"close /**":                                                "[/]",
 		"arrive /My Scans/{a,b}/*":                                 "[/My Scans]",
+		`arrive "/My Scans/*" !"/My Scans/a b"`:                    "[/My Scans]",
 		"every */5 * * * *":                                        "[every */5 * * * *]",
 	} {
 		if got := fmt.Sprint(inputsOf([]string{rule})); got != want {

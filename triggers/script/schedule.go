@@ -17,8 +17,8 @@ type Schedule struct{ cron cron.Schedule }
 const minEvery = time.Second
 
 // ParseSchedule parses five cron fields (minute, hour, day of month, month, day of week), a name
-// such as @hourly, @daily, @weekly, @monthly or @yearly, or @every with a duration. All but the last
-// may be followed by the IANA name of a time zone, and are in UTC otherwise.
+// such as @hourly, @daily, @weekly, @monthly or @yearly, or @every with a duration. All but the
+// last may be followed by the IANA name of a time zone, and are in UTC otherwise.
 func ParseSchedule(text string) (Schedule, error) {
 	if strings.HasPrefix(text, "TZ=") || strings.HasPrefix(text, "CRON_TZ=") {
 		_, rest, _ := strings.Cut(text, "=")

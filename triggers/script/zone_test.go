@@ -38,7 +38,8 @@ func TestScheduleWhenClocksChange(t *testing.T) {
 }
 
 // A daily schedule runs on each day of the zone's calendar, once. The zones change their clocks at
-// midnight, by half an hour and by two hours. In the later leap year they follow a rule, not a table.
+// midnight, by half an hour and by two hours. In the later leap year they follow a rule, not a
+// table.
 func TestDailyScheduleRunsOnEachDay(t *testing.T) {
 	for _, name := range []string{"Europe/Berlin", "America/Santiago", "America/Havana", "Australia/Lord_Howe", "Antarctica/Troll"} {
 		zone, err := time.LoadLocation(name)

@@ -340,11 +340,13 @@ type RunReport struct {
 	Queued  uint64 `json:"queued"`       // matched files that were queued
 	// matched files skipped because an event is already waiting
 	Waiting uint64 `json:"waiting"`
-	// matched files for which no rule of the function would wake it, and the first of them
-	OutsideRules      uint64       `json:"outside_rules,omitempty"`
-	FirstOutsideRules string       `json:"first_outside_rules,omitempty"`
-	Last              string       `json:"last,omitempty"` // everything up to this path is done
-	Paths             List[string] `json:"paths"`          // dry run: the files matched since the last report
+
+	// matched files that no rule of the function matches, and the first of them
+	OutsideRules      uint64 `json:"outside_rules,omitempty"`
+	FirstOutsideRules string `json:"first_outside_rules,omitempty"`
+
+	Last  string       `json:"last,omitempty"` // everything up to this path is done
+	Paths List[string] `json:"paths"`          // dry run: the files matched since the last report
 	// Previews describe what the function would have done for the files since the last report.
 	Previews List[Entry] `json:"previews"`
 	Done     bool        `json:"done"`

@@ -30,8 +30,8 @@ var reservedHeaders = map[string]bool{
 // fileBuffer is how much of a file is read at once for a request body, in bytes.
 const fileBuffer = 1 << 20
 
-// setBody makes the first size bytes of a file the body of a request. It reports to sent how far the
-// file has been read.
+// setBody makes the first size bytes of a file the body of a request. It reports to sent how far
+// the file has been read.
 func setBody(req *http.Request, file io.ReaderAt, size int64, sent func(end int64)) {
 	req.ContentLength = size
 	req.GetBody = func() (io.ReadCloser, error) { // also called after a redirect
