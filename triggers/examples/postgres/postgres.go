@@ -4,7 +4,8 @@
 //
 // A call may run twice, so the transaction that adds the rows also records a hash of the file's
 // path and rows, in the table wakefs_loaded. A file that is recorded there adds nothing. A file
-// that has changed adds all of its rows again.
+// that has changed adds all of its rows again. While the server is unreachable, starting or full,
+// the events wait, for up to a day.
 //
 //	apt install postgresql-client
 //	wakefs up --allow-run psql --allow-tcp db.example.com:5432
@@ -15,7 +16,6 @@
 //wake:allow run psql
 //wake:allow tcp ${Server}
 //wake:secret ${Password}
-//wake:attempts 10
 package postgres
 
 import (
@@ -27,6 +27,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -127,7 +128,22 @@ func Handle(c *wake.Context, e wake.Event) error {
 		cmd.Env = append(cmd.Env, "PGSSLROOTCERT="+RootCert)
 	}
 	cmd.Stdin = bytes.NewReader(rows)
-	return cmd.Run()
+	err = cmd.Run()
+	if isBusy(err) && c.Now().Sub(e.Time) < 24*time.Hour {
+		return wake.RetryAfter(10*time.Second, err)
+	}
+	return err
+}
+
+// isBusy reports whether the server has turned psql away because it is starting, stopping or full.
+func isBusy(err error) bool {
+	const noConnection = 2 // psql's exit code
+	var exit *wake.ExitError
+	if !errors.As(err, &exit) || exit.ExitCode() != noConnection {
+		return false
+	}
+	return bytes.Contains(exit.Stderr, []byte("the database system is")) ||
+		bytes.Contains(exit.Stderr, []byte("too many clients"))
 }
 
 // escape keeps a cell within its column, in the text format of COPY.
