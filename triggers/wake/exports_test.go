@@ -51,7 +51,7 @@ func TestExports(t *testing.T) {
 		},
 		{"an account above its entries", "Account;Owner;Currency\n1234;Ada;EUR\n\n" + entries, statement, "begins in line 4"},
 		{"signatures", entries + "\nPrepared by;Ada\nChecked by;Bob\n", statement, "footer from line 5"},
-		{"totals", entries + ";;;\nTotal;;1.196,50;EUR\n", statement + "\nTotal||1.196,50|EUR", ""},
+		{"totals", entries + ";;;\nTotal;;1.196,50;EUR\n", statement + "\nTotal||1.196,50|EUR", "line 5 looks like a total"},
 		{"no entries", "Account;DE00 1234\nPeriod;February\n\nDate;Text;Amount;Currency\n", "", "begins in line 4"},
 		{"sep= above labels", "sep=;\nAccount;DE00 1234\n\n" + entries, statement, "begins in line 4"},
 		{"sep=, padded", "sep=;;;;\n" + entries, statement, ""},
@@ -65,7 +65,7 @@ func TestExports(t *testing.T) {
 		{"the header is a comment", "# Logger 7\n# " + readings, "# " + series, "begins in line 2"},
 		{"comments below", strings.Replace(readings, "10:01", "# paused\n10:01", 1) + "# end\n", series, "line 3 and the last in line 5"},
 		{"order numbers", "#,item\n#1001,tea\n#1002,rice\n", "#|item\n#1001|tea\n#1002|rice", ""},
-		{"units", "t\tU\ns\tmV\n0,0\t1,5E-3\n0,1\t1,6E-3\n", "t|U\ns|mV\n0,0|1,5E-3\n0,1|1,6E-3", ""},
+		{"units", "t\tU\ns\tmV\n0,0\t1,5E-3\n0,1\t1,6E-3\n", "t|U\ns|mV\n0,0|1,5E-3\n0,1|1,6E-3", "line 2 looks like units"},
 		{
 			"sections", "[Header]\nModel,UV-9\nSlit,2\n\n[Data]\nnm,A,B\n400,0.1,0.2\n401,0.3,0.4\n",
 			"nm|A|B\n400|0.1|0.2\n401|0.3|0.4", "begins in line 6",

@@ -2,6 +2,7 @@ package wake
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/csv"
 	"fmt"
 	"io"
@@ -73,6 +74,8 @@ type table struct {
 	logf    func(format string, args ...any) // adds to the call's log
 
 	rows     int    // number of delivered rows
+	last     int    // the line of the last one
+	label    string // its first value
 	gap      bool   // an empty record precedes the next one
 	spaced   bool   // some delivered rows have empty lines between them
 	footer   []int  // the lines of the remarks that are a footer if no row follows
@@ -127,8 +130,8 @@ func (t *table) begin(layout tabular.Layout, o TableOptions) error {
 		return err
 	}
 
-	if layout.Note != "" {
-		t.logf("%s", layout.Note)
+	for _, note := range layout.Notes {
+		t.logf("%s", note)
 	}
 	if o.NoHeader {
 		t.columns = columnNames(make([]string, len(first.Fields)))
@@ -235,6 +238,7 @@ func (t *table) next() ([]string, error) {
 			t.rejectFooter()
 			t.spaced = t.spaced || t.gap && t.rows > 0
 			t.rows, t.gap = t.rows+1, false
+			t.label, t.last = cmp.Or(row.Fields...), row.Line
 			return row.Fields[:len(t.columns)], nil
 		}
 		t.misfit(row)
@@ -288,6 +292,9 @@ func (t *table) rejectFooter() {
 
 // end reports what was skipped, and returns io.EOF if no record was malformed.
 func (t *table) end() error {
+	if tabular.IsTotal(t.label) {
+		t.logf("line %d looks like a total, but is read as a row; to skip it, %s", t.last, tabular.Set("FooterRows"))
+	}
 	switch len(t.comments) {
 	case 1:
 		t.logf("the comment in line %d is skipped", t.comments[0])

@@ -67,6 +67,10 @@ func TestWorkbooksOfPrograms(t *testing.T) {
 		if err := w.EachCSV("/f", func(map[string]string) error { return fs.SkipAll }); err != nil {
 			t.Error(err)
 		}
+		n, err := w.TableToJSON("/f", "/j", wake.TableOptions{Sheet: "Other", HeaderLine: 2, NoHeader: true})
+		if err != nil || n != 1 || !strings.Contains(w.Read("/j"), `{"column1": "a", `) {
+			t.Error(n, err, w.Read("/j"))
+		}
 		if got := sheetText(t, string(data), "Other") + sheetText(t, string(data), "other"); got !=
 			"k:a v:0.0000001\n"+`it has no sheet "other", only ["notes" "Orders" "Other"]` {
 			t.Error(got)

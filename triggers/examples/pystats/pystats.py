@@ -20,7 +20,7 @@ DIGITS = {
     "point": re.compile(r"(\d*|[1-9]\d{0,2}(,\d{2,3})*,\d{3}|\d{1,3}( \d{3})+)(\.\d*)?(e[-+]?\d+)?", re.I),
     "comma": re.compile(r"(\d*|[1-9]\d{0,2}(\.\d{3})+|\d{1,3}( \d{3})+)(,\d*)?(e[-+]?\d+)?", re.I),
 }
-SPELLING = str.maketrans("\u2212'\u2019\u00a0\u202f", "-    ", "$€£¥%")
+SPELLING = str.maketrans("\u2212\uff0d\uff0e\uff0c'\u2019\u00a0\u202f", "--.,    ", "$€£¥%")
 
 
 def rows():

@@ -61,13 +61,14 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 	if err != nil {
 		return err
 	}
-	todo := map[string]bool{}
+	todo, saved := map[string]bool{}, false
 	for _, e := range events {
 		if e.Path != path.Join(Out, limits) {
 			name, _, _ := strings.Cut(strings.TrimPrefix(e.Path, strings.TrimSuffix(In, "/")+"/"), "/")
 			todo[path.Join(In, name)] = true
 			continue
 		}
+		saved = true
 		folders, err := c.ReadDir(In)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -86,6 +87,11 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 		if row != nil {
 			row[0] = name
 			rows[name] = row
+		}
+	}
+	for folder, limit := range allowed {
+		if saved && rows[folder] == nil && strings.Contains(folder+limit, "/") { // unlike a header or a title
+			c.Logf("%s has the limit %q for %q, which is no folder in %s", limits, limit, folder, In)
 		}
 	}
 	return save(c, rows)

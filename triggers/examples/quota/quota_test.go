@@ -66,6 +66,15 @@ func TestOddFiles(t *testing.T) {
 	}
 }
 
+func TestLimitWithoutFolderIsLogged(t *testing.T) {
+	w := waketest.New(t, map[string]string{"/quota/limits.csv": "folder,limit\n/home/a,1\n/home/b,2\n*,3\n", "/home/a/f": ""})
+	err := HandleBatch(w.Context, []wake.Event{w.Arrive("/quota/limits.csv")})
+	want := `limits.csv has the limit "2" for "/home/b", which is no folder in /home`
+	if logs := w.Logs(); err != nil || len(logs) != 1 || logs[0] != want {
+		t.Errorf("%q, %v", logs, err)
+	}
+}
+
 // TestLimitsOfSpreadsheets checks that a limit is used or reported as unreadable, but never
 // ignored.
 func TestLimitsOfSpreadsheets(t *testing.T) {

@@ -69,6 +69,19 @@ func hasFewTexts(rows []Row, column int) bool {
 	return 10*texts <= len(rows)
 }
 
+// hasUnits reports whether the second row has no number, although the rows below it have.
+func hasUnits(table []Row) bool {
+	if len(table) < 3 || slices.ContainsFunc(table[1].Fields, isValue) {
+		return false
+	}
+	for column, f := range table[1].Fields {
+		if strings.TrimSpace(f) != "" && commonKind(table[2:], column) == number && hasFewTexts(table[1:], column) {
+			return true
+		}
+	}
+	return false
+}
+
 // resembles reports whether the first text of a column is like many below it: the same word, a code
 // of the same pattern, or an address.
 func resembles(table []Row, column int) bool {

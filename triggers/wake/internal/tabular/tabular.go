@@ -3,7 +3,7 @@
 //
 // [FindCSV] and [Find] return a [Layout]. Where two readings are plausible, they return an error
 // that names the line, the cause and the option that decides it. They skip only rows that are
-// clearly not data, and [Layout.Note] says when they have.
+// clearly not data, and [Layout.Notes] say when they have.
 package tabular
 
 import (
@@ -31,10 +31,10 @@ type Hints struct {
 // A Layout says how to read a table.
 type Layout struct {
 	Separator rune
-	Spaced    bool   // spaces after a separator are not part of the value
-	Line      int    // of the header, or of the first row if there is none
-	Width     int    // the number of columns; 0 if the sample has no row
-	Note      string // a decision that the user should learn of, or ""
+	Spaced    bool     // spaces after a separator are not part of the value
+	Line      int      // of the header, or of the first row if there is none
+	Width     int      // the number of columns; 0 if the sample has no row
+	Notes     []string // the decisions that the user should learn of
 }
 
 // Set completes an error with the advice to set an option. The samples have parameters with the
@@ -80,7 +80,7 @@ func read(rows []Row, separator rune, h Hints) reading {
 	r.table = rows[start:]
 	r.Line, r.Width = r.table[0].Line, width(r.table)
 	if start > 0 {
-		r.Note = fmt.Sprintf("the table begins in line %d; the lines above it are skipped", r.Line)
+		r.notef("the table begins in line %d; the lines above it are skipped", r.Line)
 	}
 
 	switch {
@@ -126,9 +126,16 @@ func (r *reading) checkHeader() error {
 		return fmt.Errorf("line %d: %.80q looks like data, not like column names; add a header, or %s",
 			r.Line, text, Set("NoHeader=true, or HeaderLine=%d if it is the header", r.Line))
 	case isSeries:
-		r.Note = fmt.Sprintf("the numbers in line %d are taken for column names; the table begins there", r.Line)
+		r.notef("the numbers in line %d are taken for column names", r.Line)
+	}
+	if hasUnits(r.table) {
+		r.notef("line %d looks like units or a second header, but is read as a row", r.table[1].Line)
 	}
 	return nil
+}
+
+func (r *reading) notef(format string, args ...any) {
+	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
 }
 
 // width returns the number of columns. Separators that end only the header add none.
@@ -189,6 +196,15 @@ func StartsWithText(record []string) bool {
 		if k := kindOf(f); k != missing {
 			return k == text
 		}
+	}
+	return false
+}
+
+// IsTotal reports whether a value labels a row of totals.
+func IsTotal(label string) bool {
+	switch strings.ToLower(strings.Trim(label, " :")) {
+	case "total", "totals", "grand total", "sum", "summe", "gesamt", "totale", "totaal", "somme":
+		return true
 	}
 	return false
 }
