@@ -13,7 +13,7 @@ const (
 	useParam     = "use a variable with a directive //wake:param, or c.Secret with //wake:secret NAME"
 	useContext   = "use the methods of wake.Context"
 	useProgram   = "build a program with it, and use //wake:allow run"
-	useTemp      = "use c.Create with any path, and c.Remove: a file that the call removes again is never visible"
+	useTemp      = "use c.Create with a path in c.TempDir(), the call's work folder"
 	useWriteFile = "use c.WriteFileFrom(path, data, e.Path) for a result, or c.WriteFile(path, data)"
 	useYAML      = `use "` + yamlPath + `"`
 )
