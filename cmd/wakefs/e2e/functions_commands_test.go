@@ -38,13 +38,13 @@ func TestTriggerTest(t *testing.T) {
 	if stderr != "" {
 		t.Errorf("a sample with another name: %s", stderr)
 	}
-	if err := os.WriteFile(script, []byte(strings.Replace(upperScript, "\"strings\"", "\"os\"", 1)), 0o644); err != nil {
+	if err := os.WriteFile(script, []byte(strings.Replace(upperScript, "\"strings\"", "\"syscall\"", 1)), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	_, stderr, code = runWakefs(t, "trigger", "test", script, "--file", sample)
 	if code == 0 ||
 		!strings.Contains(stderr, "upper.go:5:2") {
-		t.Errorf("a script that imports os: exit %d, %s", code, stderr)
+		t.Errorf("a script that imports syscall: exit %d, %s", code, stderr)
 	}
 }
 

@@ -89,8 +89,8 @@ func TestHelperPackages(t *testing.T) {
 	// Refused saves keep the live version and its waiting events.
 	n.ok("function", "disable", "greet")
 	n.write("inbox/waits", "x")
-	n.write("triggers/greet/"+dep, "package dep\n\nimport _ \"os\"\n")
-	await("", "greet imports example.com/greet/words, which imports example.org/dep, which imports os")
+	n.write("triggers/greet/"+dep, "package dep\n\nimport _ \"syscall\"\n")
+	await("", "greet imports example.com/greet/words, which imports example.org/dep, which imports syscall")
 	n.write("triggers/greet/greet.go", strings.Replace(greetScript, "import (", "import {", 1))
 	await("", "greet.go:4:8")
 	n.ok("function", "enable", "greet")
