@@ -106,6 +106,8 @@
 // A saved script is interpreted. It may import the packages that docs/FUNCTIONS.md lists, and may
 // not use:
 //
+//   - the names in os, path/filepath, io/ioutil, net and net/http that need the machine or the
+//     network, and x509.SystemCertPool;
 //   - cgo, //go:linkname, //go:embed, and functions without a body;
 //   - methods of the types of other packages, such as the reflect.Type in an error of
 //     encoding/json;
