@@ -55,7 +55,8 @@ func TestListedNamesExist(t *testing.T) {
 		names := slices.Concat(Only(path), Hidden(path))
 		for _, r := range replacements[path] {
 			for name := range strings.FieldsSeq(r.names) {
-				if names = append(names, name); !isHidden(path, name) {
+				names = append(names, name)
+				if !isHidden(path, name) {
 					t.Errorf("%s.%s has a replacement, but is allowed", path, name)
 				}
 			}

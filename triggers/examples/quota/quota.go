@@ -90,7 +90,8 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 		}
 	}
 	for folder, limit := range allowed {
-		if saved && rows[folder] == nil && strings.Contains(folder+limit, "/") { // unlike a header or a title
+		// A header or a title has no slash.
+		if saved && rows[folder] == nil && strings.Contains(folder+limit, "/") {
 			c.Logf("%s has the limit %q for %q, which is no folder in %s", limits, limit, folder, In)
 		}
 	}

@@ -29,8 +29,8 @@ func Declared(sample []byte) (rune, error) {
 // IsSeparator reports whether a character can separate fields.
 func IsSeparator(r rune) bool { return !strings.ContainsRune("\x00\"\r\n\ufffd", r) }
 
-// FindCSV returns the layout of a CSV file, given a sample that begins after skipped lines. whole is
-// set if the sample reaches the end of the file.
+// FindCSV returns the layout of a CSV file, given a sample that begins after skipped lines. whole
+// is set if the sample reaches the end of the file.
 func FindCSV(sample []byte, whole bool, skipped int, h Hints) (Layout, error) {
 	candidates := separators
 	if h.Separator != 0 {
@@ -60,8 +60,9 @@ func FindCSV(sample []byte, whole bool, skipped int, h Hints) (Layout, error) {
 	return best.Layout, best.doubt
 }
 
-// rank orders the readings of a sample. Decimal commas can make a file look regular when it is split
-// at them, so it counts first how clean the values are, and only then how regular the rows are.
+// rank orders the readings of a sample. Decimal commas can make a file look regular when it is
+// split at them, so it counts first how clean the values are, and only then how regular the rows
+// are.
 func (r *reading) rank() int { return r.cleanliness()*int(regular+1) + int(r.sure) }
 
 // cleanliness is 2 for a plausible table whose values have no other separator in them, 1 if that
@@ -79,8 +80,8 @@ func (r *reading) cleanliness() int {
 	return 2
 }
 
-// hasSeparator reports whether the values of a record hold another separator than own. A comma does not
-// count before a space or between digits.
+// hasSeparator reports whether the values of a record hold another separator than own. A comma does
+// not count before a space or between digits.
 func hasSeparator(record []string, own rune) bool {
 	isDigit := func(b byte) bool { return '0' <= b && b <= '9' }
 	for _, f := range record {
