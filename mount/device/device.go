@@ -92,8 +92,13 @@ func open(fsys gofuse.RawFileSystem, dir string, o *gofuse.MountOptions, k *keep
 }
 
 func newConn(fsys gofuse.RawFileSystem, dir string, fd int, o *gofuse.MountOptions, k *keeping, log *slog.Logger) *Conn {
+	// By default go-fuse recovers from a handler's panic, and the process would go on with the
+	// handler's mutexes held. It must exit, so that its keeper or service starts another.
+	fatal := *o
+	fatal.PanicHandler = func(cause any) gofuse.Status { panic(cause) }
+
 	c := &Conn{
-		dir: dir, file: os.NewFile(uintptr(fd), "/dev/fuse"), fd: fd, protocol: gofuse.NewProtocolServer(fsys, o),
+		dir: dir, file: os.NewFile(uintptr(fd), "/dev/fuse"), fd: fd, protocol: gofuse.NewProtocolServer(fsys, &fatal),
 		log: log, kept: k, maxMessage: max(o.MaxWrite, maxXattr) + smallMessage, gone: make(chan struct{}),
 		unseal: func() {},
 	}
