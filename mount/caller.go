@@ -55,7 +55,7 @@ func threadStatus(thread uint32) (string, error) {
 func killed(thread uint32) bool {
 	status, err := threadStatus(thread)
 	if err != nil {
-		return os.IsNotExist(err) && thread != 0 // 0 is a thread in another PID namespace
+		return exited(thread)
 	}
 	for line := range strings.Lines(status) {
 		name, mask, _ := strings.Cut(line, ":")
@@ -72,12 +72,16 @@ func killed(thread uint32) bool {
 	_, rest, _ := strings.Cut(string(b), ") ")
 	fields := strings.Fields(rest)
 	if err != nil || len(fields) < 7 {
-		return os.IsNotExist(err)
+		return exited(thread)
 	}
 	const signaled = 0x400 // PF_SIGNALED
 	flags, err := strconv.ParseUint(fields[6], 10, 64)
 	return err == nil && flags&signaled != 0
 }
+
+// exited reports whether a thread is gone. /proc cannot tell, because hidepid hides those of other
+// users. 0 is a thread in another PID namespace.
+func exited(thread uint32) bool { return thread != 0 && unix.Kill(int(thread), 0) == unix.ESRCH }
 
 // member reports whether the caller belongs to a group. A request carries only the primary group.
 // The others are read from /proc, which is safe because the process is waiting for the reply.
