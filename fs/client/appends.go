@@ -47,10 +47,15 @@ func (f *file) separateAppends(ctx context.Context, atEnd bool) error {
 // restWithin limits how long commits wait for the rest of a record, which may have none.
 const restWithin = 250 * time.Millisecond
 
+// maxRecord is the size in bytes from which commits no longer wait for the rest of a record. A
+// stream of large appends looks like one record without an end.
+const maxRecord = 16 << 20
+
 // startedRecord is an append that the next one may continue.
 type startedRecord struct {
 	by    *Handle
 	at    time.Time
+	size  int           // bytes so far
 	ended chan struct{} // closed when it is no longer the file's
 }
 
@@ -58,13 +63,21 @@ type startedRecord struct {
 // mount could append after a commit of that part. So commits wait for a moment, until the next
 // write or EndRecord.
 func (h *Handle) AppendStart(ctx context.Context, p []byte) error {
-	return h.write(ctx, p, 0, true, &startedRecord{by: h, at: time.Now(), ended: make(chan struct{})})
+	record := &startedRecord{by: h, at: time.Now(), size: len(p), ended: make(chan struct{})}
+	return h.write(ctx, p, 0, true, record)
 }
 
-// setRecordLocked ends the started record, if any. next may be nil.
+// setRecordLocked ends the started record, if any, or continues it with next, which may be nil.
 func (f *file) setRecordLocked(next *startedRecord) {
-	if f.mu.record != nil {
-		close(f.mu.record.ended)
+	last := f.mu.record
+	if last != nil {
+		close(last.ended)
+	}
+	if last != nil && next != nil && last.by == next.by {
+		next.size += last.size
+	}
+	if next != nil && next.size >= maxRecord {
+		next = nil
 	}
 	f.mu.record = next
 }

@@ -53,11 +53,12 @@ func (h *Handle) write(ctx context.Context, p []byte, off int64, atEnd bool, rec
 	if len(sealed) > 0 {
 		manyBuffers = len(f.mu.bufs) > f.c.stripes.Unflushed(maxBuffers)
 	}
+	withinRecord := f.mu.record != nil
 	f.mu.Unlock()
 	for _, b := range sealed {
 		f.startUpload(ctx, b)
 	}
-	if manySpans || manyBuffers {
+	if (manySpans || manyBuffers) && !withinRecord {
 		return f.commit(ctx, flushOptions{wait: fs.Accepted, stored: !manySpans})
 	}
 	return nil
