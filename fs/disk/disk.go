@@ -228,6 +228,10 @@ func ignoreMissing(err error) error {
 	return err
 }
 
+// IsFull reports whether an error of an FS or of the operating system is a lack of space: a full
+// file system, one without free inodes, or an exceeded quota.
+func IsFull(err error) bool { return errors.Is(err, fs.KindNoSpace) || kindOf(err) == fs.KindNoSpace }
+
 // clean returns the canonical form of name, or an error if it escapes the root.
 func clean(op, name string) (string, error) {
 	c := path.Clean(name)

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -19,6 +20,8 @@ import (
 type Real struct {
 	dir  string   // immutable
 	root *os.File // kept open to detect that the directory was replaced
+
+	committedAt atomic.Int64 // see commitSoon; ns since the Unix epoch
 }
 
 var _ FS = (*Real)(nil)
@@ -311,7 +314,8 @@ func (r *Real) Space() (Space, error) {
 	}
 	unit := uint64(st.Frsize)
 	used := st.Blocks - min(st.Bfree, st.Blocks)
-	return Space{Total: (used + st.Bavail) * unit, Free: st.Bavail * unit}, nil
+	space := Space{Total: (used + st.Bavail) * unit, Free: st.Bavail * unit}
+	return r.withinQuota(&st, space), nil
 }
 
 // Check implements FS.

@@ -265,12 +265,24 @@ func CloseSub(f disk.FS) error {
 	return nil
 }
 
-// VFS returns the file system for Pebble, or nil for that of the operating system.
+// VFS returns the file system for Pebble.
 func (d *Dir) VFS() vfs.FS {
 	if d.IsReal() {
-		return nil
+		return realVFS{vfs.Default, d.FS}
 	}
 	return pebblefs.New(d.FS)
+}
+
+// realVFS is the operating system's file system, with the space that a quota leaves.
+type realVFS struct {
+	vfs.FS
+	dir disk.FS
+}
+
+// GetDiskUsage implements vfs.FS.
+func (r realVFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	s, err := r.dir.Space()
+	return vfs.DiskUsage{AvailBytes: s.Free, TotalBytes: s.Total, UsedBytes: s.Total - s.Free}, err
 }
 
 // Close unlocks the directory.
