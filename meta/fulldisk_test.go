@@ -208,3 +208,20 @@ func TestUnwritableVoterIsReplaced(t *testing.T) {
 		g.await(full, Fit)
 	})
 }
+
+// TestFullDiskAtNewTerm checks that a member without space for a term goes on once it has some.
+func TestFullDiskAtNewTerm(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		g, lead := newSmallGrid(t, 3)
+		full := g.otherVoters(lead)[0]
+		g.disks[full].Add(disk.Fault{Path: "terms*", Err: syscall.EDQUOT})
+		lead.stop() // forces a new term, and makes the full member necessary
+		g.await(full, Unwritable)
+
+		g.disks[full].Heal()
+		_, s := g.client()
+		mustCreate(t, s, "after", fs.Committed)
+		g.await(full, Fit)
+	})
+}

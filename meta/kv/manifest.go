@@ -1,11 +1,11 @@
 package kv
 
 import (
-	"errors"
 	"strings"
-	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/wakefs/wakefs/fs/disk"
 )
 
 // Pebble retries a flush that finds the disk full, but a failed write of its manifest is fatal.
@@ -36,7 +36,7 @@ func (f manifestFile) Write(p []byte) (written int, err error) {
 	for {
 		n, err := f.File.Write(p[written:])
 		written += n
-		if !errors.Is(err, syscall.ENOSPC) {
+		if !disk.IsFull(err) {
 			return written, err
 		}
 		f.fs.log.Errorf("write the manifest: %v", err)

@@ -10,6 +10,11 @@ import (
 
 // TestFullDiskAtManifest fills the disk between a flush's table and its entry in the manifest.
 func TestFullDiskAtManifest(t *testing.T) {
+	fillAtManifest(t, syscall.ENOSPC)
+	fillAtManifest(t, syscall.EDQUOT)
+}
+
+func fillAtManifest(t *testing.T, errno error) {
 	d := disk.NewFaulty(disk.NewMem())
 	freed := make(chan error, 1)
 	p, err := OpenPebble("db", Options{FS: pebblefs.New(d), OnError: func(err error) { d.Heal(); freed <- err }})
@@ -21,7 +26,7 @@ func TestFullDiskAtManifest(t *testing.T) {
 	if err := p.Commit(b); err != nil {
 		t.Fatal(err)
 	}
-	d.Add(disk.Fault{Op: disk.OpWrite, Path: "db/MANIFEST-*", Err: syscall.ENOSPC})
+	d.Add(disk.Fault{Op: disk.OpWrite, Path: "db/MANIFEST-*", Err: errno})
 	if err := p.Flush(); err != nil || len(freed) != 1 {
 		t.Errorf("the flush returned %v after %d errors", err, len(freed))
 	}

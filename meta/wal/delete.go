@@ -68,8 +68,10 @@ func (l *Log) deleteFrom(index uint64) error {
 		s := l.segs[len(l.segs)-1]
 		if s.first < index {
 			l.mu.Lock() // readers must not see offsets past the end of the file
-			defer l.mu.Unlock()
-			return s.truncate(index)
+			s.cut(index)
+			l.durable = l.lastLocked()
+			l.mu.Unlock()
+			return l.tryTrim()
 		}
 		if err := l.drop(s); err != nil {
 			return err
@@ -86,12 +88,14 @@ func (l *Log) drop(s *segment) error {
 		return err
 	}
 	var err error
-	if s.number >= l.retired && len(l.spares) < l.o.Spares && s.zeroed <= l.o.Segment+l.o.Prepare {
+	recycles := s.number >= l.retired && len(l.spares) < l.o.Spares && s.zeroed <= l.o.Segment+l.o.Prepare
+	if recycles {
 		spare := s.name + spareSuffix
 		if err = l.fsys.Rename(s.name, spare); err == nil {
 			l.spares = append(l.spares, spare)
 		}
-	} else {
+	}
+	if !recycles || errors.Is(err, fs.KindNoSpace) {
 		err = l.fsys.Remove(s.name)
 	}
 	return errors.Join(err, l.fsys.SyncDir("."))

@@ -34,6 +34,8 @@ type segment struct {
 	offsets []uint32 // file offset of each record
 	end     int64    // offset after the last record
 	zeroed  int64    // end of the pre-zeroed blocks; writes below it change no file metadata
+	// The file may have records beyond end, which must be removed before the log grows.
+	untrimmed bool
 }
 
 func (s *segment) last() uint64 { return s.first + uint64(len(s.offsets)) - 1 }
@@ -186,8 +188,8 @@ func createSegment(fsys disk.FS, spare string, number, first uint64) (*segment, 
 	if err == nil {
 		err = fsys.SyncDir(".")
 	}
-	if err != nil {
-		return nil, errors.Join(err, s.f.Close())
+	if err != nil { // the previous segment may still grow beyond the index in this header
+		return nil, errors.Join(err, s.f.Close(), fsys.Remove(s.name))
 	}
 	s.zeroed = max(s.zeroed, segmentHeaderSize)
 	return s, nil
@@ -226,19 +228,11 @@ func spareNumber(fsys disk.FS, name string) (uint64, error) {
 	return number, f.Close()
 }
 
-// truncate durably removes the records with an index of from or higher.
-func (s *segment) truncate(from uint64) error {
-	end := s.end
+// cut forgets the records with an index of from or higher. They stay in the file until Log.trim.
+func (s *segment) cut(from uint64) {
 	if n := from - s.first; n < uint64(len(s.offsets)) {
-		end = int64(s.offsets[n])
+		s.end = int64(s.offsets[n])
+		s.offsets = s.offsets[:n]
 	}
-	if err := s.f.Truncate(end); err != nil {
-		return err
-	}
-	if err := s.f.Sync(); err != nil {
-		return err
-	}
-	s.offsets = s.offsets[:min(uint64(len(s.offsets)), from-s.first)]
-	s.end, s.zeroed = end, end
-	return nil
+	s.untrimmed = true
 }

@@ -15,6 +15,7 @@
 package wal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -147,10 +148,8 @@ func (l *Log) openSegment(name string, newest bool) error {
 	if !newest {
 		return nil // missing entries show up as a gap before the next segment
 	}
-	if tail == tailTorn {
-		return s.truncate(s.first + uint64(len(s.offsets)))
-	}
-	return nil
+	s.untrimmed = tail == tailTorn
+	return l.tryTrim()
 }
 
 // Close syncs any unsynced entries and closes the files.
@@ -236,8 +235,8 @@ func (l *Log) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log
 
 // StoreLogs implements raft.LogStore. The entries must directly follow the last one, and must not
 // be modified afterwards. They are appended all or none, and are durable when StoreLogs returns.
-// After a failed write, the log rejects writes until it is reopened. KindNoSpace is detected before
-// the write and does not have that effect.
+// After KindNoSpace, the log works again once there is space. After a failed write or fsync, it
+// rejects writes until it is reopened.
 func (l *Log) StoreLogs(logs []*raft.Log) error {
 	if err := l.Write(logs); err != nil {
 		return err
@@ -298,11 +297,47 @@ func (l *Log) Durable() uint64 {
 	return l.durable
 }
 
+// fail makes the log unwritable. Its error is never KindNoSpace, since space would not help.
 func (l *Log) fail(err error) error {
+	if errors.Is(err, fs.KindNoSpace) {
+		err = errors.New(err.Error())
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.failed = err
 	return err
+}
+
+// trim durably removes what follows the last record in its file. Even that can take space, so it
+// may return KindNoSpace. The caller holds l.write.
+func (l *Log) trim() error {
+	if len(l.segs) == 0 || !l.segs[len(l.segs)-1].untrimmed {
+		return nil
+	}
+	s := l.segs[len(l.segs)-1]
+	err := s.f.Truncate(s.end)
+	if errors.Is(err, fs.KindNoSpace) {
+		return err
+	}
+	if err == nil {
+		l.syncing.Lock() // a concurrent Sync must not miss an error that this one consumes
+		defer l.syncing.Unlock()
+		err = s.f.Sync()
+	}
+	if err != nil {
+		return l.fail(err)
+	}
+	s.zeroed = s.end
+	s.untrimmed = false
+	return nil
+}
+
+// tryTrim is trim, except that on a full disk it leaves the work to the next append.
+func (l *Log) tryTrim() error {
+	if err := l.trim(); !errors.Is(err, fs.KindNoSpace) {
+		return err
+	}
+	return nil
 }
 
 // failure returns the error that made the log unwritable, or nil.
@@ -328,6 +363,9 @@ func (l *Log) append(logs []*raft.Log) error {
 		h := header{dataLen: uint32(len(e.Data)), extLen: uint32(len(e.Extensions))}
 		size += h.size()
 	}
+	if err := l.trim(); err != nil {
+		return err
+	}
 	s, err := l.segmentFor(logs[0].Index, size)
 	if err != nil {
 		return err
@@ -345,11 +383,15 @@ func (l *Log) append(logs []*raft.Log) error {
 	if cap(b) > 4<<20 {
 		l.buf = nil
 	}
-	// detects a full disk before anything is partly written
 	if err := s.prezero(size, l.o.Prepare); err != nil {
 		return err
 	}
-	if _, err := s.f.WriteAt(b, s.end); err != nil {
+	_, err = s.f.WriteAt(b, s.end)
+	if errors.Is(err, fs.KindNoSpace) { // on btrfs and ZFS, overwriting the zeros takes new space
+		s.untrimmed = true
+		return cmp.Or(l.tryTrim(), err)
+	}
+	if err != nil {
 		return l.fail(err)
 	}
 	l.mu.Lock()

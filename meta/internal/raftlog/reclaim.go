@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
 )
 
 // The intervals between two attempts to reclaim space, on a disk that is full or nearly so, and on
@@ -138,7 +139,7 @@ func (l *Log) reclaimPass(ctx context.Context) {
 	l.reclaimer.index, l.reclaimer.at = l.host.Applied(), time.Now()
 	try := func(step func() error) {
 		// checkSpace reports a full disk.
-		if err := l.withBallast(step); err != nil && ctx.Err() == nil && !isNoSpace(err) {
+		if err := l.withBallast(step); err != nil && ctx.Err() == nil && !disk.IsFull(err) {
 			l.cfg.Logger.Warn("reclaiming space on the metadata disk failed", "err", err)
 		}
 		l.checkSpace()

@@ -2,10 +2,8 @@ package raftlog
 
 import (
 	"errors"
-	"syscall"
 	"time"
 
-	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/meta/wal"
 )
@@ -64,19 +62,35 @@ const maxRetryPause = 15 * time.Second
 // withBallast calls write, and once more without the ballast if the disk is full.
 func (l *Log) withBallast(write func() error) error {
 	err := write()
-	if isNoSpace(err) && l.ballast.Release() {
+	if disk.IsFull(err) && l.ballast.Release() {
 		err = write()
 	}
 	return err
 }
 
-func isNoSpace(err error) bool {
-	return errors.Is(err, fs.KindNoSpace) || errors.Is(err, syscall.ENOSPC)
+// whenThereIsSpace is withBallast for a write that must not fail. Once raft runs, it waits for
+// space, until the log halts. Some file systems take a while to free that of the ballast.
+func (l *Log) whenThereIsSpace(write func() error) error {
+	for waited := false; ; waited = true {
+		err := l.withBallast(write)
+		waits := disk.IsFull(err) && l.transport.raft.Load() != nil
+		if waits || waited {
+			l.noteWrite(err)
+		}
+		if !waits {
+			return err
+		}
+		select {
+		case <-l.halted:
+			return err
+		case <-time.After(spaceInterval):
+		}
+	}
 }
 
 // noteWrite records whether a write to the log has found space.
 func (l *Log) noteWrite(err error) {
-	if isNoSpace(err) {
+	if disk.IsFull(err) {
 		if now := time.Now(); l.refusedAt.Swap(&now) == nil {
 			l.cfg.Logger.Error("the metadata disk has no space for the raft log; this node resumes when it has", "err", err)
 		}

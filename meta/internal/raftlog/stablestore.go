@@ -153,8 +153,9 @@ type termStore struct {
 // SetUint64 implements raft.StableStore.
 //
 // If a term cannot be stored, raft v1.7.3 panics, and it must not continue in that term either. So
-// once raft runs, SetUint64 stops the node and ends the calling goroutine, which is raft's main
-// loop. Raft's deferred calls still reject the current request and complete its shutdown.
+// once raft runs, SetUint64 waits while the disk is full. After any other error it stops the node
+// and ends the calling goroutine, which is raft's main loop. Raft's deferred calls still reject the
+// current request and complete its shutdown.
 func (s termStore) SetUint64(key []byte, v uint64) error {
 	if !bytes.Equal(key, termKey) {
 		return s.l.withBallast(func() error { return s.stableStore.SetUint64(key, v) })
@@ -178,7 +179,7 @@ func (s termStore) setTerm(term uint64) error {
 	}
 	s.l.members.lease.setTerm(term)
 	s.l.term.Store(term)
-	return s.l.withBallast(func() error { return s.stableStore.SetUint64(termKey, term) })
+	return s.l.whenThereIsSpace(func() error { return s.stableStore.SetUint64(termKey, term) })
 }
 
 // Set implements raft.StableStore.

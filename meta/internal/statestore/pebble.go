@@ -1,14 +1,12 @@
 package statestore
 
 import (
-	"errors"
 	"log/slog"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
 
-	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/meta/internal/archive"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
@@ -117,8 +115,8 @@ func backgroundErrorHandler(cfg *Config) func(error) {
 
 // isNoSpace also looks at the text, which is all that Pebble's logger passes on.
 func isNoSpace(err error) bool {
-	return errors.Is(err, fs.KindNoSpace) || errors.Is(err, syscall.ENOSPC) ||
-		strings.Contains(err.Error(), syscall.ENOSPC.Error())
+	says := func(errno error) bool { return strings.Contains(err.Error(), errno.Error()) }
+	return disk.IsFull(err) || says(syscall.ENOSPC) || says(syscall.EDQUOT)
 }
 
 // retryPause is the backoff after a background error.
