@@ -199,6 +199,9 @@ func (s *Store) Stats() Stats {
 	st.Segments = s.ix.segments()
 	extra := s.reclaimable() + s.log.spare.Load()
 	st.Space = s.space.Load().usable(extra)
+	if s.refuses() {
+		st.Space.Free = 0
+	}
 	s.mu.Lock()
 	st.Corrupt = len(s.corrupt)
 	s.mu.Unlock()

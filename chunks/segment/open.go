@@ -65,10 +65,11 @@ func Open(fsys disk.FS, o Options) (*Store, error) {
 }
 
 func (s *Store) open() error {
-	err := testDisk(s.fsys)
+	short, err := testDisk(s.fsys)
 	if err != nil {
 		return err
 	}
+	s.doubted.Store(short)
 	if s.uuid, err = ensureFormat(s.fsys, &s.opts); err != nil {
 		return err
 	}

@@ -36,39 +36,60 @@ func (s *Store) selfTest() error {
 	if err := s.failed(); err != nil {
 		return err
 	}
-	if err := testDisk(s.fsys); err != nil {
+	short, err := testDisk(s.fsys)
+	if err != nil {
 		s.Fail(err)
+	} else if short {
+		s.doubted.Store(true)
 	}
 	return s.failed()
 }
 
 // testDisk returns an error unless a disk is present and works. A lack of space, memory or file
-// descriptors is no fault of the disk.
-func testDisk(fsys disk.FS) error {
+// descriptors is no fault of the disk, but leaves that open, and is reported as short.
+func testDisk(fsys disk.FS) (short bool, err error) {
 	if err := fsys.Check(); err != nil {
-		return err
+		return false, err
 	}
-	err := useTestFile(fsys, 0)
+	err = useTestFile(fsys, 0, 0)
 	if err == nil {
-		return nil
+		return false, nil
 	}
 	for _, shortage := range []error{fs.KindNoSpace, syscall.ENOMEM, syscall.EMFILE, syscall.ENFILE} {
 		if errors.Is(err, shortage) {
-			return nil
+			return true, nil
 		}
 	}
-	return fmt.Errorf("the disk has failed its self-test: %w", err)
+	return false, fmt.Errorf("the disk has failed its self-test: %w", err)
 }
 
 // Unwritable returns why the disk cannot take a whole segment although it passes its self-test, or
-// nil. A limit on the size of files is such a cause, and a full disk is not. The store goes on
-// serving what it has.
+// nil. A limit on the size of files, a quota and a lack of inodes are such causes. A disk that
+// shows that it is full has none. The store goes on serving what it has.
 func (s *Store) Unwritable() error {
 	if err := s.unwritable.Load(); err != nil {
 		return *err
 	}
 	return nil
 }
+
+// noteRefusal records that the file system has refused something for lack of space. Unless its free
+// space explains that, the disk counts as full until testSegment succeeds.
+func (s *Store) noteRefusal(err error) {
+	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
+		return // the store itself has refused, to keep its reserve
+	}
+	s.doubted.Store(true)
+	s.noteSpace()
+	if b := s.space.Load(); b != nil && b.room(ordinary) > b.segment {
+		s.unwritable.Store(&err)
+	} else {
+		s.unwritable.Store(nil)
+	}
+}
+
+// refuses reports whether the disk is full although it shows free space.
+func (s *Store) refuses() bool { return errors.Is(s.Unwritable(), fs.KindNoSpace) }
 
 // testSegment updates Unwritable by a write where a segment ends, if a call has failed since the
 // last such write that succeeded.
@@ -78,18 +99,26 @@ func (s *Store) testSegment() {
 	}
 	s.testMu.Lock()
 	defer s.testMu.Unlock()
-	err := useTestFile(s.fsys, max(0, s.space.Load().segment-int64(len(formatName))))
-	if err == nil || errors.Is(err, fs.KindNoSpace) {
-		s.unwritable.Store(nil)
-		return
+	b := s.space.Load()
+	off := max(0, b.segment-int64(len(formatName)))
+	before := int64(0)
+	if s.refuses() && b.room(ordinary) > b.segment { // a few free bytes would take no shard
+		before = min(off, fs.MaxStripe)
 	}
-	s.doubted.Store(true)
-	s.unwritable.Store(&err)
+	switch err := useTestFile(s.fsys, off, before); {
+	case err == nil:
+		s.unwritable.Store(nil)
+	case errors.Is(err, fs.KindNoSpace):
+		s.noteRefusal(err)
+	default:
+		s.doubted.Store(true)
+		s.unwritable.Store(&err)
+	}
 }
 
 // useTestFile makes each kind of call that storing a shard at an offset needs, and returns the
-// first error.
-func useTestFile(fsys disk.FS, off int64) error {
+// first error. It also allocates some bytes before the offset.
+func useTestFile(fsys disk.FS, off, before int64) error {
 	if _, err := fsys.Space(); err != nil {
 		return err
 	}
@@ -97,12 +126,12 @@ func useTestFile(fsys disk.FS, off int64) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(writeAndRead(f, off), f.Close(), fsys.Remove(testFile), fsys.SyncDir("."))
+	return cmp.Or(writeAndRead(f, off, before), f.Close(), fsys.Remove(testFile), fsys.SyncDir("."))
 }
 
-func writeAndRead(f disk.File, off int64) error {
+func writeAndRead(f disk.File, off, before int64) error {
 	written := []byte(formatName)
-	if err := f.Preallocate(off, int64(len(written))); err != nil {
+	if err := f.Preallocate(off-before, before+int64(len(written))); err != nil {
 		return err
 	}
 	if _, err := f.WriteAt(written, off); err != nil {

@@ -200,4 +200,4 @@ func (s *Store) wakeWriters() {
 }
 
 // urgent reports whether space must be reclaimed at any cost.
-func (s *Store) urgent() bool { return s.waiters.Load() > 0 || s.space.Load().tight() }
+func (s *Store) urgent() bool { return s.waiters.Load() > 0 || s.space.Load().tight() || s.refuses() }

@@ -209,7 +209,11 @@ func (s *Store) diskError(err error) error {
 	if f := s.failed(); f != nil {
 		return f
 	}
-	if errors.Is(err, fs.KindNoSpace) || err == errClosed {
+	if err == errClosed {
+		return err
+	}
+	if errors.Is(err, fs.KindNoSpace) {
+		s.noteRefusal(err)
 		return err
 	}
 	if failure := s.selfTest(); failure != nil {

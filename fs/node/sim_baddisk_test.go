@@ -109,3 +109,20 @@ func TestLoneNodeStartsOnASlowDisk(t *testing.T) {
 		x.restart()
 	})
 }
+
+// TestDiskWithoutInodes denies new files to one of three disks, which goes on showing free space.
+func TestDiskWithoutInodes(t *testing.T) {
+	runExercise(t, [][]int64{{30, 30, 30}}, func(c *exercise) {
+		c.writeFiles()
+		bad := c.first().disks[1]
+		bad.Add(disk.Fault{Op: disk.OpOpen, Err: syscall.ENOSPC})
+		for range 4 {
+			c.must("writing a file", c.writeFile(2<<20))
+		}
+		c.awaitReport(admin.ProblemDiskFailed)
+
+		bad.Heal()
+		c.awaitHealth()
+		c.readFiles()
+	})
+}

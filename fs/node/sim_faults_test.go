@@ -123,6 +123,9 @@ func (s *simulation) inject(rng *rand.Rand, x *machine) fault {
 	case 8:
 		return harmDisk(rng, present(p.disks), heal)
 	default:
+		if rng.IntN(4) == 0 {
+			return refuseSpace(rng, present(p.disks), heal)
+		}
 		d, name := pickDisk(rng, x.data, x.disks())
 		space, err := d.Space()
 		s.must("measuring a disk", err)
@@ -133,6 +136,15 @@ func (s *simulation) inject(rng *rand.Rand, x *machine) fault {
 		}
 		return fault{"has a full " + name, kind, func() { d.SetForeign(0) }, false}
 	}
+}
+
+// refuseSpace makes a disk refuse space that it goes on showing as free, as a quota or a lack of
+// inodes does.
+func refuseSpace(rng *rand.Rand, disks []*disk.Faulty, heal func()) fault {
+	op, err := pick(rng, disk.OpOpen, disk.OpPreallocate), pick(rng, syscall.ENOSPC, syscall.EDQUOT)
+	i := rng.IntN(len(disks))
+	disks[i].Add(disk.Fault{Op: op, Err: err})
+	return fault{fmt.Sprintf("fails every %s on its data disk %d with %q", op, i, err), diskError, heal, false}
 }
 
 // harmDisk makes one kind of call fail or hang on one of the disks.

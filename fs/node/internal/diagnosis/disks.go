@@ -23,7 +23,8 @@ func (d *diagnosis) checkDisks(n *Node) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(n.Unwritable)) {
 		d.add(admin.ProblemDiskFailed, n.ID, fmt.Sprintf("disk %d of %s rejects writes: %s", id, n.label(), n.Unwritable[id]),
-			"check the disk, and the node's limits on file size and open files; the node tries again by itself")
+			"check the disk, its quota and free inodes (`df -i`), and the node's limits on file size and open files; "+
+				"the node tries again by itself")
 	}
 	for _, id := range n.Unchecked {
 		d.add(admin.ProblemDiskUnchecked, n.ID, fmt.Sprintf("disk %d of %s is being checked for missing shards", id, n.label()),
