@@ -234,13 +234,15 @@ func (id *Identity) save() error {
 	return replaceFile(id.path, b.Bytes())
 }
 
-// replaceFile atomically writes a file that only its owner can read.
+// replaceFile atomically and durably writes a file that only its owner can read.
 func replaceFile(name string, content []byte) error {
-	dir := filepath.Dir(name)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	dir, err := disk.MakeReal(filepath.Dir(name))
+	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(dir, ".new-")
+	defer dir.Close() // it is only open for reading
+
+	f, err := os.CreateTemp(dir.Dir(), ".new-")
 	if err != nil {
 		return err
 	}
@@ -251,8 +253,9 @@ func replaceFile(name string, content []byte) error {
 	}
 	if err != nil {
 		_ = os.Remove(f.Name())
+		return err
 	}
-	return err
+	return dir.SyncDir(".")
 }
 
 func load(name string) (*Identity, error) {

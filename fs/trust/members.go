@@ -352,6 +352,10 @@ func NewID() string {
 	return hex.EncodeToString(id)
 }
 
+// maxClockLag is how far a node's clock may be behind that of a token's issuer. It allows for a
+// wrong time zone, but not for a machine that has booted without a clock.
+const maxClockLag = 24 * time.Hour
+
 // expiredRetention is how long an unused token stays listed after it has expired.
 const expiredRetention = 7 * 24 * time.Hour
 
@@ -424,6 +428,10 @@ func (a *Authority) admit(ctx context.Context, q Request) (Answer, error) {
 		return refuse(unknown)
 	case m.Expires != 0 && a.now().UnixNano() > m.Expires:
 		return refuse("this token expired at %s", time.Unix(0, m.Expires).UTC().Format(time.RFC3339))
+	case m.Expires != 0 && a.now().UnixNano() < m.Created-int64(maxClockLag):
+		return Answer{}, fs.Errorf("token", fs.KindPermission, "",
+			"the node's clock shows %s, long before this token was issued, so it cannot tell whether the token has "+
+				"expired; set that clock, or use another node", a.now().UTC().Format(time.RFC3339))
 	case m.Role == fs.MountMember && len(q.Key) == 0:
 		return refuse("this token is for a mount, not for a node (which needs --role node)")
 	case m.Role == fs.NodeMember && len(q.Key) > 0:

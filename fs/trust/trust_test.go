@@ -151,6 +151,7 @@ func TestTokens(t *testing.T) {
 		{name: "used", token: used, want: "already used by first"},
 		{name: "revoked", token: revoked, want: "not known"},
 		{name: "expired", token: expired, want: "expired at", later: 2 * time.Hour},
+		{name: "on a clock that was reset", token: expired, want: "set that clock", later: -1000 * time.Hour},
 		{name: "cut off", token: good[:len(good)-3], want: "3 of its 92 characters are missing"},
 		{
 			name: "without the first part", token: strings.TrimPrefix(good, "wakefs1."),
