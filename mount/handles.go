@@ -21,6 +21,12 @@ type handle struct {
 	flushed atomic.Bool // a descriptor was closed, and nothing has been written since
 	direct  atomic.Bool // it has FOPEN_DIRECT_IO
 
+	// It may read, and has had O_DIRECT. Written under handles.mu.
+	uncached atomic.Bool
+	failed   atomic.Pointer[failedWrite] // nil unless its last write has failed; see rollback.go
+	// The kernel has had attributes of the file since the last flush, perhaps of buffered writes.
+	shown atomic.Bool
+
 	locksOthers atomic.Bool // it has locks on other files; see markDatabase
 }
 
@@ -46,11 +52,14 @@ type handles struct {
 	writing map[fs.Ino][]*handle
 	reading map[fs.Ino]int           // the number of read-only handles
 	priming map[fs.Ino]chan struct{} // files being pushed into the page cache; closed when done
+
+	uncached map[fs.Ino]int // the number of handles that are uncached
 }
 
 func (h *handles) init() {
 	h.m, h.writing, h.reading = make(map[uint64]*handle), make(map[fs.Ino][]*handle), make(map[fs.Ino]int)
 	h.priming = make(map[fs.Ino]chan struct{})
+	h.uncached = make(map[fs.Ino]int)
 }
 
 // add adds a handle. It replaces one from an earlier attempt of the same request.
@@ -129,6 +138,36 @@ func (h *handles) readers(ino fs.Ino) int {
 	return h.reading[ino]
 }
 
+// markUncached records that a handle in the table has O_DIRECT, and reports whether that is news.
+func (h *handles) markUncached(o *handle) bool {
+	if o.uncached.Load() || o.file.Flags()&client.Read == 0 {
+		return false
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if o.uncached.Swap(true) {
+		return false
+	}
+	h.uncached[o.file.Ino()]++
+	return true
+}
+
+// readsUncached reports whether a handle that may read the file has O_DIRECT.
+func (h *handles) readsUncached(ino fs.Ino) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.uncached[ino] > 0
+}
+
+// markShown tells a file's writable handles that the kernel is getting its attributes.
+func (h *handles) markShown(ino fs.Ino) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	for _, o := range h.writing[ino] {
+		o.shown.Store(true)
+	}
+}
+
 // get returns a handle, or nil if the number is unknown.
 func (h *handles) get(fh uint64) *handle {
 	h.mu.RLock()
@@ -156,6 +195,12 @@ func (h *handles) removeLocked(fh uint64) *handle {
 		return o
 	}
 	ino := o.file.Ino()
+	if o.uncached.Load() {
+		h.uncached[ino]--
+		if h.uncached[ino] == 0 {
+			delete(h.uncached, ino)
+		}
+	}
 	if !o.writes() {
 		h.reading[ino]--
 		if h.reading[ino] == 0 {

@@ -225,7 +225,9 @@ func (m *Mount) fuseOptions() *gofuse.MountOptions {
 		// a fallback to fusermount cannot help, and would hide the kernel's error
 		DirectMountStrict: root,
 		Debug:             o.Debug,
-		ExtraCapabilities: gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_DONT_MASK | gofuse.CAP_ASYNC_DIO |
+		// Not CAP_ASYNC_DIO: the kernel would send the parts of a large append all at once, and they
+		// would reach the end of the file in any order.
+		ExtraCapabilities: gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_DONT_MASK |
 			gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_DIRECT_IO_ALLOW_MMAP | gofuse.CAP_HAS_RESEND |
 			gofuse.CAP_EXPORT_SUPPORT | gofuse.CAP_SETXATTR_EXT,
 	}
@@ -244,6 +246,7 @@ func (m *Mount) connect(kernel *device.Conn) {
 		Revalidate:     func(ino fs.Ino, drop func(fs.Ino)) { m.c.Revalidate(m.ctx, ino, drop) },
 		Readers:        m.handles.readers,
 		Writers:        m.handles.writers,
+		ReadsUncached:  m.handles.readsUncached,
 		Memory:         m.memory,
 	})
 	kernel.OnAnswer(m.cache.Replied)

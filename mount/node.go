@@ -126,6 +126,13 @@ func (m *Mount) GetAttr(_ <-chan struct{}, in *gofuse.GetAttrIn, out *gofuse.Att
 func (m *Mount) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.AttrOut) gofuse.Status {
 	r := m.begin("setattr", &in.InHeader)
 	defer r.end()
+	if a, is, err := m.isRollback(r.ctx, in); err != nil {
+		return m.status("setattr", in.NodeId, err)
+	} else if is {
+		m.replyToSetAttr(&r, &a, out)
+		return gofuse.OK
+	}
+
 	op := &fs.SetAttr{Ino: fs.Ino(in.NodeId)}
 	set := func(flag uint32, mask fs.SetMask) bool {
 		if in.Valid&flag == 0 {
@@ -177,9 +184,14 @@ func (m *Mount) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.Att
 	if err != nil {
 		return m.status("setattr", in.NodeId, err)
 	}
-	out.SetTimeout(m.cache.GrantAttr(r.ctx, &r.cache, &a, kcache.AlwaysApplied|kcache.KeepsPages))
-	fill(&a, &out.Attr)
+	m.replyToSetAttr(&r, &a, out)
 	return gofuse.OK
+}
+
+func (m *Mount) replyToSetAttr(r *request, a *fs.Attr, out *gofuse.AttrOut) {
+	m.handles.markShown(a.Ino)
+	out.SetTimeout(m.cache.GrantAttr(r.ctx, &r.cache, a, kcache.AlwaysApplied|kcache.KeepsPages))
+	fill(a, &out.Attr)
 }
 
 func (m *Mount) make(r *request, h *gofuse.InHeader, op *fs.Create, out *gofuse.EntryOut) gofuse.Status {

@@ -42,6 +42,9 @@ func (m *Mount) opened(r *request, h *client.Handle, a *fs.Attr, flags uint32, o
 	} else {
 		m.addOnOldKernel(r, o, a)
 	}
+	if flags&unix.O_DIRECT != 0 {
+		m.handles.markUncached(o)
+	}
 	defer m.handles.keep(r.id, o)
 	m.handles.awaitPriming(r.ctx, a.Ino)
 	m.cache.OpenedWithSize(a.Ino, a.Size)

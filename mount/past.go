@@ -58,6 +58,7 @@ func (m *Mount) disarms(ino fs.Ino) bool { return m.o.Suid && ino.IsPast() }
 // grantAttr is kcache.Cache.GrantAttr. It also removes from an inode in the past what the kernel
 // would act on without asking.
 func (m *Mount) grantAttr(r *request, a *fs.Attr, kind kcache.ReplyKind) time.Duration {
+	m.handles.markShown(a.Ino)
 	ttl := m.cache.GrantAttr(r.ctx, &r.cache, a, kind)
 	switch typ := a.Mode & fs.ModeType; {
 	case typ == fs.ModeRegular && m.disarms(a.Ino):

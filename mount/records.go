@@ -24,6 +24,8 @@ type handleRecord struct {
 	direct bool
 
 	process uint32 // of a writer; 0 in a record of release 0.4.0
+
+	uncached bool // false in a record of release 0.5.0 or earlier
 }
 
 // keep records a handle, before the kernel learns of it.
@@ -64,6 +66,7 @@ func (h *handles) keepLocked(fh uint64, o *handle) {
 	b = fs.AppendBool(b, o.direct.Load())
 	if state == openFile {
 		b = fs.AppendUint(b, o.file.Process())
+		b = fs.AppendBool(b, o.uncached.Load())
 	}
 	o.record = h.memory.Put(o.record, kept.Handle, b)
 }
@@ -72,7 +75,7 @@ func decodeHandle(b []byte) handleRecord {
 	d := fs.Decoder{B: b}
 	return handleRecord{
 		number: d.Uint(), ino: fs.Ino(d.Uint()), state: handleState(d.Uint()), flags: client.OpenFlags(d.Uint()),
-		direct: d.Bool(), process: d.Uint32(),
+		direct: d.Bool(), process: d.Uint32(), uncached: d.Bool(),
 	}
 }
 

@@ -131,6 +131,9 @@ func (m *Mount) restoreHandles(ctx context.Context) error {
 			o.file.SetProcess(r.process)
 		}
 		m.handles.add(r.number, o)
+		if r.uncached && o.file != nil {
+			m.handles.markUncached(o)
+		}
 	}
 	m.c.Reopened()
 	return nil

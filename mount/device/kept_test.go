@@ -28,6 +28,7 @@ type dyingServers struct {
 	dir, socket string
 	conn        atomic.Pointer[Conn]
 	stopKeeper  func()
+	asks        uint64 // the capabilities that the next connection asks for
 }
 
 func newDyingServers(t *testing.T) *dyingServers {
@@ -66,6 +67,7 @@ func (s *dyingServers) must(err error) {
 func (s *dyingServers) next() *Conn {
 	fsys := &anyFS{RawFileSystem: gofuse.NewDefaultRawFileSystem(), lookup: func(string) { s.conn.Load().Pause() }}
 	o := &gofuse.MountOptions{FsName: "test", Name: "test", MaxWrite: 128 << 10, DirectMountStrict: true}
+	o.ExtraCapabilities = s.asks
 	log := slog.New(slog.DiscardHandler)
 	link, left, err := keeper.Dial(s.t.Context(), s.socket, log)
 	s.must(err)
@@ -140,5 +142,14 @@ func TestKeeperAbortsDuringNotification(t *testing.T) {
 	s.stopKeeper()
 	if err := <-result; err != unix.ECONNABORTED {
 		t.Errorf("a request to the aborted mount: %v", err)
+	}
+}
+
+// TestResumeWithoutAsyncDirectIO takes over a mount that has a capability which earlier releases
+// asked for.
+func TestResumeWithoutAsyncDirectIO(t *testing.T) {
+	s := newDyingServers(t)
+	for _, s.asks = range []uint64{gofuse.CAP_ASYNC_DIO, 0, 0} {
+		s.exit(s.next())
 	}
 }

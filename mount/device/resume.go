@@ -2,6 +2,7 @@ package device
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"log/slog"
 	"sync"
@@ -52,12 +53,23 @@ func (c *Conn) repeatHandshake(o *gofuse.MountOptions) error {
 		w := &worker{Conn: c}
 		w.in[0] = d.Bytes()
 		w.negotiate()
+		keepAsyncDirectIO(w.out[0], d.Bytes())
 		if bytes.Equal(agreement(w.in[0], w.out[0], o), record.Bytes()) {
 			return nil
 		}
 		c.kept.Memory.Free(record)
 	}
 	return errors.New("these settings, or this release, need other mount options")
+}
+
+// keepAsyncDirectIO copies CAP_ASYNC_DIO from the reply to INIT that the kernel has had. Releases
+// up to 0.5.0 asked for it, and that is no reason to end their mounts.
+func keepAsyncDirectIO(reply, earlier []byte) {
+	const flags = replyHeader + int(unsafe.Offsetof(gofuse.InitOut{}.Flags))
+	if min(len(reply), len(earlier)) >= flags+4 {
+		had := binary.NativeEndian.Uint32(earlier[flags:]) & gofuse.CAP_ASYNC_DIO
+		binary.NativeEndian.PutUint32(reply[flags:], binary.NativeEndian.Uint32(reply[flags:])|had)
+	}
 }
 
 // inheritRequests prepares a worker for each request that the kernel still waits for.

@@ -53,6 +53,8 @@ type Host struct {
 	Revalidate func(ino fs.Ino, drop func(fs.Ino))
 	// Readers and Writers return the number of a file's read-only and writable handles.
 	Readers, Writers func(fs.Ino) int
+	// ReadsUncached reports whether a handle that may read a file has O_DIRECT.
+	ReadsUncached func(fs.Ino) bool
 	// Memory is nil unless the mount can pass to another process.
 	Memory *kept.Memory
 }
@@ -72,6 +74,7 @@ type Cache struct {
 	changes   changeQueue
 	grants    *grantLog
 	renewing  sync.Map // the files for which renewMapping is scheduled
+	following sync.Map // the files for which followSize is about to check the size
 	inherited bool     // see Inherit
 }
 

@@ -27,6 +27,8 @@ func newChangingFile(size int64) *changingFile {
 		GetAttr: func(context.Context, fs.Ino) (fs.Attr, error) { return f.attr, nil },
 		Readers: func(fs.Ino) int { return f.readers },
 		Writers: func(fs.Ino) int { return 0 },
+
+		ReadsUncached: func(fs.Ino) bool { return false },
 	})
 	time.Sleep(time.Until(processStart) + time.Hour) // virtual time begins in the year 2000
 	f.ask(1, NamesInode)

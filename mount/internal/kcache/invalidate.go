@@ -101,6 +101,7 @@ func (k *Cache) invalidate(c fs.Change) {
 	}
 	if c.Data {
 		k.doubtSize(c.Ino)
+		k.followSize(c.Ino)
 		k.mayBeMapped(c.Ino)
 	}
 }
@@ -124,6 +125,7 @@ func (k *Cache) invalidateAll() {
 	}
 	k.inodes.each(k.doubtPages)
 	k.inodes.each(k.doubtSize)
+	k.inodes.each(k.followSize)
 	k.inodes.each(k.DropAttr)
 	k.inodes.each(k.mayBeMapped)
 }

@@ -6,12 +6,14 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// This file brings the kernel's size of a file up to date when a program takes a lock.
+// This file brings the kernel's size of a file up to date when a program takes a lock, and after
+// each change of a file that is read with O_DIRECT.
 //
-// An append, sendfile and copy_file_range use that size even after an invalidation, without asking
-// for a new one. Only a reply with attributes can set it, and the reply to a lock has none. But the
-// kernel extends a file over the data that a mount stores in its pages (fuse_notify_store in
-// fs/fuse/dev.c), so the mount stores the last byte. No notification makes a file shorter.
+// An append, sendfile, copy_file_range and an asynchronous read use that size even after an
+// invalidation, without asking for a new one. Only a reply with attributes can set it, and the
+// reply to a lock has none. But the kernel extends a file over the data that a mount stores in its
+// pages (fuse_notify_store in fs/fuse/dev.c), so the mount stores the last byte. No notification
+// makes a file shorter.
 
 // cachedSize describes the kernel's size of one file. The inodeShard's mutex guards it.
 type cachedSize struct {
@@ -93,6 +95,32 @@ func (k *Cache) doubtSize(ino fs.Ino) {
 	})
 }
 
+// SeenSize returns a lower bound on the kernel's size of a file.
+func (k *Cache) SeenSize(ino fs.Ino) (size int64) {
+	k.inodes.updateSize(ino, func(s *cachedSize) { size = s.atLeast })
+	return size
+}
+
+// followSize extends a changed file in the background if it may be read asynchronously. The kernel
+// answers such a read beyond its size by itself (fuse_direct_IO in fs/fuse/file.c), unless the
+// handle uses the page cache.
+func (k *Cache) followSize(ino fs.Ino) {
+	if !k.host.AutoInvalidate || !k.host.ReadsUncached(ino) {
+		return
+	}
+	if _, scheduled := k.following.LoadOrStore(ino, nil); scheduled {
+		return
+	}
+	go func() {
+		done, err := k.inodes.beginCheck(context.Background(), ino) // so at most one waits
+		k.following.Delete(ino)
+		if err == nil {
+			defer done()
+			_ = k.extend(context.Background(), ino) // the next change or lock tries again
+		}
+	}()
+}
+
 // DoubtsSize reports whether a file needs CheckSize.
 func (k *Cache) DoubtsSize(ino fs.Ino) bool {
 	p := k.inodes.lock(ino)
@@ -109,6 +137,11 @@ func (k *Cache) CheckSize(ctx context.Context, ino fs.Ino) error {
 		return err
 	}
 	defer done()
+	return k.extend(ctx, ino)
+}
+
+// extend is CheckSize for a caller that has begun the check.
+func (k *Cache) extend(ctx context.Context, ino fs.Ino) error {
 	k.inodes.updateSize(ino, func(s *cachedSize) { s.doubtful = false })
 	for {
 		a, err := k.host.GetAttr(ctx, ino)
