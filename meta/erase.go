@@ -147,13 +147,8 @@ func (n *Node) EraseReplica(ctx context.Context, index uint64, advance func() er
 	if n.dir == nil {
 		return nil
 	}
-	for began := time.Now(); n.applied.Load() < index; {
-		if time.Since(began) > catchUpWait {
-			return fs.Errorf("erase", fs.KindUnavailable, n.opts.Name, "its copy of the metadata lags; try again later")
-		}
-		if err := fs.Sleep(ctx, erasePoll); err != nil {
-			return err
-		}
+	if err := n.awaitApplied(ctx, index); err != nil {
+		return err
 	}
 	if err := n.eraseStore(ctx); err != nil {
 		return err

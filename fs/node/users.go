@@ -33,6 +33,7 @@ func (c *FirstConfig) validate() error {
 func (n *Node) openUsers(ctx context.Context) error {
 	n.s3.keys = accesskey.NewRing(n.session, n.trust)
 	n.users = account.NewStore(n.session, n.trust, n.s3.keys)
+	n.users.AvoidIDs(n.eachIDOfFiles)
 	cfg := &n.cfg.First
 	if *cfg == (FirstConfig{}) {
 		return nil
@@ -50,6 +51,16 @@ func (n *Node) openUsers(ctx context.Context) error {
 		return n.addFirstKeys(ctx, cfg.S3KeysFile)
 	}
 	return nil
+}
+
+// eachIDOfFiles is an account.IDSource. It reads this node's copy of the metadata, once that has
+// caught up with the leader's.
+func (n *Node) eachIDOfFiles(ctx context.Context, fn func(id uint32)) error {
+	leader, err := n.session.Status(ctx)
+	if err != nil {
+		return err
+	}
+	return n.meta.EachID(ctx, leader.Applied, fn)
 }
 
 func (n *Node) addFirstAdministrator(ctx context.Context, cfg *FirstConfig) error {

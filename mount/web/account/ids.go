@@ -1,6 +1,7 @@
 package account
 
 import (
+	"context"
 	"math/big"
 	"strings"
 
@@ -67,6 +68,19 @@ func (e *edit) reserve(id uint32) error {
 	return err
 }
 
+func (s *Store) idsOfFiles(ctx context.Context) (*big.Int, error) {
+	found := new(big.Int)
+	if s.fileIDs == nil {
+		return found, nil
+	}
+	return found, s.fileIDs(ctx, func(id uint32) {
+		if firstID <= id && id <= lastID && found.Bit(int(id-firstID)) == 0 {
+			found.SetBit(found, int(id-firstID), 1)
+		}
+	})
+}
+
+// newID chooses an ID that no user, group, key or file has or has had.
 func (e *edit) newID() (uint32, error) {
 	keys, err := e.s.keys.List(e.ctx)
 	if err != nil {
@@ -83,6 +97,12 @@ func (e *edit) newID() (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
+	ofFiles, err := e.ofFiles()
+	if err != nil {
+		return 0, err
+	}
+	e.used.Value = used.Or(used, ofFiles).Bytes()
+
 	for id := uint32(firstID); id <= lastID; id++ {
 		if used.Bit(int(id-firstID)) == 0 {
 			return id, e.reserve(id)

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"math/big"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -19,6 +21,7 @@ type Store struct {
 	keys      *accesskey.Ring
 	directory *sealed.Note[Directory]
 	removed   *sealed.Note[[]uint32] // see removedNote
+	fileIDs   IDSource
 }
 
 // NewStore returns the users of the file system that m belongs to.
@@ -29,6 +32,13 @@ func NewStore(m fs.Meta, sealer accesskey.Sealer, keys *accesskey.Ring) *Store {
 		removed:   sealed.New[[]uint32](m, sealer, removedNote),
 	}
 }
+
+// An IDSource calls fn for each user ID and group ID that owns a file or stands in an ACL.
+type IDSource func(ctx context.Context, fn func(id uint32)) error
+
+// AvoidIDs keeps the IDs of files from new users and groups. Files that were copied in may have
+// those of strangers. It must be called before any other method.
+func (s *Store) AvoidIDs(source IDSource) { s.fileIDs = source }
 
 // None returns a Store that finds no users and cannot add any, because it has no key.
 func None(m fs.Meta) *Store { return NewStore(m, noKey{}, accesskey.NewRing(m, noKey{})) }
@@ -151,11 +161,14 @@ type edit struct {
 	ctx  context.Context
 	tx   *fs.Tx
 	used *fs.PutNote // in tx, once an ID has been chosen
+	// ofFiles has the bits of usedNote for the IDs of files. It is read once for all attempts.
+	ofFiles func() (*big.Int, error)
 }
 
 func (s *Store) update(ctx context.Context, f func(*edit) error) error {
+	ofFiles := sync.OnceValues(func() (*big.Int, error) { return s.idsOfFiles(ctx) })
 	return s.directory.Update(ctx, func(d *Directory, tx *fs.Tx) error {
-		return f(&edit{Directory: d, s: s, ctx: ctx, tx: tx})
+		return f(&edit{Directory: d, s: s, ctx: ctx, tx: tx, ofFiles: ofFiles})
 	})
 }
 
