@@ -13,9 +13,13 @@ import (
 // The result holds for a user in any groups, except that account may tell the groups of a user whom
 // a list names. As for Intersect, a user is left out whom the lists admit by different groups.
 func (l List) Limit(a *fs.Attr, limit List, other *fs.Attr, account func(uid uint32) (fs.Cred, bool)) List {
-	unchanged := func(perm uint16) uint16 { return perm }
+	return l.limit(a, limit.audience(other, unchanged), account)
+}
+
+func unchanged(perm uint16) uint16 { return perm }
+
+func (l List) limit(a *fs.Attr, theirs Audience, account func(uid uint32) (fs.Cred, bool)) List {
 	ours := l.audience(a, unchanged)
-	theirs := limit.audience(other, unchanged)
 	both := commonGroups(&ours, &theirs, a.GID)
 	entries := []Entry{
 		{Tag: Owner, Perm: uint16(a.Mode >> 6 & mayAll), ID: noID},

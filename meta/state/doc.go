@@ -22,7 +22,8 @@
 //   - images.go, holds.go: before-images, and the snapshots and undo records that hold them
 //   - purge.go: deleting those of one inode for good
 //   - scratch.go, undo.go, undofolders.go: making undo records, and taking their Txs back
-//   - undorights.go, undoshares.go: what an undo must not open
+//   - undorights.go, barriers.go: what an undo or a copy from the past must not open
+//   - owners.go: the user and group IDs that are in use
 //   - gaps.go: what history has lost
 //   - past.go, trash.go, trashnames.go: the read-only tree below fs.PastIno
 //   - rights.go: access control for that tree; replace.go: files that take the place of others

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
@@ -164,6 +165,10 @@ func GetXattr(r kv.Reader, ino fs.Ino, name string) ([]byte, error) {
 	cred, mask, asks := fs.ParseAccessXattr(name)
 	if asks && ino.IsPast() {
 		return []byte{}, wrapErr("access", "", accessPast(r, ino, &cred, mask))
+	}
+	if name == acl.BarriersXattr && ino.IsPast() {
+		all, err := barriersSince(r, ino)
+		return acl.AppendBarriers(nil, all), wrapErr("access", "", err)
 	}
 	if ino.IsPast() {
 		p, err := findPast(r, ino)

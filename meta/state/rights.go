@@ -62,12 +62,9 @@ func rawACL(r kv.Reader, n *inode) ([]byte, error) {
 }
 
 // check returns KindAccess unless the rights grant a user other than root what mask asks for.
-func (x *rights) check(cred *fs.Cred, mask uint32) (err error) {
-	var list acl.List
-	if x.acl != "" {
-		list, err = acl.Parse([]byte(x.acl))
-	}
-	if err == nil && !list.Permits(&fs.Attr{Mode: x.mode, UID: x.uid, GID: x.gid}, cred, mask) {
+func (x *rights) check(cred *fs.Cred, mask uint32) error {
+	b, err := x.barrier()
+	if err == nil && !b.Permits(cred, mask) {
 		err = fs.KindAccess
 	}
 	return err
@@ -275,13 +272,18 @@ func onlyOwner(owner uint32, cred *fs.Cred) error {
 	return nil
 }
 
+// folders returns the directories that have the inode, or had it last.
+func (s *since) folders(r kv.Reader) ([]fs.Ino, error) {
+	if s.named == nil {
+		return []fs.Ino{s.last.parent}, nil
+	}
+	return foldersOfInode(r, s.named)
+}
+
 // mayReach checks that the inode is still in its directory of then, or in one that the user can
 // get to.
-func (s *since) mayReach(r kv.Reader, cred *fs.Cred) (err error) {
-	dirs := []fs.Ino{s.last.parent}
-	if s.named != nil {
-		dirs, err = foldersOfInode(r, s.named)
-	}
+func (s *since) mayReach(r kv.Reader, cred *fs.Cred) error {
+	dirs, err := s.folders(r)
 	if err != nil {
 		return err
 	}
@@ -332,4 +334,16 @@ func foldersOfInode(r kv.Reader, n *inode) (dirs []fs.Ino, err error) {
 		return true, nil
 	})
 	return dirs, err
+}
+
+// namesOfInode returns the names of an inode that has some.
+func namesOfInode(r kv.Reader, n *inode) (names []nameIn, err error) {
+	if n.IsDir() || n.Nlink == 1 {
+		return []nameIn{{n.Parent, n.Name}}, nil
+	}
+	err = scan(r, key1(nil, tagBack, n.Ino), key1(nil, tagBack, n.Ino+1), false, func(k, _ []byte) (bool, error) {
+		names = append(names, nameOfBack(k))
+		return true, nil
+	})
+	return names, err
 }

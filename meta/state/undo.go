@@ -487,16 +487,6 @@ func (t *txn) planUndo(h *Hold, force bool) (list []reversal, err error) {
 		} else if err != nil {
 			return nil, err
 		}
-		if force && intact && t.revised() {
-			opens, err := t.wouldOpen(&v)
-			if err != nil {
-				return nil, err
-			}
-			if opens {
-				conflicts = append(conflicts, Conflict{ConflictChanged, f.Ino, f.Path, errClosedSince})
-				continue
-			}
-		}
 		if n != nil && n.restore.record == h.Num {
 			v.off = n.restore.off
 		}
@@ -594,8 +584,6 @@ func (t *txn) takeBack(h *Hold, list []reversal) error {
 			delete(times, s.dir)
 		case isDamage(err):
 			return err
-		case err == errMovesOut:
-			conflicts = append(conflicts, Conflict{ConflictChanged, s.Ino, path, err})
 		case fs.KindOf(err) == fs.KindNotFound:
 			conflicts = append(conflicts, Conflict{ConflictGone, s.Ino, path, nil})
 		case fs.KindOf(err) == fs.KindExists:
@@ -608,7 +596,7 @@ func (t *txn) takeBack(h *Hold, list []reversal) error {
 		return conflicts.err()
 	}
 	if t.revised() {
-		if err := t.keepClosed(h); err != nil {
+		if err := t.confine(h); err != nil {
 			return err
 		}
 	}
@@ -633,11 +621,6 @@ func (t *txn) stepBack(s *Step) error {
 	}
 	if e, ok, err := t.entry(at.dir, at.name); err != nil || !ok || e.Ino != s.Ino {
 		return orElse(err, fs.KindNotFound)
-	}
-	if s.Kind != StepAdd && t.revised() {
-		if err := t.mayMoveBack(s); err != nil {
-			return err
-		}
 	}
 	switch s.Kind {
 	case StepSwapped:

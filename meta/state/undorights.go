@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"slices"
 
@@ -10,275 +11,348 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// An undo acts as root, on a tree whose permissions may have changed since its record was made. It
-// gives nobody a right that such a change has withheld:
+// An undo acts as root, on a tree whose permissions may have changed since its record was made.
+// What it puts in place admits only users who pass the barriers of its source; see acl.Confine.
+// There are two kinds of source:
 //
-//   - It takes back no change of a file's owner or permissions that came later (wouldOpen),
-//     also if that was made to the file which has replaced it (checkSuccessor).
-//   - Former content stays below the closed folders that were above it (keepClosed).
-//   - What returns to a folder follows the changes of that folder's shares (undoshares.go).
-//   - Later work stays below the closed folders that are above it (mayMoveBack, mayLinkBack).
-//
-// A folder is closed if its mode lets other users not search it.
+//   - A former state has the barriers of its time, and the last ones since (confineFormer).
+//   - An inode that has lived on has those of its present place (confineLater).
 
-var (
-	errClosedSince = errors.New("its owner or its permissions have changed since, and an undo could open it")
-	errMovedOut    = errors.New("it or its folder has left a closed folder since, and an undo could expose its former content")
-	errMovesOut    = errors.New("it or its former folder may have changed since, and an undo would move it out of a closed folder")
-	errNarrower    = errors.New("it has changed since, and its former version admits users whom it does not")
-	errLinksOut    = errors.New("it has changed since under another name, in a closed folder, and an undo would expose that")
-)
+var errWouldOpen = errors.New("its owner, its permissions or its folders have changed since, " +
+	"and an undo would open it to more users")
 
-func isClosed(mode uint32) bool { return mode&MayExec == 0 }
-
-// wouldOpen reports whether a file's former attributes may admit a user whom the present ones do
-// not. Keeping the present ones is no remedy: they could expose the former content.
-func (t *txn) wouldOpen(v *reversal) (bool, error) {
-	old, now := v.old.n, v.n
-	if old.UID != now.UID || old.GID != now.GID || old.Mode&^now.Mode&0o6777 != 0 {
-		return true, nil
-	}
-	before, err := xattrs(v.old.view, old)
-	if err != nil {
-		return false, err
-	}
-	after, err := xattrs(t.v, now)
-	differs := func(name string) bool { return !bytes.Equal(valueOf(before, name), valueOf(after, name)) }
-	return differs(acl.Access) || differs(capability), err
-}
-
-func valueOf(list []xattr, name string) []byte {
-	for _, x := range list {
-		if x.name == name {
-			return x.value
-		}
-	}
-	return nil
-}
-
-// keepClosed examines the files that an undo has just brought back or moved back. The trash has the
-// folders of the first kind as they were.
-func (t *txn) keepClosed(h *Hold) error {
+// confine narrows the ACLs of what an undo has just put in place. It returns Conflicts where that
+// is no remedy.
+func (t *txn) confine(h *Hold) error {
 	var conflicts Conflicts
-	for i := range h.Files {
-		f := &h.Files[i]
-		if f.Before == 0 || t.journal.leave[f.Ino] {
-			continue
+	apply := func(ino fs.Ino, path string, rule func(*inode) error) error {
+		n, err := t.inode(ino)
+		if err != nil || n.Nlink == 0 || n.Mode&fs.ModeType == fs.ModeSymlink || t.journal.leave[ino] {
+			return unlessNotFound(err)
 		}
-		err := t.keepFileClosed(f)
-		if err == errMovedOut {
-			conflicts = append(conflicts, Conflict{ConflictChanged, f.Ino, f.Path, err})
-		} else if err != nil {
+		if err := rule(n); err != errWouldOpen {
+			return err
+		}
+		conflicts = append(conflicts, Conflict{ConflictChanged, ino, path, errWouldOpen})
+		return nil
+	}
+
+	foldersFirst := func(a, b File) int { return cmp.Compare(len(a.Path), len(b.Path)) }
+	for _, f := range slices.SortedStableFunc(slices.Values(h.Files), foldersFirst) {
+		if err := apply(f.Ino, f.Path, func(n *inode) error { return t.confineFormer(h, &f, n) }); err != nil {
 			return err
 		}
 	}
-	for i := range h.Steps {
-		s := &h.Steps[i]
-		var err error
-		switch {
-		case t.journal.leave[s.Ino]:
-		case s.oldDir != 0:
-			err = t.followSinceMove(s)
-		case s.Kind == StepRemove:
-			err = t.mayLinkBack(s)
-			if err == nil && i+1 < len(h.Steps) {
-				err = t.checkSuccessor(s, &h.Steps[i+1])
+	for i, s := range h.Steps {
+		err := apply(s.Ino, s.Path, func(n *inode) error {
+			if err := t.confineBySuccessor(h, h.Steps[i:], n); err != nil {
+				return err
 			}
-		}
-		if err == errSharedBeyond || err == errLinksOut || err == errNarrower {
-			conflicts = append(conflicts, Conflict{ConflictChanged, s.Ino, s.Path, err})
-		} else if err != nil {
+			return t.confineLater(h, &s, n)
+		})
+		if err != nil {
 			return err
 		}
 	}
 	return conflicts.err()
 }
 
-func (t *txn) keepFileClosed(f *File) error {
-	kept, err := getItem(t.v, f.Before)
-	if err != nil || kept.parent == fs.TrashIno {
-		return dangling(err, f.Before)
-	}
-	n, err := t.inode(f.Ino)
-	if err == fs.KindNotFound || err == nil && n.Nlink == 0 { // a folder that was made anew stands in
+// confineFormer confines an inode that has got a name or a state from the trash.
+func (t *txn) confineFormer(h *Hold, f *File, n *inode) error {
+	if f.Before == 0 {
 		return nil
 	}
+	from, home, err := t.barriersInTrash(f.Before, n)
 	if err != nil {
 		return err
 	}
-	folder, err := getItem(t.v, kept.parent)
+	ours, err := rightsOf(t.v, n)
 	if err != nil {
-		return dangling(err, kept.parent)
+		return err
 	}
-	dir := n.Parent
-	wasRemoved := kept.list == listed
-	if wasRemoved { // n.Parent may be that of another hard link
-		if dir, err = t.standIn(folder.ino); err != nil {
+	last, named, err := lastRights(t.v.Base(), n.Ino)
+	if err != nil {
+		return dangling(err, n.Ino)
+	}
+
+	// Of an inode that the record's Tx has edited, the last rights are those which are to be undone.
+	wasEditedSince := named != nil && f.Edited && named.Edited != f.edited
+	if wasEditedSince || !f.Edited && n.made {
+		b, err := t.laterBarrier(n, &last)
+		if err != nil {
 			return err
 		}
+		from = append(from, b)
 	}
-	above, err := t.lineage(dir)
-	if err != nil {
-		return err
-	}
-	if err := t.checkStillBelow(folder, above); err != nil {
-		return err
-	}
-	if !wasRemoved || len(above) == 0 {
-		return nil
-	}
-	return t.followSinceRemoval(n, &folder, above[0])
-}
 
-// checkSuccessor returns errNarrower if the next step has put another file in the place of a
-// removed one, and that has been closed since to somebody whom the returning file admits.
-func (t *txn) checkSuccessor(removal, next *Step) error {
-	replaces := next.Kind != StepRemove && next.at() == removal.at()
-	if !replaces || removal.Type != fs.ModeRegular || next.Type != fs.ModeRegular {
-		return nil
+	last.parent = ours.parent
+	rewritten := named != nil && f.Edited && (n.data || t.journal.rehearsal || ours != last)
+	var served []fs.Ino // the directories whose users get nothing new
+	if named != nil && !rewritten {
+		served, err = foldersOfInode(t.v.Base(), named)
 	}
-	successor, err := getInode(t.v.Base(), next.Ino)
-	if err == fs.KindNotFound { // the record's Tx has removed it too
-		return nil
-	}
-	if err != nil || successor.Edited <= t.journal.undoes.Num {
+	names, other := namesOfInode(t.v, n)
+	if err = orElse(err, other); err != nil {
 		return err
 	}
-	n, err := t.inode(removal.Ino)
-	if err != nil || n.Nlink == 0 { // the record's Tx had created it
-		return err
-	}
-	former, err := accessList(t.v, n)
-	if err != nil {
-		return err
-	}
-	present, err := accessList(t.v.Base(), successor)
-	if err != nil {
-		return err
-	}
-	// A series has one owner. Without one, it is a colleague's save that has brought another.
-	wasHandedOver := n.UID != successor.UID && n.series() == successor.series()
-	admitsOtherGroup := n.GID != successor.GID && former.OwningGroupPerm()&^uint16(successor.Mode&7) != 0
-	hasMorePrivileges := n.Mode&^successor.Mode&(fs.ModeSetUID|fs.ModeSetGID) != 0
-	if wasHandedOver || admitsOtherGroup || hasMorePrivileges || former.MayGrantMore(present) {
-		return errNarrower
+	for _, at := range names {
+		counts := !slices.Contains(served, at.dir)
+		if counts && at.dir != home { // the trash does not know the way to another hard link
+			counts, err = t.wayHasChanged(h, at, "")
+		}
+		if counts && err == nil {
+			err = t.narrow(n, at.dir, from, rewritten)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// mayLinkBack returns errLinksOut if a file has changed since a step removed one of its names, and
-// each of the others is below a closed folder that this one was not in.
-func (t *txn) mayLinkBack(s *Step) error {
-	n, err := getInode(t.v.Base(), s.Ino)
-	if err == fs.KindNotFound { // it had been reaped
+// barriersInTrash returns the barriers above an item, and the directory that stands for its folder.
+func (t *txn) barriersInTrash(id fs.Ino, n *inode) (from []acl.Barrier, home fs.Ino, err error) {
+	kept, err := getItem(t.v, id)
+	if err != nil || kept.parent == fs.TrashIno {
+		return nil, fs.RootIno, dangling(err, id)
+	}
+	for id = kept.parent; id != fs.TrashIno; {
+		folder, err := getItem(t.v, id)
+		if err != nil {
+			return nil, 0, dangling(err, id)
+		}
+		then, err := folder.rights().barrier()
+		dir, other := t.standIn(folder.ino)
+		if err = orElse(err, other); err != nil {
+			return nil, 0, err
+		}
+		last, _, err := lastBarrier(dir, n.UID, t.lastRights)
+		if err != nil {
+			return nil, 0, err
+		}
+		from = append(from, then.OnTheWay(), last)
+		home, id = cmp.Or(home, dir), folder.parent
+	}
+
+	way, err := wayTo(home, n.UID, t.lastRights)
+	self, other := barrierOf(t.v, n)
+	if kept.list == listed {
+		way = append(way, self.Following(from[0].List, from[1].List))
+	}
+	return append(way, from...), home, orElse(err, other)
+}
+
+// laterBarrier returns the barrier of a later state of n. errWouldOpen if that has another owner or
+// fewer privileges.
+func (t *txn) laterBarrier(n *inode, later *rights) (acl.Barrier, error) {
+	key := keyName(nil, tagXattr, n.Ino, capability)
+	ours, _, err := t.v.Get(key)
+	ours = bytes.Clone(ours)
+	theirs, _, other := t.v.Base().Get(key)
+	if err = orElse(err, other); err != nil {
+		return acl.Barrier{}, storage(err)
+	}
+	regainsCapabilities := !n.made && len(ours) > 0 && !bytes.Equal(ours, theirs)
+	regainsSetID := n.Mode&^later.mode&(fs.ModeSetUID|fs.ModeSetGID) != 0
+	if n.UID != later.uid || regainsSetID || regainsCapabilities {
+		return acl.Barrier{}, errWouldOpen
+	}
+	b, err := later.barrier()
+	if err == nil && n.IsDir() {
+		b.Default, err = loadACL(t.v, n.Ino, acl.Default)
+	}
+	return b, err
+}
+
+// confineBySuccessor confines a file that the first step has removed, if the second has put another
+// in its place, which has changed since.
+func (t *txn) confineBySuccessor(h *Hold, steps []Step, n *inode) error {
+	if len(steps) < 2 || steps[0].Kind != StepRemove || steps[1].Kind == StepRemove || steps[0].at() != steps[1].at() {
 		return nil
 	}
-	if err != nil || n.Nlink == 0 || n.Edited <= t.journal.undoes.Num {
-		return err
+	successor, err := getInode(t.v.Base(), steps[1].Ino)
+	if err != nil || !n.IsRegular() || !successor.IsRegular() || successor.Edited <= h.Num {
+		return unlessNotFound(err)
 	}
-	back, err := t.standIn(s.dir)
+	later, err := rightsOf(t.v.Base(), successor)
 	if err != nil {
 		return err
 	}
-	to, err := t.lineage(back)
+	if n.series() != successor.series() { // a colleague's save hands nothing over
+		later.uid = n.UID
+	}
+	b, err := t.laterBarrier(n, &later)
 	if err != nil {
 		return err
 	}
-	dirs, err := foldersOfInode(t.v.Base(), n)
-	if err != nil {
+	return t.narrow(n, n.Parent, []acl.Barrier{b}, false)
+}
+
+// confineLater confines an inode that has lived on, and has got back the name that a step took. It
+// may be as open as it was there, unless it has later work or that place has changed. History has
+// not kept the permissions above a file that was moved.
+func (t *txn) confineLater(h *Hold, s *Step, n *inode) error {
+	base := t.v.Base()
+	before, err := getInode(base, n.Ino)
+	if err != nil || s.Kind == StepAdd {
+		return unlessNotFound(err)
+	}
+	back, err := t.standIn(cmp.Or(s.oldDir, s.dir))
+	dirs, other := foldersOfInode(t.v, n)
+	if err = orElse(err, other); err != nil || !slices.Contains(dirs, back) { // it has only passed by
 		return err
 	}
+	moved := s.oldDir != 0 && back != s.dir
+	if moved && before.Nlink > 0 {
+		if err := t.followShares(h, n, back); err != nil {
+			return err
+		}
+	}
+
+	from, reachesOwner, err := t.barriersAbove(before, n, back)
+	if err != nil || from == nil {
+		return err
+	}
+	changed, err := mayHaveChanged(base, n.Ino, h)
+	if changed && reachesOwner { // no ACL keeps her from the work of others
+		return orElse(err, errWouldOpen)
+	}
+	if !changed && err == nil && moved {
+		changed, err = t.wayHasChanged(h, nameIn{back, lastName(s.OldPath)}, s.OldPath)
+	}
+	if !changed || err != nil {
+		return err
+	}
+	return t.narrow(n, back, from, false)
+}
+
+// barriersAbove returns those above an inode before the undo, or nil if one of its names admitted
+// all whom it admits in dir. It also reports whether its owner may be among those who are new.
+func (t *txn) barriersAbove(before, n *inode, dir fs.Ino) (from []acl.Barrier, reachesOwner bool, err error) {
+	self, to, err := t.barriersAt(n, dir)
+	dirs, other := foldersOfInode(t.v.Base(), before)
+	if err = orElse(err, other); err != nil {
+		return nil, false, err
+	}
+	if len(dirs) == 0 {
+		dirs = []fs.Ino{before.Parent}
+	}
+
+	owner := acl.Private(0)
+	owner.List = owner.List.With(acl.Entry{Tag: acl.NamedUser, ID: n.UID, Perm: MayRead})
+	opens := func(b acl.Barrier) bool { return !acl.Confine(b, from, to, nil).Equal(b) }
 	for _, dir := range dirs {
-		from, err := t.lineage(dir)
-		if err != nil || !leavesClosed(from, to) {
-			return err
+		from, err = wayTo(dir, n.UID, lastRightsIn(t.v.Base()))
+		if err != nil || !opens(self) && !opens(owner) {
+			return nil, false, err
 		}
 	}
-	return errLinksOut
+	return from, opens(owner), nil
 }
 
-// leavesClosed reports whether one lineage has a closed folder that another lacks.
-func leavesClosed(from, to []*inode) bool {
-	return slices.ContainsFunc(from, func(dir *inode) bool {
-		return isClosed(dir.Mode) && !slices.Contains(to, dir)
-	})
-}
-
-// lineage returns a directory and its ancestors, without the root. It is empty if the directory has
-// been removed.
-func (t *txn) lineage(dir fs.Ino) (list []*inode, err error) {
-	for dir != fs.RootIno {
-		n, err := t.dir(dir)
-		if err == fs.KindNotFound {
-			return list, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		if len(list) > maxDepth {
-			return nil, fs.Errorf("", fs.KindCorrupt, "", "directories form a cycle at inode %d", dir)
-		}
-		list = append(list, n)
-		dir = n.Parent
-	}
-	return list, nil
-}
-
-// checkStillBelow returns errMovedOut if a folder of the trash, or one above it, is missing from a
-// lineage, and was closed then or is now.
-func (t *txn) checkStillBelow(folder item, lineage []*inode) error {
-	for {
-		dir, err := t.standIn(folder.ino)
-		if err != nil {
-			return err
-		}
-		if !slices.ContainsFunc(lineage, func(n *inode) bool { return n.Ino == dir }) {
-			last, _, err := lastRights(t.v, dir)
-			if err != nil && err != fs.KindNotFound {
-				return err
-			}
-			if isClosed(folder.mode) || err == nil && isClosed(last.mode) {
-				return errMovedOut
-			}
-		}
-		parent := folder.parent
-		if parent == fs.TrashIno {
-			return nil
-		}
-		if folder, err = getItem(t.v, parent); err != nil {
-			return dangling(err, parent)
-		}
-	}
-}
-
-// mayMoveBack returns errMovesOut if the opposite of a step would take later work out of a closed
-// folder, or take the inode out of one to a place where it has never been.
-func (t *txn) mayMoveBack(s *Step) error {
-	back, err := t.standIn(s.oldDir)
-	if err != nil || back == s.dir {
+// followShares leaves an inode that has moved back only the present shares of its directory, if
+// those may have changed. errWouldOpen if a directory has others, because so may all below it.
+func (t *txn) followShares(h *Hold, n *inode, back fs.Ino) error {
+	dir, err := t.inode(back)
+	if err != nil || dir.Edited <= h.Num {
 		return err
 	}
-	if _, err := t.dir(back); err != nil {
+	self, err := barrierOf(t.v, n)
+	shares, other := barrierOf(t.v, dir)
+	if err = orElse(err, other); err != nil {
 		return err
 	}
-	from, err := t.lineage(s.dir)
+	return t.narrow(n, back, []acl.Barrier{self.Within(shares)}, n.IsDir())
+}
+
+// barriersAt returns the barrier of an inode, and those of the way to a directory.
+func (t *txn) barriersAt(n *inode, dir fs.Ino) (self acl.Barrier, way []acl.Barrier, err error) {
+	self, err = barrierOf(t.v, n)
+	way, other := wayTo(dir, n.UID, t.lastRights)
+	return self, way, orElse(err, other)
+}
+
+// narrow confines an inode in dir. errWouldOpen if that is necessary, but would not stop users who
+// have it open, or would also close its other names.
+func (t *txn) narrow(n *inode, dir fs.Ino, from []acl.Barrier, inUse bool) error {
+	self, to, err := t.barriersAt(n, dir)
 	if err != nil {
 		return err
 	}
-	to, err := t.lineage(back)
-	if err != nil {
-		return err
+	confined := self
+	for _, b := range from { // a share that has ended goes, even if everybody has as much for now
+		if !b.Above {
+			confined = confined.Following(self.List, b.List)
+		}
 	}
-	if !leavesClosed(from, to) {
+	confined = acl.Confine(confined, append(slices.Clip(from), self), to, nil)
+	if confined.Equal(self) {
 		return nil
 	}
-	p, err := pathOf(nameIn{back, lastName(s.OldPath)}, t.inode)
-	if err != nil {
+	if inUse || n.protected() || !n.IsDir() && n.Nlink > 1 {
+		return errWouldOpen
+	}
+
+	n.Edited = t.num // see Hold.Narrowed; the undo of an earlier record does not take it back
+	err = t.setXattr(&fs.SetXattr{Ino: n.Ino, Name: acl.Access, Value: confined.List.Bytes()}, &fs.OpResult{})
+	if err != nil || slices.Equal(confined.Default, self.Default) {
 		return err
 	}
-	changed, err := mayHaveChanged(t.v.Base(), s.Ino, t.journal.undoes)
-	if err == nil && (changed || p != s.OldPath) {
-		err = errMovesOut
+	return t.setXattr(&fs.SetXattr{Ino: n.Ino, Name: acl.Default, Value: confined.Default.Bytes()}, &fs.OpResult{})
+}
+
+// Narrowed returns the paths that the undo with this record has given narrower permissions. Nothing
+// else that an undo does counts as an edit of its own.
+func (h *Hold) Narrowed() (paths []string) {
+	for _, f := range h.Files {
+		if f.Exists && f.edited == h.Num {
+			paths = append(paths, f.Path)
+		}
+	}
+	return paths
+}
+
+// lastRights is a rightsSource for the state that the Tx has reached.
+func (t *txn) lastRights(ino fs.Ino) (rights, error) {
+	n, err := t.inode(ino)
+	if err == fs.KindNotFound {
+		return lastRightsIn(t.v.Base())(ino)
+	}
+	if err != nil {
+		return rights{}, err
+	}
+	return rightsOf(t.v, n)
+}
+
+// wayHasChanged reports whether a name or a directory above it was moved, or one of those was
+// edited, since a record's Tx. If the name still has its former path, moves by undos do not count.
+func (t *txn) wayHasChanged(h *Hold, at nameIn, former string) (bool, error) {
+	if p, err := pathOf(at, t.inode); err != nil || former != "" && p != former {
+		return true, err
+	}
+	for {
+		named, err := namedBy(t.v.Base(), at)
+		if err != nil {
+			return true, err
+		}
+		if named > h.Num {
+			by, err := getHold(t.v.Base(), named)
+			if err != nil || by.Kind != UndoRecord || former == "" {
+				return true, unlessNotFound(err)
+			}
+		}
+
+		dir, err := t.inode(at.dir)
+		if err != nil || dir.Edited > h.Num || dir.Ino == fs.RootIno {
+			return err != nil || dir.Edited > h.Num, err
+		}
+		at = nameIn{dir.Parent, dir.Name}
+	}
+}
+
+func unlessNotFound(err error) error {
+	if err == fs.KindNotFound {
+		return nil
 	}
 	return err
 }

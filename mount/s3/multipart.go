@@ -87,11 +87,11 @@ func (c *call) copyPart(u *objects.Upload, number int) error {
 	if err != nil {
 		return err
 	}
-	withheld, err := c.objects.Withhold(c.ctx, src, from, c.Bucket)
+	barriers, err := c.objects.Barriers(c.ctx, src, from, c.Bucket)
 	if err != nil {
 		return err
 	}
-	o, err := c.objects.CopyPart(c.ctx, u, number, src, part.off, part.len, withheld)
+	o, err := c.objects.CopyPart(c.ctx, u, number, src, part.off, part.len, barriers)
 	if err != nil {
 		return err
 	}

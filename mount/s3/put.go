@@ -144,7 +144,7 @@ func (c *call) copyObject() error {
 	var o objects.Object
 	switch {
 	case from.Bucket != c.Bucket || from.Key != c.Key || algorithm != checksum.None && algorithm != src.Algorithm:
-		w.Withheld, err = c.objects.Withhold(c.ctx, src, from, c.Bucket)
+		w.Barriers, err = c.objects.Barriers(c.ctx, src, from, c.Bucket)
 		if err != nil {
 			return err
 		}

@@ -23,6 +23,11 @@ func (w *world) rights(path string) string {
 	return text
 }
 
+func (w *world) permits(path string, user fs.Cred, want uint32) bool {
+	a := w.attr(path)
+	return must(acl.Read(w.t.Context(), w.meta, &a, acl.Access)).Permits(&a, &user, want)
+}
+
 func TestAnUploadKeepsTheRightsOfWhatItReplaces(t *testing.T) {
 	w := newWorld(t)
 	w.chmod("/bkt", 0o777)
@@ -249,6 +254,24 @@ func TestARenameOpensNoFile(t *testing.T) {
 	}
 }
 
+// Release 0.5.0 marks a copied part with the permission bits that the object does not get.
+func TestAPartOfAnEarlierReleaseStaysClosed(t *testing.T) {
+	for mark, want := range map[string]string{"\x00\x00": "0:0 644", "\x07\x00": "0:0 600"} {
+		w := newWorld(t)
+		w.want("200", "PUT", "bkt/source", "secret")
+		u := w.upload("bkt/copy")
+		part := w.want("200", "PUT", "bkt/copy?partNumber=1&uploadId="+u.id, "", "X-Amz-Copy-Source", "bkt/source")
+		u.etags = []string{part.Text("ETag")}
+		stored := w.attr(fmt.Sprintf("%s/%d/%s/00001", fs.UploadDir, w.attr("/bkt").Ino, u.id))
+		w.propose(&fs.SetXattr{Ino: stored.Ino, Name: "user.s3.copied", Value: []byte(mark)})
+
+		w.complete("200", "bkt/copy", u)
+		if got := w.rights("/bkt/copy"); got != want {
+			t.Errorf("with the mark %q, the copy is %s, want %s", mark, got, want)
+		}
+	}
+}
+
 func TestARenameAdmitsNoNewReader(t *testing.T) {
 	denying := acl.List{
 		{Tag: acl.Owner, Perm: 6}, {Tag: acl.NamedUser, ID: 7}, {Tag: acl.OwningGroup, Perm: 4},
@@ -276,8 +299,11 @@ func TestARenameAdmitsNoNewReader(t *testing.T) {
 		}
 		w.propose(closing(w.attr("/bkt/old").Ino, w.attr("/bkt/old/file").Ino))
 		w.want("200", "PUT", "bkt/new/file", "", "X-Amz-Copy-Source", "bkt/old/file")
-		if got := w.rights("/bkt/new/file"); got != "0:0 600" {
-			t.Errorf("%s: the copy is %s", name, got)
+		for _, user := range []fs.Cred{{UID: 7, GID: 7}, {UID: 7}, {UID: 8, GID: 7}, {UID: 8}, {UID: 8, GID: 8}} {
+			couldRead := w.permits("/bkt/old", user, 1) && w.permits("/bkt/old/file", user, 4)
+			if w.permits("/bkt/new/file", user, 4) && !couldRead {
+				t.Errorf("%s: %v reads the copy, which is %s", name, user, w.rights("/bkt/new/file"))
+			}
 		}
 	}
 }

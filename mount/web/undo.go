@@ -10,13 +10,15 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
-// undoDetails is how many paths a page names of an undo's changes, and of its conflicts.
+// undoDetails is how many paths a page names of an undo's changes, of its conflicts, and of what
+// it narrows.
 const undoDetails = 20
 
 // undone sums up an undo or its dry run.
 type undone struct {
 	admin.UndoReport
-	changes, conflicts []string
+	changes, conflicts, narrowed []string
+	narrowedCount                int
 }
 
 // opposites has what an undo does, by the change that it takes back.
@@ -34,6 +36,10 @@ func (r *request) undo(q admin.UndoRequest) (u undone, err error) {
 			for _, c := range o.Conflicts[:min(len(o.Conflicts), undoDetails-len(u.conflicts))] {
 				u.conflicts = append(u.conflicts, "leave     "+clip(200, c.Path)+": "+c.Detail)
 			}
+			for _, p := range o.Narrowed[:min(len(o.Narrowed), undoDetails-len(u.narrowed))] {
+				u.narrowed = append(u.narrowed, "narrow    "+clip(200, p))
+			}
+			u.narrowedCount += len(o.Narrowed)
 		}
 	})
 	return u, err
@@ -45,26 +51,33 @@ func (u *undone) reply(r *request, title, noun string, q question) reply {
 	if u.Left > 0 {
 		left = count(u.Left, noun) + " cannot be taken back, because of later changes or gaps in history."
 	}
+	narrowed := ""
+	if u.narrowedCount > 0 {
+		narrowed = "The undo narrows the permissions of " + count(u.narrowedCount, "path") +
+			", which would admit more users now."
+	}
+	notes := append(u.conflicts, u.narrowed...)
 	woken := ""
 	if len(u.Woke) > 0 {
 		woken = "The undo wakes these functions: " + strings.Join(slices.Sorted(maps.Keys(u.Woke)), ", ") + "."
 	}
 	if r.confirmed() {
-		text := []string{fmt.Sprintf("Took back %s, which changed %s.", count(u.Undone, noun), count(u.Paths, "path")), left, woken}
+		text := []string{fmt.Sprintf("Took back %s, which changed %s.", count(u.Undone, noun), count(u.Paths, "path")),
+			left, narrowed, woken}
 		if u.Queued > 0 {
 			text = append(text, "Queued "+count(u.Queued, "event")+" for the live version.")
 		}
 		text = append(text, "The same command with --redo takes the undo back.")
-		return report("Undone", outcome{Text: text, Details: u.conflicts, Command: q.Command, Back: q.Back})
+		return report("Undone", outcome{Text: text, Details: notes, Command: q.Command, Back: q.Back})
 	}
 	summary := fmt.Sprintf("This takes back %s, and changes %s.", count(u.Undone, noun), count(u.Paths, "path"))
-	q.Button, q.Danger, q.Details = "Undo", true, append(u.changes, u.conflicts...)
+	q.Button, q.Danger, q.Details = "Undo", true, append(u.changes, notes...)
 	if u.Undone == 0 {
 		summary, q.Button, q.Text = "History has no "+noun+" here that could be taken back.", "", nil
 	} else if more := u.Paths - uint64(len(u.changes)); more > 0 {
 		q.Details = append(q.Details, "… and "+number(more)+" more")
 	}
-	q.Text = append([]string{summary, left, woken}, q.Text...)
+	q.Text = append([]string{summary, left, narrowed, woken}, q.Text...)
 	return r.ask(title, q)
 }
 

@@ -2,7 +2,10 @@ package e2e
 
 import (
 	"os/exec"
+	"slices"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
 // TestUndoOpensNothing asks the kernel what a guest may do with the files that an undo returns.
@@ -26,6 +29,18 @@ func TestUndoOpensNothing(t *testing.T) {
 	n.prints(`mkdir pub; mkdir -m 700 priv; mkdir priv/d
 		echo a > pub/a; echo b > priv/b; mv pub/a priv/b; echo secret >> priv/b
 		echo secret > priv/d/c; rm priv/d/c; mv priv/d pub`, "")
-	n.says(exitFailed, []string{"undo", "/priv", "--since", "1h", "--overwritten"}, "2 changes left alone")
-	n.prints(asGuest+"ls -R pub", "pub:\nd\n\npub/d:\n")
+	n.says(exitOK, []string{"undo", "/priv", "--since", "1h", "--overwritten"},
+		"narrow  /pub/a: ", "narrow  /pub/d/c: ", "2 changes undone")
+	n.prints(asGuest+"find pub -type f ! -readable | sort", "pub/a\npub/d/c\n")
+}
+
+// Files that were copied in, as from a backup, have the IDs of users who are unknown here.
+func TestNewUserGetsNoIDOfAFile(t *testing.T) {
+	needRoot(t)
+	n := startNode(t)
+	n.prints("mkdir theirs; chown 70000:70001 theirs", "")
+	user := jsonOf[admin.User](n, "user", "add", "intern", "--group", "students")
+	if want := []uint32{70002, 70003}; user.UID != want[0] || !slices.Equal(user.GIDs, want) {
+		t.Errorf("the user is %d in %v, want %v", user.UID, user.GIDs, want)
+	}
 }

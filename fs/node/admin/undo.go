@@ -20,7 +20,8 @@ type (
 		Partial bool `json:"partial,omitempty"` // take back the rest of a call that has conflicts
 		Again   bool `json:"again,omitempty"`   // queue the events of the undone calls
 		DryRun  bool `json:"dry_run,omitempty"`
-		// All asks for the outcome of every change, and not only of those with conflicts.
+		// All asks for the outcome of every change, and not only of those with conflicts or
+		// narrowed paths.
 		All bool `json:"all,omitempty"`
 	}
 	// UndoReport holds the progress of an undo. It counts calls of functions, and single
@@ -56,6 +57,8 @@ type (
 		// Changes are those that it had made, and that were taken back.
 		Changes   List[PathChange] `json:"changes"`
 		Conflicts List[Conflict]   `json:"conflicts"`
+		// Narrowed has the paths whose permissions were narrowed, so that they admit no new user.
+		Narrowed []string `json:"narrowed,omitempty"`
 	}
 	// PathChange is the net effect of a call or operation on one path.
 	PathChange struct {

@@ -19,19 +19,19 @@ func TestUndoTakesNothingOutOfClosedFolder(t *testing.T) {
 	const start = "mkdir /pub; mkdir /priv; mkdir /priv/d; write /pub/a 1; write /priv/b 2; write /priv/d/c 3"
 	for _, c := range []struct {
 		name, call, after string
-		leftAt            string // the path that the undo reports, if /priv is closed
+		want              string // what the undo reports, if /priv is closed
 	}{
 		{"an unchanged file moves back", "", "mv /pub/a /priv/b", ""},
-		{"a changed file", "", "mv /pub/a /priv/b; write /priv/b 4", "/priv/b"},
-		{"a file whose former folder has left", "", "mv /priv/d/c /priv/b; mv /priv/d /pub/d", "/priv/b"},
-		{"a deletion in a folder that has left", "", "rm /priv/d/c; mv /priv/d /pub/d", "/priv/d/c"},
+		{"a changed file", "", "mv /pub/a /priv/b; write /priv/b 4", "/pub/a narrowed"},
+		{"a file whose former folder has left", "", "mv /priv/d/c /priv/b; mv /priv/d /pub/d", "/pub/d/c narrowed"},
+		{"a deletion in a folder that has left", "", "rm /priv/d/c; mv /priv/d /pub/d", "/pub/d/c narrowed"},
 		{"a deletion in a folder that has moved within", "", "rm /priv/d/c; mv /priv/d /priv/e", ""},
-		{"an overwrite in a folder that has left", "", "empty /priv/d/c; mv /priv/d /pub/d", "/priv/d/c"},
-		{"a call's edit of a file that has left", "write /priv/b 4", "mv /priv/b /pub/b", "/priv/b"},
+		{"an overwrite in a folder that has left", "", "empty /priv/d/c; mv /priv/d /pub/d", "/priv/d/c changed"},
+		{"a call's edit of a file that has left", "write /priv/b 4", "mv /priv/b /pub/b", "/priv/b changed"},
 		{"a call's move of an unchanged folder", "mv /pub /priv/in", "mkdir /priv/other", ""},
-		{"a call's move of a folder with a changed file", "mv /pub /priv/in", "write /priv/in/a 4", "/priv/in"},
-		{"a call's move of a folder that has got a file", "mv /pub /priv/in", "mv /priv/b /priv/in/b", "/priv/in"},
-		{"a call's exchange", "swap /pub/a /priv/b", "write /priv/b 4", "/priv/b"},
+		{"a call's move of a folder with a changed file", "mv /pub /priv/in", "write /priv/in/a 4", "/pub narrowed"},
+		{"a call's move of a folder that has got a file", "mv /pub /priv/in", "mv /priv/b /priv/in/b", "/pub narrowed"},
+		{"a call's exchange", "swap /pub/a /priv/b", "write /priv/b 4", "/pub/a narrowed"},
 	} {
 		for _, mode := range []uint32{0o755, 0o750} {
 			w := newWorld(t)
@@ -43,12 +43,54 @@ func TestUndoTakesNothingOutOfClosedFolder(t *testing.T) {
 			w.program(c.after)
 			p, list := w.undo(Request{Path: "/priv", Overwritten: true, Calls: true})
 			what := fmt.Sprintf("%s, mode %o", c.name, mode)
-			if mode == 0o755 || c.leftAt == "" {
-				expect(t, what, fmt.Sprint(p.Undone, report(list)), "1")
-			} else {
-				expect(t, what, fmt.Sprint(p.Undone, " ", report(list)), "0 "+c.leftAt+" changed")
+			want := c.want
+			if mode == 0o755 {
+				want = ""
+			}
+			expect(t, what, report(list), want)
+			expect(t, what+": it is undone", p.Undone == 1, !strings.HasSuffix(want, ReasonChanged))
+			if path, narrowed := strings.CutSuffix(want, " narrowed"); narrowed {
+				expect(t, what+": a guest's rights", w.may(path), "")
 			}
 		}
+	}
+}
+
+func TestMoveBackGivesOwnerNoLaterWork(t *testing.T) {
+	for after, want := range map[string]string{"mkdir /other": "", "write /priv/a 2": "/priv/a changed"} {
+		w := newWorld(t)
+		w.program("mkdir /pub; mkdir /priv; write /pub/a 1")
+		w.chmod("/priv", 0o700)
+		w.chmod("/pub/a", 0o600)
+		w.chown("/pub/a", guest, guest)
+		w.call("v1", "/in", "mv /pub/a /priv/a")
+		w.program(after)
+		_, list := w.undo(Request{Trigger: "f", Version: "v1"})
+		expect(t, "after "+after, report(list), want)
+	}
+}
+
+// The former folder has its path and its permissions, but another one above it.
+func TestMoveBackNoticesExchangedFolder(t *testing.T) {
+	w := newWorld(t)
+	w.program("mkdir /pub; mkdir /done; mkdir /in; mkdir /in/d; write /in/d/a 1")
+	w.chmod("/in", 0o700)
+	w.chmod("/done", 0o700)
+	w.call("v1", "/x", "mv /in/d/a /done/a")
+	w.program("mv /in /old; mv /pub /in; mv /old/d /in/d")
+	_, list := w.undo(Request{Trigger: "f", Version: "v1"})
+	expect(t, "the report", report(list), "/in/d/a narrowed")
+}
+
+func TestUnchangedLinksReturnAsTheyWere(t *testing.T) {
+	for _, step := range []string{"write /priv/a 2", "write /pub/a 2", "rm /pub/a; rm /priv/a", "rm /priv/a; rm /pub/a; rm /pub"} {
+		w := newWorld(t)
+		w.program("mkdir /pub; mkdir /priv; write /priv/a 1; ln /priv/a /pub/a")
+		w.chmod("/priv", 0o700)
+		w.call("v1", "/in", step)
+		_, list := w.undo(Request{Trigger: "f", Version: "v1"})
+		expect(t, "the report after "+step, report(list), "")
+		expect(t, "a guest's rights after "+step, w.may("/pub/a"), "r")
 	}
 }
 
@@ -84,17 +126,17 @@ func TestUndoOfSaveOpensNothing(t *testing.T) {
 		before, after func(*world)
 		want          string
 	}{
-		{"made private", mode(0o644), mode(0o600), "/a changed"},
+		{"made private", mode(0o644), mode(0o600), "/a narrowed"},
 		{"made public", mode(0o600), mode(0o644), ""},
-		{"no longer shared", shared(6), shared(0), "/a changed"},
-		{"shared for less", shared(6), shared(4), "/a changed"},
+		{"no longer shared", shared(6), shared(0), "/a narrowed"},
+		{"shared for less", shared(6), shared(4), "/a narrowed"},
 		{"shared for more", shared(4), shared(6), ""},
-		{"closed to one user", mode(0o644), func(w *world) { w.share("/a", acl.Access, 0o644, 2) }, "/a changed"},
+		{"closed to one user", mode(0o644), func(w *world) { w.share("/a", acl.Access, 0o644, 2) }, "/a narrowed"},
 		{"given away", mode(0o644), func(w *world) { w.chown("/a", guest, 0) }, "/a changed"},
 		{"given to another group", mode(0o640), func(w *world) {
 			w.chmod("/a", 0o640)
 			w.chown("/a", 0, guest)
-		}, "/a changed"},
+		}, "/a narrowed"},
 		{"a colleague's, and written", func(w *world) { w.chown("/a", guest, guest) },
 			func(w *world) { w.program("write /a later") }, ""},
 		{"written", mode(0o644), func(w *world) { w.program("write /a later") }, ""},
@@ -140,7 +182,7 @@ func TestSlowClockHidesNoNewEntry(t *testing.T) {
 	w.now -= int64(time.Minute)
 	w.program("mv /priv/secret /priv/in/secret")
 	_, list := w.undo(Request{Trigger: "f", Version: "v1"})
-	expect(t, "the report", report(list), "/priv/in changed")
+	expect(t, "the report", report(list), "/pub narrowed")
 }
 
 const guest = 7
@@ -188,6 +230,19 @@ func TestUndoRevivesNoShare(t *testing.T) {
 	}
 }
 
+// The share would count again as soon as the file is closed to everybody else.
+func TestUndoRevivesNoShareOfPublicFile(t *testing.T) {
+	w := newWorld(t)
+	w.program("mkdir /d; write /d/a 1")
+	w.share("/d", acl.Access, 0o755, 5)
+	w.share("/d/a", acl.Access, 0o644, 4)
+	w.program("rm /d/a")
+	w.share("/d", acl.Access, 0o755, 0)
+	w.undo(Request{Path: "/d"})
+	w.chmod("/d/a", 0o640)
+	expect(t, "a former guest's rights", w.may("/d/a"), "")
+}
+
 func TestMoveBackRevivesNoShare(t *testing.T) {
 	for perm, want := range map[uint16]string{7: "rw", 5: "r", 1: "", 0: ""} {
 		w := newWorld(t)
@@ -200,19 +255,20 @@ func TestMoveBackRevivesNoShare(t *testing.T) {
 		w.share("/d", acl.Access, 0o700, perm)
 		_, list := w.undo(Request{Trigger: "f", Version: "v1"})
 		expect(t, fmt.Sprint("after a change of the share to ", perm), w.may("/d/a"), want)
-		expect(t, fmt.Sprint("the folder is left after a change to ", perm), report(list) == "/done/sub changed", perm != 7)
+		expect(t, fmt.Sprint("the folder is left after a change to ", perm), strings.Contains(report(list), "/done/sub changed"), perm != 7)
 	}
 }
 
 func TestUndoSealsWhatReturns(t *testing.T) {
-	for _, step := range []string{"rm /d/a", "mv /d/a /d/sub/a"} {
+	for _, step := range []string{"rm /d/a", "mv /d/a /done/a"} {
 		w := newWorld(t)
-		w.program("mkdir /d; mkdir /d/sub; write /d/a 1")
+		w.program("mkdir /d; mkdir /done; write /d/a 1")
 		w.chmod("/d", 0o700)
+		w.chmod("/done", 0o700)
 		w.call("v1", "/in", step)
 		w.share("/d", acl.Access, 0o700, 1)
 		w.undo(Request{Trigger: "f", Version: "v1"})
-		w.has("/d/ /d/a=1 /d/sub/")
+		w.has("/d/ /d/a=1 /done/")
 		expect(t, "a guest with a passage, after "+step, w.may("/d/a"), "")
 	}
 }
@@ -235,11 +291,19 @@ func TestLoggedUndoFollowsItsOwnRules(t *testing.T) {
 	w.chmod("/priv", 0o700)
 	w.chmod("/b", 0o600)
 	w.program("rm /priv/d/a; mv /priv/d /d")
-	_, list := w.undo(Request{Path: "/", Overwritten: true})
-	expect(t, "refused today", strings.Count(report(list), ReasonChanged), 2)
+	var list []Outcome
+	_, err := Run(t.Context(), w.v, Request{Path: "/", Overwritten: true}, Rehearsal(w.v, w.now),
+		func(_ Progress, o *Outcome) error {
+			list = append(list, *o)
+			return nil
+		})
+	w.must(err)
+	expect(t, "today", report(list), "/d/a narrowed, /b changed")
+
 	w.m.Replay = true
 	for _, o := range list {
-		w.do(&fs.Undo{Record: o.Record, Force: o.Conflicts[0].Path == "/b"})
+		w.do(&fs.Undo{Record: o.Record, Force: !o.Undone})
 	}
+	expect(t, "a guest's rights", w.may("/d/a"), "r")
 	w.has("/b=2 /d/ /d/a=1 /priv/")
 }

@@ -43,6 +43,7 @@ type Outcome struct {
 	Invocation fs.InvocationID
 	Undone     bool
 	Changes    []Change // of the record's own Tx, as far as they were taken back, at the present paths
+	Narrowed   []string // the paths that have got narrower permissions than they had
 	Woke       []state.Woken
 	Conflicts  []Conflict
 }
@@ -247,6 +248,7 @@ func (u *run) noteDone(o *Outcome, h *state.Hold, made fs.TxNum) error {
 		return err
 	}
 	o.Undone, o.Changes, o.Woke = true, takenBack(&undo), undo.Woke
+	o.Narrowed = undo.Narrowed()
 	lost, err := state.LostQuotas(u.r, h)
 	for _, path := range lost {
 		o.Conflicts = append(o.Conflicts, Conflict{

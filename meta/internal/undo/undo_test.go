@@ -485,6 +485,9 @@ func report(list []Outcome) string {
 		for _, c := range o.Conflicts {
 			words = append(words, c.Path+" "+c.Reason)
 		}
+		for _, path := range o.Narrowed {
+			words = append(words, path+" narrowed")
+		}
 	}
 	return strings.Join(words, ", ")
 }

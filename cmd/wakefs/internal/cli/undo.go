@@ -174,6 +174,9 @@ func (u *undoCommand) printOutcome(out io.Writer, o *admin.UndoOutcome) {
 			fmt.Fprintf(out, "%-8s%s\n", opposites[c.Kind], u.place.show(c.Path))
 		}
 	}
+	for _, p := range o.Narrowed {
+		fmt.Fprintf(out, "%-8s%s: its former permissions would admit more users now\n", "narrow", u.place.show(p))
+	}
 	for _, c := range o.Conflicts {
 		fmt.Fprintf(out, "%-8s%s: %s", "leave", u.place.show(c.Path), readable(c.Detail))
 		if c.By != nil {

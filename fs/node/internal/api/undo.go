@@ -68,7 +68,7 @@ func (h *undoHandlers) undo(ctx context.Context, req []byte, w io.Writer) error 
 			for _, woken := range o.Woke {
 				r.Woke[woken.Trigger] += woken.Events
 			}
-			if q.All || len(o.Conflicts) > 0 {
+			if q.All || len(o.Conflicts)+len(o.Narrowed) > 0 {
 				r.Outcomes = append(r.Outcomes, outcomeOf(o))
 			}
 		}
@@ -134,7 +134,7 @@ func (h *undoHandlers) storedVersion(ctx context.Context, q *admin.UndoRequest) 
 func outcomeOf(o *meta.UndoOutcome) admin.UndoOutcome {
 	out := admin.UndoOutcome{
 		Time: time.Unix(0, o.Time), Trigger: o.Trigger, Invocation: uint64(o.Invocation), Undone: o.Undone,
-		Changes: pathChanges(o.Changes),
+		Changes: pathChanges(o.Changes), Narrowed: o.Narrowed,
 	}
 	for _, c := range o.Conflicts {
 		out.Conflicts = append(out.Conflicts,

@@ -84,6 +84,9 @@ func (s *Store) complete(ctx context.Context, c *Completion) (d checksum.Digest,
 	if d, err = c.describe(u, chosen, w.Xattrs); err != nil {
 		return d, err
 	}
+	if w.Barriers, err = s.barriersOfParts(ctx, chosen); err != nil {
+		return d, err
+	}
 	p, err := s.checkWrite(ctx, w, 0) // the last Tx checks the quotas
 	if err != nil {
 		return d, err
@@ -135,30 +138,11 @@ func (s *Store) joinParts(ctx context.Context, u *Upload, dir fs.Ino, parts []*P
 		copied := p.Attr.HasXattr || p.Attr.Digest == ""
 		pieces[i] = piece{attr: &p.Attr, len: p.Size, fragmented: copied, dir: u.Attr.Ino, name: partName(p.Number)}
 	}
-	withheld, err := s.withheldBy(ctx, parts)
-	if err != nil {
-		return 0, func() {}, err
-	}
-	ino, release, err := s.join(ctx, u.ref.Cred, dir, pieces, withheld)
+	ino, release, err := s.join(ctx, u.ref.Cred, dir, pieces)
 	if err == ErrChanged {
 		err = fault.InvalidPart.New("a part was uploaded again while the upload was being completed")
 	}
 	return ino, release, err
-}
-
-// withheldBy returns Write.Withheld for an object whose first part is a copy.
-func (s *Store) withheldBy(ctx context.Context, parts []*Part) (Withheld, error) {
-	if len(parts) == 0 || !parts[0].Attr.HasXattr {
-		return Withheld{}, nil
-	}
-	value, err := s.o.Reader.GetXattr(ctx, parts[0].Attr.Ino, copiedXattr)
-	if fs.KindOf(err) == fs.KindNoAttr {
-		return Withheld{}, nil
-	}
-	if err != nil || len(value) < 2 {
-		return Withheld{}, unlessGone(err) // join notices a part that is gone
-	}
-	return Withheld{value[0], value[1]}, nil
 }
 
 // choose returns the stored parts that the request names.

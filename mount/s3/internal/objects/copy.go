@@ -28,10 +28,10 @@ const (
 // join makes an unnamed file in dir from the extents of pieces, without moving data. The file stays
 // until release is called, which the caller must do even after an error. The caller has checked
 // the permissions. ErrChanged means that a piece has changed.
-func (s *Store) join(ctx context.Context, cred fs.Cred, dir fs.Ino, pieces []piece, withheld Withheld,
+func (s *Store) join(ctx context.Context, cred fs.Cred, dir fs.Ino, pieces []piece,
 ) (ino fs.Ino, release func(), err error) {
 	tx := &fs.Tx{Cred: cred}
-	ino, err = s.createFile(ctx, tx, dir, nil, withheld)
+	ino, err = s.createFile(ctx, tx, dir, nil)
 	release = s.hold(ino)
 	var size, bytes int64 // of the file, and of what tx adds to it
 	flush := func() {
@@ -83,11 +83,11 @@ func (s *Store) cloneInSteps(ctx context.Context, cred fs.Cred, op fs.Clone, pre
 // share is join for a range of one object. It makes sure that the reaper had not begun to delete
 // the object before it was held.
 func (s *Store) share(
-	ctx context.Context, cred fs.Cred, dir fs.Ino, src *Object, off, n int64, withheld Withheld,
+	ctx context.Context, cred fs.Cred, dir fs.Ino, src *Object, off, n int64,
 ) (fs.Ino, func(), error) {
 	defer s.hold(src.Attr.Ino)()
 	pieces := []piece{{attr: &src.Attr, off: off, len: n, fragmented: src.To < src.Size}}
-	ino, release, err := s.join(ctx, cred, dir, pieces, withheld)
+	ino, release, err := s.join(ctx, cred, dir, pieces)
 	if err == nil {
 		err = s.checkWhole(ctx, &src.Attr)
 	}
@@ -140,13 +140,11 @@ func (s *Store) Copy(ctx context.Context, w *Write, src *Object, a checksum.Algo
 	}
 	maps.Copy(w.Xattrs, x)
 	f := newFile{size: src.Size, digest: digest}
-	if src.Size > 0 {
-		var release func()
-		f.ino, release, err = s.share(ctx, w.Cred, p.parent().Attr.Ino, src, 0, src.Size, w.Withheld)
-		defer release()
-		if err != nil {
-			return Object{}, err
-		}
+	var release func()
+	f.ino, release, err = s.share(ctx, w.Cred, p.parent().Attr.Ino, src, 0, src.Size)
+	defer release()
+	if err != nil {
+		return Object{}, err
 	}
 	if digest == "" {
 		shared, err := s.o.Writer.GetAttr(ctx, f.ino)
@@ -157,9 +155,6 @@ func (s *Store) Copy(ctx context.Context, w *Write, src *Object, a checksum.Algo
 	}
 	res, err := s.change(ctx, func(from fs.ObjectReader) (*fs.Tx, error) {
 		p, tx, err := s.prepare(ctx, from, w, src.Attr.Used)
-		if err == nil && src.Size == 0 {
-			f.ino, err = s.createFile(ctx, tx, p.parent().Attr.Ino, nil, w.Withheld)
-		}
 		if err != nil {
 			return nil, err
 		}

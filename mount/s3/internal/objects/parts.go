@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/client"
 )
 
@@ -116,7 +117,7 @@ func (s *Store) PutPart(ctx context.Context, u *Upload, number int, in *Input) (
 			}
 		}
 		tx := &fs.Tx{Cred: u.ref.Cred}
-		ino, err := s.createFile(ctx, tx, u.Attr.Ino, content, Withheld{})
+		ino, err := s.createFile(ctx, tx, u.Attr.Ino, content)
 		if err != nil {
 			return fs.Result{}, err
 		}
@@ -137,9 +138,9 @@ func (s *Store) publishPart(
 }
 
 // CopyPart makes a part that shares a range of src. It reads the range for the part's ETag.
-// withheld is as in Write. ErrChanged means that src has changed.
+// barriers are as in Write. ErrChanged means that src has changed.
 func (s *Store) CopyPart(
-	ctx context.Context, u *Upload, number int, src *Object, off, n int64, withheld Withheld,
+	ctx context.Context, u *Upload, number int, src *Object, off, n int64, barriers []acl.Barrier,
 ) (Object, error) {
 	if err := s.checkPart(ctx, u, number, n); err != nil {
 		return Object{}, err
@@ -148,12 +149,12 @@ func (s *Store) CopyPart(
 	if err != nil {
 		return Object{}, err
 	}
-	ino, release, err := s.share(ctx, u.ref.Cred, u.Attr.Ino, src, off, n, Withheld{})
+	ino, release, err := s.share(ctx, u.ref.Cred, u.Attr.Ino, src, off, n)
 	defer release()
 	if err != nil {
 		return Object{}, err
 	}
-	mark := &fs.SetXattr{Ino: ino, Name: copiedXattr, Value: []byte{withheld.Always, withheld.ByUmask}}
+	mark := &fs.SetXattr{Ino: ino, Name: copiedXattr, Value: markOfPart(barriers)}
 	tx := &fs.Tx{Cred: u.ref.Cred, Ops: []fs.Op{mark}}
 	res, err := s.publishPart(ctx, tx, u, number, ino, digest.Encode())
 	if err != nil {

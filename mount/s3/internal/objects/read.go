@@ -23,9 +23,7 @@ type Object struct {
 	// sets it.
 	FolderMoved int64
 
-	// Only Stat sets these too.
-	folder       *fs.Attr
-	unsearchable uint32 // the search permissions that one of its folders below the bucket lacks
+	folders []fs.WalkStep // the bucket and those below it; only Stat sets them
 }
 
 func objectOf(a *fs.Attr) Object {
@@ -53,9 +51,8 @@ func (s *Store) Stat(ctx context.Context, ref *Ref, forRead bool) (*Object, erro
 	if p.AllExtents {
 		o.To = o.Size
 	}
-	o.folder = &p.Steps[len(p.Steps)-2].Attr
+	o.folders = p.Steps[1 : len(p.Steps)-1]
 	for i := 2; i < len(p.Steps)-1; i++ { // below the bucket
-		o.unsearchable |= 0o111 &^ p.Steps[i].Attr.Mode
 		if a := &p.Steps[i].Attr; !a.Implied { // a move clears that
 			o.FolderMoved = max(o.FolderMoved, a.Ctime)
 		}

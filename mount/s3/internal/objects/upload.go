@@ -29,7 +29,7 @@ const (
 	receiptsDir = "receipts"
 	uploadXattr = "user.s3.upload" // Settings, as JSON
 	resultXattr = "user.s3.result" // the digest of a completed upload
-	// marks a part that may have any number of extents; empty, or the two bytes of a Withheld
+	// marks a part that may have any number of extents; empty, or from markOfPart
 	copiedXattr = "user.s3.copied"
 
 	MaxParts    = 10000

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/mount/s3/internal/checksum"
 	"github.com/wakefs/wakefs/mount/s3/internal/fault"
@@ -32,7 +33,7 @@ type Write struct {
 	Ref
 	Conditions
 	Xattrs   Xattrs
-	Withheld Withheld
+	Barriers []acl.Barrier // of the source of a copy
 
 	tries int // how often a Tx has been planned that replaces a file
 }
@@ -57,7 +58,7 @@ func (s *Store) Put(ctx context.Context, w *Write, in *Input) (Object, error) {
 			if err != nil {
 				return nil, err
 			}
-			ino, err := s.createFile(ctx, tx, p.parent().Attr.Ino, content, Withheld{})
+			ino, err := s.createFile(ctx, tx, p.parent().Attr.Ino, content)
 			if err != nil {
 				return nil, err
 			}
@@ -140,9 +141,8 @@ func (p *place) room() int64 { return client.RoomAt(&p.Walk, len(p.names)) }
 
 // createFile adds an unnamed file to a Tx. It takes its group and ACL from dir, as would the
 // folders that are still to be made in between.
-func (s *Store) createFile(ctx context.Context, tx *fs.Tx, dir fs.Ino, content *client.Content, withheld Withheld) (fs.Ino, error) {
-	mode := fs.ModeRegular | 0o666&^uint32(withheld.Always)
-	ino, err := s.create(ctx, tx, fs.Create{Parent: dir, Mode: mode, Umask: umask | uint32(withheld.ByUmask)})
+func (s *Store) createFile(ctx context.Context, tx *fs.Tx, dir fs.Ino, content *client.Content) (fs.Ino, error) {
+	ino, err := s.create(ctx, tx, fs.Create{Parent: dir, Mode: fs.ModeRegular | 0o666, Umask: umask})
 	if content != nil && content.Size > 0 {
 		tx.Ops = append(tx.Ops, &fs.Commit{Ino: ino, Extents: content.Extents, Stripes: content.Stripes})
 	}
@@ -190,9 +190,17 @@ func (s *Store) publish(ctx context.Context, tx *fs.Tx, p *place, w *Write, f ne
 	replaceXattrs(tx, f.ino, nil, x)
 	dir, err := s.makeFolders(ctx, tx, p)
 	tx.Ops = append(tx.Ops, &fs.Publish{Ino: f.ino, Parent: dir, Name: p.name(), Digest: f.digest})
-	if err != nil || !p.found() {
+	if err == nil && p.found() {
+		err = s.inherit(ctx, tx, p, w)
+	}
+	if err != nil || len(w.Barriers) == 0 {
 		return err
 	}
+	return s.confine(ctx, tx, p, f.ino, w.Barriers)
+}
+
+// inherit gives the file that a Tx publishes the rights of the one at p.
+func (s *Store) inherit(ctx context.Context, tx *fs.Tx, p *place, w *Write) error {
 	old := &p.last().Attr
 	w.tries++
 	if w.tries <= strictTries {

@@ -3,7 +3,6 @@ package userfs
 import (
 	"context"
 	"errors"
-	"path"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
@@ -130,95 +129,4 @@ func (u *FS) Inherited(ctx context.Context, dir *fs.Attr) (acl.List, error) {
 	ctx, cancel := u.WithTimeout(ctx)
 	defer cancel()
 	return acl.Read(ctx, u.Files.Meta(), dir, acl.Default)
-}
-
-// endFormerShares keeps a copy from the past from reviving a share that has ended. If the folder of
-// p has a default ACL, those who had the original's folder keep only what that ACL grants them.
-// The shares of the original itself stay.
-func (o *op) endFormerShares(original string, restored fs.Ino, p string) error {
-	dir, err := o.resolve(path.Dir(p))
-	if err != nil || o.Undoing {
-		return err
-	}
-	inherited, err := acl.Read(o.ctx, o.spec, &dir, acl.Default)
-	if inherited == nil {
-		return err
-	}
-	present := inherited.Effective()
-	former, err := o.sharesOf(path.Dir(original))
-	if err != nil {
-		return err
-	}
-	a, err := o.spec.GetAttr(o.ctx, restored)
-	if err != nil {
-		return err
-	}
-	for _, name := range []string{acl.Access, acl.Default} {
-		list, err := acl.Read(o.ctx, o.spec, &a, name)
-		if err != nil {
-			return err
-		}
-		if list == nil {
-			continue
-		}
-		if err := o.setACL(&a, name, o.limitedTo(present, former, list)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// sharesOf returns an entry for a folder's owner, and those of its ACLs that are no passages.
-func (o *op) sharesOf(dir string) ([]acl.Entry, error) {
-	shares, err := o.colleaguesOf(dir)
-	if err != nil {
-		return nil, err
-	}
-	a, err := o.resolve(dir)
-	if err != nil {
-		return nil, err
-	}
-	list, err := accessList(o.ctx, o.spec, &a)
-	if err != nil {
-		return nil, err
-	}
-	shares = append(shares, acl.Entry{Tag: acl.NamedUser, ID: a.UID})
-	return append(shares, slices.DeleteFunc(list, acl.Entry.IsPassage)...), nil
-}
-
-// limitedTo returns a list in which the former shares of a folder have at most what its present
-// ones grant.
-func (o *op) limitedTo(present, former []acl.Entry, list acl.List) acl.List {
-	for _, e := range slices.Backward(list.Effective()) { // groups first
-		allowed := uint16(list.Mode() & 7)
-		if i := slices.IndexFunc(present, e.Same); i >= 0 {
-			allowed |= present[i].Perm
-		}
-		isOfFolder := e.Named() && slices.ContainsFunc(former, e.Same)
-		if !isOfFolder || e.Perm&^allowed == 0 {
-			continue
-		}
-		// Without an entry a user falls back to the groups or to the others, which may grant more.
-		grantsMore := func(other acl.Entry) bool {
-			return other.Tag > acl.NamedUser && other.Perm&^e.Perm != 0
-		}
-		wouldGain := slices.ContainsFunc(list.Effective(), grantsMore) && !o.isInTeamOf(present, e)
-		if slices.ContainsFunc(present, e.Same) || wouldGain {
-			e.Perm &= allowed
-			list = list.With(e)
-		} else {
-			list = list.Without(e)
-		}
-	}
-	return list
-}
-
-// isInTeamOf reports whether an entry names a user whom one of a folder's entries for groups
-// admits.
-func (o *op) isInTeamOf(folder []acl.Entry, e acl.Entry) bool {
-	cred, known := o.account(e.ID)
-	admits := func(team acl.Entry) bool {
-		return team.Tag == acl.NamedGroup && team.Perm&PermRead != 0 && cred.Member(team.ID)
-	}
-	return e.Tag == acl.NamedUser && known && slices.ContainsFunc(folder, admits)
 }

@@ -128,13 +128,10 @@ func (o *op) copyRights(original Entry, to fs.Ino, p string) error {
 	if err := o.keepFormerOwner(from, to); err != nil {
 		return err
 	}
-	if err := o.endFormerShares(original.Path, to, p); err != nil {
-		return err
-	}
 	if err := o.sealRestored(to, p); err != nil {
 		return err
 	}
-	return o.closeLikeOriginal(original, to, p)
+	return o.confine(original, to, p)
 }
 
 // keepFormerOwner names the owner of a deleted entry in the ACL of its copy, if a colleague undoes

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 )
 
 // Always is the period that has every time.
@@ -130,8 +131,7 @@ func (u *FS) RestoreAll(ctx context.Context, choices []Choice) (Restoration, err
 	r := Restoration{begun: u.Clock()}
 	restorer := *u
 	restorer.pins = trashPins{}
-	restorer.answers = map[pastQuestion]bool{}
-	restorer.memory = newRecollection()
+	restorer.pastFolders = map[fs.Ino][]acl.Barrier{}
 	for _, c := range choices {
 		if err := restorer.pinWay(ctx, c.Entry); err != nil {
 			return r, err

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/client"
 )
 
@@ -43,13 +44,12 @@ type FS struct {
 	Grants func(name string) bool
 	// Accounts returns the users whose groups are known. It may be nil.
 	Accounts func() []fs.Cred
-	// Undoing makes restored files keep the shares of their former folders; see endFormerShares.
+	// Undoing keeps restored files open to their former owners; see keepFormerOwner.
 	Undoing bool
 
 	// These are set only in the copy that one restoration uses.
-	pins    trashPins
-	answers map[pastQuestion]bool
-	memory  *recollection
+	pins        trashPins
+	pastFolders map[fs.Ino][]acl.Barrier // from barriersOf
 }
 
 // InPast reports whether a path is that of a snapshot or the trash, or below one.

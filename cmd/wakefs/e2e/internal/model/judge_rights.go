@@ -32,7 +32,7 @@ type action struct {
 	sameErrors    bool // a failure has the same output and effects on both sides
 	// mayRefuse is set if the manual says that this way in can do less here than a local disk.
 	mayRefuse bool
-	// adjusted are the paths whose ACLs the console changes beyond what the twin's command does.
+	// adjusted are the paths whose ACLs wakefs changes beyond what the twin's command does.
 	adjusted []string
 }
 

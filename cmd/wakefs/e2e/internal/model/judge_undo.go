@@ -24,6 +24,9 @@ func sameReports(dry, actual string) error {
 			for _, c := range o.Changes {
 				texts[i] += fmt.Sprintln(" ", c.Kind, c.Path, c.From)
 			}
+			for _, p := range o.Narrowed {
+				texts[i] += fmt.Sprintln("  narrows", p)
+			}
 			for _, c := range o.Conflicts {
 				texts[i] += fmt.Sprintln("  leaves", c.Path, c.Reason)
 			}
@@ -114,6 +117,7 @@ func (w *world) judgeRestored(run *undoRun) error {
 		case n == nil && (w.unsure || isTemporary(p)):
 		case n == nil:
 			return faultf("undo: it brings back what was never there", "%s is %v", p, e)
+		case slices.Contains(run.narrowed, p) && e.content == n.last.content:
 		case !sameFile(e, n.last):
 			return faultf("undo: a file comes back changed", "%s was %v, and is %v", p, n.last, e)
 		}

@@ -14,7 +14,8 @@ type upload struct {
 	path          string
 	source        string // a command that prints the content
 	product       func() (outcome, error)
-	sharesFolders bool // the folders that it makes can be written by their group
+	copyOf        string // the path of the source, if it is a copy
+	sharesFolders bool   // the folders that it makes can be written by their group
 	// rewrites is set if only the file's permissions count: it writes into a file that the user may
 	// write, in a folder that she may not, and it refuses another user's file that she may not write.
 	rewrites bool
@@ -26,7 +27,11 @@ type upload struct {
 func (w *world) upload(up upload) error {
 	old := w.tree[up.path]
 	twin := w.noLinks(func() (outcome, error) { return w.uploadOnTwin(up, old) }, up.path)
-	err := w.act(action{product: up.product, twin: twin, cause: overwrites, atomic: true})
+	a := action{product: up.product, twin: twin, cause: overwrites, atomic: true}
+	if up.copyOf != "" { // TestCopiesPassBarriers judges how far it is narrowed
+		a.adjusted = []string{up.path}
+	}
+	err := w.act(a)
 	if err != nil || !old.isFile() {
 		return err
 	}

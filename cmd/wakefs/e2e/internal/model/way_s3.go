@@ -193,62 +193,6 @@ func s3PutWith(u *user, p string, d data, sumHeader string) step {
 	}}
 }
 
-// namedIn returns the users and groups that an ACL names, and whether each entry allows reading.
-func namedIn(list string) map[string]bool {
-	const header, entrySize, namedUser, namedGroup = 4, 8, 2, 8
-	named := map[string]bool{}
-	for i := header; i < len(list); i += entrySize {
-		if tag := list[i]; tag == namedUser || tag == namedGroup {
-			named[list[i:i+1]+list[i+4:i+8]] = list[i+2]&4 != 0
-		}
-	}
-	return named
-}
-
-// closedInCopy returns the classes, as chmod names them, that get nothing in the copy of a file.
-func (w *world) closedInCopy(u *user, from, to string) (classes string) {
-	e := w.tree[from]
-	if !e.isFile() {
-		return ""
-	}
-	readers := e.mode & 0o044
-	for dir := path.Dir(from); dir != "."; dir = path.Dir(dir) {
-		readers &= w.tree[dir].mode << 2
-	}
-	isPublic := readers&0o004 != 0
-	hasACL := e.xattrs["system.posix_acl_access"] != ""
-	named := namedIn(e.xattrs["system.posix_acl_access"])
-	for _, reads := range named {
-		if isPublic && (!reads || e.mode&0o040 == 0) {
-			return "go"
-		}
-	}
-	for party, reads := range namedIn(w.tree[path.Dir(from)].xattrs["system.posix_acl_default"]) {
-		if !isPublic && reads && !named[party] {
-			return "go"
-		}
-	}
-	group := uint32(u.gid)
-	if dir := w.tree[path.Dir(from)]; dir.mode&unix.S_ISGID != 0 {
-		group = dir.gid
-	}
-	if isPublic && readers&0o040 == 0 && e.gid != group {
-		return "go"
-	}
-	target := path.Dir("./" + strings.TrimLeft(to, "/"))
-	for w.tree[target] == nil {
-		target = path.Dir(target)
-	}
-	hasOtherGroup := (hasACL || e.gid != group) && w.tree[target].xattrs["system.posix_acl_default"] == ""
-	if readers&0o040 == 0 || !isPublic && hasOtherGroup {
-		classes = "g"
-	}
-	if !isPublic {
-		classes += "o"
-	}
-	return classes
-}
-
 // s3Copy writes the source as s5cmd does, with + for a space.
 func s3Copy(u *user, from, to string) step {
 	encoded := strings.ReplaceAll(url.QueryEscape(from), "%2F", "/")
@@ -258,14 +202,11 @@ func s3Copy(u *user, from, to string) step {
 			return errUnsuited
 		}
 		source := sh("cat %s", from)
-		if classes := w.closedInCopy(u, from, to); classes != "" {
-			source = sh("{ chmod %s= /dev/stdout && ", classes) + source + "; }"
-		}
 		if w.tree.hasLinkOn(from) {
 			source = "false"
 		}
 		product := w.inS3(u, "PUT", to, "", "x-amz-copy-source", w.name+"/"+encoded)
-		return w.s3Upload(upload{user: u, path: to, source: source, product: product})
+		return w.s3Upload(upload{user: u, path: to, source: source, product: product, copyOf: from})
 	}}
 }
 

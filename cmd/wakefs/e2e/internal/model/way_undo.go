@@ -88,6 +88,7 @@ type undoRun struct {
 	code          int
 	json          string
 	changed       []string // the paths that it reports, in the world
+	narrowed      []string
 	left          []admin.Conflict
 }
 
@@ -147,6 +148,9 @@ func (w *world) runUndo(run *undoRun, args []string) (err error) {
 	for _, o := range report.Outcomes {
 		for _, c := range o.Changes {
 			run.changed = append(run.changed, relative(c.Path), relative(c.From))
+		}
+		for _, p := range o.Narrowed {
+			run.narrowed = append(run.narrowed, relative(p))
 		}
 		for _, c := range o.Conflicts {
 			c.Path = relative(c.Path)
