@@ -65,6 +65,11 @@ func (b Barrier) confinedBy(other Barrier, way []Barrier, account func(uint32) (
 
 	limited := b
 	limited.List = b.List.limit(b.attr(), theirs, account)
+	if e := (Entry{Tag: NamedUser, ID: b.UID}); slices.ContainsFunc(b.List, e.Same) {
+		// Without her entry, the owner's share of all below a directory would seem to have ended.
+		e.Perm = b.List.entries().permFor(e)
+		limited.List = limited.List.With(e)
+	}
 	left := limited.audience()
 	if _, anybody := users[anonymous]; anybody || !slipsPast(&left, anonymous, append(gates, theirs)) {
 		return limited.List
