@@ -32,6 +32,9 @@ func hint(msg string, lib types.Importer) string {
 	if m == nil {
 		return ""
 	}
+	if advice := replacement("os", m[2]); advice != "" && m[1] == "Context" {
+		return ": " + advice
+	}
 	wake, err := lib.Import(WakePath)
 	if err != nil {
 		return ""

@@ -192,7 +192,7 @@ func TestDirectiveErrors(t *testing.T) {
 		{"//wake:every", "s.go:1:1: usage: //wake:every"},
 		{"//wake:every \"* * *\"", `s.go:1:14: "* * *" is not a valid schedule: `},
 		{"//wake:every @every 5ms", `s.go:1:14: "@every 5ms" is not a valid schedule: @every takes`},
-		{"//wake:every 5m", `s.go:1:14: "5m" is not a valid schedule: write @every 5m`},
+		{"//wake:every 5ms", `s.go:1:14: "@every 5ms" is not a valid schedule: @every takes a duration of whole seconds`},
 		{"//wake:every @hourly\n//wake:every @daily", "s.go:2:1: every was already given at s.go:1:1"},
 		{
 			"//wake:every @hourly\n//wake:settle 2s",

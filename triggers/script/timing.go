@@ -35,7 +35,7 @@ func (d *directives) settle(pos token.Pos, args []word) {
 // time zone.
 func (d *directives) every(pos token.Pos, args []word, text string) {
 	if len(args) == 0 {
-		d.errorf(pos, "usage: //wake:every \"MINUTE HOUR DAY MONTH WEEKDAY [ZONE]\", or @hourly, or @every 30s")
+		d.errorf(pos, "usage: //wake:every \"MINUTE HOUR DAY MONTH WEEKDAY [ZONE]\", or @hourly, or 30s")
 		return
 	}
 	rest := text[args[0].pos-pos:]
@@ -43,6 +43,9 @@ func (d *directives) every(pos token.Pos, args []word, text string) {
 		rest = quoted + after
 	}
 	rest = strings.TrimRight(d.expand("every", word{rest, args[0].pos}), " ") // a zone may be optional
+	if _, err := time.ParseDuration(rest); err == nil {
+		rest = "@every " + rest
+	}
 	if _, err := ParseSchedule(rest); err != nil {
 		d.errorf(args[0].pos, "%q is not a valid schedule: %v", rest, err)
 		return
