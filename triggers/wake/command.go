@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -139,6 +140,9 @@ func (e *ExitError) Error() string {
 		text = fmt.Sprintf("%s: signal: %s", e.Name, e.Signal)
 	}
 	lines := strings.FieldsFunc(string(e.Stderr), func(r rune) bool { return r == '\n' || r == '\r' })
+	if slices.Contains(lines, "Traceback (most recent call last):") { // Python's last line says it all
+		lines = lines[len(lines)-1:]
+	}
 	if len(lines) > 0 {
 		text += ": " + strings.Join(lines[max(0, len(lines)-errorLines):], " / ")
 	}

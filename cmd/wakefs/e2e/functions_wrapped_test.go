@@ -67,6 +67,17 @@ func TestScriptAsInATerminal(t *testing.T) {
 	if !strings.Contains(logs, `kept for its next run, as "/state/number/`) || strings.Contains(logs, "failed") {
 		t.Errorf("the log:\n%s", logs)
 	}
+
+	// A subfolder must not split the index unnoticed.
+	n.write("New Orders/sub/13.txt", "order 13\n")
+	n.ok("function", "wait")
+	n.exits(exitOK, "dead", "writes index.csv", "wakefs function set number Subfolders=flat")
+	n.exits(exitOK, "set number Subfolders=flat")
+	n.exits(exitOK, "retry number")
+	n.soonPrints("tail -n 1 outbox/index.csv | cut -d, -f1; find outbox -mindepth 1 -type d", "113\n")
+
+	n.write("triggers/number/number.go", "package number\n\n//wake:every never\n")
+	n.exits(exitOK, "wait", "warning: the last save of number was refused")
 }
 
 // pages passes a file through the work folder, and has a program extend a table of all files.

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // A program looks for many files that it can do without, so only its own complaint shows which one
@@ -36,6 +38,10 @@ func (p *Policy) Advice(failure string) string {
 		}
 		if !complaint.MatchString(line) {
 			continue
+		}
+		if strings.Contains(line, wake.FilesDir+"/") {
+			return "; beside its script, a program has only the files that //wake:files declares, and those " +
+				"in the folder Cmd.State, which may be hidden or binary"
 		}
 		for _, match := range slices.Backward(machinePath.FindAllStringSubmatch(line, -1)) {
 			at := path.Clean(match[1])

@@ -51,8 +51,8 @@ machine, see "wakefs watch --exec".`,
 				around.Name = name
 				return wrapScript(cmd.OutOrStdout(), cmd.ErrOrStderr(), around)
 			}
-			if slices.ContainsFunc([]string{"in", "out", "match"}, cmd.Flags().Changed) {
-				return usagef("--in, --out and --match go with --run; for another function, edit the script that this writes")
+			if slices.ContainsFunc([]string{"in", "out", "match", "flat"}, cmd.Flags().Changed) {
+				return usagef("--in, --out, --match and --flat go with --run; for another function, edit the script that this writes")
 			}
 
 			files, err := scaffold(name, like)
@@ -71,6 +71,7 @@ machine, see "wakefs watch --exec".`,
 	cmd.Flags().StringVar(&around.In, "in", "/inbox", "with --run: the folder in wakefs where the files arrive")
 	cmd.Flags().StringVar(&around.Out, "out", "/outbox", "with --run: the folder in wakefs for the results")
 	cmd.Flags().StringVar(&around.Match, "match", "*", "with --run: the names of the files to handle, such as '*.{csv,CSV}'")
+	cmd.Flags().BoolVar(&around.Flat, "flat", false, "with --run: all results go into --out, also those of files in subfolders")
 	cmd.MarkFlagsMutuallyExclusive("like", "run")
 	completeFlag(cmd, "like", sampleNames())
 	return cmd

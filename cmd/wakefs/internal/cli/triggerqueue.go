@@ -123,6 +123,17 @@ func reportObstacles(ctx context.Context, out io.Writer, name string) {
 	}
 }
 
+// warnOfRefusals says if the last save of a function, or of any if name is empty, is not live.
+func warnOfRefusals(cmd *cobra.Command, name string) {
+	list, _ := call(cmd.Context(), admin.ListFunctions, admin.None{}) // the command reports its own errors
+	for _, f := range list {
+		if f.Refused != "" && (name == "" || f.Name == name) {
+			reason, _, _ := strings.Cut(f.Refused, "\n")
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the last save of %s was refused: %s\n", readable(f.Name), readable(reason))
+		}
+	}
+}
+
 func newTriggerWait() *cobra.Command {
 	q := admin.WaitRequest{Timeout: time.Hour}
 	cmd := &cobra.Command{
@@ -143,6 +154,7 @@ an event that waits for an unreachable or busy server.`,
 			_, err := call(ctx, admin.AwaitIdle, q)
 			stop()
 			reporting.Wait()
+			warnOfRefusals(cmd, q.Trigger)
 			return err
 		},
 	}
@@ -225,6 +237,7 @@ func newTriggerRetry() *cobra.Command {
 	return &cobra.Command{
 		Use: "retry NAME [INVOCATION...]", Short: "Run dead letters again", Args: args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
+			warnOfRefusals(cmd, a[0])
 			return requeue(cmd, a, admin.RequeueRequest{}, "%d queued to run again\n")
 		},
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -45,6 +46,11 @@ func wrapScript(out, warnings io.Writer, o wrap.Options) error {
 	fmt.Fprintf(out, "wrote %s\n", someNames(slices.Sorted(maps.Keys(files))))
 	if len(f.Unmentioned) > 0 {
 		fmt.Fprintf(out, "left out, since the script does not mention them: %s\n", someNames(f.Unmentioned))
+		fmt.Fprintf(out, "to add one, copy it to %s, and name it after //wake:files in %[1]s.go\n", o.Name)
+	}
+	if !o.Flat {
+		fmt.Fprintf(out, "a file in %s gets %s for its results; with --flat, all get %s\n",
+			path.Join(o.In, "SUBFOLDER"), path.Join(o.Out, "SUBFOLDER"), o.Out)
 	}
 	fmt.Fprintf(out, "\ntry it:      %s\n", strings.TrimSpace("wakefs function test "+o.Name+" --file SAMPLE "+f.NodeFlags))
 	fmt.Fprintf(out, "allow it:    wakefs up %s\n", cmp.Or(f.NodeFlags, triggers.UpFlags(spec)))

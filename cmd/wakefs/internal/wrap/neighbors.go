@@ -49,7 +49,7 @@ func findNeighbors(dir, main, text, function string) (*neighbors, error) {
 		m := newMentions(unread[0])
 		var others []fs.DirEntry
 		for _, e := range entries {
-			if !m.has(e.Name(), e.IsDir()) {
+			if !m.has(e.Name(), e.IsDir()) && !isSettings(e.Name(), main) {
 				others = append(others, e)
 				continue
 			}
@@ -70,6 +70,30 @@ func findNeighbors(dir, main, text, function string) (*neighbors, error) {
 	slices.Sort(n.declared[1:])
 	slices.Sort(n.unfit)
 	return n, nil
+}
+
+var settingsExtensions = strings.Fields(".toml .yaml .yml .json .ini .cfg .conf .env")
+
+// isSettings reports whether a file is named like the script's settings, whose name it may compute.
+func isSettings(name, main string) bool {
+	extension, ok := strings.CutPrefix(name, strings.TrimSuffix(main, path.Ext(main)))
+	return ok && slices.Contains(settingsExtensions, extension)
+}
+
+var fileName = regexp.MustCompile(`["'/]([\w-]+\.[A-Za-z]\w*)`)
+
+// fixedNames returns the first few words in a script's files that may be whole names of other files.
+func fixedNames(files map[string]string) (names []string) {
+	const most = 20
+	for _, p := range slices.Sorted(maps.Keys(files)) {
+		for _, match := range fileName.FindAllStringSubmatch(newMentions(files[p]).text, -1) {
+			_, isOwn := files[match[1]]
+			if !isOwn && !slices.Contains(names, match[1]) && len(names) < most {
+				names = append(names, match[1])
+			}
+		}
+	}
+	return names
 }
 
 var errUnfit = errors.New("a version cannot hold it")

@@ -27,6 +27,7 @@ type Options struct {
 	Script  string // the path of the script on this machine
 	In, Out string // the defaults of its folders
 	Match   string // a glob for the names of its input files
+	Flat    bool   // the results of files in subfolders go into Out too
 }
 
 // A Function is what New has made.
@@ -83,7 +84,7 @@ func New(o Options) (*Function, error) {
 	var src strings.Builder
 	err = functionTemplate.Execute(&src, map[string]any{
 		"O": o, "Main": main, "Interpreter": in.name, "Flags": in.flags, "Files": found.declared,
-		"State": f.State, "Zone": localZone(),
+		"State": f.State, "Zone": localZone(), "FixedNames": fixedNames(found.files),
 	})
 	if err != nil {
 		return nil, err

@@ -46,10 +46,10 @@ pages = glob("*.tmpl") + glob(out + "/*.html")
 `,
 		"helper.py": "open('templates/a')", "templates/a": "", "parts/table.py": "", "parts/__pycache__/x.pyc": "\xff",
 		"rates [2024].csv": "", "page.tmpl": "", "logo.png": "\xff", ".env": "", "big.txt": strings.Repeat("x", 1<<20),
-		"sample.csv": "", "out/old.html": "", "index.html": "", "bin/x": "", "other-job.py": "",
+		"sample.csv": "", "out/old.html": "", "index.html": "", "bin/x": "", "other-job.py": "", "job.toml": "",
 	})
 
-	want := []string{"f.go", "helper.py", "job.py", "page.tmpl", "parts/table.py", "rates [2024].csv", "templates/a"}
+	want := []string{"f.go", "helper.py", "job.py", "job.toml", "page.tmpl", "parts/table.py", "rates [2024].csv", "templates/a"}
 	if got := slices.Sorted(maps.Keys(f.Files)); !slices.Equal(got, want) {
 		t.Errorf("files %q", got)
 	}
