@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"go/token"
 	"go/types"
+	"io"
 
 	"github.com/wakefs/wakefs/triggers/script/lower"
 	"github.com/wakefs/wakefs/triggers/script/object"
@@ -12,9 +13,12 @@ import (
 // Program is a compiled script in the form that package worker runs.
 type Program struct {
 	Spec  *Spec
-	Image []byte // an encoded object.File
+	Image []byte // an encoded object.File, or the values of a compiled function
 	// Files has the files that Spec.Files selects, by their paths relative to the script.
 	Files map[string]string
+	// Executable is the code of a compiled function for this machine, as a *worker.Executable. The
+	// caller of Compile sets it.
+	Executable io.Closer
 }
 
 // Compile parses, checks and compiles a script. If it rejects the script, the error is of type
@@ -24,6 +28,10 @@ func Compile(name string, files map[string]string) (*Program, error) {
 }
 
 func compileScript(name string, files map[string]string, stored bool) (*Program, error) {
+	if IsCompiled(name, files) {
+		return loadCompiled(name, files)
+	}
+
 	var spec *Spec
 	file, err := compile(name, files, func(s *source) *Spec {
 		s.stored = stored

@@ -163,6 +163,8 @@ func (d *directives) apply(pos token.Pos, verb string, args []word, text string)
 		} else if d.once(pos, verb) {
 			d.spec.Idle = true
 		}
+	case "compiled":
+		d.compiled(pos, args)
 	case "history":
 		if len(args) != 1 || args[0].text != "off" {
 			d.errorf(pos, "usage: //wake:history off")
@@ -184,7 +186,7 @@ func (d *directives) apply(pos token.Pos, verb string, args []word, text string)
 }
 
 const directiveNames = "on, every, budget, concurrency, attempts, settle, batch, order, limit, allow, secret, " +
-	"param, files, ignore, history and idle"
+	"param, files, ignore, history, compiled and idle"
 
 // once reports an error, and returns false, if the setting has appeared before.
 func (d *directives) once(pos token.Pos, what string) bool {

@@ -12,7 +12,6 @@ const (
 	useCommand   = "use c.Command, with a directive //wake:allow run PROGRAM"
 	useParam     = "use a variable with a directive //wake:param, or c.Secret with //wake:secret NAME"
 	useContext   = "use the methods of wake.Context"
-	useProgram   = "build a program with it, and use //wake:allow run"
 	useTemp      = "use c.Create with a path in c.TempDir(), the call's work folder"
 	useWriteFile = "use c.WriteFileFrom(path, data, e.Path) for a result, or c.WriteFile(path, data)"
 	useYAML      = `use "` + yamlPath + `"`
@@ -33,10 +32,10 @@ var alternatives = map[string]string{
 	"os/signal":     "scripts get no signals; c.Deadline says when the call must end",
 	"os/user":       "scripts know users by their numbers, such as e.UID",
 	"flag":          "scripts have no arguments; use a variable with a directive //wake:param",
-	"reflect":       "scripts run without reflection",
-	"unsafe":        "scripts run without unsafe code",
+	"reflect":       "the interpreter has no reflection; " + UseCompiled,
+	"unsafe":        "the interpreter runs no unsafe code; " + UseCompiled,
 	"syscall":       "scripts run without system calls",
-	"runtime":       "scripts cannot reach the runtime",
+	"runtime":       "interpreted scripts cannot reach the runtime; " + UseCompiled,
 	"testing":       "put tests in a file whose name ends in _test.go",
 	"embed":         "declare the file with //wake:files NAME, and use c.ReadFile(c.File(NAME))",
 	"C":             "scripts run without cgo",

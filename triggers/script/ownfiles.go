@@ -14,8 +14,9 @@ import (
 
 // Companions says which files a script needs beside it, other than Go files.
 type Companions struct {
-	Params bool     // it declares parameters, so its ParamsFile counts
-	Globs  []string // the valid arguments of //wake:files
+	Params   bool     // it declares parameters, so its ParamsFile counts
+	Compiled bool     // its BuildFile counts, and its libraries do not
+	Globs    []string // the valid arguments of //wake:files
 }
 
 // CompanionsOf scans a script for its Companions. It does not need the script to be valid.
@@ -32,6 +33,7 @@ func CompanionsOf(src []byte) (c Companions) {
 		}
 		parts, _ := pathWords(token.NoPos, strings.TrimRight(text, "\r")) // Parse reports an open quote
 		c.Params = c.Params || parts[0].text == paramDirective
+		c.Compiled = c.Compiled || parts[0].text == compiledDirective
 		for _, a := range parts[1:] {
 			if parts[0].text == prefix+"files" && isFilesGlob(a.text) {
 				c.Globs = append(c.Globs, a.text)

@@ -231,14 +231,13 @@ func (im *importer) unavailable(path string, why error) error {
 	case why == errStandard && within(path, string(im.module)):
 		what = fmt.Sprintf("%v; give the module a path such as example.com/%s", why, im.module)
 	case why == errStandard:
-		what = "if it is in the standard library, " + useProgram
+		what = "if it is in the standard library, " + UseCompiled
 	case why != nil:
 		what = why.Error()
 	case hasFile:
 		what = ModuleFile + " needs a line such as: module example.com/" + im.name
 	default:
-		what = "only the standard library, YAML, zstd and parts of x/text are built in; give the function " +
-			"a folder of its own with a go.mod, and run go mod vendor there"
+		what = "only the standard library, YAML, zstd and parts of x/text are built in; for another library, " + UseCompiled
 	}
 	return fmt.Errorf("package %q is not available to scripts%s", path, advice(what))
 }

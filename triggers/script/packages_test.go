@@ -30,7 +30,7 @@ func TestPackagesRefused(t *testing.T) {
 	for _, tt := range []struct{ name, imported, archive, want string }{
 		{
 			"a chain", a, inA + `import _ "example.org/dep"|` + inDep + `import _ "reflect"`,
-			`vendor/example.org/dep/dep.go:2:10: package "reflect" is not available to scripts: scripts run without reflection ` +
+			`vendor/example.org/dep/dep.go:2:10: package "reflect" is not available to scripts: the interpreter has no reflection; ` + UseCompiled + " " +
 				"(s imports example.com/s/a, which imports example.org/dep, which imports reflect)",
 		},
 		{"a syntax error", a, inA + "func {", "a/a.go:2:6: expected"},

@@ -56,11 +56,16 @@ type Spec struct {
 	Files  []string `json:"files,omitempty"` // globs of its other files, relative to the script
 	// its own changes do not wake it
 	IgnoreOwn bool `json:"ignore_own,omitempty"`
+
+	Compiled bool   `json:"compiled,omitempty"` // it is not interpreted
+	Build    *Build `json:"build,omitempty"`    // nil until it is built
 }
 
 // NeedsUpgrade returns the first thing in the script that release 0.3.0 cannot load, or "".
 func (s *Spec) NeedsUpgrade() string {
 	switch {
+	case s.Compiled:
+		return compiledDirective
 	case s.Module != "":
 		return ModuleFile
 	case len(s.Params) > 0:

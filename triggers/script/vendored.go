@@ -67,7 +67,7 @@ func (im *importer) prune(all []*checked) {
 		if key := [2]string{use.Package, needed}; !reported[key] {
 			reported[key] = true
 			im.errorf(use.Pos, "library %s uses %s, which is not available to scripts (reached through %s); "+
-				"avoid that part of it, or build a program with it and use //wake:allow run",
+				"avoid that part of it, or "+UseCompiled,
 				use.Package, use.What, strings.Join(use.Chain, ", "))
 		}
 	}

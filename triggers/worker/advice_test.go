@@ -72,8 +72,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}{
 		{"never", 0, Outcome{Result: Failed, Reason: "parse: no", Permanent: true}},
 		{"later", 30 * time.Second, Outcome{Result: Failed, Reason: "wrapped", RetryAfter: 30 * time.Second}},
-		{"later", -time.Second, Outcome{Result: Failed, Reason: "wrapped", RetryAfter: minRetryAfter}},
-		{"later", 1000 * time.Hour, Outcome{Result: Failed, Reason: "wrapped", RetryAfter: maxRetryAfter}},
+		{"later", -time.Second, Outcome{Result: Failed, Reason: "wrapped", RetryAfter: 100 * time.Millisecond}},
+		{"later", 1000 * time.Hour, Outcome{Result: Failed, Reason: "wrapped", RetryAfter: 24 * time.Hour}},
 		{"bad wrapper", 0, Outcome{Result: Failed, Reason: "wrapped"}},
 		{"like a budget", 0, Outcome{Result: Failed, Reason: "read budget of 1MiB exceeded"}},
 		{"chatty", 0, Outcome{Result: Succeeded}},

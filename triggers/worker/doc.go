@@ -8,6 +8,9 @@
 // leaks a goroutine. Scripts arrive compiled, as a [script.Program], and see the file system
 // through the [wake.Host] passed to [Pool.Invoke].
 //
+// A compiled function takes the place of the interpreter, once the worker is in its sandbox
+// (compiled.go, exec.go). Package protocol has the frames, and package guest the worker's half.
+//
 // # Sandbox
 //
 //   - no_new_privs, rlimits and a seccomp filter always apply.
@@ -15,6 +18,7 @@
 //   - Network, PID, mount and IPC namespaces and an empty root directory apply if the node runs as
 //     root or user namespaces are permitted.
 //   - Each worker has its own user ID if the node runs as root.
+//   - A compiled function starts only with an empty root, and is stopped between calls.
 //
 // The node polls CPU time, wall time and memory every 10 ms, and counts bytes and operations on
 // every call. RLIMIT_DATA also limits memory, so that a huge allocation fails at once.

@@ -93,7 +93,7 @@ func TestEscape(t *testing.T) {
 	slices.Sort(names)
 	for i, name := range names {
 		t.Run(name, func(t *testing.T) {
-			p, err := s.spawn(i+1, name, time.Minute)
+			p, err := s.spawn(nil, i+1, name, time.Minute)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -140,7 +140,7 @@ func TestLayers(t *testing.T) {
 func TestNoNamespaces(t *testing.T) {
 	s := newSpawner()
 	defer close(s.stop)
-	p, err := s.spawnWith(0, 1, "")
+	p, err := s.spawnWith(nil, 0, 1, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +156,7 @@ func TestNoNamespaces(t *testing.T) {
 	}
 	p.discard()
 	for _, name := range []string{"open a file", "socket", "fork", "signal all", "unshare"} {
-		p, err := s.spawnWith(0, 2, name)
+		p, err := s.spawnWith(nil, 0, 2, name)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,16 +4,14 @@ import (
 	"errors"
 	"io"
 	"math"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/wakefs/wakefs/triggers/hosttest"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
+	"github.com/wakefs/wakefs/triggers/worker/internal/guest"
 )
 
 // TestHost checks that a function sees the node's Host unchanged through the socket.
@@ -40,19 +38,15 @@ func TestResultOfManySources(t *testing.T) {
 
 // throughSocket returns a worker's Host, whose calls a server passes to an empty file system.
 func throughSocket(t *testing.T) wake.Host {
-	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	node, worker := os.NewFile(uintptr(fds[0]), "node"), os.NewFile(uintptr(fds[1]), "worker")
+	node, worker := socketPair(t)
 	s := &server{
 		host:   waketest.NewHost(nil, nil),
-		budget: wake.Budget{Read: math.MaxInt64, Write: math.MaxInt64, Ops: math.MaxInt64}, c: newConn(node),
+		budget: wake.Budget{Read: math.MaxInt64, Write: math.MaxInt64, Ops: math.MaxInt64}, c: node,
 	}
 	ended := make(chan error, 1)
 	go func() {
 		for {
-			_, payload, err := s.c.read()
+			_, payload, err := s.c.Read()
 			if err == nil {
 				err = s.serve(payload)
 			}
@@ -64,11 +58,10 @@ func throughSocket(t *testing.T) wake.Host {
 		}
 	}()
 	t.Cleanup(func() {
-		worker.Close()
+		worker.File.Close()
 		if err := <-ended; err != io.EOF {
 			t.Error(err)
 		}
-		node.Close()
 	})
-	return &client{c: newConn(worker), die: func(err error) { t.Error(err); panic(err) }}
+	return guest.NewSession(worker.File).Host()
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
+	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
 
 // tight is a budget that a well-behaved script stays within. Its times suit the slowest machine, so
@@ -212,7 +213,7 @@ import "github.com/wakefs/wakefs/triggers/wake"
 				t.Errorf("%v: %q, want %v: %q; output:\n%s", out.Result, clipTest(out.Reason), tt.result, tt.reason,
 					clipTest(out.Output))
 			}
-			if limit := 64<<10 + len(cutNote); len(out.Output) > limit || len(out.Reason) > maxText {
+			if limit := 64<<10 + len(cutNote); len(out.Output) > limit || len(out.Reason) > protocol.MaxText {
 				t.Errorf("%d bytes of output, %d of reason", len(out.Output), len(out.Reason))
 			}
 			if out.Read > budget.Read+1 || out.Written > budget.Write || out.Ops > budget.Ops+1 {

@@ -6,29 +6,31 @@ import (
 	"github.com/wakefs/wakefs/triggers/script/object"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker/engine"
+	"github.com/wakefs/wakefs/triggers/worker/internal/guest"
 )
 
-// link prepares the script in w.object to run.
-func (w *worker) link(batch bool) error {
-	file, err := object.Decode(w.object)
+// link prepares an encoded script to run, and returns its handler.
+func (w *worker) link(image []byte, batch bool) (guest.Handler, error) {
+	file, err := object.Decode(image)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if w.script, err = engine.Start(file, outputWriter{w.host}); err != nil {
-		return err
+	script, err := engine.Start(file, w.Output)
+	if err != nil {
+		return nil, err
 	}
-	if f, ok := w.script.Entry.(func(*wake.Context, []wake.Event) error); ok && batch {
-		w.handler = func(c *wake.Context, events []wake.Event) error {
-			return w.script.Run(func() error { return f(c, events) })
-		}
-		return nil
+	w.Panicked = script.Panicked
+
+	if f, ok := script.Entry.(func(*wake.Context, []wake.Event) error); ok && batch {
+		return func(c *wake.Context, events []wake.Event) error {
+			return script.Run(func() error { return f(c, events) })
+		}, nil
 	}
-	f, ok := w.script.Entry.(func(*wake.Context, wake.Event) error)
+	f, ok := script.Entry.(func(*wake.Context, wake.Event) error)
 	if !ok {
-		return errors.New("the script has no handler")
+		return nil, errors.New("the script has no handler")
 	}
-	w.handler = func(c *wake.Context, events []wake.Event) error {
-		return w.script.Run(func() error { return f(c, events[0]) })
-	}
-	return nil
+	return func(c *wake.Context, events []wake.Event) error {
+		return script.Run(func() error { return f(c, events[0]) })
+	}, nil
 }

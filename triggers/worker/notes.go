@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/triggers/internal/command"
+	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
 
 // maxNotes limits the notes of one invocation, which may run a program for each of many files.
@@ -52,15 +53,15 @@ func (n *notes) seePath(p string) {
 	}
 }
 
-func (n *notes) seeResult(o op, err error) {
+func (n *notes) seeResult(o protocol.Op, err error) {
 	sought := n.sought
 	n.sought = ""
 	if sought == "" {
 		return
 	}
 
-	reads := o == opStat || o == opOpen || o == opReadWhole || o == opRename
-	if o == opReadDir || reads && errors.Is(err, fs.ErrNotExist) {
+	reads := o == protocol.OpStat || o == protocol.OpOpen || o == protocol.OpReadWhole || o == protocol.OpRename
+	if o == protocol.OpReadDir || reads && errors.Is(err, fs.ErrNotExist) {
 		n.misled = fmt.Errorf("the function looked in %q for what a program wrote, but each program has a /tmp "+
 			"of its own, which ends with it; use c.TempDir() in place of \"/tmp\"", sought)
 	}

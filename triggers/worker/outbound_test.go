@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
+	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
 
 // outboundHost is a Host that implements wake.Outbound.
@@ -71,7 +72,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	host.Secrets = map[string]string{"key": "value "}
 	budget := tight
 	budget.CPU, budget.Memory, budget.Read, budget.Write = time.Minute, 256<<20, 64<<20, 64<<20
-	for _, size := range []int{0, 16, maxData, maxData + 16, 4 << 20} {
+	for _, size := range []int{0, 16, protocol.MaxData, protocol.MaxData + 16, 4 << 20} {
 		host.http = func(_ context.Context, r wake.Request) (wake.Response, error) {
 			if r.Method != "POST" || r.URL != "https://a.example.com/x" || r.Header["X-Key"] != "value the key" ||
 				len(r.Body) != size {

@@ -1,10 +1,7 @@
 package worker
 
 import (
-	"errors"
 	"time"
-
-	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // A Result says how an invocation ended.
@@ -53,42 +50,6 @@ type Outcome struct {
 
 // Failed reports whether the invocation did not succeed.
 func (o *Outcome) Failed() bool { return o.Result != Succeeded }
-
-// The bounds of Outcome.RetryAfter.
-const (
-	minRetryAfter = 100 * time.Millisecond
-	maxRetryAfter = 24 * time.Hour
-)
-
-// retryAdvice is what a handler's error says about the next attempt.
-type retryAdvice struct {
-	never bool
-	after time.Duration // 0: the usual backoff
-}
-
-// adviceOf examines a handler's error, whose Unwrap methods may panic.
-func adviceOf(err error) (a retryAdvice) {
-	defer func() { _ = recover() }() // it is then an ordinary failure
-	if _, ok := errors.AsType[*wake.PermanentError](err); ok {
-		a.never = true
-	} else if retry, ok := errors.AsType[*wake.RetryError](err); ok {
-		a.after = max(retry.After, 1)
-	}
-	return a
-}
-
-func (c *conn) putAdvice(a retryAdvice) {
-	c.putBool(a.never)
-	c.putInt(int64(a.after))
-}
-
-func (d *decoder) advice() retryAdvice {
-	a := retryAdvice{d.bool(), time.Duration(d.int())}
-	if a.after != 0 {
-		a.after = min(max(a.after, minRetryAfter), maxRetryAfter)
-	}
-	return a
-}
 
 // output collects text up to a limit.
 type output struct {

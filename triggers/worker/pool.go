@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
 
 // ErrClosed is returned by the methods of a closed Pool.
@@ -155,7 +156,10 @@ func (p *Pool) Warm() {
 }
 
 // newBlank starts a worker and waits until it is ready.
-func (p *Pool) newBlank() (*process, error) {
+func (p *Pool) newBlank() (*process, error) { return p.newWorker(nil) }
+
+// newWorker is like newBlank, but starts a compiled function if c is not nil.
+func (p *Pool) newWorker(c *compiled) (*process, error) {
 	p.mu.Lock()
 	if p.closed {
 		p.mu.Unlock()
@@ -164,11 +168,12 @@ func (p *Pool) newBlank() (*process, error) {
 	p.serial++
 	serial := p.serial
 	p.mu.Unlock()
-	return p.spawner.spawn(serial, "", p.opt.StartTimeout)
+	return p.spawner.spawn(c, serial, "", p.opt.StartTimeout)
 }
 
 // take returns a worker that has this version loaded, or else a blank one, and marks it as running.
-func (p *Pool) take(version string) (*process, error) {
+// A compiled function, for which c is not nil, needs a new one in place of a blank one.
+func (p *Pool) take(version string, c *compiled) (*process, error) {
 	p.mu.Lock()
 	if p.closed {
 		p.mu.Unlock()
@@ -182,7 +187,7 @@ func (p *Pool) take(version string) (*process, error) {
 			p.idle = slices.Delete(p.idle, i, i+1)
 		}
 	}
-	if w == nil {
+	if w == nil && c == nil {
 		if n := len(p.blank); n > 0 {
 			w = p.blank[n-1]
 			p.blank = p.blank[:n-1]
@@ -195,7 +200,7 @@ func (p *Pool) take(version string) (*process, error) {
 		return w, nil
 	}
 	p.mu.Unlock()
-	w, err := p.newBlank()
+	w, err := p.newWorker(c)
 	if err != nil {
 		return nil, err
 	}
@@ -308,7 +313,10 @@ func (p *Pool) Invoke(
 }
 
 // MaxBatch limits the sum of EventSize over the events of one InvokeBatch, in bytes.
-const MaxBatch = maxData
+const MaxBatch = protocol.MaxData
+
+// EventSize returns an upper bound on the encoded size of an event, in bytes.
+func EventSize(e *wake.Event) int { return protocol.EventSize(e) }
 
 // InvokeBatch is like Invoke, but passes several events in one call. There must be at least one,
 // and exactly one if the program does not take batches.
@@ -341,8 +349,13 @@ func (p *Pool) run(
 	if h, ok := host.(interface{ Key() string }); ok {
 		key = h.Key()
 	}
+	c, err := p.compiledOf(prog, &budget)
+	if err != nil {
+		return Outcome{}, err
+	}
+
 	for range 3 {
-		w, err := p.take(prog.Spec.Version)
+		w, err := p.take(prog.Spec.Version, c)
 		if err != nil {
 			return Outcome{}, err
 		}

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
 
 // A node that runs as root gives each worker one of uidCount user IDs, starting at firstUID.
@@ -29,9 +30,10 @@ const (
 // process is the node's handle to a worker.
 type process struct {
 	proc   *os.Process
-	conn   *conn
+	conn   *protocol.Conn
 	stderr *os.File // the runtime's crash output; non-blocking on both ends
 	layers []string
+	pipes  *pipes // nil unless it is a compiled function
 
 	version string // of the script that it has loaded, or ""
 	retire  bool   // must not be reused
@@ -120,14 +122,15 @@ var nsFlags = []uintptr{
 
 // spawn starts a blank worker and waits until it has entered its sandbox. serial distinguishes
 // workers. The first worker determines which namespaces the system permits. It is an error if a
-// later worker has fewer sandbox layers, or if a worker does not start within the timeout.
-func (s *spawner) spawn(serial int, probeName string, timeout time.Duration) (*process, error) {
+// later worker has fewer sandbox layers, or if a worker does not start within the timeout. If c
+// is not nil, the worker becomes that function once it is confined.
+func (s *spawner) spawn(c *compiled, serial int, probeName string, timeout time.Duration) (*process, error) {
 	s.mu.Lock()
 	tries := s.namespaces
 	s.mu.Unlock()
 	var first error
 	for i, flags := range tries {
-		p, err := s.spawnWith(flags, serial, probeName)
+		p, err := s.spawnWith(c, flags, serial, probeName)
 		if err == nil && probeName != "" {
 			return p, nil
 		}
@@ -200,7 +203,7 @@ type StartError struct{ err error }
 func (e *StartError) Error() string { return "start worker: " + e.err.Error() }
 func (e *StartError) Unwrap() error { return e.err }
 
-func (s *spawner) spawnWith(flags uintptr, serial int, probeName string) (p *process, err error) {
+func (s *spawner) spawnWith(c *compiled, flags uintptr, serial int, probeName string) (p *process, err error) {
 	const sockFlags = unix.SOCK_STREAM | unix.SOCK_CLOEXEC | unix.SOCK_NONBLOCK
 	fds, err := unix.Socketpair(unix.AF_UNIX, sockFlags, 0)
 	if err != nil {
@@ -220,10 +223,8 @@ func (s *spawner) spawnWith(flags uintptr, serial int, probeName string) (p *pro
 	// that.
 	attr := &os.ProcAttr{
 		Dir: "/",
-		Env: []string{
-			envWorker + "=1", "GOMAXPROCS=1", "GOTRACEBACK=single", "GODEBUG=decoratemappings=0",
-			"GORACE=" + os.Getenv("GORACE"), // for a binary with the race detector
-		},
+		// GORACE is for a binary with the race detector.
+		Env:   append([]string{envWorker + "=1", "GORACE=" + os.Getenv("GORACE")}, runtimeEnv...),
 		Files: []*os.File{nil, errIn, errIn, theirs},
 		Sys:   &syscall.SysProcAttr{Cloneflags: flags, Pdeathsig: syscall.SIGKILL, Setpgid: true},
 	}
@@ -240,13 +241,27 @@ func (s *spawner) spawnWith(flags uintptr, serial int, probeName string) (p *pro
 		attr.Sys.UidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Geteuid(), Size: 1}}
 		attr.Sys.GidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getegid(), Size: 1}}
 	}
+
+	var pipes *pipes
+	if c != nil {
+		var output, starting *os.File
+		if pipes, output, starting, err = newPipes(); err != nil {
+			return nil, errors.Join(err, ours.Close(), stderr.Close())
+		}
+		defer output.Close()
+		defer starting.Close()
+		attr.Files = []*os.File{nil, output, errIn, theirs, c.executable.file, starting}
+		attr.Env = append(attr.Env, envCompiled+"="+strconv.FormatInt(c.memory, 10))
+	}
+
 	proc, err := s.start(argv0, attr)
 	if err != nil {
+		pipes.close()
 		ours.Close()
 		stderr.Close()
 		return nil, err
 	}
-	p = &process{proc: proc, conn: newConn(ours), stderr: stderr, pageSize: int64(os.Getpagesize())}
+	p = &process{proc: proc, conn: protocol.NewConn(ours), stderr: stderr, pipes: pipes, pageSize: int64(os.Getpagesize())}
 	// without it, only the rlimit bounds memory
 	p.statm, _ = os.Open("/proc/" + strconv.Itoa(proc.Pid) + "/statm")
 	return p, nil
@@ -254,25 +269,30 @@ func (s *spawner) spawnWith(flags uintptr, serial int, probeName string) (p *pro
 
 // hello waits until the worker has entered its sandbox.
 func (p *process) hello(timeout time.Duration) error {
-	if err := p.conn.f.SetReadDeadline(time.Now().Add(timeout)); err != nil {
+	if err := p.conn.File.SetReadDeadline(time.Now().Add(timeout)); err != nil {
 		return err
 	}
-	k, payload, err := p.conn.read()
+	k, payload, err := p.conn.Read()
 	if err != nil {
 		return err
 	}
-	d := decoder{b: payload}
-	for range d.count() {
-		p.layers = append(p.layers, d.string())
+	d := protocol.Decoder{Rest: payload}
+	for range d.Count() {
+		p.layers = append(p.layers, d.Text())
 	}
-	if err := d.end(); err != nil {
+	if err := d.End(); err != nil {
 		return err
 	}
-	if k != kindHello {
-		return violation("no hello")
+	if k != protocol.KindHello {
+		return protocol.Violation("no hello")
 	}
-	p.baseline = p.resident()
-	return p.conn.f.SetReadDeadline(time.Time{})
+
+	if p.pipes == nil {
+		p.baseline = p.resident()
+	} else if err := p.pipes.awaitStart(timeout); err != nil {
+		return err
+	}
+	return p.conn.File.SetReadDeadline(time.Time{})
 }
 
 func (p *process) addNamespaces(flags uintptr) {
@@ -314,8 +334,9 @@ func (p *process) wait() *os.ProcessState {
 
 // release closes the node's descriptors for a worker that has been waited for.
 func (p *process) release() {
-	p.conn.f.Close()
+	p.conn.File.Close()
 	p.stderr.Close()
+	p.pipes.close()
 	if p.statm != nil {
 		p.statm.Close()
 	}
@@ -336,9 +357,10 @@ func (p *process) crashOutput() string {
 	var buf bytes.Buffer
 	p.stderr.SetReadDeadline(time.Now().Add(time.Second))
 	io.Copy(&buf, io.LimitReader(p.stderr, maxCrashOutput)) // best effort
-	// The stack traces after the first paragraph are the interpreter's, not the script's.
-	text, _, _ := strings.Cut(strings.TrimSpace(buf.String()), "\n\n")
-	text = strings.ToValidUTF8(text, "�")
+	text := strings.ToValidUTF8(strings.TrimSpace(buf.String()), "�")
+	if p.pipes == nil { // the stack traces after the first paragraph are the interpreter's
+		text, _, _ = strings.Cut(text, "\n\n")
+	}
 	if text == "" {
 		return ""
 	}
@@ -354,10 +376,18 @@ func (p *process) resident() int64 {
 	n, _ := p.statm.ReadAt(buf[:], 0)
 	// size resident shared …, in pages
 	_, rest, _ := bytes.Cut(buf[:n], []byte{' '})
-	field, _, _ := bytes.Cut(rest, []byte{' '})
+	field, rest, _ := bytes.Cut(rest, []byte{' '})
 	pages, err := strconv.ParseInt(string(field), 10, 64)
 	if err != nil {
 		return 0
+	}
+
+	// A compiled function has no baseline, since it could choose that. It can share only the pages
+	// of its executable, which do not count.
+	if p.pipes != nil {
+		field, _, _ = bytes.Cut(rest, []byte{' '})
+		shared, _ := strconv.ParseInt(string(field), 10, 64) // otherwise all pages count
+		pages -= shared
 	}
 	return pages * p.pageSize
 }
@@ -398,15 +428,15 @@ func (p *process) runnable() bool {
 func (p *process) load(prog *script.Program, memory int64) error {
 	data := prog.Image
 	for last := false; !last; {
-		n := min(len(data), maxData)
+		n := min(len(data), protocol.MaxData)
 		last = n == len(data)
 		c := p.conn
-		c.begin(kindLoad)
-		c.putInt(memory)
-		c.putBool(prog.Spec.Batch > 0)
-		c.putBool(last)
-		c.putBytes(data[:n])
-		if err := c.send(); err != nil {
+		c.Begin(protocol.KindLoad)
+		c.PutInt(memory)
+		c.PutBool(prog.Spec.Batch > 0)
+		c.PutBool(last)
+		c.PutBytes(data[:n])
+		if err := c.Send(); err != nil {
 			return err
 		}
 		data = data[n:]

@@ -28,7 +28,7 @@ func AllowPrograms(programs, paths []string) (*Programs, error) {
 // Sandbox says what else the sandbox of a program can have, if its script asks for it.
 type Sandbox struct {
 	Loopback bool   // a loopback network, which TCP needs too
-	Files    bool   // a program that is kept in the file system
+	Files    bool   // a program that is kept in the file system, or a compiled function
 	Scratch  string // a /tmp below this directory; empty for none
 }
 
@@ -58,8 +58,11 @@ func (s Sandbox) grants() (list []string) {
 // Needs returns what Runnable must list for the programs of a script, apart from what TCP implies.
 func Needs(spec *script.Spec) []string {
 	list := slices.DeleteFunc(slices.Clone(spec.Run), script.IsProgramFile)
-	if len(list) < len(spec.Run) {
+	if len(list) < len(spec.Run) || spec.Compiled {
 		list = append(list, GrantFiles)
+	}
+	if spec.Build != nil {
+		list = append(list, grantOf(spec.Build))
 	}
 	if spec.Loopback {
 		list = append(list, GrantLoopback)
@@ -154,6 +157,9 @@ func (p *Pool) ProgramStatus() ProgramStatus {
 // constants of what their sandbox can have.
 func (p *Pool) Runnable() []string {
 	st := p.ProgramStatus()
+	if p.launcher.Policy.Files {
+		st.Extras = append(st.Extras, buildGrants()...)
+	}
 	return slices.DeleteFunc(append(st.Allowed, st.Extras...), func(name string) bool { return st.Err != nil || st.Missing[name] != nil })
 }
 

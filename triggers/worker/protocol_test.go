@@ -14,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
+	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
 
 const trivial = `//wake:on arrive /**
@@ -25,126 +26,136 @@ func Handle(c *wake.Context, e wake.Event) error { return nil }
 `
 
 // abuses lists what a compromised worker might send instead of the response to an invocation.
-var abuses = map[string]func(c *conn){
-	"nothing":       func(c *conn) { os.Exit(0) },
-	"garbage":       func(c *conn) { c.f.Write(bytes.Repeat([]byte{0xff, 0x13, 0x37}, 1000)) },
-	"huge length":   func(c *conn) { c.f.Write([]byte{0xff, 0xff, 0xff, 0xff, byte(kindCall)}) },
-	"no length":     func(c *conn) { c.f.Write([]byte{0, 0, 0, 0, byte(kindCall)}) },
-	"half a frame":  func(c *conn) { c.f.Write([]byte{100, 0, 0, 0, byte(kindCall), 1, 2}); os.Exit(0) },
-	"hello again":   func(c *conn) { c.begin(kindHello); c.putUint(0); c.send() },
-	"a reply":       func(c *conn) { c.begin(kindReply); c.putByte(0); c.send() },
-	"empty call":    func(c *conn) { c.begin(kindCall); c.send() },
-	"unknown call":  func(c *conn) { c.begin(kindCall); c.putByte(200); c.send() },
-	"relative path": func(c *conn) { c.begin(kindCall); c.putByte(byte(opRemove)); c.putString("a"); c.send() },
-	"dirty path": func(c *conn) {
-		c.begin(kindCall)
-		c.putByte(byte(opRemove))
-		c.putString("/a/../../b")
-		c.send()
+var abuses = map[string]func(c *protocol.Conn){
+	"nothing":      func(c *protocol.Conn) { os.Exit(0) },
+	"garbage":      func(c *protocol.Conn) { c.File.Write(bytes.Repeat([]byte{0xff, 0x13, 0x37}, 1000)) },
+	"huge length":  func(c *protocol.Conn) { c.File.Write([]byte{0xff, 0xff, 0xff, 0xff, byte(protocol.KindCall)}) },
+	"no length":    func(c *protocol.Conn) { c.File.Write([]byte{0, 0, 0, 0, byte(protocol.KindCall)}) },
+	"half a frame": func(c *protocol.Conn) { c.File.Write([]byte{100, 0, 0, 0, byte(protocol.KindCall), 1, 2}); os.Exit(0) },
+	"hello again":  func(c *protocol.Conn) { c.Begin(protocol.KindHello); c.PutUint(0); c.Send() },
+	"a reply":      func(c *protocol.Conn) { c.Begin(protocol.KindReply); c.PutByte(0); c.Send() },
+	"empty call":   func(c *protocol.Conn) { c.Begin(protocol.KindCall); c.Send() },
+	"unknown call": func(c *protocol.Conn) { c.Begin(protocol.KindCall); c.PutByte(200); c.Send() },
+	"relative path": func(c *protocol.Conn) {
+		c.Begin(protocol.KindCall)
+		c.PutByte(byte(protocol.OpRemove))
+		c.PutString("a")
+		c.Send()
 	},
-	"zero in path": func(c *conn) {
-		c.begin(kindCall)
-		c.putByte(byte(opRemove))
-		c.putString("/a\x00b")
-		c.send()
+	"dirty path": func(c *protocol.Conn) {
+		c.Begin(protocol.KindCall)
+		c.PutByte(byte(protocol.OpRemove))
+		c.PutString("/a/../../b")
+		c.Send()
 	},
-	"lying length": func(c *conn) { c.begin(kindCall); c.putByte(byte(opRemove)); c.putUint(1 << 60); c.send() },
-	"trailing bytes": func(c *conn) {
-		c.begin(kindCall)
-		c.putByte(byte(opRemove))
-		c.putString("/a")
-		c.putByte(1)
-		c.send()
+	"zero in path": func(c *protocol.Conn) {
+		c.Begin(protocol.KindCall)
+		c.PutByte(byte(protocol.OpRemove))
+		c.PutString("/a\x00b")
+		c.Send()
 	},
-	"body without a response": func(c *conn) { c.begin(kindCall); c.putByte(byte(opReadBody)); c.send() },
-	"endless body": func(c *conn) {
-		for range wake.MaxBody/maxData + 1 {
-			c.begin(kindCall)
-			c.putByte(byte(opSendBody))
-			c.putBytes(make([]byte, maxData))
-			c.send()
-			c.read()
+	"lying length": func(c *protocol.Conn) {
+		c.Begin(protocol.KindCall)
+		c.PutByte(byte(protocol.OpRemove))
+		c.PutUint(1 << 60)
+		c.Send()
+	},
+	"trailing bytes": func(c *protocol.Conn) {
+		c.Begin(protocol.KindCall)
+		c.PutByte(byte(protocol.OpRemove))
+		c.PutString("/a")
+		c.PutByte(1)
+		c.Send()
+	},
+	"body without a response": func(c *protocol.Conn) { c.Begin(protocol.KindCall); c.PutByte(byte(protocol.OpReadBody)); c.Send() },
+	"endless body": func(c *protocol.Conn) {
+		for range wake.MaxBody/protocol.MaxData + 1 {
+			c.Begin(protocol.KindCall)
+			c.PutByte(byte(protocol.OpSendBody))
+			c.PutBytes(make([]byte, protocol.MaxData))
+			c.Send()
+			c.Read()
 		}
 	},
-	"lying header": func(c *conn) {
-		c.begin(kindCall)
-		c.putByte(byte(opHTTP))
-		c.putString("GET")
-		c.putString("http://127.0.0.1/")
-		c.putUint(1 << 60)
-		c.send()
+	"lying header": func(c *protocol.Conn) {
+		c.Begin(protocol.KindCall)
+		c.PutByte(byte(protocol.OpHTTP))
+		c.PutString("GET")
+		c.PutString("http://127.0.0.1/")
+		c.PutUint(1 << 60)
+		c.Send()
 	},
-	"unknown file": func(c *conn) {
-		c.begin(kindCall)
-		c.putByte(byte(opReadAt))
-		c.putUint(7)
-		c.putInt(0)
-		c.putUint(1)
-		c.send()
+	"unknown file": func(c *protocol.Conn) {
+		c.Begin(protocol.KindCall)
+		c.PutByte(byte(protocol.OpReadAt))
+		c.PutUint(7)
+		c.PutInt(0)
+		c.PutUint(1)
+		c.Send()
 	},
-	"negative offset": func(c *conn) {
-		openThen(c, func() { c.putByte(byte(opReadAt)); c.putUint(1); c.putInt(-1); c.putUint(1) })
+	"negative offset": func(c *protocol.Conn) {
+		openThen(c, func() { c.PutByte(byte(protocol.OpReadAt)); c.PutUint(1); c.PutInt(-1); c.PutUint(1) })
 	},
-	"huge offset": func(c *conn) {
-		openThen(c, func() { c.putByte(byte(opReadAt)); c.putUint(1); c.putInt(math.MaxInt64); c.putUint(1) })
+	"huge offset": func(c *protocol.Conn) {
+		openThen(c, func() { c.PutByte(byte(protocol.OpReadAt)); c.PutUint(1); c.PutInt(math.MaxInt64); c.PutUint(1) })
 	},
-	"huge read": func(c *conn) {
-		openThen(c, func() { c.putByte(byte(opReadAt)); c.putUint(1); c.putInt(0); c.putUint(1 << 40) })
+	"huge read": func(c *protocol.Conn) {
+		openThen(c, func() { c.PutByte(byte(protocol.OpReadAt)); c.PutUint(1); c.PutInt(0); c.PutUint(1 << 40) })
 	},
-	"close twice": func(c *conn) {
-		openThen(c, func() { c.putByte(byte(opClose)); c.putUint(1) })
-		c.begin(kindCall)
-		c.putByte(byte(opClose))
-		c.putUint(1)
-		c.send()
+	"close twice": func(c *protocol.Conn) {
+		openThen(c, func() { c.PutByte(byte(protocol.OpClose)); c.PutUint(1) })
+		c.Begin(protocol.KindCall)
+		c.PutByte(byte(protocol.OpClose))
+		c.PutUint(1)
+		c.Send()
 	},
-	"bad flags": func(c *conn) {
-		c.begin(kindCall)
-		c.putByte(byte(opOpen))
-		c.putString("/f")
-		c.putByte(0xff)
-		c.putUint(0)
-		c.send()
+	"bad flags": func(c *protocol.Conn) {
+		c.Begin(protocol.KindCall)
+		c.PutByte(byte(protocol.OpOpen))
+		c.PutString("/f")
+		c.PutByte(0xff)
+		c.PutUint(0)
+		c.Send()
 	},
-	"bad mode": func(c *conn) {
-		c.begin(kindCall)
-		c.putByte(byte(opMkdir))
-		c.putString("/f")
-		c.putUint(1 << 40)
-		c.send()
+	"bad mode": func(c *protocol.Conn) {
+		c.Begin(protocol.KindCall)
+		c.PutByte(byte(protocol.OpMkdir))
+		c.PutString("/f")
+		c.PutUint(1 << 40)
+		c.Send()
 	},
-	"huge limit": func(c *conn) {
-		c.begin(kindCall)
-		c.putByte(byte(opReadDir))
-		c.putString("/")
-		c.putString("")
-		c.putUint(1 << 50)
-		c.send()
+	"huge limit": func(c *protocol.Conn) {
+		c.Begin(protocol.KindCall)
+		c.PutByte(byte(protocol.OpReadDir))
+		c.PutString("/")
+		c.PutString("")
+		c.PutUint(1 << 50)
+		c.Send()
 	},
-	"bad done": func(c *conn) { c.begin(kindDone); c.putByte(9); c.send() },
-	"huge error": func(c *conn) {
-		c.begin(kindDone)
-		c.putByte(1)
-		c.putByte(0)
-		c.putByte(0)
-		c.putUint(1 << 40)
-		c.send()
+	"bad done": func(c *protocol.Conn) { c.Begin(protocol.KindDone); c.PutByte(9); c.Send() },
+	"huge error": func(c *protocol.Conn) {
+		c.Begin(protocol.KindDone)
+		c.PutByte(1)
+		c.PutByte(0)
+		c.PutByte(0)
+		c.PutUint(1 << 40)
+		c.Send()
 	},
-	"endless output": func(c *conn) {
-		for c.begin(kindOutput); ; c.begin(kindOutput) {
-			c.putBytes(make([]byte, maxString))
-			if c.send() != nil {
+	"endless output": func(c *protocol.Conn) {
+		for c.Begin(protocol.KindOutput); ; c.Begin(protocol.KindOutput) {
+			c.PutBytes(make([]byte, protocol.MaxString))
+			if c.Send() != nil {
 				return
 			}
 		}
 	},
-	"never responds": func(c *conn) { select {} },
-	"does not read": func(c *conn) {
+	"never responds": func(c *protocol.Conn) { select {} },
+	"does not read": func(c *protocol.Conn) {
 		for {
-			c.begin(kindCall)
-			c.putByte(byte(opReadWhole))
-			c.putString("/f")
-			if c.send() != nil {
+			c.Begin(protocol.KindCall)
+			c.PutByte(byte(protocol.OpReadWhole))
+			c.PutString("/f")
+			if c.Send() != nil {
 				return
 			}
 		}
@@ -152,23 +163,23 @@ var abuses = map[string]func(c *conn){
 }
 
 // openThen opens a file, waits for the reply and sends the call that put builds.
-func openThen(c *conn, put func()) {
-	c.begin(kindCall)
-	c.putByte(byte(opOpen))
-	c.putString("/f")
-	c.putByte(byte(wake.OpenRead))
-	c.putUint(0)
-	c.send()
-	c.read()
-	c.begin(kindCall)
+func openThen(c *protocol.Conn, put func()) {
+	c.Begin(protocol.KindCall)
+	c.PutByte(byte(protocol.OpOpen))
+	c.PutString("/f")
+	c.PutByte(byte(wake.OpenRead))
+	c.PutUint(0)
+	c.Send()
+	c.Read()
+	c.Begin(protocol.KindCall)
 	put()
-	c.send()
-	c.read()
+	c.Send()
+	c.Read()
 }
 
 // abuseProtocol replaces the handler. It performs the abuse that the event's path names, and waits
 // to be killed.
-func abuseProtocol(name string, c *conn) {
+func abuseProtocol(name string, c *protocol.Conn) {
 	if seed, ok := strings.CutPrefix(name, "random "); ok {
 		n, _ := strconv.ParseUint(seed, 10, 64)
 		randomFrames(c, rand.New(rand.NewPCG(n, n)))
@@ -176,31 +187,31 @@ func abuseProtocol(name string, c *conn) {
 		abuses[name](c)
 	}
 	for {
-		if _, _, err := c.read(); err != nil {
+		if _, _, err := c.Read(); err != nil {
 			os.Exit(0)
 		}
 	}
 }
 
 // randomFrames sends well-formed frames with random payloads.
-func randomFrames(c *conn, r *rand.Rand) {
+func randomFrames(c *protocol.Conn, r *rand.Rand) {
 	for range 200 {
-		c.begin(kind(r.IntN(10)))
+		c.Begin(protocol.Kind(r.IntN(10)))
 		if r.IntN(4) > 0 {
-			c.out[4] = byte(kindCall)
-			c.putByte(byte(r.IntN(22)))
+			c.Out[4] = byte(protocol.KindCall)
+			c.PutByte(byte(r.IntN(22)))
 		}
 		for range r.IntN(40) {
 			switch r.IntN(4) {
 			case 0:
-				c.putString("/f")
+				c.PutString("/f")
 			case 1:
-				c.putUint(r.Uint64() >> r.IntN(64))
+				c.PutUint(r.Uint64() >> r.IntN(64))
 			default:
-				c.putByte(byte(r.Uint32()))
+				c.PutByte(byte(r.Uint32()))
 			}
 		}
-		if c.send() != nil {
+		if c.Send() != nil {
 			return
 		}
 	}
@@ -246,8 +257,8 @@ func TestProtocolAbuse(t *testing.T) {
 
 // FuzzServe feeds arbitrary call payloads to a server.
 func FuzzServe(f *testing.F) {
-	f.Add([]byte{byte(opRemove), 2, '/', 'a'})
-	f.Add(binary.AppendUvarint([]byte{byte(opReadDir), 1, '/', 0}, 10))
+	f.Add([]byte{byte(protocol.OpRemove), 2, '/', 'a'})
+	f.Add(binary.AppendUvarint([]byte{byte(protocol.OpReadDir), 1, '/', 0}, 10))
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		r, w, err := os.Pipe()
 		if err != nil {
@@ -256,7 +267,7 @@ func FuzzServe(f *testing.F) {
 		defer r.Close()
 		defer w.Close()
 		host := waketest.NewHost(map[string]string{"/a": "1", "/d/b": "2"}, nil)
-		s := &server{host: host, budget: tight, c: newConn(w), spec: new(script.Spec)}
+		s := &server{host: host, budget: tight, c: protocol.NewConn(w), spec: new(script.Spec)}
 		defer s.close()
 		done := make(chan struct{})
 		go func() {

@@ -1,9 +1,13 @@
 package worker
 
-import "github.com/wakefs/wakefs/triggers/wake"
+import (
+	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
+)
 
-// This file has both sides of the calls that make results and their directories. A result may have
-// more sources than fit into a frame, so opSources sends all but the last frame of them ahead.
+// This file serves the calls that make results and their directories. A result may have
+// more sources than fit into a frame, so protocol.OpSources sends all but the last frame of them
+// ahead.
 
 // maxSourceBytes limits the paths of one result's sources, which the node holds in memory.
 const maxSourceBytes = 64 << 20
@@ -18,67 +22,9 @@ type dirMaker interface {
 	MakeDir(path string, forResult bool) error
 }
 
-func (h *client) CreateResult(path string, from []string) (wake.HostFile, error) {
-	f := &clientFile{h: h}
-	err := h.derive(opCreateResult, path, from, func(d *decoder) {
-		if len(d.b) > 0 {
-			f.id = d.uint()
-		}
-	})
-	if err != nil {
-		return nil, err
-	}
-	return f, nil
-}
-
-func (h *client) RestrictResult(path string, from []string) error {
-	return h.derive(opRestrictResult, path, from, nil)
-}
-
-func (h *client) derive(last op, path string, from []string, get func(*decoder)) error {
-	if err := h.checked(path); err != nil {
-		return err
-	}
-	if err := h.checked(from...); err != nil {
-		return err
-	}
-	h.sources.Lock()
-	defer h.sources.Unlock()
-	for {
-		n := sourcesInFrame(from)
-		o := opSources
-		if n == len(from) {
-			o = last
-		}
-		err := h.call(o, func(c *conn) {
-			c.putString(path)
-			c.putUint(uint64(n))
-			for _, source := range from[:n] {
-				c.putString(source)
-			}
-		}, get)
-		if err != nil || o == last {
-			return err
-		}
-		from = from[n:]
-	}
-}
-
-// sourcesInFrame returns how many of the paths the next request carries.
-func sourcesInFrame(from []string) int {
-	size := 0
-	for i, source := range from {
-		size += len(source)
-		if size > maxData || i == maxPage {
-			return i
-		}
-	}
-	return len(from)
-}
-
-func (s *server) onResult(o op, d *decoder) error {
+func (s *server) onResult(o protocol.Op, d *protocol.Decoder) error {
 	p := s.path(d)
-	for range d.count() {
+	for range d.Count() {
 		source := s.path(d)
 		s.sources = append(s.sources, source)
 		s.sourceBytes += len(source)
@@ -86,11 +32,11 @@ func (s *server) onResult(o op, d *decoder) error {
 			return err
 		}
 	}
-	if err := d.end(); err != nil {
+	if err := d.End(); err != nil {
 		return err
 	}
 	tooMany := s.sourceBytes > maxSourceBytes
-	if o == opSources && !tooMany {
+	if o == protocol.OpSources && !tooMany {
 		return nil
 	}
 	from := s.sources
@@ -102,33 +48,23 @@ func (s *server) onResult(o op, d *decoder) error {
 		return wake.ErrNameTooLong
 	case !ok:
 		return wake.ErrNotSupported
-	case o == opRestrictResult:
+	case o == protocol.OpRestrictResult:
 		return h.RestrictResult(p, from)
 	case len(s.files) >= maxOpen:
-		return errTooManyOpen
+		return protocol.ErrTooManyOpen
 	}
 	f, err := h.CreateResult(p, from)
 	if err != nil {
 		return err
 	}
-	s.c.putUint(s.addFile(f, wake.OpenWrite))
+	s.c.PutUint(s.addFile(f, wake.OpenWrite))
 	return nil
 }
 
-func (h *client) MakeDir(path string, forResult bool) error {
-	if err := h.checked(path); err != nil {
-		return err
-	}
-	return h.call(opMakeDir, func(c *conn) {
-		c.putString(path)
-		c.putBool(forResult)
-	}, nil)
-}
-
-func (s *server) onMakeDir(d *decoder) error {
+func (s *server) onMakeDir(d *protocol.Decoder) error {
 	p := s.path(d)
-	forResult := d.bool()
-	if err := d.end(); err != nil {
+	forResult := d.Bool()
+	if err := d.End(); err != nil {
 		return err
 	}
 	if h, ok := s.host.(dirMaker); ok {

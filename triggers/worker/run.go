@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/internal/command"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
 
 // errStale means that an idle worker was found dead before it was given any work.
@@ -36,7 +37,7 @@ type run struct {
 type completion struct {
 	result   Result
 	reason   string
-	advice   retryAdvice
+	advice   protocol.RetryAdvice
 	leftover bool
 }
 
@@ -61,7 +62,9 @@ func (r *run) do(ctx context.Context) (Outcome, error) {
 	r.pool.monitor.add(watch)
 	stop := context.AfterFunc(ctx, func() { watch.kill(errCanceled) })
 	fresh := r.p.version == ""
+	r.p.thaw(&r.out)
 	done, err := r.exchange()
+	r.p.freeze()
 	stop()
 	peak := r.pool.monitor.remove(watch)
 	r.server.close()
@@ -72,9 +75,12 @@ func (r *run) do(ctx context.Context) (Outcome, error) {
 	if err == nil && r.p.reason() == "" {
 		cpu, _ := r.p.cpu()
 		o.CPU, o.Memory = o.CPU+cpu-r.cpu, max(peak, r.p.memory())
-		o.Result, o.Reason, o.Permanent, o.RetryAfter = done.result, done.reason, done.advice.never, done.advice.after
+		o.Result, o.Reason, o.Permanent, o.RetryAfter = done.result, done.reason, done.advice.Never, done.advice.After
 		if o.Result == Failed && programs.failed {
 			o.Reason += programs.launcher.Policy.Advice(o.Reason)
+		}
+		if o.Failed() && r.prog.Spec.Compiled {
+			o.Reason += adviseCompiled(o.Reason)
 		}
 		r.p.retire = done.leftover || done.result == Panicked || done.result == Broken
 		r.finish(&o)
@@ -141,33 +147,33 @@ func (r *run) exchange() (completion, error) {
 		return completion{result: Succeeded}, nil
 	}
 	c := r.p.conn
-	c.begin(kindInvoke)
-	c.putUint(uint64(len(r.events)))
+	c.Begin(protocol.KindInvoke)
+	c.PutUint(uint64(len(r.events)))
 	for i := range r.events {
-		c.putEvent(&r.events[i])
+		c.PutEvent(&r.events[i])
 	}
-	c.putString(r.prog.Spec.Name)
-	c.putString(r.key)
-	c.putInt(int64(r.attempt))
-	c.putTime(r.started)
-	c.putBudget(&r.server.budget)
-	if err := c.send(); err != nil {
+	c.PutString(r.prog.Spec.Name)
+	c.PutString(r.key)
+	c.PutInt(int64(r.attempt))
+	c.PutTime(r.started)
+	c.PutBudget(&r.server.budget)
+	if err := c.Send(); err != nil {
 		return completion{}, err
 	}
 	for {
-		k, payload, err := c.read()
+		k, payload, err := c.Read()
 		if err != nil {
 			return completion{}, err
 		}
 		switch k {
-		case kindCall:
+		case protocol.KindCall:
 			err = r.server.serve(payload)
-		case kindOutput:
+		case protocol.KindOutput:
 			err = r.takeOutput(payload)
-		case kindDone:
+		case protocol.KindDone:
 			return r.takeDone(payload)
 		default:
-			err = violation("unexpected frame %d", k)
+			err = protocol.Violation("unexpected frame %d", k)
 		}
 		if err != nil {
 			return completion{}, err
@@ -178,50 +184,53 @@ func (r *run) exchange() (completion, error) {
 // awaitLoaded returns why the script could not be loaded, or "".
 func (r *run) awaitLoaded() (string, error) {
 	for {
-		k, payload, err := r.p.conn.read()
+		k, payload, err := r.p.conn.Read()
 		if err != nil {
 			return "", err
 		}
 		switch k {
-		case kindOutput: // from an init function
+		case protocol.KindOutput: // from an init function
 			if err := r.takeOutput(payload); err != nil {
 				return "", err
 			}
-		case kindLoaded:
-			d := decoder{b: payload}
-			reason := d.string()
-			return reason, d.end()
+		case protocol.KindLoaded:
+			d := protocol.Decoder{Rest: payload}
+			reason := d.Text()
+			return reason, d.End()
 		default:
-			return "", violation("unexpected frame %d", k)
+			return "", protocol.Violation("unexpected frame %d", k)
 		}
 	}
 }
 
 func (r *run) takeOutput(payload []byte) error {
-	d := decoder{b: payload}
-	r.out.add(d.bytes(maxString))
-	return d.end()
+	if r.p.pipes != nil { // another goroutine writes to r.out
+		return protocol.Violation("output of a compiled function in a frame")
+	}
+	d := protocol.Decoder{Rest: payload}
+	r.out.add(d.Bytes(protocol.MaxString))
+	return d.End()
 }
 
 func (r *run) takeDone(payload []byte) (completion, error) {
-	d := decoder{b: payload}
-	failed, panicked, leftover := d.bool(), d.bool(), d.bool()
+	d := protocol.Decoder{Rest: payload}
+	failed, panicked, leftover := d.Bool(), d.Bool(), d.Bool()
 	a := completion{result: Succeeded, leftover: leftover}
 	if failed {
-		a.result, a.reason, a.advice = Failed, d.string(), d.advice()
+		a.result, a.reason, a.advice = Failed, d.Text(), d.Advice()
 	}
 	if panicked {
 		a.result = Panicked
 		a.reason = strings.TrimPrefix(a.reason, "panic: ")
 	}
-	if err := d.end(); err != nil {
+	if err := d.End(); err != nil {
 		return a, err
 	}
 	if panicked && !failed || failed && a.reason == "" {
-		return a, violation("inconsistent done frame")
+		return a, protocol.Violation("inconsistent done frame")
 	}
 	// A worker that sends unsolicited data must not be reused.
-	a.leftover = a.leftover || r.p.conn.pending()
+	a.leftover = a.leftover || r.p.conn.Pending()
 	return a, nil
 }
 
@@ -235,7 +244,7 @@ func (r *run) terminate(o *Outcome, err error) error {
 	switch {
 	case errors.As(err, &over):
 		r.p.kill(over.what)
-	case errors.Is(err, errProtocol):
+	case errors.Is(err, protocol.ErrViolation):
 		r.p.kill(err.Error())
 	}
 	// If the worker is still alive, it is dying or has closed its socket.
@@ -265,7 +274,7 @@ func (r *run) terminate(o *Outcome, err error) error {
 		}
 		r.out.add([]byte(strings.TrimPrefix(stderr, "\n") + "\n"))
 	default:
-		if errors.Is(err, errProtocol) {
+		if errors.Is(err, protocol.ErrViolation) {
 			o.Result = Crashed
 		}
 	}
@@ -298,7 +307,7 @@ func (r *run) crash(state *os.ProcessState, stderr string) (Result, string) {
 	for line := range strings.Lines(stderr) {
 		line = strings.TrimSpace(line)
 		if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
-			return Crashed, clip(line)
+			return Crashed, protocol.Clip(line)
 		}
 	}
 	return Crashed, fmt.Sprintf("the worker exited: %v", state)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"runtime/debug"
 	"strings"
 	"syscall"
 
@@ -44,10 +43,21 @@ func dropPrivileges(env sandboxEnv) ([]string, error) {
 		}
 		return err
 	}
-	use(layerRoot, emptyRoot(env)) // first, because Landlock forbids mounting
+	// This comes first, because Landlock forbids mounting. A compiled function cannot do without it:
+	// its filter must admit one execveat, and cannot tell which file that names.
+	if err := use(layerRoot, emptyRoot(env)); err != nil && env.compiled > 0 {
+		return nil, fmt.Errorf("a compiled function needs an empty root directory, so run the node as root, "+
+			"or allow its user to mount in a user namespace: %w", err)
+	}
 	use(layerLandlock, landlock()) // sets no_new_privs on all threads, if it can
 	use(layerUID, ownUID(env))
 	use(layerCaps, confine.DropCapabilities())
+	if env.compiled > 0 { // only this thread will be left, so that works in a binary with cgo too
+		var none [2]unix.CapUserData
+		if err := unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0]); err != nil {
+			return nil, fmt.Errorf("drop capabilities: %w", err)
+		}
+	}
 	if err := use(layerLimits, limits(env)); err != nil {
 		return nil, fmt.Errorf("rlimits: %w", err)
 	}
@@ -63,7 +73,7 @@ func dropPrivileges(env sandboxEnv) ([]string, error) {
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
 		return nil, fmt.Errorf("not dumpable: %w", err)
 	}
-	if err := use(layerSeccomp, confine.Seccomp(filter(), unix.SECCOMP_FILTER_FLAG_TSYNC)); err != nil {
+	if err := use(layerSeccomp, confine.Seccomp(filter(env.compiled > 0), unix.SECCOMP_FILTER_FLAG_TSYNC)); err != nil {
 		return nil, fmt.Errorf("seccomp: %w", err)
 	}
 	return layers, nil
@@ -71,8 +81,9 @@ func dropPrivileges(env sandboxEnv) ([]string, error) {
 
 // sandboxEnv holds the sandbox settings that the node passes in environment variables.
 type sandboxEnv struct {
-	uid     int  // the user ID to switch to, or 0
-	mountNS bool // the worker has its own mount namespace
+	uid      int   // the user ID to switch to, or 0
+	mountNS  bool  // the worker has its own mount namespace
+	compiled int64 // the memory budget, in bytes, if it is to become a compiled function
 }
 
 // landlock denies every kind of access that the kernel's Landlock can restrict.
@@ -192,8 +203,8 @@ func limits(env sandboxEnv) error {
 		set(unix.RLIMIT_MEMLOCK, 0),
 		set(unix.RLIMIT_MSGQUEUE, 0),
 	)
-	if env.uid != 0 {
-		// This limit counts all processes of a user, so it requires a dedicated user ID.
+	if env.uid != 0 || env.compiled > 0 {
+		// This limit counts all processes of a user, so it requires a dedicated user ID or namespace.
 		err = errors.Join(err, set(unix.RLIMIT_NPROC, maxThreads))
 	}
 	return err
@@ -209,11 +220,6 @@ func setLimit(what int, v uint64) error {
 // earlier call. The node watches the resident size. The limit can be lowered but never raised. Each
 // interpreted call takes a few KiB of stack, which also counts toward the budget.
 func limitMemory(budget int64, used uint64) error {
-	// Make the collector run before the node sees the budget exceeded. The node's figure also
-	// includes the worker's code.
-	debug.SetMemoryLimit(int64(metric("/memory/classes/total:bytes")-metric("/memory/classes/heap/released:bytes")) +
-		budget*7/8)
-	debug.SetMaxStack(int(budget))
 	return setLimit(unix.RLIMIT_DATA, used+2*uint64(budget)+runtimeMemory)
 }
 

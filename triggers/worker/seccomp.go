@@ -14,19 +14,22 @@ import (
 type rule struct {
 	nr   uint32
 	verb ruleVerb
-	arg  uint32 // the argument that ruleEqual, ruleZero and ruleSet test
+	arg  uint32 // the argument that the verb tests, if any
 	val  uint32 // the value of its low 32 bits, or a mask
 }
 
 type ruleVerb uint8
 
 const (
-	ruleAllow ruleVerb = iota
-	ruleDeny           // fail with EACCES
-	ruleNoSys          // fail with ENOSYS
-	ruleEqual          // allow if the argument is val, else fail with EPERM
-	ruleZero           // allow if no bit of val is set in the argument, else kill
-	ruleSet            // allow if all bits of val are set in the argument, else kill
+	ruleAllow   ruleVerb = iota
+	ruleDeny             // fail with EACCES
+	ruleNoSys            // fail with ENOSYS
+	ruleEqual            // allow if the argument is val, else fail with EPERM
+	ruleAtMost           // allow if the argument is at most val, else fail with EPERM
+	ruleNotIf            // fail with EPERM if the argument is val, else go on to the next rules
+	ruleNotWith          // likewise if a bit of val is set in the argument
+	ruleZero             // allow if no bit of val is set in the argument, else kill
+	ruleSet              // allow if all bits of val are set in the argument, else kill
 )
 
 // rules allows what the Go runtime and an already open socket need: non-executable memory, threads
@@ -64,15 +67,37 @@ func rules() []rule {
 	return append(rs, archRules()...)
 }
 
-// filter assembles the BPF program. Each rule is a block that ends in a verdict, so all jumps are
-// short.
-func filter() []bpf.Instruction {
+// compiledRules precede the others for a compiled function. They let it start, once: it can neither
+// open nor create another file to execute.
+func compiledRules() []rule {
+	return append([]rule{
+		{unix.SYS_EXECVEAT, ruleEqual, 0, fdExecutable},
+		{unix.SYS_FCNTL, ruleAtMost, 1, unix.F_GETFL},
+		{nr: unix.SYS_EPOLL_CREATE1, verb: ruleAllow},
+		{nr: unix.SYS_EVENTFD2, verb: ruleAllow},
+		// No limit counts shared memory.
+		{unix.SYS_MMAP, ruleNotWith, 3, unix.MAP_SHARED},
+		// That signal would cancel the one which stops it between calls.
+		{unix.SYS_TGKILL, ruleNotIf, 2, uint32(unix.SIGCONT)},
+	}, archStartRules()...)
+}
+
+// filter assembles the BPF program. Each rule is a block of its own, so all jumps are short. The
+// libraries of a compiled function may probe for what they would like to use, so its other calls
+// fail instead of killing it.
+func filter(compiled bool) []bpf.Instruction {
 	const errno = uint32(unix.SECCOMP_RET_ERRNO)
 	verdict := func(v uint32) bpf.Instruction { return bpf.RetConstant{Val: v} }
 	kill := verdict(unix.SECCOMP_RET_KILL_PROCESS)
 	allow := verdict(unix.SECCOMP_RET_ALLOW)
+	refuse := verdict(errno | uint32(unix.EPERM))
+	all, otherwise := rules(), kill
+	if compiled {
+		all, otherwise = append(compiledRules(), all...), refuse
+	}
+
 	var program []bpf.Instruction
-	for _, r := range rules() {
+	for _, r := range all {
 		var block []bpf.Instruction
 		load := confine.LoadArgument(r.arg)
 		switch r.verb {
@@ -83,8 +108,15 @@ func filter() []bpf.Instruction {
 		case ruleNoSys:
 			block = []bpf.Instruction{verdict(errno | uint32(unix.ENOSYS))}
 		case ruleEqual:
+			block = []bpf.Instruction{load, bpf.JumpIf{Cond: bpf.JumpEqual, Val: r.val, SkipFalse: 1}, allow, refuse}
+		case ruleAtMost:
+			block = []bpf.Instruction{load, bpf.JumpIf{Cond: bpf.JumpLessOrEqual, Val: r.val, SkipFalse: 1}, allow, refuse}
+		case ruleNotIf:
 			block = []bpf.Instruction{load,
-				bpf.JumpIf{Cond: bpf.JumpEqual, Val: r.val, SkipFalse: 1}, allow, verdict(errno | uint32(unix.EPERM))}
+				bpf.JumpIf{Cond: bpf.JumpEqual, Val: r.val, SkipFalse: 1}, refuse, confine.LoadNumber()}
+		case ruleNotWith:
+			block = []bpf.Instruction{load,
+				bpf.JumpIf{Cond: bpf.JumpBitsSet, Val: r.val, SkipFalse: 1}, refuse, confine.LoadNumber()}
 		case ruleZero:
 			block = []bpf.Instruction{load,
 				bpf.JumpIf{Cond: bpf.JumpBitsNotSet, Val: r.val, SkipFalse: 1}, allow, kill}
@@ -95,5 +127,5 @@ func filter() []bpf.Instruction {
 		program = append(program, bpf.JumpIf{Cond: bpf.JumpEqual, Val: r.nr, SkipFalse: uint8(len(block))})
 		program = append(program, block...)
 	}
-	return append(program, kill)
+	return append(program, otherwise)
 }

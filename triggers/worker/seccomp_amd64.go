@@ -15,3 +15,9 @@ func archRules() []rule {
 		{nr: unix.SYS_ARCH_PRCTL, verb: ruleNoSys},
 	}
 }
+
+// archStartRules returns the rules with which a Go program can start on this architecture.
+func archStartRules() []rule {
+	const archSetFS = 0x1002
+	return []rule{{unix.SYS_ARCH_PRCTL, ruleEqual, 0, archSetFS}}
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/internal/command"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
 
 // maxOpen limits the files that one invocation can have open at a time.
@@ -32,7 +33,7 @@ type server struct {
 	hostMu sync.Mutex // serializes all use of host and its files; not held during network waits
 	host   wake.Host
 	budget wake.Budget
-	c      *conn
+	c      *protocol.Conn
 
 	ctx          context.Context // ends with the wall budget
 	requestBody  []byte          // the body of the next HTTP request, as received so far
@@ -83,155 +84,156 @@ func (s *server) close() {
 // serve serves one call. An error is fatal for the worker: it violated the protocol, exceeded a
 // budget or is unreachable, or the node has no sandbox for its program.
 func (s *server) serve(payload []byte) error {
-	d := decoder{b: payload}
-	o := op(d.byte())
-	if o != opCommandNext && o != opCommandInput && o != opConn { // their number depends on timing
+	d := protocol.Decoder{Rest: payload}
+	o := protocol.Op(d.Byte())
+	// The number of these depends on timing.
+	if o != protocol.OpCommandNext && o != protocol.OpCommandInput && o != protocol.OpConn {
 		if err := s.countOp(); err != nil {
 			return err
 		}
 	}
-	s.c.begin(kindReply)
-	s.c.putByte(0)
+	s.c.Begin(protocol.KindReply)
+	s.c.PutByte(0)
 	err := s.dispatch(o, &d)
 	s.notes.seeResult(o, err)
 	err = cmp.Or(s.work.check(), err)
 
 	var over *budgetError
-	if errors.Is(err, errProtocol) || errors.As(err, &over) || errors.As(err, new(*StartError)) {
+	if errors.Is(err, protocol.ErrViolation) || errors.As(err, &over) || errors.As(err, new(*StartError)) {
 		return err
 	}
 	if err != nil {
-		s.c.out[headerSize] = codeOf(err)
+		s.c.Out[protocol.HeaderSize] = protocol.CodeOf(err)
 		if !errors.Is(err, io.EOF) {
-			s.c.out = s.c.out[:headerSize+1]
+			s.c.Out = s.c.Out[:protocol.HeaderSize+1]
 		}
 	}
-	return s.c.send()
+	return s.c.Send()
 }
 
-func (s *server) dispatch(o op, d *decoder) error {
+func (s *server) dispatch(o protocol.Op, d *protocol.Decoder) error {
 	switch o {
-	case opSendBody, opHTTP, opReadBody, opSecret:
+	case protocol.OpSendBody, protocol.OpHTTP, protocol.OpReadBody, protocol.OpSecret:
 		return s.onOutbound(o, d)
-	case opOpenStream, opReadStream, opCloseStream:
+	case protocol.OpOpenStream, protocol.OpReadStream, protocol.OpCloseStream:
 		return s.onStream(o, d)
-	case opCommand, opCommandNext, opCommandInput, opCommandKill:
+	case protocol.OpCommand, protocol.OpCommandNext, protocol.OpCommandInput, protocol.OpCommandKill:
 		return s.onCommand(o, d)
-	case opDial:
+	case protocol.OpDial:
 		return s.onDial(d)
-	case opConn:
+	case protocol.OpConn:
 		return s.onConn(d)
 	}
 	s.hostMu.Lock()
 	defer s.hostMu.Unlock()
 	switch o {
-	case opReadAt, opWriteAt, opClose:
+	case protocol.OpReadAt, protocol.OpWriteAt, protocol.OpClose:
 		return s.onFile(o, d)
-	case opShare:
+	case protocol.OpShare:
 		return s.onShare(d)
-	case opOpen, opReadWhole, opWriteWhole:
+	case protocol.OpOpen, protocol.OpReadWhole, protocol.OpWriteWhole:
 		return s.onOpen(o, d)
-	case opGetXattr, opSetXattr, opListXattr, opRemoveXattr:
+	case protocol.OpGetXattr, protocol.OpSetXattr, protocol.OpListXattr, protocol.OpRemoveXattr:
 		return s.onXattr(o, d)
-	case opSources, opCreateResult, opRestrictResult:
+	case protocol.OpSources, protocol.OpCreateResult, protocol.OpRestrictResult:
 		return s.onResult(o, d)
-	case opMakeDir:
+	case protocol.OpMakeDir:
 		return s.onMakeDir(d)
-	case opStat, opReadDir, opReadlink:
+	case protocol.OpStat, protocol.OpReadDir, protocol.OpReadlink:
 		return s.onLookup(o, d)
-	case opMkdir, opRemove, opRename, opSymlink, opLink, opSetAttr:
+	case protocol.OpMkdir, protocol.OpRemove, protocol.OpRename, protocol.OpSymlink, protocol.OpLink, protocol.OpSetAttr:
 		return s.onChange(o, d)
 	}
-	return violation("unknown operation %d", o)
+	return protocol.Violation("unknown operation %d", o)
 }
 
 // path decodes a path and checks that it is absolute and clean, as the Host requires.
-func (s *server) path(d *decoder) string {
-	p := d.string()
-	if d.err == nil && (!strings.HasPrefix(p, "/") || path.Clean(p) != p || strings.IndexByte(p, 0) >= 0) {
-		d.fail("bad path")
+func (s *server) path(d *protocol.Decoder) string {
+	p := d.Text()
+	if d.Err == nil && (!strings.HasPrefix(p, "/") || path.Clean(p) != p || strings.IndexByte(p, 0) >= 0) {
+		d.Fail("bad path")
 	}
 	s.notes.seePath(p)
 	return p
 }
 
 // perm decodes permission bits.
-func (s *server) perm(d *decoder) fs.FileMode {
-	v := d.uint()
+func (s *server) perm(d *protocol.Decoder) fs.FileMode {
+	v := d.Uint()
 	if v > 0o777 {
-		d.fail("bad mode")
+		d.Fail("bad mode")
 	}
 	return fs.FileMode(v)
 }
 
-func (s *server) onLookup(o op, d *decoder) error {
+func (s *server) onLookup(o protocol.Op, d *protocol.Decoder) error {
 	p := s.path(d)
 	switch o {
-	case opStat:
-		follow := d.bool()
-		if err := d.end(); err != nil {
+	case protocol.OpStat:
+		follow := d.Bool()
+		if err := d.End(); err != nil {
 			return err
 		}
 		a, err := s.host.Stat(p, follow)
 		if err != nil {
 			return err
 		}
-		s.c.putAttr(&a)
-	case opReadDir:
-		after, limit := d.string(), d.uint()
-		if limit < 1 || limit > maxPage {
-			d.fail("bad limit")
+		s.c.PutAttr(&a)
+	case protocol.OpReadDir:
+		after, limit := d.Text(), d.Uint()
+		if limit < 1 || limit > protocol.MaxPage {
+			d.Fail("bad limit")
 		}
-		if err := d.end(); err != nil {
+		if err := d.End(); err != nil {
 			return err
 		}
 		page, err := s.host.ReadDir(p, after, int(limit))
 		if err != nil {
 			return err
 		}
-		s.c.putUint(uint64(len(page)))
+		s.c.PutUint(uint64(len(page)))
 		for i := range page {
-			s.c.putAttr(&page[i])
+			s.c.PutAttr(&page[i])
 		}
 	default:
-		if err := d.end(); err != nil {
+		if err := d.End(); err != nil {
 			return err
 		}
 		target, err := s.host.Readlink(p)
 		if err != nil {
 			return err
 		}
-		s.c.putString(target)
+		s.c.PutString(target)
 	}
 	return nil
 }
 
-func (s *server) onChange(o op, d *decoder) error {
+func (s *server) onChange(o protocol.Op, d *protocol.Decoder) error {
 	switch o {
-	case opMkdir:
+	case protocol.OpMkdir:
 		p, perm := s.path(d), s.perm(d)
-		if err := d.end(); err != nil {
+		if err := d.End(); err != nil {
 			return err
 		}
 		return s.host.Mkdir(p, perm)
-	case opRemove:
+	case protocol.OpRemove:
 		p := s.path(d)
-		if err := d.end(); err != nil {
+		if err := d.End(); err != nil {
 			return err
 		}
 		return s.host.Remove(p)
-	case opSymlink:
-		target, p := d.string(), s.path(d)
-		if err := d.end(); err != nil {
+	case protocol.OpSymlink:
+		target, p := d.Text(), s.path(d)
+		if err := d.End(); err != nil {
 			return err
 		}
 		if strings.IndexByte(target, 0) >= 0 {
 			return fs.ErrInvalid
 		}
 		return s.host.Symlink(target, p)
-	case opSetAttr:
-		p, ch := s.path(d), d.change()
-		if err := d.end(); err != nil {
+	case protocol.OpSetAttr:
+		p, ch := s.path(d), d.Change()
+		if err := d.End(); err != nil {
 			return err
 		}
 		if ch.Size != nil && *ch.Size < 0 {
@@ -240,93 +242,93 @@ func (s *server) onChange(o op, d *decoder) error {
 		return s.host.SetAttr(p, ch)
 	}
 	from, to := s.path(d), s.path(d)
-	if err := d.end(); err != nil {
+	if err := d.End(); err != nil {
 		return err
 	}
-	if o == opRename {
+	if o == protocol.OpRename {
 		return s.host.Rename(from, to)
 	}
 	return s.host.Link(from, to)
 }
 
-func (s *server) onXattr(o op, d *decoder) error {
+func (s *server) onXattr(o protocol.Op, d *protocol.Decoder) error {
 	p := s.path(d)
-	if o == opListXattr {
-		if err := d.end(); err != nil {
+	if o == protocol.OpListXattr {
+		if err := d.End(); err != nil {
 			return err
 		}
 		names, err := s.host.ListXattr(p)
 		if err != nil {
 			return err
 		}
-		s.c.putUint(uint64(len(names)))
+		s.c.PutUint(uint64(len(names)))
 		for _, name := range names {
-			s.c.putString(name)
+			s.c.PutString(name)
 		}
 		return nil
 	}
-	name := d.string()
+	name := d.Text()
 	switch o {
-	case opSetXattr:
-		value, flag := d.bytes(maxXattr), wake.XattrFlag(d.byte())
+	case protocol.OpSetXattr:
+		value, flag := d.Bytes(protocol.MaxXattr), wake.XattrFlag(d.Byte())
 		if flag > wake.XattrReplace {
-			d.fail("bad flag")
+			d.Fail("bad flag")
 		}
-		if err := d.end(); err != nil {
+		if err := d.End(); err != nil {
 			return err
 		}
 		if err := s.countWrite(len(value)); err != nil {
 			return err
 		}
 		return s.host.SetXattr(p, name, value, flag)
-	case opRemoveXattr:
-		if err := d.end(); err != nil {
+	case protocol.OpRemoveXattr:
+		if err := d.End(); err != nil {
 			return err
 		}
 		return s.host.RemoveXattr(p, name)
 	}
-	if err := d.end(); err != nil {
+	if err := d.End(); err != nil {
 		return err
 	}
 	value, err := s.host.GetXattr(p, name)
 	if err != nil {
 		return err
 	}
-	s.c.putBytes(value)
+	s.c.PutBytes(value)
 	return s.countRead(len(value))
 }
 
-func (s *server) onOpen(o op, d *decoder) error {
+func (s *server) onOpen(o protocol.Op, d *protocol.Decoder) error {
 	p := s.path(d)
 	switch o {
-	case opReadWhole:
-		if err := d.end(); err != nil {
+	case protocol.OpReadWhole:
+		if err := d.End(); err != nil {
 			return err
 		}
 		return s.readWhole(p)
-	case opWriteWhole:
-		perm, data := s.perm(d), d.bytes(maxData)
-		if err := d.end(); err != nil {
+	case protocol.OpWriteWhole:
+		perm, data := s.perm(d), d.Bytes(protocol.MaxData)
+		if err := d.End(); err != nil {
 			return err
 		}
 		return s.writeWhole(p, perm, data)
 	}
-	flag, perm := wake.OpenFlag(d.byte()), s.perm(d)
+	flag, perm := wake.OpenFlag(d.Byte()), s.perm(d)
 	if flag&(wake.OpenRead|wake.OpenWrite) == 0 || flag >= wake.OpenTrunc<<1 {
-		d.fail("bad open flag")
+		d.Fail("bad open flag")
 	}
-	if err := d.end(); err != nil {
+	if err := d.End(); err != nil {
 		return err
 	}
 	if len(s.files) >= maxOpen {
-		return errTooManyOpen
+		return protocol.ErrTooManyOpen
 	}
 	f, a, err := s.host.Open(p, flag, perm)
 	if err != nil {
 		return err
 	}
-	s.c.putUint(s.addFile(f, flag))
-	s.c.putAttr(&a)
+	s.c.PutUint(s.addFile(f, flag))
+	s.c.PutAttr(&a)
 	return nil
 }
 
@@ -346,12 +348,12 @@ func (s *server) readWhole(p string) error {
 		return err
 	}
 	defer f.Close()
-	if a.Size > maxData {
-		s.c.putBool(false)
-		s.c.putBytes(nil)
+	if a.Size > protocol.MaxData {
+		s.c.PutBool(false)
+		s.c.PutBytes(nil)
 		return nil
 	}
-	s.c.putBool(true)
+	s.c.PutBool(true)
 	err = s.putRead(f, 0, int(a.Size))
 	if errors.Is(err, io.EOF) {
 		err = nil
@@ -379,29 +381,29 @@ func (s *server) writeWhole(p string, perm fs.FileMode, data []byte) error {
 	return err
 }
 
-func (s *server) onFile(o op, d *decoder) error {
-	id := d.uint()
+func (s *server) onFile(o protocol.Op, d *protocol.Decoder) error {
+	id := d.Uint()
 	f, ok := s.files[id]
-	if d.err == nil && !ok {
-		d.fail("no such open file")
+	if d.Err == nil && !ok {
+		d.Fail("no such open file")
 	}
-	if o == opClose {
-		if err := d.end(); err != nil {
+	if o == protocol.OpClose {
+		if err := d.End(); err != nil {
 			return err
 		}
 		delete(s.files, id)
 		return f.Close()
 	}
-	off := d.int()
-	if off < 0 || off > math.MaxInt64-maxData {
-		d.fail("bad offset")
+	off := d.Int()
+	if off < 0 || off > math.MaxInt64-protocol.MaxData {
+		d.Fail("bad offset")
 	}
-	if o == opReadAt {
-		n := d.uint()
-		if n > maxData {
-			d.fail("bad length")
+	if o == protocol.OpReadAt {
+		n := d.Uint()
+		if n > protocol.MaxData {
+			d.Fail("bad length")
 		}
-		if err := d.end(); err != nil {
+		if err := d.End(); err != nil {
 			return err
 		}
 		if f.flag&wake.OpenRead == 0 {
@@ -409,8 +411,8 @@ func (s *server) onFile(o op, d *decoder) error {
 		}
 		return s.putRead(f, off, int(n))
 	}
-	data := d.bytes(maxData)
-	if err := d.end(); err != nil {
+	data := d.Bytes(protocol.MaxData)
+	if err := d.End(); err != nil {
 		return err
 	}
 	if f.flag&wake.OpenWrite == 0 {
@@ -424,14 +426,14 @@ func (s *server) onFile(o op, d *decoder) error {
 }
 
 // onShare makes one open file share the data of another, which counts as reading and writing it.
-func (s *server) onShare(d *decoder) error {
-	dst, okDst := s.files[d.uint()]
-	src, okSrc := s.files[d.uint()]
-	size := d.int()
-	if d.err == nil && (!okDst || !okSrc || size < 0) {
-		d.fail("no such open file, or bad length")
+func (s *server) onShare(d *protocol.Decoder) error {
+	dst, okDst := s.files[d.Uint()]
+	src, okSrc := s.files[d.Uint()]
+	size := d.Int()
+	if d.Err == nil && (!okDst || !okSrc || size < 0) {
+		d.Fail("no such open file, or bad length")
 	}
-	if err := d.end(); err != nil {
+	if err := d.End(); err != nil {
 		return err
 	}
 	if src.flag&wake.OpenRead == 0 || dst.flag&wake.OpenWrite == 0 {
@@ -449,7 +451,7 @@ func (s *server) onShare(d *decoder) error {
 		return err
 	}
 	n, err := h.Share(src.HostFile, size)
-	s.c.putInt(n)
+	s.c.PutInt(n)
 	return err
 }
 
@@ -457,23 +459,23 @@ func (s *server) onShare(d *decoder) error {
 // io.EOF is kept.
 func (s *server) putRead(f io.ReaderAt, off int64, n int) error {
 	// The count is known only after the read, so reserve four bytes for a fixed-width uvarint.
-	at := len(s.c.out)
-	s.c.out = append(s.c.out, 0x80, 0x80, 0x80, 0)
+	at := len(s.c.Out)
+	s.c.Out = append(s.c.Out, 0x80, 0x80, 0x80, 0)
 	// Reading one byte beyond the budget is enough to show that it is exceeded.
 	if left := max(0, s.budget.Read-s.read.Load()); int64(n) > left {
 		n = int(left) + 1
 	}
-	if need := len(s.c.out) + n; cap(s.c.out) < need {
-		s.c.out = append(make([]byte, 0, need), s.c.out...)
+	if need := len(s.c.Out) + n; cap(s.c.Out) < need {
+		s.c.Out = append(make([]byte, 0, need), s.c.Out...)
 	}
-	got, err := f.ReadAt(s.c.out[at+4:at+4+n], off)
+	got, err := f.ReadAt(s.c.Out[at+4:at+4+n], off)
 	if got < 0 || got > n {
 		return fmt.Errorf("host read %d of %d bytes", got, n)
 	}
 	for i := range 4 {
-		s.c.out[at+i] |= byte(got>>(7*i)) & 0x7f
+		s.c.Out[at+i] |= byte(got>>(7*i)) & 0x7f
 	}
-	s.c.out = s.c.out[:at+4+got]
+	s.c.Out = s.c.Out[:at+4+got]
 	if over := s.countRead(got); over != nil {
 		return over
 	}

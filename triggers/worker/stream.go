@@ -10,6 +10,7 @@ import (
 	"math"
 
 	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
 
 // This file has the HTTP requests whose bodies need not fit in memory. The node reads the request
@@ -49,72 +50,24 @@ func (b buffered) StreamHTTP(
 	return res, io.NopCloser(bytes.NewReader(res.Body)), err
 }
 
-// StreamHTTP implements streamer. Other requests wait until the stream is closed.
-func (h *client) StreamHTTP(
-	_ context.Context, r wake.Request, file io.ReaderAt, size int64,
-) (res wake.Response, body io.ReadCloser, err error) {
-	var id uint64 // 0: no file
-	if f, ok := file.(*clientFile); ok {
-		id = f.id
-	}
-	h.http.Lock()
-	if err = h.sendBody(&r); err == nil {
-		put := func(c *conn) {
-			c.putRequest(&r)
-			c.putUint(id)
-			c.putInt(r.BodyOffset)
-			c.putInt(size)
-		}
-		lost := h.call(opOpenStream, put, func(d *decoder) {
-			if err = d.error(); err == nil {
-				res = d.head()
-			}
-		})
-		err = errors.Join(lost, err)
-	}
-	if err != nil {
-		h.http.Unlock()
-		return res, nil, err
-	}
-	return res, clientStream{h}, nil
-}
-
-// clientStream is the body of a response that the node holds open.
-type clientStream struct{ h *client }
-
-func (s clientStream) Read(p []byte) (n int, err error) {
-	lost := s.h.call(opReadStream, func(c *conn) { c.putUint(uint64(min(len(p), maxData))) }, func(d *decoder) {
-		n, err = copy(p, d.bytes(maxData)), d.error()
-	})
-	if errors.Is(err, io.EOF) {
-		return n, io.EOF
-	}
-	return n, errors.Join(lost, err)
-}
-
-func (s clientStream) Close() error {
-	defer s.h.http.Unlock()
-	return s.h.call(opCloseStream, func(*conn) {}, nil)
-}
-
-func (s *server) onStream(o op, d *decoder) error {
+func (s *server) onStream(o protocol.Op, d *protocol.Decoder) error {
 	switch o {
-	case opOpenStream:
+	case protocol.OpOpenStream:
 		return s.openStream(d)
-	case opReadStream:
+	case protocol.OpReadStream:
 		return s.readStream(d)
 	}
 	s.closeStream()
-	return d.end()
+	return d.End()
 }
 
-func (s *server) openStream(d *decoder) error {
-	r, id, offset, size := s.request(d), d.uint(), d.int(), d.int()
+func (s *server) openStream(d *protocol.Decoder) error {
+	r, id, offset, size := s.request(d), d.Uint(), d.Int(), d.Int()
 	badRange := offset < 0 || size < 0 || size > math.MaxInt64-offset
 	if id != 0 && s.files[id].flag&wake.OpenRead == 0 || badRange {
-		d.fail("bad request body")
+		d.Fail("bad request body")
 	}
-	if err := d.end(); err != nil {
+	if err := d.End(); err != nil {
 		return err
 	}
 	var file io.ReaderAt
@@ -141,19 +94,19 @@ func (s *server) openStream(d *decoder) error {
 
 // readStream fills the worker's buffer, so that a slow server costs no more operations than a fast
 // one.
-func (s *server) readStream(d *decoder) error {
-	want := d.uint()
-	if s.stream == nil || want > maxData {
-		d.fail("bad read of a stream")
+func (s *server) readStream(d *protocol.Decoder) error {
+	want := d.Uint()
+	if s.stream == nil || want > protocol.MaxData {
+		d.Fail("bad read of a stream")
 	}
-	if err := d.end(); err != nil {
+	if err := d.End(); err != nil {
 		return err
 	}
 	err := s.putRead(filling{s.stream}, 0, int(want))
 	if _, over := errors.AsType[*budgetError](err); over {
 		return err
 	}
-	s.c.putError(err)
+	s.c.PutError(err)
 	return s.checkWall()
 }
 

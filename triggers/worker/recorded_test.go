@@ -1,0 +1,258 @@
+package worker
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/triggers/internal/command"
+	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/wake/waketest"
+	"github.com/wakefs/wakefs/triggers/worker/internal/guest"
+	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
+)
+
+// A recording has one frame on each line, in hexadecimal, from its kind on. The node's and the
+// worker's frames alternate. A recording is never changed: built functions send those frames.
+func recordingName(version int) string { return fmt.Sprintf("testdata/protocol%d.txt", version) }
+
+// TestRecordedFrames plays the worker of each version of the protocol. The node may have appended
+// fields to its frames, and nothing else. A version without a recording gets one, and fails.
+func TestRecordedFrames(t *testing.T) {
+	used := map[protocol.Op]bool{}
+	for version := 1; version <= script.Protocol; version++ {
+		text, err := os.ReadFile(recordingName(version))
+		if errors.Is(err, fs.ErrNotExist) && version == script.Protocol {
+			record(t)
+			t.Fatalf("commit the new %s", recordingName(version))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		node, ended := startRecordedCall(t)
+		got := readFrame(t, node)
+		for i, line := range strings.Fields(string(text)) {
+			frame, err := hex.DecodeString(line)
+			switch {
+			case err != nil:
+				t.Fatal(err)
+			case i%2 == 0 && !bytes.HasPrefix(got, frame):
+				t.Fatalf("%s:%d: the node has sent\n%x, instead of\n%x", recordingName(version), i+1, got, frame)
+			case i%2 == 1:
+				got = askNode(t, node, frame)
+			}
+			if protocol.Kind(frame[0]) == protocol.KindCall {
+				used[protocol.Op(frame[1])] = true
+			}
+		}
+
+		want := completion{result: Failed, reason: "that was all", advice: protocol.RetryAdvice{After: time.Minute}}
+		if done := <-ended; done != want {
+			t.Errorf("version %d has ended with %+v", version, done)
+		}
+	}
+
+	for op := protocol.OpStat; op < protocol.OpLimit; op++ {
+		if !used[op] {
+			t.Errorf("no recording has operation %d; raise script.Protocol, and use it in useEveryOp", op)
+		}
+	}
+}
+
+func socketPair(t *testing.T) (a, b *protocol.Conn) {
+	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, b = protocol.NewConn(os.NewFile(uintptr(fds[0]), "a")), protocol.NewConn(os.NewFile(uintptr(fds[1]), "b"))
+	t.Cleanup(func() {
+		a.File.Close()
+		b.File.Close()
+	})
+	return a, b
+}
+
+// startRecordedCall runs the node's side of a call, and returns the worker's end of its socket.
+func startRecordedCall(t *testing.T) (*protocol.Conn, <-chan completion) {
+	now := time.Unix(1_800_000_000, 5)
+	host := waketest.NewHost(map[string]string{"/in/a": "hello"}, func() time.Time { return now })
+	host.Secrets = map[string]string{"key": "secret"}
+	host.Serve = func(r wake.Request) (wake.Response, error) {
+		return wake.Response{Status: 201, Header: r.Header, Body: append([]byte(r.Method+r.URL), r.Body...)}, nil
+	}
+	prog := &script.Program{Spec: &script.Spec{Name: "all", Version: "1", Run: []string{"sh"}}, Image: []byte(`{"N":1}`)}
+	budget := wake.Budget{CPU: time.Hour, Wall: 2 * time.Hour, Memory: 1 << 30, Read: 2 << 30, Write: 3 << 30, Ops: 1 << 20}
+	ours, theirs := socketPair(t)
+
+	r := &run{
+		p: &process{conn: ours}, prog: prog, attempt: 2, key: "the key", started: now,
+		events: []wake.Event{{Type: wake.Arrive, Path: "/in/a", Name: "a", OldPath: "/old", Size: 5, Time: now}},
+		server: server{
+			host: echoHost{host, make(chan struct{})}, budget: budget, c: ours, spec: prog.Spec, ctx: context.Background(),
+		},
+	}
+	r.server.programs.launcher = newProgramPool(t).launcher
+	r.server.programs.left = func() command.Limits { return command.Limits{CPU: budget.CPU, Memory: budget.Memory} }
+	r.server.work = r.server.newWorkFolder(t.TempDir())
+
+	ended := make(chan completion, 1)
+	go func() {
+		done, err := r.exchange()
+		if err != nil {
+			done.reason = err.Error()
+		}
+		r.server.close()
+		ours.File.Close()
+		ended <- done
+	}()
+	return theirs, ended
+}
+
+func readFrame(t *testing.T, c *protocol.Conn) []byte {
+	t.Helper()
+	kind, payload, err := c.Read()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return append([]byte{byte(kind)}, payload...)
+}
+
+func sendFrame(t *testing.T, c *protocol.Conn, frame []byte) {
+	t.Helper()
+	c.Begin(protocol.Kind(frame[0]))
+	c.Out = append(c.Out, frame[1:]...)
+	if err := c.Send(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// askNode sends a worker's frame, and returns the node's answer without what depends on time: it
+// waits for a program or a connection, and erases what a program has used. It has the numbers of
+// the protocol, since the recordings lack those for waiting.
+func askNode(t *testing.T, node *protocol.Conn, frame []byte) []byte {
+	t.Helper()
+	sendFrame(t, node, frame)
+	if protocol.Kind(frame[0]) == protocol.KindDone {
+		return nil
+	}
+
+	reply := readFrame(t, node)
+	isOp := func(op protocol.Op) bool {
+		return protocol.Kind(frame[0]) == protocol.KindCall && protocol.Op(frame[1]) == op
+	}
+	switch {
+	case isOp(protocol.OpCommandNext) && reply[2] == 0: // idle
+		return askNode(t, node, frame)
+	case isOp(protocol.OpConn) && reply[2] == 0: // a read (0) or a write (1) is awaited with 2 or 3
+		return askNode(t, node, []byte{frame[0], frame[1], frame[2] | 2, frame[3]})
+	case isOp(protocol.OpCommandNext) && reply[2] == byte(protocol.CommandEnded):
+		d := protocol.Decoder{Rest: reply[3:]}
+		exit := d.Exit()
+		exit.Used = wake.Budget{}
+		erased := protocol.Conn{Out: slices.Clone(reply[:3])}
+		erased.PutExit(&exit)
+		return append(erased.Out, d.Rest...)
+	}
+	return reply
+}
+
+// record writes the recording of today's worker.
+func record(t *testing.T) {
+	node, _ := startRecordedCall(t)
+	worker, theirs := socketPair(t)
+	session := guest.NewSession(theirs.File)
+	go func() {
+		if _, err := session.Receive(); err == nil {
+			_ = session.Serve(useEveryOp, 1<<30) // it ends with the test
+		}
+	}()
+
+	var text strings.Builder
+	for fromNode := readFrame(t, node); fromNode != nil; {
+		sendFrame(t, worker, fromNode)
+		fromWorker := readFrame(t, worker)
+		fmt.Fprintf(&text, "%x\n%x\n", fromNode, fromWorker)
+		fromNode = askNode(t, node, fromWorker)
+	}
+	if err := errors.Join(os.MkdirAll("testdata", 0o755), os.WriteFile(recordingName(script.Protocol), []byte(text.String()), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// useEveryOp is the handler of a recording.
+func useEveryOp(c *wake.Context, _ []wake.Event) error {
+	if err := errors.Join(useFiles(c), useNetwork(c), usePrograms(c)); err != nil {
+		return err
+	}
+	return &wake.RetryError{After: time.Minute, Err: errors.New("that was all")}
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+func useFiles(c *wake.Context) error {
+	w, err := c.Append("/in/a")
+	if err != nil {
+		return err
+	}
+	c.Exists("/missing")
+	return errors.Join(
+		errorOf(w.Write([]byte("!"))), w.Close(), errorOf(c.SHA256("/in/a")), errorOf(c.ReadFile("/in/a")),
+		c.WriteFile("/new/b", []byte("b")), c.Mkdir("/dir"), errorOf(c.Copy("/in/a", "/dir/copy")),
+		c.WriteFileFrom("/out/r", []byte("r"), slices.Repeat([]string{"/in/a"}, protocol.MaxPage+1)...),
+		c.Inherit("/new/b", "/in/a"), c.Rename("/new/b", "/dir/b"), c.Link("/dir/b", "/dir/c"),
+		c.Symlink("b", "/dir/l"), errorOf(c.Readlink("/dir/l")), errorOf(c.Lstat("/dir/l")),
+		c.Chmod("/dir/b", 0o640), c.Chown("/dir/b", 7, 8), c.Truncate("/dir/b", 3),
+		c.Chtimes("/dir/b", time.Unix(1, 2), time.Unix(3, 4)), c.SetXattr("/dir/b", "user.x", []byte("y")),
+		errorOf(c.GetXattr("/dir/b", "user.x")), errorOf(c.ListXattr("/dir/b")), c.RemoveXattr("/dir/b", "user.x"),
+		errorOf(c.ReadDir("/dir")), c.Remove("/dir/c"),
+	)
+}
+
+func useNetwork(c *wake.Context) error {
+	conn, err := c.Dial("echo.test:7")
+	if err != nil {
+		return err
+	}
+	const url = "https://example.com/"
+	header := map[string]string{"Accept": "text/plain"}
+	if err := errors.Join(
+		errorOf(c.Secret("key")), errorOf(c.HTTP(wake.Request{Method: "POST", URL: url, Header: header, Body: []byte("x")})),
+		errorOf(c.HTTP(wake.Request{Method: "PUT", URL: url, BodyFile: "/in/a", BodyOffset: 1, ResponseFile: "/answer"})),
+		conn.SetDeadline(time.Unix(4_000_000_000, 0)), conn.StartTLS(),
+		errorOf(conn.Write([]byte("ping"))), errorOf(io.ReadFull(conn, make([]byte, 4))),
+	); err != nil {
+		return err
+	}
+	_ = conn.CloseWrite() // the host refuses it
+	return conn.Close()
+}
+
+func usePrograms(c *wake.Context) error {
+	cmd := c.Command("sh", "-c", `test "$(cat)" = in && echo out; exit 3`)
+	cmd.Stdin, cmd.Env = strings.NewReader("in"), []string{"A=b"}
+	if out, err := cmd.Output(); string(out) != "out\n" {
+		return fmt.Errorf("the program has printed %q: %w", out, err)
+	}
+
+	_, closed := io.Pipe()
+	closed.Close()
+	cmd = c.Command("sh", "-c", "echo x >&2; sleep 1000")
+	cmd.Stderr = closed
+	if err := cmd.Run(); !errors.Is(err, io.ErrClosedPipe) {
+		return fmt.Errorf("the program was not killed: %w", err)
+	}
+	return nil
+}
