@@ -18,6 +18,10 @@ const (
 // CheckAhead is Check for a version that is about to be saved, whose deployment then skips the
 // load. The pool keeps few workers, so otherwise each of many functions would start two.
 func (d *Deployer) CheckAhead(ctx context.Context, prog *script.Program) (refused, err error) {
+	if prog.Spec.Compiled { // its build is not stored yet, so its deployment loads it
+		return d.checkFormat(prog.Spec), nil
+	}
+
 	soon, cancel := context.WithTimeout(ctx, aheadTimeout)
 	defer cancel()
 	refused, err = d.Check(soon, prog)

@@ -48,11 +48,13 @@ func budgetAdvice(reason string, s *script.Spec, capped []string) string {
 func usualCause(name string, s *script.Spec) string {
 	runsPrograms := len(s.Run) > 0
 	switch {
+	case name == "cpu" && s.Compiled:
+		return "a large file, or a loop that does not end; its programs count too, with all their threads"
 	case name == "cpu" && runsPrograms:
-		return "its programs count too, with all their threads; the script's own loops are interpreted, and so are slow"
+		return "its programs count too, with all their threads; the script's own loops are interpreted, and so " +
+			"are slow, unless you " + script.UseCompiled
 	case name == "cpu":
-		return "the script's own loops are interpreted, and so are slow; leave work on each pixel or byte to a " +
-			"standard package, a helper such as c.Thumbnail, or a program"
+		return "the script's own loops are interpreted, and so are slow; for the speed of Go, " + script.UseCompiled
 	case name == "wall":
 		return "it waits for a slow server or program, or sleeps; to wait for long, return wake.RetryAfter"
 	case name == "memory" && runsPrograms && s.Scratch == 0:

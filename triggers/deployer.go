@@ -24,6 +24,8 @@ type Deployer struct {
 	Upgraded func() bool
 	// Drain, if set, returns when all acknowledged changes are in the change feed.
 	Drain func(context.Context) error
+	// Self is the node's user, who gets the folders of the stored builds.
+	Self fs.Cred
 
 	c          *client.Client // has its own session
 	pool       Pool
@@ -162,7 +164,8 @@ func (d *Deployer) Settled(ctx context.Context) error {
 func (d *Deployer) concerns(ch *fs.Change) bool {
 	everything := ch.Ino == 0 && ch.Parent == 0
 	scriptDir := ch.Parent == fs.RootIno && ch.Name == Dir[1:]
-	listed := d.listing.tree.used[ch.Parent] || d.listing.tree.used[ch.Ino] || d.listing.files[ch.Ino]
+	listed := d.listing.tree.used[ch.Parent] || d.listing.tree.used[ch.Ino] || d.listing.files[ch.Ino] ||
+		d.listing.files[ch.Parent]
 	return everything || scriptDir || listed
 }
 
@@ -219,9 +222,13 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 			return false, err
 		}
 		changed = changed || regrouped
-		now := f.fingerprint() + r.fingerprint()
+		stored, err := d.buildsFingerprint(ctx, name, f)
+		if err != nil {
+			return false, err
+		}
+		saved := f.fingerprint() + r.fingerprint()
 		// Without a registration, the function was removed, and an undo has brought its files back.
-		if d.seen[name] == now && was != nil {
+		if d.seen[name] == saved+stored && was != nil {
 			continue
 		}
 		if was != nil && isWatch(was) { // the script would get the watch's events
@@ -239,8 +246,11 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 		if err != nil {
 			return false, err
 		}
+		if stored, err = d.buildsFingerprint(ctx, name, f); err != nil { // it may have stored one
+			return false, err
+		}
 		if !later {
-			d.seen[name] = now
+			d.seen[name] = saved + stored
 		}
 		changed = changed || did
 	}
@@ -250,6 +260,12 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 			return false, err
 		}
 		changed = changed || swept
+		exists := func(name string) bool {
+			return d.listing.scripts[name] != nil || d.listing.kept[name] || !d.expires[name].IsZero()
+		}
+		if err := d.builds().Sweep(ctx, exists); err != nil {
+			return false, err
+		}
 		for name, f := range d.listing.reserved {
 			if err := d.refuseName(ctx, name, f, errReserved(byName[name])); err != nil {
 				return false, err
@@ -378,6 +394,11 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 	if refused == nil {
 		prog, refused = script.Compile(name, files)
 	}
+	if refused == nil {
+		if refused, err = d.keepBuild(ctx, f, prog.Spec, owner, old); err != nil {
+			return false, false, err
+		}
+	}
 	var t fs.Trigger
 	if refused == nil {
 		t = triggerOf(prog.Spec)
@@ -473,12 +494,22 @@ func (d *Deployer) refuse(ctx context.Context, t *fs.Trigger, f sources, r *Righ
 // Check loads a script in a worker, which then stays warm for the first event. refused says why the
 // script cannot go live.
 func (d *Deployer) Check(ctx context.Context, prog *script.Program) (refused, err error) {
-	if what := prog.Spec.NeedsUpgrade(); what != "" && d.Upgraded != nil && !d.Upgraded() {
-		return fmt.Errorf("nodes of earlier releases cannot load a function with %s; "+
-			"install this release on all nodes, run `wakefs upgrade`, and save the script again", what), nil
+	if refused := d.checkFormat(prog.Spec); refused != nil {
+		return refused, nil
 	}
 	if d.ahead.take(prog.Spec.Version) {
 		return nil, nil
+	}
+	if n := needsOfSpec("", prog.Spec); prog.Spec.Compiled && !n.metBy(d.dispatcher.o.grants()) {
+		return nil, nil // this node must not run it
+	}
+
+	prog, err = d.dispatcher.local.runnable(ctx, prog)
+	if failed, ok := err.(*functionError); ok {
+		return errors.New(failed.msg), nil
+	}
+	if err != nil {
+		return nil, err
 	}
 	out, err := d.pool.Load(ctx, prog)
 	if err != nil {
@@ -488,6 +519,15 @@ func (d *Deployer) Check(ctx context.Context, prog *script.Program) (refused, er
 		return errors.New(out.Reason + budgetAdvice(out.Reason, prog.Spec, nil)), nil
 	}
 	return nil, nil
+}
+
+// checkFormat returns an error if a script needs an upgrade of the metadata.
+func (d *Deployer) checkFormat(s *script.Spec) error {
+	if what := s.NeedsUpgrade(); what != "" && d.Upgraded != nil && !d.Upgraded() {
+		return fmt.Errorf("nodes of earlier releases cannot load a function with %s; "+
+			"install this release on all nodes, run `wakefs upgrade`, and save the script again", what)
+	}
+	return nil
 }
 
 // read returns a script's files by name, or the reason for refusing them before they are compiled.

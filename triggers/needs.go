@@ -17,6 +17,10 @@ const grantTCP = "--allow-tcp "
 
 func isFlag(grant string) bool { return strings.HasPrefix(grant, "--") }
 
+// isBuildGrant reports whether a grant comes from the node's release and processor, and from no
+// flag.
+func isBuildGrant(grant string) bool { return strings.HasPrefix(grant, worker.GrantCompiled) }
+
 // grants returns what this node grants at present.
 func (o *Options) grants() []string {
 	list := slices.Clip(o.Runnable())
@@ -54,7 +58,7 @@ func (n *needs) metBy(granted []string) bool { return len(n.missing(granted)) ==
 func UpFlags(s *script.Spec) string { return flagsOf(needsOfSpec("", s).grants) }
 
 func flagsOf(grants []string) string {
-	flags := slices.Clone(grants)
+	flags := slices.DeleteFunc(slices.Clone(grants), isBuildGrant)
 	for i, g := range flags {
 		if !isFlag(g) {
 			flags[i] = "--allow-run " + g
@@ -78,6 +82,10 @@ func describeGrants(grants []string, conjunction string) string {
 			parts = append(parts, "give programs a loopback network")
 		case g == worker.GrantScratch:
 			parts = append(parts, "give programs scratch space")
+		case g == worker.GrantFiles && slices.ContainsFunc(grants, isBuildGrant):
+			parts = append(parts, "run compiled functions")
+		case isBuildGrant(g) && !slices.Contains(grants, worker.GrantFiles):
+			parts = append(parts, "run a build for protocol "+g[len(worker.GrantCompiled):])
 		case g == worker.GrantFiles:
 			parts = append(parts, "run programs that are kept in wakefs")
 		}
@@ -94,6 +102,9 @@ func (n *needs) advise(anywhere []string) string {
 	case len(uninstalled) > 0:
 		return fmt.Sprintf("no node may %s: install %s on a node, and start it with `%s`; "+
 			"if you have, see `wakefs status` there", describeGrants(missing, "or"), strings.Join(uninstalled, " and "), command)
+	case len(missing) == 1 && isBuildGrant(missing[0]):
+		return fmt.Sprintf("no node may %s: build it for the nodes' processor with their release of wakefs, "+
+			"and check that vm.memfd_noexec is below 2 there", describeGrants(missing, "or"))
 	case len(missing) > 0:
 		return fmt.Sprintf("no node may %s: start one with `%s`; if you have, see `wakefs status` there",
 			describeGrants(missing, "or"), command)

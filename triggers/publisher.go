@@ -205,7 +205,15 @@ func (p *Publisher) syncFunction(ctx context.Context, folder iofs.FS, f *layout.
 		if here[name] {
 			continue
 		}
-		src, err := readHead(folder, name)
+		limit := script.MaxSource
+		if name == f.BuildPath() {
+			limit = script.MaxBuild
+			here[name] = p.hasBuild(ctx, folder, name)
+		}
+		if here[name] {
+			continue
+		}
+		src, err := readHead(folder, name, limit)
 		if err != nil {
 			continue // removed concurrently; a notification follows
 		}
@@ -239,14 +247,33 @@ func (p *Publisher) syncFunction(ctx context.Context, folder iofs.FS, f *layout.
 	return nil
 }
 
-// readHead reads a file, but no more of it than the deployer needs to refuse it as too large.
-func readHead(folder iofs.FS, name string) ([]byte, error) {
+// hasBuild reports whether a build is published already. It goes by the first line, which has the
+// hashes of the rest, so that a scan need not read megabytes.
+func (p *Publisher) hasBuild(ctx context.Context, folder iofs.FS, name string) bool {
+	head, err := layout.ReadBuildHead(folder, name)
+	b := script.ParseBuild(string(head))
+	if err != nil || b == nil || p.known[name] == nil {
+		return false
+	}
+	a, err := p.c.Resolve(ctx, Dir+"/"+name, false)
+	if err != nil || !a.IsRegular() || a.Size != b.Size() {
+		return false
+	}
+
+	p.c.Changed(fs.Change{Ino: a.Ino, Data: true})
+	published := make([]byte, len(head))
+	_, err = p.c.ReadCommitted(ctx, a.Ino, published)
+	return err == nil && bytes.Equal(published, head)
+}
+
+// readHead reads a file, but no more of it than the deployer needs to see that it exceeds a limit.
+func readHead(folder iofs.FS, name string, limit int) ([]byte, error) {
 	f, err := folder.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, script.MaxSource+1))
+	return io.ReadAll(io.LimitReader(f, int64(limit)+1))
 }
 
 // followRename renames a script whose host file was renamed. Unlike a removal and a new file, a
@@ -297,7 +324,7 @@ func (p *Publisher) publish(ctx context.Context, name string, src []byte) error 
 	}
 	if a, err := p.c.Resolve(ctx, to, false); err == nil {
 		p.c.Changed(fs.Change{Ino: a.Ino, Data: true})
-		if old, err := p.c.ReadFile(ctx, a.Ino, script.MaxSource+1); err == nil && bytes.Equal(old, src) {
+		if old, err := p.c.ReadFile(ctx, a.Ino, int64(len(src))); err == nil && bytes.Equal(old, src) {
 			return nil
 		}
 	}

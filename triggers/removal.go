@@ -35,7 +35,8 @@ func Removal(ctx context.Context, c *client.Client, main string) ([]fs.Op, error
 	}
 	doomed := append(f.Paths, base+".lock")
 	if !IsMain(main) {
-		doomed = slices.DeleteFunc(f.Paths, func(p string) bool { return p != base+".go" && p != script.ParamsFile(base) })
+		namesakes := []string{base + ".go", script.ParamsFile(base), f.BuildPath()}
+		doomed = slices.DeleteFunc(f.Paths, func(p string) bool { return !slices.Contains(namesakes, p) })
 	}
 	ops, empty, err := tree.unlink(".", doomed)
 	if err != nil || !empty || !IsMain(main) {

@@ -23,13 +23,14 @@ import (
 // optimistic transaction, and commits the changes. The Dispatcher has its own Runner and reaches
 // those of other nodes through Serve. A Runner is safe for concurrent use.
 type Runner struct {
-	o         Options
-	trial     bool // set by Try: there is no node
-	programs  programs
-	started   int64        // ns
-	running   atomic.Int64 // calls from other nodes
-	clustered atomic.Bool  // leadership may move during a call
-	live      liveHosts
+	o           Options
+	trial       bool // set by Try: there is no node
+	programs    programs
+	executables programs     // the compiled ones that this node has run; see runnable
+	started     int64        // ns
+	running     atomic.Int64 // calls from other nodes
+	clustered   atomic.Bool  // leadership may move during a call
+	live        liveHosts
 	// waiting, if not nil, is told when a call begins and ends a wait for the network.
 	waiting func(call fs.InvocationID, on bool)
 }
@@ -151,6 +152,11 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	dryRun bool,
 ) (*host.Host, *fs.Tx, error) {
 	e.Effects, e.Wrote = nil, nil // clear the previous run
+	prog, err := r.runnable(ctx, prog)
+	if err != nil {
+		return nil, nil, err
+	}
+
 	meta := r.o.Meta
 	if r.clustered.Load() {
 		meta = clusterMeta{Meta: meta}

@@ -79,6 +79,22 @@ func (t *scriptTree) Open(name string) (iofs.File, error) {
 	return treeFile{bytes.NewReader(text), treeEntry{t, f}}, nil
 }
 
+// ReadHead implements layout.HeadFS.
+func (t *scriptTree) ReadHead(name string, n int) ([]byte, error) {
+	f := t.files[name]
+	if f == nil {
+		return nil, gone(name)
+	}
+
+	t.c.Changed(fs.Change{Ino: f.attr.Ino, Data: true})
+	head := make([]byte, n)
+	n, err := t.c.ReadCommitted(t.ctx, f.attr.Ino, head)
+	if fs.KindOf(err) == fs.KindNotFound {
+		return nil, gone(f.path)
+	}
+	return head[:n], err
+}
+
 // gone returns an error that both io/fs and package fs take for a missing file.
 func gone(name string) error {
 	return errors.Join(fs.E("read", fs.KindNotFound, name, nil), iofs.ErrNotExist)

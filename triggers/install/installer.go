@@ -26,6 +26,9 @@ type Installer struct {
 	// Check says why a script cannot go live; see triggers.Deployer.CheckAhead. It is not called
 	// for a plan that has been reviewed.
 	Check func(context.Context, *script.Program) (refused, err error)
+	// Build returns the whole file of a build, of which a request has only the first line. It may be
+	// nil if no function is compiled.
+	Build func(ctx context.Context, name string, b *script.Build) ([]byte, error)
 	// Inlined, if set, is told of each file that was written, as by client.Options.Inlined.
 	Inlined func(fs.Ino)
 }

@@ -1,12 +1,7 @@
 package install
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
-	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -42,15 +37,5 @@ func (l *Lock) Text() string {
 }
 
 // Sum returns the hexadecimal SHA-256 of a function's files. It depends neither on the function's
-// name nor on its values.
-func Sum(name string, files map[string]string) string {
-	h := sha256.New()
-	add := func(key, text string) { fmt.Fprintf(h, "%d %s %d\n%s", len(key), key, len(text), text) }
-	add("", files[name+".go"])
-	for _, key := range slices.Sorted(maps.Keys(files)) {
-		if key != name+".go" && key != script.ParamsFile(name) {
-			add(key, files[key])
-		}
-	}
-	return hex.EncodeToString(h.Sum(nil))
-}
+// name, nor on its values or its build.
+func Sum(name string, files map[string]string) string { return script.SourceSum(name, files) }

@@ -271,11 +271,11 @@ func (q *Request) refuse(format string, args ...any) error {
 
 // Rename returns a copy of a function's files that is keyed for another name.
 func Rename(files map[string]string, from, to string) (map[string]string, error) {
-	renamed := make(map[string]string, len(files))
+	renamed, compiled := make(map[string]string, len(files)), script.IsCompiled(from, files)
 	for key, text := range files {
 		ending, hasName := strings.CutPrefix(key, from)
-		isScriptOrValues := ending == ".go" || key == script.ParamsFile(from)
-		if hasName && isScriptOrValues {
+		isNamesake := ending == ".go" || key == script.ParamsFile(from) || compiled && key == script.BuildFile(from)
+		if hasName && isNamesake {
 			key = to + ending
 		}
 		if _, taken := renamed[key]; taken {

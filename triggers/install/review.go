@@ -45,6 +45,9 @@ func Describe(s *script.Spec, owner uint32) []Line {
 	orNone("requests", s.HTTP)
 	add("connects to", s.TCP...)
 	orNone("programs", s.Run)
+	if s.Compiled {
+		add("code", compiledText)
+	}
 	if s.Loopback {
 		add("loopback", loopbackText)
 	}
@@ -58,6 +61,7 @@ func Describe(s *script.Spec, owner uint32) []Line {
 
 const (
 	loopbackText  = "its programs may use TCP among themselves"
+	compiledText  = "compiled, with the libraries in its go.mod"
 	noHistoryText = "off: its changes cannot be undone"
 )
 
@@ -95,6 +99,9 @@ func Wider(old, next *script.Spec, oldOwner, owner uint32) (lines []Line) {
 	beyond("requests", old.HTTP, next.HTTP, PrefixesContain)
 	beyond("connects to", old.TCP, next.TCP, slices.Contains)
 	beyond("programs", old.Run, next.Run, slices.Contains)
+	if next.Compiled && !old.Compiled {
+		lines = append(lines, Line{"code", compiledText})
+	}
 	if next.Loopback && !old.Loopback {
 		lines = append(lines, Line{"loopback", loopbackText})
 	}

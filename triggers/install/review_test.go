@@ -68,12 +68,13 @@ var widenings = map[string][]struct{ old, next, wider string }{
 		{"allow run sh ls", "allow run sh", ""},
 		{"allow run convert", "allow run /tools/convert", "programs /tools/convert"},
 	},
+	"Compiled":  {{"", "compiled", "code " + compiledText}, {"compiled", "", ""}},
 	"Secrets":   {{"secret a", "secret a b", "secrets b"}},
 	"NoHistory": {{"", "history off", "history " + noHistoryText}, {"history off", "", ""}},
 }
 
 // noRights are the fields of Spec by which a function cannot reach anything new.
-var noRights = strings.Fields(`Name Version Module Params Files Budget Scratch Concurrency Limits Attempts Settle Batch BatchWait
+var noRights = strings.Fields(`Name Version Module Build Params Files Budget Scratch Concurrency Limits Attempts Settle Batch BatchWait
 	Idle Order IgnoreOwn WaitsForServers`)
 
 func TestEveryFieldOfSpecIsClassified(t *testing.T) {

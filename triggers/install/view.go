@@ -82,6 +82,17 @@ func (v *view) Open(p string) (iofs.File, error) {
 	return &file{bytes.NewReader(text), info{path.Base(p), a}}, nil
 }
 
+// ReadHead implements layout.HeadFS.
+func (v *view) ReadHead(p string, n int) ([]byte, error) {
+	a, err := v.lookup(p)
+	if err != nil {
+		return nil, err
+	}
+	head := make([]byte, n)
+	n, err = v.c.ReadCommitted(v.ctx, a.Ino, head)
+	return head[:n], at(p, err)
+}
+
 func absolute(p string) string { return path.Join(fs.ScriptDir, p) }
 
 // at adds a path to an error of the metadata service.

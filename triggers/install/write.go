@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	iofs "io/fs"
 	"maps"
 	"path"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -24,6 +26,10 @@ type writer struct {
 	intended uint32  // the user that it is meant for, whoever owns its folders
 	chown    bool    // the function changes owner
 	written  []fs.Ino
+
+	// build, if not nil, returns the content of the file at buildPath.
+	build     func() ([]byte, error)
+	buildPath string
 }
 
 // write makes the planned files the function's, with its script at main. It leaves alone those that
@@ -32,6 +38,10 @@ func (w *writer) write(p *Plan, main string, old *saved, q *Request) error {
 	next, err := Place(p.Name, main, p.Files)
 	if err != nil {
 		return err
+	}
+	if b := p.Spec.Build; b != nil && !q.DryRun {
+		w.buildPath = script.BuildFile(strings.TrimSuffix(main, ".go"))
+		w.build = func() ([]byte, error) { return w.in.Build(w.ctx, p.Name, b) }
 	}
 	if old != nil && old.Missing {
 		return w.restore(p, main, next, q)
@@ -49,7 +59,8 @@ func (w *writer) write(p *Plan, main string, old *saved, q *Request) error {
 	}
 	changed := slices.DeleteFunc(slices.Sorted(maps.Keys(next)), func(name string) bool {
 		text, ok := had[name]
-		return ok && text == next[name] && !w.chown
+		mayBeDamaged := name == w.buildPath && ok && old.Refused && q.Action != Set
+		return ok && text == next[name] && !w.chown && !mayBeDamaged
 	})
 	if len(changed) == 0 && !p.Same { // the deployer takes only a new file for a new save
 		changed = append(changed, main)
@@ -194,7 +205,12 @@ func (w *writer) put(name, text string, replace bool, old *saved, main string) e
 			return at(name, err)
 		}
 	}
-	a, err := w.create(dir.Ino, path.Base(name), text)
+	var a fs.Attr
+	if name == w.buildPath {
+		a, err = w.createBuild(dir.Ino, path.Base(name))
+	} else {
+		a, err = w.create(dir.Ino, path.Base(name), text)
+	}
 	if err != nil {
 		return at(name, err)
 	}
@@ -262,6 +278,25 @@ func (w *writer) create(dir fs.Ino, name, text string) (fs.Attr, error) {
 	return a, w.propose(commit)
 }
 
+// createBuild makes the file of a build, which is too large for a Tx. If that is not committed, the
+// janitor's sweep finds its shards.
+func (w *writer) createBuild(dir fs.Ino, name string) (fs.Attr, error) {
+	content, err := w.build()
+	if err != nil {
+		return fs.Attr{}, err
+	}
+	h, a, err := w.c.Create(w.ctx, &w.in.Cred, dir, name, fs.ModeRegular|0o644, 0, client.Write)
+	if err != nil {
+		return a, err
+	}
+
+	err = h.WriteAt(w.ctx, content, 0, false)
+	if err == nil {
+		err = h.Flush(w.ctx)
+	}
+	return a, cmp.Or(err, h.Release(w.ctx))
+}
+
 // makeFolder returns a folder, and creates it if it is missing. Those from home down are the
 // function's own, and those above it namespaces.
 func (w *writer) makeFolder(dir, home string) (fs.Attr, error) {
@@ -299,7 +334,8 @@ func (w *writer) makeFolder(dir, home string) (fs.Attr, error) {
 func (v *view) removeAll(main string, paths []string) error {
 	ownsFolder := triggers.IsMain(absolute(main))
 	for _, name := range paths {
-		namesake := name == main || name == script.ParamsFile(strings.TrimSuffix(main, ".go"))
+		stem := strings.TrimSuffix(main, ".go")
+		namesake := name == main || name == script.ParamsFile(stem) || name == script.BuildFile(stem)
 		if !ownsFolder && !namesake {
 			continue
 		}

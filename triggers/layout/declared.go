@@ -43,8 +43,9 @@ func (s *search) addDeclared(f *Function, globs []string) error {
 		}
 	}
 	slices.Sort(w.selected)
+	before := len(f.Paths)
 	for _, p := range slices.Compact(w.selected) {
-		if path.Base(p) != "go.mod" || !slices.Contains(f.Paths, p) {
+		if !slices.Contains(f.Paths[:before], p) { // as go.mod may be
 			f.Paths = append(f.Paths, p)
 		}
 	}

@@ -113,6 +113,12 @@ func scriptsIn(dir string, entries []fs.DirEntry) []string {
 func (s *search) open(main string, whole bool) (Function, error) {
 	dir, base := path.Dir(main), strings.TrimSuffix(main, ".go")
 	f := Function{Name: path.Base(base), Paths: []string{main}, Several: whole}
+	companions, err := scan(s, "companions", main, script.CompanionsOf)
+	if err != nil {
+		return f, err
+	}
+	f.Compiled = companions.Compiled
+
 	if whole {
 		entries, err := s.list(dir)
 		if err != nil {
@@ -120,15 +126,21 @@ func (s *search) open(main string, whole bool) (Function, error) {
 		}
 		others := slices.DeleteFunc(scriptsIn(dir, entries), func(p string) bool { return p == main })
 		f.Paths = append(f.Paths, others...)
-		if err := s.addPackages(&f); err != nil {
+		add := s.addPackages
+		if f.Compiled {
+			add = s.addModule
+		}
+		if err := add(&f); err != nil {
 			return f, err
 		}
 	}
-	companions, err := scan(s, "companions", main, script.CompanionsOf)
-	if err != nil {
-		return f, err
+
+	if f.Compiled {
+		if err := s.addValues(&f, f.BuildPath()); err != nil {
+			return f, err
+		}
 	}
-	f.Several = f.Several || companions.Params || len(companions.Globs) > 0
+	f.Several = f.Several || f.Compiled || companions.Params || len(companions.Globs) > 0
 	if companions.Params {
 		if err := s.addValues(&f, script.ParamsFile(base)); err != nil {
 			return f, err

@@ -46,6 +46,8 @@ type Function struct {
 	// Several is set if it may have more files than its script, even if it has none now. Such a
 	// function is saved in several steps.
 	Several bool
+	// Compiled is set if it has //wake:compiled. Its build is then among Paths, unless it is missing.
+	Compiled bool
 	// Err, if set, is why it cannot be deployed. Paths is then incomplete.
 	Err error
 }
@@ -78,6 +80,8 @@ func (f *Function) Key(p string) string {
 		return f.Name + ".go"
 	case script.ParamsFile(strings.TrimSuffix(main, ".go")):
 		return script.ParamsFile(f.Name)
+	case f.BuildPath():
+		return script.BuildFile(f.Name)
 	default:
 		return strings.TrimPrefix(p, path.Dir(main)+"/")
 	}
@@ -95,7 +99,14 @@ func (f *Function) Read(fsys fs.FS) (map[string]string, error) {
 		if _, taken := files[key]; taken {
 			return nil, &ConflictError{Function: f.Name, Path: p}
 		}
-		text, err := readFile(fsys, p, room)
+
+		var text []byte
+		var err error
+		if p == f.BuildPath() {
+			text, err = ReadBuildHead(fsys, p)
+		} else {
+			text, err = readFile(fsys, p, room)
+		}
 		if errors.Is(err, ErrTooLarge) {
 			return nil, f.tooLarge(fsys)
 		}

@@ -84,7 +84,7 @@ func TestUnreadableFunctions(t *testing.T) {
 
 func TestLargeLibraryIsNamed(t *testing.T) {
 	for want, library := range map[string]func(files map[string]string){
-		`library "example.org/sheets" has 1.0 MiB, library "example.org/small" has 13 B; build a program`: func(files map[string]string) {
+		`library "example.org/sheets" has 1.0 MiB, library "example.org/small" has 13 B; add //wake:compiled`: func(files map[string]string) {
 			files["f/vendor/example.org/sheets/xl/big.go"] = strings.Repeat(" ", script.MaxSource+1)
 		},
 		`more than 1000 files: library "example.org/sheets" has 1000 files`: func(files map[string]string) {

@@ -43,15 +43,15 @@ func blame(err error, amounts map[string]int64, format func(int64) string) error
 	for _, name := range names[:min(len(names), namedLibraries)] {
 		list = append(list, fmt.Sprintf("library %q has %s", name, format(amounts[name])))
 	}
-	return fmt.Errorf("%w: %s; build a program with what is too large, and run that with //wake:allow run",
-		err, strings.Join(list, ", "))
+	return fmt.Errorf("%w: %s; %s", err, strings.Join(list, ", "), script.UseCompiled)
 }
 
 // byLibrary adds up an amount for the function's files in each vendored module. A package counts by
 // itself if the list of go mod vendor lacks its module.
 func (f *Function) byLibrary(fsys fs.FS, amount func(p string) int64) map[string]int64 {
 	vendor := path.Join(path.Dir(f.Paths[0]), script.VendorDir)
-	list, _ := readFile(fsys, path.Join(vendor, "modules.txt"), script.MaxSource) // it only improves the names
+	// The list only improves the names.
+	list, _ := readFile(fsys, path.Join(vendor, "modules.txt"), script.MaxSource)
 	modules := map[string]string{}                                                // by package
 	module := ""
 	for line := range strings.Lines(string(list)) {
@@ -72,8 +72,8 @@ func (f *Function) byLibrary(fsys fs.FS, amount func(p string) int64) map[string
 	return amounts
 }
 
-// fileSizes returns a function that gives the size of a file, or 0 if it has vanished. The sizes come
-// from the folders, because a node's fs.FS does not open a file that is too large.
+// fileSizes returns a function that gives the size of a file, or 0 if it has vanished. The sizes
+// come from the folders, because a node's fs.FS does not open a file that is too large.
 func fileSizes(fsys fs.FS) func(p string) int64 {
 	sizes, listed := map[string]int64{}, map[string]bool{}
 	return func(p string) int64 {

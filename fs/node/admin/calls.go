@@ -109,6 +109,7 @@ const (
 	SetFunction      Method[FunctionRequest, None]           = "trigger.set"
 	RollBackFunction Method[FunctionRequest, string]         = "trigger.rollback"
 	RemoveFunction   Method[FunctionRequest, None]           = "trigger.remove"
+	StageBuild       Method[BuildPiece, None]                = "trigger.stage"
 	InstallFunctions Method[InstallRequest, []Installed]     = "trigger.install"
 	ListApplied      Method[AppliedRequest, []Function]      = "trigger.applied"
 	TryScript        Method[TryRequest, Tried]               = "trigger.try"

@@ -15,6 +15,13 @@ type (
 		// As is the user whose permissions apply. The zero value is root.
 		As fs.Cred `json:"as"`
 	}
+	// BuildPiece is a part of the build of a compiled function, which is sent ahead of its
+	// installation.
+	BuildPiece struct {
+		ID     string `json:"id"`
+		Offset int    `json:"offset"`
+		Data   []byte `json:"data"`
+	}
 	// Installed is the outcome of an install.Request. Without an Error, and unless that was a dry
 	// run, the version of the plan is live.
 	Installed struct {

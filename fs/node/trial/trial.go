@@ -5,8 +5,10 @@ package trial
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/build"
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -27,6 +30,7 @@ type Options struct {
 
 	Values   *Values   // nil to use only those beside the script
 	Programs *Programs // nil if the script's programs need no settings
+	Log      io.Writer // receives the warnings of a build; may be nil
 }
 
 // Values are values of a script's parameters, by name.
@@ -45,16 +49,17 @@ func now() int64 { return time.Now().UnixNano() }
 // samples exist before the first call, and each call sees what earlier ones wrote. Failed calls are
 // reported too, and make Run return an error.
 func (o *Options) Run(ctx context.Context, report func(*admin.Trial)) error {
-	name, files, err := readScript(o.Script)
+	local, err := ReadScript(o.Script)
 	if err != nil {
 		return err
 	}
+	name, files := local.Name, local.Files
 	if o.Values != nil && len(*o.Values) > 0 {
 		if files, err = script.SetValues(name, files, *o.Values); err != nil {
 			return err
 		}
 	}
-	prog, err := script.Compile(name, files)
+	prog, err := o.compile(ctx, name, files, local.Folder)
 	if err != nil {
 		return err
 	}
@@ -107,25 +112,52 @@ func (o *Options) Run(ctx context.Context, report func(*admin.Trial)) error {
 	return nil
 }
 
-// readScript reads a script from the host: a file, or the folder of a function of several files.
-func readScript(at string) (name string, files map[string]string, err error) {
-	at, err = filepath.Abs(at)
+// compile is script.Compile. It builds a compiled function for this machine, and stores nothing.
+func (o *Options) compile(ctx context.Context, name string, files map[string]string, folder string) (*script.Program, error) {
+	if !script.IsCompiled(name, files) {
+		return script.Compile(name, files)
+	}
+
+	built, err := build.Run(ctx, build.Options{
+		Name: name, Files: files, Folder: folder, Architectures: []string{runtime.GOARCH}, Pin: true, Log: o.Log,
+	})
 	if err != nil {
-		return "", nil, err
+		return nil, err
+	}
+	prog, err := script.Compile(name, built.Files)
+	if err != nil {
+		return nil, err
+	}
+	return built.Attach(prog)
+}
+
+// A Script is a function on this machine.
+type Script struct {
+	Name   string
+	Files  map[string]string
+	Folder string // empty unless it has one of its own
+}
+
+// ReadScript reads a script from the host: a file, or the folder of a function of several files.
+func ReadScript(at string) (*Script, error) {
+	at, err := filepath.Abs(at)
+	if err != nil {
+		return nil, err
 	}
 	if triggers.IsMain(at) {
 		at = filepath.Dir(at)
 	}
-	name = strings.TrimSuffix(filepath.Base(at), ".go")
+	s := new(Script)
+	name := strings.TrimSuffix(filepath.Base(at), ".go")
 	info, err := os.Stat(at)
 	if err != nil {
-		return "", nil, err
+		return nil, err
 	}
 	main, open := filepath.Base(at), layout.Open
 	if info.IsDir() {
-		main, open = name+".go", layout.OpenFolder
+		main, open, s.Folder = name+".go", layout.OpenFolder, at
 		if _, err := os.Stat(filepath.Join(at, main)); err != nil {
-			return "", nil, badOption("%s: a function's folder must contain %s", at, main)
+			return nil, badOption("%s: a function's folder must contain %s", at, main)
 		}
 	} else {
 		at = filepath.Dir(at)
@@ -133,10 +165,11 @@ func readScript(at string) (name string, files map[string]string, err error) {
 	folder := layout.Local(at)
 	f, err := open(folder, main)
 	if err != nil {
-		return "", nil, err
+		return nil, err
 	}
-	files, err = f.Read(folder)
-	return f.Name, files, err
+	s.Name = f.Name
+	s.Files, err = f.Read(folder)
+	return s, err
 }
 
 // whyAsleep explains why the event would not wake the script, or returns "" if it would.

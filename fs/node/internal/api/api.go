@@ -163,6 +163,7 @@ func (s *Server) calls() map[string]call {
 	serveOnLeader(r, admin.ListActivity, s.triggers.triggerActivity)
 	serveOnLeader(r, admin.ShowRecent, s.triggers.triggerRecent)
 	serveOnLeader(r, admin.TryScript, s.triggers.triggerTry)
+	serveOnLeader(r, admin.StageBuild, s.triggers.stageBuild)
 	serveOnLeader(r, admin.InstallFunctions, s.triggers.triggerInstall)
 	serveOnLeader(r, admin.ListApplied, s.triggers.triggerApplied)
 	serveOnLeader(r, admin.ListFunctions, s.triggers.triggerList)

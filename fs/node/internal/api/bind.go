@@ -106,7 +106,7 @@ func (s *Server) Bind(p Parts) {
 		dispatcher: p.Functions.Dispatcher, deployer: p.Functions.Deployer, clock: p.Clock,
 		activity: new(activity.Record), held: p.Meta.HeldFiles, installing: new(nameLocks), leading: p.Functions.Leading,
 		secrets: p.Functions.Secrets, allowHTTP: p.AllowHTTP, inheritance: new(inheritance),
-		awaitCaches: p.Meta.AwaitCaches,
+		awaitCaches: p.Meta.AwaitCaches, staged: new(stagedBuilds),
 		installer: install.Installer{
 			Meta: p.Session, Stripes: p.Files.Stripes(), Clock: p.Clock, Owner: p.User, Inlined: p.Janitor.QueuePacking,
 		},

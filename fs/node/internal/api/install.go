@@ -33,6 +33,7 @@ func (h *triggerHandlers) triggerInstall(ctx context.Context, q admin.InstallReq
 	}
 	in := h.installer
 	in.Cred, in.Check = q.As, h.deployer().CheckAhead
+	in.Build = h.buildsFor()
 	results := make([]admin.Installed, len(q.Functions))
 	var saved []*admin.Installed
 	for i := range q.Functions {

@@ -31,6 +31,7 @@ type triggerHandlers struct {
 	clock      func() int64
 	installer  install.Installer // as root
 	installing *nameLocks
+	staged     *stagedBuilds
 	secrets    func() *triggers.Secrets
 	allowHTTP  []string
 	leading    func() bool

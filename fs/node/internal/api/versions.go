@@ -37,6 +37,9 @@ func (h *triggerHandlers) triggerRollback(ctx context.Context, q admin.FunctionR
 	if err := triggers.MayRollBack(&t, h.withOwner(ctx, t.Name, versions, want)); err != nil {
 		return "", err
 	}
+	if err := h.deployer().CheckStoredBuild(ctx, t.Name, want); err != nil {
+		return "", err
+	}
 	src, err := h.session.TriggerSource(ctx, t.Name, want)
 	if err != nil {
 		return "", err

@@ -102,7 +102,7 @@ func (sv *Service) Lead(ctx context.Context) (err error) {
 	folder := client.New(client.Options{Meta: scripts, Stripes: sv.o.Stripes, Clock: sv.o.Clock})
 	f.deployer = triggers.NewDeployer(folder, sv.o.Pool, f.dispatcher, sv.o.Output, sv.o.Clock,
 		sv.o.Log.With("part", "triggers"))
-	f.deployer.Upgraded, f.deployer.Drain = sv.o.Upgraded, sv.o.Drain
+	f.deployer.Upgraded, f.deployer.Drain, f.deployer.Self = sv.o.Upgraded, sv.o.Drain, sv.o.User
 	journal := triggers.NewJournal(client.New(client.Options{
 		Meta: logging, Stripes: sv.o.Stripes, Clock: sv.o.Clock,
 		Ragged:  sv.o.Janitor.QueueCompaction,

@@ -1,0 +1,236 @@
+// Package buildstore keeps the builds of compiled functions, as Dir/FUNCTION/ID. They are ordinary
+// files, so they are erasure-coded, and part of snapshots and of the off-site copy.
+//
+// Users may be able to write the folder above the store. So it follows no link, uses only folders
+// of root or the node's user, never writes into a file that exists, and deletes only files that are
+// named like builds. A version names the hashes of its build, and every read checks them.
+package buildstore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/buildfile"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+const (
+	// Dir is the folder of the store.
+	Dir = fs.ScriptDir + "/.builds"
+	// Kept is how many builds of a function stay, besides the live one. It bounds the space that a
+	// user can take here, outside the quota of her folder.
+	Kept = 20
+)
+
+// ErrMissing is the error for a build that the store does not have whole.
+var ErrMissing = errors.New("its build is missing from " + Dir + ", or damaged")
+
+// A Store is safe for concurrent reads. One goroutine in the cluster may change it.
+type Store struct {
+	Client *client.Client
+	Self   fs.Cred // the node's user, who gets the folders
+}
+
+var root = &fs.Cred{}
+
+// find returns a folder of the store: its own, and then that of each name. KindNotFound if one of
+// them is missing or no folder.
+func (s *Store) find(ctx context.Context, names ...string) (fs.Attr, error) {
+	dir, err := s.Client.Resolve(ctx, fs.ScriptDir, true)
+	for _, name := range append([]string{path.Base(Dir)}, names...) {
+		if err != nil {
+			return dir, err
+		}
+		dir, err = s.Client.Meta().Lookup(ctx, dir.Ino, name)
+		if err == nil && !dir.IsDir() {
+			err = fs.KindNotFound
+		}
+	}
+	return dir, err
+}
+
+// Read returns the content of a build's file.
+func (s *Store) Read(ctx context.Context, function string, b *script.Build) ([]byte, error) {
+	a, err := s.find(ctx, function)
+	if err == nil {
+		a, err = s.Client.Meta().Lookup(ctx, a.Ino, b.ID())
+	}
+	if fs.KindOf(err) == fs.KindNotFound || err == nil && (!a.IsRegular() || a.Size != b.Size()) {
+		return nil, ErrMissing
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	s.Client.Changed(fs.Change{Ino: a.Ino, Data: true})
+	content, err := s.Client.ReadFile(ctx, a.Ino, b.Size())
+	switch {
+	case fs.Undecided(err) || ctx.Err() != nil:
+		return nil, cmp.Or(err, ctx.Err())
+	case err != nil:
+		return nil, fmt.Errorf("%w: %v", ErrMissing, err)
+	case buildfile.Verify(b, content) != nil:
+		return nil, ErrMissing
+	}
+	return content, nil
+}
+
+// List returns the store's folders on the way to a function's builds, and those builds.
+func (s *Store) List(ctx context.Context, function string) (folders []fs.Ino, builds []fs.Dirent, err error) {
+	store, err := s.find(ctx)
+	if err != nil {
+		return nil, nil, ignoreMissing(err)
+	}
+	dir, err := s.find(ctx, function)
+	if err != nil {
+		return []fs.Ino{store.Ino}, nil, ignoreMissing(err)
+	}
+
+	builds, err = s.buildsIn(ctx, dir.Ino)
+	return []fs.Ino{store.Ino, dir.Ino}, builds, err
+}
+
+// buildsIn returns the builds in a folder, the newest first.
+func (s *Store) buildsIn(ctx context.Context, dir fs.Ino) (list []fs.Dirent, err error) {
+	for e, err := range fs.Entries(ctx, s.Client.Meta(), dir, "") {
+		if err != nil {
+			return nil, ignoreMissing(err)
+		}
+		if e.Attr.IsRegular() && len(e.Name) == 64 && strings.Trim(e.Name, "0123456789abcdef") == "" {
+			list = append(list, *e)
+		}
+	}
+	slices.SortFunc(list, func(a, b fs.Dirent) int { return cmp.Compare(b.Attr.Mtime, a.Attr.Mtime) })
+	return list, nil
+}
+
+func ignoreMissing(err error) error {
+	if fs.KindOf(err) == fs.KindNotFound {
+		return nil
+	}
+	return err
+}
+
+// Write stores a build, for the function's owner alone to read. It then deletes the oldest builds
+// of the function, except live, which may be nil.
+func (s *Store) Write(ctx context.Context, function string, b *script.Build, content []byte, owner fs.Cred,
+	live *script.Build,
+) error {
+	dir, err := s.Client.Resolve(ctx, fs.ScriptDir, true)
+	for _, name := range []string{path.Base(Dir), function} {
+		if err != nil {
+			return err
+		}
+		dir, err = s.makeFolder(ctx, dir.Ino, name)
+	}
+	if err != nil {
+		return err
+	}
+
+	if _, err := s.Client.Unlink(ctx, root, dir.Ino, b.ID(), false); ignoreMissing(err) != nil {
+		return err
+	}
+	h, _, err := s.Client.Create(ctx, root, dir.Ino, b.ID(), 0o400, 0, client.Write)
+	if err != nil {
+		return err
+	}
+	err = h.WriteAt(ctx, content, 0, false)
+	if err == nil {
+		err = h.Fsync(ctx)
+	}
+	if err := cmp.Or(err, h.Release(ctx)); err != nil {
+		return err
+	}
+	if err := s.chown(ctx, h.Ino(), &owner); err != nil {
+		return err
+	}
+
+	return s.remove(ctx, function, func(age int, id string) bool {
+		return age >= Kept && id != b.ID() && (live == nil || id != live.ID())
+	})
+}
+
+func (s *Store) chown(ctx context.Context, ino fs.Ino, to *fs.Cred) error {
+	_, err := s.Client.SetAttr(ctx, root, &fs.SetAttr{Ino: ino, Set: fs.SetUID | fs.SetGID, UID: to.UID, GID: to.GID})
+	return err
+}
+
+// makeFolder returns a folder that no other user can change. It moves anything else of that name
+// aside, or a user could keep all compiled functions from going live.
+func (s *Store) makeFolder(ctx context.Context, parent fs.Ino, name string) (fs.Attr, error) {
+	a, err := s.Client.Meta().Lookup(ctx, parent, name)
+	if err == nil && s.isOurs(&a) {
+		return a, nil
+	}
+	if err == nil {
+		aside := &fs.Rename{Parent: parent, Name: name, NewParent: parent, NewName: fmt.Sprint(".foreign-", a.Ino), NoReplace: true}
+		_, err = s.Client.Rename(ctx, root, aside)
+	}
+	if ignoreMissing(err) != nil {
+		return a, err
+	}
+
+	// The mode also masks what a default ACL would grant.
+	if a, err = s.Client.Make(ctx, root, &fs.Create{Parent: parent, Name: name, Mode: fs.ModeDir | 0o755}); err != nil {
+		return a, err
+	}
+	return a, s.chown(ctx, a.Ino, &s.Self)
+}
+
+func (s *Store) isOurs(a *fs.Attr) bool {
+	return a.IsDir() && (a.UID == 0 || a.UID == s.Self.UID) && a.Mode&0o022 == 0
+}
+
+// remove deletes the builds of a function that doomed selects. The newest has the age 0.
+func (s *Store) remove(ctx context.Context, function string, doomed func(age int, id string) bool) error {
+	dir, err := s.find(ctx, function)
+	if err != nil || !s.isOurs(&dir) {
+		return ignoreMissing(err)
+	}
+	list, err := s.buildsIn(ctx, dir.Ino)
+	if err != nil {
+		return err
+	}
+
+	for age, e := range list {
+		if !doomed(age, e.Name) {
+			continue
+		}
+		if _, err := s.Client.Unlink(ctx, root, dir.Ino, e.Name, false); ignoreMissing(err) != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Sweep deletes the builds of the functions that no longer exist.
+func (s *Store) Sweep(ctx context.Context, exists func(function string) bool) error {
+	store, err := s.find(ctx)
+	if err != nil || !s.isOurs(&store) {
+		return ignoreMissing(err)
+	}
+
+	for e, err := range fs.Entries(ctx, s.Client.Meta(), store.Ino, "") {
+		if err != nil {
+			return ignoreMissing(err)
+		}
+		if exists(e.Name) || !s.isOurs(&e.Attr) {
+			continue
+		}
+		if err := s.remove(ctx, e.Name, func(int, string) bool { return true }); err != nil {
+			return err
+		}
+		_, err := s.Client.Unlink(ctx, root, store.Ino, e.Name, true)
+		if ignoreMissing(err) != nil && fs.KindOf(err) != fs.KindNotEmpty {
+			return err
+		}
+	}
+	return nil
+}
