@@ -28,7 +28,7 @@ func newTrigger() *cobra.Command {
 		Long: `Write, inspect and control functions. To deploy one, save its script as triggers/NAME.go in the
 mounted file system: it is live when it is saved.`,
 	}
-	addCommands(cmd, "Write", newTriggerNew(), newTriggerTest(), newTriggerCheck())
+	addCommands(cmd, "Write", newTriggerNew(), newTriggerTest(), newTriggerBuild(), newTriggerCheck())
 	addCommands(cmd, "Install and configure", newTriggerInstall(), newTriggerUpgrade(), newTriggerSet(), newTriggerApply())
 	addCommands(cmd, "Inspect", newTriggerList(), newTriggerShow(), newTriggerLogs(), newTriggerWhy(), newTriggerWait())
 	addCommands(cmd, "Control", newTriggerRun(),

@@ -23,6 +23,9 @@ type application struct {
 	plans   []admin.Installed // of the changes
 	same    int               // functions that are as in the folder
 	pruned  []admin.Function
+
+	architectures []string
+	builds        localBuilds
 }
 
 func newTriggerApply() *cobra.Command {
@@ -60,6 +63,7 @@ functions stay disabled.`,
 	f.BoolVarP(&o.yes, "yes", "y", false, "do not ask")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only show the differences")
 	f.BoolVar(&o.exitCode, "exit-code", false, "with --dry-run, exit with 6 if there are differences")
+	addArchFlag(cmd, &o.architectures)
 	return cmd
 }
 
@@ -72,6 +76,7 @@ func (o *application) run(cmd *cobra.Command, dir string) error {
 	if len(functions) == 0 && !(o.prune && o.template.Force) {
 		return fmt.Errorf("%s has no function; to remove all with the label, pass --prune and --force", dir)
 	}
+	o.builds = buildLocal(ctx, functions, o.architectures, cmd.ErrOrStderr())
 	if err := o.plan(ctx, out, functions); err != nil {
 		return err
 	}
@@ -108,7 +113,7 @@ func (o *application) plan(ctx context.Context, out io.Writer, functions []local
 	if err := printChecked(out, checked, false); err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
-	plans, err := installAll(ctx, requests)
+	plans, err := installAll(ctx, requests, o.builds)
 	if err != nil {
 		return err
 	}
@@ -163,7 +168,7 @@ func (o *application) print(out io.Writer) {
 
 // apply makes the changes. It removes functions last, and only if all others are live.
 func (o *application) apply(ctx context.Context, out io.Writer) error {
-	results, err := installAll(ctx, o.changes)
+	results, err := installAll(ctx, o.changes, o.builds)
 	for i := range results {
 		if r := &results[i]; r.Error == "" {
 			printLive(out, r)

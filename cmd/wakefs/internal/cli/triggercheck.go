@@ -9,16 +9,17 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/source"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers/build"
 	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
-	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 func newTriggerCheck() *cobra.Command {
@@ -37,7 +38,8 @@ only if its function has a .params file.`,
 			if len(functions) == 0 {
 				return fmt.Errorf("%s has no function", a[0])
 			}
-			results := checkLocal(cmd.Context(), functions)
+			builds := buildLocal(cmd.Context(), functions, []string{runtime.GOARCH}, cmd.ErrOrStderr())
+			results := checkLocal(cmd.Context(), functions, builds)
 			if !asJSON {
 				return printChecked(cmd.OutOrStdout(), results, true)
 			}
@@ -120,8 +122,28 @@ func checkNothingSkipped(dir string, fsys iofs.FS, functions []layout.Function) 
 	})
 }
 
-func checkLocal(ctx context.Context, functions []localFunction) (results []admin.Checked) {
-	pool := worker.NewPool(worker.Options{})
+// buildLocal builds the compiled ones among the functions, and updates their files and errors.
+func buildLocal(ctx context.Context, functions []localFunction, architectures []string, log io.Writer) localBuilds {
+	builds := localBuilds{}
+	for i := range functions {
+		f := &functions[i]
+		if f.err != nil {
+			continue
+		}
+		files, err := builds.add(ctx, build.Options{
+			Name: f.name, Files: f.files, Folder: filepath.Dir(f.script), Architectures: architectures, Log: log,
+		})
+		if err != nil {
+			f.err = err
+			continue
+		}
+		f.files = files
+	}
+	return builds
+}
+
+func checkLocal(ctx context.Context, functions []localFunction, builds localBuilds) (results []admin.Checked) {
+	pool := newLocalPool()
 	defer pool.Close()
 	for _, f := range functions {
 		files, err := f.files, f.err
@@ -129,7 +151,7 @@ func checkLocal(ctx context.Context, functions []localFunction) (results []admin
 			files, err = script.WithPlaceholders(f.name, files)
 		}
 		if err == nil {
-			err = load(ctx, pool, f.name, files)
+			err = load(ctx, pool, f.name, files, builds)
 		}
 		results = append(results, f.checked(err))
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
+	"github.com/wakefs/wakefs/triggers/build"
 	"github.com/wakefs/wakefs/triggers/install"
 )
 
@@ -28,6 +29,9 @@ type installation struct {
 	into    string
 	yes     bool
 	dryRun  bool
+
+	architectures []string
+	builds        localBuilds
 }
 
 func (o *installation) addFlags(cmd *cobra.Command) {
@@ -40,6 +44,7 @@ func (o *installation) addFlags(cmd *cobra.Command) {
 	f.StringVar(&o.into, "into", "", "a local folder of functions to write to, instead of a node")
 	f.BoolVarP(&o.yes, "yes", "y", false, "do not ask")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only show the review")
+	addArchFlag(cmd, &o.architectures)
 	cmd.PreRunE = refuseEmptyFlags
 }
 
@@ -62,7 +67,8 @@ func newTriggerInstall() *cobra.Command {
 		Use: "install SOURCE", Short: "Install a function from the library, a folder, git or a Go module",
 		Long: `Fetch a function, show what it may do, and after your consent make it live as triggers/NAME/.
 SOURCE is a sample's name, ./FOLDER, ./SCRIPT.go, a git URL or MODULE@VERSION. Nothing from the
-source runs outside the sandbox, and its own values are ignored.`,
+source runs outside the sandbox, and its own values are ignored. A compiled function is built from
+its source, with the Go on this machine.`,
 		Example: `  wakefs function install csv2json --name tables
   wakefs function install https://example.com/orders.git --ref v1.2.0 --owner ada --set In=/shop`,
 		Args: args(cobra.ExactArgs(1)),
@@ -151,9 +157,9 @@ func (o *installation) run(cmd *cobra.Command) (err error) {
 	if err := o.fetch(cmd); err != nil {
 		return err
 	}
-	send := func() (*admin.Installed, error) { return installOne(cmd.Context(), q) }
+	send := func() (*admin.Installed, error) { return installOne(cmd.Context(), q, o.builds) }
 	if o.into != "" {
-		send = func() (*admin.Installed, error) { return installInto(cmd.Context(), o.into, q) }
+		send = func() (*admin.Installed, error) { return installInto(cmd.Context(), o.into, q, o.builds) }
 	}
 	q.DryRun = true
 	plan, err := send()
@@ -203,7 +209,14 @@ func (o *installation) fetch(cmd *cobra.Command) error {
 	if err := checkText(p.Files); err != nil {
 		return err
 	}
-	q.Files, err = install.Rename(p.Files, p.Name, q.Name)
+	if q.Files, err = install.Rename(p.Files, p.Name, q.Name); err != nil {
+		return err
+	}
+
+	o.builds = localBuilds{}
+	q.Files, err = o.builds.add(cmd.Context(), build.Options{
+		Name: q.Name, Files: q.Files, Architectures: o.architectures, Log: cmd.ErrOrStderr(),
+	})
 	return err
 }
 
@@ -261,7 +274,7 @@ is live. ` + "`wakefs function show NAME`" + ` lists the parameters.`,
 			if len(q.Values)+len(q.Reset) == 0 && !q.Force {
 				return usagef("give PARAMETER=VALUE or --reset PARAMETER; `wakefs function show %s` lists them", q.Name)
 			}
-			done, err := installOne(cmd.Context(), &q)
+			done, err := installOne(cmd.Context(), &q, nil)
 			if err != nil {
 				return err
 			}

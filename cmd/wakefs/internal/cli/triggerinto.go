@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -18,7 +19,7 @@ import (
 )
 
 // installInto carries out a request in a local folder of functions, as a node does in /triggers.
-func installInto(ctx context.Context, dir string, q *install.Request) (*admin.Installed, error) {
+func installInto(ctx context.Context, dir string, q *install.Request, builds localBuilds) (*admin.Installed, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return nil, fmt.Errorf("--into needs a folder that exists: %w", err)
@@ -49,15 +50,18 @@ func installInto(ctx context.Context, dir string, q *install.Request) (*admin.In
 		if now != nil {
 			done.Diff, err = admin.Diff("old", "new", now.Files, p.Files)
 		}
-		pool := worker.NewPool(worker.Options{})
+		pool := newLocalPool()
 		defer pool.Close()
-		return done, errors.Join(err, load(ctx, pool, q.Name, p.Files))
+		return done, errors.Join(err, load(ctx, pool, q.Name, p.Files, builds))
 	}
 	files, err := install.Place(q.Name, main, p.Files)
 	if err != nil {
 		return nil, err
 	}
 	files[install.LockPath(main)] = p.Lock.Text()
+	if r := builds.of(q.Name, p.Files); r != nil {
+		files[script.BuildFile(strings.TrimSuffix(main, ".go"))] = string(r.Content)
+	}
 	if now == nil {
 		return done, createFolder(root, path.Dir(main), files)
 	}
@@ -120,9 +124,19 @@ func writeNew(root *os.Root, name, text string, perm iofs.FileMode) error {
 	return errors.Join(err, f.Close())
 }
 
+// newLocalPool returns a pool in which any function can be loaded.
+func newLocalPool() *worker.Pool {
+	programs, _ := worker.AllowPrograms(nil, nil) // only a name or a path can be wrong
+	programs.Allow(worker.Sandbox{Files: true})
+	return worker.NewPool(worker.Options{Programs: programs})
+}
+
 // load compiles a function, and loads it in the sandbox as a node does before it makes it live.
-func load(ctx context.Context, pool *worker.Pool, name string, files map[string]string) error {
+func load(ctx context.Context, pool *worker.Pool, name string, files map[string]string, builds localBuilds) error {
 	prog, err := script.Compile(name, files)
+	if err == nil && prog.Spec.Compiled {
+		prog, err = builds.of(name, files).Attach(prog)
+	}
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/wrap"
 	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/build"
 	"github.com/wakefs/wakefs/triggers/examples"
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -22,13 +23,15 @@ import (
 
 func newTriggerNew() *cobra.Command {
 	var like string
+	var compiled bool
 	var around wrap.Options
 	cmd := &cobra.Command{
-		Use:     "new NAME [--like SAMPLE | --run SCRIPT]",
+		Use:     "new NAME [--like SAMPLE | --run SCRIPT] [--compiled]",
 		Aliases: []string{"add"},
 		Short:   "Create a starter script, or the function around a script that you have",
 		Long: `Create a starter script and its test in this directory: NAME.go and NAME_test.go.
 With --like they are copies of a sample and of its test. No node is needed, and nothing is deployed.
+With --compiled they are in the folder NAME, for a function that uses libraries or computes much.
 
 With --run it creates the folder NAME, with a function that runs your script in Python, shell
 or another interpreted language as "SCRIPT FILE RESULTS": FILE has arrived, and RESULTS is the
@@ -59,6 +62,9 @@ machine, see "wakefs watch --exec".`,
 			if err != nil {
 				return err
 			}
+			if compiled {
+				return createCompiled(cmd.OutOrStdout(), name, files)
+			}
 			if err := createAll(files); err != nil {
 				return err
 			}
@@ -71,8 +77,10 @@ machine, see "wakefs watch --exec".`,
 	cmd.Flags().StringVar(&around.In, "in", "/inbox", "with --run: the folder in wakefs where the files arrive")
 	cmd.Flags().StringVar(&around.Out, "out", "/outbox", "with --run: the folder in wakefs for the results")
 	cmd.Flags().StringVar(&around.Match, "match", "*", "with --run: the names of the files to handle, such as '*.{csv,CSV}'")
+	cmd.Flags().BoolVar(&compiled, "compiled", false, "write a function that is compiled, and can use any Go library")
 	cmd.Flags().BoolVar(&around.Flat, "flat", false, "with --run: all results go into --out, also those of files in subfolders")
 	cmd.MarkFlagsMutuallyExclusive("like", "run")
+	cmd.MarkFlagsMutuallyExclusive("compiled", "run")
 	completeFlag(cmd, "like", sampleNames())
 	return cmd
 }
@@ -83,6 +91,36 @@ func goBuilds(file string) bool {
 	ctx.OpenFile = func(string) (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("package p")), nil }
 	ok, err := ctx.MatchFile(".", file)
 	return ok && err == nil
+}
+
+// createCompiled writes a function into a folder of its own, as a compiled one.
+func createCompiled(out io.Writer, name string, files map[string]string) error {
+	main := name + ".go"
+	if !script.IsCompiled(name, files) {
+		files[main] = strings.Replace(files[main], "\n//wake:on ", "\n//wake:compiled\n//wake:on ", 1)
+	}
+	if files[script.ModuleFile] == "" {
+		files[script.ModuleFile] = build.ModuleText(name)
+	}
+
+	inFolder := map[string]string{}
+	for p, text := range files {
+		inFolder[filepath.Join(name, p)] = text
+	}
+	if err := createAll(inFolder); err != nil {
+		return err
+	}
+
+	fmt.Fprintf(out, "wrote %s; import any library there\n\n", filepath.Join(name, main))
+	delete(files, name+"_test.go")
+	if required := requiredParams(name, files); len(required) > 0 {
+		fmt.Fprintf(out, "set it up:   write the lines \"%s: VALUE\" into %s\n",
+			strings.Join(required, `: VALUE", "`), filepath.Join(name, script.ParamsFile(name)))
+	}
+	fmt.Fprintf(out, "try it:      wakefs function test %s --file SAMPLE\n", name)
+	fmt.Fprintf(out, "deploy it:   wakefs function build %s && cp -r %[1]s MOUNT/triggers/\n", name)
+	fmt.Fprintln(out, "allow it:    wakefs up --allow-run-files")
+	return nil
 }
 
 // printNextSteps says how to try, test and deploy a new function.

@@ -20,12 +20,19 @@ import (
 // This file has what install, upgrade, set and apply share: their call, and how they show a plan.
 
 // installAll sends requests to the node, in as few calls as their size allows.
-func installAll(ctx context.Context, requests []install.Request) (all []admin.Installed, err error) {
+func installAll(ctx context.Context, requests []install.Request, builds localBuilds) (all []admin.Installed, err error) {
 	const maxBytes = script.MaxSource // before a call's last function; JSON makes some bytes six
 	for len(requests) > 0 {
 		n := 0
 		for size := 0; n < len(requests) && size < maxBytes; n++ {
-			size += len(script.Pack(requests[n].Name, requests[n].Files))
+			q := &requests[n]
+			size += len(script.Pack(q.Name, q.Files))
+			if r := builds.of(q.Name, q.Files); r != nil {
+				size += len(r.Content) // the leader holds it until this call
+			}
+			if err := builds.stage(ctx, q); err != nil {
+				return all, err
+			}
 		}
 		part, err := call(ctx, admin.InstallFunctions, admin.InstallRequest{Functions: requests[:n]})
 		if err != nil {
@@ -36,8 +43,8 @@ func installAll(ctx context.Context, requests []install.Request) (all []admin.In
 	return all, nil
 }
 
-func installOne(ctx context.Context, q *install.Request) (*admin.Installed, error) {
-	all, err := installAll(ctx, []install.Request{*q})
+func installOne(ctx context.Context, q *install.Request, builds localBuilds) (*admin.Installed, error) {
+	all, err := installAll(ctx, []install.Request{*q}, builds)
 	if err != nil {
 		return nil, err
 	}

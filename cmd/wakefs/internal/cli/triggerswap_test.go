@@ -24,7 +24,7 @@ func TestUpgradeIntoIsOneStep(t *testing.T) {
 			"import \"github.com/wakefs/wakefs/triggers/wake\"\n\n" +
 			"func Handle(c *wake.Context, e wake.Event) error { return nil }\n"
 		files := map[string]string{"f.go": main, "parts/a": text}
-		_, err := installInto(t.Context(), dir, &install.Request{Action: action, Name: "f", Files: files})
+		_, err := installInto(t.Context(), dir, &install.Request{Action: action, Name: "f", Files: files}, nil)
 		return err
 	}
 	want := func(name, want string) {

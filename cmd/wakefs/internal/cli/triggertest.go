@@ -26,7 +26,7 @@ func newTriggerTest() *cobra.Command {
 		Long: `Run a script on a local file, without a node, and print what it did. The script runs in
 the same sandbox and under the same budget as in a cluster, on a file system in memory
 that has only the sample; nothing on disk changes. SCRIPT is a Go file, or the folder of
-a function of several files.
+a function of several files. One with //wake:compiled is built first.
 
 If SAMPLE is a folder, all of its contents are loaded, and each file that wakes the script
 gets an event in turn. A scheduled script runs once. The programs that a script names run
@@ -35,7 +35,7 @@ in their sandbox. The files that lie next to the script are in /triggers.`,
   wakefs function test tidy.go --file downloads --as /tmp`,
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
-			o.Script = a[0]
+			o.Script, o.Log = a[0], cmd.ErrOrStderr()
 			given, err := parseValues(values)
 			if err != nil {
 				return err

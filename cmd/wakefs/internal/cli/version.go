@@ -19,7 +19,7 @@ func newVersion() *cobra.Command {
 		Args:  args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if asJSON {
-				return json.NewEncoder(cmd.OutOrStdout()).Encode(build())
+				return json.NewEncoder(cmd.OutOrStdout()).Encode(thisBuild())
 			}
 			_, err := fmt.Fprintln(cmd.OutOrStdout(), versionText())
 			return err
@@ -29,11 +29,11 @@ func newVersion() *cobra.Command {
 	return cmd
 }
 
-func build() admin.Build {
+func thisBuild() admin.Build {
 	return admin.Build{Version: node.Version(), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 }
 
 func versionText() string {
-	b := build()
+	b := thisBuild()
 	return fmt.Sprintf("wakefs %s %s %s", b.Version, b.Go, b.Platform)
 }

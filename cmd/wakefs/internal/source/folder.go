@@ -89,7 +89,8 @@ func open(dir string, lock install.Lock) (*Package, error) {
 	}
 	lock.Function = f.Name
 	f.Name = suggestName(f.Name, lock.Source)
-	f.Paths = slices.DeleteFunc(f.Paths, func(p string) bool { return path.Ext(p) == ".params" })
+	shipped := f.BuildPath() // nothing shows that it was built from this source
+	f.Paths = slices.DeleteFunc(f.Paths, func(p string) bool { return path.Ext(p) == ".params" || p == shipped })
 	files, err := f.Read(root.FS())
 	if err == nil {
 		err = RefusePointers(files)
