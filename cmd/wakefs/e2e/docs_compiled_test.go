@@ -3,28 +3,40 @@
 package e2e
 
 import (
-	"errors"
+	"strings"
 	"testing"
 )
 
-// TestFunctionsDocCompiledProgram follows the manual's recipe, which downloads a library.
-func TestFunctionsDocCompiledProgram(t *testing.T) {
+// These tests follow the parts of the manual that download a library.
+
+func TestFunctionsDocCompiled(t *testing.T) {
 	blocks := map[string]string{}
 	for _, b := range blocksOf(t, functionsDoc) {
 		blocks[b.note] = b.text
 	}
 	n := startNode(t, "--allow-run-files")
-	saveFiles(t, n.dir, map[string]string{
-		"toml2json/main.go": blocks["toml2json/main.go"], "settings.go": blocks["settings.go"],
-	})
-	produce(t, n.dir, "sh", "-ec", blocks["build toml2json"])
-	n.eventually("the function is deployed", func() error {
-		if _, ok := n.triggers()["settings"]; !ok {
-			return errors.New("it is not listed")
-		}
-		return nil
-	})
+	saveFiles(t, n.dir, map[string]string{"settings/settings.go": blocks["settings/settings.go"]})
+	produce(t, n.dir, "sh", "-ec", `wakefs() { "$WAKEFS_BIN" "$@"; }`+"\n"+blocks["deploy settings"])
+	n.ok("function", "wait")
+
 	n.write("settings/a.toml", "[shop]\nopen = true\n")
-	n.expect("settings/a.toml.json", `{"shop":{"open":true}}`+"\n")
+	n.expect("settings/a.toml.json", `{"shop":{"open":true}}`)
 	n.stop()
+}
+
+func TestReadmeCompiled(t *testing.T) {
+	u := newReadmeUser(t)
+	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOPROXY", "GOSUMDB"} {
+		u.env = append(u.env, name+"="+strings.TrimSpace(produce(t, ".", "go", "env", name)))
+	}
+	_, section, _ := strings.Cut(readme(t), compiledSection)
+	u.follow(section)
+
+	out := u.paste(`bin/wakefs function wait
+mkdir mnt/orders && echo '{"cart": {"total": 9.5}}' > mnt/orders/a.json
+bin/wakefs function wait && cat mnt/orders/a.json.total
+`)
+	if !strings.HasSuffix(out, "9.5") {
+		t.Errorf("the function has written %q", out)
+	}
 }

@@ -16,7 +16,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const ffmpegSection = "\n## Your scripts and ffmpeg, exactly once\n"
+const (
+	ffmpegSection   = "\n## Your scripts and ffmpeg, exactly once\n"
+	compiledSection = "\n## Any library, at the speed of Go\n"
+)
 
 // indentedBlock matches a block of commands in the README, with its indentation.
 var indentedBlock = regexp.MustCompile(`(?m)^\n(    .*\n(?:\n*    .*\n)*)`)
@@ -161,11 +164,12 @@ func TestReadme(t *testing.T) {
 	}
 }
 
-// TestReadmeFFmpeg follows the whole README.
+// TestReadmeFFmpeg follows the README as far as it downloads nothing.
 func TestReadmeFFmpeg(t *testing.T) {
 	allowRun(t, "ffmpeg")
 	u := newReadmeUser(t)
-	if out := u.follow(readme(t)); !strings.Contains(out, "\n2 words\n") {
+	text, _, _ := strings.Cut(readme(t), compiledSection)
+	if out := u.follow(text); !strings.Contains(out, "\n2 words\n") {
 		t.Errorf("the script's result is not in the output:\n%s", out)
 	}
 	checkVideo(t, u.path("mnt/web/test.mov.mp4"))

@@ -20,7 +20,7 @@ var journeys = []string{
 	"TestSamples", "TestArrivals", "TestFailingFunction", "TestRollback", "TestTriggerTest", "TestSeveralFiles",
 	"TestSettleJourney", "TestBatchJourney", "TestOrderJourney", "TestEveryJourney", "TestLimitJourney",
 	"TestWaitingJourney", "TestWhoseRightsAFunctionHas", "TestWatch", "TestHelperPackages",
-	"TestInstallSetAndUpgrade", "TestCheckAndApply", "TestScriptAsInATerminal",
+	"TestInstallSetAndUpgrade", "TestCheckAndApply", "TestScriptAsInATerminal", "TestCompiledJourney",
 	// history and quotas
 	"TestSnapshots", "TestTrash", "TestUndoOfFaultyFunction", "TestUndoAndQuotaOnFollower",
 	// disks and machines
