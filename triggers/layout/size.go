@@ -52,7 +52,7 @@ func (f *Function) byLibrary(fsys fs.FS, amount func(p string) int64) map[string
 	vendor := path.Join(path.Dir(f.Paths[0]), script.VendorDir)
 	// The list only improves the names.
 	list, _ := readFile(fsys, path.Join(vendor, "modules.txt"), script.MaxSource)
-	modules := map[string]string{}                                                // by package
+	modules := map[string]string{} // by package
 	module := ""
 	for line := range strings.Lines(string(list)) {
 		switch words := strings.Fields(line); {
