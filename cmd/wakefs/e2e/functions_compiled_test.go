@@ -160,3 +160,44 @@ func TestStoreOfBuilds(t *testing.T) {
 	n.start()
 	n.greets("in/2", "v2 hello")
 }
+
+// TestCompiledWorkersDieWithTheNode kills a node that has one stopped worker, and one that spins.
+func TestCompiledWorkersDieWithTheNode(t *testing.T) {
+	n := startNode(t, "--allow-run-files")
+	dir := filepath.Join(t.TempDir(), "g")
+	spins := strings.Replace(compiledGreeter("v1"), "error { return", "error { for e.Name == `spin` {}; return", 1)
+	saveFiles(t, dir, map[string]string{"g.go": "//wake:budget cpu=10m wall=10m\n" + spins})
+	n.exits(exitOK, "build "+dir+thisArch)
+	n.copyGreeter(dir)
+	n.write("in/spin", "")
+	n.greets("in/1", "v1 hello")
+
+	var workers []string // their folders in /proc
+	n.eventually("one worker is stopped, and another is not", func() error {
+		workers = nil
+		stopped := 0
+		all, err := filepath.Glob("/proc/[0-9]*")
+		for _, dir := range all {
+			status, _ := os.ReadFile(dir + "/status") // it may have ended
+			isChild := strings.Contains(string(status), fmt.Sprintf("\nPPid:\t%d\n", n.cmd.Process.Pid))
+			if isChild {
+				workers = append(workers, dir)
+				stopped += strings.Count(string(status), "State:\tT")
+			}
+		}
+		if stopped == 0 || stopped == len(workers) {
+			return fmt.Errorf("%d of %q are stopped; %v", stopped, workers, err)
+		}
+		return nil
+	})
+
+	n.kill()
+	n.eventually("the workers have ended", func() error {
+		for _, dir := range workers {
+			if status, err := os.ReadFile(dir + "/status"); err == nil && !strings.Contains(string(status), "State:\tZ") {
+				return errors.New(string(status))
+			}
+		}
+		return nil
+	})
+}
