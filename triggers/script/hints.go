@@ -6,6 +6,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 var (
@@ -45,7 +46,11 @@ func hint(msg string, lib types.Importer) string {
 	}
 	var known []string
 	for method := range types.NewMethodSet(types.NewPointer(obj.Type())).Methods() {
-		known = append(known, method.Obj().Name())
+		name := method.Obj().Name()
+		if m[2] == name+"File" || m[2] == name+"String" { // it is probably used in another way too
+			return fmt.Sprintf(": use %s%s", name, strings.TrimPrefix(types.TypeString(method.Type(), (*types.Package).Name), "func"))
+		}
+		known = append(known, name)
 	}
 	if s, ok := obj.Type().Underlying().(*types.Struct); ok {
 		for f := range s.Fields() {

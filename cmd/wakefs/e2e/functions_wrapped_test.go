@@ -80,6 +80,16 @@ func TestScriptAsInATerminal(t *testing.T) {
 	n.exits(exitOK, "wait", "warning: the last save of number was refused")
 }
 
+func TestScriptThatPrintsItsResult(t *testing.T) {
+	n := startNode(t, allowRun(t, "bash")...)
+	saveFiles(t, n.dir, map[string]string{"errors.sh": "#!/bin/bash\ngrep ERROR \"$1\" || true\n"})
+	n.shell()("wakefs function new errors --run errors.sh && cp -r errors mnt/triggers/ && wakefs function wait")
+	n.write("inbox/quiet.log", "INFO\n")
+	n.write("inbox/sub/a.log", "INFO\nERROR\n")
+	n.ok("function", "wait")
+	n.prints("grep -r '' outbox; ls outbox", "outbox/sub/a.log.txt:ERROR\nsub\n")
+}
+
 // pages passes a file through the work folder, and has a program extend a table of all files.
 const pages = `//wake:on arrive /in/*/*
 //wake:allow run sh

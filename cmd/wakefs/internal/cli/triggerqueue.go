@@ -128,8 +128,10 @@ func warnOfRefusals(cmd *cobra.Command, name string) {
 	list, _ := call(cmd.Context(), admin.ListFunctions, admin.None{}) // the command reports its own errors
 	for _, f := range list {
 		if f.Refused != "" && (name == "" || f.Name == name) {
-			reason, _, _ := strings.Cut(f.Refused, "\n")
-			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the last save of %s was refused: %s\n", readable(f.Name), readable(reason))
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the last save of %s was refused:\n", readable(f.Name))
+			for line := range strings.SplitSeq(f.Refused, "\n") {
+				fmt.Fprintln(cmd.ErrOrStderr(), " ", readable(strings.ReplaceAll(line, "\t", "  ")))
+			}
 		}
 	}
 }

@@ -69,6 +69,17 @@ func machineWarnings(files map[string]string, o Options) (warnings []string) {
 	return warnings
 }
 
+// secondArgument matches the ways to get at more than the first argument, in several languages.
+var secondArgument = regexp.MustCompile(`\$\{?[2@*]|\b(?:shift|getopts?|argparse|optparse|click|typer|docopt|fire|commandArgs)\b|` +
+	`(?i:argv)(?:$|[^\[]|\[(?:[^01]|[01][^\]]))|ARGV\[1\]|\barg\[2\]`)
+
+// mayUseResults reports whether a script may look at the folder for its results.
+func mayUseResults(files map[string]string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(files)), func(text string) bool {
+		return secondArgument.MatchString(commentLine.ReplaceAllString(text, ""))
+	})
+}
+
 // localZone returns the time zone that a script has in this terminal.
 func localZone() string {
 	if zone := strings.TrimPrefix(os.Getenv("TZ"), ":"); zone != "" && zone[0] != '/' {

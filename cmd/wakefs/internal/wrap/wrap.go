@@ -40,6 +40,8 @@ type Function struct {
 	State string
 	// Unmentioned are the other names beside the script.
 	Unmentioned []string
+	// Printed is the ending of the results that have what the script prints, or "".
+	Printed string
 	// NodeFlags are what a node needs to run it, if that is more than its directives say.
 	NodeFlags string
 	Warnings  []string
@@ -81,10 +83,15 @@ func New(o Options) (*Function, error) {
 		State: path.Join("/state", o.Name), NodeFlags: in.nodeFlags(), Warnings: machineWarnings(found.files, o),
 	}
 
+	if !mayUseResults(found.files) {
+		f.Printed = ".txt"
+	}
+
 	var src strings.Builder
 	err = functionTemplate.Execute(&src, map[string]any{
 		"O": o, "Main": main, "Interpreter": in.name, "Flags": in.flags, "Files": found.declared,
-		"State": f.State, "Zone": localZone(), "FixedNames": fixedNames(found.files),
+		"State": f.State, "Zone": localZone(), "Printed": f.Printed,
+		"FixedNames": fixedNames(found.files),
 	})
 	if err != nil {
 		return nil, err

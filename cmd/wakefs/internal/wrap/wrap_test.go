@@ -80,6 +80,18 @@ func TestInterpreter(t *testing.T) {
 	}
 }
 
+func TestPrintedIsTheResultOfAScriptWithOneArgument(t *testing.T) {
+	for text, want := range map[string]string{
+		"print(open(sys.argv[1]).read())": ".txt",
+		"# usage: $1 $2\nwc $1":           ".txt", "a, b = sys.argv[1:3]": "", "_, a, b = sys.argv": "", "open(sys.argv[2])": "",
+		"import argparse": "", `cp "$1" "${2:-.}"`: "",
+	} {
+		if f := wrapped(t, "a.py", map[string]string{"a.py": text}); f.Printed != want {
+			t.Errorf("%q: %q", text, f.Printed)
+		}
+	}
+}
+
 func TestWarnings(t *testing.T) {
 	t.Setenv("API_TOKEN", "x")
 	f := wrapped(t, "a.sh", map[string]string{
