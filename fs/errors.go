@@ -30,7 +30,7 @@ const (
 	KindLinks                   // EMLINK
 	KindLoop                    // ELOOP
 	KindCrossDevice             // EXDEV
-	KindWouldBlock              // EAGAIN: a lock is held by another
+	KindWouldBlock              // EAGAIN: a lock is held by another; see also Tx.NoWait
 	KindDeadlock                // EDEADLK
 	KindInterrupted             // EINTR
 	KindUnsupported             // EOPNOTSUPP

@@ -126,7 +126,6 @@ var allowed = map[string]string{
 	"triggers/internal/result":    "fs fs/acl triggers/wake",
 	"triggers/internal/rebase":    "fs fs/acl",
 	"triggers/internal/sched":     "fs",
-	"triggers/internal/unfold":    "fs",
 	"triggers/internal/written":   "",
 	"triggers/internal/tail":      "",
 	"triggers/internal/egress":    "fs triggers/script triggers/wake",

@@ -23,6 +23,9 @@ type Tx struct {
 	// Locked names other files on which the Tx's process has write locks. The leader refuses the Tx
 	// if the session has lost one of those. A leader of release 0.4.0 or earlier ignores it.
 	Locked []Ino
+	// NoWait lets the leader fail the Tx with KindWouldBlock instead of holding it until the files
+	// of a moved folder have their events. It is not part of the encoding.
+	NoWait bool
 }
 
 // Use says how a mount has a file open. The leader keeps a file in use that has lost its last name,

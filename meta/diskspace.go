@@ -15,11 +15,11 @@ func (n *Node) ShortOfSpace() bool { return n.raft != nil && n.raft.LowOnSpace()
 // some, so the disk may be full again before the Tx's next turn.
 const maxSpaceWaits = 8
 
-// submit is proposer.submit, except that a Tx that finds the disk full waits for an attempt to
+// submit is submitInOrder, except that a Tx that finds the disk full waits for an attempt to
 // reclaim space.
 func (n *Node) submit(ctx context.Context, svc *service, tx *fs.Tx, urgent bool) (receipt, error) {
 	for waits := 0; ; waits++ {
-		rc, err := n.proposer.submit(svc, tx, urgent)
+		rc, err := n.submitInOrder(ctx, svc, tx, urgent)
 		full := fs.KindOf(err) == fs.KindNoSpace && n.raft != nil && rc.write == nil
 		if !full || waits == maxSpaceWaits || !n.raft.AwaitReclaim(ctx) {
 			return rc, err

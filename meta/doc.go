@@ -7,6 +7,7 @@
 //   - Writes: commit.go describes the commit path and its invariants; start there. It continues in
 //     proposer.go, groupcommit.go, directwrite.go and apply.go. entry.go has the format of an
 //     entry.
+//   - The events of moved folders: unfold.go.
 //   - Reads: read.go, leadercheck.go.
 //   - Sessions: session.go, service.go (fs.Meta), suspend.go, locks.go.
 //   - Optimistic transactions of functions: speculation.go, readview.go.

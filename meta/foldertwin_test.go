@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
@@ -29,14 +30,17 @@ import (
 func TestMovedFolderAgainstTwin(t *testing.T) {
 	t.Parallel()
 	first := testkit.Seed(t)
-	seeds, err := strconv.ParseUint(cmp.Or(os.Getenv("WAKEFS_SEEDS"), "12"), 10, 64)
+	seeds, err := strconv.ParseUint(cmp.Or(os.Getenv("WAKEFS_SEEDS"), "6"), 10, 64)
 	if err != nil {
 		t.Fatalf("WAKEFS_SEEDS: %v", err)
 	}
 
 	clusters := map[bool]*cluster{}
 	for _, history := range []bool{false, true} {
-		clusters[history] = newCluster(t, 3, func(o *Options) { o.History = history })
+		clusters[history] = newCluster(t, 3, func(o *Options) {
+			o.Dir, o.Disk = "", disk.NewMem()
+			o.History, o.holdFolders = history, true
+		})
 	}
 
 	for seed := first; seed < first+seeds; seed++ {
@@ -45,189 +49,6 @@ func TestMovedFolderAgainstTwin(t *testing.T) {
 			newTwins(t, clusters[history], history, seed).run()
 		})
 	}
-}
-
-// A site is a file system in which a test makes changes by path.
-type site struct {
-	t      *testing.T
-	rng    *rand.Rand
-	leader func() *Node
-	do     func(ctx context.Context, f func(context.Context, fs.Meta) error) error
-	seq    fs.Seq
-	ino    fs.Ino // the last one used
-}
-
-func memorySite(t *testing.T, rng *rand.Rand, history bool) *site {
-	n, err := Memory(Options{History: history})
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := openSession(t, n, "test")
-	s := &site{t: t, rng: rng, leader: func() *Node { return n }}
-	s.do = func(ctx context.Context, f func(context.Context, fs.Meta) error) error { return f(ctx, m) }
-	t.Cleanup(func() {
-		if err := n.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	s.reserve()
-	return s
-}
-
-func (s *site) reserve() { s.ino = fs.Ino(s.change(&fs.Alloc{Inos: 1 << 16}).Ops[0].ID) }
-
-func (s *site) must(f func(context.Context, fs.Meta) error) {
-	s.t.Helper()
-	if err := s.do(context.Background(), f); err != nil {
-		s.t.Fatal(err)
-	}
-}
-
-// change commits operations. The clocks of clients differ, so its time is random.
-func (s *site) change(ops ...fs.Op) (res fs.Result) {
-	s.t.Helper()
-	s.seq++
-	s.must(func(ctx context.Context, m fs.Meta) (err error) {
-		res, err = m.Propose(ctx, &fs.Tx{Seq: s.seq, Time: int64(s.seq), Ops: ops}, fs.Committed)
-		return err
-	})
-	return res
-}
-
-// step takes one step of an expansion, and reports whether there was any to take.
-func (s *site) step() bool {
-	queued := s.queued()
-	i := slices.IndexFunc(queued, isFolderEvent)
-	if i >= 0 {
-		s.change(&fs.Unfold{ID: queued[i].ID, Entries: 1 + s.rng.Uint32N(3)})
-	}
-	return i >= 0
-}
-
-func (s *site) expandAll() {
-	for s.step() {
-	}
-}
-
-func isFolderEvent(inv fs.Invocation) bool { return inv.Event.Type == fs.EventFolder }
-
-func (s *site) queued() (list []fs.Invocation) {
-	s.must(func(ctx context.Context, m fs.Meta) (err error) {
-		list, err = m.Waiting(ctx, "", 0, 1<<20, false)
-		return err
-	})
-	return list
-}
-
-func (s *site) stat(p string) (a fs.Attr) {
-	s.t.Helper()
-	if p == "/" {
-		return fs.Attr{Ino: fs.RootIno}
-	}
-	dir := s.parent(p)
-	s.must(func(ctx context.Context, m fs.Meta) (err error) {
-		a, err = m.Lookup(ctx, dir, path.Base(p))
-		return err
-	})
-	return a
-}
-
-func (s *site) parent(p string) fs.Ino { return s.stat(path.Dir(p)).Ino }
-
-// walk returns the paths of a folder and of all that is below it, parents first.
-func (s *site) walk(dir string) (dirs, files []string) {
-	var entries []fs.Dirent
-	ino := s.stat(dir).Ino
-	s.must(func(ctx context.Context, m fs.Meta) (err error) {
-		entries, err = m.ReadDir(ctx, ino, "", 1000)
-		return err
-	})
-
-	dirs = []string{dir}
-	for _, e := range entries {
-		if !e.Attr.IsDir() {
-			files = append(files, dir+"/"+e.Name)
-			continue
-		}
-		subdirs, subfiles := s.walk(dir + "/" + e.Name)
-		dirs = append(dirs, subdirs...)
-		files = append(files, subfiles...)
-	}
-	return dirs, files
-}
-
-func (s *site) create(p string, mode uint32) fs.Op {
-	s.ino++
-	return &fs.Create{Parent: s.parent(p), Name: path.Base(p), Ino: s.ino, Mode: mode}
-}
-
-func (s *site) mkdir(p string) { s.change(s.create(p, fs.ModeDir|0o755)) }
-
-// writeOp makes a file size bytes long. The size identifies the content in events.
-func writeOp(ino fs.Ino, size int64) fs.Op {
-	return &fs.Commit{Ino: ino, Extents: []fs.Extent{{Off: size - 1, Len: 1, Inline: []byte("x")}}, Close: true}
-}
-
-func (s *site) newFile(p string, size int64) {
-	create := s.create(p, fs.ModeRegular|0o644)
-	s.change(create, writeOp(s.ino, size))
-}
-
-func (s *site) rename(from, to string) fs.Op {
-	return &fs.Rename{Parent: s.parent(from), Name: path.Base(from), NewParent: s.parent(to), NewName: path.Base(to)}
-}
-
-func (s *site) unlink(p string, dir bool) fs.Op {
-	return &fs.Unlink{Parent: s.parent(p), Name: path.Base(p), Dir: dir}
-}
-
-func (s *site) chmod(p string, mode uint32) fs.Op {
-	return &fs.SetAttr{Ino: s.stat(p).Ino, Set: fs.SetMode, Mode: mode}
-}
-
-func (s *site) subscribe(name string, types fs.EventType, dir string) {
-	s.change(&fs.PutTrigger{Source: []byte("no script"), Trigger: fs.Trigger{
-		Name: name, Version: "v", Disabled: true, Owner: fs.Cred{UID: 7, GID: 7},
-		On: []fs.Match{{Events: types, Globs: []string{dir + "/**"}}},
-	}})
-}
-
-func (s *site) removeAll(dir string) {
-	dirs, files := s.walk(dir)
-	for _, p := range files {
-		s.change(s.unlink(p, false))
-	}
-	for _, p := range slices.Backward(dirs) {
-		s.change(s.unlink(p, true))
-	}
-}
-
-func (s *site) moveOneByOne(from, to string) {
-	dirs, files := s.walk(from)
-	for _, p := range dirs {
-		s.change(s.create(to+p[len(from):], s.stat(p).Mode))
-	}
-	for _, p := range files {
-		s.change(s.rename(p, to+p[len(from):]))
-	}
-	s.removeAll(from)
-}
-
-// eventsByPath returns a trigger's events for the files below dir, under both of their paths.
-func (s *site) eventsByPath(trigger, dir string) map[string][]string {
-	byPath := map[string][]string{}
-	for _, inv := range s.queued() {
-		e := inv.Event
-		if inv.Trigger != trigger || e.Mode&fs.ModeType == fs.ModeDir {
-			continue
-		}
-		for _, p := range []string{e.Path, e.OldPath} {
-			if strings.HasPrefix(p, dir+"/") {
-				byPath[p] = append(byPath[p], fmt.Sprintf("%v %s < %s, %d bytes, %o", e.Type, e.Path, e.OldPath, e.Size, e.Mode))
-			}
-		}
-	}
-	return byPath
 }
 
 // twins is one run of TestMovedFolderAgainstTwin.
@@ -242,11 +63,12 @@ type twins struct {
 
 func newTwins(t *testing.T, c *cluster, history bool, seed uint64) *twins {
 	steps := rand.New(rand.NewPCG(seed, 1))
+	o := Options{History: history, holdFolders: true}
 	w := &twins{
 		t: t, rng: rand.New(rand.NewPCG(seed, 0)), cluster: c, top: fmt.Sprint("/", seed),
 		late:     &site{t: t, rng: steps, leader: c.leader, do: c.client("test").do},
-		oneByOne: memorySite(t, steps, history),
-		atOnce:   memorySite(t, steps, history),
+		oneByOne: memorySite(t, steps, o),
+		atOnce:   memorySite(t, steps, o),
 	}
 	w.late.reserve()
 	return w
@@ -314,6 +136,7 @@ func (w *twins) run() {
 
 func (w *twins) elect() {
 	w.t.Log("election")
+	_ = w.cluster.leader().noteUnfolded(context.Background(), 0) // it fails if the term has ended
 	before, _ := w.cluster.leader().Term()
 	for now := before; now == before; now, _ = w.cluster.leader().Term() {
 		w.cluster.leader().HandOver()

@@ -117,7 +117,8 @@ type Options struct {
 	// min.
 	Away time.Duration
 
-	sendTxs bool // for tests: replicate Txs instead of changes, so that members execute them
+	holdFolders bool // for tests: they take the steps of expansions
+	sendTxs     bool // for tests: replicate Txs instead of changes, so that members execute them
 
 	diskTimeout time.Duration // see raftlog.Config.DiskTimeout
 	beforeSync  func()        // see raftlog.Config.BeforeSync

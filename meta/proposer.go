@@ -40,6 +40,10 @@ type proposer struct {
 
 	views readViews
 
+	expansions []*expansion  // see unfold.go
+	queued     int           // invocations queued since a step has waited for its commit
+	unfoldTurn chan struct{} // holds a token during a step; immutable
+
 	// The holder of the lock sets canWrite if it is willing to do a direct write after unlocking.
 	// dispatchLocked then leaves the entry in toWrite. takeWriteLocked clears both.
 	canWrite bool
@@ -50,6 +54,7 @@ func (p *proposer) init(n *Node) {
 	p.n = n
 	p.machine = state.NewMachine()
 	p.views.reset()
+	p.unfoldTurn = make(chan struct{}, 1)
 	p.room = make(chan struct{})
 	p.timer = time.AfterFunc(time.Hour, p.onTimer)
 	p.timer.Stop()
@@ -70,6 +75,10 @@ func (p *proposer) run(tx *fs.Tx) (outcome, error) {
 	defer n.mu.RUnlock()
 	v := n.mu.pending.View(n.store, tx.Session)
 	delta := kv.NewOverlay(v)
+	p.machine.Guard = nil
+	if len(p.expansions) > 0 {
+		p.machine.Guard = p.guardLocked
+	}
 	result, effects, err := p.machine.Run(delta, tx)
 	return outcome{delta, result, effects, v.Foreign()}, err
 }
@@ -93,6 +102,7 @@ func (p *proposer) enqueueLocked(tx *fs.Tx, delta *kv.Overlay, effects state.Eff
 		e.changesOnly = true
 	}
 	p.gen++
+	p.queued += effects.Queued
 	before := len(e.data)
 	e.data = tx.Append(e.data)
 	e.size += len(e.data) - before
@@ -176,8 +186,9 @@ func (p *proposer) drain(ctx context.Context) error {
 	return e.wait(ctx)
 }
 
-// begin starts accepting Txs for a term, with opening as the first.
-func (p *proposer) begin(term uint64, era era, opening *fs.Tx) error {
+// begin starts accepting Txs for a term, with opening as the first. folders are the events that
+// are still to be expanded.
+func (p *proposer) begin(term uint64, era era, opening *fs.Tx, folders []fs.Invocation) error {
 	p.Lock()
 	defer p.Unlock()
 	p.leading = true
@@ -187,8 +198,10 @@ func (p *proposer) begin(term uint64, era era, opening *fs.Tx) error {
 	p.n.mu.serving = true
 	p.n.mu.Unlock()
 	p.n.leadership.wake()
-	_, err := p.submitLocked(nil, opening, false)
-	return err
+	if _, err := p.submitLocked(nil, opening, false); err != nil {
+		return err
+	}
+	return p.expandLocked(nil, folders, p.n.store)
 }
 
 // end stops accepting Txs, and fails those that are not applied yet with cause.
@@ -203,6 +216,11 @@ func (p *proposer) end(cause error) {
 		p.n.sessions.markLostLocked(e, cause)
 	}
 	p.inFlight, p.queue, p.bytes = nil, nil, 0
+	for _, x := range p.expansions {
+		x.events = nil
+	}
+	p.expansions = nil
+	p.n.unfolded.wake()
 	views := p.views.reset()
 	close(p.room)
 	p.room = make(chan struct{})

@@ -11,7 +11,6 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
-	"github.com/wakefs/wakefs/triggers/internal/unfold"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -88,8 +87,6 @@ type Dispatcher struct {
 	local *Runner
 	peers peerSet
 
-	unfolder *unfold.Unfolder
-
 	started     time.Time // with a monotonic reading; see now
 	startedWall int64     // Options.Clock at that time
 
@@ -151,7 +148,7 @@ func NewDispatcher(o Options) *Dispatcher {
 	})
 	d := &Dispatcher{
 		o: o, local: &Runner{o: o}, q: q, poke: make(chan struct{}, 1), idle: true, cpuIdle: 1,
-		started: started, startedWall: wall, unfolder: &unfold.Unfolder{Meta: o.Meta, Clock: o.Clock},
+		started: started, startedWall: wall,
 		triggers: make(map[string]fs.Trigger), held: make(map[string]bool),
 		underway: make(map[fs.InvocationID]*activeCall), schedules: make(map[string]script.Schedule),
 	}
@@ -398,7 +395,7 @@ func ruleOf(t *fs.Trigger) sched.Rule {
 	r := sched.Rule{
 		Batch: int(t.Batch), BatchWait: time.Duration(t.BatchWait), Settle: t.Settle > 0, Idle: t.Idle,
 		Watch: IsWatch(t.Name), Order: t.Order, Owner: t.Owner.UID, Limits: t.Limits, Version: t.Version,
-		CPU: t.Budget.CPU, Renames: unfold.ReportsRenames(t),
+		CPU: t.Budget.CPU,
 	}
 	if !t.Disabled && t.Version != "" && !IsMissing(t) {
 		r.Concurrency = max(1, int(t.Concurrency))
@@ -421,10 +418,6 @@ func (d *Dispatcher) next(ctx context.Context) *activeCall {
 			d.atHand--
 			d.cond.Signal() // pass the wakeup on
 			return nil
-		}
-		if inv, ok := d.q.PickFolder(); ok { // this needs no worker
-			d.unfoldLocked(ctx, inv)
-			continue
 		}
 		if free := d.capacityLocked(); d.exclusive == 0 && (!free.Full || free.Spare) {
 			if trigger, after, ok := d.q.NextRefill(); ok && !d.refilling {
@@ -483,13 +476,8 @@ func (d *Dispatcher) fetchLocked(ctx context.Context) {
 }
 
 // noteSeenLocked tells the queue when the invocations of a page were queued, as far as that is
-// known without trusting a wall clock, and tells the unfolder of the moves among them.
+// known without trusting a wall clock.
 func (d *Dispatcher) noteSeenLocked(page []fs.Invocation, now int64) {
-	for i := range page {
-		if t, known := d.triggers[page[i].Trigger]; !known || unfold.Concerns(&t) {
-			d.unfolder.Note(&page[i])
-		}
-	}
 	switch n := len(page); {
 	case n == 0:
 	case d.caughtUp:
@@ -525,24 +513,6 @@ func (d *Dispatcher) refillLocked(ctx context.Context, trigger string, after fs.
 	if d.q.Refill(trigger, after, page, through, d.cursor, d.now()) {
 		d.cond.Broadcast()
 	}
-}
-
-// unfoldLocked expands a moved folder into events for its files. It releases mu during the Tx.
-func (d *Dispatcher) unfoldLocked(ctx context.Context, inv fs.Invocation) {
-	noted := d.cursor
-	t := d.triggers[inv.Trigger]
-	d.mu.Unlock()
-	err := d.unfolder.Step(ctx, &t, &inv, noted)
-	// a conflict means it is no longer queued
-	failed := err != nil && ctx.Err() == nil && fs.KindOf(err) != fs.KindConflict
-	if failed {
-		d.o.Log.Warn("cannot queue the events for the files in a moved folder; retrying", "folder", inv.Event.Path,
-			"trigger", inv.Trigger, "err", err)
-		_ = fs.Sleep(ctx, time.Second)
-	}
-	d.mu.Lock()
-	d.q.FinishFolder(inv, failed, d.now())
-	d.cond.Signal()
 }
 
 // An activeCall is a call from its pick to its end, including its repetitions.

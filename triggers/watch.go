@@ -196,7 +196,7 @@ func (w *Watches) ready(list []fs.Invocation) (events []WatchEvent, again []fs.I
 	for i := range list {
 		id, e := list[i].ID, &list[i].Event
 		switch {
-		case e.Type == fs.EventFolder: // the dispatcher expands it into file events
+		case e.Type == fs.EventFolder: // the leader expands it into file events
 			continue
 		case e.Type == fs.EventArrive && w.writing(e.Ino):
 			continue

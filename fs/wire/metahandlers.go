@@ -70,6 +70,7 @@ func servePropose(ctx context.Context, m fs.Meta, r *request) error {
 	if len(r.d.B) > 0 { // see appendProposal
 		wait = fs.Wait(r.d.Uint())
 	}
+	tx.NoWait = len(r.d.B) > 0 && r.d.Uint() == 1
 	if err := r.malformed(); err != nil {
 		return err
 	}

@@ -48,6 +48,8 @@ type pendingTx = replay.Entry[replayResult]
 
 // replayResult is the response to a Tx that was replayed while its proposer was still waiting.
 type replayResult struct {
+	noWait bool // see fs.Tx; immutable
+	resent bool // an earlier copy may still reach the leader
 	done   bool
 	result fs.Result
 	err    error
@@ -109,15 +111,17 @@ func (s *metaSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 	o := s.track(tx)
 	pause := s.c.opts.Backoff
 	for retried := false; ; retried = true {
-		res, err := s.try(ctx, o, wait)
+		res, err := s.try(ctx, o, wait, retried)
 		// an earlier attempt may have been applied before the session ended
 		if retried && fs.KindOf(err) == fs.KindStale {
 			err = fs.E(op, fs.KindTimeout, "", err)
 		}
 		switch {
 		case err == nil:
-			s.ack(o, wait == fs.Committed || res.Committed)
-			return res, nil
+			if s.ack(o, wait == fs.Committed || res.Committed) {
+				return res, nil
+			}
+		case fs.KindOf(err) == fs.KindWouldBlock && !s.withdraw(o): // it must wait with this Seq
 		case ctx.Err() != nil && (retryable(err) || errors.Is(err, ctx.Err())):
 			s.drop(o)
 			return fs.Result{}, contextError(op, ctx)
@@ -136,17 +140,19 @@ func (s *metaSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 }
 
 // try proposes the Tx once, unless a replay during reconnection has already produced its result.
-func (s *metaSession) try(ctx context.Context, o *pendingTx, wait fs.Wait) (fs.Result, error) {
+func (s *metaSession) try(ctx context.Context, o *pendingTx, wait fs.Wait, retried bool) (fs.Result, error) {
 	cl := s.newCall("propose", mPropose)
 	defer cl.free()
 	s.mu.Lock()
 	done, res, err := o.State.done, o.State.result, o.State.err
 	o.State.done = false
+	o.State.resent = o.State.resent || retried
+	noWait := o.State.noWait && !o.State.resent
 	s.mu.Unlock()
 	if done && (err != nil || s.waitAtOldLeader(wait) == fs.Accepted) {
 		return res, err
 	}
-	cl.req = s.appendProposal(cl.req, o, wait)
+	cl.req = s.appendProposal(cl.req, o, wait, noWait)
 	cc, _, err := s.c.main.slots[0].conn(ctx)
 	if err == nil {
 		err = cc.do(ctx, cl)
@@ -162,12 +168,26 @@ func (s *metaSession) try(ctx context.Context, o *pendingTx, wait fs.Wait) (fs.R
 	return res, s.checkStale(err)
 }
 
+// withdraw drops a Tx that the leader has refused, unless another copy of it may still be applied.
+func (s *metaSession) withdraw(o *pendingTx) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !o.State.resent {
+		s.unconfirmed.Remove(o)
+	}
+	return !o.State.resent
+}
+
 // appendProposal encodes the request of mPropose. A leader of release 0.4.0 or earlier reads only
-// the stage before the Tx. Later ones prefer the stage after it.
-func (s *metaSession) appendProposal(b []byte, o *pendingTx, wait fs.Wait) []byte {
+// the stage before the Tx. Later ones prefer the stage after it. A last byte means fs.Tx.NoWait.
+func (s *metaSession) appendProposal(b []byte, o *pendingTx, wait fs.Wait, noWait bool) []byte {
 	b = fs.AppendUint(b, s.waitAtOldLeader(wait))
 	b = append(b, o.Tx...)
-	return fs.AppendUint(b, wait)
+	b = fs.AppendUint(b, wait)
+	if noWait {
+		b = append(b, 1)
+	}
+	return b
 }
 
 // waitAtOldLeader returns the stage that gives the guarantees of wait at any leader, however many
@@ -211,28 +231,34 @@ func (s *metaSession) track(tx *fs.Tx) *pendingTx {
 	}
 	s.seq = max(s.seq, tx.Seq)
 	o := replay.NewEntry[replayResult](tx)
+	o.State.noWait = tx.NoWait
 	s.unconfirmed.Add(o)
 	return o
 }
 
-// ack records that the Tx's success is being returned to the caller.
-func (s *metaSession) ack(o *pendingTx, committed bool) {
+// ack records that the Tx's success is being returned to the caller. It returns false if the Tx
+// must be proposed again instead.
+func (s *metaSession) ack(o *pendingTx, committed bool) bool {
 	if committed {
 		s.drop(o)
-		return
+		return true
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	rejected := o.State.done && o.State.err != nil // by a replay, since the response arrived
+	if rejected && fs.KindOf(o.State.err) == fs.KindWouldBlock {
+		return false
+	}
 	s.unconfirmed.Accept(o)
-	// it was replayed and rejected since the response arrived
-	if o.State.done && o.State.err != nil {
+	if rejected {
 		s.loseLocked(o, o.State.err)
-		return
+		return true
 	}
 	if n, bytes := s.unconfirmed.Accepted(); !s.confirming && (n >= confirmTxs || bytes >= confirmBytes) {
 		s.confirming = true
 		go s.confirmInBackground()
 	}
+	return true
 }
 
 func (s *metaSession) confirmInBackground() {
@@ -336,11 +362,11 @@ func (s *metaSession) replayOnce(ctx context.Context, cc *clientConn) (sawLoss b
 		list = list[len(step):]
 		accepted := false
 		for _, o := range step {
-			unconfirmed, acked := s.txState(o)
+			unconfirmed, acked := s.beginReplay(o)
 			if !unconfirmed {
 				continue
 			}
-			if err := s.replayOne(ctx, cc, o); err != nil {
+			if err := s.replayOne(ctx, cc, o, acked); err != nil {
 				return false, err
 			}
 			accepted = accepted || acked
@@ -359,21 +385,24 @@ func (s *metaSession) replayOnce(ctx context.Context, cc *clientConn) (sawLoss b
 	return false, nil
 }
 
-// txState reports whether the Tx is still unconfirmed, and whether it was accepted. A Tx leaves the
-// queue early if its caller gives up or an earlier Tx is lost.
-func (s *metaSession) txState(o *pendingTx) (unconfirmed, acked bool) {
+// beginReplay reports whether the Tx is still unconfirmed, and whether it was accepted. A Tx leaves
+// the queue early if its caller gives up or an earlier Tx is lost.
+func (s *metaSession) beginReplay(o *pendingTx) (unconfirmed, acked bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	o.State.resent = true
 	return slices.Contains(s.unconfirmed.Entries(), o), o.Accepted()
 }
 
 // replayBatch is how many Txs are replayed between Syncs.
 const replayBatch = 16
 
-func (s *metaSession) replayOne(ctx context.Context, cc *clientConn, o *pendingTx) error {
+// replayOne replays a Tx. Only an accepted one waits for a moved folder here, because that holds up
+// the connection.
+func (s *metaSession) replayOne(ctx context.Context, cc *clientConn, o *pendingTx, acked bool) error {
 	cl := s.newCall("propose", mPropose)
 	defer cl.free()
-	cl.req = s.appendProposal(cl.req, o, fs.Queued)
+	cl.req = s.appendProposal(cl.req, o, fs.Queued, !acked)
 	var res fs.Result
 	err := cc.do(ctx, cl)
 	if err == nil {
@@ -384,7 +413,9 @@ func (s *metaSession) replayOne(ctx context.Context, cc *clientConn, o *pendingT
 	if err != nil && uncertain(err) {
 		return err
 	}
-	s.replayed(o, res, err)
+	if !s.replayed(o, res, err) {
+		return s.replayOne(ctx, cc, o, true)
+	}
 	return nil
 }
 
@@ -405,15 +436,18 @@ func (s *metaSession) loseLocked(o *pendingTx, err error) {
 }
 
 // replayed records the response to a replayed Tx. If its caller is still waiting, the caller gets
-// the response. If it was already accepted and now fails, it is lost.
-func (s *metaSession) replayed(o *pendingTx, res fs.Result, err error) {
+// the response. If it was already accepted and now fails, it is lost, unless it only has to wait:
+// replayed then returns false.
+func (s *metaSession) replayed(o *pendingTx, res fs.Result, err error) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !o.Accepted() {
+	switch {
+	case !o.Accepted():
 		o.State.done, o.State.result, o.State.err = true, res, err
-		return
-	}
-	if err != nil {
+	case fs.KindOf(err) == fs.KindWouldBlock:
+		return false
+	case err != nil:
 		s.loseLocked(o, err)
 	}
+	return true
 }

@@ -30,6 +30,8 @@ type Effects struct {
 	Revised  bool        // it followed a rule that release 0.4.0 lacks; see txn.revised
 	KeptFor  fs.TxNum    // a named snapshot for which the Tx made before-images, or 0
 	Copied   int         // bytes of the before-images that it wrote
+
+	Folders []fs.Invocation // the folder events that it queued
 }
 
 // Machine applies Txs. Its caches are fully determined by the contents of the view, so it can be
@@ -43,6 +45,8 @@ type Machine struct {
 	Shared kv.Reader
 	// Replay is for the Txs in a log, which release 0.4.0 may have written; see txn.revised.
 	Replay bool
+	// Guard, if set, is asked about each Tx.
+	Guard Guard
 
 	stepExtents int // replaces the constant, in tests
 	triggers    matcher
@@ -193,6 +197,9 @@ func (t *txn) run() (res fs.Result, retried bool, err error) {
 		}
 	}
 	if err := t.recordUse(&res); err != nil {
+		return res, false, err
+	}
+	if err := t.guard(); err != nil {
 		return res, false, err
 	}
 	return res, false, t.finish(&res)

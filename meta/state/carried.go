@@ -50,7 +50,7 @@ func (t *txn) emitFolderMoved(dir *inode, before string) error {
 }
 
 // stepOf returns the step at which the Tx last changed a name, or 0 if it has not.
-func (t *txn) stepOf(at nameIn, _ *inode) int {
+func (t *txn) stepOf(at nameIn) int {
 	c := &t.carried
 	for ; c.indexed < len(t.entries); c.indexed++ {
 		changed := &t.entries[c.indexed]
@@ -59,23 +59,28 @@ func (t *txn) stepOf(at nameIn, _ *inode) int {
 	return c.steps[at]
 }
 
-// stepByBirth is what an expansion takes for stepOf in a file system without numbered Txs.
-func (t *txn) stepByBirth(_ nameIn, n *inode) int {
-	if n.Btime > t.tx.Time {
-		return math.MaxInt
+// skipArrivals returns a folder event with only renames if the Tx has moved the folder on. A folder
+// is expanded at its last path, where its files arrive with the last move.
+func (t *txn) skipArrivals(w *subscriber, e *event) (*event, error) {
+	now, err := t.path(e.n)
+	movedOn := now != "" && now != e.path
+	if err != nil || !movedOn || !w.followsFolder(&event{path: now, oldPath: e.oldPath}) || !t.revised() {
+		return e, err
 	}
-	return 0
+	renames := *e // other triggers share e
+	renames.since = math.MaxUint64
+	return &renames, nil
 }
 
 // movesOf returns how the Tx's moves of folders have changed the path of n's name at, oldest first.
-func (t *txn) movesOf(at nameIn, n *inode, stepOf func(nameIn, *inode) int) ([]folderMove, error) {
+func (t *txn) movesOf(at nameIn, n *inode, stepOf func(nameIn) int) ([]folderMove, error) {
 	if t.carried.moves == nil {
 		return nil, nil
 	}
 	var moves []folderMove
 	var between []*inode // the folders from at.dir down to the name
 	rest := at.name
-	inPlaceSince := stepOf(at, n)
+	inPlaceSince := stepOf(at)
 	for at.dir != fs.RootIno && len(between) < maxDepth {
 		dir, err := t.inode(at.dir)
 		if err != nil {
@@ -97,7 +102,7 @@ func (t *txn) movesOf(at nameIn, n *inode, stepOf func(nameIn, *inode) int) ([]f
 		}
 		at = nameIn{dir.Parent, dir.Name}
 		rest = dir.Name + "/" + rest
-		inPlaceSince = max(inPlaceSince, stepOf(at, dir))
+		inPlaceSince = max(inPlaceSince, stepOf(at))
 	}
 	return moves, nil
 }
@@ -135,7 +140,7 @@ func (t *txn) finishCarried() error {
 	}
 	for i, changed := range t.entries {
 		at := nameIn{changed.Parent, changed.Name}
-		if t.stepOf(at, nil) != i+1 {
+		if t.stepOf(at) != i+1 {
 			continue
 		}
 		e, ok, err := t.entry(at.dir, at.name)
@@ -161,7 +166,7 @@ func (t *txn) finishCarried() error {
 func (t *txn) pairArrivals() error {
 	stepOf := t.stepOf
 	if !t.isNumbered() {
-		stepOf = t.stepByBirth
+		stepOf = func(nameIn) int { return 0 } // the expansion reports all names
 	}
 	for i := range t.events {
 		e := &t.events[i]

@@ -101,6 +101,7 @@ func TestCallMovesFolderOn(t *testing.T) {
 	})
 }
 
+// A leader of release 0.5.0 lets that happen. Each move then has its arrival, at the last path.
 func TestFolderMovesOnBeforeItsExpansion(t *testing.T) {
 	d := newDesk(newHistoryWorld(t))
 	d.trigger("new", fs.EventArrive|fs.EventFolder, "/{in,later}/**/b")
@@ -108,6 +109,7 @@ func TestFolderMovesOnBeforeItsExpansion(t *testing.T) {
 	d.do(d.moveBox())
 	d.do(&fs.Rename{Parent: 1, Name: "in", NewParent: 1, NewName: "later"})
 	d.wantEvents(
+		"new arrive /later/box/deep/b < /desk/box/deep/b",
 		"new arrive /later/box/deep/b < /in/box/deep/b", "uncovered arrive /later/box/deep/b < /desk/box/deep/b",
 	)
 }

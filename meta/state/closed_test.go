@@ -72,7 +72,7 @@ func TestReopenedFolderAnnouncesWhatCameMeanwhile(t *testing.T) {
 	}
 }
 
-// The events of a disabled function are not expanded until it is enabled.
+// A leader of release 0.5.0 does not expand the events of a disabled function.
 func TestFolderClosesBeforeItsExpansion(t *testing.T) {
 	s := newShelf(t)
 	s.chmod(s.d, 0o700)

@@ -15,7 +15,7 @@
 //   - upgrade.go: building those indexes
 //   - access.go: permissions and ACLs
 //   - events.go, queue.go: events, triggers and their invocations
-//   - folders.go, carried.go, overtaken.go: the events of folders that move
+//   - folders.go, carried.go, guard.go: the events of folders that move
 //   - visible.go, closed.go: the events that a trigger's owner may see, and folders that open
 //   - service.go: sessions, ID allocation, chunk servers, placement groups, members and notes
 //   - openfiles.go: the files that mounts have open

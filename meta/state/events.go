@@ -138,13 +138,25 @@ func (t *txn) emitForLinks(typ fs.EventType, n *inode) error {
 			return err
 		}
 	}
-	if n.IsDir() || n.Nlink < 2 || !t.wants(typ) {
-		return t.emit(typ, n)
+	if n.Nlink == 0 || !t.wants(typ) {
+		return nil
+	}
+	return t.eachPath(n, maxEventLinks, func(p string) error { return t.addEvent(event{typ: typ, n: n, path: p}) })
+}
+
+// eachPath calls f with up to limit paths of an inode that has a name.
+func (t *txn) eachPath(n *inode, limit int, f func(path string) error) error {
+	if n.IsDir() || n.Nlink < 2 {
+		p, err := t.path(n)
+		if err != nil || p == "" {
+			return err
+		}
+		return f(p)
 	}
 	var names []nameIn
 	err := scan(t.v, key1(nil, tagBack, n.Ino), key1(nil, tagBack, n.Ino+1), false, func(k, _ []byte) (bool, error) {
 		names = append(names, nameOfBack(k))
-		return len(names) < maxEventLinks, nil
+		return len(names) < limit, nil
 	})
 	if err != nil {
 		return err
@@ -158,7 +170,7 @@ func (t *txn) emitForLinks(typ fs.EventType, n *inode) error {
 		if err != nil {
 			return err
 		}
-		if err := t.addEvent(event{typ: typ, n: n, path: below(p, at.name)}); err != nil {
+		if err := f(below(p, at.name)); err != nil {
 			return err
 		}
 	}
@@ -290,13 +302,7 @@ func (t *txn) queueEvents() error {
 	t.pairReplacements()
 	for i := range t.events {
 		for j := range t.m.triggers.list {
-			w, e := &t.m.triggers.list[j], &t.events[i]
-			if e.typ == fs.EventFolder {
-				if err := t.noteFolderEvent(w, e); err != nil {
-					return err
-				}
-			}
-			if err := t.offer(w, e); err != nil {
+			if err := t.offer(&t.m.triggers.list[j], &t.events[i]); err != nil {
 				return err
 			}
 		}
@@ -319,14 +325,12 @@ func (t *txn) offer(w *subscriber, e *event) error {
 	if err != nil || e == nil {
 		return err
 	}
-	if e.typ != fs.EventFolder {
-		return t.enqueue(w, e)
+	if e.typ == fs.EventFolder {
+		if e, err = t.skipArrivals(w, e); err != nil {
+			return err
+		}
 	}
-	folder := *e // other triggers share e
-	if err := t.overtake(w, &folder, e.path); err != nil {
-		return err
-	}
-	return t.enqueue(w, &folder)
+	return t.enqueue(w, e)
 }
 
 // undoesCallOf reports whether the Tx undoes one of the trigger's calls.

@@ -14,10 +14,9 @@ import (
 // invocation for each subfolder among them, and one for the remaining entries. The expansion is
 // thus incremental, happens exactly once, and resumes after a restart.
 //
-// It reports the names that are older than the move; later ones have events of their own. Entries
-// record the Tx that wrote them once history has been started. Until then, the age of the inode
-// stands in, and package triggers/internal/unfold steps over the names that were moved in later.
-// If the folder itself moves on, see overtaken.go.
+// The leader lets no other Tx change the folder meanwhile (guard.go). If Txs are numbered, the
+// expansion leaves out the names that the move's own Tx has written (carried.go), and those that a
+// leader of an earlier release has let in since.
 
 // watchesBelow reports whether a rule for folder events may match a file below one of the paths.
 func (w *subscriber) watchesBelow(paths ...string) bool {
@@ -124,15 +123,6 @@ func (t *txn) unfoldFor(w *subscriber, of *fs.Event, limit int) error {
 	if err := t.lowerMarks(w, rest.withItself(), of.Since); err != nil {
 		return err
 	}
-	woken, err := t.wokenSince(w)
-	if err != nil {
-		return err
-	}
-	if woken != 0 && woken <= of.Until {
-		if err := t.overtake(w, &rest, of.Path); err != nil {
-			return err
-		}
-	}
 	list, err := names(t.v, dir.Ino, of.After, limit)
 	if err != nil {
 		return err
@@ -167,7 +157,7 @@ func (t *txn) unfoldEntry(w *subscriber, folder *event, entry *fs.Dirent) error 
 	if named < folder.since { // otherwise all that is below the name is new here
 		e.since = folder.since
 	}
-	types := typesOwed(w, &e, named)
+	types := t.typesOwed(w, &e, named)
 	if len(types) == 0 {
 		return nil
 	}
@@ -184,10 +174,10 @@ func (t *txn) unfoldEntry(w *subscriber, folder *event, entry *fs.Dirent) error 
 
 // typesOwed returns the types of the events that an expansion has for an entry, which the Tx named
 // has written.
-func typesOwed(w *subscriber, e *event, named fs.TxNum) []fs.EventType {
+func (t *txn) typesOwed(w *subscriber, e *event, named fs.TxNum) []fs.EventType {
 	of, n := e.moved, e.n
 	switch {
-	case of.Until == 0 && n.Btime > of.Time: // created after the move
+	case of.Until == 0 && n.Btime > of.Time && !t.revised(): // created later, by the clocks
 		return nil
 	case of.Until != 0 && named >= of.Until:
 		// The name has events of its own. Those of a folder do not always extend to its contents.

@@ -47,7 +47,7 @@ func (w *world) queued1(after *fs.InvocationID) string {
 // that subscribe to folder moves.
 func TestMovedFolder(t *testing.T) {
 	for _, entries := range []uint32{1, 2, 100} {
-		w := newWorld(t)
+		w := newHistoryWorld(t)
 		a := w.mkdir(1, "a")
 		deep := w.mkdir(a, "deep")
 		w.file(a, "1.jpg")

@@ -279,6 +279,9 @@ func (t *txn) dropTrigger(op *fs.DropTrigger) error {
 func (t *txn) putInvocation(tag byte, inv *fs.Invocation) {
 	t.set(key1(t.key[:0], tag, inv.ID), inv.Append(t.buf[:0]))
 	t.set(keyOf(t.key[:0], tag, inv.Trigger, inv.ID), nil)
+	if tag == tagInvocation && inv.Event.Type == fs.EventFolder {
+		t.eff.Folders = append(t.eff.Folders, *inv)
+	}
 }
 
 // deleteInvocation undoes putInvocation.
@@ -351,6 +354,8 @@ func (t *txn) fail(op *fs.Fail) error {
 // requeue retries dead letters or, with Drop, deletes invocations. A dead letter whose trigger no
 // longer exists can only be deleted.
 func (t *txn) requeue(op *fs.Requeue, r *fs.OpResult) error {
+	// Even if an expansion has replaced all of the IDs, the caller must then see what it has queued.
+	t.eff.Unqueued = t.eff.Unqueued || op.Drop || op.To != ""
 	if op.To != "" {
 		return t.reassign(op, r)
 	}
@@ -375,7 +380,6 @@ func (t *txn) requeue(op *fs.Requeue, r *fs.OpResult) error {
 		r.ID++
 		t.deleteInvocation(tag, &inv)
 		if tag == tagInvocation {
-			t.eff.Unqueued = true
 			if err := t.endDebounce(&inv); err != nil {
 				return err
 			}
@@ -394,6 +398,10 @@ func (t *txn) requeue(op *fs.Requeue, r *fs.OpResult) error {
 		s.Backlog++
 		t.eff.Queued++
 		inv.Attempt, inv.RetryAt, inv.Dead = 0, 0, false
+		if inv.Event.Type == fs.EventFolder && t.revised() { // a new leader looks only at recent IDs
+			inv.ID = t.c.NextInvocation
+			t.c.NextInvocation++
+		}
 		t.putInvocation(tagInvocation, &inv)
 		n, err := t.fileOf(&inv.Event)
 		if err == nil {
@@ -453,7 +461,6 @@ func (t *txn) reassignOne(tag byte, inv *fs.Invocation, to *stats) error {
 		t.putInvocation(tag, inv)
 		return nil
 	}
-	t.eff.Unqueued = true
 	if err := t.endDebounce(inv); err != nil {
 		return err
 	}

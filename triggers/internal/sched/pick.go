@@ -174,35 +174,3 @@ func (q *Queue) finish(call, again []fs.Invocation, cpu, now int64) {
 		q.put(inv, due, now)
 	}
 }
-
-// PickFolder returns a moved folder to expand into file events, one folder at a time. It waits
-// while the trigger has enough work, so that a large folder does not flood the queue, unless the
-// trigger has Rule.Renames. The caller must call FinishFolder.
-func (q *Queue) PickFolder() (fs.Invocation, bool) {
-	if q.expanding {
-		return fs.Invocation{}, false
-	}
-	i := slices.IndexFunc(q.folders, func(inv fs.Invocation) bool {
-		l := q.lane(inv.Trigger)
-		r := q.rules[inv.Trigger]
-		return r.Watch || r.Renames || r.Concurrency > 0 && 2*len(l.items) < q.window(l)
-	})
-	if i < 0 {
-		return fs.Invocation{}, false
-	}
-	inv := q.folders[i]
-	q.folders = slices.Delete(q.folders, i, i+1)
-	q.lane(inv.Trigger).held--
-	q.expanding = true
-	return inv, true
-}
-
-// FinishFolder ends the expansion of a folder that PickFolder returned. If it failed, the folder is
-// queued again.
-func (q *Queue) FinishFolder(inv fs.Invocation, failed bool, now int64) {
-	q.expanding = false
-	delete(q.known, inv.ID)
-	if failed {
-		q.Offer(inv, now)
-	}
-}

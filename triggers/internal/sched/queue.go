@@ -44,8 +44,6 @@ type Queue struct {
 	reads     int                          // metadata reads in flight
 	busy      map[orderKey]fs.InvocationID // holder of each key: running, or awaiting a retry
 	rules     map[string]Rule              // by trigger
-	folders   []fs.Invocation              // moved folders awaiting expansion
-	expanding bool                         // a folder is being expanded
 	open      map[fs.Ino][]fs.Invocation   // arrivals of files that are still open for writing
 	writing   func(fs.Ino) bool            // nil: never
 	openCount atomic.Int32                 // invocations in open; read without the lock
@@ -65,18 +63,15 @@ type Rule struct {
 	Concurrency int // concurrent calls; 0: paused
 	Batch       int // most events per call; 0: no batching
 	BatchWait   time.Duration
-	// Renames is set if it wants the old path of each file in a moved folder. Such a folder must not
-	// wait for its turn, because a file that leaves it before the expansion gets no such event.
-	Renames  bool
-	Settle   bool // debounce first attempts until their file is quiet
-	Idle     bool
-	Watch    bool // a watch: its client reads the events from the metadata
-	Order    fs.Order
-	Owner    uint32
-	Limits   []fs.Limit
-	Version  string
-	CPU      int64 // CPU budget of a call, ns; 0: none
-	Programs bool  // it runs programs, which only some nodes may have
+	Settle      bool // debounce first attempts until their file is quiet
+	Idle        bool
+	Watch       bool // a watch: its client reads the events from the metadata
+	Order       fs.Order
+	Owner       uint32
+	Limits      []fs.Limit
+	Version     string
+	CPU         int64 // CPU budget of a call, ns; 0: none
+	Programs    bool  // it runs programs, which only some nodes may have
 }
 
 // A lane is one trigger's invocations in memory.
@@ -183,11 +178,6 @@ func (q *Queue) add(inv fs.Invocation, now int64) {
 // put makes an invocation ready at the time due.
 func (q *Queue) put(inv fs.Invocation, due, now int64) {
 	l := q.lane(inv.Trigger)
-	if inv.Event.Type == fs.EventFolder {
-		l.held++
-		q.folders = append(q.folders, inv)
-		return
-	}
 	if due > now {
 		q.delay(l, inv, due)
 		return
@@ -286,12 +276,6 @@ func (q *Queue) drop(trigger string) {
 			delete(q.open, ino)
 		}
 	}
-	q.folders = slices.DeleteFunc(q.folders, func(inv fs.Invocation) bool {
-		if inv.Trigger == trigger {
-			gone = append(gone, inv)
-		}
-		return inv.Trigger == trigger
-	})
 	for _, inv := range gone {
 		delete(q.known, inv.ID)
 		q.yield(&inv)

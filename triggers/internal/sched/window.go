@@ -1,7 +1,6 @@
 package sched
 
 import (
-	"slices"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -28,22 +27,18 @@ func (q *Queue) emptiest() *lane {
 	return best
 }
 
-// maxFolders bounds the moved folders that are in memory although their windows are full.
-const maxFolders = 1 << 16
-
-// isUrgent reports whether an invocation is added even if its window is full; see Rule.Renames.
-func (q *Queue) isUrgent(inv *fs.Invocation) bool {
-	return inv.Event.Type == fs.EventFolder && q.rules[inv.Trigger].Renames && len(q.folders) < maxFolders
+// isCall reports whether an invocation is for a function. A watch's client reads its own, and the
+// leader expands folders.
+func (q *Queue) isCall(inv *fs.Invocation) bool {
+	return !q.rules[inv.Trigger].Watch && inv.Event.Type != fs.EventFolder
 }
 
 // Offer adds an invocation that was read from the metadata, if it is new and its window has room.
 func (q *Queue) Offer(inv fs.Invocation, now int64) {
 	l := q.lane(inv.Trigger)
 	switch {
-	case q.rules[inv.Trigger].Watch && inv.Event.Type != fs.EventFolder:
+	case !q.isCall(&inv):
 	case q.known[inv.ID] || now < q.ended[inv.ID]:
-	case q.isUrgent(&inv):
-		q.add(inv, now)
 	case l.skipped != 0 && inv.ID >= l.skipped:
 	case !q.room(l):
 		l.skipped = inv.ID
@@ -56,7 +51,7 @@ func (q *Queue) Offer(inv fs.Invocation, now int64) {
 // lane has caught up when through reaches cursor.
 func (q *Queue) refill(l *lane, page []fs.Invocation, through, cursor fs.InvocationID, now int64) {
 	for _, inv := range page {
-		if !q.known[inv.ID] && now >= q.ended[inv.ID] && (!q.rules[l.trigger].Watch || inv.Event.Type == fs.EventFolder) {
+		if !q.known[inv.ID] && now >= q.ended[inv.ID] && q.isCall(&inv) {
 			if !q.room(l) {
 				l.skipped = inv.ID
 				return
@@ -103,18 +98,9 @@ func (q *Queue) BeginRead() { q.reads++ }
 func (q *Queue) EndRead() { q.reads-- }
 
 // Reload discards a trigger's waiting invocations, so that they are read from the metadata again.
-// Its urgent folders stay, because a refill reads no further than the window. If one of them has
-// left the metadata, its expansion finds that out.
 func (q *Queue) Reload(trigger string) {
-	folders := slices.Clone(q.folders)
 	q.drop(trigger)
 	q.Rewind(trigger)
-	for _, inv := range folders {
-		if inv.Trigger == trigger && q.rules[trigger].Renames {
-			q.known[inv.ID] = true
-			q.put(inv, 0, 0)
-		}
-	}
 }
 
 // Rewind makes the next refill read all of a trigger's waiting invocations again.

@@ -92,6 +92,11 @@ func Keep(ctx context.Context, s fs.Meta, m *kept.Memory, files Files) (fs.Meta,
 
 // Propose implements fs.Meta.
 func (k *keptSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+	return untilAdmitted(ctx, tx, func() (fs.Result, error) { return k.proposeRecorded(ctx, tx, wait) })
+}
+
+// proposeRecorded makes one attempt of Propose, during which the Tx is in the journal.
+func (k *keptSession) proposeRecorded(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
 	note, earlier := NoteOf(ctx), k.journal.mark()
 	var r *txRecord
 	res, err := k.propose(ctx, tx, wait, func(s fs.Meta) (err error) {

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -9,10 +10,32 @@ import (
 // Propose implements fs.Meta. It proposes a Tx in a new session only after KindStale, which
 // guarantees that the old session did not apply it.
 func (r *reconnecting) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
-	return r.propose(ctx, tx, wait, func(fs.Meta) error { return nil })
+	return untilAdmitted(ctx, tx, func() (fs.Result, error) {
+		return r.propose(ctx, tx, wait, func(fs.Meta) error { return nil })
+	})
 }
 
-// propose is Propose, and calls prepare before each attempt.
+// maxAdmitPause is the longest pause between the attempts of untilAdmitted.
+const maxAdmitPause = 100 * time.Millisecond
+
+// untilAdmitted proposes a Tx again, with a new Seq, while it would overtake a moved folder. If it
+// waited at the leader, its Seq would stop the session's other Txs at the end of the window.
+func untilAdmitted(ctx context.Context, tx *fs.Tx, propose func() (fs.Result, error)) (fs.Result, error) {
+	for pause := time.Millisecond; ; pause = min(2*pause, maxAdmitPause) {
+		res, err := propose()
+		tx.NoWait = false
+		if fs.KindOf(err) != fs.KindWouldBlock {
+			return res, err
+		}
+
+		tx.Seq = 0
+		if ended := fs.Sleep(ctx, pause); ended != nil {
+			return res, fs.E("propose", fs.KindOf(ended), "", err)
+		}
+	}
+}
+
+// propose makes one attempt of Propose, and calls prepare before each request.
 func (r *reconnecting) propose(
 	ctx context.Context, tx *fs.Tx, wait fs.Wait, prepare func(fs.Meta) error,
 ) (fs.Result, error) {
@@ -24,6 +47,7 @@ func (r *reconnecting) propose(
 		if tx.Session != s.Session() {
 			tx.Session, tx.Seq = 0, 0
 		}
+		tx.NoWait = tx.Seq == 0 // otherwise an earlier attempt may still be applied
 		if err := prepare(s); err != nil {
 			return fs.Result{}, err
 		}

@@ -1,4 +1,4 @@
-package unfold
+package meta
 
 import (
 	"fmt"
@@ -11,28 +11,23 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/meta"
 )
 
-// A model takes random steps in a file system with one trigger, and in a tree of its own. It stands
-// in for the dispatcher, and expands folder events whenever a test asks, in any order.
+// A model takes random steps in a file system with one trigger, and in a tree of its own.
 type model struct {
 	t     *testing.T
 	rng   *rand.Rand
-	meta  fs.Meta
-	u     *Unfolder
-	f     fs.Trigger
+	site  *site
 	now   int64
-	ino   fs.Ino
-	tree  map[string]*node // by path
+	tree  map[string]*modelNode // by path
 	steps []string
 
-	noted   fs.InvocationID
-	folders []fs.Invocation // not yet expanded
-	events  []fs.Event      // those that the function would get
+	noted  fs.InvocationID
+	events []fs.Event // those that the function would get
+	before int        // how many of them precede the last Tx
 }
 
-type node struct {
+type modelNode struct {
 	ino         fs.Ino
 	dir, closed bool
 	carried     bool // it has moved with a folder
@@ -41,27 +36,10 @@ type node struct {
 const top = "/top"
 
 func newModel(t *testing.T, rng *rand.Rand, history bool, types fs.EventType) *model {
-	m := &model{t: t, rng: rng, tree: map[string]*node{"/": {ino: fs.RootIno, dir: true}}}
-	n, err := meta.Memory(meta.Options{History: history})
-	m.must(err)
-	t.Cleanup(func() { m.must(n.Close()) })
-	m.meta, err = n.OpenSession(t.Context(), "test")
-	m.must(err)
-	m.u = &Unfolder{Meta: m.meta, Clock: m.clock}
-	m.ino = fs.Ino(m.do(nil, &fs.Alloc{Inos: 1 << 20}).Ops[0].ID)
-	m.f = fs.Trigger{
-		Name: "f", Version: "v", Disabled: true, Owner: fs.Cred{UID: 7, GID: 7},
-		On: []fs.Match{{Events: types, Globs: []string{top + "/**"}}},
-	}
-	m.do(nil, &fs.PutTrigger{Trigger: m.f, Source: []byte("no script")})
+	m := &model{t: t, rng: rng, site: memorySite(t, rng, Options{History: history, holdFolders: true})}
+	m.tree = map[string]*modelNode{"/": {ino: fs.RootIno, dir: true}}
+	m.site.subscribe("f", types, top)
 	return m
-}
-
-func (m *model) must(err error) {
-	m.t.Helper()
-	if err != nil {
-		m.fail("%v", err)
-	}
 }
 
 func (m *model) fail(format string, args ...any) {
@@ -79,35 +57,32 @@ func (m *model) clock() int64 {
 	return m.now
 }
 
-func (m *model) do(chain []string, ops ...fs.Op) fs.Result {
+func (m *model) do(chain []string, ops ...fs.Op) {
 	m.t.Helper()
-	res, err := m.meta.Propose(m.t.Context(), &fs.Tx{Time: m.clock(), Chain: chain, Ops: ops}, fs.Committed)
-	m.must(err)
-	return res
-}
-
-// expand takes up to limit steps of expansion.
-func (m *model) expand(limit int) {
-	m.t.Helper()
-	for ; ; limit-- {
-		list, err := m.meta.Waiting(m.t.Context(), "f", m.noted, 1<<20, false)
-		m.must(err)
-		for _, inv := range list {
-			m.u.Note(&inv)
-			m.noted = inv.ID
-			if inv.Event.Type == fs.EventFolder {
-				m.folders = append(m.folders, inv)
-			} else {
-				m.events = append(m.events, inv.Event)
-			}
-		}
-		if limit == 0 || len(m.folders) == 0 {
+	for m.expand(0); ; m.expand(1) {
+		m.before = len(m.events)
+		_, err := m.site.try(chain, ops...)
+		if err == nil {
 			return
 		}
-		i := m.rng.IntN(len(m.folders))
-		m.steps = append(m.steps, "expand "+m.folders[i].Event.Path)
-		m.must(m.u.Step(m.t.Context(), &m.f, &m.folders[i], m.noted))
-		m.folders = slices.Delete(m.folders, i, i+1)
+		if fs.KindOf(err) != fs.KindWouldBlock {
+			m.fail("%v", err)
+		}
+	}
+}
+
+// expand takes up to limit steps of expansion, and collects the new events.
+func (m *model) expand(limit int) {
+	m.t.Helper()
+	for ; limit != 0 && m.site.step(); limit-- {
+		m.steps = append(m.steps, "step")
+	}
+
+	for _, inv := range m.site.queued() {
+		if inv.ID > m.noted && !isFolderEvent(inv) {
+			m.noted = inv.ID
+			m.events = append(m.events, inv.Event)
+		}
 	}
 }
 
@@ -130,7 +105,7 @@ func (m *model) paths(dir string) []string {
 	})
 }
 
-func (m *model) pick(want func(p string, n *node) bool) string {
+func (m *model) pick(want func(p string, n *modelNode) bool) string {
 	list := slices.DeleteFunc(m.paths(top), func(p string) bool { return !want(p, m.tree[p]) })
 	if len(list) == 0 {
 		return ""
@@ -138,15 +113,15 @@ func (m *model) pick(want func(p string, n *node) bool) string {
 	return list[m.rng.IntN(len(list))]
 }
 
-func isDir(_ string, n *node) bool  { return n.dir }
-func isFile(_ string, n *node) bool { return !n.dir }
+func isDir(_ string, n *modelNode) bool  { return n.dir }
+func isFile(_ string, n *modelNode) bool { return !n.dir }
 
 func (m *model) parent(p string) fs.Ino { return m.tree[path.Dir(p)].ino }
 
 func (m *model) create(p string, dir bool) []fs.Op {
-	m.ino++
-	m.tree[p] = &node{ino: m.ino, dir: dir}
-	op := &fs.Create{Parent: m.parent(p), Name: path.Base(p), Ino: m.ino, Mode: fs.ModeRegular | 0o644}
+	m.site.ino++
+	m.tree[p] = &modelNode{ino: m.site.ino, dir: dir}
+	op := &fs.Create{Parent: m.parent(p), Name: path.Base(p), Ino: m.site.ino, Mode: fs.ModeRegular | 0o644}
 	if dir {
 		m.steps = append(m.steps, "mkdir "+p)
 		op.Mode = fs.ModeDir | 0o755
@@ -199,10 +174,10 @@ func (m *model) fill() {
 
 // change makes one random change to the model's tree, and returns its operations.
 func (m *model) change() []fs.Op {
-	belowTop := func(p string, _ *node) bool { return p != top }
+	belowTop := func(p string, _ *modelNode) bool { return p != top }
 	p := m.pick(belowTop)
 	if m.rng.IntN(2) == 0 {
-		p = m.pick(func(p string, n *node) bool { return p != top && n.dir })
+		p = m.pick(func(p string, n *modelNode) bool { return p != top && n.dir })
 	}
 	switch kind := m.rng.IntN(8); {
 	case p == "" || kind < 2:
@@ -212,7 +187,7 @@ func (m *model) change() []fs.Op {
 	case kind == 3 && m.pick(isFile) != "":
 		return m.write(m.pick(isFile))
 	}
-	outside := func(to string, n *node) bool { return n.dir && to != p && !strings.HasPrefix(to, p+"/") }
+	outside := func(to string, n *modelNode) bool { return n.dir && to != p && !strings.HasPrefix(to, p+"/") }
 	return m.move(p, m.newPath(m.pick(outside)))
 }
 
@@ -321,8 +296,8 @@ func TestRandomMoves(t *testing.T) {
 			before := m.files()
 			var last []fs.Op
 			for range 6 {
-				from := m.pick(func(p string, n *node) bool { return p != top && n.dir })
-				outside := func(to string, n *node) bool { return n.dir && !strings.HasPrefix(to+"/", from+"/") }
+				from := m.pick(func(p string, n *modelNode) bool { return p != top && n.dir })
+				outside := func(to string, n *modelNode) bool { return n.dir && !strings.HasPrefix(to+"/", from+"/") }
 				last = append(last, m.move(from, m.newPath(m.pick(outside)))...)
 				if rng.IntN(3) > 0 {
 					m.steps = append(m.steps, "commit")
@@ -406,12 +381,12 @@ func TestRandomClosings(t *testing.T) {
 					m.chmod(p, !m.tree[p].closed)
 				} else {
 					ops := m.change()
+					m.do(nil, ops...)
 					for _, op := range ops {
 						if c, ok := op.(*fs.Commit); ok {
-							written[c.Ino] = len(m.events)
+							written[c.Ino] = m.before
 						}
 					}
-					m.do(nil, ops...)
 				}
 				m.expand(rng.IntN(3) * rng.IntN(2))
 			}
