@@ -17,9 +17,6 @@ func (n *Node) startBackground() {
 	n.every(func() time.Duration { return 20 * n.opts.SessionTTL }, n.closeSuspended)
 	n.every(func() time.Duration { return time.Minute }, n.resumeQuotas)
 	n.every(func() time.Duration { return 10 * time.Second }, n.resumeUpgrade)
-	n.every(func() time.Duration { return time.Minute }, func(ctx context.Context) {
-		_ = n.noteUnfolded(ctx, unfoldedLag) // an old note only makes the next leader read more
-	})
 	n.background.Go(func() { n.reaper.Run(n.ctx) })
 	n.background.Go(func() { n.collector.Run(n.ctx) })
 	n.background.Go(func() { n.keeper.Run(n.ctx) })

@@ -2,7 +2,6 @@ package meta
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -136,7 +135,6 @@ func (w *twins) run() {
 
 func (w *twins) elect() {
 	w.t.Log("election")
-	_ = w.cluster.leader().noteUnfolded(context.Background(), 0) // it fails if the term has ended
 	before, _ := w.cluster.leader().Term()
 	for now := before; now == before; now, _ = w.cluster.leader().Term() {
 		w.cluster.leader().HandOver()

@@ -41,6 +41,7 @@ type proposer struct {
 	views readViews
 
 	expansions []*expansion  // see unfold.go
+	unfolded   waitQueue     // one has ended or failed
 	queued     int           // invocations queued since a step has waited for its commit
 	unfoldTurn chan struct{} // holds a token during a step; immutable
 
@@ -220,7 +221,7 @@ func (p *proposer) end(cause error) {
 		x.events = nil
 	}
 	p.expansions = nil
-	p.n.unfolded.wake()
+	p.unfolded.wake()
 	views := p.views.reset()
 	close(p.room)
 	p.room = make(chan struct{})

@@ -18,14 +18,10 @@ import (
 // whoever waits cannot hold it up. While it fails, as on a full disk, the Txs that would wait fail
 // too. A Tx that waits is not logged, and holds no lock.
 
-const (
-	// unfoldEntries is the size of a step. It blocks other writers for a few milliseconds.
-	unfoldEntries = 128
-	// unfoldedNote holds an invocation ID below which no folder event is pending, so that a new
-	// leader need not read a long queue. It is raised once it is unfoldedLag behind.
-	unfoldedNote = "unfolded"
-	unfoldedLag  = 10_000
-)
+// unfoldEntries is the size of a step. It blocks other writers for a few milliseconds.
+const unfoldEntries = 128
+
+var errUnfolding = fs.Errorf("unfold", fs.KindWouldBlock, "", "the files of a moved folder are getting their events")
 
 // An expansion is the folder events that one Tx has queued, or that a new leader has found. The
 // proposer's lock guards it.
@@ -33,20 +29,14 @@ type expansion struct {
 	paths  []string        // see state.FolderPaths
 	events []fs.Invocation // the next one last; empty when it is over
 	step   *fs.Tx          // the last one proposed
-	err    error           // why that failed
+	err    error           // for Txs that would overtake it: errUnfolding, unless that step failed
 }
 
-// guardLocked is the state.Guard of the expansions. Errors: KindWouldBlock, those of a step.
-func (p *proposer) guardLocked(path string, deep bool) error {
+// guardLocked is the state.Machine.Guard of the expansions.
+func (p *proposer) guardLocked(changes func(folder string) bool) error {
 	for _, x := range p.expansions {
-		for _, folder := range x.paths {
-			if !state.Overlaps(path, deep, folder) {
-				continue
-			}
-			if x.err != nil {
-				return fs.Errorf("", fs.KindOf(x.err), folder, "its files must get their events first: %w", x.err)
-			}
-			return fs.Errorf("", fs.KindWouldBlock, folder, "its files are getting their events")
+		if slices.ContainsFunc(x.paths, changes) {
+			return fs.E("propose", fs.KindOf(x.err), "", x.err)
 		}
 	}
 	return nil
@@ -73,7 +63,7 @@ func (p *proposer) expandLocked(tx *fs.Tx, events []fs.Invocation, r kv.Reader) 
 		return err
 	}
 
-	x := &expansion{paths: paths, events: slices.Clone(events)}
+	x := &expansion{paths: paths, events: slices.Clone(events), err: errUnfolding}
 	slices.Reverse(x.events)
 	p.expansions = append(p.expansions, x)
 	if !p.n.opts.holdFolders {
@@ -84,33 +74,25 @@ func (p *proposer) expandLocked(tx *fs.Tx, events []fs.Invocation, r kv.Reader) 
 
 // advanceLocked replaces the next event by those that its step has queued.
 func (p *proposer) advanceLocked(x *expansion, events []fs.Invocation) {
-	x.events, x.err = x.events[:len(x.events)-1], nil
+	x.events, x.err = x.events[:len(x.events)-1], errUnfolding
 	for _, inv := range slices.Backward(events) {
 		x.events = append(x.events, inv)
 	}
 	if len(x.events) == 0 {
 		p.expansions = slices.DeleteFunc(p.expansions, func(other *expansion) bool { return other == x })
-		p.n.unfolded.wake()
+		p.unfolded.wake()
 	}
 }
 
 // expand takes the steps of an expansion, in turns with the others.
 func (n *Node) expand(x *expansion) {
-	for more, logged := true, false; more && n.ctx.Err() == nil; {
-		var err error
+	for {
 		n.proposer.unfoldTurn <- struct{}{}
-		more, err = n.unfold(n.ctx, x, unfoldEntries)
+		more, err := n.unfold(n.ctx, x, unfoldEntries)
 		<-n.proposer.unfoldTurn
-		if err == nil || !more {
-			continue
+		if !more || err != nil && fs.Sleep(n.ctx, time.Second) != nil {
+			return
 		}
-
-		if !logged {
-			n.opts.Logger.Warn("cannot queue the events for the files in a moved folder; retrying",
-				"folders", x.paths[:min(len(x.paths), 2)], "err", err)
-			logged = true
-		}
-		more = fs.Sleep(n.ctx, time.Second) == nil
 	}
 }
 
@@ -122,7 +104,7 @@ func (n *Node) unfold(ctx context.Context, x *expansion, entries uint32) (more b
 		p.Unlock()
 		return false, nil
 	}
-	next := &x.events[len(x.events)-1]
+	next := x.events[len(x.events)-1]
 	x.step = &fs.Tx{Chain: next.Event.Chain, Ops: []fs.Op{&fs.Unfold{ID: next.ID, Entries: entries}}}
 	// A step is small in the log however much it writes, so Options.Queue does not slow it down.
 	wait := fs.Accepted
@@ -141,64 +123,12 @@ func (n *Node) unfold(ctx context.Context, x *expansion, entries uint32) (more b
 		p.advanceLocked(x, nil)
 		err = nil
 	default:
-		x.err = err
-		n.unfolded.wake()
+		if x.err == errUnfolding {
+			n.opts.Logger.Warn("cannot queue the events for the files in a moved folder; retrying",
+				"folder", next.Event.Path, "trigger", next.Trigger, "err", err)
+		}
+		x.err = fs.Errorf("unfold", fs.KindOf(err), next.Event.Path, "its files must get their events first: %w", err)
+		p.unfolded.wake()
 	}
 	return len(x.events) > 0, err
-}
-
-// submitInOrder is proposer.submit, except that a Tx waits for the expansions that it would
-// overtake, unless it has NoWait.
-func (n *Node) submitInOrder(ctx context.Context, svc *service, tx *fs.Tx, urgent bool) (receipt, error) {
-	var ended <-chan struct{}
-	for {
-		rc, err := n.proposer.submit(svc, tx, urgent)
-		if fs.KindOf(err) != fs.KindWouldBlock || tx.NoWait {
-			return rc, err
-		}
-		n.proposer.writeDirect(rc.write, false)
-
-		if ended != nil { // otherwise the expansion may have ended since the attempt
-			select {
-			case <-ended:
-			case <-ctx.Done():
-				return receipt{}, fs.E("propose", fs.KindOf(ctx.Err()), "", err)
-			}
-		}
-		ended = n.unfolded.wait()
-	}
-}
-
-// unfinishedFolders returns the folder events that earlier leaders of any release have left.
-func unfinishedFolders(r kv.Reader) ([]fs.Invocation, error) {
-	note, err := state.Note(r, unfoldedNote)
-	if err != nil {
-		return nil, err
-	}
-	return state.FolderEvents(r, fs.InvocationID((&fs.Decoder{B: note}).Uint()))
-}
-
-// noteUnfolded raises unfoldedNote by at least lag, if no folder event is pending.
-func (n *Node) noteUnfolded(ctx context.Context, lag uint64) error {
-	term, err := n.Term()
-	if err != nil {
-		return err
-	}
-	c, err := readInTerm(term, state.GetCounters)
-	if err != nil {
-		return err
-	}
-	old, err := term.Note(unfoldedNote)
-	if err != nil {
-		return err
-	}
-
-	n.proposer.Lock()
-	pending := len(n.proposer.expansions) > 0
-	n.proposer.Unlock()
-	if pending || uint64(c.NextInvocation) < (&fs.Decoder{B: old}).Uint()+lag {
-		return nil
-	}
-	note := &fs.PutNote{Name: unfoldedNote, Old: old, Value: fs.AppendUint(nil, c.NextInvocation)}
-	return term.Commit(ctx, note, onlyInTerm(term.number))
 }

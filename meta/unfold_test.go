@@ -170,16 +170,11 @@ func TestRestartFindsFolderBehindBacklog(t *testing.T) {
 	s := &site{t: t, rng: testkit.Rand(t), leader: c.leader, do: c.client("test").do}
 	s.reserve()
 	s.fillDesk()
-	s.newFile("/earlier", 1)
-	note := func() {
-		if err := c.leader().noteUnfolded(t.Context(), 0); err != nil {
-			t.Fatal(err)
-		}
-	}
-	note()
+	const backlog = 5000 // enough for the leader to note how far the queue has no folders
+	others := slices.Repeat([]fs.Op{&fs.Enqueue{Trigger: "f", Event: fs.Event{Type: fs.EventArrive}}}, backlog)
+	s.change(others...)
 	s.moveBox()
-	s.newFile("/later", 1)
-	note()
+	s.change(others...)
 
 	c.stop(0)
 	c.adjust = nil
@@ -187,7 +182,7 @@ func TestRestartFindsFolderBehindBacklog(t *testing.T) {
 	if err := s.await(t.Context(), nil, s.unlink("/in/box/99", false)); err != nil {
 		t.Fatal(err)
 	}
-	s.wantArrivals(boxFiles + 2)
+	s.wantArrivals(boxFiles + 2*backlog)
 }
 
 // A session can have only so many Txs after the oldest one that has no result.

@@ -68,7 +68,7 @@ func TestMovedFolderIsExpandedWhileItsFunctionWaits(t *testing.T) {
 	}
 }
 
-// A disabled function's folder events wait, so all of chmod -R precedes their expansion.
+// As with chmod -R, the folders open from the top down.
 func TestOpenedTreeArrivesOnce(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
@@ -93,7 +93,7 @@ func TestOpenedTreeArrivesOnce(t *testing.T) {
 		chmod(0o755, tree...)
 		time.Sleep(time.Second)
 
-		// The events of a watch are expanded, and stay in the queue.
+		// The events of a watch stay in the queue.
 		_, ids := c.waitingFor(f.Name)
 		f.Name = "watch:w"
 		c.do(&fs.PutTrigger{Trigger: f, Source: []byte("no script")})

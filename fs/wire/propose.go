@@ -48,8 +48,7 @@ type pendingTx = replay.Entry[replayResult]
 
 // replayResult is the response to a Tx that was replayed while its proposer was still waiting.
 type replayResult struct {
-	noWait bool // see fs.Tx; immutable
-	resent bool // an earlier copy may still reach the leader
+	resent bool // by a replay, which may still reach the leader
 	done   bool
 	result fs.Result
 	err    error
@@ -111,7 +110,7 @@ func (s *metaSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 	o := s.track(tx)
 	pause := s.c.opts.Backoff
 	for retried := false; ; retried = true {
-		res, err := s.try(ctx, o, wait, retried)
+		res, err := s.try(ctx, o, wait, tx.NoWait && !retried)
 		// an earlier attempt may have been applied before the session ended
 		if retried && fs.KindOf(err) == fs.KindStale {
 			err = fs.E(op, fs.KindTimeout, "", err)
@@ -121,7 +120,7 @@ func (s *metaSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 			if s.ack(o, wait == fs.Committed || res.Committed) {
 				return res, nil
 			}
-		case fs.KindOf(err) == fs.KindWouldBlock && !s.withdraw(o): // it must wait with this Seq
+		case fs.KindOf(err) == fs.KindWouldBlock && (retried || !s.withdraw(o)): // it must keep its Seq
 		case ctx.Err() != nil && (retryable(err) || errors.Is(err, ctx.Err())):
 			s.drop(o)
 			return fs.Result{}, contextError(op, ctx)
@@ -140,14 +139,12 @@ func (s *metaSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 }
 
 // try proposes the Tx once, unless a replay during reconnection has already produced its result.
-func (s *metaSession) try(ctx context.Context, o *pendingTx, wait fs.Wait, retried bool) (fs.Result, error) {
+func (s *metaSession) try(ctx context.Context, o *pendingTx, wait fs.Wait, noWait bool) (fs.Result, error) {
 	cl := s.newCall("propose", mPropose)
 	defer cl.free()
 	s.mu.Lock()
 	done, res, err := o.State.done, o.State.result, o.State.err
 	o.State.done = false
-	o.State.resent = o.State.resent || retried
-	noWait := o.State.noWait && !o.State.resent
 	s.mu.Unlock()
 	if done && (err != nil || s.waitAtOldLeader(wait) == fs.Accepted) {
 		return res, err
@@ -231,7 +228,6 @@ func (s *metaSession) track(tx *fs.Tx) *pendingTx {
 	}
 	s.seq = max(s.seq, tx.Seq)
 	o := replay.NewEntry[replayResult](tx)
-	o.State.noWait = tx.NoWait
 	s.unconfirmed.Add(o)
 	return o
 }

@@ -45,8 +45,9 @@ type Machine struct {
 	Shared kv.Reader
 	// Replay is for the Txs in a log, which release 0.4.0 may have written; see txn.revised.
 	Replay bool
-	// Guard, if set, is asked about each Tx.
-	Guard Guard
+	// Guard may refuse a Tx by the folders, given by their paths, that it changes. A leader must set
+	// it while any folder event is pending.
+	Guard func(changes func(folder string) bool) error
 
 	stepExtents int // replaces the constant, in tests
 	triggers    matcher
@@ -466,6 +467,7 @@ func (t *txn) finish(res *fs.Result) error {
 	if err := t.queueEvents(); err != nil {
 		return err
 	}
+	t.noteUnfolded()
 	if err := t.writeUndoRecord(); err != nil {
 		return err
 	}

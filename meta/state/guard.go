@@ -12,15 +12,28 @@ import (
 
 // This file has what the leader needs to keep a Tx from overtaking an expansion (folders.go).
 
-// A Guard may refuse a Tx by a path that it changes. With deep, the change concerns all that is
-// below the path too.
-type Guard func(path string, deep bool) error
+// unfoldedNote holds an invocation ID below which no folder event is pending, so that a new leader
+// need not read a long queue. It is raised after every unfoldedEvery invocations.
+const (
+	unfoldedNote  = "unfolded"
+	unfoldedEvery = 4096
+)
 
-// guard calls Machine.Guard for the entries and inodes that the Tx has changed, and for its events.
+func (t *txn) noteUnfolded() {
+	due := t.first.NextInvocation/unfoldedEvery != t.c.NextInvocation/unfoldedEvery
+	if due && t.m.Guard == nil && t.revised() {
+		t.v.Set(NoteKey(unfoldedNote), fs.AppendUint(nil, t.first.NextInvocation))
+	}
+}
+
+// guard asks Machine.Guard about the entries and inodes that the Tx has changed, and its events.
 // Their new paths suffice: where a path has changed, so has an entry on it.
 func (t *txn) guard() error {
 	if t.m.Guard == nil {
 		return nil
+	}
+	ask := func(path string, withContents bool) error {
+		return t.m.Guard(func(folder string) bool { return isBelow(path, folder) || withContents && isBelow(folder, path) })
 	}
 
 	for _, at := range t.entries {
@@ -33,7 +46,7 @@ func (t *txn) guard() error {
 		}
 		p, err := t.path(dir)
 		if err == nil && p != "" {
-			err = t.m.Guard(below(p, at.Name), true)
+			err = ask(below(p, at.Name), true)
 		}
 		if err != nil {
 			return err
@@ -42,7 +55,7 @@ func (t *txn) guard() error {
 
 	for i := range t.events {
 		e := &t.events[i]
-		if err := t.m.Guard(e.path, t.changesAccess(e)); err != nil {
+		if err := ask(e.path, t.changesAccess(e)); err != nil {
 			return err
 		}
 	}
@@ -51,7 +64,7 @@ func (t *txn) guard() error {
 		if n.gone || n.Nlink == 0 || n.Version == n.was.version {
 			continue
 		}
-		if err := t.eachPath(n, math.MaxInt, func(p string) error { return t.m.Guard(p, false) }); err != nil {
+		if err := t.eachPath(n, math.MaxInt, func(p string) error { return ask(p, false) }); err != nil {
 			return err
 		}
 	}
@@ -65,8 +78,14 @@ func (t *txn) changesAccess(e *event) bool {
 		t.v.Changed(keyName(nil, tagXattr, is.Ino, acl.Access)))
 }
 
-// FolderEvents returns the pending folder events from an ID on. It leaves corrupt records to Check.
-func FolderEvents(r kv.Reader, from fs.InvocationID) (list []fs.Invocation, err error) {
+// UnfinishedFolders returns the pending folder events, whichever release has queued them. It leaves
+// corrupt records to Check.
+func UnfinishedFolders(r kv.Reader) (list []fs.Invocation, err error) {
+	note, err := Note(r, unfoldedNote)
+	if err != nil {
+		return nil, err
+	}
+	from := (&fs.Decoder{B: note}).Uint()
 	err = scan(r, key1(nil, tagInvocation, from), tagEnd(tagInvocation), false, func(k, v []byte) (bool, error) {
 		var inv fs.Invocation
 		if parse(k, v, inv.Decode) == nil && inv.Event.Type == fs.EventFolder {
@@ -101,9 +120,4 @@ func FolderPaths(r kv.Reader, list []fs.Invocation) ([]string, error) {
 	}
 	slices.Sort(paths)
 	return slices.Compact(paths), nil
-}
-
-// Overlaps reports whether a change that a Guard is told of concerns a folder or its contents.
-func Overlaps(path string, deep bool, folder string) bool {
-	return isBelow(path, folder) || deep && isBelow(folder, path)
 }
