@@ -58,7 +58,7 @@ func newMemLog(n *Node) *memLog {
 
 func (l *memLog) run() {
 	index := uint64(1)
-	for data := range l.in {
+	for data := <-l.in; data != nil; data = <-l.in {
 		index++
 		if err := l.n.apply([]raftlog.Entry{{Index: index, Term: 1, Data: data}}); err != nil {
 			l.n.fatal(err)
@@ -87,7 +87,7 @@ func (l *memLog) DiskFull() bool { return l.full.Load() }
 func (l *memLog) Halt() {}
 
 func (l *memLog) Close() error {
-	close(l.in)
+	l.in <- nil // not closed: an entry that the end of the term has lost may still be appended
 	l.done.Wait()
 	return nil
 }

@@ -118,7 +118,7 @@ func (n *Node) unfold(ctx context.Context, x *expansion, entries uint32) (more b
 	p.Lock()
 	defer p.Unlock()
 	switch {
-	case err == nil || len(x.events) == 0:
+	case err == nil || len(x.events) == 0 || ctx.Err() != nil:
 	case fs.KindOf(err) == fs.KindConflict: // the event or its trigger was dropped
 		p.advanceLocked(x, nil)
 		err = nil
