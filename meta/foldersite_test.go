@@ -186,9 +186,14 @@ func (s *site) chmod(p string, mode uint32) fs.Op {
 	return &fs.SetAttr{Ino: s.stat(p).Ino, Set: fs.SetMode, Mode: mode}
 }
 
+// subscribe deploys a function, which belongs to a user if it is restricted, and otherwise to root.
 func (s *site) subscribe(name string, types fs.EventType, dir string) {
+	var owner fs.Cred
+	if types&fs.EventRestricted != 0 {
+		owner = fs.Cred{UID: 7, GID: 7}
+	}
 	s.change(&fs.PutTrigger{Source: []byte("no script"), Trigger: fs.Trigger{
-		Name: name, Version: "v", Disabled: true, Owner: fs.Cred{UID: 7, GID: 7},
+		Name: name, Version: "v", Disabled: true, Owner: owner,
 		On: []fs.Match{{Events: types, Globs: []string{dir + "/**"}}},
 	}})
 }
