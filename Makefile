@@ -208,6 +208,8 @@ schedules: ## the simulation of test-sim with 2,000 seeds (WAKEFS_SCHEDULES), fr
 model: deps build ## the model of the whole product, on one node and on three: 1,000 seeds each (WAKEFS_SEEDS), from WAKEFS_SEED on
 	@./.ci/deps acl attr
 	$(PLAIN_NODES) $(GO) test -v -timeout 12h $(call tagged,model)
+	WAKEFS_SEEDS=$${WAKEFS_SEEDS:-1000} $(PLAIN_NODES) $(GO) test -count=1 -timeout 2h ./meta $(E2E) \
+	  -run '^Test(MovedFolderAgainstTwin|CopiesPassBarriers)$$'
 
 .PHONY: upgrade
 upgrade: deps build ## upgrade three nodes under load from releases 0.2.0 to 0.5.0, built from the git history
