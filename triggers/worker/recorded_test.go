@@ -176,7 +176,7 @@ func record(t *testing.T) {
 	session := guest.NewSession(theirs.File)
 	go func() {
 		if _, err := session.Receive(); err == nil {
-			_ = session.Serve(useEveryOp, 1<<30) // it ends with the test
+			_ = session.Serve(useEveryOp(session.Host()), 1<<30) // it ends with the test
 		}
 	}()
 
@@ -192,12 +192,27 @@ func record(t *testing.T) {
 	}
 }
 
-// useEveryOp is the handler of a recording.
-func useEveryOp(c *wake.Context, _ []wake.Event) error {
-	if err := errors.Join(useFiles(c), useNetwork(c), usePrograms(c)); err != nil {
+// useEveryOp returns the handler of a recording.
+func useEveryOp(host wake.Host) guest.Handler {
+	return func(c *wake.Context, _ []wake.Event) error {
+		if err := errors.Join(useFiles(c), useHost(host), useNetwork(c), usePrograms(c)); err != nil {
+			return err
+		}
+		return &wake.RetryError{After: time.Minute, Err: errors.New("that was all")}
+	}
+}
+
+// useHost makes the calls that a Context does not make for small files.
+func useHost(host wake.Host) error {
+	f, _, err := host.Open("/in/a", wake.OpenRead|wake.OpenWrite, 0)
+	if err != nil {
 		return err
 	}
-	return &wake.RetryError{After: time.Minute, Err: errors.New("that was all")}
+	sharer := f.(interface {
+		Share(wake.HostFile, int64) (int64, error)
+	})
+	_, _ = sharer.Share(f, 1) // the host refuses it
+	return errors.Join(f.Close(), host.Mkdir("/plain", 0o750))
 }
 
 func errorOf[T any](_ T, err error) error { return err }
