@@ -20,6 +20,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/wakefs/wakefs/triggers/internal/buildfile"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -35,7 +36,8 @@ type Options struct {
 	Architectures []string
 	// Pin adds the libraries that go.mod lacks, in their latest versions. Otherwise they are refused.
 	Pin bool
-	// Log receives warnings and the progress of downloads. It may be nil.
+	// Log receives warnings and the progress of downloads. It may be nil, and must be safe for
+	// concurrent use.
 	Log io.Writer
 }
 
@@ -53,6 +55,9 @@ type Result struct {
 func (r *Result) Attach(prog *script.Program) (*script.Program, error) {
 	return buildfile.Attach(prog, r.Content)
 }
+
+// patience is how long the compiler may run before the Log says so.
+const patience = 5 * time.Second
 
 // Run builds a function. An error in its source is of type script.Errors.
 func Run(ctx context.Context, o Options) (r *Result, err error) {
@@ -87,7 +92,12 @@ func Run(ctx context.Context, o Options) (r *Result, err error) {
 	r = &Result{Files: maps.Clone(script.WithoutBuild(o.Name, o.Files))}
 	executables := map[string][]byte{}
 	for _, arch := range o.Architectures {
-		if executables[arch], err = c.compile(arch); err != nil {
+		slow := time.AfterFunc(patience, func() {
+			fmt.Fprintf(o.Log, "building %s for %s; the first build takes a minute or two\n", o.Name, arch)
+		})
+		executables[arch], err = c.compile(arch)
+		slow.Stop()
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -237,6 +237,10 @@ func TestRejected(t *testing.T) {
 			"misspelled", head + handle + "c.Lgo(e.Path); return nil }",
 			"s.go:4:54: c.Lgo undefined (type *wake.Context has no field or method Lgo) (did you mean Log?)",
 		},
+		{
+			"a name of net/http", head + handle + "_ = wake.Response{}.StatusCode; return nil }",
+			"s.go:4:72: wake.Response{}.StatusCode undefined (type wake.Response has no field or method StatusCode) (did you mean Status?)",
+		},
 		{"missing return", head + handle + "}", "s.go:4:52: missing return"},
 		{"no handler", head + "var _ *wake.Context", "s.go:2:1: the script needs a func Handle"},
 		{

@@ -34,7 +34,8 @@ func (p *Policy) Advice(failure string) string {
 			return "; programs have only the modules below /usr, and those that //wake:files declares: install it " +
 				"there, or start the node with --allow-run python3=/opt/venv/bin/python --run-path /opt/venv"
 		case noNetwork.MatchString(line):
-			return "; a program reaches only the servers that its function declares with //wake:allow tcp HOST:PORT"
+			return "; a program reaches only the servers that its function declares with //wake:allow tcp HOST:PORT, " +
+				"on a node that has --allow-tcp HOST:PORT"
 		}
 		if !complaint.MatchString(line) {
 			continue

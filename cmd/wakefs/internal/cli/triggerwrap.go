@@ -48,6 +48,8 @@ func wrapScript(out, warnings io.Writer, o wrap.Options) error {
 		fmt.Fprintf(out, "left out, since the script does not mention them: %s\n", someNames(f.Unmentioned))
 		fmt.Fprintf(out, "to add one, copy it to %s, and name it after //wake:files in %[1]s.go\n", o.Name)
 	}
+	command := strings.Fields(filepath.Base(o.Script) + " FILE " + f.Option + " RESULTS")
+	fmt.Fprintf(out, "it runs `%s`; for other arguments, edit %s.go\n", strings.Join(command, " "), o.Name)
 	if f.Printed != "" {
 		fmt.Fprintf(out, "the script takes no folder for its results, so what it prints becomes %s\n",
 			path.Join(o.Out, "FILE"+f.Printed))

@@ -27,7 +27,7 @@ var (
 	homePath     = regexp.MustCompile(`(?:^|[\s"'=(])~/|\$\{?HOME\b|\bPath\.home\(`)
 	variable     = regexp.MustCompile(`(?:\$\{?|(?:environ|ENV|env)(?:\.get\(|\[|\{|\.)["']?|getenv\(["'])([A-Z][A-Z0-9_]*)`)
 	network      = regexp.MustCompile(
-		`\b(?:curl|wget|psql|import (?:requests|smtplib|urllib\.request|http\.client)|from urllib\.request)\b`)
+		`\b(?:curl|wget|psql|urlopen|(?:import|from) (?:[\w.]+, *)*(?:requests|httpx|smtplib|http\.client))\b`)
 )
 
 // machineWarnings names what the files use of this machine, and would not find in the sandbox.
@@ -78,6 +78,17 @@ func mayUseResults(files map[string]string) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(files)), func(text string) bool {
 		return secondArgument.MatchString(commentLine.ReplaceAllString(text, ""))
 	})
+}
+
+var resultsOption = regexp.MustCompile(
+	`(?:add_argument|add_option|option)\(\s*(?:["']-\w["'],\s*)?["'](-o|--out(?:put)?(?:[-_]?(?:dir|folder))?)["']`)
+
+// optionForResults returns the option by which a script in Python takes a folder, or "".
+func optionForResults(text string) string {
+	if match := resultsOption.FindStringSubmatch(text); match != nil {
+		return match[1]
+	}
+	return ""
 }
 
 // localZone returns the time zone that a script has in this terminal.

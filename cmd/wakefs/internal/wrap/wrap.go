@@ -42,6 +42,8 @@ type Function struct {
 	Unmentioned []string
 	// Printed is the ending of the results that have what the script prints, or "".
 	Printed string
+	// Option precedes the folder for its results, unless it is "".
+	Option string
 	// NodeFlags are what a node needs to run it, if that is more than its directives say.
 	NodeFlags string
 	Warnings  []string
@@ -83,6 +85,7 @@ func New(o Options) (*Function, error) {
 		State: path.Join("/state", o.Name), NodeFlags: in.nodeFlags(), Warnings: machineWarnings(found.files, o),
 	}
 
+	f.Option = optionForResults(string(text))
 	if !mayUseResults(found.files) {
 		f.Printed = ".txt"
 	}
@@ -90,7 +93,7 @@ func New(o Options) (*Function, error) {
 	var src strings.Builder
 	err = functionTemplate.Execute(&src, map[string]any{
 		"O": o, "Main": main, "Interpreter": in.name, "Flags": in.flags, "Files": found.declared,
-		"State": f.State, "Zone": localZone(), "Printed": f.Printed,
+		"State": f.State, "Zone": localZone(), "Printed": f.Printed, "Option": f.Option,
 		"FixedNames": fixedNames(found.files),
 	})
 	if err != nil {

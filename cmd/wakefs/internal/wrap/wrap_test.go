@@ -92,6 +92,17 @@ func TestPrintedIsTheResultOfAScriptWithOneArgument(t *testing.T) {
 	}
 }
 
+func TestOptionForResults(t *testing.T) {
+	for text, want := range map[string]string{
+		`p.add_argument("-o", "--outdir")`: `"--outdir", `, `p.add_argument('-o')`: `"-o", `,
+		`p.add_argument("--output-dir")`: `"--output-dir", `, `p.add_argument("out")`: "", `p.add_argument("--outline")`: "",
+	} {
+		if src := wrapped(t, "a.py", map[string]string{"a.py": text}).Files["f.go"]; !strings.Contains(src, "e.Path, "+want+"results)") {
+			t.Errorf("%s gives\n%s", text, src)
+		}
+	}
+}
+
 func TestWarnings(t *testing.T) {
 	t.Setenv("API_TOKEN", "x")
 	f := wrapped(t, "a.sh", map[string]string{
