@@ -125,7 +125,8 @@ func reportObstacles(ctx context.Context, out io.Writer, name string) {
 
 // warnOfRefusals says if the last save of a function, or of any if name is empty, is not live.
 func warnOfRefusals(cmd *cobra.Command, name string) {
-	list, _ := call(cmd.Context(), admin.ListFunctions, admin.None{}) // the command reports its own errors
+	// The command reports its own errors.
+	list, _ := call(cmd.Context(), admin.ListFunctions, admin.None{})
 	for _, f := range list {
 		if f.Refused != "" && (name == "" || f.Name == name) {
 			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the last save of %s was refused:\n", readable(f.Name))

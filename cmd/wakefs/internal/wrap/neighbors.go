@@ -82,7 +82,8 @@ func isSettings(name, main string) bool {
 
 var fileName = regexp.MustCompile(`["'/]([\w-]+\.[A-Za-z]\w*)`)
 
-// fixedNames returns the first few words in a script's files that may be whole names of other files.
+// fixedNames returns the first few words in a script's files that may be whole names of other
+// files.
 func fixedNames(files map[string]string) (names []string) {
 	const most = 20
 	for _, p := range slices.Sorted(maps.Keys(files)) {
