@@ -15,6 +15,8 @@ func pkg_github_com_klauspost_compress_zstd(all map[string]map[string]reflect.Va
 	all["github.com/klauspost/compress/zstd/zstd"] = map[string]reflect.Value{
 		// function, constant and variable definitions
 		"BuildDict":                    reflect.ValueOf(zstd.BuildDict),
+		"DecodeTo":                     reflect.ValueOf(zstd.DecodeTo),
+		"EncodeTo":                     reflect.ValueOf(zstd.EncodeTo),
 		"EncoderLevelFromString":       reflect.ValueOf(zstd.EncoderLevelFromString),
 		"EncoderLevelFromZstd":         reflect.ValueOf(zstd.EncoderLevelFromZstd),
 		"ErrBlockTooSmall":             reflect.ValueOf(&zstd.ErrBlockTooSmall).Elem(),
@@ -47,9 +49,11 @@ func pkg_github_com_klauspost_compress_zstd(all map[string]map[string]reflect.Va
 		"SpeedDefault":                 reflect.ValueOf(zstd.SpeedDefault),
 		"SpeedFastest":                 reflect.ValueOf(zstd.SpeedFastest),
 		"WithAllLitEntropyCompression": reflect.ValueOf(zstd.WithAllLitEntropyCompression),
+		"WithConcurrentBlocks":         reflect.ValueOf(zstd.WithConcurrentBlocks),
 		"WithDecodeAllCapLimit":        reflect.ValueOf(zstd.WithDecodeAllCapLimit),
 		"WithDecodeBuffersBelow":       reflect.ValueOf(zstd.WithDecodeBuffersBelow),
 		"WithDecoderConcurrency":       reflect.ValueOf(zstd.WithDecoderConcurrency),
+		"WithDecoderDictDelete":        reflect.ValueOf(zstd.WithDecoderDictDelete),
 		"WithDecoderDictRaw":           reflect.ValueOf(zstd.WithDecoderDictRaw),
 		"WithDecoderDicts":             reflect.ValueOf(zstd.WithDecoderDicts),
 		"WithDecoderLowmem":            reflect.ValueOf(zstd.WithDecoderLowmem),
@@ -58,6 +62,7 @@ func pkg_github_com_klauspost_compress_zstd(all map[string]map[string]reflect.Va
 		"WithEncoderCRC":               reflect.ValueOf(zstd.WithEncoderCRC),
 		"WithEncoderConcurrency":       reflect.ValueOf(zstd.WithEncoderConcurrency),
 		"WithEncoderDict":              reflect.ValueOf(zstd.WithEncoderDict),
+		"WithEncoderDictDelete":        reflect.ValueOf(zstd.WithEncoderDictDelete),
 		"WithEncoderDictRaw":           reflect.ValueOf(zstd.WithEncoderDictRaw),
 		"WithEncoderLevel":             reflect.ValueOf(zstd.WithEncoderLevel),
 		"WithEncoderPadding":           reflect.ValueOf(zstd.WithEncoderPadding),
