@@ -10,10 +10,14 @@ import (
 var tests embed.FS
 
 // Copy returns the files of a new function that begins as the sample, by their relative paths: its
-// script and Python under the new name, which must be an identifier, and its test with the
-// testdata.
+// script and Python under the new name, which must be an identifier, its go.mod and go.sum if it is
+// compiled, and its test with the testdata.
 func (s *Sample) Copy(name string) (map[string]string, error) {
-	files := map[string]string{name + ".go": s.Adapt(name, nil)}
+	files := s.moduleFiles()
+	if text, ok := files["go.mod"]; ok {
+		files["go.mod"] = strings.Replace(text, "/"+s.Name+"\n", "/"+name+"\n", 1)
+	}
+	files[name+".go"] = s.Adapt(name, nil)
 	if s.Python != nil {
 		files[name+".py"] = strings.ReplaceAll(string(s.Python), s.Name+".py", name+".py")
 	}

@@ -5,7 +5,9 @@ package examples
 
 import (
 	"embed"
+	"maps"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -15,6 +17,7 @@ import (
 //go:embed transcode/transcode.go ocr/ocr.go preview/preview.go heic2jpeg/heic2jpeg.go virusscan/virusscan.go
 //go:embed pystats/pystats.go pystats/pystats.py
 //go:embed email/email.go mqtt/mqtt.go postgres/postgres.go send/send.go
+//go:embed csv2parquet/csv2parquet.go csv2parquet/go.mod.txt csv2parquet/go.sum.txt
 var sources embed.FS
 
 // A Sample is an example trigger, to be written to /triggers/NAME.go.
@@ -33,6 +36,19 @@ func (s Sample) Files() map[string]string {
 	if s.Python != nil {
 		files[s.Name+".py"] = string(s.Python)
 	}
+	maps.Copy(files, s.moduleFiles())
+	return files
+}
+
+// moduleFiles returns the go.mod and go.sum of a compiled sample. They are stored under other
+// names, because a folder with a go.mod is another module, and cannot be embedded.
+func (s Sample) moduleFiles() map[string]string {
+	files := map[string]string{}
+	for _, name := range []string{"go.mod", "go.sum"} {
+		if text, err := sources.ReadFile(path.Join(s.Name, name+".txt")); err == nil {
+			files[name] = string(text)
+		}
+	}
 	return files
 }
 
@@ -48,9 +64,10 @@ var folders = map[string]string{
 	"ocr": "/scans /text", "preview": "/office /previews", "heic2jpeg": "/photos",
 	"virusscan": "/uploads /infected /signatures", "pystats": "/measurements /statistics",
 	"email": "/email", "mqtt": "/announce", "postgres": "/rows", "send": "/send /sending",
+	"csv2parquet": "/inbox /parquet",
 }
 
-// library lists all examples in display order.
+// library lists the interpreted examples in display order.
 var library = []Sample{
 	{Name: "thumbnail", About: "photos in /photos get thumbnails in a thumbs folder next to them"},
 	{Name: "csv2json", About: "CSV files in /inbox become JSON files in /outbox"},
@@ -81,16 +98,30 @@ var library = []Sample{
 	{Name: "pystats", About: "a Python script summarizes the CSV files in /measurements, in /statistics"},
 }
 
+// compiled lists the examples that have //wake:compiled.
+var compiled = []Sample{
+	{Name: "csv2parquet", About: "CSV files in /inbox become Parquet files in /parquet"},
+}
+
 // numSamples is how many of the first examples a new filesystem can start with.
 const numSamples = 5
 
 // Samples returns the triggers that a new filesystem can start with, in display order.
 func Samples() []Sample { return Library()[:numSamples:numSamples] }
 
-// Library returns all example triggers in display order, starting with the Samples.
-func Library() []Sample {
-	list := make([]Sample, len(library))
-	copy(list, library)
+// Library returns the example triggers that a node can install by itself, in display order,
+// starting with the Samples.
+func Library() []Sample { return load(library) }
+
+// Compiled returns the example triggers that need Go to be installed.
+func Compiled() []Sample { return load(compiled) }
+
+// All returns the Library, followed by the Compiled examples.
+func All() []Sample { return append(Library(), Compiled()...) }
+
+// load returns a copy of a list, with the files and folders.
+func load(list []Sample) []Sample {
+	list = slices.Clone(list)
 	for i := range list {
 		source, err := sources.ReadFile(path.Join(list[i].Name, list[i].Name+".go"))
 		if err != nil {

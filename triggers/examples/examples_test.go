@@ -34,8 +34,8 @@ func sample(t *testing.T, name string) string {
 
 func TestLibrary(t *testing.T) {
 	folders, err := filepath.Glob("*/*_test.go")
-	if err != nil || len(folders) != len(Library()) {
-		t.Errorf("%d scripts have a test, %d are in the library: %v", len(folders), len(Library()), err)
+	if err != nil || len(folders) != len(All()) {
+		t.Errorf("%d scripts have a test, %d are in the library: %v", len(folders), len(All()), err)
 	}
 	names := ""
 	for _, s := range Samples() {
@@ -67,7 +67,7 @@ func TestAPI(t *testing.T) {
 // TestOpsSuffice checks that a script with large files runs out of its read or write budget before
 // its ops budget. With little memory or many open files, one operation moves 256 KiB.
 func TestOpsSuffice(t *testing.T) {
-	for _, s := range Library() {
+	for _, s := range All() {
 		spec := specOf(t, s.Name)
 		// What a program reads and writes takes no operations.
 		if b := spec.Budget; len(spec.Run) == 0 && b.Ops < (b.Read+b.Write)/(256<<10)+1000 {
@@ -144,8 +144,7 @@ func TestLibraryRuns(t *testing.T) {
 		"webhook": `POST https://hooks.example.com/files {"event":"arrive","path":"/notify/a",`,
 		"mirror":  "PUT https://my-bucket.s3.example.com/a mirrored",
 	}
-	pool := worker.NewPool(worker.Options{})
-	defer pool.Close()
+	pool := newPool(t)
 	// The end-to-end tests run the others, with their programs and servers.
 	scripts := slices.DeleteFunc(Library(), func(s Sample) bool {
 		spec := specOf(t, s.Name)
@@ -156,11 +155,7 @@ func TestLibraryRuns(t *testing.T) {
 	}
 	for _, s := range scripts {
 		t.Run(s.Name, func(t *testing.T) {
-			prog, err := script.Compile(s.Name, map[string]string{s.Name + ".go": string(s.Source)})
-			if err != nil {
-				t.Fatal(err)
-			}
-			tt := tests[s.Name]
+			prog, tt := prepare(t, s), tests[s.Name]
 			w := waketest.New(t, files)
 			sent := ""
 			w.Host.Secrets = map[string]string{

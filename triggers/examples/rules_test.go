@@ -11,7 +11,7 @@ import (
 // specOf returns the settings of a sample with its defaults.
 func specOf(t *testing.T, name string) *script.Spec {
 	t.Helper()
-	all := Library()
+	all := All()
 	s := all[slices.IndexFunc(all, func(s Sample) bool { return s.Name == name })]
 	files, err := script.WithPlaceholders(name, s.Files())
 	if err != nil {
@@ -25,7 +25,7 @@ func specOf(t *testing.T, name string) *script.Spec {
 }
 
 func TestSamplesAreConfinedAndDescribed(t *testing.T) {
-	for _, s := range Library() {
+	for _, s := range All() {
 		spec := specOf(t, s.Name)
 		if !spec.Confined() || spec.Params[0].Name != Watched {
 			t.Errorf("%s is not confined, or its first parameter is not %s", s.Name, Watched)

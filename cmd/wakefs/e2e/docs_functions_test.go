@@ -154,7 +154,7 @@ func TestFunctionsDocLists(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, s := range examples.Library() {
+	for _, s := range examples.All() {
 		row := "| [" + s.Name + "](../triggers/examples/" + s.Name + "/" + s.Name + ".go) | " + s.About + " |"
 		if !strings.Contains(string(samples), row) {
 			t.Errorf("the sample %s is missing", row)

@@ -62,7 +62,7 @@ machine, see "wakefs watch --exec".`,
 			if err != nil {
 				return err
 			}
-			if compiled {
+			if compiled || script.IsCompiled(name, files) {
 				return createCompiled(cmd.OutOrStdout(), name, files)
 			}
 			if err := createAll(files); err != nil {
@@ -72,7 +72,7 @@ machine, see "wakefs watch --exec".`,
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&like, "like", "", "start from a sample: "+strings.Join(sampleNames(), ", "))
+	cmd.Flags().StringVar(&like, "like", "", "start from a sample: "+strings.Join(sampleNames(examples.All()), ", "))
 	cmd.Flags().StringVar(&around.Script, "run", "", "write the function around this script")
 	cmd.Flags().StringVar(&around.In, "in", "/inbox", "with --run: the folder in wakefs where the files arrive")
 	cmd.Flags().StringVar(&around.Out, "out", "/outbox", "with --run: the folder in wakefs for the results")
@@ -81,7 +81,7 @@ machine, see "wakefs watch --exec".`,
 	cmd.Flags().BoolVar(&around.Flat, "flat", false, "with --run: all results go into --out, also those of files in subfolders")
 	cmd.MarkFlagsMutuallyExclusive("like", "run")
 	cmd.MarkFlagsMutuallyExclusive("compiled", "run")
-	completeFlag(cmd, "like", sampleNames())
+	completeFlag(cmd, "like", sampleNames(examples.All()))
 	return cmd
 }
 
@@ -202,9 +202,9 @@ func goMod() (text string, ok bool) {
 	return "", false
 }
 
-func sampleNames() []string {
+func sampleNames(samples []examples.Sample) []string {
 	var names []string
-	for _, s := range examples.Library() {
+	for _, s := range samples {
 		names = append(names, s.Name)
 	}
 	return names
@@ -238,13 +238,14 @@ func scaffold(name, like string) (map[string]string, error) {
 		test := strings.ReplaceAll(starterTest, "NAME", name)
 		return map[string]string{name + ".go": examples.Starter(name), name + "_test.go": test}, nil
 	}
-	for _, s := range examples.Library() {
+	for _, s := range examples.All() {
 		if s.Name == like {
 			return s.Copy(name)
 		}
 	}
+	known := sampleNames(examples.All())
 	return nil, usagef("--like %s: there is no such sample%s; there are %s",
-		like, script.DidYouMean(like, sampleNames()), strings.Join(sampleNames(), ", "))
+		like, script.DidYouMean(like, known), strings.Join(known, ", "))
 }
 
 const starterTest = `package NAME

@@ -3,10 +3,12 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/wakefs/wakefs/triggers/examples"
 )
 
 func TestScaffoldOfEachSample(t *testing.T) {
-	for _, name := range sampleNames() {
+	for _, name := range sampleNames(examples.All()) {
 		files, err := scaffold("mine", name)
 		if err != nil {
 			t.Fatal(err)

@@ -18,6 +18,7 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node"
+	"github.com/wakefs/wakefs/triggers/examples"
 )
 
 func newUp() *cobra.Command {
@@ -166,7 +167,7 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 		f.BoolVar(&cfg.Suid, "suid", false, "honor setuid bits on the mount, as a root file system needs (root only)")
 		f.BoolVar(&cfg.Dev, "dev", false, "allow device files on the mount, as a root file system needs (root only)")
 	})
-	completeFlag(cmd, "sample", sampleNames())
+	completeFlag(cmd, "sample", sampleNames(examples.Library()))
 	mark(f, isSecret, "token")
 	mark(f, isOnce, "replace-disks", "wipe")
 	return cmd

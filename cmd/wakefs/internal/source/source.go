@@ -173,7 +173,7 @@ func withoutCredentials(text string) string {
 
 func fromLibrary(name string) (*Package, error) {
 	var known []string
-	for _, s := range examples.Library() {
+	for _, s := range examples.All() {
 		if s.Name == name {
 			return &Package{Name: name, Files: s.Files(), Lock: install.Lock{Source: name}}, nil
 		}
