@@ -18,6 +18,8 @@ func newProgramPool(t *testing.T) *Pool {
 	if err != nil {
 		t.Fatal(err)
 	}
+	programs.Allow(Sandbox{Files: useCompiled()})
+
 	p := NewPool(Options{Programs: programs})
 	t.Cleanup(func() { p.Close() })
 	return p
@@ -84,7 +86,11 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 func TestProgramStreams(t *testing.T) {
 	p := newProgramPool(t)
-	if got := p.Runnable(); !slices.Equal(got, []string{"cat", "sh"}) {
+	got := p.Runnable()
+	if useCompiled() { // the grants for compiled functions follow
+		got = got[:max(slices.Index(got, GrantFiles), 0)]
+	}
+	if !slices.Equal(got, []string{"cat", "sh"}) {
 		t.Errorf("runnable: %q; %+v", got, p.ProgramStatus())
 	}
 	data := strings.Repeat("0123456789abcdef", 200_000)

@@ -13,7 +13,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-func newCompiledPool(t *testing.T, o Options) *Pool {
+func newCompiledPool(t testing.TB, o Options) *Pool {
 	t.Helper()
 	programs, err := AllowPrograms(nil, nil)
 	if err != nil {
@@ -55,7 +55,9 @@ func TestCompiled(t *testing.T) {
 		}
 	})
 	t.Run("not allowed", func(t *testing.T) {
-		_, err := newPool(t).Invoke(t.Context(), prog, fileEvent, 1, tight, waketest.NewHost(nil, nil))
+		p := NewPool(Options{})
+		defer p.Close()
+		_, err := p.Invoke(t.Context(), prog, fileEvent, 1, tight, waketest.NewHost(nil, nil))
 		if err == nil || !strings.Contains(err.Error(), "--allow-run-files") {
 			t.Error(err)
 		}

@@ -24,8 +24,16 @@ import (
 // fileEvent is the event for an arriving file.
 var fileEvent = wake.Event{Type: wake.Arrive, Path: "/in/file.txt", Name: "file.txt", Size: 5}
 
+// useCompiled says whether the tests use compiled functions, as in `make compiled`.
+func useCompiled() bool { return os.Getenv("WAKEFS_COMPILED") != "" }
+
+// compile prepares a script to be interpreted, or builds it if useCompiled says so.
 func compile(t testing.TB, src string) *script.Program {
 	t.Helper()
+	if useCompiled() {
+		return buildScript(t, src)
+	}
+
 	p, err := script.Compile("test", map[string]string{"test.go": src})
 	if err != nil {
 		t.Fatal(err)
@@ -33,8 +41,27 @@ func compile(t testing.TB, src string) *script.Program {
 	return p
 }
 
+// buildScript returns a script as a compiled function.
+func buildScript(t testing.TB, src string) *script.Program {
+	t.Helper()
+	with, err := BuildForTest("test", map[string]string{"test.go": "//wake:compiled\n" + src})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := with("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+// newPool returns a pool that runs the results of compile.
 func newPool(t testing.TB) *Pool {
 	t.Helper()
+	if useCompiled() {
+		return newCompiledPool(t, Options{})
+	}
+
 	p := NewPool(Options{})
 	t.Cleanup(func() { p.Close() })
 	return p
