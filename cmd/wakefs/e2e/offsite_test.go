@@ -99,12 +99,13 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 func TestOffsiteJourney(t *testing.T) {
 	detectRaces(t)
-	b, site := startBucket(t), startNode(t)
+	b, site := startBucket(t), startNode(t, "--allow-run-files")
 	site.write("photos/CANARY.raw", randomText(1, 5<<20))
 	site.write("photos/log", strings.Repeat("CANARY in a stripe\n", 100_000))
 	site.prints("cd photos; echo CANARY >small; ln small hard; ln -s small soft; truncate -s 1M hole; printf CANARY-WORD >../word", "")
 	site.ok("secret", "add", "word", "--file", site.path("word"))
 	site.deploy("tell", secretTeller)
+	site.copyGreeter(site.buildGreeter("compiled"))
 	site.ok("snapshot", "add", "before")
 	before := treeOf(t, site.path("photos"))
 	site.prints("mv photos/log photos/moved; rm photos/hole; echo more >>photos/CANARY.raw", "")
@@ -122,10 +123,12 @@ func TestOffsiteJourney(t *testing.T) {
 	site.kill()
 
 	n := b.restore("2", "--point", "1")
+	n.flags = append(n.flags, "--allow-run-files")
 	n.start()
 	n.hasTree("photos", photos)
 	n.write("in/a", "")
 	n.expect("told-a", "CANARY-WORD")
+	n.expect("out/a", "compiled hello")
 	n.says(exitFailed, []string{"offsite", "sync"}, "--take-over")
 	n.awaitHealthy()
 	show := b.hide()

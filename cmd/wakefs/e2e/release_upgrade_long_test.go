@@ -16,10 +16,14 @@ import (
 )
 
 // TestRollingUpgrade builds each release from the git history, runs three nodes and a mount with
-// it, and upgrades the nodes under load.
+// it, and upgrades the nodes under load. A function that the release has built must keep running.
 func TestRollingUpgrade(t *testing.T) {
 	for _, release := range []string{beforeHistory, beforeFormat5, withFormat5, withKeptLocks} {
-		t.Run(release, func(t *testing.T) { upgradeUnderLoad(t, release, buildRelease(t, release)) })
+		t.Run(release, func(t *testing.T) {
+			old := buildRelease(t, release)
+			upgradeUnderLoad(t, release, old)
+			t.Run("compiled", func(t *testing.T) { upgradeWithBuild(t, old) })
+		})
 	}
 }
 
