@@ -189,8 +189,19 @@ fuzz-scripts: ## compare scripts with the Go compiler: Go's own test programs an
 	  WAKEFS_COUNT=$${WAKEFS_COUNT:-1000} $(GO) test -v -count=1 -timeout 14h ./triggers/conformance
 
 .PHONY: libraries
-libraries: ## download 24 popular libraries, and compare their output and CPU time in a script with compiled Go
-	$(GO) test -v -timeout 1h $(call tagged,libraries)
+libraries: deps build ## download 27 popular libraries, and compare their output and CPU time in functions with plain Go
+	$(PLAIN_NODES) $(GO) test -v -timeout 1h -p 1 $(call tagged,libraries)
+
+# The worker's tests of budgets, hostile scripts, programs, HTTP and TCP.
+BOTH_WAYS := ^Test(Budget|Hostile|LeftoverGoroutine|ContextEnds|Program|Outbound|Connections)
+
+.PHONY: compiled
+compiled: export WAKEFS_COMPILED = 1
+compiled: deps build ## the tests of the worker, the samples and confinement, and the campaign, with compiled functions
+	$(GO) test $(TEST_FLAGS) -run '$(BOTH_WAYS)' ./triggers/worker
+	$(GO) test $(TEST_FLAGS) -run '^TestLibraryRuns$$' ./triggers/examples
+	$(PLAIN_NODES) $(GO) test $(TEST_FLAGS) -run '^TestConfinedFunction$$' $(E2E)
+	$(MAKE) --no-print-directory -o deps -o build campaign
 
 .PHONY: campaign
 campaign: deps build ## exactly once: functions on 20,000 files while workers and the node are killed

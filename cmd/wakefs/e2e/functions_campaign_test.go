@@ -50,7 +50,7 @@ func TestCampaign(t *testing.T) {
 
 func runCampaign(t *testing.T, files int) {
 	c := &campaign{
-		n: newNode(t), files: files, rng: testkit.Rand(t), kinds: []string{"tally", "journal", "fan", "sum", "oncall"},
+		n: newNodeEitherWay(t), files: files, rng: testkit.Rand(t), kinds: []string{"tally", "journal", "fan", "sum", "oncall"},
 		sure: make(map[string]map[string]bool), doubt: make(map[string]map[string]bool),
 	}
 	if _, err := os.Stat("/dev/fuse"); err != nil {
@@ -72,7 +72,7 @@ func runCampaign(t *testing.T, files int) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.n.deploy(name, string(src)+"\n"+string(stumble))
+		c.n.deployEitherWay(name, string(src)+"\n"+string(stumble))
 	}
 	rounds := max(2, c.files/1000)
 	for r := range rounds {
