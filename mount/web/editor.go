@@ -171,6 +171,9 @@ func (d *draft) open(r *request, name string) (err error) {
 	}
 	var names []string
 	for _, p := range s.Paths {
+		if p == s.BuildPath() {
+			continue
+		}
 		p = strings.TrimPrefix(p, dir+"/")
 		if len(s.Paths) > 1 && !strings.HasPrefix(p, "vendor/") {
 			names = append(names, p)

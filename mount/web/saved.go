@@ -106,12 +106,26 @@ func (s *savedFunction) text(p string) (string, error) {
 	if a.Size > script.MaxSource {
 		return "", errLargeSource
 	}
-	old, seen := s.attrs[p]
-	if seen && old.UID != a.UID {
-		return "", invalid("%s has just got another owner; try again", s.path(p))
+	return string(b), s.remember(p, a)
+}
+
+// ReadHead implements layout.HeadFS. A build is larger than any source, and only its first line
+// belongs to the function's version.
+func (s *savedFunction) ReadHead(p string, n int) ([]byte, error) {
+	a, b, err := s.r.user.files.Head(s.r.Context(), s.path(p), int64(n))
+	if err != nil {
+		return nil, err
+	}
+	return b, s.remember(p, a)
+}
+
+// remember keeps the attributes of a file that was read.
+func (s *savedFunction) remember(p string, a fs.Attr) error {
+	if old, seen := s.attrs[p]; seen && old.UID != a.UID {
+		return invalid("%s has just got another owner; try again", s.path(p))
 	}
 	s.attrs[p] = a
-	return string(b), nil
+	return nil
 }
 
 // Open implements iofs.FS, for regular files.
