@@ -124,7 +124,8 @@ func (t *table) survey() error {
 
 // write writes the rows as a Parquet file.
 func (t *table) write(out io.Writer) error {
-	w := parquet.NewWriter(out, t.schema(), parquet.Compression(&parquet.Snappy), parquet.PageBufferSize(pageBytes))
+	w := parquet.NewWriter(out, t.schema(), parquet.Compression(&parquet.Snappy), parquet.PageBufferSize(pageBytes),
+		parquet.DataPageStatistics(false)) // they would repeat two cells in each page
 	values := make(parquet.Row, len(t.columns))
 	held := 0 // bytes in the current row group, before compression
 
