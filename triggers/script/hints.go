@@ -59,7 +59,9 @@ func hint(msg string, lib types.Importer) string {
 			}
 		}
 	}
-	begins := func(name string) bool { return strings.HasPrefix(m[2], name) } // as Status does StatusCode
+
+	// StatusCode is far from Status, but begins with it.
+	begins := func(name string) bool { return strings.HasPrefix(m[2], name) }
 	if i := slices.IndexFunc(known, begins); i >= 0 && Nearest(m[2], known) == "" {
 		return DidYouMean(known[i], known)
 	}
