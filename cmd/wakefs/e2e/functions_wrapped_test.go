@@ -118,7 +118,7 @@ func TestProgramsKeepPrivateFilesPrivate(t *testing.T) {
 	}
 	n := startNode(t, allowRun(t, "sh")...)
 	n.deploy("pages", pages)
-	n.script(`chmod 755 . .. && cd %s && mkdir -p in/ada in/all && chown 2001 in/ada && chmod 700 in/ada
+	n.script(`chmod 755 . && cd %s && mkdir -p in/ada in/all && chown 2001 in/ada && chmod 700 in/ada
 		setpriv --reuid 2001 --regid 2001 --clear-groups sh -c 'echo secret >in/ada/private'`, n.mnt)
 	n.ok("function", "wait")
 	n.write("in/all/public", "news\n")
