@@ -73,7 +73,7 @@ func (s *Store) idsOfFiles(ctx context.Context) (*big.Int, error) {
 	if s.fileIDs == nil {
 		return found, nil
 	}
-	return found, s.fileIDs(ctx, func(id uint32) {
+	return found, (*s.fileIDs)(ctx, func(id uint32) {
 		if firstID <= id && id <= lastID && found.Bit(int(id-firstID)) == 0 {
 			found.SetBit(found, int(id-firstID), 1)
 		}

@@ -21,7 +21,7 @@ type Store struct {
 	keys      *accesskey.Ring
 	directory *sealed.Note[Directory]
 	removed   *sealed.Note[[]uint32] // see removedNote
-	fileIDs   IDSource
+	fileIDs   *IDSource              // a pointer, because releases have a Store that is comparable
 }
 
 // NewStore returns the users of the file system that m belongs to.
@@ -38,7 +38,7 @@ type IDSource func(ctx context.Context, fn func(id uint32)) error
 
 // AvoidIDs keeps the IDs of files from new users and groups. Files that were copied in may have
 // those of strangers. It must be called before any other method.
-func (s *Store) AvoidIDs(source IDSource) { s.fileIDs = source }
+func (s *Store) AvoidIDs(source IDSource) { s.fileIDs = &source }
 
 // None returns a Store that finds no users and cannot add any, because it has no key.
 func None(m fs.Meta) *Store { return NewStore(m, noKey{}, accesskey.NewRing(m, noKey{})) }
