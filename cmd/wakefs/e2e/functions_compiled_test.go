@@ -163,17 +163,20 @@ func TestStoreOfBuilds(t *testing.T) {
 
 // TestCompiledWorkersDieWithTheNode kills a node that has one stopped worker, and one that spins.
 func TestCompiledWorkersDieWithTheNode(t *testing.T) {
-	n := startNode(t, "--allow-run-files")
+	n := startNode(t, "--allow-run-files", "--workers", "2")
 	dir := filepath.Join(t.TempDir(), "g")
 	spins := strings.Replace(compiledGreeter("v1"), "error { return", "error { for e.Name == `spin` {}; return", 1)
 	saveFiles(t, dir, map[string]string{"g.go": "//wake:budget cpu=10m wall=10m\n" + spins})
 	n.exits(exitOK, "build "+dir+thisArch)
 	n.copyGreeter(dir)
 	n.write("in/spin", "")
-	n.greets("in/1", "v1 hello")
 
 	var workers []string // their folders in /proc
+	calls := 0
 	n.eventually("one worker is stopped, and another is not", func() error {
+		calls++ // the call that spins may take over the worker of an earlier one
+		n.greets(fmt.Sprint("in/", calls), "v1 hello")
+
 		workers = nil
 		stopped := 0
 		all, err := filepath.Glob("/proc/[0-9]*")
