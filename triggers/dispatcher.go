@@ -56,6 +56,9 @@ type Options struct {
 	// Runnable returns the sorted names of the programs that functions can run on this node. The
 	// result changes when a program is installed or removed. nil: none.
 	Runnable func() []string
+	// Attention returns what needs a person, for the functions of root and of NodeUser. nil: nothing.
+	Attention func(context.Context) ([]wake.Problem, error)
+	NodeUser  uint32
 
 	ID, Name string // of this node, for log entries; empty outside a cluster
 	// Near returns how many bytes of a call's files each node stores, by node ID. nil: unknown.

@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/internal/tail"
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // This file looks after calls while they run: it reports their progress, ends those that can no
@@ -29,7 +30,11 @@ type liveHost struct {
 	hostMu    atomic.Pointer[sync.Locker] // nil until the Pool shares the host
 
 	checkProgram func(file string) error
+	attention    func() ([]wake.Problem, error)
 }
+
+// Attention implements wake.Monitor.
+func (l *liveHost) Attention() ([]wake.Problem, error) { return l.attention() }
 
 // CheckProgram returns an error unless the function may run a program of the file system.
 func (l *liveHost) CheckProgram(file string) error { return l.checkProgram(file) }

@@ -188,11 +188,15 @@ func (d *Dispatcher) blockedLocked(trigger string) bool {
 // are full or gone.
 var errNoNode = errors.New("no node with the function's programs has a free slot")
 
-// Unrunnable returns why no node has the programs or flags that a function needs, and what to do
-// about it. It returns "" if a node has, or if the function needs none.
+// Unrunnable returns why no node can load a function, or has the programs or flags that it needs, and
+// what to do about it. It returns "" if a node can run it.
 func (d *Dispatcher) Unrunnable(trigger string) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
+	if _, broken := d.broken.Load(trigger + "@" + d.triggers[trigger].Version); broken {
+		return "the leader's release cannot compile it: correct the script and save it, or upgrade the leader"
+	}
 	n := d.needs[trigger]
 	return d.unrunnableLocked(&n, d.runnable)
 }

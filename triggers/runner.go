@@ -36,7 +36,7 @@ type Runner struct {
 }
 
 // NewRunner returns a Runner that serves calls from the leader. It uses the options Meta, Stripes,
-// Pool, Clock, Workers, Accounts, HTTP, Secrets and Runnable.
+// Pool, Clock, Workers, Accounts, HTTP, Secrets, Runnable, Attention and NodeUser.
 func NewRunner(o Options) *Runner {
 	o.setDefaults()
 	o.Meta = clusterMeta{o.Meta, true}
@@ -257,6 +257,7 @@ func (r *Runner) invoke(ctx context.Context, t *fs.Trigger, prog *script.Program
 		}
 		return checkProgramFile(ctx, h.View(), t.Owner.UID, file)
 	}
+	l.attention = func() ([]wake.Problem, error) { return r.attention(ctx, prog.Spec, t.Owner.UID) }
 	if l.id != 0 { // previews and trials have no invocation
 		var stop func()
 		ctx, stop = r.follow(ctx, l, call)

@@ -43,11 +43,11 @@ type overviewData struct {
 	Repair   repair
 	Offsite  string
 	Graphs   *graphs
-	Problems part[admin.Problem] // besides the first
+	Problems part[admin.Problem] // besides the first, and the warnings
 
 	Unknown   error // why nothing is known about the functions
 	Functions int
-	Troubled  part[admin.Activity]
+	Troubled  part[admin.Activity] // for users who do not see the status
 	Charts    []chart
 	Entries   []admin.Entry
 }
@@ -95,7 +95,16 @@ func (d *overviewData) addStatus(r *request, st *admin.Status) {
 	d.Offsite = describeOffsite(st.Offsite)
 	if len(st.Problems) > 0 {
 		d.Well, d.Headline, d.Meaning = false, sentence(st.Problems[0].What), meaningOf(st)
-		d.Problems = paginate(r, "problems", st.Problems[1:], problemsPage)
+		d.Problems = paginate(r, "problems", slices.Concat(st.Problems[1:], st.Warnings()), problemsPage)
+		return
+	}
+
+	d.Problems = paginate(r, "problems", st.Warnings(), problemsPage)
+	switch n := d.Problems.Total; {
+	case n == 1:
+		d.Well, d.Headline = false, "One thing needs attention."
+	case n > 1:
+		d.Well, d.Headline = false, number(n)+" things need attention."
 	}
 }
 
@@ -105,7 +114,9 @@ func (d *overviewData) addFunctions(r *request) error {
 		return err
 	}
 	d.Functions = len(list)
-	d.Troubled = paginate(r, "page", slices.DeleteFunc(list, func(a admin.Activity) bool { return !troubled(&a) }), 10)
+	if d.Status == nil {
+		d.Troubled = paginate(r, "page", slices.DeleteFunc(list, func(a admin.Activity) bool { return !troubled(&a) }), 10)
+	}
 	recent, err := r.recent(admin.RecentRequest{Last: newestEntries})
 	if err == nil {
 		d.Charts, d.Entries = callCharts(&recent), recent.Entries

@@ -51,6 +51,9 @@ func Describe(s *script.Spec, owner uint32) []Line {
 	if s.Loopback {
 		add("loopback", loopbackText)
 	}
+	if s.Status {
+		add("status", statusText)
+	}
 	orNone("secrets", s.Secrets)
 	if s.NoHistory {
 		add("history", noHistoryText)
@@ -61,6 +64,7 @@ func Describe(s *script.Spec, owner uint32) []Line {
 
 const (
 	loopbackText  = "its programs may use TCP among themselves"
+	statusText    = "it may read the problems of the cluster and of all functions"
 	compiledText  = "compiled, with the libraries in its go.mod"
 	noHistoryText = "off: its changes cannot be undone"
 )
@@ -104,6 +108,9 @@ func Wider(old, next *script.Spec, oldOwner, owner uint32) (lines []Line) {
 	}
 	if next.Loopback && !old.Loopback {
 		lines = append(lines, Line{"loopback", loopbackText})
+	}
+	if next.Status && !old.Status {
+		lines = append(lines, Line{"status", statusText})
 	}
 	beyond("secrets", old.Secrets, next.Secrets, slices.Contains)
 	if next.NoHistory && !old.NoHistory {

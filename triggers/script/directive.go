@@ -300,11 +300,13 @@ func (d *directives) allow(pos token.Pos, args []word) {
 		d.allowTCP(args[1:])
 	case len(args) == 1 && args[0].text == "loopback":
 		d.allowLoopback(pos)
+	case len(args) == 1 && args[0].text == "status":
+		d.spec.Status = d.once(pos, "allow status")
 	case len(args) >= 2 && (args[0].text == "read" || args[0].text == "write"):
 		d.allowFolders(args[0].text, args[1:])
 	default:
-		d.errorf(pos, "usage: //wake:allow http URLPREFIX…, tcp HOST:PORT…, run NAME…, loopback, read FOLDER… or write FOLDER…, "+
-			"as in //wake:allow http https://hooks.example.com/path/")
+		d.errorf(pos, "usage: //wake:allow http URLPREFIX…, tcp HOST:PORT…, run NAME…, loopback, status, "+
+			"read FOLDER… or write FOLDER…, as in //wake:allow http https://hooks.example.com/path/")
 	}
 }
 

@@ -49,6 +49,8 @@ type Spec struct {
 	Loopback bool     `json:"loopback,omitempty"` // its programs may use TCP among themselves
 	Scratch  int64    `json:"scratch,omitempty"`  // bytes of disk for its programs' /tmp; 0: memory
 
+	Status bool `json:"status,omitempty"` // it may read what needs a person in the cluster
+
 	Read  []string `json:"read,omitempty"`  // folders that it may read; see Confined
 	Write []string `json:"write,omitempty"` // folders that it may read and write
 
@@ -78,6 +80,8 @@ func (s *Spec) NeedsUpgrade() string {
 		return "//wake:ignore"
 	case len(s.TCP) > 0 || s.Loopback:
 		return "//wake:allow tcp or loopback"
+	case s.Status:
+		return "//wake:allow status"
 	case s.Scratch > 0:
 		return "//wake:budget scratch"
 	case slices.ContainsFunc(s.Run, IsProgramFile):

@@ -90,6 +90,7 @@ func startRecordedCall(t *testing.T) (*protocol.Conn, <-chan completion) {
 	now := time.Unix(1_800_000_000, 5)
 	host := waketest.NewHost(map[string]string{"/in/a": "hello"}, func() time.Time { return now })
 	host.Secrets = map[string]string{"key": "secret"}
+	host.Problems = []wake.Problem{{ID: "disk-full/n/1", Kind: "disk-full", Node: "n", What: "it is full", Advice: "add one"}}
 	host.Serve = func(r wake.Request) (wake.Response, error) {
 		return wake.Response{Status: 201, Header: r.Header, Body: append([]byte(r.Method+r.URL), r.Body...)}, nil
 	}
@@ -195,7 +196,7 @@ func record(t *testing.T) {
 // useEveryOp returns the handler of a recording.
 func useEveryOp(host wake.Host) guest.Handler {
 	return func(c *wake.Context, _ []wake.Event) error {
-		if err := errors.Join(useFiles(c), useHost(host), useNetwork(c), usePrograms(c)); err != nil {
+		if err := errors.Join(useFiles(c), useHost(host), useNetwork(c), usePrograms(c), errorOf(c.Attention())); err != nil {
 			return err
 		}
 		return &wake.RetryError{After: time.Minute, Err: errors.New("that was all")}

@@ -123,6 +123,8 @@ func (s *server) dispatch(o protocol.Op, d *protocol.Decoder) error {
 		return s.onDial(d)
 	case protocol.OpConn:
 		return s.onConn(d)
+	case protocol.OpAttention:
+		return s.onAttention(d)
 	}
 	s.hostMu.Lock()
 	defer s.hostMu.Unlock()

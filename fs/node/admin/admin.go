@@ -24,6 +24,9 @@ type (
 		// Healthy says that there are no Problems. A node of release 0.2.0 reports neither.
 		Healthy  bool          `json:"healthy"`
 		Problems List[Problem] `json:"problems"` // worst first
+		// Attention is all that needs a person: the Problems, and then the warnings. It is nil only
+		// from a node of release 0.5.0 or earlier.
+		Attention List[Problem] `json:"attention,omitzero"`
 		// Remarks are about the hardware, and do not keep a cluster from being healthy.
 		Remarks List[Problem] `json:"remarks"`
 		// Protection is nil without a leader, when it is unknown, and from older nodes.
@@ -126,8 +129,8 @@ type (
 		Missing bool `json:"missing,omitempty"`
 		// LimitedUntil is the time until which a rate limit holds back the function's events.
 		LimitedUntil time.Time `json:"limited_until,omitzero"`
-		// Unrunnable says why no node can run the function's programs, and what to do. Its events
-		// wait until one can.
+		// Unrunnable says why no node can run the function or its programs, and what to do. Its
+		// events wait until one can.
 		Unrunnable string `json:"unrunnable,omitempty"`
 		// Outage names an unreachable or busy server for which events wait, and what it does.
 		Outage string `json:"outage,omitempty"`

@@ -28,6 +28,15 @@ const (
 	ProblemNoProgram       = "no-program"     // a program that is allowed cannot run on this node
 )
 
+// The kinds of warning. Later releases may add kinds.
+const (
+	WarningSpaceLow         = "space-low"         // less than a tenth of the space is free
+	WarningFunctionFails    = "function-fails"    // it has dead letters, or its last attempt has failed
+	WarningFunctionRefused  = "function-refused"  // its newest save was refused
+	WarningFunctionWaits    = "function-waits"    // it lacks its script, a node that can run it, or a server
+	WarningFunctionsUnknown = "functions-unknown" // the leader has not listed the functions
+)
+
 // The kinds of remark. Later releases may add kinds.
 const (
 	RemarkCapped        = "capped"         // the hardware cannot provide the protection that was set
@@ -39,16 +48,22 @@ const (
 	RemarkStaleCopy     = "stale-copy"     // a node's disks lack the latest copy of the metadata
 )
 
-// Problem is something that keeps a cluster from being healthy, or else a remark.
+// Problem is something that keeps a cluster from being healthy, or else a warning or a remark.
 type Problem struct {
-	Kind   string `json:"kind"`              // one of the Problem or Remark constants
+	Kind   string `json:"kind"`              // one of the Problem, Warning or Remark constants
 	Node   string `json:"node_id,omitempty"` // the node that has it, if it is one node's
 	What   string `json:"what"`
 	Advice string `json:"advice"`
 	// Command is the command that Advice ends in, if any. A shell on the machine of the node that
 	// reported the problem accepts it as it is.
 	Command string `json:"command,omitempty"`
+	// ID is made of the kind and of the node, disk or function, so it lasts while the texts change.
+	ID       string `json:"id,omitempty"`
+	Function string `json:"function,omitempty"` // the function that has it, if it is one's
 }
+
+// Warnings returns the entries of Attention that are not among the Problems.
+func (s *Status) Warnings() []Problem { return s.Attention[min(len(s.Problems), len(s.Attention)):] }
 
 // String returns what is wrong and what to do, in one line.
 func (p Problem) String() string { return p.What + "; " + p.Advice }

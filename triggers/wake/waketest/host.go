@@ -33,6 +33,8 @@ type Host struct {
 	// Accept is the server for each connection that the script dials; if it is nil, they are refused.
 	// It runs in a goroutine, and hangs up by returning. The script's Close waits for that.
 	Accept func(p *Peer)
+	// Problems is what Context.Attention returns.
+	Problems []wake.Problem
 
 	files *memfs.FS
 }
@@ -42,6 +44,7 @@ var (
 	_ wake.Outbound = (*Host)(nil)
 	_ wake.Commands = (*Host)(nil)
 	_ wake.Dialer   = (*Host)(nil)
+	_ wake.Monitor  = (*Host)(nil)
 )
 
 // RunCommand implements wake.Commands by calling Run.
@@ -60,6 +63,9 @@ func (h *Host) HTTP(_ context.Context, r wake.Request) (wake.Response, error) {
 	}
 	return h.Serve(r)
 }
+
+// Attention implements wake.Monitor.
+func (h *Host) Attention() ([]wake.Problem, error) { return h.Problems, nil }
 
 // Secret implements wake.Outbound.
 func (h *Host) Secret(name string) (string, error) {

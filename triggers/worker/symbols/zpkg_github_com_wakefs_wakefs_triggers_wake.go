@@ -42,6 +42,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"MaxCommand":       reflect.ValueOf(constant.MakeFromLiteral("524288", token.INT, 0)),
 		"MaxConnections":   reflect.ValueOf(constant.MakeFromLiteral("16", token.INT, 0)),
 		"MaxPixels":        reflect.ValueOf(constant.MakeFromLiteral("67108864", token.INT, 0)),
+		"MaxProblems":      reflect.ValueOf(constant.MakeFromLiteral("500", token.INT, 0)),
 		"Permanent":        reflect.ValueOf(wake.Permanent),
 		"Remove":           reflect.ValueOf(wake.Remove),
 		"Rename":           reflect.ValueOf(wake.Rename),
@@ -63,7 +64,9 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"HostConn":       reflect.ValueOf((*wake.HostConn)(nil)),
 		"LogLine":        reflect.ValueOf((*wake.LogLine)(nil)),
 		"Match":          reflect.ValueOf((*wake.Match)(nil)),
+		"Monitor":        reflect.ValueOf((*wake.Monitor)(nil)),
 		"PermanentError": reflect.ValueOf((*wake.PermanentError)(nil)),
+		"Problem":        reflect.ValueOf((*wake.Problem)(nil)),
 		"Request":        reflect.ValueOf((*wake.Request)(nil)),
 		"Response":       reflect.ValueOf((*wake.Response)(nil)),
 		"RetryError":     reflect.ValueOf((*wake.RetryError)(nil)),
@@ -74,6 +77,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		// interface wrapper definitions
 		"_Dialer":   reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Dialer)(nil)),
 		"_HostConn": reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_HostConn)(nil)),
+		"_Monitor":  reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Monitor)(nil)),
 	}
 }
 
@@ -115,4 +119,14 @@ func (W _github_com_wakefs_wakefs_triggers_wake_HostConn) StartTLS() error {
 }
 func (W _github_com_wakefs_wakefs_triggers_wake_HostConn) Write(p []byte) (n int, err error) {
 	return W.WWrite(p)
+}
+
+// _github_com_wakefs_wakefs_triggers_wake_Monitor is an interface wrapper for Monitor type
+type _github_com_wakefs_wakefs_triggers_wake_Monitor struct {
+	IValue     interface{}
+	WAttention func() ([]wake.Problem, error)
+}
+
+func (W _github_com_wakefs_wakefs_triggers_wake_Monitor) Attention() ([]wake.Problem, error) {
+	return W.WAttention()
 }

@@ -21,13 +21,14 @@ import (
 
 // The exit codes. The help text lists them too.
 const (
-	exitOK      = 0
-	exitFailed  = 1
-	exitUsage   = 2
-	exitNoNode  = 3
-	exitDamaged = 4
-	exitRemoved = 5
-	exitDiffers = 6
+	exitOK        = 0
+	exitFailed    = 1
+	exitUsage     = 2
+	exitNoNode    = 3
+	exitDamaged   = 4
+	exitRemoved   = 5
+	exitDiffers   = 6
+	exitAttention = 7
 )
 
 // Main runs the command in os.Args and exits the process.
@@ -135,7 +136,7 @@ with effects that happen exactly once.
 
 Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node responds, 4 damage was found,
 5 this node was removed from the cluster, or fenced because its metadata is outdated,
-6 a dry run of function apply found differences.`,
+6 a dry run of function apply found differences, 7 status --check found that a person is needed.`,
 		SilenceUsage: true, SilenceErrors: true,
 		Version: versionText(),
 	}

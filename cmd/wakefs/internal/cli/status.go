@@ -20,18 +20,26 @@ import (
 )
 
 func newStatus() *cobra.Command {
-	var asJSON, ready bool
+	var asJSON, ready, check bool
 	var every time.Duration
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show whether the cluster is healthy, and how this node is doing",
 		Long: `Show whether the cluster is healthy, and how this node is doing. The first line is "healthy", or
-the worst problem and what to do about it. The exit code is 3 if the node has no leader or is not
-running, and otherwise 0 even if there are problems; --json has them as "healthy" and "problems".`,
+the worst problem and what to do about it. Warnings follow: space that is running out, and functions
+that fail, wait or are refused. --json has both in "attention".
+
+The exit code is 3 if the node has no leader or is not running, and otherwise 0 even if there are
+problems. With --check, only problems and warnings are printed, and the exit code is 7 if there is one.`,
+		Example: `  wakefs status
+  wakefs status --check    # for cron: silent if all is well`,
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if every < 0 {
 				return usagef("--watch=%v: need a time such as 5s", every)
+			}
+			if check && (ready || every > 0) {
+				return usagef("--check cannot be combined with --ready or --watch")
 			}
 			if ready {
 				return checkReady(cmd.Context(), cmd.OutOrStdout(), asJSON)
@@ -46,11 +54,14 @@ running, and otherwise 0 even if there are problems; --json has them as "healthy
 				if err != nil {
 					return explainNoStatus(cmd.Context(), cmd.OutOrStdout(), err, asJSON)
 				}
+				if check {
+					return checkAttention(cmd.OutOrStdout(), &st, asJSON)
+				}
 				if err := showStatus(cmd.OutOrStdout(), &st, asJSON, every > 0); err != nil {
 					return err
 				}
 				if every == 0 && noLeader(&st) {
-					return &exitError{exitNoNode, errors.New("not ready: no leader responds")}
+					return errNoLeader
 				} else if every == 0 {
 					return nil
 				}
@@ -63,9 +74,37 @@ running, and otherwise 0 even if there are problems; --json has them as "healthy
 	cmd.Flags().DurationVarP(&every, "watch", "w", 0, "refresh every second, or every --watch=TIME, until ^C")
 	cmd.Flags().Lookup("watch").NoOptDefVal = "1s"
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	cmd.Flags().BoolVar(&check, "check", false, "print only what needs a person, and exit with 7 if anything does")
 	cmd.Flags().BoolVar(&ready, "ready", false,
 		"only check that the node is ready, as for a container's health check: exit code 0 or 3")
 	return cmd
+}
+
+var errNoLeader = &exitError{exitNoNode, errors.New("not ready: no leader responds")}
+
+// checkAttention prints what needs a person, and fails if anything does.
+func checkAttention(out io.Writer, st *admin.Status, asJSON bool) error {
+	if st.Attention == nil {
+		return errors.New("the node runs an earlier release, which has no warnings; upgrade it, or leave out --check")
+	}
+
+	if asJSON {
+		if err := printJSON(out, st.Attention); err != nil {
+			return err
+		}
+	} else {
+		for _, p := range st.Attention {
+			fmt.Fprintln(printable(out), p)
+		}
+	}
+
+	switch {
+	case noLeader(st):
+		return errNoLeader
+	case len(st.Attention) > 0:
+		return &exitError{exitAttention, errors.New("the cluster needs attention")}
+	}
+	return nil
 }
 
 // healthTimeout bounds a health request. The node's own checks take at most two seconds.
@@ -150,7 +189,10 @@ func noLeader(st *admin.Status) bool {
 
 const notHealthy = "NOT HEALTHY: "
 
-// printVerdict prints "healthy", or the problems, one on each line.
+// maxWarnings is how many warnings the status shows. --check shows all.
+const maxWarnings = 10
+
+// printVerdict prints "healthy" or the problems, and then the warnings, one on each line.
 func printVerdict(out io.Writer, st *admin.Status) {
 	switch {
 	case st.Healthy:
@@ -163,6 +205,14 @@ func printVerdict(out io.Writer, st *admin.Status) {
 		for _, p := range st.Problems[1:] {
 			fmt.Fprintf(out, "also: %v\n", p)
 		}
+	}
+
+	warnings := st.Warnings()
+	for _, p := range warnings[:min(len(warnings), maxWarnings)] {
+		fmt.Fprintf(out, "warning: %v\n", p)
+	}
+	if more := len(warnings) - maxWarnings; more > 0 {
+		fmt.Fprintf(out, "warning: %d more; to see all, run `%s`\n", more, commandLine("status", "--check"))
 	}
 	fmt.Fprintln(out)
 }

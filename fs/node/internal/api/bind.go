@@ -99,6 +99,7 @@ func (s *Server) Bind(p Parts) {
 		session: p.Session, flushTime: p.Meta.FlushTime, disks: p.Servers.Local, janitor: p.Janitor,
 		repair: p.Repair, assessor: &s.assessor, mounts: &s.mounts, nodes: &s.nodes, reporter: &s.reporter,
 		running: p.Functions.Running, sandbox: p.Sandbox, programs: p.Programs,
+		listFunctions: s.forward.toLeader(string(admin.ListFunctions), jsonCall(s.triggers.triggerList)),
 	}
 	s.tokens = tokenHandlers{trust: p.Trust, session: p.Session, upgraded: p.Meta.Upgraded}
 	s.triggers = triggerHandlers{

@@ -43,6 +43,8 @@ type statusHandlers struct {
 	running   func() int
 	sandbox   func() ([]string, error)
 	programs  func() admin.Programs
+
+	listFunctions call // on the leader
 }
 
 // How long the call "status" waits for a leader's first response, which outlasts an election, and
@@ -80,6 +82,9 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 		st = own
 		facts = h.withoutLeader(&st, reports)
 	}
+	if !facts.NoLeader {
+		facts.Functions, facts.FunctionsErr = h.functionStates(ctx)
+	}
 	_, facts.Sandbox = h.sandbox()
 	facts.Status = &st
 	facts.Unreached = h.unreached(reports)
@@ -89,6 +94,7 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 	st.Remarks = append(st.Remarks, diagnosis.OffsiteRemarks(&st)...)
 	st.Problems = diagnosis.Problems(facts)
 	st.Healthy = len(st.Problems) == 0
+	st.Attention = diagnosis.Attention(facts)
 	return st, nil
 }
 

@@ -2,12 +2,14 @@
 //
 // Problems is a pure function of the Facts that a node has gathered. A cluster is healthy if it has
 // the protection that was asked for, as far as its size allows. So a single disk without parity is
-// healthy, as are two nodes of which only one votes. Remarks point out such limits.
+// healthy, as are two nodes of which only one votes. Remarks point out such limits. Attention adds
+// what needs a person although the data is safe.
 package diagnosis
 
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -28,6 +30,9 @@ type Facts struct {
 	SharedDevices [][]string // the paths of this node's disks that share a device
 	Sandbox       error      // why functions cannot run on this node
 	Unreached     string     // this node's ID, if it does not respond to the leader
+
+	Functions    []admin.Function
+	FunctionsErr error // why the leader has not listed them
 }
 
 // Node is a node with what it has said about itself.
@@ -95,13 +100,24 @@ type diagnosis struct {
 }
 
 // add records a problem. If args are given, the advice ends in that wakefs command.
-func (d *diagnosis) add(kind, node, what, advice string, args ...string) {
+// The result is valid until the next call.
+func (d *diagnosis) add(kind, node, what, advice string, args ...string) *entry {
 	p := admin.Problem{Kind: kind, Node: node, What: strings.ReplaceAll(what, "\n", "; "), Advice: advice}
+	p.ID = path.Join(kind, node)
 	if len(args) > 0 {
 		p.Command = admin.CommandLine(append(args, "--data", d.Status.Data.Path)...)
 		p.Advice += " `" + p.Command + "`"
 	}
 	d.found = append(d.found, p)
+	return (*entry)(&d.found[len(d.found)-1])
+}
+
+type entry admin.Problem
+
+// about tells a problem from others of its kind and node, by a disk, function or program.
+func (e *entry) about(subject any) *entry {
+	e.ID += fmt.Sprint("/", subject)
+	return e
 }
 
 func (n *Node) label() string {
@@ -268,7 +284,7 @@ func (d *diagnosis) checkPrograms() {
 		if !found {
 			advice = "remove the cause, or start the node without --allow-run"
 		}
-		d.add(admin.ProblemNoProgram, "", what+" cannot run on this node: "+cause, advice)
+		d.add(admin.ProblemNoProgram, "", what+" cannot run on this node: "+cause, advice).about(what)
 	}
 	if programs.Error != "" {
 		add("programs", programs.Error)

@@ -64,6 +64,7 @@ func (sv *Service) followerRunner(ctx context.Context) (*triggers.Runner, error)
 	r := triggers.NewRunner(triggers.Options{
 		Meta: s, Stripes: sv.o.Stripes, Pool: sv.o.Pool, Clock: sv.o.Clock, Workers: sv.o.Workers, HTTP: sv.o.HTTP,
 		Runnable: sv.o.Runnable, Secrets: secrets, Accounts: sv.o.Accounts,
+		Attention: sv.o.Attention, NodeUser: sv.o.User.UID,
 	})
 	g.runner.Store(r)
 	return r, nil

@@ -23,6 +23,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/internal/peers"
 	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // Options configure a Service. All are required.
@@ -56,6 +57,7 @@ type Options struct {
 	OwnerLimits []fs.Limit
 	OwnerBudget fs.Budget
 	CPUIdle     func() float64
+	Attention   func(context.Context) ([]wake.Problem, error)
 
 	// Secrets.
 	Trust *trust.Authority // encrypts them

@@ -53,6 +53,7 @@ const (
 	OpShare          // file, source file, size → bytes
 	OpDial           // address → error, connection
 	OpConn           // a ConnOp, connection, its argument → done; if so, data and an error
+	OpAttention      // → error, list of problems
 
 	OpLimit // one more than the last operation
 )

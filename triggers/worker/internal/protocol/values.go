@@ -298,3 +298,27 @@ func Clip(s string) string {
 	}
 	return strings.ToValidUTF8(s, "�")
 }
+
+// maxProblemText limits each text of a problem, so that wake.MaxProblems of them fit in a frame.
+const maxProblemText = MaxData / wake.MaxProblems / 4
+
+// PutProblems appends a list of at most wake.MaxProblems.
+func (c *Conn) PutProblems(list []wake.Problem) {
+	c.PutUint(uint64(len(list)))
+	for _, p := range list {
+		c.PutString(p.Kind)
+		for _, text := range []string{p.ID, p.Node, p.What, p.Advice} {
+			if len(text) > maxProblemText {
+				text = strings.ToValidUTF8(text[:maxProblemText], "") + "…"
+			}
+			c.PutString(text)
+		}
+	}
+}
+
+func (d *Decoder) Problems() (list []wake.Problem) {
+	for range d.Count() {
+		list = append(list, wake.Problem{Kind: d.Text(), ID: d.Text(), Node: d.Text(), What: d.Text(), Advice: d.Text()})
+	}
+	return list
+}

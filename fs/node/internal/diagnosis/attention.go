@@ -1,0 +1,79 @@
+package diagnosis
+
+import (
+	"fmt"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers"
+)
+
+// lowShare is the divisor for the part of the space below which the free space is low. The cleaner
+// and the mover of shards count with the same tenth.
+const lowShare = 10
+
+// Attention returns all that needs a person: the problems in f.Status, and then the warnings. A
+// warning leaves the cluster healthy, because all data has its protection.
+func Attention(f Facts) []admin.Problem {
+	d := diagnosis{Facts: f, found: append([]admin.Problem{}, f.Status.Problems...)}
+	if f.NoLeader {
+		return d.found
+	}
+
+	d.checkFreeSpace()
+	if f.FunctionsErr != nil {
+		d.add(admin.WarningFunctionsUnknown, "", "the state of the functions is unknown: "+f.FunctionsErr.Error(),
+			"if that lasts, see the leader's log")
+	}
+	for i := range f.Functions {
+		d.checkFunction(&f.Functions[i])
+	}
+	return d.found
+}
+
+// checkFreeSpace goes by the figures of df. It also warns when the disks are full, so that the entry
+// does not seem to end just then.
+func (d *diagnosis) checkFreeSpace() {
+	st := d.Status
+	if st.Free >= st.Capacity/lowShare {
+		return
+	}
+	what := fmt.Sprintf("space is running out: %s of %s are free", humanize.IBytes(st.Free), humanize.IBytes(st.Capacity))
+	d.add(admin.WarningSpaceLow, "", what, d.fullAdvice())
+}
+
+// checkFunction reports a function that fails, waits or is refused. The texts leave out its errors,
+// which may have anything that it has read.
+func (d *diagnosis) checkFunction(f *admin.Function) {
+	add := func(kind, what, advice string, args ...string) {
+		d.add(kind, "", "function "+f.Name+" "+what, advice, args...).about(f.Name).Function = f.Name
+	}
+	waiting := count(f.Backlog, "event waits", "events wait")
+	enabled := f.State != admin.StateDisabled
+
+	retrying := enabled && f.Backlog > 0 && f.Pace != nil && f.Pace.Last == triggers.ResultFailed
+	if f.Dead > 0 {
+		add(admin.WarningFunctionFails, "has given up on "+count(f.Dead, "event", "events"),
+			"correct the cause and retry, or drop them; to see why, run", "function", "dead", f.Name)
+	} else if retrying {
+		add(admin.WarningFunctionFails, "fails, and "+waiting, "to see why, run", "function", "logs", f.Name)
+	}
+
+	if f.Refused != "" {
+		add(admin.WarningFunctionRefused, "has a script that was refused", "to see why, run", "function", "show", f.Name)
+	}
+
+	switch {
+	case !enabled:
+	case f.Missing && f.Backlog > 0:
+		add(admin.WarningFunctionWaits, "has no script, and "+waiting,
+			"save the script again, or run", "function", "remove", f.Name)
+	case f.Missing:
+	case f.Unrunnable != "":
+		add(admin.WarningFunctionWaits, "cannot run, and "+waiting, f.Unrunnable)
+	case f.Outage != "":
+		add(admin.WarningFunctionWaits, "waits for a server: "+f.Outage,
+			"it goes on when the server is back; for details run", "function", "waiting", f.Name)
+	}
+}

@@ -1,0 +1,61 @@
+package diagnosis
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers"
+)
+
+func TestAttention(t *testing.T) {
+	function := func(fn admin.Function) func(*Facts) {
+		fn.Name = "f"
+		return func(f *Facts) { f.Functions = []admin.Function{fn} }
+	}
+	space := func(free uint64) func(*Facts) {
+		return func(f *Facts) { f.Status.Capacity, f.Status.Free = 1000, free }
+	}
+	failed := &admin.Pace{Pace: triggers.Pace{Last: triggers.ResultFailed}}
+
+	for _, c := range []struct {
+		name string
+		harm func(*Facts)
+		ids  string
+	}{
+		{"a tenth is free", space(100), ""},
+		{"less is free", space(99), "space-low"},
+		{"nothing is free", space(0), "space-low"},
+		{"a backlog", function(admin.Function{Backlog: 9}), ""},
+		{"a retry", function(admin.Function{Backlog: 1, Pace: failed}), "function-fails/f"},
+		{"a retry that was dropped", function(admin.Function{Pace: failed}), ""},
+		{"a dead letter", function(admin.Function{Dead: 1, Backlog: 1, Pace: failed}), "function-fails/f"},
+		{"a refusal", function(admin.Function{Refused: "a password", Dead: 1}), "function-fails/f function-refused/f"},
+		{"no node", function(admin.Function{Unrunnable: "start one"}), "function-waits/f"},
+		{"no server", function(admin.Function{Outage: "it is busy"}), "function-waits/f"},
+		{"no script", function(admin.Function{Missing: true, Backlog: 1}), "function-waits/f"},
+		{"no script and no events", function(admin.Function{Missing: true, Unrunnable: "start one"}), ""},
+		{"disabled", function(admin.Function{State: admin.StateDisabled, Backlog: 1, Unrunnable: "x", Pace: failed}), ""},
+		{"no list", func(f *Facts) { f.FunctionsErr = errors.New("timeout") }, "functions-unknown"},
+		{"problems come first", func(f *Facts) {
+			space(1)(f)
+			f.Nodes[1].BadDisks = []Disk{{3, "gone"}, {4, "gone"}}
+		}, "disk-failed/id1/3 disk-failed/id1/4 space-low"},
+	} {
+		f := cluster("leads votes votes")
+		c.harm(&f)
+		f.Status.Problems = Problems(f)
+
+		var ids []string
+		for _, p := range Attention(f) {
+			ids = append(ids, p.ID)
+			if p.Advice == "" || strings.Contains(p.String(), "a password") {
+				t.Errorf("%s: %v", c.name, p)
+			}
+		}
+		if got := strings.Join(ids, " "); got != c.ids {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.ids)
+		}
+	}
+}

@@ -1,0 +1,30 @@
+package worker
+
+import (
+	"fmt"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
+)
+
+// onAttention serves the worker's request for the cluster's problems.
+func (s *server) onAttention(d *protocol.Decoder) error {
+	if err := d.End(); err != nil {
+		return err
+	}
+	monitor, ok := s.host.(wake.Monitor)
+	if !ok {
+		s.c.PutError(fmt.Errorf("status: %w", wake.ErrNotSupported))
+		return nil
+	}
+
+	list, err := monitor.Attention()
+	if over := s.checkWall(); over != nil {
+		return over
+	}
+	s.c.PutError(err)
+	if err == nil {
+		s.c.PutProblems(list)
+	}
+	return nil
+}
