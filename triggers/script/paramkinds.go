@@ -97,7 +97,7 @@ func (p *Param) checkKind(value string) (err error) {
 	case "size":
 		_, err = parseSize(value)
 	case "schedule":
-		if _, bad := ParseSchedule(value); bad != nil {
+		if _, bad := ParseSchedule(spellOutInterval(value)); bad != nil {
 			err = fmt.Errorf("%q is not a valid schedule: %w", value, bad)
 		}
 	case "secret":

@@ -43,9 +43,7 @@ func (d *directives) every(pos token.Pos, args []word, text string) {
 		rest = quoted + after
 	}
 	rest = strings.TrimRight(d.expand("every", word{rest, args[0].pos}), " ") // a zone may be optional
-	if _, err := time.ParseDuration(rest); err == nil {
-		rest = "@every " + rest
-	}
+	rest = spellOutInterval(rest)
 	if _, err := ParseSchedule(rest); err != nil {
 		d.errorf(args[0].pos, "%q is not a valid schedule: %v", rest, err)
 		return
@@ -53,6 +51,14 @@ func (d *directives) every(pos token.Pos, args []word, text string) {
 	if d.once(pos, "every") {
 		d.spec.Every = rest
 	}
+}
+
+// spellOutInterval turns a plain duration into the schedule that all releases know.
+func spellOutInterval(schedule string) string {
+	if _, err := time.ParseDuration(schedule); err == nil {
+		return "@every " + schedule
+	}
+	return schedule
 }
 
 func (d *directives) batch(pos token.Pos, args []word) {
