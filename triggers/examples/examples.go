@@ -16,7 +16,7 @@ import (
 //go:embed expire/expire.go partition/partition.go quota/quota.go webhook/webhook.go mirror/mirror.go
 //go:embed transcode/transcode.go ocr/ocr.go preview/preview.go heic2jpeg/heic2jpeg.go virusscan/virusscan.go
 //go:embed pystats/pystats.go pystats/pystats.py
-//go:embed email/email.go mqtt/mqtt.go postgres/postgres.go send/send.go
+//go:embed email/email.go mqtt/mqtt.go postgres/postgres.go send/send.go alert/alert.go
 //go:embed csv2parquet/csv2parquet.go csv2parquet/go.mod.txt csv2parquet/go.sum.txt
 var sources embed.FS
 
@@ -64,7 +64,7 @@ var folders = map[string]string{
 	"ocr": "/scans /text", "preview": "/office /previews", "heic2jpeg": "/photos",
 	"virusscan": "/uploads /infected /signatures", "pystats": "/measurements /statistics",
 	"email": "/email", "mqtt": "/announce", "postgres": "/rows", "send": "/send /sending",
-	"csv2parquet": "/inbox /parquet",
+	"csv2parquet": "/inbox /parquet", "alert": "/alerts",
 }
 
 // library lists the interpreted examples in display order.
@@ -87,6 +87,7 @@ var library = []Sample{
 	{Name: "mirror", About: "files in /mirror are mirrored to an S3 bucket, including removals and renames"},
 	{Name: "send", About: "files in /send are copied or moved to another cluster, once each, over a bad link"},
 	{Name: "email", About: "each file in /email is sent as the attachment of an email, by SMTP"},
+	{Name: "alert", About: "problems of the cluster and its functions are reported by mail or to a webhook"},
 	{Name: "mqtt", About: "each file that arrives in /announce is reported to an MQTT broker"},
 	{Name: "postgres", About: "the rows of CSV files in /rows are added to a table of PostgreSQL, by psql"},
 	{Name: "transcode", About: "videos in /videos become MP4 files with a poster in /web, by ffmpeg"},

@@ -56,12 +56,13 @@ var runAlone = []string{
 
 // The documented exit codes of wakefs and of its helper for mount(8).
 const (
-	exitOK      = 0
-	exitFailed  = 1
-	exitUsage   = 2
-	exitNoNode  = 3
-	exitDamaged = 4
-	exitRemoved = 5
+	exitOK        = 0
+	exitFailed    = 1
+	exitUsage     = 2
+	exitNoNode    = 3
+	exitDamaged   = 4
+	exitRemoved   = 5
+	exitAttention = 7
 
 	mountUsage  = 1
 	mountFailed = 32
