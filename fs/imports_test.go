@@ -44,7 +44,7 @@ var allowed = map[string]string{
 	"fs/node":                     "fs/... meta chunks/... mount mount/httpd mount/s3/... mount/web/... triggers/...",
 	"fs/node/internal/activity":   "fs/node/admin triggers",
 	"fs/node/internal/lifecycle":  "fs fs/client",
-	"fs/node/internal/diagnosis":  "fs chunks/protection fs/node/admin",
+	"fs/node/internal/diagnosis":  "fs chunks/protection fs/node/admin triggers",
 	"fs/node/internal/health":     "fs fs/node/admin",
 	"fs/node/internal/metrics":    "fs/node/admin ./health",
 	"fs/node/internal/datadir":    "fs fs/disk chunks/segment mount",
@@ -54,7 +54,7 @@ var allowed = map[string]string{
 	"fs/node/internal/fencing":    "fs fs/disk fs/node/admin fs/trust fs/wire meta ./datadir ./peers",
 	"fs/node/internal/disks":      "fs fs/client fs/disk fs/wire chunks/... triggers ./datadir ./lifecycle",
 	"fs/node/internal/backup":     "fs fs/disk fs/trust chunks/segment meta ./datadir ./disks ./fencing",
-	"fs/node/internal/functions": `fs fs/client fs/disk fs/trust fs/wire chunks/ec triggers
+	"fs/node/internal/functions": `fs fs/client fs/disk fs/trust fs/wire chunks/ec triggers triggers/wake
 		./lifecycle ./metarouter ./peers`,
 	"fs/node/internal/api": `fs fs/acl fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/conscience chunks/protection meta
 		mount/s3 mount/s3/accesskey triggers triggers/install triggers/script triggers/wake ./activity ./datadir

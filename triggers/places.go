@@ -188,8 +188,8 @@ func (d *Dispatcher) blockedLocked(trigger string) bool {
 // are full or gone.
 var errNoNode = errors.New("no node with the function's programs has a free slot")
 
-// Unrunnable returns why no node can load a function, or has the programs or flags that it needs, and
-// what to do about it. It returns "" if a node can run it.
+// Unrunnable returns why no node can load a function, or has the programs or flags that it needs,
+// and what to do about it. It returns "" if a node can run it.
 func (d *Dispatcher) Unrunnable(trigger string) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -148,7 +148,7 @@ func TestLibraryRuns(t *testing.T) {
 	// The end-to-end tests run the others, with their programs and servers.
 	scripts := slices.DeleteFunc(Library(), func(s Sample) bool {
 		spec := specOf(t, s.Name)
-		return len(spec.Run) > 0 || len(spec.TCP) > 0 || s.Name == "send"
+		return len(spec.Run) > 0 || len(spec.TCP) > 0 || s.Name == "send" || s.Name == "alert"
 	})
 	if len(scripts) != len(tests) {
 		t.Errorf("%d scripts, %d tests", len(scripts), len(tests))

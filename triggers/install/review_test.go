@@ -69,6 +69,7 @@ var widenings = map[string][]struct{ old, next, wider string }{
 		{"allow run convert", "allow run /tools/convert", "programs /tools/convert"},
 	},
 	"Compiled":  {{"", "compiled", "code " + compiledText}, {"compiled", "", ""}},
+	"Status":    {{"", "allow status", "status " + statusText}, {"allow status", "", ""}},
 	"Secrets":   {{"secret a", "secret a b", "secrets b"}},
 	"NoHistory": {{"", "history off", "history " + noHistoryText}, {"history off", "", ""}},
 }

@@ -31,9 +31,9 @@ const (
 // The kinds of warning. Later releases may add kinds.
 const (
 	WarningSpaceLow         = "space-low"         // less than a tenth of the space is free
-	WarningFunctionFails    = "function-fails"    // it has dead letters, or its last attempt has failed
+	WarningFunctionFails    = "function-fails"    // dead letters, or a failed last attempt
 	WarningFunctionRefused  = "function-refused"  // its newest save was refused
-	WarningFunctionWaits    = "function-waits"    // it lacks its script, a node that can run it, or a server
+	WarningFunctionWaits    = "function-waits"    // for its script, a node or a server
 	WarningFunctionsUnknown = "functions-unknown" // the leader has not listed the functions
 )
 

@@ -24,8 +24,9 @@ func (h *statusHandlers) functionStates(ctx context.Context) (list []admin.Funct
 
 // Attention returns what needs a person, for a function. Bind must have been called.
 //
-// A function takes the absence of an entry for its end. So Attention fails unless the list is whole,
-// and leaves out what only this node knows of itself, since the next call may run on another.
+// A function takes the absence of an entry for its end. So Attention fails unless the list is
+// whole, and leaves out what only this node knows of itself, since the next call may run on
+// another.
 func (s *Server) Attention(ctx context.Context) ([]wake.Problem, error) {
 	st, err := s.status.status(ctx, struct{}{})
 	if err != nil {

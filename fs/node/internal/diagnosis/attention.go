@@ -32,8 +32,8 @@ func Attention(f Facts) []admin.Problem {
 	return d.found
 }
 
-// checkFreeSpace goes by the figures of df. It also warns when the disks are full, so that the entry
-// does not seem to end just then.
+// checkFreeSpace goes by the figures of df. It also warns when the disks are full, so that the
+// entry does not seem to end just then.
 func (d *diagnosis) checkFreeSpace() {
 	st := d.Status
 	if st.Free >= st.Capacity/lowShare {
