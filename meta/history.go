@@ -21,6 +21,7 @@ const (
 type HistoryState struct {
 	Mode   fs.HistoryMode
 	MinAge time.Duration
+	Keep   Retention
 	// GaveWay is when history was last deleted to free space, or zero.
 	GaveWay time.Time
 
@@ -47,6 +48,9 @@ func historyState(r kv.Reader) (HistoryState, error) {
 		Mode: h.Mode, MinAge: time.Duration(h.MinAge), Records: h.Records,
 		DataBytes: h.Retained, Reclaimable: h.Reclaimable, MetadataBytes: h.ImageBytes + h.RecordBytes,
 	}
+	if st.Keep, err = history.GetRetention(r); err != nil {
+		return st, err
+	}
 	st.GaveWay, err = history.GaveWay(r)
 	return st, err
 }
@@ -63,6 +67,28 @@ func (n *Node) SetHistory(ctx context.Context, mode fs.HistoryMode, minAge time.
 			return err
 		}
 	}
+}
+
+// The types of SetRetention and Expiring.
+type (
+	Retention = history.Retention
+	Expiry    = history.Expiry
+)
+
+// SetRetention sets how long automatic history is kept. Errors: KindNotLeader, KindUnavailable,
+// KindInvalid, KindConflict.
+func (n *Node) SetRetention(ctx context.Context, keep Retention) error {
+	return n.keeper.SetRetention(ctx, keep)
+}
+
+// Expiring returns what SetRetention would delete. Errors: KindNotLeader, KindUnavailable,
+// KindInvalid.
+func (n *Node) Expiring(ctx context.Context, keep Retention) (e Expiry, err error) {
+	err = n.scanState(ctx, func(r kv.Reader) error {
+		e, err = n.keeper.Expiring(r, keep)
+		return err
+	})
+	return e, err
 }
 
 // Snapshot describes a snapshot.

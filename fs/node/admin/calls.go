@@ -83,6 +83,7 @@ const (
 const (
 	ShowHistory    Method[None, History]                      = "history"
 	SetHistory     Method[HistoryRequest, History]            = "history.set"
+	SetRetention   Method[RetentionRequest, Expiring]         = "history.keep"
 	Forget         Method[ForgetRequest, Forgotten]           = "history.forget"
 	PreviewForget  Method[ForgetRequest, Forgettable]         = "history.forgettable"
 	EraseHistory   Method[None, Erased]                       = "history.erase"

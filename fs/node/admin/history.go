@@ -23,6 +23,10 @@ type (
 		Reclaimable uint64 `json:"reclaimable_bytes"`
 		Metadata    uint64 `json:"metadata_bytes"`
 		UndoRecords uint64 `json:"undo_records"`
+		// The ages at which the trash and the automatic snapshots expire. A leader of an earlier
+		// release sends neither.
+		KeepTrash     float64 `json:"keep_trash_seconds,omitempty"`
+		KeepSnapshots float64 `json:"keep_snapshots_seconds,omitempty"`
 	}
 	// History is the response to "history" and "history.set".
 	History struct {
@@ -44,6 +48,17 @@ type (
 	HistoryRequest struct {
 		On     bool     `json:"on"`
 		MinAge *float64 `json:"min_age_seconds,omitempty"` // nil keeps it
+	}
+	// RetentionRequest is the request of "history.keep". An age of 0 stays as it is.
+	RetentionRequest struct {
+		Trash     time.Duration `json:"trash_ns,omitempty"`
+		Snapshots time.Duration `json:"snapshots_ns,omitempty"`
+		DryRun    bool          `json:"dry_run,omitempty"`
+	}
+	// Expiring is the response to "history.keep": what the new retention deletes at once.
+	Expiring struct {
+		UndoRecords int `json:"undo_records"`
+		Snapshots   int `json:"automatic_snapshots"`
 	}
 	// ForgetRequest is the request of "history.forget", and of "history.forgettable", which changes
 	// nothing. The path starts at the root of the file system, and need not be UTF-8.

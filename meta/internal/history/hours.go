@@ -18,8 +18,18 @@ import (
 // HoursNote is the name of the note with these numbers, as varints, oldest first.
 const HoursNote = "hours of history"
 
-// maxHours is how many of them any retention needs.
-const maxHours = int(keepDaily/time.Hour) + 1
+// maxHours returns how many of them the retention needs, or the default if that needs more.
+func (keep Retention) maxHours() int {
+	longest := max(keep.Records, keep.Snapshots, defaultRetention.Snapshots)
+	return int((longest+time.Hour-1)/time.Hour) + 1
+}
+
+func decodeHours(note []byte) (hours []fs.TxNum) {
+	for d := (fs.Decoder{B: note}); len(d.B) > 0 && d.Err == nil; {
+		hours = append(hours, fs.TxNum(d.Uint()))
+	}
+	return hours
+}
 
 // ages tells how old holds are.
 type ages struct {
@@ -39,15 +49,14 @@ func (a ages) of(h *state.Hold) time.Duration {
 }
 
 // countHours returns the present ages. If an hour has passed, it notes that first.
-func (k *Keeper) countHours(ctx context.Context, last fs.TxNum) (ages, error) {
+func (k *Keeper) countHours(ctx context.Context, last fs.TxNum, keep Retention) (ages, error) {
 	a, op := ages{now: k.cfg.Clock()}, &fs.PutNote{Name: HoursNote}
 	err := k.host.Read(func(r kv.Reader) (err error) {
 		op.Old, err = state.Note(r, HoursNote)
 		return err
 	})
-	for d := (fs.Decoder{B: op.Old}); len(d.B) > 0 && d.Err == nil; {
-		a.hours = append(a.hours, fs.TxNum(d.Uint()))
-	}
+	a.hours = decodeHours(op.Old)
+	maxHours := keep.maxHours()
 	idle := len(a.hours) == maxHours && a.hours[0] == last // the note would stay the same
 	if err != nil || idle || time.Since(k.term.hourBegan) < time.Hour {
 		return a, err

@@ -2,10 +2,10 @@
 // whatever a hold sees; this package decides which holds there are.
 //
 // The Keeper takes the automatic snapshots, releases those and the undo records when they expire
-// (retention.go, hours.go) or when space is short (space.go, evict.go), notes what is lost
-// (gaps.go), and trims what released holds have kept. It never releases a named snapshot. All that
-// it needs is in the replicated state, so a new leader continues where the previous one stopped.
-// Forget removes files from all holds.
+// (retention.go, setting.go, hours.go) or when space is short (space.go, evict.go), notes what is
+// lost (gaps.go), and trims what released holds have kept. It never releases a named snapshot. All
+// that it needs is in the replicated state, so a new leader continues where the previous one
+// stopped. Forget removes files from all holds.
 package history
 
 import (
@@ -128,6 +128,7 @@ func (k *Keeper) Run(ctx context.Context) {
 }
 
 // FrozenNote is the name of a note. While it is set, the Keeper neither takes nor releases a hold.
+// frozenForEarlierReleases is the exception.
 const FrozenNote = "history frozen"
 
 var errNoHistory = errors.New("history has not been started")
@@ -144,7 +145,7 @@ func (k *Keeper) pass(ctx context.Context) error {
 	until := time.Now().Add(checkEvery)
 	err = k.host.Read(func(r kv.Reader) error {
 		note, err := state.Note(r, FrozenNote)
-		k.frozen.Store(len(note) > 0)
+		k.frozen.Store(isFrozen(note))
 		return err
 	})
 	if err != nil {

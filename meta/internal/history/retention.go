@@ -14,12 +14,10 @@ import (
 const (
 	day = 24 * time.Hour
 	// Automatic snapshots stay for keepIntervals intervals, but at most keepAll. The first of each
-	// hour and of each day stay longer.
+	// hour stays longer, and the first of each day for the whole retention.
 	keepIntervals = 24
 	keepAll       = 6 * time.Hour
 	keepHourly    = 2 * day
-	keepDaily     = 14 * day
-	keepRecords   = 7 * day
 	// expireEvery is how often expired holds are looked for.
 	expireEvery = time.Minute
 )
@@ -53,15 +51,15 @@ func (k *Keeper) takeSnapshot(ctx context.Context) error {
 // expiredSnapshots returns those of the automatic snapshots, given oldest first, that are no longer
 // to be kept. A snapshot's age counts from the next one, because until then it was the way back
 // from every change. The newest one therefore always stays.
-func expiredSnapshots(list []state.Hold, ages ages, every time.Duration) (expired []fs.TxNum) {
+func expiredSnapshots(list []state.Hold, ages ages, every, keep time.Duration) (expired []fs.TxNum) {
 	for i := range max(len(list)-1, 0) {
 		firstOf := func(period time.Duration) bool {
 			return i == 0 || list[i-1].Time/int64(period) != list[i].Time/int64(period)
 		}
 		switch age := ages.of(&list[i+1]); {
-		case age < min(keepAll, keepIntervals*every):
-		case age < keepHourly && firstOf(time.Hour):
-		case age < keepDaily && firstOf(day):
+		case age < min(keep, keepAll, keepIntervals*every):
+		case age < min(keep, keepHourly) && firstOf(time.Hour):
+		case age < keep && firstOf(day):
 		default:
 			expired = append(expired, list[i].Num)
 		}
@@ -80,7 +78,15 @@ func (k *Keeper) expire(ctx context.Context, until time.Time) error {
 	if err != nil || !due {
 		return err
 	}
-	ages, err := k.countHours(ctx, h.TxNum)
+	var keep Retention
+	err = k.host.Read(func(r kv.Reader) (err error) {
+		keep, err = GetRetention(r)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	ages, err := k.countHours(ctx, h.TxNum, keep)
 	if err != nil {
 		return err
 	}
@@ -90,7 +96,7 @@ func (k *Keeper) expire(ctx context.Context, until time.Time) error {
 		if err != nil {
 			return err
 		}
-		expired = expiredSnapshots(list, ages, k.cfg.Every)
+		expired = expiredSnapshots(list, ages, k.cfg.Every, keep.Snapshots)
 		if off {
 			expired = nil
 			for _, s := range list {
@@ -113,7 +119,7 @@ func (k *Keeper) expire(ctx context.Context, until time.Time) error {
 			if h.IsSnapshot() {
 				return false, true
 			}
-			take = off || ages.of(h) >= keepRecords
+			take = off || ages.of(h) >= keep.Records
 			return take, take
 		})
 		if err != nil || len(expired) == 0 {

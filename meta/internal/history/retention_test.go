@@ -13,6 +13,8 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
+var keepDaily = defaultRetention.Snapshots
+
 // TestRetention takes a snapshot every 15 minutes for a month, and expires them as it goes.
 func TestRetention(t *testing.T) {
 	const every = 15 * time.Minute
@@ -23,7 +25,7 @@ func TestRetention(t *testing.T) {
 		for time.Duration(len(hours)+1)*time.Hour <= now {
 			hours = append(hours, list[len(list)-1].Num)
 		}
-		expired := expiredSnapshots(list, ages{int64(now), hours}, every)
+		expired := expiredSnapshots(list, ages{int64(now), hours}, every, keepDaily)
 		list = slices.DeleteFunc(list, func(h state.Hold) bool { return slices.Contains(expired, h.Num) })
 	}
 	for ; now < 30*day; now += every {
@@ -40,7 +42,7 @@ func TestRetention(t *testing.T) {
 		t.Errorf("%d snapshots reach back %v", len(list), oldest)
 	}
 	for _, wrong := range []time.Duration{-10000 * day, now + 20*day, now + 1000*day} {
-		if expired := expiredSnapshots(list, ages{int64(wrong), hours}, every); len(expired) > 0 {
+		if expired := expiredSnapshots(list, ages{int64(wrong), hours}, every, keepDaily); len(expired) > 0 {
 			t.Errorf("with a clock that is off by %v, %d snapshots expire", wrong-now, len(expired))
 		}
 	}
@@ -76,7 +78,7 @@ func TestHoursAreCounted(t *testing.T) {
 			var a ages
 			for i := 0; i < 48 && err == nil; i++ {
 				time.Sleep(30 * time.Minute)
-				a, err = k.countHours(t.Context(), today+1)
+				a, err = k.countHours(t.Context(), today+1, defaultRetention)
 			}
 			if err != nil {
 				t.Fatal(err)

@@ -21,6 +21,13 @@ func newHistory() *cobra.Command {
 		}
 		return printHistory(cmd.OutOrStdout(), &h)
 	}
+	get := func(cmd *cobra.Command, _ []string) error {
+		h, err := call(cmd.Context(), admin.ShowHistory, admin.None{})
+		if err != nil {
+			return err
+		}
+		return show(cmd, h)
+	}
 	set := func(cmd *cobra.Command, q admin.HistoryRequest) error {
 		h, err := call(cmd.Context(), admin.SetHistory, q)
 		if err != nil {
@@ -36,13 +43,7 @@ that undo needs. It lives in free space: when that is short, its oldest part is 
 
 Without a command, this shows how far back history reaches, and what it costs.`,
 		Args: subcommand,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			h, err := call(cmd.Context(), admin.ShowHistory, admin.None{})
-			if err != nil {
-				return err
-			}
-			return show(cmd, h)
-		},
+		RunE: get,
 	}
 	on := &cobra.Command{
 		Use: "on", Short: "Keep automatic snapshots, deleted files and undo records",
@@ -66,7 +67,7 @@ and upgraded, and release 0.2.0 can never serve the file system again.`,
 		Use: "off", Short: "Delete all automatic history and keep no more; named snapshots stay",
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return set(cmd, admin.HistoryRequest{}) },
-	}, newForget(&asJSON), newErase(&asJSON))
+	}, newHistoryKeep(get), newForget(&asJSON), newErase(&asJSON))
 	return cmd
 }
 
@@ -97,6 +98,10 @@ func printHistory(out io.Writer, h *admin.History) error {
 		return ", the oldest from " + humanize.Time(t)
 	}
 	seconds := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+	if h.KeepTrash > 0 {
+		fmt.Fprintf(w, "kept\tthe trash for %s, automatic snapshots for %s; less if space is short\n",
+			ageText(seconds(h.KeepTrash)), ageText(seconds(h.KeepSnapshots)))
+	}
 	fmt.Fprintf(w, "snapshots\t%d named; %d automatic (every %v)%s\n",
 		h.Named, h.Automatic, seconds(h.Every), oldest(h.OldestSnapshot))
 	fmt.Fprintf(w, "undo\t%s%s; scratch files younger than %v skip the trash\n",

@@ -145,6 +145,7 @@ func (s *Server) calls() map[string]call {
 	serveOnLeader(r, admin.Explain, s.nodes.explain)
 	serveOnLeader(r, admin.ShowHistory, s.history.show)
 	serveOnLeader(r, admin.SetHistory, s.history.set)
+	serveOnLeader(r, admin.SetRetention, s.history.keep)
 	serveOnLeader(r, admin.Forget, s.history.forget)
 	serveOnLeader(r, admin.EraseHistory, s.erase.erase)
 	serveOnLeader(r, admin.PreviewForget, s.history.forgettable)

@@ -27,6 +27,7 @@ func historyState(st *meta.HistoryState) *admin.HistoryState {
 	return &admin.HistoryState{
 		State: historyStates[st.Mode], GaveWay: st.GaveWay, UndoRecords: st.Records,
 		Data: st.DataBytes, Reclaimable: st.Reclaimable, Metadata: st.MetadataBytes,
+		KeepTrash: st.Keep.Records.Seconds(), KeepSnapshots: st.Keep.Snapshots.Seconds(),
 	}
 }
 
@@ -81,6 +82,29 @@ func (h *historyHandlers) set(ctx context.Context, q admin.HistoryRequest) (admi
 		return admin.History{}, err
 	}
 	return h.describe(ctx, 0)
+}
+
+func (h *historyHandlers) keep(ctx context.Context, q admin.RetentionRequest) (out admin.Expiring, err error) {
+	was, err := h.meta.History(ctx, 0)
+	if err != nil {
+		return out, err
+	}
+	if was.Mode == fs.HistoryNever {
+		return out, fs.Errorf("history", fs.KindInvalid, "", "it has not been started; run `wakefs history on` first")
+	}
+
+	err = h.reporter.checkReleases(ctx, h.session, "history", "runs a release without this setting; upgrade it first",
+		func(r *report) bool { return r.KnowsRetention })
+	if err != nil {
+		return out, err
+	}
+
+	keep := meta.Retention{Records: cmp.Or(q.Trash, was.Keep.Records), Snapshots: cmp.Or(q.Snapshots, was.Keep.Snapshots)}
+	expiry, err := h.meta.Expiring(ctx, keep)
+	if err == nil && !q.DryRun {
+		err = h.meta.SetRetention(ctx, keep)
+	}
+	return admin.Expiring{UndoRecords: expiry.Records, Snapshots: expiry.Snapshots}, err
 }
 
 // checkNodes returns an error unless every node says that it knows history.

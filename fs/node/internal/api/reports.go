@@ -45,6 +45,8 @@ type report struct {
 	Mistaken string `json:"mistaken,omitempty"`
 	// KnowsHistory is false for a release that must not serve a file system that keeps history.
 	KnowsHistory bool `json:"knows_history,omitempty"`
+	// KnowsRetention is false for a release that keeps history for fixed times.
+	KnowsRetention bool `json:"knows_retention,omitempty"`
 	// Format is nil if its replica has stopped, or its release has no format 5.
 	Format *admin.Format `json:"format,omitempty"`
 	// Space, History and Offsite are sent only by the leader.
@@ -85,6 +87,7 @@ func (h *reporter) own() report {
 	r := report{ID: h.peers.Self(), Data: datadir.Abs(h.data), Running: h.running()}
 	r.DataDeleted = datadir.Deleted(h.data) || h.meta.Deleted()
 	r.KnowsHistory = true
+	r.KnowsRetention = true
 	r.Copies = h.copier.Size()
 	r.CopyFailed = h.copier.Failed()
 	r.Behind = h.copier.Behind()
