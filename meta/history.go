@@ -201,6 +201,24 @@ func (n *Node) Forgettable(ctx context.Context, path string, limit int) (files i
 	return files, paths, err
 }
 
+// auditSnapshots logs the snapshots that a Tx has made or removed with mkdir or rmdir.
+func (svc *service) auditSnapshots(ctx context.Context, tx *fs.Tx) {
+	audit := func(action string, parent fs.Ino, name string) {
+		if parent == fs.PastIno {
+			_, label := fs.ParseSessionName(svc.session().name)
+			fs.Audit(ctx, svc.n.opts.Logger, action, "name", name, "mount", label, "uid", tx.Cred.UID)
+		}
+	}
+	for _, op := range tx.Ops {
+		switch op := op.(type) {
+		case *fs.Create:
+			audit("snapshot.create", op.Parent, op.Name)
+		case *fs.Unlink:
+			audit("snapshot.delete", op.Parent, op.Name)
+		}
+	}
+}
+
 // admitHistory is called for a valid Tx before it is accepted, with the proposer's lock held.
 func (n *Node) admitHistory(s *session, effects *state.Effects) error {
 	if needs := eraOfEffects(effects); needs != plainEra {

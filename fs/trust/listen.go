@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"net"
 	"sync/atomic"
 
@@ -117,4 +118,19 @@ func (p *peer) Role() wire.Role {
 		p.cert.Store(cert)
 	}
 	return p.a.role(cert.Subject.CommonName, generationOf(cert))
+}
+
+// Name names the peer for the log, as `wakefs token list` and `wakefs node list` do.
+func (p *peer) Name() string {
+	cert := p.cert.Load() // Role has stored it before any request is served
+	if cert == nil {
+		return "a process without credentials at " + p.RemoteAddr().String()
+	}
+
+	id := cert.Subject.CommonName
+	m, known := (*p.a.list.byID.Load())[id]
+	if !known {
+		return fmt.Sprintf("member %s at %s", id, p.RemoteAddr())
+	}
+	return fmt.Sprintf("%s (%s %s) at %s", m.Name, describe(&m).Role, id, p.RemoteAddr())
 }

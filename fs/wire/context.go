@@ -4,12 +4,15 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/wakefs/wakefs/fs"
 )
 
 // callContext is the context of a request on the server. It is a custom type so that a handler that
 // never calls Done costs no channel and no timer.
 type callContext struct {
-	deadline time.Time // zero if there is none; immutable
+	deadline time.Time   // zero if there is none; immutable
+	conn     *serverConn // that the request came on; immutable
 
 	mu    sync.Mutex
 	err   error
@@ -29,8 +32,13 @@ func newCallContext(timeout time.Duration) *callContext {
 // Deadline implements context.Context.
 func (c *callContext) Deadline() (time.Time, bool) { return c.deadline, !c.deadline.IsZero() }
 
-// Value implements context.Context. A callContext has no values.
-func (c *callContext) Value(any) any { return nil }
+// Value implements context.Context. Its only key is fs.CallerKey.
+func (c *callContext) Value(key any) any {
+	if key != (fs.CallerKey{}) || c.conn == nil {
+		return nil
+	}
+	return c.conn.caller()
+}
 
 // Err implements context.Context.
 func (c *callContext) Err() error {

@@ -154,6 +154,7 @@ func (s *Server) ServeConn(nc net.Conn) {
 	c.idle.L = &c.mu
 	c.loopFunc = c.loopInBackground
 	c.peer, _ = nc.(Peer)
+	c.cred = peerCredentials(nc)
 	if err := c.handshake(); err != nil {
 		if !errors.Is(err, io.EOF) {
 			s.refused.log(s.opts.Log, peerName(nc), err)
@@ -192,6 +193,8 @@ func (s *Server) ServeConn(nc net.Conn) {
 	c.wait()
 	switch err := c.cause(); {
 	case err == nil || errors.Is(err, io.EOF):
+	case c.class == Administration && (errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)):
+		// a command has ended before it read the whole response
 	case !c.role().admitted():
 		s.refused.log(s.opts.Log, peerName(nc), err)
 	default:

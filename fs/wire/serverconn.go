@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/wakefs/wakefs/fs"
 )
 
@@ -16,9 +18,10 @@ type serverConn struct {
 	*link
 	server   *Server
 	class    Class
-	peer     Peer   // nil means Owner
-	losses   uint64 // the service's loss count when the connection was opened; see checkLoss
-	loopFunc func() // loopInBackground, bound once so that starting it does not allocate
+	peer     Peer        // nil means Owner
+	cred     *unix.Ucred // the peer's process, on a Unix socket
+	losses   uint64      // the service's loss count when the connection was opened; see checkLoss
+	loopFunc func()      // loopInBackground, bound once so that starting it does not allocate
 
 	mu       sync.Mutex
 	running  map[uint32]*request // by stream
@@ -229,6 +232,7 @@ func (c *serverConn) readRequest(h header) (*request, error) {
 	}
 	r := requests.Get().(*request)
 	r.conn, r.head, r.ctx = c, h, newCallContext(h.timeout)
+	r.ctx.conn = c
 	if h.bulk > 0 || h.msg > maxPooledMessage {
 		r.taken = min(int(h.bulk)+decodeFactor*int(h.msg), c.server.opts.BulkMemory)
 		if err := c.server.memory.acquire(context.Background(), r.taken); err != nil {

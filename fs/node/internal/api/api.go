@@ -7,12 +7,14 @@
 // started. Calls about functions and nodes are forwarded to the leader (forward.go).
 //
 // Handlers keep no state between calls. To add a call, declare it in package admin, write a method
-// of its group and add a route in api.go. Package wire decides which roles may make it.
+// of its group and add a route in api.go. If it changes anything, list it in audit.go. Package wire
+// decides which roles may make it.
 package api
 
 import (
 	"context"
 	"io"
+	"log/slog"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -57,6 +59,8 @@ type Server struct {
 	users    userHandlers
 	watch    watchHandlers
 	web      webHandlers
+
+	log *slog.Logger
 }
 
 var errStarting = fs.Errorf("call", fs.KindUnavailable, "", "the node is starting; try again")
@@ -83,7 +87,9 @@ func (s *Server) Register(w *wire.Server, h *health.Checker, t *peers.Tracker, p
 			if !h.Started() {
 				return nil, errStarting
 			}
-			return f(ctx, req)
+			response, err := f(ctx, req)
+			s.audit(ctx, name, req, response, err)
+			return response, err
 		})
 	}
 	for name, f := range s.streams() {
@@ -91,7 +97,9 @@ func (s *Server) Register(w *wire.Server, h *health.Checker, t *peers.Tracker, p
 			if !h.Started() {
 				return errStarting
 			}
-			return f(ctx, req, w)
+			err := f(ctx, req, w)
+			s.audit(ctx, name, req, nil, err)
+			return err
 		})
 	}
 }

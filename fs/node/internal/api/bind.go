@@ -65,6 +65,7 @@ type Parts struct {
 
 // Bind gives each group of handlers its parts. It must return before the node is marked as started.
 func (s *Server) Bind(p Parts) {
+	s.log = p.Log
 	s.forward = forwarder{router: p.Router, peers: p.Peers, isLeader: p.Meta.Leads, dispatching: p.Functions.Leading}
 	s.disks.bind(s, p)
 	s.assessor = assessor{
