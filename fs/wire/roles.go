@@ -44,6 +44,31 @@ const Quotas = "quota"
 // mount may make it, just as it may read shards.
 const Fetching = "offsite.fetch"
 
+// The administration calls about history that a mount may make. They show and change only what it
+// could through .past.
+const (
+	Undoing          = "undo"
+	ListingVersions  = "undo.versions"
+	ListingSnapshots = "snapshot.list"
+)
+
+// MayCall reports whether the role may make the named administration call.
+func (role Role) MayCall(name string) bool {
+	switch role {
+	case Owner:
+		return true
+	case QuotaMount:
+		return Mount.MayCall(name) || name == Quotas
+	case Mount:
+		return ReadOnlyMount.MayCall(name) || name == Watching || name == Undoing
+	case ReadOnlyMount: // not Watching, which also stores and ends named watches
+		return name == Fetching || name == ListingVersions || name == ListingSnapshots
+	case Stranger:
+		return name == Admission
+	}
+	return false
+}
+
 // readMethods are the methods that every mount may call.
 var readMethods = [methodEnd]bool{
 	mOpenSession: true, mCloseSession: true, mSync: true, mKeepAlive: true,
@@ -63,25 +88,17 @@ var writeMethods = [methodEnd]bool{
 
 // may reports whether the role may make the request. Nothing must have been decoded from r yet.
 func (role Role) may(r *request) bool {
-	switch role {
-	case Owner:
+	switch m := r.head.method; {
+	case role == Owner:
 		return true
-	case Mount:
-		return ReadOnlyMount.may(r) || writeMethods[r.head.method] || r.isAdminCall(Watching)
-	case ReadOnlyMount: // not Watching, which also stores and ends named watches
-		return readMethods[r.head.method] || r.isAdminCall(Fetching)
-	case QuotaMount:
-		return Mount.may(r) || r.isAdminCall(Quotas)
-	case Stranger:
-		return r.isAdminCall(Admission)
+	case m == mAdminCall || m == mAdminStream:
+		d := r.d // a copy: the handler decodes the name again
+		return role.MayCall(d.String())
+	case role == Mount || role == QuotaMount:
+		return readMethods[m] || writeMethods[m]
+	default:
+		return role == ReadOnlyMount && readMethods[m]
 	}
-	return false
-}
-
-// isAdminCall reports whether r is the named administration call.
-func (r *request) isAdminCall(name string) bool {
-	d := r.d // a copy: the handler decodes the name again
-	return r.head.method == mAdminCall && d.String() == name
 }
 
 // mayPropose reports whether the role may propose tx.

@@ -78,7 +78,10 @@ func TestRolesOfMounts(t *testing.T) {
 			t.Errorf("method %d: mount %v, read-only %v, quotas %v", m, Mount.may(&r), ReadOnlyMount.may(&r), QuotaMount.may(&r))
 		}
 	}
-	for name, allowed := range map[string][]Role{Watching: {Mount, QuotaMount}, Quotas: {QuotaMount}, "token.new": nil} {
+	for name, allowed := range map[string][]Role{
+		Watching: {Mount, QuotaMount}, Undoing: {Mount, QuotaMount}, ListingVersions: {Mount, ReadOnlyMount, QuotaMount},
+		Quotas: {QuotaMount}, "token.new": nil, "backup": nil,
+	} {
 		r := request{d: fs.Decoder{B: fs.AppendBytes(nil, name)}}
 		r.head.method = mAdminCall
 		for _, role := range []Role{Mount, ReadOnlyMount, QuotaMount} {

@@ -88,11 +88,11 @@ const (
 	PreviewForget  Method[ForgetRequest, Forgettable]         = "history.forgettable"
 	EraseHistory   Method[None, Erased]                       = "history.erase"
 	AddSnapshot    Method[SnapshotRequest, Snapshot]          = "snapshot.create"
-	ListSnapshots  Method[None, List[Snapshot]]               = "snapshot.list"
+	ListSnapshots  Method[None, List[Snapshot]]               = wire.ListingSnapshots
 	RemoveSnapshot Method[SnapshotRequest, Snapshot]          = "snapshot.delete"
-	ListVersions   Method[VersionsRequest, List[FileVersion]] = "undo.versions"
+	ListVersions   Method[VersionsRequest, List[FileVersion]] = wire.ListingVersions
 	ShowCall       Method[CallRequest, CallChanges]           = "undo.call"
-	Undo           Stream[UndoRequest, UndoReport]            = "undo"
+	Undo           Stream[UndoRequest, UndoReport]            = wire.Undoing
 )
 
 // The calls about the off-site copy.

@@ -1,12 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	iofs "io/fs"
 	"net"
-	"os"
 	"path"
 	"strings"
 
@@ -19,35 +19,64 @@ import (
 	"github.com/wakefs/wakefs/mount"
 )
 
-// dial returns an admin client for the node that owns the data directory. If no node runs there,
-// the error says how to start one.
-func dial() (*wire.Admin, error) {
-	path := admin.Socket(dataDir)
-	err := unix.Access(path, unix.W_OK)
-	if errors.Is(err, iofs.ErrNotExist) && !dataFlag.Changed && os.Getenv("WAKEFS_DATA") == "" {
-		// no node was named or found here: use the system service
-		if data := serviceData(); data != "" {
-			dataDir, path = data, admin.Socket(data)
-			err = unix.Access(path, unix.W_OK)
-		}
+// dial returns a client for the named call: to the node that owns the data directory or, on a
+// machine that only mounts, to the nodes of the mount.
+func dial(ctx context.Context, name string) (*wire.Admin, error) {
+	if err := findNode(); err != nil {
+		return nil, err
 	}
+	if through != nil {
+		return through.dial(ctx, name)
+	}
+	return admin.Dial(admin.Socket(dataDir)), nil
+}
+
+// findNode settles which node the command asks. If there is none, the error says what to do.
+func findNode() error {
+	if through != nil {
+		return nil
+	}
+	err := findLocalNode()
 	if errors.Is(err, iofs.ErrPermission) {
-		return nil, &exitError{
+		return &exitError{
 			exitNoNode, fmt.Errorf("the data directory %s belongs to another user: run this command as that user or as root",
 				dataDir),
 		}
 	}
-	if errors.Is(err, iofs.ErrNotExist) {
-		return nil, &exitError{
-			exitNoNode, fmt.Errorf("no node runs on %s (there is no %s): %s", dataDir, path, howToStart(dataDir)),
+	if !errors.Is(err, iofs.ErrNotExist) {
+		return nil
+	}
+
+	advice := howToStart(dataDir)
+	if hasNoNode() {
+		if through = onlyRemoteMount(); through != nil {
+			return nil
+		}
+		advice = cmp.Or(adviceForMounts(mountpoint.All()), advice)
+	}
+	return noNode(advice)
+}
+
+// findLocalNode returns the error of accessing the node's socket. If no node was named or found, it
+// makes that of the system service the data directory.
+func findLocalNode() error {
+	err := unix.Access(admin.Socket(dataDir), unix.W_OK)
+	if errors.Is(err, iofs.ErrNotExist) && !nodeIsNamed() {
+		if data := serviceData(); data != "" {
+			dataDir = data
+			return unix.Access(admin.Socket(data), unix.W_OK)
 		}
 	}
-	return admin.Dial(path), nil
+	return err
+}
+
+func noNode(advice string) error {
+	return &exitError{exitNoNode, fmt.Errorf("no node runs on %s (there is no %s): %s", dataDir, admin.Socket(dataDir), advice)}
 }
 
 // call sends a request to the node and decodes the response.
 func call[Q, A any](ctx context.Context, method admin.Method[Q, A], request Q) (a A, err error) {
-	node, err := dial()
+	node, err := dial(ctx, string(method))
 	if err != nil {
 		return a, err
 	}
@@ -58,7 +87,7 @@ func call[Q, A any](ctx context.Context, method admin.Method[Q, A], request Q) (
 
 // stream sends a request to the node and calls each for every response.
 func stream[Q, A any](ctx context.Context, method admin.Stream[Q, A], request Q, each func(A) error) error {
-	node, err := dial()
+	node, err := dial(ctx, string(method))
 	if err != nil {
 		return err
 	}
@@ -69,6 +98,9 @@ func stream[Q, A any](ctx context.Context, method admin.Stream[Q, A], request Q,
 // explainUnavailable distinguishes a socket without a listener from a node that runs but cannot
 // serve the request.
 func explainUnavailable(err error) error {
+	if through != nil {
+		return through.explain(err)
+	}
 	if fs.KindOf(err) != fs.KindUnavailable {
 		return err
 	}
@@ -89,6 +121,18 @@ func commandLine(args ...string) string {
 	return admin.CommandLine(args...)
 }
 
+// findNodeOf is findNode for a command with a path in the mount at point.
+func findNodeOf(point string) error {
+	err := findLocalNode()
+	if err == nil || nodeIsNamed() {
+		return nil
+	}
+	if through = remoteMountAt(point); through == nil && hasNoNode() {
+		return noNode(adviceForMounts([]string{point}))
+	}
+	return nil
+}
+
 // A place is a path that the user has given.
 type place struct {
 	path  string // from the root of the file system
@@ -107,6 +151,9 @@ func locate(ctx context.Context, name string) (place, error) {
 		return place{}, usagef("%q is in no mount of wakefs; a path from the root of the file system begins with /", name)
 	case point == "":
 		return place{path: path.Clean(name)}, nil
+	}
+	if err := findNodeOf(point); err != nil || through != nil {
+		return place{below, point}, err
 	}
 	status, err := call(ctx, admin.GetStatus, admin.None{})
 	if err != nil {

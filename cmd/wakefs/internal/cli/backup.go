@@ -33,7 +33,7 @@ secrets stay in the data directory. ` + "`wakefs restore FILE`" + ` restores it.
 
 // backupTo streams the node's metadata to w.
 func backupTo(ctx context.Context, w io.Writer) error {
-	node, err := dial()
+	node, err := dial(ctx, "backup")
 	if err != nil {
 		return err
 	}

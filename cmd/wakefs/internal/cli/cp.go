@@ -92,20 +92,21 @@ type copyJob struct {
 
 func (c *copyJob) run(ctx context.Context, cfg node.AttachConfig, sources []string, dst string) error {
 	if !c.remote {
-		st, err := call(ctx, admin.GetStatus, admin.None{})
-		if err != nil {
+		var err error
+		if cfg, err = c.findFileSystem(ctx, append([]string{dst}, sources...)); err != nil {
 			return err
 		}
-		if c.mount, err = filepath.EvalSymlinks(st.Mount); err != nil || st.Mount == "" {
-			c.mount = ""
-		}
-		cfg.Addr = admin.Socket(dataDir)
 	}
 	if c.exact && len(sources) > 1 {
 		return usagef("--no-target-directory takes exactly one source")
 	}
 	c.dir = strings.HasSuffix(dst, "/") || strings.HasSuffix(dst, "/.")
 	to, into := c.translate(dst)
+	if into && through != nil {
+		if err := through.checkWritable(); err != nil {
+			return err
+		}
+	}
 	var from []string
 	for _, s := range sources {
 		p, in := c.translate(s)
@@ -146,6 +147,35 @@ func (c *copyJob) run(ctx context.Context, cfg node.AttachConfig, sources []stri
 		err = fmt.Errorf("%s not copied", plural(int(n), "file was", "files were"))
 	}
 	return err
+}
+
+// findFileSystem returns how to reach the local node or else the nodes of a mount, and sets c.mount.
+func (c *copyJob) findFileSystem(ctx context.Context, paths []string) (cfg node.AttachConfig, err error) {
+	for _, p := range paths {
+		if point, _, _ := mountpoint.Split(p); point != "" && !strings.HasPrefix(p, inside) { // else it is in none
+			err = findNodeOf(point)
+			break
+		}
+	}
+	if err == nil {
+		err = findNode()
+	}
+	if err != nil {
+		return cfg, err
+	}
+	if through != nil {
+		c.mount = through.dir
+		return through.config(), nil
+	}
+
+	st, err := call(ctx, admin.GetStatus, admin.None{})
+	if err != nil {
+		return cfg, err
+	}
+	if c.mount, err = filepath.EvalSymlinks(st.Mount); err != nil || st.Mount == "" {
+		c.mount = ""
+	}
+	return node.AttachConfig{Addr: admin.Socket(dataDir)}, nil
 }
 
 // translate reports whether p is in wakefs, and if so returns its path from the root of wakefs.

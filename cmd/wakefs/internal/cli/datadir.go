@@ -65,6 +65,9 @@ func howToStart(dir string) string {
 		abs(dir) == serviceData() {
 		return "`systemctl start wakefs` starts it, `journalctl -u wakefs` shows why it exited"
 	}
+	if _, err := os.Stat(filepath.Join(dir, "node.json")); err == nil {
+		return fmt.Sprintf("start it with `wakefs up --data %s` and its other flags, or name another with --data", dir)
+	}
 	return fmt.Sprintf("start one with `wakefs up --data %s`, or name another with --data", dir)
 }
 

@@ -151,7 +151,7 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node responds, 4 damage was fo
 	if err := root.MarkPersistentFlagDirname("data"); err != nil {
 		panic(err) // the flag is not defined
 	}
-	dataFlag = root.PersistentFlags().Lookup("data")
+	dataFlag, through = root.PersistentFlags().Lookup("data"), nil
 	cobra.EnableCommandSorting = false
 	addCommands(root, "Run and mount", newUp(), newStatus(), newWeb(), newMount(), newUmount(), newKeep())
 	addCommands(root, "Functions and events", newTrigger(), newSecret(), newWatch())

@@ -8,6 +8,8 @@ import (
 	"log/syslog"
 	"math"
 	"os"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -145,7 +147,7 @@ func attach(ctx context.Context, cfg node.AttachConfig, wait time.Duration, out 
 	if err != nil {
 		return err
 	}
-	unmounted := mountpoint.Announce(cfg.Dir)
+	unmounted := mountpoint.Announce(cfg.Dir, originOf(&cfg))
 	fmt.Fprintln(out, "ready")
 	notify("READY=1")
 	select {
@@ -159,6 +161,18 @@ func attach(ctx context.Context, cfg node.AttachConfig, wait time.Duration, out 
 		fmt.Fprintln(out, cfg.Dir, "was unmounted")
 	}
 	return stop(ctx, out, a.Close)
+}
+
+// originOf returns what other commands need to reach the file system as a mount does.
+func originOf(cfg *node.AttachConfig) mountpoint.Origin {
+	if strings.ContainsRune(cfg.Addr, '/') {
+		return mountpoint.Origin{Data: filepath.Dir(abs(cfg.Addr))}
+	}
+	origin := mountpoint.Origin{Node: cfg.Addr}
+	if cfg.State != "" {
+		origin.State = abs(cfg.State)
+	}
+	return origin
 }
 
 // isUnmounted reports whether wakefs is certainly not mounted at dir.

@@ -252,7 +252,7 @@ func serve(ctx context.Context, n *node.Node, cfg *node.Config, out io.Writer) e
 	printSamples(out, cfg, n.SkippedSamples())
 	var unmounted <-chan struct{}
 	if cfg.Mount != "" {
-		unmounted = mountpoint.Announce(cfg.Mount)
+		unmounted = mountpoint.Announce(cfg.Mount, mountpoint.Origin{Data: abs(cfg.Data)})
 	}
 	fmt.Fprintln(out, "ready")
 	notify("READY=1")

@@ -46,8 +46,9 @@ tried up to N times; then watch reports the failure and continues with the next 
 
 A durable watch survives an outage of its node.
 
-On a machine without a node, use --node with the credentials that "wakefs mount" created there, or
-with --token. Commands then find files below --mount.`,
+A machine that only mounts uses the credentials of its mount. If it has none or several, use --node,
+with the credentials that "wakefs mount" created there, or with --token. Commands then find files
+below --mount.`,
 		Example: `  wakefs watch
   wakefs watch '/in/**/*.csv' --json
   wakefs watch --node box:7400 --mount /mnt/wakefs --exec 'echo "$WAKEFS_FILE"'
@@ -202,6 +203,9 @@ type watcher struct {
 func (w *watcher) send(ctx context.Context, q triggers.WatchRequest) (a admin.WatchAnswer, err error) {
 	if w.at.Addr == "" {
 		a, err = call(ctx, admin.PollWatch, q)
+		if through != nil {
+			a.Mount, a.RawMount = through.dir, nil
+		}
 		a.Mount = cmp.Or(w.mount, string(a.RawMount), a.Mount)
 		return a, err
 	}

@@ -2,6 +2,7 @@ package mountpoint
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -22,11 +23,12 @@ import (
 const (
 	msgUnmounted    = 'u' // to the server
 	msgStillMounted = 'm' // its response if only a copy or a bind mount was unmounted
+	msgOrigin       = 'o' // to the server, which responds with its Origin as JSON
 )
 
 // Announce creates that socket, and returns a channel that is closed when `wakefs umount` has
 // unmounted dir. On failure, that command merely cannot reach this process.
-func Announce(dir string) <-chan struct{} {
+func Announce(dir string, origin Origin) <-chan struct{} {
 	unmounted := make(chan struct{})
 	name, err := serverSocket(dir)
 	if name == "" || err != nil {
@@ -40,7 +42,7 @@ func Announce(dir string) <-chan struct{} {
 				time.Sleep(bindRetry) // out of descriptors
 				continue
 			}
-			go serveUnmount(c, dir, name, report)
+			go serveCommand(c, dir, name, origin, report)
 		}
 	}
 	addr := &net.UnixAddr{Net: "unix", Name: name}
@@ -61,16 +63,20 @@ func Announce(dir string) <-chan struct{} {
 
 const bindRetry = 50 * time.Millisecond
 
-// serveUnmount keeps c open until the peer closes it, and calls report if the peer says that dir
+// serveCommand keeps c open until the peer closes it, and calls report if the peer says that dir
 // is unmounted and that is true. name is the socket of the mount.
-func serveUnmount(c *net.UnixConn, dir, name string, report func()) {
+func serveCommand(c *net.UnixConn, dir, name string, origin Origin, report func()) {
 	defer c.Close()
-	if !mayUnmount(c) {
+	if !isTrusted(c) {
 		return
 	}
 	msg := make([]byte, 1)
 	for {
-		if _, err := c.Read(msg); err != nil || msg[0] != msgUnmounted {
+		_, err := c.Read(msg)
+		if err == nil && msg[0] == msgOrigin {
+			_ = json.NewEncoder(c).Encode(origin) // the peer may have gone
+		}
+		if err != nil || msg[0] != msgUnmounted {
 			return
 		}
 		now, err := serverSocket(dir)
@@ -82,8 +88,8 @@ func serveUnmount(c *net.UnixConn, dir, name string, report func()) {
 	}
 }
 
-// mayUnmount reports whether the peer is root or the user of this process.
-func mayUnmount(c *net.UnixConn) (may bool) {
+// isTrusted reports whether the peer is root or the user of this process.
+func isTrusted(c *net.UnixConn) (trusted bool) {
 	raw, err := c.SyscallConn()
 	if err != nil {
 		return false
@@ -91,10 +97,10 @@ func mayUnmount(c *net.UnixConn) (may bool) {
 	err = raw.Control(func(fd uintptr) {
 		peer, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
 		if err == nil {
-			may = peer.Uid == 0 || int(peer.Uid) == os.Geteuid()
+			trusted = peer.Uid == 0 || int(peer.Uid) == os.Geteuid()
 		}
 	})
-	return may && err == nil
+	return trusted && err == nil
 }
 
 // serverSocket returns the socket name for the mount at dir, or "" if wakefs is not mounted there.
