@@ -123,6 +123,8 @@ type Info struct {
 	Modified time.Time
 	// Allocated is the space that a file takes, in bytes. Holes take none.
 	Allocated int64
+	// Special is set for a device, a pipe and the like, and by ReadDir for a symbolic link.
+	Special bool
 }
 
 // Space is a disk's capacity and free space.

@@ -209,6 +209,7 @@ const statBlock = 512
 
 func info(st os.FileInfo) Info {
 	i := Info{Name: st.Name(), Size: st.Size(), Dir: st.IsDir(), Modified: st.ModTime()}
+	i.Special = !st.IsDir() && !st.Mode().IsRegular()
 	if s, ok := st.Sys().(*syscall.Stat_t); ok {
 		i.Links, i.Allocated = uint64(s.Nlink), s.Blocks*statBlock
 	}

@@ -56,6 +56,7 @@ const (
 	ShowDisk    Method[DiskRequest, ClusterDisk]     = "disk.show"
 	AddDisk     Method[DiskRequest, ClusterDisk]     = "disk.add"
 	RemoveDisk  Method[DiskRequest, ClusterDisk]     = "disk.remove"
+	EraseDisk   Method[DiskRequest, ClusterDisk]     = "disk.erase"
 	ReplaceDisk Method[DiskRequest, DiskReplacement] = "disk.replace"
 )
 

@@ -8,7 +8,7 @@ const (
 
 type (
 	// ClusterDisk is an element of the response to "disk.list", and the response to "disk.show",
-	// "disk.add" and "disk.remove".
+	// "disk.add", "disk.remove" and "disk.erase".
 	ClusterDisk struct {
 		ID     uint32 `json:"id"`
 		NodeID string `json:"node_id"`
@@ -24,8 +24,9 @@ type (
 		LeftStripes uint64 `json:"left_stripes"`
 		LeftBytes   uint64 `json:"left_bytes"` // of their data
 	}
-	// DiskRequest is the request of "disk.show", "disk.add", "disk.remove" and "disk.replace". The
-	// last two return at once, and the node finishes by itself: "disk.show" then reports DiskRemoved.
+	// DiskRequest is the request of "disk.show", "disk.add", "disk.erase", "disk.remove" and
+	// "disk.replace". The last two return at once, and the node finishes by itself: "disk.show" then
+	// reports DiskRemoved.
 	DiskRequest struct {
 		// Disk is the ID of any disk, or the absolute path of one on the node that is asked.
 		Disk string `json:"disk,omitempty"`

@@ -24,7 +24,7 @@ func newDisk() *cobra.Command {
 		Short: "List, add, remove and replace disks",
 		Long: `List, add, remove and replace disks, while their node runs. The node remembers each change, also
 if it is started again with its former --disk flags: it uses a disk that was added, and ignores
-one that was removed. No command erases a disk.`,
+one that was removed. Only "remove --erase" erases what is on a disk.`,
 	}
 	cmd.AddCommand(newList(admin.ListDisks, "List the disks of all nodes, with their space and state", printClusterDisks),
 		newDiskAdd(), newDiskRemove(), newDiskReplace())
@@ -137,6 +137,7 @@ func warnOfSharedDisk(cmd *cobra.Command, d *admin.ClusterDisk) {
 type removalFlags struct {
 	request      admin.DiskRequest
 	wait, asJSON bool
+	erase        bool // only for `disk remove`
 }
 
 func (f *removalFlags) add(cmd *cobra.Command) {
@@ -156,7 +157,7 @@ func (f *removalFlags) text(cmd *cobra.Command) io.Writer {
 // follow reports on the removal of d, and keeps d up to date. It prints result if JSON is wanted.
 func (f *removalFlags) follow(cmd *cobra.Command, d *admin.ClusterDisk, result any) error {
 	out := f.text(cmd)
-	var loss error
+	var failure error
 	if f.wait && !f.request.Undo {
 		if err := awaitRemoved(cmd.Context(), d, f.request.LoseFiles, out); err != nil {
 			return err
@@ -171,15 +172,35 @@ func (f *removalFlags) follow(cmd *cobra.Command, d *admin.ClusterDisk, result a
 		fmt.Fprintf(out, "disk %d is removed; keep it if it may work again. `%s` lists the files that are lost\n",
 			d.ID, commandLine("fsck"))
 	default:
-		loss = checkNothingLost(cmd.Context(), d)
-		if loss == nil {
-			fmt.Fprintf(out, "disk %d is removed: its data is on the other disks, and it can be taken out\n", d.ID)
+		failure = checkNothingLost(cmd.Context(), d)
+		if failure == nil && f.erase {
+			failure = eraseDisk(cmd.Context(), d, f.request, out)
+		} else if failure == nil {
+			fmt.Fprintf(out, "disk %d is removed: its data is on the other disks, and it can be taken out\n"+
+				"It is not erased: it may still have file data, and a copy of the metadata with all names and small files.\n"+
+				"If it works, `%s` erases those.\n", d.ID, commandLine("disk", "remove", diskID(d), "--erase"))
 		}
 	}
 	if f.asJSON {
-		return errors.Join(loss, printJSON(cmd.OutOrStdout(), result))
+		return errors.Join(failure, printJSON(cmd.OutOrStdout(), result))
 	}
-	return loss
+	return failure
+}
+
+// eraseDisk erases a disk that has been removed, and says what may be left on it.
+func eraseDisk(ctx context.Context, d *admin.ClusterDisk, q admin.DiskRequest, out io.Writer) error {
+	fmt.Fprintf(out, "disk %d is removed: its data is on the other disks; erasing it\n", d.ID)
+	erased, err := call(ctx, admin.EraseDisk, q)
+	if err != nil {
+		return fmt.Errorf("disk %d is removed, but not erased: %w", d.ID, err)
+	}
+
+	d.Path = erased.Path
+	fmt.Fprintf(out, `wakefs's files in %s are overwritten and deleted, and the disk can be taken out
+This does not reach blocks that were freed earlier, nor the old copies that an SSD, btrfs or ZFS keeps.
+To be sure, erase the whole device with its own command, or destroy the key of its encryption.
+`, readable(d.Path))
+	return nil
 }
 
 // checkNothingLost returns an error if data may need a disk that has been removed. A rebuild also
@@ -261,10 +282,17 @@ or its folder on this node. The data of a failed disk is rebuilt from the others
 
 The command changes nothing if files would be lost, if the other disks are too small, or if they
 are too few for the present protection. It returns when the disk can be taken out. ^C stops
-waiting, but not the removal, which also goes on after a restart of the node.`,
-		Example: "  wakefs disk remove /disk2\n  wakefs disk remove 7 --undo",
+waiting, but not the removal, which also goes on after a restart of the node.
+
+A removed disk still has file data, names and small files. --erase overwrites and deletes wakefs's
+files on it, once all data is readable without it. It also works for a disk that was removed or
+replaced earlier. It cannot reach blocks that were freed before, nor an SSD's old copies.`,
+		Example: "  wakefs disk remove /disk2\n  wakefs disk remove /disk2 --erase\n  wakefs disk remove 7 --undo",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
+			if f.erase && (f.request.Undo || f.request.LoseFiles || !f.wait) {
+				return usagef("--erase goes with none of --undo, --lose-files and --wait=false")
+			}
 			f.request.Disk = diskName(a[0])
 			before := fileSystemSize(cmd.Context())
 			d, err := call(cmd.Context(), admin.RemoveDisk, f.request)
@@ -278,6 +306,7 @@ waiting, but not the removal, which also goes on after a restart of the node.`,
 		},
 	}
 	f.add(cmd)
+	cmd.Flags().BoolVar(&f.erase, "erase", false, "then overwrite and delete what wakefs has stored on it")
 	cmd.Flags().BoolVar(&f.request.Undo, "undo", false, "cancel a removal that has not ended; what has moved stays")
 	cmd.Flags().BoolVar(&f.request.LessProtection, "less-protection", false,
 		"remove it even if the data then survives fewer failures")

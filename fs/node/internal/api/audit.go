@@ -30,6 +30,7 @@ var changes = map[string]func(request []byte) []any{
 	string(admin.RemoveNode):  fields(nodeFields),
 	string(admin.AddDisk):     fields(diskFields),
 	string(admin.RemoveDisk):  fields(diskFields),
+	string(admin.EraseDisk):   fields(diskFields),
 	string(admin.ReplaceDisk): fields(diskFields),
 	string(admin.Protect): fields(func(q *admin.ProtectRequest) []any {
 		return when(!q.DryRun && *q != admin.ProtectRequest{}, "against", q.Against, "failures", q.Failures)

@@ -69,7 +69,7 @@ func (h *diskHandlers) need(ctx context.Context, q needRequest) (disks.Need, err
 		return disks.Need{}, err
 	}
 	report, err := h.meta.Assess(ctx, q.ID)
-	need.Lost = report.Needed.Bytes
+	need.Lost, need.Unreadable = report.Needed.Bytes, &report.Unreadable.Bytes
 	return need, err
 }
 

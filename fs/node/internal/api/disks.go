@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"encoding/json"
+	"path/filepath"
 	"slices"
 	"strconv"
 
@@ -49,6 +50,7 @@ func (h *diskHandlers) addRoutes(r routes) {
 	serve(r, admin.ShowDisk, h.show)
 	serve(r, admin.AddDisk, h.add)
 	serve(r, admin.RemoveDisk, h.remove)
+	serve(r, admin.EraseDisk, h.erase)
 	serve(r, admin.ReplaceDisk, h.replace)
 
 	h.leaderShow = r.forward.toLeader(diskRowCall, jsonCall(h.row))
@@ -91,6 +93,12 @@ func (h *diskHandlers) find(ctx context.Context, name string) (fs.ServerInfo, er
 	paths := h.local.Paths()
 	for _, s := range m.Servers {
 		if name == strconv.Itoa(int(s.ID)) || name != "" && name == paths[s.ID] {
+			return s, nil
+		}
+	}
+	uuid := h.manager.UUIDAt(name)
+	for _, s := range m.Servers {
+		if s.Lost && s.UUID == uuid && s.Node() == h.peers.Self() { // it was removed
 			return s, nil
 		}
 	}
@@ -190,6 +198,24 @@ func (h *diskHandlers) remove(ctx context.Context, q admin.DiskRequest) (row adm
 		return row, err
 	}
 	return h.showOwn(ctx, s.ID, path)
+}
+
+func (h *diskHandlers) erase(ctx context.Context, q admin.DiskRequest) (row admin.ClusterDisk, err error) {
+	s, err := h.find(ctx, q.Disk)
+	if err != nil {
+		return row, err
+	}
+	if s.Node() != h.peers.Self() {
+		return passOn(ctx, h.peers, s.Node(), admin.EraseDisk, q)
+	}
+
+	row = admin.ClusterDisk{ID: uint32(s.ID), NodeID: s.Node(), Node: h.nameOf(s.Node()), State: admin.DiskRemoved}
+	given := ""
+	if filepath.IsAbs(q.Disk) {
+		given = q.Disk
+	}
+	row.Path, err = h.manager.Erase(ctx, &s, given)
+	return row, err
 }
 
 func (h *diskHandlers) replace(ctx context.Context, q admin.DiskRequest) (r admin.DiskReplacement, err error) {

@@ -12,7 +12,7 @@ import (
 
 // A Manager adds (add.go), removes (remove.go) and replaces the disks of a running node. A change
 // is recorded in node.json and in the metadata, in such an order that a crash leaves the old disks
-// or a change that can be completed. Nothing on a disk is ever erased.
+// or a change that can be completed. Only erase.go erases anything on a disk.
 type Manager struct {
 	*opener
 	host    Host
@@ -26,7 +26,8 @@ type Host struct {
 	Dir  disk.FS
 	// CheckPath returns an error if the node's settings forbid a disk at an absolute path.
 	CheckPath func(path string) error
-	// Need asks the leader how much data needs a disk. With assess, it also fills in Need.Lost.
+	// Need asks the leader how much data needs a disk. With assess, it also fills in Need.Lost
+	// and Need.Unreadable.
 	Need func(ctx context.Context, id fs.ServerID, assess bool) (Need, error)
 	// Changed is called when a disk has been added or removed.
 	Changed func()
@@ -38,6 +39,9 @@ type Need struct {
 	Bytes   uint64 `json:"bytes"`   // of their data
 	Lost    uint64 `json:"lost"`    // bytes that would be lost if the disk were given up now
 	Total   uint64 `json:"total"`   // bytes that files and named snapshots take on all disks
+	// Unreadable is the bytes that the other disks cannot provide, for any reason. A leader of an
+	// earlier release leaves it nil.
+	Unreadable *uint64 `json:"unreadable,omitempty"`
 }
 
 // Start must be called before any other method, and once the node has saved its layout for the
