@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs/node/internal/fencing"
 	"github.com/wakefs/wakefs/fs/node/internal/peers"
@@ -35,13 +38,12 @@ func (n *Node) join(ctx context.Context, guard *fencing.Guard) error {
 	if lost != nil && n.cfg.Token == "" {
 		return lost
 	}
-	if lost == nil && old && !n.layout.Joined() && n.layout.System != "" &&
-		trust.SystemAt(ctx, n.cfg.Join) == n.layout.System {
-		return nil // the first node is looking for its moved peers; see peers.Tracker.FindMoved
-	}
 	if lost == nil && old && !n.layout.Joined() {
-		return fmt.Errorf("%s already holds a file system, so this node cannot join another: give an empty --data",
-			n.cfg.Data)
+		system := trust.SystemAt(ctx, n.cfg.Join)
+		if system != "" && system == n.layout.System {
+			return nil // the first node is looking for its moved peers; see peers.Tracker.FindMoved
+		}
+		return n.refuseOtherSystem(system)
 	}
 	if lost != nil || !n.layout.Joined() {
 		if err := n.cfg.checkToken(); err != nil {
@@ -61,6 +63,36 @@ func (n *Node) join(ctx context.Context, guard *fencing.Guard) error {
 	}
 	n.layout.Home = []string{n.cfg.Join}
 	return n.layout.Save(n.dir)
+}
+
+// refuseOtherSystem tells a node that has created a file system how to join system, which is empty
+// if no node responds at --join. That may be one of its own, so nothing must be deleted then.
+func (n *Node) refuseOtherSystem(system fs.SystemID) error {
+	refusal := n.cfg.Data + " already holds a file system, which was created by a start without --join"
+	if system == "" {
+		return fmt.Errorf("%s, and no node responds at %s; nothing was changed. Start that node, or leave out --join",
+			refusal, n.cfg.Join)
+	}
+
+	folders, foreign := []string{datadir.Abs(n.cfg.Data)}, ""
+	for _, s := range n.slots {
+		if s.ID.Blank() || !filepath.IsAbs(s.Folder) || s.ID.System != n.layout.System {
+			continue
+		}
+		folders = append(folders, s.Path)
+		if s.ID.Foreign != "" {
+			foreign += fmt.Sprintf("\n  first move %s away, and whatever else there is not from wakefs", filepath.Join(s.Path, s.ID.Foreign))
+		}
+	}
+	remove := "rm -rf"
+	for _, folder := range folders {
+		remove += strings.TrimPrefix(admin.CommandLine(folder), "wakefs") + "/*"
+	}
+	return fmt.Errorf("%s, so this node cannot join another; nothing was changed, and the token is not used up\n"+
+		"  if you need its files, start without --join, and copy them out%s\n"+
+		"  to delete it with all its files, empty the data directory and the disks, as their owner or as root:\n"+
+		"    %s\n"+
+		"  then start the node again as you did now", refusal, foreign, remove)
 }
 
 // checkDisksOf rejects disks of another file system before the token is spent.
