@@ -220,6 +220,11 @@ every file, the command changes nothing unless --lose-files is given.`,
 			if err == nil && lost {
 				fmt.Fprintf(cmd.ErrOrStderr(), "Its data is being rebuilt. Keep its disks, if they still exist, until `%s` is healthy.\n",
 					commandLine("status"))
+				fmt.Fprintln(cmd.ErrOrStderr(), "The keys in its data directory still work: with them, anybody can act as a node. "+
+					"If it was stolen,\nfollow \"After a theft\" in the manual's ACCESS.md.")
+			} else if err == nil {
+				fmt.Fprintln(cmd.ErrOrStderr(), "Its data directory and its disks are not erased: they still have file data, "+
+					"names and small files.")
 			}
 			return err
 		},

@@ -68,7 +68,7 @@ If you are sure, add --yes; then start the node as usual. Nothing was changed.
 		return err
 	}
 	if err := fencing.CheckOthersStopped(ctx, l.System, others,
-		func(string) string { return "just start this node as usual: wakefs up" }); err != nil {
+		func(string) string { return "just start this node as usual" }); err != nil {
 		return err
 	}
 	if err := meta.Promote(meta.Options{Dir: datadir.MetaDir(data), Logger: log}); err != nil {

@@ -64,7 +64,7 @@ func Restore(data string, l datadir.Layout, slots []datadir.Slot, lost int, file
 	own, others := addressesOf(servers, slots, l.Node)
 	if err == nil {
 		err = fencing.CheckOthersStopped(context.Background(), c.System, others, func(at string) string {
-			return "rejoin this node with its disks: run `wakefs token add --role node` there, and here\n" +
+			return "rejoin this node with its disks: run `wakefs token add --role node` there, and here, with its other flags,\n" +
 				"    wakefs up --data " + data + datadir.DiskFlags(slots) + " --join " + at + " --token TOKEN"
 		})
 	}
@@ -304,11 +304,13 @@ func reportRestored(data, listen string, c meta.Copy, servers []fs.ServerInfo, g
 		fmt.Fprintln(out, "copies do not contain the secrets of functions: set them again with `wakefs secret add`")
 		fmt.Fprintln(out, "the keys for S3, and the links that they signed, are void: make new ones with `wakefs s3 key add`")
 		fmt.Fprintln(out, "machines that mount the files need new tokens, from `wakefs token add`")
+		fmt.Fprintln(out, "the console's users are gone: add them again with `wakefs user add NAME --uid ID`, with their former IDs")
+		fmt.Fprintln(out, "an off-site copy is no longer written: start one with `wakefs offsite set`")
 	}
 	if listen != "" {
 		listen = " --listen " + listen
 	}
-	fmt.Fprintf(out, "start the node: wakefs up --data %s%s%s\n", data, datadir.DiskFlags(slots), listen)
+	fmt.Fprintf(out, "start the node, adding its other flags: wakefs up --data %s%s%s\n", data, datadir.DiskFlags(slots), listen)
 	return nil
 }
 
