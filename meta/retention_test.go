@@ -23,6 +23,7 @@ func TestRetentionIsASetting(t *testing.T) {
 			_, err := h.m.Propose(t.Context(), &fs.Tx{Time: time.Now().Add(-20 * day).UnixNano(), Ops: []fs.Op{op}}, fs.Committed)
 			h.must(err)
 		}
+		synctest.Wait()
 		c, err := readApplied(h.Node, state.GetCounters)
 		h.must(err)
 		h.propose(&fs.PutNote{Name: history.HoursNote, Value: bytes.Repeat(fs.AppendUint(nil, c.History.TxNum), 20*24)})

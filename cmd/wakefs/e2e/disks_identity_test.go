@@ -46,6 +46,7 @@ func mustMove(t *testing.T, from, to string) {
 
 // layout reads the data directory's node.json.
 func (n *testNode) layout() (l struct {
+	Node       string      `json:"node"`
 	System     fs.SystemID `json:"system"`
 	SweepAfter time.Time   `json:"sweep_after"`
 }) {

@@ -49,7 +49,8 @@ func findNode() error {
 
 	advice := howToStart(dataDir)
 	if hasNoNode() {
-		if through = onlyRemoteMount(); through != nil {
+		through = onlyRemoteMount()
+		if through != nil {
 			return nil
 		}
 		advice = cmp.Or(adviceForMounts(mountpoint.All()), advice)
@@ -127,7 +128,8 @@ func findNodeOf(point string) error {
 	if err == nil || nodeIsNamed() {
 		return nil
 	}
-	if through = remoteMountAt(point); through == nil && hasNoNode() {
+	through = remoteMountAt(point)
+	if through == nil && hasNoNode() {
 		return noNode(adviceForMounts([]string{point}))
 	}
 	return nil

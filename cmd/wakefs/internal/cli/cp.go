@@ -149,10 +149,11 @@ func (c *copyJob) run(ctx context.Context, cfg node.AttachConfig, sources []stri
 	return err
 }
 
-// findFileSystem returns how to reach the local node or else the nodes of a mount, and sets c.mount.
+// findFileSystem returns how to reach the local node or the nodes of a mount, and sets c.mount.
 func (c *copyJob) findFileSystem(ctx context.Context, paths []string) (cfg node.AttachConfig, err error) {
 	for _, p := range paths {
-		if point, _, _ := mountpoint.Split(p); point != "" && !strings.HasPrefix(p, inside) { // else it is in none
+		point, _, _ := mountpoint.Split(p) // after an error it is in no mount
+		if point != "" && !strings.HasPrefix(p, inside) {
 			err = findNodeOf(point)
 			break
 		}

@@ -59,7 +59,7 @@ func parseRetention(flag, text string) (time.Duration, error) {
 	return age, nil
 }
 
-// confirmRetention says what a retention deletes, and returns an error unless the user accepts that.
+// confirmRetention says what a retention deletes, and fails unless the user accepts that.
 func confirmRetention(cmd *cobra.Command, q admin.RetentionRequest, yes bool) error {
 	q.DryRun = true
 	lost, err := call(cmd.Context(), admin.SetRetention, q)

@@ -119,7 +119,7 @@ func createCompiled(out io.Writer, name string, files map[string]string) error {
 	}
 	fmt.Fprintf(out, "try it:      wakefs function test %s --file SAMPLE\n", name)
 	fmt.Fprintf(out, "deploy it:   wakefs function build %s && cp -r %[1]s MOUNT/triggers/\n", name)
-	fmt.Fprintln(out, "allow it:    wakefs up --allow-run-files")
+	fmt.Fprintln(out, "allow it:    wakefs up --allow-run-files    # with the node's other flags")
 	return nil
 }
 
@@ -155,7 +155,7 @@ func printNextSteps(out io.Writer, name string, files map[string]string) {
 				flags = strings.ReplaceAll(flags, p.Value, "HOST:PORT")
 			}
 		}
-		fmt.Fprintf(out, "allow it:    wakefs up %s\n", flags)
+		fmt.Fprintf(out, "allow it:    wakefs up %s    # with the node's other flags\n", flags)
 	}
 }
 

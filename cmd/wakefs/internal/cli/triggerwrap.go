@@ -59,7 +59,7 @@ func wrapScript(out, warnings io.Writer, o wrap.Options) error {
 			path.Join(o.In, "SUBFOLDER"), path.Join(o.Out, "SUBFOLDER"), o.Out)
 	}
 	fmt.Fprintf(out, "\ntry it:      %s\n", strings.TrimSpace("wakefs function test "+o.Name+" --file SAMPLE "+f.NodeFlags))
-	fmt.Fprintf(out, "allow it:    wakefs up %s\n", cmp.Or(f.NodeFlags, triggers.UpFlags(spec)))
+	fmt.Fprintf(out, "allow it:    wakefs up %s    # with the node's other flags\n", cmp.Or(f.NodeFlags, triggers.UpFlags(spec)))
 	fmt.Fprintf(out, "deploy it:   cp -r %s MOUNT/triggers/\n", o.Name)
 
 	for _, local := range f.Unfit {

@@ -42,7 +42,8 @@ func newUndo() *cobra.Command {
 		Use:   "undo PATH --since AGE",
 		Short: "Bring back what was deleted at or below a path",
 		Long: `Bring back the files and folders that were deleted at or below PATH, with their owners,
-attributes and hard links. PATH is a path in a mount, or from the root of the file system.
+attributes and hard links. PATH is a path in a mount, or from the root of the file system. A machine
+that only mounts uses the credentials of its mount, which must not be read-only.
 
 What cannot be brought back is reported, and the exit code is 1: a name that is in use again, or
 what history no longer has. A dry run reports the same, with exit code 0. An interrupted run can be
