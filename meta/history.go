@@ -21,6 +21,7 @@ const (
 type HistoryState struct {
 	Mode   fs.HistoryMode
 	MinAge time.Duration
+	Keep   Retention
 	// GaveWay is when history was last deleted to free space, or zero.
 	GaveWay time.Time
 
@@ -47,6 +48,9 @@ func historyState(r kv.Reader) (HistoryState, error) {
 		Mode: h.Mode, MinAge: time.Duration(h.MinAge), Records: h.Records,
 		DataBytes: h.Retained, Reclaimable: h.Reclaimable, MetadataBytes: h.ImageBytes + h.RecordBytes,
 	}
+	if st.Keep, err = history.GetRetention(r); err != nil {
+		return st, err
+	}
 	st.GaveWay, err = history.GaveWay(r)
 	return st, err
 }
@@ -63,6 +67,28 @@ func (n *Node) SetHistory(ctx context.Context, mode fs.HistoryMode, minAge time.
 			return err
 		}
 	}
+}
+
+// The types of SetRetention and Expiring.
+type (
+	Retention = history.Retention
+	Expiry    = history.Expiry
+)
+
+// SetRetention sets how long automatic history is kept. Errors: KindNotLeader, KindUnavailable,
+// KindInvalid, KindConflict.
+func (n *Node) SetRetention(ctx context.Context, keep Retention) error {
+	return n.keeper.SetRetention(ctx, keep)
+}
+
+// Expiring returns what SetRetention would delete. Errors: KindNotLeader, KindUnavailable,
+// KindInvalid.
+func (n *Node) Expiring(ctx context.Context, keep Retention) (e Expiry, err error) {
+	err = n.scanState(ctx, func(r kv.Reader) error {
+		e, err = n.keeper.Expiring(r, keep)
+		return err
+	})
+	return e, err
 }
 
 // Snapshot describes a snapshot.
@@ -173,6 +199,24 @@ func (n *Node) Forgettable(ctx context.Context, path string, limit int) (files i
 		})
 	})
 	return files, paths, err
+}
+
+// auditSnapshots logs the snapshots that a Tx has made or removed with mkdir or rmdir.
+func (svc *service) auditSnapshots(ctx context.Context, tx *fs.Tx) {
+	audit := func(action string, parent fs.Ino, name string) {
+		if parent == fs.PastIno {
+			_, label := fs.ParseSessionName(svc.session().name)
+			fs.Audit(ctx, svc.n.opts.Logger, action, "name", name, "mount", label, "uid", tx.Cred.UID)
+		}
+	}
+	for _, op := range tx.Ops {
+		switch op := op.(type) {
+		case *fs.Create:
+			audit("snapshot.create", op.Parent, op.Name)
+		case *fs.Unlink:
+			audit("snapshot.delete", op.Parent, op.Name)
+		}
+	}
 }
 
 // admitHistory is called for a valid Tx before it is accepted, with the proposer's lock held.

@@ -56,6 +56,7 @@ const (
 	ShowDisk    Method[DiskRequest, ClusterDisk]     = "disk.show"
 	AddDisk     Method[DiskRequest, ClusterDisk]     = "disk.add"
 	RemoveDisk  Method[DiskRequest, ClusterDisk]     = "disk.remove"
+	EraseDisk   Method[DiskRequest, ClusterDisk]     = "disk.erase"
 	ReplaceDisk Method[DiskRequest, DiskReplacement] = "disk.replace"
 )
 
@@ -83,15 +84,16 @@ const (
 const (
 	ShowHistory    Method[None, History]                      = "history"
 	SetHistory     Method[HistoryRequest, History]            = "history.set"
+	SetRetention   Method[RetentionRequest, Expiring]         = "history.keep"
 	Forget         Method[ForgetRequest, Forgotten]           = "history.forget"
 	PreviewForget  Method[ForgetRequest, Forgettable]         = "history.forgettable"
 	EraseHistory   Method[None, Erased]                       = "history.erase"
 	AddSnapshot    Method[SnapshotRequest, Snapshot]          = "snapshot.create"
-	ListSnapshots  Method[None, List[Snapshot]]               = "snapshot.list"
+	ListSnapshots  Method[None, List[Snapshot]]               = wire.ListingSnapshots
 	RemoveSnapshot Method[SnapshotRequest, Snapshot]          = "snapshot.delete"
-	ListVersions   Method[VersionsRequest, List[FileVersion]] = "undo.versions"
+	ListVersions   Method[VersionsRequest, List[FileVersion]] = wire.ListingVersions
 	ShowCall       Method[CallRequest, CallChanges]           = "undo.call"
-	Undo           Stream[UndoRequest, UndoReport]            = "undo"
+	Undo           Stream[UndoRequest, UndoReport]            = wire.Undoing
 )
 
 // The calls about the off-site copy.
