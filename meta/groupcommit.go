@@ -1,6 +1,9 @@
 package meta
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // This file decides when a queued entry is dispatched to the log, and which goroutine writes it.
 
@@ -21,9 +24,13 @@ const (
 // directory, would each get an entry of their own.
 //
 // An entry waits for 3/4 of the writers seen during the previous commit, so that the rest have work
-// meanwhile, for at most three commit latencies or maxGroupDelay. One or two writers never wait,
-// and the target falls as soon as no writer arrives during a commit. Waiting for all known writers
-// would hold a fast writer back beside slow ones.
+// meanwhile, for at most three commit latencies or maxGroupDelay. The target falls as soon as no
+// writer arrives during a commit. Waiting for all known writers would hold a fast writer back beside
+// slow ones.
+//
+// With several voters an entry costs more, and a follower syncs entries one after the other. So
+// there two writers also wait for each other (pairing), and Txs that nobody waits for ride with a
+// busy writer (streak).
 //
 // Measured gain: eight threads create 17 % more small files per second (bench step small-8).
 //
@@ -31,6 +38,10 @@ const (
 type groupCommit struct {
 	want  int
 	until time.Time // the deadline for waiting
+
+	replicated bool // there are several voters
+	pairing    pairing
+	streak     streak
 }
 
 // maxGroupDelay is the longest that an entry waits for more writers.
@@ -38,9 +49,81 @@ const maxGroupDelay = 10 * time.Millisecond
 
 // committed sets the target after a commit, from the entry's waiters and those queued behind it.
 func (g *groupCommit) committed(waiters, behind int, sent, now time.Time) {
+	waitedInVain := waiters < g.want && !sent.Before(g.until)
 	g.want = (waiters + behind) * 3 / 4
 	g.until = now.Add(min(3*now.Sub(sent), maxGroupDelay))
+	if !g.replicated {
+		g.streak = streak{}
+		return
+	}
+
+	if g.pairing.committed(waiters, behind, waitedInVain) {
+		g.want = 2
+	}
+	if waiters > 0 {
+		g.streak.committed(sent, now, g.until)
+	}
 }
+
+// pairing lets two writers share an entry. The kernel locks a directory until a create is committed,
+// so however many programs write there, the leader sees two: one closes its file, and the next
+// creates its own. Pairing backs off exponentially, or a slow writer would hold back a fast one.
+//
+// Measured gain: see "Fast paths" in bench/README.md.
+type pairing struct {
+	active bool // the next entry waits for a second writer
+	seen   int  // writers during the previous commit
+	misses int  // rises when an entry has waited in vain, and falls when it has not
+	pause  int  // commits until the next try
+}
+
+// maxMisses limits the pause to 256 commits.
+const maxMisses = 8
+
+// committed reports whether the next entry should wait for a second writer, although group commit
+// alone would not.
+func (p *pairing) committed(waiters, behind int, waitedInVain bool) bool {
+	switch {
+	case p.pause > 0:
+		p.pause--
+	case p.active && waiters >= 2:
+		p.misses = max(p.misses-1, 0)
+	case p.active && waitedInVain:
+		p.misses = min(p.misses+2, maxMisses)
+		p.pause = 1 << p.misses
+	}
+
+	writers := waiters + behind
+	p.active = p.pause == 0 && writers <= 2 && max(p.seen, writers) >= 2
+	p.seen = writers
+	return p.active
+}
+
+// A streak is a run of commits in which a writer has come back at once. An entry that nobody waits
+// for, such as an arrival or a function's acknowledgement, would make that writer's next entry wait
+// for two syncs, so it waits for the writer instead. The last event of a burst may therefore start up
+// to maxGroupDelay later.
+type streak struct {
+	length   int
+	released time.Time // when the writers of its last commit were released
+	expected time.Time // until when a writer is expected back
+}
+
+// minStreak is more commits than a single file takes, so that its event is not delayed.
+const minStreak = 8
+
+func (s *streak) committed(sent, now, until time.Time) {
+	if sent.Sub(s.released) > maxGroupDelay {
+		s.length = 0
+	}
+	s.length++
+	s.released = now
+	if s.busy() {
+		s.expected = until
+	}
+}
+
+func (s *streak) busy() bool { return s.length >= minStreak }
 
 // remaining returns how much longer an entry with this many waiters should wait for more.
 func (g *groupCommit) remaining(waiters int, now time.Time) time.Duration {
@@ -92,6 +175,9 @@ func (p *proposer) dispatchLocked() {
 			return
 		}
 		p.queue = p.queue[1:]
+		if !p.due.IsZero() && p.timer.Stop() { // it was for this entry, and would wake a thread
+			p.due = time.Time{}
+		}
 		p.inFlight = append(p.inFlight, e)
 		p.n.stats.entries.Add(1)
 		e.sent, p.lastSize = now, min(e.size, maxEntry)
@@ -114,12 +200,21 @@ func (p *proposer) batchDelayLocked(e *entry, now time.Time) time.Duration {
 	switch {
 	case e.urgent || len(e.data) >= maxEntry:
 		return 0
+	case e.waiters == 0 && p.group.streak.busy() && p.hasAwaitedEntryLocked():
+		return maxGroupDelay
+	case e.waiters == 0 && now.Before(p.group.streak.expected):
+		return max(p.group.streak.expected.Sub(now), p.group.remaining(1, now))
 	case e.waiters > 0 || e.queuedInvocation:
 		return p.group.remaining(max(e.waiters, 1), now)
 	case !e.public:
 		return e.created.Add(privateBatchDelay).Sub(now)
 	}
 	return max(e.created.Add(batchDelay).Sub(now), p.group.remaining(1, now))
+}
+
+// hasAwaitedEntryLocked reports whether a writer waits for an entry in flight.
+func (p *proposer) hasAwaitedEntryLocked() bool {
+	return slices.ContainsFunc(p.inFlight, func(e *entry) bool { return e.waiters > 0 && !e.written })
 }
 
 // scheduleLocked reports whether any time is left. If so, it arms the timer to dispatch when it is
@@ -152,5 +247,6 @@ func (p *proposer) committedLocked(e *entry) {
 			}
 		}
 	}
+	p.group.replicated = !p.n.log.SoleVoter()
 	p.group.committed(e.waiters, behind, e.sent, time.Now())
 }

@@ -88,3 +88,63 @@ func TestBatchDelays(t *testing.T) {
 		}
 	})
 }
+
+// commits plays the commits of a cluster, which take a millisecond each.
+type commits struct {
+	groupCommit
+	now time.Time
+}
+
+// lone commits an entry of one writer, which waits as long as it is asked to. It returns that time.
+func (c *commits) lone(behind int) time.Duration {
+	waited := c.remaining(1, c.now)
+	sent := c.now.Add(waited)
+	c.now = sent.Add(time.Millisecond)
+	c.committed(1, behind, sent, c.now)
+	return waited
+}
+
+func TestPairing(t *testing.T) {
+	c := commits{groupCommit{replicated: true}, time.Now()}
+	if c.lone(0) > 0 || c.lone(0) > 0 || c.lone(1) > 0 {
+		t.Error("a writer that was alone has waited")
+	}
+	if c.remaining(1, c.now) == 0 || c.remaining(2, c.now) > 0 {
+		t.Error("of two writers, the first does not wait, or the second does")
+	}
+
+	// The other writer is slow, and never comes in time.
+	const n = 10_000
+	var waited time.Duration
+	for i := range n {
+		behind := 0
+		if i%10 == 0 {
+			behind = 1
+		}
+		waited += c.lone(behind)
+	}
+	if waited > n*time.Millisecond/50 {
+		t.Errorf("in %d commits, a fast writer has waited %v for a slow one", n, waited)
+	}
+}
+
+func TestStreak(t *testing.T) {
+	c := commits{groupCommit{replicated: true}, time.Now()}
+	expected := func() bool { return c.now.Before(c.streak.expected) }
+	for range 3 { // files that come one at a time
+		for range 3 {
+			c.lone(0)
+		}
+		if expected() {
+			t.Error("the event of a single file waits for its writer")
+		}
+		c.now = c.now.Add(2 * maxGroupDelay)
+	}
+
+	for range minStreak {
+		c.lone(0)
+	}
+	if !expected() || c.streak.expected.Sub(c.now) > maxGroupDelay {
+		t.Errorf("a busy writer is expected back for %v", c.streak.expected.Sub(c.now))
+	}
+}
