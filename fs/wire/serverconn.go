@@ -31,6 +31,7 @@ type serverConn struct {
 	err      error               // why the connection ended
 	raft     *raftConn           // for class Raft, the connection passed to the RaftLayer
 	idle     sync.Cond           // signaled when running or loops shrinks
+	inline   inlineReads
 }
 
 // request is a call being served. A handler reads the message from d and the bulk data from in. It
@@ -149,10 +150,9 @@ func (c *serverConn) loop() {
 			c.fail(err)
 			return
 		}
-		c.reading = len(c.running) < c.server.opts.MaxInFlight
-		if c.reading {
-			c.loops++
-			go c.loopFunc()
+		c.reading = false
+		if !c.servesInlineLocked(r) {
+			c.startReaderLocked()
 		}
 		c.mu.Unlock()
 		c.serve(r)
@@ -163,6 +163,15 @@ func (c *serverConn) loop() {
 		}
 		c.reading = true
 		c.mu.Unlock()
+	}
+}
+
+// startReaderLocked starts a reader, unless too many requests are running. There must be none.
+func (c *serverConn) startReaderLocked() {
+	c.reading = len(c.running) < c.server.opts.MaxInFlight
+	if c.reading {
+		c.loops++
+		go c.loopFunc()
 	}
 }
 
@@ -269,6 +278,7 @@ func (c *serverConn) readRequest(h header) (*request, error) {
 func (c *serverConn) serve(r *request) {
 	hd := &c.server.handlers[r.head.method]
 	var err error
+	began := time.Now()
 	switch {
 	case hd.serve == nil || hd.class != c.class:
 		err = fs.Errorf("call", fs.KindUnsupported, "", "this node does not serve method %d", r.head.method)
@@ -279,7 +289,9 @@ func (c *serverConn) serve(r *request) {
 			err = role.refuse("call")
 		}
 	}
+	took := time.Since(began)
 	c.mu.Lock()
+	c.inline.served(r.replyLen(), took)
 	delete(c.running, r.head.stream) // before the client can reuse the stream number
 	c.notifyIdleLocked()
 	if err != nil && r.drained {
