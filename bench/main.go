@@ -55,6 +55,7 @@ type networkConfig struct {
 	rtts       []time.Duration // of the mounts' links
 	mbit       float64
 	mountFlags []string
+	peers      []string       // the scripts that run other file systems
 	rows       string         // regular expression over the names of the rows
 	match      *regexp.Regexp // compiled rows
 }
@@ -149,10 +150,12 @@ func command() *cobra.Command {
 		"run only the rows of that step that match this `REGEX`: "+strings.Join(networkRowNames(), ", "))
 	f.StringArrayVar(&c.network.mountFlags, "network-mount-flag", nil,
 		"a further `FLAG` for the mounts of that step, such as --durability=fsync; can be repeated")
+	f.StringArrayVar(&c.network.peers, "network-peer", nil,
+		"compare that step with the file system that this `SCRIPT` runs; with several, the best counts")
 	f.BoolVar(&c.quick, "quick", false, "shrink everything to under a minute; for smoke tests, not for measurements")
 	f.BoolVar(&c.json, "json", false, "print JSON instead of a table")
 	f.StringVar(&c.only, "only", "", "run only workloads whose name matches this `REGEX`")
 	f.BoolVar(&c.list, "list", false, "print the names of the workloads and exit")
-	cmd.AddCommand(simCommand(), floorCommand())
+	cmd.AddCommand(simCommand(), floorCommand(), mappedCommand())
 	return cmd
 }

@@ -71,6 +71,7 @@ type sample struct {
 type result struct {
 	metric        metric
 	wakefs, local []float64
+	peers         map[string][]float64 // by name
 }
 
 // median returns the middle of the values, or the mean of the middle two; 0 for none.
@@ -100,9 +101,15 @@ func percentile(values []float64, p float64) float64 {
 	return s[min(max(rank-1, 0), len(s)-1)]
 }
 
-// ratio compares wakefs with the local disk: 2 is twice as good, whether more or less is better.
+// ratio compares wakefs with the local disk or the best peer: 2 is twice as good, whether more or
+// less is better.
 func (r *result) ratio() (float64, bool) {
 	w, l := median(r.wakefs), median(r.local)
+	for _, values := range r.peers {
+		if v := median(values); l == 0 || v < l == r.metric.unit.lessIsBetter() {
+			l = v
+		}
+	}
 	if w <= 0 || l <= 0 {
 		return 0, false
 	}

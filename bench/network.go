@@ -41,16 +41,21 @@ type networkSizes struct {
 	transactions int   // in WAL mode; a rollback journal gets half as many
 	reads        int   // random ones
 	turns        int   // at a lock
+	rows         int   // of a table that is queried
+	scans        int   // of that table
 	large        int64 // bytes of the file that is written, and of the one that is read
 }
 
-// testbed is three nodes and a mount, each on its own host of a network.
+// testbed is three nodes and a mount, each on its own host of a network. A peer has a testbed of its
+// own, with its servers on one host.
 type testbed struct {
 	*bench
 	net   *link.Network
+	root  string          // the mount point
+	made  map[string]bool // the inputs that exist, by name
 	nodes []*node
 	mount *node
-	made  map[string]bool // the inputs that exist, by name
+	peer  *networkPeer // if not nil, there are no nodes and no mount of wakefs
 
 	// The row that is running.
 	row *networkRow
@@ -65,40 +70,82 @@ func (b *bench) network(ctx context.Context) (err error) {
 	}
 	// The network's thread must not wait for one that is blocked in a call to the mount.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(runtime.NumCPU() + 2))
-	t := &testbed{bench: b, made: map[string]bool{}}
-	if t.net, err = link.New(3, 2); err != nil {
-		return err
+
+	var all []*testbed
+	defer func() {
+		for _, t := range all {
+			err = errors.Join(err, t.close())
+		}
+	}()
+	for _, script := range append([]string{""}, b.config.network.peers...) {
+		t := &testbed{bench: b, made: map[string]bool{}}
+		if t.net, err = link.New(3, 2); err != nil {
+			return err
+		}
+		all = append(all, t)
+		if err := t.start(ctx, script); err != nil {
+			return err
+		}
 	}
-	defer func() { err = errors.Join(err, releaseAll(t.nodes), t.net.Close()) }()
-	if t.nodes, err = b.threeNodesOn(ctx, networkName, t.net.Servers); err != nil {
-		return err
-	}
-	if t.mount, err = t.newMount(ctx, 0); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, releaseAll([]*node{t.mount})) }()
+
 	for _, rtt := range b.config.network.rtts {
-		if err := t.runRows(ctx, rtt); err != nil {
+		if err := b.runRows(ctx, all, rtt); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (t *testbed) runRows(ctx context.Context, rtt time.Duration) error {
-	t.rtt = rtt
-	rounds := t.config.rounds
+// start starts a peer by its script, or wakefs if that is empty.
+func (t *testbed) start(ctx context.Context, script string) (err error) {
+	if script != "" {
+		t.peer, err = startPeer(ctx, script, filepath.Join(t.dir, networkName), t.net)
+		t.root = t.peer.mountPoint()
+		return err
+	}
+
+	if t.nodes, err = t.threeNodesOn(ctx, networkName, t.net.Servers); err != nil {
+		return err
+	}
+	if t.mount, err = t.newMount(ctx, 0); err != nil {
+		return err
+	}
+	t.root = t.mount.mount
+	return nil
+}
+
+func (t *testbed) close() (err error) {
+	if t.peer != nil {
+		err = t.peer.close()
+	}
+	if t.mount != nil {
+		err = releaseAll([]*node{t.mount})
+	}
+	return errors.Join(err, releaseAll(t.nodes), t.net.Close())
+}
+
+// runRows runs each row on all testbeds in turn. A peer that fails a row gets a note.
+func (b *bench) runRows(ctx context.Context, all []*testbed, rtt time.Duration) error {
+	rounds := b.config.rounds
 	if rtt >= longRTT {
 		rounds = 1
 	}
 	for range rounds {
 		for i := range networkRows {
-			t.row = &networkRows[i]
-			if !t.config.network.match.MatchString(t.row.name) {
-				continue
-			}
-			if err := t.row.run(t, ctx); err != nil {
-				return fmt.Errorf("%s: %w", t.row.name, err)
+			row := &networkRows[i]
+			for _, t := range all {
+				if !b.config.network.match.MatchString(row.name) || t.peer != nil && slices.Contains(ownRows, row.name) {
+					continue
+				}
+
+				t.row, t.rtt = row, rtt
+				err := row.run(t, ctx)
+				if err != nil && (t.peer == nil || ctx.Err() != nil) {
+					return fmt.Errorf("%s: %w", row.name, err)
+				}
+				if err != nil {
+					b.report.notes = append(b.report.notes, fmt.Sprintf("%s has failed the row %s: %v", t.peer.name, row.name, err))
+				}
 			}
 		}
 	}
@@ -131,7 +178,13 @@ func (t *testbed) newMount(ctx context.Context, client int) (*node, error) {
 }
 
 // remount empties the caches of the mount and of its kernel. Those of the nodes stay warm.
-func (t *testbed) remount(ctx context.Context) error {
+func (t *testbed) remount(ctx context.Context) error { return t.restartMount(ctx, false) }
+
+// restartMount is like remount. With keepCache, a peer's mount keeps its cache folder.
+func (t *testbed) restartMount(ctx context.Context, keepCache bool) error {
+	if t.peer != nil {
+		return t.peer.remount(ctx, keepCache)
+	}
 	if _, err := t.mount.restart(ctx); err != nil {
 		return err
 	}
@@ -167,7 +220,7 @@ func (t *testbed) measure(ctx context.Context, n int, operations func() error) (
 	t.net.Take()
 	took, err := timed(operations)
 	counts := t.net.Take()
-	t.net.Set(link.Shape{})
+	t.net.Reset()
 	if err != nil {
 		return effort{}, err
 	}
@@ -185,7 +238,20 @@ func (t *testbed) measure(ctx context.Context, n int, operations func() error) (
 }
 
 func (t *testbed) record(what string, u unit, g goal, value float64) {
-	t.put(sample{metric{fmt.Sprintf("link of %v: %s%s", t.rtt, t.row.title, what), u, g}, value})
+	s := sample{metric{fmt.Sprintf("link of %v: %s%s", t.rtt, t.row.title, what), u, g}, value}
+	if t.peer == nil {
+		t.put(s)
+		return
+	}
+	t.report.addOfPeer(t.peer.name, s)
+	t.say.say("%s: %s", t.peer.name, describe([]sample{s}))
+}
+
+// recordEntries records the raft entries for each of n operations.
+func (t *testbed) recordEntries(caused effort, n int, g goal) {
+	if t.peer == nil {
+		t.record(", raft entries", forEach, g, float64(caused.entries)/float64(n))
+	}
 }
 
 // raftEntries returns the highest index of the raft log that a node has applied.
@@ -207,7 +273,7 @@ func (t *testbed) raftEntries(ctx context.Context) (entries uint64, err error) {
 // input returns the path of something on the mount that several rows or rounds only read. The first
 // call makes it.
 func (t *testbed) input(name string, make func(path string) error) (string, error) {
-	path := filepath.Join(t.mount.mount, name)
+	path := filepath.Join(t.root, name)
 	if t.made[name] {
 		return path, nil
 	}
@@ -216,4 +282,4 @@ func (t *testbed) input(name string, make func(path string) error) (string, erro
 }
 
 // scratch returns a new directory on the mount.
-func (t *testbed) scratch() (string, error) { return os.MkdirTemp(t.mount.mount, t.row.name+"-") }
+func (t *testbed) scratch() (string, error) { return os.MkdirTemp(t.root, t.row.name+"-") }

@@ -17,7 +17,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/wakefs/wakefs/bench/internal/link"
 	"github.com/wakefs/wakefs/bench/sqliteload"
 )
 
@@ -31,18 +30,32 @@ type networkRow struct {
 
 var networkRows = []networkRow{
 	{"create", "new files of 4 KiB", goal{atMost, 2.05}, (*testbed).create},
+	{"create-16", "new files of 4 KiB, by 16 threads in one folder", goal{}, (*testbed).createInParallel},
+	{"create-function", "new files of 4 KiB that wake a function", goal{}, (*testbed).createForFunction},
+	{"untar", "files by tar", goal{}, (*testbed).untar},
+	{"rm", "files of a cold rm -rf", goal{}, (*testbed).removeTree},
 	{"grep", "files of a cold grep -r", goal{atMost, 0.3}, (*testbed).grep},
 	{"ls", "files of a cold ls -lR", goal{atMost, 0.06}, (*testbed).list},
 	{"rsync", "files by rsync", goal{atMost, 5.5}, (*testbed).rsync},
 	{"sqlite-wal", "SQLite transactions, WAL", goal{atMost, 2}, (*testbed).sqliteWAL},
 	{"sqlite-delete", "SQLite transactions, rollback journal", goal{atMost, 12}, (*testbed).sqliteDelete},
+	{"sqlite-scan", "SQLite queries over a table of 10 MB", goal{atMost, 43}, (*testbed).scanTable},
+	{"sqlite-key", "SQLite queries by key", goal{}, (*testbed).lookUp},
+	{"writable", "MiB read in pages, from a file that is open for writing", goal{atMost, 1}, (*testbed).readWhileWritable},
+	{"mapped", "MiB read through a writable mapping", goal{}, (*testbed).readMapped},
+	{"log", "reads of a log", goal{}, (*testbed).rereadLog},
 	{"turns", "turns of two mounts at a lock", goal{}, (*testbed).takeTurns},
 	{"random-cold", "random reads, cold", goal{atMost, 1.05}, (*testbed).readCold},
 	{"random-again", "random reads, after a remount", goal{}, (*testbed).readAgain},
 	{"random-cached", "random reads, after a remount with --cache", goal{atMost, 0.05}, (*testbed).readCached},
 	{"read", "MiB read, cold", goal{}, (*testbed).read},
 	{"write", "MiB written", goal{}, (*testbed).write},
+	{"beside-download", "reading 100 KiB beside a download, on 20 Mbit/s", goal{}, (*testbed).readBesideDownload},
+	{"beside-upload", "reading 100 KiB beside an upload, on 20 Mbit/s", goal{}, (*testbed).readBesideUpload},
 }
+
+// ownRows need what only wakefs has.
+var ownRows = []string{"create-function", "turns", "random-cached"}
 
 func networkRowNames() (names []string) {
 	for _, row := range networkRows {
@@ -51,19 +64,35 @@ func networkRowNames() (names []string) {
 	return names
 }
 
-func (t *testbed) create(ctx context.Context) error {
+func (t *testbed) create(ctx context.Context) error { return t.createFiles(ctx, 1, goal{atMost, 2.1}) }
+
+func (t *testbed) createInParallel(ctx context.Context) error {
+	return t.createFiles(ctx, 16, goal{atMost, 1.15})
+}
+
+func (t *testbed) createForFunction(ctx context.Context) error {
+	const name = "trivial"
+	script := strings.Replace(trivialScript, "/trivial-in/*", "/"+t.row.name+"-*/*", 1)
+	if _, err := t.nodes[0].deploy(ctx, name, script); err != nil {
+		return err
+	}
+	return errors.Join(t.createFiles(ctx, 1, goal{atMost, 2.1}), t.nodes[0].remove(ctx, name))
+}
+
+// createFiles makes small files in one folder. entries is the goal for each.
+func (t *testbed) createFiles(ctx context.Context, threads int, entries goal) error {
 	dir, err := t.scratch()
 	if err != nil {
 		return err
 	}
 	n := t.scaled(t.sizes.network.files)
 	caused, err := t.measure(ctx, n, func() error {
-		return parallel(ctx, 1, n, func(i int) error { return createSmall(fileName(dir, i), i, false) })
+		return parallel(ctx, threads, n, func(i int) error { return createSmall(fileName(dir, i), i, false) })
 	})
 	if err != nil {
 		return err
 	}
-	t.record(", raft entries", forEach, goal{atMost, 2.1}, float64(caused.entries)/float64(n))
+	t.recordEntries(caused, n, entries)
 	return parallel(ctx, 8, n, func(i int) error { return readSmall(fileName(dir, i), i) })
 }
 
@@ -136,8 +165,51 @@ func (t *testbed) rsync(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t.record(", raft entries", forEach, goal{}, float64(caused.entries)/float64(files))
+	t.recordEntries(caused, files, goal{})
 	_, err = runIn(ctx, local, "diff", "-r", ".", dir)
+	return err
+}
+
+func (t *testbed) untar(ctx context.Context) error {
+	local, files, err := t.sources(ctx, t.scaled(t.sizes.network.files))
+	if err != nil {
+		return err
+	}
+	if _, err := runIn(ctx, local, "tar", "--sort=name", "-cf", local+".tar", "."); err != nil {
+		return err
+	}
+	dir, err := t.scratch()
+	if err != nil {
+		return err
+	}
+
+	_, err = t.measure(ctx, files, func() error {
+		_, err := runIn(ctx, dir, "tar", "-xf", local+".tar")
+		return err
+	})
+	if err == nil {
+		_, err = runIn(ctx, local, "diff", "-r", ".", dir)
+	}
+	return err
+}
+
+func (t *testbed) removeTree(ctx context.Context) error {
+	local, files, err := t.sources(ctx, t.scaled(t.sizes.network.files))
+	if err != nil {
+		return err
+	}
+	dir, err := t.scratch()
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(os.CopyFS(dir, os.DirFS(local)), t.remount(ctx)); err != nil {
+		return err
+	}
+
+	_, err = t.measure(ctx, files, func() error {
+		_, err := runIn(ctx, ".", "rm", "-r", dir)
+		return err
+	})
 	return err
 }
 
@@ -298,23 +370,23 @@ func (t *testbed) readRandomly(ctx context.Context, again bool) error {
 			return err
 		}
 		t.net.Set(t.shape(time.Millisecond))
-		err := readPages(path, pages)
-		t.net.Set(link.Shape{})
+		err := readPages(path, os.O_RDONLY, pages)
+		t.net.Reset()
 		if err != nil {
 			return err
 		}
 	}
-	if err := t.remount(ctx); err != nil {
+	if err := t.restartMount(ctx, again); err != nil {
 		return err
 	}
 	pages = pages[:t.scaled(len(pages))]
-	_, err = t.measure(ctx, len(pages), func() error { return readPages(path, pages) })
+	_, err = t.measure(ctx, len(pages), func() error { return readPages(path, os.O_RDONLY, pages) })
 	return err
 }
 
 // readPages reads and checks pages of a file that writeStream has written.
-func readPages(path string, pages []int) error {
-	f, err := os.Open(path)
+func readPages(path string, flag int, pages []int) error {
+	f, err := os.OpenFile(path, flag, 0)
 	if err != nil {
 		return err
 	}
@@ -363,7 +435,9 @@ func (t *testbed) write(ctx context.Context) error {
 		return err
 	}
 	t.record(", bytes sent per byte", forEach, goal{atMost, 1.05}, float64(caused.Sent)/float64(size))
-	t.record(", bytes among the nodes per byte", forEach, goal{}, float64(caused.AmongServers)/float64(size))
+	if t.peer == nil {
+		t.record(", bytes among the nodes per byte", forEach, goal{}, float64(caused.AmongServers)/float64(size))
+	}
 	if err := t.remount(ctx); err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 type report struct {
 	machine machine
 	beside  string // what wakefs was compared with
+	peers   []string
 	results []*result
 	notes   []string
 	failed  []string // workloads that did not finish, with the reason
@@ -71,6 +72,18 @@ func (r *report) add(onWakefs bool, samples []sample) {
 	}
 }
 
+// addOfPeer files a sample of another file system.
+func (r *report) addOfPeer(name string, s sample) {
+	if !slices.Contains(r.peers, name) {
+		r.peers = append(r.peers, name)
+	}
+	res := r.find(s.metric)
+	if res.peers == nil {
+		res.peers = map[string][]float64{}
+	}
+	res.peers[name] = append(res.peers[name], s.value)
+}
+
 // ordered returns the results in printing order: speeds as they ran, then memory.
 func (r *report) ordered() []*result {
 	isMemory := func(res *result) int {
@@ -98,10 +111,14 @@ func (r *report) table(w io.Writer) error {
 	m := r.machine
 	fmt.Fprintf(w, "%d CPUs, Linux %s, %s, medians of %d rounds, %s\n\n", m.CPUs, m.Kernel, m.Filesystem, m.Rounds, m.Time)
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, "what\tunit\twakefs\t"+r.beside+"\tratio\tgoal\t")
+	fmt.Fprintln(tw, "what\tunit\twakefs\t"+strings.Join(append([]string{r.beside}, r.peers...), "\t")+"\tratio\tgoal\t")
 	for _, res := range r.ordered() {
+		others := figure(res.local)
+		for _, name := range r.peers {
+			others += "\t" + figure(res.peers[name])
+		}
 		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", res.metric.name, res.metric.unit,
-			figure(res.wakefs), figure(res.local), res.ratioText(), res.metric.goal, res.verdict())
+			figure(res.wakefs), others, res.ratioText(), res.metric.goal, res.verdict())
 	}
 	if err := tw.Flush(); err != nil {
 		return err
@@ -154,6 +171,8 @@ type jsonResult struct {
 	Ratio  *float64  `json:"ratio,omitempty"`
 	Goal   string    `json:"goal,omitempty"`
 	Met    *bool     `json:"met,omitempty"`
+
+	Peers map[string][]float64 `json:"peers,omitempty"`
 }
 
 // json prints the report for programs.
@@ -167,7 +186,7 @@ func (r *report) json(w io.Writer) error {
 	for _, res := range r.ordered() {
 		j := jsonResult{
 			Name: res.metric.name, Unit: res.metric.unit.String(), Wakefs: res.wakefs, Local: res.local,
-			Goal: res.metric.goal.String(),
+			Goal: res.metric.goal.String(), Peers: res.peers,
 		}
 		if ratio, ok := res.ratio(); ok {
 			j.Ratio = &ratio

@@ -48,13 +48,14 @@ var (
 		offsite: offsiteSizes{files: 1_000_000, rounds: 30, started: time.Minute, written: 15 * time.Second,
 			idle: 35 * time.Second, backlog: 1 << 30},
 		network: networkSizes{files: 500, tree: 1000, copied: 100, transactions: 200, reads: 1500, turns: 150,
-			large: 256 << 20}}
+			rows: 50_000, scans: 10, large: 256 << 20}}
 	quickSizes = sizes{stream: 64 << 20, randomFile: 16 << 20, randomOps: 500, smallFiles: 400, syncedFiles: 100,
 		treeEntries: 800, walInserts: 200, deleteInserts: 50, latencyEvents: 30, invocations: 300, drained: 1000, deploys: 5,
 		backlog: 10_000, hostile: 100, foreground: time.Second, million: 20_000, many: 2 * growthTree, looks: 500,
 		smallDisk: 96 << 20, capacities: 1, video: time.Second, settle: 300 * time.Millisecond,
 		offsite: offsiteSizes{files: 2000, rounds: 3, idle: time.Second, backlog: 128 << 20},
-		network: networkSizes{files: 25, tree: 50, copied: 5, transactions: 20, reads: 100, turns: 20, large: 8 << 20}}
+		network: networkSizes{files: 25, tree: 50, copied: 5, transactions: 20, reads: 100, turns: 20,
+			rows: 2000, scans: 2, large: 8 << 20}}
 )
 
 // work measures something in an empty directory, whatever filesystem that is on. It may leave what

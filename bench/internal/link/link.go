@@ -30,6 +30,8 @@ type Shape struct {
 	ClientRTT time.Duration // the round-trip time between a client and any host
 	ServerRTT time.Duration // the round-trip time between two servers
 	Mbit      float64       // of each host, in each direction; 0 is no limit
+	// ClientsOnly exempts the servers' links from that limit.
+	ClientsOnly bool
 }
 
 // Counts is the traffic of a period. Bytes are those of IP packets that have a TCP payload.
@@ -100,6 +102,9 @@ func (n *Network) Set(s Shape) {
 	defer n.mu.Unlock()
 	n.mu.shape = s
 }
+
+// Reset lets the network run at full speed.
+func (n *Network) Reset() { n.Set(Shape{}) }
 
 // Take returns the traffic since the last call.
 func (n *Network) Take() Counts {
@@ -194,16 +199,25 @@ func (n *Network) send(from, to *Host, data []byte) packet {
 	if mbit := n.mu.shape.Mbit; mbit > 0 {
 		onWire = time.Duration(float64(len(data)) * 8000 / mbit)
 	}
-	began := later(time.Now(), from.sentUntil)
-	from.sentUntil = began.Add(onWire)
-	to.receivedUntil = later(began, to.receivedUntil).Add(onWire)
+	began := time.Now()
+	arrived := began
+	if from.client || !n.mu.shape.ClientsOnly {
+		began = later(began, from.sentUntil)
+		from.sentUntil = began.Add(onWire)
+		arrived = from.sentUntil
+	}
+	if to.client || !n.mu.shape.ClientsOnly {
+		to.receivedUntil = later(began, to.receivedUntil).Add(onWire)
+		arrived = to.receivedUntil
+	}
+
 	rtt := n.mu.shape.ServerRTT
 	var step int64
 	if from.client || to.client {
 		rtt = n.mu.shape.ClientRTT
 		step = 1
 	}
-	p := packet{data: data, to: to, due: to.receivedUntil.Add(rtt / 2)}
+	p := packet{data: data, to: to, due: arrived.Add(rtt / 2)}
 	if !hasTCPPayload(data) {
 		return p
 	}
