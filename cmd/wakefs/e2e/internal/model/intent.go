@@ -218,13 +218,25 @@ func (in intent) restore(top string, removed intent, former *meant) {
 }
 
 // keepClosed closes a restored tree to the parties who had it in the snapshot, and had lost it when
-// it was removed.
+// it was removed. Nor does it promise more than the snapshot gave: a later share does not return.
 func (in intent) keepClosed(inSnapshot, removed intent) {
 	for p, last := range removed {
+		then := inSnapshot[p]
+		for with, change := range in[p].may {
+			switch {
+			case then.has(with):
+				in[p].may[with] = change && then.may[with]
+			case then.has(everybody):
+				in[p].may[with] = false
+			default:
+				in[p].doubt(with)
+			}
+		}
+
 		if last.has(everybody) || last.perhaps[everybody] {
 			continue
 		}
-		for with := range inSnapshot[p].may {
+		for with := range then.may {
 			if !last.has(with) && !last.perhaps[with] {
 				in[p].forget(with)
 			}
