@@ -34,7 +34,8 @@ func Serve(ctx context.Context, l net.Listener, cert *Certificate, h http.Handle
 	defer abandon()
 	var connections sync.WaitGroup
 	server := &http.Server{
-		Handler: h, MaxHeaderBytes: maxHeaders, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
+		Handler:        reportPanics(h, log),
+		MaxHeaderBytes: maxHeaders, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
 		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelDebug), // mostly failed handshakes
 		BaseContext: func(net.Listener) context.Context { return requests },
 		ConnState: func(_ net.Conn, state http.ConnState) {

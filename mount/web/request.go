@@ -55,16 +55,24 @@ func (s *Server) handler(rt route) http.HandlerFunc {
 	}
 }
 
-// survive logs a panic. net/http would hide it, and in a stream's goroutine it would end the node.
+// survive logs a panic, and tells the browser. In a stream's goroutine it would end the node.
 func (r *request) survive() {
 	p := recover()
-	if _, inStream := r.w.(nowhere); p == http.ErrAbortHandler {
-		if !inStream {
-			panic(p) // net/http breaks the connection
-		}
-	} else if p != nil {
+	if p == nil {
+		return
+	}
+	if p != http.ErrAbortHandler {
 		r.s.o.Log.Error("a page of the console panicked; please report this", "route", r.Pattern, "panic", p,
 			"stack", string(debug.Stack()))
+	}
+
+	_, inStream := r.w.(nowhere)
+	mayHaveBegun := r.w.Header().Get("Content-Type") != ""
+	switch {
+	case inStream:
+	case p == http.ErrAbortHandler || mayHaveBegun: // a message would pass for the end of a download
+		panic(http.ErrAbortHandler) // net/http breaks the connection
+	default:
 		http.Error(r.w, "The page has failed; see the node's log.", http.StatusInternalServerError)
 	}
 }
