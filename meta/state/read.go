@@ -166,6 +166,10 @@ func GetXattr(r kv.Reader, ino fs.Ino, name string) ([]byte, error) {
 	if asks && ino.IsPast() {
 		return []byte{}, wrapErr("access", "", accessPast(r, ino, &cred, mask))
 	}
+	if name == fs.MovedXattr && inTrash(ino) {
+		value, err := movedXattr(r, ino)
+		return value, wrapErr("getxattr", "", err)
+	}
 	if name == acl.BarriersXattr && ino.IsPast() {
 		all, err := barriersSince(r, ino)
 		return acl.AppendBarriers(nil, all), wrapErr("access", "", err)

@@ -21,7 +21,7 @@ func (p Period) has(t int64) bool { return p.From <= t && t <= p.To }
 // A Kept is an entry of the trash or of a snapshot.
 type Kept struct {
 	Entry
-	Former string // the path that it had
+	Former string // the path that it had, or would have now that a folder above it has moved
 }
 
 // InTrash reports whether a path is that of the trash, or below it.
@@ -114,6 +114,11 @@ func (u *FS) StatKept(ctx context.Context, p string) (Kept, error) {
 			return k, err
 		}
 		k.Former = path.Join(k.Former, name)
+		if k.Attr.IsDir() && InTrash(k.Path) {
+			if k.Former, err = u.followMove(ctx, k); err != nil {
+				return k, err
+			}
+		}
 	}
 	return k, nil
 }
@@ -168,14 +173,20 @@ func (u *FS) findDeleted(ctx context.Context, p string, during Period) (Entry, e
 type trashScan struct {
 	scan
 	newest map[string]Kept // by former path
+
+	moved    map[string]string // as in fs.MovedFolders
+	arrivals []Kept            // from findArrivals
 }
 
 // Deleted returns what is missing below a folder and in the trash, as far as the user could restore
 // it. A deleted folder is one entry. The folder must come from Stat.
 func (u *FS) Deleted(ctx context.Context, top Entry, budget Budget) ([]Kept, Found, error) {
-	s := &trashScan{scan{left: budget}, map[string]Kept{}}
+	s := &trashScan{scan: scan{left: budget}, newest: map[string]Kept{}}
 	err := u.view(ctx, func(o *op) error {
 		s.op = o
+		if err := s.findArrivals(top.Path); err != nil {
+			return err
+		}
 		folders, err := s.foldersFor(top.Path)
 		if err != nil {
 			return err
@@ -184,6 +195,9 @@ func (u *FS) Deleted(ctx context.Context, top Entry, budget Budget) ([]Kept, Fou
 			if err := s.compare(kept, top); err != nil {
 				return err
 			}
+		}
+		if err := s.compareArrivals(top.Path); err != nil {
+			return err
 		}
 		return s.run()
 	})
@@ -207,6 +221,12 @@ func (s *trashScan) foldersFor(p string) (folders []Entry, err error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, k := range s.arrivals {
+		if k.Former == p {
+			folders = append(folders, k.Entry)
+		}
+	}
+
 	name := path.Base(p)
 	for _, dir := range parents {
 		if s.left <= 0 {
@@ -226,7 +246,14 @@ func (s *trashScan) foldersFor(p string) (folders []Entry, err error) {
 		s.left -= requestCost + Budget(len(list))*pastNameCost
 		for _, d := range append(list, fs.Dirent{Name: name, Attr: a}) {
 			e := Entry{path.Join(dir.Path, d.Name), d.Attr}
-			if e.Attr.IsDir() && formerFolderName(e) == name {
+			if !e.Attr.IsDir() || formerFolderName(e) != name {
+				continue
+			}
+			_, hasMoved, err := s.statMoved(e.Path)
+			if err != nil {
+				return nil, err
+			}
+			if !hasMoved {
 				folders = append(folders, e)
 			}
 		}
@@ -244,6 +271,9 @@ func (s *trashScan) compare(kept, present Entry) error {
 		wanted := editable && s.MightRead(&e.Attr)
 		if !wanted && !e.Attr.IsDir() {
 			return nil
+		}
+		if _, hasMoved, err := s.statMoved(e.Path); hasMoved || err != nil {
+			return err
 		}
 		name, err := s.formerName(s.ctx, e)
 		if err != nil {
