@@ -43,6 +43,7 @@ type mover struct {
 	*op
 	folders map[string]moveFolder // that it has resolved
 	exposed Exposed
+	carried int // see maxCarried
 }
 
 type moveFolder struct {
@@ -98,11 +99,8 @@ func (m *mover) move(from, to string) error {
 	if a.IsDir() && strings.HasPrefix(to, from+"/") {
 		return fs.Errorf("move", fs.KindInvalid, from, "a folder cannot be moved into itself")
 	}
-	_, err = m.c.Rename(m.ctx, &m.Cred, &fs.Rename{
-		Parent: source.ino, Name: path.Base(from), NewParent: target.ino, NewName: path.Base(to), NoReplace: true,
-	})
-	if err != nil {
-		return explainMove(from, to, err)
+	if a, err = m.carry(a, end{path: from, dir: source.ino}, end{path: to, dir: target.ino}); err != nil {
+		return err
 	}
 	if target.seal == nil || target.ino == source.ino {
 		return nil
@@ -137,9 +135,8 @@ func explainMove(from, to string, err error) error {
 	case crosses && strings.HasPrefix(to+"/", fs.ScriptDir+"/"):
 		return fs.Errorf("move", fs.KindAccess, from,
 			"only files of your own user and groups can be moved into %s; upload a copy instead", fs.ScriptDir)
-	case crosses:
-		return fs.Errorf("move", fs.KindCrossDevice, from,
-			"a folder cannot move to another quota; make a folder there, and move the files into it")
+	case fs.KindOf(err) == fs.KindQuota:
+		return fs.Errorf("move", fs.KindQuota, to, "nothing was moved; make room there, or ask for a larger quota")
 	case fs.KindOf(err) == fs.KindExists:
 		return nameTaken(to)
 	}

@@ -107,26 +107,13 @@ func (o *op) copyData(from, to *client.Handle, size int64) error {
 // copyRights gives a new inode the owner, mode, mtime, ACLs and other extended attributes of
 // an entry in the past, as far as the user may. p is the path that the inode has, or will get.
 func (o *op) copyRights(original Entry, to fs.Ino, p string) error {
-	from := &original.Attr
-	// It may have inherited one from its folder.
-	_, err := o.propose(&fs.SetXattr{Ino: to, Name: acl.Access, Flags: fs.XattrRemove})
-	if err != nil && fs.KindOf(err) != fs.KindNoAttr {
+	if err := o.copyAttributes(&original.Attr, to, acl.Access); err != nil {
 		return err
 	}
-	if err := o.copyXattrs(from.Ino, to); err != nil {
-		return err
-	}
-	set := o.ownerAndTime(from, to)
-	set.Set |= fs.SetMode
-	set.Mode = from.Mode & fs.ModePerm
-	if from.IsDir() {
-		set.Mode |= from.Mode & (fs.ModeSticky | fs.ModeSetGID)
-	}
-	if _, err = o.propose(set); err != nil {
-		return err
-	}
-	if err := o.keepFormerOwner(from, to); err != nil {
-		return err
+	if o.Undoing {
+		if err := o.keepFormerOwner(&original.Attr, to); err != nil {
+			return err
+		}
 	}
 	if err := o.sealRestored(to, p); err != nil {
 		return err
@@ -134,10 +121,33 @@ func (o *op) copyRights(original Entry, to fs.Ino, p string) error {
 	return o.confine(original, to, p)
 }
 
-// keepFormerOwner names the owner of a deleted entry in the ACL of its copy, if a colleague undoes
-// the deletion and the owner could not read the copy.
+// copyAttributes is copyRights before anything is narrowed. The copy first loses the named ACLs,
+// which it may have inherited from its folder.
+func (o *op) copyAttributes(from *fs.Attr, to fs.Ino, inherited ...string) error {
+	for _, name := range inherited {
+		_, err := o.propose(&fs.SetXattr{Ino: to, Name: name, Flags: fs.XattrRemove})
+		if err != nil && fs.KindOf(err) != fs.KindNoAttr {
+			return err
+		}
+	}
+	if err := o.copyXattrs(from.Ino, to); err != nil {
+		return err
+	}
+
+	set := o.ownerAndTime(from, to)
+	set.Set |= fs.SetMode
+	set.Mode = from.Mode & fs.ModePerm
+	if from.IsDir() {
+		set.Mode |= from.Mode & (fs.ModeSticky | fs.ModeSetGID)
+	}
+	_, err := o.propose(set)
+	return err
+}
+
+// keepFormerOwner names the owner of an entry in the ACL of a colleague's copy, if the owner could
+// not read that.
 func (o *op) keepFormerOwner(old *fs.Attr, restored fs.Ino) error {
-	if !o.Undoing || old.UID == 0 || o.Controls(old) {
+	if old.UID == 0 || o.Controls(old) {
 		return nil
 	}
 	a, err := o.spec.GetAttr(o.ctx, restored)
