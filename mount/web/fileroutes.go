@@ -8,6 +8,7 @@ var fileRoutes = []route{
 	{"GET /zip/{path...}", reader, downloadZip},
 	{"POST /zip/{path...}", reader, downloadZip}, // a selection may be too long for a URL
 	{"GET /trash/{path...}", reader, trash},
+	{"GET /size/{path...}", reader, sizePage},
 	{"POST /share/{path...}", reader, share},
 	{"POST /upload/{path...}", writer, uploadForm},
 	{"POST /put/{path...}", writer, put},
