@@ -163,15 +163,18 @@ func revokeAccess(r *request) (reply, error) {
 	return done(permissionsURL(p), text, ""), err
 }
 
-// sharedPage lists what others have shared with the user.
+// sharedPage lists what others have shared with the user, or have handed over to her.
 func sharedPage(r *request) (reply, error) {
-	homes := map[string]bool{}
+	homes := map[string]bool{"/home": true} // it may have only those of removed users
 	for _, other := range r.user.directory().Users {
 		for dir := other.Home; len(dir) > 1; dir = path.Dir(dir) {
 			homes[dir] = true
 		}
 	}
 	found, complete, err := r.user.files.SharedWith(r.Context(), r.user.account.Cred(), homes)
+	found = slices.DeleteFunc(found, func(s userfs.Shared) bool {
+		return s.Path == r.user.account.Home && s.Attr.UID == r.user.account.UID
+	})
 	return &page{template: "shared", Title: "Shared with you", Section: "shared", Data: struct {
 		Found    part[userfs.Shared]
 		Complete bool

@@ -15,7 +15,8 @@ const (
 	maxSharedInAll    = 20_000
 )
 
-// Shared is a path of another owner whose ACL names a user, or a group of that user.
+// Shared is a path of another owner whose ACL names a user or one of her groups, or a folder that
+// she owns outside her home.
 type Shared struct {
 	Path     string
 	Attr     fs.Attr
@@ -23,7 +24,8 @@ type Shared struct {
 }
 
 // SharedWith returns what is shared with a user in the root, in the given folders and behind
-// passages, which the user cannot list. The folders must include those above them.
+// passages, which the user cannot list. The folders must include those above them. It also returns
+// the folders there that she owns, such as the home of somebody who has left.
 func (u *FS) SharedWith(ctx context.Context, cred fs.Cred, folders map[string]bool) (found []Shared, complete bool, err error) {
 	root := Shared{Path: "/", Attr: fs.Attr{Ino: fs.RootIno}}
 	return u.findShared(ctx, cred, root, folders, func(list acl.List) bool { return namesUser(list, &cred) })
@@ -61,7 +63,9 @@ func (u *FS) findShared(
 		seen += len(page)
 		complete = complete && len(page) < maxSharedInFolder
 		for _, e := range page {
-			if e.Attr.UID == cred.UID || e.Attr.Mode&0o077 == 0 {
+			isOwn := e.Attr.UID == cred.UID
+			isOwnFolder := isOwn && e.Attr.IsDir() && folders != nil
+			if !isOwnFolder && (isOwn || e.Attr.Mode&0o077 == 0) {
 				continue
 			}
 			list, err := accessList(ctx, m, &e.Attr)
@@ -69,7 +73,7 @@ func (u *FS) findShared(
 				return nil, false, err
 			}
 			s := Shared{path.Join(dir.Path, e.Name), e.Attr, list.Permits(&e.Attr, &cred, PermWrite)}
-			named := names(list)
+			named := isOwnFolder || names(list)
 			behindPassage := named || dir.behindPassage
 			enters := e.Attr.IsDir() && list.Permits(&e.Attr, &cred, PermSearch)
 			mayHideShares := behindPassage || folders[s.Path]
