@@ -35,7 +35,8 @@ func (c *call) admit(need access) error {
 		return err
 	}
 	if key == nil {
-		return fault.InvalidAccessKey.New("the access key does not exist; `wakefs s3 key add` makes one")
+		return fault.InvalidAccessKey.New(
+			"the access key does not exist, or its user is suspended; `wakefs s3 key add` makes one")
 	}
 	if err := c.claim.Verify(key.Secret); err != nil {
 		return err

@@ -15,6 +15,8 @@ import (
 
 var errNoLogin = refusal{http.StatusUnauthorized, errors.New("your login has ended; log in again")}
 
+var errSuspended = forbidden("your account is suspended; ask an administrator")
+
 // The cookies. One has the login. The other marks a browser that has had one, and outlasts it.
 const loginCookie, browserCookie = "wakefs", "wakefs-browser"
 
@@ -100,6 +102,9 @@ func (r *request) userOfProxy() (*user, error) {
 	if a == nil {
 		return nil, forbidden(fmt.Sprintf(
 			"you are signed in as %.70q, who is not a user here; ask an administrator to add you", name))
+	}
+	if a.Suspended {
+		return nil, errSuspended
 	}
 	return r.accountUser(a, account.Token{}), nil
 }

@@ -116,6 +116,9 @@ func loginWithSecret(r *request) (reply, error) {
 	case a == nil:
 		r.logIn(key)
 		return redirect{to: next}, nil
+	case a.Suspended:
+		r.s.o.Log.Warn("login to the console with a suspended account", "who", a.Name, "from", r.from())
+		return nil, errSuspended
 	case next == "/":
 		next = startPage(a)
 	}

@@ -72,6 +72,8 @@ var siteRoutes = []route{
 	{"GET /users/{user}", administrator, userPage},
 	{"POST /users/{user}", administrator, changeUser},
 	{"POST /users/{user}/invite", administrator, inviteUser},
+	{"POST /users/{user}/suspend", administrator, suspendUser},
+	{"POST /users/{user}/resume", administrator, resumeUser},
 	{"POST /users/{user}/remove", administrator, removeUser},
 
 	{"GET /access", administrator, access},

@@ -177,24 +177,67 @@ func removeUser(r *request) (reply, error) {
 		return done("/users", "Removed "+u.Name+".", command), err
 	}
 	q := question{Command: command, Button: "Remove", Danger: true, Back: "/users"}
-	record, err := r.s.o.Users.Get(r.Context(), u.Name)
-	if err != nil {
+	if q.Details, err = r.belongings(u.Name); err != nil {
 		return nil, err
-	}
-	ending, err := r.s.o.Users.BelongingsOf(r.Context(), record)
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range ending.Keys {
-		q.Details = append(q.Details, "the key "+name)
-	}
-	for _, name := range ending.Invited {
-		q.Details = append(q.Details, "the invitation for "+name)
 	}
 	q.Text = []string{
 		fmt.Sprintf("The files of user ID %d stay. Its functions go on running, but without its groups.", u.UID),
 		"The user's logins and shared links end. So does each key of that ID, and each key and open " +
 			"invitation that the user has made in the console.",
 	}
+	if u.Home != "" {
+		q.Text = append(q.Text, "To hand "+u.Home+" over to a successor, change the owner of all in it, on its "+
+			"page Share and permissions. The successor then finds it on the page Shared.")
+	}
 	return r.ask("Remove "+u.Name+"?", q), nil
+}
+
+// belongings lists the keys and invitations that end with a user.
+func (r *request) belongings(user string) (lines []string, err error) {
+	record, err := r.s.o.Users.Get(r.Context(), user)
+	if err != nil {
+		return nil, err
+	}
+
+	ending, err := r.s.o.Users.BelongingsOf(r.Context(), record)
+	for _, name := range ending.Keys {
+		lines = append(lines, "the key "+name)
+	}
+	for _, name := range ending.Invited {
+		lines = append(lines, "the invitation for "+name)
+	}
+	return lines, err
+}
+
+func suspendUser(r *request) (reply, error) {
+	u, err := r.namedUser()
+	if err != nil {
+		return nil, err
+	}
+	if r.user.Is(u.Name) {
+		return nil, invalid("you cannot suspend yourself; ask another administrator")
+	}
+
+	command := admin.CommandLine("user", "suspend", u.Name)
+	if r.confirmed() {
+		_, err = call(r, admin.SuspendUser, admin.UserRequest{Name: u.Name})
+		return done("/users", "Suspended "+u.Name+".", command), err
+	}
+
+	q := question{Command: command, Button: "Suspend", Danger: true, Back: "/users", Text: []string{
+		"The user's logins end. Until you resume the account, its password and shared links do not work, " +
+			"nor does any key of its ID or that it has made in the console. Invitations that it has made end.",
+		fmt.Sprintf("The functions of user ID %d go on running, and that ID can still use mounts.", u.UID),
+	}}
+	q.Details, err = r.belongings(u.Name)
+	return r.ask("Suspend "+u.Name+"?", q), err
+}
+
+func resumeUser(r *request) (reply, error) {
+	u, err := call(r, admin.ResumeUser, admin.UserRequest{Name: r.PathValue("user")})
+	text := "Resumed " + u.Name + "."
+	if len(u.SuspendedKeys) > 0 {
+		text += " These keys stay suspended with another user: " + clip(400, strings.Join(u.SuspendedKeys, ", ")) + "."
+	}
+	return done("/users", text, admin.CommandLine("user", "resume", u.Name)), err
 }

@@ -69,6 +69,8 @@ const (
 	ListUsers         Method[None, List[User]]          = "user.list"
 	SetUser           Method[UserRequest, User]         = "user.set"
 	InviteUser        Method[UserRequest, User]         = "user.invite"
+	SuspendUser       Method[UserRequest, User]         = "user.suspend"
+	ResumeUser        Method[UserRequest, User]         = "user.resume"
 	RemoveUser        Method[UserRequest, User]         = "user.remove"
 	AddS3Key          Method[S3Key, NewS3Key]           = "s3.key.add"
 	ListS3Keys        Method[None, []S3Key]             = "s3.key.list"

@@ -11,8 +11,8 @@ import (
 	"github.com/wakefs/wakefs/mount/web/account"
 )
 
-// UserRequest is the request of "user.add" and "user.set", and with only a name of "user.invite"
-// and "user.remove".
+// UserRequest is the request of "user.add" and "user.set", and with only a name of the other
+// calls about a user.
 type UserRequest struct {
 	Name string `json:"name"`
 	account.Settings
@@ -63,17 +63,23 @@ type User struct {
 	Created      time.Time    `json:"created"`
 	HasPassword  bool         `json:"has_password"`
 	InvitedUntil time.Time    `json:"invited_until,omitzero"`
+	Suspended    bool         `json:"suspended,omitempty"`
 
 	// Invitation is the link from "user.add" and "user.invite". It is only a path if the node serves
 	// no console.
 	Invitation string `json:"invitation,omitempty"`
 	// RemovedKeys are the names of the keys that "user.remove" has revoked.
 	RemovedKeys []string `json:"removed_keys,omitempty"`
+	// SuspendedKeys are the names of the user's keys that do not work after "user.suspend" or
+	// "user.resume".
+	SuspendedKeys []string `json:"suspended_keys,omitempty"`
 }
 
 // Login says in a few words how the user can log in.
 func (u User) Login() string {
 	switch {
+	case u.Suspended:
+		return "suspended"
 	case u.HasPassword:
 		return "password"
 	case u.InvitedUntil.IsZero():

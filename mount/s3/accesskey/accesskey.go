@@ -25,6 +25,8 @@ type Key struct {
 	Buckets    []string  `json:"buckets"`
 	ReadOnly   bool      `json:"read_only"`
 	Created    time.Time `json:"created"`
+	// Suspended is set while the account of the key's user, or of its maker, is suspended.
+	Suspended bool `json:"suspended,omitempty"`
 }
 
 // ScriptBucket is the bucket of the functions' scripts. A key must be granted it by name.
@@ -59,6 +61,7 @@ func Generate(k Key) (Key, error) {
 	}
 	k.ID, k.Secret = "WK"+rand.Text()[:18], (rand.Text() + strings.ToLower(rand.Text()))[:40]
 	k.Created, k.Buckets = time.Now().UTC().Truncate(time.Second), append([]string{}, k.Buckets...)
+	k.Suspended = false
 	return k, nil
 }
 
@@ -101,19 +104,20 @@ type Ring struct {
 // NewRing returns the keys of the file system that m belongs to.
 func NewRing(m fs.Meta, sealer Sealer) *Ring { return &Ring{sealed.New[Keys](m, sealer, "s3 keys")} }
 
-// Lookup returns the key with an ID, or nil. The caller must not modify it.
+// Lookup returns the key with an ID, or nil if there is none or it is suspended. The caller must
+// not modify it.
 func (r *Ring) Lookup(ctx context.Context, id string) (*Key, error) {
 	keys, err := r.note.Recent(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if k := keys.withID(id); k != nil {
+	if k := keys.usable(id); k != nil {
 		return k, nil
 	}
 	if keys, err = r.note.Current(ctx); err != nil { // it may be new
 		return nil, err
 	}
-	return keys.withID(id), nil
+	return keys.usable(id), nil
 }
 
 // List returns all keys by name, with their secrets.
@@ -135,7 +139,11 @@ func (r *Ring) Signer(ctx context.Context, name string) (Key, error) {
 		if err != nil {
 			return Key{}, err
 		}
-		if i, ok := keys.search(name); ok {
+		i, ok := keys.search(name)
+		if ok && (*keys)[i].Suspended {
+			return Key{}, fs.Errorf("key", fs.KindInvalid, name, "it is suspended with its user; choose another")
+		}
+		if ok {
 			return (*keys)[i], nil
 		}
 		if name != ShareKey {

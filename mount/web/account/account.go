@@ -51,6 +51,8 @@ type User struct {
 	Role    Role      `json:"role"`
 	Home    string    `json:"home,omitempty"`
 	Created time.Time `json:"created"`
+	// Suspended is stored as a part of the name; see suspendedMark.
+	Suspended bool `json:"-"`
 
 	Password Password `json:"password,omitzero"`
 	// Invitation is the ID of the one token that may set the password, until InvitedUntil.

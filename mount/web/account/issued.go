@@ -139,12 +139,7 @@ func (i issuers) endsWith(u *User, k *accesskey.Key) bool { return k.UID == u.UI
 func (e *edit) removeKeys(u *User) (names []string, err error) {
 	names = []string{}
 	err = e.editIssuers(func(i issuers) error {
-		for _, other := range e.Users {
-			if i.madeBy(u, other.Invitation) {
-				other.Invitation = ""
-				other.InvitedUntil = time.Time{}
-			}
-		}
+		e.endInvitationsBy(u, i)
 		return e.s.keys.Stage(e.ctx, e.tx, func(keys *accesskey.Keys) error {
 			*keys = slices.DeleteFunc(*keys, func(k accesskey.Key) bool {
 				ends := i.endsWith(u, &k)
@@ -157,4 +152,13 @@ func (e *edit) removeKeys(u *User) (names []string, err error) {
 		})
 	})
 	return names, err
+}
+
+func (e *edit) endInvitationsBy(u *User, i issuers) {
+	for _, other := range e.Users {
+		if i.madeBy(u, other.Invitation) {
+			other.Invitation = ""
+			other.InvitedUntil = time.Time{}
+		}
+	}
 }

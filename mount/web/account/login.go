@@ -25,7 +25,7 @@ func (u *User) NewLogin() Token { return Sign(u.Name, u.Secret, u.loginPurpose()
 
 // LoggedIn returns the user of a login that has not ended, or nil.
 func (d *Directory) LoggedIn(t Token) *User {
-	u := d.Named(t.Signer)
+	u := d.signer(t)
 	if u == nil || !t.Valid(u.Secret, u.loginPurpose()) || u.LoggedOut[t.ID] != 0 || t.Expires <= u.ExpiredThrough {
 		return nil
 	}
@@ -45,7 +45,7 @@ func (u *User) NewLink(path string, life time.Duration) Token {
 
 // Linked returns the user who has shared a path by a link that still holds, or nil.
 func (d *Directory) Linked(t Token, path string) *User {
-	u := d.Named(t.Signer)
+	u := d.signer(t)
 	if u == nil || !t.Valid(u.Secret, u.linkPurpose(path)) {
 		return nil
 	}
@@ -109,14 +109,14 @@ func (s *Store) Invite(ctx context.Context, who *User) (u *User, path string, er
 	u, err = s.updateUser(ctx, who, func(_ *edit, u *User) error {
 		u.Invitation = t.ID
 		u.InvitedUntil = time.Unix(t.Expires, 0).UTC()
-		return nil
+		return u.CheckActive()
 	})
 	return u, "/invitation?token=" + url.QueryEscape(t.String()), err
 }
 
 // Invited returns the user of an invitation that is still open, or nil.
 func (d *Directory) Invited(t Token) *User {
-	u := d.Named(t.Signer)
+	u := d.signer(t)
 	if u == nil || !t.Valid(u.Secret, "invitation") || u.Invitation != t.ID {
 		return nil
 	}

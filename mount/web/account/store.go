@@ -173,12 +173,15 @@ func (s *Store) update(ctx context.Context, f func(*edit) error) error {
 }
 
 // updateUser calls f with the current record of a user, and returns that. A later user of the same
-// name is another one.
+// name is another one. A request that began before her suspension is refused.
 func (s *Store) updateUser(ctx context.Context, who *User, f func(*edit, *User) error) (u *User, err error) {
 	err = s.update(ctx, func(e *edit) error {
 		u = e.Named(who.Name)
 		if u == nil || u.Secret != who.Secret {
 			return noUser(who.Name)
+		}
+		if err := u.CheckActive(); err != nil && !who.Suspended {
+			return err
 		}
 		return f(e, u)
 	})

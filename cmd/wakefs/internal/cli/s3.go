@@ -94,6 +94,9 @@ func printS3Keys(out io.Writer, list []admin.S3Key) error {
 		if k.ReadOnly {
 			may = "read"
 		}
+		if k.Suspended {
+			may = "suspended"
+		}
 		if k.AllBuckets {
 			k.Buckets = append([]string{"(all)"}, k.Buckets...)
 		}

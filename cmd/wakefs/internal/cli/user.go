@@ -28,7 +28,7 @@ functions and nodes, and changes nothing. An administrator may do everything.`,
   wakefs user remove ada`,
 	}
 	cmd.AddCommand(newList(admin.ListUsers, "List the users", printUsers), newUserAdd(), newUserSet(),
-		newUserInvite(), newUserRemove())
+		newUserInvite(), newUserSuspend(), newUserResume(), newUserRemove())
 	return cmd
 }
 
@@ -138,6 +138,41 @@ func newUserInvite() *cobra.Command {
 password and logins hold until the link is used.`,
 	}
 	new(userCommand).complete(cmd, admin.InviteUser, printInvitation)
+	return cmd
+}
+
+func newUserSuspend() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "suspend NAME",
+		Short: "Stop a user's logins, shared links and access keys for now",
+		Long: `Suspend a user's account on all nodes. Its logins end. Its password, its shared links and the
+access keys that a removal would revoke do not work until "wakefs user resume". The user's
+functions go on running, and the user's ID can still use mounts.`,
+	}
+	new(userCommand).complete(cmd, admin.SuspendUser, func(out io.Writer, u admin.User) error {
+		for _, key := range u.SuspendedKeys {
+			fmt.Fprintf(out, "Suspended the key %s.\n", key)
+		}
+		_, err := fmt.Fprintf(out, "Suspended %s. User ID %d keeps its functions, and can still use mounts.\n",
+			u.Name, u.UID)
+		return err
+	})
+	return cmd
+}
+
+func newUserResume() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "resume NAME",
+		Short: "Admit a suspended user again",
+		Long:  "Admit a suspended user again, with the same password, shared links and access keys.",
+	}
+	new(userCommand).complete(cmd, admin.ResumeUser, func(out io.Writer, u admin.User) error {
+		for _, key := range u.SuspendedKeys {
+			fmt.Fprintf(out, "The key %s stays suspended with another user.\n", key)
+		}
+		_, err := fmt.Fprintf(out, "Resumed %s.\n", u.Name)
+		return err
+	})
 	return cmd
 }
 

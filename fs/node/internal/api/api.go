@@ -139,6 +139,8 @@ func (s *Server) calls() map[string]call {
 	serve(r, admin.ListUsers, s.users.list)
 	serve(r, admin.SetUser, s.users.set)
 	serve(r, admin.InviteUser, s.users.invite)
+	serve(r, admin.SuspendUser, s.users.suspend)
+	serve(r, admin.ResumeUser, s.users.resume)
 	serve(r, admin.RemoveUser, s.users.remove)
 	serve(r, admin.LinkToConsole, s.web.web)
 

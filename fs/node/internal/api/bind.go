@@ -92,7 +92,7 @@ func (s *Server) Bind(p Parts) {
 	s.offsite = offsiteHandlers{service: p.Offsite, leads: p.Meta.Leads}
 	s.peer = peerHandlers{meta: p.Meta, scrubber: p.Scrubber, run: p.Functions.ServeRun}
 	s.protect = protectHandlers{session: p.Session, upgraded: p.Meta.Upgraded, status: &s.status, clock: p.Clock}
-	s.s3 = s3Handlers{session: p.Session, keys: p.S3Keys, endpoint: p.S3Endpoint}
+	s.s3 = s3Handlers{session: p.Session, keys: p.S3Keys, users: p.Users, endpoint: p.S3Endpoint}
 	s.secrets = secretHandlers{secrets: p.Functions.Secrets, clock: p.Clock}
 	s.status = statusHandlers{
 		version: p.Version, started: p.Started, mountPoint: p.MountPoint, data: p.Data, dir: p.Dir,

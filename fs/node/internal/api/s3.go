@@ -13,12 +13,14 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/s3"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
+	"github.com/wakefs/wakefs/mount/web/account"
 )
 
 // s3Handlers serve `wakefs s3`, on any node.
 type s3Handlers struct {
 	session  fs.Meta
 	keys     *accesskey.Ring
+	users    *account.Store
 	endpoint string // empty if this node does not serve S3
 }
 
@@ -28,12 +30,27 @@ func (h *s3Handlers) keyAdd(ctx context.Context, k admin.S3Key) (admin.NewS3Key,
 			return admin.NewS3Key{}, err
 		}
 	}
+	if err := h.checkActive(ctx, k.UID); err != nil {
+		return admin.NewS3Key{}, err
+	}
 	warnings, err := h.closedBuckets(ctx, &k)
 	if err != nil {
 		return admin.NewS3Key{}, err
 	}
 	k, err = h.keys.Add(ctx, k)
 	return admin.NewS3Key{S3Key: k, Endpoint: h.endpoint, Warnings: warnings}, err
+}
+
+// checkActive returns an error if a user ID has a suspended account.
+func (h *s3Handlers) checkActive(ctx context.Context, uid uint32) error {
+	d, err := h.users.Current(ctx)
+	if err != nil {
+		return err
+	}
+	if u := d.WithUID(uid); u != nil {
+		return u.CheckActive()
+	}
+	return nil
 }
 
 // closedBuckets returns a warning for each of a key's buckets that its user may not enter.

@@ -55,6 +55,7 @@ func describeUser(d *account.Directory, u *account.User) admin.User {
 	out := admin.User{
 		Name: u.Name, UID: u.UID, GIDs: u.GIDs, Groups: []string{}, Role: u.Role, Home: u.Home,
 		Created: u.Created, HasPassword: !u.Password.IsZero(), InvitedUntil: u.InvitedUntil,
+		Suspended: u.Suspended,
 	}
 	for _, gid := range u.GIDs[1:] {
 		out.Groups = append(out.Groups, cmp.Or(d.GroupName(gid), fmt.Sprint(gid)))
@@ -132,6 +133,31 @@ func (h *userHandlers) invite(ctx context.Context, q admin.UserRequest) (admin.U
 	out, err := h.describe(ctx, u)
 	out.Invitation = h.consoleURL + link
 	return out, err
+}
+
+func (h *userHandlers) suspend(ctx context.Context, q admin.UserRequest) (admin.User, error) {
+	return h.changeSuspension(ctx, q.Name, h.users.Suspend)
+}
+
+func (h *userHandlers) resume(ctx context.Context, q admin.UserRequest) (admin.User, error) {
+	return h.changeSuspension(ctx, q.Name, h.users.Resume)
+}
+
+func (h *userHandlers) changeSuspension(
+	ctx context.Context, name string, change func(context.Context, *account.User) (*account.User, []string, error),
+) (admin.User, error) {
+	u, err := h.users.Get(ctx, name)
+	if err != nil {
+		return admin.User{}, err
+	}
+	u, keys, err := change(ctx, u)
+	if err != nil {
+		return admin.User{}, err
+	}
+
+	out := describeUser(h.users.Last(), u)
+	out.SuspendedKeys = keys
+	return out, nil
 }
 
 func (h *userHandlers) remove(ctx context.Context, q admin.UserRequest) (admin.User, error) {
