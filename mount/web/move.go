@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/url"
@@ -48,6 +49,9 @@ func move(r *request) (reply, error) {
 		return nil, invalid("that is in %s already; choose another folder", to)
 	}
 	r.recordSelection(s)
+
+	// It goes on if the browser leaves, or a large folder could move without its sharing.
+	r.Request = r.WithContext(context.WithoutCancel(r.Context()))
 	if err := r.user.files.Move(r.Context(), s.paths, to, r.confirmed()); err != nil {
 		return r.askIfExposed(err, s, to)
 	}

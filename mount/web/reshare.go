@@ -1,7 +1,6 @@
 package web
 
 import (
-	"context"
 	"path"
 	"slices"
 	"strings"
@@ -64,13 +63,12 @@ func (r *request) reshare(s selection, to string) (outcome userfs.Reshared, err 
 	if err != nil {
 		return outcome, err
 	}
-	ctx := context.WithoutCancel(r.Context())
 	for _, p := range s.paths {
 		change := plan[path.Dir(p)]
 		if change.IsZero() {
 			continue
 		}
-		if err := r.user.files.Reshare(ctx, path.Join(to, path.Base(p)), change, &outcome); err != nil {
+		if err := r.user.files.Reshare(r.Context(), path.Join(to, path.Base(p)), change, &outcome); err != nil {
 			return outcome, err
 		}
 	}

@@ -86,7 +86,7 @@ func (m *mover) carryEntries(from, to Entry) error {
 	}
 	m.carried += len(entries)
 	if m.carried > maxCarried {
-		return fs.Errorf("move", fs.KindTooBig, from.Path,
+		return fs.Errorf("move", fs.KindTooBig, m.item,
 			"at most %d files and folders can move to another quota at once; move parts of it, or use mv on a mount",
 			maxCarried)
 	}

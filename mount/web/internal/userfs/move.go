@@ -43,7 +43,8 @@ type mover struct {
 	*op
 	folders map[string]moveFolder // that it has resolved
 	exposed Exposed
-	carried int // see maxCarried
+	item    string // the path that it is moving
+	carried int    // see maxCarried
 }
 
 type moveFolder struct {
@@ -99,6 +100,7 @@ func (m *mover) move(from, to string) error {
 	if a.IsDir() && strings.HasPrefix(to, from+"/") {
 		return fs.Errorf("move", fs.KindInvalid, from, "a folder cannot be moved into itself")
 	}
+	m.item = from
 	if a, err = m.carry(a, end{path: from, dir: source.ino}, end{path: to, dir: target.ino}); err != nil {
 		return err
 	}
