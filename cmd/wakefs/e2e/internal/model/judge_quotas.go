@@ -147,3 +147,47 @@ func (w *world) moveAcrossQuota(product, twin func() (outcome, error)) error {
 	}
 	return w.adopt(after, change{unsure: true})
 }
+
+// judgedMove returns a move in the console that also checks its outcome. Whatever the quotas are,
+// it takes all or nothing, and the files stay the same ones. Root is refused only for a reason that
+// the tree shows.
+func (w *world) judgedMove(u *user, from, to string, move func() (outcome, error)) func() (outcome, error) {
+	return func() (outcome, error) {
+		got, err := move()
+		if err != nil {
+			return got, err
+		}
+		after, err := w.look()
+		if err != nil {
+			return got, err
+		}
+
+		if got.ok {
+			return got, judgeMoved(w.tree, after, from, to)
+		}
+		if diff := difference(after, w.tree); diff != "" {
+			return got, faultf("quotas: a refused move has changed something", "%s", diff)
+		}
+		hasPlace := w.tree[to] == nil && !within(to, from) && (path.Dir(to) == "." || w.tree[path.Dir(to)].isDir())
+		carriesQuota := slices.ContainsFunc(w.quotaFolders(), func(dir string) bool { return within(dir, from) })
+		hasReason := got.noRoom || !hasPlace || carriesQuota || w.tree[from] == nil || w.tree.hasLinkOn(from, to)
+		if u == root && !hasReason {
+			return got, faultf("quotas: the console refuses a move to another quota", "it %v", got)
+		}
+		return got, nil
+	}
+}
+
+func judgeMoved(before, after tree, from, to string) error {
+	for p, was := range before {
+		if !within(p, from) {
+			continue
+		}
+		is := after[to+p[len(from):]]
+		isSameFile := is != nil && is.ino == was.ino && is.content == was.content
+		if after[p] != nil || !isSameFile && !(was.isDir() && is.isDir()) {
+			return faultf("quotas: a move has left something out", "%s was %v, and has arrived as %v", p, was, is)
+		}
+	}
+	return nil
+}

@@ -33,12 +33,16 @@ var consoleKinds = []kind{
 	}},
 	{"console: rename", 3, func(c *chooser) []step {
 		from := c.anything()
-		to := c.nameFor(from)
-		if from == to {
+		return c.renameInConsole(from, c.nameFor(from))
+	}},
+	{"console: move out of a quota", 1, func(c *chooser) []step {
+		from := path.Dir(c.file())
+		dir := path.Dir(from)
+		if dir == "." {
 			return nil
 		}
-		cmd := on(`test ! -e %[2]s -a ! -L %[2]s && mv -T %[1]s %[2]s`, from, to).thatMoves()
-		return c.inConsole("rename", from, "to", strings.Repeat("../", len(above(from)))+to, cmd)
+		quota := setQuota(dir, limit{1 << 20, 1000})
+		return append([]step{quota}, c.renameInConsole(from, oneOf(c, folderNames...))...)
 	}},
 	{"console: delete", 2, deleteInConsole},
 	{"console: delete a selection, and undo", 2, deleteSelection},
@@ -49,6 +53,14 @@ var consoleKinds = []kind{
 		remove := c.onMount(root, on("rm -rf %s", p).that(deletes))
 		return []step{takeSnapshot(), remove, consoleRestore(p, c.tree[p].isFile() && c.oneIn(2))}
 	}},
+}
+
+func (c *chooser) renameInConsole(from, to string) []step {
+	if from == to {
+		return nil
+	}
+	cmd := on(`test ! -e %[2]s -a ! -L %[2]s && mv -T %[1]s %[2]s`, from, to).thatMoves()
+	return c.inConsole("rename", from, "to", strings.Repeat("../", len(above(from)))+to, cmd)
 }
 
 func deleteInConsole(c *chooser) []step {
@@ -130,7 +142,7 @@ func (c *chooser) inConsole(verb, p, field, value string, cmd command) []step {
 		}
 		twin := w.onTwin(u, cmd.line)
 		if cmd.moves && w.crossesQuota(cmd.paths[0], cmd.paths[1]) {
-			return w.moveAcrossQuota(product, twin)
+			return w.moveAcrossQuota(w.judgedMove(u, cmd.paths[0], cmd.paths[1], product), twin)
 		}
 		a := action{product: product, twin: twin, cause: cmd.cause, mayRefuse: w.tree.hasLinkOn(cmd.paths...)}
 		if cmd.moves {

@@ -37,12 +37,14 @@ var teamKinds = []kind{
 	stopSharingKind,
 	closeKind,
 	{"teams: move", 4, moveForTeam},
+	{"teams: move across a quota", 2, moveAcrossTeamQuota},
 	{"teams: delete and restore", 3, deleteAndRestore},
 	{"teams: restore a version", 2, restoreVersion},
 	{"teams: a viewer's upload", 2, uploadAsViewer},
 	{"teams: chown", 1, handOver},
 	{"teams: join and leave", 2, changeTeams},
 	{"teams: remove a user", 1, removeUser},
+	{"teams: suspend and resume", 1, suspendAndResume},
 	{"teams: result", 4, makeResult},
 	{"teams: function", 2, tryFunction},
 }
@@ -211,8 +213,10 @@ func makeTeamFolder(c *chooser) []step {
 	})
 }
 
-func uploadForTeam(c *chooser) []step {
-	dir, first := c.teamFolder(), oneOf(c, persons...)
+func uploadForTeam(c *chooser) []step { return c.uploadingTo(c.teamFolder()) }
+
+func (c *chooser) uploadingTo(dir string) []step {
+	first := oneOf(c, persons...)
 	p := path.Join(dir, c.freshName("f"))
 	return teamStep(byLater+sh("console $BY /put$O/%s -d x", p), []string{dir}, func(w *world) error {
 		return w.uploadAs(w.writerOf(dir, first), p)
@@ -302,8 +306,24 @@ func closeFolder(c *chooser) []step {
 	})
 }
 
-func moveForTeam(c *chooser) []step {
-	p, dir, reshare := c.teamItem(), c.teamFolder(), !c.oneIn(4)
+func moveForTeam(c *chooser) []step { return moving(c.teamItem(), c.teamFolder(), !c.oneIn(4)) }
+
+// moveAcrossTeamQuota returns the steps that put a file into a folder, give the home or the team's
+// folder above that a quota, and move it out. The quota is meant to make no difference.
+func moveAcrossTeamQuota(c *chooser) []step {
+	p := c.recorded(func(p string, m *meant) bool { return m.isDir && path.Dir(p) != "." })
+	top, _, _ := strings.Cut(p, "/")
+	dir := c.recorded(func(p string, m *meant) bool { return m.isDir && !within(p, top) })
+	limiting := teamStep(sh("wakefs quota $O/%s 1GiB", top), []string{p}, func(w *world) error {
+		w.counting.RLock()
+		defer w.counting.RUnlock()
+		_, err := w.wakefs("quota", w.shared(top), "1GiB")
+		return err
+	})
+	return slices.Concat(c.uploadingTo(p), limiting, moving(p, dir, !c.oneIn(4)))
+}
+
+func moving(p, dir string, reshare bool) []step {
 	text := byLater + sh("console $BY /move$O/%s -d item=%s -d to=$O/%s", path.Dir(p), path.Base(p), dir)
 	if reshare {
 		text += " -d reshare=on"
