@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -68,10 +69,21 @@ func (r *request) trashAdvice() (text string, keeps bool) {
 	case st.History.State != admin.HistoryOn:
 		return "History is not on, so this cannot be undone. Only a snapshot may have a copy.", false
 	case st.Format == nil || st.Format.State == admin.FormatOld:
-		return "The trash keeps files for seven days, unless space is short. Until this file " +
-			"system is upgraded, files that are only seconds old cannot be brought back.", true
+		return trashKeeps(st.History) + " Until this file system is upgraded, " +
+			"files that are only seconds old cannot be brought back.", true
 	}
-	return "The trash keeps files for seven days, unless space is short.", true
+	return trashKeeps(st.History), true
+}
+
+// trashKeeps says how long the trash keeps files. A leader of an earlier release has no setting.
+func trashKeeps(h *admin.HistoryState) string {
+	const hour, day = 60 * 60, 24 * 60 * 60
+	seconds := uint64(cmp.Or(h.KeepTrash, 7*day))
+	age := count(seconds/hour, "hour")
+	if seconds%day == 0 {
+		age = count(seconds/day, "day")
+	}
+	return "The trash keeps files for " + age + ", unless space is short."
 }
 
 // undoAdvice says what an undo of a deletion would bring back, and what not.

@@ -9,7 +9,8 @@ import (
 type trashData struct {
 	place
 	fileList
-	Keeps bool // history is on
+	Advice string // how long deleted files are kept
+	Keeps  bool   // history is on
 }
 
 // trash lists what was deleted below a folder, as far as the user could bring it back.
@@ -24,7 +25,7 @@ func trash(r *request) (reply, error) {
 	}
 	d := &trashData{place: placeOf(p, a), fileList: r.newFileList(userfs.Trash, byTime)}
 	d.mixed = d.Order == byTime
-	_, d.Keeps = r.trashAdvice()
+	d.Advice, d.Keeps = r.trashAdvice()
 	matches, err := d.matcher()
 	if err != nil {
 		return nil, err

@@ -41,6 +41,8 @@ var changes = map[string]func(request []byte) []any{
 	string(admin.AddUser):      fields(userFields),
 	string(admin.SetUser):      fields(userFields),
 	string(admin.InviteUser):   fields(userFields),
+	string(admin.SuspendUser):  fields(userFields),
+	string(admin.ResumeUser):   fields(userFields),
 	string(admin.RemoveUser):   fields(userFields),
 	string(admin.AddS3Key):     fields(keyFields),
 	string(admin.RemoveS3Key):  fields(keyFields),
