@@ -86,6 +86,10 @@ func (b *bench) network(ctx context.Context) (err error) {
 		if err := t.start(ctx, script); err != nil {
 			return err
 		}
+		// Some systems allocate space on their first write.
+		if err := writeStream(ctx, filepath.Join(t.root, "first"), streamChunk); err != nil {
+			return err
+		}
 	}
 
 	for _, rtt := range b.config.network.rtts {
