@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client/internal/metacache"
+	"github.com/wakefs/wakefs/fs/client/internal/readcache"
 	"github.com/wakefs/wakefs/fs/client/internal/session"
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 	"github.com/wakefs/wakefs/fs/client/internal/stripecache"
@@ -22,6 +23,9 @@ type Options struct {
 	Log     *slog.Logger // nil discards the log
 	// StripeCache, if set, serves reads of files.
 	StripeCache *StripeCache
+	// Connections is as in StripeCacheOptions, and is needed only without a StripeCache. Without
+	// either, Handle.ReadCached keeps nothing.
+	Connections func() uint64
 	// Kept, if set, is Meta. Another process can then continue where this client stops.
 	Kept *KeptSession
 
@@ -94,6 +98,7 @@ type Client struct {
 	budget   *stripe.Budget // limits the write buffers
 	inlined  atomic.Int64   // bytes that flushes have wanted to store inline; see Options.InlineTotal
 
+	readCache   readcache.Cache
 	stripeCache *stripecache.Cache // may be nil
 	losses      session.LockLosses // nil if the session cannot lose locks
 
@@ -159,6 +164,7 @@ const (
 
 // Run sends keep-alives, writes back old dirty data and applies invalidations until ctx ends.
 func (c *Client) Run(ctx context.Context) {
+	defer c.readCache.StopReadAhead()
 	var wg sync.WaitGroup
 	wg.Go(func() { c.followChanges(ctx) })
 	if c.cache != nil {
@@ -178,6 +184,7 @@ func (c *Client) Run(ctx context.Context) {
 			c.o.Log.Warn("session keep-alive failed", "err", err)
 		}
 		c.evictOrphans()
+		c.readCache.DropIdle()
 	}
 	wg.Wait()
 }
@@ -205,7 +212,7 @@ func (c *Client) get(ino fs.Ino) *file {
 	f := c.mu.files[ino]
 	if f == nil {
 		f = &file{c: c, ino: ino}
-		f.mu.epoch = c.stripeCache.Epoch()
+		f.mu.epoch = c.epoch()
 		f.mu.use = fs.UseNone
 		c.mu.files[ino] = f
 	}

@@ -22,6 +22,8 @@
 //   - session: reconnection, failover and replay of unconfirmed Txs (OpenReconnecting)
 //   - writelog: uncommitted changes in memory that outlives the process (KeptSession)
 //   - metacache: the metadata cache, with leases, write-through, prefetch and read-ahead
+//   - readcache: ranges of stripes in memory, with read-ahead (Handle.ReadCached)
+//   - stripecache: copies of stripes on a local disk (StripeCache)
 //   - stripe: erasure-coded reads and writes, timeouts and backoff (Stripes)
 //   - janitor: repair, compaction and rebalancing (Janitor)
 //

@@ -44,6 +44,14 @@ func OpenStripeCache(o StripeCacheOptions) (*StripeCache, error) {
 // Close closes the cache. Its copies stay for the next one.
 func (s *StripeCache) Close() error { return s.cache.Close() }
 
+// epoch returns the present epoch of the caches of stripes, or 0 if the client cannot know it.
+func (c *Client) epoch() stripecache.Epoch {
+	if c.stripeCache != nil || c.o.Connections == nil {
+		return c.stripeCache.Epoch()
+	}
+	return stripecache.Epoch(c.o.Connections() + 1)
+}
+
 // readerFor returns a reader for the extents of one response. It tries the StripeCache first.
 func (c *Client) readerFor(from stripecache.Source) metacache.ExtentReader {
 	return func(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
@@ -58,7 +66,7 @@ func (c *Client) readerFor(from stripecache.Source) metacache.ExtentReader {
 func (c *Client) extentsAndReader(
 	ctx context.Context, ino fs.Ino, length int64,
 ) (fs.Attr, []fs.Extent, metacache.ExtentReader, error) {
-	epoch := c.stripeCache.Epoch()
+	epoch := c.epoch()
 	attr, extents, err := c.o.Meta.Extents(ctx, ino, 0, length)
 	return attr, extents, c.readerFor(stripecache.Source{Attr: &attr, Epoch: epoch}), err
 }

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -93,8 +92,7 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	cluster := &remoteMap{contact: c, log: log, dialFailed: make(chan struct{}, 1)}
 	options := c.options()
 	options.Dial = cluster.Dial
-	var connections atomic.Uint64
-	service := wire.NewMetaClient(countConnections(options, &connections), c.addrs...)
+	service := wire.NewMetaClient(options, c.addrs...)
 	a.group.OnClose(func(context.Context) error { service.Close(); return nil })
 	name, shared, files := fs.SessionMount.Name(peers.HostName()+":"+datadir.Abs(cfg.Dir)), always, log.With("part", "files")
 	// no cache to invalidate, and write errors go to the caller
@@ -137,14 +135,14 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 		stripes.LimitBuffers(int64(cfg.Buffers))
 	}
 	cache, err := a.openCache(&cfg, client.StripeCacheOptions{
-		Stripes: stripes, Connections: connections.Load, Log: log.With("part", "cache"),
+		Stripes: stripes, Connections: service.Connections, Log: log.With("part", "cache"),
 	})
 	if err != nil {
 		return a, err
 	}
 	a.frontend.open(client.Options{
 		Meta: session, Stripes: stripes, Clock: env.clock, Log: files, Postpones: true, Relaxed: cfg.Relaxed,
-		Distant: always, RemoteLeader: always, StripeCache: cache,
+		Distant: always, RemoteLeader: always, StripeCache: cache, Connections: service.Connections,
 		Shared: shared,
 	})
 	if err := stripes.Refresh(ctx); err != nil {

@@ -146,6 +146,7 @@ func (n *Node) openClient(ctx context.Context) error {
 		Meta: s, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "files"), Postpones: true,
 		Relaxed: n.cfg.Relaxed, Distant: n.router.Others, Shared: n.shared.Load, Storing: storing,
 		RemoteLeader: func() bool { return n.router.Others() && !n.meta.Leads() },
+		Connections:  n.router.Remote().Connections, // its own replica is not exchanged while it runs
 		Ragged:       func(ino fs.Ino) { n.janitor.Load().QueueCompaction(ino) },
 		Inlined:      func(ino fs.Ino) { n.janitor.Load().QueuePacking(ino) },
 		Released:     n.functions.Released,

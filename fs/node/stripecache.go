@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
-	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -14,21 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
-	"github.com/wakefs/wakefs/fs/wire"
 )
-
-// countConnections returns options whose successful dials increment count.
-func countConnections(o wire.ClientOptions, count *atomic.Uint64) wire.ClientOptions {
-	dial := o.Dial
-	o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-		nc, err := dial(ctx, addr)
-		if err == nil {
-			count.Add(1)
-		}
-		return nc, err
-	}
-	return o
-}
 
 // openCache opens the cache of stripes, or returns nil if there is to be none. A mistake in the
 // configuration is an error. A failed disk is not, and nothing is while programs wait for a mount

@@ -2,8 +2,10 @@ package wire
 
 import (
 	"context"
+	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -18,6 +20,7 @@ import (
 type MetaClient struct {
 	opts       ClientOptions
 	main, poll leaderClient
+	dialed     atomic.Uint64 // see Connections
 
 	mu       sync.Mutex
 	closed   bool
@@ -33,6 +36,13 @@ func NewMetaClient(o ClientOptions, addrs ...string) *MetaClient {
 		setDefault(&o.MaxBackoff, maxSearchBackoff)
 	}
 	c := &MetaClient{opts: o.withDefaults(), sessions: make(map[*metaSession]struct{})}
+	c.opts.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+		nc, err := o.Dial(ctx, addr)
+		if err == nil {
+			c.dialed.Add(1)
+		}
+		return nc, err
+	}
 	c.main.init(c, c.opts, addrs)
 	c.poll.init(c, c.opts, addrs)
 	c.main.onConnect = func(ctx context.Context, cc *clientConn) error {
@@ -45,6 +55,10 @@ func NewMetaClient(o ClientOptions, addrs ...string) *MetaClient {
 	c.main.onSilence, c.main.canFailOver = c.main.probeOthers, c.main.hasAlternatives
 	return c
 }
+
+// Connections returns how many connections the client has opened. Each is counted before its first
+// response.
+func (c *MetaClient) Connections() uint64 { return c.dialed.Load() }
 
 // SetAddrs replaces the addresses of the metadata nodes; there must be at least one. On its own,
 // the client only learns of nodes that it is redirected to.
