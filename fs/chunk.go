@@ -10,6 +10,9 @@ import (
 // MaxStripe is the most data one stripe holds, in bytes.
 const MaxStripe = 4 << 20
 
+// SmallTransfer is the most bytes of a read or write that goes before bulk data.
+const SmallTransfer = 256 << 10
+
 // Scheme is an erasure code: K data shards and M parity shards (Reed–Solomon,
 // systematic). M is the number of shards that may be lost.
 type Scheme struct{ K, M uint8 }

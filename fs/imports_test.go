@@ -37,6 +37,7 @@ var allowed = map[string]string{
 	"fs/client/internal/writelog":    "fs fs/kept ./session",
 	"fs/client/internal/metacache":   "fs ./session",
 	"fs/client/internal/stripe":      "fs chunks/ec chunks/conscience chunks/protection",
+	"fs/client/internal/flow":        "fs",
 	"fs/client/internal/readcache":   "fs",
 	"fs/client/internal/stripecache": "fs fs/disk",
 	"fs/client/internal/janitor":     "fs chunks/ec chunks/protection ./stripe",

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client/internal/flow"
 	"github.com/wakefs/wakefs/fs/client/internal/metacache"
 	"github.com/wakefs/wakefs/fs/client/internal/readcache"
 	"github.com/wakefs/wakefs/fs/client/internal/session"
@@ -309,6 +310,14 @@ func (c *Client) SyncAll(ctx context.Context) error {
 }
 
 func (c *Client) remote() bool { return c.o.Distant != nil && c.o.Distant() }
+
+// windows returns those of the link to other machines, or nil if the client has none.
+func (c *Client) windows() (up, down *flow.Window) {
+	if !c.remote() {
+		return nil, nil
+	}
+	return &c.o.Stripes.up, &c.o.Stripes.down
+}
 
 func (c *Client) remoteLeader() bool { return c.o.RemoteLeader != nil && c.o.RemoteLeader() }
 

@@ -24,6 +24,7 @@
 //   - metacache: the metadata cache, with leases, write-through, prefetch and read-ahead
 //   - readcache: ranges of stripes in memory, with read-ahead (Handle.ReadCached)
 //   - stripecache: copies of stripes on a local disk (StripeCache)
+//   - flow: how much bulk data a mount has under way
 //   - stripe: erasure-coded reads and writes, timeouts and backoff (Stripes)
 //   - janitor: repair, compaction and rebalancing (Janitor)
 //

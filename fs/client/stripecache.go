@@ -32,7 +32,12 @@ type StripeCacheOptions struct {
 // uses the directory.
 func OpenStripeCache(o StripeCacheOptions) (*StripeCache, error) {
 	cache, err := stripecache.Open(stripecache.Config{
-		Dir: o.Dir, Size: o.Size, Fetch: o.Stripes.store.TryRead, Log: o.Log,
+		Dir: o.Dir, Size: o.Size, Log: o.Log,
+		Fetch: func(ctx context.Context, file fs.Ino, e *fs.Extent, dst []byte) error {
+			return o.Stripes.down.Read(ctx, file, dst, func(ctx context.Context, off int, piece []byte) error {
+				return o.Stripes.store.TryRead(ctx, e, off, piece)
+			})
+		},
 		Epoch: func() stripecache.Epoch { return stripecache.Epoch(o.Connections() + 1) },
 	})
 	if err != nil {
@@ -58,7 +63,10 @@ func (c *Client) readerFor(from stripecache.Source) metacache.ExtentReader {
 		if c.stripeCache.Read(ctx, from, e, skip, dst) {
 			return nil
 		}
-		return c.stripes.Read(ctx, e, skip, dst)
+		_, down := c.windows()
+		return down.Read(ctx, from.Attr.Ino, dst, func(ctx context.Context, off int, piece []byte) error {
+			return c.stripes.Read(ctx, e, skip+off, piece)
+		})
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client/internal/flow"
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 )
 
@@ -21,7 +22,8 @@ type Stripes struct {
 	// starting at off. It returns KindNotFound if there is none. Set it before use.
 	Fetch func(ctx context.Context, id fs.StripeID, off int, dst []byte) error
 
-	store *stripe.Store
+	store    *stripe.Store
+	up, down flow.Window // for the files of mounts; see Client.windows
 }
 
 // NewStripes returns Stripes for the cluster whose map m provides. The seed determines the random

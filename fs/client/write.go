@@ -198,15 +198,19 @@ func (f *file) inPlaceLocked(n int, off int64) *span {
 // upload stores a sealed buffer as a stripe and closes b.done, which the caller has created.
 func (f *file) upload(ctx context.Context, b *buffer) {
 	defer close(b.done)
-	_, id, err := stripeAllocator{f.c.meta, f.c.o.Storing}.Alloc(ctx)
-	if err != nil {
-		b.err = err
-		return
-	}
-	b.storedAt = f.c.storingNow()
-	var busy bool
-	b.stripe, busy, b.err = f.c.stripes.Write(ctx, id, fs.Owner{Ino: f.ino, Off: f.firstOff(b)}, b.data)
-	b.busy = b.busy || busy
+	up, _ := f.c.windows()
+	b.err = up.Write(ctx, f.ino, len(b.data), func() error {
+		_, id, err := stripeAllocator{f.c.meta, f.c.o.Storing}.Alloc(ctx)
+		if err != nil {
+			return err
+		}
+
+		b.storedAt = f.c.storingNow()
+		var busy bool
+		b.stripe, busy, err = f.c.stripes.Write(ctx, id, fs.Owner{Ino: f.ino, Off: f.firstOff(b)}, b.data)
+		b.busy = b.busy || busy
+		return err
+	})
 }
 
 // stripeAllocator is a session whose Alloc is called only for stripes, and reports them.

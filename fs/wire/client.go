@@ -34,7 +34,8 @@ type ClientOptions struct {
 	Ping time.Duration
 	// Stall is how long a peer may stall in the middle of a frame. The default is 30 s.
 	Stall time.Duration
-	// BulkConns is the number of connections per address for bulk data. The default is 2.
+	// BulkConns is the number of connections per address for bulk data. The default is 2. One more
+	// carries only small calls, so that those never wait behind a large one.
 	BulkConns int
 }
 
@@ -84,11 +85,21 @@ func (c *client) close() {
 	}
 }
 
-// pick returns the slot with the fewest calls in flight.
-func (c *client) pick() *slot {
-	best := c.slots[0]
-	for _, s := range c.slots[1:] {
-		if s.inFlight() < best.inFlight() {
+// pick returns the slot with the fewest calls in flight. Of several, the first takes no large
+// call, and a small call avoids those that have one.
+func (c *client) pick(large bool) *slot {
+	slots := c.slots
+	switch {
+	case len(slots) == 1:
+	case large:
+		slots = slots[1:]
+	default:
+		slots = slots[:len(slots)-1]
+	}
+
+	best := slots[0]
+	for _, s := range slots[1:] {
+		if s.inFlight() < best.inFlight() && (large || s.large.Load() == 0) {
 			best = s
 		}
 	}
@@ -109,8 +120,14 @@ func (c *client) anyAlive() *clientConn {
 // finds its connection broken is retried once on a new one, so it must be idempotent. Errors are
 // *fs.Error: the peer's, KindUnavailable, or ctx's.
 func (c *client) do(ctx context.Context, cl *call, retry bool) error {
+	large := len(cl.bulk)+len(cl.dst) > fs.SmallTransfer
 	for {
-		cc, fresh, err := c.pick().conn(ctx)
+		s := c.pick(large)
+		if large {
+			s.large.Add(1)
+			defer s.large.Add(-1)
+		}
+		cc, fresh, err := s.conn(ctx)
 		if err != nil {
 			cc = c.anyAlive()
 			if cc == nil || ctx.Err() != nil {
@@ -130,6 +147,7 @@ type slot struct {
 	client *client
 	addr   func(attempt int) string // nil if client.find chooses the address
 	cur    atomic.Pointer[clientConn]
+	large  atomic.Int32 // calls with more than fs.SmallTransfer bytes
 
 	mu       sync.Mutex
 	closed   bool

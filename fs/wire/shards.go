@@ -77,7 +77,7 @@ func (s *Servers) Server(id fs.ServerID) (fs.ShardStore, error) {
 	}
 	c := s.clients[addr]
 	if c == nil {
-		c = newClient(s.opts, Bulk, s.opts.BulkConns, func(int) string { return addr })
+		c = newClient(s.opts, Bulk, s.opts.BulkConns+1, func(int) string { return addr })
 		s.clients[addr] = c
 	}
 	st = &shardStore{client: c, id: id, addr: addr}

@@ -28,8 +28,9 @@ type Config struct {
 	// Epoch returns the present epoch. It must have changed before the first response arrives on a
 	// new connection.
 	Epoch func() Epoch
-	// Fetch fills dst from a striped extent on the nodes. It must not wait out an outage.
-	Fetch func(ctx context.Context, e *fs.Extent, skip int, dst []byte) error
+	// Fetch reads a striped extent from the nodes, for a reader of file. It must not wait out an
+	// outage.
+	Fetch func(ctx context.Context, file fs.Ino, e *fs.Extent, dst []byte) error
 	Log   *slog.Logger
 }
 
@@ -112,7 +113,7 @@ func (c *Cache) Read(ctx context.Context, from Source, e *fs.Extent, skip int, d
 		return false
 	}
 	r := &request{
-		key: keyOf(e), testimony: testimonyOf(from.Attr, e), epoch: from.Epoch,
+		key: keyOf(e), file: from.Attr.Ino, testimony: testimonyOf(from.Attr, e), epoch: from.Epoch,
 		off: int64(e.StripeOff) + int64(skip), dst: dst, entersExtent: skip == 0 && e.Off > 0,
 	}
 	inRange := len(dst) > 0 && r.off+int64(len(dst)) <= r.len && r.len <= fs.MaxStripe
@@ -125,6 +126,7 @@ func (c *Cache) Read(ctx context.Context, from Source, e *fs.Extent, skip int, d
 // request is one call of Read.
 type request struct {
 	key
+	file         fs.Ino
 	testimony    testimony
 	epoch        Epoch
 	off          int64 // in the stripe

@@ -63,11 +63,11 @@ func (w *world) config() Config {
 	return Config{
 		Dir: w.disk, Size: w.size, Log: slog.New(slog.DiscardHandler),
 		Epoch: func() Epoch { return Epoch(w.epoch.Load()) },
-		Fetch: func(_ context.Context, e *fs.Extent, skip int, dst []byte) error {
+		Fetch: func(_ context.Context, _ fs.Ino, e *fs.Extent, dst []byte) error {
 			if w.onFetch != nil {
 				w.onFetch()
 			}
-			w.fetched.Add(int64(copy(dst, w.content(e.Stripe)[skip:])))
+			w.fetched.Add(int64(copy(dst, w.content(e.Stripe))))
 			return nil
 		},
 	}

@@ -57,6 +57,7 @@ func (s *fills) earn(bytes int64) { s.allowance = min(s.allowance+bytes, maxAllo
 // fill is one fill in progress.
 type fill struct {
 	key
+	file      fs.Ino
 	testimony testimony
 	epoch     Epoch
 	guess     bool
@@ -115,7 +116,7 @@ func (c *Cache) startFillLocked(r *request, needed bool) *fill {
 	if !needed && !c.admitGuessLocked(r.key) {
 		return nil
 	}
-	f := &fill{key: r.key, testimony: r.testimony, epoch: r.epoch, guess: !needed, fetched: make(chan struct{})}
+	f := &fill{key: r.key, file: r.file, testimony: r.testimony, epoch: r.epoch, guess: !needed, fetched: make(chan struct{})}
 	delete(s.missed, f.key)
 	s.running[f.key] = f
 	s.bytes += max(f.len, minFillBytes)
@@ -167,7 +168,7 @@ func (c *Cache) fetch(f *fill) bool {
 	defer close(f.fetched)
 	data := make([]byte, f.len)
 	whole := &fs.Extent{Len: f.len, PG: f.pg, Stripe: f.stripe, StripeLen: uint32(f.len)}
-	if c.cfg.Fetch(c.ctx, whole, 0, data) != nil { // the program's own read reports the error
+	if c.cfg.Fetch(c.ctx, f.file, whole, data) != nil { // the program's own read reports the error
 		c.pauseFills(fetchPause)
 		return false
 	}
