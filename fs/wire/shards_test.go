@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -364,4 +365,39 @@ func TestTransports(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestSmallCallPassesLargeOnes holds up large writes, as a slow link does.
+func TestSmallCallPassesLargeOnes(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		m, st := memoryShards(t, newFakeStore())
+		release := make(chan struct{})
+		m.SetFault(func(w Write) Fault {
+			if w.N >= deadlinePart {
+				<-release
+			}
+			return Fault{}
+		})
+
+		var large sync.WaitGroup
+		for i := range fs.StripeID(2) { // one for each of their connections
+			large.Go(func() {
+				if err := st.Put(t.Context(), fs.ShardAddr{Stripe: i}, fs.Owner{}, make([]byte, 1<<20)); err != nil {
+					t.Error(err)
+				}
+			})
+			synctest.Wait()
+		}
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := st.Put(ctx, fs.ShardAddr{PG: 1}, fs.Owner{}, []byte("letter")); err != nil {
+			t.Error(err)
+		}
+		if err := st.Get(ctx, fs.ShardAddr{PG: 1}, 0, make([]byte, 6)); err != nil {
+			t.Error(err)
+		}
+		close(release)
+		large.Wait()
+	})
 }
