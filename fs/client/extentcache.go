@@ -59,6 +59,9 @@ func (w *extentCache) fetchRange(off, end int64, remote bool) (from, to int64) {
 	switch {
 	case sequential:
 		w.size = min(max(2*w.size, minWindow), maxWindow)
+		if remote { // read-ahead ends where the known extents do
+			w.size = max(w.size, min(w.wide, maxWindow))
+		}
 		from = off
 	case remote && !w.overflowed:
 		w.size = max(w.wide, minWindow)

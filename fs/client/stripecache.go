@@ -64,9 +64,13 @@ func (c *Client) readerFor(from stripecache.Source) metacache.ExtentReader {
 			return nil
 		}
 		_, down := c.windows()
-		return down.Read(ctx, from.Attr.Ino, dst, func(ctx context.Context, off int, piece []byte) error {
+		err := down.Read(ctx, from.Attr.Ino, dst, func(ctx context.Context, off int, piece []byte) error {
 			return c.stripes.Read(ctx, e, skip+off, piece)
 		})
+		if err == nil {
+			c.stripeCache.Keep(from, e, skip, dst)
+		}
+		return err
 	}
 }
 

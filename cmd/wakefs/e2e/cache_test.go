@@ -44,7 +44,7 @@ func readUncached(t *testing.T, path string, want []byte) {
 	}
 }
 
-// copiesIn returns the complete copies of full stripes in a cache, and the space of all its files.
+// copiesIn returns the copies in a cache, and the space of all its files.
 func copiesIn(t *testing.T, cache string) (copies []string, space int64) {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join(cache, "*"))
@@ -59,7 +59,7 @@ func copiesIn(t *testing.T, cache string) (copies []string, space int64) {
 		if st.Mode&0o077 != 0 {
 			t.Errorf("%s has the mode %o", path, st.Mode)
 		}
-		if st.Size > 4<<20 {
+		if strings.HasSuffix(path, ".stripe") && st.Size > 0 {
 			copies = append(copies, path)
 		}
 		space += st.Blocks * 512
@@ -67,13 +67,13 @@ func copiesIn(t *testing.T, cache string) (copies []string, space int64) {
 	return copies, space
 }
 
-// fillCache reads a file until a cache has that many of its stripes.
+// fillCache reads a file until a cache has as much as that many of its stripes.
 func fillCache(t *testing.T, cache, path string, want []byte, stripes int) {
 	t.Helper()
 	testkit.Until(t, "the cache has the file", func() bool {
 		readUncached(t, path, want)
-		copies, _ := copiesIn(t, cache)
-		return len(copies) >= stripes
+		_, space := copiesIn(t, cache)
+		return space >= int64(stripes)*4<<20
 	})
 }
 
@@ -101,7 +101,7 @@ func TestCache(t *testing.T) {
 			t.Fatal(err)
 		}
 		b[len(b)/2] ^= 1
-		if err := os.WriteFile(path, b[:len(b)-i%2*5000], 0o600); err != nil {
+		if err := os.WriteFile(path, b[:len(b)-i%2*len(b)/4], 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

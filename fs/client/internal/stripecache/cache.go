@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -45,7 +46,8 @@ type Cache struct {
 	mu struct {
 		sync.Mutex
 		entries map[key]*entry
-		recent  list.List // of *entry, the most recently used first
+		parts   map[key][]*entry // the entries of parts, by their whole stripe, the newest first
+		recent  list.List        // of *entry, the most recently used first
 		space   space
 		overdue int // reads of the disk that have timed out and still run
 		fills   fills
@@ -69,6 +71,7 @@ func Open(cfg Config) (*Cache, error) {
 	c := &Cache{cfg: cfg, lock: lock}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.mu.entries = make(map[key]*entry)
+	c.mu.parts = make(map[key][]*entry)
 	c.mu.fills.init()
 	c.background.Go(c.load)
 	return c, nil
@@ -107,67 +110,110 @@ type Source struct {
 }
 
 // Read tries to fill dst from a striped extent, starting skip bytes into it. If it returns false,
-// the caller must read from the nodes. A nil Cache always does.
+// the caller must read from the nodes, and should pass the result to Keep. A nil Cache always does.
 func (c *Cache) Read(ctx context.Context, from Source, e *fs.Extent, skip int, dst []byte) bool {
-	if c == nil {
+	r := c.newRequest(from, e, skip, dst)
+	if r == nil {
 		return false
 	}
-	r := &request{
-		key: keyOf(e), file: from.Attr.Ino, testimony: testimonyOf(from.Attr, e), epoch: from.Epoch,
-		off: int64(e.StripeOff) + int64(skip), dst: dst, entersExtent: skip == 0 && e.Off > 0,
-	}
-	inRange := len(dst) > 0 && r.off+int64(len(dst)) <= r.len && r.len <= fs.MaxStripe
-	if !inRange || r.epoch != c.Epoch() {
-		return false
-	}
-	return c.readCopy(ctx, r) || c.miss(ctx, r)
+	return c.readCopies(ctx, r, c.wholeLocked) || c.readCopies(ctx, r, c.partsLocked) || c.miss(ctx, r)
 }
 
-// request is one call of Read.
+// request is one call of Read or Keep.
 type request struct {
 	key
 	file         fs.Ino
 	testimony    testimony
 	epoch        Epoch
-	off          int64 // in the stripe
 	dst          []byte
 	entersExtent bool // it begins where an extent does, in the middle of a file
 }
 
-// readCopy serves a request from the disk.
-func (c *Cache) readCopy(ctx context.Context, r *request) bool {
+// newRequest returns nil if the cache has nothing to do with a read.
+func (c *Cache) newRequest(from Source, e *fs.Extent, skip int, dst []byte) *request {
+	k := key{e.PG, e.Stripe, int64(e.StripeLen), int64(e.StripeOff) + int64(skip), int64(len(dst))}
+	if c == nil || !k.valid() || from.Epoch != c.Epoch() {
+		return nil
+	}
+	return &request{
+		key: k, file: from.Attr.Ino, testimony: testimonyOf(from.Attr, e), epoch: from.Epoch, dst: dst,
+		entersExtent: skip == 0 && e.Off > 0,
+	}
+}
+
+// wholeLocked returns the copy of a range's whole stripe, if there is one.
+func (c *Cache) wholeLocked(k key) []*entry {
+	if e := c.mu.entries[k.whole()]; e != nil {
+		return []*entry{e}
+	}
+	return nil
+}
+
+// partsLocked returns copies of parts that cover a range, in order, or nil. It prefers the newest.
+func (c *Cache) partsLocked(k key) (cover []*entry) {
+	parts := c.mu.parts[k.whole()]
+	for off := k.off; off < k.end(); {
+		i := slices.IndexFunc(parts, func(e *entry) bool { return e.off <= off && off < e.end() })
+		if i < 0 {
+			return nil
+		}
+		cover = append(cover, parts[i])
+		off = parts[i].end()
+	}
+	return cover
+}
+
+// readCopies serves a request from the copies on the disk that findLocked returns.
+func (c *Cache) readCopies(ctx context.Context, r *request, findLocked func(key) []*entry) bool {
 	c.mu.Lock()
-	e := c.mu.entries[r.key]
-	if e == nil || c.mu.overdue > 0 {
+	copies := findLocked(r.key)
+	if copies == nil || c.mu.overdue > 0 {
 		c.mu.Unlock()
 		return false
 	}
-	trusted := e.epoch == r.epoch
+	trusted := make([]bool, len(copies))
+	for i, e := range copies {
+		trusted[i] = e.epoch == r.epoch
+	}
 	c.mu.Unlock()
-	data := c.awaitDisk(ctx, func() []byte {
-		data, err := e.read(c.cfg.Dir, r.off, int64(len(r.dst)), r.testimony, trusted)
-		if err != nil {
-			c.discard(e, err)
-			return nil
+
+	pieces := c.awaitDisk(ctx, func() (pieces [][]byte) {
+		off := r.off
+		for i, e := range copies {
+			data, err := e.read(c.cfg.Dir, off-e.off, min(r.end(), e.end())-off, r.testimony, trusted[i])
+			if err != nil {
+				c.discard(e, err)
+			}
+			if err != nil || data == nil {
+				return nil
+			}
+			pieces = append(pieces, data)
+			off = e.end()
 		}
-		return data
+		return pieces
 	})
-	if data == nil {
+	if pieces == nil {
 		return false
 	}
-	copy(r.dst, data)
+	dst := r.dst
+	for _, data := range pieces {
+		dst = dst[copy(dst, data):]
+	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.mu.recent.MoveToFront(e.place) // does nothing if it has been evicted
+	for _, e := range copies {
+		c.mu.recent.MoveToFront(e.place) // does nothing if it has been evicted
+	}
 	c.mu.fills.earn(hitGain)
 	return true
 }
 
 // awaitDisk returns the result of read, or nil after diskTimeout. The cache then leaves the disk
 // alone until read has returned.
-func (c *Cache) awaitDisk(ctx context.Context, read func() []byte) []byte {
+func (c *Cache) awaitDisk(ctx context.Context, read func() [][]byte) [][]byte {
 	done := make(chan struct{})
-	var data []byte
+	var data [][]byte
 	go func() {
 		defer close(done)
 		data = read()

@@ -3,8 +3,10 @@ package stripecache
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -34,6 +36,9 @@ type world struct {
 	onFetch func()       // if set, called by each fill
 }
 
+// longAfter is a ctime that is long after a birth and an mtime of 0.
+const longAfter = int64(time.Hour)
+
 var noise = func() []byte {
 	b := make([]byte, fs.MaxStripe+1<<20)
 	rand.NewChaCha8([32]byte{}).Read(b)
@@ -43,7 +48,7 @@ var noise = func() []byte {
 // inWorld runs a test in virtual time. The cache has room for about the given number of stripes.
 func inWorld(t *testing.T, length, room int, test func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, mem: disk.NewMem(), length: length, attr: fs.Attr{Ino: 7, DataVersion: 3, Ctime: 1}}
+		w := &world{t: t, mem: disk.NewMem(), length: length, attr: fs.Attr{Ino: 7, DataVersion: 3, Ctime: longAfter}}
 		w.size = int64(room) * key{len: int64(length)}.footprint()
 		w.disk = disk.NewFaulty(w.mem)
 		w.open()
@@ -99,8 +104,11 @@ func (w *world) try(stripe, off, n int) bool {
 		Off: int64(stripe * w.length), Len: int64(w.length), PG: 1, Stripe: fs.StripeID(stripe + 1), StripeLen: uint32(w.length),
 	}
 	dst := make([]byte, n)
-	if !w.cache.Read(w.t.Context(), Source{&w.attr, w.cache.Epoch()}, e, off, dst) {
-		w.fetched.Add(int64(n))
+	from := Source{&w.attr, w.cache.Epoch()}
+	if !w.cache.Read(w.t.Context(), from, e, off, dst) {
+		w.fetched.Add(int64(copy(dst, w.content(e.Stripe)[off:])))
+		w.cache.Keep(from, e, off, dst)
+		clear(dst)
 		return false
 	}
 	if !bytes.Equal(dst, w.content(e.Stripe)[off:off+n]) {
@@ -116,11 +124,10 @@ func (w *world) read(stripe, off, n int) bool {
 	return w.try(stripe, off, n)
 }
 
-// warm misses twice in each of the first stripes.
+// warm reads each of the first stripes.
 func (w *world) warm(stripes int) {
 	for i := range stripes {
-		w.read(i, 0, 10)
-		w.read(i, 10, 10)
+		w.read(i, 0, w.length)
 	}
 }
 
@@ -150,14 +157,99 @@ func (w *world) copies() (names []string, bytes int64) {
 	return names, bytes
 }
 
-func TestSecondMissFetchesTheStripe(t *testing.T) {
+func (w *world) wholeCopies() []string {
+	names, _ := w.copies()
+	return slices.DeleteFunc(names, func(name string) bool {
+		f, _ := parseName(name)
+		return !f.isWhole()
+	})
+}
+
+func TestSparseReadsFetchNothingElse(t *testing.T) {
+	const stripes, reads = 32, 512
+	inWorld(t, fs.MaxStripe, 2*stripes, func(w *world) {
+		pages := testkit.Rand(w.t).Perm(stripes * fs.MaxStripe / blockSize)[:reads]
+		for _, want := range []int64{reads * blockSize, 0} {
+			for _, page := range pages {
+				w.read(page*blockSize/fs.MaxStripe, page*blockSize%fs.MaxStripe, blockSize)
+			}
+			if got := w.fetched.Swap(0); got != want {
+				t.Errorf("%d bytes were fetched, want %d", got, want)
+			}
+			w.remount()
+		}
+	})
+}
+
+func TestReadAcrossParts(t *testing.T) {
+	inWorld(t, fs.MaxStripe, 2, func(w *world) {
+		w.read(0, 5000, 9000)
+		w.read(0, 100, 6000)
+		w.read(0, 14_000, 77)
+		w.remount()
+		if !w.read(0, 101, 13_975) || w.read(0, 99, 10) || w.read(0, 14_000, 78) {
+			t.Error("the cache must serve what it has, and nothing else")
+		}
+
+		w.remount()
+		w.history++
+		w.attr.Ctime++
+		if w.read(0, 101, 13_975) || !w.read(0, 200, 13_000) {
+			t.Error("in another history, the parts must be fetched once more")
+		}
+	})
+}
+
+func TestRenamedFile(t *testing.T) {
+	for name, times := range map[string]fs.Attr{
+		"written":               {Mtime: longAfter - int64(time.Second)},
+		"copied with its mtime": {Btime: longAfter - int64(time.Second)},
+	} {
+		inWorld(t, 20_000, 10, func(w *world) {
+			w.attr.Btime, w.attr.Mtime = times.Btime, times.Mtime
+			w.warm(3)
+			w.remount()
+			w.attr.Ctime += longAfter
+			w.attr.Version++
+			w.wantHits(name+", and renamed", 3, 3)
+
+			w.remount()
+			w.history++
+			w.attr.Btime += min(times.Btime, 1)
+			w.attr.Mtime += min(times.Mtime, 1)
+			w.wantHits(name+", in another history", 3, 0)
+		})
+	}
+}
+
+// TestReleasedCopy reads a copy as release 0.5.0 wrote it.
+func TestReleasedCopy(t *testing.T) {
+	inWorld(t, 120, 10, func(w *world) {
+		data, err := hex.DecodeString("" +
+			"dc4822a59ec244ae27c76b1bfb1fa37c41a11ea46add6a48d894744d2e566f8ddd78f34cf4929ef54f635dab" +
+			"a384368d8c8542dcb8a99468ef7de32c840ec3c0fd581243cea3e828a15c70ce9a7f3b59f9a2aae3eb28cb67" +
+			"0f0e97181be188dcf20f8fd8d1001f787c1704ef711a1ed566a26b68b5c68785829264984ce17250c7462bc1")
+		w.must(err)
+		w.must(disk.WriteFile(w.mem, "1-1-78-0000000000000009.stripe", data))
+		w.attr.Ctime = 1
+		w.remount()
+		if !w.read(0, 0, w.length) || w.fetched.Load() > 0 {
+			t.Error("it was fetched again")
+		}
+	})
+}
+
+func TestManyMissesFetchTheStripe(t *testing.T) {
 	for _, length := range []int{fs.MaxStripe, 3*blockSize + 1, blockSize, 301} {
 		inWorld(t, length, 4, func(w *world) {
 			w.wantHits("at first", 2, 0)
 			if got := w.fetched.Load(); got != 200 {
 				t.Errorf("first misses have fetched %d bytes", got)
 			}
-			w.warm(2)
+			for i := range length/missCost + 1 {
+				w.read(0, i, 1)
+				w.read(1, i, 1)
+			}
 			w.remount()
 			w.fetched.Store(0)
 			r := testkit.Rand(w.t)
@@ -176,7 +268,7 @@ func TestSecondMissFetchesTheStripe(t *testing.T) {
 
 func TestSequentialReaderFetchesOnce(t *testing.T) {
 	inWorld(t, fs.MaxStripe, 4, func(w *world) {
-		for _, most := range []int64{3*fs.MaxStripe + largeRead, 0} {
+		for _, most := range []int64{3 * fs.MaxStripe, 0} {
 			for i := range 3 * fs.MaxStripe / largeRead {
 				w.try(i*largeRead/fs.MaxStripe, i*largeRead%fs.MaxStripe, largeRead)
 			}
@@ -208,7 +300,7 @@ func TestReusedIDs(t *testing.T) {
 			w.wantHits(name+", in another history", 3, 0)
 			w.warm(3)
 			w.wantHits(name+", after fetching that", 3, 3)
-			if names, _ := w.copies(); len(names) != 3 {
+			if names := w.wholeCopies(); len(names) != 3 {
 				t.Errorf("%s: the copies are %q", name, names)
 			}
 		})
@@ -230,12 +322,12 @@ func TestReconnectDuringFill(t *testing.T) {
 func TestEqualCopyStays(t *testing.T) {
 	inWorld(t, 1<<20, 10, func(w *world) {
 		w.warm(1)
-		before, _ := w.copies()
+		before := w.wholeCopies()
 		w.remount()
 		w.attr.Ino++
 		w.wantHits("another file", 1, 0)
 		w.warm(1)
-		if after, _ := w.copies(); len(after) != 1 || after[0] != before[0] {
+		if after := w.wholeCopies(); len(after) != 1 || after[0] != before[0] {
 			t.Errorf("the equal copy %q was replaced by %q", before, after)
 		}
 		w.remount()
@@ -318,7 +410,7 @@ func TestCrashesAndFaults(t *testing.T) {
 				w.open()
 			case 4:
 				w.history = r.IntN(4)
-				w.attr.Ctime = int64(w.history) + 1
+				w.attr.Ctime = int64(w.history) + longAfter
 				w.remount()
 			}
 			var readers sync.WaitGroup

@@ -1,5 +1,6 @@
-// Package stripecache keeps copies of stripes on a mount's own disk, so that reading them again
-// costs no round trip. Stripes never change, so the cache needs no protocol with the nodes.
+// Package stripecache keeps copies of stripes and of their parts on a mount's own disk, so that
+// reading them again costs no round trip. Stripes never change, so the cache needs no protocol with
+// the nodes.
 //
 // # Which copy is the right one
 //
@@ -11,11 +12,11 @@
 //  1. The copy was fetched in the epoch in which the extent was. An epoch is the life of one
 //     connection to the metadata, which no rollback or exchange survives.
 //  2. The copy has a witness for the extent. That is a hash of the extent and of the state of its
-//     file, including the times of birth and of the last change in nanoseconds. A read under the
-//     first rule leaves such a witness.
+//     file, including times in nanoseconds (witness.go). A read under the first rule leaves such a
+//     witness.
 //
-// Across a remount or a failover, the cache thus serves the files that have not changed. It fetches
-// the stripes of the others again.
+// Across a remount or a failover, the cache thus serves the files whose content has not changed.
+// It fetches the others again.
 //
 // # The disk
 //
@@ -23,7 +24,7 @@
 // error, a wrong checksum or a disk that does not respond is a miss. Space is reserved before a
 // copy is written, and is free again only when its file has been removed (space.go).
 //
-// fill.go decides which stripes are fetched.
+// fill.go decides what is copied: the bytes that were read, or their whole stripe.
 //
 // Cache.mu is a leaf lock. It is never held during a call to the disk or the network.
 package stripecache

@@ -1,7 +1,6 @@
 package stripecache
 
 import (
-	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -11,8 +10,9 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 )
 
-// A copy is one file. It begins with a hash table of witnesses, in which a newer one replaces an
-// older one in its slot. Then come the stripe's blocks, each followed by its CRC32C.
+// A copy is one file, with a whole stripe or a part. It begins with a hash table of witnesses, in
+// which a newer one replaces an older one in its slot. Then come the blocks of data, each followed
+// by its CRC32C.
 //
 // The file's name has a random nonce. The name is part of each witness and checksum, as the block's
 // number is of the checksum, so that neither is valid in another file or place.
@@ -21,10 +21,11 @@ const (
 	blockSize    = 4 << 10
 	checksumSize = 4
 	witnessSize  = 8
-	// bytesPerSlot is the number of a stripe's bytes for which its table has one slot.
+	// bytesPerSlot is the number of a copy's bytes for which its table has one slot.
 	bytesPerSlot = 1 << 10
 
-	nameFormat = "%x-%x-%x-%016x.stripe"
+	wholeName = "%x-%x-%x-%016x.stripe"
+	partName  = "%x-%x-%x-%016x-%x-%x.stripe"
 )
 
 var (
@@ -33,29 +34,46 @@ var (
 	errChecksum = errors.New("a block has the wrong checksum")
 )
 
-// key names a stripe.
+// key names a range of a stripe.
 type key struct {
-	pg     fs.PGID
-	stripe fs.StripeID
-	len    int64 // bytes
+	pg        fs.PGID
+	stripe    fs.StripeID
+	stripeLen int64 // bytes
+	off, len  int64
 }
 
-func keyOf(e *fs.Extent) key { return key{e.PG, e.Stripe, int64(e.StripeLen)} }
+func (k key) end() int64 { return k.off + k.len }
 
-// file names one copy of a stripe.
+// whole returns the key of the whole stripe.
+func (k key) whole() key { return key{k.pg, k.stripe, k.stripeLen, 0, k.stripeLen} }
+
+func (k key) isWhole() bool { return k.len == k.stripeLen }
+
+func (k key) valid() bool {
+	return k.stripeLen <= fs.MaxStripe && 0 <= k.off && k.off < k.stripeLen && 0 < k.len && k.len <= k.stripeLen-k.off
+}
+
+// file names one copy.
 type file struct {
 	key
 	nonce uint64
 }
 
 func (f file) name() string {
-	return fmt.Sprintf(nameFormat, uint32(f.pg), uint64(f.stripe), f.len, f.nonce)
+	if f.isWhole() {
+		return fmt.Sprintf(wholeName, uint32(f.pg), uint64(f.stripe), f.len, f.nonce)
+	}
+	return fmt.Sprintf(partName, uint32(f.pg), uint64(f.stripe), f.stripeLen, f.nonce, f.off, f.len)
 }
 
 // parseName is the inverse of file.name.
 func parseName(name string) (f file, ok bool) {
-	_, err := fmt.Sscanf(name, nameFormat, &f.pg, &f.stripe, &f.len, &f.nonce)
-	return f, err == nil && f.name() == name && 0 < f.len && f.len <= fs.MaxStripe
+	_, err := fmt.Sscanf(name, partName, &f.pg, &f.stripe, &f.stripeLen, &f.nonce, &f.off, &f.len)
+	if err != nil {
+		_, err = fmt.Sscanf(name, wholeName, &f.pg, &f.stripe, &f.stripeLen, &f.nonce)
+		f.key = f.whole()
+	}
+	return f, err == nil && f.name() == name && f.valid()
 }
 
 func (k key) slots() int64 { return k.len/bytesPerSlot + 1 }
@@ -71,30 +89,6 @@ func (k key) size() int64 {
 	return k.blockAt(0) + k.len + blocks*checksumSize
 }
 
-// witness says that a copy has the bytes of one extent of one state of a file.
-type witness [witnessSize]byte
-
-// testimony is what a witness is made from, apart from the copy's name.
-type testimony [10]int64
-
-func testimonyOf(a *fs.Attr, e *fs.Extent) testimony {
-	return testimony{
-		int64(a.Ino), int64(a.DataVersion), a.Btime, a.Ctime, a.Mtime, a.Size,
-		e.Off, e.Len, int64(e.StripeOff), int64(e.Stripe),
-	}
-}
-
-// witness returns a witness, and the offset of its slot.
-func (f file) witness(t testimony) (w witness, at int64) {
-	b := []byte(f.name())
-	for _, n := range t {
-		b = binary.LittleEndian.AppendUint64(b, uint64(n))
-	}
-	sum := sha256.Sum256(b)
-	slot := binary.LittleEndian.Uint64(sum[witnessSize:]) % uint64(f.slots())
-	return witness(sum[:witnessSize]), int64(slot) * witnessSize
-}
-
 // checksum returns that of a block. seed is the CRC of the file's name.
 func checksum(seed uint32, block int64, data []byte) uint32 {
 	return crc32.Update(seed+uint32(block), castagnoli, data)
@@ -105,7 +99,7 @@ func (f file) seed() uint32 { return crc32.Checksum([]byte(f.name()), castagnoli
 // write creates the file, with one witness.
 func (f file) write(dir disk.FS, data []byte, t testimony) error {
 	b := make([]byte, f.blockAt(0), f.size())
-	w, at := f.witness(t)
+	w, at := f.witness(t.toLeave())
 	copy(b[at:], w[:])
 	seed := f.seed()
 	for block := int64(0); len(data) > 0; block++ {
@@ -122,24 +116,22 @@ func (f file) write(dir disk.FS, data []byte, t testimony) error {
 	return errors.Join(err, out.Close())
 }
 
-// read returns n bytes of the stripe from off, or nil if the copy has no witness for them. A
-// trusted copy needs none, and gets one.
+// read returns n bytes of the copy from off, or nil if it has no witness for them. A trusted copy
+// needs none, and gets one.
 func (f file) read(dir disk.FS, off, n int64, t testimony, trusted bool) (data []byte, err error) {
 	in, err := dir.OpenFile(f.name(), disk.ReadWrite)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, in.Close()) }()
-	want, at := f.witness(t)
-	var got witness
-	if _, err := in.ReadAt(got[:], at); err != nil {
+
+	found, err := f.hasWitness(in, t)
+	if err != nil || !found && !trusted {
 		return nil, err
 	}
-	if got != want && !trusted {
-		return nil, nil
-	}
-	if got != want {
-		_, _ = in.WriteAt(want[:], at) // without it, a later epoch fetches the stripe again
+	if !found {
+		w, at := f.witness(t.toLeave())
+		_, _ = in.WriteAt(w[:], at) // without it, a later epoch fetches the bytes again
 	}
 	return f.readBlocks(in, off, n)
 }
@@ -164,7 +156,7 @@ func (f file) readBlocks(in disk.File, off, n int64) ([]byte, error) {
 	return data[off%blockSize:][:n], nil
 }
 
-// readAll returns the whole stripe, whatever the witnesses say.
+// readAll returns all of the data, whatever the witnesses say.
 func (f file) readAll(dir disk.FS) ([]byte, error) {
 	in, err := disk.Open(dir, f.name())
 	if err != nil {

@@ -9,24 +9,28 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// A fill fetches a whole stripe and writes its copy. It is started by
+// A fill writes a copy. Most keep just the bytes that a read has fetched, which costs the link
+// nothing. A whole stripe is fetched for
 //
 //   - a read that is likely to need the whole stripe anyway. That read, and the large ones after
 //     it, are served from the fill, so that a sequential reader fetches no byte twice.
-//   - the second miss in a stripe. Small reads do not wait for that fill. Once the cache is full,
-//     it is paid from an allowance that mainly hits replenish. A reader of far more than fits thus
-//     causes few fills.
+//   - a stripe whose misses have cost as much as that. Small reads do not wait for this guess. Once
+//     the cache is full, it is paid from an allowance that mainly hits replenish. A reader of far
+//     more than fits thus causes few of them.
 
 const (
 	// largeRead is the size from which a read waits for a fill, in bytes.
 	largeRead = 128 << 10
-	// maxGuesses limits the fills in progress that a second miss has started. More would delay the
-	// reads that share the link with them.
+	// missCost is the least that a miss costs: about what a link carries in one round trip, in bytes.
+	missCost = 32 << 10
+	// maxParts limits the copies of parts of one stripe.
+	maxParts = 2 * fs.MaxStripe / missCost
+	// maxGuesses limits the guesses in progress. More would delay the reads that share the link.
 	maxGuesses = 2
-	// maxFillBytes limits the stripes of all fills in progress. Each counts at least minFillBytes.
+	// maxFillBytes limits the data of all fills in progress. Each counts at least minFillBytes.
 	maxFillBytes = 8 * fs.MaxStripe
 	minFillBytes = 128 << 10
-	// maxMissed is the number of stripes whose first miss is remembered.
+	// maxMissed is the number of stripes whose misses are remembered.
 	maxMissed = 1 << 14
 	// What a hit and a miss add to the allowance, and its limit, in bytes.
 	hitGain      = 64 << 10
@@ -39,16 +43,16 @@ const (
 // fills is the state of all fills.
 type fills struct {
 	running     map[key]*fill
-	bytes       int64 // of those; see minFillBytes
-	guesses     int   // of those
-	missed      map[key]bool
+	bytes       int64         // of those; see minFillBytes
+	guesses     int           // of those
+	missed      map[key]int64 // what the misses in a stripe have cost
 	allowance   int64
 	pausedUntil time.Time
 }
 
 func (s *fills) init() {
 	s.running = make(map[key]*fill)
-	s.missed = make(map[key]bool)
+	s.missed = make(map[key]int64)
 	s.allowance = maxAllowance
 }
 
@@ -69,19 +73,18 @@ type fill struct {
 // miss records that the disk could not serve a request. It may start a fill, and serve the request
 // from it.
 func (c *Cache) miss(ctx context.Context, r *request) bool {
-	needsAll := int64(len(r.dst)) == r.len
 	large := len(r.dst) >= largeRead
 	c.mu.Lock()
 	c.mu.fills.earn(missGain)
-	f := c.mu.fills.running[r.key]
+	f := c.mu.fills.running[r.whole()]
 	if f == nil {
-		f = c.startFillLocked(r, needsAll || large && r.entersExtent)
+		f = c.startFillLocked(r, r.isWhole() || large && r.entersExtent)
 	}
 	c.mu.Unlock()
 	if f == nil || f.epoch != r.epoch {
 		return false
 	}
-	if large || needsAll {
+	if large || r.isWhole() {
 		select {
 		case <-f.fetched:
 		case <-ctx.Done():
@@ -99,33 +102,68 @@ func (c *Cache) miss(ctx context.Context, r *request) bool {
 	return true
 }
 
-// startFillLocked starts a fill if it is due and within the limits. Otherwise it returns nil.
+// startFillLocked starts to fetch a request's whole stripe, if that is due and within the limits.
+// Otherwise it returns nil.
 func (c *Cache) startFillLocked(r *request, needed bool) *fill {
-	s := &c.mu.fills
-	if !needed && !s.missed[r.key] {
+	s, whole := &c.mu.fills, r.whole()
+	if !needed && s.missed[whole] < whole.len {
 		if len(s.missed) >= maxMissed {
 			clear(s.missed)
 		}
-		s.missed[r.key] = true
+		s.missed[whole] += max(r.len, missCost)
 		return nil
 	}
-	diskWorks := c.mu.space.known && c.mu.overdue == 0 && !time.Now().Before(s.pausedUntil)
-	if !diskWorks || c.ctx.Err() != nil || s.bytes+max(r.len, minFillBytes) > maxFillBytes {
+	if !c.mayFillLocked(whole) || !needed && !c.admitGuessLocked(whole) {
 		return nil
 	}
-	if !needed && !c.admitGuessLocked(r.key) {
-		return nil
-	}
-	f := &fill{key: r.key, file: r.file, testimony: r.testimony, epoch: r.epoch, guess: !needed, fetched: make(chan struct{})}
-	delete(s.missed, f.key)
-	s.running[f.key] = f
-	s.bytes += max(f.len, minFillBytes)
+
+	delete(s.missed, whole)
+	f := c.addFillLocked(r, whole)
+	f.guess = !needed
 	c.background.Go(func() {
 		defer c.endFill(f)
 		if c.fetch(f) {
 			c.store(f)
 		}
 	})
+	return f
+}
+
+// Keep writes a copy of what the caller has read from the nodes after a miss, in the background. It
+// does not retain data.
+func (c *Cache) Keep(from Source, e *fs.Extent, skip int, data []byte) {
+	r := c.newRequest(from, e, skip, data) // nil if the epoch has ended during the read
+	if r == nil {
+		return
+	}
+	data = bytes.Clone(data)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	crowded := len(c.mu.parts[r.whole()]) >= maxParts && c.mu.entries[r.key] == nil
+	if crowded || c.mu.fills.running[r.key] != nil || !c.mayFillLocked(r.key) {
+		return
+	}
+	f := c.addFillLocked(r, r.key)
+	f.data = data
+	close(f.fetched)
+	c.background.Go(func() {
+		defer c.endFill(f)
+		c.store(f)
+	})
+}
+
+func (c *Cache) mayFillLocked(k key) bool {
+	s := &c.mu.fills
+	diskWorks := c.mu.space.known && c.mu.overdue == 0 && !time.Now().Before(s.pausedUntil)
+	return diskWorks && c.ctx.Err() == nil && s.bytes+max(k.len, minFillBytes) <= maxFillBytes
+}
+
+// addFillLocked begins a fill of a range for a request. The caller must call endFill.
+func (c *Cache) addFillLocked(r *request, k key) *fill {
+	f := &fill{key: k, file: r.file, testimony: r.testimony, epoch: r.epoch, fetched: make(chan struct{})}
+	c.mu.fills.running[k] = f
+	c.mu.fills.bytes += max(k.len, minFillBytes)
 	return f
 }
 
@@ -203,6 +241,7 @@ func (c *Cache) store(f *fill) {
 	defer c.mu.Unlock()
 	e.place = c.mu.recent.PushFront(e)
 	c.mu.entries[e.key] = e
+	c.useLocked(e)
 }
 
 // renew trusts an entry in a fill's epoch, if it has the same content.
@@ -217,6 +256,6 @@ func (c *Cache) renew(e *entry, f *fill) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e.epoch = f.epoch
-	c.mu.recent.MoveToFront(e.place)
+	c.useLocked(e)
 	return true
 }

@@ -77,6 +77,9 @@ func (c *Cache) adopt(f file, size int64) bool {
 	e := &entry{file: f}
 	e.place = c.mu.recent.PushBack(e)
 	c.mu.entries[f.key] = e
+	if !f.isWhole() {
+		c.mu.parts[f.whole()] = append(c.mu.parts[f.whole()], e)
+	}
 	c.mu.space.add(f.key, 1)
 	return true
 }
@@ -113,7 +116,25 @@ func (c *Cache) forgetLocked(e *entry) bool {
 	}
 	delete(c.mu.entries, e.key)
 	c.mu.recent.Remove(e.place)
+	c.unlistPartLocked(e)
 	return true
+}
+
+// useLocked makes an entry the most recently used one, and the first choice among parts.
+func (c *Cache) useLocked(e *entry) {
+	c.mu.recent.MoveToFront(e.place)
+	if !e.isWhole() && c.mu.entries[e.key] == e {
+		c.unlistPartLocked(e)
+		c.mu.parts[e.whole()] = slices.Insert(c.mu.parts[e.whole()], 0, e)
+	}
+}
+
+func (c *Cache) unlistPartLocked(e *entry) {
+	k := e.whole()
+	c.mu.parts[k] = slices.DeleteFunc(c.mu.parts[k], func(part *entry) bool { return part == e })
+	if len(c.mu.parts[k]) == 0 {
+		delete(c.mu.parts, k)
+	}
 }
 
 // discard drops an entry and removes its file. cause is the error of reading it, if any.
