@@ -59,12 +59,12 @@ func (a *Agent) Configure(c *Config, _ *None) (err error) {
 
 // Prepare creates the files that the mounts share.
 func (a *Agent) Prepare(None, *None) error {
-	for _, dir := range []string{"claims", "counters", "sqlite", "logs", "scans", "archive", "tmp"} {
+	for _, dir := range []string{"claims", "counters", "sqlite", "logs", "images", "scans", "archive", "tmp"} {
 		if err := os.MkdirAll(a.path(dir), 0o755); err != nil {
 			return err
 		}
 	}
-	return errors.Join(a.createCounters(), a.createLogs())
+	return errors.Join(a.createCounters(), a.createLogs(), a.createImages())
 }
 
 // Open prepares the workers.
@@ -169,7 +169,7 @@ func (a *Agent) Stop(None, *None) error {
 	return nil
 }
 
-// ReadLogs lets the followers read what the appenders wrote last.
+// ReadLogs lets the readers see what the writers wrote last.
 func (a *Agent) ReadLogs(None, *None) error {
 	for _, w := range a.workers {
 		if w.load.follows {

@@ -108,16 +108,8 @@ func startFollower(w *worker, file string) (step, error) {
 // only in a race of microseconds, which slow workers would hardly ever hit, so they look for its
 // cause too. It returns 0 on kernels before 6.6, where a mount cannot bypass the cache.
 func cachedPages(f *os.File) (int, error) {
-	var kernel unix.Utsname
-	if err := unix.Uname(&kernel); err != nil {
+	if direct, err := bypassesPages(); !direct {
 		return 0, err
-	}
-	var major, minor int
-	if _, err := fmt.Sscanf(string(kernel.Release[:]), "%d.%d", &major, &minor); err != nil {
-		return 0, err
-	}
-	if major < 6 || major == 6 && minor < 6 {
-		return 0, nil
 	}
 	var stat unix.Cachestat_t
 	err := unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{}, &stat, 0)
@@ -125,6 +117,19 @@ func cachedPages(f *os.File) (int, error) {
 		return 0, nil
 	}
 	return int(stat.Cache), os.NewSyscallError("cachestat", err)
+}
+
+// bypassesPages reports whether the kernel lets a mount bypass the page cache.
+func bypassesPages() (bool, error) {
+	var kernel unix.Utsname
+	if err := unix.Uname(&kernel); err != nil {
+		return false, err
+	}
+	var major, minor int
+	if _, err := fmt.Sscanf(string(kernel.Release[:]), "%d.%d", &major, &minor); err != nil {
+		return false, err
+	}
+	return major > 6 || major == 6 && minor >= 6, nil
 }
 
 func judgeFollowers(t *trial, records []record) {

@@ -97,7 +97,7 @@ type step func(*record) error
 func workloads() []workload {
 	paced := []workload{
 		postgres, flockCounter, fcntlCounter, burstCounter, lockProbe, sqliteJournal, sqliteWAL,
-		appender, follower(0), follower(1), scanner, temporary, bystander,
+		appender, follower(0), follower(1), scanner, temporary, bystander, imageWriter, imageReader,
 	}
 	return slices.Concat(paced, claimWorkloads(), []workload{quota})
 }
