@@ -21,6 +21,8 @@ type link struct {
 	refresh time.Time   // when to extend the write deadline
 	spare   []byte      // alternates with queued (double buffering)
 
+	metQueue bool // see shortenQueue; guarded by wmu
+
 	qmu     sync.Mutex
 	writing bool   // a goroutine holds wmu and will flush queued
 	queued  []byte // small frames that arrived during a write, in order
@@ -149,8 +151,12 @@ func (l *link) writeLocked(b, bulk []byte) error {
 	}
 	for rest := bulk[len(first):]; len(rest) > 0; {
 		n := min(len(rest), deadlinePart)
+		began := time.Now()
 		if err := l.writePartsLocked(nil, nil, rest[:n]); err != nil {
 			return err
+		}
+		if !l.metQueue && time.Since(began) > blockedWrite {
+			l.metQueue = shortenQueue(l.nc, tcpInfo(l.nc))
 		}
 		rest = rest[n:]
 	}

@@ -67,7 +67,8 @@ func randomFileStep(r *rand.Rand) (name string, do func(*os.File) ([]byte, error
 		return "fsync", func(f *os.File) ([]byte, error) { return nil, f.Sync() }
 	case 3, 4, 5:
 		data := make([]byte, length)
-		_, _ = rand.NewChaCha8([32]byte{byte(off), byte(off >> 8), byte(length)}).Read(data) // it cannot fail
+		seed := [32]byte{byte(off), byte(off >> 8), byte(length)}
+		_, _ = rand.NewChaCha8(seed).Read(data) // it cannot fail
 		return "write" + where, func(f *os.File) ([]byte, error) {
 			_, err := f.WriteAt(data, off)
 			return nil, err

@@ -12,7 +12,7 @@
 //     Once they only queue, the rate stays, and so does the window.
 //
 // Reads are cut into pieces, so that the window can be small on a slow link. A stripe is written
-// whole, so there it holds two of them.
+// whole, so there it holds two of them, and TCP decides how much of those is in the network.
 //
 // The window only ever delays a transfer. One that hangs, as in an outage, soon stops counting.
 package flow

@@ -155,7 +155,7 @@ func TestHungTransfer(t *testing.T) {
 		synctest.Wait()
 		wait := func(ctx context.Context, file fs.Ino, bytes int) time.Duration {
 			began := time.Now()
-			_ = w.Write(ctx, file, bytes, func() error { return errors.ErrUnsupported }) // it teaches nothing
+			_ = w.Write(ctx, file, bytes, func() error { return errors.ErrUnsupported })
 			return time.Since(began)
 		}
 
