@@ -27,7 +27,7 @@ var (
 		name: overwrites, runs: bothCurrent, pace: 3 * time.Second, start: startImageWriter, judge: judgeImages,
 	}
 	imageReader = workload{
-		name: "read while open for writing", runs: bothCurrent, pace: 2 * time.Second, follows: true,
+		name: "read in place", runs: bothCurrent, pace: 2 * time.Second, follows: true,
 		start: startImageReader, judge: judgeImageReaders,
 	}
 )
