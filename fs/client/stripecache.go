@@ -32,7 +32,12 @@ type StripeCacheOptions struct {
 // uses the directory.
 func OpenStripeCache(o StripeCacheOptions) (*StripeCache, error) {
 	cache, err := stripecache.Open(stripecache.Config{
-		Dir: o.Dir, Size: o.Size, Fetch: o.Stripes.store.TryRead, Log: o.Log,
+		Dir: o.Dir, Size: o.Size, Log: o.Log,
+		Fetch: func(ctx context.Context, file fs.Ino, e *fs.Extent, dst []byte) error {
+			return o.Stripes.down.Read(ctx, file, dst, func(ctx context.Context, off int, piece []byte) error {
+				return o.Stripes.store.TryRead(ctx, e, off, piece)
+			})
+		},
 		Epoch: func() stripecache.Epoch { return stripecache.Epoch(o.Connections() + 1) },
 	})
 	if err != nil {
@@ -44,13 +49,28 @@ func OpenStripeCache(o StripeCacheOptions) (*StripeCache, error) {
 // Close closes the cache. Its copies stay for the next one.
 func (s *StripeCache) Close() error { return s.cache.Close() }
 
+// epoch returns the present epoch of the caches of stripes, or 0 if the client cannot know it.
+func (c *Client) epoch() stripecache.Epoch {
+	if c.stripeCache != nil || c.o.Connections == nil {
+		return c.stripeCache.Epoch()
+	}
+	return stripecache.Epoch(c.o.Connections() + 1)
+}
+
 // readerFor returns a reader for the extents of one response. It tries the StripeCache first.
 func (c *Client) readerFor(from stripecache.Source) metacache.ExtentReader {
 	return func(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
 		if c.stripeCache.Read(ctx, from, e, skip, dst) {
 			return nil
 		}
-		return c.stripes.Read(ctx, e, skip, dst)
+		_, down := c.windows()
+		err := down.Read(ctx, from.Attr.Ino, dst, func(ctx context.Context, off int, piece []byte) error {
+			return c.stripes.Read(ctx, e, skip+off, piece)
+		})
+		if err == nil {
+			c.stripeCache.Keep(from, e, skip, dst)
+		}
+		return err
 	}
 }
 
@@ -58,7 +78,7 @@ func (c *Client) readerFor(from stripecache.Source) metacache.ExtentReader {
 func (c *Client) extentsAndReader(
 	ctx context.Context, ino fs.Ino, length int64,
 ) (fs.Attr, []fs.Extent, metacache.ExtentReader, error) {
-	epoch := c.stripeCache.Epoch()
+	epoch := c.epoch()
 	attr, extents, err := c.o.Meta.Extents(ctx, ino, 0, length)
 	return attr, extents, c.readerFor(stripecache.Source{Attr: &attr, Epoch: epoch}), err
 }
