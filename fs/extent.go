@@ -15,6 +15,9 @@ type Extent struct {
 	Stripe    StripeID
 	StripeLen uint32 // bytes of data in the whole stripe; fixes the shards' length
 	StripeOff uint32 // where the range begins in the stripe's data
+
+	// Grant lets a machine with a Scope read the range. It is not part of the encoding.
+	Grant string
 }
 
 // End returns the offset just past the extent.
@@ -75,6 +78,8 @@ type Stripe struct {
 	Cloned bool
 	// Offsite is set by Locate.
 	Offsite Location
+	// Grant lets a machine with a Scope add the stripe, and read it. It is never stored.
+	Grant string
 }
 
 // MayOverlap reports whether several references may share bytes, so that Live exceeds the data in
@@ -93,7 +98,7 @@ func (s *Stripe) Append(b []byte) []byte {
 		b = AppendUint(b, s.Len)
 		b = AppendInt(b, s.Live)
 		b = AppendUint(b, s.Missing)
-		located := s.Offsite != Location{}
+		located := s.Offsite != Location{} || s.Grant != ""
 		hasCounts := s.Past|s.Reclaimable != 0 || s.Cloned || located
 		if s.WrittenTo != 0 || hasCounts {
 			b = AppendUint(b, s.WrittenTo)
@@ -107,6 +112,9 @@ func (s *Stripe) Append(b []byte) []byte {
 		if located {
 			b = s.Offsite.Append(b)
 		}
+		if s.Grant != "" {
+			b = AppendBytes(b, s.Grant)
+		}
 		return b
 	})
 }
@@ -117,7 +125,7 @@ func (s *Stripe) Decode(d *Decoder) {
 	*s = Stripe{
 		ID: StripeID(r.Uint()), PG: PGID(r.Uint32()), Len: r.Uint32(), Live: r.Int(), Missing: r.Uint32(),
 		WrittenTo: r.Uint32(), Past: r.Int(), Reclaimable: r.Int(), Cloned: r.Bool(),
-		Offsite: DecodeLocation(&r),
+		Offsite: DecodeLocation(&r), Grant: r.String(),
 	}
 	d.join(&r)
 }

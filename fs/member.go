@@ -29,6 +29,10 @@ type Member struct {
 	ReadOnly bool   // the machine may change nothing
 	Quotas   bool   // the machine may also set quotas
 	Token    string // the ID of the reusable token that admitted the machine, or empty
+
+	// Folder, if not 0, confines the machine; see Scope. Releases up to 0.5.0 do not know that.
+	Folder Ino
+	User   Cred
 }
 
 // Append encodes the member as a framed record.
@@ -46,7 +50,7 @@ func (m *Member) Append(b []byte) []byte {
 		b = AppendBytes(b, m.Meta)
 		b = AppendBool(b, m.Leaving)
 		// Unset fields at the end are omitted, which keeps the encoding of older records.
-		format5 := m.Reusable || m.ReadOnly || m.Quotas || m.Token != ""
+		format5 := m.Reusable || m.ReadOnly || m.Quotas || m.Token != "" || m.Folder != 0
 		if m.Far || format5 {
 			b = AppendBool(b, m.Far)
 		}
@@ -55,6 +59,9 @@ func (m *Member) Append(b []byte) []byte {
 			b = AppendBool(b, m.ReadOnly)
 			b = AppendBool(b, m.Quotas)
 			b = AppendBytes(b, m.Token)
+		}
+		if m.Folder != 0 {
+			b = m.User.Append(AppendUint(b, m.Folder))
 		}
 		return b
 	})
@@ -71,6 +78,10 @@ func (m *Member) Decode(d *Decoder) {
 	m.Far = len(r.B) > 0 && r.Bool()
 	if len(r.B) > 0 {
 		m.Reusable, m.ReadOnly, m.Quotas, m.Token = r.Bool(), r.Bool(), r.Bool(), r.String()
+	}
+	if len(r.B) > 0 {
+		m.Folder = Ino(r.Uint())
+		m.User.Decode(&r)
 	}
 	d.join(&r)
 }

@@ -26,6 +26,9 @@ type Tx struct {
 	// NoWait lets the leader fail the Tx with KindWouldBlock instead of holding it until the files
 	// of a moved folder have their events. It is not part of the encoding.
 	NoWait bool
+	// Within, if not 0, is the folder of the Scope of the Tx's sender. The leader sets it, along with
+	// Check and Cred. It is not part of the encoding.
+	Within Ino
 }
 
 // Use says how a mount has a file open. The leader keeps a file in use that has lost its last name,

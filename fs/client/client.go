@@ -309,6 +309,9 @@ func (c *Client) SyncAll(ctx context.Context) error {
 	return c.meta.Sync(ctx)
 }
 
+// confined reports whether this machine has an fs.Scope.
+func (c *Client) confined() bool { return c.stripes != nil && c.stripes.UsesProxies() }
+
 func (c *Client) remote() bool { return c.o.Distant != nil && c.o.Distant() }
 
 // windows returns those of the link to other machines, or nil if the client has none.

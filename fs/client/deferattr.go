@@ -50,6 +50,9 @@ func (c *Client) DeferSetAttr(cred *fs.Cred, op *fs.SetAttr) (fs.Attr, bool) {
 		(a.Mode&^(fs.ModeType|ownerBits) != 0 || op.Set&fs.SetMode != 0 && op.Mode&^0o777 != 0) {
 		return a, false
 	}
+	if op.Set&(fs.SetUID|fs.SetGID) != 0 && c.confined() { // the leader may refuse it
+		return a, false
+	}
 	if p.pending() && (p.cred.UID != cred.UID || p.cred.GID != cred.GID) {
 		return a, false
 	}

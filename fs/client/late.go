@@ -34,8 +34,8 @@ func (c *Client) renewIfLate(ctx context.Context, at storedAt, st fs.Stripe, ino
 		return nil
 	}
 	ctx, owner := context.WithoutCancel(ctx), fs.Owner{Ino: ino}
-	_, err := c.stripes.Repair(ctx, st, owner)
-	if err != nil {
+	err := c.checkStripe(ctx, st, owner)
+	if err != nil && !c.confined() {
 		err = c.storeAgain(ctx, st, owner, data)
 	}
 	if err != nil {
@@ -44,11 +44,25 @@ func (c *Client) renewIfLate(ctx context.Context, at storedAt, st fs.Stripe, ino
 	return nil
 }
 
+// checkStripe returns an error if a stripe is gone, and repairs it if this machine may.
+func (c *Client) checkStripe(ctx context.Context, st fs.Stripe, owner fs.Owner) error {
+	if c.confined() {
+		return c.readWhole(ctx, st)
+	}
+	_, err := c.stripes.Repair(ctx, st, owner)
+	return err
+}
+
+// readWhole reads a stripe, and waits out an outage for that.
+func (c *Client) readWhole(ctx context.Context, st fs.Stripe) error {
+	whole := &fs.Extent{Len: int64(st.Len), PG: st.PG, Stripe: st.ID, StripeLen: st.Len, Grant: st.Grant}
+	return c.stripes.Read(ctx, whole, 0, make([]byte, st.Len))
+}
+
 // storeAgain puts the shards of a stripe back, once it is certain that too few are left. A failed
 // attempt deletes those.
 func (c *Client) storeAgain(ctx context.Context, st fs.Stripe, owner fs.Owner, data []byte) error {
-	whole := &fs.Extent{Len: int64(st.Len), PG: st.PG, Stripe: st.ID, StripeLen: st.Len}
-	err := c.stripes.Read(ctx, whole, 0, make([]byte, st.Len)) // it waits out an outage
+	err := c.readWhole(ctx, st)
 	if err == nil || !Gone(err) {
 		return err
 	}
@@ -83,7 +97,7 @@ func (c *Client) checkIfLate(ctx context.Context, at storedAt, content *Content)
 		return nil
 	}
 	for _, st := range content.Stripes {
-		if _, err := c.stripes.Repair(ctx, st, fs.Owner{}); err != nil {
+		if err := c.checkStripe(ctx, st, fs.Owner{}); err != nil {
 			return errLate(err)
 		}
 	}

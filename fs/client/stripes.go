@@ -80,6 +80,20 @@ func (s *Stripes) Relay(
 	return s.store.Relay(ctx, st, owner, data)
 }
 
+// UseProxies makes Read and Write go through nodes, as a machine with an fs.Scope must. The chunk
+// servers must come from WithTimeouts. Call it before any read or write.
+func (s *Stripes) UseProxies() { s.store.UseProxies() }
+
+// StoreFor serves fs.StripeProxy on a node, with an unused ID. Data and busy are as for Write.
+func (s *Stripes) StoreFor(ctx context.Context, id fs.StripeID, data []byte) (st fs.Stripe, busy bool, err error) {
+	return s.store.StoreFor(ctx, id, data)
+}
+
+// ReadFor serves fs.StripeProxy on a node.
+func (s *Stripes) ReadFor(ctx context.Context, e *fs.Extent, dst []byte) error {
+	return s.store.ReadFor(ctx, e, dst)
+}
+
 // Read fills dst from a striped extent, starting skip bytes into it, and falls back to parity if a
 // shard fails. Errors: KindUnavailable if too few shards are readable, and KindNotFound if the
 // extent is stale and must be looked up again.

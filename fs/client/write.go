@@ -200,7 +200,7 @@ func (f *file) upload(ctx context.Context, b *buffer) {
 	defer close(b.done)
 	up, _ := f.c.windows()
 	b.err = up.Write(ctx, f.ino, len(b.data), func() error {
-		_, id, err := stripeAllocator{f.c.meta, f.c.o.Storing}.Alloc(ctx)
+		id, err := f.c.newStripeID(ctx)
 		if err != nil {
 			return err
 		}
@@ -211,6 +211,15 @@ func (f *file) upload(ctx context.Context, b *buffer) {
 		b.busy = b.busy || busy
 		return err
 	})
+}
+
+// newStripeID returns the ID for a stripe of an open file.
+func (c *Client) newStripeID(ctx context.Context) (fs.StripeID, error) {
+	if c.confined() { // a node chooses it, and the leader would have to record a skipped inode number
+		return 0, nil
+	}
+	_, id, err := stripeAllocator{c.meta, c.o.Storing}.Alloc(ctx)
+	return id, err
 }
 
 // stripeAllocator is a session whose Alloc is called only for stripes, and reports them.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -43,6 +44,9 @@ type Attached struct {
 	frontend
 	group *lifecycle.Group
 	log   *slog.Logger
+
+	confined bool // to a folder, by the token
+	user     uint32
 }
 
 // remotePing is how long a connection to another machine may be silent before it is pinged.
@@ -88,6 +92,13 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	if err != nil {
 		return a, err
 	}
+	if c.id != nil {
+		a.user, a.confined = c.id.User()
+	}
+	if euid := os.Geteuid(); a.confined && cfg.Dir != "" && euid != 0 && uint32(euid) != a.user {
+		log.Warn("new files will belong to the token's user, so this user may be unable to change them; "+
+			"mount as root, or get a token with --user for this uid", "token_uid", a.user, "uid", euid)
+	}
 	c.dial = env.dialer(c.dial)
 	cluster := &remoteMap{contact: c, log: log, dialFailed: make(chan struct{}, 1)}
 	options := c.options()
@@ -125,7 +136,9 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	cluster.Meta, cluster.service, cluster.servers = session, service, servers
 	stripes := client.NewStripes(cluster, client.WithTimeouts(servers), rand.Uint64())
 	stripes.Patient.Store(true)
-	if !c.local {
+	if a.confined {
+		stripes.UseProxies()
+	} else if !c.local {
 		stripes.UseRelays(session)
 	}
 	fetcher := &remoteFetcher{cluster: cluster, options: options, nodes: map[string]*wire.Admin{}}
@@ -169,6 +182,9 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 
 // Files returns the client through which this process can use the file system directly.
 func (a *Attached) Files() *client.Client { return a.files }
+
+// User returns the UID as which this process acts, if its token is for one folder.
+func (a *Attached) User() (uid uint32, confined bool) { return a.user, a.confined }
 
 func always() bool { return true }
 

@@ -22,6 +22,7 @@ func (n *Node) newServer() *wire.Server {
 	n.wire.ServeRaft(n.raft)
 	n.wire.ServeShards(n.servers) // including remote disks, for clients that reach only this node
 	n.wire.ServeRelay(n.relayStripe)
+	n.wire.ServeProxy(n.storeForMount, n.readForMount)
 	n.api.Register(n.wire, n.health, n.tracker, n.peers.Process(), n.meta.Position)
 	return n.wire
 }
@@ -32,9 +33,33 @@ func (n *Node) relayStripe(
 ) (missing uint32, busy bool, err error) {
 	stripes := n.relay.Load()
 	if stripes == nil {
-		return 0, false, fs.Errorf("relay stripe", fs.KindUnavailable, "", "the node is still starting")
+		return 0, false, errNoStripesYet
 	}
 	return stripes.Relay(ctx, st, owner, data)
+}
+
+var errNoStripesYet = fs.Errorf("stripe request", fs.KindUnavailable, "", "the node is still starting")
+
+// storeForMount stores a stripe for a mount that is confined to a folder.
+func (n *Node) storeForMount(ctx context.Context, data []byte) (st fs.Stripe, busy bool, err error) {
+	stripes := n.relay.Load()
+	if stripes == nil {
+		return st, false, errNoStripesYet
+	}
+	_, id, err := n.session.Alloc(ctx)
+	if err != nil {
+		return st, false, fs.E("store stripe", fs.KindUnavailable, "", err) // another node may have a session
+	}
+	return stripes.StoreFor(ctx, id, data)
+}
+
+// readForMount reads a stripe for such a mount.
+func (n *Node) readForMount(ctx context.Context, e *fs.Extent, dst []byte) error {
+	stripes := n.relay.Load()
+	if stripes == nil {
+		return errNoStripesYet
+	}
+	return stripes.ReadFor(ctx, e, dst)
 }
 
 // openWire starts serving on the socket and, if there is one, the TCP listener.

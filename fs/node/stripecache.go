@@ -35,6 +35,9 @@ func (a *Attached) openCache(cfg *AttachConfig, o client.StripeCacheOptions) (*c
 
 func (a *Attached) openCacheIn(cfg *AttachConfig, o client.StripeCacheOptions) (*client.StripeCache, error) {
 	const op = "open the cache"
+	if a.confined {
+		return nil, fs.Errorf(op, fs.KindInvalid, "", "it holds whole stripes, which a token for one folder cannot read; leave it out")
+	}
 	if cfg.CacheSize < client.MinStripeCache {
 		return nil, fs.Errorf(op, fs.KindInvalid, "", "its size must be at least %d bytes", client.MinStripeCache)
 	}

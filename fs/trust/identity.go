@@ -139,7 +139,7 @@ func Join(ctx context.Context, dir, addr, token, name string) (*Identity, error)
 // CameFrom reports whether the identity was obtained with token, and has used it up.
 func (id *Identity) CameFrom(token string) bool {
 	t, err := parse(token)
-	return err == nil && id.subject().CommonName == t.member
+	return err == nil && strings.TrimSuffix(id.subject().CommonName, folderMark) == t.member
 }
 
 // Rejoin is like Join, but always uses the token, and replaces an identity that dir already has.

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net"
+	"strings"
 	"sync/atomic"
 
 	"github.com/wakefs/wakefs/fs/wire"
@@ -127,7 +128,7 @@ func (p *peer) Name() string {
 		return "a process without credentials at " + p.RemoteAddr().String()
 	}
 
-	id := cert.Subject.CommonName
+	id := strings.TrimSuffix(cert.Subject.CommonName, folderMark)
 	m, known := (*p.a.list.byID.Load())[id]
 	if !known {
 		return fmt.Sprintf("member %s at %s", id, p.RemoteAddr())

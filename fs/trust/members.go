@@ -34,6 +34,7 @@ type Member struct {
 	Addr   string    `json:"addr,omitempty"` // a node's advertised address
 	Terms
 	Token string `json:"token,omitempty"` // the ID of the reusable token that admitted the machine
+	UID   uint32 `json:"uid,omitempty"`   // the first number of User
 }
 
 var roleNames = [...]string{fs.MountMember: "mount", fs.NodeMember: "node"}
@@ -58,7 +59,7 @@ func describe(m *fs.Member) Member {
 	return Member{
 		ID: m.ID, Role: roleNames[min(int(m.Role), len(roleNames)-1)], Created: at(m.Created), Expires: at(m.Expires),
 		Name: m.Name, Joined: at(m.Joined), Addr: m.Addr,
-		Terms: Terms{Reusable: m.Reusable, ReadOnly: m.ReadOnly, Quotas: m.Quotas}, Token: m.Token,
+		Terms: Terms{Reusable: m.Reusable, ReadOnly: m.ReadOnly, Quotas: m.Quotas, User: userOf(m)}, Token: m.Token, UID: m.User.UID,
 	}
 }
 
@@ -305,16 +306,22 @@ func (a *Authority) Token(ctx context.Context, role fs.MemberRole, life time.Dur
 // TokenWith is like Token, with terms. If there are any, the caller must have checked that the
 // metadata has format 5. A reusable token whose life is 0 never expires.
 func (a *Authority) TokenWith(ctx context.Context, role fs.MemberRole, life time.Duration, t Terms) (string, Member, error) {
-	if err := t.Check(role); err != nil {
+	if t.Folder != "" {
+		return "", Member{}, fs.Errorf("token", fs.KindInvalid, t.Folder, "a token for one folder needs TokenForFolder")
+	}
+	return a.issueToken(ctx, fs.Member{Role: role}, life, t)
+}
+
+// issueToken completes and stores the record of a new token.
+func (a *Authority) issueToken(ctx context.Context, m fs.Member, life time.Duration, t Terms) (string, Member, error) {
+	if err := t.Check(m.Role); err != nil {
 		return "", Member{}, fs.E("token", fs.KindInvalid, "", err)
 	}
 	secret := make([]byte, secretSize)
 	_, _ = rand.Read(secret) // never fails
-	sum := sha256.Sum256(secret)
-	m := fs.Member{
-		ID: NewID(), Role: role, Created: a.now().UnixNano(), Expires: a.now().Add(life).UnixNano(), Secret: sum[:],
-		Reusable: t.Reusable, ReadOnly: t.ReadOnly, Quotas: t.Quotas,
-	}
+	m.ID, m.Secret = NewID(), hashOf(&m, secret)
+	m.Created, m.Expires = a.now().UnixNano(), a.now().Add(life).UnixNano()
+	m.Reusable, m.ReadOnly, m.Quotas = t.Reusable, t.ReadOnly, t.Quotas
 	if t.Reusable && life == 0 {
 		m.Expires = 0
 	}
@@ -363,9 +370,11 @@ const expiredRetention = 7 * 24 * time.Hour
 func (a *Authority) List(ctx context.Context) ([]Member, error) {
 	list, err := a.registry().Members(ctx)
 	out := make([]Member, 0, len(list))
-	for i := range list {
+	for i := 0; i < len(list) && err == nil; i++ {
+		m := describe(&list[i])
+		m.Folder, err = a.folderOf(ctx, &list[i])
 		if list[i].Created != 0 { // the first node had no token
-			out = append(out, describe(&list[i]))
+			out = append(out, m)
 		}
 	}
 	return out, err
@@ -418,13 +427,12 @@ func (a *Authority) admit(ctx context.Context, q Request) (Answer, error) {
 		return Answer{}, err
 	}
 	m, known := (*a.list.byID.Load())[q.Member]
-	sum := sha256.Sum256(q.Secret)
 	switch {
 	case !known:
 		return refuse(unknown)
 	case m.Joined != 0:
 		return refuse("this token was already used by %s", m.Name)
-	case subtle.ConstantTimeCompare(sum[:], m.Secret) != 1:
+	case subtle.ConstantTimeCompare(hashOf(&m, q.Secret), m.Secret) != 1:
 		return refuse(unknown)
 	case m.Expires != 0 && a.now().UnixNano() > m.Expires:
 		return refuse("this token expired at %s", time.Unix(0, m.Expires).UTC().Format(time.RFC3339))
@@ -490,12 +498,17 @@ func printable(s string) string {
 
 // role returns the role of the member whose certificate has the given ID and generation.
 func (a *Authority) role(id string, of generation) wire.Role {
+	id, confined := strings.CutSuffix(id, folderMark)
 	m, ok, err := a.list.find(id)
 	switch {
 	case err != nil:
 		return wire.Unsure
-	case !ok:
+	case !ok || confined != (m.Folder != 0):
 		return wire.Revoked
+	case confined && m.ReadOnly:
+		return wire.ReadOnlyFolderMount
+	case confined:
+		return wire.FolderMount
 	case m.Role == fs.NodeMember && of != a.Era:
 		return wire.Revoked // fenced; it finds that out when it checks this node's certificate
 	case m.Role == fs.NodeMember:

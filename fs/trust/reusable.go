@@ -18,7 +18,7 @@ func (a *Authority) admitAnother(ctx context.Context, token fs.Member, q Request
 	now := a.now().UnixNano()
 	m := fs.Member{
 		ID: NewID(), Role: fs.MountMember, Name: printable(q.Name), Created: now, Joined: now,
-		ReadOnly: token.ReadOnly, Quotas: token.Quotas, Token: token.ID,
+		ReadOnly: token.ReadOnly, Quotas: token.Quotas, Token: token.ID, Folder: token.Folder, User: token.User,
 	}
 	resp, err := a.issueCredentials(&m, q.Key)
 	if err != nil {

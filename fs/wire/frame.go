@@ -211,6 +211,8 @@ const (
 
 	// Bulk, for the node as a whole.
 	mStripePut
+	mStripeStore
+	mStripeRead
 
 	methodEnd
 )

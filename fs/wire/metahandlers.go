@@ -77,6 +77,9 @@ func servePropose(ctx context.Context, m fs.Meta, r *request) error {
 	if role := r.conn.role(); !role.mayPropose(&tx) {
 		return role.refuse("propose")
 	}
+	if r.scope != nil && !r.conn.server.grants.AllowsTx(r.scope.Member, &tx) {
+		return errNoGrant
+	}
 	if r.view == nil && (tx.Session != m.Session() || tx.Seq == 0) {
 		return fs.Errorf("propose", fs.KindInvalid, "", "session %d proposes for session %d with sequence %d",
 			m.Session(), tx.Session, tx.Seq)
@@ -244,7 +247,7 @@ func serveExtents(ctx context.Context, m fs.Meta, r *request) error {
 	}
 	size, next := 0, int64(0)
 	for i := range list {
-		size += len(list[i].Inline) + 64
+		size += len(list[i].Inline) + 96
 		if size > partSize && i > 0 {
 			next, list = list[i].Off, list[:i]
 			break
@@ -253,6 +256,7 @@ func serveExtents(ctx context.Context, m fs.Meta, r *request) error {
 	r.out = attr.Append(r.out)
 	r.out = fs.AppendInt(r.out, next)
 	r.out = appendList(r.out, list, func(b []byte, e *fs.Extent) []byte { return e.Append(b) })
+	r.appendGrants(list)
 	return nil
 }
 

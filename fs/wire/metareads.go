@@ -155,6 +155,9 @@ func (s *metaSession) extents(
 	next = cl.d.Int()
 	list = decodeList(&cl.d, func(d *fs.Decoder, e *fs.Extent) { e.Decode(d) })
 	for i := range list {
+		list[i].Grant = cl.d.String() // empty unless this machine has an fs.Scope
+	}
+	for i := range list {
 		if list[i].Inline != nil {
 			cl.keep() // Inline aliases the reply buffer
 			break

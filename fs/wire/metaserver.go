@@ -3,7 +3,6 @@ package wire
 import (
 	"context"
 	"crypto/hmac"
-	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/binary"
@@ -44,12 +43,7 @@ var errLoss = errors.New("the node lost accepted transactions; the client must r
 // ServeMeta registers the metadata service. Requests of one session run concurrently, so Txs whose
 // Propose calls overlap may reach the service out of Seq order, within its deduplication window.
 func (s *Server) ServeMeta(svc fs.MetaService) {
-	key := s.opts.SessionKey
-	if len(key) == 0 {
-		key = make([]byte, 32)
-		_, _ = rand.Read(key) // never fails
-	}
-	t := &sessions{svc: svc, key: key, idle: s.opts.SessionIdle, byID: make(map[fs.SessionID]*servedSession)}
+	t := &sessions{svc: svc, key: s.opts.SessionKey, idle: s.opts.SessionIdle, byID: make(map[fs.SessionID]*servedSession)}
 	t.attacher, _ = svc.(Attacher)
 	if l, ok := svc.(lossCounter); ok {
 		s.losses = l.Losses
@@ -106,6 +100,12 @@ func (t *sessions) open(ctx context.Context, r *request) error {
 	name := r.d.String()
 	if err := r.malformed(); err != nil {
 		return err
+	}
+	if err := r.findScope(); err != nil {
+		return err
+	}
+	if r.scope != nil {
+		name = r.scope.SessionName(name)
 	}
 	m, err := t.svc.OpenSession(ctx, name)
 	if err != nil {
@@ -177,10 +177,14 @@ func (t *sessions) serve(ctx context.Context, r *request, f metaHandler) error {
 	if err != nil {
 		return err
 	}
+	m, err := r.confine(x.meta, number)
+	if err != nil {
+		return err
+	}
 	if number != 0 {
 		return x.views.serve(ctx, number, r, f)
 	}
-	err = f(ctx, x.meta, r)
+	err = f(ctx, m, r)
 	if lost := r.conn.checkLoss(); lost != nil {
 		return lost
 	}

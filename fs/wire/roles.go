@@ -19,12 +19,17 @@ const (
 
 	ReadOnlyMount // a Mount that may not change or watch files
 	QuotaMount    // a Mount that may also make the Quotas call
+
+	FolderMount         // a Mount with an fs.Scope, and without shards or administration calls
+	ReadOnlyFolderMount // a FolderMount that may not change files
 )
 
 // admitted reports whether the peer is known to be a member.
 func (role Role) admitted() bool {
-	return role == Owner || role == Mount || role == ReadOnlyMount || role == QuotaMount
+	return role == Owner || role == Mount || role == ReadOnlyMount || role == QuotaMount || role.confined()
 }
+
+func (role Role) confined() bool { return role == FolderMount || role == ReadOnlyFolderMount }
 
 // Peer is an optional interface of a connection that reports its peer's role. The role may change,
 // so the server checks it for every call. The peer of any other connection is an Owner.
@@ -86,6 +91,18 @@ var writeMethods = [methodEnd]bool{
 	mPropose: true, mShardPut: true, mStripePut: true,
 }
 
+// folderMethods are the methods that a FolderMount may call, besides mPropose and mStripeStore. Each
+// needs a rule in package meta/internal/confine, or in scope.go.
+var folderMethods = [methodEnd]bool{
+	mOpenSession: true, mCloseSession: true, mSync: true, mKeepAlive: true,
+	mChanges: true, mRecalls: true, mLease: true, mRecalledDelegations: true,
+	mLookup: true, mGetAttr: true, mReadDir: true, mNames: true, mReadlink: true, mGetXattr: true, mListXattr: true,
+	mExtents: true, mPath: true, mStatFS: true,
+	mLock: true, mTestLock: true, mUpdateDelegations: true,
+	mClusterMap: true, mMetaStatus: true,
+	mStripeRead: true,
+}
+
 // may reports whether the role may make the request. Nothing must have been decoded from r yet.
 func (role Role) may(r *request) bool {
 	switch m := r.head.method; {
@@ -94,6 +111,8 @@ func (role Role) may(r *request) bool {
 	case m == mAdminCall || m == mAdminStream:
 		d := r.d // a copy: the handler decodes the name again
 		return role.MayCall(d.String())
+	case role.confined():
+		return folderMethods[m] || role == FolderMount && (m == mPropose || m == mStripeStore)
 	case role == Mount || role == QuotaMount:
 		return readMethods[m] || writeMethods[m]
 	default:
@@ -131,7 +150,9 @@ func (role Role) refuse(op string) error {
 		return fs.Errorf(op, fs.KindPermission, "", "this machine has not been admitted; it needs a token")
 	case Revoked:
 		return fs.Errorf(op, fs.KindPermission, "", "this machine no longer has access: its token was revoked")
-	case ReadOnlyMount:
+	case FolderMount:
+		return fs.Errorf(op, fs.KindPermission, "", "this machine's token is for one folder, and does not allow that")
+	case ReadOnlyMount, ReadOnlyFolderMount:
 		return fs.Errorf(op, fs.KindReadOnly, "",
 			"this machine was admitted with a read-only token; use another token, with another --state")
 	}

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"io"
 	"log/slog"
@@ -9,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/wakefs/wakefs/fs/internal/grant"
 )
 
 // ServerOptions configure a Server. The zero value selects the defaults.
@@ -24,8 +27,8 @@ type ServerOptions struct {
 	// Stall is how long a peer may stall in the middle of sending or receiving a frame before the
 	// server closes the connection. The default is 30 s.
 	Stall time.Duration
-	// SessionKey signs the session tokens. Servers that share it can take over each other's
-	// sessions, and resume their own after a restart. If it is empty, a random key is used.
+	// SessionKey signs the session tokens and the grants. Servers that share it can take over each
+	// other's sessions, and resume their own after a restart. If it is empty, a random key is used.
 	SessionKey []byte
 	// SessionIdle is how long this process keeps the entry of an unused session. It does not affect
 	// the session itself, which the metadata service expires. The default is 10 minutes.
@@ -42,6 +45,10 @@ func (o ServerOptions) withDefaults() ServerOptions {
 	setDefault(&o.Stall, 30*time.Second)
 	setDefault(&o.SessionIdle, 10*time.Minute)
 	o.BulkMemory = max(o.BulkMemory, MaxFrame)
+	if len(o.SessionKey) == 0 {
+		o.SessionKey = make([]byte, 32)
+		_, _ = rand.Read(o.SessionKey) // never fails
+	}
 	if o.Log == nil {
 		o.Log = slog.Default()
 	}
@@ -67,6 +74,7 @@ type Server struct {
 	raft     *RaftLayer    // receives the connections of class Raft; immutable once serving
 	losses   func() uint64 // see lossCounter; immutable once serving
 	memory   budget
+	grants   grant.Key
 	refused  refusalLog
 
 	mu        sync.Mutex
@@ -92,6 +100,7 @@ func NewServer(o ServerOptions) *Server {
 	o = o.withDefaults()
 	return &Server{
 		opts:      o,
+		grants:    grant.NewKey(o.SessionKey),
 		memory:    budget{free: o.BulkMemory},
 		losses:    func() uint64 { return 0 },
 		listeners: make(map[net.Listener]struct{}),

@@ -47,6 +47,7 @@ type request struct {
 	reply   *buffer    // bulk data to send, or nil
 	taken   int        // bytes held of the server's budget
 	view    *view      // the optimistic transaction of a metadata call, or nil
+	scope   *fs.Scope  // of a confined peer; see findScope
 	drained bool       // canceled by drain; guarded by conn.mu
 }
 

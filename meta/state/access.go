@@ -42,7 +42,7 @@ func Access(r kv.Reader, attr *fs.Attr, cred *fs.Cred, mask uint32) error {
 
 // may calls Access if the Tx asks for permission checks.
 func (t *txn) may(n *inode, mask uint32) error {
-	if !t.tx.Check {
+	if !t.tx.Check || t.ownsWithin(n) {
 		return nil
 	}
 	return Access(t.v, &n.Attr, &t.tx.Cred, mask)

@@ -192,12 +192,7 @@ func (t *txn) run() (res fs.Result, retried bool, err error) {
 		return res, false, err
 	}
 	res.Ops = make([]fs.OpResult, len(t.tx.Ops))
-	for i, op := range t.tx.Ops {
-		if err := t.apply(op, &res.Ops[i]); err != nil {
-			return res, false, wrapErr(describe(op), "", err)
-		}
-	}
-	if err := t.recordUse(&res); err != nil {
+	if err := t.applyAll(&res); err != nil {
 		return res, false, err
 	}
 	if err := t.guard(); err != nil {
@@ -206,9 +201,23 @@ func (t *txn) run() (res fs.Result, retried bool, err error) {
 	return res, false, t.finish(&res)
 }
 
+// applyAll executes the operations, and records the use.
+func (t *txn) applyAll(res *fs.Result) error {
+	if closed, err := t.closeOutside(); err != nil || closed {
+		return err
+	}
+	for i, op := range t.tx.Ops {
+		if err := t.apply(op, &res.Ops[i]); err != nil {
+			return wrapErr(describe(op), "", err)
+		}
+	}
+	return t.recordUse(res)
+}
+
 // begin starts a Tx whose counters have been loaded.
 func (t *txn) begin() {
 	t.first = t.c
+	t.eff.Revised = t.tx.Within != 0
 	if t.c.History.Mode != fs.HistoryNever && !t.m.NoEvents {
 		t.num = t.c.History.TxNum + 1
 		t.journal.wanted = t.c.History.Mode == fs.HistoryOn && slices.ContainsFunc(t.tx.Ops, isUndoableCall)
@@ -266,6 +275,9 @@ func (t *txn) preconditions() error {
 }
 
 func (t *txn) holds(p *fs.Pre) (bool, error) {
+	if outside, err := t.isOutside(p.Ino); err != nil || outside {
+		return false, err
+	}
 	if p.Ino.IsPast() {
 		return true, nil
 	}
@@ -295,6 +307,9 @@ func (t *txn) holds(p *fs.Pre) (bool, error) {
 // apply executes one operation. If the Tx asks for permission checks, service operations require
 // root, except for those that a function's Tx needs.
 func (t *txn) apply(op fs.Op, r *fs.OpResult) error {
+	if err := t.checkWithin(op); err != nil {
+		return err
+	}
 	switch op := op.(type) {
 	case *fs.Create:
 		return t.create(op, r)

@@ -14,6 +14,7 @@
 //   - uses.go, fill.go, census.go, move.go: the indexes of stripes, and emptying a stripe
 //   - upgrade.go: building those indexes
 //   - access.go: permissions and ACLs
+//   - within.go, confined.go: what is inside the folder of a token, and the rules for its Txs
 //   - events.go, queue.go: events, triggers and their invocations
 //   - folders.go, carried.go, guard.go: the events of folders that move
 //   - visible.go, closed.go: the events that a trigger's owner may see, and folders that open

@@ -166,8 +166,7 @@ func (t *txn) addName(n *inode, dir fs.Ino, name string) {
 func (t *txn) dropName(n *inode, dir fs.Ino, name string) error {
 	n.Nlink--
 	if n.Nlink == 0 {
-		t.orphan(n)
-		return nil
+		return t.orphan(n)
 	}
 	t.remove(keyBack(t.key[:0], n.Ino, dir, name))
 	t.leaveName(n, dir, name)
@@ -205,11 +204,17 @@ func (t *txn) moveName(n *inode, dir fs.Ino, name string, newDir fs.Ino, newName
 }
 
 // orphan adds an inode without links to the orphan index, for the reaper.
-func (t *txn) orphan(n *inode) {
+func (t *txn) orphan(n *inode) error {
+	folders, err := t.tokenFoldersAbove(n)
+	t.listOrphan(n, folders)
+	return err
+}
+
+func (t *txn) listOrphan(n *inode, tokenFolders []byte) {
 	n.Name = ""
 	n.orphaned = true
 	t.c.Orphans++
-	t.set(key1(t.key[:0], tagOrphan, n.Ino), nil)
+	t.set(key1(t.key[:0], tagOrphan, n.Ino), tokenFolders)
 }
 
 // path returns the path of an inode, or "" for an orphan.

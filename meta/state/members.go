@@ -17,6 +17,7 @@ func (t *txn) putMember(op *fs.PutMember) error {
 	if m.Epoch != old.Epoch+1 {
 		return fs.Errorf("", fs.KindConflict, "", "member %s is at epoch %d, so %d cannot follow", m.ID, old.Epoch, m.Epoch)
 	}
+	t.noteTokenFolder(&m)
 	t.set(keyString(t.key[:0], tagMember, m.ID), m.Append(t.buf[:0]))
 	return nil
 }

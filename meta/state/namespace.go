@@ -40,12 +40,12 @@ func (t *txn) create(op *fs.Create, r *fs.OpResult) error {
 	t.inodes.add(n.Ino, n)
 	t.c.Inodes++
 	if op.Name == "" {
-		t.orphan(n)
-	} else if err := t.enter(dir, op.Name, n); err != nil {
-		return err
+		err = t.orphan(n)
+	} else {
+		err = t.enter(dir, op.Name, n)
 	}
 	r.Attr = n.Attr
-	return nil
+	return err
 }
 
 // checkCreate validates a Create and checks its permissions.
@@ -70,6 +70,11 @@ func (t *txn) checkCreate(op *fs.Create, dir *inode) error {
 		}
 	default:
 		return invalid("unknown file type %#o", op.Mode&fs.ModeType)
+	}
+	if t.tx.Within != 0 {
+		if err := t.useNumber(op.Ino); err != nil {
+			return err
+		}
 	}
 	if op.Ino <= fs.RootIno || op.Ino >= t.c.NextIno {
 		return invalid("inode number %d was not allocated", op.Ino)
@@ -266,7 +271,9 @@ func (t *txn) release(dir *inode, name string, n *inode) error {
 		t.removeQuota(n)
 		n.Nlink = 0
 		dir.Nlink--
-		t.orphan(n)
+		if err := t.orphan(n); err != nil {
+			return err
+		}
 	} else if err := t.dropName(n, dir.Ino, name); err != nil {
 		return err
 	}

@@ -273,13 +273,18 @@ type session struct {
 	// Suspended is when the session was suspended, in nanoseconds, or 0. Release 0.2.0 ignores
 	// it, and closes the session when that expires again.
 	Suspended int64
+	// Unused has the inode numbers that a confined session may still use.
+	Unused []inoRange
 }
 
 func (s *session) append(b []byte) []byte {
 	return fs.AppendRecord(b, func(b []byte) []byte {
 		b = fs.AppendInt(fs.AppendBytes(b, s.Name), s.Opened)
-		if s.Suspended != 0 {
+		if s.Suspended != 0 || len(s.Unused) > 0 {
 			b = fs.AppendInt(b, s.Suspended)
+		}
+		for _, r := range s.Unused {
+			b = fs.AppendUint(fs.AppendUint(fs.AppendUint(b, r.first), r.end-r.first), r.age)
 		}
 		return b
 	})
@@ -288,6 +293,10 @@ func (s *session) append(b []byte) []byte {
 func (s *session) decode(d *fs.Decoder) {
 	r := d.Record()
 	s.Name, s.Opened, s.Suspended = r.String(), r.Int(), r.Int()
+	for len(r.B) > 0 {
+		first := fs.Ino(r.Uint())
+		s.Unused = append(s.Unused, inoRange{first, first + fs.Ino(r.Uint()), r.Uint32()})
+	}
 	join(d, &r)
 }
 

@@ -15,6 +15,11 @@ func (t *txn) alloc(op *fs.Alloc, r *fs.OpResult) error {
 	if uint64(op.Inos) > maxIno-uint64(t.c.NextIno) || uint64(op.Stripes) > math.MaxUint64-uint64(t.c.NextStripe) {
 		return fs.KindNoSpace
 	}
+	if t.tx.Within != 0 {
+		if err := t.reserveNumbers(op); err != nil {
+			return err
+		}
+	}
 	r.ID, r.ID2 = uint64(t.c.NextIno), uint64(t.c.NextStripe)
 	t.c.NextIno += fs.Ino(op.Inos)
 	t.c.NextStripe += fs.StripeID(op.Stripes)
@@ -65,6 +70,9 @@ func (t *txn) setSuspended(id fs.SessionID, at int64) error {
 		return fs.Errorf("", fs.KindStale, "", "session %d has ended", id)
 	}
 	s.Suspended = at
+	if len(s.Unused) > 0 {
+		t.revised() // earlier releases drop them
+	}
 	t.set(key, s.append(t.buf[:0]))
 	t.eff.Sessions = true
 	return nil

@@ -694,7 +694,7 @@ func (t *txn) revive(old *inode) *inode {
 	n.Pinned = t.c.History.TxNum // any record may hold it
 	t.inodes.add(n.Ino, n)
 	t.c.Inodes++
-	t.orphan(n)
+	t.listOrphan(n, nil)
 	return n
 }
 

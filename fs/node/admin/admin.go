@@ -232,6 +232,7 @@ type (
 	// TokenRequest asks "token.new" for a token that is valid for Expires, or "token.revoke" to
 	// revoke one. "token.terms" makes a token with Terms, which never expires if it is reusable and
 	// Expires is 0. It is a call of its own because "token.new" of 0.3.0 would ignore them.
+	// For the same reason, "token.folder" makes one whose Terms have a folder.
 	TokenRequest struct {
 		ID      string        `json:"id,omitempty"`
 		Expires time.Duration `json:"expires,omitempty"`
@@ -242,8 +243,21 @@ type (
 	Token struct {
 		Text   string       `json:"text"`
 		Member trust.Member `json:"member"`
+		// Warning says what must be done before the token is of use.
+		Warning string `json:"warning,omitempty"`
 	}
 )
+
+// Method returns the call that makes the token.
+func (q *TokenRequest) Method() Method[TokenRequest, Token] {
+	switch {
+	case q.Folder != "":
+		return AddTokenForFolder
+	case q.Terms != trust.Terms{}:
+		return AddTokenWithTerms
+	}
+	return AddToken
+}
 
 // Writable reports whether new data can be stored: some placement group has its disks and free
 // space.

@@ -64,6 +64,7 @@ const (
 const (
 	AddToken          Method[TokenRequest, Token]       = "token.new"
 	AddTokenWithTerms Method[TokenRequest, Token]       = "token.terms"
+	AddTokenForFolder Method[TokenRequest, Token]       = "token.folder"
 	ListTokens        Method[None, []trust.Member]      = "token.list"
 	RevokeToken       Method[TokenRequest, None]        = "token.revoke"
 	AddUser           Method[UserRequest, User]         = "user.add"

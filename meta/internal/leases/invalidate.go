@@ -51,10 +51,7 @@ func (t *Table) Invalidate(own fs.SessionID, changes []fs.Change) (p Pending) {
 		}
 	}
 	for _, c := range changes {
-		key := t.InodeKey(c.Ino)
-		if c.Parent != 0 {
-			key = t.DentryKey(c.Parent, c.Name)
-		}
+		key := t.Key(c)
 		t.recent[t.nextChange%uint64(len(t.recent))] = key
 		t.nextChange++
 		for _, h := range t.holders {
@@ -65,6 +62,9 @@ func (t *Table) Invalidate(own fs.SessionID, changes []fs.Change) (p Pending) {
 				delete(h.cached, key)
 				h.enqueue(c)
 				h.invalidated[key] = h.next
+				if !held && c.Parent != 0 {
+					h.unknownName = h.next
+				}
 			}
 			if at := h.invalidated[key]; at > h.confirmed && now.Before(h.leaseEnd) {
 				p.await(h, at)

@@ -36,6 +36,7 @@ type holder struct {
 	openReads   int                 // reads in trackAll; it may cache anything meanwhile
 	leaseEnd    time.Time           // when it stops using its cache, unless it renews
 	delays      delays
+	unknownName uint64 // the position after the last invalidation of a name that was not in cached
 
 	// By writer, the unconfirmed position that its changes wait for.
 	awaitedBy map[fs.SessionID]uint64
@@ -183,6 +184,16 @@ func (t *Table) confirmLocked(h *holder, done uint64) {
 // After a reconnect the dead connection's poll may still be waiting beside the live one, so a
 // response consumes nothing. Only the next confirmation does.
 func (t *Table) Poll(ctx context.Context, id fs.SessionID, done uint64) ([]fs.Change, uint64, error) {
+	return t.poll(ctx, id, done, false)
+}
+
+// PollKnown is like Poll, but tells the session no name that was not tracked for it. The session
+// must start over instead.
+func (t *Table) PollKnown(ctx context.Context, id fs.SessionID, done uint64) ([]fs.Change, uint64, error) {
+	return t.poll(ctx, id, done, true)
+}
+
+func (t *Table) poll(ctx context.Context, id fs.SessionID, done uint64, onlyKnown bool) ([]fs.Change, uint64, error) {
 	if done == 0 {
 		return nil, t.register(id), nil
 	}
@@ -191,6 +202,9 @@ func (t *Table) Poll(ctx context.Context, id fs.SessionID, done uint64) ([]fs.Ch
 	for h := t.holders[id]; h != nil && h.registered && h == t.holders[id] && h.confirmed <= done && done <= h.next; {
 		h.queue = h.queue[done-h.confirmed:]
 		t.confirmLocked(h, done)
+		if onlyKnown && h.unknownName > done {
+			break
+		}
 		if len(h.queue) > 0 {
 			return slices.Clone(h.queue), h.next, nil
 		}

@@ -34,6 +34,14 @@ func (t *Table) DentryKey(dir fs.Ino, name string) uint64 {
 	return maphash.String(t.seed, name) ^ t.InodeKey(dir)
 }
 
+// Key returns the key of what has changed.
+func (t *Table) Key(c fs.Change) uint64 {
+	if c.Parent != 0 {
+		return t.DentryKey(c.Parent, c.Name)
+	}
+	return t.InodeKey(c.Ino)
+}
+
 // position returns the position of the next change.
 func (t *Table) position() uint64 {
 	t.mu.Lock()

@@ -206,23 +206,32 @@ func awaitRelay(ctx context.Context, node fs.ShardStore, size int, ended <-chan 
 	return fs.Errorf("store stripe", fs.KindUnavailable, "", "the node that was to encode it does not respond")
 }
 
-// Relay is the node's side of fs.StripeRelay. It may overwrite the spare capacity of data. If busy
-// is true, a straggler may still be reading the data.
-func (s *Store) Relay(
-	ctx context.Context, st fs.Stripe, owner fs.Owner, data []byte,
-) (missing uint32, busy bool, err error) {
+// admitRelayed counts a stripe that the node holds for another machine, unless there are too many.
+func (s *Store) admitRelayed() (release func(busy bool), err error) {
 	select {
 	case s.relayed <- struct{}{}:
 	default:
-		return 0, false, fs.Errorf("relay stripe", fs.KindUnavailable, "", "this node encodes too many stripes already")
+		return nil, fs.Errorf("relay stripe", fs.KindUnavailable, "", "this node encodes too many stripes already")
 	}
-	defer func() {
+	return func(busy bool) {
 		if busy {
 			s.AfterStragglers(func() { <-s.relayed })
 		} else {
 			<-s.relayed
 		}
-	}()
+	}, nil
+}
+
+// Relay is the node's side of fs.StripeRelay. It may overwrite the spare capacity of data. If busy
+// is true, a straggler may still be reading the data.
+func (s *Store) Relay(
+	ctx context.Context, st fs.Stripe, owner fs.Owner, data []byte,
+) (missing uint32, busy bool, err error) {
+	release, err := s.admitRelayed()
+	if err != nil {
+		return 0, false, err
+	}
+	defer func() { release(busy) }()
 	if len(data) == 0 {
 		return 0, false, nil
 	}

@@ -44,6 +44,7 @@ type Store struct {
 	newID   func(context.Context) (fs.StripeID, error) // nil unless relays are used
 	relays  sync.Map                                   // machine → *relayState
 	uplink  uplink
+	proxied bool          // see UseProxies
 	relayed chan struct{} // a semaphore for the stripes of other writers
 
 	mu struct {

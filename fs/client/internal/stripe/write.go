@@ -32,6 +32,10 @@ const (
 func (s *Store) Write(
 	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte,
 ) (st fs.Stripe, busy bool, err error) {
+	if s.proxied {
+		st, err = s.writeThroughProxy(ctx, data)
+		return st, false, err
+	}
 	if s.newID == nil || len(data) < minRelayed {
 		return s.writeShards(ctx, id, owner, data)
 	}

@@ -191,6 +191,7 @@ func (s *Server) calls() map[string]call {
 	serveOnLeader(r, admin.ShowCall, s.undo.callChanges)
 	serveOnLeader(r, admin.ListVersions, s.undo.versions)
 	serveOnLeader(r, admin.AddTokenWithTerms, s.tokens.tokenNew)
+	serveOnLeader(r, admin.AddTokenForFolder, s.tokens.tokenNew)
 	serveOnLeader(r, admin.Quotas, s.quotas.quota)
 	serveOnLeader(r, admin.AddSecret, s.secrets.secretSet)
 	serveOnLeader(r, admin.ListSecrets, s.secrets.secretList)

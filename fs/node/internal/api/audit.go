@@ -20,6 +20,7 @@ import (
 var changes = map[string]func(request []byte) []any{
 	string(admin.AddToken):          fields(tokenFields),
 	string(admin.AddTokenWithTerms): fields(tokenFields),
+	string(admin.AddTokenForFolder): fields(tokenFields),
 	string(admin.RevokeToken):       fields(tokenFields),
 	wire.Admission: fields(func(q *trust.Request) []any {
 		return when(!q.AskRemoved, "id", q.Member, "name", q.Name)
@@ -89,7 +90,7 @@ var changes = map[string]func(request []byte) []any{
 }
 
 func tokenFields(q *admin.TokenRequest) []any {
-	return []any{"id", q.ID, "role", q.Role, "reusable", q.Reusable, "read_only", q.ReadOnly}
+	return []any{"id", q.ID, "role", q.Role, "reusable", q.Reusable, "read_only", q.ReadOnly, "folder", q.Folder, "user", q.User}
 }
 
 func nodeFields(q *admin.NodeRequest) []any {
@@ -152,7 +153,7 @@ func (s *Server) audit(ctx context.Context, name string, request, response []byt
 	}
 
 	var token admin.Token
-	isToken := name == string(admin.AddToken) || name == string(admin.AddTokenWithTerms)
+	isToken := name == string(admin.AddToken) || name == string(admin.AddTokenWithTerms) || name == string(admin.AddTokenForFolder)
 	if isToken && json.Unmarshal(response, &token) == nil {
 		args = append(args, "id", token.Member.ID) // the line of the admission has it too
 	}

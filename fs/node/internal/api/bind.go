@@ -102,7 +102,9 @@ func (s *Server) Bind(p Parts) {
 		running: p.Functions.Running, sandbox: p.Sandbox, programs: p.Programs,
 		listFunctions: s.forward.toLeader(string(admin.ListFunctions), jsonCall(s.triggers.triggerList)),
 	}
-	s.tokens = tokenHandlers{trust: p.Trust, session: p.Session, upgraded: p.Meta.Upgraded}
+	s.tokens = tokenHandlers{
+		trust: p.Trust, session: p.Session, files: p.Files, users: p.Users, reporter: &s.reporter, upgraded: p.Meta.Upgraded,
+	}
 	s.triggers = triggerHandlers{
 		session: p.Session, files: p.Files, output: p.Output, logs: &s.logs,
 		dispatcher: p.Functions.Dispatcher, deployer: p.Functions.Deployer, clock: p.Clock,

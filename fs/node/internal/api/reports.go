@@ -47,6 +47,8 @@ type report struct {
 	KnowsHistory bool `json:"knows_history,omitempty"`
 	// KnowsRetention is false for a release that keeps history for fixed times.
 	KnowsRetention bool `json:"knows_retention,omitempty"`
+	// KnowsFolderTokens is false for a release that refuses the tokens for one folder.
+	KnowsFolderTokens bool `json:"knows_folder_tokens,omitempty"`
 	// Format is nil if its replica has stopped, or its release has no format 5.
 	Format *admin.Format `json:"format,omitempty"`
 	// Space, History and Offsite are sent only by the leader.
@@ -88,6 +90,7 @@ func (h *reporter) own() report {
 	r.DataDeleted = datadir.Deleted(h.data) || h.meta.Deleted()
 	r.KnowsHistory = true
 	r.KnowsRetention = true
+	r.KnowsFolderTokens = true
 	r.Copies = h.copier.Size()
 	r.CopyFailed = h.copier.Failed()
 	r.Behind = h.copier.Behind()

@@ -5,14 +5,19 @@ import (
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/trust"
+	"github.com/wakefs/wakefs/mount/web/account"
 )
 
 // tokenHandlers serve `wakefs token` and admit machines that present a token.
 type tokenHandlers struct {
 	trust    *trust.Authority
 	session  fs.Meta
+	files    *client.Client
+	users    *account.Store
+	reporter *reporter
 	upgraded func() bool // no node of an older release can serve the metadata
 }
 
@@ -31,6 +36,12 @@ func (h *tokenHandlers) tokenNew(ctx context.Context, q admin.TokenRequest) (adm
 		return admin.Token{}, fs.Errorf("token", fs.KindInvalid, "",
 			"no token was made, because a node of an older release could still serve this file system, and would "+
 				"take it for an ordinary one: upgrade all nodes, and run `wakefs upgrade` first")
+	}
+	if err := q.Check(role); err != nil {
+		return admin.Token{}, fs.E("token", fs.KindInvalid, "", err)
+	}
+	if q.Folder != "" {
+		return h.tokenForFolder(ctx, q)
 	}
 	text, m, err := h.trust.TokenWith(ctx, role, q.Expires, q.Terms)
 	return admin.Token{Text: text, Member: m}, err

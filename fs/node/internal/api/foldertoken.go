@@ -1,0 +1,110 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/s3/accesskey"
+	"github.com/wakefs/wakefs/mount/web/account"
+)
+
+// tokenForFolder makes a token for one folder.
+func (h *tokenHandlers) tokenForFolder(ctx context.Context, q admin.TokenRequest) (admin.Token, error) {
+	dir, err := h.findFolder(ctx, &q)
+	if err != nil {
+		return admin.Token{}, err
+	}
+	user, err := h.findUser(ctx, &q, &dir)
+	if err != nil {
+		return admin.Token{}, err
+	}
+	list, err := acl.Read(ctx, h.session, &dir, acl.Access)
+	if err != nil {
+		return admin.Token{}, err
+	}
+	err = h.reporter.checkReleases(ctx, h.session, "token", "runs a release that would refuse this token; upgrade it first",
+		func(r *report) bool { return r.KnowsFolderTokens })
+	if err != nil {
+		return admin.Token{}, err
+	}
+
+	var t admin.Token
+	const writeAndSearch = 3
+	if !q.ReadOnly && !list.Permits(&dir, &user, writeAndSearch) {
+		t.Warning = fmt.Sprintf("User %d may not create files in %s. To allow it, run chown %[1]d on that folder, in a mount.",
+			user.UID, q.Folder)
+	}
+	t.Text, t.Member, err = h.trust.TokenForFolder(ctx, q.Expires, q.Terms, dir.Ino, user)
+	return t, err
+}
+
+// findFolder returns the folder of a request, and replaces its path by one without symbolic links.
+func (h *tokenHandlers) findFolder(ctx context.Context, q *admin.TokenRequest) (fs.Attr, error) {
+	refuse := func(kind fs.Kind, why string) (fs.Attr, error) {
+		return fs.Attr{}, fs.Errorf("token", kind, q.Folder, "%s", why)
+	}
+	dir, err := h.files.Resolve(ctx, path.Clean("/"+q.Folder), true)
+	switch {
+	case fs.KindOf(err) == fs.KindNotFound:
+		return refuse(fs.KindNotFound, "create the folder first, and give its path without the mount point")
+	case err != nil:
+		return dir, err
+	case !dir.IsDir() || dir.Ino.IsPast():
+		return refuse(fs.KindInvalid, "a token needs a folder that is not in /"+fs.PastName)
+	case dir.Ino == fs.RootIno:
+		return refuse(fs.KindInvalid, "for the whole file system, make a token without a folder")
+	}
+	if q.Folder, err = h.session.Path(ctx, dir.Ino); err != nil {
+		return dir, err
+	}
+
+	scripts := fs.ScriptDir // which may be a symbolic link
+	a, err := h.files.Resolve(ctx, scripts, true)
+	if err == nil {
+		scripts, err = h.session.Path(ctx, a.Ino)
+	}
+	if err != nil && fs.KindOf(err) != fs.KindNotFound {
+		return dir, err
+	}
+	if strings.HasPrefix(q.Folder+"/", scripts+"/") || strings.HasPrefix(scripts, q.Folder+"/") {
+		return refuse(fs.KindInvalid, "a machine that can save functions can reach other folders; choose another folder")
+	}
+	return dir, nil
+}
+
+// findUser returns the user of a request, or else the owner of its folder.
+func (h *tokenHandlers) findUser(ctx context.Context, q *admin.TokenRequest, dir *fs.Attr) (fs.Cred, error) {
+	who := q.User
+	if who == "" {
+		who = strconv.FormatUint(uint64(dir.UID), 10)
+	}
+	accounts, err := h.users.Current(ctx)
+	if err != nil {
+		return fs.Cred{}, err
+	}
+
+	uid, gids, err := accesskey.ParseIdentity(who)
+	for _, u := range accounts.Users {
+		isNamed, isOwner := err != nil && u.Name == account.Fold(who), q.User == "" && u.UID == dir.UID
+		if isNamed || isOwner {
+			uid, gids, err = u.UID, u.GIDs, nil
+		}
+	}
+	switch {
+	case err != nil:
+		return fs.Cred{}, fs.Errorf("token", fs.KindInvalid, "", "user %s: %w; need USER or UID[:GID[:GID…]]", who, err)
+	case uid == 0 && q.User == "":
+		return fs.Cred{}, fs.Errorf("token", fs.KindInvalid, q.Folder,
+			"the folder belongs to root, as whom the machine cannot act; give it to a user with chown, or name a user")
+	case uid == 0:
+		return fs.Cred{}, fs.Errorf("token", fs.KindInvalid, "",
+			"the machine cannot act as root, whose symbolic links lead functions out of the folder; name another user")
+	}
+	return fs.Cred{UID: uid, GID: gids[0], Groups: gids[1:]}, nil
+}

@@ -1,0 +1,197 @@
+package confine
+
+import (
+	"context"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/state"
+)
+
+var errOutside = fs.E("read", fs.KindNotFound, "", nil)
+
+// needInside returns KindNotFound unless an inode is inside.
+func (s *Session) needInside(r kv.Reader, ino fs.Ino) error {
+	inside, err := state.Inside(r, s.scope.Folder, ino)
+	if err == nil && !inside {
+		return errOutside
+	}
+	return err
+}
+
+// An ancestor is a directory above the folder. It shows the next name on the way, and nothing of
+// its own. So paths are the same on all machines, and no inode number is translated.
+type ancestor struct {
+	attr    fs.Attr
+	entries []fs.Dirent // one, or none if the folder has been removed
+	leased  []fs.Change // all that these depend on
+}
+
+// locate returns nil for an inode that is inside, and KindNotFound if it is no ancestor either.
+func (s *Session) locate(r kv.Reader, ino fs.Ino) (*ancestor, error) {
+	if inside, err := state.Inside(r, s.scope.Folder, ino); err != nil || inside {
+		return nil, err
+	}
+	way, err := state.WayTo(r, s.scope.Folder)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(way, func(turn state.Turn) bool { return turn.Dir == ino })
+	if i < 0 && ino != fs.RootIno {
+		return nil, errOutside
+	}
+
+	a := &ancestor{attr: madeUp(ino, fs.RootIno), leased: []fs.Change{{Ino: s.scope.Folder}}}
+	for _, turn := range way {
+		a.leased = append(a.leased, fs.Change{Parent: turn.Dir, Name: turn.Name})
+	}
+	if i < 0 {
+		return a, nil
+	}
+	if i > 0 {
+		a.attr.Parent = way[i-1].Dir
+	}
+	next := fs.Dirent{Name: way[i].Name, Attr: madeUp(way[i].To, ino)}
+	if way[i].To == s.scope.Folder {
+		next.Attr, err = state.GetAttr(r, s.scope.Folder)
+	}
+	a.entries = []fs.Dirent{next}
+	return a, err
+}
+
+// madeUp returns the attributes of an ancestor, which all may enter.
+func madeUp(ino, parent fs.Ino) fs.Attr {
+	return fs.Attr{Ino: ino, Parent: parent, Mode: fs.ModeDir | 0o555, Nlink: 3, Size: 4096, Version: 1, DataVersion: 1}
+}
+
+func (a *ancestor) list(after string, limit int) []fs.Dirent {
+	if len(a.entries) == 0 || a.entries[0].Name <= after || limit <= 0 {
+		return nil
+	}
+	return a.entries
+}
+
+// read calls f for an inode that is inside or, with its description, for an ancestor.
+func read[T any](ctx context.Context, s *Session, ino fs.Ino, f func(kv.Reader, *ancestor) (T, error)) (out T, err error) {
+	err = s.host.Read(ctx, func(r kv.Reader) error {
+		above, err := s.locate(r, ino)
+		if err == nil {
+			out, err = f(r, above)
+		}
+		return err
+	})
+	return out, err
+}
+
+// readCached is like read, for a result that the session may cache. leased returns what that
+// depends on if the inode is inside.
+func readCached[T any](
+	ctx context.Context, s *Session, ino fs.Ino, f func(kv.Reader, *ancestor) (T, error), leased func(T) []fs.Change,
+) (out T, err error) {
+	err = s.host.ReadCached(ctx, func(r kv.Reader) ([]fs.Change, error) {
+		above, err := s.locate(r, ino)
+		if err != nil {
+			return nil, err
+		}
+		out, err = f(r, above)
+		if above != nil {
+			return above.leased, err
+		}
+		return leased(out), err
+	})
+	return out, err
+}
+
+// Lookup implements fs.Meta.
+func (s *Session) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
+	return readCached(ctx, s, dir, func(r kv.Reader, above *ancestor) (fs.Attr, error) {
+		switch {
+		case above == nil:
+			return state.Lookup(r, dir, name)
+		case len(above.entries) > 0 && above.entries[0].Name == name:
+			return above.entries[0].Attr, nil
+		}
+		return fs.Attr{}, fs.E("lookup", fs.KindNotFound, name, nil)
+	}, func(a fs.Attr) []fs.Change { return []fs.Change{{Parent: dir, Name: name}, {Ino: a.Ino}} })
+}
+
+// GetAttr implements fs.Meta.
+func (s *Session) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
+	return readCached(ctx, s, ino, func(r kv.Reader, above *ancestor) (fs.Attr, error) {
+		if above != nil {
+			return above.attr, nil
+		}
+		return state.GetAttr(r, ino)
+	}, func(fs.Attr) []fs.Change { return []fs.Change{{Ino: ino}} })
+}
+
+// ReadDir implements fs.Meta.
+func (s *Session) ReadDir(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
+	return readCached(ctx, s, dir, func(r kv.Reader, above *ancestor) ([]fs.Dirent, error) {
+		if above != nil {
+			return above.list(after, limit), nil
+		}
+		return state.ReadDir(r, dir, after, limit)
+	}, func(list []fs.Dirent) []fs.Change {
+		leased := []fs.Change{{Ino: dir}}
+		for i := range list {
+			leased = append(leased, fs.Change{Parent: dir, Name: list[i].Name}, fs.Change{Ino: list[i].Attr.Ino})
+		}
+		return leased
+	})
+}
+
+// Names implements fs.Meta.
+func (s *Session) Names(ctx context.Context, dir fs.Ino, after string, limit int) ([]fs.Dirent, error) {
+	return read(ctx, s, dir, func(r kv.Reader, above *ancestor) ([]fs.Dirent, error) {
+		if above != nil {
+			return above.list(after, limit), nil
+		}
+		return state.Names(r, dir, after, limit)
+	})
+}
+
+// Readlink implements fs.Meta.
+func (s *Session) Readlink(ctx context.Context, ino fs.Ino) (string, error) {
+	return read(ctx, s, ino, func(r kv.Reader, _ *ancestor) (string, error) { return state.Readlink(r, ino) })
+}
+
+// GetXattr implements fs.Meta. The quotas of an ancestor limit the folder too.
+func (s *Session) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte, error) {
+	return read(ctx, s, ino, func(r kv.Reader, above *ancestor) ([]byte, error) {
+		if above != nil && name != fs.QuotaXattr {
+			return nil, fs.E("getxattr", fs.KindNoAttr, name, nil)
+		}
+		return state.GetXattr(r, ino, name)
+	})
+}
+
+// ListXattr implements fs.Meta.
+func (s *Session) ListXattr(ctx context.Context, ino fs.Ino) ([]string, error) {
+	return read(ctx, s, ino, func(r kv.Reader, above *ancestor) ([]string, error) {
+		if above != nil {
+			return nil, nil
+		}
+		return state.ListXattr(r, ino)
+	})
+}
+
+// Extents implements fs.Meta.
+func (s *Session) Extents(ctx context.Context, ino fs.Ino, off, length int64) (a fs.Attr, list []fs.Extent, err error) {
+	err = s.host.Read(ctx, func(r kv.Reader) error {
+		err := s.needInside(r, ino)
+		if err == nil {
+			a, list, err = state.Extents(r, ino, off, length)
+		}
+		return err
+	})
+	return a, list, err
+}
+
+// Path implements fs.Meta.
+func (s *Session) Path(ctx context.Context, ino fs.Ino) (string, error) {
+	return read(ctx, s, ino, func(r kv.Reader, _ *ancestor) (string, error) {
+		return state.PathInside(r, s.scope.Folder, ino)
+	})
+}

@@ -1,0 +1,204 @@
+// Package confine is the metadata service as a machine with an fs.Scope sees it. Whatever that
+// machine sends, it reads nothing outside its folder, and changes only what is inside, as its user
+// could.
+//
+// The rule, request by request:
+//
+//	a read of an inode   It is inside, in the same view as the read, or else KindNotFound.
+//	                     A directory above the folder has made-up attributes, and one entry.
+//	Path                 It passes over the hard links outside.
+//	Propose              The Tx gets the user, the node's time, Check and Within. Its errors have
+//	                     no details. meta/state/confined.go has the rules of Within.
+//	a lock               The file is inside. Giving one up is always allowed.
+//	Changes              It has inode numbers, and no names.
+//	Recalls              It has only the names that the session has read or made.
+//	KeepAlive            The orphans outside are released for the session.
+//	Status               It has no sessions and no counters.
+//	StatFS, ClusterMap   They are as for any mount.
+//	all others           They are refused.
+//
+// meta/state/within.go says what is inside. File data does not pass through this package; see
+// fs.StripeProxy. A Session has no state of its own, and no locks.
+package confine
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/state"
+)
+
+// Host is the session without any limits. Its Recalls has only names that were leased to it.
+type Host interface {
+	fs.Meta
+	fs.Delegator
+	// Read calls f, perhaps several times, with the session's view.
+	Read(ctx context.Context, f func(kv.Reader) error) error
+	// ReadCached is like Read, and leases the inodes and names that f returns, even with an error.
+	ReadCached(ctx context.Context, f func(kv.Reader) (leased []fs.Change, err error)) error
+}
+
+// Session implements fs.Meta and fs.Delegator. It must not embed its Host, so that a new method
+// does not compile until it has a rule.
+type Session struct {
+	refused
+	host  Host
+	scope *fs.Scope
+}
+
+var _ fs.Delegator = (*Session)(nil)
+
+// New returns a session that is confined to a scope.
+func New(host Host, scope *fs.Scope) *Session { return &Session{host: host, scope: scope} }
+
+// Session implements fs.Meta.
+func (s *Session) Session() fs.SessionID { return s.host.Session() }
+
+// Sync implements fs.Meta.
+func (s *Session) Sync(ctx context.Context) error { return s.host.Sync(ctx) }
+
+// Lease implements fs.Meta.
+func (s *Session) Lease(ctx context.Context) (uint64, error) { return s.host.Lease(ctx) }
+
+// Close implements fs.Meta.
+func (s *Session) Close(ctx context.Context) error { return s.host.Close(ctx) }
+
+// StatFS implements fs.Meta.
+func (s *Session) StatFS(ctx context.Context) (fs.StatFS, error) { return s.host.StatFS(ctx) }
+
+// ClusterMap implements fs.Meta.
+func (s *Session) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
+	return s.host.ClusterMap(ctx)
+}
+
+// Status implements fs.Meta.
+func (s *Session) Status(ctx context.Context) (fs.MetaStatus, error) {
+	st, err := s.host.Status(ctx)
+	return fs.MetaStatus{Node: st.Node, Leader: st.Leader, Term: st.Term, System: st.System, Generation: st.Generation}, err
+}
+
+// Propose implements fs.Meta. A field that is added to fs.Tx is dropped until it is listed here.
+func (s *Session) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+	confined := &fs.Tx{
+		Session: tx.Session, Seq: tx.Seq, Pre: tx.Pre, Ops: tx.Ops, Use: tx.Use, Locked: tx.Locked, NoWait: tx.NoWait,
+		Cred: s.scope.User, Check: true, Within: s.scope.Folder,
+	}
+	confined.Cred.Process = tx.Cred.Process
+	res, err := s.host.Propose(ctx, confined, wait)
+	return res, withoutDetails(err)
+}
+
+// withoutDetails strips the error of a Tx, which may name a snapshot, or the folder of a quota that
+// limits another hard link.
+func withoutDetails(err error) error {
+	if err == nil || fs.KindOf(err) == fs.KindNotLeader { // it has the leader's address
+		return err
+	}
+	op := "propose"
+	if e, ok := errors.AsType[*fs.Error](err); ok {
+		op = e.Op
+	}
+	return fs.E(op, fs.KindOf(err), "", nil)
+}
+
+// NamesAreInside reports whether all directories in which a Tx makes names are inside. A lease on
+// any other name would tell the session when a file of that name comes or goes.
+func NamesAreInside(r kv.Reader, tx *fs.Tx) (bool, error) {
+	dirs := map[fs.Ino]bool{}
+	for _, op := range tx.Ops {
+		switch op := op.(type) {
+		case *fs.Create:
+			dirs[op.Parent] = true
+		case *fs.Link:
+			dirs[op.Parent] = true
+		case *fs.Rename:
+			dirs[op.Parent], dirs[op.NewParent] = true, true
+		}
+	}
+	for dir := range dirs {
+		if inside, err := state.Inside(r, tx.Within, dir); err != nil || !inside {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// KeepAlive implements fs.Meta.
+func (s *Session) KeepAlive(ctx context.Context, released []fs.Orphan) (asked []fs.Orphan, err error) {
+	const maxRounds = 64
+	for range maxRounds {
+		offered, err := s.host.KeepAlive(ctx, released)
+		if err != nil || len(offered) == 0 {
+			return asked, err
+		}
+
+		var own []fs.Orphan
+		err = s.host.Read(ctx, func(r kv.Reader) error {
+			own, released = nil, nil
+			for _, o := range offered {
+				inside, err := state.Inside(r, s.scope.Folder, o.Ino)
+				switch {
+				case err != nil:
+					return err
+				case inside:
+					own = append(own, o)
+				default:
+					released = append(released, o)
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+		asked = append(asked, own...)
+		if len(released) == 0 {
+			break
+		}
+	}
+	return asked, nil
+}
+
+// Changes implements fs.Meta. A mount with a lease needs no names from it.
+func (s *Session) Changes(ctx context.Context, after uint64) ([]fs.Change, uint64, error) {
+	changes, next, err := s.host.Changes(ctx, after)
+	return slices.DeleteFunc(changes, func(c fs.Change) bool { return c.Parent != 0 }), next, err
+}
+
+// Recalls implements fs.Meta. The session starts over when the way to its folder changes, or a
+// directory leaves, since all that it has cached below is then wrong.
+func (s *Session) Recalls(ctx context.Context, done uint64) ([]fs.Change, uint64, error) {
+	changes, next, err := s.host.Recalls(ctx, done)
+	if err != nil || next == 0 || len(changes) == 0 {
+		return changes, next, err
+	}
+
+	moved := false
+	err = s.host.Read(ctx, func(r kv.Reader) (err error) {
+		moved = false
+		for i := 0; i < len(changes) && !moved && err == nil; i++ {
+			moved, err = s.isOfDirectoryOutside(r, changes[i])
+		}
+		return err
+	})
+	if err != nil || moved {
+		return []fs.Change{{}}, 0, err
+	}
+	return changes, next, nil
+}
+
+func (s *Session) isOfDirectoryOutside(r kv.Reader, c fs.Change) (bool, error) {
+	ino := max(c.Ino, c.Parent) // one is 0
+	a, err := state.GetAttr(r, ino)
+	if fs.KindOf(err) == fs.KindNotFound {
+		return false, nil
+	}
+	if err != nil || !a.IsDir() {
+		return false, err
+	}
+	inside, err := state.Inside(r, s.scope.Folder, ino)
+	return !inside, err
+}

@@ -1,0 +1,170 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// This file has the rules for a Tx with fs.Tx.Within. No earlier release has them, so such a Tx is
+// always logged as its changes.
+
+// namedInodes returns the existing inodes that an operation names. It returns false for all
+// operations that have no rule here.
+func namedInodes(op fs.Op) (inodes []fs.Ino, allowed bool) {
+	switch op := op.(type) {
+	case *fs.Create:
+		return []fs.Ino{op.Parent}, true
+	case *fs.Link:
+		return []fs.Ino{op.Parent, op.Ino}, true
+	case *fs.Unlink:
+		return []fs.Ino{op.Parent}, true
+	case *fs.Rename:
+		return []fs.Ino{op.Parent, op.NewParent}, true
+	case *fs.SetAttr:
+		return []fs.Ino{op.Ino}, true
+	case *fs.SetXattr:
+		return []fs.Ino{op.Ino}, true
+	case *fs.Commit:
+		return []fs.Ino{op.Ino}, true
+	case *fs.Punch:
+		return []fs.Ino{op.Ino}, true
+	case *fs.Clone:
+		return []fs.Ino{op.Dst, op.Src}, true
+	case *fs.Alloc:
+		return nil, true
+	}
+	return nil, false
+}
+
+// isOutside reports whether the Tx must not know of an inode.
+func (t *txn) isOutside(ino fs.Ino) (bool, error) {
+	if t.tx.Within == 0 {
+		return false, nil
+	}
+	inside, err := isInside(t.v, t.inode, t.tx.Within, ino)
+	return !inside, err
+}
+
+// checkWithin checks an operation just before it is applied.
+func (t *txn) checkWithin(op fs.Op) error {
+	if t.tx.Within == 0 {
+		return nil
+	}
+	inodes, allowed := namedInodes(op)
+	if !allowed {
+		return fs.KindPermission
+	}
+	for _, ino := range inodes {
+		if outside, err := t.isOutside(ino); err != nil || outside {
+			return orElse(err, t.refusalFor(ino))
+		}
+	}
+	return nil
+}
+
+// refusalFor returns the error for an inode outside. Only the directories on the way are known to
+// exist.
+func (t *txn) refusalFor(ino fs.Ino) error {
+	way, err := turnsTo(t.inode, t.tx.Within)
+	if ino == fs.RootIno || slices.ContainsFunc(way, func(turn Turn) bool { return turn.Dir == ino }) {
+		return fs.KindAccess
+	}
+	return orElse(err, fs.KindNotFound)
+}
+
+// closeOutside applies a Tx that only closes a file that has been moved out, and reports whether
+// this is one. The file's arrival would otherwise wait until the session ends.
+func (t *txn) closeOutside() (bool, error) {
+	if t.tx.Within == 0 || len(t.tx.Ops) != 1 {
+		return false, nil
+	}
+	op, ok := t.tx.Ops[0].(*fs.Commit)
+	if !ok || len(op.Extents) > 0 || op.MinSize > 0 {
+		return false, nil
+	}
+	closes := t.tx.Use == fs.UseNone || t.tx.Use == fs.UseClosing || op.Held && op.Close
+	if outside, err := t.isOutside(op.Ino); err != nil || !outside || !closes {
+		return false, err
+	}
+
+	if err := t.putOpener(keyOpeners(op.Ino), opener{session: t.tx.Session, use: fs.UseNone}); err != nil {
+		return true, err
+	}
+	if held, err := exists(t.v, keyHeld(nil, t.tx.Session, op.Ino)); err != nil || !held {
+		return true, err
+	}
+	n, err := t.file(op.Ino)
+	if err != nil {
+		return true, err
+	}
+	return true, t.hold(n, true)
+}
+
+// ownsWithin reports whether the owner of a file may read and write it whatever its mode, as with
+// NFS. The mount's kernel has checked the open, and git fills files that have mode 0444.
+func (t *txn) ownsWithin(n *inode) bool {
+	return t.tx.Within != 0 && n.IsRegular() && n.UID == t.tx.Cred.UID
+}
+
+// onlyKeepsOpen reports whether the Tx only records that a file is read, or no longer used.
+func (t *txn) onlyKeepsOpen() bool {
+	return t.tx.Within != 0 && t.tx.OnlyRecordsUse() && (t.tx.Use == fs.UseRead || t.tx.Use == fs.UseNone)
+}
+
+// A confined session may give a new inode only a number that it has allocated, and only once. Any
+// other number may be one that another mount is about to use, or that history knows.
+
+const (
+	// maxConfinedAlloc limits an Alloc, so that the numbers cannot be used up.
+	maxConfinedAlloc = 4096
+	// keptAllocs is for how many of its Allocs a session's numbers stay valid.
+	keptAllocs = 8
+)
+
+// inoRange is the numbers from first up to end, which is not among them.
+type inoRange struct {
+	first, end fs.Ino
+	age        uint32 // the session's Allocs since
+}
+
+// reserveNumbers gives the session the numbers of an Alloc that is about to be applied.
+func (t *txn) reserveNumbers(op *fs.Alloc) error {
+	if op.Inos > maxConfinedAlloc || op.Stripes > maxConfinedAlloc || len(t.tx.Ops) > 1 {
+		return invalid("an allocation needs a Tx of its own, and is limited to %d numbers", maxConfinedAlloc)
+	}
+	return t.changeUnused(func(list []inoRange) ([]inoRange, error) {
+		for i := range list {
+			list[i].age++
+		}
+		return append(list, inoRange{t.c.NextIno, t.c.NextIno + fs.Ino(op.Inos), 0}), nil
+	})
+}
+
+// useNumber takes the number of a new inode from the session.
+func (t *txn) useNumber(ino fs.Ino) error {
+	return t.changeUnused(func(list []inoRange) ([]inoRange, error) {
+		i := slices.IndexFunc(list, func(r inoRange) bool { return r.first <= ino && ino < r.end })
+		if i < 0 {
+			return nil, invalid("inode number %d is not an unused one of this session", ino)
+		}
+		r := list[i]
+		return slices.Replace(list, i, i+1, inoRange{r.first, ino, r.age}, inoRange{ino + 1, r.end, r.age}), nil
+	})
+}
+
+func (t *txn) changeUnused(change func([]inoRange) ([]inoRange, error)) error {
+	var s session
+	key := key1(nil, tagSession, t.tx.Session)
+	if found, err := load(t.v, key, s.decode); err != nil || !found {
+		return orElse(err, fs.KindStale)
+	}
+	list, err := change(s.Unused)
+	if err != nil {
+		return err
+	}
+
+	s.Unused = slices.DeleteFunc(list, func(r inoRange) bool { return r.first == r.end || r.age >= keptAllocs })
+	t.v.Set(key, s.append(nil))
+	return nil
+}
