@@ -1,12 +1,15 @@
 package web
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/s3/accesskey"
 )
 
 type clusterData struct {
@@ -85,16 +88,35 @@ func addMachine(r *request) (reply, error) {
 		return nil, invalid("no other machine can reach this node; start it with `wakefs up --listen 0.0.0.0:7400` first")
 	}
 	q := admin.TokenRequest{Role: r.field("role"), Expires: 24 * time.Hour}
-	t, err := call(r, admin.AddToken, q)
+	command := []string{"token", "add", "--role", cmp.Or(q.Role, "mount")}
+	if r.PostForm.Has("folder") {
+		q.Folder, q.User = r.field("folder"), strings.TrimSpace(r.field("user"))
+		if q.Folder == "" {
+			return nil, invalid("name the machine's folder, such as /inbox/lab")
+		}
+		command = []string{"token", "add", "--folder", q.Folder}
+	}
+	if q.User != "" {
+		command = append(command, "--user", q.User)
+	}
+	if a := r.user.directory().Named(q.User); a != nil { // before a user of the node with that name
+		q.User = accesskey.FormatIdentity(a.UID, a.GIDs)
+	}
+
+	t, err := call(r, q.Method(), q)
 	line := admin.CommandLine("mount", st.Nodes[i].Addr, "/mnt/wakefs", "--token", t.Text)
 	if q.Role == "node" {
 		line = admin.CommandLine("up", "--data", "/srv/wakefs", "--mount", "/mnt/wakefs", "--listen", "0.0.0.0:7400",
 			"--join", st.Nodes[i].Addr, "--token", t.Text)
 	}
-	return report("Add a machine", outcome{
-		Text: []string{"Run this on the new machine within 24 hours. The token admits one machine, and is not shown again."},
-		Copy: line, Command: admin.CommandLine("token", "add", "--role", t.Member.Role), Back: "/cluster",
-	}), err
+	text := []string{"Run this on the new machine within 24 hours. The token admits one machine, and is not shown again."}
+	if q.Folder != "" {
+		text = append(text, "It reaches only "+t.Member.Folder+", as "+r.user.UserName(t.Member.UID)+".")
+	}
+	if t.Warning != "" {
+		text = append(text, t.Warning)
+	}
+	return report("Add a machine", outcome{Text: text, Copy: line, Command: admin.CommandLine(command...), Back: "/cluster"}), err
 }
 
 func drain(r *request) (reply, error) {

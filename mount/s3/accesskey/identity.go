@@ -8,6 +8,15 @@ import (
 	"strings"
 )
 
+// FormatIdentity returns UID:GID[:GID…].
+func FormatIdentity(uid uint32, gids []uint32) string {
+	s := fmt.Sprint(uid)
+	for _, gid := range gids {
+		s += fmt.Sprint(":", gid)
+	}
+	return s
+}
+
 // ParseIdentity parses a user's name, or UID[:GID[:GID…]]. Without groups, a user gets those that
 // this machine knows for it, or else the group with its own number.
 func ParseIdentity(s string) (uid uint32, gids []uint32, err error) {

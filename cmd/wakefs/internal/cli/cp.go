@@ -131,6 +131,9 @@ func (c *copyJob) run(ctx context.Context, cfg node.AttachConfig, sources []stri
 	for _, g := range groups {
 		c.Cred.Groups = append(c.Cred.Groups, uint32(g))
 	}
+	if uid, confined := a.User(); confined && into { // the nodes apply that user's groups
+		c.Cred = fs.Cred{UID: uid, GID: uid}
+	}
 	began := time.Now()
 	stop := c.progress(began)
 	if into {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/trust"
+	"github.com/wakefs/wakefs/mount/s3/accesskey"
 )
 
 func newToken() *cobra.Command {
@@ -35,9 +36,12 @@ func newTokenAdd() *cobra.Command {
 		Short: "Print a new token that lets another machine mount or join",
 		Long: `Print a token that lets another machine mount the file system or, with --role node, join the
 cluster. It can be used before it expires, and only once unless it is --reusable. A machine then
-stays admitted until the token is removed. Its UIDs are trusted as they are, including root.
-A node is trusted with everything.`,
-		Example: `  wakefs token add             # on a node, which runs with --listen 0.0.0.0:7400
+stays admitted until the token is removed.
+
+With --folder, the machine reads nothing outside that folder, and changes only what is inside, as
+one user could. The nodes enforce that. Any other mount reaches all files, and its UIDs are trusted
+as they are, including root. A node is trusted with everything.`,
+		Example: `  wakefs token add --folder /inbox/lab --user lab    # on a node, which runs with --listen 0.0.0.0:7400
   wakefs mount box:7400 /mnt/wakefs --token wakefs1.…    # on the other machine
   wakefs token add --reusable --read-only
   wakefs token add --role node
@@ -57,13 +61,23 @@ A node is trusted with everything.`,
 			if q.Reusable && !cmd.Flags().Changed("expires") {
 				q.Expires = 0
 			}
-			method := admin.AddToken
-			if q.Terms != (trust.Terms{}) {
-				method = admin.AddTokenWithTerms
+			if cmd.Flags().Changed("folder") && q.Folder == "" { // as from a variable that is not set
+				return usagef("--folder is empty: need a path such as /inbox/lab")
 			}
-			t, err := call(cmd.Context(), method, q)
+			if q.User != "" {
+				uid, gids, err := parseIdentity(cmd.Context(), q.User)
+				if err != nil {
+					return usagef("--user %s: %w; need USER or UID[:GID[:GID…]]", q.User, err)
+				}
+				q.User = accesskey.FormatIdentity(uid, gids)
+			}
+
+			t, err := call(cmd.Context(), q.Method(), q)
 			if err != nil {
 				return err
+			}
+			if t.Warning != "" {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", t.Warning)
 			}
 			if asJSON {
 				return printJSON(cmd.OutOrStdout(), t)
@@ -74,9 +88,12 @@ A node is trusted with everything.`,
 	}
 	cmd.Flags().DurationVar(&q.Expires, "expires", q.Expires, "how long the token can be used")
 	cmd.Flags().StringVar(&q.Role, "role", "mount", "the machine's role: mount, or node to store data (wakefs up --join)")
+	cmd.Flags().StringVar(&q.Folder, "folder", "", "confine the machine to this folder of the file system, such as /inbox/lab")
+	cmd.Flags().StringVar(&q.User, "user", "",
+		"with --folder, the user that it acts as: a name, or UID[:GID[:GID…]] (default: the folder's owner)")
 	cmd.Flags().BoolVar(&q.Reusable, "reusable", false,
 		"let any number of machines mount with the token; it expires only if --expires is given")
-	cmd.Flags().BoolVar(&q.ReadOnly, "read-only", false, "let the machine read all files, and change none")
+	cmd.Flags().BoolVar(&q.ReadOnly, "read-only", false, "let the machine change no file")
 	cmd.Flags().BoolVar(&q.Quotas, "quotas", false, "let the machine also set quotas, as the Kubernetes driver does")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
@@ -111,6 +128,9 @@ func printTokens(out io.Writer, list []trust.Member) error {
 	}
 	for _, m := range list {
 		used := tokenUse(&m, admitted[m.ID])
+		if m.Folder != "" {
+			used += fmt.Sprintf("; only %s, as uid %d", m.Folder, m.UID)
+		}
 		if m.ReadOnly {
 			used += "; read-only"
 		}
