@@ -14,6 +14,9 @@ type Scope struct {
 	User   Cred // not root
 }
 
+// MaxScopedAlloc limits the numbers in an Alloc of such a machine, so that it cannot use them up.
+const MaxScopedAlloc = 4096
+
 // maxScopedName limits the part of a session's name that such a machine chooses, in bytes.
 const maxScopedName = 1024
 

@@ -144,7 +144,7 @@ func (s *metaSession) close(ctx context.Context) error {
 
 // allocBlock is how many inode numbers and stripe IDs a session reserves at once. Unused ones are
 // never reused.
-const allocBlock = 4096
+const allocBlock = fs.MaxScopedAlloc
 
 // idPool hands out the IDs that the session has reserved. It reserves the next block when half a
 // block is left, so that callers rarely wait.

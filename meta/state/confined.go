@@ -115,12 +115,8 @@ func (t *txn) onlyKeepsOpen() bool {
 // A confined session may give a new inode only a number that it has allocated, and only once. Any
 // other number may be one that another mount is about to use, or that history knows.
 
-const (
-	// maxConfinedAlloc limits an Alloc, so that the numbers cannot be used up.
-	maxConfinedAlloc = 4096
-	// keptAllocs is for how many of its Allocs a session's numbers stay valid.
-	keptAllocs = 8
-)
+// keptAllocs is for how many of its Allocs a session's numbers stay valid.
+const keptAllocs = 8
 
 // inoRange is the numbers from first up to end, which is not among them.
 type inoRange struct {
@@ -130,8 +126,8 @@ type inoRange struct {
 
 // reserveNumbers gives the session the numbers of an Alloc that is about to be applied.
 func (t *txn) reserveNumbers(op *fs.Alloc) error {
-	if op.Inos > maxConfinedAlloc || op.Stripes > maxConfinedAlloc || len(t.tx.Ops) > 1 {
-		return invalid("an allocation needs a Tx of its own, and is limited to %d numbers", maxConfinedAlloc)
+	if op.Inos > fs.MaxScopedAlloc || op.Stripes > fs.MaxScopedAlloc || len(t.tx.Ops) > 1 {
+		return invalid("an allocation needs a Tx of its own, and is limited to %d numbers", fs.MaxScopedAlloc)
 	}
 	return t.changeUnused(func(list []inoRange) ([]inoRange, error) {
 		for i := range list {

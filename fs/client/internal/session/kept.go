@@ -174,7 +174,7 @@ func (k *keptSession) KeepAlive(ctx context.Context, released []fs.Orphan) ([]fs
 }
 
 // allocBlock is how many inode numbers and stripe IDs are reserved at once.
-const allocBlock = 1 << 16
+const allocBlock = fs.MaxScopedAlloc
 
 // Alloc implements fs.Meta.
 func (k *keptSession) Alloc(ctx context.Context) (fs.Ino, fs.StripeID, error) {
