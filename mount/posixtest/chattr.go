@@ -17,6 +17,9 @@ const (
 // removed.
 func (c *env) chattr(path string, flag int) {
 	c.Helper()
+	if flag&(immutable|appendOnly) != 0 {
+		c.needsRoot()
+	}
 	set := func(flag int) error {
 		fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 		if err != nil {

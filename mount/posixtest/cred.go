@@ -21,6 +21,14 @@ var (
 	bob       = cred{uid: 20002, gid: 20002}
 )
 
+// needsRoot ends the case, which has passed so far, if the file system knows only one user.
+func (c *env) needsRoot() {
+	c.Helper()
+	if c.opts.OneUser {
+		c.Skip("the rest needs root or other users")
+	}
+}
+
 // as runs f as another user, in the directory of the case. f must use relative names, because that
 // user may not be able to reach the directory from the root. It has its own umask of 022.
 //
@@ -29,6 +37,7 @@ var (
 // the kernel checks the same things.
 func (c *env) as(who cred, f func() error) error {
 	c.Helper()
+	c.needsRoot()
 	var become, result error
 	done := make(chan struct{})
 	go func() {
@@ -75,5 +84,6 @@ func (who cred) assume(dir string) error {
 // give makes who the owner of path.
 func (c *env) give(path string, who cred) {
 	c.Helper()
+	c.needsRoot()
 	c.ok(unix.Lchown(path, int(who.uid), int(who.gid)))
 }

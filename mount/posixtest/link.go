@@ -277,6 +277,7 @@ var mknodCases = []testCase{
 		want(c, "mode", c.stat(c.p("s")).Mode, unix.S_IFSOCK|0o640)
 	}},
 	{"a device keeps its numbers", func(c *env) {
+		c.needsRoot()
 		c.ok(unix.Mknod(c.p("null"), unix.S_IFCHR|0o666&^0o022, int(unix.Mkdev(1, 3))))
 		st := c.stat(c.p("null"))
 		want(c, "mode", st.Mode, unix.S_IFCHR|0o644)

@@ -18,6 +18,7 @@ var openCases = []testCase{
 		want(c, "mode", st.Mode, unix.S_IFREG|0o640)
 		want(c, "size", st.Size, 0)
 		want(c, "nlink", uint64(st.Nlink), 1)
+		c.needsRoot()
 		want(c, "owner", st.Uid, 0)
 	}},
 	{"O_CREAT opens what exists and leaves its content and mode", func(c *env) {

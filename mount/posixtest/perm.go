@@ -20,6 +20,7 @@ var modeCases = []testCase{
 	}},
 	{"chown sets owner and group, -1 leaves one", func(c *env) {
 		p := c.file("f", "")
+		c.needsRoot()
 		c.ok(unix.Chown(p, 5, 6))
 		c.ok(unix.Chown(p, -1, 7))
 		st := c.stat(p)
@@ -98,6 +99,7 @@ var modeCases = []testCase{
 	}},
 	{"a set-group-ID directory passes on its group, and the bit to directories", func(c *env) {
 		d := c.mkdir("d")
+		c.needsRoot()
 		c.ok(unix.Chown(d, -1, 777))
 		c.ok(unix.Chmod(d, 0o2777))
 		c.ok(c.as(alice, func() error {
@@ -141,6 +143,7 @@ var modeCases = []testCase{
 		want(c, "mode after O_TRUNC", c.perm(p), 0o777)
 	}},
 	{"a write by root leaves the bits", func(c *env) {
+		c.needsRoot()
 		f := c.create("f")
 		c.ok(unix.Chmod(c.p("f"), 0o6755))
 		f.write([]byte("x"))
@@ -150,6 +153,7 @@ var modeCases = []testCase{
 	{"chown takes away set-user-ID and set-group-ID of a file", func(c *env) {
 		p := c.file("f", "")
 		c.ok(unix.Chmod(p, 0o6755))
+		c.needsRoot()
 		c.ok(unix.Chown(p, int(alice.uid), int(alice.gid)))
 		want(c, "mode after root's chown", c.perm(p), 0o755)
 		c.ok(unix.Chmod(p, 0o6755))
@@ -159,6 +163,7 @@ var modeCases = []testCase{
 	}},
 	{"chmod by one outside the group drops set-group-ID", func(c *env) {
 		p := c.file("f", "")
+		c.needsRoot()
 		c.ok(unix.Chown(p, int(alice.uid), 777))
 		c.ok(c.as(alice, func() error { return unix.Chmod("f", 0o2755) }))
 		want(c, "mode", c.perm(p), 0o755)
@@ -195,6 +200,7 @@ func touch(name string) error {
 var accessCases = []testCase{
 	{"owner, group and others each get their own bits and no more", func(c *env) {
 		p := c.file("f", "x")
+		c.needsRoot()
 		c.ok(unix.Chown(p, int(alice.uid), 777))
 		inGroup := cred{uid: bob.uid, gid: bob.gid, groups: []uint32{777}}
 		byGID := cred{uid: bob.uid, gid: 777}
@@ -312,6 +318,7 @@ var accessCases = []testCase{
 	}},
 	{"supplementary groups count", func(c *env) {
 		p := c.file("f", "x")
+		c.needsRoot()
 		c.ok(unix.Chown(p, 0, 777))
 		c.ok(unix.Chmod(p, 0o060))
 		var many []uint32

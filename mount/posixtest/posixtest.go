@@ -46,6 +46,10 @@ type Options struct {
 	// single one.
 	Shared bool
 
+	// OneUser says that the file system makes every change as one ordinary user, and skips the cases
+	// that need root or other users.
+	OneUser bool
+
 	// Full turns every "not supported here" into a failure. Without it such cases are skipped and
 	// name what is missing, which is how a local disk without, say, 64 KiB attribute values passes.
 	Full bool

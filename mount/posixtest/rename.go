@@ -195,6 +195,7 @@ var renameCases = []testCase{
 		c.fails(err, unix.EINVAL)
 	}},
 	{"WHITEOUT leaves a character device 0:0 behind", func(c *env) {
+		c.needsRoot()
 		a := c.file("a", "content")
 		for _, to := range []string{c.p("b"), c.file("c", "replaced")} {
 			err := unix.Renameat2(unix.AT_FDCWD, a, unix.AT_FDCWD, to, unix.RENAME_WHITEOUT)

@@ -115,6 +115,7 @@ var xattrCases = []testCase{
 	{"trusted attributes are root's alone", func(c *env) {
 		p := c.file("f", "")
 		c.ok(os.Chmod(p, 0o666))
+		c.needsRoot()
 		c.ok(unix.Setxattr(p, "trusted.k", []byte("v"), 0))
 		want(c, "value", c.xattr(p, "trusted.k"), "v")
 		c.fails(c.as(alice, func() error { return unix.Setxattr("f", "trusted.k", []byte("w"), 0) }), unix.EPERM)
@@ -123,6 +124,7 @@ var xattrCases = []testCase{
 	}},
 	{"trusted attributes are not listed to others", func(c *env) {
 		p := c.file("f", "")
+		c.needsRoot()
 		c.ok(unix.Setxattr(p, "trusted.k", []byte("v"), 0))
 		c.ok(unix.Setxattr(p, "user.k", []byte("v"), 0))
 		var names []string
@@ -158,6 +160,7 @@ var xattrCases = []testCase{
 		c.ok(unix.Mkfifo(c.p("p"), 0o600))
 		c.fails(unix.Lsetxattr(c.p("l"), "user.k", []byte("v"), 0), unix.EPERM)
 		c.fails(unix.Setxattr(c.p("p"), "user.k", []byte("v"), 0), unix.EPERM)
+		c.needsRoot()
 		c.ok(unix.Lsetxattr(c.p("l"), "trusted.k", []byte("v"), 0))
 		want(c, "value", c.xattr(c.p("l"), "trusted.k"), "v")
 	}},
