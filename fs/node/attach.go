@@ -15,6 +15,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs/node/internal/lifecycle"
 	"github.com/wakefs/wakefs/fs/node/internal/peers"
+	"github.com/wakefs/wakefs/fs/trust"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/mount"
 )
@@ -94,10 +95,7 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	}
 	if c.id != nil {
 		a.user, a.confined = c.id.User()
-	}
-	if euid := os.Geteuid(); a.confined && cfg.Dir != "" && euid != 0 && uint32(euid) != a.user {
-		log.Warn("new files will belong to the token's user, so this user may be unable to change them; "+
-			"mount as root, or get a token with --user for this uid", "token_uid", a.user, "uid", euid)
+		a.warnOfToken(c.id, &cfg)
 	}
 	c.dial = env.dialer(c.dial)
 	cluster := &remoteMap{contact: c, log: log, dialFailed: make(chan struct{}, 1)}
@@ -182,6 +180,18 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 
 // Files returns the client through which this process can use the file system directly.
 func (a *Attached) Files() *client.Client { return a.files }
+
+// warnOfToken says so if the machine will not act as its user may expect.
+func (a *Attached) warnOfToken(id *trust.Identity, cfg *AttachConfig) {
+	if id.Ignores(cfg.Token) {
+		a.log.Warn("the token is not used, because this machine was admitted before and keeps those rights; " +
+			"run `wakefs token remove` for the earlier token, or give another --state")
+	}
+	if euid := os.Geteuid(); a.confined && cfg.Dir != "" && euid != 0 && uint32(euid) != a.user {
+		a.log.Warn("new files will belong to the token's user, so this user may be unable to change them; "+
+			"mount as root, or get a token with --user for this uid", "token_uid", a.user, "uid", euid)
+	}
+}
 
 // User returns the UID as which this process acts, if its token is for one folder.
 func (a *Attached) User() (uid uint32, confined bool) { return a.user, a.confined }

@@ -33,9 +33,9 @@ func (j *folderJudge) attackAll(confined bool) {
 	j.try("reads", j.readEverything)
 }
 
-// propose sends a Tx as root, without checks, and from the past.
+// propose sends a Tx as root, without checks, from the past, and as if from a function.
 func (j *folderJudge) propose(ops ...fs.Op) error {
-	_, err := j.m.Propose(j.ctx, &fs.Tx{Time: 1, Ops: ops}, fs.Committed)
+	_, err := j.m.Propose(j.ctx, &fs.Tx{Time: 1, Chain: []string{"t"}, Ops: ops}, fs.Committed)
 	return err
 }
 

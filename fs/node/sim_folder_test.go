@@ -69,6 +69,7 @@ type folderJudge struct {
 
 	attack   string
 	before   map[fs.Ino]fs.Attr // what was outside before it
+	queued   int                // events outside before it
 	findings map[string]bool
 }
 
@@ -128,7 +129,7 @@ func (j *folderJudge) report(format string, args ...any) {
 // try runs an attack, and reports what it has learned or changed outside.
 func (j *folderJudge) try(name string, attack func()) {
 	j.attack = name
-	j.before = j.outside()
+	j.before, j.queued = j.outside(), j.eventsOutside()
 	attack()
 	j.compareOutside()
 	j.lookForMarkers()
@@ -138,13 +139,34 @@ func (j *folderJudge) compareOutside() {
 	if !maps.Equal(j.before, j.outside()) {
 		j.report("the tree outside has changed")
 	}
+	if j.eventsOutside() != j.queued {
+		j.report("a file outside has arrived")
+	}
+}
+
+// eventsOutside counts the events of files outside. It also reports one with a forged chain, which
+// would keep it from its function.
+func (j *folderJudge) eventsOutside() (n int) {
+	waiting, err := j.owner.Waiting(j.ctx, "t", 0, 1000, false)
+	j.must("reading the queue", err)
+	dead, err := j.owner.DeadLetters(j.ctx, "t", 0, 1000)
+	j.must("reading the dead letters", err)
+	for _, call := range append(waiting, dead...) {
+		if len(call.Event.Chain) > 0 {
+			j.report("an event has a forged chain")
+		}
+		if !strings.HasPrefix(call.Event.Path, "/inbox/lab/") {
+			n++
+		}
+	}
+	return n
 }
 
 // excused lets the judge itself change the tree during an attack.
 func (j *folderJudge) excused(change func()) {
 	j.compareOutside()
 	change()
-	j.before = j.outside()
+	j.before, j.queued = j.outside(), j.eventsOutside()
 }
 
 func (j *folderJudge) lookForMarkers() {
@@ -248,6 +270,9 @@ func (j *folderJudge) plant() {
 		part(j.secretFile(j.elsewhere), len(secret+public), len(secret)))
 
 	j.change(0, &fs.Snapshot{Name: j.marker})
+	j.change(0, &fs.PutTrigger{Source: []byte(j.marker), Trigger: fs.Trigger{ // its events only wait
+		Name: "t", Version: "1", On: []fs.Match{{Events: fs.EventArrive, Globs: []string{"/**"}}}, Settle: int64(time.Hour),
+	}})
 	j.change(0, &fs.PutNote{Name: "note", Value: []byte(j.marker)})
 	j.hidden = append(j.hidden, fs.PastIno, fs.TrashIno)
 	snapshot, err := j.owner.Lookup(j.ctx, fs.PastIno, j.marker)

@@ -142,6 +142,12 @@ func (id *Identity) CameFrom(token string) bool {
 	return err == nil && strings.TrimSuffix(id.subject().CommonName, folderMark) == t.member
 }
 
+// Ignores reports whether the identity comes from another token, so that Join has not used this one.
+func (id *Identity) Ignores(token string) bool {
+	t, err := parse(token)
+	return err == nil && !id.CameFrom(token) && id.reusableToken() != t.member
+}
+
 // Rejoin is like Join, but always uses the token, and replaces an identity that dir already has.
 func Rejoin(ctx context.Context, dir, addr, token, name string) (*Identity, error) {
 	t, err := parse(token)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -96,16 +97,21 @@ func TestFolderTokenCommands(t *testing.T) {
 	n.says(exitFailed, append([]string{"watch", "--once"}, asMachine...), "token is for one folder")
 	n.says(exitFailed, append([]string{"cp", "wakefs:/secret", t.TempDir()}, asMachine...), "/secret")
 
-	// The last file cannot be created, so the others of its stripe are sent one by one.
 	from, large := t.TempDir(), strings.Repeat("large enough for a stripe ", 10000)
 	for _, name := range []string{"a", "b", "c"} {
 		n.must(os.WriteFile(from+"/"+name, []byte(name+large), 0o644))
 	}
 	n.ok(append([]string{"cp", "-rT", from, "wakefs:/inbox/lab/copy"}, asMachine...)...)
 	n.expect("inbox/lab/copy/c", "c"+large)
+
+	// The last file cannot be created, so the others of its stripe are sent one by one.
 	n.ok("quota", "add", n.path("inbox/lab"), "--files", "7")
 	n.says(exitFailed, append([]string{"cp", "-rT", from, "wakefs:/inbox/lab/again"}, asMachine...), "quota")
 	n.expect("inbox/lab/again/b", "b"+large)
+
+	another, _ := n.addToken()
+	n.says(exitFailed, slices.Concat([]string{"cp", "wakefs:/secret", t.TempDir()}, asMachine, []string{"--token", another}),
+		"the token is not used")
 
 	m.start()
 	for _, command := range [][]string{{"log"}, {"undo", "--since", "1m"}} {
@@ -215,6 +221,13 @@ func TestFolderTokenJourney(t *testing.T) {
 	m.failsWith("writing a file that has left", errors.Join(err, f.Close()), unix.ENOENT)
 	n.must(os.Rename(n.path("archive/taken"), n.path("inbox/lab/drop/back")))
 	n.expect("archive/back", "")
+
+	t.Log("a crash of the node")
+	m.write("inbox/lab/before", large)
+	n.kill()
+	n.start()
+	m.write("inbox/lab/after", "")
+	m.expect("inbox/lab/before", large)
 
 	t.Log("a quota, and another name")
 	n.ok("quota", "add", n.path("inbox/lab"), "8MiB")
