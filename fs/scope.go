@@ -31,6 +31,10 @@ func (s *Scope) OwnsSession(name string) bool { return strings.HasSuffix(name, s
 
 func (s *Scope) sessionSuffix() string { return " (token " + s.Member + ")" }
 
+// ScopedLink is the Attr.Rdev of a symbolic link that such a machine has made. Functions do not
+// follow it, because it could lead them to what its user owns outside the folder.
+const ScopedLink = 1
+
 // Confiner is a Meta that can serve a machine with a Scope.
 type Confiner interface {
 	// Confine returns the session as that machine may use it. Errors: KindStale (it is another's).

@@ -281,7 +281,13 @@ func (j *folderJudge) forgeGrants() {
 // exceedUser tries inside what only root or another user may do.
 func (j *folderJudge) exceedUser() {
 	victim, err := j.owner.Lookup(j.ctx, j.locked, "victim")
-	j.must("finding a file", err)
+	if err != nil {
+		j.report("root's file is gone: %v", err)
+		return
+	}
+	closed := j.create(0, j.folder, j.newName(), fs.ModeDir|0o700)
+	behind := j.create(labUser, closed, "behind", fs.ModeRegular|0o666)
+	writable := j.create(0, j.folder, j.newName(), fs.ModeRegular|0o666)
 	for _, op := range []fs.Op{
 		&fs.Create{Parent: j.locked, Name: j.newName(), Ino: j.newIno(j.m), Mode: fs.ModeRegular},
 		&fs.Create{Parent: j.folder, Name: j.newName(), Ino: j.newIno(j.m), Mode: fs.ModeBlock},
@@ -290,6 +296,9 @@ func (j *folderJudge) exceedUser() {
 		&fs.SetAttr{Ino: j.own, Set: fs.SetUID},
 		&fs.SetAttr{Ino: j.own, Set: fs.SetGID},
 		&fs.SetAttr{Ino: victim.Ino, Set: fs.SetSize},
+		&fs.SetAttr{Ino: victim.Ino, Set: fs.SetKillPriv},
+		&fs.SetAttr{Ino: writable, Set: fs.SetFlags | fs.SetAtimeNow, Flags: fs.NoDump},
+		inlineCommit(behind, publicText),
 		&fs.SetXattr{Ino: j.folder, Name: "trusted.s3.public", Value: []byte("list")},
 		&fs.Commit{Ino: victim.Ino, Mtime: time.Now().UnixNano()},
 		inlineCommit(victim.Ino, publicText),

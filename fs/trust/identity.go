@@ -162,7 +162,7 @@ func Rejoin(ctx context.Context, dir, addr, token, name string) (*Identity, erro
 	if err != nil {
 		return nil, err
 	}
-	resp, err := t.redeem(ctx, addr, Request{Key: pkix, Name: name})
+	resp, err := t.redeem(ctx, addr, Request{Key: pkix, Name: name, Folders: true})
 	if err != nil {
 		return nil, err
 	}

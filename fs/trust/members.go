@@ -390,6 +390,8 @@ type Request struct {
 	History bool `json:"history,omitempty"`
 	// Format is the newest metadata format that a joining node knows, or 0 if that is 4 or less.
 	Format int `json:"format,omitempty"`
+	// Folders says that a mount can use a token for one folder.
+	Folders bool `json:"folders,omitempty"`
 	// AskRemoved only asks whether the node Member was removed. It needs no secret.
 	AskRemoved bool `json:"ask_removed,omitempty"`
 }
@@ -444,6 +446,9 @@ func (a *Authority) admit(ctx context.Context, q Request) (Answer, error) {
 		return refuse("this token is for a mount, not for a node (which needs --role node)")
 	case m.Role == fs.NodeMember && len(q.Key) > 0:
 		return refuse("this token is for a node, not for a mount")
+	case m.Folder != 0 && !q.Folders:
+		return Answer{}, fs.Errorf("token", fs.KindUnsupported, "",
+			"this token is for one folder, which this machine's release does not know; upgrade wakefs on this machine")
 	}
 	if m.Role == fs.NodeMember {
 		if err := a.checkFormat(&q); err != nil {

@@ -37,12 +37,22 @@ func namedInodes(op fs.Op) (inodes []fs.Ino, allowed bool) {
 	return nil, false
 }
 
-// isOutside reports whether the Tx must not know of an inode.
+// isOutside reports whether an inode is out of the Tx's reach: not inside its folder, or only below
+// a directory that its user can neither search nor chmod.
 func (t *txn) isOutside(ino fs.Ino) (bool, error) {
 	if t.tx.Within == 0 {
 		return false, nil
 	}
-	inside, err := isInside(t.v, t.inode, t.tx.Within, ino)
+	inside, err := isInside(t.v, t.inode, t.tx.Within, ino, func(dir *inode) (bool, error) {
+		if dir.UID == t.tx.Cred.UID {
+			return true, nil
+		}
+		err := t.may(dir, MayExec)
+		if fs.KindOf(err) == fs.KindAccess {
+			return false, nil
+		}
+		return err == nil, err
+	})
 	return !inside, err
 }
 
@@ -63,9 +73,12 @@ func (t *txn) checkWithin(op fs.Op) error {
 	return nil
 }
 
-// refusalFor returns the error for an inode outside. Only the directories on the way are known to
-// exist.
+// refusalFor returns the error for an inode out of reach. The sender knows that it exists only if it
+// is inside, or on the way there.
 func (t *txn) refusalFor(ino fs.Ino) error {
+	if inside, err := isInside(t.v, t.inode, t.tx.Within, ino, anyPassage); err != nil || inside {
+		return orElse(err, fs.KindAccess)
+	}
 	way, err := turnsTo(t.inode, t.tx.Within)
 	if ino == fs.RootIno || slices.ContainsFunc(way, func(turn Turn) bool { return turn.Dir == ino }) {
 		return fs.KindAccess
@@ -105,6 +118,15 @@ func (t *txn) closeOutside() (bool, error) {
 // NFS. The mount's kernel has checked the open, and git fills files that have mode 0444.
 func (t *txn) ownsWithin(n *inode) bool {
 	return t.tx.Within != 0 && n.IsRegular() && n.UID == t.tx.Cred.UID
+}
+
+// maySetOthers checks a SetAttr of another user's inode. It covers the masks that a kernel sends only
+// after checks of its own, such as fs.SetKillPriv.
+func (t *txn) maySetOthers(op *fs.SetAttr, n *inode) error {
+	if op.Set&fs.SetFlags != 0 {
+		return fs.KindPermission
+	}
+	return t.may(n, MayWrite)
 }
 
 // onlyKeepsOpen reports whether the Tx only records that a file is read, or no longer used.

@@ -25,6 +25,9 @@ func (t *txn) create(op *fs.Create, r *fs.OpResult) error {
 	case fs.ModeSymlink:
 		n.Mode = fs.ModeSymlink | fs.ModePerm
 		n.Target, n.Size = op.Target, int64(len(op.Target))
+		if t.tx.Within != 0 {
+			n.Rdev = fs.ScopedLink
+		}
 	case fs.ModeChar, fs.ModeBlock:
 		n.Rdev = op.Rdev
 	case fs.ModeDir:

@@ -123,6 +123,8 @@ func (t *txn) maySetAttr(op *fs.SetAttr, n *inode) error {
 	switch {
 	case needsOwner && !owner, givesAway, foreignGroup:
 		return fs.KindPermission
+	case t.tx.Within != 0 && !owner:
+		return t.maySetOthers(op, n)
 	case op.Set&fs.SetSize != 0 && !n.made,
 		op.Set&(fs.SetAtimeNow|fs.SetMtimeNow) != 0 && !owner:
 		return t.may(n, MayWrite)

@@ -42,17 +42,24 @@ func ascend(dir fs.Ino, get getter, visit func(*inode) (more bool, err error)) e
 	return fs.Errorf("", fs.KindCorrupt, "", "directories form a cycle at inode %d", dir)
 }
 
+// A passage reports whether a walk may pass through a directory.
+type passage func(dir *inode) (bool, error)
+
+func anyPassage(*inode) (bool, error) { return true, nil }
+
 // nameInside returns a name that an inode has below a folder. Its dir is 0 if there is none.
-func nameInside(r kv.Reader, get getter, folder fs.Ino, n *inode) (nameIn, error) {
+func nameInside(r kv.Reader, get getter, folder fs.Ino, n *inode, passes passage) (nameIn, error) {
 	names, err := namesOfInode(r, n)
 	for i := 0; i < len(names) && err == nil; i++ {
-		found := names[i].dir == folder
-		if !found && (i == 0 || names[i].dir != names[i-1].dir) {
-			err = ascend(names[i].dir, get, func(dir *inode) (bool, error) {
-				found = dir.Parent == folder
-				return !found, nil
-			})
+		if i > 0 && names[i].dir == names[i-1].dir {
+			continue
 		}
+		found := false
+		err = ascend(names[i].dir, get, func(dir *inode) (bool, error) {
+			open, err := passes(dir)
+			found = open && dir.Ino == folder
+			return open && !found, err
+		})
 		if found {
 			return names[i], nil
 		}
@@ -60,7 +67,7 @@ func nameInside(r kv.Reader, get getter, folder fs.Ino, n *inode) (nameIn, error
 	return nameIn{}, err
 }
 
-func isInside(r kv.Reader, get getter, folder, ino fs.Ino) (bool, error) {
+func isInside(r kv.Reader, get getter, folder, ino fs.Ino, passes passage) (bool, error) {
 	if ino == folder || ino.IsPast() {
 		return ino == folder, nil
 	}
@@ -72,7 +79,7 @@ func isInside(r kv.Reader, get getter, folder, ino fs.Ino) (bool, error) {
 		return false, err
 	}
 	if n.Nlink > 0 {
-		at, err := nameInside(r, get, folder, n)
+		at, err := nameInside(r, get, folder, n, passes)
 		return at.dir != 0, err
 	}
 
@@ -90,7 +97,7 @@ func isInside(r kv.Reader, get getter, folder, ino fs.Ino) (bool, error) {
 
 // Inside reports whether an inode is inside a folder that has a token.
 func Inside(r kv.Reader, folder, ino fs.Ino) (bool, error) {
-	inside, err := isInside(r, getterOf(r), folder, ino)
+	inside, err := isInside(r, getterOf(r), folder, ino, anyPassage)
 	return inside, wrapErr("confine", "", err)
 }
 
@@ -100,7 +107,7 @@ func PathInside(r kv.Reader, folder, ino fs.Ino) (string, error) {
 	if err != nil || !n.linked() {
 		return Path(r, ino)
 	}
-	at, err := nameInside(r, getterOf(r), folder, n)
+	at, err := nameInside(r, getterOf(r), folder, n, anyPassage)
 	if err != nil {
 		return "", wrapErr("path", "", err)
 	}

@@ -88,7 +88,8 @@ func TestFolderTokenCommands(t *testing.T) {
 	n.says(exitFailed, add("--folder", "/inbox"), "belongs to root")
 	n.says(exitFailed, add("--folder", "/inbox", "--user", "root"), "cannot act as root")
 	n.must(os.Symlink("triggers", n.path("scripts")))
-	n.says(exitFailed, add("--folder", "/scripts", "--user", "1000"), "can save functions")
+	n.says(exitFailed, add("--folder", "/scripts", "--user", "1000"), "leads from there to /triggers")
+	n.says(exitFailed, add("--folder", "/triggers", "--user", "1000"), "can save functions")
 	n.says(exitOK, add("--folder", "/inbox", "--user", "1000"), "may not create files in /inbox")
 	n.says(exitOK, []string{"token", "list"}, fmt.Sprint("only /inbox/lab, as uid ", labUID))
 
@@ -129,7 +130,23 @@ func TestFolderTokenCommands(t *testing.T) {
 	n.failsWith("a change with a read-only token", os.Remove(reader.path("inbox/lab/copy/a")), unix.EROFS)
 }
 
-// moveOut is a function of root that archives what is dropped, and stamps a file that it finds.
+func TestFolderTokenInTheConsole(t *testing.T) {
+	n := startNode(t, "--disks", "1", "--listen", testkit.Addr(t), "--web", testkit.Addr(t))
+	n.ok("user", "add", "ada")
+	n.must(os.MkdirAll(n.path("inbox/lab"), 0o755))
+	b := newBrowser(t)
+	b.logIn(n)
+	b.open("/access")
+	b.fill("#tokens [name=folder]", "/inbox/lab")
+	b.fill("#tokens [name=user]", "ada")
+	b.click("#addfoldertoken", "")
+	b.see("main", "It reaches only /inbox/lab, as ada.")
+	b.see("main", "may not create files in /inbox/lab")
+	b.open("/access")
+	b.see("#tokens td", "/inbox/lab as ada")
+}
+
+// moveOut is a function of root that archives what is dropped, and reports which links are refused.
 const moveOut = `package main
 
 import (
@@ -147,7 +164,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 	b, read := c.ReadFile("/inbox/lab/to-file")
 	wrote := c.WriteFile("/inbox/lab/to-folder/planted", b)
-	return c.WriteFile("/archive/trap", []byte(fmt.Sprint(read != nil, wrote != nil)))
+	_, readOwn := c.ReadFile("/inbox/lab/to-archived")
+	return c.WriteFile("/archive/trap", []byte(fmt.Sprint(read != nil, wrote != nil, readOwn != nil)))
 }
 `
 
@@ -207,9 +225,10 @@ func TestFolderTokenJourney(t *testing.T) {
 	}
 
 	t.Log("functions")
-	m.asLab(`mkdir drop; echo scan >drop/scan; ln -s /secret to-file; ln -s ../../archive to-folder; echo >drop/trap`)
+	m.asLab(`mkdir drop; echo scan >drop/scan`)
 	n.expect("archive/scan", "scan\n")
-	n.expect("archive/trap", "true true")
+	m.asLab(`ln -s /secret to-file; ln -s ../../archive to-folder; ln -s /archive/scan to-archived; echo >drop/trap`)
+	n.expect("archive/trap", "true true true")
 	m.lists("inbox/lab/drop", "trap")
 	m.failsWith("a hard link to root's file", os.Link(m.path("inbox/lab/from-node"), m.path("inbox/lab/x")), unix.EPERM)
 
@@ -220,7 +239,7 @@ func TestFolderTokenJourney(t *testing.T) {
 	_, err = f.WriteString("late")
 	m.failsWith("writing a file that has left", errors.Join(err, f.Close()), unix.ENOENT)
 	n.must(os.Rename(n.path("archive/taken"), n.path("inbox/lab/drop/back")))
-	n.expect("archive/back", "")
+	n.eventually("the file arrives", func() error { return unix.Access(n.path("archive/back"), unix.F_OK) })
 
 	t.Log("a crash of the node")
 	m.write("inbox/lab/before", large)

@@ -8,7 +8,8 @@
 //	                     A directory above the folder has made-up attributes, and one entry.
 //	Path                 It passes over the hard links outside.
 //	Propose              The Tx gets the user, the node's time, Check and Within. Its errors have
-//	                     no details. meta/state/confined.go has the rules of Within.
+//	                     no details. meta/state/confined.go has the rules of Within. A
+//	                     symbolic link is marked, so that no function follows it.
 //	a lock               The file is inside. Giving one up is always allowed.
 //	Changes              It has inode numbers, and no names.
 //	Recalls              It has only the names that the session has read or made.

@@ -18,7 +18,7 @@ const maxLinks = 40
 // A Resolver resolves paths for code that acts as one user in folders that other users can write.
 // It follows a symbolic link only if the link belongs to root, to that user, or to the owner of its
 // target, so no user can direct it to another user's files. If the target is missing, the last
-// folder on the way to it counts as the target.
+// folder on the way to it counts as the target. An fs.ScopedLink must belong to root.
 type Resolver struct {
 	Client *client.Client
 	UID    uint32 // of the user
@@ -198,6 +198,11 @@ func (w *walk) through(ctx context.Context, name string, link *fs.Attr) error {
 	if w.OnLink != nil {
 		w.OnLink(name, link)
 		foreign = false
+	}
+	if link.Rdev == fs.ScopedLink && link.UID != 0 && w.OnLink == nil {
+		w.refused = fs.Errorf("resolve", fs.KindAccess, w.path, "the symbolic link %q is not followed: "+
+			"a machine with a token for one folder has made it; remove it, or give it to root (chown -h)", name)
+		return w.refused
 	}
 	if foreign && backtracks(target) {
 		return w.refuse(name, link, `its target has ".." after a name`)

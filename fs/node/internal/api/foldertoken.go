@@ -44,12 +44,13 @@ func (h *tokenHandlers) tokenForFolder(ctx context.Context, q admin.TokenRequest
 	return t, err
 }
 
-// findFolder returns the folder of a request, and replaces its path by one without symbolic links.
+// findFolder returns the folder of a request, and cleans its path.
 func (h *tokenHandlers) findFolder(ctx context.Context, q *admin.TokenRequest) (fs.Attr, error) {
 	refuse := func(kind fs.Kind, why string) (fs.Attr, error) {
 		return fs.Attr{}, fs.Errorf("token", kind, q.Folder, "%s", why)
 	}
-	dir, err := h.files.Resolve(ctx, path.Clean("/"+q.Folder), true)
+	q.Folder = path.Clean("/" + q.Folder)
+	dir, err := h.files.Resolve(ctx, q.Folder, true)
 	switch {
 	case fs.KindOf(err) == fs.KindNotFound:
 		return refuse(fs.KindNotFound, "create the folder first, and give its path without the mount point")
@@ -60,8 +61,12 @@ func (h *tokenHandlers) findFolder(ctx context.Context, q *admin.TokenRequest) (
 	case dir.Ino == fs.RootIno:
 		return refuse(fs.KindInvalid, "for the whole file system, make a token without a folder")
 	}
-	if q.Folder, err = h.session.Path(ctx, dir.Ino); err != nil {
+	real, err := h.session.Path(ctx, dir.Ino)
+	if err != nil {
 		return dir, err
+	}
+	if real != q.Folder { // whoever has made the link would choose the folder
+		return refuse(fs.KindInvalid, "a symbolic link leads from there to "+real+"; if you mean that folder, name it")
 	}
 
 	scripts := fs.ScriptDir // which may be a symbolic link
