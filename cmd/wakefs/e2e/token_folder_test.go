@@ -140,8 +140,8 @@ func TestFolderTokenInTheConsole(t *testing.T) {
 	b.fill("#tokens [name=folder]", "/inbox/lab")
 	b.fill("#tokens [name=user]", "ada")
 	b.click("#addfoldertoken", "")
-	b.see("main", "It reaches only /inbox/lab, as ada.")
-	b.see("main", "may not create files in /inbox/lab")
+	b.see("p", "It reaches only /inbox/lab, as ada.")
+	b.see("p", "may not create files in /inbox/lab")
 	b.open("/access")
 	b.see("#tokens td", "/inbox/lab as ada")
 }
