@@ -24,7 +24,7 @@ func (n *Node) Stopped() error {
 
 // Deleted reports whether the node's directory, or its log or store, was deleted while it runs. The
 // node goes on with its open files, but may not start again.
-func (n *Node) Deleted() bool { return n.dir != nil && n.dir.Deleted() }
+func (n *Node) Deleted() bool { return n.dir != nil && n.dir.Deleted(n.raft.IsEmpty) }
 
 // Condition says whether a member can do its work.
 type Condition = raftlog.Condition

@@ -187,6 +187,15 @@ func (l *Log) LastIndex() (uint64, error) {
 	return l.lastLocked(), nil
 }
 
+// IsEmpty reports whether the log has no entries, and so no files. It waits for a change that is
+// under way.
+func (l *Log) IsEmpty() bool {
+	l.write.Lock()
+	defer l.write.Unlock()
+	last, _ := l.LastIndex()
+	return last == 0
+}
+
 func (l *Log) lastLocked() uint64 {
 	if l.first == 0 {
 		return 0

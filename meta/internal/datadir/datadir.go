@@ -219,14 +219,18 @@ func (d *Dir) NodeName(wanted string) (string, error) {
 }
 
 // Deleted reports whether the directory, or a part that the next start needs, is no longer at its
-// path. Files that are open go on working, so no call need fail before then.
-func (d *Dir) Deleted() bool {
+// path. Files that are open go on working, so no call need fail before then. A log without
+// entries has no files, as on a node that has just joined.
+func (d *Dir) Deleted(logIsEmpty func() bool) bool {
 	if !d.IsReal() {
 		return false
 	}
 	for _, name := range []string{"FORMAT", "raft.db", "wal", "state"} {
 		// During a Replace the part is NAME.new, and may become NAME between two looks.
-		if d.lacks(name) && d.lacks(name+".new") && d.lacks(name) {
+		if !d.lacks(name) || !d.lacks(name+".new") || !d.lacks(name) {
+			continue
+		}
+		if _, err := os.Stat(d.Path(name)); err != nil || name != "wal" || !logIsEmpty() {
 			return true
 		}
 	}

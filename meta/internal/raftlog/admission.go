@@ -103,6 +103,9 @@ func (a *admission) admitSnapshot(rpc *raft.RPC, req *raft.InstallSnapshotReques
 
 var raftHeader = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
 
+// IsEmpty reports whether the log has no entries.
+func (l *Log) IsEmpty() bool { return l.wal.IsEmpty() }
+
 // lastIndex returns the index of the last entry in the log or in a snapshot.
 func (l *Log) lastIndex() (uint64, error) {
 	last, err := l.wal.LastIndex()
