@@ -25,6 +25,9 @@ func NewOutbound(allow []string) (*Outbound, error) {
 
 func (o *Outbound) impl() *egress.Outbound { return (*egress.Outbound)(o) }
 
+// Policy returns a canonical form of the allowlist, by which nodes compare theirs.
+func (o *Outbound) Policy() string { return o.impl().Policy() }
+
 // AllowTCP lets functions connect to destinations, each HOST:PORT. It must be called before o is
 // used.
 func (o *Outbound) AllowTCP(destinations []string) error { return o.impl().AllowTCP(destinations) }

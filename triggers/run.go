@@ -202,7 +202,7 @@ func (d *Dispatcher) postpone(call []fs.Invocation, asked *functionError, e *Ent
 // delay records a postponement, and returns the invocations to retry.
 func (d *Dispatcher) delay(call []fs.Invocation, p sched.Postponement) []fs.Invocation {
 	d.mu.Lock()
-	d.q.Postpone(call, p)
+	d.q.Postpone(call, p, d.now())
 	d.mu.Unlock()
 
 	again := slices.Clone(call)

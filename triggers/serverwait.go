@@ -90,6 +90,18 @@ func (d *Dispatcher) awaitServer(call []fs.Invocation, failure *functionError, e
 	return again
 }
 
+// PostponedFor returns for how long a function has been putting off an event, or 0.
+func (d *Dispatcher) PostponedFor(trigger string) time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	since, ok := d.q.PostponedSince(trigger)
+	if !ok {
+		return 0
+	}
+	return time.Duration(d.now() - since)
+}
+
 // ServerWait returns why events of a function wait for a server, and since when. The cause is empty
 // if none does.
 func (d *Dispatcher) ServerWait(trigger string) (cause string, since time.Time) {

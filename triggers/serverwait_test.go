@@ -74,6 +74,9 @@ func TestCallsWaitForTheirServer(t *testing.T) {
 				if cause != server.address+" is unreachable: connection refused" || since.Sub(began).Abs() > time.Second {
 					t.Errorf("on %s, it waits since %v, because %q", node, since.Sub(began), cause)
 				}
+				if waited := s.d.PostponedFor("f"); (time.Since(began) - waited).Abs() > time.Second {
+					t.Errorf("on %s, it has put off an event for %v", node, waited)
+				}
 				results, _ := s.results()
 				if tries, logged := len(s.runs("f")), strings.Count(results, ResultPostponed); tries < 40 || tries > 60 || logged != 10 {
 					t.Errorf("on %s, two events were tried %d times in an hour, and logged %d times", node, tries, logged)
@@ -91,7 +94,7 @@ func TestCallsWaitForTheirServer(t *testing.T) {
 				}
 				time.Sleep(3 * time.Second)
 				s.wantStats("f", 3, 0, 0, 0)
-				if cause, _ := s.d.ServerWait("f"); cause != "" {
+				if cause, _ := s.d.ServerWait("f"); cause != "" || s.d.PostponedFor("f") > 0 {
 					t.Errorf("on %s, it still waits, because %q", node, cause)
 				}
 			})
@@ -110,7 +113,7 @@ func TestWaitForServerEnds(t *testing.T) {
 		s.d.mu.Lock()
 		p, _ := s.d.q.Postponed(call[0].ID)
 		p.Outage.Since -= int64(sched.MaxOutage - 12*time.Minute)
-		s.d.q.Postpone(call, p)
+		s.d.q.Postpone(call, p, s.d.now())
 		s.d.mu.Unlock()
 
 		time.Sleep(10 * time.Minute)

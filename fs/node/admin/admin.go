@@ -136,6 +136,8 @@ type (
 		Outage string `json:"outage,omitempty"`
 		// OutageSince is when the present leader first found it so.
 		OutageSince time.Time `json:"outage_since,omitzero"`
+		// Postponed is for how many seconds it has been putting off an event, under this leader.
+		Postponed float64 `json:"postponed_seconds,omitempty"`
 		// Pace covers the time since this node started. It is absent if the function was not
 		// called.
 		Pace *Pace `json:"pace,omitempty"`

@@ -76,7 +76,7 @@ var (
 	//
 	//wake:param host
 	Server = ""
-	// How TLS begins: by STARTTLS as on port 587, at once as on 465, or never, for a local relay.
+	// TLS: starttls as on port 587, implicit as on port 465, or none for a local relay.
 	//
 	//wake:param oneof=starttls,implicit,none
 	TLS = "starttls"
@@ -179,13 +179,18 @@ func check(c *wake.Context) error {
 		}
 	}
 
-	if len(news) > 0 {
+	waiting, err := resend(c)
+	switch {
+	case err != nil:
+		return err
+	case len(news) > 0:
 		return enqueue(c, compose(news))
+	case waiting > 0: // so that the ping's service warns of that
+		c.Log("messages wait in", In)
+	case !hasNew: // a ping that hangs would take back what this call has noted
+		ping(c)
 	}
-	if hasNew { // a ping that hangs would take back what this call has noted
-		return nil
-	}
-	return ping(c)
+	return nil
 }
 
 // makeFolders creates the outboxes, in a folder that other users cannot read.
@@ -306,30 +311,45 @@ func enqueue(c *wake.Context, message string) error {
 	return nil
 }
 
-// ping requests Ping, unless a message waits. Its service then notices that, too.
-func ping(c *wake.Context) error {
-	if Ping == "" {
-		return nil
-	}
+// resend counts the messages that wait. It writes the old ones anew, so that they arrive again:
+// their events may have been given up.
+func resend(c *wake.Context) (waiting int, err error) {
 	for _, folder := range outboxes() {
-		waiting, err := c.ReadDir(folder)
+		list, err := c.ReadDir(folder)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
+			return 0, err
 		}
-		if len(waiting) > 0 {
-			c.Logf("no ping, because messages wait in %s", folder)
-			return nil
+		waiting += len(list)
+
+		for _, info := range list {
+			if info.IsDir() || c.Now().Sub(info.ModTime()) < 30*time.Minute {
+				continue
+			}
+			name := path.Join(folder, info.Name())
+			message, err := c.ReadFile(name)
+			if err != nil {
+				return 0, err
+			}
+			if err := c.WriteFile(name, message); err != nil {
+				return 0, err
+			}
 		}
+	}
+	return waiting, nil
+}
+
+// ping requests Ping. A failure must not hold up the next check, and the service reports it anyway.
+func ping(c *wake.Context) {
+	if Ping == "" {
+		return
 	}
 
-	// A failure must not hold up the next check, and the service reports the missing ping itself.
 	res, err := c.HTTP(wake.Request{URL: Ping})
 	if err != nil {
 		c.Log("no ping:", err)
 	} else if res.Status/100 != 2 {
 		c.Log("no ping: status", res.Status)
 	}
-	return nil
 }
 
 // post sends a message to the webhook.
@@ -470,7 +490,7 @@ func greet(conn *wake.Conn) (*textproto.Conn, error) {
 			return nil, err
 		}
 		if err := ask(smtp, 220, "STARTTLS"); err != nil {
-			return nil, fmt.Errorf("%s does not start TLS; see the parameter TLS: %w", Server, err)
+			return nil, fmt.Errorf("%s does not start TLS; for a local relay, set TLS=none: %v", Server, err)
 		}
 		if err := conn.StartTLS(); err != nil {
 			return nil, err
@@ -495,7 +515,7 @@ func logIn(c *wake.Context, smtp *textproto.Conn) error {
 	err = ask(smtp, 235, "AUTH PLAIN "+base64.StdEncoding.EncodeToString([]byte("\x00"+User+"\x00"+password)))
 	var reply *textproto.Error
 	if errors.As(err, &reply) { // its text may repeat the command, and base64 is not redacted
-		return &textproto.Error{Code: reply.Code, Msg: Server + " refuses the login of " + User}
+		return fmt.Errorf("%s refuses the login of %s, with code %d", Server, User, reply.Code)
 	}
 	return err
 }

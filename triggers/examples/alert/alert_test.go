@@ -110,6 +110,34 @@ func TestNoPingWhileMessageWaits(t *testing.T) {
 	}
 }
 
+func TestOldMessageArrivesAgain(t *testing.T) {
+	w, _ := newWorld(t)
+	handle(t, w, wake.Event{Type: wake.Every})
+	name, old := In+"/webhook/old", waketest.Time.Add(-time.Hour)
+	w.Write(name, "text")
+	if err := w.Chtimes(name, old, old); err != nil {
+		t.Fatal(err)
+	}
+
+	handle(t, w, wake.Event{Type: wake.Every})
+	if info, err := w.Stat(name); err != nil || !info.ModTime().After(old) || w.Read(name) != "text" {
+		t.Errorf("it was not written anew: %v", err)
+	}
+}
+
+func TestServerWithoutTLSIsAFailure(t *testing.T) {
+	Server, To, TLS = "smtp.example.com:25", "a@example.com", "starttls"
+	w := waketest.New(t, map[string]string{In + "/mail/a": "text"})
+	w.Host.Accept = func(p *waketest.Peer) {
+		fmt.Fprint(p, "220 ready\r\n250 ok\r\n454 TLS not available\r\n")
+		_, _ = io.Copy(io.Discard, p) // until the client hangs up
+	}
+	err := Handle(w.Context, w.Arrive(In+"/mail/a"))
+	if err == nil || errors.As(err, new(*wake.RetryError)) || !strings.Contains(err.Error(), "TLS=none") {
+		t.Errorf("got %#v", err)
+	}
+}
+
 func TestNowhereToReport(t *testing.T) {
 	w, _ := newWorld(t)
 	Webhook = ""

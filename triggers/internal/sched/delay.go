@@ -12,14 +12,35 @@ type Postponement struct {
 	Until  int64
 	Reason string
 	Outage Outage
+
+	trigger string
+	since   int64 // when the invocation was first postponed
 }
 
 // Postpone records the delay of a running call, so that it also holds if the invocations are read
 // from the metadata again. The caller passes them to Finish as retries.
-func (q *Queue) Postpone(call []fs.Invocation, p Postponement) {
+func (q *Queue) Postpone(call []fs.Invocation, p Postponement, now int64) {
+	p.trigger = call[0].Trigger
 	for i := range call {
+		p.since = now
+		if last, again := q.postponed[call[i].ID]; again {
+			p.since = last.since
+		}
 		q.postponed[call[i].ID] = p
 	}
+}
+
+// PostponedSince returns when the first of a trigger's unfinished invocations was postponed.
+func (q *Queue) PostponedSince(trigger string) (since int64, ok bool) {
+	if l := q.lanes[trigger]; l == nil || l.retrying+l.running+l.held == 0 {
+		return 0, false
+	}
+	for id, p := range q.postponed {
+		if p.trigger == trigger && q.known[id] && (!ok || p.since < since) {
+			since, ok = p.since, true
+		}
+	}
+	return since, ok
 }
 
 // Postponed returns the latest postponement of an unfinished invocation, which may have expired.

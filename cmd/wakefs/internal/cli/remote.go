@@ -67,12 +67,12 @@ func adviceForMounts(dirs []string) string {
 	switch origin := mountpoint.OriginOf(dirs[0]); {
 	case len(dirs) > 1:
 		return "wakefs has several mounts here: run this command on a node, and name that with --data. " +
-			"Only undo, log, cp and quota also work with a path in a mount"
+			"Only undo, log and cp also work with a path in a mount"
 	case origin.Data != "":
 		return fmt.Sprintf("for the file system at %s, add --data %s", dirs[0], origin.Data)
 	}
 	return fmt.Sprintf("the mount at %s is another user's, paused, or of an earlier release: run this command on a node. "+
-		"Only undo, log, watch, cp and quota also work here, for root or the mount's user", dirs[0])
+		"Only undo, log, watch and cp also work here, for root or the mount's user", dirs[0])
 }
 
 func (m *remoteMount) config() node.AttachConfig {

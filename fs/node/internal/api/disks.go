@@ -103,7 +103,7 @@ func (h *diskHandlers) find(ctx context.Context, name string) (fs.ServerInfo, er
 		}
 	}
 	return fs.ServerInfo{}, fs.Errorf("disk", fs.KindNotFound, name,
-		"no disk has this ID, and none of this node has this path; see `wakefs disk list`")
+		"no disk has this ID, and none of this node has this path, as after an erasure; see `wakefs disk list`")
 }
 
 // findNode returns the ID of the single node with the given name, ID or address.

@@ -43,6 +43,8 @@ type report struct {
 	Behind bool `json:"behind,omitempty"`
 	// Mistaken says that nodes of another file system take this one for theirs.
 	Mistaken string `json:"mistaken,omitempty"`
+	// AllowedHTTP is a checksum of its --allow-http, whose URLs may be secrets.
+	AllowedHTTP string `json:"allowed_http,omitempty"`
 	// KnowsHistory is false for a release that must not serve a file system that keeps history.
 	KnowsHistory bool `json:"knows_history,omitempty"`
 	// KnowsRetention is false for a release that keeps history for fixed times.
@@ -81,11 +83,13 @@ type reporter struct {
 	rights   func() []triggers.RightsChange
 	disks    *disks.Local
 	copier   Copier
+	http     string // see report.AllowedHTTP
 }
 
 func (h *reporter) own() report {
 	r := report{ID: h.peers.Self(), Data: datadir.Abs(h.data), Running: h.running()}
 	r.DataDeleted = datadir.Deleted(h.data) || h.meta.Deleted()
+	r.AllowedHTTP = h.http
 	r.KnowsHistory = true
 	r.KnowsRetention = true
 	r.Copies = h.copier.Size()
@@ -204,7 +208,7 @@ func addReports(rows []admin.Node, reports map[string]*report) []diagnosis.Node 
 		nodes[i] = diagnosis.Node{
 			Node: *row, Starting: r.Starting, Data: r.Data, DataDeleted: r.DataDeleted, ReplicaErr: r.ReplicaErr,
 			Violations: r.Violations, Mistaken: r.Mistaken, Copies: r.Copies, CopyFailed: r.CopyFailed,
-			Behind: r.Behind, Unwritable: r.Unwritable,
+			Behind: r.Behind, Unwritable: r.Unwritable, AllowedHTTP: r.AllowedHTTP,
 		}
 	}
 	return nodes

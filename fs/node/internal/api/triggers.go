@@ -89,6 +89,7 @@ func (h *triggerHandlers) rowOf(t *fs.Trigger) admin.Function {
 	}
 	r.LimitedUntil, r.Unrunnable = h.dispatcher().Limited(t.Name), h.dispatcher().Unrunnable(t.Name)
 	r.Outage, r.OutageSince = h.dispatcher().ServerWait(t.Name)
+	r.Postponed = h.dispatcher().PostponedFor(t.Name).Round(time.Second).Seconds()
 	r.On = rulesOf(t)
 	if p, ok := h.output.Pace(t.Name); ok {
 		r.Pace = &admin.Pace{Pace: p}

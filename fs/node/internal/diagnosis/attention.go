@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/dustin/go-humanize"
 
@@ -13,6 +14,9 @@ import (
 // and the mover of shards count with the same tenth.
 const lowShare = 10
 
+// longPostponement is longer than a function usually asks to wait, as for a file that is in use.
+const longPostponement = 15 * time.Minute
+
 // Attention returns all that needs a person: the problems in f.Status, and then the warnings. A
 // warning leaves the cluster healthy, because all data has its protection.
 func Attention(f Facts) []admin.Problem {
@@ -22,6 +26,7 @@ func Attention(f Facts) []admin.Problem {
 	}
 
 	d.checkFreeSpace()
+	d.checkAllowedHTTP()
 	if f.FunctionsErr != nil {
 		d.add(admin.WarningFunctionsUnknown, "", "the state of the functions is unknown: "+f.FunctionsErr.Error(),
 			"if that lasts, see the leader's log")
@@ -41,6 +46,31 @@ func (d *diagnosis) checkFreeSpace() {
 	}
 	what := fmt.Sprintf("space is running out: %s of %s are free", humanize.IBytes(st.Free), humanize.IBytes(st.Capacity))
 	d.add(admin.WarningSpaceLow, "", what, d.fullAdvice())
+}
+
+// checkAllowedHTTP names a node of the smallest group that allows the same requests. A function
+// with requests runs only where they equal the leader's, so the next election may stop it.
+func (d *diagnosis) checkAllowedHTTP() {
+	groups := map[string]int{}
+	for _, n := range d.Nodes {
+		if n.AllowedHTTP != "" {
+			groups[n.AllowedHTTP]++
+		}
+	}
+	if len(groups) < 2 {
+		return
+	}
+
+	var odd *Node
+	for i := range d.Nodes {
+		n := &d.Nodes[i]
+		if n.AllowedHTTP != "" && (odd == nil || groups[n.AllowedHTTP] < groups[odd.AllowedHTTP]) {
+			odd = n
+		}
+	}
+	d.add(admin.WarningHTTPDiffers, "",
+		"--allow-http of "+odd.label()+" differs from that of other nodes, so functions that send requests may stop after an election",
+		"give all nodes the same, and restart those that you have changed")
 }
 
 // checkFunction reports a function that fails, waits or is refused. The texts leave out its errors,
@@ -75,5 +105,7 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 	case f.Outage != "":
 		add(admin.WarningFunctionWaits, "waits for a server: "+f.Outage,
 			"it goes on when the server is back; for details run", "function", "waiting", f.Name)
+	case f.Postponed >= longPostponement.Seconds():
+		add(admin.WarningFunctionWaits, "keeps putting off an event", "to see why, run", "function", "waiting", f.Name)
 	}
 }

@@ -47,6 +47,7 @@ type Node struct {
 	Copies      uint64 // bytes that copies of the metadata take on its data disks
 	CopyFailed  bool   // none of those disks has taken the latest copy
 	Behind      bool   // it has started with metadata that is older than its disks
+	AllowedHTTP string // a checksum of its --allow-http; empty if it has not said
 	BadDisks    []Disk
 	Unwritable  map[fs.ServerID]string // why disks that serve reads reject writes
 	Unchecked   []uint32               // its disks that may lack shards

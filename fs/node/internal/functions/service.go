@@ -150,6 +150,9 @@ func (sv *Service) RightsChanges() []triggers.RightsChange {
 	return sv.Deployer().RightsChanges()
 }
 
+// HTTPPolicy returns a canonical form of the requests that this node allows.
+func (sv *Service) HTTPPolicy() string { return sv.o.HTTP.Policy() }
+
 // Secrets returns the secrets as of the current or last leadership.
 func (sv *Service) Secrets() *triggers.Secrets { return sv.leader.Load().secrets }
 
