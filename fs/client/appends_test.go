@@ -43,3 +43,41 @@ func TestFullBuffersAreCommittedAtRecordEnds(t *testing.T) {
 		})
 	}
 }
+
+// TestAppendsAskForNoSize appends as a shell's >> does, and as a program that syncs its log. The
+// size that each commit returns serves the next append, until another mount changes it.
+func TestAppendsAskForNoSize(t *testing.T) {
+	withTwoMounts(t, func(t *testing.T, a, b *remoteMount) {
+		ctx := t.Context()
+		log := a.create("log", "a")
+		a.must(log.Fsync(ctx))
+		reopenAndAppend := func(m *remoteMount, text string) {
+			h := m.open(log.Ino(), client.Write|client.Append)
+			m.must(h.WriteAt(ctx, []byte(text), 0, true))
+			m.must(h.Flush(ctx))
+			m.must(h.Release(ctx))
+		}
+
+		before := a.gets.Load()
+		for range 3 {
+			reopenAndAppend(a, "b")
+			a.must(log.WriteAt(ctx, []byte("c"), 0, true))
+			a.must(log.Fsync(ctx))
+		}
+		if n := a.gets.Load() - before; n != 0 {
+			t.Errorf("6 appends made %d requests besides their Txs", n)
+		}
+
+		reopenAndAppend(b, "d")
+		if end, err := log.Seek(ctx, 7, true); end != 8 || err != nil {
+			t.Errorf("the file ends at %d after another mount's append, want 8: %v", end, err)
+		}
+		reopenAndAppend(a, "e")
+		got := make([]byte, 20)
+		n, err := log.ReadAt(ctx, got, 0)
+		if want := "abcbcbcde"; string(got[:n]) != want || err != nil {
+			t.Errorf("the log has %q, want %q: %v", got[:n], want, err)
+		}
+		a.must(log.Release(ctx))
+	})
+}

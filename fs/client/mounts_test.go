@@ -22,6 +22,7 @@ type remoteMount struct {
 	t    *testing.T
 	node *meta.Node
 	txs  atomic.Int32
+	gets atomic.Int32 // requests for attributes or extents
 	stop func()
 	dead atomic.Bool // its Txs do not arrive
 }
@@ -37,6 +38,16 @@ func (s countingSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (
 	}
 	s.m.txs.Add(1)
 	return s.Meta.Propose(ctx, tx, wait)
+}
+
+func (s countingSession) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
+	s.m.gets.Add(1)
+	return s.Meta.GetAttr(ctx, ino)
+}
+
+func (s countingSession) Extents(ctx context.Context, ino fs.Ino, off, length int64) (fs.Attr, []fs.Extent, error) {
+	s.m.gets.Add(1)
+	return s.Meta.Extents(ctx, ino, off, length)
 }
 
 func (m *remoteMount) OpenSession(ctx context.Context, name string) (fs.Meta, error) {
