@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
@@ -155,6 +156,43 @@ func TestDeferredAttrsSaveTxs(t *testing.T) {
 	if err != nil || a.Mode&0o777 != 0o644 || a.UID != 7 || a.GID != 7 || a.Mtime != 1e18 || a.Size != 4 {
 		t.Errorf("%+v, %v", a, err)
 	}
+}
+
+// TestDeferredAttrsAfterCopyRange checks that copying a file the way cp -a does takes three Txs.
+func TestDeferredAttrsAfterCopyRange(t *testing.T) {
+	withTwoMounts(t, func(t *testing.T, m, other *remoteMount) {
+		ctx := t.Context()
+		original := m.create("original", "text")
+		m.must(original.Flush(ctx))
+		m.must(original.Release(ctx))
+		c := client.New(client.Options{
+			Meta: m.Meta(), Stripes: m.Stripes(), Clock: func() int64 { return time.Now().UnixNano() }, Postpones: true,
+		})
+		src, _, err := c.Open(ctx, testcluster.Root, original.Ino(), client.Read)
+		m.must(err)
+
+		before := m.txs.Load()
+		dst, _, err := c.Create(ctx, testcluster.Root, fs.RootIno, "copy", 0o600, 0, client.Write)
+		m.must(err)
+		_, err = client.CopyRange(ctx, src, 0, dst, 0, 1<<20)
+		m.must(err)
+		for _, op := range []fs.SetAttr{{Set: fs.SetMtime, Mtime: 1e17}, {Set: fs.SetMode, Mode: 0o644}} {
+			op.Ino = dst.Ino()
+			a, err := c.SetAttr(ctx, testcluster.Root, &op)
+			if err != nil || a.Size != 4 {
+				t.Errorf("%+v, %v", a, err)
+			}
+		}
+		m.must(dst.Flush(ctx))
+		if n := m.txs.Load() - before; n != 3 {
+			t.Errorf("%d Txs, want 3", n)
+		}
+
+		a, err := other.GetAttr(ctx, dst.Ino())
+		if err != nil || a.Mode&0o777 != 0o644 || a.Mtime != 1e17 || a.Size != 4 {
+			t.Errorf("%+v, %v", a, err)
+		}
+	})
 }
 
 // TestDeferredAttrsBecomeVisible checks that other clients see the attributes of a file that stays

@@ -52,7 +52,7 @@ func (h *Handle) Allocate(ctx context.Context, mode AllocMode, off, length int64
 	}
 	var err error
 	if mode&(AllocPunch|AllocZero) != 0 {
-		_, err = c.inSteps(ctx, length, func(done int64) fs.Op {
+		_, _, err = c.inSteps(ctx, length, func(done int64) fs.Op {
 			return &fs.Punch{Ino: f.ino, Off: off + done, Len: length - done, Step: true}
 		})
 	}
@@ -67,16 +67,18 @@ func (h *Handle) Allocate(ctx context.Context, mode AllocMode, off, length int64
 }
 
 // inSteps proposes the operations that step returns for the rest of a range, until all of its
-// length bytes are done. It returns how many are.
-func (c *Client) inSteps(ctx context.Context, length int64, step func(done int64) fs.Op) (done int64, err error) {
+// length bytes are done. It returns how many are, and the file's attributes after the last step.
+func (c *Client) inSteps(
+	ctx context.Context, length int64, step func(done int64) fs.Op,
+) (done int64, attr fs.Attr, err error) {
 	for done < length {
 		res, err := c.propose(ctx, nil, fs.Accepted, step(done))
 		if err != nil {
-			return done, err
+			return done, attr, err
 		}
-		done = length - int64(res.Ops[0].ID)
+		done, attr = length-int64(res.Ops[0].ID), res.Ops[0].Attr
 	}
-	return done, nil
+	return done, attr, nil
 }
 
 // Seek implements lseek(2) with SEEK_DATA or, if hole is set, SEEK_HOLE. It returns the first such
@@ -155,15 +157,22 @@ func CopyRange(ctx context.Context, src *Handle, srcOff int64, dst *Handle, dstO
 	if err := cmp.Or(src.Err(), dst.Err()); err != nil {
 		return 0, err
 	}
-	done, err := c.inSteps(ctx, length, func(done int64) fs.Op {
+	done, attr, err := c.inSteps(ctx, length, func(done int64) fs.Op {
 		return &fs.Clone{Src: src.f.ino, SrcOff: srcOff + done, Dst: f.ino, DstOff: dstOff + done, Len: length - done, Step: true}
 	})
 	if done == 0 {
 		return 0, err
 	}
+
 	f.mu.Lock()
+	defer f.mu.Unlock()
+	// The leader recalls what a Create has returned, but does not track the result of a Clone.
+	tracked := f.mu.fresh && f.mu.valid
+	latest := err == nil && f.mu.newest <= attr.Version
 	f.mu.arrival.write()
 	f.invalidateLocked()
-	f.mu.Unlock()
+	if tracked && latest { // cp sets the attributes next, and DeferSetAttr needs the present ones
+		f.cacheLocked(&attr, 0, 0, nil)
+	}
 	return done, nil
 }
