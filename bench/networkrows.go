@@ -37,6 +37,8 @@ var networkRows = []networkRow{
 	{"grep", "files of a cold grep -r", goal{atMost, 0.3}, (*testbed).grep},
 	{"ls", "files of a cold ls -lR", goal{atMost, 0.06}, (*testbed).list},
 	{"rsync", "files by rsync", goal{atMost, 5.5}, (*testbed).rsync},
+	{"cp", "files by cp -a within the mount", goal{}, (*testbed).copyWithin},
+	{"append", "lines appended by a shell's >>", goal{}, (*testbed).appendLines},
 	{"sqlite-wal", "SQLite transactions, WAL", goal{atMost, 2}, (*testbed).sqliteWAL},
 	{"sqlite-delete", "SQLite transactions, rollback journal", goal{atMost, 12}, (*testbed).sqliteDelete},
 	{"sqlite-scan", "SQLite queries over a table of 10 MB", goal{atMost, 43}, (*testbed).scanTable},
@@ -167,6 +169,53 @@ func (t *testbed) rsync(ctx context.Context) error {
 	}
 	t.recordEntries(caused, files, goal{})
 	_, err = runIn(ctx, local, "diff", "-r", ".", dir)
+	return err
+}
+
+func (t *testbed) copyWithin(ctx context.Context) error {
+	local, files, err := t.sources(ctx, t.sizes.network.copied)
+	if err != nil {
+		return err
+	}
+	dir, err := t.scratch()
+	if err != nil {
+		return err
+	}
+	if err := os.CopyFS(filepath.Join(dir, "original"), os.DirFS(local)); err != nil {
+		return err
+	}
+
+	caused, err := t.measure(ctx, files, func() error {
+		_, err := runIn(ctx, dir, "cp", "-a", "original", "copy")
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	t.recordEntries(caused, files, goal{})
+	_, err = runIn(ctx, dir, "diff", "-r", local, "copy")
+	return err
+}
+
+func (t *testbed) appendLines(ctx context.Context) error {
+	dir, err := t.scratch()
+	if err != nil {
+		return err
+	}
+
+	n := t.scaled(t.sizes.network.files)
+	_, err = t.measure(ctx, n, func() error {
+		_, err := runIn(ctx, dir, "sh", "-ec", fmt.Sprintf("for _ in $(seq %d); do echo line >>log; done", n))
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	got, err := os.ReadFile(filepath.Join(dir, "log"))
+	if err == nil && string(got) != strings.Repeat("line\n", n) {
+		return fmt.Errorf("the log in %s is not what was written", dir)
+	}
 	return err
 }
 
