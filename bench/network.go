@@ -46,8 +46,8 @@ type networkSizes struct {
 	large        int64 // bytes of the file that is written, and of the one that is read
 }
 
-// testbed is three nodes and a mount, each on its own host of a network. A peer has a testbed of its
-// own, with its servers on one host.
+// testbed is three nodes and a mount, each on its own host of a network. A peer has a testbed of
+// its own, with its servers on one host.
 type testbed struct {
 	*bench
 	net   *link.Network

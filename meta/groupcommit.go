@@ -25,8 +25,8 @@ const (
 //
 // An entry waits for 3/4 of the writers seen during the previous commit, so that the rest have work
 // meanwhile, for at most three commit latencies or maxGroupDelay. The target falls as soon as no
-// writer arrives during a commit. Waiting for all known writers would hold a fast writer back beside
-// slow ones.
+// writer arrives during a commit. Waiting for all known writers would hold a fast writer back
+// beside slow ones.
 //
 // With several voters an entry costs more, and a follower syncs entries one after the other. So
 // there two writers also wait for each other (pairing), and Txs that nobody waits for ride with a
@@ -65,9 +65,10 @@ func (g *groupCommit) committed(waiters, behind int, sent, now time.Time) {
 	}
 }
 
-// pairing lets two writers share an entry. The kernel locks a directory until a create is committed,
-// so however many programs write there, the leader sees two: one closes its file, and the next
-// creates its own. Pairing backs off exponentially, or a slow writer would hold back a fast one.
+// pairing lets two writers share an entry. The kernel locks a directory until a create is
+// committed, so however many programs write there, the leader sees two: one closes its file, and
+// the next creates its own. Pairing backs off exponentially, or a slow writer would hold back a
+// fast one.
 //
 // Measured gain: see "Fast paths" in bench/README.md.
 type pairing struct {
@@ -101,8 +102,8 @@ func (p *pairing) committed(waiters, behind int, waitedInVain bool) bool {
 
 // A streak is a run of commits in which a writer has come back at once. An entry that nobody waits
 // for, such as an arrival or a function's acknowledgement, would make that writer's next entry wait
-// for two syncs, so it waits for the writer instead. The last event of a burst may therefore start up
-// to maxGroupDelay later.
+// for two syncs, so it waits for the writer instead. The last event of a burst may therefore start
+// up to maxGroupDelay later.
 type streak struct {
 	length   int
 	released time.Time // when the writers of its last commit were released

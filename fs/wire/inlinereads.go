@@ -4,8 +4,8 @@ import "time"
 
 // inlineReads lets the reader of a connection serve a small read of a shard itself, without first
 // starting another reader, which would wake a thread. It does so while the recent requests were all
-// small and fast. If a disk then hangs, a watchdog starts the other reader, so the connection's next
-// request waits for at most two watchPeriods.
+// small and fast. If a disk then hangs, a watchdog starts the other reader, so the connection's
+// next request waits for at most two watchPeriods.
 //
 // Measured gain: see "Fast paths" in bench/README.md.
 //
@@ -33,8 +33,8 @@ func (in *inlineReads) served(size int, took time.Duration) {
 	in.credit = min(in.credit+1, maxCredit)
 }
 
-// servesInlineLocked reports whether a request is likely to be served before another arrives, so that
-// no other goroutine need read meanwhile. Only the reader may call it.
+// servesInlineLocked reports whether a request is likely to be served before another arrives, so
+// that no other goroutine need read meanwhile. Only the reader may call it.
 func (c *serverConn) servesInlineLocked(r *request) bool {
 	alone := len(c.running) == 1 && c.rd.Buffered() == 0
 	if r.head.method != mShardGet || c.inline.credit < minCredit || !alone {
