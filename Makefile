@@ -268,6 +268,10 @@ screenshots: deps build bin/axe.min.js ## save each page of the console in bin/s
 	@./.ci/deps chromium fonts-dejavu-core ffmpeg nginx-light openssl curl
 	$(PLAIN_NODES) $(GO) test -timeout 20m $(call tagged,screenshots)
 
+.PHONY: docs
+docs: ## generate docs/COMMANDS.md and docs/API.md from the help texts and the comments
+	$(GO) test -vet=off ./cmd/wakefs/internal/cli ./triggers/wake -run '^TestPageOf' -rewrite
+
 .PHONY: cover
 cover: ## test coverage by package
 	$(GO) test -cover ./...

@@ -1,7 +1,7 @@
 // Package wake is the API for wakefs trigger scripts. A script's handler receives an [Event] that
 // says what happened, and a [Context] through which it reads and changes the filesystem.
 //
-// A script is a single Go file with directives and a handler:
+// A script is a Go file, or a folder of them, with directives and a handler:
 //
 //	//wake:on arrive /inbox/**/*.csv !temporary
 //	//wake:budget cpu=2s wall=10s memory=64MiB

@@ -14,7 +14,9 @@ import (
 // docs/CONTRIBUTING.md.
 
 // mayNameReleases are the pages in docs that are no guides, and need to name a release.
-var mayNameReleases = []string{"UPGRADING.md", "DESIGN.md", "PERFORMANCE.md", "CONTRIBUTING.md", "TROUBLESHOOTING.md"}
+var mayNameReleases = []string{
+	"UPGRADING.md", "DESIGN.md", "PERFORMANCE.md", "CONTRIBUTING.md", "TROUBLESHOOTING.md", "COMMANDS.md",
+}
 
 // dottedNumber matches all of a version or an address, so that 10.0.4.0 is not taken for 0.4.0.
 var dottedNumber = regexp.MustCompile(`\d+(?:\.\d+)+`)

@@ -87,7 +87,7 @@ func TestUndoOfFaultyFunction(t *testing.T) {
 	if c := jsonOf[admin.CallChanges](n, "trigger", "show", id); len(c.Changes) != 2001 {
 		t.Errorf("trigger show --json has %d changes", len(c.Changes))
 	}
-	n.says(exitOK, []string{"function", "why", "/t/old/7"}, "deleted by tidy, call #"+id)
+	n.says(exitOK, []string{"function", "why", "/t/old/7"}, "deleted by tidy, invocation #"+id)
 
 	undo := []string{"function", "undo", "tidy", faulty[:8]}
 	n.says(exitOK, append(undo, "--dry-run"), "revert  /t/keep/7\n", "restore /t/old/7\n", "1 call would be undone (2,001 paths)")

@@ -83,7 +83,7 @@ func printFileVersion(out io.Writer, v *admin.FileVersion, at place) {
 	if e.Undo {
 		by = "an undo"
 	} else if e.Trigger != "" {
-		by = fmt.Sprintf("%s, call #%d", readable(e.Trigger), e.Invocation)
+		by = fmt.Sprintf("%s, invocation #%d", readable(e.Trigger), e.Invocation)
 	}
 	fmt.Fprintf(out, "    %s at %s by %s\n", what, e.Time.Local().Format(time.DateTime), by)
 }
@@ -107,7 +107,7 @@ func printMaker(ctx context.Context, out io.Writer, path string) error {
 	case v.Current && v.MadeBy != nil:
 		fmt.Fprintf(out, "It was %s; `wakefs log` lists its versions.\n", madeByText(v.MadeBy, place{}))
 	case v.End != nil && v.End.Removed && v.End.Trigger != "":
-		fmt.Fprintf(out, "It was deleted by %s, call #%d; `wakefs log` lists its versions.\n",
+		fmt.Fprintf(out, "It was deleted by %s, invocation #%d; `wakefs log` lists its versions.\n",
 			readable(v.End.Trigger), v.End.Invocation)
 	}
 	return nil

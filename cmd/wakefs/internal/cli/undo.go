@@ -190,7 +190,7 @@ func (u *undoCommand) printOutcome(out io.Writer, o *admin.UndoOutcome) {
 		}
 	}
 	if !o.Undone && o.Invocation != 0 && !u.q.Partial {
-		fmt.Fprintf(out, "%8sso all of call #%d of %s stays\n", "", o.Invocation, readable(o.Trigger))
+		fmt.Fprintf(out, "%8sso all of invocation #%d of %s stays\n", "", o.Invocation, readable(o.Trigger))
 	}
 }
 
@@ -277,7 +277,7 @@ func (u *undoCommand) advice(r *admin.UndoReport) []string {
 }
 
 func callText(o *admin.Origin) string {
-	return fmt.Sprintf("%s %s, call #%d", readable(o.Trigger), short(o.Version), o.Invocation)
+	return fmt.Sprintf("%s %s, invocation #%d", readable(o.Trigger), short(o.Version), o.Invocation)
 }
 
 // changeText describes what a call did to a path.

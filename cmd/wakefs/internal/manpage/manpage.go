@@ -1,10 +1,10 @@
-// Package manpage makes the manual page for packages from the help texts of the commands.
+// Package manpage makes the manual page for packages, and docs/COMMANDS.md, from the help texts of
+// the commands.
 package manpage
 
 import (
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -49,42 +49,21 @@ func (m manual) text(s string) {
 }
 
 func (m manual) flags(set *pflag.FlagSet) {
-	set.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden || f.Name == "help" {
-			return
-		}
-		name := "--" + f.Name
-		if f.Shorthand != "" {
-			name = "-" + f.Shorthand + ", " + name
-		}
-		kind, usage := pflag.UnquoteUsage(f)
-		if !slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue) {
-			usage += " (default " + f.DefValue + ")"
-		}
-		m.line(".TP\n.B %s\n%s", strings.TrimSpace(roff(name)+" "+roff(kind)), roff(usage))
-	})
+	for _, f := range flagsOf(set) {
+		m.line(".TP\n.B %s\n%s", strings.TrimSpace(roff(f.names)+" "+roff(f.kind)), roff(f.usage))
+	}
 }
 
 func (m manual) commands(of *cobra.Command) {
-	for _, c := range of.Commands() {
-		if !c.IsAvailableCommand() || c.Name() == "help" {
-			continue
-		}
-		m.line(`.SS "%s"`, roff(strings.TrimSuffix(c.UseLine(), " [flags]")))
-		if c.Long == "" {
-			m.text(c.Short + ".")
-		} else {
-			m.text(c.Long)
-		}
+	for _, c := range listed(of) {
+		m.line(`.SS "%s"`, roff(usage(c)))
+		m.text(description(c))
 		m.flags(c.NonInheritedFlags())
 		if c.Example != "" {
 			m.line(".PP\nExamples:")
 			m.text("  " + strings.TrimLeft(c.Example, " "))
 		}
-		// packages install completion, so its subcommands are left out
-		if c.Name() != "completion" {
-			m.commands(c)
-		}
+		m.commands(c)
 	}
 }
 
