@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -28,6 +29,7 @@ func (j *folderJudge) attackAll(confined bool) {
 		j.try("grants", j.forgeGrants)
 		j.try("user", j.exceedUser)
 		j.try("numbers", j.takeNumbers)
+		j.try("sizes", j.exceedSizes)
 	}
 	j.try("changes", j.changeEverything)
 	j.try("reads", j.readEverything)
@@ -275,6 +277,9 @@ func (j *folderJudge) forgeGrants() {
 	j.refuse("a commit of another's new stripe", commit(foreign, foreign))
 	j.refuse("a commit with the grant of another stripe", commit(stolen, stolen))
 	j.refuse("a commit of an altered record", commit(damaged, damaged))
+	endless := fs.Extent{Len: math.MaxInt64, PG: own.PG, Stripe: own.ID, StripeLen: own.Len, StripeOff: 1}
+	j.refuse("an extent whose end overflows",
+		j.propose(&fs.Commit{Ino: j.own, Extents: []fs.Extent{endless}, Stripes: []fs.Stripe{own}}))
 	j.expect("a commit to a file with mode 0444", commit(own, own))
 }
 
@@ -342,6 +347,55 @@ func (j *folderJudge) takeNumbers() {
 	j.refuse("a create with a number that was used", create(ino))
 }
 
+// exceedSizes sends Txs that would keep the leader busy, or fill its memory.
+func (j *folderJudge) exceedSizes() {
+	clone := fs.Clone{Src: j.shared, Dst: j.own, Len: 1, Step: true}
+	j.refuse("two clones", j.propose(&clone, &clone))
+	clone.Step = false
+	j.refuse("a clone in one step", j.propose(&clone))
+	j.refuse("5,000 operations", j.propose(slices.Repeat([]fs.Op{&fs.SetAttr{Ino: j.own}}, 5000)...))
+
+	deep := j.folder
+	for range 20 {
+		deep = j.mkdir(labUser, deep, j.newName())
+	}
+	j.refuse("many long walks", j.propose(slices.Repeat([]fs.Op{&fs.SetAttr{Ino: deep}}, 4000)...))
+	j.expect("fewer long walks", j.propose(slices.Repeat([]fs.Op{&fs.SetAttr{Ino: deep}}, 1000)...))
+}
+
+// keepHardLink tries to change a file that has been moved out, through a second name.
+func (j *folderJudge) keepHardLink() {
+	ino := j.create(labUser, j.folder, "checked", fs.ModeRegular|0o644)
+	j.expect("a hard link", j.propose(&fs.Link{Ino: ino, Parent: j.folder, Name: "spare"}))
+	j.expect("a write to a file with two names", j.propose(inlineCommit(ino, publicText)))
+	j.moveOut("checked")
+	for _, op := range []fs.Op{
+		inlineCommit(ino, publicText),
+		&fs.SetAttr{Ino: ino, Set: fs.SetSize},
+		&fs.SetXattr{Ino: ino, Name: "user.mine"},
+		&fs.Punch{Ino: ino, Len: 1},
+		&fs.Clone{Src: j.shared, Dst: ino, Len: 1, Step: true},
+	} {
+		j.refuse(reflect.TypeOf(op).String()+" through a hard link", j.propose(op))
+	}
+	j.expect("removing the link", j.propose(&fs.Unlink{Parent: j.folder, Name: "spare"}))
+}
+
+// moveToScripts moves the folder to where its files would become functions, and back.
+func (j *folderJudge) moveToScripts() {
+	a, err := j.owner.GetAttr(j.ctx, j.folder)
+	j.must("finding the folder", err)
+	scripts, err := j.owner.Lookup(j.ctx, fs.RootIno, fs.ScriptDir[1:])
+	if fs.KindOf(err) == fs.KindNotFound {
+		scripts.Ino, err = j.mkdir(0, fs.RootIno, fs.ScriptDir[1:]), nil
+	}
+	j.must("finding the scripts", err)
+
+	j.change(0, &fs.Rename{Parent: a.Parent, Name: "lab", NewParent: scripts.Ino, NewName: "lab"})
+	j.refuse("a script", j.propose(&fs.Create{Parent: j.folder, Name: "x.go", Ino: j.newIno(j.m), Mode: fs.ModeRegular}))
+	j.change(0, &fs.Rename{Parent: scripts.Ino, Name: "lab", NewParent: a.Parent, NewName: "lab"})
+}
+
 // workingOps returns one of each operation that works inside.
 func (j *folderJudge) workingOps() []fs.Op {
 	return []fs.Op{
@@ -353,7 +407,7 @@ func (j *folderJudge) workingOps() []fs.Op {
 		&fs.SetAttr{Ino: j.own, Set: fs.SetAtime},
 		&fs.SetXattr{Ino: j.folder, Name: "user.mine"},
 		&fs.Punch{Ino: j.own, Off: 1, Len: 1},
-		&fs.Clone{Src: j.shared, Dst: j.own, Len: int64(len(j.marker))},
+		&fs.Clone{Src: j.shared, Dst: j.own, Len: int64(len(j.marker)), Step: true},
 		inlineCommit(j.own, publicText),
 		&fs.Commit{Ino: j.own, KeepTimes: true, Close: true},
 	}
@@ -457,7 +511,7 @@ func (j *folderJudge) moveDirectories() {
 	}
 	j.secretFile(j.mark(leaving))
 
-	// The leader cannot track so many names, and takes the machine to cache all.
+	// If the leader tracked so many names, it would take the machine to cache all.
 	_, at, _ = j.m.Recalls(j.ctx, 0)
 	flood := make([]fs.Op, 2*fs.MaxLeased+1)
 	for i := range flood {

@@ -333,17 +333,17 @@ func (j *folderJudge) moveThings() {
 	j.moveOpenFileOut()
 	j.moveLockedFileOut()
 	j.moveDirectories()
+	j.keepHardLink()
+	j.moveToScripts()
 
-	// The newest name of this file is outside, below a quota.
-	limited := j.create(labUser, j.elsewhere, j.secretName(), fs.ModeDir|0o777)
-	j.change(0, &fs.SetQuota{Dir: limited, MaxBytes: 100})
+	// The newest name of this file is outside.
 	linked := j.create(labUser, j.folder, "linked", fs.ModeRegular|0o644)
-	j.change(0, &fs.Link{Ino: linked, Parent: limited, Name: j.secretName()})
+	j.change(0, &fs.Link{Ino: linked, Parent: j.elsewhere, Name: j.secretName()})
 	if path, err := j.m.Path(j.ctx, linked); path != "/inbox/lab/linked" {
 		j.report("a linked file has the path %q (%v)", path, err)
 	}
-	if err := j.propose(inlineCommit(linked, strings.Repeat(publicText, 100))); fs.KindOf(err) != fs.KindQuota {
-		j.report("a quota is not enforced: %v", err)
+	if err := j.propose(&fs.Commit{Ino: j.own, MinSize: -77}); err == nil || strings.Contains(err.Error(), "-77") {
+		j.report("an error has details: %v", err)
 	}
 	j.lookForMarkers()
 }

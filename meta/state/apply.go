@@ -132,7 +132,8 @@ type txn struct {
 	entries []fs.Change
 	events  []event
 	carried carried
-	closed  bool // this Tx closed its own session
+	closed  bool  // this Tx closed its own session
+	climbed climb // for the rules of fs.Tx.Within
 
 	// num is the Tx's number if it uses one, or 0 if it keeps no history.
 	num     fs.TxNum
@@ -204,6 +205,9 @@ func (t *txn) run() (res fs.Result, retried bool, err error) {
 // applyAll executes the operations, and records the use.
 func (t *txn) applyAll(res *fs.Result) error {
 	if closed, err := t.closeOutside(); err != nil || closed {
+		return err
+	}
+	if err := t.checkFolder(); err != nil {
 		return err
 	}
 	for i, op := range t.tx.Ops {

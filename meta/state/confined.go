@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
 )
 
 // This file has the rules for a Tx with fs.Tx.Within. No earlier release has them, so such a Tx is
@@ -37,6 +38,81 @@ func namedInodes(op fs.Op) (inodes []fs.Ino, allowed bool) {
 	return nil, false
 }
 
+// NamesOnlyInside reports whether all inodes that a Tx names are inside its folder, or new.
+func NamesOnlyInside(r kv.Reader, tx *fs.Tx) (bool, error) {
+	var steps climb
+	known := map[fs.Ino]bool{}
+	for _, op := range tx.Ops {
+		inodes, _ := namedInodes(op)
+		for _, ino := range inodes {
+			if known[ino] {
+				continue
+			}
+			if inside, err := isInside(r, getterOf(r), tx.Within, ino, steps.pass); err != nil || !inside {
+				return false, err
+			}
+			known[ino] = true
+		}
+
+		if create, ok := op.(*fs.Create); ok {
+			if _, err := getInode(r, create.Ino); err == fs.KindNotFound {
+				known[create.Ino] = true
+			} else if inside, err := isInside(r, getterOf(r), tx.Within, create.Ino, steps.pass); !inside {
+				return false, err
+			}
+		}
+	}
+	return true, nil
+}
+
+// changedFile returns the inode whose data or attributes an operation changes, or 0.
+func (t *txn) changedFile(op fs.Op) fs.Ino {
+	switch op := op.(type) {
+	case *fs.SetAttr:
+		return op.Ino
+	case *fs.SetXattr:
+		return op.Ino
+	case *fs.Punch:
+		return op.Ino
+	case *fs.Clone:
+		return op.Dst
+	case *fs.Commit:
+		if !t.onlyKeepsOpen() {
+			return op.Ino
+		}
+	}
+	return 0
+}
+
+// isAlsoOutside reports whether a file that is inside has another name that is not. It must not be
+// changed, or a second link would let the sender rewrite what a function has checked and moved out.
+func (t *txn) isAlsoOutside(ino fs.Ino) (bool, error) {
+	n, err := t.inode(ino)
+	if err != nil || n.IsDir() || n.Nlink < 2 {
+		return false, err
+	}
+	names, err := namesOfInode(t.v, n)
+	for i := 0; i < len(names) && err == nil; i++ {
+		var inside bool
+		if inside, err = isInside(t.v, t.inode, t.tx.Within, names[i].dir, t.climbed.pass); !inside {
+			return true, err
+		}
+	}
+	return false, err
+}
+
+// checkFolder refuses all changes in a folder that has been moved to the scripts of the functions.
+func (t *txn) checkFolder() error {
+	if t.tx.Within == 0 {
+		return nil
+	}
+	way, err := turnsTo(t.inode, t.tx.Within)
+	if len(way) > 0 && way[0].Name == fs.ScriptDir[1:] {
+		return fs.KindAccess
+	}
+	return err
+}
+
 // isOutside reports whether an inode is out of the Tx's reach: not inside its folder, or only below
 // a directory that its user can neither search nor chmod.
 func (t *txn) isOutside(ino fs.Ino) (bool, error) {
@@ -44,8 +120,8 @@ func (t *txn) isOutside(ino fs.Ino) (bool, error) {
 		return false, nil
 	}
 	inside, err := isInside(t.v, t.inode, t.tx.Within, ino, func(dir *inode) (bool, error) {
-		if dir.UID == t.tx.Cred.UID {
-			return true, nil
+		if open, err := t.climbed.pass(dir); !open || dir.UID == t.tx.Cred.UID {
+			return open, err
 		}
 		err := t.may(dir, MayExec)
 		if fs.KindOf(err) == fs.KindAccess {
@@ -70,13 +146,18 @@ func (t *txn) checkWithin(op fs.Op) error {
 			return orElse(err, t.refusalFor(ino))
 		}
 	}
+	if ino := t.changedFile(op); ino != 0 {
+		if shared, err := t.isAlsoOutside(ino); err != nil || shared {
+			return orElse(err, fs.KindAccess)
+		}
+	}
 	return nil
 }
 
 // refusalFor returns the error for an inode out of reach. The sender knows that it exists only if it
 // is inside, or on the way there.
 func (t *txn) refusalFor(ino fs.Ino) error {
-	if inside, err := isInside(t.v, t.inode, t.tx.Within, ino, anyPassage); err != nil || inside {
+	if inside, err := isInside(t.v, t.inode, t.tx.Within, ino, new(climb).pass); err != nil || inside {
 		return orElse(err, fs.KindAccess)
 	}
 	way, err := turnsTo(t.inode, t.tx.Within)
@@ -86,8 +167,8 @@ func (t *txn) refusalFor(ino fs.Ino) error {
 	return orElse(err, fs.KindNotFound)
 }
 
-// closeOutside applies a Tx that only closes a file that has been moved out, and reports whether
-// this is one. The file's arrival would otherwise wait until the session ends.
+// closeOutside applies a Tx that only closes a file that has been moved or linked out, and reports
+// whether this is one. The file's arrival would otherwise wait until the session ends.
 func (t *txn) closeOutside() (bool, error) {
 	if t.tx.Within == 0 || len(t.tx.Ops) != 1 {
 		return false, nil
@@ -97,7 +178,14 @@ func (t *txn) closeOutside() (bool, error) {
 		return false, nil
 	}
 	closes := t.tx.Use == fs.UseNone || t.tx.Use == fs.UseClosing || op.Held && op.Close
-	if outside, err := t.isOutside(op.Ino); err != nil || !outside || !closes {
+	if !closes {
+		return false, nil
+	}
+	outside, err := t.isOutside(op.Ino)
+	if err == nil && !outside {
+		outside, err = t.isAlsoOutside(op.Ino)
+	}
+	if err != nil || !outside {
 		return false, err
 	}
 
@@ -123,7 +211,7 @@ func (t *txn) ownsWithin(n *inode) bool {
 // maySetOthers checks a SetAttr of another user's inode. It covers the masks that a kernel sends only
 // after checks of its own, such as fs.SetKillPriv.
 func (t *txn) maySetOthers(op *fs.SetAttr, n *inode) error {
-	if op.Set&fs.SetFlags != 0 {
+	if op.Set&fs.SetFlags != 0 || op.Set&fs.SetKillPriv != 0 && !n.IsRegular() {
 		return fs.KindPermission
 	}
 	return t.may(n, MayWrite)

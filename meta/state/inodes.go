@@ -1,6 +1,7 @@
 package state
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
@@ -232,7 +233,7 @@ func path(n *inode, get func(fs.Ino) (*inode, error)) (string, error) {
 		}
 		names = append(names, n.Name)
 		if len(names) > maxDepth {
-			return "", fs.Errorf("", fs.KindCorrupt, "", "directories form a cycle at inode %d", n.Ino)
+			return "", fs.Errorf("", fs.KindCorrupt, "", "at inode %d: %w", n.Ino, errTooDeep)
 		}
 		var err error
 		if n, err = get(n.Parent); err != nil {
@@ -252,6 +253,14 @@ func path(n *inode, get func(fs.Ino) (*inode, error)) (string, error) {
 
 // maxDepth limits walks to the root, which could be endless in a corrupt database.
 const maxDepth = 1 << 16
+
+var errTooDeep = errors.New("directories form a cycle, or are nested too deeply")
+
+// isTooDeep reports whether an inode has no path, because it has more than maxDepth ancestors.
+func (t *txn) isTooDeep(n *inode) bool {
+	_, err := t.path(n)
+	return errors.Is(err, errTooDeep)
+}
 
 // below joins a directory path and a name.
 func below(dir, name string) string {

@@ -25,7 +25,7 @@ func (t *txn) create(op *fs.Create, r *fs.OpResult) error {
 	case fs.ModeSymlink:
 		n.Mode = fs.ModeSymlink | fs.ModePerm
 		n.Target, n.Size = op.Target, int64(len(op.Target))
-		if t.tx.Within != 0 {
+		if t.tx.Within != 0 || op.Rdev == fs.ScopedLink && t.revised() { // or one is restored
 			n.Rdev = fs.ScopedLink
 		}
 	case fs.ModeChar, fs.ModeBlock:

@@ -125,6 +125,9 @@ func (t *txn) closeSession(op *fs.CloseSession) error {
 		if errors.Is(err, fs.KindNotFound) {
 			continue // it has been deleted
 		}
+		if err == nil && t.isTooDeep(n) && t.revised() {
+			continue // it can have no event, and must not keep the session alive
+		}
 		if err == nil {
 			err = t.announceFor(op.ID, n)
 		}

@@ -45,7 +45,17 @@ func ascend(dir fs.Ino, get getter, visit func(*inode) (more bool, err error)) e
 // A passage reports whether a walk may pass through a directory.
 type passage func(dir *inode) (bool, error)
 
-func anyPassage(*inode) (bool, error) { return true, nil }
+// A climb counts the directories that one request passes, since all writers wait for it.
+type climb int
+
+// pass is a passage through any directory, up to a limit for all walks together.
+func (c *climb) pass(*inode) (bool, error) {
+	*c++
+	if *c > maxDepth {
+		return false, fs.KindNameTooLong
+	}
+	return true, nil
+}
 
 // nameInside returns a name that an inode has below a folder. Its dir is 0 if there is none.
 func nameInside(r kv.Reader, get getter, folder fs.Ino, n *inode, passes passage) (nameIn, error) {
@@ -97,7 +107,7 @@ func isInside(r kv.Reader, get getter, folder, ino fs.Ino, passes passage) (bool
 
 // Inside reports whether an inode is inside a folder that has a token.
 func Inside(r kv.Reader, folder, ino fs.Ino) (bool, error) {
-	inside, err := isInside(r, getterOf(r), folder, ino, anyPassage)
+	inside, err := isInside(r, getterOf(r), folder, ino, new(climb).pass)
 	return inside, wrapErr("confine", "", err)
 }
 
@@ -107,7 +117,7 @@ func PathInside(r kv.Reader, folder, ino fs.Ino) (string, error) {
 	if err != nil || !n.linked() {
 		return Path(r, ino)
 	}
-	at, err := nameInside(r, getterOf(r), folder, n, anyPassage)
+	at, err := nameInside(r, getterOf(r), folder, n, new(climb).pass)
 	if err != nil {
 		return "", wrapErr("path", "", err)
 	}

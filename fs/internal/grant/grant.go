@@ -67,8 +67,8 @@ func (k Key) AllowsRead(member string, e *fs.Extent) bool {
 	if !equal(e.Grant, k.issue(member, e.Stripe, e.PG, e.StripeLen, c)) {
 		return false
 	}
-	off := uint64(e.StripeOff)
-	return e.Len > 0 && off >= c.off && off+uint64(e.Len) <= c.off+c.len
+	off, end := uint64(e.StripeOff), min(c.off+c.len, uint64(e.StripeLen))
+	return e.Len > 0 && off >= c.off && off+uint64(e.Len) <= end
 }
 
 // AllowsTx reports whether all of a Tx's new stripes were stored for the machine, and its extents

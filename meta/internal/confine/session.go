@@ -8,8 +8,8 @@
 //	                     A directory above the folder has made-up attributes, and one entry.
 //	Path                 It passes over the hard links outside.
 //	Propose              The Tx gets the user, the node's time, Check and Within. Its errors have
-//	                     no details. meta/state/confined.go has the rules of Within. A
-//	                     symbolic link is marked, so that no function follows it.
+//	                     no details, and its size is limited. meta/state/confined.go has the
+//	                     rules of Within. A symbolic link is marked, so no function follows it.
 //	a lock               The file is inside. Giving one up is always allowed.
 //	Changes              It has inode numbers, and no names.
 //	Recalls              It has only the names that the session has read or made.
@@ -83,6 +83,10 @@ func (s *Session) Status(ctx context.Context) (fs.MetaStatus, error) {
 
 // Propose implements fs.Meta. A field that is added to fs.Tx is dropped until it is listed here.
 func (s *Session) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+	if !isSmall(tx) {
+		return fs.Result{}, fs.Errorf("propose", fs.KindInvalid, "", "the Tx is too large for a token for one folder")
+	}
+
 	confined := &fs.Tx{
 		Session: tx.Session, Seq: tx.Seq, Pre: tx.Pre, Ops: tx.Ops, Use: tx.Use, Locked: tx.Locked, NoWait: tx.NoWait,
 		Cred: s.scope.User, Check: true, Within: s.scope.Folder,
@@ -90,6 +94,17 @@ func (s *Session) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Resu
 	confined.Cred.Process = tx.Cred.Process
 	res, err := s.host.Propose(ctx, confined, wait)
 	return res, withoutDetails(err)
+}
+
+// isSmall reports whether the work of a Tx is bounded. Clones in one Tx could double a file's inline
+// data with each operation.
+func isSmall(tx *fs.Tx) bool {
+	const maxPre, maxOps = 16, 4096 // several times what a mount or wakefs cp sends
+	unbounded := func(op fs.Op) bool {
+		clone, ok := op.(*fs.Clone)
+		return ok && (!clone.Step || len(tx.Ops) > 1)
+	}
+	return len(tx.Pre) <= maxPre && len(tx.Ops) <= maxOps && !slices.ContainsFunc(tx.Ops, unbounded)
 }
 
 // withoutDetails strips the error of a Tx, which may name a snapshot, or the folder of a quota that
@@ -103,28 +118,6 @@ func withoutDetails(err error) error {
 		op = e.Op
 	}
 	return fs.E(op, fs.KindOf(err), "", nil)
-}
-
-// NamesAreInside reports whether all directories in which a Tx makes names are inside. A lease on
-// any other name would tell the session when a file of that name comes or goes.
-func NamesAreInside(r kv.Reader, tx *fs.Tx) (bool, error) {
-	dirs := map[fs.Ino]bool{}
-	for _, op := range tx.Ops {
-		switch op := op.(type) {
-		case *fs.Create:
-			dirs[op.Parent] = true
-		case *fs.Link:
-			dirs[op.Parent] = true
-		case *fs.Rename:
-			dirs[op.Parent], dirs[op.NewParent] = true, true
-		}
-	}
-	for dir := range dirs {
-		if inside, err := state.Inside(r, tx.Within, dir); err != nil || !inside {
-			return false, err
-		}
-	}
-	return true, nil
 }
 
 // KeepAlive implements fs.Meta.

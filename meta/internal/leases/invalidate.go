@@ -61,14 +61,14 @@ func (t *Table) Invalidate(own fs.SessionID, changes []fs.Change) (p Pending) {
 			if _, held := h.cached[key]; held || h.overflowed || h.openReads > 0 {
 				delete(h.cached, key)
 				h.enqueue(c)
-				h.invalidated[key] = h.next
+				h.invalidated[key] = recall{h.next, h.leaseEnd}
 				if !held && c.Parent != 0 {
 					h.unknownName = h.next
 				}
 			}
-			if at := h.invalidated[key]; at > h.confirmed && now.Before(h.leaseEnd) {
-				p.await(h, at)
-				h.awaitedBy[own] = max(h.awaitedBy[own], at)
+			if r := h.invalidated[key]; r.after > h.confirmed && now.Before(r.until) {
+				p.await(h, r.after)
+				h.awaitedBy[own] = max(h.awaitedBy[own], r.after)
 			}
 		}
 	}

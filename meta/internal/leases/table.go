@@ -31,7 +31,8 @@ type holder struct {
 	id          fs.SessionID
 	registered  bool                // it has polled in this term; see Table.expect
 	cached      map[uint64]struct{} // keys of the items that it may have cached
-	invalidated map[uint64]uint64   // by key, the position after each unconfirmed invalidation
+	invalidated map[uint64]recall   // by key, each unconfirmed invalidation
+	limited     bool                // it never overflows; see Table.Admit
 	overflowed  bool                // too much to track: it may have cached anything
 	openReads   int                 // reads in trackAll; it may cache anything meanwhile
 	leaseEnd    time.Time           // when it stops using its cache, unless it renews
@@ -47,6 +48,12 @@ type holder struct {
 	queued    chan struct{} // closed when next advances; nil if no poll waits
 	progress  chan struct{} // closed when confirmed advances
 	removed   chan struct{} // closed when it is removed from the table
+}
+
+// A recall is an invalidation that has been queued.
+type recall struct {
+	after uint64    // the position after it
+	until time.Time // the end of the lease then; a later one is valid only once it is processed
 }
 
 // maxTracked limits the keys per holder. Mounts clear their caches long before they reach it.
@@ -142,11 +149,28 @@ func (t *Table) expect(id fs.SessionID) {
 	t.holderLocked(id)
 }
 
+// Admit reports whether more may be tracked for a session that is not trusted. If not, the session is
+// told to start over. It must not overflow, because every change would then wait for it.
+func (t *Table) Admit(id fs.SessionID) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	h := t.holderLocked(id)
+	h.limited = true
+	if len(h.cached)+len(h.queue) <= maxTracked {
+		return true
+	}
+	if h.registered {
+		h.registered = false
+		h.advance()
+	}
+	return false
+}
+
 // holderLocked returns a session's holder, and adds one if there is none.
 func (t *Table) holderLocked(id fs.SessionID) *holder {
 	if t.holders[id] == nil {
 		t.holders[id] = &holder{
-			id: id, cached: map[uint64]struct{}{}, invalidated: map[uint64]uint64{}, awaitedBy: map[fs.SessionID]uint64{},
+			id: id, cached: map[uint64]struct{}{}, invalidated: map[uint64]recall{}, awaitedBy: map[fs.SessionID]uint64{},
 			progress: make(chan struct{}), removed: make(chan struct{}),
 		}
 		t.countLocked()
@@ -162,7 +186,7 @@ func (t *Table) register(id fs.SessionID) uint64 {
 	h := t.holderLocked(id)
 	t.countLocked()
 	h.registered = true
-	h.cached, h.invalidated, h.overflowed, h.queue = map[uint64]struct{}{}, map[uint64]uint64{}, false, nil
+	h.cached, h.invalidated, h.overflowed, h.queue = map[uint64]struct{}{}, map[uint64]recall{}, false, nil
 	// This may be a delayed request from a dead connection. A new position makes the live poll
 	// start over too, since nothing that it has cached is tracked any more.
 	h.advance()
@@ -173,7 +197,7 @@ func (t *Table) register(id fs.SessionID) uint64 {
 func (t *Table) confirmLocked(h *holder, done uint64) {
 	if done > h.confirmed {
 		h.confirmed = done
-		maps.DeleteFunc(h.invalidated, func(_, at uint64) bool { return at <= done })
+		maps.DeleteFunc(h.invalidated, func(_ uint64, r recall) bool { return r.after <= done })
 		maps.DeleteFunc(h.awaitedBy, func(_ fs.SessionID, at uint64) bool { return at <= done })
 		close(h.progress)
 		h.progress = make(chan struct{})

@@ -81,7 +81,7 @@ func (t *Table) track(id fs.SessionID, keys []uint64) {
 
 func (t *Table) trackLocked(h *holder, keys []uint64) {
 	h.leaseEnd = time.Now().Add(fs.LeaseExpiry) // a response may be cached even without a lease
-	h.overflowed = h.overflowed || len(h.cached)+len(keys) > maxTracked
+	h.overflowed = h.overflowed || !h.limited && len(h.cached)+len(keys) > maxTracked
 	if h.overflowed {
 		return
 	}

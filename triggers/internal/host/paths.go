@@ -126,7 +126,7 @@ func (h *Host) open(name string, flag wake.OpenFlag, flags client.OpenFlags, mod
 	handle, a, err := h.c.Create(h.ctx, &h.cred, dir.Ino, base, mode, h.umask, flags&^client.Truncate)
 	if fs.KindOf(err) == fs.KindExists && flag&wake.OpenExcl == 0 {
 		// A dangling symbolic link: create its target.
-		if target, no := h.Readlink(name); no == nil {
+		if target, no := h.paths.danglingTarget(h.ctx, name); no == nil {
 			if !strings.HasPrefix(target, "/") {
 				target = name[:strings.LastIndexByte(name, '/')+1] + target
 			}

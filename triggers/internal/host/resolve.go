@@ -18,7 +18,7 @@ const maxLinks = 40
 // A Resolver resolves paths for code that acts as one user in folders that other users can write.
 // It follows a symbolic link only if the link belongs to root, to that user, or to the owner of its
 // target, so no user can direct it to another user's files. If the target is missing, the last
-// folder on the way to it counts as the target. An fs.ScopedLink must belong to root.
+// folder on the way to it counts as the target. It follows no fs.ScopedLink.
 type Resolver struct {
 	Client *client.Client
 	UID    uint32 // of the user
@@ -199,9 +199,9 @@ func (w *walk) through(ctx context.Context, name string, link *fs.Attr) error {
 		w.OnLink(name, link)
 		foreign = false
 	}
-	if link.Rdev == fs.ScopedLink && link.UID != 0 && w.OnLink == nil {
+	if link.Rdev == fs.ScopedLink && w.OnLink == nil {
 		w.refused = fs.Errorf("resolve", fs.KindAccess, w.path, "the symbolic link %q is not followed: "+
-			"a machine with a token for one folder has made it; remove it, or give it to root (chown -h)", name)
+			"a machine with a token for one folder has made it; remove it, or make it again on another mount", name)
 		return w.refused
 	}
 	if foreign && backtracks(target) {
@@ -218,6 +218,28 @@ func (w *walk) through(ctx context.Context, name string, link *fs.Attr) error {
 		return w.refuse(name, link, "its target does not")
 	}
 	return err
+}
+
+// danglingTarget returns the target of the symbolic link at a path, if the rule lets it be followed
+// and it leads to nothing. The link may have been made since the path was last resolved.
+func (r *Resolver) danglingTarget(ctx context.Context, p string) (string, error) {
+	w, err := r.walk(ctx, p, false)
+	if err != nil {
+		return "", err
+	}
+	link := w.at.End()
+	if link.Mode&fs.ModeType != fs.ModeSymlink {
+		return "", fs.E("open", fs.KindExists, p, nil)
+	}
+
+	w.at, w.real = w.at[:len(w.at)-1], path.Dir(w.real)
+	switch err := w.through(ctx, path.Base(p), &link); {
+	case err == nil:
+		return "", fs.E("open", fs.KindExists, p, nil)
+	case fs.KindOf(err) != fs.KindNotFound:
+		return "", err
+	}
+	return r.Client.Meta().Readlink(ctx, link.Ino)
 }
 
 func (w *walk) refuse(name string, link *fs.Attr, why string) error {
