@@ -26,7 +26,9 @@ func fill(r *rand.Rand, v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
-			fill(r, v.Field(i))
+			if v.Type().Name() != "Extent" || v.Type().Field(i).Name != "Grant" { // which is not encoded
+				fill(r, v.Field(i))
+			}
 		}
 	case reflect.Slice:
 		n := 1 + r.IntN(3)

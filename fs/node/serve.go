@@ -48,7 +48,8 @@ func (n *Node) storeForMount(ctx context.Context, data []byte) (st fs.Stripe, bu
 	}
 	_, id, err := n.session.Alloc(ctx)
 	if err != nil {
-		return st, false, fs.E("store stripe", fs.KindUnavailable, "", err) // another node may have a session
+		// Another node may have a session.
+		return st, false, fs.E("store stripe", fs.KindUnavailable, "", err)
 	}
 	return stripes.StoreFor(ctx, id, data)
 }

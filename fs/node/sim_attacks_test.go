@@ -392,7 +392,8 @@ func (j *folderJudge) changeEverything() {
 	for code := range 255 {
 		var tx fs.Tx
 		d := fs.Decoder{B: fs.AppendBytes(nil, append(fs.AppendUint([]byte{0, 0, 0, 0, 0, 0, 1}, uint(code)), 0))}
-		if tx.Decode(&d); d.Err == nil && !known[tx.Ops[0].Code()] && fs.KindOf(j.propose(tx.Ops...)) != fs.KindPermission {
+		tx.Decode(&d)
+		if d.Err == nil && !known[tx.Ops[0].Code()] && fs.KindOf(j.propose(tx.Ops...)) != fs.KindPermission {
 			j.report("%T is not refused", tx.Ops[0])
 		}
 	}

@@ -142,7 +142,7 @@ func (id *Identity) CameFrom(token string) bool {
 	return err == nil && strings.TrimSuffix(id.subject().CommonName, folderMark) == t.member
 }
 
-// Ignores reports whether the identity comes from another token, so that Join has not used this one.
+// Ignores reports whether the identity comes from another token, so that Join has not used token.
 func (id *Identity) Ignores(token string) bool {
 	t, err := parse(token)
 	return err == nil && !id.CameFrom(token) && id.reusableToken() != t.member

@@ -352,7 +352,9 @@ func fill(r *rand.Rand, v reflect.Value) {
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
-			fill(r, v.Field(i))
+			if v.Type().Name() != "Extent" || v.Type().Field(i).Name != "Grant" { // which is not encoded
+				fill(r, v.Field(i))
+			}
 		}
 	default:
 		panic(v.Type().String())

@@ -91,8 +91,8 @@ var writeMethods = [methodEnd]bool{
 	mPropose: true, mShardPut: true, mStripePut: true,
 }
 
-// folderMethods are the methods that a FolderMount may call, besides mPropose and mStripeStore. Each
-// needs a rule in package meta/internal/confine, or in scope.go.
+// folderMethods are the methods that a FolderMount may call, besides mPropose and mStripeStore.
+// Each needs a rule in package meta/internal/confine, or in scope.go.
 var folderMethods = [methodEnd]bool{
 	mOpenSession: true, mCloseSession: true, mSync: true, mKeepAlive: true,
 	mChanges: true, mRecalls: true, mLease: true, mRecalledDelegations: true,

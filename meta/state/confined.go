@@ -73,8 +73,8 @@ func (t *txn) checkWithin(op fs.Op) error {
 	return nil
 }
 
-// refusalFor returns the error for an inode out of reach. The sender knows that it exists only if it
-// is inside, or on the way there.
+// refusalFor returns the error for an inode out of reach. The sender knows that it exists only if
+// it is inside, or on the way there.
 func (t *txn) refusalFor(ino fs.Ino) error {
 	if inside, err := isInside(t.v, t.inode, t.tx.Within, ino, anyPassage); err != nil || inside {
 		return orElse(err, fs.KindAccess)
@@ -120,8 +120,8 @@ func (t *txn) ownsWithin(n *inode) bool {
 	return t.tx.Within != 0 && n.IsRegular() && n.UID == t.tx.Cred.UID
 }
 
-// maySetOthers checks a SetAttr of another user's inode. It covers the masks that a kernel sends only
-// after checks of its own, such as fs.SetKillPriv.
+// maySetOthers checks a SetAttr of another user's inode. It covers the masks that a kernel sends
+// only after checks of its own, such as fs.SetKillPriv.
 func (t *txn) maySetOthers(op *fs.SetAttr, n *inode) error {
 	if op.Set&fs.SetFlags != 0 {
 		return fs.KindPermission

@@ -11,7 +11,8 @@ type refused struct{}
 
 var errRefused = fs.Errorf("call", fs.KindPermission, "", "this machine's token is for one folder")
 
-func (refused) Speculate(fs.SpeculateOptions) fs.Speculation { return nil } // package wire refuses it
+// Speculate cannot fail, so package wire refuses it.
+func (refused) Speculate(fs.SpeculateOptions) fs.Speculation { return nil }
 
 func (refused) Alloc(context.Context) (fs.Ino, fs.StripeID, error) { return 0, 0, errRefused }
 
