@@ -50,7 +50,8 @@ func (m *Member) Append(b []byte) []byte {
 		b = AppendBytes(b, m.Meta)
 		b = AppendBool(b, m.Leaving)
 		// Unset fields at the end are omitted, which keeps the encoding of older records.
-		format5 := m.Reusable || m.ReadOnly || m.Quotas || m.Token != "" || m.Folder != 0
+		scoped := m.Folder != 0 || m.User.UID|m.User.GID != 0 || len(m.User.Groups) > 0
+		format5 := m.Reusable || m.ReadOnly || m.Quotas || m.Token != "" || scoped
 		if m.Far || format5 {
 			b = AppendBool(b, m.Far)
 		}
@@ -60,7 +61,7 @@ func (m *Member) Append(b []byte) []byte {
 			b = AppendBool(b, m.Quotas)
 			b = AppendBytes(b, m.Token)
 		}
-		if m.Folder != 0 {
+		if scoped {
 			b = m.User.Append(AppendUint(b, m.Folder))
 		}
 		return b
