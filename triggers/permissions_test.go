@@ -81,6 +81,24 @@ func (w world) homes() {
 	w.file("/ada/own", ada, ada, 0o644)
 }
 
+// A link with the mark of a confined machine is not followed, even if it has been given to root.
+func TestScopedLinkIsNeverFollowed(t *testing.T) {
+	c := newCluster(t)
+	c.asRoot(func(w world, _ *host.Host) { w.homes() })
+	for name, target := range map[string]string{"existing": "/ada/own", "dangling": "/ada/new"} {
+		ino, _, err := c.meta.Alloc(t.Context())
+		must(t, err)
+		link := &fs.Create{Parent: fs.RootIno, Name: name, Ino: ino, Mode: fs.ModeSymlink, Target: target, Rdev: fs.ScopedLink}
+		_, err = c.meta.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{link}}, fs.Committed)
+		must(t, err)
+
+		w, _ := c.worldOf(fs.Cred{})
+		if err := w.WriteFile("/"+name, nil); !errors.Is(err, iofs.ErrPermission) {
+			t.Errorf("writing through the link %s: %v", name, err)
+		}
+	}
+}
+
 func TestWhichLinksAreFollowed(t *testing.T) {
 	inBoth(t, "", func(t *testing.T, w world) {
 		w.homes()
