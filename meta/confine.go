@@ -60,8 +60,9 @@ func (h confineHost) Recalls(ctx context.Context, done uint64) ([]fs.Change, uin
 	return h.recalls(ctx, done, h.n.leases.PollKnown)
 }
 
-// mayTrack reports whether the inodes and names in a Tx may be leased to its session. A lease outside
-// its folder would tell the session when a name comes or goes there, and delay those who write.
+// mayTrack reports whether the inodes and names in a Tx may be leased to its session. A lease
+// outside its folder would tell the session when a name comes or goes there, and delay those who
+// write.
 func (n *Node) mayTrack(tx *fs.Tx) bool {
 	if tx.Within == 0 {
 		return true

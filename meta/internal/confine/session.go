@@ -96,8 +96,8 @@ func (s *Session) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Resu
 	return res, withoutDetails(err)
 }
 
-// isSmall reports whether the work of a Tx is bounded. Clones in one Tx could double a file's inline
-// data with each operation.
+// isSmall reports whether the work of a Tx is bounded. Clones in one Tx could double a file's
+// inline data with each operation.
 func isSmall(tx *fs.Tx) bool {
 	const maxPre, maxOps = 16, 4096 // several times what a mount or wakefs cp sends
 	unbounded := func(op fs.Op) bool {

@@ -149,8 +149,8 @@ func (t *Table) expect(id fs.SessionID) {
 	t.holderLocked(id)
 }
 
-// Admit reports whether more may be tracked for a session that is not trusted. If not, the session is
-// told to start over. It must not overflow, because every change would then wait for it.
+// Admit reports whether more may be tracked for a session that is not trusted. If not, the session
+// is told to start over. It must not overflow, because every change would then wait for it.
 func (t *Table) Admit(id fs.SessionID) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
