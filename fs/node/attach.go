@@ -129,6 +129,9 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 		}
 		return nil
 	})
+	if err := a.checkFolder(ctx, session); err != nil {
+		return a, err
+	}
 	servers := wire.NewServers(options, nil)
 	a.group.OnClose(func(context.Context) error { servers.Close(); return nil })
 	cluster.Meta, cluster.service, cluster.servers = session, service, servers
@@ -191,6 +194,20 @@ func (a *Attached) warnOfToken(id *trust.Identity, cfg *AttachConfig) {
 		a.log.Warn("new files will belong to the token's user, so this user may be unable to change them; "+
 			"mount as root, or get a token with --user for this uid", "token_uid", a.user, "uid", euid)
 	}
+}
+
+// checkFolder fails if the token is for a folder that has been removed, since nothing could be
+// stored.
+func (a *Attached) checkFolder(ctx context.Context, session fs.Meta) error {
+	if !a.confined {
+		return nil
+	}
+	way, err := session.Names(ctx, fs.RootIno, "", 1)
+	if err == nil && len(way) == 0 {
+		return fs.Errorf("token", fs.KindNotFound, "", "the folder of this machine's token has been removed; "+
+			"run `wakefs token remove` for that token, and mount with a new one")
+	}
+	return err
 }
 
 // User returns the UID as which this process acts, if its token is for one folder.

@@ -142,6 +142,19 @@ func (id *Identity) CameFrom(token string) bool {
 	return err == nil && strings.TrimSuffix(id.subject().CommonName, folderMark) == t.member
 }
 
+// IDIn returns the ID of a token, or text itself if that is no token. The result has no secret,
+// even if the token is damaged.
+func IDIn(text string) string {
+	t, err := parse(text)
+	switch {
+	case err == nil:
+		return t.member
+	case strings.Contains(text, tokenHead+"."):
+		return tokenHead + ".…"
+	}
+	return text
+}
+
 // Ignores reports whether the identity comes from another token, so that Join has not used token.
 func (id *Identity) Ignores(token string) bool {
 	t, err := parse(token)

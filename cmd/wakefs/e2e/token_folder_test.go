@@ -84,6 +84,7 @@ func TestFolderTokenCommands(t *testing.T) {
 	n.says(exitUsage, add("--folder", ""), "--folder is empty")
 	n.says(exitUsage, add("--folder", "/inbox", "--quotas"), "cannot set quotas")
 	n.says(exitFailed, add("--folder", "/absent"), "create the folder first")
+	n.says(exitFailed, add("--folder", "/secret"), "name a folder")
 	n.says(exitFailed, add("--folder", "/", "--user", "1000"), "without a folder")
 	n.says(exitFailed, add("--folder", "/inbox"), "belongs to root")
 	n.says(exitFailed, add("--folder", "/inbox", "--user", "root"), "cannot act as root")
@@ -122,12 +123,36 @@ func TestFolderTokenCommands(t *testing.T) {
 		}
 	}
 
+	t.Log("root copies a file that the token's user could not read")
+	n.must(os.Chmod(n.path("inbox/lab/copy/b"), 0o600))
+	n.must(os.Chown(n.path("inbox/lab/copy/b"), 0, 0))
+	if out, err := exec.Command("cp", m.path("inbox/lab/copy/b"), m.path("inbox/lab/copy/c")).CombinedOutput(); err != nil {
+		t.Errorf("cp: %v: %s", err, out)
+	}
+	n.expect("inbox/lab/copy/c", "b"+large)
+
 	reader := n.labMachine("--read-only", "--reusable")
 	reader.start()
 	reader.lists("", "inbox")
 	reader.expect("inbox/lab/copy/a", "a"+large)
 	n.must(unix.Mount("", reader.mnt, "", unix.MS_REMOUNT, ""))
 	n.failsWith("a change with a read-only token", os.Remove(reader.path("inbox/lab/copy/a")), unix.EROFS)
+}
+
+func TestFolderTokenEnds(t *testing.T) {
+	n := startNode(t, "--disks", "1", "--listen", testkit.Addr(t))
+	m := n.labMachine()
+	n.must(os.Remove(n.path("inbox/lab")))
+	n.must(os.Mkdir(n.path("inbox/lab"), 0o777))
+	n.says(exitFailed, append([]string{"mount", m.at, m.mnt}, m.flags...), "token has been removed")
+
+	token, _ := n.addToken()
+	n.says(exitFailed, []string{"token", "remove", token + "x"}, "no such token")
+	n.ok("token", "remove", token)
+	n.says(exitFailed, []string{"mount", m.at, m.mnt, "--state", t.TempDir(), "--token", token}, "token")
+	if strings.Contains(n.log.String(), token) {
+		t.Error("the node has logged a token")
+	}
 }
 
 func TestFolderTokenInTheConsole(t *testing.T) {

@@ -103,11 +103,13 @@ func newTokenRemove() *cobra.Command {
 	return &cobra.Command{
 		Use: "remove ID...", Aliases: []string{"revoke"},
 		Short: "Remove tokens, and revoke the access of the machines that used them",
+		Long: `Remove tokens, and revoke the access of the machines that used them. Give the ID that
+"wakefs token list" shows, or the token itself.`,
 		Args:  args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			var all error
 			for _, id := range a {
-				_, err := call(cmd.Context(), admin.RevokeToken, admin.TokenRequest{ID: id})
+				_, err := call(cmd.Context(), admin.RevokeToken, admin.TokenRequest{ID: trust.IDIn(id)})
 				all = errors.Join(all, err)
 			}
 			return all

@@ -90,7 +90,10 @@ var changes = map[string]func(request []byte) []any{
 }
 
 func tokenFields(q *admin.TokenRequest) []any {
-	return []any{"id", q.ID, "role", q.Role, "reusable", q.Reusable, "read_only", q.ReadOnly, "folder", q.Folder, "user", q.User}
+	return []any{
+		"id", trust.IDIn(q.ID), "role", q.Role, "reusable", q.Reusable, "read_only", q.ReadOnly,
+		"folder", q.Folder, "user", q.User,
+	}
 }
 
 func nodeFields(q *admin.NodeRequest) []any {

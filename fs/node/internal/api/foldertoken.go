@@ -56,7 +56,9 @@ func (h *tokenHandlers) findFolder(ctx context.Context, q *admin.TokenRequest) (
 		return refuse(fs.KindNotFound, "create the folder first, and give its path without the mount point")
 	case err != nil:
 		return dir, err
-	case !dir.IsDir() || dir.Ino.IsPast():
+	case !dir.IsDir():
+		return refuse(fs.KindInvalid, "that is a file; name a folder")
+	case dir.Ino.IsPast():
 		return refuse(fs.KindInvalid, "a token needs a folder that is not in /"+fs.PastName)
 	case dir.Ino == fs.RootIno:
 		return refuse(fs.KindInvalid, "for the whole file system, make a token without a folder")
