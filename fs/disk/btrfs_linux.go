@@ -58,7 +58,7 @@ func (r *Real) quotaDir() (dir string, ok bool) {
 	var info [1024]byte   // struct btrfs_ioctl_fs_info_args
 	var lookup [4096]byte // struct btrfs_ioctl_ino_lookup_args
 	binary.NativeEndian.PutUint64(lookup[8:], btrfsSubvolumeRoot)
-	if r.ioctl(btrfsFSInfo, unsafe.Pointer(&info)) != 0 || r.ioctl(btrfsInoLookup, unsafe.Pointer(&lookup)) != 0 {
+	if r.ioctl(btrfsFSInfo, unsafe.Pointer(&info)) != nil || r.ioctl(btrfsInoLookup, unsafe.Pointer(&lookup)) != nil {
 		return "", false
 	}
 
@@ -89,7 +89,11 @@ func (r *Real) commitSoon() {
 	}
 }
 
-func (r *Real) ioctl(request uintptr, arg unsafe.Pointer) unix.Errno {
-	_, _, errno := unix.Syscall(unix.SYS_IOCTL, r.root.Fd(), request, uintptr(arg))
-	return errno
+func (r *Real) ioctl(request uintptr, arg unsafe.Pointer) error {
+	return r.withRoot(func(fd int) error {
+		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), request, uintptr(arg)); errno != 0 {
+			return errno
+		}
+		return nil
+	})
 }

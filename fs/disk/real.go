@@ -62,8 +62,21 @@ func MakeReal(dir string) (*Real, error) {
 // Dir returns the directory's absolute path.
 func (r *Real) Dir() string { return r.dir }
 
-// Close closes the directory. No other method may be called afterwards, but open files stay usable.
+// Close closes the directory. Open files stay usable.
 func (r *Real) Close() error { return wrap("close directory", r.dir, r.root.Close()) }
+
+// withRoot calls f with the directory's descriptor, or fails if that is closed. A store that could
+// not be closed on a failed disk still makes calls, and the number may by then be another file's.
+func (r *Real) withRoot(f func(fd int) error) (err error) {
+	conn, err := r.root.SyscallConn()
+	if err != nil {
+		return err
+	}
+	if closed := conn.Control(func(fd uintptr) { err = f(int(fd)) }); closed != nil {
+		return closed
+	}
+	return err
+}
 
 func (r *Real) path(op, name string) (string, error) {
 	c, err := clean(op, name)
@@ -108,9 +121,11 @@ func (r *Real) OpenFile(name string, flag Flag) (File, error) {
 // empty mount point, which must not get files that make it look like that disk.
 func (r *Real) create(name string, how int) (*os.File, error) {
 	var fd int
-	err := retry(func() (err error) {
-		fd, err = unix.Openat(int(r.root.Fd()), filepath.Clean(name), how|unix.O_CLOEXEC, 0o600)
-		return err
+	err := retry(func() error {
+		return r.withRoot(func(root int) (err error) {
+			fd, err = unix.Openat(root, filepath.Clean(name), how|unix.O_CLOEXEC, 0o600)
+			return err
+		})
 	})
 	p := filepath.Join(r.dir, name)
 	if err != nil {
@@ -310,7 +325,7 @@ func lockedBy(name, pid string) error {
 // Space implements FS.
 func (r *Real) Space() (Space, error) {
 	var st unix.Statfs_t
-	if err := unix.Fstatfs(int(r.root.Fd()), &st); err != nil {
+	if err := r.withRoot(func(fd int) error { return unix.Fstatfs(fd, &st) }); err != nil {
 		return Space{}, wrap("statfs", r.dir, err)
 	}
 	unit := uint64(st.Frsize)
@@ -325,7 +340,7 @@ func (r *Real) Check() error {
 	if err := unix.Stat(r.dir, &is); err != nil {
 		return fs.E("check disk", fs.KindUnavailable, r.dir, fmt.Errorf("the directory has vanished: %w", err))
 	}
-	if err := unix.Fstat(int(r.root.Fd()), &was); err != nil {
+	if err := r.withRoot(func(fd int) error { return unix.Fstat(fd, &was) }); err != nil {
 		return fs.E("check disk", fs.KindUnavailable, r.dir, err)
 	}
 	if is.Dev != was.Dev || is.Ino != was.Ino || was.Nlink == 0 {
