@@ -106,8 +106,10 @@ func (c *commits) lone(behind int) time.Duration {
 
 func TestPairing(t *testing.T) {
 	c := commits{groupCommit{replicated: true}, time.Now()}
-	if c.lone(0) > 0 || c.lone(0) > 0 || c.lone(1) > 0 {
-		t.Error("a writer that was alone has waited")
+	for _, behind := range []int{0, 0, 1} {
+		if c.lone(behind) > 0 {
+			t.Error("a writer that was alone has waited")
+		}
 	}
 	if c.remaining(1, c.now) == 0 || c.remaining(2, c.now) > 0 {
 		t.Error("of two writers, the first does not wait, or the second does")

@@ -105,7 +105,7 @@ func newTokenRemove() *cobra.Command {
 		Short: "Remove tokens, and revoke the access of the machines that used them",
 		Long: `Remove tokens, and revoke the access of the machines that used them. Give the ID that
 "wakefs token list" shows, or the token itself.`,
-		Args:  args(cobra.MinimumNArgs(1)),
+		Args: args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			var all error
 			for _, id := range a {

@@ -20,9 +20,13 @@ const originTimeout = 2 * time.Second
 // user's, does not run, or is of a release that cannot say.
 func OriginOf(dir string) (origin Origin) {
 	s, err := ServerOf(dir)
+	if err != nil {
+		return Origin{}
+	}
 	defer s.Close()
+
 	c, connected := s.Conn.(*net.UnixConn)
-	if err != nil || !connected || !isTrusted(c) { // any user can take the name of a socket
+	if !connected || !isTrusted(c) { // any user can take the name of a socket
 		return Origin{}
 	}
 
