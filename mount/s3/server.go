@@ -1,5 +1,5 @@
 // Package s3 serves a file system over the S3 protocol: s3://photos/2026/a.jpg is the file
-// /photos/2026/a.jpg. docs/ACCESS.md describes it for users.
+// /photos/2026/a.jpg. docs/S3.md describes it for users.
 //
 // A request is routed (route.go), authenticated and authorized (auth.go), and then handled by a
 // method of call, with one file for each group of operations. The handlers only translate:

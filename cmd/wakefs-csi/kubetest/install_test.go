@@ -14,7 +14,7 @@ const (
 	wakefs = inNode + " wakefs"
 )
 
-// installNodes starts the StatefulSet as docs/INSTALL.md says.
+// installNodes starts the StatefulSet as docs/KUBERNETES.md says.
 func installNodes(t *testing.T) {
 	// The nodes refuse to share a machine that has this label.
 	sh(t, "kubectl label node machine kubernetes.io/hostname-")
@@ -41,7 +41,7 @@ func awaitNodes(t *testing.T) {
 	await(t, "%s status | tee /dev/stderr | grep ^healthy", wakefs)
 }
 
-// installDriver starts the driver as docs/INSTALL.md says.
+// installDriver starts the driver as docs/KUBERNETES.md says.
 func installDriver(t *testing.T) {
 	sh(t, "kubectl apply -k ../deploy/driver")
 	sh(t, `kubectl -n wakefs-csi create secret generic cluster \

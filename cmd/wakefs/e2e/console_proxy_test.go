@@ -34,11 +34,11 @@ func startProxied(t *testing.T) *proxied {
 	p.testNode = startNode(t, "--web", web, "--web-url", p.site+"/", "--s3", testkit.Addr(t),
 		"--web-proxies", "127.0.0.2", "--web-user-header", "Remote-User",
 		"--first-admin", "boss", "--first-admin-password-file", fileWith(t, password))
-	config := fmt.Sprintf(nginxConfig, plain, manualBlock(t, "ACCESS.md", "The console below a path", "nginx"),
-		sso, manualBlock(t, "ACCESS.md", "Single sign-on", "nginx"))
+	config := fmt.Sprintf(nginxConfig, plain, manualBlock(t, "PROXIES.md", "The console below a path", "nginx"),
+		sso, manualBlock(t, "PROXIES.md", "Single sign-on", "nginx"))
 	local := strings.NewReplacer("127.0.0.1:7480", web, "/etc/nginx/", "", "snippets/", "")
 	nginx.write("nginx.conf", local.Replace(config))
-	nginx.write("wakefs.conf", manualBlock(t, "ACCESS.md", "TLS and proxies", "nginx"))
+	nginx.write("wakefs.conf", manualBlock(t, "PROXIES.md", "TLS and proxies", "nginx"))
 	nginx.write("wakefs.htpasswd", "Bob:{PLAIN}his\neve:{PLAIN}hers\n")
 	nginx.start("start worker process", program[0], "-e", "stderr", "-p", nginx.dir, "-c", "nginx.conf")
 	return p

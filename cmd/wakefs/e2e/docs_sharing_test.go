@@ -17,7 +17,7 @@ func sharingTutorial(t *testing.T) (files map[string]string, commands []consoleC
 	files = make(map[string]string)
 	for _, b := range blocksOf(t, tutorialDoc) {
 		switch {
-		case b.section != sharingSection || b.note == "by hand":
+		case b.section != sharingSection || b.note == noteByHand:
 		case b.lang == "console":
 			commands = append(commands, consoleCommands(b)...)
 		default:

@@ -1,4 +1,4 @@
-# The CSI driver. It needs the Secret "cluster"; docs/INSTALL.md has the steps.
+# The CSI driver. It needs the Secret "cluster"; docs/KUBERNETES.md has the steps.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: wakefs-csi

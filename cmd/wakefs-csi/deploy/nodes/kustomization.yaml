@@ -1,4 +1,4 @@
-# Three wakefs nodes. docs/INSTALL.md has the steps.
+# Three wakefs nodes. docs/KUBERNETES.md has the steps.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: wakefs
