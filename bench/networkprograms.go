@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/bench/internal/link"
 	"github.com/wakefs/wakefs/bench/sqliteload"
 	"github.com/wakefs/wakefs/fs"
 )
@@ -196,7 +197,7 @@ func (t *testbed) readBesideUpload(ctx context.Context) error {
 }
 
 // readBeside reads documents on a new mount, while a transfer fills a slow link.
-func (t *testbed) readBeside(ctx context.Context, transfer func() error) error {
+func (t *testbed) readBeside(ctx context.Context, transfer func() error) (err error) {
 	document := func(i int) []byte { return noise(uint64(i), documentSize) }
 	dir, err := t.input("documents", func(dir string) error {
 		return parallel(ctx, 1, documents, func(i int) error { // apart, so that none is read ahead
@@ -206,6 +207,12 @@ func (t *testbed) readBeside(ctx context.Context, transfer func() error) error {
 	if err != nil {
 		return err
 	}
+
+	client := t.net.Clients[0]
+	if err := client.SetMTU(link.EthernetMTU); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, client.SetMTU(link.LargeMTU), t.remount(ctx)) }()
 	if err := t.remount(ctx); err != nil {
 		return err
 	}

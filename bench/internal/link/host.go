@@ -13,8 +13,11 @@ import (
 
 const (
 	device = "link0"
-	// mtu is large, so that carrying 1 Gbit/s takes little of the processors that the hosts need.
-	mtu = 65000
+	// LargeMTU is that of a new host, so that carrying 1 Gbit/s takes little of the processors.
+	LargeMTU = 65000
+	// EthernetMTU is for slow links. TCP keeps several packets of each connection under way, so
+	// with large ones any sender would queue seconds of data.
+	EthernetMTU = 1500
 )
 
 // Host is a network namespace with one address.
@@ -70,9 +73,19 @@ func (h *Host) setUp() error {
 	if err := unix.IoctlIfreq(tun, unix.TUNSETIFF, request); err != nil {
 		return fmt.Errorf("making a TUN device: %w", err)
 	}
+	return runIP("link set lo up\naddr add %s/24 dev %s\nlink set %[2]s mtu %d txqueuelen 10000 up\n",
+		h.Addr, device, LargeMTU)
+}
+
+// SetMTU limits the packets of the connections that the host opens from now on.
+func (h *Host) SetMTU(bytes int) error {
+	return h.Do(func() error { return runIP("link set %s mtu %d\n", device, bytes) })
+}
+
+// runIP runs commands of ip(8), one on each line.
+func runIP(format string, args ...any) error {
 	ip := exec.Command("ip", "-batch", "-")
-	ip.Stdin = strings.NewReader(fmt.Sprintf(
-		"link set lo up\naddr add %s/24 dev %s\nlink set %[2]s mtu %d txqueuelen 10000 up\n", h.Addr, device, mtu))
+	ip.Stdin = strings.NewReader(fmt.Sprintf(format, args...))
 	if out, err := ip.CombinedOutput(); err != nil {
 		return fmt.Errorf("ip, of the package iproute2: %w: %s", err, out)
 	}

@@ -135,7 +135,7 @@ func (n *Network) carry() error {
 		polled = append(polled, unix.PollFd{Fd: int32(h.tun), Events: unix.POLLIN})
 	}
 	var queue []packet // by due time
-	buf := make([]byte, mtu)
+	buf := make([]byte, LargeMTU)
 	for {
 		for len(queue) > 0 && !queue[0].due.After(time.Now()) {
 			if err := n.deliver(queue[0]); err != nil {
