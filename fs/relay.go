@@ -1,6 +1,9 @@
 package fs
 
-import "context"
+import (
+	"context"
+	"crypto/sha256"
+)
 
 // StripeRelay is a remote ShardStore whose node also encodes and stores whole stripes, so that the
 // writer need not send their parity.
@@ -12,4 +15,12 @@ type StripeRelay interface {
 	// After an error, any of the shards may be stored, or appear later, so the ID must not be used
 	// again. A node of release 0.4.0 or earlier returns KindUnsupported.
 	PutStripe(ctx context.Context, st Stripe, owner Owner, data []byte) (missing uint32, err error)
+}
+
+// StripeHasher is a remote ShardStore whose node reads data for a machine that has a copy of it, so
+// that the machine can check its copy without fetching the data.
+type StripeHasher interface {
+	// HashExtent returns the SHA-256 of a striped extent. It does not wait out an outage, and may be
+	// repeated. A node of release 0.5.0 or earlier returns an error.
+	HashExtent(ctx context.Context, e *Extent) ([sha256.Size]byte, error)
 }

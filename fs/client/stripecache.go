@@ -38,6 +38,7 @@ func OpenStripeCache(o StripeCacheOptions) (*StripeCache, error) {
 				return o.Stripes.store.TryRead(ctx, e, off, piece)
 			})
 		},
+		Hash:  o.Stripes.store.Hash,
 		Epoch: func() stripecache.Epoch { return stripecache.Epoch(o.Connections() + 1) },
 	})
 	if err != nil {

@@ -94,6 +94,11 @@ func (s *Stripes) ReadFor(ctx context.Context, e *fs.Extent, dst []byte) error {
 	return s.store.ReadFor(ctx, e, dst)
 }
 
+// ReadForHash serves fs.StripeHasher on a node.
+func (s *Stripes) ReadForHash(ctx context.Context, e *fs.Extent, dst []byte) error {
+	return s.store.TryRead(ctx, e, 0, dst)
+}
+
 // Read fills dst from a striped extent, starting skip bytes into it, and falls back to parity if a
 // shard fails. Errors: KindUnavailable if too few shards are readable, and KindNotFound if the
 // extent is stale and must be looked up again.

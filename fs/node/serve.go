@@ -23,6 +23,7 @@ func (n *Node) newServer() *wire.Server {
 	n.wire.ServeShards(n.servers) // including remote disks, for clients that reach only this node
 	n.wire.ServeRelay(n.relayStripe)
 	n.wire.ServeProxy(n.storeForMount, n.readForMount)
+	n.wire.ServeHashes(n.readForHash)
 	n.api.Register(n.wire, n.health, n.tracker, n.peers.Process(), n.meta.Position)
 	return n.wire
 }
@@ -61,6 +62,15 @@ func (n *Node) readForMount(ctx context.Context, e *fs.Extent, dst []byte) error
 		return errNoStripesYet
 	}
 	return stripes.ReadFor(ctx, e, dst)
+}
+
+// readForHash reads a stripe of which a mount has a copy.
+func (n *Node) readForHash(ctx context.Context, e *fs.Extent, dst []byte) error {
+	stripes := n.relay.Load()
+	if stripes == nil {
+		return errNoStripesYet
+	}
+	return stripes.ReadForHash(ctx, e, dst)
 }
 
 // openWire starts serving on the socket and, if there is one, the TCP listener.

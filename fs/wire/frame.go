@@ -213,6 +213,7 @@ const (
 	mStripePut
 	mStripeStore
 	mStripeRead
+	mStripeHash
 
 	methodEnd
 )

@@ -82,7 +82,7 @@ var readMethods = [methodEnd]bool{
 	mExtents: true, mPath: true, mStatFS: true,
 	mLock: true, mTestLock: true, mUpdateDelegations: true,
 	mClusterMap: true, mMetaStatus: true,
-	mShardGet: true, mShardStatus: true,
+	mShardGet: true, mShardStatus: true, mStripeHash: true,
 }
 
 // writeMethods are the other methods that a Mount may call. mayPropose further restricts its Txs.

@@ -77,8 +77,8 @@ func fillCache(t *testing.T, cache, path string, want []byte, stripes int) {
 	})
 }
 
-// TestCache follows a cache through a remount, damage, more data than fits, and another file system
-// at the same address.
+// TestCache follows a cache through a remount, a rename, damage, more data than fits, and another
+// file system at the same address.
 func TestCache(t *testing.T) {
 	n := startNode(t)
 	content := n.writeNoise("f", 1, cachedSize)
@@ -94,6 +94,15 @@ func TestCache(t *testing.T) {
 		t.Errorf("after a remount the node has sent %d bytes", sent)
 	}
 
+	m.stop()
+	n.script("mv mnt/f mnt/renamed")
+	m.start()
+	before = r.delivered.Load()
+	readUncached(t, m.path("renamed"), content)
+	if sent := r.delivered.Load() - before; sent > cachedSize/16 {
+		t.Errorf("for a renamed file the node has sent %d bytes", sent)
+	}
+
 	copies, _ := copiesIn(t, cache)
 	for i, path := range copies {
 		b, err := os.ReadFile(path)
@@ -105,7 +114,7 @@ func TestCache(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	readUncached(t, m.path("f"), content)
+	readUncached(t, m.path("renamed"), content)
 
 	large := n.writeNoise("large", 2, 96<<20)
 	fillCache(t, cache, m.path("large"), large, 14)

@@ -39,15 +39,25 @@ func (s *Store) writeThroughProxy(ctx context.Context, data []byte) (st fs.Strip
 
 // readThroughProxy first asks the node that has the first byte.
 func (s *Store) readThroughProxy(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
-	pg, err := s.Group(ctx, e.PG)
-	if err != nil || len(dst) == 0 {
-		return err
+	if len(dst) == 0 {
+		return nil
 	}
 	part := e.Slice(e.Off+int64(skip), e.End())
-	first := pg.Members[ec.Locate(nil, pg.Scheme, int(e.StripeLen), int(part.StripeOff), 1)[0].Shard]
+	first, err := s.serverOfFirstByte(ctx, &part)
+	if err != nil {
+		return err
+	}
 	return s.tryProxies(ctx, first, len(dst), func(ctx context.Context, node fs.StripeProxy) error {
 		return node.ReadStripe(ctx, &part, dst)
 	})
+}
+
+func (s *Store) serverOfFirstByte(ctx context.Context, e *fs.Extent) (fs.ServerID, error) {
+	pg, err := s.Group(ctx, e.PG)
+	if err != nil {
+		return 0, err
+	}
+	return pg.Members[ec.Locate(nil, pg.Scheme, int(e.StripeLen), int(e.StripeOff), 1)[0].Shard], nil
 }
 
 // tryProxies repeats a request for size bytes until a node decides it. It waits while none

@@ -3,6 +3,7 @@ package stripecache
 import (
 	"container/list"
 	"context"
+	"crypto/sha256"
 	"io"
 	"log/slog"
 	"slices"
@@ -32,7 +33,9 @@ type Config struct {
 	// Fetch reads a striped extent from the nodes, for a reader of file. It must not wait out an
 	// outage.
 	Fetch func(ctx context.Context, file fs.Ino, e *fs.Extent, dst []byte) error
-	Log   *slog.Logger
+	// Hash returns the SHA-256 of a striped extent, as a node reads it. It must not wait either.
+	Hash func(ctx context.Context, e *fs.Extent) ([sha256.Size]byte, error)
+	Log  *slog.Logger
 }
 
 // Cache is a cache of stripes in a directory. It is safe for concurrent use.
@@ -57,8 +60,10 @@ type Cache struct {
 // entry is a complete copy.
 type entry struct {
 	file
-	epoch Epoch         // in which its content was fetched; guarded by Cache.mu
+	epoch Epoch         // in which its content was fetched or confirmed; guarded by Cache.mu
 	place *list.Element // in Cache.mu.recent
+
+	confirmation *confirmation // the latest, or nil; guarded by Cache.mu
 }
 
 // Open locks the directory, and takes over the copies in it in the background. It returns
@@ -116,7 +121,12 @@ func (c *Cache) Read(ctx context.Context, from Source, e *fs.Extent, skip int, d
 	if r == nil {
 		return false
 	}
-	return c.readCopies(ctx, r, c.wholeLocked) || c.readCopies(ctx, r, c.partsLocked) || c.miss(ctx, r)
+	return c.hit(ctx, r) || c.confirm(ctx, r) && c.hit(ctx, r) || c.miss(ctx, r)
+}
+
+// hit serves a request from the disk, if it can.
+func (c *Cache) hit(ctx context.Context, r *request) bool {
+	return c.readCopies(ctx, r, c.wholeLocked) || c.readCopies(ctx, r, c.partsLocked)
 }
 
 // request is one call of Read or Keep.

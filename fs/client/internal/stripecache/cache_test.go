@@ -3,6 +3,7 @@ package stripecache
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"encoding/hex"
 	"log/slog"
 	"math/rand/v2"
@@ -34,10 +35,8 @@ type world struct {
 	epoch   atomic.Uint64
 	fetched atomic.Int64 // bytes, by fills and by reads that have missed
 	onFetch func()       // if set, called by each fill
+	onHash  func() error // if set, called after each hash is computed
 }
-
-// longAfter is a ctime that is long after a birth and an mtime of 0.
-const longAfter = int64(time.Hour)
 
 var noise = func() []byte {
 	b := make([]byte, fs.MaxStripe+1<<20)
@@ -48,7 +47,7 @@ var noise = func() []byte {
 // inWorld runs a test in virtual time. The cache has room for about the given number of stripes.
 func inWorld(t *testing.T, length, room int, test func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, mem: disk.NewMem(), length: length, attr: fs.Attr{Ino: 7, DataVersion: 3, Ctime: longAfter}}
+		w := &world{t: t, mem: disk.NewMem(), length: length, attr: fs.Attr{Ino: 7, DataVersion: 3, Ctime: 1}}
 		w.size = int64(room) * key{len: int64(length)}.footprint()
 		w.disk = disk.NewFaulty(w.mem)
 		w.open()
@@ -68,6 +67,13 @@ func (w *world) config() Config {
 	return Config{
 		Dir: w.disk, Size: w.size, Log: slog.New(slog.DiscardHandler),
 		Epoch: func() Epoch { return Epoch(w.epoch.Load()) },
+		Hash: func(_ context.Context, e *fs.Extent) ([sha256.Size]byte, error) {
+			sum := sha256.Sum256(w.content(e.Stripe)[e.StripeOff:][:e.Len])
+			if w.onHash != nil {
+				return sum, w.onHash()
+			}
+			return sum, nil
+		},
 		Fetch: func(_ context.Context, _ fs.Ino, e *fs.Extent, dst []byte) error {
 			if w.onFetch != nil {
 				w.onFetch()
@@ -200,26 +206,60 @@ func TestReadAcrossParts(t *testing.T) {
 	})
 }
 
+// TestRenamedFile reads a file with another ctime after a remount. In another history, the file has
+// other content under the same IDs, size and mtime.
 func TestRenamedFile(t *testing.T) {
-	for name, times := range map[string]fs.Attr{
-		"written":               {Mtime: longAfter - int64(time.Second)},
-		"copied with its mtime": {Btime: longAfter - int64(time.Second)},
-	} {
-		inWorld(t, 20_000, 10, func(w *world) {
-			w.attr.Btime, w.attr.Mtime = times.Btime, times.Mtime
-			w.warm(3)
-			w.remount()
-			w.attr.Ctime += longAfter
-			w.attr.Version++
-			w.wantHits(name+", and renamed", 3, 3)
-
-			w.remount()
-			w.history++
-			w.attr.Btime += min(times.Btime, 1)
-			w.attr.Mtime += min(times.Mtime, 1)
-			w.wantHits(name+", in another history", 3, 0)
-		})
+	const stripes = 3
+	cases := map[string]struct {
+		change  func(w *world)
+		fetched int64 // stripes
+	}{
+		"the same history": {func(*world) {}, 0},
+		"another history":  {func(w *world) { w.history++ }, stripes},
+		"an older node":    {func(w *world) { w.onHash = func() error { return fs.KindUnsupported } }, stripes},
 	}
+	for name, c := range cases {
+		for _, piece := range []int{4 * largeRead, largeRead} { // whole copies, and parts
+			inWorld(t, 4*largeRead, 4*stripes, func(w *world) {
+				readAll := func() {
+					for off := 0; off < stripes*w.length; off += piece {
+						w.read(off/w.length, off%w.length, piece)
+					}
+				}
+				readAll()
+				w.remount()
+				w.attr.Ctime++
+				c.change(w)
+
+				w.fetched.Store(0)
+				readAll()
+				if got, want := w.fetched.Load(), c.fetched*int64(w.length); got != want {
+					t.Errorf("%s, in reads of %d: %d bytes were fetched, want %d", name, piece, got, want)
+				}
+
+				w.remount()
+				w.wantHits(name+", after the next remount", stripes, stripes)
+			})
+		}
+	}
+}
+
+// TestRollbackDuringConfirmation lets the hash come from the history before a rollback.
+func TestRollbackDuringConfirmation(t *testing.T) {
+	inWorld(t, largeRead, 4, func(w *world) {
+		w.warm(1)
+		w.remount()
+		w.attr.Ctime++
+		w.onHash = func() error {
+			w.onHash = nil
+			w.epoch.Add(1)
+			w.history++
+			return nil
+		}
+
+		w.warm(1) // each read checks its bytes
+		w.warm(1)
+	})
 }
 
 // TestReleasedCopy reads a copy as release 0.5.0 wrote it.
@@ -231,7 +271,6 @@ func TestReleasedCopy(t *testing.T) {
 			"0f0e97181be188dcf20f8fd8d1001f787c1704ef711a1ed566a26b68b5c68785829264984ce17250c7462bc1")
 		w.must(err)
 		w.must(disk.WriteFile(w.mem, "1-1-78-0000000000000009.stripe", data))
-		w.attr.Ctime = 1
 		w.remount()
 		if !w.read(0, 0, w.length) || w.fetched.Load() > 0 {
 			t.Error("it was fetched again")
@@ -410,7 +449,7 @@ func TestCrashesAndFaults(t *testing.T) {
 				w.open()
 			case 4:
 				w.history = r.IntN(4)
-				w.attr.Ctime = int64(w.history) + longAfter
+				w.attr.Ctime = int64(w.history) + 1
 				w.remount()
 			}
 			var readers sync.WaitGroup

@@ -9,14 +9,14 @@
 // and keeps the ID and the generation of its file system. A copy is therefore used only if one of
 // these holds:
 //
-//  1. The copy was fetched in the epoch in which the extent was. An epoch is the life of one
-//     connection to the metadata, which no rollback or exchange survives.
+//  1. The copy was fetched, or compared with the nodes' data (confirm.go), in the epoch in which
+//     the extent was read. An epoch is the life of one connection to the metadata, which no
+//     rollback or exchange survives.
 //  2. The copy has a witness for the extent. That is a hash of the extent and of the state of its
 //     file, including times in nanoseconds (witness.go). A read under the first rule leaves such a
 //     witness.
 //
-// Across a remount or a failover, the cache thus serves the files whose content has not changed.
-// It fetches the others again.
+// Across a remount or a failover, the cache thus serves an unchanged file without a request.
 //
 // # The disk
 //

@@ -99,7 +99,7 @@ func (f file) seed() uint32 { return crc32.Checksum([]byte(f.name()), castagnoli
 // write creates the file, with one witness.
 func (f file) write(dir disk.FS, data []byte, t testimony) error {
 	b := make([]byte, f.blockAt(0), f.size())
-	w, at := f.witness(t.toLeave())
+	w, at := f.witness(t)
 	copy(b[at:], w[:])
 	seed := f.seed()
 	for block := int64(0); len(data) > 0; block++ {
@@ -130,7 +130,7 @@ func (f file) read(dir disk.FS, off, n int64, t testimony, trusted bool) (data [
 		return nil, err
 	}
 	if !found {
-		w, at := f.witness(t.toLeave())
+		w, at := f.witness(t)
 		_, _ = in.WriteAt(w[:], at) // without it, a later epoch fetches the bytes again
 	}
 	return f.readBlocks(in, off, n)
