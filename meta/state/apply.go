@@ -27,7 +27,7 @@ type Effects struct {
 	History  bool        // the mode of history was set, or a hold was released
 	Upgraded bool        // it began the upgrade to format 5
 	Objects  bool        // it did what releases without fs/object.go would do otherwise, or not at all
-	Revised  bool        // it followed a rule that release 0.4.0 lacks; see txn.revised
+	Revised  bool        // it followed a rule that release 0.4.0 lacks; see txContext.revised
 	KeptFor  fs.TxNum    // a named snapshot for which the Tx made before-images, or 0
 	Copied   int         // bytes of the before-images that it wrote
 
@@ -43,7 +43,7 @@ type Machine struct {
 	// Shared, with NoEvents, is the state beneath the private view. The past is read from it,
 	// because a private view keeps no before-images.
 	Shared kv.Reader
-	// Replay is for the Txs in a log, which release 0.4.0 may have written; see txn.revised.
+	// Replay is for the Txs in a log, which release 0.4.0 may have written; see txContext.revised.
 	Replay bool
 	// Guard may refuse a Tx by the folders, given by their paths, that it changes. A leader must set
 	// it while any folder event is pending.
@@ -101,8 +101,7 @@ func (m *Machine) Apply(v kv.View, tx *fs.Tx) (fs.Result, Effects, error) {
 // Run is like Apply, for a caller that provides an overlay for this Tx alone. After an error, the
 // overlay holds partial changes and must be discarded.
 func (m *Machine) Run(v *kv.Overlay, tx *fs.Tx) (fs.Result, Effects, error) {
-	t := &m.t
-	t.m, t.v, t.tx = m, v, tx
+	t := m.start(v, tx)
 	defer t.end()
 	res, retried, err := t.run()
 	if err != nil {
@@ -118,57 +117,56 @@ func (m *Machine) Run(v *kv.Overlay, tx *fs.Tx) (fs.Result, Effects, error) {
 // written at the end. For determinism, they are always visited in order of first use, never in map
 // order.
 type txn struct {
-	m  *Machine
-	v  *kv.Overlay
-	tx *fs.Tx
-	c  Counters
+	txContext
+	m *Machine
 	// first holds the counters from the start of the Tx.
 	first Counters
-	eff   Effects
 
 	inodes  table[fs.Ino, inode]
 	stripes table[fs.StripeID, stripe]
-	stats   table[string, stats]
 	entries []fs.Change
-	events  []event
-	carried carried
+	events  txEvents
+	queue   txQueue
 	closed  bool  // this Tx closed its own session
 	climbed climb // for the rules of fs.Tx.Within
 
-	// num is the Tx's number if it uses one, or 0 if it keeps no history.
-	num     fs.TxNum
 	journal journal
 	changes []change // scratch of keepImages
 	moved   int      // bytes that Reap, Trim and Purge have written or deleted
-
-	key, buf []byte // scratch
 }
+
+// start returns the Machine's txn, ready for a Tx. The caller must call end.
+func (m *Machine) start(v *kv.Overlay, tx *fs.Tx) *txn {
+	t := &m.t
+	t.m = m
+	t.v = v
+	t.tx = tx
+	t.replay = m.Replay
+	t.queue = txQueue{txContext: &t.txContext, tree: t, stats: t.queue.stats}
+	t.events = txEvents{txContext: &t.txContext, tree: t, triggers: &m.triggers, queue: &t.queue, list: t.events.list}
+	return t
+}
+
+// changedNames returns the entries that the Tx has changed so far, in order.
+func (t *txn) changedNames() []fs.Change { return t.entries }
 
 // end releases all references to the Tx, and any scratch buffer that grew large.
 func (t *txn) end() {
-	keep := txn{key: t.key, buf: t.buf, entries: t.entries[:0], events: t.events[:0]}
+	keep := txn{txContext: txContext{key: t.key, buf: t.buf}, entries: t.entries[:0]}
+	keep.events.list = t.events.list[:0]
 	if cap(t.changes) <= 1024 {
 		clear(t.changes)
 		keep.changes = t.changes[:0]
 	}
-	keep.inodes, keep.stripes, keep.stats = t.inodes.reset(), t.stripes.reset(), t.stats.reset()
+	keep.inodes = t.inodes.reset()
+	keep.stripes = t.stripes.reset()
+	keep.queue.stats = t.queue.stats.reset()
 	if cap(keep.buf) > 1<<20 {
 		keep.buf = nil
 	}
 	clear(t.entries)
-	clear(t.events)
+	clear(t.events.list)
 	*t = keep
-}
-
-// revised reports whether to follow a rule that has changed since release 0.4.0. Call it only where
-// the outcome may differ.
-//
-// A single node logs Txs, and executes them again after a crash, perhaps with another release. That
-// must give the same state. So a Tx that follows a revised rule is logged as its changes, and a Tx
-// that is found in a log follows the rules of 0.4.0.
-func (t *txn) revised() bool {
-	t.eff.Revised = !t.m.Replay
-	return t.eff.Revised
 }
 
 func (t *txn) run() (res fs.Result, retried bool, err error) {
@@ -342,7 +340,7 @@ func (t *txn) apply(op fs.Op, r *fs.OpResult) error {
 	case *fs.Ack:
 		return t.ack(op)
 	case *fs.Fail:
-		return t.fail(op)
+		return t.queue.fail(op)
 	}
 	if err := t.mayAdmin(); err != nil {
 		return err
@@ -373,17 +371,17 @@ func (t *txn) administer(op fs.Op, r *fs.OpResult) error {
 	case *fs.PutPG:
 		return t.putPG(op, r)
 	case *fs.PutTrigger:
-		return t.putTrigger(op)
+		return t.queue.putTrigger(op)
 	case *fs.SetTrigger:
-		return t.setTrigger(op)
+		return t.queue.setTrigger(op)
 	case *fs.DropTrigger:
 		return t.dropTrigger(op)
 	case *fs.Requeue:
-		return t.requeue(op, r)
+		return t.queue.requeue(op, r)
 	case *fs.Enqueue:
 		return t.enqueueOp(op, r)
 	case *fs.Unfold:
-		return t.unfold(op)
+		return t.events.unfold(op)
 	case *fs.Begin:
 		return t.beginTerm(op)
 	case *fs.PutMember:
@@ -477,13 +475,7 @@ func describe(op fs.Op) string {
 
 // finish writes the changed records and stores the result for deduplication.
 func (t *txn) finish(res *fs.Result) error {
-	if err := t.finishCarried(); err != nil {
-		return err
-	}
-	if err := t.settleEvents(); err != nil {
-		return err
-	}
-	if err := t.queueEvents(); err != nil {
+	if err := t.events.finish(); err != nil {
 		return err
 	}
 	t.noteUnfolded()
@@ -505,13 +497,7 @@ func (t *txn) finish(res *fs.Result) error {
 	if err := t.indexStripes(); err != nil {
 		return err
 	}
-	for _, s := range t.stats.list {
-		if s.gone {
-			t.remove(keyString(t.key[:0], tagStats, s.name))
-			continue
-		}
-		t.set(keyString(t.key[:0], tagStats, s.name), s.Append(t.buf[:0]))
-	}
+	t.queue.flush()
 	if t.c != t.first {
 		t.set(append(t.key[:0], tagCounters), t.c.append(t.buf[:0]))
 	}
@@ -540,19 +526,4 @@ func (t *txn) flushInodes() {
 		}
 	}
 	t.eff.Changes = append(t.eff.Changes, t.entries...)
-}
-
-// set writes a key, and the Tx's number after a record of the tree. key and val may be the scratch
-// buffers.
-func (t *txn) set(key, val []byte) {
-	if t.num != 0 && inTree(key) {
-		val = fs.AppendUint(val, t.num)
-	}
-	t.key, t.buf = key, val
-	t.v.Set(key, val)
-}
-
-func (t *txn) remove(key []byte) {
-	t.key = key
-	t.v.Delete(key)
 }

@@ -27,33 +27,33 @@ type carried struct {
 }
 
 // emitFolderMoved records the event that stands for the contents of a moved folder.
-func (t *txn) emitFolderMoved(dir *inode, before string) error {
-	if !t.wants(fs.EventFolder) {
+func (ev *txEvents) emitFolderMoved(dir *inode, before string) error {
+	if !ev.wants(fs.EventFolder) {
 		return nil
 	}
-	now, err := t.path(dir)
+	now, err := ev.tree.path(dir)
 	if err != nil {
 		return err
 	}
 	e := event{typ: fs.EventFolder, n: dir, path: now, oldPath: before}
-	if err := t.addEvent(e); err != nil {
+	if err := ev.addEvent(e); err != nil {
 		return err
 	}
-	if isSilent(now) || !t.revised() {
+	if isSilent(now) || !ev.revised() {
 		return nil
 	}
-	if t.carried.moves == nil {
-		t.carried = carried{moves: map[fs.Ino][]folderMove{}, steps: map[nameIn]int{}}
+	if ev.carried.moves == nil {
+		ev.carried = carried{moves: map[fs.Ino][]folderMove{}, steps: map[nameIn]int{}}
 	}
-	t.carried.moves[dir.Ino] = append(t.carried.moves[dir.Ino], folderMove{&e, len(t.entries)})
-	return t.locate(&e)
+	ev.carried.moves[dir.Ino] = append(ev.carried.moves[dir.Ino], folderMove{&e, len(ev.tree.changedNames())})
+	return ev.locate(&e)
 }
 
 // stepOf returns the step at which the Tx last changed a name, or 0 if it has not.
-func (t *txn) stepOf(at nameIn) int {
-	c := &t.carried
-	for ; c.indexed < len(t.entries); c.indexed++ {
-		changed := &t.entries[c.indexed]
+func (ev *txEvents) stepOf(at nameIn) int {
+	c := &ev.carried
+	for ; c.indexed < len(ev.tree.changedNames()); c.indexed++ {
+		changed := &ev.tree.changedNames()[c.indexed]
 		c.steps[nameIn{changed.Parent, changed.Name}] = c.indexed + 1
 	}
 	return c.steps[at]
@@ -61,10 +61,10 @@ func (t *txn) stepOf(at nameIn) int {
 
 // skipArrivals returns a folder event with only renames if the Tx has moved the folder on. A folder
 // is expanded at its last path, where its files arrive with the last move.
-func (t *txn) skipArrivals(w *subscriber, e *event) (*event, error) {
-	now, err := t.path(e.n)
+func (ev *txEvents) skipArrivals(w *subscriber, e *event) (*event, error) {
+	now, err := ev.tree.path(e.n)
 	movedOn := now != "" && now != e.path
-	if err != nil || !movedOn || !w.followsFolder(&event{path: now, oldPath: e.oldPath}) || !t.revised() {
+	if err != nil || !movedOn || !w.followsFolder(&event{path: now, oldPath: e.oldPath}) || !ev.revised() {
 		return e, err
 	}
 	renames := *e // other triggers share e
@@ -73,8 +73,8 @@ func (t *txn) skipArrivals(w *subscriber, e *event) (*event, error) {
 }
 
 // movesOf returns how the Tx's moves of folders have changed the path of n's name at, oldest first.
-func (t *txn) movesOf(at nameIn, n *inode, stepOf func(nameIn) int) ([]folderMove, error) {
-	if t.carried.moves == nil {
+func (ev *txEvents) movesOf(at nameIn, n *inode, stepOf func(nameIn) int) ([]folderMove, error) {
+	if ev.carried.moves == nil {
 		return nil, nil
 	}
 	var moves []folderMove
@@ -82,12 +82,12 @@ func (t *txn) movesOf(at nameIn, n *inode, stepOf func(nameIn) int) ([]folderMov
 	rest := at.name
 	inPlaceSince := stepOf(at)
 	for at.dir != fs.RootIno && len(between) < maxDepth {
-		dir, err := t.inode(at.dir)
+		dir, err := ev.tree.inode(at.dir)
 		if err != nil {
 			return nil, err
 		}
 		between = slices.Insert(between, 0, dir)
-		for _, m := range t.carried.moves[dir.Ino] {
+		for _, m := range ev.carried.moves[dir.Ino] {
 			if m.step < inPlaceSince {
 				continue
 			}
@@ -109,12 +109,12 @@ func (t *txn) movesOf(at nameIn, n *inode, stepOf func(nameIn) int) ([]folderMov
 
 // emitCarried records the events that an expansion would have made for a name, and returns the
 // moves that they are about.
-func (t *txn) emitCarried(at nameIn, n *inode) ([]folderMove, error) {
-	moves, err := t.movesOf(at, n, t.stepOf)
+func (ev *txEvents) emitCarried(at nameIn, n *inode) ([]folderMove, error) {
+	moves, err := ev.movesOf(at, n, ev.stepOf)
 	for _, m := range moves {
 		e := *m.event
 		for _, e.typ = range typesOfCarried(n) {
-			t.events = append(t.events, e)
+			ev.list = append(ev.list, e)
 		}
 	}
 	return moves, err
@@ -122,39 +122,39 @@ func (t *txn) emitCarried(at nameIn, n *inode) ([]folderMove, error) {
 
 // emitLeaving records the moves that have carried a name. Call it before the name is removed,
 // replaced or renamed.
-func (t *txn) emitLeaving(dir *inode, name string, n *inode) error {
-	moves, err := t.emitCarried(nameIn{dir.Ino, name}, n)
+func (ev *txEvents) emitLeaving(dir *inode, name string, n *inode) error {
+	moves, err := ev.emitCarried(nameIn{dir.Ino, name}, n)
 	if len(moves) > 0 && n.IsDir() { // the names in it no longer lead up to these moves
-		t.carried.moves[n.Ino] = append(t.carried.moves[n.Ino], moves...)
+		ev.carried.moves[n.Ino] = append(ev.carried.moves[n.Ino], moves...)
 	}
 	return err
 }
 
 // finishCarried completes the events of a Tx that has moved folders.
-func (t *txn) finishCarried() error {
-	if t.carried.moves == nil {
+func (ev *txEvents) finishCarried() error {
+	if ev.carried.moves == nil {
 		return nil
 	}
-	if err := t.pairArrivals(); err != nil || !t.isNumbered() {
+	if err := ev.pairArrivals(); err != nil || !ev.isNumbered() {
 		return err
 	}
-	for i, changed := range t.entries {
+	for i, changed := range ev.tree.changedNames() {
 		at := nameIn{changed.Parent, changed.Name}
-		if t.stepOf(at) != i+1 {
+		if ev.stepOf(at) != i+1 {
 			continue
 		}
-		e, ok, err := t.entry(at.dir, at.name)
+		e, ok, err := ev.tree.entry(at.dir, at.name)
 		if err != nil {
 			return err
 		}
 		if !ok {
 			continue
 		}
-		n, err := t.inode(e.Ino)
+		n, err := ev.tree.inode(e.Ino)
 		if err != nil {
 			return dangling(err, e.Ino)
 		}
-		if _, err := t.emitCarried(at, n); err != nil {
+		if _, err := ev.emitCarried(at, n); err != nil {
 			return err
 		}
 	}
@@ -163,17 +163,17 @@ func (t *txn) finishCarried() error {
 
 // pairArrivals finds the files that the Tx has written at a path at which they also arrive with
 // their folder. Both arrivals would show the same content, so a trigger gets one.
-func (t *txn) pairArrivals() error {
-	stepOf := t.stepOf
-	if !t.isNumbered() {
+func (ev *txEvents) pairArrivals() error {
+	stepOf := ev.stepOf
+	if !ev.isNumbered() {
 		stepOf = func(nameIn) int { return 0 } // the expansion reports all names
 	}
-	for i := range t.events {
-		e := &t.events[i]
+	for i := range ev.list {
+		e := &ev.list[i]
 		if e.typ != fs.EventArrive || e.via != nil || e.oldPath != "" || e.n.Nlink == 0 {
 			continue
 		}
-		moves, err := t.movesOf(nameIn{e.n.Parent, e.n.Name}, e.n, stepOf)
+		moves, err := ev.movesOf(nameIn{e.n.Parent, e.n.Name}, e.n, stepOf)
 		if err != nil {
 			return err
 		}
@@ -187,13 +187,13 @@ func (t *txn) pairArrivals() error {
 
 // pairReplacements finds the files that have arrived with their folder, but whose path the Tx has
 // then given to another file. A trigger gets only the arrival of that one.
-func (t *txn) pairReplacements() {
-	if t.carried.moves == nil {
+func (ev *txEvents) pairReplacements() {
+	if ev.carried.moves == nil {
 		return
 	}
 	later := map[string]*event{}
-	for i := range slices.Backward(t.events) {
-		switch e := &t.events[i]; {
+	for i := range slices.Backward(ev.list) {
+		switch e := &ev.list[i]; {
 		case e.typ != fs.EventArrive:
 		case e.n.Nlink > 0:
 			later[e.path] = e

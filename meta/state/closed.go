@@ -26,56 +26,56 @@ func keyMark(w *subscriber, dir *inode) []byte {
 }
 
 // mark returns a folder's mark, or 0 if it has none.
-func (t *txn) mark(w *subscriber, dir *inode) (since fs.TxNum, err error) {
-	if !w.restricted || !t.isNumbered() {
+func (ev *txEvents) mark(w *subscriber, dir *inode) (since fs.TxNum, err error) {
+	if !w.restricted || !ev.isNumbered() {
 		return 0, nil
 	}
-	_, err = load(t.v, keyMark(w, dir), func(d *fs.Decoder) { since = fs.TxNum(d.Uint()) })
+	_, err = load(ev.v, keyMark(w, dir), func(d *fs.Decoder) { since = fs.TxNum(d.Uint()) })
 	return since, err
 }
 
 // setMark replaces a folder's mark. 0 deletes it.
-func (t *txn) setMark(w *subscriber, dir *inode, since fs.TxNum) {
-	t.eff.Revised = true
+func (ev *txEvents) setMark(w *subscriber, dir *inode, since fs.TxNum) {
+	ev.eff.Revised = true
 	if since == 0 {
-		t.v.Delete(keyMark(w, dir))
+		ev.v.Delete(keyMark(w, dir))
 		return
 	}
-	t.v.Set(keyMark(w, dir), fs.AppendUint(nil, since))
+	ev.v.Set(keyMark(w, dir), fs.AppendUint(nil, since))
 }
 
 // takeMark deletes and returns a folder's mark.
-func (t *txn) takeMark(w *subscriber, dir *inode) (fs.TxNum, error) {
-	since, err := t.mark(w, dir)
+func (ev *txEvents) takeMark(w *subscriber, dir *inode) (fs.TxNum, error) {
+	since, err := ev.mark(w, dir)
 	if since != 0 {
-		t.setMark(w, dir, 0)
+		ev.setMark(w, dir, 0)
 	}
 	return since, err
 }
 
 // markClosed marks the folder of a located event, which has just been closed to the trigger's
 // owner.
-func (t *txn) markClosed(w *subscriber, e *event) error {
-	if !t.isNumbered() || e.n.Nlink == 0 || !w.near(fs.EventArrive, e.path) {
+func (ev *txEvents) markClosed(w *subscriber, e *event) error {
+	if !ev.isNumbered() || e.n.Nlink == 0 || !w.near(fs.EventArrive, e.path) {
 		return nil
 	}
-	since, err := t.missedSince(w, e)
+	since, err := ev.missedSince(w, e)
 	if since != 0 {
-		t.setMark(w, e.n, since)
+		ev.setMark(w, e.n, since)
 	}
 	return err
 }
 
 // missedSince returns the first Tx whose changes below a closing folder the trigger may miss, or 0
 // if it has never seen the folder. Below a folder that was closed already, that is an earlier Tx.
-func (t *txn) missedSince(w *subscriber, e *event) (fs.TxNum, error) {
+func (ev *txEvents) missedSince(w *subscriber, e *event) (fs.TxNum, error) {
 	var first fs.TxNum
 	for _, dir := range e.withItself() {
-		named, err := namedBy(t.v, nameIn{dir.Parent, dir.Name})
+		named, err := namedBy(ev.v, nameIn{dir.Parent, dir.Name})
 		if err != nil || first != 0 && named >= first {
 			return 0, err
 		}
-		since, err := t.mark(w, dir)
+		since, err := ev.mark(w, dir)
 		if err != nil {
 			return 0, err
 		}
@@ -86,31 +86,31 @@ func (t *txn) missedSince(w *subscriber, e *event) (fs.TxNum, error) {
 	if first != 0 {
 		return first, nil
 	}
-	if visible, err := t.sees(w, e.path, e.folders); !visible {
+	if visible, err := ev.sees(w, e.path, e.folders); !visible {
 		return 0, err
 	}
-	return t.num, nil
+	return ev.num, nil
 }
 
 // lowerMarks records that the trigger is owed the changes from a Tx on, below those of the folders
 // that are closed.
-func (t *txn) lowerMarks(w *subscriber, folders []*inode, to fs.TxNum) error {
+func (ev *txEvents) lowerMarks(w *subscriber, folders []*inode, to fs.TxNum) error {
 	for _, dir := range folders {
-		since, err := t.mark(w, dir)
+		since, err := ev.mark(w, dir)
 		if err != nil {
 			return err
 		}
 		if since > to {
-			t.setMark(w, dir, to)
+			ev.setMark(w, dir, to)
 		}
 	}
 	return nil
 }
 
 // unmark deletes the marks of a folder that is removed.
-func (t *txn) unmark(dir *inode) error {
-	for i := range t.m.triggers.list {
-		if _, err := t.takeMark(&t.m.triggers.list[i], dir); err != nil {
+func (ev *txEvents) unmark(dir *inode) error {
+	for i := range ev.triggers.list {
+		if _, err := ev.takeMark(&ev.triggers.list[i], dir); err != nil {
 			return err
 		}
 	}
@@ -118,15 +118,15 @@ func (t *txn) unmark(dir *inode) error {
 }
 
 // dropMarks deletes the marks of a trigger.
-func (t *txn) dropMarks(trigger string) error {
-	if !t.isNumbered() {
+func (ev *txEvents) dropMarks(trigger string) error {
+	if !ev.isNumbered() {
 		return nil
 	}
 	var keys [][]byte
-	err := scanNotes(t.v, marksOf(trigger), func(k, _ []byte) { keys = append(keys, bytes.Clone(k)) })
+	err := scanNotes(ev.v, marksOf(trigger), func(k, _ []byte) { keys = append(keys, bytes.Clone(k)) })
 	for _, k := range keys {
-		t.eff.Revised = true
-		t.v.Delete(k)
+		ev.eff.Revised = true
+		ev.v.Delete(k)
 	}
 	return err
 }

@@ -8,14 +8,15 @@
 // Read it in this order:
 //
 //   - keys.go, record.go: the key layout and the stored records
-//   - apply.go: Machine, which applies a Tx atomically and exactly once
+//   - apply.go, context.go: Machine, which applies a Tx atomically and exactly once
 //   - namespace.go, rename.go, setattr.go, xattr.go: operations on names and inodes
 //   - extents.go, stripes.go: operations on file data, and the life cycle of stripes
 //   - uses.go, fill.go, census.go, move.go: the indexes of stripes, and emptying a stripe
 //   - upgrade.go: building those indexes
 //   - access.go: permissions and ACLs
 //   - within.go, confined.go: what is inside the folder of a token, and the rules for its Txs
-//   - events.go, queue.go: events, triggers and their invocations
+//   - events.go, matcher.go, callevents.go: the events of a Tx, and the triggers that get them
+//   - triggers.go, queue.go, debounce.go, calls.go: triggers and their invocations
 //   - folders.go, carried.go, guard.go: the events of folders that move
 //   - visible.go, closed.go: the events that a trigger's owner may see, and folders that open
 //   - service.go: sessions, ID allocation, chunk servers, placement groups, members and notes

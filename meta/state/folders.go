@@ -76,72 +76,72 @@ func isBelow(p, dir string) bool {
 	return strings.HasPrefix(p, dir) && (len(p) == len(dir) || p[len(dir)] == '/')
 }
 
-func (t *txn) unfold(op *fs.Unfold) error {
-	inv, err := t.pending(op.ID, 0)
+func (ev *txEvents) unfold(op *fs.Unfold) error {
+	inv, err := ev.queue.pending(op.ID, 0)
 	if err != nil {
 		return err
 	}
 	if inv.Event.Type != fs.EventFolder || op.Entries == 0 {
 		return invalid("invocation %d is not a folder event", op.ID)
 	}
-	t.deleteInvocation(tagInvocation, &inv)
-	s, err := t.stat(inv.Trigger)
+	ev.queue.deleteInvocation(tagInvocation, &inv)
+	s, err := ev.queue.stat(inv.Trigger)
 	if err != nil || s == nil {
 		return err
 	}
 	s.Queued--
 	s.Backlog--
-	if (inv.Event.Since != 0 || inv.Event.Until != 0) && !t.revised() {
+	if (inv.Event.Since != 0 || inv.Event.Until != 0) && !ev.revised() {
 		inv.Event.Since = 0
 		inv.Event.Until = 0
 	}
-	for i := range t.m.triggers.list {
-		if w := &t.m.triggers.list[i]; w.name == inv.Trigger {
-			return t.unfoldFor(w, &inv.Event, int(op.Entries))
+	for i := range ev.triggers.list {
+		if w := &ev.triggers.list[i]; w.name == inv.Trigger {
+			return ev.unfoldFor(w, &inv.Event, int(op.Entries))
 		}
 	}
 	return nil
 }
 
 // unfoldFor queues a trigger's events for up to limit entries of a moved folder.
-func (t *txn) unfoldFor(w *subscriber, of *fs.Event, limit int) error {
-	dir, err := t.inode(of.Ino)
+func (ev *txEvents) unfoldFor(w *subscriber, of *fs.Event, limit int) error {
+	dir, err := ev.tree.inode(of.Ino)
 	if err == fs.KindNotFound {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	now, err := t.path(dir)
+	now, err := ev.tree.path(dir)
 	if err != nil || now == "" { // it was removed
 		return err
 	}
 	rest := event{typ: fs.EventFolder, moved: of, n: dir, path: now, oldPath: of.OldPath, since: of.Since}
-	if err := t.locate(&rest); err != nil {
+	if err := ev.locate(&rest); err != nil {
 		return err
 	}
-	if err := t.lowerMarks(w, rest.withItself(), of.Since); err != nil {
+	if err := ev.lowerMarks(w, rest.withItself(), of.Since); err != nil {
 		return err
 	}
-	list, err := names(t.v, dir.Ino, of.After, limit)
+	list, err := names(ev.v, dir.Ino, of.After, limit)
 	if err != nil {
 		return err
 	}
 	for i := range list {
-		if err := t.unfoldEntry(w, &rest, &list[i]); err != nil {
+		if err := ev.unfoldEntry(w, &rest, &list[i]); err != nil {
 			return err
 		}
 	}
 	if len(list) == limit {
 		rest.after = list[limit-1].Name
-		return t.enqueue(w, &rest)
+		return ev.enqueue(w, &rest)
 	}
 	return nil
 }
 
 // unfoldEntry queues a trigger's events for one entry of a moved folder.
-func (t *txn) unfoldEntry(w *subscriber, folder *event, entry *fs.Dirent) error {
-	n, err := t.inode(entry.Attr.Ino)
+func (ev *txEvents) unfoldEntry(w *subscriber, folder *event, entry *fs.Dirent) error {
+	n, err := ev.tree.inode(entry.Attr.Ino)
 	if err != nil {
 		return dangling(err, entry.Attr.Ino)
 	}
@@ -150,22 +150,22 @@ func (t *txn) unfoldEntry(w *subscriber, folder *event, entry *fs.Dirent) error 
 	if of.OldPath != "" { // otherwise the folder has become visible to the trigger
 		e.oldPath = below(of.OldPath, entry.Name)
 	}
-	named, err := namedBy(t.v, nameIn{folder.n.Ino, entry.Name})
+	named, err := namedBy(ev.v, nameIn{folder.n.Ino, entry.Name})
 	if err != nil {
 		return err
 	}
 	if named < folder.since { // otherwise all that is below the name is new here
 		e.since = folder.since
 	}
-	types := t.typesOwed(w, &e, named)
+	types := ev.typesOwed(w, &e, named)
 	if len(types) == 0 {
 		return nil
 	}
-	if err := t.locate(&e); err != nil {
+	if err := ev.locate(&e); err != nil {
 		return err
 	}
 	for _, e.typ = range types {
-		if err := t.offer(w, &e); err != nil {
+		if err := ev.offer(w, &e); err != nil {
 			return err
 		}
 	}
@@ -174,10 +174,10 @@ func (t *txn) unfoldEntry(w *subscriber, folder *event, entry *fs.Dirent) error 
 
 // typesOwed returns the types of the events that an expansion has for an entry, which the Tx named
 // has written.
-func (t *txn) typesOwed(w *subscriber, e *event, named fs.TxNum) []fs.EventType {
+func (ev *txEvents) typesOwed(w *subscriber, e *event, named fs.TxNum) []fs.EventType {
 	of, n := e.moved, e.n
 	switch {
-	case of.Until == 0 && n.Btime > of.Time && !t.revised(): // created later, by the clocks
+	case of.Until == 0 && n.Btime > of.Time && !ev.revised(): // created later, by the clocks
 		return nil
 	case of.Until != 0 && named >= of.Until:
 		// The name has events of its own. Those of a folder do not always extend to its contents.

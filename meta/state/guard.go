@@ -53,8 +53,8 @@ func (t *txn) guard() error {
 		}
 	}
 
-	for i := range t.events {
-		e := &t.events[i]
+	for i := range t.events.list {
+		e := &t.events.list[i]
 		if err := ask(e.path, t.changesAccess(e)); err != nil {
 			return err
 		}

@@ -269,3 +269,36 @@ func below(dir, name string) string {
 	}
 	return dir + "/" + name
 }
+
+// eachPath calls f with up to limit paths of an inode that has a name.
+func (t *txn) eachPath(n *inode, limit int, f func(path string) error) error {
+	if n.IsDir() || n.Nlink < 2 {
+		p, err := t.path(n)
+		if err != nil || p == "" {
+			return err
+		}
+		return f(p)
+	}
+	var names []nameIn
+	err := scan(t.v, key1(nil, tagBack, n.Ino), key1(nil, tagBack, n.Ino+1), false, func(k, _ []byte) (bool, error) {
+		names = append(names, nameOfBack(k))
+		return len(names) < limit, nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, at := range names {
+		dir, err := t.inode(at.dir)
+		if err != nil {
+			return err
+		}
+		p, err := t.path(dir)
+		if err != nil {
+			return err
+		}
+		if err := f(below(p, at.name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

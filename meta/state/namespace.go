@@ -159,7 +159,7 @@ func (t *txn) enter(dir *inode, name string, n *inode) error {
 		dir.Nlink++
 	}
 	t.edit(dir)
-	return t.emit(fs.EventCreate, n)
+	return t.events.emit(fs.EventCreate, n)
 }
 
 func (t *txn) link(op *fs.Link, r *fs.OpResult) error {
@@ -195,7 +195,7 @@ func (t *txn) link(op *fs.Link, r *fs.OpResult) error {
 	t.addName(n, dir.Ino, op.Name)
 	t.bump(n)
 	r.Attr = n.Attr
-	if err := t.emit(fs.EventCreate, n); err != nil {
+	if err := t.events.emit(fs.EventCreate, n); err != nil {
 		return err
 	}
 	if written, err := t.beingWritten(op, n); err != nil {
@@ -203,7 +203,7 @@ func (t *txn) link(op *fs.Link, r *fs.OpResult) error {
 	} else if written {
 		return t.deferArrival(n, "")
 	}
-	return t.arrive(n, "")
+	return t.events.arrive(n, "")
 }
 
 func (t *txn) unlink(op *fs.Unlink, r *fs.OpResult) error {
@@ -228,12 +228,12 @@ func (t *txn) unlink(op *fs.Unlink, r *fs.OpResult) error {
 	if err != nil {
 		return err
 	}
-	if err := t.emitLeaving(dir, op.Name, n); err != nil {
+	if err := t.events.emitLeaving(dir, op.Name, n); err != nil {
 		return err
 	}
 	t.deleteEntry(dir, op.Name)
 	dir.Entries--
-	if err := t.emitRemoved(dir, op.Name, n, false); err != nil {
+	if err := t.events.emitRemoved(dir, op.Name, n, false); err != nil {
 		return err
 	}
 	if err := t.release(dir, op.Name, n); err != nil {
@@ -268,7 +268,7 @@ func (t *txn) release(dir *inode, name string, n *inode) error {
 	n.dropped = true
 	n.ReplacedAs = ""
 	if n.IsDir() {
-		if err := t.unmark(n); err != nil {
+		if err := t.events.unmark(n); err != nil {
 			return err
 		}
 		t.removeQuota(n)

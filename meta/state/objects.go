@@ -53,7 +53,7 @@ func (t *txn) publish(op *fs.Publish, r *fs.OpResult) error {
 	if err := t.link(&fs.Link{Ino: n.Ino, Parent: dir.Ino, Name: op.Name}, r); err != nil {
 		return err
 	}
-	return t.emitClosed(n)
+	return t.events.emitClosed(n)
 }
 
 // displace removes the name of a regular file that another is about to take.
@@ -69,7 +69,7 @@ func (t *txn) displace(dir *inode, name string, old *inode) error {
 	}
 	t.deleteEntry(dir, name)
 	dir.Entries--
-	if err := t.emitRemoved(dir, name, old, true); err != nil {
+	if err := t.events.emitRemoved(dir, name, old, true); err != nil {
 		return err
 	}
 	return t.release(dir, name, old)

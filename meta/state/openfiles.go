@@ -104,7 +104,7 @@ func (t *txn) announceFor(id fs.SessionID, n *inode) error {
 		return err
 	}
 	unfinished := slices.Contains(list, opener{id, fs.UseWrite, n.Closed})
-	if err := t.emitClosed(n); err != nil || !unfinished {
+	if err := t.events.emitClosed(n); err != nil || !unfinished {
 		return err
 	}
 	return t.putOpener(keyOpeners(n.Ino), opener{id, fs.UseWrite, n.Closed})

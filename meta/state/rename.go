@@ -30,15 +30,15 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 	if err := t.mayCrossQuotas(&m, op.Exchange); err != nil {
 		return err
 	}
-	if err := t.emitLeaving(m.from, m.name, m.n); err != nil {
+	if err := t.events.emitLeaving(m.from, m.name, m.n); err != nil {
 		return err
 	}
 	if m.old != nil {
-		if err := t.emitLeaving(m.to, m.newName, m.old); err != nil {
+		if err := t.events.emitLeaving(m.to, m.newName, m.old); err != nil {
 			return err
 		}
 	}
-	before, err := t.pathBelow(m.from, m.name)
+	before, err := t.events.pathBelow(m.from, m.name)
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 		return t.exchange(op, &m, before)
 	}
 	if m.old != nil {
-		if err := t.emitRemoved(m.to, m.newName, m.old, true); err != nil {
+		if err := t.events.emitRemoved(m.to, m.newName, m.old, true); err != nil {
 			return err
 		}
 		if err := t.release(m.to, m.newName, m.old); err != nil {
@@ -190,7 +190,7 @@ func (t *txn) inside(dir, top *inode) (bool, error) {
 
 // exchange swaps the inodes of two names.
 func (t *txn) exchange(op *fs.Rename, m *move, before string) error {
-	oldBefore, err := t.pathBelow(m.to, m.newName)
+	oldBefore, err := t.events.pathBelow(m.to, m.newName)
 	if err != nil {
 		return err
 	}
@@ -237,9 +237,9 @@ func (t *txn) emitRenamed(op fs.Op, n *inode, before string) error {
 		return err
 	}
 	if !written {
-		return t.emitMoved(n, before)
+		return t.events.emitMoved(n, before)
 	}
-	if err := t.emitFrom(fs.EventRename, n, before); err != nil {
+	if err := t.events.emitFrom(fs.EventRename, n, before); err != nil {
 		return err
 	}
 	return t.deferArrival(n, before)

@@ -16,8 +16,7 @@ import (
 // An inode that is in use but has no directory entry gets one in /lost+found. Repair emits no
 // events. After an error, the overlay must be discarded.
 func (m *Machine) Repair(v *kv.Overlay, f *Findings, now int64) (Effects, error) {
-	t := &m.t
-	t.m, t.v, t.tx = m, v, &fs.Tx{Time: now}
+	t := m.start(v, &fs.Tx{Time: now})
 	defer t.end()
 	if ok, err := load(v, []byte{tagCounters}, t.c.decode); err != nil || !ok {
 		return Effects{}, wrapErr("repair", "", err)

@@ -13,7 +13,7 @@ import (
 
 // TestReplayIsExact executes the Txs that release 0.4.0 accepted in the tests of this package. Each
 // must change what it did then, or a node that is upgraded after a crash would get another state
-// than it had acknowledged. If this fails, a rule has changed without asking txn.revised.
+// than it had acknowledged. If this fails, a rule has changed without asking txContext.revised.
 //
 // The file has the name and the bytes of each log. A log has each Tx, followed by sumOfChanges.
 func TestReplayIsExact(t *testing.T) {

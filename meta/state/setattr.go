@@ -58,12 +58,12 @@ func (t *txn) setAttr(op *fs.SetAttr, r *fs.OpResult) error {
 	}
 	r.Attr = n.Attr
 	if op.Set&attribEvents != 0 {
-		if err := t.emitForLinks(fs.EventAttrib, n); err != nil {
+		if err := t.events.emitForLinks(fs.EventAttrib, n); err != nil {
 			return err
 		}
 	}
 	if op.Set&fs.SetSize != 0 && op.Set&fs.SetClose != 0 {
-		return t.emitClosed(n)
+		return t.events.emitClosed(n)
 	}
 	return nil
 }

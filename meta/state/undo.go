@@ -59,7 +59,7 @@ func (t *txn) noteCall(op *fs.Ack, inv *fs.Invocation) error {
 	}
 	j.version = op.Version
 	if j.version == "" {
-		tr, err := t.trigger(inv.Trigger)
+		tr, err := t.queue.trigger(inv.Trigger)
 		if err != nil {
 			return err
 		}
@@ -605,7 +605,7 @@ func (t *txn) takeBack(h *Hold, list []reversal) error {
 			n.Mtime = before
 		}
 		if n.reverted && n.data {
-			if err := t.emitClosed(n); err != nil {
+			if err := t.events.emitClosed(n); err != nil {
 				return err
 			}
 		}
@@ -731,7 +731,7 @@ func (t *txn) revert(v *reversal) error {
 	if !attrib {
 		return nil
 	}
-	return t.emitForLinks(fs.EventAttrib, n)
+	return t.events.emitForLinks(fs.EventAttrib, n)
 }
 
 // restoreData makes n's extents in [v.off, end) the former ones, and reports whether any differed.
@@ -806,4 +806,9 @@ func xattrs(r kv.Reader, n *inode) (list []xattr, err error) {
 		return true, nil
 	})
 	return list, err
+}
+
+// undoesCallOf reports whether the Tx undoes one of the trigger's calls.
+func (t *txn) undoesCallOf(trigger string) bool {
+	return t.journal.undoes != nil && t.journal.undoes.Trigger == trigger
 }

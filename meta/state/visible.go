@@ -33,14 +33,14 @@ func (w *subscriber) spells(path string) bool {
 
 // locate records the folders on an event's paths if a restricted trigger may subscribe to it. It
 // must be called when the event happens, because the Tx may later move or remove them.
-func (t *txn) locate(e *event) (err error) {
-	for i := range t.m.triggers.list {
-		w := &t.m.triggers.list[i]
+func (ev *txEvents) locate(e *event) (err error) {
+	for i := range ev.triggers.list {
+		w := &ev.triggers.list[i]
 		if !w.restricted || !w.near(0, e.path) && !w.near(0, e.oldPath) {
 			continue
 		}
-		if e.folders, err = t.foldersOf(e.path); err == nil && e.moved == nil {
-			e.oldFolders, err = t.foldersOf(e.oldPath)
+		if e.folders, err = ev.foldersOf(e.path); err == nil && e.moved == nil {
+			e.oldFolders, err = ev.foldersOf(e.oldPath)
 		}
 		return err
 	}
@@ -48,22 +48,22 @@ func (t *txn) locate(e *event) (err error) {
 }
 
 // foldersOf returns the folders on a path, root first, or nil if one of them does not exist.
-func (t *txn) foldersOf(path string) ([]*inode, error) {
+func (ev *txEvents) foldersOf(path string) ([]*inode, error) {
 	if !strings.HasPrefix(path, "/") {
 		return nil, nil
 	}
-	dir, err := t.inode(fs.RootIno)
+	dir, err := ev.tree.inode(fs.RootIno)
 	if err != nil {
 		return nil, err
 	}
 	folders := []*inode{dir}
 	names := strings.Split(path[1:], "/")
 	for _, name := range names[:len(names)-1] {
-		e, ok, err := t.entry(dir.Ino, name)
+		e, ok, err := ev.tree.entry(dir.Ino, name)
 		if err != nil || !ok || e.Type != fs.ModeDir {
 			return nil, err
 		}
-		if dir, err = t.inode(e.Ino); err != nil {
+		if dir, err = ev.tree.inode(e.Ino); err != nil {
 			return nil, dangling(err, e.Ino)
 		}
 		folders = append(folders, dir)
@@ -72,8 +72,8 @@ func (t *txn) foldersOf(path string) ([]*inode, error) {
 }
 
 // permits reports whether the trigger's owner has the given access to a folder.
-func (t *txn) permits(w *subscriber, dir *fs.Attr, mask uint32) (bool, error) {
-	err := Access(t.v, dir, &w.owner, mask)
+func (ev *txEvents) permits(w *subscriber, dir *fs.Attr, mask uint32) (bool, error) {
+	err := Access(ev.v, dir, &w.owner, mask)
 	if fs.KindOf(err) == fs.KindAccess {
 		return false, nil
 	}
@@ -81,7 +81,7 @@ func (t *txn) permits(w *subscriber, dir *fs.Attr, mask uint32) (bool, error) {
 }
 
 // sees reports whether the trigger's owner can find path, whose folders are given.
-func (t *txn) sees(w *subscriber, path string, folders []*inode) (bool, error) {
+func (ev *txEvents) sees(w *subscriber, path string, folders []*inode) (bool, error) {
 	end := 0 // end of the current name in path
 	for _, dir := range folders {
 		name, _, _ := strings.Cut(path[end+1:], "/")
@@ -90,7 +90,7 @@ func (t *txn) sees(w *subscriber, path string, folders []*inode) (bool, error) {
 		if w.spells(path[:end]) {
 			mask = MayExec
 		}
-		if ok, err := t.permits(w, &dir.Attr, mask); !ok {
+		if ok, err := ev.permits(w, &dir.Attr, mask); !ok {
 			return false, err
 		}
 	}
@@ -98,20 +98,20 @@ func (t *txn) sees(w *subscriber, path string, folders []*inode) (bool, error) {
 }
 
 // seenBy returns a located event as the trigger may see it, or nil if it is hidden.
-func (t *txn) seenBy(w *subscriber, e *event) (*event, error) {
+func (ev *txEvents) seenBy(w *subscriber, e *event) (*event, error) {
 	if e.before != nil {
-		return t.openedFor(w, e)
+		return ev.openedFor(w, e)
 	}
 	if !w.restricted {
 		return e, nil
 	}
-	here, err := t.sees(w, e.path, e.folders)
+	here, err := ev.sees(w, e.path, e.folders)
 	if err != nil {
 		return nil, err
 	}
 	there := here // for an entry of a moved folder, the old path was checked at the move
 	if e.oldPath != "" && e.moved == nil {
-		if there, err = t.sees(w, e.oldPath, e.oldFolders); err != nil {
+		if there, err = ev.sees(w, e.oldPath, e.oldFolders); err != nil {
 			return nil, err
 		}
 	}
@@ -129,46 +129,46 @@ func (t *txn) seenBy(w *subscriber, e *event) (*event, error) {
 }
 
 // emitOpened records that a folder's permissions may have changed.
-func (t *txn) emitOpened(dir *inode) error {
-	if !slices.ContainsFunc(t.m.triggers.list, func(w subscriber) bool { return w.restricted }) {
+func (ev *txEvents) emitOpened(dir *inode) error {
+	if !slices.ContainsFunc(ev.triggers.list, func(w subscriber) bool { return w.restricted }) {
 		return nil
 	}
-	stored, err := getInode(t.v, dir.Ino) // the old record: inodes are written at the end of the Tx
+	stored, err := getInode(ev.v, dir.Ino) // the old record: inodes are written at the end of the Tx
 	if fs.KindOf(err) == fs.KindNotFound {
 		return nil // created in this Tx; its final permissions apply to the events in it
 	}
 	if err != nil {
 		return err
 	}
-	p, err := t.path(dir)
+	p, err := ev.tree.path(dir)
 	if err != nil || p == "" {
 		return err
 	}
-	if slices.ContainsFunc(t.events, func(e event) bool { return e.n == dir && e.before != nil }) {
+	if slices.ContainsFunc(ev.list, func(e event) bool { return e.n == dir && e.before != nil }) {
 		return nil
 	}
-	return t.addEvent(event{typ: fs.EventFolder, n: dir, path: p, before: &stored.Attr})
+	return ev.addEvent(event{typ: fs.EventFolder, n: dir, path: p, before: &stored.Attr})
 }
 
 // openedFor returns a folder's event if the change made the folder accessible to the trigger's
 // owner. It keeps the folder's mark up to date; see closed.go.
-func (t *txn) openedFor(w *subscriber, e *event) (*event, error) {
-	was, err := t.wasOpen(w, e.before)
+func (ev *txEvents) openedFor(w *subscriber, e *event) (*event, error) {
+	was, err := ev.wasOpen(w, e.before)
 	if err != nil {
 		return nil, err
 	}
-	is, err := t.permits(w, &e.n.Attr, MayExec|MayRead)
+	is, err := ev.permits(w, &e.n.Attr, MayExec|MayRead)
 	if err != nil || was == is {
 		return nil, err
 	}
 	if was {
-		return nil, t.markClosed(w, e)
+		return nil, ev.markClosed(w, e)
 	}
 	opened := *e
-	if opened.since, err = t.takeMark(w, e.n); err != nil {
+	if opened.since, err = ev.takeMark(w, e.n); err != nil {
 		return nil, err
 	}
-	visible, err := t.sees(w, e.path, e.folders)
+	visible, err := ev.sees(w, e.path, e.folders)
 	if err != nil {
 		return nil, err
 	}
@@ -178,36 +178,36 @@ func (t *txn) openedFor(w *subscriber, e *event) (*event, error) {
 	// Its files arrive when the folders above it open. Without a mark that is all of them, which
 	// an expansion concludes from a name that is new.
 	if opened.since == 0 {
-		if opened.since, err = namedBy(t.v, nameIn{e.n.Parent, e.n.Name}); err != nil {
+		if opened.since, err = namedBy(ev.v, nameIn{e.n.Parent, e.n.Name}); err != nil {
 			return nil, err
 		}
 	}
-	return nil, t.lowerMarks(w, e.folders, opened.since)
+	return nil, ev.lowerMarks(w, e.folders, opened.since)
 }
 
 // wasOpen reports whether the trigger's owner could list and enter a folder before the Tx.
-func (t *txn) wasOpen(w *subscriber, before *fs.Attr) (bool, error) {
-	err := Access(t.v.Base(), before, &w.owner, MayExec|MayRead)
+func (ev *txEvents) wasOpen(w *subscriber, before *fs.Attr) (bool, error) {
+	err := Access(ev.v.Base(), before, &w.owner, MayExec|MayRead)
 	if err != nil && fs.KindOf(err) != fs.KindAccess {
 		return false, err
 	}
 	was := err == nil
-	byNewACL, err := t.permits(w, before, MayExec|MayRead)
-	if err != nil || was != byNewACL && !t.revised() {
+	byNewACL, err := ev.permits(w, before, MayExec|MayRead)
+	if err != nil || was != byNewACL && !ev.revised() {
 		return byNewACL, err
 	}
 	return was, nil
 }
 
 // mayKnow reports whether a trigger may receive an event for the file that is now at path.
-func (t *txn) mayKnow(tr *fs.Trigger, path string) (bool, error) {
+func (ev *txEvents) mayKnow(tr *fs.Trigger, path string) (bool, error) {
 	w := subscriberOf(tr)
 	if !w.restricted || path == "" {
 		return true, nil
 	}
-	folders, err := t.foldersOf(path)
+	folders, err := ev.foldersOf(path)
 	if err != nil {
 		return false, err
 	}
-	return t.sees(&w, path, folders)
+	return ev.sees(&w, path, folders)
 }

@@ -58,7 +58,7 @@ func (t *txn) setXattr(op *fs.SetXattr, r *fs.OpResult) error {
 	t.bump(n)
 	n.edited, n.Implied = true, false
 	r.Attr = n.Attr
-	return t.emitForLinks(fs.EventAttrib, n)
+	return t.events.emitForLinks(fs.EventAttrib, n)
 }
 
 // maySetXattr validates the name and checks the permissions for its namespace; see xattr(7).

@@ -1,0 +1,65 @@
+package state
+
+import (
+	"github.com/wakefs/wakefs/fs"
+)
+
+// debounce implements a trigger's settle time. It makes inv, which has the next ID, the invocation
+// that waits for its file and its path to stop changing. Earlier such invocations that it
+// supersedes, and that are not yet due, are removed as if they had never been queued. Their IDs
+// become invalid, so a scheduler that has already read them cannot commit them.
+func (q *txQueue) debounce(inv *fs.Invocation, s *stats) error {
+	for _, key := range settlingKeys(inv) {
+		var id fs.InvocationID
+		ok, err := load(q.v, key, func(d *fs.Decoder) { id = fs.InvocationID(d.Uint()) })
+		if err != nil {
+			return err
+		}
+		if ok {
+			var old fs.Invocation
+			ok, err = load(q.v, key1(q.key[:0], tagInvocation, id), old.Decode)
+			if err != nil {
+				return err
+			}
+			if ok && old.RetryAt > q.tx.Time && q.supersedes(&inv.Event, &old.Event) {
+				if err := q.endDebounce(&old); err != nil {
+					return err
+				}
+				q.deleteInvocation(tagInvocation, &old)
+				s.Queued--
+				s.Backlog--
+			}
+		}
+		q.v.Set(key, fs.AppendUint(nil, inv.ID))
+	}
+	return nil
+}
+
+// endDebounce removes an invocation from the debounce index when its first attempt ends.
+func (q *txQueue) endDebounce(inv *fs.Invocation) error {
+	if inv.Attempt > 0 || inv.RetryAt == 0 {
+		return nil
+	}
+	for _, key := range settlingKeys(inv) {
+		var id fs.InvocationID
+		ok, err := load(q.v, key, func(d *fs.Decoder) { id = fs.InvocationID(d.Uint()) })
+		if err != nil {
+			return err
+		}
+		if ok && id == inv.ID {
+			q.v.Delete(key)
+		}
+	}
+	return nil
+}
+
+// supersedes is Event.Supersedes. In release 0.4.0, an event spared only the same change under
+// another hard link.
+func (q *txQueue) supersedes(e, earlier *fs.Event) bool {
+	isTwin := e.Ino == earlier.Ino && e.Time == earlier.Time && e.Path != earlier.Path
+	now, before := e.Supersedes(earlier), !isTwin
+	if now == before || q.revised() {
+		return now
+	}
+	return before
+}
