@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	ffmpegSection   = "\n## Your scripts and ffmpeg, exactly once\n"
-	compiledSection = "\n## Any library, at the speed of Go\n"
+	scriptSection   = "\n## A script that you have\n"
+	compiledSection = "\n## A compiled function\n"
 )
 
 // indentedBlock matches a block of commands in the README, with its indentation.
@@ -139,38 +139,34 @@ func readme(t *testing.T) string {
 	return manualPages(t, repoRoot)[repoRoot+"/README.md"]
 }
 
-// TestReadme follows the README as far as it needs no other programs than curl.
+// TestReadme follows the README as far as it runs no programs.
 func TestReadme(t *testing.T) {
 	u := newReadmeUser(t)
-	text, _, ok := strings.Cut(readme(t), ffmpegSection)
+	text, _, ok := strings.Cut(readme(t), scriptSection)
 	if !ok {
-		t.Fatalf("the README has no section %q", ffmpegSection)
+		t.Fatalf("the README has no section %q", scriptSection)
 	}
+
 	out := u.follow(text)
-	for _, want := range []string{
-		`{"name": "Ada", "age": "36"}`, "\nflow.png\n", "\nHELLO\n", "made by shout", "\npeople.csv\n",
-		`{"name": "Grace", "age": "85"}`,
-	} {
+	for _, want := range []string{`{"name": "Ada", "age": "36"}`, "\nflow.png\n", "\nHELLO\n", "made by shout"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is not in the output:\n%s", want, out)
 		}
 	}
-	if _, err := os.Stat(u.path("mnt/inbox/people.csv")); err != nil {
-		t.Errorf("after the undo of rm: %v", err)
+	if _, err := os.Stat(u.path("mnt/outbox/hello.txt")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the result after the undo: %v", err)
 	}
-	// The text arrived twice: when it was written, and when the undo brought it back.
-	if done := u.paste(`bin/wakefs function list | awk '$1 == "shout" {print $4}'` + "\n"); done != "2\n" {
-		t.Errorf("two arrivals woke the new function %q times", done)
+	if done := u.paste(`bin/wakefs function list | awk '$1 == "shout" {print $4}'` + "\n"); done != "1\n" {
+		t.Errorf("one arrival woke the new function %q times", done)
 	}
 }
 
-// TestReadmeFFmpeg follows the README as far as it downloads nothing.
-func TestReadmeFFmpeg(t *testing.T) {
-	allowRun(t, "ffmpeg")
+// TestReadmeScript follows the README as far as it downloads nothing.
+func TestReadmeScript(t *testing.T) {
+	allowRun(t, "bash")
 	u := newReadmeUser(t)
 	text, _, _ := strings.Cut(readme(t), compiledSection)
 	if out := u.follow(text); !strings.Contains(out, "\n2 words\n") {
 		t.Errorf("the script's result is not in the output:\n%s", out)
 	}
-	checkVideo(t, u.path("mnt/web/test.mov.mp4"))
 }
