@@ -38,7 +38,7 @@ func startProxied(t *testing.T) *proxied {
 		sso, manualBlock(t, "PROXIES.md", "Single sign-on", "nginx"))
 	local := strings.NewReplacer("127.0.0.1:7480", web, "/etc/nginx/", "", "snippets/", "")
 	nginx.write("nginx.conf", local.Replace(config))
-	nginx.write("wakefs.conf", manualBlock(t, "PROXIES.md", "TLS and proxies", "nginx"))
+	nginx.write("wakefs.conf", manualBlock(t, "PROXIES.md", "Behind a proxy", "nginx"))
 	nginx.write("wakefs.htpasswd", "Bob:{PLAIN}his\neve:{PLAIN}hers\n")
 	nginx.start("start worker process", program[0], "-e", "stderr", "-p", nginx.dir, "-c", "nginx.conf")
 	return p
