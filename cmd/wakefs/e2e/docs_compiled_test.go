@@ -11,7 +11,7 @@ import (
 
 func TestFunctionsDocCompiled(t *testing.T) {
 	blocks := map[string]string{}
-	for _, b := range blocksOf(t, functionsDoc) {
+	for _, b := range docBlocks(t) {
 		blocks[b.note] = b.text
 	}
 	n := startNode(t, "--allow-run-files")
