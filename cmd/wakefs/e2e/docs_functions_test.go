@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -53,13 +54,29 @@ func docFiles(t *testing.T) map[string]string {
 	return files
 }
 
+// docTexts returns the documents' shell scripts and text files, by name.
+func docTexts(t *testing.T) map[string]string {
+	t.Helper()
+	files := make(map[string]string)
+	for _, b := range docBlocks(t) {
+		if ext := filepath.Ext(b.note); ext == ".sh" || ext == ".txt" {
+			files[b.note] = b.text
+		}
+	}
+	return files
+}
+
 func TestFunctionsDocScripts(t *testing.T) {
 	for file, src := range docFiles(t) {
 		if strings.HasSuffix(file, "_test.go") {
 			continue
 		}
 		name := strings.TrimSuffix(file, ".go")
-		files, err := script.WithPlaceholders(name, map[string]string{file: src})
+		files := docTexts(t)
+		maps.DeleteFunc(files, func(other, _ string) bool { return !strings.Contains(src, "//wake:files "+other) })
+		files[file] = src
+
+		files, err := script.WithPlaceholders(name, files)
 		if err == nil {
 			_, err = script.Compile(name, files)
 		}
@@ -129,18 +146,10 @@ func TestFunctionsDocLists(t *testing.T) {
 // TestFunctionsDocConsole runs the documents' commands against a node and compares the output,
 // except for times, sizes and the like.
 func TestFunctionsDocConsole(t *testing.T) {
-	n := startNode(t, allowRun(t, "bash")...)
-	files := docFiles(t)
-	for _, b := range docBlocks(t) {
-		if strings.HasSuffix(b.note, ".sh") {
-			files[b.note] = b.text
-		}
-	}
-	for file, src := range files {
-		if err := os.WriteFile(filepath.Join(n.dir, file), []byte(src), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
+	n := startNode(t, allowRun(t, "bash", "sort")...)
+	saveFiles(t, n.dir, docFiles(t))
+	saveFiles(t, n.dir, docTexts(t))
+
 	shell := n.shell()
 	for _, b := range docBlocks(t) {
 		if b.lang != "console" || b.note == noteByHand {
@@ -150,6 +159,30 @@ func TestFunctionsDocConsole(t *testing.T) {
 			typeIn(t, shell, c)
 		}
 	}
+	n.stop()
+}
+
+// TestInstallingGuide pastes the commands of INSTALLING-FUNCTIONS.md. Its repository is a local one,
+// with two versions of sign.go from FUNCTIONS.md.
+func TestInstallingGuide(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("giving a function to another user needs root")
+	}
+	n := startNode(t)
+	saveFiles(t, n.dir, map[string]string{"work/sign.go": docFiles(t)["sign.go"]})
+	n.script(`export GIT_CONFIG_GLOBAL=/dev/null EMAIL=ada@example.com GIT_AUTHOR_NAME=ada GIT_COMMITTER_NAME=ada
+		cd work
+		git init -q
+		git add .
+		git commit -qm 'Sign letters'
+		git tag v1
+		sed -i '3a //wake:allow read /stamps' sign.go
+		git commit -qam 'Read stamps'
+		git tag v2
+		git clone -q --bare . ../sign.git`)
+
+	shell := showing(n.shell(), "https://example.com/sign.git", "file://"+n.dir+"/sign.git")
+	followGuide(t, "INSTALLING-FUNCTIONS.md", n.dir, shell, nil)
 	n.stop()
 }
 
