@@ -85,8 +85,11 @@ func (f *fence) admit(p string, what access) error {
 		return nil
 	}
 	folders, verb := f.read, "read"
-	if what >= makeDir {
+	switch {
+	case what >= makeDir:
 		folders, verb = f.write, "write"
+	case what == look: // which also comes before a write
+		verb = "read or write"
 	}
 	covers := func(folder string) bool {
 		onTheWay := (what == look || what == makeDir) && script.Within(folder, p)

@@ -102,7 +102,8 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 		f.StringArrayVar(&cfg.AllowTCP, "allow-tcp", nil,
 			"let functions and their programs connect to this HOST:PORT, which implies --allow-loopback; repeat it (default: none)")
 		f.BoolVar(&cfg.AllowLoopback, "allow-loopback", false, "let programs use TCP within their sandbox, if their script asks for it")
-		f.BoolVar(&cfg.AllowRunFiles, "allow-run-files", false, "let functions run programs that are kept in wakefs, in the same sandbox")
+		f.BoolVar(&cfg.AllowRunFiles, "allow-run-files", false,
+			"run compiled functions, and let functions run programs that are kept in wakefs, in the same sandbox")
 		f.StringVar(&cfg.Scratch, "scratch", "",
 			"a folder, best on a disk of its own, for the /tmp of programs whose script has a scratch budget (default: none)")
 		f.IntVar(&cfg.Workers, "workers", 0, "functions that run at once (default: twice the CPUs)")
