@@ -155,7 +155,9 @@ func TestFireDrill(t *testing.T) {
 	objects, drill := treeOf(t, b.path("copy")), "set -e\n"
 	for _, block := range blocksOf(t, "../../../docs/BACKUP.md") {
 		if block.heading == "A fire drill" {
-			drill += block.text
+			for _, c := range consoleCommands(block) {
+				drill += c.typed + "\n"
+			}
 		}
 	}
 	out := b.shell()("trap 'kill $! 2>/dev/null' EXIT\n" + drill + "trap - EXIT; cmp recovered/a.jpg " + site.path("photos/a.jpg") + "; echo END")
