@@ -164,7 +164,7 @@ func TestThreeMachines(t *testing.T) {
 	}
 	_, part, _ := strings.Cut(string(b), "## Three machines\n")
 	part, _, _ = strings.Cut(part, "\n## ")
-	typed := regexp.MustCompile(`(?m)^    (box1|box2|any)\$ (.*)$`).FindAllStringSubmatch(part, -1)
+	typed := regexp.MustCompile(`(?m)^(box1|box2|any)\$ (.*)$`).FindAllStringSubmatch(part, -1)
 	if len(typed) != 5 {
 		t.Fatalf("the page has other commands than this test knows: %q", typed)
 	}
