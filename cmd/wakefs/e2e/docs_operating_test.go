@@ -134,7 +134,6 @@ func TestOperatingGuide(t *testing.T) {
 	}, []string{
 		`term \d+, [\d,]+ Txs`, "term 2, 50 Txs",
 		`(?m)^(data +/srv/wakefs), .*`, "$1, 100 GiB free",
-		`/disk2 and /disk2 are on one file system.*\n`, "", // printed if the old disk is still listed
 		`(1\.9T) +[\d.]+M`, "$1 13M",
 		`(?m)^box1 +\w+ +(10\S+) +\d+ +2\.9 TiB +\S+ \w*B`, "box1 a065a308 $1 17 2.9 TiB 18 MiB",
 		`(?m)^box2 +\w+ +(10\S+) +\d+ +983 GiB +\S+ \w*B`, "box2 3355c71d $1 25 983 GiB 0 B",

@@ -38,7 +38,7 @@ type raftSink struct {
 var routineMessages = []string{
 	"decode incoming command", "heartbeat", "appendEntries", "requestVote", "pre-vote", "pipeline", "contact",
 	"lection", "no known peers", "previous log", "have a leader", "accept connection", "flush response",
-	"newer term", "new leader", "vote request", "log suffix",
+	"newer term", "new leader", "vote request", "log suffix", "application of old log",
 }
 
 // allow reports whether a message has not been logged in the last minute.

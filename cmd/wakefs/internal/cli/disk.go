@@ -126,7 +126,9 @@ func warnOfSharedDisk(cmd *cobra.Command, d *admin.ClusterDisk) {
 	here := false
 	for _, own := range st.Disks {
 		here = here || uint32(own.ID) == d.ID
-		paths = append(paths, own.Path)
+		if !slices.Contains(paths, own.Path) { // a replaced disk may have had the same folder
+			paths = append(paths, own.Path)
+		}
 	}
 	if warning := sameDiskWarning(paths); here && warning != "" {
 		fmt.Fprintln(cmd.ErrOrStderr(), warning)

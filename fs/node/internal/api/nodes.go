@@ -332,7 +332,8 @@ func (h *nodeHandlers) nodeRemove(ctx context.Context, q admin.NodeRequest) (str
 		return refuse("the node still holds data: run `wakefs node drain %s` first, or add --lost if it will never return",
 			node.ID)
 	case q.Lost && node.State != admin.NodeAway && node.Failed < node.Disks:
-		return refuse("the node is running and healthy, so it is not lost: stop it first, or drain it")
+		return refuse("the node has responded recently, so it is not lost: stop it first, or drain it; " +
+			"if it has just stopped, try again when `wakefs node list` shows it as away")
 	}
 	if ok, err := h.hasOtherNear(ctx, node.ID, func(admin.Node) bool { return true }); err != nil {
 		return struct{}{}, err
