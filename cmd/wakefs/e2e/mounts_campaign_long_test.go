@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -28,11 +29,15 @@ var mixedReleases = [][mounts.Count]bool{
 	{0: true, 1: true},
 }
 
+// clustersPerCPU leaves the processors some idle time. With six they have none, so that any other
+// load makes all clusters miss their timeouts at once.
+const clustersPerCPU = 4
+
 // TestMountsCampaign spreads random faults over independent clusters, since most of a fault is
 // waiting. Each cluster has a seed of its own, which fixes all that the test chooses.
 func TestMountsCampaign(t *testing.T) {
 	faults := envInt(t, "WAKEFS_FAULTS", 500)
-	clusters := min(envInt(t, "WAKEFS_CLUSTERS", 12), faults)
+	clusters := min(envInt(t, "WAKEFS_CLUSTERS", clustersPerCPU*runtime.NumCPU()), faults)
 	firstSeed := testkit.Seed(t)
 	earlier := os.Getenv("WAKEFS_EARLIER_BIN")
 	var (
