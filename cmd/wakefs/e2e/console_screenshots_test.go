@@ -156,6 +156,47 @@ func TestScreenshots(t *testing.T) {
 	b.shootAll("down", "overview", "/", "files", "/files/photos")
 }
 
+// TestScreenshotsOfTheGuide renews the pictures of docs/CONSOLE.md.
+func TestScreenshotsOfTheGuide(t *testing.T) {
+	n := startOffice(t)
+	n.ok("user", "add", "ada", "--uid", "1001", "--group", "office:2000")
+	n.ok("user", "add", "bob", "--uid", "1002")
+	n.acceptInvitation("ada")
+	n.prepare(`cd home/ada; mkdir drafts reports
+		seq 9000 >budget.csv; seq 300 >minutes.txt; seq 40000 >offer.pdf
+		touch -d "3 days ago" minutes.txt drafts; touch -d "20 days ago" offer.pdf
+		chown -R 1001:1001 .`)
+
+	b := newBrowser(t)
+	b.useSite("http://" + n.flag("--web"))
+	b.open("/login")
+	b.fill("[name=key]", "ada")
+	b.fill("[name=secret]", password)
+	b.click("button", "Log in")
+
+	b.prefer("light")
+	share := func(path, with, may string) {
+		b.open("/permissions/home/ada/" + path)
+		b.fill("#grant [name=with]", with)
+		b.fill("#grant [name=may]", may)
+		b.click("#grant button", "Share")
+	}
+	share("budget.csv", "office", "view")
+	share("reports", "office", "change")
+	share("reports", "bob", "view")
+
+	picture := func(name, path string, height int64) {
+		if err := chromedp.Do(b.ctx, chromedp.EmulateViewport(1000, height)); err != nil {
+			t.Fatal(err)
+		}
+		b.open(path)
+		b.save(repoRoot+"/docs/"+name, chromedp.FullScreenshot(100))
+	}
+	picture("console-files.png", "/files/home/ada", 400)
+	picture("console-share.png", "/permissions/home/ada/reports", 400)
+	b.open("/login") // any other page would report that the node is gone
+}
+
 // TestScreenshotsOfChanges saves the pages that install, configure and upgrade a function.
 func TestScreenshotsOfChanges(t *testing.T) {
 	if err := os.MkdirAll(screenshots, 0o755); err != nil {
