@@ -264,8 +264,8 @@ bench: deps build ## compare a node with the local disk (an hour; BENCH_FLAGS=--
 	./bin/wakefs-bench --wakefs bin/wakefs $(BENCH_FLAGS)
 
 .PHONY: screenshots
-screenshots: deps build bin/axe.min.js ## save each page of the console in bin/screenshots, and the README's picture
-	@./.ci/deps chromium fonts-dejavu-core ffmpeg nginx-light openssl curl
+screenshots: deps build bin/axe.min.js ## save each page of the console in bin/screenshots, and the manual's pictures
+	@./.ci/deps chromium fonts-dejavu-core ffmpeg nginx-light openssl curl acl
 	$(PLAIN_NODES) $(GO) test -timeout 20m $(call tagged,screenshots)
 
 .PHONY: docs
