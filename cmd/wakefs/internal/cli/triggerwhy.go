@@ -244,6 +244,10 @@ func (i *inquiry) outcomeAt(f *admin.Function) outcome {
 		if rule := i.withFolder(f); rule != "" {
 			out.Reason += "\nIf it came in a folder that was moved, the rule has to say folder: //wake:on " + rule
 		}
+		if f.Owner != 0 {
+			out.Reason += fmt.Sprintf("\nIf user %d may not list a folder on the way, the function gets no event: namei -l '%s'",
+				f.Owner, i.mounted)
+		}
 		out.Reason += fmt.Sprintf("\nIf a program still writes it: fuser '%s'", i.mounted)
 	}
 	return out
