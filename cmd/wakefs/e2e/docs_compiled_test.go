@@ -30,12 +30,7 @@ func TestReadmeCompiled(t *testing.T) {
 		u.env = append(u.env, name+"="+strings.TrimSpace(produce(t, ".", "go", "env", name)))
 	}
 	_, section, _ := strings.Cut(readme(t), compiledSection)
-	u.follow(section)
-
-	out := u.paste(`bin/wakefs function wait
-mkdir mnt/orders && echo '{"cart": {"total": 9.5}}' > mnt/orders/a.json
-bin/wakefs function wait && cat mnt/orders/a.json.total
-`)
+	out := u.follow(section)
 	if !strings.HasSuffix(out, "9.5") {
 		t.Errorf("the function has written %q", out)
 	}
