@@ -85,6 +85,11 @@ func TestCache(t *testing.T) {
 	cache := filepath.Join(n.dir, "cache")
 	r := startRelay(t, n)
 	m := n.mountAt(r.dir, "--cache", cache, "--cache-size", "64MiB")
+	readUncached(t, m.path("f"), content)
+	if sent := r.delivered.Load(); sent > cachedSize+cachedSize/8 {
+		t.Errorf("for the first read the node has sent %d bytes", sent)
+	}
+
 	fillCache(t, cache, m.path("f"), content, 4)
 	m.stop()
 	m.start()

@@ -132,11 +132,10 @@ func (c *Cache) hit(ctx context.Context, r *request) bool {
 // request is one call of Read or Keep.
 type request struct {
 	key
-	file         fs.Ino
-	testimony    testimony
-	epoch        Epoch
-	dst          []byte
-	entersExtent bool // it begins where an extent does, in the middle of a file
+	file      fs.Ino
+	testimony testimony
+	epoch     Epoch
+	dst       []byte
 }
 
 // newRequest returns nil if the cache has nothing to do with a read.
@@ -147,7 +146,6 @@ func (c *Cache) newRequest(from Source, e *fs.Extent, skip int, dst []byte) *req
 	}
 	return &request{
 		key: k, file: from.Attr.Ino, testimony: testimonyOf(from.Attr, e), epoch: from.Epoch, dst: dst,
-		entersExtent: skip == 0 && e.Off > 0,
 	}
 }
 

@@ -305,10 +305,11 @@ func TestManyMissesFetchTheStripe(t *testing.T) {
 	}
 }
 
+// TestSequentialReaderFetchesOnce lets the reads arrive in any order, as those of read-ahead do.
 func TestSequentialReaderFetchesOnce(t *testing.T) {
 	inWorld(t, fs.MaxStripe, 4, func(w *world) {
 		for _, most := range []int64{3 * fs.MaxStripe, 0} {
-			for i := range 3 * fs.MaxStripe / largeRead {
+			for _, i := range testkit.Rand(w.t).Perm(3 * fs.MaxStripe / largeRead) {
 				w.try(i*largeRead/fs.MaxStripe, i*largeRead%fs.MaxStripe, largeRead)
 			}
 			synctest.Wait()

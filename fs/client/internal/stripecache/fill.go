@@ -10,13 +10,11 @@ import (
 )
 
 // A fill writes a copy. Most keep just the bytes that a read has fetched, which costs the link
-// nothing. A whole stripe is fetched for
+// nothing. So a sequential reader fetches each byte once, in whatever order its reads arrive.
 //
-//   - a read that is likely to need the whole stripe anyway. That read, and the large ones after
-//     it, are served from the fill, so that a sequential reader fetches no byte twice.
-//   - a stripe whose misses have cost as much as that. Small reads do not wait for this guess. Once
-//     the cache is full, it is paid from an allowance that mainly hits replenish. A reader of far
-//     more than fits thus causes few of them.
+// A whole stripe is fetched for a read that needs all of it, and once small reads have missed in it
+// for as much as that costs. They do not wait for this guess. When the cache is full, it is paid
+// from an allowance that mainly hits replenish. A reader of far more than fits thus causes few.
 
 const (
 	// largeRead is the size from which a read waits for a fill, in bytes.
@@ -77,8 +75,8 @@ func (c *Cache) miss(ctx context.Context, r *request) bool {
 	c.mu.Lock()
 	c.mu.fills.earn(missGain)
 	f := c.mu.fills.running[r.whole()]
-	if f == nil {
-		f = c.startFillLocked(r, r.isWhole() || large && r.entersExtent)
+	if f == nil && (r.isWhole() || !large) {
+		f = c.startFillLocked(r, r.isWhole())
 	}
 	c.mu.Unlock()
 	if f == nil || f.epoch != r.epoch {
