@@ -162,8 +162,8 @@ func TestFunctionsDocConsole(t *testing.T) {
 	n.stop()
 }
 
-// TestInstallingGuide pastes the commands of INSTALLING-FUNCTIONS.md. Its repository is a local one,
-// with two versions of sign.go from FUNCTIONS.md.
+// TestInstallingGuide pastes the commands of INSTALLING-FUNCTIONS.md. Its repository is a local
+// one, with two versions of sign.go from FUNCTIONS.md.
 func TestInstallingGuide(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("giving a function to another user needs root")

@@ -85,11 +85,8 @@ func (f *fence) admit(p string, what access) error {
 		return nil
 	}
 	folders, verb := f.read, "read"
-	switch {
-	case what >= makeDir:
+	if what >= makeDir {
 		folders, verb = f.write, "write"
-	case what == look: // which also comes before a write
-		verb = "read or write"
 	}
 	covers := func(folder string) bool {
 		onTheWay := (what == look || what == makeDir) && script.Within(folder, p)
@@ -99,7 +96,11 @@ func (f *fence) admit(p string, what access) error {
 		return script.IsProgramFile(program) && (what == read && p == program || what == look && script.Within(program, p))
 	}
 	if !slices.ContainsFunc(folders, covers) && !slices.ContainsFunc(f.programs, needed) {
-		return f.refuse(verb, p, "to allow that, add //wake:allow "+verb+" with a folder that contains it")
+		advice := "to allow that, add //wake:allow " + verb + " with a folder that contains it"
+		if what == look { // which also comes before a write
+			advice += ", or //wake:allow write if it is to change it"
+		}
+		return f.refuse(verb, p, advice)
 	}
 	if what < makeDir {
 		return nil
