@@ -66,8 +66,8 @@ func (s *Server) ServeMeta(svc fs.MetaService) {
 // tokenLen is the length of a session's token, in bytes.
 const tokenLen = 16
 
-// sessions is the table of sessions that this server serves. Sessions are not bound to connections:
-// every request carries its session's ID and token.
+// sessions is the table of sessions that this server serves. Sessions outlive connections, so every
+// request carries its session's ID and token. replaced.go keeps their requests in order.
 type sessions struct {
 	svc      fs.MetaService
 	attacher Attacher // nil if svc is not an Attacher
@@ -85,6 +85,7 @@ type servedSession struct {
 	token  [tokenLen]byte
 	used   atomic.Int64 // time of the last use, in Unix ns
 	views  views
+	main   mainConn
 }
 
 // token returns the HMAC by which a client proves that it opened the session.
@@ -208,7 +209,10 @@ func (t *sessions) claimFor(ctx context.Context, r *request) (x *servedSession, 
 		return nil, 0, err
 	}
 	x, err = t.claim(ctx, r.conn, id, token)
-	return x, view, err
+	if err != nil {
+		return nil, 0, err
+	}
+	return x, view, x.main.admit(r)
 }
 
 // speculate begins an optimistic transaction, under the view number that the client chose.

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -76,6 +77,7 @@ type Server struct {
 	memory   budget
 	grants   grant.Key
 	refused  refusalLog
+	accepted atomic.Uint64 // counts the connections
 
 	mu        sync.Mutex
 	closed    bool
@@ -160,6 +162,7 @@ func (s *Server) Serve(l net.Listener) error {
 func (s *Server) ServeConn(nc net.Conn) {
 	defer nc.Close()
 	c := &serverConn{link: newLink(nc, s.opts.Stall), server: s, running: make(map[uint32]*request), losses: s.losses()}
+	c.number = s.accepted.Add(1)
 	c.idle.L = &c.mu
 	c.loopFunc = c.loopInBackground
 	c.peer, _ = nc.(Peer)
@@ -201,7 +204,7 @@ func (s *Server) ServeConn(nc net.Conn) {
 	c.loop()
 	c.wait()
 	switch err := c.cause(); {
-	case err == nil || errors.Is(err, io.EOF):
+	case err == nil || errors.Is(err, io.EOF) || errors.Is(err, errReplaced):
 	case c.class == Administration && (errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)):
 		// a command has ended before it read the whole response
 	case !c.role().admitted():

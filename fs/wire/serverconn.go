@@ -17,6 +17,7 @@ import (
 type serverConn struct {
 	*link
 	server   *Server
+	number   uint64 // a later connection has a higher one
 	class    Class
 	peer     Peer        // nil means Owner
 	cred     *unix.Ucred // the peer's process, on a Unix socket
