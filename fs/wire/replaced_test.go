@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // cutConn is a connection whose writes stay in the sender's kernel while the network is cut, even
@@ -45,42 +46,46 @@ func TestLateRequestOfReplacedConnection(t *testing.T) {
 			return s.Lock(ctx, fs.Lock{Ino: 2, Type: fs.LockAcknowledge})
 		},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			svc := newFakeService()
-			m, _, _ := memoryMeta(t, svc)
-			first := &cutConn{unsent: make(chan []byte, 100)}
-			c := NewMetaClient(quick(func(ctx context.Context, addr string) (net.Conn, error) {
-				nc, err := m.DialFrom("mount")(ctx, addr)
-				if err != nil || first.Conn != nil {
-					return nc, err
-				}
-				first.Conn = nc
-				return first, nil
-			}), "meta")
-			defer c.Close()
-			s, err := c.OpenSession(t.Context(), "mount")
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer first.Conn.Close()
-
-			first.cut.Store(true)
-			ctx, giveUp := context.WithCancel(t.Context())
-			go func() { _, _ = s.Propose(ctx, create("given up"), fs.Committed) }() // it is canceled
-			late := <-first.unsent
-			giveUp()
-			synctest.Wait()
-			c.main.reconnect()
-			if err := next(t.Context(), s); err != nil {
-				t.Fatal(err)
-			}
-
-			before := len(svc.effects())
-			_, _ = first.Conn.Write(late) // the server may have closed it
-			synctest.Wait()
-			if effects := svc.effects(); len(effects) != before {
-				t.Errorf("after %s on the new connection, the effects are %v", name, effects)
-			}
+		t.Run(name, func(t *testing.T) {
+			testkit.Simulate(t, func(t *testing.T) { deliverLate(t, next) })
 		})
+	}
+}
+
+func deliverLate(t *testing.T, next func(context.Context, fs.Meta) error) {
+	svc := newFakeService()
+	m, _, _ := memoryMeta(t, svc)
+	first := &cutConn{unsent: make(chan []byte, 100)}
+	c := NewMetaClient(quick(func(ctx context.Context, addr string) (net.Conn, error) {
+		nc, err := m.DialFrom("mount")(ctx, addr)
+		if err != nil || first.Conn != nil {
+			return nc, err
+		}
+		first.Conn = nc
+		return first, nil
+	}), "meta")
+	defer c.Close()
+	s, err := c.OpenSession(t.Context(), "mount")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer first.Conn.Close()
+
+	first.cut.Store(true)
+	ctx, giveUp := context.WithCancel(t.Context())
+	go func() { _, _ = s.Propose(ctx, create("given up"), fs.Committed) }() // it is canceled
+	late := <-first.unsent
+	giveUp()
+	synctest.Wait()
+	c.main.reconnect()
+	if err := next(t.Context(), s); err != nil {
+		t.Fatal(err)
+	}
+
+	before := len(svc.effects())
+	_, _ = first.Conn.Write(late) // the server may have closed it
+	synctest.Wait()
+	if effects := svc.effects(); len(effects) != before {
+		t.Errorf("the effects are %v", effects)
 	}
 }
