@@ -24,6 +24,7 @@ type intruder struct {
 	id      *trust.Identity
 	service *wire.MetaClient
 	conns   map[rawTarget]net.Conn
+	dialed  uint64 // the service's connections when conns were last checked
 
 	mu       sync.Mutex
 	received []*bytes.Buffer // by connection
@@ -167,6 +168,7 @@ func (m *intruder) send(to rawTarget, method uint16, timeout time.Duration, mess
 }
 
 func (m *intruder) connect(to rawTarget) net.Conn {
+	m.forgetReplaced()
 	if m.conns[to] == nil {
 		nc, err := m.dial(m.s.t.Context(), to.addr)
 		m.s.must("connecting", err)
@@ -176,6 +178,22 @@ func (m *intruder) connect(to rawTarget) net.Conn {
 		m.conns[to] = nc
 	}
 	return m.conns[to]
+}
+
+// forgetReplaced drops the connections to the metadata if the service has opened a later one. A
+// session has one at a time, so the two take turns.
+func (m *intruder) forgetReplaced() {
+	if m.dialed == m.service.Connections() {
+		return
+	}
+
+	m.dialed = m.service.Connections()
+	for to, nc := range m.conns {
+		if to.class == wire.Metadata {
+			_ = nc.Close() // the node may have closed it
+			delete(m.conns, to)
+		}
+	}
 }
 
 func (m *intruder) read(nc net.Conn, n uint32) []byte {
