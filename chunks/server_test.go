@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -130,7 +129,7 @@ func TestVanishedWhileIdle(t *testing.T) {
 	check(t, err)
 	defer s.Close()
 	check(t, s.Put(t.Context(), shard(1), fs.Owner{}, content(1, 1000)))
-	check(t, os.RemoveAll(dir))
+	testkit.RemoveInUse(t, dir)
 	testkit.Until(t, "the status says that the disk is gone", func() bool {
 		st, err := s.Status(t.Context())
 		return err == nil && st.Failed != "" && st.Free == 0

@@ -1,11 +1,13 @@
 package segment
 
 import (
+	"path/filepath"
 	"syscall"
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // storeOnRealDisk returns a store whose shard 0 is in a sealed segment that it has open.
@@ -30,7 +32,7 @@ func TestEmptiedDirectory(t *testing.T) {
 			list, err := d.ReadDir(".")
 			check(t, err)
 			for _, e := range list {
-				check(t, disk.RemoveAll(d, e.Name))
+				testkit.RemoveInUse(t, filepath.Join(d.Dir(), e.Name))
 			}
 			wantKind(t, call(s), fs.KindUnavailable)
 			if s.Failed() == nil {
@@ -43,7 +45,7 @@ func TestEmptiedDirectory(t *testing.T) {
 
 func TestRemovedIndex(t *testing.T) {
 	s, d := storeOnRealDisk(t)
-	check(t, disk.RemoveAll(d, indexDir))
+	testkit.RemoveInUse(t, filepath.Join(d.Dir(), indexDir))
 	wantKind(t, s.flush(), fs.KindUnavailable)
 	check(t, s.Close())
 	s = openStore(t, d, small)

@@ -1,5 +1,5 @@
 // Package testkit is what the tests of many packages need: seeds, waiting for a condition, reserved
-// ports and simulated time.
+// ports, simulated time and the removal of directories in use.
 package testkit
 
 import (

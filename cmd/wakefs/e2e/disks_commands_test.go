@@ -54,7 +54,7 @@ func destroy(t *testing.T, disks ...string) {
 	t.Helper()
 	for _, d := range disks {
 		mustMove(t, d, d+".gone") // at once, while a node may be writing
-		testkit.Eventually(t, d+" is deleted", func() error { return os.RemoveAll(d + ".gone") })
+		testkit.RemoveInUse(t, d+".gone")
 	}
 }
 

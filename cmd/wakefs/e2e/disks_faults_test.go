@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestDiskVanishes removes a disk's folder under a running node. Neither reads nor writes may fail,
@@ -96,9 +98,7 @@ func TestDiskReplaced(t *testing.T) {
 		return nil
 	})
 	// Now another disk may fail.
-	if err := os.RemoveAll(filepath.Join(n.data, "disks/0")); err != nil {
-		t.Fatal(err)
-	}
+	testkit.RemoveInUse(t, filepath.Join(n.data, "disks/0"))
 	n.dropCaches()
 	if b, err := os.ReadFile(n.path("f")); err != nil || !bytes.Equal(b, big) {
 		t.Fatalf("reading after the rebuild with another disk lost: %v", err)

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // reports returns an error unless the status has a problem of some kind.
@@ -37,9 +38,7 @@ func TestMetadataDeleted(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, path := range paths {
-				if err := os.RemoveAll(path); err != nil {
-					t.Fatal(err)
-				}
+				testkit.RemoveInUse(t, path)
 			}
 			if err := n.reports(admin.ProblemDataDeleted); err != nil {
 				t.Errorf("without %s: %v", part, err)

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestDisksComeBack briefly removes two of three disks, more than parity covers. Everything must
@@ -118,9 +120,7 @@ func TestDataDeleted(t *testing.T) {
 	n.start()
 	n.write("small", "x")
 	n.write("large", strings.Repeat("x", 1<<20))
-	if err := os.RemoveAll(n.data); err != nil {
-		t.Fatal(err)
-	}
+	testkit.RemoveInUse(t, n.data)
 	n.eventually("the log says so", func() error {
 		if !strings.Contains(n.log.String(), "the data directory was deleted") {
 			return errors.New("nothing")

@@ -29,9 +29,7 @@ func TestWriteErrorsBackOff(t *testing.T) {
 	if err := s.Commit(); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.RemoveAll(dir); err != nil {
-		t.Fatal(err)
-	}
+	testkit.RemoveInUse(t, dir)
 	flushed := make(chan error)
 	go func() { flushed <- s.Flush() }()
 	select {
@@ -66,9 +64,7 @@ func TestCloseAfterWriteError(t *testing.T) {
 	if err := s.Commit(); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.RemoveAll(data.Path("state")); err != nil {
-		t.Fatal(err)
-	}
+	testkit.RemoveInUse(t, data.Path("state"))
 	closed := make(chan error, 1)
 	go func() { closed <- s.Close() }()
 	select {
