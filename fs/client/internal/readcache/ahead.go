@@ -115,9 +115,6 @@ func (c *Cache) startFetchLocked(from Source, e *fs.Extent, p *piece) {
 	go func() {
 		defer cancel()
 		_ = c.fetch(ctx, from, e, p) // the program's own read reports the error
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		delete(c.mu.ahead, p)
 	}()
 }
 

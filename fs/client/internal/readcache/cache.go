@@ -154,9 +154,12 @@ func wholePages(e *fs.Extent, from, to int) (int, int) {
 func (c *Cache) fetch(ctx context.Context, from Source, e *fs.Extent, p *piece) error {
 	defer close(p.fetched)
 	data := make([]byte, p.end-p.off)
-	if err := from.Fetch(ctx, e, p.off-int(e.StripeOff), data); err != nil {
-		c.mu.Lock()
-		defer c.mu.Unlock()
+	err := from.Fetch(ctx, e, p.off-int(e.StripeOff), data)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.mu.ahead, p) // before its reader wakes, which may start the next fetch
+	if err != nil {
 		c.dropLocked(p)
 		return err
 	}
