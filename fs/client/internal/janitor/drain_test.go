@@ -205,6 +205,34 @@ func TestRestripeKeepsFilesPacked(t *testing.T) {
 	})
 }
 
+// TestReplacementKeepsStripes gives up a disk a moment before its replacement is there, as `wakefs
+// disk replace` does. Whenever that happens, the stripes are rebuilt, and none becomes narrower.
+func TestReplacementKeepsStripes(t *testing.T) {
+	t.Parallel()
+	for after := time.Duration(0); after < 10*time.Second; after += 2 * time.Second {
+		t.Run(fmt.Sprint("after ", after), func(t *testing.T) {
+			testkit.Simulate(t, func(t *testing.T) {
+				s := newSite(t, 1, 1, 1)
+				s.put(1 << 20)
+				before, err := s.Meta.Stripes(t.Context(), fs.AllStripes, 0, 1000)
+				s.Must(err)
+
+				time.Sleep(after)
+				s.remove(s.hosts[2])
+				time.Sleep(5 * time.Second)
+				s.join(1)
+				s.rest()
+
+				now, err := s.Meta.Stripes(t.Context(), fs.AllStripes, 0, 1000)
+				s.Must(err)
+				if !slices.Equal(now, before) {
+					t.Errorf("the stripes %+v became %+v", before, now)
+				}
+			})
+		})
+	}
+}
+
 // writingMeta changes a file whenever its janitor is about to store a stripe.
 type writingMeta struct {
 	fs.Meta

@@ -34,8 +34,9 @@ type Janitor struct {
 	failing    map[string]time.Time // failing tasks → time of the last warning
 
 	// Owned by runRebalance.
-	passed map[slot]bool                 // slots that the previous pass covered
-	copies map[destination][]fs.StripeID // see copies.go
+	passed      map[slot]bool                 // slots that the previous pass covered
+	copies      map[destination][]fs.StripeID // see copies.go
+	wasStranded bool                          // the previous check found stranded groups
 
 	retryLost bool      // whether this repair pass includes lost stripes; owned by Run
 	lostTried time.Time // when a pass last did; owned by Run

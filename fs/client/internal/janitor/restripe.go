@@ -13,11 +13,18 @@ const restripeEvery = 10 * time.Second
 
 // restripe rewrites the data of stranded groups into new stripes, which use a scheme that fits the
 // present disks. The leader says which groups those are, and for how long.
+//
+// It begins at the second check in a row that finds any. While a disk is being replaced, its groups
+// look stranded for a moment, and what was rewritten then would stay in a scheme that needs more
+// space.
 func (j *Janitor) restripe(ctx context.Context) error {
 	groups, err := j.stranded(ctx)
-	if err != nil || len(groups) == 0 {
+	confirmed := j.wasStranded
+	j.wasStranded = len(groups) > 0
+	if err != nil || len(groups) == 0 || !confirmed {
 		return err
 	}
+
 	if err := j.stripes.Refresh(ctx); err != nil { // in an older map, those groups may be writable
 		return err
 	}
