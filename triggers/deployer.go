@@ -41,7 +41,6 @@ type Deployer struct {
 	ahead   versionSet // see CheckAhead
 	orders  orders
 	rescans rescans
-	expires map[string]time.Time // of the missing functions; owned by Run
 
 	recent recentChanges // owned by Run
 	idle   atomic.Uint64 // position up to which all changes are processed; 0 while busy
@@ -88,19 +87,14 @@ func (d *Deployer) Run(ctx context.Context) error {
 
 // await waits until a script may have changed, or FollowAccounts asks for a scan. If the last scan
 // was not done, it also returns, with quiet set, when nothing has changed for the debounce time.
-// Otherwise it does so when a missing function expires.
 func (d *Deployer) await(ctx context.Context, at uint64, done bool) (next uint64, quiet bool, err error) {
 	moment, interrupt := context.WithCancel(ctx)
 	defer interrupt()
 	requested := d.rescans.next().requested
 	defer context.AfterFunc(requested, interrupt)()
-	deadline := d.nextExpiry()
 	if !done {
-		deadline = time.Now().Add(debounce)
-	}
-	if !deadline.IsZero() {
 		var cancel context.CancelFunc
-		moment, cancel = context.WithDeadline(moment, deadline)
+		moment, cancel = context.WithTimeout(moment, debounce)
 		defer cancel()
 	}
 	for {
@@ -255,13 +249,13 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 		changed = changed || did
 	}
 	if quiet {
-		swept, err := d.sweep(ctx, registered)
+		missing, swept, err := d.sweep(ctx, registered)
 		if err != nil {
 			return false, err
 		}
 		changed = changed || swept
 		exists := func(name string) bool {
-			return d.listing.scripts[name] != nil || d.listing.kept[name] || !d.expires[name].IsZero()
+			return d.listing.scripts[name] != nil || d.listing.kept[name] || slices.Contains(missing, name)
 		}
 		if err := d.builds().Sweep(ctx, exists); err != nil {
 			return false, err

@@ -4,25 +4,19 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/wakefs/wakefs/fs"
 )
 
 // Editors, git and install(1) take a script away for as long as they need. So its absence only
 // stops the function: the registration stays, and goes on collecting events. It runs again when a
-// script of the same user is accepted.
+// script of the same user is accepted, and only a command removes it.
 //
 // The mark is stored in fs.Trigger.Refused, which nodes of all releases replicate and show. A
 // leader of an earlier release clears it with the next deployment.
 
-const (
-	// missingMark is stored, and must not change. A line end and a refusal may follow it.
-	missingMark = "its script is missing"
-	// keepMissing is how long one deployer must have found a script missing before it removes the
-	// function. Neither an outage nor a jump of the clock shortens that.
-	keepMissing = 24 * time.Hour
-)
+// missingMark is stored, and must not change. A line end and a refusal may follow it.
+const missingMark = "its script is missing"
 
 // IsMissing reports whether a function is stopped because its script went missing, and none has
 // been accepted since.
@@ -64,48 +58,34 @@ func errReserved(t *fs.Trigger) error {
 		"to that user, choose another name, or run `wakefs function remove %[1]s` and save it again", t.Name, t.Owner.UID)
 }
 
-// sweep stops or removes the functions that have no script, and reports whether it changed any.
-func (d *Deployer) sweep(ctx context.Context, registered []fs.Trigger) (changed bool, err error) {
-	expires := make(map[string]time.Time)
+// sweep stops or removes the functions that have no script. It returns the names of those that
+// stay, and reports whether it changed any.
+func (d *Deployer) sweep(ctx context.Context, registered []fs.Trigger) (missing []string, changed bool, err error) {
 	for i := range registered {
 		t := &registered[i]
 		found := d.listing.scripts[t.Name] != nil && d.listing.reserved[t.Name] == nil
 		if found || t.Source == 0 || d.listing.kept[t.Name] {
 			continue
 		}
-		at, known := d.expires[t.Name]
-		if !known || HasScript(t) {
-			at = time.Now().Add(keepMissing)
-		}
+
 		successor := d.successorOf(t)
 		nothingToKeep := t.Version == "" && !t.Disabled
 		switch {
-		case successor != "" || nothingToKeep || !time.Now().Before(at):
+		case successor != "" || nothingToKeep:
 			changed = true
 			err = d.remove(ctx, t, successor)
 		case HasScript(t):
 			changed = true
-			expires[t.Name] = at
+			missing = append(missing, t.Name)
 			err = d.stop(ctx, t)
 		default:
-			expires[t.Name] = at
+			missing = append(missing, t.Name)
 		}
 		if err != nil {
-			return changed, err
+			return nil, changed, err
 		}
 	}
-	d.expires = expires
-	return changed, nil
-}
-
-// nextExpiry returns when the first missing function is to be removed, or zero.
-func (d *Deployer) nextExpiry() (first time.Time) {
-	for _, at := range d.expires {
-		if first.IsZero() || at.Before(first) {
-			first = at
-		}
-	}
-	return first
+	return missing, changed, nil
 }
 
 // stop marks a function as missing.

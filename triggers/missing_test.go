@@ -54,7 +54,7 @@ func TestMissingFunctionKeepsEverything(t *testing.T) {
 	}
 }
 
-func TestMissingFunctionWaitsForADay(t *testing.T) {
+func TestMissingFunctionDoesNotExpire(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
 		defer c.deployer()()
@@ -63,12 +63,13 @@ func TestMissingFunctionWaitsForADay(t *testing.T) {
 		c.remove(Dir + "/f.go")
 		time.Sleep(time.Second)
 		c.write("/in", "x")
-		time.Sleep(23 * time.Hour)
+		time.Sleep(25 * time.Hour)
+		c.write(Dir+"/other.go", quietScript) // causes a scan
+		time.Sleep(time.Second)
+
 		c.wantWaiting("f", "/in")
-		time.Sleep(time.Hour)
-		c.wantWaiting("")
-		if left := c.registered(); len(left) != 0 {
-			t.Errorf("registered: %v", left)
+		if f := c.registered()["f"]; !IsMissing(&f) {
+			t.Errorf("registered: %+v", f)
 		}
 	})
 }

@@ -110,7 +110,7 @@ func missingText(f *admin.Function) string {
 		return readable(f.Name) + ": its script was missing, so its events wait until a save is accepted."
 	}
 	return fmt.Sprintf("%s: its script is missing, so it does not run. Its events, versions and values are kept\n"+
-		"for a day, for a script of user %d. To discard them now: %s",
+		"for a script of user %d. To discard them: %s",
 		readable(f.Name), f.Owner, admin.CommandLine("function", "remove", f.Name))
 }
 
