@@ -8,8 +8,8 @@
 //  2. So does a transfer of a file that has none under way, so that no file waits for another.
 //  3. Other transfers go in order, while the window has room. It holds what the link delivers
 //     within the horizon, which is twice the time that a transfer takes by itself, and at least
-//     minHorizon. If more transfers at once take no longer, the rate rises and the window grows.
-//     Once they only queue, the rate stays, and so does the window.
+//     readHorizon or writeHorizon. If more transfers at once take no longer, the rate rises and the
+//     window grows. Once they only queue, the rate stays, and so does the window.
 //
 // Reads are cut into pieces, so that the window can be small on a slow link. A stripe is written
 // whole, so there it holds two of them, and TCP decides how much of those is in the network.
@@ -27,12 +27,15 @@ import (
 )
 
 const (
-	// minHorizon is the delay that bulk data may always add. It lets fast links run freely.
-	minHorizon = 100 * time.Millisecond
+	// readHorizon is the delay that large reads may always add. It lets fast links run freely.
+	readHorizon = 100 * time.Millisecond
+	// writeHorizon is longer, because a stripe also waits for the disks of several nodes. Their time
+	// varies widely, and the link would be idle meanwhile.
+	writeHorizon = 500 * time.Millisecond
 	// A transfer that ends within minLinkTime has crossed no slow link, as from a node's own disk.
 	minLinkTime = 10 * time.Millisecond
 	// A piece of a read takes the link about pieceTime, and has at least minPiece bytes.
-	pieceTime = minHorizon / 4
+	pieceTime = readHorizon / 4
 	minPiece  = 64 << 10
 	// A transfer hangs if it takes longer than minHang and than hangFactor times what was expected.
 	minHang    = 5 * time.Second
@@ -55,6 +58,7 @@ type Window struct {
 type transfer struct {
 	file     fs.Ino
 	bytes    int
+	least    time.Duration // readHorizon or writeHorizon
 	admitted chan struct{}
 
 	began     time.Time
@@ -69,7 +73,7 @@ func (w *Window) Write(ctx context.Context, file fs.Ino, bytes int, send func() 
 	if w == nil || bytes <= fs.SmallTransfer {
 		return send()
 	}
-	t, err := w.begin(ctx, file, bytes)
+	t, err := w.begin(ctx, file, bytes, writeHorizon)
 	if err != nil {
 		return err
 	}
@@ -93,7 +97,7 @@ func (w *Window) Read(
 	defer fail(nil)
 	var pieces sync.WaitGroup
 	for off := 0; off < len(dst); {
-		t, err := w.begin(waits, file, w.pieceOf(len(dst)-off))
+		t, err := w.begin(waits, file, w.pieceOf(len(dst)-off), readHorizon)
 		if err != nil {
 			break
 		}
@@ -131,11 +135,11 @@ func (w *Window) pieceOf(bytes int) int {
 }
 
 // begin waits for the turn of a transfer. If it succeeds, the caller must call end.
-func (w *Window) begin(ctx context.Context, file fs.Ino, bytes int) (*transfer, error) {
+func (w *Window) begin(ctx context.Context, file fs.Ino, bytes int, least time.Duration) (*transfer, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	t := &transfer{file: file, bytes: bytes, admitted: make(chan struct{})}
+	t := &transfer{file: file, bytes: bytes, least: least, admitted: make(chan struct{})}
 	w.mu.Lock()
 	w.waiting = append(w.waiting, t)
 	w.admitLocked()
@@ -152,24 +156,25 @@ func (w *Window) begin(ctx context.Context, file fs.Ino, bytes int) (*transfer, 
 
 // admitLocked starts the waiting transfers whose turn it is.
 func (w *Window) admitLocked() {
-	room := w.rate * w.horizonLocked().Seconds()
+	underWay := 0
 	for _, t := range w.running {
-		room -= float64(t.bytes)
+		underWay += t.bytes
 	}
 
 	full := false
 	w.waiting = slices.DeleteFunc(w.waiting, func(t *transfer) bool {
+		room := w.rate*w.horizonLocked(t).Seconds() - float64(underWay)
 		full = full || room < float64(t.bytes)/2
 		if full && slices.ContainsFunc(w.running, func(o *transfer) bool { return o.file == t.file }) {
 			return false
 		}
-		room -= float64(t.bytes)
+		underWay += t.bytes
 		w.startLocked(t)
 		return true
 	})
 }
 
-func (w *Window) horizonLocked() time.Duration { return max(2*w.alone, minHorizon) }
+func (w *Window) horizonLocked(t *transfer) time.Duration { return max(2*w.alone, t.least) }
 
 func (w *Window) startLocked(t *transfer) {
 	t.shared = w.started > 0
@@ -181,7 +186,7 @@ func (w *Window) startLocked(t *transfer) {
 
 	t.began = time.Now()
 	t.delivered = w.delivered
-	expected := w.horizonLocked()
+	expected := w.horizonLocked(t)
 	if w.rate > 0 {
 		expected = max(expected, time.Duration(float64(t.bytes)/w.rate*float64(time.Second)))
 	}
@@ -221,7 +226,7 @@ func (w *Window) measureLocked(t *transfer) {
 	took := max(time.Since(t.began), time.Microsecond)
 	w.delivered += int64(t.bytes)
 	rate := float64(w.delivered-t.delivered) / took.Seconds()
-	if rate > w.rate || took > w.horizonLocked() {
+	if rate > w.rate || took > w.horizonLocked(t) {
 		w.rate = rate
 	}
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -96,7 +97,7 @@ func TestSlowLinkHasShortQueue(t *testing.T) {
 	for _, c := range []struct {
 		direction
 		most time.Duration
-	}{{down, 2 * minHorizon}, {up, twoStripes}} {
+	}{{down, 2 * readHorizon}, {up, twoStripes}} {
 		for _, wasFast := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
 				l, w := &link{rate: fast, latency: 20 * time.Millisecond}, new(Window)
@@ -143,6 +144,30 @@ func TestOtherLinksGetNoSlower(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A stripe waits for the disks of several nodes, which take much longer now and then. The link must
+// carry other stripes meanwhile.
+func TestUnevenDisksGetNoSlower(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		copyThrough := func(w *Window) time.Duration {
+			var stripes atomic.Int64
+			uneven := direction{"up", fs.MaxStripe, func(l *link, w *Window, file fs.Ino, bytes int) error {
+				return w.Write(t.Context(), file, bytes, func() error {
+					err := l.carry(bytes)
+					if stripes.Add(1)%7 == 0 {
+						time.Sleep(300 * time.Millisecond)
+					}
+					return err
+				})
+			}}
+			return uneven.copyFile(t, &link{rate: fast / 10, latency: 5 * time.Millisecond}, w, 256)
+		}
+
+		if with, without := copyThrough(new(Window)), copyThrough(nil); with > without+without/20 {
+			t.Errorf("%v, and %v without a window", with, without)
+		}
+	})
 }
 
 // TestHungTransfer checks who waits for a transfer that never ends.
