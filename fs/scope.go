@@ -31,8 +31,8 @@ func (s *Scope) OwnsSession(name string) bool { return strings.HasSuffix(name, s
 
 func (s *Scope) sessionSuffix() string { return " (token " + s.Member + ")" }
 
-// ScopedLink is the Attr.Rdev of a symbolic link that such a machine has made. Functions do not
-// follow it, because it could lead them to what its user owns outside the folder.
+// ScopedLink is the Attr.Rdev of a symbolic link that such a machine has made, moved or linked.
+// Functions do not follow it, because it could lead them out of the folder.
 const ScopedLink = 1
 
 // Confiner is a Meta that can serve a machine with a Scope.

@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/kv"
@@ -101,16 +102,81 @@ func (t *txn) isAlsoOutside(ino fs.Ino) (bool, error) {
 	return false, err
 }
 
-// checkFolder refuses all changes in a folder that has been moved to the scripts of the functions.
+// checkFolder refuses all changes in a folder that has come to lie among the scripts of the
+// functions, or on the way to them.
 func (t *txn) checkFolder() error {
 	if t.tx.Within == 0 {
 		return nil
 	}
+	scripts, searched, err := t.findScripts()
+	if err != nil {
+		return err
+	}
+
 	way, err := turnsTo(t.inode, t.tx.Within)
-	if len(way) > 0 && way[0].Name == fs.ScriptDir[1:] {
+	amongScripts := slices.ContainsFunc(way, func(turn Turn) bool { return turn.Dir == scripts })
+	if amongScripts || scripts == t.tx.Within || slices.Contains(searched, t.tx.Within) {
 		return fs.KindAccess
 	}
 	return err
+}
+
+// maxLinks bounds the symbolic links that are followed for one path, as in Linux.
+const maxLinks = 40
+
+// findScripts follows fs.ScriptDir through any symbolic links. It returns the directory at the end,
+// or 0 if there is none, and those in which it has looked up a name.
+func (t *txn) findScripts() (dir fs.Ino, searched []fs.Ino, err error) {
+	dir = fs.RootIno
+	for rest, links := fs.ScriptDir, 0; rest != ""; {
+		var name string
+		name, rest, _ = strings.Cut(rest, "/")
+		if name == "" || name == "." {
+			continue
+		}
+
+		searched = append(searched, dir)
+		n, err := t.lookUp(dir, name)
+		switch {
+		case n == nil:
+			return 0, searched, err
+		case n.IsDir():
+			dir = n.Ino
+		case n.Mode&fs.ModeType != fs.ModeSymlink || links == maxLinks:
+			return 0, searched, nil
+		default:
+			links++
+			rest = n.Target + "/" + rest
+			if strings.HasPrefix(n.Target, "/") {
+				dir = fs.RootIno
+			}
+		}
+	}
+	return dir, searched, nil
+}
+
+// lookUp returns the inode of a name in a directory, or nil. The name may be "..".
+func (t *txn) lookUp(dir fs.Ino, name string) (*inode, error) {
+	if name == ".." {
+		n, err := t.inode(dir)
+		if err != nil {
+			return nil, err
+		}
+		return t.inode(n.Parent)
+	}
+
+	e, found, err := t.entry(dir, name)
+	if err != nil || !found {
+		return nil, err
+	}
+	return t.inode(e.Ino)
+}
+
+// markLink makes a symbolic link an fs.ScopedLink if a confined Tx has just given it a name.
+func (t *txn) markLink(n *inode) {
+	if t.tx.Within != 0 && n.Mode&fs.ModeType == fs.ModeSymlink {
+		n.Rdev = fs.ScopedLink
+	}
 }
 
 // isOutside reports whether an inode is out of the Tx's reach: not inside its folder, or only below

@@ -193,6 +193,7 @@ func (t *txn) link(op *fs.Link, r *fs.OpResult) error {
 	dir.Entries++
 	t.edit(dir)
 	t.addName(n, dir.Ino, op.Name)
+	t.markLink(n)
 	t.bump(n)
 	r.Attr = n.Attr
 	if err := t.events.emit(fs.EventCreate, n); err != nil {

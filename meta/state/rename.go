@@ -219,6 +219,7 @@ func (t *txn) place(n, from *inode, name string, to *inode, newName string) {
 		n.Parent, n.Name, n.Implied = to.Ino, newName, false
 	} else {
 		t.moveName(n, from.Ino, name, to.Ino, newName)
+		t.markLink(n)
 	}
 	t.bump(n)
 }

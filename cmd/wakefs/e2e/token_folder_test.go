@@ -155,6 +155,36 @@ func TestFolderTokenEnds(t *testing.T) {
 	}
 }
 
+// The scripts' folder becomes a link after the token was made. Whoever can change where it leads, or
+// what is there, can run code that is not confined.
+func TestFolderTokenAndLinkedScripts(t *testing.T) {
+	n := startNode(t, "--disks", "1", "--listen", testkit.Addr(t))
+	m := n.labMachine()
+	m.start()
+	m.asLab("mkdir sub")
+	n.must(errors.Join(os.Rename(n.path("triggers"), n.path("scripts")), os.Symlink("inbox/lab", n.path("way"))))
+	n.must(errors.Join(os.Symlink("/scripts", n.path("inbox/lab/back")), os.Symlink("loop", n.path("loop"))))
+
+	for i, c := range []struct {
+		target  string
+		refused bool
+	}{
+		{"/inbox/lab", true}, {"inbox", true}, {"inbox/lab/sub", true}, {"inbox/lab/absent", true},
+		{"way", true}, {"inbox/lab/back", true}, {"scripts/../inbox/./lab/", true},
+		{"scripts", false}, {"absent", false}, {"loop", false},
+	} {
+		n.must(os.Symlink(c.target, n.path("next")))
+		n.must(os.Rename(n.path("next"), n.path("triggers")))
+
+		err := os.Mkdir(m.path(fmt.Sprint("inbox/lab/", i)), 0o755)
+		if c.refused {
+			m.failsWith("with a link to "+c.target, err, unix.EACCES)
+		} else if err != nil {
+			t.Errorf("with a link to %s: %v", c.target, err)
+		}
+	}
+}
+
 func TestFolderTokenInTheConsole(t *testing.T) {
 	n := startNode(t, "--disks", "1", "--listen", testkit.Addr(t), "--web", testkit.Addr(t))
 	n.ok("user", "add", "ada")
@@ -190,7 +220,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 	b, read := c.ReadFile("/inbox/lab/to-file")
 	wrote := c.WriteFile("/inbox/lab/to-folder/planted", b)
 	_, readOwn := c.ReadFile("/inbox/lab/to-archived")
-	return c.WriteFile("/archive/trap", []byte(fmt.Sprint(read != nil, wrote != nil, readOwn != nil)))
+	_, readMoved := c.ReadFile("/inbox/lab/moved")
+	_, readKept := c.ReadFile("/inbox/lab/kept")
+	refused := fmt.Sprint(read != nil, wrote != nil, readOwn != nil, readMoved != nil, readKept != nil)
+	return c.WriteFile("/archive/trap", []byte(refused))
 }
 `
 
@@ -252,8 +285,10 @@ func TestFolderTokenJourney(t *testing.T) {
 	t.Log("functions")
 	m.asLab(`mkdir drop; echo scan >drop/scan`)
 	n.expect("archive/scan", "scan\n")
+	n.must(errors.Join(os.Symlink("/secret", n.path("inbox/lab/of-root")), os.Symlink("/secret", n.path("inbox/lab/kept"))))
+	m.asLab(`mv of-root moved`)
 	m.asLab(`ln -s /secret to-file; ln -s ../../archive to-folder; ln -s /archive/scan to-archived; echo >drop/trap`)
-	n.expect("archive/trap", "true true true")
+	n.expect("archive/trap", "true true true true false")
 	m.lists("inbox/lab/drop", "trap")
 	m.failsWith("a hard link to root's file", os.Link(m.path("inbox/lab/from-node"), m.path("inbox/lab/x")), unix.EPERM)
 

@@ -201,7 +201,7 @@ func (w *walk) through(ctx context.Context, name string, link *fs.Attr) error {
 	}
 	if link.Rdev == fs.ScopedLink && w.OnLink == nil {
 		w.refused = fs.Errorf("resolve", fs.KindAccess, w.path, "the symbolic link %q is not followed: "+
-			"a machine with a token for one folder has made it; remove it, or make it again on another mount", name)
+			"a machine with a token for one folder has made or moved it; remove it, or make it again on another mount", name)
 		return w.refused
 	}
 	if foreign && backtracks(target) {
