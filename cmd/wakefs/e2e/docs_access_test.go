@@ -12,13 +12,6 @@ import (
 
 // These tests paste the commands of the guides to mounts on other machines, to S3, and to `send`.
 
-// showing returns a shell for a guide that shows one path or address where the test has another.
-func showing(shell func(string) string, shown, actual string) func(string) string {
-	return func(line string) string {
-		return strings.ReplaceAll(shell(strings.ReplaceAll(line, shown, actual)), actual, shown)
-	}
-}
-
 // accessReader follows ACCESS.md on the node box1 and on the machine desk.
 type accessReader struct {
 	box, desk    *testNode
@@ -36,9 +29,9 @@ func (r *accessReader) run(line string) string {
 		return r.mount(flags)
 	}
 
-	shell := showing(showing(r.shell, "/mnt/wakefs", r.box.mnt), "/var/cache/wakefs", r.cache)
+	shell := shownAs(r.shell, []string{"/mnt/wakefs", r.box.mnt, "/var/cache/wakefs", r.cache}, nil)
 	if r.desk != nil {
-		shell = showing(shell, "/mnt/box1", r.desk.mnt)
+		shell = shownAs(shell, []string{"/mnt/box1", r.desk.mnt}, nil)
 	}
 	out := shell(strings.ReplaceAll(line, shownTokenID, r.id))
 
@@ -87,7 +80,7 @@ func TestS3Guide(t *testing.T) {
 	addr := testkit.Addr(t)
 	n := startNode(t, "--s3", addr)
 
-	shell := showing(keepingVariables(t, n.shell("no_proxy=*")), "127.0.0.1:9000", addr)
+	shell := shownAs(keepingVariables(t, n.shell("no_proxy=*")), []string{"127.0.0.1:9000", addr}, nil)
 	withoutCR := func(line string) string { return strings.ReplaceAll(shell(line), "\r", "") }
 	followGuide(t, "S3.md", n.dir, withoutCR, nil)
 	n.stop()
@@ -98,7 +91,7 @@ func TestSendingGuide(t *testing.T) {
 	centre := startNode(t, "--s3", addr)
 	site := startNode(t, "--allow-http", "http://"+addr+"/inbox/")
 	atCentre := centre.shell()
-	atSite := showing(keepingVariables(t, site.shell()), "https://centre.example.com", "http://"+addr)
+	atSite := shownAs(keepingVariables(t, site.shell()), []string{"https://centre.example.com", "http://" + addr}, nil)
 
 	var section string
 	shell := func(line string) string {

@@ -181,7 +181,7 @@ func TestInstallingGuide(t *testing.T) {
 		git tag v2
 		git clone -q --bare . ../sign.git`)
 
-	shell := showing(n.shell(), "https://example.com/sign.git", "file://"+n.dir+"/sign.git")
+	shell := shownAs(n.shell(), []string{"https://example.com/sign.git", "file://" + n.dir + "/sign.git"}, nil)
 	followGuide(t, "INSTALLING-FUNCTIONS.md", n.dir, shell, nil)
 	n.stop()
 }

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -17,25 +16,6 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 )
-
-// shownAs returns a shell for a page that shows other names and numbers than the test has. names
-// are pairs of a text on the page and the test's text for it. numbers are pairs of a pattern of
-// output and what the page shows in its place.
-func shownAs(shell func(string) string, names, numbers []string) func(string) string {
-	var reversed []string
-	for i := 0; i < len(names); i += 2 {
-		reversed = append(reversed, names[i+1], names[i])
-	}
-	toTest, toPage := strings.NewReplacer(names...), strings.NewReplacer(reversed...)
-
-	return func(line string) string {
-		out := toPage.Replace(shell(toTest.Replace(line)))
-		for i := 0; i < len(numbers); i += 2 {
-			out = regexp.MustCompile(numbers[i]).ReplaceAllString(out, numbers[i+1])
-		}
-		return out
-	}
-}
 
 // heldDisk is a disk on which no shard becomes durable until it is released. Its other files work,
 // so it passes its self-test, and a rebuild onto it stays in progress.

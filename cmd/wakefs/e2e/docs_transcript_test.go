@@ -185,6 +185,25 @@ func keepingVariables(t *testing.T, shell func(string) string) func(string) stri
 	}
 }
 
+// shownAs returns a shell for a page that shows other names and numbers than the test has. names
+// are pairs of a text on the page and the test's text for it. numbers are pairs of a pattern of
+// output and what the page shows in its place.
+func shownAs(shell func(string) string, names, numbers []string) func(string) string {
+	var reversed []string
+	for i := 0; i < len(names); i += 2 {
+		reversed = append(reversed, names[i+1], names[i])
+	}
+	toTest, toPage := strings.NewReplacer(names...), strings.NewReplacer(reversed...)
+
+	return func(line string) string {
+		out := toPage.Replace(shell(toTest.Replace(line)))
+		for i := 0; i < len(numbers); i += 2 {
+			out = regexp.MustCompile(numbers[i]).ReplaceAllString(out, numbers[i+1])
+		}
+		return out
+	}
+}
+
 // varying matches output that differs from run to run.
 var varying = []struct {
 	re *regexp.Regexp

@@ -155,8 +155,8 @@ func TestFolderTokenEnds(t *testing.T) {
 	}
 }
 
-// The scripts' folder becomes a link after the token was made. Whoever can change where it leads, or
-// what is there, can run code that is not confined.
+// The scripts' folder becomes a link after the token was made. Whoever can change where it leads,
+// or what is there, can run code that is not confined.
 func TestFolderTokenAndLinkedScripts(t *testing.T) {
 	n := startNode(t, "--disks", "1", "--listen", testkit.Addr(t))
 	m := n.labMachine()
