@@ -628,7 +628,7 @@ func TestWhy(t *testing.T) {
 		return err
 	})
 	if _, stderr, code := n.run("trigger", "why", "inbox"); code != exitUsage ||
-		!strings.Contains(stderr, "must begin with /") {
+		!strings.Contains(stderr, "begins with /") {
 		t.Errorf("%d, %s", code, stderr)
 	}
 	n.stop()

@@ -20,6 +20,9 @@ func TestMissingScript(t *testing.T) {
 	lose("f")
 	n.write("in/1", "x")
 	n.exits(exitOK, "list", "f: its script is missing", "function remove f")
+	for _, command := range []string{"wait", "enable f", "run f --over /in/1", "why " + n.path("in/1")} {
+		n.exits(exitOK, command, "its script is missing")
+	}
 	for _, command := range []string{"wait f", "rollback f", "set f Word=other"} {
 		n.exits(exitFailed, command, "its script is missing")
 	}

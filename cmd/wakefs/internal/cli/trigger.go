@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
@@ -110,8 +111,20 @@ func missingText(f *admin.Function) string {
 		return readable(f.Name) + ": its script was missing, so its events wait until a save is accepted."
 	}
 	return fmt.Sprintf("%s: its script is missing, so it does not run. Its events, versions and values are kept\n"+
-		"for a script of user %d. To discard them: %s",
+		"until user %d saves the script again. To discard them: %s",
 		readable(f.Name), f.Owner, admin.CommandLine("function", "remove", f.Name))
+}
+
+// warnOfMissing says if a function has no script. Without a name, it does so for all that have
+// waiting events.
+func warnOfMissing(cmd *cobra.Command, name string) {
+	// The command reports its own errors.
+	list, _ := call(cmd.Context(), admin.ListFunctions, admin.None{})
+	for _, f := range list {
+		if f.Missing && (f.Name == name || name == "" && f.Backlog > 0) {
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", missingText(&f))
+		}
+	}
 }
 
 // stateOf describes whether a function runs, including a refused save or a rate limit.
@@ -318,9 +331,9 @@ func printEntry(out io.Writer, e *admin.Entry, asJSON, whole bool) error {
 		out.Write(e.AppendFiles(nil)) // the terminal
 		fmt.Fprintf(out, "    version %s, chain %v, woke after %s\n",
 			short(e.Version), e.Chain, e.Latency.Round(10*time.Microsecond))
-		fmt.Fprintf(out, "    used: cpu %s, wall %s, memory %s, read %s, wrote %s, %d operations\n",
+		fmt.Fprintf(out, "    used: cpu %s, wall %s, memory %s, read %s, wrote %s, %s\n",
 			e.CPU.Round(10*time.Microsecond), e.Wall.Round(10*time.Microsecond), humanize.IBytes(uint64(e.Memory)),
-			humanize.IBytes(uint64(e.Read)), humanize.IBytes(uint64(e.Written)), e.Ops)
+			humanize.IBytes(uint64(e.Read)), humanize.IBytes(uint64(e.Written)), english.Plural(int(e.Ops), "operation", ""))
 		for _, line := range e.Network() {
 			fmt.Fprintf(out, "    %s\n", line)
 		}
@@ -413,6 +426,9 @@ func newTriggerSwitch(use, alias, what string, disabled bool) *cobra.Command {
 		Use: use + " NAME", Aliases: []string{alias}, Short: what, Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			_, err := call(cmd.Context(), admin.SetFunction, admin.FunctionRequest{Trigger: a[0], Drop: disabled})
+			if err == nil && !disabled {
+				warnOfMissing(cmd, a[0])
+			}
 			return err
 		},
 	}

@@ -158,6 +158,9 @@ an event that waits for an unreachable or busy server.`,
 			stop()
 			reporting.Wait()
 			warnOfRefusals(cmd, q.Trigger)
+			if err == nil {
+				warnOfMissing(cmd, q.Trigger)
+			}
 			return err
 		},
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
@@ -80,8 +81,9 @@ func printTrial(out io.Writer, r *admin.Trial) {
 	if n := len(r.Paths); n > 1 {
 		more = fmt.Sprintf(" and %d more", n-1)
 	}
-	fmt.Fprintf(out, "%s %q%s: %s in %s (cpu %s, memory %s, %d operations)\n", r.Event, r.Path, more, r.Result,
-		r.Wall.Round(10*time.Microsecond), r.CPU.Round(10*time.Microsecond), humanize.IBytes(uint64(r.Memory)), r.Ops)
+	fmt.Fprintf(out, "%s %q%s: %s in %s (cpu %s, memory %s, %s)\n", r.Event, r.Path, more, r.Result,
+		r.Wall.Round(10*time.Microsecond), r.CPU.Round(10*time.Microsecond), humanize.IBytes(uint64(r.Memory)),
+		english.Plural(int(r.Ops), "operation", ""))
 	if text := strings.TrimRight(r.Output, "\n"); text != "" {
 		fmt.Fprintf(out, "output:\n  %s\n", strings.ReplaceAll(text, "\n", "\n  "))
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
-	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -27,7 +26,7 @@ func newTriggerWhy() *cobra.Command {
 		Use:   "why FILE",
 		Short: "Show what each function did with a file, or why it did nothing",
 		Long: `Show what each function did with a file, or why it did nothing. FILE is a path in the file
-system, as in a rule, or a path below the node's mount point.`,
+system, as in a rule, or a path in a mount.`,
 		Example:           "  wakefs function why /inbox/people.csv\n  wakefs function why mnt/inbox/people.csv",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
@@ -85,15 +84,12 @@ func newInquiry(ctx context.Context, name string) (*inquiry, error) {
 	if err != nil {
 		return nil, err
 	}
-	i := &inquiry{path: name}
-	if abs, err := mountpoint.Abs(name); err == nil && status.Mount != "" {
-		if below, ok := strings.CutPrefix(abs, status.Mount+"/"); ok {
-			i.path = "/" + below
-		}
+	at, err := locate(ctx, name)
+	if err != nil {
+		return nil, err
 	}
-	if !strings.HasPrefix(i.path, "/") {
-		return nil, usagef("%s is not a path in the file system: it must begin with /, as in a rule", name)
-	}
+
+	i := &inquiry{path: at.path}
 	if status.Mount != "" {
 		i.mounted = filepath.Join(status.Mount, i.path)
 		i.file, _ = os.Lstat(i.mounted) // a missing file is reported as such
@@ -205,6 +201,8 @@ func (i *inquiry) outcomeAt(f *admin.Function) outcome {
 			}
 		case f.State == "disabled":
 			out.Reason += fmt.Sprintf(": the function is disabled, see `wakefs function enable %s`", f.Name)
+		case f.Missing:
+			out.Reason += fmt.Sprintf(": its script is missing, see `wakefs function show %s`", f.Name)
 		case f.Unrunnable != "":
 			out.Reason += ": " + f.Unrunnable
 		case inv.Postponed != "":

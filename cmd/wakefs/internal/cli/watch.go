@@ -36,8 +36,8 @@ which inotify does not see. Globs are as in //wake:on, from the root of the file
 default is /**.
 
 With --name the watch is durable: events are retained for the next watch of that name until they
-have been printed or their command has succeeded. "list" shows the durable watches and how many
-events wait for each; "remove" removes one.
+have been printed or their command has succeeded. Each run sets its globs and --on anew, so repeat
+them. "list" shows the durable watches and how many events wait for each; "remove" removes one.
 
 --exec runs a command with sh for each event in turn, with WAKEFS_EVENT, WAKEFS_PATH (in the file
 system), WAKEFS_FILE (below the node's mount), WAKEFS_OLD_PATH and WAKEFS_SIZE. If it fails, watch

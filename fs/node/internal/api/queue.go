@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers"
@@ -212,7 +214,7 @@ func (h *triggerHandlers) busyWith(ctx context.Context, name string, closing clo
 			busy = append(busy, fmt.Sprintf("%q is being closed for %s", p, t.Name))
 		}
 		if t.Stats.Backlog > 0 {
-			what := fmt.Sprintf("%d events of %s", t.Stats.Backlog, t.Name)
+			what := english.Plural(int(t.Stats.Backlog), "event", "") + " of " + t.Name
 			if why := h.dispatcher().Unrunnable(t.Name); why != "" {
 				what += " (" + why + ")"
 			} else if cause, _ := h.dispatcher().ServerWait(t.Name); cause != "" {
