@@ -115,14 +115,24 @@ func missingText(f *admin.Function) string {
 		readable(f.Name), f.Owner, admin.CommandLine("function", "remove", f.Name))
 }
 
-// warnOfMissing says if a function has no script. Without a name, it does so for all that have
-// waiting events.
-func warnOfMissing(cmd *cobra.Command, name string) {
-	// The command reports its own errors.
-	list, _ := call(cmd.Context(), admin.ListFunctions, admin.None{})
+// warnOfScripts says if a function's last save was refused, or if it has no script. Without a name
+// it covers all functions, but names a missing script only if events wait for it.
+func warnOfScripts(cmd *cobra.Command, name string) {
+	out := cmd.ErrOrStderr()
+	list, _ := call(cmd.Context(), admin.ListFunctions, admin.None{}) // the command reports errors
 	for _, f := range list {
-		if f.Missing && (f.Name == name || name == "" && f.Backlog > 0) {
-			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", missingText(&f))
+		if name != "" && f.Name != name {
+			continue
+		}
+
+		if f.Refused != "" {
+			fmt.Fprintf(out, "warning: the last save of %s was refused:\n", readable(f.Name))
+			for line := range strings.SplitSeq(f.Refused, "\n") {
+				fmt.Fprintln(out, " ", readable(strings.ReplaceAll(line, "\t", "  ")))
+			}
+		}
+		if f.Missing && (name != "" || f.Backlog > 0) {
+			fmt.Fprintln(out, "warning:", missingText(&f))
 		}
 	}
 }
@@ -427,7 +437,7 @@ func newTriggerSwitch(use, alias, what string, disabled bool) *cobra.Command {
 		RunE: func(cmd *cobra.Command, a []string) error {
 			_, err := call(cmd.Context(), admin.SetFunction, admin.FunctionRequest{Trigger: a[0], Drop: disabled})
 			if err == nil && !disabled {
-				warnOfMissing(cmd, a[0])
+				warnOfScripts(cmd, a[0])
 			}
 			return err
 		},

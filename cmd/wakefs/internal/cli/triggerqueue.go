@@ -123,20 +123,6 @@ func reportObstacles(ctx context.Context, out io.Writer, name string) {
 	}
 }
 
-// warnOfRefusals says if the last save of a function, or of any if name is empty, is not live.
-func warnOfRefusals(cmd *cobra.Command, name string) {
-	// The command reports its own errors.
-	list, _ := call(cmd.Context(), admin.ListFunctions, admin.None{})
-	for _, f := range list {
-		if f.Refused != "" && (name == "" || f.Name == name) {
-			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the last save of %s was refused:\n", readable(f.Name))
-			for line := range strings.SplitSeq(f.Refused, "\n") {
-				fmt.Fprintln(cmd.ErrOrStderr(), " ", readable(strings.ReplaceAll(line, "\t", "  ")))
-			}
-		}
-	}
-}
-
 func newTriggerWait() *cobra.Command {
 	q := admin.WaitRequest{Timeout: time.Hour}
 	cmd := &cobra.Command{
@@ -157,10 +143,7 @@ an event that waits for an unreachable or busy server.`,
 			_, err := call(ctx, admin.AwaitIdle, q)
 			stop()
 			reporting.Wait()
-			warnOfRefusals(cmd, q.Trigger)
-			if err == nil {
-				warnOfMissing(cmd, q.Trigger)
-			}
+			warnOfScripts(cmd, q.Trigger)
 			return err
 		},
 	}
@@ -243,7 +226,7 @@ func newTriggerRetry() *cobra.Command {
 	return &cobra.Command{
 		Use: "retry NAME [INVOCATION...]", Short: "Run dead letters again", Args: args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
-			warnOfRefusals(cmd, a[0])
+			warnOfScripts(cmd, a[0])
 			return requeue(cmd, a, admin.RequeueRequest{}, "%d queued to run again\n")
 		},
 	}

@@ -68,7 +68,7 @@ Without --over, a scheduled function runs once, as if it were due.`,
 				}
 				return err
 			}
-			warnOfMissing(cmd, q.Trigger)
+			warnOfScripts(cmd, q.Trigger)
 			if advice := mountpoint.PathHint(q.Over); last.Matched == 0 && advice != "" {
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", advice)
 			}
