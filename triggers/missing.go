@@ -10,7 +10,8 @@ import (
 
 // Editors, git and install(1) take a script away for as long as they need. So its absence only
 // stops the function: the registration stays, and goes on collecting events. It runs again when a
-// script of the same user is accepted, and only a command removes it.
+// script of the same user is accepted. No timer removes it. It ends by a command, or at once if it
+// was only renamed or has nothing to keep.
 //
 // The mark is stored in fs.Trigger.Refused, which nodes of all releases replicate and show. A
 // leader of an earlier release clears it with the next deployment.
