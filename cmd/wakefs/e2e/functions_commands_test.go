@@ -589,9 +589,11 @@ func TestWhy(t *testing.T) {
 	for _, name := range []string{"1", "2", "3"} {
 		n.write("pile/"+name, "x")
 	}
+	other := n.mount()
 	n.eventually("each file's outcome is explained", func() error {
 		for _, want := range [][2]string{
 			{n.path("inbox/a.txt"), `upper  done  #`},
+			{other.path("inbox/a.txt"), `upper  done  #`},
 			{"/inbox/by.txt", "upper  excluded  a rule excludes it: arrive /inbox/**/*.txt "},
 			{"/inbox/c.txt", "the function is disabled"},
 			{"/inbox/old.txt", "wakefs function run upper --over '/inbox/old.txt'"},
@@ -631,5 +633,20 @@ func TestWhy(t *testing.T) {
 		!strings.Contains(stderr, "begins with /") {
 		t.Errorf("%d, %s", code, stderr)
 	}
+	other.stop()
+	n.stop()
+}
+
+// A user's function gets no event for a file in a folder that is closed to her.
+func TestWhyOfClosedFolder(t *testing.T) {
+	needRoot(t)
+	n := startNode(t)
+	n.write("triggers/.upper", upperScript)
+	n.script("mkdir -m 700 mnt/inbox; cd mnt/triggers; chown 4321:4321 .upper; mv .upper upper.go")
+	n.exits(exitOK, "wait upper")
+
+	n.write("inbox/a.txt", "x")
+	n.exits(exitOK, "wait upper")
+	n.exits(exitOK, "why /inbox/a.txt", "upper  none", "If user 4321 may not list a folder")
 	n.stop()
 }

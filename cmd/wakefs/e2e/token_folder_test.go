@@ -217,13 +217,16 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if name != "trap" {
 		return c.Rename(e.Path, "/archive/"+name)
 	}
-	b, read := c.ReadFile("/inbox/lab/to-file")
-	wrote := c.WriteFile("/inbox/lab/to-folder/planted", b)
-	_, readOwn := c.ReadFile("/inbox/lab/to-archived")
-	_, readMoved := c.ReadFile("/inbox/lab/moved")
-	_, readKept := c.ReadFile("/inbox/lab/kept")
-	refused := fmt.Sprint(read != nil, wrote != nil, readOwn != nil, readMoved != nil, readKept != nil)
-	return c.WriteFile("/archive/trap", []byte(refused))
+	var followed []string
+	if c.WriteFile("/inbox/lab/to-folder/planted", nil) == nil {
+		followed = append(followed, "to-folder")
+	}
+	for _, link := range []string{"to-file", "to-archived", "moved", "left", "right", "kept"} {
+		if _, err := c.ReadFile("/inbox/lab/" + link); err == nil {
+			followed = append(followed, link)
+		}
+	}
+	return c.WriteFile("/archive/trap", []byte(fmt.Sprint("followed: ", followed)))
 }
 `
 
@@ -285,10 +288,16 @@ func TestFolderTokenJourney(t *testing.T) {
 	t.Log("functions")
 	m.asLab(`mkdir drop; echo scan >drop/scan`)
 	n.expect("archive/scan", "scan\n")
-	n.must(errors.Join(os.Symlink("/secret", n.path("inbox/lab/of-root")), os.Symlink("/secret", n.path("inbox/lab/kept"))))
+	for _, link := range []string{"of-root", "left", "right", "kept"} {
+		n.must(os.Symlink("/secret", n.path("inbox/lab", link)))
+	}
 	m.asLab(`mv of-root moved`)
+	m.must(unix.Renameat2(unix.AT_FDCWD, m.path("inbox/lab/left"), unix.AT_FDCWD, m.path("inbox/lab/right"),
+		unix.RENAME_EXCHANGE))
+	m.failsWith("a hard link to root's symbolic link",
+		os.Link(m.path("inbox/lab/kept"), m.path("inbox/lab/second")), unix.EPERM)
 	m.asLab(`ln -s /secret to-file; ln -s ../../archive to-folder; ln -s /archive/scan to-archived; echo >drop/trap`)
-	n.expect("archive/trap", "true true true true false")
+	n.expect("archive/trap", "followed: [kept]")
 	m.lists("inbox/lab/drop", "trap")
 	m.failsWith("a hard link to root's file", os.Link(m.path("inbox/lab/from-node"), m.path("inbox/lab/x")), unix.EPERM)
 
