@@ -1,6 +1,7 @@
 package gc
 
 import (
+	"math/big"
 	"slices"
 	"sync"
 
@@ -22,23 +23,36 @@ type orphanTable struct {
 	// session is offered them in this order, starting at its cursor.
 	order   []fs.Orphan
 	cursors map[fs.SessionID]int
+	// sessions are those of the newest orphans, for the next ones to share.
+	sessions []fs.SessionID
 }
 
+// An orphan takes one bit for each session. A single silent session keeps all orphans in the table,
+// and there may be millions of those and thousands of sessions.
 type orphan struct {
 	mark uint64
-	// holders are the sessions that have not released the orphan yet.
-	holders []fs.SessionID
+	// sessions were alive when the inode lost its last name. The slice is sorted, and shared with
+	// other orphans.
+	sessions []fs.SessionID
+	released big.Int // bit i is set once sessions[i] has released the orphan
+	holders  int     // the number of sessions that have not
+}
+
+// isHeldBy reports whether a session has yet to release the orphan.
+func (n *orphan) isHeldBy(session fs.SessionID) bool {
+	i, found := slices.BinarySearch(n.sessions, session)
+	return found && n.released.Bit(i) == 0
 }
 
 // release removes a session from the holders, and reports whether it was one.
 func (n *orphan) release(session fs.SessionID) bool {
-	i := slices.Index(n.holders, session)
-	if i < 0 {
+	i, found := slices.BinarySearch(n.sessions, session)
+	if !found || n.released.Bit(i) == 1 {
 		return false
 	}
-	last := len(n.holders) - 1
-	n.holders[i] = n.holders[last]
-	n.holders = n.holders[:last]
+
+	n.released.SetBit(&n.released, i, 1)
+	n.holders--
 	return true
 }
 
@@ -56,6 +70,10 @@ func (o *orphanTable) reset(seed uint64) {
 func (o *orphanTable) add(inos []fs.Ino, sessions []fs.SessionID) (ready bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if sorted := slices.Sorted(slices.Values(sessions)); !slices.Equal(sorted, o.sessions) {
+		o.sessions = sorted
+	}
+
 	for _, ino := range inos {
 		if o.orphans[ino] != nil {
 			if len(sessions) == 0 {
@@ -66,7 +84,7 @@ func (o *orphanTable) add(inos []fs.Ino, sessions []fs.SessionID) (ready bool) {
 			o.ready = slices.DeleteFunc(o.ready, func(i fs.Ino) bool { return i == ino })
 		}
 		o.mark++
-		n := &orphan{mark: o.mark, holders: slices.Clone(sessions)}
+		n := &orphan{mark: o.mark, sessions: o.sessions, holders: len(o.sessions)}
 		o.orphans[ino] = n
 		o.order = append(o.order, fs.Orphan{Ino: ino, Mark: n.mark})
 		o.checkReadyLocked(ino, n)
@@ -93,7 +111,7 @@ func (o *orphanTable) release(session fs.SessionID, released []fs.Orphan) (next 
 		at = 0
 	}
 	for ; at < len(o.order) && len(next) < maxCandidates; at++ {
-		if a := o.order[at]; o.liveLocked(a) && slices.Contains(o.orphans[a.Ino].holders, session) {
+		if a := o.order[at]; o.liveLocked(a) && o.orphans[a.Ino].isHeldBy(session) {
 			next = append(next, a)
 		}
 	}
@@ -107,7 +125,10 @@ func (o *orphanTable) awaitsSessions() bool {
 	defer o.mu.Unlock()
 	for at, a := range slices.Backward(o.order) {
 		if o.liveLocked(a) {
-			return slices.ContainsFunc(o.orphans[a.Ino].holders, func(s fs.SessionID) bool { return o.cursors[s] <= at })
+			n := o.orphans[a.Ino]
+			return slices.ContainsFunc(n.sessions, func(s fs.SessionID) bool {
+				return n.isHeldBy(s) && o.cursors[s] <= at
+			})
 		}
 	}
 	return false
@@ -127,7 +148,7 @@ func (o *orphanTable) sessionEnded(session fs.SessionID) (ready bool) {
 }
 
 func (o *orphanTable) checkReadyLocked(ino fs.Ino, n *orphan) {
-	if len(n.holders) == 0 {
+	if n.holders == 0 {
 		o.ready = append(o.ready, ino)
 	}
 }

@@ -1,6 +1,7 @@
 package gc
 
 import (
+	"runtime"
 	"slices"
 	"testing"
 
@@ -135,4 +136,44 @@ func TestOrphanedAgain(t *testing.T) {
 	if _, ready := o.release(1, second); !ready {
 		t.Error("the orphan is not ready although all have released it")
 	}
+}
+
+// A node that crashes again and again leaves sessions behind, which keep every deleted file.
+func TestOrphansOfManySessions(t *testing.T) {
+	const files = 5000
+	var sessions []fs.SessionID
+	for i := range 1000 {
+		sessions = append(sessions, fs.SessionID(1000-i))
+	}
+
+	var o orphanTable
+	o.reset(1)
+	before := liveHeap()
+	for i := range files {
+		o.add([]fs.Ino{fs.Ino(i + 1)}, sessions)
+	}
+	for _, s := range sessions[:10] {
+		for offered, _ := o.release(s, nil); len(offered) > 0; {
+			offered, _ = o.release(s, offered)
+		}
+	}
+	if each := (liveHeap() - before) / files; each > 1000 {
+		t.Errorf("an orphan takes %d bytes", each)
+	}
+
+	for i, s := range sessions {
+		if ready := o.sessionEnded(s); ready != (i == len(sessions)-1) {
+			t.Fatalf("after %d of %d sessions have ended, ready is %v", i+1, len(sessions), ready)
+		}
+	}
+	if got := len(o.take()); got != files {
+		t.Errorf("%d of %d orphans are ready", got, files)
+	}
+}
+
+func liveHeap() int64 {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
 }
