@@ -191,7 +191,7 @@ func (n *Node) notifyApplied(txs []accepted) {
 		n.invocations.wake()
 	}
 	if len(sum.Orphans) > 0 {
-		n.reaper.Add(sum.Orphans, n.sessions.ids())
+		n.reaper.Add(sum.Orphans, n.sessions.ids)
 		n.collector.Expect()
 	}
 	if sum.Dead > 0 {

@@ -3,6 +3,7 @@ package gc
 import (
 	"runtime"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
@@ -135,6 +136,25 @@ func TestOrphanedAgain(t *testing.T) {
 	second, _ = o.release(1, nil)
 	if _, ready := o.release(1, second); !ready {
 		t.Error("the orphan is not ready although all have released it")
+	}
+}
+
+// A session that ends just after it was listed does not keep the orphan.
+func TestSessionEndsDuringAdd(t *testing.T) {
+	r := NewReaper(nil, Config{Clock: func() int64 { return 1 }})
+	for i := range 100 {
+		session := fs.SessionID(i + 1)
+		var ending sync.WaitGroup
+		r.Add([]fs.Ino{7}, func() []fs.SessionID {
+			ending.Go(func() { r.SessionEnded(session) })
+			runtime.Gosched()
+			return []fs.SessionID{session}
+		})
+		ending.Wait()
+
+		if len(r.orphans.take()) != 1 {
+			t.Fatalf("session %d has ended, and still holds the orphan", session)
+		}
 	}
 }
 
