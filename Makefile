@@ -116,7 +116,7 @@ test: deps build ## the unit tests, and each feature's main journey through a re
 # The tests leave the processors idle for about a tenth of their time. Lint runs in those gaps: it has
 # no timeouts, and the lowest priority, so that it delays no test.
 .PHONY: test-all
-test-all: deps gcc ## all that must pass: lint, test, test-race, test-sim and test-e2e (25 minutes)
+test-all: deps gcc ## all that must pass: lint, test, test-race, test-sim and test-e2e (half an hour)
 	@$(MAKE) --no-print-directory build & compiling=$$!; \
 	  $(MAKE) --no-print-directory programs; installed=$$?; wait $$compiling && exit $$installed
 	@rm -rf bin/results
@@ -232,7 +232,7 @@ databases: deps build ## PostgreSQL and a file system image overwrite small disk
 	$(PLAIN_NODES) $(GO) test -v -timeout 90m $(call tagged,databases)
 
 .PHONY: survive
-survive: deps build ## programs on a mount with a keeper, through 1,000 kills (WAKEFS_KILLS) in each of three setups
+survive: deps build ## programs on a mount with a keeper, through 1,000 kills (WAKEFS_KILLS) in each of three setups (an hour)
 	@./.ci/deps postgresql git
 	$(GO) build -tags=pebblegozstd,crashpoints -o bin/wakefs-crashing ./cmd/wakefs
 	WAKEFS_BIN=$(CURDIR)/bin/wakefs-crashing $(GO) test -v -timeout 4h -parallel 2 $(call tagged,survive)
