@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/node/internal/offsite/repo"
 	"github.com/wakefs/wakefs/meta"
@@ -184,16 +185,20 @@ func readNote[T any](from noteSource, name string) (value T, raw []byte, err err
 	return value, raw, err
 }
 
-// updateNote changes a note, in one Tx with also.
+// updateNote changes a note, in one Tx with also. It calls change again if the note has changed
+// meanwhile: the Tx of a writer that has just been stopped may still be on its way.
 func updateNote[T any](ctx context.Context, term meta.Term, name string, change func(*T), also ...fs.Op) error {
-	value, old, err := readNote[T](term, name)
-	if err != nil {
-		return err
-	}
-	change(&value)
-	raw, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
-	return term.Commit(ctx, append(also, &fs.PutNote{Name: name, Value: raw, Old: old})...)
+	return client.RetryConflicts(func() error {
+		value, old, err := readNote[T](term, name)
+		if err != nil {
+			return err
+		}
+
+		change(&value)
+		raw, err := json.Marshal(value)
+		if err != nil {
+			return err
+		}
+		return term.Commit(ctx, append(also, &fs.PutNote{Name: name, Value: raw, Old: old})...)
+	})
 }
