@@ -115,7 +115,8 @@ func EventOf(inv *fs.Invocation) WatchEvent {
 	}
 }
 
-// Next returns the oldest unacknowledged events. It returns none if none arrives within 20 seconds.
+// Next returns the oldest unacknowledged events. It returns none if none arrives within 20 seconds
+// or, with NoWait, if there is none.
 func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error) {
 	if q.Name == "" || strings.ContainsAny(q.Name, "/\x00") {
 		return nil, fs.Errorf("watch", fs.KindInvalid, "", "invalid watch name %q", q.Name)
@@ -132,8 +133,12 @@ func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error
 	if err := w.done(ctx, name, q.Done); err != nil || q.Busy {
 		return []WatchEvent{}, err
 	}
-	soon, cancel := context.WithTimeout(ctx, watchPoll)
-	defer cancel()
+	soon := ctx // with NoWait, an empty answer must not be the result of a stall
+	if !q.NoWait {
+		var cancel context.CancelFunc
+		soon, cancel = context.WithTimeout(ctx, watchPoll)
+		defer cancel()
+	}
 	for {
 		list, err := w.meta.Waiting(soon, name, 0, watchPage, !q.NoWait)
 		if soon.Err() != nil {

@@ -30,3 +30,21 @@ func TestUnnamedWatchHidesNoGap(t *testing.T) {
 		}
 	})
 }
+
+// An empty answer ends `wakefs watch --once` with success.
+func TestWatchWithoutWaitingOutlastsStall(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		c := newClusterWith(t, new(recordingPool))
+		c.keepAlive()
+		w, err := NewWatches(t.Context(), slowQueue{c.meta, 2 * watchPoll}, func(fs.Ino) bool { return false }, c.clock)
+		must(t, err)
+		q := WatchRequest{Name: "w", Keep: true, Events: "arrive", Globs: []string{"/*"}, NoWait: true}
+		_, err = w.Next(t.Context(), q)
+		must(t, err)
+
+		c.write("/a", "x")
+		if events, err := w.Next(t.Context(), q); len(events) != 1 {
+			t.Errorf("the events are %v, %v; want one", events, err)
+		}
+	})
+}

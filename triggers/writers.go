@@ -44,8 +44,6 @@ func (d *Dispatcher) releaseClosed(ctx context.Context) {
 	if len(files) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, writersEvery)
-	defer cancel()
 	if d.AwaitFetch(ctx) != nil { // the next round tries again
 		return
 	}
