@@ -146,7 +146,8 @@ type Invocations interface {
 	// TriggerSource returns a kept version's script. KindNotFound.
 	TriggerSource(ctx context.Context, name, version string) ([]byte, error)
 	// Waiting returns up to limit live invocations with IDs greater than after, in order, of one
-	// trigger or, if trigger is empty, of all. With wait it blocks until there is one.
+	// trigger or, if trigger is empty, of all. With wait it blocks until there is one, and may
+	// leave the newest for the next call. Without, it shows every Tx that was accepted before it.
 	Waiting(ctx context.Context, trigger string, after InvocationID, limit int, wait bool) ([]Invocation, error)
 	// DeadLetters returns up to limit dead letters with IDs greater than after, of one trigger or,
 	// if trigger is empty, of all.

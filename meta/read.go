@@ -87,9 +87,9 @@ func readStore[T any](n *Node, f func(r kv.Reader) (T, error)) (out T, err error
 	return out, checkStoreError(n, err)
 }
 
-// readOwn runs f on the store and the session's own pending writes. It ignores the uncommitted Txs
-// of other sessions instead of waiting for them, which suits queues, whose readers are woken after
-// each commit.
+// readOwn runs f on the store and the session's own pending writes. It misses the Txs of other
+// sessions that are not applied yet, even those that have been acknowledged as committed. So it
+// suits only estimates, and readers that are woken after each apply.
 func readOwn[T any](ctx context.Context, svc *service, f func(r kv.Reader) (T, error)) (T, error) {
 	var zero T
 	if err := svc.alive(ctx); err != nil {

@@ -204,12 +204,41 @@ func TestDroppedInvocationIsNotListed(t *testing.T) {
 		return res.Ops[0].ID
 	}
 	do(&fs.PutTrigger{Trigger: fs.Trigger{Name: "t", Version: "1"}, Source: []byte("x")})
+	do(&fs.Enqueue{Trigger: "t"}) // it stays, so that a blocking call returns
 	for range 100 {
 		id := do(&fs.Enqueue{Trigger: "t"})
 		do(&fs.Requeue{IDs: []fs.InvocationID{fs.InvocationID(id)}, Drop: true})
-		if list, err := dispatcher.Waiting(t.Context(), "t", 0, 10, false); err != nil || len(list) > 0 {
-			t.Fatalf("%d wait, %v", len(list), err)
+		for _, wait := range []bool{true, false} {
+			if list, err := dispatcher.Waiting(t.Context(), "t", 0, 10, wait); err != nil || len(list) != 1 {
+				t.Fatalf("with wait = %v, the queue has %d invocations, %v; want 1", wait, len(list), err)
+			}
 		}
+	}
+}
+
+// TestQueuedInvocationIsListed checks that another session, such as the console's, sees an
+// invocation as soon as queueing it has been acknowledged, which is before it is in the store.
+func TestQueuedInvocationIsListed(t *testing.T) {
+	for name, stage := range map[string]fs.Wait{"accepted": fs.Accepted, "committed": fs.Committed} {
+		t.Run(name, func(t *testing.T) {
+			n := openTest(t, t.TempDir(), nil)
+			defer closeNode(t, n)
+			writer, reader := openSession(t, n, "writer"), openSession(t, n, "admin")
+			do := func(op fs.Op) {
+				t.Helper()
+				if _, err := writer.Propose(t.Context(), &fs.Tx{Time: 1, Ops: []fs.Op{op}}, stage); err != nil {
+					t.Fatal(err)
+				}
+			}
+			do(&fs.PutTrigger{Trigger: fs.Trigger{Name: "t", Version: "1"}, Source: []byte("x")})
+
+			for queued := 1; queued <= 100; queued++ {
+				do(&fs.Enqueue{Trigger: "t"})
+				if list, err := reader.Waiting(t.Context(), "t", 0, 1000, false); err != nil || len(list) != queued {
+					t.Fatalf("the queue has %d invocations, %v; want %d", len(list), err, queued)
+				}
+			}
+		})
 	}
 }
 
