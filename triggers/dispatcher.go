@@ -98,6 +98,8 @@ type Dispatcher struct {
 	executed atomic.Uint64
 	letters  letterIndex
 
+	refreshing chan struct{} // holds a token during Refresh; capacity 1
+
 	poke      chan struct{}              // wakes the timer loop; capacity 1
 	schedules map[string]script.Schedule // parsed, by source text; owned by the timer loop
 	policy    sched.IdlePolicy           // owned by the timer loop
@@ -151,7 +153,7 @@ func NewDispatcher(o Options) *Dispatcher {
 	})
 	d := &Dispatcher{
 		o: o, local: &Runner{o: o}, q: q, poke: make(chan struct{}, 1), idle: true, cpuIdle: 1,
-		started: started, startedWall: wall,
+		started: started, startedWall: wall, refreshing: make(chan struct{}, 1),
 		triggers: make(map[string]fs.Trigger), held: make(map[string]bool),
 		underway: make(map[fs.InvocationID]*activeCall), schedules: make(map[string]script.Schedule),
 	}
@@ -325,8 +327,15 @@ func (d *Dispatcher) Rescan(ctx context.Context) error {
 }
 
 // Refresh rereads the registrations. Call it after changing one, so that the change applies to the
-// next invocation.
+// next invocation. Concurrent calls take turns, so an older state never replaces a newer one.
 func (d *Dispatcher) Refresh(ctx context.Context) error {
+	select {
+	case d.refreshing <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	defer func() { <-d.refreshing }()
+
 	list, err := d.o.Meta.Triggers(ctx)
 	if err != nil {
 		return err
