@@ -135,16 +135,6 @@ func (p *proposer) entryOfLocked(g pending.Gen) *entry {
 	return nil
 }
 
-// newestEntryLocked returns the entry of the last accepted Tx, or nil if all have been applied.
-func (p *proposer) newestEntryLocked() *entry {
-	for _, list := range [][]*entry{p.queue, p.inFlight} {
-		if len(list) > 0 {
-			return list[len(list)-1]
-		}
-	}
-	return nil
-}
-
 // ownEntry returns the in-flight entry with this term and number, or nil if this node has none. The
 // entry must directly follow the first skip entries in flight, which are being applied with it.
 func (p *proposer) ownEntry(term, number uint64, skip int) *entry {
