@@ -262,8 +262,12 @@ func TestFlags(t *testing.T) {
 	cmd.SetArgs([]string{"--list"})
 	cmd.SetOut(&out)
 	must(t, cmd.ExecuteContext(t.Context()))
-	if lines := strings.Fields(out.String()); !slices.Equal(lines, allNames()) {
-		t.Errorf("--list printed %q", lines)
+	var run []string
+	for _, s := range (&bench{config: &config{match: regexp.MustCompile("")}}).steps() {
+		run = append(run, s.name)
+	}
+	if lines := strings.Fields(out.String()); !slices.Equal(lines, run) {
+		t.Errorf("--list printed %q, but a run has the steps %q", lines, run)
 	}
 }
 

@@ -120,8 +120,8 @@ func command() *cobra.Command {
 				return err
 			}
 			if c.list {
-				for _, name := range allNames() {
-					fmt.Fprintln(cmd.OutOrStdout(), name)
+				for _, s := range new(bench).allSteps() {
+					fmt.Fprintln(cmd.OutOrStdout(), s.name)
 				}
 				return nil
 			}

@@ -127,7 +127,8 @@ type step struct {
 	do   func(ctx context.Context) error
 }
 
-func (b *bench) steps() []step {
+// allSteps returns what --only can choose from, in the order of a run.
+func (b *bench) allSteps() []step {
 	var all []step
 	for i := range workloads {
 		w := &workloads[i]
@@ -135,7 +136,7 @@ func (b *bench) steps() []step {
 			return b.compare(ctx, w)
 		}})
 	}
-	all = append(all, step{writersName, b.manyWriters}, step{floorName, b.floor}, step{copyName, b.copyTree},
+	return append(all, step{writersName, b.manyWriters}, step{floorName, b.floor}, step{copyName, b.copyTree},
 		step{clusterName, b.cluster}, step{remoteName, b.remoteMount}, step{networkName, b.network},
 		step{keeperName, b.keeperCost}, step{idleCostName, b.idleCost}, step{workCostName, b.workCost},
 		step{untarCostName, b.untarCost},
@@ -147,8 +148,12 @@ func (b *bench) steps() []step {
 		step{consoleName, b.console}, step{historyName, b.history}, step{snapshotsName, b.snapshots},
 		step{spaceName, b.space}, step{offsiteName, b.offsite}, step{offsiteWritesName, b.offsiteWrites},
 		step{growthName, b.growth})
+}
+
+// steps returns the steps that --only has chosen.
+func (b *bench) steps() []step {
 	var chosen []step
-	for _, s := range all {
+	for _, s := range b.allSteps() {
 		if b.config.match.MatchString(s.name) {
 			chosen = append(chosen, s)
 		}

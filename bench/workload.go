@@ -81,19 +81,6 @@ var workloads = []workload{
 	{"sqlite-delete", sqliteDelete},
 }
 
-// allNames lists what --only can choose from.
-func allNames() []string {
-	var names []string
-	for _, w := range workloads {
-		names = append(names, w.name)
-	}
-	return append(names, writersName, floorName, copyName, clusterName, remoteName, networkName, keeperName,
-		idleCostName, workCostName, untarCostName, latencyName,
-		invocationsName, drainName, undoName, deployName, applyName, programsName, s3Name, s3MountName,
-		workerName, foregroundName, millionName, historyName, snapshotsName, spaceName,
-		offsiteName, offsiteWritesName, growthName)
-}
-
 // timed returns how many seconds f took.
 func timed(f func() error) (float64, error) {
 	start := time.Now()
