@@ -179,11 +179,13 @@ func eventSize(e *fs.Event) int {
 // see changes made by other nodes.
 const refreshEvery = 2 * time.Second
 
-// Run executes invocations until ctx is canceled, and then waits for the active calls.
+// Run executes invocations until ctx is canceled, and then waits for the active calls. It retries
+// whatever fails, and so returns nil.
 func (d *Dispatcher) Run(ctx context.Context) error {
-	if err := d.Refresh(ctx); err != nil {
-		return err
+	if !d.awaitRegistrations(ctx) {
+		return nil
 	}
+
 	stop := context.AfterFunc(ctx, func() {
 		d.mu.Lock()
 		d.closed = true
@@ -197,6 +199,23 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 	d.timerLoop(ctx)
 	d.runners.Wait()
 	return nil
+}
+
+// awaitRegistrations reads the registrations for the first time. It returns false if ctx is
+// canceled first.
+func (d *Dispatcher) awaitRegistrations(ctx context.Context) bool {
+	for ctx.Err() == nil {
+		err := d.Refresh(ctx)
+		if err == nil {
+			return true
+		}
+
+		if ctx.Err() == nil {
+			d.o.Log.Warn("cannot read the functions; retrying", "err", err)
+			_ = fs.Sleep(ctx, time.Second)
+		}
+	}
+	return false
 }
 
 // minAtHand is how many runners are kept without a call: one fetches new invocations, and one waits
