@@ -25,6 +25,9 @@ const (
 	// find. Because the rule is part of the registration, replaying an earlier release's log gives
 	// the same result as before.
 	EventRestricted
+	// EventReady is only for a Match with EventArrive: the rule wants only whole files. The leader
+	// checks that before each call. Release 0.6.0 stores the bit, and ignores it.
+	EventReady
 )
 
 // EventNames are the names of the types in the order of their bits.
