@@ -138,6 +138,8 @@ type (
 		OutageSince time.Time `json:"outage_since,omitzero"`
 		// Postponed is for how many seconds it has been putting off an event, under this leader.
 		Postponed float64 `json:"postponed_seconds,omitempty"`
+		// Waits is the reason of its longest wait; see Invocation.Reason.
+		Waits string `json:"waits,omitempty"`
 		// Pace covers the time since this node started. It is absent if the function was not
 		// called.
 		Pace *Pace `json:"pace,omitempty"`

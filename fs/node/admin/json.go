@@ -132,6 +132,9 @@ type Invocation struct {
 	Postponed string `json:"postponed,omitempty"`
 	// Open says that the event waits until its file is no longer open for writing.
 	Open bool `json:"open_for_writing,omitempty"`
+	// Reason says why the event is not running, as in: it waits for "/in/a.dbf" to arrive. It may
+	// have control characters. A leader of release 0.6.0 sends none.
+	Reason string `json:"reason,omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -152,10 +155,11 @@ func (i Invocation) MarshalJSON() ([]byte, error) {
 		Output    string    `json:"last_output,omitempty"`
 		Postponed string    `json:"postponed,omitempty"`
 		Open      bool      `json:"open_for_writing,omitempty"`
+		Reason    string    `json:"reason,omitempty"`
 		fs.Invocation
 	}{
 		triggers.EventOf(&i.Invocation), i.Trigger, i.Attempt, i.Error, i.Dead, retry, i.Since, i.Node, i.Output,
-		i.Postponed, i.Open, i.Invocation,
+		i.Postponed, i.Open, i.Reason, i.Invocation,
 	})
 }
 
