@@ -606,6 +606,9 @@ func matchOf(r *script.Rule) fs.Match {
 	if r.Folder {
 		m.Events |= fs.EventFolder
 	}
+	if r.Ready {
+		m.Events |= fs.EventReady
+	}
 	upgradeTemporary(&m)
 	return m
 }

@@ -113,7 +113,7 @@ func (d *directives) directive(pos token.Pos, text string) {
 	}
 	before := len(d.errs)
 	d.apply(pos, verb, parts[1:], text)
-	if len(d.errs) > before {
+	if len(d.errs) > before && verb != "needs" {
 		d.adviseQuotes(verb, parts[1:], before)
 	}
 }
@@ -124,7 +124,8 @@ func (d *directives) apply(pos token.Pos, verb string, args []word, text string)
 		before, given := len(d.errs), len(args)
 		args = d.expandAll(verb, args)
 		// Optional parameters that are empty grant nothing.
-		unused := len(args) < given && (verb == "secret" && len(args) == 0 || verb == "allow" && len(args) == 1)
+		takesNames := verb == "secret" || verb == "needs"
+		unused := len(args) < given && (takesNames && len(args) == 0 || verb == "allow" && len(args) == 1)
 		confines := unused && verb == "allow" && (args[0].text == "read" || args[0].text == "write")
 		if len(d.errs) > before || unused && !confines {
 			return
@@ -145,6 +146,8 @@ func (d *directives) apply(pos token.Pos, verb string, args []word, text string)
 		}
 	case "on":
 		d.on(pos, args)
+	case "needs":
+		d.needs(pos, args)
 	case "budget":
 		d.budget(pos, args)
 	case "concurrency":
@@ -185,7 +188,7 @@ func (d *directives) apply(pos token.Pos, verb string, args []word, text string)
 	}
 }
 
-const directiveNames = "on, every, budget, concurrency, attempts, settle, batch, order, limit, allow, secret, " +
+const directiveNames = "on, every, needs, budget, concurrency, attempts, settle, batch, order, limit, allow, secret, " +
 	"param, files, ignore, history, compiled and idle"
 
 // once reports an error, and returns false, if the setting has appeared before.
@@ -203,27 +206,7 @@ func (d *directives) on(pos token.Pos, args []word) {
 		d.errorf(pos, "usage: //wake:on EVENT[,EVENT…] GLOB… [!GLOB…] [!temporary]")
 		return
 	}
-	var rule Rule
-	for name := range strings.SplitSeq(args[0].text, ",") {
-		typ := wake.EventType(name)
-		switch {
-		case name == Folder && !rule.Folder:
-			rule.Folder = true
-		case typ == wake.Every:
-			d.errorf(args[0].pos, "schedules need their own directive, such as //wake:every \"0 * * * *\"")
-		case slices.Contains(rule.Events, typ) || name == Folder:
-			d.errorf(args[0].pos, "event %q is listed twice", name)
-		case !slices.Contains(wake.EventTypes(), typ):
-			d.errorf(args[0].pos,
-				"unknown event %q; valid events are arrive, create, close, rename, remove, attrib and folder", name)
-		default:
-			rule.Events = append(rule.Events, typ)
-		}
-	}
-	if rule.Folder && !slices.Contains(rule.Events, wake.Arrive) && !slices.Contains(rule.Events, wake.Rename) {
-		d.errorf(args[0].pos, "folder extends arrive and rename to the files in a moved folder; "+
-			"list one of these events with it")
-	}
+	rule := d.events(args[0])
 	for _, a := range args[1:] {
 		glob, exclude := strings.CutPrefix(a.text, "!")
 		switch {
@@ -260,8 +243,44 @@ func (d *directives) on(pos token.Pos, args []word) {
 			d.errorf(pos, "%q is both included and excluded", glob)
 		}
 	}
+	if rule.Ready && !slices.Contains(rule.Exclude, Temporary) {
+		rule.Exclude = append(rule.Exclude, Temporary)
+	}
 	d.spec.Rules = append(d.spec.Rules, rule)
 	d.rules = append(d.rules, pos)
+}
+
+// events parses the list of events with which a rule begins.
+func (d *directives) events(list word) (rule Rule) {
+	names := strings.Split(list.text, ",")
+	for i, name := range names {
+		typ := wake.EventType(name)
+		switch {
+		case slices.Contains(names[:i], name):
+			d.errorf(list.pos, "event %q is listed twice", name)
+		case name == Folder:
+			rule.Folder = true
+		case name == Ready && slices.Contains(names, string(wake.Arrive)):
+			d.errorf(list.pos, "list either ready, for whole files only, or arrive, for every file")
+		case name == Ready:
+			rule.Ready = true
+			rule.Folder = true
+			rule.Events = append(rule.Events, wake.Arrive)
+		case typ == wake.Every:
+			d.errorf(list.pos, "schedules need their own directive, such as //wake:every \"0 * * * *\"")
+		case !slices.Contains(wake.EventTypes(), typ):
+			d.errorf(list.pos,
+				"unknown event %q; valid events are ready, arrive, create, close, rename, remove, attrib and folder", name)
+		default:
+			rule.Events = append(rule.Events, typ)
+		}
+	}
+
+	if rule.Folder && !slices.Contains(rule.Events, wake.Arrive) && !slices.Contains(rule.Events, wake.Rename) {
+		d.errorf(list.pos, "folder extends arrive and rename to the files in a moved folder; "+
+			"list one of these events with it")
+	}
+	return rule
 }
 
 // scriptDir is the directory of scripts. Package fs has the same constant.

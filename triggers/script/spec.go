@@ -25,6 +25,8 @@ type Spec struct {
 
 	Module Module `json:"module,omitempty"` // set if it has packages of its own
 
+	// names that must be whole too, relative to the folder of a file that is ready; see NeedsOf
+	Needs []string `json:"needs,omitempty"`
 	// how long a file must be unchanged; 0 for no delay
 	Settle time.Duration `json:"settle_ns,omitempty"`
 	// see ParseSchedule; empty for no schedule
@@ -98,6 +100,8 @@ type Rule struct {
 	Folder  bool             `json:"folder,omitempty"` // also for the files inside a moved folder
 	Globs   []string         `json:"globs"`
 	Exclude []string         `json:"exclude,omitempty"`
+	// Ready limits arrivals to whole files. Such a rule also has wake.Arrive, Folder and Temporary.
+	Ready bool `json:"ready,omitempty"`
 }
 
 // Folder is the word in a rule's event list that sets Rule.Folder.

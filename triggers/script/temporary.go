@@ -22,6 +22,7 @@ var temporaryFiles = []string{
 	// Nextcloud and ownCloud clients, LibreOffice locks; rsync
 	"*.~*", ".*." + strings.Repeat("[a-zA-Z0-9]", 6),
 	".in.*", ".pureftpd-upload.*", ".davfs.tmp*", // ProFTPD, lftp; Pure-FTPd; Apache
+	".sftpgo-upload.*", // SFTPGo
 	// nginx; not the timestamps in log file names
 	"*.*.000" + strings.Repeat("[0-9]", 7),
 	"*_exiftool_tmp", "*.[a-z]??_original", "*.[a-z]???_original", // ExifTool

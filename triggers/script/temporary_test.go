@@ -21,7 +21,7 @@ const (
 		~$letter.docx  ~WRL0001.tmp  ~WRD0000.TMP  Cedd4100  4CCA4100  .~lock.letter.odt#  lu12345abcde.tmp
 		letter.docx.sb-515b24a2-00Ug5l  letter.docx.sb-515b24a2-00Ug5l/x  (A Document Being Saved By Pages)/x
 		._a.jpg  .DS_Store  Thumbs.db  THUMBS.DB  desktop.ini  Desktop.ini  a.pdf:Zone.Identifier
-		.nfs000000000012345600000001  .fuse_hidden0000001200000001  .smbdeleteAAA12345  .afpDeleted49861
+		.nfs000000000012345600000001  .fuse_hidden0000001200000001  .smbdeleteAAA12345  .afpDeleted49861  .sftpgo-upload.d3k1q2v7.a.pdf
 		.davfs.tmp2e49c1  small2.txt.0000000005  sedPmBCs8  sedDqJAbj  sed4x9qzk  XXG8db3z  XXLZZVUb  XXfzWbRX  CuKfB6u4  stxjAr2O  zi4yqC08
 		a.txt.o8D6DQR  a.txt.rVp60XG  a.txt.oeNc7eR  letter.txt.KxTabq  tmpjrRSsM  tmpfileXq3b7Z  tmpbjjvz1lc  tmp.rmxd7cadgW  tmp.rmxd7cadgW/a.txt
 		.unison.t.txt.9c3085e0c52176e8e33eb92f9a785bc4.unison.tmp  .unison.sub.9c3085e0c52176e8e33eb92f9a785bc4.unison.tmp/deep/e.txt
