@@ -113,15 +113,13 @@ test: deps build ## the unit tests, and each feature's main journey through a re
 	@./.ci/deps python3 curl
 	$(PLAIN_NODES) WAKEFS_E2E=journeys $(TEST) -- $(TEST_FLAGS) -p $(AT_ONCE) $(ORDERED)
 
+# $(call with-lint,TARGETS) runs lint and these passes of the tests, and ends with all failures.
 # The tests leave the processors idle for about a tenth of their time. Lint runs in those gaps: it has
 # no timeouts, and the lowest priority, so that it delays no test.
-.PHONY: test-all
-test-all: deps gcc ## all that must pass: lint, test, test-race, test-sim and test-e2e (half an hour)
-	@$(MAKE) --no-print-directory build & compiling=$$!; \
-	  $(MAKE) --no-print-directory programs; installed=$$?; wait $$compiling && exit $$installed
+define with-lint
 	@rm -rf bin/results
-	@chrt --idle 0 $(MAKE) --no-print-directory lint >bin/lint.log 2>&1 & linting=$$!; \
-	  $(MAKE) --no-print-directory -k -o deps -o programs -o build test test-race test-sim test-e2e; tested=$$?; \
+	+@chrt --idle 0 $(MAKE) --no-print-directory lint >bin/lint.log 2>&1 & linting=$$!; \
+	  $(MAKE) --no-print-directory -k -o deps -o programs -o build $(1); tested=$$?; \
 	  wait $$linting; linted=$$?; \
 	  cat bin/lint.log; \
 	  for f in $$(grep -lE '"Action":"(build-)?fail"' bin/results/*.json); do \
@@ -129,6 +127,30 @@ test-all: deps gcc ## all that must pass: lint, test, test-race, test-sim and te
 	    $(GOTESTSUM) --format none --hide-summary skipped --raw-command -- cat $$f; \
 	  done; \
 	  [ $$tested = 0 ] && [ $$linted = 0 ]
+endef
+
+.PHONY: check
+check: deps gcc build ## lint, test, the core under the race detector, a short simulation, and a test of each guarantee
+	$(call with-lint,test check-race check-sim check-e2e)
+
+.PHONY: check-race
+check-race: deps gcc build
+	$(PLAIN_NODES) $(TEST) --raw-command -- env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS) \
+	  -p $(AT_ONCE) ./meta ./triggers ./fs/client ./fs/wire ./fs/disk ./chunks
+
+.PHONY: check-sim
+check-sim:
+	WAKEFS_SCHEDULES=3 $(TEST) -- $(TEST_FLAGS) $(SIM)
+
+.PHONY: check-e2e
+check-e2e: deps build
+	$(PLAIN_NODES) WAKEFS_E2E=guarantees $(TEST) -- $(TEST_FLAGS) $(E2E)
+
+.PHONY: test-all
+test-all: deps gcc ## all that must pass: lint, test, test-race, test-sim and test-e2e (half an hour)
+	@$(MAKE) --no-print-directory build & compiling=$$!; \
+	  $(MAKE) --no-print-directory programs; installed=$$?; wait $$compiling && exit $$installed
+	$(call with-lint,test test-race test-sim test-e2e)
 
 .PHONY: test-race
 test-race: deps gcc programs build ## the packages with goroutines, under the race detector

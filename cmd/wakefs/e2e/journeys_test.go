@@ -38,8 +38,26 @@ var racedJourneys = []string{
 	"TestCorruptShards", "TestDiskJourney", "TestKeeperJourney", "TestOffsiteJourney",
 }
 
-// selectTests applies WAKEFS_E2E, which is "journeys", "others", or empty for all tests. The flag
-// -run takes precedence.
+// guarantees names the tests that `make check` adds to the journeys: at least one for each section
+// of the guarantees in README.md.
+var guarantees = []string{
+	"TestStopStoresAcknowledgedWrites", // a change is atomic, durable and applied once
+	"TestPosix",                        // a mount behaves like a disk
+	"TestMountsAgree",                  // all mounts agree
+	"TestMountOutlastsNode",            // an outage is a pause
+	"TestLeaderLost",                   // with three nodes, any one may fail
+	"TestFolderTokenJourney",           // access control
+	"TestDiskVanishes",                 // data survives the loss of m disks
+	"TestOffsiteFormats",               // an off-site point restores by itself
+	"TestPastPermissions",              // the past does not change
+	"TestS3Killed",                     // an upload is whole or absent
+	"TestCampaign",                     // no event is lost, and no effect happens twice
+	"TestConfinedFunction",             // a function harms nothing but itself
+	"TestReleased",                     // releases stay compatible
+}
+
+// selectTests applies WAKEFS_E2E, which is "journeys", "guarantees", "others" for all but the
+// journeys, or empty for all tests. The flag -run takes precedence.
 func selectTests() error {
 	flag.Parse()
 	set := os.Getenv("WAKEFS_E2E")
@@ -50,10 +68,12 @@ func selectTests() error {
 	switch set {
 	case "journeys":
 		return flag.Set("test.run", exactly(slices.Concat(journeys, racedJourneys)))
+	case "guarantees":
+		return flag.Set("test.run", exactly(guarantees))
 	case "others":
 		return flag.Set("test.skip", exactly(journeys))
 	}
-	return fmt.Errorf("WAKEFS_E2E=%s: need journeys or others", set)
+	return fmt.Errorf("WAKEFS_E2E=%s: need journeys, guarantees or others", set)
 }
 
 // TestListedTestsExist fails if a list of tests has kept the former name of one.
@@ -62,7 +82,7 @@ func TestListedTestsExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range slices.Concat(journeys, racedJourneys, runAlone) {
+	for _, name := range slices.Concat(journeys, racedJourneys, guarantees, runAlone) {
 		if !slices.Contains(strings.Fields(string(out)), name) {
 			t.Errorf("there is no %s", name)
 		}
