@@ -132,6 +132,9 @@ func (r *request) deadLetters(name string) ([]admin.Invocation, error) {
 // waiting returns the events that the user may see, among the oldest n.
 func (r *request) waiting(name string, n int) ([]admin.Invocation, error) {
 	w, err := call(r, admin.ListWaiting, admin.WaitingRequest{Trigger: name, Limit: n})
+	for i := range w.Invocations {
+		w.Invocations[i].Reason = r.user.reason(w.Invocations[i].Reason, w.Unrunnable[name])
+	}
 	return r.user.events(w.Invocations), err
 }
 

@@ -3,7 +3,10 @@ package web
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
@@ -184,4 +187,19 @@ func (u *user) unrunnable(reason string) string {
 		return reason
 	}
 	return "no node can run its programs at present; ask an administrator to allow them"
+}
+
+// quotedPath matches a path in the reason of a wait.
+var quotedPath = regexp.MustCompile(`"/(?:\\.|[^"\\])*"`)
+
+// reason returns why an event waits, without the paths beyond the grant. unrunnable is that of the
+// event's function.
+func (u *user) reason(text, unrunnable string) string {
+	text = strings.Replace(text, unrunnable, u.unrunnable(unrunnable), 1)
+	return quotedPath.ReplaceAllStringFunc(text, func(quoted string) string {
+		if p, err := strconv.Unquote(quoted); err != nil || u.hides(p) {
+			return "another file"
+		}
+		return quoted
+	})
 }

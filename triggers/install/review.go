@@ -8,6 +8,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // A Line is one statement of a review, such as "requests" and a URL. Its text comes from the
@@ -36,6 +37,9 @@ func Describe(s *script.Spec, owner uint32) []Line {
 	}
 	if s.Every != "" {
 		add("wakes on", "every "+s.Every)
+	}
+	if len(s.Needs) > 0 {
+		add("needs", needsText(s))
 	}
 	if !s.Confined() {
 		add("files", allFiles(owner))
@@ -134,6 +138,7 @@ func Changes(old, next *script.Spec) (lines []Line) {
 			add(p.Name, valueText(old.Params, p.Name), noParam)
 		}
 	}
+	add("needs", needsText(old), needsText(next))
 	add("budget", budgetText(old), budgetText(next))
 	add("concurrency", fmt.Sprint(old.Concurrency), fmt.Sprint(next.Concurrency))
 	add("limit", limitsText(old), limitsText(next))
@@ -166,19 +171,32 @@ func allFiles(owner uint32) string { return "ALL that " + userText(owner) + " ma
 func ruleText(r *script.Rule) string {
 	var events []string
 	for _, e := range r.Events {
+		if r.Ready && e == wake.Arrive {
+			e = script.Ready
+		}
 		events = append(events, string(e))
 	}
-	if r.Folder {
+	if r.Folder && !r.Ready {
 		events = append(events, script.Folder)
 	}
 	words := []string{strings.Join(events, ","), script.GlobsText(r.Globs, nil)}
 	for _, not := range r.Exclude {
+		if not == script.Temporary && r.Ready {
+			continue
+		}
 		if not == script.Temporary { // a glob that only begins like it must not get its name
 			not = script.ExclusionText(not)
 		}
 		words = append(words, "!"+script.QuotePath(not))
 	}
 	return strings.Join(words, " ")
+}
+
+func needsText(s *script.Spec) string {
+	if len(s.Needs) == 0 {
+		return "none"
+	}
+	return script.GlobsText(s.Needs, nil)
 }
 
 func budgetText(s *script.Spec) string {

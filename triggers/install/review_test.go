@@ -38,6 +38,8 @@ var widenings = map[string][]struct{ old, next, wider string }{
 		{"on arrive,remove /a/* /b/*", "on arrive /a/x; on remove /b/*.{jpg,png}", ""},
 		{"on arrive /a/**/*.csv", "on arrive /a/b/*/day*.csv", ""},
 		{"on arrive /a/** !/a/b/c/**", "on arrive /a/** !/a/b/**", ""},
+		{"on arrive,folder /a/** !temporary", "on ready /a/**; needs .", ""},
+		{"on ready /a/*", "on ready,remove /a/* !/a/b", "wakes on ready,remove /a/* !/a/b"},
 		{"on arrive,folder /a/**", "on arrive /a/**", ""},
 		{"on arrive /in/*", "on arrive /in/**", "wakes on arrive /in/**"},
 		{"on arrive /in/**", "on arrive /inner/*", "wakes on arrive /inner/*"},
@@ -76,7 +78,7 @@ var widenings = map[string][]struct{ old, next, wider string }{
 
 // noRights are the fields of Spec by which a function cannot reach anything new.
 var noRights = strings.Fields(`Name Version Module Build Params Files Budget Scratch Concurrency Limits Attempts Settle Batch BatchWait
-	Idle Order IgnoreOwn WaitsForServers`)
+	Idle Order IgnoreOwn WaitsForServers Needs`)
 
 func TestEveryFieldOfSpecIsClassified(t *testing.T) {
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[script.Spec]()) {

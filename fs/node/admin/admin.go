@@ -125,6 +125,8 @@ type (
 		Failed     uint64    `json:"failed"`
 		Dead       uint64    `json:"dead"`
 		Backlog    uint64    `json:"backlog"`
+		// Unfinished counts the dead letters, of the oldest 1,000, whose files' writers broke off.
+		Unfinished uint64 `json:"unfinished,omitempty"`
 		// Missing says that its script has gone, and none has been accepted since. Its events wait.
 		Missing bool `json:"missing,omitempty"`
 		// LimitedUntil is the time until which a rate limit holds back the function's events.
@@ -206,6 +208,8 @@ type (
 		// source by file name, of the requested version or else the live one
 		Files  map[string]string `json:"files"`
 		Recent List[Entry]       `json:"recent"`
+
+		Needs []string `json:"needs,omitempty"` // as in //wake:needs
 
 		Group uint32 `json:"group,omitempty"` // that it runs with
 		// OwnerReason says why it does not run as the user and group of its script.

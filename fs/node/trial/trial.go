@@ -186,13 +186,6 @@ func whyAsleep(prog *script.Program, ev *fs.Event) string {
 
 // rulesOf formats what wakes a script.
 func rulesOf(prog *script.Program) string {
-	var rules []string
 	t := triggers.Registration(prog)
-	for _, m := range t.On {
-		rules = append(rules, m.Events.String()+" "+script.GlobsText(m.Globs, m.Not))
-	}
-	if t.Every != "" {
-		rules = append(rules, "every "+t.Every)
-	}
-	return strings.Join(rules, "; ")
+	return strings.Join(triggers.RuleTexts(&t), "; ")
 }

@@ -193,6 +193,9 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "%s\t%s\n", readable(d.Name), stateOf(&d.Function))
 	fmt.Fprintf(w, "on\t%s\n", strings.Join(d.On, "; "))
+	if len(d.Needs) > 0 {
+		fmt.Fprintf(w, "needs\t%s\n", readable(script.GlobsText(d.Needs, nil)))
+	}
 	if len(d.When) > 0 {
 		fmt.Fprintf(w, "when\t%s\n", strings.Join(d.When, ", "))
 	}

@@ -62,19 +62,24 @@ func printWaiting(out io.Writer, list *admin.Waiting) {
 		fmt.Fprintf(out, "  %s", humanize.Time(time.Unix(0, inv.Event.Time)))
 		if !inv.Since.IsZero() {
 			fmt.Fprintf(out, ", running for %v on %s", time.Since(inv.Since).Round(100*time.Millisecond), inv.Node)
-		} else if inv.Open {
+		} else if inv.Open && inv.Reason == "" {
 			fmt.Fprint(out, ", waiting until its writers have closed the file")
 		} else if inv.RetryAt > time.Now().UnixNano() {
 			fmt.Fprintf(out, ", to run %s", humanize.Time(time.Unix(0, inv.RetryAt)))
 		}
 		fmt.Fprintln(out)
+		if inv.Reason != "" {
+			fmt.Fprintf(out, "    %s\n", strings.ReplaceAll(inv.Reason, "\n", "\n    "))
+		}
 		detail := func(label, text string) {
 			if text != "" {
 				fmt.Fprintf(out, "    %s: %s\n", label, strings.ReplaceAll(text, "\n", "\n    "))
 			}
 		}
 		detail(fmt.Sprint("attempt ", inv.Attempt), inv.Error)
-		detail("postponed", inv.Postponed)
+		if !strings.Contains(inv.Reason, inv.Postponed) {
+			detail("postponed", inv.Postponed)
+		}
 		detail("output", inv.Output)
 	}
 	if more := list.Total - min(list.Total, uint64(len(list.Invocations))); more > 0 {
@@ -97,11 +102,11 @@ func outageText(f *admin.Function) string {
 		admin.CommandLine("function", "waiting", f.Name))
 }
 
-// obstaclesEvery is how often `function wait` looks for events that wait for a node or a server.
+// obstaclesEvery is how often `function wait` looks for what holds events back.
 const obstaclesEvery = 2 * time.Second
 
 // reportObstacles prints once why the events of a function, or of any if name is empty, wait for a
-// node or a server. It returns when ctx ends.
+// node, a server or a file. It returns when ctx ends.
 func reportObstacles(ctx context.Context, out io.Writer, name string) {
 	said := make(map[string]string)
 	for fs.Sleep(ctx, obstaclesEvery) == nil {
@@ -109,15 +114,21 @@ func reportObstacles(ctx context.Context, out io.Writer, name string) {
 		for _, f := range list {
 			awaited := (name == "" || f.Name == name) && f.State == admin.StateLive && f.Backlog > 0
 			obstacle := cmp.Or(f.Unrunnable, f.Outage)
+			if obstacle == "" && f.WaitsForFile() && f.Postponed >= obstaclesEvery.Seconds() {
+				obstacle = f.Waits
+			}
 			if !awaited || obstacle == "" || said[f.Name] == obstacle {
 				continue
 			}
 
 			said[f.Name] = obstacle
-			if f.Unrunnable != "" {
+			switch {
+			case f.Unrunnable != "":
 				fmt.Fprintln(out, unrunnableText(f.Name, f.Unrunnable))
-			} else {
+			case f.Outage != "":
 				fmt.Fprintln(out, outageText(&f))
+			default:
+				fmt.Fprintf(out, "An event of %s is held back: %s.\n", readable(f.Name), readable(f.Waits))
 			}
 		}
 	}
@@ -130,7 +141,7 @@ func newTriggerWait() *cobra.Command {
 		Long: `Wait until saved scripts are live or refused, and no event is waiting or running. Use it in
 scripts and tests before reading a function's results. Dead letters and events of disabled or
 missing functions do not count. A file that has been closed but is yet to arrive does, and so does
-an event that waits for an unreachable or busy server.`,
+an event that waits for an unreachable or busy server, or for another file.`,
 		Example: "  cp *.jpg mnt/photos/ && wakefs function wait thumbnail && ls mnt/photos/thumbs",
 		Args:    args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -179,8 +190,12 @@ func newTriggerDead() *cobra.Command {
 			}
 			for i := range list {
 				inv := &list[i]
-				fmt.Fprintf(out, "#%d  %s  %s %q  %d attempts\n    %s\n",
-					inv.ID, readable(inv.Trigger), inv.Event.Type, inv.Event.Path, inv.Attempt,
+				attempts := fmt.Sprint(inv.Attempt, " attempts")
+				if inv.Unfinished() {
+					attempts = "held back"
+				}
+				fmt.Fprintf(out, "#%d  %s  %s %q  %s\n    %s\n",
+					inv.ID, readable(inv.Trigger), inv.Event.Type, inv.Event.Path, attempts,
 					strings.ReplaceAll(inv.Error, "\n", "\n    "))
 			}
 			printDeadHelp(out, list, functions)
@@ -215,6 +230,9 @@ func printDeadHelp(out io.Writer, list []admin.Invocation, functions []admin.Fun
 	fmt.Fprintln(out)
 	if there {
 		fmt.Fprintln(out, "`wakefs function retry NAME` runs them again, `wakefs function drop NAME` discards them.")
+	}
+	if there && slices.ContainsFunc(list, admin.Invocation.Unfinished) {
+		fmt.Fprintln(out, "A retry takes unfinished files as they are. To retry only some events, add their numbers.")
 	}
 	for _, name := range gone {
 		fmt.Fprintf(out,

@@ -205,6 +205,8 @@ func (i *inquiry) outcomeAt(f *admin.Function) outcome {
 			out.Reason += fmt.Sprintf(": its script is missing, see `wakefs function show %s`", f.Name)
 		case f.Unrunnable != "":
 			out.Reason += ": " + f.Unrunnable
+		case inv.Reason != "":
+			out.Reason += ": " + inv.Reason
 		case inv.Postponed != "":
 			out.Reason += fmt.Sprintf(", postponed until %s: %s", time.Unix(0, inv.RetryAt).Format(time.DateTime), inv.Postponed)
 		case inv.Error != "":

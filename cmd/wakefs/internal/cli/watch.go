@@ -33,7 +33,8 @@ func newWatch() *cobra.Command {
 		Use: "watch [GLOB… | '!GLOB'…]", Short: "Print file events as they happen",
 		Long: `Print file events from the whole cluster, including changes by functions and other machines,
 which inotify does not see. Globs are as in //wake:on, from the root of the file system; the
-default is /**.
+default is /**. To process files, use --on ready: it reports a file as "arrive" once it is whole,
+and leaves out temporary names and files whose writer broke off.
 
 With --name the watch is durable: events are retained for the next watch of that name until they
 have been printed or their command has succeeded. Each run sets its globs and --on anew, so repeat
@@ -52,8 +53,8 @@ below --mount.`,
 		Example: `  wakefs watch
   wakefs watch '/in/**/*.csv' --json
   wakefs watch --node box:7400 --mount /mnt/wakefs --exec 'echo "$WAKEFS_FILE"'
-  wakefs watch '/in/**' --on arrive --name backup --exec 'rsync "$WAKEFS_FILE" backup:in/'
-  wakefs watch '/video/*.mov' --on arrive --name mp4 --attempts 3 --exec 'ffmpeg -y -i "$WAKEFS_FILE" "${WAKEFS_FILE%.mov}.mp4"'`,
+  wakefs watch '/in/**' --on ready --name backup --exec 'rsync "$WAKEFS_FILE" backup:in/'
+  wakefs watch '/video/*.mov' --on ready --name mp4 --attempts 3 --exec 'ffmpeg -y -i "$WAKEFS_FILE" "${WAKEFS_FILE%.mov}.mp4"'`,
 		Args: watchArgs,
 		RunE: func(cmd *cobra.Command, globs []string) error {
 			if list {
@@ -82,7 +83,7 @@ below --mount.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&w.q.Events, "on", "arrive,create,rename,remove,attrib",
-		"events, as in //wake:on; add folder to include the files in a moved folder")
+		"events, as in //wake:on; ready is for whole files, and folder adds the files in a moved folder")
 	f.StringVar(&w.q.Name, "name", "", "make the watch durable under this name")
 	f.BoolVar(&list, "list", false, `the same as "wakefs watch list"`)
 	f.BoolVar(&forget, "forget", false, `with --name: the same as "wakefs watch remove"`)

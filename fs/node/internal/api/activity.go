@@ -24,7 +24,7 @@ func (h *triggerHandlers) triggerActivity(ctx context.Context, _ struct{}) ([]ad
 	for i := range list {
 		t := &list[i]
 		rows[i] = admin.Activity{
-			Name: t.Name, State: functionState(t), Owner: t.Owner.UID, On: rulesOf(t), Backlog: t.Stats.Backlog,
+			Name: t.Name, State: functionState(t), Owner: t.Owner.UID, On: triggers.RuleTexts(t), Backlog: t.Stats.Backlog,
 			Dead: t.Stats.Dead, Refused: triggers.Refusal(t) != "", Unrunnable: h.dispatcher().Unrunnable(t.Name),
 		}
 		h.activity.Fill(&rows[i], now)

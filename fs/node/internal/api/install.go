@@ -135,7 +135,7 @@ func (h *triggerHandlers) triggerApplied(ctx context.Context, q admin.AppliedReq
 		var label string
 		label, err = h.installer.Label(ctx, &list[i])
 		if label != "" && label == q.Label {
-			rows = append(rows, h.rowOf(&list[i]))
+			rows = append(rows, h.rowOf(ctx, &list[i]))
 		}
 	}
 	return rows, err

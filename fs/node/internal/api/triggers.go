@@ -73,12 +73,12 @@ func (h *triggerHandlers) rows(ctx context.Context) ([]admin.Function, error) {
 	}
 	rows := make([]admin.Function, len(list))
 	for i := range list {
-		rows[i] = h.rowOf(&list[i])
+		rows[i] = h.rowOf(ctx, &list[i])
 	}
 	return rows, nil
 }
 
-func (h *triggerHandlers) rowOf(t *fs.Trigger) admin.Function {
+func (h *triggerHandlers) rowOf(ctx context.Context, t *fs.Trigger) admin.Function {
 	r := admin.Function{
 		Name: t.Name, Version: t.Version, State: functionState(t), Refused: triggers.Refusal(t), Owner: t.Owner.UID,
 		Deployed: time.Unix(0, t.Deployed), Missing: triggers.IsMissing(t),
@@ -90,11 +90,28 @@ func (h *triggerHandlers) rowOf(t *fs.Trigger) admin.Function {
 	r.LimitedUntil, r.Unrunnable = h.dispatcher().Limited(t.Name), h.dispatcher().Unrunnable(t.Name)
 	r.Outage, r.OutageSince = h.dispatcher().ServerWait(t.Name)
 	r.Postponed = h.dispatcher().PostponedFor(t.Name).Round(time.Second).Seconds()
-	r.On = rulesOf(t)
+	r.Unfinished = h.countUnfinished(ctx, t)
+	r.On = triggers.RuleTexts(t)
 	if p, ok := h.output.Pace(t.Name); ok {
 		r.Pace = &admin.Pace{Pace: p}
 	}
 	return r
+}
+
+// countUnfinished returns how many of a function's oldest dead letters are for unfinished files.
+func (h *triggerHandlers) countUnfinished(ctx context.Context, t *fs.Trigger) (n uint64) {
+	isReady := func(m fs.Match) bool { return m.Events&fs.EventReady != 0 }
+	if t.Stats.Dead == 0 || !slices.ContainsFunc(t.On, isReady) {
+		return 0
+	}
+
+	letters, _ := h.session.DeadLetters(ctx, t.Name, 0, maxDead) // they still count as dead letters
+	for _, letter := range invocations(letters) {
+		if letter.Unfinished() {
+			n++
+		}
+	}
+	return n
 }
 
 func functionState(t *fs.Trigger) string {
@@ -107,17 +124,6 @@ func functionState(t *fs.Trigger) string {
 		return admin.StateRefused
 	}
 	return admin.StateLive
-}
-
-// rulesOf formats what wakes a trigger, in the syntax of the directives.
-func rulesOf(t *fs.Trigger) (rules []string) {
-	for _, m := range t.On {
-		rules = append(rules, m.Events.String()+" "+script.GlobsText(m.Globs, m.Not))
-	}
-	if t.Every != "" {
-		rules = append(rules, "every "+t.Every)
-	}
-	return rules
 }
 
 // whenOf formats a trigger's scheduling settings, in the syntax of the directives.
@@ -213,7 +219,7 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 	}
 	budget, capped := h.dispatcher().Budget(&t)
 	d := admin.FunctionDetail{
-		Function: h.rowOf(&t), Budget: admin.Budget{Budget: budget}, When: whenOf(&t), Next: h.nextOf(&t),
+		Function: h.rowOf(ctx, &t), Budget: admin.Budget{Budget: budget}, When: whenOf(&t), Next: h.nextOf(&t),
 		Files: map[string]string{}, Group: t.Owner.GID,
 	}
 	if len(capped) > 0 {
@@ -251,6 +257,7 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 		// it parsed when it was deployed
 		if spec, err := script.Parse(t.Name, d.Files); err == nil {
 			d.HTTP, d.TCP, d.Secrets, d.Run = spec.HTTP, spec.TCP, spec.Secrets, spec.Run
+			d.Needs = spec.Needs
 			d.Params, d.Rights = spec.Params, install.Describe(spec, t.Owner.UID)
 		}
 	}

@@ -42,7 +42,7 @@ func (h *watchHandlers) watchList(ctx context.Context, _ struct{}) ([]admin.Watc
 		if !ok {
 			continue
 		}
-		w := admin.Watch{Name: name, On: strings.Join(rulesOf(t), "; "), Waiting: t.Stats.Backlog}
+		w := admin.Watch{Name: name, On: strings.Join(triggers.RuleTexts(t), "; "), Waiting: t.Stats.Backlog}
 		first, err := h.session.Waiting(ctx, t.Name, 0, 1, false)
 		if err != nil {
 			return nil, err

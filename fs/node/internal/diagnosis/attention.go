@@ -83,10 +83,18 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 	enabled := f.State != admin.StateDisabled
 
 	retrying := enabled && f.Backlog > 0 && f.Pace != nil && f.Pace.Last == triggers.ResultFailed
-	if f.Dead > 0 {
+	switch {
+	case f.Unfinished > 0:
+		what := "holds back " + count(f.Unfinished, "unfinished file", "unfinished files")
+		if f.Dead > f.Unfinished {
+			what += ", and has " + count(f.Dead-f.Unfinished, "more dead letter", "more dead letters")
+		}
+		add(admin.WarningFunctionFails, what,
+			"write such a file again, or delete it; for the list, run", "function", "dead", f.Name)
+	case f.Dead > 0:
 		add(admin.WarningFunctionFails, "has given up on "+count(f.Dead, "event", "events"),
 			"correct the cause and retry, or drop them; to see why, run", "function", "dead", f.Name)
-	} else if retrying {
+	case retrying:
 		add(admin.WarningFunctionFails, "fails, and "+waiting, "to see why, run", "function", "logs", f.Name)
 	}
 
@@ -105,7 +113,11 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 	case f.Outage != "":
 		add(admin.WarningFunctionWaits, "waits for a server: "+f.Outage,
 			"it goes on when the server is back; for details run", "function", "waiting", f.Name)
-	case f.Postponed >= longPostponement.Seconds():
+	case f.Postponed < longPostponement.Seconds():
+	case f.WaitsForFile():
+		add(admin.WarningFunctionWaits, "holds back an event: "+f.Waits,
+			"complete that file, or drop the event; for all that wait, run", "function", "waiting", f.Name)
+	default:
 		add(admin.WarningFunctionWaits, "keeps putting off an event", "to see why, run", "function", "waiting", f.Name)
 	}
 }

@@ -36,6 +36,7 @@ func TestAttention(t *testing.T) {
 		{"no server", function(admin.Function{Outage: "it is busy"}), "function-waits/f"},
 		{"a short wait", function(admin.Function{Postponed: 60}), ""},
 		{"a long wait", function(admin.Function{Postponed: 3600}), "function-waits/f"},
+		{"its own reason", function(admin.Function{Postponed: 3600, Waits: "a password"}), "function-waits/f"},
 		{"an older node", func(f *Facts) { f.Nodes[0].AllowedHTTP, f.Nodes[1].AllowedHTTP = "a", "a" }, ""},
 		{"other requests", func(f *Facts) { f.Nodes[0].AllowedHTTP, f.Nodes[1].AllowedHTTP = "a", "b" }, "http-differs"},
 		{"no script", function(admin.Function{Missing: true, Backlog: 1}), "function-waits/f"},
@@ -60,6 +61,23 @@ func TestAttention(t *testing.T) {
 		}
 		if got := strings.Join(ids, " "); got != c.ids {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.ids)
+		}
+	}
+}
+
+func TestAttentionToFiles(t *testing.T) {
+	const mate = `it waits for "/in/a.dbf" to arrive`
+	for want, function := range map[string]admin.Function{
+		"an event: " + mate: {Postponed: 900, Waits: mate},
+		"1 unfinished file": {Dead: 1, Unfinished: 1},
+		"2 unfinished files, and has 1 more dead letter": {Dead: 3, Unfinished: 2},
+	} {
+		function.Name = "f"
+		f := cluster("leads votes votes")
+		f.Functions = []admin.Function{function}
+
+		if got := Attention(f); len(got) != 1 || got[0].What != "function f holds back "+want {
+			t.Errorf("got %v, want %s", got, want)
 		}
 	}
 }
