@@ -44,7 +44,10 @@ func defaultEvent(spec *script.Spec) wake.EventType {
 // folder, that is one for each file that would wake it.
 func (o *Options) events(ctx context.Context, s *scratch, prog *script.Program) ([]fs.Event, error) {
 	typ := fs.ParseEventType(o.Event)
-	if o.Event == "" {
+	switch o.Event {
+	case script.Ready:
+		typ = fs.EventArrive
+	case "":
 		typ = fs.ParseEventType(string(defaultEvent(prog.Spec)))
 	}
 	if typ == 0 {
@@ -73,6 +76,7 @@ func (o *Options) events(ctx context.Context, s *scratch, prog *script.Program) 
 		root = PlaceFor(prog, wake.EventType(typ.String()), filepath.Base(o.File))
 	}
 	var events []fs.Event
+	var arrivals []sample
 	for _, f := range files {
 		at := path.Join(root, f.name)
 		if folder { // a single file gets the current time
@@ -82,11 +86,21 @@ func (o *Options) events(ctx context.Context, s *scratch, prog *script.Program) 
 		if err != nil {
 			return nil, err
 		}
-		if !folder || wakes(prog, typ, at) {
-			events = append(events, ev)
+		if folder && !wakes(prog, typ, at) {
+			continue
+		}
+		events = append(events, ev)
+		if typ == fs.EventArrive {
+			arrivals = append(arrivals, f)
 		}
 	}
 	s.date = 0
+
+	for _, f := range arrivals {
+		if err := s.putMates(ctx, prog.Spec, path.Join(root, f.name), f); err != nil {
+			return nil, err
+		}
+	}
 	if typ == fs.EventEvery {
 		return []fs.Event{clock}, nil
 	}

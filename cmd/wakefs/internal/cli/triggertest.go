@@ -31,7 +31,9 @@ a function of several files. One with //wake:compiled is built first.
 
 If SAMPLE is a folder, all of its contents are loaded, and each file that wakes the script
 gets an event in turn. A scheduled script runs once. The programs that a script names run
-in their sandbox. The files that lie next to the script are in /triggers.`,
+in their sandbox. The files that lie next to the script are in /triggers.
+
+The files that //wake:needs names are taken from beside the sample.`,
 		Example: `  wakefs function test csv2json.go --file orders.csv --as /inbox/orders.csv
   wakefs function test tidy.go --file downloads --as /tmp`,
 		Args: args(cobra.ExactArgs(1)),
