@@ -65,7 +65,8 @@ type Meta interface {
 	// Changes returns what other sessions' committed Txs have changed since position after, and the
 	// position for the next call. It blocks until there is a change. A reader that has fallen too
 	// far behind gets one Change with Ino 0, which means that anything may have changed. With after
-	// 0 it returns the current position at once.
+	// 0 it returns the current position at once. A file that may have lost its last writer (see Use)
+	// counts as changed.
 	Changes(ctx context.Context, after uint64) (changes []Change, next uint64, err error)
 
 	// Recalls polls for cache invalidations. From the first call on, the session may cache the

@@ -180,6 +180,7 @@ func (n *Node) notifyApplied(txs []accepted) {
 	for i := range txs {
 		t := &txs[i]
 		n.feed.Add(t.session, t.effects.Changes)
+		n.feed.Add(t.session, t.effects.Released)
 		queued += t.effects.Queued
 		sum.Orphans = append(sum.Orphans, t.effects.Orphans...)
 		sum.Dead += t.effects.Dead

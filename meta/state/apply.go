@@ -16,6 +16,7 @@ const Window = 1024
 // no effects.
 type Effects struct {
 	Changes  []fs.Change // each changed inode once, then each changed entry once
+	Released []fs.Change // files that may have lost their last writer, which no cache needs to know
 	Queued   int         // number of newly queued invocations
 	Unqueued bool        // invocations left the queue without running
 	Triggers bool        // a trigger was added, changed or removed
@@ -212,6 +213,9 @@ func (t *txn) applyAll(res *fs.Result) error {
 		if err := t.apply(op, &res.Ops[i]); err != nil {
 			return wrapErr(describe(op), "", err)
 		}
+	}
+	if err := t.settleMarks(); err != nil {
+		return err
 	}
 	return t.recordUse(res)
 }

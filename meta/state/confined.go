@@ -255,7 +255,7 @@ func (t *txn) closeOutside() (bool, error) {
 		return false, err
 	}
 
-	if err := t.putOpener(keyOpeners(op.Ino), opener{session: t.tx.Session, use: fs.UseNone}); err != nil {
+	if err := t.putOpener(op.Ino, opener{session: t.tx.Session, use: fs.UseNone}); err != nil {
 		return true, err
 	}
 	if held, err := exists(t.v, keyHeld(nil, t.tx.Session, op.Ino)); err != nil || !held {

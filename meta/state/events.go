@@ -76,6 +76,7 @@ type event struct {
 	n             *inode
 	path, oldPath string
 	replaced      bool      // the removed name now refers to another file
+	onlyReady     bool      // an arrival for the rules with fs.EventReady alone
 	moved         *fs.Event // the folder event that this one was expanded from
 	after         string    // for a folder event: see fs.Event
 	since         fs.TxNum  // likewise
@@ -158,6 +159,9 @@ func (ev *txEvents) emitClosed(n *inode) error {
 	if n.Closed != n.DataVersion {
 		n.Closed = n.DataVersion
 		n.touch()
+		if !n.changed {
+			ev.noteReleased(n.Ino) // a suspended writer no longer counts
+		}
 		if err := ev.emitForLinks(fs.EventClose, n); err != nil {
 			return err
 		}

@@ -98,6 +98,8 @@ func (w *subscriber) matches(types fs.EventType, path string) bool {
 func (w *subscriber) wakes(e *event) bool {
 	types := e.typ
 	switch {
+	case e.onlyReady:
+		types |= fs.EventReady
 	case e.before != nil, e.moved != nil && e.oldPath == "": // in a folder that has become visible
 		return e.typ == fs.EventFolder && w.near(fs.EventArrive, e.path) ||
 			e.typ == fs.EventArrive && w.matches(fs.EventArrive, e.path)

@@ -8,6 +8,10 @@ import (
 )
 
 func (t *txn) putNote(op *fs.PutNote) error {
+	if ino, ok := fileOfNote(op.Name); ok {
+		t.noteReleased(ino)
+	}
+
 	if op.Name == "" {
 		return invalid("a note needs a name")
 	}

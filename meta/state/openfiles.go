@@ -1,9 +1,10 @@
 package state
 
 import (
-	"bytes"
+	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/kv"
@@ -19,12 +20,21 @@ func keyOpeners(ino fs.Ino) []byte {
 	return strconv.AppendUint(NoteKey(OpenFileNotes), uint64(ino), 10)
 }
 
+// fileOfNote returns the file whose openers a note has, if it is such a note.
+func fileOfNote(name string) (fs.Ino, bool) {
+	digits, ok := strings.CutPrefix(name, OpenFileNotes)
+	ino, err := strconv.ParseUint(digits, 10, 64)
+	return fs.Ino(ino), ok && err == nil
+}
+
 // opener is a session that has a file open.
 type opener struct {
 	session fs.SessionID
 	use     fs.Use
 	closed  fs.Version // the file's inode.Closed when the session opened it
 }
+
+func (o opener) writes() bool { return o.use == fs.UseWrite || o.use == fs.UseClosing }
 
 type openers []opener
 
@@ -73,15 +83,22 @@ func (t *txn) recordUse(res *fs.Result) error {
 		last.Attr = n.Attr
 		t.eff.Revised = true
 	}
-	return t.putOpener(keyOpeners(n.Ino), opener{t.tx.Session, use, n.Closed})
+	return t.putOpener(n.Ino, opener{t.tx.Session, use, n.Closed})
 }
 
 // putOpener replaces a session's entry in a file's note. fs.UseNone removes the entry.
-func (t *txn) putOpener(key []byte, next opener) error {
+func (t *txn) putOpener(ino fs.Ino, next opener) error {
+	key := keyOpeners(ino)
 	list, err := getOpeners(t.v, key)
 	if err != nil {
 		return err
 	}
+
+	wrote := func(o opener) bool { return o.session == next.session && o.writes() }
+	if !next.writes() && slices.ContainsFunc(list, wrote) {
+		t.noteReleased(ino)
+	}
+
 	before := len(list)
 	list = slices.DeleteFunc(list, func(o opener) bool { return o.session == next.session })
 	switch {
@@ -107,19 +124,63 @@ func (t *txn) announceFor(id fs.SessionID, n *inode) error {
 	if err := t.events.emitClosed(n); err != nil || !unfinished {
 		return err
 	}
-	return t.putOpener(keyOpeners(n.Ino), opener{id, fs.UseWrite, n.Closed})
+	return t.putOpener(n.Ino, opener{id, fs.UseWrite, n.Closed})
 }
 
-// closeFilesOf removes a session from the notes of all open files.
-func (t *txn) closeFilesOf(id fs.SessionID) error {
-	var keys [][]byte
-	err := scanNotes(t.v, OpenFileNotes, func(k, _ []byte) { keys = append(keys, bytes.Clone(k)) })
+// openFile is a file that a certain session has open.
+type openFile struct {
+	ino fs.Ino
+	opener
+}
+
+// filesOf returns the files of which a session has recorded a use.
+func filesOf(r kv.Reader, id fs.SessionID) (files []openFile, err error) {
+	notes, err := NotesWithPrefix(r, OpenFileNotes)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(notes)) {
+		var list openers
+		if err := parse(NoteKey(name), notes[name], list.decode); err != nil {
+			return nil, err
+		}
+
+		i := slices.IndexFunc(list, func(o opener) bool { return o.session == id })
+		if ino, ok := fileOfNote(name); ok && i >= 0 {
+			files = append(files, openFile{ino, list[i]})
+		}
+	}
+	return files, nil
+}
+
+// leaveFiles marks the files that a session was writing when it ended. Unless the session is only
+// suspended, it is also removed from the notes of all open files.
+func (t *txn) leaveFiles(op *fs.CloseSession) error {
+	files, err := filesOf(t.v, op.ID)
+	if err != nil || len(files) == 0 {
+		return err
+	}
+
+	// A suspension has marked them already, and a person may have removed the marks since.
+	presence, err := presenceOf(t.v, op.ID)
 	if err != nil {
 		return err
 	}
-	for _, key := range keys {
-		if err := t.putOpener(key, opener{session: id, use: fs.UseNone}); err != nil {
-			return err
+
+	for _, f := range files {
+		if f.writes() {
+			t.noteReleased(f.ino)
+		}
+		if f.use == fs.UseWrite && presence == Live {
+			if err := t.markInterrupted(f.ino); err != nil {
+				return err
+			}
+		}
+		if !op.Suspend {
+			if err := t.putOpener(f.ino, opener{session: op.ID, use: fs.UseNone}); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -251,7 +312,7 @@ func Writing(r kv.Reader, ino fs.Ino) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		writes := p == Live && o.use != fs.UseRead
+		writes := p == Live && o.writes()
 		stalled := p == Suspended && o.use == fs.UseWrite && o.closed == n.Closed
 		if writes || stalled {
 			return true, nil

@@ -212,7 +212,8 @@ func XattrBytes(r kv.Reader, ino fs.Ino) (bytes int, err error) {
 	return bytes, wrapErr("listxattr", "", err)
 }
 
-// ListXattr returns the names of the extended attributes in order.
+// ListXattr returns the names of the extended attributes in order. It omits fs.UnfinishedXattr,
+// which programs would copy.
 func ListXattr(r kv.Reader, ino fs.Ino) ([]string, error) {
 	if ino.IsPast() {
 		p, err := findPast(r, ino)
@@ -227,7 +228,9 @@ func ListXattr(r kv.Reader, ino fs.Ino) ([]string, error) {
 	}
 	var names []string
 	err = scan(r, key1(nil, tagXattr, ino), key1(nil, tagXattr, ino+1), false, func(k, _ []byte) (bool, error) {
-		names = append(names, string(k[9:]))
+		if name := string(k[9:]); name != fs.UnfinishedXattr {
+			names = append(names, name)
+		}
 		return true, nil
 	})
 	return names, wrapErr("listxattr", "", err)

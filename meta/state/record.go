@@ -35,6 +35,7 @@ type inode struct {
 	dirty    bool // must be written
 	changed  bool // changed by this Tx in a way that clients can see
 	data     bool // its data changed too
+	remarked bool // this Tx has set or removed its fs.UnfinishedXattr
 	gone     bool // deleted by this Tx
 	orphaned bool // created or left without links by this Tx
 }

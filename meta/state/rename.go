@@ -232,7 +232,11 @@ func (t *txn) edited(m *move) {
 }
 
 // emitRenamed is like emitMoved, but defers the arrive event of a file that is still being written.
-func (t *txn) emitRenamed(op fs.Op, n *inode, before string) error {
+func (t *txn) emitRenamed(op *fs.Rename, n *inode, before string) error {
+	if err := t.unmarkRenamed(op, n); err != nil {
+		return err
+	}
+
 	written, err := t.beingWritten(op, n)
 	if err != nil {
 		return err

@@ -57,6 +57,9 @@ func (t *txn) openSession(op *fs.OpenSession, r *fs.OpResult) error {
 	t.set(key1(t.key[:0], tagSession, t.c.NextSession), s.append(t.buf[:0]))
 	t.c.NextSession++
 	t.eff.Sessions = true
+	if err := t.noteReplaced(fs.SessionID(r.ID), s.Name); err != nil {
+		return err
+	}
 	return t.initRootTimes()
 }
 
@@ -75,6 +78,9 @@ func (t *txn) setSuspended(id fs.SessionID, at int64) error {
 	}
 	t.set(key, s.append(t.buf[:0]))
 	t.eff.Sessions = true
+	if at == 0 {
+		return t.noteReplaced(id, s.Name)
+	}
 	return nil
 }
 
@@ -105,11 +111,11 @@ func (t *txn) closeSession(op *fs.CloseSession) error {
 	} else if !ok {
 		return nil
 	}
+	if err := t.leaveFiles(op); err != nil {
+		return err
+	}
 	if !op.Suspend {
-		t.v.Delete(t.key)
-		if err := t.closeFilesOf(op.ID); err != nil {
-			return err
-		}
+		t.v.Delete(key1(nil, tagSession, op.ID))
 	}
 	var keys [][]byte // the held files, and at most Window results
 	collect := func(k, _ []byte) (bool, error) {

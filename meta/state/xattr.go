@@ -27,6 +27,11 @@ func (t *txn) setXattr(op *fs.SetXattr, r *fs.OpResult) error {
 	if len(op.Value) > fs.MaxXattr {
 		return fs.KindRange
 	}
+	if reason, ok := op.BreaksOff(); ok && n.IsRegular() && t.revised() {
+		err := t.markUnfinished(n, reason)
+		r.Attr = n.Attr
+		return err
+	}
 	_, exists, err := t.v.Get(keyName(nil, tagXattr, n.Ino, op.Name))
 	switch {
 	case err != nil:
@@ -58,6 +63,9 @@ func (t *txn) setXattr(op *fs.SetXattr, r *fs.OpResult) error {
 	t.bump(n)
 	n.edited, n.Implied = true, false
 	r.Attr = n.Attr
+	if op.Name == fs.UnfinishedXattr && t.revised() {
+		return nil
+	}
 	return t.events.emitForLinks(fs.EventAttrib, n)
 }
 

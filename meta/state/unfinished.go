@@ -1,0 +1,142 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// This file keeps fs.UnfinishedXattr. A mount asks for the mark when it releases a file, and the
+// end of a session sets it on the files that the session was writing. Neither causes an attrib
+// event. The file arrives for the rules with fs.EventReady, so that the dispatcher lists it.
+
+// mountEnded is the reason in the mark that the end of a session sets.
+const mountEnded = "its mount ended while it was being written"
+
+// markOf returns the value of a file's mark, which may be void.
+func (t *txn) markOf(n *inode) (mark []byte, found bool, err error) {
+	if n.Xattrs == 0 {
+		return nil, false, nil
+	}
+	mark, found, err = t.v.Get(keyName(nil, tagXattr, n.Ino, fs.UnfinishedXattr))
+	if err != nil {
+		return nil, false, storage(err)
+	}
+	return mark, found, nil
+}
+
+// markUnfinished marks the present content of a file.
+func (t *txn) markUnfinished(n *inode, reason string) error {
+	_, exists, err := t.markOf(n)
+	if err != nil {
+		return err
+	}
+
+	t.storeXattr(n, fs.UnfinishedXattr, fs.MarkUnfinished(&n.Attr, reason).Value, exists)
+	t.markChanged(n)
+	return nil
+}
+
+// markChanged raises the version, for caches and running calls. Programs see no change.
+func (t *txn) markChanged(n *inode) {
+	ctime := n.Ctime
+	t.bump(n)
+	n.Ctime = ctime
+	n.remarked = true
+}
+
+// markInterrupted marks a file whose writer's session ends, if it has changed since it was last
+// complete. A log is never complete, and is left alone.
+func (t *txn) markInterrupted(ino fs.Ino) error {
+	n, err := t.inode(ino)
+	if err == fs.KindNotFound {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	interrupted := n.Nlink > 0 && n.Closed != n.DataVersion && !n.Appended
+	if !interrupted || t.isTooDeep(n) {
+		return nil
+	}
+
+	mark, _, err := t.markOf(n)
+	if err != nil {
+		return err
+	}
+	if _, marked := fs.WhyUnfinished(&n.Attr, mark); marked || !t.revised() {
+		return nil
+	}
+	return t.markUnfinished(n, mountEnded)
+}
+
+// unmarkCompleted removes the mark of a file that a writer has completed without changing its
+// content: a suspended mount has returned, or an empty file was written again.
+func (t *txn) unmarkCompleted(n *inode) error {
+	mark, found, err := t.markOf(n)
+	if err != nil || !found {
+		return err
+	}
+
+	reason, marked := fs.WhyUnfinished(&n.Attr, mark)
+	completed := marked && (reason == mountEnded || n.Size == 0)
+	if completed && t.revised() {
+		t.dropXattr(n, fs.UnfinishedXattr)
+		t.markChanged(n)
+	}
+	return nil
+}
+
+// unmarkRenamed removes the mark of a file that gets another base name, as from f.part to f. Such a
+// rename declares it complete.
+func (t *txn) unmarkRenamed(op *fs.Rename, n *inode) error {
+	_, found, err := t.markOf(n)
+	if found && op.Name != op.NewName && t.revised() {
+		t.dropXattr(n, fs.UnfinishedXattr)
+	}
+	return err
+}
+
+// settleMarks runs after the operations. It removes the marks that they have made void, and records
+// the arrivals of the files whose marks they have changed.
+func (t *txn) settleMarks() error {
+	for _, n := range t.inodes.list {
+		if n.data && !n.gone {
+			if err := t.dropVoidMark(n); err != nil {
+				return err
+			}
+		}
+		if n.remarked {
+			if err := t.events.arriveForReady(n); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (t *txn) dropVoidMark(n *inode) error {
+	mark, found, err := t.markOf(n)
+	if err != nil || !found {
+		return err
+	}
+
+	if _, valid := fs.WhyUnfinished(&n.Attr, mark); !valid && t.revised() {
+		t.dropXattr(n, fs.UnfinishedXattr)
+	}
+	return nil
+}
+
+// arriveForReady records an arrival that only rules with fs.EventReady get, unless the file arrives
+// in this Tx anyway.
+func (ev *txEvents) arriveForReady(n *inode) error {
+	arrives := func(e event) bool { return e.n == n && e.typ == fs.EventArrive }
+	if n.Nlink == 0 || !ev.wants(fs.EventReady) || slices.ContainsFunc(ev.list, arrives) {
+		return nil
+	}
+
+	return ev.tree.eachPath(n, maxEventLinks, func(p string) error {
+		return ev.addEvent(event{typ: fs.EventArrive, n: n, path: p, onlyReady: true})
+	})
+}
