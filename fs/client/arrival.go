@@ -9,15 +9,13 @@ package client
 //	touched   a create, a truncation       holds               announces
 //	written   a write                      holds or announces  announces
 //
-// To hold is to tell the leader that it must announce the file if this session ends. A close
-// announces a written file only if the client is not remote, because the cluster can then ask it
-// whether the file is still open.
+// To hold is to tell the leader that it must announce the file if this session ends. A mount's
+// close always holds. Only a client without a kernel, such as a function's, announces at a close:
+// its handles have no duplicates.
 type arrival struct {
 	wrote   bool // bytes were written since the last announcement
 	touched bool // the file was created, truncated or renamed since the last announcement
 	held    bool // the leader announces the file if this session ends
-
-	announcements int // since the file last had no writer
 }
 
 // An arrivalPlan is what one commit does about the arrival.
@@ -50,26 +48,20 @@ func (a *arrival) abandon() {
 	a.touched = false
 }
 
-// reopen records a handle of the previous process, which may have announced the file several times.
-func (a *arrival) reopen(touched bool) {
-	a.touched = a.touched || touched
-	a.announcements += 2
-}
-
 // restore takes over the state that the previous process has left.
 func (a *arrival) restore(unannounced, held bool) {
 	a.touched = a.touched || unannounced
 	a.held = held
 }
 
-// plan decides what a commit does. closing says that the leader has yet to record fs.UseClosing,
-// so that a close must reach it even if the file is held already.
-func (a *arrival) plan(o flushOptions, remote, closing bool) arrivalPlan {
+// plan decides what a commit does. holds says that a close only holds. closing says that the leader
+// has yet to record fs.UseClosing, so that a close must reach it even if the file is held already.
+func (a *arrival) plan(o flushOptions, holds, closing bool) arrivalPlan {
 	p := arrivalPlan{before: *a}
 	if !a.isDue() {
 		return p
 	}
-	closeIsFinal := o.close && a.wrote && !remote
+	closeIsFinal := o.close && a.wrote && !holds
 	leaderKnows := a.held && !closing
 	p.announce = o.released || closeIsFinal
 	p.hold = o.close && !p.announce && !leaderKnows
@@ -83,7 +75,6 @@ func (a *arrival) begin(p arrivalPlan) {
 	}
 	a.wrote = false
 	a.touched = false
-	a.announcements++
 }
 
 // fail records that the commit has failed, so that the next one tries again.
@@ -97,12 +88,4 @@ func (a *arrival) succeed(p arrivalPlan) {
 	if p.setsHeld() {
 		a.held = p.hold
 	}
-}
-
-// release records that the last writer is gone. It reports whether the file was announced several
-// times meanwhile.
-func (a *arrival) release() (several bool) {
-	several = a.announcements > 1
-	a.announcements = 0
-	return several
 }

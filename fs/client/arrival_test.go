@@ -9,32 +9,30 @@ import (
 // leader: "hold", "announce", "announce+end" if that also ends a hold, or "-".
 func TestArrivalTransitions(t *testing.T) {
 	tests := []struct {
-		name   string
-		remote bool
-		steps  string
-		want   string
+		name  string
+		holds bool
+		steps string
+		want  string
 	}{
 		{"an unchanged file", false, "close release", "- -"},
 		{"a write", false, "write close release", "announce -"},
-		{"a write of a remote client", true, "write close release", "hold announce+end"},
+		{"a write of a mount", true, "write close release", "hold announce+end"},
 		{"an fsync", false, "write fsync release", "- announce"},
 		{"an empty file", false, "touch close release", "hold announce+end"},
 		{"a shell's redirection", false, "touch close write close release", "hold announce+end -"},
 		{"a second close", true, "write close close release", "hold - announce+end"},
 		{"a close that the leader waits for", true, "write close closing close", "hold hold"},
-		{"a second write", false, "write close write close release", "announce announce - several"},
+		{"a second write", false, "write close write close release", "announce announce -"},
 		{"a rename of an open file", false, "rename close release", "- announce+end"},
 		{"failed writes", false, "touch write abandon close release", "- -"},
-		{"a failed announcement", false, "write refuse close release", "announce announce several"},
+		{"a failed announcement", false, "write refuse close release", "announce announce"},
 		{"a failed hold", true, "write refuse close close", "hold hold"},
-		{"a write during a commit", false, "write overlap close release", "announce announce several"},
-		{"an inherited handle", false, "reopen release", "- several"},
-		{"an inherited new file", false, "reopen-new release", "announce several"},
+		{"a write during a commit", false, "write overlap close release", "announce announce"},
 		{"an inherited hold", true, "restore-held close release", "- announce+end"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			p := arrivalPlayer{remote: tt.remote}
+			p := arrivalPlayer{holds: tt.holds}
 			for step := range strings.FieldsSeq(tt.steps) {
 				p.play(t, step)
 			}
@@ -47,7 +45,7 @@ func TestArrivalTransitions(t *testing.T) {
 
 type arrivalPlayer struct {
 	arrival
-	remote, closing  bool
+	holds, closing   bool
 	refuses, overlap bool // the next commit fails, or overlaps with a write
 	told             []string
 }
@@ -62,8 +60,6 @@ func (p *arrivalPlayer) play(t *testing.T, step string) {
 		p.rename()
 	case "abandon":
 		p.abandon()
-	case "reopen", "reopen-new":
-		p.reopen(step == "reopen-new")
 	case "restore-held":
 		p.restore(true, true)
 	case "closing":
@@ -78,16 +74,13 @@ func (p *arrivalPlayer) play(t *testing.T, step string) {
 		p.commit(flushOptions{close: true})
 	case "release":
 		p.commit(flushOptions{released: true})
-		if p.release() {
-			p.told = append(p.told, "several")
-		}
 	default:
 		t.Fatalf("unknown step %q", step)
 	}
 }
 
 func (p *arrivalPlayer) commit(o flushOptions) {
-	plan := p.plan(o, p.remote, p.closing)
+	plan := p.plan(o, p.holds, p.closing)
 	told := "-"
 	switch {
 	case plan.announce && plan.setsHeld():

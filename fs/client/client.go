@@ -33,9 +33,9 @@ type Options struct {
 	// Relaxed is the mount option durability=fsync: close makes a file's writes visible, and only
 	// fsync waits until they, or any other changes, are durable.
 	Relaxed bool
-	// Distant reports whether the client is remote, so that the cluster cannot call Client.Writing
-	// to find open files. A remote client announces a file when its last writer releases it, not at
-	// each close. The result may change from false to true. Nil means false.
+	// Distant reports whether the client depends on other machines. Like a mount, such a client
+	// announces a file when its last writer releases it, not at each close. The result may change
+	// from false to true. Nil means false.
 	Distant func() bool
 	// RemoteLeader reports whether the leader is another process. The client then fetches ahead, to
 	// save round trips. It applies only while Shared is true. Nil means false.
@@ -69,11 +69,12 @@ type Options struct {
 	// Failed, if set, is called when open handles of a file have failed for good, before their
 	// writes are dropped; see Handle.Err. It must not block.
 	Failed func(fs.Ino)
-	// AwaitArrivals, if set, is called before Released if the file was announced more than once,
+	// AwaitArrivals, if set, is called before Released by a client that announces at each close,
 	// while Writing is still true. It returns when those who merge the arrivals have seen them all.
 	AwaitArrivals func(context.Context)
 	// Shared, if set, reports whether other mounts may change the file system. While it returns
-	// true, the client caches metadata under leases. Shared must not block.
+	// true, the client caches metadata under leases. Shared must not block. A client that has it is
+	// a mount, and records its writers; see fs.Use.
 	//
 	// Recalled, if set, receives the cache's invalidations before the leader acknowledges the
 	// changes, so that a mount can invalidate its kernel. It may block for up to fs.LeaseTTL.

@@ -13,9 +13,10 @@
 // all of the file's spans as extents in one Tx (commit.go). A read takes the ranges that spans
 // cover from the buffers, and the rest from the committed extents (read.go).
 //
-// A file that a writer has finished is announced: its last commit marks it as
-// complete, which fires the triggers for its arrival. A remote mount also records which files it
-// has open (use.go). Handles fail when their locks are lost (failure.go).
+// A file that a writer has finished is announced: its last commit marks it as complete, which fires
+// the triggers for its arrival (arrival.go). A mount also records which files it has open (use.go),
+// and which of them their writers have left incomplete (unfinished.go). Handles fail when their
+// locks are lost (failure.go).
 //
 // # Internal packages
 //

@@ -52,7 +52,8 @@ func (f *file) beginFailure(cause error) {
 		failed.lockLost = failed.count
 	}
 	if fs.KindOf(cause) == fs.KindLockLost {
-		f.mu.undecided = true // the session refuses even to repeat a commit that is in doubt
+		f.setUnfinishedLocked("") // the content may be that of the next holder
+		f.mu.undecided = true     // the session refuses even to repeat a commit that is in doubt
 	}
 	if failed.dropping == 0 {
 		failed.dropped = make(chan struct{})
@@ -108,6 +109,7 @@ func (f *file) failForQuota(ctx context.Context, refusal error) {
 		"programs get errors until they open the file again", "ino", f.ino, "err", refusal)
 	f.beginFailure(refusal)
 	defer f.endFailure()
+	f.noteLostWrites()
 	f.dropWrites(context.WithoutCancel(ctx))
 }
 

@@ -99,7 +99,9 @@ func (c *Client) Reopen(ctx context.Context, ino fs.Ino, flags OpenFlags, touche
 	return c.openWith(ctx, nil, ino, flags, func(f *file) (fs.Attr, error) {
 		f.inheritUse()
 		f.mu.Lock()
-		f.mu.arrival.reopen(touched)
+		if touched {
+			f.mu.arrival.touch()
+		}
 		f.mu.dir = quotaKey(&attr)
 		f.mu.Unlock()
 		c.quotas.presume()
@@ -156,6 +158,7 @@ func (f *file) keepLocked() {
 
 func (f *file) restoreLocked(s writelog.State, writes []writelog.Write, blocks map[uint64]*kept.Cell) {
 	f.mu.arrival.restore(s.Unannounced, s.Held)
+	f.mu.unfinished = s.Unfinished
 	f.mu.keepTimes = s.KeepTimes
 	f.restoreDeferredLocked(s.Deferred)
 	var b *buffer

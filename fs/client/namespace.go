@@ -107,7 +107,7 @@ func (c *Client) setAttrOf(ctx context.Context, cred *fs.Cred, f *file, via *Han
 		return fs.Attr{}, err
 	}
 	if op.Set&fs.SetSize != 0 {
-		return c.resize(ctx, cred, f, via, op)
+		return c.resize(ctx, cred, f, via, nil, op)
 	}
 	attr, err := c.proposeOne(ctx, cred, op)
 	if err != nil {
@@ -143,8 +143,10 @@ func (c *Client) setAttrInSteps(
 	}
 }
 
-// resize truncates or extends a file that this client has open.
-func (c *Client) resize(ctx context.Context, cred *fs.Cred, f *file, via *Handle, op *fs.SetAttr) (fs.Attr, error) {
+// resize truncates or extends a file that this client has open, if pre holds at its first step.
+func (c *Client) resize(
+	ctx context.Context, cred *fs.Cred, f *file, via *Handle, pre []fs.Pre, op *fs.SetAttr,
+) (fs.Attr, error) {
 	if op.Size > 0 {
 		if err := f.commit(ctx, flushOptions{wait: fs.Accepted}); err != nil {
 			return fs.Attr{}, err
@@ -157,7 +159,11 @@ func (c *Client) resize(ctx context.Context, cred *fs.Cred, f *file, via *Handle
 			return fs.Attr{}, err
 		}
 	}
-	attr, err := c.setAttrInSteps(ctx, cred, op, f.propose)
+	attr, err := c.setAttrInSteps(ctx, cred, op, func(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+		tx.Pre = pre
+		pre = nil
+		return f.propose(ctx, tx, wait)
+	})
 	if err != nil {
 		f.invalidate() // some steps may have been done
 		return attr, err
@@ -167,6 +173,9 @@ func (c *Client) resize(ctx context.Context, cred *fs.Cred, f *file, via *Handle
 	}
 	f.mu.Lock()
 	f.mu.arrival.touch()
+	if op.Size == 0 {
+		f.setUnfinishedLocked("")
+	}
 	f.mu.spans.cut(op.Size, fs.MaxSize) // truncate concurrent writes as well
 	f.ownVersionLocked(attr.Version)
 	f.invalidateLocked()

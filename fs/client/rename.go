@@ -103,6 +103,9 @@ func (c *Client) proposeNaming(
 		for _, f := range held {
 			f.mu.Lock()
 			f.mu.arrival.rename()
+			if rename, ok := op.(*fs.Rename); ok && rename.Name != rename.NewName {
+				f.setUnfinishedLocked("") // as the leader does after the release
+			}
 			f.mu.Unlock()
 		}
 	}

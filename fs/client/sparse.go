@@ -170,6 +170,7 @@ func CopyRange(ctx context.Context, src *Handle, srcOff int64, dst *Handle, dstO
 	tracked := f.mu.fresh && f.mu.valid
 	latest := err == nil && f.mu.newest <= attr.Version
 	f.mu.arrival.write()
+	f.setUnfinishedLocked("")
 	f.invalidateLocked()
 	if tracked && latest { // cp sets the attributes next, and DeferSetAttr needs the present ones
 		f.cacheLocked(&attr, 0, 0, nil)

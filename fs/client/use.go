@@ -7,7 +7,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// A remote mount tells the leader which files it has open for writing, and which deleted files it
+// A mount tells the leader which files it has open for writing, and which deleted files it
 // still reads; see fs.Use. The record travels with the Tx that creates, truncates or announces the
 // file, and has a Tx of its own only if there is no other. file.flush orders these Txs.
 
@@ -15,7 +15,10 @@ import (
 // failed.
 const useUnknown = fs.UseUnchanged
 
-func (c *Client) recordsUse() bool { return c.o.Shared != nil && c.remote() }
+func (c *Client) recordsUse() bool { return c.o.Shared != nil }
+
+// holdsAtClose reports whether only the last release announces a file.
+func (c *Client) holdsAtClose() bool { return c.recordsUse() || c.remote() }
 
 // useChangeLocked returns the use that the leader must be told of, or fs.UseUnchanged.
 func (f *file) useChangeLocked() fs.Use {
@@ -64,13 +67,19 @@ func (f *file) propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result,
 // recordUse brings the leader's record up to date. It is no error if the file is gone, or if the
 // leader takes no Tx from this mount for lack of space or rights.
 func (f *file) recordUse(ctx context.Context, wait fs.Wait) error {
+	return f.recordUseIf(ctx, nil, wait)
+}
+
+// recordUseIf is like recordUse. It returns KindConflict unless the file has the given names once
+// the record is up to date.
+func (f *file) recordUseIf(ctx context.Context, named []fs.Pre, wait fs.Wait) error {
 	f.mu.Lock()
 	current := f.useChangeLocked() == fs.UseUnchanged
 	f.mu.Unlock()
 	if current {
-		return nil
+		return f.c.checkNames(ctx, named)
 	}
-	err := finishInBackground(ctx, func(ctx context.Context) error { return f.recordUseNow(ctx, wait) })
+	err := f.c.finish(ctx, func(ctx context.Context) error { return f.recordUseNow(ctx, named, wait) })
 	switch fs.KindOf(err) {
 	case fs.KindNotFound, fs.KindNoSpace, fs.KindReadOnly:
 		return nil
@@ -78,15 +87,16 @@ func (f *file) recordUse(ctx context.Context, wait fs.Wait) error {
 	return err
 }
 
-func (f *file) recordUseNow(ctx context.Context, wait fs.Wait) error {
+func (f *file) recordUseNow(ctx context.Context, named []fs.Pre, wait fs.Wait) error {
 	f.flush.Lock()
 	defer f.flush.Unlock()
 	tx := f.c.newTx(nil, fs.UseOp(f.ino))
+	tx.Pre = named
 	f.mu.Lock()
 	tx.Use = f.useChangeLocked()
 	if tx.Use == fs.UseUnchanged {
 		f.mu.Unlock()
-		return nil
+		return f.c.checkNames(ctx, named)
 	}
 	f.mu.use = useUnknown
 	f.mu.Unlock()
@@ -118,7 +128,7 @@ func (f *file) noteClose() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.stopExpectingReleaseLocked()
-	f.mu.closing = f.mu.opening == 0 && f.mu.arrival.isDue()
+	f.mu.closing = f.mu.opening == 0 && f.mu.arrival.isDue() && f.mu.unfinished == ""
 }
 
 // releaseWithin is how soon the kernel releases a file after its last close.

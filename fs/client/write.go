@@ -45,6 +45,7 @@ func (h *Handle) write(ctx context.Context, p []byte, off int64, atEnd bool, rec
 	f.mu.mtime = now
 	f.mu.keepTimes = false
 	f.mu.arrival.write()
+	f.setUnfinishedLocked("")
 	f.mu.writes++
 	f.mu.closing = false
 	f.setRecordLocked(record)

@@ -139,6 +139,7 @@ func (n *Node) openClient(ctx context.Context) error {
 		}
 		return n.sessions.Close(ctx, s)
 	})
+	n.suspendPreviousMount(ctx, s)
 	storing, abandoned := n.openStoring()
 	// A resumed session has decided all Txs of the previous process.
 	abandoned.Sessions = slices.DeleteFunc(abandoned.Sessions, func(id fs.SessionID) bool { return id == s.Session() })
@@ -149,12 +150,6 @@ func (n *Node) openClient(ctx context.Context) error {
 		Connections:  n.router.Remote().Connections, // its own replica is not exchanged while it runs
 		Ragged:       func(ino fs.Ino) { n.janitor.Load().QueueCompaction(ino) },
 		Inlined:      func(ino fs.Ino) { n.janitor.Load().QueuePacking(ino) },
-		Released:     n.functions.Released,
-		AwaitArrivals: func(ctx context.Context) {
-			if n.mount.Load() != nil { // a failed takeover releases its files before functions start
-				n.functions.AwaitFetch(ctx)
-			}
-		},
 	}
 	n.frontend.open(o)
 	own, err := n.sessions.Open(ctx, n.group, "janitor")
@@ -178,6 +173,16 @@ func (n *Node) openClient(ctx context.Context) error {
 	n.group.Go(func(ctx context.Context) { janitor.Run(chunks.Abandonable(ctx)) })
 	n.group.Go(func(ctx context.Context) { n.deleteUncommitted(ctx, abandoned) })
 	return nil
+}
+
+// suspendPreviousMount makes the files arrive that were closed just before a single node crashed.
+func (n *Node) suspendPreviousMount(ctx context.Context, s fs.Meta) {
+	if n.router.Others() {
+		return
+	}
+	if err := n.meta.SuspendPredecessors(ctx, s.Session()); err != nil {
+		n.log.Warn("cannot end the mount of the previous process; its last files arrive when it expires", "err", err)
+	}
 }
 
 func (n *Node) mountOptions() mount.Options {

@@ -105,3 +105,13 @@ func (f *invalidations) since(at uint64, n dentry) bool {
 	}
 	return false
 }
+
+// DropName invalidates a name that the caller has found to be outdated.
+func (c *Cache) DropName(dir fs.Ino, name string) {
+	var outdated writeSet
+	outdated.addName(dir, name)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.invalidateSetLocked(&outdated)
+}

@@ -7,11 +7,15 @@ func (s *State) append(b []byte) []byte {
 	b = fs.AppendBool(b, s.Held)
 	b = fs.AppendBool(b, s.KeepTimes)
 	b = fs.AppendBytes(b, s.Deferred)
-	return fs.AppendUint(b, s.through)
+	b = fs.AppendUint(b, s.through)
+	return fs.AppendBytes(b, s.Unfinished)
 }
 
 func decodeState(d *fs.Decoder) State {
-	return State{Unannounced: d.Bool(), Held: d.Bool(), KeepTimes: d.Bool(), Deferred: d.String(), through: d.Uint()}
+	return State{
+		Unannounced: d.Bool(), Held: d.Bool(), KeepTimes: d.Bool(), Deferred: d.String(), through: d.Uint(),
+		Unfinished: d.String(),
+	}
 }
 
 func (w *Write) append(b []byte) []byte {

@@ -28,6 +28,7 @@ type State struct {
 	Held        bool   // the leader announces it if the session ends
 	KeepTimes   bool   // a utimens came after the last write
 	Deferred    string // an encoded Tx with the deferred attributes, or empty
+	Unfinished  string // why its writer has broken off, or empty
 
 	through uint64 // the buffers up to this ID are committed or discarded
 }
@@ -100,7 +101,10 @@ func (f *File) Wrote(w Write) int {
 	if f == nil {
 		return 0
 	}
-	f.Update(func(s *State) { s.KeepTimes = false })
+	f.Update(func(s *State) {
+		s.KeepTimes = false
+		s.Unfinished = ""
+	})
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	n := len(f.writes)

@@ -92,6 +92,7 @@ func (l *Log) Applied(tx *fs.Tx, res *fs.Result, note session.Note) {
 				s.setAttr(op, note)
 				if finished && op.Set&fs.SetSize != 0 && op.Size == 0 {
 					s.through = f.newestLocked()
+					s.Unfinished = ""
 				}
 			})
 		case *fs.Punch:

@@ -1,0 +1,76 @@
+package client
+
+import (
+	"context"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client/internal/writelog"
+)
+
+// A file whose writer has broken off gets fs.UnfinishedXattr in the Tx that announces it. Until
+// then its use stays fs.UseWrite, so the leader marks it if the session ends first.
+
+// writesLost is the reason for a file whose buffered writes could not be committed.
+const writesLost = "its last writes could not be stored"
+
+// BreakOff records that the handle's writer will not complete the file, for a reason such as
+// `"cp" was ended by SIGINT`. Call it before Flush and Release. The last writer's Release marks the
+// file as unfinished, unless it is written, emptied or renamed before. BreakOff does nothing to a
+// file that has not changed since it was last announced.
+func (h *Handle) BreakOff(reason string) {
+	f := h.f
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if h.flags&Write != 0 && f.mu.arrival.isDue() {
+		f.setUnfinishedLocked(reason)
+	}
+}
+
+func (f *file) setUnfinishedLocked(reason string) {
+	if f.mu.unfinished == reason {
+		return
+	}
+	f.mu.unfinished = reason
+	f.mu.log.Update(func(s *writelog.State) { s.Unfinished = reason })
+}
+
+// noteLostWrites records that a mount gives up on the buffered writes, unless they are appends.
+func (f *file) noteLostWrites() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	losesWrites := len(f.mu.spans) > 0 && !f.mu.appends
+	if losesWrites && f.mu.unfinished == "" && f.c.recordsUse() {
+		f.setUnfinishedLocked(writesLost)
+	}
+}
+
+// markUnannounced marks an unfinished file that its last Release has not announced.
+func (f *file) markUnannounced(ctx context.Context) error {
+	if f.dueMark() == nil {
+		return nil
+	}
+
+	return f.c.finish(ctx, func(ctx context.Context) error {
+		f.flush.Lock()
+		defer f.flush.Unlock()
+		mark := f.dueMark()
+		if mark == nil {
+			return nil
+		}
+
+		_, err := f.propose(ctx, f.c.newTx(nil, mark), fs.Queued)
+		f.invalidate()
+		return err
+	})
+}
+
+// dueMark returns the operation that marks the file, or nil unless it is unfinished and has no
+// writer.
+func (f *file) dueMark() fs.Op {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.mu.unfinished == "" || f.mu.writers > 0 {
+		return nil
+	}
+	return fs.BreakOff(f.ino, f.mu.unfinished)
+}
