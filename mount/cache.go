@@ -45,6 +45,7 @@ func (m *Mount) Evict(ino fs.Ino) { m.cache.Evict(ino) }
 // Forget implements gofuse.RawFileSystem.
 func (m *Mount) Forget(ino, lookups uint64) {
 	if m.cache.Forget(fs.Ino(ino), lookups) {
+		m.names.forget(fs.Ino(ino))
 		m.c.Forget(m.ctx, fs.Ino(ino))
 	}
 }

@@ -1,7 +1,6 @@
 package mount
 
 import (
-	"fmt"
 	"os"
 	"slices"
 	"strconv"
@@ -46,7 +45,7 @@ func callerOf(h *gofuse.InHeader) caller {
 }
 
 func threadStatus(thread uint32) (string, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", thread))
+	b, err := os.ReadFile(procPath(thread, "status"))
 	return string(b), err
 }
 
@@ -68,15 +67,11 @@ func killed(thread uint32) bool {
 		}
 	}
 	// By the time the thread closes its files, the signal is no longer pending.
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", thread))
-	_, rest, _ := strings.Cut(string(b), ") ")
-	fields := strings.Fields(rest)
-	if err != nil || len(fields) < 7 {
+	e, exiting := exitOf(thread)
+	if !exiting {
 		return exited(thread)
 	}
-	const signaled = 0x400 // PF_SIGNALED
-	flags, err := strconv.ParseUint(fields[6], 10, 64)
-	return err == nil && flags&signaled != 0
+	return e.signal() != 0 || e.signaled && hidesStatus(thread)
 }
 
 // exited reports whether a thread is gone. /proc cannot tell, because hidepid hides those of other

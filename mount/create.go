@@ -29,12 +29,15 @@ func (m *Mount) Create(_ <-chan struct{}, in *gofuse.CreateIn, name string, out 
 // createOrOpen creates a file or, without O_EXCL, opens the one that another mount or a function
 // has created since the kernel looked the name up.
 func (m *Mount) createOrOpen(r *request, in *gofuse.CreateIn, name string) (*client.Handle, fs.Attr, error) {
-	for {
+	at := kcache.Dentry{Dir: fs.Ino(in.NodeId), Name: name}
+	defer m.endRetry(m.retries.take(in.Pid, func(r *retry) bool { return r.name == at }))
+
+	for races := 0; ; races++ {
 		h, a, err := m.c.Create(r.effect(), m.actor(&in.InHeader), fs.Ino(in.NodeId), name, in.Mode, in.Umask, openFlags(in.Flags))
 		if fs.KindOf(err) != fs.KindExists || in.Flags&unix.O_EXCL != 0 {
 			return h, a, err
 		}
-		if h, a, err = m.openExisting(r, in, name); fs.KindOf(err) != fs.KindNotFound {
+		if h, a, err = m.openExisting(r, in, name, races); fs.KindOf(err) != fs.KindNotFound {
 			return h, a, err
 		}
 	}
@@ -42,7 +45,7 @@ func (m *Mount) createOrOpen(r *request, in *gofuse.CreateIn, name string) (*cli
 
 // openExisting opens the existing file that a CREATE has found. The kernel treats it as new and
 // skips the permission check (do_open in fs/namei.c), so the mount makes that check.
-func (m *Mount) openExisting(r *request, in *gofuse.CreateIn, name string) (*client.Handle, fs.Attr, error) {
+func (m *Mount) openExisting(r *request, in *gofuse.CreateIn, name string, races int) (*client.Handle, fs.Attr, error) {
 	dir, err := m.c.GetAttr(r.ctx, fs.Ino(in.NodeId))
 	if err != nil {
 		return nil, fs.Attr{}, err
@@ -58,6 +61,9 @@ func (m *Mount) openExisting(r *request, in *gofuse.CreateIn, name string) (*cli
 		if err := m.killPrivOf(r.ctx, &in.InHeader, a.Ino); err != nil {
 			return nil, a, err
 		}
+	}
+	if races < maxNameRaces {
+		return m.c.OpenNamed(r.effect(), m.actor(&in.InHeader), dir.Ino, name, a.Ino, openFlags(in.Flags))
 	}
 	return m.c.Open(r.effect(), m.actor(&in.InHeader), a.Ino, openFlags(in.Flags))
 }

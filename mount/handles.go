@@ -27,6 +27,9 @@ type handle struct {
 	// The kernel has had attributes of the file since the last flush, perhaps of buffered writes.
 	shown atomic.Bool
 
+	// The thread and the process that have written last, or 0; see unfinished.go.
+	thread, writer atomic.Uint32
+
 	locksOthers atomic.Bool // it has locks on other files; see markDatabase
 }
 

@@ -124,6 +124,8 @@ type Mount struct {
 
 	cache   *kcache.Cache
 	handles handles
+	names   fileNames
+	retries retries
 	locks   lockTable
 	wal     walGuard
 	pastDir atomic.Pointer[recentAttr] // see pastDirAttr
@@ -190,6 +192,8 @@ func newMount(o Options) *Mount {
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.handles.init()
+	m.names.init()
+	m.retries.byThread = make(map[uint32]*retry)
 	m.wal.init()
 	if o.Keeper != nil {
 		m.memory = o.Keeper.Memory()
@@ -320,6 +324,7 @@ func (m *Mount) Close(ctx context.Context) error {
 	m.closing.Do(func() {
 		err = m.unmount(ctx)
 		m.kernel.Refuse()
+		m.releaseClosed(ctx)
 		m.cache.Close()
 		if m.o.Keeper != nil {
 			m.o.Keeper.keeping.Link.Drop()
@@ -350,6 +355,23 @@ func (m *Mount) unmount(ctx context.Context) error {
 		m.log.Warn("files that are still open in the mount will get errors", "dir", m.o.Dir)
 	}
 	return nil
+}
+
+// releaseClosed releases the files that were closed just before an unmount, which drops the RELEASE
+// requests that are still queued. The end of the session would take such files for unfinished.
+func (m *Mount) releaseClosed(ctx context.Context) {
+	select {
+	case <-m.done:
+	default:
+		return
+	}
+
+	for fh, o := range m.handles.all() {
+		closed := o.writes() && o.flushed.Load() && isUnmounted(m.o.Dir) // and not merely aborted
+		if closed && m.handles.remove(fh) != nil {
+			m.releaseFile(ctx, o.file)
+		}
+	}
 }
 
 // raiseReadAhead raises the mount's read-ahead window, which the kernel otherwise limits to 128

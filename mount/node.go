@@ -62,6 +62,9 @@ func (m *Mount) entry(r *request, dir fs.Ino, name string, a *fs.Attr, kind kcac
 	} else {
 		out.SetEntryTimeout(m.cache.GrantName(&r.cache, dir, name, a))
 	}
+	if a.IsRegular() && name != "" && name != "." {
+		m.names.add(a.Ino, kcache.Dentry{Dir: dir, Name: name})
+	}
 	fill(a, &out.Attr)
 }
 
@@ -72,7 +75,7 @@ func (m *Mount) Lookup(_ <-chan struct{}, h *gofuse.InHeader, name string, out *
 	if err := m.mayNow(r.ctx, h, unix.X_OK); err != nil {
 		return m.staleStatus("lookup", h.NodeId, err)
 	}
-	a, err := m.lookup(r.ctx, fs.Ino(h.NodeId), name)
+	a, err := m.lookupFor(r.ctx, h.Pid, kcache.Dentry{Dir: fs.Ino(h.NodeId), Name: name})
 	if fs.KindOf(err) == fs.KindNotFound {
 		if t := m.cache.GrantNegative(&r.cache, fs.Ino(h.NodeId), name); t > 0 {
 			out.SetEntryTimeout(t) // a reply without an inode is a negative dentry
@@ -261,6 +264,7 @@ func (m *Mount) Unlink(_ <-chan struct{}, h *gofuse.InHeader, name string) gofus
 	}
 	a, err := m.c.Unlink(r.effect(), m.actor(h), fs.Ino(h.NodeId), name, false)
 	if err == nil {
+		m.names.take(kcache.Dentry{Dir: fs.Ino(h.NodeId), Name: name})
 		m.cache.Unlinked(&a)
 	}
 	return m.status("unlink", h.NodeId, err)
@@ -306,6 +310,7 @@ func (m *Mount) Rename(_ <-chan struct{}, in *gofuse.RenameIn, oldName, newName 
 		return m.c.Rename(r.effect(), caller, op)
 	})
 	if err == nil {
+		m.names.rename(from, to, op.Exchange)
 		m.cache.Renamed(from, to, op.Exchange)
 		m.cache.Unlinked(&replaced)
 	}

@@ -36,6 +36,9 @@ func openFlags(flags uint32) client.OpenFlags {
 // end.
 func (m *Mount) opened(r *request, h *client.Handle, a *fs.Attr, flags uint32, out *gofuse.OpenOut) {
 	o := &handle{file: h}
+	if flags&(unix.O_CREAT|unix.O_TRUNC) != 0 && flags&unix.O_APPEND == 0 {
+		o.writer.Store(h.Process())
+	}
 	out.Fh = r.id
 	if m.direct {
 		m.handles.add(r.id, o)
@@ -147,7 +150,7 @@ func (m *Mount) Open(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) 
 		who = m.actor(&in.InHeader)
 	}
 	h, a, err := r.openOnce(&in.InHeader, in.Flags, func() (*client.Handle, fs.Attr, error) {
-		return m.c.Open(r.effect(), who, fs.Ino(in.NodeId), openFlags(in.Flags))
+		return m.openInode(&r, in, who)
 	})
 	if err != nil {
 		return m.staleStatus("open", in.NodeId, err)

@@ -26,6 +26,8 @@ type handleRecord struct {
 	process uint32 // of a writer; 0 in a record of release 0.4.0
 
 	uncached bool // false in a record of release 0.5.0 or earlier
+
+	writer uint32 // 0 in a record of release 0.6.0 or earlier
 }
 
 // keep records a handle, before the kernel learns of it.
@@ -67,6 +69,7 @@ func (h *handles) keepLocked(fh uint64, o *handle) {
 	if state == openFile {
 		b = fs.AppendUint(b, o.file.Process())
 		b = fs.AppendBool(b, o.uncached.Load())
+		b = fs.AppendUint(b, o.writer.Load())
 	}
 	o.record = h.memory.Put(o.record, kept.Handle, b)
 }
@@ -75,7 +78,7 @@ func decodeHandle(b []byte) handleRecord {
 	d := fs.Decoder{B: b}
 	return handleRecord{
 		number: d.Uint(), ino: fs.Ino(d.Uint()), state: handleState(d.Uint()), flags: client.OpenFlags(d.Uint()),
-		direct: d.Bool(), process: d.Uint32(), uncached: d.Bool(),
+		direct: d.Bool(), process: d.Uint32(), uncached: d.Bool(), writer: d.Uint32(),
 	}
 }
 

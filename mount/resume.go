@@ -115,6 +115,7 @@ func (m *Mount) restoreHandles(ctx context.Context) error {
 		r := decodeHandle(cell.Bytes())
 		o := &handle{record: cell}
 		o.direct.Store(r.direct)
+		o.writer.Store(r.writer)
 		var err error
 		switch r.state {
 		case openDir:
@@ -172,9 +173,12 @@ func (m *Mount) releaseStrayLocks() {
 	}
 }
 
-// releaseAll does what the kernel would have asked for, had all programs exited.
+// releaseAll does what the kernel would have asked for, had all programs been killed.
 func (m *Mount) releaseAll() {
-	for fh := range m.handles.all() {
+	for fh, o := range m.handles.all() {
+		if o.writes() && o.writer.Load() != 0 {
+			o.file.BreakOff("its mount could not be resumed")
+		}
 		m.release(fh)
 	}
 	m.releaseStrayLocks()

@@ -1,0 +1,141 @@
+package mount
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/mount/internal/kcache"
+)
+
+// A function may remove, replace or move a file between the kernel's lookup and the record of its
+// writer. The open then fails with ESTALE, and the kernel walks the path again. It does so only once
+// (do_filp_open in fs/namei.c), so the thread's second attempt must succeed:
+//
+//   - If it comes without a lookup, the program has not used the name, but /proc/PID/fd or a bind
+//     mount. It gets the file that it asks for.
+//   - If its lookup finds a file, the mount records a writer before it replies. No function takes
+//     that file away before the open.
+//   - If its lookup finds none, a CREATE may follow, which needs no help from the kernel.
+
+const (
+	// maxNameRaces is how often an open starts over because the name has changed. It then takes the
+	// file that had the name last, so that a program that replaces it in a loop cannot starve it.
+	maxNameRaces = 8
+	// retryLookups is how often a second attempt looks the name up: to revalidate it, and anew.
+	retryLookups = 2
+	// retryExpiry ends the wait for an open that does not come, as when the kernel refuses it.
+	retryExpiry = 10 * time.Second
+)
+
+// A retry is the second attempt of a thread's open.
+type retry struct {
+	name     kcache.Dentry  // that the first attempt has found outdated
+	ino      fs.Ino         // the file that the thread may open whatever its name, or 0
+	reserved *client.Handle // a writer of ino; may be nil
+	lookups  int
+	expiry   *time.Timer
+}
+
+// retries has the expected retries, by thread. A request takes a retry out to use it.
+type retries struct {
+	mu       sync.Mutex
+	byThread map[uint32]*retry
+}
+
+// take removes and returns a thread's retry, or nil unless it has one that matches.
+func (t *retries) take(thread uint32, matches func(*retry) bool) *retry {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.byThread[thread]
+	if r == nil || !matches(r) {
+		return nil
+	}
+
+	r.expiry.Stop()
+	delete(t.byThread, thread)
+	return r
+}
+
+// expectRetry replaces the retry of a thread.
+func (m *Mount) expectRetry(thread uint32, r *retry) {
+	t := &m.retries
+	t.mu.Lock()
+	earlier := t.byThread[thread]
+	t.byThread[thread] = r
+	r.expiry = time.AfterFunc(retryExpiry, func() {
+		m.endRetry(t.take(thread, func(current *retry) bool { return current == r }))
+	})
+	t.mu.Unlock()
+
+	m.endRetry(earlier)
+}
+
+// endRetry releases what a retry has reserved. r may be nil.
+func (m *Mount) endRetry(r *retry) {
+	if r != nil && r.reserved != nil {
+		go m.releaseFile(m.ctx, r.reserved) // a killed caller must not wait for the end of an outage
+	}
+}
+
+// openInode carries out an OPEN. KindNotFound stands for ESTALE.
+func (m *Mount) openInode(r *request, in *gofuse.OpenIn, who *fs.Cred) (*client.Handle, fs.Attr, error) {
+	ino := fs.Ino(in.NodeId)
+	flags := openFlags(in.Flags)
+	if flags&client.Write == 0 {
+		return m.c.Open(r.effect(), who, ino, flags)
+	}
+
+	if second := m.retries.take(in.Pid, func(r *retry) bool { return r.ino == ino }); second != nil {
+		defer m.endRetry(second)
+		return m.c.Open(r.effect(), who, ino, flags)
+	}
+
+	name := m.names.of(ino)
+	if name.Dir == 0 {
+		return m.c.Open(r.effect(), who, ino, flags)
+	}
+
+	h, a, err := m.c.OpenNamed(r.effect(), who, name.Dir, name.Name, ino, flags)
+	if fs.KindOf(err) != fs.KindNotFound {
+		return h, a, err
+	}
+	if lacksMemory(in.Pid) { // the kernel's NFS server opens by inode, and does not try again
+		return m.c.Open(r.effect(), who, ino, flags)
+	}
+
+	m.expectRetry(in.Pid, &retry{name: name, ino: ino})
+	return nil, a, err
+}
+
+// lookupFor is lookup for a thread, which may be on the second attempt of an open.
+func (m *Mount) lookupFor(ctx context.Context, thread uint32, name kcache.Dentry) (fs.Attr, error) {
+	a, err := m.lookup(ctx, name.Dir, name.Name)
+	second := m.retries.take(thread, func(r *retry) bool {
+		concerned := r.name == name || err == nil && r.ino == a.Ino
+		return concerned && r.lookups < retryLookups
+	})
+	if second == nil {
+		return a, err
+	}
+	defer m.endRetry(second)
+
+	next := &retry{name: name, lookups: second.lookups + 1}
+	defer m.expectRetry(thread, next)
+
+	for races := 0; err == nil && a.IsRegular(); races++ {
+		var refused error // the open will meet it again, and report it
+		next.reserved, _, refused = m.c.OpenNamed(ctx, nil, name.Dir, name.Name, a.Ino, client.Write|client.Append)
+		if fs.KindOf(refused) != fs.KindNotFound || races == maxNameRaces {
+			next.ino = a.Ino
+			m.names.forget(a.Ino) // the reply records the present name
+			break
+		}
+		a, err = m.lookup(ctx, name.Dir, name.Name)
+	}
+	return a, err
+}
