@@ -13,8 +13,8 @@ import (
 )
 
 // A function may remove, replace or move a file between the kernel's lookup and the record of its
-// writer. The open then fails with ESTALE, and the kernel walks the path again. It does so only once
-// (do_filp_open in fs/namei.c), so the thread's second attempt must succeed:
+// writer. The open then fails with ESTALE, and the kernel walks the path again. It does so only
+// once (do_filp_open in fs/namei.c), so the thread's second attempt must succeed:
 //
 //   - If it comes without a lookup, the program has not used the name, but /proc/PID/fd or a bind
 //     mount. It gets the file that it asks for.

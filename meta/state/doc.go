@@ -20,7 +20,7 @@
 //   - folders.go, carried.go, guard.go: the events of folders that move
 //   - visible.go, closed.go: the events that a trigger's owner may see, and folders that open
 //   - service.go: sessions, ID allocation, chunk servers, placement groups, members and notes
-//   - openfiles.go, released.go, unfinished.go: the files that mounts have open, or leave incomplete
+//   - openfiles.go, released.go, unfinished.go: the files that mounts have open, or abandon
 //   - images.go, holds.go: before-images, and the snapshots and undo records that hold them
 //   - purge.go: deleting those of one inode for good
 //   - scratch.go, undo.go, undofolders.go: making undo records, and taking their Txs back

@@ -65,7 +65,7 @@ func TestArrivals(t *testing.T) {
 		}
 	}
 	if _, errs, code := n.run("trigger", "wait", "--timeout", "2s"); code != exitFailed ||
-		!strings.Contains(errs, "1 event of collect") && !strings.Contains(errs, "3 events of collect") {
+		!strings.Contains(errs, `"/in/loop" is being closed for collect`) {
 		t.Errorf("waiting for a file that is still written: exit %d, %s", code, errs)
 	}
 	if err := f.Close(); err != nil {
