@@ -1,0 +1,57 @@
+package gate
+
+import "github.com/wakefs/wakefs/fs"
+
+// A Pass is what a call knows of its admission. A leader of release 0.6.0 issues the zero Pass.
+type Pass struct {
+	// Ready says that the call is for a rule with `ready`, and must read only whole files.
+	Ready bool
+	// Waited says that it was discarded before, for a file other than its own.
+	Waited bool
+	// Judged is the state of the files and their mates on which the admission rests.
+	Judged []fs.Pre
+}
+
+// Covers reports whether a call with these reads has seen what was judged. A file that the call has
+// not touched may change freely. p may be nil.
+func (p *Pass) Covers(reads []fs.Pre) bool {
+	if p == nil || len(p.Judged) == 0 {
+		return true
+	}
+
+	subject := func(x fs.Pre) fs.Pre { return fs.Pre{Kind: x.Kind, Ino: x.Ino, Name: x.Name} }
+	seen := make(map[fs.Pre]fs.Pre, len(reads))
+	for _, read := range reads {
+		seen[subject(read)] = read
+	}
+
+	for _, judged := range p.Judged {
+		if read, ok := seen[subject(judged)]; ok && read != judged {
+			return false
+		}
+	}
+	return true
+}
+
+// Append encodes the pass as a framed record.
+func (p *Pass) Append(b []byte) []byte {
+	return fs.AppendRecord(b, func(b []byte) []byte {
+		b = fs.AppendBool(b, p.Ready)
+		b = fs.AppendBool(b, p.Waited)
+		return (&fs.Tx{Pre: p.Judged}).Append(b)
+	})
+}
+
+// Decode reads what Append wrote.
+func (p *Pass) Decode(d *fs.Decoder) {
+	r := d.Record()
+	p.Ready = r.Bool()
+	p.Waited = r.Bool()
+
+	var tx fs.Tx
+	tx.Decode(&r)
+	p.Judged = tx.Pre
+	if d.Err == nil {
+		d.Err = r.Err
+	}
+}
