@@ -2,151 +2,228 @@ package triggers
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/bmatcuk/doublestar/v4"
+
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/script"
-	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// A function must see every file that arrives after its script was saved. Deployment takes a few
-// milliseconds, in which another process may copy a whole folder. The deployer finds those arrivals
-// in the change feed and queues them.
+// A function's rules apply to every file that arrives after its script was saved. Deployment takes
+// a few milliseconds, in which another process may copy a whole folder. The deployer finds those
+// files in the change feed. It queues the arrivals that the previous rules have missed, and drops
+// those that only the previous rules wanted.
 
-// recentChanges is the change feed since before the last complete scan. All functions that a scan
-// deploys share it, so that deploying many does not look up the saves of all for each.
+// recentChanges is the change feed since the scripts were last at rest. All functions that are
+// deployed meanwhile share it, so that deploying many does not look up the saves of all for each.
 type recentChanges struct {
-	since  uint64   // its first position
-	read   int      // how many of its changes are in inodes
-	inodes []fs.Ino // in order; those that could not arrive are dropped until they change again
+	since   uint64 // its first position
+	changes []fs.Change
+	scanned int            // how many of them the present scan has followed
+	used    map[string]int // scanned at each function's last deployment
+	scripts map[int]bool   // the changes that have turned out to be below Dir
 }
 
-// catchUp queues the arrivals between saved (ns) and the registration of a new function. Later ones
-// are queued already, and none is handled until catchUp returns. A file that is still open for
-// writing arrives when it is closed.
-func (d *Deployer) catchUp(ctx context.Context, s *script.Spec, saved int64) error {
-	if !slices.ContainsFunc(s.Rules, func(r script.Rule) bool { return slices.Contains(r.Events, wake.Arrive) }) {
+// catchUp applies the rules of t to the arrivals between its save and its registration. before has
+// the previous rules. None of these arrivals is handled until the scan ends.
+func (d *Deployer) catchUp(ctx context.Context, t *fs.Trigger, before []fs.Match, saved []fs.Pre) error {
+	from := d.recent.begin(t.Name)
+	if slices.EqualFunc(t.On, before, sameMatch) {
 		return nil
 	}
 	if err := d.readChanges(ctx); err != nil {
 		return err
 	}
-	tx := &fs.Tx{Time: d.clock()}
-	done := make(map[fs.Ino]bool)
-	closing := time.Now().Add(debounce) // the release of a closed file may be in flight
-	var kept []fs.Ino
-	for _, ino := range d.recent.inodes {
-		if done[ino] {
-			continue
-		}
-		done[ino] = true
-		for d.dispatcher.o.isWritten(ino) && time.Now().Before(closing) && ctx.Err() == nil {
-			_ = fs.Sleep(ctx, time.Millisecond)
-		}
-		if d.dispatcher.o.isWritten(ino) {
-			kept = append(kept, ino)
-			continue
-		}
-		ev, err := d.arrival(ctx, ino)
-		if err != nil {
-			return err
-		}
-		if ev.Ino != 0 {
-			kept = append(kept, ino)
-		}
-		if ev.Time >= saved && s.Wakes(wake.Arrive, ev.Path, "") {
-			tx.Ops = append(tx.Ops, &fs.Enqueue{Trigger: s.Name, Event: ev})
-		}
-	}
-	d.recent.inodes = kept
-	if len(tx.Ops) == 0 {
-		return nil
-	}
-	if _, err := d.c.Meta().Propose(ctx, tx, fs.Committed); err != nil {
+
+	arrivals, err := d.arrivalsFrom(ctx, d.recent.endOfSave(from, saved))
+	if err != nil {
 		return err
 	}
-	return d.dropDuplicates(ctx, s.Name)
-}
+	arrivals = slices.DeleteFunc(arrivals, func(e fs.Event) bool {
+		return wantsArrival(t.On, e.Path) == wantsArrival(before, e.Path)
+	})
+	if len(arrivals) == 0 {
+		return nil
+	}
 
-// dropDuplicates keeps only the first waiting arrival of each file.
-func (d *Deployer) dropDuplicates(ctx context.Context, trigger string) error {
-	first := make(map[fs.Ino]bool)
-	for after := fs.InvocationID(0); ; {
-		list, err := d.c.Meta().Waiting(ctx, trigger, after, fetchLimit, false)
-		if err != nil || len(list) == 0 {
-			return err
-		}
-		op := &fs.Requeue{Drop: true}
-		for i := range list {
-			after = list[i].ID
-			if e := &list[i].Event; e.Type == fs.EventArrive && first[e.Ino] {
-				op.IDs = append(op.IDs, after)
-			} else if e.Type == fs.EventArrive {
-				first[e.Ino] = true
-			}
-		}
-		if len(op.IDs) > 0 {
-			if _, err := d.c.Meta().Propose(ctx, &fs.Tx{Time: d.clock(), Ops: []fs.Op{op}}, fs.Committed); err != nil {
-				return err
-			}
+	queued, err := d.queuedArrivals(ctx, t.Name, arrivals)
+	if err != nil {
+		return err
+	}
+	var ops []fs.Op
+	for _, e := range arrivals {
+		if !wantsArrival(t.On, e.Path) {
+			ops = append(ops, &fs.Requeue{IDs: queued[e.Path], Drop: true})
+		} else if len(queued[e.Path]) == 0 {
+			ops = append(ops, &fs.Enqueue{Trigger: t.Name, Event: e})
 		}
 	}
+
+	defer d.dispatcher.Forget(t.Name)
+	return d.propose(ctx, ops...)
+}
+
+func sameMatch(a, b fs.Match) bool {
+	return a.Events == b.Events && slices.Equal(a.Globs, b.Globs) && slices.Equal(a.Not, b.Not)
+}
+
+func wantsArrival(rules []fs.Match, p string) bool {
+	matches := func(glob string) bool { return doublestar.MatchUnvalidated(glob, p) }
+	return slices.ContainsFunc(rules, func(m fs.Match) bool {
+		return m.Events&fs.EventArrive != 0 && slices.ContainsFunc(m.Globs, matches) && !slices.ContainsFunc(m.Not, matches)
+	})
+}
+
+// begin records a deployment, and returns how many changes the function's previous one has used.
+func (r *recentChanges) begin(name string) (from int) {
+	if r.used == nil {
+		r.used = make(map[string]int)
+		r.scripts = make(map[int]bool)
+	}
+	from = r.used[name]
+	r.used[name] = r.scanned
+	return from
+}
+
+// endOfSave returns the index of the change that has put the last of a function's files in place.
+// Only the first change of each counts, since the next save may have begun.
+func (r *recentChanges) endOfSave(from int, saved []fs.Pre) int {
+	unseen := make(map[fs.Change]bool, len(saved))
+	for _, p := range saved {
+		switch {
+		case p.Kind == fs.PreData:
+			unseen[fs.Change{Ino: p.Ino}] = true
+		case p.Child != 0:
+			unseen[fs.Change{Parent: p.Ino, Name: p.Name}] = true
+		}
+	}
+
+	end := from
+	for i := from; i < len(r.changes); i++ {
+		item := fs.Change{Ino: r.changes[i].Ino, Parent: r.changes[i].Parent, Name: r.changes[i].Name}
+		if unseen[item] {
+			delete(unseen, item)
+			end = i
+		}
+	}
+	return end
 }
 
 // readChanges brings d.recent up to date, from as far back as the change feed reaches. It starts
 // at the beginning, because a read that finds only the deployer's own changes would wait.
 func (d *Deployer) readChanges(ctx context.Context) error {
+	if d.Drain != nil {
+		if err := d.Drain(ctx); err != nil {
+			return err
+		}
+	}
 	_, end, err := d.c.Meta().Changes(ctx, 0)
 	if err != nil {
 		return err
 	}
-	for at, n := d.recent.since, 0; at < end; {
+
+	d.recent.changes = d.recent.changes[:0]
+	for at := d.recent.since; at < end; {
 		// the rest may be our own changes, which the feed omits
 		soon, cancel := context.WithTimeout(ctx, 10*time.Millisecond)
 		changes, next, err := d.c.Meta().Changes(soon, at)
 		cancel()
-		if err != nil {
+		if errors.Is(err, context.DeadlineExceeded) {
 			return ctx.Err()
 		}
-		at = next
-		for _, ch := range changes {
-			n++
-			if n <= d.recent.read {
-				continue
-			}
-			d.recent.read = n
-			ino := ch.Ino
-			if ch.Name != "" {
-				a, err := d.c.Meta().Lookup(ctx, ch.Parent, ch.Name)
-				if err != nil {
-					continue // removed since
-				}
-				ino = a.Ino
-			}
-			if ino != 0 {
-				d.recent.inodes = append(d.recent.inodes, ino)
-			}
+		if err != nil {
+			return err
 		}
+
+		if slices.Contains(changes, fs.Change{}) {
+			d.log.Warn("too many files have changed during a deployment, so new rules may have missed some; " +
+				"use `wakefs function run --over`")
+		}
+		at = next
+		d.recent.changes = append(d.recent.changes, changes...)
 	}
 	return nil
 }
 
-// arrival returns the arrival event of an existing file, or a zero event if there should be none.
-func (d *Deployer) arrival(ctx context.Context, ino fs.Ino) (fs.Event, error) {
-	a, err := d.c.Meta().GetAttr(ctx, ino)
-	if err != nil || !a.IsRegular() || a.Nlink == 0 {
-		return fs.Event{}, ignoreGone(err)
+// arrivalsFrom returns an arrival for each file that has got its name or content since a change. A
+// file that is still open for writing arrives when it is closed.
+func (d *Deployer) arrivalsFrom(ctx context.Context, from int) (arrivals []fs.Event, err error) {
+	view, done := viewAs(ctx, d.c.Meta(), fs.Cred{})
+	defer done()
+
+	paths := make(map[fs.Ino]string)
+	for i := from; i < len(d.recent.changes); i++ {
+		ch := d.recent.changes[i]
+		if d.recent.scripts[i] || !ch.Data && ch.Name == "" {
+			continue
+		}
+
+		a, err := changedFile(ctx, view, ch)
+		if ignoreGone(err) != nil {
+			return nil, err
+		}
+		if !a.IsRegular() || a.Nlink == 0 || a.Writing {
+			continue
+		}
+
+		p, seen := paths[a.Ino]
+		if !seen {
+			p, err = d.c.Meta().Path(ctx, a.Ino)
+		}
+		if ignoreGone(err) != nil {
+			return nil, err
+		}
+		paths[a.Ino] = p
+
+		if strings.HasPrefix(p, Dir+"/") {
+			d.recent.scripts[i] = true
+		} else if p != "" && !seen {
+			arrivals = append(arrivals, fs.Event{
+				Type: fs.EventArrive, Path: p, Ino: a.Ino, Mode: a.Mode, Version: a.Version, Size: a.Size, UID: a.UID,
+				GID: a.GID, Time: a.Ctime,
+			})
+		}
 	}
-	p, err := d.c.Meta().Path(ctx, ino)
-	if err != nil || strings.HasPrefix(p, Dir+"/") {
-		return fs.Event{}, ignoreGone(err)
+	return arrivals, nil
+}
+
+// changedFile returns the inode that a change is about.
+func changedFile(ctx context.Context, view fs.Namespace, ch fs.Change) (fs.Attr, error) {
+	if ch.Name == "" {
+		return view.GetAttr(ctx, ch.Ino)
 	}
-	return fs.Event{
-		Type: fs.EventArrive, Path: p, Ino: ino, Mode: a.Mode, Version: a.Version, Size: a.Size, UID: a.UID, GID: a.GID,
-		Time: a.Ctime,
-	}, nil
+
+	a, err := view.Lookup(ctx, ch.Parent, ch.Name)
+	if err != nil {
+		return a, err
+	}
+	return view.GetAttr(ctx, a.Ino)
+}
+
+// queuedArrivals returns a trigger's waiting arrivals at the paths of some events.
+func (d *Deployer) queuedArrivals(ctx context.Context, trigger string, at []fs.Event) (map[string][]fs.InvocationID, error) {
+	queued := make(map[string][]fs.InvocationID, len(at))
+	for i := range at {
+		queued[at[i].Path] = nil
+	}
+
+	for after := fs.InvocationID(0); ; {
+		page, err := d.c.Meta().Waiting(ctx, trigger, after, fetchLimit, false)
+		if err != nil || len(page) == 0 {
+			return queued, err
+		}
+
+		for i := range page {
+			after = page[i].ID
+			e := &page[i].Event
+			if ids, wanted := queued[e.Path]; wanted && e.Type == fs.EventArrive {
+				queued[e.Path] = append(ids, after)
+			}
+		}
+	}
 }
 
 func ignoreGone(err error) error {

@@ -95,16 +95,16 @@ func TestWriterThatComesDuringACall(t *testing.T) {
 			onStage(t, consume, func(t *testing.T, s *stage) {
 				s.write("/log", "one")
 				s.function("f")
-				opened := time.Now().Add(5 * time.Second)
-				s.d.local.o.Writing = func(fs.Ino) bool { return time.Now().After(opened) }
 				s.arrive("f", 1)
+				time.Sleep(5 * time.Second)
+				s.open("/log")
 				time.Sleep(time.Minute)
 				s.wantStats("f", 1, 0, 0, 0)
 				if _, err := s.files.Resolve(t.Context(), "/log", true); err != nil {
 					t.Errorf("the file that a program has open: %v", err)
 				}
-				if results, _ := s.results(); strings.Contains(results, ResultPostponed) != removes {
-					t.Errorf("results: %s", results)
+				if runs := len(s.runs("f")); (runs > 1) != removes {
+					t.Errorf("it has run %d times", runs)
 				}
 			})
 		})

@@ -60,7 +60,7 @@ func (p *recordingPool) during(d time.Duration) []recordedCall {
 
 // keepAlive keeps the sessions open while virtual time passes.
 func (c *cluster) keepAlive() {
-	for _, s := range []fs.Meta{c.meta, c.d.o.Meta} {
+	for _, s := range []fs.Meta{c.meta, c.d.o.Meta, c.d.o.Feed} {
 		go func() {
 			for fs.Sleep(c.t.Context(), 5*time.Second) == nil {
 				// a lost session fails the test elsewhere

@@ -47,7 +47,7 @@ type Deployer struct {
 }
 
 // NewDeployer returns a Deployer; call Run to start it. It test-loads scripts in pool, and notifies
-// runs of every changed registration.
+// runs of every changed registration. From now on, runs lets events wait for saved scripts.
 func NewDeployer(
 	c *client.Client, pool Pool, runs *Dispatcher, output *Log, clock func() int64, log *slog.Logger,
 ) *Deployer {
@@ -57,6 +57,7 @@ func NewDeployer(
 	}
 	d.judged.Store(&judgement{})
 	d.orders.reset()
+	runs.followSaves(func() { d.rescans.next().request() })
 	return d
 }
 
@@ -64,8 +65,8 @@ func NewDeployer(
 // Functions of several files, refusals and absences are debounced until the folder is quiet,
 // because editors and cp write in several steps.
 func (d *Deployer) Run(ctx context.Context) error {
-	var at uint64
-	_, at, err := d.c.Meta().Changes(ctx, at) // the first scan covers everything earlier
+	_, at, err := d.c.Meta().Changes(ctx, 0) // the first scan covers everything earlier
+	d.recent = recentChanges{since: at}
 	for quiet := true; ctx.Err() == nil; {
 		done, before := true, at
 		if err == nil {
@@ -75,6 +76,7 @@ func (d *Deployer) Run(ctx context.Context) error {
 		}
 		if err != nil && ctx.Err() == nil {
 			d.log.Warn("cannot read the scripts; retrying", "dir", Dir, "err", err)
+			d.dispatcher.savesDecided(nil) // the live versions go on
 			_ = fs.Sleep(ctx, time.Second)
 		}
 		if done {
@@ -113,12 +115,16 @@ func (d *Deployer) await(ctx context.Context, at uint64, done bool) (next uint64
 			return at, false, err
 		}
 		at = next
+		d.recent.scanned += len(changes)
 		for _, ch := range changes {
 			if d.concerns(&ch) {
 				d.idle.Store(0)
 				return at, false, nil
 			}
 			d.c.Changed(ch)
+		}
+		if done {
+			d.recent = recentChanges{since: at} // or the feed would no longer reach back to it
 		}
 		_ = fs.Sleep(moment, feedPause)
 	}
@@ -197,7 +203,14 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 	}
 	done = quiet
 	rights := make(map[string]Rights, len(d.listing.scripts))
+	decided := make(map[string][]fs.Pre, len(d.listing.scripts))
+	for i := range registered {
+		if !quiet && HasScript(&registered[i]) { // unless it is listed, an editor may be replacing it
+			decided[registered[i].Name] = nil
+		}
+	}
 	for name, f := range d.listing.scripts {
+		decided[name] = d.listing.saveOf(f)
 		r, err := d.rightsOf(ctx, f)
 		if fs.KindOf(err) == fs.KindNotFound { // removed concurrently; another scan follows
 			continue
@@ -245,6 +258,8 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 		}
 		if !later {
 			d.seen[name] = saved + stored
+		} else if !quiet {
+			decided[name] = nil
 		}
 		changed = changed || did
 	}
@@ -277,6 +292,7 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 		registered, err = d.c.Meta().Triggers(ctx)
 		err = errors.Join(err, d.dispatcher.Refresh(ctx))
 	}
+	d.dispatcher.savesDecided(decided)
 	d.judged.Store(newJudgement(rights, registered))
 	return done, err
 }
@@ -430,12 +446,9 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 		changed, err = d.refuse(ctx, old, f, r, refused)
 		return changed, false, err
 	}
-	fresh := old == nil || old.Version == "" // otherwise the previous version caught all arrivals
+	fresh := old == nil || old.Version == ""
 	inherits := owner.UID != 0 && (fresh || old.Owner.UID != owner.UID)
-	if fresh || inherits {
-		d.dispatcher.hold(name, true)
-		defer d.dispatcher.hold(name, false)
-	}
+	d.dispatcher.beginSave(name)
 	if inherits { // now, in case the node stops right after the registration
 		if err := d.dropHidden(ctx, &t); err != nil {
 			return false, false, err
@@ -460,8 +473,12 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 		from.On, from.Every = nil, "" // match the new registration
 	}
 	d.record(Entry{Trigger: name, Version: t.Version, Path: f[0].path, Result: ResultDeployed, owner: &owner})
-	if fresh && len(ops) == 1 {
-		err = d.catchUp(ctx, prog.Spec, f.saved())
+	var before []fs.Match
+	if !fresh {
+		before = old.On
+	}
+	if len(ops) == 1 {
+		err = d.catchUp(ctx, &t, before, d.listing.saveOf(f))
 	}
 	return true, false, err
 }

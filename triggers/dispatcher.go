@@ -10,6 +10,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -43,11 +44,15 @@ type Options struct {
 	// OwnerBudget caps the budget of each call of every owner except root. A zero field caps
 	// nothing.
 	OwnerBudget fs.Budget
-	// Writing reports whether this node's mount has a file open for writing. Its arrival is held back
-	// until Released is called. nil: never.
+	// Feed is a session that changes no files of users. Its change feed ends the waits for files.
+	// The default is Meta, whose feed omits what functions do on this node.
+	Feed fs.Meta
+	// Window is how many of a function's events are in memory and ready to run. The default is 512.
+	Window int
+	// Writing reports whether this node's mount has a file open for writing. Programs keep away
+	// from such a database. nil: never.
 	Writing func(fs.Ino) bool
-	// RecordedWriter is like Writing, for the mounts that record fs.UseWrite. The dispatcher polls it
-	// for the arrivals that it holds back.
+	// Deprecated: The dispatcher reads the record of writers through Meta.
 	RecordedWriter func(fs.Ino) bool
 
 	Accounts Accounts  // nil: no user has one
@@ -56,7 +61,8 @@ type Options struct {
 	// Runnable returns the sorted names of the programs that functions can run on this node. The
 	// result changes when a program is installed or removed. nil: none.
 	Runnable func() []string
-	// Attention returns what needs a person, for the functions of root and of NodeUser. nil: nothing.
+	// Attention returns what needs a person, for the functions of root and of NodeUser. nil:
+	// nothing.
 	Attention func(context.Context) ([]wake.Problem, error)
 	NodeUser  uint32
 
@@ -67,6 +73,9 @@ type Options struct {
 
 func (o *Options) setDefaults() {
 	o.Workers = workersOrDefault(o.Workers)
+	if o.Feed == nil {
+		o.Feed = o.Meta
+	}
 	if o.Idle == nil {
 		o.Idle = func() float64 { return 1 }
 	}
@@ -97,6 +106,7 @@ type Dispatcher struct {
 	parsed   sync.Map // needs of the latest version seen, by trigger
 	executed atomic.Uint64
 	letters  letterIndex
+	arrivals gate.Arrivals
 
 	refreshing chan struct{} // holds a token during Refresh; capacity 1
 
@@ -112,7 +122,7 @@ type Dispatcher struct {
 	caughtUp  bool            // cursor has passed the invocations that were queued before the start
 	fetching  bool            // a runner is long-polling the metadata
 	refilling bool            // a runner is refilling a window
-	// counts calls of Forget, which invalidate reads in flight
+	// counts calls of Forget and Requeued, which invalidate reads in flight
 	forgets    int
 	fetched    int                             // invocations read from the metadata, including repeats
 	atHand     int                             // runners without a call
@@ -128,9 +138,9 @@ type Dispatcher struct {
 	nextRuns   map[string]int64                // next time of each schedule, by Options.Clock
 	nextDue    int64                           // the earliest of those; 0 if there is none
 	nextWakeup int64                           // when the timer loop wakes next, by now
-	sawWriters bool                            // it is to be early; see pokeLocked
 	triggers   map[string]fs.Trigger
-	held       map[string]bool // triggers paused by the deployer
+	saves      saveTable
+	unfinished unfinishedLetters
 	closed     bool
 }
 
@@ -139,7 +149,7 @@ func NewDispatcher(o Options) *Dispatcher {
 	o.setDefaults()
 	started, wall := time.Now(), o.Clock()
 	var history []sched.PastCall // limits hold across a restart
-	calls, _, _ := o.Output.inMemory(0, func(e *Entry) bool { return e.Invocation != 0 })
+	calls, _, _ := o.Output.inMemory(0, func(e *Entry) bool { return e.Invocation != 0 && !e.withheld() })
 	for i := range calls {
 		e := &calls[i]
 		if e.Time.UnixNano() > wall {
@@ -148,13 +158,13 @@ func NewDispatcher(o Options) *Dispatcher {
 		history = append(history, sched.PastCall{Trigger: e.Trigger, Time: e.Time, Wall: e.Wall, CPU: e.CPU})
 	}
 	q := sched.New(sched.Options{
-		OwnerLimits: o.OwnerLimits, History: history, Writing: o.isWritten,
+		OwnerLimits: o.OwnerLimits, History: history, Window: o.Window,
 		EventSize: eventSize, MaxBatchSize: worker.MaxBatch,
 	})
 	d := &Dispatcher{
 		o: o, local: &Runner{o: o}, q: q, poke: make(chan struct{}, 1), idle: true, cpuIdle: 1,
 		started: started, startedWall: wall, refreshing: make(chan struct{}, 1),
-		triggers: make(map[string]fs.Trigger), held: make(map[string]bool),
+		triggers: make(map[string]fs.Trigger),
 		underway: make(map[fs.InvocationID]*activeCall), schedules: make(map[string]script.Schedule),
 	}
 	d.cond = sync.NewCond(&d.mu)
@@ -196,6 +206,7 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 	d.mu.Lock()
 	d.addRunnersLocked(ctx)
 	d.mu.Unlock()
+	d.runners.Go(func() { d.followChanges(ctx) })
 	d.timerLoop(ctx)
 	d.runners.Wait()
 	return nil
@@ -263,7 +274,9 @@ func (d *Dispatcher) timerLoop(ctx context.Context) {
 			d.o.Log.Warn("cannot queue a scheduled event; retrying", "err", err)
 			_ = fs.Sleep(ctx, time.Second)
 		}
-		d.releaseClosed(ctx)
+		if err := d.reviewDue(ctx); err != nil && ctx.Err() == nil {
+			d.o.Log.Warn("cannot update the dead letters of unfinished files; retrying", "err", err)
+		}
 		left := d.o.Idle()
 		quiet := d.policy.Update(left)
 		d.mu.Lock()
@@ -285,10 +298,6 @@ func (d *Dispatcher) untilNext() time.Duration {
 	if d.q.HasIdleWork() {
 		wait = idleEvery
 	}
-	if d.q.WaitsForWriters() || d.sawWriters {
-		wait = writersEvery
-		d.sawWriters = false
-	}
 	now := d.now()
 	if at := d.q.NextWakeup(); at != 0 {
 		wait = min(wait, time.Duration(at-now))
@@ -304,10 +313,6 @@ func (d *Dispatcher) untilNext() time.Duration {
 func (d *Dispatcher) pokeLocked() {
 	if at := d.q.NextWakeup(); at != 0 && at < d.nextWakeup {
 		d.nextWakeup = at
-		d.wakeTimerLoop()
-	}
-	if d.q.WaitsForWriters() && d.nextWakeup-d.now() > int64(writersEvery) {
-		d.sawWriters = true // even if the hold ends first, or each brief one would wake the loop
 		d.wakeTimerLoop()
 	}
 }
@@ -359,6 +364,7 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	d.arrivals.Trim(list)
 	needs := d.needsOf(ctx, list)
 	var runnable []string
 	if len(needs) > 0 {
@@ -380,12 +386,6 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for name := range d.held {
-		if r, ok := rules[name]; ok {
-			r.Concurrency = 0
-			rules[name] = r
-		}
-	}
 	d.q.Configure(rules)
 	for name, t := range m {
 		if old, ok := d.triggers[name]; ok && t.Stats.Dead < old.Stats.Dead {
@@ -400,14 +400,15 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	return nil
 }
 
-// hold pauses or resumes a trigger, from the next Refresh on.
-func (d *Dispatcher) hold(trigger string, on bool) {
+// Requeued makes the dispatcher look for a trigger's dead letters that have been retried. They keep
+// their IDs, and so may lie behind any number of waiting events.
+func (d *Dispatcher) Requeued(trigger string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if on {
-		d.held[trigger] = true
-	} else {
-		delete(d.held, trigger)
+	if _, ok := d.triggers[trigger]; ok {
+		d.forgets++
+		d.q.Rewind(trigger)
+		d.cond.Broadcast()
 	}
 }
 
@@ -548,7 +549,9 @@ func (d *Dispatcher) refillLocked(ctx context.Context, trigger string, after fs.
 
 // An activeCall is a call from its pick to its end, including its repetitions.
 type activeCall struct {
-	invocations []fs.Invocation // as picked
+	invocations []fs.Invocation   // as picked; its runner narrows them, under Dispatcher.mu
+	trigger     fs.Trigger        // the registration for which they were picked
+	held        []fs.InvocationID // the dead letters that it has made of unfinished files
 	ctx         context.Context
 	cancel      context.CancelCauseFunc
 	ended       chan struct{} // closed by done
@@ -566,9 +569,9 @@ type activeCall struct {
 
 // startLocked registers a call that was picked with the given capacity.
 func (d *Dispatcher) startLocked(ctx context.Context, call []fs.Invocation, free sched.Capacity) *activeCall {
-	c := &activeCall{invocations: call, ended: make(chan struct{}), since: d.now()}
+	c := &activeCall{invocations: call, trigger: d.triggers[call[0].Trigger], ended: make(chan struct{}), since: d.now()}
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
-	_, c.resumed = d.q.Postponed(call[0].ID)
+	c.resumed = d.q.WaitOf(&call[0]).Ran
 	_, c.programs = d.needs[call[0].Trigger]
 	c.unplaced = c.programs && d.peers.any.Load()
 	c.spare = free.Spare && !c.programs && (free.Full || d.q.StaysLocal(call[0].Trigger, c.since))
@@ -592,6 +595,7 @@ func (d *Dispatcher) done(c *activeCall, again []fs.Invocation, used sched.Usage
 		delete(d.underway, c.invocations[i].ID)
 	}
 	d.q.Finish(c.invocations, again, used, d.now())
+	d.reviewSoonLocked(c.held...)
 	if again != nil {
 		d.cond.Broadcast()
 	}
@@ -623,18 +627,6 @@ func (d *Dispatcher) Underway() map[fs.InvocationID]Underway {
 		}
 	}
 	return m
-}
-
-// Postponed returns until when an event waits because its function returned wake.RetryAfter or its
-// server is unavailable, and the reason. The time is zero if the event does not wait for that.
-func (d *Dispatcher) Postponed(id fs.InvocationID) (until time.Time, reason string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	p, ok := d.q.Postponed(id)
-	if !ok || p.Until <= d.now() {
-		return time.Time{}, ""
-	}
-	return time.Unix(0, p.Until+d.wallOffset()), p.Reason
 }
 
 // Limited returns the time until which rate limits hold back a trigger's waiting events, or zero if

@@ -79,10 +79,13 @@ func newClusterWith(t *testing.T, pool Pool) *cluster {
 	c.files = client.New(client.Options{Meta: c.meta, Stripes: stripes, Clock: c.clock})
 	runs, err := n.OpenSession(t.Context(), "functions")
 	must(t, err)
+	feed, err := n.OpenSession(t.Context(), "logs")
+	must(t, err)
 	c.out, err = OpenLog("")
 	must(t, err)
 	c.d = NewDispatcher(Options{
 		Meta: counted{runs, &c.calls}, Stripes: stripes, Pool: pool, Output: c.out, Clock: c.clock, Workers: 4,
+		Feed: feed,
 	})
 	return c
 }

@@ -7,6 +7,11 @@
 // with the acknowledgement of its events. A conflict repeats the call. A failure is retried with
 // exponential backoff, and ends as a dead letter (run.go). A Log keeps the results and the output.
 //
+// Every run passes one gate: it waits for a saved script (saves.go), and for whole files
+// (admission.go, verdict.go, package internal/gate). What waits is in one table, with its reason,
+// until a time or the change feed ends the wait (waits.go). unfinished.go holds the files whose
+// writers have broken off.
+//
 // A cluster has one Dispatcher, on the leader, and a Runner on every node. remote.go is the
 // leader's side of a call on another node, and remoteserve.go the protocol and the other side.
 // places.go counts the nodes' slots and matches programs to nodes. longcall.go looks after calls

@@ -189,7 +189,10 @@ func (d *Dispatcher) Cancel(ctx context.Context, trigger string, ids []fs.Invoca
 	for _, c := range calls {
 		// The events die first. That decides between this and the call's commit, and keeps a new
 		// leader from running them.
-		n, err := d.bury(ctx, c.invocations)
+		d.mu.Lock()
+		call := c.invocations
+		d.mu.Unlock()
+		n, err := d.bury(ctx, call)
 		if err != nil {
 			return events, err
 		}

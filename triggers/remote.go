@@ -165,14 +165,15 @@ func (o *peerSet) anyIdleLocked() bool {
 
 // attempt runs Runner.attempt on the best node for the call, and fails over to another if that node
 // is lost.
-func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry) error {
+func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program, admitted *admission, e *Entry) error {
+	call, pass := admitted.shown, &admitted.pass
 	ctx, n := c.ctx, needsOfSpec(t.Version, prog.Spec)
 	here := len(n.grants) == 0 || n.metBy(d.o.grants())
 	if !d.peers.any.Load() {
 		if !here {
 			return errNoNode
 		}
-		return d.local.attempt(ctx, t, prog, call, e, true)
+		return d.local.attempt(ctx, t, prog, call, e, pass)
 	}
 	for {
 		p, node, err := d.place(c, t, &n, here, call)
@@ -182,13 +183,14 @@ func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program,
 		if p == nil {
 			var r reads
 			e.Node, e.NodeID = d.o.Name, d.o.ID
-			err := d.local.attempt(r.counting(ctx), t, prog, call, e, true)
+			err := d.local.attempt(r.counting(ctx), t, prog, call, e, pass)
 			e.noteReads(&r)
 			return err
 		}
 		e.Node, e.NodeID = node.Name, node.ID
 		began := time.Now()
-		a, err := node.attempt(ctx, t, call, e, d.o.HTTP.impl().Policy())
+		q := task{trigger: *t, started: e.Time.UnixNano(), policy: d.o.HTTP.impl().Policy(), call: call, pass: *pass}
+		a, err := node.send(ctx, &q, e)
 		if output := d.release(c, t, call, a, err); a == nil && ctx.Err() != nil {
 			e.Wall, e.Output = time.Since(began), output // all that is known of a canceled call
 		}
@@ -352,14 +354,7 @@ type failoverError struct {
 func (e *failoverError) Error() string { return e.err.Error() }
 func (e *failoverError) Unwrap() error { return e.err }
 
-// attempt runs one attempt on the node. The response is nil if none arrived.
-func (p *Peer) attempt(
-	ctx context.Context, t *fs.Trigger, call []fs.Invocation, e *Entry, policy string,
-) (*response, error) {
-	return p.send(ctx, &task{trigger: *t, started: e.Time.UnixNano(), policy: policy, call: call}, e)
-}
-
-// send sends a task to the node, and records its results in e.
+// send sends a task to the node, and records its results in e. The response is nil if none arrived.
 func (p *Peer) send(ctx context.Context, q *task, e *Entry) (*response, error) {
 	e.note(&worker.Outcome{}) // clear the previous attempt
 	e.Effects, e.Wrote = nil, nil

@@ -271,7 +271,7 @@ func TestAllowlistMustMatch(t *testing.T) {
 	list, err := c.meta.Triggers(t.Context())
 	must(t, err)
 	q := task{trigger: list[0], call: []fs.Invocation{{ID: 1, Trigger: "t"}}}
-	a, err := m.c.d.peers.list[0].attempt(t.Context(), &q.trigger, q.call, &Entry{}, "")
+	a, err := m.c.d.peers.list[0].send(t.Context(), &q, &Entry{})
 	if failover, ok := err.(*failoverError); !ok || !failover.unfit || a == nil {
 		t.Errorf("the unfit node responded %+v, %v", a, err)
 	}

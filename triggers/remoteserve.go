@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
+	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -27,7 +28,8 @@ type task struct {
 	call    []fs.Invocation
 	// preview discards the changes. Only nodes that offer programs know it, and only they get it.
 	preview bool
-	draft   []byte // of a preview: the packed source, unless it is the live version
+	draft   []byte    // of a preview: the packed source, unless it is the live version
+	pass    gate.Pass // of any other
 }
 
 func (q *task) append(b []byte) []byte {
@@ -39,9 +41,9 @@ func (q *task) append(b []byte) []byte {
 		b = q.call[i].Append(b)
 	}
 	if q.preview {
-		b = fs.AppendBytes(fs.AppendUint(b, uint(1)), q.draft)
+		return fs.AppendBytes(fs.AppendUint(b, uint(1)), q.draft)
 	}
-	return b
+	return q.pass.Append(fs.AppendUint(b, uint(0)))
 }
 
 func (q *task) decode(b []byte) error {
@@ -56,6 +58,9 @@ func (q *task) decode(b []byte) error {
 	q.preview = len(d.B) > 0 && d.Uint() == 1
 	if q.preview && len(d.B) > 0 {
 		q.draft = []byte(d.String())
+	}
+	if !q.preview && len(d.B) > 0 {
+		q.pass.Decode(&d)
 	}
 	if d.Err == nil && len(q.call) == 0 {
 		return errors.New("a call without events")
@@ -100,7 +105,8 @@ type response struct {
 	// With wasFailure, the fields of the functionError:
 	Permanent  bool           `json:"permanent,omitempty"`
 	RetryAfter time.Duration  `json:"retry_after_ns,omitempty"`
-	Outage     *egress.Outage `json:"outage,omitempty"` // release 0.5.0 reports none
+	Outage     *egress.Outage `json:"outage,omitempty"`   // release 0.5.0 reports none
+	Obstacle   *gate.Obstacle `json:"obstacle,omitempty"` // release 0.6.0 goes by RetryAfter
 
 	Running []progress `json:"running,omitempty"`
 
@@ -114,7 +120,7 @@ func (a *response) err() error {
 	case wasDone:
 		return nil
 	case wasFailure:
-		return &functionError{a.Error, a.Permanent, a.RetryAfter, a.Outage}
+		return &functionError{a.Error, a.Permanent, a.RetryAfter, a.Outage, a.Obstacle}
 	case wasRefused:
 		return fs.E("propose", a.Kind, "", cause)
 	}
@@ -149,6 +155,7 @@ func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 	if failed, ok := err.(*functionError); ok {
 		a.Error, a.Permanent, a.RetryAfter = failed.msg, failed.permanent, failed.retryAfter
 		a.Outage = failed.outage
+		a.Obstacle = failed.obstacle
 	} else if err != nil {
 		a.Error = err.Error()
 	}
@@ -185,7 +192,7 @@ func (r *Runner) serve(ctx context.Context, q *task, a *response) error {
 		err = r.preview(ctx, t, prog, q.call, &a.Entry, len(q.draft) > 0)
 		a.Previewed = a.Entry.previewed
 	} else {
-		err = r.attempt(n.counting(ctx), t, prog, q.call, &a.Entry, true)
+		err = r.attempt(n.counting(ctx), t, prog, q.call, &a.Entry, &q.pass)
 	}
 	a.Entry.noteReads(&n)
 	var failed *functionError

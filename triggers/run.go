@@ -40,45 +40,45 @@ func needsExclusive(conflicts int, took time.Duration) bool {
 // run executes a call, repeating it after conflicts. It returns the invocations that must be
 // retried, in their updated state.
 func (d *Dispatcher) run(c *activeCall) (again []fs.Invocation, used sched.Usage) {
-	ctx, call := c.ctx, c.invocations
-	d.mu.Lock()
-	t := d.triggers[call[0].Trigger]
-	d.mu.Unlock()
-	if t.Settle > 0 {
-		// A newer event of the file may have superseded an invocation since it was fetched.
-		call = stillWaiting(ctx, d.o.Meta, call)
-		if len(call) == 0 {
-			return nil, used
-		}
-	}
-	prog, err := d.local.program(ctx, &t)
+	withheld := sched.Usage{Withheld: true}
+	saved, err := d.awaitsSave(c)
 	if err != nil {
-		return d.awaitScript(ctx, call, &t, err), used
+		return d.retryLater(c.invocations, waitsForMetadata(err)), withheld
 	}
-	if prog.Spec.IgnoreOwn {
-		others, ok := d.dropOwn(ctx, call, &t)
-		if !ok {
-			return d.retryLater(call), used
-		}
-		if len(others) == 0 {
-			return nil, used
-		}
-		call = others
+	if saved {
+		return dueNow(c.invocations), withheld
 	}
+
+	prog, err := d.local.program(c.ctx, &c.trigger)
+	if err != nil {
+		return d.awaitScript(c.ctx, c.invocations, &c.trigger, err), withheld
+	}
+
+	a, again := d.admit(c, prog.Spec, c.invocations)
+	if len(a.call) == 0 {
+		return again, withheld
+	}
+	return d.runAdmitted(c, prog, a)
+}
+
+func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admission) (again []fs.Invocation, used sched.Usage) {
+	ctx, t := c.ctx, c.trigger
 	budget, capped := d.Budget(&t)
 	t.Budget = budget
 	d.executed.Add(1)
-	e := entryOf(call, &t, d.o.Clock())
+	e := entryOf(a.call, &t, d.o.Clock())
 	e.resumed = c.resumed
-	used.Size = bytesOf(call)
+	used.Size = bytesOf(a.shown)
 	exclusive, longRuns := false, 0
 	defer func() {
 		if exclusive {
 			d.setExclusive(false)
 		}
 	}()
-	for err == nil {
-		if err = d.attempt(c, &t, prog, call, &e); err == errNoNode {
+
+	var err error
+	for {
+		if err = d.attempt(c, &t, prog, &a, &e); err == errNoNode {
 			break
 		}
 		used.CPU, used.Wall, used.Read = used.CPU+e.CPU, used.Wall+e.Wall, e.Read
@@ -88,7 +88,7 @@ func (d *Dispatcher) run(c *activeCall) (again []fs.Invocation, used sched.Usage
 		if err == nil || ctx.Err() != nil || !conflict(err) || e.Conflicts >= maxConflicts || longRuns > maxLongConflicts {
 			break
 		}
-		call = stillWaiting(ctx, d.o.Meta, call)
+		call := stillWaiting(ctx, d.o.Meta, a.call)
 		if len(call) == 0 {
 			// Its trigger was removed, another node ran it, or a newer event superseded it.
 			e.Result = ResultDropped
@@ -101,11 +101,21 @@ func (d *Dispatcher) run(c *activeCall) (again []fs.Invocation, used sched.Usage
 			exclusive = now
 			d.setExclusive(now)
 		}
-		err = nil
 		_ = fs.Sleep(ctx, time.Duration(rand.Int64N(int64(min(e.Conflicts, 20))*int64(time.Millisecond))))
+
+		a, again = d.admit(c, prog.Spec, call)
+		if len(a.call) == 0 {
+			return again, used
+		}
+		e.describe(a.call)
+	}
+
+	e.Output = a.notes + e.Output
+	if failure, ok := err.(*functionError); ok && failure.obstacle != nil && ctx.Err() == nil {
+		return d.awaitFile(ctx, &a, failure.obstacle, &e), used
 	}
 	explainBudget(err, prog.Spec, capped)
-	return d.conclude(ctx, call, &t, prog.Spec, err, &e), used
+	return d.conclude(ctx, a.call, &t, prog.Spec, err, &e), used
 }
 
 // conclude records how a call has ended, given the error of its last run. It returns the
@@ -125,20 +135,23 @@ func (d *Dispatcher) conclude(
 	case err == nil:
 		e.Result = ResultDone
 		d.record(e)
-		d.dropSuperseded(ctx, call, t)
+		d.dropSuperseded(ctx, call, t, "has succeeded with a later content")
 		return nil
 	case err == errNoNode:
-		return d.retryLater(call)
+		return d.retryLater(call, "it waits for a node that has its programs")
 	}
 	// leadership was probably lost; not the function's failure
 	if failover := (*failoverError)(nil); errors.As(err, &failover) {
 		d.o.Log.Warn("repeating a function call that lost its node or the metadata", "trigger", t.Name, "err", err)
-		return d.retryLater(call)
+		return d.retryLater(call, "it waits for the cluster: "+err.Error())
 	}
 	// the function never ran, so no attempt is used
 	if start := (*worker.StartError)(nil); errors.As(err, &start) {
 		d.o.Log.Warn("cannot start a worker for a function; retrying", "trigger", t.Name, "err", err)
-		return d.retryLater(call)
+		return d.retryLater(call, "it waits for a worker: "+err.Error())
+	}
+	if failure, ok := err.(*functionError); ok {
+		d.obeyServer(t, failure.outage)
 	}
 	// This comes before the check for a file that is gone, which the function may not need.
 	if failure, ok := err.(*functionError); ok && spec.WaitsForServers && failure.blamesServer() {
@@ -177,41 +190,6 @@ func (d *Dispatcher) setExclusive(on bool) {
 	d.cond.Broadcast()
 }
 
-// retryLater delays the invocations of a call that did not run, without using up an attempt.
-func (d *Dispatcher) retryLater(call []fs.Invocation) []fs.Invocation {
-	again := slices.Clone(call)
-	for i := range again {
-		again[i].RetryAt = d.now() + int64(startRetry)
-	}
-	return again
-}
-
-// postpone delays the invocations of a call as its function has asked, without using up an attempt.
-func (d *Dispatcher) postpone(call []fs.Invocation, asked *functionError, e *Entry) []fs.Invocation {
-	p := sched.Postponement{Until: d.now() + int64(asked.retryAfter), Reason: clipTo(asked.msg, maxBatchError)}
-	p.Outage, _ = d.continueOutage(call, asked.outage)
-	p.Outage.Asked = true
-	again := d.delay(call, p)
-
-	e.Result = ResultPostponed
-	e.Error = asked.Error()
-	d.record(e)
-	return again
-}
-
-// delay records a postponement, and returns the invocations to retry.
-func (d *Dispatcher) delay(call []fs.Invocation, p sched.Postponement) []fs.Invocation {
-	d.mu.Lock()
-	d.q.Postpone(call, p, d.now())
-	d.mu.Unlock()
-
-	again := slices.Clone(call)
-	for i := range again {
-		again[i].RetryAt = p.Until
-	}
-	return again
-}
-
 // awaitScript delays the events of a function whose live version cannot be loaded. If it does not
 // compile, as can happen after an upgrade, they wait for a new version, like those of a disabled
 // function.
@@ -229,7 +207,7 @@ func (d *Dispatcher) awaitScript(ctx context.Context, call []fs.Invocation, t *f
 	if err != nil {
 		d.o.Log.Warn("cannot load a function; retrying", "trigger", t.Name, "err", err)
 	}
-	return d.retryLater(call)
+	return d.retryLater(call, "it waits until its script can be loaded")
 }
 
 // gone reports whether all files of a failed call have been unlinked. A retry is pointless then:
@@ -254,49 +232,37 @@ func (d *Dispatcher) drop(ctx context.Context, call []fs.Invocation) bool {
 	for i := range call {
 		op.IDs = append(op.IDs, call[i].ID)
 	}
-	_, err := d.o.Meta.Propose(ctx, &fs.Tx{Time: d.o.Clock(), Ops: []fs.Op{op}}, fs.Accepted)
-	return err == nil
-}
-
-// dropOwn drops the invocations of a call that the function's own changes have caused, and returns
-// the others. It reports whether it succeeded.
-func (d *Dispatcher) dropOwn(ctx context.Context, call []fs.Invocation, t *fs.Trigger) (others []fs.Invocation, ok bool) {
-	var own []fs.Invocation
-	for _, inv := range call {
-		if causes := chain.Names(inv.Event.Chain); len(causes) > 0 && causes[len(causes)-1] == t.Name {
-			own = append(own, inv)
-		} else {
-			others = append(others, inv)
-		}
-	}
-	if len(own) == 0 {
-		return call, true
-	}
-	if !d.drop(ctx, own) {
-		return nil, false
-	}
-	e := entryOf(own, t, d.o.Clock())
-	e.Result = ResultDropped
-	e.Error = "the function made this change itself, and has //wake:ignore own"
-	d.record(&e)
-	return others, true
+	return d.requeue(ctx, op) == nil
 }
 
 func entryOf(call []fs.Invocation, t *fs.Trigger, started int64) Entry {
-	inv := &call[0]
 	e := Entry{
-		Trigger: inv.Trigger, Version: t.Version, Invocation: uint64(inv.ID), Attempt: inv.Attempt + 1,
-		Event: inv.Event.Type.String(), Path: inv.Event.Path, Chain: chainOf(call),
-		Time: time.Unix(0, started), Latency: latency(call, started),
+		Trigger: call[0].Trigger, Version: t.Version, Time: time.Unix(0, started), Latency: latency(call, started),
 		owner: &fs.Cred{UID: t.Owner.UID, GID: t.Owner.GID},
 	}
-	if len(call) > 1 {
-		for i := range call {
-			e.Batch, e.Paths = append(e.Batch, uint64(call[i].ID)), append(e.Paths, call[i].Event.Path)
-		}
-	}
+	e.describe(call)
 	return e
 }
+
+// describe records the events of a call.
+func (e *Entry) describe(call []fs.Invocation) {
+	inv := &call[0]
+	e.Invocation = uint64(inv.ID)
+	e.Attempt = inv.Attempt + 1
+	e.Event = inv.Event.Type.String()
+	e.Path = inv.Event.Path
+	e.Chain = chainOf(call)
+
+	e.Batch = nil
+	e.Paths = nil
+	for i := 0; len(call) > 1 && i < len(call); i++ {
+		e.Batch = append(e.Batch, uint64(call[i].ID))
+		e.Paths = append(e.Paths, call[i].Event.Path)
+	}
+}
+
+// withheld reports whether the entry is of an event that was dropped without a call.
+func (e *Entry) withheld() bool { return e.Result == ResultDropped && e.Wall == 0 }
 
 // conflict reports whether a Tx failed because the file system changed after the function read it:
 // a precondition failed, or an operation no longer applies.

@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/chain"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
+	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -49,6 +50,7 @@ type functionError struct {
 	permanent  bool           // no retry can succeed
 	retryAfter time.Duration  // if not 0, it asked to be called again after this, using no attempt
 	outage     *egress.Outage // a server that was unavailable, or nil
+	obstacle   *gate.Obstacle // a file that it was kept from, or nil
 }
 
 func (e *functionError) Error() string {
@@ -59,20 +61,20 @@ func (e *functionError) Error() string {
 }
 
 // attempt calls the function once and commits its changes, together with the acknowledgement of the
-// events if ack is set. It records usage and output in e. The error is a *functionError if the
+// events if it has a pass. It records usage and output in e. The error is a *functionError if the
 // function failed, a *worker.StartError if it was not called, a *failoverError if the node lost the
 // metadata, and otherwise that of the commit.
 func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry,
-	ack bool,
+	pass *gate.Pass,
 ) error {
 	began := time.Now()
-	h, tx, err := r.call(ctx, t, prog, call, e, r.trial)
+	h, tx, err := r.call(ctx, t, prog, call, e, pass, r.trial)
 	if err != nil {
 		return err
 	}
 	defer closeView(ctx, h)
 	tx.Time = r.o.Clock()
-	for i := 0; ack && i < len(call); i++ {
+	for i := 0; pass != nil && i < len(call); i++ {
 		op := &fs.Ack{ID: call[i].ID, Attempt: call[i].Attempt, Version: prog.Spec.Version, NoUndo: prog.Spec.NoHistory}
 		if i == 0 {
 			op.Report = e.report() // covers the whole call
@@ -135,7 +137,7 @@ func (r *Runner) commit(ctx context.Context, h *host.Host, tx *fs.Tx, long bool)
 func (r *Runner) preview(
 	ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry, draft bool,
 ) error {
-	h, _, err := r.call(ctx, t, prog, call, e, true)
+	h, _, err := r.call(ctx, t, prog, call, e, nil, true)
 	if err == nil {
 		if draft {
 			e.previewed = previewFiles(h, e.Wrote)
@@ -146,10 +148,13 @@ func (r *Runner) preview(
 	return err
 }
 
+// errChangedSinceGate is the conflict of a call that has not seen the files that were admitted.
+var errChangedSinceGate = fs.Errorf("call", fs.KindConflict, "", "one of its files has changed as it began")
+
 // call calls the function once in a new transaction, and returns that uncommitted. On error the
-// transaction is abandoned. If dryRun is set, no HTTP request is sent.
+// transaction is abandoned. pass is nil unless the call is queued. A dry run sends no HTTP request.
 func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry,
-	dryRun bool,
+	pass *gate.Pass, dryRun bool,
 ) (*host.Host, *fs.Tx, error) {
 	e.Effects, e.Wrote = nil, nil // clear the previous run
 	prog, err := r.runnable(ctx, prog)
@@ -181,6 +186,9 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	h.Confine(prog.Spec)
 	h.ServeFiles(prog.Files)
 	h.SetEventFiles(filesOf(call))
+	if pass != nil {
+		h.Admit(call, pass)
+	}
 	mode := egress.Live
 	if r.trial {
 		mode = egress.Trial
@@ -207,6 +215,10 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	e.note(&out)
 	e.noteHTTP(h.Requests(), v)
 	e.noteTCP(h.Connections(), v)
+	if met := h.Obstacle(); err == nil && met != nil {
+		met.Path = v.Redact(met.Path)
+		err = &functionError{msg: met.Reason(), retryAfter: claimRetry, obstacle: met}
+	}
 	if err == nil && h.RefusedClaim() != nil { // whatever the function has made of it
 		err = claimFailure(h.RefusedClaim())
 	}
@@ -215,11 +227,15 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 			out.Reason += "\n" + v.Redact(h.Refusal().Error())
 		}
 		out.Reason += v.Redact(explainConnections(h.Connections(), out.Reason))
-		err = &functionError{out.Reason, out.Permanent, out.RetryAfter, outageBehind(&out, &h.Scope)}
+		reads := h.Tx().Pre
+		out.Reason += v.Redact(suggestNeeds(prog.Spec, call, pass, reads, &out))
+		err = &functionError{out.Reason, out.Permanent, out.RetryAfter, outageBehind(&out, &h.Scope), nil}
 		if view, ok := h.View().(*monitoredView); ok && view.lost {
 			err = &failoverError{err: fmt.Errorf("the metadata service did not respond: %w", err)}
 		} else if waited.Load() && !dryRun { // the wait has probably used up its wall budget
 			err = &failoverError{err: fmt.Errorf("it had to wait for unreachable nodes: %w", err)}
+		} else if !pass.Covers(reads) {
+			err = errChangedSinceGate
 		} else if !dryRun && e.Conflicts < maxConflicts && r.conflicted(ctx, h, &out) {
 			err = fs.Errorf("call", fs.KindConflict, "", "its reads conflicted with another change: %w", err)
 		}
@@ -233,6 +249,11 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	if view, ok := h.View().(*monitoredView); ok && fs.KindOf(view.txErr()) == fs.KindTooBig {
 		closeView(ctx, h) // the sweep finds its shards
 		return nil, nil, tooLarge(prog.Spec, view.txErr())
+	}
+	if !pass.Covers(tx.Pre) {
+		h.Abandon(context.WithoutCancel(ctx))
+		closeView(ctx, h)
+		return nil, nil, errChangedSinceGate
 	}
 	if err := h.CheckStored(ctx, tx); err != nil {
 		closeView(ctx, h) // the sweep finds the rest of its shards

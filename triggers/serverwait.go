@@ -46,11 +46,11 @@ func (d *Dispatcher) continueOutage(call []fs.Invocation, found *egress.Outage) 
 	}
 
 	d.mu.Lock()
-	last, _ := d.q.Postponed(call[0].ID)
+	last := d.q.WaitOf(&call[0])
 	d.mu.Unlock()
 
 	o = sched.Outage{
-		Trigger: call[0].Trigger, Cause: found.Cause, Busy: found.Busy, Since: last.Outage.Since,
+		Cause: found.Cause, Busy: found.Busy, Since: last.Outage.Since,
 		Tries: last.Outage.Tries + 1, Call: call[0].ID,
 	}
 	if o.Tries == 1 {
@@ -71,8 +71,9 @@ func (d *Dispatcher) awaitServer(call []fs.Invocation, failure *functionError, e
 
 	delay := max(sched.OutageBackoff(waited, e.Wall).Round(time.Second), failure.outage.RetryAfter)
 	reason := strings.TrimRight(failure.msg, "\n") + "\n" + outage.Cause
-	again = d.delay(call, sched.Postponement{
-		Until: d.now() + int64(delay), Reason: clipTo(reason, maxBatchError), Outage: outage,
+	again = d.delay(call, sched.Wait{
+		Cause: sched.ForServer, Reason: clipTo(reason, maxBatchError), Until: d.now() + int64(delay), Outage: outage,
+		Ran: true,
 	})
 
 	e.Result = ResultPostponed
@@ -90,16 +91,20 @@ func (d *Dispatcher) awaitServer(call []fs.Invocation, failure *functionError, e
 	return again
 }
 
-// PostponedFor returns for how long a function has been putting off an event, or 0.
-func (d *Dispatcher) PostponedFor(trigger string) time.Duration {
+// obeyServer holds all calls of a function for as long as a server has asked. Its Retry-After
+// limits the client, and not one request (RFC 6585).
+func (d *Dispatcher) obeyServer(t *fs.Trigger, found *egress.Outage) {
+	if found == nil || found.RetryAfter == 0 {
+		return
+	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	since, ok := d.q.PostponedSince(trigger)
-	if !ok {
-		return 0
+	if d.triggers[t.Name].Version == t.Version {
+		reason := fmt.Sprintf("%s, and has asked for a pause of %v", found.Cause, found.RetryAfter)
+		d.q.Hold(t.Name, sched.Wait{Cause: sched.ForServer, Reason: reason, Until: d.now() + int64(found.RetryAfter)}, d.now())
 	}
-	return time.Duration(d.now() - since)
 }
 
 // ServerWait returns why events of a function wait for a server, and since when. The cause is empty

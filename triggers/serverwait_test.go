@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -111,7 +112,7 @@ func TestWaitForServerEnds(t *testing.T) {
 		// Most of the day is skipped, since it would take seconds to simulate.
 		call := s.waiting()
 		s.d.mu.Lock()
-		p, _ := s.d.q.Postponed(call[0].ID)
+		p := s.d.q.WaitOf(&call[0])
 		p.Outage.Since -= int64(sched.MaxOutage - 12*time.Minute)
 		s.d.q.Postpone(call, p, s.d.now())
 		s.d.mu.Unlock()
@@ -201,5 +202,24 @@ func TestWaitForServerOutlastsChanges(t *testing.T) {
 		time.Sleep(refreshEvery + time.Second)
 		s.wantStats("f", 1, 0, 0, 0)
 		next.stop()
+	})
+}
+
+func TestRetryAfterOfServerHoldsAllCalls(t *testing.T) {
+	onStage(t, byName, func(t *testing.T, s *stage) {
+		s.function("quick")
+		s.function("quick2")
+		s.d.mu.Lock()
+		busy := s.d.triggers["quick"]
+		s.d.mu.Unlock()
+		s.d.obeyServer(&busy, &egress.Outage{Cause: "x is busy", Busy: true, RetryAfter: time.Minute})
+
+		s.arrive("quick", 1)
+		s.arrive("quick2", 1)
+		time.Sleep(59 * time.Second)
+		s.wantReasons("x is busy, and has asked for a pause of 1m0s")
+
+		time.Sleep(1100 * time.Millisecond)
+		s.wantStats("quick", 1, 0, 0, 0)
 	})
 }

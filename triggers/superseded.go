@@ -74,9 +74,9 @@ func (x *letterIndex) take(done *fs.Invocation) []fs.InvocationID {
 	return earlier
 }
 
-// dropSuperseded drops the dead letters that a successful call supersedes. After an error they
-// merely stay.
-func (d *Dispatcher) dropSuperseded(ctx context.Context, call []fs.Invocation, t *fs.Trigger) {
+// dropSuperseded drops the dead letters that a call supersedes. how completes "invocation N" in the
+// log. After an error they merely stay.
+func (d *Dispatcher) dropSuperseded(ctx context.Context, call []fs.Invocation, t *fs.Trigger, how string) {
 	if d.letters.open(t.Name) {
 		for after := fs.InvocationID(0); ; {
 			page, err := d.o.Meta.DeadLetters(ctx, t.Name, after, dropAtOnce)
@@ -90,15 +90,10 @@ func (d *Dispatcher) dropSuperseded(ctx context.Context, call []fs.Invocation, t
 	for i := range call {
 		for _, id := range d.letters.take(&call[i]) {
 			old, err := d.o.Meta.Invocation(ctx, id)
-			letter := []fs.Invocation{old}
-			if err != nil || !old.Dead || !d.drop(ctx, letter) {
-				continue
+			justRetried := id < call[i].ID && wasHeld(&old) // by its review, as the file was completed
+			if err == nil && (old.Dead || justRetried) && d.drop(ctx, []fs.Invocation{old}) {
+				d.recordDropped(&old, t, fmt.Sprintf("invocation %d %s", call[i].ID, how))
 			}
-			e := entryOf(letter, t, d.o.Clock())
-			e.Attempt, e.Latency = old.Attempt, 0
-			e.Result = ResultDropped
-			e.Error = fmt.Sprintf("invocation %d has succeeded with a later content", call[i].ID)
-			d.record(&e)
 		}
 	}
 }

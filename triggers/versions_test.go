@@ -145,10 +145,11 @@ func TestOwnScriptWakesNothing(t *testing.T) {
 		c.write(name, "x")
 		a, err := d.c.Resolve(t.Context(), name, true)
 		must(t, err)
-		e, err := d.arrival(t.Context(), a.Ino)
+		d.recent = recentChanges{changes: []fs.Change{{Ino: a.Ino, Data: true}}}
+		events, err := d.arrivalsFrom(t.Context(), d.recent.begin("t"))
 		must(t, err)
-		if (e.Path == name) != arrives {
-			t.Errorf("%s: event %+v", name, e)
+		if (len(events) == 1 && events[0].Path == name) != arrives {
+			t.Errorf("%s: events %+v", name, events)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/chain"
+	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -18,17 +19,17 @@ import (
 // script. The metadata queues its events like a function's, durably and in order, and the client
 // takes them from that queue.
 type Watches struct {
-	meta    fs.Meta
-	writing func(fs.Ino) bool // reports whether a file is open for writing
-	clock   func() int64
-	mu      sync.Mutex
-	idle    map[string]*time.Timer // expiry timers of the ephemeral watches
+	meta     fs.Meta
+	arrivals gate.Arrivals
+	clock    func() int64
+	mu       sync.Mutex
+	idle     map[string]*time.Timer // expiry timers of the ephemeral watches
 }
 
 // NewWatches returns the watches of a node. The clients of ephemeral watches that an earlier leader
-// has served get the usual time to return.
-func NewWatches(ctx context.Context, meta fs.Meta, writing func(fs.Ino) bool, clock func() int64) (*Watches, error) {
-	w := &Watches{meta: meta, writing: writing, clock: clock, idle: make(map[string]*time.Timer)}
+// has served get the usual time to return. The third argument is not used.
+func NewWatches(ctx context.Context, meta fs.Meta, _ func(fs.Ino) bool, clock func() int64) (*Watches, error) {
+	w := &Watches{meta: meta, clock: clock, idle: make(map[string]*time.Timer)}
 	list, err := meta.Triggers(ctx)
 	for _, t := range list {
 		if isWatch(&t) && t.Idle {
@@ -125,7 +126,11 @@ func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error
 	if q.Forget {
 		return nil, w.forget(ctx, name)
 	}
-	if err := w.begin(ctx, name, &q); err != nil {
+	rule, err := script.ParseRule(q.Events, q.Globs)
+	if err != nil {
+		return nil, fs.E("watch", fs.KindInvalid, "", err)
+	}
+	if err := w.begin(ctx, name, matchOf(rule), &q); err != nil {
 		return nil, err
 	}
 	w.renew(name, q.Keep)
@@ -139,25 +144,12 @@ func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error
 		soon, cancel = context.WithTimeout(ctx, watchPoll)
 		defer cancel()
 	}
-	for {
-		list, err := w.meta.Waiting(soon, name, 0, watchPage, !q.NoWait)
-		if soon.Err() != nil {
-			return []WatchEvent{}, ctx.Err()
-		}
-		if err != nil {
-			return nil, err
-		}
-		events, again := w.ready(list)
-		folder := slices.ContainsFunc(list, func(inv fs.Invocation) bool { return inv.Event.Type == fs.EventFolder })
-		if len(events) > 0 || q.NoWait && !folder {
-			return events, w.drop(ctx, again)
-		}
-		_ = fs.Sleep(soon, watchPause) // the queued events are not deliverable yet
+	events, err := w.await(soon, name, rule.Ready, !q.NoWait)
+	if soon.Err() != nil {
+		return []WatchEvent{}, ctx.Err()
 	}
+	return events, err
 }
-
-// watchPause is the polling interval for files that are still being written.
-const watchPause = 10 * time.Millisecond
 
 // done drops the events that a client has acknowledged. It ignores IDs of other triggers, because
 // the client may be a mount, which has no authority over functions.
@@ -183,60 +175,24 @@ func (w *Watches) drop(ctx context.Context, ids []fs.InvocationID) error {
 	return err
 }
 
-// ready returns the deliverable events in list. It holds back the arrival of a file that is still
-// open for writing, although every close of a descriptor queued one. Repeated arrivals are
-// delivered once; again holds the IDs of the duplicates.
-func (w *Watches) ready(list []fs.Invocation) (events []WatchEvent, again []fs.InvocationID) {
-	type arrival struct {
-		ino  fs.Ino
-		path string
-	}
-	newest := make(map[arrival]fs.InvocationID)
-	for i := range list {
-		if e := &list[i].Event; e.Type == fs.EventArrive {
-			newest[arrival{ino: e.Ino, path: e.Path}] = list[i].ID
-		}
-	}
-	events = []WatchEvent{}
-	for i := range list {
-		id, e := list[i].ID, &list[i].Event
-		switch {
-		case e.Type == fs.EventFolder: // the leader expands it into file events
-			continue
-		case e.Type == fs.EventArrive && w.writing(e.Ino):
-			continue
-		case e.Type == fs.EventArrive && newest[arrival{ino: e.Ino, path: e.Path}] != id:
-			again = append(again, id)
-			continue
-		}
-		events = append(events, EventOf(&list[i]))
-	}
-	return events, again
-}
-
 // begin registers a watch if it is new or its rule has changed.
-func (w *Watches) begin(ctx context.Context, name string, q *WatchRequest) error {
-	rule, err := script.ParseRule(q.Events, q.Globs)
-	if err != nil {
-		return fs.E("watch", fs.KindInvalid, "", err)
-	}
+func (w *Watches) begin(ctx context.Context, name string, match fs.Match, q *WatchRequest) error {
 	list, err := w.meta.Triggers(ctx)
 	if err != nil {
 		return err
 	}
+	w.arrivals.Trim(list)
 	exists := slices.ContainsFunc(list, func(t fs.Trigger) bool { return t.Name == name })
 	if q.Started && !q.Keep && !exists {
 		return fs.Errorf("watch", fs.KindNotFound, "", "the watch was silent for %v and has ended, so it has missed "+
 			"events; use --name for one that keeps them", watchExpiry)
 	}
-	match := matchOf(rule)
 	for i := range list {
 		if t := &list[i]; t.Name == name {
 			if t.Source != 0 {
 				return errFunctionsName(name)
 			}
-			if len(t.On) == 1 && t.On[0].Events == match.Events && slices.Equal(t.On[0].Globs, match.Globs) &&
-				slices.Equal(t.On[0].Not, match.Not) {
+			if len(t.On) == 1 && sameMatch(t.On[0], match) {
 				return nil
 			}
 		}

@@ -1,6 +1,7 @@
 package triggers
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -46,5 +47,47 @@ func TestWatchWithoutWaitingOutlastsStall(t *testing.T) {
 		if events, err := w.Next(t.Context(), q); len(events) != 1 {
 			t.Errorf("the events are %v, %v; want one", events, err)
 		}
+	})
+}
+
+func TestWatchForWholeFiles(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		c := newClusterWith(t, new(recordingPool))
+		c.keepAlive()
+		w, err := NewWatches(t.Context(), c.d.o.Feed, nil, c.clock)
+		must(t, err)
+		q := WatchRequest{Name: "w", Keep: true, Events: "ready", Globs: []string{"/*"}}
+		want := func(delivered string) {
+			t.Helper()
+			events, err := w.Next(t.Context(), q)
+			must(t, err)
+
+			got := ""
+			for _, e := range events {
+				got += fmt.Sprint(e.Path, " ", e.Size, ";")
+				q.Done = append(q.Done, e.ID)
+			}
+			if got != delivered {
+				t.Errorf("the watch delivers %q, want %q", got, delivered)
+			}
+		}
+		want("")
+
+		for i := range watchPage + 1 {
+			c.open(fmt.Sprint("/half", i)).add("1").kill()
+		}
+		c.write("/gone", "x")
+		c.remove("/gone")
+		c.write("/open", "1")
+		open := c.open("/open")
+		c.write("/twice", "1")
+		c.write("/twice", "12")
+		want("/twice 2;")
+
+		time.AfterFunc(time.Second, open.close)
+		want("/open 1;")
+
+		c.open("/half0").add("2").close()
+		want("/half0 2;")
 	})
 }

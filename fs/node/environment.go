@@ -27,6 +27,7 @@ type environment struct {
 
 	tuneMeta   func(*meta.Options)
 	tuneChunks func(*chunks.Options)
+	window     int // see triggers.Options
 }
 
 // thisMachine returns the environment of a real process.

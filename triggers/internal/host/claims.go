@@ -31,41 +31,6 @@ func (e *InUseError) Error() string {
 type claims struct {
 	files   map[fs.Ino]claim
 	refused error // why the call must be repeated; nil if all files were free
-
-	closed map[fs.Ino]closedFile // what the function was told has no writer
-}
-
-type closedFile struct {
-	path    string
-	version fs.Version
-}
-
-func (c *claims) noteClosed(path string, a *fs.Attr) {
-	if c.closed == nil {
-		c.closed = make(map[fs.Ino]closedFile)
-	}
-	if _, ok := c.closed[a.Ino]; !ok {
-		c.closed[a.Ino] = closedFile{path, a.Version}
-	}
-}
-
-// checkClosed returns an *InUseError if the call has changed or removed a file that had no writer
-// when the function looked, and has one now. Other mounts record their writers in the metadata,
-// which makes that a conflict. The only mount of a node does not.
-func (h *Host) checkClosed(ctx context.Context) error {
-	for ino, file := range h.claims.closed {
-		if h.Writing == nil || !h.Writing(ino) {
-			continue
-		}
-		a, err := h.spec.GetAttr(ctx, ino)
-		if err != nil && fs.KindOf(err) != fs.KindNotFound {
-			return err
-		}
-		if err != nil || a.Version != file.version {
-			return &InUseError{file.path}
-		}
-	}
-	return nil
 }
 
 type claim struct {
@@ -125,7 +90,7 @@ func (h *Host) LockClaims(ctx context.Context) (release func(), err error) {
 			return release, err
 		}
 	}
-	return release, h.checkClosed(ctx)
+	return release, nil
 }
 
 // await waits until try succeeds with both kinds of lock on the whole file.

@@ -7,7 +7,8 @@
 // users' files, and fence.go a confined function within its folders. ownfiles.go serves the files
 // of the function's version, and work.go its work folder. claims.go keeps programs away from
 // databases that a mount has in use. results.go and origins.go let package result give derived
-// files their permissions. peek.go looks at what a program was not shown.
+// files their permissions. peek.go looks at what a program was not shown. whole.go keeps a call
+// from files that are being written.
 package host
 
 import (
@@ -27,7 +28,8 @@ import (
 // transaction. It implements wake.Host and is not safe for concurrent use.
 type Host struct {
 	egress.Scope
-	// CheckStored fails if data of the call's Tx has waited so long that the disks no longer have it.
+	// CheckStored fails if data of the call's Tx has waited so long that the disks no longer have
+	// it.
 	CheckStored func(context.Context, *fs.Tx) error
 	// Writing, if set, reports whether the only mount of the node has a file open for writing.
 	Writing func(fs.Ino) bool
@@ -51,6 +53,7 @@ type Host struct {
 	unread bool
 	wrote  written.List
 	claims claims
+	whole  whole
 	reads  rebase.Reads
 	// setDirACL is set once the call has changed an ACL of a directory.
 	setDirACL bool

@@ -30,11 +30,7 @@ func (h *Host) Stat(name string, follow bool) (wake.Attr, error) {
 	}
 	h.reads.Saw(&a)
 	attr := toAttr(path.Base(name), &a)
-	writtenHere := a.IsRegular() && h.Writing != nil && h.Writing(a.Ino)
-	attr.OpenForWriting = a.Writing || writtenHere
-	if a.IsRegular() && !attr.OpenForWriting {
-		h.claims.noteClosed(name, &a)
-	}
+	attr.OpenForWriting = a.Writing
 	return attr, nil
 }
 
@@ -57,7 +53,7 @@ func (h *Host) ReadDir(name, after string, limit int) ([]wake.Attr, error) {
 	if !dir.IsDir() {
 		return nil, wake.ErrNotDir
 	}
-	entries, err := h.spec.ReadDir(h.ctx, dir.Ino, after, limit)
+	entries, err := h.listWhole(dir.Ino, after, limit)
 	if err != nil {
 		return nil, toScript(err)
 	}
@@ -115,7 +111,7 @@ func (h *Host) open(name string, flag wake.OpenFlag, flags client.OpenFlags, mod
 		if err := h.mayOpen(&a, flag); err != nil {
 			return nil, a, err
 		}
-		return h.c.Open(h.ctx, &h.cred, a.Ino, flags)
+		return h.openWhole(name, &a, flags)
 	case fs.KindOf(err) != fs.KindNotFound || flag&wake.OpenCreate == 0:
 		return nil, a, err
 	}
@@ -210,9 +206,14 @@ func (h *Host) Remove(name string) error {
 	}
 	return h.at(change, name, func(dir fs.Ino, base string) error {
 		a, err := h.c.Lookup(h.ctx, dir, base)
-		if err == nil {
-			_, err = h.c.Unlink(h.ctx, &h.cred, dir, base, a.IsDir())
+		if err != nil {
+			return err
 		}
+		if err := h.checkFile(name, &a, h.mayDestroy); err != nil {
+			return err
+		}
+
+		_, err = h.c.Unlink(h.ctx, &h.cred, dir, base, a.IsDir())
 		if err == nil {
 			h.wrote.Remove(name)
 		}
@@ -227,9 +228,17 @@ func (h *Host) Rename(oldName, newName string) error {
 	}
 	return h.at(change, oldName, func(from fs.Ino, base string) error {
 		to, newBase, err := h.paths.parentFor(h.ctx, change, newName)
-		if err == nil {
-			_, err = h.c.Rename(h.ctx, &h.cred, &fs.Rename{Parent: from, Name: base, NewParent: to.Ino, NewName: newBase})
+		if err != nil {
+			return err
 		}
+		if err := h.checkName(oldName, from, base, h.mayUse); err != nil {
+			return err
+		}
+		if err := h.checkName(newName, to.Ino, newBase, h.mayDestroy); err != nil {
+			return err
+		}
+
+		_, err = h.c.Rename(h.ctx, &h.cred, &fs.Rename{Parent: from, Name: base, NewParent: to.Ino, NewName: newBase})
 		if err == nil {
 			h.wrote.Rename(oldName, newName)
 		}
@@ -271,6 +280,9 @@ func (h *Host) Link(oldName, newName string) error {
 	}
 	a, err := h.paths.resolveFor(h.ctx, change, oldName, false)
 	if err != nil {
+		return toScript(err)
+	}
+	if err := h.checkFile(oldName, &a, h.mayUse); err != nil {
 		return toScript(err)
 	}
 	return h.atNew(change, newName, func(dir fs.Ino, base string) error {

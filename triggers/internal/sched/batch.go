@@ -16,12 +16,12 @@ func (q *Queue) pickBatch(l *lane, r *Rule, now int64) []fs.Invocation {
 	var taken []int
 	mine := make(map[fs.InvocationID]bool)
 	size, full := 0, false
-	for i := 0; i < len(l.items) && i < maxSkip+r.Batch && !full; i++ {
+	for i := 0; i < len(l.items) && i < l.reach()+r.Batch && !full; i++ {
 		inv := l.items[i]
 		if len(call) > 0 && (inv.Attempt != call[0].Attempt || inv.Attempt > 0 && inv.RetryAt != call[0].RetryAt) {
 			continue
 		}
-		if len(call) > 0 && q.postponed[inv.ID].Outage.Call != q.postponed[call[0].ID].Outage.Call {
+		if len(call) > 0 && q.WaitOf(&inv).Outage.Call != q.WaitOf(&call[0]).Outage.Call {
 			continue
 		}
 		if !q.unblocked(&inv, mine) {
@@ -40,9 +40,10 @@ func (q *Queue) pickBatch(l *lane, r *Rule, now int64) []fs.Invocation {
 		full = len(call) >= r.Batch
 	}
 	if len(call) == 0 {
+		l.holderReady = false
 		return nil
 	}
-	if !full && call[0].Attempt == 0 && q.postponed[call[0].ID].Outage.Tries == 0 {
+	if !full && call[0].Attempt == 0 && q.WaitOf(&call[0]).Outage.Tries == 0 {
 		if due := q.oldest(call) + int64(r.BatchWait); now < due {
 			l.batchDue = due
 			for _, inv := range call {

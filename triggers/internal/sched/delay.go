@@ -6,59 +6,11 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// A Postponement delays a call without using up an attempt, because its function has asked for that
-// or its server is unavailable. It exists only in memory.
-type Postponement struct {
-	Until  int64
-	Reason string
-	Outage Outage
-
-	trigger string
-	since   int64 // when the invocation was first postponed
-}
-
-// Postpone records the delay of a running call, so that it also holds if the invocations are read
-// from the metadata again. The caller passes them to Finish as retries.
-func (q *Queue) Postpone(call []fs.Invocation, p Postponement, now int64) {
-	p.trigger = call[0].Trigger
-	for i := range call {
-		p.since = now
-		if last, again := q.postponed[call[i].ID]; again {
-			p.since = last.since
-		}
-		q.postponed[call[i].ID] = p
-	}
-}
-
-// PostponedSince returns when the first of a trigger's unfinished invocations was postponed.
-func (q *Queue) PostponedSince(trigger string) (since int64, ok bool) {
-	if l := q.lanes[trigger]; l == nil || l.retrying+l.running+l.held == 0 {
-		return 0, false
-	}
-	for id, p := range q.postponed {
-		if p.trigger == trigger && q.known[id] && (!ok || p.since < since) {
-			since, ok = p.since, true
-		}
-	}
-	return since, ok
-}
-
-// Postponed returns the latest postponement of an unfinished invocation, which may have expired.
-func (q *Queue) Postponed(id fs.InvocationID) (p Postponement, ok bool) {
-	p, ok = q.postponed[id]
-	return p, ok
-}
-
-// ran reports whether the function was called for an invocation before.
-func (q *Queue) ran(inv *fs.Invocation) bool {
-	_, postponed := q.postponed[inv.ID]
-	return inv.Attempt > 0 || postponed
-}
-
 // delay holds an invocation until it is due. When debouncing, it supersedes an older event of the
 // same file, as the metadata does.
 func (q *Queue) delay(l *lane, inv fs.Invocation, due int64) {
-	w := &delayedItem{inv: inv, due: due, retry: q.ran(&inv) || !q.rules[inv.Trigger].Settle}
+	settles := q.rules[inv.Trigger].Settle && inv.Attempt == 0 && l.waits[inv.ID] == nil
+	w := &delayedItem{inv: inv, due: due, retry: !settles}
 	heap.Push(&q.delayed, w)
 	if w.retry {
 		l.retrying++
@@ -97,6 +49,11 @@ func (q *Queue) settled(w *delayedItem) {
 
 // Promote makes the delayed invocations that are due ready to run.
 func (q *Queue) Promote(now int64) {
+	for _, l := range q.order {
+		if l.holds[ForServer].Until <= now {
+			delete(l.holds, ForServer)
+		}
+	}
 	for len(q.delayed) > 0 && q.delayed[0].due <= now {
 		w := heap.Pop(&q.delayed).(*delayedItem)
 		q.undelay(w)

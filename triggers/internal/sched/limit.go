@@ -154,9 +154,25 @@ func (m meter) begin(c demand, now int64) {
 	for i := range m {
 		if a := &m[i]; a.Kind == fs.LimitCalls {
 			a.expire(now)
-			a.spend(1, now+min(a.Per/64, int64(pickToCall)))
+			a.spend(1, a.startOfCall(now))
 		} else {
 			a.reserved += a.reservation(c)
+		}
+	}
+}
+
+// startOfCall returns the time at which a call that is picked now counts.
+func (a *limiter) startOfCall(now int64) int64 { return now + min(a.Per/64, int64(pickToCall)) }
+
+// refund takes back the count of a call that was picked at a time, and has not run.
+func (m meter) refund(picked int64) {
+	for i := range m {
+		a := &m[i]
+		expiry := a.startOfCall(picked) + a.Per
+		k := slices.IndexFunc(a.spent, func(b bucket) bool { return b.from <= expiry && expiry <= b.until })
+		if a.Kind == fs.LimitCalls && k >= 0 && a.spent[k].amount > 0 {
+			a.spent[k].amount--
+			a.sum--
 		}
 	}
 }
@@ -271,4 +287,10 @@ func (m *meters) begin(trigger string, owner uint32, c demand, now int64) {
 func (m *meters) end(trigger string, owner uint32, c demand, cpu, now int64) {
 	m.triggers[trigger].end(c, cpu, now)
 	m.owners[owner].end(c, cpu, now)
+}
+
+// refund takes back the count of a call that was picked at a time, and has not run.
+func (m *meters) refund(trigger string, owner uint32, picked int64) {
+	m.triggers[trigger].refund(picked)
+	m.owners[owner].refund(picked)
 }

@@ -2,6 +2,7 @@ package sched
 
 import (
 	"path"
+	"slices"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -39,6 +40,20 @@ func (q *Queue) unblocked(inv *fs.Invocation, call map[fs.InvocationID]bool) boo
 		}
 	}
 	return true
+}
+
+// holdsKey reports whether inv has one of its keys.
+func (q *Queue) holdsKey(inv *fs.Invocation) bool {
+	return slices.ContainsFunc(q.orderKeys(inv), func(at orderKey) bool { return q.busy[at] == inv.ID })
+}
+
+// reach returns how many blocked invocations a pick looks past. Any number of older ones may have
+// returned from a wait, and stand before the retry that blocks them.
+func (l *lane) reach() int {
+	if l.holderReady {
+		return len(l.items)
+	}
+	return maxSkip
 }
 
 // claim takes those of inv's keys that are free, so that later invocations wait for it.

@@ -9,13 +9,11 @@ import (
 
 // An Outage is the wait of a call for a server that is unreachable or busy.
 type Outage struct {
-	Trigger string
-	Cause   string          // empty if the last run has failed for another reason
-	Busy    bool            // the server responds, so one success does not show that it has room
-	Asked   bool            // the function has chosen the delay, so it does not end early
-	Since   int64           // the first run that found a server unavailable
-	Tries   int             // how many runs have; 0 if there was no outage
-	Call    fs.InvocationID // the first of the call; a batch stays together, and so keeps its key
+	Cause string          // empty if the last run has failed for another reason
+	Busy  bool            // the server responds, so one success does not show that it has room
+	Since int64           // the first run that found a server unavailable
+	Tries int             // how many runs have; 0 if there was no outage
+	Call  fs.InvocationID // the first of the call; a batch stays together, and so keeps its key
 }
 
 // MaxOutage is how long a call waits for a server before its failures use up attempts.
@@ -34,12 +32,13 @@ func OutageBackoff(waited, took time.Duration) time.Duration {
 
 // Outage returns the longest wait for a server among a trigger's invocations.
 func (q *Queue) Outage(trigger string) (longest Outage, ok bool) {
-	if l := q.lanes[trigger]; l == nil || l.retrying+l.running+l.held == 0 {
+	l := q.lanes[trigger]
+	if l == nil {
 		return longest, false
 	}
-	for id, p := range q.postponed {
-		o := p.Outage
-		if o.Trigger != trigger || o.Cause == "" || !q.known[id] {
+	for id, w := range l.waits {
+		o := w.Outage
+		if o.Cause == "" || !q.known[id] {
 			continue
 		}
 		if !ok || o.Since < longest.Since || o.Since == longest.Since && o.Call < longest.Call {
@@ -50,28 +49,27 @@ func (q *Queue) Outage(trigger string) (longest Outage, ok bool) {
 }
 
 // endOutage records that the last run of an invocation has used up an attempt.
-func (q *Queue) endOutage(id fs.InvocationID) {
-	if p, ok := q.postponed[id]; ok {
-		p.Outage.Cause = ""
-		q.postponed[id] = p
+func (l *lane) endOutage(id fs.InvocationID) {
+	if w := l.waits[id]; w != nil {
+		w.Outage.Cause = ""
 	}
 }
 
 // resumeAfter ends the backoff of the invocations that wait for the same unreachable server as a
 // call that has just ended.
-func (q *Queue) resumeAfter(ended Outage) {
+func (q *Queue) resumeAfter(l *lane, ended Outage) {
 	if ended.Cause != "" && !ended.Busy {
-		q.resume(func(o *Outage) bool { return o.Trigger == ended.Trigger && o.Cause == ended.Cause })
+		q.resume(l, func(o *Outage) bool { return o.Cause == ended.Cause })
 	}
 }
 
-// resume makes the invocations that wait for a server due at once, if match selects them.
-func (q *Queue) resume(match func(*Outage) bool) {
-	for _, w := range q.delayed {
-		if p := q.postponed[w.inv.ID]; p.Outage.Cause != "" && !p.Outage.Asked && match(&p.Outage) {
-			p.Until = 1 // 0 would mean no wakeup
-			w.due = p.Until
-			q.postponed[w.inv.ID] = p
+// resume makes a lane's invocations that wait for a server due at once, if match selects them.
+func (q *Queue) resume(l *lane, match func(*Outage) bool) {
+	for _, item := range q.delayed {
+		w := l.waits[item.inv.ID]
+		if w != nil && w.Cause == ForServer && w.Outage.Cause != "" && match(&w.Outage) {
+			w.Until = 1 // 0 would mean no wakeup
+			item.due = w.Until
 		}
 	}
 	heap.Init(&q.delayed)

@@ -45,9 +45,51 @@ func (q *Queue) Pick(now int64, c Capacity) []fs.Invocation {
 // invocations that are to be retried, with the time for that in RetryAt.
 func (q *Queue) Finish(call, again []fs.Invocation, used Usage, now int64) {
 	l := q.lane(call[0].Trigger)
+	if used.Withheld {
+		q.meters.refund(l.trigger, q.rules[l.trigger].Owner, l.began[call[0].ID])
+		q.finish(call, again, 0, now)
+		return
+	}
+
 	l.estimate.learn(used)
 	l.observe(used.Conflicts)
+	if len(again) == 0 {
+		q.resumeAfter(l, q.WaitOf(&call[0]).Outage)
+	}
 	q.finish(call, again, int64(used.CPU), now)
+}
+
+// Narrow reduces a picked call to the invocations in rest, of which there must be some. The others
+// end as in Finish.
+func (q *Queue) Narrow(call, rest, again []fs.Invocation, now int64) {
+	l := q.lane(call[0].Trigger)
+	rekey(l.began, call[0].ID, rest[0].ID)
+	rekey(q.demands, call[0].ID, rest[0].ID)
+
+	stays := byID(rest)
+	others := slices.DeleteFunc(slices.Clone(call), func(inv fs.Invocation) bool { return stays[inv.ID] != nil })
+	for i := range others {
+		q.yield(&others[i])
+	}
+	for i := range rest {
+		q.claim(&rest[i])
+	}
+	q.takeBack(l, others, again, now)
+}
+
+func rekey[V any](m map[fs.InvocationID]V, from, to fs.InvocationID) {
+	if v, ok := m[from]; ok {
+		delete(m, from)
+		m[to] = v
+	}
+}
+
+func byID(list []fs.Invocation) map[fs.InvocationID]*fs.Invocation {
+	m := make(map[fs.InvocationID]*fs.Invocation, len(list))
+	for i := range list {
+		m[list[i].ID] = &list[i]
+	}
+	return m
 }
 
 // pick returns the next call in fair-share order: first by owner, then by trigger. It respects each
@@ -68,7 +110,9 @@ func (q *Queue) pick(now int64, idle bool) []fs.Invocation {
 
 func (q *Queue) pickLane(l *lane, now int64, idle bool) (call []fs.Invocation) {
 	r := q.rules[l.trigger]
-	if len(l.items) == 0 || l.serial > 0 && l.running > 0 || l.running >= q.allowed(l, &r, idle, now) ||
+	q.takeWoken(l, now)
+	_, held := l.hold(now)
+	if held || len(l.items) == 0 || l.serial > 0 && l.running > 0 || l.running >= q.allowed(l, &r, idle, now) ||
 		!q.fits(l, &r, now) {
 		l.batchDue, l.limited = 0, 0
 		q.meters.yieldTurn(l.trigger, r.Owner)
@@ -114,15 +158,9 @@ func (q *Queue) allowed(l *lane, r *Rule, idle bool, now int64) int {
 }
 
 func (q *Queue) pickOne(l *lane) []fs.Invocation {
-	for i := 0; i < len(l.items) && i < maxSkip; i++ {
+	for i := 0; i < len(l.items) && i < l.reach(); i++ {
 		inv := l.items[i]
 		if !q.unblocked(&inv, nil) {
-			continue
-		}
-		if !q.ran(&inv) && q.holdIfOpen(l, inv) { // its file was opened while it waited its turn
-			l.items = slices.Delete(l.items, i, i+1)
-			l.held--
-			i--
 			continue
 		}
 		q.claim(&inv)
@@ -133,6 +171,7 @@ func (q *Queue) pickOne(l *lane) []fs.Invocation {
 		}
 		return []fs.Invocation{inv}
 	}
+	l.holderReady = false
 	return nil
 }
 
@@ -147,30 +186,42 @@ func (q *Queue) finish(call, again []fs.Invocation, cpu, now int64) {
 	}
 	l.running--
 	q.charge(l, call[0].ID, now)
-	if len(again) == 0 {
-		q.resumeAfter(q.postponed[call[0].ID].Outage)
+	q.takeBack(l, call, again, now)
+}
+
+// takeBack returns the invocations in again to the queue, and forgets the others in picked.
+func (q *Queue) takeBack(l *lane, picked, again []fs.Invocation, now int64) {
+	retried := byID(again)
+	for i := range picked {
+		q.yield(&picked[i]) // another member of the batch may need them
 	}
-	for _, inv := range call {
-		if slices.ContainsFunc(again, func(x fs.Invocation) bool { return x.ID == inv.ID }) {
+
+	for i := range picked {
+		if next := retried[picked[i].ID]; next != nil {
+			q.retry(l, &picked[i], *next, now)
 			continue
 		}
-		q.yield(&inv)
-		delete(q.known, inv.ID)
-		delete(q.postponed, inv.ID)
-	}
-	if q.reads > 0 && len(again) == 0 {
-		q.MarkEnded(call, now)
-	}
-	for _, inv := range again { // a retry keeps its keys, so later events wait for it
-		q.claim(&inv) // another member of the batch may have held them
-		due := inv.RetryAt
-		// without a new attempt, RetryAt still holds the settle time or identifies the batch
-		if i := slices.IndexFunc(call, func(x fs.Invocation) bool { return x.ID == inv.ID }); i >= 0 &&
-			call[i].Attempt == inv.Attempt {
-			inv.RetryAt = call[i].RetryAt
-		} else {
-			q.endOutage(inv.ID)
+		q.forget(l, &picked[i])
+		if q.reads > 0 {
+			q.MarkEnded(picked[i:i+1], now)
 		}
-		q.put(inv, due, now)
 	}
+}
+
+// retry returns a picked invocation to the queue, in its next state.
+func (q *Queue) retry(l *lane, picked *fs.Invocation, next fs.Invocation, now int64) {
+	due := next.RetryAt
+	if next.Attempt == picked.Attempt {
+		next.RetryAt = picked.RetryAt // it holds the settle time, or identifies the batch
+	} else {
+		l.endOutage(next.ID)
+	}
+
+	l.noteReturned(&next)
+	if q.awaited.Has(next.ID) {
+		q.parked[next.ID] = &next
+		return
+	}
+	q.claim(&next) // later events wait for it
+	q.put(next, due, now)
 }

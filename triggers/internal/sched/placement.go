@@ -20,6 +20,7 @@ type Usage struct {
 	CPU, Wall  time.Duration
 	Read, Size int64 // bytes read, and the size of the files
 	Conflicts  int
+	Withheld   bool // the function was not called at all
 }
 
 // estimate holds moving averages of a function's calls. The zero value has no data.

@@ -8,7 +8,7 @@
 //   - fair share: worker time is divided evenly among owners, then among each owner's triggers
 //     (fairshare.go)
 //   - ordering: events of one file, directory or trigger run one at a time (order.go)
-//   - retry backoff and debouncing: an invocation waits until it is due (delay.go, outage.go)
+//   - waits: for a time, a server, a save or a file (waits.go, delay.go, outage.go, reason.go)
 //   - rate limits on calls and CPU time, in sliding windows (limit.go)
 //   - batching (batch.go), and running only on idle nodes (idle.go)
 //
@@ -24,32 +24,31 @@ package sched
 import (
 	"cmp"
 	"container/heap"
+	"maps"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/feedindex"
 )
 
-// A Queue holds the invocations that are in memory: ready, delayed or running.
+// A Queue holds the invocations that are in memory: ready, delayed, parked or running.
 type Queue struct {
 	lanes     map[string]*lane
 	order     []*lane // all lanes, in order of creation
 	owners    []*owner
 	maxWindow int // largest window of a lane
 	delayed   delayHeap
-	settling  map[orderKey]*delayedItem    // the invocation that is being debounced
-	known     map[fs.InvocationID]bool     // queued, delayed or running
-	ended     map[fs.InvocationID]int64    // ignore offers of these until this time; see MarkEnded
-	reads     int                          // metadata reads in flight
-	busy      map[orderKey]fs.InvocationID // holder of each key: running, or awaiting a retry
-	rules     map[string]Rule              // by trigger
-	open      map[fs.Ino][]fs.Invocation   // arrivals of files that are still open for writing
-	writing   func(fs.Ino) bool            // nil: never
-	openCount atomic.Int32                 // invocations in open; read without the lock
-	postponed map[fs.InvocationID]Postponement
-	free      Capacity // of the current pick
-	floor     int64    // virtual time of the owner served last
+	settling  map[orderKey]*delayedItem          // the invocation that is being debounced
+	known     map[fs.InvocationID]bool           // all that are in memory
+	ended     map[fs.InvocationID]int64          // see MarkEnded
+	reads     int                                // metadata reads in flight
+	busy      map[orderKey]fs.InvocationID       // holder of each key: running, or awaiting a retry
+	rules     map[string]Rule                    // by trigger
+	parked    map[fs.InvocationID]*fs.Invocation // they wait for files
+	awaited   feedindex.Index                    // those, and the picked ones that are going to
+	free      Capacity                           // of the current pick
+	floor     int64                              // virtual time of the owner served last
 	timeline  timeline
 	meters    meters
 	demands   map[fs.InvocationID]demand // of running calls under a CPU limit, by first invocation
@@ -92,6 +91,13 @@ type lane struct {
 	peakCPU    int64 // recent peak CPU time of this version's calls; 0 if none has finished
 	localUntil int64 // see KeepLocal
 	contention
+
+	waits       map[fs.InvocationID]*Wait
+	holds       map[Cause]Wait               // the waits of all its invocations
+	woken       []*fs.Invocation             // no longer parked, and not yet in items
+	returned    map[string][]fs.InvocationID // the arrivals that were picked before, by path
+	reloaded    bool                         // waits may have invocations that no longer exist
+	holderReady bool                         // one of the items may hold an order key
 }
 
 // owner is one user's lanes. Owners share worker time equally, and each owner's triggers share its
@@ -117,9 +123,9 @@ const (
 
 // Options configure a Queue. All are optional.
 type Options struct {
-	OwnerLimits []fs.Limit        // apply to the functions of each owner except root
-	History     []PastCall        // oldest first; counted against the limits after a restart
-	Writing     func(fs.Ino) bool // reports whether a file is open for writing
+	OwnerLimits []fs.Limit // apply to the functions of each owner except root
+	History     []PastCall // oldest first; counted against the limits after a restart
+	Window      int        // replaces MaxWindow
 
 	// EventSize returns the encoded size of an event. A batch holds at most MaxBatchSize bytes.
 	EventSize    func(*fs.Event) int
@@ -129,7 +135,8 @@ type Options struct {
 // New returns an empty Queue. Nothing runs until Configure has been called.
 func New(o Options) *Queue {
 	q := newQueue()
-	q.meters.ofOwner, q.meters.history, q.writing = o.OwnerLimits, o.History, o.Writing
+	q.meters.ofOwner, q.meters.history = o.OwnerLimits, o.History
+	q.maxWindow = cmp.Or(o.Window, MaxWindow)
 	q.eventSize, q.maxBatchSize = o.EventSize, o.MaxBatchSize
 	return q
 }
@@ -138,15 +145,18 @@ func newQueue() *Queue {
 	return &Queue{
 		lanes: make(map[string]*lane), maxWindow: MaxWindow, settling: make(map[orderKey]*delayedItem),
 		known: make(map[fs.InvocationID]bool), ended: make(map[fs.InvocationID]int64),
-		busy: make(map[orderKey]fs.InvocationID), rules: make(map[string]Rule), open: make(map[fs.Ino][]fs.Invocation),
-		demands: make(map[fs.InvocationID]demand), postponed: make(map[fs.InvocationID]Postponement),
+		busy: make(map[orderKey]fs.InvocationID), rules: make(map[string]Rule),
+		demands: make(map[fs.InvocationID]demand), parked: make(map[fs.InvocationID]*fs.Invocation),
 	}
 }
 
 func (q *Queue) lane(trigger string) *lane {
 	l := q.lanes[trigger]
 	if l == nil {
-		l = &lane{fairShare: fairShare{idle: true}, trigger: trigger, began: make(map[fs.InvocationID]int64)}
+		l = &lane{
+			fairShare: fairShare{idle: true}, trigger: trigger, began: make(map[fs.InvocationID]int64),
+			waits: make(map[fs.InvocationID]*Wait), holds: make(map[Cause]Wait), returned: make(map[string][]fs.InvocationID),
+		}
 		q.lanes[trigger] = l
 		q.order = append(q.order, l)
 		q.attach(l)
@@ -168,9 +178,10 @@ func (q *Queue) attach(l *lane) {
 // add adds an invocation that is not known yet.
 func (q *Queue) add(inv fs.Invocation, now int64) {
 	q.known[inv.ID] = true
-	due := max(q.timeline.dueAt(&inv, now), q.postponed[inv.ID].Until)
+	due := max(q.timeline.dueAt(&inv, now), q.WaitOf(&inv).Until)
 	if q.ran(&inv) && due > now {
 		q.claim(&inv) // its retry precedes later events
+		q.lane(inv.Trigger).noteReturned(&inv)
 	}
 	q.put(inv, due, now)
 }
@@ -182,9 +193,7 @@ func (q *Queue) put(inv fs.Invocation, due, now int64) {
 		q.delay(l, inv, due)
 		return
 	}
-	if q.holdIfOpen(l, inv) {
-		return
-	}
+	l.holderReady = l.holderReady || q.holdsKey(&inv)
 	l.held++
 	if inv.Attempt > 0 || len(l.items) > 0 && inv.ID < l.items[len(l.items)-1].ID {
 		l.batchDue = 0 // the batch may have changed
@@ -202,7 +211,7 @@ func (q *Queue) NextWakeup() int64 {
 		at = q.delayed[0].due
 	}
 	for _, l := range q.order {
-		for _, t := range []int64{l.batchDue, l.limited} {
+		for _, t := range []int64{l.batchDue, l.limited, l.holds[ForServer].Until} {
 			if t != 0 && (at == 0 || t < at) {
 				at = t
 			}
@@ -223,7 +232,9 @@ func (q *Queue) Configure(rules map[string]Rule) {
 		next, ok := rules[name]
 		if l := q.lanes[name]; l != nil && next.Version != r.Version {
 			l.peakCPU = 0
-			q.resume(func(o *Outage) bool { return o.Trigger == name }) // it may name another server
+			delete(l.holds, ForServer) // it may name another server
+			q.resume(l, func(*Outage) bool { return true })
+			q.reconsider(l)
 		}
 		if !ok {
 			q.drop(name)
@@ -252,43 +263,32 @@ func (q *Queue) drop(trigger string) {
 	if l == nil {
 		return
 	}
-	gone := l.items
-	for i := 0; i < len(q.delayed); {
-		w := q.delayed[i]
-		if w.inv.Trigger != trigger {
-			i++
-			continue
-		}
-		heap.Remove(&q.delayed, i)
-		q.undelay(w)
-		gone = append(gone, w.inv)
+	q.Wake(slices.Collect(maps.Keys(l.waits)))
+	for _, inv := range l.woken {
+		q.unload(l, inv)
 	}
-	for ino, list := range q.open {
-		rest := slices.DeleteFunc(slices.Clone(list), func(inv fs.Invocation) bool { return inv.Trigger == trigger })
-		q.openCount.Add(int32(len(rest) - len(list)))
-		for _, inv := range list {
-			if inv.Trigger == trigger {
-				gone = append(gone, inv)
-			}
-		}
-		q.open[ino] = rest
-		if len(rest) == 0 {
-			delete(q.open, ino)
+	for i := range l.items {
+		q.unload(l, &l.items[i])
+	}
+	for _, w := range slices.Clone(q.delayed) {
+		if w.inv.Trigger == trigger {
+			heap.Remove(&q.delayed, w.at)
+			q.undelay(w)
+			q.unload(l, &w.inv)
 		}
 	}
-	for _, inv := range gone {
-		delete(q.known, inv.ID)
-		q.yield(&inv)
-	}
+
+	l.woken = nil
+	l.reloaded = true
 	l.items, l.held, l.skipped, l.batchDue, l.limited = nil, 0, 0, 0, 0
 }
 
 // Len returns the number of waiting invocations in memory.
 func (q *Queue) Len() (n int) {
 	for _, l := range q.order {
-		n += l.held + l.retrying
+		n += l.held + l.retrying + len(l.woken)
 	}
-	return n
+	return n + len(q.parked)
 }
 
 // LimitedUntil returns the time until which rate limits hold back a trigger's waiting invocations,

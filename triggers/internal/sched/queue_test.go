@@ -34,43 +34,6 @@ func (q *Queue) ids(now int64) (got []fs.InvocationID) {
 	}
 }
 
-// A file that is open for writing has not arrived, however many of its descriptors were closed. It
-// then arrives once.
-func TestArrivalsWaitForWriters(t *testing.T) {
-	q := newTestQueue(map[string]Rule{"t": {Concurrency: 10}, "u": {Concurrency: 10}})
-	writers := map[fs.Ino]bool{1: true}
-	q.writing = func(ino fs.Ino) bool { return writers[ino] }
-	arrival := func(id fs.InvocationID, trigger string, ino fs.Ino) fs.Invocation {
-		i := inv(id, trigger, ino)
-		i.Event.Type = fs.EventArrive
-		return i
-	}
-	for _, i := range []fs.Invocation{
-		arrival(1, "t", 1), arrival(2, "u", 1), arrival(3, "t", 2), arrival(4, "t", 1), arrival(5, "t", 1),
-	} {
-		q.Offer(i, 0)
-	}
-	if got := fmt.Sprint(q.ids(0)); got != "[3]" {
-		t.Errorf("ready while file 1 is open: %s", got)
-	}
-	writers[1] = false
-	if others := fmt.Sprint(q.Released(1, 0)); others != "[1 4]" {
-		t.Errorf("duplicates: %s", others)
-	}
-	if got := q.ids(0); !slices.Equal(slices.Sorted(slices.Values(got)), []fs.InvocationID{2, 5}) {
-		t.Errorf("ready after the close: %v", got)
-	}
-	if q.openCount.Load() != 0 || len(q.open) != 0 {
-		t.Errorf("%d arrivals are still held", q.openCount.Load())
-	}
-	writers[1] = true
-	q.Offer(arrival(6, "t", 1), 0)
-	q.drop("t")
-	if len(q.open) != 0 || q.known[6] || q.lane("t").held != 0 {
-		t.Error("a removed function's arrival is still held")
-	}
-}
-
 // A replaced file has a new inode at the same path. Its events are still ordered, and debounced
 // together.
 func TestOrderOfPath(t *testing.T) {
@@ -490,53 +453,5 @@ func TestFairWindow(t *testing.T) {
 		} else if i == 1 {
 			t.Error("the event behind the backlog is not among the first two")
 		}
-	}
-}
-
-// The close of a file that was open for longer than its quiet time begins that time anew.
-func TestCloseRestartsSettling(t *testing.T) {
-	const quiet = 100
-	q := newTestQueue(map[string]Rule{"t": {Concurrency: 10, Settle: true}})
-	open := true
-	q.writing = func(fs.Ino) bool { return open }
-	arrive := func(id fs.InvocationID, now int64) {
-		i := inv(id, "t", 1)
-		i.Event.Type = fs.EventArrive
-		i.Event.Time = now
-		i.RetryAt = now + quiet
-		q.Arrived(id, now)
-		q.Offer(i, now)
-	}
-	arrive(1, 1)
-	q.Promote(500)
-	open = false
-	arrive(2, 500)
-	if dropped, ready := q.Released(1, 500), q.ids(500); fmt.Sprint(dropped, ready) != "[1] []" {
-		t.Errorf("at the close, %v are dropped and %v are ready", dropped, ready)
-	}
-	q.Promote(500 + quiet)
-	if ready := fmt.Sprint(q.ids(500 + quiet)); ready != "[2]" {
-		t.Errorf("ready once the file is quiet: %s", ready)
-	}
-}
-
-// A file that is opened again while its arrival waits its turn holds that back too. However often
-// it is closed meanwhile, it takes one place in the window.
-func TestArrivalOfReopenedFile(t *testing.T) {
-	q := newTestQueue(map[string]Rule{"t": {Concurrency: 10}})
-	open := false
-	q.writing = func(ino fs.Ino) bool { return open && ino == 1 }
-	for n, ino := range []fs.Ino{1, 2, 1, 1} {
-		i := inv(fs.InvocationID(n+1), "t", ino)
-		i.Event.Type = fs.EventArrive
-		q.Offer(i, 0)
-		open = true
-	}
-	if ready, dropped := q.ids(0), q.MergeHeld(1); fmt.Sprint(ready, dropped, q.Len()) != "[2] [3 1] 1" {
-		t.Errorf("%v are ready, %v are dropped, and %d wait", ready, dropped, q.Len())
-	}
-	open = false
-	if dropped, ready := q.Released(1, 0), q.ids(0); fmt.Sprint(dropped, ready) != "[] [4]" {
-		t.Errorf("at the close, %v are dropped and %v are ready", dropped, ready)
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 // window returns how many invocations of a trigger may be in memory.
 func (q *Queue) window(l *lane) int {
-	return max(min(windowAll/len(q.order), q.maxWindow), windowMin, 2*q.rules[l.trigger].Batch)
+	return max(min(max(windowAll/len(q.order), windowMin), q.maxWindow), 2*q.rules[l.trigger].Batch)
 }
 
 func (q *Queue) room(l *lane) bool {
@@ -121,13 +121,11 @@ func (q *Queue) MarkEnded(call []fs.Invocation, now int64) {
 	}
 }
 
-// ExpireEnded forgets the expired entries of MarkEnded, and the postponements of invocations that
+// ExpireEnded forgets the expired entries of MarkEnded, and the waits of invocations that
 // were dropped.
 func (q *Queue) ExpireEnded(now int64) {
-	for id, p := range q.postponed {
-		if p.Until <= now && !q.known[id] {
-			delete(q.postponed, id)
-		}
+	for _, l := range q.order {
+		q.sweepWaits(l)
 	}
 	for id, until := range q.ended {
 		if until <= now {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,6 +51,8 @@ func (h *triggerHandlers) triggerRequeue(ctx context.Context, q admin.RequeueReq
 	}
 	if q.Drop {
 		h.dispatcher().Forget(q.Trigger)
+	} else {
+		h.dispatcher().Requeued(q.Trigger)
 	}
 	return total, err
 }
@@ -117,7 +120,10 @@ func (h *triggerHandlers) triggerWaiting(ctx context.Context, q admin.WaitingReq
 		inv := &l.Invocations[i]
 		if u, ok := underway[inv.ID]; ok {
 			inv.Since, inv.Node, inv.Output = time.Unix(0, u.Since), u.Node, u.Output
-		} else if until, reason := d.Postponed(inv.ID); !until.IsZero() {
+		} else {
+			inv.Reason = d.Reason(&inv.Invocation)
+		}
+		if until, reason := d.Postponed(inv.ID); !until.IsZero() {
 			inv.RetryAt, inv.Postponed = until.UnixNano(), reason
 		}
 		inv.Open = d.WaitsForWriter(&inv.Invocation)
@@ -141,6 +147,9 @@ const maxWaiting = 10_000
 
 // triggerWait returns when the functions are idle, and every mount shows their results.
 func (h *triggerHandlers) triggerWait(ctx context.Context, q admin.WaitRequest) (none struct{}, err error) {
+	if err := h.dispatcher().ReviewUnfinished(ctx); err != nil {
+		return none, err
+	}
 	err = h.awaitIdle(ctx, q)
 	if err != nil {
 		return none, err
@@ -214,14 +223,32 @@ func (h *triggerHandlers) busyWith(ctx context.Context, name string, closing clo
 			busy = append(busy, fmt.Sprintf("%q is being closed for %s", p, t.Name))
 		}
 		if t.Stats.Backlog > 0 {
-			what := english.Plural(int(t.Stats.Backlog), "event", "") + " of " + t.Name
-			if why := h.dispatcher().Unrunnable(t.Name); why != "" {
-				what += " (" + why + ")"
-			} else if cause, _ := h.dispatcher().ServerWait(t.Name); cause != "" {
-				what += " (" + cause + ")"
+			why, err := h.whyBusy(ctx, t.Name)
+			if err != nil {
+				return "", err
 			}
-			busy = append(busy, what)
+			busy = append(busy, english.Plural(int(t.Stats.Backlog), "event", "")+" of "+t.Name+why)
 		}
 	}
 	return strings.Join(busy, ", "), nil
+}
+
+// whyBusy returns what a function's events wait for, in parentheses, or "" if the oldest is
+// running.
+func (h *triggerHandlers) whyBusy(ctx context.Context, name string) (string, error) {
+	d := h.dispatcher()
+	cause, _ := d.ServerWait(name)
+	if why := cmp.Or(d.Unrunnable(name), cause); why != "" {
+		return " (" + why + ")", nil
+	}
+
+	oldest, err := h.session.Waiting(ctx, name, 0, 1, false)
+	if err != nil || len(oldest) == 0 {
+		return "", err
+	}
+	if _, running := d.Underway()[oldest[0].ID]; running {
+		return "", nil
+	}
+	why, _, _ := strings.Cut(d.Reason(&oldest[0]), "\n")
+	return " (" + string(triggers.AppendPrintable(nil, []byte(why))) + ")", nil
 }

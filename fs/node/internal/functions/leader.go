@@ -94,9 +94,9 @@ func (sv *Service) Lead(ctx context.Context) (err error) {
 	f.dispatcher = triggers.NewDispatcher(triggers.Options{
 		ID: sv.o.Peers.Self(), Name: sv.o.Peers.DisplayName(sv.o.Peers.Self(), peers.HostName(), sv.o.Peers.Addr()),
 		Near: others.localBytes, Accounts: sv.o.Accounts,
-		HTTP: sv.o.HTTP, Runnable: sv.o.Runnable, Secrets: f.secrets, Writing: sv.o.Writing, RecordedWriter: sv.o.RecordedWriter,
+		HTTP: sv.o.HTTP, Runnable: sv.o.Runnable, Secrets: f.secrets, Writing: sv.o.Writing, Feed: logging,
 		Meta: runs, Stripes: sv.o.Stripes, Pool: sv.o.Pool, Output: sv.o.Output, Clock: sv.o.Clock,
-		Log: sv.o.Log.With("part", "triggers"), Workers: sv.o.Workers,
+		Log: sv.o.Log.With("part", "triggers"), Workers: sv.o.Workers, Window: sv.o.Window,
 		Idle: sv.o.CPUIdle, OwnerLimits: sv.o.OwnerLimits, OwnerBudget: sv.o.OwnerBudget,
 		Attention: sv.o.Attention, NodeUser: sv.o.User.UID,
 	})
@@ -109,8 +109,7 @@ func (sv *Service) Lead(ctx context.Context) (err error) {
 		Ragged:  sv.o.Janitor.QueueCompaction,
 		Inlined: sv.o.Janitor.QueuePacking,
 	}), sv.o.User, sv.o.Output, sv.o.Log.With("part", "triggers"))
-	isWritten := func(ino fs.Ino) bool { return sv.o.Writing(ino) || sv.o.RecordedWriter(ino) }
-	if f.watches, err = triggers.NewWatches(ctx, scripts, isWritten, sv.o.Clock); err != nil {
+	if f.watches, err = triggers.NewWatches(ctx, scripts, nil, sv.o.Clock); err != nil {
 		return err
 	}
 	others.refresh(groupCtx, f.dispatcher)

@@ -45,8 +45,6 @@ type Options struct {
 	Writing func(fs.Ino) bool // reports whether this node's mount has a file open for writing
 	User    fs.Cred           // owns the folders of the functions' logs
 
-	RecordedWriter func(fs.Ino) bool // see triggers.Options
-
 	// Execution; see triggers.Options.
 	Pool        triggers.Pool
 	Output      *triggers.Log
@@ -54,6 +52,7 @@ type Options struct {
 	HTTP        *triggers.Outbound
 	Runnable    func() []string // the programs that functions can run on this node
 	Workers     int
+	Window      int
 	OwnerLimits []fs.Limit
 	OwnerBudget fs.Budget
 	CPUIdle     func() float64
@@ -67,8 +66,8 @@ type Options struct {
 	Log   *slog.Logger
 }
 
-// A Service runs functions on one node. It is safe for concurrent use. Before Open, only Leading,
-// LeaderSince, AwaitFetch and Released may be called.
+// A Service runs functions on one node. It is safe for concurrent use. Before Open, only Leading
+// and LeaderSince may be called.
 type Service struct {
 	o        Options
 	ctx      context.Context        // canceled when the node stops
@@ -93,35 +92,6 @@ func (sv *Service) LeaderSince() time.Time {
 		return l.began
 	}
 	return time.Time{}
-}
-
-// fetchTimeout limits AwaitFetch.
-const fetchTimeout = 10 * time.Second
-
-// AwaitFetch waits until the dispatcher has the events of all accepted Txs. After a takeover, it
-// may have to start first. If that fails, a file's duplicate arrivals are not merged.
-func (sv *Service) AwaitFetch(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
-	defer cancel()
-	for sv.leader.Load() == nil && fs.Sleep(ctx, 5*time.Millisecond) == nil {
-	}
-	if !sv.Leading() {
-		return
-	}
-	err := sv.o.Drain(ctx)
-	if err == nil {
-		err = sv.Dispatcher().AwaitFetch(ctx)
-	}
-	if err != nil {
-		sv.o.Log.Warn("cannot merge the arrivals of a file; its functions may run again", "err", err)
-	}
-}
-
-// Released notifies the dispatcher, if there is one, that the last writer has closed a file.
-func (sv *Service) Released(ino fs.Ino) {
-	if l := sv.leader.Load(); l != nil {
-		l.dispatcher.Released(ino)
-	}
 }
 
 // Running returns the number of calls that are executing on this node.

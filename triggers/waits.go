@@ -1,0 +1,178 @@
+package triggers
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/gate"
+	"github.com/wakefs/wakefs/triggers/internal/sched"
+)
+
+// This file enters waits in the table of package sched, ends those for files, and reports them.
+
+// dueNow returns invocations for the queue that no time delays.
+func dueNow(call []fs.Invocation) []fs.Invocation { return dueAt(call, 0) }
+
+func dueAt(call []fs.Invocation, at int64) []fs.Invocation {
+	again := slices.Clone(call)
+	for i := range again {
+		again[i].RetryAt = at
+	}
+	return again
+}
+
+// delay enters a wait that ends at a time, and returns the invocations for the queue.
+func (d *Dispatcher) delay(call []fs.Invocation, w sched.Wait) []fs.Invocation {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	d.q.Postpone(call, w, d.now())
+	return dueAt(call, w.Until)
+}
+
+// retryLater delays the invocations of a call that the cluster could not run.
+func (d *Dispatcher) retryLater(call []fs.Invocation, reason string) []fs.Invocation {
+	return d.delay(call, sched.Wait{Cause: sched.ForCluster, Reason: reason, Until: d.now() + int64(startRetry)})
+}
+
+func waitsForMetadata(err error) string { return "it waits for the metadata: " + err.Error() }
+
+// postpone delays the invocations of a call as its function has asked.
+func (d *Dispatcher) postpone(call []fs.Invocation, asked *functionError, e *Entry) []fs.Invocation {
+	w := sched.Wait{
+		Cause: sched.ForFunction, Reason: clipTo(asked.msg, maxBatchError), Until: d.now() + int64(asked.retryAfter),
+		Ran: true,
+	}
+	w.Outage, _ = d.continueOutage(call, asked.outage)
+	again := d.delay(call, w)
+
+	e.Result = ResultPostponed
+	e.Error = asked.Error()
+	d.record(e)
+	return again
+}
+
+// awaitFile sends a call that was kept from a file to the gate again, which lets it wait there.
+func (d *Dispatcher) awaitFile(ctx context.Context, a *admission, met *gate.Obstacle, e *Entry) []fs.Invocation {
+	e.Result = ResultPostponed
+	e.Error = met.Reason()
+	d.record(e)
+
+	w := sched.Wait{Cause: sched.ForOwnFile, Reason: e.Error, Ran: true}
+	if slices.ContainsFunc(a.shown, func(inv fs.Invocation) bool { return isArrivalOf(&inv, met.Ino) }) {
+		return d.delay(a.call, w) // the rest of a batch goes on
+	}
+
+	var err error
+	met.RealPath, err = d.o.Meta.Path(ctx, met.Ino)
+	if ignoreGone(err) != nil {
+		return d.retryLater(a.call, waitsForMetadata(err))
+	}
+	if err == nil {
+		w.Met = met
+	}
+	w.Cause = sched.ForOtherFile
+	return d.delay(a.call, w)
+}
+
+func isArrivalOf(inv *fs.Invocation, ino fs.Ino) bool {
+	return inv.Event.Type == fs.EventArrive && inv.Event.Ino == ino
+}
+
+// followChanges ends the waits for files as those change, until ctx is canceled.
+func (d *Dispatcher) followChanges(ctx context.Context) {
+	for at := uint64(0); ctx.Err() == nil; {
+		changes, next, err := d.o.Feed.Changes(ctx, at)
+		if err != nil {
+			if ctx.Err() == nil {
+				d.o.Log.Warn("cannot follow the changes of files; retrying", "err", err)
+			}
+			_ = fs.Sleep(ctx, time.Second)
+			continue
+		}
+
+		if at == 0 { // a wait may have begun before this position
+			changes = []fs.Change{{}}
+		}
+		at = next
+		d.changed(changes...)
+		_ = fs.Sleep(ctx, feedPause)
+	}
+}
+
+func (d *Dispatcher) changed(changes ...fs.Change) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	for _, ch := range changes {
+		if d.q.Changed(ch) {
+			d.cond.Signal()
+		}
+		d.reviewSoonLocked(d.unfinished.files.Take(ch)...)
+	}
+}
+
+// Reason says why an invocation is not running.
+func (d *Dispatcher) Reason(inv *fs.Invocation) string {
+	unrunnable := d.Unrunnable(inv.Trigger)
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	t := d.triggers[inv.Trigger]
+	switch {
+	case t.Disabled:
+		return "it waits until the function is enabled"
+	case IsMissing(&t):
+		return "it waits until the function's script is back"
+	case unrunnable != "":
+		return unrunnable
+	}
+	return d.whyLocked(inv).Reason
+}
+
+func (d *Dispatcher) whyLocked(inv *fs.Invocation) sched.Wait {
+	return d.q.Why(inv, d.now(), d.idle || d.peers.anyIdleLocked())
+}
+
+// WaitsForWriter reports whether an invocation is held back because its file is open for writing.
+func (d *Dispatcher) WaitsForWriter(inv *fs.Invocation) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.whyLocked(inv).Cause == sched.ForOwnFile
+}
+
+// Postponed returns until when an event waits because its function returned wake.RetryAfter or its
+// server is unavailable, and the reason. The time is zero if the event does not wait for that.
+func (d *Dispatcher) Postponed(id fs.InvocationID) (until time.Time, reason string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	w := d.q.WaitByID(id)
+	if w.Cause == sched.ForCluster || w.Until <= d.now() {
+		return time.Time{}, ""
+	}
+	return time.Unix(0, w.Until+d.wallOffset()), w.Reason
+}
+
+// LongestWait returns why and for how long an event of a function has been waiting for something
+// that may need a person: a server, another file, or the function itself. The reason is empty if
+// none does.
+func (d *Dispatcher) LongestWait(trigger string) (reason string, waited time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	w, ok := d.q.LongestWait(trigger, d.now())
+	if !ok {
+		return "", 0
+	}
+	return w.Reason, time.Duration(d.now() - w.Since)
+}
+
+// PostponedFor returns the duration of LongestWait.
+func (d *Dispatcher) PostponedFor(trigger string) time.Duration {
+	_, waited := d.LongestWait(trigger)
+	return waited
+}
