@@ -52,6 +52,7 @@ var guarantees = []string{
 	"TestPastPermissions",              // the past does not change
 	"TestS3Killed",                     // an upload is whole or absent
 	"TestCampaign",                     // no event is lost, and no effect happens twice
+	"TestWholeFilesInACluster",         // a function runs on whole files, once
 	"TestConfinedFunction",             // a function harms nothing but itself
 	"TestReleased",                     // releases stay compatible
 }
