@@ -237,6 +237,10 @@ soak-cluster: deps build ## five nodes, of which up to two are killed or frozen,
 schedules: ## the simulation of test-sim with 2,000 seeds (WAKEFS_SCHEDULES), from WAKEFS_SEED on
 	WAKEFS_SCHEDULES=$${WAKEFS_SCHEDULES:-2000} $(GO) test -timeout 12h $(SIM)
 
+.PHONY: whole-files
+whole-files: ## functions without guards amid writers, saves and failovers, in virtual time: 1,000 seeds (WAKEFS_SEEDS), from WAKEFS_SEED on
+	WAKEFS_SEEDS=$${WAKEFS_SEEDS:-1000} $(GO) test -timeout 2h $(SIM) -run '^TestWholeFiles$$'
+
 .PHONY: model
 model: deps build ## the model of the whole product, on one node and on three: 1,000 seeds each (WAKEFS_SEEDS), from WAKEFS_SEED on
 	@./.ci/deps acl attr

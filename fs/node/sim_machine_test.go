@@ -3,7 +3,9 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -35,6 +37,10 @@ type machine struct {
 	skew atomic.Int64 // clock offset, ns
 	proc atomic.Pointer[process]
 	zone string
+	// dir, if set, is the data directory of all its processes, whose sessions then have one name. Each
+	// must be released before the next starts.
+	dir   string
+	alone bool // it is a node without --listen
 	// restoredFrom is nil for the machines of the cluster.
 	restoredFrom *faultyBucket
 	// layout is what bays returns. Only the holder of busy replaces it.
@@ -51,7 +57,7 @@ type machine struct {
 // A process is one run of `wakefs up` or `wakefs mount`, without the kernel's part.
 type process struct {
 	addr  string
-	dir   string // the path of the data directory, which is different for each process
+	dir   string // the path of the data directory, by default another for each process
 	ctx   context.Context
 	end   context.CancelFunc
 	ended atomic.Bool // killed or stopping: its operations have no defined outcome
@@ -90,9 +96,11 @@ func present[D any](bays []*D) []*D {
 
 func (x *machine) isNode() bool { return x.data != nil }
 
+func (s *simulation) newDir() string { return fmt.Sprint("/sim/", s.processes.Add(1)) }
+
 // newProcess mounts the machine's disks for a new process.
 func (x *machine) newProcess() *process {
-	p := &process{addr: x.addr, zone: x.zone, dir: fmt.Sprint("/sim/", x.s.processes.Add(1))}
+	p := &process{addr: x.addr, zone: x.zone, dir: cmp.Or(x.dir, x.s.newDir())}
 	p.ctx, p.end = context.WithCancel(context.WithValue(context.Background(), processKey{}, p))
 	if x.isNode() {
 		x.relocate(p.dir)
@@ -158,12 +166,13 @@ func (x *machine) environment(p *process) environment {
 				return dial(context.WithValue(ctx, processKey{}, p), addr)
 			}
 		},
-		newPool:            func(worker.Options) pool { return inProcess{x.s.handle} },
+		newPool:            func(worker.Options) pool { return inProcess{x.s.handler} },
 		openLog:            func(string) (*triggers.Log, error) { return triggers.OpenLog("") },
 		dialBucket:         x.bucketDialer(p),
 		cachesWithoutMount: true,
 		tuneMeta:           x.s.tuneMeta,
 		tuneChunks:         x.s.tuneChunks,
+		window:             x.s.window,
 	}
 }
 
@@ -189,6 +198,9 @@ func (x *machine) start(join, token string) error {
 	if x.isNode() {
 		cfg := p.config()
 		cfg.Join, cfg.Token, cfg.History = join, token, x.s.keepsHistory
+		if x.alone {
+			cfg.Listen = ""
+		}
 		n, err := open(p.ctx, cfg, x.environment(p), log)
 		if err != nil {
 			p.release()
@@ -244,8 +256,10 @@ func (x *machine) kill(rng *rand.Rand) {
 	p.end()
 	if x.isNode() {
 		p.node.group.Cancel()
-		p.node.router.Close()       // ends the commits that outlive their callers
-		_ = p.node.listener.Close() // frees the address
+		p.node.router.Close() // ends the commits that outlive their callers
+		if !x.alone {
+			_ = p.node.listener.Close() // frees the address
+		}
 		x.install(x.image(rng))
 	}
 	x.s.background.Go(func() {
@@ -338,6 +352,9 @@ func (p inProcess) InvokeBatch(ctx context.Context, prog *script.Program, events
 	o := worker.Outcome{Result: worker.Succeeded, Wall: time.Since(start)}
 	if err != nil {
 		o.Result, o.Reason = worker.Failed, err.Error()
+	}
+	if asked, ok := errors.AsType[*wake.RetryError](err); ok {
+		o.RetryAfter = asked.After
 	}
 	return o, nil
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // TestSimulation runs whole clusters in virtual time, on simulated disks and a simulated network.
@@ -43,7 +44,13 @@ func TestSimulation(t *testing.T) {
 	if testkit.Race {
 		first, count = 3, 2 // two short ones
 	}
-	for name, v := range map[string]*uint64{"WAKEFS_SEED": &first, "WAKEFS_SCHEDULES": &count} {
+	simulateSeeds(t, first, count, "WAKEFS_SCHEDULES", "schedules", (*simulation).run)
+}
+
+// simulateSeeds runs count simulations with consecutive seeds. WAKEFS_SEED overrides first, and the
+// variable countVar overrides count. target is the Makefile's target that repeats a seed.
+func simulateSeeds(t *testing.T, first, count uint64, countVar, target string, run func(*simulation)) {
+	for name, v := range map[string]*uint64{"WAKEFS_SEED": &first, countVar: &count} {
 		if s := os.Getenv(name); s != "" {
 			var err error
 			if *v, err = strconv.ParseUint(s, 10, 64); err != nil {
@@ -55,8 +62,8 @@ func TestSimulation(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			simulate(t, seed, func(s *simulation) {
-				fmt.Printf("to repeat: WAKEFS_SEED=%d WAKEFS_SCHEDULES=1 make schedules\n", seed)
-				s.run()
+				fmt.Printf("to repeat: WAKEFS_SEED=%d %s=1 make %s\n", seed, countVar, target)
+				run(s)
 			})
 		})
 	}
@@ -95,7 +102,9 @@ type simulation struct {
 	movesAfter   time.Duration // how long a disk may be away before its shards move
 	tuneMeta     func(*meta.Options)
 	tuneChunks   func(*chunks.Options)
-	brokeDisk    bool // the operator has destroyed a disk that was in use
+	handler      func(*wake.Context, wake.Event) error // the body of every function
+	window       int                                   // see triggers.Options
+	brokeDisk    bool                                  // the operator has destroyed a disk that was in use
 	keepsHistory bool
 	oldFormat    bool // the file system is created without format 5
 	archivist    *archivist
@@ -143,6 +152,7 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 		leaving:  make(map[*machine]bool), pending: make(map[*expectation]bool),
 		hardware: hardwareLog{vacated: make(map[*machine]int)},
 	}
+	s.handler = s.handle
 	s.longestFault = time.Hour
 	if seed <= quickSeeds { // an hour takes half a minute of CPU time
 		s.longestFault = 3 * time.Minute

@@ -58,7 +58,7 @@ const (
 	users     = 4
 )
 
-// scriptWith returns the source of a function with these directives. Its body is simulation.handle.
+// scriptWith returns the source of a function with directives. Its body is simulation.handler.
 func scriptWith(directives ...string) []byte {
 	head, handler := strings.Join(directives, "\n//wake:"), "Handle(c *wake.Context, e wake.Event)"
 	if strings.Contains(head, "batch") {
