@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/host"
@@ -78,6 +79,16 @@ func (f sources) ctime() int64 {
 		last = max(last, f[i].attr.Ctime)
 	}
 	return last
+}
+
+// saved returns when the files were put in place. That is their mtime if they were written there,
+// since a chmod may follow the first arrivals. A copy or a move may have kept an earlier one.
+func (f sources) saved() int64 {
+	written, changed := f.mtime(), f.ctime()
+	if written <= changed && changed-written < int64(time.Second) {
+		return written
+	}
+	return changed
 }
 
 // listing is the content of Dir.

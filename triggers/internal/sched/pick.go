@@ -112,7 +112,8 @@ func (q *Queue) pickLane(l *lane, now int64, idle bool) (call []fs.Invocation) {
 	r := q.rules[l.trigger]
 	q.takeWoken(l, now)
 	_, held := l.hold(now)
-	if held || len(l.items) == 0 || l.serial > 0 && l.running > 0 || l.running >= q.allowed(l, &r, idle, now) ||
+	l.draining = l.draining && l.running > 0
+	if held || l.draining || len(l.items) == 0 || l.serial > 0 && l.running > 0 || l.running >= q.allowed(l, &r, idle, now) ||
 		!q.fits(l, &r, now) {
 		l.batchDue, l.limited = 0, 0
 		q.meters.yieldTurn(l.trigger, r.Owner)

@@ -97,6 +97,7 @@ type lane struct {
 	woken       []*fs.Invocation             // no longer parked, and not yet in items
 	returned    map[string][]fs.InvocationID // the arrivals that were picked before, by path
 	reloaded    bool                         // waits may have invocations that no longer exist
+	draining    bool                         // no call starts until the running ones have ended
 	holderReady bool                         // one of the items may hold an order key
 }
 
@@ -239,8 +240,8 @@ func (q *Queue) Configure(rules map[string]Rule) {
 		if !ok {
 			q.drop(name)
 		} else if next.Order != r.Order {
-			// The keys have changed. A call under the old order may overlap the first under the
-			// new.
+			// The keys have changed, so those of the running calls keep no other call away.
+			q.lane(name).draining = true
 			for at := range q.busy {
 				if at.trigger == name {
 					delete(q.busy, at)

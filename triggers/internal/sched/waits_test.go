@@ -164,3 +164,17 @@ func (m *waitModel) end(i int) {
 	}
 	m.q.Finish(call, again, Usage{}, m.now)
 }
+
+func TestNewOrderWaitsForRunningCalls(t *testing.T) {
+	q := newTestQueue(map[string]Rule{"t": {Concurrency: 2}})
+	q.Offer(inv(1, "t", 1), 0)
+	q.Offer(inv(2, "t", 1), 0)
+	running := q.pick(0, true)
+
+	q.Configure(map[string]Rule{"t": {Concurrency: 2, Order: fs.OrderTrigger}})
+	beside := q.ids(0)
+	q.finish(running, nil, 0, 0)
+	if got := fmt.Sprint(beside, q.ids(0)); got != "[] [2]" {
+		t.Errorf("beside the running call, and after it: %s", got)
+	}
+}
