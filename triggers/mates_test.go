@@ -137,6 +137,15 @@ func TestCallWaitsForWhatItReads(t *testing.T) {
 	})
 }
 
+func TestUnfinishedFileHoldsUpNoBatch(t *testing.T) {
+	withRule(t, "ready,rename /in/*\n//wake:batch 10 1s", copies, func(t *testing.T, s *stage) {
+		s.open("/a").add("half").kill()
+		s.move("/a", "/in/a")
+		s.write("/in/b", "b")
+		s.wantCollected("b")
+	})
+}
+
 func TestOpenFilesThatAreRead(t *testing.T) {
 	for name, tt := range map[string]struct {
 		event string

@@ -74,7 +74,20 @@ func (d *Dispatcher) awaitFile(ctx context.Context, a *admission, met *gate.Obst
 		w.Met = met
 	}
 	w.Cause = sched.ForOtherFile
-	return d.delay(a.call, w)
+
+	// If some events of a batch are about that file, the others go on without them.
+	var about, others []fs.Invocation
+	for _, inv := range a.call {
+		if inv.Event.Path == met.RealPath || inv.Event.OldPath == met.RealPath {
+			about = append(about, inv)
+		} else {
+			others = append(others, inv)
+		}
+	}
+	if about == nil {
+		return d.delay(others, w)
+	}
+	return append(d.delay(about, w), dueNow(others)...)
 }
 
 func isArrivalOf(inv *fs.Invocation, ino fs.Ino) bool {
