@@ -21,39 +21,50 @@ import (
 // deployed meanwhile share it, so that deploying many does not look up the saves of all for each.
 type recentChanges struct {
 	since   uint64 // its first position
+	partial bool   // a save may lie before it; see missedsave.go
 	changes []fs.Change
 	scanned int            // how many of them the present scan has followed
 	used    map[string]int // scanned at each function's last deployment
 	scripts map[int]bool   // the changes that have turned out to be below Dir
 }
 
-// catchUp applies the rules of t to the arrivals between its save and its registration. before has
-// the previous rules. None of these arrivals is handled until the scan ends.
-func (d *Deployer) catchUp(ctx context.Context, t *fs.Trigger, before []fs.Match, saved []fs.Pre) error {
-	from := d.recent.begin(t.Name)
-	if slices.EqualFunc(t.On, before, sameMatch) {
-		return nil
-	}
+// catchUp applies the rules of t to the arrivals between its save and its registration, and removes
+// its catchUpNote. None of these arrivals is handled until the scan ends. from is the result of
+// recentChanges.begin.
+func (d *Deployer) catchUp(ctx context.Context, t *fs.Trigger, owed *debt, from int, saved []fs.Pre) error {
 	if err := d.readChanges(ctx); err != nil {
 		return err
 	}
 
-	arrivals, err := d.arrivalsFrom(ctx, d.recent.endOfSave(from, saved))
+	var arrivals []fs.Event
+	var err error
+	if end, found := d.recent.endOfSave(from, saved); found || !d.recent.partial {
+		arrivals, err = d.arrivalsFrom(ctx, end)
+	} else {
+		arrivals, err = d.search(ctx, t, owed)
+	}
 	if err != nil {
 		return err
 	}
+
 	arrivals = slices.DeleteFunc(arrivals, func(e fs.Event) bool {
-		return wantsArrival(t.On, e.Path) == wantsArrival(before, e.Path)
+		return wantsArrival(t.On, e.Path) == wantsArrival(owed.before, e.Path)
 	})
+	return d.settleDebt(ctx, t, owed.encode(), arrivals)
+}
+
+// settleDebt queues those of the arrivals that t wants and lacks, and drops the others. It also
+// removes the catchUpNote of t, whose content is note.
+func (d *Deployer) settleDebt(ctx context.Context, t *fs.Trigger, note []byte, arrivals []fs.Event) error {
+	ops := []fs.Op{&fs.PutNote{Name: catchUpNote(t.Name), Old: note}}
 	if len(arrivals) == 0 {
-		return nil
+		return d.propose(ctx, ops...)
 	}
 
 	queued, err := d.queuedArrivals(ctx, t.Name, arrivals)
 	if err != nil {
 		return err
 	}
-	var ops []fs.Op
 	for _, e := range arrivals {
 		if !wantsArrival(t.On, e.Path) {
 			ops = append(ops, &fs.Requeue{IDs: queued[e.Path], Drop: true})
@@ -90,7 +101,7 @@ func (r *recentChanges) begin(name string) (from int) {
 
 // endOfSave returns the index of the change that has put the last of a function's files in place.
 // Only the first change of each counts, since the next save may have begun.
-func (r *recentChanges) endOfSave(from int, saved []fs.Pre) int {
+func (r *recentChanges) endOfSave(from int, saved []fs.Pre) (end int, found bool) {
 	unseen := make(map[fs.Change]bool, len(saved))
 	for _, p := range saved {
 		switch {
@@ -101,15 +112,16 @@ func (r *recentChanges) endOfSave(from int, saved []fs.Pre) int {
 		}
 	}
 
-	end := from
+	end = from
 	for i := from; i < len(r.changes); i++ {
 		item := fs.Change{Ino: r.changes[i].Ino, Parent: r.changes[i].Parent, Name: r.changes[i].Name}
 		if unseen[item] {
 			delete(unseen, item)
 			end = i
+			found = true
 		}
 	}
-	return end
+	return end, found
 }
 
 // readChanges brings d.recent up to date, from as far back as the change feed reaches. It starts
@@ -139,8 +151,7 @@ func (d *Deployer) readChanges(ctx context.Context) error {
 		}
 
 		if slices.Contains(changes, fs.Change{}) {
-			d.log.Warn("too many files have changed during a deployment, so new rules may have missed some; " +
-				"use `wakefs function run --over`")
+			d.recent.partial = true
 		}
 		at = next
 		d.recent.changes = append(d.recent.changes, changes...)
@@ -181,13 +192,17 @@ func (d *Deployer) arrivalsFrom(ctx context.Context, from int) (arrivals []fs.Ev
 		if strings.HasPrefix(p, Dir+"/") {
 			d.recent.scripts[i] = true
 		} else if p != "" && !seen {
-			arrivals = append(arrivals, fs.Event{
-				Type: fs.EventArrive, Path: p, Ino: a.Ino, Mode: a.Mode, Version: a.Version, Size: a.Size, UID: a.UID,
-				GID: a.GID, Time: a.Ctime,
-			})
+			arrivals = append(arrivals, arrivalOf(p, &a))
 		}
 	}
 	return arrivals, nil
+}
+
+func arrivalOf(p string, a *fs.Attr) fs.Event {
+	return fs.Event{
+		Type: fs.EventArrive, Path: p, Ino: a.Ino, Mode: a.Mode, Version: a.Version, Size: a.Size, UID: a.UID, GID: a.GID,
+		Time: a.Ctime,
+	}
 }
 
 // changedFile returns the inode that a change is about.

@@ -66,7 +66,7 @@ func NewDeployer(
 // because editors and cp write in several steps.
 func (d *Deployer) Run(ctx context.Context) error {
 	_, at, err := d.c.Meta().Changes(ctx, 0) // the first scan covers everything earlier
-	d.recent = recentChanges{since: at}
+	d.recent = recentChanges{since: at, partial: true}
 	for quiet := true; ctx.Err() == nil; {
 		done, before := true, at
 		if err == nil {
@@ -76,9 +76,10 @@ func (d *Deployer) Run(ctx context.Context) error {
 		}
 		if err != nil && ctx.Err() == nil {
 			d.log.Warn("cannot read the scripts; retrying", "dir", Dir, "err", err)
-			d.dispatcher.savesDecided(nil) // the live versions go on
+			d.dispatcher.scanFailed(ctx)
 			_ = fs.Sleep(ctx, time.Second)
 		}
+		done = done && err == nil
 		if done {
 			d.recent = recentChanges{since: before}
 		}
@@ -175,6 +176,9 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 	d.orders.reset()
 	registered, err := d.c.Meta().Triggers(ctx)
 	if err != nil {
+		return false, err
+	}
+	if err := d.resumeCatchUps(ctx, registered); err != nil {
 		return false, err
 	}
 	if err := d.dispatcher.o.Accounts.Refresh(ctx); err != nil {
@@ -461,6 +465,22 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 		ended.On, ended.Every, ended.Refused = nil, "", "it is "+name+" now"
 		ops = append(ops, &fs.PutTrigger{Trigger: ended})
 	}
+
+	renamed := len(ops) > 1
+	owed := debt{saved: f.saved()}
+	if !fresh {
+		owed.before = old.On
+	}
+	catchesUp := !renamed && !slices.EqualFunc(t.On, owed.before, sameMatch)
+	if catchesUp {
+		note, err := d.noteDebt(ctx, name, &owed)
+		if err != nil {
+			return false, false, err
+		}
+		ops = append(ops, note)
+	}
+
+	t.Deployed = d.clock() // it may have taken minutes to load
 	if err := d.propose(ctx, ops...); err != nil {
 		return false, false, err
 	}
@@ -469,16 +489,14 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 			return true, false, err
 		}
 	}
-	if len(ops) > 1 {
+	if renamed {
 		from.On, from.Every = nil, "" // match the new registration
 	}
 	d.record(Entry{Trigger: name, Version: t.Version, Path: f[0].path, Result: ResultDeployed, owner: &owner})
-	var before []fs.Match
-	if !fresh {
-		before = old.On
-	}
-	if len(ops) == 1 {
-		err = d.catchUp(ctx, &t, before, d.listing.saveOf(f))
+
+	used := d.recent.begin(name)
+	if catchesUp {
+		err = d.catchUp(ctx, &t, &owed, used, d.listing.saveOf(f))
 	}
 	return true, false, err
 }

@@ -104,6 +104,25 @@ func (d *Dispatcher) savesDecided(decided map[string][]fs.Pre) {
 	d.cond.Broadcast()
 }
 
+// scanFailed lets the live versions go on although the scripts cannot be read, except for those
+// that have yet to catch up.
+func (d *Dispatcher) scanFailed(ctx context.Context) {
+	list, err := d.o.Meta.Triggers(ctx)
+	if err != nil {
+		return // no call could run either, and the scan is repeated
+	}
+
+	undecided := make(map[string][]fs.Pre)
+	for i := range list {
+		if note, err := d.o.Meta.Note(ctx, catchUpNote(list[i].Name)); len(note) > 0 || err != nil {
+			undecided[list[i].Name] = nil
+		}
+	}
+	if d.Refresh(ctx) == nil {
+		d.savesDecided(undecided)
+	}
+}
+
 // awaitsSave reports whether a call must go back to the queue, because its function has been saved
 // or changed since the version for which it was picked.
 func (d *Dispatcher) awaitsSave(c *activeCall) (bool, error) {

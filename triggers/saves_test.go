@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -94,4 +95,42 @@ func TestSavedRulesApplyAtOnce(t *testing.T) {
 		w.close()
 		c.wantHandled("/both/a 2", "/new/a 2", "/new/open 2")
 	})
+}
+
+// lostAfterRegistration is the session of a leader that cannot commit a catch-up.
+type lostAfterRegistration struct{ fs.Meta }
+
+func (m lostAfterRegistration) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+	if _, catchesUp := tx.Ops[0].(*fs.PutNote); catchesUp {
+		return fs.Result{}, fs.E("propose", fs.KindUnavailable, "", nil)
+	}
+	return m.Meta.Propose(ctx, tx, wait)
+}
+
+func TestNewLeaderCatchesUp(t *testing.T) {
+	for _, registered := range []bool{false, true} {
+		t.Run(fmt.Sprint("registered: ", registered), func(t *testing.T) {
+			testkit.Simulate(t, func(t *testing.T) {
+				c := newClusterWith(t, new(recordingPool))
+				c.keepAlive()
+				c.write("/in/before", "x")
+				time.Sleep(time.Millisecond)
+				c.write(Dir+"/f.go", "//wake:on ready /in/**\n"+handle)
+				c.write("/in/d/a", "x")
+
+				if registered {
+					old := c.idleDeployer()
+					old.c = client.New(client.Options{Meta: lostAfterRegistration{c.meta}, Stripes: c.d.o.Stripes, Clock: c.clock})
+					if _, err := old.scan(t.Context(), true); fs.KindOf(err) != fs.KindUnavailable {
+						t.Fatalf("the scan of the old leader: %v", err)
+					}
+				}
+				c.write("/in/b", "x")
+
+				c.deployer()
+				c.run()
+				c.wantHandled("/in/b 1", "/in/d/a 1")
+			})
+		})
+	}
 }
