@@ -9,8 +9,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-
-	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestBuildSurvivesRestarts lets this version be its own predecessor.
@@ -26,21 +24,7 @@ func upgradeWithBuild(t *testing.T, old string) {
 	saveFiles(t, dir, map[string]string{"g.go": compiledGreeter("built before")})
 	produce(t, ".", old, "function", "build", dir, "--arch", runtime.GOARCH)
 
-	var nodes []*testNode
-	at := testkit.Addr(t)
-	for i := range 3 {
-		n := newNode(t, "--allow-run-files", "--disks", "1")
-		if i == 0 {
-			n.flags = append(n.flags, "--listen", at)
-		} else {
-			token := strings.TrimSpace(nodes[0].ok("token", "--role", "node"))
-			n.flags = append(n.flags, "--listen", testkit.Addr(t), "--join", at, "--token", token)
-		}
-		n.bin = old
-		n.start()
-		nodes = append(nodes, n)
-	}
-	nodes[0].awaitHealthy()
+	nodes := startMixedCluster(t, old)
 	nodes[0].copyGreeter(dir)
 
 	greetEverywhere := func(when string) {
@@ -51,9 +35,7 @@ func upgradeWithBuild(t *testing.T, old string) {
 	}
 	greetEverywhere("before")
 	for i, n := range nodes {
-		n.stop()
-		n.bin = os.Getenv("WAKEFS_BIN")
-		n.start()
+		n.replaceProgram()
 		n.awaitHealthy()
 		greetEverywhere(fmt.Sprint("during", i))
 	}
