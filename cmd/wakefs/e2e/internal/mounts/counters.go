@@ -58,7 +58,7 @@ func counter(name string, set locker) workload {
 // contended returns the name of a file for whose locks the mounts compete. A leader of release
 // 0.4.0 gives locks away, so where one can be elected each mount has a file of its own.
 func (c *Config) contended(file string, mount int) string {
-	if c.currentLeaders() {
+	if c.CurrentLeaders() {
 		return file
 	}
 	return fmt.Sprint(file, mount)

@@ -85,7 +85,7 @@ func startFollower(w *worker, file string) (step, error) {
 	read := func(r *record) error {
 		r.File = file
 		r.Offset = offset
-		if r.Step%10 == 9 && w.config.currentLeaders() {
+		if r.Step%10 == 9 && w.config.CurrentLeaders() {
 			if err := log.close(); err != nil {
 				return err
 			}

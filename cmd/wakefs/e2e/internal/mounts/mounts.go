@@ -60,16 +60,16 @@ func (c *Config) Final(elem ...string) string {
 	return filepath.Join(c.Dir, "final", filepath.Join(elem...))
 }
 
-// currentLeaders reports whether every node that can lead runs the current release.
-func (c *Config) currentLeaders() bool { return !slices.Contains(c.Earlier[:Remote], true) }
+// CurrentLeaders reports whether every node that can lead runs the current release.
+func (c *Config) CurrentLeaders() bool { return !slices.Contains(c.Earlier[:Remote], true) }
 
 // These conditions say on which mounts a workload's promise holds.
 
 func always(*Config, int) bool               { return true }
 func currentMount(c *Config, mount int) bool { return !c.Earlier[mount] }
-func currentNodes(c *Config, _ int) bool     { return c.currentLeaders() }
-func bothCurrent(c *Config, mount int) bool  { return !c.Earlier[mount] && c.currentLeaders() }
-func oneCurrent(c *Config, mount int) bool   { return !c.Earlier[mount] || c.currentLeaders() }
+func currentNodes(c *Config, _ int) bool     { return c.CurrentLeaders() }
+func bothCurrent(c *Config, mount int) bool  { return !c.Earlier[mount] && c.CurrentLeaders() }
+func oneCurrent(c *Config, mount int) bool   { return !c.Earlier[mount] || c.CurrentLeaders() }
 
 // A workload is a kind of program, and the promise that wakefs makes to it.
 type workload struct {

@@ -5,30 +5,30 @@ import (
 	"os"
 	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
-// Archiver is the function that must be deployed. It has the guards that the manual recommends.
-const Archiver = `//wake:on arrive /work/scans/*
+// Archiver is the function that must be deployed if all nodes run the current release.
+const Archiver = `//wake:on ready /work/scans/*
 //wake:settle 1s
 package main
 
-import "github.com/wakefs/wakefs/triggers/wake"
+import (
+	"errors"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
 
 func Handle(c *wake.Context, e wake.Event) error {
-	info, err := c.Stat(e.Path)
-	if err != nil || info.Ino() != e.Ino || info.DataVersion() > e.Version || info.OpenForWriting() {
-		return nil
-	}
 	data, err := c.ReadFile(e.Path)
 	if err != nil {
 		return err
 	}
-	if err := c.WriteFileFrom("/work/archive/"+e.Name, data, e.Path); err != nil {
+	archive, err := c.Append("/work/archive/" + e.Name)
+	if err != nil {
 		return err
 	}
-	return c.Remove(e.Path)
+	_, err = archive.Write(data)
+	return errors.Join(err, archive.Close(), c.Remove(e.Path))
 }
 `
 
@@ -47,10 +47,7 @@ func (w *worker) scan(r *record) error {
 		return err
 	}
 	r.Pages = 1
-	f, err := os.OpenFile(w.path(r.File), os.O_WRONLY|os.O_APPEND, 0)
-	if errors.Is(err, unix.ENOENT) {
-		return nil // the scanner was delayed, and the file has rightly settled
-	}
+	f, err := os.OpenFile(w.path(r.File), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}
@@ -58,14 +55,6 @@ func (w *worker) scan(r *record) error {
 }
 
 func (w *worker) addPages(r *record, f *os.File) error {
-	var stat unix.Statx_t
-	err := unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH|unix.AT_STATX_FORCE_SYNC, unix.STATX_NLINK, &stat)
-	if err != nil {
-		return os.NewSyscallError("statx", err)
-	}
-	if stat.Nlink == 0 {
-		return nil // it has settled between the lookup and the open
-	}
 	for range 4 {
 		if _, err := f.WriteString(r.page()); err != nil {
 			return err
