@@ -63,7 +63,7 @@ func (m *Mount) entry(r *request, dir fs.Ino, name string, a *fs.Attr, kind kcac
 		out.SetEntryTimeout(m.cache.GrantName(&r.cache, dir, name, a))
 	}
 	if a.IsRegular() && name != "" && name != "." {
-		m.names.add(a.Ino, kcache.Dentry{Dir: dir, Name: name})
+		m.names.grant(a.Ino, kcache.Dentry{Dir: dir, Name: name}, out.EntryTimeout())
 	}
 	fill(a, &out.Attr)
 }
@@ -264,7 +264,7 @@ func (m *Mount) Unlink(_ <-chan struct{}, h *gofuse.InHeader, name string) gofus
 	}
 	a, err := m.c.Unlink(r.effect(), m.actor(h), fs.Ino(h.NodeId), name, false)
 	if err == nil {
-		m.names.take(kcache.Dentry{Dir: fs.Ino(h.NodeId), Name: name})
+		m.names.remove(kcache.Dentry{Dir: fs.Ino(h.NodeId), Name: name})
 		m.cache.Unlinked(&a)
 	}
 	return m.status("unlink", h.NodeId, err)
