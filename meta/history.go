@@ -220,11 +220,14 @@ func (svc *service) auditSnapshots(ctx context.Context, tx *fs.Tx) {
 }
 
 // admitHistory is called for a valid Tx before it is accepted, with the proposer's lock held.
-func (n *Node) admitHistory(s *session, effects *state.Effects) error {
+func (n *Node) admitHistory(s *session, tx *fs.Tx, effects *state.Effects) error {
 	if needs := eraOfEffects(effects); needs != plainEra {
 		return n.fenceBefore(needs)
 	}
 	if effects.KeptFor == 0 || s == nil || !n.log.DiskFull() {
+		return nil
+	}
+	if tx.OnlyRecordsUse() { // or a function could remove the file under its writer
 		return nil
 	}
 	n.mu.RLock()

@@ -115,6 +115,7 @@ func TestUnfinishedMark(t *testing.T) {
 		{"write rename kill close", "killed", 1, 1},
 		{"write kill flush end", ended, 1, 1},
 		{"write flush end", "", 1, 1},
+		{"flush write end", ended, 1, 1},
 		{"write end", ended, 0, 1},
 		{"flush write sync end", ended, 1, 1},
 		{"append sync end", "", 0, 0},

@@ -172,8 +172,8 @@ func (t *txn) leaveFiles(op *fs.CloseSession) error {
 		if f.writes() {
 			t.noteReleased(f.ino)
 		}
-		if f.use == fs.UseWrite && presence == Live {
-			if err := t.markInterrupted(f.ino); err != nil {
+		if f.writes() && presence == Live {
+			if err := t.markInterrupted(f); err != nil {
 				return err
 			}
 		}

@@ -717,6 +717,9 @@ func (t *txn) revert(v *reversal) error {
 	if err := t.restoreXattrs(&v.old, n); err != nil {
 		return err
 	}
+	if err := t.renewMark(n, old); err != nil {
+		return err
+	}
 	if v.off > 0 {
 		n.heldBy = n.restore.began
 	}

@@ -47,8 +47,8 @@ func (t *txn) markChanged(n *inode) {
 
 // markInterrupted marks a file whose writer's session ends, if it has changed since it was last
 // complete. A log is never complete, and is left alone.
-func (t *txn) markInterrupted(ino fs.Ino) error {
-	n, err := t.inode(ino)
+func (t *txn) markInterrupted(f openFile) error {
+	n, err := t.inode(f.ino)
 	if err == fs.KindNotFound {
 		return nil
 	}
@@ -56,7 +56,9 @@ func (t *txn) markInterrupted(ino fs.Ino) error {
 		return err
 	}
 
-	interrupted := n.Nlink > 0 && n.Closed != n.DataVersion && !n.Appended
+	// A shell closes one descriptor of the empty file before the program begins to write.
+	closed := f.use == fs.UseClosing && n.Size > 0
+	interrupted := !closed && n.Nlink > 0 && n.Closed != n.DataVersion && !n.Appended
 	if !interrupted || t.isTooDeep(n) {
 		return nil
 	}
@@ -94,6 +96,15 @@ func (t *txn) unmarkRenamed(op *fs.Rename, n *inode) error {
 	_, found, err := t.markOf(n)
 	if found && op.Name != op.NewName && t.revised() {
 		t.dropXattr(n, fs.UnfinishedXattr)
+	}
+	return err
+}
+
+// renewMark keeps the mark valid that an undo has restored, along with the content of old.
+func (t *txn) renewMark(n, old *inode) error {
+	mark, _, err := t.markOf(n)
+	if reason, marked := fs.WhyUnfinished(&old.Attr, mark); marked && t.revised() {
+		t.storeXattr(n, fs.UnfinishedXattr, fs.MarkUnfinished(&n.Attr, reason).Value, true)
 	}
 	return err
 }

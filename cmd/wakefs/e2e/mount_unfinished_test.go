@@ -182,6 +182,21 @@ func TestRefusedWritesAreMarked(t *testing.T) {
 	n.stop()
 }
 
+func TestFullDiskMarksFile(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root to mount a small disk")
+	}
+	small := t.TempDir()
+	succeed(t, unix.Mount("tmpfs", small, "tmpfs", 0, "size=128m"))
+	t.Cleanup(func() { succeed(t, unix.Unmount(small, unix.MNT_DETACH)) })
+
+	n := startNode(t, "--disk", small)
+	n.deployPublish()
+
+	n.script(`if cp /dev/urandom %q; then exit 1; fi`, n.path(watched, "large"))
+	n.holdsBack("large", "its last write")
+}
+
 func TestCrashMarksOpenFiles(t *testing.T) {
 	n := startNode(t)
 	n.deployPublish()
