@@ -34,7 +34,7 @@ func Starter(name string) string { return strings.ReplaceAll(starter, "NAME", na
 
 const starter = `// NAME writes the length of each file that arrives in /inbox beside it.
 //
-//wake:on arrive,folder /inbox/** !/inbox/**/*.length !temporary
+//wake:on ready /inbox/** !/inbox/**/*.length
 package NAME
 
 import (
@@ -45,9 +45,6 @@ import (
 
 // Handle is called for each file, once it is complete.
 func Handle(c *wake.Context, e wake.Event) error {
-	if !c.Exists(e.Path) {
-		return nil // it was removed in the meantime
-	}
 	data, err := c.ReadFile(e.Path)
 	if err != nil {
 		return err

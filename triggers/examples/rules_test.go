@@ -49,3 +49,14 @@ func TestRotatedLogsWakeLogrollup(t *testing.T) {
 		}
 	}
 }
+
+// TestSamplesTakeWholeFiles checks the rule that spares a sample all files that are gone or half
+// written. Its Handle has no checks for those.
+func TestSamplesTakeWholeFiles(t *testing.T) {
+	seeEveryFile := []string{"alert", "chargeback", "expire", "logrollup", "quarantine", "quota", "virusscan"}
+	for _, s := range All() {
+		if ready := specOf(t, s.Name).Rules[0].Ready; ready == slices.Contains(seeEveryFile, s.Name) {
+			t.Errorf("%s has ready: %v", s.Name, ready)
+		}
+	}
+}

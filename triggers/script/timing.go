@@ -87,7 +87,7 @@ func (d *directives) order(pos token.Pos, args []word) {
 func (d *directives) contradictions() {
 	s := d.spec
 	if len(s.Rules) == 0 && s.Every == "" {
-		d.errorf(d.files[0].Package, "no event wakes this script: add a directive such as //wake:on arrive /inbox/**")
+		d.errorf(d.files[0].Package, "no event wakes this script: add a directive such as //wake:on ready /inbox/**")
 		return
 	}
 	for _, what := range []string{"settle", "batch"} {

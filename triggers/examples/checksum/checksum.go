@@ -1,7 +1,7 @@
 // Keeps a SHA256SUMS manifest in each folder below In, which sha256sum -c can verify. Only users
 // who can read every file that has been in a folder can read its manifest.
 //
-//wake:on arrive,remove,rename,folder ${In}/** !${In}/**/SHA256SUMS !temporary
+//wake:on ready,remove,rename ${In}/** !${In}/**/SHA256SUMS
 //wake:allow write ${In}
 //wake:budget cpu=60s wall=300s memory=64MiB read=64GiB write=16MiB ops=1000000
 //wake:concurrency 8

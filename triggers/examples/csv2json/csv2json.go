@@ -2,7 +2,7 @@
 // structure. If a file is malformed or ambiguous, NAME.json.error explains why until the file is
 // fixed.
 //
-//wake:on arrive,folder ${In}/**/*.{csv,CSV} !temporary
+//wake:on ready ${In}/**/*.{csv,CSV}
 //wake:allow read ${In}
 //wake:allow write ${Out}
 //wake:budget cpu=30s wall=120s memory=64MiB read=1GiB write=4GiB ops=100000
@@ -10,7 +10,6 @@ package csv2json
 
 import (
 	"errors"
-	"io/fs"
 	"path"
 	"strings"
 
@@ -49,9 +48,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 	out := path.Join(Out, strings.TrimPrefix(strings.TrimSuffix(e.Path, path.Ext(e.Path))+".json", In))
 	options := wake.TableOptions{Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows}
 	rows, err := c.TableToJSON(e.Path, out, options)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the file was removed after the event
-	}
 	if errors.Is(err, wake.ErrFormat) {
 		// A retry would not help. Leave the reason where the sender expects the result.
 		return errors.Join(c.Remove(out), c.WriteFileFrom(out+".error", []byte(err.Error()+"\n"), e.Path))

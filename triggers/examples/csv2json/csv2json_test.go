@@ -61,9 +61,6 @@ func TestErrorFileUntilFixed(t *testing.T) {
 			w.Write("/inbox/A b.CSV", "a,b\n1,2\n")
 		}
 	}
-	if err := Handle(w.Context, w.Arrive("/inbox/gone.csv")); err != nil {
-		t.Error(err)
-	}
 }
 
 // TestSpreadsheetDialects converts one table in the forms in which spreadsheets save it.

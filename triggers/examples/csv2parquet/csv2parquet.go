@@ -6,7 +6,7 @@
 // It is compiled: installing it needs Go, and the node needs --allow-run-files.
 //
 //wake:compiled
-//wake:on arrive,folder ${In}/**/*.{csv,CSV} !temporary
+//wake:on ready ${In}/**/*.{csv,CSV}
 //wake:allow read ${In}
 //wake:allow write ${Out}
 //wake:budget cpu=5m wall=10m memory=256MiB read=4GiB write=4GiB ops=100000
@@ -16,7 +16,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"math"
 	"path"
 	"slices"
@@ -69,9 +68,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 	t := &table{c: c, path: e.Path, options: options}
 
 	err := t.survey()
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the file was removed after the event
-	}
 	if errors.Is(err, wake.ErrFormat) {
 		// A retry would not help. Leave the reason where the sender expects the result.
 		return errors.Join(c.RemoveAll(out), c.WriteFileFrom(out+".error", []byte(err.Error()+"\n"), e.Path))

@@ -2,7 +2,7 @@
 // attributes as an earlier one is replaced with a hard link to it, and so gets its times. Use this
 // only for files that no longer change: editing one of the links in place changes them all.
 //
-//wake:on arrive,folder ${In}/** !${In}/.by-hash/** !temporary
+//wake:on ready ${In}/** !${In}/.by-hash/**
 //wake:allow write ${In}
 //wake:budget cpu=60s wall=300s memory=64MiB read=64GiB write=16MiB ops=1000000
 package dedup
@@ -35,9 +35,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return nil // no space to save, and the file may be about to be written
 	}
 	sum, err := c.SHA256(e.Path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the file was removed after the event
-	}
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,7 @@
 //	wakefs up --allow-tcp smtp.example.com:587
 //	wakefs secret add smtp-password
 //
-//wake:on arrive,folder ${In}/** !temporary
+//wake:on ready ${In}/**
 //wake:allow read ${In}
 //wake:allow tcp ${Server}
 //wake:secret ${Password}

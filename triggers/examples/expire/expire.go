@@ -6,6 +6,8 @@
 // removes only files that belong to that user, are in that user's folders, or are in shared folders
 // without the sticky bit. Nothing is removed from /triggers.
 //
+// The rule has arrive instead of ready, so that a call removes old unfinished files too.
+//
 //wake:every "${When}"
 //wake:on arrive ${In}/**/.expire
 //wake:allow write ${In}

@@ -6,14 +6,13 @@
 //	apt install libheif-examples
 //	wakefs up --allow-run heif-convert
 //
-//wake:on arrive,folder ${In}/**/*.{heic,HEIC,heif,HEIF} !temporary
+//wake:on ready ${In}/**/*.{heic,HEIC,heif,HEIF}
 //wake:allow write ${In}
 //wake:allow run heif-convert
 package heic2jpeg
 
 import (
 	"errors"
-	"io/fs"
 	"strconv"
 
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -32,9 +31,6 @@ var (
 
 // Handle converts one photo.
 func Handle(c *wake.Context, e wake.Event) error {
-	if _, err := c.Stat(e.Path); errors.Is(err, fs.ErrNotExist) {
-		return nil // it was removed in the meantime
-	}
 	cmd := c.Command("heif-convert", "-q", strconv.Itoa(Quality), e.Path, e.Path+".jpg")
 	cmd.Paths = []string{e.Path + "-%d.jpg"} // so that it can replace earlier results
 	cmd.From = []string{e.Path}              // whoever cannot read the photo cannot read the copy

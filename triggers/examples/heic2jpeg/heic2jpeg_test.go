@@ -28,7 +28,4 @@ func TestHandle(t *testing.T) {
 	if err := Handle(w.Context, w.Arrive(file)); !errors.As(err, new(*wake.PermanentError)) {
 		t.Errorf("for a file that the program rejects: %v", err)
 	}
-	if err := Handle(w.Context, w.Arrive(file+".gone")); err != nil {
-		t.Errorf("for a file that is gone: %v", err)
-	}
 }

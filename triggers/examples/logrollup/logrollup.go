@@ -5,6 +5,8 @@
 // so it is counted only once as it grows, is renamed to app.log.1 or app-2026-01-02.log, is copied,
 // or is compressed to app.log.2.gz. Only users who can read all logs of an hour can read its table.
 //
+// The rule has arrive instead of ready, because the log of a program that was killed counts too.
+//
 //wake:on arrive ${In}/**/*.log{,.[0-9]*,-[0-9]*,.gz} !${In}/**/*.{bz2,xz,zst} !temporary
 //wake:allow read ${In}
 //wake:allow write ${Out}

@@ -4,7 +4,7 @@
 //
 // To use it, set Bucket and Region, add the two secrets, and start the node with --allow-http.
 //
-//wake:on arrive,remove,rename,folder ${In}/** !temporary
+//wake:on ready,remove,rename ${In}/**
 //wake:allow read ${In}
 //wake:allow http ${Bucket}
 //wake:secret ${KeyID} ${Key}

@@ -7,7 +7,7 @@
 //	wakefs up --allow-tcp mqtt.example.com:8883
 //	wakefs secret add mqtt-password
 //
-//wake:on arrive,folder ${In}/** !temporary
+//wake:on ready ${In}/**
 //wake:allow read ${In}
 //wake:allow tcp ${Server}
 //wake:secret ${Password}

@@ -5,7 +5,7 @@
 //	apt install tesseract-ocr
 //	wakefs up --allow-run tesseract
 //
-//wake:on arrive,folder ${In}/**/*.{png,PNG,jpg,JPG,jpeg,JPEG,tif,TIF,tiff,TIFF,bmp,webp} !temporary
+//wake:on ready ${In}/**/*.{png,PNG,jpg,JPG,jpeg,JPEG,tif,TIF,tiff,TIFF,bmp,webp}
 //wake:allow read ${In}
 //wake:allow write ${Out}
 //wake:allow run tesseract
@@ -13,7 +13,6 @@ package ocr
 
 import (
 	"errors"
-	"io/fs"
 	"path"
 	"strings"
 
@@ -37,9 +36,6 @@ var (
 
 // Handle reads one image.
 func Handle(c *wake.Context, e wake.Event) error {
-	if _, err := c.Stat(e.Path); errors.Is(err, fs.ErrNotExist) {
-		return nil // it was removed in the meantime
-	}
 	text, err := c.CreateFrom(path.Join(Out, strings.TrimPrefix(e.Path, In)+".txt"), e.Path)
 	if err != nil {
 		return err

@@ -3,7 +3,7 @@
 // in the file. Lines that are not JSON objects in UTF-8 go to rejected/NAME.jsonl in Out. A file
 // that arrives again replaces its earlier output.
 //
-//wake:on arrive,folder ${In}/**/*.{jsonl,JSONL} !${Out}/rejected/** !temporary
+//wake:on ready ${In}/**/*.{jsonl,JSONL} !${Out}/rejected/**
 //wake:allow read ${In}
 //wake:allow write ${Out}
 //wake:budget cpu=120s wall=300s memory=512MiB read=128MiB write=512MiB ops=100000
@@ -59,9 +59,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 		days[day] = append(days[day], row)
 		return nil
 	})
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the file was removed after the event
-	}
 	if err != nil {
 		return err
 	}

@@ -76,7 +76,4 @@ func TestOddFiles(t *testing.T) {
 	if err := Handle(w.Context, w.Arrive("/events/a.jsonl")); err != nil || w.Read("/tables/rejected/a.jsonl") != cyrillic {
 		t.Errorf("%q, %v", w.Files(), err)
 	}
-	if err := Handle(w.Context, w.Arrive("/events/gone.jsonl")); err != nil {
-		t.Error(err)
-	}
 }

@@ -2,7 +2,7 @@
 // album undated if they have none. It reads JPEG, HEIC and many raw formats. A photo that is
 // already in its album, as when a card is imported twice, is removed.
 //
-//wake:on arrive,folder ${In}/** !temporary
+//wake:on ready ${In}/**
 //wake:allow write ${In} ${Out}
 //wake:budget cpu=30s wall=120s memory=64MiB read=4GiB write=1MiB ops=100000
 package photosort
@@ -10,10 +10,8 @@ package photosort
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"path"
 	"regexp"
 	"strings"
@@ -47,9 +45,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return nil
 	}
 	head, err := readExif(c, e.Path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@
 //	wakefs up --allow-run psql --allow-tcp db.example.com:5432
 //	wakefs secret add postgres-password
 //
-//wake:on arrive,folder ${In}/**/*.csv !temporary
+//wake:on ready ${In}/**/*.csv
 //wake:allow read ${In}
 //wake:allow run psql
 //wake:allow tcp ${Server}

@@ -6,7 +6,7 @@
 //	apt install libreoffice-nogui poppler-utils
 //	wakefs up --allow-run soffice --allow-run pdftoppm --allow-run pdftotext
 //
-//wake:on arrive,folder ${In}/**/*.{pdf,PDF,doc,DOC,docx,odt,rtf,xls,XLS,xlsx,ods,ppt,PPT,pptx,odp} !temporary
+//wake:on ready ${In}/**/*.{pdf,PDF,doc,DOC,docx,odt,rtf,xls,XLS,xlsx,ods,ppt,PPT,pptx,odp}
 //wake:ignore own
 //wake:allow read ${In}
 //wake:allow write ${Out}
@@ -41,9 +41,6 @@ var (
 
 // Handle makes the preview of one document.
 func Handle(c *wake.Context, e wake.Event) error {
-	if _, err := c.Stat(e.Path); errors.Is(err, fs.ErrNotExist) {
-		return nil // it was removed in the meantime
-	}
 	dir := path.Join(Out, strings.TrimPrefix(e.Path, In))
 	if info, err := c.Lstat(dir); err == nil && info.Mode().IsRegular() {
 		dir += ".preview" // Out overlaps In, and a document has that name

@@ -7,7 +7,7 @@
 //	wakefs up --allow-run python3
 //	wakefs up --allow-run python3=/opt/venv/bin/python --run-path /opt/venv
 //
-//wake:on arrive,folder ${In}/**/*.csv !temporary
+//wake:on ready ${In}/**/*.csv
 //wake:files pystats.py
 //wake:allow read ${In}
 //wake:allow write ${Out}
@@ -16,7 +16,6 @@ package pystats
 
 import (
 	"errors"
-	"io/fs"
 	"path"
 	"strings"
 
@@ -61,8 +60,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 	options := wake.TableOptions{Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows}
 	_, err := c.TableToJSON(e.Path, rows, options)
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil // it was removed in the meantime
 	case errors.Is(err, wake.ErrFormat):
 		return wake.Permanent(err)
 	case err != nil:

@@ -35,9 +35,6 @@ func TestHandle(t *testing.T) {
 	if err := Handle(w.Context, w.Arrive(file)); !errors.As(err, new(*wake.ExitError)) {
 		t.Errorf("for a file that the program rejects: %v", err)
 	}
-	if err := Handle(w.Context, w.Arrive(file+".gone")); err != nil {
-		t.Errorf("for a file that is gone: %v", err)
-	}
 }
 
 // summarize runs the function with the machine's Python, and returns the result or the complaint.

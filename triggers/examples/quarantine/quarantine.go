@@ -1,7 +1,7 @@
 // Moves files whose SHA-256 is on a blocklist to Out, where only the script's owner can read them.
 // The list is hashes.txt in Out. It has one hash per line, alone or as sha256sum prints it, and #
-// starts a comment. Files with temporary names are checked too, because a bad file may keep such a
-// name.
+// starts a comment. The rule has arrive instead of ready, so that temporary and unfinished files
+// are checked too: any writer can make a file look like one.
 //
 //wake:on arrive,folder ${In}/**
 //wake:ignore own

@@ -15,7 +15,7 @@
 // has one ticket, whose upload has ended before another takes its place, so a delayed request
 // cannot bring back an older version.
 //
-//wake:on arrive,remove,rename,folder ${In}/** !${State}/*.{tickets,sent}/** !temporary
+//wake:on ready,remove,rename ${In}/** !${State}/*.{tickets,sent}/**
 //wake:on arrive ${State}/*.tickets/*/*
 //wake:allow write ${In} ${State}
 //wake:allow http ${Bucket}
@@ -192,9 +192,6 @@ func (c *call) arrive(e wake.Event) error {
 	info, ok, err := c.find(e.Path)
 	if !ok {
 		return err
-	}
-	if info.Ino() != e.Ino || info.DataVersion() > e.Version {
-		return nil // the newer content may be half written, and has its own event
 	}
 	t := &ticket{Path: e.Path, Version: versionOf(info), Size: info.Size(), Key: keyOf(e.Path)}
 	t.ModTime = info.ModTime().UnixNano()
@@ -426,7 +423,7 @@ func versionOf(info wake.FileInfo) string {
 }
 
 // check returns errChanged unless a ticket's file has its version, and errOpen if removing the file
-// could lose what a program is writing.
+// could lose what a program is writing. The call for a ticket comes long after the file was ready.
 func (c *call) check(t *ticket) error {
 	info, ok, err := c.find(t.Path)
 	switch {

@@ -278,16 +278,6 @@ func TestChangeWhileSending(t *testing.T) {
 	})
 }
 
-func TestHalfWrittenFileWaits(t *testing.T) {
-	s := newSite(t, "move")
-	s.put("f", "old old")
-	s.Write(In+"/f", "new old")
-	s.drain()
-	s.put("f", "new new")
-	s.drain()
-	s.want("f", "new new")
-}
-
 func TestRenamedOrRemoved(t *testing.T) {
 	s := newSite(t, "move")
 	s.put("renamed", "1")

@@ -7,7 +7,7 @@
 // and TeX, but not scanned or encrypted documents. Where it has reason to doubt its result, it says
 // so in the log and in the last line of the text. The sample preview reads such files with poppler.
 //
-//wake:on arrive,remove,rename,folder ${In}/**/*.{pdf,zip,docx,odt,PDF,ZIP,DOCX,ODT} !temporary
+//wake:on ready,remove,rename ${In}/**/*.{pdf,zip,docx,odt,PDF,ZIP,DOCX,ODT}
 //wake:allow read ${In}
 //wake:allow write ${Out}
 //wake:budget cpu=120s wall=300s memory=256MiB read=256MiB write=64MiB ops=10000

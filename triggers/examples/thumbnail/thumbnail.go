@@ -2,7 +2,7 @@
 // possible, as for HEIC and raw files, thumbs/NAME.txt explains why. Removing a photo removes its
 // thumbnail.
 //
-//wake:on arrive,remove,rename,folder ${In}/** !${In}/**/thumbs/* !temporary
+//wake:on ready,remove,rename ${In}/** !${In}/**/thumbs/*
 //wake:allow write ${In}
 //wake:budget cpu=20s wall=60s memory=1GiB read=1GiB write=16MiB ops=10000
 package thumbnail

@@ -6,7 +6,7 @@
 //	apt install ffmpeg
 //	wakefs up --allow-run ffmpeg
 //
-//wake:on arrive,folder ${In}/**/*.{mov,MOV,mp4,MP4,m4v,mkv,webm,avi,AVI,mts,MTS,mpg,wmv} !temporary
+//wake:on ready ${In}/**/*.{mov,MOV,mp4,MP4,m4v,mkv,webm,avi,AVI,mts,MTS,mpg,wmv}
 //wake:ignore own
 //wake:allow read ${In}
 //wake:allow write ${Out}
@@ -17,7 +17,6 @@ package transcode
 
 import (
 	"errors"
-	"io/fs"
 	"path"
 	"strings"
 
@@ -41,9 +40,6 @@ var (
 
 // Handle transcodes one video.
 func Handle(c *wake.Context, e wake.Event) error {
-	if _, err := c.Stat(e.Path); errors.Is(err, fs.ErrNotExist) {
-		return nil // it was removed in the meantime
-	}
 	out := path.Join(Out, strings.TrimPrefix(e.Path, In))
 	cmd := c.Command("ffmpeg", "-y", "-v", "error", "-stats", "-i", e.Path,
 		// H.264 needs an even width and height. With faststart, playing begins during the download.

@@ -6,7 +6,8 @@
 //	apt install clamav
 //	wakefs up --allow-run clamscan --run-path /var/lib/clamav
 //
-// Files with temporary names are scanned too, because anybody can give a file such a name.
+// The rule has arrive instead of ready, so that temporary and unfinished files are scanned too: any
+// writer can make a file look like one.
 //
 //wake:on arrive,folder ${In}/**
 //wake:ignore own

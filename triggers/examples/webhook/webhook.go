@@ -7,7 +7,7 @@
 //
 // To use it, set URL, add the secret, and start the node with --allow-http.
 //
-//wake:on arrive,folder ${In}/** !temporary
+//wake:on ready ${In}/**
 //wake:allow read ${In}
 //wake:allow http ${URL}
 //wake:secret ${Key}

@@ -7,7 +7,7 @@
 //
 //	wakefs function run wordindex --over '/docs/FOLDER/**'
 //
-//wake:on arrive,remove,rename,attrib,folder ${In}/**/*.{txt,md,TXT,MD} !${Out}/files/* !temporary
+//wake:on ready,remove,rename,attrib ${In}/**/*.{txt,md,TXT,MD} !${Out}/files/*
 //wake:allow read ${In}
 //wake:allow write ${Out}
 //wake:batch 50 1s
