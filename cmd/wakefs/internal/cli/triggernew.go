@@ -23,6 +23,7 @@ import (
 
 func newTriggerNew() *cobra.Command {
 	var like string
+	var needs []string
 	var compiled bool
 	var around wrap.Options
 	cmd := &cobra.Command{
@@ -37,12 +38,17 @@ With --run it creates the folder NAME, with a function that runs your script in 
 or another interpreted language as "SCRIPT FILE RESULTS": FILE has arrived, and RESULTS is the
 folder for its results. The folder gets copies of the script and of the files beside it that it
 mentions; edit those from then on. The script runs in a sandbox. For one that needs the whole
-machine, see "wakefs watch --exec".`,
+machine, see "wakefs watch --exec".
+
+With --needs the function waits for further files in the folder of the one that has arrived. {name}
+is that file's name, {stem} is the name without its ending, and . is the whole folder.`,
 		Example: `  wakefs function new invoices --like csv2json
   wakefs function test invoices.go --file orders.csv
 
   wakefs function new convert --run ./convert.py --in /scans --out /text --match '*.pdf'
-  wakefs function test convert --file letter.pdf`,
+  wakefs function test convert --file letter.pdf
+
+  wakefs function new align --run ./align.sh --match '*_R1.fq' --needs '{stem}_R2.fq'`,
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			name := a[0]
@@ -52,7 +58,7 @@ machine, see "wakefs watch --exec".`,
 			}
 			if around.Script != "" {
 				around.Name = name
-				return wrapScript(cmd.OutOrStdout(), cmd.ErrOrStderr(), around)
+				return wrapScript(cmd.OutOrStdout(), cmd.ErrOrStderr(), around, needs)
 			}
 			if slices.ContainsFunc([]string{"in", "out", "match", "flat"}, cmd.Flags().Changed) {
 				return usagef("--in, --out, --match and --flat go with --run; for another function, edit the script that this writes")
@@ -60,6 +66,9 @@ machine, see "wakefs watch --exec".`,
 
 			files, err := scaffold(name, like)
 			if err != nil {
+				return err
+			}
+			if err := addNeeds(name, files, needs, like == ""); err != nil {
 				return err
 			}
 			if compiled || script.IsCompiled(name, files) {
@@ -77,6 +86,7 @@ machine, see "wakefs watch --exec".`,
 	cmd.Flags().StringVar(&around.In, "in", "/inbox", "with --run: the folder in wakefs where the files arrive")
 	cmd.Flags().StringVar(&around.Out, "out", "/outbox", "with --run: the folder in wakefs for the results")
 	cmd.Flags().StringVar(&around.Match, "match", "*", "with --run: the names of the files to handle, such as '*.{csv,CSV}'")
+	cmd.Flags().StringArrayVar(&needs, "needs", nil, "other files to wait for, as in //wake:needs, such as '{stem}.dbf {stem}.shx'")
 	cmd.Flags().BoolVar(&compiled, "compiled", false, "write a function that is compiled, and can use any Go library")
 	cmd.Flags().BoolVar(&around.Flat, "flat", false, "with --run: all results go into --out, also those of files in subfolders")
 	cmd.MarkFlagsMutuallyExclusive("like", "run")
@@ -147,8 +157,7 @@ func printNextSteps(out io.Writer, name string, files map[string]string) {
 	fmt.Fprintf(out, "try it:      wakefs function test %s.go --file SAMPLE\n", name)
 	fmt.Fprintf(out, "test it:     %s\n", howToTest(name, written))
 	fmt.Fprintf(out, "deploy it:   cp %s MOUNT/triggers/\n", deployed)
-	own, _ = script.WithPlaceholders(name, own) // Parse reports what is wrong
-	if spec, err := script.Parse(name, own); err == nil && triggers.UpFlags(spec) != "" {
+	if spec, err := specOfNew(name, files); err == nil && triggers.UpFlags(spec) != "" {
 		flags := triggers.UpFlags(spec)
 		for _, p := range spec.Params {
 			if p.Required && p.Kind == "host" {

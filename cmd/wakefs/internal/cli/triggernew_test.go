@@ -27,3 +27,28 @@ func TestNamesThatGoIgnores(t *testing.T) {
 		}
 	}
 }
+
+func TestNewWithNeeds(t *testing.T) {
+	for _, c := range []struct{ like, needs, want string }{
+		{"", `{name}.md5 "read me"`, "*.length !/**/*.md5 !\"/**/read me\"\n//wake:needs {name}.md5 \"read me\"\n"},
+		{"", ".", "*.length\n//wake:needs .\n"},
+		{"partition", "{stem}.ok", "/rejected/**\n//wake:needs {stem}.ok\n"},
+		{"send", "ok", "sent}/**\n//wake:needs ok\n"},
+		{"", "*.md5", `"*.md5" is a glob`},
+		{"virusscan", "a", "this sample has none"},
+	} {
+		files, err := scaffold("mine", c.like)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		err = addNeeds("mine", files, []string{c.needs}, c.like == "")
+		got := files["mine.go"]
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%+v: got\n%s", c, got)
+		}
+	}
+}

@@ -17,9 +17,12 @@ import (
 )
 
 // wrapScript writes the folder of a function around an existing script, and says how to go on.
-func wrapScript(out, warnings io.Writer, o wrap.Options) error {
+func wrapScript(out, warnings io.Writer, o wrap.Options, needs []string) error {
 	f, err := wrap.New(o)
 	if err != nil {
+		return err
+	}
+	if err := addNeeds(o.Name, f.Files, needs, o.Match == "*"); err != nil {
 		return err
 	}
 	spec, err := script.Parse(o.Name, f.Files)
