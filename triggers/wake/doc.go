@@ -3,7 +3,7 @@
 //
 // A script is a Go file, or a folder of them, with directives and a handler:
 //
-//	//wake:on arrive /inbox/**/*.csv !temporary
+//	//wake:on ready /inbox/**/*.csv
 //	//wake:budget cpu=2s wall=10s memory=64MiB
 //	package main
 //

@@ -43,7 +43,8 @@ func (i FileInfo) DataVersion() uint64 { return i.attr.DataVersion }
 
 // OpenForWriting reports whether a program is known to have the file open for writing, and so may
 // have written more than the handler can see. Only Stat and Lstat report it. If a program opens the
-// file afterwards, a call that changes or removes the file is repeated.
+// file afterwards, a call that changes or removes the file is repeated. A rule with ready needs
+// no such check for the file that has arrived.
 func (i FileInfo) OpenForWriting() bool { return i.attr.OpenForWriting }
 
 const (

@@ -8,8 +8,9 @@ type EventType string
 // The event types. A script subscribes to them with //wake:on directives, and to Every with
 // //wake:every.
 const (
-	// Arrive means that a complete file is now at Path: it was closed after writing, or it was
-	// renamed or linked there. Use it to process new files, whether they come from cp, mv or rsync.
+	// Arrive means that a file is now at Path: it was closed after writing, or it was
+	// renamed or linked there, as by cp, mv or rsync. A rule with ready gets this type too, but only
+	// while the file is there and whole. Use such a rule to process new files.
 	Arrive EventType = "arrive"
 	// Create means that a file, directory or symbolic link was created at Path. A file is usually
 	// still empty.
@@ -33,7 +34,8 @@ func EventTypes() []EventType {
 }
 
 // An Event describes why a handler was woken. Its fields describe the file at the time of the
-// event; the file may have been changed or removed since.
+// event; the file may have been changed or removed since. For the arrival of a rule with ready,
+// they describe the file that the handler sees.
 type Event struct {
 	Type    EventType
 	Path    string    // absolute path of the file

@@ -122,8 +122,9 @@ func consoleCommands(b docBlock) []consoleCommand {
 }
 
 // showsCalls matches the commands that show a call's log entry or statistics. Those are recorded
-// just after its commit, which is what `function wait` waits for, so the test polls them.
-var showsCalls = regexp.MustCompile(`^wakefs function (list|show|logs)\b`)
+// just after its commit, which is what `function wait` waits for, so the test polls them. An event
+// likewise gets the reason of its wait just after it is queued.
+var showsCalls = regexp.MustCompile(`^wakefs function (list|show|logs|waiting)\b`)
 
 func typeIn(t *testing.T, shell func(string) string, c consoleCommand) {
 	t.Helper()
