@@ -167,6 +167,7 @@ func TestSendBetweenClusters(t *testing.T) {
 	w := newSendWorld(t)
 	w.existingFiles()
 	w.badLink()
+	w.halfWrittenFiles()
 	w.changeBetweenParts()
 	w.writerDuringCompletion()
 	w.killDuringCompletion()
@@ -210,6 +211,23 @@ func (w *sendWorld) badLink() {
 	if left := w.centre.script("find mnt/.wakefs-uploads/[0-9]* -mindepth 1"); left != "" {
 		w.t.Fatalf("the centre has unfinished uploads:\n%s", left)
 	}
+}
+
+// halfWrittenFiles lets events wait while their files are removed, rewritten and broken off.
+func (w *sendWorld) halfWrittenFiles() {
+	w.site.ok("function", "disable", "move")
+	w.site.script("cd mnt/move; echo old | tee gone rewritten; rm gone")
+	finish := w.site.beginUpload("move/rewritten", "new ")
+	w.site.breakUpload("move/broken")
+	w.site.ok("function", "enable", "move")
+	w.site.shows("function dead move", "unfinished: ")
+	w.site.shows("function waiting move", `it waits until "/move/rewritten" is closed`)
+
+	finish("new")
+	w.expect("move/rewritten", "new new")
+	w.put("move/broken", "whole")
+	w.check("half-written files")
+	w.site.shows("function dead move", "No dead letters")
 }
 
 // changeBetweenParts changes both parts of a file in place, and keeps its size and mtime.
