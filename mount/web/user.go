@@ -195,7 +195,13 @@ var quotedPath = regexp.MustCompile(`"/(?:\\.|[^"\\])*"`)
 // reason returns why an event waits, without the paths beyond the grant. unrunnable is that of the
 // event's function.
 func (u *user) reason(text, unrunnable string) string {
-	text = strings.Replace(text, unrunnable, u.unrunnable(unrunnable), 1)
+	switch {
+	case text == unrunnable:
+		return u.unrunnable(text)
+	case !u.Viewer() && !quotedPath.MatchString(text):
+		text, _, _ = strings.Cut(text, ": ") // an error of the cluster may name nodes
+	}
+
 	return quotedPath.ReplaceAllStringFunc(text, func(quoted string) string {
 		if p, err := strconv.Unquote(quoted); err != nil || u.hides(p) {
 			return "another file"

@@ -68,7 +68,7 @@ func printWaiting(out io.Writer, list *admin.Waiting) {
 			fmt.Fprintf(out, ", to run %s", humanize.Time(time.Unix(0, inv.RetryAt)))
 		}
 		fmt.Fprintln(out)
-		if inv.Reason != "" {
+		if inv.Reason != "" && inv.Reason != inv.Postponed {
 			fmt.Fprintf(out, "    %s\n", strings.ReplaceAll(inv.Reason, "\n", "\n    "))
 		}
 		detail := func(label, text string) {
@@ -77,9 +77,7 @@ func printWaiting(out io.Writer, list *admin.Waiting) {
 			}
 		}
 		detail(fmt.Sprint("attempt ", inv.Attempt), inv.Error)
-		if !strings.Contains(inv.Reason, inv.Postponed) {
-			detail("postponed", inv.Postponed)
-		}
+		detail("postponed", inv.Postponed)
 		detail("output", inv.Output)
 	}
 	if more := list.Total - min(list.Total, uint64(len(list.Invocations))); more > 0 {

@@ -205,11 +205,11 @@ func (i *inquiry) outcomeAt(f *admin.Function) outcome {
 			out.Reason += fmt.Sprintf(": its script is missing, see `wakefs function show %s`", f.Name)
 		case f.Unrunnable != "":
 			out.Reason += ": " + f.Unrunnable
-		case inv.Reason != "":
-			out.Reason += ": " + inv.Reason
 		case inv.Postponed != "":
 			out.Reason += fmt.Sprintf(", postponed until %s: %s", time.Unix(0, inv.RetryAt).Format(time.DateTime), inv.Postponed)
-		case inv.Error != "":
+		case inv.Reason != "":
+			out.Reason += ": " + i.explainWait(inv)
+		case inv.Error != "": // this and the next are for a leader of release 0.6.0
 			out.Reason += fmt.Sprintf(", to be tried again: %s", inv.Error)
 		case i.file != nil:
 			out.Reason += fmt.Sprintf(", one of %d; an event also waits while a program writes the file: fuser '%s'",
@@ -251,6 +251,18 @@ func (i *inquiry) outcomeAt(f *admin.Function) outcome {
 		out.Reason += fmt.Sprintf("\nIf a program still writes it: fuser '%s'", i.mounted)
 	}
 	return out
+}
+
+// explainWait returns the leader's reason for a wait, with what helps to end it.
+func (i *inquiry) explainWait(inv *admin.Invocation) string {
+	text := inv.Reason
+	if inv.Open && i.file != nil {
+		text += fmt.Sprintf("\nTo find its writer on this machine: fuser '%s'", i.mounted)
+	}
+	if inv.Attempt > 0 {
+		text += "\nIt has failed, and is to be tried again: " + inv.Error
+	}
+	return text
 }
 
 // withFolder returns a rule that would also match the file when its directory is moved, or "" if

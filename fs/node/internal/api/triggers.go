@@ -89,7 +89,9 @@ func (h *triggerHandlers) rowOf(ctx context.Context, t *fs.Trigger) admin.Functi
 	}
 	r.LimitedUntil, r.Unrunnable = h.dispatcher().Limited(t.Name), h.dispatcher().Unrunnable(t.Name)
 	r.Outage, r.OutageSince = h.dispatcher().ServerWait(t.Name)
-	r.Postponed = h.dispatcher().PostponedFor(t.Name).Round(time.Second).Seconds()
+	reason, waited := h.dispatcher().LongestWait(t.Name)
+	r.Waits = reason
+	r.Postponed = waited.Round(time.Second).Seconds()
 	r.Unfinished = h.countUnfinished(ctx, t)
 	r.On = triggers.RuleTexts(t)
 	if p, ok := h.output.Pace(t.Name); ok {
