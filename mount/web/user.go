@@ -152,6 +152,7 @@ func (u *user) entries(list []admin.Entry) []admin.Entry {
 	for i := range list {
 		if e := &list[i]; !u.Scripts() {
 			e.Wrote, e.Effects = slices.DeleteFunc(e.Wrote, u.hides), nil
+			e.Error = u.withoutHidden(e.Error)
 		}
 		if !u.Viewer() {
 			list[i].Node = ""
@@ -201,7 +202,11 @@ func (u *user) reason(text, unrunnable string) string {
 	case !u.Viewer() && !quotedPath.MatchString(text):
 		text, _, _ = strings.Cut(text, ": ") // an error of the cluster may name nodes
 	}
+	return u.withoutHidden(text)
+}
 
+// withoutHidden replaces the quoted paths in a text that are beyond the grant.
+func (u *user) withoutHidden(text string) string {
 	return quotedPath.ReplaceAllStringFunc(text, func(quoted string) string {
 		if p, err := strconv.Unquote(quoted); err != nil || u.hides(p) {
 			return "another file"
