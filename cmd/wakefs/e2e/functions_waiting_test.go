@@ -149,3 +149,35 @@ func TestBusyServer(t *testing.T) {
 		}
 	}
 }
+
+// TestRetryAfterHoldsAllCalls checks that a server which asks for a pause gets no request for
+// another file either.
+func TestRetryAfterHoldsAllCalls(t *testing.T) {
+	var requests atomic.Int64
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) == 1 {
+			w.Header().Set("Retry-After", "3600")
+			w.WriteHeader(http.StatusTooManyRequests)
+		}
+	}))
+	t.Cleanup(srv.Close)
+	n := startNode(t, "--allow-http", srv.URL)
+	hook := scriptOf("//wake:on ready /in/*\n//wake:allow http "+srv.URL, one, `
+	if res, _ := c.HTTP(wake.Request{URL: "`+srv.URL+`"}); res.Status != 200 {
+		return errors.New("no luck")
+	}
+	return c.WriteFile("/out/"+e.Name, []byte("told"))`)
+	n.deploy("hook", hook)
+
+	n.write("in/a", "x")
+	n.shows("function waiting", "postponed: no luck")
+	n.write("in/b", "x")
+	n.shows("function why /in/b", "status 429, and has asked for a pause of 1h")
+	if got := requests.Load(); got != 1 {
+		t.Errorf("the server got %d requests", got)
+	}
+
+	n.deploy("hook", hook+"// A new version is tried at once.\n")
+	n.expect("out/a", "told")
+	n.expect("out/b", "told")
+}
