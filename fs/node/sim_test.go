@@ -102,14 +102,15 @@ type simulation struct {
 	movesAfter   time.Duration // how long a disk may be away before its shards move
 	tuneMeta     func(*meta.Options)
 	tuneChunks   func(*chunks.Options)
-	handler      func(*wake.Context, wake.Event) error // the body of every function
-	window       int                                   // see triggers.Options
-	brokeDisk    bool                                  // the operator has destroyed a disk that was in use
+	brokeDisk    bool // the operator has destroyed a disk that was in use
 	keepsHistory bool
 	oldFormat    bool // the file system is created without format 5
 	archivist    *archivist
 	overwriter   *overwriter
 	offsite      *offsiteKeeper // nil without an off-site copy
+
+	handler func(*wake.Context, wake.Event) error // the body of every function
+	window  int                                   // see triggers.Options
 
 	calm       sync.RWMutex // each fault holds it for reading
 	idle       sync.RWMutex // each operation of a user holds it for reading

@@ -15,6 +15,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/meta"
 )
 
 // TestWholeFiles checks that a function with a rule `ready` needs no guard. Programs write numbered
@@ -56,6 +57,12 @@ func newMailroom(s *simulation) *mailroom {
 	s.window = pick(s.rng, 1, 2, 4, 4, 0)
 	s.oldFormat = false
 	s.offsite = nil
+
+	tune := s.tuneMeta
+	s.tuneMeta = func(o *meta.Options) {
+		tune(o)
+		o.Stable = time.Second // an idle cluster takes CPU time too
+	}
 	return m
 }
 

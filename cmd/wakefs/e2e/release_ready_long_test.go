@@ -13,7 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// TestReadyDuringUpgrade saves functions with `ready` while nodes of release 0.6.0 run, which cannot
+// TestReadyDuringUpgrade saves functions with `ready` beside nodes of release 0.6.0, which cannot
 // load them. Files arrive on all nodes under leaders of both releases. Each must be archived once.
 func TestReadyDuringUpgrade(t *testing.T) {
 	old := buildRelease(t, beforeReady)
