@@ -81,10 +81,15 @@ func pairInEitherOrder(t *testing.T, n *testNode) {
 
 	n.write("reads/c_R2.fq", "6")
 	n.breakUpload("reads/c_R1.fq")
-	n.shows("function dead", "held back\n    unfinished: ", "A retry takes unfinished files as they are")
+	n.shows("function dead", "held back\n    unfinished: ", "add its number to the retry")
 	n.shows("function why /reads/c_R1.fq", "unfinished: ")
 	n.shows("status", "function pair holds back 1 unfinished file")
-	n.ok("function", "retry", "pair")
+
+	advice := strings.Split(n.ok("function", "retry", "pair"), "`")
+	if len(advice) != 3 || !strings.HasPrefix(advice[0], "0 queued") {
+		t.Fatalf("a retry of all dead letters printed %q", advice)
+	}
+	n.ok(strings.Fields(advice[1])[1:]...)
 	n.expect("reads/c.both", "half\n6")
 }
 

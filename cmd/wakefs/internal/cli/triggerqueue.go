@@ -230,7 +230,7 @@ func printDeadHelp(out io.Writer, list []admin.Invocation, functions []admin.Fun
 		fmt.Fprintln(out, "`wakefs function retry NAME` runs them again, `wakefs function drop NAME` discards them.")
 	}
 	if there && slices.ContainsFunc(list, admin.Invocation.Unfinished) {
-		fmt.Fprintln(out, "A retry takes unfinished files as they are. To retry only some events, add their numbers.")
+		fmt.Fprintln(out, "To take an unfinished file as it is, add its number to the retry.")
 	}
 	for _, name := range gone {
 		fmt.Fprintf(out,
@@ -243,9 +243,25 @@ func newTriggerRetry() *cobra.Command {
 		Use: "retry NAME [INVOCATION...]", Short: "Run dead letters again", Args: args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			warnOfScripts(cmd, a[0])
-			return requeue(cmd, a, admin.RequeueRequest{}, "%d queued to run again\n")
+			err := requeue(cmd, a, admin.RequeueRequest{}, "%d queued to run again\n")
+			if err != nil || len(a) > 1 {
+				return err
+			}
+			return printHeldBack(cmd, a[0])
 		},
 	}
+}
+
+// printHeldBack names the unfinished files, which a retry of all dead letters omits.
+func printHeldBack(cmd *cobra.Command, name string) error {
+	letters, err := call(cmd.Context(), admin.ListDeadLetters, admin.FunctionRequest{Trigger: name})
+	for _, letter := range letters {
+		if letter.Unfinished() {
+			fmt.Fprintf(cmd.OutOrStdout(), "%q is unfinished; `wakefs function retry %s %d` takes it as it is\n",
+				letter.Event.Path, readable(name), letter.ID)
+		}
+	}
+	return err
 }
 
 func newTriggerDrop() *cobra.Command {

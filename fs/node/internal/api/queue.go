@@ -75,16 +75,26 @@ func (h *triggerHandlers) requeueSome(ctx context.Context, q admin.RequeueReques
 	return res.ID, err
 }
 
+// requeueDead drops or retries a function's dead letters. A retry omits unfinished files: whoever
+// retries after an outage has not decided to take half a file.
 func (h *triggerHandlers) requeueDead(ctx context.Context, q admin.RequeueRequest) (total uint64, err error) {
-	for {
-		dead, err := h.session.DeadLetters(ctx, q.Trigger, 0, maxDead)
+	for after := fs.InvocationID(0); ; {
+		dead, err := h.session.DeadLetters(ctx, q.Trigger, after, maxDead)
 		if err != nil || len(dead) == 0 {
 			return total, err
 		}
+		after = dead[len(dead)-1].ID
+
 		op := &fs.Requeue{Drop: q.Drop}
-		for i := range dead {
-			op.IDs = append(op.IDs, dead[i].ID)
+		for _, letter := range invocations(dead) {
+			if q.Drop || !letter.Unfinished() {
+				op.IDs = append(op.IDs, letter.ID)
+			}
 		}
+		if len(op.IDs) == 0 {
+			continue
+		}
+
 		res, err := h.propose(ctx, op)
 		total += res.ID
 		if err != nil || len(dead) < maxDead {
