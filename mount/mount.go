@@ -120,7 +120,8 @@ type Mount struct {
 	kernel *device.Conn
 	memory *kept.Memory // nil without a keeper
 
-	direct bool // handles may use FOPEN_DIRECT_IO; otherwise all I/O uses the page cache
+	direct  bool // handles may use FOPEN_DIRECT_IO; otherwise all I/O uses the page cache
+	resumed bool // another process has served the kernel before
 
 	cache   *kcache.Cache
 	handles handles

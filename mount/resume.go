@@ -47,6 +47,7 @@ func (m *Mount) Pause() bool {
 // writes, ends that mount, and returns nil without an error.
 func Resume(ctx context.Context, o Options) (*Mount, error) {
 	m := newMount(o)
+	m.resumed = true
 	if m.shared() { // the leader forgets the kernel's leases as soon as the client runs
 		if err := fs.Sleep(ctx, time.Until(o.Keeper.dialed.Add(fs.LeaseTTL))); err != nil {
 			return nil, err

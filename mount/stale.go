@@ -96,20 +96,23 @@ func (m *Mount) openInode(r *request, in *gofuse.OpenIn, who *fs.Cred) (*client.
 	}
 
 	name := m.names.of(ino)
-	if name.Dir == 0 {
+	switch {
+	case name.Dir != 0:
+		h, a, err := m.c.OpenNamed(r.effect(), who, name.Dir, name.Name, ino, flags)
+		if fs.KindOf(err) != fs.KindNotFound {
+			return h, a, err
+		}
+	case !m.resumed: // it has no name, or the program has not used one
 		return m.c.Open(r.effect(), who, ino, flags)
 	}
 
-	h, a, err := m.c.OpenNamed(r.effect(), who, name.Dir, name.Name, ino, flags)
-	if fs.KindOf(err) != fs.KindNotFound {
-		return h, a, err
-	}
+	// The name has changed, or only the process before a takeover has known it.
 	if lacksMemory(in.Pid) { // the kernel's NFS server opens by inode, and does not try again
 		return m.c.Open(r.effect(), who, ino, flags)
 	}
 
 	m.expectRetry(in.Pid, &retry{name: name, ino: ino})
-	return nil, a, err
+	return nil, fs.Attr{}, fs.E("open", fs.KindNotFound, name.Name, nil)
 }
 
 // lookupFor is lookup for a thread, which may be on the second attempt of an open.

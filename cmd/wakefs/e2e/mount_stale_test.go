@@ -6,6 +6,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -102,4 +103,16 @@ func TestWriterDoesNotFollowMovedFile(t *testing.T) {
 		}
 	}
 	n.stop()
+}
+
+// TestKeeperReopensWithoutName writes to a deleted file that the successor has never looked up.
+func TestKeeperReopensWithoutName(t *testing.T) {
+	k := newNode(t).keep()
+	k.write("file", "old")
+	f, err := os.Open(k.path("file"))
+	k.must(errors.Join(err, os.Remove(k.path("file"))))
+	defer f.Close() // it was only read
+
+	k.restart(syscall.SIGTERM)
+	k.must(os.WriteFile(fmt.Sprint("/proc/self/fd/", f.Fd()), []byte("new"), 0))
 }
