@@ -51,13 +51,13 @@ func TestWholeFilesWithKeeper(t *testing.T) {
 	r := newRecordTrial(k.testNode, "ready")
 	r.killWriters(k.testNode)
 
-	signals := []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM, syscall.SIGKILL}
-	count := recordsPerWriter(t) / len(signals)
-	for _, signal := range signals {
-		underway := r.records.Load() + int64(count*len(archivers))
+	const count = 5 // records of each writer, for each restart
+	signals := []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}
+	for round := range recordsPerWriter(t) / count {
+		underway := r.records.Load() + int64(2*count*len(archivers))
 		r.startWriters(count, k.appendInHalves)
 		testkit.Until(t, "the writers are under way", func() bool { return r.records.Load() >= underway })
-		k.restart(signal)
+		k.restart(signals[round%len(signals)])
 		r.writers.Wait()
 	}
 
