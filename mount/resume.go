@@ -137,6 +137,9 @@ func (m *Mount) restoreHandles(ctx context.Context) error {
 			m.handles.markUncached(o)
 		}
 	}
+	if err := m.restoreRetries(ctx); err != nil {
+		return err
+	}
 	m.c.Reopened()
 	return nil
 }

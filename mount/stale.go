@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/kept"
 	"github.com/wakefs/wakefs/mount/internal/kcache"
 )
 
@@ -39,6 +40,49 @@ type retry struct {
 	reserved *client.Handle // a writer of ino; may be nil
 	lookups  int
 	expiry   *time.Timer
+
+	// A takeover may fall between the attempts, and repeats the request that it interrupts.
+	request uint64 // the thread's last OPEN
+	used    bool   // that was the second attempt
+	record  *kept.Cell
+}
+
+// admits reports whether an OPEN is the second attempt.
+func (r *retry) admits(in *gofuse.OpenIn) bool {
+	repeated := r.request == in.Unique
+	return r.ino == fs.Ino(in.NodeId) && repeated == r.used
+}
+
+func (r *retry) encode(thread uint32) []byte {
+	b := fs.AppendUint(nil, thread)
+	b = fs.AppendUint(b, r.name.Dir)
+	b = fs.AppendBytes(b, r.name.Name)
+	b = fs.AppendUint(b, r.ino)
+	b = fs.AppendUint(b, r.request)
+	b = fs.AppendBool(b, r.used)
+	return fs.AppendBool(b, r.reserved != nil)
+}
+
+// restoreRetries expects the retries that the previous process has expected.
+func (m *Mount) restoreRetries(ctx context.Context) error {
+	for _, cell := range m.memory.Inherit(kept.Retry) {
+		d := fs.Decoder{B: cell.Bytes()}
+		thread := uint32(d.Uint())
+		r := &retry{
+			name: kcache.Dentry{Dir: fs.Ino(d.Uint()), Name: d.String()},
+			ino:  fs.Ino(d.Uint()), request: d.Uint(), used: d.Bool(), record: cell,
+		}
+
+		if reserved := d.Bool(); reserved {
+			var err error
+			r.reserved, _, err = m.c.Reopen(ctx, r.ino, client.Write|client.Append, false)
+			if err != nil && fs.KindOf(err) != fs.KindNotFound {
+				return err
+			}
+		}
+		m.expectRetry(thread, r)
+	}
+	return nil
 }
 
 // retries has the expected retries, by thread. A request takes a retry out to use it.
@@ -63,6 +107,10 @@ func (t *retries) take(thread uint32, matches func(*retry) bool) *retry {
 
 // expectRetry replaces the retry of a thread.
 func (m *Mount) expectRetry(thread uint32, r *retry) {
+	if m.memory != nil {
+		r.record = m.memory.Put(r.record, kept.Retry, r.encode(thread))
+	}
+
 	t := &m.retries
 	t.mu.Lock()
 	earlier := t.byThread[thread]
@@ -77,7 +125,12 @@ func (m *Mount) expectRetry(thread uint32, r *retry) {
 
 // endRetry releases what a retry has reserved. r may be nil.
 func (m *Mount) endRetry(r *retry) {
-	if r != nil && r.reserved != nil {
+	if r == nil {
+		return
+	}
+
+	m.memory.Free(r.record)
+	if r.reserved != nil {
 		go m.releaseFile(m.ctx, r.reserved) // a killed caller must not wait for the end of an outage
 	}
 }
@@ -90,8 +143,9 @@ func (m *Mount) openInode(r *request, in *gofuse.OpenIn, who *fs.Cred) (*client.
 		return m.c.Open(r.effect(), who, ino, flags)
 	}
 
-	if second := m.retries.take(in.Pid, func(r *retry) bool { return r.ino == ino }); second != nil {
+	if second := m.retries.take(in.Pid, func(r *retry) bool { return r.admits(in) }); second != nil {
 		defer m.endRetry(second)
+		defer m.expectRetry(in.Pid, &retry{ino: ino, request: in.Unique, used: true})
 		return m.c.Open(r.effect(), who, ino, flags)
 	}
 
@@ -111,7 +165,7 @@ func (m *Mount) openInode(r *request, in *gofuse.OpenIn, who *fs.Cred) (*client.
 		return m.c.Open(r.effect(), who, ino, flags)
 	}
 
-	m.expectRetry(in.Pid, &retry{name: name, ino: ino})
+	m.expectRetry(in.Pid, &retry{name: name, ino: ino, request: in.Unique})
 	return nil, fs.Attr{}, fs.E("open", fs.KindNotFound, name.Name, nil)
 }
 
@@ -120,7 +174,7 @@ func (m *Mount) lookupFor(ctx context.Context, thread uint32, name kcache.Dentry
 	a, err := m.lookup(ctx, name.Dir, name.Name)
 	second := m.retries.take(thread, func(r *retry) bool {
 		concerned := r.name == name || err == nil && r.ino == a.Ino
-		return concerned && r.lookups < retryLookups
+		return concerned && !r.used && r.lookups < retryLookups
 	})
 	if second == nil {
 		return a, err

@@ -31,6 +31,7 @@ const (
 	Write                      // a buffered write
 	LostFile                   // a file whose handles must fail
 	LostLocks                  // an owner that has lost its locks on a file, and not released them
+	Retry                      // a thread that is on the second attempt of an open
 )
 
 // The kinds of block.

@@ -106,6 +106,7 @@ func TestWriterDoesNotFollowMovedFile(t *testing.T) {
 }
 
 // TestKeeperReopensWithoutName writes to a deleted file that the successor has never looked up.
+// Each open takes two attempts, and takeovers fall between them.
 func TestKeeperReopensWithoutName(t *testing.T) {
 	k := newNode(t).keep()
 	k.write("file", "old")
@@ -114,5 +115,26 @@ func TestKeeperReopensWithoutName(t *testing.T) {
 	defer f.Close() // it was only read
 
 	k.restart(syscall.SIGTERM)
-	k.must(os.WriteFile(fmt.Sprint("/proc/self/fd/", f.Fd()), []byte("new"), 0))
+	link := fmt.Sprint("/proc/self/fd/", f.Fd())
+	k.must(os.WriteFile(link, []byte("new"), 0))
+
+	var done atomic.Bool
+	var writers sync.WaitGroup
+	defer writers.Wait()
+	defer done.Store(true)
+
+	for range 8 {
+		writers.Go(func() {
+			for !done.Load() {
+				if err := os.WriteFile(link, nil, 0); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM, syscall.SIGKILL} {
+		k.write("other", "the mount is served")
+		k.restart(signal)
+	}
 }
