@@ -78,6 +78,11 @@ func describeGrants(grants []string, conjunction string) string {
 		switch {
 		case strings.HasPrefix(g, grantTCP):
 			parts = append(parts, "connect to "+g[len(grantTCP):])
+		case strings.HasPrefix(g, worker.GrantProgram):
+			_, file, _ := strings.Cut(g, "=")
+			parts = append(parts, "run "+file)
+		case strings.HasPrefix(g, worker.GrantPath):
+			parts = append(parts, "show programs "+g[len(worker.GrantPath):])
 		case g == worker.GrantLoopback:
 			parts = append(parts, "give programs a loopback network")
 		case g == worker.GrantScratch:

@@ -48,7 +48,8 @@ func Describe(s *script.Spec, owner uint32) []Line {
 	add("writes", s.Write...)
 	orNone("requests", s.HTTP)
 	add("connects to", s.TCP...)
-	orNone("programs", s.Run)
+	orNone("programs", s.Programs())
+	add("node paths", s.NodePaths...)
 	if s.Compiled {
 		add("code", compiledText)
 	}
@@ -106,7 +107,8 @@ func Wider(old, next *script.Spec, oldOwner, owner uint32) (lines []Line) {
 	}
 	beyond("requests", old.HTTP, next.HTTP, PrefixesContain)
 	beyond("connects to", old.TCP, next.TCP, slices.Contains)
-	beyond("programs", old.Run, next.Run, slices.Contains)
+	beyond("programs", old.Programs(), next.Programs(), slices.Contains)
+	beyond("node paths", old.NodePaths, next.NodePaths, foldersContain)
 	if next.Compiled && !old.Compiled {
 		lines = append(lines, Line{"code", compiledText})
 	}

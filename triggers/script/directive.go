@@ -315,6 +315,8 @@ func (d *directives) allow(pos token.Pos, args []word) {
 		d.allowHTTP(args[1:])
 	case len(args) >= 2 && args[0].text == "run":
 		d.allowRun(args[1:])
+	case len(args) >= 2 && args[0].text == "path":
+		d.allowPaths(args[1:])
 	case len(args) >= 2 && args[0].text == "tcp":
 		d.allowTCP(args[1:])
 	case len(args) == 1 && args[0].text == "loopback":
@@ -324,7 +326,7 @@ func (d *directives) allow(pos token.Pos, args []word) {
 	case len(args) >= 2 && (args[0].text == "read" || args[0].text == "write"):
 		d.allowFolders(args[0].text, args[1:])
 	default:
-		d.errorf(pos, "usage: //wake:allow http URLPREFIX…, tcp HOST:PORT…, run NAME…, loopback, status, "+
+		d.errorf(pos, "usage: //wake:allow http URLPREFIX…, tcp HOST:PORT…, run NAME…, path PATH…, loopback, status, "+
 			"read FOLDER… or write FOLDER…, as in //wake:allow http https://hooks.example.com/path/")
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 )
 
 var programName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.+-]{0,63}$`)
@@ -42,15 +43,61 @@ func checkProgram(program string) error {
 	return nil
 }
 
-// allowRun parses the programs of //wake:allow run NAME….
-func (d *directives) allowRun(names []word) {
-	for _, a := range names {
-		if err := checkProgram(a.text); err != nil {
-			d.errorf(a.pos, "%v", err)
-		} else if d.once(a.pos, "allow run "+a.text) {
-			d.spec.Run = append(d.spec.Run, a.text)
+// Programs returns Run as the script has it, with NAME=FILE for those in RunFiles.
+func (s *Spec) Programs() []string {
+	list := slices.Clone(s.Run)
+	for i, name := range list {
+		if file := s.RunFiles[name]; file != "" {
+			list[i] = name + "=" + file
 		}
 	}
+	return list
+}
+
+// allowRun parses the programs of //wake:allow run NAME…, each of which may be NAME=FILE.
+func (d *directives) allowRun(programs []word) {
+	for _, a := range programs {
+		name, file, hasFile := strings.Cut(a.text, "=")
+		if IsProgramFile(a.text) {
+			name = a.text
+			hasFile = false
+		}
+
+		if err := checkProgram(name); err != nil {
+			d.errorf(a.pos, "%v", err)
+		} else if d.once(a.pos, "allow run "+name) {
+			d.spec.Run = append(d.spec.Run, name)
+		}
+
+		if hasFile && d.checkNodePath(a.pos, file) {
+			if d.spec.RunFiles == nil {
+				d.spec.RunFiles = make(map[string]string)
+			}
+			d.spec.RunFiles[name] = path.Clean(file)
+		}
+	}
+}
+
+// allowPaths parses //wake:allow path PATH….
+func (d *directives) allowPaths(paths []word) {
+	for _, a := range paths {
+		d.seen["allow path"] = a.pos
+		at := path.Clean(a.text)
+		if d.checkNodePath(a.pos, a.text) && !slices.Contains(d.spec.NodePaths, at) {
+			d.spec.NodePaths = append(d.spec.NodePaths, at)
+		}
+	}
+}
+
+// checkNodePath reports an error, and returns false, unless p can name a part of a node. An
+// administrator reads it before she allows it, so it must be printable.
+func (d *directives) checkNodePath(pos token.Pos, p string) bool {
+	printable := !strings.ContainsFunc(p, func(r rune) bool { return !unicode.IsPrint(r) })
+	if !path.IsAbs(p) || path.Clean(p) == "/" || !printable {
+		d.errorf(pos, "%q is not an absolute path on the node, such as /opt/venv", p)
+		return false
+	}
+	return true
 }
 
 // allowLoopback parses //wake:allow loopback.
@@ -71,7 +118,7 @@ func (d *directives) scratch(pos token.Pos, size string) {
 
 // requirePrograms reports the settings of the sandbox in a script that runs no program.
 func (d *directives) requirePrograms() {
-	for _, setting := range []string{"allow loopback", "budget scratch"} {
+	for _, setting := range []string{"allow loopback", "allow path", "budget scratch"} {
 		if pos, given := d.seen[setting]; given && len(d.spec.Run) == 0 {
 			d.errorf(pos, "%s%s affects only programs; add //wake:allow run NAME", prefix, setting)
 		}

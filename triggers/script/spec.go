@@ -47,6 +47,11 @@ type Spec struct {
 	Secrets []string `json:"secrets,omitempty"` // names of the secrets that it may read
 	Run     []string `json:"run,omitempty"`     // programs that it may run; see IsProgramFile
 
+	// the files on the node of those programs that it names as NAME=FILE
+	RunFiles map[string]string `json:"run_files,omitempty"`
+	// further paths of the node that its programs can read
+	NodePaths []string `json:"node_paths,omitempty"`
+
 	TCP      []string `json:"tcp,omitempty"`      // where it may connect; see ParseDestination
 	Loopback bool     `json:"loopback,omitempty"` // its programs may use TCP among themselves
 	Scratch  int64    `json:"scratch,omitempty"`  // bytes of disk for its programs' /tmp; 0: memory

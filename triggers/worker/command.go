@@ -82,6 +82,8 @@ func (s *server) startCommand(d *protocol.Decoder) error {
 			name, fs.ErrPermission))
 	}
 	spec.TCP, spec.Loopback, spec.Scratch = s.spec.TCP, s.spec.Loopback, s.spec.Scratch
+	spec.File = s.spec.RunFiles[spec.Args[0]]
+	spec.NodePaths = s.spec.NodePaths
 	s.command, s.beforeCommand = spec, s.used()
 	call := command.Call{Host: s.host, Meter: meter{s}, Lock: &s.hostMu, Dial: s.dial}
 	return s.putCommandError(s.programs.start(spec, call))

@@ -107,7 +107,7 @@ func (p *Pool) compiledOf(prog *script.Program, budget *wake.Budget) (*compiled,
 	}
 	executable, ok := prog.Executable.(*Executable)
 	switch {
-	case !p.launcher.Policy.Files:
+	case !p.launcher.Load().Policy.Files:
 		return nil, &StartError{errors.New("this node runs no compiled functions; start it with " + GrantFiles)}
 	case !ok:
 		return nil, &StartError{errors.New("the function has no build for " + runtime.GOARCH)}

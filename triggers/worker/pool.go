@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/triggers/script"
@@ -70,7 +71,7 @@ func (o *Options) setDefaults() {
 type Pool struct {
 	opt      Options
 	spawner  *spawner
-	launcher *launcher
+	launcher atomic.Pointer[launcher]
 	monitor  monitor
 	slots    chan struct{} // a semaphore with one slot per running invocation
 	starts   sync.WaitGroup
@@ -92,7 +93,7 @@ func NewPool(opt Options) *Pool {
 	p := &Pool{
 		opt: opt, spawner: newSpawner(), slots: make(chan struct{}, opt.MaxRunning), running: map[*process]struct{}{},
 	}
-	p.launcher = newLauncher(&opt, p.spawner)
+	p.launcher.Store(newLauncher(&opt, p.spawner))
 	p.monitor.priority.init(opt.Foreground)
 	p.monitor.machine.init()
 	return p
@@ -123,7 +124,7 @@ func (p *Pool) Close() error {
 	}
 	p.starts.Wait()
 	close(p.spawner.stop)
-	if g := p.launcher.Cgroup; g != "" {
+	if g := p.launcher.Load().Cgroup; g != "" {
 		return g.Release()
 	}
 	return nil

@@ -3,6 +3,7 @@ package worker
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -35,6 +36,19 @@ type Sandbox struct {
 // Allow sets what the sandbox can have. It must be called before p is used.
 func (p *Programs) Allow(s Sandbox) { p.policy.Extras = command.Extras(s) }
 
+// AllowDeclared lets scripts declare programs, each NAME=FILE, and paths of the machine. Only the
+// scripts that declare them get them. paths has the target of each, without symbolic links, and
+// a path is withheld while it leads elsewhere. It must be called before p is used.
+func (p *Programs) AllowDeclared(programs []string, paths map[string]string) error {
+	return p.policy.AllowDeclared(command.Declared{Programs: programs, Paths: paths})
+}
+
+// The beginnings of the grants for what scripts declare. NAME=FILE or a path follows.
+const (
+	GrantProgram = "--allow-run "
+	GrantPath    = "--run-path "
+)
+
 // The parts of a Sandbox, as Runnable and Needs name them. Each is the node's flag for it.
 const (
 	GrantLoopback = "--allow-loopback"
@@ -61,6 +75,14 @@ func Needs(spec *script.Spec) []string {
 	if len(list) < len(spec.Run) || spec.Compiled {
 		list = append(list, GrantFiles)
 	}
+	for i, name := range list {
+		if file := spec.RunFiles[name]; file != "" {
+			list[i] = GrantProgram + name + "=" + file
+		}
+	}
+	for _, at := range spec.NodePaths {
+		list = append(list, GrantPath+at)
+	}
 	if spec.Build != nil {
 		list = append(list, grantOf(spec.Build))
 	}
@@ -81,9 +103,12 @@ type ProgramStatus struct {
 	Allowed []string         // sorted
 	Extras  []string         // the Grant constants of what the sandbox can have
 	Missing map[string]error // those among them that cannot be started, and why
-	Layers  []string         // of their sandbox
-	Lacks   []string         // layers that the machine does not provide, each with its consequence
-	Err     error            // why the sandbox does not work
+	// Declared has the grants for what scripts may declare, each with the error that makes it
+	// unusable, or nil.
+	Declared map[string]error
+	Layers   []string // of their sandbox
+	Lacks    []string // layers that the machine does not provide, each with its consequence
+	Err      error    // why the sandbox does not work
 }
 
 // launcher starts the programs of a Pool.
@@ -103,7 +128,7 @@ func newLauncher(o *Options, s *spawner) *launcher {
 		l.Policy = o.Programs.policy
 	}
 	l.noCgroup = errors.New("none is used")
-	if o.OwnCgroup && l.Policy.AllowsAny() {
+	if o.OwnCgroup { // even without programs: it cannot be adopted once workers run in it
 		if g, err := command.AdoptCgroup(); err == nil {
 			l.Cgroup, l.noCgroup = g, nil
 		} else {
@@ -111,6 +136,14 @@ func newLauncher(o *Options, s *spawner) *launcher {
 		}
 	}
 	return l
+}
+
+// SetPrograms replaces Options.Programs for the calls that start from now on.
+func (p *Pool) SetPrograms(programs *Programs) {
+	last := p.launcher.Load()
+	next := &launcher{Launcher: last.Launcher, noCgroup: last.noCgroup}
+	next.Policy = programs.policy
+	p.launcher.Store(next)
 }
 
 // reprobeAfter is how long the failure of a probe is remembered.
@@ -129,8 +162,8 @@ func (l *launcher) probe() ([]string, error) {
 
 // ProgramStatus tests the sandbox for programs if any is allowed, and looks for each.
 func (p *Pool) ProgramStatus() ProgramStatus {
-	l := p.launcher
-	st := ProgramStatus{Allowed: l.Policy.Names(), Missing: map[string]error{}}
+	l := p.launcher.Load()
+	st := ProgramStatus{Allowed: l.Policy.Names(), Missing: map[string]error{}, Declared: map[string]error{}}
 	if !l.Policy.AllowsAny() {
 		return st
 	}
@@ -139,6 +172,12 @@ func (p *Pool) ProgramStatus() ProgramStatus {
 		if _, err := l.Policy.Find(name); err != nil {
 			st.Missing[name] = err
 		}
+	}
+	for program, err := range l.Policy.ProgramFiles() {
+		st.Declared[GrantProgram+program] = err
+	}
+	for at, err := range l.Policy.Paths() {
+		st.Declared[GrantPath+at] = err
 	}
 	st.Layers, st.Err = l.probe()
 	if st.Err != nil {
@@ -157,8 +196,13 @@ func (p *Pool) ProgramStatus() ProgramStatus {
 // constants of what their sandbox can have.
 func (p *Pool) Runnable() []string {
 	st := p.ProgramStatus()
-	if p.launcher.Policy.Files {
+	if p.launcher.Load().Policy.Files {
 		st.Extras = append(st.Extras, buildGrants()...)
+	}
+	for _, grant := range slices.Sorted(maps.Keys(st.Declared)) {
+		if st.Declared[grant] == nil {
+			st.Extras = append(st.Extras, grant)
+		}
 	}
 	return slices.DeleteFunc(append(st.Allowed, st.Extras...), func(name string) bool { return st.Err != nil || st.Missing[name] != nil })
 }

@@ -53,8 +53,8 @@ func (r *run) do(ctx context.Context) (Outcome, error) {
 		return Outcome{}, r.stale()
 	}
 	programs := &r.server.programs
-	programs.launcher, programs.left = r.pool.launcher, r.left
-	r.server.work = r.server.newWorkFolder(r.pool.launcher.Policy.Scratch)
+	programs.launcher, programs.left = r.pool.launcher.Load(), r.left
+	r.server.work = r.server.newWorkFolder(programs.launcher.Policy.Scratch)
 	watch := &watched{
 		p: r.p, programs: programs, workMemory: r.server.work.memory, budget: r.server.budget,
 		started: r.started, cpu: r.cpu, polled: r.started, polledCPU: r.cpu,

@@ -24,7 +24,7 @@ func (o *Options) newPool(prog *script.Program) (*worker.Pool, error) {
 	settings := cmp.Or(o.Programs, new(Programs))
 	allow := slices.DeleteFunc(slices.Clone(settings.AllowRun), script.IsProgramFile)
 	for _, name := range prog.Spec.Run {
-		if script.IsProgramFile(name) {
+		if script.IsProgramFile(name) || prog.Spec.RunFiles[name] != "" {
 			continue
 		}
 		if !slices.ContainsFunc(settings.AllowRun, func(given string) bool { return strings.HasPrefix(given, name+"=") }) {
@@ -35,12 +35,33 @@ func (o *Options) newPool(prog *script.Program) (*worker.Pool, error) {
 	if err != nil {
 		return nil, badOption("%v", err)
 	}
+	if err := allowDeclared(programs, prog.Spec); err != nil {
+		return nil, badOption("%v", err)
+	}
 	sandbox := worker.Sandbox{Loopback: true, Files: true}
 	if prog.Spec.Scratch > 0 {
 		sandbox.Scratch = os.TempDir()
 	}
 	programs.Allow(sandbox)
 	return worker.NewPool(worker.Options{Programs: programs}), nil
+}
+
+// allowDeclared allows the environment that a script declares.
+func allowDeclared(programs *worker.Programs, spec *script.Spec) error {
+	var files []string
+	for name, file := range spec.RunFiles {
+		files = append(files, name+"="+file)
+	}
+
+	targets := make(map[string]string)
+	for _, at := range spec.NodePaths {
+		target, err := filepath.EvalSymlinks(at)
+		if err != nil {
+			return fmt.Errorf("the function needs %s; install that on this machine: %w", at, err)
+		}
+		targets[at] = target
+	}
+	return programs.AllowDeclared(files, targets)
 }
 
 // putPrograms copies the programs that a script runs from the file system to their paths. The

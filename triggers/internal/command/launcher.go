@@ -42,9 +42,11 @@ type Spec struct {
 	Combined    bool // standard error goes to standard output
 
 	// These come from the script's directives; see script.Spec.
-	TCP      []string
-	Loopback bool
-	Scratch  int64
+	TCP       []string
+	Loopback  bool
+	Scratch   int64
+	File      string // of the program; empty if the node decides
+	NodePaths []string
 }
 
 // A Call is the function that a program runs for.
@@ -102,6 +104,13 @@ func (l *Launcher) Start(spec *Spec, call Call) (*Process, error) {
 	if err := l.Policy.check(spec); err != nil {
 		return nil, err
 	}
+
+	policy, err := l.Policy.forCommand(spec)
+	if err != nil {
+		return nil, err
+	}
+	l = &Launcher{Policy: policy, Cgroup: l.Cgroup, Spawn: l.Spawn}
+
 	file, err := l.find(spec.Args[0], call)
 	if err != nil {
 		return nil, err

@@ -32,6 +32,8 @@ type Policy struct {
 	Extras
 	programs map[string]string // the file for each name; empty to search for it
 	paths    []string          // in addition to systemPaths
+	declared Declared
+	targets  map[string]string // of those paths that a function has declared
 }
 
 // Extras are what a sandbox can have if its Spec asks for it. They are those of worker.Sandbox.
@@ -42,7 +44,9 @@ type Extras struct {
 }
 
 // AllowsAny reports whether there is a program that functions may run.
-func (p *Policy) AllowsAny() bool { return len(p.programs) > 0 || p.Files }
+func (p *Policy) AllowsAny() bool {
+	return len(p.programs) > 0 || len(p.declared.Programs) > 0 || p.Files
+}
 
 // check returns an error if a command asks for one of the Extras that it cannot have.
 func (e *Extras) check(spec *Spec) error {
@@ -65,27 +69,19 @@ func (e *Extras) check(spec *Spec) error {
 func NewPolicy(programs, paths []string) (*Policy, error) {
 	p := &Policy{programs: map[string]string{}}
 	for _, at := range paths {
-		clean := filepath.Clean(at)
-		switch {
-		case !filepath.IsAbs(at):
-			return nil, fmt.Errorf("--run-path %s: need an absolute path", at)
-		case clean == "/" || slices.Contains(ownDirs, clean) || within(clean, "/proc") || within(clean, "/dev"):
-			return nil, fmt.Errorf("--run-path %s: the sandbox has its own; name what the program needs, "+
-				"such as /etc/clamav", at)
+		if err := checkPath(at); err != nil {
+			return nil, fmt.Errorf("--run-path %w", err)
 		}
+		clean := filepath.Clean(at)
 		if _, err := os.Stat(clean); err != nil {
 			return nil, fmt.Errorf("--run-path: %w", err)
 		}
 		p.paths = append(p.paths, clean)
 	}
 	for _, program := range programs {
-		name, file, explicit := strings.Cut(program, "=")
-		if script.CheckProgramName(name) != nil || explicit && !filepath.IsAbs(file) {
-			return nil, fmt.Errorf("--allow-run %s: need a name such as ffmpeg, or a name and an absolute path "+
-				"such as py=/opt/venv/bin/python", program)
-		}
-		if explicit {
-			file = filepath.Clean(file)
+		name, file, err := parseProgram(program)
+		if err != nil {
+			return nil, fmt.Errorf("--allow-run %w", err)
 		}
 		if old, ok := p.programs[name]; ok && old != file {
 			return nil, fmt.Errorf("--allow-run %s: the name %s is given twice", program, name)
@@ -93,6 +89,31 @@ func NewPolicy(programs, paths []string) (*Policy, error) {
 		p.programs[name] = file
 	}
 	return p, nil
+}
+
+// checkPath returns an error unless a sandbox can have a path of the machine.
+func checkPath(at string) error {
+	clean := filepath.Clean(at)
+	switch {
+	case !filepath.IsAbs(at):
+		return fmt.Errorf("%s: need an absolute path", at)
+	case clean == "/" || slices.Contains(ownDirs, clean) || within(clean, "/proc") || within(clean, "/dev"):
+		return fmt.Errorf("%s: the sandbox has its own; name what the program needs, such as /etc/clamav", at)
+	}
+	return nil
+}
+
+// parseProgram parses NAME or NAME=FILE.
+func parseProgram(program string) (name, file string, err error) {
+	name, file, explicit := strings.Cut(program, "=")
+	if script.CheckProgramName(name) != nil || explicit && !filepath.IsAbs(file) {
+		return "", "", fmt.Errorf("%s: need a name such as ffmpeg, or a name and an absolute path "+
+			"such as py=/opt/venv/bin/python", program)
+	}
+	if explicit {
+		file = filepath.Clean(file)
+	}
+	return name, file, nil
 }
 
 // within reports whether path is dir or lies below it.
@@ -159,7 +180,8 @@ func executable(file string) bool {
 
 // shows reports whether programs can read a path of the machine.
 func (p *Policy) shows(path string) bool {
-	return slices.ContainsFunc(slices.Concat(systemPaths, p.paths), func(dir string) bool { return within(path, dir) })
+	shown := slices.AppendSeq(slices.Concat(systemPaths, p.paths), maps.Values(p.targets))
+	return slices.ContainsFunc(shown, func(dir string) bool { return within(path, dir) })
 }
 
 // Exposes returns the path through which programs could read some of dir, or "" if there is none.
@@ -171,6 +193,11 @@ func (p *Policy) Exposes(dir string) string {
 	for _, b := range p.binds(false) {
 		if shown := resolved(b.Path); within(dir, shown) || within(shown, dir) {
 			return b.Path
+		}
+	}
+	for at, target := range p.declared.Paths {
+		if within(dir, target) || within(target, dir) {
+			return at
 		}
 	}
 	return ""
@@ -192,10 +219,11 @@ func resolved(path string) string {
 
 // A bind is a part of the machine that a sandbox has at the same path, read-only.
 type bind struct {
-	Path  string
-	Link  string // if not empty, Path is a symbolic link to this, as /bin is to usr/bin
-	File  bool   // not a directory
-	Extra bool   // it comes from --run-path
+	Path   string
+	Link   string // if not empty, Path is a symbolic link to this, as /bin is to usr/bin
+	File   bool   // not a directory
+	Extra  bool   // it is none of systemPaths
+	Target string // if not empty, this is bound instead, and must have no symbolic links
 }
 
 // binds lists what exists of the paths that programs see. None lies below another. A program
@@ -218,7 +246,7 @@ func (p *Policy) binds(tcp bool) []bind {
 		if target, err := os.Readlink(at); err == nil && slices.Contains(systemPaths, at) && filepath.Dir(at) == "/" {
 			list = append(list, bind{Path: at, Link: target})
 		} else if info, err := os.Stat(at); err == nil {
-			list = append(list, bind{Path: at, File: !info.IsDir(), Extra: slices.Contains(p.paths, at)})
+			list = append(list, bind{Path: at, File: !info.IsDir(), Extra: slices.Contains(p.paths, at), Target: p.targets[at]})
 		}
 	}
 	return list

@@ -40,7 +40,9 @@ func buildRoot(p *plan) error {
 	b.do("make the mounts private", func() error { return unix.Mount("", "/", "", unix.MS_PRIVATE|unix.MS_REC, "") })
 	// Copy these first, since newRoot may hide them.
 	for _, m := range p.Binds {
-		if m.Link == "" {
+		if m.Target != "" {
+			b.detachTarget(m)
+		} else if m.Link == "" {
 			b.detach(m.Path, unix.MOUNT_ATTR_NODEV)
 		}
 	}
@@ -118,6 +120,19 @@ func (b *rootBuilder) mountTmp(p *plan) {
 // detach makes a read-only copy of what is mounted at and below a path. It needs Linux 5.12.
 func (b *rootBuilder) detach(at string, attr uint64) { b.detachFrom(at, at, attr) }
 
+// detachTarget is like detach, and follows no symbolic link on the way to the target.
+func (b *rootBuilder) detachTarget(m bind) {
+	b.do("bind "+m.Path, func() error {
+		how := &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS}
+		target, err := unix.Openat2(unix.AT_FDCWD, m.Target, how)
+		if err != nil {
+			return err
+		}
+		defer unix.Close(target)
+		return b.copyTree(target, "", m.Path, unix.MOUNT_ATTR_NODEV|unix.MOUNT_ATTR_RDONLY)
+	})
+}
+
 // detachFrom is like detach, for a copy that is to be attached at another path.
 func (b *rootBuilder) detachFrom(from, at string, attr uint64) {
 	b.detachWith(from, at, attr|unix.MOUNT_ATTR_RDONLY)
@@ -125,15 +140,17 @@ func (b *rootBuilder) detachFrom(from, at string, attr uint64) {
 
 // detachWith is like detachFrom, for a copy that may be writable.
 func (b *rootBuilder) detachWith(from, at string, attr uint64) {
-	b.do("bind "+at, func() error {
-		fd, err := unix.OpenTree(unix.AT_FDCWD, from, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_RECURSIVE)
-		if err != nil {
-			return err
-		}
-		b.trees[at] = fd
-		return unix.MountSetattr(fd, "", unix.AT_EMPTY_PATH|unix.AT_RECURSIVE,
-			&unix.MountAttr{Attr_set: attr | unix.MOUNT_ATTR_NOSUID})
-	})
+	b.do("bind "+at, func() error { return b.copyTree(unix.AT_FDCWD, from, at, attr) })
+}
+
+func (b *rootBuilder) copyTree(dir int, from, at string, attr uint64) error {
+	fd, err := unix.OpenTree(dir, from, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_RECURSIVE|unix.AT_EMPTY_PATH)
+	if err != nil {
+		return err
+	}
+	b.trees[at] = fd
+	return unix.MountSetattr(fd, "", unix.AT_EMPTY_PATH|unix.AT_RECURSIVE,
+		&unix.MountAttr{Attr_set: attr | unix.MOUNT_ATTR_NOSUID})
 }
 
 // attach puts a detached copy, or a symbolic link, into the new root.

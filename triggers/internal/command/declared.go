@@ -1,0 +1,151 @@
+package command
+
+import (
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// A function can have an environment of its own, such as a venv: it declares paths of the machine,
+// and the files of its programs. The node must allow each, and shows them only to the functions
+// that declare them.
+
+// Declared is what a node allows functions to declare.
+type Declared struct {
+	Programs []string // each NAME=FILE; a name may have several files
+	// Paths has the target of each path at the time when it was allowed. The owner of a venv could
+	// otherwise replace it by a symbolic link to any directory of the machine.
+	Paths map[string]string
+}
+
+// AllowDeclared sets what functions may declare. Neither the paths nor the programs need exist.
+func (p *Policy) AllowDeclared(d Declared) error {
+	for _, program := range d.Programs {
+		_, file, err := parseProgram(program)
+		if err != nil {
+			return err
+		}
+		if file == "" {
+			return fmt.Errorf("%s: need a name and an absolute path, such as py=/opt/venv/bin/python", program)
+		}
+	}
+	for at, target := range d.Paths {
+		for _, x := range []string{at, target} {
+			if err := checkPath(x); err != nil {
+				return err
+			}
+		}
+	}
+
+	p.declared = d
+	return nil
+}
+
+// Paths returns the paths that functions may declare, each with the error that makes it unusable
+// at present, or nil.
+func (p *Policy) Paths() map[string]error {
+	all := make(map[string]error)
+	for _, at := range slices.AppendSeq(slices.Clone(p.paths), maps.Keys(p.declared.Paths)) {
+		all[at] = p.checkDeclared(at)
+	}
+	return all
+}
+
+// ProgramFiles is like Paths, for the programs that functions may declare as NAME=FILE.
+func (p *Policy) ProgramFiles() map[string]error {
+	programs := slices.Clone(p.declared.Programs)
+	for name, file := range p.programs {
+		if file != "" {
+			programs = append(programs, name+"="+file)
+		}
+	}
+
+	all := make(map[string]error)
+	for _, program := range programs {
+		all[program] = nil
+		if _, file, _ := strings.Cut(program, "="); !executable(file) {
+			all[program] = errorf(fs.ErrNotExist, "%s is not an executable file on this node; install it there", file)
+		}
+	}
+	return all
+}
+
+// checkDeclared returns an error unless a function can be shown a path now.
+func (p *Policy) checkDeclared(at string) error {
+	allowed, isDeclared := p.declared.Paths[at]
+	forAll := slices.Contains(p.paths, at)
+	if !isDeclared && !forAll {
+		return errorf(fs.ErrPermission, "this node does not show %s to programs; run `wakefs function allow` on it", at)
+	}
+
+	target, err := filepath.EvalSymlinks(at)
+	if err != nil {
+		return errorf(err, "this node does not have %s; install it there (%v)", at, err)
+	}
+	if !forAll && target != allowed {
+		return errorf(fs.ErrPermission, "%s led to %s when it was allowed, and now leads to %s; allow it again",
+			at, allowed, target)
+	}
+	return checkReadable(target)
+}
+
+// checkReadable returns an error if the user of a sandbox cannot read a path. Python would go on
+// without the packages of such a venv.
+func checkReadable(at string) error {
+	info, err := os.Stat(at)
+	if err != nil {
+		return err
+	}
+
+	want := fs.FileMode(0o004)
+	if info.IsDir() {
+		want = 0o005
+	}
+	if _, asNodeUser := chooseUser(); asNodeUser || info.Mode()&want == want {
+		return nil
+	}
+	return errorf(fs.ErrPermission, "programs run as a user of their own, who may not read %s; run chmod -R o+rX on it", at)
+}
+
+// forCommand returns the policy for one command, which has what its function declares.
+func (p *Policy) forCommand(spec *Spec) (*Policy, error) {
+	if spec.File == "" && len(spec.NodePaths) == 0 {
+		return p, nil
+	}
+
+	own := p.showing(spec.NodePaths)
+	for _, at := range spec.NodePaths {
+		if err := p.checkDeclared(at); err != nil {
+			return nil, err
+		}
+	}
+	if spec.File == "" {
+		return own, nil
+	}
+
+	name := spec.Args[0]
+	if p.programs[name] != spec.File && !slices.Contains(p.declared.Programs, name+"="+spec.File) {
+		return nil, errorf(fs.ErrPermission, "this node does not allow %s; run `wakefs function allow` on it", spec.File)
+	}
+	own.programs = map[string]string{name: spec.File}
+	return own, nil
+}
+
+// showing returns a copy of the policy under which programs also see some of the declared paths.
+func (p *Policy) showing(paths []string) *Policy {
+	own := *p
+	own.paths = slices.Clone(p.paths)
+	own.targets = make(map[string]string)
+
+	for _, at := range paths {
+		if !slices.Contains(p.paths, at) {
+			own.paths = append(own.paths, at)
+			own.targets[at] = p.declared.Paths[at]
+		}
+	}
+	return &own
+}
