@@ -48,6 +48,7 @@ var allowed = map[string]string{
 	"fs/node/internal/activity":   "fs/node/admin triggers",
 	"fs/node/internal/lifecycle":  "fs fs/client",
 	"fs/node/internal/diagnosis":  "fs chunks/protection fs/node/admin triggers",
+	"fs/node/internal/grants":     "fs fs/disk fs/node/admin triggers/install triggers/script triggers/worker",
 	"fs/node/internal/health":     "fs fs/node/admin",
 	"fs/node/internal/metrics":    "fs/node/admin ./health",
 	"fs/node/internal/datadir":    "fs fs/disk chunks/segment mount",
@@ -61,7 +62,7 @@ var allowed = map[string]string{
 		./lifecycle ./metarouter ./peers`,
 	"fs/node/internal/api": `fs fs/acl fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/conscience chunks/protection meta
 		mount/s3 mount/s3/accesskey triggers triggers/install triggers/script triggers/wake ./activity ./datadir
-		./diagnosis ./disks ./functions ./health ./metarouter ./offsite ./peers ./scrub mount/web/account`,
+		./diagnosis ./disks ./functions ./grants ./health ./metarouter ./offsite ./peers ./scrub mount/web/account`,
 	"fs/node/internal/offsite": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/protection meta
 		mount/s3/bucket ./datadir ./offsite/repo`,
 	"fs/node/internal/offsite/repo": "fs mount/s3/bucket",

@@ -32,6 +32,11 @@ func (o *Outbound) Policy() string { return o.impl().Policy() }
 // used.
 func (o *Outbound) AllowTCP(destinations []string) error { return o.impl().AllowTCP(destinations) }
 
+// SetAllowed replaces the URL prefixes and the destinations while o is in use.
+func (o *Outbound) SetAllowed(urls, destinations []string) error {
+	return o.impl().SetAllowed(urls, destinations)
+}
+
 // Close closes idle connections.
 func (o *Outbound) Close() { o.impl().Close() }
 

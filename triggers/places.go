@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -156,6 +157,24 @@ func parseNeeds(t *fs.Trigger, src []byte) needs {
 		}
 	}
 	return needs{version: t.Version}
+}
+
+// GrantsChanged finds out what each node grants now, and starts the calls that have waited for it.
+func (d *Dispatcher) GrantsChanged(ctx context.Context) error {
+	var probes sync.WaitGroup
+	defer probes.Wait()
+
+	d.mu.Lock()
+	for _, p := range d.peers.list {
+		clear(p.unfit) // its HTTP allowlist may now equal this node's
+		if p.Well {
+			ask, accepted := p.Ask, p.accepts
+			probes.Go(func() { d.probe(context.WithoutCancel(ctx), p, ask, accepted) })
+		}
+	}
+	d.mu.Unlock()
+
+	return d.Refresh(ctx)
 }
 
 // suitsLocked reports whether another node can run a function, if it has a free slot.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
+	"github.com/wakefs/wakefs/fs/node/internal/grants"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -114,7 +115,7 @@ func (c *Config) Validate() error {
 	if _, err := c.outbound(); err != nil {
 		return err
 	}
-	if _, err := c.programs(c.Disk); err != nil {
+	if _, err := c.programs(c.allowed(), c.Disk); err != nil {
 		return err
 	}
 	seen := make(map[string]bool)
@@ -156,39 +157,55 @@ func (c *Config) outbound() (*triggers.Outbound, error) {
 	return out, nil
 }
 
-// scratch returns the absolute path of c.Scratch, or "".
-func (c *Config) scratch() (string, error) {
-	if c.Scratch == "" {
+// scratch returns the absolute path of the directory for scratch space, or "".
+func (c *Config) scratch(dir string) (string, error) {
+	if dir == "" {
 		return "", nil
 	}
-	if c.Mount != "" && checkNesting(c.Scratch, c.Mount) != nil {
-		return "", badConfig("--scratch %s overlaps the mount; give a folder on a local disk", c.Scratch)
+	if c.Mount != "" && checkNesting(dir, c.Mount) != nil {
+		return "", badConfig("--scratch %s overlaps the mount; give a folder on a local disk", dir)
 	}
-	if info, err := os.Stat(c.Scratch); err != nil || !info.IsDir() {
-		return "", badConfig("--scratch %s: there is no such folder; create it, best on a disk of its own", c.Scratch)
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		return "", badConfig("--scratch %s: there is no such folder; create it, best on a disk of its own", dir)
 	}
-	return filepath.Abs(c.Scratch)
+	return filepath.Abs(dir)
+}
+
+// allowed returns what the flags allow functions.
+func (c *Config) allowed() grants.Settings {
+	return grants.Settings{
+		Run: c.AllowRun, RunPath: c.RunPath, HTTP: c.AllowHTTP, TCP: c.AllowTCP,
+		Loopback: c.AllowLoopback, Files: c.AllowRunFiles, Scratch: c.Scratch,
+	}
 }
 
 // programs parses the settings for programs. It refuses to show them the node's own files or the
 // given disks, where they could read every user's data.
-func (c *Config) programs(disks []string) (*worker.Programs, error) {
-	programs, err := worker.AllowPrograms(c.AllowRun, c.RunPath)
+func (c *Config) programs(s grants.Settings, disks []string) (*worker.Programs, error) {
+	programs, err := worker.AllowPrograms(s.Run, s.RunPath)
 	if err != nil {
 		return nil, badConfig("%w", err)
 	}
-	scratch, err := c.scratch()
+	if err := programs.AllowDeclared(s.Programs, s.Paths); err != nil {
+		return nil, badConfig("%w", err)
+	}
+
+	scratch, err := c.scratch(s.Scratch)
 	if err != nil {
 		return nil, err
 	}
-	programs.Allow(worker.Sandbox{Loopback: c.AllowLoopback || len(c.AllowTCP) > 0, Files: c.AllowRunFiles, Scratch: scratch})
+	programs.Allow(worker.Sandbox{Loopback: s.Loopback || len(s.TCP) > 0, Files: s.Files, Scratch: scratch})
 	for _, dir := range append([]string{c.Data, c.mountPath(), scratch}, disks...) {
 		if dir == "" {
 			continue
 		}
 		if shown := programs.Exposes(dir); shown != "" {
+			setting := "--run-path"
+			if s.Paths[shown] != "" {
+				setting = "path in the function"
+			}
 			return nil, badConfig("programs would see %s, and with it files of %s; "+
-				"give a narrower --run-path, or move that directory", shown, dir)
+				"give a narrower %s, or move that directory", shown, dir, setting)
 		}
 	}
 	return programs, nil

@@ -143,13 +143,14 @@ func (n *Node) openDisks(ctx context.Context) error {
 // startDiskManager allows changes of the disks. The admin API must have its parts.
 func (n *Node) startDiskManager() {
 	n.diskManager.Start(disks.Host{
-		Data: n.cfg.Data, Dir: n.dir, CheckPath: n.cfg.checkNewDisk, Need: n.api.DiskNeed, Changed: n.copier.CopySoon,
+		Data: n.cfg.Data, Dir: n.dir, CheckPath: n.checkNewDisk, Need: n.api.DiskNeed, Changed: n.copier.CopySoon,
 	})
 }
 
 // checkNewDisk refuses a disk that the node would reach through a mount of wakefs, and so perhaps
 // through itself, or that programs could read.
-func (c *Config) checkNewDisk(path string) error {
+func (n *Node) checkNewDisk(path string) error {
+	c := &n.cfg
 	if c.Mount != "" {
 		below := datadir.Within(path, c.Mount) || datadir.Within(datadir.Resolve(path), c.mountPath())
 		if below {
@@ -159,7 +160,7 @@ func (c *Config) checkNewDisk(path string) error {
 	if err := datadir.CheckNotOnWakefs(path); err != nil {
 		return err
 	}
-	_, err := c.programs([]string{path})
+	_, err := c.programs(n.grants.Settings(), []string{path})
 	return err
 }
 

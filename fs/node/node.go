@@ -44,6 +44,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/internal/disks"
 	"github.com/wakefs/wakefs/fs/node/internal/fencing"
 	"github.com/wakefs/wakefs/fs/node/internal/functions"
+	"github.com/wakefs/wakefs/fs/node/internal/grants"
 	"github.com/wakefs/wakefs/fs/node/internal/health"
 	"github.com/wakefs/wakefs/fs/node/internal/lifecycle"
 	"github.com/wakefs/wakefs/fs/node/internal/metarouter"
@@ -107,6 +108,7 @@ type Node struct {
 
 	// The functions.
 	pool      pool
+	grants    *grants.Store
 	output    *triggers.Log
 	functions functions.Service
 

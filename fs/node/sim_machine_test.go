@@ -330,6 +330,7 @@ type inProcess struct {
 }
 
 func (inProcess) ProgramStatus() worker.ProgramStatus { return worker.ProgramStatus{} }
+func (inProcess) SetPrograms(*worker.Programs)        {}
 func (inProcess) Runnable() []string                  { return nil }
 
 func (p inProcess) InvokeBatch(ctx context.Context, prog *script.Program, events []wake.Event, attempt int,

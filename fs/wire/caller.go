@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"os"
@@ -32,6 +33,20 @@ func (c *serverConn) caller() string {
 		return u.Username + " (" + who + ")"
 	}
 	return who
+}
+
+type operatorKey struct{}
+
+// FromOperator reports whether the request of a handler's context came over a Unix socket, from
+// another process of root or of the server's user. The server's own process speaks for the users of
+// its console.
+func FromOperator(ctx context.Context) bool { return ctx.Value(operatorKey{}) == true }
+
+func isOperator(cred *unix.Ucred) bool {
+	if cred == nil || int(cred.Pid) == os.Getpid() {
+		return false
+	}
+	return cred.Uid == 0 || int(cred.Uid) == os.Geteuid()
 }
 
 // peerCredentials returns the process at the other end of a Unix socket, or else nil.

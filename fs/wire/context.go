@@ -32,12 +32,16 @@ func newCallContext(timeout time.Duration) *callContext {
 // Deadline implements context.Context.
 func (c *callContext) Deadline() (time.Time, bool) { return c.deadline, !c.deadline.IsZero() }
 
-// Value implements context.Context. Its only key is fs.CallerKey.
+// Value implements context.Context. Its keys are fs.CallerKey and operatorKey.
 func (c *callContext) Value(key any) any {
-	if key != (fs.CallerKey{}) || c.conn == nil {
-		return nil
+	switch {
+	case c.conn == nil:
+	case key == fs.CallerKey{}:
+		return c.conn.caller()
+	case key == operatorKey{}:
+		return isOperator(c.conn.cred)
 	}
-	return c.conn.caller()
+	return nil
 }
 
 // Err implements context.Context.

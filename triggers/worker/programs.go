@@ -98,6 +98,15 @@ func Needs(spec *script.Spec) []string {
 // Exposes returns the path through which programs could read some of dir, or "" if there is none.
 func (p *Programs) Exposes(dir string) string { return p.policy.Exposes(dir) }
 
+// CheckProgram returns why a script that declares paths could not start an allowed program, which
+// is NAME or NAME=FILE, or nil.
+func (p *Programs) CheckProgram(program string, paths []string) error {
+	return p.policy.CheckProgram(program, paths)
+}
+
+// CheckPath returns why programs could not read a path that their script declares, or nil.
+func (p *Programs) CheckPath(at string) error { return p.policy.CheckDeclared(at) }
+
 // ProgramStatus says whether a Pool can run programs.
 type ProgramStatus struct {
 	Allowed []string         // sorted

@@ -127,6 +127,15 @@ const (
 	RemoveSecret     Method[SecretRequest, None]             = "secret.remove"
 )
 
+// The calls about the grants of one node. Only root and the node's user may make them, on its
+// socket.
+const (
+	PlanGrants   Method[GrantRequest, GrantPlan] = "grant.plan"
+	AddGrants    Method[GrantRequest, Programs]  = "grant.add"
+	RevokeGrants Method[GrantRequest, Revoked]   = "grant.revoke"
+	ListGrants   Method[None, List[Grant]]       = "grant.list"
+)
+
 // The calls about events.
 const (
 	ListWaiting     Method[WaitingRequest, Waiting]            = "trigger.waiting"

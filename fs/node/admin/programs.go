@@ -2,7 +2,7 @@ package admin
 
 // Programs says which programs functions can run on a node.
 type Programs struct {
-	Allowed List[string]         `json:"allowed"` // by --allow-run, sorted
+	Allowed List[string]         `json:"allowed"` // by --allow-run or a grant, sorted
 	Missing List[MissingProgram] `json:"missing"` // those among them that cannot be started
 	Sandbox List[string]         `json:"sandbox"` // active layers; empty if no program is allowed
 	Lacks   List[string]         `json:"lacks"`   // layers that the machine does not provide, and why

@@ -50,7 +50,7 @@ func (p *Policy) AllowDeclared(d Declared) error {
 func (p *Policy) Paths() map[string]error {
 	all := make(map[string]error)
 	for _, at := range slices.AppendSeq(slices.Clone(p.paths), maps.Keys(p.declared.Paths)) {
-		all[at] = p.checkDeclared(at)
+		all[at] = p.CheckDeclared(at)
 	}
 	return all
 }
@@ -74,8 +74,8 @@ func (p *Policy) ProgramFiles() map[string]error {
 	return all
 }
 
-// checkDeclared returns an error unless a function can be shown a path now.
-func (p *Policy) checkDeclared(at string) error {
+// CheckDeclared returns an error unless a function can be shown a path now.
+func (p *Policy) CheckDeclared(at string) error {
 	allowed, isDeclared := p.declared.Paths[at]
 	forAll := slices.Contains(p.paths, at)
 	if !isDeclared && !forAll {
@@ -91,6 +91,21 @@ func (p *Policy) checkDeclared(at string) error {
 			at, allowed, target)
 	}
 	return checkReadable(target)
+}
+
+// CheckProgram returns an error unless a function that declares paths can start an allowed program,
+// which is NAME or NAME=FILE.
+func (p *Policy) CheckProgram(program string, paths []string) error {
+	own := p
+	name, file, isDeclared := strings.Cut(program, "=")
+	if isDeclared {
+		allowed := slices.DeleteFunc(slices.Clone(paths), func(at string) bool { return p.declared.Paths[at] == "" })
+		own = p.showing(allowed)
+		own.programs = map[string]string{name: file}
+	}
+
+	_, err := own.Find(name)
+	return err
 }
 
 // checkReadable returns an error if the user of a sandbox cannot read a path. Python would go on
@@ -119,7 +134,7 @@ func (p *Policy) forCommand(spec *Spec) (*Policy, error) {
 
 	own := p.showing(spec.NodePaths)
 	for _, at := range spec.NodePaths {
-		if err := p.checkDeclared(at); err != nil {
+		if err := p.CheckDeclared(at); err != nil {
 			return nil, err
 		}
 	}

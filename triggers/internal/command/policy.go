@@ -186,18 +186,20 @@ func (p *Policy) shows(path string) bool {
 
 // Exposes returns the path through which programs could read some of dir, or "" if there is none.
 func (p *Policy) Exposes(dir string) string {
+	dir = resolved(dir)
+	overlaps := func(shown string) bool { return within(dir, shown) || within(shown, dir) }
+	for at, target := range p.declared.Paths {
+		if overlaps(at) || overlaps(target) {
+			return at
+		}
+	}
+
 	if !p.AllowsAny() {
 		return ""
 	}
-	dir = resolved(dir)
 	for _, b := range p.binds(false) {
-		if shown := resolved(b.Path); within(dir, shown) || within(shown, dir) {
+		if overlaps(resolved(b.Path)) {
 			return b.Path
-		}
-	}
-	for at, target := range p.declared.Paths {
-		if within(dir, target) || within(target, dir) {
-			return at
 		}
 	}
 	return ""

@@ -12,8 +12,8 @@ import (
 
 // named reports whether the allowlist names this host and port explicitly.
 func (o *Outbound) named(hostport string) bool {
-	for i := range o.prefixes {
-		if o.prefixes[i].Names(hostport) {
+	for _, prefix := range o.allowed().prefixes {
+		if prefix.Names(hostport) {
 			return true
 		}
 	}

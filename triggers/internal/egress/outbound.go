@@ -22,6 +22,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/triggers/script"
@@ -29,11 +30,39 @@ import (
 
 // Outbound is a node's allowlist of URLs and its connection pool. It is safe for concurrent use.
 type Outbound struct {
+	list   atomic.Pointer[allowlist] // nil allows nothing
+	client *http.Transport
+}
+
+// An allowlist is immutable once an Outbound has it.
+type allowlist struct {
 	public   bool // any host with a public address
 	prefixes []script.Prefix
-	policy   string // canonical form of the allowlist
-	client   *http.Transport
+	policy   string   // canonical form of the two
 	tcp      []string // destinations, in canonical form
+}
+
+func parseAllowlist(urls []string) (*allowlist, error) {
+	list := &allowlist{policy: strings.Join(slices.Compact(slices.Sorted(slices.Values(urls))), " ")}
+	for _, s := range urls {
+		if s == Public {
+			list.public = true
+			continue
+		}
+		p, err := script.ParsePrefix(s)
+		if err != nil {
+			return nil, err
+		}
+		list.prefixes = append(list.prefixes, p)
+	}
+	return list, nil
+}
+
+func (o *Outbound) allowed() *allowlist {
+	if list := o.list.Load(); list != nil {
+		return list
+	}
+	return new(allowlist)
 }
 
 const handshakeTimeout = 10 * time.Second
@@ -44,18 +73,13 @@ const Public = "public"
 // NewOutbound returns an Outbound that allows the given URL prefixes (see script.ParsePrefix), one
 // of which may be Public. An empty list allows nothing.
 func NewOutbound(allow []string) (*Outbound, error) {
-	o := &Outbound{policy: strings.Join(slices.Compact(slices.Sorted(slices.Values(allow))), " ")}
-	for _, s := range allow {
-		if s == Public {
-			o.public = true
-			continue
-		}
-		p, err := script.ParsePrefix(s)
-		if err != nil {
-			return nil, err
-		}
-		o.prefixes = append(o.prefixes, p)
+	list, err := parseAllowlist(allow)
+	if err != nil {
+		return nil, err
 	}
+
+	o := new(Outbound)
+	o.list.Store(list)
 	o.client = &http.Transport{
 		DialContext:            o.dial,
 		TLSClientConfig:        &tls.Config{MinVersion: tls.VersionTLS12},
@@ -67,24 +91,39 @@ func NewOutbound(allow []string) (*Outbound, error) {
 	return o, nil
 }
 
+// SetAllowed replaces the allowlist for the requests and connections that begin from now on.
+func (o *Outbound) SetAllowed(urls, destinations []string) error {
+	list, err := parseAllowlist(urls)
+	if err != nil {
+		return err
+	}
+	if err := o.storeWithTCP(*list, destinations); err != nil {
+		return err
+	}
+
+	o.client.CloseIdleConnections() // their addresses were checked against the old list
+	return nil
+}
+
 // Policy returns a canonical form of the allowlist, by which nodes compare theirs.
-func (o *Outbound) Policy() string { return o.policy }
+func (o *Outbound) Policy() string { return o.allowed().policy }
 
 // Close closes idle connections.
 func (o *Outbound) Close() { o.client.CloseIdleConnections() }
 
 // allows returns an error unless the node's allowlist covers u.
 func (o *Outbound) allows(u *url.URL) error {
-	for i := range o.prefixes {
-		if o.prefixes[i].Allows(u) {
+	list := o.allowed()
+	for i := range list.prefixes {
+		if list.prefixes[i].Allows(u) {
 			return nil
 		}
 	}
 	origin := u.Scheme + "://" + u.Host + "/"
 	switch {
-	case o.public:
+	case list.public:
 		return nil // dial checks the address
-	case len(o.prefixes) == 0:
+	case len(list.prefixes) == 0:
 		return denied("this node does not allow functions to send HTTP requests: "+
 			"start it with `wakefs up --allow-http %s`, or with --allow-http public for all public hosts", origin)
 	}

@@ -16,18 +16,23 @@ import (
 
 // AllowTCP adds destinations, each HOST:PORT, to the allowlist. It must be called before o is used.
 func (o *Outbound) AllowTCP(destinations []string) error {
+	return o.storeWithTCP(*o.allowed(), destinations)
+}
+
+func (o *Outbound) storeWithTCP(list allowlist, destinations []string) error {
 	for _, s := range destinations {
 		destination, err := script.ParseDestination(s)
 		if err != nil {
 			return err
 		}
-		o.tcp = append(o.tcp, destination)
+		list.tcp = append(list.tcp, destination)
 	}
+	o.list.Store(&list)
 	return nil
 }
 
 // Destinations returns where functions may connect, in canonical form.
-func (o *Outbound) Destinations() []string { return o.tcp }
+func (o *Outbound) Destinations() []string { return o.allowed().tcp }
 
 // A Connection describes one TCP connection of a function. It has the fields of triggers.TCPCall.
 type Connection struct {
@@ -99,7 +104,7 @@ func (o *Scope) mayConnect(destination string) error {
 	switch {
 	case !slices.Contains(o.spec.TCP, destination):
 		return denied("the script does not allow it: add //wake:allow tcp %s", destination)
-	case !o.trial && !slices.Contains(o.out.tcp, destination):
+	case !o.trial && !slices.Contains(o.out.Destinations(), destination):
 		return denied("this node does not allow it: start it with `wakefs up --allow-tcp %s`", destination)
 	case o.dryRun:
 		// Unlike the response to a request, the server's part cannot be made up.

@@ -52,8 +52,8 @@ func summary(st *admin.Status, cfg *node.Config, n *node.Node, out io.Writer) er
 		fmt.Fprintf(w, "http\t%s\n", strings.Join(cfg.AllowHTTP, ", "))
 	}
 	fmt.Fprintf(w, "sandbox\t%s\n", strings.Join(st.Sandbox, ", "))
-	if len(cfg.AllowRun) > 0 || cfg.AllowRunFiles || len(cfg.AllowTCP) > 0 {
-		printPrograms(w, &st.Programs)
+	if p := &st.Programs; len(p.Allowed)+len(p.Extras)+len(p.TCP) > 0 {
+		printPrograms(w, p)
 	}
 	return w.Flush()
 }

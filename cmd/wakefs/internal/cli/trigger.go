@@ -30,7 +30,8 @@ func newTrigger() *cobra.Command {
 mounted file system: it is live when it is saved.`,
 	}
 	addCommands(cmd, "Write", newTriggerNew(), newTriggerTest(), newTriggerBuild(), newTriggerCheck())
-	addCommands(cmd, "Install and configure", newTriggerInstall(), newTriggerUpgrade(), newTriggerSet(), newTriggerApply())
+	addCommands(cmd, "Install and configure", newTriggerInstall(), newTriggerUpgrade(), newTriggerSet(), newTriggerApply(),
+		newTriggerAllow())
 	addCommands(cmd, "Inspect", newTriggerList(), newTriggerShow(), newTriggerLogs(), newTriggerWhy(), newTriggerWait())
 	addCommands(cmd, "Control", newTriggerRun(),
 		newTriggerSwitch("disable", "pause", "Stop running a function; its events stay queued", true),

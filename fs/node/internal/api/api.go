@@ -39,6 +39,7 @@ type Server struct {
 	disks    diskHandlers
 	erase    eraseHandlers
 	fsck     fsckHandlers
+	grants   grantHandlers
 	history  historyHandlers
 	logs     logHandlers
 	mounts   mountHandlers
@@ -151,6 +152,11 @@ func (s *Server) calls() map[string]call {
 	serve(r, admin.ResumeUser, s.users.resume)
 	serve(r, admin.RemoveUser, s.users.remove)
 	serve(r, admin.LinkToConsole, s.web.web)
+	serve(r, admin.PlanGrants, forOperator(s.grants.plan))
+	serve(r, admin.AddGrants, forOperator(s.grants.add))
+	serve(r, admin.RevokeGrants, forOperator(s.grants.revoke))
+	serve(r, admin.ListGrants, forOperator(s.grants.list))
+	serve(r, compareGrantsCall, s.grants.compare)
 
 	serveOnLeader(r, admin.Explain, s.nodes.explain)
 	serveOnLeader(r, admin.ShowHistory, s.history.show)
@@ -196,6 +202,8 @@ func (s *Server) calls() map[string]call {
 	serveOnLeader(r, admin.AddSecret, s.secrets.secretSet)
 	serveOnLeader(r, admin.ListSecrets, s.secrets.secretList)
 	serveOnLeader(r, admin.RemoveSecret, s.secrets.secretRemove)
+	serveOnLeader(r, awaitSavesCall, s.triggers.awaitSaves)
+	serveOnLeader(r, grantsChangedCall, s.triggers.grantsChanged)
 
 	serveOnLeader(r, admin.PollWatch, s.watch.watch)
 	r.calls[string(admin.PollWatch)] = s.watch.withMountPoint(r.calls[string(admin.PollWatch)])

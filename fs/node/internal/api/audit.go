@@ -1,10 +1,13 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"net/url"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
@@ -79,6 +82,8 @@ var changes = map[string]func(request []byte) []any{
 	string(admin.SetFunction): fields(func(q *admin.FunctionRequest) []any {
 		return []any{"function", q.Trigger, "disable", q.Drop, "enable", !q.Drop}
 	}),
+	string(admin.AddGrants):        fields(grantFields),
+	string(admin.RevokeGrants):     fields(func(q *admin.GrantRequest) []any { return []any{"function", q.Function} }),
 	string(admin.RollBackFunction): fields(functionFields),
 	string(admin.RemoveFunction):   fields(functionFields),
 	string(admin.InstallFunctions): fields(installFields),
@@ -113,6 +118,17 @@ func snapshotFields(q *admin.SnapshotRequest) []any { return []any{"name", q.Nam
 
 func functionFields(q *admin.FunctionRequest) []any {
 	return []any{"function", q.Trigger, "version", q.Version, "drop", q.Drop}
+}
+
+func grantFields(q *admin.GrantRequest) []any {
+	var rights []string
+	for _, r := range q.Rights {
+		if u, err := url.Parse(r.Value); err == nil && r.Kind == admin.GrantHTTP {
+			r.Value = u.Host // the path may be a secret
+		}
+		rights = append(rights, strings.TrimSpace(string(r.Kind)+" "+cmp.Or(r.Target, r.Value)))
+	}
+	return when(rights != nil, "function", q.Function, "rights", strings.Join(rights, ", "))
 }
 
 func installFields(q *admin.InstallRequest) []any {

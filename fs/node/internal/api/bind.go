@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/internal/activity"
 	"github.com/wakefs/wakefs/fs/node/internal/disks"
 	"github.com/wakefs/wakefs/fs/node/internal/functions"
+	"github.com/wakefs/wakefs/fs/node/internal/grants"
 	"github.com/wakefs/wakefs/fs/node/internal/metarouter"
 	"github.com/wakefs/wakefs/fs/node/internal/offsite"
 	"github.com/wakefs/wakefs/fs/node/internal/peers"
@@ -50,7 +51,7 @@ type Parts struct {
 
 	Functions *functions.Service
 	User      fs.Cred // who runs the node
-	AllowHTTP []string
+	Grants    *grants.Store
 	Output    *triggers.Log
 	Sandbox   func() ([]string, error) // returns the layers of the workers' sandbox
 	Programs  func() admin.Programs
@@ -81,6 +82,7 @@ func (s *Server) Bind(p Parts) {
 		session: p.Session, meta: p.Meta, servers: p.Servers, janitor: p.Janitor, scrubber: p.Scrubber,
 		canFetch: p.Offsite.CanFetch, hasMoved: p.Offsite.HasMoved,
 	}
+	s.grants = grantHandlers{store: p.Grants, peers: p.Peers, programs: p.Programs, routes: s.calls(), log: p.Log}
 	s.history = historyHandlers{meta: p.Meta, session: p.Session, reporter: &s.reporter}
 	s.logs = logHandlers{session: p.Session, output: p.Output, router: p.Router, peers: p.Peers, log: p.Log}
 	s.mounts = mountHandlers{meta: p.Meta, forward: &s.forward, removals: &s.removals}
@@ -91,7 +93,7 @@ func (s *Server) Bind(p Parts) {
 	s.reporter = reporter{
 		data: p.Data, meta: p.Meta, peers: p.Peers, scrubber: p.Scrubber, running: p.Functions.Running,
 		rights: p.Functions.RightsChanges, offsite: p.Offsite, disks: p.Servers.Local, copier: p.Disks.Copier,
-		http: fmt.Sprintf("%x", sha256.Sum256([]byte(p.Functions.HTTPPolicy()))),
+		http: func() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(p.Functions.HTTPPolicy()))) },
 	}
 	s.offsite = offsiteHandlers{service: p.Offsite, leads: p.Meta.Leads}
 	s.peer = peerHandlers{meta: p.Meta, scrubber: p.Scrubber, run: p.Functions.ServeRun}
@@ -112,7 +114,7 @@ func (s *Server) Bind(p Parts) {
 		session: p.Session, files: p.Files, output: p.Output, logs: &s.logs,
 		dispatcher: p.Functions.Dispatcher, deployer: p.Functions.Deployer, clock: p.Clock,
 		activity: new(activity.Record), held: p.Meta.HeldFiles, installing: new(nameLocks), leading: p.Functions.Leading,
-		secrets: p.Functions.Secrets, allowHTTP: p.AllowHTTP, inheritance: new(inheritance),
+		secrets: p.Functions.Secrets, grants: p.Grants, inheritance: new(inheritance),
 		awaitCaches: p.Meta.AwaitCaches, staged: new(stagedBuilds),
 		installer: install.Installer{
 			Meta: p.Session, Stripes: p.Files.Stripes(), Clock: p.Clock, Owner: p.User, Inlined: p.Janitor.QueuePacking,

@@ -13,8 +13,9 @@ import (
 // needs lists what an administrator must still allow or add for a planned function. The leader's
 // settings decide where functions may send requests.
 func (h *triggerHandlers) needs(p *install.Plan) (list []string) {
+	allowed := h.grants.Settings().HTTP
 	for _, prefix := range p.Spec.HTTP {
-		if !slices.Contains(h.allowHTTP, triggers.Public) && !install.PrefixesContain(h.allowHTTP, prefix) {
+		if !slices.Contains(allowed, triggers.Public) && !install.PrefixesContain(allowed, prefix) {
 			list = append(list, "nodes with --allow-http "+prefix)
 		}
 	}

@@ -43,7 +43,7 @@ type report struct {
 	Behind bool `json:"behind,omitempty"`
 	// Mistaken says that nodes of another file system take this one for theirs.
 	Mistaken string `json:"mistaken,omitempty"`
-	// AllowedHTTP is a checksum of its --allow-http, whose URLs may be secrets.
+	// AllowedHTTP is a checksum of its HTTP allowlist, whose URLs may be secrets.
 	AllowedHTTP string `json:"allowed_http,omitempty"`
 	// KnowsHistory is false for a release that must not serve a file system that keeps history.
 	KnowsHistory bool `json:"knows_history,omitempty"`
@@ -85,13 +85,13 @@ type reporter struct {
 	rights   func() []triggers.RightsChange
 	disks    *disks.Local
 	copier   Copier
-	http     string // see report.AllowedHTTP
+	http     func() string // see report.AllowedHTTP
 }
 
 func (h *reporter) own() report {
 	r := report{ID: h.peers.Self(), Data: datadir.Abs(h.data), Running: h.running()}
 	r.DataDeleted = datadir.Deleted(h.data) || h.meta.Deleted()
-	r.AllowedHTTP = h.http
+	r.AllowedHTTP = h.http()
 	r.KnowsHistory = true
 	r.KnowsRetention = true
 	r.KnowsFolderTokens = true

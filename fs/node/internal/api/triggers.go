@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/node/internal/activity"
+	"github.com/wakefs/wakefs/fs/node/internal/grants"
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/install"
@@ -33,7 +34,7 @@ type triggerHandlers struct {
 	installing *nameLocks
 	staged     *stagedBuilds
 	secrets    func() *triggers.Secrets
-	allowHTTP  []string
+	grants     *grants.Store
 	leading    func() bool
 
 	awaitCaches func(context.Context) error // see meta.Node.AwaitCaches
