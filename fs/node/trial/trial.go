@@ -4,6 +4,7 @@ package trial
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -84,7 +85,7 @@ func (o *Options) Run(ctx context.Context, report func(*admin.Trial)) error {
 		return err
 	}
 	calls := slices.Collect(slices.Chunk(events, max(1, prog.Spec.Batch)))
-	failed := 0
+	var failures []error
 	for _, call := range calls {
 		before, err := s.tree(ctx)
 		if err != nil {
@@ -103,11 +104,11 @@ func (o *Options) Run(ctx context.Context, report func(*admin.Trial)) error {
 		case failure != nil && (len(calls) == 1 || ctx.Err() != nil):
 			return fmt.Errorf("%s: %w", name, failure)
 		case failure != nil:
-			failed++
+			failures = append(failures, fmt.Errorf("  %q: %w", entry.Path, failure))
 		}
 	}
-	if failed > 0 {
-		return fmt.Errorf("%s failed in %d of %d calls", name, failed, len(calls))
+	if len(failures) > 0 {
+		return fmt.Errorf("%s failed in %d of %d calls:\n%w", name, len(failures), len(calls), errors.Join(failures...))
 	}
 	return nil
 }

@@ -77,7 +77,7 @@ func TestFolder(t *testing.T) {
 		{"some fail",
 			"//wake:on arrive /in/*.txt\n" + each + "\tif e.Name == \"a.txt\" {\n\t\treturn no\n\t}\n\treturn nil" + tail,
 			Options{},
-			[]string{"arrive /in/a.txt failed", "arrive /in/b.txt done"}, "f failed in 1 of 2 calls"},
+			[]string{"arrive /in/a.txt failed", "arrive /in/b.txt done"}, "f failed in 1 of 2 calls:\n  \"/in/a.txt\": "},
 		{"batches", "//wake:on arrive /in/**/*.txt\n//wake:batch 2 1s\n" + head +
 			"func HandleBatch(c *wake.Context, e []wake.Event) error {\n\treturn nil" + tail,
 			Options{},
