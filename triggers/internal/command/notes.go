@@ -109,9 +109,23 @@ func (v *view) notes() (notes []string) {
 	add(m.readOnly, "could not change %s, because the function's own files are read-only; "+
 		"with Cmd.State it can write there, but not remove what //wake:files declares")
 	add(v.keptInState(), "wrote beside its script; that is kept for its next run, as %s")
-	add(v.unchangedCopies(), "got %s in place of the function's own file, which it once changed; "+
+	add(v.unnamedDirs(), "created %s, which the next call will not see; if it needs that, add the path to Cmd.Paths")
+	add(v.state.copies, "got %s in place of the function's own file, which it once changed; "+
 		"remove that copy to go back")
 	return notes
+}
+
+// unnamedDirs returns the directories that the program has created outside its scope.
+func (v *view) unnamedDirs() (paths []string) {
+	for _, n := range v.nodes[1:] {
+		if !n.created || !n.attr.Mode.IsDir() || n.path() == "" {
+			continue
+		}
+		if e := n.names[0]; !e.dir.visible && !v.scope.sees(e.dir.path(), e.name) {
+			paths = append(paths, n.path())
+		}
+	}
+	return paths
 }
 
 // withheld returns the existing ones of the sought paths, and entries that listings have left out.

@@ -36,6 +36,7 @@ type view struct {
 	hidden    []string            // paths outside the scope that the program looked for
 	misses    misses
 	state     state
+	nodePaths []string        // see linkNodePath
 	held      map[string]bool // the sources that the Host remembers; see holdSources
 	concealed map[string]bool // implied paths that it must not see; true if it may replace one
 	failed    bool            // every further change is refused
@@ -79,6 +80,7 @@ func newView(call Call, s *scope, spec *Spec, owner uint32, binds []bind, fail f
 		owner: fuse.Owner{Uid: owner, Gid: owner}, fail: fail, started: time.Now(),
 		nodes: []*node{nil}, byIno: map[uint64]*node{}, listings: map[uint64]*listing{},
 		concealed: map[string]bool{}, held: map[string]bool{}, state: state{dir: spec.State},
+		nodePaths: spec.NodePaths,
 	}
 	v.add(nil, "", v.emptyDir()).visible = s.all
 	for _, dir := range ownDirs {
@@ -208,7 +210,9 @@ func (v *view) find(dir *node, name string) (*node, error) {
 	switch {
 	case missing && v.scope.leadsOn(p):
 		a = v.emptyDir()
-	case missing, err == nil && !visible && a.Mode.IsRegular():
+	case missing:
+		return v.linkNodePath(dir, name), nil
+	case err == nil && !visible && a.Mode.IsRegular():
 		return nil, nil
 	case err != nil:
 		return nil, err

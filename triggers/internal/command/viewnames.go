@@ -308,9 +308,10 @@ func (v *view) rewind(l *listing) {
 			_, _ = v.find(dir, name)
 		}
 	}
+	v.findLinks(dir)
 	l.page = []fuse.DirEntry{{Name: ".", Mode: unix.S_IFDIR}, {Name: "..", Mode: unix.S_IFDIR}}
 	for _, name := range slices.Sorted(maps.Keys(dir.children)) {
-		if n := dir.children[name]; l.done || n.missing || dir.overlay != nil && dir.overlay.own[name] {
+		if n := dir.children[name]; l.done || n.missing || n.mountPoint || dir.overlay != nil && dir.overlay.own[name] {
 			l.page, l.local[name] = append(l.page, fuse.DirEntry{Name: name, Mode: fileType(n.attr.Mode)}), true
 		}
 	}

@@ -17,10 +17,10 @@ import (
 
 // state is the state directory of a program.
 type state struct {
-	dir     string  // empty if there is none
-	checked bool    // it is missing, or was found to be private
-	created []*node // by this program
-	copies  []entry // the names that stand for copies of own files
+	dir     string   // empty if there is none
+	checked bool     // it is missing, or was found to be private
+	created []*node  // by this program
+	copies  []string // the copies that the program got in place of own files
 }
 
 // overlay is a directory among the function's own files.
@@ -66,7 +66,7 @@ func (v *view) preferCopy(dir *node, name string) {
 	p := path.Join(o.rest, name)
 	if a, err := v.call.Host.Stat(p, false); err == nil && a.Mode.IsRegular() {
 		delete(o.own, name)
-		v.state.copies = append(v.state.copies, entry{dir, name})
+		v.state.copies = append(v.state.copies, p)
 	}
 }
 
@@ -143,17 +143,6 @@ func (v *view) noteCreated(n *node) {
 	if v.inState(n.path()) {
 		v.state.created = append(v.state.created, n)
 	}
-}
-
-// unchangedCopies returns the paths of the copies that the program has read and not changed. The
-// user may have meant it to read a newer own file.
-func (v *view) unchangedCopies() (paths []string) {
-	for _, e := range v.state.copies {
-		if n := e.dir.children[e.name]; n != nil && n.read && !n.written {
-			paths = append(paths, n.path())
-		}
-	}
-	return paths
 }
 
 // keptInState returns the paths of the new files that are still in the state directory.
