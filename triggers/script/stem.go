@@ -3,20 +3,16 @@ package script
 import (
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/bmatcuk/doublestar/v4"
+
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // stemOf returns the value of {stem} for a file: its name without the ending of the rule's glob, or
 // else without its extension.
 func (s *Spec) stemOf(file string) string {
-	name := path.Base(file)
-	stem := cutEnding(name, s.readyGlobs(file))
-	if strings.Trim(stem, ".") == "" { // it would name a folder, perhaps the one above
-		return name
-	}
-	return stem
+	return wake.Stem(path.Base(file), s.readyGlobs(file)...)
 }
 
 // readyGlobs returns the first glob of a rule with ready that matches file. If none does, as in a
@@ -35,81 +31,4 @@ func (s *Spec) readyGlobs(file string) (globs []string) {
 		globs = append(globs, r.Globs...)
 	}
 	return globs
-}
-
-// cutEnding returns name without the longest ending of globs that it has, or without its extension.
-func cutEnding(name string, globs []string) string {
-	var endings []string
-	for _, glob := range globs {
-		endings = append(endings, endingsOf(glob)...)
-	}
-
-	for i := range name {
-		matches := func(ending string) bool { return doublestar.MatchUnvalidated(ending, name[i:]) }
-		if slices.ContainsFunc(endings, matches) {
-			return name[:i]
-		}
-	}
-	return strings.TrimSuffix(name, path.Ext(name))
-}
-
-// endingsOf returns the pattern that follows the last * of a valid glob. There may be several if
-// that * is within braces, as in {*.a,*.b}.
-func endingsOf(glob string) (endings []string) {
-	for i := 0; i < len(glob); i += elementLen(glob[i:]) {
-		if glob[i] != '*' {
-			continue
-		}
-		if ending, ok := afterStar(glob[i+1:]); ok {
-			endings = append(endings, ending)
-		}
-	}
-	return endings
-}
-
-// afterStar returns the rest of a glob as a pattern of its own: without the other alternatives of
-// the braces in which it begins. ok is false if that pattern has a further *.
-func afterStar(rest string) (pattern string, ok bool) {
-	var out strings.Builder
-	depth := 0
-	skipping := false
-	for rest != "" {
-		element := rest[:elementLen(rest)]
-		rest = rest[len(element):]
-		switch {
-		case element == "{":
-			depth++
-		case element == "}" && depth > 0:
-			depth--
-		case element == "}":
-			skipping = false
-			continue
-		case element == "," && depth == 0 && strings.Count(rest, "}") > strings.Count(rest, "{"):
-			skipping = true
-		case element == "*" && !skipping:
-			return "", false
-		}
-		if !skipping {
-			out.WriteString(element)
-		}
-	}
-	return out.String(), true
-}
-
-// elementLen returns the length of the byte, quoted byte or class with which a glob begins.
-func elementLen(glob string) int {
-	n := 1
-	switch glob[0] {
-	case '\\':
-		n++
-	case '[':
-		for n < len(glob) && glob[n] != ']' {
-			if glob[n] == '\\' {
-				n++
-			}
-			n++
-		}
-		n++
-	}
-	return min(n, len(glob))
 }

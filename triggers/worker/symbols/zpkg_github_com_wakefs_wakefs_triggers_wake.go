@@ -47,6 +47,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"Remove":           reflect.ValueOf(wake.Remove),
 		"Rename":           reflect.ValueOf(wake.Rename),
 		"RetryAfter":       reflect.ValueOf(wake.RetryAfter),
+		"Stem":             reflect.ValueOf(wake.Stem),
 		"WorkDir":          reflect.ValueOf(constant.MakeFromLiteral("\"/.wakefs-work\"", token.STRING, 0)),
 
 		// type definitions
@@ -62,6 +63,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"File":           reflect.ValueOf((*wake.File)(nil)),
 		"FileInfo":       reflect.ValueOf((*wake.FileInfo)(nil)),
 		"HostConn":       reflect.ValueOf((*wake.HostConn)(nil)),
+		"Job":            reflect.ValueOf((*wake.Job)(nil)),
 		"LogLine":        reflect.ValueOf((*wake.LogLine)(nil)),
 		"Match":          reflect.ValueOf((*wake.Match)(nil)),
 		"Monitor":        reflect.ValueOf((*wake.Monitor)(nil)),

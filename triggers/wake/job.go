@@ -1,0 +1,267 @@
+package wake
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A Job is a command line that handles one file. `wakefs function new NAME -- COMMAND` writes a
+// function around one. These are replaced in the arguments, in Dir, Stdout and Env:
+//
+//   - {file} is the path of the file, {dir} its folder, and {name} its name.
+//   - {stem} is [Stem] of the name and Match.
+//   - {out} is the folder for its results.
+//
+// No shell reads the line. ${name} stays as it is, and a backslash before the brace gives the plain
+// text {name}.
+type Job struct {
+	Command []string // the program and its arguments
+	Dir     string   // see Cmd.Dir
+	Env     []string // see Cmd.Env
+	Secrets []string // each becomes the variable of the same name
+	State   string   // see Cmd.State
+
+	// Stdout is the file that gets what the program prints. Without it, that goes to the log.
+	Stdout string
+	// Printed is an ending. If it is set, Stdout is {out}/{name} with it, and is not kept if empty.
+	Printed string
+
+	In, Out string   // the folders of the files and of the results; the program sees both
+	Paths   []string // further paths that it sees
+	Match   string   // the glob for the names of the files
+
+	// Subfolders says what {out} is for a file in a subfolder of In: that subfolder of Out
+	// ("mirror", the default), or Out ("flat"). "auto" is like "mirror", but the job fails if the
+	// subfolder gets a file with one of the names in Shared, which may be meant for all results.
+	Subfolders string
+	Shared     []string
+}
+
+// RunJob runs a job for the file of an event. Results get the permissions of that file, and of the
+// others in its folder that the arguments name. A file whose name would be taken for an option is
+// a permanent error.
+//
+// If the program writes nothing and complains that a result such as {out}/{stem}.mp3 exists, that
+// earlier result is removed, and the program runs again.
+func (c *Context) RunJob(e Event, job Job) error {
+	if len(job.Command) == 0 {
+		return Permanent(errors.New("the Job has no Command"))
+	}
+	if job.Printed != "" {
+		job.Stdout = "{out}/{name}" + job.Printed
+	}
+
+	r := &jobRun{Job: job, c: c, file: e.Path, stem: Stem(path.Base(e.Path), job.Match), out: job.Out}
+	if job.Subfolders != "flat" {
+		r.out = path.Join(job.Out, strings.TrimPrefix(path.Dir(e.Path)+"/", path.Clean(job.In)+"/"))
+	}
+	if err := r.checkOptions(); err != nil {
+		return Permanent(err)
+	}
+
+	if err := r.runOverEarlier(); err != nil {
+		return err
+	}
+	if r.Stdout == "" && r.printed > 0 && !r.wrote {
+		c.Logf("%s wrote no file, and what it printed is only in this log; to keep that, "+
+			"repeat `wakefs function new` with --stdout '{out}/{name}.txt'", r.Command[0])
+	}
+	return Permanent(r.checkShared())
+}
+
+// jobRun is a Job for one file.
+type jobRun struct {
+	Job
+	c               *Context
+	file, stem, out string
+
+	// These describe the last run of the program.
+	printed   int64  // bytes of standard output
+	wrote     bool   // to a file or a connection
+	complaint string // the end of its standard error
+}
+
+var jobPlaceholder = regexp.MustCompile(`[$\\]?\{[A-Za-z_]\w*\}`)
+
+// fill replaces the placeholders in one pass, so those in a file's name stay as they are.
+func (r *jobRun) fill(word string) string {
+	return jobPlaceholder.ReplaceAllStringFunc(word, func(found string) string {
+		switch found {
+		case "{file}":
+			return r.file
+		case "{dir}":
+			return path.Dir(r.file)
+		case "{name}":
+			return path.Base(r.file)
+		case "{stem}":
+			return r.stem
+		case "{out}":
+			return r.out
+		}
+		return strings.TrimPrefix(found, `\`)
+	})
+}
+
+// checkOptions returns an error if the file's name would make an argument an option, or the @FILE
+// from which many programs read options.
+func (r *jobRun) checkOptions() error {
+	for i, word := range r.Command {
+		arg := r.fill(word)
+		isOption := strings.HasPrefix(arg, "-") && !slices.Contains(r.Command[:i], "--")
+		if strings.HasPrefix(word, "{") && (isOption || strings.HasPrefix(arg, "@")) {
+			return fmt.Errorf("%s would be %q, which %s could take for an option; rename the file, "+
+				"or join the argument to its option, as in --label=%[1]s", word, arg, r.Command[0])
+		}
+	}
+	return nil
+}
+
+var refusesToReplace = regexp.MustCompile(`(?i)file exists|file .*already exists|not overwrit`)
+
+// runOverEarlier runs the program, and again if an earlier result was in its way. Results are not
+// removed beforehand, because the program may add to them.
+func (r *jobRun) runOverEarlier() error {
+	earlier := r.earlierResults()
+	for {
+		err := r.run()
+		i := slices.IndexFunc(earlier, func(p string) bool { return strings.Contains(r.complaint, p) })
+		if i < 0 || r.wrote || !refusesToReplace.MatchString(r.complaint) {
+			return err
+		}
+
+		r.c.Logf("removing the earlier result %q, and running %s again", earlier[i], r.Command[0])
+		if err := r.c.RemoveAll(earlier[i]); err != nil {
+			return err
+		}
+		earlier = slices.Delete(earlier, i, i+1)
+	}
+}
+
+var ownResult = regexp.MustCompile(`\{out\}/.*\{(?:name|stem)\}.*`)
+
+// earlierResults returns the existing paths in {out} that the arguments name after the file,
+// longest first. One that In has too is an input, or holds the results of a subfolder.
+func (r *jobRun) earlierResults() (paths []string) {
+	for _, word := range r.Command[1:] {
+		p := path.Clean(r.fill(ownResult.FindString(word)))
+		if !path.IsAbs(p) || !r.c.Exists(p) || strings.HasPrefix(r.file+"/", p+"/") {
+			continue
+		}
+
+		input := path.Join(r.In, strings.TrimPrefix(p, r.Out))
+		info, err := r.c.Stat(input)
+		if err != nil || !info.IsDir() && input != p {
+			paths = append(paths, p)
+		}
+	}
+	slices.SortFunc(paths, func(a, b string) int { return len(b) - len(a) })
+	return paths
+}
+
+func (r *jobRun) command() (*Cmd, error) {
+	cmd := r.c.Command(r.Command[0])
+	cmd.Dir = r.fill(r.Dir)
+	cmd.Paths = append([]string{r.In, r.Out}, r.Paths...)
+	cmd.Results = r.out
+	cmd.State = r.State
+	cmd.From = []string{r.file}
+
+	for _, word := range r.Command[1:] {
+		cmd.Args = append(cmd.Args, r.fill(word))
+		i := max(strings.Index(word, "{dir}/"), strings.Index(word, "{file}."))
+		if i >= 0 && r.c.Exists(r.fill(word[i:])) {
+			cmd.From = append(cmd.From, path.Clean(r.fill(word[i:])))
+		}
+	}
+
+	for _, variable := range r.Env {
+		cmd.Env = append(cmd.Env, r.fill(variable))
+	}
+	for _, name := range r.Secrets {
+		value, err := r.c.Secret(name)
+		if err != nil {
+			return nil, err
+		}
+		cmd.Env = append(cmd.Env, name+"="+value)
+	}
+	return cmd, nil
+}
+
+// run runs the program once.
+func (r *jobRun) run() error {
+	cmd, err := r.command()
+	if err != nil {
+		return err
+	}
+	if r.Stdout == "" {
+		log := &lineLogger{c: r.c}
+		defer log.flush()
+		return r.observe(cmd, log)
+	}
+
+	name := path.Clean(r.fill(r.Stdout))
+	if slices.Contains(cmd.From, name) {
+		return Permanent(fmt.Errorf("what %s prints would replace its input %q; choose another --stdout", r.Command[0], name))
+	}
+	file, err := r.c.CreateFrom(name, cmd.From...)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(r.observe(cmd, file), file.Close()); err != nil {
+		return err
+	}
+
+	if r.Printed != "" && r.printed == 0 {
+		return r.c.Remove(name)
+	}
+	return nil
+}
+
+// observe runs a command, and records what it did.
+func (r *jobRun) observe(cmd *Cmd, output io.Writer) error {
+	log := &lineLogger{c: r.c}
+	defer log.flush()
+	tail := &tailWriter{to: log}
+	stdout := &streamCounter{to: output}
+	cmd.Stdout = stdout
+	cmd.Stderr = tail
+
+	before := r.c.written.Load()
+	err := cmd.Run()
+	r.printed = stdout.bytes
+	r.wrote = r.c.written.Load() > before
+	r.complaint = string(tail.last)
+	return err
+}
+
+// streamCounter passes data on and counts it.
+type streamCounter struct {
+	to    io.Writer
+	bytes int64
+}
+
+func (s *streamCounter) Write(p []byte) (int, error) {
+	s.bytes += int64(len(p))
+	return s.to.Write(p)
+}
+
+// checkShared returns an error if the user has to choose between "flat" and "mirror".
+func (r *jobRun) checkShared() error {
+	if r.Subfolders != "auto" || r.out == path.Clean(r.Out) {
+		return nil
+	}
+
+	for _, name := range r.Shared {
+		if !strings.HasPrefix(name, r.stem+".") && r.c.Exists(path.Join(r.out, name)) {
+			return fmt.Errorf("the command writes %s, and %s would get one of its own; for one in %s, run "+
+				"`wakefs function set %s Subfolders=flat`, or else Subfolders=mirror, and then `wakefs function retry %[4]s`",
+				name, r.out, r.Out, r.c.Trigger())
+		}
+	}
+	return nil
+}
