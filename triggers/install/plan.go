@@ -30,6 +30,8 @@ type Request struct {
 	Name   string `json:"name"`
 	// Files are keyed for Name, as package script takes them; see Rename. Set has none.
 	Files map[string]string `json:"files,omitempty"`
+	// Private makes the files that are written readable by their owner alone.
+	Private bool `json:"private,omitempty"`
 	// Lock says where Files came from. Its SHA256 is computed.
 	Lock   Lock              `json:"lock"`
 	Values map[string]string `json:"values,omitempty"`

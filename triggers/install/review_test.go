@@ -70,6 +70,11 @@ var widenings = map[string][]struct{ old, next, wider string }{
 		{"allow run sh ls", "allow run sh", ""},
 		{"allow run convert", "allow run /tools/convert", "programs /tools/convert"},
 	},
+	"RunFiles": {{"allow run py=/a/py", "allow run py=/b/py", "programs py=/b/py"}},
+	"NodePaths": {
+		{"allow run sh; allow path /opt/a", "allow run sh; allow path /opt/a/b", ""},
+		{"allow run sh; allow path /opt/a", "allow run sh; allow path /opt", "node paths /opt"},
+	},
 	"Compiled":  {{"", "compiled", "code " + compiledText}, {"compiled", "", ""}},
 	"Status":    {{"", "allow status", "status " + statusText}, {"allow status", "", ""}},
 	"Secrets":   {{"secret a", "secret a b", "secrets b"}},

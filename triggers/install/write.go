@@ -25,6 +25,7 @@ type writer struct {
 	owner    fs.Cred // of new files and of the function's folders
 	intended uint32  // the user that it is meant for, whoever owns its folders
 	chown    bool    // the function changes owner
+	private  bool    // see Request.Private
 	written  []fs.Ino
 
 	// build, if not nil, returns the content of the file at buildPath.
@@ -35,6 +36,7 @@ type writer struct {
 // write makes the planned files the function's, with its script at main. It leaves alone those that
 // do not change.
 func (w *writer) write(p *Plan, main string, old *saved, q *Request) error {
+	w.private = q.Private
 	next, err := Place(p.Name, main, p.Files)
 	if err != nil {
 		return err
@@ -199,6 +201,9 @@ func (w *writer) put(name, text string, replace bool, old *saved, main string) e
 	}
 	if w.chown { // a private file stays private, and only its new owner may write it
 		rights = acl.FromMode(0o600 | like.Mode&0o044)
+	}
+	if w.private {
+		rights = acl.FromMode(0o600)
 	}
 	if exists {
 		if err := w.propose(&fs.Unlink{Parent: dir.Ino, Name: path.Base(name)}); err != nil {

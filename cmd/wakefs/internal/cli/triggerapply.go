@@ -104,6 +104,7 @@ func (o *application) plan(ctx context.Context, out io.Writer, functions []local
 	for _, f := range functions {
 		q := o.template
 		q.Name, q.Files, names[f.name] = f.name, f.files, true
+		q.Private = f.private
 		if f.lock != nil && f.lock.SHA256 == install.Sum(f.name, f.files) {
 			q.Lock = *f.lock
 			q.Lock.Label = o.template.Lock.Label

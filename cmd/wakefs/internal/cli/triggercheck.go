@@ -57,6 +57,8 @@ type localFunction struct {
 	files  map[string]string
 	lock   *install.Lock // if it was installed there
 	err    error         // why it cannot be read
+
+	private bool // see source.IsPrivate
 }
 
 // readLocal reads the functions in a folder.
@@ -80,6 +82,7 @@ func readLocal(dir string) ([]localFunction, error) {
 				f.Err = fmt.Errorf("%w; a link must be relative, and stay within %s", err, dir)
 			}
 		}
+		l.private = source.IsPrivate(fsys, f.Paths)
 		l.files, l.err = f.Read(fsys)
 		if l.err == nil {
 			l.err = errors.Join(checkText(l.files), source.RefusePointers(l.files))

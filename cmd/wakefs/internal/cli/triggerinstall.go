@@ -203,6 +203,7 @@ func (o *installation) fetch(cmd *cobra.Command) error {
 		return fmt.Errorf("the files of %s have the sha256 %s, not the one that you gave; nothing was changed", p.Lock.Source, sum)
 	}
 	q.Name, q.Lock = cmp.Or(q.Name, p.Name), p.Lock
+	q.Private = p.Private
 	if err := install.CheckName(q.Name); err != nil {
 		return fmt.Errorf("%w; choose one with --name", err)
 	}

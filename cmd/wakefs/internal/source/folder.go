@@ -99,7 +99,15 @@ func open(dir string, lock install.Lock) (*Package, error) {
 		return nil, fmt.Errorf("%s: %w", lock.Source, err)
 	}
 	lock.SHA256 = install.Sum(f.Name, files)
-	return &Package{Name: f.Name, Files: files, Lock: lock}, nil
+	return &Package{Name: f.Name, Files: files, Lock: lock, Private: IsPrivate(root.FS(), f.Paths)}, nil
+}
+
+// IsPrivate reports whether the mode of one of a function's files keeps other users out.
+func IsPrivate(fsys fs.FS, paths []string) bool {
+	return slices.ContainsFunc(paths, func(p string) bool {
+		info, err := fs.Stat(fsys, p)
+		return err == nil && info.Mode()&0o004 == 0
+	})
 }
 
 // choose returns the function with this name, or the only one.

@@ -40,6 +40,8 @@ type Package struct {
 	Name  string            // the name that it suggests
 	Files map[string]string // keyed for Name, without values
 	Lock  install.Lock
+
+	Private bool // see IsPrivate
 }
 
 // Limits bound a download.
@@ -154,7 +156,12 @@ func (s Source) Fetch(ctx context.Context, limits Limits) (p *Package, err error
 		return nil, fmt.Errorf("the latest release of %s is %s, which is older than the installed %s; "+
 			"choose a branch or a version with --ref", lock.Source, lock.Ref, s.atLeast)
 	}
-	return open(dir, lock)
+
+	if p, err = open(dir, lock); err != nil {
+		return nil, err
+	}
+	p.Private = false // the modes are those of the temporary files
+	return p, nil
 }
 
 var (
