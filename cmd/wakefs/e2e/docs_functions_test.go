@@ -146,7 +146,7 @@ func TestFunctionsDocLists(t *testing.T) {
 // TestFunctionsDocConsole runs the documents' commands against a node and compares the output,
 // except for times, sizes and the like.
 func TestFunctionsDocConsole(t *testing.T) {
-	n := startNode(t, allowRun(t, "bash", "sort")...)
+	n := startNode(t)
 	saveFiles(t, n.dir, docFiles(t))
 	saveFiles(t, n.dir, docTexts(t))
 

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/wrap"
 	"github.com/wakefs/wakefs/triggers"
@@ -23,52 +24,70 @@ import (
 
 func newTriggerNew() *cobra.Command {
 	var like string
-	var needs []string
 	var compiled bool
 	var around wrap.Options
+	forCommand := commandFlags(&around)
 	cmd := &cobra.Command{
-		Use:     "new NAME [--like SAMPLE | --run SCRIPT] [--compiled]",
+		Use:     "new NAME [--like SAMPLE | --run SCRIPT] [--compiled] [-- COMMAND...]",
 		Aliases: []string{"add"},
-		Short:   "Create a starter script, or the function around a script that you have",
+		Short:   "Create a starter script, or the function around a command",
 		Long: `Create a starter script and its test in this directory: NAME.go and NAME_test.go.
 With --like they are copies of a sample and of its test. No node is needed, and nothing is deployed.
 With --compiled they are in the folder NAME, for a function that uses libraries or computes much.
 
-With --run it creates the folder NAME, with a function that runs your script in Python, shell
-or another interpreted language as "SCRIPT FILE RESULTS": FILE has arrived, and RESULTS is the
-folder for its results. The folder gets copies of the script and of the files beside it that it
-mentions; edit those from then on. The script runs in a sandbox. For one that needs the whole
-machine, see "wakefs watch --exec".
+With a COMMAND it creates the folder NAME, with a function that runs the command for each file.
+Type it where it works in your terminal, with these in place of the paths:
+
+  {file}  the file that has arrived    {name}  its name
+  {dir}   its folder                   {stem}  its name without the ending of --match
+  {out}   the folder for its results: --out, or the same subfolder of it that the file has in --in
+
+No shell reads the command. The folder gets copies of the scripts and settings that it names, and of
+the files that those mention. A venv, a conda environment and node_modules are used where they lie.
+To change the command or a script, run this again. The command runs in a sandbox; for one that
+needs the whole machine, see "wakefs watch --exec".
+
+--run SCRIPT is short for "-- INTERPRETER SCRIPT {file} {out}", and prints the command that it chose.
 
 With --needs the function waits for further files in the folder of the one that has arrived. {name}
 is that file's name, {stem} is the name without its ending, and . is the whole folder.`,
 		Example: `  wakefs function new invoices --like csv2json
   wakefs function test invoices.go --file orders.csv
 
-  wakefs function new convert --run ./convert.py --in /scans --out /text --match '*.pdf'
+  wakefs function new convert --in /scans --out /text --match '*.pdf' -- \
+      pdftotext {file} {out}/{stem}.txt
   wakefs function test convert --file letter.pdf
 
-  wakefs function new align --run ./align.sh --match '*_R1.fq' --needs '{stem}_R2.fq'`,
-		Args: args(cobra.ExactArgs(1)),
+  wakefs function new align --match '*_R1.fq' --needs '{stem}_R2.fq' -- \
+      ./align.sh {file} {dir}/{stem}_R2.fq {out}/{stem}.bam`,
+		Args: args(nameAndCommand),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			name := a[0]
 			if !token.IsIdentifier(name) || !layout.IsScript(name+".go") || !goBuilds(name+".go") {
 				return usagef("invalid script name %q: use letters, digits and _, such as resize_photos, "+
 					"without _ at the start, or an ending that means something to Go, such as _test or _windows", name)
 			}
-			if around.Script != "" {
+			if around.Script != "" || len(a) > 1 {
 				around.Name = name
-				return wrapScript(cmd.OutOrStdout(), cmd.ErrOrStderr(), around, needs)
+				around.Command = a[1:]
+				return wrapCommand(cmd, around)
 			}
-			if slices.ContainsFunc([]string{"in", "out", "match", "flat"}, cmd.Flags().Changed) {
-				return usagef("--in, --out, --match and --flat go with --run; for another function, edit the script that this writes")
+
+			var misplaced error
+			forCommand.VisitAll(func(f *pflag.Flag) {
+				if f.Changed {
+					misplaced = usagef("--%s goes with -- COMMAND or --run; for another function, edit the script that this writes", f.Name)
+				}
+			})
+			if misplaced != nil {
+				return misplaced
 			}
 
 			files, err := scaffold(name, like)
 			if err != nil {
 				return err
 			}
-			if err := addNeeds(name, files, needs, like == ""); err != nil {
+			if err := addNeeds(name, files, around.Needs, like == ""); err != nil {
 				return err
 			}
 			if compiled || script.IsCompiled(name, files) {
@@ -83,12 +102,9 @@ is that file's name, {stem} is the name without its ending, and . is the whole f
 	}
 	cmd.Flags().StringVar(&like, "like", "", "start from a sample: "+strings.Join(sampleNames(examples.All()), ", "))
 	cmd.Flags().StringVar(&around.Script, "run", "", "write the function around this script")
-	cmd.Flags().StringVar(&around.In, "in", "/inbox", "with --run: the folder in wakefs where the files arrive")
-	cmd.Flags().StringVar(&around.Out, "out", "/outbox", "with --run: the folder in wakefs for the results")
-	cmd.Flags().StringVar(&around.Match, "match", "*", "with --run: the names of the files to handle, such as '*.{csv,CSV}'")
-	cmd.Flags().StringArrayVar(&needs, "needs", nil, "other files to wait for, as in //wake:needs, such as '{stem}.dbf {stem}.shx'")
+	cmd.Flags().AddFlagSet(forCommand)
+	cmd.Flags().StringArrayVar(&around.Needs, "needs", nil, "other files to wait for, as in //wake:needs, such as '{stem}.dbf {stem}.shx'")
 	cmd.Flags().BoolVar(&compiled, "compiled", false, "write a function that is compiled, and can use any Go library")
-	cmd.Flags().BoolVar(&around.Flat, "flat", false, "with --run: all results go into --out, also those of files in subfolders")
 	cmd.MarkFlagsMutuallyExclusive("like", "run")
 	cmd.MarkFlagsMutuallyExclusive("compiled", "run")
 	completeFlag(cmd, "like", sampleNames(examples.All()))
@@ -129,7 +145,7 @@ func createCompiled(out io.Writer, name string, files map[string]string) error {
 	}
 	fmt.Fprintf(out, "try it:      wakefs function test %s --file SAMPLE\n", name)
 	fmt.Fprintf(out, "deploy it:   wakefs function build %s && cp -r %[1]s MOUNT/triggers/\n", name)
-	fmt.Fprintln(out, "allow it:    wakefs up --allow-run-files    # with the node's other flags")
+	printAllowStep(out, name)
 	return nil
 }
 
@@ -158,13 +174,7 @@ func printNextSteps(out io.Writer, name string, files map[string]string) {
 	fmt.Fprintf(out, "test it:     %s\n", howToTest(name, written))
 	fmt.Fprintf(out, "deploy it:   cp %s MOUNT/triggers/\n", deployed)
 	if spec, err := specOfNew(name, files); err == nil && triggers.UpFlags(spec) != "" {
-		flags := triggers.UpFlags(spec)
-		for _, p := range spec.Params {
-			if p.Required && p.Kind == "host" {
-				flags = strings.ReplaceAll(flags, p.Value, "HOST:PORT")
-			}
-		}
-		fmt.Fprintf(out, "allow it:    wakefs up %s    # with the node's other flags\n", flags)
+		printAllowStep(out, name)
 	}
 }
 

@@ -1,79 +1,153 @@
 package cli
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/wrap"
-	"github.com/wakefs/wakefs/triggers"
-	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// wrapScript writes the folder of a function around an existing script, and says how to go on.
-func wrapScript(out, warnings io.Writer, o wrap.Options, needs []string) error {
+// commandFlags returns the flags of `function new` that go only with a command, or with --run.
+func commandFlags(o *wrap.Options) *pflag.FlagSet {
+	f := pflag.NewFlagSet("", pflag.ContinueOnError)
+	f.StringVar(&o.In, "in", "/inbox", "the folder in wakefs where the command's files arrive")
+	f.StringVar(&o.Out, "out", "/outbox", "the folder in wakefs for the command's results")
+	f.StringVar(&o.Match, "match", "*", "the names of the files to handle, such as '*.{csv,CSV}'")
+	f.BoolVar(&o.Flat, "flat", false, "all results go into --out, also those of files in subfolders")
+	f.StringVar(&o.Stdout, "stdout", "", "the file that gets what the command prints, such as '{out}/{stem}.txt'")
+	f.StringArrayVar(&o.Env, "env", nil, "NAME=VALUE sets a variable for the command; NAME alone takes its value from here")
+	f.StringArrayVar(&o.Secrets, "secret", nil, "a variable whose value is the secret of the same name")
+	f.StringArrayVar(&o.Servers, "server", nil, "HOST:PORT of a server that the command connects to")
+	f.BoolVar(&o.Loopback, "loopback", false, "let the command's processes connect to each other")
+	f.StringArrayVar(&o.With, "with", nil, "a further file or folder of this machine that the command reads")
+	f.StringArrayVar(&o.Read, "read", nil, "a further folder in wakefs that the command reads")
+	f.StringArrayVar(&o.Write, "write", nil, "a further folder in wakefs that the command changes")
+	f.StringSliceVar(&o.Budget, "budget", nil, "the limits for one file, such as memory=4GiB,cpu=1h,wall=1h")
+	f.IntVar(&o.Concurrency, "concurrency", 1, "how many files are handled at once")
+	return f
+}
+
+// nameAndCommand accepts the arguments NAME [-- COMMAND...].
+func nameAndCommand(cmd *cobra.Command, a []string) error {
+	switch dash := cmd.ArgsLenAtDash(); {
+	case len(a) <= 1:
+		return cobra.ExactArgs(1)(cmd, a)
+	case dash != 1:
+		return errors.New("expected one NAME, then flags, then -- and the command; put a glob in quotes, as in --match '*.csv'")
+	case slices.ContainsFunc([]string{"run", "like", "compiled"}, cmd.Flags().Changed):
+		return errors.New("a command does not go with --run, --like or --compiled; write all of it after the --")
+	}
+	return nil
+}
+
+// lineOfNew returns the line that would make the same function again.
+func lineOfNew(cmd *cobra.Command, o *wrap.Options) string {
+	words := []string{"wakefs", "function", "new", o.Name}
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		list, isList := f.Value.(pflag.SliceValue)
+		switch {
+		case !f.Changed:
+		case isList:
+			for _, value := range list.GetSlice() {
+				words = append(words, "--"+f.Name, value)
+			}
+		case f.Value.Type() != "bool":
+			words = append(words, "--"+f.Name, f.Value.String())
+		case f.Value.String() == "true":
+			words = append(words, "--"+f.Name)
+		}
+	})
+
+	if len(o.Command) > 0 {
+		words = append(words, "--")
+	}
+	return wrap.ShellLine(append(words, o.Command...))
+}
+
+// wrapCommand writes the folder of a function around a command, and says how to go on.
+func wrapCommand(cmd *cobra.Command, o wrap.Options) error {
+	o.Line = lineOfNew(cmd, &o)
 	f, err := wrap.New(o)
+	if _, ok := errors.AsType[*wrap.UsageError](err); ok {
+		return usagef("%w", err)
+	}
 	if err != nil {
 		return err
 	}
-	if err := addNeeds(o.Name, f.Files, needs, o.Match == "*"); err != nil {
+	if err := addNeeds(o.Name, f.Files, o.Needs, o.Match == "*"); err != nil {
 		return err
 	}
-	spec, err := script.Parse(o.Name, f.Files)
+	written, replaced, err := f.Write()
 	if err != nil {
 		return err
 	}
 
-	folder, err := os.Stat(o.Name)
-	if err == nil && !folder.IsDir() {
-		return fmt.Errorf("%s already exists, and the function needs a folder of that name: choose another name", o.Name)
+	out := cmd.OutOrStdout()
+	fmt.Fprintf(out, "wrote %s\n", someNames(written))
+	describeWrapped(out, &o, f)
+
+	copyIt := "cp -r"
+	if replaced && f.IsPrivate() { // the deployed files would keep their modes
+		copyIt += " --preserve=mode"
 	}
-	scripts, _ := os.Stat(filepath.Dir(o.Script)) // wrap.New has read it
-	inPlace := err == nil && os.SameFile(folder, scripts)
-	files := map[string]string{}
-	for name, text := range f.Files {
-		if !inPlace || name == o.Name+".go" {
-			files[filepath.Join(o.Name, name)] = text
+	fmt.Fprintf(out, "\ntry it:      wakefs function test %s --file SAMPLE\n", o.Name)
+	for _, name := range o.Secrets {
+		fmt.Fprintf(out, "set it up:   wakefs secret add %s\n", name)
+	}
+	fmt.Fprintf(out, "deploy it:   %s %s MOUNT/triggers/\n", copyIt, o.Name)
+	printAllowStep(out, o.Name)
+
+	for _, warning := range append(f.Warnings, mountpoint.PathHint(o.In), mountpoint.PathHint(o.Out)) {
+		if warning != "" {
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
 		}
 	}
-	if err := createAll(files); err != nil {
-		return err
-	}
+	return nil
+}
 
-	fmt.Fprintf(out, "wrote %s\n", someNames(slices.Sorted(maps.Keys(files))))
+func printAllowStep(out io.Writer, name string) {
+	fmt.Fprintf(out, "allow it:    wakefs function allow %s    # on a node\n", name)
+}
+
+// describeWrapped says what was chosen for the user.
+func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
 	if len(f.Unmentioned) > 0 {
 		fmt.Fprintf(out, "left out, since the script does not mention them: %s\n", someNames(f.Unmentioned))
-		fmt.Fprintf(out, "to add one, copy it to %s, and name it after //wake:files in %[1]s.go\n", o.Name)
+		fmt.Fprintln(out, "to add one, repeat this with --with FILE")
 	}
-	command := strings.Fields(filepath.Base(o.Script) + " FILE " + f.Option + " RESULTS")
-	fmt.Fprintf(out, "it runs `%s`; for other arguments, edit %s.go\n", strings.Join(command, " "), o.Name)
+	fmt.Fprintf(out, "it runs: %s\n", wrap.ShellLine(f.Command))
+	if o.Script != "" {
+		fmt.Fprintln(out, "for another command, repeat this with -- COMMAND in place of --run")
+	}
+	if len(f.NodePaths) > 0 {
+		fmt.Fprintf(out, "it reads these where they lie, so a node must have them: %s\n", wrap.ShellLine(f.NodePaths))
+	}
+
 	if f.Printed != "" {
 		fmt.Fprintf(out, "the script takes no folder for its results, so what it prints becomes %s\n",
 			path.Join(o.Out, "FILE"+f.Printed))
+	} else if o.Stdout == "" && !strings.Contains(strings.Join(f.Command, " "), "{out}") {
+		fmt.Fprintln(out, "what it prints goes to the log; to keep that, add --stdout '{out}/{name}.txt'")
+	}
+	if f.State != "" {
+		fmt.Fprintf(out, "what it writes into its current folder is kept in %s\n", f.State)
 	}
 	if !o.Flat {
 		fmt.Fprintf(out, "a file in %s gets %s for its results; with --flat, all get %s\n",
 			path.Join(o.In, "SUBFOLDER"), path.Join(o.Out, "SUBFOLDER"), o.Out)
 	}
-	fmt.Fprintf(out, "\ntry it:      %s\n", strings.TrimSpace("wakefs function test "+o.Name+" --file SAMPLE "+f.NodeFlags))
-	fmt.Fprintf(out, "allow it:    wakefs up %s    # with the node's other flags\n", cmp.Or(f.NodeFlags, triggers.UpFlags(spec)))
-	fmt.Fprintf(out, "deploy it:   cp -r %s MOUNT/triggers/\n", o.Name)
-
-	for _, local := range f.Unfit {
-		fmt.Fprintf(warnings, "warning: %s is hidden, binary or too large for a version. If the script needs it, "+
-			"it finds it beside itself after:\n  install -d -m 700 MOUNT%s && cp -r %s MOUNT%[2]s/\n",
-			local, f.State, wrap.ShellWord(local))
+	for _, name := range f.Shared {
+		fmt.Fprintf(out, "if files arrive in subfolders, and are to share one %s, write %s in the command\n",
+			wrap.ShellWord(name), wrap.ShellWord(path.Join(o.Out, name)))
 	}
-	for _, warning := range f.Warnings {
-		fmt.Fprintln(warnings, "warning:", warning)
-	}
-	return nil
 }
 
 // someNames lists the first few names.

@@ -1,23 +1,12 @@
 package wrap
 
 import (
-	"fmt"
 	"maps"
 	"os"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/wakefs/wakefs/triggers/script"
 )
-
-// systemDirs are the directories that a sandbox has too, from the machine or of its own.
-var systemDirs = []string{"/usr", "/bin", "/sbin", "/lib", "/lib64", "/dev", "/proc", "/tmp"}
-
-func isSystemPath(p string) bool {
-	return slices.ContainsFunc(systemDirs, func(dir string) bool { return script.Within(p, dir) })
-}
 
 // sandboxVariables are those that a script has in the sandbox too, or that a shell sets by itself.
 var sandboxVariables = []string{"PATH", "HOME", "TMPDIR", "LANG", "TZ", "PWD", "OLDPWD", "SHLVL", "SHELL", "_"}
@@ -30,43 +19,42 @@ var (
 		`\b(?:curl|wget|psql|urlopen|(?:import|from) (?:[\w.]+, *)*(?:requests|httpx|smtplib|http\.client))\b`)
 )
 
-// machineWarnings names what the files use of this machine, and would not find in the sandbox.
-func machineWarnings(files map[string]string, o Options) (warnings []string) {
-	warn := func(format string, args ...any) {
-		if text := fmt.Sprintf(format, args...); !slices.Contains(warnings, text) {
-			warnings = append(warnings, text)
-		}
+// warnOfMachine names what the scripts use of this machine, and would not find in the sandbox.
+func (b *builder) warnOfMachine() {
+	visible := append([]string{"/dev", "/proc", "/tmp"}, b.NodePaths...)
+	given := slices.Concat(sandboxVariables, b.o.Secrets)
+	for _, setting := range append(b.env.variables(), b.o.Env...) {
+		name, _, _ := strings.Cut(setting, "=")
+		given = append(given, name)
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		text := files[name]
-		isCode := strings.HasPrefix(text, "#!") || byExtension[strings.ToLower(path.Ext(name))] != ""
-		if !isCode {
-			continue
-		}
-		text = commentLine.ReplaceAllString(text, "")
+	texts := maps.Clone(b.Files)
+	maps.DeleteFunc(texts, func(name, text string) bool { return !isCode(name, text) })
+	texts["the command"] = b.Command[0]
+	for _, i := range slices.Sorted(maps.Keys(inlineCode(b.Command))) {
+		texts["the command"] += "\n" + b.Command[i]
+	}
 
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
+		text := commentLine.ReplaceAllString(texts[name], "")
 		for _, match := range absolutePath.FindAllStringSubmatch(text, -1) {
-			p := match[1]
-			if !isSystemPath(p) && !script.Within(p, o.In) && !script.Within(p, o.Out) {
-				warn("%s names %s, which it will not see. For a path of the machine, start the node with "+
-					"--run-path; for one in wakefs, add it to cmd.Paths and //wake:allow in %s.go", name, p, o.Name)
+			if p := match[1]; !isShown(p) && !withinAny(p, visible) && !b.o.sees(p) {
+				b.warn("%s names %s, which it will not see. For a path of the machine, add --with PATH; "+
+					"for one in wakefs, --read FOLDER or --write FOLDER", name, p)
 			}
 		}
 		if homePath.MatchString(text) {
-			warn("%s uses the home folder, which is empty at each run; keep such files beside the script", name)
+			b.warn("%s uses the home folder, which is empty at each run; keep such files beside the script", name)
 		}
 		for _, match := range variable.FindAllStringSubmatch(text, -1) {
-			if v := match[1]; os.Getenv(v) != "" && !slices.Contains(sandboxVariables, v) {
-				warn("%s reads the variable %s, which it will not have; add it to cmd.Env in %s.go", name, v, o.Name)
+			if v := match[1]; os.Getenv(v) != "" && !slices.Contains(given, v) {
+				b.warn("%s reads the variable %s, which it will not have; add --env %[2]s, or --secret %[2]s", name, v)
 			}
 		}
-		if network.MatchString(text) {
-			warn("%s seems to use the network. Add //wake:allow tcp HOST:PORT to %s.go, and start the node with "+
-				"--allow-tcp HOST:PORT", name, o.Name)
+		if network.MatchString(text) && len(b.o.Servers) == 0 {
+			b.warn("%s seems to use the network; name each server with --server HOST:PORT", name)
 		}
 	}
-	return warnings
 }
 
 // secondArgument matches the ways to get at more than the first argument, in several languages.

@@ -1,7 +1,7 @@
 package wrap
 
 import (
-	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -10,66 +10,108 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
-	"github.com/wakefs/wakefs/triggers/layout"
-	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 )
 
 // A script may lie in a home folder, among private and large files. So a function gets only the
 // neighbors that the script mentions, or that a neighbor which it got mentions.
 
-// room is how many bytes the script and its neighbors may have. The Go file takes the rest.
-const room = script.MaxSource - 32<<10
-
-// neighbors are the files beside a script.
-type neighbors struct {
-	files       map[string]string // the script and those that it gets, by relative path
-	declared    []string          // their first elements; a directory ends in a slash
-	unfit       []string          // see Function
-	unmentioned []string
-
-	dir  string
-	size int // of files, in bytes
+// neighbors lists a directory, without mounts of wakefs and the function's own folder.
+func (b *builder) neighbors(dir string) ([]fs.DirEntry, error) {
+	entries, err := os.ReadDir(dir)
+	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
+		at := filepath.Join(dir, e.Name())
+		isFunction := e.Name() == b.o.Name+".go" || exists(filepath.Join(at, e.Name()+".go"))
+		isMount := e.IsDir() && exists(at+"/triggers") && mountpoint.PathHint(at+"/") != ""
+		return isFunction || isMount || e.Name() == "__pycache__"
+	}), err
 }
 
-// findNeighbors searches the directory of the script main. It skips the function's own folder.
-func findNeighbors(dir, main, text, function string) (*neighbors, error) {
-	entries, err := os.ReadDir(dir)
+// addMentioned adds the names in a directory that a text mentions, and the settings of the script
+// main, if that is not empty.
+func (b *builder) addMentioned(root, dir, text, main string) error {
+	entries, err := b.neighbors(filepath.Join(root, dir))
 	if err != nil {
-		return nil, err
-	}
-	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
-		return e.Name() == main || e.Name() == function || e.Name() == "__pycache__"
-	})
-
-	n := &neighbors{files: map[string]string{main: text}, declared: []string{main}, dir: dir, size: len(text)}
-	for unread := []string{text}; len(unread) > 0; unread = unread[1:] {
-		m := newMentions(unread[0])
-		var others []fs.DirEntry
-		for _, e := range entries {
-			if !m.has(e.Name(), e.IsDir()) && !isSettings(e.Name(), main) {
-				others = append(others, e)
-				continue
-			}
-			added, err := n.add(e.Name())
-			if err != nil {
-				return nil, err
-			}
-			unread = slices.AppendSeq(unread, maps.Values(added))
-		}
-		entries = others
+		return err
 	}
 
+	m := newMentions(text)
 	for _, e := range entries {
-		if e.Name()[0] != '.' {
-			n.unmentioned = append(n.unmentioned, e.Name())
+		name := path.Join(dir, e.Name())
+		wanted := m.has(e.Name(), e.IsDir()) || main != "" && isSettings(e.Name(), main)
+		isOwnFolder := e.IsDir() && sameFile(filepath.Join(root, name), b.o.Name)
+		switch {
+		case isOwnFolder && slices.Contains(m.modules, e.Name()):
+			return fmt.Errorf("the command imports %s, and the function needs a folder of that name: choose another name", name)
+		case wanted && !isOwnFolder:
+			if err := b.add(root, name); err != nil {
+				return err
+			}
 		}
 	}
-	slices.Sort(n.declared[1:])
-	slices.Sort(n.unfit)
-	return n, nil
+	return nil
+}
+
+// scriptDirs returns the local directories of the scripts among the copies.
+func (b *builder) scriptDirs() (dirs []string) {
+	for _, name := range b.declared {
+		if isCode(name, b.Files[name]) {
+			addOnce(&dirs, filepath.Dir(b.origins[name]))
+		}
+	}
+	return dirs
+}
+
+// addImplied adds what Node.js looks for beside and above a script.
+func (b *builder) addImplied() error {
+	if !b.env.hasNode {
+		return nil
+	}
+
+	dirs := b.scriptDirs()
+	if len(dirs) == 0 {
+		dirs = b.roots[:1]
+	}
+	for _, dir := range dirs {
+		for ; dir != "/"; dir = filepath.Dir(dir) {
+			if modules := dir + "/node_modules"; exists(modules) {
+				addOnce(&b.linked, modules)
+			}
+			if manifest := dir + "/package.json"; exists(manifest) && withinAny(dir, b.roots) {
+				if _, err := b.addNamed(manifest, false); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// noteUnmentioned records what lies beside the scripts and is left out.
+func (b *builder) noteUnmentioned() error {
+	used := slices.AppendSeq(slices.Clone(b.NodePaths), maps.Values(b.origins))
+	dirs := b.scriptDirs()
+	for _, dir := range append(slices.Clone(dirs), b.roots[0]) {
+		entries, err := b.neighbors(dir)
+		if err != nil {
+			return err
+		}
+
+		for _, e := range entries {
+			switch local := filepath.Join(dir, e.Name()); {
+			case slices.Contains(used, local):
+			case exists(local+"/pyvenv.cfg") && is(pythons, b.Command[0]):
+				b.warn("the venv %s is not used; if the script needs it, activate it and repeat this", ShellWord(local))
+			case e.Name() == ".env":
+				b.warn("%s is left out, since no script mentions it; pass its variables with --env and --secret, "+
+					"or add --with %[1]s", ShellWord(local))
+			case e.Name()[0] != '.' && slices.Contains(dirs, dir):
+				addOnce(&b.Unmentioned, ShellWord(e.Name()))
+			}
+		}
+	}
+	return nil
 }
 
 var settingsExtensions = strings.Fields(".toml .yaml .yml .json .ini .cfg .conf .env")
@@ -95,61 +137,6 @@ func fixedNames(files map[string]string) (names []string) {
 		}
 	}
 	return names
-}
-
-var errUnfit = errors.New("a version cannot hold it")
-
-// add adds a file, or a directory as a whole, and returns the files that this has added.
-func (n *neighbors) add(name string) (map[string]string, error) {
-	added, size := map[string]string{}, 0
-	err := fs.WalkDir(os.DirFS(n.dir), name, func(p string, e fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case e.IsDir() && p != name && (e.Name() == "__pycache__" || e.Name()[0] == '.'):
-			return fs.SkipDir
-		case e.IsDir() || p != name && e.Name()[0] == '.':
-			return nil
-		}
-
-		local := filepath.Join(n.dir, p)
-		info, err := os.Stat(local)
-		if err != nil {
-			return err
-		}
-		size += int(info.Size())
-		full := n.size+size > room || len(n.files)+len(added) >= layout.MaxFiles-2
-		if full || !info.Mode().IsRegular() || !fitsVersion(p) {
-			return errUnfit
-		}
-		text, err := os.ReadFile(local)
-		if err == nil && !utf8.Valid(text) {
-			return errUnfit
-		}
-		added[p] = string(text)
-		return err
-	})
-	if errors.Is(err, errUnfit) {
-		n.unfit = append(n.unfit, filepath.Join(n.dir, name))
-		return nil, nil
-	}
-	if err != nil || len(added) == 0 {
-		return nil, err
-	}
-
-	if _, isFile := added[name]; !isFile {
-		name += "/"
-	}
-	n.declared = append(n.declared, name)
-	n.size += size
-	maps.Copy(n.files, added)
-	return added, nil
-}
-
-// fitsVersion reports whether //wake:files can select a path.
-func fitsVersion(p string) bool {
-	printable := utf8.ValidString(p) && !strings.ContainsFunc(p, func(r rune) bool { return !unicode.IsPrint(r) })
-	return printable && script.Declares([]string{"**"}, p)
 }
 
 // mentions are the names that a text may refer to.
@@ -178,10 +165,14 @@ func newMentions(text string) *mentions {
 	return m
 }
 
-var moduleExtensions = []string{".py", ".pm", ".rb", ".js", ".mjs", ".lua"}
+var moduleExtensions = []string{".py", ".pm", ".rb", ".js", ".mjs", ".cjs", ".json", ".lua"}
 
 // has reports whether the text may refer to a name beside it.
 func (m *mentions) has(name string, isDir bool) bool {
+	if name == ".env" && strings.Contains(m.text, "dotenv") {
+		return true
+	}
+
 	extension := path.Ext(name)
 	isModule := isDir || slices.Contains(moduleExtensions, extension)
 	if isModule && slices.Contains(m.modules, strings.TrimSuffix(name, extension)) {

@@ -1,123 +1,201 @@
-// Package wrap writes the function around an existing script in Python, shell or another
-// interpreted language, for `wakefs function new --run`.
+// Package wrap writes the function around a command line, for `wakefs function new`.
 //
-// The function is an ordinary one, which its user may edit: a Go file that runs the interpreter,
-// and copies of the script and of the files that the script mentions (neighbors.go). What a script
-// has in a terminal and lacks in the sandbox becomes a warning (machine.go).
+// The function is an ordinary one: a Go file with a wake.Job (source.go), and copies of the files
+// that the command names (files.go) or that those mention (neighbors.go). Installed programs and
+// libraries stay where they are, and the function declares them (environment.go). A line that
+// cannot mean what it does in a terminal is refused (line.go), and what a script would miss in the
+// sandbox becomes a warning (machine.go).
 package wrap
 
 import (
-	"bytes"
-	_ "embed"
 	"fmt"
+	iofs "io/fs"
 	"os"
 	"path"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
-	"text/template"
-	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// Options describe a function.
+// Options describe a function. Local paths start at the working directory.
 type Options struct {
-	Name    string // an identifier
-	Script  string // the path of the script on this machine
-	In, Out string // the defaults of its folders
-	Match   string // a glob for the names of its input files
-	Flat    bool   // the results of files in subfolders go into Out too
+	Name    string   // an identifier
+	Line    string   // the command that has asked for the function
+	Command []string // with the placeholders of wake.Job
+	Script  string   // a local script, for which New chooses the Command
+	Stdout  string
+
+	In, Out     string   // the defaults of its folders
+	Read, Write []string // further folders
+	Match       string   // a glob for the names of its input files
+	Needs       []string // the caller adds their directive
+	Flat        bool     // the results of files in subfolders go into Out too
+
+	With        []string // further local paths
+	Env         []string // NAME=VALUE, or NAME for the value that it has here
+	Secrets     []string
+	Servers     []string
+	Loopback    bool
+	Budget      []string
+	Concurrency int
+}
+
+// isPerFolder reports whether the function is called once for a folder, not for each of its files.
+func (o *Options) isPerFolder() bool {
+	needs := strings.Fields(strings.Join(o.Needs, " "))
+	return !strings.ContainsAny(path.Base(o.Match), "*?") || slices.Contains(needs, ".")
 }
 
 // A Function is what New has made.
 type Function struct {
-	Files map[string]string // by path relative to its folder
+	Files     map[string]string // by path relative to its folder
+	Command   []string          // as it runs in the sandbox
+	NodePaths []string          // what it uses of this machine, in place
+	State     string            // its state folder; empty if it runs in {out}
+	Shared    []string          // the results whose names are the same for every input
 
-	// Unfit are the files that the script mentions and that a version cannot hold, by their paths
-	// on this machine. They belong into State.
-	Unfit []string
-	State string
 	// Unmentioned are the other names beside the script.
 	Unmentioned []string
 	// Printed is the ending of the results that have what the script prints, or "".
-	Printed string
-	// Option precedes the folder for its results, unless it is "".
-	Option string
-	// NodeFlags are what a node needs to run it, if that is more than its directives say.
-	NodeFlags string
-	Warnings  []string
+	Printed  string
+	Warnings []string
+
+	name    string
+	origins map[string]string        // the local path of each name that was added
+	modes   map[string]iofs.FileMode // of the copies
+	inPlace bool                     // the script lies in the function's folder, and is not copied
 }
 
-//go:embed function.go.tmpl
-var functionText string
+// builder collects the parts of a Function.
+type builder struct {
+	*Function
+	o   Options
+	env environment
 
-var functionTemplate = template.Must(template.New("").Funcs(template.FuncMap{
-	"quote": strconv.Quote, "glob": literalGlob,
-}).Parse(functionText))
+	program  string   // as //wake:allow run has it
+	declared []string // for //wake:files; a directory ends in a slash
+	size     int      // of Files, in bytes
+	roots    []string // the local directories whose layout Files have
+	linked   []string // local paths that the script finds beside itself
+}
 
-// New reads a script and its neighbors, and returns the function around it.
+// New looks at the command's files and programs on this machine, and returns the function.
 func New(o Options) (*Function, error) {
-	text, err := os.ReadFile(o.Script)
+	b := &builder{o: o, Function: &Function{
+		name: o.Name, origins: map[string]string{}, Files: map[string]string{}, modes: map[string]iofs.FileMode{},
+	}}
+	root, err := filepath.Abs(filepath.Dir(o.Script))
 	if err != nil {
 		return nil, err
 	}
-	if !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
-		return nil, fmt.Errorf("%s is not a script in UTF-8; for a compiled program, see \"Running programs\" "+
-			"in the manual, or write a shell script that calls it", o.Script)
-	}
-	main := filepath.Base(o.Script)
-	if !fitsVersion(main) || len(text) > room {
-		return nil, fmt.Errorf("%s cannot be part of a function: it must have less than 1 MB, and a name that "+
-			"is not hidden and does not end in .go, .params or .lock", o.Script)
-	}
-	in, err := interpreterOf(main, string(text))
-	if err != nil {
-		return nil, err
-	}
+	b.roots = []string{root}
 
-	found, err := findNeighbors(filepath.Dir(o.Script), main, string(text), o.Name)
-	if err != nil {
+	steps := []func() error{b.checkOptions, b.chooseCommand, b.checkLine, b.addProgram, b.addArguments, b.addCalled}
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return nil, err
+		}
+	}
+	if err := b.finishFiles(); err != nil {
 		return nil, err
 	}
-	f := &Function{
-		Files: found.files, Unfit: found.unfit, Unmentioned: found.unmentioned,
-		State: path.Join("/state", o.Name), NodeFlags: in.nodeFlags(), Warnings: machineWarnings(found.files, o),
-	}
+	b.warnOfMachine()
 
-	f.Option = optionForResults(string(text))
-	if !mayUseResults(found.files) {
-		f.Printed = ".txt"
-	}
-
-	var src strings.Builder
-	err = functionTemplate.Execute(&src, map[string]any{
-		"O": o, "Main": main, "Interpreter": in.name, "Flags": in.flags, "Files": found.declared,
-		"State": f.State, "Zone": localZone(), "Printed": f.Printed, "Option": f.Option,
-		"FixedNames": fixedNames(found.files),
-	})
-	if err != nil {
+	if b.Files[o.Name+".go"], err = b.source(); err != nil {
 		return nil, err
 	}
-	f.Files[o.Name+".go"] = src.String()
-	if _, err := script.Parse(o.Name, f.Files); err != nil {
-		return nil, fmt.Errorf("the function would be refused; check --in, --out and --match: %w", err)
+	if _, err := script.Parse(o.Name, b.Files); err != nil {
+		return nil, fmt.Errorf("the function would be refused; check the flags: %w", err)
 	}
-	return f, nil
+	return b.Function, nil
 }
 
-// literalGlob returns the word of a directive that matches just this name, or all below it if it
-// ends in a slash.
-func literalGlob(name string) string {
-	var b strings.Builder
-	for _, r := range name {
-		if strings.ContainsRune(`\*?[]{}!"$ `, r) {
-			b.WriteByte('\\')
+func (b *builder) warn(format string, args ...any) {
+	addOnce(&b.Warnings, fmt.Sprintf(format, args...))
+}
+
+func addOnce(list *[]string, word string) {
+	if !slices.Contains(*list, word) {
+		*list = append(*list, word)
+	}
+}
+
+// chooseCommand sets the command, which for Options.Script is SCRIPT {file} {out}.
+func (b *builder) chooseCommand() error {
+	b.Command = slices.Clone(b.o.Command)
+	if b.o.Script == "" {
+		return nil
+	}
+
+	if _, err := os.Stat(b.o.Script); err != nil {
+		return err
+	}
+	folder, err := filepath.Abs(b.o.Name)
+	if err != nil {
+		return err
+	}
+	b.inPlace = sameFile(folder, b.roots[0])
+
+	main := filepath.Base(b.o.Script)
+	if _, err := b.addNamed(filepath.Join(b.roots[0], main), true); err != nil {
+		return err
+	}
+	text, fits := b.Files[main]
+	if !fits {
+		return fmt.Errorf("%s is not a script of less than 1 MB in UTF-8, or its name is hidden or ends in .go, .params "+
+			"or .lock; give its command line instead of --run, as in: -- PROGRAM {file} {out}", b.o.Script)
+	}
+	if b.Command, err = interpreterOf(main, text); err != nil {
+		return err
+	}
+	b.Command = append(b.Command, "./"+main, "{file}")
+
+	switch option := optionForResults(text); {
+	case option != "":
+		b.Command = append(b.Command, option, "{out}")
+	case mayUseResults(b.Files):
+		b.Command = append(b.Command, "{out}")
+	case b.o.Stdout == "":
+		b.Printed = ".txt"
+	}
+	return nil
+}
+
+// addProgram finds the program as a terminal would. A local script is run by its interpreter.
+func (b *builder) addProgram() error {
+	word := b.Command[0]
+	if text := headOf(word); strings.Contains(word, "/") && exists(word) && isCode(word, text) && !isInstalled(word) {
+		interpreter, err := interpreterOf(word, text)
+		if err != nil {
+			return err
 		}
-		b.WriteRune(r)
+		b.Command = append(interpreter, b.Command...)
+		word = interpreter[0]
 	}
-	if strings.HasSuffix(name, "/") {
-		b.WriteString("**")
+
+	name := path.Base(word)
+	file, err := b.env.use(word)
+	switch {
+	case err != nil:
+		return err
+	case file == "" && exists(word):
+		return fmt.Errorf("%s is not a program in PATH, or not executable; write ./%s, or its interpreter before it", word, name)
+	case file == "" && path.IsAbs(word) && !isShown(word):
+		file = word
+		b.env.addPath(path.Dir(path.Dir(word)))
+		b.warn("%s is not installed on this machine; the events wait until a node has it", word)
+	case file == "" && !path.IsAbs(word) && name != word:
+		return fmt.Errorf("%s does not exist; run this in the folder where the command works", word)
+	case file == "":
+		b.warn("%s is not installed on this machine; the events wait until a node has it", word)
 	}
-	return b.String()
+
+	b.Command[0] = name
+	b.program = name
+	if file != "" && !isDefault(name, file) {
+		b.program += "=" + file
+	}
+	return nil
 }

@@ -12,18 +12,33 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// wrapped writes files, and returns the function around the one called main.
-func wrapped(t *testing.T, main string, files map[string]string) *Function {
+// project makes a directory with files the working directory of a plain terminal, and returns it.
+func project(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range files {
 		at := filepath.Join(dir, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(at), 0o755), os.WriteFile(at, []byte(text), 0o644)); err != nil {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(at), 0o755), os.WriteFile(at, []byte(text), 0o755)); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	f, err := New(Options{Name: "f", Script: filepath.Join(dir, main), In: "/in", Out: "/out", Match: "*"})
+	t.Chdir(dir)
+	t.Setenv("PATH", "/usr/bin:/bin")
+	t.Setenv("HOME", dir)
+	for _, name := range []string{"VIRTUAL_ENV", "CONDA_PREFIX", "LD_LIBRARY_PATH", "PYTHONPATH", "NODE_PATH"} {
+		t.Setenv(name, "")
+	}
+	return dir
+}
+
+func options(command ...string) Options {
+	return Options{Name: "f", Line: ShellLine(command), Command: command, In: "/in", Out: "/out", Match: "*", Concurrency: 1}
+}
+
+func compiled(t *testing.T, o Options) *Function {
+	t.Helper()
+	f, err := New(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,6 +46,14 @@ func wrapped(t *testing.T, main string, files map[string]string) *Function {
 		t.Fatalf("%v\n%s", err, f.Files["f.go"])
 	}
 	return f
+}
+
+// wrapped writes files, and returns the function around the one called main.
+func wrapped(t *testing.T, main string, files map[string]string) *Function {
+	t.Helper()
+	o := options()
+	o.Script = filepath.Join(project(t, files), main)
+	return compiled(t, o)
 }
 
 func TestNeighbors(t *testing.T) {
@@ -53,12 +76,8 @@ pages = glob("*.tmpl") + glob(out + "/*.html")
 	if got := slices.Sorted(maps.Keys(f.Files)); !slices.Equal(got, want) {
 		t.Errorf("files %q", got)
 	}
-	var unfit []string
-	for _, p := range f.Unfit {
-		unfit = append(unfit, filepath.Base(p))
-	}
-	if !slices.Equal(unfit, []string{".env", "big.txt", "logo.png"}) {
-		t.Errorf("unfit %q", unfit)
+	if !slices.EqualFunc(f.Warnings, []string{".env is left out", "big.txt is left out", "logo.png is left out"}, strings.Contains) {
+		t.Errorf("warnings %q", f.Warnings)
 	}
 	if !slices.Equal(f.Unmentioned, []string{"bin", "index.html", "other-job.py", "out", "sample.csv"}) {
 		t.Errorf("unmentioned %q", f.Unmentioned)
@@ -66,16 +85,15 @@ pages = glob("*.tmpl") + glob(out + "/*.html")
 }
 
 func TestInterpreter(t *testing.T) {
-	t.Setenv("VIRTUAL_ENV", "")
-	for _, tt := range []struct{ name, text, command, flags string }{
-		{"a.py", "print(1)", `"python3", c.File`, ""},
-		{"a", "#!/bin/bash -eu\r\n", `"bash", "-eu", c.File`, ""},
-		{"a b.sh", "#!/usr/bin/env -S perl -w\n", `"perl", "-w", c.File("a b.sh")`, ""},
-		{"a.py", "#!/opt/v/bin/python\n", `"python", c.File`, "--allow-run python=/opt/v/bin/python --run-path /opt/v"},
+	for _, tt := range []struct{ name, text, command, allowed string }{
+		{"a.py", "print(1)", "python3 ./a.py {file}", "python3"},
+		{"a", "#!/bin/bash -eu\r\n", "bash -eu ./a {file}", "bash"},
+		{"a b.sh", "#!/usr/bin/env -S perl -w\n", "perl -w './a b.sh' {file}", "perl"},
+		{"a.py", "#!/opt/v/bin/python\n", "python ./a.py {file}", "python=/opt/v/bin/python\n//wake:allow path /opt/v\n"},
 	} {
 		f := wrapped(t, tt.name, map[string]string{tt.name: tt.text})
-		if !strings.Contains(f.Files["f.go"], "c.Command("+tt.command) || f.NodeFlags != tt.flags {
-			t.Errorf("%q needs %q:\n%s", tt.text, f.NodeFlags, f.Files["f.go"])
+		if ShellLine(f.Command) != tt.command || !strings.Contains(f.Files["f.go"], "//wake:allow run "+tt.allowed) {
+			t.Errorf("%q gives\n%s", tt.text, f.Files["f.go"])
 		}
 	}
 }
@@ -97,7 +115,8 @@ func TestOptionForResults(t *testing.T) {
 		`p.add_argument("-o", "--outdir")`: `"--outdir", `, `p.add_argument('-o')`: `"-o", `,
 		`p.add_argument("--output-dir")`: `"--output-dir", `, `p.add_argument("out")`: "", `p.add_argument("--outline")`: "",
 	} {
-		if src := wrapped(t, "a.py", map[string]string{"a.py": text}).Files["f.go"]; !strings.Contains(src, "e.Path, "+want+"results)") {
+		src := wrapped(t, "a.py", map[string]string{"a.py": "import argparse\n" + text}).Files["f.go"]
+		if !strings.Contains(src, `"{file}", `+want+`"{out}"}`) {
 			t.Errorf("%s gives\n%s", text, src)
 		}
 	}

@@ -1,0 +1,112 @@
+package wrap
+
+import (
+	"bytes"
+	_ "embed"
+	"fmt"
+	"go/format"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"text/template"
+
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+//go:embed function.go.tmpl
+var functionText string
+
+var functionTemplate = template.Must(template.New("").Funcs(template.FuncMap{
+	"quote": strconv.Quote,
+	"list":  func(words []string) string { return joinAs(words, strconv.Quote, ", ") },
+}).Parse(functionText))
+
+func joinAs(words []string, form func(string) string, separator string) string {
+	var formed []string
+	for _, word := range words {
+		formed = append(formed, form(word))
+	}
+	return strings.Join(formed, separator)
+}
+
+// source returns the function's Go file.
+func (b *builder) source() (string, error) {
+	subfolders := "auto"
+	var shared []string
+	switch {
+	case b.o.Flat:
+		subfolders = "flat"
+	case b.o.isPerFolder():
+		subfolders = "mirror"
+	default:
+		b.Shared = fixedResults(slices.Concat(b.Command, b.o.Env))
+		shared = slices.Concat(b.Shared, fixedNames(b.Files))
+	}
+
+	var text bytes.Buffer
+	err := functionTemplate.Execute(&text, map[string]any{
+		"O": b.o, "F": b.Function, "Directives": b.directives(), "Subfolders": subfolders, "Shared": shared,
+		"Zone": localZone(), "Paths": slices.Concat(b.o.Read, b.o.Write), "Env": append(b.env.variables(), b.o.Env...),
+		"Match": strings.TrimPrefix(script.SplitRule("/" + b.o.Match)[0], "/"),
+	})
+	if err != nil {
+		return "", err
+	}
+	formatted, err := format.Source(text.Bytes())
+	return string(formatted), err
+}
+
+// directives returns the lines that follow the rule, without their prefix.
+func (b *builder) directives() (lines []string) {
+	add := func(verb string, form func(string) string, words ...string) {
+		if len(words) > 0 {
+			lines = append(lines, verb+" "+joinAs(words, form, " "))
+		}
+	}
+
+	written := []string{"${In}", "${Out}"}
+	if b.State != "" {
+		written = append(written, "${State}")
+	}
+	add("files", literalGlob, b.declared...)
+	add("allow run", script.QuotePath, b.program)
+	add("allow path", script.QuotePath, b.NodePaths...)
+	add("allow read", script.QuotePath, b.o.Read...)
+	add("allow write", script.QuotePath, append(written, b.o.Write...)...)
+	add("allow tcp", strings.TrimSpace, b.o.Servers...)
+	add("secret", strings.TrimSpace, b.o.Secrets...)
+	add("budget", strings.TrimSpace, b.o.Budget...)
+	if b.o.Loopback {
+		lines = append(lines, "allow loopback")
+	}
+	return append(lines, fmt.Sprint("concurrency ", b.o.Concurrency))
+}
+
+var fixedResult = regexp.MustCompile(`\{out\}/([^{]+\.\w+)$`)
+
+// fixedResults returns the files in {out} that arguments name alike for every input.
+func fixedResults(words []string) (names []string) {
+	for _, word := range words {
+		if match := fixedResult.FindStringSubmatch(word); match != nil {
+			names = append(names, match[1])
+		}
+	}
+	return names
+}
+
+// literalGlob returns the word of a directive that matches just this name, or all below it if it
+// ends in a slash.
+func literalGlob(name string) string {
+	var b strings.Builder
+	for _, r := range name {
+		if strings.ContainsRune(`\*?[]{}!"$ `, r) {
+			b.WriteByte('\\')
+		}
+		b.WriteRune(r)
+	}
+	if strings.HasSuffix(name, "/") {
+		b.WriteString("**")
+	}
+	return b.String()
+}
