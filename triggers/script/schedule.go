@@ -1,9 +1,7 @@
 package script
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
 	"strings"
 	"time"
 
@@ -18,13 +16,14 @@ const minEvery = time.Second
 
 // ParseSchedule parses five cron fields (minute, hour, day of month, month, day of week), a name
 // such as @hourly, @daily, @weekly, @monthly or @yearly, or @every with a duration. All but the
-// last may be followed by the IANA name of a time zone, and are in UTC otherwise.
+// last may be followed by the IANA name of a time zone, or preceded by CRON_TZ= and that name. They
+// are in UTC otherwise.
 func ParseSchedule(text string) (Schedule, error) {
+	text = fromCrontab(text)
 	if strings.HasPrefix(text, "TZ=") || strings.HasPrefix(text, "CRON_TZ=") {
-		_, rest, _ := strings.Cut(text, "=")
-		zone, times, _ := strings.Cut(rest, " ")
-		return Schedule{}, fmt.Errorf("the time zone comes last; write %q", cmp.Or(times, "@daily")+" "+zone)
+		return Schedule{}, errors.New(`times must follow the zone, as in "CRON_TZ=Europe/Berlin 0 7 * * *"`)
 	}
+
 	text, zoneName := cutZone(text)
 	if _, err := time.ParseDuration(text); err == nil {
 		return Schedule{}, errors.New("write @every " + text)

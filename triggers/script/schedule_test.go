@@ -44,7 +44,7 @@ func TestSchedule(t *testing.T) {
 	}
 	for _, bad := range []string{
 		"", "* * * *", "* * * * * *", "61 * * * *", "@never", "@every", "@every 10ms", "@every 1.5s",
-		"TZ=Asia/Tokyo 0 1 * * *", "0 0 30 2 *",
+		"0 0 30 2 *",
 	} {
 		if _, err := ParseSchedule(bad); err == nil {
 			t.Errorf("%q was accepted", bad)

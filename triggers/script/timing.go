@@ -49,7 +49,7 @@ func (d *directives) every(pos token.Pos, args []word, text string) {
 		return
 	}
 	if d.once(pos, "every") {
-		d.spec.Every = rest
+		d.spec.Every = fromCrontab(rest) // in the form that earlier releases know
 	}
 }
 

@@ -71,6 +71,7 @@ func TestTimeZoneInDirective(t *testing.T) {
 		`//wake:every "0 7 * * * Europe/Berlin"` + body,
 		`//wake:every "0 7 * * *" Europe/Berlin` + body,
 		`//wake:every 0 7 * * * Europe/Berlin` + body,
+		`//wake:every CRON_TZ=Europe/Berlin 0 7 * * *` + body,
 		"//wake:every ${When}" + body + "//wake:param schedule\nvar When = `" + want + "`",
 		`//wake:every "0 7 * * * ${Zone}"` + body + "//wake:param\nvar Zone = `Europe/Berlin`",
 	} {
@@ -80,13 +81,12 @@ func TestTimeZoneInDirective(t *testing.T) {
 	}
 
 	for schedule, message := range map[string]string{
-		"0 7 * * * Europe/Berlim":         `unknown time zone "Europe/Berlim"; give its IANA name`,
-		"0 7 * * * Local":                 "unknown time zone",
-		"0 7 * * * localtime":             "unknown time zone",
-		"0 7 * * * +02:00":                "unknown time zone",
-		"@every 24h Europe/Berlin":        "takes no time zone",
-		"CRON_TZ=Europe/Berlin 0 7 * * *": `write "` + want + `"`,
-		"0 0 7 * * *":                     "5 fields",
+		"0 7 * * * Europe/Berlim":  `unknown time zone "Europe/Berlim"; give its IANA name`,
+		"0 7 * * * Local":          "unknown time zone",
+		"0 7 * * * localtime":      "unknown time zone",
+		"0 7 * * * +02:00":         "unknown time zone",
+		"@every 24h Europe/Berlin": "takes no time zone",
+		"0 0 7 * * *":              "5 fields",
 	} {
 		if _, err := ParseSchedule(schedule); err == nil || !strings.Contains(err.Error(), message) {
 			t.Errorf("%s: %v", schedule, err)

@@ -1,0 +1,39 @@
+package script
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestSchedulesOfACrontab(t *testing.T) {
+	monday := time.Date(2026, 1, 5, 0, 0, 0, 0, time.UTC)
+	for text, want := range map[string]string{
+		"0 7 * * 7":                       "Sun07",
+		"0 7 * * 3,7":                     "Wed07 Sun07",
+		"0 7 * * 5-7":                     "Fri07 Sat07 Sun07",
+		"0 7 * * 1-7/3":                   "Mon07 Thu07 Sun07",
+		"0 7 * * 2-7/2":                   "Tue07 Thu07 Sat07",
+		"CRON_TZ=Europe/Berlin 0 7 * * 7": "Sun06",
+		"TZ=Asia/Tokyo @weekly":           "Sat15",
+	} {
+		s, err := ParseSchedule(text)
+		if err != nil {
+			t.Fatalf("%s: %v", text, err)
+		}
+
+		var week []string
+		for at := s.Next(monday); at.Before(monday.AddDate(0, 0, 7)); at = s.Next(at) {
+			week = append(week, at.UTC().Format("Mon15"))
+		}
+		if got := strings.Join(week, " "); got != want {
+			t.Errorf("%s runs at %s, want %s", text, got, want)
+		}
+	}
+
+	for _, text := range []string{"TZ=UTC", "TZ=UTC TZ=UTC", "TZ=Local @daily", "0 7 * * 8", "0 7 * * 1-7/0"} {
+		if _, err := ParseSchedule(text); err == nil {
+			t.Errorf("%s is accepted", text)
+		}
+	}
+}
