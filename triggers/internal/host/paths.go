@@ -238,7 +238,12 @@ func (h *Host) Rename(oldName, newName string) error {
 			return err
 		}
 
-		_, err = h.c.Rename(h.ctx, &h.cred, &fs.Rename{Parent: from, Name: base, NewParent: to.Ino, NewName: newBase})
+		op := &fs.Rename{Parent: from, Name: base, NewParent: to.Ino, NewName: newBase}
+		_, err = h.c.Rename(h.ctx, &h.cred, op)
+		isScript := strings.HasPrefix(newName, fs.ScriptDir+"/") // the refusal has another reason there
+		if fs.KindOf(err) == fs.KindCrossDevice && !isScript {
+			err = h.carry(oldName, op)
+		}
 		if err == nil {
 			h.wrote.Rename(oldName, newName)
 		}

@@ -1,0 +1,35 @@
+package e2e
+
+import (
+	"os"
+	"testing"
+)
+
+// TestFunctionMovesFolderOutOfQuota compares what the kernel says of a folder before and after.
+func TestFunctionMovesFolderOutOfQuota(t *testing.T) {
+	n := startNode(t)
+	n.script(`cd mnt; mkdir -p lab/run/raw/empty lab/limited archive
+		head -c 700K /dev/urandom > lab/run/raw/data
+		ln -s raw/data lab/run/link
+		touch lab/limited/data
+		chmod 2750 lab/run/raw`)
+	if os.Geteuid() == 0 {
+		n.script("chown -R 1500:1600 mnt/lab/run/raw")
+	}
+	n.ok("quota", "add", "/lab", "1MiB")
+	n.ok("quota", "add", "/lab/limited", "1MiB")
+
+	const list = `find %s -printf '%%P %%y %%m %%U:%%G %%T@ %%l\n' | sort`
+	n.script(list+" > before; cp mnt/lab/run/raw/data twin", "mnt/lab/run")
+	n.deploy("move", scriptOf("//wake:on ready /move/*\n//wake:attempts 1", one,
+		`return c.Rename("/lab/"+e.Name, "/archive/"+e.Name)`))
+	n.write("move/run", "")
+	n.write("move/limited", "")
+	n.ok("function", "wait")
+
+	n.script(list+" | diff before -", "mnt/archive/run")
+	n.script("cmp twin mnt/archive/run/link; test ! -e mnt/lab/run; test ! -e mnt/archive/limited")
+	n.script("cp twin mnt/lab/next") // the quota has room again
+	n.shows("function dead", "it has a quota of its own")
+	n.stop()
+}
