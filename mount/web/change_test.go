@@ -130,7 +130,7 @@ var (
 func upgrading(w *world, v *visitor) {
 	const at = "/functions/tables/upgrade"
 	t, sample := w.t, examples.Library()[1]
-	old := strings.Replace(string(sample.Source), "{csv,CSV}", "csv", 1)
+	old := strings.Replace(string(sample.Source), "{csv,CSV,xlsx,XLSX}", "csv", 1)
 	q := install.Request{
 		Action: install.Install, Name: "tables", Files: map[string]string{"tables.go": old},
 		Lock: install.Lock{Source: sample.Name}, Values: map[string]string{"In": "/home/tables"},

@@ -109,7 +109,7 @@ func (c *Context) table(name string, o TableOptions, workbook bool, read func(*t
 	}
 	return c.decode(name, func(f source, r *bufio.Reader) error {
 		if m := magic(r); workbook || m == zipMagic || m == oleMagic {
-			return use(openSheet(f, r, o.Sheet, hints))
+			return use(openWorkbook(f, r, o.Sheet, hints))
 		}
 		return readText(r, true, func(r *bufio.Reader) error { return use(openCSV(r, hints)) })
 	})
@@ -117,6 +117,10 @@ func (c *Context) table(name string, o TableOptions, workbook bool, read func(*t
 
 // begin reads through the header. If the file has no row, the table has no columns.
 func (t *table) begin(layout tabular.Layout, o TableOptions) error {
+	for _, note := range layout.Notes {
+		t.logf("%s", note)
+	}
+
 	first, err := t.read()
 	for first.Line < layout.Line && (err == nil || isSkippedCell(err, layout.Line)) {
 		first, err = t.read()
@@ -130,9 +134,6 @@ func (t *table) begin(layout tabular.Layout, o TableOptions) error {
 		return err
 	}
 
-	for _, note := range layout.Notes {
-		t.logf("%s", note)
-	}
 	if o.NoHeader {
 		t.columns = columnNames(make([]string, len(first.Fields)))
 		t.read = startingWith(first, t.read)

@@ -84,12 +84,19 @@ func sheetNames(book *xlsx.Book) (names []string) {
 	return names
 }
 
-// openSheet finds the table in a worksheet, and returns a reader of the sheet's rows.
-func openSheet(f source, r *bufio.Reader, name string, h tabular.Hints) (_ rowReader, l tabular.Layout, err error) {
+// openWorkbook finds the table in a worksheet, and returns a reader of the sheet's rows.
+func openWorkbook(f source, r *bufio.Reader, sheet string, h tabular.Hints) (rowReader, tabular.Layout, error) {
 	book, err := openBook(f, r)
 	if err != nil {
-		return nil, l, err
+		return nil, tabular.Layout{}, err
 	}
+	if sheet == "" {
+		return openDefaultSheet(book, h)
+	}
+	return openSheet(book, sheet, h)
+}
+
+func openSheet(book *xlsx.Book, name string, h tabular.Hints) (_ rowReader, l tabular.Layout, err error) {
 	i := slices.IndexFunc(book.Sheets, func(s xlsx.Info) bool { return s.Name == name || name == "" && !s.Hidden })
 	if i < 0 {
 		return nil, l, &badRecord{fmt.Errorf("it has no sheet %q, only %q", name, sheetNames(book))}
@@ -108,6 +115,29 @@ func openSheet(f source, r *bufio.Reader, name string, h tabular.Hints) (_ rowRe
 		return nil, l, &badRecord{err}
 	}
 	return rows.read, l, nil
+}
+
+// openDefaultSheet opens the first visible sheet. That may be a cover sheet, so it names the others
+// in the log, or in the error.
+func openDefaultSheet(book *xlsx.Book, h tabular.Hints) (rowReader, tabular.Layout, error) {
+	var visible []string
+	for _, s := range book.Sheets {
+		if !s.Hidden {
+			visible = append(visible, s.Name)
+		}
+	}
+
+	rows, l, err := openSheet(book, "", h)
+	if len(visible) < 2 {
+		return rows, l, err
+	}
+
+	note := fmt.Sprintf("this is the sheet %q; to read one of %q, %s", visible[0], visible[1:], tabular.Set("Sheet"))
+	if _, malformed := err.(*badRecord); malformed {
+		err = &badRecord{fmt.Errorf("%v; %s", err, note)}
+	}
+	l.Notes = append(l.Notes, note)
+	return rows, l, err
 }
 
 // sheetRows gives the rows of a worksheet the same width, as saving it as CSV would. That is the

@@ -67,6 +67,9 @@ func TestWorkbooksOfPrograms(t *testing.T) {
 		if err := w.EachCSV("/f", func(map[string]string) error { return fs.SkipAll }); err != nil {
 			t.Error(err)
 		}
+		if logs := fmt.Sprint(w.Logs()); !strings.Contains(logs, `the sheet "Orders"; to read one of ["Other"]`) {
+			t.Errorf("the log does not name the other sheet: %s", logs)
+		}
 		n, err := w.TableToJSON("/f", "/j", wake.TableOptions{Sheet: "Other", HeaderLine: 2, NoHeader: true})
 		if err != nil || n != 1 || !strings.Contains(w.Read("/j"), `{"column1": "a", `) {
 			t.Error(n, err, w.Read("/j"))

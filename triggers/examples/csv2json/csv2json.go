@@ -1,8 +1,8 @@
 // Converts CSV files that arrive in the folder In to JSON files in Out, keeping the folder
 // structure. If a file is malformed or ambiguous, NAME.json.error explains why until the file is
-// fixed.
+// fixed. It also converts Excel workbooks: NAME.xlsx becomes NAME.xlsx.json.
 //
-//wake:on ready ${In}/**/*.{csv,CSV}
+//wake:on ready ${In}/**/*.{csv,CSV,xlsx,XLSX}
 //wake:allow read ${In}
 //wake:allow write ${Out}
 //wake:budget cpu=30s wall=120s memory=64MiB read=1GiB write=4GiB ops=100000
@@ -10,6 +10,8 @@ package csv2json
 
 import (
 	"errors"
+	"fmt"
+	"io/fs"
 	"path"
 	"strings"
 
@@ -41,20 +43,75 @@ var (
 	//
 	//wake:param
 	FooterRows = 0
+	// The sheet to convert in workbooks that have several.
+	//
+	//wake:param
+	Sheet = ""
 )
 
 // Handle converts the file that arrived.
 func Handle(c *wake.Context, e wake.Event) error {
-	out := path.Join(Out, strings.TrimPrefix(strings.TrimSuffix(e.Path, path.Ext(e.Path))+".json", In))
-	options := wake.TableOptions{Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows}
-	rows, err := c.TableToJSON(e.Path, out, options)
+	stem := strings.TrimSuffix(e.Path, path.Ext(e.Path))
+	if isWorkbook(e.Path) {
+		stem = e.Path // it often lies beside a CSV file of the same name
+	}
+	out := path.Join(Out, strings.TrimPrefix(stem+".json", In))
+
+	rows, err := convert(c, e.Path, out)
 	if errors.Is(err, wake.ErrFormat) {
 		// A retry would not help. Leave the reason where the sender expects the result.
-		return errors.Join(c.Remove(out), c.WriteFileFrom(out+".error", []byte(err.Error()+"\n"), e.Path))
+		stale := c.Remove(out)
+		if errors.Is(stale, fs.ErrNotExist) {
+			stale = nil
+		}
+		return errors.Join(stale, c.WriteFileFrom(out+".error", []byte(err.Error()+"\n"), e.Path))
 	}
 	if err != nil {
 		return err
 	}
 	c.Logf("%s: %d rows", out, rows)
 	return c.RemoveAll(out + ".error")
+}
+
+func isWorkbook(name string) bool { return strings.EqualFold(path.Ext(name), ".xlsx") }
+
+func convert(c *wake.Context, name, out string) (rows int, err error) {
+	options := wake.TableOptions{Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows}
+	if isWorkbook(name) {
+		options.Sheet, err = sheetOf(c, name)
+		if err != nil {
+			return 0, err
+		}
+	}
+	return c.TableToJSON(name, out, options)
+}
+
+// sheetOf returns the sheet to convert: the one named Sheet, or the only one that is not empty.
+func sheetOf(c *wake.Context, name string) (string, error) {
+	sheets, err := c.Sheets(name)
+	if err != nil || len(sheets) == 1 {
+		return "", err
+	}
+	if Sheet != "" {
+		return Sheet, nil
+	}
+
+	var filled []string
+	for _, sheet := range sheets {
+		columns, err := c.TableColumns(name, wake.TableOptions{Sheet: sheet})
+		if err != nil && !errors.Is(err, wake.ErrFormat) {
+			return "", err
+		}
+		if err != nil || len(columns) > 0 {
+			filled = append(filled, sheet)
+		}
+	}
+
+	switch len(filled) {
+	case 0:
+		return "", nil
+	case 1:
+		return filled[0], nil
+	}
+	return "", fmt.Errorf("%w: %s has the sheets %q; set the function's parameter Sheet to one", wake.ErrFormat, name, filled)
 }

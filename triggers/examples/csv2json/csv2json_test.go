@@ -1,7 +1,9 @@
 package csv2json
 
 import (
+	"archive/zip"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -96,5 +98,58 @@ func TestFileWithoutHeader(t *testing.T) {
 	err = Handle(w.Context, w.Arrive("/inbox/a.csv"))
 	if got := w.Read("/outbox/a.json"); err != nil || got != "[\n  {\"column1\": \"1,5\"},\n  {\"column1\": \"2,5\"}\n]\n" {
 		t.Errorf("%q, %v", got, err)
+	}
+}
+
+// workbook returns an .xlsx file with the sheets S0, S1 and so on. Each has one column of words.
+func workbook(t *testing.T, columns ...string) string {
+	var b strings.Builder
+	z := zip.NewWriter(&b)
+	add := func(name, content string) {
+		w, err := z.Create(name)
+		if err == nil {
+			_, err = w.Write([]byte(content))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	var sheets, parts string
+	for i, column := range columns {
+		name := fmt.Sprint("S", i)
+		sheets += fmt.Sprintf(`<sheet name=%q r:id=%[1]q/>`, name)
+		parts += fmt.Sprintf(`<Relationship Id=%q Type="x/worksheet" Target=%[1]q/>`, name)
+
+		rows := ""
+		for _, word := range strings.Fields(column) {
+			rows += `<row><c t="str"><v>` + word + `</v></c></row>`
+		}
+		add("xl/"+name, "<worksheet><sheetData>"+rows+"</sheetData></worksheet>")
+	}
+	add("xl/workbook.xml", "<workbook><sheets>"+sheets+"</sheets></workbook>")
+	add("xl/_rels/workbook.xml.rels", "<Relationships>"+parts+"</Relationships>")
+
+	if err := z.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return b.String()
+}
+
+func TestWorkbooks(t *testing.T) {
+	defer func() { Sheet = "" }()
+	for _, tt := range []struct{ sheet, book, result, want string }{
+		{"", workbook(t, "site north"), "json", `{"site": "north"}`},
+		{"", workbook(t, "", "site north", ""), "json", `{"site": "north"}`},
+		{"", workbook(t, "Export March", "site north"), "json.error", `["S0" "S1"]`},
+		{"S1", workbook(t, "Export March", "site north"), "json", `{"site": "north"}`},
+		{"S2", workbook(t, "Export March", "site north"), "json.error", `no sheet "S2"`},
+	} {
+		Sheet = tt.sheet
+		w := waketest.New(t, map[string]string{"/inbox/a.xlsx": tt.book})
+		err := Handle(w.Context, w.Arrive("/inbox/a.xlsx"))
+		if got := w.Files()["/outbox/a.xlsx."+tt.result]; err != nil || !strings.Contains(got, tt.want) {
+			t.Errorf("got %q, want %q: %v", got, tt.want, err)
+		}
 	}
 }
