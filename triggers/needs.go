@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -32,13 +33,14 @@ func (o *Options) grants() []string {
 
 // needs is what a version of a function requires of a node.
 type needs struct {
-	version string
-	grants  []string
-	http    bool // the same HTTP allowlist as the leader's
+	function string
+	version  string
+	grants   []string
+	http     bool // the same HTTP allowlist as the leader's
 }
 
 func needsOfSpec(version string, s *script.Spec) needs {
-	n := needs{version: version, grants: worker.Needs(s), http: len(s.HTTP) > 0}
+	n := needs{function: s.Name, version: version, grants: worker.Needs(s), http: len(s.HTTP) > 0}
 	for _, destination := range s.TCP {
 		n.grants = append(n.grants, grantTCP+destination)
 	}
@@ -98,24 +100,18 @@ func describeGrants(grants []string, conjunction string) string {
 	return strings.Join(parts, conjunction)
 }
 
+func (n *needs) allowCommand() string { return "`" + egress.AllowCommand(n.function) + "`" }
+
 // advise says what to do if no node meets the needs. anywhere is the grants of all nodes.
 func (n *needs) advise(anywhere []string) string {
-	command := "wakefs up " + flagsOf(n.grants)
-	missing := n.missing(anywhere)
-	uninstalled := slices.DeleteFunc(slices.Clone(missing), isFlag)
-	switch {
-	case len(uninstalled) > 0:
-		return fmt.Sprintf("no node may %s: install %s on a node, and start it with `%s`; "+
-			"if you have, see `wakefs status` there", describeGrants(missing, "or"), strings.Join(uninstalled, " and "), command)
+	command := n.allowCommand()
+	switch missing := n.missing(anywhere); {
+	case len(missing) == 0:
+		return fmt.Sprintf("no single node may %s: run %s on a node", describeGrants(n.grants, "and"), command)
 	case len(missing) == 1 && isBuildGrant(missing[0]):
 		return fmt.Sprintf("no node may %s: build it for the nodes' processor with their release of wakefs, "+
 			"and check that vm.memfd_noexec is below 2 there", describeGrants(missing, "or"))
-	case len(missing) > 0:
-		return fmt.Sprintf("no node may %s: start one with `%s`; if you have, see `wakefs status` there",
-			describeGrants(missing, "or"), command)
-	case slices.ContainsFunc(n.grants, isFlag):
-		return fmt.Sprintf("no single node may %s: start one with `%s`", describeGrants(n.grants, "and"), command)
+	default:
+		return fmt.Sprintf("no node may %s: run %s on a node", describeGrants(missing, "or"), command)
 	}
-	return fmt.Sprintf("no single node may %s: install them on one node, and start it with `%s`",
-		describeGrants(n.grants, "and"), command)
 }

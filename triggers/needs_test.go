@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -14,10 +15,10 @@ import (
 func TestCallsGoWhereTheirNeedsAreMet(t *testing.T) {
 	for _, tt := range []struct{ directives, grant, reason string }{
 		{"//wake:allow tcp db:5432", "--allow-tcp db:5432",
-			"no node may connect to db:5432: start one with `wakefs up --allow-tcp db:5432`"},
-		{"//wake:allow run sh\n//wake:allow loopback", worker.GrantLoopback, "`wakefs up --allow-run sh --allow-loopback`"},
-		{"//wake:allow run sh\n//wake:budget scratch=1GiB", worker.GrantScratch, "--allow-run sh --scratch DIR`"},
-		{"//wake:allow run /tools/convert", worker.GrantFiles, "`wakefs up --allow-run-files`"},
+			"no node may connect to db:5432: run `wakefs function allow f` on a node"},
+		{"//wake:allow run sh\n//wake:allow loopback", worker.GrantLoopback, "a loopback network: run `wakefs function allow f`"},
+		{"//wake:allow run sh\n//wake:budget scratch=1GiB", worker.GrantScratch, "scratch space: run `wakefs function allow f`"},
+		{"//wake:allow run /tools/convert", worker.GrantFiles, "kept in wakefs: run `wakefs function allow f`"},
 	} {
 		onStage(t, byName, func(t *testing.T, s *stage) {
 			s.join("b", "sh") // all that a node of release 0.3.0 can offer
@@ -36,6 +37,21 @@ func TestCallsGoWhereTheirNeedsAreMet(t *testing.T) {
 			s.wantStats("f", 2, 0, 0, 0)
 		})
 	}
+}
+
+func TestChangedGrantsNeedNoPoll(t *testing.T) {
+	onStage(t, byName, func(t *testing.T, s *stage) {
+		s.join("b")
+		s.function("f", "//wake:allow run sh")
+		s.arrive("f", 1)
+		time.Sleep(5 * time.Second)
+		synctest.Wait()
+
+		s.install("b", "sh")
+		must(t, s.d.GrantsChanged(t.Context()))
+		synctest.Wait()
+		s.wantRunning("f", "b")
+	})
 }
 
 func TestConnectionsAreRedacted(t *testing.T) {

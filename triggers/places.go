@@ -235,8 +235,8 @@ func (d *Dispatcher) unrunnableLocked(n *needs, here []string) string {
 		case p.unfit[n.version]:
 			return fmt.Sprintf("node %s may %s, but cannot load the function: give it the leader's release", p.Name, names)
 		default:
-			return fmt.Sprintf("node %s may %s, but its --allow-http differs from the leader's: make them the same",
-				p.Name, names)
+			return fmt.Sprintf("node %s may %s, but allows other HTTP requests than the leader: "+
+				"run %s on both, and likewise for all functions that send requests", p.Name, names, n.allowCommand())
 		}
 	}
 	return n.advise(anywhere)

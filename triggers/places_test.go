@@ -267,8 +267,7 @@ func TestCallsGoToNodesWithTheirPrograms(t *testing.T) {
 		}
 		s.function("video", "//wake:allow run ffmpeg ffprobe", "//wake:concurrency 100")
 		s.function("quick")
-		why("no node may run ffmpeg or ffprobe: install ffmpeg and ffprobe on a node, and start it with " +
-			"`wakefs up --allow-run ffmpeg --allow-run ffprobe`")
+		why("no node may run ffmpeg or ffprobe: run `wakefs function allow video` on a node")
 		s.arrive("video", 20)
 		s.join("b", "ffmpeg")
 		why("no node may run ffprobe:")
@@ -338,7 +337,7 @@ func TestPreviewOnANodeWithThePrograms(t *testing.T) {
 		list, err := s.meta.Triggers(t.Context())
 		must(t, err)
 		preview := func() (Entry, error) { return s.d.Preview(t.Context(), &list[0], fs.Event{Type: fs.EventArrive}) }
-		if _, err := preview(); err == nil || !strings.Contains(err.Error(), "wakefs up --allow-run ffmpeg") {
+		if _, err := preview(); err == nil || !strings.Contains(err.Error(), "wakefs function allow video") {
 			t.Errorf("without a node: %v", err)
 		}
 		s.join("b", "ffmpeg")

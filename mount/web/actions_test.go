@@ -205,7 +205,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 	review := v.post("/library/pystats", "name=stats&value.In=/lab/in&value.Out=/lab/out").want(t, 200, "python3")
 	v.post("/library/pystats", review.agreed()).want(t, 303, "")
-	v.get("/functions/stats").want(t, 200, "wakefs up --allow-run python3").want(t, 200, "/lab/in/**/*.csv")
+	v.get("/functions/stats").want(t, 200, "wakefs function allow stats").want(t, 200, "/lab/in/**/*.csv")
 	v.get("/files/triggers/stats/pystats.py").want(t, 200, "import")
 }
 

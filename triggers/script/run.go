@@ -17,7 +17,7 @@ var programName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.+-]{0,63}$`)
 func CheckProgramName(name string) error {
 	if !programName.MatchString(name) {
 		return fmt.Errorf("%q is not the name of a program: give a name such as ffmpeg, without a directory; "+
-			"the node's --allow-run says where the program is", name)
+			"NAME=FILE says where the program is on the node", name)
 	}
 	return nil
 }

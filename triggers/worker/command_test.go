@@ -107,7 +107,7 @@ b
 run sh: full
 sh: exit status 3: line 2 / line 3 / line 4 (it looked for "/other", which no argument names; see Cmd.Paths) true
 run cat: the script does not declare it; add //wake:allow run cat: permission denied true
-run ls: this node does not allow it; start the node with --allow-run ls true
+run ls: this node does not allow it; run ` + "`wakefs function allow NAME`" + ` on it true
 run sh: "a\x00b" has a zero byte or more than 65536 bytes; pass data through Stdin: invalid argument
 `
 	if err != nil || out.Failed() || out.Output != want {

@@ -89,7 +89,7 @@ func TestS3Guide(t *testing.T) {
 func TestSendingGuide(t *testing.T) {
 	addr := testkit.Addr(t)
 	centre := startNode(t, "--s3", addr)
-	site := startNode(t, "--allow-http", "http://"+addr+"/inbox/")
+	site := startNode(t)
 	atCentre := centre.shell()
 	atSite := shownAs(keepingVariables(t, site.shell()), []string{"https://centre.example.com", "http://" + addr}, nil)
 

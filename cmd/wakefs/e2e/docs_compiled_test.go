@@ -30,6 +30,7 @@ func TestReadmeCompiled(t *testing.T) {
 		u.env = append(u.env, name+"="+strings.TrimSpace(produce(t, ".", "go", "env", name)))
 	}
 	_, section, _ := strings.Cut(readme(t), compiledSection)
+	u.run("make run")
 	out := u.follow(section)
 	if !strings.HasSuffix(out, "9.5") {
 		t.Errorf("the function has written %q", out)

@@ -68,7 +68,6 @@ func (u *readmeUser) follow(text string) string {
 		block := m[1]
 		switch {
 		case strings.HasPrefix(block, "    make run"):
-			u.stop()
 			u.run(block)
 		case block == "    make test\n": // this test is part of it
 			makefile, err := os.ReadFile(u.path("Makefile"))

@@ -121,7 +121,7 @@ func TestCompiledOnAnotherNode(t *testing.T) {
 	a.awaitGreeter("")
 	a.write("in/1", "x")
 	a.eventually("the list says why the event waits", func() error {
-		const why = "no node may run compiled functions: start one with `wakefs up --allow-run-files`"
+		const why = "no node may run compiled functions: run `wakefs function allow g` on a node"
 		if out := a.ok("function", "list"); !strings.Contains(out, why) {
 			return errors.New(out)
 		}

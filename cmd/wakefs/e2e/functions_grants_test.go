@@ -77,9 +77,16 @@ func TestTCPScratchAndProgramInWakefs(t *testing.T) {
 	chmod(0o755)
 	n.deploy("f", fmt.Sprintf(grantsScript, address))
 	n.write("in/80M", "")
-	flags := "`wakefs up --allow-run-files --allow-loopback --scratch DIR --allow-tcp " + address + "`"
-	says(flags, "function", "list")
-	says(flags, "function", "why", n.path("in/80M"))
+	advice := "scratch space or connect to " + address + ": run `wakefs function allow f`"
+	says(advice, "function", "list")
+	says(advice, "function", "why", n.path("in/80M"))
+
+	n.exits(exitFailed, "allow f --yes", "run-files", "loopback", address, "name one with --scratch DIR")
+	n.exits(exitOK, "allow f --yes --scratch "+scratch, scratch)
+	n.expect("out/80M", "greeting")
+	n.exits(exitOK, "allow f --revoke")
+	n.write("in/3", "")
+	says(advice, "function", "why", n.path("in/3"))
 
 	n.stop()
 	settings := filepath.Join(n.dir, "settings.yaml")
@@ -89,7 +96,7 @@ func TestTCPScratchAndProgramInWakefs(t *testing.T) {
 	}
 	n.flags = []string{"--config", settings}
 	n.start()
-	n.expect("out/80M", "greeting")
+	n.expect("out/3", "greeting")
 	says("tcp: "+address+": sent 0 bytes, received 8", "function", "show", "1")
 	says(address, "status")
 

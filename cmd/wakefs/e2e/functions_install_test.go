@@ -133,7 +133,7 @@ func TestInstallSetAndUpgrade(t *testing.T) {
 	n.exits(exitOK, "enable csv2json")
 	n.exits(exitOK, "wait csv2json")
 	n.prints("ls outbox", "waits.json\n")
-	n.exits(exitOK, "install transcode --dry-run", "needs", "--allow-run ffmpeg")
+	n.exits(exitOK, "install transcode --dry-run", "needs", "wakefs function allow transcode")
 
 	// A script that lacks a value has never been live.
 	n.write("triggers/byhand.go", greeter("v3", "//wake:param", "var Needed int"))

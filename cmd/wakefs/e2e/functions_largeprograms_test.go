@@ -31,8 +31,8 @@ func TestChromiumPrints(t *testing.T) {
 	dir := t.TempDir()
 	saveFiles(t, dir, map[string]string{"print.go": src, "a.html": page})
 	_, stderr, _ := runWakefs(t, "function", "test", dir+"/print.go", "--file", dir+"/a.html")
-	if !strings.Contains(stderr, "--run-path /etc/chromium.d\n") {
-		t.Errorf("the error does not name the flag: %s", stderr)
+	if !strings.Contains(stderr, "//wake:allow path /etc/chromium.d,") {
+		t.Errorf("the error does not name the folder: %s", stderr)
 	}
 
 	n := startNode(t, append(flags, "--run-path", "/etc/chromium.d")...)

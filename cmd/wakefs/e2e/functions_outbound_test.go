@@ -101,7 +101,7 @@ func TestOutboundJourney(t *testing.T) {
 		return nil
 	})
 	if out := n.ok("trigger", "dead", "other"); !strings.Contains(out,
-		"this node does not allow requests to "+srv.URL+"/elsewhere: start it with `wakefs up --allow-http") ||
+		"this node does not allow requests to "+srv.URL+"/elsewhere: run `wakefs function allow ") ||
 		!strings.Contains(out, "with ***") {
 		t.Error(out)
 	}
@@ -206,7 +206,7 @@ func TestOutboundIsOff(t *testing.T) {
 		return nil
 	})
 	if out := n.ok("trigger", "dead"); !strings.Contains(out,
-		"this node does not allow functions to send HTTP requests: start it with `wakefs up --allow-http "+srv.URL+"/`") {
+		"this node does not allow requests to "+srv.URL+"/x: run `wakefs function allow off` on every node") {
 		t.Error(out)
 	}
 	n.stop()

@@ -103,6 +103,7 @@ func (n *testNode) arrivals() []string {
 // and the leader are killed.
 func TestSamplesRunPrograms(t *testing.T) {
 	flags := allowRun(t, "ffmpeg", "tesseract", "soffice", "pdftoppm", "pdftotext", "heif-convert", "clamscan", "python3")
+	flags = append(flags, "--run-path", "/var/lib/clamav")
 	const sentence, virus = "Seven herons waited", "this stands for a virus\n"
 	local := t.TempDir()
 	makeVideo(t, local+"/a.mov")
@@ -140,7 +141,7 @@ func TestSamplesRunPrograms(t *testing.T) {
 		a.write(name, content)
 	}
 	a.eventually("a function says how to allow its program", func() error {
-		if out := a.ok("trigger", "show", "transcode"); !strings.Contains(out, "--allow-run ffmpeg") {
+		if out := a.ok("trigger", "show", "transcode"); !strings.Contains(out, "wakefs function allow transcode") {
 			return errors.New(out)
 		}
 		return nil

@@ -70,7 +70,7 @@ func TestWaitingJourney(t *testing.T) {
 		n.expect(fmt.Sprint("out/", i), "HELLO")
 	}
 
-	const advice = "no node may run ffmpeg: install ffmpeg on a node, and start it with `wakefs up --allow-run ffmpeg`"
+	const advice = "no node may run ffmpeg: run `wakefs function allow video` on a node"
 	for _, command := range []string{"list", "show video", "waiting", "why /videos/a.mov"} {
 		n.shows("trigger "+command, advice)
 	}

@@ -94,6 +94,7 @@ func sideBySide(n *testNode, cases []sampleCase, outs ...string) {
 			in := "/" + name + "/" + oddFolder
 			args, at := c.folders(in, path.Join(in, out))
 			n.ok(append([]string{"function", "install", c.name, "--name", name, "--yes"}, args...)...)
+			n.ok("function", "allow", name, "--yes")
 			for file := range slices.Chunk(c.given, 2) {
 				n.write(at(file[0]), file[1])
 			}
@@ -163,7 +164,8 @@ func TestSamplesSideBySide(t *testing.T) {
 
 // The samples that run programs do the same. TestSamplesRunPrograms has their folders apart.
 func TestProgramSamplesInOddFolders(t *testing.T) {
-	n := startNode(t, allowRun(t, "ffmpeg", "tesseract", "soffice", "pdftoppm", "pdftotext", "heif-convert", "clamscan", "python3")...)
+	allowRun(t, "ffmpeg", "tesseract", "soffice", "pdftoppm", "pdftotext", "heif-convert", "clamscan", "python3")
+	n := startNode(t)
 	local := t.TempDir()
 	makeVideo(t, local+"/a.mov")
 	produce(t, local, "ffmpeg", "-v", "error", "-i", "a.mov", "-frames:v", "1", "a.png")

@@ -69,6 +69,10 @@ func outputs() map[string]any {
 		Add: List[NewDisk]{{NodeID: "7be2f0a1", Node: "box2", Size: 5000}}, Capacity: 90000, Free: 8000,
 	}
 	return map[string]any{
+		"function-allow": List[Grant]{{
+			Right:    Right{Kind: GrantPath, Value: "/opt/venv", Target: "/opt/venv-2"},
+			Function: "stats", By: "root (uid 0, pid 7654)", Time: at, Problem: "this node does not have /opt/venv",
+		}},
 		"protect": ProtectAnswer{Protection: protection, DryRun: true},
 		"status": Status{
 			Protection: &protection,

@@ -8,8 +8,8 @@
 // A cluster without a quorum runs no function. To hear of that, set Ping to the address of a
 // service that warns you when the requests stop.
 //
-//	wakefs up --allow-http https://ntfy.sh/
 //	wakefs function install alert --set Webhook=https://ntfy.sh/TOPIC
+//	wakefs function allow alert
 //
 //wake:every "${When}"
 //wake:on arrive ${In}/mail/* ${In}/webhook/* !temporary

@@ -3,7 +3,7 @@
 // its cells, so 007, 1,5 and long IDs stay text. Empty cells become null. If a file is malformed or
 // ambiguous, NAME.parquet.error explains why until the file is fixed.
 //
-// It is compiled: installing it needs Go, and the node needs --allow-run-files.
+// It is compiled: installing it needs Go, and running it `wakefs function allow csv2parquet`.
 //
 //wake:compiled
 //wake:on ready ${In}/**/*.{csv,CSV}

@@ -4,7 +4,7 @@
 // many mailboxes, but not all, drop the second. While the server is unreachable or defers the
 // email, the event waits, for up to a day.
 //
-//	wakefs up --allow-tcp smtp.example.com:587
+//	wakefs function allow email
 //	wakefs secret add smtp-password
 //
 //wake:on ready ${In}/**

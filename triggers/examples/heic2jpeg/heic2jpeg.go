@@ -4,7 +4,7 @@
 // It needs a node with libheif's converter:
 //
 //	apt install libheif-examples
-//	wakefs up --allow-run heif-convert
+//	wakefs function allow heic2jpeg
 //
 //wake:on ready ${In}/**/*.{heic,HEIC,heif,HEIF}
 //wake:allow write ${In}

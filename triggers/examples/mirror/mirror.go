@@ -2,7 +2,7 @@
 // that S3 cannot take in one request, because it has more than 5 GiB or its name is not UTF-8,
 // becomes a dead letter. While the bucket is unreachable, the events wait.
 //
-// To use it, set Bucket and Region, add the two secrets, and start the node with --allow-http.
+// To use it, set Bucket and Region, add the two secrets, and run `wakefs function allow mirror`.
 //
 //wake:on ready,remove,rename ${In}/**
 //wake:allow read ${In}

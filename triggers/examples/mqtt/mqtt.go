@@ -4,7 +4,7 @@
 // subscriber can drop the second. File names need not be valid UTF-8, so the "uri" field has the
 // exact path, percent-encoded. While the broker is unavailable, the events wait, for up to a day.
 //
-//	wakefs up --allow-tcp mqtt.example.com:8883
+//	wakefs function allow mqtt
 //	wakefs secret add mqtt-password
 //
 //wake:on ready ${In}/**

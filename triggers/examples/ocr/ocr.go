@@ -3,7 +3,7 @@
 // It needs a node with tesseract:
 //
 //	apt install tesseract-ocr
-//	wakefs up --allow-run tesseract
+//	wakefs function allow ocr
 //
 //wake:on ready ${In}/**/*.{png,PNG,jpg,JPG,jpeg,JPEG,tif,TIF,tiff,TIFF,bmp,webp}
 //wake:allow read ${In}

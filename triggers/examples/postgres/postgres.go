@@ -8,7 +8,7 @@
 // the events wait, for up to a day.
 //
 //	apt install postgresql-client
-//	wakefs up --allow-run psql --allow-tcp db.example.com:5432
+//	wakefs function allow postgres
 //	wakefs secret add postgres-password
 //
 //wake:on ready ${In}/**/*.csv
@@ -68,7 +68,7 @@ var Password = "postgres-password"
 var SSLMode = "verify-full"
 
 // The file with the authorities for verify-full, on the node's machine. One outside /etc/ssl/certs
-// needs --run-path.
+// needs an "allow path" directive.
 //
 //wake:param
 var RootCert = "/etc/ssl/certs/ca-certificates.crt"

@@ -4,7 +4,7 @@
 // It needs a node with LibreOffice and poppler:
 //
 //	apt install libreoffice-nogui poppler-utils
-//	wakefs up --allow-run soffice --allow-run pdftoppm --allow-run pdftotext
+//	wakefs function allow preview
 //
 //wake:on ready ${In}/**/*.{pdf,PDF,doc,DOC,docx,odt,rtf,xls,XLS,xlsx,ods,ppt,PPT,pptx,odp}
 //wake:ignore own

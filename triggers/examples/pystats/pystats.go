@@ -2,10 +2,10 @@
 // pystats.py, lies next to this file, and is part of the function's version. It gets the rows as
 // JSON, so it need not know how the table was saved.
 //
-// It needs a node with Python, or with a virtual environment that has your packages:
+// It needs a node with Python. For a virtual environment, change the last directive to "allow run
+// python3=/opt/venv/bin/python", and add "allow path /opt/venv".
 //
-//	wakefs up --allow-run python3
-//	wakefs up --allow-run python3=/opt/venv/bin/python --run-path /opt/venv
+//	wakefs function allow pystats
 //
 //wake:on ready ${In}/**/*.csv
 //wake:files pystats.py

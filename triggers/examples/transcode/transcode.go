@@ -4,7 +4,7 @@
 // It needs a node with ffmpeg:
 //
 //	apt install ffmpeg
-//	wakefs up --allow-run ffmpeg
+//	wakefs function allow transcode
 //
 //wake:on ready ${In}/**/*.{mov,MOV,mp4,MP4,m4v,mkv,webm,avi,AVI,mts,MTS,mpg,wmv}
 //wake:ignore own

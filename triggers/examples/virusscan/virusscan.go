@@ -4,7 +4,7 @@
 // It needs a node with ClamAV and its signatures, which freshclam keeps up to date:
 //
 //	apt install clamav
-//	wakefs up --allow-run clamscan --run-path /var/lib/clamav
+//	wakefs function allow virusscan
 //
 // The rule has arrive instead of ready, so that temporary and unfinished files are scanned too: any
 // writer can make a file look like one.
@@ -14,6 +14,7 @@
 //wake:allow read ${Signatures}
 //wake:allow write ${In} ${Out}
 //wake:allow run clamscan
+//wake:allow path /var/lib/clamav
 //wake:batch 100 2s
 //wake:concurrency 1
 //wake:budget cpu=20m wall=30m memory=3GiB

@@ -5,7 +5,7 @@
 // Idempotency-Key. File names need not be valid UTF-8, so the "uri" field has the exact path,
 // percent-encoded. While the service is unreachable or busy, the events wait, for up to a day.
 //
-// To use it, set URL, add the secret, and start the node with --allow-http.
+// To use it, set URL, add the secret, and run `wakefs function allow webhook`.
 //
 //wake:on ready ${In}/**
 //wake:allow read ${In}

@@ -79,16 +79,16 @@ func (p *Policy) CheckDeclared(at string) error {
 	allowed, isDeclared := p.declared.Paths[at]
 	forAll := slices.Contains(p.paths, at)
 	if !isDeclared && !forAll {
-		return errorf(fs.ErrPermission, "this node does not show %s to programs; run `wakefs function allow` on it", at)
+		return errorf(fs.ErrPermission, "this node does not show %s to programs; run %s on it", at, allowCommand)
 	}
 
 	target, err := filepath.EvalSymlinks(at)
 	if err != nil {
-		return errorf(err, "this node does not have %s; install it there (%v)", at, err)
+		return errorf(err, "this node does not have %s (%v); install it there", at, err)
 	}
 	if !forAll && target != allowed {
-		return errorf(fs.ErrPermission, "%s led to %s when it was allowed, and now leads to %s; allow it again",
-			at, allowed, target)
+		return errorf(fs.ErrPermission, "%s led to %s when it was allowed, and now leads to %s; run %s again",
+			at, allowed, target, allowCommand)
 	}
 	return checkReadable(target)
 }
@@ -144,7 +144,7 @@ func (p *Policy) forCommand(spec *Spec) (*Policy, error) {
 
 	name := spec.Args[0]
 	if p.programs[name] != spec.File && !slices.Contains(p.declared.Programs, name+"="+spec.File) {
-		return nil, errorf(fs.ErrPermission, "this node does not allow %s; run `wakefs function allow` on it", spec.File)
+		return nil, errorf(fs.ErrPermission, "this node does not allow %s; run %s on it", spec.File, allowCommand)
 	}
 	own.programs = map[string]string{name: spec.File}
 	return own, nil

@@ -31,11 +31,12 @@ func (p *Policy) Advice(failure string) string {
 	for _, line := range slices.Backward(strings.Split(failure, " / ")) {
 		switch {
 		case noModule.MatchString(line):
-			return "; programs have only the modules below /usr, and those that //wake:files declares: install it " +
-				"there, or start the node with --allow-run python3=/opt/venv/bin/python --run-path /opt/venv"
+			return "; programs have only the modules below /usr, and those that the function declares: install it there, or " +
+				"repeat `wakefs function new` with the environment's own interpreter or --with FOLDER (//wake:allow path), " +
+				"and run " + allowCommand
 		case noNetwork.MatchString(line):
-			return "; a program reaches only the servers that its function declares with //wake:allow tcp HOST:PORT, " +
-				"on a node that has --allow-tcp HOST:PORT"
+			return "; a program reaches only the servers that its function declares: repeat `wakefs function new` with " +
+				"--server HOST:PORT, or add //wake:allow tcp HOST:PORT, and run " + allowCommand
 		}
 		if !complaint.MatchString(line) {
 			continue
@@ -47,10 +48,15 @@ func (p *Policy) Advice(failure string) string {
 		for _, match := range slices.Backward(machinePath.FindAllStringSubmatch(line, -1)) {
 			at := path.Clean(match[1])
 			if !slices.ContainsFunc(p.binds(false), func(b bind) bool { return within(at, b.Path) }) {
-				return fmt.Sprintf("; programs see only a part of the machine: if that has %.200s, "+
-					"start the node with --run-path %.200[1]s", at)
+				return fmt.Sprintf("; programs see only a part of the machine: if that has %.200s, %s", at, pathAdvice(at))
 			}
 		}
 	}
 	return ""
+}
+
+// pathAdvice says how a function gets a path of the machine.
+func pathAdvice(at string) string {
+	return fmt.Sprintf("repeat `wakefs function new` with --with %.200s, or add //wake:allow path %.200[1]s, and run %s",
+		at, allowCommand)
 }

@@ -15,7 +15,8 @@ func TestAdvice(t *testing.T) {
 		"/etc/passwd/a: not found":                                              "",
 	} {
 		p := Policy{paths: []string{"/etc/passwd"}}
-		if _, got, _ := strings.Cut(p.Advice(failure), "--run-path "); got != want {
+		_, rest, _ := strings.Cut(p.Advice(failure), "//wake:allow path ")
+		if got, _, _ := strings.Cut(rest, ","); got != want {
 			t.Errorf("%s: the advice names %q, want %q", failure, got, want)
 		}
 	}

@@ -162,7 +162,7 @@ func TestNetworkLoopback(t *testing.T) {
 		spec.Loopback = true
 		return spec
 	}
-	if _, _, err := newWorld(t, nil).run(loopback("listen")); err == nil || !strings.Contains(err.Error(), "--allow-loopback") {
+	if _, _, err := newWorld(t, nil).run(loopback("listen")); err == nil || !strings.Contains(err.Error(), "not allow a loopback network") {
 		t.Errorf("on a node that does not allow it: %v", err)
 	}
 	w := networkWorld(t, nil)

@@ -104,7 +104,7 @@ func (v *view) notes() (notes []string) {
 	add(existing, "looked for %s, which exists but was hidden from it; if it needs that, add the path to Cmd.Paths")
 	add(unlisted, "listed a folder and was not shown %s; if it needs that, add the folder to Cmd.Paths")
 	add(onMachine, "looked in %s, but sees only the system's folders of the machine; "+
-		"if it needs more, start the node with --run-path PATH")
+		"if it needs more, "+pathAdvice("PATH"))
 	add(m.refused, "was not allowed to write %s; name the path or its folder in an argument or in Cmd.Paths")
 	add(m.readOnly, "could not change %s, because the function's own files are read-only; "+
 		"with Cmd.State it can write there, but not remove what //wake:files declares")

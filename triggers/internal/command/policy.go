@@ -12,6 +12,9 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
+// allowCommand grants a function what it declares.
+const allowCommand = "`wakefs function allow NAME`"
+
 // searchPath is where programs are looked for, and the PATH that they get.
 var searchPath = []string{"/usr/local/bin", "/usr/bin", "/bin", "/usr/local/sbin", "/usr/sbin", "/sbin"}
 
@@ -50,18 +53,18 @@ func (p *Policy) AllowsAny() bool {
 
 // check returns an error if a command asks for one of the Extras that it cannot have.
 func (e *Extras) check(spec *Spec) error {
-	var flag string
+	var lacking string
 	switch {
 	case script.IsProgramFile(spec.Args[0]) && !e.Files:
-		flag = "--allow-run-files"
+		lacking = "programs that are kept in wakefs"
 	case (spec.Loopback || len(spec.TCP) > 0) && !e.Loopback:
-		flag = "--allow-loopback"
+		lacking = "a loopback network"
 	case spec.Scratch > 0 && e.Scratch == "":
-		flag = "--scratch DIR"
+		lacking = "scratch space"
 	default:
 		return nil
 	}
-	return errorf(fs.ErrPermission, "this node does not allow what it needs; start the node with %s", flag)
+	return errorf(fs.ErrPermission, "this node does not allow %s; run %s on it", lacking, allowCommand)
 }
 
 // NewPolicy returns the Policy that allows programs, each NAME or NAME=FILE, and shows them the
@@ -126,16 +129,16 @@ func (p *Policy) Names() []string { return slices.Sorted(maps.Keys(p.programs)) 
 func (p *Policy) Find(name string) (string, error) {
 	file, ok := p.programs[name]
 	if !ok {
-		return "", errorf(fs.ErrPermission, "this node does not allow it; start the node with --allow-run %s", name)
+		return "", errorf(fs.ErrPermission, "this node does not allow it; run %s on it", allowCommand)
 	}
 	if file == "" {
 		file = search(name)
 		if file == "" {
 			return "", errorf(fs.ErrNotExist,
-				"it is not installed in /usr/bin or /usr/local/bin; install it, or use --allow-run %s=FILE", name)
+				"it is not installed in /usr/bin or /usr/local/bin; install it, or declare //wake:allow run %s=FILE", name)
 		}
 	} else if !executable(file) {
-		return "", errorf(fs.ErrNotExist, "%s is not an executable file; install it, or correct --allow-run", file)
+		return "", errorf(fs.ErrNotExist, "%s is not an executable file; install it, or correct that path", file)
 	}
 	target, err := filepath.EvalSymlinks(file)
 	if err != nil {
@@ -144,7 +147,7 @@ func (p *Policy) Find(name string) (string, error) {
 	for _, at := range []string{file, target} {
 		if !p.shows(at) {
 			return "", errorf(fs.ErrNotExist,
-				"the sandbox does not have %s; add --run-path for the directory that holds the program and its files", at)
+				"the sandbox does not have %s; add //wake:allow path for the directory that holds the program and its files", at)
 		}
 	}
 	return file, nil

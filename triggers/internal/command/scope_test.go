@@ -54,7 +54,7 @@ func TestPolicy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, advice := range map[string]string{"cat": "--allow-run cat", "no-such-program": "install", "tool": "--run-path"} {
+	for name, advice := range map[string]string{"cat": "function allow", "no-such-program": "install", "tool": "//wake:allow path"} {
 		if _, err := p.Find(name); err == nil || !strings.Contains(err.Error(), advice) ||
 			errors.Is(err, fs.ErrPermission) != (name == "cat") {
 			t.Errorf("%s: %v", name, err)

@@ -23,12 +23,12 @@ func (o *Outbound) named(hostport string) bool {
 // dial connects for an HTTP request.
 func (o *Outbound) dial(ctx context.Context, network, hostport string) (net.Conn, error) {
 	return dialChecked(ctx, network, hostport, o.named(hostport),
-		"with --allow-http and a prefix that names exactly this host and port")
+		"exactly this host and port in //wake:allow http")
 }
 
 // dialChecked connects only to addresses that are public or that the allowlist names. It checks the
 // address being dialed, after DNS resolution, so an earlier result for the name does not count.
-// remedy says how to start the node if the address is refused.
+// remedy says what the script must name if the address is refused.
 func dialChecked(ctx context.Context, network, hostport string, named bool, remedy string) (net.Conn, error) {
 	d := net.Dialer{Timeout: 30 * time.Second, Control: func(_, address string, _ syscall.RawConn) error {
 		return mayDial(hostport, address, named, remedy)
@@ -44,7 +44,8 @@ func mayDial(hostport, address string, named bool, remedy string) error {
 	}
 	_, literal := netip.ParseAddr(strings.Trim(hostport[:strings.LastIndexByte(hostport, ':')], "[]"))
 	if !dialable(at.Addr(), named, literal == nil) {
-		return denied("%s resolves to %s, which is not public: start the node %s", hostport, at.Addr(), remedy)
+		return denied("%s resolves to %s, which is not public: name %s, and run `wakefs function allow NAME`",
+			hostport, at.Addr(), remedy)
 	}
 	return nil
 }

@@ -111,24 +111,19 @@ func (o *Outbound) Policy() string { return o.allowed().policy }
 // Close closes idle connections.
 func (o *Outbound) Close() { o.client.CloseIdleConnections() }
 
-// allows returns an error unless the node's allowlist covers u.
-func (o *Outbound) allows(u *url.URL) error {
+// allows returns an error unless the node's allowlist covers u, which a function requests.
+func (o *Outbound) allows(u *url.URL, function string) error {
 	list := o.allowed()
 	for i := range list.prefixes {
 		if list.prefixes[i].Allows(u) {
 			return nil
 		}
 	}
-	origin := u.Scheme + "://" + u.Host + "/"
-	switch {
-	case list.public:
+	if list.public {
 		return nil // dial checks the address
-	case len(list.prefixes) == 0:
-		return denied("this node does not allow functions to send HTTP requests: "+
-			"start it with `wakefs up --allow-http %s`, or with --allow-http public for all public hosts", origin)
 	}
-	return denied("this node does not allow requests to %s: start it with `wakefs up --allow-http %s` as well",
-		withoutQuery(u), origin)
+	return denied("this node does not allow requests to %s: run `%s` on every node",
+		withoutQuery(u), AllowCommand(function))
 }
 
 // deniedError reports a request that is not allowed.

@@ -147,9 +147,9 @@ func TestPolicies(t *testing.T) {
 		{[]string{Public, srv.URL}, []string{srv.URL}, ""},
 		{[]string{srv.URL}, []string{srv.URL + "/a/"}, "add //wake:allow http http://127.0.0.1:"},
 		{[]string{srv.URL}, nil, "add //wake:allow http http://127.0.0.1:"},
-		{nil, []string{srv.URL}, "start it with `wakefs up --allow-http http://127.0.0.1:"},
-		{[]string{srv.URL + "/a/"}, []string{srv.URL}, "start it with `wakefs up --allow-http http://127.0.0.1:"},
-		{[]string{Public}, []string{srv.URL}, "which is not public: start the node with --allow-http"},
+		{nil, []string{srv.URL}, "this node does not allow requests to http://127.0.0.1:"},
+		{[]string{srv.URL + "/a/"}, []string{srv.URL}, "this node does not allow requests to http://127.0.0.1:"},
+		{[]string{Public}, []string{srv.URL}, "which is not public: name exactly this host and port"},
 	} {
 		o := scopeOf(t, tt.node, tt.script)
 		res, err := o.HTTP(t.Context(), wake.Request{URL: srv.URL + "/x?key=hush"})

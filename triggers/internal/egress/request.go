@@ -100,7 +100,7 @@ const maxRedirects = 10
 
 // do sends a request and follows redirects as far as check and the node's allowlist permit. It also
 // returns the number of redirects. The caller must close the response body.
-func (o *Outbound) do(req *http.Request, check func(*url.URL) error) (*http.Response, int, error) {
+func (o *Outbound) do(req *http.Request, function string, check func(*url.URL) error) (*http.Response, int, error) {
 	hops, away := 0, false // away: the chain has left the first origin
 	client := http.Client{Transport: o.client, CheckRedirect: func(next *http.Request, via []*http.Request) error {
 		hops = len(via)
@@ -115,7 +115,7 @@ func (o *Outbound) do(req *http.Request, check func(*url.URL) error) (*http.Resp
 		case last.Scheme == "https" && u.Scheme != "https":
 			return denied("redirected from https to %s", withoutQuery(u))
 		}
-		if err := errors.Join(check(u), o.allows(u)); err != nil {
+		if err := errors.Join(check(u), o.allows(u, function)); err != nil {
 			return fmt.Errorf("redirected: %w", err)
 		}
 		// it would arrive as a GET without its body

@@ -170,7 +170,7 @@ func (x *exchange) send(ctx context.Context, r *wake.Request, file io.ReaderAt, 
 		return none, err
 	}
 	if !o.trial {
-		if err := o.out.allows(req.URL); err != nil {
+		if err := o.out.allows(req.URL, o.spec.Name); err != nil {
 			return none, err
 		}
 	}
@@ -195,7 +195,7 @@ func (x *exchange) send(ctx context.Context, r *wake.Request, file io.ReaderAt, 
 		req, x.dog = watch(req)
 	}
 	var res *http.Response
-	if res, x.record.Hops, err = o.out.do(req, o.check); err != nil {
+	if res, x.record.Hops, err = o.out.do(req, o.spec.Name, o.check); err != nil {
 		silent := time.Since(x.started) - time.Duration(x.active.Load())
 		x.noteOutage(o.outageOf(ctx, x.server, err, silent))
 		return none, err

@@ -105,7 +105,7 @@ func (o *Scope) mayConnect(destination string) error {
 	case !slices.Contains(o.spec.TCP, destination):
 		return denied("the script does not allow it: add //wake:allow tcp %s", destination)
 	case !o.trial && !slices.Contains(o.out.Destinations(), destination):
-		return denied("this node does not allow it: start it with `wakefs up --allow-tcp %s`", destination)
+		return denied("this node does not allow it: run `%s` on it", AllowCommand(o.spec.Name))
 	case o.dryRun:
 		// Unlike the response to a request, the server's part cannot be made up.
 		return denied("not connected, because this is a test or a dry run")
@@ -115,7 +115,7 @@ func (o *Scope) mayConnect(destination string) error {
 
 // connect dials a destination that the allowlist names.
 func (o *Outbound) connect(ctx context.Context, destination string) (*net.TCPConn, error) {
-	c, err := dialChecked(ctx, "tcp", destination, true, "with --allow-tcp and the address itself")
+	c, err := dialChecked(ctx, "tcp", destination, true, "the address itself in //wake:allow tcp")
 	if err != nil {
 		return nil, err
 	}

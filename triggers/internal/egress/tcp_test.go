@@ -42,8 +42,8 @@ func TestConnectionNeedsScriptAndNode(t *testing.T) {
 		want       string
 	}{
 		{Live, at, nil, "add //wake:allow tcp " + at[0]},
-		{Live, nil, at, "wakefs up --allow-tcp " + at[0]},
-		{DryRun, nil, at, "wakefs up --allow-tcp"},
+		{Live, nil, at, "wakefs function allow"},
+		{DryRun, nil, at, "wakefs function allow"},
 		{DryRun, at, at, "not connected"},
 		{Trial, nil, nil, "add //wake:allow tcp"},
 		{Trial, nil, at, "not connected"},

@@ -64,7 +64,7 @@ func printPrograms(w io.Writer, p *admin.Programs) {
 		fmt.Fprintf(w, "tcp\t%s\n", strings.Join(p.TCP, ", "))
 	}
 	if len(p.Allowed)+len(p.Extras) == 0 {
-		fmt.Fprintln(w, "programs\tnone; wakefs up --allow-run NAME lets functions run one")
+		fmt.Fprintln(w, "programs\tnone; wakefs function allow NAME grants those of a function")
 		return
 	}
 	fmt.Fprintf(w, "programs\t%s\n", cmp.Or(strings.Join(p.Allowed, ", "), "only those kept in wakefs"))

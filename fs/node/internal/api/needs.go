@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/install"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -14,19 +15,21 @@ import (
 // settings decide where functions may send requests.
 func (h *triggerHandlers) needs(p *install.Plan) (list []string) {
 	allowed := h.grants.Settings().HTTP
-	for _, prefix := range p.Spec.HTTP {
-		if !slices.Contains(allowed, triggers.Public) && !install.PrefixesContain(allowed, prefix) {
-			list = append(list, "nodes with --allow-http "+prefix)
-		}
+	isDenied := func(prefix string) bool {
+		return !slices.Contains(allowed, triggers.Public) && !install.PrefixesContain(allowed, prefix)
 	}
+	switch command := admin.CommandLine("function", "allow", p.Name); {
+	case slices.ContainsFunc(p.Spec.HTTP, isDenied):
+		list = append(list, command+", on every node")
+	case !h.dispatcher().CouldRun(p.Spec):
+		list = append(list, command+", on a node")
+	}
+
 	for _, name := range p.Spec.Secrets {
 		readable := func(s triggers.SecretInfo) bool { return s.Name == name && (p.Owner == 0 || s.Owner == p.Owner) }
 		if !slices.ContainsFunc(h.secrets().List(), readable) {
 			list = append(list, fmt.Sprintf("wakefs secret add %s --owner %d", name, p.Owner))
 		}
-	}
-	if !h.dispatcher().CouldRun(p.Spec) {
-		list = append(list, "a node with "+triggers.UpFlags(p.Spec))
 	}
 	return list
 }

@@ -69,8 +69,8 @@ func (d *diagnosis) checkAllowedHTTP() {
 		}
 	}
 	d.add(admin.WarningHTTPDiffers, "",
-		"--allow-http of "+odd.label()+" differs from that of other nodes, so functions that send requests may stop after an election",
-		"give all nodes the same, and restart those that you have changed")
+		"the HTTP allowlist of "+odd.label()+" differs from that of other nodes, so functions that send requests may stop after an election",
+		"compare `wakefs function allow --list` and any --allow-http on the nodes, and allow the same functions on all")
 }
 
 // checkFunction reports a function that fails, waits or is refused. The texts leave out its errors,

@@ -47,7 +47,7 @@ type Node struct {
 	Copies      uint64 // bytes that copies of the metadata take on its data disks
 	CopyFailed  bool   // none of those disks has taken the latest copy
 	Behind      bool   // it has started with metadata that is older than its disks
-	AllowedHTTP string // a checksum of its --allow-http; empty if it has not said
+	AllowedHTTP string // a checksum of its HTTP allowlist; empty if it has not said
 	BadDisks    []Disk
 	Unwritable  map[fs.ServerID]string // why disks that serve reads reject writes
 	Unchecked   []uint32               // its disks that may lack shards
@@ -283,8 +283,9 @@ func (d *diagnosis) checkPrograms() {
 	add := func(what, reason string) {
 		cause, advice, found := strings.Cut(reason, "; ")
 		if !found {
-			advice = "remove the cause, or start the node without --allow-run"
+			advice = "remove the cause"
 		}
+		advice += "; if no function needs it, remove its flag or its grant (`wakefs function allow --list`)"
 		d.add(admin.ProblemNoProgram, "", what+" cannot run on this node: "+cause, advice).about(what)
 	}
 	if programs.Error != "" {
