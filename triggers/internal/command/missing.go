@@ -32,7 +32,7 @@ func (p *Policy) Advice(failure string) string {
 		switch {
 		case noModule.MatchString(line):
 			return "; programs have only the modules below /usr, and those that the function declares: install it there, or " +
-				"repeat `wakefs function new` with the environment's own interpreter or --with FOLDER (//wake:allow path), " +
+				"repeat `wakefs function new` with the environment active or with --with PATH (//wake:allow path), " +
 				"and run " + allowCommand
 		case noNetwork.MatchString(line):
 			return "; a program reaches only the servers that its function declares: repeat `wakefs function new` with " +
