@@ -92,6 +92,10 @@ func (s *server) serve(payload []byte) error {
 			return err
 		}
 	}
+	if o != protocol.OpConn {
+		s.poll = firstPoll // the next such call would wait behind a long one
+	}
+
 	s.c.Begin(protocol.KindReply)
 	s.c.PutByte(0)
 	err := s.dispatch(o, &d)

@@ -17,7 +17,7 @@ import (
 // script's other goroutines can make calls, so one can write while another reads.
 
 // firstPoll is how long the node first waits for a transfer. Each wait in vain doubles that, up to
-// commandPoll.
+// commandPoll. It starts over whenever the script has something else to do.
 const firstPoll = time.Millisecond
 
 // openConn is a connection of the script, on the node.
@@ -153,6 +153,9 @@ func (s *server) startWrite(c *openConn, d *protocol.Decoder) error {
 
 // await replies with the result of a transfer, or that there is none yet.
 func (s *server) await(transfer *chan transferred) error {
+	if s.hasTransferred() {
+		s.poll = firstPoll
+	}
 	if s.poll > firstPoll {
 		s.noteWaiting(true)
 		defer s.noteWaiting(false)
@@ -166,6 +169,16 @@ func (s *server) await(transfer *chan transferred) error {
 		s.c.PutBool(false)
 		return nil
 	}
+}
+
+// hasTransferred reports whether any connection has a result that the worker has yet to ask for.
+func (s *server) hasTransferred() bool {
+	for _, c := range s.conns {
+		if len(c.reading)+len(c.writing) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *server) putTransferred(t transferred) error {

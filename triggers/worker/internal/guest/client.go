@@ -3,6 +3,7 @@ package guest
 import (
 	"io/fs"
 	"sync"
+	"sync/atomic"
 
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
@@ -15,6 +16,8 @@ type client struct {
 	command sync.Mutex // held while a program runs; taken before http
 	mu      sync.Mutex // serializes calls and output; guards c
 	c       *protocol.Conn
+	// busy is set by each call that is not for a connection; see yield.
+	busy atomic.Bool
 	// die ends the process. A worker that cannot reach its node is useless.
 	die func(error)
 }
@@ -23,6 +26,10 @@ var _ wake.Host = (*client)(nil)
 
 // call sends the request that put encodes, and passes the response to get for decoding.
 func (h *client) call(o protocol.Op, put func(c *protocol.Conn), get func(d *protocol.Decoder)) error {
+	if o != protocol.OpConn {
+		h.busy.Store(true)
+	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.c.Begin(protocol.KindCall)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -60,11 +61,26 @@ func (c *clientConn) call(o protocol.ConnOp, put func(*protocol.Conn), get func(
 
 // transfer starts a read or write, and waits for it.
 func (c *clientConn) transfer(start, await protocol.ConnOp, put func(*protocol.Conn), get func(data []byte)) error {
+	c.h.busy.Store(false)
 	done, err := c.call(start, put, get)
 	for !done {
+		c.h.yield()
 		done, err = c.call(await, nil, get)
 	}
 	return err
+}
+
+// pollPause is how long a transfer leaves the socket to other calls between two polls.
+const pollPause = 10 * time.Millisecond
+
+// yield lets other goroutines make their calls, which a poll would hold up. Many clients keep a
+// goroutine that reads from a silent server all the time.
+func (h *client) yield() {
+	runtime.Gosched()
+	if h.busy.Load() {
+		time.Sleep(pollPause)
+		h.busy.Store(false)
+	}
 }
 
 func (c *clientConn) Read(p []byte) (n int, err error) {
