@@ -145,6 +145,7 @@ var allowed = map[string]string{
 	"triggers/install":             "fs fs/acl fs/client triggers triggers/internal/host ./layout ./script ./wake",
 	"triggers/wake":                "triggers/wake triggers/wake/internal/...",
 	"triggers/wake/internal":       "",
+	"triggers/wake/wakenet":        "triggers/wake",
 	"triggers/wake/waketest":       "triggers/internal/memfs triggers/wake",
 	"triggers/examples":            "triggers/wake",
 	"triggers/layout":              "triggers/script",
