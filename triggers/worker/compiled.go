@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"runtime"
 	"sync"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -108,90 +106,11 @@ func (p *Pool) compiledOf(prog *script.Program, budget *wake.Budget) (*compiled,
 	executable, ok := prog.Executable.(*Executable)
 	switch {
 	case !p.launcher.Load().Policy.Files:
-		return nil, &StartError{errors.New("this node runs no compiled functions; start it with " + GrantFiles)}
+		return nil, &StartError{fmt.Errorf("this node runs no compiled functions; run `wakefs function allow %s` on it", prog.Spec.Name)}
 	case !ok:
 		return nil, &StartError{errors.New("the function has no build for " + runtime.GOARCH)}
 	}
 	return &compiled{executable, budget.Memory}, nil
-}
-
-// pipes connect the node to a compiled function. All of its output comes through one, so that it
-// stays in order.
-type pipes struct {
-	output  *os.File
-	raw     syscall.RawConn // of output
-	started *os.File        // the other end of fdStarting
-
-	mu    sync.Mutex // held during a read of output
-	to    *output    // nil between calls
-	early []byte     // what came between calls, such as from the initializers of libraries
-	buf   [64 << 10]byte
-}
-
-// newPipes returns the pipes, and the worker's ends: those for its output and for fdStarting.
-func newPipes() (p *pipes, output, starting *os.File, err error) {
-	p = new(pipes)
-	if p.output, output, err = os.Pipe(); err != nil {
-		return nil, nil, nil, err
-	}
-	if p.started, starting, err = os.Pipe(); err != nil {
-		return nil, nil, nil, errors.Join(err, p.output.Close(), output.Close())
-	}
-
-	p.raw, _ = p.output.SyscallConn() // it fails only for a nil file
-	go p.raw.Read(func(fd uintptr) (ended bool) {
-		for {
-			if n, err := p.read(fd); n <= 0 {
-				return err != unix.EAGAIN
-			}
-		}
-	})
-	return p, output, starting, nil
-}
-
-func (p *pipes) read(fd uintptr) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-
-	n, err := unix.Read(int(fd), p.buf[:])
-	switch {
-	case n <= 0:
-	case p.to != nil:
-		p.to.add(p.buf[:n])
-	case len(p.early) < len(p.buf):
-		p.early = append(p.early, p.buf[:n]...)
-	}
-	return n, err
-}
-
-// redirect gives what is in the pipe to the present output, and all later text to out.
-func (p *pipes) redirect(out *output) {
-	_ = p.raw.Control(func(fd uintptr) { _, _ = p.read(fd) }) // the buffer is as large as the pipe
-
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.to = out
-	if out != nil && len(p.early) > 0 {
-		out.add(p.early)
-		p.early = nil
-	}
-}
-
-// awaitStart waits until the function has replaced the worker, whose memory must not count as its.
-func (p *pipes) awaitStart(timeout time.Duration) error {
-	if err := p.started.SetReadDeadline(time.Now().Add(timeout)); err != nil {
-		return err
-	}
-	_, err := io.Copy(io.Discard, p.started)
-	return err
-}
-
-// close closes the node's ends. p may be nil.
-func (p *pipes) close() {
-	if p != nil {
-		p.output.Close()
-		p.started.Close()
-	}
 }
 
 // thaw lets a compiled function run, and sends what it prints to out.
@@ -209,16 +128,4 @@ func (p *process) freeze() {
 		_ = p.proc.Signal(syscall.SIGSTOP) // it fails only if the function has died
 		p.pipes.redirect(nil)
 	}
-}
-
-// adviseCompiled returns what to add to the error of a compiled function that has tried to use the
-// machine, or "". The errors of package wake look the same, so it leaves those to the node.
-func adviseCompiled(reason string) string {
-	attempt := regexp.MustCompile(`(socket|fork/exec \S+|mkdir \S+|pipe2?): operation not permitted|` +
-		`executable file not found|(open|stat) /tmp\S*: permission denied|\$HOME (is|are) not? defined|nor \$HOME are defined`)
-	if !attempt.MatchString(reason) {
-		return ""
-	}
-	return "; a compiled function and its libraries have no files, programs or network of the machine: " +
-		"use c.Open, c.Command and c.HTTP, and give libraries readers and writers"
 }

@@ -58,7 +58,7 @@ func TestCompiled(t *testing.T) {
 		p := NewPool(Options{})
 		defer p.Close()
 		_, err := p.Invoke(t.Context(), prog, fileEvent, 1, tight, waketest.NewHost(nil, nil))
-		if err == nil || !strings.Contains(err.Error(), "--allow-run-files") {
+		if err == nil || !strings.Contains(err.Error(), "wakefs function allow probe") {
 			t.Error(err)
 		}
 	})
@@ -80,7 +80,11 @@ func checkCompiledEndings(t *testing.T, prog *script.Program) {
 		{"map", Exceeded, "memory budget of 64MiB exceeded"},
 		{"panic", Panicked, "nil map\n\tprobe.go:"},
 		{"exit", Crashed, "exit status 0"},
-		{"socket", Failed, "use c.Open, c.Command and c.HTTP"},
+		{"socket", Failed, "wakenet.Client(c)"},
+		{"open", Failed, "use c.Open"},
+		{"nil", Crashed, "nil pointer dereference"},
+		{"surroundings", Succeeded, "in / <nil>\nrandom: true\n"},
+		{"log", Succeeded, "to descriptor 2\n"},
 		{"write", Succeeded, "escaped: []\n"},
 	} {
 		budget := tight

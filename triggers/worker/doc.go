@@ -18,7 +18,8 @@
 //   - Network, PID, mount and IPC namespaces and an empty root directory apply if the node runs as
 //     root or user namespaces are permitted.
 //   - Each worker has its own user ID if the node runs as root.
-//   - A compiled function starts only with an empty root, and is stopped between calls.
+//   - A compiled function starts only with an empty root, and is stopped between calls. That root
+//     has /dev/urandom, so its filter lets it open files, for reading only.
 //
 // The node polls CPU time, wall time and memory every 10 ms, and counts bytes and operations on
 // every call. RLIMIT_DATA also limits memory, so that a huge allocation fails at once.

@@ -245,7 +245,7 @@ func (s *spawner) spawnWith(c *compiled, flags uintptr, serial int, probeName st
 	var pipes *pipes
 	if c != nil {
 		var output, starting *os.File
-		if pipes, output, starting, err = newPipes(); err != nil {
+		if pipes, output, starting, err = newPipes(stderr); err != nil {
 			return nil, errors.Join(err, ours.Close(), stderr.Close())
 		}
 		defer output.Close()
@@ -354,13 +354,17 @@ const maxCrashOutput = 8 << 10
 
 // crashOutput returns what a dead worker's runtime wrote to stderr, preceded by a newline, or "".
 func (p *process) crashOutput() string {
-	var buf bytes.Buffer
-	p.stderr.SetReadDeadline(time.Now().Add(time.Second))
-	io.Copy(&buf, io.LimitReader(p.stderr, maxCrashOutput)) // best effort
-	text := strings.ToValidUTF8(strings.TrimSpace(buf.String()), "�")
-	if p.pipes == nil { // the stack traces after the first paragraph are the interpreter's
-		text, _, _ = strings.Cut(text, "\n\n")
+	var text string
+	if p.pipes != nil {
+		text = p.pipes.errorText()
+	} else {
+		p.stderr.SetReadDeadline(time.Now().Add(time.Second))
+		all, _ := io.ReadAll(io.LimitReader(p.stderr, maxCrashOutput)) // best effort
+		// The stack traces after the first paragraph are the interpreter's.
+		text, _, _ = strings.Cut(strings.TrimSpace(string(all)), "\n\n")
 	}
+
+	text = strings.ToValidUTF8(strings.TrimSpace(text), "�")
 	if text == "" {
 		return ""
 	}

@@ -272,7 +272,9 @@ func (r *run) terminate(o *Outcome, err error) error {
 		if o.Result == Exceeded {
 			o.Memory = max(o.Memory, r.server.budget.Memory)
 		}
-		r.out.add([]byte(strings.TrimPrefix(stderr, "\n") + "\n"))
+		if r.p.pipes == nil { // otherwise the output has it already
+			r.out.add([]byte(strings.TrimPrefix(stderr, "\n") + "\n"))
+		}
 	default:
 		if errors.Is(err, protocol.ErrViolation) {
 			o.Result = Crashed
@@ -292,7 +294,7 @@ func (r *run) crash(state *os.ProcessState, stderr string) (Result, string) {
 		strings.Contains(stderr, "failed to create new OS thread") || strings.Contains(stderr, "stack exceeds") ||
 		strings.Contains(stderr, "failed to allocate"): // the race detector's message
 		return Exceeded, memory
-	case strings.Contains(stderr, "SIGSEGV: ") && strings.Contains(stderr, "addr=0x0"):
+	case strings.Contains(stderr, "SIGSEGV: ") && strings.Contains(stderr, "addr=0x0") && !strings.Contains(stderr, "panic: "):
 		// The garbage collector used an allocation without checking that it succeeded. A script's
 		// nil dereference would be a panic instead.
 		return Exceeded, memory

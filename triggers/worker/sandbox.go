@@ -44,12 +44,12 @@ func dropPrivileges(env sandboxEnv) ([]string, error) {
 		return err
 	}
 	// This comes first, because Landlock forbids mounting. A compiled function cannot do without it:
-	// its filter must admit one execveat, and cannot tell which file that names.
+	// its filter must admit one execveat and the opening of randomDevice, and cannot see their paths.
 	if err := use(layerRoot, emptyRoot(env)); err != nil && env.compiled > 0 {
 		return nil, fmt.Errorf("a compiled function needs an empty root directory, so run the node as root, "+
 			"or allow its user to mount in a user namespace: %w", err)
 	}
-	use(layerLandlock, landlock()) // sets no_new_privs on all threads, if it can
+	use(layerLandlock, landlock(env)) // sets no_new_privs on all threads, if it can
 	use(layerUID, ownUID(env))
 	use(layerCaps, confine.DropCapabilities())
 	if env.compiled > 0 { // only this thread will be left, so that works in a binary with cgo too
@@ -86,8 +86,9 @@ type sandboxEnv struct {
 	compiled int64 // the memory budget, in bytes, if it is to become a compiled function
 }
 
-// landlock denies every kind of access that the kernel's Landlock can restrict.
-func landlock() error {
+// landlock denies every kind of access that the kernel's Landlock can restrict, except that a
+// compiled function may read randomDevice.
+func landlock(env sandboxEnv) error {
 	abi, err := confine.LandlockVersion()
 	if err != nil {
 		return err
@@ -119,6 +120,11 @@ func landlock() error {
 		return err
 	}
 	defer unix.Close(ruleset)
+	if env.compiled > 0 {
+		if err := confine.Allow(ruleset, randomDevice, unix.LANDLOCK_ACCESS_FS_READ_FILE); err != nil {
+			return err
+		}
+	}
 	if err := confine.AllThreads(unix.SYS_PRCTL, unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0); err != nil {
 		return err
 	}
@@ -140,8 +146,11 @@ func scopes(fixed uintptr) uint64 {
 	return unix.LANDLOCK_SCOPE_ABSTRACT_UNIX_SOCKET | unix.LANDLOCK_SCOPE_SIGNAL
 }
 
+// rootFlags are the mount flags of a worker's root directory.
+const rootFlags = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
+
 // emptyRoot replaces the root directory with an empty, read-only one. It requires a private mount
-// namespace.
+// namespace. That of a compiled function has randomDevice.
 func emptyRoot(env sandboxEnv) error {
 	if !env.mountNS {
 		return errors.New("no mount namespace")
@@ -151,8 +160,12 @@ func emptyRoot(env sandboxEnv) error {
 	}
 	var err error
 	for _, dir := range []string{"/proc", "/tmp", "/dev", "/usr"} {
-		const flags = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
-		if err = unix.Mount("wakefs", dir, "tmpfs", flags, "size=4k,nr_inodes=2,mode=555"); err != nil {
+		if env.compiled > 0 {
+			err = mountWithRandomDevice(dir)
+		} else {
+			err = unix.Mount("wakefs", dir, "tmpfs", rootFlags, "size=4k,nr_inodes=2,mode=555")
+		}
+		if err != nil {
 			continue
 		}
 		if err = unix.Chdir(dir); err != nil {

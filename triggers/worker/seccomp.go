@@ -30,6 +30,7 @@ const (
 	ruleNotWith          // likewise if a bit of val is set in the argument
 	ruleZero             // allow if no bit of val is set in the argument, else kill
 	ruleSet              // allow if all bits of val are set in the argument, else kill
+	ruleOnly             // allow if the argument has no bits but those of val, else go on to the next rules
 )
 
 // rules allows what the Go runtime and an already open socket need: non-executable memory, threads
@@ -77,10 +78,19 @@ func compiledRules() []rule {
 		{nr: unix.SYS_EVENTFD2, verb: ruleAllow},
 		// No limit counts shared memory.
 		{unix.SYS_MMAP, ruleNotWith, 3, unix.MAP_SHARED},
+		// A library that probes for executable memory, such as wazero, can do without it.
+		{unix.SYS_MMAP, ruleNotWith, 2, unix.PROT_EXEC},
+		{unix.SYS_MPROTECT, ruleNotWith, 2, unix.PROT_EXEC},
+		// Its root directory has only randomDevice, and is its working directory.
+		{unix.SYS_OPENAT, ruleOnly, 2, readFlags},
+		{nr: unix.SYS_GETCWD, verb: ruleAllow},
 		// That signal would cancel the one which stops it between calls.
 		{unix.SYS_TGKILL, ruleNotIf, 2, uint32(unix.SIGCONT)},
-	}, archStartRules()...)
+	}, archCompiledRules()...)
 }
+
+// readFlags are the flags with which a compiled function may open a file.
+const readFlags = unix.O_RDONLY | unix.O_CLOEXEC | unix.O_NOFOLLOW | largeFileFlag
 
 // filter assembles the BPF program. Each rule is a block of its own, so all jumps are short. The
 // libraries of a compiled function may probe for what they would like to use, so its other calls
@@ -117,6 +127,9 @@ func filter(compiled bool) []bpf.Instruction {
 		case ruleNotWith:
 			block = []bpf.Instruction{load,
 				bpf.JumpIf{Cond: bpf.JumpBitsSet, Val: r.val, SkipFalse: 1}, refuse, confine.LoadNumber()}
+		case ruleOnly:
+			block = []bpf.Instruction{load,
+				bpf.JumpIf{Cond: bpf.JumpBitsNotSet, Val: ^r.val, SkipFalse: 1}, allow, confine.LoadNumber()}
 		case ruleZero:
 			block = []bpf.Instruction{load,
 				bpf.JumpIf{Cond: bpf.JumpBitsNotSet, Val: r.val, SkipFalse: 1}, allow, kill}

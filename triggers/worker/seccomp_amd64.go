@@ -16,8 +16,14 @@ func archRules() []rule {
 	}
 }
 
-// archStartRules returns the rules with which a Go program can start on this architecture.
-func archStartRules() []rule {
+// largeFileFlag is the kernel's O_LARGEFILE, which code that was translated from C passes.
+const largeFileFlag = 0x8000
+
+// archCompiledRules returns the part of compiledRules that is specific to this architecture.
+func archCompiledRules() []rule {
 	const archSetFS = 0x1002
-	return []rule{{unix.SYS_ARCH_PRCTL, ruleEqual, 0, archSetFS}}
+	return []rule{
+		{unix.SYS_ARCH_PRCTL, ruleEqual, 0, archSetFS},
+		{unix.SYS_OPEN, ruleOnly, 1, readFlags},
+	}
 }

@@ -18,13 +18,17 @@ import (
 
 var (
 	session *guest.Session
+	crashes os.File                    // keeps descriptor 2 open for the runtime
 	memory  int64                      // the budget, in bytes
 	values  map[string]json.RawMessage // of the parameters
 )
 
 // init runs before the function's variables are initialized, which need the parameters.
 func init() {
-	os.Stderr = os.Stdout
+	// Libraries that were initialized earlier may have kept the pointer os.Stderr.
+	crashes = *os.Stderr
+	*os.Stderr = *os.Stdout
+
 	session = guest.NewSession(os.NewFile(protocol.SocketFD, "node"))
 	session.Output, session.Panicked = os.Stdout, describePanic
 	session.SetDefaults()
@@ -51,6 +55,7 @@ func Param[T any](name string) (value T) {
 // Batches serves the node with a handler of batches, and never returns.
 func Batches(handler func(*wake.Context, []wake.Event) error) {
 	guest.Quit(session.Serve(handler, memory))
+	runtime.KeepAlive(&crashes)
 }
 
 // Events serves the node with a handler of single events, and never returns.

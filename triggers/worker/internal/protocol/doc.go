@@ -14,7 +14,7 @@
 // # Start
 //
 // A worker has the socket as descriptor 3. A compiled function writes its output to descriptor 1,
-// and only its runtime's last words to descriptor 2.
+// and its runtime's last words to descriptor 2. The node adds both to the log.
 //
 // # Frames
 //
