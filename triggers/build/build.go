@@ -8,7 +8,9 @@ package build
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"debug/elf"
 	"errors"
 	"fmt"
 	"io"
@@ -32,6 +34,8 @@ type Options struct {
 	Files map[string]string // as package layout reads them; a build among them is ignored
 	// Folder is the function's folder on this machine, if its vendor folder is to be used.
 	Folder string
+	// Beside is the folder that has the script, if the function has no Folder of its own.
+	Beside string
 	// Architectures are the processors to build for. The default is all of script.Architectures.
 	Architectures []string
 	// Pin adds the libraries that go.mod lacks, in their latest versions. Otherwise they are refused.
@@ -83,9 +87,12 @@ func Run(ctx context.Context, o Options) (r *Result, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(temp)) }()
-	c := &compiler{ctx: ctx, temp: temp, log: o.Log}
+	c := &compiler{ctx: ctx, temp: temp, log: o.Log, tags: tagsOf(o.Files[script.ModuleFile])}
 	m, err := c.writeModule(&o, sources)
 	if err != nil {
+		return nil, err
+	}
+	if err := checkEmbedded(sources, cmp.Or(o.Folder, o.Beside)); err != nil {
 		return nil, err
 	}
 
@@ -109,6 +116,7 @@ func Run(ctx context.Context, o Options) (r *Result, err error) {
 	if b.Go, err = c.run("", "env", "GOVERSION"); err != nil {
 		return nil, err
 	}
+	c.warnOfToolchain(o.Files[script.ModuleFile], b.Go)
 	if r.Content, err = buildfile.Pack(b, executables); err != nil {
 		return nil, err
 	}
@@ -137,6 +145,7 @@ type compiler struct {
 	ctx  context.Context
 	temp string
 	log  io.Writer
+	tags string // the build tags, separated by commas
 }
 
 // functionDir is the function's module in the temporary folder.
@@ -144,10 +153,29 @@ func (c *compiler) functionDir() string { return filepath.Join(c.temp, "function
 
 func (c *compiler) compile(arch string) ([]byte, error) {
 	out := filepath.Join(c.temp, arch)
-	if _, err := c.run(arch, "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w -buildid=", "-o", out, "."); err != nil {
+	_, err := c.run(arch, "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w -buildid=", "-tags="+c.tags, "-o", out, ".")
+	if err != nil {
 		return nil, err
 	}
-	return os.ReadFile(out)
+
+	code, err := os.ReadFile(out)
+	if err != nil {
+		return nil, err
+	}
+	return code, checkStatic(code)
+}
+
+// checkStatic refuses an executable that needs a dynamic linker, which the sandbox does not have.
+func checkStatic(code []byte) error {
+	f, err := elf.NewFile(bytes.NewReader(code))
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(f.Progs, func(p *elf.Prog) bool { return p.Type == elf.PT_INTERP }) {
+		return nil
+	}
+	return errors.New("a library loads shared libraries of the machine, as those with purego do, and a function has none; " +
+		"if a build tag turns that off, name it in go.mod, in a line such as `" + tagsDirective + " nodynamic`")
 }
 
 // run runs the go command, and returns what it prints. The user's settings for proxies and private

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"go/version"
-	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -40,6 +38,9 @@ func ModuleText(name string) string {
 func (c *compiler) writeModule(o *Options, sources map[string]string) (*modfile.File, error) {
 	m, err := modfile.Parse(script.ModuleFile, []byte(cmp.Or(sources[script.ModuleFile], ModuleText("function"))), nil)
 	if err != nil {
+		return nil, err
+	}
+	if err := c.warnOfWorkspace(o.Folder); err != nil {
 		return nil, err
 	}
 	if err := useOwnModule(m); err != nil {
@@ -107,81 +108,6 @@ func (c *compiler) writeOwnModule() error {
 		text += fmt.Sprintf("require %s %s\n", module, version)
 	}
 	return writeFile(filepath.Join(dir, script.ModuleFile), text)
-}
-
-// useVendor makes a go.mod take its libraries from the vendor folder in dir, if there is one. The
-// go command cannot use that itself, since it lacks this wakefs, and perhaps packages that this
-// needs.
-func (c *compiler) useVendor(m *modfile.File, dir string) error {
-	if dir == "" {
-		return nil
-	}
-	vendor := filepath.Join(dir, script.VendorDir)
-	list, err := os.ReadFile(filepath.Join(vendor, "modules.txt"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-
-	for i, v := range parseVendored(string(list)) {
-		if v.path == ownModule || ownRequirements[v.path] != "" || len(v.packages) == 0 {
-			continue
-		}
-		to := fmt.Sprint("vendor/", i)
-		if err := v.copy(vendor, filepath.Join(c.temp, to)); err != nil {
-			return err
-		}
-		if err := errors.Join(m.AddRequire(v.path, v.version), m.AddReplace(v.path, "", "../"+to, "")); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// vendored is a module in vendor/modules.txt.
-type vendored struct {
-	path, version, goVersion string
-	packages                 []string
-}
-
-func parseVendored(list string) (all []vendored) {
-	for line := range strings.Lines(list) {
-		switch words := strings.Fields(line); {
-		case len(words) > 2 && words[0] == "#":
-			all = append(all, vendored{path: words[1], version: words[2], goVersion: "1.16"})
-		case len(all) == 0:
-		case len(words) > 2 && words[0] == "##" && words[len(words)-2] == "go":
-			all[len(all)-1].goVersion = words[len(words)-1]
-		case len(words) == 1 && fs.ValidPath(words[0]):
-			all[len(all)-1].packages = append(all[len(all)-1].packages, words[0])
-		}
-	}
-	return all
-}
-
-// copy makes a module of the vendored one. It leaves out the modules whose paths begin with its
-// own.
-func (v *vendored) copy(vendor, to string) error {
-	root := filepath.Join(vendor, v.path)
-	err := fs.WalkDir(os.DirFS(root), ".", func(p string, e fs.DirEntry, err error) error {
-		if err != nil || e.IsDir() {
-			return err
-		}
-		if path.Ext(p) == ".go" && !slices.Contains(v.packages, path.Join(v.path, path.Dir(p))) {
-			return nil
-		}
-		text, err := os.ReadFile(filepath.Join(root, p))
-		if err != nil {
-			return err
-		}
-		return writeFile(filepath.Join(to, p), string(text))
-	})
-	if err != nil {
-		return err
-	}
-	return writeFile(filepath.Join(to, script.ModuleFile), fmt.Sprintf("module %s\n\ngo %s\n", v.path, v.goVersion))
 }
 
 // pin deals with the modules that the go command has had to add to the written go.mod, and whose

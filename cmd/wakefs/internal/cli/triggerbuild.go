@@ -25,7 +25,8 @@ func newTriggerBuild() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "build SCRIPT", Short: "Compile a function that has //wake:compiled, with the Go on this machine",
 		Long: `Compile a function that has the line //wake:compiled, and write NAME.build beside its script. Copy
-that to triggers with the function's other files. The nodes need no Go, but --allow-run-files.
+that to triggers with the function's other files. The nodes need no Go; permit it there with
+"wakefs function allow NAME".
 
 SCRIPT is a Go file, or the folder of a function. A function with libraries needs a folder of its
 own, and those that its go.mod lacks are added there. The first build takes a minute or two.`,
@@ -51,7 +52,12 @@ func buildScript(ctx context.Context, out io.Writer, at string, o build.Options)
 	if err != nil {
 		return err
 	}
-	o.Name, o.Files, o.Folder = local.Name, local.Files, local.Folder
+	dir := at
+	if strings.HasSuffix(at, ".go") {
+		dir = filepath.Dir(at)
+	}
+
+	o.Name, o.Files, o.Folder, o.Beside = local.Name, local.Files, local.Folder, dir
 	r, err := build.Run(ctx, o)
 	if err != nil {
 		return err
@@ -70,10 +76,6 @@ func buildScript(ctx context.Context, out io.Writer, at string, o build.Options)
 		fmt.Fprintf(out, "added to go.mod: %s\n", strings.Join(r.Pinned, ", "))
 	}
 
-	dir := at
-	if strings.HasSuffix(at, ".go") {
-		dir = filepath.Dir(at)
-	}
 	to := filepath.Join(dir, script.BuildFile(o.Name))
 	if err := replaceFile(to, r.Content); err != nil {
 		return err
