@@ -155,18 +155,24 @@ func (s *server) handle(n *testNode, sample, name, content string) (log string) 
 	return log
 }
 
-func TestSamplePostgres(t *testing.T) {
+// newPostgres starts PostgreSQL, which lets the user wakefs log in by TLS. query runs psql.
+func newPostgres(t *testing.T) (s *server, query func(sql string) string) {
 	s, programs := newServer(t, "/usr/lib/postgresql/*/bin/initdb", "/usr/bin/psql")
 	bin := filepath.Dir(programs[0])
 	s.run(programs[0], "--no-sync", "--no-locale", "-E", "UTF8", "-U", "admin", "data")
 	s.write("data/pg_hba.conf", "local all admin trust\nhostssl all wakefs 127.0.0.1/32 scram-sha-256\n")
 	s.start("ready to accept connections", bin+"/postgres", "-D", "data", "-F", "-h", "127.0.0.1", "-p", s.port, "-k", s.dir,
 		"--ssl=on", "--ssl_cert_file="+s.cert, "--ssl_key_file="+s.key)
-	query := func(sql string) string {
+	query = func(sql string) string {
 		return s.run(bin+"/psql", "-XAtq", "-h", s.dir, "-p", s.port, "-U", "admin", "postgres", "-c", sql)
 	}
-	query(`create user wakefs password '` + serverPassword + `'; grant create on schema public to wakefs;
-		create table orders (id int, "it""em); --" text, added date default now()); grant all on orders to wakefs`)
+	query(`create user wakefs password '` + serverPassword + `'; grant create on schema public to wakefs`)
+	return s, query
+}
+
+func TestSamplePostgres(t *testing.T) {
+	s, query := newPostgres(t)
+	query(`create table orders (id int, "it""em); --" text, added date default now()); grant all on orders to wakefs`)
 	n := s.node("postgres", "Table: orders\nRootCert: "+s.cert+"\n", "--allow-run", "psql", "--run-path", s.cert)
 
 	s.handle(n, "postgres", "'); drop table orders; --\n\\q.csv",
