@@ -35,7 +35,8 @@ type Conn struct {
 }
 
 // Dial connects to a HOST:PORT, which the script must name in a //wake:allow tcp directive, and the
-// node in --allow-tcp. `wakefs function test` and dry runs refuse to connect.
+// node must allow (`wakefs function allow`). `wakefs function test` and dry runs refuse to connect.
+// For a library that takes a net.Conn or an http.Client, see package wakenet.
 //
 // Unlike changes to files, what was sent is not rolled back if the handler fails, and the next
 // attempt sends it again. Send [Context.Key] with it so that the server can detect duplicates.

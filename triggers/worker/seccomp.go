@@ -30,7 +30,7 @@ const (
 	ruleNotWith          // likewise if a bit of val is set in the argument
 	ruleZero             // allow if no bit of val is set in the argument, else kill
 	ruleSet              // allow if all bits of val are set in the argument, else kill
-	ruleOnly             // allow if the argument has no bits but those of val, else go on to the next rules
+	ruleOnly             // allow if the argument has only bits of val, else go on to the next rules
 )
 
 // rules allows what the Go runtime and an already open socket need: non-executable memory, threads

@@ -13,8 +13,8 @@ import (
 // transport on a dialed connection.
 const twoClients = `//wake:compiled
 //wake:on arrive /in/*
-//wake:allow read /in/**
-//wake:allow write /out/**
+//wake:allow read /in
+//wake:allow write /out
 //wake:allow http http://SERVER/
 //wake:allow tcp SERVER
 package g

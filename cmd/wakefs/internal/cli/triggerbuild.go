@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,7 +74,7 @@ func buildScript(ctx context.Context, out io.Writer, at string, o build.Options)
 				return err
 			}
 		}
-		fmt.Fprintf(out, "added to go.mod: %s\n", strings.Join(r.Pinned, ", "))
+		fmt.Fprintf(out, "added to go.mod: %s\n", cmp.Or(strings.Join(r.Pinned, ", "), "the modules that its libraries need"))
 	}
 
 	to := filepath.Join(dir, script.BuildFile(o.Name))
