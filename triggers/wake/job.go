@@ -44,10 +44,8 @@ type Job struct {
 
 // RunJob runs a job for the file of an event. Results get the permissions of that file, and of the
 // others in its folder that the arguments name. A file whose name would be taken for an option is
-// a permanent error.
-//
-// If the program writes nothing and complains that a result such as {out}/{stem}.mp3 exists, that
-// earlier result is removed, and the program runs again.
+// a permanent error. So is a program that writes nothing, and complains that a result such as
+// {out}/{stem}.mp3 exists.
 func (c *Context) RunJob(e Event, job Job) error {
 	if len(job.Command) == 0 {
 		return Permanent(errors.New("the Job has no Command"))
@@ -64,9 +62,14 @@ func (c *Context) RunJob(e Event, job Job) error {
 		return Permanent(err)
 	}
 
-	if err := r.runOverEarlier(); err != nil {
+	err := r.run()
+	if outdated := r.checkReplaced(); outdated != nil {
+		return Permanent(outdated)
+	}
+	if err != nil {
 		return err
 	}
+
 	if r.Stdout == "" && r.printed > 0 && !r.wrote {
 		c.Logf("%s wrote no file, and what it printed is only in this log; to keep that, "+
 			"repeat `wakefs function new` with --stdout '{out}/{name}.txt'", r.Command[0])
@@ -80,7 +83,7 @@ type jobRun struct {
 	c               *Context
 	file, stem, out string
 
-	// These describe the last run of the program.
+	// These describe the run of the program.
 	printed   int64  // bytes of standard output
 	wrote     bool   // to a file or a connection
 	complaint string // the end of its standard error
@@ -123,44 +126,23 @@ func (r *jobRun) checkOptions() error {
 
 var refusesToReplace = regexp.MustCompile(`(?i)file exists|file .*already exists|not overwrit`)
 
-// runOverEarlier runs the program, and again if an earlier result was in its way. Results are not
-// removed beforehand, because the program may add to them.
-func (r *jobRun) runOverEarlier() error {
-	earlier := r.earlierResults()
-	for {
-		err := r.run()
-		i := slices.IndexFunc(earlier, func(p string) bool { return strings.Contains(r.complaint, p) })
-		if i < 0 || r.wrote || !refusesToReplace.MatchString(r.complaint) {
-			return err
-		}
-
-		r.c.Logf("removing the earlier result %q, and running %s again", earlier[i], r.Command[0])
-		if err := r.c.RemoveAll(earlier[i]); err != nil {
-			return err
-		}
-		earlier = slices.Delete(earlier, i, i+1)
-	}
-}
-
 var ownResult = regexp.MustCompile(`\{out\}/.*\{(?:name|stem)\}.*`)
 
-// earlierResults returns the existing paths in {out} that the arguments name after the file,
-// longest first. One that In has too is an input, or holds the results of a subfolder.
-func (r *jobRun) earlierResults() (paths []string) {
+// checkReplaced returns an error if the program has left an outdated result in place. Some programs
+// exit with 0 then.
+func (r *jobRun) checkReplaced() error {
+	if r.wrote || !refusesToReplace.MatchString(r.complaint) {
+		return nil
+	}
+
 	for _, word := range r.Command[1:] {
 		p := path.Clean(r.fill(ownResult.FindString(word)))
-		if !path.IsAbs(p) || !r.c.Exists(p) || strings.HasPrefix(r.file+"/", p+"/") {
-			continue
-		}
-
-		input := path.Join(r.In, strings.TrimPrefix(p, r.Out))
-		info, err := r.c.Stat(input)
-		if err != nil || !info.IsDir() && input != p {
-			paths = append(paths, p)
+		if path.IsAbs(p) && strings.Contains(r.complaint, p) {
+			return fmt.Errorf("%s does not replace the earlier result %q; remove that and retry, "+
+				"or give the command an option such as ffmpeg's -y", r.Command[0], p)
 		}
 	}
-	slices.SortFunc(paths, func(a, b string) int { return len(b) - len(a) })
-	return paths
+	return nil
 }
 
 func (r *jobRun) command() (*Cmd, error) {
@@ -192,7 +174,6 @@ func (r *jobRun) command() (*Cmd, error) {
 	return cmd, nil
 }
 
-// run runs the program once.
 func (r *jobRun) run() error {
 	cmd, err := r.command()
 	if err != nil {

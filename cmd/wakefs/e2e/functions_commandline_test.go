@@ -37,7 +37,10 @@ func TestCommandLine(t *testing.T) {
 			LABEL=x TOKEN=open-sesame ./pair.sh "twin/in/${stem}"_R{1,2}.fq "twin/out/$stem" twin/out/all.txt >"twin/out/$stem.n"`, stem, i)
 		n.ok("function", "wait")
 	}
-	t.Log(n.ok("function", "logs", "pair"))
+	n.shows("function dead", `does not replace the earlier result "/out/a"`)
+	n.script("grep -x 0 mnt/out/a/both && rm -r mnt/out/a")
+	n.ok("function", "retry", "pair")
+	n.ok("function", "wait")
 	n.script("diff -r twin/out mnt/out")
 
 	t.Log(n.shell()(`wakefs function install ./pair --name installed --yes &&
