@@ -186,7 +186,7 @@ func (c *Config) programs(s grants.Settings, disks []string) (*worker.Programs, 
 	if err != nil {
 		return nil, badConfig("%w", err)
 	}
-	if err := programs.AllowDeclared(s.Programs, s.Paths); err != nil {
+	if err := programs.AllowDeclared(s.Programs, s.Paths, s.Users); err != nil {
 		return nil, badConfig("%w", err)
 	}
 

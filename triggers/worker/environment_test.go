@@ -56,7 +56,7 @@ func TestEachFunctionHasItsOwnEnvironment(t *testing.T) {
 	programs, err := AllowPrograms(nil, nil)
 	must(err)
 	programs.Allow(Sandbox{Files: useCompiled()})
-	must(programs.AllowDeclared([]string{"tool=" + a + "/tool", "tool=" + b + "/tool"}, map[string]string{a: a, b: b}))
+	must(programs.AllowDeclared([]string{"tool=" + a + "/tool", "tool=" + b + "/tool"}, map[string]string{a: a, b: b}, nil))
 	p.SetPrograms(programs)
 	check(a, true, a+"/tool sees "+a+"\n")
 	check(b, true, b+"/tool sees "+b+"\n")

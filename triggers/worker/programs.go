@@ -38,9 +38,10 @@ func (p *Programs) Allow(s Sandbox) { p.policy.Extras = command.Extras(s) }
 
 // AllowDeclared lets scripts declare programs, each NAME=FILE, and paths of the machine. Only the
 // scripts that declare them get them. paths has the target of each, without symbolic links, and
-// a path is withheld while it leads elsewhere. It must be called before p is used.
-func (p *Programs) AllowDeclared(programs []string, paths map[string]string) error {
-	return p.policy.AllowDeclared(command.Declared{Programs: programs, Paths: paths})
+// a path is withheld while it leads elsewhere. A path that is in users is only for the functions of
+// those users and of root. It must be called before p is used.
+func (p *Programs) AllowDeclared(programs []string, paths map[string]string, users map[string][]uint32) error {
+	return p.policy.AllowDeclared(command.Declared{Programs: programs, Paths: paths, Users: users})
 }
 
 // The beginnings of the grants for what scripts declare. NAME=FILE or a path follows.

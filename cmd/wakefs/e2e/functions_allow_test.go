@@ -91,6 +91,33 @@ func TestAllowWithoutRestart(t *testing.T) {
 	n.exits(exitOK, "show f", "no node may run cat or run /usr/bin/cat or show programs "+env)
 }
 
+// A path that one user was granted may lie in her private folder.
+func TestAllowedPathIsNotForOtherUsers(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root to save the scripts of other users")
+	}
+	n := startNode(t, allowRun(t, "cat")...)
+	private := t.TempDir() + "/.env"
+	succeed(t, os.WriteFile(private, []byte("password"), 0o644))
+	n.script("mkdir -m 777 mnt/in mnt/out")
+
+	for name, owner := range map[string]int{"ada": 2001, "eve": 2002} {
+		n.write(name+".go", askingScript("//wake:allow run cat\n//wake:allow path "+private,
+			fmt.Sprintf("out, err := c.Command(`cat`, %q).Output()\ne.Name = c.Trigger()", private)))
+		n.script("cd mnt; chown %d:%[1]d %s.go; mv %[2]s.go triggers", owner, name)
+	}
+	n.exits(exitOK, "allow ada --yes")
+	n.write("in/1", "")
+	n.expect("out/ada", "password")
+	n.shows("function dead eve", "only to the functions of other users")
+	n.prints("ls out", "ada\n")
+
+	n.exits(exitUsage, "allow eve", "user 2002", private)
+	n.exits(exitOK, "allow eve --yes", "function retry eve")
+	n.ok("function", "retry", "eve")
+	n.expect("out/eve", "password")
+}
+
 func TestAllowOnEachNode(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "hello")

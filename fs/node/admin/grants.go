@@ -22,6 +22,7 @@ type (
 		Kind   GrantKind `json:"kind"`
 		Value  string    `json:"value,omitempty"`
 		Target string    `json:"target,omitempty"` // of a path, without symbolic links
+		User   uint32    `json:"user,omitempty"`   // whose functions may declare a path, besides root's
 	}
 	// A Grant is a Right that `wakefs function allow` has given on a node.
 	Grant struct {

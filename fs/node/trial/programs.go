@@ -61,7 +61,7 @@ func allowDeclared(programs *worker.Programs, spec *script.Spec) error {
 		}
 		targets[at] = target
 	}
-	return programs.AllowDeclared(files, targets)
+	return programs.AllowDeclared(files, targets, nil)
 }
 
 // putPrograms copies the programs that a script runs from the file system to their paths. The

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -20,6 +21,8 @@ type Declared struct {
 	// Paths has the target of each path at the time when it was allowed. The owner of a venv could
 	// otherwise replace it by a symbolic link to any directory of the machine.
 	Paths map[string]string
+	// Users restricts some of the paths to the functions of these users, and of root.
+	Users map[string][]uint32
 }
 
 // AllowDeclared sets what functions may declare. Neither the paths nor the programs need exist.
@@ -126,15 +129,26 @@ func checkReadable(at string) error {
 	return errorf(fs.ErrPermission, "programs run as a user of their own, who may not read %s; run chmod -R o+rX on it", at)
 }
 
+// checkUser returns an error if a path was allowed only for the functions of other users. It may
+// lie in a private folder of the machine.
+func (p *Policy) checkUser(at string, call Call) error {
+	users, restricted := p.declared.Users[at]
+	host, knowsOwner := call.Host.(owned)
+	if !restricted || knowsOwner && (host.Owner() == 0 || slices.Contains(users, host.Owner())) {
+		return nil
+	}
+	return errorf(fs.ErrPermission, "this node shows %s only to the functions of other users; run %s on it", at, allowCommand)
+}
+
 // forCommand returns the policy for one command, which has what its function declares.
-func (p *Policy) forCommand(spec *Spec) (*Policy, error) {
+func (p *Policy) forCommand(spec *Spec, call Call) (*Policy, error) {
 	if spec.File == "" && len(spec.NodePaths) == 0 {
 		return p, nil
 	}
 
 	own := p.showing(spec.NodePaths)
 	for _, at := range spec.NodePaths {
-		if err := p.CheckDeclared(at); err != nil {
+		if err := cmp.Or(p.checkUser(at, call), p.CheckDeclared(at)); err != nil {
 			return nil, err
 		}
 	}

@@ -105,7 +105,7 @@ func (l *Launcher) Start(spec *Spec, call Call) (*Process, error) {
 		return nil, err
 	}
 
-	policy, err := l.Policy.forCommand(spec)
+	policy, err := l.Policy.forCommand(spec, call)
 	if err != nil {
 		return nil, err
 	}

@@ -25,7 +25,8 @@ func newTriggerAllow() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "allow [NAME]", Short: "Grant a function the programs, paths and servers that it asks for, on this node",
 		Long: `Show what a deployed function asks for and this node does not allow yet, and grant it. The grant
-takes effect at once and outlasts restarts. It serves every function that declares the same.
+takes effect at once and outlasts restarts. It serves every function that declares the same, but a
+path serves only those of the same user and of root.
 
 Run it on the node's machine, as root or as the node's user. Each node has its own grants.`,
 		Example: `  cp -r stats mnt/triggers/ && wakefs function allow stats
@@ -127,7 +128,7 @@ func printGrantPlan(out io.Writer, plan *admin.GrantPlan) {
 	if len(plan.New) > 0 {
 		fmt.Fprintf(out, "%s, a function of user %d, asks this node for:\n", readable(f.Name), f.Owner)
 		printRights(out, plan.New)
-		fmt.Fprintln(out, "Any user's function that declares the same gets it too.")
+		fmt.Fprintln(out, "Any function that declares the same gets it too; a path, only those of this user and of root.")
 	}
 }
 

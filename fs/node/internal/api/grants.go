@@ -77,9 +77,9 @@ func (h *grantHandlers) plan(ctx context.Context, q admin.GrantRequest) (plan ad
 		return plan, err
 	}
 
-	plan, err = h.store.Plan(spec, q.Scratch)
+	plan, err = h.store.Plan(spec, f.Owner, q.Scratch)
 	plan.Function = f.Function
-	q.Rights = grants.AskedBy(spec)
+	q.Rights = grants.AskedBy(spec, f.Owner)
 	if len(q.Rights) > 0 {
 		plan.Elsewhere = h.otherNodes(ctx, q, func(c comparison) bool { return c.Lacks })
 	}

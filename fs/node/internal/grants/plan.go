@@ -14,7 +14,7 @@ import (
 
 // AskedBy returns the rights that a script needs on any node. Paths have no target, and scratch
 // space has no directory.
-func AskedBy(spec *script.Spec) (rights []admin.Right) {
+func AskedBy(spec *script.Spec, owner uint32) (rights []admin.Right) {
 	add := func(kind admin.GrantKind, values ...string) {
 		for _, value := range values {
 			rights = append(rights, admin.Right{Kind: kind, Value: value})
@@ -22,7 +22,9 @@ func AskedBy(spec *script.Spec) (rights []admin.Right) {
 	}
 
 	add(admin.GrantRun, slices.DeleteFunc(spec.Programs(), script.IsProgramFile)...)
-	add(admin.GrantPath, spec.NodePaths...)
+	for _, at := range spec.NodePaths {
+		rights = append(rights, admin.Right{Kind: admin.GrantPath, Value: at, User: owner})
+	}
 	if spec.Compiled || slices.ContainsFunc(spec.Run, script.IsProgramFile) {
 		add(admin.GrantRunFiles, "")
 	}
@@ -43,14 +45,14 @@ func (s *Store) Lacks(asked []admin.Right) bool {
 	defer s.mu.Unlock()
 
 	return slices.ContainsFunc(asked, func(r admin.Right) bool {
-		granted := slices.ContainsFunc(s.grants, func(g admin.Grant) bool { return sameSubject(g.Right, r) })
+		granted := slices.ContainsFunc(s.grants, func(g admin.Grant) bool { return sameSubject(g.Right, r) && g.User == r.User })
 		return !granted && !s.o.Flags.flagsGive(r)
 	})
 }
 
 // Plan sorts what a script asks for into the lists of a GrantPlan, and changes nothing. scratch is
 // the directory for scratch space, or empty for the present one.
-func (s *Store) Plan(spec *script.Spec, scratch string) (plan admin.GrantPlan, err error) {
+func (s *Store) Plan(spec *script.Spec, owner uint32, scratch string) (plan admin.GrantPlan, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -58,7 +60,7 @@ func (s *Store) Plan(spec *script.Spec, scratch string) (plan admin.GrantPlan, e
 		plan.Impossible = append(plan.Impossible, admin.Grant{Right: r, Problem: err.Error()})
 	}
 	var asked []admin.Right
-	for _, r := range AskedBy(spec) {
+	for _, r := range AskedBy(spec, owner) {
 		if err := locate(&r, cmp.Or(scratch, s.policy.settings.Scratch)); err != nil {
 			refuse(r, err)
 		} else {

@@ -21,12 +21,14 @@ type Settings struct {
 	// These come only from grants; see worker.Programs.AllowDeclared.
 	Programs []string
 	Paths    map[string]string
+	Users    map[string][]uint32 // by path
 }
 
 // with returns the settings that result from adding rights to the flags s.
 func (s Settings) with(rights []admin.Right) (Settings, error) {
 	next := s
 	next.Paths = make(map[string]string)
+	next.Users = make(map[string][]uint32)
 
 	for _, r := range rights {
 		if s.flagsGive(r) {
@@ -55,6 +57,7 @@ func (s *Settings) add(r admin.Right) (err error) {
 		}
 	case admin.GrantPath:
 		s.Paths[r.Value] = r.Target
+		s.Users[r.Value] = append(s.Users[r.Value], r.User)
 	case admin.GrantRunFiles:
 		s.Files = true
 	case admin.GrantLoopback:

@@ -1,7 +1,8 @@
 // Package grants keeps what `wakefs function allow` has allowed on one node.
 //
 // A grant adds to the node's flags while it runs. It is recorded under the function that asked for
-// it, and like a flag it serves every function that declares the same. Grants lie in the data
+// it, and like a flag it serves every function that declares the same. A path may be private, so
+// it serves only the functions of the same user and of root. Grants lie in the data
 // directory and never in the metadata, which other machines can change.
 //
 // Invariants:
@@ -162,8 +163,12 @@ func (s *Store) Add(function string, rights []admin.Right, by string) error {
 
 	grants := slices.Clone(s.grants)
 	for _, r := range rights {
+		// Other users were not granted a new target of the path.
+		grants = slices.DeleteFunc(grants, func(g admin.Grant) bool {
+			return sameSubject(g.Right, r) && g.User != r.User && g.Target != r.Target
+		})
 		for i := range grants {
-			if g := &grants[i]; sameSubject(g.Right, r) && g.Right != r {
+			if g := &grants[i]; sameSubject(g.Right, r) && g.User == r.User && g.Right != r {
 				*g = admin.Grant{Right: r, Function: g.Function, By: by, Time: time.Now()}
 			}
 		}
