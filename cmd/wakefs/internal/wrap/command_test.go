@@ -118,3 +118,13 @@ func TestWriteLosesNoEdit(t *testing.T) {
 	edit("f/f.go")
 	write("b.sh", "may have been edited")
 }
+
+func TestExistingTemporaryFileIsNamed(t *testing.T) {
+	table := t.TempDir()
+	project(t, map[string]string{"a.sh": "cat " + table + " > /tmp/no-such-folder/a"})
+
+	f := compiled(t, options("sh", "a.sh", "{file}"))
+	if len(f.Warnings) != 1 || !strings.Contains(f.Warnings[0], table) {
+		t.Errorf("the warnings are %q", f.Warnings)
+	}
+}

@@ -21,7 +21,7 @@ var (
 
 // warnOfMachine names what the scripts use of this machine, and would not find in the sandbox.
 func (b *builder) warnOfMachine() {
-	visible := append([]string{"/dev", "/proc", "/tmp"}, b.NodePaths...)
+	visible := append([]string{"/dev", "/proc"}, b.NodePaths...)
 	given := slices.Concat(sandboxVariables, b.o.Secrets)
 	for _, setting := range append(b.env.variables(), b.o.Env...) {
 		name, _, _ := strings.Cut(setting, "=")
@@ -38,7 +38,9 @@ func (b *builder) warnOfMachine() {
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
 		text := commentLine.ReplaceAllString(texts[name], "")
 		for _, match := range absolutePath.FindAllStringSubmatch(text, -1) {
-			if p := match[1]; !isShown(p) && !withinAny(p, visible) && !b.o.sees(p) {
+			p := match[1]
+			isTemporary := strings.HasPrefix(p, "/tmp/") && !exists(p) // a sandbox has an empty /tmp
+			if !isTemporary && !isShown(p) && !withinAny(p, visible) && !b.o.sees(p) {
 				b.warn("%s names %s, which it will not see. For a path of the machine, add --with PATH; "+
 					"for one in wakefs, --read FOLDER or --write FOLDER", name, p)
 			}
