@@ -31,7 +31,8 @@ func suggestNeeds(spec *script.Spec, call []fs.Invocation, pass *gate.Pass, read
 		missedBeside := read.Kind == fs.PreEntry && read.Ino == pass.Judged[entry].Ino && read.Child == 0
 		ending, isMate := strings.CutPrefix(read.Name, stem)
 		if missedBeside && isMate && strings.Contains(out.Reason+out.Output, read.Name) {
-			return fmt.Sprintf("\n%q was missing; to wait for it, add //wake:needs %q", read.Name, "{stem}"+ending)
+			return fmt.Sprintf("\n%q was missing; to wait for it, give `function new` --needs %q, or add //wake:needs %[2]q",
+				read.Name, "{stem}"+ending)
 		}
 	}
 	return ""

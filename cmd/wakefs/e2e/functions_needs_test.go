@@ -52,6 +52,7 @@ func pairInEitherOrder(t *testing.T, n *testNode) {
 	n.write("reads/a_R1.fq", "1")
 	n.shows("function waiting", missing)
 	n.shows("function why /reads/a_R1.fq", missing)
+	n.shows("function why /reads/a_R2.fq", missing)
 	n.eventually("`function wait` names the mate", func() error {
 		_, stderr, code := n.run("function", "wait", "--timeout", "300ms")
 		if code == 0 {

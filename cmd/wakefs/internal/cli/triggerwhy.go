@@ -133,19 +133,33 @@ func (i *inquiry) search(ctx context.Context) error {
 	return nil
 }
 
-// outcomes returns the outcome for each function that has a rule for the file.
+// outcomes returns the outcome for each function that has a rule for the file, or waits for it.
 func (i *inquiry) outcomes() (list []outcome) {
 	for k := range i.functions {
 		f := &i.functions[k]
 		covers, excluded := i.covered(f)
-		switch {
+		switch inv := i.waitingForIt(f); {
 		case covers:
 			list = append(list, i.outcomeAt(f))
+		case inv != nil:
+			reason := fmt.Sprintf("#%d, for %q, needs this file: %s", inv.ID, inv.Event.Path, inv.Reason)
+			list = append(list, outcome{Trigger: f.Name, State: "waiting", Invocation: uint64(inv.ID), Reason: reason})
 		case excluded != "":
 			list = append(list, outcome{Trigger: f.Name, State: "excluded", Reason: "a rule excludes it: " + excluded})
 		}
 	}
 	return list
+}
+
+// waitingForIt returns an event of the function that waits for the file, or nil.
+func (i *inquiry) waitingForIt(f *admin.Function) *admin.Invocation {
+	quoted := fmt.Sprintf("%q", i.path)
+	for k := range i.waiting {
+		if inv := &i.waiting[k]; inv.Trigger == f.Name && strings.Contains(inv.Reason, quoted) {
+			return inv
+		}
+	}
+	return nil
 }
 
 // covered reports whether a rule of the function matches the file, and names a rule that would
