@@ -103,7 +103,6 @@ func (n *testNode) arrivals() []string {
 // and the leader are killed.
 func TestSamplesRunPrograms(t *testing.T) {
 	flags := allowRun(t, "ffmpeg", "tesseract", "soffice", "pdftoppm", "pdftotext", "heif-convert", "clamscan", "python3")
-	flags = append(flags, "--run-path", "/var/lib/clamav")
 	const sentence, virus = "Seven herons waited", "this stands for a virus\n"
 	local := t.TempDir()
 	makeVideo(t, local+"/a.mov")
@@ -149,6 +148,7 @@ func TestSamplesRunPrograms(t *testing.T) {
 
 	runner.stop()
 	runner.flags = append(runner.flags, flags...)
+	runner.flags = append(runner.flags, "--run-path", "/var/lib/clamav")
 	runner.start()
 	// Each kill comes when some of the work is done, so that it mostly hits a running program.
 	for _, result := range []string{"statistics/a.csv.json", "web/-a 100%d.mov.mp4"} {
