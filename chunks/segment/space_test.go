@@ -5,6 +5,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -127,6 +128,9 @@ func TestFreeIsWritable(t *testing.T) {
 					t.Fatalf("%d bytes were free, and %d could be written", promised, written)
 				}
 			}
+
+			// Maintenance amid the deletion would end the shortage, and leave the rest to timers.
+			synctest.Wait()
 			deleteIf(t, s, n, everyShard)
 			time.Sleep(time.Millisecond)
 			if space, _ := mem.Space(); space.Free < 11<<20 {
