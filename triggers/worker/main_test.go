@@ -8,6 +8,11 @@ import (
 func TestMain(m *testing.M) {
 	probe = tryToEscape
 	fake = abuseProtocol
+	if os.Getenv(envProbe) == rescheduledProbe {
+		probe = func(string) {}
+		rescheduleOften()
+	}
+
 	Main()
 	os.Exit(m.Run())
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"strings"
 	"syscall"
 
@@ -36,6 +37,12 @@ const runtimeMemory = 64 << 20
 // restrictive step, and returns the active layers. It fails without rlimits, no_new_privs or
 // seccomp. It runs before any script is received.
 func dropPrivileges(env sandboxEnv) ([]string, error) {
+	unlock, err := setNoNewPrivs()
+	defer unlock()
+	if err != nil {
+		return nil, fmt.Errorf("no_new_privs: %w", err)
+	}
+
 	var layers []string
 	use := func(name string, err error) error {
 		if err == nil {
@@ -49,7 +56,7 @@ func dropPrivileges(env sandboxEnv) ([]string, error) {
 		return nil, fmt.Errorf("a compiled function needs an empty root directory, so run the node as root, "+
 			"or allow its user to mount in a user namespace: %w", err)
 	}
-	use(layerLandlock, landlock(env)) // sets no_new_privs on all threads, if it can
+	use(layerLandlock, landlock(env))
 	use(layerUID, ownUID(env))
 	use(layerCaps, confine.DropCapabilities())
 	if env.compiled > 0 { // only this thread will be left, so that works in a binary with cgo too
@@ -65,18 +72,30 @@ func dropPrivileges(env sandboxEnv) ([]string, error) {
 	if err := unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL), 0, 0, 0); err != nil {
 		return nil, fmt.Errorf("parent death signal: %w", err)
 	}
-	// seccomp's TSYNC flag propagates this to all threads.
-	if err := use(layerNoNewPrivs, unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)); err != nil {
-		return nil, fmt.Errorf("no_new_privs: %w", err)
-	}
 	// Prevent core dumps and ptrace.
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
 		return nil, fmt.Errorf("not dumpable: %w", err)
 	}
-	if err := use(layerSeccomp, confine.Seccomp(filter(env.compiled > 0), unix.SECCOMP_FILTER_FLAG_TSYNC)); err != nil {
+	// TSYNC gives all threads the filter, and no_new_privs with it.
+	if err := confine.Seccomp(filter(env.compiled > 0), unix.SECCOMP_FILTER_FLAG_TSYNC); err != nil {
 		return nil, fmt.Errorf("seccomp: %w", err)
 	}
-	return layers, nil
+	return append(layers, layerNoNewPrivs, layerSeccomp), nil
+}
+
+// setNoNewPrivs sets no_new_privs on every thread on which the goroutine can run until it calls
+// unlock. Landlock and seccomp refuse a thread without it.
+//
+// A binary with cgo can set it only on the calling thread, so the goroutine is locked to that.
+// Other binaries avoid the lock, for which the runtime would start another thread.
+func setNoNewPrivs() (unlock func(), err error) {
+	err = confine.AllThreads(unix.SYS_PRCTL, unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0)
+	if err != confine.ErrNoAllThreads {
+		return func() {}, err
+	}
+
+	runtime.LockOSThread()
+	return runtime.UnlockOSThread, unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
 }
 
 // sandboxEnv holds the sandbox settings that the node passes in environment variables.
@@ -124,9 +143,6 @@ func landlock(env sandboxEnv) error {
 		if err := confine.Allow(ruleset, randomDevice, unix.LANDLOCK_ACCESS_FS_READ_FILE); err != nil {
 			return err
 		}
-	}
-	if err := confine.AllThreads(unix.SYS_PRCTL, unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0); err != nil {
-		return err
 	}
 	return confine.AllThreads(unix.SYS_LANDLOCK_RESTRICT_SELF, uintptr(ruleset), 0, 0, 0)
 }

@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -46,6 +49,56 @@ func TestDescriptors(t *testing.T) {
 	for _, e := range list {
 		if to, _ := os.Readlink(filepath.Join(dir, e.Name())); strings.Contains(to, filepath.Base(name)) {
 			t.Errorf("a worker has %s open", to)
+		}
+	}
+}
+
+// rescheduledProbe makes a worker call rescheduleOften before it enters its sandbox.
+const rescheduledProbe = "rescheduled"
+
+// rescheduleOften makes goroutines change threads often: the collector runs all the time, and parks
+// those that allocate.
+func rescheduleOften() {
+	runtime.GOMAXPROCS(4)
+	debug.SetMemoryLimit(0)
+}
+
+// TestRescheduledWorkerIsConfined checks that a worker enters its sandbox, with all threads,
+// however it is scheduled meanwhile. That matters most with cgo, as under the race detector: then
+// only one thread has no_new_privs before seccomp.
+func TestRescheduledWorkerIsConfined(t *testing.T) {
+	s := newSpawner()
+	defer close(s.stop)
+
+	for serial := range 20 {
+		p, err := s.spawnWith(nil, 0, serial, rescheduledProbe)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if err := p.hello(time.Minute); err != nil {
+			t.Errorf("worker %d did not start: %v%s", serial, err, p.crashOutput())
+		} else {
+			wantThreadsConfined(t, p.proc.Pid)
+		}
+		p.discard()
+	}
+}
+
+// wantThreadsConfined asks the kernel whether each thread of a process has the seccomp filter.
+func wantThreadsConfined(t *testing.T, pid int) {
+	t.Helper()
+	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))
+	if err != nil || len(threads) == 0 {
+		t.Errorf("process %d has no threads: %v", pid, err)
+	}
+
+	for _, name := range threads {
+		status, err := os.ReadFile(name)
+		for _, want := range []string{"NoNewPrivs:\t1", "Seccomp:\t2"} {
+			if !strings.Contains(string(status), want) {
+				t.Errorf("%s lacks %q: %v", name, want, err)
+			}
 		}
 	}
 }
