@@ -75,8 +75,8 @@ type Attr struct {
 	// Implied marks a directory that exists only for the sake of what is in it; see Prune. Moving
 	// it, or setting its mode, owner, flags or extended attributes, clears the mark.
 	Implied bool
-	// Appended marks a file that has been written with O_APPEND, as logs are. Any change by a leader
-	// of release 0.4.0 or earlier clears it.
+	// Appended marks a file whose last write was made with O_APPEND, as that of a log is. Any change
+	// by a leader of release 0.4.0 or earlier clears it.
 	Appended bool
 	// Writing says that a mount has recorded UseWrite for the file. It is not stored, and only a
 	// Speculation's GetAttr sets it.

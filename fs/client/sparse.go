@@ -152,6 +152,10 @@ func CopyRange(ctx context.Context, src *Handle, srcOff int64, dst *Handle, dstO
 		return 0, nil
 	}
 	f := dst.f
+	if err := f.resumeWriting(ctx); err != nil {
+		return 0, err
+	}
+
 	f.flush.Lock()
 	defer f.flush.Unlock()
 	if err := cmp.Or(src.Err(), dst.Err()); err != nil {

@@ -41,6 +41,10 @@ func (p *writerPlay) step(step string) {
 		p.h = a.open(p.h.Ino(), client.Write|client.Truncate)
 	case "write", "append":
 		a.must(p.h.WriteAt(ctx, []byte("data"), 0, step == "append"))
+	case "clone":
+		source := a.create("source", "data")
+		_, err := client.CopyRange(ctx, source, 0, p.h, 0, 4)
+		a.must(err)
 	case "sync":
 		a.must(p.h.Fsync(ctx))
 	case "flush":
@@ -119,6 +123,11 @@ func TestUnfinishedMark(t *testing.T) {
 		{"write end", ended, 0, 1},
 		{"flush write sync end", ended, 1, 1},
 		{"append sync end", "", 0, 0},
+		{"write close open append sync end", "", 1, 1},
+		{"append close truncate end", ended, 1, 2},
+		{"append close open write sync end", ended, 1, 2},
+		{"append close truncate append sync end", "", 1, 1},
+		{"flush clone end", ended, 1, 1},
 		{"write close open end", "", 1, 1},
 		{"write sync suspend", ended, 0, 1},
 		{"write sync suspend unmark end", "", 0, 1},
@@ -130,7 +139,7 @@ func TestUnfinishedMark(t *testing.T) {
 				for name, events := range map[string]fs.EventType{
 					"arrive": fs.EventArrive | fs.EventAttrib, "ready": fs.EventArrive | fs.EventReady,
 				} {
-					on := []fs.Match{{Events: events, Globs: []string{"/*"}}}
+					on := []fs.Match{{Events: events, Globs: []string{"/file", "/new"}}}
 					b.commit(&fs.PutTrigger{Trigger: fs.Trigger{Name: name, Version: "1", On: on}, Source: []byte("x")})
 				}
 

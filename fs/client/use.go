@@ -153,6 +153,15 @@ func (f *file) expectRelease() {
 	})
 }
 
+// resumeWriting takes fs.UseClosing back before a change whose Tx carries no use. After a crash,
+// the leader would otherwise take a part of that change for the closed file.
+func (f *file) resumeWriting(ctx context.Context) error {
+	f.mu.Lock()
+	f.mu.closing = false
+	f.mu.Unlock()
+	return f.recordUse(ctx, fs.Accepted)
+}
+
 func (f *file) stopExpectingReleaseLocked() {
 	if f.mu.unreleased != nil {
 		f.mu.unreleased.Stop()

@@ -219,5 +219,6 @@ func (t *txn) resize(n *inode, size int64) error {
 	n.Size = size
 	n.Ctime = t.tx.Time
 	n.write()
+	t.endLog(n)
 	return nil
 }

@@ -45,6 +45,14 @@ func (t *txn) markChanged(n *inode) {
 	n.remarked = true
 }
 
+// endLog records a write that is no append. The file is no log until the next append, so a crash
+// marks it, and calls wait for its writer.
+func (t *txn) endLog(n *inode) {
+	if n.Appended && t.revised() {
+		n.Appended = false
+	}
+}
+
 // markInterrupted marks a file whose writer's session ends, if it has changed since it was last
 // complete. A log is never complete, and is left alone.
 func (t *txn) markInterrupted(f openFile) error {
