@@ -222,6 +222,10 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	if err == nil && h.RefusedClaim() != nil { // whatever the function has made of it
 		err = claimFailure(h.RefusedClaim())
 	}
+	if broken := h.HalfDone(); broken != nil && !out.Failed() { // likewise
+		out.Result = worker.Failed
+		out.Reason = v.Redact(broken.Error())
+	}
 	if err == nil && out.Failed() {
 		if h.Refusal() != nil { // the function saw only "permission denied"
 			out.Reason += "\n" + v.Redact(h.Refusal().Error())

@@ -33,3 +33,23 @@ func TestFunctionMovesFolderOutOfQuota(t *testing.T) {
 	n.shows("function dead", "it has a quota of its own")
 	n.stop()
 }
+
+// TestFailedMoveBetweenQuotasMovesNothing has a function that ignores the error of a move whose
+// target has room for only the first file.
+func TestFailedMoveBetweenQuotasMovesNothing(t *testing.T) {
+	n := startNode(t)
+	n.script(`cd mnt; mkdir -p lab/run small
+		head -c 700K /dev/urandom > lab/run/a
+		cp lab/run/a lab/run/b`)
+	n.ok("quota", "add", "/small", "1MiB")
+
+	n.deploy("move", scriptOf("//wake:on ready /move/*\n//wake:attempts 1", one,
+		`_ = c.Rename("/lab/run", "/small/run")
+		return nil`))
+	n.write("move/now", "")
+	n.ok("function", "wait")
+
+	n.script("cmp mnt/lab/run/a mnt/lab/run/b; test ! -e mnt/small/run")
+	n.shows("function dead", `cannot move "/lab/run" to another quota`)
+	n.stop()
+}

@@ -41,8 +41,17 @@ func (h *Host) carry(name string, op *fs.Rename) error {
 	if err != nil && fs.KindOf(err) != fs.KindNotFound {
 		return err
 	}
-	return h.remake(folder, op)
+
+	if err := h.remake(folder, op); err != nil {
+		h.halfDone = fmt.Errorf("cannot move %q to another quota: %w", name, toScript(err))
+		return err
+	}
+	return nil
 }
+
+// HalfDone returns the error of an operation that has failed after some of its steps, or nil. The
+// call must then fail, whatever it has made of the error.
+func (h *Host) HalfDone() error { return h.halfDone }
 
 // survey lists a folder and those below it. It refuses before anything has changed if they cannot
 // be made anew with the same rights and limits.

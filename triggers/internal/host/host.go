@@ -57,6 +57,7 @@ type Host struct {
 	reads  rebase.Reads
 	// setDirACL is set once the call has changed an ACL of a directory.
 	setDirACL bool
+	halfDone  error
 }
 
 // inlineTotal is how many bytes of small files a call stores in its Tx. Further ones go to stripes,
