@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"runtime"
 	"slices"
 	"sync"
@@ -92,6 +93,7 @@ func NewPool(opt Options) *Pool {
 	opt.setDefaults()
 	p := &Pool{
 		opt: opt, spawner: newSpawner(), slots: make(chan struct{}, opt.MaxRunning), running: map[*process]struct{}{},
+		serial: rand.IntN(uidCount), // workers of two nodes that shared a user would share its limits
 	}
 	p.launcher.Store(newLauncher(&opt, p.spawner))
 	p.monitor.priority.init(opt.Foreground)

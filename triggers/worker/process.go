@@ -134,6 +134,8 @@ func (s *spawner) spawn(c *compiled, serial int, probeName string, timeout time.
 		if err == nil && probeName != "" {
 			return p, nil
 		}
+
+		forbidden := err != nil && maybeForbidden(err)
 		if err == nil {
 			if err = p.hello(timeout); err == nil {
 				p.addNamespaces(flags)
@@ -143,26 +145,30 @@ func (s *spawner) spawn(c *compiled, serial int, probeName string, timeout time.
 				return p, nil
 			}
 			p.kill("did not start")
-			p.wait()
+			forbidden = brokeFilter(p.wait())
 			err = fmt.Errorf("%w%s", err, p.crashOutput())
 			p.release()
 		}
 		if first == nil {
 			first = err
 		}
-		if !maybeForbidden(err) {
+		if !forbidden {
 			break
 		}
 	}
 	return nil, &StartError{first}
 }
 
-// maybeForbidden reports whether a worker may have failed to start because the system forbids its
-// namespaces, so that trying without them makes sense.
+// brokeFilter reports whether the system's own seccomp filter has ended a worker, as it may for a
+// mount in the new namespace. Any other death says nothing about what the system permits.
+func brokeFilter(state *os.ProcessState) bool {
+	return state != nil && state.Sys().(syscall.WaitStatus).Signal() == syscall.SIGSYS
+}
+
+// maybeForbidden reports whether the kernel may have refused a process because the system forbids
+// its namespaces, so that trying without them makes sense.
 func maybeForbidden(err error) bool {
-	for _, lack := range []error{
-		ErrClosed, errWeaker, os.ErrDeadlineExceeded, unix.EAGAIN, unix.ENOMEM, unix.EMFILE, unix.ENFILE,
-	} {
+	for _, lack := range []error{ErrClosed, unix.EAGAIN, unix.ENOMEM, unix.EMFILE, unix.ENFILE} {
 		if errors.Is(err, lack) {
 			return false
 		}

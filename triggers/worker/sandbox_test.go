@@ -102,3 +102,23 @@ func wantThreadsConfined(t *testing.T, pid int) {
 		}
 	}
 }
+
+// TestDeadFirstWorkerWeakensNothing lets the first worker die while it starts, as when the machine
+// is out of memory.
+func TestDeadFirstWorkerWeakensNothing(t *testing.T) {
+	s := &spawner{requests: make(chan spawnRequest), stop: make(chan struct{}), namespaces: nsFlags}
+	defer close(s.requests)
+
+	var tried []uintptr
+	go func() {
+		for r := range s.requests {
+			tried = append(tried, r.attr.Sys.Cloneflags)
+			proc, err := os.StartProcess("/bin/sh", []string{"sh", "-c", "kill -KILL $$"}, &os.ProcAttr{})
+			r.reply <- spawnReply{proc, err}
+		}
+	}()
+
+	if _, err := s.spawn(nil, 1, "", time.Minute); err == nil || len(tried) != 1 {
+		t.Errorf("it has tried the namespaces %#x: %v", tried, err)
+	}
+}
