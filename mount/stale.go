@@ -1,11 +1,15 @@
 package mount
 
 import (
+	"bytes"
 	"context"
+	"runtime"
+	"strconv"
 	"sync"
 	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
@@ -29,8 +33,9 @@ const (
 	maxNameRaces = 8
 	// retryLookups is how often a second attempt looks the name up: to revalidate it, and anew.
 	retryLookups = 2
-	// retryExpiry ends the wait for an open that does not come, as when the kernel refuses it.
-	retryExpiry = 10 * time.Second
+	// retryCheck is how often the mount asks whether an expected open may still come. It does not
+	// if the kernel has refused it.
+	retryCheck = 5 * time.Second
 )
 
 // A retry is the second attempt of a thread's open.
@@ -39,7 +44,8 @@ type retry struct {
 	ino      fs.Ino         // the file that the thread may open whatever its name, or 0
 	reserved *client.Handle // a writer of ino; may be nil
 	lookups  int
-	expiry   *time.Timer
+	check    *time.Timer
+	left     bool // the last check has not found the thread in an open
 
 	// A takeover may fall between the attempts, and repeats the request that it interrupts.
 	request uint64 // the thread's last OPEN
@@ -100,7 +106,7 @@ func (t *retries) take(thread uint32, matches func(*retry) bool) *retry {
 		return nil
 	}
 
-	r.expiry.Stop()
+	r.check.Stop()
 	delete(t.byThread, thread)
 	return r
 }
@@ -115,12 +121,40 @@ func (m *Mount) expectRetry(thread uint32, r *retry) {
 	t.mu.Lock()
 	earlier := t.byThread[thread]
 	t.byThread[thread] = r
-	r.expiry = time.AfterFunc(retryExpiry, func() {
-		m.endRetry(t.take(thread, func(current *retry) bool { return current == r }))
-	})
+	r.check = time.AfterFunc(retryCheck, func() { m.checkRetry(thread, r) })
 	t.mu.Unlock()
 
 	m.endRetry(earlier)
+}
+
+// checkRetry ends a retry whose thread has left its open. During an outage, the thread may be in
+// the open for any time. It takes two checks, because /proc shows no call of a thread that runs.
+func (m *Mount) checkRetry(thread uint32, r *retry) {
+	opening := isOpening(thread)
+	m.endRetry(m.retries.take(thread, func(current *retry) bool {
+		if current != r {
+			return false
+		}
+
+		over := r.left && !opening
+		r.left = !opening
+		r.check.Reset(retryCheck)
+		return over
+	}))
+}
+
+// isOpening reports whether a thread waits in a system call that opens a file by its name.
+func isOpening(thread uint32) bool {
+	var buf [16]byte
+	field, _, _ := bytes.Cut(readProc(thread, "syscall", buf[:]), []byte{' '})
+	call, err := strconv.Atoi(string(field))
+	if err != nil {
+		return false
+	}
+
+	const open, creat = 2, 85 // arm64 has neither
+	isLegacy := runtime.GOARCH == "amd64" && (call == open || call == creat)
+	return call == unix.SYS_OPENAT || call == unix.SYS_OPENAT2 || isLegacy
 }
 
 // endRetry releases what a retry has reserved. r may be nil.
