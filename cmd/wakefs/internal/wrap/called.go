@@ -17,12 +17,17 @@ var (
 	quotedWord   = regexp.MustCompile("[(\\[=]\\s*f?[\"'`]([\\w/][\\w./+-]*)[\"'` ]")
 )
 
+// isShell reports whether a file is a shell script.
+func isShell(name, text string) bool {
+	return shellScript.MatchString(text) || byExtension[path.Ext(name)] == "bash"
+}
+
 // calledBy returns the words of a text that may be programs which it starts.
-func calledBy(text string, isShell bool) (words []string) {
+func calledBy(text string, inShell bool) (words []string) {
 	text = commentLine.ReplaceAllString(text, "")
 	pattern := quotedWord
 	switch {
-	case isShell:
+	case inShell:
 		pattern = shellCommand
 		words = strings.Fields(strings.Join(launched.FindAllString(text, -1), " "))
 	case !startsOthers.MatchString(text):
@@ -35,8 +40,8 @@ func calledBy(text string, isShell bool) (words []string) {
 	return words
 }
 
-// addCalled adds the environments of the programs that the command starts in turn. Otherwise a
-// shell script would get the system's python3 in place of the active one.
+// addCalled adds the installations of the programs that the command starts in turn, such as those
+// of pyenv or in ~/bin.
 func (b *builder) addCalled() error {
 	var words []string
 	if is(launchers, b.Command[0]) {
@@ -54,7 +59,7 @@ func (b *builder) addCalled() error {
 		text := b.Files[name]
 		isArgument := slices.Contains(b.Command, name) || slices.Contains(b.Command, "./"+name)
 		if isCode(name, text) {
-			words = append(words, calledBy(text, shellScript.MatchString(text) || byExtension[path.Ext(name)] == "bash")...)
+			words = append(words, calledBy(text, isShell(name, text))...)
 		}
 		mayBeStarted := b.modes[name]&0o100 != 0 && (!isArgument || is(launchers, b.Command[0]))
 		if mayBeStarted {

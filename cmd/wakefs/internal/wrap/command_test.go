@@ -60,19 +60,25 @@ func TestFilesAndEnvironments(t *testing.T) {
 		"conda/conda-meta/history": "", "conda/bin/align": program, "v/pyvenv.cfg": "", "v/bin/report": program,
 		"bin/node": program, "bin/Rscript": program + "echo $HOME/rlib", "rlib/x": "", "node_modules/x/index.js": "",
 		"package.json": "{}", "src/a.js": "require('./b')", "src/b.js": "", "conf/a.ini": "", "models/m.bin": "\x00",
-		"calls.sh": "cat $1 | align", "reads.sh": ". ./.env", ".env": "",
+		"calls.sh": "cat $1 | align", "computes.sh": "p=al; ${p}ign", "reads.sh": ". ./.env", ".env": "",
 	})
-	t.Setenv("CONDA_PREFIX", dir+"/conda")
 	t.Setenv("PATH", dir+"/bin:/usr/bin:/bin")
 
 	for _, tt := range []struct{ line, files, paths, source string }{
 		{"align --config=conf/a.ini", "conf/a.ini f.go", "conda", "run align=conda/bin/align"},
 		{"./calls.sh", "calls.sh f.go", "conda", `"CONDA_PREFIX=conda", "PATH=conda/bin:`},
+		{"sh computes.sh", "computes.sh f.go", "conda", `"CONDA_PREFIX=conda", "PATH=conda/bin:`},
+		{"cat", "f.go", "conda", `"PATH=conda/bin:`},
 		{"v/bin/report models/m.bin", "f.go models/about.txt", "models/m.bin v", "run report=v/bin/report"},
 		{"node src/a.js", "f.go package.json src/a.js src/b.js", "node_modules bin", "run node=bin/node"},
 		{"Rscript -e 1", "f.go", "bin rlib", `"R_LIBS=rlib"`},
 		{"sh reads.sh", "f.go reads.sh", ".env", "run sh\n"},
 	} {
+		t.Setenv("CONDA_PREFIX", "")
+		if tt.paths == "conda" {
+			t.Setenv("CONDA_PREFIX", dir+"/conda")
+		}
+
 		f := compiled(t, options(strings.Fields(tt.line+" {file}")...))
 		short := func(words ...string) string { return strings.ReplaceAll(strings.Join(words, " "), dir+"/", "") }
 		files := short(slices.Sorted(maps.Keys(f.Files))...)
@@ -126,5 +132,17 @@ func TestExistingTemporaryFileIsNamed(t *testing.T) {
 	f := compiled(t, options("sh", "a.sh", "{file}"))
 	if len(f.Warnings) != 1 || !strings.Contains(f.Warnings[0], table) {
 		t.Errorf("the warnings are %q", f.Warnings)
+	}
+}
+
+func TestComputedProgramIsNoSurprise(t *testing.T) {
+	dir := project(t, map[string]string{"bin/perl": "#!/bin/sh\n", "a.sh": "p=pe\n${p}rl $1", "b.sh": "wc $1"})
+	t.Setenv("PATH", dir+"/bin:/usr/bin:/bin")
+
+	if f := compiled(t, options("sh", "a.sh", "{file}")); len(f.Warnings) != 1 || !strings.Contains(f.Warnings[0], "bin/perl") {
+		t.Errorf("a.sh has the warnings %q", f.Warnings)
+	}
+	if f := compiled(t, options("sh", "b.sh", "{file}")); len(f.Warnings) != 0 {
+		t.Errorf("b.sh has the warnings %q", f.Warnings)
 	}
 }

@@ -46,6 +46,24 @@ func terminalPath() []string {
 	return dirs
 }
 
+// useActive adds the environments that are in PATH. Any command may start one of their programs,
+// and would otherwise get the system's program of that name.
+func (e *environment) useActive() error {
+	for _, dir := range terminalPath() {
+		root := filepath.Dir(dir)
+		if !isEnvironment(root) || !exists(dir) {
+			continue
+		}
+
+		e.bins[dir] = dir
+		e.addPath(root)
+		if _, err := e.use(filepath.Join(dir, "python")); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // search returns the executable file of a name in the first directory that has one, or "".
 func search(name string, dirs []string) string {
 	for _, dir := range dirs {
@@ -65,10 +83,6 @@ func (e *environment) addPath(p string) {
 
 // use adds what a program needs, given its name or path. It returns its file, or "" if it has none.
 func (e *environment) use(word string) (string, error) {
-	if e.files == nil {
-		e.files = map[string]string{}
-		e.bins = map[string]string{}
-	}
 	if file, seen := e.files[word]; seen {
 		return file, nil
 	}

@@ -3,6 +3,7 @@ package wrap
 import (
 	"maps"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -53,8 +54,26 @@ func (b *builder) warnOfMachine() {
 				b.warn("%s reads the variable %s, which it will not have; add --env %[2]s, or --secret %[2]s", name, v)
 			}
 		}
+		if computedProgram.MatchString(text) && isShell(name, texts[name]) {
+			b.warnOfReplaced(name)
+		}
 		if network.MatchString(text) && len(b.o.Servers) == 0 {
 			b.warn("%s seems to use the network; name each server with --server HOST:PORT", name)
+		}
+	}
+}
+
+// computedProgram matches a line of a shell script whose program's name comes from a variable.
+var computedProgram = regexp.MustCompile(`(?m)(?:^|[|;&]|\$\(|\b(?:then|else|do|exec|eval)\s)\s*"?\$\{?[A-Za-z_]`)
+
+// warnOfReplaced names the interpreters that are other ones in the terminal than in the sandbox.
+func (b *builder) warnOfReplaced(script string) {
+	for _, name := range []string{"python3", "python", "node", "Rscript", "perl", "ruby"} {
+		here := search(name, terminalPath())
+		there := search(name, defaultPath)
+		if here != "" && there != "" && !sameFile(here, there) && b.env.bins[filepath.Dir(here)] == "" {
+			b.warn("%s computes the name of a program. If that is %s, it gets %s in place of %s; "+
+				"write the name out", script, name, there, here)
 		}
 	}
 }

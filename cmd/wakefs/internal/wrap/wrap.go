@@ -86,13 +86,17 @@ func New(o Options) (*Function, error) {
 	b := &builder{o: o, Function: &Function{
 		name: o.Name, origins: map[string]string{}, Files: map[string]string{}, modes: map[string]iofs.FileMode{},
 	}}
+	b.env = environment{bins: map[string]string{}, files: map[string]string{}}
+
 	root, err := filepath.Abs(filepath.Dir(o.Script))
 	if err != nil {
 		return nil, err
 	}
 	b.roots = []string{root}
 
-	steps := []func() error{b.checkOptions, b.chooseCommand, b.checkLine, b.addProgram, b.addArguments, b.addCalled}
+	steps := []func() error{
+		b.checkOptions, b.chooseCommand, b.checkLine, b.addProgram, b.addArguments, b.addCalled, b.env.useActive,
+	}
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return nil, err
