@@ -249,7 +249,12 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		closeView(ctx, h)
 		return nil, nil, err
 	}
-	tx := h.Fold(ctx)
+	tx, err := h.Fold(ctx)
+	if err != nil {
+		h.Abandon(context.WithoutCancel(ctx))
+		closeView(ctx, h)
+		return nil, nil, storeFailure(err, waited.Load())
+	}
 	if view, ok := h.View().(*monitoredView); ok && fs.KindOf(view.txErr()) == fs.KindTooBig {
 		closeView(ctx, h) // the sweep finds its shards
 		return nil, nil, tooLarge(prog.Spec, view.txErr())
@@ -268,6 +273,16 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		e.Effects[i] = v.Redact(e.Effects[i])
 	}
 	return h, tx, nil
+}
+
+// storeFailure returns the error of a call whose results the disks have not taken. waited says that
+// nodes were unreachable.
+func storeFailure(err error, waited bool) error {
+	err = fmt.Errorf("cannot store its results: %w", err)
+	if waited {
+		return &failoverError{err: err}
+	}
+	return &functionError{msg: err.Error()}
 }
 
 // invoke runs the function in a worker. If the call is queued, it ends with a conflict as soon as

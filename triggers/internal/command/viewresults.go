@@ -17,12 +17,16 @@ import (
 type sourceHolder interface {
 	// HoldSource makes results derive from a file as it is now, until ReleaseSources.
 	HoldSource(path string) error
+	// RenewSource is HoldSource, and reports whether the permissions differ from those held before.
+	RenewSource(path string) (changed bool, err error)
 	ReleaseSources()
 }
 
 // holdSources must be called before a file or directory loses its name or its content, since
 // results get their permissions only when the program has ended. n may be nil.
 func (v *view) holdSources(n *node) error {
+	v.closeParked(n)
+
 	host, ok := v.call.Host.(sourceHolder)
 	if !ok || n == nil || len(v.from) == 0 {
 		return nil
@@ -88,17 +92,51 @@ func (v *view) finish() {
 		defer host.ReleaseSources()
 	}
 
+	var results []*node
 	for _, n := range v.nodes[1:] {
 		v.detach(n)
 		if v.failed {
 			continue
 		}
+
 		v.lost(n, "change", v.applyPending(n))
 		isResult := (n.written || n.created) && n.path() != "" && !v.inState(n.path())
 		if len(v.from) > 0 && isResult {
-			if err := v.inherit(n); err != nil {
-				_ = v.abort(fmt.Errorf("give %s the permissions of its sources: %w", n.path(), err))
-			}
+			results = append(results, n)
+		}
+	}
+
+	// Many results share one look at their sources, and another at the end.
+	isShared := len(results) > 2
+	if isShared {
+		v.renewSources()
+	}
+	v.inheritAll(results)
+	if isShared && v.renewSources() {
+		v.inheritAll(results)
+	}
+}
+
+// renewSources holds the sources that still have their names, and reports whether the permissions
+// of one have changed since the last time.
+func (v *view) renewSources() (changed bool) {
+	host, ok := v.call.Host.(sourceHolder)
+	for _, source := range v.from {
+		if ok && !v.held[source] && !within(source, wake.WorkDir) {
+			differs, _ := host.RenewSource(source) // inherit meets the error too
+			changed = changed || differs
+		}
+	}
+	return changed
+}
+
+func (v *view) inheritAll(results []*node) {
+	for _, n := range results {
+		if v.failed {
+			return
+		}
+		if err := v.inherit(n); err != nil {
+			_ = v.abort(fmt.Errorf("give %s the permissions of its sources: %w", n.path(), err))
 		}
 	}
 }

@@ -8,7 +8,7 @@
 // of the function's version, and work.go its work folder. claims.go keeps programs away from
 // databases that a mount has in use. results.go and origins.go let package result give derived
 // files their permissions. peek.go looks at what a program was not shown. whole.go keeps a call
-// from files that are being written.
+// from files that are being written. cache.go saves requests to the leader, and batch.go syncs.
 package host
 
 import (
@@ -38,7 +38,10 @@ type Host struct {
 
 	ctx   context.Context
 	meta  fs.Meta // the session, outside the transaction
-	spec  fs.Speculation
+	view  fs.Speculation
+	batch *batcher       // around view
+	cache *cache         // around batch
+	spec  fs.Speculation // the outermost of these
 	c     *client.Client
 	cred  fs.Cred
 	clock func() int64
@@ -60,50 +63,58 @@ type Host struct {
 	halfDone  error
 }
 
-// inlineTotal is how many bytes of small files a call stores in its Tx. Further ones go to stripes,
-// because the Tx of a call on another node must fit into one message.
-const inlineTotal = 4 << 20
-
 // New begins the transaction of an invocation of t.
 func New(ctx context.Context, meta fs.Meta, stripes *client.Stripes, clock func() int64, t *fs.Trigger,
 	chain []string,
 ) *Host {
-	spec := meta.Speculate(fs.SpeculateOptions{Cred: t.Owner, Chain: chain, Time: clock()})
-	c := client.New(client.Options{Meta: spec, Stripes: stripes, Clock: clock, InlineTotal: inlineTotal})
-	h := &Host{ctx: ctx, meta: meta, spec: spec, c: c, cred: t.Owner, clock: clock}
-	h.CheckStored = c.BeginLongTx()
-	h.paths = Resolver{Client: c, UID: t.Owner.UID, reads: &h.reads}
+	h := &Host{ctx: ctx, meta: meta, cred: t.Owner, clock: clock}
+	h.view = meta.Speculate(fs.SpeculateOptions{Cred: t.Owner, Chain: chain, Time: clock()})
+	h.batch = newBatcher(h.view, stripes)
+	h.cache = newCache(h.batch, t.Owner.UID)
+	h.spec = h.cache
+
+	h.c = client.New(client.Options{Meta: h.spec, Stripes: stripes, Clock: clock, InlineMax: batchedMax})
+	h.CheckStored = h.c.BeginLongTx()
+	h.paths = Resolver{Client: h.c, UID: t.Owner.UID, reads: &h.reads, cache: h.cache}
 	return h
 }
 
-// Fold returns the Tx without the files that the call has created and removed again, and deletes
-// their shards. The call must have ended.
-func (h *Host) Fold(ctx context.Context) *fs.Tx {
+// Fold returns the Tx to commit, once all of its data is on the disks. It lacks the files that the
+// call has created and removed again. The call must have ended. The errors are those of
+// client.Stripes.Write.
+func (h *Host) Fold(ctx context.Context) (*fs.Tx, error) {
 	tx := h.Tx()
-	folded := *tx
 	ops, unused := fold.Ops(tx)
-	folded.Ops = slices.Clip(ops)
-	for _, st := range unused {
-		_ = h.c.Stripes().Delete(ctx, st) // the janitor's sweep finds what is left
+	h.deleteStripes(ctx, unused)
+
+	folded := *tx
+	folded.Ops = slices.Clone(ops)
+	if err := h.batch.finish(h.ctx, folded.Ops); err != nil {
+		return nil, err
 	}
-	return &folded
+	return &folded, nil
 }
 
-// Abandon deletes the shards that the invocation stored and that will never be committed. The
-// janitor's sweep finds any that cannot be deleted now.
+// Abandon deletes the shards that the invocation stored and that will never be committed.
 func (h *Host) Abandon(ctx context.Context) {
 	for _, op := range h.spec.Tx().Ops {
 		if c, ok := op.(*fs.Commit); ok {
-			for _, st := range c.Stripes {
-				_ = h.c.Stripes().Delete(ctx, st)
-			}
+			h.deleteStripes(ctx, c.Stripes)
 		}
 	}
 }
 
-// Tx returns the reads and writes of the transaction. Normally the Tx may commit as of its earlier
-// read view. But the disks may no longer have that view's data, so after a failed read the Tx keeps
-// only the ordinary preconditions, and commits as of now.
+func (h *Host) deleteStripes(ctx context.Context, list []fs.Stripe) {
+	for _, st := range list {
+		if onDisks, ok := h.batch.drop(st); ok {
+			_ = h.c.Stripes().Delete(ctx, onDisks) // the janitor's sweep finds what is left
+		}
+	}
+}
+
+// Tx returns the reads and writes of the transaction so far; see Fold. Normally the Tx may commit
+// as of its earlier read view. But the disks may no longer have that view's data, so after a failed
+// read the Tx keeps only the ordinary preconditions, and commits as of now.
 func (h *Host) Tx() *fs.Tx {
 	tx := h.spec.Tx()
 	if h.unread {
@@ -112,8 +123,8 @@ func (h *Host) Tx() *fs.Tx {
 	return tx
 }
 
-// View returns the transaction, which the caller must close.
-func (h *Host) View() fs.Speculation { return h.spec }
+// View returns the transaction for reads of metadata. The caller must close it.
+func (h *Host) View() fs.Speculation { return h.view }
 
 // Rebase returns tx with preconditions that accept the harmless changes since its reads, or nil if
 // there was another change.

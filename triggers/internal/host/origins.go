@@ -37,7 +37,7 @@ func (h *Host) origins(name string) ([]origin, error) {
 		return []origin{{file: file}}, err
 	}
 
-	trail, err := h.paths.Trail(h.ctx, name, true)
+	trail, err := h.presentTrail(name)
 	if err != nil {
 		return nil, toScript(err)
 	}
@@ -67,6 +67,15 @@ func (h *Host) HoldSource(name string) error {
 	}
 	h.held[name] = found
 	return nil
+}
+
+// RenewSource is HoldSource for a file that still has its name. It reports whether results would
+// have got other permissions from what was held before.
+func (h *Host) RenewSource(name string) (changed bool, err error) {
+	before := h.held[name]
+	delete(h.held, name)
+	err = h.HoldSource(name)
+	return !slices.EqualFunc(before, h.held[name], origin.samePermissions), err
 }
 
 // ReleaseSources ends the effect of HoldSource.

@@ -33,6 +33,7 @@ type Resolver struct {
 	fence  *fence
 	// ownFiles is set if wake.FilesDir holds the function's files, which have no inodes.
 	ownFiles bool
+	cache    *cache // that of Client, or nil
 }
 
 // A Trail is the inodes from the root to a file, without symbolic links.
@@ -106,11 +107,18 @@ func (r *Resolver) begin(ctx context.Context, path string) (*walk, error) {
 	if !strings.HasPrefix(path, "/") {
 		return nil, fs.Errorf("resolve", fs.KindInvalid, path, "the path is not absolute")
 	}
-	root, err := r.Client.GetAttr(ctx, fs.RootIno)
+	root, err := r.root(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return &walk{Resolver: r, path: path, at: append(make(Trail, 0, 8), root), real: "/"}, nil
+}
+
+func (r *Resolver) root(ctx context.Context) (fs.Attr, error) {
+	if r.cache != nil {
+		return r.cache.root(ctx)
+	}
+	return r.Client.GetAttr(ctx, fs.RootIno)
 }
 
 // walk is the state of one path's resolution.

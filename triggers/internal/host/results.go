@@ -55,7 +55,7 @@ func (h *Host) presentBarriers(source, name string) ([]result.Inode, error) {
 		file, err := h.Inode(source)
 		return []result.Inode{file}, err
 	}
-	from, err := h.paths.Trail(h.ctx, source, true)
+	from, err := h.presentTrail(source)
 	if err != nil {
 		return nil, toScript(err)
 	}
@@ -77,6 +77,12 @@ func (h *Host) presentBarriers(source, name string) ([]result.Inode, error) {
 		barriers = append(barriers, dir)
 	}
 	return barriers, nil
+}
+
+// presentTrail resolves the path of a source, with the permissions that its directories have now.
+func (h *Host) presentTrail(source string) (Trail, error) {
+	h.cache.forgetDirs()
+	return h.paths.Trail(h.ctx, source, true)
 }
 
 // Guards is Barriers for programs. Each mode has only what the inode's ACL grants to a whole class.
