@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/wakefs/wakefs/triggers/internal/command"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker/internal/guest"
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
@@ -44,11 +43,9 @@ var fake func(name string, c *protocol.Conn)
 
 const fakeEvent wake.EventType = "fake"
 
-// Main turns the process into a worker, or into the init process of a program's sandbox, if a node
-// started it as one, and in that case never returns. Every binary that uses a Pool must call it
-// first thing in main, and every test binary in TestMain.
+// Main turns the process into a worker if a node started it as one, and in that case never returns.
+// Every binary that uses a Pool must call it first thing in main, and every test binary in TestMain.
 func Main() {
-	command.Main()
 	if len(os.Args) == 0 || os.Args[0] != argv0 || os.Getenv(envWorker) != "1" {
 		return
 	}

@@ -71,9 +71,9 @@ func (m message) send(fds ...int) error {
 	return unix.Sendmsg(fdNode, b, rights, nil, unix.MSG_NOSIGNAL)
 }
 
-// Main turns the process into the init process of a sandbox if a node started it as one, and in
-// that case never returns.
-func Main() {
+// init turns the process into the init process of a sandbox if a node started it as one, and in
+// that case never returns. Such a process needs none of the packages that are initialized later.
+func init() {
 	if len(os.Args) == 0 || os.Args[0] != initName || os.Getenv(envInit) != "1" {
 		return
 	}

@@ -22,7 +22,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	Main()
 	if len(os.Args) > 2 && os.Args[1] == "act" {
 		if err := actions[os.Args[2]](os.Args[3:]); err != nil {
 			fmt.Println(err)

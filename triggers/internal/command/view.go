@@ -33,6 +33,7 @@ type view struct {
 	handles   uint64              // the last one given out
 	open      int                 // files that are open in the Host
 	writers   int                 // those among them that are open for writing
+	parked    []*node             // those among the writers that the program has closed, oldest first
 	hidden    []string            // paths outside the scope that the program looked for
 	misses    misses
 	state     state
@@ -61,6 +62,7 @@ type node struct {
 	file    wake.HostFile // shared by all descriptors
 	flag    wake.OpenFlag
 	opens   int
+	again   bool        // the program has opened it after writing it; see park
 	created bool        // by this program; not set for a directory on the way
 	read    bool        // the program has read its content
 	written bool        // its content has changed

@@ -259,3 +259,22 @@ func TestAppendToUnreadableFile(t *testing.T) {
 		t.Errorf("the file has %q", got)
 	}
 }
+
+func TestAppendLoopKeepsItsFileOpen(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, map[string]string{"/out/old": "old\n"})
+	w.ok(shell(`cd "$1"
+		for i in $(seq 200); do echo $i >> a; echo $i >> old; echo $i >> gone; done
+		mv a b; rm gone; chmod 400 old; echo end >> b`, "/out"))
+
+	if lines := strings.Fields(w.Read("/out/b")); len(lines) != 201 || lines[200] != "end" {
+		t.Errorf("b has %q", lines)
+	}
+	info, err := w.Stat("/out/old")
+	if lines := strings.Fields(w.Read("/out/old")); len(lines) != 201 || err != nil || info.Mode() != 0o400 {
+		t.Errorf("old has %q: %v, %v", lines, info, err)
+	}
+	if w.meter.ops > 100 {
+		t.Errorf("it took %d operations", w.meter.ops)
+	}
+}

@@ -85,7 +85,9 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 			return v.status(v.noteReadOnly(n.path(), err))
 		}
 	}
+	v.unpark(n)
 	n.opens++
+	n.again = n.written
 	out.OpenFlags = fuse.FOPEN_KEEP_CACHE
 	if n.flag&wake.OpenRead == 0 { // the kernel could not read a page to write part of it
 		out.OpenFlags = fuse.FOPEN_DIRECT_IO
@@ -143,6 +145,7 @@ func (v *view) detach(n *node) {
 	if n.file == nil {
 		return
 	}
+	v.unpark(n)
 	v.lost(n, "write", n.file.Close())
 	v.open--
 	if n.flag&wake.OpenWrite != 0 {
@@ -161,7 +164,7 @@ func (v *view) lost(n *node, op string, err error) {
 func (v *view) Release(_ <-chan struct{}, in *fuse.ReleaseIn) {
 	n := v.nodes[in.NodeId]
 	n.opens--
-	if n.opens == 0 {
+	if n.opens == 0 && !v.park(n) {
 		v.detach(n)
 		v.lost(n, "change", v.applyPending(n))
 	}
@@ -262,6 +265,7 @@ func (v *view) applyPending(n *node) error {
 	if change == (wake.Change{}) || n.path() == "" {
 		return nil
 	}
+	v.closeParked(n)
 	if err := errors.Join(v.countOp(), v.makeDir(n)); err != nil {
 		return err
 	}

@@ -74,5 +74,5 @@ func errorReply(b *fuseBuffers, status fuse.Status) int {
 func (v *view) writing() bool {
 	v.call.Lock.Lock()
 	defer v.call.Lock.Unlock()
-	return v.writers > 0
+	return v.writers > len(v.parked)
 }
