@@ -3,6 +3,7 @@ package triggers
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -117,6 +118,7 @@ type Dispatcher struct {
 	runners   sync.WaitGroup
 	mu        sync.Mutex
 	cond      *sync.Cond // signaled when the queue changes or no runner is fetching
+	turns     *sync.Cond // see awaitTurn
 	q         *sched.Queue
 	cursor    fs.InvocationID // highest ID offered to q
 	caughtUp  bool            // cursor has passed the invocations that were queued before the start
@@ -168,6 +170,7 @@ func NewDispatcher(o Options) *Dispatcher {
 		underway: make(map[fs.InvocationID]*activeCall), schedules: make(map[string]script.Schedule),
 	}
 	d.cond = sync.NewCond(&d.mu)
+	d.turns = sync.NewCond(&d.mu)
 	d.local.waiting = d.noteWaiting
 	return d
 }
@@ -365,9 +368,11 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 		return err
 	}
 	d.arrivals.Trim(list)
-	needs := d.needsOf(ctx, list)
+	all := d.needsOf(ctx, list)
+	needy := maps.Clone(all)
+	maps.DeleteFunc(needy, func(_ string, n needs) bool { return len(n.grants) == 0 })
 	var runnable []string
-	if len(needs) > 0 {
+	if len(needy) > 0 {
 		runnable = d.o.grants()
 	}
 	m := make(map[string]fs.Trigger, len(list))
@@ -375,7 +380,8 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	for i := range list {
 		m[list[i].Name] = list[i]
 		r := ruleOf(&list[i])
-		_, r.Programs = needs[list[i].Name]
+		_, r.Programs = needy[list[i].Name]
+		r.Scales = all[list[i].Name].scales
 		if _, ok := d.broken.Load(list[i].Name + "@" + list[i].Version); ok {
 			r.Concurrency = 0
 		}
@@ -392,7 +398,7 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 			d.q.Rewind(name) // requeued dead letters keep their old IDs
 		}
 	}
-	d.triggers, d.needs, d.runnable = m, needs, runnable
+	d.triggers, d.needs, d.runnable = m, needy, runnable
 	d.cond.Broadcast()
 	if d.nextDue == 0 {
 		d.wakeTimerLoop() // a schedule may have been added
@@ -565,6 +571,8 @@ type activeCall struct {
 	unplaced  bool   // it needs programs, and has no node at the moment
 	networked bool   // it waits for the network
 	output    string // the last line that another node has reported
+
+	awaitsTurn bool
 }
 
 // startLocked registers a call that was picked with the given capacity.
@@ -595,6 +603,7 @@ func (d *Dispatcher) done(c *activeCall, again []fs.Invocation, used sched.Usage
 		delete(d.underway, c.invocations[i].ID)
 	}
 	d.q.Finish(c.invocations, again, used, d.now())
+	d.turns.Broadcast()
 	d.reviewSoonLocked(c.held...)
 	if again != nil {
 		d.cond.Broadcast()

@@ -37,10 +37,11 @@ type needs struct {
 	version  string
 	grants   []string
 	http     bool // the same HTTP allowlist as the leader's
+	scales   bool // see script.Spec.Scales
 }
 
 func needsOfSpec(version string, s *script.Spec) needs {
-	n := needs{function: s.Name, version: version, grants: worker.Needs(s), http: len(s.HTTP) > 0}
+	n := needs{function: s.Name, version: version, grants: worker.Needs(s), http: len(s.HTTP) > 0, scales: s.Scales}
 	for _, destination := range s.TCP {
 		n.grants = append(n.grants, grantTCP+destination)
 	}

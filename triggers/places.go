@@ -58,6 +58,7 @@ func (d *Dispatcher) usedLocked() int {
 func (d *Dispatcher) capacityLocked() sched.Capacity {
 	used, slots := d.usedLocked(), d.o.Workers
 	free := sched.Capacity{Idle: d.idle || d.peers.anyIdleLocked(), RemoteOnly: used >= slots}
+	free.Workers = slots + d.peers.workersLocked()
 	if len(d.needs) > 0 {
 		free.Blocked = d.blockedLocked
 	}
@@ -116,8 +117,8 @@ func (d *Dispatcher) setNetworkedLocked(c *activeCall, on bool) {
 	c.networked = on
 }
 
-// needsOf returns the needs of the triggers that need grants. They are not part of a
-// registration, so it parses each version's directives once.
+// needsOf returns the needs of the triggers. They are not part of a registration, so it parses each
+// version's directives once.
 func (d *Dispatcher) needsOf(ctx context.Context, list []fs.Trigger) map[string]needs {
 	all, live := make(map[string]needs), make(map[any]bool, len(list))
 	for i := range list {
@@ -136,9 +137,7 @@ func (d *Dispatcher) needsOf(ctx context.Context, list []fs.Trigger) map[string]
 			n = parseNeeds(t, src)
 			d.parsed.Store(t.Name, n)
 		}
-		if len(n.grants) > 0 {
-			all[t.Name] = n
-		}
+		all[t.Name] = n
 	}
 	for name := range d.parsed.Range {
 		if !live[name] {
@@ -201,6 +200,13 @@ func (d *Dispatcher) blockedLocked(trigger string) bool {
 		}
 	}
 	return free <= unplaced
+}
+
+// Throttled returns why a function's events wait although a worker is idle, or "".
+func (d *Dispatcher) Throttled(trigger string) string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.q.Throttled(trigger, d.now(), d.capacityLocked())
 }
 
 // errNoNode means that a call must go back to the queue, because the nodes that have its programs

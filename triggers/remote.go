@@ -158,6 +158,16 @@ func (o *peerSet) roomLocked(waiting int) bool {
 	return waiting < 0
 }
 
+// workersLocked returns the slots of the other nodes that take calls.
+func (o *peerSet) workersLocked() (n int) {
+	for _, p := range o.list {
+		if p.accepts && p.Well {
+			n += p.offer.Workers
+		}
+	}
+	return n
+}
+
 // anyIdleLocked reports whether an idle node has a free slot.
 func (o *peerSet) anyIdleLocked() bool {
 	return slices.ContainsFunc(o.list, func(p *peer) bool { return p.idle && p.freeLocked() > 0 })

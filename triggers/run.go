@@ -81,7 +81,7 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 		if err = d.attempt(c, &t, prog, &a, &e); err == errNoNode {
 			break
 		}
-		used.CPU, used.Wall, used.Read = used.CPU+e.CPU, used.Wall+e.Wall, e.Read
+		used.CPU, used.Wall, used.Read, used.Ops = used.CPU+e.CPU, used.Wall+e.Wall, e.Read, e.Ops
 		if e.Wall > longRun {
 			longRuns++
 		}
@@ -97,6 +97,9 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 		}
 		e.Conflicts++
 		used.Conflicts++
+		if needsTurn(e.Conflicts, longRuns) && !exclusive {
+			d.awaitTurn(c)
+		}
 		if now := needsExclusive(e.Conflicts, e.Wall); now != exclusive {
 			exclusive = now
 			d.setExclusive(now)

@@ -142,7 +142,7 @@ func Changes(old, next *script.Spec) (lines []Line) {
 	}
 	add("needs", needsText(old), needsText(next))
 	add("budget", budgetText(old), budgetText(next))
-	add("concurrency", fmt.Sprint(old.Concurrency), fmt.Sprint(next.Concurrency))
+	add("concurrency", concurrencyText(old), concurrencyText(next))
 	add("limit", limitsText(old), limitsText(next))
 	return lines
 }
@@ -225,4 +225,11 @@ func limitsText(s *script.Spec) string {
 		return "none"
 	}
 	return strings.Join(limits, " ")
+}
+
+func concurrencyText(s *script.Spec) string {
+	if s.Scales {
+		return "all workers"
+	}
+	return fmt.Sprint(s.Concurrency)
 }

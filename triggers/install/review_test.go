@@ -83,7 +83,7 @@ var widenings = map[string][]struct{ old, next, wider string }{
 
 // noRights are the fields of Spec by which a function cannot reach anything new.
 var noRights = strings.Fields(`Name Version Module Build Params Files Budget Scratch Concurrency Limits Attempts Settle Batch BatchWait
-	Idle Order IgnoreOwn WaitsForServers Needs`)
+	Idle Order IgnoreOwn WaitsForServers Needs Scales`)
 
 func TestEveryFieldOfSpecIsClassified(t *testing.T) {
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[script.Spec]()) {
@@ -124,7 +124,7 @@ func TestWider(t *testing.T) {
 		t.Errorf("with another owner and more resources, wider is %q", got)
 	}
 	got := joined(Changes(old, next))
-	if !strings.Contains(got, "1.0 GiB") || !strings.HasSuffix(got, "4 → 9; limit calls=1/1s → none") {
+	if !strings.Contains(got, "1.0 GiB") || !strings.HasSuffix(got, "all workers → 9; limit calls=1/1s → none") {
 		t.Errorf("the changes are %q", got)
 	}
 }

@@ -66,7 +66,9 @@ func (s *source) parseDirectives() *Spec {
 	}
 	d.budgetForPrograms()
 	setsAttempts := d.seen["attempts"].IsValid() || d.seen["retry"].IsValid()
-	d.spec.WaitsForServers = !setsAttempts && len(d.spec.HTTP)+len(d.spec.TCP) > 0
+	usesNetwork := len(d.spec.HTTP)+len(d.spec.TCP) > 0
+	d.spec.WaitsForServers = !setsAttempts && usesNetwork
+	d.spec.Scales = !d.seen["concurrency"].IsValid() && !usesNetwork
 	if len(s.errs) == 0 {
 		d.contradictions()
 		d.requirePrograms()

@@ -17,6 +17,8 @@ type Spec struct {
 	Budget  wake.Budget `json:"budget"`  // of one invocation
 	// concurrent invocations in the cluster, at least 1
 	Concurrency int `json:"concurrency"`
+	// It uses no network and does not set Concurrency, so it may run on all workers of the cluster.
+	Scales bool `json:"scales,omitempty"`
 	// including the first; then the event is a dead letter
 	Attempts int `json:"attempts"`
 	// It may use the network and does not set Attempts, so a call whose server is unreachable or busy

@@ -142,6 +142,8 @@ type (
 		Postponed float64 `json:"postponed_seconds,omitempty"`
 		// Waits is the reason of its longest wait; see Invocation.Reason.
 		Waits string `json:"waits,omitempty"`
+		// Throttled says why its events wait although a worker is idle.
+		Throttled string `json:"throttled,omitempty"`
 		// Pace covers the time since this node started. It is absent if the function was not
 		// called.
 		Pace *Pace `json:"pace,omitempty"`

@@ -13,6 +13,7 @@ type Capacity struct {
 	RemoteOnly bool // this node is full: only calls worth sending to another node may start
 	LastSlot   bool // a single slot is left, which is reserved for fast functions
 	Full       bool // no node has a free slot
+	Workers    int  // the slots of all nodes, free or not
 
 	// Spare says that although this node is full, it takes a call of a function that is known to be
 	// fast. Trial extends that to a function's first call.
@@ -154,6 +155,9 @@ func (q *Queue) allowed(l *lane, r *Rule, idle bool, now int64) int {
 			return 0
 		}
 		return min(1, r.Concurrency)
+	}
+	if r.Scales && r.Concurrency > 0 {
+		return max(r.Concurrency, q.free.Workers)
 	}
 	return r.Concurrency
 }

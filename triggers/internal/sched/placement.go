@@ -6,11 +6,13 @@ import (
 
 // A call is placed on the node where it is estimated to finish first. The estimate is the
 // function's usual CPU time, stretched by the node's load, plus the time to fetch remote bytes of
-// its files, plus the overhead of a remote call. Short calls therefore stay on the leader.
+// its files, plus the round trips of a remote call. Calls that are short, or that handle many
+// files, therefore stay on the leader while it has a free slot.
 
 const (
-	remoteOverhead = 2 * time.Millisecond // its metadata requests cross the network
-	remoteByteCost = 10                   // ns per remote byte: 100 MB/s
+	remoteOverhead = 2 * time.Millisecond   // its start and its commit cross the network
+	remoteOpCost   = 200 * time.Microsecond // so does each file operation
+	remoteByteCost = 10                     // ns per remote byte: 100 MB/s
 	// shorter calls wait for a local slot instead of going to another node
 	minRemoteCall = 5 * time.Millisecond
 )
@@ -19,6 +21,7 @@ const (
 type Usage struct {
 	CPU, Wall  time.Duration
 	Read, Size int64 // bytes read, and the size of the files
+	Ops        int64 // file operations of the last run
 	Conflicts  int
 	Withheld   bool // the function was not called at all
 }
@@ -27,6 +30,7 @@ type Usage struct {
 type estimate struct {
 	known     bool
 	cpu, wall time.Duration
+	ops       int64
 	read      float64 // fraction of their files that they read, 0 to 1
 }
 
@@ -40,11 +44,12 @@ func (u *estimate) learn(x Usage) {
 		read = min(1, float64(x.Read)/float64(x.Size))
 	}
 	if !u.known {
-		*u = estimate{true, x.CPU, x.Wall, read}
+		*u = estimate{known: true, cpu: x.CPU, wall: x.Wall, ops: x.Ops, read: read}
 		return
 	}
 	u.cpu += (x.CPU - u.cpu) / 4
 	u.wall += (x.Wall - u.wall) / 4
+	u.ops += (x.Ops - u.ops) / 4
 	u.read += (read - u.read) / 4
 }
 
@@ -64,6 +69,7 @@ type Node struct {
 // A Job is the estimated needs of a call.
 type Job struct {
 	CPU   time.Duration // expected CPU time
+	Ops   int64         // expected file operations
 	Bytes int64         // size of its files
 	Read  float64       // fraction of Bytes that it will read
 	Idle  bool          // prefers idle nodes
@@ -81,7 +87,7 @@ func (w *Job) Choose(nodes []Node) int {
 			}
 			t := w.timeAt(s)
 			if i > 0 {
-				t += remoteOverhead
+				t += remoteOverhead + time.Duration(w.Ops)*remoteOpCost
 			}
 			if best < 0 || t < least {
 				best, least = i, t
@@ -106,7 +112,7 @@ func (w *Job) timeAt(s *Node) time.Duration {
 func (q *Queue) Job(trigger string, bytes int64, idle bool) Job {
 	w := Job{Bytes: bytes, Idle: idle, Read: 1}
 	if u := &q.lane(trigger).estimate; u.known {
-		w.CPU, w.Read = u.cpu, u.read
+		w.CPU, w.Ops, w.Read = u.cpu, u.ops, u.read
 	}
 	return w
 }

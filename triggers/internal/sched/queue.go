@@ -59,8 +59,9 @@ type Queue struct {
 
 // A Rule is the part of a registration that controls scheduling.
 type Rule struct {
-	Concurrency int // concurrent calls; 0: paused
-	Batch       int // most events per call; 0: no batching
+	Concurrency int  // concurrent calls; 0: paused
+	Scales      bool // the concurrency grows with Capacity.Workers
+	Batch       int  // most events per call; 0: no batching
 	BatchWait   time.Duration
 	Settle      bool // debounce first attempts until their file is quiet
 	Idle        bool
@@ -241,7 +242,7 @@ func (q *Queue) Configure(rules map[string]Rule) {
 			q.drop(name)
 		} else if next.Order != r.Order {
 			// The keys have changed, so those of the running calls keep no other call away.
-			q.lane(name).draining = true
+			q.Drain(name)
 			for at := range q.busy {
 				if at.trigger == name {
 					delete(q.busy, at)
@@ -257,6 +258,9 @@ func (q *Queue) Configure(rules map[string]Rule) {
 		q.attach(l)
 	}
 }
+
+// Drain starts no call of a trigger until those that run have ended.
+func (q *Queue) Drain(trigger string) { q.lane(trigger).draining = true }
 
 // drop discards a trigger's waiting invocations.
 func (q *Queue) drop(trigger string) {

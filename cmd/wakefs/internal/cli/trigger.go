@@ -87,6 +87,9 @@ func printTriggers(out io.Writer, rows []admin.Function) error {
 		if r.Outage != "" {
 			fmt.Fprintf(out, "\n%s\n", outageText(&r))
 		}
+		if r.Throttled != "" {
+			fmt.Fprintf(out, "\n%s: its events wait beside idle workers: %s\n", readable(r.Name), r.Throttled)
+		}
 		if advice := ruleHint(r.On); advice != "" {
 			fmt.Fprintf(out, "\n%s: %s\n", readable(r.Name), advice)
 		}

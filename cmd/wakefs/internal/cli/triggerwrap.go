@@ -31,7 +31,8 @@ func commandFlags(o *wrap.Options) *pflag.FlagSet {
 	f.StringArrayVar(&o.Read, "read", nil, "a further folder in wakefs that the command reads")
 	f.StringArrayVar(&o.Write, "write", nil, "a further folder in wakefs that the command changes")
 	f.StringSliceVar(&o.Budget, "budget", nil, "the limits for one file, such as memory=4GiB,cpu=1h,wall=1h")
-	f.IntVar(&o.Concurrency, "concurrency", 1, "how many files are handled at once")
+	f.IntVar(&o.Concurrency, "concurrency", 0,
+		"how many files are handled at once (default as many as there are workers, or 1 with --server)")
 	return f
 }
 

@@ -80,7 +80,15 @@ func (b *builder) directives() (lines []string) {
 	if b.o.Loopback {
 		lines = append(lines, "allow loopback")
 	}
-	return append(lines, fmt.Sprint("concurrency ", b.o.Concurrency))
+
+	// A transaction keeps shared files right, but not what a server has been told.
+	switch {
+	case b.o.Concurrency != 0:
+		lines = append(lines, fmt.Sprint("concurrency ", b.o.Concurrency))
+	case len(b.o.Servers) > 0:
+		lines = append(lines, "concurrency 1")
+	}
+	return lines
 }
 
 var fixedResult = regexp.MustCompile(`\{out\}/([^{]+\.\w+)$`)

@@ -39,7 +39,7 @@ type Options struct {
 	Servers     []string
 	Loopback    bool
 	Budget      []string
-	Concurrency int
+	Concurrency int // 0 chooses it
 }
 
 // isPerFolder reports whether the function is called once for a folder, not for each of its files.

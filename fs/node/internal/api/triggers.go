@@ -92,6 +92,7 @@ func (h *triggerHandlers) rowOf(ctx context.Context, t *fs.Trigger) admin.Functi
 	r.Outage, r.OutageSince = h.dispatcher().ServerWait(t.Name)
 	reason, waited := h.dispatcher().LongestWait(t.Name)
 	r.Waits = reason
+	r.Throttled = h.dispatcher().Throttled(t.Name)
 	r.Postponed = waited.Round(time.Second).Seconds()
 	r.Unfinished = h.countUnfinished(ctx, t)
 	r.On = triggers.RuleTexts(t)
