@@ -1,0 +1,250 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+// mainJobName is the step that times files from the start of cp to their last result. The other
+// side is `inotifywait | xargs -P2 SCRIPT` on the local disk, which syncs nothing.
+const mainJobName = "main-job"
+
+// mainJob runs each row in the loop, on one node and on three, in turns.
+func (b *bench) mainJob(ctx context.Context) (err error) {
+	if _, err := exec.LookPath("inotifywait"); err != nil {
+		b.report.notes = append(b.report.notes, "inotify-tools is not installed, so "+mainJobName+" was not measured")
+		return nil
+	}
+
+	one, err := newNode(b.config, filepath.Join(b.dir, mainJobName, "one"))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, releaseAll([]*node{one})) }()
+	if _, err := one.start(ctx); err != nil {
+		return err
+	}
+
+	three, err := b.threeNodes(ctx, mainJobName)
+	defer func() { err = errors.Join(err, releaseAll(three)) }()
+	if err != nil {
+		return err
+	}
+
+	sides := []jobSide{{"one node", []*node{one}}, {"three nodes", three}}
+	for i := range jobRows {
+		if err := b.compareJob(ctx, &jobRows[i], sides); err != nil {
+			return fmt.Errorf("%s: %w", jobRows[i].name, err)
+		}
+	}
+	return nil
+}
+
+// A jobSide is a cluster. Files are dropped on the mount of its first node.
+type jobSide struct {
+	name  string
+	nodes []*node
+}
+
+// A job is a row with its files on the local disk.
+type job struct {
+	*jobRow
+	dir   string // has job.sh, and the inputs in files
+	count int    // of the inputs
+}
+
+// compareJob measures one row. The loop's results are the judge of the others.
+func (b *bench) compareJob(ctx context.Context, row *jobRow, sides []jobSide) (err error) {
+	if _, err := bash(ctx, b.dir, row.needs); err != nil {
+		b.report.notes = append(b.report.notes, fmt.Sprintf("%q was not measured, since this fails: %s", row.name, row.needs))
+		return nil
+	}
+
+	j := &job{jobRow: row, dir: filepath.Join(b.local, unique("job"))}
+	defer func() { err = errors.Join(err, os.RemoveAll(j.dir)) }()
+	if err := j.prepare(ctx, b.sizes.jobDivisor); err != nil {
+		return err
+	}
+
+	for range b.config.rounds {
+		loop, want, err := j.inLoop(ctx)
+		if err != nil {
+			return err
+		}
+
+		for _, side := range sides {
+			took, got, err := j.asFunction(ctx, side.nodes)
+			if err != nil {
+				return err
+			}
+			if got != want || want == "" {
+				return fmt.Errorf("the results of %s differ from those of the loop:\n%.300s\nbeside\n%.300s", side.name, got, want)
+			}
+
+			m := metric{"main job, " + side.name + ": " + row.name, seconds, goal{}}
+			if len(side.nodes) == 1 {
+				m.goal = row.goal
+			}
+			b.put(sample{m, took})
+			b.report.add(false, []sample{{m, loop}})
+		}
+	}
+	return nil
+}
+
+// bash runs a text in a directory, and returns what it prints.
+func bash(ctx context.Context, dir, text string, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, "bash", append([]string{"-ec", text, "bash"}, args...)...)
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "LC_ALL=C", "PATH=/usr/bin:/bin", "VIRTUAL_ENV=", "CONDA_PREFIX=")
+
+	out, err := cmd.Output()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		err = fmt.Errorf("%.60q: %w: %s%s", text, err, out, exit.Stderr)
+	}
+	return string(out), err
+}
+
+func (j *job) prepare(ctx context.Context, divisor int) error {
+	files := filepath.Join(j.dir, "files")
+	if err := os.MkdirAll(files, 0o755); err != nil {
+		return err
+	}
+	if _, err := bash(ctx, files, "DIVISOR=$1"+jobHelpers+j.inputs, strconv.Itoa(divisor)); err != nil {
+		return err
+	}
+
+	inputs, err := os.ReadDir(files)
+	if err != nil {
+		return err
+	}
+	j.count = len(inputs)
+	return os.WriteFile(filepath.Join(j.dir, "job.sh"), []byte("#!/bin/bash\nset -e\n"+j.script+"\n"), 0o755)
+}
+
+// measure copies the inputs into dir/in, and returns the seconds until wait has returned, and the
+// digest of dir/out. It removes dir.
+func (j *job) measure(ctx context.Context, dir string, wait func() error) (took float64, digest string, err error) {
+	took, err = timed(func() error {
+		if _, err := bash(ctx, j.dir, `cp files/* "$1/in"`, dir); err != nil {
+			return err
+		}
+		return wait()
+	})
+	if err != nil {
+		return 0, "", err
+	}
+
+	digest, err = bash(ctx, filepath.Join(dir, "out"), cmp.Or(j.digest, allFiles))
+	return took, digest, errors.Join(err, os.RemoveAll(dir))
+}
+
+func makeInAndOut(dir string) error {
+	return errors.Join(os.MkdirAll(dir+"/in", 0o755), os.MkdirAll(dir+"/out", 0o755))
+}
+
+func (j *job) inLoop(ctx context.Context) (took float64, digest string, err error) {
+	dir := filepath.Join(j.dir, "loop")
+	if err := makeInAndOut(dir); err != nil {
+		return 0, "", err
+	}
+
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	watcher := exec.CommandContext(ctx, "inotifywait", "-m", "-e", "close_write,moved_to", "--format", "%w%f", dir+"/in")
+	runner := exec.CommandContext(ctx, "bash", "-c", `stdbuf -oL head -n "$1" | xargs -P2 -I{} "$2" {} "$3"`,
+		"bash", strconv.Itoa(j.count), j.dir+"/job.sh", dir+"/out")
+
+	if runner.Stdin, err = watcher.StdoutPipe(); err != nil {
+		return 0, "", err
+	}
+	messages, err := watcher.StderrPipe()
+	if err != nil {
+		return 0, "", err
+	}
+	if err := watcher.Start(); err != nil {
+		return 0, "", err
+	}
+	defer func() {
+		stop()
+		_ = watcher.Wait() // it was killed
+	}()
+
+	for lines := bufio.NewScanner(messages); !strings.Contains(lines.Text(), "established"); {
+		if !lines.Scan() {
+			return 0, "", errors.New("inotifywait has ended; check fs.inotify.max_user_instances")
+		}
+	}
+	if err := runner.Start(); err != nil {
+		return 0, "", err
+	}
+	return j.measure(ctx, dir, runner.Wait)
+}
+
+const jobFunction = `//wake:on ready /%[1]s/in/*
+package main
+
+import (
+	"bytes"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+const Out = "/%[1]s/out"
+
+func Handle(c *wake.Context, e wake.Event) error {
+	%[2]s
+}
+`
+
+func (j *job) asFunction(ctx context.Context, nodes []*node) (took float64, digest string, err error) {
+	first := nodes[0]
+	name := strings.ReplaceAll(unique("job"), "-", "")
+	dir := filepath.Join(first.mount, name)
+	if err := errors.Join(makeInAndOut(dir), j.deploy(ctx, name, nodes)); err != nil {
+		return 0, "", err
+	}
+
+	wait := func() error {
+		_, err := first.ask(ctx, "function", "wait", "--timeout", "10m")
+		return err
+	}
+	if err := wait(); err != nil {
+		return 0, "", err
+	}
+	if took, digest, err = j.measure(ctx, dir, wait); err != nil {
+		return 0, "", err
+	}
+
+	_, err = first.ask(ctx, "function", "remove", name)
+	return took, digest, err
+}
+
+// deploy makes the job a function for the folder of its name, as the manual does.
+func (j *job) deploy(ctx context.Context, name string, nodes []*node) error {
+	first := nodes[0]
+	if j.goBody != "" {
+		_, err := first.deploy(ctx, name, fmt.Sprintf(jobFunction, name, j.goBody))
+		return err
+	}
+
+	const steps = `"$1" function new $2 --in /$2/in --out /$2/out --flat -- ./job.sh {file} {out}
+		cp -r $2 "$3/triggers"`
+	if _, err := bash(ctx, j.dir, steps, first.binary, name, first.mount); err != nil {
+		return err
+	}
+	for _, n := range nodes {
+		if _, err := n.ask(ctx, "function", "allow", name, "--yes"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
