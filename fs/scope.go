@@ -6,8 +6,9 @@ import (
 )
 
 // Scope confines a machine to one folder and one user. Whatever the machine sends, it reads nothing
-// outside that folder, and changes only what is inside, as that user could. A node takes the Scope
-// from the Member of the connection, and never from a request.
+// outside that folder, and changes only what is inside, as that user could. A file that it has
+// opened there stays usable until it is closed. A node takes the Scope from the Member of the
+// connection, and never from a request.
 type Scope struct {
 	Member string // the machine's ID
 	Folder Ino
@@ -31,9 +32,14 @@ func (s *Scope) OwnsSession(name string) bool { return strings.HasSuffix(name, s
 
 func (s *Scope) sessionSuffix() string { return " (token " + s.Member + ")" }
 
-// ScopedLink is the Attr.Rdev of a symbolic link that such a machine has made, moved or linked.
+// ScopedLink is the Attr.Rdev of a symbolic link that such a machine has made or moved.
 // Functions do not follow it, because it could lead them out of the folder.
 const ScopedLink = 1
+
+// TokenFolderXattr is a name for Namespace.GetXattr of a directory in the past. If the directory has
+// been deleted and has had a token, the value is the inode number that it had, as from AppendUint.
+// Otherwise the error is KindNoAttr. The name has a NUL, so that no program can ask for it.
+const TokenFolderXattr = "wakefs.token\x00"
 
 // Confiner is a Meta that can serve a machine with a Scope.
 type Confiner interface {

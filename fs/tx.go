@@ -32,7 +32,8 @@ type Tx struct {
 }
 
 // Use says how a mount has a file open. The leader keeps a file in use that has lost its last name,
-// even while the mount's session is suspended.
+// even while the mount's session is suspended. A mount with a Scope may go on using a file that it
+// has open when that leaves its folder.
 type Use uint8
 
 // The uses.
@@ -58,6 +59,11 @@ func (t *Tx) OnlyRecordsUse() bool {
 	}
 	op, ok := t.Ops[0].(*Commit)
 	return ok && op.KeepTimes && !op.Close && !op.Held && !op.KillPriv && len(t.ChangesContent()) == 0
+}
+
+// OnlyRecordsReading reports whether the Tx does nothing but record UseRead or UseNone.
+func (t *Tx) OnlyRecordsReading() bool {
+	return t.OnlyRecordsUse() && (t.Use == UseRead || t.Use == UseNone)
 }
 
 // ChangesContent returns the files whose bytes or size the Tx may change.

@@ -16,7 +16,11 @@ func (svc *service) Confine(scope *fs.Scope) (fs.Meta, error) {
 	if !scope.OwnsSession(svc.session().name) {
 		return nil, fs.Errorf("session", fs.KindStale, "", "session %d is another machine's", svc.Session())
 	}
-	return confine.New(confineHost{svc}, scope), nil
+	seen := &svc.session().seen
+	if seen.Follow(scope.Folder) { // the console has restored the folder as a copy
+		svc.n.leases.StartOver(svc.Session())
+	}
+	return confine.New(confineHost{svc}, scope, seen), nil
 }
 
 // confineHost implements confine.Host.

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/confine"
 	"github.com/wakefs/wakefs/meta/internal/gc"
 	"github.com/wakefs/wakefs/meta/internal/idalloc"
 	"github.com/wakefs/wakefs/meta/kv"
@@ -26,6 +27,7 @@ type session struct {
 	caching atomic.Bool
 	// missedChecks counts the runs of expireSessions since the session was last seen.
 	missedChecks atomic.Int32
+	seen         confine.Seen // if it has an fs.Scope
 
 	// Guarded by the proposer's lock.
 	seq  fs.Seq // of the last Tx

@@ -22,6 +22,8 @@ const (
 
 	FolderMount         // a Mount with an fs.Scope, and without shards or administration calls
 	ReadOnlyFolderMount // a FolderMount that may not change files
+
+	Suspended // the user of its token is suspended: nothing for now
 )
 
 // admitted reports whether the peer is known to be a member.
@@ -91,7 +93,7 @@ var writeMethods = [methodEnd]bool{
 	mPropose: true, mShardPut: true, mStripePut: true,
 }
 
-// folderMethods are the methods that a FolderMount may call, besides mPropose and mStripeStore.
+// folderMethods are the methods that a FolderMount may call, besides mStripeStore.
 // Each needs a rule in package meta/internal/confine, or in scope.go.
 var folderMethods = [methodEnd]bool{
 	mOpenSession: true, mCloseSession: true, mSync: true, mKeepAlive: true,
@@ -100,7 +102,7 @@ var folderMethods = [methodEnd]bool{
 	mExtents: true, mPath: true, mStatFS: true,
 	mLock: true, mTestLock: true, mUpdateDelegations: true,
 	mClusterMap: true, mMetaStatus: true,
-	mStripeRead: true,
+	mStripeRead: true, mPropose: true,
 }
 
 // may reports whether the role may make the request. Nothing must have been decoded from r yet.
@@ -112,7 +114,7 @@ func (role Role) may(r *request) bool {
 		d := r.d // a copy: the handler decodes the name again
 		return role.MayCall(d.String())
 	case role.confined():
-		return folderMethods[m] || role == FolderMount && (m == mPropose || m == mStripeStore)
+		return folderMethods[m] || role == FolderMount && m == mStripeStore
 	case role == Mount || role == QuotaMount:
 		return readMethods[m] || writeMethods[m]
 	default:
@@ -124,6 +126,9 @@ func (role Role) may(r *request) bool {
 func (role Role) mayPropose(tx *fs.Tx) bool {
 	if role == Owner {
 		return true
+	}
+	if role == ReadOnlyFolderMount {
+		return tx.OnlyRecordsReading()
 	}
 	for _, op := range tx.Ops {
 		switch op.(type) {
@@ -150,6 +155,9 @@ func (role Role) refuse(op string) error {
 		return fs.Errorf(op, fs.KindPermission, "", "this machine has not been admitted; it needs a token")
 	case Revoked:
 		return fs.Errorf(op, fs.KindPermission, "", "this machine no longer has access: its token was revoked")
+	case Suspended:
+		return fs.Errorf(op, fs.KindPermission, "",
+			"this machine has no access while its token's user is suspended; an administrator can run `wakefs user resume`")
 	case FolderMount:
 		return fs.Errorf(op, fs.KindPermission, "", "this machine's token is for one folder, and does not allow that")
 	case ReadOnlyMount, ReadOnlyFolderMount:

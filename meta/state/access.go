@@ -40,8 +40,20 @@ func Access(r kv.Reader, attr *fs.Attr, cred *fs.Cred, mask uint32) error {
 	return nil
 }
 
-// may calls Access if the Tx asks for permission checks.
+// may is like mayByMode, but also allows what a confined session has opened a file for.
 func (t *txn) may(n *inode, mask uint32) error {
+	denied := t.mayByMode(n, mask)
+	if denied == nil {
+		return nil
+	}
+	if writes, err := t.writesWithin(n); err != nil || writes {
+		return err
+	}
+	return denied
+}
+
+// mayByMode calls Access if the Tx asks for permission checks.
+func (t *txn) mayByMode(n *inode, mask uint32) error {
 	if !t.tx.Check || t.ownsWithin(n) {
 		return nil
 	}

@@ -129,7 +129,7 @@ type txn struct {
 	events  txEvents
 	queue   txQueue
 	closed  bool  // this Tx closed its own session
-	climbed climb // for the rules of fs.Tx.Within
+	climbed climb // for the rules of tokens
 
 	journal journal
 	changes []change // scratch of keepImages
@@ -281,7 +281,7 @@ func (t *txn) preconditions() error {
 }
 
 func (t *txn) holds(p *fs.Pre) (bool, error) {
-	if outside, err := t.isOutside(p.Ino); err != nil || outside {
+	if hidden, err := t.isHidden(p.Ino); err != nil || hidden {
 		return false, err
 	}
 	if p.Ino.IsPast() {
@@ -330,6 +330,9 @@ func (t *txn) apply(op fs.Op, r *fs.OpResult) error {
 	case *fs.SetXattr:
 		return t.setXattr(op, r)
 	case *fs.Commit:
+		if t.tx.Within != 0 {
+			return t.commitWithin(op, r)
+		}
 		return t.commit(op, r)
 	case *fs.Punch:
 		return t.punch(op, r)

@@ -9,7 +9,8 @@ import (
 )
 
 // This file has the rules for a Tx with fs.Tx.Within. No earlier release has them, so such a Tx is
-// always logged as its changes.
+// always logged as its changes. confinedopen.go has those for open files, confinedlinks.go for hard
+// links, and confinedcommit.go for times and stripes.
 
 // namedInodes returns the existing inodes that an operation names. It returns false for all
 // operations that have no rule here.
@@ -39,73 +40,40 @@ func namedInodes(op fs.Op) (inodes []fs.Ino, allowed bool) {
 	return nil, false
 }
 
-// NamesOnlyInside reports whether all inodes that a Tx names are inside its folder, or new.
+// NamesOnlyInside reports whether all inodes that a Tx names are inside its folder, open in its
+// session, or new with a number of that session.
 func NamesOnlyInside(r kv.Reader, tx *fs.Tx) (bool, error) {
+	var s session
+	if _, err := load(r, key1(nil, tagSession, tx.Session), s.decode); err != nil {
+		return false, err
+	}
+
 	var steps climb
 	known := map[fs.Ino]bool{}
 	for _, op := range tx.Ops {
 		inodes, _ := namedInodes(op)
+		if create, ok := op.(*fs.Create); ok {
+			known[create.Ino] = known[create.Ino] || rangeWith(s.Unused, create.Ino) >= 0
+			inodes = append(inodes, create.Ino) // a Tx that is sent again has used its number
+		}
+
 		for _, ino := range inodes {
 			if known[ino] {
 				continue
 			}
-			if inside, err := isInside(r, getterOf(r), tx.Within, ino, steps.pass); err != nil || !inside {
+			if readable, err := isReadable(r, getterOf(r), tx.Within, tx.Session, ino, &steps); err != nil || !readable {
 				return false, err
 			}
 			known[ino] = true
-		}
-
-		if create, ok := op.(*fs.Create); ok {
-			if _, err := getInode(r, create.Ino); err == fs.KindNotFound {
-				known[create.Ino] = true
-			} else if inside, err := isInside(r, getterOf(r), tx.Within, create.Ino, steps.pass); !inside {
-				return false, err
-			}
 		}
 	}
 	return true, nil
 }
 
-// changedFile returns the inode whose data or attributes an operation changes, or 0.
-func (t *txn) changedFile(op fs.Op) fs.Ino {
-	switch op := op.(type) {
-	case *fs.SetAttr:
-		return op.Ino
-	case *fs.SetXattr:
-		return op.Ino
-	case *fs.Punch:
-		return op.Ino
-	case *fs.Clone:
-		return op.Dst
-	case *fs.Commit:
-		if !t.onlyKeepsOpen() {
-			return op.Ino
-		}
-	}
-	return 0
-}
-
-// isAlsoOutside reports whether a file that is inside has another name that is not. It must not be
-// changed, or a second link would let the sender rewrite what a function has checked and moved out.
-func (t *txn) isAlsoOutside(ino fs.Ino) (bool, error) {
-	n, err := t.inode(ino)
-	if err != nil || n.IsDir() || n.Nlink < 2 {
-		return false, err
-	}
-	names, err := namesOfInode(t.v, n)
-	for i := 0; i < len(names) && err == nil; i++ {
-		var inside bool
-		if inside, err = isInside(t.v, t.inode, t.tx.Within, names[i].dir, t.climbed.pass); !inside {
-			return true, err
-		}
-	}
-	return false, err
-}
-
 // checkFolder refuses all changes in a folder that has come to lie among the scripts of the
 // functions, or on the way to them.
 func (t *txn) checkFolder() error {
-	if t.tx.Within == 0 {
+	if t.tx.Within == 0 || t.onlyKeepsOpen() {
 		return nil
 	}
 	scripts, searched, err := t.findScripts()
@@ -172,7 +140,7 @@ func (t *txn) lookUp(dir fs.Ino, name string) (*inode, error) {
 	return t.inode(e.Ino)
 }
 
-// markLink makes a symbolic link an fs.ScopedLink if a confined Tx has just given it a name.
+// markLink makes a symbolic link an fs.ScopedLink if a confined Tx has just moved it.
 func (t *txn) markLink(n *inode) {
 	if t.tx.Within != 0 && n.Mode&fs.ModeType == fs.ModeSymlink {
 		n.Rdev = fs.ScopedLink
@@ -207,17 +175,32 @@ func (t *txn) checkWithin(op fs.Op) error {
 	if !allowed {
 		return fs.KindPermission
 	}
+	if t.onlyKeepsOpen() {
+		return t.checkReadable(inodes[0])
+	}
+
 	for _, ino := range inodes {
+		open, err := t.descriptorAllows(op, ino)
+		if err != nil {
+			return err
+		}
+		if open {
+			continue
+		}
 		if outside, err := t.isOutside(ino); err != nil || outside {
 			return orElse(err, t.refusalFor(ino))
 		}
 	}
-	if ino := t.changedFile(op); ino != 0 {
-		if shared, err := t.isAlsoOutside(ino); err != nil || shared {
-			return orElse(err, fs.KindAccess)
-		}
+	return t.checkLinks(op)
+}
+
+// isHidden reports whether a Tx may have no precondition on an inode.
+func (t *txn) isHidden(ino fs.Ino) (bool, error) {
+	if outside, err := t.isOutside(ino); err != nil || !outside {
+		return false, err
 	}
-	return nil
+	o, err := t.descriptor(ino)
+	return !o.isOpen(), err
 }
 
 // refusalFor returns the error for an inode out of reach. The sender knows that it exists only if
@@ -233,46 +216,10 @@ func (t *txn) refusalFor(ino fs.Ino) error {
 	return orElse(err, fs.KindNotFound)
 }
 
-// closeOutside applies a Tx that only closes a file that has been moved or linked out, and reports
-// whether this is one. The file's arrival would otherwise wait until the session ends.
-func (t *txn) closeOutside() (bool, error) {
-	if t.tx.Within == 0 || len(t.tx.Ops) != 1 {
-		return false, nil
-	}
-	op, ok := t.tx.Ops[0].(*fs.Commit)
-	if !ok || len(op.Extents) > 0 || op.MinSize > 0 {
-		return false, nil
-	}
-	closes := t.tx.Use == fs.UseNone || t.tx.Use == fs.UseClosing || op.Held && op.Close
-	if !closes {
-		return false, nil
-	}
-	outside, err := t.isOutside(op.Ino)
-	if err == nil && !outside {
-		outside, err = t.isAlsoOutside(op.Ino)
-	}
-	if err != nil || !outside {
-		return false, err
-	}
-
-	if err := t.putOpener(op.Ino, opener{session: t.tx.Session, use: fs.UseNone}); err != nil {
-		return true, err
-	}
-	if held, err := exists(t.v, keyHeld(nil, t.tx.Session, op.Ino)); err != nil || !held {
-		return true, err
-	}
-	n, err := t.file(op.Ino)
-	if err != nil {
-		return true, err
-	}
-	return true, t.hold(n, true)
-}
-
-// ownsWithin reports whether the owner of a file may read and write it whatever its mode, as with
-// NFS. The mount's kernel has checked the open, and git fills files that have mode 0444.
-func (t *txn) ownsWithin(n *inode) bool {
-	return t.tx.Within != 0 && n.IsRegular() && n.UID == t.tx.Cred.UID
-}
+// ownsWithin reports whether the owner of an inode may use it whatever its mode, which the owner
+// could change. The mount's kernel has checked the caller. git fills files that have mode 0444, and
+// root's rsync fills directories that have mode 0555.
+func (t *txn) ownsWithin(n *inode) bool { return t.tx.Within != 0 && n.UID == t.tx.Cred.UID }
 
 // maySetOthers checks a SetAttr of another user's inode. It covers the masks that a kernel sends
 // only after checks of its own, such as fs.SetKillPriv.
@@ -280,12 +227,10 @@ func (t *txn) maySetOthers(op *fs.SetAttr, n *inode) error {
 	if op.Set&fs.SetFlags != 0 || op.Set&fs.SetKillPriv != 0 && !n.IsRegular() {
 		return fs.KindPermission
 	}
+	if op.Set&(fs.SetSize|fs.SetKillPriv) == 0 { // a descriptor gives no right to touch a file
+		return t.mayByMode(n, MayWrite)
+	}
 	return t.may(n, MayWrite)
-}
-
-// onlyKeepsOpen reports whether the Tx only records that a file is read, or no longer used.
-func (t *txn) onlyKeepsOpen() bool {
-	return t.tx.Within != 0 && t.tx.OnlyRecordsUse() && (t.tx.Use == fs.UseRead || t.tx.Use == fs.UseNone)
 }
 
 // A confined session may give a new inode only a number that it has allocated, and only once. Any
@@ -298,6 +243,11 @@ const keptAllocs = 8
 type inoRange struct {
 	first, end fs.Ino
 	age        uint32 // the session's Allocs since
+}
+
+// rangeWith returns the index of the range that has a number, or -1.
+func rangeWith(list []inoRange, ino fs.Ino) int {
+	return slices.IndexFunc(list, func(r inoRange) bool { return r.first <= ino && ino < r.end })
 }
 
 // reserveNumbers gives the session the numbers of an Alloc that is about to be applied.
@@ -316,7 +266,7 @@ func (t *txn) reserveNumbers(op *fs.Alloc) error {
 // useNumber takes the number of a new inode from the session.
 func (t *txn) useNumber(ino fs.Ino) error {
 	return t.changeUnused(func(list []inoRange) ([]inoRange, error) {
-		i := slices.IndexFunc(list, func(r inoRange) bool { return r.first <= ino && ino < r.end })
+		i := rangeWith(list, ino)
 		if i < 0 {
 			return nil, invalid("inode number %d is not an unused one of this session", ino)
 		}

@@ -14,7 +14,7 @@
 //   - uses.go, fill.go, census.go, move.go: the indexes of stripes, and emptying a stripe
 //   - upgrade.go: building those indexes
 //   - access.go: permissions and ACLs
-//   - within.go, confined.go: what is inside the folder of a token, and the rules for its Txs
+//   - within.go, confined*.go, subtrees.go: the folder of a token, and the rules for its Txs
 //   - events.go, matcher.go, callevents.go: the events of a Tx, and the triggers that get them
 //   - triggers.go, queue.go, debounce.go, calls.go: triggers and their invocations
 //   - folders.go, carried.go, guard.go: the events of folders that move

@@ -59,7 +59,11 @@ func (t *txn) checkCreate(op *fs.Create, dir *inode) error {
 		}
 	}
 	switch op.Mode & fs.ModeType {
-	case fs.ModeRegular, fs.ModeDir, fs.ModeFIFO, fs.ModeSocket:
+	case fs.ModeRegular, fs.ModeFIFO, fs.ModeSocket:
+	case fs.ModeDir:
+		if err := t.mayNestIn(dir); err != nil {
+			return err
+		}
 	case fs.ModeChar, fs.ModeBlock:
 		if err := t.mayAdmin(); err != nil {
 			return err
@@ -193,7 +197,6 @@ func (t *txn) link(op *fs.Link, r *fs.OpResult) error {
 	dir.Entries++
 	t.edit(dir)
 	t.addName(n, dir.Ino, op.Name)
-	t.markLink(n)
 	t.bump(n)
 	r.Attr = n.Attr
 	if err := t.events.emit(fs.EventCreate, n); err != nil {

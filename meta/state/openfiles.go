@@ -76,6 +76,10 @@ func (t *txn) recordUse(res *fs.Result) error {
 	if err != nil {
 		return err
 	}
+	next := opener{t.tx.Session, use, n.Closed}
+	if err := t.mayUse(n, next); err != nil {
+		return err
+	}
 	if use == fs.UseWrite && !n.changed && !n.made {
 		ctime := n.Ctime
 		t.bump(n)
@@ -83,7 +87,7 @@ func (t *txn) recordUse(res *fs.Result) error {
 		last.Attr = n.Attr
 		t.eff.Revised = true
 	}
-	return t.putOpener(n.Ino, opener{t.tx.Session, use, n.Closed})
+	return t.putOpener(n.Ino, next)
 }
 
 // putOpener replaces a session's entry in a file's note. fs.UseNone removes the entry.

@@ -153,10 +153,16 @@ func (t *txn) mayCrossQuotas(m *move, exchange bool) error {
 		return err
 	}
 	to, err := quotaDirs(m.to.Ino, t.inode)
-	if err == nil && !slices.Equal(from, to) {
-		err = fs.Errorf("", fs.KindCrossDevice, m.name, "the folder would move to another quota; copy it instead")
+	if err != nil || slices.Equal(from, to) {
+		return err
 	}
-	return err
+
+	if !receivesEntries {
+		if carried, err := t.carryTokenFolder(m.n); err != nil || carried {
+			return err
+		}
+	}
+	return fs.Errorf("", fs.KindCrossDevice, m.name, "the folder would move to another quota; copy it instead")
 }
 
 // charge is what a Tx adds to a quota.
@@ -193,7 +199,7 @@ func (t *txn) chargeQuotas() error {
 	for _, n := range t.inodes.list {
 		var err error
 		switch {
-		case !n.dirty || n.Ino == fs.RootIno:
+		case !n.dirty && !n.carried, n.Ino == fs.RootIno:
 		case t.upgraded() && (n.was.linked || n.linked()):
 			var before, after []fs.Ino
 			before, after, err = t.foldersOfLinks(n)

@@ -36,6 +36,7 @@ type inode struct {
 	changed  bool // changed by this Tx in a way that clients can see
 	data     bool // its data changed too
 	remarked bool // this Tx has set or removed its fs.UnfinishedXattr
+	carried  bool // a directory above it has moved to other quotas
 	gone     bool // deleted by this Tx
 	orphaned bool // created or left without links by this Tx
 }

@@ -27,6 +27,9 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 	if err := t.mayMove(&m, op.Exchange); err != nil {
 		return err
 	}
+	if err := t.mayNest(&m, op.Exchange); err != nil {
+		return err
+	}
 	if err := t.mayCrossQuotas(&m, op.Exchange); err != nil {
 		return err
 	}

@@ -160,6 +160,21 @@ func (t *txn) noteTokenFolder(m *fs.Member) {
 	}
 }
 
+// tokenFolderXattr returns the value of fs.TokenFolderXattr.
+func tokenFolderXattr(r kv.Reader, ino fs.Ino) ([]byte, error) {
+	p, err := findPastDir(r, ino)
+	if err != nil {
+		return nil, err
+	}
+	if marked, err := exists(r, keyTokenFolder(p.n.Ino)); err != nil || !marked {
+		return nil, orElse(err, fs.KindNoAttr)
+	}
+	if way, err := turnsTo(getterOf(r), p.n.Ino); err != nil || len(way) > 0 {
+		return nil, orElse(err, fs.KindNoAttr)
+	}
+	return fs.AppendUint(nil, p.n.Ino), nil
+}
+
 // tokenFoldersAbove returns the value of a new orphan in the index.
 func (t *txn) tokenFoldersAbove(n *inode) (folders []byte, err error) {
 	if t.m.NoEvents || t.m.Replay {

@@ -107,7 +107,10 @@ func (t *txn) maySetXattr(n *inode, op *fs.SetXattr) error {
 		if n.made {
 			return nil
 		}
-		return t.may(n, MayWrite)
+		if _, breaksOff := op.BreaksOff(); breaksOff { // it is part of a close
+			return t.may(n, MayWrite)
+		}
+		return t.mayByMode(n, MayWrite)
 	case "trusted", "security":
 		return t.mayAdmin()
 	}

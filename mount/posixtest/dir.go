@@ -385,7 +385,7 @@ var readdirCases = []testCase{
 		p := c.file("d/0", "")
 		const n = 2000
 		for i := 1; i < n; i++ {
-			c.ok(unix.Link(p, fmt.Sprintf("%s/%d", d, i)))
+			c.link(p, fmt.Sprintf("%s/%d", d, i))
 		}
 		names, at := map[string]bool{}, int64(0)
 		for {

@@ -47,6 +47,21 @@ func (c *env) ok(err error) {
 	}
 }
 
+// needsHardLinks ends the case, which has passed so far, if the file system makes no hard links.
+func (c *env) needsHardLinks() {
+	c.Helper()
+	if c.opts.NoHardLinks {
+		c.Skip("the rest needs hard links")
+	}
+}
+
+// link gives a file another name.
+func (c *env) link(old, name string) {
+	c.Helper()
+	c.needsHardLinks()
+	c.ok(unix.Link(old, name))
+}
+
 // fails demands that err is the one errno or one of several that POSIX allows.
 func (c *env) fails(err error, want ...unix.Errno) {
 	c.Helper()

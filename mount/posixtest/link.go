@@ -11,7 +11,7 @@ import (
 var linkCases = []testCase{
 	{"a hard link is the same file", func(c *env) {
 		p := c.file("a", "content")
-		c.ok(unix.Link(p, c.p("b")))
+		c.link(p, c.p("b"))
 		want(c, "inode", c.stat(c.p("b")).Ino, c.stat(p).Ino)
 		want(c, "nlink", c.nlink(p), 2)
 		f := c.open(c.p("b"), unix.O_WRONLY|unix.O_TRUNC)
@@ -23,7 +23,7 @@ var linkCases = []testCase{
 		p := c.file("f", "")
 		c.mkdir("d")
 		for i := range 20 {
-			c.ok(unix.Link(p, c.p(fmt.Sprintf("d/%d", i))))
+			c.link(p, c.p(fmt.Sprintf("d/%d", i)))
 			want(c, "nlink", c.nlink(p), uint64(i+2))
 		}
 		for i := range 20 {
@@ -33,7 +33,7 @@ var linkCases = []testCase{
 	}},
 	{"attributes are shared by all names", func(c *env) {
 		p := c.file("a", "")
-		c.ok(unix.Link(p, c.p("b")))
+		c.link(p, c.p("b"))
 		c.ok(os.Chmod(p, 0o604))
 		c.give(p, alice)
 		st := c.stat(c.p("b"))
@@ -42,7 +42,7 @@ var linkCases = []testCase{
 	}},
 	{"the content outlives the first name", func(c *env) {
 		p := c.file("a", "content")
-		c.ok(unix.Link(p, c.p("b")))
+		c.link(p, c.p("b"))
 		c.ok(unix.Unlink(p))
 		c.wantContent(c.p("b"), "content")
 		want(c, "nlink", c.nlink(c.p("b")), 1)
@@ -64,6 +64,7 @@ var linkCases = []testCase{
 	{"linkat links a symlink itself unless told to follow", func(c *env) {
 		c.file("f", "content")
 		c.ok(unix.Symlink("f", c.p("l")))
+		c.needsHardLinks()
 		c.ok(unix.Linkat(unix.AT_FDCWD, c.p("l"), unix.AT_FDCWD, c.p("a"), 0))
 		want(c, "type", c.lstat(c.p("a")).Mode&unix.S_IFMT, unix.S_IFLNK)
 		c.ok(unix.Linkat(unix.AT_FDCWD, c.p("l"), unix.AT_FDCWD, c.p("b"), unix.AT_SYMLINK_FOLLOW))

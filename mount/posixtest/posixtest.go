@@ -50,6 +50,9 @@ type Options struct {
 	// that need root or other users.
 	OneUser bool
 
+	// NoHardLinks says that the file system gives no file a second name, and skips the cases that do.
+	NoHardLinks bool
+
 	// Full turns every "not supported here" into a failure. Without it such cases are skipped and
 	// name what is missing, which is how a local disk without, say, 64 KiB attribute values passes.
 	Full bool

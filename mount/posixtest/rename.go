@@ -35,7 +35,7 @@ var renameCases = []testCase{
 	}},
 	{"replacing one of two links leaves the other", func(c *env) {
 		a, b := c.file("a", "new"), c.file("b", "old")
-		c.ok(unix.Link(b, c.p("keep")))
+		c.link(b, c.p("keep"))
 		c.ok(unix.Rename(a, b))
 		c.wantContent(c.p("keep"), "old")
 		want(c, "nlink", c.nlink(c.p("keep")), 1)
@@ -102,7 +102,7 @@ var renameCases = []testCase{
 	}},
 	{"between two links of one file does nothing", func(c *env) {
 		a := c.file("a", "content")
-		c.ok(unix.Link(a, c.p("b")))
+		c.link(a, c.p("b"))
 		c.ok(unix.Rename(a, c.p("b")))
 		c.wantNames(c.dir, "a", "b")
 		want(c, "nlink", c.nlink(a), 2)

@@ -212,7 +212,7 @@ var timeCases = []testCase{
 		c.age(p)
 		c.changesCtime(p, func() { c.ok(os.Chmod(p, 0o600)) })
 		c.changesCtime(p, func() { c.give(p, alice) })
-		c.changesCtime(p, func() { c.ok(unix.Link(p, c.p("g"))) })
+		c.changesCtime(p, func() { c.link(p, c.p("g")) })
 		c.changesCtime(p, func() { c.ok(unix.Unlink(c.p("g"))) })
 		c.changesCtime(p, func() { c.ok(unix.Setxattr(p, "user.k", []byte("v"), 0)) })
 		c.changesCtime(p, func() { c.ok(unix.Removexattr(p, "user.k")) })
@@ -223,7 +223,7 @@ var timeCases = []testCase{
 		a := c.file("a", "")
 		c.age(a)
 		before := c.ctime(a)
-		c.changesCtime(a, func() { c.ok(unix.Rename(a, c.p("b"))); c.ok(unix.Link(c.p("b"), a)) })
+		c.changesCtime(a, func() { c.ok(unix.Rename(a, c.p("b"))); c.link(c.p("b"), a) })
 		c.wantAged(c.p("b"))
 		if c.ctime(c.p("b")) <= before {
 			c.Fatal("ctime did not move")
@@ -239,11 +239,14 @@ var timeCases = []testCase{
 			{"create", func() error { return os.WriteFile(in("f"), nil, 0o644) }},
 			{"mkdir", func() error { return unix.Mkdir(in("sub"), 0o755) }},
 			{"symlink", func() error { return unix.Symlink("x", in("l")) }},
-			{"link", func() error { return unix.Link(in("f"), in("g")) }},
 			{"mknod", func() error { return unix.Mknod(in("p"), unix.S_IFIFO|0o600, 0) }},
-			{"rename", func() error { return unix.Rename(in("g"), in("h")) }},
+			{"rename", func() error { return unix.Rename(in("p"), in("h")) }},
 			{"unlink", func() error { return unix.Unlink(in("h")) }},
 			{"rmdir", func() error { return unix.Rmdir(in("sub")) }},
+			{"link", func() error {
+				c.needsHardLinks()
+				return unix.Link(in("f"), in("g"))
+			}},
 		} {
 			c.age(d)
 			c.changesCtime(d, func() { c.ok(step.do()) })

@@ -182,7 +182,7 @@ var xattrCases = []testCase{
 	}},
 	{"attributes are shared by hard links", func(c *env) {
 		p := c.file("a", "")
-		c.ok(unix.Link(p, c.p("b")))
+		c.link(p, c.p("b"))
 		c.ok(unix.Setxattr(p, "user.k", []byte("v"), 0))
 		want(c, "value", c.xattr(c.p("b"), "user.k"), "v")
 	}},

@@ -7,9 +7,9 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// mayLock returns KindNotFound unless a file is inside.
+// mayLock returns KindNotFound unless a file is inside or open.
 func (s *Session) mayLock(ctx context.Context, ino fs.Ino) error {
-	return s.host.Read(ctx, func(r kv.Reader) error { return s.needInside(r, ino) })
+	return s.host.Read(ctx, func(r kv.Reader) error { return s.needReadable(r, ino) })
 }
 
 // Lock implements fs.Meta.

@@ -11,10 +11,15 @@ import (
 
 var errOutside = fs.E("read", fs.KindNotFound, "", nil)
 
-// needInside returns KindNotFound unless an inode is inside.
-func (s *Session) needInside(r kv.Reader, ino fs.Ino) error {
-	inside, err := state.Inside(r, s.scope.Folder, ino)
-	if err == nil && !inside {
+// isReadable reports whether an inode is inside, or the session has it open.
+func (s *Session) isReadable(r kv.Reader, ino fs.Ino) (bool, error) {
+	return state.Readable(r, s.scope.Folder, s.Session(), ino)
+}
+
+// needReadable returns KindNotFound unless isReadable holds.
+func (s *Session) needReadable(r kv.Reader, ino fs.Ino) error {
+	readable, err := s.isReadable(r, ino)
+	if err == nil && !readable {
 		return errOutside
 	}
 	return err
@@ -28,9 +33,9 @@ type ancestor struct {
 	leased  []fs.Change // all that these depend on
 }
 
-// locate returns nil for an inode that is inside, and KindNotFound if it is no ancestor either.
+// locate returns nil for an inode that is readable, and KindNotFound if it is no ancestor either.
 func (s *Session) locate(r kv.Reader, ino fs.Ino) (*ancestor, error) {
-	if inside, err := state.Inside(r, s.scope.Folder, ino); err != nil || inside {
+	if readable, err := s.isReadable(r, ino); err != nil || readable {
 		return nil, err
 	}
 	way, err := state.WayTo(r, s.scope.Folder)
@@ -40,6 +45,10 @@ func (s *Session) locate(r kv.Reader, ino fs.Ino) (*ancestor, error) {
 	i := slices.IndexFunc(way, func(turn state.Turn) bool { return turn.Dir == ino })
 	if i < 0 && ino != fs.RootIno {
 		return nil, errOutside
+	}
+
+	if len(way) == 0 {
+		s.seen.removal.Store(true)
 	}
 
 	a := &ancestor{attr: madeUp(ino, fs.RootIno), leased: []fs.Change{{Ino: s.scope.Folder}}}
@@ -180,7 +189,7 @@ func (s *Session) ListXattr(ctx context.Context, ino fs.Ino) ([]string, error) {
 // Extents implements fs.Meta.
 func (s *Session) Extents(ctx context.Context, ino fs.Ino, off, length int64) (a fs.Attr, list []fs.Extent, err error) {
 	err = s.host.Read(ctx, func(r kv.Reader) error {
-		err := s.needInside(r, ino)
+		err := s.needReadable(r, ino)
 		if err == nil {
 			a, list, err = state.Extents(r, ino, off, length)
 		}
@@ -191,7 +200,17 @@ func (s *Session) Extents(ctx context.Context, ino fs.Ino, off, length int64) (a
 
 // Path implements fs.Meta.
 func (s *Session) Path(ctx context.Context, ino fs.Ino) (string, error) {
-	return read(ctx, s, ino, func(r kv.Reader, _ *ancestor) (string, error) {
+	return read(ctx, s, ino, func(r kv.Reader, above *ancestor) (string, error) {
+		if above != nil {
+			return state.Path(r, ino)
+		}
+		inside, err := state.Inside(r, s.scope.Folder, ino)
+		if err != nil {
+			return "", err
+		}
+		if !inside { // it is only open
+			return "", errOutside
+		}
 		return state.PathInside(r, s.scope.Folder, ino)
 	})
 }

@@ -1,31 +1,32 @@
 // Package confine is the metadata service as a machine with an fs.Scope sees it. Whatever that
 // machine sends, it reads nothing outside its folder, and changes only what is inside, as its user
-// could.
+// could. A file that it has opened there stays usable until it is closed.
 //
 // The rule, request by request:
 //
-//	a read of an inode   It is inside, in the same view as the read, or else KindNotFound.
+//	a read of an inode   It is inside or open, in the same view as the read, or else KindNotFound.
 //	                     A directory above the folder has made-up attributes, and one entry.
-//	Path                 It passes over the hard links outside.
+//	Path                 The inode is inside. It passes over the hard links outside.
 //	Propose              The Tx gets the user, the node's time, Check and Within. Its errors have
 //	                     no details, and its size is limited. meta/state/confined.go has the
 //	                     rules of Within. A symbolic link is marked, so no function follows it.
-//	a lock               The file is inside. Giving one up is always allowed.
+//	a lock               The file is inside or open. Giving one up is always allowed.
 //	Changes              It has inode numbers, and no names.
 //	Recalls              It has only the names that the session has read or made.
-//	KeepAlive            The orphans outside are released for the session.
+//	KeepAlive            The orphans outside are released for the session, unless they are open.
 //	Status               It has no sessions and no counters.
 //	StatFS, ClusterMap   They are as for any mount.
 //	all others           They are refused.
 //
 // meta/state/within.go says what is inside. File data does not pass through this package; see
-// fs.StripeProxy. A Session has no state of its own, and no locks.
+// fs.StripeProxy. A Session serves one request, and has no locks. Seen outlasts it.
 package confine
 
 import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/kv"
@@ -48,12 +49,28 @@ type Session struct {
 	refused
 	host  Host
 	scope *fs.Scope
+	seen  *Seen
+}
+
+// Seen is what a leader remembers of a session's view, for the changes that no single invalidation
+// describes. It need not survive a failover, after which the session starts over anyway.
+type Seen struct {
+	folder  atomic.Uint64
+	removal atomic.Bool // the session may have cached that its folder is gone
+}
+
+// Follow records the folder of a request, and reports whether the last request had another.
+func (s *Seen) Follow(folder fs.Ino) (changed bool) {
+	last := s.folder.Swap(uint64(folder))
+	return last != 0 && last != uint64(folder)
 }
 
 var _ fs.Delegator = (*Session)(nil)
 
 // New returns a session that is confined to a scope.
-func New(host Host, scope *fs.Scope) *Session { return &Session{host: host, scope: scope} }
+func New(host Host, scope *fs.Scope, seen *Seen) *Session {
+	return &Session{host: host, scope: scope, seen: seen}
+}
 
 // Session implements fs.Meta.
 func (s *Session) Session() fs.SessionID { return s.host.Session() }
@@ -133,11 +150,11 @@ func (s *Session) KeepAlive(ctx context.Context, released []fs.Orphan) (asked []
 		err = s.host.Read(ctx, func(r kv.Reader) error {
 			own, released = nil, nil
 			for _, o := range offered {
-				inside, err := state.Inside(r, s.scope.Folder, o.Ino)
+				readable, err := s.isReadable(r, o.Ino)
 				switch {
 				case err != nil:
 					return err
-				case inside:
+				case readable:
 					own = append(own, o)
 				default:
 					released = append(released, o)
@@ -162,12 +179,16 @@ func (s *Session) Changes(ctx context.Context, after uint64) ([]fs.Change, uint6
 	return slices.DeleteFunc(changes, func(c fs.Change) bool { return c.Parent != 0 }), next, err
 }
 
-// Recalls implements fs.Meta. The session starts over when the way to its folder changes, or a
-// directory leaves, since all that it has cached below is then wrong.
+// Recalls implements fs.Meta. The session starts over when the way to its folder changes, an undo
+// may have brought the folder back, or a directory leaves, since what it has cached is then wrong.
 func (s *Session) Recalls(ctx context.Context, done uint64) ([]fs.Change, uint64, error) {
 	changes, next, err := s.host.Recalls(ctx, done)
 	if err != nil || next == 0 || len(changes) == 0 {
 		return changes, next, err
+	}
+
+	if s.seen.removal.Swap(false) {
+		return []fs.Change{{}}, 0, nil
 	}
 
 	moved := false

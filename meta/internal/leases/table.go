@@ -159,11 +159,24 @@ func (t *Table) Admit(id fs.SessionID) bool {
 	if len(h.cached)+len(h.queue) <= maxTracked {
 		return true
 	}
+	h.startOver()
+	return false
+}
+
+// StartOver tells a session to clear its cache and to register again.
+func (t *Table) StartOver(id fs.SessionID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if h := t.holders[id]; h != nil {
+		h.startOver()
+	}
+}
+
+func (h *holder) startOver() {
 	if h.registered {
 		h.registered = false
 		h.advance()
 	}
-	return false
 }
 
 // holderLocked returns a session's holder, and adds one if there is none.
