@@ -30,6 +30,9 @@ func (m *Mount) GetXAttr(_ <-chan struct{}, h *gofuse.InHeader, name string, des
 		}
 	}
 	v, err := m.c.Meta().GetXattr(r.ctx, fs.Ino(h.NodeId), name)
+	if err != nil && name == acl.Access { // the kernel asks for it while it walks a path
+		return 0, m.staleStatus("getxattr", h.NodeId, err)
+	}
 	if err != nil {
 		return 0, m.status("getxattr", h.NodeId, err)
 	}

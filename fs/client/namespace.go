@@ -86,16 +86,19 @@ func (c *Client) invalidate(ino fs.Ino) {
 // SetAttr changes attributes and returns the new ones. A change of size is ordered after earlier
 // writes. Its errors are those of fs.SetAttr.
 func (c *Client) SetAttr(ctx context.Context, cred *fs.Cred, op *fs.SetAttr) (fs.Attr, error) {
-	f := c.peek(op.Ino)
-	if f == nil {
-		return c.setAttrInSteps(ctx, cred, op, c.proposeTx)
-	}
-	return c.setAttrOf(ctx, cred, f, nil, op)
+	return c.changeOwner(ctx, cred, op, func(op *fs.SetAttr) (fs.Attr, error) {
+		f := c.peek(op.Ino)
+		if f == nil {
+			return c.setAttrInSteps(ctx, cred, op, c.proposeTx)
+		}
+		return c.setAttrOf(ctx, cred, f, nil, op)
+	})
 }
 
 // SetAttr is like Client.SetAttr, but a handle that has failed does not change the size.
 func (h *Handle) SetAttr(ctx context.Context, cred *fs.Cred, op *fs.SetAttr) (fs.Attr, error) {
-	return h.f.c.setAttrOf(ctx, cred, h.f, h, op)
+	c := h.f.c
+	return c.changeOwner(ctx, cred, op, func(op *fs.SetAttr) (fs.Attr, error) { return c.setAttrOf(ctx, cred, h.f, h, op) })
 }
 
 // setAttrOf changes an open file, through a handle unless via is nil.
