@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"sync"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/mount/s3"
@@ -51,6 +52,24 @@ func (n *Node) openUsers(ctx context.Context) error {
 		return n.addFirstKeys(ctx, cfg.S3KeysFile)
 	}
 	return nil
+}
+
+// followSuspensions makes the tokens of suspended users fail. Machines are served before openUsers,
+// so it has a store of its own, from the first refresh of the members on.
+func (n *Node) followSuspensions() {
+	users := sync.OnceValue(func() *account.Store { return account.NewStore(n.session, n.trust, nil) })
+	n.trust.FollowSuspensions(func(ctx context.Context) (uids []uint32, err error) {
+		d, err := users().Current(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, u := range d.Users {
+			if u.Suspended {
+				uids = append(uids, u.UID)
+			}
+		}
+		return uids, nil
+	})
 }
 
 // eachIDOfFiles is an account.IDSource. It reads this node's copy of the metadata, once that has

@@ -1,7 +1,9 @@
 package trust
 
 import (
+	"context"
 	"crypto/sha256"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,5 +41,31 @@ func TestFolderTokenNeverBecomesOrdinary(t *testing.T) {
 	}
 	if err := use(t, id.Dial, n.addr); fs.KindOf(err) != fs.KindPermission {
 		t.Errorf("the certificate without its folder: %v", err)
+	}
+}
+
+func TestTokenOfASuspendedUser(t *testing.T) {
+	n := startNode(t, t.TempDir(), false)
+	var suspended []uint32
+	n.FollowSuspensions(func(context.Context) ([]uint32, error) { return suspended, nil })
+	text, _, err := n.TokenForFolder(t.Context(), time.Hour, Terms{Reusable: true, Folder: "/lab"}, 2, fs.Cred{UID: 7})
+	if err != nil {
+		t.Fatal(err)
+	}
+	id, err := Join(t.Context(), t.TempDir(), n.addr, text, "box")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, uid := range []uint32{7, 8} {
+		n.list.refreshMu.Lock()
+		suspended = []uint32{uid}
+		n.list.refreshMu.Unlock()
+		_, joined := Join(t.Context(), t.TempDir(), n.addr, text, "next") // it refreshes the list
+		for _, err := range []error{joined, use(t, id.Dial, n.addr)} {
+			if refused := err != nil; refused != (uid == 7) || refused && !strings.Contains(err.Error(), "suspended") {
+				t.Errorf("while user %d is suspended: %v", uid, err)
+			}
+		}
 	}
 }

@@ -35,6 +35,8 @@ type Member struct {
 	Terms
 	Token string `json:"token,omitempty"` // the ID of the reusable token that admitted the machine
 	UID   uint32 `json:"uid,omitempty"`   // the first number of User
+	// Suspended says that the account with that UID is suspended, so that the token does not work.
+	Suspended bool `json:"suspended,omitempty"`
 }
 
 var roleNames = [...]string{fs.MountMember: "mount", fs.NodeMember: "node"}
@@ -69,6 +71,9 @@ type memberCache struct {
 	refreshMu sync.Mutex
 	meta      fs.Meta   // nil until the metadata is available; guarded by refreshMu
 	refreshed time.Time // guarded by refreshMu
+
+	suspended     atomic.Pointer[[]uint32]                // user IDs; see users.go
+	readSuspended func(context.Context) ([]uint32, error) // may be nil; guarded by refreshMu
 }
 
 // Lookups of unknown members are rate-limited and time out, so that an unauthorized peer cannot
@@ -92,6 +97,9 @@ func (r *memberCache) refreshLocked(ctx context.Context) error {
 	r.refreshed = time.Now()
 	list, err := r.meta.Members(ctx)
 	if err != nil {
+		return err
+	}
+	if err := r.refreshSuspendedLocked(ctx, list); err != nil {
 		return err
 	}
 	byID := make(map[string]fs.Member, len(list))
@@ -372,6 +380,7 @@ func (a *Authority) List(ctx context.Context) ([]Member, error) {
 	out := make([]Member, 0, len(list))
 	for i := 0; i < len(list) && err == nil; i++ {
 		m := describe(&list[i])
+		m.Suspended = a.list.isSuspended(&list[i])
 		m.Folder, err = a.folderOf(ctx, &list[i])
 		if list[i].Created != 0 { // the first node had no token
 			out = append(out, m)
@@ -446,6 +455,9 @@ func (a *Authority) admit(ctx context.Context, q Request) (Answer, error) {
 		return refuse("this token is for a mount, not for a node (which needs --role node)")
 	case m.Role == fs.NodeMember && len(q.Key) > 0:
 		return refuse("this token is for a node, not for a mount")
+	case a.list.isSuspended(&m):
+		return Answer{}, fs.Errorf("token", fs.KindPermission, "",
+			"this token's user is suspended; an administrator can run `wakefs user resume`")
 	case m.Folder != 0 && !q.Folders:
 		return Answer{}, fs.Errorf("token", fs.KindUnsupported, "",
 			"this token is for one folder, which this machine's release does not know; upgrade wakefs on this machine")
@@ -510,6 +522,8 @@ func (a *Authority) role(id string, of generation) wire.Role {
 		return wire.Unsure
 	case !ok || confined != (m.Folder != 0):
 		return wire.Revoked
+	case a.list.isSuspended(&m):
+		return wire.Suspended
 	case confined && m.ReadOnly:
 		return wire.ReadOnlyFolderMount
 	case confined:

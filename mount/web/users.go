@@ -182,8 +182,8 @@ func removeUser(r *request) (reply, error) {
 	}
 	q.Text = []string{
 		fmt.Sprintf("The files of user ID %d stay. Its functions go on running, but without its groups.", u.UID),
-		"The user's logins and shared links end. So does each key of that ID, and each key and open " +
-			"invitation that the user has made in the console.",
+		"The user's logins and shared links end. So does each key and token of that ID, and each key " +
+			"and open invitation that the user has made in the console.",
 	}
 	if u.Home != "" {
 		q.Text = append(q.Text, "To hand "+u.Home+" over to a successor, change the owner of all in it, on its "+
@@ -192,7 +192,7 @@ func removeUser(r *request) (reply, error) {
 	return r.ask("Remove "+u.Name+"?", q), nil
 }
 
-// belongings lists the keys and invitations that end with a user.
+// belongings lists the keys, invitations and tokens that end with a user.
 func (r *request) belongings(user string) (lines []string, err error) {
 	record, err := r.s.o.Users.Get(r.Context(), user)
 	if err != nil {
@@ -200,11 +200,21 @@ func (r *request) belongings(user string) (lines []string, err error) {
 	}
 
 	ending, err := r.s.o.Users.BelongingsOf(r.Context(), record)
+	if err != nil {
+		return nil, err
+	}
 	for _, name := range ending.Keys {
 		lines = append(lines, "the key "+name)
 	}
 	for _, name := range ending.Invited {
 		lines = append(lines, "the invitation for "+name)
+	}
+
+	tokens, err := call(r, admin.ListTokens, admin.None{})
+	for _, m := range tokens {
+		if m.Folder != "" && m.UID == record.UID && m.Token == "" {
+			lines = append(lines, "the token "+m.ID+" for "+m.Folder)
+		}
 	}
 	return lines, err
 }
@@ -226,7 +236,8 @@ func suspendUser(r *request) (reply, error) {
 
 	q := question{Command: command, Button: "Suspend", Danger: true, Back: "/users", Text: []string{
 		"The user's logins end. Until you resume the account, its password and shared links do not work, " +
-			"nor does any key of its ID or that it has made in the console. Invitations that it has made end.",
+			"nor does any key or token of its ID, or any key that it has made in the console. " +
+			"Invitations that it has made end.",
 		fmt.Sprintf("The functions of user ID %d go on running, and that ID can still use mounts.", u.UID),
 	}}
 	q.Details, err = r.belongings(u.Name)

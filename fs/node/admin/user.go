@@ -73,6 +73,9 @@ type User struct {
 	// SuspendedKeys are the names of the user's keys that do not work after "user.suspend" or
 	// "user.resume".
 	SuspendedKeys []string `json:"suspended_keys,omitempty"`
+	// Tokens are the IDs of the tokens for one folder that "user.remove", "user.suspend" or
+	// "user.resume" has revoked, suspended or resumed with the user.
+	Tokens []string `json:"tokens,omitempty"`
 }
 
 // Login says in a few words how the user can log in.

@@ -133,6 +133,9 @@ func printTokens(out io.Writer, list []trust.Member) error {
 		if m.Folder != "" {
 			used += fmt.Sprintf("; only %s, as uid %d", m.Folder, m.UID)
 		}
+		if m.Suspended {
+			used += "; suspended with its user"
+		}
 		if m.ReadOnly {
 			used += "; read-only"
 		}

@@ -144,15 +144,16 @@ password and logins hold until the link is used.`,
 func newUserSuspend() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "suspend NAME",
-		Short: "Stop a user's logins, shared links and access keys for now",
-		Long: `Suspend a user's account on all nodes. Its logins end. Its password, its shared links and the
-access keys that a removal would revoke do not work until "wakefs user resume". The user's
-functions go on running, and the user's ID can still use mounts.`,
+		Short: "Stop a user's logins, shared links, access keys and tokens for now",
+		Long: `Suspend a user's account on all nodes. Its logins end. Its password, its shared links, and the
+access keys and tokens that a removal would revoke do not work until "wakefs user resume". The
+user's functions go on running, and the user's ID can still use mounts.`,
 	}
 	new(userCommand).complete(cmd, admin.SuspendUser, func(out io.Writer, u admin.User) error {
 		for _, key := range u.SuspendedKeys {
 			fmt.Fprintf(out, "Suspended the key %s.\n", key)
 		}
+		printTokensOf(out, "Suspended", u)
 		_, err := fmt.Fprintf(out, "Suspended %s. User ID %d keeps its functions, and can still use mounts.\n",
 			u.Name, u.UID)
 		return err
@@ -164,12 +165,13 @@ func newUserResume() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resume NAME",
 		Short: "Admit a suspended user again",
-		Long:  "Admit a suspended user again, with the same password, shared links and access keys.",
+		Long:  "Admit a suspended user again, with the same password, shared links, access keys and tokens.",
 	}
 	new(userCommand).complete(cmd, admin.ResumeUser, func(out io.Writer, u admin.User) error {
 		for _, key := range u.SuspendedKeys {
 			fmt.Fprintf(out, "The key %s stays suspended with another user.\n", key)
 		}
+		printTokensOf(out, "Resumed", u)
 		_, err := fmt.Fprintf(out, "Resumed %s.\n", u.Name)
 		return err
 	})
@@ -180,18 +182,26 @@ func newUserRemove() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "remove NAME",
 		Aliases: []string{"rm"},
-		Short:   "Remove a user, with all logins, shared links and access keys",
-		Long: `Remove a user, with all logins and shared links, and all access keys that act as the user's
-ID. The user's files stay, and the user's functions go on running.`,
+		Short:   "Remove a user, with all logins, shared links, access keys and tokens",
+		Long: `Remove a user, with all logins and shared links, and all access keys and tokens for one folder
+that act as the user's ID. The user's files stay, and the user's functions go on running.`,
 	}
 	new(userCommand).complete(cmd, admin.RemoveUser, func(out io.Writer, u admin.User) error {
 		for _, key := range u.RemovedKeys {
 			fmt.Fprintf(out, "Revoked the key %s.\n", key)
 		}
+		printTokensOf(out, "Revoked", u)
 		_, err := fmt.Fprintf(out, "Removed %s. The files and functions of user ID %d stay.\n", u.Name, u.UID)
 		return err
 	})
 	return cmd
+}
+
+// printTokensOf says what a command has done to a user's tokens.
+func printTokensOf(out io.Writer, verb string, u admin.User) {
+	for _, id := range u.Tokens {
+		fmt.Fprintf(out, "%s the token %s.\n", verb, id)
+	}
 }
 
 func printInvitation(out io.Writer, u admin.User) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -103,9 +104,13 @@ func (h *tokenHandlers) findUser(ctx context.Context, q *admin.TokenRequest, dir
 			uid, gids, err = u.UID, u.GIDs, nil
 		}
 	}
+	isSuspended := func(u *account.User) bool { return u.UID == uid && u.Suspended }
 	switch {
 	case err != nil:
 		return fs.Cred{}, fs.Errorf("token", fs.KindInvalid, "", "user %s: %w; need USER or UID[:GID[:GID…]]", who, err)
+	case slices.ContainsFunc(accounts.Users, isSuspended):
+		return fs.Cred{}, fs.Errorf("token", fs.KindInvalid, "",
+			"the account with the user ID %d is suspended; resume it first, or name another user", uid)
 	case uid == 0 && q.User == "":
 		return fs.Cred{}, fs.Errorf("token", fs.KindInvalid, q.Folder,
 			"the folder belongs to root, as whom the machine cannot act; give it to a user with chown, or name a user")

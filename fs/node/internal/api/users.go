@@ -157,7 +157,8 @@ func (h *userHandlers) changeSuspension(
 
 	out := describeUser(h.users.Last(), u)
 	out.SuspendedKeys = keys
-	return out, nil
+	out.Tokens, _, err = h.tokensOf(ctx, u.UID)
+	return out, err
 }
 
 func (h *userHandlers) remove(ctx context.Context, q admin.UserRequest) (admin.User, error) {
@@ -166,6 +167,11 @@ func (h *userHandlers) remove(ctx context.Context, q admin.UserRequest) (admin.U
 		return admin.User{}, err
 	}
 	out := describeUser(h.users.Last(), u)
+
+	// The tokens go first, so that the command can be repeated after an error.
+	if out.Tokens, err = h.revokeTokensOf(ctx, u.UID); err != nil {
+		return out, err
+	}
 	if out.RemovedKeys, err = h.users.Remove(ctx, u); err != nil {
 		return out, err
 	}
