@@ -72,6 +72,9 @@ func (o *op) copyFolder(from, to string) (fs.Attr, error) {
 	if err != nil {
 		return fs.Attr{}, at(to, err)
 	}
+	if err := o.noteSuccession(Entry{from, old}, a.Ino, to); err != nil {
+		return fs.Attr{}, at(to, err)
+	}
 	old.Mode |= ownerAll // or nothing could be restored in it
 	return a, at(to, o.copyRights(Entry{from, old}, a.Ino, to))
 }

@@ -96,6 +96,8 @@ type op struct {
 	// finish, if set, edits the speculation's Tx before it is committed.
 	finish func(*fs.Tx) error
 	last   []fs.Op // are appended to the Tx after that
+
+	successions []succession // see tokens.go
 }
 
 // view calls f with a new speculation.
@@ -123,8 +125,10 @@ func (u *FS) commit(ctx context.Context, wait fs.Wait, f func(*op) error) error 
 		if err := o.complete(tx); err != nil {
 			return err
 		}
-		_, err := u.Files.Meta().Propose(o.ctx, tx, wait)
-		return client.MarkUndecided(err)
+		if _, err := u.Files.Meta().Propose(o.ctx, tx, wait); err != nil {
+			return client.MarkUndecided(err)
+		}
+		return o.handOverTokens()
 	})
 }
 

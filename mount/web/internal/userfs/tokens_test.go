@@ -1,0 +1,66 @@
+package userfs
+
+import (
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+const tokenID = "01234567"
+
+// addToken makes a token for a folder.
+func (a *album) addToken(p string) {
+	dir, err := a.Stat(a.t.Context(), p)
+	a.must(err)
+	a.propose(&fs.PutMember{Member: fs.Member{ID: tokenID, Epoch: 1, Folder: dir.Ino}})
+}
+
+func (a *album) propose(ops ...fs.Op) {
+	_, err := a.Files.Meta().Propose(a.t.Context(), &fs.Tx{Time: a.Clock(), Ops: ops}, fs.Committed)
+	a.must(err)
+}
+
+// tokenFolder returns the path of the token's folder, or "" if that is gone.
+func (a *album) tokenFolder() string {
+	members, err := a.Files.Meta().Members(a.t.Context())
+	a.must(err)
+	p, err := a.Files.Meta().Path(a.t.Context(), members[0].Folder)
+	if fs.KindOf(err) != fs.KindNotFound {
+		a.must(err)
+	}
+	return p
+}
+
+func TestTokenSurvivesAnUndo(t *testing.T) {
+	const owner, colleague = 7, 8
+	for uid, want := range map[uint32]string{0: "/inbox/lab", owner: "/inbox/lab", colleague: ""} {
+		ctx := t.Context()
+		a := newAlbum(t, "/inbox/other")
+		a.provide(owner, "/inbox/lab/scan")
+		a.addToken("/inbox/lab")
+		a.Cred.UID = uid
+		_, during, err := a.RemoveAll(ctx, []string{"/inbox/lab"})
+		a.must(err)
+		kept, err := a.FindDeleted(ctx, []string{"/inbox/lab"}, during)
+		a.must(err)
+
+		_, err = a.RestoreAll(ctx, []Choice{{kept[0], during}})
+		a.must(err)
+		if got := a.tokenFolder(); got != want || !a.has("/inbox/lab/scan") {
+			t.Errorf("after the undo of user %d, the token is for %q, want %q", uid, got, want)
+		}
+	}
+}
+
+func TestCopyOfAMovedFolderTakesNoToken(t *testing.T) {
+	ctx := t.Context()
+	a := newAlbum(t, "/lab/scan")
+	a.addToken("/lab")
+	a.propose(&fs.Snapshot{Name: "s"})
+	a.must(a.Rename(ctx, "/lab", "/moved", false))
+
+	a.must(a.Restore(ctx, Past+"/s/lab/scan", "/lab/scan", false))
+	if got := a.tokenFolder(); got != "/moved" {
+		t.Errorf("the token is for %q", got)
+	}
+}
