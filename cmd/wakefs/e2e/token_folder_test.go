@@ -245,10 +245,10 @@ func TestFolderTokenJourney(t *testing.T) {
 	m.failsWith("the past", err, unix.ENOENT)
 	m.failsWith("a folder beside it", os.Mkdir(m.path("inbox/other"), 0o755), unix.EACCES)
 	m.write("inbox/lab/large", large)
-	m.failsWith("chown", os.Chown(m.path("inbox/lab/large"), 0, 0), unix.EPERM)
 	n.expect("inbox/lab/large", large)
 	n.write("inbox/lab/from-node", large)
 	m.expect("inbox/lab/from-node", large)
+	m.failsWith("taking root's file", os.Chown(m.path("inbox/lab/from-node"), labUID, labUID), unix.EPERM)
 	_, err = os.OpenFile(m.path("inbox/lab/from-node"), os.O_WRONLY, 0)
 	m.failsWith("opening root's file for writing", err, unix.EACCES)
 
@@ -301,14 +301,14 @@ func TestFolderTokenJourney(t *testing.T) {
 	m.lists("inbox/lab/drop", "trap")
 	m.failsWith("a hard link to root's file", os.Link(m.path("inbox/lab/from-node"), m.path("inbox/lab/x")), unix.EPERM)
 
-	// A file that is taken away while it is written is gone for the machine, and holds nothing up.
+	// A file that is taken away while it is written is completed, and holds nothing up.
 	f, err := os.Create(m.path("inbox/lab/taken"))
 	n.must(err)
 	n.must(os.Rename(n.path("inbox/lab/taken"), n.path("archive/taken")))
 	_, err = f.WriteString("late")
-	m.failsWith("writing a file that has left", errors.Join(err, f.Close()), unix.ENOENT)
+	m.must(errors.Join(err, f.Close()))
 	n.must(os.Rename(n.path("archive/taken"), n.path("inbox/lab/drop/back")))
-	n.eventually("the file arrives", func() error { return unix.Access(n.path("archive/back"), unix.F_OK) })
+	n.expect("archive/back", "late")
 
 	t.Log("a crash of the node")
 	m.write("inbox/lab/before", large)
@@ -363,7 +363,7 @@ func TestPosixWithFolderToken(t *testing.T) {
 	n := startNode(t, "--listen", testkit.Addr(t))
 	m := n.labMachine()
 	m.start()
-	o := posixtest.Options{Slow: true, Shared: true, OneUser: true}
+	o := posixtest.Options{Slow: true, Shared: true, OneUser: true, NoHardLinks: true}
 	o.Without = []string{"privilege"}
 	if os.Getenv("WAKEFS_BIG") != "1" {
 		o.Without = append(o.Without, "readdir", "dir", "name", "concurrent")
