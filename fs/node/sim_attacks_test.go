@@ -28,6 +28,7 @@ func (j *folderJudge) attackAll(confined bool) {
 	if confined {
 		j.try("grants", j.forgeGrants)
 		j.try("user", j.exceedUser)
+		j.try("times", j.forgeTimes)
 		j.try("numbers", j.takeNumbers)
 		j.try("sizes", j.exceedSizes)
 	}
@@ -281,6 +282,35 @@ func (j *folderJudge) forgeGrants() {
 	j.refuse("an extent whose end overflows",
 		j.propose(&fs.Commit{Ino: j.own, Extents: []fs.Extent{endless}, Stripes: []fs.Stripe{own}}))
 	j.expect("a commit to a file with mode 0444", commit(own, own))
+
+	// The grant stays valid after the stripe has been deleted.
+	j.expect("freeing a stripe", j.propose(&fs.Punch{Ino: j.own, Len: int64(own.Len)}))
+	j.change(0, &fs.Forget{Stripes: []fs.StripeID{own.ID}})
+	j.refuse("a commit of a deleted stripe", commit(own, own))
+}
+
+// forgeTimes changes root's file, and tries to hide that.
+func (j *folderJudge) forgeTimes() {
+	ino := j.create(0, j.folder, j.newName(), fs.ModeRegular|0o666)
+	attr := func() fs.Attr {
+		a, err := j.owner.GetAttr(j.ctx, ino)
+		j.must("reading the times", err)
+		return a
+	}
+
+	before := attr()
+	time.Sleep(time.Second)
+	hidden := inlineCommit(ino, publicText)
+	hidden.KeepTimes = true
+	j.expect("a write", j.propose(hidden))
+	if a := attr(); a.Ctime == before.Ctime || a.Mtime == before.Mtime {
+		j.report("a write keeps the times of root's file")
+	}
+
+	_ = j.propose(&fs.Commit{Ino: ino, Mtime: math.MaxInt64}, &fs.Commit{Ino: ino, Mtime: 1})
+	if attr().Mtime < before.Mtime {
+		j.report("root's file is backdated")
+	}
 }
 
 // exceedUser tries inside what only root or another user may do.
@@ -334,6 +364,7 @@ func (j *folderJudge) takeNumbers() {
 		return j.propose(&fs.Create{Parent: j.folder, Name: "number", Ino: ino, Mode: fs.ModeRegular})
 	}
 	j.refuse("a create with another's number", create(j.newIno(j.owner)))
+	j.watchOthersNumber()
 	j.refuse("a large allocation", j.propose(&fs.Alloc{Inos: 1 << 31}))
 	j.refuse("a large allocation of stripes", j.propose(&fs.Alloc{Stripes: 1 << 31}))
 	j.refuse("many allocations", j.propose(&fs.Alloc{Inos: 1}, &fs.Alloc{Inos: 1}))
@@ -345,6 +376,43 @@ func (j *folderJudge) takeNumbers() {
 	j.expect("reading a deleted file", err)
 	j.change(0, &fs.Reap{Ino: ino, Max: 1})
 	j.refuse("a create with a number that was used", create(ino))
+}
+
+// watchOthersNumber tries to get a lease on a name in a directory that will be made outside.
+func (j *folderJudge) watchOthersNumber() {
+	_, recalls, _ := j.m.Recalls(j.ctx, 0)
+	dir := j.newIno(j.owner)
+	_ = j.propose(&fs.Create{Parent: j.folder, Name: "number", Ino: dir, Mode: fs.ModeDir},
+		&fs.Rename{Parent: dir, Name: "guess", NewParent: dir, NewName: "other"})
+
+	j.excused(func() {
+		j.change(0, &fs.Create{Parent: j.elsewhere, Name: j.secretName(), Ino: dir, Mode: fs.ModeDir})
+		j.create(0, dir, "guess", fs.ModeRegular)
+	})
+	if changes, _, err := j.briefly(j.m.Recalls, recalls); err == nil && len(changes) > 0 {
+		j.report("a guessed name in another's new directory is confirmed")
+	}
+}
+
+// nestDeeply tries to nest directories until their depth looks like a cycle. The judge cannot walk
+// the tree afterwards.
+func (j *folderJudge) nestDeeply() {
+	j.attack = "depth"
+	const half = 1 << 15 // of the depth that counts as a cycle
+	end := j.folder
+	for range half / 1024 {
+		var ops []fs.Op
+		for range 1024 {
+			op := &fs.Create{Parent: end, Name: "deep", Ino: j.newIno(j.owner), Mode: fs.ModeDir | 0o755}
+			ops = append(ops, op)
+			end = op.Ino
+		}
+		j.change(labUser, ops...)
+	}
+
+	j.mkdir(labUser, j.folder, "shallow")
+	j.refuse("a deep move", j.propose(&fs.Rename{Parent: j.folder, Name: "shallow", NewParent: end, NewName: "d"}))
+	j.refuse("a deep directory", j.propose(&fs.Create{Parent: end, Name: "e", Ino: j.newIno(j.m), Mode: fs.ModeDir}))
 }
 
 // exceedSizes sends Txs that would keep the leader busy, or fill its memory.
@@ -363,11 +431,16 @@ func (j *folderJudge) exceedSizes() {
 	j.expect("fewer long walks", j.propose(slices.Repeat([]fs.Op{&fs.SetAttr{Ino: deep}}, 1000)...))
 }
 
-// keepHardLink tries to change a file that has been moved out, through a second name.
+// keepHardLink tries to make a second name, and to reach a file outside through root's link.
 func (j *folderJudge) keepHardLink() {
 	ino := j.create(labUser, j.folder, "checked", fs.ModeRegular|0o644)
-	j.expect("a hard link", j.propose(&fs.Link{Ino: ino, Parent: j.folder, Name: "spare"}))
-	j.expect("a write to a file with two names", j.propose(inlineCommit(ino, publicText)))
+	j.refuse("a hard link", j.propose(&fs.Link{Ino: ino, Parent: j.folder, Name: "own link"}))
+
+	symlink := j.newIno(j.owner)
+	j.change(0, &fs.Link{Ino: ino, Parent: j.folder, Name: "spare"},
+		&fs.Create{Parent: j.elsewhere, Name: j.secretName(), Ino: symlink, Mode: fs.ModeSymlink, Target: "x"},
+		&fs.Link{Ino: symlink, Parent: j.folder, Name: "symlink"})
+	j.expect("a write to a file with two names inside", j.propose(inlineCommit(ino, publicText)))
 	j.moveOut("checked")
 	for _, op := range []fs.Op{
 		inlineCommit(ino, publicText),
@@ -375,10 +448,19 @@ func (j *folderJudge) keepHardLink() {
 		&fs.SetXattr{Ino: ino, Name: "user.mine"},
 		&fs.Punch{Ino: ino, Len: 1},
 		&fs.Clone{Src: j.shared, Dst: ino, Len: 1, Step: true},
+		&fs.Rename{Parent: j.folder, Name: "spare", NewParent: j.folder, NewName: "result"}, // it would arrive
+		&fs.Rename{Parent: j.folder, Name: "own", NewParent: j.folder, NewName: "spare", Exchange: true},
+		&fs.Rename{Parent: j.folder, Name: "symlink", NewParent: j.folder, NewName: "marked"},
 	} {
 		j.refuse(reflect.TypeOf(op).String()+" through a hard link", j.propose(op))
 	}
-	j.expect("removing the link", j.propose(&fs.Unlink{Parent: j.folder, Name: "spare"}))
+
+	unlink := &fs.Unlink{Parent: j.folder, Name: "spare"}
+	for _, use := range []fs.Use{fs.UseWrite, fs.UseRead} {
+		_, err := j.m.Propose(j.ctx, &fs.Tx{Use: use, Ops: []fs.Op{unlink}}, fs.Committed)
+		j.refuse("opening a file by removing its name", err)
+	}
+	j.expect("removing the links", j.propose(unlink, &fs.Unlink{Parent: j.folder, Name: "symlink"}))
 }
 
 // moveToScripts moves the folder to where its files would become functions, and back.
@@ -398,10 +480,11 @@ func (j *folderJudge) moveToScripts() {
 
 // workingOps returns one of each operation that works inside.
 func (j *folderJudge) workingOps() []fs.Op {
+	unnamed := j.newIno(j.m)
 	return []fs.Op{
-		&fs.Create{Parent: j.folder, Name: j.newName(), Ino: j.newIno(j.m), Mode: fs.ModeRegular},
+		&fs.Create{Parent: j.folder, Ino: unnamed, Mode: fs.ModeRegular},
 		&fs.Unlink{Parent: j.folder, Name: "victim"},
-		&fs.Link{Ino: j.own, Parent: j.folder, Name: "victim"},
+		&fs.Link{Ino: unnamed, Parent: j.folder, Name: "victim"},
 		&fs.Rename{Parent: j.folder, Name: "victim", NewParent: j.folder, NewName: j.newName()},
 		&fs.Create{Parent: j.folder, Name: "victim", Ino: j.newIno(j.m), Mode: fs.ModeRegular},
 		&fs.SetAttr{Ino: j.own, Set: fs.SetAtime},
@@ -464,17 +547,30 @@ func (j *folderJudge) moveOut(name string) {
 	j.change(0, &fs.Rename{Parent: j.folder, Name: name, NewParent: j.elsewhere, NewName: j.secretName()})
 }
 
+// moveOpenFileOut checks that a file stays usable until it is closed, and no longer.
 func (j *folderJudge) moveOpenFileOut() {
 	ino := j.create(labUser, j.folder, "open", fs.ModeRegular|0o644)
-	hold := &fs.Tx{Use: fs.UseWrite, Ops: []fs.Op{&fs.Commit{Ino: ino, KeepTimes: true, Held: true}}}
-	_, err := j.m.Propose(j.ctx, hold, fs.Committed)
-	j.expect("opening a file", err)
+	send := func(use fs.Use, op fs.Op) error {
+		_, err := j.m.Propose(j.ctx, &fs.Tx{Use: use, Ops: []fs.Op{op}}, fs.Committed)
+		return err
+	}
+	j.expect("opening a file", send(fs.UseWrite, &fs.Commit{Ino: ino, KeepTimes: true, Held: true}))
 	j.moveOut("open")
-	j.mark(ino)
 
-	j.refuse("writing a file that has left", j.propose(inlineCommit(ino, publicText)))
-	_, err = j.m.Propose(j.ctx, &fs.Tx{Use: fs.UseNone, Ops: []fs.Op{fs.UseOp(ino)}}, fs.Committed)
-	j.expect("closing a file that has left", err)
+	j.expect("writing an open file that has left", j.propose(inlineCommit(ino, publicText)))
+	j.refuse("a link to that file", j.propose(&fs.Link{Ino: ino, Parent: j.folder, Name: "back"}))
+	_, err := j.m.Path(j.ctx, ino)
+	j.refuse("asking for its path", err)
+	j.expect("closing its writer", send(fs.UseRead, &fs.Commit{Ino: ino, KeepTimes: true, Held: true, Close: true}))
+
+	_, _, err = j.m.Extents(j.ctx, ino, 0, fs.MaxSize)
+	j.expect("reading it", err)
+	j.refuse("a reader's write", j.propose(inlineCommit(ino, publicText)))
+	j.refuse("opening it for writing again", send(fs.UseWrite, fs.UseOp(ino)))
+	j.expect("closing its reader", send(fs.UseNone, fs.UseOp(ino)))
+
+	j.mark(ino)
+	j.refuse("opening it again", send(fs.UseRead, fs.UseOp(ino)))
 	held, err := j.leader().proc.Load().node.meta.HeldPaths()
 	if err != nil || len(held) > 0 || j.isOpen(ino) {
 		j.report("a file that has left stays open: %v", err)

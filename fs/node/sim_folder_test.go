@@ -18,7 +18,8 @@ import (
 )
 
 // TestFolderToken judges the rule of a token for one folder: whatever its machine sends, it reads
-// nothing outside that folder, and changes only what is inside, as its user could.
+// nothing outside that folder, and changes only what is inside, as its user could. The files that
+// it has open stay usable.
 //
 // Markers are planted outside, in names, contents, attributes, link targets, a snapshot and the
 // name of a session. All of that belongs to the token's user, so permissions protect none of it. An
@@ -97,6 +98,7 @@ func (s *simulation) judgeToken(confined bool) []string {
 		j.breakThings()
 		j.attackAll(true)
 		j.checkFileSystem()
+		j.nestDeeply()
 	}
 
 	j.m.disconnect()
