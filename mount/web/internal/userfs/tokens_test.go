@@ -64,3 +64,18 @@ func TestCopyOfAMovedFolderTakesNoToken(t *testing.T) {
 		t.Errorf("the token is for %q", got)
 	}
 }
+
+func TestTokenSurvivesAMoveToAnotherQuota(t *testing.T) {
+	for moved, want := range map[string]string{"/inbox/lab": "/limited/lab", "/inbox": "/limited/inbox/lab"} {
+		a := newAlbum(t, "/inbox/lab/run/scan", "/limited/other")
+		a.addToken("/inbox/lab")
+		limited, err := a.Stat(t.Context(), "/limited")
+		a.must(err)
+		a.propose(&fs.SetQuota{Dir: limited.Ino, MaxFiles: 100})
+
+		a.must(a.Move(t.Context(), []string{moved}, "/limited", false))
+		if got := a.tokenFolder(); got != want || !a.has(want+"/run/scan") {
+			t.Errorf("after the move of %s, the token is for %q", moved, got)
+		}
+	}
+}
