@@ -15,6 +15,9 @@ const (
 	maxSharedInAll    = 20_000
 )
 
+// maxOtherFolders is how many folders the search enters besides the homes and the passages.
+const maxOtherFolders = 200
+
 // Shared is a path of another owner whose ACL names a user or one of her groups, or a folder that
 // she owns outside her home.
 type Shared struct {
@@ -25,7 +28,8 @@ type Shared struct {
 
 // SharedWith returns what is shared with a user in the root, in the given folders and behind
 // passages, which the user cannot list. The folders must include those above them. It also returns
-// the folders there that she owns, such as the home of somebody who has left.
+// the folders there that she owns, such as the home of somebody who has left. Then it searches some
+// other folders, the highest first, for such as /teams/office; complete is not about those.
 func (u *FS) SharedWith(ctx context.Context, cred fs.Cred, folders map[string]bool) (found []Shared, complete bool, err error) {
 	root := Shared{Path: "/", Attr: fs.Attr{Ino: fs.RootIno}}
 	return u.findShared(ctx, cred, root, folders, func(list acl.List) bool { return namesUser(list, &cred) })
@@ -47,24 +51,31 @@ func (u *FS) findShared(
 	type place struct {
 		Shared
 		behindPassage bool
+		isOther       bool // it is none of those that must be searched
 	}
 	m := u.Files.Meta()
 	seen := 0
 	complete = true
-	for queue := []place{{top, folders == nil}}; len(queue) > 0; queue = queue[1:] {
+	var others []place
+	room := maxOtherFolders
+	for queue := []place{{top, folders == nil, false}}; len(queue)+len(others) > 0; queue = queue[1:] {
+		if len(queue) == 0 {
+			queue = others
+			others = nil
+		}
 		dir := queue[0]
 		if seen >= maxSharedInAll {
-			return found, false, nil
+			return found, complete && dir.isOther, nil
 		}
 		page, err := m.ReadDir(ctx, dir.Attr.Ino, "", maxSharedInFolder)
 		if err != nil && fs.KindOf(err) != fs.KindNotFound {
 			return nil, false, err
 		}
 		seen += len(page)
-		complete = complete && len(page) < maxSharedInFolder
+		complete = complete && (dir.isOther || len(page) < maxSharedInFolder)
 		for _, e := range page {
 			isOwn := e.Attr.UID == cred.UID
-			isOwnFolder := isOwn && e.Attr.IsDir() && folders != nil
+			isOwnFolder := isOwn && e.Attr.IsDir() && folders != nil && !dir.isOther
 			if !isOwnFolder && (isOwn || e.Attr.Mode&0o077 == 0) {
 				continue
 			}
@@ -77,10 +88,14 @@ func (u *FS) findShared(
 			behindPassage := named || dir.behindPassage
 			enters := e.Attr.IsDir() && list.Permits(&e.Attr, &cred, PermSearch)
 			mayHideShares := behindPassage || folders[s.Path]
-			if named && list.Permits(&e.Attr, &cred, PermRead) {
+			switch {
+			case named && list.Permits(&e.Attr, &cred, PermRead):
 				found = append(found, s)
-			} else if enters && mayHideShares {
-				queue = append(queue, place{s, behindPassage})
+			case enters && mayHideShares:
+				queue = append(queue, place{s, behindPassage, dir.isOther})
+			case enters && room > 0:
+				room--
+				others = append(others, place{s, false, true})
 			}
 		}
 	}
