@@ -45,8 +45,9 @@ func (n *Node) Mounts() []Mount {
 	return out
 }
 
-// AwaitCaches waits until no mount has a lease on what the Txs accepted so far have changed. That
-// takes at most fs.LeaseExpiry.
+// AwaitCaches waits until no mount has a lease on what the Txs accepted so far have changed, and a
+// sole mount, which has no leases, has handled those that are applied. Each takes at most
+// fs.LeaseExpiry.
 //
 // Only the session that proposes a Tx waits for its invalidations, and others can read its effects
 // sooner. Whoever tells a user of another session's work calls AwaitCaches first.
@@ -60,5 +61,45 @@ func (n *Node) AwaitCaches(ctx context.Context) error {
 		return fs.Sleep(ctx, fs.LeaseExpiry)
 	}
 	unconfirmed.Wait(ctx)
+	n.awaitSoleMount(ctx)
 	return ctx.Err()
+}
+
+// AwaitKernelWith sets a function for AwaitCaches. It waits until the kernel of this process's
+// mount knows of the changes that the mount has read from the feed, or until its context ends.
+func (n *Node) AwaitKernelWith(await func(context.Context)) { n.awaitKernel.Store(&await) }
+
+// awaitSoleMount waits for a mount that learns of changes only from the feed.
+func (n *Node) awaitSoleMount(ctx context.Context) {
+	s := n.sessions.soleMount()
+	if s == nil || s.fed.Load() == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, fs.LeaseExpiry)
+	defer cancel()
+
+	for end := n.feed.EndFor(s.id); s.fed.Load() < end; {
+		if fs.Sleep(ctx, time.Millisecond) != nil {
+			return
+		}
+	}
+	if await := n.awaitKernel.Load(); await != nil {
+		(*await)(ctx)
+	}
+}
+
+// soleMount returns the session of the only mount, or nil.
+func (t *sessionTable) soleMount() (sole *session) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, s := range t.byID {
+		if s.kind != fs.SessionMount {
+			continue
+		}
+		if sole != nil {
+			return nil
+		}
+		sole = s
+	}
+	return sole
 }

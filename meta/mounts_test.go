@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"testing"
@@ -21,6 +22,12 @@ func TestAwaitCaches(t *testing.T) {
 		{"a mount that has confirmed", func(t *testing.T, n *Node) { changeCachedName(t, n, 0) }, 0},
 		{"a slow mount", func(t *testing.T, n *Node) { changeCachedName(t, n, soon) }, soon},
 		{"a silent mount", func(t *testing.T, n *Node) { changeCachedName(t, n, time.Hour) }, fs.LeaseExpiry},
+		{"a slow sole mount", func(t *testing.T, n *Node) { changeUnderSoleMount(t, n, soon) }, soon},
+		{"a silent sole mount", func(t *testing.T, n *Node) { changeUnderSoleMount(t, n, time.Hour) }, fs.LeaseExpiry},
+		{"a sole mount's slow kernel", func(t *testing.T, n *Node) {
+			n.AwaitKernelWith(func(context.Context) { time.Sleep(soon) })
+			changeUnderSoleMount(t, n, 0)
+		}, soon},
 		{"a mount of the previous leader", func(_ *testing.T, n *Node) {
 			n.leases.Lead([]fs.SessionInfo{{ID: 99, Name: fs.SessionMount.Name("box:/mnt")}}, time.Now())
 		}, fs.LeaseExpiry},
@@ -39,6 +46,31 @@ func TestAwaitCaches(t *testing.T) {
 			})
 		})
 	}
+}
+
+// changeUnderSoleMount creates a file. A mount without leases takes some time to handle that
+// change, and then reads the feed again.
+func changeUnderSoleMount(t *testing.T, n *Node, delay time.Duration) {
+	ctx := t.Context()
+	mount := openSession(t, n, fs.SessionMount.Name("box:/mnt"))
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() {
+		for at := uint64(0); ctx.Err() == nil; {
+			changes, next, err := mount.Changes(ctx, at)
+			if err != nil || len(changes) > 0 && fs.Sleep(ctx, delay-time.Microsecond) != nil {
+				return
+			}
+			at = next
+		}
+	})
+	synctest.Wait()
+
+	writer := openSession(t, n, "writer")
+	if _, err := writer.Propose(ctx, createTx(t, writer, fs.RootIno, "f"), fs.Committed); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Wait()
 }
 
 // changeCachedName begins to create a file whose absence a mount has cached. The mount confirms the

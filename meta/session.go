@@ -25,6 +25,8 @@ type session struct {
 	// caching is set once the session has polled for invalidations, here or perhaps at another
 	// leader. From then on its reads are tracked.
 	caching atomic.Bool
+	// fed is the position from which it last read the change feed. It has handled all before that.
+	fed atomic.Uint64
 	// missedChecks counts the runs of expireSessions since the session was last seen.
 	missedChecks atomic.Int32
 	seen         confine.Seen // if it has an fs.Scope

@@ -25,8 +25,8 @@ type (
 )
 
 // Undo takes back the records that q selects, newest first, and calls report after each. With
-// dryRun, the outcomes are the same, but nothing changes. The undos are durable once Undo has
-// returned without an error. KindUnsupported if history was never started.
+// dryRun, the outcomes are the same, but nothing changes. Once Undo has returned without an error,
+// the undos are durable and the mounts show them. KindUnsupported if history was never started.
 func (n *Node) Undo(ctx context.Context, q UndoRequest, dryRun bool, report func(UndoProgress, *UndoOutcome) error,
 ) (p UndoProgress, err error) {
 	losses := n.Losses()
@@ -50,7 +50,7 @@ func (n *Node) Undo(ctx context.Context, q UndoRequest, dryRun bool, report func
 	if n.Losses() != losses {
 		return p, raftlog.ErrLeaderChanged
 	}
-	return p, nil
+	return p, n.AwaitCaches(ctx)
 }
 
 // undoTarget is the node as the undo.Target of one run.

@@ -17,6 +17,10 @@ const ShortTTL = kcache.ShortTTL
 // everything. Changed never blocks.
 func (m *Mount) Changed(c fs.Change) { m.cache.Changed(c) }
 
+// AwaitChanges waits until the kernel has the invalidations of all earlier calls of Changed, or ctx
+// ends.
+func (m *Mount) AwaitChanges(ctx context.Context) { m.cache.AwaitChanges(ctx) }
+
 // Invalidate revokes the kernel's leases on attributes and names that another session has changed.
 // It returns once the kernel no longer uses them, at the latest when the leases expire.
 func (m *Mount) Invalidate(list []fs.Change) { m.cache.Invalidate(list) }

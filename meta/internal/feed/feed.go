@@ -85,6 +85,19 @@ func (f *Feed) Reset() {
 	f.waiting = nil
 }
 
+// EndFor returns the position after the newest change that Read would return to a session, or 0 if
+// the feed holds none.
+func (f *Feed) EndFor(session fs.SessionID) uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for end := f.next; end > f.first; end-- {
+		if f.ring[(end-1)%uint64(len(f.ring))].session != session {
+			return end
+		}
+	}
+	return 0
+}
+
 // maxChanges limits the changes in one response.
 const maxChanges = 4096
 

@@ -1,6 +1,7 @@
 package kcache
 
 import (
+	"context"
 	"iter"
 	"sync"
 	"time"
@@ -12,7 +13,8 @@ import (
 type changeQueue struct {
 	mu      sync.Mutex
 	pending map[fs.Change]struct{}
-	wake    chan struct{} // holds a token if there is work
+	flushes []chan struct{} // to be closed when pending has been sent
+	wake    chan struct{}   // holds a token if there is work
 	closed  bool
 }
 
@@ -28,10 +30,36 @@ func (q *changeQueue) add(c fs.Change) {
 		return
 	}
 	q.pending[c] = struct{}{}
+	q.wakeLocked()
+}
+
+func (q *changeQueue) wakeLocked() {
 	select {
 	case q.wake <- struct{}{}:
 	default:
 	}
+}
+
+// addFlush returns a channel that is closed when all that was added before has been sent.
+func (q *changeQueue) addFlush() <-chan struct{} {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	done := make(chan struct{})
+	if q.closed {
+		close(done)
+		return done
+	}
+	q.flushes = append(q.flushes, done)
+	q.wakeLocked()
+	return done
+}
+
+func (q *changeQueue) takeFlushes() []chan struct{} {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	flushes := q.flushes
+	q.flushes = nil
+	return flushes
 }
 
 func (q *changeQueue) take() map[fs.Change]struct{} {
@@ -72,9 +100,22 @@ func (k *Cache) Changed(c fs.Change) {
 // ends it. To make that rare, Run invalidates only what the kernel may have cached.
 func (k *Cache) Run() {
 	for range k.changes.wake {
+		flushes := k.changes.takeFlushes()
 		for c := range k.changes.take() {
 			k.invalidate(c)
 		}
+		for _, done := range flushes {
+			close(done)
+		}
+	}
+}
+
+// AwaitChanges waits until the invalidations of all earlier calls of Changed have been sent to the
+// kernel, or ctx ends.
+func (k *Cache) AwaitChanges(ctx context.Context) {
+	select {
+	case <-k.changes.addFlush():
+	case <-ctx.Done():
 	}
 }
 

@@ -64,7 +64,7 @@ func TestOnlyChangedNamesAreDropped(t *testing.T) {
 				for _, change := range c.changes {
 					k.Changed(change)
 				}
-				synctest.Wait()
+				k.AwaitChanges(t.Context())
 				if got := kernel.take(); !slices.Equal(got, c.now) {
 					t.Errorf("at once: %q, want %q", got, c.now)
 				}
