@@ -36,8 +36,8 @@ func (s *Scope) sessionSuffix() string { return " (token " + s.Member + ")" }
 // Functions do not follow it, because it could lead them out of the folder.
 const ScopedLink = 1
 
-// TokenFolderXattr is a name for Namespace.GetXattr of a directory in the past. If the directory has
-// been deleted and has had a token, the value is the inode number that it had, as from AppendUint.
+// TokenFolderXattr is a name for Namespace.GetXattr of a directory in the past. If the directory
+// has been deleted and has had a token, the value is its former inode number, as from AppendUint.
 // Otherwise the error is KindNoAttr. The name has a NUL, so that no program can ask for it.
 const TokenFolderXattr = "wakefs.token\x00"
 

@@ -448,7 +448,7 @@ func (j *folderJudge) keepHardLink() {
 		&fs.SetXattr{Ino: ino, Name: "user.mine"},
 		&fs.Punch{Ino: ino, Len: 1},
 		&fs.Clone{Src: j.shared, Dst: ino, Len: 1, Step: true},
-		&fs.Rename{Parent: j.folder, Name: "spare", NewParent: j.folder, NewName: "result"}, // it would arrive
+		&fs.Rename{Parent: j.folder, Name: "spare", NewParent: j.folder, NewName: "result"},
 		&fs.Rename{Parent: j.folder, Name: "own", NewParent: j.folder, NewName: "spare", Exchange: true},
 		&fs.Rename{Parent: j.folder, Name: "symlink", NewParent: j.folder, NewName: "marked"},
 	} {

@@ -9,8 +9,8 @@ import (
 
 // A confined session's entry among a file's openers is its descriptor. The session gets or widens
 // that entry only while the file is inside, and for writing only if its user may change the file.
-// Until the session gives the entry up or ends, the file stays usable, whatever happens to its names
-// and permissions. As with a local descriptor, that gives no right to a name or a directory.
+// Until the session gives the entry up or ends, the file stays usable, whatever happens to its
+// names and permissions. As with a local descriptor, that gives no right to a name or a directory.
 
 // openerOf returns a session's entry among the openers of a file. Without one, its use is UseNone.
 func openerOf(r kv.Reader, id fs.SessionID, ino fs.Ino) (opener, error) {
