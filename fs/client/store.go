@@ -27,7 +27,7 @@ const (
 	// A sender that takes longer than slowFill to fill a buffer gets only slowBuffer bytes at a
 	// time, so that a few slow ones cannot occupy all the memory.
 	slowFill   = 2 * time.Second
-	slowBuffer = 512 << 10
+	slowBuffer = stripe.SpareSize
 	storeAhead = 3 // buffers of one Store
 )
 
@@ -37,6 +37,11 @@ const (
 // All calls together take at most half of the write buffers. Errors: those of r and of
 // Stripes.Write, and ErrNoBuffer. Nothing stays stored after an error.
 func (c *Client) Store(ctx context.Context, r io.Reader, size int64, see func([]byte)) (Content, error) {
+	return c.storeFrom(ctx, "", r, size, see)
+}
+
+// storeFrom is Store with the memory of a sender; see stripe.Sender.
+func (c *Client) storeFrom(ctx context.Context, from string, r io.Reader, size int64, see func([]byte)) (Content, error) {
 	var head []byte
 	if size <= int64(c.o.InlineMax) {
 		want := c.o.InlineMax
@@ -60,9 +65,9 @@ func (c *Client) Store(ctx context.Context, r io.Reader, size int64, see func([]
 	writes, abandon := context.WithCancel(context.WithoutCancel(ctx))
 	defer abandon()
 	defer context.AfterFunc(ctx, func() { _ = fs.Sleep(writes, bufferWait); abandon() })()
-	s := &storing{
-		c: c, writes: writes, budget: c.stripes.UploadBudget(), see: see, fail: cancel, slots: make(chan struct{}, storeAhead),
-	}
+	sender, done := c.stripes.Sender(from)
+	defer done()
+	s := &storing{c: c, writes: writes, sender: sender, see: see, fail: cancel, slots: make(chan struct{}, storeAhead)}
 	err := s.readAll(ctx, r, head, size)
 	if err != nil {
 		cancel(err)
@@ -96,7 +101,8 @@ func (c *Client) Discard(ctx context.Context, content *Content) {
 type storing struct {
 	c       *Client
 	writes  context.Context
-	budget  *stripe.Budget
+	sender  *stripe.Sender
+	starved bool // the last buffer was the sender's spare one
 	see     func([]byte)
 	fail    context.CancelCauseFunc
 	slots   chan struct{} // a semaphore for buffers
@@ -112,8 +118,12 @@ func (s *storing) readAll(ctx context.Context, r io.Reader, head []byte, size in
 		if left := size - read; left >= int64(len(head)) {
 			want = int(min(int64(limit), left+1)) // with room to find the end
 		}
-		if err := s.acquire(ctx, stripe.BufferSize(want)); err != nil {
+		lease, err := s.acquire(ctx, stripe.BufferSize(want))
+		if err != nil {
 			return err
+		}
+		if lease.IsSpare() {
+			want = min(want, stripe.SpareSize)
 		}
 		began, until := time.Now(), time.Time{}
 		if want > slowBuffer {
@@ -127,9 +137,9 @@ func (s *storing) readAll(ctx context.Context, r io.Reader, head []byte, size in
 		}
 		read += int64(len(buf))
 		if len(buf) > 0 && (err == nil || err == io.EOF) {
-			s.write(s.writes, buf)
+			s.write(s.writes, buf, lease)
 		} else {
-			s.release(buf, false)
+			s.release(buf, lease, false)
 		}
 		if err == io.EOF {
 			return nil
@@ -151,21 +161,20 @@ func fillBuffer(r io.Reader, buf []byte, n int, until time.Time) ([]byte, error)
 	return buf, nil
 }
 
-func (s *storing) acquire(ctx context.Context, bytes int64) error {
+func (s *storing) acquire(ctx context.Context, bytes int64) (stripe.Lease, error) {
 	s.slots <- struct{}{}
-	if err := context.Cause(ctx); err != nil || s.budget.TryAcquire(bytes) {
-		return err
+	if err := context.Cause(ctx); err != nil {
+		return stripe.Lease{}, err
 	}
 	wait, cancel := context.WithTimeoutCause(ctx, bufferWait, ErrNoBuffer)
 	defer cancel()
-	if s.budget.Acquire(wait, bytes, func(context.Context) (bool, error) { return false, nil }) != nil {
-		return context.Cause(wait)
-	}
-	return nil
+	lease, err := s.sender.Acquire(wait, bytes, s.starved)
+	s.starved = lease.IsSpare()
+	return lease, err
 }
 
-func (s *storing) release(buf []byte, busy bool) {
-	s.budget.Release(int64(cap(buf)))
+func (s *storing) release(buf []byte, lease stripe.Lease, busy bool) {
+	lease.Release()
 	if !busy {
 		stripe.PutBuffer(buf)
 	}
@@ -173,7 +182,7 @@ func (s *storing) release(buf []byte, busy bool) {
 }
 
 // write stores a buffer and shows it to see, both in the background.
-func (s *storing) write(ctx context.Context, buf []byte) {
+func (s *storing) write(ctx context.Context, buf []byte, lease stripe.Lease) {
 	st, previous, seen := new(fs.Stripe), s.seen, make(chan struct{})
 	s.stripes, s.seen = append(s.stripes, st), seen
 	go func() {
@@ -194,6 +203,6 @@ func (s *storing) write(ctx context.Context, buf []byte) {
 			s.fail(err)
 		}
 		<-seen
-		s.release(buf, busy)
+		s.release(buf, lease, busy)
 	})
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 
@@ -15,12 +16,18 @@ type Upload struct {
 	Body io.Reader
 	Size int64 // the expected length, or -1
 	Room int64 // the length that quotas allow; see RoomAt
+	// Sender names the user or link that sends it. The uploads of one sender share their memory, and
+	// cannot take all that of other senders.
+	Sender string
 	// See, if set, is called as for Client.Store.
 	See func([]byte)
 	// Commit gives the content to a file, and returns that. It passes the error of its Tx through
 	// MarkUndecided.
 	Commit func(*Content) (fs.Ino, error)
 }
+
+// UserSender returns the Upload.Sender of a user, which is the same in S3 and in the console.
+func UserSender(uid uint32) string { return fmt.Sprint("user ", uid) }
 
 // Upload stores a body and commits it. It stops reading when the body exceeds its room. Nothing
 // stays stored after an error, unless the Tx may still be applied. Errors: KindQuota, and those of
@@ -35,7 +42,7 @@ func (c *Client) Upload(ctx context.Context, u *Upload) error {
 		see = func([]byte) {}
 	}
 	began := c.storingNow()
-	content, err := c.Store(ctx, LimitReader(u.Body, room, fs.KindQuota), u.Size, see)
+	content, err := c.storeFrom(ctx, u.Sender, LimitReader(u.Body, room, fs.KindQuota), u.Size, see)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/mount/s3/accesskey"
 )
 
 // begin sends the head of a PUT that announces size bytes.
@@ -111,14 +112,16 @@ func TestSlowUploads(t *testing.T) {
 			}()
 		}
 		synctest.Wait()
-		if w.stripes.FreeBuffers() != client.DefaultBuffers/2 {
-			t.Errorf("%d bytes of buffers are free, want half", w.stripes.FreeBuffers())
+		const share = client.DefaultBuffers / 2 * 3 / 4
+		if held := client.DefaultBuffers - w.stripes.FreeBuffers(); held != share {
+			t.Errorf("they hold %d bytes of buffers, want their user's share of %d", held, share)
 		}
 		count := map[string]int{}
 		for range 64 {
 			count[<-outcomes]++
 		}
-		if count["400 RequestTimeout"] != 16 || count["503 SlowDown"] != 48 {
+		const buffers = share/fs.MaxStripe + 1 // with the spare one
+		if count["400 RequestTimeout"] != buffers || count["503 SlowDown"] != 64-buffers {
 			t.Errorf("the outcomes are %v", count)
 		}
 
@@ -138,6 +141,55 @@ func TestSlowUploads(t *testing.T) {
 		if got := answer(c); got != "200" || string(must(w.files.ReadFile(t.Context(), w.attr("/bkt/slow").Ino,
 			1<<20))) != data {
 			t.Errorf("the slow upload ended with %s", got)
+		}
+	})
+}
+
+// The stalled uploads of several users hold all the memory for uploads.
+func TestStalledUploadsDoNotStopAnotherUser(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		w, l := newFileSystem(t), &pipes{conns: make(chan net.Conn)}
+		w.Client = w.serve(l, w.session)
+		must(w.files.MkdirAll(t.Context(), &fs.Cred{}, "/bkt", 0o755))
+		w.chmod("/bkt", 0o777)
+		user := func(uid uint32) *world {
+			return w.as(accesskey.Key{Name: fmt.Sprint("u", uid), UID: uid, GIDs: []uint32{uid}, AllBuckets: true})
+		}
+
+		var stalled sync.WaitGroup
+		defer stalled.Wait()
+		other := user(1000)
+		for _, staller := range []*world{user(1), user(2), user(3)} {
+			for i := range 20 {
+				c := l.dial()
+				staller.begin(c, fmt.Sprint("bkt/", i), 1<<30)
+				stalled.Go(func() {
+					defer c.Close()
+					answer(c)
+				})
+			}
+		}
+		synctest.Wait()
+		if w.stripes.FreeBuffers() != client.DefaultBuffers/2 {
+			t.Errorf("%d bytes of buffers are free, want half", w.stripes.FreeBuffers())
+		}
+
+		began, data := time.Now(), noise(1, 5<<20)
+		var uploads sync.WaitGroup
+		for i := range 4 {
+			uploads.Go(func() {
+				c, name := l.dial(), fmt.Sprint("bkt/other", i)
+				defer c.Close()
+				other.begin(c, name, len(data))
+				must(io.WriteString(c, data))
+				if got := answer(c); got != "200" || string(must(w.files.ReadFile(t.Context(), w.attr("/"+name).Ino, 8<<20))) != data {
+					t.Errorf("the other user's upload ended with %s", got)
+				}
+			})
+		}
+		uploads.Wait()
+		if took := time.Since(began); took > 3*time.Second {
+			t.Errorf("the other user has waited %v", took)
 		}
 	})
 }

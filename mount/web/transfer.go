@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/mount/web/internal/preview"
 	"github.com/wakefs/wakefs/mount/web/internal/userfs"
 )
@@ -142,7 +143,11 @@ func (r *request) receive(p string, up userfs.Upload, replace bool) error {
 		}
 		return again.user.files, nil
 	}
-	return r.user.files.Put(r.Context(), p, up, replace)
+	err := r.user.files.Put(r.Context(), p, up, replace)
+	if errors.Is(err, client.ErrNoBuffer) {
+		return refusal{http.StatusTooManyRequests, errors.New("too many of your uploads are under way; try again when some have ended")}
+	}
+	return err
 }
 
 // modified returns the time in the parameter of that name, which has milliseconds since the Unix

@@ -28,10 +28,6 @@ func (s *Store) BudgetFor(meta fs.Meta) *Budget {
 	return &s.budget
 }
 
-// UploadBudget returns the budget for data that arrives from the network, at its senders' pace. It
-// leaves half of the memory to the others.
-func (s *Store) UploadBudget() *Budget { return &s.uploads }
-
 // Budget limits the memory of write buffers. Writers that exceed it wait in FIFO order. It is safe
 // for concurrent use.
 type Budget struct {
@@ -169,5 +165,6 @@ func (s *Store) LimitBuffers(bytes int64) {
 	s.budget.free = bytes
 	s.functions.free, s.functions.parent = min(bytes*3/4, bytes-maxWriteMemory), &s.budget
 	s.uploads.free, s.uploads.parent = bytes/2, &s.budget
+	s.senders.share = senderShare(s.uploads.free)
 	s.perFunction = max(bytes/4, maxWriteMemory)
 }

@@ -34,8 +34,10 @@ type Store struct {
 
 	budget      Budget // for all write buffers
 	functions   Budget // the share of all functions together
-	uploads     Budget // see UploadBudget
+	uploads     Budget // the share of data that arrives from the network; see Sender
 	perFunction int64  // the share of one function run, in bytes
+
+	senders senders
 
 	capacity atomic.Uint64 // of all disks in the cluster map, in bytes
 

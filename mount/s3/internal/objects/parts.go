@@ -110,7 +110,7 @@ func (s *Store) PutPart(ctx context.Context, u *Upload, number int, in *Input) (
 	if err != nil {
 		return Object{}, err
 	}
-	return s.upload(ctx, in, room, func(content *client.Content, digest string) (fs.Result, error) {
+	return s.upload(ctx, u.ref, in, room, func(content *client.Content, digest string) (fs.Result, error) {
 		if room != fs.MaxSize { // other parts may have taken it meanwhile
 			if err := s.checkPart(ctx, u, number, content.Size); err != nil {
 				return fs.Result{}, err

@@ -52,7 +52,7 @@ func (s *Store) Put(ctx context.Context, w *Write, in *Input) (Object, error) {
 		}
 		room = p.room()
 	}
-	return s.upload(ctx, in, room, func(content *client.Content, digest string) (fs.Result, error) {
+	return s.upload(ctx, &w.Ref, in, room, func(content *client.Content, digest string) (fs.Result, error) {
 		return s.change(ctx, func(from fs.ObjectReader) (*fs.Tx, error) {
 			p, tx, err := s.prepare(ctx, from, w, content.Size)
 			if err != nil {
@@ -70,14 +70,16 @@ func (s *Store) Put(ctx context.Context, w *Write, in *Input) (Object, error) {
 // upload stores and verifies an upload's data, of which quotas allow room bytes. publish commits it
 // with a Tx that ends with an fs.Publish.
 func (s *Store) upload(
-	ctx context.Context, in *Input, room int64, publish func(content *client.Content, digest string) (fs.Result, error),
+	ctx context.Context, ref *Ref, in *Input, room int64,
+	publish func(content *client.Content, digest string) (fs.Result, error),
 ) (o Object, err error) {
 	if in.Size > MaxPut {
 		return o, errTooLarge
 	}
 	err = s.files.Upload(ctx, &client.Upload{
 		Body: client.LimitReader(in.Body, MaxPut, errTooLarge), Size: in.Size, Room: room,
-		See: func(p []byte) { _, _ = in.Verifier.Write(p) }, // it never fails
+		Sender: client.UserSender(ref.Cred.UID),
+		See:    func(p []byte) { _, _ = in.Verifier.Write(p) }, // it never fails
 		Commit: func(content *client.Content) (fs.Ino, error) {
 			digest, err := in.Verifier.Finish(in.Trailer())
 			if err != nil {

@@ -283,7 +283,7 @@ func (u *FS) upload(ctx context.Context, p string, up *Upload, use func(*op, *fs
 		return err
 	}
 	err = u.Files.Upload(ctx, &client.Upload{
-		Body: up.Body, Size: up.Size, Room: room,
+		Body: up.Body, Size: up.Size, Room: room, Sender: client.UserSender(u.Cred.UID),
 		Commit: func(content *client.Content) (fs.Ino, error) {
 			user, err := up.renewed(u)
 			if err != nil {
