@@ -102,7 +102,7 @@ func (n *Node) markStarted() {
 		Files: n.files, Servers: n.servers, Janitor: n.janitor.Load(), Scrubber: n.scrubber, Repair: &n.repair,
 		Functions: &n.functions, User: n.user(), Output: n.output, Sandbox: n.pool.Layers, Programs: n.programStatus,
 		S3Keys: n.s3.keys, S3Endpoint: n.s3.url, Console: n.web.links, Clock: n.clock, Log: n.log,
-		ConsoleURL: n.web.url, Users: n.users,
+		ConsoleURL: n.web.url, Users: n.users, Links: n.uploadLinks(),
 		Grants: n.grants, Offsite: n.offsite,
 		Disks: api.DiskParts{Manager: n.diskManager, Copier: n.copier},
 	})

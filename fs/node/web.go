@@ -100,6 +100,12 @@ func (n *Node) openWeb(ctx context.Context) error {
 	return nil
 }
 
+func (n *Node) uploadLinks() api.UploadLinks {
+	return web.NewUploadLinks(web.Options{
+		URL: n.web.url, Meta: n.session, Stripes: n.stripes, Users: n.users, Owner: n.user(), Clock: n.clock,
+	})
+}
+
 // ConsoleURL returns the address of the node's console, or "" if it has none.
 func (n *Node) ConsoleURL() string { return n.web.url }
 

@@ -37,6 +37,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "The console answers only its own pages.", http.StatusForbidden)
 		return
 	}
+	s.joinSlashes(r)
 	s.mux.ServeHTTP(w, r)
 }
 

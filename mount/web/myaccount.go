@@ -66,7 +66,7 @@ func revokeLinks(r *request) (reply, error) {
 	if !r.confirmed() {
 		return r.ask("Revoke all your links?", question{
 			Text: []string{
-				"No download link that you have made after logging in with your name works any more.",
+				"No download or upload link that you have made after logging in with your name works any more.",
 				"A link that you have made after logging in with a key works until you revoke that key.",
 			},
 			Button: "Revoke", Danger: true, Back: "/account",

@@ -80,7 +80,8 @@ func (r *request) survive() {
 // parseForm reads the query and, unless the body is an upload, the form.
 func (r *request) parseForm(role role) error {
 	isForm := strings.HasPrefix(r.Header.Get("Content-Type"), "application/x-www-form-urlencoded")
-	if isForm && !strings.HasPrefix(r.Pattern, "POST /put/") {
+	isUpload := r.Method == http.MethodPut || strings.HasPrefix(r.Pattern, "POST /put/")
+	if isForm && !isUpload {
 		limit := int64(maxForm)
 		if role == anybody {
 			limit = 4 << 10

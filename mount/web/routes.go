@@ -24,7 +24,7 @@ type route struct {
 }
 
 // routes lists all that the console serves. A GET changes nothing.
-var routes = slices.Concat(siteRoutes, fileRoutes, functionRoutes)
+var routes = slices.Concat(siteRoutes, fileRoutes, linkRoutes, functionRoutes)
 
 var siteRoutes = []route{
 	{"GET /static/{name}", anybody, static},

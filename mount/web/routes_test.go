@@ -25,11 +25,15 @@ const (
 	member // ada
 	viewer
 	namedAdministrator
+
+	accountWriter // is no caller, but stands for all who may write and use no key
 )
 
 // allowed reports whether a caller may use a route that is for least.
 func allowed(caller, least int) bool {
 	switch {
+	case least == accountWriter:
+		return caller >= administrator && caller != viewer
 	case least == member:
 		return caller >= member
 	case least == viewer:
@@ -57,6 +61,7 @@ type use struct {
 var uses = func() map[string]use {
 	all := maps.Clone(siteUses)
 	maps.Copy(all, fileUses)
+	maps.Copy(all, linkUses)
 	maps.Copy(all, functionUses)
 	return all
 }()
@@ -197,6 +202,9 @@ func (w *furnished) use(v *visitor, pattern string, u use, headers ...string) re
 	w.t.Helper()
 	if strings.HasPrefix(pattern, "GET") {
 		return v.send("GET", w.filler.Replace(u.target), nil, headers...)
+	}
+	if strings.HasPrefix(pattern, "PUT") {
+		return v.send("PUT", u.target, strings.NewReader(u.form), headers...)
 	}
 	return v.post(w.filler.Replace(u.target), u.form, headers...)
 }

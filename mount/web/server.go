@@ -31,6 +31,7 @@ import (
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 	"github.com/wakefs/wakefs/mount/web/account"
 	"github.com/wakefs/wakefs/mount/web/internal/sessions"
+	"github.com/wakefs/wakefs/mount/web/internal/uploadlink"
 )
 
 // Options configure a Server. All are required, unless they say otherwise.
@@ -59,6 +60,7 @@ type Server struct {
 	mux      *http.ServeMux
 	files    *client.Client
 	sessions *sessions.Store
+	links    *uploadlink.Store
 	proxy    Proxy
 	stopping chan struct{} // closed when Run ends
 
@@ -103,6 +105,7 @@ func New(o Options) *Server {
 	if o.Users == nil {
 		s.o.Users = account.None(o.Meta)
 	}
+	s.links = newLinkStore(&s.o, s.files)
 	if public, err := url.Parse(o.URL); err == nil {
 		s.prefix = public.Path
 	}

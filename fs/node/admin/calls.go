@@ -79,6 +79,9 @@ const (
 	RemoveS3Key       Method[S3Key, None]               = "s3.key.remove"
 	SetPublic         Method[S3Public, None]            = "s3.public"
 	ShareObject       Method[S3Share, string]           = "s3.share"
+	AddLink           Method[LinkRequest, UploadLink]   = "link.add"
+	ListLinks         Method[None, List[UploadLink]]    = "link.list"
+	RemoveLink        Method[LinkRequest, UploadLink]   = "link.remove"
 	LinkToConsole     Method[WebRequest, string]        = "web"
 	Quotas            Method[QuotaRequest, List[Quota]] = wire.Quotas
 )

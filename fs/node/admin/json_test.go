@@ -128,6 +128,10 @@ func outputs() map[string]any {
 		"s3-key-add": NewS3Key{Endpoint: "http://127.0.0.1:9000", S3Key: S3Key{
 			Name: "camera", ID: "WK…", Secret: "…", UID: 1001, GIDs: []uint32{1001}, Buckets: []string{"photos"}, Created: at,
 		}},
+		"link-add": UploadLink{
+			ID: "4kq7xw2m", Folder: "/inbox/acme", User: "ada", UID: 1001, State: LinkOpen, Created: at,
+			Expires: at.Add(time.Hour), MaxBytes: 4096, MaxFiles: 10, URL: "https://example.com/drop/4kq7xw2m-…",
+		},
 		"secret-list": []triggers.SecretInfo{{Name: "hook-token", Owner: 1000, Set: at}},
 		"token": Token{Text: "wakefs1.…", Member: trust.Member{
 			ID: "358706bc", Role: "mount", Created: at, Expires: at.Add(24 * time.Hour), Name: "laptop", Joined: at,

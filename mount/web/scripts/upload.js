@@ -100,6 +100,7 @@ async function upload(folder, list, version) {
 
 function acceptUploads() {
   const plain = (files) => [...files].map((file) => ({ path: file.webkitRelativePath || file.name, file }));
+  const take = $("#drop") ? (_, list) => dropFiles(list) : upload;
   const mark = (zone) => {
     for (const e of $$(".dropping")) e.classList.toggle("dropping", e === zone);
     zone?.classList.add("dropping");
@@ -109,7 +110,7 @@ function acceptUploads() {
   });
   document.addEventListener("change", ({ target: input }) => {
     if (input.type !== "file" || !input.form.hasAttribute("data-upload")) return;
-    upload(input.form.elements.folder?.value ?? input.form.dataset.upload, plain(input.files), input.form.dataset.file);
+    take(input.form.elements.folder?.value ?? input.form.dataset.upload, plain(input.files), input.form.dataset.file);
     input.value = "";
   });
   document.addEventListener("dragover", (event) => {
@@ -127,7 +128,7 @@ function acceptUploads() {
     event.preventDefault();
     const entries = [...items].filter((item) => item.kind === "file").map((item) => item.webkitGetAsEntry());
     const all = async () => (await Promise.all(entries.map((e) => Array.fromAsync(filesOf(e, ""))))).flat();
-    upload(zone.dataset.drop, entries.some((e) => e?.isDirectory) ? all() : plain(files));
+    take(zone.dataset.drop, entries.some((e) => e?.isDirectory) ? all() : plain(files));
   });
   addEventListener("beforeunload", (event) => uploading > 0 && event.preventDefault());
 }

@@ -157,7 +157,7 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no node responds, 4 damage was fo
 	addCommands(root, "Run and mount", newUp(), newStatus(), newWeb(), newMount(), newUmount(), newKeep())
 	addCommands(root, "Functions and events", newTrigger(), newSecret(), newWatch())
 	addCommands(root, "Files and their history", newCp(), newLog(), newUndo(), newSnapshot(), newHistory(), newQuota())
-	addCommands(root, "Access", newUser(), newS3(), newToken())
+	addCommands(root, "Access", newUser(), newLink(), newS3(), newToken())
 	addCommands(root, "Disks and machines", newDisk(), newNodes(), newProtect(), newExplain(), newUpgrade())
 	addCommands(root, "Check, back up and restore", newFsck(), newBackup(), newOffsite(), newRestore(), newRecover())
 	addCommands(root, "Other", newVersion(), manpage.Command(serviceFile, args(cobra.NoArgs)))

@@ -41,6 +41,7 @@ type Server struct {
 	fsck     fsckHandlers
 	grants   grantHandlers
 	history  historyHandlers
+	links    linkHandlers
 	logs     logHandlers
 	mounts   mountHandlers
 	nodes    nodeHandlers
@@ -151,6 +152,9 @@ func (s *Server) calls() map[string]call {
 	serve(r, admin.SuspendUser, s.users.suspend)
 	serve(r, admin.ResumeUser, s.users.resume)
 	serve(r, admin.RemoveUser, s.users.remove)
+	serve(r, admin.AddLink, s.links.add)
+	serve(r, admin.ListLinks, s.links.list)
+	serve(r, admin.RemoveLink, s.links.remove)
 	serve(r, admin.LinkToConsole, s.web.web)
 	serve(r, admin.PlanGrants, forOperator(s.grants.plan))
 	serve(r, admin.AddGrants, forOperator(s.grants.add))

@@ -55,6 +55,8 @@ var changes = map[string]func(request []byte) []any{
 	string(admin.SetPublic): fields(func(q *admin.S3Public) []any {
 		return []any{"bucket", q.Bucket, "read", q.Read, "list", q.List}
 	}),
+	string(admin.AddLink):       fields(linkFields),
+	string(admin.RemoveLink):    fields(linkFields),
 	string(admin.ShareObject):   fields(func(q *admin.S3Share) []any { return []any{"path", q.Path, "for", q.For} }),
 	string(admin.LinkToConsole): fields(func(q *admin.WebRequest) []any { return []any{"log_out", q.LogOut} }),
 	string(admin.Quotas): fields(func(q *admin.QuotaRequest) []any {
@@ -107,6 +109,13 @@ func nodeFields(q *admin.NodeRequest) []any {
 
 func diskFields(q *admin.DiskRequest) []any {
 	return []any{"disk", q.Disk, "path", q.Path, "node", q.Node, "undo", q.Undo, "lose_files", q.LoseFiles}
+}
+
+func linkFields(q *admin.LinkRequest) []any {
+	return []any{
+		"id", admin.LinkIDIn(q.ID), "folder", string(q.Folder), "user", q.User,
+		"for", q.Life, "max_bytes", q.MaxBytes, "max_files", q.MaxFiles,
+	}
 }
 
 func userFields(q *admin.UserRequest) []any {
@@ -175,6 +184,10 @@ func (s *Server) audit(ctx context.Context, name string, request, response []byt
 	isToken := name == string(admin.AddToken) || name == string(admin.AddTokenWithTerms) || name == string(admin.AddTokenForFolder)
 	if isToken && json.Unmarshal(response, &token) == nil {
 		args = append(args, "id", token.Member.ID) // the line of the admission has it too
+	}
+	var link admin.UploadLink
+	if name == string(admin.AddLink) && json.Unmarshal(response, &link) == nil {
+		args = append(args, "id", link.ID) // the lines of its uploads have it too
 	}
 	if err != nil {
 		args = append(args, "failed", fs.KindOf(err).Error())

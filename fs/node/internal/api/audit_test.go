@@ -11,7 +11,7 @@ import (
 var unlogged = strings.Fields(`
 	backup census disk.list disk.need disk.paths disk.row disk.show explain function.run
 	grant.changed grant.compare grant.list grant.plan trigger.saved
-	history history.forgettable meta.digest meta.resync meta.verify mount.list node.erase
+	history history.forgettable link.list meta.digest meta.resync meta.verify mount.list node.erase
 	node.list offsite.fetch offsite.status offsite.sync s3.key.list secret.list snapshot.list
 	status token.list traffic trigger.accounts trigger.activity trigger.applied trigger.dead
 	trigger.list trigger.logs trigger.logs.own trigger.recent trigger.show trigger.stage

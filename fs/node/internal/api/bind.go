@@ -61,6 +61,7 @@ type Parts struct {
 	Console    Console // nil if it serves none
 	ConsoleURL string
 	Users      *account.Store
+	Links      UploadLinks
 
 	Clock func() int64 // ns since the Unix epoch
 	Log   *slog.Logger
@@ -84,6 +85,7 @@ func (s *Server) Bind(p Parts) {
 	}
 	s.grants = grantHandlers{store: p.Grants, peers: p.Peers, programs: p.Programs, routes: s.calls(), log: p.Log}
 	s.history = historyHandlers{meta: p.Meta, session: p.Session, reporter: &s.reporter}
+	s.links = linkHandlers{links: p.Links}
 	s.logs = logHandlers{session: p.Session, output: p.Output, router: p.Router, peers: p.Peers, log: p.Log}
 	s.mounts = mountHandlers{meta: p.Meta, forward: &s.forward, removals: &s.removals}
 	s.nodes = nodeHandlers{

@@ -1,0 +1,261 @@
+package web
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/mount/web/internal/uploadlink"
+	"github.com/wakefs/wakefs/mount/web/internal/userfs"
+	"github.com/wakefs/wakefs/triggers"
+)
+
+// The handlers of this file serve the holders of upload links. They must not learn a name, so each
+// error passes through dropRefusal. The URL has the link's secret, and must not be logged.
+
+// Limits of a file's path below the link's folder. They also bound the folders that a link creates.
+const (
+	maxDropDepth = 32
+	maxDropPath  = 1024
+)
+
+// dropData is for the template of a link's page.
+type dropData struct {
+	Link     *uploadlink.Link // nil if it does not work
+	Received string
+	Problem  string
+}
+
+func (d *dropData) FilesLeft() int64 { return d.Link.MaxFiles - d.Link.Files }
+func (d *dropData) BytesLeft() int64 { return d.Link.MaxBytes - d.Link.Bytes }
+
+func dropPage(r *request) (reply, error) {
+	if r.PathValue("name") != "" {
+		return r.showDrop("", missing("an upload link shows no files")), nil
+	}
+	return r.showDrop("", nil), nil
+}
+
+// showDrop returns a link's page, with the outcome of its form.
+func (r *request) showDrop(received string, failure error) reply {
+	r.w.Header().Set("Referrer-Policy", "strict-origin")
+	r.w.Header().Set("X-Robots-Tag", "noindex")
+	d := &dropData{Received: received}
+	p := &page{template: "drop", Title: "Send files", Data: d}
+
+	link, err := r.s.links.Open(r.Context(), r.PathValue("link"))
+	if r.PathValue("name") == "" {
+		d.Link = link
+	}
+	if failure == nil {
+		failure = err
+	}
+	if failure != nil {
+		refused := dropRefusal(failure)
+		p.status = refused.status
+		d.Problem = refused.Error()
+	}
+	return p
+}
+
+// dropFile takes one file as the body, and responds in plain text. With the parameter check, which
+// has the file's size, it says only whether it would; see put.
+func dropFile(r *request) (reply, error) {
+	status, text := http.StatusCreated, ""
+	name := r.PathValue("name")
+	received, err := r.dropBody(name)
+	switch {
+	case errors.Is(err, uploadlink.ErrReceived):
+		status = http.StatusOK
+		text = "Received " + name + " before."
+	case err != nil:
+		refused := dropRefusal(err)
+		status = refused.status
+		text = sentence(refused.Error())
+	case r.Form.Has("check"):
+		r.w.WriteHeader(http.StatusNoContent)
+		return nil, nil
+	default:
+		text = fmt.Sprintf("Received %s (%s).", name, count(received, "byte"))
+	}
+
+	if status == http.StatusTooManyRequests {
+		r.w.Header().Set("Connection", "close") // or net/http would wait for the body
+	}
+	r.w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	r.w.WriteHeader(status)
+	_, _ = r.w.Write(triggers.AppendPrintable(nil, []byte(text+"\n"))) // the sender may have left
+	return nil, nil
+}
+
+// dropBody receives or checks the request's body, and returns its size.
+func (r *request) dropBody(name string) (int64, error) {
+	link, err := r.s.links.Open(r.Context(), r.PathValue("link"))
+	if err != nil {
+		return 0, err
+	}
+	f := &uploadlink.File{
+		Upload: userfs.Upload{Body: r.Body, Size: r.ContentLength, Modified: r.modified()},
+		Key:    r.Header.Get("Idempotency-Key"),
+	}
+	if f.Names, err = dropNames(name); err != nil {
+		return 0, err
+	}
+	if !r.Form.Has("check") {
+		return r.receiveThrough(link, f)
+	}
+
+	if f.Size, err = strconv.ParseInt(r.field("check"), 10, 64); err != nil {
+		return 0, invalid("the parameter check needs the file's size in bytes")
+	}
+	if f.Size > maxUpload {
+		return 0, errDropTooLarge
+	}
+	err = link.Check(r.Context(), f)
+	if err != nil {
+		r.logDrop(link, name, 0, err)
+	}
+	return 0, err
+}
+
+var errDropTooLarge = refusal{
+	http.StatusRequestEntityTooLarge, errors.New("a link takes files of up to 16 GiB; split this one"),
+}
+
+func dropNames(p string) ([]string, error) {
+	if p == "" {
+		return nil, invalid("the file has no name; put a slash after the link, as in `curl -T FILE LINK/`")
+	}
+	names := strings.Split(p, "/")
+	if len(names) > maxDropDepth || len(p) > maxDropPath {
+		return nil, invalid("a file's path can have %d names and %d bytes; send an archive instead", maxDropDepth, maxDropPath)
+	}
+
+	for _, name := range names {
+		if err := checkName(name); err != nil {
+			return nil, err
+		}
+	}
+	return names, nil
+}
+
+func (r *request) receiveThrough(link *uploadlink.Link, f *uploadlink.File) (int64, error) {
+	if f.Size > maxUpload {
+		return 0, errDropTooLarge
+	}
+	f.Body = &upload{r: f.Body, until: time.Now().Add(maxUploadTime)}
+	p, received, err := link.Receive(r.Context(), f)
+	if err != nil {
+		p = strings.Join(f.Names, "/")
+	}
+	r.logDrop(link, p, received, err)
+	return received, err
+}
+
+func (r *request) logDrop(link *uploadlink.Link, p string, bytes int64, err error) {
+	args := []any{"link", link.ID, "who", link.Who(), "from", r.from(), "path", clip(400, p)}
+	if err != nil {
+		r.s.audit("upload through a link has failed", append(args, "err", err)...)
+		return
+	}
+	r.s.audit("upload through a link", append(args, "bytes", bytes)...)
+}
+
+// dropForm takes the files of a form, from a browser without JavaScript.
+func dropForm(r *request) (reply, error) {
+	files, err := r.dropParts()
+	if files == 0 {
+		return r.showDrop("", err), nil
+	}
+	return r.showDrop("Received "+count(files, "file")+".", err), nil
+}
+
+func (r *request) dropParts() (files int, err error) {
+	if _, err := r.s.links.Open(r.Context(), r.PathValue("link")); err != nil {
+		return 0, err
+	}
+	form, err := r.MultipartReader()
+	if err != nil {
+		return 0, invalid("this is no form with files; send a file with `curl -T FILE LINK/`")
+	}
+
+	for {
+		field, err := form.NextPart()
+		switch {
+		case err == io.EOF && files == 0:
+			return 0, invalid("choose one or more files first")
+		case err == io.EOF:
+			return files, nil
+		case err != nil:
+			return files, invalid("the upload broke off; send the other files again")
+		case field.FileName() == "":
+			continue
+		}
+
+		if err := r.dropPart(field.FileName(), field); err != nil {
+			return files, err
+		}
+		files++
+	}
+}
+
+func (r *request) dropPart(name string, body io.Reader) error {
+	link, err := r.s.links.Open(r.Context(), r.PathValue("link"))
+	if err != nil {
+		return err
+	}
+	names, err := dropNames(name)
+	if err != nil {
+		return err
+	}
+	_, err = r.receiveThrough(link, &uploadlink.File{Upload: userfs.Upload{Body: body, Size: -1}, Names: names})
+	return err
+}
+
+// dropRefusal returns what a link's holder learns of an error.
+func dropRefusal(err error) (refused refusal) {
+	say := func(status int, text string) refusal { return refusal{status, errors.New(text)} }
+	switch {
+	case errors.Is(err, errTooLarge):
+		return errDropTooLarge
+	case errors.As(err, &refused): // it is about the request alone
+		return refused
+	case errors.Is(err, uploadlink.ErrOver):
+		return refusal{http.StatusForbidden, uploadlink.ErrOver}
+	case errors.Is(err, uploadlink.ErrFiles):
+		return refusal{http.StatusRequestEntityTooLarge, uploadlink.ErrFiles}
+	case errors.Is(err, uploadlink.ErrBytes):
+		return refusal{http.StatusRequestEntityTooLarge, uploadlink.ErrBytes}
+	case errors.Is(err, uploadlink.ErrBusy), errors.Is(err, client.ErrNoBuffer):
+		return refusal{http.StatusTooManyRequests, uploadlink.ErrBusy}
+	case client.IsUndecided(err):
+		return say(http.StatusServiceUnavailable, "the server cannot tell whether this file has arrived; send it again later")
+	}
+
+	switch fs.KindOf(err) {
+	case fs.KindQuota, fs.KindNoSpace:
+		return say(http.StatusInsufficientStorage, "there is no room for this file; tell the sender of the link")
+	case fs.KindNotFound, fs.KindNotDir, fs.KindAccess, fs.KindPermission, fs.KindReadOnly, fs.KindInvalid, fs.KindNameTooLong:
+		return say(http.StatusForbidden, "the link's folder does not take this file; tell the sender of the link")
+	}
+	return say(http.StatusServiceUnavailable, "the server cannot take files at present; try again later")
+}
+
+// joinSlashes lets `curl -T FILE LINK/` work if the link was copied with a final slash. The mux
+// would redirect, which curl takes for success.
+func (s *Server) joinSlashes(r *http.Request) {
+	if !strings.HasPrefix(r.URL.Path, s.site(admin.LinkRoute)) {
+		return
+	}
+	for strings.Contains(r.URL.Path, "//") {
+		r.URL.Path = strings.ReplaceAll(r.URL.Path, "//", "/")
+		r.URL.RawPath = ""
+	}
+}

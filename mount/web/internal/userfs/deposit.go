@@ -1,0 +1,245 @@
+package userfs
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+)
+
+// A Deposit is a file that a stranger adds below a folder. What is in that folder must not show in
+// the outcome, so a name that cannot be used, for whatever reason, gives way to a numbered one.
+type Deposit struct {
+	Upload
+	Folder string   // must exist
+	Names  []string // of the folders below it, and of the file
+	Sender string   // see client.Upload
+	// Xattr and Value are an extended attribute that the file has when it arrives.
+	Xattr, Value string
+}
+
+// A Publisher gives a deposit's content a name as a user, in one Tx with a note, and returns the
+// path. After KindConflict it may be called again.
+type Publisher func(ctx context.Context, user *FS, note *fs.PutNote) (string, error)
+
+// ErrScripts is the error for a folder in which a deposit would deploy code.
+var ErrScripts = fs.Errorf("", fs.KindInvalid, "",
+	"files in %s are run as functions; choose another folder", fs.ScriptDir)
+
+// CheckDepositFolder returns an error unless the user may add files to a folder.
+func (u *FS) CheckDepositFolder(ctx context.Context, folder string) error {
+	_, err := u.planDeposit(ctx, &Deposit{Folder: folder, Names: []string{"file"}})
+	return err
+}
+
+// CheckDeposit returns the error that Deposit would return now.
+func (u *FS) CheckDeposit(ctx context.Context, d *Deposit) error {
+	room, err := u.planDeposit(ctx, d)
+	if err == nil && d.Size > max(room, 0) {
+		return at(d.Folder, fs.KindQuota)
+	}
+	return err
+}
+
+// planDeposit tries a deposit without its content, and returns the size that quotas allow.
+func (u *FS) planDeposit(ctx context.Context, d *Deposit) (room int64, err error) {
+	var p string
+	try := func(o *op) (err error) {
+		p, err = o.deposit(d, &fs.Commit{})
+		return err
+	}
+	if err := u.retryConflicts(ctx, try); err != nil {
+		return 0, err
+	}
+	return u.room(ctx, p)
+}
+
+// Deposit stores the body, and then calls commit with its size. Nothing of it is visible before
+// commit has called publish, and nothing stays after an error, unless client.IsUndecided.
+func (u *FS) Deposit(ctx context.Context, d *Deposit, commit func(size int64, publish Publisher) error) error {
+	room, err := u.planDeposit(ctx, d)
+	if err != nil {
+		return err
+	}
+
+	return u.Files.Upload(ctx, &client.Upload{
+		Body: d.Body, Size: d.Size, Room: room, Sender: d.Sender,
+		Commit: func(content *client.Content) (fs.Ino, error) {
+			data := &fs.Commit{Extents: content.Extents, Stripes: content.Stripes}
+			err := commit(content.Size, func(ctx context.Context, user *FS, note *fs.PutNote) (string, error) {
+				return user.publishDeposit(ctx, d, data, note)
+			})
+			return data.Ino, err
+		},
+	})
+}
+
+// publishDeposit makes only one attempt, because a conflict may be that of the note.
+func (u *FS) publishDeposit(ctx context.Context, d *Deposit, data *fs.Commit, note *fs.PutNote) (p string, err error) {
+	err = u.view(ctx, func(o *op) (err error) {
+		if p, err = o.deposit(d, data); err != nil {
+			return err
+		}
+
+		tx := o.spec.Tx()
+		o.last = append(o.last, note)
+		if err := o.complete(tx); err != nil {
+			return err
+		}
+
+		// Only root may write a note. The speculation has checked the user's permissions.
+		tx.Check = false
+		tx.Cred.Process = fs.UnknownProcess
+		_, err = u.Files.Meta().Propose(o.ctx, tx, fs.Committed)
+		return client.MarkUndecided(err)
+	})
+	return p, err
+}
+
+// deposit creates a file and its folders, and returns its path. It sets data.Ino.
+func (o *op) deposit(d *Deposit, data *fs.Commit) (string, error) {
+	if err := o.writable(d.Folder, true); err != nil {
+		return "", err
+	}
+	scripts, err := scriptFolder(o.ctx, o.Files)
+	if err != nil {
+		return "", err
+	}
+
+	var way []fs.Ino
+	dir, err := o.follow(d.Folder, func(a fs.Attr) { way = append(way, a.Ino) })
+	if err != nil {
+		return "", err
+	}
+	if !dir.IsDir() {
+		return "", at(d.Folder, fs.KindNotDir)
+	}
+
+	p, last := d.Folder, len(d.Names)-1
+	for _, wanted := range d.Names[:last] {
+		var name string
+		if name, dir, err = o.depositFolder(dir.Ino, wanted, scripts); err != nil {
+			return "", at(p, err)
+		}
+		p = path.Join(p, name)
+		way = append(way, dir.Ino)
+	}
+	if scripts == 0 { // a symbolic link that led nowhere may lead to one of the new folders
+		if scripts, err = scriptFolder(o.ctx, o.c); err != nil {
+			return "", err
+		}
+	}
+	if slices.Contains(way, scripts) {
+		return "", ErrScripts
+	}
+
+	name, err := o.freeName(dir.Ino, d.Names[last])
+	if err != nil {
+		return "", at(p, err)
+	}
+	p = path.Join(p, name)
+	return p, o.depositFile(p, d, data)
+}
+
+func (o *op) depositFile(p string, d *Deposit, data *fs.Commit) error {
+	err := o.put(p, false, func(created fs.Ino, _ bool) error {
+		data.Ino = created
+		o.last = d.date(created)
+		ops := []fs.Op{data}
+		if d.Xattr != "" {
+			ops = append(ops, &fs.SetXattr{Ino: created, Name: d.Xattr, Value: []byte(d.Value)})
+		}
+		_, err := o.propose(ops...)
+		return err
+	})
+	if kind := fs.KindOf(err); kind == fs.KindExists || kind == fs.KindIsDir {
+		return fs.KindConflict // another writer has just taken the name
+	}
+	return err
+}
+
+// scriptFolder returns the inode to which fs.ScriptDir leads, or 0.
+func scriptFolder(ctx context.Context, c *client.Client) (fs.Ino, error) {
+	a, err := c.Resolve(ctx, fs.ScriptDir, true)
+	switch fs.KindOf(err) {
+	case fs.KindNotFound, fs.KindNotDir, fs.KindLoop, fs.KindAccess:
+		return 0, nil
+	}
+	return a.Ino, err
+}
+
+// depositFolder returns the first variant of a name that is free, which it creates, or that is a
+// folder to which the user may add.
+func (o *op) depositFolder(dir fs.Ino, wanted string, scripts fs.Ino) (string, fs.Attr, error) {
+	for n := 1; ; n++ {
+		name := variant(wanted, "", n)
+		a, err := o.c.Lookup(o.ctx, dir, name)
+		if fs.KindOf(err) == fs.KindNotFound {
+			a, err = o.createFolder(dir, name, 0o777)
+			return name, a, err
+		}
+		if err != nil {
+			return "", a, err
+		}
+		if !a.IsDir() || a.Ino == scripts {
+			continue
+		}
+
+		if mayAdd, err := o.MayEdit(o.ctx, &a); mayAdd || err != nil {
+			return name, a, err
+		}
+	}
+}
+
+// freeName returns the first variant of a file's name that is free.
+func (o *op) freeName(dir fs.Ino, wanted string) (string, error) {
+	stem, ext := splitExtension(wanted)
+	for n := 1; ; n++ {
+		name := variant(stem, ext, n)
+		_, err := o.c.Lookup(o.ctx, dir, name)
+		if fs.KindOf(err) == fs.KindNotFound {
+			return name, nil
+		}
+		if err != nil {
+			return "", err
+		}
+	}
+}
+
+// splitExtension cuts a name where a number does not hide its type from a rule, such as *.tar.gz.
+func splitExtension(name string) (stem, ext string) {
+	const maxExtension = 32
+	ext = path.Ext(name)
+	if slices.Contains([]string{".gz", ".bz2", ".xz", ".zst"}, ext) {
+		ext = path.Ext(strings.TrimSuffix(name, ext)) + ext
+	}
+	if ext == name || len(ext) > maxExtension {
+		return name, ""
+	}
+	return strings.TrimSuffix(name, ext), ext
+}
+
+// variant returns the nth name to try: "scan.pdf", "scan (2).pdf" and so on. Later numbers are
+// random, so that the thousandth scan.pdf does not take a thousand lookups.
+func variant(stem, ext string, n int) string {
+	const inOrder = 20
+	if n == 1 {
+		return stem + ext
+	}
+	if n > inOrder {
+		n = 100_000_000 + rand.IntN(900_000_000)
+	}
+
+	suffix := fmt.Sprintf(" (%d)%s", n, ext)
+	for len(stem)+len(suffix) > fs.MaxName {
+		_, width := utf8.DecodeLastRuneInString(stem)
+		stem = stem[:len(stem)-width]
+	}
+	return stem + suffix
+}
