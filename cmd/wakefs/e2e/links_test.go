@@ -60,8 +60,8 @@ func wantStatus(t *testing.T, response string, status int) {
 	}
 }
 
-// arrivalsBelow returns a function that lists the files that have arrived in a folder since its last
-// call.
+// arrivalsBelow returns a function that lists the files that have arrived in a folder since its
+// last call.
 func (n *testNode) arrivalsBelow(folder string) func() []string {
 	list := func() (paths []string) {
 		for line := range strings.Lines(n.ok("watch", folder+"/**", "--on", "arrive", "--name", "arrivals", "--once")) {

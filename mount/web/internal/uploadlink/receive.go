@@ -108,8 +108,8 @@ func (l *Link) Check(ctx context.Context, f *File) error {
 	return l.files.CheckDeposit(ctx, l.deposit(f))
 }
 
-// Receive adds a file, and returns its path and size. Neither the path nor an error other than those
-// of this package and of the body is for the link's holder to see.
+// Receive adds a file, and returns its path and size. Neither the path nor an error other than
+// those of this package and of the body is for the link's holder to see.
 func (l *Link) Receive(ctx context.Context, f *File) (p string, size int64, err error) {
 	if err := l.admit(f, f.Size); err != nil {
 		return "", 0, err
