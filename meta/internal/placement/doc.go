@@ -3,8 +3,8 @@
 // A Placer collects the status reports of chunk servers (health.go). When a server's health
 // changes, and once a second, it computes which groups to create, close, repair or move, and
 // commits the changes (placer.go). The computation is the pure function plan, over a survey of the
-// servers (plan.go, scheme.go, rebalance.go, spare.go, outage.go). Data that no change of its group
-// can protect is left to the janitor, which rewrites it (stranded.go).
+// servers (plan.go, scheme.go, share.go, rebalance.go, spare.go, outage.go). Data that no change of
+// its group can protect is left to the janitor, which rewrites it (stranded.go).
 //
 // Invariants:
 //

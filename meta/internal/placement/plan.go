@@ -18,6 +18,7 @@ import (
 //     unhealthy, groups with a smaller scheme over the others take over.
 //   - There are about as many writable groups as servers, with data and parity in different orders,
 //     plus spare groups (see addSpares).
+//   - Each server is in its fair share of them, however late it has joined (see evenOut).
 //   - A lost member is replaced by a healthy server outside the group, if there is one.
 //   - Members move off draining disks, and out of domains that hold too many. A group that has too
 //     little parity for that gets more (see rebalance).
@@ -34,12 +35,13 @@ func plan(state cluster, pgs []fs.PG, rng *rand.Rand) []fs.PG {
 	}
 	p.unblockRepairs(all)
 	p.makeRoom(all)
+	reserve := p.holdBack(all)
 	for i := range all {
 		if all[i].Writable {
 			p.writable = append(p.writable, all[i])
 		}
 	}
-	all = p.addSpares(append(all, p.create()...))
+	all = p.addSpares(p.evenOut(append(all, p.create()...), reserve))
 	var out []fs.PG
 	for i := range all {
 		if i >= len(pgs) {
