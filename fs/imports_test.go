@@ -32,6 +32,7 @@ var allowed = map[string]string{
 	"fs/transfer":        "fs fs/acl fs/client",
 	"fs/conformance":     "fs fs/disk fs/testkit",
 	"fs/testkit":         "",
+	"internal/sysmem":    "",
 
 	"fs/client":                      "fs fs/acl fs/disk fs/kept fs/client/internal/...",
 	"fs/client/internal/session":     "fs fs/internal/replay fs/kept",
@@ -44,7 +45,7 @@ var allowed = map[string]string{
 	"fs/client/internal/janitor":     "fs chunks/ec chunks/protection ./stripe",
 	"fs/client/internal/testcluster": "fs fs/client fs/testkit chunks meta",
 
-	"fs/node":                     "fs/... meta chunks/... mount mount/httpd mount/s3/... mount/web/... triggers/...",
+	"fs/node":                     "fs/... meta chunks/... mount mount/httpd mount/s3/... mount/web/... triggers/... internal/sysmem",
 	"fs/node/internal/activity":   "fs/node/admin triggers",
 	"fs/node/internal/lifecycle":  "fs fs/client",
 	"fs/node/internal/diagnosis":  "fs chunks/protection fs/node/admin triggers",
@@ -87,7 +88,7 @@ var allowed = map[string]string{
 	"meta/internal/placement":  "fs meta/kv meta/state chunks/conscience chunks/protection",
 	"meta/internal/archive":    "fs fs/disk/... meta/kv meta/state ./datadir ./raftsnap",
 	"meta/internal/statestore": "fs fs/disk meta/kv meta/state ./archive ./datadir",
-	"meta/internal/raftlog":    "fs fs/disk meta/wal ./datadir ./membership ./raftgate ./raftsnap",
+	"meta/internal/raftlog":    "fs fs/disk meta/wal ./datadir ./membership ./raftgate ./raftsnap chunks/conscience",
 
 	"chunks":            "fs fs/disk/... chunks/...",
 	"chunks/ec":         "fs",
@@ -152,7 +153,7 @@ var allowed = map[string]string{
 	"triggers/script":              "triggers/wake triggers/script/...",
 	"triggers/script/internal":     "triggers/script/...",
 	"triggers/worker": `triggers/wake triggers/script triggers/script/object triggers/script/calc
-		triggers/internal/command triggers/internal/confine triggers/internal/workspace triggers/worker/...`,
+		triggers/internal/command triggers/internal/confine triggers/internal/workspace triggers/worker/... internal/sysmem`,
 	"triggers/worker/start":    "triggers/wake triggers/worker/internal/...",
 	"triggers/worker/internal": "triggers/wake/... triggers/script/... triggers/worker/...",
 

@@ -49,6 +49,7 @@
 package mount
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,6 +101,9 @@ type Options struct {
 	// that is inherited from it cannot change that.
 	ReadOnlyToken bool
 	Debug         bool
+	// Background limits the kernel's concurrent requests that no program waits for, such as those
+	// of read-ahead. Each can take 1 MiB. The default is 64.
+	Background int
 	// Observe, if set, is called with the latency of each request that a program waited for. It is
 	// called concurrently and must not block.
 	Observe func(op string, took time.Duration)
@@ -220,7 +224,7 @@ func (m *Mount) fuseOptions() *gofuse.MountOptions {
 		Name:                 "wakefs",
 		MaxWrite:             maxWrite,
 		MaxReadAhead:         readAheadKB << 10,
-		MaxBackground:        64,
+		MaxBackground:        cmp.Or(o.Background, 64),
 		EnableLocks:          !o.LocalLocks,
 		EnableAcl:            true,
 		EnableSymlinkCaching: true,

@@ -27,6 +27,9 @@ type Options struct {
 	// Connections is as in StripeCacheOptions, and is needed only without a StripeCache. Without
 	// either, Handle.ReadCached keeps nothing.
 	Connections func() uint64
+	// ReadCache is the memory for what Handle.ReadCached keeps, in bytes: at least 8 MiB, or 0 for
+	// the default of 64 MiB.
+	ReadCache int
 	// Kept, if set, is Meta. Another process can then continue where this client stops.
 	Kept *KeptSession
 
@@ -129,6 +132,7 @@ func New(o Options) *Client {
 	}
 	c := &Client{o: o, meta: o.Meta, uploads: make(chan struct{}, maxUploads)}
 	c.listings.init()
+	c.readCache.Limit = o.ReadCache
 	if o.Stripes != nil {
 		c.stripes = o.Stripes.store
 		c.budget = c.stripes.BudgetFor(o.Meta)

@@ -32,7 +32,8 @@ type AttachConfig struct {
 	Hides     bool          // allow a mount point that is not empty
 	Patience  time.Duration // timeout of requests while the cluster is unreachable; 0 for none
 	Relaxed   bool          // durability=fsync
-	Buffers   uint64        // limit of the write buffers in bytes; 0 for client.DefaultBuffers
+	Buffers   uint64        // limit of the write buffers in bytes; 0 for a share of Memory
+	Memory    uint64        // as in Config; 0 for DefaultMountMemory
 	Cache     string        // directory for copies of stripes; empty for none
 	CacheSize int64         // of those, in bytes; at least client.MinStripeCache
 	Suid, Dev bool
@@ -64,6 +65,9 @@ func Attach(ctx context.Context, cfg AttachConfig, log *slog.Logger) (*Attached,
 }
 
 func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Logger) (a *Attached, err error) {
+	if cfg.Memory != 0 && cfg.Memory < MinMemory {
+		return nil, errLittleMemory
+	}
 	if strings.ContainsRune(cfg.Addr, '/') {
 		if cfg.Addr, err = filepath.Abs(cfg.Addr); err != nil {
 			return nil, err
@@ -145,9 +149,8 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	fetcher := &remoteFetcher{cluster: cluster, options: options, nodes: map[string]*wire.Admin{}}
 	a.group.OnClose(fetcher.close)
 	stripes.Fetch = fetcher.fetch
-	if cfg.Buffers > 0 {
-		stripes.LimitBuffers(int64(cfg.Buffers))
-	}
+	sizes := cfg.sizes()
+	stripes.LimitBuffers(sizes.buffers)
 	cache, err := a.openCache(&cfg, client.StripeCacheOptions{
 		Stripes: stripes, Connections: service.Connections, Log: log.With("part", "cache"),
 	})
@@ -157,7 +160,7 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	a.frontend.open(client.Options{
 		Meta: session, Stripes: stripes, Clock: env.clock, Log: files, Postpones: true, Relaxed: cfg.Relaxed,
 		Distant: always, RemoteLeader: always, StripeCache: cache, Connections: service.Connections,
-		Shared: shared,
+		Shared: shared, ReadCache: int(sizes.readCache),
 	})
 	if err := stripes.Refresh(ctx); err != nil {
 		return a, err
@@ -166,6 +169,7 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	o := mount.Options{
 		Dir: cfg.Dir, Log: log.With("part", "mount"), Remote: always, Patience: cfg.Patience, Suid: cfg.Suid,
 		Dev: cfg.Dev, Hides: cfg.Hides, ReadOnly: readOnly || cfg.ReadOnly, NoExec: cfg.NoExec, ReadOnlyToken: readOnly,
+		Background: sizes.backgroundRequests(),
 	}
 	if err := a.resumeMount(ctx, o); err != nil {
 		return a, err

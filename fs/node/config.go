@@ -49,7 +49,8 @@ type Config struct {
 	Sample    []string // names of samples to install, besides those of Samples
 	Verbose   bool
 	Owner     []string // rate limits for each owner's functions, as in //wake:limit
-	Buffers   uint64   // limit of the write buffers in bytes
+	Buffers   uint64   // limit of the write buffers in bytes; 0: a share of Memory
+	Memory    uint64   // bytes for buffers and caches, at least MinMemory; 0: DefaultNodeMemory
 	Workers   int      // concurrent function calls; 0: derived from the number of CPUs
 	AllowHTTP []string // URL prefixes that functions may request, or "public"; empty: none
 	AllowRun  []string // programs that functions may run, each NAME or NAME=FILE; empty: none
@@ -97,6 +98,8 @@ func (c *Config) Validate() error {
 		return badConfig("--keep-deleted %v: need 0 or more", c.KeepDeleted)
 	case !validZone(c.Zone):
 		return badConfig("--zone %q: need up to 63 letters, digits, dots, dashes or underscores", c.Zone)
+	case c.Memory != 0 && c.Memory < MinMemory:
+		return errLittleMemory
 	case c.Workers < 0:
 		return badConfig("--workers %d: need 1 or more, or 0 to derive it from the number of CPUs", c.Workers)
 	}

@@ -150,6 +150,7 @@ func (n *Node) openClient(ctx context.Context) error {
 		Connections:  n.router.Remote().Connections, // its own replica is not exchanged while it runs
 		Ragged:       func(ino fs.Ino) { n.janitor.Load().QueueCompaction(ino) },
 		Inlined:      func(ino fs.Ino) { n.janitor.Load().QueuePacking(ino) },
+		ReadCache:    int(n.cfg.sizes().readCache),
 	}
 	n.frontend.open(o)
 	own, err := n.sessions.Open(ctx, n.group, "janitor")
@@ -189,7 +190,7 @@ func (n *Node) mountOptions() mount.Options {
 	return mount.Options{
 		Dir: n.cfg.Mount, Log: n.log.With("part", "mount"), Observe: n.metrics.ObserveRequest, Suid: n.cfg.Suid,
 		Dev: n.cfg.Dev, LocalLocks: n.cfg.LocalLocks, Hides: n.cfg.MountHides,
-		Remote: n.router.Others, Shared: n.shared.Load,
+		Remote: n.router.Others, Shared: n.shared.Load, Background: n.cfg.sizes().backgroundRequests(),
 	}
 }
 

@@ -14,7 +14,9 @@ const heartbeatInterval = time.Second
 // openStripes creates the stripe reader and writer, and starts the heartbeats.
 func (n *Node) openStripes(ctx context.Context) error {
 	n.stripes = client.NewStripes(serverLearner{n.session, n}, n.servers, uint64(n.clock()))
-	n.stripes.LimitBuffers(int64(n.cfg.Buffers))
+	sizes := n.cfg.sizes()
+	n.stripes.LimitBuffers(sizes.buffers)
+	n.stripes.LimitRelayed(sizes.relayedStripes())
 	n.connectOffsite()
 	if err := n.heartbeat(ctx); err != nil {
 		return err

@@ -28,6 +28,8 @@ func (n *Node) openMeta(ctx context.Context) error {
 	}
 	o.WaitForNodes, o.History, o.SnapshotEvery = n.cfg.WaitForNodes, n.cfg.History, n.cfg.SnapshotEvery
 	o.Generation = n.trust.Generation()
+	sizes := n.cfg.sizes()
+	o.Cache, o.BlockCache = sizes.records, sizes.blocks
 	n.tuneMeta(&o)
 	m, err := meta.Open(o)
 	if err != nil {

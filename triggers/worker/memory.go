@@ -3,52 +3,39 @@ package worker
 import (
 	"time"
 
-	"github.com/prometheus/procfs"
+	"github.com/wakefs/wakefs/internal/sysmem"
 )
 
 // A memory budget limits one invocation, not all together, so a few can exhaust a small machine.
 // The kernel's OOM killer is a last resort: first the kernel evicts program code, including the
 // node's, and rereads it again and again. On a slow disk this thrashing lasts minutes, during which
 // the node serves no requests. The monitor therefore kills invocations earlier, the youngest first,
-// so that the others can finish.
+// so that the others can finish. In a container, the limit of its cgroup stands for the machine.
 
 // memory tracks the machine's memory pressure. Its fields are guarded by monitor.mu.
 type memory struct {
 	reserve  int64                // bytes to keep available for other programs; 0 if unknown
 	free     func() (int64, bool) // returns the available bytes
 	lastKill time.Time            // when an invocation was last killed
+
+	// See room.go.
+	peaks    map[string]int64 // the recent peak of each version's calls, in bytes
+	admitted map[*watched]struct{}
+	next     *watched // the first of the calls that wait for room
 }
 
 // killCooldown is how long a killed worker may take to release its memory.
 const killCooldown = 100 * time.Millisecond
 
 func (m *memory) init() {
+	machine := sysmem.ThisMachine()
 	m.free = func() (int64, bool) {
-		total, free := machineMemory()
+		total, free := machine.Measure()
 		return free, total > 0
 	}
-	total, _ := machineMemory()
+	total, _ := machine.Measure()
 	m.reserve = min(total/8, 256<<20)
-}
-
-// machineMemory returns the machine's total memory and its available memory including free swap, in
-// bytes. Both are 0 if unknown.
-func machineMemory() (total, free int64) {
-	proc, err := procfs.NewDefaultFS()
-	if err != nil {
-		return 0, 0
-	}
-	info, err := proc.Meminfo()
-	if err != nil {
-		return 0, 0
-	}
-	size := func(bytes *uint64) int64 {
-		if bytes == nil { // the kernel does not report this field
-			return 0
-		}
-		return int64(*bytes)
-	}
-	return size(info.MemTotalBytes), size(info.MemAvailableBytes) + size(info.SwapFreeBytes)
+	m.admitted = map[*watched]struct{}{}
 }
 
 // Reasons for killing a worker that was within its budget. It counts as a failed attempt only if no

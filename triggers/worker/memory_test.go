@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/internal/sysmem"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
@@ -38,7 +39,7 @@ func TestMemoryPressure(t *testing.T) {
 		if scarce.Load() {
 			return m.reserve - 1, true
 		}
-		return m.reserve, true
+		return 1 << 40, true
 	}
 	prog := compile(t, hoardScript)
 	type end struct {
@@ -128,7 +129,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 // TestMachineMemory checks that the machine's memory is read, and in bytes rather than KiB.
 func TestMachineMemory(t *testing.T) {
-	if total, free := machineMemory(); total < 64<<20 || free <= 0 {
+	if total, free := sysmem.ThisMachine().Measure(); total < 64<<20 || free <= 0 {
 		t.Errorf("%d bytes in total, %d available", total, free)
 	}
 }

@@ -27,6 +27,7 @@ type watched struct {
 	cpu        time.Duration // the process's CPU clock at the start
 	memory     int64         // in use, in bytes; guarded by monitor.mu
 	peak       int64         // the highest value of memory; guarded by monitor.mu
+	expected   int64         // the peak for which room was found
 
 	starved   time.Duration // time spent runnable but waiting for a CPU
 	polled    time.Time     // when the worker was last polled

@@ -41,7 +41,26 @@ type completion struct {
 	leftover bool
 }
 
+// do runs the invocation once there is memory for it. The wait does not count against its budget.
 func (r *run) do(ctx context.Context) (Outcome, error) {
+	watch, version := &watched{p: r.p, budget: r.server.budget}, r.prog.Spec.Version
+	if err := r.pool.awaitRoom(ctx, watch, version); err != nil {
+		r.p.kill(errCanceled)
+		r.p.wait()
+		r.pool.remove(r.p)
+		return Outcome{}, err
+	}
+
+	o, err := r.doWatched(ctx, watch)
+	peak := o.Memory
+	if len(r.events) == 0 { // it has only loaded the script
+		peak = 0
+	}
+	r.pool.monitor.leave(watch, version, peak)
+	return o, err
+}
+
+func (r *run) doWatched(ctx context.Context, watch *watched) (Outcome, error) {
 	r.started = time.Now()
 	r.out.limit = r.pool.opt.MaxOutput
 	var cancel context.CancelFunc
@@ -55,10 +74,9 @@ func (r *run) do(ctx context.Context) (Outcome, error) {
 	programs := &r.server.programs
 	programs.launcher, programs.left = r.pool.launcher.Load(), r.left
 	r.server.work = r.server.newWorkFolder(programs.launcher.Policy.Scratch)
-	watch := &watched{
-		p: r.p, programs: programs, workMemory: r.server.work.memory, budget: r.server.budget,
-		started: r.started, cpu: r.cpu, polled: r.started, polledCPU: r.cpu,
-	}
+	watch.programs, watch.workMemory = programs, r.server.work.memory
+	watch.started, watch.polled = r.started, r.started
+	watch.cpu, watch.polledCPU = r.cpu, r.cpu
 	r.pool.monitor.add(watch)
 	stop := context.AfterFunc(ctx, func() { watch.kill(errCanceled) })
 	fresh := r.p.version == ""

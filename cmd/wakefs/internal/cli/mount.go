@@ -63,6 +63,9 @@ Each flag is also a variable: --token-file is $WAKEFS_TOKEN_FILE.`,
 			if cfg.Relaxed, cfg.Buffers, err = writes.parse(); err != nil {
 				return from.blame(err)
 			}
+			if cfg.Memory, err = writes.parseMemory(node.DefaultMountMemory); err != nil {
+				return from.blame(err)
+			}
 			if cfg.CacheSize, err = parseCacheSize(cacheSize); err != nil {
 				return from.blame(err)
 			}
@@ -73,6 +76,7 @@ Each flag is also a variable: --token-file is $WAKEFS_TOKEN_FILE.`,
 				}
 			}
 			out, log := setUpProcess(cmd.OutOrStdout(), logTo, verbose)
+			cfg.LimitProcess()
 			if cfg.Token, err = from.token(cfg.Token, tokenFile, log); err != nil {
 				return err
 			}
@@ -92,6 +96,7 @@ Each flag is also a variable: --token-file is $WAKEFS_TOKEN_FILE.`,
 	f.BoolVar(&cfg.ReadOnly, "read-only", false, "refuse changes on the mount")
 	f.BoolVar(&cfg.NoExec, "noexec", false, "refuse to execute the files on the mount")
 	writes.add(f)
+	writes.addMemory(f, node.DefaultMountMemory)
 	f.StringVar(&cfg.Cache, "cache", "",
 		"directory on a local disk for copies of what programs read, which \"wakefs history erase\" does not reach")
 	f.StringVar(&cacheSize, "cache-size", "10GiB", "space that the copies in --cache may take")

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math"
 	"os"
 	"path/filepath"
 
@@ -54,6 +53,9 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 			if cfg.Relaxed, cfg.Buffers, err = writes.parse(); err != nil {
 				return from.blame(err)
 			}
+			if cfg.Memory, err = writes.parseMemory(node.DefaultNodeMemory); err != nil {
+				return from.blame(err)
+			}
 			if from.print && from.file == "" {
 				return from.blame(cfg.Validate())
 			}
@@ -68,6 +70,7 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 				return from.blame(err)
 			}
 			out, log := setUpProcess(cmd.OutOrStdout(), os.Stderr, cfg.Verbose)
+			cfg.LimitProcess()
 			if cfg.Token, err = from.token(cfg.Token, tokenFile, log); err != nil {
 				return err
 			}
@@ -77,6 +80,7 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 	f := cmd.Flags()
 	f.StringVar(&cfg.Mount, "mount", "", "mount point: an empty directory, created if missing (default: no mount)")
 	from.addFile(f)
+	writes.addMemory(f, node.DefaultNodeMemory)
 	f.BoolVarP(&cfg.Verbose, "verbose", "v", false, "log more")
 	addFlags(cmd, "Disks", func(f *pflag.FlagSet) {
 		f.StringArrayVar(&cfg.Disk, "disk", nil, "a folder to use as a disk, one on each real disk; repeat it")
@@ -182,13 +186,33 @@ func pauses(ctx context.Context) bool {
 	return ok && s.Signal != os.Interrupt
 }
 
-// writeFlags are the write-related flags that up and mount share.
-type writeFlags struct{ durability, buffers string }
+// writeFlags are the flags for writes and memory that up and mount share.
+type writeFlags struct{ durability, buffers, memory string }
 
 func (w *writeFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&w.durability, "durability", "close", "when writes are durable: close or fsync")
-	f.StringVar(&w.buffers, "write-buffers", humanize.IBytes(client.DefaultBuffers),
-		"memory for writes that are not on disk yet; writers block when it is full")
+	f.StringVar(&w.buffers, "write-buffers", "",
+		"memory for writes that are not on disk yet; writers block when it is full (default: a share of --memory)")
+}
+
+func (w *writeFlags) addMemory(f *pflag.FlagSet, usual uint64) {
+	f.StringVar(&w.memory, "memory", "", fmt.Sprintf(
+		"memory of this process, from which its buffers and caches follow (default: %s, or half of a smaller machine or container)",
+		humanize.IBytes(usual)))
+}
+
+// maxMemory is more than any machine has, and keeps sums of sizes from overflowing.
+const maxMemory = 1 << 50
+
+func (w *writeFlags) parseMemory(usual uint64) (uint64, error) {
+	if w.memory == "" {
+		return node.FitMemory(usual), nil
+	}
+	bytes, err := humanize.ParseBytes(w.memory)
+	if err != nil || bytes < node.MinMemory || bytes > maxMemory {
+		return 0, usagef("--memory %s: need a size such as 1GiB, at least %s", w.memory, humanize.IBytes(node.MinMemory))
+	}
+	return bytes, nil
 }
 
 func (w *writeFlags) parse() (relaxed bool, buffers uint64, err error) {
@@ -197,7 +221,10 @@ func (w *writeFlags) parse() (relaxed bool, buffers uint64, err error) {
 			usagef("--durability %s: need close (durable when close returns) or fsync (durable only after fsync)",
 				w.durability)
 	}
-	if buffers, err = humanize.ParseBytes(w.buffers); err != nil || buffers < client.MinBuffers || buffers > math.MaxInt64 {
+	if w.buffers == "" {
+		return w.durability == "fsync", 0, nil
+	}
+	if buffers, err = humanize.ParseBytes(w.buffers); err != nil || buffers < client.MinBuffers || buffers > maxMemory {
 		return false, 0, usagef("--write-buffers %s: need a size such as 128MiB, at least %s",
 			w.buffers, humanize.IBytes(client.MinBuffers))
 	}

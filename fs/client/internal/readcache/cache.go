@@ -1,6 +1,7 @@
 package readcache
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"slices"
@@ -11,7 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// Size is the most memory that a Cache holds, in bytes.
+// Size is the most memory that a Cache holds by default, in bytes.
 const Size = 64 << 20
 
 const (
@@ -35,6 +36,9 @@ type Source struct {
 // Cache holds the most recently used pieces of stripes. It is safe for concurrent use, and its zero
 // value is empty.
 type Cache struct {
+	// Limit replaces Size, unless it is 0. It must be several MiB, and be set before use.
+	Limit int
+
 	mu struct {
 		sync.Mutex
 		stripes map[key][]*piece // sorted, and without overlaps
@@ -169,7 +173,7 @@ func (c *Cache) fetch(ctx context.Context, from Source, e *fs.Extent, p *piece) 
 
 // addLocked adds a piece, and evicts the least recently used ones as needed.
 func (c *Cache) addLocked(p *piece) {
-	for c.mu.bytes+p.cost() > Size {
+	for c.mu.bytes+p.cost() > cmp.Or(c.Limit, Size) {
 		c.dropLocked(c.mu.recent.Back().Value.(*piece))
 	}
 	if c.mu.stripes == nil {

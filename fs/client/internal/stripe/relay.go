@@ -206,6 +206,9 @@ func awaitRelay(ctx context.Context, node fs.ShardStore, size int, ended <-chan 
 	return fs.Errorf("store stripe", fs.KindUnavailable, "", "the node that was to encode it does not respond")
 }
 
+// LimitRelayed replaces maxRelayed. Call it before any stripe is relayed.
+func (s *Store) LimitRelayed(stripes int) { s.relayed = make(chan struct{}, stripes) }
+
 // admitRelayed counts a stripe that the node holds for another machine, unless there are too many.
 func (s *Store) admitRelayed() (release func(busy bool), err error) {
 	select {
