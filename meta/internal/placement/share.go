@@ -1,6 +1,8 @@
 package placement
 
 import (
+	"cmp"
+	"math"
 	"slices"
 
 	"github.com/wakefs/wakefs/chunks/conscience"
@@ -68,8 +70,8 @@ type sharing struct {
 	*planner
 	groups        []fs.PG
 	open, reserve []int // indexes of groups
-	// has counts the open groups of each healthy server. due is its fair share of them, rounded down
-	// but at least one.
+	// has counts the open groups of each healthy server. due is its fair share of them, which is
+	// rounded up for the newest server, and down for the others.
 	has, due map[fs.ServerID]int
 }
 
@@ -91,11 +93,12 @@ func (p *planner) evenOut(groups []fs.PG, reserve []int) []fs.PG {
 		}
 	}
 
-	const roundingError = 1e-6
 	best := 0.0
+	newest := slices.MaxFunc(p.healthy, func(a, b conscience.Candidate) int { return cmp.Compare(a.Info.ID, b.Info.ID) })
 	for i, share := range conscience.FairShares(p.healthy, p.scheme) {
-		s.due[p.healthy[i].Info.ID] = max(1, int(share*float64(len(s.open))+roundingError))
-		best = max(best, fitness(&p.healthy[i]))
+		c := &p.healthy[i]
+		s.due[c.Info.ID] = wholeGroups(share*float64(len(s.open)), c.Info.ID == newest.Info.ID)
+		best = max(best, fitness(c))
 	}
 
 	for again := true; again; {
@@ -112,6 +115,16 @@ func (p *planner) evenOut(groups []fs.PG, reserve []int) []fs.PG {
 
 	made := slices.DeleteFunc(s.groups[len(p.pgs):], func(pg fs.PG) bool { return !pg.Writable })
 	return s.groups[:len(p.pgs)+len(made)]
+}
+
+// wholeGroups rounds a share of the groups up or down, to at least one. Equal disks differ a little
+// in their free space, so a share near a whole number counts as that.
+func wholeGroups(share float64, up bool) int {
+	const near = 0.1
+	if up {
+		return max(1, int(math.Ceil(share-near)))
+	}
+	return max(1, int(share+near))
 }
 
 // fitness returns a server's score without the term for its free space.

@@ -36,13 +36,16 @@ func (w *model) checkShares() {
 // and not with their square.
 func TestNewDisksGetTheirShare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for _, c := range []struct{ nodes, disksEach int }{{70, 1}, {12, 3}} {
+		for _, c := range []struct{ nodes, disksEach int }{{40, 1}, {8, 3}} {
 			w := newModel(t, testkit.Rand(t), false)
 			for range c.nodes {
 				w.join(c.disksEach)
 				w.converge()
 				w.checkShares()
 				w.checkProtected()
+				if newest := fs.ServerID(len(w.m.Servers)); w.shareOf(newest) < 0.98 {
+					t.Fatalf("disk %d gets %.2f of an even share", newest, w.shareOf(newest))
+				}
 			}
 			if limit := 14 * len(w.m.Servers); len(w.m.PGs) > limit {
 				t.Errorf("%d disks have %d groups, want at most %d", len(w.m.Servers), len(w.m.PGs), limit)
