@@ -29,11 +29,27 @@ func (s *Server) probe(ctx context.Context) {
 			tested = s.opts.Now()
 			err = s.store().SelfTest(ctx)
 		}
+		if err == nil && s.slow.Load() {
+			err = s.measurePace(ctx)
+		}
 		stop()
 		if err != nil && s.Failed() != nil && !s.reopen(ctx) {
 			return
 		}
 	}
+}
+
+// SetSlow records the leader's verdict on the disk. A slow one may get no shards, so each probe then
+// measures a write, from which the leader learns when it has recovered.
+func (s *Server) SetSlow(slow bool) { s.slow.Store(slow) }
+
+func (s *Server) measurePace(ctx context.Context) error {
+	took, err := s.store().TimeWrite(ctx)
+	if err != nil {
+		return s.store().SelfTest(ctx) // the disk may merely be full
+	}
+	s.load.noteTrial(s.opts.Now(), took)
+	return nil
 }
 
 // testDue reports whether the disk needs a self-test, given the time of the last one.

@@ -104,6 +104,7 @@ type Server struct {
 	current  atomic.Pointer[segment.Store] // replaced when the index is rebuilt
 	rebuilds atomic.Int64
 	load     loadStats
+	slow     atomic.Bool // see SetSlow
 
 	stop    context.CancelFunc
 	closing <-chan struct{} // closed by stop
@@ -233,6 +234,8 @@ func (s *Server) Status(context.Context) (fs.ServerStatus, error) {
 		CPUIdle: s.opts.CPUIdle(),
 	}
 	out.Latency, out.Queue, out.ErrorRate = s.load.snapshot(s.opts.Now())
+	out.Pace = s.load.recentPace(s.opts.Now()).Seconds()
+	out.Slow = s.slow.Load()
 	if err := s.store().Failed(); err != nil {
 		out.Failed = err.Error()
 		out.Free = 0

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wakefs/wakefs/chunks/conscience"
 	"github.com/wakefs/wakefs/fs"
 )
 
@@ -33,6 +34,7 @@ type loadStats struct {
 	errors   float64     // 0..1
 	inFlight int         // requests in flight
 	writes   []time.Time // start times of the writes in flight, oldest first
+	pace     conscience.PaceMeter
 }
 
 func (f *loadStats) begin(now time.Time) {
@@ -90,6 +92,7 @@ func (f *loadStats) endWrite(start, now time.Time, err error) {
 	if err != nil {
 		return
 	}
+	f.pace.Note(now, now.Sub(start))
 	took, weight := now.Sub(start).Seconds(), latencyWeight
 	if f.latency == 0 || took > 10*f.latency && took > slowWrite {
 		weight = 1
@@ -123,4 +126,17 @@ func (f *loadStats) snapshot(now time.Time) (latency, queue, errors float64) {
 		latency = max(latency, now.Sub(f.writes[0]).Seconds())
 	}
 	return latency, f.queue, f.errors
+}
+
+// noteTrial records a write that was made only to measure the disk.
+func (f *loadStats) noteTrial(now time.Time, took time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.pace.Note(now, took)
+}
+
+func (f *loadStats) recentPace(now time.Time) time.Duration {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.pace.Pace(now)
 }

@@ -83,6 +83,11 @@ type ServerStatus struct {
 	ErrorRate float64 // errors per request, smoothed, 0..1
 	CPUIdle   float64 // 0..1
 	Failed    string  // why the server takes no requests; empty if it does
+	// Pace is the time of its fastest durable write in the last second or two, in seconds, or 0.
+	Pace float64
+	// Slow is the leader's verdict that it is much slower than its peers. A server repeats that in
+	// its reports, so that the next leader knows it.
+	Slow bool
 }
 
 // Owner records which file a shard was written for, so that a shard without a stripe record can be

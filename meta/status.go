@@ -128,6 +128,17 @@ func (n *Node) Explain(id fs.ServerID) (r conscience.Reason, slow, known bool) {
 	return n.placer.Explain(id)
 }
 
+// Verdict returns whether a chunk server is slow, and why. Only the leader knows.
+func (n *Node) Verdict(id fs.ServerID) conscience.Verdict { return n.placer.Verdict(id) }
+
+// SlowVoters returns the names of the voters whose metadata disks are slow. Only the leader knows.
+func (n *Node) SlowVoters() []string {
+	if n.raft == nil {
+		return nil
+	}
+	return n.raft.SlowVoters()
+}
+
 // Position returns the index of the last entry that this node has applied.
 func (n *Node) Position() uint64 { return n.applied.Load() }
 

@@ -7,6 +7,8 @@
 // PlaceFor chooses the members of a placement group by weighted sampling under failure-domain
 // constraints, and PickPG the group for a new stripe. Capacity says how much data then fits.
 //
+// A Judge finds the disks that are much slower than their peers (slow.go).
+//
 // Scores are advisory and need no consensus: each leader keeps its own Tracker.
 package conscience
 

@@ -118,7 +118,13 @@ func (s *simulation) inject(rng *rand.Rand, x *machine) fault {
 	case 7:
 		d, name := pickDisk(rng, p.data, present(p.disks))
 		each := upTo(rng, 200*time.Millisecond)
-		d.Add(disk.Fault{Op: disk.OpSync, Hook: func() { time.Sleep(each) }})
+		slow := []*disk.Faulty{d}
+		if rng.IntN(3) == 0 {
+			slow, name = p.allDisks(), "disks, all of them"
+		}
+		for _, d := range slow {
+			d.Add(disk.Fault{Op: disk.OpSync, Hook: func() { time.Sleep(each) }})
+		}
 		return fault{fmt.Sprintf("takes %v to sync its %s", each, name), slowdown, heal, false}
 	case 8:
 		return harmDisk(rng, present(p.disks), heal)

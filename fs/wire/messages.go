@@ -119,7 +119,11 @@ func appendServerStatus(b []byte, s *fs.ServerStatus) []byte {
 		b = appendFloat(b, s.Queue)
 		b = appendFloat(b, s.ErrorRate)
 		b = appendFloat(b, s.CPUIdle)
-		return fs.AppendBytes(b, s.Failed)
+		b = fs.AppendBytes(b, s.Failed)
+		if s.Pace != 0 || s.Slow { // zero fields at the end are omitted
+			b = fs.AppendBool(appendFloat(b, s.Pace), s.Slow)
+		}
+		return b
 	})
 }
 
@@ -129,6 +133,10 @@ func decodeServerStatus(d *fs.Decoder, s *fs.ServerStatus) {
 			ID: fs.ServerID(r.Uint32()), Capacity: r.Uint(), Free: r.Uint(), Shards: r.Uint(), LiveBytes: r.Uint(),
 			Latency: decodeFloat(r), Queue: decodeFloat(r), ErrorRate: decodeFloat(r), CPUIdle: decodeFloat(r),
 			Failed: r.String(),
+		}
+		if len(r.B) > 0 {
+			s.Pace = decodeFloat(r)
+			s.Slow = r.Bool()
 		}
 	})
 }

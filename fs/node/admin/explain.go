@@ -46,6 +46,9 @@ type (
 		Queue    float64    `json:"queue"`      // queued requests
 		Errors   float64    `json:"error_rate"` // per request
 		Silent   float64    `json:"silent_seconds"`
+		// For a slow disk, the time of its fastest recent write, and of that of most other disks.
+		Pace      float64 `json:"pace_seconds,omitempty"`
+		PeersPace float64 `json:"peers_pace_seconds,omitempty"`
 	}
 	// Term is one factor of a score.
 	Term struct {

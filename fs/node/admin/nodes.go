@@ -51,6 +51,10 @@ type (
 
 		Full int    `json:"full_disks"`
 		Zone string `json:"zone,omitempty"`
+		// Slow counts its disks that are much slower than their peers. SlowMetadata says that of
+		// the disk of its data directory.
+		Slow         int  `json:"slow_disks,omitempty"`
+		SlowMetadata bool `json:"slow_metadata,omitempty"`
 		// Replica is one of the Replica constants, or empty if the node has not said.
 		Replica string `json:"replica,omitempty"`
 		// Unresponsive says that the node did not respond when it was asked just now. State follows

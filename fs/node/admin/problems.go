@@ -47,6 +47,7 @@ const (
 	RemarkRightsChange  = "rights-change"  // the next save of a function will give it other rights
 	RemarkOffsite       = "offsite"        // the off-site copy is read-only, or an attempt has failed
 	RemarkStaleCopy     = "stale-copy"     // a node's disks lack the latest copy of the metadata
+	RemarkSlow          = "slow"           // a disk is much slower than its peers
 )
 
 // Problem is something that keeps a cluster from being healthy, or else a warning or a remark.

@@ -100,10 +100,14 @@ func (p *Placer) observe(status []fs.ServerStatus, unreachable bool) {
 	now := time.Now()
 	changed := false
 	p.mu.Lock()
-	slow := p.slowLocked(now)
+	stalled := p.stalledLocked(now)
 	for _, s := range status {
 		was := p.healthyLocked(s.ID, now)
 		old, known := p.reports[s.ID]
+		if s.Failed == "" {
+			changed = p.judgeLocked(now, &s) || changed
+		}
+		s.Slow = p.judge.Verdict(s.ID).Slow
 		r := report{s, now, old.healthyAt, unreachable}
 		if s.Failed == "" {
 			r.healthyAt = now
@@ -114,11 +118,29 @@ func (p *Placer) observe(status []fs.ServerStatus, unreachable bool) {
 		// Whether it has room for a shard may have changed.
 		changed = changed || old.Free != s.Free && min(old.Free, s.Free) < fs.MaxStripe+shardSlack
 	}
-	changed = changed || !maps.Equal(slow, p.slowLocked(now))
+	changed = changed || !maps.Equal(stalled, p.stalledLocked(now))
 	p.mu.Unlock()
 	if changed {
 		p.Kick()
 	}
+}
+
+// judgeLocked passes a working server's report to the judge, and reports whether the verdict has
+// changed.
+func (p *Placer) judgeLocked(now time.Time, s *fs.ServerStatus) (changed bool) {
+	if s.Slow {
+		p.judge.Adopt(s.ID)
+	}
+	was := p.judge.Verdict(s.ID)
+	p.judge.Observe(now, s.ID, time.Duration(s.Pace*float64(time.Second)))
+	return was.Slow != p.judge.Verdict(s.ID).Slow
+}
+
+// Verdict returns whether a server is slow, and why.
+func (p *Placer) Verdict(id fs.ServerID) conscience.Verdict {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.judge.Verdict(id)
 }
 
 // healthyLocked reports whether a server can take new data.
@@ -127,16 +149,17 @@ func (p *Placer) healthyLocked(id fs.ServerID, now time.Time) bool {
 	return ok && r.Failed == "" && r.Free > 0 && p.fresh(&r, now)
 }
 
-// A server is slow if its write latency exceeds both slowLatency seconds and slowFactor times the
-// median.
+// A server has stalled if its write latency exceeds both stallLatency seconds and stallFactor times
+// the median. Unlike the verdict that it is slow, that applies at once, also to a write that hangs,
+// and ends within seconds.
 const (
-	slowLatency = 0.25
-	slowFactor  = 8
+	stallLatency = 0.25
+	stallFactor  = 8
 )
 
-// slowLocked returns the servers that are healthy but slow. Every stripe would wait for such a
-// straggler, so it gets no new data as long as two other servers remain, and protect it as well.
-func (p *Placer) slowLocked(now time.Time) map[fs.ServerID]bool {
+// stalledLocked returns the servers that are healthy but have stalled. Every stripe would wait for
+// such a straggler, so it gets no new data as long as two others remain, and protect it as well.
+func (p *Placer) stalledLocked(now time.Time) map[fs.ServerID]bool {
 	var all []float64
 	for id, r := range p.reports {
 		if p.healthyLocked(id, now) {
@@ -147,14 +170,14 @@ func (p *Placer) slowLocked(now time.Time) map[fs.ServerID]bool {
 		return nil
 	}
 	slices.Sort(all)
-	bound := max(slowLatency, slowFactor*all[(len(all)-1)/2])
-	slow := map[fs.ServerID]bool{}
+	bound := max(stallLatency, stallFactor*all[(len(all)-1)/2])
+	stalled := map[fs.ServerID]bool{}
 	for id, r := range p.reports {
-		if r.Latency > bound && p.healthyLocked(id, now) && len(all)-len(slow) > 2 {
-			slow[id] = true
+		if r.Latency > bound && p.healthyLocked(id, now) && len(all)-len(stalled) > 2 {
+			stalled[id] = true
 		}
 	}
-	return slow
+	return stalled
 }
 
 // Unheard is the failure reason of a server that has not reported to this leader yet.
@@ -197,12 +220,12 @@ func (p *Placer) withStatus(m fs.ClusterMap, adjust func(fs.ServerStatus) fs.Ser
 	return m
 }
 
-// Explain returns the reason for a server's score, and whether it gets no new data because it is
-// slow. known is false if the server has never reported.
+// Explain returns the reason for a server's score, and whether it is slow or has stalled.
+// known is false if the server has never reported.
 func (p *Placer) Explain(id fs.ServerID) (r conscience.Reason, slow, known bool) {
 	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r, known = p.tracker.Explain(now, id)
-	return r, p.slowLocked(now)[id], known
+	return r, p.judge.Verdict(id).Slow || p.stalledLocked(now)[id], known
 }

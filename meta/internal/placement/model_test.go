@@ -26,6 +26,7 @@ type model struct {
 	down    map[string]bool // by host
 	used    map[fs.ServerID]uint64
 	slow    fs.ServerID
+	paces   map[fs.ServerID]float64
 	data    map[fs.PGID]uint64 // bytes
 	history []string
 
@@ -141,6 +142,7 @@ func (w *model) step(pass time.Duration) (changed bool) {
 	var reports []fs.ServerStatus
 	for _, s := range w.m.Servers {
 		st := fs.ServerStatus{ID: s.ID, Capacity: diskSize, Free: diskSize - w.used[s.ID], LiveBytes: w.used[s.ID]}
+		st.Pace = w.paces[s.ID]
 		if s.ID == w.slow {
 			st.Latency = 2
 		}

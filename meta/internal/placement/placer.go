@@ -63,6 +63,7 @@ type Placer struct {
 	reports map[fs.ServerID]report
 	probing map[fs.ServerID]bool // servers with a probe in flight
 	since   time.Time            // when this node became the leader
+	judge   conscience.Judge[fs.ServerID]
 }
 
 // New returns a Placer that works until ctx ends.
@@ -81,6 +82,7 @@ func (p *Placer) Lead() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	clear(p.reports)
+	p.judge = conscience.Judge[fs.ServerID]{}
 	p.since = time.Now()
 }
 

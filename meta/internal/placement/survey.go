@@ -18,7 +18,8 @@ type cluster struct {
 	free map[fs.ServerID]uint64
 	// away holds the servers of unreachable hosts, unless an operator has drained or removed them.
 	away map[fs.ServerID]bool
-	slow map[fs.ServerID]bool
+	// slow holds the servers that the judge has found slow, and stalled those of stalledLocked.
+	slow, stalled map[fs.ServerID]bool
 	// overdue holds the servers that count as draining although no operator has said so.
 	overdue map[fs.ServerID]bool
 
@@ -40,7 +41,8 @@ func (p *Placer) survey(m *fs.ClusterMap, census *lazyCensus) cluster {
 	defer p.mu.Unlock()
 	out := cluster{
 		free: map[fs.ServerID]uint64{}, away: map[fs.ServerID]bool{}, overdue: map[fs.ServerID]bool{},
-		slow: p.slowLocked(now), protection: m.Protection, waitForHosts: p.cfg.WaitForHosts,
+		slow: map[fs.ServerID]bool{}, stalled: p.stalledLocked(now),
+		protection: m.Protection, waitForHosts: p.cfg.WaitForHosts,
 		stored: census.stored, census: census.rows,
 		headroom: func() uint64 { return protection.Headroom(protection.Reclaimed(m, census.rows())) },
 	}
@@ -62,6 +64,9 @@ func (p *Placer) survey(m *fs.ClusterMap, census *lazyCensus) cluster {
 		if staying && p.healthyLocked(s.ID, now) {
 			// A server that has just recovered has a low score for a while, but is writable.
 			c.Score = max(p.tracker.Score(now, s.ID), 1)
+		}
+		if c.Score > 0 && r.Slow {
+			out.slow[s.ID] = true
 		}
 		if staying && !reachable[s.Node()] {
 			out.away[s.ID] = true

@@ -1,10 +1,13 @@
 package raftlog
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/wakefs/wakefs/chunks/conscience"
 )
 
 // Condition says whether a member can do its work. Its values travel between members.
@@ -48,8 +51,8 @@ const conditionMark = "condition:"
 // SetHeartbeatHandler implements raft.Transport. It adds this member's condition to the responses.
 func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.Transport.SetHeartbeatHandler(func(rpc raft.RPC) {
-		c, _ := t.condition()
-		if c == Fit {
+		mark := t.mark()
+		if mark == "" {
 			handle(rpc)
 			return
 		}
@@ -59,12 +62,23 @@ func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 		select {
 		case r := <-response:
 			if resp, ok := r.Response.(*raft.AppendEntriesResponse); ok {
-				resp.Addr = []byte(conditionMark + c)
+				resp.Addr = []byte(mark)
 			}
 			caller <- r
 		case <-t.halted:
 		}
 	})
+}
+
+// mark returns what this member puts in place of its address, or "".
+func (t *transport) mark() string {
+	if c, _ := t.condition(); c != Fit {
+		return conditionMark + string(c)
+	}
+	if pace := t.pace(); pace > 0 {
+		return paceMark + pace.String()
+	}
+	return ""
 }
 
 // isHeartbeat reports whether raft's transport passes a request to the heartbeat handler.
@@ -79,19 +93,26 @@ func (f *follower) noteHeartbeat(resp *raft.AppendEntriesResponse, commit uint64
 	if c, ok := strings.CutPrefix(string(resp.Addr), conditionMark); ok {
 		f.condition = Condition(c)
 	}
+	f.pace = 0
+	if text, ok := strings.CutPrefix(string(resp.Addr), paceMark); ok {
+		f.pace, _ = time.ParseDuration(text) // 0 after an error
+	}
 	if f.condition != Unwritable {
 		f.lastWritable = now
 	}
 	f.caughtUp = resp.LastLog+maxAppend >= commit
 }
 
-// fitSuccessor returns a voter that can take over from this leader at once and is Fit.
-func (l *Log) fitSuccessor() (raft.Server, bool) {
+// fitSuccessor returns a voter that can take over from this leader at once and is Fit: the one with
+// the fastest disk, as far as that is known.
+func (l *Log) fitSuccessor() (best raft.Server, found bool) {
+	var fastest time.Duration
 	for _, s := range l.raft.GetConfiguration().Configuration().Servers {
 		f, _ := l.transport.follower(s.ID)
-		if s.Suffrage == raft.Voter && f.condition == Fit && f.caughtUp && l.responsive(s.ID) {
-			return s, true
+		fit := s.Suffrage == raft.Voter && f.condition == Fit && f.caughtUp && l.responsive(s.ID)
+		if pace := cmp.Or(f.pace, conscience.SlowFloor); fit && (!found || pace < fastest) {
+			best, fastest, found = s, pace, true
 		}
 	}
-	return raft.Server{}, false
+	return best, found
 }

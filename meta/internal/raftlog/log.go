@@ -142,6 +142,8 @@ type Log struct {
 	refusedAt  atomic.Pointer[time.Time] // when the log last found no space; nil if it has some
 	relievedAt atomic.Pointer[time.Time] // when relieve last ended a term; nil if never
 
+	paces paces // see slow.go
+
 	// Raft snapshots; see snapshot.go.
 	appliedBytes int64        // owned by the applying goroutine
 	sinceSnap    atomic.Int64 // bytes applied since a snapshot was last requested
@@ -187,6 +189,7 @@ func (l *Log) Run(ctx context.Context) {
 		})
 	}
 	every(spaceInterval, l.watchSpace)
+	every(time.Second, l.watchPace)
 	running.Go(func() { l.keepReclaiming(ctx) })
 	every(l.cfg.DiskTimeout/5, l.watchDisk)
 	if l.cfg.Peers != nil {

@@ -143,6 +143,7 @@ func (l *Log) start() error {
 	}
 	l.transport = newTransport(&l.cfg, l.members, l.wal.Durable, conf.Logger)
 	l.transport.condition, l.transport.halted = l.Condition, l.halted
+	l.transport.pace = l.watchdog.pace
 	l.gate = raftgate.New(l.transport, &admission{l: l})
 	l.transport.onEmptyMember, l.transport.onLaterTerm = l.snapshot, l.gate.StepDown
 	l.snaps.OnStall, l.snaps.OnReceive = l.transport.disconnect, l.members.committed

@@ -39,6 +39,7 @@ type transport struct {
 	// condition is Log.Condition, and halted is closed when raft no longer responds.
 	condition func() (Condition, error)
 	halted    <-chan struct{}
+	pace      func() time.Duration // of this member's log; see slow.go
 
 	raft atomic.Pointer[raft.Raft] // nil until raft has started
 
@@ -59,9 +60,10 @@ type follower struct {
 	slowInstalls    int    // raft snapshots in a row that it was too slow for; see installTimeout
 
 	// As of its last response to a heartbeat.
-	condition    Condition // empty before the first
-	caughtUp     bool      // one request would bring it up to the commit index
-	lastWritable time.Time // when its condition was last other than Unwritable
+	condition    Condition     // empty before the first
+	pace         time.Duration // of its log, or 0
+	caughtUp     bool          // one request would bring it up to the commit index
+	lastWritable time.Time     // when its condition was last other than Unwritable
 }
 
 // newTransport returns the transport that cfg asks for. Without one, the node has no network.

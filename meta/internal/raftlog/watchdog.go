@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wakefs/wakefs/chunks/conscience"
 	"github.com/wakefs/wakefs/fs"
 )
 
@@ -22,6 +23,7 @@ type diskWatchdog struct {
 	since   time.Time // when the first of them began, or another one ended
 
 	syncTime time.Duration // moving average of an fsync
+	meter    conscience.PaceMeter
 
 	isolated bool // the node has isolated itself; owned by watchDisk
 }
@@ -37,7 +39,15 @@ func (w *diskWatchdog) timeSync(flush func() error) error {
 		w.syncTime = took
 	}
 	w.syncTime += (took - w.syncTime) / 16
+	w.meter.Note(time.Now(), took)
 	return err
+}
+
+// pace returns the time of the fastest recent fsync, or 0.
+func (w *diskWatchdog) pace() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.meter.Pace(time.Now())
 }
 
 // SyncTime returns a moving average of how long an fsync of the log takes.

@@ -43,7 +43,7 @@ the product of its terms. Give a node's name or ID for all of its disks, or a di
 
 // states explains the disk states that a score does not show.
 var states = map[string]string{
-	admin.DiskSlow:     "; it gets no new data because the others are much faster, unless the protection needs it",
+	admin.DiskSlow:     "; it gets no new data because the others are much faster, unless the protection needs it or they fill up",
 	admin.DiskFull:     "; it gets no new data because it is full",
 	admin.DiskDraining: "; it gets no new data because it is being drained",
 	admin.DiskFailed:   "; it gets no new data because it has failed",
@@ -60,6 +60,9 @@ func printExplained(out io.Writer, list []admin.Explained) error {
 			fmt.Fprintln(out)
 		}
 		fmt.Fprintf(out, "disk %d of %s: %.0f of 100%s\n", d.ID, d.Node, d.Score, states[d.State])
+		if d.PeersPace > 0 {
+			fmt.Fprintf(out, "its fastest write takes %.1f ms, and that of most other disks %.1f ms\n", 1000*d.Pace, 1000*d.PeersPace)
+		}
 		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(w, "TERM\tMEASURED\tFACTOR\tWHAT WOULD HELP")
 		for _, t := range d.Terms {

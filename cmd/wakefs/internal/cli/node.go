@@ -87,6 +87,12 @@ func nodeState(n *admin.Node) string {
 	if n.Full > 0 {
 		parts = append(parts, fmt.Sprintf("%d of %d disks full", n.Full, n.Disks))
 	}
+	if n.Slow > 0 {
+		parts = append(parts, fmt.Sprintf("%d of %d disks slow", n.Slow, n.Disks))
+	}
+	if n.SlowMetadata {
+		parts = append(parts, "its metadata disk is slow")
+	}
 	if fault := replicaStates[n.Replica]; fault != "" {
 		parts = append(parts, fault)
 	}

@@ -65,7 +65,12 @@ func (s *Store) read(ctx context.Context, e *fs.Extent, skip int, dst []byte) er
 // readPiece reads one shard's part of a range into its position in dst.
 func (s *Store) readPiece(ctx context.Context, pg fs.PG, id fs.StripeID, p ec.Piece, dst []byte) error {
 	part := dst[p.At : p.At+p.Len]
-	err := s.ReadShard(ctx, pg, id, p.Shard, p.Off, part)
+	var err error
+	if s.isSlow(&pg, p.Shard) {
+		err = s.readOrOutrun(ctx, pg, id, p, part)
+	} else {
+		err = s.ReadShard(ctx, pg, id, p.Shard, p.Off, part)
+	}
 	if err != nil && ctx.Err() == nil {
 		if now, moved := s.refreshGroup(ctx, pg); moved {
 			pg = now

@@ -26,6 +26,8 @@ type serverStats struct {
 	rate    atomic.Int64 // the last measured rate, in bytes per second
 	rateAt  atomic.Int64 // when it was measured, in ns since the Unix epoch
 	machine atomic.Pointer[string]
+
+	lastRead atomic.Int64 // how long the last successful read took, in ns
 }
 
 // Server implements fs.Servers.
@@ -77,6 +79,7 @@ func (s remoteStore) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []
 	if err == nil {
 		t.done()
 		s.stats.reads.reset()
+		s.stats.lastRead.Store(int64(time.Since(now)))
 	}
 	return err
 }

@@ -103,6 +103,10 @@ func (h *nodeHandlers) explainDisk(s *fs.ServerInfo, st *fs.ServerStatus, node s
 		Queue: r.Last.Queue, Errors: r.Last.ErrorRate,
 		Silent: r.Silent.Seconds(),
 	}
+	if v := h.meta.Verdict(s.ID); v.Slow {
+		d.Pace = v.Pace.Seconds()
+		d.PeersPace = v.Peers.Seconds()
+	}
 	for term, worth := range r.Terms {
 		switch conscience.Term(term) {
 		case conscience.Silence:

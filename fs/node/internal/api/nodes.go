@@ -119,6 +119,9 @@ func (h *nodeHandlers) rows(
 			row.Failed++
 			continue
 		}
+		if st.Slow {
+			row.Slow++
+		}
 		if isFull[s.ID] {
 			row.Full++
 		}

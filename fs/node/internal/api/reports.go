@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -63,6 +64,8 @@ type report struct {
 	Roles map[string]string `json:"roles,omitempty"`
 	// Silent lists the members that do not respond to it. Only the leader sends it.
 	Silent []string `json:"silent,omitempty"`
+	// SlowVoters lists the IDs of the nodes whose metadata disks are slow. Only the leader sends it.
+	SlowVoters []string `json:"slow_voters,omitempty"`
 	// Traffic is nil if its release does not count that.
 	Traffic *admin.Traffic `json:"traffic,omitempty"`
 }
@@ -111,6 +114,7 @@ func (h *reporter) own() report {
 	if h.meta.Leads() {
 		r.Roles = rolesOf(h.meta)
 		r.Silent = h.meta.SilentMembers(memberSilence)
+		r.SlowVoters = h.slowVoters()
 		r.Space = spaceOf(h.meta)
 		r.Offsite = offsiteOf(h.offsite)
 		r.Rights = h.rights()
@@ -120,6 +124,16 @@ func (h *reporter) own() report {
 		}
 	}
 	return r
+}
+
+func (h *reporter) slowVoters() (ids []string) {
+	slow := h.meta.SlowVoters()
+	for _, node := range h.peers.Nodes() {
+		if slices.Contains(slow, node.Meta) {
+			ids = append(ids, node.ID)
+		}
+	}
+	return ids
 }
 
 // rolesOf returns the role of each raft member by name, as far as a replica knows.
@@ -188,6 +202,13 @@ func (h *reporter) allTraffic(ctx context.Context, _ struct{}) (map[string]*admi
 
 // addReports combines the leader's view of each node with the node's own report.
 func addReports(rows []admin.Node, reports map[string]*report) []diagnosis.Node {
+	var slowVoters []string
+	for _, r := range reports {
+		if r != nil {
+			slowVoters = append(slowVoters, r.SlowVoters...)
+		}
+	}
+
 	nodes := make([]diagnosis.Node, len(rows))
 	for i := range rows {
 		row := &rows[i]
@@ -201,6 +222,7 @@ func addReports(rows []admin.Node, reports map[string]*report) []diagnosis.Node 
 			r = &report{}
 		}
 		row.Replica = string(r.Replica)
+		row.SlowMetadata = slices.Contains(slowVoters, row.ID)
 		switch {
 		case row.State != admin.NodeOK && row.State != admin.NodeFull:
 		case r.ReplicaErr != "":

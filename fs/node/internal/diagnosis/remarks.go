@@ -21,6 +21,7 @@ func Remarks(f Facts) []admin.Problem {
 		d.remarkOnUnusableSpace()
 	}
 	for _, n := range f.Nodes {
+		d.remarkOnSlowDisks(&n)
 		if n.CopyFailed {
 			d.add(admin.RemarkStaleCopy, n.ID, "no disk of "+n.label()+" has taken the latest copy of the metadata",
 				"if they are full, delete files or add a disk; until then, save the metadata with `wakefs backup`")
@@ -32,6 +33,21 @@ func Remarks(f Facts) []admin.Problem {
 			"for protection against its failure, put each disk on a device of its own")
 	}
 	return d.found
+}
+
+func (d *diagnosis) remarkOnSlowDisks(n *Node) {
+	const check = "check what else uses the disk, and whether it is about to fail (smartctl)"
+	if n.Slow > 0 {
+		d.add(admin.RemarkSlow, n.ID,
+			fmt.Sprintf("%s has %s, which new data avoids while the others have room",
+				n.label(), count(uint64(n.Slow), "slow disk", "slow disks")),
+			check+"; for details run", "explain", n.ID)
+	}
+	if n.SlowMetadata {
+		d.add(admin.RemarkSlow, n.ID,
+			"the data directory of "+n.label()+" is on a slow disk, so the node leaves the leadership to others",
+			check+", or put --data on a faster one")
+	}
 }
 
 // remarkOnSetting says if the hardware cannot provide what an operator has asked for.

@@ -198,6 +198,30 @@ func (l *Local) NoteRetained(reported, leaders []fs.ServerStatus) {
 	l.retained = retained
 }
 
+// NoteSlow passes the leader's verdicts on to the servers.
+func (l *Local) NoteSlow(leaders []fs.ServerStatus) {
+	servers := l.chunkServers()
+	for _, st := range leaders {
+		if s := servers[st.ID]; s != nil && st.Failed == "" {
+			s.SetSlow(st.Slow)
+		}
+	}
+}
+
+// chunkServers returns the open disks' servers by their IDs in the cluster. They do not know those
+// themselves, because they are opened before they are registered.
+func (l *Local) chunkServers() map[fs.ServerID]*chunks.Server {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	servers := make(map[fs.ServerID]*chunks.Server, len(l.paths))
+	for id, path := range l.paths {
+		if i := slices.IndexFunc(l.opened, func(d Disk) bool { return d.Path == path }); i >= 0 {
+			servers[id] = l.opened[i].Server
+		}
+	}
+	return servers
+}
+
 // Usage is like Status, but counts retained bytes as free, which is how users see them.
 func (l *Local) Usage(ctx context.Context) []fs.ServerStatus {
 	list := l.Status(ctx)
@@ -254,9 +278,9 @@ type Disk struct {
 // Unwritable returns why disks reject writes although they have space and have not failed.
 func (l *Local) Unwritable() map[fs.ServerID]string {
 	causes := make(map[fs.ServerID]string)
-	for _, d := range l.Opened() {
-		if err := d.Server.Unwritable(); err != nil && d.Server.Failed() == nil {
-			causes[d.Server.ID()] = err.Error()
+	for id, s := range l.chunkServers() {
+		if err := s.Unwritable(); err != nil && s.Failed() == nil {
+			causes[id] = err.Error()
 		}
 	}
 	return causes
