@@ -161,6 +161,8 @@ type Invocations interface {
 type Maintenance interface {
 	// ReportStatus reports the health of chunk servers and returns the current cluster map. A
 	// caller that knows only a server's latency, or that it failed, leaves the other fields zero.
+	// Of other servers, the scores and the measurements of load may be old, and the free space is
+	// right to one percent.
 	ReportStatus(ctx context.Context, status []ServerStatus) (ClusterMap, error)
 	// ClusterMap returns the chunk servers and placement groups.
 	ClusterMap(ctx context.Context) (ClusterMap, error)

@@ -24,9 +24,10 @@ type network struct {
 	*wire.Memory
 	firewalled sync.Map // the addresses to which no process can connect
 
-	mu     sync.Mutex
-	used   int
-	parted map[[2]string]int
+	mu        sync.Mutex
+	used      int
+	addresses int // replaces maxAddresses if it is more; partitions do not reach the others
+	parted    map[[2]string]int
 }
 
 func newNetwork(latency time.Duration) *network {
@@ -41,7 +42,7 @@ func (n *network) newAddress() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.used++
-	if n.used > maxAddresses {
+	if n.used > max(maxAddresses, n.addresses) {
 		panic("the simulation has run out of addresses")
 	}
 	return address(n.used)

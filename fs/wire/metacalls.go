@@ -22,17 +22,6 @@ func (s *metaSession) KeepAlive(ctx context.Context, released []fs.Orphan) ([]fs
 	return decodeList(&cl.d, decodeOrphan), cl.decodeErr()
 }
 
-// ReportStatus implements fs.Meta.
-func (s *metaSession) ReportStatus(ctx context.Context, status []fs.ServerStatus) (fs.ClusterMap, error) {
-	cl := s.newCall("report status", mReportStatus)
-	defer cl.free()
-	cl.req = appendList(cl.req, status, appendServerStatus)
-	if err := s.call(ctx, cl); err != nil {
-		return fs.ClusterMap{}, err
-	}
-	return decodeClusterMap(&cl.d), cl.decodeErr()
-}
-
 // Lock implements fs.Meta. If ctx ends, Lock still waits for the server's response, so a lock
 // granted at the last moment counts as success. After KindUnavailable the lock may or may not be
 // held; it is safe to acquire or release it again.

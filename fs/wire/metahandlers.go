@@ -332,16 +332,6 @@ func serveInvocation(ctx context.Context, m fs.Meta, r *request) error {
 	return err
 }
 
-func serveReportStatus(ctx context.Context, m fs.Meta, r *request) error {
-	status := decodeList(&r.d, decodeServerStatus)
-	if err := r.malformed(); err != nil {
-		return err
-	}
-	cm, err := m.ReportStatus(ctx, status)
-	r.out = appendClusterMap(r.out, &cm)
-	return err
-}
-
 func serveClusterMap(ctx context.Context, m fs.Meta, r *request) error {
 	cm, err := m.ClusterMap(ctx)
 	r.out = appendClusterMap(r.out, &cm)
@@ -424,12 +414,6 @@ func serveNote(ctx context.Context, m fs.Meta, r *request) error {
 	}
 	v, err := m.Note(ctx, name)
 	r.out = fs.AppendBytes(r.out, v)
-	return err
-}
-
-func serveMembers(ctx context.Context, m fs.Meta, r *request) error {
-	list, err := m.Members(ctx)
-	r.out = appendList(r.out, list, appendMember)
 	return err
 }
 

@@ -346,17 +346,6 @@ func (s *metaSession) Note(ctx context.Context, name string) ([]byte, error) {
 	return slices.Clone(cl.d.Bytes()), cl.decodeErr()
 }
 
-// Members implements fs.Meta.
-func (s *metaSession) Members(ctx context.Context) ([]fs.Member, error) {
-	cl := s.newCall("members", mMembers)
-	defer cl.free()
-	if err := s.call(ctx, cl); err != nil {
-		return nil, err
-	}
-	cl.keep() // Secret aliases the reply buffer
-	return decodeList(&cl.d, decodeMember), cl.decodeErr()
-}
-
 // Status implements fs.Meta.
 func (s *metaSession) Status(ctx context.Context) (fs.MetaStatus, error) {
 	cl := s.newCall("metadata status", mMetaStatus)

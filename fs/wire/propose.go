@@ -36,6 +36,8 @@ type metaSession struct {
 	ids   idPool
 	views atomic.Uint64 // view number of the last Speculation
 
+	lastMap, lastMembers responseCache // see heartbeat.go
+
 	mu          sync.Mutex
 	seq         fs.Seq // the last Seq assigned
 	unconfirmed replay.Queue[replayResult]
