@@ -53,7 +53,7 @@ COMPUTE := crypto/ecdh $(addprefix crypto/internal/fips140/,edwards25519/... mlk
 RACE := -race -gcflags=all=-dwarf=false $(foreach p,$(COMPUTE),'-gcflags=$(p)=-dwarf=false -race=false')
 # Tests that are too long for `make test-all`, or need an idle machine, have a build tag.
 # The last -tags wins, so these repeat the one above.
-ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model,survive,crashpoints,kubernetes,mounts,libraries
+ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model,survive,crashpoints,kubernetes,mounts,libraries,wide
 files-with = $(shell grep -rlx --include='*_test.go' '//go:build $(1)' .)
 # $(call tagged,TAG): the arguments of `go test` for the tests with that tag, and for no others.
 tagged = -tags=pebblegozstd,$(1) -count=1 \
@@ -232,6 +232,21 @@ campaign: deps build ## exactly once: functions on 20,000 files while workers an
 .PHONY: soak-cluster
 soak-cluster: deps build ## five nodes, of which up to two are killed or frozen, for 20 minutes
 	$(PLAIN_NODES) $(GO) test -v -timeout 3h $(call tagged,soakcluster)
+
+SMALL = ./bin/wakefs-kernels -v --package ./mount/kernels/small --disk --cpus 1 $(KERNELS_FLAGS)
+
+.PHONY: small
+small: ## a mixed load and a million files with default flags, on a machine with 512 MB and in a container of 400 MiB, in qemu
+	@./.ci/deps qemu-system-x86 e2fsprogs
+	$(GO) build -o bin/wakefs-kernels ./mount/kernels
+	$(SMALL) --run SmallMachine --memory 512 linux-image-cloud-amd64
+	$(SMALL) --run SmallContainer --memory 2048 linux-image-cloud-amd64
+
+.PHONY: wide
+wide: ## a simulated cluster that grows to 100 nodes (WAKEFS_NODES)
+	@# The variable runs it without the child process of a simulation, which has three minutes.
+	WAKEFS_TEST_SIMULATED=TestWideCluster $(GO) test -v -timeout 2h -ldflags=-checklinkname=0 \
+	  -tags=pebblegozstd,sim,wide -count=1 -run '^TestWideCluster$$' ./fs/node
 
 .PHONY: schedules
 schedules: ## the simulation of test-sim with 2,000 seeds (WAKEFS_SCHEDULES), from WAKEFS_SEED on

@@ -18,6 +18,8 @@ import (
 type job struct {
 	Package, Run string
 	Kills        string // the value of WAKEFS_KILLS
+	Files        string // the value of WAKEFS_FILES
+	Disk         bool   // the machine has one, which the tests find in WAKEFS_GUEST_DISK
 }
 
 // Where the archive has it, and the source.
@@ -97,6 +99,12 @@ func runTests() error {
 	tests := exec.Command("/tests", "-test.v", "-test.run="+j.Run, "-test.timeout=2h")
 	tests.Dir = filepath.Join("/", sourceDir, j.Package)
 	tests.Env = append(os.Environ(), "WAKEFS_BIN=/wakefs", "WAKEFS_CGROUP_CONTROLLERS=1", "WAKEFS_KILLS="+j.Kills)
+	if j.Disk {
+		if err := mountDisk("/data"); err != nil {
+			return err
+		}
+		tests.Env = append(tests.Env, "WAKEFS_GUEST_DISK=/data", "WAKEFS_FILES="+j.Files)
+	}
 	tests.Stdout, tests.Stderr = os.Stdout, os.Stderr
 	run := func() error {
 		if err := tests.Run(); err != nil {
@@ -109,6 +117,19 @@ func runTests() error {
 	}
 	tests.Env = append(tests.Env, "WAKEFS_POSIX_DIR=/mnt/suite", "WAKEFS_SLOW=1")
 	return withNode(run)
+}
+
+// mountDisk mounts the machine's disk, which the kernel finds in the background.
+func mountDisk(dir string) error {
+	for end := time.Now().Add(readyWithin); ; time.Sleep(time.Second) {
+		err := unix.Mount("/dev/nvme0n1", dir, "ext4", 0, "")
+		if err == nil {
+			return nil
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf("mount the disk: %w", err)
+		}
+	}
 }
 
 // withNode does something while a node serves /mnt.

@@ -55,7 +55,8 @@ var architectures = map[string]architecture{
 type options struct {
 	job
 	arch, cache string
-	memory      int  // MiB
+	memory      int // MiB
+	cpus        int
 	all         bool // print every line
 	noKVM       bool
 }
@@ -71,6 +72,9 @@ func main() {
 	flag.StringVar(&o.Kills, "kills", "20", "how often the tests of the keeper kill a mount")
 	flag.StringVar(&o.cache, "cache", "bin/kernels", "`folder` that keeps unpacked kernels")
 	flag.IntVar(&o.memory, "memory", 4096, "memory of the booted machine, MiB")
+	flag.IntVar(&o.cpus, "cpus", 2, "processors of the booted machine")
+	flag.BoolVar(&o.Disk, "disk", false, "give the booted machine an empty disk, for which mkfs.ext4 is needed")
+	flag.StringVar(&o.Files, "files", "1000000", "how many files the tests of a small machine search")
 	flag.BoolVar(&o.all, "v", false, "print also what passes")
 	flag.BoolVar(&o.noKVM, "no-kvm", false, "compute every instruction, though there is /dev/kvm: not each one works")
 	flag.Parse()
@@ -182,15 +186,28 @@ func (o *options) pack(programs, kernel, tools, initrd string) error {
 	return a.write(initrd)
 }
 
+// diskSize is that of a sparse file.
+const diskSize = "40G"
+
 // boot runs the machine until it prints the tests' result.
 func (o *options) boot(arch architecture, kernel, initrd string) error {
 	accel, cpu := "tcg,thread=multi", arch.cpu
 	if _, err := os.Stat("/dev/kvm"); err == nil && o.arch == runtime.GOARCH && !o.noKVM {
 		accel, cpu = "kvm", "host"
 	}
-	args := append([]string{"-accel", accel, "-cpu", cpu, "-smp", "2", "-m", fmt.Sprint(o.memory),
+	args := append([]string{"-accel", accel, "-cpu", cpu, "-smp", fmt.Sprint(o.cpus), "-m", fmt.Sprint(o.memory),
 		"-kernel", kernel, "-initrd", initrd, "-append", "console=" + arch.console + " quiet panic=-1 rdinit=/init",
 		"-display", "none", "-no-reboot", "-nodefaults", "-serial", "stdio"}, arch.machine...)
+	if o.Disk {
+		image := filepath.Join(filepath.Dir(initrd), "disk")
+		defer os.Remove(image)
+		if out, err := exec.Command("mkfs.ext4", "-qF", image, diskSize).CombinedOutput(); err != nil {
+			return fmt.Errorf("mkfs.ext4: %w: %s", err, out)
+		}
+		// Debian's cloud kernels need no module for NVMe.
+		args = append(args, "-drive", "file="+image+",format=raw,if=none,id=disk,cache=unsafe",
+			"-device", "nvme,drive=disk,serial=disk")
+	}
 	cmd := exec.Command(arch.qemu, args...)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
