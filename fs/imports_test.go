@@ -131,7 +131,7 @@ var allowed = map[string]string{
 	"triggers/internal/workspace":  "triggers/wake ./memfs",
 	"triggers/internal/result":     "fs fs/acl triggers/wake",
 	"triggers/internal/rebase":     "fs fs/acl",
-	"triggers/internal/sched":      "fs ./feedindex ./gate",
+	"triggers/internal/sched":      "fs ./feedindex ./gate chunks/conscience",
 	"triggers/internal/feedindex":  "fs",
 	"triggers/internal/gate":       "fs ./chain",
 	"triggers/internal/written":    "",
