@@ -39,8 +39,8 @@ func (s *Server) probe(ctx context.Context) {
 	}
 }
 
-// SetSlow records the leader's verdict on the disk. A slow one may get no shards, so each probe then
-// measures a write, from which the leader learns when it has recovered.
+// SetSlow records the leader's verdict on the disk. A slow one may get no shards, so each probe
+// then measures a write, from which the leader learns when it has recovered.
 func (s *Server) SetSlow(slow bool) { s.slow.Store(slow) }
 
 func (s *Server) measurePace(ctx context.Context) error {

@@ -7,9 +7,9 @@ import (
 	"github.com/wakefs/wakefs/internal/sysmem"
 )
 
-// A process has one figure for its memory, and its buffers and caches are parts of it. The parts are
-// limits that are rarely reached together, so they add up to more than the whole. The workers of
-// functions are other processes, and get what the machine has left.
+// A process has one figure for its memory, and its buffers and caches are parts of it. The parts
+// are limits that are rarely reached together, so they add up to more than the whole. The workers
+// of functions are other processes, and get what the machine has left.
 
 // Limits for Config.Memory and AttachConfig.Memory, in bytes. With the defaults, a busy process
 // stays below 400 MB, a node together with a few workers.

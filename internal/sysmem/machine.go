@@ -1,5 +1,5 @@
-// Package sysmem tells how much memory the machine and the cgroups of a process allow, and keeps the
-// garbage of a process within a limit.
+// Package sysmem tells how much memory the machine and the cgroups of a process allow, and keeps
+// the garbage of a process within a limit.
 package sysmem
 
 import (

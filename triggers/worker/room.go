@@ -51,8 +51,8 @@ func (p *Pool) dropIdle() {
 	}
 }
 
-// admit reports whether a call may start now, and whether memory is short. One large call is next at
-// a time, so that smaller ones cannot overtake it for ever.
+// admit reports whether a call may start now, and whether memory is short. One large call is next
+// at a time, so that smaller ones cannot overtake it for ever.
 func (m *monitor) admit(w *watched, version string) (admitted, short bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -44,8 +44,8 @@ const shardSlack = 64 << 10
 
 // firstSupported returns the first of the schemes that the healthy servers support, and the servers
 // to use for it. It does without slow servers while the others can spare the space. As long as it
-// can, it does without stalled ones, and without those that would refuse the shard of a full stripe.
-// If no scheme is supported, it returns zero and all healthy servers.
+// can, it does without stalled ones, and without those that would refuse the shard of a full
+// stripe. If no scheme is supported, it returns zero and all healthy servers.
 func (p *planner) firstSupported(schemes []fs.Scheme) (fs.Scheme, []conscience.Candidate) {
 	healthy := slices.DeleteFunc(slices.Clone(p.servers), func(c conscience.Candidate) bool { return c.Score == 0 })
 	for _, allow := range []allowed{{}, {stalled: true}, {stalled: true, nearlyFull: true}} {

@@ -163,8 +163,8 @@ func (s *sharing) admit(id fs.ServerID) bool {
 }
 
 // bestPlace returns the position of an open group, and its members with a server in place of one
-// that has a surplus. It prefers a group with few members on the server's node, and then the largest
-// surplus. members is nil if there is no such place.
+// that has a surplus. It prefers a group with few members on the server's node, and then the
+// largest surplus. members is nil if there is no such place.
 func (s *sharing) bestPlace(id fs.ServerID) (at int, members []fs.ServerID) {
 	node := s.byID[id].Info.Node()
 	fewest, largest := 0, 0

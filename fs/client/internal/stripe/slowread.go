@@ -29,8 +29,8 @@ func (s *Store) isSlow(pg *fs.PG, shard int) bool {
 	return slices.ContainsFunc(m.Status, func(st fs.ServerStatus) bool { return st.Slow && st.ID == pg.Members[shard] })
 }
 
-// headStart returns the time that a shard's disk has to itself. Over a slow link all disks take long,
-// and parity would only fill the link further.
+// headStart returns the time that a shard's disk has to itself. Over a slow link all disks take
+// long, and parity would only fill the link further.
 func (s *Store) headStart(pg *fs.PG, shard int) time.Duration {
 	wait := minHeadStart
 	for i, id := range pg.Members {
