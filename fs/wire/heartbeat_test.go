@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/internal/replay"
 )
 
 // largeCluster serves a map and members that a test changes between its calls.
@@ -21,6 +22,10 @@ func (c *largeCluster) ReportStatus(context.Context, []fs.ServerStatus) (fs.Clus
 }
 
 func (c *largeCluster) Members(context.Context) ([]fs.Member, error) { return c.members, nil }
+
+func (c *largeCluster) Status(context.Context) (fs.MetaStatus, error) {
+	return fs.MetaStatus{Term: 7, Sessions: make([]fs.SessionInfo, 300)}, nil
+}
 
 // serveLargeCluster returns a session of a cluster with 100 nodes, and counts the bytes sent.
 func serveLargeCluster(t *testing.T) (c *largeCluster, s *metaSession, sent *atomic.Int64) {
@@ -107,5 +112,15 @@ func TestHeartbeatWithoutDigest(t *testing.T) {
 			t.Errorf("the map has %d servers, and %d bytes follow", len(m.Servers), len(cl.d.B))
 		}
 		cl.free()
+	}
+}
+
+func TestTermComesWithoutSessions(t *testing.T) {
+	_, s, _ := serveLargeCluster(t)
+	ctx := testContext(t)
+	for want, ctx := range map[int]context.Context{300: ctx, 0: replay.TermOnly(ctx)} {
+		if st, err := s.Status(ctx); err != nil || st.Term != 7 || len(st.Sessions) != want {
+			t.Errorf("term %d and %d sessions, want %d: %v", st.Term, len(st.Sessions), want, err)
+		}
 	}
 }

@@ -418,7 +418,11 @@ func serveNote(ctx context.Context, m fs.Meta, r *request) error {
 }
 
 func serveMetaStatus(ctx context.Context, m fs.Meta, r *request) error {
+	termOnly := len(r.d.B) > 0 && r.d.Bool()
 	st, err := m.Status(ctx)
+	if termOnly {
+		st.Sessions = nil
+	}
 	r.out = appendMetaStatus(r.out, &st)
 	return err
 }

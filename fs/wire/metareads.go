@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/internal/replay"
 )
 
 // This file has the read-only metaSession methods. All are safe to retry.
@@ -350,6 +351,9 @@ func (s *metaSession) Note(ctx context.Context, name string) ([]byte, error) {
 func (s *metaSession) Status(ctx context.Context) (fs.MetaStatus, error) {
 	cl := s.newCall("metadata status", mMetaStatus)
 	defer cl.free()
+	if replay.IsTermOnly(ctx) { // release 0.6.0 ignores this
+		cl.req = fs.AppendBool(cl.req, true)
+	}
 	if err := s.call(ctx, cl); err != nil {
 		return fs.MetaStatus{}, err
 	}

@@ -80,7 +80,7 @@ func newReconnecting(service fs.MetaService, name string, log *slog.Logger) *rec
 }
 
 func term(ctx context.Context, s fs.Meta) (uint64, error) {
-	st, err := s.Status(ctx)
+	st, err := s.Status(replay.TermOnly(ctx))
 	return st.Term, err
 }
 
