@@ -332,16 +332,6 @@ func serveInvocation(ctx context.Context, m fs.Meta, r *request) error {
 	return err
 }
 
-func serveReportStatus(ctx context.Context, m fs.Meta, r *request) error {
-	status := decodeList(&r.d, decodeServerStatus)
-	if err := r.malformed(); err != nil {
-		return err
-	}
-	cm, err := m.ReportStatus(ctx, status)
-	r.out = appendClusterMap(r.out, &cm)
-	return err
-}
-
 func serveClusterMap(ctx context.Context, m fs.Meta, r *request) error {
 	cm, err := m.ClusterMap(ctx)
 	r.out = appendClusterMap(r.out, &cm)
@@ -427,14 +417,12 @@ func serveNote(ctx context.Context, m fs.Meta, r *request) error {
 	return err
 }
 
-func serveMembers(ctx context.Context, m fs.Meta, r *request) error {
-	list, err := m.Members(ctx)
-	r.out = appendList(r.out, list, appendMember)
-	return err
-}
-
 func serveMetaStatus(ctx context.Context, m fs.Meta, r *request) error {
+	termOnly := len(r.d.B) > 0 && r.d.Bool()
 	st, err := m.Status(ctx)
+	if termOnly {
+		st.Sessions = nil
+	}
 	r.out = appendMetaStatus(r.out, &st)
 	return err
 }

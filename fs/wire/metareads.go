@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/internal/replay"
 )
 
 // This file has the read-only metaSession methods. All are safe to retry.
@@ -346,21 +347,13 @@ func (s *metaSession) Note(ctx context.Context, name string) ([]byte, error) {
 	return slices.Clone(cl.d.Bytes()), cl.decodeErr()
 }
 
-// Members implements fs.Meta.
-func (s *metaSession) Members(ctx context.Context) ([]fs.Member, error) {
-	cl := s.newCall("members", mMembers)
-	defer cl.free()
-	if err := s.call(ctx, cl); err != nil {
-		return nil, err
-	}
-	cl.keep() // Secret aliases the reply buffer
-	return decodeList(&cl.d, decodeMember), cl.decodeErr()
-}
-
 // Status implements fs.Meta.
 func (s *metaSession) Status(ctx context.Context) (fs.MetaStatus, error) {
 	cl := s.newCall("metadata status", mMetaStatus)
 	defer cl.free()
+	if replay.IsTermOnly(ctx) { // release 0.6.0 ignores this
+		cl.req = fs.AppendBool(cl.req, true)
+	}
 	if err := s.call(ctx, cl); err != nil {
 		return fs.MetaStatus{}, err
 	}
