@@ -26,6 +26,8 @@ var journeys = []string{
 	"TestSnapshots", "TestTrash", "TestUndoOfFaultyFunction", "TestUndoAndQuotaOnFollower",
 	// disks and machines
 	"TestDiskReplaced", "TestLostMetadata", "TestClusterTutorial",
+	// other machines
+	"TestFolderTokenLosesNothing", "TestUploadLinksGuide",
 	// commands
 	"TestListAddRemove", "TestRefusals", "TestReleasedCommands", "TestCopyRepeated", "TestMetrics",
 	// the manual
