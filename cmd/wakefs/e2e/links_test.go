@@ -193,6 +193,36 @@ func (n *testNode) wantTree(local, folder string) {
 	})
 }
 
+// TestUploadPageRecovers chooses files as a phone does, while the node is gone, and then while a
+// quota is full.
+func TestUploadPageRecovers(t *testing.T) {
+	n := startNode(t, "--web", testkit.Addr(t))
+	b := newBrowser(t)
+	b.tolerate("net::ERR_|status of 507")
+	b.open(n.addLink("/in"))
+	n.ok("quota", "/in", "1MiB")
+	choose := func(name string, size int) {
+		b.await(`((input, chosen) => {
+			chosen.items.add(new File(["x".repeat(%s)], %s));
+			input.files = chosen.files;
+			return input.dispatchEvent(new Event("change", { bubbles: true }));
+		})(document.querySelector("#drop-files"), new DataTransfer())`, size, name)
+	}
+
+	n.stop()
+	choose("photo", 100_000)
+	b.see("#drop-detail", "The connection broke.")
+	n.start()
+	b.tabTo("#drop-again", "")
+	b.press("\r")
+	b.see("#drop-verdict", "Done: 1 file arrived.")
+	n.expect("in/photo", strings.Repeat("x", 100_000))
+
+	choose("video", 2<<20)
+	b.see("#drop-verdict", "Only 1 of 2 files arrived.")
+	b.see("#drop-problems", "video: There is no room for this file")
+}
+
 // TestUploadLinkInABrowser makes a link in the console, and uses it as a stranger.
 func TestUploadLinkInABrowser(t *testing.T) {
 	n := startNode(t, "--web", testkit.Addr(t))
