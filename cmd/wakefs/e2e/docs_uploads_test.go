@@ -194,7 +194,8 @@ func (w *ftpWorld) checkInterruptions() {
 		{"partner/killed", slowSFTP, syscall.SIGKILL, false, "never"},
 		{"partner/cut", slowSFTP, syscall.SIGKILL, true, "never"},
 		{"partner/interrupted", strings.Replace(slowSFTP, "-b batch", "", 1) + " <batch", syscall.SIGINT, true, "always"},
-		{"scanner/killed", slowFTP, syscall.SIGKILL, false, "mostly"}, // unless ProFTPD sees the control connection end first
+		// It does not if ProFTPD sees the end of the control connection first.
+		{"scanner/killed", slowFTP, syscall.SIGKILL, false, "mostly"},
 	} {
 		w.script("echo put large %s >batch", filepath.Base(c.file))
 		client := w.launch(new(logBuffer), c.line)
