@@ -34,8 +34,8 @@ func (n *testNode) says(code int, args []string, texts ...string) string {
 	return stdout
 }
 
-// soonPrints waits until a command line in the mount prints want. A sole mount learns of an undo
-// asynchronously, as of a function's changes.
+// soonPrints waits until a command line in the mount prints want. A sole mount learns of a
+// function's changes asynchronously.
 func (n *testNode) soonPrints(line, want string) {
 	n.t.Helper()
 	n.eventually(line, func() error {
