@@ -21,13 +21,14 @@ const (
 
 var errLittleMemory = badConfig("--memory: need at least %dMiB", MinMemory>>20)
 
-// FitMemory lowers a default to half of what the machine and the cgroups of this process allow.
+// FitMemory lowers a default to two fifths of what the machine and the cgroups of this process
+// allow.
 func FitMemory(bytes uint64) uint64 {
 	total, _ := sysmem.ThisMachine().Measure()
 	if total == 0 {
 		return bytes
 	}
-	return max(MinMemory, min(bytes, uint64(total)/2))
+	return max(MinMemory, min(bytes, uint64(total)/5*2))
 }
 
 // codeMemory is what the pages of the binary take, in bytes.

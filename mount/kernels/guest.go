@@ -103,6 +103,10 @@ func runTests() error {
 		if err := mountDisk("/data"); err != nil {
 			return err
 		}
+		if err := moveToDisk("/data"); err != nil {
+			return err
+		}
+		tests.Dir = "/"
 		tests.Env = append(tests.Env, "WAKEFS_GUEST_DISK=/data", "WAKEFS_FILES="+j.Files)
 	}
 	tests.Stdout, tests.Stderr = os.Stdout, os.Stderr
@@ -130,6 +134,20 @@ func mountDisk(dir string) error {
 			return fmt.Errorf("mount the disk: %w", err)
 		}
 	}
+}
+
+// moveToDisk frees the memory of the ramdisk, as a machine with a disk would have it. The programs
+// leave links behind, and the source is deleted.
+func moveToDisk(dir string) error {
+	for _, program := range []string{"/wakefs", "/tests"} {
+		if out, err := exec.Command("mv", program, dir).CombinedOutput(); err != nil {
+			return fmt.Errorf("move %s: %w: %s", program, err, out)
+		}
+		if err := os.Symlink(dir+program, program); err != nil {
+			return err
+		}
+	}
+	return os.RemoveAll("/" + sourceDir)
 }
 
 // withNode does something while a node serves /mnt.

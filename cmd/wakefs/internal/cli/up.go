@@ -197,7 +197,7 @@ func (w *writeFlags) add(f *pflag.FlagSet) {
 
 func (w *writeFlags) addMemory(f *pflag.FlagSet, usual uint64) {
 	f.StringVar(&w.memory, "memory", "", fmt.Sprintf(
-		"memory of this process, from which its buffers and caches follow (default: %s, or half of a smaller machine or container)",
+		"memory of this process, from which its buffers and caches follow (default: %s, or 40 %% of a smaller machine or container)",
 		humanize.IBytes(usual)))
 }
 
