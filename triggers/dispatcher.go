@@ -573,6 +573,8 @@ type activeCall struct {
 	output    string // the last line that another node has reported
 
 	awaitsTurn bool
+
+	ranOn string // the ID of the peer of its last run, or ""; owned by its runner
 }
 
 // startLocked registers a call that was picked with the given capacity.

@@ -227,6 +227,7 @@ func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program,
 // It waits until a node has a free slot, unless the call needs programs: that wait could be long,
 // so it returns errNoNode.
 func (d *Dispatcher) place(c *activeCall, t *fs.Trigger, n *needs, here bool, call []fs.Invocation) (*peer, Peer, error) {
+	c.ranOn = ""
 	if c.spare && here {
 		return nil, Peer{}, nil
 	}
@@ -254,6 +255,7 @@ func (d *Dispatcher) place(c *activeCall, t *fs.Trigger, n *needs, here bool, ca
 			p.running++
 			d.peers.remote++
 			c.peer, c.since = p, d.now()
+			c.ranOn = p.ID
 			return p, p.Peer, nil
 		case ok:
 			return nil, Peer{}, nil
@@ -291,6 +293,7 @@ func (d *Dispatcher) chooseLocked(c *activeCall, w *sched.Job, n *needs, here bo
 		}
 		peers = append(peers, p)
 		nodes = append(nodes, sched.Node{
+			ID:    p.ID,
 			Slots: p.freeLocked(), Running: p.usedLocked(), CPUs: p.offer.CPUs, Idle: p.Idle, Quiet: p.idle, Near: near[p.ID],
 		})
 	}

@@ -82,6 +82,7 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 			break
 		}
 		used.CPU, used.Wall, used.Read, used.Ops = used.CPU+e.CPU, used.Wall+e.Wall, e.Read, e.Ops
+		used.Node = c.ranOn
 		if e.Wall > longRun {
 			longRuns++
 		}

@@ -23,7 +23,8 @@ type Usage struct {
 	Read, Size int64 // bytes read, and the size of the files
 	Ops        int64 // file operations of the last run
 	Conflicts  int
-	Withheld   bool // the function was not called at all
+	Node       string // the Node.ID of its last run
+	Withheld   bool   // the function was not called at all
 }
 
 // estimate holds moving averages of a function's calls. The zero value has no data.
@@ -32,6 +33,7 @@ type estimate struct {
 	cpu, wall time.Duration
 	ops       int64
 	read      float64 // fraction of their files that they read, 0 to 1
+	paces     paces
 }
 
 // learn adds a finished call.
@@ -44,8 +46,10 @@ func (u *estimate) learn(x Usage) {
 		read = min(1, float64(x.Read)/float64(x.Size))
 	}
 	if !u.known {
-		*u = estimate{known: true, cpu: x.CPU, wall: x.Wall, ops: x.Ops, read: read}
-		return
+		*u = estimate{known: true, cpu: x.CPU, wall: x.Wall, ops: x.Ops, read: read, paces: paces{}}
+	}
+	if x.CPU > 0 {
+		u.paces.note(x.Node, x.CPU)
 	}
 	u.cpu += (x.CPU - u.cpu) / 4
 	u.wall += (x.Wall - u.wall) / 4
@@ -58,6 +62,7 @@ func (u *estimate) light() bool { return u.known && u.wall < minRemoteCall }
 
 // A Node is a candidate for running a call.
 type Node struct {
+	ID      string  // empty for the leader
 	Slots   int     // free slots
 	Running int     // number of calls
 	CPUs    int     // number of CPUs
@@ -73,6 +78,8 @@ type Job struct {
 	Bytes int64         // size of its files
 	Read  float64       // fraction of Bytes that it will read
 	Idle  bool          // prefers idle nodes
+	// Slow says how many times as long it takes on the nodes that are slow at it, by Node.ID.
+	Slow map[string]float64
 }
 
 // Choose returns the index of the best node, or -1 if none has a free slot. The first node is the
@@ -104,7 +111,7 @@ func (w *Job) Choose(nodes []Node) int {
 func (w *Job) timeAt(s *Node) time.Duration {
 	cpus := float64(max(1, s.CPUs))
 	busy := max(float64(s.Running), (1-s.Idle)*cpus)
-	crowd := max(1, (busy+1)/cpus)
+	crowd := max(1, (busy+1)/cpus) * max(1, w.Slow[s.ID])
 	return time.Duration(float64(w.CPU)*crowd + w.Read*float64(w.Bytes-min(s.Near, w.Bytes))*remoteByteCost)
 }
 
@@ -113,6 +120,7 @@ func (q *Queue) Job(trigger string, bytes int64, idle bool) Job {
 	w := Job{Bytes: bytes, Idle: idle, Read: 1}
 	if u := &q.lane(trigger).estimate; u.known {
 		w.CPU, w.Ops, w.Read = u.cpu, u.ops, u.read
+		w.Slow = u.paces.slowNodes()
 	}
 	return w
 }
