@@ -15,7 +15,9 @@ import (
 
 // newServer creates the wire server and registers all services.
 func (n *Node) newServer() *wire.Server {
-	n.wire = wire.NewServer(wire.ServerOptions{Log: n.log.With("part", "wire"), SessionKey: n.trust.SessionKey()})
+	n.wire = wire.NewServer(wire.ServerOptions{
+		Log: n.log.With("part", "wire"), SessionKey: n.trust.SessionKey(), BulkMemory: int(n.cfg.sizes().bulk),
+	})
 	n.served.Node = n.meta
 	n.trust.RequireFormat(n.neededFormat)
 	n.wire.ServeMeta(&n.served)
