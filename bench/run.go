@@ -138,7 +138,8 @@ func (b *bench) allSteps() []step {
 	}
 	return append(all, step{writersName, b.manyWriters}, step{floorName, b.floor}, step{copyName, b.copyTree},
 		step{clusterName, b.cluster}, step{remoteName, b.remoteMount}, step{networkName, b.network},
-		step{keeperName, b.keeperCost}, step{idleCostName, b.idleCost}, step{workCostName, b.workCost},
+		step{hardwareName, b.hardware}, step{keeperName, b.keeperCost},
+		step{idleCostName, b.idleCost}, step{workCostName, b.workCost},
 		step{untarCostName, b.untarCost},
 		step{latencyName, b.latency}, step{invocationsName, b.invocations}, step{drainName, b.drain},
 		step{undoName, b.undo}, step{deployName, b.deploys}, step{applyName, b.apply},
