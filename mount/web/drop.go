@@ -229,6 +229,8 @@ func dropRefusal(err error) (refused refusal) {
 		return refused
 	case errors.Is(err, uploadlink.ErrOver):
 		return refusal{http.StatusForbidden, uploadlink.ErrOver}
+	case errors.Is(err, uploadlink.ErrKey):
+		return refusal{http.StatusUnprocessableEntity, uploadlink.ErrKey}
 	case errors.Is(err, uploadlink.ErrFiles):
 		return refusal{http.StatusRequestEntityTooLarge, uploadlink.ErrFiles}
 	case errors.Is(err, uploadlink.ErrBytes):

@@ -283,6 +283,8 @@ func TestUploadLinkLimits(t *testing.T) {
 	h.upload("large", "12345678901").want(t, 413, "larger")
 	h.upload("a", "1234", "Idempotency-Key", "k").want(t, 201, "")
 	h.upload("a", "1234", "Idempotency-Key", "k").want(t, 200, "before")
+	h.upload("a", "4321", "Idempotency-Key", "k").want(t, 422, "new key")
+	h.upload("a", "12345", "Idempotency-Key", "k").want(t, 422, "new key")
 	b, c := h.begin("b", "12"), h.begin("c", "12")
 	if got := fmt.Sprint(b("34"), c("34")); got != "201 413" {
 		t.Errorf("the uploads have ended with %s", got)

@@ -2,8 +2,11 @@ package uploadlink
 
 import (
 	"context"
+	"crypto/sha256"
 	"crypto/subtle"
+	"encoding/hex"
 	"errors"
+	"hash"
 	"io"
 	"math/rand/v2"
 	"slices"
@@ -18,16 +21,17 @@ import (
 
 // The errors that a link's holder may learn.
 var (
-	ErrOver     = errors.New("this link has expired or was revoked; ask its sender for another")
+	ErrOver     = errors.New("this link has expired or was revoked, or is paused; ask its sender")
 	ErrFiles    = errors.New("this link takes no more files; ask its sender for another")
 	ErrBytes    = errors.New("this file is larger than what the link still takes; ask its sender for another link")
 	ErrBusy     = errors.New("too many uploads through this link are under way; send fewer at a time")
 	ErrReceived = errors.New("this file was received before")
+	ErrKey      = errors.New("other content was received with this name and Idempotency-Key; use a new key for each file")
 )
 
 const (
 	maxUploads = 64  // through one link at a time, on one node
-	maxKeys    = 100 // see record.Keys
+	maxKeys    = 100 // see record.Receipts
 )
 
 // A Link is a link that worked when it was opened.
@@ -75,17 +79,33 @@ type File struct {
 	Names []string // of its folders below the link's, and its own
 	// Key, if set, is the same when the sender repeats an upload whose response it has missed.
 	Key string
+
+	content hash.Hash // of what has been read of the body, if there is a Key
 }
 
 func (f *File) keyDigest() string {
 	return digest(strings.Join(f.Names, "/") + "\x00" + f.Key)[:16]
 }
 
-// admit returns an error unless the link takes a file of a size.
+// receipt identifies the key and the content of a file that has been read.
+func (f *File) receipt() string {
+	return f.keyDigest() + hex.EncodeToString(f.content.Sum(nil)[:8])
+}
+
+// knowsKey reports whether a file with the same name and key was received.
+func (l *Link) knowsKey(f *File) bool {
+	key := f.keyDigest()
+	return f.Key != "" && slices.ContainsFunc(l.record.Receipts, func(r string) bool { return strings.HasPrefix(r, key) })
+}
+
+// admit returns an error unless the link takes a file of a size. If it knows the file's key, the
+// body must have been read.
 func (l *Link) admit(f *File, size int64) error {
 	switch {
-	case f.Key != "" && slices.Contains(l.record.Keys, f.keyDigest()):
+	case l.knowsKey(f) && slices.Contains(l.record.Receipts, f.receipt()):
 		return ErrReceived
+	case l.knowsKey(f):
+		return ErrKey
 	case l.Files >= l.MaxFiles:
 		return ErrFiles
 	case size > l.MaxBytes-l.Bytes:
@@ -100,8 +120,12 @@ func (l *Link) deposit(f *File) *userfs.Deposit {
 	}
 }
 
-// Check returns the error that Receive would return now, without reading the body.
+// Check returns the error that Receive would return now, without reading the body. It assumes that
+// a key is not used for other content.
 func (l *Link) Check(ctx context.Context, f *File) error {
+	if l.knowsKey(f) {
+		return ErrReceived
+	}
 	if err := l.admit(f, f.Size); err != nil {
 		return err
 	}
@@ -111,6 +135,16 @@ func (l *Link) Check(ctx context.Context, f *File) error {
 // Receive adds a file, and returns its path and size. Neither the path nor an error other than
 // those of this package and of the body is for the link's holder to see.
 func (l *Link) Receive(ctx context.Context, f *File) (p string, size int64, err error) {
+	if f.Key != "" {
+		f.content = sha256.New()
+		f.Body = io.TeeReader(f.Body, f.content)
+	}
+	if l.knowsKey(f) { // a repetition is compared, not stored
+		if _, err := io.Copy(io.Discard, io.LimitReader(f.Body, l.Bytes+1)); err != nil {
+			return "", 0, err
+		}
+	}
+
 	if err := l.admit(f, f.Size); err != nil {
 		return "", 0, err
 	}
@@ -170,8 +204,8 @@ func (r *record) count(f *File, size int64) {
 	r.Files++
 	r.Bytes += size
 	if f.Key != "" {
-		r.Keys = append(r.Keys, f.keyDigest())
-		r.Keys = r.Keys[max(len(r.Keys)-maxKeys, 0):]
+		r.Receipts = append(r.Receipts, f.receipt())
+		r.Receipts = r.Receipts[max(len(r.Receipts)-maxKeys, 0):]
 	}
 }
 

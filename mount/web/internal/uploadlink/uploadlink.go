@@ -58,8 +58,8 @@ type record struct {
 	Secret  string `json:"secret"`            // its digest
 	Account string `json:"account,omitempty"` // from accountDigest; empty if the link has no User
 	GID     uint32 `json:"gid"`               // for a link without a User
-	// Keys are the digests of the idempotency keys of the last files, oldest first.
-	Keys []string `json:"keys,omitempty"`
+	// Receipts are those of the last files that had an idempotency key, oldest first.
+	Receipts []string `json:"receipts,omitempty"`
 
 	stored []byte // the note that it was read from
 }
