@@ -68,7 +68,14 @@ func TestLongCallsThatShareFileUseNoAttempt(t *testing.T) {
 		s.join("c")
 		s.function("f", "//wake:attempts 1")
 		s.arrive("f", files)
-		time.Sleep(time.Hour)
+		saysWhy := false
+		for range 3600 {
+			time.Sleep(time.Second)
+			saysWhy = saysWhy || strings.Contains(s.d.Throttled("f"), "one at a time")
+		}
+		if !saysWhy {
+			t.Error("nothing has said why the files wait")
+		}
 
 		s.wantStats("f", files, 0, 0, 0)
 		if a, err := s.files.Resolve(t.Context(), "/count", true); a.Size != files || err != nil {
