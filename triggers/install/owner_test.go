@@ -115,3 +115,13 @@ func TestFormerOwnerKeepsNoWriteAccess(t *testing.T) {
 		}
 	}
 }
+
+func TestValuesWithAURLArePrivate(t *testing.T) {
+	w := newWorld(t)
+	files := version("", "//wake:param url\nvar Hook = \"https://example.com/\"")
+	must(t, w.run(Request{Action: Install, Files: files, Values: map[string]string{"In": "/a"}, Owner: &ada}))
+	w.expect("f:1001:755 [f.go:1001:644 f.lock:0:644 f.params:1001:644]")
+
+	must(t, w.run(Request{Action: Set, Values: map[string]string{"Hook": "https://example.com/s3cret"}, Force: true}))
+	w.expect("f:1001:755 [f.go:1001:644 f.lock:0:644 f.params:1001:600]")
+}

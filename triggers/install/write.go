@@ -26,6 +26,7 @@ type writer struct {
 	intended uint32  // the user that it is meant for, whoever owns its folders
 	chown    bool    // the function changes owner
 	private  bool    // see Request.Private
+	urlFile  string  // the file of the values, if one of them is a URL
 	written  []fs.Ino
 
 	// build, if not nil, returns the content of the file at buildPath.
@@ -37,6 +38,10 @@ type writer struct {
 // do not change.
 func (w *writer) write(p *Plan, main string, old *saved, q *Request) error {
 	w.private = q.Private
+	if slices.ContainsFunc(p.Spec.Params, func(v script.Param) bool { return v.Kind == "url" && v.Set }) {
+		w.urlFile = script.ParamsFile(strings.TrimSuffix(main, ".go"))
+	}
+
 	next, err := Place(p.Name, main, p.Files)
 	if err != nil {
 		return err
@@ -202,7 +207,9 @@ func (w *writer) put(name, text string, replace bool, old *saved, main string) e
 	if w.chown { // a private file stays private, and only its new owner may write it
 		rights = acl.FromMode(0o600 | like.Mode&0o044)
 	}
-	if w.private {
+	// The address of a webhook is often its only password.
+	isPublic := like.Ino == 0 || like.Mode&0o004 != 0
+	if w.private || name == w.urlFile && isPublic {
 		rights = acl.FromMode(0o600)
 	}
 	if exists {
