@@ -44,7 +44,7 @@ var fake func(name string, c *protocol.Conn)
 const fakeEvent wake.EventType = "fake"
 
 // Main turns the process into a worker if a node started it as one, and in that case never returns.
-// Every binary that uses a Pool must call it first thing in main, and every test binary in TestMain.
+// Every binary that uses a Pool must call it first in main, and every test binary in TestMain.
 func Main() {
 	if len(os.Args) == 0 || os.Args[0] != argv0 || os.Getenv(envWorker) != "1" {
 		return

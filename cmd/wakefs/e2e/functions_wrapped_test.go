@@ -29,8 +29,15 @@ mkdir -p "$(dirname "$1")/done" && mv "$1" "$(dirname "$1")/done/"
 	"diary.txt":    "not the script's business\n",
 }
 
-// A wrapped script must leave the files that it leaves in a terminal.
+// A wrapped script must leave the files that it leaves in a terminal: if its calls run side by
+// side, those of some order of the files, which its seen.log tells.
 func TestScriptAsInATerminal(t *testing.T) {
+	t.Run("in turn", func(t *testing.T) { scriptAsInATerminal(t, "arrived", "--concurrency", "1") })
+	t.Run("side by side", func(t *testing.T) { scriptAsInATerminal(t, "mnt/state/number/seen.log") })
+}
+
+// scriptAsInATerminal runs the twin on the files in the order of a list.
+func scriptAsInATerminal(t *testing.T, order string, flags ...string) {
 	n := startNode(t, allowRun(t, "bash")...)
 	for name, text := range invoiceScript {
 		at := filepath.Join(n.dir, "scripts", name)
@@ -43,6 +50,7 @@ func TestScriptAsInATerminal(t *testing.T) {
 	}
 	cmd := wakefsCommand(t.Context(), "function", "new", "number", "--run", "scripts/number.sh", "--match", "*.txt",
 		"--in", "/New Orders")
+	cmd.Args = append(cmd.Args, flags...)
 	cmd.Dir = n.dir
 	out, err := cmd.CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "does not mention them: diary.txt\n") {
@@ -57,9 +65,13 @@ func TestScriptAsInATerminal(t *testing.T) {
 	mkdir twin/outbox
 	for i in $(seq -w 1 12); do
 		echo order $((10#$i)) | tee "twin/New Orders/$i.txt" >"%[1]s/New Orders/$i.txt"
-		(twin=$PWD/twin && cd scripts && ./number.sh "$twin/New Orders/$i.txt" "$twin/outbox")
+		echo $i.txt >>arrived
 	done`, n.mnt)
 	n.ok("function", "wait")
+	n.script(`sort %s | diff arrived - || exit
+	for name in $(cat %[1]s); do
+		(twin=$PWD/twin && cd scripts && ./number.sh "$twin/New Orders/$name" "$twin/outbox")
+	done`, order)
 	logs := n.ok("function", "logs", "number")
 	n.script(`diff -r twin/outbox %s/outbox && diff -r "twin/New Orders" "%[1]s/New Orders" &&
 		diff scripts/counter.txt %[1]s/state/number/counter.txt || { echo %q; exit 1; }`, n.mnt, logs)

@@ -110,7 +110,7 @@ func inlineBytes(op fs.Op) (size int) {
 	return size
 }
 
-// striped returns a copy of a commit that refers to a new stripe in place of its size bytes of data.
+// striped returns a copy of a commit that refers to a new stripe in place of its data.
 func striped(op *fs.Commit, id fs.StripeID, size int) (*fs.Commit, unstored) {
 	commit := *op
 	commit.Stripes = []fs.Stripe{{ID: id, PG: noGroup, Len: uint32(size)}}

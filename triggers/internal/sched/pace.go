@@ -8,9 +8,9 @@ import (
 )
 
 // A node can be slow at a function, as a disk is at writing, and by the same rule: even its fastest
-// recent call takes several times as long as those of most other nodes. Calls differ in their files,
-// which a mean would blame on the node. Such a node still gets calls when the others are busy, and
-// so shows when it has recovered.
+// recent call takes several times as long as those of most other nodes. Calls differ in their
+// files, which a mean would blame on the node. Such a node still gets calls when the others are
+// busy, and so shows when it has recovered.
 
 // paceCalls is how many of a node's latest calls its pace is the fastest of.
 const paceCalls = 8
