@@ -300,7 +300,7 @@ soak: deps build ## one node, 300 rounds of kills, lost or corrupt disks, lost o
 
 .PHONY: bench
 bench: deps build ## compare a node with the local disk (an hour; BENCH_FLAGS=--quick takes minutes)
-	@./.ci/deps iproute2 rsync
+	@./.ci/deps iproute2 rsync inotify-tools sqlite3 python3-numpy
 	$(GO) build -o bin/wakefs-bench ./bench
 	./bin/wakefs-bench --wakefs bin/wakefs $(BENCH_FLAGS)
 

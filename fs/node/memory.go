@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/internal/sysmem"
+	"github.com/wakefs/wakefs/fs/sysmem"
 )
 
 // A process has one figure for its memory, and its buffers and caches are parts of it. The parts

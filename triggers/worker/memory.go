@@ -3,7 +3,7 @@ package worker
 import (
 	"time"
 
-	"github.com/wakefs/wakefs/internal/sysmem"
+	"github.com/wakefs/wakefs/fs/sysmem"
 )
 
 // A memory budget limits one invocation, not all together, so a few can exhaust a small machine.

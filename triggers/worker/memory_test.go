@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/wakefs/wakefs/fs/sysmem"
 	"github.com/wakefs/wakefs/fs/testkit"
-	"github.com/wakefs/wakefs/internal/sysmem"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
