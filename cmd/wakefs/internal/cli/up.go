@@ -197,7 +197,8 @@ func (w *writeFlags) add(f *pflag.FlagSet) {
 
 func (w *writeFlags) addMemory(f *pflag.FlagSet, usual uint64) {
 	f.StringVar(&w.memory, "memory", "", fmt.Sprintf(
-		"memory of this process, from which its buffers and caches follow (default: %s, or 40 %% of a smaller machine or container)",
+		"memory that this process aims at, without its functions; sizes its buffers and caches; at least 128MiB "+
+			"(default: %s, or 40 %% of a smaller machine or container)",
 		humanize.IBytes(usual)))
 }
 
