@@ -233,12 +233,14 @@ campaign: deps build ## exactly once: functions on 20,000 files while workers an
 soak-cluster: deps build ## five nodes, of which up to two are killed or frozen, for 20 minutes
 	$(PLAIN_NODES) $(GO) test -v -timeout 3h $(call tagged,soakcluster)
 
-SMALL = ./bin/wakefs-kernels -v --package ./mount/kernels/small --disk --cpus 1 $(KERNELS_FLAGS)
+SMALL_FILES ?= 1000000
+SMALL = ./bin/wakefs-kernels -v --package ./mount/kernels/small --disk bin/small --cpus 1 $(KERNELS_FLAGS)
 
 .PHONY: small
-small: ## a mixed load and a million files with default flags, on a machine with 512 MB and in a container of 400 MiB, in qemu
+small: deps build ## a mixed load and a million files with default flags, on a machine with 512 MB and in a container of 400 MiB, in qemu
 	@./.ci/deps qemu-system-x86 e2fsprogs
 	$(GO) build -o bin/wakefs-kernels ./mount/kernels
+	./mount/kernels/small/fill bin/wakefs $(CURDIR)/bin/small $(SMALL_FILES)
 	$(SMALL) --run SmallMachine --memory 512 linux-image-cloud-amd64
 	$(SMALL) --run SmallContainer --memory 2048 linux-image-cloud-amd64
 

@@ -18,8 +18,7 @@ import (
 type job struct {
 	Package, Run string
 	Kills        string // the value of WAKEFS_KILLS
-	Files        string // the value of WAKEFS_FILES
-	Disk         bool   // the machine has one, which the tests find in WAKEFS_GUEST_DISK
+	Disk         string // if set, the machine has a copy of this folder as WAKEFS_GUEST_DISK
 }
 
 // Where the archive has it, and the source.
@@ -99,7 +98,7 @@ func runTests() error {
 	tests := exec.Command("/tests", "-test.v", "-test.run="+j.Run, "-test.timeout=2h")
 	tests.Dir = filepath.Join("/", sourceDir, j.Package)
 	tests.Env = append(os.Environ(), "WAKEFS_BIN=/wakefs", "WAKEFS_CGROUP_CONTROLLERS=1", "WAKEFS_KILLS="+j.Kills)
-	if j.Disk {
+	if j.Disk != "" {
 		if err := mountDisk("/data"); err != nil {
 			return err
 		}
@@ -107,7 +106,7 @@ func runTests() error {
 			return err
 		}
 		tests.Dir = "/"
-		tests.Env = append(tests.Env, "WAKEFS_GUEST_DISK=/data", "WAKEFS_FILES="+j.Files)
+		tests.Env = append(tests.Env, "WAKEFS_GUEST_DISK=/data")
 	}
 	tests.Stdout, tests.Stderr = os.Stdout, os.Stderr
 	run := func() error {

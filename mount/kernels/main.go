@@ -73,8 +73,7 @@ func main() {
 	flag.StringVar(&o.cache, "cache", "bin/kernels", "`folder` that keeps unpacked kernels")
 	flag.IntVar(&o.memory, "memory", 4096, "memory of the booted machine, MiB")
 	flag.IntVar(&o.cpus, "cpus", 2, "processors of the booted machine")
-	flag.BoolVar(&o.Disk, "disk", false, "give the booted machine an empty disk, for which mkfs.ext4 is needed")
-	flag.StringVar(&o.Files, "files", "1000000", "how many files the tests of a small machine search")
+	flag.StringVar(&o.Disk, "disk", "", "give the booted machine a disk with a copy of this `folder`; needs mkfs.ext4")
 	flag.BoolVar(&o.all, "v", false, "print also what passes")
 	flag.BoolVar(&o.noKVM, "no-kvm", false, "compute every instruction, though there is /dev/kvm: not each one works")
 	flag.Parse()
@@ -198,10 +197,10 @@ func (o *options) boot(arch architecture, kernel, initrd string) error {
 	args := append([]string{"-accel", accel, "-cpu", cpu, "-smp", fmt.Sprint(o.cpus), "-m", fmt.Sprint(o.memory),
 		"-kernel", kernel, "-initrd", initrd, "-append", "console=" + arch.console + " quiet panic=-1 rdinit=/init",
 		"-display", "none", "-no-reboot", "-nodefaults", "-serial", "stdio"}, arch.machine...)
-	if o.Disk {
+	if o.Disk != "" {
 		image := filepath.Join(filepath.Dir(initrd), "disk")
 		defer os.Remove(image)
-		if out, err := exec.Command("mkfs.ext4", "-qF", image, diskSize).CombinedOutput(); err != nil {
+		if out, err := exec.Command("mkfs.ext4", "-qF", "-d", o.Disk, image, diskSize).CombinedOutput(); err != nil {
 			return fmt.Errorf("mkfs.ext4: %w: %s", err, out)
 		}
 		// Debian's cloud kernels need no module for NVMe.

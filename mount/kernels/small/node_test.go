@@ -33,7 +33,7 @@ func newNode(t *testing.T, limit string) *node {
 		t.Skip("needs the booted machine of `make small`")
 	}
 	n := &node{
-		t: t, data: filepath.Join(disk, t.Name()), mount: t.TempDir(), cgroup: filepath.Join("/sys/fs/cgroup", t.Name()),
+		t: t, data: filepath.Join(disk, "node"), mount: t.TempDir(), cgroup: filepath.Join("/sys/fs/cgroup", t.Name()),
 	}
 	must(t, os.Mkdir(n.cgroup, 0o755))
 	must(t, os.WriteFile(filepath.Join(n.cgroup, "memory.max"), []byte(limit), 0))

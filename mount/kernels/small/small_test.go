@@ -26,17 +26,16 @@ import (
 
 // The mixed load. All of it runs at once.
 const (
-	mib          = 1 << 20
-	largeFile    = 256 * mib
-	writers      = 64
-	writtenEach  = 8 * mib
-	readers      = 64
-	readEach     = 4 * mib
-	uploads      = 4
-	partsEach    = 10
-	partSize     = 8 * mib
-	photos       = 8 // of 12 MP
-	filesInATree = 2000
+	mib         = 1 << 20
+	largeFile   = 256 * mib
+	writers     = 64
+	writtenEach = 8 * mib
+	readers     = 64
+	readEach    = 4 * mib
+	uploads     = 4
+	partsEach   = 10
+	partSize    = 8 * mib
+	photos      = 8 // of 12 MP
 )
 
 // TestSmallMachine is for a machine with 512 MB, and TestSmallContainer for a larger one.
@@ -46,14 +45,13 @@ func TestSmallContainer(t *testing.T) { mixedLoad(t, "400M") }
 // mixedLoad checks that nothing fails, and that the kernel kills nothing.
 func mixedLoad(t *testing.T, limit string) {
 	n := newNode(t, limit)
-	files, err := strconv.Atoi(os.Getenv("WAKEFS_FILES"))
+	files, err := strconv.Atoi(n.field(filepath.Join(n.data, "../files"), "")) // see the script fill
 	must(t, err)
 	noise := make([]byte, partSize)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // never fails
 	photo := newPhoto(t)
 	in := func(name ...any) string { return filepath.Join(n.mount, fmt.Sprint(name...)) }
 
-	fillTree(n, in("tree"), files)
 	must(t, each(readers, func(i int) error { return write(in("read", i), noise[:mib], readEach) }))
 	must(t, os.Mkdir(in("bucket"), 0o755))
 	n.stop()
@@ -111,19 +109,6 @@ func newPhoto(t *testing.T) []byte {
 	var encoded bytes.Buffer
 	must(t, jpeg.Encode(&encoded, m, &jpeg.Options{Quality: 85}))
 	return encoded.Bytes()
-}
-
-func fillTree(n *node, dir string, files int) {
-	local := n.t.TempDir()
-	for i := range filesInATree {
-		must(n.t, os.WriteFile(filepath.Join(local, fmt.Sprint("file", i)), []byte("some text\n"), 0o644))
-	}
-
-	must(n.t, os.Mkdir(dir, 0o755))
-	for i := range files / filesInATree {
-		n.run("cp", "-qr", local, filepath.Join(dir, fmt.Sprint(i)))
-	}
-	must(n.t, os.RemoveAll(local)) // it is in memory
 }
 
 func find(dir string, want int) error {
