@@ -53,7 +53,7 @@ COMPUTE := crypto/ecdh $(addprefix crypto/internal/fips140/,edwards25519/... mlk
 RACE := -race -gcflags=all=-dwarf=false $(foreach p,$(COMPUTE),'-gcflags=$(p)=-dwarf=false -race=false')
 # Tests that are too long for `make test-all`, or need an idle machine, have a build tag.
 # The last -tags wins, so these repeat the one above.
-ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model,survive,crashpoints,kubernetes,mounts,libraries,wide
+ALL_TAGS := -tags=pebblegozstd,stress,soak,soakcluster,campaign,sim,upgrade,databases,screenshots,model,survive,crashpoints,kubernetes,mounts,libraries,wide,release
 files-with = $(shell grep -rlx --include='*_test.go' '//go:build $(1)' .)
 # $(call tagged,TAG): the arguments of `go test` for the tests with that tag, and for no others.
 tagged = -tags=pebblegozstd,$(1) -count=1 \
@@ -63,18 +63,36 @@ tagged = -tags=pebblegozstd,$(1) -count=1 \
 SIM = -ldflags=-checklinkname=0 $(call tagged,sim)
 .NOTPARALLEL:
 
+# The gate has fixed seeds. The long targets take a new one, unless WAKEFS_SEED is set.
+LONG := campaign compiled databases fuzz-scripts kernels kubernetes libraries model mounts other-server \
+  posix schedules small soak soak-cluster stress survive systemd test-release upgrade whole-files wide
+SEED := $(or $(WAKEFS_SEED),$(shell echo $$((1 + RANDOM * 32768 + RANDOM))))
+$(LONG): export WAKEFS_SEED := $(SEED)
+$(LONG): seed
+
 .PHONY: help
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
+.PHONY: seed
+seed:
+	@echo "To repeat this run, set WAKEFS_SEED=$(SEED)"
+
+# The go command fetches the toolchain of go.mod by itself, unless GOTOOLCHAIN=local forbids that.
+.PHONY: toolchain
+toolchain:
+	@have=$$($(GO) env GOVERSION); [ -n "$$have" ] || exit 0; need=$$(sed -n 's/^toolchain //p' go.mod); \
+	  printf '%s\n' "$$need" "$$have" | sort -CV || \
+	  { echo "$$have lacks security fixes: install $$need or later, or set GOTOOLCHAIN=auto" >&2; exit 1; }
+
 .PHONY: build
-build: ## build bin/wakefs, one static binary
+build: toolchain ## build bin/wakefs, one static binary
 	@mkdir -p bin
 	@[ -e bin/wakefs ] || echo "The first build compiles all dependencies and takes a few minutes."
 	$(GO) build $(if $(wildcard bin/wakefs),,-v) -ldflags='-s -w' -o bin/wakefs ./cmd/wakefs
 
 .PHONY: csi
-csi: ## build bin/wakefs-csi, the driver for Kubernetes
+csi: toolchain ## build bin/wakefs-csi, the driver for Kubernetes
 	$(GO) build -o bin/wakefs-csi ./cmd/wakefs-csi
 
 .PHONY: deb
@@ -84,6 +102,18 @@ deb: build ## Debian packages in bin, for amd64 and arm64 (ARCHS=amd64: only tha
 	  echo "building for $$arch"; \
 	  GOARCH=$$arch $(GO) build -ldflags='-s -w' -o bin/$$arch/wakefs ./cmd/wakefs && ./cmd/wakefs/dist/deb $$arch bin/$$arch/wakefs bin/wakefs bin || exit 1; \
 	done
+
+RELEASE_DIR = bin/release/$(VERSION)
+
+.PHONY: release
+release: ## check that this commit is the release VERSION, and build its archives and packages
+	@GO=$(GO) ./cmd/wakefs/dist/release '$(VERSION)' '$(RELEASE_DIR)' $(ARCHS)
+
+.PHONY: publish
+publish: release ## attach them to a draft of a release on GitHub, for its tag
+	@./.ci/deps gh
+	gh release create v$(VERSION) --draft --verify-tag --title 'wakefs $(VERSION)' \
+	  --notes-file $(RELEASE_DIR)/NOTES.md $(RELEASE_DIR)/wakefs* $(RELEASE_DIR)/SHA256SUMS
 
 .PHONY: deps
 deps: ## install fuse3, if it is needed and missing
@@ -108,10 +138,24 @@ programs: bin/axe.min.js ## install the programs that the tests of the samples, 
 run: deps build ## run a node with the sample functions; it mounts ./mnt, serves the console and S3, and takes more FLAGS
 	./bin/wakefs up --data $(RUN_DIR) --mount $(MNT) $(addprefix --sample ,$(SAMPLES)) --web $(WEB) --s3 $(S3) $(FLAGS)
 
+# make test leaves out these packages, which compile large libraries or test the tests' own tools,
+# and the tests that .ci/slow-tests names.
+SLOW_PACKAGES := ./bench/... ./cmd/wakefs-csi/... ./mount/posixtest ./mount/s3/sdktest \
+  ./triggers/conformance/... ./triggers/examples/csv2parquet
+SLOW_TESTS = ^($(shell grep ^Test .ci/slow-tests | paste -sd '|'))$$
+# $(call all-but,PACKAGES)
+all-but = $$($(GO) list $(ORDERED) | grep -vxF "$$($(GO) list $(1))")
+UNIT_AND_JOURNEYS = $(PLAIN_NODES) WAKEFS_E2E=journeys $(TEST) -- $(TEST_FLAGS) -p $(AT_ONCE)
+
 .PHONY: test
-test: deps build ## the unit tests, and each feature's main journey through a real mount (five minutes)
+test: deps build ## the quick unit tests, and each feature's main journey through a real mount (three minutes)
 	@./.ci/deps python3 curl
-	$(PLAIN_NODES) WAKEFS_E2E=journeys $(TEST) -- $(TEST_FLAGS) -p $(AT_ONCE) $(ORDERED)
+	@$(UNIT_AND_JOURNEYS) -skip '$(SLOW_TESTS)' $(call all-but,$(SLOW_PACKAGES))
+
+.PHONY: test-plain
+test-plain: deps build ## all unit tests, and those journeys
+	@./.ci/deps python3 curl
+	$(UNIT_AND_JOURNEYS) $(ORDERED)
 
 # $(call with-lint,TARGETS) runs lint and these passes of the tests, and ends with all failures.
 # The tests leave the processors idle for about a tenth of their time. Lint runs in those gaps: it has
@@ -130,8 +174,8 @@ define with-lint
 endef
 
 .PHONY: check
-check: deps gcc build ## lint, test, the core under the race detector, a short simulation, and a test of each guarantee
-	$(call with-lint,test check-race check-sim check-e2e)
+check: deps gcc build ## lint, test-plain, the core under the race detector, a short simulation, and a test of each guarantee
+	$(call with-lint,test-plain check-race check-sim check-e2e)
 
 .PHONY: check-race
 check-race: deps gcc build
@@ -147,18 +191,26 @@ check-e2e: deps build
 	$(PLAIN_NODES) WAKEFS_E2E=guarantees $(TEST) -- $(TEST_FLAGS) $(E2E)
 
 .PHONY: test-all
-test-all: deps gcc ## all that must pass: lint, test, test-race, test-sim and test-e2e (half an hour)
+test-all: deps gcc ## all that must pass: lint, test-plain, test-race, test-sim and test-e2e (half an hour)
 	@$(MAKE) --no-print-directory build & compiling=$$!; \
 	  $(MAKE) --no-print-directory programs; installed=$$?; wait $$compiling && exit $$installed
-	$(call with-lint,test test-race test-sim test-e2e)
+	$(call with-lint,test-plain test-race test-sim test-e2e)
+
+.PHONY: gate
+gate: ## .ci/run: test-all with all servers that tests need, and no unexpected skip; needs root
+	./.ci/run
+
+.PHONY: nightly
+nightly: ## one of the long targets, another on each day
+	$(MAKE) $(word $(shell echo $$(($$(date +%s) / 86400 % $(words $(LONG)) + 1))),$(LONG))
 
 .PHONY: test-race
 test-race: deps gcc programs build ## the packages with goroutines, under the race detector
 	$(PROGRAMS) $(TEST) --raw-command -- env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS) \
-	  -p $(AT_ONCE) $$($(GO) list $(ORDERED) | grep -vxF "$$($(GO) list $(E2E) $(NO_RACE))")
+	  -p $(AT_ONCE) $(call all-but,$(E2E) $(NO_RACE))
 
 .PHONY: test-sim
-test-sim: gcc ## whole clusters in virtual time, with faults and an operator: 20 seeds, and 2 with -race
+test-sim: gcc ## whole clusters in virtual time, with faults and an operator: named cases and 20 seeds; with -race, the cases and 2 seeds
 	$(TEST) -- $(TEST_FLAGS) $(SIM)
 	$(GOTESTSUM) --format pkgname --jsonfile bin/results/$@-race.json --raw-command -- \
 	  env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS) $(SIM)
@@ -182,6 +234,37 @@ lint: ## gofmt, go vet and staticcheck, also of tagged tests; apidiff against th
 	$(GO) vet $(TOOLS) $(ALL_TAGS) ./...
 	GOGC=400 GOMEMLIMIT=2GiB $(GO) run $(STATICCHECK) $(ALL_TAGS) ./...
 	GOGC=400 GO=$(GO) ./.ci/apidiff
+
+.PHONY: workflows
+workflows: ## check the workflows for GitHub
+	$(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+
+.PHONY: vulnerabilities
+vulnerabilities: ## look up Go and the libraries in Go's database of vulnerabilities
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/...
+
+.PHONY: test-release
+test-release: deps ## make a release twice in clones, compare the bytes, and follow the README in its archive
+	$(GO) test -v -timeout 1h $(call tagged,release)
+
+.PHONY: posix
+posix: deps build ## the POSIX suite with its long cases: on a node, a remote mount, and with a token for one folder
+	$(PLAIN_NODES) WAKEFS_BIG=1 $(GO) test -count=1 -timeout 3h -run '^TestPosix(OnRemoteMount|WithFolderToken)?$$' $(E2E)
+
+# $(call from-conda,FOLDER,PACKAGES) installs programs that Debian lacks.
+define from-conda
+	@command -v micromamba >/dev/null || { echo "this needs micromamba: install it, then try again" >&2; exit 1; }
+	micromamba create -qy -p $(CURDIR)/$(1) --override-channels -c conda-forge $(2)
+endef
+
+bin/minio/bin/minio:
+	$(call from-conda,bin/minio,minio-server)
+
+.PHONY: other-server
+other-server: bin/minio/bin/minio ## the S3 client of the off-site copy against MinIO; needs root
+	@./.ci/deps iproute2 curl
+	$(GO) test -c -vet=off -o bin/bucket.test ./mount/s3/bucket
+	./.ci/with-minio bin/minio/bin/minio bin/bucket.test -test.v -test.run '^TestOtherServer$$'
 
 .PHONY: fuzz
 fuzz: ## each fuzz target for 20 s
@@ -207,7 +290,7 @@ systemd: build ## the Debian package under systemd, in qemu, as root on amd64; E
 
 .PHONY: fuzz-scripts
 fuzz-scripts: ## compare scripts with the Go compiler: Go's own test programs and 1,000 random ones
-	WAKEFS_GO_TEST=$${WAKEFS_GO_TEST:-.} WAKEFS_SEED=$${WAKEFS_SEED:-$$RANDOM} \
+	WAKEFS_GO_TEST=$${WAKEFS_GO_TEST:-.} \
 	  WAKEFS_COUNT=$${WAKEFS_COUNT:-1000} $(GO) test -v -count=1 -timeout 14h ./triggers/conformance
 
 .PHONY: libraries
@@ -285,11 +368,8 @@ mounts: deps build ## locks, claims, logs and databases on several mounts, throu
 	@./.ci/deps postgresql iproute2
 	$(PLAIN_NODES) $(GO) test -v -timeout 12h $(call tagged,mounts)
 
-# Debian has none of Kubernetes' servers.
 bin/kubernetes/bin/kubelet:
-	@command -v micromamba >/dev/null || { echo "this needs micromamba: install it, then try again" >&2; exit 1; }
-	micromamba create -qy -p $(CURDIR)/bin/kubernetes --override-channels -c conda-forge \
-	  kubernetes-server=1.34 kubernetes-client=1.34 etcd coredns
+	$(call from-conda,bin/kubernetes,kubernetes-server=1.34 kubernetes-client=1.34 etcd coredns)
 
 .PHONY: kubernetes
 kubernetes: deps build csi bin/kubernetes/bin/kubelet ## the manifests on a real Kubernetes, with kills and upgrades; needs root (five minutes)

@@ -2,6 +2,7 @@ package chunks_test
 
 import (
 	"errors"
+	"fmt"
 	"syscall"
 	"testing"
 	"time"
@@ -76,7 +77,9 @@ func TestWritesThatKeepFailingAreReported(t *testing.T) {
 func TestRefusingDiskCountsAsFull(t *testing.T) {
 	for _, errno := range []error{syscall.ENOSPC, syscall.EDQUOT} {
 		for _, writes := range []bool{true, false} {
-			testkit.Simulate(t, func(t *testing.T) { refuseNewFiles(t, errno, writes) })
+			t.Run(fmt.Sprint(errno, ", writes: ", writes), func(t *testing.T) {
+				testkit.Simulate(t, func(t *testing.T) { refuseNewFiles(t, errno, writes) })
+			})
 		}
 	}
 }

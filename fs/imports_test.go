@@ -185,6 +185,7 @@ var impure = map[string]bool{"os": true, "net": true, "syscall": true, "math/ran
 
 type pkg struct {
 	ImportPath string
+	Name       string
 	Dir        string
 	Doc        string
 	Imports    []string
@@ -193,7 +194,7 @@ type pkg struct {
 
 func packages(t *testing.T) []pkg {
 	t.Helper()
-	out, err := exec.Command("go", "list", "-json=ImportPath,Dir,Doc,Imports,GoFiles", module+"/...").Output()
+	out, err := exec.Command("go", "list", "-json=ImportPath,Name,Dir,Doc,Imports,GoFiles", module+"/...").Output()
 	if err != nil {
 		var ee *exec.ExitError
 		if errors.As(err, &ee) {

@@ -12,7 +12,7 @@ import (
 func TestPosix(t *testing.T) {
 	n := newNode(t, "--suid")
 	n.start()
-	testPosix(t, n, n, posixtest.Options{})
+	testPosix(t, n, n, posixtest.Options{Big: os.Getenv("WAKEFS_BIG") == "1"})
 	n.stop()
 }
 

@@ -1,0 +1,32 @@
+# Runs one target of the Makefile, as root on Debian. The other workflows call this one.
+name: make
+
+on:
+  workflow_call:
+    inputs:
+      target:
+        type: string
+        required: true
+
+permissions:
+  contents: read
+
+jobs:
+  make:
+    name: ${{ inputs.target }}
+    runs-on: ubuntu-latest
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init --volume /tmp:/tmp # mounts and namespaces; a real disk
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # make upgrade builds the releases
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        if: contains(fromJSON('["nightly", "kubernetes", "other-server"]'), inputs.target)
+      - run: make "$TARGET"
+        env:
+          TARGET: ${{ inputs.target }}
+          # The checkout belongs to another user than the container's root.
+          GIT_CONFIG_PARAMETERS: "'safe.directory=*'"

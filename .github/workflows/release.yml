@@ -1,0 +1,34 @@
+name: release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    strategy:
+      fail-fast: false
+      matrix:
+        target:
+          [gate, vulnerabilities, test-release, upgrade, campaign, mounts, survive, libraries, systemd, kubernetes]
+    uses: ./.github/workflows/make.yml
+    with:
+      target: ${{ matrix.target }}
+
+  publish:
+    needs: test
+    runs-on: ubuntu-latest
+    container: golang:1.26-bookworm
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: make publish VERSION="${GITHUB_REF_NAME#v}"
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GIT_CONFIG_PARAMETERS: "'safe.directory=*'"
