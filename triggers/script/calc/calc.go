@@ -2,9 +2,7 @@
 // and read strings and slices of numbers. The compiler emits such a function both as bytecode and
 // for the interpreter, and the worker's package rt runs the bytecode.
 //
-// Of the 21 loops in go test -run '^$' -bench Loops ./triggers/worker/engine, six run as bytecode.
-// Five of them are 2 to 5 times as fast as in the interpreter, and recursive Fibonacci 22 times.
-// They take 11 to 56 times the CPU time of compiled Go, against 69 to 250 times without bytecode.
+// The table of fast paths in bench/README.md has what it gains.
 //
 // A program can modify only slices that it has allocated. When it meets something that it has no
 // instruction for, such as a panic, it can therefore stop with Fail, and the interpreter runs the

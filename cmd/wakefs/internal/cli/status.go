@@ -253,7 +253,7 @@ func printStatus(out io.Writer, st *admin.Status) error {
 	if st.Leader == "" {
 		fmt.Fprintln(w, "metadata\tno leader: no changes are possible")
 	} else {
-		fmt.Fprintf(w, "metadata\tleader %s, term %d, %s Txs applied\n", leaderName(st), st.Term,
+		fmt.Fprintf(w, "metadata\tleader %s, term %d, %s changes applied\n", leaderName(st), st.Term,
 			humanize.Comma(int64(st.Applied)))
 	}
 	if st.History != nil {

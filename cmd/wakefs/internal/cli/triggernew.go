@@ -104,7 +104,7 @@ is that file's name, {stem} is the name without its ending, and . is the whole f
 	cmd.Flags().StringVar(&around.Script, "run", "", "write the function around this script")
 	cmd.Flags().AddFlagSet(forCommand)
 	cmd.Flags().StringArrayVar(&around.Needs, "needs", nil, "other files to wait for, as in //wake:needs, such as '{stem}.dbf {stem}.shx'")
-	cmd.Flags().BoolVar(&compiled, "compiled", false, "write a function that is compiled, and can use any Go library")
+	cmd.Flags().BoolVar(&compiled, "compiled", false, "write a function that is compiled, and can use libraries in pure Go")
 	cmd.MarkFlagsMutuallyExclusive("like", "run")
 	cmd.MarkFlagsMutuallyExclusive("compiled", "run")
 	completeFlag(cmd, "like", sampleNames(examples.All()))
