@@ -112,7 +112,7 @@ func (g *get) syncAttrs(a fs.Attr, dst string, existing *unix.Stat_t) error {
 		if err != nil {
 			return err
 		}
-		if !changed && !lacks(have, want, false) && !lacks(want, have, true) {
+		if !changed && !lacks(have, want) && !lacks(want, have) {
 			g.Same.Add(1)
 			return nil
 		}
@@ -125,15 +125,14 @@ func (g *get) syncAttrs(a fs.Attr, dst string, existing *unix.Stat_t) error {
 	return nil
 }
 
-// lacks reports whether an attribute in want is missing from have or has another value. With
-// onlyRights, it considers only ACLs and capabilities.
-func lacks(have, want []fs.SetXattr, onlyRights bool) bool {
+// lacks reports whether an attribute in want is missing from have or has another value.
+func lacks(have, want []fs.SetXattr) bool {
 	values := map[string][]byte{}
 	for _, x := range have {
 		values[x.Name] = x.Value
 	}
 	for _, x := range want {
-		if v, ok := values[x.Name]; (!ok || !bytes.Equal(v, x.Value)) && (!onlyRights || grantsRights(x.Name)) {
+		if v, ok := values[x.Name]; !ok || !bytes.Equal(v, x.Value) {
 			return true
 		}
 	}

@@ -2,11 +2,13 @@ package transfer
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -20,6 +22,7 @@ type get struct {
 	*Copy
 	ctx   context.Context
 	last  []func() error // set the attributes of directories at the end; outermost first
+	top   string         // the destination that the caller has named
 	leave string         // a directory that keeps its own attributes
 	names []func()       // create the remaining hard links
 }
@@ -28,7 +31,7 @@ type get struct {
 // receives the contents of the source but keeps its own attributes.
 func (c *Copy) Get(ctx context.Context, from fs.Attr, dst string, whole bool) error {
 	c.begin()
-	g := &get{Copy: c, ctx: ctx}
+	g := &get{Copy: c, ctx: ctx, top: dst}
 	if !whole {
 		g.leave = dst
 	}
@@ -55,7 +58,13 @@ func (g *get) copy(a fs.Attr, dst string) error {
 	}
 	exists := err == nil
 	if exists && modeOf(&existing)&fs.ModeType != a.Mode&fs.ModeType {
-		return errors.New("it already exists with a different file type; remove it, and copy again")
+		if dst == g.top {
+			return errors.New("it already exists with a different file type; remove it, and copy again")
+		}
+		if err := g.setAside(dst); err != nil {
+			return err
+		}
+		exists = false
 	}
 	switch a.Mode & fs.ModeType {
 	case fs.ModeDir:
@@ -79,6 +88,22 @@ func (g *get) copy(a fs.Attr, dst string) error {
 		return nil
 	}
 	return errFileType
+}
+
+// setAside renames a local file or directory whose source has another type now. A copy deletes
+// nothing, since it may be the only backup.
+func (g *get) setAside(dst string) error {
+	suffix := ".replaced-" + strings.ToLower(rand.Text()[:10])
+	dir, name := filepath.Split(dst)
+	name = strings.ToValidUTF8(name[:min(len(name), unix.NAME_MAX-len(suffix))], "")
+
+	if err := os.Rename(dst, dir+name+suffix); err != nil {
+		return err
+	}
+	if g.Warn != nil {
+		g.Warn(fmt.Sprintf("%s has another file type now; what was there is kept as %s", dst, name+suffix))
+	}
+	return nil
 }
 
 // tree copies a directory. If finish is set, it also sets the mode and time, even of an existing

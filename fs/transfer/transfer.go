@@ -30,7 +30,8 @@ type Copy struct {
 	Cred   fs.Cred // the user who creates the files
 	// Failed is called for each file that could not be copied, possibly concurrently.
 	Failed func(path string, err error)
-	// Warn is called at most once, if some attributes could not be preserved.
+	// Warn is called once if some attributes could not be preserved, and for each local file that
+	// Get renames because its source has another type. The calls may be concurrent.
 	Warn func(text string)
 
 	// Progress counters.
@@ -40,7 +41,7 @@ type Copy struct {
 
 	jobs     chan struct{} // semaphore for concurrent file copies
 	busy     sync.WaitGroup
-	warnOnce sync.Once // guards the call of Warn
+	warnOnce sync.Once // guards the warning about attributes
 
 	// The first copy of each hard-linked file, for Put and for Get.
 	into map[fileID]dentry

@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
@@ -118,5 +121,59 @@ func TestPutReportsChangedSource(t *testing.T) {
 	w.must(w.Put(t.Context(), w.local, fs.RootIno, "f"))
 	if w.failures != 1 {
 		t.Error("the change is not reported")
+	}
+}
+
+// getAll copies the whole file system to the local path.
+func (w *world) getAll() {
+	w.t.Helper()
+	root, err := w.Client.GetAttr(w.t.Context(), fs.RootIno)
+	w.must(err)
+	w.must(w.Get(w.t.Context(), root, w.local, false))
+	if w.failures > 0 {
+		w.t.Fatalf("%d files were not copied", w.failures)
+	}
+}
+
+func TestGetAfterFileAndDirectoryHaveSwapped(t *testing.T) {
+	w := newWorld(t)
+	long := strings.Repeat("d", unix.NAME_MAX)
+	w.write("a", 1)
+	_, err := w.Client.MkdirAll(t.Context(), &w.Cred, "/"+long, 0o755)
+	w.must(err)
+	w.must(w.Client.WriteFile(t.Context(), &w.Cred, "/"+long+"/inner", []byte("b"), 0o644))
+	w.getAll()
+
+	swap := &fs.Rename{Parent: fs.RootIno, Name: "f", NewParent: fs.RootIno, NewName: long, Exchange: true}
+	_, err = w.Client.Rename(t.Context(), &w.Cred, swap)
+	w.must(err)
+	w.getAll()
+	w.getAll()
+
+	for glob, want := range map[string]string{long: "aa", "f/inner": "b", "f.replaced-*": "aa", "d*.replaced-*/inner": "b"} {
+		found, err := filepath.Glob(filepath.Join(w.local, glob))
+		if err != nil || len(found) != 1 {
+			t.Fatalf("%s: found %q, %v", glob, found, err)
+		}
+		if got, err := os.ReadFile(found[0]); string(got) != want {
+			t.Errorf("%s has %q, want %q: %v", glob, got, want, err)
+		}
+	}
+}
+
+func TestGetRemovesAttributeThatSourceHasLost(t *testing.T) {
+	w := newWorld(t)
+	for _, step := range []struct {
+		op   fs.SetXattr
+		want error
+	}{
+		{fs.SetXattr{Ino: w.file.Ino, Name: "user.note", Value: []byte("x")}, nil},
+		{fs.SetXattr{Ino: w.file.Ino, Name: "user.note", Flags: fs.XattrRemove}, unix.ENODATA},
+	} {
+		w.must(w.Client.SetXattr(t.Context(), &w.Cred, &step.op))
+		w.getAll()
+		if _, err := unix.Getxattr(w.local+"/f", "user.note", nil); err != step.want {
+			t.Errorf("after %+v, reading the attribute of the copy gives %v", step.op, err)
+		}
 	}
 }

@@ -156,11 +156,21 @@ func (g *get) xattrs(a *fs.Attr, dst string) (mode uint32, err error) {
 		return mode, err
 	}
 	// Setting extended attributes needs write permission, which an ACL may deny even to the owner.
-	if len(list) > 0 && !g.asRoot() {
+	if len(list)+len(have) > 0 && !g.asRoot() {
 		if err := unix.Chmod(dst, mode&0o700|0o600); err != nil {
 			return mode, &os.PathError{Op: "chmod", Path: dst, Err: err}
 		}
 	}
+
+	for _, name := range have {
+		if slices.ContainsFunc(list, func(x fs.SetXattr) bool { return x.Name == name }) {
+			continue
+		}
+		if err := unix.Removexattr(dst, name); err != nil && !errors.Is(err, unix.ENODATA) {
+			return mode, &os.PathError{Op: "removexattr " + name, Path: dst, Err: err}
+		}
+	}
+
 	slices.SortStableFunc(list, func(a, b fs.SetXattr) int { // ACLs last
 		switch {
 		case grantsRights(a.Name) == grantsRights(b.Name):
@@ -170,9 +180,7 @@ func (g *get) xattrs(a *fs.Attr, dst string) (mode uint32, err error) {
 		}
 		return -1
 	})
-	wanted := map[string]bool{}
 	for _, x := range list {
-		wanted[x.Name] = true
 		switch err := unix.Setxattr(dst, x.Name, x.Value, 0); {
 		case errors.Is(err, unix.ENOTSUP), errors.Is(err, unix.EPERM) && !strings.HasPrefix(x.Name, "user."):
 			// root in a container may lack the privilege for some
@@ -188,13 +196,6 @@ func (g *get) xattrs(a *fs.Attr, dst string) (mode uint32, err error) {
 			}
 		case err != nil:
 			return mode, &os.PathError{Op: "setxattr " + x.Name, Path: dst, Err: err}
-		}
-	}
-	for _, name := range have {
-		if grantsRights(name) && !wanted[name] {
-			if err := unix.Removexattr(dst, name); err != nil && !errors.Is(err, unix.ENODATA) {
-				return mode, &os.PathError{Op: "removexattr " + name, Path: dst, Err: err}
-			}
 		}
 	}
 	return mode, nil

@@ -39,7 +39,8 @@ as a path below the node's mount point. Hundreds of small files are committed at
 tree takes a fraction of the time that cp needs.
 
 Modes, times, hard links, ACLs and extended attributes are preserved, and for root also owners.
-If a file exists with the same size and time, only these attributes are updated.
+If a file exists with the same size and time, only these attributes are updated. No file is
+deleted: in a local copy, one whose source has another type now is renamed to NAME.replaced-ID.
 
 A directory is copied into a DESTINATION that is a directory, as with cp, unless both have the
 same name or -T is given: then its contents are copied. Run an interrupted copy again to resume it;
