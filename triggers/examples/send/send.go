@@ -119,7 +119,8 @@ type ticket struct {
 
 // precedes reports whether t still needs room at the centre, and gets it before other.
 func (t *ticket) precedes(other *ticket) bool {
-	return len(t.Parts) == 0 && (t.Size < other.Size || t.Size == other.Size && t.Path < other.Path)
+	needsRoom := len(t.Parts) == 0 && isBelowIn(t.Path)
+	return needsRoom && (t.Size < other.Size || t.Size == other.Size && t.Path < other.Path)
 }
 
 // receipt is the record of a delivered file. It counts only for its destination. It has the size
@@ -169,11 +170,10 @@ func (c *call) handle(e wake.Event) error {
 		return c.forget(e.Path)
 	case e.Type == wake.Rename:
 		return c.forget(e.OldPath) // the new path gets its own arrive event
-	case !isTicket && !isBelowIn(e.Path):
-		return wake.Permanent(fmt.Errorf("%s has waited since before In or State changed; "+
-			"to send what is left, run `wakefs function run %s --over '%s/**'`", e.Path, c.Trigger(), In))
-	case !isTicket:
+	case !isTicket && isBelowIn(e.Path):
 		return c.arrive(e)
+	case path.Ext(top) != ".tickets":
+		return leftBehind(e.Path)
 	case path.Base(top) != c.Trigger()+".tickets":
 		return nil // of another installation
 	}
@@ -181,10 +181,35 @@ func (c *call) handle(e wake.Event) error {
 	if t == nil {
 		return err
 	}
+	if !isBelowIn(t.Path) && c.Exists(t.Path) {
+		return leftBehind(t.Path)
+	}
+	if !isTicket {
+		return c.adopt(t)
+	}
 	if err := c.advance(t); err != nil {
 		return fmt.Errorf("%q: %w", t.Path, err)
 	}
 	return nil
+}
+
+// leftBehind is the error for a file that was not yet delivered when In changed.
+func leftBehind(name string) error {
+	return wake.Permanent(fmt.Errorf("%q is not sent, because In is %s now; to send it, move it there", name, In))
+}
+
+// adopt goes on with a ticket in a former State, unless its file has been taken up since. The
+// function may no longer write there, so the old ticket stays.
+func (c *call) adopt(t *ticket) error {
+	if c.Exists(c.ticketOf(t.Path)) {
+		return nil
+	}
+
+	sent, err := c.ReadFile(c.recordOf(t.Path))
+	if unlessMissing(err) != nil || string(sent) == t.receipt() {
+		return err
+	}
+	return c.save(t)
 }
 
 // arrive takes step 1, unless this version is delivered or under way.
@@ -253,7 +278,7 @@ func (c *call) makeRoom(folder string) error {
 	var tickets []*ticket
 	for _, entry := range entries {
 		// A ticket's own event reports its errors, here and below.
-		if t, _ := c.load(path.Join(folder, entry.Name())); t != nil {
+		if t, _ := c.load(path.Join(folder, entry.Name())); t != nil && isBelowIn(t.Path) {
 			tickets = append(tickets, t)
 		}
 	}
@@ -453,7 +478,7 @@ func (c *call) load(name string) (*ticket, error) {
 		return nil, unlessMissing(err)
 	}
 	t := new(ticket)
-	if json.Unmarshal(data, t) != nil || c.ticketOf(t.Path) != name {
+	if json.Unmarshal(data, t) != nil || !strings.HasSuffix(name, strings.TrimPrefix(c.ticketOf(t.Path), State)) {
 		return nil, wake.Permanent(fmt.Errorf("%s is not a valid ticket; remove it", name))
 	}
 	return t, nil

@@ -375,21 +375,42 @@ func TestRecordOfAnotherFileSystem(t *testing.T) {
 	s.want("f", "changed")
 }
 
-func TestNewStateLosesNoFileSilently(t *testing.T) {
+func TestNewStateTakesOverWaitingFiles(t *testing.T) {
 	before := State
 	t.Cleanup(func() { State = before })
-	s := newSite(t, "copy")
-	s.put("f", "content")
-	s.step()
-	State = "/elsewhere"
-	s.step()
-	if len(s.failed) != 1 || !strings.Contains(s.failed[0].Error(), "--over '/send/**'") {
-		t.Fatalf("errors: %v", s.failed)
+	for _, mode := range []string{"copy", "move"} {
+		State = before
+		s := newSite(t, mode)
+		s.put("f", "content")
+		s.step()
+		old := s.queue[0]
+
+		State = "/elsewhere"
+		s.drain()
+		s.want("f", "content")
+
+		s.queue = append(s.queue, old)
+		s.drain()
+		s.want("f", "content")
 	}
-	s.failed = nil
-	s.queue = append(s.queue, s.Arrive(In+"/f"))
-	s.drain()
-	s.want("f", "content")
+}
+
+func TestNewInNamesTheFilesLeftBehind(t *testing.T) {
+	before := In
+	t.Cleanup(func() { In = before })
+	s := newSite(t, "move")
+	s.put("begun", "content")
+	s.step()
+	s.put("waiting", "content")
+
+	In = "/other"
+	s.step()
+	s.step()
+	for _, name := range []string{"/send/begun", "/send/waiting"} {
+		if !strings.Contains(fmt.Sprint(s.failed), name) {
+			t.Errorf("no error names %s: %v", name, s.failed)
+		}
+	}
 }
 
 func TestRecordWithoutDestination(t *testing.T) {
