@@ -88,6 +88,14 @@ func scriptAsInATerminal(t *testing.T, order string, flags ...string) {
 	n.exits(exitOK, "retry number")
 	n.soonPrints("tail -n 1 outbox/index.csv | cut -d, -f1; find outbox -mindepth 1 -type d", "113\n")
 
+	// The changed counter has outlasted a new version, but does not hide a new counter.
+	n.write("triggers/number/counter.txt", "500\n")
+	n.write("New Orders/14.txt", "order 14\n")
+	n.write("New Orders/15.txt", "order 15\n")
+	n.ok("function", "wait")
+	n.prints("cd state/number && cat counter.txt counter.txt.replaced-*", "502\n113\n")
+	n.exits(exitOK, "logs number", `kept as "/state/number/counter.txt.replaced-`)
+
 	n.write("triggers/number/number.go", "package number\n\n//wake:every never\n")
 	n.exits(exitOK, "wait", "warning: the last save of number was refused")
 }

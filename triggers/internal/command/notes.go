@@ -112,6 +112,7 @@ func (v *view) notes() (notes []string) {
 	add(v.unnamedDirs(), "created %s, which the next call will not see; if it needs that, add the path to Cmd.Paths")
 	add(v.state.copies, "got %s in place of the function's own file, which it once changed; "+
 		"remove that copy to go back")
+	add(v.state.outdated, "got this version's file in place of the one that it once changed, which is kept as %s")
 	return notes
 }
 

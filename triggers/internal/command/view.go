@@ -186,7 +186,9 @@ func (v *view) find(dir *node, name string) (*node, error) {
 	if n := dir.children[name]; n != nil {
 		return n, nil
 	}
-	v.preferCopy(dir, name)
+	if err := v.preferCopy(dir, name); err != nil {
+		return nil, err
+	}
 	p := dir.below(name)
 	namers := v.scope.namers(dir.path(), name)
 	program := p == v.scope.program

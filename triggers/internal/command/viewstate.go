@@ -1,9 +1,13 @@
 package command
 
 import (
+	"crypto/rand"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -12,15 +16,16 @@ import (
 // Scripts keep logs, counters and databases beside themselves. The function's own files are
 // read-only, so with wake.Cmd.State every other name in wake.FilesDir stands for that name in the
 // state directory. A node then has its path in the Host, which is not the one that the program
-// uses. An own file that the program changes is first copied there, and the copy hides it from then
-// on.
+// uses. An own file that the program changes is first copied there, and the copy hides it until a
+// version has another content for that file.
 
 // state is the state directory of a program.
 type state struct {
-	dir     string   // empty if there is none
-	checked bool     // it is missing, or was found to be private
-	created []*node  // by this program
-	copies  []string // the copies that the program got in place of own files
+	dir      string   // empty if there is none
+	checked  bool     // it is missing, or was found to be private
+	created  []*node  // by this program
+	copies   []string // the copies that the program got in place of own files
+	outdated []string // the copies that it did not get, because their own files have changed
 }
 
 // overlay is a directory among the function's own files.
@@ -57,17 +62,71 @@ func (v *view) overlayState(n *node) error {
 	return nil
 }
 
-// preferCopy makes a name in a directory stand for the copy of that own file, if there is one.
-func (v *view) preferCopy(dir *node, name string) {
+// preferCopy makes a name in a directory stand for the copy of that own file, if there is one and
+// it is not outdated.
+func (v *view) preferCopy(dir *node, name string) error {
 	o := dir.overlay
 	if o == nil || !o.own[name] {
-		return
+		return nil
 	}
+
 	p := path.Join(o.rest, name)
-	if a, err := v.call.Host.Stat(p, false); err == nil && a.Mode.IsRegular() {
-		delete(o.own, name)
-		v.state.copies = append(v.state.copies, p)
+	a, err := v.call.Host.Stat(p, false)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, wake.ErrNotDir) {
+		return nil
 	}
+	if err != nil || !a.Mode.IsRegular() {
+		return err
+	}
+
+	outdated, err := v.isOutdated(dir, name)
+	if err != nil {
+		return err
+	}
+	if outdated {
+		v.state.outdated = append(v.state.outdated, p)
+		return nil
+	}
+
+	delete(o.own, name)
+	v.state.copies = append(v.state.copies, p)
+	return nil
+}
+
+// originXattr names the attribute with the digest of the own file from which a copy was made. The
+// copy's directory has it, because programs replace the files that they change.
+func originXattr(name string) string { return "user.wakefs.origin." + digest([]byte(name)) }
+
+func digest(b []byte) string { return fmt.Sprintf("%.12x", sha256.Sum256(b)) }
+
+// isOutdated reports whether the copy of an own file was made from another content. A file of
+// unknown origin is not: it may be all the state that the program has.
+func (v *view) isOutdated(dir *node, name string) (bool, error) {
+	c := v.context()
+	origin, err := c.GetXattr(dir.overlay.rest, originXattr(name))
+	if errors.Is(err, wake.ErrNoXattr) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+
+	text, err := c.ReadFile(dir.below(name))
+	if errors.Is(err, wake.ErrIsDir) {
+		return true, nil
+	}
+	return digest(text) != string(origin), err
+}
+
+// setAside renames the outdated copy at p, if there is one.
+func (v *view) setAside(p string) error {
+	i := slices.Index(v.state.outdated, p)
+	if i < 0 {
+		return nil
+	}
+
+	v.state.outdated[i] = p + ".replaced-" + strings.ToLower(rand.Text()[:10])
+	return v.call.Host.Rename(p, v.state.outdated[i])
 }
 
 // copyUp moves a node from the function's own files to the state directory, before the program
@@ -90,6 +149,12 @@ func (v *view) copyUp(n *node) error {
 		return err
 	}
 	p := path.Join(dir.overlay.rest, name)
+	if err := v.setAside(p); err != nil {
+		return err
+	}
+	if err := c.SetXattr(dir.overlay.rest, originXattr(name), []byte(digest(text))); err != nil {
+		return err
+	}
 	if err := errors.Join(c.WriteFile(p, text), c.Chmod(p, n.attr.Mode.Perm())); err != nil {
 		return err
 	}
