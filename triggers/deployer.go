@@ -199,6 +199,7 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 	// A change may have begun since the debounce time ended. Acting on half of it could make a
 	// mixture of two versions live.
 	quiet = quiet && here.fingerprint() == d.listing.fingerprint()
+	halves := d.listing.halves
 	d.listing = here
 	for name, f := range d.listing.duplicates { // the script that has a name keeps it
 		if t := byName[name]; t != nil && t.Source == f[0].attr.Ino {
@@ -249,6 +250,18 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 			}
 			continue
 		}
+
+		half, err := d.findHalfCopy(ctx, f, halves[name])
+		if err != nil {
+			return false, err
+		}
+		d.listing.halves[name] = half
+		if time.Now().Before(half.due) {
+			decided[name] = nil
+			done = false
+			continue
+		}
+
 		disabled := was != nil && was.Disabled
 		if was == nil || was.Version == "" {
 			was = cmp.Or(d.renamed(registered, f, &r), was)
@@ -260,7 +273,7 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 		if stored, err = d.buildsFingerprint(ctx, name, f); err != nil { // it may have stored one
 			return false, err
 		}
-		if !later {
+		if !later && half.refused == nil {
 			d.seen[name] = saved + stored
 		} else if !quiet {
 			decided[name] = nil
@@ -425,6 +438,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 		}
 		if !same {
 			refused, err = d.checkValuesKept(ctx, old, f, files)
+			refused = cmp.Or(d.listing.halves[name].refused, refused)
 			if refused == nil && err == nil {
 				refused, err = d.Check(ctx, prog)
 			}
@@ -440,6 +454,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 	if refused != nil && !quiet {
 		return false, true, nil
 	}
+	refused = cmp.Or(d.listing.halves[name].refused, refused) // it explains any other refusal
 	if err := d.markAll(ctx, f, refused); err != nil {
 		return false, false, err
 	}

@@ -86,3 +86,27 @@ func TestChangeAtEndOfDebounce(t *testing.T) {
 		})
 	}
 }
+
+// TestHalfCopyDoesNotGoLive writes values of which each beginning is valid too.
+func TestHalfCopyDoesNotGoLive(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		c := newClusterWith(t, new(recordingPool))
+		defer c.deployer()()
+		c.write(Dir+"/f.go", configurableScript)
+		time.Sleep(time.Second)
+
+		w := c.open(Dir + "/f.params").add("In: /m")
+		time.Sleep(copyPause / 2)
+		c.wantRule("f", "/default/*", "")
+		w.add("ine")
+		time.Sleep(2 * copyPause)
+		c.wantRule("f", "/default/*", `f.params" is closed`)
+		w.close()
+		time.Sleep(time.Second)
+		c.wantRule("f", "/mine/*", "")
+
+		c.open(Dir + "/f.params").add("/ha").kill()
+		time.Sleep(2 * copyPause)
+		c.wantRule("f", "/mine/*", "cp was killed")
+	})
+}

@@ -102,13 +102,15 @@ type listing struct {
 	kept map[string]bool
 	// reserved has those of scripts whose name is kept for another user's missing function.
 	reserved map[string]sources
+	// halves has the saves that are not complete.
+	halves map[string]halfCopy
 }
 
 func newListing(tree *scriptTree) *listing {
 	return &listing{
 		scripts: make(map[string]sources), duplicates: make(map[string]sources), tree: tree,
 		functions: make(map[string]layout.Function), files: make(map[fs.Ino]bool), kept: make(map[string]bool),
-		reserved: make(map[string]sources),
+		reserved: make(map[string]sources), halves: make(map[string]halfCopy),
 	}
 }
 
