@@ -225,3 +225,26 @@ func TestFullDiskAtNewTerm(t *testing.T) {
 		g.await(full, Fit)
 	})
 }
+
+// TestFullDiskWhileEntriesAreReplaced lets a former leader delete its uncommitted entries, and then
+// find no space for those of its successor.
+func TestFullDiskWhileEntriesAreReplaced(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		g, old := newSmallGrid(t, 3)
+		old.cutOff(true)
+		if old.raftLog().Raft.Barrier(0).Error() == nil {
+			t.Fatal("an entry was committed without a quorum")
+		}
+		_, s := g.client()
+		mustCreate(t, s, "meanwhile", fs.Committed)
+
+		g.disks[old].Add(disk.Fault{Op: disk.OpWrite, Path: "wal/*", Err: syscall.ENOSPC})
+		old.cutOff(false)
+		g.await(old, Unwritable)
+
+		g.disks[old].Heal()
+		mustCreate(t, s, "after", fs.Committed)
+		g.converged()
+	})
+}

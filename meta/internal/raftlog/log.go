@@ -141,6 +141,7 @@ type Log struct {
 
 	refusedAt  atomic.Pointer[time.Time] // when the log last found no space; nil if it has some
 	relievedAt atomic.Pointer[time.Time] // when relieve last ended a term; nil if never
+	replacing  atomic.Bool               // the next entries replace deleted ones; see writeForRaft
 
 	paces paces // see slow.go
 

@@ -43,7 +43,7 @@ func (s logStore) StoreLogs(logs []*raft.Log) error {
 		changed = true
 	}
 	async := l.canSyncAsync(logs)
-	if err := l.write(logs, !async); err != nil {
+	if err := l.writeForRaft(logs, !async); err != nil {
 		l.members.truncated(logs[0].Index)
 		if !errors.Is(err, fs.KindNoSpace) {
 			go l.host.Fail(fmt.Errorf("cannot write the raft log: %w", err))
@@ -71,6 +71,15 @@ func (s logStore) GetLog(index uint64, log *raft.Log) error {
 		return raft.ErrLogNotFound
 	}
 	return nil
+}
+
+// writeForRaft is write, but waits for space if the entries replace others. After an error there,
+// raft v1.7.3 would go on believing that it has the deleted entries, and reject all later ones.
+func (l *Log) writeForRaft(logs []*raft.Log, wait bool) error {
+	if !l.replacing.Swap(false) {
+		return l.write(logs, wait)
+	}
+	return l.whenThereIsSpace(func() error { return l.write(logs, wait) })
 }
 
 // write appends entries to the log. With wait, it also syncs them.
@@ -113,6 +122,7 @@ func (s logStore) DeleteRange(first, last uint64) error {
 		}
 	} else {
 		s.l.members.truncated(first)
+		s.l.replacing.Store(first > s.l.snaps.LastIndex()) // otherwise a raft snapshot replaces them
 	}
 	return s.Log.DeleteRange(first, last)
 }
