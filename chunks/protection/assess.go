@@ -45,6 +45,8 @@ type Report struct {
 	// Needed is the unreadable data that is not lost, and has shards on the disks that were taken
 	// away. Giving up those disks is safe only if it is zero.
 	Needed Amount
+	// NeededOffsite is the part of Needed that has been sent to an off-site copy.
+	NeededOffsite Amount
 	// Below is the readable data that survives less than Target.
 	Below Amount
 	// Exposed is the part of Below that survives no failure of some kind that Target covers.
@@ -155,6 +157,8 @@ func (a *assessment) addRow(pg *fs.PG, row *fs.CensusRow) {
 		a.Unreadable.add(row)
 		if taken&^lost != 0 {
 			a.Needed.add(row)
+			a.NeededOffsite.Stripes += row.OffsiteStripes
+			a.NeededOffsite.Bytes += row.OffsiteBytes
 		}
 		return
 	}

@@ -116,6 +116,9 @@ func TestOffsiteJourney(t *testing.T) {
 	b.setOn(site, "outside the mount", b.url, "--recovery", "mnt/recovery.json")
 	b.receive(site)
 	b.setOn(site, "name a new file", b.url+"2", "--recovery", b.recovery)
+	b.prints("sed s,/copy/site,/copy/former, "+b.recovery+" >"+b.dir+"/older.json", "")
+	b.setOn(site, "but the copy is at "+b.url, "--recovery", b.dir+"/older.json")
+	b.setOn(site, "kept for 30d", "--recovery", b.recovery)
 	b.prints("stat -c %a "+b.recovery+"; ! grep -rla CANARY copy; find copy -name '*CANARY*'", "600\n")
 	site.says(exitOK, []string{"status"}, "the newest point is")
 	site.says(exitFailed, []string{"restore", "--offsite", b.recovery}, site.data)
@@ -144,6 +147,22 @@ func TestOffsiteJourney(t *testing.T) {
 	n.ok("offsite", "sync")
 	n.ok("offsite", "verify", "--recovery", b.recovery)
 	n.stop()
+}
+
+func TestGivingUpDisksCountsTheBucket(t *testing.T) {
+	b := startBucket(t)
+	site, disks := diskNode(t)
+	site.start()
+	site.write("f", randomText(1, 1<<20))
+	b.receive(site)
+	site.stop()
+	for _, d := range disks[1:] {
+		mustMove(t, d, d+".away")
+		site.must(os.Mkdir(d, 0o755))
+	}
+
+	site.start()
+	site.says(exitFailed, []string{"disk", "replace", disks[1]}, "--lose-files", "The off-site copy has 1.0 MiB")
 }
 
 // TestFireDrill pastes the drill from the manual, while the site runs.

@@ -157,6 +157,21 @@ func (f *offsiteFlags) request() (q admin.OffsiteRequest, err error) {
 	return q, nil
 }
 
+// checkStays refuses a recovery file that would move the copy to the URL saved in it. The file may
+// be an old one, so only a URL in the command does that.
+func (f *offsiteFlags) checkStays(ctx context.Context, saved string) error {
+	if f.url != "" {
+		return nil
+	}
+
+	st, err := call(ctx, admin.ShowOffsite, admin.None{})
+	if err != nil || st.URL == "" || st.URL == strings.TrimRight(saved, "/") {
+		return err
+	}
+	return fmt.Errorf("%s is for %s, but the copy is at %s; nothing was changed. "+
+		"Give the newest recovery file or, to move the copy, name the URL too", f.recovery, saved, st.URL)
+}
+
 // saveRecovery has the node try the bucket, and saves the key before anything is encrypted with it.
 func (f *offsiteFlags) saveRecovery(ctx context.Context, q *admin.OffsiteRequest) error {
 	if at, err := locate(ctx, f.recovery); err == nil && at.mount != "" {
@@ -167,6 +182,10 @@ func (f *offsiteFlags) saveRecovery(ctx context.Context, q *admin.OffsiteRequest
 	if err != nil && !isNew {
 		return err
 	}
+	if err := f.checkStays(ctx, r.URL); err != nil {
+		return err
+	}
+
 	q.Moved = !isNew && f.url != "" && f.url != r.URL
 	r.URL, r.Region = cmp.Or(f.url, r.URL), cmp.Or(f.region, r.Region)
 	if id := os.Getenv("AWS_ACCESS_KEY_ID"); id != "" {

@@ -72,6 +72,7 @@ func (s *Server) Bind(p Parts) {
 	s.log = p.Log
 	s.forward = forwarder{router: p.Router, peers: p.Peers, isLeader: p.Meta.Leads, dispatching: p.Functions.Leading}
 	s.disks.bind(s, p)
+	s.disks.canFetch = p.Offsite.CanFetch
 	s.assessor = assessor{
 		session: p.Session, meta: p.Meta, peers: p.Peers, leader: p.Router.Leader, moving: new(RepairETA),
 		canFetch: p.Offsite.CanFetch,

@@ -70,6 +70,14 @@ func (h *diskHandlers) need(ctx context.Context, q needRequest) (disks.Need, err
 	}
 	report, err := h.meta.Assess(ctx, q.ID)
 	need.Lost, need.Unreadable = report.Needed.Bytes, &report.Unreadable.Bytes
+	if err != nil || report.NeededOffsite.Bytes == 0 {
+		return need, err
+	}
+
+	available, err := h.canFetch(ctx)
+	if available {
+		need.Offsite = report.NeededOffsite.Bytes
+	}
 	return need, err
 }
 

@@ -23,6 +23,7 @@ type diskHandlers struct {
 	meta     *meta.Node
 	peers    *peers.Set
 	reporter *reporter
+	canFetch func(context.Context) (bool, error) // from an off-site copy
 
 	leaderShow, leaderNeed call
 }

@@ -42,6 +42,8 @@ type Need struct {
 	// Unreadable is the bytes that the other disks cannot provide, for any reason. A leader of an
 	// earlier release leaves it nil.
 	Unreadable *uint64 `json:"unreadable,omitempty"`
+	// Offsite is the part of Lost that the off-site copy has.
+	Offsite uint64 `json:"offsite,omitempty"`
 }
 
 // Start must be called before any other method, and once the node has saved its layout for the

@@ -250,9 +250,16 @@ func (m *Manager) checkLoss(ctx context.Context, s *fs.ServerInfo, accept Accept
 	if err != nil || need.Lost == 0 {
 		return err
 	}
+
+	offsite := ""
+	if need.Offsite > 0 {
+		offsite = fmt.Sprintf(". The off-site copy has %s of that data, which is then fetched and not lost",
+			humanize.IBytes(need.Offsite))
+	}
 	return refusal(s.ID, "it cannot be used, and %s of data cannot be rebuilt without it; nothing was changed. "+
 		"Bring back this disk, or the others that `wakefs disk list` shows as failed. "+
-		"If they are gone for good and you accept the loss of those files, add --lose-files", humanize.IBytes(need.Lost))
+		"If they are gone for good and you accept the loss of those files, add --lose-files%s",
+		humanize.IBytes(need.Lost), offsite)
 }
 
 // markLeaving records in the layout whether a disk is being removed.
