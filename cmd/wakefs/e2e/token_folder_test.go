@@ -179,7 +179,12 @@ func TestFolderTokenAndLinkedScripts(t *testing.T) {
 		err := os.Mkdir(m.path(fmt.Sprint("inbox/lab/", i)), 0o755)
 		if c.refused {
 			m.failsWith("with a link to "+c.target, err, unix.EACCES)
-		} else if err != nil {
+			n.says(exitFailed, []string{"token", "add", "--folder", "/inbox/lab"}, "can save functions")
+			continue
+		}
+
+		n.addToken("--folder", "/inbox/lab")
+		if err != nil {
 			t.Errorf("with a link to %s: %v", c.target, err)
 		}
 	}

@@ -72,18 +72,52 @@ func (h *tokenHandlers) findFolder(ctx context.Context, q *admin.TokenRequest) (
 		return refuse(fs.KindInvalid, "a symbolic link leads from there to "+real+"; if you mean that folder, name it")
 	}
 
-	scripts := fs.ScriptDir // which may be a symbolic link
-	a, err := h.files.Resolve(ctx, scripts, true)
-	if err == nil {
-		scripts, err = h.session.Path(ctx, a.Ino)
-	}
-	if err != nil && fs.KindOf(err) != fs.KindNotFound {
+	scripts, searched, err := h.findScripts(ctx)
+	if err != nil {
 		return dir, err
 	}
-	if strings.HasPrefix(q.Folder+"/", scripts+"/") || strings.HasPrefix(scripts, q.Folder+"/") {
+	amongScripts := scripts != "" && strings.HasPrefix(q.Folder+"/", strings.TrimSuffix(scripts, "/")+"/")
+	if amongScripts || slices.Contains(searched, q.Folder) {
 		return refuse(fs.KindInvalid, "a machine that can save functions can reach other folders; choose another folder")
 	}
 	return dir, nil
+}
+
+// maxLinks bounds the symbolic links that are followed for one path, as in Linux.
+const maxLinks = 40
+
+// findScripts follows fs.ScriptDir through any symbolic links, as the metadata does for each change
+// by a token's machine. It returns the directory at the end, or "" if there is none, and those in
+// which it has looked up a name.
+func (h *tokenHandlers) findScripts(ctx context.Context) (dir string, searched []string, err error) {
+	dir = "/"
+	for rest, links := fs.ScriptDir, 0; rest != ""; {
+		var name string
+		name, rest, _ = strings.Cut(rest, "/")
+		searched = append(searched, dir)
+
+		a, err := h.files.Resolve(ctx, path.Join(dir, name), false)
+		switch {
+		case err != nil && fs.KindOf(err) != fs.KindNotFound:
+			return "", nil, err
+		case err == nil && a.IsDir():
+			dir = path.Join(dir, name)
+			continue
+		case err != nil || a.Mode&fs.ModeType != fs.ModeSymlink || links == maxLinks:
+			return "", searched, nil
+		}
+
+		target, err := h.session.Readlink(ctx, a.Ino)
+		if err != nil {
+			return "", nil, err
+		}
+		links++
+		rest = target + "/" + rest
+		if path.IsAbs(target) {
+			dir = "/"
+		}
+	}
+	return dir, searched, nil
 }
 
 // findUser returns the user of a request, or else the owner of its folder.
