@@ -1,8 +1,12 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
+	"strings"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestMissingScript checks what the commands do with a function whose files have gone.
@@ -24,14 +28,24 @@ func TestMissingScript(t *testing.T) {
 		n.exits(exitOK, command, "its script is missing")
 	}
 	for _, command := range []string{"wait f", "rollback f", "set f Word=other"} {
-		n.exits(exitFailed, command, "its script is missing")
+		if out := n.exits(exitFailed, command); strings.Count(out, "its script is missing") != 1 {
+			t.Errorf("%s does not name the missing script once:\n%s", command, out)
+		}
 	}
 	n.exits(exitFailed, "install "+dir+" --owner 4321:4321 --yes", "the name is kept")
 	n.exits(exitOK, "install "+dir+" --yes")
 	n.expect("out/1", "v1 kept")
 
 	mustMove(t, n.path("triggers/f"), n.path("saved"))
-	n.exits(exitOK, "remove f")
+	n.exits(exitOK, "wait")
+	n.write("in/dropped", "x")
+	n.eventually("the event waits", func() error {
+		if backlog := n.detail("f").Backlog; backlog != 1 {
+			return fmt.Errorf("%d events wait", backlog)
+		}
+		return nil
+	})
+	n.exits(exitOK, "remove f", "dropped 1 waiting event")
 	n.expect("saved/f.go", greeter("v1"))
 
 	apply := "apply " + dir + " --label shop --prune --yes"
@@ -45,4 +59,16 @@ func TestMissingScript(t *testing.T) {
 	n.exits(exitOK, apply, "~ f", "g: removed")
 	n.expect("out/2", "v1 hello")
 	n.stop()
+}
+
+func TestWhyTakesPathInRemoteMount(t *testing.T) {
+	at := testkit.Addr(t)
+	n := startNode(t, "--disks", "1", "--listen", at)
+	n.deploy("f", greeter("v1"))
+	token, _ := n.addToken()
+	remote := n.mountAt(at, "--token", token, "--state", t.TempDir())
+	n.write("in/1", "x")
+	n.exits(exitOK, "wait")
+
+	n.exits(exitOK, "why "+remote.path("in/1"), "done")
 }

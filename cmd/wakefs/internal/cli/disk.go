@@ -137,6 +137,8 @@ func warnOfSharedDisk(cmd *cobra.Command, d *admin.ClusterDisk) {
 
 // removalFlags are the flags that `disk remove` and `disk replace` share.
 type removalFlags struct {
+	inPlace bool // a new disk has taken over the folder
+
 	request      admin.DiskRequest
 	wait, asJSON bool
 	erase        bool // only for `disk remove`
@@ -180,13 +182,21 @@ func (f *removalFlags) follow(cmd *cobra.Command, d *admin.ClusterDisk, result a
 		} else if failure == nil {
 			fmt.Fprintf(out, "disk %d is removed: its data is on the other disks, and it can be taken out\n"+
 				"It is not erased: it may still have file data, and a copy of the metadata with all names and small files.\n"+
-				"If it works, `%s` erases those.\n", d.ID, commandLine("disk", "remove", diskID(d), "--erase"))
+				"%s\n", d.ID, f.eraseHint(d))
 		}
 	}
 	if f.asJSON {
 		return errors.Join(failure, printJSON(cmd.OutOrStdout(), result))
 	}
 	return failure
+}
+
+// eraseHint says how to erase a disk that has been removed.
+func (f *removalFlags) eraseHint(d *admin.ClusterDisk) string {
+	if f.inPlace {
+		return "The new disk has its folder, so erase the old device with its own command."
+	}
+	return fmt.Sprintf("If it works, `%s` erases those.", commandLine("disk", "remove", diskID(d), "--erase"))
 }
 
 // eraseDisk erases a disk that has been removed, and says what may be left on it.
@@ -340,6 +350,7 @@ mounted where the old one was, and the data is rebuilt from the other disks.`,
 			}
 			warnOfSharedDisk(cmd, &r.New)
 			printAdded(f.text(cmd), &r.New)
+			f.inPlace = len(a) == 1 || r.New.Path == r.Old.Path
 			return f.follow(cmd, &r.Old, &r)
 		},
 	}

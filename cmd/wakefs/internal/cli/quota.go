@@ -170,7 +170,7 @@ func printQuotas(out io.Writer, list []admin.Quota, at place) error {
 		} else if bytesFull || filesFull {
 			state = "full"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", at.show(q.Path), size(q.Bytes), limit(q.MaxBytes, size),
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", readable(q.Path), size(q.Bytes), limit(q.MaxBytes, size),
 			humanize.Comma(q.Files), limit(q.MaxFiles, humanize.Comma), state)
 	}
 	return w.Flush()

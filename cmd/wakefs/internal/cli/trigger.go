@@ -122,6 +122,15 @@ func missingText(f *admin.Function) string {
 // warnOfScripts says if a function's last save was refused, or if it has no script. Without a name
 // it covers all functions, but names a missing script only if events wait for it.
 func warnOfScripts(cmd *cobra.Command, name string) {
+	for _, f := range warnOfRefusals(cmd, name) {
+		if f.Missing && (name != "" || f.Backlog > 0) {
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", missingText(&f))
+		}
+	}
+}
+
+// warnOfRefusals is warnOfScripts for refused saves alone. It returns the functions that it covers.
+func warnOfRefusals(cmd *cobra.Command, name string) (covered []admin.Function) {
 	out := cmd.ErrOrStderr()
 	list, _ := call(cmd.Context(), admin.ListFunctions, admin.None{}) // the command reports errors
 	for _, f := range list {
@@ -129,16 +138,15 @@ func warnOfScripts(cmd *cobra.Command, name string) {
 			continue
 		}
 
+		covered = append(covered, f)
 		if f.Refused != "" {
 			fmt.Fprintf(out, "warning: the last save of %s was refused:\n", readable(f.Name))
 			for line := range strings.SplitSeq(f.Refused, "\n") {
 				fmt.Fprintln(out, " ", readable(strings.ReplaceAll(line, "\t", "  ")))
 			}
 		}
-		if f.Missing && (name != "" || f.Backlog > 0) {
-			fmt.Fprintln(out, "warning:", missingText(&f))
-		}
 	}
+	return covered
 }
 
 // stateOf describes whether a function runs, including a refused save or a rate limit.
@@ -457,8 +465,20 @@ func newTriggerRemove() *cobra.Command {
 		Short: "Remove a function: its script, its versions, its waiting events",
 		Args:  args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
-			_, err := call(cmd.Context(), admin.RemoveFunction, admin.FunctionRequest{Trigger: a[0]})
-			return err
+			before, err := call(cmd.Context(), admin.ListFunctions, admin.None{})
+			if err != nil {
+				return err
+			}
+			if _, err := call(cmd.Context(), admin.RemoveFunction, admin.FunctionRequest{Trigger: a[0]}); err != nil {
+				return err
+			}
+
+			for _, f := range before {
+				if f.Name == a[0] && f.Backlog > 0 {
+					fmt.Fprintf(cmd.ErrOrStderr(), "dropped %s\n", plural(int(f.Backlog), "waiting event", "waiting events"))
+				}
+			}
+			return nil
 		},
 	}
 }

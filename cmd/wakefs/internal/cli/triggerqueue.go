@@ -152,6 +152,10 @@ an event that waits for an unreachable or busy server, or for another file.`,
 			_, err := call(ctx, admin.AwaitIdle, q)
 			stop()
 			reporting.Wait()
+			if fs.KindOf(err) == fs.KindNotFound { // which names a missing script
+				warnOfRefusals(cmd, q.Trigger)
+				return err
+			}
 			warnOfScripts(cmd, q.Trigger)
 			return err
 		},
