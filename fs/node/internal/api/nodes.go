@@ -127,7 +127,7 @@ func (h *nodeHandlers) rows(
 		}
 		row.Capacity, row.Free, row.Stored = row.Capacity+st.Capacity, row.Free+st.Free, row.Stored+st.LiveBytes
 	}
-	if err := h.countLeft(ctx, m.PGs, draining, limit); err != nil {
+	if err := h.countLeft(ctx, m, draining, limit); err != nil {
 		return nil, err
 	}
 	out := make([]admin.Node, 0, len(by))
@@ -150,12 +150,20 @@ func (h *nodeHandlers) rows(
 }
 
 // countLeft counts, for each draining node, the stripes that still need its disks, among the first
-// limit. A node that has some, or may have, gets the state NodeDraining.
+// limit. A node that has some, or may have, gets the state NodeDraining. Lost data cannot be moved,
+// and needs no disk any more.
 func (h *nodeHandlers) countLeft(
-	ctx context.Context, groups []fs.PG, draining map[fs.ServerID]*admin.Node, limit int,
+	ctx context.Context, m *fs.ClusterMap, draining map[fs.ServerID]*admin.Node, limit int,
 ) error {
+	if len(draining) == 0 {
+		return nil
+	}
+
+	layout := protection.NewLayout(m)
+	groups := map[fs.PGID]*fs.PG{}
 	needs := map[fs.PGID][]*admin.Node{}
-	for _, pg := range groups {
+	for _, pg := range m.PGs {
+		groups[pg.ID] = &pg
 		for _, id := range pg.Members {
 			if row := draining[id]; row != nil && !slices.Contains(needs[pg.ID], row) {
 				needs[pg.ID] = append(needs[pg.ID], row)
@@ -171,7 +179,7 @@ func (h *nodeHandlers) countLeft(
 		for _, st := range list {
 			after = st.ID
 			for _, row := range needs[st.PG] {
-				if st.Live > 0 {
+				if st.Live > 0 && !layout.HasLost(groups[st.PG], st.Missing) {
 					row.Left++
 					row.State = admin.NodeDraining
 				}
