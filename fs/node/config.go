@@ -37,7 +37,7 @@ type Config struct {
 	// address at which other machines reach the node; empty: derived from Listen
 	Advertise string
 	Join      string // address of a node to join; empty: none, or the one joined before
-	Zone      string // the failure domain that the node shares with others; empty: none
+	Zone      string // a failure domain above the node; empty: as before; ".": none
 	Token     string // admits a new node
 	Metrics   string // TCP address that serves /metrics; empty: none
 	Samples   bool   // install the sample functions

@@ -121,23 +121,42 @@ func (n *Node) openDisks(ctx context.Context) error {
 				"or use it again with `wakefs disk add`", "disk", s.Path)
 		}
 	}
+
+	replace, err := n.replacesDisks()
+	if err != nil {
+		return err
+	}
+
 	manager, layout, before, err := disks.Open(ctx, disks.Options{
-		Slots: n.slots, Layout: &n.layout, Replace: n.cfg.Replace, Zone: n.cfg.Zone, Meta: n.session, Servers: n.servers,
+		Slots: n.slots, Layout: &n.layout, Replace: replace, Zone: n.cfg.Zone, Meta: n.session, Servers: n.servers,
 		Group: n.group, OnCorrupt: n.onCorrupt, Released: n.closeCopyDir, Tune: n.tuneChunks, Clock: n.clock, Log: n.log,
 	})
 	if err != nil {
 		return err
 	}
-	if n.listener != nil {
-		if err := n.fence.Succeed(ctx, n.session, n.meta.Name(), &before); err != nil {
-			return err
-		}
+	if err := n.fence.Succeed(ctx, n.session, n.meta.Name(), &before); err != nil {
+		return err
 	}
 	if err := layout.Save(n.dir); err != nil {
 		return err
 	}
 	n.layout, n.diskManager = layout, manager
-	return nil
+	return datadir.NoteReplace(n.dir, n.cfg.Replace)
+}
+
+// replacesDisks reports whether --replace-disks applies: only to the first of the starts in a row
+// that have it.
+func (n *Node) replacesDisks() (bool, error) {
+	if !n.cfg.Replace {
+		return false, nil
+	}
+
+	had, err := datadir.HadReplace(n.dir)
+	if had {
+		n.log.Warn("ignoring --replace-disks, because the last start had it too: take it out of the command, " +
+			"and replace further disks with `wakefs disk replace`")
+	}
+	return !had, err
 }
 
 // startDiskManager allows changes of the disks. The admin API must have its parts.

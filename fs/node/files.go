@@ -139,7 +139,7 @@ func (n *Node) openClient(ctx context.Context) error {
 		}
 		return n.sessions.Close(ctx, s)
 	})
-	n.suspendPreviousMount(ctx, s)
+	n.sessions.SuspendPredecessors(ctx, s)
 	storing, abandoned := n.openStoring()
 	// A resumed session has decided all Txs of the previous process.
 	abandoned.Sessions = slices.DeleteFunc(abandoned.Sessions, func(id fs.SessionID) bool { return id == s.Session() })
@@ -161,7 +161,7 @@ func (n *Node) openClient(ctx context.Context) error {
 		Meta: own, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "janitor"), Storing: storing,
 	})
 	janitor := client.NewJanitor(janitorFiles, n.servers.All)
-	janitor.SweepAfter, janitor.Busy = n.layout.SweepAfter, n.metrics.MountBusy
+	janitor.SweepAfter, janitor.Busy = n.copier.SweepAfter(&n.layout), n.metrics.MountBusy
 	janitor.MetadataShort = n.meta.ShortOfSpace
 	janitor.Victims, janitor.Stranded = n.meta, n.meta.Stranded
 	n.janitor.Store(janitor)
@@ -174,16 +174,6 @@ func (n *Node) openClient(ctx context.Context) error {
 	n.group.Go(func(ctx context.Context) { janitor.Run(chunks.Abandonable(ctx)) })
 	n.group.Go(func(ctx context.Context) { n.deleteUncommitted(ctx, abandoned) })
 	return nil
-}
-
-// suspendPreviousMount makes the files arrive that were closed just before a single node crashed.
-func (n *Node) suspendPreviousMount(ctx context.Context, s fs.Meta) {
-	if n.router.Others() {
-		return
-	}
-	if err := n.meta.SuspendPredecessors(ctx, s.Session()); err != nil {
-		n.log.Warn("cannot end the mount of the previous process; its last files arrive when it expires", "err", err)
-	}
 }
 
 func (n *Node) mountOptions() mount.Options {

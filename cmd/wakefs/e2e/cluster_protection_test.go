@@ -97,3 +97,41 @@ func TestReplaceDisksAsksOtherNodes(t *testing.T) {
 	n.start()
 	n.expect(files[0], block(files[0]))
 }
+
+func TestZoneIsRemembered(t *testing.T) {
+	n := newNode(t)
+	for _, start := range []struct{ flags, want string }{
+		{"--zone a", "a"}, {"", "a"}, {"--zone b", "b"}, {"--zone .", ""},
+	} {
+		n.flags = strings.Fields(start.flags)
+		n.start()
+		if got := jsonOf[[]admin.Node](n, "node", "list")[0].Zone; got != start.want {
+			t.Errorf("after a start with %q, the zone is %q, want %q", start.flags, got, start.want)
+		}
+		n.stop()
+	}
+}
+
+func TestDrainEndsDespiteLostData(t *testing.T) {
+	at := testkit.Addr(t)
+	n, disks := diskNode(t)
+	n.start()
+	n.write("lost", randomText(1, 1<<20))
+	n.stop()
+	n.flags = append(n.flags, "--listen", at, "--replace-disks")
+	for _, d := range disks[1:] {
+		mustMove(t, d, d+".away")
+		n.flags = append(n.flags, "--wipe", d)
+	}
+	n.start()
+	files := n.writeBlocks("f")
+
+	other := n.join(at)
+	n.says(exitOK, []string{"node", "drain", at}, "is drained")
+	n.stop()
+	for _, d := range disks {
+		mustMove(t, d, d+".drained")
+	}
+	n.start()
+	other.readBlocks(files)
+}

@@ -66,12 +66,13 @@ func TestOlderMetadata(t *testing.T) {
 		t.Error(out)
 	}
 	n.stop()
+	n.ok("recover", "--yes")
 	n.start()
 	if strings.Contains(n.log.String(), "older than the data on the disks") {
 		t.Errorf("it says so again:\n%s", n.log)
 	}
 	if problems := n.status().Problems; slices.ContainsFunc(problems, isOld) {
-		t.Errorf("after a restart, the problems are %v", problems)
+		t.Errorf("after accepting it, the problems are %v", problems)
 	}
 	n.stop()
 

@@ -97,6 +97,20 @@ func TestDiskReplaced(t *testing.T) {
 		}
 		return nil
 	})
+
+	// The flag is left in the unit, and a disk is mounted late.
+	n.stop()
+	late := filepath.Join(n.data, "disks/1")
+	mustMove(t, late, late+".away")
+	n.must(os.Mkdir(late, 0o755))
+	n.start()
+	n.stop()
+	if err := os.Remove(late); err != nil {
+		t.Fatalf("the empty mount point has become a disk: %v", err)
+	}
+	mustMove(t, late+".away", late)
+	n.start()
+
 	// Now another disk may fail.
 	testkit.RemoveInUse(t, filepath.Join(n.data, "disks/0"))
 	n.dropCaches()
@@ -397,4 +411,18 @@ func TestCorruptIndex(t *testing.T) {
 		return nil
 	})
 	n.stop()
+}
+
+// The old disk has no folder any more, so `disk remove --erase` cannot reach it.
+func TestReplaceInPlaceOffersNoErasure(t *testing.T) {
+	n, disks := diskNode(t)
+	n.start()
+	n.stop()
+	mustMove(t, disks[1], disks[1]+".away")
+	n.must(os.Mkdir(disks[1], 0o755))
+	n.start()
+
+	if out := n.says(exitOK, []string{"disk", "replace", disks[1]}, "It is not erased"); strings.Contains(out, "--erase") {
+		t.Errorf("it says:\n%s", out)
+	}
 }

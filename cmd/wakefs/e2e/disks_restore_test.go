@@ -9,10 +9,11 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestRestoreAfterOlderMetadata does what the status advises for an older data directory, after a
-// crash that must not count as accepting it.
+// crash and a restart that must not count as accepting it.
 func TestRestoreAfterOlderMetadata(t *testing.T) {
 	n, _ := diskNode(t)
 	n.start()
@@ -33,8 +34,10 @@ func TestRestoreAfterOlderMetadata(t *testing.T) {
 	n.start()
 	n.kill()
 	n.start()
+	n.stop()
+	n.start()
 	if problems := n.status().Problems; !slices.ContainsFunc(problems, isOld) {
-		t.Errorf("after a crash, the problems are %v", problems)
+		t.Errorf("after a crash and a restart, the problems are %v", problems)
 	}
 	n.stop()
 	mustMove(t, n.data+"/meta", n.data+"/meta.old")
@@ -134,5 +137,38 @@ func TestRestoreNamesTheCopySetAside(t *testing.T) {
 	n.start()
 	for _, name := range late {
 		n.expect(name, block(name))
+	}
+}
+
+// A machine without any of the old disks takes the place of the old node, also if it does not
+// listen.
+func TestRestoreWithoutDisksLeavesOneNode(t *testing.T) {
+	old := startNode(t, "--listen", testkit.Addr(t))
+	backup := old.dir + "/backup"
+	old.addToken()
+	old.ok("backup", backup)
+	old.stop()
+
+	for _, flags := range [][]string{nil, {"--listen", testkit.Addr(t)}} {
+		n := newNode(t, flags...)
+		n.ok("restore", backup, "--lost", "3")
+		n.start()
+		if nodes := jsonOf[[]admin.Node](n, "node", "list"); len(nodes) != 1 {
+			t.Errorf("with the flags %q, the nodes are %+v", flags, nodes)
+		}
+		n.stop()
+	}
+}
+
+func TestCrashesLeaveNoSessions(t *testing.T) {
+	n := startNode(t)
+	n.ok("function", "wait")
+	n.kill()
+	n.start()
+	n.ok("function", "wait")
+
+	names := slices.Sorted(slices.Values(n.status().Sessions))
+	if len(names) == 0 || len(slices.Compact(slices.Clone(names))) != len(names) {
+		t.Errorf("the sessions are %q", names)
 	}
 }

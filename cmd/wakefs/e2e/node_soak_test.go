@@ -290,6 +290,9 @@ func (s *soak) diskLost() {
 	s.start()
 	s.flags = flags
 	s.awaitRepaired()
+
+	s.stop() // the flag applies again only after a start without it
+	s.start()
 }
 
 // corrupt flips bits in the data of a disk.
@@ -360,6 +363,9 @@ func (s *soak) olderMetadata() {
 		s.t.Fatal(err)
 	}
 	s.rename(saved, s.data)
+	s.start()
+	s.stop()
+	s.ok("recover", "--yes") // accepts the older metadata
 	s.start()
 	s.mu.Lock()
 	for _, k := range s.files {

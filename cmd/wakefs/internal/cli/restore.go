@@ -64,7 +64,8 @@ func newRecover() *cobra.Command {
 		Use:   "recover",
 		Short: "Continue from this node's metadata after a quorum is permanently lost",
 		Long: `Continue from this node's metadata after a majority of the voters is permanently lost. The node
-must be stopped. Without --yes, the command shows how old the metadata is and changes nothing.`,
+must be stopped. Without --yes, the command shows how old the metadata is and changes nothing.
+It also makes a single node accept metadata that is older than its disks.`,
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return node.Recover(cmd.Context(), dataDir, sure, cmd.OutOrStdout(), slog.New(slog.DiscardHandler))

@@ -85,7 +85,8 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 	addFlags(cmd, "Disks", func(f *pflag.FlagSet) {
 		f.StringArrayVar(&cfg.Disk, "disk", nil, "a folder to use as a disk, one on each real disk; repeat it")
 		f.IntVar(&cfg.Disks, "disks", 3, "how many folders of the data directory to use as disks")
-		f.BoolVar(&cfg.Replace, "replace-disks", false, "treat an empty disk folder as the replacement of a lost disk")
+		f.BoolVar(&cfg.Replace, "replace-disks", false,
+			"treat an empty disk folder as the replacement of a lost disk; ignored if the last start had it too")
 		f.StringArrayVar(&cfg.Wipe, "wipe", nil,
 			"a disk to erase if it belongs to another file system or, with --replace-disks, a missing disk to give up; repeat it")
 		f.DurationVar(&cfg.KeepDeleted, "keep-deleted", node.DefaultKeepDeleted,
@@ -154,7 +155,7 @@ write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which over
 		f.StringVar(&cfg.Token, "token", "", "a token from \"wakefs token add --role node\", which admits this node")
 		f.StringVar(&tokenFile, "token-file", "", "a file that holds the token, in place of --token")
 		f.StringVar(&cfg.Zone, "zone", "",
-			"the rack, room or site that this node shares with others, for \"wakefs protect --against zone\" (default: none)")
+			"the rack, room or site that this node shares with others, for \"wakefs protect --against zone\"; \".\" for none (default: as at the last start)")
 		f.BoolVar(&cfg.WaitForNodes, "wait-for-second-copy", false,
 			"while one of two nodes is down, make writes wait instead of storing their data on the other node alone; the leader's value applies")
 	})

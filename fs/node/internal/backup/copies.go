@@ -7,14 +7,16 @@
 // fencing).
 //
 // Invariant: shards that older metadata does not refer to are kept for a week, in case newer
-// metadata turns up, and their stripe IDs are not reused. Older metadata is not copied until the
-// operator has accepted it, because Restore takes the copy that was made last.
+// metadata turns up, and their stripe IDs are not reused. Only Restore and Recover accept older
+// metadata. Until then the week does not begin, and the metadata is not copied, because Restore
+// takes the copy that was made last.
 package backup
 
 import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -35,7 +37,7 @@ const (
 )
 
 // behindFile exists in the data directory from when the metadata is found to be older than the
-// disks until the next clean stop. The disks cannot tell after a crash: the metadata has moved on.
+// disks until it is accepted. The disks cannot tell at a later start: the metadata has moved on.
 const behindFile = "behind"
 
 // A Copier keeps copies of a node's metadata on its data disks.
@@ -76,6 +78,14 @@ func (c *Copier) Failed() bool { return c.failed.Load() }
 // no operator has restored it.
 func (c *Copier) Behind() bool { return c.behind.Load() }
 
+// SweepAfter returns the time until which the shards that the metadata does not know must stay.
+func (c *Copier) SweepAfter(l *datadir.Layout) time.Time {
+	if c.Behind() {
+		return time.Unix(0, math.MaxInt64)
+	}
+	return l.SweepAfter
+}
+
 // CopySoon asks for a copy now, because the node's disks have changed. The older copies need the
 // former disks, and may have left with them.
 func (c *Copier) CopySoon() {
@@ -111,17 +121,16 @@ func (c *Copier) Run(ctx context.Context) {
 }
 
 // Close makes a last copy at full speed; Run must have returned. A failed copy is no error, because
-// the disks keep one that is at most an hour old. If the metadata is behind, Close makes no copy,
-// and lets the next start accept it.
+// the disks keep one that is at most an hour old. If the metadata is behind, Close makes no copy.
 func (c *Copier) Close(ctx context.Context) error {
 	if c.Behind() {
 		c.NotePosition()
-		return c.forgetBehind()
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, copyAtStop)
 	defer cancel()
 	c.saveCopies(ctx, 0)
-	return nil
+	return c.forgetBehind() // the node may have become part of a cluster since
 }
 
 // forgetBehind removes behindFile, if it exists.
@@ -133,8 +142,8 @@ func (c *Copier) forgetBehind() error {
 	return errors.Join(err, c.dir.SyncDir("."))
 }
 
-// noteBehind sets Behind if the disks have seen newer metadata, or had at a start that did not end
-// in a clean stop. Restored metadata is the operator's choice, and never behind.
+// noteBehind sets Behind if the disks have seen newer metadata, or had at an earlier start.
+// Restored metadata is the operator's choice, and never behind.
 func (c *Copier) noteBehind(seen, restored bool) error {
 	if restored {
 		return c.forgetBehind()
@@ -189,6 +198,12 @@ func (c *Copier) CheckBehind(ctx context.Context, l *datadir.Layout) error {
 	}
 	l.SweepAfter = datadir.SweepDeadline(c.clock())
 	if seen.IsZero() { // these disks have seen nothing newer since the last start
+		return l.Save(c.dir)
+	}
+	if c.Behind() {
+		c.log.Error("the metadata is older than the data on the disks: later writes are missing, but their data is kept. "+
+			"Stop the node, and put the newer data directory back or run `wakefs restore`; "+
+			"to accept the loss, run `wakefs recover --yes`", "disks_last_used", seen.Format(time.DateTime))
 		return l.Save(c.dir)
 	}
 	c.log.Error("the metadata is older than the data on the disks: later writes are missing. "+

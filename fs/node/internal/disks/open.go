@@ -26,7 +26,7 @@ type Options struct {
 	Slots   []datadir.Slot
 	Layout  *datadir.Layout // as of the last run; Open may postpone its SweepAfter
 	Replace bool            // an empty folder replaces the disk that was there
-	Zone    string          // of this node; may be empty
+	Zone    string          // of this node; empty to keep the recorded one, "." for none
 
 	Meta      fs.Meta
 	Servers   *Cluster              // receives the servers
@@ -74,11 +74,31 @@ func (p *opener) close(context.Context) (err error) {
 // domain returns the failure domain of the node's disk with the given number.
 func (p *opener) domain(number int) string { return path.Join(p.Zone, p.node, strconv.Itoa(number)) }
 
+// recordedZone returns the zone of the node's last start. A node that has rejoined or was restored
+// has a new ID, and is recognized by its disks.
+func (p *opener) recordedZone(cluster *fs.ClusterMap) (zone string) {
+	for _, s := range cluster.Servers {
+		isHere := func(slot datadir.Slot) bool { return slot.ID.UUID == s.UUID }
+		switch {
+		case s.Lost:
+		case s.Node() == p.node:
+			return s.Zone()
+		case slices.ContainsFunc(p.Slots, isHere):
+			zone = s.Zone()
+		}
+	}
+	return zone
+}
+
 func (p *opener) openAll(ctx context.Context) (l datadir.Layout, cluster fs.ClusterMap, err error) {
 	cluster, err = p.Meta.ClusterMap(ctx)
 	if err != nil {
 		return l, cluster, err
 	}
+	if p.Zone == "" {
+		p.Zone = p.recordedZone(&cluster)
+	}
+
 	known := func(uuid string) bool {
 		return slices.ContainsFunc(cluster.Servers, func(s fs.ServerInfo) bool { return s.UUID == uuid })
 	}

@@ -53,7 +53,20 @@ func (m *Sessions) Open(ctx context.Context, g *lifecycle.Group, name string) (f
 		defer cancel()
 		return m.Close(ctx, s)
 	})
+
+	m.SuspendPredecessors(ctx, s)
 	return s, nil
+}
+
+// SuspendPredecessors suspends the sessions of the same name that a single node has left behind in
+// a crash. Until they expire, they would hold back their last arrivals and keep all deleted files.
+func (m *Sessions) SuspendPredecessors(ctx context.Context, s fs.Meta) {
+	if m.router.Others() {
+		return
+	}
+	if err := m.router.local.SuspendPredecessors(ctx, s.Session()); err != nil {
+		m.log.Warn("cannot end a session of the previous process; it will expire", "err", err)
+	}
 }
 
 // BeginShutdown fixes the deadline for all sessions that are still to be closed.
