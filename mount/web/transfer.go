@@ -242,7 +242,7 @@ func readPath(field io.Reader) (string, error) {
 
 func checkName(name string) error {
 	if name == "" || name == "." || name == ".." || len(name) > fs.MaxName || strings.ContainsAny(name, "/\x00") {
-		return invalid("%q cannot be a name: it needs 1 to %d bytes, and no slash", clip(60, name), fs.MaxName)
+		return invalid("%q cannot be a name: it needs 1 to %d bytes, no slash or NUL, and cannot be . or ..", clip(60, name), fs.MaxName)
 	}
 	return nil
 }

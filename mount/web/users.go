@@ -238,7 +238,7 @@ func suspendUser(r *request) (reply, error) {
 		"The user's logins end. Until you resume the account, its password and shared links do not work, " +
 			"nor does any key or token of its ID, or any key that it has made in the console. " +
 			"Invitations that it has made end.",
-		fmt.Sprintf("The functions of user ID %d go on running, and that ID can still use mounts.", u.UID),
+		fmt.Sprintf("The functions of user ID %d go on running, and that ID can still use other mounts.", u.UID),
 	}}
 	q.Details, err = r.belongings(u.Name)
 	return r.ask("Suspend "+u.Name+"?", q), err

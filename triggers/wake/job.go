@@ -33,6 +33,7 @@ type Job struct {
 
 	In, Out string   // the folders of the files and of the results; the program sees both
 	Paths   []string // further paths that it sees
+	Folders []string // further folders that it sees, and that are created if they are missing
 	Match   string   // the glob for the names of the files
 
 	// Subfolders says what {out} is for a file in a subfolder of In: that subfolder of Out
@@ -148,7 +149,7 @@ func (r *jobRun) checkReplaced() error {
 func (r *jobRun) command() (*Cmd, error) {
 	cmd := r.c.Command(r.Command[0])
 	cmd.Dir = r.fill(r.Dir)
-	cmd.Paths = append([]string{r.In, r.Out}, r.Paths...)
+	cmd.Paths = slices.Concat([]string{r.In, r.Out}, r.Paths, r.Folders)
 	cmd.Results = r.out
 	cmd.State = r.State
 	cmd.From = []string{r.file}
@@ -175,6 +176,12 @@ func (r *jobRun) command() (*Cmd, error) {
 }
 
 func (r *jobRun) run() error {
+	for _, folder := range r.Folders {
+		if err := r.c.MkdirAll(folder); err != nil {
+			return err
+		}
+	}
+
 	cmd, err := r.command()
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/wakefs/wakefs/fs/testkit"
@@ -48,6 +49,22 @@ func TestCommandLine(t *testing.T) {
 	n.prints("cd triggers && stat -c %a pair/pair.sh pair/pair.go installed/pair.sh applied/pair.sh", "700\n600\n600\n600\n")
 	if os.Geteuid() == 0 {
 		n.script(`chmod 755 . && ! setpriv --reuid 2001 --regid 2001 --clear-groups grep -rsq both pair mnt/triggers`)
+	}
+}
+
+func TestCommandWithFurtherFolders(t *testing.T) {
+	n := startNode(t, allowRun(t, "bash")...)
+	n.write("ref/head", "head\n")
+	t.Log(n.shell()(`echo 'cat /ref/head "$1" >/deep/archive/joined' >join.sh &&
+		wakefs function new join --in /in --read /ref --write /deep/archive -- bash join.sh {file} &&
+		cp -r join mnt/triggers/ && wakefs function wait`))
+
+	n.write("in/a", "body\n")
+	n.ok("function", "wait")
+	n.prints("cat deep/archive/joined", "head\nbody\n")
+
+	if out := n.shell()("wakefs function new host --read $PWD/mnt/ref -- cat {file}"); !strings.Contains(out, "write /ref,") {
+		t.Errorf("with a path of the host, it prints:\n%s", out)
 	}
 }
 

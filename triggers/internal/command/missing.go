@@ -36,7 +36,8 @@ func (p *Policy) Advice(failure string) string {
 				"and run " + allowCommand
 		case noNetwork.MatchString(line):
 			return "; a program reaches only the servers that its function declares: repeat `wakefs function new` with " +
-				"--server HOST:PORT, or add //wake:allow tcp HOST:PORT, and run " + allowCommand
+				"--server HOST:PORT, or add //wake:allow tcp HOST:PORT, and run " + allowCommand +
+				"; for a server that the program starts itself, give --loopback (//wake:allow loopback)"
 		}
 		if !complaint.MatchString(line) {
 			continue

@@ -65,7 +65,7 @@ func (q *Queue) ownLimit(l *lane, r *Rule) string {
 	case l.running == 0 || r.Concurrency == 0:
 		return ""
 	case !r.Scales && l.running >= r.Concurrency:
-		return fmt.Sprintf("its concurrency is %d; //wake:concurrency sets it", r.Concurrency)
+		return fmt.Sprintf("its concurrency is %d; //wake:concurrency or `function new --concurrency` sets it", r.Concurrency)
 	case l.serial > 0 || l.draining:
 		return "its calls change the same files, so they run one at a time"
 	}

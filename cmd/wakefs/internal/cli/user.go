@@ -147,14 +147,14 @@ func newUserSuspend() *cobra.Command {
 		Short: "Stop a user's logins, shared links, access keys and tokens for now",
 		Long: `Suspend a user's account on all nodes. Its logins end. Its password, its shared links, and the
 access keys and tokens that a removal would revoke do not work until "wakefs user resume". The
-user's functions go on running, and the user's ID can still use mounts.`,
+user's functions go on running, and the user's ID can still use other mounts.`,
 	}
 	new(userCommand).complete(cmd, admin.SuspendUser, func(out io.Writer, u admin.User) error {
 		for _, key := range u.SuspendedKeys {
 			fmt.Fprintf(out, "Suspended the key %s.\n", key)
 		}
 		printTokensOf(out, "Suspended", u)
-		_, err := fmt.Fprintf(out, "Suspended %s. User ID %d keeps its functions, and can still use mounts.\n",
+		_, err := fmt.Fprintf(out, "Suspended %s. User ID %d keeps its functions, and can still use other mounts.\n",
 			u.Name, u.UID)
 		return err
 	})

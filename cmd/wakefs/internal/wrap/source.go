@@ -47,7 +47,7 @@ func (b *builder) source() (string, error) {
 	var text bytes.Buffer
 	err := functionTemplate.Execute(&text, map[string]any{
 		"O": b.o, "F": b.Function, "Directives": b.directives(), "Subfolders": subfolders, "Shared": shared,
-		"Zone": localZone(), "Paths": slices.Concat(b.o.Read, b.o.Write), "Env": append(b.env.variables(), b.o.Env...),
+		"Zone": localZone(), "Env": append(b.env.variables(), b.o.Env...),
 		"Match": strings.TrimPrefix(script.SplitRule("/" + b.o.Match)[0], "/"),
 	})
 	if err != nil {
