@@ -115,6 +115,7 @@ func (o *Scope) outageOf(ctx context.Context, server string, err error, silent t
 
 var busyStatuses = []int{
 	http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
+	520, 521, 522, 523, 524, 530, // Cloudflare cannot reach the server
 }
 
 // busy returns the outage that a response shows, or nil. Any error with a Retry-After is one, since

@@ -51,6 +51,7 @@ func TestOutageOfRequests(t *testing.T) {
 		"404":          {responses: []string{status("404 X")}},
 		"500":          {responses: []string{status("500 X")}},
 		"502":          {responses: []string{status("502 X")}, cause: "busy: status 502"},
+		"521":          {responses: []string{status("521 X", "Server: cloudflare")}, cause: "busy: status 521"},
 		"504":          {responses: []string{status("504 X", "Retry-After: -1")}, cause: "busy: status 504"},
 		"429":          {responses: []string{status("429 X", "Retry-After: 90")}, cause: "busy: status 429", wait: 90 * time.Second},
 		"403":          {responses: []string{status("403 X", "Retry-After: 99999999999")}, cause: "busy: status 403", wait: maxRetryAfter},
