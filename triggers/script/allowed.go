@@ -141,6 +141,8 @@ var allowed = map[string][]string{
 	textRoot + "/transform":        nil,
 	textRoot + "/unicode/norm":     nil,
 
+	WakePath + "/wakemail": nil,
+
 	// These names are for programs that run scripts, not for scripts.
 	WakePath: {"NewContext", "End", "Invocation", "Host", "HostFile", "Outbound", "OpenFlag", "OpenRead",
 		"OpenWrite", "OpenCreate", "OpenExcl", "OpenTrunc", "Attr", "Change", "XattrFlag", "XattrAny", "XattrCreate",
