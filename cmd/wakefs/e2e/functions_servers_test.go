@@ -124,11 +124,12 @@ func (s *server) node(sample, params string, flags ...string) *testNode {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	n.write("triggers/"+sample+".params", "In: /in\nPassword: pass\nServer: "+address+"\n"+params)
-	n.deploy(sample, strings.Replace(string(source), "func Handle(", "func handle(", 1)+`
+	text := strings.Replace(string(source), "import (", "import (\n\ttesterrors \"errors\"", 1)
+	n.deploy(sample, strings.Replace(text, "func Handle(", "func handle(", 1)+`
 func Handle(c *wake.Context, e wake.Event) error {
 	err := handle(c, e)
 	if err == nil && c.Attempt() == 1 {
-		return fmt.Errorf("it fails after its effect")
+		return testerrors.New("it fails after its effect")
 	}
 	return wake.Permanent(err)
 }
@@ -219,6 +220,10 @@ func TestSampleEmail(t *testing.T) {
 	log := s.handle(n, "email", "ü \"x\"\r\nBcc: b@example.com.txt", content)
 	end := fmt.Sprintf(`@example.com> ['a@example.com'] None '\xfc "x"\r\nBcc: b@example.com.txt' %x`, sha256.Sum256([]byte(content)))
 	s.wantTwice("message <", end)
+
+	const forwarded = "Subject: hello\r\n\r\ntext\r\n"
+	s.handle(n, "email", "a.eml", forwarded)
+	s.await(fmt.Sprintf("'a.eml' %x", sha256.Sum256([]byte(forwarded))), 2)
 	if !strings.Contains(log, `"tls":true`) {
 		t.Errorf("the log:\n%s", log)
 	}

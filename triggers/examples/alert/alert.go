@@ -1,4 +1,4 @@
-// Reports what needs a person, by mail or to a webhook, when it begins and when it ends.
+// Reports what needs a person, by mail or to a webhook, when it begins, grows and ends.
 //
 // Each minute it compares the list of `wakefs status --check` with the one that it remembers. It
 // writes what has changed as a message into In/mail and In/webhook, and the arrival of that file
@@ -23,22 +23,20 @@
 package alert
 
 import (
-	"encoding/base64"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
-	"mime"
-	"mime/quotedprintable"
-	"net/mail"
-	"net/textproto"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/wake/wakemail"
 )
 
 var (
@@ -55,9 +53,10 @@ var (
 	//
 	//wake:param url
 	Webhook = ""
-	// How to post them: as text, or as JSON with the key "text". Slack always gets JSON.
+	// How to post them: as text, as JSON with the key "text", or for one of these services. The
+	// addresses of Slack and Discord are recognized.
 	//
-	//wake:param oneof=text,json
+	//wake:param oneof=text,json,discord,gotify,teams
 	Format = "text"
 	// An address to request after each check, unless a message is still to be sent.
 	//
@@ -97,7 +96,8 @@ var (
 	//
 	//wake:param duration
 	Lasts = "30s"
-	// How long a problem must be gone to have ended. It doubles whenever the problem returns.
+	// How long a problem must be gone to have ended. It doubles whenever the problem returns. It is
+	// also the pause before a problem that has grown is reported again, and doubles then too.
 	//
 	//wake:param duration
 	Quiet = "5m"
@@ -214,6 +214,10 @@ type incident struct {
 	Began time.Time `json:"began,omitzero"` // zero after its end
 	Gone  time.Time `json:"gone,omitzero"`  // since when it has not been seen
 	Quiet int       `json:"quiet"`          // how many times Quiet it must be gone to have ended
+
+	Least    string        `json:"least,omitempty"`   // its mildest text since the last report
+	Reported time.Time     `json:"reported,omitzero"` // when it was last reported
+	Pause    time.Duration `json:"pause,omitempty"`   // from then until the next report
 }
 
 // incidents are by the problem's ID.
@@ -221,7 +225,7 @@ type incidents map[string]*incident
 
 const day = 24 * time.Hour
 
-// update takes the present problems, and returns a paragraph for each that has begun or ended.
+// update takes the present problems, and returns a paragraph for each change.
 func (known incidents) update(problems []wake.Problem, now time.Time) (news []string) {
 	present, unreachable := map[string]bool{}, map[string]bool{}
 	for _, p := range problems {
@@ -234,6 +238,8 @@ func (known incidents) update(problems []wake.Problem, now time.Time) (news []st
 		}
 		if known[p.ID].see(p, now) {
 			news = append(news, p.What+"\nWhat to do: "+p.Advice)
+		} else if known[p.ID].seeGrowth(p, now) {
+			news = append(news, "update: "+p.What+"\nWhat to do: "+p.Advice)
 		}
 	}
 
@@ -272,8 +278,54 @@ func (in *incident) see(p wake.Problem, now time.Time) bool {
 		return false
 	}
 
-	in.What = p.What
+	in.report(p, now)
 	return true
+}
+
+func (in *incident) report(p wake.Problem, now time.Time) {
+	in.What = p.What
+	in.Least = p.What
+	in.Reported = now
+	in.Pause = min(max(2*in.Pause, duration(Quiet)), day)
+}
+
+// growing are the kinds whose text changes only with the harm. Others have an age or a progress in
+// it, and when they get worse, a problem of another kind begins.
+var growing = []string{
+	"function-fails", "function-waits", "lost", "unreadable", "metadata-damaged", "disk-corrupts", "certificate-expires",
+}
+
+// seeGrowth reports whether a problem has grown since its last report, and the pause is over.
+func (in *incident) seeGrowth(p wake.Problem, now time.Time) bool {
+	if in.What == "" || !slices.Contains(growing, p.Kind) {
+		return false
+	}
+	if !isWorse(cmp.Or(in.Least, in.What), p.What) {
+		in.Least = p.What
+		return false
+	}
+	if now.Sub(in.Reported).Abs() < in.Pause { // the clock may have been set back
+		return false
+	}
+
+	in.report(p, now)
+	return true
+}
+
+// isWorse reports whether the text of a problem has changed, other than by a count that has fallen.
+func isWorse(before, after string) bool {
+	old := strings.Fields(before)
+	for i, word := range strings.Fields(after) {
+		if i == len(old) {
+			return true
+		}
+		if word != old[i] {
+			was, wasErr := strconv.Atoi(old[i])
+			is, isErr := strconv.Atoi(word)
+			return wasErr != nil || isErr != nil || is > was
+		}
+	}
+	return false
 }
 
 // duration returns the value of a parameter, which was checked when it was set.
@@ -296,7 +348,7 @@ func compose(news []string) string {
 	subject, _, _ := strings.Cut(news[0], "\n")
 	body := strings.Join(news[:min(len(news), maxNews)], "\n\n")
 	if len(news) > maxNews {
-		body += fmt.Sprintf("\n\n%d more have begun or ended; see `wakefs status --check`.", len(news)-maxNews)
+		body += fmt.Sprintf("\n\n%d more have changed; see `wakefs status --check`.", len(news)-maxNews)
 	}
 	return fmt.Sprintf("%s: %s (and %d more)\n\n%s\n", Name, subject, len(news)-1, body)
 }
@@ -354,168 +406,101 @@ func ping(c *wake.Context) {
 
 // post sends a message to the webhook.
 func post(c *wake.Context, text string) error {
-	body, kind := []byte(text), "text/plain; charset=utf-8"
-	if Format == "json" || strings.HasPrefix(Webhook, "https://hooks.slack.com/") {
-		// Slack takes <…> for a link or a mention.
-		text = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(text)
-		body, _ = json.Marshal(map[string]string{"text": text}) // a string cannot fail
-		kind = "application/json"
+	format := webhookFormat()
+	header := map[string]string{"Content-Type": "text/plain; charset=utf-8", "Idempotency-Key": c.Key()}
+	request := wake.Request{Method: "POST", URL: Webhook, Header: header, Body: []byte(clip(text, maxPost, cutShort))}
+	if format != "text" {
+		header["Content-Type"] = "application/json"
+		request.Body, _ = json.Marshal(payload(format, string(request.Body))) // these types cannot fail
+	}
+	if format == "discord" && !strings.Contains(Webhook, "wait=") { // or it hides its failures
+		address, query, _ := strings.Cut(Webhook, "?")
+		request.URL = strings.TrimSuffix(address+"?wait=true&"+query, "&")
 	}
 
-	res, err := c.HTTP(wake.Request{Method: "POST", URL: Webhook, Body: body, Header: map[string]string{
-		"Content-Type": kind, "Idempotency-Key": c.Key(),
-	}})
+	res, err := c.HTTP(request)
 	if err == nil && res.Status/100 != 2 {
 		return fmt.Errorf("the webhook responds with status %d; check the parameters Webhook and Format", res.Status)
 	}
 	return err
 }
 
-// sendMail sends a message by SMTP. It waits for a server that is busy or greylists, for a day.
+func webhookFormat() string {
+	isDiscord := strings.HasPrefix(Webhook, "https://discord.com/") || strings.HasPrefix(Webhook, "https://discordapp.com/")
+	switch {
+	case strings.HasPrefix(Webhook, "https://hooks.slack.com/"), isDiscord && strings.Contains(Webhook, "/slack"):
+		return "json"
+	case isDiscord:
+		return "discord"
+	}
+	return Format
+}
+
+// The longest texts, in bytes. ntfy turns 4,096 into an attachment, and Discord refuses more than
+// 2,000 characters.
+const (
+	maxPost    = 4000
+	maxDiscord = 2000
+	maxSubject = 200
+)
+
+const cutShort = "...\nFor the rest, run `wakefs status --check`.\n"
+
+// clip shortens a text to limit bytes, of which the last are then ending.
+func clip(text string, limit int, ending string) string {
+	if len(text) <= limit {
+		return text
+	}
+	return strings.ToValidUTF8(text[:limit-len(ending)], "") + ending
+}
+
+func subjectOf(text string) string {
+	subject, _, _ := strings.Cut(text, "\n")
+	return clip(subject, maxSubject, "...")
+}
+
+type object = map[string]any
+
+// payload returns the JSON that a service takes. No file's name in the text may mention anybody.
+func payload(format, text string) object {
+	switch format {
+	case "discord":
+		return object{"content": clip(text, maxDiscord, cutShort), "allowed_mentions": object{"parse": []string{}}}
+	case "gotify":
+		return object{"title": subjectOf(text), "message": text, "priority": 5}
+	case "teams":
+		attachment := object{"contentType": "application/vnd.microsoft.card.adaptive", "contentUrl": nil, "content": card(text)}
+		return object{"type": "message", "attachments": []object{attachment}}
+	}
+	// Slack takes <…> for a link or a mention.
+	return object{"text": strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(text)}
+}
+
+// card returns an Adaptive Card with a block for each line.
+func card(text string) object {
+	blocks := []object{}
+	for _, line := range strings.Split(text, "\n") {
+		if line != "" {
+			blocks = append(blocks, object{"type": "TextBlock", "text": line, "wrap": true})
+		}
+	}
+	return object{
+		"$schema": "http://adaptivecards.io/schemas/adaptive-card.json", "type": "AdaptiveCard", "version": "1.2",
+		"body": blocks,
+	}
+}
+
+// sendMail sends a message by SMTP.
 func sendMail(c *wake.Context, e wake.Event, text string) error {
 	if Server == "" || To == "" {
 		return wake.Permanent(errors.New("mail needs the parameters Server and To"))
 	}
-	to, err := mail.ParseAddressList(To)
-	if err != nil {
-		return wake.Permanent(fmt.Errorf("the parameter To: %w", err))
-	}
-	from := to[0]
-	if From != "" {
-		if from, err = mail.ParseAddress(From); err != nil {
-			return wake.Permanent(fmt.Errorf("the parameter From: %w", err))
-		}
-	}
 
-	err = submit(c, from, to, format(from, to, c.Key(), e.Time, text))
-	var reply *textproto.Error
-	if errors.As(err, &reply) && reply.Code/100 == 4 && c.Now().Sub(e.Time) < day {
-		return wake.RetryAfter(time.Minute, err)
-	}
-	return err
-}
-
-// format returns a mail. Its subject is encoded where necessary, so that no text can add a header.
-func format(from *mail.Address, to []*mail.Address, key string, at time.Time, text string) string {
-	var recipients []string
-	for _, recipient := range to {
-		recipients = append(recipients, recipient.String())
-	}
-	subject, _, _ := strings.Cut(text, "\n")
-	if letters := []rune(subject); len(letters) > 160 {
-		subject = string(letters[:160]) + "..."
-	}
-
-	var message strings.Builder
-	for _, line := range []string{
-		"From: " + from.String(),
-		"To: " + strings.Join(recipients, ",\r\n "),
-		"Subject: " + strings.ReplaceAll(mime.QEncoding.Encode("utf-8", subject), "?= =?", "?=\r\n =?"),
-		"Date: " + at.Format(time.RFC1123Z),
-		"Message-ID: <" + key + from.Address[strings.LastIndexByte(from.Address, '@'):] + ">",
-		"Auto-Submitted: auto-generated",
-		"MIME-Version: 1.0",
-		"Content-Type: text/plain; charset=utf-8",
-		"Content-Transfer-Encoding: quoted-printable",
-		"",
-	} {
-		message.WriteString(line + "\r\n")
-	}
-	body := quotedprintable.NewWriter(&message)
-	fmt.Fprint(body, text) // a Builder cannot fail
-	body.Close()
-	return message.String()
-}
-
-// submit hands a mail to the server.
-func submit(c *wake.Context, from *mail.Address, to []*mail.Address, message string) error {
-	conn, err := c.Dial(Server)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	smtp, err := greet(conn)
-	if err != nil {
-		return err
-	}
-	if err := logIn(c, smtp); err != nil {
-		return err
-	}
-
-	bare := func(a *mail.Address) string { return (&mail.Address{Address: a.Address}).String() }
-	if err := ask(smtp, 250, "MAIL FROM:"+bare(from)); err != nil {
-		return fmt.Errorf("the sender %s: %w", from.Address, err)
-	}
-	for _, recipient := range to {
-		if err := ask(smtp, 25, "RCPT TO:"+bare(recipient)); err != nil {
-			return fmt.Errorf("the recipient %s: %w", recipient.Address, err)
-		}
-	}
-	if err := ask(smtp, 354, "DATA"); err != nil {
-		return err
-	}
-
-	// A line that starts with a dot gets another, and a dot alone ends the mail.
-	message = strings.ReplaceAll(strings.TrimSuffix(message, "\r\n"), "\r\n.", "\r\n..")
-	if err := ask(smtp, 250, message+"\r\n."); err != nil {
-		return err
-	}
-	_ = ask(smtp, 221, "QUIT") // the mail is accepted, so a failure must not repeat it
-	return nil
-}
-
-// ask sends a command, and returns an error unless the code of the reply starts with want.
-func ask(smtp *textproto.Conn, want int, command string) error {
-	if err := smtp.PrintfLine("%s", command); err != nil {
-		return err
-	}
-	_, _, err := smtp.ReadResponse(want)
-	return err
-}
-
-// greet greets the server, and starts TLS as the parameter says.
-func greet(conn *wake.Conn) (*textproto.Conn, error) {
-	if TLS == "implicit" {
-		if err := conn.StartTLS(); err != nil {
-			return nil, err
-		}
-	}
-	smtp := textproto.NewConn(conn)
-	if _, _, err := smtp.ReadResponse(220); err != nil {
-		return nil, fmt.Errorf("the greeting of %s: %w", Server, err)
-	}
-
-	if TLS == "starttls" {
-		if err := ask(smtp, 250, "EHLO localhost"); err != nil {
-			return nil, err
-		}
-		if err := ask(smtp, 220, "STARTTLS"); err != nil {
-			return nil, fmt.Errorf("%s does not start TLS; for a local relay, set TLS=none: %v", Server, err)
-		}
-		if err := conn.StartTLS(); err != nil {
-			return nil, err
-		}
-		smtp = textproto.NewConn(conn) // what the old one has buffered was not encrypted
-	}
-	return smtp, ask(smtp, 250, "EHLO localhost")
-}
-
-func logIn(c *wake.Context, smtp *textproto.Conn) error {
-	if User == "" {
+	server := wakemail.Server{Address: Server, TLS: TLS, User: User, Secret: Password}
+	err := server.Send(c, wakemail.Mail{From: From, To: To, Subject: subjectOf(text), Date: e.Time, Text: text})
+	if errors.Is(err, wakemail.ErrPartial) { // a message that stays would be sent to the others again
+		c.Log(err)
 		return nil
-	}
-	if TLS == "none" || Password == "" {
-		return wake.Permanent(errors.New("a login needs TLS, and the name of a secret in the parameter Password"))
-	}
-	password, err := c.Secret(Password)
-	if err != nil {
-		return err
-	}
-
-	err = ask(smtp, 235, "AUTH PLAIN "+base64.StdEncoding.EncodeToString([]byte("\x00"+User+"\x00"+password)))
-	var reply *textproto.Error
-	if errors.As(err, &reply) { // its text may repeat the command, and base64 is not redacted
-		return fmt.Errorf("%s refuses the login of %s, with code %d", Server, User, reply.Code)
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package alert
 
 import (
 	"bufio"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +14,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
@@ -182,5 +184,78 @@ func TestMailStaysText(t *testing.T) {
 	body, _ := io.ReadAll(quotedprintable.NewReader(m.Body))
 	if got != subject || m.Header.Get("Bcc") != "" || !strings.HasSuffix(string(body), "\n.\nQUIT\n") {
 		t.Errorf("the mail is\n%s", data)
+	}
+}
+
+func deadLetters(n int) []wake.Problem {
+	return []wake.Problem{{ID: "function-fails/7", Kind: "function-fails", What: fmt.Sprint("function 7 has ", n)}}
+}
+
+func TestGrowthIsReportedAgain(t *testing.T) {
+	// A digit is the number of dead letters in a minute. The last one stays.
+	for course, want := range map[string]string{
+		"1":          "1 function 7 has 1",
+		"1123":       "1 function 7 has 1|6 update: function 7 has 3",
+		"11222223":   "1 function 7 has 1|6 update: function 7 has 2|16 update: function 7 has 3",
+		"9953":       "1 function 7 has 9",
+		"9911111112": "1 function 7 has 9|9 update: function 7 has 2",
+	} {
+		got := follow(incidents{}, 3*24*60, func(minute int) []wake.Problem {
+			return deadLetters(int(course[min(minute, len(course)-1)] - '0'))
+		})
+		if strings.Join(got, "|") != want {
+			t.Errorf("%s: got %q, want %s", course, got, want)
+		}
+	}
+
+	if got := follow(incidents{}, 7*24*60, deadLetters); len(got) < 7 || len(got) > 16 {
+		t.Errorf("a dead letter each minute makes %d messages in a week", len(got))
+	}
+}
+
+// posted returns the URL and the body of the request for a message.
+func posted(t *testing.T, format, webhook, text string) (url, body string) {
+	w, requests := newWorld(t)
+	Format = format
+	Webhook = webhook
+	w.Write(In+"/webhook/a", text)
+	handle(t, w, w.Arrive(In+"/webhook/a"))
+
+	url, body, _ = strings.Cut((*requests)[0], " ")
+	return url, body
+}
+
+func TestFormats(t *testing.T) {
+	const discord, other = "https://discord.com/api/webhooks/1/key", "https://example.com/?key=1"
+	const content = `{"allowed_mentions":{"parse":[]},"content":"a\n\nb"}`
+	for _, c := range []struct{ format, webhook, url, body string }{
+		{"text", discord, discord + "?wait=true", content},
+		{"discord", other, "https://example.com/?wait=true&key=1", content},
+		{"json", discord + "/slack", discord + "/slack", `{"text":"a\n\nb"}`},
+		{"gotify", other, other, `{"message":"a\n\nb","priority":5,"title":"a"}`},
+		{"teams", other, other, `{"attachments":[{"content":{"$schema":"http://adaptivecards.io/schemas/adaptive-card.json",` +
+			`"body":[{"text":"a","type":"TextBlock","wrap":true},{"text":"b","type":"TextBlock","wrap":true}],` +
+			`"type":"AdaptiveCard","version":"1.2"},` +
+			`"contentType":"application/vnd.microsoft.card.adaptive","contentUrl":null}],"type":"message"}`},
+	} {
+		if url, body := posted(t, c.format, c.webhook, "a\n\nb"); url != c.url || body != c.body {
+			t.Errorf("%s to %s: it has sent %s to %s", c.format, c.webhook, body, url)
+		}
+	}
+}
+
+func TestLongMessageIsClipped(t *testing.T) {
+	for _, letter := range []string{"x", "ü", "€"} {
+		long := strings.Repeat(letter, 5000)
+		_, text := posted(t, "text", "https://example.com/", long)
+		if len(text) >= 4096 || !utf8.ValidString(text) || !strings.Contains(text, "status --check") {
+			t.Errorf("ntfy gets %q", text)
+		}
+
+		_, body := posted(t, "discord", "https://example.com/", long)
+		var message struct{ Content string }
+		if err := json.Unmarshal([]byte(body), &message); err != nil || utf8.RuneCountInString(message.Content) > 2000 {
+			t.Errorf("Discord gets %s; %v", body, err)
+		}
 	}
 }

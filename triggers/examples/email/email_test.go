@@ -57,7 +57,7 @@ func TestSends(t *testing.T) {
 	const name = "=?utf-8?q?x?= größer \"1\"\r\nBcc: c@example.com\r\n.\r\n.txt"
 	content := strings.Repeat("\x00\r\n.\r\n", 100)
 	commands, message, err := deliver(t, name, content, "")
-	want := "EHLO localhost\nAUTH PLAIN " + login + "\nMAIL FROM:<files@example.com>\n" +
+	want := "EHLO example.com\nAUTH PLAIN " + login + "\nMAIL FROM:<files@example.com>\n" +
 		"RCPT TO:<a@example.com>\nRCPT TO:<b@example.com>\nDATA\nQUIT\n"
 	if err != nil || commands != want {
 		t.Fatalf("%v\n%s", err, commands)
