@@ -12,6 +12,9 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
@@ -35,6 +38,9 @@ type Publisher struct {
 	owner fs.Cred
 	log   *slog.Logger
 
+	failure   *atomic.Value // a string; see Failure
+	unwatched *sync.Once    // logs that inotify is unavailable
+
 	// Run owns the rest.
 	known map[string]os.FileInfo // the published host files, by name
 	paths map[string][]string    // their names, by function
@@ -50,23 +56,52 @@ func NewPublisher(c *client.Client, host string, owner fs.Cred, log *slog.Logger
 	if st, err := os.Stat(abs); err != nil || !st.IsDir() {
 		return nil, fs.Errorf("publish", fs.KindInvalid, host, "the folder of scripts does not exist: mkdir -p %s", host)
 	}
-	return &Publisher{c: c, host: abs, owner: owner, log: log, known: make(map[string]os.FileInfo)}, nil
+	return &Publisher{
+		c: c, host: abs, owner: owner, log: log, known: make(map[string]os.FileInfo),
+		failure: new(atomic.Value), unwatched: new(sync.Once),
+	}, nil
+}
+
+// Failure returns why the last scan of the folder has failed, or "". It may be called during Run.
+func (p *Publisher) Failure() string {
+	text, _ := p.failure.Load().(string)
+	return text
 }
 
 // debounce is how long a folder of scripts must be quiet, because editors save in several steps.
 const debounce = 50 * time.Millisecond
 
 // pollInterval is how often the folder is scanned without a notification. Remote changes on NFS,
-// SMB and FUSE cause none.
+// SMB and FUSE cause none, and other programs of the user may have used up inotify.
 const pollInterval = 10 * time.Second
 
 // Run publishes scripts until ctx is canceled.
 func (p *Publisher) Run(ctx context.Context) error {
 	w, err := fsnotify.NewWatcher()
 	if err != nil {
-		return err
+		p.noteUnwatched(err)
+		return p.run(ctx, nil)
 	}
 	defer w.Close()
+	return p.run(ctx, w)
+}
+
+func (p *Publisher) noteUnwatched(err error) {
+	p.unwatched.Do(func() {
+		p.log.Warn("cannot watch the folder of scripts, so saves take effect late; check the limits in sysctl fs.inotify",
+			"dir", p.host, "within", pollInterval, "err", err)
+	})
+}
+
+// run implements Run. If w is nil, it only polls.
+func (p *Publisher) run(ctx context.Context, w *fsnotify.Watcher) error {
+	var events <-chan fsnotify.Event
+	var errs <-chan error
+	if w != nil {
+		events = w.Events
+		errs = w.Errors
+	}
+
 	quiet := time.NewTimer(0)
 	defer quiet.Stop()
 	look := time.NewTicker(pollInterval)
@@ -77,16 +112,20 @@ func (p *Publisher) Run(ctx context.Context) error {
 			return nil
 		case <-look.C:
 			quiet.Reset(debounce)
-		case _, ok := <-w.Events:
+		case _, ok := <-events:
 			if !ok {
-				return nil
+				return fsnotify.ErrClosed
 			}
 			quiet.Reset(debounce)
-		case err := <-w.Errors: // such as a queue overflow: rescan everything
+		case err := <-errs: // such as a queue overflow: rescan everything
 			p.log.Warn("error watching the folder of scripts", "dir", p.host, "err", err)
 			quiet.Reset(debounce)
 		case <-quiet.C:
-			if err := p.sync(ctx, w); err != nil && ctx.Err() == nil {
+			err := p.sync(ctx, w)
+			if err == nil {
+				p.failure.Store("")
+			} else if ctx.Err() == nil {
+				p.failure.Store(string(AppendPrintable(nil, []byte(p.host+": "+err.Error()))))
 				p.log.Warn("cannot publish scripts; retrying", "dir", p.host, "err", err)
 				quiet.Reset(time.Second)
 			}
@@ -104,7 +143,7 @@ func (p *Publisher) sync(ctx context.Context, w *fsnotify.Watcher) error {
 		}
 	}
 	here := make(map[string]bool)
-	if err := p.syncFunctions(ctx, watchedFolder{layout.Local(p.host), p.host, w}, here); err != nil {
+	if err := p.syncFunctions(ctx, watchedFolder{layout.Local(p.host), p, w}, here); err != nil {
 		return err
 	}
 	for name := range p.known {
@@ -137,16 +176,22 @@ func (p *Publisher) missing() map[string]bool {
 // watchedFolder is a host folder that watches each subfolder that is listed.
 type watchedFolder struct {
 	iofs.FS
-	dir string
-	w   *fsnotify.Watcher
+	p *Publisher
+	w *fsnotify.Watcher // may be nil
 }
 
 // ReadDir implements fs.ReadDirFS.
 func (f watchedFolder) ReadDir(name string) ([]iofs.DirEntry, error) {
-	if err := f.w.Add(filepath.Join(f.dir, name)); err != nil { // first, so that no change is missed
-		return nil, err
+	if f.w == nil {
+		return iofs.ReadDir(f.FS, name)
 	}
-	return iofs.ReadDir(f.FS, name)
+
+	unwatched := f.w.Add(filepath.Join(f.p.host, name)) // first, so that no change is missed
+	list, err := iofs.ReadDir(f.FS, name)
+	if err == nil && unwatched != nil {
+		f.p.noteUnwatched(unwatched)
+	}
+	return list, err
 }
 
 // syncFunctions publishes the files of the functions in folder, and records their names in here.
@@ -322,7 +367,20 @@ func (p *Publisher) publish(ctx context.Context, name string, src []byte) error 
 	if err := p.clear(ctx, to); err != nil {
 		return err
 	}
+
+	// The address of a webhook is often its only password.
+	hasURL := strings.HasSuffix(name, script.ParamsFile("")) && bytes.Contains(src, []byte("://"))
+	mode := uint32(0o644)
+	if hasURL {
+		mode = 0o600
+	}
+
 	if a, err := p.c.Resolve(ctx, to, false); err == nil {
+		if hasURL && a.IsRegular() && a.Mode&0o004 != 0 {
+			if _, err := p.c.SetAttr(ctx, &p.owner, &fs.SetAttr{Ino: a.Ino, Set: fs.SetMode, Mode: mode}); err != nil {
+				return err
+			}
+		}
 		p.c.Changed(fs.Change{Ino: a.Ino, Data: true})
 		if old, err := p.c.ReadFile(ctx, a.Ino, int64(len(src))); err == nil && bytes.Equal(old, src) {
 			return nil
@@ -331,7 +389,7 @@ func (p *Publisher) publish(ctx context.Context, name string, src []byte) error 
 	if _, err := p.c.MkdirAll(ctx, &p.owner, path.Dir(to), 0o755); err != nil {
 		return err
 	}
-	if err := p.c.WriteFile(ctx, &p.owner, to, src, 0o644); err != nil {
+	if err := p.c.WriteFile(ctx, &p.owner, to, src, mode); err != nil {
 		return err
 	}
 	a, err := p.c.Resolve(ctx, to, false)

@@ -89,3 +89,50 @@ func TestFunctionIsPublishedInOneStep(t *testing.T) {
 		t.Errorf("the log has %q", got)
 	}
 }
+
+func TestPublisherWithoutInotify(t *testing.T) {
+	closed, err := fsnotify.NewWatcher()
+	must(t, err)
+	must(t, closed.Close()) // so it takes no watches
+
+	testkit.Simulate(t, func(t *testing.T) {
+		c := newClusterWith(t, new(recordingPool))
+		dir := t.TempDir()
+		p, err := NewPublisher(c.files, dir, fs.Cred{}, discard)
+		must(t, err)
+		save := func(name, text string) { must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644)) }
+		expect := func(name string, mode uint32) {
+			t.Helper()
+			if a, err := c.files.Resolve(t.Context(), Dir+"/"+name, false); err != nil || a.Mode&0o777 != mode {
+				t.Errorf("%s has mode %o, want %o; %v", name, a.Mode, mode, err)
+			}
+		}
+
+		save("f.go", quietScript+"\n//wake:param\nvar Hook string\n")
+		save("f.params", "Hook: none\n")
+		must(t, p.sync(t.Context(), closed))
+		expect("f.params", 0o644)
+
+		ctx, stop := context.WithCancel(t.Context())
+		ended := make(chan error, 1)
+		go func() { ended <- p.run(ctx, nil) }()
+		time.Sleep(pollInterval / 2)
+		save("f.params", "Hook: https://example.com/key\n")
+		time.Sleep(pollInterval)
+		expect("f.params", 0o600)
+
+		must(t, os.Rename(dir, dir+"~"))
+		time.Sleep(pollInterval)
+		if p.Failure() == "" {
+			t.Error("the missing folder is not reported")
+		}
+		must(t, os.Rename(dir+"~", dir))
+		time.Sleep(pollInterval)
+		if got := p.Failure(); got != "" {
+			t.Errorf("the folder is back, and it reports %s", got)
+		}
+
+		stop()
+		must(t, <-ended)
+	})
+}
