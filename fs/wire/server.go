@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/internal/accept"
 	"github.com/wakefs/wakefs/fs/internal/grant"
 )
 
@@ -134,11 +135,11 @@ func (s *Server) Serve(l net.Listener) error {
 		delete(s.listeners, l)
 		s.mu.Unlock()
 	}()
-	pause := 5 * time.Millisecond
+
+	retrying := accept.Retrying(l, s.opts.Log)
 	for {
-		nc, err := l.Accept()
+		nc, err := retrying.Accept()
 		if err == nil {
-			pause = 5 * time.Millisecond
 			go s.ServeConn(nc)
 			continue
 		}
@@ -148,13 +149,7 @@ func (s *Server) Serve(l net.Listener) error {
 		if closed {
 			return ErrServerClosed
 		}
-		if !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE) && !errors.Is(err, syscall.ECONNABORTED) {
-			return err
-		}
-		// Out of file descriptors. That passes as connections close, so back off and retry.
-		s.opts.Log.Warn("accepting a connection failed", "addr", l.Addr(), "err", err)
-		time.Sleep(pause)
-		pause = min(2*pause, time.Second)
+		return err
 	}
 }
 
