@@ -19,6 +19,13 @@ type libraryItem struct {
 	Installed bool         // the user has a function of its name
 }
 
+// NeedsEitherServer reports whether the sample has parameters for servers, of which none is
+// required, so that its Spec names none.
+func (s libraryItem) NeedsEitherServer() bool {
+	isServer := func(p script.Param) bool { return p.Kind == "url" || p.Kind == "host" }
+	return len(s.Spec.HTTP)+len(s.Spec.TCP) == 0 && slices.ContainsFunc(s.Spec.Params, isServer)
+}
+
 var libraryItems = sync.OnceValue(func() (items []libraryItem) {
 	for _, s := range examples.Library() {
 		item := libraryItem{Sample: s}

@@ -121,6 +121,7 @@ func (r *request) allFunctions() ([]admin.Activity, error) {
 type health struct {
 	Known    bool
 	Problems int
+	Warnings int
 }
 
 // How old the health may be, and how long a page waits for a newer one.
@@ -134,5 +135,5 @@ func (r *request) health() health {
 	if f == nil || f.err != nil || time.Since(f.begun) > metaTimeout {
 		return health{}
 	}
-	return health{true, len(f.value.Problems)}
+	return health{true, len(f.value.Problems), len(f.value.Warnings())}
 }

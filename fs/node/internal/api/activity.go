@@ -44,6 +44,10 @@ func (h *triggerHandlers) triggerRecent(ctx context.Context, q admin.RecentReque
 		ofPath := path == "" || isPath(e.Path) || slices.ContainsFunc(e.Paths, isPath)
 		return ofFunction && ofOwner && ofPath && ofInvocation(e, q.Invocation)
 	}
+	if q.Trigger == "" && q.Invocation == 0 {
+		match = activity.WithoutIdleRepeats(match)
+	}
+
 	r.Partial = !h.inherit(ctx) || h.activity.Partial(time.Unix(0, h.clock()))
 	n := min(q.Last, maxRecent)
 	list := h.output.Newest(n, match)
