@@ -9,6 +9,7 @@ import (
 	"regexp"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/internal/accept"
 	"github.com/wakefs/wakefs/fs/node/internal/lifecycle"
 	"github.com/wakefs/wakefs/fs/node/internal/peers"
 	"github.com/wakefs/wakefs/mount/httpd"
@@ -76,7 +77,8 @@ func (n *Node) listenHTTP(s *httpServer, flag, addr, host, cert, certKey string)
 func (n *Node) serveHTTP(s *httpServer, h http.Handler) {
 	s.requests = lifecycle.New(n.group.Context(), n.log)
 	s.requests.GoLogged(s.flag, func(ctx context.Context) error {
-		return httpd.Serve(ctx, s.listener, s.cert, h, n.log.With("part", s.flag))
+		log := n.log.With("part", s.flag)
+		return httpd.Serve(ctx, accept.Retrying(s.listener, log), s.cert, h, log)
 	})
 }
 

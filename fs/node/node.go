@@ -110,6 +110,7 @@ type Node struct {
 	pool      pool
 	grants    *grants.Store
 	output    *triggers.Log
+	publisher *triggers.Publisher // nil without --triggers
 	functions functions.Service
 
 	// The servers.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/internal/accept"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/node/internal/api"
 	"github.com/wakefs/wakefs/fs/wire"
@@ -79,10 +80,8 @@ func (n *Node) readForHash(ctx context.Context, e *fs.Extent, dst []byte) error 
 func (n *Node) openWire(context.Context) error {
 	n.newServer()
 	serve := func(l net.Listener) {
-		n.group.Go(func(ctx context.Context) {
-			if err := n.wire.Serve(l); err != nil && ctx.Err() == nil {
-				n.log.Error("the node has stopped listening", "addr", l.Addr(), "err", err)
-			}
+		n.group.GoLogged("listener on "+l.Addr().String(), func(context.Context) error {
+			return unlessClosed(n.wire.Serve(l))
 		})
 	}
 	l, err := wire.Listen(admin.Socket(n.cfg.Data), nil)
@@ -105,7 +104,7 @@ func (n *Node) markStarted() {
 		Functions: &n.functions, User: n.user(), Output: n.output, Sandbox: n.pool.Layers, Programs: n.programStatus,
 		S3Keys: n.s3.keys, S3Endpoint: n.s3.url, Console: n.web.links, Clock: n.clock, Log: n.log,
 		ConsoleURL: n.web.url, Users: n.users, Links: n.uploadLinks(),
-		Grants: n.grants, Offsite: n.offsite,
+		Grants: n.grants, Offsite: n.offsite, Local: n.localFacts,
 		Disks: api.DiskParts{Manager: n.diskManager, Copier: n.copier},
 	})
 	n.startDiskManager()
@@ -127,12 +126,18 @@ func (n *Node) openMetrics(context.Context) error {
 	mux.Handle("GET /metrics", n.metrics.Handler())
 	n.health.Routes(mux)
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
-	n.group.Go(func(context.Context) {
-		if err := server.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {
-			n.log.Error("metrics are no longer served", "addr", l.Addr(), "err", err)
-		}
+	n.group.GoLogged("metrics", func(context.Context) error {
+		return unlessClosed(server.Serve(accept.Retrying(l, n.log)))
 	})
 	n.metricsAddr = l.Addr().String()
 	n.stopMetrics = server.Close
 	return nil
+}
+
+// unlessClosed returns the error of a server, or nil if the node has closed the server.
+func unlessClosed(err error) error {
+	if errors.Is(err, wire.ErrServerClosed) || errors.Is(err, http.ErrServerClosed) {
+		return nil
+	}
+	return err
 }

@@ -2,6 +2,7 @@ package httpd
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"os"
@@ -40,6 +41,9 @@ func (c *Certificate) refreshLocked() error {
 	if err != nil {
 		return fmt.Errorf("certificate %s with key %s: %w", c.files[0], c.files[1], err)
 	}
+	if cert.Leaf, err = x509.ParseCertificate(cert.Certificate[0]); err != nil { // GODEBUG may omit it
+		return fmt.Errorf("certificate %s: %w", c.files[0], err)
+	}
 	c.current = &cert
 	return nil
 }
@@ -51,4 +55,10 @@ func (c *Certificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		c.log.Warn("the certificate has changed but cannot be loaded; the old one stays in use", "err", err)
 	}
 	return c.current, nil
+}
+
+// Validity returns the period of the certificate that the next client would get.
+func (c *Certificate) Validity() (from, until time.Time) {
+	cert, _ := c.get(nil) // it falls back to the old one
+	return cert.Leaf.NotBefore, cert.Leaf.NotAfter
 }

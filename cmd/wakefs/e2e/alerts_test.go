@@ -19,7 +19,8 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// alertServer prints the lines of each mail, as Python's parser decodes them.
+// alertServer prints the lines of each mail, as Python's parser decodes them. Like Exchange it has
+// no AUTH PLAIN, like Google's relay it refuses the name localhost, and one mailbox is closed.
 const alertServer = `
 import email, email.policy, signal, ssl, sys
 from aiosmtpd.controller import Controller
@@ -28,6 +29,14 @@ from aiosmtpd.smtp import AuthResult
 port, cert, key, password = sys.argv[1:]
 
 class Handler:
+    async def handle_RCPT(self, server, session, envelope, address, options):
+        if session.host_name == "localhost":
+            return "421 try again later"
+        if address.startswith("closed@"):
+            return "550 no such mailbox"
+        envelope.rcpt_tos.append(address)
+        return "250 ok"
+
     async def handle_DATA(self, server, session, envelope):
         m = email.message_from_bytes(envelope.content, policy=email.policy.default)
         print("mail", m["Message-ID"], m["Subject"], "\n" + m.get_content().replace("\r\n", "\n"))
@@ -39,7 +48,8 @@ def check(server, session, envelope, mechanism, given):
 tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
 tls.load_cert_chain(cert, key)
 Controller(Handler(), hostname="127.0.0.1", port=int(port), server_hostname="localhost", ready_timeout=180,
-           tls_context=tls, require_starttls=True, auth_required=True, authenticator=check).start()
+           tls_context=tls, require_starttls=True, auth_required=True, authenticator=check,
+           auth_exclude_mechanism=["PLAIN"]).start()
 print("listening")
 signal.pause()
 `
@@ -84,7 +94,7 @@ func (a *alerts) install(n *testNode) {
 
 	args := []string{"function", "install", "alert", "--yes"}
 	for _, value := range []string{
-		"Server=localhost:" + a.mail.port, "To=admin@example.com", "User=files", "Password=smtp",
+		"Server=localhost:" + a.mail.port, "To=closed@example.com,admin@example.com", "User=files", "Password=smtp",
 		"Webhook=" + a.url + "/hook", "Ping=" + a.url + "/ping", "When=1s", "Lasts=1s", "Quiet=1s",
 	} {
 		args = append(args, "--set", value)
@@ -153,8 +163,15 @@ func TestAlertsOfOneNode(t *testing.T) {
 	if times := strings.Count(a.posts.String(), dead+"\n"); times != 1 {
 		t.Errorf("it was reported %d times:\n%s", times, &a.posts)
 	}
+	n.write("in/another", "")
+	const grown = "function invoices has given up on 2 events"
+	a.reported("update: " + grown)
 	n.ok("function", "drop", "invoices")
-	a.reported("resolved: " + dead)
+	a.reported("resolved: " + grown)
+
+	n.write("small/a", "")
+	n.ok("quota", "add", n.path("small"), "--files", "1")
+	a.reported(`the quota of "/small" is running out`)
 
 	disk := n.flag("--disk")
 	if err := unix.Mount("tmpfs", disk, "tmpfs", unix.MS_RDONLY, ""); err != nil {
@@ -208,8 +225,19 @@ func TestAlertOutlastsLeader(t *testing.T) {
 		return nil
 	})
 
+	leader.flags = append(leader.flags, "--allow-run", "absent")
 	leader.start()
 	a.reported(unreachable + "\nIt lasted from")
+
+	// Only that node can know that it lacks the program.
+	lacks := "(" + leader.listen() + "): it is not installed"
+	a.reported(lacks)
+	survivor.eventually("another node says so", func() error {
+		if stdout, stderr, _ := survivor.run("status", "--check"); !strings.Contains(stdout, lacks) {
+			return errors.New(stdout + stderr)
+		}
+		return nil
+	})
 	a.awaitPings()
 }
 

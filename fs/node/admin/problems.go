@@ -24,11 +24,12 @@ const (
 	ProblemDegraded        = "degraded"       // stripes are missing shards
 	ProblemDiskUnchecked   = "disk-unchecked" // a disk was opened, and may lack shards
 	ProblemOffsiteLate     = "offsite-late"   // changes have waited too long for an off-site point
-	ProblemNoSandbox       = "no-sandbox"     // functions cannot run on this node
-	ProblemNoProgram       = "no-program"     // a program that is allowed cannot run on this node
+	ProblemNoSandbox       = "no-sandbox"     // functions cannot run on a node
+	ProblemNoProgram       = "no-program"     // a program that is allowed cannot run on a node
 )
 
-// The kinds of warning. Later releases may add kinds.
+// The kinds of warning. Later releases may add kinds. ProblemNoSandbox and ProblemNoProgram are
+// warnings on all nodes but the one that has them.
 const (
 	WarningSpaceLow         = "space-low"         // less than a tenth of the space is free
 	WarningHTTPDiffers      = "http-differs"      // the nodes do not allow the same requests
@@ -36,6 +37,12 @@ const (
 	WarningFunctionRefused  = "function-refused"  // its newest save was refused
 	WarningFunctionWaits    = "function-waits"    // for its script, a node, a server or itself
 	WarningFunctionsUnknown = "functions-unknown" // the leader has not listed the functions
+
+	WarningTaskFails          = "task-fails"          // a node's background task has ended, or fails
+	WarningDiskCorrupts       = "disk-corrupts"       // a disk has had several corrupt shards
+	WarningCertificateExpires = "certificate-expires" // of S3 or the console; also if it has expired
+	WarningQuotaLow           = "quota-low"           // less than a tenth of a quota is left
+	WarningOffsiteGrows       = "offsite-grows"       // expired points cannot be deleted
 )
 
 // The kinds of remark. Later releases may add kinds.

@@ -13,3 +13,9 @@ func (i Invocation) Unfinished() bool { return i.Dead && strings.HasPrefix(i.Err
 func (f *Function) WaitsForFile() bool {
 	return strings.HasPrefix(f.Waits, `it waits for "/`) || strings.HasPrefix(f.Waits, `it waits until "/`)
 }
+
+// WaitsForLock reports whether its longest wait is for a file that one of its programs wants to
+// write, and that is locked on a mount. Waits then has the path.
+func (f *Function) WaitsForLock() bool {
+	return strings.HasPrefix(f.Waits, `"/`) && strings.HasSuffix(f.Waits, "until that has closed or unlocked it")
+}

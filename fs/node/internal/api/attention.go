@@ -5,16 +5,30 @@ import (
 	"encoding/json"
 	"errors"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/node/internal/diagnosis"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// functionStates asks the leader for the state of every function.
-func (h *statusHandlers) functionStates(ctx context.Context) (list []admin.Function, err error) {
+// addLists asks the leader for the state of every function and quota.
+func (h *statusHandlers) addLists(ctx context.Context, f *diagnosis.Facts) {
 	ctx, cancel := context.WithTimeout(ctx, statusMetricsWait)
 	defer cancel()
 
-	response, err := h.listFunctions(ctx, nil)
+	f.Functions, f.FunctionsErr = fetchList[admin.Function](ctx, h.listFunctions)
+	if f.FunctionsErr != nil {
+		return
+	}
+
+	f.Quotas, f.QuotasErr = fetchList[admin.Quota](ctx, h.listQuotas)
+	if fs.KindOf(f.QuotasErr) == fs.KindUnsupported { // the leader's release has no quotas
+		f.QuotasErr = nil
+	}
+}
+
+func fetchList[T any](ctx context.Context, fetch call) (list []T, err error) {
+	response, err := fetch(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -25,8 +39,7 @@ func (h *statusHandlers) functionStates(ctx context.Context) (list []admin.Funct
 // Attention returns what needs a person, for a function. Bind must have been called.
 //
 // A function takes the absence of an entry for its end. So Attention fails unless the list is
-// whole, and leaves out what only this node knows of itself, since the next call may run on
-// another.
+// whole.
 func (s *Server) Attention(ctx context.Context) ([]wake.Problem, error) {
 	st, err := s.status.status(ctx, struct{}{})
 	if err != nil {
@@ -38,8 +51,6 @@ func (s *Server) Attention(ctx context.Context) ([]wake.Problem, error) {
 		switch p.Kind {
 		case admin.ProblemNoLeader, admin.WarningFunctionsUnknown:
 			return nil, errors.New(p.What)
-		case admin.ProblemNoSandbox, admin.ProblemNoProgram:
-			continue
 		}
 		list = append(list, wake.Problem{ID: p.ID, Kind: p.Kind, Node: p.Node, What: p.What, Advice: p.Advice})
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/node/internal/activity"
+	"github.com/wakefs/wakefs/fs/node/internal/diagnosis"
 	"github.com/wakefs/wakefs/fs/node/internal/disks"
 	"github.com/wakefs/wakefs/fs/node/internal/functions"
 	"github.com/wakefs/wakefs/fs/node/internal/grants"
@@ -46,6 +47,7 @@ type Parts struct {
 	Janitor  *client.Janitor
 	Scrubber *scrub.Scrubber
 	Repair   *RepairETA
+	Local    func() diagnosis.Local // except for what Sandbox and Programs return
 	Disks    DiskParts
 	Offsite  *offsite.Service
 
@@ -95,7 +97,8 @@ func (s *Server) Bind(p Parts) {
 	s.reporter = reporter{
 		data: p.Data, meta: p.Meta, peers: p.Peers, scrubber: p.Scrubber, running: p.Functions.Running,
 		rights: p.Functions.RightsChanges, offsite: p.Offsite, disks: p.Servers.Local, copier: p.Disks.Copier,
-		http: func() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(p.Functions.HTTPPolicy()))) },
+		local: newLocalProbe(&p),
+		http:  func() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(p.Functions.HTTPPolicy()))) },
 	}
 	s.offsite = offsiteHandlers{service: p.Offsite, leads: p.Meta.Leads}
 	s.peer = peerHandlers{meta: p.Meta, scrubber: p.Scrubber, run: p.Functions.ServeRun}
@@ -108,6 +111,7 @@ func (s *Server) Bind(p Parts) {
 		repair: p.Repair, assessor: &s.assessor, mounts: &s.mounts, nodes: &s.nodes, reporter: &s.reporter,
 		running: p.Functions.Running, sandbox: p.Sandbox, programs: p.Programs,
 		listFunctions: s.forward.toLeader(string(admin.ListFunctions), jsonCall(s.triggers.triggerList)),
+		listQuotas:    s.forward.toLeader(wire.Quotas, jsonCall(s.quotas.quota)),
 	}
 	s.tokens = tokenHandlers{
 		trust: p.Trust, session: p.Session, files: p.Files, users: p.Users, reporter: &s.reporter, upgraded: p.Meta.Upgraded,

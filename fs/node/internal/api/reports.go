@@ -68,6 +68,8 @@ type report struct {
 	SlowVoters []string `json:"slow_voters,omitempty"`
 	// Traffic is nil if its release does not count that.
 	Traffic *admin.Traffic `json:"traffic,omitempty"`
+	// Local has the state of its sandbox, background tasks and certificates, and its disks' errors.
+	Local diagnosis.Local `json:"local,omitzero"`
 }
 
 // Copier describes the copies of the metadata on this node's data disks.
@@ -88,12 +90,14 @@ type reporter struct {
 	rights   func() []triggers.RightsChange
 	disks    *disks.Local
 	copier   Copier
+	local    *localProbe
 	http     func() string // see report.AllowedHTTP
 }
 
 func (h *reporter) own() report {
 	r := report{ID: h.peers.Self(), Data: datadir.Abs(h.data), Running: h.running()}
 	r.DataDeleted = datadir.Deleted(h.data) || h.meta.Deleted()
+	r.Local = h.local.get()
 	r.AllowedHTTP = h.http()
 	r.KnowsHistory = true
 	r.KnowsRetention = true
@@ -233,7 +237,7 @@ func addReports(rows []admin.Node, reports map[string]*report) []diagnosis.Node 
 		nodes[i] = diagnosis.Node{
 			Node: *row, Starting: r.Starting, Data: r.Data, DataDeleted: r.DataDeleted, ReplicaErr: r.ReplicaErr,
 			Violations: r.Violations, Mistaken: r.Mistaken, Copies: r.Copies, CopyFailed: r.CopyFailed,
-			Behind: r.Behind, Unwritable: r.Unwritable, AllowedHTTP: r.AllowedHTTP,
+			Behind: r.Behind, Unwritable: r.Unwritable, AllowedHTTP: r.AllowedHTTP, Local: r.Local,
 		}
 	}
 	return nodes

@@ -44,7 +44,7 @@ type statusHandlers struct {
 	sandbox   func() ([]string, error)
 	programs  func() admin.Programs
 
-	listFunctions call // on the leader
+	listFunctions, listQuotas call // on the leader
 }
 
 // How long the call "status" waits for a leader's first response, which outlasts an election, and
@@ -68,6 +68,10 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 	m, err := h.session.Status(first)
 	reports := <-collected
 
+	self := h.reporter.peers.Self()
+	_, noSandbox := h.sandbox()
+	setSandbox(&reports[self].Local, noSandbox, own.Programs) // the report may have older ones
+
 	st := own
 	var facts diagnosis.Facts
 	if err == nil {
@@ -83,9 +87,10 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 		facts = h.withoutLeader(&st, reports)
 	}
 	if !facts.NoLeader {
-		facts.Functions, facts.FunctionsErr = h.functionStates(ctx)
+		h.addLists(ctx, &facts)
 	}
-	_, facts.Sandbox = h.sandbox()
+	facts.Self = self
+	facts.Now = time.Now()
 	facts.Status = &st
 	facts.Unreached = h.unreached(reports)
 	facts.SharedDevices = h.disks.SharedDevices()

@@ -21,11 +21,15 @@ const longPostponement = 15 * time.Minute
 // warning leaves the cluster healthy, because all data has its protection.
 func Attention(f Facts) []admin.Problem {
 	d := diagnosis{Facts: f, found: append([]admin.Problem{}, f.Status.Problems...)}
+	for i := range f.Nodes {
+		d.checkLocal(&f.Nodes[i])
+	}
 	if f.NoLeader {
 		return d.found
 	}
 
 	d.checkFreeSpace()
+	d.checkOffsiteGrowth()
 	d.checkAllowedHTTP()
 	if f.FunctionsErr != nil {
 		d.add(admin.WarningFunctionsUnknown, "", "the state of the functions is unknown: "+f.FunctionsErr.Error(),
@@ -34,6 +38,7 @@ func Attention(f Facts) []admin.Problem {
 	for i := range f.Functions {
 		d.checkFunction(&f.Functions[i])
 	}
+	d.checkQuotas() // last, since there may be more of them than a function is given
 	return d.found
 }
 
@@ -117,6 +122,10 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 	case f.WaitsForFile():
 		add(admin.WarningFunctionWaits, "holds back an event: "+f.Waits,
 			"complete that file, or drop the event; for all that wait, run", "function", "waiting", f.Name)
+	case f.WaitsForLock():
+		add(admin.WarningFunctionWaits, "holds back an event: "+f.Waits,
+			"close the file there, or let the function's program open it read-only; for all that wait, run",
+			"function", "waiting", f.Name)
 	default:
 		add(admin.WarningFunctionWaits, "keeps putting off an event", "to see why, run", "function", "waiting", f.Name)
 	}

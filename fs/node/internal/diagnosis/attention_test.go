@@ -4,7 +4,9 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers"
 )
@@ -16,6 +18,17 @@ func TestAttention(t *testing.T) {
 	}
 	space := func(free uint64) func(*Facts) {
 		return func(f *Facts) { f.Status.Capacity, f.Status.Free = 1000, free }
+	}
+	local := func(l Local) func(*Facts) {
+		return func(f *Facts) { f.Nodes[1].Local = l }
+	}
+	certificate := func(from, until int) func(*Facts) { // in days from Facts.Now
+		valid := Validity{time.Time{}.AddDate(0, 0, from), time.Time{}.AddDate(0, 0, until)}
+		return local(Local{Certificates: map[string]Validity{"--s3-cert": valid}})
+	}
+	quota := func(q admin.Quota) func(*Facts) {
+		q.Path = "/a"
+		return func(f *Facts) { f.Quotas = []admin.Quota{q} }
 	}
 	failed := &admin.Pace{Pace: triggers.Pace{Last: triggers.ResultFailed}}
 
@@ -43,6 +56,21 @@ func TestAttention(t *testing.T) {
 		{"no script and no events", function(admin.Function{Missing: true, Unrunnable: "start one"}), ""},
 		{"disabled", function(admin.Function{State: admin.StateDisabled, Backlog: 1, Unrunnable: "x", Pace: failed}), ""},
 		{"no list", func(f *Facts) { f.FunctionsErr = errors.New("timeout") }, "functions-unknown"},
+		{"no sandbox here", func(f *Facts) { f.Nodes[0].Local.Sandbox = "x" }, "no-sandbox/id0"},
+		{"no sandbox there", local(Local{Sandbox: "x"}), "no-sandbox/id1"},
+		{"no program there", local(Local{Missing: []admin.MissingProgram{{Name: "sh"}}}), "no-program/id1/sh"},
+		{"an ended task", local(Local{Tasks: map[string]string{"s3": "x"}}), "task-fails/id1/s3"},
+		{"unpublished scripts", local(Local{Publisher: "x"}), "task-fails/id1/triggers"},
+		{"corruption", local(Local{Corrupt: map[fs.ServerID]int64{1: 2, 2: 3}}), "disk-corrupts/id1/2"},
+		{"a certificate before its renewal", certificate(-60, 30), ""},
+		{"a short one before its renewal", certificate(-4, 2), ""},
+		{"one that was not renewed", certificate(-77, 13), "certificate-expires/id1/s3-cert"},
+		{"one that has expired", certificate(-91, -1), "certificate-expires/id1/s3-cert"},
+		{"room in a quota", quota(admin.Quota{Bytes: 90, MaxBytes: 100, Files: 5}), ""},
+		{"few bytes left", quota(admin.Quota{Bytes: 91, MaxBytes: 100}), "quota-low/%2Fa"},
+		{"no file left", quota(admin.Quota{Files: 3, MaxFiles: 3}), "quota-low/%2Fa"},
+		{"no list of quotas", func(f *Facts) { f.QuotasErr = errors.New("timeout") }, "quota-low"},
+		{"a failed upload", func(f *Facts) { f.Status.Offsite = &admin.Offsite{Error: "timeout"} }, ""},
 		{"problems come first", func(f *Facts) {
 			space(1)(f)
 			f.Nodes[1].BadDisks = []Disk{{3, "gone"}, {4, "gone"}}
@@ -67,8 +95,10 @@ func TestAttention(t *testing.T) {
 
 func TestAttentionToFiles(t *testing.T) {
 	const mate = `it waits for "/in/a.dbf" to arrive`
+	const lock = `"/app.db" is in use on a mount; the call waits until that has closed or unlocked it`
 	for want, function := range map[string]admin.Function{
 		"an event: " + mate: {Postponed: 900, Waits: mate},
+		"an event: " + lock: {Postponed: 900, Waits: lock},
 		"1 unfinished file": {Dead: 1, Unfinished: 1},
 		"2 unfinished files, and has 1 more dead letter": {Dead: 3, Unfinished: 2},
 	} {

@@ -12,6 +12,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
@@ -23,16 +24,19 @@ type Facts struct {
 	Status   *admin.Status
 	NoLeader bool
 	Nodes    []Node
+	Self     string // this node's ID
+	Now      time.Time
 
 	Data          Data       // zero if NoLeader is set
 	Cleaning      bool       // full disks are being cleaned, and all disks work
 	OldLeader     bool       // its release knows no target
 	SharedDevices [][]string // the paths of this node's disks that share a device
-	Sandbox       error      // why functions cannot run on this node
 	Unreached     string     // this node's ID, if it does not respond to the leader
 
 	Functions    []admin.Function
 	FunctionsErr error // why the leader has not listed them
+	Quotas       []admin.Quota
+	QuotasErr    error // likewise
 }
 
 // Node is a node with what it has said about itself.
@@ -51,6 +55,7 @@ type Node struct {
 	BadDisks    []Disk
 	Unwritable  map[fs.ServerID]string // why disks that serve reads reject writes
 	Unchecked   []uint32               // its disks that may lack shards
+	Local       Local
 }
 
 // Disk is a disk that takes no new data.
@@ -74,6 +79,9 @@ func Problems(f Facts) []admin.Problem {
 	d := diagnosis{Facts: f}
 	for i := range f.Nodes {
 		d.checkNode(&f.Nodes[i])
+		if f.Nodes[i].ID == f.Self {
+			d.checkSandbox(&f.Nodes[i])
+		}
 	}
 	if f.NoLeader {
 		d.explainNoLeader()
@@ -84,11 +92,6 @@ func Problems(f Facts) []admin.Problem {
 		d.checkWritable()
 		d.checkOffsite()
 	}
-	if f.Sandbox != nil {
-		d.add(admin.ProblemNoSandbox, "", "functions cannot run on this node: "+f.Sandbox.Error(),
-			"remove the cause and restart the node")
-	}
-	d.checkPrograms()
 	slices.SortStableFunc(d.found, func(a, b admin.Problem) int {
 		return cmp.Compare(slices.Index(order, a.Kind), slices.Index(order, b.Kind))
 	})
@@ -275,23 +278,4 @@ func count(n uint64, one, many string) string {
 		return "1 " + one
 	}
 	return fmt.Sprintf("%d %s", n, many)
-}
-
-// checkPrograms reports the programs that this node is to run and cannot.
-func (d *diagnosis) checkPrograms() {
-	programs := &d.Status.Programs
-	add := func(what, reason string) {
-		cause, advice, found := strings.Cut(reason, "; ")
-		if !found {
-			advice = "remove the cause"
-		}
-		advice += "; if no function needs it, remove its flag or its grant (`wakefs function allow --list`)"
-		d.add(admin.ProblemNoProgram, "", what+" cannot run on this node: "+cause, advice).about(what)
-	}
-	if programs.Error != "" {
-		add("programs", programs.Error)
-	}
-	for _, p := range programs.Missing {
-		add(p.Name, p.Reason)
-	}
 }

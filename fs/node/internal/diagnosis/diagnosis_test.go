@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 // cluster returns the facts of working nodes with the given roles.
 func cluster(roles string) Facts {
 	f := Facts{Status: &admin.Status{Data: admin.DataDir{Path: "/srv/my data"}, Groups: []admin.Group{{Writable: true}}}}
+	f.Self = "id0"
 	f.Data.Target = fs.Tolerance{Disks: 1, Nodes: 1}
 	for i, role := range strings.Fields(roles) {
 		f.Nodes = append(f.Nodes, Node{Data: "/srv/wakefs", Node: admin.Node{
@@ -107,7 +107,7 @@ func TestProblems(t *testing.T) {
 		{"another file system", "leads", func(f *Facts) { f.Nodes[0].Mistaken = "box2 calls" }, "wrong-file-system", "box2"},
 		{"damaged metadata", three, func(f *Facts) { f.Nodes[0].Violations = 2 }, "metadata-damaged", "fsck --repair"},
 		{"a deleted directory", "leads", func(f *Facts) { f.Nodes[0].DataDeleted = true }, "data-deleted", "copy the files"},
-		{"no sandbox", "leads", func(f *Facts) { f.Sandbox = errors.New("no seccomp") }, "no-sandbox", "no seccomp"},
+		{"no sandbox", "leads", func(f *Facts) { f.Nodes[0].Local.Sandbox = "no seccomp" }, "no-sandbox", "no seccomp"},
 		{"no quorum", "votes votes votes", func(f *Facts) {
 			f.NoLeader, f.Nodes[1].Unresponsive, f.Nodes[2].Unresponsive = true, true, true
 		}, "no-leader node-unreachable node-unreachable", "2 of 3 voters are missing"},

@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/dustin/go-humanize"
 
@@ -28,6 +29,18 @@ func (d *diagnosis) checkOffsite() {
 		d.add(admin.ProblemOffsiteLate, "", behind+": "+o.Error, "once that is resolved, run", "offsite", "sync")
 	case o.Late:
 		d.add(admin.ProblemOffsiteLate, "", behind, "check the link and --limit, and follow it with", "offsite", "status")
+	}
+}
+
+// notPruned begins the error of a copy that is written, and from which nothing can be deleted. The
+// leader reports only that text.
+const notPruned = "old points and packs are not deleted"
+
+// checkOffsiteGrowth reports the one lasting error that never makes the copy late.
+func (d *diagnosis) checkOffsiteGrowth() {
+	if o := d.Status.Offsite; o != nil && strings.HasPrefix(o.Error, notPruned) {
+		d.add(admin.WarningOffsiteGrows, "", "the off-site copy keeps growing: "+o.Error,
+			"let its key delete objects; if the bucket retains them on purpose, raise `wakefs offsite set --keep` to match")
 	}
 }
 

@@ -23,6 +23,7 @@ type Group struct {
 	log      *slog.Logger
 	ctx      context.Context
 	cancel   context.CancelFunc
+	failures *failures
 	running  sync.WaitGroup
 	closers  []func(context.Context) error
 	deadline time.Time // see Deadline
@@ -31,6 +32,7 @@ type Group struct {
 // New returns an empty Group whose goroutines also stop when parent is canceled.
 func New(parent context.Context, log *slog.Logger) *Group {
 	g := &Group{log: log}
+	parent, g.failures = withFailures(parent)
 	g.ctx, g.cancel = context.WithCancel(parent)
 	return g
 }
@@ -44,11 +46,13 @@ func (g *Group) Cancel() { g.cancel() }
 // Go runs f in a goroutine. f must return soon after its context is canceled.
 func (g *Group) Go(f func(context.Context)) { g.running.Go(func() { f(g.ctx) }) }
 
-// GoLogged is like Go, and logs the error if f fails before the group is canceled.
+// GoLogged is like Go. If f fails before the group is canceled, it logs the error, and keeps it for
+// Failures.
 func (g *Group) GoLogged(part string, f func(context.Context) error) {
 	g.Go(func(ctx context.Context) {
 		if err := f(ctx); err != nil && ctx.Err() == nil {
 			g.log.Error("a background task has failed", "part", part, "err", err)
+			g.noteFailure(part, err)
 		}
 	})
 }

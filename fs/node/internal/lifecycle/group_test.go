@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -37,4 +38,23 @@ func TestFirstDeadlineIsShared(t *testing.T) {
 	if got := g.Deadline(first.Add(time.Second)); !got.Equal(first) {
 		t.Errorf("the second deadline is %v, want %v", got, first)
 	}
+}
+
+func TestFailureLastsAsLongAsItsGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := slog.New(slog.DiscardHandler)
+		node := New(t.Context(), log)
+		leader := New(node.Context(), log)
+		leader.GoLogged("deployer", func(context.Context) error { return errors.New("broken") })
+		leader.GoLogged("finished", func(context.Context) error { return nil })
+		synctest.Wait()
+		if got := node.Failures(); len(got) != 1 || got["deployer"] != "broken" {
+			t.Errorf("got %v", got)
+		}
+
+		leader.Cancel()
+		if got := node.Failures(); len(got) > 0 {
+			t.Errorf("after the end of its group: %v", got)
+		}
+	})
 }
