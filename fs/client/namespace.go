@@ -54,17 +54,30 @@ func (c *Client) Make(ctx context.Context, cred *fs.Cred, op *fs.Create) (fs.Att
 		return fs.Attr{}, err
 	}
 	op.Ino = ino
-	return c.proposeOne(ctx, cred, op)
+	return c.proposeIn(ctx, cred, op.Parent, op)
 }
 
 // Unlink removes a name, which must be a directory if dir is set. It returns the inode's attributes
 // after the removal. Its errors are those of fs.Unlink.
 func (c *Client) Unlink(ctx context.Context, cred *fs.Cred, parent fs.Ino, name string, dir bool) (fs.Attr, error) {
-	attr, err := c.proposeOne(ctx, cred, &fs.Unlink{Parent: parent, Name: name, Dir: dir})
+	attr, err := c.proposeIn(ctx, cred, parent, &fs.Unlink{Parent: parent, Name: name, Dir: dir})
 	if err == nil {
 		c.invalidate(attr.Ino)
 	}
 	return attr, err
+}
+
+// proposeIn is proposeOne for an entry of dir. It waits until the change is durable if the entry is
+// a snapshot, because people take one before a step that they may have to take back.
+func (c *Client) proposeIn(ctx context.Context, cred *fs.Cred, dir fs.Ino, op fs.Op) (fs.Attr, error) {
+	if dir != fs.PastIno {
+		return c.proposeOne(ctx, cred, op)
+	}
+	res, err := c.propose(ctx, cred, fs.Committed, op)
+	if err != nil {
+		return fs.Attr{}, err
+	}
+	return res.Ops[0].Attr, nil
 }
 
 // proposeOne proposes a single operation and waits until it is accepted.
