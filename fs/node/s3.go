@@ -78,7 +78,8 @@ func (n *Node) openS3(ctx context.Context) (err error) {
 		n.metrics.ObserveS3(r.Operation, r.Status, r.In, r.Out, r.Took)
 		if access != nil {
 			access.Info(r.Operation, "id", r.ID, "remote", r.Remote, "access_key", r.AccessKey, "bucket", r.Bucket,
-				"key", r.Key, "status", r.Status, "error", r.Error, "in", r.In, "out", r.Out, "seconds", r.Took.Seconds())
+				"key", r.Key, "status", r.Status, "error", r.Error, "in", r.In, "out", r.Out, "seconds", r.Took.Seconds(),
+				"forwarded_for", r.ForwardedFor)
 		}
 	}
 	server, err := s3.New(o)

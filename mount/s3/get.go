@@ -48,6 +48,11 @@ func (c *call) sendObject() error {
 	if err != nil {
 		return err
 	}
+	if !get {
+		if err := c.setSyncSum(o); err != nil {
+			return err
+		}
+	}
 	c.set("Content-Length", strconv.FormatInt(part.len, 10))
 	if status == http.StatusPartialContent {
 		c.set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", part.off, part.off+part.len-1, o.Size))

@@ -67,6 +67,10 @@ type Request struct {
 	Error     string // the protocol's code
 	In, Out   int64  // bytes of the bodies
 	Took      time.Duration
+
+	// ForwardedFor is the end of X-Forwarded-For, to which each proxy adds its client's address. The
+	// client may have made up the addresses before its own.
+	ForwardedFor string
 }
 
 // Server is the http.Handler of the protocol.
@@ -108,6 +112,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	began := time.Now()
 	c := &call{Server: s, ctx: r.Context(), r: r}
 	c.Request = Request{ID: fmt.Sprintf("%016X", rand.Uint64()), Operation: "Unknown", Remote: r.RemoteAddr}
+	c.ForwardedFor = forwardedFor(r.Header)
 	c.link.open(w, r)
 	c.set("X-Amz-Request-Id", c.ID)
 	c.set("X-Content-Type-Options", "nosniff")
@@ -124,6 +129,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if cut {
 		panic(http.ErrAbortHandler) // closing the connection is the only way left to tell the client
 	}
+}
+
+func forwardedFor(h http.Header) string {
+	const maxBytes = 256
+	hops := strings.Join(h.Values("X-Forwarded-For"), ", ")
+	return hops[max(len(hops)-maxBytes, 0):]
 }
 
 func (c *call) serve() (err error) {

@@ -32,9 +32,9 @@ func (n *testNode) s3Client(name string, flags ...string) *s3test.Client {
 	return s3test.New(k.Endpoint, k.ID, k.Secret)
 }
 
-func wantS3(t *testing.T, c *s3test.Client, status int, method, target, body string) *s3test.Response {
+func wantS3(t *testing.T, c *s3test.Client, status int, method, target, body string, headers ...string) *s3test.Response {
 	t.Helper()
-	res, err := c.Do(t.Context(), method, target, []byte(body))
+	res, err := c.Do(t.Context(), method, target, []byte(body), headers...)
 	if err != nil || res.Status != status {
 		t.Fatalf("%s %s: %v, %+v; want %d", method, target, err, res, status)
 	}
@@ -72,7 +72,7 @@ func TestS3Commands(t *testing.T) {
 	if err := os.Chmod(n.path("photos"), 0o777); err != nil {
 		t.Fatal(err)
 	}
-	wantS3(t, camera, 200, "PUT", "photos/b.txt", "x")
+	wantS3(t, camera, 200, "PUT", "photos/b.txt", "x", "X-Forwarded-For", "192.0.2.7")
 	var st syscall.Stat_t
 	if err := syscall.Stat(n.path("photos/b.txt"), &st); err != nil || st.Uid != 1001 || st.Gid != 1002 {
 		t.Errorf("the upload belongs to %d:%d; %v", st.Uid, st.Gid, err)
@@ -109,6 +109,9 @@ func TestS3Commands(t *testing.T) {
 	if err != nil || !strings.Contains(string(lines),
 		`"access_key":"camera","bucket":"photos","key":"b.txt","status":200`) {
 		t.Errorf("%v; the access log has\n%s", err, lines)
+	}
+	if !strings.Contains(string(lines), `"forwarded_for":"192.0.2.7"`) {
+		t.Errorf("the access log lacks the address that a proxy has named:\n%s", lines)
 	}
 	if all := listed + string(lines) + n.log.String(); !strings.Contains(listed, camera.KeyID) ||
 		strings.Contains(all, camera.Secret) ||

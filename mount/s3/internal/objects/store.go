@@ -39,6 +39,7 @@ type Store struct {
 	files          *client.Client // of the writer
 	proposals      chan struct{}  // a semaphore
 	streams        chan struct{}  // a semaphore for reads with large buffers
+	sums           sumCache
 
 	// idle has the open uploads that the last Sweep found abandoned, with their times. Only Sweep
 	// uses it.
