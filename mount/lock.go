@@ -88,7 +88,7 @@ func (m *Mount) lock(ctx context.Context, in *gofuse.LkIn, l fs.Lock) gofuse.Sta
 		return m.status("setlk", in.NodeId, err)
 	}
 	l.Keep = m.shared() // the program may well lock again; a close ends that
-	if err := m.setLock(ctx, l); err != nil {
+	if err := m.changeLock(ctx, l); err != nil {
 		m.finishUnlock(ctx, l)
 		return m.status("setlk", in.NodeId, err)
 	}
@@ -109,6 +109,29 @@ func (m *Mount) lock(ctx context.Context, in *gofuse.LkIn, l fs.Lock) gofuse.Sta
 		return m.status("setlk", in.NodeId, err)
 	}
 	return failed
+}
+
+// changeLock is setLock for a program's request. As in Linux, a shared flock ends if its conversion
+// is refused. Two holders who both try again and again would otherwise never succeed.
+func (m *Mount) changeLock(ctx context.Context, l fs.Lock) error {
+	err := m.setLock(ctx, l)
+	if !l.Flock {
+		return err
+	}
+
+	isShared := err == nil && l.Type == fs.LockRead
+	wasShared := m.locks.swapShared(l.Ino, owner{l.Owner, l.Flock}, isShared)
+	isRefused := l.Type == fs.LockWrite && fs.KindOf(err) == fs.KindWouldBlock
+	if !wasShared || !isRefused {
+		return err
+	}
+
+	l.Type = fs.Unlock
+	if err := m.setLock(ctx, l); err != nil {
+		m.finishUnlock(ctx, l)
+		return err
+	}
+	return err
 }
 
 // checkSize makes the kernel see what other sessions have appended to a file that has just been
@@ -231,6 +254,7 @@ type lockTable struct {
 type lastLock struct {
 	fh     uint64
 	record *kept.Cell // nil without a keeper
+	shared bool       // this process has granted the owner a shared flock
 }
 
 type ownerOf struct {
@@ -251,7 +275,19 @@ func (t *lockTable) record(ino fs.Ino, w owner, fh uint64) {
 	if t.memory != nil && last.fh != fh {
 		last.record = t.memory.Put(last.record, kept.LockOwner, encodeOwner(ino, w, fh))
 	}
-	t.m[ino][w] = lastLock{fh, last.record}
+	last.fh = fh
+	t.m[ino][w] = last
+}
+
+// swapShared records whether an owner has a shared flock, and reports whether it had one.
+func (t *lockTable) swapShared(ino fs.Ino, w owner, shared bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	last, known := t.m[ino][w]
+	if known {
+		t.m[ino][w] = lastLock{last.fh, last.record, shared}
+	}
+	return last.shared
 }
 
 // all returns the owners and their handles.

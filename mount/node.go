@@ -97,7 +97,11 @@ func (m *Mount) Lookup(_ <-chan struct{}, h *gofuse.InHeader, name string, out *
 func (m *Mount) lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, error) {
 	switch name {
 	case ".":
-		return m.c.GetAttr(ctx, dir)
+		a, err := m.c.GetAttr(ctx, dir)
+		if err == nil && a.Nlink == 0 { // it only waits for the reaper, so its handles are stale
+			return fs.Attr{}, fs.E("lookup", fs.KindNotFound, name, nil)
+		}
+		return a, err
 	case "..":
 		a, err := m.c.GetAttr(ctx, dir)
 		if err != nil {
@@ -170,7 +174,9 @@ func (m *Mount) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.Att
 			return m.status("setattr", in.NodeId, err)
 		}
 	}
-	if in.Valid&gofuse.FATTR_KILL_SUIDGID != 0 { // with a truncation
+	// The kernel sets the flag for a truncation without privileges, but for every chown.
+	isRootsChown := in.Uid == 0 && op.Set&fs.SetSize == 0
+	if in.Valid&gofuse.FATTR_KILL_SUIDGID != 0 && !isRootsChown {
 		if err := m.killPriv(r.ctx, &in.InHeader, op.Ino); err != nil {
 			return m.status("setattr", in.NodeId, err)
 		}
@@ -298,7 +304,10 @@ func (m *Mount) Rename(_ <-chan struct{}, in *gofuse.RenameIn, oldName, newName 
 		Parent: fs.Ino(in.NodeId), Name: oldName, NewParent: fs.Ino(in.Newdir), NewName: newName,
 		NoReplace: in.Flags&unix.RENAME_NOREPLACE != 0, Exchange: in.Flags&unix.RENAME_EXCHANGE != 0,
 	}
-	var err error
+	sealable, err := m.sealableBy(r.ctx, op)
+	if err != nil {
+		return m.status("rename", in.NodeId, err)
+	}
 	if in.Flags&unix.RENAME_WHITEOUT != 0 {
 		if op.Whiteout, _, err = m.c.Meta().Alloc(r.ctx); err != nil {
 			return m.status("rename", in.NodeId, err)
@@ -309,6 +318,9 @@ func (m *Mount) Rename(_ <-chan struct{}, in *gofuse.RenameIn, oldName, newName 
 	replaced, err := m.withGroups(&in.InHeader, func(caller *fs.Cred) (fs.Attr, error) {
 		return m.c.Rename(r.effect(), caller, op)
 	})
+	for _, ino := range sealable {
+		m.cache.DropAttr(ino)
+	}
 	if err == nil {
 		m.names.rename(from, to, op.Exchange)
 		m.cache.Renamed(from, to, op.Exchange)

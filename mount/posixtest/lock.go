@@ -44,6 +44,10 @@ var flockCases = []testCase{
 		c.fails(unix.Flock(b.n, unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK)
 		c.ok(unix.Flock(a.n, unix.LOCK_SH|unix.LOCK_NB))
 		c.ok(unix.Flock(b.n, unix.LOCK_SH|unix.LOCK_NB))
+
+		// A conversion that is refused ends the shared lock.
+		c.fails(unix.Flock(a.n, unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK)
+		c.ok(unix.Flock(b.n, unix.LOCK_EX|unix.LOCK_NB))
 	}},
 	{"the lock goes with the last descriptor of the open", func(c *env) {
 		p := c.file("f", "")

@@ -160,6 +160,10 @@ var modeCases = []testCase{
 		who := cred{uid: alice.uid, gid: alice.gid, groups: []uint32{555}}
 		c.ok(c.as(who, func() error { return unix.Chown("f", -1, 555) }))
 		want(c, "mode after the owner's chgrp", c.perm(p), 0o755)
+
+		c.ok(unix.Chmod(p, 0o6744))
+		c.ok(unix.Chown(p, 0, -1))
+		want(c, "mode after root's chown, if the group cannot execute", c.perm(p), 0o2744)
 	}},
 	{"chmod by one outside the group drops set-group-ID", func(c *env) {
 		p := c.file("f", "")
