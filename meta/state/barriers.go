@@ -68,7 +68,7 @@ func wayTo(dir fs.Ino, owner uint32, get rightsSource) (way []acl.Barrier, err e
 }
 
 // barriersSince implements acl.BarriersXattr. They are what accessPast checks, except that the way
-// to only one of several names counts.
+// to only one of several names counts, and that a guest's share returns with what was deleted.
 func barriersSince(r kv.Reader, ino fs.Ino) (all []acl.Barrier, err error) {
 	p, err := findPast(r, ino)
 	if err != nil {

@@ -158,7 +158,7 @@ func (t *txn) mayCrossQuotas(m *move, exchange bool) error {
 	}
 
 	if !receivesEntries {
-		if carried, err := t.carryTokenFolder(m.n); err != nil || carried {
+		if carried, err := t.carryFolder(m.n); err != nil || carried {
 			return err
 		}
 	}

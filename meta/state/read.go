@@ -170,6 +170,10 @@ func GetXattr(r kv.Reader, ino fs.Ino, name string) ([]byte, error) {
 		value, err := movedXattr(r, ino)
 		return value, wrapErr("getxattr", "", err)
 	}
+	if name == fs.DeletionXattr && inTrash(ino) {
+		value, err := deletionXattr(r, ino)
+		return value, wrapErr("getxattr", "", err)
+	}
 	if name == fs.TokenFolderXattr && ino.IsPast() {
 		value, err := tokenFolderXattr(r, ino)
 		return value, wrapErr("getxattr", "", err)

@@ -33,6 +33,9 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 	if err := t.mayCrossQuotas(&m, op.Exchange); err != nil {
 		return err
 	}
+	if err := t.adaptToPlace(&m, op.Exchange); err != nil {
+		return err
+	}
 	if err := t.events.emitLeaving(m.from, m.name, m.n); err != nil {
 		return err
 	}
@@ -48,6 +51,7 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 	if op.Exchange {
 		return t.exchange(op, &m, before)
 	}
+	saves := t.savesByRename(&m)
 	if m.old != nil {
 		if err := t.events.emitRemoved(m.to, m.newName, m.old, true); err != nil {
 			return err
@@ -61,7 +65,7 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 		r.Attr = m.old.Attr
 		m.to.Entries--
 	}
-	if err := t.noteStep(StepMove, m.n, nameIn{m.to.Ino, m.newName}, nameIn{m.from.Ino, m.name}); err != nil {
+	if err := t.noteMove(&m, saves); err != nil {
 		return err
 	}
 	if err := t.rememberPath(m.n, nameIn{m.from.Ino, m.name}); err != nil {
@@ -77,6 +81,20 @@ func (t *txn) rename(op *fs.Rename, r *fs.OpResult) error {
 	}
 	var whiteout fs.OpResult
 	return t.create(&fs.Create{Parent: m.from.Ino, Name: m.name, Ino: op.Whiteout, Mode: fs.ModeChar}, &whiteout)
+}
+
+// adaptToPlace takes from the inodes that move what would give others access in their new places.
+func (t *txn) adaptToPlace(m *move, exchange bool) error {
+	adapt := func(n, to *inode) error {
+		if err := t.markLinksBelow(n); err != nil || m.from == m.to {
+			return err
+		}
+		return t.seal(n, to)
+	}
+	if err := adapt(m.n, m.to); err != nil || !exchange {
+		return err
+	}
+	return adapt(m.old, m.from)
 }
 
 // resolve looks up both names.

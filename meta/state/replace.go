@@ -159,3 +159,28 @@ func (t *txn) noteSave(dir, backup, n *inode, name string) error {
 	}
 	return t.noteReplacement(backup, n, name)
 }
+
+// savesByRename recognizes how programs such as sed save: they write a new file beside the old one,
+// and rename it at once. The record of a call or an undo keeps its true steps.
+func (t *txn) savesByRename(m *move) bool {
+	n := m.n
+	replacesFile := m.old != nil && m.from == m.to && m.old.IsRegular() && n.IsRegular()
+	if !replacesFile || t.journal.wanted || t.c.History.Mode != fs.HistoryOn {
+		return false
+	}
+
+	isOwn := n.Creator != 0 && n.Creator == t.actor()
+	hasNoPast := n.Nlink == 1 && n.Former == "" && n.Series == 0 && n.Pinned == 0
+	recent := max(t.tx.Time-n.Ctime, n.Ctime-t.tx.Time) < maxSave
+	return isOwn && hasNoPast && recent && !t.isScratch(m.old) && t.revised()
+}
+
+// noteMove notes the step of a rename. The file of a save counts as made at its new name, so that
+// an undo puts it into the trash, and not back under its temporary name.
+func (t *txn) noteMove(m *move, saves bool) error {
+	at := nameIn{m.to.Ino, m.newName}
+	if saves {
+		return t.noteStep(StepAdd, m.n, at, nameIn{})
+	}
+	return t.noteStep(StepMove, m.n, at, nameIn{m.from.Ino, m.name})
+}

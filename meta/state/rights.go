@@ -16,6 +16,7 @@ import (
 //   - if it has moved to another directory, search permission on the way there
 //   - if it was replaced by another file of its owner, as editors save, those of the newest file of
 //     that series; see replace.go
+//   - if it was shared and has been deleted, more than a passage through its directory
 //
 // The last permissions of a reaped inode are those of its newest before-image. If they are not, the
 // reaper stores them under tagRights, where they stay for as long as the inode has before-images.
@@ -164,6 +165,7 @@ type since struct {
 	then, last rights
 	named      *inode  // the present inode, if it has a name
 	successor  *rights // of the file that has replaced it, if any
+	deleted    bool    // neither it nor a successor has a name
 	// unknown is set for a folder of the trash if history has lost the end of its directory, and
 	// for a replaced file if the series has left its name.
 	unknown bool
@@ -179,6 +181,7 @@ func (p *pastInode) since(r kv.Reader) (s since, err error) {
 		s.unknown = true
 		return s, nil
 	}
+	s.deleted = s.named == nil
 	if err != nil || s.named != nil || !p.n.IsRegular() {
 		return s, err
 	}
@@ -188,8 +191,14 @@ func (p *pastInode) since(r kv.Reader) (s since, err error) {
 		// It was deleted. It may have been made again, as git does, or have been an editor's backup.
 		name := strings.TrimSuffix(p.n.Name, "~")
 		s.successor, err = rightsAt(r, p.n.Parent, name, func(n *inode) bool { return n.UID == p.n.UID })
+		s.deleted = s.successor == nil
 		return s, err
 	}
+	taken, err := exists(r, keyName(nil, tagEntry, s.last.parent, replaced.name))
+	if err != nil {
+		return s, err
+	}
+	s.deleted = !taken
 	s.successor, err = rightsOfSeries(r, s.last.parent, replaced)
 	s.unknown = s.successor == nil
 	return s, err
@@ -213,8 +222,12 @@ func rightsAt(r kv.Reader, dir fs.Ino, name string, matches func(*inode) bool) (
 // compareWithNow sets attr.Now if the permissions of then are not all that counts.
 func (p *pastInode) compareWithNow(r kv.Reader) error {
 	s, err := p.since(r)
+	if err != nil {
+		return err
+	}
+	gate, err := s.gate(r)
 	successorDiffers := s.successor != nil && *s.successor != s.then
-	if s.unknown || s.last != s.then || successorDiffers {
+	if s.unknown || s.last != s.then || successorDiffers || gate != nil {
 		p.attr.Now = p.n.Ino
 	}
 	return err
@@ -226,10 +239,15 @@ func accessPast(r kv.Reader, ino fs.Ino, cred *fs.Cred, mask uint32) error {
 	if err != nil {
 		return err
 	}
+	return p.access(r, cred, mask, false)
+}
+
+// access is accessPast. A Tx that is replayed admits guests, as the release that has logged it did.
+func (p *pastInode) access(r kv.Reader, cred *fs.Cred, mask uint32, admitsGuests bool) error {
 	if mask&MayWrite != 0 {
 		return fs.KindReadOnly
 	}
-	err = Access(p.view, &p.n.Attr, cred, mask)
+	err := Access(p.view, &p.n.Attr, cred, mask)
 	if err != nil || p.attr.Now == 0 || cred.UID == 0 {
 		return err
 	}
@@ -248,7 +266,10 @@ func accessPast(r kv.Reader, ino fs.Ino, cred *fs.Cred, mask uint32) error {
 	if err != nil {
 		return err
 	}
-	return s.mayReach(r, cred)
+	if err := s.mayReach(r, cred); err != nil || admitsGuests {
+		return err
+	}
+	return s.refuseGuest(r, cred)
 }
 
 // accessAsInFormat4 is Access as release 0.3.0 decides it for an inode in the past. Until the

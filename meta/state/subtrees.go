@@ -1,15 +1,19 @@
 package state
 
-import "github.com/wakefs/wakefs/fs"
+import (
+	"slices"
 
-// This file has the two rules of tokens that look at what is below a directory that moves. All
-// writers wait meanwhile, so a tree that is too large gets KindCrossDevice, and mv copies it.
+	"github.com/wakefs/wakefs/fs"
+)
+
+// This file has the rules that look at what is below a directory that moves. All writers wait
+// meanwhile, so a tree that is too large gets KindCrossDevice, and mv copies it.
 
 const (
 	// maxConfinedDepth is how deep a confined Tx may nest directories. Beyond maxDepth they would be
 	// taken for a cycle, and others may still move the folder deeper.
 	maxConfinedDepth = maxDepth / 2
-	// maxCarried is how many entries the folder of a token may take along to other quotas.
+	// maxCarried is how many entries a directory may take along to other quotas.
 	maxCarried = 10_000
 )
 
@@ -65,18 +69,46 @@ func (t *txn) mayNestTree(top, from, to *inode) error {
 		if depth >= maxConfinedDepth {
 			return fs.KindNameTooLong
 		}
-		if level, err = t.nextLevel(level, true); err != nil {
+		if level, err = t.nextLevel(level, fs.ModeDir); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// carryTokenFolder lets the folder of a token move to other quotas with its entries, and reports
-// whether top is one. A copy would be another directory, for which the token is not valid.
-func (t *txn) carryTokenFolder(top *inode) (bool, error) {
-	marked, err := exists(t.v, keyTokenFolder(top.Ino))
-	if err != nil || !marked || !t.revised() {
+// markLinksBelow applies markLink to all below a directory that a confined Tx moves. The machine
+// could otherwise bring another user's link to a path at which a function follows it.
+func (t *txn) markLinksBelow(top *inode) (err error) {
+	if t.tx.Within == 0 {
+		return nil
+	}
+
+	for level := []*inode{top}; len(level) > 0; {
+		if level, err = t.nextLevel(level, fs.ModeDir, fs.ModeSymlink); err != nil {
+			return err
+		}
+		for _, n := range level {
+			if n.IsDir() || n.Rdev == fs.ScopedLink {
+				continue
+			}
+			if shared, err := t.isAlsoOutside(n.Ino); err != nil || shared {
+				return orElse(err, fs.KindCrossDevice)
+			}
+			t.markLink(n)
+			t.bump(n)
+		}
+	}
+	return nil
+}
+
+// carryFolder lets a directory move to other quotas with its entries, and reports whether it does.
+// That is for the folder of a token, which is not valid for a copy, and for the console, whose user
+// would become the owner of a copy. mv and functions copy other directories themselves.
+func (t *txn) carryFolder(top *inode) (bool, error) {
+	hasToken, err := exists(t.v, keyTokenFolder(top.Ino))
+	isConsole := t.tx.Check && t.tx.Within == 0 && len(t.tx.Chain) == 0
+	carries := hasToken || isConsole
+	if err != nil || !carries || !t.revised() {
 		return false, err
 	}
 
@@ -89,15 +121,16 @@ func (t *txn) carryTokenFolder(top *inode) (bool, error) {
 		if carried > maxCarried {
 			return true, errLargeTree
 		}
-		if level, err = t.nextLevel(level, false); err != nil {
+		if level, err = t.nextLevel(level); err != nil {
 			return true, err
 		}
 	}
 	return true, nil
 }
 
-// nextLevel returns the entries of some inodes, or only the directories among those.
-func (t *txn) nextLevel(level []*inode, onlyDirs bool) (next []*inode, err error) {
+// nextLevel returns the entries of some inodes, or only those of some types.
+func (t *txn) nextLevel(level []*inode, types ...uint32) (next []*inode, err error) {
+	onlyDirs := slices.Equal(types, []uint32{fs.ModeDir})
 	var found []fs.Ino
 	for _, dir := range level {
 		wanted := int(dir.Entries)
@@ -115,7 +148,7 @@ func (t *txn) nextLevel(level []*inode, onlyDirs bool) (next []*inode, err error
 			}
 			var e entry
 			err := parse(k, v, e.decode)
-			if !onlyDirs || e.Type == fs.ModeDir {
+			if len(types) == 0 || slices.Contains(types, e.Type) {
 				found = append(found, e.Ino)
 			}
 			return len(found) < end, err

@@ -342,13 +342,12 @@ func findFolder(r kv.Reader, id fs.Ino, it *item) (pastInode, error) {
 // xattrsOfFolder returns the attributes with which a folder's directory was removed. If it was not,
 // they are the present ones, provided that the same users may read those.
 func (p *pastInode) xattrsOfFolder(r kv.Reader) ([]xattr, error) {
-	lo := keyTrashList(p.attr.Ino, removals, "\x00")
-	newest, err := firstKeys(r, lo, kv.PrefixEnd(lo), 1)
+	removal, err := lastRemoval(r, p.attr.Ino)
 	switch {
 	case err != nil:
 		return nil, err
-	case len(newest) > 0 && len(newest[0]) == len(lo)+8:
-		r = view{r, ^fs.TxNum(binary.BigEndian.Uint64(newest[0][len(lo):]))}
+	case removal != 0:
+		r = view{r, removal}
 	case p.attr.Now != 0:
 		return nil, nil
 	}

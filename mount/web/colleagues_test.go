@@ -19,6 +19,8 @@ func TestOfficeWork(t *testing.T) {
 		"move another's folder": carriedFolderAdmitsNobodyNew, "size": sizeOfWhatIsVisible,
 		"trash": trashFollowsItsFolder, "trash behind a secret": trashKeepsNewNameSecret,
 		"successor": successorFindsHome, "suspension": suspendAndResume,
+		"undo": undoReturnsTheFilesThemselves, "undo without rights": undoLendsNoRights,
+		"move to an owning group": moveSharesWithOwningGroup, "link from the log": garbledLinkFindsItsFile,
 	})
 }
 
@@ -68,15 +70,96 @@ func moveIsAllOrNothing(o *office) {
 	}
 	o.ada.post("/move/from", "item=dir&to=/small").want(o.t, 507, "nothing was moved")
 
-	o.setQuota("/small", "1MiB")
-	o.chmod("/from/dir/sub", 0o555)
-	o.ada.post("/move/from", "item=dir&to=/small").want(o.t, 403, "/from/dir/sub")
-	o.chmod("/from/dir/sub", 0o755)
-	o.setQuota("/from/dir/sub", "1MiB")
-	o.ada.post("/move/from", "item=dir&to=/small").want(o.t, 400, "a quota of its own")
-
 	o.ada.reads(200, names...)
 	o.ada.get("/files/small").want(o.t, 200, "This folder is empty")
+
+	// Another user's folder stays the same, with its quota.
+	o.setQuota("/small", "1MiB")
+	o.folderOf(bobID, "/from/dir/sub", 0o555)
+	o.setQuota("/from/dir/sub", "1MiB")
+	sub := o.inodeOf("/from/dir/sub")
+	o.ada.acts("/move/from", "item=dir&to=/small", "Moved")
+	if o.inodeOf("/small/dir/sub") != sub {
+		o.t.Error("the folder was made anew")
+	}
+	o.ada.reads(200, "/small/dir/sub/c")
+}
+
+func undoReturnsTheFilesThemselves(o *office) {
+	o.folderOf(0, "/undo", 0o777)
+	o.folderOf(bobID, "/undo/dir", 0o777)
+	o.write(bobID, "/undo/dir/his", "text", 0o644)
+	o.write(adaID, "/undo/dir/tool", "text", 0o755)
+	o.chmod("/undo/dir/tool", 0o4755)
+	_, err := o.files.Link(o.t.Context(), cred(0), o.inodeOf("/undo/dir/his"), o.inodeOf("/undo/dir"), "link")
+	check(o.t, err)
+	o.setQuota("/undo/dir", "10")
+	describe := func() (text string) {
+		for _, name := range []string{"", "/his", "/link", "/tool"} {
+			a, err := o.stat("/undo/dir" + name)
+			check(o.t, err)
+			text += fmt.Sprintf("%s: inode %d, owner %d, mode %o, %d links\n", name, a.Ino, a.UID, a.Mode, a.Nlink)
+		}
+		return text
+	}
+
+	before := describe()
+	o.ada.acts("/delete/undo/dir", "confirmed=yes", "Deleted")
+	o.ada.acts("/restore/.past/deleted/undo/dir", "confirmed=yes&earlier=yes", "Restored")
+	if after := describe(); after != before {
+		o.t.Errorf("the folder had\n%sand has\n%s", before, after)
+	}
+	o.ada.put("/undo/dir/more", 507)
+}
+
+func undoLendsNoRights(o *office) {
+	o.folderOf(0, "/lend", 0o777)
+	for name, c := range map[string]struct {
+		deleter *visitor
+		mode    uint32
+	}{"/lend/withdrawn": {o.bob, 0o644}, "/lend/tool": {o.ada, 0o4755}, "/lend/script.go": {o.ada, 0o644}} {
+		o.write(bobID, name, "text", 0o644)
+		o.chmod(name, c.mode)
+		c.deleter.acts("/delete"+name, "confirmed=yes", "Deleted")
+		o.ada.acts("/restore/.past/deleted"+name, "confirmed=yes", "Restored")
+		if a, err := o.stat(name); err != nil || a.UID != adaID || a.Mode&fs.ModeSetUID != 0 {
+			o.t.Errorf("%s has the owner %d and the mode %o: %v", name, a.UID, a.Mode, err)
+		}
+	}
+
+	o.write(bobID, "/lend/other.go", "text", 0o644)
+	o.ada.post("/delete/lend/other.go", "").want(o.t, 200, "would own 1 item")
+
+	o.ada.deletes("/lend/late")
+	o.chmod("/lend", 0o755)
+	o.ada.post("/restore/.past/deleted/lend/late", "confirmed=yes").want(o.t, 403, "")
+}
+
+func moveSharesWithOwningGroup(o *office) {
+	o.folderOf(0, "/owned", 0o2770)
+	o.admin.acts("/chown/owned", "owner=ada&group=office", "saved")
+	o.folderOf(adaID, "/apart", 0o755)
+	o.write(adaID, "/apart/in", "text", 0o600)
+	o.ada.post("/move/apart/in", "open=/owned").want(o.t, 200, "Also share it with")
+	o.ada.acts("/move/apart/in", "to=/owned&reshare=on", "Moved")
+	o.write(adaID, "/owned/out", "text", 0o640)
+	o.bob.reads(200, "/owned/in", "/owned/out")
+
+	o.ada.acts("/move/owned", "item=in&item=out&to=/apart&reshare=on", "Moved")
+	o.bob.reads(403, "/apart/in", "/apart/out")
+}
+
+func garbledLinkFindsItsFile(o *office) {
+	const link = "/files/caf%EF%BF%BD/in/%EF%BF%BD%EF%BF%BD.txt"
+	o.write(0, "/caf\xe9/in/\xe4\xf6.txt", "text", 0o644)
+	if to := o.ada.get(link).Header.Get("Location"); to != "/files/caf%E9/in/%E4%F6.txt" {
+		o.t.Errorf("the link leads to %q", to)
+	}
+
+	o.chmod("/caf\xe9/in", 0o711)
+	if to := o.ada.get(link).Header.Get("Location"); to != "" {
+		o.t.Errorf("a user who may not list the folder learns of %q", to)
+	}
 }
 
 // The folder's group has no access, and bob is in it. ada cannot give her copy that group.

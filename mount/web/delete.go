@@ -23,9 +23,6 @@ func remove(r *request) (reply, error) {
 	if !r.confirmed() {
 		text := []string{"This deletes " + describeTree(forecast.Tree) + "."}
 		text = append(text, r.undoAdvice(&forecast)...)
-		if forecast.Folders > 0 {
-			text = append(text, r.quotaAdvice(s))
-		}
 		return r.ask("Delete "+s.String()+"?", question{
 			Text: text, Details: s.details(), Command: command,
 			Button: "Delete", Danger: true, Back: r.backTo(r.filePath()),
@@ -109,28 +106,10 @@ func (r *request) undoAdvice(f *userfs.Forecast) []string {
 	add(f.Unreadable, "item", "You may not read %s, which only the owner or an administrator "+
 		"can bring back.")
 	add(f.Foreign, "item", "After an undo, you would own %s of other users.")
-	add(f.Linked, "hard link", "An undo would bring back %s as a separate file each, "+
-		"unless its other names are out of your reach.")
-	add(f.Attributed, "folder", "An undo would bring back %s without extended attributes, "+
-		"such as the sharing of files that are added later.")
 	return text
 }
 
-// quotaAdvice says whether a deletion takes a quota with it, which the trash does not keep.
-func (r *request) quotaAdvice(s selection) string {
-	quotas, err := call(r, admin.Quotas, admin.QuotaRequest{})
-	if err != nil {
-		return "If a deleted folder has a quota, an undo would not bring that back."
-	}
-	for _, q := range quotas {
-		if s.covers(q.Path) {
-			return "An undo would not bring back the quota of " + clip(80, q.Path) + "."
-		}
-	}
-	return ""
-}
-
-// undelete is the Undo of remove. Its fields give no rights: it copies from the trash as the user.
+// undelete is the Undo of remove. Its fields give no rights: see userfs.FS.RestoreAll.
 func undelete(r *request) (reply, error) {
 	s, err := r.selected()
 	if err != nil {

@@ -49,6 +49,10 @@ func browse(r *request) (reply, error) {
 	p := r.filePath()
 	a, err := r.user.files.Stat(r.Context(), p)
 	if fs.KindOf(err) == fs.KindNotFound && !userfs.InPast(p) {
+		meant, failed := r.user.files.Ungarble(r.Context(), p) // the link may be from the log
+		if failed != nil || meant != "" && meant != p {
+			return redirect{to: fileURL(meant)}, failed
+		}
 		return r.missingFile(p, err)
 	} else if err != nil {
 		return nil, err

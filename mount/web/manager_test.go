@@ -322,8 +322,7 @@ func (d desk) undoingInPart() {
 	d.post("/delete/home", "item=part&item=roots&confirmed=yes").want(d.t, 403, "othing was deleted")
 	d.admin.post("/history/quota", "folder=/home/part&files=100").want(d.t, 303, "")
 	d.post("/delete/home/part", "").want(d.t, 200, "will not keep 2 items").
-		want(d.t, 200, "the quota of /home/part").
-		want(d.t, 200, "may not read 1 item").want(d.t, 200, "would own 1 item")
+		want(d.t, 200, "may not read 1 item").lacks(d.t, "would own")
 	d.act("/delete/home/part", "confirmed=yes")().want(d.t, 200, "but not 3 items")
 	d.lists("/files/home/part", "public")
 }

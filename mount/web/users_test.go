@@ -92,7 +92,7 @@ func colleagues(w *world, ada, bob *visitor) {
 	bob.reads(200, plans+"/draft/d")
 	ada.acts("/grant"+plans+"/draft/d", "with=bob", "Shared") // the share has replaced the passage
 	bob.get("/files"+plans+"/draft").want(w.t, 200, "")
-	ada.post("/delete"+plans, "").want(w.t, 200, "1 folder without extended attributes")
+	ada.post("/delete"+plans, "").want(w.t, 200, "You can undo this.")
 	ada.post("/move"+plans+"/draft", "open=/home/ada").want(w.t, 200, "Also stop sharing it with bob<")
 	ada.acts("/move"+plans+"/draft", "reshare=on&to=/home/ada", "shares replace those of its former one.<")
 	bob.reads(403, "/home/ada/draft/d")

@@ -47,7 +47,6 @@ func TestPermissionsGuide(t *testing.T) {
 		{"bob cat mnt/office/note.txt", "/permissions/office", "bits=400&bits=200&bits=100"},
 		{"bob cat mnt/.past/monday/", "/revoke/office/reports", "with=bob&confirmed=yes"},
 		{"ada rm mnt/office/lunch.txt", "/grant/office/lunch.txt", "with=bob&may=view"},
-		{"bob cat mnt/.past/deleted/office/lunch.txt", "/revoke/office", "with=bob&confirmed=yes"},
 		{"ada cat mnt/office/reports/may.txt", "/restore/.past/deleted/office/reports/may.txt", "confirmed=yes"},
 	}
 

@@ -2,6 +2,7 @@ package undo
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
@@ -102,8 +103,42 @@ func TestUndoNeedsNoFolderOfAnUpload(t *testing.T) {
 	w := newWorld(t)
 	w.program("write /f old; write /g new; mkdir " + up + "; mkdir " + up + "/open")
 	w.do(&fs.SetAttr{Ino: w.attr(up).Ino, Set: fs.SetFlags, Flags: fs.NoDump})
+	w.process++
 	w.do(append(w.ops(w.v, "mv "+up+"/open "+up+"/ended"), w.ops(w.v, "mv /g /f")...)...)
 	w.program("rm " + up + "/ended")
 	w.undo(Request{Path: "/f", Overwritten: true})
 	w.has(up + "/ /f=old /g=new")
+}
+
+func TestUndoOfSaveLeavesNoTemporaryFile(t *testing.T) {
+	w := newWorld(t)
+	w.program("write /f old; write /sed1 new; mv /sed1 /f; write /sed2 newer; mv /sed2 /f")
+	w.undo(Request{Path: "/f", Overwritten: true})
+	w.has("/f=old")
+	w.undo(Request{Path: "/f", Redo: true})
+	w.has("/f=newer")
+
+	// The file that mv has moved is the user's.
+	w = newWorld(t)
+	w.program("write /f old; write /g new")
+	w.process++
+	w.program("mv /g /f")
+	w.undo(Request{Path: "/f", Overwritten: true})
+	w.has("/f=old /g=new")
+}
+
+func TestUndoSaysThatResultWasReplaced(t *testing.T) {
+	for commands, want := range map[string]string{
+		"write /sed new; mv /sed /out": "has replaced it",
+		"rm /out":                      "moved or removed",
+	} {
+		w := newWorld(t)
+		w.call("v1", "/in", "write /out old")
+		w.program(commands)
+
+		_, outcomes := w.undo(Request{Trigger: "f", Version: "v1"})
+		if got := outcomes[0].Conflicts[0].Detail; !strings.Contains(got, want) {
+			t.Errorf("after %q, the undo says %q", commands, got)
+		}
+	}
 }

@@ -153,6 +153,7 @@ func TestUndoOfSaveOpensNothing(t *testing.T) {
 	w := newWorld(t)
 	w.program("write /a old; write /new new")
 	w.chmod("/new", 0o600) // as mktemp makes it, which is no decision about /a
+	w.process++
 	w.program("mv /new /a")
 	w.undo(Request{Path: "/a", Overwritten: true})
 	w.has("/a=old /new=new")

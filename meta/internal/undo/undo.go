@@ -300,9 +300,28 @@ func (u *run) noteConflicts(o *Outcome, h *state.Hold, conflicts state.Conflicts
 		if err != nil {
 			return err
 		}
-		o.Conflicts = append(o.Conflicts, Conflict{c.Path, reasons[c.Reason], c.Error(), by, kept})
+		detail, err := u.explain(h, c)
+		if err != nil {
+			return err
+		}
+		o.Conflicts = append(o.Conflicts, Conflict{c.Path, reasons[c.Reason], detail, by, kept})
 	}
 	return nil
+}
+
+// explain returns the Detail of a conflict. A file that an editor has replaced is gone, but people
+// still see one at its path.
+func (u *run) explain(h *state.Hold, c *state.Conflict) (string, error) {
+	wasRemoved := slices.ContainsFunc(h.Files, func(f state.File) bool { return f.Ino == c.Ino && !f.Exists })
+	if c.Reason != state.ConflictGone || wasRemoved {
+		return c.Error(), nil
+	}
+
+	now, err := state.Resolve(u.r, c.Path)
+	if err != nil || now.Ino == c.Ino || now.IsDir() {
+		return c.Error(), unlessMissing(err)
+	}
+	return "another file has replaced it since, as when an editor saves it", nil
 }
 
 // builtOn returns the later call that stands in the way of an undo, if it is one.

@@ -261,7 +261,9 @@ func TestUndoBelowPath(t *testing.T) {
 
 func TestOverwritesAndCallsAreOptional(t *testing.T) {
 	w := newWorld(t)
-	w.program("write /a 1; write /b 1; write /c 1; write /new 2; empty /a; write /a 2; mv /new /b")
+	w.program("write /a 1; write /b 1; write /c 1; write /new 2; empty /a; write /a 2")
+	w.process++
+	w.program("mv /new /b")
 	w.call("v1", "/a", "rm /c")
 	p, _ := w.undo(Request{Path: "/"})
 	expect(t, "progress", p, Progress{OtherOverwritten: 2, OtherCalls: 1})

@@ -8,9 +8,9 @@ import (
 	"github.com/wakefs/wakefs/fs/acl"
 )
 
-// The metadata renames no folder with entries to another quota, because it does not know their
-// size. So such a folder is made anew, its entries are renamed into that, and the old one is
-// removed. The files stay the same, and all is part of the move's one Tx.
+// A leader of release 0.6.0 renames no folder with entries to another quota. So such a folder is
+// made anew, its entries are renamed into that, and the old one is removed. The files stay the
+// same, and all is part of the move's one Tx.
 
 // maxCarried is how many entries of such folders one move may take.
 const maxCarried = 10_000

@@ -100,11 +100,20 @@ func (m *mover) move(from, to string) error {
 	if a.IsDir() && strings.HasPrefix(to, from+"/") {
 		return fs.Errorf("move", fs.KindInvalid, from, "a folder cannot be moved into itself")
 	}
+	enters := target.seal != nil && target.ino != source.ino
+	if enters { // before the rename does, which knows the groups of no user
+		if _, err := m.sealEntry(target.seal, &a); err != nil {
+			return at(from, err)
+		}
+		if a, err = m.spec.GetAttr(m.ctx, a.Ino); err != nil {
+			return at(from, err)
+		}
+	}
 	m.item = from
 	if a, err = m.carry(a, end{path: from, dir: source.ino}, end{path: to, dir: target.ino}); err != nil {
 		return err
 	}
-	if target.seal == nil || target.ino == source.ino {
+	if !enters {
 		return nil
 	}
 	exposed, err := m.staysOpenIn(&target, &a)

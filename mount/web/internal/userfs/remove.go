@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"path"
-	"slices"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/acl"
 )
 
 // MaxTree is how many files and folders one removal or restoration may take.
@@ -18,9 +16,7 @@ type Forecast struct {
 	Tree
 	Unkept     int // entries that the flag fs.NoDump keeps out of the trash
 	Unreadable int // files that the user may not copy
-	Foreign    int // entries whose copies would have another owner
-	Linked     int // files with several names, whose copies would have one
-	Attributed int // folders with extended attributes, of which the trash has only the access ACL
+	Foreign    int // entries that would return as copies, with another owner
 }
 
 // Restorable returns how many of the entries the user could bring back from the trash.
@@ -126,40 +122,15 @@ func (u *FS) addToForecast(ctx context.Context, f *Forecast, t *target) error {
 		f.Unreadable++
 		return nil
 	}
-	if u.Cred.UID != 0 && a.UID != u.Cred.UID {
+	if u.Controls(a) {
+		return nil
+	}
+
+	isCopied, err := u.lendsRights(ctx, a, t.Path)
+	if isCopied {
 		f.Foreign++
 	}
-	if a.IsDir() && a.HasXattr {
-		lost, err := u.losesAttributes(ctx, t)
-		if err != nil {
-			return err
-		}
-		if lost {
-			f.Attributed++
-		}
-	}
-	if !a.IsDir() && a.Nlink > 1 {
-		f.Linked++
-	}
-	return nil
-}
-
-// losesAttributes reports whether a folder has extended attributes besides its access ACL, and the
-// default ACL that a copy would inherit.
-func (u *FS) losesAttributes(ctx context.Context, t *target) (bool, error) {
-	ctx, cancel := u.WithTimeout(ctx)
-	defer cancel()
-	m := u.Files.Meta()
-	names, err := m.ListXattr(ctx, t.Attr.Ino)
-	if err != nil || len(slices.DeleteFunc(slices.Clone(names), acl.IsName)) > 0 {
-		return true, err
-	}
-	own, err := acl.Read(ctx, m, &t.Attr, acl.Default)
-	if err != nil {
-		return false, err
-	}
-	inherited, err := acl.Read(ctx, m, t.parent, acl.Default)
-	return !slices.Equal(own, inherited), err
+	return err
 }
 
 // RemoveAll removes files, and folders with all below them. It stops at the first error, and

@@ -55,19 +55,44 @@ func (u *FS) Resharing(ctx context.Context, from, to string) (r Resharing, err e
 	return r, err
 }
 
-// colleaguesOf returns the entries of a folder's default ACL that let a user or a group read.
+// colleaguesOf returns the entries of a folder's default ACL that let a user or a group read, and
+// one for a team that shares the folder as its owning group.
 func (o *op) colleaguesOf(dir string) ([]acl.Entry, error) {
 	a, err := o.resolve(dir)
 	if err != nil {
 		return nil, err
 	}
 	list, err := acl.Read(o.ctx, o.spec, &a, acl.Default)
-	if list == nil {
+	if err != nil {
 		return nil, at(dir, err)
 	}
-	return slices.DeleteFunc(list.Effective(), func(e acl.Entry) bool {
-		return !e.Named() || e.Perm&PermRead == 0
-	}), nil
+	gate, err := accessList(o.ctx, o.spec, &a)
+	if err != nil {
+		return nil, at(dir, err)
+	}
+
+	var entries []acl.Entry
+	team := acl.Entry{Tag: acl.NamedGroup, ID: a.GID, Perm: gate.OwningGroupPerm()}
+	isFavored := uint32(team.Perm)&^a.Mode != 0 // it may do more than everybody
+	if list != nil {
+		entries = list.Effective()
+		team.Perm &= list.OwningGroupPerm()
+	}
+	isTeam := a.GID != 0 && a.GID != a.UID && !o.isOwnGroup(a.GID)
+	if isTeam && isFavored && !slices.ContainsFunc(entries, team.Same) {
+		entries = append(entries, team)
+	}
+	return slices.DeleteFunc(entries, func(e acl.Entry) bool { return !e.Named() || e.Perm&PermRead == 0 }), nil
+}
+
+// withdraw is revoke, and also leaves a team that owns the inode no more than everybody has.
+func (o *op) withdraw(a *fs.Attr, e acl.Entry) error {
+	if err := o.revoke(a, e); err != nil || e.Tag != acl.NamedGroup || e.ID != a.GID {
+		return err
+	}
+	return editACL(func(list acl.List) acl.List {
+		return list.With(acl.Entry{Tag: acl.OwningGroup, Perm: list.OwningGroupPerm() & uint16(list.Mode())})
+	})(o, a)
 }
 
 // Reshared is the outcome of Reshare.
@@ -98,7 +123,7 @@ func (u *FS) Reshare(ctx context.Context, p string, r Resharing, outcome *Reshar
 			outcome.Irreversible = true
 		}
 		for _, e := range r.Lose {
-			if err := o.revoke(a, e); err != nil {
+			if err := o.withdraw(a, e); err != nil {
 				return err
 			}
 		}

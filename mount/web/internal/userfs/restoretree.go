@@ -125,8 +125,9 @@ func (u *FS) LastDeletion(ctx context.Context, top Kept) (last Period, earlier i
 	return Period{times[first], Always.To}, first, nil
 }
 
-// RestoreAll copies entries of the past to their former paths, as Restore does, and folders with
-// what is in them. It replaces nothing, so it can be repeated after an error.
+// RestoreAll brings entries of the past back to their former paths, and folders with what is in
+// them. It undoes their deletions if the user may, and else copies them as Restore does.
+// It replaces nothing, so it can be repeated after an error.
 func (u *FS) RestoreAll(ctx context.Context, choices []Choice) (Restoration, error) {
 	r := Restoration{begun: u.Clock()}
 	restorer := *u
@@ -173,11 +174,14 @@ func (u *FS) restoreTree(ctx context.Context, k Kept, during Period, r *Restorat
 	}
 	var created fs.Ino
 	if during.has(k.Attr.Ctime) { // else it is made only if something below it is restored
-		created, err = u.restoreEmptyFolder(ctx, k)
+		undeleted, err := u.undelete(ctx, k)
+		if err == nil && !undeleted {
+			created, err = u.restoreEmptyFolder(ctx, k)
+		}
 		if err != nil {
 			return err
 		}
-		if created != 0 {
+		if undeleted || created != 0 {
 			r.add(&k.Attr)
 		} else if u.isRemade(ctx, k, r) {
 			r.Remade++
@@ -201,7 +205,10 @@ func (u *FS) restoreTree(ctx context.Context, k Kept, during Period, r *Restorat
 
 // restoreLeaf restores anything but a folder.
 func (u *FS) restoreLeaf(ctx context.Context, k Kept, r *Restoration) error {
-	err := u.commit(ctx, fs.Accepted, func(o *op) error { return o.restoreEntry(k) })
+	undeleted, err := u.undelete(ctx, k)
+	if err == nil && !undeleted {
+		err = u.commit(ctx, fs.Accepted, func(o *op) error { return o.restoreEntry(k) })
+	}
 	if fs.KindOf(err) == fs.KindExists && u.isRemade(ctx, k, r) {
 		r.Remade++
 		return nil

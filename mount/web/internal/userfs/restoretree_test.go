@@ -74,6 +74,8 @@ func TestRestoreOutlastsADeletion(t *testing.T) {
 	a.must(err)
 	kept, err := a.FindDeleted(ctx, []string{"/album"}, during)
 	a.must(err)
+	a.propose(&fs.SetAttr{Ino: fs.RootIno, Set: fs.SetMode, Mode: 0o777})
+	a.Cred.UID = 7 // who has not deleted it, and so gets copies
 	deleted := false
 	a.overtaken.rival = func() {
 		if !deleted && a.has(photos[0]) {

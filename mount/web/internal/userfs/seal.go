@@ -12,8 +12,7 @@ import (
 
 // A folder with a passage is sealed: neither its entries nor its default ACL admit "everybody
 // else". Package acl computes the lists. Here they are applied before a passage opens, and to what
-// the console moves or restores into such a folder. A rename on a mount bypasses that; see
-// Unsealed.
+// the console moves or restores into such a folder. A chmod on a mount undoes that; see Unsealed.
 
 // Exposed names entries that the guests of their folder can open by guessing their names.
 type Exposed struct {
@@ -230,8 +229,8 @@ func (u *FS) reopen(ctx context.Context, s share) error {
 // maxAudited is how many entries of a folder Unsealed looks at.
 const maxAudited = 5000
 
-// Unsealed returns the entries of a sealed folder that admit everybody all the same, as after mv on
-// a mount. complete is false if the folder is too large to look at all entries.
+// Unsealed returns the entries of a sealed folder that admit everybody all the same, as after cp -p
+// on a mount. complete is false if the folder is too large to look at all entries.
 func (u *FS) Unsealed(ctx context.Context, p string) (open Exposed, complete bool, err error) {
 	dir, gate, err := u.Permissions(ctx, p)
 	if err != nil {

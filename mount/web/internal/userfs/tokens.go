@@ -7,7 +7,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 )
 
-// A token is for one inode, and a restored folder is a copy. So the copy takes over the tokens of
+// A token is for one inode, and a restored folder may be a copy. The copy takes over the tokens of
 // the deleted folder, if it has the same path and owner. With another owner, a user who may only
 // read the trash could have a machine deliver its files to her.
 

@@ -33,21 +33,26 @@ func (a *album) tokenFolder() string {
 
 func TestTokenSurvivesAnUndo(t *testing.T) {
 	const owner, colleague = 7, 8
-	for uid, want := range map[uint32]string{0: "/inbox/lab", owner: "/inbox/lab", colleague: ""} {
+	type users struct{ deletes, undoes uint32 }
+	for who, want := range map[users]string{
+		{0, 0}: "/inbox/lab", {owner, owner}: "/inbox/lab", {colleague, colleague}: "/inbox/lab",
+		{colleague, owner}: "/inbox/lab", {owner, colleague}: "", // these two make copies
+	} {
 		ctx := t.Context()
 		a := newAlbum(t, "/inbox/other")
 		a.provide(owner, "/inbox/lab/scan")
 		a.addToken("/inbox/lab")
-		a.Cred.UID = uid
+		a.Cred.UID = who.deletes
 		_, during, err := a.RemoveAll(ctx, []string{"/inbox/lab"})
 		a.must(err)
 		kept, err := a.FindDeleted(ctx, []string{"/inbox/lab"}, during)
 		a.must(err)
 
+		a.Cred.UID = who.undoes
 		_, err = a.RestoreAll(ctx, []Choice{{kept[0], during}})
 		a.must(err)
 		if got := a.tokenFolder(); got != want || !a.has("/inbox/lab/scan") {
-			t.Errorf("after the undo of user %d, the token is for %q, want %q", uid, got, want)
+			t.Errorf("with the users %+v, the token is for %q, want %q", who, got, want)
 		}
 	}
 }
