@@ -97,4 +97,14 @@ func editByKeyboard(n *testNode, b *browser) {
 	b.leave(func() { b.press("s", kb.ModifierCtrl) })
 	b.see("#notice", "Saved as version")
 	b.await(`!Object.keys(localStorage).some(key => key.startsWith("draft"))`)
+
+	b.open("/functions/thumbnail/edit")
+	b.tabTo("#text", "")
+	b.press("// unsaved")
+	b.await(`JSON.stringify(localStorage).includes("unsaved")`)
+	b.press(kb.Escape)
+	b.enter(".who button", "Log out")
+	b.see("h1", "Log in")
+	b.await(`!JSON.stringify(localStorage).includes("unsaved")`)
+	b.logIn(n)
 }

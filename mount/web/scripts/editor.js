@@ -83,6 +83,19 @@ function keepDraft(form, text) {
   addEventListener("beforeunload", (event) => atRisk && event.preventDefault());
 }
 
+// forgetDrafts removes the drafts for this console. The next person at the browser could read them.
+function forgetDrafts() {
+  const prefix = `draft [${JSON.stringify(site("/"))},`;
+  try {
+    const keys = Object.keys(localStorage).filter((key) => key.startsWith(prefix));
+    for (const key of keys) localStorage.removeItem(key);
+  } catch {
+    // a browser that allows no storage has no drafts
+  }
+}
+
+document.addEventListener("submit", ({ target }) => target.matches(".who") && forgetDrafts());
+
 // pick shows a folder, in which the user chooses the file for a field.
 async function pick(url, field) {
   const html = await fetch(url).then((response) => response.text()).catch(() => "");
