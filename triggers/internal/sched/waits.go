@@ -3,6 +3,7 @@ package sched
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
@@ -48,9 +49,12 @@ type Wait struct {
 }
 
 // needsAttention reports whether a person should learn of the wait if it lasts. A log may stay open
-// for good, and the cluster's problems have their own reports.
-func (w *Wait) needsAttention() bool {
-	return w.Cause != 0 && w.Cause != ForOwnFile && w.Cause != ForCluster
+// for good. A wait for the cluster counts while it keeps being renewed.
+func (w *Wait) needsAttention(now int64) bool {
+	if w.Cause == ForCluster {
+		return now-w.Until < int64(time.Minute)
+	}
+	return w.Cause != 0 && w.Cause != ForOwnFile
 }
 
 // Postpone enters a wait for picked invocations, which ends at w.Until. It also holds if they are
@@ -74,7 +78,7 @@ func (q *Queue) enter(inv *fs.Invocation, w Wait, now int64) {
 	last := q.WaitOf(inv)
 
 	w.Since = now
-	if last.needsAttention() {
+	if last.needsAttention(now) {
 		w.Since = last.Since
 	}
 	w.Ran = w.Ran || last.Ran
@@ -244,7 +248,7 @@ func (q *Queue) LongestWait(trigger string, now int64) (longest Wait, ok bool) {
 	}
 
 	for id, w := range l.waits {
-		if w.needsAttention() && (!ok || w.Since < longest.Since) && q.known[id] {
+		if w.needsAttention(now) && (!ok || w.Since < longest.Since) && q.known[id] {
 			longest, ok = *w, true
 		}
 	}
