@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
@@ -51,6 +52,11 @@ func (s *Server) Attention(ctx context.Context) ([]wake.Problem, error) {
 		switch p.Kind {
 		case admin.ProblemNoLeader, admin.WarningFunctionsUnknown:
 			return nil, errors.New(p.What)
+		case admin.ProblemNoSandbox, admin.ProblemNoProgram:
+			if p.Node == "" { // it must have the same ID when the next call runs on another node
+				p.Node = s.reporter.peers.Self()
+				p.ID = p.Kind + "/" + p.Node + strings.TrimPrefix(p.ID, p.Kind)
+			}
 		}
 		list = append(list, wake.Problem{ID: p.ID, Kind: p.Kind, Node: p.Node, What: p.What, Advice: p.Advice})
 	}

@@ -56,7 +56,7 @@ func TestAttention(t *testing.T) {
 		{"no script and no events", function(admin.Function{Missing: true, Unrunnable: "start one"}), ""},
 		{"disabled", function(admin.Function{State: admin.StateDisabled, Backlog: 1, Unrunnable: "x", Pace: failed}), ""},
 		{"no list", func(f *Facts) { f.FunctionsErr = errors.New("timeout") }, "functions-unknown"},
-		{"no sandbox here", func(f *Facts) { f.Nodes[0].Local.Sandbox = "x" }, "no-sandbox/id0"},
+		{"no sandbox here", func(f *Facts) { f.Nodes[0].Local.Sandbox = "x" }, "no-sandbox"},
 		{"no sandbox there", local(Local{Sandbox: "x"}), "no-sandbox/id1"},
 		{"no program there", local(Local{Missing: []admin.MissingProgram{{Name: "sh"}}}), "no-program/id1/sh"},
 		{"an ended task", local(Local{Tasks: map[string]string{"s3": "x"}}), "task-fails/id1/s3"},

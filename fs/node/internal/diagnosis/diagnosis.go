@@ -166,7 +166,7 @@ func (d *diagnosis) checkNode(n *Node) {
 	if n.Behind {
 		d.add(admin.ProblemMetadataOld, n.ID,
 			"the metadata of "+n.label()+" is older than its disks, so later changes are missing",
-			"stop it, and put the newer data directory back or run `wakefs restore`; to accept the loss, stop and start it")
+			"stop it, and put the newer data directory back or run `wakefs restore`; to accept the loss, run `wakefs recover --yes`")
 	}
 	if n.Violations > 0 && n.Metadata == admin.MetaLeads {
 		d.add(admin.ProblemMetadataDamage, "", "the metadata is inconsistent in "+count(n.Violations, "place", "places"),

@@ -31,8 +31,13 @@ type Validity struct {
 
 // checkSandbox reports that a node cannot run functions, or programs that it allows.
 func (d *diagnosis) checkSandbox(n *Node) {
+	node := n.ID
+	if node == d.Self { // the released IDs name no node
+		node = ""
+	}
+
 	if n.Local.Sandbox != "" {
-		d.add(admin.ProblemNoSandbox, n.ID, "functions cannot run on "+n.label()+": "+n.Local.Sandbox,
+		d.add(admin.ProblemNoSandbox, node, "functions cannot run on "+n.label()+": "+n.Local.Sandbox,
 			"remove the cause and restart the node")
 	}
 
@@ -42,7 +47,7 @@ func (d *diagnosis) checkSandbox(n *Node) {
 			advice = "remove the cause"
 		}
 		advice += "; if no function needs it, remove its flag or its grant (`wakefs function allow --list`)"
-		d.add(admin.ProblemNoProgram, n.ID, what+" cannot run on "+n.label()+": "+cause, advice).about(what)
+		d.add(admin.ProblemNoProgram, node, what+" cannot run on "+n.label()+": "+cause, advice).about(what)
 	}
 	if n.Local.Programs != "" {
 		add("programs", n.Local.Programs)
