@@ -15,6 +15,11 @@
 // Lock order: kcache's locks come before handles.mu. No mutex is held during a call of the client,
 // or a notification that can wait for a request.
 //
+// Some races show to programs. The attributes of a file that was just created can reach other
+// mounts 10 ms late. An open with O_CREAT that loses to another mount twice can get ESTALE. A lock
+// can outlive its close if the release takes over 300 ms, and its unlock if the mount stalls for
+// 1.5 s. A request fails with EIO once eight servers in a row have exited while serving it.
+//
 // # Requests
 //
 // Requests are not interrupted, because the Go runtime's signals alone would break close. Only

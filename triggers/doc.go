@@ -29,4 +29,8 @@
 //
 // A version's source is registered by a Tx, so a rollback only moves a pointer. The Deployer acts
 // on a refusal, a missing script (missing.go) or a directory only after 50 ms without a change.
+//
+// A function whose script is deleted goes on until /triggers has been quiet for 50 ms, since an
+// editor may be replacing it. The logs in /triggers/.log lag by up to half a second, and escape
+// control characters.
 package triggers

@@ -1,6 +1,9 @@
 // Command wakefs-csi is the Container Storage Interface driver that gives Kubernetes folders of a
 // wakefs mount as volumes. It is a binary of its own because gRPC would add its initializers to the
 // start of every node and worker.
+//
+// The manifests assume that kubelet's folder is /var/lib/kubelet; replace that path in driver.yaml
+// if it is not. Only a machine's first mount depends on the node at the Secret's address.
 package main
 
 import (

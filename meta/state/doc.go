@@ -63,4 +63,11 @@
 // Releasing a hold is one small Tx. The leader then hands each of its before-images to another hold
 // that sees it, or deletes it, in bounded Txs. Truncating a file with many extents takes several
 // Txs too, because each may have to keep what it removes.
+//
+// # Reading the past
+//
+// The past of a replaced file also needs the permissions of its newest version, and that of a moved
+// one a way to its present folder. Where those are no longer known, only the owner may read it. A
+// save by rename, create and remove counts as a replacement if one process does it within ten
+// seconds. A deleted folder whose name is taken gets "~" and a number.
 package state

@@ -12,6 +12,14 @@
 //
 // The status and the list of functions are fetched once for all open pages, and not at all while
 // none is open.
+//
+// Row menus, uploads of folders and the times of uploaded files need JavaScript. A zip reads its
+// files one after another, keeps its directory in the data directory meanwhile, and lists what it
+// omits in NOT-INCLUDED.txt. A crash costs the graphs up to 15 minutes.
+//
+// A login by password or link takes precedence over single sign-on. A download link that is made
+// after a login by key ends with that key. A key from a user's own page acts as her ID, whatever
+// her role, and is never valid for triggers.
 package web
 
 import (

@@ -1,6 +1,10 @@
 // Package examples is the library of example triggers: the samples that a new filesystem can start
 // with, and more to copy. Each folder holds one script and its test. The script is an ordinary Go
 // package and is deployed as it is.
+//
+// The sample send remembers its deliveries in NAME.sent in the folder State; remove that to send
+// everything to the same place again. A lost connection costs it one part, and a partly sent file
+// starts again after seven days offline. If the centre is full, only the smallest file goes on.
 package examples
 
 import (

@@ -140,4 +140,34 @@
 // A function with a folder of its own and a go.mod can import its subfolders, and the libraries
 // that go mod vendor has copied there, if the code that it reaches uses only the allowed packages.
 // They are interpreted like the script, in its version of Go, whatever their go.mod says.
+//
+// A library is refused if that code uses syscall, reflect, unsafe, a name such as os.Open, assembly
+// or embedded files; compile such a function. A method that only a template calls is not checked,
+// and fails when it runs. The build tags are linux, unix, gc, purego, noasm, safe, appengine and
+// the Go versions. A built-in package wins over a vendored one, except that all of x/text comes
+// from vendor if a part of it is there. A Go module has no vendor folder, so install from git.
+// crypto/x509 needs VerifyOptions.Roots.
+//
+// # Details of directives
+//
+// Confinement counts paths after symbolic links, and each link on the way must be inside too. Link
+// needs write access at both ends, and /triggers is never writable. The event of a move has both
+// paths, even if one is outside.
+//
+// In a directive, a parameter's value stays one word, and matches only itself. An empty one allows
+// nothing. The globs of //wake:files skip links, hidden files, and names that end in .go, .params
+// or .lock.
+//
+// A call's CPU time counts for //wake:limit when it ends, so later calls wait to make up for an
+// excess. The count begins anew when the limit or the leader changes.
+//
+// # A function's identity
+//
+// If others may write a script, its function has only the script's group, and the writers' group if
+// that is the only other writer and its owner is in it. A call that loses a group is stopped and
+// repeated. The functions of a removed user have only group 65534, which also replaces root's group
+// for a user without an account.
+//
+// A script in another user's folder is refused, unless it is root's: then it runs as that user.
+// Only root can move a folder or another user's file into /triggers; for others, mv makes a copy.
 package wake

@@ -56,6 +56,9 @@ func (e *PermanentError) Unwrap() error { return e.Err }
 //
 // The delay is at least 100 ms and at most 24 hours. It ends early if the cluster's leader changes
 // or restarts.
+//
+// Use it if a server says in its own protocol that it is busy, or ends a session midway. The node
+// does not see that, so any other error uses an attempt.
 func RetryAfter(delay time.Duration, reason error) error { return &RetryError{delay, reason} }
 
 // A RetryError is the result of [RetryAfter].

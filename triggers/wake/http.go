@@ -80,6 +80,11 @@ type streamer interface {
 // A call that waits for the network does not count against the node's --workers, so
 // //wake:concurrency 12 gives twelve requests at once. For calls on other nodes, the leader notices
 // such a wait within a second.
+//
+// An allowed URL that ends in /in covers all below it, but not /inner. A loopback or private
+// address needs a grant for exactly that host, and a link-local one for the address itself. The
+// function runs only on nodes that allow what the leader allows. A silent server may take the whole
+// wall-clock budget, unless the request is signed for S3.
 func (c *Context) HTTP(r Request) (Response, error) {
 	if err := c.beginOutbound(len(r.Body)); err != nil {
 		return Response{}, fmt.Errorf("http: %w", err)

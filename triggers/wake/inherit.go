@@ -31,6 +31,9 @@ import (
 //
 // A result does not follow later changes to the permissions of its sources. All this protects a
 // result's content. Its name is as public as the directory that it is in.
+//
+// A result outside a team's folder leaves out a member who is named on the source, unless she has a
+// passage. An owner without an account is assumed to be in the group of each folder above her file.
 func (c *Context) WriteFileFrom(name string, data []byte, from ...string) error {
 	w, err := c.CreateFrom(name, from...)
 	if err != nil {

@@ -3,6 +3,19 @@ package wake
 import "time"
 
 // An EventType says what happened to a file.
+//
+// Each matching hard link gets its own event. A truncation is a change of content, without Attrib.
+// A replaced file gets a Remove only if the rule also has arrive or rename. What a function writes
+// in /triggers causes no events.
+//
+// A file that leaves a hidden or excluded folder arrives, and one that enters a hidden folder is
+// removed. When a folder is opened to the function's owner, the files arrive that were put there or
+// changed while it was closed. Those of a folder that one call moves twice arrive only at the last
+// path.
+//
+// When clocks change, a schedule runs once: a skipped time at the change, and a repeated one the
+// first time. It follows the leader's clock, and goes on queuing events while calls wait for a
+// server.
 type EventType string
 
 // The event types. A script subscribes to them with //wake:on directives, and to Every with

@@ -3,6 +3,11 @@
 //
 // It keeps no state. Every undo marks its record in the same Tx, so a run that is interrupted can
 // simply be repeated.
+//
+// If a moved item or a folder above its former place has changed since, the item returns as closed
+// as its present place. A file that replaced another by a rename goes back to its former name. A
+// folder in which others have put files stays, without a report. An event is queued again only
+// once.
 package undo
 
 import (

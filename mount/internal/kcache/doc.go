@@ -48,4 +48,10 @@
 //
 // Some system calls use the kernel's size of a file however old it is, so a lock extends that size
 // (size.go). Kernels before 6.6 leave all drops of pages to the mount (oldkernels.go).
+//
+// # Assumptions
+//
+// A thread is assumed to apply a reply within 300 ms, or to drop old pages within 2 ms if it runs
+// outside the mount's container. If it gets no CPU for longer, another can see a stale size, mode
+// or page for one system call.
 package kcache

@@ -42,6 +42,9 @@ Modes, times, hard links, ACLs and extended attributes are preserved, and for ro
 If a file exists with the same size and time, only these attributes are updated. No file is
 deleted: in a local copy, one whose source has another type now is renamed to NAME.replaced-ID.
 
+If a file in wakefs changes meanwhile, its copy is of one version, or the command names it and
+fails.
+
 A directory is copied into a DESTINATION that is a directory, as with cp, unless both have the
 same name or -T is given: then its contents are copied. Run an interrupted copy again to resume it;
 add -T if the copy was to get a new name.`,

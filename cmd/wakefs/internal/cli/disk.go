@@ -86,7 +86,10 @@ func newDiskAdd() *cobra.Command {
 		Use:   "add FOLDER",
 		Short: "Add a disk to a running node",
 		Long: `Add a disk to a running node. FOLDER is an empty folder on the new disk, and is created if it is
-missing. A disk that was removed from this file system is taken back with its data.`,
+missing. A disk that was removed from this file system is taken back with its data.
+
+Shards move in large groups, so a small disk beside full ones may stay unused. To encrypt a disk on
+a CPU without AES instructions, give luksFormat "--cipher xchacha12,aes-adiantum-plain64".`,
 		Example: "  wakefs disk add /disk4\n  wakefs disk add /disk2 --node box3",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {

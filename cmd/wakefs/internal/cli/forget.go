@@ -122,6 +122,8 @@ Run it after "wakefs history remove". Files stay in use meanwhile. All nodes mus
 It rewrites the metadata, and all data that is stored next to deleted data, which can take long.
 Backups of the metadata that were made before it no longer restore all files.
 
+The metadata needs free space of twice its size meanwhile.
+
 A function keeps its earlier versions, its output and its dead letters. If they have the secret,
 first remove the function and discard its dead letters. What an interrupted write has left on the
 disks is kept for two days, in case its writer returns; repeat the command after that.`,

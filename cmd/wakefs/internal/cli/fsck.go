@@ -20,7 +20,9 @@ func newFsck() *cobra.Command {
 		Long: `Check that the metadata is consistent and the same on all nodes, that every extent has its
 stripe, and that every stripe has all its shards. Each shard is read and verified by its checksums.
 A node whose metadata differs gets the leader's. The file system stays online.
-Exit code 4 means that damage was found and not all of it was repaired.`,
+Exit code 4 means that damage was found and not all of it was repaired.
+
+The majority decides whose metadata is right, and the leader breaks a tie.`,
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			last, err := runFsck(cmd.Context(), q, asJSON)

@@ -41,6 +41,8 @@ func newHistory() *cobra.Command {
 		Long: `History is the automatic snapshots in .past, the deleted files in .past/deleted, and the records
 that undo needs. It lives in free space: when that is short, its oldest part is evicted.
 
+A real file or folder named .past in the root hides it. Setuid bits have no effect in the past.
+
 Without a command, this shows how far back history reaches, and what it costs.`,
 		Args: subcommand,
 		RunE: get,

@@ -23,6 +23,14 @@ that process is then a pause: open files, locks and buffered writes are kept.
 
 Each mount needs a keeper of its own. Stopping the keeper ends a mount that is paused.
 
+A server that is stopped gives unsynced writes 15 seconds, or a minute on a single node. A keeper
+that runs the server waits up to 15 seconds for it if it is stopped during a pause.
+
+A server cannot resume the mount if the mount point, --suid, --dev, --local-locks, --read-only,
+--noexec or the token's right to write has changed. Nor can it if the metadata was restored,
+recovered or exchanged, the mount was unmounted, or the kept memory is unreadable. It then mounts
+afresh, and programs lose their open files.
+
 With "up" or "mount" as COMMAND, the keeper runs that process itself. It starts it again for as
 long as there is a mount to hold, and otherwise exits with its exit code. SIGUSR1 restarts it from
 the binary that is now on disk; ^C or SIGTERM unmounts and stops both. Any other COMMAND runs as it

@@ -24,7 +24,9 @@ func newLog() *cobra.Command {
 		Short: "List the versions of a file, and what made each",
 		Long: `List the versions of a file that history has, newest first: where each can be read, and which
 function, version and input made it. FILE is a path in a mount, or from the root of the file
-system. It may have been deleted.`,
+system. It may have been deleted.
+
+It names up to 64 files that a call has read, while history has the call.`,
 		Example: "  wakefs log mnt/out/people.json",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {

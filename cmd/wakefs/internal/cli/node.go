@@ -22,7 +22,9 @@ func newNodes() *cobra.Command {
 		Use:   "node",
 		Short: "List, drain and remove the nodes of the cluster",
 		Long: `List, drain and remove the nodes of the cluster. To add one, run "wakefs token add --role node"
-here, and "wakefs up --join HOST:PORT --token TOKEN" on the new machine.`,
+here, and "wakefs up --join HOST:PORT --token TOKEN" on the new machine.
+
+In the list, METADATA is "copy" for a node that has the metadata but does not vote.`,
 	}
 	cmd.AddCommand(newList(admin.ListNodes, "List the nodes, with their space and state", printNodes), newNodeDrain(),
 		newNodeFar(), newNodeRemove())

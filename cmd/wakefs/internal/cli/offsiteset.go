@@ -37,7 +37,11 @@ func newOffsiteSet() *cobra.Command {
 		Long: `Start a copy at URL, which is http(s)://HOST/BUCKET/PREFIX, or change the settings that are given.
 With --recovery, the credentials are taken from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and
 AWS_SESSION_TOKEN, and saved in that file with the address and the encryption key. If the file
-exists, its key stays. Nothing can be restored without it, so keep it in another place.`,
+exists, its key stays. Nothing can be restored without it, so keep it in another place.
+
+Put the bucket into the path even if the provider wants it in the host name. After moving all
+objects, give the new URL with --recovery; if the site is gone, edit that file. For a proxy, set
+HTTPS_PROXY on each node. Listing the bucket for a point takes a request for each 1,000 objects.`,
 		Example: `  wakefs offsite set https://s3.example.com/bucket/site --recovery recovery.json
   wakefs offsite set --every 1h --limit 2MiB
   wakefs offsite set --take-over    # after a restore`,

@@ -23,7 +23,11 @@ func newProtect() *cobra.Command {
 		Long: `Show or set which failures the data must survive. The default is the loss of one node, or of one
 disk while there is only one node. New data follows a change at once, and stored data is moved
 in the background until it does; "wakefs status" is not healthy until then. A lower setting
-moves nothing. Without flags, the command shows the setting and what the data survives now.`,
+moves nothing. Without flags, the command shows the setting and what the data survives now.
+
+With full disks, writes fail rather than get less protection. With failed ones, they get what the
+others allow. Rewriting stops when the space is 80 % full. Data that avoids a slow disk may take
+more space than df has promised.`,
 		Example: "  wakefs protect\n  wakefs protect --failures 2 --dry-run\n  wakefs protect --against zone",
 		Args:    args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {

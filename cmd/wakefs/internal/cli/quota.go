@@ -30,7 +30,10 @@ func newQuota() *cobra.Command {
 quota exceeded", for root and for functions too. df of the folder shows the quota. DIR is a path
 in a mount, or from the root of the file system.
 
-Without a command, it does the same as "add" if a limit is given, and otherwise as "list".`,
+Without a command, it does the same as "add" if a limit is given, and otherwise as "list".
+
+A file with hard links counts in every quota that has one of its names. Space from fallocate does
+not count, and neither does a deleted file that is still open.`,
 		Example: `  wakefs quota add mnt/home/ada 10GiB --files 100000
   wakefs quota list
   wakefs quota remove mnt/home/ada`,

@@ -23,7 +23,10 @@ names any that are missing, and reports what has changed since the copy was made
 
 With --offsite, restore a whole file system from its off-site copy, into an empty data directory and
 for any number of empty disks. Only the metadata is downloaded now. Once the node runs, it reads the
-files from the bucket while it refills the disks.`,
+files from the bucket while it refills the disks.
+
+What does not fit on the disks stays in the bucket. With --browse, the node never calls itself
+healthy, and its history does not expire.`,
 		Example: `  wakefs restore --data /srv/wakefs --disk /disk1 --disk /disk2 --disk /disk3
   wakefs restore --offsite recovery.json --data /srv/wakefs --disk /disk1 --disk /disk2`,
 		Args: args(cobra.MaximumNArgs(1)),

@@ -148,7 +148,9 @@ func newS3Public() *cobra.Command {
 		Use:   "public BUCKET",
 		Short: "Let anybody read a bucket without a key",
 		Long: `Let anybody read a bucket without a key. Such requests act as user 65534, so they get only the
-files that other users may read. The bucket's folder gets o+rx, which --off leaves in place.`,
+files that other users may read. The bucket's folder gets o+rx, which --off leaves in place.
+
+A copy of the folder is not public.`,
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if list && off {

@@ -68,7 +68,10 @@ func newTriggerInstall() *cobra.Command {
 		Long: `Fetch a function, show what it may do, and after your consent make it live as triggers/NAME/.
 SOURCE is a sample's name, ./FOLDER, ./SCRIPT.go, a git URL or MODULE@VERSION. Nothing from the
 source runs outside the sandbox, and its own values are ignored. A compiled function is built from
-its source, with the Go on this machine.`,
+its source, with the Go on this machine.
+
+Tests and other scripts are not copied. A function whose script is missing returns with its owner
+and waiting events. Without access to the node, give --into a folder of yours in triggers.`,
 		Example: `  wakefs function install csv2json --name tables
   wakefs function install https://example.com/orders.git --ref v1.2.0 --owner ada --set In=/shop`,
 		Args: args(cobra.ExactArgs(1)),
@@ -90,7 +93,11 @@ func newTriggerUpgrade() *cobra.Command {
 owner, versions and waiting events stay, and a disabled function stays disabled. Without --ref it
 fetches the tag or branch that it was installed from, or a module's latest version.
 
-A version that may do more than the live one is marked WIDER, and needs --allow-wider.`,
+A version that may do more than the live one is marked WIDER, and needs --allow-wider.
+
+With a new --owner, the function's folders lose their ACLs, and other scripts below them change
+their rights too. --into exchanges the folder, so enter it again. Going back to an older version of
+a module needs --ref.`,
 		Example: `  wakefs function upgrade orders --ref v1.3.0 --dry-run
   wakefs function upgrade orders --ref v1.3.0 --yes --allow-wider`,
 		Args: args(cobra.RangeArgs(1, 2)),

@@ -139,7 +139,9 @@ func newTriggerWait() *cobra.Command {
 		Long: `Wait until saved scripts are live or refused, and no event is waiting or running. Use it in
 scripts and tests before reading a function's results. Dead letters and events of disabled or
 missing functions do not count. A file that has been closed but is yet to arrive does, and so does
-an event that waits for an unreachable or busy server, or for another file.`,
+an event that waits for an unreachable or busy server, or for another file.
+
+A file counts as still open if the kernel takes over two seconds to report its last close.`,
 		Example: "  cp *.jpg mnt/photos/ && wakefs function wait thumbnail && ls mnt/photos/thumbs",
 		Args:    args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {

@@ -30,6 +30,9 @@ repeated; it also prints where to resume.
 The glob replaces those of the function's rules. There is a warning if it selects files that they do
 not match; --dry-run gives it before anything is queued.
 
+Files that are hidden from the function's owner are skipped. So are those that a rule excludes with
+"!", unless you name the exact file.
+
 Without --over, a scheduled function runs once, as if it were due.`,
 		Example: `  wakefs function run tidy
   wakefs function run thumbnail --over '/photos/**' --dry-run --effects

@@ -47,7 +47,11 @@ that only mounts uses the credentials of its mount, which must not be read-only.
 
 What cannot be brought back is reported, and the exit code is 1: a name that is in use again, or
 what history no longer has. A dry run reports the same, with exit code 0. An interrupted run can be
-repeated. What a program has changed within a file, or appended, is not taken back.`,
+repeated. What a program has changed within a file, or appended, is not taken back.
+
+Changes are taken back newest first, so a function may see a file arrive twice. Files return into a
+folder that was made anew only if it is like the former one. A journal of SQLite returns only with
+its database, or if PATH names it: an outdated one would damage the database.`,
 		Example: `  wakefs undo mnt/projects --since 10m --dry-run
   wakefs undo mnt/notes.txt --since 1h --overwritten`,
 		Args: args(cobra.ExactArgs(1)),

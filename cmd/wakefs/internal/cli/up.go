@@ -34,7 +34,10 @@ acknowledged is lost if it is killed. A new node creates a file system or, with 
 an existing cluster.
 
 Each flag is also a key of a YAML file (--config) and a variable: --write-buffers is
-write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which overrides the file.`,
+write-buffers and $WAKEFS_WRITE_BUFFERS. A flag overrides a variable, which overrides the file.
+
+A relative path in that file starts at the working folder. Behind NAT, give --advertise. A crash
+leaves no core dump, which would hold files and keys, unless GOTRACEBACK=crash is set.`,
 		Example: `  wakefs up --mount mnt --sample thumbnail --web 127.0.0.1:7480
   wakefs up --data /srv/wakefs --mount /mnt/wakefs --disk /disk1 --disk /disk2 --disk /disk3
   wakefs up --config /etc/wakefs/wakefs.yaml`,

@@ -22,7 +22,10 @@ func newUser() *cobra.Command {
 		Long: `Manage the people who log in to the console. They need no account on any machine.
 
 A user may do what the user's ID and groups could do on a mount. A viewer sees all files,
-functions and nodes, and changes nothing. An administrator may do everything.`,
+functions and nodes, and changes nothing. An administrator may do everything.
+
+Suspending or removing an administrator ends the open invitations that she has made in the console.
+A change of her role revokes none of them, and none of her keys.`,
 		Example: `  wakefs user add ada --group lab --quota 50GiB
   wakefs user list
   wakefs user remove ada`,
@@ -99,7 +102,9 @@ func newUserAdd() *cobra.Command {
 		Use:   "add NAME",
 		Short: "Add a user, and print a link that sets the password",
 		Long: `Add a user, and print a link with which that person sets a password. By default the role is
-user, the ID is a new one, and the home folder is /home/NAME. A viewer gets no home folder.`,
+user, the ID is a new one, and the home folder is /home/NAME. A viewer gets no home folder.
+
+A home folder that exists must belong to the user's ID, and keeps its permissions.`,
 		Example: `  wakefs user add ada --group lab --quota 50GiB
   wakefs user add bob --uid 1001 --role administrator`,
 	}

@@ -47,6 +47,9 @@ tried up to N times; then watch reports the failure and continues with the next 
 
 A durable watch survives an outage of its node.
 
+A read-only token, or one for a folder, allows no watch. Any other machine can read and remove every
+durable watch.
+
 A machine that only mounts uses the credentials of its mount. If it has none or several, use --node,
 with the credentials that "wakefs mount" created there, or with --token. Commands then find files
 below --mount.`,

@@ -18,7 +18,9 @@ func newWeb() *cobra.Command {
 		Short: "Print a link that logs in to the console",
 		Long: `Print a link that logs in to this node's console, as an administrator. It works once, within
 ten minutes. The node must run with --web. Others log in with a password (see "wakefs user")
-or an access key.`,
+or an access key.
+
+A login by link or key is valid on one node only, for seven days.`,
 		Example: "  xdg-open \"$(wakefs web)\"",
 		Args:    args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {

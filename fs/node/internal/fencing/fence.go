@@ -12,6 +12,12 @@
 // Guard makes the checks that precede the opening of the metadata. Fence watches a running node and
 // records why it must stop. Fencing never deletes metadata or shards, and each error tells the
 // operator how to proceed.
+//
+// A node that was restored without its trust.json cannot prove its generation. A starting node that
+// meets such a claim exits unless a verified peer is ready. So a stranger at a former peer's
+// address can keep stopped nodes from starting, but cannot stop a running one or read data. A node
+// that rejoins moves its metadata to a folder given-up-…; damaged metadata must be moved away
+// first.
 package fencing
 
 import (

@@ -3,6 +3,15 @@
 // A bucket is a folder in the root, and a key is a path below it. Each change walks the path,
 // builds one Tx whose preconditions say what it saw, and starts over if they fail. Errors are those
 // of package fault, or of the file system for fault.From to translate.
+//
+// An upload over a file clears setuid and setgid. An uploader who may not write that file becomes
+// its owner. New folders below a setgid one that its group may write are writable for the group
+// too. A folder that an upload has made stays once it is moved or gets attributes. Unfinished
+// uploads count against quotas.
+//
+// For a condition with another date than the mtime, a later move or change of attributes counts as
+// a change. A program's copy with all attributes has the upload's headers while it keeps its size
+// and mtime.
 package objects
 
 import (

@@ -6,6 +6,16 @@
 // Symbolic links are never followed, because one could lead out of the grant.
 //
 // Paths must be absolute and clean.
+//
+// An ACL entry with only --x counts as a passage. It names the guest's own group if she has one, so
+// her login on a mount needs that group too. What a move or a seal has closed opens only by a new
+// share, and such a move has no undo. Saving a shared folder's permissions also decides whether
+// everybody may read its new files. A folder's new owner takes the former owner's place in its
+// ACLs.
+//
+// What an administrator creates belongs to the node's user, as does a restored copy that its former
+// owner may no longer read. A new version has the time of its upload. The trash does not list a
+// file whose name another has now.
 package userfs
 
 import (
