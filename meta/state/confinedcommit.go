@@ -25,11 +25,35 @@ func (t *txn) commitWithin(op *fs.Commit, r *fs.OpResult) error {
 	}
 	n.Ctime = t.tx.Time
 	modified := n.DataVersion != before.DataVersion || n.Mtime != before.Mtime
-	if modified && n.UID != t.tx.Cred.UID {
+	choosesTime := n.UID == t.tx.Cred.UID && !n.protected()
+	if modified && !choosesTime {
 		n.Mtime = t.tx.Time
 	}
 	r.Attr = n.Attr
 	return nil
+}
+
+// mayCommit checks for permission to apply a commit, whose extents are sorted.
+func (t *txn) mayCommit(n *inode, op *fs.Commit) error {
+	end := n.Size
+	if op.Append && op.Base >= 0 {
+		end = op.Base
+	}
+
+	if len(op.Extents) > 0 && op.Extents[0].Off < end {
+		return t.mayWrite(n)
+	}
+	return t.mayAppend(n)
+}
+
+// mayAppend is mayWrite for a change that only adds to a file. A confined mount may do that to a
+// file with fs.AppendOnly, as any other mount may.
+func (t *txn) mayAppend(n *inode) error {
+	isAppendOnly := n.Flags&(fs.AppendOnly|fs.Immutable) == fs.AppendOnly
+	if t.tx.Within == 0 || !isAppendOnly || t.onlyKeepsOpen() {
+		return t.mayWrite(n)
+	}
+	return t.may(n, MayWrite)
 }
 
 // A grant to commit a stripe does not expire, and the stripe's record is deleted after its shards.

@@ -82,7 +82,7 @@ func (t *txn) mayUse(n *inode, next opener) error {
 	if shared, err := t.isAlsoOutside(n.Ino); err != nil || shared {
 		return orElse(err, fs.KindAccess)
 	}
-	return t.mayWrite(n)
+	return t.mayAppend(n)
 }
 
 // checkReadable returns KindNotFound unless the sender of a confined Tx may read an inode.
