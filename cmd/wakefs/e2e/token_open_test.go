@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
@@ -100,6 +102,19 @@ func TestFolderTokenLosesNothing(t *testing.T) {
 	}
 	m.failsWith("a hard link", os.Link(copied, m.path("inbox/lab/second")), unix.EPERM)
 
+	t.Log("a file may only be appended to")
+	setFlags := func(flags fs.Flags) {
+		f := n.opened("inbox/lab/audit", os.O_RDONLY)
+		n.must(errors.Join(unix.IoctlSetPointerInt(int(f.Fd()), unix.FS_IOC_SETFLAGS, int(flags)), f.Close()))
+	}
+	m.write("inbox/lab/audit", "1")
+	setFlags(fs.AppendOnly)
+	audit := m.opened("inbox/lab/audit", os.O_WRONLY|os.O_APPEND)
+	m.appendTo(audit, large)
+	m.must(audit.Close())
+	n.expect("inbox/lab/audit", "1"+large)
+	setFlags(0)
+
 	t.Log("the folder is deleted, and comes back")
 	n.ok("history", "on", "--min-age", "0s")
 	n.must(os.RemoveAll(n.path("inbox/lab")))
@@ -117,6 +132,20 @@ func TestFolderTokenFollowsItsUser(t *testing.T) {
 	m.write("inbox/lab/a", "scan")
 	log := m.opened("inbox/lab/log", os.O_CREATE|os.O_WRONLY)
 	n.must(os.Rename(n.path("inbox/lab/log"), n.path("log")))
+
+	n.script("install -d -g 500 -m 775 mnt/inbox/lab/team")
+	for _, step := range []struct {
+		group string
+		want  error
+	}{{"team:500", nil}, {"", unix.EACCES}} {
+		n.ok("user", "set", "bob", "--group", step.group)
+		n.eventually("the token has the groups of its user", func() error {
+			if _, err := os.MkdirTemp(m.path("inbox/lab/team"), ""); !errors.Is(err, step.want) {
+				return fmt.Errorf("with the group %q: %v", step.group, err)
+			}
+			return nil
+		})
+	}
 
 	n.says(exitOK, []string{"user", "suspend", "bob"}, "Suspended the token "+id)
 	m.awaitRefusal("inbox/lab/a")

@@ -1,7 +1,7 @@
 // Moves or copies the files below In to another wakefs, the centre, over a link that may fail at
 // any time. Each file arrives there whole, and wakes the centre's functions once.
 //
-// To use it, set Bucket, add the two secrets, and run `wakefs function allow send`. docs/BACKUP.md
+// To use it, set Bucket, add the two secrets, and run `wakefs function allow send`. docs/SENDING.md
 // has the steps and the limits.
 //
 // A call may be repeated, but the centre completes a multipart upload only once. So a file takes

@@ -42,9 +42,8 @@ With --folder, the machine reads nothing outside that folder, and changes only w
 one user could. The nodes enforce that. Any other mount reaches all files, and its UIDs are trusted
 as they are, including root. A node is trusted with everything.
 
-A token for one folder keeps the user's groups as they are now. Its mount has no .past and no
---cache, and cannot append to a file with chattr +a. Run git there as the token's user. The locks of
-a read-only machine can make writers wait.`,
+The mount of a token for one folder has no .past and no --cache. Run git there as the token's user.
+The locks of a read-only machine can make writers wait.`,
 		Example: `  wakefs token add --folder /inbox/lab --user lab    # on a node, which runs with --listen 0.0.0.0:7400
   wakefs mount box:7400 /mnt/wakefs --token wakefs1.…    # on the other machine
   wakefs token add --reusable --read-only

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
@@ -112,10 +113,11 @@ func (h *userHandlers) set(ctx context.Context, q admin.UserRequest) (admin.User
 			return admin.User{}, err
 		}
 	}
+	before := slices.Clone(u.GIDs)
 	if u, err = h.users.Set(ctx, u, q.Settings); err != nil {
 		return admin.User{}, err
 	}
-	if err := h.updateFunctions(ctx, u); err != nil {
+	if err := errors.Join(h.adaptTokens(ctx, u, before), h.updateFunctions(ctx, u)); err != nil {
 		return admin.User{}, err
 	}
 	return h.describe(ctx, u)
