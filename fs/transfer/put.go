@@ -81,7 +81,7 @@ func (p *put) copy(src string, st *unix.Stat_t, dir destDir, name string, existi
 		f.Owner = &fs.Cred{UID: st.Uid, GID: st.Gid}
 	}
 	if existing.Ino != 0 && existing.Mode&fs.ModeType != f.Mode&fs.ModeType {
-		return fmt.Errorf("%s already exists with a different file type; remove it, and copy again", name)
+		return fmt.Errorf("%s already exists in wakefs with a different file type; remove it there, and copy again", name)
 	}
 	switch f.Mode & fs.ModeType {
 	case fs.ModeDir:

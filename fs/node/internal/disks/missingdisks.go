@@ -205,8 +205,7 @@ func (p *opener) logMissing(ctx context.Context, cluster *fs.ClusterMap) error {
 	}
 	for _, path := range missing {
 		p.Log.Error("a disk is missing: reads reconstruct its shards from the other disks. "+
-			"Reattach it, or put an empty disk there and run `wakefs disk replace "+path+"`, "+
-			"or start with --replace-disks", "disk", path)
+			"Reattach it, or put an empty disk there and run `wakefs disk replace "+path+"`", "disk", path)
 	}
 	return nil
 }
