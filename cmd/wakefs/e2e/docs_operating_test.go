@@ -112,7 +112,7 @@ func TestOperatingGuide(t *testing.T) {
 		"/disk", box1.dir + "/disk",
 		"https://ntfy.sh/", operatingWebhook,
 	}, []string{
-		`term \d+, [\d,]+ Txs`, "term 2, 50 Txs",
+		`term \d+, [\d,]+ changes`, "term 2, 50 changes",
 		`(?m)^(data +/srv/wakefs), .*`, "$1, 100 GiB free",
 		`(1\.9T) +[\d.]+M`, "$1 13M",
 		`(?m)^box1 +\w+ +(10\S+) +\d+ +2\.9 TiB +\S+ \w*B`, "box1 a065a308 $1 17 2.9 TiB 18 MiB",
