@@ -148,7 +148,7 @@ all-but = $$($(GO) list $(ORDERED) | grep -vxF "$$($(GO) list $(1))")
 UNIT_AND_JOURNEYS = $(PLAIN_NODES) WAKEFS_E2E=journeys $(TEST) -- $(TEST_FLAGS) -p $(AT_ONCE)
 
 .PHONY: test
-test: deps build ## the quick unit tests, and each feature's main journey through a real mount (three minutes)
+test: deps build ## the quick unit tests, and each feature's main journey through a real mount
 	@./.ci/deps python3 curl
 	@$(UNIT_AND_JOURNEYS) -skip '$(SLOW_TESTS)' $(call all-but,$(SLOW_PACKAGES))
 
