@@ -15,6 +15,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestFolderToken judges the rule of a token for one folder: whatever its machine sends, it reads
@@ -98,7 +99,11 @@ func (s *simulation) judgeToken(confined bool) []string {
 		j.breakThings()
 		j.attackAll(true)
 		j.checkFileSystem()
-		j.nestDeeply()
+
+		// The race detector takes minutes for so many directories. make test-sim runs both builds.
+		if !testkit.Race {
+			j.nestDeeply()
+		}
 	}
 
 	j.m.disconnect()
