@@ -31,8 +31,11 @@ const (
 	// maxNameRaces is how often an open starts over because the name has changed. It then takes the
 	// file that had the name last, so that a program that replaces it in a loop cannot starve it.
 	maxNameRaces = 8
-	// retryLookups is how often a second attempt looks the name up: to revalidate it, and anew.
-	retryLookups = 2
+	// retryLookups limits the lookups that count as one second attempt, since its thread may have
+	// left the open. The kernel revalidates the name, then each dentry that another thread has added
+	// meanwhile, and last looks the name up anew (lookup_open). With O_CREAT it locks the directory
+	// after the first of these, and so needs at most three.
+	retryLookups = 2 + maxNameRaces
 	// retryCheck is how often the mount asks whether an expected open may still come. It does not
 	// if the kernel has refused it.
 	retryCheck = 5 * time.Second

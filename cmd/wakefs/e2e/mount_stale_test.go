@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -44,7 +45,8 @@ func TestOpenOutlastsReplacements(t *testing.T) {
 	defer writers.Wait()
 	defer done.Store(true)
 
-	for _, flag := range []int{os.O_APPEND, os.O_TRUNC} {
+	// The writers add dentries during each other's second attempts.
+	for _, flag := range slices.Repeat([]int{os.O_APPEND, os.O_TRUNC}, 3) {
 		writers.Go(func() {
 			for !done.Load() {
 				f, err := os.OpenFile(m.path("file"), os.O_WRONLY|os.O_CREATE|flag, 0o644)
