@@ -104,17 +104,7 @@ func (k *Keeper) Paused() bool {
 // point at which it leaves a dead mount, or "".
 func (k *Keeper) Run(ctx context.Context) (dead string, err error) {
 	defer context.AfterFunc(ctx, k.stop)()
-	for err == nil {
-		var c *net.UnixConn
-		// The next server waits in the backlog. A connection ends only when all threads of its
-		// process have exited, so two servers never use the mount at once.
-		if c, err = k.listener.AcceptUnix(); err == nil {
-			k.serve(c)
-		}
-	}
-	if ctx.Err() != nil {
-		err = nil
-	}
+	k.accept()
 	k.stop()
 	k.mu.Lock()
 	if k.mount != nil {
@@ -126,7 +116,25 @@ func (k *Keeper) Run(ctx context.Context) (dead string, err error) {
 	dead = k.aborted
 	k.mu.Unlock()
 	k.aborting.Wait()
-	return dead, errors.Join(err, k.lock.Close())
+	return dead, k.lock.Close()
+}
+
+// accept serves one server after the other, until the listener is closed. The next server waits in
+// the backlog. A connection ends only when all threads of its process have exited, so two servers
+// never use the mount at once.
+func (k *Keeper) accept() {
+	for {
+		c, err := k.listener.AcceptUnix()
+		switch {
+		case err == nil:
+			k.serve(c)
+		case errors.Is(err, net.ErrClosed):
+			return
+		default: // a lack of memory or descriptors passes, and must not end the mount
+			k.o.Log.Warn("cannot accept the next server; retrying", "err", err)
+			time.Sleep(time.Second)
+		}
+	}
 }
 
 func (k *Keeper) stop() {
