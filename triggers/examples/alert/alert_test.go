@@ -213,6 +213,16 @@ func TestGrowthIsReportedAgain(t *testing.T) {
 	}
 }
 
+func TestFullQuotaIsReportedAgain(t *testing.T) {
+	got := follow(incidents{}, 3*60, func(minute int) []wake.Problem {
+		percent := []int{93, 91, 99}[minute/60]
+		return []wake.Problem{{ID: "quota-low/a", Kind: "quota-low", What: fmt.Sprint(percent, " % of 1.0 GiB")}}
+	})
+	if want := []string{"1 93 % of 1.0 GiB", "120 update: 99 % of 1.0 GiB"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 // posted returns the URL and the body of the request for a message.
 func posted(t *testing.T, format, webhook, text string) (url, body string) {
 	w, requests := newWorld(t)

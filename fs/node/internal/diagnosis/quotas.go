@@ -22,7 +22,8 @@ func (d *diagnosis) checkQuotas() {
 		var used string
 		switch {
 		case isLow(q.Bytes, q.MaxBytes):
-			used = humanize.IBytes(uint64(q.Bytes)) + " of " + humanize.IBytes(uint64(q.MaxBytes))
+			percent := int(100 * float64(q.Bytes) / float64(q.MaxBytes)) // alerts compare whole numbers
+			used = fmt.Sprintf("%d %% of %s", percent, humanize.IBytes(uint64(q.MaxBytes)))
 		case isLow(q.Files, q.MaxFiles):
 			used = fmt.Sprintf("%d of %d files", q.Files, q.MaxFiles)
 		default:
