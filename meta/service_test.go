@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/state"
 )
 
 func memory(t testing.TB, o Options) *Node {
@@ -25,6 +26,25 @@ func memory(t testing.TB, o Options) *Node {
 		}
 	})
 	return n
+}
+
+// A part of the leader reads the store after a refusal, and must find the cause there.
+func TestLeaderIsRefusedOnlyByWhatIsApplied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := memory(t, Options{})
+		m := openSession(t, n, "numbers")
+		first, second := createTx(t, m, fs.RootIno, "a"), createTx(t, m, fs.RootIno, "a")
+		if _, err := n.propose(t.Context(), nil, first, fs.Accepted); err != nil {
+			t.Fatal(err)
+		}
+
+		if _, err := n.propose(t.Context(), nil, second, fs.Accepted); !errors.Is(err, fs.KindExists) {
+			t.Fatalf("the second file: %v", err)
+		}
+		if _, err := state.GetAttr(n.store, first.Ops[0].(*fs.Create).Ino); err != nil {
+			t.Errorf("the store lacks the first: %v", err)
+		}
+	})
 }
 
 // TestSessionExpires checks that a silent session expires with its locks and orphans, however the
