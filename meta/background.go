@@ -13,6 +13,9 @@ func (n *Node) startBackground() {
 	n.every(func() time.Duration { return n.opts.SessionTTL / expiryChecks }, func(ctx context.Context) {
 		n.expireSessions(ctx)
 		n.sweepLockMarks(ctx)
+		if err := n.spareReaders(); err != nil && n.Leads() {
+			n.opts.Logger.Warn("cannot free the deleted files of suspended mounts; retrying", "err", err)
+		}
 	})
 	n.every(func() time.Duration { return 20 * n.opts.SessionTTL }, n.closeSuspended)
 	n.every(func() time.Duration { return time.Minute }, n.resumeQuotas)

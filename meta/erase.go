@@ -56,6 +56,10 @@ func (n *Node) AwaitDeletions(ctx context.Context) (open int, err error) {
 			orphans, holds = stillThere(orphans, inodes, first), stillThere(holds, released, first)
 			return cmp.Or(err, failed)
 		})
+		if first && err == nil { // nothing is spared for a reader that may not exist
+			err = n.reaper.ReleaseForSuspended(func(fs.Ino) (bool, error) { return false, nil })
+		}
+
 		undecided := n.reaper.AwaitsSessions() && time.Since(began) < catchUpWait
 		if len(orphans) != was || undecided {
 			progress = time.Now()

@@ -259,6 +259,35 @@ func TestDeletedFilesOutlastSuspension(t *testing.T) {
 	})
 }
 
+// TestUnrecordedReaderOutlastsSuspension deletes a file at each stage of its reader's outage.
+func TestUnrecordedReaderOutlastsSuspension(t *testing.T) {
+	withTwoMounts(t, func(t *testing.T, a, b *remoteMount) {
+		names := []string{"before the suspension", "during it", "at its end"}
+		files := map[string]*client.Handle{}
+		for _, name := range names {
+			files[name] = a.open(b.close(b.create(name, name)), client.Read)
+		}
+
+		a.stop()
+		for i, name := range names {
+			time.Sleep(time.Duration(i) * time.Minute)
+			_, err := b.Unlink(t.Context(), testcluster.Root, fs.RootIno, name, false)
+			b.must(err)
+		}
+		a.run()
+		time.Sleep(time.Minute)
+
+		for name, h := range files {
+			a.reads(h, name)
+			a.close(h)
+		}
+		time.Sleep(10 * time.Second)
+		if st, err := a.node.Status(); st.Orphans != 0 || err != nil {
+			t.Errorf("%d files remain after their close: %v", st.Orphans, err)
+		}
+	})
+}
+
 func TestFunctionsSeeWritersOfOtherMounts(t *testing.T) {
 	withTwoMounts(t, func(t *testing.T, a, b *remoteMount) {
 		h := a.create("scan", "page 1")

@@ -167,7 +167,7 @@ func (t *txn) leaveFiles(op *fs.CloseSession) error {
 	}
 
 	// A suspension has marked them already, and a person may have removed the marks since.
-	presence, err := presenceOf(t.v, op.ID)
+	presence, err := PresenceOf(t.v, op.ID)
 	if err != nil {
 		return err
 	}
@@ -220,7 +220,8 @@ const (
 	Live
 )
 
-func presenceOf(r kv.Reader, id fs.SessionID) (Presence, error) {
+// PresenceOf returns the Presence of a session.
+func PresenceOf(r kv.Reader, id fs.SessionID) (Presence, error) {
 	var s session
 	found, err := load(r, key1(nil, tagSession, id), s.decode)
 	if err != nil || !found {
@@ -239,23 +240,36 @@ func presenceOf(r kv.Reader, id fs.SessionID) (Presence, error) {
 
 // HasSuspendedMount reports whether the Presence of some mount is Suspended.
 func HasSuspendedMount(r kv.Reader) (bool, error) {
+	mounts, err := SuspendedMounts(r)
+	return len(mounts) > 0, err
+}
+
+// SuspendedMounts is SuspendedSessions for the mounts whose Presence is Suspended.
+func SuspendedMounts(r kv.Reader) (map[fs.SessionID]int64, error) {
 	suspended, err := SuspendedSessions(r)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	for id := range suspended {
+
+	mounts := map[fs.SessionID]int64{}
+	for id, since := range suspended {
 		info, err := GetSession(r, id)
 		if err != nil {
-			return false, err
+			return nil, err
 		}
 		if info.Kind() != fs.SessionMount {
 			continue
 		}
-		if p, err := presenceOf(r, id); err != nil || p == Suspended {
-			return p == Suspended, err
+
+		presence, err := PresenceOf(r, id)
+		if err != nil {
+			return nil, err
+		}
+		if presence == Suspended {
+			mounts[id] = since
 		}
 	}
-	return false, nil
+	return mounts, nil
 }
 
 // OpenBy returns the highest Presence among the mounts that have recorded a use of a file.
@@ -266,7 +280,7 @@ func OpenBy(r kv.Reader, ino fs.Ino) (Presence, error) {
 	}
 	highest := Absent
 	for _, o := range list {
-		p, err := presenceOf(r, o.session)
+		p, err := PresenceOf(r, o.session)
 		if err != nil {
 			return Absent, err
 		}
@@ -312,7 +326,7 @@ func Writing(r kv.Reader, ino fs.Ino) (bool, error) {
 		return false, err
 	}
 	for _, o := range list {
-		p, err := presenceOf(r, o.session)
+		p, err := PresenceOf(r, o.session)
 		if err != nil {
 			return false, err
 		}

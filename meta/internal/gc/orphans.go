@@ -25,6 +25,8 @@ type orphanTable struct {
 	cursors map[fs.SessionID]int
 	// sessions are those of the newest orphans, for the next ones to share.
 	sessions []fs.SessionID
+	// suspended has the time of each suspension; see suspended.go.
+	suspended map[fs.SessionID]int64
 }
 
 // An orphan takes one bit for each session. A single silent session keeps all orphans in the table,
@@ -62,6 +64,7 @@ func (o *orphanTable) reset(seed uint64) {
 	defer o.mu.Unlock()
 	o.orphans, o.cursors = map[fs.Ino]*orphan{}, map[fs.SessionID]int{}
 	o.ready, o.order = nil, nil
+	o.suspended = map[fs.SessionID]int64{}
 	o.mark = max(o.mark, seed)
 }
 
@@ -139,6 +142,7 @@ func (o *orphanTable) sessionEnded(session fs.SessionID) (ready bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.cursors, session)
+	delete(o.suspended, session)
 	for ino, n := range o.orphans {
 		if n.release(session) {
 			o.checkReadyLocked(ino, n)

@@ -34,9 +34,7 @@ func (p *Placer) snapshotReports() map[fs.ServerID]report {
 // silence for failure. The caller takes heard before it reads m, so that m has every server that
 // reported together with those in heard.
 func (p *Placer) awaitsFirstReports(m *fs.ClusterMap, heard map[fs.ServerID]report) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if time.Since(p.since) >= p.cfg.ReportTTL {
+	if !p.IsNew() {
 		return false
 	}
 	for _, s := range m.Servers {
@@ -45,6 +43,13 @@ func (p *Placer) awaitsFirstReports(m *fs.ClusterMap, heard map[fs.ServerID]repo
 		}
 	}
 	return false
+}
+
+// IsNew reports whether this leader may still lack the first report of a working server.
+func (p *Placer) IsNew() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Since(p.since) < p.cfg.ReportTTL
 }
 
 // Report records status reports. One without a capacity is a client's complaint about a server. The
