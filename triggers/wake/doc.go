@@ -63,12 +63,12 @@
 // busy directory. After three conflicts in a row it therefore gets a fixed read view, and is
 // serialized at that point in time. It then conflicts only if its output was changed since, or read
 // by another function. Programs may see its previous result a little longer. After every ten
-// conflicts it gets two runs during which no other call starts, provided a run takes at most two
+// conflicts it gets two calls during which no other starts, provided each takes at most two
 // seconds.
 //
 // A long call is checked for conflicts every three seconds, and starts over as soon as it has one.
-// Runs of more than two seconds are repeated at most three times; a further conflict fails the
-// attempt. Such a run is spared two kinds of conflict:
+// Calls of more than two seconds are repeated at most three times; a further conflict fails the
+// attempt. Such a call is spared two kinds of conflict:
 //
 //   - A file that it only reads gets new times, another name, or extended attributes that it has
 //     not read. The call counts as having run before that. A chmod is a conflict, because a result
