@@ -317,13 +317,13 @@ soak-cluster: deps build ## five nodes, of which up to two are killed or frozen,
 	$(PLAIN_NODES) $(GO) test -v -timeout 3h $(call tagged,soakcluster)
 
 SMALL_FILES ?= 1000000
-SMALL = ./bin/wakefs-kernels -v --package ./mount/kernels/small --disk bin/small --cpus 1 $(KERNELS_FLAGS)
+SMALL = ./bin/wakefs-kernels -v --package ./bench/internal/small --disk bin/small --cpus 1 $(KERNELS_FLAGS)
 
 .PHONY: small
 small: deps build ## a mixed load and a million files with default flags, on a machine with 512 MB and in a container of 400 MiB, in qemu
 	@./.ci/deps qemu-system-x86 e2fsprogs
 	$(GO) build -o bin/wakefs-kernels ./mount/kernels
-	./mount/kernels/small/fill bin/wakefs $(CURDIR)/bin/small $(SMALL_FILES)
+	./bench/internal/small/fill bin/wakefs $(CURDIR)/bin/small $(SMALL_FILES)
 	$(SMALL) --run SmallMachine --memory 512 linux-image-cloud-amd64
 	$(SMALL) --run SmallContainer --memory 2048 linux-image-cloud-amd64
 

@@ -222,11 +222,11 @@ func TestTableAndJSON(t *testing.T) {
 		failed: []string{"untar: why"},
 	}
 	r.add(true, []sample{{seqWrite, 600}, {startTime, 1.5}})
-	r.add(false, []sample{{seqWrite, 1000}})
+	r.add(false, []sample{{seqWrite, 1000}, {seqWrite, 1200}, {seqWrite, 900}})
 	var table, text bytes.Buffer
 	must(t, r.table(&table))
 	for _, line := range []string{
-		`sequential write +MiB/s +600 +1,000 +0\.6× +≥ 0\.6× +met`,
+		`sequential write +MiB/s +600 +1,000 \(900 to 1,200\) +0\.6× +≥ 0\.6× +met`,
 		`start to ready +s +1\.5 +– +≤ 3 +met`,
 		`note: a note`,
 		`FAILED: untar: why`,

@@ -35,6 +35,7 @@ const (
 var (
 	newestShare = metric{"eight nodes: new data on the last to join, in percent of an even share", count, goal{atLeast, 90}}
 	idleGrowth  = metric{"eight nodes: idle bytes for each follower, beside three nodes", percent, goal{atMost, 120}}
+	callsAtOnce = metric{"eight nodes: calls at once, with four workers each", count, goal{atLeast, 32}}
 	besideSlow  = metric{"six nodes, one with syncs of 100 ms: files of 512 KiB that wait for it", percent, goal{atMost, 5}}
 	afterLeader = metric{"six nodes, the first leader with syncs of 100 ms: fastest small file", milliseconds, goal{atMost, 20}}
 	slowIsNamed = metric{"six nodes, one with syncs of 100 ms: nodes whose status says so", count, goal{atLeast, 6}}
@@ -62,7 +63,7 @@ func (b *bench) grow(ctx context.Context, nodes []*node, size int, name, binary 
 		if n.listen, err = listenAddress(nil, i); err != nil {
 			return nodes, err
 		}
-		n.disks, n.more = 1, []string{"--listen", n.listen}
+		n.disks, n.more = 1, []string{"--listen", n.listen, "--workers", "4"}
 
 		if i > 0 {
 			token, err := nodes[0].ask(ctx, "token", "add", "--role", "node")
@@ -109,7 +110,45 @@ func (b *bench) growingCluster(ctx context.Context) (err error) {
 		return err
 	}
 	b.put(sample{newestShare, 100 * share})
+
+	calls, err := mostCalls(ctx, nodes[0])
+	if err != nil {
+		return err
+	}
+	b.put(sample{callsAtOnce, float64(calls)})
 	return nil
+}
+
+// mostCalls returns how many calls run at once during a backlog, if the function sets no limit.
+func mostCalls(ctx context.Context, n *node) (most int, err error) {
+	dir := filepath.Join(n.mount, "naps")
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		return 0, err
+	}
+	script := handlerScript("naps", "time.Sleep(5 * time.Second)\nreturn nil", `"time"`)
+	if _, err := n.deploy(ctx, "nap", script); err != nil {
+		return 0, err
+	}
+	if _, err := writeTimed(dir, 3*probeFiles, inlineSize); err != nil {
+		return 0, err
+	}
+
+	for range 15 {
+		if err := fs.Sleep(ctx, time.Second); err != nil {
+			return 0, err
+		}
+		var list []admin.Node
+		if err := n.askJSON(ctx, &list, "node", "list"); err != nil {
+			return 0, err
+		}
+
+		running := 0
+		for _, row := range list {
+			running += row.Running
+		}
+		most = max(most, running)
+	}
+	return most, nil
 }
 
 // idleBytes returns what the nodes write in ten seconds. Idle nodes write only to their sockets.

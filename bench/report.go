@@ -136,11 +136,17 @@ func (r *report) table(w io.Writer) error {
 	return nil
 }
 
+// figure returns the median of the rounds, with their range.
 func figure(values []float64) string {
 	if len(values) == 0 {
 		return "–"
 	}
-	return number(median(values))
+
+	least, most := number(slices.Min(values)), number(slices.Max(values))
+	if least == most {
+		return least
+	}
+	return fmt.Sprintf("%s (%s to %s)", number(median(values)), least, most)
 }
 
 func (r *result) ratioText() string {

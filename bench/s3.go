@@ -52,6 +52,15 @@ func parsePeer(address string) (*s3Server, error) {
 		bucket: u.Path[1:]}, nil
 }
 
+// s3Client returns a client with a new key for all buckets.
+func (n *node) s3Client(ctx context.Context) (*s3test.Client, error) {
+	key, err := ask(ctx, n, admin.AddS3Key, admin.S3Key{Name: "bench", GIDs: []uint32{0}, AllBuckets: true})
+	if err != nil {
+		return nil, err
+	}
+	return s3test.New(key.Endpoint, key.ID, key.Secret), nil
+}
+
 // s3 measures a node of its own and the peers in turns, with the same client.
 func (b *bench) s3(ctx context.Context) (err error) {
 	n, err := newNode(b.config, filepath.Join(b.dir, s3Name))
@@ -63,14 +72,11 @@ func (b *bench) s3(ctx context.Context) (err error) {
 	if _, err := n.start(ctx); err != nil {
 		return err
 	}
-	api := admin.Dial(admin.Socket(n.data))
-	defer api.Close()
-	key, err := admin.AddS3Key.Call(ctx, api,
-		admin.S3Key{Name: "bench", GIDs: []uint32{0}, AllBuckets: true})
+	client, err := n.s3Client(ctx)
 	if err != nil {
 		return err
 	}
-	servers := []*s3Server{{Client: s3test.New(key.Endpoint, key.ID, key.Secret), name: "wakefs", bucket: "bench"}}
+	servers := []*s3Server{{Client: client, name: "wakefs", bucket: "bench"}}
 	for _, address := range b.config.peers {
 		peer, err := parsePeer(address)
 		if err != nil {

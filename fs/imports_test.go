@@ -172,8 +172,9 @@ var allowed = map[string]string{
 	"cmd/wakefs-csi":                 "cmd/wakefs-csi/internal/driver",
 	"cmd/wakefs-csi/internal/driver": "fs fs/trust fs/wire",
 
-	"bench":               "fs/... chunks/... mount/device mount/s3/s3test bench/...",
-	"bench/internal/link": "",
+	"bench":                "fs/... chunks/... mount/device mount/s3/s3test bench/...",
+	"bench/internal/link":  "",
+	"bench/internal/small": "mount/s3/s3test",
 }
 
 // pure packages import nothing that reaches outside the process.

@@ -1,3 +1,5 @@
+// Package small has a mixed load, under which a node must stay small. The benchmark measures its
+// memory. The tests are those of `make small`, which boots machines with little memory for them.
 package small
 
 import (
@@ -14,12 +16,8 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"strings"
 	"sync"
-	"testing"
-	"time"
 
 	"github.com/wakefs/wakefs/mount/s3/s3test"
 )
@@ -38,54 +36,52 @@ const (
 	photos      = 8 // of 12 MP
 )
 
-// TestSmallMachine is for a machine with 512 MB, and TestSmallContainer for a larger one.
-func TestSmallMachine(t *testing.T)   { mixedLoad(t, "max") }
-func TestSmallContainer(t *testing.T) { mixedLoad(t, "400M") }
+// A Load is for a node with the sample thumbnail, and with small files below the folder tree.
+type Load struct {
+	mount        string
+	noise, photo []byte
+}
 
-// mixedLoad checks that nothing fails, and that the kernel kills nothing.
-func mixedLoad(t *testing.T, limit string) {
-	n := newNode(t, limit)
-	files, err := strconv.Atoi(n.field(filepath.Join(n.data, "../files"), "")) // see the script fill
-	must(t, err)
-	noise := make([]byte, partSize)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // never fails
-	photo := newPhoto(t)
-	in := func(name ...any) string { return filepath.Join(n.mount, fmt.Sprint(name...)) }
-
-	must(t, each(readers, func(i int) error { return write(in("read", i), noise[:mib], readEach) }))
-	must(t, os.Mkdir(in("bucket"), 0o755))
-	n.stop()
-	n.start() // with cold caches
-	s3 := newS3Client(n)
-
-	loads := []func() error{
-		func() error { return write(in("large"), noise[:mib], largeFile) },
-		func() error {
-			return each(writers, func(i int) error { return write(in("written", i), noise[:mib], writtenEach) })
-		},
-		func() error { return each(readers, func(i int) error { return read(in("read", i), readEach) }) },
-		func() error {
-			return each(uploads, func(i int) error { return upload(t.Context(), s3, fmt.Sprint("bucket/", i), noise) })
-		},
-		func() error {
-			return each(photos, func(i int) error { return os.WriteFile(in("photos/", i, ".jpg"), photo, 0o644) })
-		},
-		func() error { return find(in("tree"), files) },
+// Prepare writes what the load reads. Restart the node afterwards, so that its caches are cold.
+func Prepare(mount string) (*Load, error) {
+	photo, err := newPhoto()
+	if err != nil {
+		return nil, err
 	}
-	began := time.Now()
-	must(t, each(len(loads), func(i int) error { return loads[i]() }))
-	n.run("function", "wait", "--timeout", "1h")
+	l := &Load{mount: mount, noise: make([]byte, partSize), photo: photo}
+	_, _ = rand.NewChaCha8([32]byte{}).Read(l.noise) // never fails
 
-	thumbnails, err := filepath.Glob(in("photos/thumbs/*.jpg"))
-	if err != nil || len(thumbnails) != photos {
-		t.Errorf("%d of %d thumbnails: %v", len(thumbnails), photos, err)
+	if err := os.Mkdir(l.path("bucket"), 0o755); err != nil {
+		return nil, err
 	}
-	if kills := n.field(filepath.Join(n.cgroup, "memory.events"), "oom_kill "); kills != "0" {
-		t.Errorf("the kernel has killed %s processes", kills)
+	return l, each(readers, func(i int) error { return write(l.path("read", i), l.noise[:mib], readEach) })
+}
+
+func (l *Load) path(name ...any) string { return filepath.Join(l.mount, fmt.Sprint(name...)) }
+
+// Run applies the load. files is the number of files in the tree.
+func (l *Load) Run(ctx context.Context, s3 *s3test.Client, files int) error {
+	parts := []struct {
+		atOnce int
+		do     func(int) error
+	}{
+		{1, func(int) error { return write(l.path("large"), l.noise[:mib], largeFile) }},
+		{writers, func(i int) error { return write(l.path("written", i), l.noise[:mib], writtenEach) }},
+		{readers, func(i int) error { return read(l.path("read", i), readEach) }},
+		{uploads, func(i int) error { return upload(ctx, s3, fmt.Sprint("bucket/", i), l.noise) }},
+		{photos, func(i int) error { return os.WriteFile(l.path("photos/", i, ".jpg"), l.photo, 0o644) }},
+		{1, func(int) error { return find(l.path("tree"), files) }},
 	}
-	peak := n.field(fmt.Sprintf("/proc/%d/status", n.process.Process.Pid), "VmHWM:")
-	t.Logf("with %d files, the load took %v, and the node at most %s", files, time.Since(began).Round(time.Second), peak)
-	n.stop()
+	return each(len(parts), func(i int) error { return each(parts[i].atOnce, parts[i].do) })
+}
+
+// CheckThumbnails is for after `wakefs function wait`.
+func (l *Load) CheckThumbnails() error {
+	thumbnails, err := filepath.Glob(l.path("photos/thumbs/*.jpg"))
+	if err == nil && len(thumbnails) != photos {
+		return fmt.Errorf("found %d of %d thumbnails", len(thumbnails), photos)
+	}
+	return err
 }
 
 // each calls f for 0 to n-1, all at once.
@@ -99,7 +95,7 @@ func each(n int, f func(int) error) error {
 	return errors.Join(errs...)
 }
 
-func newPhoto(t *testing.T) []byte {
+func newPhoto() ([]byte, error) {
 	const width, height = 4000, 3000
 	m := image.NewYCbCr(image.Rect(0, 0, width, height), image.YCbCrSubsampleRatio420)
 	for i := range m.Y {
@@ -107,8 +103,8 @@ func newPhoto(t *testing.T) []byte {
 	}
 
 	var encoded bytes.Buffer
-	must(t, jpeg.Encode(&encoded, m, &jpeg.Options{Quality: 85}))
-	return encoded.Bytes()
+	err := jpeg.Encode(&encoded, m, &jpeg.Options{Quality: 85})
+	return encoded.Bytes(), err
 }
 
 func find(dir string, want int) error {
@@ -147,12 +143,6 @@ func read(path string, size int64) error {
 	}
 	_, err = io.CopyN(io.Discard, f, size)
 	return errors.Join(err, f.Close())
-}
-
-func newS3Client(n *node) *s3test.Client {
-	out := n.run("s3", "key", "add", "load", "--all-buckets")
-	value := func(name string) string { return regexp.MustCompile(name + `=(\S+)`).FindStringSubmatch(out)[1] }
-	return s3test.New("http://"+s3Address, value("AWS_ACCESS_KEY_ID"), value("AWS_SECRET_ACCESS_KEY"))
 }
 
 // upload sends all parts of an object at once.
