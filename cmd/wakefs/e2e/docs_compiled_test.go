@@ -7,32 +7,27 @@ import (
 	"testing"
 )
 
-// These tests follow the parts of the manual that download a library.
-
+// TestFunctionsDocCompiled follows the part of the manual that downloads a library.
 func TestFunctionsDocCompiled(t *testing.T) {
 	blocks := map[string]string{}
 	for _, b := range blocksOf(t, repoRoot+"/docs/FUNCTIONS.md") {
 		blocks[b.note] = b.text
 	}
-	n := startNode(t, "--allow-run-files")
-	saveFiles(t, n.dir, map[string]string{"settings/settings.go": blocks["settings/settings.go"]})
-	produce(t, n.dir, "sh", "-ec", `wakefs() { "$WAKEFS_BIN" "$@"; }`+"\n"+blocks["deploy settings"])
-	n.ok("function", "wait")
 
-	n.write("settings/a.toml", "[shop]\nopen = true\n")
-	n.expect("settings/a.toml.json", `{"shop":{"open":true}}`)
-	n.stop()
-}
-
-func TestReadmeCompiled(t *testing.T) {
 	u := newReadmeUser(t)
 	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOPROXY", "GOSUMDB"} {
 		u.env = append(u.env, name+"="+strings.TrimSpace(produce(t, ".", "go", "env", name)))
 	}
-	_, section, _ := strings.Cut(readme(t), compiledSection)
 	u.run("make run")
-	out := u.follow(section)
-	if !strings.HasSuffix(out, "9.5") {
+	u.paste("bin/wakefs function new settings --compiled\n")
+	saveFiles(t, u.path("."), map[string]string{"settings/settings.go": blocks["settings/settings.go"]})
+
+	out := u.paste("PATH=$PWD/bin:$PATH\n" + blocks["deploy settings"] + `
+mkdir mnt/settings && printf '[shop]\nopen = true\n' > mnt/settings/a.toml
+wakefs function wait
+cat mnt/settings/a.toml.json
+`)
+	if !strings.HasSuffix(out, `{"shop":{"open":true}}`) {
 		t.Errorf("the function has written %q", out)
 	}
 }

@@ -16,10 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const (
-	scriptSection   = "\n## A script that you have\n"
-	compiledSection = "\n## A compiled function\n"
-)
+const scriptSection = "\n## A script that you have\n"
 
 // indentedBlock matches a block of commands in the README, with its indentation.
 var indentedBlock = regexp.MustCompile(`(?m)^\n(    .*\n(?:\n*    .*\n)*)`)
@@ -160,12 +157,11 @@ func TestReadme(t *testing.T) {
 	}
 }
 
-// TestReadmeScript follows the README as far as it downloads nothing.
+// TestReadmeScript follows all of the README.
 func TestReadmeScript(t *testing.T) {
 	allowRun(t, "bash")
 	u := newReadmeUser(t)
-	text, _, _ := strings.Cut(readme(t), compiledSection)
-	if out := u.follow(text); !strings.Contains(out, "\n2 words\n") {
+	if out := u.follow(readme(t)); !strings.Contains(out, "\n2 words\n") {
 		t.Errorf("the script's result is not in the output:\n%s", out)
 	}
 }
