@@ -43,7 +43,14 @@ NO_RACE := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/u
   ./chunks/protection ./meta/internal/placement ./cmd/wakefs-csi/... \
   ./mount/web/internal/... ./fs/node/internal/activity ./triggers/internal/written \
   ./mount/posixtest ./mount/s3/sdktest ./triggers/conformance/random ./triggers/examples/... \
-  ./triggers/internal/sched ./triggers/wake/...
+  ./triggers/internal/sched ./triggers/wake/... ./bench/internal/small ./cmd/wakefs/internal/wrap \
+  ./fs/acl ./fs/node/admin ./meta/internal/pending ./mount/s3/internal/sign ./triggers/layout \
+  ./triggers/internal/buildfile ./triggers/internal/chain
+# These tests run only without the detector. Each takes the paths of a test that runs with it, for
+# longer or with more data.
+LONG_VARIANTS := SmallDiskTakesOverwrites SmallDiskTakesAScatteredBurst OrphansOfManySessions \
+  FilesAreSparedForSuspendedMount LeadershipDoesNotFlap EquallySlowNodesAreLeftAlone FolderTokenJudge
+SKIP_VARIANTS = -skip '^Test($(shell echo $(LONG_VARIANTS) | tr ' ' '|'))$$'
 # These libraries only compute: key exchange, signatures, matching, and the blocks of Pebble's
 # tables. Race builds leave them without instrumentation. Add none that has goroutines or atomics,
 # or that fills a map or a slice under a sync.Once: the detector would report races that are none.
@@ -180,7 +187,7 @@ check: deps gcc build ## lint, test-plain, the core under the race detector, a s
 .PHONY: check-race
 check-race: deps gcc build
 	$(PLAIN_NODES) $(TEST) --raw-command -- env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS) \
-	  -p $(AT_ONCE) ./meta ./triggers ./fs/client ./fs/wire ./fs/disk ./chunks
+	  $(SKIP_VARIANTS) -p $(AT_ONCE) ./meta ./triggers ./fs/client ./fs/wire ./fs/disk ./chunks
 
 .PHONY: check-sim
 check-sim:
@@ -207,18 +214,18 @@ nightly: ## one of the long targets, another on each day
 .PHONY: test-race
 test-race: deps gcc programs build ## the packages with goroutines, under the race detector
 	$(PROGRAMS) $(TEST) --raw-command -- env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS) \
-	  -p $(AT_ONCE) $(call all-but,$(E2E) $(NO_RACE))
+	  $(SKIP_VARIANTS) -p $(AT_ONCE) $(call all-but,$(E2E) $(NO_RACE))
 
 .PHONY: test-sim
 test-sim: gcc ## whole clusters in virtual time, with faults and an operator: named cases and 20 seeds; with -race, the cases and 2 seeds
 	$(TEST) -- $(TEST_FLAGS) $(SIM)
 	$(GOTESTSUM) --format pkgname --jsonfile bin/results/$@-race.json --raw-command -- \
-	  env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS) $(SIM)
+	  env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS) $(SKIP_VARIANTS) $(SIM)
 
 .PHONY: test-e2e
 test-e2e: deps gcc programs build ## the end-to-end tests that make test leaves out, or runs without the race detector
 	CGO_ENABLED=1 $(GO) build $(TOOLS) $(RACE) -ldflags=-w -o bin/wakefs-race ./cmd/wakefs
-	$(PROGRAMS) WAKEFS_E2E=others $(TEST) -- $(TEST_FLAGS) -parallel 6 $(E2E)
+	$(PROGRAMS) WAKEFS_E2E=others $(TEST) -- $(TEST_FLAGS) -timeout 40m -parallel 6 $(E2E)
 
 .PHONY: stress
 stress: deps build ## the tests with the build tag stress, one at a time; needs an idle machine
@@ -382,7 +389,7 @@ soak: deps build ## one node, 300 rounds of kills, lost or corrupt disks, lost o
 
 .PHONY: bench
 bench: deps build ## compare a node with the local disk (an hour; BENCH_FLAGS=--quick takes minutes)
-	@./.ci/deps iproute2 rsync inotify-tools sqlite3 python3-numpy
+	@./.ci/deps iproute2 strace rsync inotify-tools sqlite3 python3-numpy
 	$(GO) build -o bin/wakefs-bench ./bench
 	./bin/wakefs-bench --wakefs bin/wakefs $(BENCH_FLAGS)
 

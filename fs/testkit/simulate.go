@@ -23,7 +23,7 @@ const simulatedEnv = "WAKEFS_TEST_SIMULATED"
 // call t.Parallel.
 //
 // The clock also stands still while a goroutine waits for a mutex. If the holder of that mutex
-// waits for a timer, the test hangs, and fails after Patience with the stacks of all goroutines.
+// waits for a timer, the test hangs, and fails at a timeout with the stacks of all goroutines.
 func Simulate(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	if os.Getenv(simulatedEnv) == t.Name() {
@@ -36,7 +36,11 @@ func Simulate(t *testing.T, f func(t *testing.T)) {
 		return
 	}
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
-	args := []string{"-test.v", "-test.run=" + pattern, "-test.timeout=" + Patience.String()}
+	timeout := Patience
+	if Race { // the detector makes a simulation ten times slower
+		timeout *= 4
+	}
+	args := []string{"-test.v", "-test.run=" + pattern, "-test.timeout=" + timeout.String()}
 	if dir := flag.Lookup("test.gocoverdir").Value.String(); dir != "" {
 		args = append(args, "-test.gocoverdir="+dir)
 	}

@@ -46,7 +46,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(2)
 	}
-	os.Exit(isolate.Run(m, runAlone...))
+	os.Exit(isolate.Run(m, isolate.Order{Alone: runAlone, Long: []string{"TestReleased"}}))
 }
 
 // runAlone names the tests beside which no other may run.

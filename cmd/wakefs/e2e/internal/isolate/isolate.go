@@ -1,6 +1,6 @@
 // Package isolate runs the tests of a package at the same time, each in a process of its own:
 //
-//	func TestMain(m *testing.M) { os.Exit(isolate.Run(m)) }
+//	func TestMain(m *testing.M) { os.Exit(isolate.Run(m, isolate.Order{})) }
 //
 // It takes the place of t.Parallel for tests that open files and start programs. From its fork to
 // its exec, a child process has a copy of every descriptor of its parent, whichever test opened it.
@@ -25,12 +25,18 @@ import (
 	"time"
 )
 
-// Run is m.Run with one process for each test, and -test.parallel processes at a time. The tests
-// named in alone come first, one after another. A test's output is printed when it ends.
+// Order names the tests that start before the others.
+type Order struct {
+	Alone []string // first, one after another
+	Long  []string // next, so that they do not end long after the rest
+}
+
+// Run is m.Run with one process for each test, and -test.parallel processes at a time. A test's
+// output is printed when it ends.
 //
 // If -test.run and -test.skip leave a single test or name subtests, or -test.parallel is 1, the
 // tests run in this process. Within a process no two tests or subtests ever overlap.
-func Run(m *testing.M, alone ...string) int {
+func Run(m *testing.M, order Order) int {
 	flag.Parse()
 	processes := flagValue[int]("test.parallel")
 	pattern := flagValue[string]("test.run")
@@ -57,17 +63,21 @@ func Run(m *testing.M, alone ...string) int {
 		return runHere(m)
 	}
 
-	var first, rest []string
+	var alone, long, rest []string
 	for _, name := range tests {
-		if slices.Contains(alone, name) {
-			first = append(first, name)
-		} else {
+		switch {
+		case slices.Contains(order.Alone, name):
+			alone = append(alone, name)
+		case slices.Contains(order.Long, name):
+			long = append(long, name)
+		default:
 			rest = append(rest, name)
 		}
 	}
+
 	r := newRunner(program)
-	r.runAll(first, 1)
-	r.runAll(rest, processes)
+	r.runAll(alone, 1)
+	r.runAll(append(long, rest...), processes)
 	return r.finish()
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-func TestMain(m *testing.M) { os.Exit(isolate.Run(m, "TestAlone")) }
+func TestMain(m *testing.M) { os.Exit(isolate.Run(m, isolate.Order{Alone: []string{"TestAlone"}})) }
 
 // shared is a directory that is empty when the tests begin.
 var shared = os.Getenv("SUITE_DIR")
