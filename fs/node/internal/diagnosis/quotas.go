@@ -29,7 +29,7 @@ func (d *diagnosis) checkQuotas() {
 		default:
 			continue
 		}
-		d.add(admin.WarningQuotaLow, "", fmt.Sprintf("the quota of %q is running out: it has %s", q.Path, used),
+		d.add(admin.WarningQuotaLow, "", fmt.Sprintf("the quota of %q is running out: %s used", q.Path, used),
 			"delete files there, or raise it with `wakefs quota add`").about(url.PathEscape(q.Path))
 	}
 }
