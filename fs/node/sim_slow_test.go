@@ -89,6 +89,12 @@ func TestWritesAvoidASlowDisk(t *testing.T) {
 			c.fatalf("%d files have waited for the slow disk", waited)
 		}
 		c.expectSlow("1 slow disk")
+		disks, err := command[[]admin.ClusterDisk](c.nodes()[0].proc.Load(), "disk.list", struct{}{})
+		c.must("the list of disks", err)
+		disks = slices.DeleteFunc(disks, func(d admin.ClusterDisk) bool { return !d.Slow })
+		if own := c.statusOn(c.nodes()[2]).Disks[0]; !own.Slow || len(disks) != 1 || disks[0].ID != own.ID {
+			c.fatalf("its node shows %+v, and the slow ones in the list are %+v", own, disks)
+		}
 
 		c.leader().proc.Load().node.meta.HandOver()
 		time.Sleep(5 * time.Second)

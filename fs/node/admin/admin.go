@@ -99,6 +99,7 @@ type (
 		Live     uint64  `json:"live"` // bytes
 		Latency  float64 `json:"latency_s"`
 		Failed   string  `json:"failed,omitempty"`
+		Slow     bool    `json:"slow,omitempty"` // much slower than its peers
 	}
 	// Group is a placement group.
 	Group struct {

@@ -23,6 +23,8 @@ type (
 		// What has yet to be moved or rebuilt, while it is draining or rebuilding.
 		LeftStripes uint64 `json:"left_stripes"`
 		LeftBytes   uint64 `json:"left_bytes"` // of their data
+
+		Slow bool `json:"slow,omitempty"` // much slower than its peers
 	}
 	// DiskRequest is the request of "disk.show", "disk.add", "disk.erase", "disk.remove" and
 	// "disk.replace". The last two return at once, and the node finishes by itself: "disk.show" then

@@ -62,6 +62,9 @@ func diskID(d *admin.ClusterDisk) string { return strconv.Itoa(int(d.ID)) }
 // clusterDiskState describes a disk's state, with the progress of its removal.
 func clusterDiskState(d *admin.ClusterDisk) string {
 	state := d.State
+	if d.Slow && state == admin.DiskOK {
+		state = admin.DiskSlow
+	}
 	if d.LeftStripes > 0 {
 		state += fmt.Sprintf(": %s of files left in %s", humanize.IBytes(d.LeftBytes), plural(int(d.LeftStripes), "stripe", "stripes"))
 	}

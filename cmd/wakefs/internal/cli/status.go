@@ -303,7 +303,7 @@ func printStatus(out io.Writer, st *admin.Status) error {
 			state = "FAILED: " + d.Failed
 		case d.Free < admin.FullBelow:
 			state = "FULL: gets no new data"
-		case d.Latency >= slowWrite:
+		case d.Slow || d.Latency >= slowWrite:
 			state = fmt.Sprintf("SLOW: see `%s`", commandLine("explain", fmt.Sprint(d.ID)))
 		}
 		score := fmt.Sprintf("%.0f", d.Score)

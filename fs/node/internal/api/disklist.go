@@ -145,6 +145,7 @@ func (h *diskHandlers) describe(m *fs.ClusterMap, id fs.ServerID) admin.ClusterD
 	if i < len(m.Status) && !s.Lost {
 		st := &m.Status[i]
 		row.Failed, row.Capacity, row.Free, row.Stored = st.Failed, st.Capacity, st.Free, st.LiveBytes
+		row.Slow = st.Slow
 	}
 	switch {
 	case s.Lost:

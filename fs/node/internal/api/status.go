@@ -320,6 +320,9 @@ func (h *statusHandlers) addCluster(
 		if at >= 0 && i < len(cluster.Scores) {
 			st.Disks[at].Score = cluster.Scores[i]
 		}
+		if at >= 0 && i < len(cluster.Status) {
+			st.Disks[at].Slow = cluster.Status[i].Slow
+		}
 	}
 	return data, nil
 }
