@@ -2,6 +2,7 @@ package small
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -24,6 +25,7 @@ func mixedLoad(t *testing.T, limit string) {
 	must(t, err)
 	n.stop()
 	n.start()
+	allowMoreTime(n)
 
 	began := time.Now()
 	must(t, load.Run(t.Context(), newS3Client(n), files))
@@ -38,6 +40,21 @@ func mixedLoad(t *testing.T, limit string) {
 	peak := n.field(fmt.Sprintf("/proc/%d/status", n.process.Process.Pid), "VmHWM:")
 	t.Logf("with %d files, the load took %v, and the node at most %s", files, time.Since(began).Round(time.Second), peak)
 	n.stop()
+}
+
+// allowMoreTime raises the sample's budgets of time, which an emulated processor can exceed. Its
+// budget of memory stays.
+func allowMoreTime(n *node) {
+	script := filepath.Join(n.mount, "triggers/thumbnail.go")
+	text, err := os.ReadFile(script)
+	must(n.t, err)
+	times := regexp.MustCompile(`cpu=\S+ wall=\S+`)
+	if !times.Match(text) {
+		n.t.Fatalf("%s has no %s", script, times)
+	}
+
+	must(n.t, os.WriteFile(script, times.ReplaceAll(text, []byte("cpu=10m wall=30m")), 0))
+	n.run("function", "wait", "--timeout", "1h")
 }
 
 func newS3Client(n *node) *s3test.Client {
