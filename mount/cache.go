@@ -46,6 +46,16 @@ func (m *Mount) Holds(ino fs.Ino) bool { return m.kernel.Recovering() || m.cache
 // false soon afterwards, unless a program still uses the inode.
 func (m *Mount) Evict(ino fs.Ino) { m.cache.Evict(ino) }
 
+// prune makes the kernel forget those of some files that no program uses. It would keep them until
+// the machine runs short of memory, and each takes some of this process's.
+func (m *Mount) prune(files []fs.Ino) {
+	for _, ino := range files {
+		if m.kernel.Prune(ino) != nil { // the kernel is too old, or the mount is gone
+			return
+		}
+	}
+}
+
 // Forget implements gofuse.RawFileSystem.
 func (m *Mount) Forget(ino, lookups uint64) {
 	if m.cache.Forget(fs.Ino(ino), lookups) {

@@ -43,25 +43,26 @@ func (n *fileNames) of(ino fs.Ino) kcache.Dentry {
 }
 
 // grant records a name that the kernel may cache for ttl. A file that has another name keeps it,
-// because the kernel may still be using the earlier one.
-func (n *fileNames) grant(ino fs.Ino, name kcache.Dentry, ttl time.Duration) {
+// because the kernel may still be using the earlier one. It returns the files that it has evicted.
+func (n *fileNames) grant(ino fs.Ino, name kcache.Dentry, ttl time.Duration) (evicted []fs.Ino) {
 	now := time.Since(n.start)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if earlier, named := n.byFile[ino]; named {
 		n.byFile[ino] = fileName{Dentry: earlier.Dentry, expiry: max(earlier.expiry, now+ttl)}
-		return
+		return nil
 	}
 
 	if n.fresh == namesPerSweep {
-		n.sweepLocked(now)
+		evicted = n.sweepLocked(now)
 	}
 	n.fresh++
 	n.byFile[ino] = fileName{Dentry: name, expiry: now + ttl}
 	n.byName[name] = ino
+	return evicted
 }
 
-func (n *fileNames) sweepLocked(now time.Duration) {
+func (n *fileNames) sweepLocked(now time.Duration) (evicted []fs.Ino) {
 	n.fresh = 0
 	for ino, name := range n.byFile {
 		switch {
@@ -70,8 +71,10 @@ func (n *fileNames) sweepLocked(now time.Duration) {
 			n.byFile[ino] = name
 		case name.expiry <= now:
 			n.forgetLocked(ino)
+			evicted = append(evicted, ino)
 		}
 	}
+	return evicted
 }
 
 func (n *fileNames) forget(ino fs.Ino) {

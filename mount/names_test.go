@@ -43,8 +43,9 @@ func TestWalkEvictsOnlyExpiredNames(t *testing.T) {
 		n.init()
 		n.grant(2, inRoot("cached"), time.Minute)
 
+		evicted := 0
 		for ino := fs.Ino(3); ino < 5*namesPerSweep; ino++ {
-			n.grant(ino, inRoot(ino), 0)
+			evicted += len(n.grant(ino, inRoot(ino), 0))
 			if n.of(2).Name == "" || n.of(ino-1).Name == "" {
 				t.Fatalf("file %d has evicted a name that the kernel may use", ino)
 			}
@@ -52,6 +53,9 @@ func TestWalkEvictsOnlyExpiredNames(t *testing.T) {
 
 		if kept := max(len(n.byFile), len(n.byName)); kept > 2*namesPerSweep+1 {
 			t.Errorf("%d names are kept", kept)
+		}
+		if want := 5*namesPerSweep - 2 - len(n.byFile); evicted != want {
+			t.Errorf("%d of %d evictions were reported", evicted, want)
 		}
 	})
 }

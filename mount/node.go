@@ -63,7 +63,10 @@ func (m *Mount) entry(r *request, dir fs.Ino, name string, a *fs.Attr, kind kcac
 		out.SetEntryTimeout(m.cache.GrantName(&r.cache, dir, name, a))
 	}
 	if a.IsRegular() && name != "" && name != "." {
-		m.names.grant(a.Ino, kcache.Dentry{Dir: dir, Name: name}, out.EntryTimeout())
+		evicted := m.names.grant(a.Ino, kcache.Dentry{Dir: dir, Name: name}, out.EntryTimeout())
+		if len(evicted) > 0 {
+			go m.prune(evicted)
+		}
 	}
 	fill(a, &out.Attr)
 }

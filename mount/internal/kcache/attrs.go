@@ -127,12 +127,12 @@ const (
 func (k *Cache) GrantAttr(ctx context.Context, r *Request, a *fs.Attr, kind ReplyKind) time.Duration {
 	arrived := uptime()
 	p, current := k.lockForReply(ctx, r, a)
-	if k.extendsFirst(p.m[a.Ino], a, kind) {
+	if k.extendsFirst(p.get(a.Ino), a, kind) {
 		p.mu.Unlock()
 		_ = k.CheckSize(ctx, a.Ino) // the attributes are valid anyway, and the next lock tries again
 		p, current = k.inodes.lock(a.Ino), false
 	}
-	v, known := p.m[a.Ino]
+	v, known := p.find(a.Ino)
 	c := &v.cached
 	if !known {
 		c.opened, c.oldPages = a.DataVersion, k.inherited
@@ -167,7 +167,7 @@ func (k *Cache) GrantAttr(ctx context.Context, r *Request, a *fs.Attr, kind Repl
 		v.lookups++
 		v.namedFile, v.abandoned = a.IsRegular() && a.Nlink > 0, 0
 	}
-	p.m[a.Ino] = v
+	p.set(a.Ino, v)
 	p.mu.Unlock()
 	k.pages.attr(a, known)
 	if dropsHere { // this crosses the reply, but the kernel already has its size
@@ -186,7 +186,7 @@ func (k *Cache) lockForReply(ctx context.Context, r *Request, a *fs.Attr) (p *in
 	for {
 		p = k.inodes.lock(a.Ino)
 		current = *p.revokedLocked(a.Ino) <= since
-		drop := p.m[a.Ino].cached.drop
+		drop := p.get(a.Ino).cached.drop
 		heldBack := k.holdsBack(drop, r) && (giveUp == 0 || uptime() < giveUp)
 		if !heldBack && (current || rereads == maxRereads) {
 			return p, current
@@ -220,7 +220,7 @@ func (n *inodeTable) beginRevoke(ino fs.Ino) (leased bool) {
 	p := n.lock(ino)
 	defer p.mu.Unlock()
 	*p.revokedLocked(ino) = n.revocations.Add(1)
-	return p.m[ino].cached.lease > uptime()
+	return p.get(ino).cached.lease > uptime()
 }
 
 // DropAttr revokes the kernel's lease on an inode's attributes, if it has one. It waits for no
@@ -247,7 +247,7 @@ func (k *Cache) revoke(ino fs.Ino) {
 func (k *Cache) tryRevoke(ino fs.Ino) bool {
 	p := k.inodes.lock(ino)
 	defer p.mu.Unlock()
-	v := p.m[ino]
+	v := p.get(ino)
 	if v.cached.lease == 0 {
 		return true
 	}
@@ -257,7 +257,7 @@ func (k *Cache) tryRevoke(ino fs.Ino) bool {
 		return false
 	}
 	v.cached.invalidated(uptime(), inFlight)
-	p.m[ino] = v
+	p.set(ino, v)
 	return true
 }
 

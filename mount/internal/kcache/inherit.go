@@ -39,8 +39,8 @@ func (k *Cache) Inherit() {
 func (k *Cache) Reopened(ino fs.Ino) {
 	p := k.inodes.lock(ino)
 	defer p.mu.Unlock()
-	if _, ok := p.m[ino]; !ok {
-		p.m[ino] = inode{size: cachedSize{doubtful: true}}
+	if _, ok := p.find(ino); !ok {
+		p.set(ino, inode{size: cachedSize{doubtful: true}})
 	}
 }
 
@@ -55,8 +55,8 @@ func (k *Cache) countInherited(ino fs.Ino) {
 	p := k.inodes.lock(ino)
 	defer p.mu.Unlock()
 	// If the kernel has it now, a FORGET will remove the entry.
-	if v := p.m[ino]; err == nil && v.lookups == 0 && k.kernel.InvalidateAttr(ino) == nil {
+	if v := p.get(ino); err == nil && v.lookups == 0 && k.kernel.InvalidateAttr(ino) == nil {
 		v.lookups, v.namedFile = 1, a.IsRegular()
-		p.m[ino] = v
+		p.set(ino, v)
 	}
 }

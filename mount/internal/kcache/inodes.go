@@ -1,8 +1,6 @@
 package kcache
 
 import (
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,7 +18,7 @@ type inodeTable struct {
 
 type inodeShard struct {
 	mu sync.Mutex
-	m  map[fs.Ino]inode
+	records
 	// revokedAt holds inodeTable.revocations as of the last revocation, by a hash of the inode
 	// number. It also covers inodes that the kernel does not know yet.
 	revokedAt [64]uint64
@@ -43,8 +41,7 @@ type inode struct {
 func (n *inodeTable) lock(ino fs.Ino) *inodeShard {
 	p := &n.shards[uint64(ino)%uint64(len(n.shards))]
 	p.mu.Lock()
-	if p.m == nil {
-		p.m = make(map[fs.Ino]inode)
+	if p.checking == nil {
 		p.checking = make(map[fs.Ino]chan struct{})
 	}
 	return p
@@ -58,9 +55,9 @@ func (p *inodeShard) revokedLocked(ino fs.Ino) *uint64 {
 func (n *inodeTable) update(ino fs.Ino, change func(*cachedAttr)) {
 	p := n.lock(ino)
 	defer p.mu.Unlock()
-	if v, ok := p.m[ino]; ok {
+	if v, ok := p.find(ino); ok {
 		change(&v.cached)
-		p.m[ino] = v
+		p.set(ino, v)
 	}
 }
 
@@ -68,12 +65,12 @@ func (n *inodeTable) update(ino fs.Ino, change func(*cachedAttr)) {
 func (n *inodeTable) forget(ino fs.Ino, replies uint64) bool {
 	p := n.lock(ino)
 	defer p.mu.Unlock()
-	if v := p.m[ino]; uint64(v.lookups) > replies {
+	if v := p.get(ino); uint64(v.lookups) > replies {
 		v.lookups -= uint32(replies)
-		p.m[ino] = v
+		p.set(ino, v)
 		return false
 	}
-	delete(p.m, ino)
+	p.remove(ino)
 	return true
 }
 
@@ -82,7 +79,7 @@ func (n *inodeTable) each(f func(fs.Ino)) {
 	for i := range n.shards {
 		p := &n.shards[i]
 		p.mu.Lock()
-		list := slices.Collect(maps.Keys(p.m))
+		list := p.list()
 		p.mu.Unlock()
 		for _, ino := range list {
 			f(ino)
@@ -94,7 +91,7 @@ func (n *inodeTable) each(f func(fs.Ino)) {
 func (n *inodeTable) known(ino fs.Ino) bool {
 	p := n.lock(ino)
 	defer p.mu.Unlock()
-	return ino == fs.RootIno || p.m[ino].lookups > 0
+	return ino == fs.RootIno || p.get(ino).lookups > 0
 }
 
 // Forget handles FORGET for a number of lookups, and reports whether the kernel has dropped its
@@ -113,9 +110,9 @@ func (k *Cache) Forget(ino fs.Ino, lookups uint64) bool {
 func (k *Cache) RemovedDir(ino fs.Ino) {
 	p := k.inodes.lock(ino)
 	defer p.mu.Unlock()
-	if v, ok := p.m[ino]; ok {
+	if v, ok := p.find(ino); ok {
 		v.removals++
-		p.m[ino] = v
+		p.set(ino, v)
 	}
 }
 
@@ -126,7 +123,7 @@ func (k *Cache) Generation(a *fs.Attr) uint64 {
 	}
 	p := k.inodes.lock(a.Ino)
 	defer p.mu.Unlock()
-	return uint64(p.m[a.Ino].removals)
+	return uint64(p.get(a.Ino).removals)
 }
 
 // CachedOwner reports whether the kernel may have cached uid as the inode's owner.

@@ -90,7 +90,7 @@ func (k *Cache) DropOldPages(ctx context.Context, ino fs.Ino) {
 func (k *Cache) mayHaveOldPages(ino fs.Ino) bool {
 	p := k.inodes.lock(ino)
 	defer p.mu.Unlock()
-	v, known := p.m[ino]
+	v, known := p.find(ino)
 	return v.cached.oldPages || p.checking[ino] != nil || !known && k.inherited
 }
 

@@ -22,7 +22,7 @@ func (k *Cache) Holds(ino fs.Ino) bool {
 	}
 	p := k.inodes.lock(ino)
 	defer p.mu.Unlock()
-	v := p.m[ino]
+	v := p.get(ino)
 	return ino == fs.RootIno || v.lookups > 0 && (v.abandoned == 0 || uptime() < v.abandoned)
 }
 
@@ -40,9 +40,9 @@ func (k *Cache) Evict(ino fs.Ino) {
 	}
 	p := k.inodes.lock(ino)
 	defer p.mu.Unlock()
-	if v := p.m[ino]; v.namedFile && v.abandoned == 0 {
+	if v := p.get(ino); v.namedFile && v.abandoned == 0 {
 		v.abandoned = uptime() + abandonAfter
-		p.m[ino] = v
+		p.set(ino, v)
 	}
 }
 
@@ -51,8 +51,8 @@ func (k *Cache) Evict(ino fs.Ino) {
 func (k *Cache) Unlinked(a *fs.Attr) {
 	p := k.inodes.lock(a.Ino)
 	defer p.mu.Unlock()
-	if v, ok := p.m[a.Ino]; ok && a.Nlink == 0 {
+	if v, ok := p.find(a.Ino); ok && a.Nlink == 0 {
 		v.namedFile, v.abandoned = false, 0
-		p.m[a.Ino] = v
+		p.set(a.Ino, v)
 	}
 }

@@ -54,9 +54,9 @@ func (s *cachedSize) end(size int64) {
 func (n *inodeTable) updateSize(ino fs.Ino, change func(*cachedSize)) {
 	p := n.lock(ino)
 	defer p.mu.Unlock()
-	if v, ok := p.m[ino]; ok {
+	if v, ok := p.find(ino); ok {
 		change(&v.size)
-		p.m[ino] = v
+		p.set(ino, v)
 	}
 }
 
@@ -125,7 +125,7 @@ func (k *Cache) followSize(ino fs.Ino) {
 func (k *Cache) DoubtsSize(ino fs.Ino) bool {
 	p := k.inodes.lock(ino)
 	defer p.mu.Unlock()
-	return p.m[ino].size.doubtful || p.checking[ino] != nil
+	return p.get(ino).size.doubtful || p.checking[ino] != nil
 }
 
 // CheckSize returns once the kernel's size of an open file is no less than the true one. It waits
