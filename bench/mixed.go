@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,11 +15,8 @@ import (
 // mixedName is the step that gives a node with default flags the load of package small.
 const mixedName = "mixed-load"
 
-// The tree that the load searches.
-const (
-	mixedFolders   = 50
-	mixedFilesEach = 1000
-)
+// mixedFilesEach is the size of a folder in the tree that the load searches.
+const mixedFilesEach = 1000
 
 var mixedPeak = metric{"memory of a node and its workers under a mixed load, at most", megabytes, goal{atMost, 400}}
 
@@ -50,7 +48,8 @@ func (b *bench) mixedRound(ctx context.Context, dir string) (peak int64, err err
 		return 0, err
 	}
 
-	if err := n.plantTree(ctx, filepath.Join(dir, "files")); err != nil {
+	folders := cmp.Or(b.config.files, b.sizes.many) / mixedFilesEach
+	if err := n.plantTree(ctx, filepath.Join(dir, "files"), folders); err != nil {
 		return 0, err
 	}
 	load, err := small.Prepare(n.mount)
@@ -66,7 +65,7 @@ func (b *bench) mixedRound(ctx context.Context, dir string) (peak int64, err err
 	}
 
 	return peakMemory(n.pid(), func() error {
-		if err := load.Run(ctx, client, mixedFolders*mixedFilesEach); err != nil {
+		if err := load.Run(ctx, client, folders*mixedFilesEach, 1); err != nil {
 			return err
 		}
 		if _, err := n.ask(ctx, "function", "wait", "--timeout", "10m"); err != nil {
@@ -77,7 +76,7 @@ func (b *bench) mixedRound(ctx context.Context, dir string) (peak int64, err err
 }
 
 // plantTree makes the tree from copies of a new local directory.
-func (n *node) plantTree(ctx context.Context, local string) error {
+func (n *node) plantTree(ctx context.Context, local string, folders int) error {
 	tree := filepath.Join(n.mount, "tree")
 	if err := errors.Join(os.Mkdir(local, 0o755), os.Mkdir(tree, 0o755)); err != nil {
 		return err
@@ -86,7 +85,7 @@ func (n *node) plantTree(ctx context.Context, local string) error {
 		return err
 	}
 
-	for i := range mixedFolders {
+	for i := range folders {
 		if _, err := n.ask(ctx, "cp", "-qr", local, fileName(tree, i)); err != nil {
 			return err
 		}

@@ -59,8 +59,8 @@ func Prepare(mount string) (*Load, error) {
 
 func (l *Load) path(name ...any) string { return filepath.Join(l.mount, fmt.Sprint(name...)) }
 
-// Run applies the load. files is the number of files in the tree.
-func (l *Load) Run(ctx context.Context, s3 *s3test.Client, files int) error {
+// Run applies the load. It lists all files of the tree, and calls lstat for one in statEvery.
+func (l *Load) Run(ctx context.Context, s3 *s3test.Client, files, statEvery int) error {
 	parts := []struct {
 		atOnce int
 		do     func(int) error
@@ -70,7 +70,7 @@ func (l *Load) Run(ctx context.Context, s3 *s3test.Client, files int) error {
 		{readers, func(i int) error { return read(l.path("read", i), readEach) }},
 		{uploads, func(i int) error { return upload(ctx, s3, fmt.Sprint("bucket/", i), l.noise) }},
 		{photos, func(i int) error { return os.WriteFile(l.path("photos/", i, ".jpg"), l.photo, 0o644) }},
-		{1, func(int) error { return find(l.path("tree"), files) }},
+		{1, func(int) error { return find(l.path("tree"), files, statEvery) }},
 	}
 	return each(len(parts), func(i int) error { return each(parts[i].atOnce, parts[i].do) })
 }
@@ -107,14 +107,16 @@ func newPhoto() ([]byte, error) {
 	return encoded.Bytes(), err
 }
 
-func find(dir string, want int) error {
+func find(dir string, want, statEvery int) error {
 	found := 0
 	err := filepath.WalkDir(dir, func(_ string, entry iofs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
 		found++
-		_, err = entry.Info()
+		if found%statEvery == 0 {
+			_, err = entry.Info()
+		}
 		return err
 	})
 	if err == nil && found != want {

@@ -21,6 +21,9 @@ func mixedLoad(t *testing.T, limit string) {
 	n := newNode(t, limit)
 	files, err := strconv.Atoi(n.field(filepath.Join(n.data, "../files"), "")) // see the script fill
 	must(t, err)
+	statEvery, err := strconv.Atoi(n.field(filepath.Join(n.data, "../stat-every"), ""))
+	must(t, err)
+
 	load, err := Prepare(n.mount)
 	must(t, err)
 	n.stop()
@@ -28,7 +31,7 @@ func mixedLoad(t *testing.T, limit string) {
 	allowMoreTime(n)
 
 	began := time.Now()
-	must(t, load.Run(t.Context(), newS3Client(n), files))
+	must(t, load.Run(t.Context(), newS3Client(n), files, statEvery))
 	n.run("function", "wait", "--timeout", "1h")
 	if err := load.CheckThumbnails(); err != nil {
 		t.Error(err)
