@@ -120,6 +120,10 @@ const maxWrite = 1 << 20
 // readAheadKB is the kernel's read-ahead window, in KiB.
 const readAheadKB = 8 << 10
 
+// congestedAt is the number of background requests from which the kernel gives up reading ahead.
+// One reader alone has two windows of them. Those beyond Options.Background wait in the kernel.
+const congestedAt = 48
+
 // Mount is a mounted file system.
 type Mount struct {
 	gofuse.RawFileSystem
@@ -230,6 +234,7 @@ func (m *Mount) fuseOptions() *gofuse.MountOptions {
 		MaxWrite:             maxWrite,
 		MaxReadAhead:         readAheadKB << 10,
 		MaxBackground:        cmp.Or(o.Background, 64),
+		CongestionThreshold:  congestedAt,
 		EnableLocks:          !o.LocalLocks,
 		EnableAcl:            true,
 		EnableSymlinkCaching: true,
