@@ -121,7 +121,8 @@ const maxWrite = 1 << 20
 const readAheadKB = 8 << 10
 
 // congestedAt is the number of background requests from which the kernel gives up reading ahead.
-// One reader alone has two windows of them. Those beyond Options.Background wait in the kernel.
+// One reader alone has two windows of them. Those beyond Options.Background wait in the kernel,
+// which does not limit this number to that (process_init_limits in fs/fuse/inode.c).
 const congestedAt = 48
 
 // Mount is a mounted file system.
