@@ -42,7 +42,6 @@ func mixedLoad(t *testing.T, limit string) {
 	}
 	peak := n.field(fmt.Sprintf("/proc/%d/status", n.process.Process.Pid), "VmHWM:")
 	t.Logf("with %d files, the load took %v, and the node at most %s", files, time.Since(began).Round(time.Second), peak)
-	n.stop()
 }
 
 // allowMoreTime raises the sample's budgets of time, which an emulated processor can exceed. Its

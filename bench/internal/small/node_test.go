@@ -38,6 +38,7 @@ func newNode(t *testing.T, limit string) *node {
 	must(t, os.Mkdir(n.cgroup, 0o755))
 	must(t, os.WriteFile(filepath.Join(n.cgroup, "memory.max"), []byte(limit), 0))
 	n.start()
+	t.Cleanup(n.stop) // before TempDir removes all that is in the mount
 	return n
 }
 
@@ -75,6 +76,9 @@ func (n *node) start() {
 }
 
 func (n *node) stop() {
+	if n.process.ProcessState != nil {
+		return
+	}
 	must(n.t, n.process.Process.Signal(syscall.SIGTERM))
 	must(n.t, n.process.Wait())
 }
