@@ -197,8 +197,7 @@ func (s *Store) Stats() Stats {
 	}}
 	st.Shards, st.LiveBytes = s.ix.totals()
 	st.Segments = s.ix.segments()
-	extra := s.reclaimable() + s.log.spare.Load()
-	st.Space = s.space.Load().usable(extra)
+	st.Space = s.usableSpace()
 	if s.refuses() {
 		st.Space.Free = 0
 	}

@@ -98,10 +98,11 @@ func (s *Store) cut(h *handle, st segStat, end int64) error {
 		return err
 	}
 	s.counters.compacted.Add(headerLen + st.used - end)
-	s.noteSpace()
-	s.ix.setStat(h.id, func(st *segStat) {
-		st.pos, st.used = end, end-headerLen
-		st.measure(info)
+	s.noteReclaimed(func() {
+		s.ix.setStat(h.id, func(st *segStat) {
+			st.pos, st.used = end, end-headerLen
+			st.measure(info)
+		})
 	})
 	return nil
 }

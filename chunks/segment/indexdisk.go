@@ -90,6 +90,7 @@ func (s *Store) dropBallast() bool {
 
 // restoreBallast creates the ballast if it is missing and there is room.
 func (s *Store) restoreBallast() {
+	defer s.noteSpace()
 	s.ballastMu.Lock()
 	defer s.ballastMu.Unlock()
 	b := s.space.Load()
@@ -101,5 +102,4 @@ func (s *Store) restoreBallast() {
 		err = errors.Join(f.Preallocate(0, b.ballast), f.Close())
 	}
 	s.hasBallast = err == nil // if not, the next flush tries again
-	s.noteSpace()
 }

@@ -86,7 +86,6 @@ func (s *Store) open() error {
 		return err
 	}
 	s.restoreBallast()
-	s.noteSpace()
 	return s.failed()
 }
 

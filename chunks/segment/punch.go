@@ -64,11 +64,12 @@ func (s *Store) punchSegment(list []punch) error {
 		s.counters.punched.Add(n)
 		first = cmp.Or(first, err)
 	}
-	s.noteSpace()
 	info, err := h.f.Stat()
-	if err == nil {
-		s.ix.setStat(h.id, func(st *segStat) { st.measure(info) })
-	}
+	s.noteReclaimed(func() {
+		if err == nil {
+			s.ix.setStat(h.id, func(st *segStat) { st.measure(info) })
+		}
+	})
 	s.wakeWriters()
 	return cmp.Or(first, err)
 }

@@ -116,8 +116,7 @@ func (s *Store) removeSegment(id uint32) error {
 	s.handles.drop(id)
 	st, _ := s.ix.stat(id)
 	s.counters.compacted.Add(headerLen + st.used)
-	s.noteSpace()
-	s.ix.forget(id)
+	s.noteReclaimed(func() { s.ix.forget(id) })
 	return nil
 }
 

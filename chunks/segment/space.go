@@ -91,8 +91,7 @@ func (b *budget) usable(extra int64) disk.Space {
 	return disk.Space{Total: capacity, Free: min(capacity, b.payload(b.room(ordinary)+extra))}
 }
 
-// refreshSpace measures the disk, and keeps the result for Stats. It wakes the maintenance
-// goroutine when space has become tight.
+// refreshSpace measures the disk, and keeps the result for Stats.
 func (s *Store) refreshSpace() (*budget, error) {
 	s.spaceMu.Lock()
 	defer s.spaceMu.Unlock()
@@ -100,17 +99,46 @@ func (s *Store) refreshSpace() (*budget, error) {
 	if err != nil {
 		return nil, err
 	}
+	return s.setSpaceLocked(sp), nil
+}
+
+// setSpaceLocked keeps a measurement, and wakes the maintenance goroutine if space has become
+// tight. The caller holds spaceMu.
+func (s *Store) setSpaceLocked(sp disk.Space) *budget {
 	b := newBudget(sp, &s.opts)
 	old := s.space.Swap(b)
 	if old != nil && !old.tight() && b.tight() {
 		s.wake()
 	}
-	return b, nil
+	return b
 }
 
 // noteSpace is refreshSpace after space was taken or freed.
 func (s *Store) noteSpace() {
 	_, _ = s.refreshSpace() // the next write or probe reports the error
+}
+
+// noteReclaimed is noteSpace after dead records were freed, which uncount takes out of the index's
+// garbage. usableSpace sees both changes or neither, or it would count those bytes twice.
+func (s *Store) noteReclaimed(uncount func()) {
+	s.spaceMu.Lock()
+	defer s.spaceMu.Unlock()
+	sp, err := s.fsys.Space()
+
+	s.usableMu.Lock()
+	defer s.usableMu.Unlock()
+	if err == nil { // the next write or probe reports an error
+		s.setSpaceLocked(sp)
+	}
+	uncount()
+}
+
+// usableSpace returns the space as ordinary writers see it, without measuring the disk.
+func (s *Store) usableSpace() disk.Space {
+	s.usableMu.Lock()
+	defer s.usableMu.Unlock()
+	extra := s.reclaimable() + s.log.spare.Load()
+	return s.space.Load().usable(extra)
 }
 
 // spaceFor returns KindNoSpace unless a write may take n more bytes.

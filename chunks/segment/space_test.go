@@ -2,7 +2,9 @@ package segment
 
 import (
 	"fmt"
+	"runtime"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -139,6 +141,36 @@ func TestFreeIsWritable(t *testing.T) {
 			check(t, s.Close())
 		})
 	}
+}
+
+// TestSpaceCountsOnce reads the free space while dead records are reclaimed. Their bytes may count
+// as reclaimable or as free on the disk, but never as both.
+func TestSpaceCountsOnce(t *testing.T) {
+	const size, rounds = 256 << 10, 20
+	_, d := smallDisk(12<<20, true)
+	s := openStore(t, d, Options{})
+	n := fill(t, s, 0, size)
+
+	for round := range rounds {
+		var reclaimed atomic.Bool
+		highest := make(chan uint64)
+		go func() {
+			free := uint64(0)
+			for !reclaimed.Load() {
+				free = max(free, s.Stats().Space.Free)
+				runtime.Gosched()
+			}
+			highest <- free
+		}()
+
+		deleteIf(t, s, n, func(i int) bool { return i == round })
+		check(t, s.Reclaim())
+		reclaimed.Store(true)
+		if during, after := <-highest, s.Stats().Space.Free; during > after+size/2 {
+			t.Errorf("%d bytes were free during round %d, and %d after it", during, round, after)
+		}
+	}
+	check(t, s.Close())
 }
 
 func TestMaintenanceReserve(t *testing.T) {

@@ -17,8 +17,9 @@
 //   - After a failed sync, nothing more is appended to that segment.
 //   - Once the disk is found missing or fails a self-test, every call returns KindUnavailable.
 //
-// Lock order: Store.life, Store.maintMu, index.applyMu, appendLog.mu, index.mu, Store.ballastMu.
-// The locks of handles and cache slots, Store.spaceMu, Store.testMu and Store.mu are leaves.
+// Lock order: Store.life, Store.maintMu, index.applyMu, appendLog.mu, Store.spaceMu,
+// Store.usableMu, index.mu, Store.ballastMu. The locks of handles and cache slots, Store.testMu and
+// Store.mu are leaves.
 package segment
 
 import (
@@ -81,6 +82,8 @@ type Store struct {
 	toCopy  atomic.Int64           // bytes that compaction is about to write
 	stalled atomic.Bool            // reclaiming needs more space than there is
 	noHoles atomic.Bool            // the file system cannot punch holes
+
+	usableMu sync.Mutex // held while reclaimed bytes move from the index's garbage to space
 
 	ballastMu  sync.Mutex
 	hasBallast bool
