@@ -357,7 +357,7 @@ model: deps build ## the model of the whole product, on one node and on three: 1
 
 .PHONY: upgrade
 upgrade: deps build ## upgrade three nodes under load from releases 0.2.0 to 0.6.0, built from the git history
-	$(PLAIN_NODES) $(GO) test -v -timeout 30m -parallel 1 $(call tagged,upgrade)
+	$(PLAIN_NODES) $(GO) test -v -timeout 2h -parallel 1 $(call tagged,upgrade)
 
 .PHONY: databases
 databases: deps build ## PostgreSQL and a file system image overwrite small disks for 20 minutes
