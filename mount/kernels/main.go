@@ -41,7 +41,8 @@ type architecture struct {
 // for it. The one for arm64 has pages of 16 KiB, as on a Raspberry Pi 5, whose processor this is.
 var architectures = map[string]architecture{
 	"amd64": {
-		qemu: "qemu-system-x86_64", from: "qemu-system-x86", cpu: "max", console: "ttyS0",
+		qemu: "qemu-system-x86_64", from: "qemu-system-x86", console: "ttyS0",
+		cpu:     "max,erms=off,fsrm=off", // with these, the emulator copies memory byte by byte
 		kernels: []string{"linux-image-cloud-amd64", "linux-image-6.12-cloud-amd64"},
 	},
 	"arm64": {
