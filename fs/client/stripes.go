@@ -55,8 +55,8 @@ func (s *Stripes) SetMap(m fs.ClusterMap) { s.store.SetMap(m) }
 
 // Write stores 1 to fs.MaxStripe bytes durably as stripe id, and returns the record for an
 // fs.Commit. It may overwrite the spare capacity of data. If busy is true, a straggler may still be
-// reading data, and the caller must not change it. Errors: KindUnavailable if no placement group is
-// writable, KindNoSpace, and KindOther if the ID is in use.
+// reading data, and the caller must not change it. Errors: KindUnavailable if too few disks work,
+// KindNoSpace, and KindOther if the ID is in use.
 func (s *Stripes) Write(
 	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte,
 ) (st fs.Stripe, busy bool, err error) {

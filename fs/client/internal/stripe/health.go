@@ -26,11 +26,12 @@ const (
 	minReadTimeout = time.Second
 	minReadRate    = 1 << 20
 
-	// A shard write is never a straggler before minWriteTimeout, because disks do pause. Each
-	// further attempt waits four times as long, up to maxWriteTimeout: on a busy machine, every
-	// disk is slow now and then.
-	minWriteTimeout = 500 * time.Millisecond
-	maxWriteTimeout = 8 * time.Second
+	// A shard write is never a straggler before minWriteTimeout, because disks do pause. The attempt
+	// after a timeout waits writeTimeoutGrowth times as long, so that no disk is too slow for a
+	// write that needs it. A write that makes only one attempt has singleWriteTimeout.
+	minWriteTimeout    = 500 * time.Millisecond
+	writeTimeoutGrowth = 4
+	singleWriteTimeout = 8 * time.Second
 
 	// A shard write is a straggler once it takes this many times as long as the slowest one that
 	// has finished. The factor is smaller for remote servers, whose progress can be observed.
@@ -46,9 +47,6 @@ const (
 func readTimeout(size int) time.Duration {
 	return minReadTimeout + time.Duration(size)*time.Second/minReadRate
 }
-
-// nextWriteTimeout returns the minimum timeout for the attempt after one that failed.
-func nextWriteTimeout(last time.Duration) time.Duration { return min(4*last, maxWriteTimeout) }
 
 // stragglerTimeout returns how long the pending shards of a stripe (a bit mask) may take in total,
 // given the slowest shard that has been stored. remote is nil for shards on local disks.

@@ -16,6 +16,9 @@ import (
 // disks have failed, it gives up after a grace period. Both kinds of server return
 // KindUnavailable, so they are told apart by a request for their status, which a running node
 // answers even for a failed or missing disk.
+//
+// A write also waits while enough disks work, but are slow or not yet in a writable group. That
+// happens on an overloaded single node too.
 
 const (
 	// The pause between attempts grows from minOutageRetry to maxOutageRetry during an outage.
@@ -28,7 +31,7 @@ const (
 	probeTimeout = 2 * time.Second
 )
 
-// outageError wraps a KindUnavailable error that ends when unreachable nodes return.
+// outageError wraps a KindUnavailable error that ends when nodes return or catch up.
 type outageError struct{ error }
 
 func (e outageError) Unwrap() error { return e.error }
@@ -41,17 +44,21 @@ func NoteOutages(ctx context.Context, waited *atomic.Bool) context.Context {
 }
 
 // retryDuringOutage calls f until it returns something other than KindUnavailable, with a fresh
-// cluster map for each retry. It retries only if Config.Remote is true. It gives up
-// serverGracePeriod after the last outageError or outage of the metadata service. f is told whether
+// cluster map for each retry. It gives up serverGracePeriod after the last outageError or outage of
+// the metadata service; unless Config.Remote is true, there is no such period. f is told whether
 // its previous error was an outageError.
 func (s *Store) retryDuringOutage(ctx context.Context, f func(outage bool) error) error {
 	var back time.Time // since when all that f needs has been reachable
 	for pause, outage := minOutageRetry, false; ; {
 		err := f(outage)
-		if !s.cfg.Remote() || fs.KindOf(err) != fs.KindUnavailable {
+		if fs.KindOf(err) != fs.KindUnavailable {
 			return err
 		}
 		outage = errors.As(err, new(outageError))
+		if !outage && !s.cfg.Remote() {
+			return err
+		}
+
 		if waited, ok := ctx.Value(waitedKey{}).(*atomic.Bool); ok && outage {
 			waited.Store(true)
 		}
@@ -154,8 +161,9 @@ func (s *Store) isDead(ctx context.Context, id fs.StripeID) bool {
 }
 
 // explainWrite returns the error of a write that found no group that works. last is the error of
-// its last attempt, or nil if no group was writable.
-func (s *Store) explainWrite(ctx context.Context, last error) error {
+// its last attempt, or nil if no group was writable. Unless a disk has refused the write in the
+// end, it was only delayed.
+func (s *Store) explainWrite(ctx context.Context, last error, refused bool) error {
 	if fs.KindOf(last) == fs.KindNoSpace {
 		return last
 	}
@@ -182,7 +190,9 @@ func (s *Store) explainWrite(ctx context.Context, last error) error {
 	err := fs.Errorf("store stripe", fs.KindUnavailable, "", "no placement group can be written: %w",
 		cmp.Or(last, errTooFewDisks))
 	// If enough disks respond and no group is writable, it is the leader that cannot reach them.
-	if usable >= need && (c.unreachable > 0 || last == nil) {
+	delayed := c.healthy >= need && !refused
+	nodesAway := usable >= need && c.unreachable > 0 && s.cfg.Remote()
+	if delayed || nodesAway {
 		return outageError{err}
 	}
 	return err

@@ -238,7 +238,7 @@ func (s *Store) Relay(
 	if len(data) == 0 {
 		return 0, false, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, maxWriteTimeout)
+	ctx, cancel := context.WithTimeout(ctx, singleWriteTimeout)
 	defer cancel()
 	pg, err := s.Group(ctx, st.PG)
 	if err != nil {

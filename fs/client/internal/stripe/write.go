@@ -27,7 +27,7 @@ const (
 // Write may overwrite the spare capacity of data. The caller must not change data during the call,
 // nor afterwards if busy is true: a straggler may still be reading it.
 //
-// Write returns KindUnavailable if no group is writable, KindNoSpace if the disks are full and no
+// Write returns KindUnavailable if too few disks work, KindNoSpace if the disks are full and no
 // space is being freed, and KindOther if the ID is already in use.
 func (s *Store) Write(
 	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte,
@@ -76,7 +76,7 @@ func (s *Store) TryWrite(
 func (s *Store) TryWriteTo(
 	ctx context.Context, pg fs.PG, id fs.StripeID, owner fs.Owner, data []byte,
 ) (st fs.Stripe, busy bool, err error) {
-	w, err := s.put(ctx, pg, id, owner, data, putOptions{timeout: maxWriteTimeout, all: true})
+	w, err := s.put(ctx, pg, id, owner, data, putOptions{timeout: singleWriteTimeout, all: true})
 	return fs.Stripe{ID: id, PG: pg.ID, Len: uint32(len(data)), WrittenTo: pg.Fingerprint()}, w.busy, err
 }
 
@@ -89,6 +89,7 @@ func (s *Store) write(
 	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte, o writeOptions,
 ) (st fs.Stripe, busy bool, err error) {
 	var last error
+	refused := false // the last try has ended with a disk's error, and not with a delay
 	timeout, ignoreBackoff := minWriteTimeout, o.outage
 	for range writeTries {
 		if s.needsMap() {
@@ -101,8 +102,11 @@ func (s *Store) write(
 		if !ok && s.lacksOnlyRoom(len(data), room) {
 			return fs.Stripe{}, busy, errFull()
 		}
-		if !ok && o.outage && ignoreBackoff {
-			break
+		if !ok && ignoreBackoff {
+			refused = false
+			if o.outage {
+				break
+			}
 		}
 		if !ok {
 			ignoreBackoff = true // the servers in backoff may only have been busy
@@ -137,14 +141,18 @@ func (s *Store) write(
 		}
 		s.recordWrite(pg.Members, w.failed)
 		s.noteFull(w.full)
-		last, timeout, ignoreBackoff = err, nextWriteTimeout(timeout), false
+		last, refused, ignoreBackoff = err, !w.busy, false
+		if w.busy {
+			timeout *= writeTimeoutGrowth
+		}
+
 		// Report the failures now instead of waiting for the servers' next heartbeat. The leader
 		// probes the servers itself before it closes their groups.
 		if m, err := s.cfg.Maintenance.ReportStatus(ctx, append(w.failed, complaints(w.full)...)); err == nil {
 			s.SetMap(m)
 		}
 	}
-	return fs.Stripe{}, busy, s.explainWrite(ctx, last)
+	return fs.Stripe{}, busy, s.explainWrite(ctx, last, refused)
 }
 
 // pick chooses a writable group for n bytes, and counts them as in flight until done is called. It

@@ -6,18 +6,28 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/wakefs/wakefs/chunks"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
+	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/meta"
 )
 
-// noWritableGroups is metadata whose leader has not yet made any group writable.
-type noWritableGroups struct{ fs.Maintenance }
+// noWritableGroups is metadata whose leader makes no group writable until some time.
+type noWritableGroups struct {
+	fs.Maintenance
+	until time.Time
+}
 
 func (m noWritableGroups) ClusterMap(ctx context.Context) (fs.ClusterMap, error) {
 	c, err := m.Maintenance.ClusterMap(ctx)
+	if time.Now().After(m.until) {
+		return c, err
+	}
 	c.PGs = slices.Clone(c.PGs)
 	for i := range c.PGs {
 		c.PGs[i].Writable = false
@@ -29,13 +39,48 @@ func (m noWritableGroups) ReportStatus(ctx context.Context, _ []fs.ServerStatus)
 	return m.ClusterMap(ctx)
 }
 
+// TestSingleNodeWaitsForItsGroups is about an overloaded node, whose heartbeats come so late that it
+// closes the groups of its own disks.
+func TestSingleNodeWaitsForItsGroups(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		w := testcluster.New(t)
+		late := client.NewStripes(noWritableGroups{w.Meta, time.Now().Add(2 * time.Minute)}, w.Servers, 1)
+		if _, _, err := late.Write(t.Context(), 1, fs.Owner{}, bytes.Clone(content)); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestWriteWaitsForSlowDisksThatItNeeds(t *testing.T) {
+	for name, patient := range map[string]bool{"on a single node": false, "in a cluster": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			testkit.Simulate(t, func(t *testing.T) {
+				w, hosts := startHosts(t, 2, meta.Options{})
+				w.Client.Stripes().Patient.Store(patient)
+				hosts[1].Disks[0].SetDelay(20 * time.Second)
+				w.Must(w.Write("/new", content))
+
+				hosts[1].Disks[0].SetDelay(0)
+				hosts[0].Down.Store(true)
+				w.Must(read(w, "/new"))
+			})
+		})
+	}
+}
+
 // TestTooFewDisks checks that a write that fails for any reason but lack of space returns
 // KindUnavailable, so that callers retry it.
 func TestTooFewDisks(t *testing.T) {
 	w := testcluster.New(t)
 	data := make([]byte, 100_000)
-	early := client.NewStripes(noWritableGroups{w.Meta}, w.Servers, 1)
-	if _, _, err := early.Write(t.Context(), 1, fs.Owner{}, data); fs.KindOf(err) != fs.KindUnavailable {
+	early := stripe.New(stripe.Config{
+		Maintenance: noWritableGroups{w.Meta, time.Now().AddDate(1, 0, 0)},
+		Servers:     w.Servers,
+		Remote:      func() bool { return false },
+	})
+	if _, _, err := early.TryWrite(t.Context(), 1, fs.Owner{}, data); fs.KindOf(err) != fs.KindUnavailable {
 		t.Errorf("healthy disks that the leader has not seen yet: %v", err)
 	}
 	for id := fs.ServerID(1); id < 3; id++ {
