@@ -93,12 +93,13 @@ func (c *campaign) round(upTo int) {
 	stopKiller := c.killWorkers()
 	var wg sync.WaitGroup
 	enough := make(chan struct{})
+	reached := sync.OnceFunc(func() { close(enough) })
 	for range 4 {
 		wg.Go(func() {
 			for c.drop() {
 				c.mu.Lock()
-				if c.next == upTo {
-					close(enough)
+				if c.next >= upTo {
+					reached()
 				}
 				c.mu.Unlock()
 			}
