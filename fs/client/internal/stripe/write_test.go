@@ -39,8 +39,8 @@ func (m noWritableGroups) ReportStatus(ctx context.Context, _ []fs.ServerStatus)
 	return m.ClusterMap(ctx)
 }
 
-// TestSingleNodeWaitsForItsGroups is about an overloaded node, whose heartbeats come so late that it
-// closes the groups of its own disks.
+// TestSingleNodeWaitsForItsGroups is about an overloaded node, whose heartbeats come so late that
+// it closes the groups of its own disks.
 func TestSingleNodeWaitsForItsGroups(t *testing.T) {
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
