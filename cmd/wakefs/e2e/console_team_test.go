@@ -64,8 +64,23 @@ func (tm *team) work() {
 
 	tm.deletes("eve", "/team/broken.csv", "/team/results/broken.json.error", "/team/new.csv", "/team/results/new.json")
 	tm.deletes("ada", "/team/people.csv", "/team/results/people.json", "/team/results")
-	tm.desk.open("/login") // any other page would report that the node is gone
-	tm.boss.open("/login")
+	tm.logOutSlowly()
+	tm.boss.open("/login") // any other page would report that the node is gone
+}
+
+// logOutSlowly withholds the response to a logout, so that the page's live updates notice it first.
+// The next user must not be led to that page.
+func (tm *team) logOutSlowly() {
+	b := tm.desk
+	b.tolerate("status of 40[13]")
+	b.open("/account")
+	b.await(`window.fetch = (send => (url, options) => send(url, options).then(
+		response => options.method == "POST" ? new Promise(() => {}) : response))(fetch)`)
+	b.click("header button", "Log out")
+	b.see("h1", "Log in")
+	if query, err := eval[string](b, "location.search"); err != nil || query != "" {
+		tm.t.Errorf("the login page has the query %q: %v", query, err)
+	}
 }
 
 func (tm *team) invite(name, groups string) {

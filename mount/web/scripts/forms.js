@@ -78,8 +78,8 @@ function navigate(to) {
 
 function showResponse(form, button, response, page) {
   if (response.status === 401 || response.type === "opaqueredirect") {
-    const href = site("/login?next=") + encodeURIComponent(here);
-    showError(form, button, "Your login has ended. ", element("a", { href }, "Log in again"));
+    const link = element("a", { href: loginPage }, "Log in again");
+    showError(form, button, "Your login has ended. ", link);
     return;
   }
   if (!$("#main", page)) { // from a proxy, for example

@@ -46,6 +46,12 @@ function removeAndAdvance(node) {
 const here = location.pathname.slice(site("").length) + location.search;
 const beganWaiting = !!$("[data-waiting]");
 
+// A new login leads back to this page, unless the user has logged out: the next may be another.
+let loginPage = site("/login?next=") + encodeURIComponent(here);
+document.addEventListener("submit", ({ target }) => {
+  if (target.matches(".who")) loginPage = site("/login");
+});
+
 function update(html) {
   const fresh = parsePage(html);
   if (beganWaiting) { // it may lack the frame, and the page that it stands for may not be live
@@ -87,7 +93,7 @@ function follow(url) {
     const answer = await fetch(site("/pulse"), { redirect: "manual", signal: AbortSignal.timeout(3000) }).catch(() => null);
     if (answer?.type === "opaqueredirect") {
       // An outcome may have a secret, which stays until the user closes it.
-      if (!$("[data-done]")) navigate(site("/login?next=") + encodeURIComponent(here));
+      if (!$("[data-done]")) navigate(loginPage);
       return;
     }
     showAway(!answer?.ok);
