@@ -55,8 +55,9 @@ func TestMakeRelease(t *testing.T) {
 		{"rm stray", "fs/node/version.go"},
 		{`sed -i 's/^const release = .*/const release = "9.8.7"/' fs/node/version.go` + commitAll, "first section"},
 		{`sed -i '1a ## 9.8.7 (2027-01-01)' CHANGELOG.md` + commitAll, "no change"},
-		{`sed -i '2a ### Fixed\n### Fixed\n- A fault.' CHANGELOG.md` + commitAll, "twice"},
-		{`git tag v9.8.7; sed -i 3d CHANGELOG.md` + commitAll, "another commit"},
+		{`sed -i '2a ### Fixed\n### Fixed\n- A [fault](README.md).' CHANGELOG.md` + commitAll, "twice"},
+		{`sed -i 3d CHANGELOG.md` + commitAll, "table of releases"},
+		{`git tag v9.8.7; echo '| 9.8.7 | v9.8.7 |' >>docs/UPGRADING.md` + commitAll, "another commit"},
 	} {
 		c.ok(step.change)
 		if out, err := c.run(makeRelease); err == nil || !strings.Contains(out, step.refusal) {
@@ -69,6 +70,7 @@ func TestMakeRelease(t *testing.T) {
 	if out := files.ok("sha256sum -c SHA256SUMS"); strings.Count(out, ": OK") != 4 {
 		t.Errorf("the files are:\n%s", out)
 	}
+	files.ok("grep -xF -e '- A fault.' NOTES.md")
 	cloneOf(t, c.dir).ok("umask 077; TZ=Asia/Tokyo " + makeRelease + "; diff -r bin/release/9.8.7 " + files.dir)
 
 	unpacked := t.TempDir()
@@ -76,7 +78,24 @@ func TestMakeRelease(t *testing.T) {
 		files.ok("tar -xf wakefs-9.8.7-linux-" + arch + ".tar.gz -C " + unpacked)
 		checkArchive(t, unpacked+"/wakefs-9.8.7-linux-"+arch, arch)
 	}
-	firstMinuteIn(t, unpacked+"/wakefs-9.8.7-linux-"+runtime.GOARCH)
+
+	native := checkout{t, unpacked + "/wakefs-9.8.7-linux-" + runtime.GOARCH}
+	firstMinuteIn(t, native.dir)
+	installFrom(native)
+}
+
+// installFrom follows the manual's steps for a system without dpkg, with a folder in place of /.
+func installFrom(archive checkout) {
+	steps := archive.ok("sed -n '/^install bin/,/^```/p' docs/INSTALL.md | sed '$d; s| /| root/|g'")
+	archive.ok("mkdir -p root/usr/bin root/etc/systemd/system\n" + steps)
+	archive.ok("ls root/etc/systemd/system/wakefs{,-keeper}.service")
+
+	settings := archive.ok("root/usr/bin/wakefs up --config root/etc/wakefs/wakefs.yaml --print-config")
+	for _, want := range []string{"\ndata: /var/lib/wakefs/node", "\nmount: /mnt/wakefs"} {
+		if !strings.Contains(settings, want) {
+			archive.t.Errorf("the installed settings lack %q:\n%s", want, settings)
+		}
+	}
 }
 
 func checkArchive(t *testing.T, dir, arch string) {
