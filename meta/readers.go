@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"maps"
 	"math"
 	"slices"
 
@@ -28,9 +29,20 @@ func (n *Node) isAbsent(id fs.SessionID) bool {
 
 // spareReaders decides which deleted files stay for the readers on suspended mounts.
 func (n *Node) spareReaders() error {
+	suspended := n.reaper.Suspended()
+	if len(suspended) == 0 {
+		return nil
+	}
+	presences, err := readApplied(n, func(r kv.Reader) (map[fs.SessionID]state.Presence, error) {
+		return state.Presences(r, maps.Keys(suspended))
+	})
+	if err != nil {
+		return err
+	}
+
 	var latest int64
-	for id, since := range n.reaper.Suspended() {
-		if n.isAbsent(id) {
+	for id, since := range suspended {
+		if presences[id] == state.Absent {
 			n.reaper.SessionEnded(id)
 		} else {
 			latest = max(latest, since)

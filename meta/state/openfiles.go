@@ -137,8 +137,9 @@ type openFile struct {
 	opener
 }
 
-// filesOf returns the files of which a session has recorded a use.
-func filesOf(r kv.Reader, id fs.SessionID) (files []openFile, err error) {
+// filesOf returns the files of which one of these sessions has recorded a use. It reads the notes
+// of all open files.
+func filesOf(r kv.Reader, sessions map[fs.SessionID]bool) (files []openFile, err error) {
 	notes, err := NotesWithPrefix(r, OpenFileNotes)
 	if err != nil {
 		return nil, err
@@ -150,7 +151,7 @@ func filesOf(r kv.Reader, id fs.SessionID) (files []openFile, err error) {
 			return nil, err
 		}
 
-		i := slices.IndexFunc(list, func(o opener) bool { return o.session == id })
+		i := slices.IndexFunc(list, func(o opener) bool { return sessions[o.session] })
 		if ino, ok := fileOfNote(name); ok && i >= 0 {
 			files = append(files, openFile{ino, list[i]})
 		}
@@ -161,7 +162,7 @@ func filesOf(r kv.Reader, id fs.SessionID) (files []openFile, err error) {
 // leaveFiles marks the files that a session was writing when it ended. Unless the session is only
 // suspended, it is also removed from the notes of all open files.
 func (t *txn) leaveFiles(op *fs.CloseSession) error {
-	files, err := filesOf(t.v, op.ID)
+	files, err := filesOf(t.v, map[fs.SessionID]bool{op.ID: true})
 	if err != nil || len(files) == 0 {
 		return err
 	}
@@ -208,79 +209,17 @@ func (t *txn) forgetOpeners() error {
 	return nil
 }
 
-// Presence says what is known of a mount.
-type Presence uint8
-
-// The values, in ascending order.
-const (
-	// Absent means that its session has ended, or that it is suspended while a newer session has its
-	// name, as after a restart without a keeper.
-	Absent Presence = iota
-	Suspended
-	Live
-)
-
-// PresenceOf returns the Presence of a session.
-func PresenceOf(r kv.Reader, id fs.SessionID) (Presence, error) {
-	var s session
-	found, err := load(r, key1(nil, tagSession, id), s.decode)
-	if err != nil || !found {
-		return Absent, err
-	}
-	if s.Suspended == 0 {
-		return Live, nil
-	}
-	live, err := Sessions(r)
-	replaces := func(other fs.SessionInfo) bool { return other.Name == s.Name && other.ID > id }
-	if err != nil || slices.ContainsFunc(live, replaces) {
-		return Absent, err
-	}
-	return Suspended, nil
-}
-
-// HasSuspendedMount reports whether the Presence of some mount is Suspended.
-func HasSuspendedMount(r kv.Reader) (bool, error) {
-	mounts, err := SuspendedMounts(r)
-	return len(mounts) > 0, err
-}
-
-// SuspendedMounts is SuspendedSessions for the mounts whose Presence is Suspended.
-func SuspendedMounts(r kv.Reader) (map[fs.SessionID]int64, error) {
-	suspended, err := SuspendedSessions(r)
-	if err != nil {
-		return nil, err
-	}
-
-	mounts := map[fs.SessionID]int64{}
-	for id, since := range suspended {
-		info, err := GetSession(r, id)
-		if err != nil {
-			return nil, err
-		}
-		if info.Kind() != fs.SessionMount {
-			continue
-		}
-
-		presence, err := PresenceOf(r, id)
-		if err != nil {
-			return nil, err
-		}
-		if presence == Suspended {
-			mounts[id] = since
-		}
-	}
-	return mounts, nil
-}
-
 // OpenBy returns the highest Presence among the mounts that have recorded a use of a file.
 func OpenBy(r kv.Reader, ino fs.Ino) (Presence, error) {
 	list, err := getOpeners(r, keyOpeners(ino))
 	if err != nil {
 		return Absent, err
 	}
+
+	sessions := roster{from: r}
 	highest := Absent
 	for _, o := range list {
-		p, err := PresenceOf(r, o.session)
+		p, err := sessions.presenceOf(o.session)
 		if err != nil {
 			return Absent, err
 		}
@@ -325,8 +264,10 @@ func Writing(r kv.Reader, ino fs.Ino) (bool, error) {
 	if err != nil || !found || n.Nlink == 0 {
 		return false, err
 	}
+
+	sessions := roster{from: r}
 	for _, o := range list {
-		p, err := PresenceOf(r, o.session)
+		p, err := sessions.presenceOf(o.session)
 		if err != nil {
 			return false, err
 		}

@@ -1,8 +1,7 @@
 package state
 
 import (
-	"maps"
-	"slices"
+	"math"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -19,27 +18,25 @@ func (t *txContext) noteReleased(ino fs.Ino) {
 
 // noteReplaced calls noteReleased for the files of the suspended sessions that a live one replaces.
 func (t *txn) noteReplaced(by fs.SessionID, name string) error {
-	suspended, err := SuspendedSessions(t.v)
-	if err != nil {
+	replaced := map[fs.SessionID]bool{}
+	err := eachNumber(t.v, tagSession, 0, math.MaxInt, func(k, v []byte) error {
+		var s session
+		err := parse(k, v, s.decode)
+		if id := fs.SessionID(number(k)); s.Suspended != 0 && s.Name == name && id < by {
+			replaced[id] = true
+		}
+		return err
+	})
+	if err != nil || len(replaced) == 0 {
 		return err
 	}
 
-	for _, id := range slices.Sorted(maps.Keys(suspended)) {
-		info, err := GetSession(t.v, id)
-		if err != nil {
-			return err
-		}
-		if info.Name != name || id > by {
-			continue
-		}
-
-		files, err := filesOf(t.v, id)
-		if err != nil {
-			return err
-		}
-		for _, f := range files {
-			t.noteReleased(f.ino)
-		}
+	files, err := filesOf(t.v, replaced)
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
+		t.noteReleased(f.ino)
 	}
 	return nil
 }
