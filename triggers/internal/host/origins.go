@@ -109,7 +109,9 @@ func (h *Host) rememberedBarriers(source, name string) ([][]result.Inode, error)
 // trailAbove returns the existing directories on the way to a result.
 func (h *Host) trailAbove(name string) Trail {
 	to, err := h.paths.Trail(h.ctx, path.Dir(name), true)
-	if err != nil && fs.KindOf(err) != fs.KindNotFound {
+	if fs.KindOf(err) == fs.KindNotFound {
+		h.paths.missed.Below(path.Base(name)) // a long call can then share the directory
+	} else if err != nil {
 		return nil // no directory counts as shared; writing the result reports the error
 	}
 	return to

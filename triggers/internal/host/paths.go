@@ -121,6 +121,11 @@ func (h *Host) open(name string, flag wake.OpenFlag, flags client.OpenFlags, mod
 	}
 	handle, a, err := h.c.Create(h.ctx, &h.cred, dir.Ino, base, mode, h.umask, flags&^client.Truncate)
 	if fs.KindOf(err) == fs.KindExists && flag&wake.OpenExcl == 0 {
+		// Another call or a program has just made the file: open it. The commit will conflict.
+		if _, no := h.paths.resolveFor(h.ctx, what, name, true); no == nil {
+			return h.open(name, flag, flags, mode)
+		}
+
 		// A dangling symbolic link: create its target.
 		if target, no := h.paths.danglingTarget(h.ctx, name); no == nil {
 			if !strings.HasPrefix(target, "/") {

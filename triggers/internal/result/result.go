@@ -136,12 +136,12 @@ func (d *Deriver) withParents(name string, create func() error) error {
 	if !errors.Is(err, iofs.ErrNotExist) || parent == "/" {
 		return err
 	}
-	made := d.withParents(parent, func() error { return d.Files.MakeResultDir(parent) })
-	if errors.Is(made, iofs.ErrExist) { // a dangling symbolic link
+
+	// If the parent exists after all, another call has just made it, or it is a dangling symbolic
+	// link. create tells which.
+	err = d.withParents(parent, func() error { return d.Files.MakeResultDir(parent) })
+	if err != nil && !errors.Is(err, iofs.ErrExist) {
 		return err
-	}
-	if made != nil {
-		return made
 	}
 	return create()
 }
