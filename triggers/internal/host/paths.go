@@ -122,7 +122,7 @@ func (h *Host) open(name string, flag wake.OpenFlag, flags client.OpenFlags, mod
 	handle, a, err := h.c.Create(h.ctx, &h.cred, dir.Ino, base, mode, h.umask, flags&^client.Truncate)
 	if fs.KindOf(err) == fs.KindExists && flag&wake.OpenExcl == 0 {
 		// Another call or a program has just made the file: open it. The commit will conflict.
-		if _, no := h.paths.resolveFor(h.ctx, what, name, true); no == nil {
+		if _, no := h.paths.resolveFor(h.ctx, what, name, true); fs.KindOf(no) != fs.KindNotFound {
 			return h.open(name, flag, flags, mode)
 		}
 
