@@ -105,8 +105,9 @@ type response struct {
 	// With wasFailure, the fields of the functionError:
 	Permanent  bool           `json:"permanent,omitempty"`
 	RetryAfter time.Duration  `json:"retry_after_ns,omitempty"`
-	Outage     *egress.Outage `json:"outage,omitempty"`   // release 0.5.0 reports none
-	Obstacle   *gate.Obstacle `json:"obstacle,omitempty"` // release 0.6.0 goes by RetryAfter
+	Outage     *egress.Outage `json:"outage,omitempty"`     // release 0.5.0 reports none
+	Obstacle   *gate.Obstacle `json:"obstacle,omitempty"`   // release 0.6.0 goes by RetryAfter
+	Conflicted bool           `json:"conflicted,omitempty"` // release 0.6.0 uses up an attempt
 
 	Running []progress `json:"running,omitempty"`
 
@@ -120,7 +121,7 @@ func (a *response) err() error {
 	case wasDone:
 		return nil
 	case wasFailure:
-		return &functionError{a.Error, a.Permanent, a.RetryAfter, a.Outage, a.Obstacle}
+		return &functionError{a.Error, a.Permanent, a.RetryAfter, a.Outage, a.Obstacle, a.Conflicted}
 	case wasRefused:
 		return fs.E("propose", a.Kind, "", cause)
 	}
@@ -156,6 +157,7 @@ func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 		a.Error, a.Permanent, a.RetryAfter = failed.msg, failed.permanent, failed.retryAfter
 		a.Outage = failed.outage
 		a.Obstacle = failed.obstacle
+		a.Conflicted = failed.conflicted
 	} else if err != nil {
 		a.Error = err.Error()
 	}

@@ -24,6 +24,8 @@ const (
 	maxConflicts = 50          // conflicts after which the attempt counts as failed
 	// A run that takes more than longRun is expensive to repeat, so only maxLongConflicts are.
 	longRun, maxLongConflicts = 2 * time.Second, 3
+	// A failure that may be a conflict is repeated only so often, to spare a server that refuses.
+	maxSuspectedConflicts = 3
 	// To prevent starvation, after every exclusiveEvery conflicts no other call starts during the
 	// next exclusiveRuns runs. The first of those can still conflict with a call that started
 	// earlier. Other functions lose at most a fifth of their time, even to one that never succeeds.
@@ -70,6 +72,7 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 	e.resumed = c.resumed
 	used.Size = bytesOf(a.shown)
 	exclusive, longRuns := false, 0
+	suspected := 0
 	defer func() {
 		if exclusive {
 			d.setExclusive(false)
@@ -86,7 +89,12 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 		if e.Wall > longRun {
 			longRuns++
 		}
-		if err == nil || ctx.Err() != nil || !conflict(err) || e.Conflicts >= maxConflicts || longRuns > maxLongConflicts {
+		if mayBeConflict(err) && suspected < maxSuspectedConflicts {
+			suspected++
+		} else if !conflict(err) {
+			break
+		}
+		if ctx.Err() != nil || e.Conflicts >= maxConflicts || longRuns > maxLongConflicts {
 			break
 		}
 		call := stillWaiting(ctx, d.o.Meta, a.call)
@@ -120,6 +128,13 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 	}
 	explainBudget(err, prog.Spec, capped)
 	return d.conclude(ctx, a.call, &t, prog.Spec, err, &e), used
+}
+
+// mayBeConflict reports whether err is the failure of a call that has used the network, and whose
+// reads have changed.
+func mayBeConflict(err error) bool {
+	failure, ok := err.(*functionError)
+	return ok && failure.conflicted
 }
 
 // conclude records how a call has ended, given the error of its last run. It returns the

@@ -51,6 +51,7 @@ type functionError struct {
 	retryAfter time.Duration  // if not 0, it asked to be called again after this, using no attempt
 	outage     *egress.Outage // a server that was unavailable, or nil
 	obstacle   *gate.Obstacle // a file that it was kept from, or nil
+	conflicted bool           // something that the call read has changed since
 }
 
 func (e *functionError) Error() string {
@@ -233,7 +234,11 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		out.Reason += v.Redact(explainConnections(h.Connections(), out.Reason))
 		reads := h.Tx().Pre
 		out.Reason += v.Redact(suggestNeeds(prog.Spec, call, pass, reads, &out))
-		err = &functionError{out.Reason, out.Permanent, out.RetryAfter, outageBehind(&out, &h.Scope), nil}
+		failure := &functionError{
+			msg: out.Reason, permanent: out.Permanent, retryAfter: out.RetryAfter,
+			outage: outageBehind(&out, &h.Scope),
+		}
+		err = failure
 		if view, ok := h.View().(*monitoredView); ok && view.lost {
 			err = &failoverError{err: fmt.Errorf("the metadata service did not respond: %w", err)}
 		} else if waited.Load() && !dryRun { // the wait has probably used up its wall budget
@@ -241,7 +246,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		} else if !pass.Covers(reads) {
 			err = errChangedSinceGate
 		} else if !dryRun && e.Conflicts < maxConflicts && r.conflicted(ctx, h, &out) {
-			err = fs.Errorf("call", fs.KindConflict, "", "its reads conflicted with another change: %w", err)
+			err = blameConflict(failure, h)
 		}
 	}
 	if err != nil {
@@ -311,15 +316,29 @@ func (r *Runner) invoke(ctx context.Context, t *fs.Trigger, prog *script.Program
 }
 
 // conflicted reports whether something that a failed call read has changed since. That may have
-// caused the failure: a listed file can be gone when it is opened. A call that has used the
-// network is not repeated for this.
+// caused the failure: a listed file can be gone when it is opened.
 func (r *Runner) conflicted(ctx context.Context, h *host.Host, out *worker.Outcome) bool {
-	usedNetwork := len(h.Requests()) > 0 || len(h.Connections()) > 0
-	if usedNetwork || out.Result != worker.Failed && out.Result != worker.Panicked {
+	if out.Result != worker.Failed && out.Result != worker.Panicked {
 		return false
 	}
+	if usedNetwork(h) && (h.Outage() != nil || out.RetryAfter > 0) {
+		return false // its server needs time, whatever has changed
+	}
+
 	tx := h.Tx()
 	return r.conflicts(ctx, tx.Pre, tx.Chain)
+}
+
+func usedNetwork(h *host.Host) bool { return len(h.Requests()) > 0 || len(h.Connections()) > 0 }
+
+// blameConflict returns the error of a failed call whose reads have changed. If the call has used
+// the network, a server may be the cause just as well, so it remains a failure; see mayBeConflict.
+func blameConflict(failure *functionError, h *host.Host) error {
+	if usedNetwork(h) {
+		failure.conflicted = true
+		return failure
+	}
+	return fs.Errorf("call", fs.KindConflict, "", "its reads conflicted with another change: %w", failure)
 }
 
 // closeView ends the transaction. It does not wait for a remote leader.

@@ -45,15 +45,20 @@ func withServerDown(t *testing.T, node string, failure worker.Outcome, test func
 		return succeeded
 	}
 	onStage(t, play, func(t *testing.T, s *stage) {
-		must(t, s.d.o.HTTP.AllowTCP([]string{server.address}))
-		if node != "a" {
-			s.join(node)
-		}
-		s.install(node, "tool")
-		s.function("f", append(directives, "//wake:allow run tool", "//wake:allow tcp "+server.address)...)
-		time.Sleep(3 * time.Second)
+		s.connectingFunction(t, node, server, directives...)
 		test(t, s, server)
 	})
+}
+
+// connectingFunction adds a function "f" that may connect to server, and runs on the given node.
+func (s *stage) connectingFunction(t *testing.T, node string, server *port, directives ...string) {
+	must(t, s.d.o.HTTP.AllowTCP([]string{server.address}))
+	if node != "a" {
+		s.join(node)
+	}
+	s.install(node, "tool")
+	s.function("f", append(directives, "//wake:allow run tool", "//wake:allow tcp "+server.address)...)
+	time.Sleep(3 * time.Second)
 }
 
 var noLuck = worker.Outcome{Result: worker.Failed, Reason: "no luck"}

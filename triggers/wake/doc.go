@@ -59,6 +59,10 @@
 // to 50 times, without using up an attempt. Calls of one function that conflict with each other are
 // serialized.
 //
+// That includes a handler that has failed, since the change may be the cause. If it has used the
+// network, it is repeated at most three times for this, and not if a server was unavailable or it
+// has returned [RetryAfter].
+//
 // A handler may keep conflicting because it reads something that never rests, such as a log or a
 // busy directory. After three conflicts in a row it therefore gets a fixed read view, and is
 // serialized at that point in time. It then conflicts only if its output was changed since, or read
