@@ -5,31 +5,42 @@ import (
 	"testing"
 )
 
-// TestReleasedBuild runs a function that release 0.6.0 has compiled, without building it again.
+// withFunctions are the releases that have compiled one function, and written one around a script.
+var withFunctions = []string{beforeReady, withReady}
+
+// TestReleasedBuild runs the functions that releases have compiled, without building them again.
 func TestReleasedBuild(t *testing.T) {
 	if runtime.GOARCH != "amd64" {
-		t.Skip("needs amd64, for which the release has built the function")
+		t.Skip("needs amd64, for which the releases have built the function")
 	}
-	n := startNode(t, "--allow-run-files")
-	n.deployReleased("built")
+	for _, release := range withFunctions {
+		t.Run(release, func(t *testing.T) {
+			n := startNode(t, "--allow-run-files")
+			n.deployReleased(release, "built")
 
-	n.write("inbox/a", "12345")
-	n.expect("inbox/a.length", "5\n")
+			n.write("inbox/a", "12345")
+			n.expect("inbox/a.length", "5\n")
+		})
+	}
 }
 
-// TestReleasedWrapper runs a function that release 0.6.0 has written around a shell script.
+// TestReleasedWrapper runs the functions that releases have written around a shell script.
 func TestReleasedWrapper(t *testing.T) {
-	n := startNode(t, "--allow-run", "bash")
-	n.deployReleased("words")
+	for _, release := range withFunctions {
+		t.Run(release, func(t *testing.T) {
+			n := startNode(t, "--allow-run", "bash")
+			n.deployReleased(release, "words")
 
-	n.write("essays/a", "one two three\n")
-	n.expect("lengths/a.txt", "3\n")
+			n.write("essays/a", "one two three\n")
+			n.expect("lengths/a.txt", "3\n")
+		})
+	}
 }
 
-// deployReleased copies one of the functions that release 0.6.0 has made into /triggers.
-func (n *testNode) deployReleased(name string) {
+// deployReleased copies one of the functions that a release has made into /triggers.
+func (n *testNode) deployReleased(release, name string) {
 	n.t.Helper()
-	unpack(n.t, "testdata/released/"+beforeReady+"/functions.tzst", n.dir)
+	unpack(n.t, "testdata/released/"+release+"/functions.tzst", n.dir)
 	n.script("cp -r %s mnt/triggers/", name)
 	n.ok("function", "wait")
 

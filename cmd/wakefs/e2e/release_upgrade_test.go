@@ -21,6 +21,7 @@ const (
 	withFormat5   = "60de0a81" // 0.4.0
 	withKeptLocks = "8b0e8247" // 0.5.0
 	beforeReady   = "be4ffdab" // 0.6.0
+	withReady     = "52885d1c" // 0.7.0
 )
 
 // TestUpgradeFromReleasedData starts three nodes on the data of release 0.2.0, and restarts them
