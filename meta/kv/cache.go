@@ -13,6 +13,7 @@ import (
 // budget, the old generation is dropped as a whole. Unlike LRU, this needs no list or timestamp per
 // entry.
 type cache struct {
+	size   int // bytes
 	seed   maphash.Seed
 	shards [cacheShards]cacheShard
 }
@@ -43,7 +44,7 @@ const (
 )
 
 func newCache(size int64) *cache {
-	c := &cache{seed: maphash.MakeSeed()}
+	c := &cache{size: int(size), seed: maphash.MakeSeed()}
 	for i := range c.shards {
 		c.shards[i].young = map[string]cached{}
 		c.shards[i].limit = int(size / cacheShards / 2)
@@ -54,6 +55,31 @@ func newCache(size int64) *cache {
 func (c *cache) index(key []byte) uint64 { return maphash.Bytes(c.seed, key) % cacheShards }
 
 func (c *cache) shard(key []byte) *cacheShard { return &c.shards[c.index(key)] }
+
+// clear drops all entries. It counts as a commit.
+func (c *cache) clear() {
+	for i := range c.shards {
+		s := &c.shards[i]
+		s.mu.Lock()
+		s.changes++
+		s.young, s.old, s.size = map[string]cached{}, nil, 0
+		s.mu.Unlock()
+	}
+}
+
+// resize adds some bytes to the size for a while, or takes them back. A shard that no longer fits
+// is emptied.
+func (c *cache) resize(bytes int) {
+	for i := range c.shards {
+		s := &c.shards[i]
+		s.mu.Lock()
+		s.limit += bytes / cacheShards
+		if s.size > s.limit {
+			s.young, s.size = map[string]cached{}, 0
+		}
+		s.mu.Unlock()
+	}
+}
 
 // filler returns a function that caches copies of values read after this call, unless a commit
 // intervenes.

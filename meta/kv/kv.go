@@ -24,7 +24,7 @@ func ioError(doing string, err error) error {
 	return fmt.Errorf("%w: %s: %w", ErrIO, doing, err)
 }
 
-// Reader is read access to a store. All its errors wrap ErrIO.
+// Reader is read access to a store. All its errors but ErrFull wrap ErrIO.
 type Reader interface {
 	// Get returns the value of key and reports whether it exists. The caller must not modify the
 	// value. It is valid until the next write through this view; values from a Pebble or Snapshot

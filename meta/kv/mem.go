@@ -42,11 +42,12 @@ func (m *Mem) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) error
 // Set implements View.
 func (m *Mem) Set(key, val []byte) {
 	v := append([]byte(nil), val...)
-	if e := m.t.find(key); e != nil {
-		e.val = v
+	c, found := m.t.seek(key)
+	if found {
+		m.t.at(c).val = v
 		return
 	}
-	m.t.insert(entry{key: append([]byte(nil), key...), val: v})
+	m.t.insert(c, entry{key: append([]byte(nil), key...), val: v})
 }
 
 // Delete implements View.

@@ -1,6 +1,9 @@
 package kv
 
-import "bytes"
+import (
+	"bytes"
+	"errors"
+)
 
 // Overlay is a View that buffers changes on top of a base, which it never modifies. It is cheap to
 // create, and cheaper to Reset and reuse.
@@ -8,7 +11,12 @@ type Overlay struct {
 	base  Reader
 	t     table
 	arena arena
+	limit int // of Size; 0 for none
 }
+
+// ErrFull is the error of reads from an Overlay that has outgrown its limit. It does not wrap
+// ErrIO.
+var ErrFull = errors.New("the changes exceed their limit")
 
 // NewOverlay returns an empty Overlay on base.
 func NewOverlay(base Reader) *Overlay { return &Overlay{base: base} }
@@ -22,8 +30,18 @@ func (o *Overlay) Len() int { return o.t.n }
 // Size returns the approximate memory use of the changes, in bytes.
 func (o *Overlay) Size() int { return o.arena.used + o.t.n*64 }
 
+// SetLimit makes reads fail with ErrFull while Size exceeds limit, unless that is 0. Writes cannot
+// fail, but a loop that writes much also reads, and so needs no check of its own.
+func (o *Overlay) SetLimit(limit int) { o.limit = limit }
+
+// Fits reports whether some more bytes would be within the limit.
+func (o *Overlay) Fits(bytes int) bool { return o.limit == 0 || o.Size()+bytes <= o.limit }
+
 // Get implements Reader.
 func (o *Overlay) Get(key []byte) ([]byte, bool, error) {
+	if !o.Fits(0) {
+		return nil, false, ErrFull
+	}
 	if o.t.n > 0 {
 		if e := o.t.find(key); e != nil {
 			return e.val, !e.dead, nil
@@ -39,15 +57,31 @@ func (o *Overlay) Set(key, val []byte) { o.put(key, val, false) }
 func (o *Overlay) Delete(key []byte) { o.put(key, nil, true) }
 
 func (o *Overlay) put(key, val []byte, dead bool) {
-	e := o.t.find(key)
-	if e == nil {
-		e = o.t.insert(entry{key: o.arena.copy(key)})
+	c, found := o.t.seek(key)
+	if !found {
+		o.t.insert(c, entry{key: o.arena.copy(key), val: o.arena.copy(val), dead: dead})
+		return
 	}
-	e.val, e.dead = o.arena.copy(val), dead
+
+	e := o.t.at(c)
+	if e.loose {
+		o.arena.used -= len(e.val)
+	}
+	e.dead = dead
+	e.loose = len(val) > 0 && o.arena.used >= arenaMax
+	if e.loose {
+		e.val = bytes.Clone(val)
+		o.arena.used += len(val)
+	} else {
+		e.val = o.arena.copy(val)
+	}
 }
 
 // Scan implements Reader by merging the changes with the base.
 func (o *Overlay) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) error {
+	if !o.Fits(0) {
+		return ErrFull
+	}
 	if o.t.n == 0 {
 		return o.base.Scan(lo, hi, reverse, fn)
 	}
@@ -135,6 +169,24 @@ func (m *merge) visit(k, v []byte) bool {
 // Changed reports whether a key was set or deleted in the overlay itself.
 func (o *Overlay) Changed(key []byte) bool { return o.t.find(key) != nil }
 
+// Change returns what the overlay itself has done to a key. A deleted key has a nil value.
+func (o *Overlay) Change(key []byte) (val []byte, deleted, changed bool) {
+	if e := o.t.find(key); e != nil {
+		return e.val, e.dead, true
+	}
+	return nil, false, false
+}
+
+// ChangesIn is like Changes for the keys in [lo, hi). A nil bound is unbounded.
+func (o *Overlay) ChangesIn(lo, hi []byte, fn func(k, v []byte, deleted bool) (more bool)) {
+	for c, _ := o.t.seek(lo); ; c = o.t.next(c) {
+		e := o.t.at(c)
+		if e == nil || hi != nil && bytes.Compare(e.key, hi) >= 0 || !fn(e.key, e.val, e.dead) {
+			return
+		}
+	}
+}
+
 // Changes calls fn for each changed key in order, until fn returns false. A deleted key has a nil
 // value. k and v are valid until Reset, and fn must not write to the overlay.
 func (o *Overlay) Changes(fn func(k, v []byte, deleted bool) (more bool)) {
@@ -151,11 +203,12 @@ func (o *Overlay) Changes(fn func(k, v []byte, deleted bool) (more bool)) {
 // reset.
 func (o *Overlay) Adopt(from *Overlay) {
 	from.Changes(func(k, v []byte, deleted bool) bool {
-		e := o.t.find(k)
-		if e == nil {
-			e = o.t.insert(entry{key: k})
+		e := entry{key: k, val: v, dead: deleted}
+		if c, found := o.t.seek(k); found {
+			*o.t.at(c) = e
+		} else {
+			o.t.insert(c, e)
 		}
-		e.val, e.dead = v, deleted
 		o.arena.used += len(k) + len(v)
 		return true
 	})

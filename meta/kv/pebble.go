@@ -43,8 +43,8 @@ type Options struct {
 	// which new keys mostly follow the old ones, so compaction is cheap. A table with mixed
 	// prefixes would overlap all others.
 	Apart []byte
-	// Cold lists the one-byte prefixes whose values are rarely read soon after they are written. They
-	// bypass the cache of values, from which they would evict the others.
+	// Cold lists the one-byte prefixes whose values are rarely read soon after they are written.
+	// They bypass the cache of values, from which they would evict the others.
 	Cold []byte
 	// Eager compacts after every flush, and makes commits wait for that. It writes more, but old
 	// values take less space, which would otherwise be up to twice that of the live ones.
@@ -201,6 +201,15 @@ func (p *Pebble) caches(key []byte) bool {
 	return p.values != nil && (len(key) == 0 || bytes.IndexByte(p.cold, key[0]) < 0)
 }
 
+// GrowCache makes room for some more bytes in the cache of values, until shrink is called.
+func (p *Pebble) GrowCache(bytes int) (shrink func()) {
+	if p.values == nil {
+		return func() {}
+	}
+	p.values.resize(bytes)
+	return func() { p.values.resize(-bytes) }
+}
+
 // Get implements Reader. The value stays valid indefinitely.
 func (p *Pebble) Get(key []byte) ([]byte, bool, error) {
 	e := p.highWater(key)
@@ -352,15 +361,24 @@ func (p *Pebble) Commit(b *Batch) error {
 		return ioError("commit", err)
 	}
 	if p.values != nil {
-		b.Changes(func(k, v []byte, deleted bool) bool {
-			if p.caches(k) {
-				p.values.shard(k).commit(k, cached{v, !deleted})
-			}
-			return true
-		})
+		p.updateCache(b)
 	}
 	b.Reset()
 	return nil
+}
+
+// updateCache makes the cache of values reflect a batch that has been committed.
+func (p *Pebble) updateCache(b *Batch) {
+	if b.Len()*entryCost > p.values.size/2 { // it would evict a whole generation anyway
+		p.values.clear()
+		return
+	}
+	b.Changes(func(k, v []byte, deleted bool) bool {
+		if p.caches(k) {
+			p.values.shard(k).commit(k, cached{v, !deleted})
+		}
+		return true
+	})
 }
 
 // Flush makes everything committed so far durable. It waits for a slow disk, but not for one that

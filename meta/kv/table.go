@@ -1,11 +1,17 @@
 package kv
 
-import "bytes"
+import (
+	"bytes"
+	"slices"
+)
 
 // entry is a key and its value. dead marks a tombstone, which only an Overlay has.
 type entry struct {
 	key, val []byte
 	dead     bool
+	// loose says that an Overlay has allocated val by itself. A large Tx writes some keys again for
+	// each file, and the arena would keep all of their values.
+	loose bool
 }
 
 // maxRun limits the number of entries that an insertion shifts.
@@ -95,9 +101,8 @@ func (t *table) find(key []byte) *entry {
 	return nil
 }
 
-// insert adds an entry with a new key, and returns a pointer that is valid as for find. It retains
-// e.key.
-func (t *table) insert(e entry) *entry {
+// insert adds an entry with a new key at the position that seek has returned. It retains e.key.
+func (t *table) insert(c cursor, e entry) {
 	t.n++
 	if len(t.runs) == 0 {
 		if t.spare == nil {
@@ -105,39 +110,42 @@ func (t *table) insert(e entry) *entry {
 		}
 		t.runs = append(t.runs, append(t.spare, e))
 		t.spare = nil
-		return &t.runs[0][0]
+		return
 	}
-	c, _ := t.seek(e.key)
+
 	if c.i == 0 && c.run > 0 { // append to the previous run instead of prepending to this one
 		c.run--
 		c.i = len(t.runs[c.run])
 	}
-	run := append(t.runs[c.run], entry{})
-	copy(run[c.i+1:], run[c.i:])
-	run[c.i] = e
-	t.runs[c.run] = run
-	if len(run) <= maxRun {
-		return &run[c.i]
+	run := t.runs[c.run]
+	switch {
+	case len(run) == maxRun:
+		t.split(c, e)
+		return
+	case len(run) == cap(run):
+		run = append(make([]entry, 0, min(2*len(run), maxRun)), run...)
 	}
-	t.split(c.run, c.i == len(run)-1)
-	return t.find(e.key)
+	t.runs[c.run] = slices.Insert(run, c.i, e)
 }
 
-// split halves a full run. During ascending insertion it leaves the run full instead, so that keys
-// loaded in order waste no memory.
-func (t *table) split(r int, ascending bool) {
-	run := t.runs[r]
-	at := len(run) / 2
-	if ascending {
-		at = len(run) - 1
+// split inserts an entry into a full run, and makes two runs of it. Most keys are inserted in
+// ascending streams, so the run that gets no more entries takes no more memory than it needs.
+func (t *table) split(c cursor, e entry) {
+	run := t.runs[c.run]
+	var first, second []entry
+	switch half := maxRun / 2; {
+	case c.i == maxRun:
+		first = run
+		second = append(make([]entry, 0, maxRun), e)
+	case c.i > half:
+		first = slices.Clone(run[:half])
+		second = slices.Insert(slices.Delete(run, 0, half), c.i-half, e)
+	default:
+		second = slices.Clone(run[half:])
+		first = slices.Insert(slices.Delete(run, half, maxRun), c.i, e)
 	}
-	tail := make([]entry, len(run)-at, maxRun+1)
-	copy(tail, run[at:])
-	clear(run[at:])
-	t.runs[r] = run[:at]
-	t.runs = append(t.runs, nil)
-	copy(t.runs[r+2:], t.runs[r+1:])
-	t.runs[r+1] = tail
+	t.runs[c.run] = first
+	t.runs = slices.Insert(t.runs, c.run+1, second)
 }
 
 // remove deletes the entry at c.

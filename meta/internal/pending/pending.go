@@ -12,6 +12,7 @@ package pending
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/RaduBerinde/btreemap"
 
@@ -27,8 +28,20 @@ type Gen uint64
 // Writes holds the latest pending write of each key.
 type Writes struct {
 	keys    *btreemap.BTreeMap[[]byte, value]
-	applied Gen // the last Tx that has been applied to the store
+	layers  []layer // oldest first
+	applied Gen     // the last Tx that has been applied to the store
 }
+
+// A layer holds the writes of a large Tx. Entering each of them into keys, and removing it again,
+// would block readers for seconds, and take more memory than the writes themselves.
+type layer struct {
+	delta   *kv.Overlay
+	gen     Gen
+	session fs.SessionID
+}
+
+// layerKeys is the number of writes from which a Tx gets a layer.
+var layerKeys = 4096
 
 // value is the latest pending write of a key.
 type value struct {
@@ -46,8 +59,12 @@ func New() *Writes {
 	return &Writes{keys: btreemap.New[[]byte, value](32, bytes.Compare)}
 }
 
-// Add lays the changes of a Tx over all earlier ones. It retains their keys and values.
+// Add lays the changes of a Tx over all earlier ones. They must not change until they are dropped.
 func (p *Writes) Add(delta *kv.Overlay, g Gen, session fs.SessionID) {
+	if delta.Len() >= layerKeys {
+		p.layers = append(p.layers, layer{delta, g, session})
+		return
+	}
 	delta.Changes(func(k, v []byte, deleted bool) bool {
 		n := value{val: v, deleted: deleted, gen: g, session: session}
 		_, old, ok := p.keys.ReplaceOrInsert(k, n)
@@ -64,19 +81,51 @@ func (p *Writes) Add(delta *kv.Overlay, g Gen, session fs.SessionID) {
 
 // Drop removes the writes of a Tx that has been applied, unless a later Tx has overwritten them.
 func (p *Writes) Drop(delta *kv.Overlay, g Gen) {
+	p.applied = g
+	if delta.Len() >= layerKeys {
+		p.layers = slices.DeleteFunc(p.layers, func(l layer) bool { return l.gen <= g })
+		return
+	}
 	delta.Changes(func(k, _ []byte, _ bool) bool {
 		if _, v, ok := p.keys.Get(k); ok && v.gen <= g {
 			p.keys.Delete(k)
 		}
 		return true
 	})
-	p.applied = g
 }
 
 // Reset removes all writes. It is called when a term begins or ends.
 func (p *Writes) Reset() {
 	p.keys = btreemap.New[[]byte, value](32, bytes.Compare)
+	p.layers = nil
 	p.applied = 0
+}
+
+// get returns the latest pending write of a key.
+func (p *Writes) get(key []byte) (latest value, found bool) {
+	if p.keys.Len() > 0 {
+		_, latest, found = p.keys.Get(key)
+	}
+	for _, l := range p.layers {
+		if val, deleted, changed := l.delta.Change(key); changed {
+			latest = merge(latest, value{val: val, deleted: deleted, gen: l.gen, session: l.session})
+			found = true
+		}
+	}
+	return latest, found
+}
+
+// merge returns the later of two writes of a key, with the earlier one among its predecessors.
+func merge(a, b value) value {
+	if a.gen < b.gen {
+		a, b = b, a
+	}
+	if b.session == a.session {
+		a.other = max(a.other, b.other)
+	} else {
+		a.other = max(a.other, b.gen)
+	}
+	return a
 }
 
 // View is the state as one session sees it. It implements kv.Reader.
@@ -125,12 +174,8 @@ func (v *View) observe(key []byte, pv *value) bool {
 
 // Get implements kv.Reader.
 func (v *View) Get(key []byte) ([]byte, bool, error) {
-	if v.p.keys.Len() > 0 {
-		if _, pv, ok := v.p.keys.Get(key); ok {
-			if v.observe(key, &pv) {
-				return pv.val, !pv.deleted, nil
-			}
-		}
+	if pv, ok := v.p.get(key); ok && v.observe(key, &pv) {
+		return pv.val, !pv.deleted, nil
 	}
 	return v.base.Get(key)
 }
@@ -147,7 +192,7 @@ func (v *View) Scan(lo, hi []byte, reverse bool, fn func(k, val []byte) bool) er
 // within copies the pending writes in a range into an overlay over the base. Such ranges are small:
 // one inode's extents, or a directory's uncommitted entries.
 func (v *View) within(lo, hi []byte) (*kv.Overlay, bool) {
-	if v.p.keys.Len() == 0 {
+	if v.p.keys.Len() == 0 && len(v.p.layers) == 0 {
 		return nil, false
 	}
 	from, to := btreemap.Min[[]byte](), btreemap.Max[[]byte]()
@@ -158,9 +203,12 @@ func (v *View) within(lo, hi []byte) (*kv.Overlay, bool) {
 		to = btreemap.LT(hi)
 	}
 	var over *kv.Overlay
-	for k, pv := range v.p.keys.Ascend(from, to) {
+	add := func(k []byte, pv value) {
+		if len(v.p.layers) > 0 {
+			pv, _ = v.p.get(k)
+		}
 		if !v.observe(k, &pv) {
-			continue
+			return
 		}
 		if over == nil {
 			over = kv.NewOverlay(v.base)
@@ -170,6 +218,16 @@ func (v *View) within(lo, hi []byte) (*kv.Overlay, bool) {
 		} else {
 			over.Set(k, pv.val)
 		}
+	}
+
+	for k, pv := range v.p.keys.Ascend(from, to) {
+		add(k, pv)
+	}
+	for _, l := range v.p.layers {
+		l.delta.ChangesIn(lo, hi, func(k, _ []byte, _ bool) bool {
+			add(k, value{})
+			return true
+		})
 	}
 	return over, over != nil
 }
