@@ -26,8 +26,8 @@ type Tx struct {
 	// NoWait lets the leader fail the Tx with KindWouldBlock instead of holding it until the files
 	// of a moved folder have their events. It is not part of the encoding.
 	NoWait bool
-	// Within, if not 0, is the folder of the Scope of the Tx's sender. The leader sets it, along with
-	// Check and Cred. It is not part of the encoding.
+	// Within, if not 0, is the folder of the Scope of the Tx's sender. The leader sets it, along
+	// with Check and Cred. It is not part of the encoding.
 	Within Ino
 }
 
@@ -41,8 +41,8 @@ const (
 	UseUnchanged Use = iota
 	UseNone          // the file is closed
 	UseRead
-	// UseWrite also makes the file's arrivals wait. It raises the file's Version, so that a function
-	// that has found the file closed does not commit.
+	// UseWrite also makes the file's arrivals wait. It raises the file's Version, so that a
+	// function that has found the file closed does not commit.
 	UseWrite
 	// UseClosing follows UseWrite when a writer has closed a descriptor, which may have been the
 	// last. The arrivals then wait only until the session is suspended.
@@ -107,7 +107,8 @@ type Pre struct {
 	Version Version
 }
 
-// Result is the result of a Tx: one OpResult for each operation.
+// Result is the result of a Tx: one OpResult for each operation. A Tx of over 1,024 operations that
+// ends with an Ack has none.
 type Result struct {
 	Ops []OpResult
 	// Committed says that the Tx is committed, although the caller has asked only for Accepted.

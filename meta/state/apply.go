@@ -1,6 +1,7 @@
 package state
 
 import (
+	"errors"
 	"math"
 	"slices"
 
@@ -46,8 +47,8 @@ type Machine struct {
 	Shared kv.Reader
 	// Replay is for the Txs in a log, which release 0.4.0 may have written; see txContext.revised.
 	Replay bool
-	// Guard may refuse a Tx by the folders, given by their paths, that it changes. A leader must set
-	// it while any folder event is pending.
+	// Guard may refuse a Tx by the folders, given by their paths, that it changes. A leader must
+	// set it while any folder event is pending.
 	Guard func(changes func(folder string) bool) error
 
 	stepExtents int // replaces the constant, in tests
@@ -100,11 +101,15 @@ func (m *Machine) Apply(v kv.View, tx *fs.Tx) (fs.Result, Effects, error) {
 }
 
 // Run is like Apply, for a caller that provides an overlay for this Tx alone. After an error, the
-// overlay holds partial changes and must be discarded.
+// overlay holds partial changes and must be discarded. If the changes exceed its limit, the error
+// wraps kv.ErrFull.
 func (m *Machine) Run(v *kv.Overlay, tx *fs.Tx) (fs.Result, Effects, error) {
 	t := m.start(v, tx)
 	defer t.end()
 	res, retried, err := t.run()
+	if errors.Is(err, kv.ErrFull) || !v.Fits(0) {
+		return fs.Result{}, Effects{}, fs.E("apply", fs.KindTooBig, "", kv.ErrFull)
+	}
 	if err != nil {
 		return fs.Result{}, Effects{}, wrapErr("apply", "", err)
 	}
@@ -131,6 +136,8 @@ type txn struct {
 	closed  bool  // this Tx closed its own session
 	climbed climb // for the rules of tokens
 
+	unwanted fs.OpResult // scratch of a Tx without results
+
 	journal journal
 	changes []change // scratch of keepImages
 	moved   int      // bytes that Reap, Trim and Purge have written or deleted
@@ -151,11 +158,17 @@ func (m *Machine) start(v *kv.Overlay, tx *fs.Tx) *txn {
 // changedNames returns the entries that the Tx has changed so far, in order.
 func (t *txn) changedNames() []fs.Change { return t.entries }
 
+// maxScratch is how many items a list may have room for, and still serve the next Tx.
+const maxScratch = 1024
+
 // end releases all references to the Tx, and any scratch buffer that grew large.
 func (t *txn) end() {
 	keep := txn{txContext: txContext{key: t.key, buf: t.buf}, entries: t.entries[:0]}
 	keep.events.list = t.events.list[:0]
-	if cap(t.changes) <= 1024 {
+	if cap(t.entries) > maxScratch {
+		keep.entries = nil
+	}
+	if cap(t.changes) <= maxScratch {
 		clear(t.changes)
 		keep.changes = t.changes[:0]
 	}
@@ -191,7 +204,9 @@ func (t *txn) run() (res fs.Result, retried bool, err error) {
 	if err := t.m.triggers.refresh(t.v, t.c.Epoch, t.m.NoEvents); err != nil {
 		return res, false, err
 	}
-	res.Ops = make([]fs.OpResult, len(t.tx.Ops))
+	if t.hasResults() {
+		res.Ops = make([]fs.OpResult, len(t.tx.Ops))
+	}
 	if err := t.applyAll(&res); err != nil {
 		return res, false, err
 	}
@@ -199,6 +214,21 @@ func (t *txn) run() (res fs.Result, retried bool, err error) {
 		return res, false, err
 	}
 	return res, false, t.finish(&res)
+}
+
+// maxCallResults is the number of operations above which the Tx of a call has no results.
+const maxCallResults = 1024
+
+// hasResults reports whether the Tx gets a result for each operation. A call has had them from its
+// speculation, and for a large one they would take more memory and log than its changes. Nothing
+// reads them, so it does not matter that an earlier release stores them when it replays the Tx.
+func (t *txn) hasResults() bool {
+	ops := t.tx.Ops
+	if len(ops) <= maxCallResults {
+		return true
+	}
+	_, isCall := ops[len(ops)-1].(*fs.Ack)
+	return !isCall
 }
 
 // applyAll executes the operations, and records the use.
@@ -210,7 +240,11 @@ func (t *txn) applyAll(res *fs.Result) error {
 		return err
 	}
 	for i, op := range t.tx.Ops {
-		if err := t.apply(op, &res.Ops[i]); err != nil {
+		r := &t.unwanted
+		if res.Ops != nil {
+			r = &res.Ops[i]
+		}
+		if err := t.apply(op, r); err != nil {
 			return wrapErr(describe(op), "", err)
 		}
 	}
@@ -228,6 +262,22 @@ func (t *txn) begin() {
 		t.num = t.c.History.TxNum + 1
 		t.journal.wanted = t.c.History.Mode == fs.HistoryOn && slices.ContainsFunc(t.tx.Ops, isUndoableCall)
 	}
+	if t.num != 0 && len(t.tx.Ops) > maxScratch {
+		t.reserveForNames()
+	}
+}
+
+// reserveForNames sizes the lists that a large Tx fills. Growing them takes five times the memory.
+func (t *txn) reserveForNames() {
+	names := 0
+	for _, op := range t.tx.Ops {
+		switch op.(type) {
+		case *fs.Create, *fs.Link, *fs.Unlink, *fs.Rename:
+			names++
+		}
+	}
+	t.journal.steps = make([]notedStep, 0, names)
+	t.entries = make([]fs.Change, 0, names)
 }
 
 // retry validates the session. If the Tx was already applied, it returns the original result and
@@ -489,6 +539,7 @@ func (t *txn) finish(res *fs.Result) error {
 	if err := t.writeUndoRecord(); err != nil {
 		return err
 	}
+	t.journal.steps = nil
 	t.flushInodes()
 	if err := t.forgetOpeners(); err != nil {
 		return err
@@ -517,6 +568,9 @@ func (t *txn) finish(res *fs.Result) error {
 
 // flushInodes writes the changed inodes and adds them to the effects.
 func (t *txn) flushInodes() {
+	if all := len(t.inodes.list) + len(t.entries); all > maxScratch {
+		t.eff.Changes = slices.Grow(t.eff.Changes, all)
+	}
 	for _, n := range t.inodes.list {
 		if n.gone {
 			t.remove(key1(t.key[:0], tagInode, n.Ino))

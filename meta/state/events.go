@@ -66,7 +66,11 @@ func (ev *txEvents) finish() error {
 	if err := ev.settleEvents(); err != nil {
 		return err
 	}
-	return ev.queueEvents()
+	err := ev.queueEvents()
+	if cap(ev.list) > maxScratch {
+		ev.list = nil
+	}
+	return err
 }
 
 // event is a change made by a Tx that may wake a trigger. The invocation takes the inode's

@@ -119,16 +119,8 @@ func (t *txn) keepImages() error {
 	if t.num == 0 {
 		return nil
 	}
-	t.v.Changes(func(k, v []byte, deleted bool) bool {
-		if inTree(k) && !t.journal.repointed[string(k)] {
-			t.changes = append(t.changes, change{old: image{key: k}, val: v, deleted: deleted})
-		}
-		return true
-	})
-	for i := range t.changes {
-		if err := t.readOld(&t.changes[i]); err != nil && (!t.journal.repair || unreadable(err)) {
-			return err
-		}
+	if err := t.collectChanges(); err != nil {
+		return err
 	}
 	for i := range t.changes {
 		if err := t.keepImage(&t.changes[i]); err != nil && (!t.journal.repair || unreadable(err)) {
@@ -136,6 +128,33 @@ func (t *txn) keepImages() error {
 		}
 	}
 	return nil
+}
+
+// collectChanges lists the changes for which keepImage has work.
+func (t *txn) collectChanges() (err error) {
+	oldBytes := 0
+	t.v.Changes(func(k, v []byte, deleted bool) bool {
+		if !inTree(k) || t.journal.repointed[string(k)] {
+			return true
+		}
+		c := change{old: image{key: k}, val: v, deleted: deleted}
+		if err = t.readOld(&c); err != nil && (!t.journal.repair || unreadable(err)) {
+			return false
+		}
+		err = nil
+
+		oldBytes += len(c.old.val)
+		if !t.v.Fits(oldBytes) {
+			err = kv.ErrFull
+			return false
+		}
+		hasOwnBirth := k[0] == tagXattr || k[0] == tagExtent && c.n != nil && c.n.onlyMoved()
+		if c.had || hasOwnBirth {
+			t.changes = append(doubled(t.changes), c)
+		}
+		return true
+	})
+	return err
 }
 
 // readOld fills in a change, and reads the previous value of its key unless no hold can see that.

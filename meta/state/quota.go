@@ -272,7 +272,7 @@ func (t *txn) chargeQuota(c *charge) error {
 // announceQuotas tells a writer that there are quotas; see fs.QuotaXattr. A function is not told,
 // since its private view refuses an excess at once.
 func (t *txn) announceQuotas(res *fs.Result) {
-	if t.c.History.Quotas == 0 || t.m.NoEvents {
+	if t.c.History.Quotas == 0 || t.m.NoEvents || res.Ops == nil {
 		return
 	}
 	for i, op := range t.tx.Ops {

@@ -62,7 +62,7 @@ func storage(err error) error {
 	if errors.As(err, new(corruptRecord)) {
 		return err // from a view of the past, which decodes records
 	}
-	if !errors.Is(err, kv.ErrIO) {
+	if !errors.Is(err, kv.ErrIO) && !errors.Is(err, kv.ErrFull) {
 		err = fmt.Errorf("%w: %w", kv.ErrIO, err)
 	}
 	return fs.E("", fs.KindOther, "", err)

@@ -1,5 +1,7 @@
 package state
 
+import "slices"
+
 // table holds the decoded records that a Tx uses, by key and in order of first use.
 type table[K comparable, V any] struct {
 	byKey map[K]*V
@@ -24,4 +26,12 @@ func (t *table[K, V]) reset() table[K, V] {
 	clear(t.byKey)
 	clear(t.list)
 	return table[K, V]{byKey: t.byKey, list: t.list[:0]}
+}
+
+// doubled returns a list with room for one more item. Unlike append, it doubles a long one too.
+func doubled[T any](list []T) []T {
+	if len(list) < cap(list) {
+		return list
+	}
+	return slices.Grow(list, len(list))
 }
