@@ -16,12 +16,15 @@ import (
 type report struct {
 	fs.ServerStatus
 	at          time.Time
-	healthyAt   time.Time // when it last reported no failure
-	unreachable bool      // the status is that of a probe without a response
+	paused      time.Duration // pauses.total at that time
+	healthyAt   time.Time     // when it last reported no failure
+	unreachable bool          // the status is that of a probe without a response
 }
 
 // fresh reports whether a report is recent enough to be believed.
-func (p *Placer) fresh(r *report, now time.Time) bool { return now.Sub(r.at) < p.cfg.ReportTTL }
+func (p *Placer) fresh(r *report, now time.Time) bool {
+	return now.Sub(r.at)-p.pauses.since(r.paused, now) < p.cfg.ReportTTL
+}
 
 // snapshotReports returns a copy of the latest reports.
 func (p *Placer) snapshotReports() map[fs.ServerID]report {
@@ -113,7 +116,7 @@ func (p *Placer) observe(status []fs.ServerStatus, unreachable bool) {
 			changed = p.judgeLocked(now, &s) || changed
 		}
 		s.Slow = p.judge.Verdict(s.ID).Slow
-		r := report{s, now, old.healthyAt, unreachable}
+		r := report{s, now, p.pauses.since(0, now), old.healthyAt, unreachable}
 		if s.Failed == "" {
 			r.healthyAt = now
 		}

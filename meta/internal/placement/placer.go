@@ -58,6 +58,7 @@ type Placer struct {
 	cfg     Config
 	tracker *conscience.Tracker
 	work    chan struct{}
+	pauses  pauses
 
 	mu      sync.Mutex
 	reports map[fs.ServerID]report
