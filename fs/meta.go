@@ -293,8 +293,8 @@ type Lock struct {
 	// Acknowledges says that the session answers KindLockLost with LockAcknowledge. Mounts of
 	// release 0.4.0 or earlier do not.
 	Acknowledges bool
-	// Keep lets a mount's session keep the lock when its owner releases it; see Delegator. A request
-	// without it first gives back all kept locks on the file.
+	// Keep lets a mount's session keep the lock when its owner releases it; see Delegator. A
+	// request without it first gives back all kept locks on the file.
 	Keep bool
 }
 
@@ -303,6 +303,9 @@ type SpeculateOptions struct {
 	Cred  Cred     // checked for reads as well as writes
 	Chain []string // of the resulting Tx
 	Time  int64    // ns, of the Tx
+	// Call is the first invocation of the call that it is for, or 0. The leader refuses a large
+	// call whose runs have repeatedly been cut off by the end of a node.
+	Call InvocationID
 }
 
 // Speculation is an optimistic transaction: a private view of the committed state, overlaid with
@@ -320,4 +323,15 @@ type Speculation interface {
 	// Tx returns the preconditions and operations so far. The caller may append operations (an
 	// Ack).
 	Tx() *Tx
+}
+
+// BoundedSpeculation is an optional interface of a Speculation whose memory is limited.
+type BoundedSpeculation interface {
+	// TxErr returns why the last result of Tx cannot commit, or nil. KindWouldBlock means that
+	// other transactions have taken the memory. Starting over does not help after KindTooBig, nor
+	// after KindBudget, which takes its place if a call is too large for the leader itself.
+	TxErr() error
+	// Seal frees the private view, which the commit does not need. Only Tx, TxErr and Close may
+	// follow.
+	Seal(ctx context.Context) error
 }

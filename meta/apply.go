@@ -134,6 +134,9 @@ func (n *Node) execute(changes *kv.Overlay, d *decodedEntry) ([]accepted, error)
 // also pending, so a read through the pending writes does not look for it in the store. Reads of
 // the store alone are excluded by Node.storeMu.
 func (n *Node) commitApplied(changes *kv.Overlay, index uint64, own []*entry) error {
+	if changes.Size() > largeTx {
+		defer n.placer.Resume(n.placer.Pause())
+	}
 	putIndex(changes, index)
 	if err := n.writeStore(index); err != nil {
 		return err

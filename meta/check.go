@@ -95,8 +95,13 @@ func (p *proposer) submitRepair(term uint64, f *state.Findings) (*entry, []fs.Ch
 	if err != nil || delta.Len() == 0 {
 		return nil, nil, err
 	}
-	e := p.enqueueLocked(&fs.Tx{}, delta, effects)
-	e.changesOnly, e.public = true, true
+	effects.Revised = true // no Tx expresses these changes
+	tx, v := &fs.Tx{}, outcome{delta: delta, effects: effects}
+	if err := p.encodeLocked(tx, &v); err != nil {
+		return nil, nil, err
+	}
+	e := p.enqueueLocked(tx, &v)
+	e.public = true
 	p.addWaiterLocked(e, needApplied)
 	return e, effects.Changes, nil
 }

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"sync"
@@ -44,11 +45,13 @@ const (
 // entry is a batch of accepted Txs on its way into the log. The proposer's lock guards the first
 // group of fields until the entry is in flight. From then on they are immutable.
 type entry struct {
-	term   uint64
-	number uint64
-	data   []byte // in the format entryTxs until it is dispatched
-	size   int    // bytes of the Txs in data
-	txs    []accepted
+	term    uint64
+	number  uint64
+	data    []byte // in the format entryTxs until it is dispatched
+	size    int    // bytes of the Txs in data
+	changed int    // the kv.Overlay.Size of their changes
+	cost    int64  // the memory that it takes, if it has a large Tx
+	txs     []accepted
 	// changesOnly is set if the entry has changes that no Tx expresses, as a repair does, or none
 	// that every reader of the log could execute.
 	changesOnly bool
@@ -87,13 +90,28 @@ func newEntry(term, number uint64) *entry {
 	return e
 }
 
-// encodeAsChanges re-encodes the entry in the format entryChanges.
-func (e *entry) encodeAsChanges() {
-	all := kv.NewOverlay(nil)
-	for i := range e.txs {
-		all.Adopt(e.txs[i].delta)
+// isFull reports whether the entry takes no more Txs.
+func (e *entry) isFull() bool { return len(e.data) >= maxEntry || e.changed > largeTx }
+
+// encodeAsChanges re-encodes the entry in the format entryChanges, unless that would exceed limit
+// bytes. That happens only if a member was added after a large Tx had been accepted.
+func (e *entry) encodeAsChanges(limit int) {
+	all := e.txs[0].delta
+	if len(e.txs) > 1 {
+		all = kv.NewOverlay(nil)
+		for i := range e.txs {
+			all.Adopt(e.txs[i].delta)
+		}
 	}
-	b := make([]byte, 0, all.Size())
+	size := all.Size()
+	if e.cost > 0 {
+		size = encodedSize(all)
+		if size > limit {
+			return
+		}
+	}
+
+	b := make([]byte, 0, 1+2*binary.MaxVarintLen64+size)
 	b = append(b, e.data[0]-entryTxs+entryChanges)
 	b = fs.AppendUint(b, e.term)
 	b = fs.AppendUint(b, e.number)
@@ -103,21 +121,37 @@ func (e *entry) encodeAsChanges() {
 func appendChanges(b []byte, changes *kv.Overlay) []byte {
 	var before []byte
 	changes.Changes(func(k, v []byte, deleted bool) bool {
-		same := 0
-		for same < min(len(before), len(k)) && before[same] == k[same] {
-			same++
-		}
-		b = fs.AppendUint(b, uint64(same))
-		b = fs.AppendBytes(b, k[same:])
+		b = append(appendChangeHead(b, before, k, len(v), deleted), v...)
 		before = k
-		if deleted {
-			b = append(b, 0)
-		} else {
-			b = fs.AppendBytes(append(b, 1), v)
-		}
 		return true
 	})
 	return b
+}
+
+// encodedSize returns how many bytes appendChanges appends.
+func encodedSize(changes *kv.Overlay) (size int) {
+	var before, head []byte
+	changes.Changes(func(k, v []byte, deleted bool) bool {
+		head = appendChangeHead(head[:0], before, k, len(v), deleted)
+		size += len(head) + len(v)
+		before = k
+		return true
+	})
+	return size
+}
+
+// appendChangeHead appends all of a change but the bytes of its value. before is the previous key.
+func appendChangeHead(b, before, key []byte, valueLen int, deleted bool) []byte {
+	same := 0
+	for same < min(len(before), len(key)) && before[same] == key[same] {
+		same++
+	}
+	b = fs.AppendUint(b, uint64(same))
+	b = fs.AppendBytes(b, key[same:])
+	if deleted {
+		return append(b, 0)
+	}
+	return fs.AppendUint(append(b, 1), uint(valueLen))
 }
 
 // decodeChanges decodes the output of appendChanges into a view.

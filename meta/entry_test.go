@@ -37,7 +37,7 @@ func TestEntryChanges(t *testing.T) {
 	second.Set([]byte("name"), nil)
 	e := newEntry(7, 300)
 	e.txs = []accepted{{delta: first}, {delta: second}}
-	e.encodeAsChanges()
+	e.encodeAsChanges(maxTxBytes)
 	const golden = "\x02\x07\xac\x02" +
 		"\x00\x07inode 1\x01\x03new" +
 		"\x07\x012\x01\x04file" +

@@ -182,8 +182,8 @@ func (p *proposer) dispatchLocked() {
 		p.inFlight = append(p.inFlight, e)
 		p.n.stats.entries.Add(1)
 		e.sent, p.lastSize = now, min(e.size, maxEntry)
-		if e.changesOnly || !p.n.log.SoleMember() && !p.n.opts.sendTxs {
-			e.encodeAsChanges()
+		if e.changesOnly || p.sharesChanges() {
+			e.encodeAsChanges(p.n.opts.maxTxBytes)
 		}
 		switch {
 		case !p.n.log.SoleVoter():
@@ -199,7 +199,7 @@ func (p *proposer) dispatchLocked() {
 // batchDelayLocked returns how much longer an entry should collect Txs.
 func (p *proposer) batchDelayLocked(e *entry, now time.Time) time.Duration {
 	switch {
-	case e.urgent || len(e.data) >= maxEntry:
+	case e.urgent || e.isFull() || len(p.queue) > 1:
 		return 0
 	case e.waiters == 0 && p.group.streak.busy() && p.hasAwaitedEntryLocked():
 		return maxGroupDelay

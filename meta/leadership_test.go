@@ -138,7 +138,7 @@ func TestApplySkipsEntriesBehindHole(t *testing.T) {
 		e := newEntry(c.term, c.number)
 		e.txs = []accepted{{delta: statestore.NewMem().Begin()}}
 		e.txs[0].delta.Set(key, []byte("x"))
-		e.encodeAsChanges()
+		e.encodeAsChanges(maxTxBytes)
 		if err := n.apply([]raftlog.Entry{{Index: uint64(i + 1), Term: c.term, Data: e.data}}); err != nil {
 			t.Fatal(err)
 		}

@@ -38,6 +38,8 @@ type entryLog interface {
 	Halt()
 	// DiskFull reports whether Txs that make the state grow must be refused.
 	DiskFull() bool
+	// LeastTxMemory returns the lowest Options.TxMemory of another member, or 0 if none is known.
+	LeastTxMemory() int64
 	// Close stops the log. Node.apply is not called afterwards.
 	Close() error
 }
@@ -83,6 +85,8 @@ func (l *memLog) Position() (term, commit uint64) {
 func (l *memLog) PreviousLeaderEnd() time.Time { return time.Time{} }
 
 func (l *memLog) DiskFull() bool { return l.full.Load() }
+
+func (l *memLog) LeastTxMemory() int64 { return 0 }
 
 func (l *memLog) Halt() {}
 

@@ -78,6 +78,9 @@ type Options struct {
 	Cache int64
 	// BlockCache is the memory for blocks of the store, in bytes. The default is 32 MiB.
 	BlockCache int64
+	// TxMemory is the memory for transactions, in bytes. The leader refuses one that needs more
+	// than any member has. By default there is no limit.
+	TxMemory int64
 	// Queue limits the encoded size of the Txs that are accepted but not applied, in bytes. The
 	// default is 16 MiB.
 	Queue int
@@ -117,6 +120,7 @@ type Options struct {
 	// min.
 	Away time.Duration
 
+	maxTxBytes  int  // for tests: it replaces the constant
 	holdFolders bool // for tests: they take the steps of expansions
 	sendTxs     bool // for tests: replicate Txs instead of changes, so that members execute them
 
@@ -149,6 +153,7 @@ func (o Options) withDefaults() Options {
 	def(&o.RetainBytes, 64<<20)
 	def(&o.Reserve, defaultReserve)
 	def(&o.SessionTTL, 30*time.Second)
+	def(&o.maxTxBytes, maxTxBytes)
 	def(&o.ServerTTL, 10*time.Second)
 	def(&o.ServerAway, 10*time.Minute)
 	def(&o.Election, 500*time.Millisecond)
@@ -189,6 +194,7 @@ func (o *Options) raftConfig() raftlog.Config {
 		Join: o.Join, Furthest: o.Furthest,
 		Election: o.Election, Stable: o.Stable, Away: o.Away, DiskTimeout: o.diskTimeout,
 		Retention: o.Retention, RetainBytes: o.RetainBytes, SnapshotBytes: o.SnapshotBytes, Reserve: o.Reserve,
+		TxMemory:  o.TxMemory,
 		LocalOnly: holdsTxs, BeforeSync: o.beforeSync, Random: o.Random, Logger: o.Logger,
 	}
 	if o.Bootstrap != nil {

@@ -8,12 +8,18 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/internal/pending"
+	"github.com/wakefs/wakefs/meta/internal/txmemory"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// maxEntry is the encoded size at which an entry takes no more Txs, in bytes.
-const maxEntry = 512 << 10
+const (
+	// maxEntry is the encoded size at which an entry takes no more Txs, in bytes.
+	maxEntry = 512 << 10
+	// largeTx is the size of a Tx, or of its changes, above which it gets an entry of its own, in
+	// bytes. An entry takes no more Txs either once their changes exceed it.
+	largeTx = 4 << 20
+)
 
 // proposer validates Txs on the leader in order of arrival, and batches them into log entries. Its
 // mutex guards all fields but n. See commit.go.
@@ -28,10 +34,12 @@ type proposer struct {
 	number  uint64      // the last entry's number in this term
 	era     era         // perhaps begun by a Tx that is only accepted
 
-	queue    []*entry // not dispatched yet; the last one is open for more Txs
-	inFlight []*entry // dispatched but not applied, oldest first
-	bytes    int      // size of the Txs in queue and inFlight
-	room     chan struct{}
+	queue     []*entry // not dispatched yet; the last one is open for more Txs
+	inFlight  []*entry // dispatched but not applied, oldest first
+	bytes     int      // size of the Txs in queue and inFlight
+	room      chan struct{}
+	largeCost int64  // the memory that the large ones among them take; see large.go
+	encoded   []byte // scratch for a Tx
 
 	group    groupCommit
 	lastSize int         // size of the last dispatched entry, to preallocate the next
@@ -67,47 +75,77 @@ type outcome struct {
 	result  fs.Result
 	effects state.Effects
 	foreign pending.Gen // see pending.View.Foreign
+	encoded []byte      // the Tx; valid until the next one is encoded
+	crowded bool        // it has failed for lack of memory, of which earlier Txs hold some
 }
+
+func (v *outcome) isLarge() bool { return max(len(v.encoded), v.delta.Size()) > largeTx }
 
 // run executes a Tx on a private overlay of the accepted state. The caller holds the lock.
 func (p *proposer) run(tx *fs.Tx) (outcome, error) {
-	n := p.n
+	n, limit := p.n, p.changeLimitLocked(tx)
 	n.mu.RLock()
 	defer n.mu.RUnlock()
 	v := n.mu.pending.View(n.store, tx.Session)
 	delta := kv.NewOverlay(v)
+	delta.SetLimit(limit)
 	p.machine.Guard = nil
 	if len(p.expansions) > 0 {
 		p.machine.Guard = p.guardLocked
 	}
 	result, effects, err := p.machine.Run(delta, tx)
-	return outcome{delta, result, effects, v.Foreign()}, err
+	delta.SetLimit(0)
+	return outcome{delta: delta, result: result, effects: effects, foreign: v.Foreign()}, err
 }
 
-// enqueueLocked adds a validated Tx to the open entry and to the pending writes.
-func (p *proposer) enqueueLocked(tx *fs.Tx, delta *kv.Overlay, effects state.Effects) *entry {
+// needsChangesLocked reports whether a Tx with these effects must be logged as its changes, because
+// an earlier release may still open the log.
+func (p *proposer) needsChangesLocked(effects *state.Effects) bool {
+	unknownToFormat := max(p.era, eraOfEffects(effects)) == plainEra && effects.Objects
+	return unknownToFormat || effects.Revised
+}
+
+// sharesChanges reports whether all entries hold changes, because other members read them.
+func (p *proposer) sharesChanges() bool { return !p.n.log.SoleMember() && !p.n.opts.sendTxs }
+
+// encodeLocked encodes a validated Tx for enqueueLocked, or refuses one that is too large for the
+// log.
+func (p *proposer) encodeLocked(tx *fs.Tx, v *outcome) error {
+	v.encoded = tx.Append(p.encoded[:0])
+	if v.isLarge() {
+		return p.checkLogSizeLocked(tx, v)
+	}
+	p.encoded = v.encoded
+	return nil
+}
+
+// enqueueLocked adds an encoded Tx to the open entry and to the pending writes. A large Tx gets an
+// entry of its own.
+func (p *proposer) enqueueLocked(tx *fs.Tx, v *outcome) *entry {
+	delta, effects, encoded, large := v.delta, v.effects, v.encoded, v.isLarge()
 	var e *entry
 	if len(p.queue) > 0 {
 		e = p.queue[len(p.queue)-1]
 	}
-	if e == nil || len(e.data) >= maxEntry {
+	if e == nil || e.isFull() || large {
 		p.number++
 		e = newEntry(p.term, p.number)
 		e.data = slices.Grow(e.data, p.lastSize)
 		p.queue = append(p.queue, e)
 	}
+	if large {
+		e.cost = txmemory.Cost(tx, delta.Size())
+		p.largeCost += e.cost
+	}
 	p.era = max(p.era, eraOfEffects(&effects))
 	e.data[0] = entryTxs + entryKinds*byte(p.era)
-	unknownToFormat := p.era == plainEra && effects.Objects
-	if unknownToFormat || effects.Revised { // an earlier release may still open the log
-		e.changesOnly = true
-	}
+	e.changesOnly = e.changesOnly || p.needsChangesLocked(&effects)
 	p.gen++
 	p.queued += effects.Queued
-	before := len(e.data)
-	e.data = tx.Append(e.data)
-	e.size += len(e.data) - before
-	p.bytes += len(e.data) - before
+	e.data = append(e.data, encoded...)
+	e.size += len(encoded)
+	e.changed += delta.Size()
+	p.bytes += len(encoded)
 	e.txs = append(e.txs, accepted{gen: p.gen, session: tx.Session, delta: delta, effects: effects})
 	p.n.stats.txs.Add(1)
 	if !isHousekeeping(tx) {
@@ -155,6 +193,7 @@ func (p *proposer) entryApplied(e *entry) {
 	}
 	p.inFlight = p.inFlight[1:]
 	p.bytes -= e.size
+	p.largeCost -= e.cost
 	close(p.room)
 	p.room = make(chan struct{})
 	if !e.written {
@@ -217,6 +256,7 @@ func (p *proposer) end(cause error) {
 		p.n.sessions.markLostLocked(e, cause)
 	}
 	p.inFlight, p.queue, p.bytes = nil, nil, 0
+	p.largeCost = 0
 	for _, x := range p.expansions {
 		x.events = nil
 	}
@@ -233,6 +273,7 @@ func (p *proposer) end(cause error) {
 	p.n.mu.Unlock()
 	p.n.leadership.wake()
 	p.Unlock()
+	p.n.txMemory.Abort(0, cause)
 	for _, v := range views {
 		v.close()
 	}

@@ -262,6 +262,7 @@ func (n *Node) endSession(ctx context.Context, id fs.SessionID) error {
 		return err
 	}
 	n.sessions.remove(id)
+	n.txMemory.Abort(id, errors.New("its session has ended"))
 	n.locks.ReleaseSession(id)
 	n.leases.SessionEnded(id)
 	n.reaper.SessionEnded(id)

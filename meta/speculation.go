@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/internal/txmemory"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -28,15 +29,24 @@ import (
 //
 // Two functions that create different files in one directory thus do not conflict.
 type speculation struct {
-	svc     *service
-	opts    fs.SpeculateOptions
+	svc   *service
+	opts  fs.SpeculateOptions
+	claim txmemory.Claim
+
+	busy    chan struct{} // a lock for the rest, held across waits; only abort contends for it
 	base    switchable
 	changes *kv.Overlay
 	machine *state.Machine
-	tx      fs.Tx
+	tx      *fs.Tx
 	seen    map[preKey]bool
 	begun   bool      // the first read has happened
 	view    *readView // if nil, each read sees the latest state
+
+	// See speculation_memory.go.
+	opBytes int64 // the encoded size of the operations
+	sealed  error // if not nil, changes and seen are gone, and calls fail with it
+	refusal error // why tx cannot commit
+	marked  bool  // it is in the note of large calls
 }
 
 type preKey struct {
@@ -50,14 +60,23 @@ type switchable struct{ kv.Reader }
 
 func newSpeculation(svc *service, o fs.SpeculateOptions) *speculation {
 	s := &speculation{svc: svc, opts: o, machine: state.NewMachine(), seen: map[preKey]bool{}}
+	s.busy = make(chan struct{}, 1)
 	s.machine.NoEvents, s.machine.Shared = true, &s.base
 	s.changes = kv.NewOverlay(&s.base)
-	s.tx = fs.Tx{Time: o.Time, Cred: o.Cred, Check: true, Chain: o.Chain}
+	s.claim = txmemory.Claim{Session: svc.session().id, Abort: s.abort}
+	s.tx = &fs.Tx{Time: o.Time, Cred: o.Cred, Check: true, Chain: o.Chain}
 	return s
 }
 
+func (s *speculation) lock()   { s.busy <- struct{}{} }
+func (s *speculation) unlock() { <-s.busy }
+
 // Tx implements fs.Speculation.
-func (s *speculation) Tx() *fs.Tx { return &s.tx }
+func (s *speculation) Tx() *fs.Tx {
+	s.lock()
+	defer s.unlock()
+	return s.tx
+}
 
 // observation is the result of a read, and the preconditions that it depends on.
 type observation[T any] struct {
@@ -68,6 +87,17 @@ type observation[T any] struct {
 // track runs f on the speculation's view and adds its preconditions to the Tx. It does so even if f
 // fails, because a function may rely on a name being missing. f may run twice.
 func track[T any](ctx context.Context, s *speculation, f func(rs *readSet) (T, error)) (T, error) {
+	s.lock()
+	defer s.unlock()
+	return trackLocked(ctx, s, f)
+}
+
+func trackLocked[T any](ctx context.Context, s *speculation, f func(rs *readSet) (T, error)) (T, error) {
+	var zero T
+	if s.sealed != nil {
+		return zero, s.sealed
+	}
+
 	var failed error
 	out, err := readSpeculative(ctx, s, func(r kv.Reader) (observation[T], error) {
 		s.base.Reader = r
@@ -91,6 +121,9 @@ func track[T any](ctx context.Context, s *speculation, f func(rs *readSet) (T, e
 			s.seen[k] = true
 			s.tx.Pre = append(s.tx.Pre, p)
 		}
+	}
+	if err := s.chargeLocked(ctx); err != nil {
+		return zero, err
 	}
 	return out.value, failed
 }
@@ -169,38 +202,43 @@ func (rs *readSet) checkAccess(ino fs.Ino, mask uint32) error {
 
 // Propose implements fs.Meta. It applies the Tx to this view only.
 func (s *speculation) Propose(ctx context.Context, tx *fs.Tx, _ fs.Wait) (fs.Result, error) {
+	s.lock()
+	defer s.unlock()
 	try := *tx
 	try.Session, try.Seq = s.svc.session().id, 0
 	try.Time, try.Cred, try.Check, try.Chain = s.opts.Time, s.opts.Cred, true, s.opts.Chain
 	var delta *kv.Overlay
-	res, err := track(ctx, s, func(rs *readSet) (fs.Result, error) {
+	capacity := s.svc.n.txCapacity()
+	res, err := trackLocked(ctx, s, func(rs *readSet) (fs.Result, error) {
 		rs.preconditions(try.Pre)
 		for _, op := range try.Ops {
 			rs.targets(op)
 		}
 		delta = kv.NewOverlay(rs.view)
+		delta.SetLimit(txmemory.ChangeLimit(s.tx, capacity-txmemory.Copies*int64(s.changes.Size())))
 		res, _, err := s.machine.Run(delta, &try)
 		return res, err
 	})
+	if errors.Is(err, kv.ErrFull) {
+		err = tooLargeForMemory(s.tx, capacity)
+		s.endLocked(err)
+	}
 	if err != nil {
 		return fs.Result{}, err
+	}
+
+	// The operations are committed long after the caller has reused its buffers.
+	encoded := (&fs.Tx{Ops: tx.Ops}).Append(nil)
+	d := fs.Decoder{B: encoded}
+	var kept fs.Tx
+	kept.Decode(&d)
+	if d.Err != nil {
+		return fs.Result{}, d.Err
 	}
 	delta.Flush(s.changes)
-	kept, err := cloneOps(tx.Ops)
-	if err != nil {
-		return fs.Result{}, err
-	}
-	s.tx.Ops = append(s.tx.Ops, kept...)
-	return res, nil
-}
-
-// cloneOps makes a deep copy of operations, because they are committed long after the caller has
-// reused its buffers.
-func cloneOps(ops []fs.Op) ([]fs.Op, error) {
-	d := fs.Decoder{B: (&fs.Tx{Ops: ops}).Append(nil)}
-	var tx fs.Tx
-	tx.Decode(&d)
-	return tx.Ops, d.Err
+	s.tx.Ops = append(s.tx.Ops, kept.Ops...)
+	s.opBytes += int64(len(encoded))
+	return res, s.chargeLocked(ctx)
 }
 
 // preconditions adds the preconditions of an inner Tx, with the versions of the shared state. The

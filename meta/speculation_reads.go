@@ -24,12 +24,20 @@ func (s *speculation) Alloc(ctx context.Context) (fs.Ino, fs.StripeID, error) {
 }
 
 // Close implements fs.Meta. It discards the changes and closes the read view.
-func (s *speculation) Close(context.Context) error {
-	s.changes.Reset()
+func (s *speculation) Close(ctx context.Context) error {
+	s.lock()
+	defer s.unlock()
+	n := s.svc.n
+	s.sealLocked(errSealed)
+	n.txMemory.Release(&s.claim)
 	if s.view != nil {
-		s.svc.n.closeReadView(s.view)
+		n.closeReadView(s.view)
 	}
-	return nil
+	if !s.marked {
+		return nil
+	}
+	s.marked = false
+	return n.unmarkLargeCall(context.WithoutCancel(ctx), s.opts.Call)
 }
 
 func unsupported(op string) error {

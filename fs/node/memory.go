@@ -31,6 +31,19 @@ func FitMemory(bytes uint64) uint64 {
 	return max(MinMemory, min(bytes, uint64(total)/5*2))
 }
 
+// minTxMemory is what a node has for large transactions on any machine, in bytes.
+const minTxMemory = 64 << 20
+
+// txMemory returns the bytes for large transactions, such as that of a call with many files. They
+// come on top of c.Memory, and may take what the machine has left. It is 0 if that is unknown.
+func (c *Config) txMemory() int64 {
+	total := sysmem.ProcessLimit()
+	if total == 0 {
+		return 0
+	}
+	return max(minTxMemory, total-int64(cmp.Or(c.Memory, DefaultNodeMemory)))
+}
+
 // codeMemory is what the pages of the binary take, in bytes.
 const codeMemory = 32 << 20
 

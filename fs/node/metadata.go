@@ -30,6 +30,7 @@ func (n *Node) openMeta(ctx context.Context) error {
 	o.Generation = n.trust.Generation()
 	sizes := n.cfg.sizes()
 	o.Cache, o.BlockCache = sizes.records, sizes.blocks
+	o.TxMemory = n.cfg.txMemory()
 	n.tuneMeta(&o)
 	m, err := meta.Open(o)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/prometheus/procfs"
 )
@@ -105,6 +106,17 @@ func (m *Machine) Measure() (total, available int64) {
 		available = min(available, max(0, limit-m.held(g)))
 	}
 	return total, available
+}
+
+// ProcessLimit returns the most that this process can ever hold, in bytes: the total of its
+// Machine, or a lower limit of its data segment (ulimit -d). It is 0 if unknown.
+func ProcessLimit() int64 {
+	total, _ := ThisMachine().Measure()
+	var data syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_DATA, &data); err == nil && data.Cur < uint64(total) {
+		return int64(data.Cur)
+	}
+	return total
 }
 
 func (m *Machine) ram() (total, available int64) {

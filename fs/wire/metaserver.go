@@ -224,6 +224,7 @@ func (t *sessions) speculate(ctx context.Context, r *request) error {
 	var o fs.SpeculateOptions
 	o.Cred.Decode(&r.d)
 	o.Chain, o.Time = decodeStrings(&r.d), r.d.Int()
+	o.Call = fs.InvocationID(r.d.Uint())
 	if err := r.malformed(); err != nil {
 		return err
 	}

@@ -25,6 +25,7 @@ func (s *metaSession) Speculate(o fs.SpeculateOptions) fs.Speculation {
 	defer cl.free()
 	cl.req = o.Cred.Append(cl.req)
 	cl.req = fs.AppendInt(appendStrings(cl.req, o.Chain), o.Time)
+	cl.req = fs.AppendUint(cl.req, o.Call)
 	ctx, cancel := context.WithTimeout(context.Background(), s.c.opts.DialTimeout)
 	defer cancel()
 	// on error the server has no such view, so the next call returns a conflict
@@ -81,9 +82,16 @@ func (s *speculation) Tx() *fs.Tx {
 	return tx
 }
 
-// TxErr returns why the last call of Tx failed, or nil. Starting over does not help after
-// KindTooBig.
+// TxErr implements fs.BoundedSpeculation.
 func (s *speculation) TxErr() error { return s.txErr }
+
+// Seal implements fs.BoundedSpeculation. A server of release 0.7.0 or earlier sends the Tx instead.
+func (s *speculation) Seal(ctx context.Context) error {
+	cl := s.newCall("speculate", mSpeculationTx)
+	defer cl.free()
+	cl.req = fs.AppendBool(cl.req, true)
+	return s.call(ctx, cl)
+}
 
 // Close implements fs.Speculation. The server discards the view.
 func (s *speculation) Close(ctx context.Context) error {

@@ -43,10 +43,18 @@ func (v *views) add(number uint64, spec fs.Speculation) {
 				oldest, least = no, x.used
 			}
 		}
+		go v.byNo[oldest].close()
 		delete(v.byNo, oldest)
 	}
 	v.uses++
 	v.byNo[number] = &view{spec: spec, busy: make(chan struct{}, 1), used: v.uses}
+}
+
+// close frees a view that has been evicted, once its last call has ended.
+func (x *view) close() {
+	x.busy <- struct{}{}
+	defer func() { <-x.busy }()
+	_ = x.spec.Close(context.Background()) // no client waits for the result
 }
 
 func (v *views) serve(ctx context.Context, number uint64, r *request, f metaHandler) error {
@@ -73,9 +81,17 @@ func (v *views) serve(ctx context.Context, number uint64, r *request, f metaHand
 	return f(ctx, x.spec, r)
 }
 
-func serveSpeculationTx(_ context.Context, _ fs.Meta, r *request) error {
+func serveSpeculationTx(ctx context.Context, _ fs.Meta, r *request) error {
 	if r.view == nil {
 		return fs.Errorf("speculate", fs.KindInvalid, "", "the request names no transaction")
+	}
+	bounded, isBounded := r.view.spec.(fs.BoundedSpeculation)
+	seals := r.d.Bool()
+	switch {
+	case seals && isBounded:
+		return bounded.Seal(ctx)
+	case isBounded && bounded.TxErr() != nil:
+		return bounded.TxErr()
 	}
 	r.out = r.view.spec.Tx().Append(r.out)
 	return nil

@@ -30,9 +30,9 @@ const (
 	firstFlag        = 1
 )
 
-// maxRecord is the maximum length of the data and of the extensions, in bytes. A greater length
+// MaxRecord is the maximum length of the data and of the extensions, in bytes. A greater length
 // indicates corruption.
-const maxRecord = 256 << 20
+const MaxRecord = 256 << 20
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -95,7 +95,7 @@ func parseHeader(b []byte, seed uint32) (header, bool) {
 		index: le.Uint64(b[16:]), term: le.Uint64(b[24:]), at: int64(le.Uint64(b[32:])),
 		kind: raft.LogType(b[40]), first: b[41]&firstFlag != 0, seed: seed,
 	}
-	if h.index == 0 || h.dataLen > maxRecord || h.extLen > maxRecord {
+	if h.index == 0 || h.dataLen > MaxRecord || h.extLen > MaxRecord {
 		return h, false
 	}
 	return h, crc32.Update(seed, castagnoli, b[4:recordHeaderSize]) == h.stored

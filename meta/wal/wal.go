@@ -366,7 +366,7 @@ func notWritable(why error) error {
 func (l *Log) append(logs []*raft.Log) error {
 	size := int64(0)
 	for _, e := range logs {
-		if len(e.Data) > maxRecord || len(e.Extensions) > maxRecord {
+		if len(e.Data) > MaxRecord || len(e.Extensions) > MaxRecord {
 			return fs.Errorf("store log", fs.KindTooBig, "", "entry of %d bytes", len(e.Data))
 		}
 		h := header{dataLen: uint32(len(e.Data)), extLen: uint32(len(e.Extensions))}

@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 	"time"
 
@@ -48,21 +49,21 @@ func (l *Log) Condition() (Condition, error) {
 // Members of release 0.2.0 neither send nor read it, and so count as Fit.
 const conditionMark = "condition:"
 
-// SetHeartbeatHandler implements raft.Transport. It adds this member's condition to the responses.
+// SetHeartbeatHandler implements raft.Transport. It adds this member's condition and memory to the
+// responses.
 func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.Transport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		mark := t.mark()
-		if mark == "" {
-			handle(rpc)
-			return
-		}
 		caller, response := rpc.RespChan, make(chan raft.RPCResponse, 1)
 		rpc.RespChan = response
 		handle(rpc)
 		select {
 		case r := <-response:
 			if resp, ok := r.Response.(*raft.AppendEntriesResponse); ok {
-				resp.Addr = []byte(mark)
+				resp.ID = fmt.Append(nil, memoryMark, t.txMemory)
+				if mark != "" {
+					resp.Addr = []byte(mark)
+				}
 			}
 			caller <- r
 		case <-t.halted:
@@ -93,6 +94,7 @@ func (f *follower) noteHeartbeat(resp *raft.AppendEntriesResponse, commit uint64
 	if c, ok := strings.CutPrefix(string(resp.Addr), conditionMark); ok {
 		f.condition = Condition(c)
 	}
+	f.txMemory = memoryIn(resp)
 	f.pace = 0
 	if text, ok := strings.CutPrefix(string(resp.Addr), paceMark); ok {
 		f.pace, _ = time.ParseDuration(text) // 0 after an error

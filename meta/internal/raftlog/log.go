@@ -85,6 +85,8 @@ type Config struct {
 
 	Retention                           uint64
 	RetainBytes, SnapshotBytes, Reserve int64
+	// TxMemory is the memory that this member has for an entry, in bytes, or 0 for any amount.
+	TxMemory int64
 
 	// LocalOnly reports whether an entry is unfit for other members. Once a raft snapshot covers
 	// such an entry, they are sent the snapshot instead.

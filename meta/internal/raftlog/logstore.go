@@ -11,8 +11,8 @@ import (
 	"github.com/wakefs/wakefs/meta/wal"
 )
 
-// logStore is the log as raft sees it. Any write error except a full disk stops the node. Entries
-// that other members still need are retained.
+// logStore is the log as raft sees it. Any write error stops the node, unless the disk is full or
+// an entry too large. Entries that other members still need are retained.
 type logStore struct {
 	*wal.Log
 	l *Log
@@ -45,7 +45,7 @@ func (s logStore) StoreLogs(logs []*raft.Log) error {
 	async := l.canSyncAsync(logs)
 	if err := l.writeForRaft(logs, !async); err != nil {
 		l.members.truncated(logs[0].Index)
-		if !errors.Is(err, fs.KindNoSpace) {
+		if !errors.Is(err, fs.KindNoSpace) && !errors.Is(err, fs.KindTooBig) {
 			go l.host.Fail(fmt.Errorf("cannot write the raft log: %w", err))
 		}
 		return err

@@ -40,6 +40,7 @@ type transport struct {
 	condition func() (Condition, error)
 	halted    <-chan struct{}
 	pace      func() time.Duration // of this member's log; see slow.go
+	txMemory  int64                // Config.TxMemory
 
 	raft atomic.Pointer[raft.Raft] // nil until raft has started
 
@@ -62,6 +63,7 @@ type follower struct {
 	// As of its last response to a heartbeat.
 	condition    Condition     // empty before the first
 	pace         time.Duration // of its log, or 0
+	txMemory     int64         // its Config.TxMemory, or 0
 	caughtUp     bool          // one request would bring it up to the commit index
 	lastWritable time.Time     // when its condition was last other than Unwritable
 }
@@ -71,7 +73,7 @@ func newTransport(cfg *Config, members *configTracker, durable func() uint64, lo
 	t := &transport{
 		Transport: cfg.Transport, durable: durable, soleVoter: members.soleVoter.Load, lease: &members.lease,
 		maxSilence: 4 * cfg.Election, followers: map[raft.ServerID]*follower{}, leaderSince: time.Now(),
-		maxAbsence: cfg.Stable,
+		maxAbsence: cfg.Stable, txMemory: cfg.TxMemory,
 	}
 	t.preVotes, t.onEmptyMember = map[raft.ServerID]int{}, func() error { return nil }
 	t.onLaterTerm, t.condition = func(uint64) {}, func() (Condition, error) { return Fit, nil }

@@ -29,5 +29,8 @@ func (Closed) Commit() error { return errClosed }
 // Freeze implements Store.
 func (c Closed) Freeze() Frozen { return c }
 
+// GrowCache implements Store.
+func (Closed) GrowCache(int) (shrink func()) { return func() {} }
+
 // Close implements Store.
 func (Closed) Close() error { return nil }

@@ -40,6 +40,9 @@ func (s *Mem) Freeze() Frozen {
 	return frozenMem{m}
 }
 
+// GrowCache implements Store.
+func (s *Mem) GrowCache(int) (shrink func()) { return func() {} }
+
 // Close implements Store.
 func (s *Mem) Close() error { return nil }
 

@@ -26,6 +26,8 @@ type Store interface {
 	// Freeze returns the current state, which the caller must close. It may be called whenever a
 	// read may.
 	Freeze() Frozen
+	// GrowCache makes room for some more bytes of records in memory, until shrink is called.
+	GrowCache(bytes int) (shrink func())
 	Close() error
 }
 
