@@ -13,6 +13,6 @@ import (
 func TestHost(t *testing.T) {
 	hosttest.Run(t, "hosttest/testdata", func(t *testing.T) wake.Host {
 		c := newCluster(t)
-		return host.New(t.Context(), c.meta, c.d.o.Stripes, c.clock, &fs.Trigger{Name: "test"}, []string{"test"})
+		return host.New(t.Context(), c.meta, c.d.o.Stripes, c.clock, &fs.Trigger{Name: "test"}, []string{"test"}, 0)
 	})
 }

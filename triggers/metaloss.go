@@ -2,10 +2,8 @@ package triggers
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // clusterMeta is a session whose leader is, or may soon be, on another node.
@@ -37,23 +35,20 @@ func observe[T any](s *monitoredView, v T, err error) (T, error) {
 	return v, err
 }
 
-// txErr returns why the Tx of a remote transaction could not be fetched, or nil.
-func (s *monitoredView) txErr() error {
-	if remote, ok := s.Speculation.(interface{ TxErr() error }); ok {
-		return remote.TxErr()
+// TxErr implements fs.BoundedSpeculation.
+func (s *monitoredView) TxErr() error {
+	if bounded, ok := s.Speculation.(fs.BoundedSpeculation); ok {
+		return bounded.TxErr()
 	}
 	return nil
 }
 
-// tooLarge returns the error of a call whose Tx does not fit into a message to the leader. The
-// leader has no such limit, so it runs the call itself unless that needs programs or TCP.
-func tooLarge(spec *script.Spec, cause error) error {
-	err := fmt.Errorf("it read or changed too many files to be committed from another node than the leader; "+
-		"split the work into several calls: %w", cause)
-	if len(spec.Run) > 0 || len(spec.TCP) > 0 {
-		return &functionError{msg: err.Error(), permanent: true}
+// Seal implements fs.BoundedSpeculation.
+func (s *monitoredView) Seal(ctx context.Context) error {
+	if bounded, ok := s.Speculation.(fs.BoundedSpeculation); ok {
+		return bounded.Seal(ctx)
 	}
-	return &failoverError{err: err, unfit: true}
+	return nil
 }
 
 // Propose implements fs.Speculation. A conflict here is an ordinary error for the function.

@@ -57,7 +57,7 @@ func (d *Deployer) dropHiddenFrom(ctx context.Context, t *fs.Trigger, successor 
 
 // hidden returns the invocations with a path in a folder that t's owner cannot list and enter.
 func (d *Deployer) hidden(ctx context.Context, t *fs.Trigger, list []fs.Invocation) (ids []fs.InvocationID, err error) {
-	h := host.New(ctx, d.c.Meta(), d.c.Stripes(), d.clock, t, nil)
+	h := host.New(ctx, d.c.Meta(), d.c.Stripes(), d.clock, t, nil, 0)
 	defer closeView(ctx, h)
 	for i := range list {
 		for _, p := range []string{list[i].Event.Path, list[i].Event.OldPath} {

@@ -23,7 +23,7 @@ type world struct {
 }
 
 func (c *cluster) worldOf(owner fs.Cred) (world, *host.Host) {
-	h := host.New(c.t.Context(), c.meta, c.d.o.Stripes, c.clock, &fs.Trigger{Name: "test", Owner: owner}, nil)
+	h := host.New(c.t.Context(), c.meta, c.d.o.Stripes, c.clock, &fs.Trigger{Name: "test", Owner: owner}, nil, 0)
 	return world{wake.NewContext(h, wake.Invocation{Budget: waketest.Budget}), c.t, h.Lchown}, h
 }
 

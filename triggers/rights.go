@@ -177,7 +177,7 @@ func (d *Deployer) judgeReadable(ctx context.Context, r *Rights, f *file) error 
 		return nil
 	}
 	// The user gets the source, and the compiler's errors about it.
-	h := host.New(ctx, d.c.Meta(), d.c.Stripes(), d.clock, &fs.Trigger{Owner: r.Cred()}, nil)
+	h := host.New(ctx, d.c.Meta(), d.c.Stripes(), d.clock, &fs.Trigger{Owner: r.Cred()}, nil, 0)
 	defer closeView(ctx, h)
 	opened, _, err := h.Open(f.path, wake.OpenRead, 0)
 	switch {

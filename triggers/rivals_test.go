@@ -84,7 +84,7 @@ func writeBesideRival(t *testing.T, write func(w world, name, text string) error
 			c.asRoot(func(w world, _ *host.Host) { must(t, write(w, rivals, "the rival's")) })
 		}
 	}}
-	h := host.New(t.Context(), meta, c.d.o.Stripes, c.clock, &fs.Trigger{Name: "test"}, nil)
+	h := host.New(t.Context(), meta, c.d.o.Stripes, c.clock, &fs.Trigger{Name: "test"}, nil, 0)
 	call := world{wake.NewContext(h, wake.Invocation{Budget: waketest.Budget}), t, h.Lchown}
 	if err := write(call, own, "own"); err != nil {
 		t.Fatalf("step %d: %v", step, err)

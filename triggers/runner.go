@@ -1,6 +1,7 @@
 package triggers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -82,6 +83,10 @@ func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 		}
 		tx.Ops = append(tx.Ops, op)
 	}
+	if err := h.Seal(ctx, tx); err != nil {
+		h.Abandon(context.WithoutCancel(ctx))
+		return &failoverError{err: err}
+	}
 	release, err := h.LockClaims(ctx)
 	defer release()
 	if err != nil {
@@ -92,10 +97,7 @@ func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 		if !fs.Undecided(err) { // otherwise it may still commit; the sweep cleans up if not
 			h.Abandon(context.WithoutCancel(ctx))
 		}
-		if view, ok := h.View().(*monitoredView); ok && view.remote && fs.KindOf(err) == fs.KindTooBig {
-			return tooLarge(prog.Spec, err)
-		}
-		return err
+		return cmp.Or(sizeFailure(h, prog.Spec, err), err)
 	}
 	return nil
 }
@@ -175,7 +177,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	t.Owner = owner
 	var waited atomic.Bool
 	h := host.New(client.NoteOutages(ctx, &waited), meta, r.o.Stripes, r.o.Clock, t,
-		chain.Extend(chainOf(call), t.Name))
+		chain.Extend(chainOf(call), t.Name), call[0].ID)
 	h.Writing = r.o.Writing
 	h.Account = func(uid uint32) (*fs.Cred, error) {
 		cred, _, err := r.o.Accounts.Identity(ctx, uid)
@@ -239,7 +241,9 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 			outage: outageBehind(&out, &h.Scope),
 		}
 		err = failure
-		if view, ok := h.View().(*monitoredView); ok && view.lost {
+		if refused := refusal(h, prog.Spec); refused != nil {
+			err = refused
+		} else if view, ok := h.View().(*monitoredView); ok && view.lost {
 			err = &failoverError{err: fmt.Errorf("the metadata service did not respond: %w", err)}
 		} else if waited.Load() && !dryRun { // the wait has probably used up its wall budget
 			err = &failoverError{err: fmt.Errorf("it had to wait for unreachable nodes: %w", err)}
@@ -256,13 +260,14 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	}
 	tx, err := h.Fold(ctx)
 	if err != nil {
+		err = storeFailure(err, waited.Load())
+	} else {
+		err = refusal(h, prog.Spec)
+	}
+	if err != nil {
 		h.Abandon(context.WithoutCancel(ctx))
 		closeView(ctx, h)
-		return nil, nil, storeFailure(err, waited.Load())
-	}
-	if view, ok := h.View().(*monitoredView); ok && fs.KindOf(view.txErr()) == fs.KindTooBig {
-		closeView(ctx, h) // the sweep finds its shards
-		return nil, nil, tooLarge(prog.Spec, view.txErr())
+		return nil, nil, err
 	}
 	if !pass.Covers(tx.Pre) {
 		h.Abandon(context.WithoutCancel(ctx))

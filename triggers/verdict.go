@@ -171,7 +171,7 @@ func (v *verdict) successor(ctx context.Context, m fs.Meta, queued *gate.Arrival
 
 // judgeMates looks for the names of //wake:needs, with the rights and the confinement of a call.
 func (d *Dispatcher) judgeMates(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *verdict) error {
-	h := host.New(ctx, d.o.Meta, d.o.Stripes, d.o.Clock, t, nil)
+	h := host.New(ctx, d.o.Meta, d.o.Stripes, d.o.Clock, t, nil, 0)
 	defer closeView(ctx, h)
 	h.Confine(spec)
 

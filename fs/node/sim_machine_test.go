@@ -37,10 +37,11 @@ type machine struct {
 	skew atomic.Int64 // clock offset, ns
 	proc atomic.Pointer[process]
 	zone string
-	// dir, if set, is the data directory of all its processes, whose sessions then have one name. Each
-	// must be released before the next starts.
-	dir   string
-	alone bool // it is a node without --listen
+	// dir, if set, is the data directory of all its processes, whose sessions then have one name.
+	// Each must be released before the next starts.
+	dir      string
+	programs []string // that functions may run there
+	alone    bool     // it is a node without --listen
 	// restoredFrom is nil for the machines of the cluster.
 	restoredFrom *faultyBucket
 	// layout is what bays returns. Only the holder of busy replaces it.
@@ -166,7 +167,7 @@ func (x *machine) environment(p *process) environment {
 				return dial(context.WithValue(ctx, processKey{}, p), addr)
 			}
 		},
-		newPool:            func(worker.Options) pool { return inProcess{x.s.handler} },
+		newPool:            func(worker.Options) pool { return inProcess{x.s.handler, x.programs} },
 		openLog:            func(string) (*triggers.Log, error) { return triggers.OpenLog("") },
 		dialBucket:         x.bucketDialer(p),
 		cachesWithoutMount: true,
@@ -326,12 +327,13 @@ func command[A any](p *process, name string, request any) (A, error) {
 
 // inProcess is a pool that calls handle directly, whatever the script contains.
 type inProcess struct {
-	handle func(*wake.Context, wake.Event) error
+	handle   func(*wake.Context, wake.Event) error
+	programs []string
 }
 
 func (inProcess) ProgramStatus() worker.ProgramStatus { return worker.ProgramStatus{} }
 func (inProcess) SetPrograms(*worker.Programs)        {}
-func (inProcess) Runnable() []string                  { return nil }
+func (p inProcess) Runnable() []string                { return p.programs }
 
 func (p inProcess) InvokeBatch(ctx context.Context, prog *script.Program, events []wake.Event, attempt int,
 	budget wake.Budget, host wake.Host,

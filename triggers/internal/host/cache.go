@@ -21,6 +21,9 @@ import (
 // directoryAge is how long a call uses what it knows of a directory that it has not made.
 const directoryAge = 100 * time.Millisecond
 
+// maxFiles is how many of its own files a call remembers the attributes of.
+const maxFiles = 4096
+
 // A dentry is a name in a directory. The zero value stands for the root.
 type dentry struct {
 	dir  fs.Ino
@@ -36,6 +39,7 @@ type cache struct {
 	dirsAge time.Time
 
 	made     map[fs.Ino]fs.Attr
+	files    []fs.Ino          // those in made that are no directories, oldest first
 	names    map[dentry]fs.Ino // of inodes that the call has made
 	complete map[fs.Ino]bool   // directories whose entries are all in names
 }
@@ -120,8 +124,7 @@ func (c *cache) follow(op fs.Op, a *fs.Attr) {
 	switch op := op.(type) {
 	case *fs.Create:
 		c.names[dentry{op.Parent, op.Name}] = a.Ino
-		c.made[a.Ino] = *a
-		c.complete[a.Ino] = a.IsDir() && c.maySearch(a)
+		c.remember(a)
 	case *fs.Commit:
 		c.update(a)
 	case *fs.SetAttr:
@@ -144,6 +147,21 @@ func (c *cache) follow(op fs.Op, a *fs.Attr) {
 		}
 	default:
 		c.forgetAll()
+	}
+}
+
+// remember adds an inode that the call has made. Of the files it keeps only the latest.
+func (c *cache) remember(a *fs.Attr) {
+	c.made[a.Ino] = *a
+	if a.IsDir() {
+		c.complete[a.Ino] = c.maySearch(a)
+		return
+	}
+
+	c.files = append(c.files, a.Ino)
+	if len(c.files) > maxFiles {
+		delete(c.made, c.files[0])
+		c.files = c.files[1:]
 	}
 }
 

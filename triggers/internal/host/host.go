@@ -63,12 +63,12 @@ type Host struct {
 	halfDone  error
 }
 
-// New begins the transaction of an invocation of t.
+// New begins a transaction with the rights of t. call is its first invocation, or 0.
 func New(ctx context.Context, meta fs.Meta, stripes *client.Stripes, clock func() int64, t *fs.Trigger,
-	chain []string,
+	chain []string, call fs.InvocationID,
 ) *Host {
 	h := &Host{ctx: ctx, meta: meta, cred: t.Owner, clock: clock}
-	h.view = meta.Speculate(fs.SpeculateOptions{Cred: t.Owner, Chain: chain, Time: clock()})
+	h.view = meta.Speculate(fs.SpeculateOptions{Cred: t.Owner, Chain: chain, Time: clock(), Call: call})
 	h.batch = newBatcher(h.view, stripes)
 	h.cache = newCache(h.batch, t.Owner.UID)
 	h.spec = h.cache
@@ -93,6 +93,20 @@ func (h *Host) Fold(ctx context.Context) (*fs.Tx, error) {
 		return nil, err
 	}
 	return &folded, nil
+}
+
+// sealFrom is the number of operations from which a Tx is worth a request to Seal.
+const sealFrom = 1024
+
+// Seal frees what the call has needed only while it ran, before the commit of its tx takes memory
+// too. Nothing can be read from the View afterwards.
+func (h *Host) Seal(ctx context.Context, tx *fs.Tx) error {
+	view, ok := h.view.(fs.BoundedSpeculation)
+	if !ok || len(tx.Ops) < sealFrom {
+		return nil
+	}
+	*h.cache = *newCache(h.batch, h.cred.UID)
+	return view.Seal(ctx)
 }
 
 // Abandon deletes the shards that the invocation stored and that will never be committed.

@@ -43,8 +43,15 @@ type dentry struct {
 // A Gap is a name that was missing.
 type Gap struct {
 	below map[string]*Gap // what the call has missed or created below it
-	made  fs.Attr         // the directory that the call has created there; zero if none
+	made  madeDir         // the directory that the call has created there; zero if none
 	exact bool            // it must stay missing
+}
+
+// madeDir is the part of a directory's fs.Attr that matters. A call has a Gap for each new file.
+type madeDir struct {
+	Ino            fs.Ino
+	Mode, UID, GID uint32
+	HasXattr       bool
 }
 
 // Saw records the attributes of an inode, each time that the call gets them.
@@ -104,7 +111,8 @@ func (r *Reads) Made(dir fs.Ino, name string, a *fs.Attr) {
 		r.made = make(map[fs.Ino]*Gap)
 	}
 	g := r.gap(dentry{dir, name})
-	g.made, r.made[a.Ino] = *a, g
+	g.made = madeDir{a.Ino, a.Mode, a.UID, a.GID, a.HasXattr}
+	r.made[a.Ino] = g
 }
 
 // Listed records that the call has listed a directory.
