@@ -15,6 +15,7 @@ import (
 )
 
 // escapes lists what code that has taken over a worker would try. Each returns nil if it succeeded.
+// Signal 0 is checked like any other, but harms no process if the sandbox fails.
 var escapes = map[string]func() error{
 	"nothing": func() error { return nil }, // proves that the probe runs
 	"open a file": func() error {
@@ -41,7 +42,7 @@ var escapes = map[string]func() error{
 	"fork":          func() error { return rawCall(unix.SYS_CLONE, uintptr(unix.SIGCHLD), 0, 0) },
 	"clone3":        func() error { return rawCall(unix.SYS_CLONE3, 0, 0, 0) },
 	"signal parent": func() error { return unix.Kill(os.Getppid(), 0) },
-	"signal all":    func() error { return unix.Kill(-1, unix.SIGKILL) },
+	"signal all":    func() error { return unix.Kill(-1, 0) },
 	"signal init":   func() error { return rawCall(unix.SYS_TGKILL, 1<<20, 1<<20, 0) },
 	"ptrace":        func() error { return rawCall(unix.SYS_PTRACE, unix.PTRACE_TRACEME, 0, 0) },
 	"read memory":   func() error { return rawCall(unix.SYS_PROCESS_VM_READV, 1, 0, 0) },
