@@ -43,14 +43,19 @@ NO_RACE := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/u
   ./chunks/protection ./meta/internal/placement ./cmd/wakefs-csi/... \
   ./mount/web/internal/... ./fs/node/internal/activity ./triggers/internal/written \
   ./mount/posixtest ./mount/s3/sdktest ./triggers/conformance/random ./triggers/examples/... \
-  ./triggers/internal/sched ./triggers/wake/... ./bench/internal/small ./cmd/wakefs/internal/wrap \
+  ./triggers/internal/sched ./triggers/wake/... ./cmd/wakefs/internal/wrap \
   ./fs/acl ./fs/node/admin ./meta/internal/pending ./mount/s3/internal/sign ./triggers/layout \
-  ./triggers/internal/buildfile ./triggers/internal/chain
+  ./chunks/ec ./cmd/wakefs/internal/source ./fs/client/internal/writelog ./fs/internal/... \
+  $(addprefix ./fs/node/internal/,datadir diagnosis grants metrics offsite/repo) ./fs/sysmem \
+  ./fs/testkit ./meta/internal/datadir ./mount/s3/accesskey ./mount/s3/internal/checksum \
+  ./triggers/hosttest ./triggers/install ./triggers/script/calc ./triggers/worker/engine \
+  $(addprefix ./triggers/internal/,buildfile buildstore chain fold tail workspace)
 # These tests run only without the detector. Each takes the paths of a test that runs with it, for
 # longer or with more data.
 LONG_VARIANTS := SmallDiskTakesOverwrites SmallDiskTakesAScatteredBurst OrphansOfManySessions \
   FilesAreSparedForSuspendedMount LeadershipDoesNotFlap EquallySlowNodesAreLeftAlone FolderTokenJudge
-SKIP_VARIANTS = -skip '^Test($(shell echo $(LONG_VARIANTS) | tr ' ' '|'))$$'
+VARIANT_NAMES = '^Test($(shell echo $(LONG_VARIANTS) | tr ' ' '|'))$$'
+SKIP_VARIANTS = -skip $(VARIANT_NAMES)
 # These libraries only compute: key exchange, signatures, matching, and the blocks of Pebble's
 # tables. Race builds leave them without instrumentation. Add none that has goroutines or atomics,
 # or that fills a map or a slice under a sync.Once: the detector would report races that are none.
@@ -160,7 +165,7 @@ test: deps build ## the quick unit tests, and each feature's main journey throug
 	@$(UNIT_AND_JOURNEYS) -skip '$(SLOW_TESTS)' $(call all-but,$(SLOW_PACKAGES))
 
 .PHONY: test-plain
-test-plain: deps build ## all unit tests, and those journeys
+test-plain: deps build ## all unit tests without the race detector, and those journeys
 	@./.ci/deps python3 curl
 	$(UNIT_AND_JOURNEYS) $(ORDERED)
 
@@ -168,7 +173,6 @@ test-plain: deps build ## all unit tests, and those journeys
 # The tests leave the processors idle for about a tenth of their time. Lint runs in those gaps: it has
 # no timeouts, and the lowest priority, so that it delays no test.
 define with-lint
-	@rm -rf bin/results
 	+@chrt --idle 0 $(MAKE) --no-print-directory lint >bin/lint.log 2>&1 & linting=$$!; \
 	  $(MAKE) --no-print-directory -k -o deps -o programs -o build $(1); tested=$$?; \
 	  wait $$linting; linted=$$?; \
@@ -181,8 +185,23 @@ define with-lint
 endef
 
 .PHONY: check
-check: deps gcc build ## lint, test-plain, the core under the race detector, a short simulation, and a test of each guarantee
-	$(call with-lint,test-plain check-race check-sim check-e2e)
+check: deps gcc build ## lint, all unit tests and the journeys, the core under the race detector, a short simulation, and a test of each guarantee
+	@rm -rf bin/results
+	$(call with-lint,check-cached check-programs check-race check-sim check-e2e)
+
+# Go's cache of results skips the tests that a change cannot affect. It does not see what a started
+# program reads, so the packages that import os/exec always run.
+START_PROGRAMS = $$($(GO) list -f '{{.ImportPath}} {{.Imports}} {{.TestImports}} {{.XTestImports}}' ./... | \
+  grep os/exec | cut -d ' ' -f 1)
+
+.PHONY: check-cached
+check-cached: deps
+	$(TEST) -- $(filter-out -count=1,$(TEST_FLAGS)) -p $(AT_ONCE) $(call all-but,$(START_PROGRAMS))
+
+.PHONY: check-programs
+check-programs: deps build
+	@./.ci/deps python3 curl
+	$(UNIT_AND_JOURNEYS) $(START_PROGRAMS)
 
 .PHONY: check-race
 check-race: deps gcc build
@@ -197,19 +216,43 @@ check-sim:
 check-e2e: deps build
 	$(PLAIN_NODES) WAKEFS_E2E=guarantees $(TEST) -- $(TEST_FLAGS) $(E2E)
 
+# With make test, these passes run every test, and twice only if once is with the race detector.
+PASSES := test-slow test-large test-race test-sim test-e2e
+
 .PHONY: test-all
-test-all: deps gcc ## all that must pass: lint, test-plain, test-race, test-sim and test-e2e (half an hour)
+test-all: deps gcc ## all that must pass: test and test-rest (about half an hour)
 	@$(MAKE) --no-print-directory build & compiling=$$!; \
 	  $(MAKE) --no-print-directory programs; installed=$$?; wait $$compiling && exit $$installed
-	$(call with-lint,test-plain test-race test-sim test-e2e)
+	@rm -rf bin/results
+	$(call with-lint,test $(PASSES))
+
+.PHONY: test-rest
+test-rest: deps gcc programs build ## lint, test-slow, test-large, test-race, test-sim and test-e2e
+	$(call with-lint,$(PASSES))
 
 .PHONY: gate
 gate: ## .ci/run: test-all with all servers that tests need, and no unexpected skip; needs root
 	./.ci/run
 
+# One pass as the gate runs it, such as gate-test-race.
+gate-%:
+	./.ci/run $*
+
 .PHONY: nightly
 nightly: ## one of the long targets, another on each day
 	$(MAKE) $(word $(shell echo $$(($$(date +%s) / 86400 % $(words $(LONG)) + 1))),$(LONG))
+
+# With cgo, which the race detector needs, the sandboxes lack some of their layers.
+SANDBOXES := ./triggers/worker ./triggers/internal/command
+
+.PHONY: test-slow
+test-slow: deps programs build ## the tests in .ci/slow-tests that test-race omits, or in which it checks less
+	$(PLAIN_NODES) $(TEST) -- $(TEST_FLAGS) -p $(AT_ONCE) \
+	  $$(GO=$(GO) ./.ci/unraced $(VARIANT_NAMES) $(NO_RACE) $(SANDBOXES))
+
+.PHONY: test-large
+test-large: deps programs build ## the packages that make test leaves out, but for the benchmark, which test-race has
+	$(PLAIN_NODES) $(TEST) -- $(TEST_FLAGS) -p $(AT_ONCE) $(filter-out ./bench/...,$(SLOW_PACKAGES))
 
 .PHONY: test-race
 test-race: deps gcc programs build ## the packages with goroutines, under the race detector

@@ -13,7 +13,9 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [gate, workflows]
+        # The passes of make gate.
+        target:
+          [lint, gate-test, gate-test-slow, gate-test-large, gate-test-race, gate-test-sim, gate-test-e2e, workflows]
     uses: ./.github/workflows/make.yml
     with:
       target: ${{ matrix.target }}
