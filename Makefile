@@ -47,9 +47,9 @@ NO_RACE := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/u
   ./fs/acl ./fs/node/admin ./meta/internal/pending ./mount/s3/internal/sign ./triggers/layout \
   ./chunks/ec ./cmd/wakefs/internal/source ./fs/client/internal/writelog ./fs/internal/... \
   $(addprefix ./fs/node/internal/,datadir diagnosis grants metrics offsite/repo) ./fs/sysmem \
-  ./fs/testkit ./meta/internal/datadir ./mount/s3/accesskey ./mount/s3/internal/checksum \
-  ./triggers/hosttest ./triggers/install ./triggers/script/calc ./triggers/worker/engine \
-  $(addprefix ./triggers/internal/,buildfile buildstore chain fold tail workspace)
+  ./fs/testkit ./meta/internal/datadir ./meta/internal/history ./mount/s3/accesskey \
+  ./mount/s3/internal/checksum ./triggers/hosttest ./triggers/install ./triggers/script/calc \
+  ./triggers/worker/engine $(addprefix ./triggers/internal/,buildfile buildstore chain fold tail workspace)
 # These tests run only without the detector. Each takes the paths of a test that runs with it, for
 # longer or with more data.
 LONG_VARIANTS := SmallDiskTakesOverwrites SmallDiskTakesAScatteredBurst OrphansOfManySessions \

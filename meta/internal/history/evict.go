@@ -12,8 +12,8 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// Holds are evicted in groups, because half of a folder is of little use. A group is what one
-// process has deleted without a pause, or any other single hold.
+// After the superseded versions (versions.go), holds are evicted in groups, because half of a folder
+// is of little use. A group is what one process has deleted without a pause, or any other hold.
 const (
 	groupPause = int64(5 * time.Second)
 	groupSpan  = int64(10 * time.Minute) // ends the group of a process that deletes all the time
@@ -145,9 +145,15 @@ func (k *Keeper) findVictims(from fs.TxNum, least int64, want int) (holds []fs.T
 	return holds, max(s.resume, from), err
 }
 
-// chooseVictims returns the next holds to evict. For the metadata those are the oldest. For the
-// data disks they are the oldest that hold more than Crumbs, or else anything there.
+// chooseVictims returns the next holds to evict: superseded versions, as long as there are any.
+// Of the rest, the oldest go for the metadata. For the data disks it is the oldest that hold more
+// than Crumbs, or else anything there.
 func (k *Keeper) chooseVictims(forMetadata bool, want int) (holds []fs.TxNum, err error) {
+	holds, err = k.chooseVersions(forMetadata, want)
+	if len(holds) > 0 || err != nil {
+		return holds, err
+	}
+
 	if forMetadata {
 		holds, _, err = k.findVictims(0, 0, want)
 		return holds, err
@@ -203,6 +209,9 @@ func (k *Keeper) evict(ctx context.Context, forMetadata bool, want int, until ti
 		if err == nil {
 			err = k.release(ctx, batch, false)
 		}
+	}
+	if err != nil { // the indexes lack versions that are still there
+		k.term.dataVersions, k.term.metadataVersions = versionIndex{}, versionIndex{}
 	}
 	return len(holds), err
 }

@@ -2,10 +2,10 @@
 // whatever a hold sees; this package decides which holds there are.
 //
 // The Keeper takes the automatic snapshots, releases those and the undo records when they expire
-// (retention.go, setting.go, hours.go) or when space is short (space.go, evict.go), notes what is
-// lost (gaps.go), and trims what released holds have kept. It never releases a named snapshot. All
-// that it needs is in the replicated state, so a new leader continues where the previous one
-// stopped. Forget removes files from all holds.
+// (retention.go, setting.go, hours.go) or when space is short (space.go, versions.go, evict.go),
+// notes what is lost (gaps.go), and trims what released holds have kept. It never releases a named
+// snapshot. All that it needs is in the replicated state, so a new leader continues where the
+// previous one stopped. Forget removes files from all holds.
 package history
 
 import (
@@ -81,6 +81,8 @@ type term struct {
 	orphans   bool        // some deleted files had not been reaped when the counters were last read
 	hourBegan time.Time   // see countHours
 	searches  [2]position // see chooseVictims
+
+	dataVersions, metadataVersions versionIndex
 }
 
 // NewKeeper returns a Keeper. It does nothing until Run is called.

@@ -103,10 +103,7 @@ func (k *Keeper) expire(ctx context.Context, until time.Time) error {
 				expired = append(expired, s.Num)
 			}
 		}
-		quotas, err := state.Quotas(r)
-		expired = slices.DeleteFunc(expired, func(s fs.TxNum) bool {
-			return slices.ContainsFunc(quotas, func(q state.Quota) bool { return q.Counting == s })
-		})
+		expired, err = exceptCounted(r, expired)
 		return err
 	})
 	for holds := range slices.Chunk(expired, batchHolds) {
@@ -134,6 +131,14 @@ func (k *Keeper) expire(ctx context.Context, until time.Time) error {
 		k.term.expiredAt = time.Now()
 	}
 	return err
+}
+
+// exceptCounted removes the snapshots in which a quota's usage is being counted from a list.
+func exceptCounted(r kv.Reader, snapshots []fs.TxNum) ([]fs.TxNum, error) {
+	quotas, err := state.Quotas(r)
+	return slices.DeleteFunc(snapshots, func(s fs.TxNum) bool {
+		return slices.ContainsFunc(quotas, func(q state.Quota) bool { return q.Counting == s })
+	}), err
 }
 
 // oldestHolds returns up to limit holds that pick takes, few enough for one Tx. It offers every

@@ -12,9 +12,9 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// Automatic history lives in free space. When that is short, the oldest holds without a name are
-// evicted until it is not; see evict.go. If nothing is left to gain, history is paused, so that
-// deleting a file frees its space.
+// Automatic history lives in free space. When that is short, holds without a name are evicted until
+// it is not; see evict.go. If nothing is left to gain, history is paused, so that deleting a file
+// frees its space.
 
 // Space is the space on the disks.
 type Space struct {
@@ -213,7 +213,7 @@ func (k *Keeper) noteGaveWay(ctx context.Context, s *Space, forMetadata bool) er
 	if err != nil || time.Unix(0, now).Sub(last).Abs() < time.Minute {
 		return err
 	}
-	k.cfg.Logger.Warn("space is short, so the oldest automatic history was deleted; see `wakefs history`",
+	k.cfg.Logger.Warn("space is short, so some automatic history was deleted; see `wakefs history`",
 		"free", humanize.IBytes(s.Free), "metadata_disk_full", s.MetadataLow,
 		"for_metadata", forMetadata)
 	_, err = k.commit(ctx, false, op)
