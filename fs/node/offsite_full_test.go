@@ -3,6 +3,7 @@
 package node
 
 import (
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -95,5 +96,53 @@ func TestOffsiteFullBucketSparesDelayedPoint(t *testing.T) {
 		time.Sleep(25 * time.Second)
 		c.replace(name, point)
 		c.restored(1, OffsiteRestore{}).has("/a", "/b")
+	})
+}
+
+// failUpload leaves a pack in the bucket that has only a deleted file, and that no point names. The
+// bucket is down afterwards.
+func (s *loneSite) failUpload() {
+	s.limitBucket(s.stored() + siteFile/2)
+	s.write("/accident")
+	_, err := s.trySync(false)
+	s.refused(err, "is full")
+
+	s.bucket.intercept(func(string) error { return fs.Errorf("", fs.KindUnavailable, "", "the bucket is down") })
+	s.remove("/accident")
+}
+
+// TestOffsiteFullBucketDropsUploadBeforePoint makes points after the failed upload, which still fit.
+func TestOffsiteFullBucketDropsUploadBeforePoint(t *testing.T) {
+	runScenario(t, func(c *scenario) {
+		s := c.copiedSite(10*time.Second, "/a")
+		s.failUpload()
+		c.limitBucket(math.MaxInt)
+		s.sync()
+		s.sync()
+		s.stop()
+		s.start()
+
+		c.limitBucket(c.stored() - 1)
+		s.must(s.node.files.WriteFile(c.Context(), &fs.Cred{}, "/small", nil, 0o644))
+		time.Sleep(25 * time.Second)
+		s.sync()
+		for _, name := range c.objects("points/") {
+			if v := c.verify(strings.TrimPrefix(name, "points/")); v.Damaged {
+				c.Errorf("the verdict is %+v", v)
+			}
+		}
+	})
+}
+
+// TestOffsiteFullBucketAmidSyncs asks for points more often than the writer retries.
+func TestOffsiteFullBucketAmidSyncs(t *testing.T) {
+	runScenario(t, func(c *scenario) {
+		s := c.copiedSite(time.Hour, "/a")
+		s.failUpload()
+		c.limitBucket(c.stored() - 1)
+		_, err := s.trySync(false)
+		c.refused(err, "is full")
+		time.Sleep(4 * time.Second)
+		s.sync()
 	})
 }

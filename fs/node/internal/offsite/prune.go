@@ -65,9 +65,29 @@ func (w *writer) prune(ctx context.Context, full bool) error {
 	return w.deletePacks(ctx, due)
 }
 
-// neverInPoint returns those of some packs that were stored after all that any point names. No
-// restored site reads them, so they need no grace.
-func (w *writer) neverInPoint(packs repo.PackSet, newest repo.PointInfo, lastPack fs.PackID) (later repo.PackSet, err error) {
+// maxUnnamedRuns bounds the journal. Older packs are deleted after their grace, like any others.
+const maxUnnamedRuns = 256
+
+// reserve takes the next number for a point that names some of the stored packs. It remembers which
+// of the others no point has named, because their IDs will no longer tell.
+func (j *journal) reserve(named repo.PackSet, stored *inventory) {
+	isLastKnown := j.LastPack != 0 || j.Reserved == 0
+	var unnamed repo.PackSet
+	for _, p := range stored.list {
+		wasUnnamed := j.Unnamed.Has(p.id) || isLastKnown && p.id > j.LastPack
+		if wasUnnamed && !named.Has(p.id) {
+			unnamed.Add(p.id)
+		}
+	}
+
+	j.Reserved++
+	j.LastPack = max(j.LastPack, named.Last())
+	j.Unnamed = unnamed[max(len(unnamed)-maxUnnamedRuns, 0):]
+}
+
+// neverInPoint returns those of some packs that no point has ever named. No restored site reads
+// them, so they need no grace.
+func (w *writer) neverInPoint(packs repo.PackSet, newest repo.PointInfo, lastPack fs.PackID) (never repo.PackSet, err error) {
 	j, _, err := readNote[journal](w.term, journalNote)
 	if err != nil {
 		return nil, err
@@ -76,11 +96,11 @@ func (w *writer) neverInPoint(packs repo.PackSet, newest repo.PointInfo, lastPac
 		return nil, nil // a point with unknown packs may still arrive
 	}
 	for id := range packs.All {
-		if id > max(lastPack, j.LastPack) {
-			later.Add(id)
+		if id > max(lastPack, j.LastPack) || j.Unnamed.Has(id) {
+			never.Add(id)
 		}
 	}
-	return later, nil
+	return never, nil
 }
 
 // findUnneeded returns the packs that neither the points nor the live metadata name.

@@ -110,6 +110,7 @@ func (w *writer) isForeign(ctx context.Context, info repo.PointInfo, j *journal)
 func (j *journal) supersede(newest uint64) {
 	j.Reserved = max(j.Reserved, newest)
 	j.LastPack = 0
+	j.Unnamed = nil
 	if j.Reserved == j.Base.Number {
 		j.Reserved++ // another site may have used that number too
 	}

@@ -268,8 +268,7 @@ func (r *round) writePoint(ctx context.Context) error {
 		return err
 	}
 	err := updateNote(ctx, r.term, journalNote, func(j *journal) {
-		j.Reserved++
-		j.LastPack = max(j.LastPack, r.point.Packs.Last())
+		j.reserve(r.point.Packs, &r.packs)
 		r.info.Number = j.Reserved
 	})
 	if err == nil {

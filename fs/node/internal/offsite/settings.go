@@ -65,6 +65,8 @@ type journal struct {
 	Base pointID `json:"base,omitzero"`
 	// LastPack is the highest pack that a point up to Reserved may name, or 0 if that is unknown.
 	LastPack fs.PackID `json:"last_pack,omitempty"`
+	// Unnamed has packs that none of those points names. A leader of release 0.7.0 or earlier drops it.
+	Unnamed repo.PackSet `json:"unnamed,omitempty"`
 }
 
 // A pointID identifies a point. Its name does not, because a clone may use the same.

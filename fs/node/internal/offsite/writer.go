@@ -31,6 +31,7 @@ type writer struct {
 	checkAt           time.Time // when an idle site next looks for another writer
 	listAt            time.Time // from when a round needs a new listing
 	pruneDue          bool
+	foundFull         bool // the last attempt did, and nothing has been pruned since
 	retry             backoff
 }
 
@@ -63,16 +64,17 @@ func (w *writer) roundIsDue() bool {
 
 // doWhatIsDue follows the schedule.
 func (w *writer) doWhatIsDue(ctx context.Context) (err error) {
-	if !reached(w.retry.until) {
-		return nil
-	}
-	if reached(w.surveyAt) || reached(w.checkAt) || w.roundIsDue() {
+	mayTry := reached(w.retry.until)
+	if mayTry && (reached(w.surveyAt) || reached(w.checkAt) || w.roundIsDue()) {
 		err = w.noteOutcome(ctx, w.surveyAndRound(ctx))
 	}
-	// A full bucket fails every round until something is deleted.
-	full := fs.KindOf(err) == fs.KindNoSpace
-	if full || w.pruneDue && err == nil {
+
+	// A full bucket fails every round until something is deleted. That cannot wait for the retry,
+	// which each failed sync postpones.
+	full := w.foundFull
+	if full || mayTry && w.pruneDue && err == nil {
 		w.pruneDue = false
+		w.foundFull = false
 		w.notePruned(ctx, w.prune(ctx, full))
 	}
 	return err
@@ -148,6 +150,7 @@ func (w *writer) noteOutcome(ctx context.Context, err error) error {
 		w.s.o.Log.Warn("cannot update the off-site copy; will retry", "url", w.Recovery.URL, "err", err)
 	}
 	w.retry.note(err != nil)
+	w.foundFull = fs.KindOf(err) == fs.KindNoSpace
 	w.s.status.update(func(a *activity) { a.writeErr = err })
 	return err
 }
