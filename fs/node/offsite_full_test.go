@@ -111,7 +111,7 @@ func (s *loneSite) failUpload() {
 	s.remove("/accident")
 }
 
-// TestOffsiteFullBucketDropsUploadBeforePoint makes points after the failed upload, which still fit.
+// TestOffsiteFullBucketDropsUploadBeforePoint has points that still fit after the failed upload.
 func TestOffsiteFullBucketDropsUploadBeforePoint(t *testing.T) {
 	runScenario(t, func(c *scenario) {
 		s := c.copiedSite(10*time.Second, "/a")

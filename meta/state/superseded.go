@@ -14,7 +14,7 @@ const maxWeighed = 1024
 // files. A file that was replaced under its path counts as a version. A call may do both, and then
 // the larger part decides. Snapshots and the records of undos are neither.
 //
-// path is that of the version with the most bytes. It is empty if the record has changed only names.
+// path is that of the version with the most bytes. It is empty if the record keeps no file.
 func Superseded(r kv.Reader, h *Hold) (path string, superseded bool, err error) {
 	canBeVersion := h.Kind == CallRecord || h.Kind == RemovalRecord && !h.IsDeletion()
 	if !canBeVersion {

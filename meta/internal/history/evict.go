@@ -12,8 +12,9 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// After the superseded versions (versions.go), holds are evicted in groups, because half of a folder
-// is of little use. A group is what one process has deleted without a pause, or any other hold.
+// After the superseded versions (versions.go), holds are evicted in groups, because half of a
+// folder is of little use. A group is what one process has deleted without a pause, or any other
+// single hold.
 const (
 	groupPause = int64(5 * time.Second)
 	groupSpan  = int64(10 * time.Minute) // ends the group of a process that deletes all the time

@@ -28,9 +28,9 @@ const (
 // A queue has the holds that keep versions of one file, oldest first.
 type queue struct{ holds []fs.TxNum }
 
-// A versionIndex knows the superseded holds whose eviction would free space of one kind. It is rebuilt
-// from time to time, because holds expire, and gain bytes when an orphan is reaped or another
-// hold is released.
+// A versionIndex knows the superseded holds whose eviction would free space of one kind. It is
+// rebuilt from time to time, because holds expire, and gain bytes when an orphan is reaped or
+// another hold is released.
 type versionIndex struct {
 	byPath    map[uint64]*queue // by the hash of the path; the snapshots are under 0
 	size      int               // holds in all queues

@@ -65,7 +65,7 @@ type journal struct {
 	Base pointID `json:"base,omitzero"`
 	// LastPack is the highest pack that a point up to Reserved may name, or 0 if that is unknown.
 	LastPack fs.PackID `json:"last_pack,omitempty"`
-	// Unnamed has packs that none of those points names. A leader of release 0.7.0 or earlier drops it.
+	// Unnamed has packs that no such point names. A leader of release 0.7.0 or earlier drops it.
 	Unnamed repo.PackSet `json:"unnamed,omitempty"`
 }
 
