@@ -180,7 +180,7 @@ func (t *txn) writeUndoRecord() error {
 		return err
 	}
 	t.addHold(&h)
-	return nil
+	return t.recordSpans(&h)
 }
 
 // newRecord returns the Tx's undo record, and adds its files to the trash.
@@ -328,6 +328,7 @@ type reversal struct {
 	n   *inode // nil if it has been reaped
 	old pastInode
 	off int64 // where its data still has to be restored
+	spans
 }
 
 func (t *txn) undo(op *fs.Undo, r *fs.OpResult) error {
@@ -487,6 +488,9 @@ func (t *txn) planUndo(h *Hold, force bool) (list []reversal, err error) {
 		} else if err != nil {
 			return nil, err
 		}
+		if v.spans, err = t.spansToRestore(h, f, n); err != nil {
+			return nil, err
+		}
 		if n != nil && n.restore.record == h.Num {
 			v.off = n.restore.off
 		}
@@ -515,11 +519,11 @@ func (t *txn) restoreEnd(v *reversal) (int64, error) {
 	if !v.old.n.IsRegular() {
 		return math.MaxInt64, nil
 	}
-	end, err := t.stepEnd(v.old.view, v.old.n.Ino, v.off, math.MaxInt64)
+	end, err := t.spansStepEnd(v.old.view, v.old.n.Ino, v.former, span{v.off, math.MaxInt64})
 	if err != nil || v.n == nil {
 		return end, err
 	}
-	return t.stepEnd(t.v, v.n.Ino, v.off, end)
+	return t.spansStepEnd(t.v, v.n.Ino, v.changed, span{v.off, end})
 }
 
 // undoStep restores a part of a large file's data. The first step checks that the whole undo is
@@ -729,6 +733,7 @@ func (t *txn) revert(v *reversal) error {
 	n.Edited, n.Origin, n.Partial, n.restore = old.Edited, old.Origin, false, progress{}
 	if t.revised() {
 		n.Implied = old.Implied
+		n.restore = old.restore // the former content may be half restored itself
 	}
 	n.edited, n.reverted = true, true
 	if !attrib {
@@ -739,11 +744,11 @@ func (t *txn) revert(v *reversal) error {
 
 // restoreData makes n's extents in [v.off, end) the former ones, and reports whether any differed.
 func (t *txn) restoreData(v *reversal, n *inode, end int64) (bool, error) {
-	want, err := clipped(v.old.view, n.Ino, v.off, end)
+	want, err := clippedToSpans(v.old.view, n.Ino, v.former, span{v.off, end})
 	if err != nil {
 		return false, err
 	}
-	have, err := clipped(t.v, n.Ino, v.off, end)
+	have, err := clippedToSpans(t.v, n.Ino, v.changed, span{v.off, end})
 	if err != nil {
 		return false, err
 	}
@@ -764,17 +769,6 @@ func (t *txn) restoreData(v *reversal, n *inode, end int64) (bool, error) {
 		}
 	}
 	return len(want)+len(have) > 0, nil
-}
-
-// clipped returns copies of the parts of a file's extents that lie in [off, end).
-func clipped(r kv.Reader, ino fs.Ino, off, end int64) (list []fs.Extent, err error) {
-	err = walkExtents(r, ino, off, end, func(e fs.Extent) bool {
-		e = e.Slice(max(e.Off, off), min(e.End(), end))
-		e.Inline = bytes.Clone(e.Inline)
-		list = append(list, e)
-		return true
-	})
-	return list, err
 }
 
 func (t *txn) restoreXattrs(old *pastInode, n *inode) error {
