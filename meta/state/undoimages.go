@@ -40,8 +40,8 @@ func (p view) eachImage(lo, hi []byte, reverse bool, fn func(image) (more bool))
 	return nil
 }
 
-// imagesUntilRun calls fn for the before-images in [from, to). If it stops at a long run, it returns
-// the key of that run, and whether fn has had the before-image of it that the view sees.
+// imagesUntilRun calls fn for the before-images in [from, to). If it stops at a long run, it
+// returns the key of that run, and whether fn has had the before-image of it that the view sees.
 func (p view) imagesUntilRun(from, to []byte, reverse bool, fn func(image) bool) (key []byte, seen bool, err error) {
 	run := 0
 	err = scan(p.r, from, to, reverse, func(ik, v []byte) (bool, error) {
