@@ -64,12 +64,13 @@ const (
 	HistoryPaused                    // like HistoryOff, until the disks have space again
 )
 
-// Origin says which call of a function last changed a file.
+// Origin says which call of a function last wrote the content of a file.
 type Origin struct {
 	Trigger    string // empty if no function did
 	Version    string // the first 16 bytes of the function's version
 	Invocation InvocationID
-	// The file of the call's event. For a batch, that of the first event.
+	// The source that the call named for the file, or else the file of its event. In a batch, these
+	// are empty without a named source.
 	Path         string
 	Ino          Ino
 	InputVersion Version

@@ -419,7 +419,13 @@ type Ack struct {
 	// assumed.
 	Version string
 	NoUndo  bool // make no undo record for this Tx
+	// Sources are sorted by Result, and count only in the first Ack of a Tx. Release 0.7.0 ignores
+	// them.
+	Sources []Source
 }
+
+// Source says from which file a call has made another, for the Origin of that result.
+type Source struct{ Result, From Ino }
 
 // Fail ends an attempt of an invocation: it waits until RetryAt, or is Dead. KindConflict as for
 // Ack.

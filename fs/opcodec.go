@@ -426,8 +426,14 @@ func (o *Ack) append(b []byte) []byte {
 	b = AppendUint(b, o.ID)
 	b = AppendUint(b, o.Attempt)
 	b = o.Report.Append(b)
-	if o.Version != "" || o.NoUndo {
+	if o.Version != "" || o.NoUndo || len(o.Sources) > 0 {
 		b = AppendBool(AppendBytes(b, o.Version), o.NoUndo)
+	}
+	if len(o.Sources) > 0 {
+		b = AppendUint(b, uint(len(o.Sources)))
+	}
+	for _, s := range o.Sources {
+		b = AppendUint(AppendUint(b, s.Result), s.From)
 	}
 	return b
 }
@@ -437,6 +443,9 @@ func (o *Ack) decode(d *Decoder) {
 	o.Attempt = d.Uint32()
 	o.Report.Decode(d)
 	o.Version, o.NoUndo = d.String(), d.Bool()
+	for range d.Count() {
+		o.Sources = append(o.Sources, Source{Ino(d.Uint()), Ino(d.Uint())})
+	}
 }
 
 // Code implements Op.

@@ -17,9 +17,11 @@ type journal struct {
 	steps   []notedStep
 	renamed bool // a name was moved or removed
 
-	origin  fs.Origin // of a call
+	origin  fs.Origin // of a call, with its first event
 	version string
 	calls   []Call
+	callFor map[fs.Ino]int // the file of an event → its place in calls
+	sources []fs.Source
 
 	undoes    *Hold
 	leave     map[fs.Ino]bool // see fs.Undo.Leave
@@ -55,8 +57,11 @@ func (t *txn) noteCall(op *fs.Ack, inv *fs.Invocation) error {
 	}
 	j.calls = append(j.calls, Call{inv.ID, inv.Event})
 	if len(j.calls) > 1 {
+		j.callFor[inv.Event.Ino] = len(j.calls) - 1
 		return nil
 	}
+	j.callFor = map[fs.Ino]int{inv.Event.Ino: 0}
+	j.sources = op.Sources
 	j.version = op.Version
 	if j.version == "" {
 		tr, err := t.queue.trigger(inv.Trigger)
@@ -159,7 +164,10 @@ func (t *txn) writeUndoRecord() error {
 	mayLose := !j.wanted && j.undoes == nil && len(j.calls) == 0 && t.c.History.Mode == fs.HistoryOn
 	for _, n := range t.inodes.list {
 		if (n.edited || n.made) && !n.reverted {
-			n.Edited, n.Origin = t.num, j.origin
+			n.Edited = t.num
+			if err := t.setOrigin(n); err != nil {
+				return err
+			}
 		}
 		if (n.data || n.edited) && !n.reverted {
 			n.restore = progress{}

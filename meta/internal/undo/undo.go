@@ -337,7 +337,7 @@ func (u *run) builtOn(h *state.Hold, c *state.Conflict) (fs.Origin, error) {
 		if err != nil || p.Edited <= h.Num {
 			return fs.Origin{}, unlessMissing(err)
 		}
-		return p.Origin, nil
+		return lastEditor(u.r, &p)
 	case state.ConflictGone:
 		err := u.findMovers()
 		if m := u.movers[c.Ino]; m.record > h.Num {
@@ -346,6 +346,26 @@ func (u *run) builtOn(h *state.Hold, c *state.Conflict) (fs.Origin, error) {
 		return fs.Origin{}, err
 	}
 	return fs.Origin{}, nil
+}
+
+// lastEditor returns the call that has last changed a file, if it is one. The file's origin knows
+// only of changes to its content.
+func lastEditor(r kv.Reader, p *state.Provenance) (fs.Origin, error) {
+	h, err := state.GetHold(r, p.Edited)
+	if fs.KindOf(err) == fs.KindNotFound { // a program, or a call that makes no record
+		if _, err := state.RecordOfCall(r, p.Origin.Invocation); err != nil {
+			return p.Origin, unlessMissing(err)
+		}
+		return fs.Origin{}, nil
+	}
+
+	switch {
+	case err != nil || len(h.Calls) == 0:
+		return fs.Origin{}, err
+	case slices.ContainsFunc(h.Calls, func(c state.Call) bool { return c.ID == p.Origin.Invocation }):
+		return p.Origin, nil
+	}
+	return fs.Origin{Trigger: h.Trigger, Version: h.Version, Invocation: h.Calls[0].ID}, nil
 }
 
 func (u *run) findMovers() error {
