@@ -40,7 +40,7 @@ func NewJournal(c *client.Client, self fs.Cred, from *Log, log *slog.Logger) *Jo
 
 // Run copies new entries until ctx is canceled.
 func (j *Journal) Run(ctx context.Context) error {
-	_, at, _ := j.from.inMemory(0, func(*Entry) bool { return false })
+	_, at := j.from.snapshot()
 	var failures outage
 	for ctx.Err() == nil {
 		if j.from.Wait(ctx, at) == nil {
@@ -60,7 +60,7 @@ func (j *Journal) Run(ctx context.Context) error {
 // write appends the entries from number at onward to their functions' files, and returns the next
 // number.
 func (j *Journal) write(ctx context.Context, at uint64) (uint64, error) {
-	entries, next := j.from.Since(at, func(*Entry) bool { return true })
+	entries, next, _ := j.from.inMemory(at, func(*Entry) bool { return true })
 	var parts []*logPart
 	newest := make(map[string]*logPart) // by function
 	missed := next - at - uint64(len(entries))

@@ -6,6 +6,8 @@ import (
 	"errors"
 	iofs "io/fs"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"gopkg.in/natefinch/lumberjack.v2"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/logstore"
 )
 
 // Entry records one attempt of a call, or one deployment.
@@ -51,6 +54,10 @@ type Entry struct {
 	// Owner is the user whose function it was. Release 0.2.0 does not record it.
 	Owner *uint32 `json:"owner,omitempty"`
 
+	// Gap says that a list leaves out entries before this one, because they are too many or too
+	// large.
+	Gap bool `json:"older_omitted,omitempty"`
+
 	// Set only in a cluster:
 	Node   string `json:"node,omitempty"`    // name of the node that ran the call
 	NodeID string `json:"node_id,omitempty"` // ID of that node
@@ -66,6 +73,17 @@ type Entry struct {
 	resumed bool
 	// previewed is set only by the preview of a draft.
 	previewed []PreviewFile
+}
+
+// size returns about how many bytes of text an entry has.
+func (e *Entry) size() int {
+	n := len(e.Path) + len(e.Error) + len(e.Output)
+	for _, list := range [...][]string{e.Paths, e.Effects, e.Wrote} {
+		for _, s := range list {
+			n += len(s)
+		}
+	}
+	return n
 }
 
 // The values of Entry.Result. The first five are the outcomes of an attempt, and the others are
@@ -84,25 +102,33 @@ const (
 )
 
 // A Log keeps all entries as JSON lines in a file that is rotated by size, and the newest in
-// memory. It is safe for concurrent use.
+// memory. Each function also has files of its own; see logoutcomes.go. It is safe for concurrent
+// use.
 type Log struct {
 	file   *lumberjack.Logger
-	outage outage // of file
+	own    *logstore.Store // nil if file is
+	outage outage          // of the files
 	stats  stats
 
 	mu      sync.Mutex
 	ring    []Entry       // about the newest keepEntries
 	names   int           // total number of Paths in ring
+	bytes   int           // total size of ring
 	first   uint64        // number of ring[0]
 	changed chan struct{} // closed and replaced by every Add
 	observe func(*Entry)  // may be nil
 }
 
-// Memory holds keepEntries entries, or fewer if their batches name more than keepNames files.
+// Memory holds keepEntries entries, or fewer if their batches name more than keepNames files, or
+// they have more than keepBytes of text.
 const (
 	keepEntries = 2000
 	keepNames   = 100_000
+	keepBytes   = 32 << 20
 )
+
+// The sizes in bytes of one of a function's own files, and of those of all functions.
+const ownFile, ownFiles = 4 << 20, 128 << 20
 
 // OpenLog opens the log file at path and loads its newest entries. With an empty path the log is in
 // memory only.
@@ -112,21 +138,30 @@ func OpenLog(path string) (*Log, error) {
 		return l, nil
 	}
 	err := eachLogged(path, func(e *Entry) { l.add(*e) })
-	if err != nil && !errors.Is(err, iofs.ErrNotExist) {
+	if unlessGone(err) != nil {
 		return nil, err
 	}
 	l.file = &lumberjack.Logger{Filename: path, MaxSize: 32, MaxBackups: 3}
+
+	dir := filepath.Join(filepath.Dir(path), "by-function")
+	l.own = logstore.New(dir, ownFile, ownFiles)
+	if _, err := os.Stat(dir); errors.Is(err, iofs.ErrNotExist) {
+		// A full disk must not keep the node from starting. Trace says how far the outcomes reach.
+		_ = l.adoptShared()
+	}
 	return l, nil
 }
 
 func (l *Log) add(e Entry) {
 	l.ring = append(l.ring, e)
 	l.names += len(e.Paths)
-	if len(l.ring) <= keepEntries*5/4 && l.names <= keepNames*5/4 {
+	l.bytes += e.size()
+	if len(l.ring) <= keepEntries*5/4 && l.names <= keepNames*5/4 && l.bytes <= keepBytes*5/4 {
 		return
 	}
 	n := 0
-	for ; len(l.ring)-n > keepEntries || l.names > keepNames; n++ {
+	for ; len(l.ring)-n > keepEntries || l.names > keepNames || l.bytes > keepBytes; n++ {
+		l.bytes -= l.ring[n].size()
 		l.names -= len(l.ring[n].Paths)
 	}
 	l.ring = append([]Entry(nil), l.ring[n:]...)
@@ -154,10 +189,12 @@ func (l *Log) Add(e Entry) error {
 		return nil
 	}
 	line, err := json.Marshal(e)
-	if err == nil {
-		_, err = l.file.Write(append(line, '\n'))
+	if err != nil {
+		return err
 	}
-	return err
+	line = append(line, '\n')
+	_, err = l.file.Write(line)
+	return errors.Join(err, l.writeOwn(&e, line))
 }
 
 // Observe calls f for the entries in memory, and then for each that is added. f must neither block
@@ -196,25 +233,31 @@ func (o *outage) begins() bool {
 // Pace returns a function's statistics since the node started. ok is false if it was not called.
 func (l *Log) Pace(trigger string) (p Pace, ok bool) { return l.stats.pace(trigger, time.Now()) }
 
-// Since returns the matching entries from number at onward, and the next number. If at is 0, it
-// also searches the files, for up to keepEntries results in total.
+// Since returns the matching entries from number at onward, and the next number. If at is 0, it is
+// Search for all functions, and skips unreadable files.
 func (l *Log) Since(at uint64, match func(*Entry) bool) ([]Entry, uint64) {
+	if at == 0 {
+		out, next, _ := l.Search("", 0, match)
+		return out, next
+	}
+
 	out, next, all := l.inMemory(at, match)
-	if want := keepEntries - len(out); at == 0 && want > 0 && l.file != nil {
-		inMemory := make(map[logKey]bool, len(all))
-		for i := range all {
-			inMemory[all[i].key()] = true
-		}
-		out = append(l.fromFiles(want, inMemory, match), out...)
+	if first := next - uint64(len(all)); at < first && len(out) > 0 {
+		out[0].Gap = true
 	}
 	return out, next
 }
 
+// snapshot returns the entries in memory, which are immutable, and the next number.
+func (l *Log) snapshot() (ring []Entry, next uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.ring, l.first + uint64(len(l.ring))
+}
+
 // Newest returns up to n matching entries from memory, newest first.
 func (l *Log) Newest(n int, match func(*Entry) bool) (out []Entry) {
-	l.mu.Lock()
-	ring := l.ring // entries are immutable
-	l.mu.Unlock()
+	ring, _ := l.snapshot()
 	for i := len(ring) - 1; i >= 0 && len(out) < n; i-- {
 		if match(&ring[i]) {
 			out = append(out, ring[i])
@@ -253,10 +296,10 @@ func (l *Log) Wait(ctx context.Context, at uint64) error {
 	}
 }
 
-// Close closes the file.
+// Close closes the files.
 func (l *Log) Close() error {
 	if l.file == nil {
 		return nil
 	}
-	return l.file.Close()
+	return errors.Join(l.file.Close(), l.own.Close())
 }

@@ -2,8 +2,10 @@ package triggers
 
 import (
 	"fmt"
+	"os"
 	"path"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -70,5 +72,100 @@ func TestLogOfBatches(t *testing.T) {
 	list, _ := l.Since(0, func(e *Entry) bool { return slices.Contains(e.Paths, "/in/1500") })
 	if len(list) != 1 || list[0].Invocation != 1001 {
 		t.Errorf("%d entries name a file", len(list))
+	}
+}
+
+func anyEntry(*Entry) bool { return true }
+
+// A search stops at the last entry that is wanted, also in the files.
+func TestSearchReadsOnlyWhatItMust(t *testing.T) {
+	l, err := OpenLog(path.Join(t.TempDir(), "functions.jsonl"))
+	must(t, err)
+	defer l.Close()
+	for i := range uint64(500) {
+		must(t, l.Add(Entry{Time: time.Now(), Trigger: "f", Invocation: i + 1}))
+	}
+	l.first, l.ring = 500, nil
+
+	for _, trigger := range []string{"", "f"} {
+		examined := 0
+		list, _, err := l.Search(trigger, 2, func(*Entry) bool {
+			examined++
+			return true
+		})
+		if err != nil || examined != 2 || len(list) != 2 || list[0].Invocation != 499 || list[0].Gap {
+			t.Errorf("for %q, %d entries were examined: %+v, %v", trigger, examined, list, err)
+		}
+	}
+}
+
+// Memory and a search are bounded in bytes, and the results say what they leave out.
+func TestLargeEntriesAreCut(t *testing.T) {
+	l, err := OpenLog("")
+	must(t, err)
+	output := strings.Repeat("x", 1<<20)
+	for i := range uint64(48) {
+		must(t, l.Add(Entry{Time: time.Now(), Trigger: "f", Invocation: i + 1, Output: output}))
+	}
+
+	if ring, _ := l.snapshot(); len(ring) > 40 {
+		t.Errorf("%d MiB are in memory", len(ring))
+	}
+	if list, _, _ := l.Search("f", 0, anyEntry); len(list) != 32 || !list[0].Gap || list[31].Invocation != 48 {
+		t.Errorf("a search finds %d entries, and the first has Gap %v", len(list), list[0].Gap)
+	}
+	if list, _ := l.Since(1, anyEntry); !list[0].Gap {
+		t.Error("a follower that has fallen behind is not told")
+	}
+}
+
+// A function keeps its entries when the shared files are rotated away, and its outcomes when its own
+// output rotates its entries.
+func TestOutputPushesNothingElseOut(t *testing.T) {
+	name := path.Join(t.TempDir(), "functions.jsonl")
+	l, err := OpenLog(name)
+	must(t, err)
+	must(t, l.Add(Entry{Time: time.Now(), Trigger: "book", Invocation: 1, Path: "/in/a", Result: ResultDone, Output: "booked"}))
+	for i := range uint64(3) {
+		must(t, l.Add(Entry{
+			Time: time.Now(), Trigger: "talk", Invocation: i + 2, Path: fmt.Sprint("/videos/", i), Result: ResultDone,
+			Output: strings.Repeat("x", ownFile/2),
+		}))
+	}
+	must(t, l.Close())
+	must(t, os.Remove(name))
+
+	l, err = OpenLog(name)
+	must(t, err)
+	defer l.Close()
+	if list, _, err := l.Search("book", 0, anyEntry); err != nil || len(list) != 1 || list[0].Output != "booked" {
+		t.Errorf("the entries of book: %+v, %v", list, err)
+	}
+	if trace, err := l.Trace("talk", "/videos/0"); err != nil || trace.Last == nil || trace.Last.Invocation != 2 {
+		t.Errorf("the first call of talk: %+v, %v", trace, err)
+	}
+}
+
+// Trace also finds what an earlier release has logged.
+func TestTrace(t *testing.T) {
+	dir := t.TempDir()
+	lines := `{"time":"2026-01-01T00:00:00Z","trigger":"f","invocation":1,"path":"/earlier","result":"done"}
+{"trigger":"f","result":"removed"}
+{"trigger":"f","invocation":2,"batch":[2,3],"path":"/a","paths":["/a","/\ufffd\ufffd"],"result":"done"}
+{"trigger":"f","invocation":4,"path":"/a","result":"dead","error":"no"}
+{"trigger":"g","invocation":5,"path":"/c","result":"done"}
+`
+	must(t, os.WriteFile(path.Join(dir, "functions-2026-01-02T00-00-00.000.jsonl"), []byte(lines), 0o600))
+	l, err := OpenLog(path.Join(dir, "functions.jsonl"))
+	must(t, err)
+	defer l.Close()
+
+	for file, want := range map[string]uint64{"/a": 4, "/\xff\xfe": 3, "/earlier": 1} {
+		if trace, err := l.Trace("f", file); err != nil || trace.Last == nil || trace.Last.Invocation != want {
+			t.Errorf("%q: %+v, %v; want #%d", file, trace.Last, err, want)
+		}
+	}
+	if trace, err := l.Trace("f", "/c"); err != nil || trace.Last != nil || trace.Done != 2 || trace.Oldest.Year() != 2026 {
+		t.Errorf("another function's file: %+v, %v", trace, err)
 	}
 }

@@ -1,0 +1,117 @@
+package triggers
+
+import (
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Each function has two series of files of its own, which no other function's output rotates.
+const (
+	wholeEntries = "entries"
+	outcomes     = "outcomes" // entries without output, so that a function's own output costs no reach
+)
+
+// maxOutcomeError bounds the error of an outcome, in bytes.
+const maxOutcomeError = 1 << 10
+
+// writeOwn appends an entry, whose JSON line is given too, to the files of its function.
+func (l *Log) writeOwn(e *Entry, line []byte) error {
+	err := l.own.Append(e.Trigger, wholeEntries, line)
+	return errors.Join(err, l.writeOutcome(e))
+}
+
+func (l *Log) writeOutcome(e *Entry) error {
+	outcome := Entry{
+		Time: e.Time, Trigger: e.Trigger, Invocation: e.Invocation, Batch: e.Batch, Path: e.Path, Paths: e.Paths,
+		Result: e.Result, Error: e.Error,
+	}
+	if len(e.Error) > maxOutcomeError {
+		outcome.Error = strings.ToValidUTF8(e.Error[:maxOutcomeError], "") + " …"
+	}
+
+	line, err := json.Marshal(outcome)
+	if err != nil {
+		return err
+	}
+	return l.own.Append(e.Trigger, outcomes, append(line, '\n'))
+}
+
+// adoptShared fills the functions' outcomes from the shared files of an earlier release.
+func (l *Log) adoptShared() (failure error) {
+	for _, name := range l.sharedFiles() {
+		err := eachLogged(name, func(e *Entry) {
+			if failure == nil {
+				failure = l.writeOutcome(e)
+			}
+		})
+		failure = errors.Join(failure, unlessGone(err))
+	}
+	return failure
+}
+
+// A Trace is what a log knows of one function and one file.
+type Trace struct {
+	// Last is the newest attempt for the file, without output, or nil. Its Invocation is the file's.
+	Last *Entry `json:"last,omitempty"`
+
+	// Without Last, these say how far back the log reaches.
+	Oldest time.Time `json:"oldest_at,omitzero"` // the function's oldest entry
+	Done   uint64    `json:"done"`               // the events that it has as done
+}
+
+// Add adds what another node's log knows.
+func (t *Trace) Add(other *Trace) {
+	if other.Last != nil && (t.Last == nil || other.Last.Time.After(t.Last.Time)) {
+		t.Last = other.Last
+	}
+	if t.Oldest.IsZero() || !other.Oldest.IsZero() && other.Oldest.Before(t.Oldest) {
+		t.Oldest = other.Oldest
+	}
+	t.Done += other.Done
+}
+
+// Trace looks for a file among a function's outcomes. It reads no other file of the log.
+func (l *Log) Trace(trigger, path string) (t Trace, err error) {
+	asLogged := string([]rune(path)) // JSON replaces each byte that is not UTF-8
+	isPath := func(p string) bool { return p == path || p == asLogged }
+	counting := true
+	visit := func(e *Entry) (more bool) {
+		t.Oldest = e.Time
+		counting = counting && e.Result != ResultRemoved // earlier calls were another function's
+		if counting && e.Result == ResultDone {
+			t.Done += uint64(max(len(e.Batch), 1))
+		}
+
+		i := slices.IndexFunc(e.Paths, isPath)
+		if i < 0 && !isPath(e.Path) {
+			return true
+		}
+		t.Last = &Entry{Time: e.Time, Trigger: trigger, Invocation: e.Invocation, Path: path, Result: e.Result, Error: e.Error}
+		if i >= 0 && i < len(e.Batch) {
+			t.Last.Invocation = e.Batch[i]
+		}
+		return false
+	}
+
+	// Memory has whole errors, and the entries that a full disk has refused.
+	ring, _ := l.snapshot()
+	for i := len(ring) - 1; i >= 0 && t.Last == nil; i-- {
+		if ring[i].Trigger == trigger {
+			visit(&ring[i])
+		}
+	}
+	if t.Last != nil || l.file == nil {
+		return t, nil
+	}
+
+	t = Trace{}
+	counting = true
+	err = l.own.Backward(trigger, outcomes, func(line []byte) bool {
+		var e Entry
+		return json.Unmarshal(line, &e) != nil || visit(&e)
+	})
+	return t, err
+}
