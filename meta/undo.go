@@ -15,13 +15,14 @@ import (
 // This file has what the leader does with history at an operator's request: undo, provenance and
 // quotas. Besides their own errors, all methods return KindNotLeader and KindUnavailable.
 
-// The types of Undo, FileVersions and CallChanges.
+// The types of Undo, FileVersions, CallChanges and CallFor.
 type (
 	UndoRequest  = undo.Request
 	UndoProgress = undo.Progress
 	UndoOutcome  = undo.Outcome
 	PathChange   = undo.Change
 	FileVersion  = undo.Version
+	RecordedCall = undo.Call
 )
 
 // Undo takes back the records that q selects, newest first, and calls report after each. With
@@ -107,4 +108,13 @@ func (n *Node) CallChanges(ctx context.Context, id fs.InvocationID) (list []Path
 		return err
 	})
 	return list, undone, err
+}
+
+// CallFor returns a call of a function for the file at a path, or nil if it finds no record of one.
+func (n *Node) CallFor(ctx context.Context, trigger, path string) (c *RecordedCall, err error) {
+	err = n.scanState(ctx, func(r kv.Reader) error {
+		c, err = undo.CallFor(r, trigger, path)
+		return err
+	})
+	return c, err
 }

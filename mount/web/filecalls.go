@@ -95,7 +95,7 @@ func (d *fileData) addPending(r *request) error {
 		if err != nil {
 			return err
 		}
-		isFull := len(queue.Invocations) == maxQueued
+		isFull := len(queue.Invocations) == maxQueued || queue.Next != 0
 		events := slices.DeleteFunc(queue.Invocations, func(i admin.Invocation) bool { return i.Event.Path != d.Path })
 		if len(events) == 0 {
 			d.MayWait = d.MayWait || isFull

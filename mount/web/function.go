@@ -125,13 +125,13 @@ func function(r *request) (reply, error) {
 
 // deadLetters returns those that the user may see, among the oldest thousand.
 func (r *request) deadLetters(name string) ([]admin.Invocation, error) {
-	list, err := call(r, admin.ListDeadLetters, admin.FunctionRequest{Trigger: name})
+	list, _, err := admin.ReadDeadLetters(name, 1000, caller(r, admin.ListDeadLetters))
 	return r.user.events(list), err
 }
 
 // waiting returns the events that the user may see, among the oldest n.
 func (r *request) waiting(name string, n int) ([]admin.Invocation, error) {
-	w, err := call(r, admin.ListWaiting, admin.WaitingRequest{Trigger: name, Limit: n})
+	w, err := admin.ReadWaiting(admin.WaitingRequest{Trigger: name, Limit: n}, caller(r, admin.ListWaiting))
 	for i := range w.Invocations {
 		w.Invocations[i].Reason = r.user.reason(w.Invocations[i].Reason, w.Unrunnable[name])
 	}
@@ -145,10 +145,13 @@ func (r *request) search(q admin.LogsRequest) (list []admin.Entry, err error) {
 	return r.user.entries(list), err
 }
 
+func hasGap(e admin.Entry) bool { return e.Gap }
+
 type logData struct {
 	admin.LogsRequest
 	Name    string
 	Calls   part[callRow]
+	Cut     bool   // older entries are left out
 	Problem string // of the search
 }
 
@@ -166,6 +169,7 @@ func functionLog(r *request) (reply, error) {
 		return p, nil
 	}
 	list, err := r.search(d.LogsRequest)
+	d.Cut = len(list) == d.Last || slices.ContainsFunc(list, hasGap)
 	d.Calls = paginate(r, "page", callRows(list, &f.Budget), 40)
 	return p, err
 }
@@ -200,7 +204,8 @@ func callPage(r *request) (reply, error) {
 	}
 	recent, err := r.recent(admin.RecentRequest{Trigger: f.Name, Invocation: d.ID, Last: maxAttempts})
 	isSummary := func(e admin.Entry) bool { return e.Version == "" } // see admin.Recent
-	if err == nil && (len(recent.Entries) == 0 || slices.ContainsFunc(recent.Entries, isSummary)) {
+	if err == nil && (len(recent.Entries) == 0 || slices.ContainsFunc(recent.Entries, isSummary) ||
+		slices.ContainsFunc(recent.Entries, hasGap)) {
 		var found []admin.Entry
 		found, err = r.search(admin.LogsRequest{Trigger: f.Name, Invocation: d.ID, Last: maxAttempts})
 		if len(found) >= len(recent.Entries) {
@@ -223,7 +228,7 @@ func callPage(r *request) (reply, error) {
 	if isSummary(recent.Entries[0]) && !r.user.Viewer() {
 		return p, nil
 	}
-	c, err := call(r, admin.ShowCall, admin.CallRequest{Invocation: d.ID})
+	c, err := admin.ReadCallChanges(d.ID, caller(r, admin.ShowCall))
 	if fs.KindOf(err) == fs.KindNotFound { // history does not have it
 		err = nil
 	}

@@ -128,6 +128,12 @@ func call[Q, A any](r *request, method admin.Method[Q, A], q Q) (A, error) {
 	return method.Call(ctx, r.s.o.Node, q)
 }
 
+// caller returns a function that makes a call, for the functions of package admin that read a list
+// in pages.
+func caller[Q, A any](r *request, method admin.Method[Q, A]) func(Q) (A, error) {
+	return func(q Q) (A, error) { return call(r, method, q) }
+}
+
 // lines makes an admin call that returns a stream, and calls each with its values.
 func lines[Q, A any](r *request, method admin.Stream[Q, A], q Q, each func(*A)) error {
 	return method.Each(r.Context(), r.s.o.Node, q, func(response A) error {

@@ -170,6 +170,8 @@ type (
 		LastLive bool `json:"last_live,omitempty"`
 		// Brief makes "trigger.show" leave out Recent, for which it may have to read the whole log.
 		Brief bool `json:"brief,omitempty"`
+		// After makes "trigger.dead" continue after this ID; see ReadDeadLetters.
+		After fs.InvocationID `json:"after,omitempty"`
 	}
 	// RequeueRequest requeues dead letters or, with Drop, discards dead letters or waiting events.
 	RequeueRequest struct {
@@ -186,8 +188,9 @@ type (
 	}
 	// WaitingRequest asks for the oldest waiting invocations of one trigger, or of all.
 	WaitingRequest struct {
-		Trigger string `json:"trigger,omitempty"`
-		Limit   int    `json:"limit"`
+		Trigger string          `json:"trigger,omitempty"`
+		Limit   int             `json:"limit"`
+		After   fs.InvocationID `json:"after,omitempty"` // see Waiting.Next
 	}
 	// Waiting is the response to "trigger.waiting".
 	Waiting struct {
@@ -195,6 +198,8 @@ type (
 		Invocations List[Invocation] `json:"invocations"`
 		// Unrunnable holds Function.Unrunnable by name, for the functions that have waiting events.
 		Unrunnable map[string]string `json:"unrunnable,omitempty"`
+		// Next, unless it is 0, is the After of a request for the events that did not fit.
+		Next fs.InvocationID `json:"next,omitempty"`
 	}
 	// FunctionDetail is the response to "trigger.show".
 	FunctionDetail struct {

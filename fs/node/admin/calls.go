@@ -123,6 +123,7 @@ const (
 	TryScript        Method[TryRequest, Tried]               = "trigger.try"
 	ListActivity     Method[None, []Activity]                = "trigger.activity"
 	ShowRecent       Method[RecentRequest, Recent]           = "trigger.recent"
+	TraceFile        Method[TraceRequest, Trace]             = "trigger.trace"
 	RunFunction      Stream[RunRequest, RunReport]           = "trigger.run"
 	ReadLogs         Stream[LogsRequest, Entry]              = "trigger.logs"
 	AddSecret        Method[SecretRequest, None]             = "secret.set"

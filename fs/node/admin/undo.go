@@ -80,18 +80,20 @@ type (
 		Trigger    string `json:"trigger"`
 		Version    string `json:"version"` // at least the first 16 characters
 		Invocation uint64 `json:"invocation"`
-		Input      string `json:"input,omitempty"` // the path of its event
+		Input      string `json:"input,omitempty"` // its named source, or its event's file
 	}
 
 	// CallRequest is the request of "undo.call". The error is KindNotFound if the call has no undo
 	// record.
 	CallRequest struct {
 		Invocation uint64 `json:"invocation"`
+		Skip       int    `json:"skip,omitempty"` // changes that earlier responses had
 	}
 	// CallChanges is the response to "undo.call".
 	CallChanges struct {
 		Changes List[PathChange] `json:"changes"`
 		Undone  bool             `json:"undone"`
+		More    bool             `json:"more,omitempty"` // see ReadCallChanges
 	}
 
 	// VersionsRequest is the request of "undo.versions", which returns a list of FileVersion, newest
@@ -110,6 +112,8 @@ type (
 		MadeBy   *Origin     `json:"made_by,omitempty"` // absent if a program made it
 		Read     List[Input] `json:"read"`              // files that the call read
 		End      *VersionEnd `json:"end,omitempty"`     // absent if only a snapshot has it
+		// Cut says that older versions are left out, because one response has no room for them.
+		Cut bool `json:"older_omitted,omitempty"`
 	}
 	// Input is a file that a call read.
 	Input struct {

@@ -596,3 +596,42 @@ func TestReportNamesWhatIsMissing(t *testing.T) {
 	_, err = Run(t.Context(), w.v, Request{Path: "/mistyped"}, nil, nil)
 	expect(t, "a mistyped path", fs.KindOf(err), fs.KindNotFound)
 }
+
+func TestReportNamesWhoChangedAMode(t *testing.T) {
+	for _, byCall := range []bool{false, true} {
+		w := newWorld(t)
+		w.call("v1", "/in", "write /result 1")
+		chmod := []fs.Op{&fs.SetAttr{Ino: w.ino, Set: fs.SetMode, Mode: 0o600}}
+		var later fs.InvocationID
+		if byCall {
+			later = fs.InvocationID(w.do(&fs.Enqueue{Trigger: "f"}).ID)
+			chmod = append(chmod, &fs.Ack{ID: later, Version: "v2"})
+		}
+		w.do(chmod...)
+
+		_, list := w.undo(Request{Trigger: "f", Version: "v1"})
+		expect(t, "the call in the way", list[0].Conflicts[0].By.Invocation, later)
+	}
+}
+
+func TestCallFor(t *testing.T) {
+	w := newWorld(t)
+	w.program("write /kept 1; write /edited 1; write /moved 1; write /new 1")
+	want := map[string]fs.InvocationID{
+		"/kept":   w.call("v1", "/kept", "write /a 1"),
+		"/edited": w.call("v1", "/edited", "write /b 1"),
+		"/moved":  w.call("v1", "/moved", "mv /moved /c"),
+	}
+	w.program("write /edited 2")
+
+	for path, id := range want {
+		if c, err := CallFor(w.v, "f", path); err != nil || c == nil || c.ID != id {
+			t.Errorf("%s: %+v, %v; want #%d", path, c, err, id)
+		}
+	}
+	for trigger, path := range map[string]string{"f": "/new", "other": "/kept"} {
+		if c, err := CallFor(w.v, trigger, path); err != nil || c != nil {
+			t.Errorf("%s for %s: %+v, %v", trigger, path, c, err)
+		}
+	}
+}

@@ -86,6 +86,12 @@ func call[Q, A any](ctx context.Context, method admin.Method[Q, A], request Q) (
 	return a, explainUnavailable(err)
 }
 
+// caller returns a function that makes a call, for the functions of package admin that read a list
+// in pages.
+func caller[Q, A any](ctx context.Context, method admin.Method[Q, A]) func(Q) (A, error) {
+	return func(request Q) (A, error) { return call(ctx, method, request) }
+}
+
 // stream sends a request to the node and calls each for every response.
 func stream[Q, A any](ctx context.Context, method admin.Stream[Q, A], request Q, each func(A) error) error {
 	node, err := dial(ctx, string(method))

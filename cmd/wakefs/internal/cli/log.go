@@ -42,6 +42,9 @@ It names up to 64 files that a call has read, while history has the call.`,
 			if err != nil {
 				return err
 			}
+			if len(list) > 0 && list[len(list)-1].Cut {
+				defer fmt.Fprintln(cmd.ErrOrStderr(), "Older versions are left out, because they are too many to list.")
+			}
 			if asJSON {
 				return printJSON(cmd.OutOrStdout(), list)
 			}
@@ -97,7 +100,7 @@ func madeByText(o *admin.Origin, at place) string {
 	return fmt.Sprintf("made by %s, for %s", callText(o), at.show(o.Input))
 }
 
-// printMaker says which call last changed a file, if any did.
+// printMaker says which call last wrote a file, if any did.
 func printMaker(ctx context.Context, out io.Writer, path string) error {
 	list, err := call(ctx, admin.ListVersions, admin.VersionsRequest{Path: []byte(path), Limit: 1})
 	if k := fs.KindOf(err); k == fs.KindNotFound || k == fs.KindIsDir || k == fs.KindUnsupported {
@@ -118,7 +121,7 @@ func printMaker(ctx context.Context, out io.Writer, path string) error {
 // showInvocation prints the attempts of an invocation, and every path that it changed. The log and
 // history expire separately, so either may be missing.
 func showInvocation(ctx context.Context, out io.Writer, id uint64, asJSON bool) error {
-	c, err := call(ctx, admin.ShowCall, admin.CallRequest{Invocation: id})
+	c, err := admin.ReadCallChanges(id, caller(ctx, admin.ShowCall))
 	if k := fs.KindOf(err); err != nil && k != fs.KindNotFound && k != fs.KindUnsupported {
 		return err
 	}

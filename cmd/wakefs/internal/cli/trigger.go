@@ -349,6 +349,9 @@ func printEntry(out io.Writer, e *admin.Entry, asJSON, whole bool) error {
 	if asJSON {
 		return json.NewEncoder(out).Encode(e)
 	}
+	if e.Gap {
+		fmt.Fprintln(out, "… earlier entries are left out: they are too many, or too large. --grep and --failed select fewer.")
+	}
 	if _, err := out.Write(e.AppendText(nil)); err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func newTriggerWaiting() *cobra.Command {
 			if q.Limit < 1 {
 				return usagef("-n %d: at least 1", q.Limit)
 			}
-			list, err := call(cmd.Context(), admin.ListWaiting, q)
+			list, err := admin.ReadWaiting(q, caller(cmd.Context(), admin.ListWaiting))
 			if err != nil {
 				return err
 			}
@@ -166,8 +166,17 @@ A file counts as still open if the kernel takes over two seconds to report its l
 	return cmd
 }
 
+// deadListed is how many dead letters are listed by default.
+const deadListed = 1000
+
+func printMoreDead(out io.Writer, listed int) {
+	fmt.Fprintf(out, "There are more dead letters than the oldest %s; `wakefs function dead -n NUMBER` lists more.\n",
+		humanize.Comma(int64(listed)))
+}
+
 func newTriggerDead() *cobra.Command {
 	var asJSON bool
+	var limit int
 	cmd := &cobra.Command{
 		Use: "dead [NAME]", Short: "List dead letters: events on which a function has given up",
 		Args: args(cobra.MaximumNArgs(1)),
@@ -176,9 +185,15 @@ func newTriggerDead() *cobra.Command {
 			if len(a) == 1 {
 				q.Trigger = a[0]
 			}
-			list, err := call(cmd.Context(), admin.ListDeadLetters, q)
+			if limit < 1 {
+				return usagef("-n %d: at least 1", limit)
+			}
+			list, more, err := admin.ReadDeadLetters(q.Trigger, limit, caller(cmd.Context(), admin.ListDeadLetters))
 			if err != nil {
 				return err
+			}
+			if more {
+				defer printMoreDead(cmd.ErrOrStderr(), limit)
 			}
 			out := cmd.OutOrStdout()
 			if asJSON {
@@ -206,6 +221,7 @@ func newTriggerDead() *cobra.Command {
 			return nil
 		},
 	}
+	cmd.Flags().IntVarP(&limit, "limit", "n", deadListed, "how many dead letters to list, oldest first")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
@@ -260,7 +276,10 @@ func newTriggerRetry() *cobra.Command {
 
 // printHeldBack names the unfinished files, which a retry of all dead letters omits.
 func printHeldBack(cmd *cobra.Command, name string) error {
-	letters, err := call(cmd.Context(), admin.ListDeadLetters, admin.FunctionRequest{Trigger: name})
+	letters, more, err := admin.ReadDeadLetters(name, deadListed, caller(cmd.Context(), admin.ListDeadLetters))
+	if more {
+		defer printMoreDead(cmd.ErrOrStderr(), deadListed)
+	}
 	for _, letter := range letters {
 		if letter.Unfinished() {
 			fmt.Fprintf(cmd.OutOrStdout(), "%q is unfinished; `wakefs function retry %s %d` takes it as it is\n",

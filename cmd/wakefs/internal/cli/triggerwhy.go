@@ -3,7 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
-	"io/fs"
+	iofs "io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,7 +15,9 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -26,7 +28,10 @@ func newTriggerWhy() *cobra.Command {
 		Use:   "why FILE",
 		Short: "Show what each function did with a file, or why it did nothing",
 		Long: `Show what each function did with a file, or why it did nothing. FILE is a path in the file
-system, as in a rule, or a path in a mount.`,
+system, as in a rule, or a path in a mount.
+
+It looks at waiting events, dead letters, the function's log and history. If none of them has the
+file and the log has lost calls, it says how far back the log reaches.`,
 		Example:           "  wakefs function why /inbox/people.csv\n  wakefs function why mnt/inbox/people.csv",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
@@ -69,14 +74,14 @@ type outcome struct {
 // inquiry collects what a node knows about a file.
 type inquiry struct {
 	path      string
-	file      fs.FileInfo // nil if it does not exist or the node has no mount
-	mounted   string      // its path below the node's mount, if there is one
+	file      iofs.FileInfo // nil if it does not exist or the node has no mount
+	mounted   string        // its path below the node's mount, if there is one
 	functions []admin.Function
 	waiting   []admin.Invocation
-	entries   []admin.Entry // oldest first
+	traces    map[string]admin.Trace // by function, of those that have a rule for the file
 }
 
-// whyLimit is how many waiting events are examined. A node returns no more than this.
+// whyLimit is how many waiting events are examined.
 const whyLimit = 10_000
 
 func newInquiry(ctx context.Context, name string) (*inquiry, error) {
@@ -97,7 +102,7 @@ func newInquiry(ctx context.Context, name string) (*inquiry, error) {
 	if i.functions, err = call(ctx, admin.ListFunctions, admin.None{}); err != nil {
 		return nil, err
 	}
-	list, err := call(ctx, admin.ListWaiting, admin.WaitingRequest{Limit: whyLimit})
+	list, err := admin.ReadWaiting(admin.WaitingRequest{Limit: whyLimit}, caller(ctx, admin.ListWaiting))
 	if err != nil {
 		return nil, err
 	}
@@ -105,32 +110,40 @@ func newInquiry(ctx context.Context, name string) (*inquiry, error) {
 	return i, i.search(ctx)
 }
 
-// search collects the file's log entries. The log is searched by an entry's first path only, so it
-// also scans all entries of functions that may have had the file in a batch.
+// search collects the traces of the file.
 func (i *inquiry) search(ctx context.Context) error {
-	asked := []admin.LogsRequest{{Grep: "^" + regexp.QuoteMeta(i.path) + "$"}}
+	i.traces = map[string]admin.Trace{}
 	for k := range i.functions {
-		if covers, _ := i.covered(&i.functions[k]); covers {
-			asked = append(asked, admin.LogsRequest{Trigger: i.functions[k].Name})
+		f := &i.functions[k]
+		if covers, _ := i.covered(f); !covers {
+			continue
 		}
-	}
-	for k, q := range asked {
-		err := stream(ctx, admin.ReadLogs, q, func(e admin.Entry) error {
-			if at := slices.Index(e.Paths, i.path); k > 0 && at > 0 {
-				e.Invocation = e.Batch[at]
-				i.entries = append(i.entries, e)
-			} else if k == 0 && e.Path == i.path {
-				// other entries only mention the path in their output
-				i.entries = append(i.entries, e)
-			}
-			return nil
-		})
-		if err != nil {
+
+		trace, err := call(ctx, admin.TraceFile, admin.TraceRequest{Trigger: f.Name, Path: []byte(i.path)})
+		if fs.KindOf(err) == fs.KindUnsupported {
+			trace, err = i.searchLog(ctx, f.Name)
+		}
+		if err != nil && fs.KindOf(err) != fs.KindNotFound { // the function has just been removed
 			return err
 		}
+		i.traces[f.Name] = trace
 	}
-	slices.SortStableFunc(i.entries, func(a, b admin.Entry) int { return a.Time.Compare(b.Time) })
 	return nil
+}
+
+// searchLog makes a trace from the log of a leader of release 0.7.0.
+func (i *inquiry) searchLog(ctx context.Context, name string) (t admin.Trace, err error) {
+	q := admin.LogsRequest{Trigger: name, Grep: "^" + regexp.QuoteMeta(i.path) + "$"}
+	err = stream(ctx, admin.ReadLogs, q, func(e admin.Entry) error {
+		if at := slices.Index(e.Paths, i.path); at >= 0 {
+			e.Path, e.Invocation = i.path, e.Batch[at]
+		}
+		if e.Path == i.path { // other entries only mention the path in their output
+			t.Last = &e.Entry
+		}
+		return nil
+	})
+	return t, err
 }
 
 // outcomes returns the outcome for each function that has a rule for the file, or waits for it.
@@ -231,30 +244,32 @@ func (i *inquiry) outcomeAt(f *admin.Function) outcome {
 		}
 		return out
 	}
-	for k := range slices.Backward(i.entries) {
-		if e := &i.entries[k]; e.Trigger == f.Name {
-			out := outcome{
-				Trigger: f.Name, State: e.Result, Invocation: e.Invocation,
-				Reason: fmt.Sprintf("#%d, %s", e.Invocation, humanize.Time(e.Time)),
-			}
-			if e.Error != "" {
-				out.Reason += ": " + e.Error
-			}
-			return out
-		}
+	trace := i.traces[f.Name]
+	if out, ok := pastOutcome(f.Name, &trace); ok {
+		return out
 	}
+
 	out := outcome{Trigger: f.Name, State: "none", Reason: "its log does not name the file"}
+	if !trace.Complete {
+		out.Reason += ", but " + reachText(&trace)
+	}
 	switch {
 	case f.Version == "":
 		out.Reason = "no save of the function was ever live: " + f.Refused
 	case f.Backlog > 0 && len(i.waiting) == whyLimit:
 		out.Reason = fmt.Sprintf("it may be among the %d events that wait for the function", f.Backlog)
 	case i.mounted == "":
-		out.Reason = "its log does not name the file, and the node has no mount to look for it"
-	case i.file == nil:
+		out.Reason += ", and the node has no mount to look for it"
+	case i.file == nil && trace.Complete:
 		out.Reason = "there is no such file"
+	case i.file == nil:
+		out.Reason = "there is no such file; " + out.Reason
 	default:
-		out.Reason += fmt.Sprintf(". If it was there before the function: wakefs function run %s --over '%s'", f.Name, i.path)
+		if trace.Complete {
+			out.Reason += fmt.Sprintf(". If it was there before the function: wakefs function run %s --over '%s'", f.Name, i.path)
+		} else {
+			out.Reason += ". The function may have handled it: look for its results"
+		}
 		if rule := i.withFolder(f); rule != "" {
 			out.Reason += "\nIf it came in a folder that was moved, the rule has to say folder: //wake:on " + rule
 		}
@@ -265,6 +280,49 @@ func (i *inquiry) outcomeAt(f *admin.Function) outcome {
 		out.Reason += fmt.Sprintf("\nIf a program still writes it: fuser '%s'", i.mounted)
 	}
 	return out
+}
+
+// pastOutcome returns the newest outcome that a trace has, if any.
+func pastOutcome(name string, t *admin.Trace) (out outcome, ok bool) {
+	var at time.Time
+	var detail string
+	switch {
+	case t.Dead != nil && !logKnowsMore(t.Last, uint64(t.Dead.ID)):
+		out = outcome{State: triggers.ResultDead, Invocation: uint64(t.Dead.ID)}
+		at, detail = time.Unix(0, t.Dead.Event.Time), t.Dead.Error
+	case t.Last != nil:
+		out = outcome{State: t.Last.Result, Invocation: t.Last.Invocation}
+		at, detail = t.Last.Time, t.Last.Error
+	case t.Recorded != nil:
+		out = outcome{State: triggers.ResultDone, Invocation: t.Recorded.Invocation}
+		at = t.Recorded.Time
+		if t.Recorded.Undone {
+			detail = "the call has been undone"
+		}
+	default:
+		return out, false
+	}
+
+	out.Trigger = name
+	out.Reason = fmt.Sprintf("#%d, %s", out.Invocation, humanize.Time(at))
+	if detail != "" {
+		out.Reason += ": " + detail
+	}
+	return out, true
+}
+
+// logKnowsMore reports whether an entry, which may be nil, is of a later event than a dead letter,
+// or of its last attempt.
+func logKnowsMore(e *triggers.Entry, letter uint64) bool {
+	return e != nil && (e.Invocation > letter || e.Invocation == letter && e.Result == triggers.ResultDead)
+}
+
+// reachText says how far back an incomplete log reaches.
+func reachText(t *admin.Trace) string {
+	if t.Oldest.IsZero() {
+		return "may lack some of the function's calls"
+	}
+	return "may lack some of the function's calls: it reaches back to " + t.Oldest.Local().Format(time.DateTime)
 }
 
 // explainWait returns the leader's reason for a wait, with what helps to end it.

@@ -57,9 +57,7 @@ func (h *triggerHandlers) triggerRecent(ctx context.Context, q admin.RecentReque
 		slices.SortStableFunc(list, activity.NewestFirst)
 		list = list[:min(len(list), n)]
 	}
-	for _, e := range list {
-		r.Entries = append(r.Entries, admin.Entry{Entry: e})
-	}
+	r.Entries = pageOfEntries(list)
 	r.Calls, r.Failed = h.activity.Hour(&q, time.Unix(0, h.clock()))
 	return r, nil
 }

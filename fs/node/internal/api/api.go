@@ -161,6 +161,7 @@ func (s *Server) calls() map[string]call {
 	serve(r, admin.RevokeGrants, forOperator(s.grants.revoke))
 	serve(r, admin.ListGrants, forOperator(s.grants.list))
 	serve(r, compareGrantsCall, s.grants.compare)
+	serve(r, ownTrace, s.logs.traceHere)
 
 	serveOnLeader(r, admin.Explain, s.nodes.explain)
 	serveOnLeader(r, admin.ShowHistory, s.history.show)
@@ -199,6 +200,7 @@ func (s *Server) calls() map[string]call {
 	serveOnLeader(r, admin.ListWatches, s.watch.watchList)
 	serveOnLeader(r, admin.CancelCalls, s.triggers.triggerCancel)
 	serveOnLeader(r, admin.ShowCall, s.undo.callChanges)
+	serveOnLeader(r, admin.TraceFile, s.undo.trace)
 	serveOnLeader(r, admin.ListVersions, s.undo.versions)
 	serveOnLeader(r, admin.AddTokenWithTerms, s.tokens.tokenNew)
 	serveOnLeader(r, admin.AddTokenForFolder, s.tokens.tokenNew)
@@ -226,7 +228,7 @@ func (s *Server) streams() map[string]stream {
 	for name, here := range routes {
 		routes[name] = s.forward.streamToLeader(name, here)
 	}
-	routes[ownLogs] = s.logs.logsHere
+	routes[string(ownLogs)] = s.logs.logsHere
 	routes[string(admin.RunCheck)] = s.fsck.fsck
 	return routes
 }

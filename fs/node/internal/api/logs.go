@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -16,12 +15,13 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/node/internal/metarouter"
 	"github.com/wakefs/wakefs/fs/node/internal/peers"
+	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/triggers"
 )
 
 // ownLogs is the stream by which a node reads another's part of the function log. Its request is
 // that of "trigger.logs".
-const ownLogs = "trigger.logs.own"
+const ownLogs admin.Stream[admin.LogsRequest, admin.Entry] = "trigger.logs.own"
 
 // ownLogsWait is the timeout for reading other nodes' parts.
 const ownLogsWait = 2 * time.Second
@@ -65,60 +65,76 @@ func ofInvocation(e *triggers.Entry, id uint64) bool {
 func (h *logHandlers) gather(ctx context.Context, q admin.LogsRequest,
 	match func(*triggers.Entry) bool,
 ) (list []triggers.Entry, next uint64) {
-	list, next = h.output.Since(0, match)
+	list, next = h.search(q, match)
+	q.Follow = false
+	var mu sync.Mutex // guards list
+	h.askOthers(ctx, func(ctx context.Context, node *wire.Admin) error {
+		var theirs []triggers.Entry
+		err := ownLogs.Each(ctx, node, q, func(e admin.Entry) error {
+			theirs = append(theirs, e.Entry)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+
+		mu.Lock()
+		defer mu.Unlock()
+		list = newestOf(append(list, theirs...), q.Last)
+		return nil
+	})
+	return list, next
+}
+
+// search returns the matching entries of this node, and the number of its next entry.
+func (h *logHandlers) search(q admin.LogsRequest, match func(*triggers.Entry) bool) ([]triggers.Entry, uint64) {
+	list, next, err := h.output.Search(q.Trigger, q.Last, match)
+	if err != nil {
+		h.log.Warn("cannot read a file of the function log; its entries are left out", "err", err)
+	}
+	return list, next
+}
+
+// newestOf sorts the entries of several nodes, and returns what a search for the last n would.
+func newestOf(list []triggers.Entry, n int) []triggers.Entry {
+	slices.SortStableFunc(list, func(a, b triggers.Entry) int { return a.Time.Add(a.Wall).Compare(b.Time.Add(b.Wall)) })
+	found := triggers.Found{Last: n}
+	for i := range slices.Backward(list) {
+		if !found.Add(&list[i]) {
+			break
+		}
+	}
+	return found.Entries()
+}
+
+// askOthers calls ask for all other reachable nodes at once, and waits for them. The journal in the
+// file system has the entries of a node that does not respond.
+func (h *logHandlers) askOthers(ctx context.Context, ask func(context.Context, *wire.Admin) error) {
 	if !h.router.Others() {
-		return lastOf(list, q.Last), next
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, ownLogsWait)
 	defer cancel()
 	m, err := h.session.ClusterMap(ctx)
 	if err != nil {
-		return lastOf(list, q.Last), next
+		return
 	}
+
 	reachable := peers.Loads(&m)
-	q.Follow = false
-	req, _ := json.Marshal(q) // it was decoded from JSON
 	var requests sync.WaitGroup
-	var mu sync.Mutex // guards list
 	for _, o := range h.router.Nodes() {
 		if _, ok := reachable[o.ID]; !ok || o.ID == h.peers.Self() || o.Addr == "" {
-			continue // the journal in the file system has its entries too
+			continue
 		}
 		requests.Go(func() {
 			node := h.peers.Admin(o.Addr)
 			defer node.Close()
-			var lines []byte
-			err := node.Stream(ctx, ownLogs, req, func(part []byte) error {
-				lines = append(lines, part...)
-				return nil
-			})
-			if err != nil {
+			if err := ask(ctx, node); err != nil {
 				h.log.Debug("cannot read a node's part of the function log", "node", o.Name, "id", o.ID, "err", err)
-				return
 			}
-			var theirs []triggers.Entry
-			for line := range bytes.Lines(lines) {
-				var e triggers.Entry
-				if json.Unmarshal(line, &e) == nil {
-					theirs = append(theirs, e)
-				}
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			list = append(list, theirs...)
 		})
 	}
 	requests.Wait()
-	slices.SortStableFunc(list, func(a, b triggers.Entry) int { return a.Time.Add(a.Wall).Compare(b.Time.Add(b.Wall)) })
-	return lastOf(list, q.Last), next
-}
-
-// lastOf returns the last n entries, or all if n is 0.
-func lastOf(list []triggers.Entry, n int) []triggers.Entry {
-	if n > 0 {
-		list = list[max(0, len(list)-n):]
-	}
-	return list
 }
 
 // logsHere serves ownLogs.
@@ -127,8 +143,8 @@ func (h *logHandlers) logsHere(_ context.Context, req []byte, w io.Writer) error
 	if err != nil {
 		return err
 	}
-	list, _ := h.output.Since(0, match)
-	for _, e := range lastOf(list, q.Last) {
+	list, _ := h.search(q, match)
+	for _, e := range list {
 		if err := writeLine(w, admin.Entry{Entry: e}); err != nil {
 			return err
 		}
@@ -147,8 +163,8 @@ func (h *triggerHandlers) triggerLogs(ctx context.Context, req []byte, w io.Writ
 	}
 	if q.Trigger != "" {
 		if _, err := h.findSaved(ctx, q.Trigger); err != nil {
-			known := func(e *triggers.Entry) bool { return e.Trigger == q.Trigger }
-			if entries, _ := h.output.Since(0, known); len(entries) == 0 {
+			last := admin.LogsRequest{Trigger: q.Trigger, Last: 1}
+			if entries, _ := h.logs.search(last, func(*triggers.Entry) bool { return true }); len(entries) == 0 {
 				return err
 			}
 		}

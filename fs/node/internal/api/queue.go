@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -21,8 +20,11 @@ import (
 const maxDead = 1000
 
 func (h *triggerHandlers) triggerDead(ctx context.Context, q admin.FunctionRequest) (admin.List[admin.Invocation], error) {
-	list, err := h.session.DeadLetters(ctx, q.Trigger, 0, maxDead)
-	return invocations(list), err
+	read := func(after fs.InvocationID, n int) ([]fs.Invocation, error) {
+		return h.session.DeadLetters(ctx, q.Trigger, after, n)
+	}
+	list, _, err := pageOfEvents(q.After, maxDead, read, func(*admin.Invocation) bool { return true })
+	return list, err
 }
 
 func invocations(list []fs.Invocation) (out admin.List[admin.Invocation]) {
@@ -120,14 +122,17 @@ func (h *triggerHandlers) triggerWaiting(ctx context.Context, q admin.WaitingReq
 			l.Total += list[i].Stats.Backlog
 		}
 	}
-	list, err := h.session.Waiting(ctx, q.Trigger, 0, min(max(q.Limit, 1), maxWaiting), false)
-	l.Invocations = invocations(slices.DeleteFunc(list,
-		func(inv fs.Invocation) bool { return triggers.IsWatch(inv.Trigger) }))
+
+	read := func(after fs.InvocationID, n int) ([]fs.Invocation, error) {
+		return h.session.Waiting(ctx, q.Trigger, after, n, false)
+	}
 	d := h.dispatcher()
 	underway := d.Underway()
 	l.Unrunnable = make(map[string]string)
-	for i := range l.Invocations {
-		inv := &l.Invocations[i]
+	describe := func(inv *admin.Invocation) (keep bool) {
+		if triggers.IsWatch(inv.Trigger) {
+			return false
+		}
 		if u, ok := underway[inv.ID]; ok {
 			inv.Since, inv.Node, inv.Output = time.Unix(0, u.Since), u.Node, u.Output
 		} else {
@@ -140,7 +145,11 @@ func (h *triggerHandlers) triggerWaiting(ctx context.Context, q admin.WaitingReq
 		if _, known := l.Unrunnable[inv.Trigger]; !known {
 			l.Unrunnable[inv.Trigger] = d.Unrunnable(inv.Trigger)
 		}
+		return true
 	}
+
+	var err error
+	l.Invocations, l.Next, err = pageOfEvents(q.After, min(max(q.Limit, 1), maxWaiting), read, describe)
 	maps.DeleteFunc(l.Unrunnable, func(_, why string) bool { return why == "" })
 	return l, err
 }

@@ -276,9 +276,9 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 	}
 	entries, _ := h.logs.gather(ctx, admin.LogsRequest{Trigger: t.Name, Last: 10},
 		func(e *triggers.Entry) bool { return e.Trigger == t.Name })
-	for _, e := range entries {
-		d.Recent = append(d.Recent, admin.Entry{Entry: e})
-	}
+	slices.Reverse(entries)
+	d.Recent = pageOfEntries(entries)
+	slices.Reverse(d.Recent)
 	return d, nil
 }
 

@@ -159,7 +159,8 @@ func originOf(o *fs.Origin) *admin.Origin {
 
 func (h *undoHandlers) callChanges(ctx context.Context, q admin.CallRequest) (admin.CallChanges, error) {
 	list, undone, err := h.meta.CallChanges(ctx, fs.InvocationID(q.Invocation))
-	return admin.CallChanges{Changes: pathChanges(list), Undone: undone}, err
+	changes, more := firstPage(pathChanges(list[min(max(q.Skip, 0), len(list)):]))
+	return admin.CallChanges{Changes: changes, Undone: undone, More: more}, err
 }
 
 // maxVersions bounds the versions in one response.
@@ -170,7 +171,7 @@ func (h *undoHandlers) versions(ctx context.Context, q admin.VersionsRequest) (o
 	if err != nil {
 		return nil, err
 	}
-	list, err := h.meta.FileVersions(ctx, name, min(max(q.Limit, 1), maxVersions))
+	list, err := h.meta.FileVersions(ctx, name, min(max(q.Limit, 1), maxVersions+1))
 	if err == nil && len(list) == 0 {
 		err = fs.Errorf("log", fs.KindNotFound, name, "no file has this path, and history has none that had it")
 	}
@@ -190,6 +191,11 @@ func (h *undoHandlers) versions(ctx context.Context, q admin.VersionsRequest) (o
 			}
 		}
 		out = append(out, f)
+	}
+
+	out, _ = firstPage(out[:min(len(out), maxVersions)])
+	if len(out) < len(list) {
+		out[len(out)-1].Cut = true
 	}
 	return out, err
 }
