@@ -35,6 +35,25 @@ var wholeFile = spans{[]span{{0, math.MaxInt64}}, []span{{0, math.MaxInt64}}}
 // log the changes of a Tx, which are several times as large as the Tx.
 const maxSpanFiles = 4096
 
+func (s *spans) append(b []byte) []byte {
+	return fs.AppendRecord(b, func(b []byte) []byte { return appendSpans(appendSpans(b, s.former), s.changed) })
+}
+
+// spannedPin is the whole value of a pin.
+type spannedPin struct {
+	pin
+	spans *spans // nil if it has none
+}
+
+func (p *spannedPin) decode(d *fs.Decoder) {
+	p.pin.decode(d)
+	if len(d.B) > 0 {
+		r := d.Record()
+		p.spans = &spans{decodeSpans(&r), decodeSpans(&r)}
+		join(d, &r)
+	}
+}
+
 func appendSpans(b []byte, list []span) []byte {
 	b = fs.AppendUint(b, uint(len(list)))
 	at := int64(0)
@@ -78,7 +97,8 @@ func (t *txn) recordSpans(h *Hold) error {
 		if err != nil {
 			return storage(err)
 		}
-		t.v.Set(key, appendSpans(appendSpans(bytes.Clone(value), s.former), joined(s.changed)))
+		s.changed = joined(s.changed)
+		t.v.Set(key, s.append(bytes.Clone(value)))
 	}
 	return nil
 }
@@ -145,21 +165,15 @@ func (t *txn) spansToRestore(h *Hold, f *File, n *inode) (spans, error) {
 		return wholeFile, nil
 	}
 
-	var s spans
-	recorded := false
-	_, err := load(t.v, keyPin(f.Ino, h.Num), func(d *fs.Decoder) {
-		new(pin).decode(d)
-		recorded = len(d.B) > 0
-		s = spans{decodeSpans(d), decodeSpans(d)}
-	})
-	if err != nil || !recorded {
+	var p spannedPin
+	if _, err := load(t.v, keyPin(f.Ino, h.Num), p.decode); err != nil || p.spans == nil {
 		return wholeFile, err
 	}
 
 	if mixed, err := t.halfRestored(n, h.Num); err != nil || mixed || !t.revised() {
 		return wholeFile, err
 	}
-	return s, nil
+	return *p.spans, nil
 }
 
 // halfRestored reports whether the steps of another record's undo may have changed n. Steps leave
