@@ -119,8 +119,8 @@ func TestLargeEntriesAreCut(t *testing.T) {
 	}
 }
 
-// A function keeps its entries when the shared files are rotated away, and its outcomes when its own
-// output rotates its entries.
+// A function keeps its entries when the shared files are rotated away, and its outcomes when its
+// own output rotates its entries.
 func TestOutputPushesNothingElseOut(t *testing.T) {
 	name := path.Join(t.TempDir(), "functions.jsonl")
 	l, err := OpenLog(name)
