@@ -129,6 +129,7 @@ var allowed = map[string]string{
 
 	"triggers":                     "fs fs/acl fs/client fs/disk triggers/...",
 	"triggers/internal/fold":       "fs",
+	"triggers/internal/logstore":   "",
 	"triggers/internal/host":       "fs fs/acl fs/client triggers/script triggers/wake ./egress ./fold ./gate ./memfs ./rebase ./result ./workspace ./written",
 	"triggers/internal/memfs":      "fs fs/acl triggers/wake ./result",
 	"triggers/internal/workspace":  "triggers/wake ./memfs",

@@ -80,6 +80,7 @@ func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 		op := &fs.Ack{ID: call[i].ID, Attempt: call[i].Attempt, Version: prog.Spec.Version, NoUndo: prog.Spec.NoHistory}
 		if i == 0 {
 			op.Report = e.report() // covers the whole call
+			op.Sources = h.Sources()
 		}
 		tx.Ops = append(tx.Ops, op)
 	}

@@ -71,7 +71,7 @@ func (c *checker) checkHoldIndexes() error {
 		}
 	}
 	toHold := func(k []byte) { refers(k, key1(nil, tagHold, n)) }
-	err := c.each(tagPin, new(pin).decode, func(k []byte) { refers(k, key1(nil, tagHold, number(k[min(len(k), 8):]))) })
+	err := c.each(tagPin, new(spannedPin).decode, func(k []byte) { refers(k, key1(nil, tagHold, number(k[min(len(k), 8):]))) })
 	err = orElse(err, c.each(tagSlot, func(d *fs.Decoder) { first(d); d.Bytes() }, toHold))
 	err = orElse(err, c.each(tagCall, first, toHold))
 	return orElse(err, c.each(tagSnapshot, first, func(k []byte) { refers(k, key1(nil, tagSlot, n)) }))

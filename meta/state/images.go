@@ -439,13 +439,7 @@ func (p view) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) bool) error
 		return p.r.Scan(lo, hi, reverse, fn)
 	}
 	var failed error
-	next, stop := iter.Pull(func(yield func(image) bool) {
-		from, to := append([]byte{tagImage}, lo...), append([]byte{tagImage}, hi...)
-		failed = scan(p.r, from, to, reverse, func(ik, v []byte) (bool, error) {
-			m, err := parseImage(ik, v)
-			return err == nil && yield(m), err
-		})
-	})
+	next, stop := iter.Pull(func(yield func(image) bool) { failed = p.eachImage(lo, hi, reverse, yield) })
 	defer stop()
 	m, ok := next()
 	more := true

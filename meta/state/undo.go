@@ -209,6 +209,8 @@ func (t *txn) newRecord() (Hold, error) {
 		}
 	}
 	removed, ofUpload := map[fs.Ino]nameIn{}, map[fs.Ino]bool{}
+	h.Steps = slices.Grow(h.Steps, len(j.steps))
+	h.Files = slices.Grow(h.Files, len(t.inodes.list))
 	for i := range j.steps {
 		s := &j.steps[i]
 		if err := t.fillPaths(s); err != nil {

@@ -48,6 +48,7 @@ type Host struct {
 	own   *ownFiles // nil if the function has none
 	work  workFolder
 	held  map[string][]origin // by path; see HoldSource
+	named namedSources
 	// umask is that of a program, while it creates a file or directory.
 	umask uint32
 	// paths resolves every path of the function; the client's own methods follow any link.

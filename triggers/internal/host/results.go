@@ -12,18 +12,31 @@ import (
 
 // CreateResult serves wake.Context.CreateFrom; see result.Deriver.Create.
 func (h *Host) CreateResult(name string, from []string) (wake.HostFile, error) {
+	create := h.deriver().Create
 	if h.inWork(name) {
-		return h.createInWork(name, from)
+		create = h.createInWork
 	}
-	return h.deriver().Create(name, from)
+
+	source := h.chooseSource(name, from) // before the result may replace it
+	f, err := create(name, from)
+	if err == nil {
+		h.noteSource(name, source)
+	}
+	return f, err
 }
 
 // RestrictResult serves wake.Context.Inherit; see result.Deriver.Restrict.
 func (h *Host) RestrictResult(name string, from []string) error {
+	restrict := h.deriver().Restrict
 	if h.inWork(name) {
-		return h.restrictInWork(name, from)
+		restrict = h.restrictInWork
 	}
-	return h.deriver().Restrict(name, from)
+
+	err := restrict(name, from)
+	if err == nil {
+		h.noteSource(name, h.chooseSource(name, from))
+	}
+	return err
 }
 
 func (h *Host) deriver() *result.Deriver {

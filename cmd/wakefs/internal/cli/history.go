@@ -39,7 +39,8 @@ func newHistory() *cobra.Command {
 		Use:   "history",
 		Short: "Show how far back history reaches and what it costs, or turn it on or off",
 		Long: `History is the automatic snapshots in .past, the deleted files in .past/deleted, and the records
-that undo needs. It lives in free space: when that is short, its oldest part is evicted.
+that undo needs. It lives in free space: when that is short, superseded versions are evicted
+first, and deleted files last.
 
 A real file or folder named .past in the root hides it. Setuid bits have no effect in the past.
 
