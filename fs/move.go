@@ -9,12 +9,18 @@ import "context"
 // One Move changes a bounded number of references. If some remain, OpResult.ID is 1, and the caller
 // repeats it without Stripes.
 //
+// A Move with Inline has no Ranges, is alone in its Tx, takes one step, and works in every format.
+// It points the records that still hold the copied data to To, and leaves the others alone. Extents
+// that follow each other in Inline, in their file and in To become one. A leader of 0.7.0 or earlier
+// moves none of them, and so deletes To.
+//
 // Errors: KindConflict (To has lost its last reference since the previous step), KindInvalid,
 // KindUnsupported (an earlier format).
 type Move struct {
 	To      StripeID
 	Ranges  []MovedRange // sorted by From and Off, without overlaps
 	Stripes []Stripe     // the record of To, in the first step
+	Inline  []MovedInline
 }
 
 // MovedRange is a range of a stripe that has been copied.
@@ -46,6 +52,13 @@ func (o *Move) append(b []byte) []byte {
 	for i := range o.Stripes {
 		b = o.Stripes[i].Append(b)
 	}
+	if len(o.Inline) == 0 {
+		return b
+	}
+	b = AppendUint(b, uint(len(o.Inline)))
+	for i := range o.Inline {
+		b = o.Inline[i].append(b)
+	}
 	return b
 }
 
@@ -61,6 +74,12 @@ func (o *Move) decode(d *Decoder) {
 		o.Stripes = make([]Stripe, n)
 		for i := range o.Stripes {
 			o.Stripes[i].Decode(d)
+		}
+	}
+	if n := d.Count(); n > 0 {
+		o.Inline = make([]MovedInline, n)
+		for i := range o.Inline {
+			o.Inline[i].decode(d)
 		}
 	}
 }

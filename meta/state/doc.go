@@ -12,6 +12,7 @@
 //   - namespace.go, rename.go, setattr.go, xattr.go: operations on names and inodes
 //   - extents.go, stripes.go: operations on file data, and the life cycle of stripes
 //   - uses.go, fill.go, census.go, move.go: the indexes of stripes, and emptying a stripe
+//   - inline.go: finding inline data, and moving it into a stripe
 //   - upgrade.go: building those indexes
 //   - access.go: permissions and ACLs
 //   - within.go, confined*.go, subtrees.go: the folder of a token, and the rules for its Txs

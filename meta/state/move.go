@@ -8,6 +8,9 @@ import (
 )
 
 func (t *txn) move(op *fs.Move, r *fs.OpResult) error {
+	if len(op.Inline) > 0 && t.revised() {
+		return t.moveInline(op)
+	}
 	if t.m.NoEvents || !t.c.Indexed() {
 		return errNotIndexed()
 	}
@@ -116,12 +119,18 @@ func (t *txn) repoint(m *image, e *fs.Extent) error {
 	if err := parse(m.key, m.val, old.Decode); err != nil {
 		return err
 	}
-	if t.journal.repointed == nil {
-		t.journal.repointed = map[string]bool{}
-	}
-	n.changed, t.journal.repointed[string(m.key)] = true, true
+	n.changed = true
+	t.noteRepointed(m.key)
 	t.v.Set(m.key, val)
 	t.removeUse(ino, &old, 0)
 	t.addUse(ino, e, 0)
 	return orElse(t.refer(&old, -old.Len), t.refer(e, e.Len))
+}
+
+// noteRepointed exempts the key of an extent from keepImages.
+func (t *txn) noteRepointed(key []byte) {
+	if t.journal.repointed == nil {
+		t.journal.repointed = map[string]bool{}
+	}
+	t.journal.repointed[string(key)] = true
 }
