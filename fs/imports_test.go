@@ -86,6 +86,7 @@ var allowed = map[string]string{
 	"meta/internal/undo":       "fs meta/kv meta/state",
 	"meta/internal/history":    "fs meta/kv meta/state",
 	"meta/internal/txmemory":   "fs",
+	"meta/internal/inline":     "fs meta/kv meta/state",
 	"meta/internal/pending":    "fs meta/kv meta/state",
 	"meta/internal/placement":  "fs meta/kv meta/state chunks/conscience chunks/protection",
 	"meta/internal/archive":    "fs fs/disk/... meta/kv meta/state ./datadir ./raftsnap",

@@ -31,6 +31,7 @@
 //	idalloc     inode numbers and stripe IDs
 //	gc          deletion of orphans and dead stripes
 //	history     automatic snapshots, expiry, and giving way when space is short
+//	inline      decides when inline data moves to the data disks
 //	placement   placement groups
 //	archive     copies and backups
 //

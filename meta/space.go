@@ -111,6 +111,10 @@ type SpaceReport struct {
 	Garbage        uint64 // nothing needs it; part of Free
 	// Short says that a disk is so full that dead stripes are not retained for backups.
 	Short bool
+	// Inline is the data of files and of history that the metadata holds instead of the data disks.
+	// With InlinePartial, the leader has not counted all of it yet.
+	Inline        uint64
+	InlinePartial bool
 }
 
 // SpaceReport returns what takes the space. Errors: KindNotLeader, KindUnavailable.
@@ -130,6 +134,7 @@ func (n *Node) SpaceReport() (SpaceReport, error) {
 		Short: slices.ContainsFunc(m.Status, gc.IsShort),
 	}
 	r.Capacity, r.Free = s.available()
+	r.Inline, r.InlinePartial = n.inline.Bytes()
 	return r, nil
 }
 
