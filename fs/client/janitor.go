@@ -23,6 +23,9 @@ type Janitor struct {
 	// Victims chooses the stripes to empty when disks fill up. If it is nil, none are. Set it
 	// before use.
 	Victims fs.VictimSource
+	// Inline chooses the inline data to move to the disks. If it is nil, only that of queued files
+	// is. Set it before use.
+	Inline fs.InlineSource
 	// Stranded returns the groups whose data should be rewritten into other groups now. Set it
 	// before use, together with Victims.
 	Stranded func(context.Context) ([]fs.PGID, error)
@@ -51,6 +54,7 @@ func NewJanitor(c *Client, servers func() map[fs.ServerID]fs.ShardStore) *Janito
 		MetadataShort: func() bool { return j.MetadataShort() },
 		SweepAfter:    func() time.Time { return j.SweepAfter },
 		Victims:       func() fs.VictimSource { return j.Victims },
+		Inline:        func() fs.InlineSource { return j.Inline },
 		Stranded:      func(ctx context.Context) ([]fs.PGID, error) { return j.Stranded(ctx) },
 	})
 	return j

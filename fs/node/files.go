@@ -164,6 +164,7 @@ func (n *Node) openClient(ctx context.Context) error {
 	janitor.SweepAfter, janitor.Busy = n.copier.SweepAfter(&n.layout), n.metrics.MountBusy
 	janitor.MetadataShort = n.meta.ShortOfSpace
 	janitor.Victims, janitor.Stranded = n.meta, n.meta.Stranded
+	janitor.Inline = n.meta
 	n.janitor.Store(janitor)
 	n.stripes.Degraded = janitor.QueueRepair
 	if err := n.resumeMount(ctx, n.mountOptions()); err != nil {

@@ -4,7 +4,8 @@
 //   - repair: rebuild missing and corrupt shards from parity (repair.go)
 //   - cleaning: empty partly overwritten stripes when disks fill up (clean.go)
 //   - compaction: rewrite fragmented files into full stripes (compact.go)
-//   - packing: move the inline data of small files into shared stripes (pack.go)
+//   - moving inline data, of any file and of history, from the metadata into stripes (inline.go)
+//   - packing: move what is left of small files into shared stripes (pack.go)
 //   - reclaim: find the files that compaction and packing have missed (reclaim.go)
 //   - rebalancing: copy shards to the new members of placement groups (rebalance.go, copies.go)
 //   - restriping: rewrite the data of groups that cannot protect it (restripe.go)
@@ -19,8 +20,9 @@
 //     is conditional on the file's DataVersion, so a concurrent writer always wins.
 //   - It deletes a new stripe only if the Tx that refers to it has definitely failed.
 //   - No task waits for an unreachable node. It fails, and is repeated later.
-//   - The tasks need no coordination between nodes. The leader's janitor cleans and restripes. For
-//     the rest, each node derives its share from the cluster map. Duplicate work is harmless.
+//   - The tasks need no coordination between nodes. The leader's janitor cleans, restripes and
+//     moves inline data. For the rest, each node derives its share from the cluster map. Duplicate
+//     work is harmless.
 //
 // Janitor.mu and migration.mu are leaf locks, and neither is held during I/O.
 package janitor

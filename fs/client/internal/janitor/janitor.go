@@ -22,6 +22,7 @@ type Janitor struct {
 	metadataShort func() bool
 	sweepAfter    func() time.Time
 	victims       func() fs.VictimSource
+	inline        func() fs.InlineSource
 	stranded      func(context.Context) ([]fs.PGID, error)
 
 	degraded chan fs.StripeID
@@ -93,6 +94,8 @@ type Config struct {
 	SweepAfter func() time.Time
 	// Victims returns the source of the stripes to empty, or nil.
 	Victims func() fs.VictimSource
+	// Inline returns the source of the inline data to move, or nil.
+	Inline func() fs.InlineSource
 	// Stranded returns the groups whose data should be rewritten into other groups now.
 	Stranded func(context.Context) ([]fs.PGID, error)
 }
@@ -106,6 +109,7 @@ func New(cfg Config) *Janitor {
 		metadataShort: cfg.MetadataShort,
 		sweepAfter:    cfg.SweepAfter,
 		victims:       cfg.Victims,
+		inline:        cfg.Inline,
 		stranded:      cfg.Stranded,
 		recent:        make(map[fs.StripeID]bool),
 		fragmented:    make(map[fs.Ino]time.Time),
@@ -156,6 +160,9 @@ func (j *Janitor) Run(ctx context.Context) {
 	moves.Go(func() { j.runRebalance(ctx) })
 	if source := j.victims(); source != nil {
 		moves.Go(func() { j.runCleaner(ctx, source) })
+	}
+	if source := j.inline(); source != nil {
+		moves.Go(func() { j.runInline(ctx, source) })
 	}
 	defer moves.Wait()
 	for {
