@@ -21,6 +21,7 @@ func spaceOf(replica *meta.Node) *admin.Space {
 	s := &admin.Space{
 		Files: r.Files, Snapshots: r.Snapshots, History: r.History, Garbage: r.Garbage,
 		Full: r.Capacity > 0 && r.Free == 0, Short: r.Short,
+		Inline: r.Inline, InlinePartial: r.InlinePartial,
 	}
 	if !r.Short {
 		return s
