@@ -114,7 +114,7 @@ func openNode(o Options, dir *datadir.Dir, start func(*raftlog.Log) error) (_ *N
 	ballast := datadir.OpenBallast(dir.FS)
 	storeConfig := statestore.Config{
 		BlockCache: o.BlockCache, Cache: o.Cache, Copies: o.Copies, Logger: o.Logger,
-		OnNoSpace: ballast.Release,
+		OnNoSpace: ballast.Release, Reads: o.Reads,
 	}
 	store, err := statestore.Open(dir, storeConfig)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -119,6 +120,9 @@ type Options struct {
 	// Away is how long a voter must have been unreachable before it is replaced. The default is 1
 	// min.
 	Away time.Duration
+	// Reads, if set, counts the records that are read from the store, for tests that judge costs.
+	// Memory does not use it.
+	Reads *atomic.Uint64
 
 	maxTxBytes  int  // for tests: it replaces the constant
 	holdFolders bool // for tests: they take the steps of expansions

@@ -18,7 +18,8 @@ import (
 // entries that were not flushed.
 type Pebble struct {
 	*kv.Pebble
-	b *kv.Batch
+	b     *kv.Batch
+	reads *atomic.Uint64
 }
 
 // Config configures a Pebble store.
@@ -30,6 +31,8 @@ type Config struct {
 	// OnNoSpace is called each time a background write finds the disk full. It reports whether it
 	// has freed some space.
 	OnNoSpace func() bool
+	// Reads, if set, counts the records that are read.
+	Reads *atomic.Uint64
 }
 
 // Open opens or creates the store in a data directory. If the store is corrupt beyond repair, Open
@@ -81,7 +84,7 @@ func OpenPebble(dir *datadir.Dir, cfg Config) (*Pebble, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Pebble{p, p.NewBatch()}, nil
+	return &Pebble{p, p.NewBatch(), cfg.Reads}, nil
 }
 
 func repairTable(dir *datadir.Dir, cfg *Config, file string) bool {
@@ -133,6 +136,3 @@ func (s *Pebble) Commit() error { return s.Pebble.Commit(s.b) }
 
 // ConcurrentReads implements Store.
 func (s *Pebble) ConcurrentReads() bool { return true }
-
-// Freeze implements Store.
-func (s *Pebble) Freeze() Frozen { return s.Snapshot() }
