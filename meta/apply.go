@@ -101,6 +101,9 @@ func (n *Node) applyUpToMark(batch []raftlog.Entry) (rest []raftlog.Entry, _ err
 	}
 	n.notifyApplied(done)
 	for _, e := range own {
+		for i := range e.txs {
+			n.inline.Note(e.txs[i].delta)
+		}
 		n.proposer.entryApplied(e)
 	}
 	return rest, nil

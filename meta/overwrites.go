@@ -63,7 +63,7 @@ func (n *Node) dropOverwrites(o *overwrites) {
 	}
 	n.proposer.Lock()
 	defer n.proposer.Unlock()
-	clear(o.files)
+	o.files = nil
 	delete(n.overwrites, o)
 }
 

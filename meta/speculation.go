@@ -42,6 +42,8 @@ type speculation struct {
 	begun   bool      // the first read has happened
 	view    *readView // if nil, each read sees the latest state
 
+	overwrites *overwrites // nil until it has overwritten a file
+
 	// See speculation_memory.go.
 	opBytes int64 // the encoded size of the operations
 	sealed  error // if not nil, changes and seen are gone, and calls fail with it
@@ -207,6 +209,9 @@ func (s *speculation) Propose(ctx context.Context, tx *fs.Tx, _ fs.Wait) (fs.Res
 	try := *tx
 	try.Session, try.Seq = s.svc.session().id, 0
 	try.Time, try.Cred, try.Check, try.Chain = s.opts.Time, s.opts.Cred, true, s.opts.Chain
+	if s.sealed == nil {
+		s.noteOverwrites(try.Ops)
+	}
 	var delta *kv.Overlay
 	capacity := s.svc.n.txCapacity()
 	res, err := trackLocked(ctx, s, func(rs *readSet) (fs.Result, error) {

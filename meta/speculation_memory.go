@@ -72,6 +72,7 @@ func (s *speculation) Seal(context.Context) error {
 
 func (s *speculation) sealLocked(cause error) {
 	s.changes, s.seen = nil, nil
+	s.svc.n.dropOverwrites(s.overwrites)
 	if s.sealed == nil {
 		s.sealed = cause
 	}

@@ -51,7 +51,7 @@ func newMeteredSite(c *scenario, handle func(*wake.Context, wake.Event) error) *
 
 func (s *meteredSite) start() {
 	env := thisMachine()
-	env.newPool = func(worker.Options) pool { return inProcess{s.handle} }
+	env.newPool = func(worker.Options) pool { return inProcess{handle: s.handle} }
 	env.openLog = func(string) (*triggers.Log, error) { return triggers.OpenLog("") }
 	env.tuneMeta = func(o *meta.Options) { o.Reserve, o.Reads = 1<<20, &s.reads }
 	log := slog.New(slog.NewTextHandler(s.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))

@@ -50,6 +50,9 @@ type Machine struct {
 	// Guard may refuse a Tx by the folders, given by their paths, that it changes. A leader must
 	// set it while any folder event is pending.
 	Guard func(changes func(folder string) bool) error
+	// Overwritten reports whether a private view has replaced extents of a file. Moving data then
+	// keeps the bounds of the file's extents, on which that view depends. A leader must set it.
+	Overwritten func(fs.Ino) bool
 
 	stepExtents int // replaces the constant, in tests
 	triggers    matcher

@@ -180,8 +180,8 @@ func (v *View) Get(key []byte) ([]byte, bool, error) {
 	return v.base.Get(key)
 }
 
-// Scan implements kv.Reader.
-func (v *View) Scan(lo, hi []byte, reverse bool, fn func(k, val []byte) bool) error {
+// scanPart is Scan in one part.
+func (v *View) scanPart(lo, hi []byte, reverse bool, fn func(k, val []byte) bool) error {
 	over, found := v.within(lo, hi)
 	if !found {
 		return v.base.Scan(lo, hi, reverse, fn)
