@@ -542,7 +542,6 @@ func (t *txn) finish(res *fs.Result) error {
 	if err := t.writeUndoRecord(); err != nil {
 		return err
 	}
-	t.journal.steps = nil
 	t.flushInodes()
 	if err := t.forgetOpeners(); err != nil {
 		return err

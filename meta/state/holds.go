@@ -159,7 +159,11 @@ func (h *Hold) Paths() []string {
 func appendList[T any](b []byte, list []T, encode func([]byte, *T) []byte) []byte {
 	b = fs.AppendUint(b, uint(len(list)))
 	for i := range list {
+		before := len(b)
 		b = fs.AppendRecord(b, func(b []byte) []byte { return encode(b, &list[i]) })
+		if size := len(b) - before; cap(b)-len(b) < 2*size { // guess the rest, instead of growing often
+			b = slices.Grow(b, min((len(list)-i)*size*9/8, 8*len(b)))
+		}
 	}
 	return b
 }
@@ -271,7 +275,7 @@ func (h *Hold) pins() (list []pin) {
 	}
 	for i := range h.Files {
 		if f := &h.Files[i]; f.pinned() {
-			list = append(list, pin{f.Ino, h.Num, h.Time, f.Before})
+			list = append(doubled(list), pin{f.Ino, h.Num, h.Time, f.Before})
 		}
 	}
 	return list

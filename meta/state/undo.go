@@ -187,6 +187,7 @@ func (t *txn) writeUndoRecord() error {
 	if err != nil || len(h.Steps)+len(h.Files) == 0 {
 		return err
 	}
+	j.steps = nil
 	t.addHold(&h)
 	return t.recordSpans(&h)
 }
