@@ -24,6 +24,9 @@ func everyOp(r *rand.Rand) []Op {
 
 func fill(r *rand.Rand, v reflect.Value) {
 	switch v.Kind() {
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		fill(r, v.Elem())
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if v.Type().Name() != "Extent" || v.Type().Field(i).Name != "Grant" { // which is not encoded

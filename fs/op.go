@@ -420,10 +420,12 @@ type Ack struct {
 	// assumed.
 	Version string
 	NoUndo  bool // make no undo record for this Tx
-	// Sources are sorted by Result, and count only in the first Ack of a Tx. Release 0.7.0 ignores
-	// them.
-	Sources []Source
+	// Sources may be nil, and counts only in the first Ack of a Tx. Release 0.7.0 ignores it.
+	Sources *Sources
 }
+
+// Sources is a list that is sorted by Result. An Ack points to it in order to stay comparable.
+type Sources []Source
 
 // Source says from which file a call has made another, for the Origin of that result.
 type Source struct{ Result, From Ino }

@@ -426,13 +426,15 @@ func (o *Ack) append(b []byte) []byte {
 	b = AppendUint(b, o.ID)
 	b = AppendUint(b, o.Attempt)
 	b = o.Report.Append(b)
-	if o.Version != "" || o.NoUndo || len(o.Sources) > 0 {
+	if o.Version != "" || o.NoUndo || o.Sources != nil {
 		b = AppendBool(AppendBytes(b, o.Version), o.NoUndo)
 	}
-	if len(o.Sources) > 0 {
-		b = AppendUint(b, uint(len(o.Sources)))
+	if o.Sources == nil {
+		return b
 	}
-	for _, s := range o.Sources {
+
+	b = AppendUint(b, uint(len(*o.Sources)))
+	for _, s := range *o.Sources {
 		b = AppendUint(AppendUint(b, s.Result), s.From)
 	}
 	return b
@@ -443,8 +445,13 @@ func (o *Ack) decode(d *Decoder) {
 	o.Attempt = d.Uint32()
 	o.Report.Decode(d)
 	o.Version, o.NoUndo = d.String(), d.Bool()
+	if len(d.B) == 0 {
+		return
+	}
+
+	o.Sources = new(Sources)
 	for range d.Count() {
-		o.Sources = append(o.Sources, Source{Ino(d.Uint()), Ino(d.Uint())})
+		*o.Sources = append(*o.Sources, Source{Ino(d.Uint()), Ino(d.Uint())})
 	}
 }
 

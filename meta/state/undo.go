@@ -21,7 +21,7 @@ type journal struct {
 	version string
 	calls   []Call
 	callFor map[fs.Ino]int // the file of an event → its place in calls
-	sources []fs.Source
+	sources fs.Sources
 
 	undoes    *Hold
 	leave     map[fs.Ino]bool // see fs.Undo.Leave
@@ -61,7 +61,9 @@ func (t *txn) noteCall(op *fs.Ack, inv *fs.Invocation) error {
 		return nil
 	}
 	j.callFor = map[fs.Ino]int{inv.Event.Ino: 0}
-	j.sources = op.Sources
+	if op.Sources != nil {
+		j.sources = *op.Sources
+	}
 	j.version = op.Version
 	if j.version == "" {
 		tr, err := t.queue.trigger(inv.Trigger)

@@ -34,7 +34,7 @@ func TestOrigins(t *testing.T) {
 	}
 	ofA, ofB, ofOther, ofResult := result("1"), result("2"), result("3"), result("4")
 	ofPast, ofTemporary, unnamed := result("5"), result("6"), result("7")
-	ack := &fs.Ack{ID: 1, Sources: []fs.Source{
+	ack := &fs.Ack{ID: 1, Sources: &fs.Sources{
 		{Result: ofA, From: a}, {Result: ofB, From: b}, {Result: ofOther, From: other}, {Result: ofResult, From: ofA},
 		{Result: ofPast, From: w.resolve("/.past/s/other")}, {Result: ofTemporary, From: w.newIno()},
 	}}

@@ -13,14 +13,18 @@ type namedSources struct {
 	events map[string]bool   // the paths of the call's files; nil until they are needed
 }
 
-// Sources returns the sources for the call's fs.Ack.
-func (h *Host) Sources() (list []fs.Source) {
+// Sources returns the sources for the call's fs.Ack, or nil if there are none.
+func (h *Host) Sources() *fs.Sources {
+	var list fs.Sources
 	for _, result := range slices.Sorted(maps.Keys(h.named.of)) {
 		if result < workInoBase {
 			list = append(list, fs.Source{Result: result, From: h.named.of[result]})
 		}
 	}
-	return list
+	if list == nil {
+		return nil
+	}
+	return &list
 }
 
 // chooseSource returns the one of a result's sources that its origin names: the first that is the
