@@ -74,7 +74,7 @@ var folders = map[string]string{
 // library lists the interpreted examples in display order.
 var library = []Sample{
 	{Name: "thumbnail", About: "photos in /photos get thumbnails in a thumbs folder next to them"},
-	{Name: "csv2json", About: "CSV files in /inbox become JSON files in /outbox"},
+	{Name: "csv2json", About: "CSV files and workbooks in /inbox become JSON files in /outbox"},
 	{Name: "checksum", About: "each folder below /data gets a SHA256SUMS manifest"},
 	{Name: "chargeback", About: "changes, bytes written and byte-seconds stored, by hour, owner and folder, " +
 		"in a daily /chargeback/YYYY-MM-DD.csv"},
