@@ -33,6 +33,10 @@ func fill(r *rand.Rand, v reflect.Value) {
 				fill(r, v.Field(i))
 			}
 		}
+	case reflect.Array:
+		for i := range v.Len() {
+			fill(r, v.Index(i))
+		}
 	case reflect.Slice:
 		n := 1 + r.IntN(3)
 		s := reflect.MakeSlice(v.Type(), n, n)

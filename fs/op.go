@@ -318,9 +318,9 @@ type Clone struct {
 
 // Relocate moves data without changing it, for compaction and packing: Extents cover the same
 // ranges with the same bytes. Versions and times do not change. If DataVersion differs from IfData,
-// or an open Speculation has overwritten the file, it fails with KindConflict and the caller deletes
-// its new stripes. For an inode in the past, it moves those extents that one of Extents covers
-// entirely.
+// or an open Speculation has overwritten the file, it fails with KindConflict and the caller
+// deletes its new stripes. For an inode in the past, it moves those extents that one of Extents
+// covers entirely.
 type Relocate struct {
 	Ino     Ino
 	IfData  Version

@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// TestGrowth runs the patterns of the manual (sim_growth_patterns_test.go) on a node in virtual time,
-// with N and with 10 N units of work, and then undoes them. The cost for each unit may at most
-// double, and the metadata must not hold the data. It judges by counts and bytes alone.
+// TestGrowth runs the patterns of the manual (sim_growth_patterns_test.go) on a node in virtual
+// time, with N and with 10 N units of work, and then undoes them. The cost for each unit may at
+// most double, and the metadata must not hold the data. It judges by counts and bytes alone.
 //
 // WAKEFS_GROWTH sets N.
 func TestGrowth(t *testing.T) {

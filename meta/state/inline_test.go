@@ -69,8 +69,8 @@ func (s *randomFS) moveInline(meanwhile func()) {
 	}
 }
 
-// appendInline returns a short append to a file, if there is any. With named it leaves orphans alone,
-// as a function does.
+// appendInline returns a short append to a file, if there is any. With named it leaves orphans
+// alone, as a function does.
 func (s *randomFS) appendInline(named bool) fs.Op {
 	file := oneOf(s, s.inodes(s.v, fs.ModeRegular, named))
 	data := []byte{byte(1 + s.rnd.IntN(255)), byte(s.rnd.IntN(256))}

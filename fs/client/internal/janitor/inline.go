@@ -9,8 +9,7 @@ import (
 )
 
 // The leader chooses the inline data that leaves the metadata, and its own janitor moves it. That
-// takes an fs.Move, which depends on no file's version, so neither a writer nor the janitor ever has
-// to give way.
+// takes an fs.Move, which depends on no file's version, so it conflicts with no writer.
 
 func (j *Janitor) runInline(ctx context.Context, source fs.InlineSource) {
 	for pause := time.Duration(0); fs.Sleep(ctx, pause) == nil; pause = janitorEvery {

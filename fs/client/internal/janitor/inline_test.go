@@ -59,6 +59,7 @@ func TestInlineOfBusyFile(t *testing.T) {
 		for i := range 150 {
 			write(len(want), bytes.Repeat([]byte{byte(i)}, line))
 		}
+		synctest.Wait() // a write is acknowledged before it is applied
 		runLeadersJanitor(w, func(propose func() error) error {
 			write(0, bytes.Repeat([]byte("h"), line))
 			write(len(want), bytes.Repeat([]byte("t"), line))
