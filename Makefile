@@ -53,7 +53,8 @@ NO_RACE := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/u
 # These tests run only without the detector. Each takes the paths of a test that runs with it, for
 # longer or with more data.
 LONG_VARIANTS := SmallDiskTakesOverwrites SmallDiskTakesAScatteredBurst OrphansOfManySessions \
-  FilesAreSparedForSuspendedMount LeadershipDoesNotFlap EquallySlowNodesAreLeftAlone FolderTokenJudge
+  FilesAreSparedForSuspendedMount LeadershipDoesNotFlap EquallySlowNodesAreLeftAlone FolderTokenJudge \
+  FullLedger Growth LargeCalls
 VARIANT_NAMES = '^Test($(shell echo $(LONG_VARIANTS) | tr ' ' '|'))$$'
 SKIP_VARIANTS = -skip $(VARIANT_NAMES)
 # These libraries only compute: key exchange, signatures, matching, and the blocks of Pebble's
@@ -386,6 +387,10 @@ wide: ## a simulated cluster that grows to 100 nodes (WAKEFS_NODES)
 .PHONY: schedules
 schedules: ## the simulation of test-sim with 2,000 seeds (WAKEFS_SCHEDULES), from WAKEFS_SEED on
 	WAKEFS_SCHEDULES=$${WAKEFS_SCHEDULES:-2000} $(GO) test -timeout 12h $(SIM)
+
+.PHONY: growth
+growth: ## the patterns of the manual with 1,000 units of work (WAKEFS_GROWTH) and with ten times as many
+	WAKEFS_GROWTH=$${WAKEFS_GROWTH:-1000} $(GO) test -timeout 1h $(SIM) -v -run '^TestGrowth$$'
 
 .PHONY: whole-files
 whole-files: ## functions without guards amid writers, saves and failovers, in virtual time: 1,000 seeds (WAKEFS_SEEDS), from WAKEFS_SEED on

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -24,9 +23,6 @@ const largeTxMemory = 24 << 20
 // TestLargeCalls runs calls that are large in each way, on both sides of what the smallest node can
 // hold. Each commits whole or becomes a dead letter at once, and no node stops.
 func TestLargeCalls(t *testing.T) {
-	if testkit.Race {
-		t.Skip("too slow with the race detector")
-	}
 	for _, where := range []string{"alone", "follower"} {
 		t.Run(where, func(t *testing.T) {
 			t.Parallel()
@@ -47,9 +43,6 @@ func TestLargeCalls(t *testing.T) {
 
 // TestCallThatEndsItsNode cuts the power whenever a large call is about to commit.
 func TestCallThatEndsItsNode(t *testing.T) {
-	if testkit.Race {
-		t.Skip("too slow with the race detector")
-	}
 	t.Parallel()
 	simulate(t, 1, func(s *simulation) {
 		w := newLargeWork(s, false)
