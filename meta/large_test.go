@@ -9,6 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/wal"
 )
 
 const tableSize = 64 * 16000
@@ -180,5 +181,52 @@ func TestEncodedSize(t *testing.T) {
 	}
 	if size, want := encodedSize(changes), len(appendChanges(nil, changes)); size != want {
 		t.Errorf("the size is %d, want %d", size, want)
+	}
+}
+
+// TestTooLargeEntryIsNoDiskFailure passes the log an entry that the leader should have refused.
+func TestTooLargeEntryIsNoDiskFailure(t *testing.T) {
+	t.Parallel()
+	n := openTest(t, t.TempDir(), nil)
+	defer n.Close()
+	if err := n.Drain(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	before, _ := n.log.Position()
+	n.log.Append(make([]byte, wal.MaxRecord+1))
+	until(t, "the next term", func() bool {
+		term, _ := n.log.Position()
+		return n.Stopped() != nil || term > before && n.Leads()
+	})
+	if err := n.Stopped(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestTooLargeUndoIsRefused takes back a call that has fitted into memory, while its undo does not.
+func TestTooLargeUndoIsRefused(t *testing.T) {
+	t.Parallel()
+	n := memory(t, Options{History: true, TxMemory: 16 << 20})
+	m := openSession(t, n, "test")
+	mustPropose(t, m, &fs.PutTrigger{Trigger: fs.Trigger{Name: "f", Version: "v"}, Source: []byte("x")})
+	for _, files := range []int{3, 3000} {
+		var ops []fs.Op
+		for i := range files {
+			ops = append(ops, createTx(t, m, fs.RootIno, fmt.Sprint(files, "-", i)).Ops...)
+		}
+		call := mustPropose(t, m, &fs.Enqueue{Trigger: "f"}).Ops[0].ID
+		mustPropose(t, m, append(ops, &fs.Ack{ID: fs.InvocationID(call)})...)
+	}
+	if err := n.Drain(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, dryRun := range []bool{true, false} {
+		ignore := func(UndoProgress, *UndoOutcome) error { return nil }
+		p, err := n.Undo(t.Context(), UndoRequest{Trigger: "f", Version: "v"}, dryRun, ignore)
+		if err != nil || p.Undone != 1 || p.Left != 1 {
+			t.Errorf("dry run: %v; %+v, %v; want the small call undone, and the large one left", dryRun, p, err)
+		}
 	}
 }

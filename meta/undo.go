@@ -7,6 +7,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/internal/pending"
 	"github.com/wakefs/wakefs/meta/internal/raftlog"
+	"github.com/wakefs/wakefs/meta/internal/txmemory"
 	"github.com/wakefs/wakefs/meta/internal/undo"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
@@ -37,7 +38,7 @@ func (n *Node) Undo(ctx context.Context, q UndoRequest, dryRun bool, report func
 			return cmp.Or(err, error(errNoHistory))
 		}
 		if dryRun {
-			target = undo.Rehearsal(r, n.opts.Clock())
+			target = undo.Rehearsal(r, n.opts.Clock(), txmemory.ChangeLimit(&fs.Tx{}, n.txCapacity()))
 		}
 		p, err = undo.Run(ctx, r, q, target, report)
 		return err

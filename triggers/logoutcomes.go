@@ -54,7 +54,8 @@ func (l *Log) adoptShared() (failure error) {
 
 // A Trace is what a log knows of one function and one file.
 type Trace struct {
-	// Last is the newest attempt for the file, without output, or nil. Its Invocation is the file's.
+	// Last is the newest attempt for the file, without output, or nil. Its Invocation is the
+	// file's.
 	Last *Entry `json:"last,omitempty"`
 
 	// Without Last, these say how far back the log reaches.

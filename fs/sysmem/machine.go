@@ -108,13 +108,16 @@ func (m *Machine) Measure() (total, available int64) {
 	return total, available
 }
 
+// untouchedData is about how much of the data segment is mapped but never resident, in bytes.
+const untouchedData = 24 << 20
+
 // ProcessLimit returns the most that this process can ever hold, in bytes: the total of its
 // Machine, or a lower limit of its data segment (ulimit -d). It is 0 if unknown.
 func ProcessLimit() int64 {
 	total, _ := ThisMachine().Measure()
 	var data syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_DATA, &data); err == nil && data.Cur < uint64(total) {
-		return int64(data.Cur)
+		return max(int64(data.Cur)-untouchedData, 1)
 	}
 	return total
 }

@@ -34,6 +34,18 @@ func (o *Overlay) Size() int { return o.arena.used + o.t.n*64 }
 // fail, but a loop that writes much also reads, and so needs no check of its own.
 func (o *Overlay) SetLimit(limit int) { o.limit = limit }
 
+// Reserve lowers the limit, if there is one, for memory that the caller takes besides the changes.
+// It returns ErrFull if no room is left.
+func (o *Overlay) Reserve(bytes int) error {
+	if !o.Fits(bytes + 1) {
+		return ErrFull
+	}
+	if o.limit > 0 {
+		o.limit -= bytes
+	}
+	return nil
+}
+
 // Fits reports whether some more bytes would be within the limit.
 func (o *Overlay) Fits(bytes int) bool { return o.limit == 0 || o.Size()+bytes <= o.limit }
 

@@ -344,6 +344,10 @@ type reversal struct {
 	spans
 }
 
+// undoFileSize is what the plan of an undo counts for each file against the limit of its changes,
+// in bytes. A leader estimates the memory of any other Tx from its operations.
+const undoFileSize = 1200
+
 func (t *txn) undo(op *fs.Undo, r *fs.OpResult) error {
 	h, err := getHold(t.v, op.Record)
 	switch {
@@ -358,6 +362,10 @@ func (t *txn) undo(op *fs.Undo, r *fs.OpResult) error {
 	case h.UndoneBy != 0:
 		return nil
 	}
+	if err := t.v.Reserve(len(h.Files) * undoFileSize); err != nil {
+		return err
+	}
+
 	j := &t.journal
 	j.undoes, j.leave = &h, h.leaving(op.Leave)
 	list, err := t.planUndo(&h, op.Force)

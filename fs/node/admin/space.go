@@ -7,8 +7,8 @@ type Space struct {
 	Snapshots uint64 `json:"snapshots_bytes"` // only named snapshots need it
 	History   uint64 `json:"history_bytes"`   // only automatic history does; it counts as free
 	Garbage   uint64 `json:"garbage_bytes"`   // overwritten data; it counts as free
-	// Inline is the data of files and of history that is in the metadata, and not on the data disks.
-	// With InlinePartial, the leader has not counted all of it yet.
+	// Inline is the data of files and of history that is in the metadata, and not on the data
+	// disks. With InlinePartial, the leader has not counted all of it yet.
 	Inline        uint64 `json:"inline_bytes"`
 	InlinePartial bool   `json:"inline_partial"`
 	// SnapshotNames has the oldest few of the named snapshots, if a disk is nearly full.

@@ -96,8 +96,8 @@ type (
 		More    bool             `json:"more,omitempty"` // see ReadCallChanges
 	}
 
-	// VersionsRequest is the request of "undo.versions", which returns a list of FileVersion, newest
-	// first.
+	// VersionsRequest is the request of "undo.versions", which returns a list of FileVersion,
+	// newest first.
 	VersionsRequest struct {
 		Path  []byte `json:"path"`
 		Limit int    `json:"limit"`

@@ -14,6 +14,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"path"
 	"slices"
@@ -100,22 +101,27 @@ type Target interface {
 	Record(fs.TxNum) (state.Hold, error)
 }
 
-// Rehearsal returns a Target that is a private copy of r, at the time now.
-func Rehearsal(r kv.Reader, now int64) Target {
-	return &rehearsal{state.NewMachine(), kv.NewOverlay(r), now}
+// Rehearsal returns a Target that is a private copy of r, at the time now. limit is that of each
+// undo's changes; see kv.Overlay.SetLimit.
+func Rehearsal(r kv.Reader, now int64, limit int) Target {
+	return &rehearsal{state.NewMachine(), kv.NewOverlay(r), now, limit}
 }
 
 type rehearsal struct {
 	machine *state.Machine
 	view    *kv.Overlay
 	now     int64
+	limit   int
 }
 
 func (s *rehearsal) Propose(op *fs.Undo) (fs.OpResult, error) {
-	res, _, err := s.machine.Apply(s.view, &fs.Tx{Time: s.now, Ops: []fs.Op{op}})
+	changes := kv.NewOverlay(s.view)
+	changes.SetLimit(s.limit)
+	res, _, err := s.machine.Run(changes, &fs.Tx{Time: s.now, Ops: []fs.Op{op}})
 	if err != nil {
 		return fs.OpResult{}, err
 	}
+	changes.Flush(s.view)
 	return res.Ops[0], nil
 }
 
@@ -230,6 +236,10 @@ func (u *run) takeBack(h *state.Hold) (Outcome, error) {
 			return o, err
 		case fs.KindOf(err) == fs.KindQuota:
 			err = o.refuse(u.r, h, ReasonRefused, cause(err))
+			return o, err
+		case fs.KindOf(err) == fs.KindTooBig:
+			err = o.refuse(u.r, h, ReasonRefused, fmt.Sprintf("taking back its %d files at once needs more memory "+
+				"than the smallest node has, or more room than one entry of the raft log", len(h.Files)))
 			return o, err
 		default:
 			return o, err

@@ -199,7 +199,7 @@ func (w *world) undo(q Request) (Progress, []Outcome) {
 		return p, list
 	}
 	r := w.frozen()
-	foreseen := fmt.Sprint(run(r, Rehearsal(r, w.now)))
+	foreseen := fmt.Sprint(run(r, Rehearsal(r, w.now, 0)))
 	p, list := run(r, w)
 	if got := fmt.Sprint(p, list); got != foreseen {
 		w.t.Fatalf("the dry run said\n%s\nbut the run\n%s", foreseen, got)

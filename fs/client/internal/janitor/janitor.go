@@ -56,8 +56,8 @@ type Counts struct {
 const (
 	janitorEvery = 5 * time.Second
 	reclaimFirst = time.Minute
-	// The dates of shards from before the start may come from a wrong clock. By the first sweep their
-	// writers are late by their own clocks, and so notice a loss.
+	// The dates of shards from before the start may come from a wrong clock. By the first sweep
+	// their writers are late by their own clocks, and so notice a loss.
 	sweepFirst     = 2 * fs.LateCommit
 	sweepEvery     = 24 * time.Hour
 	sweepAge       = 24 * time.Hour // a long-running function may still commit younger shards
