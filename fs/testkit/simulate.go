@@ -2,6 +2,7 @@ package testkit
 
 import (
 	"bytes"
+	"cmp"
 	"flag"
 	"os"
 	"os/exec"
@@ -24,6 +25,7 @@ const simulatedEnv = "WAKEFS_TEST_SIMULATED"
 //
 // The clock also stands still while a goroutine waits for a mutex. If the holder of that mutex
 // waits for a timer, the test hangs, and fails at a timeout with the stacks of all goroutines.
+// A long run sets that timeout with WAKEFS_SIMULATION_TIMEOUT.
 func Simulate(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	if os.Getenv(simulatedEnv) == t.Name() {
@@ -40,7 +42,8 @@ func Simulate(t *testing.T, f func(t *testing.T)) {
 	if Race { // the detector makes a simulation ten times slower
 		timeout *= 4
 	}
-	args := []string{"-test.v", "-test.run=" + pattern, "-test.timeout=" + timeout.String()}
+	limit := cmp.Or(os.Getenv("WAKEFS_SIMULATION_TIMEOUT"), timeout.String())
+	args := []string{"-test.v", "-test.run=" + pattern, "-test.timeout=" + limit}
 	if dir := flag.Lookup("test.gocoverdir").Value.String(); dir != "" {
 		args = append(args, "-test.gocoverdir="+dir)
 	}
