@@ -116,7 +116,7 @@ func (t *txn) moveInline(op *fs.Move) error {
 
 	for len(list) > 0 {
 		n := 1
-		for n < len(list) && list[n].continues(&list[n-1]) {
+		for n < len(list) && list[n].continues(&list[n-1]) && t.sameSnapshots(&list[n], &list[n-1]) {
 			n++
 		}
 		if err := t.moveRun(list[:n]); err != nil {
@@ -162,6 +162,13 @@ func (m *moved) continues(last *moved) bool {
 	sameFile := number(m.record.key) == number(last.record.key)
 	adjacent := m.to.Off == last.to.End() && int64(m.to.StripeOff) == int64(last.to.StripeOff)+last.to.Len
 	return present && sameFile && adjacent
+}
+
+// sameSnapshots reports whether each of the newest snapshots sees both extents or neither. Merging
+// across a snapshot would make a before-image of every line that a log had before it.
+func (t *txn) sameSnapshots(a, b *moved) bool {
+	same := func(at fs.TxNum) bool { return (a.record.born < at) == (b.record.born < at) }
+	return same(t.c.History.Named) && same(t.c.History.Automatic)
 }
 
 // moveRun points records that continue each other to their copies, if possible as one extent.

@@ -196,6 +196,19 @@ func TestMoveInlineMerges(t *testing.T) {
 	}
 }
 
+func TestMoveInlineAcrossSnapshot(t *testing.T) {
+	w, ino := logOf(t)
+	w.do(&fs.SetHistory{Mode: fs.HistoryOn})
+	w.do(&fs.Snapshot{})
+	w.do(&fs.Commit{Ino: ino, Append: true, Extents: []fs.Extent{{Len: 4, Inline: []byte("ten\n")}}})
+	images := w.history().Images
+	op, _ := w.copyInline(w.inlineRecords())
+	w.do(op)
+	if got, made := w.extentCount(ino), w.history().Images-images; got != 2 || made != 0 {
+		t.Errorf("%d extents and %d new before-images, want 2 and none", got, made)
+	}
+}
+
 func TestMoveInlineRefuses(t *testing.T) {
 	w, ino := logOf(t)
 	records := w.inlineRecords()
