@@ -2,6 +2,13 @@
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 GO ?= go
+# An older Go switches to the toolchain of go.mod for some commands only: in 1.24, not for
+# `go run PACKAGE@VERSION`. So all that follows calls that toolchain directly.
+export GOROOT := $(shell command -v $(GO) >/dev/null && $(GO) env GOROOT)
+ifneq ($(and $(GOROOT),$(wildcard $(GOROOT)/bin/go)),)
+override GO := $(GOROOT)/bin/go
+export PATH := $(GOROOT)/bin:$(PATH)
+endif
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOTESTSUM := $(GO) run gotest.tools/gotestsum@v1.13.0
 RUN_DIR ?= .wakefs
@@ -18,7 +25,6 @@ PACKAGES ?= ./...
 # as released, and with the race detector, which needs cgo. -trimpath binaries need GOROOT set.
 export GOFLAGS += -tags=pebblegozstd -trimpath
 export CGO_ENABLED = 0
-export GOROOT := $(shell $(GO) env GOROOT)
 # .ci/races suppresses reports that are not our races. Test processes exit without a delay. The
 # detector clears its records of buffers up to 8 MiB in place, and so avoids two faults per page.
 export GORACE := atexit_sleep_ms=0 clear_shadow_mmap_threshold=16777216 suppressions='$(CURDIR)/.ci/races'
@@ -91,12 +97,9 @@ help: ## list the targets
 seed:
 	@echo "To repeat this run, set WAKEFS_SEED=$(SEED)"
 
-# The go command fetches the toolchain of go.mod by itself, unless GOTOOLCHAIN=local forbids that.
 .PHONY: toolchain
 toolchain:
-	@have=$$($(GO) env GOVERSION); [ -n "$$have" ] || exit 0; need=$$(sed -n 's/^toolchain //p' go.mod); \
-	  printf '%s\n' "$$need" "$$have" | sort -CV || \
-	  { echo "$$have lacks security fixes: install $$need or later, or set GOTOOLCHAIN=auto" >&2; exit 1; }
+	@./.ci/toolchain $(GO)
 
 .PHONY: build
 build: toolchain ## build bin/wakefs, one static binary
