@@ -14,7 +14,7 @@ permissions:
 jobs:
   make:
     name: ${{ inputs.target }}
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     container:
       image: golang:1.26-bookworm
       options: --privileged --init --volume /tmp:/tmp # mounts and namespaces; a real disk
@@ -23,8 +23,13 @@ jobs:
         with:
           fetch-depth: 0 # make upgrade builds the releases
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         if: contains(fromJSON('["nightly", "kubernetes", "other-server"]'), inputs.target)
+      # The runner's AppArmor policy applies in the container too, and the tests need the sandbox.
+      - name: Let ordinary users mount in a user namespace
+        run: |
+          setting=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+          if [ -e "$setting" ]; then echo 0 >"$setting"; fi
       - run: make "$TARGET"
         env:
           TARGET: ${{ inputs.target }}

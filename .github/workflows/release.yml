@@ -20,7 +20,7 @@ jobs:
 
   publish:
     needs: test
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     container: golang:1.26-bookworm
     permissions:
       contents: write
