@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/triggers/internal/command"
 	"github.com/wakefs/wakefs/triggers/internal/confine"
 )
 
@@ -53,8 +54,7 @@ func dropPrivileges(env sandboxEnv) ([]string, error) {
 	// This comes first, because Landlock forbids mounting. A compiled function cannot do without it:
 	// its filter must admit one execveat and the opening of randomDevice, and cannot see their paths.
 	if err := use(layerRoot, emptyRoot(env)); err != nil && env.compiled > 0 {
-		return nil, fmt.Errorf("a compiled function needs an empty root directory, so run the node as root, "+
-			"or allow its user to mount in a user namespace: %w", err)
+		return nil, fmt.Errorf("a compiled function needs an empty root directory: %w; %s", err, command.AdviseUser())
 	}
 	use(layerLandlock, landlock(env))
 	use(layerUID, ownUID(env))

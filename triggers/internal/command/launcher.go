@@ -91,7 +91,7 @@ func (e *SandboxError) Error() string {
 		return text + "; a container needs CAP_SYS_ADMIN, /dev/fuse, a /proc that is not masked, " +
 			"and a seccomp profile that allows pivot_root, which Docker's default does not"
 	}
-	return text + "; run the node as root, or allow its user to open /dev/fuse and to mount in a user namespace"
+	return text + "; " + AdviseUser()
 }
 
 // maxTasks limits the processes and threads of a sandbox. Programs size their thread pools by the
