@@ -15,8 +15,12 @@ import (
 // is a socket that listens there, at the destination's own address or at one that /etc/hosts gives
 // its name. The node accepts the connections; see relay.go.
 
-// certificates is where the machine keeps the authorities that it trusts.
-const certificates = "/etc/ssl/certs"
+// certificates are where the machine keeps the authorities that it trusts. On Red Hat's systems,
+// the first has links into the others, which also hold the settings of TLS.
+var certificates = []string{
+	"/etc/ssl/certs", "/etc/pki/ca-trust", "/etc/pki/tls/certs", "/etc/pki/tls/cert.pem",
+	"/etc/pki/tls/openssl.cnf", "/etc/crypto-policies",
+}
 
 // network is the part of a plan that describes the network.
 type network struct {

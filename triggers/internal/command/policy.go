@@ -236,7 +236,7 @@ type bind struct {
 func (p *Policy) binds(tcp bool) []bind {
 	paths := slices.Clone(p.paths)
 	if tcp {
-		paths = append(slices.DeleteFunc(paths, func(at string) bool { return at == "/etc/hosts" }), certificates)
+		paths = append(slices.DeleteFunc(paths, func(at string) bool { return at == "/etc/hosts" }), certificates...)
 	}
 	for _, glob := range systemPaths {
 		found, _ := filepath.Glob(glob) // the patterns are valid
