@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -203,18 +204,26 @@ func (p *Pool) ProgramStatus() ProgramStatus {
 }
 
 // Runnable returns the sorted names of the programs that scripts can run now, followed by the Grant
-// constants of what their sandbox can have.
+// constants of what their sandbox can have. Grants and SandboxFailure read the list.
 func (p *Pool) Runnable() []string {
-	st := p.ProgramStatus()
-	if p.launcher.Load().Policy.Files {
+	st, policy := p.ProgramStatus(), p.launcher.Load().Policy
+	if st.Err != nil {
+		return []string{noSandbox + st.Err.Error()}
+	}
+
+	if policy.Files {
 		st.Extras = append(st.Extras, buildGrants()...)
 	}
 	for _, grant := range slices.Sorted(maps.Keys(st.Declared)) {
-		if st.Declared[grant] == nil {
-			st.Extras = append(st.Extras, grant)
+		if st.Declared[grant] != nil {
+			continue
+		}
+		st.Extras = append(st.Extras, grant)
+		if users, ok := policy.UsersOf(strings.TrimPrefix(grant, GrantPath)); ok {
+			st.Extras = append(st.Extras, restrictions(grant, users)...)
 		}
 	}
-	return slices.DeleteFunc(append(st.Allowed, st.Extras...), func(name string) bool { return st.Err != nil || st.Missing[name] != nil })
+	return slices.DeleteFunc(append(st.Allowed, st.Extras...), func(name string) bool { return st.Missing[name] != nil })
 }
 
 // programs are those that one invocation runs, one after the other. They share its budget with the

@@ -58,6 +58,12 @@ func (p *Policy) Paths() map[string]error {
 	return all
 }
 
+// UsersOf returns the users to whose functions, and to those of root, a path is restricted.
+func (p *Policy) UsersOf(at string) (users []uint32, restricted bool) {
+	users, restricted = p.declared.Users[at]
+	return users, restricted
+}
+
 // ProgramFiles is like Paths, for the programs that functions may declare as NAME=FILE.
 func (p *Policy) ProgramFiles() map[string]error {
 	programs := slices.Clone(p.declared.Programs)

@@ -1,0 +1,47 @@
+package worker
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Besides its grants, Pool.Runnable lists what limits them, each as one of these beginnings and its
+// text. The list travels between nodes. Releases up to 0.7.0 take such an entry for a grant that no
+// script needs.
+const (
+	noSandbox  = "--no-sandbox " // why no program can run
+	restricted = "--restricted " // a grant that is only for root, and for the users that follow
+	forUser    = "--for-user "   // a user ID, a space and such a grant
+)
+
+// Grants reports whether a list from Pool.Runnable gives a grant to the functions of a user.
+func Grants(runnable []string, grant string, user uint32) bool {
+	if !slices.Contains(runnable, grant) {
+		return false
+	}
+
+	forAll := !strings.HasPrefix(grant, GrantPath) || !slices.Contains(runnable, restricted+grant)
+	return forAll || user == 0 || slices.Contains(runnable, userEntry(grant, user))
+}
+
+// SandboxFailure returns the reason why no program can run, if a list from Pool.Runnable has one.
+func SandboxFailure(runnable []string) string {
+	for _, entry := range runnable {
+		if reason, ok := strings.CutPrefix(entry, noSandbox); ok {
+			return reason
+		}
+	}
+	return ""
+}
+
+func userEntry(grant string, user uint32) string { return fmt.Sprintf("%s%d %s", forUser, user, grant) }
+
+// restrictions returns the entries that restrict a grant to some users.
+func restrictions(grant string, users []uint32) []string {
+	list := []string{restricted + grant}
+	for _, user := range slices.Compact(slices.Sorted(slices.Values(users))) {
+		list = append(list, userEntry(grant, user))
+	}
+	return list
+}

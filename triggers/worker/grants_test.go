@@ -1,0 +1,50 @@
+package worker
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+func TestPathsAreGrantedByUser(t *testing.T) {
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chmod(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	programs, err := AllowPrograms([]string{"sh"}, []string{"/usr"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := programs.AllowDeclared(nil, map[string]string{dir: dir}, map[string][]uint32{dir: {1501}}); err != nil {
+		t.Fatal(err)
+	}
+	p := newProgramPool(t)
+	p.SetPrograms(programs)
+
+	runnable := p.Runnable()
+	for user, want := range map[uint32]bool{0: true, 1501: true, 1502: false} {
+		if Grants(runnable, GrantPath+dir, user) != want || !Grants(runnable, GrantPath+"/usr", user) {
+			t.Errorf("user %d, with %q", user, runnable)
+		}
+	}
+}
+
+func TestRunnableSaysWhyTheSandboxFails(t *testing.T) {
+	p := newProgramPool(t)
+	programs, err := AllowPrograms([]string{"sh"}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.SetPrograms(programs)
+	p.launcher.Load().Spawn = func(string, *os.ProcAttr) (*os.Process, error) { return nil, syscall.EACCES }
+
+	runnable := p.Runnable()
+	if Grants(runnable, "sh", 0) || !strings.Contains(SandboxFailure(runnable), "namespaces: permission denied") {
+		t.Errorf("got %q", runnable)
+	}
+}
