@@ -77,10 +77,23 @@ func (p *pipes) read(pipe syscall.RawConn, fd uintptr) (int, error) {
 	return n, err
 }
 
-// drain reads what is in the pipes now. The buffer is as large as a pipe.
+// drain reads what is in the pipes now. They may be empty or closed.
 func (p *pipes) drain() {
 	for _, pipe := range []syscall.RawConn{p.stdout, p.stderr} {
-		_ = pipe.Control(func(fd uintptr) { _, _ = p.read(pipe, fd) }) // it may be empty or closed
+		_ = pipe.Control(func(fd uintptr) { p.drainPipe(pipe, fd) })
+	}
+}
+
+// drainPipe reads no more than a pipe holds, so that it ends even if the function keeps writing.
+func (p *pipes) drainPipe(pipe syscall.RawConn, fd uintptr) {
+	n, _ := p.read(pipe, fd)
+	if n < len(p.buf) {
+		return
+	}
+
+	size, _ := unix.FcntlInt(fd, unix.F_GETPIPE_SZ, 0) // it fails only for what is not a pipe
+	for total := n; n == len(p.buf) && total < size; total += n {
+		n, _ = p.read(pipe, fd)
 	}
 }
 
