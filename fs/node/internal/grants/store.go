@@ -203,17 +203,11 @@ func (s *Store) Revoke(function string) (out admin.Revoked, err error) {
 			"this node has no grants for it; see `wakefs function allow --list`")
 	}
 
-	for _, r := range out.Removed {
-		if s.o.Flags.flagsGive(r) {
-			out.Kept = append(out.Kept, admin.Grant{Right: r})
-		}
+	if err := s.replaceLocked(others, nil); err != nil {
+		return out, err
 	}
-	for _, g := range others {
-		if slices.Contains(out.Removed, g.Right) {
-			out.Kept = append(out.Kept, g)
-		}
-	}
-	return out, s.replaceLocked(others, nil)
+	out.Kept = s.keptLocked(out.Removed)
+	return out, nil
 }
 
 // List returns the grants, oldest first.
