@@ -59,7 +59,16 @@ func newMessage(m Mail, key string) (*message, error) {
 			return nil, fmt.Errorf("the sender in From: %w", err)
 		}
 	}
+
+	for _, a := range append([]*mail.Address{from}, to...) {
+		a.Address = withASCIIDomain(a.Address)
+	}
 	return &message{Mail: m, from: from, to: to, key: key}, nil
+}
+
+// needsUTF8 reports whether an address has other characters than ASCII before its @.
+func (m *message) needsUTF8() bool {
+	return !isASCII(m.from.Address) || slices.ContainsFunc(m.to, func(a *mail.Address) bool { return !isASCII(a.Address) })
 }
 
 // domain returns the domain of the sender.

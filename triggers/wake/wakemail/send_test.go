@@ -12,6 +12,8 @@ import (
 	"testing/iotest"
 	"time"
 
+	"golang.org/x/net/idna"
+
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
@@ -103,6 +105,47 @@ func TestFaultyMailIsNotSent(t *testing.T) {
 	} {
 		if got, err := send(t, m, nil); err == nil || got != "" {
 			t.Errorf("%s: %v; the server has %.200q", name, err, got)
+		}
+	}
+}
+
+func TestRefusedLoginIsExplained(t *testing.T) {
+	for reply, want := range map[string]string{
+		"535 " + plain:         "code 535; check the user",
+		"534 5.7.9 " + plain:   "code 534 5.7.9; it does not take the account's own password",
+		"550 5.7.30 " + plain:  "code 550 5.7.30; it takes no passwords",
+		"535 5.7.139 " + plain: "passwords for SMTP are turned off",
+	} {
+		_, err := send(t, Mail{To: "a@example.com", Date: waketest.Time}, replies{plain: reply})
+		if text := fmt.Sprint(err); !strings.Contains(text, want) || strings.Contains(text, plain) {
+			t.Errorf("%s: %v", reply, err)
+		}
+	}
+}
+
+func TestAddressesBeyondASCII(t *testing.T) {
+	strict := replies{"EHLO müller.example": "501 no", "MAIL FROM:<jörg@xn--mller-kva.example>": "553 no"}
+	check := func(to, want string) {
+		t.Helper()
+		got, err := send(t, Mail{To: to, Date: waketest.Time}, strict)
+		if text := fmt.Sprint(outcome(err), " ", err, got); !strings.Contains(text, want) {
+			t.Errorf("to %s: %s", to, text)
+		}
+	}
+
+	check("ada@müller.example", "To: <ada@xn--mller-kva.example>")
+	check("jörg@müller.example", "permanent smtp.example.com:587 does not offer SMTPUTF8")
+	strict["EHLO xn--mller-kva.example"] = "250-hello\r\n250 SMTPUTF8"
+	check("jörg@müller.example", "To: <jörg@xn--mller-kva.example>")
+}
+
+func TestASCIIDomain(t *testing.T) {
+	for _, domain := range []string{
+		"example.com", "MÜLLER.example", "größenänderung.example", "пример.испытание", "例え.テスト", "東京2027年.example",
+	} {
+		want, err := idna.Lookup.ToASCII(domain)
+		if got := withASCIIDomain("ä@" + domain); err != nil || got != "ä@"+want {
+			t.Errorf("%s: got %s, want %s (%v)", domain, got, want, err)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/mail"
 	"net/textproto"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -17,6 +18,7 @@ type session struct {
 	Server
 	text       *textproto.Conn
 	mechanisms []string // of AUTH, as the server offers them
+	takesUTF8  bool     // it offers SMTPUTF8 (RFC 6531)
 }
 
 // submit sends a message. With waitForAll it sends nothing while a recipient is deferred.
@@ -35,8 +37,8 @@ func (s Server) submit(c *wake.Context, m *message, waitForAll bool) error {
 		return err
 	}
 
-	if err := smtp.command(250, "MAIL FROM:"+bare(m.from)); err != nil {
-		return fmt.Errorf("the sender %s: %w", m.from.Address, err)
+	if err := smtp.setSender(m); err != nil {
+		return err
 	}
 	leftOut, err := smtp.addRecipients(m.to, waitForAll)
 	if err != nil {
@@ -106,9 +108,13 @@ func (s *session) hello(domain string) error {
 	}
 
 	s.mechanisms = nil
+	s.takesUTF8 = false
 	for line := range strings.Lines(strings.ToUpper(extensions)) {
 		if list, ok := strings.CutPrefix(line, "AUTH "); ok {
 			s.mechanisms = strings.Fields(list)
+		}
+		if strings.TrimSpace(line) == "SMTPUTF8" {
+			s.takesUTF8 = true
 		}
 	}
 	return nil
@@ -124,11 +130,31 @@ func (s *session) logIn(c *wake.Context) error {
 	}
 
 	err = s.authenticate(password)
-	if code := replyCode(err); code != 0 { // its text may repeat the password, in base64
-		return fmt.Errorf("%s %w of %s, with code %d; check the user and the secret %s",
-			s.Address, errLogin, s.User, code, s.Secret)
+	var reply *textproto.Error
+	if errors.As(err, &reply) {
+		return s.refusal(reply)
 	}
 	return err
+}
+
+// enhancedCode matches the status code of RFC 3463 at the start of a reply.
+const enhancedCode = `^[45]\.\d{1,3}\.\d{1,3}\b`
+
+// refusal explains a refused login by its codes. Its text may repeat the password, in base64.
+func (s *session) refusal(reply *textproto.Error) error {
+	status := regexp.MustCompile(enhancedCode).FindString(reply.Msg)
+	advice := "check the user and the secret " + s.Secret
+	switch status {
+	case "5.7.9":
+		advice = "it does not take the account's own password: put an app password into the secret " + s.Secret
+	case "5.7.30":
+		advice = "it takes no passwords for SMTP: send through a relay"
+	case "5.7.139": // Microsoft 365 gives it for a wrong password too
+		advice += "; if they are right, passwords for SMTP are turned off: have them turned on, or send through a relay"
+	}
+
+	codes := strings.TrimSpace(fmt.Sprint(reply.Code, " ", status))
+	return fmt.Errorf("%s %w of %s, with code %s; %s", s.Address, errLogin, s.User, codes, advice)
 }
 
 // authenticate uses PLAIN (RFC 4616), or LOGIN for a server that lacks it, as Exchange does.
@@ -148,6 +174,22 @@ func (s *session) authenticate(password string) error {
 		}
 	}
 	return s.command(235, encode(password))
+}
+
+func (s *session) setSender(m *message) error {
+	line := "MAIL FROM:" + bare(m.from)
+	if m.needsUTF8() {
+		if !s.takesUTF8 {
+			return wake.Permanent(fmt.Errorf("%s does not offer SMTPUTF8; use addresses with only ASCII before the @, "+
+				"or another server", s.Address))
+		}
+		line += " SMTPUTF8"
+	}
+
+	if err := s.command(250, line); err != nil {
+		return fmt.Errorf("the sender %s: %w", m.from.Address, err)
+	}
+	return nil
 }
 
 // addRecipients returns an error for each recipient that is left out. It fails if none remains.
