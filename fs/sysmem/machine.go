@@ -25,18 +25,19 @@ type cgroup struct {
 	version *cgroupVersion
 }
 
-// A cgroupVersion names the file with a cgroup's limit, and the rows of memory.stat with what the
+// A cgroupVersion names the files with a cgroup's limits, and the rows of memory.stat with what the
 // kernel cannot reclaim. The usage that a cgroup reports includes the page cache, and so is always
 // near the limit.
 type cgroupVersion struct {
-	limit string
-	held  []string
+	limits []string
+	held   []string
 }
 
 var (
-	version1 = cgroupVersion{"memory.limit_in_bytes", []string{"total_rss", "total_shmem"}}
+	version1 = cgroupVersion{[]string{"memory.limit_in_bytes"}, []string{"total_rss", "total_shmem"}}
 	version2 = cgroupVersion{
-		"memory.max", []string{"anon", "shmem", "kernel_stack", "pagetables", "sock", "slab_unreclaimable"},
+		[]string{"memory.max", "memory.high"}, // above the second, the kernel throttles
+		[]string{"anon", "shmem", "kernel_stack", "pagetables", "sock", "slab_unreclaimable"},
 	}
 )
 
@@ -98,12 +99,14 @@ func (m *Machine) Measure() (total, available int64) {
 	total, available = m.ram()
 	ram := total
 	for _, g := range m.cgroups {
-		limit, err := strconv.ParseInt(strings.TrimSpace(m.read(g.dir, g.version.limit)), 10, 64)
-		if err != nil || limit >= ram { // "max", or a huge number
-			continue
+		for _, file := range g.version.limits {
+			limit, err := strconv.ParseInt(strings.TrimSpace(m.read(g.dir, file)), 10, 64)
+			if err != nil || limit >= ram { // "max", or a huge number
+				continue
+			}
+			total = min(total, limit)
+			available = min(available, max(0, limit-m.held(g)))
 		}
-		total = min(total, limit)
-		available = min(available, max(0, limit-m.held(g)))
 	}
 	return total, available
 }
@@ -138,7 +141,22 @@ func (m *Machine) ram() (total, available int64) {
 		}
 		return int64(*bytes)
 	}
-	return size(info.MemTotalBytes), size(info.MemAvailableBytes) + size(info.SwapFreeBytes)
+	return size(info.MemTotalBytes), size(info.MemAvailableBytes) + size(info.SwapFreeBytes) + m.zfsCache()
+}
+
+// zfsCache returns the bytes that ZFS gives back when memory is short. MemAvailable lacks them.
+func (m *Machine) zfsCache() int64 {
+	rows := make(map[string]int64)
+	for line := range strings.Lines(m.read("proc/spl/kstat/zfs/arcstats")) {
+		fields := strings.Fields(line) // name, type, value
+		if len(fields) != 3 {
+			continue
+		}
+		if bytes, err := strconv.ParseInt(fields[2], 10, 64); err == nil {
+			rows[fields[0]] = bytes
+		}
+	}
+	return max(0, rows["size"]-rows["c_min"])
 }
 
 // held returns the bytes that the kernel cannot reclaim from a cgroup.

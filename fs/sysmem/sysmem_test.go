@@ -31,6 +31,13 @@ func TestMeasure(t *testing.T) {
 			"proc/self/cgroup": "0::/\n", "proc/self/mountinfo": unified,
 			"sys/fs/cgroup/memory.max": "419430400\n", "sys/fs/cgroup/memory.stat": stat,
 		}, 400, 290},
+		"MemoryHigh": {map[string]string{
+			"proc/self/cgroup": "0::/\n", "proc/self/mountinfo": unified, "sys/fs/cgroup/memory.max": "838860800\n",
+			"sys/fs/cgroup/memory.high": "419430400\n", "sys/fs/cgroup/memory.stat": stat,
+		}, 400, 290},
+		"ZFS": {map[string]string{
+			"proc/spl/kstat/zfs/arcstats": "name type data\nc_min 4 104857600\nsize 4 524288000\nl2_size 4 1\n",
+		}, 2048, 1524},
 		"a limit further up": {map[string]string{
 			"proc/self/cgroup": "0::/unit/node\n", "proc/self/mountinfo": unified,
 			"sys/fs/cgroup/unit/node/memory.max": "max\n",
