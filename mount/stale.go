@@ -3,6 +3,8 @@ package mount
 import (
 	"bytes"
 	"context"
+	"errors"
+	"os"
 	"runtime"
 	"strconv"
 	"sync"
@@ -39,6 +41,9 @@ const (
 	// retryCheck is how often the mount asks whether an expected open may still come. It does not
 	// if the kernel has refused it.
 	retryCheck = 5 * time.Second
+	// maxBlindChecks limits the checks that keep a retry although the mount may not see what its
+	// thread does. Meanwhile a reserved file does not arrive.
+	maxBlindChecks = int(5 * time.Minute / retryCheck)
 )
 
 // A retry is the second attempt of a thread's open.
@@ -49,6 +54,7 @@ type retry struct {
 	lookups  int
 	check    *time.Timer
 	left     bool // the last check has not found the thread in an open
+	blind    int  // checks that could not look
 
 	// A takeover may fall between the attempts, and repeats the request that it interrupts.
 	request uint64 // the thread's last OPEN
@@ -134,9 +140,15 @@ func (m *Mount) expectRetry(thread uint32, r *retry) {
 // the open for any time. It takes two checks, because /proc shows no call of a thread that runs.
 func (m *Mount) checkRetry(thread uint32, r *retry) {
 	opening := isOpening(thread)
+	hidden := !opening && hidesCall(thread)
 	m.endRetry(m.retries.take(thread, func(current *retry) bool {
 		if current != r {
 			return false
+		}
+
+		if hidden {
+			r.blind++
+			opening = r.blind <= maxBlindChecks
 		}
 
 		over := r.left && !opening
@@ -158,6 +170,13 @@ func isOpening(thread uint32) bool {
 	const open, creat = 2, 85 // arm64 has neither
 	isLegacy := runtime.GOARCH == "amd64" && (call == open || call == creat)
 	return call == unix.SYS_OPENAT || call == unix.SYS_OPENAT2 || isLegacy
+}
+
+// hidesCall reports whether a thread exists, and this process may not read its system call. That
+// takes the right to attach to it, which Yama denies an ordinary user on Ubuntu.
+func hidesCall(thread uint32) bool {
+	_, err := os.ReadFile(procPath(thread, "syscall"))
+	return errors.Is(err, os.ErrPermission)
 }
 
 // endRetry releases what a retry has reserved. r may be nil.

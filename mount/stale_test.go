@@ -68,3 +68,27 @@ func TestRetryLastsAsLongAsItsOpen(t *testing.T) {
 		}
 	})
 }
+
+func TestRetryOfAHiddenThreadLastsUpToALimit(t *testing.T) {
+	const thread = 1       // root's, so that another user may not look at it
+	runtime.LockOSThread() // for good, because the thread gives up its rights
+	if os.Geteuid() == 0 {
+		if err := unix.Setfsuid(54321); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := os.ReadFile("/proc/1/syscall"); !errors.Is(err, os.ErrPermission) {
+		t.Skip("needs a first process of another user")
+	}
+
+	r := &retry{ino: 7, check: time.NewTimer(time.Hour)}
+	defer r.check.Stop()
+	m := &Mount{retries: retries{byThread: map[uint32]*retry{thread: r}}}
+	var lasted time.Duration
+	for ; len(m.retries.byThread) > 0 && lasted < time.Hour; lasted += retryCheck {
+		m.checkRetry(thread, r)
+	}
+	if lasted < 5*time.Minute || lasted > 6*time.Minute {
+		t.Errorf("it has lasted %v", lasted)
+	}
+}
