@@ -145,6 +145,7 @@ type Mount struct {
 	wal     walGuard
 	pastDir atomic.Pointer[recentAttr] // see pastDirAttr
 	threads threadGroups
+	unseen  atomic.Value // a string; see UnseenWriters
 
 	// the parent of all requests; canceled when Close gives up on a remote mount
 	ctx     context.Context
@@ -168,11 +169,11 @@ func New(o Options) (*Mount, error) {
 	kernel, err := m.openConnection()
 	if root && (errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES)) {
 		return nil, fs.Errorf("mount", fs.KindPermission, o.Dir,
-			"root may not mount here: a container needs --device /dev/fuse --cap-add SYS_ADMIN --security-opt apparmor=unconfined")
+			"root may not mount here: a container needs --device /dev/fuse --cap-add SYS_ADMIN "+
+				"--security-opt apparmor=unconfined, and with SELinux --security-opt label=disable")
 	}
 	if err != nil {
-		return nil, fs.Errorf("mount", fs.KindOther, o.Dir,
-			"%w; check that FUSE is loaded (modprobe fuse) and that this user may mount (package fuse3)", err)
+		return nil, fs.Errorf("mount", fs.KindOther, o.Dir, "%w; %s", err, adviseOnRefusal(err))
 	}
 	if o.Keeper != nil {
 		o.Keeper.dead = false

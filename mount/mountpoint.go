@@ -225,3 +225,14 @@ func isSameMount(a, b string) bool {
 	second, _ := At(b)
 	return first != "" && first == second
 }
+
+// adviseOnRefusal says what to do if mounting has failed. fusermount reports only in words that it
+// may not use a folder, as under Ubuntu's AppArmor profile, or on a drive of Windows in WSL.
+func adviseOnRefusal(err error) string {
+	for _, words := range []string{"mount failed: Permission denied", "failed to access mountpoint", "is forbidden"} {
+		if strings.Contains(err.Error(), words) {
+			return "fusermount may not mount in this folder: choose one in your Linux home folder"
+		}
+	}
+	return "check that FUSE is loaded (modprobe fuse) and that this user may mount (package fuse3)"
+}

@@ -1,6 +1,7 @@
 package mount
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -27,6 +28,18 @@ func TestCheck(t *testing.T) {
 		err := (&Options{Dir: path}).Check()
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v, want %q", path, err, want)
+		}
+	}
+}
+
+func TestAdviceOnRefusal(t *testing.T) {
+	for said, want := range map[string]string{
+		"fusermount3: mount failed: Permission denied":                       "home folder",
+		"fusermount3: mounting over filesystem type 0x01021997 is forbidden": "home folder",
+		`exec: "fusermount3": executable file not found in $PATH`:            "fuse3",
+	} {
+		if got := adviseOnRefusal(errors.New(said)); !strings.Contains(got, want) {
+			t.Errorf("%s: %s", said, got)
 		}
 	}
 }

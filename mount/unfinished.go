@@ -17,6 +17,9 @@ import (
 // noteWrite records which thread has written through a handle, and with what result.
 func (m *Mount) noteWrite(fh uint64, o *handle, thread uint32, err error) {
 	noteFailure(o, err)
+	if thread == 0 {
+		m.noteUnseen(unseenNamespace)
+	}
 	if o.thread.Swap(thread) != thread {
 		m.setWriter(fh, o, m.threads.processOf(thread))
 	}
@@ -43,7 +46,7 @@ func noteFailure(o *handle, err error) {
 }
 
 // noteClose reports a writer that closes a descriptor because it was killed.
-func noteClose(o *handle, thread uint32) {
+func (m *Mount) noteClose(o *handle, thread uint32) {
 	writer := o.writer.Load()
 	if writer == 0 || writer == fs.UnknownProcess {
 		return
@@ -52,6 +55,10 @@ func noteClose(o *handle, thread uint32) {
 	e, exiting := exitOf(thread)
 	if !exiting || !hasThread(writer, thread) {
 		return
+	}
+
+	if hidesStatus(thread) {
+		m.noteUnseen(unseenStatus)
 	}
 
 	var buf [64]byte

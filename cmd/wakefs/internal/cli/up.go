@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 
@@ -256,7 +257,7 @@ func up(ctx context.Context, cfg node.Config, out io.Writer, log *slog.Logger) e
 		if gone := node.FencingReason(err); gone != nil {
 			return &exitError{exitRemoved, gone}
 		}
-		return err
+		return adviseOnSocket(err)
 	}
 	go watchDataDir(ctx, abs(cfg.Data), log)
 	err = serve(ctx, n, &cfg, out)
@@ -306,4 +307,14 @@ func abs(path string) string {
 		return a
 	}
 	return path
+}
+
+// adviseOnSocket adds advice to the error of a data directory that cannot hold the node's socket.
+func adviseOnSocket(err error) error {
+	op, ok := errors.AsType[*net.OpError](err)
+	if !ok || op.Op != "listen" || op.Net != "unix" || !errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	return fmt.Errorf("%w; the data directory needs a file system with Unix sockets, which the drives of "+
+		"Windows lack in WSL: give --data a folder in your Linux home folder", err)
 }
