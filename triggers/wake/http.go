@@ -11,7 +11,7 @@ import (
 
 // A Request is an HTTP request for [Context.HTTP] to send.
 type Request struct {
-	Method string            // GET (the default), HEAD, POST, PUT, PATCH, DELETE or OPTIONS
+	Method string            // GET (the default), HEAD, POST, PUT, PATCH, DELETE, OPTIONS or WebDAV's
 	URL    string            // absolute; must be covered by a //wake:allow http directive
 	Header map[string]string // the node sets Host, Content-Length and other connection headers
 	Body   []byte            // at most MaxBody bytes
@@ -26,6 +26,9 @@ type Request struct {
 	// BodyOffset and BodyLength select the bytes of BodyFile to send, which must lie within it. A
 	// BodyLength of 0 means up to its end. Only these bytes count against the budgets.
 	BodyOffset, BodyLength int64
+
+	// NoRedirects returns a redirect as the response, instead of following it.
+	NoRedirects bool
 }
 
 // A Response is the server's reply to a Request.

@@ -32,6 +32,9 @@ func (s *server) onOutbound(o protocol.Op, d *protocol.Decoder) error {
 		}
 		s.requestBody = append(s.requestBody, part...)
 		return nil
+	case protocol.OpNoRedirects:
+		s.noRedirects = true
+		return d.End()
 	case protocol.OpReadBody:
 		if len(s.responseBody) == 0 {
 			d.Fail("no body")
@@ -71,10 +74,11 @@ func (s *server) onOutbound(o protocol.Op, d *protocol.Decoder) error {
 	return s.countRead(len(res.Body))
 }
 
-// request decodes a request, adds the body that preceded it, and discards the previous response.
+// request decodes a request, adds what has preceded it, and discards the previous response.
 func (s *server) request(d *protocol.Decoder) wake.Request {
-	r := wake.Request{Method: d.Text(), URL: d.Text(), Header: d.Header(), Body: s.requestBody}
+	r := wake.Request{Method: d.Text(), URL: d.Text(), Header: d.Header(), Body: s.requestBody, NoRedirects: s.noRedirects}
 	s.requestBody, s.responseBody = nil, nil
+	s.noRedirects = false
 	s.closeStream()
 	return r
 }

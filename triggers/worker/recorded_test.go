@@ -92,6 +92,9 @@ func startRecordedCall(t *testing.T) (*protocol.Conn, <-chan completion) {
 	host.Secrets = map[string]string{"key": "secret"}
 	host.Problems = []wake.Problem{{ID: "disk-full/n/1", Kind: "disk-full", Node: "n", What: "it is full", Advice: "add one"}}
 	host.Serve = func(r wake.Request) (wake.Response, error) {
+		if r.NoRedirects {
+			return wake.Response{Status: 302}, nil
+		}
 		return wake.Response{Status: 201, Header: r.Header, Body: append([]byte(r.Method+r.URL), r.Body...)}, nil
 	}
 	prog := &script.Program{Spec: &script.Spec{Name: "all", Version: "1", Run: []string{"sh"}}, Image: []byte(`{"N":1}`)}
@@ -245,6 +248,7 @@ func useNetwork(c *wake.Context) error {
 	const url = "https://example.com/"
 	header := map[string]string{"Accept": "text/plain"}
 	if err := errors.Join(
+		errorOf(c.HTTP(wake.Request{URL: url, NoRedirects: true})),
 		errorOf(c.Secret("key")), errorOf(c.HTTP(wake.Request{Method: "POST", URL: url, Header: header, Body: []byte("x")})),
 		errorOf(c.HTTP(wake.Request{Method: "PUT", URL: url, BodyFile: "/in/a", BodyOffset: 1, ResponseFile: "/answer"})),
 		conn.SetDeadline(time.Unix(4_000_000_000, 0)), conn.StartTLS(),

@@ -37,6 +37,7 @@ type server struct {
 
 	ctx          context.Context // ends with the wall budget
 	requestBody  []byte          // the body of the next HTTP request, as received so far
+	noRedirects  bool            // for that request
 	responseBody []byte          // the unread part of the last response body
 	stream       io.ReadCloser   // the body of a streamed response; nil if none is open
 
@@ -117,7 +118,7 @@ func (s *server) serve(payload []byte) error {
 
 func (s *server) dispatch(o protocol.Op, d *protocol.Decoder) error {
 	switch o {
-	case protocol.OpSendBody, protocol.OpHTTP, protocol.OpReadBody, protocol.OpSecret:
+	case protocol.OpSendBody, protocol.OpNoRedirects, protocol.OpHTTP, protocol.OpReadBody, protocol.OpSecret:
 		return s.onOutbound(o, d)
 	case protocol.OpOpenStream, protocol.OpReadStream, protocol.OpCloseStream:
 		return s.onStream(o, d)

@@ -373,3 +373,35 @@ func TestHostileServers(t *testing.T) {
 		t.Errorf("%q, %v: a compressed body was unpacked", res.Body, err)
 	}
 }
+
+func TestNoRedirects(t *testing.T) {
+	server := httptest.NewServer(http.RedirectHandler("/elsewhere", http.StatusFound))
+	defer server.Close()
+	allowed := []string{server.URL + "/in/"}
+
+	r := wake.Request{Method: "POST", URL: server.URL + "/in/a", Body: []byte("x"), NoRedirects: true}
+	res, err := scopeOf(t, allowed, allowed).HTTP(t.Context(), r)
+	if err != nil || res.Status != http.StatusFound || res.Header["Location"] != "/elsewhere" {
+		t.Errorf("got %+v, %v", res, err)
+	}
+}
+
+func TestWebDAVStaysWithinItsPrefix(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer server.Close()
+	allowed := []string{server.URL + "/in/"}
+	scope := scopeOf(t, allowed, allowed)
+
+	if _, err := scope.HTTP(t.Context(), wake.Request{Method: "PROPFIND", URL: server.URL + "/in/"}); err != nil {
+		t.Error(err)
+	}
+	for destination, want := range map[string]bool{
+		"/in/b": true, server.URL + "/in/b": true,
+		"/out/b": false, server.URL + "/out/b": false, "/in/../out/b": false, "//in/b": false, "": false,
+	} {
+		r := wake.Request{Method: "MOVE", URL: server.URL + "/in/a", Header: map[string]string{"Destination": destination}}
+		if _, err := scope.HTTP(t.Context(), r); (err == nil) != want {
+			t.Errorf("to %q: %v", destination, err)
+		}
+	}
+}

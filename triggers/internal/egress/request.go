@@ -18,6 +18,8 @@ import (
 // methods are the HTTP methods that functions may use.
 var methods = map[string]bool{
 	"GET": true, "HEAD": true, "POST": true, "PUT": true, "PATCH": true, "DELETE": true, "OPTIONS": true,
+	// WebDAV (RFC 4918)
+	"PROPFIND": true, "PROPPATCH": true, "MKCOL": true, "COPY": true, "MOVE": true, "LOCK": true, "UNLOCK": true,
 }
 
 // reservedHeaders control the connection or the routing, so functions may not set them.
@@ -64,7 +66,8 @@ func newRequest(ctx context.Context, r *wake.Request) (*http.Request, error) {
 		method = "GET"
 	}
 	if !methods[method] {
-		return nil, fmt.Errorf("unsupported method %q: expected GET, HEAD, POST, PUT, PATCH, DELETE or OPTIONS", method)
+		return nil, fmt.Errorf("unsupported method %q: expected GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS, "+
+			"or one of WebDAV", method)
 	}
 	req, err := http.NewRequestWithContext(ctx, method, u.String(), bytes.NewReader(r.Body))
 	if err != nil {
@@ -84,6 +87,26 @@ func newRequest(ctx context.Context, r *wake.Request) (*http.Request, error) {
 		req.Header.Set(key, value)
 	}
 	return req, nil
+}
+
+// checkDestination applies check to the second URL of a COPY or MOVE, which the server writes to.
+func checkDestination(req *http.Request, check func(*url.URL) error) error {
+	if req.Method != "COPY" && req.Method != "MOVE" {
+		return nil
+	}
+
+	destination := req.Header.Get("Destination")
+	if strings.HasPrefix(destination, "/") && !strings.HasPrefix(destination, "//") {
+		destination = req.URL.Scheme + "://" + req.URL.Host + destination
+	}
+	u, err := script.ParseURL(destination)
+	if err == nil {
+		err = check(u)
+	}
+	if err != nil {
+		return fmt.Errorf("the header Destination: %w", err)
+	}
+	return nil
 }
 
 func isToken(s string) bool {

@@ -98,6 +98,14 @@ func (o *Scope) check(u *url.URL) error {
 	return denied("the script does not allow %s: add //wake:allow http %s://%s/", withoutQuery(u), u.Scheme, u.Host)
 }
 
+// checkBoth is like check, and also applies the node's allowlist if there is a node.
+func (o *Scope) checkBoth(u *url.URL) error {
+	if err := o.check(u); err != nil || o.trial {
+		return err
+	}
+	return o.out.allows(u, o.spec.Name)
+}
+
 // HTTP implements wake.Outbound.
 func (o *Scope) HTTP(ctx context.Context, r wake.Request) (wake.Response, error) {
 	res, x, err := o.begin(ctx, &r, nil, 0)
@@ -166,13 +174,11 @@ func (x *exchange) send(ctx context.Context, r *wake.Request, file io.ReaderAt, 
 	}
 	x.record.Method, x.record.URL = req.Method, withoutQuery(req.URL)
 	x.server = req.URL.Host
-	if err := o.check(req.URL); err != nil {
+	if err := o.checkBoth(req.URL); err != nil {
 		return none, err
 	}
-	if !o.trial {
-		if err := o.out.allows(req.URL, o.spec.Name); err != nil {
-			return none, err
-		}
+	if err := checkDestination(req, o.checkBoth); err != nil {
+		return none, err
 	}
 	if o.dryRun {
 		x.sent.Add(size)
@@ -195,7 +201,12 @@ func (x *exchange) send(ctx context.Context, r *wake.Request, file io.ReaderAt, 
 		req, x.dog = watch(req)
 	}
 	var res *http.Response
-	if res, x.record.Hops, err = o.out.do(req, o.spec.Name, o.check); err != nil {
+	if r.NoRedirects {
+		res, err = o.out.client.RoundTrip(req)
+	} else {
+		res, x.record.Hops, err = o.out.do(req, o.spec.Name, o.check)
+	}
+	if err != nil {
 		silent := time.Since(x.started) - time.Duration(x.active.Load())
 		x.noteOutage(o.outageOf(ctx, x.server, err, silent))
 		return none, err

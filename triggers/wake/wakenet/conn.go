@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"sync"
@@ -196,8 +197,14 @@ func (c *conn) SetWriteDeadline(t time.Time) error {
 // LocalAddr is unspecified: a function does not learn its node's address.
 func (c *conn) LocalAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4zero} }
 
-// RemoteAddr is the address as it was dialed, so a driver can dial it again.
-func (c *conn) RemoteAddr() net.Addr { return c.remote }
+// RemoteAddr is the address as it was dialed, so a driver can dial it again. That of an IP address
+// is a *net.TCPAddr, which some libraries require.
+func (c *conn) RemoteAddr() net.Addr {
+	if literal, err := netip.ParseAddrPort(string(c.remote)); err == nil {
+		return net.TCPAddrFromAddrPort(literal)
+	}
+	return c.remote
+}
 
 // An address is a HOST:PORT.
 type address string

@@ -20,7 +20,8 @@ import (
 func Client(c *wake.Context) *http.Client { return &http.Client{Transport: Transport(c)} }
 
 // Transport sends requests to the servers of //wake:allow http, by [wake.Context.HTTP]. The node
-// makes the connections, checks certificates and follows redirects.
+// makes the connections and checks certificates. Redirects and cookies are left to the client, and
+// the target of a redirect must be allowed like any other URL.
 //
 // It is safe for concurrent use, but sends one request at a time, and returns when the whole
 // response has arrived. Only the wall budget ends a request that has begun. Bodies pass through
@@ -89,7 +90,7 @@ func requestOf(req *http.Request) (wake.Request, error) {
 
 	target := *req.URL
 	target.User, target.Fragment = nil, "" // http.Client has made a header of the user
-	r := wake.Request{Method: req.Method, URL: target.String(), Header: map[string]string{}}
+	r := wake.Request{Method: req.Method, URL: target.String(), Header: map[string]string{}, NoRedirects: true}
 	for name, values := range req.Header {
 		if len(values) == 0 {
 			continue

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/http/cookiejar"
+	"slices"
 	"strings"
 	"testing"
 
@@ -77,5 +79,42 @@ func TestRefusalsKeepTheirKind(t *testing.T) {
 	}
 	if _, err := NewDialer(c).Dial("udp", "a.test:1"); !errors.Is(err, wake.ErrNotSupported) {
 		t.Error(err)
+	}
+}
+
+func TestRedirectsAreLeftToTheClient(t *testing.T) {
+	var sent []string
+	host := waketest.NewHost(nil, nil)
+	host.Serve = func(r wake.Request) (wake.Response, error) {
+		if !r.NoRedirects {
+			t.Error("the node would follow redirects")
+		}
+		sent = append(sent, r.Method+" "+r.URL+" "+r.Header["Cookie"])
+		if r.Method == "POST" {
+			return wake.Response{Status: 302, Header: map[string]string{"Location": "/b"}, Cookies: []string{"s=1"}}, nil
+		}
+		return wake.Response{Status: 200}, nil
+	}
+
+	client := Client(wake.NewContext(host, wake.Invocation{}))
+	client.Jar, _ = cookiejar.New(nil) // it never fails
+	res, err := client.Post("https://a.test/a", "text/plain", strings.NewReader("x"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+
+	want := []string{"POST https://a.test/a ", "GET https://a.test/b s=1"}
+	if !slices.Equal(sent, want) || res.Request.URL.Path != "/b" {
+		t.Errorf("sent %q, and the response is from %s", sent, res.Request.URL)
+	}
+}
+
+func TestRemoteAddr(t *testing.T) {
+	for dialed, want := range map[string]bool{"10.0.0.1:21": true, "[fd00::1]:21": true, "ftp.test:21": false} {
+		got := newConn(nil, dialed).RemoteAddr()
+		if _, isTCP := got.(*net.TCPAddr); isTCP != want || got.String() != dialed {
+			t.Errorf("%s: got %#v", dialed, got)
+		}
 	}
 }

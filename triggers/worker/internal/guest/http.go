@@ -12,10 +12,16 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
 )
 
-// sendBody checks the size of a request, and sends its body in pieces that fit in a frame.
-func (h *client) sendBody(r *wake.Request) error {
+// prepare checks the size of a request, and sends what precedes it: its options, and its body in
+// pieces that fit in a frame.
+func (h *client) prepare(r *wake.Request) error {
 	if len(r.Method)+len(r.URL)+protocol.HeadSize(r.Header) > protocol.MaxHead {
 		return fmt.Errorf("http: the URL and header exceed %d bytes: %w", protocol.MaxHead, fs.ErrInvalid)
+	}
+	if r.NoRedirects {
+		if err := h.call(protocol.OpNoRedirects, func(*protocol.Conn) {}, nil); err != nil {
+			return err
+		}
 	}
 	for part := range slices.Chunk(r.Body, protocol.MaxData) {
 		if err := h.call(protocol.OpSendBody, func(c *protocol.Conn) { c.PutBytes(part) }, nil); err != nil {
@@ -29,7 +35,7 @@ func (h *client) sendBody(r *wake.Request) error {
 func (h *client) HTTP(_ context.Context, r wake.Request) (res wake.Response, err error) {
 	h.http.Lock()
 	defer h.http.Unlock()
-	if err := h.sendBody(&r); err != nil {
+	if err := h.prepare(&r); err != nil {
 		return res, err
 	}
 	size := 0
@@ -73,7 +79,7 @@ func (h *client) StreamHTTP(
 		id = f.id
 	}
 	h.http.Lock()
-	if err = h.sendBody(&r); err == nil {
+	if err = h.prepare(&r); err == nil {
 		put := func(c *protocol.Conn) {
 			c.PutRequest(&r)
 			c.PutUint(id)

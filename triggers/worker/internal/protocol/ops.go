@@ -54,6 +54,7 @@ const (
 	OpDial           // address → error, connection
 	OpConn           // a ConnOp, connection, its argument → done; if so, data and an error
 	OpAttention      // → error, list of problems
+	OpNoRedirects    // nothing; the next request follows no redirects
 
 	OpLimit // one more than the last operation
 )
