@@ -163,6 +163,7 @@ var allowed = map[string]string{
 	"triggers/worker/start":    "triggers/wake triggers/worker/internal/...",
 	"triggers/worker/internal": "triggers/wake/... triggers/script/... triggers/worker/...",
 
+	"cmd/wakefs/dist/internal":       "",
 	"cmd/wakefs":                     "cmd/wakefs/internal/cli",
 	"cmd/wakefs/internal/cli":        "fs/... mount mount/keeper mount/s3/accesskey mount/web/account triggers/... ./manpage ./mountpoint ./source ./wrap",
 	"cmd/wakefs/internal/wrap":       "cmd/wakefs/internal/mountpoint fs/acl triggers/layout triggers/script",

@@ -10,6 +10,9 @@ func (n *Node) localFacts() diagnosis.Local {
 	if n.publisher != nil {
 		local.Publisher = n.publisher.Failure()
 	}
+	if m := n.mount.Load(); m != nil {
+		local.UnseenWriters = m.UnseenWriters()
+	}
 
 	for _, s := range []*httpServer{&n.s3.httpServer, &n.web.httpServer} {
 		if s.cert != nil {

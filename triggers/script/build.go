@@ -20,7 +20,7 @@ func BuildFile(name string) string { return name + ".build" }
 
 const (
 	// Protocol is the newest version of the protocol between a node and a compiled function.
-	Protocol = 2
+	Protocol = 3
 	// MaxBuildHead limits the first line of a BuildFile, in bytes.
 	MaxBuildHead = 4 << 10
 	// MaxBuild limits a whole BuildFile, in bytes.

@@ -43,6 +43,7 @@ const (
 	WarningCertificateExpires = "certificate-expires" // of S3 or the console; also if it has expired
 	WarningQuotaLow           = "quota-low"           // less than a tenth of a quota is left
 	WarningOffsiteGrows       = "offsite-grows"       // expired points cannot be deleted
+	WarningWritersUnseen      = "writers-unseen"      // a mount cannot see its writers' end
 )
 
 // The kinds of remark. Later releases may add kinds.

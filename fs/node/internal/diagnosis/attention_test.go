@@ -61,6 +61,7 @@ func TestAttention(t *testing.T) {
 		{"no program there", local(Local{Missing: []admin.MissingProgram{{Name: "sh"}}}), "no-program/id1/sh"},
 		{"an ended task", local(Local{Tasks: map[string]string{"s3": "x"}}), "task-fails/id1/s3"},
 		{"unpublished scripts", local(Local{Publisher: "x"}), "task-fails/id1/triggers"},
+		{"unseen writers", local(Local{UnseenWriters: "x"}), "writers-unseen/id1"},
 		{"corruption", local(Local{Corrupt: map[fs.ServerID]int64{1: 2, 2: 3}}), "disk-corrupts/id1/2"},
 		{"a certificate before its renewal", certificate(-60, 30), ""},
 		{"a short one before its renewal", certificate(-4, 2), ""},

@@ -21,6 +21,9 @@ type Local struct {
 	Publisher    string                 `json:"publisher,omitempty"`    // why its last scan has failed
 	Corrupt      map[fs.ServerID]int64  `json:"corrupt,omitempty"`      // shards, by disk
 	Certificates map[string]Validity    `json:"certificates,omitempty"` // by flag
+
+	// UnseenWriters is why its mount cannot see whether some writers are killed.
+	UnseenWriters string `json:"unseen_writers,omitempty"`
 }
 
 // Validity is that of a certificate.
@@ -73,6 +76,11 @@ func (d *diagnosis) checkLocal(n *Node) {
 	if n.Local.Publisher != "" {
 		d.add(admin.WarningTaskFails, n.ID, n.label()+" cannot publish the scripts of --triggers: "+n.Local.Publisher,
 			"remove the cause; the node tries again by itself").about("triggers")
+	}
+
+	if why := n.Local.UnseenWriters; why != "" {
+		what := "the mount of " + n.label() + " cannot see whether some writers are killed, so half a file may be ready: " + why
+		d.add(admin.WarningWritersUnseen, n.ID, what, "start its container with --pid=host --cap-add SYS_PTRACE")
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(n.Local.Corrupt)) {
