@@ -41,7 +41,7 @@ func (d *Dispatcher) admit(c *activeCall, spec *script.Spec, call []fs.Invocatio
 			again = append(again, dueNow(one)...)
 		case failEvent:
 			e := entryOf(one, &c.trigger, d.o.Clock())
-			again = append(again, d.failed(c.ctx, one, &c.trigger, &functionError{msg: v.reason}, fs.Report{}, &e)...)
+			again = append(again, d.failed(c.ctx, one, &c.trigger, endOf(&functionError{msg: v.reason}), fs.Report{}, &e)...)
 		case holdEvent:
 			again = append(again, d.holdUnfinished(c, one, v.reason)...)
 		case retryEvent:

@@ -34,7 +34,7 @@ func TestNoRequestBeforeEarlierCallsAreDurable(t *testing.T) {
 	must(t, err)
 	trigger := Registration(prog)
 	call := []fs.Invocation{{Event: fs.Event{Path: srv.URL}}}
-	err = r.attempt(t.Context(), &trigger, prog, call, new(Entry), nil)
+	err = r.attempt(t.Context(), &trigger, prog, call, new(Entry), nil).err
 	if _, usesNoAttempt := errors.AsType[*failoverError](err); !usesNoAttempt || sent.Load() {
 		t.Errorf("sent: %t; %v", sent.Load(), err)
 	}

@@ -3,7 +3,6 @@ package triggers
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"runtime"
 	"slices"
@@ -175,38 +174,41 @@ func (o *peerSet) anyIdleLocked() bool {
 
 // attempt runs Runner.attempt on the best node for the call, and fails over to another if that node
 // is lost.
-func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program, admitted *admission, e *Entry) error {
+func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program, admitted *admission, e *Entry) callEnd {
 	call, pass := admitted.shown, &admitted.pass
 	ctx, n := c.ctx, needsOfSpec(t.Version, prog.Spec)
 	here := len(n.grants) == 0 || n.metBy(d.o.grants())
 	if !d.peers.any.Load() {
 		if !here {
-			return errNoNode
+			return callEnd{kind: endNoNode, err: errNoNode}
 		}
 		return d.local.attempt(ctx, t, prog, call, e, pass)
 	}
 	for {
 		p, node, err := d.place(c, t, &n, here, call)
+		if err == errNoNode {
+			return callEnd{kind: endNoNode, err: err}
+		}
 		if err != nil {
-			return err
+			return endOf(err)
 		}
 		if p == nil {
 			var r reads
 			e.Node, e.NodeID = d.o.Name, d.o.ID
-			err := d.local.attempt(r.counting(ctx), t, prog, call, e, pass)
+			end := d.local.attempt(r.counting(ctx), t, prog, call, e, pass)
 			e.noteReads(&r)
-			return err
+			return end
 		}
 		e.Node, e.NodeID = node.Name, node.ID
 		began := time.Now()
 		q := task{trigger: *t, started: e.Time.UnixNano(), policy: d.o.HTTP.impl().Policy(), call: call, pass: *pass}
 		a, err := node.send(ctx, &q, e)
-		if output := d.release(c, t, call, a, err); a == nil && ctx.Err() != nil {
+		end := endOf(err)
+		if output := d.release(c, t, call, a, end); a == nil && ctx.Err() != nil {
 			e.Wall, e.Output = time.Since(began), output // all that is known of a canceled call
 		}
-		var failover *failoverError
-		if !errors.As(err, &failover) || ctx.Err() != nil {
-			return err
+		if end.kind != endFailover || ctx.Err() != nil {
+			return end
 		}
 		d.o.Log.Warn("a function call fails over to another node", "trigger", t.Name, "invocation", call[0].ID,
 			"node", node.Name, "id", node.ID, "err", err)
@@ -216,7 +218,7 @@ func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program,
 			d.q.MarkEnded(call, d.now())
 			d.mu.Unlock()
 			e.Output = "(the node failed after the function had finished, so its output is lost)\n"
-			return nil
+			return callEnd{kind: endDone}
 		}
 	}
 }
@@ -306,7 +308,7 @@ func (d *Dispatcher) chooseLocked(c *activeCall, w *sched.Job, n *needs, here bo
 
 // release frees the slot that place took, and updates the node's state from the outcome. It returns
 // the call's last line of output.
-func (d *Dispatcher) release(c *activeCall, t *fs.Trigger, call []fs.Invocation, a *response, err error) (output string) {
+func (d *Dispatcher) release(c *activeCall, t *fs.Trigger, call []fs.Invocation, a *response, end callEnd) (output string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.setNetworkedLocked(c, false)
@@ -318,21 +320,20 @@ func (d *Dispatcher) release(c *activeCall, t *fs.Trigger, call []fs.Invocation,
 	if a != nil {
 		p.setOfferLocked(a.Offer)
 	}
-	if err == nil {
+	if end.kind == endDone {
 		d.q.MarkEnded(call, d.now())
 	}
-	var failover *failoverError
 	switch {
 	case c.ctx.Err() != nil: // says nothing about the node
-	case !errors.As(err, &failover):
+	case end.kind != endFailover:
 		p.failures = 0
-	case failover.unfit:
+	case end.unfit:
 		p.unfit[t.Version] = true
 	default:
 		if a != nil {
 			p.failures++
 		}
-		p.backOffLocked(failover.err, d.now())
+		p.backOffLocked(end.err, d.now())
 	}
 	return output
 }
@@ -357,15 +358,6 @@ func (d *Dispatcher) previewElsewhere(
 	_, err := node.send(ctx, &q, e)
 	return err
 }
-
-// failoverError reports that another node must run the call.
-type failoverError struct {
-	err   error
-	unfit bool // the node is healthy but cannot run this version
-}
-
-func (e *failoverError) Error() string { return e.err.Error() }
-func (e *failoverError) Unwrap() error { return e.err }
 
 // send sends a task to the node, and records its results in e. The response is nil if none arrived.
 func (p *Peer) send(ctx context.Context, q *task, e *Entry) (*response, error) {

@@ -190,30 +190,27 @@ func (r *Runner) serve(ctx context.Context, q *task, a *response) error {
 	}
 	a.Entry.Time = time.Unix(0, q.started)
 	var n reads
+	var end callEnd
 	if q.preview {
-		err = r.preview(ctx, t, prog, q.call, &a.Entry, len(q.draft) > 0)
+		end = endOf(r.preview(ctx, t, prog, q.call, &a.Entry, len(q.draft) > 0))
 		a.Previewed = a.Entry.previewed
 	} else {
-		err = r.attempt(n.counting(ctx), t, prog, q.call, &a.Entry, &q.pass)
+		end = r.attempt(n.counting(ctx), t, prog, q.call, &a.Entry, &q.pass)
 	}
 	a.Entry.noteReads(&n)
-	var failed *functionError
-	var start *worker.StartError
-	var failover *failoverError
 	switch {
-	case err == nil:
+	case end.kind == endDone:
 		a.Result = wasDone
-	case errors.As(err, &failover):
-		if failover.unfit {
+	case end.kind == endFailover:
+		if end.unfit {
 			a.Result = wasUnfit
 		}
-	case errors.As(err, &failed):
+	case errors.As(end.err, new(*functionError)): // also one that is blamed on a conflict
 		a.Result = wasFailure
-	case errors.As(err, &start):
-	case conflict(err) && !fs.Undecided(err):
-		a.Result, a.Kind = wasRefused, fs.KindOf(err)
+	case end.kind == endConflict && !fs.Undecided(end.err):
+		a.Result, a.Kind = wasRefused, fs.KindOf(end.err)
 	}
-	return err
+	return end.err
 }
 
 // programOf returns the compiled script of a task.

@@ -15,7 +15,6 @@ import (
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
-	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 // Retries that use up no attempt.
@@ -79,9 +78,10 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 		}
 	}()
 
-	var err error
+	var end callEnd
 	for {
-		if err = d.attempt(c, &t, prog, &a, &e); err == errNoNode {
+		end = d.attempt(c, &t, prog, &a, &e)
+		if end.kind == endNoNode {
 			break
 		}
 		used.CPU, used.Wall, used.Read, used.Ops = used.CPU+e.CPU, used.Wall+e.Wall, e.Read, e.Ops
@@ -89,12 +89,15 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 		if e.Wall > longRun {
 			longRuns++
 		}
-		if mayBeConflict(err) && suspected < maxSuspectedConflicts {
+		repeat := false
+		switch end.kind {
+		case endConflict:
+			repeat = true
+		case endSuspected:
 			suspected++
-		} else if !conflict(err) {
-			break
+			repeat = suspected <= maxSuspectedConflicts
 		}
-		if ctx.Err() != nil || e.Conflicts >= maxConflicts || longRuns > maxLongConflicts {
+		if !repeat || ctx.Err() != nil || e.Conflicts >= maxConflicts || longRuns > maxLongConflicts {
 			break
 		}
 		call := stillWaiting(ctx, d.o.Meta, a.call)
@@ -123,25 +126,16 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 	}
 
 	e.Output = a.notes + e.Output
-	if failure, ok := err.(*functionError); ok && failure.obstacle != nil && ctx.Err() == nil {
-		return d.awaitFile(ctx, &a, failure.obstacle, &e), used
-	}
-	explainBudget(err, prog.Spec, capped)
-	return d.conclude(ctx, a.call, &t, prog.Spec, err, &e), used
+	explainBudget(end.err, prog.Spec, capped)
+	return d.conclude(ctx, &a, &t, prog.Spec, end, &e), used
 }
 
-// mayBeConflict reports whether err is the failure of a call that has used the network, and whose
-// reads have changed.
-func mayBeConflict(err error) bool {
-	failure, ok := err.(*functionError)
-	return ok && failure.conflicted
-}
-
-// conclude records how a call has ended, given the error of its last run. It returns the
-// invocations that must be retried.
+// conclude records how a call has ended, given the end of its last run. It returns the invocations
+// that must be retried.
 func (d *Dispatcher) conclude(
-	ctx context.Context, call []fs.Invocation, t *fs.Trigger, spec *script.Spec, err error, e *Entry,
+	ctx context.Context, a *admission, t *fs.Trigger, spec *script.Spec, end callEnd, e *Entry,
 ) (again []fs.Invocation) {
+	call := a.call
 	switch {
 	case context.Cause(ctx) == errCanceled:
 		e.Result = ResultDead
@@ -151,48 +145,52 @@ func (d *Dispatcher) conclude(
 		return nil
 	case ctx.Err() != nil: // shutdown: the invocations stay queued
 		return call
-	case err == nil:
+	}
+
+	switch end.kind {
+	case endDone:
 		e.Result = ResultDone
 		d.record(e)
 		d.dropSuperseded(ctx, call, t, "has succeeded with a later content")
 		return nil
-	case err == errNoNode:
+	case endObstacle:
+		return d.awaitFile(ctx, a, end.failure.obstacle, e)
+	case endNoNode:
 		return d.retryLater(call, "it waits for a node that has its programs")
+	case endFailover:
+		d.o.Log.Warn("repeating a function call that lost its node or the metadata", "trigger", t.Name, "err", end.err)
+		return d.retryLater(call, "it waits for the cluster: "+end.err.Error())
+	case endNoWorker:
+		d.o.Log.Warn("cannot start a worker for a function; retrying", "trigger", t.Name, "err", end.err)
+		return d.retryLater(call, "it waits for a worker: "+end.err.Error())
 	}
-	// leadership was probably lost; not the function's failure
-	if failover := (*failoverError)(nil); errors.As(err, &failover) {
-		d.o.Log.Warn("repeating a function call that lost its node or the metadata", "trigger", t.Name, "err", err)
-		return d.retryLater(call, "it waits for the cluster: "+err.Error())
-	}
-	// the function never ran, so no attempt is used
-	if start := (*worker.StartError)(nil); errors.As(err, &start) {
-		d.o.Log.Warn("cannot start a worker for a function; retrying", "trigger", t.Name, "err", err)
-		return d.retryLater(call, "it waits for a worker: "+err.Error())
-	}
-	if failure, ok := err.(*functionError); ok {
-		d.obeyServer(t, failure.outage)
+
+	if end.failure != nil {
+		d.obeyServer(t, end.failure.outage)
 	}
 	// This comes before the check for a file that is gone, which the function may not need.
-	if failure, ok := err.(*functionError); ok && spec.WaitsForServers && failure.blamesServer() {
-		if again := d.awaitServer(call, failure, e); again != nil {
+	if end.failure != nil && spec.WaitsForServers && end.failure.blamesServer() {
+		if again := d.awaitServer(call, end.failure, e); again != nil {
 			return again
 		}
 	}
 	if d.gone(ctx, call) {
 		e.Result = ResultDropped
-		e.Error = "the file is gone: " + err.Error()
+		e.Error = "the file is gone: " + end.err.Error()
 		if d.drop(ctx, call) {
 			d.record(e)
 			return nil
 		}
 	}
-	if asked, ok := err.(*functionError); ok && asked.retryAfter > 0 {
-		return d.postpone(call, asked, e)
+
+	switch end.kind {
+	case endPostponed:
+		return d.postpone(call, end.failure, e)
+	case endConflict:
+		end.err = fmt.Errorf("it ran %d times, and each time its reads conflicted with another change: %w",
+			e.Conflicts+1, end.err)
 	}
-	if conflict(err) {
-		err = fmt.Errorf("it ran %d times, and each time its reads conflicted with another change: %w", e.Conflicts+1, err)
-	}
-	return d.failed(ctx, call, t, err, e.report(), e)
+	return d.failed(ctx, call, t, end, e.report(), e)
 }
 
 // setExclusive blocks or unblocks the start of new calls, for the sake of one that keeps
@@ -283,13 +281,6 @@ func (e *Entry) describe(call []fs.Invocation) {
 // withheld reports whether the entry is of an event that was dropped without a call.
 func (e *Entry) withheld() bool { return e.Result == ResultDropped && e.Wall == 0 }
 
-// conflict reports whether a Tx failed because the file system changed after the function read it:
-// a precondition failed, or an operation no longer applies.
-func conflict(err error) bool {
-	_, ours := err.(*fs.Error)
-	return ours && fs.KindOf(err) != fs.KindUnavailable
-}
-
 // stillWaiting returns the invocations of a call that are unchanged in the metadata.
 func stillWaiting(ctx context.Context, m fs.Meta, call []fs.Invocation) []fs.Invocation {
 	var left []fs.Invocation
@@ -317,21 +308,21 @@ func splitSize(n int, left uint32) int {
 
 // failed records a failed attempt. The invocations are retried with exponential backoff, in smaller
 // batches, or become dead letters.
-func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Trigger, cause error, report fs.Report,
+func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Trigger, end callEnd, report fs.Report,
 	e *Entry,
 ) (again []fs.Invocation) {
 	attempts := call[0].Attempt + 1
 	retryAt, dead := d.now()+int64(sched.Backoff(attempts)), attempts >= max(1, t.MaxAttempts)
 	// A batch is split all the same: the cause may be its size, or only one of its events.
-	if failure, ok := cause.(*functionError); ok && failure.permanent && len(call) == 1 {
+	if end.failure != nil && end.failure.permanent && len(call) == 1 {
 		dead = true
 	}
-	report.Error = cause.Error()
+	report.Error = end.err.Error()
 	if len(call) > 1 && len(report.Error) > maxBatchError {
 		report.Error = strings.ToValidUTF8(report.Error[:maxBatchError], "") + " …"
 	}
 	e.Result = ResultFailed
-	e.Error = cause.Error()
+	e.Error = end.err.Error()
 	together := len(call)
 	if !dead {
 		together = splitSize(len(call), t.MaxAttempts-attempts)

@@ -45,29 +45,19 @@ func NewRunner(o Options) *Runner {
 	return &Runner{o: o, started: o.Clock()}
 }
 
-// functionError is a failure of the function itself.
-type functionError struct {
-	msg        string
-	permanent  bool           // no retry can succeed
-	retryAfter time.Duration  // if not 0, it asked to be called again after this, using no attempt
-	outage     *egress.Outage // a server that was unavailable, or nil
-	obstacle   *gate.Obstacle // a file that it was kept from, or nil
-	conflicted bool           // something that the call read has changed since
-}
-
-func (e *functionError) Error() string {
-	if e.retryAfter > 0 {
-		return fmt.Sprintf("again in %v: %s", e.retryAfter, e.msg)
-	}
-	return e.msg
-}
-
 // attempt calls the function once and commits its changes, together with the acknowledgement of the
-// events if it has a pass. It records usage and output in e. The error is a *functionError if the
-// function failed, a *worker.StartError if it was not called, a *failoverError if the node lost the
-// metadata, and otherwise that of the commit.
+// events if it has a pass. It records usage and output in e.
 func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry,
 	pass *gate.Pass,
+) callEnd {
+	return endOf(r.callAndCommit(ctx, t, prog, call, e, pass))
+}
+
+// callAndCommit implements attempt. The error is a *functionError if the function failed, a
+// *worker.StartError if it was not called, a *failoverError if the node lost the metadata, and
+// otherwise that of the commit.
+func (r *Runner) callAndCommit(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation,
+	e *Entry, pass *gate.Pass,
 ) error {
 	began := time.Now()
 	h, tx, err := r.call(ctx, t, prog, call, e, pass, r.trial)
@@ -338,7 +328,7 @@ func (r *Runner) conflicted(ctx context.Context, h *host.Host, out *worker.Outco
 func usedNetwork(h *host.Host) bool { return len(h.Requests()) > 0 || len(h.Connections()) > 0 }
 
 // blameConflict returns the error of a failed call whose reads have changed. If the call has used
-// the network, a server may be the cause just as well, so it remains a failure; see mayBeConflict.
+// the network, a server may be the cause just as well, so it remains a failure; see endSuspected.
 func blameConflict(failure *functionError, h *host.Host) error {
 	if usedNetwork(h) {
 		failure.conflicted = true

@@ -32,12 +32,6 @@ func outageBehind(out *worker.Outcome, scope *egress.Scope) *egress.Outage {
 	return outage
 }
 
-// blamesServer reports whether a server was unavailable, and the function has not said itself when
-// to try again.
-func (e *functionError) blamesServer() bool {
-	return e.outage != nil && !e.permanent && e.retryAfter == 0
-}
-
 // continueOutage returns the wait of a call, including the run that has just failed, and
 // whether its cause has changed.
 func (d *Dispatcher) continueOutage(call []fs.Invocation, found *egress.Outage) (o sched.Outage, changed bool) {

@@ -97,7 +97,7 @@ func TestStreamedBodies(t *testing.T) {
 		}
 		var e Entry
 		err := c.d.local.attempt(t.Context(), &trigger, prog,
-			[]fs.Invocation{{Event: fs.Event{Path: srv.URL + tt.url, OldPath: tt.from}}}, &e, nil)
+			[]fs.Invocation{{Event: fs.Event{Path: srv.URL + tt.url, OldPath: tt.from}}}, &e, nil).err
 		if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) ||
 			e.Output != tt.output || requests.Load() != tt.requests {
 			t.Errorf("%s: %v; %d requests, output %q", tt.name, err, requests.Load(), e.Output)

@@ -25,7 +25,7 @@ func Try(ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, 
 	}
 	e := entryOf(call, &t, clock())
 	e.Batch, e.Latency = nil, 0 // there is no queue
-	err := r.attempt(ctx, &t, prog, call, &e, nil)
+	err := r.attempt(ctx, &t, prog, call, &e, nil).err
 	explainBudget(err, prog.Spec, nil)
 	e.Result = ResultDone
 	if err != nil {

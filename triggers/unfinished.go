@@ -41,7 +41,7 @@ func (d *Dispatcher) holdUnfinished(c *activeCall, one []fs.Invocation, why stri
 		msg: unfinishedPrefix + why + "; write it again, delete it, or retry to take it as it is", permanent: true,
 	}
 	c.held = append(c.held, one[0].ID)
-	return d.failed(c.ctx, one, &c.trigger, cause, fs.Report{}, &e)
+	return d.failed(c.ctx, one, &c.trigger, endOf(cause), fs.Report{}, &e)
 }
 
 // unmark removes the mark of a released file, so that it holds up no other call. If the function's
