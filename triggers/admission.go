@@ -8,6 +8,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
+	"github.com/wakefs/wakefs/triggers/internal/wait"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -45,7 +46,7 @@ func (d *Dispatcher) admit(c *activeCall, spec *script.Spec, call []fs.Invocatio
 		case holdEvent:
 			again = append(again, d.holdUnfinished(c, one, v.reason)...)
 		case retryEvent:
-			again = append(again, d.retryLater(one, v.reason)...)
+			again = append(again, d.retryLater(one, v.wait)...)
 		}
 	}
 
@@ -55,7 +56,7 @@ func (d *Dispatcher) admit(c *activeCall, spec *script.Spec, call []fs.Invocatio
 		for i := range dropped {
 			a.call = append(a.call, *dropped[i].inv)
 		}
-		return admission{}, append(again, d.retryLater(a.call, waitsForMetadata(err))...)
+		return admission{}, append(again, d.retryLater(a.call, wait.ForMetadata(err))...)
 	}
 
 	if len(a.call) == 0 {
@@ -99,7 +100,8 @@ func (d *Dispatcher) decide(c *activeCall, spec *script.Spec, inv *fs.Invocation
 		d.mu.Unlock()
 
 		if err := d.judge(c.ctx, &c.trigger, spec, &v, behind); err != nil {
-			v.set(retryEvent, waitsForMetadata(err))
+			v.action = retryEvent
+			v.wait = wait.ForMetadata(err)
 		}
 		if v.action != parkEvent {
 			d.endWait(&v)
@@ -113,7 +115,7 @@ func (d *Dispatcher) decide(c *activeCall, spec *script.Spec, inv *fs.Invocation
 		awaited = v.reads
 
 		d.mu.Lock()
-		d.q.Park(inv, sched.Wait{Cause: v.cause, Reason: v.reason}, awaited, d.now())
+		d.q.Park(inv, sched.Wait{Reason: v.wait}, awaited, d.now())
 		d.mu.Unlock()
 	}
 }
@@ -121,7 +123,7 @@ func (d *Dispatcher) decide(c *activeCall, spec *script.Spec, inv *fs.Invocation
 func sameItem(a, b fs.Pre) bool { return a.Ino == b.Ino && a.Name == b.Name }
 
 func (d *Dispatcher) endWait(v *verdict) {
-	if v.past.Cause == 0 {
+	if v.past.Cause == "" {
 		return
 	}
 

@@ -67,6 +67,7 @@ type functionError struct {
 	outage     *egress.Outage // a server that was unavailable, or nil
 	obstacle   *gate.Obstacle // a file that it was kept from, or nil
 	conflicted bool           // something that the call read has changed since
+	locked     string         // the path of a file that is in use on a mount, or ""
 }
 
 func (e *functionError) Error() string {

@@ -640,18 +640,6 @@ func (d *Dispatcher) Underway() map[fs.InvocationID]Underway {
 	return m
 }
 
-// Limited returns the time until which rate limits hold back a trigger's waiting events, or zero if
-// they do not.
-func (d *Dispatcher) Limited(trigger string) time.Time {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	until := d.q.LimitedUntil(trigger, d.now())
-	if until == 0 {
-		return time.Time{}
-	}
-	return time.Unix(0, until+d.wallOffset())
-}
-
 // Load returns the number of calls running on this node, of invocations queued in memory, and of
 // calls made since the start.
 func (d *Dispatcher) Load() (running, queued int, executed uint64) {

@@ -48,7 +48,7 @@ func (d *Deployer) findHalfCopy(ctx context.Context, f sources, last halfCopy) (
 		if fingerprint := f.fingerprint(); fingerprint != last.fingerprint {
 			last = halfCopy{fingerprint: fingerprint, due: time.Now().Add(copyPause)}
 		}
-		last.refused = fmt.Errorf("the save is not complete: %s", obstacle.Reason())
+		last.refused = fmt.Errorf("the save is not complete: %s", obstacle.Reason().Text())
 		return last, nil
 	}
 	return halfCopy{}, nil

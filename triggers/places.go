@@ -202,23 +202,13 @@ func (d *Dispatcher) blockedLocked(trigger string) bool {
 	return free <= unplaced
 }
 
-// Throttled returns why a function's events wait although a worker is idle, or "".
-func (d *Dispatcher) Throttled(trigger string) string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.q.Throttled(trigger, d.now(), d.capacityLocked())
-}
-
 // errNoNode means that a call must go back to the queue, because the nodes that have its programs
 // are full or gone.
 var errNoNode = errors.New("no node with the function's programs has a free slot")
 
-// Unrunnable returns why no node can load a function, or has the programs or flags that it needs,
-// and what to do about it. It returns "" if a node can run it.
-func (d *Dispatcher) Unrunnable(trigger string) string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-
+// whyUnrunnableLocked returns why no node can load a function, or has the programs or flags that it
+// needs, and what to do about it. It returns "" if a node can run it.
+func (d *Dispatcher) whyUnrunnableLocked(trigger string) string {
 	if _, broken := d.broken.Load(trigger + "@" + d.triggers[trigger].Version); broken {
 		return "the leader's release cannot compile it: correct the script and save it, or upgrade the leader"
 	}
@@ -226,7 +216,7 @@ func (d *Dispatcher) Unrunnable(trigger string) string {
 	return d.unrunnableLocked(&n, d.runnable)
 }
 
-// unrunnableLocked implements Unrunnable. here is the grants of this node.
+// unrunnableLocked implements whyUnrunnableLocked. here is the grants of this node.
 func (d *Dispatcher) unrunnableLocked(n *needs, here []string) string {
 	if n.metBy(here) || slices.ContainsFunc(d.peers.list, func(p *peer) bool { return d.suitsLocked(p, n) }) {
 		return ""

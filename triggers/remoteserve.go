@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
+	"github.com/wakefs/wakefs/triggers/internal/wait"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -108,6 +109,7 @@ type response struct {
 	Outage     *egress.Outage `json:"outage,omitempty"`     // release 0.5.0 reports none
 	Obstacle   *gate.Obstacle `json:"obstacle,omitempty"`   // release 0.6.0 goes by RetryAfter
 	Conflicted bool           `json:"conflicted,omitempty"` // release 0.6.0 uses up an attempt
+	Locked     string         `json:"locked,omitempty"`     // release 0.7.0 has it only in Error
 
 	Running []progress `json:"running,omitempty"`
 
@@ -121,7 +123,13 @@ func (a *response) err() error {
 	case wasDone:
 		return nil
 	case wasFailure:
-		return &functionError{a.Error, a.Permanent, a.RetryAfter, a.Outage, a.Obstacle, a.Conflicted}
+		locked := a.Locked
+		if locked == "" && a.RetryAfter == claimRetry {
+			if older := wait.FromOlderNode(a.Error); older.Cause == wait.Lock {
+				locked = older.Path
+			}
+		}
+		return &functionError{a.Error, a.Permanent, a.RetryAfter, a.Outage, a.Obstacle, a.Conflicted, locked}
 	case wasRefused:
 		return fs.E("propose", a.Kind, "", cause)
 	}
@@ -158,6 +166,7 @@ func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 		a.Outage = failed.outage
 		a.Obstacle = failed.obstacle
 		a.Conflicted = failed.conflicted
+		a.Locked = failed.locked
 	} else if err != nil {
 		a.Error = err.Error()
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/chain"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
+	"github.com/wakefs/wakefs/triggers/internal/wait"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -44,7 +45,7 @@ func (d *Dispatcher) run(c *activeCall) (again []fs.Invocation, used sched.Usage
 	withheld := sched.Usage{Withheld: true}
 	saved, err := d.awaitsSave(c)
 	if err != nil {
-		return d.retryLater(c.invocations, waitsForMetadata(err)), withheld
+		return d.retryLater(c.invocations, wait.ForMetadata(err)), withheld
 	}
 	if saved {
 		return dueNow(c.invocations), withheld
@@ -156,13 +157,13 @@ func (d *Dispatcher) conclude(
 	case endObstacle:
 		return d.awaitFile(ctx, a, end.failure.obstacle, e)
 	case endNoNode:
-		return d.retryLater(call, "it waits for a node that has its programs")
+		return d.retryLater(call, wait.Reason{Cause: wait.Node})
 	case endFailover:
 		d.o.Log.Warn("repeating a function call that lost its node or the metadata", "trigger", t.Name, "err", end.err)
-		return d.retryLater(call, "it waits for the cluster: "+end.err.Error())
+		return d.retryLater(call, wait.Reason{Cause: wait.Cluster, Detail: end.err.Error()})
 	case endNoWorker:
 		d.o.Log.Warn("cannot start a worker for a function; retrying", "trigger", t.Name, "err", end.err)
-		return d.retryLater(call, "it waits for a worker: "+end.err.Error())
+		return d.retryLater(call, wait.Reason{Cause: wait.Worker, Detail: end.err.Error()})
 	}
 
 	if end.failure != nil {
@@ -224,7 +225,7 @@ func (d *Dispatcher) awaitScript(ctx context.Context, call []fs.Invocation, t *f
 	if err != nil {
 		d.o.Log.Warn("cannot load a function; retrying", "trigger", t.Name, "err", err)
 	}
-	return d.retryLater(call, "it waits until its script can be loaded")
+	return d.retryLater(call, wait.Reason{Cause: wait.Script})
 }
 
 // gone reports whether all files of a failed call have been unlinked. A retry is pointless then:

@@ -98,8 +98,8 @@ const claimRetry = 5 * time.Second
 
 // claimFailure returns the error of a call that could not claim a file.
 func claimFailure(err error) error {
-	if errors.As(err, new(*host.InUseError)) {
-		return &functionError{msg: err.Error(), retryAfter: claimRetry}
+	if inUse, ok := errors.AsType[*host.InUseError](err); ok {
+		return &functionError{msg: err.Error(), retryAfter: claimRetry, locked: inUse.Path}
 	}
 	return &failoverError{err: err}
 }
@@ -211,7 +211,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	e.noteTCP(h.Connections(), v)
 	if met := h.Obstacle(); err == nil && met != nil {
 		met.Path = v.Redact(met.Path)
-		err = &functionError{msg: met.Reason(), retryAfter: claimRetry, obstacle: met}
+		err = &functionError{msg: met.Reason().Text(), retryAfter: claimRetry, obstacle: met}
 	}
 	if err == nil && h.RefusedClaim() != nil { // whatever the function has made of it
 		err = claimFailure(h.RefusedClaim())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
+	"github.com/wakefs/wakefs/triggers/internal/wait"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -100,7 +101,7 @@ func (d *Dispatcher) savesDecided(decided map[string][]fs.Pre) {
 	d.saves.starting = false
 	d.saves.round++
 
-	d.q.Resume(sched.ForSave)
+	d.q.Resume(wait.Save)
 	d.cond.Broadcast()
 }
 
@@ -151,7 +152,7 @@ func (d *Dispatcher) awaitsSave(c *activeCall) (bool, error) {
 	}
 
 	if undecided && round == d.saves.round {
-		w := sched.Wait{Cause: sched.ForSave, Reason: "it waits until the saved script is live or refused"}
+		w := sched.Wait{Reason: wait.Reason{Cause: wait.Save}}
 		d.q.Hold(name, w, d.now())
 	}
 	present := d.triggers[name]

@@ -9,6 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
+	"github.com/wakefs/wakefs/triggers/internal/wait"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
@@ -66,8 +67,8 @@ func (d *Dispatcher) awaitServer(call []fs.Invocation, failure *functionError, e
 	delay := max(sched.OutageBackoff(waited, e.Wall).Round(time.Second), failure.outage.RetryAfter)
 	reason := strings.TrimRight(failure.msg, "\n") + "\n" + outage.Cause
 	again = d.delay(call, sched.Wait{
-		Cause: sched.ForServer, Reason: clipTo(reason, maxBatchError), Until: d.now() + int64(delay), Outage: outage,
-		Ran: true,
+		Reason: wait.Reason{Cause: wait.Server, Detail: clipTo(reason, maxBatchError)},
+		Until:  d.now() + int64(delay), Outage: outage, Ran: true,
 	})
 
 	e.Result = ResultPostponed
@@ -96,20 +97,8 @@ func (d *Dispatcher) obeyServer(t *fs.Trigger, found *egress.Outage) {
 	defer d.mu.Unlock()
 
 	if d.triggers[t.Name].Version == t.Version {
-		reason := fmt.Sprintf("%s, and has asked for a pause of %v", found.Cause, found.RetryAfter)
-		d.q.Hold(t.Name, sched.Wait{Cause: sched.ForServer, Reason: reason, Until: d.now() + int64(found.RetryAfter)}, d.now())
+		pause := fmt.Sprintf("%s, and has asked for a pause of %v", found.Cause, found.RetryAfter)
+		reason := wait.Reason{Cause: wait.Server, Detail: pause}
+		d.q.Hold(t.Name, sched.Wait{Reason: reason, Until: d.now() + int64(found.RetryAfter)}, d.now())
 	}
-}
-
-// ServerWait returns why events of a function wait for a server, and since when. The cause is empty
-// if none does.
-func (d *Dispatcher) ServerWait(trigger string) (cause string, since time.Time) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-
-	o, ok := d.q.Outage(trigger)
-	if !ok {
-		return "", time.Time{}
-	}
-	return o.Cause, time.Unix(0, o.Since+d.wallOffset())
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
+	"github.com/wakefs/wakefs/triggers/internal/wait"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -41,8 +42,8 @@ type verdict struct {
 	past sched.Wait // its latest wait
 
 	action action
-	reason string // for a person; a drop without one is not logged
-	cause  sched.Cause
+	reason string      // for a person; a drop without one is not logged
+	wait   wait.Reason // of parkEvent and retryEvent
 
 	ready  bool // its rule has `ready`
 	hidden bool // the function's owner cannot look at its path
@@ -55,9 +56,9 @@ func (v *verdict) set(a action, reason string) {
 	v.reason = reason
 }
 
-func (v *verdict) await(cause sched.Cause, o *gate.Obstacle) {
-	v.set(parkEvent, o.Reason())
-	v.cause = cause
+func (v *verdict) await(o *gate.Obstacle) {
+	v.action = parkEvent
+	v.wait = o.Reason()
 }
 
 // shown returns the invocation as its function gets it.
@@ -143,7 +144,8 @@ func (v *verdict) judgeFile(ctx context.Context, m fs.Meta, queued *gate.Arrival
 	case later != 0:
 		v.set(dropEvent, "")
 	case v.file.Writing:
-		v.await(sched.ForOwnFile, v.file.Obstacle)
+		v.await(v.file.Obstacle)
+		v.wait.Own = true
 	case v.ready && v.file.Unfinished() != "" && !isReleased(v.inv, &v.file):
 		v.set(holdEvent, v.file.Unfinished())
 	}
@@ -191,7 +193,7 @@ func (d *Dispatcher) judgeMates(ctx context.Context, t *fs.Trigger, spec *script
 			return err
 		}
 		if obstacle != nil {
-			v.await(sched.ForOtherFile, obstacle)
+			v.await(obstacle)
 			break
 		}
 	}
@@ -217,7 +219,7 @@ func (d *Dispatcher) judgeObstacle(ctx context.Context, v *verdict) error {
 	}
 
 	f.Obstacle.Path = met.Path
-	v.await(sched.ForOtherFile, f.Obstacle)
+	v.await(f.Obstacle)
 	v.dependOn(view.Tx().Pre)
 	return nil
 }

@@ -8,9 +8,10 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
+	"github.com/wakefs/wakefs/triggers/internal/wait"
 )
 
-// This file enters waits in the table of package sched, ends those for files, and reports them.
+// This file enters waits in the table of package sched, and ends those for files.
 
 // dueNow returns invocations for the queue that no time delays.
 func dueNow(call []fs.Invocation) []fs.Invocation { return dueAt(call, 0) }
@@ -33,17 +34,18 @@ func (d *Dispatcher) delay(call []fs.Invocation, w sched.Wait) []fs.Invocation {
 }
 
 // retryLater delays the invocations of a call that the cluster could not run.
-func (d *Dispatcher) retryLater(call []fs.Invocation, reason string) []fs.Invocation {
-	return d.delay(call, sched.Wait{Cause: sched.ForCluster, Reason: reason, Until: d.now() + int64(startRetry)})
+func (d *Dispatcher) retryLater(call []fs.Invocation, reason wait.Reason) []fs.Invocation {
+	return d.delay(call, sched.Wait{Reason: reason, Until: d.now() + int64(startRetry)})
 }
-
-func waitsForMetadata(err error) string { return "it waits for the metadata: " + err.Error() }
 
 // postpone delays the invocations of a call as its function has asked.
 func (d *Dispatcher) postpone(call []fs.Invocation, asked *functionError, e *Entry) []fs.Invocation {
 	w := sched.Wait{
-		Cause: sched.ForFunction, Reason: clipTo(asked.msg, maxBatchError), Until: d.now() + int64(asked.retryAfter),
-		Ran: true,
+		Reason: wait.Reason{Cause: wait.Function, Detail: clipTo(asked.msg, maxBatchError)},
+		Until:  d.now() + int64(asked.retryAfter), Ran: true,
+	}
+	if asked.locked != "" {
+		w.Reason = wait.Reason{Cause: wait.Lock, Path: asked.locked}
 	}
 	w.Outage, _ = d.continueOutage(call, asked.outage)
 	again := d.delay(call, w)
@@ -57,23 +59,23 @@ func (d *Dispatcher) postpone(call []fs.Invocation, asked *functionError, e *Ent
 // awaitFile sends a call that was kept from a file to the gate again, which lets it wait there.
 func (d *Dispatcher) awaitFile(ctx context.Context, a *admission, met *gate.Obstacle, e *Entry) []fs.Invocation {
 	e.Result = ResultPostponed
-	e.Error = met.Reason()
+	e.Error = met.Reason().Text()
 	d.record(e)
 
-	w := sched.Wait{Cause: sched.ForOwnFile, Reason: e.Error, Ran: true}
+	w := sched.Wait{Reason: met.Reason(), Ran: true}
 	if slices.ContainsFunc(a.shown, func(inv fs.Invocation) bool { return isArrivalOf(&inv, met.Ino) }) {
+		w.Own = true
 		return d.delay(a.call, w) // the rest of a batch goes on
 	}
 
 	var err error
 	met.RealPath, err = d.o.Meta.Path(ctx, met.Ino)
 	if ignoreGone(err) != nil {
-		return d.retryLater(a.call, waitsForMetadata(err))
+		return d.retryLater(a.call, wait.ForMetadata(err))
 	}
 	if err == nil {
 		w.Met = met
 	}
-	w.Cause = sched.ForOtherFile
 
 	// If some events of a batch are about that file, the others go on without them.
 	var about, others []fs.Invocation
@@ -125,67 +127,4 @@ func (d *Dispatcher) changed(changes ...fs.Change) {
 		}
 		d.reviewSoonLocked(d.unfinished.files.Take(ch)...)
 	}
-}
-
-// Reason says why an invocation is not running.
-func (d *Dispatcher) Reason(inv *fs.Invocation) string {
-	unrunnable := d.Unrunnable(inv.Trigger)
-
-	d.mu.Lock()
-	defer d.mu.Unlock()
-
-	t := d.triggers[inv.Trigger]
-	switch {
-	case t.Disabled:
-		return "it waits until the function is enabled"
-	case IsMissing(&t):
-		return "it waits until the function's script is back"
-	case unrunnable != "":
-		return unrunnable
-	}
-	return d.whyLocked(inv).Reason
-}
-
-func (d *Dispatcher) whyLocked(inv *fs.Invocation) sched.Wait {
-	return d.q.Why(inv, d.now(), d.idle || d.peers.anyIdleLocked())
-}
-
-// WaitsForWriter reports whether an invocation is held back because its file is open for writing.
-func (d *Dispatcher) WaitsForWriter(inv *fs.Invocation) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.whyLocked(inv).Cause == sched.ForOwnFile
-}
-
-// Postponed returns until when an event waits because its function returned wake.RetryAfter or its
-// server is unavailable, and the reason. The time is zero if the event does not wait for that.
-func (d *Dispatcher) Postponed(id fs.InvocationID) (until time.Time, reason string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-
-	w := d.q.WaitByID(id)
-	if w.Cause == sched.ForCluster || w.Until <= d.now() {
-		return time.Time{}, ""
-	}
-	return time.Unix(0, w.Until+d.wallOffset()), w.Reason
-}
-
-// LongestWait returns why and for how long an event of a function has been waiting for something
-// that may need a person: a server, another file, or the function itself. The reason is empty if
-// none does.
-func (d *Dispatcher) LongestWait(trigger string) (reason string, waited time.Duration) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-
-	w, ok := d.q.LongestWait(trigger, d.now())
-	if !ok {
-		return "", 0
-	}
-	return w.Reason, time.Duration(d.now() - w.Since)
-}
-
-// PostponedFor returns the duration of LongestWait.
-func (d *Dispatcher) PostponedFor(trigger string) time.Duration {
-	_, waited := d.LongestWait(trigger)
-	return waited
 }

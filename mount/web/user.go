@@ -15,6 +15,7 @@ import (
 	"github.com/wakefs/wakefs/mount/web/account"
 	"github.com/wakefs/wakefs/mount/web/internal/sessions"
 	"github.com/wakefs/wakefs/mount/web/internal/userfs"
+	"github.com/wakefs/wakefs/triggers"
 )
 
 // A user is who has made a request: a person with an account, the holder of an access key, or with
@@ -190,19 +191,28 @@ func (u *user) unrunnable(reason string) string {
 	return "no node can run its programs at present; ask an administrator to allow them"
 }
 
-// quotedPath matches a path in the reason of a wait.
+// quotedPath matches a path in free text, such as the error of a call.
 var quotedPath = regexp.MustCompile(`"/(?:\\.|[^"\\])*"`)
 
-// reason returns why an event waits, without the paths beyond the grant. unrunnable is that of the
-// event's function.
-func (u *user) reason(text, unrunnable string) string {
-	switch {
-	case text == unrunnable:
-		return u.unrunnable(text)
-	case !u.Viewer() && !quotedPath.MatchString(text):
-		text, _, _ = strings.Cut(text, ": ") // an error of the cluster may name nodes
+// reason returns why an event waits, without the paths beyond the grant.
+func (u *user) reason(r triggers.WaitReason) string {
+	if r.Cause == triggers.WaitGrant {
+		return u.unrunnable(r.Detail)
 	}
-	return u.withoutHidden(text)
+	if r.Path != "" && u.hides(r.Path) {
+		r.Path = ""
+	}
+
+	// An error of the cluster may name nodes. An older leader does not say which waits are such.
+	switch {
+	case u.Viewer():
+	case r.Cause.OfCluster():
+		r.Detail = ""
+	case !r.Cause.OfFile() && !quotedPath.MatchString(r.Detail):
+		r.Detail, _, _ = strings.Cut(r.Detail, ": ")
+	}
+	r.Detail = u.withoutHidden(r.Detail)
+	return r.Text()
 }
 
 // withoutHidden replaces the quoted paths in a text that are beyond the grant.

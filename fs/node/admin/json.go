@@ -135,6 +135,8 @@ type Invocation struct {
 	// Reason says why the event is not running, as in: it waits for "/in/a.dbf" to arrive. It may
 	// have control characters. A leader of release 0.6.0 sends none.
 	Reason string `json:"reason,omitempty"`
+	// Wait is Reason as a value; see Why.
+	Wait triggers.Wait `json:"wait,omitzero"`
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -145,21 +147,22 @@ func (i Invocation) MarshalJSON() ([]byte, error) {
 	}
 	return json.Marshal(struct {
 		triggers.WatchEvent
-		Trigger   string    `json:"trigger"`
-		Attempts  uint32    `json:"attempts"` // failed attempts
-		Error     string    `json:"error,omitempty"`
-		Dead      bool      `json:"dead"`
-		Retry     time.Time `json:"retry_at,omitzero"`
-		Since     time.Time `json:"running_since,omitzero"`
-		Node      string    `json:"node,omitempty"`
-		Output    string    `json:"last_output,omitempty"`
-		Postponed string    `json:"postponed,omitempty"`
-		Open      bool      `json:"open_for_writing,omitempty"`
-		Reason    string    `json:"reason,omitempty"`
+		Trigger   string        `json:"trigger"`
+		Attempts  uint32        `json:"attempts"` // failed attempts
+		Error     string        `json:"error,omitempty"`
+		Dead      bool          `json:"dead"`
+		Retry     time.Time     `json:"retry_at,omitzero"`
+		Since     time.Time     `json:"running_since,omitzero"`
+		Node      string        `json:"node,omitempty"`
+		Output    string        `json:"last_output,omitempty"`
+		Postponed string        `json:"postponed,omitempty"`
+		Open      bool          `json:"open_for_writing,omitempty"`
+		Reason    string        `json:"reason,omitempty"`
+		Wait      triggers.Wait `json:"wait,omitzero"`
 		fs.Invocation
 	}{
 		triggers.EventOf(&i.Invocation), i.Trigger, i.Attempt, i.Error, i.Dead, retry, i.Since, i.Node, i.Output,
-		i.Postponed, i.Open, i.Reason, i.Invocation,
+		i.Postponed, i.Open, i.Reason, i.Wait, i.Invocation,
 	})
 }
 

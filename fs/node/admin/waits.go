@@ -1,21 +1,103 @@
 package admin
 
-import "strings"
+import (
+	"slices"
+	"strings"
+	"time"
 
-// The metadata keeps only the text of a dead letter, and the leader reports a wait as a sentence.
-// This file is the one place that tells their kinds from those texts.
+	"github.com/wakefs/wakefs/triggers"
+)
+
+// This file is the one place that turns waits into the keys of release 0.7.0, and those keys back
+// into waits if the leader is that old.
 
 // Unfinished reports whether the event is a dead letter because the writer of its file broke off.
+// The metadata keeps only the text of a dead letter.
 func (i Invocation) Unfinished() bool { return i.Dead && strings.HasPrefix(i.Error, "unfinished: ") }
+
+// SetWaits records the result of triggers.Dispatcher.WaitsOf.
+func (i *Invocation) SetWaits(list []triggers.Wait) {
+	i.Wait = list[0]
+	i.Reason = i.Wait.Text()
+
+	own := list[len(list)-1]
+	i.Open = own.Own
+	if !own.Until.IsZero() {
+		i.RetryAt = own.Until.UnixNano()
+		i.Postponed = own.Text()
+	}
+}
+
+// Why returns why the event is not running, under a leader of any release. unrunnable is
+// Function.Unrunnable of its function.
+func (i *Invocation) Why(unrunnable string) triggers.WaitReason {
+	switch {
+	case i.Wait.Cause != "":
+		return i.Wait.Reason
+	case unrunnable != "" && i.Reason == unrunnable:
+		return triggers.WaitReason{Cause: triggers.WaitGrant, Detail: unrunnable}
+	}
+	return triggers.WaitFromOlderNode(i.Reason)
+}
+
+// SetWaits records the result of triggers.Dispatcher.Waits. now is by the leader's clock.
+func (f *Function) SetWaits(list []triggers.Wait, now time.Time) {
+	f.WaitsFor = list
+	for _, w := range list {
+		switch w.Cause {
+		case triggers.WaitDisabled, triggers.WaitNoScript: // State and Missing say so
+		case triggers.WaitGrant:
+			f.Unrunnable = w.Detail
+		case triggers.WaitOutage:
+			f.Outage = w.Detail
+			f.OutageSince = w.Since
+		case triggers.WaitRateLimit:
+			f.LimitedUntil = w.Until
+		case triggers.WaitOrder, triggers.WaitConcurrency, triggers.WaitSameFiles:
+			f.Throttled = w.Throttle()
+		default:
+			f.Waits = w.Text()
+			f.Postponed = now.Sub(w.Since).Round(time.Second).Seconds()
+		}
+	}
+}
+
+// AllWaits returns why its events wait, most urgent first. Under a leader of release 0.7.0 or
+// earlier, it leaves out the limits, and most times.
+func (f *Function) AllWaits() (list []triggers.Wait) {
+	if len(f.WaitsFor) > 0 {
+		return f.WaitsFor
+	}
+
+	add := func(applies bool, r triggers.WaitReason) {
+		if applies {
+			list = append(list, triggers.Wait{Reason: r})
+		}
+	}
+	add(f.State == StateDisabled, triggers.WaitReason{Cause: triggers.WaitDisabled})
+	add(f.Missing, triggers.WaitReason{Cause: triggers.WaitNoScript})
+	add(f.Unrunnable != "", triggers.WaitReason{Cause: triggers.WaitGrant, Detail: f.Unrunnable})
+	add(f.Outage != "", triggers.WaitReason{Cause: triggers.WaitOutage, Detail: f.Outage})
+	add(f.Waits != "", triggers.WaitFromOlderNode(f.Waits))
+	return list
+}
+
+// FirstWait returns the most urgent of AllWaits, or zero.
+func (f *Function) FirstWait() triggers.Wait {
+	if list := f.AllWaits(); len(list) > 0 {
+		return list[0]
+	}
+	return triggers.Wait{}
+}
 
 // WaitsForFile reports whether its longest wait is for a file to arrive or to become whole. Waits
 // then has the path, and no text of the function's.
 func (f *Function) WaitsForFile() bool {
-	return strings.HasPrefix(f.Waits, `it waits for "/`) || strings.HasPrefix(f.Waits, `it waits until "/`)
+	return slices.ContainsFunc(f.AllWaits(), func(w triggers.Wait) bool { return w.Cause.OfFile() })
 }
 
 // WaitsForLock reports whether its longest wait is for a file that one of its programs wants to
 // write, and that is locked on a mount. Waits then has the path.
 func (f *Function) WaitsForLock() bool {
-	return strings.HasPrefix(f.Waits, `"/`) && strings.HasSuffix(f.Waits, "until that has closed or unlocked it")
+	return triggers.FindWait(f.AllWaits(), triggers.WaitLock).Cause != ""
 }

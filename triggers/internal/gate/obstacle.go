@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/wait"
 )
 
 // An Obstacle is a file that is not whole: it is missing, has a writer, or is unfinished.
@@ -18,14 +19,14 @@ type Obstacle struct {
 }
 
 // Reason says why an event waits.
-func (o *Obstacle) Reason() string {
+func (o *Obstacle) Reason() wait.Reason {
 	switch {
 	case o.Ino == 0:
-		return fmt.Sprintf("it waits for %q to arrive", o.Path)
+		return wait.Reason{Cause: wait.MissingFile, Path: o.Path}
 	case o.Unfinished != "":
-		return fmt.Sprintf("it waits until %q is written again, which is unfinished: %s", o.Path, o.Unfinished)
+		return wait.Reason{Cause: wait.UnfinishedFile, Path: o.Path, Detail: o.Unfinished}
 	}
-	return fmt.Sprintf("it waits until %q is closed", o.Path)
+	return wait.Reason{Cause: wait.OpenFile, Path: o.Path}
 }
 
 // A View is the files as a function's owner sees them.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/wait"
 )
 
 // A program's locks do not leave its sandbox. One that opens a database beside an application on a
@@ -23,9 +24,7 @@ const claimWait, claimPoll = time.Second, 20 * time.Millisecond
 // An InUseError says that a claimed file is in use elsewhere.
 type InUseError struct{ Path string }
 
-func (e *InUseError) Error() string {
-	return fmt.Sprintf("%q is in use on a mount; the call waits until that has closed or unlocked it", e.Path)
-}
+func (e *InUseError) Error() string { return wait.Reason{Cause: wait.Lock, Path: e.Path}.Text() }
 
 // claims are the files that the programs of one call have opened for writing.
 type claims struct {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/wait"
 )
 
 func TestRenewedWaitForClusterNeedsAttention(t *testing.T) {
@@ -12,7 +13,7 @@ func TestRenewedWaitForClusterNeedsAttention(t *testing.T) {
 	q := newQueue()
 	q.known[1] = true
 	for now := second; now <= hour; now += second {
-		q.Postpone([]fs.Invocation{{ID: 1, Trigger: "f"}}, Wait{Cause: ForCluster, Until: now + second}, now)
+		q.Postpone([]fs.Invocation{{ID: 1, Trigger: "f"}}, Wait{Reason: wait.Reason{Cause: wait.Cluster}, Until: now + second}, now)
 	}
 
 	if w, ok := q.LongestWait("f", hour); !ok || w.Since != second {

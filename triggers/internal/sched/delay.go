@@ -4,6 +4,7 @@ import (
 	"container/heap"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/wait"
 )
 
 // delay holds an invocation until it is due. When debouncing, it supersedes an older event of the
@@ -50,8 +51,8 @@ func (q *Queue) settled(w *delayedItem) {
 // Promote makes the delayed invocations that are due ready to run.
 func (q *Queue) Promote(now int64) {
 	for _, l := range q.order {
-		if l.holds[ForServer].Until <= now {
-			delete(l.holds, ForServer)
+		if l.holds[wait.Server].Until <= now {
+			delete(l.holds, wait.Server)
 		}
 	}
 	for len(q.delayed) > 0 && q.delayed[0].due <= now {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/wait"
 )
 
 // An Outage is the wait of a call for a server that is unreachable or busy.
@@ -67,7 +68,7 @@ func (q *Queue) resumeAfter(l *lane, ended Outage) {
 func (q *Queue) resume(l *lane, match func(*Outage) bool) {
 	for _, item := range q.delayed {
 		w := l.waits[item.inv.ID]
-		if w != nil && w.Cause == ForServer && w.Outage.Cause != "" && match(&w.Outage) {
+		if w != nil && w.Cause == wait.Server && w.Outage.Cause != "" && match(&w.Outage) {
 			w.Until = 1 // 0 would mean no wakeup
 			item.due = w.Until
 		}

@@ -30,6 +30,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/feedindex"
+	"github.com/wakefs/wakefs/triggers/internal/wait"
 )
 
 // A Queue holds the invocations that are in memory: ready, delayed, parked or running.
@@ -94,7 +95,7 @@ type lane struct {
 	contention
 
 	waits       map[fs.InvocationID]*Wait
-	holds       map[Cause]Wait               // the waits of all its invocations
+	holds       map[wait.Cause]Wait          // the waits of all its invocations
 	woken       []*fs.Invocation             // no longer parked, and not yet in items
 	returned    map[string][]fs.InvocationID // the arrivals that were picked before, by path
 	reloaded    bool                         // waits may have invocations that no longer exist
@@ -157,7 +158,8 @@ func (q *Queue) lane(trigger string) *lane {
 	if l == nil {
 		l = &lane{
 			fairShare: fairShare{idle: true}, trigger: trigger, began: make(map[fs.InvocationID]int64),
-			waits: make(map[fs.InvocationID]*Wait), holds: make(map[Cause]Wait), returned: make(map[string][]fs.InvocationID),
+			waits: make(map[fs.InvocationID]*Wait), holds: make(map[wait.Cause]Wait),
+			returned: make(map[string][]fs.InvocationID),
 		}
 		q.lanes[trigger] = l
 		q.order = append(q.order, l)
@@ -213,7 +215,7 @@ func (q *Queue) NextWakeup() int64 {
 		at = q.delayed[0].due
 	}
 	for _, l := range q.order {
-		for _, t := range []int64{l.batchDue, l.limited, l.holds[ForServer].Until} {
+		for _, t := range []int64{l.batchDue, l.limited, l.holds[wait.Server].Until} {
 			if t != 0 && (at == 0 || t < at) {
 				at = t
 			}
@@ -234,7 +236,7 @@ func (q *Queue) Configure(rules map[string]Rule) {
 		next, ok := rules[name]
 		if l := q.lanes[name]; l != nil && next.Version != r.Version {
 			l.peakCPU = 0
-			delete(l.holds, ForServer) // it may name another server
+			delete(l.holds, wait.Server) // it may name another server
 			q.resume(l, func(*Outage) bool { return true })
 			q.reconsider(l)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
+	"github.com/wakefs/wakefs/triggers/internal/wait"
 )
 
 // This file is the table of waits. The end of a wait decides nothing: the invocation is picked
@@ -21,24 +22,10 @@ import (
 // The times for settling and backoff are stored in the invocation. All else is only in memory, and
 // a new leader finds it out again.
 
-// A Cause is what an invocation waits for, without using up an attempt.
-type Cause uint8
-
-// The causes.
-const (
-	ForFunction  Cause = iota + 1 // it has returned wake.RetryAfter
-	ForServer                     // which is unreachable or busy
-	ForCluster                    // a node, a worker or the metadata
-	ForSave                       // the deployment of a saved script
-	ForOwnFile                    // its writer
-	ForOtherFile                  // a mate, or a file that the call has read
-)
-
 // A Wait is an entry of the table. It stays there until its invocation ends or waits again.
 type Wait struct {
-	Cause  Cause
-	Reason string // for a person
-	Until  int64  // 0: no time ends it
+	wait.Reason
+	Until  int64 // 0: no time ends it
 	Outage Outage
 
 	// The Queue carries these over from the invocation's earlier waits.
@@ -51,10 +38,10 @@ type Wait struct {
 // needsAttention reports whether a person should learn of the wait if it lasts. A log may stay open
 // for good. A wait for the cluster counts while it keeps being renewed.
 func (w *Wait) needsAttention(now int64) bool {
-	if w.Cause == ForCluster {
+	if w.Cause.OfCluster() {
 		return now-w.Until < int64(time.Minute)
 	}
-	return w.Cause != 0 && w.Cause != ForOwnFile
+	return w.Cause != "" && !w.Own
 }
 
 // Postpone enters a wait for picked invocations, which ends at w.Until. It also holds if they are
@@ -86,7 +73,8 @@ func (q *Queue) enter(inv *fs.Invocation, w Wait, now int64) {
 	if w.Met == nil {
 		w.Met = last.Met
 	}
-	if w.Cause != ForFunction && w.Cause != ForServer { // the batch stays together
+	endsRun := w.Cause == wait.Function || w.Cause == wait.Lock || w.Cause == wait.Server
+	if !endsRun { // the batch stays together
 		w.Outage = last.Outage
 		w.Outage.Cause = ""
 	}
@@ -121,7 +109,7 @@ func (q *Queue) Admit(inv *fs.Invocation) {
 	q.awaited.Delete(inv.ID)
 	w := q.lane(inv.Trigger).waits[inv.ID]
 	if w != nil && w.Until == 0 {
-		w.Cause = 0
+		w.Reason = wait.Reason{}
 	}
 }
 
@@ -210,8 +198,8 @@ func (q *Queue) sweepWaits(l *lane) {
 	l.reloaded = false
 }
 
-// Hold makes all invocations of a trigger wait: ForServer until w.Until, or ForSave until Resume.
-// It does not shorten an earlier wait with the same cause.
+// Hold makes all invocations of a trigger wait: for a server until w.Until, or for a save until
+// Resume. It does not shorten an earlier wait with the same cause.
 func (q *Queue) Hold(trigger string, w Wait, now int64) {
 	l := q.lane(trigger)
 	if last, ok := l.holds[w.Cause]; ok && last.Until >= w.Until {
@@ -222,7 +210,7 @@ func (q *Queue) Hold(trigger string, w Wait, now int64) {
 }
 
 // Resume ends what Hold has begun for a cause, for all triggers.
-func (q *Queue) Resume(cause Cause) {
+func (q *Queue) Resume(cause wait.Cause) {
 	for _, l := range q.order {
 		delete(l.holds, cause)
 	}
@@ -230,10 +218,10 @@ func (q *Queue) Resume(cause Cause) {
 
 // hold returns the wait of all of a lane's invocations, if there is one.
 func (l *lane) hold(now int64) (w Wait, ok bool) {
-	if w, ok := l.holds[ForSave]; ok {
+	if w, ok := l.holds[wait.Save]; ok {
 		return w, true
 	}
-	w = l.holds[ForServer]
+	w = l.holds[wait.Server]
 	return w, w.Until > now
 }
 

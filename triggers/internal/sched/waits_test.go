@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/wait"
 )
 
 // waitModel plays the metadata and the dispatcher for one trigger.
@@ -126,7 +127,7 @@ func (m *waitModel) admit(call []fs.Invocation) {
 		}
 
 		reads := []fs.Pre{{Ino: 100, Name: "d"}, {Ino: picked.Event.Ino}}
-		m.q.Park(&picked, Wait{Cause: ForOwnFile}, reads, m.now)
+		m.q.Park(&picked, Wait{Reason: wait.Reason{Cause: wait.OpenFile, Own: true}}, reads, m.now)
 		parked = append(parked, picked)
 		if m.rng.IntN(50) == 0 { // before it is back in the queue
 			m.setOpen(picked.Event.Ino, false)
@@ -158,7 +159,7 @@ func (m *waitModel) end(i int) {
 			m.stored[ended.ID] = ended
 		default:
 			ended.RetryAt = due
-			m.q.Postpone(call, Wait{Cause: ForFunction, Until: due, Ran: true}, m.now)
+			m.q.Postpone(call, Wait{Reason: wait.Reason{Cause: wait.Function}, Until: due, Ran: true}, m.now)
 		}
 		again = append(again, ended)
 	}

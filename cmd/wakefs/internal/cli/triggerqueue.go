@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers"
 )
 
 func newTriggerWaiting() *cobra.Command {
@@ -111,23 +111,21 @@ func reportObstacles(ctx context.Context, out io.Writer, name string) {
 		list, _ := call(ctx, admin.ListFunctions, admin.None{}) // the wait itself reports errors
 		for _, f := range list {
 			awaited := (name == "" || f.Name == name) && f.State == admin.StateLive && f.Backlog > 0
-			obstacle := cmp.Or(f.Unrunnable, f.Outage)
-			if obstacle == "" && f.WaitsForFile() && f.Postponed >= obstaclesEvery.Seconds() {
-				obstacle = f.Waits
+			w, text := f.FirstWait(), ""
+			switch {
+			case w.Cause == triggers.WaitGrant:
+				text = unrunnableText(f.Name, w.Text())
+			case w.Cause == triggers.WaitOutage:
+				text = outageText(&f)
+			case w.Cause.OfFile() && f.Postponed >= obstaclesEvery.Seconds():
+				text = fmt.Sprintf("An event of %s is held back: %s.", readable(f.Name), readable(w.Text()))
 			}
-			if !awaited || obstacle == "" || said[f.Name] == obstacle {
+			if !awaited || text == "" || said[f.Name] == w.Text() {
 				continue
 			}
 
-			said[f.Name] = obstacle
-			switch {
-			case f.Unrunnable != "":
-				fmt.Fprintln(out, unrunnableText(f.Name, f.Unrunnable))
-			case f.Outage != "":
-				fmt.Fprintln(out, outageText(&f))
-			default:
-				fmt.Fprintf(out, "An event of %s is held back: %s.\n", readable(f.Name), readable(f.Waits))
-			}
+			said[f.Name] = w.Text()
+			fmt.Fprintln(out, text)
 		}
 	}
 }

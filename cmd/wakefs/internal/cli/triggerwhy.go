@@ -220,18 +220,18 @@ func (i *inquiry) outcomeAt(f *admin.Function) outcome {
 			Trigger: f.Name, State: "waiting", Invocation: uint64(inv.ID),
 			Reason: fmt.Sprintf("#%d, since %s", inv.ID, humanize.Time(time.Unix(0, inv.Event.Time))),
 		}
-		switch {
+		switch w := f.FirstWait(); {
 		case !inv.Since.IsZero():
 			out.State = "running"
 			if inv.Output != "" {
 				out.Reason += ": " + inv.Output
 			}
-		case f.State == "disabled":
+		case w.Cause == triggers.WaitDisabled:
 			out.Reason += fmt.Sprintf(": the function is disabled, see `wakefs function enable %s`", f.Name)
-		case f.Missing:
+		case w.Cause == triggers.WaitNoScript:
 			out.Reason += fmt.Sprintf(": its script is missing, see `wakefs function show %s`", f.Name)
-		case f.Unrunnable != "":
-			out.Reason += ": " + f.Unrunnable
+		case w.Cause == triggers.WaitGrant:
+			out.Reason += ": " + w.Text()
 		case inv.Postponed != "":
 			out.Reason += fmt.Sprintf(", postponed until %s: %s", time.Unix(0, inv.RetryAt).Format(time.DateTime), inv.Postponed)
 		case inv.Reason != "":

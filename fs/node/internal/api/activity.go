@@ -25,7 +25,7 @@ func (h *triggerHandlers) triggerActivity(ctx context.Context, _ struct{}) ([]ad
 		t := &list[i]
 		rows[i] = admin.Activity{
 			Name: t.Name, State: functionState(t), Owner: t.Owner.UID, On: triggers.RuleTexts(t), Backlog: t.Stats.Backlog,
-			Dead: t.Stats.Dead, Refused: triggers.Refusal(t) != "", Unrunnable: h.dispatcher().Unrunnable(t.Name),
+			Dead: t.Stats.Dead, Refused: triggers.Refusal(t) != "", Unrunnable: h.unrunnable(t.Name),
 		}
 		h.activity.Fill(&rows[i], now)
 	}

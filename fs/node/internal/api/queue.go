@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -136,14 +135,10 @@ func (h *triggerHandlers) triggerWaiting(ctx context.Context, q admin.WaitingReq
 		if u, ok := underway[inv.ID]; ok {
 			inv.Since, inv.Node, inv.Output = time.Unix(0, u.Since), u.Node, u.Output
 		} else {
-			inv.Reason = d.Reason(&inv.Invocation)
+			inv.SetWaits(d.WaitsOf(&inv.Invocation))
 		}
-		if until, reason := d.Postponed(inv.ID); !until.IsZero() {
-			inv.RetryAt, inv.Postponed = until.UnixNano(), reason
-		}
-		inv.Open = d.WaitsForWriter(&inv.Invocation)
 		if _, known := l.Unrunnable[inv.Trigger]; !known {
-			l.Unrunnable[inv.Trigger] = d.Unrunnable(inv.Trigger)
+			l.Unrunnable[inv.Trigger] = h.unrunnable(inv.Trigger)
 		}
 		return true
 	}
@@ -152,6 +147,11 @@ func (h *triggerHandlers) triggerWaiting(ctx context.Context, q admin.WaitingReq
 	l.Invocations, l.Next, err = pageOfEvents(q.After, min(max(q.Limit, 1), maxWaiting), read, describe)
 	maps.DeleteFunc(l.Unrunnable, func(_, why string) bool { return why == "" })
 	return l, err
+}
+
+// unrunnable returns why no node can run a function, or "".
+func (h *triggerHandlers) unrunnable(name string) string {
+	return triggers.FindWait(h.dispatcher().Waits(name), triggers.WaitGrant).Detail
 }
 
 func (h *triggerHandlers) triggerCancel(ctx context.Context, q admin.CancelRequest) (int, error) {
@@ -256,9 +256,8 @@ func (h *triggerHandlers) busyWith(ctx context.Context, name string, closing clo
 // running.
 func (h *triggerHandlers) whyBusy(ctx context.Context, name string) (string, error) {
 	d := h.dispatcher()
-	cause, _ := d.ServerWait(name)
-	if why := cmp.Or(d.Unrunnable(name), cause); why != "" {
-		return " (" + why + ")", nil
+	if w := triggers.FindWait(d.Waits(name), triggers.WaitGrant, triggers.WaitOutage); w.Cause != "" {
+		return " (" + w.Text() + ")", nil
 	}
 
 	oldest, err := h.session.Waiting(ctx, name, 0, 1, false)
@@ -268,6 +267,6 @@ func (h *triggerHandlers) whyBusy(ctx context.Context, name string) (string, err
 	if _, running := d.Underway()[oldest[0].ID]; running {
 		return "", nil
 	}
-	why, _, _ := strings.Cut(d.Reason(&oldest[0]), "\n")
+	why, _, _ := strings.Cut(d.WaitsOf(&oldest[0])[0].Text(), "\n")
 	return " (" + string(triggers.AppendPrintable(nil, []byte(why))) + ")", nil
 }

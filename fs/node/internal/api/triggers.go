@@ -88,12 +88,7 @@ func (h *triggerHandlers) rowOf(ctx context.Context, t *fs.Trigger) admin.Functi
 	if t.Deployed != 0 {
 		r.DeployedAt = r.Deployed
 	}
-	r.LimitedUntil, r.Unrunnable = h.dispatcher().Limited(t.Name), h.dispatcher().Unrunnable(t.Name)
-	r.Outage, r.OutageSince = h.dispatcher().ServerWait(t.Name)
-	reason, waited := h.dispatcher().LongestWait(t.Name)
-	r.Waits = reason
-	r.Throttled = h.dispatcher().Throttled(t.Name)
-	r.Postponed = waited.Round(time.Second).Seconds()
+	r.SetWaits(h.dispatcher().Waits(t.Name), time.Unix(0, h.clock()))
 	r.Unfinished = h.countUnfinished(ctx, t)
 	r.On = triggers.RuleTexts(t)
 	if p, ok := h.output.Pace(t.Name); ok {

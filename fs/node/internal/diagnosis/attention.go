@@ -107,23 +107,23 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 		add(admin.WarningFunctionRefused, "has a script that was refused", "to see why, run", "function", "show", f.Name)
 	}
 
-	switch {
+	switch w := f.FirstWait(); {
 	case !enabled:
-	case f.Missing && f.Backlog > 0:
+	case w.Cause == triggers.WaitNoScript && f.Backlog > 0:
 		add(admin.WarningFunctionWaits, "has no script, and "+waiting,
 			"save the script again, or run", "function", "remove", f.Name)
-	case f.Missing:
-	case f.Unrunnable != "":
-		add(admin.WarningFunctionWaits, "cannot run, and "+waiting, f.Unrunnable)
-	case f.Outage != "":
-		add(admin.WarningFunctionWaits, "waits for a server: "+f.Outage,
+	case w.Cause == triggers.WaitNoScript:
+	case w.Cause == triggers.WaitGrant:
+		add(admin.WarningFunctionWaits, "cannot run, and "+waiting, w.Text())
+	case w.Cause == triggers.WaitOutage:
+		add(admin.WarningFunctionWaits, "waits for a server: "+w.Text(),
 			"it goes on when the server is back; for details run", "function", "waiting", f.Name)
 	case f.Postponed < longPostponement.Seconds():
-	case f.WaitsForFile():
-		add(admin.WarningFunctionWaits, "holds back an event: "+f.Waits,
+	case w.Cause.OfFile():
+		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
 			"complete that file, or drop the event; for all that wait, run", "function", "waiting", f.Name)
-	case f.WaitsForLock():
-		add(admin.WarningFunctionWaits, "holds back an event: "+f.Waits,
+	case w.Cause == triggers.WaitLock:
+		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
 			"close the file there, or let the function's program open it read-only; for all that wait, run",
 			"function", "waiting", f.Name)
 	default:

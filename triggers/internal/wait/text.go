@@ -1,0 +1,82 @@
+package wait
+
+import (
+	"fmt"
+	"strconv"
+)
+
+// Text returns the sentence for a person. A file without a Path is called "another file".
+func (r Reason) Text() string {
+	file := "another file"
+	if r.Path != "" {
+		file = strconv.Quote(r.Path)
+	}
+
+	switch r.Cause {
+	case Disabled:
+		return "it waits until the function is enabled"
+	case NoScript:
+		return "it waits until the function's script is back"
+	case Save:
+		return "it waits until the saved script is live or refused"
+
+	case Node:
+		return "it waits for a node that has its programs"
+	case Cluster:
+		return r.withDetail("it waits for the cluster")
+	case Metadata:
+		return r.withDetail("it waits for the metadata")
+	case Worker:
+		return r.withDetail("it waits for a worker")
+	case Script:
+		return "it waits until its script can be loaded"
+
+	case MissingFile:
+		return "it waits for " + file + " to arrive"
+	case OpenFile:
+		return "it waits until " + file + " is closed"
+	case UnfinishedFile:
+		return r.withDetail("it waits until " + file + " is written again, which is unfinished")
+	case Lock:
+		return file + " is in use on a mount; the call waits until that has closed or unlocked it"
+
+	case Retry:
+		return fmt.Sprintf("it waits for attempt %d", r.Number)
+	case Settle:
+		return "it waits until the file has settled"
+	case RateLimit:
+		return "it waits for a rate limit"
+	case Order:
+		return "it waits for an earlier event"
+	case Idle:
+		return "it waits for an idle node"
+	case Batch:
+		return "it waits for its batch to fill"
+	case Concurrency, SameFiles:
+		return "it waits for a running call: " + r.Throttle()
+	case Turn:
+		return "it waits for its turn"
+	}
+	return r.Detail
+}
+
+func (r Reason) withDetail(text string) string {
+	if r.Detail == "" {
+		return text
+	}
+	return text + ": " + r.Detail
+}
+
+// Throttle says what keeps a function from having more calls at once. It returns "" for a Reason of
+// another kind.
+func (r Reason) Throttle() string {
+	switch r.Cause {
+	case Order:
+		return fmt.Sprintf("//wake:order %s lets each wait for the one before", r.Detail)
+	case Concurrency:
+		return fmt.Sprintf("its concurrency is %d; //wake:concurrency or `function new --concurrency` sets it", r.Number)
+	case SameFiles:
+		return "its calls change the same files, so they run one at a time"
+	}
+	return ""
+}
