@@ -17,45 +17,6 @@ import (
 //   - A Runner takes away the groups that the user has left, before and during each call. The loss
 //     of a group thus never depends on the Deployer having heard of it.
 
-// Accounts knows the users of the console. It is safe for concurrent use.
-type Accounts interface {
-	// Identity returns the groups that a user ID had at most a second ago, or nil if it has never had
-	// an account. A removed user has group 65534 alone. ownGroup says that no other user is in the
-	// primary group.
-	Identity(ctx context.Context, uid uint32) (cred *fs.Cred, ownGroup bool, err error)
-	// Refresh makes Identity reflect all changes that were committed before the call.
-	Refresh(ctx context.Context) error
-}
-
-// noAccounts is the default Accounts.
-type noAccounts struct{}
-
-func (noAccounts) Identity(context.Context, uint32) (*fs.Cred, bool, error) { return nil, false, nil }
-func (noAccounts) Refresh(context.Context) error                            { return nil }
-
-// presentOwner returns a function's identity without the groups that its user has left.
-func presentOwner(ctx context.Context, accounts Accounts, owner fs.Cred) (fs.Cred, error) {
-	if owner.UID == 0 {
-		return owner, nil
-	}
-	account, _, err := accounts.Identity(ctx, owner.UID)
-	if account == nil {
-		return owner, err
-	}
-	hasLeft := func(gid uint32) bool { return !account.Member(gid) }
-	owner.Groups = slices.DeleteFunc(slices.Clone(owner.Groups), hasLeft)
-	switch {
-	case !hasLeft(owner.GID):
-	case slices.Contains(owner.Groups, account.GID):
-		owner.GID = account.GID
-	default:
-		owner.GID = noGroup
-	}
-	return owner, nil
-}
-
-func sameGroups(a, b *fs.Cred) bool { return a.GID == b.GID && slices.Equal(a.Groups, b.Groups) }
-
 // joinGroups gives a function the groups of its user's account. Others who may write its files can
 // act as the function, so it gets no group that they may lack, except for that of its script.
 func (r *Rights) joinGroups(account *fs.Cred, ownGroup bool) {

@@ -44,7 +44,6 @@ func (c *cluster) withAccount(groups ...uint32) *adasAccount {
 	a := new(adasAccount)
 	a.set(ada, groups...)
 	c.d.o.Accounts = a
-	c.d.local.o.Accounts = a
 	return a
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // Every run of a function passes admit: that of one event or a batch, a retry, a backfill, and the
-// repetition after a conflict. verdict.go decides about each event, and this file acts on that.
+// repetition after a conflict. Package admit decides about each event, and this file acts.
 
 // An admission is a call that may run now.
 type admission struct {
@@ -99,7 +99,7 @@ func (d *Dispatcher) decide(c *activeCall, spec *script.Spec, inv *fs.Invocation
 		v := verdict{inv: inv, past: d.q.WaitOf(inv)}
 		d.mu.Unlock()
 
-		if err := d.judge(c.ctx, &c.trigger, spec, &v, behind); err != nil {
+		if err := d.judge.decide(c.ctx, &c.trigger, spec, &v, behind); err != nil {
 			v.action = retryEvent
 			v.wait = wait.ForMetadata(err)
 		}

@@ -34,18 +34,6 @@ func (d *Deployer) CheckAhead(ctx context.Context, prog *script.Program) (refuse
 	return refused, err
 }
 
-// CouldRun reports whether a node has all that a version needs; see Unrunnable.
-func (d *Dispatcher) CouldRun(s *script.Spec) bool {
-	n := needsOfSpec(s.Version, s)
-	if len(n.grants) == 0 {
-		return true
-	}
-	here := d.o.grants()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.unrunnableLocked(&n, here) == ""
-}
-
 // versionSet is a bounded set that is safe for concurrent use.
 type versionSet struct {
 	mu  sync.Mutex

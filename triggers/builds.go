@@ -7,10 +7,8 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/buildfile"
 	"github.com/wakefs/wakefs/triggers/internal/buildstore"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -106,35 +104,4 @@ func (d *Deployer) CheckStoredBuild(ctx context.Context, name, version string) e
 			"its source again", version, err, buildstore.Kept)
 	}
 	return err
-}
-
-// missingBuildRetry is how long a call is postponed if its build cannot be loaded.
-const missingBuildRetry = 30 * time.Second
-
-// runnable returns a script as a Pool takes it: a compiled function gets its executable. The error
-// is a *failoverError or a *functionError.
-func (r *Runner) runnable(ctx context.Context, prog *script.Program) (*script.Program, error) {
-	spec := prog.Spec
-	if !spec.Compiled || prog.Executable != nil {
-		return prog, nil
-	}
-
-	attached, err := r.executables.get(version{spec.Name, spec.Version}, time.Now(), func() (*script.Program, error) {
-		store := buildstore.Store{Client: client.New(client.Options{Meta: r.o.Meta, Stripes: r.o.Stripes, Clock: r.o.Clock})}
-		content, err := store.Read(ctx, spec.Name, spec.Build)
-		if errors.Is(err, ErrNoBuild) {
-			return nil, err
-		}
-		if err != nil {
-			return nil, &failoverError{err: err}
-		}
-		return buildfile.Attach(prog, content)
-	})
-	if err == nil || errors.As(err, new(*failoverError)) {
-		return attached, err
-	}
-	return nil, &functionError{
-		msg:        fmt.Sprintf("cannot load its build: %v; run `wakefs function build`, and save the function again", err),
-		retryAfter: missingBuildRetry,
-	}
 }

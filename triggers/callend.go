@@ -104,3 +104,18 @@ type failoverError struct {
 func (e *failoverError) Error() string { return e.err.Error() }
 
 func (e *failoverError) Unwrap() error { return e.err }
+
+// outageBehind returns the outage that may have caused a failure, or nil. No server makes a
+// function exceed a budget other than wall, or crashes its worker.
+func outageBehind(out *worker.Outcome, scope *egress.Scope) *egress.Outage {
+	timedOut := out.Result == worker.Exceeded && exceededBudget(out.Reason) == "wall"
+	if out.Result != worker.Failed && out.Result != worker.Panicked && !timedOut {
+		return nil
+	}
+
+	outage := scope.Outage()
+	if outage != nil {
+		outage.Cause = clipTo(scope.Redactor().Redact(outage.Cause), maxURL)
+	}
+	return outage
+}

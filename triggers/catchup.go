@@ -77,10 +77,6 @@ func (d *Deployer) settleDebt(ctx context.Context, t *fs.Trigger, note []byte, a
 	return d.propose(ctx, ops...)
 }
 
-func sameMatch(a, b fs.Match) bool {
-	return a.Events == b.Events && slices.Equal(a.Globs, b.Globs) && slices.Equal(a.Not, b.Not)
-}
-
 func wantsArrival(rules []fs.Match, p string) bool {
 	matches := func(glob string) bool { return doublestar.MatchUnvalidated(glob, p) }
 	return slices.ContainsFunc(rules, func(m fs.Match) bool {
@@ -218,6 +214,9 @@ func changedFile(ctx context.Context, view fs.Namespace, ch fs.Change) (fs.Attr,
 	return view.GetAttr(ctx, a.Ino)
 }
 
+// queuePage is how many invocations queuedArrivals reads at once.
+const queuePage = 512
+
 // queuedArrivals returns a trigger's waiting arrivals at the paths of some events.
 func (d *Deployer) queuedArrivals(ctx context.Context, trigger string, at []fs.Event) (map[string][]fs.InvocationID, error) {
 	queued := make(map[string][]fs.InvocationID, len(at))
@@ -226,7 +225,7 @@ func (d *Deployer) queuedArrivals(ctx context.Context, trigger string, at []fs.E
 	}
 
 	for after := fs.InvocationID(0); ; {
-		page, err := d.c.Meta().Waiting(ctx, trigger, after, fetchLimit, false)
+		page, err := d.c.Meta().Waiting(ctx, trigger, after, queuePage, false)
 		if err != nil || len(page) == 0 {
 			return queued, err
 		}
@@ -239,11 +238,4 @@ func (d *Deployer) queuedArrivals(ctx context.Context, trigger string, at []fs.E
 			}
 		}
 	}
-}
-
-func ignoreGone(err error) error {
-	if fs.KindOf(err) == fs.KindNotFound {
-		return nil
-	}
-	return err
 }

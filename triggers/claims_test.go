@@ -67,7 +67,7 @@ func TestProgramWaitsForLocks(t *testing.T) {
 func TestProgramWaitsForIdleConnection(t *testing.T) {
 	for content, done := range map[string]uint64{sqliteMagic: 0, "a log that a daemon keeps open": 1} {
 		onStage(t, update, func(t *testing.T, s *stage) {
-			s.d.local.o.Writing = func(fs.Ino) bool { return true }
+			s.d.o.Writing = func(fs.Ino) bool { return true }
 			s.write("/db", content)
 			s.function("f")
 			s.arrive("f", 1)

@@ -13,9 +13,6 @@ import (
 // Deprecated: Use SetPeers.
 func (d *Dispatcher) Meet(ctx context.Context, now []Peer) { d.SetPeers(ctx, now) }
 
-// Deprecated: Use Reload.
-func (s *Secrets) Renew() error { return s.Reload() }
-
 // Deprecated: The dispatcher learns from the change feed that a file is closed.
 func (d *Dispatcher) Released(ino fs.Ino) { d.changed(fs.Change{Ino: ino}) }
 

@@ -29,7 +29,7 @@ type Deployer struct {
 
 	c          *client.Client // has its own session
 	pool       Pool
-	dispatcher *Dispatcher
+	dispatcher deployerView
 	output     *Log
 	clock      func() int64
 	log        *slog.Logger
@@ -52,12 +52,12 @@ func NewDeployer(
 	c *client.Client, pool Pool, runs *Dispatcher, output *Log, clock func() int64, log *slog.Logger,
 ) *Deployer {
 	d := &Deployer{
-		c: c, pool: pool, dispatcher: runs, output: output, clock: clock, log: log,
+		c: c, pool: pool, dispatcher: deployerView{Dispatcher: runs}, output: output, clock: clock, log: log,
 		finder: layout.Finder{Version: contentVersion}, listing: newListing(new(scriptTree)), seen: make(map[string]string),
 	}
 	d.judged.Store(&judgement{})
 	d.orders.reset()
-	runs.followSaves(func() { d.rescans.next().request() })
+	d.dispatcher.followSaves(func() { d.rescans.next().request() })
 	return d
 }
 
@@ -181,7 +181,7 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 	if err := d.resumeCatchUps(ctx, registered); err != nil {
 		return false, err
 	}
-	if err := d.dispatcher.o.Accounts.Refresh(ctx); err != nil {
+	if err := d.dispatcher.accounts().Refresh(ctx); err != nil {
 		return false, err
 	}
 	changed, err := d.upgrade(ctx, registered)
@@ -507,7 +507,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 	if renamed {
 		from.On, from.Every = nil, "" // match the new registration
 	}
-	d.record(Entry{Trigger: name, Version: t.Version, Path: f[0].path, Result: ResultDeployed, owner: &owner})
+	d.record(ownedBy(&owner, Entry{Trigger: name, Version: t.Version, Path: f[0].path, Result: ResultDeployed}))
 
 	used := d.recent.begin(name)
 	if catchesUp {
@@ -524,7 +524,7 @@ func (d *Deployer) refuse(ctx context.Context, t *fs.Trigger, f sources, r *Righ
 		next.Source = f[0].attr.Ino
 	}
 	if next.Refused != t.Refused {
-		d.record(Entry{Trigger: t.Name, Path: f[0].path, Result: ResultRefused, Error: refused.Error(), owner: new(r.Cred())})
+		d.record(ownedBy(new(r.Cred()), Entry{Trigger: t.Name, Path: f[0].path, Result: ResultRefused, Error: refused.Error()}))
 	}
 	switch {
 	case next.Refused == t.Refused && next.Source == t.Source:
@@ -544,11 +544,11 @@ func (d *Deployer) Check(ctx context.Context, prog *script.Program) (refused, er
 	if d.ahead.take(prog.Spec.Version) {
 		return nil, nil
 	}
-	if n := needsOfSpec("", prog.Spec); prog.Spec.Compiled && !n.metBy(d.dispatcher.o.grants()) {
+	if n := needsOfSpec("", prog.Spec); prog.Spec.Compiled && !n.metBy(d.dispatcher.grants()) {
 		return nil, nil // this node must not run it
 	}
 
-	prog, err = d.dispatcher.local.runnable(ctx, prog)
+	prog, err = d.dispatcher.loadBuild(ctx, prog)
 	if failed, ok := err.(*functionError); ok {
 		return errors.New(failed.msg), nil
 	}
@@ -623,50 +623,10 @@ func (d *Deployer) mark(ctx context.Context, a *fs.Attr, refused error) (bool, e
 
 func (d *Deployer) record(e Entry) {
 	e.Time = time.Unix(0, d.clock())
-	d.output.addOrWarn(e, d.log)
+	addOrWarn(d.output, e, d.log)
 	if e.Error != "" {
 		d.log.Warn("trigger "+e.Result, "trigger", e.Trigger, "reason", e.Error)
 	} else {
 		d.log.Info("trigger "+e.Result, "trigger", e.Trigger)
 	}
-}
-
-// triggerOf converts a script's directives into its registration.
-func triggerOf(s *script.Spec) fs.Trigger {
-	t := fs.Trigger{
-		Name: s.Name, Version: s.Version, Concurrency: uint32(s.Concurrency), MaxAttempts: uint32(s.Attempts),
-		Budget: BudgetOf(s.Budget),
-		Settle: int64(s.Settle), Every: s.Every, Batch: uint32(s.Batch), BatchWait: int64(s.BatchWait), Idle: s.Idle,
-		Order: fs.Order(max(0, slices.Index(fs.OrderNames[:], s.Order))),
-	}
-	for _, l := range s.Limits {
-		t.Limits = append(t.Limits, LimitOf(l))
-	}
-	for i := range s.Rules {
-		t.On = append(t.On, matchOf(&s.Rules[i]))
-	}
-	return t
-}
-
-func matchOf(r *script.Rule) fs.Match {
-	m := fs.Match{Globs: r.Globs, Not: r.Exclude}
-	for _, e := range r.Events {
-		m.Events |= fs.ParseEventType(string(e))
-	}
-	if r.Folder {
-		m.Events |= fs.EventFolder
-	}
-	if r.Ready {
-		m.Events |= fs.EventReady
-	}
-	upgradeTemporary(&m)
-	return m
-}
-
-// LimitOf converts a script's rate limit into the form that the metadata stores.
-func LimitOf(l script.Limit) fs.Limit {
-	if l.CPU > 0 {
-		return fs.Limit{Kind: fs.LimitCPU, Amount: int64(l.CPU), Per: int64(l.Per)}
-	}
-	return fs.Limit{Kind: fs.LimitCalls, Amount: int64(l.Calls), Per: int64(l.Per)}
 }

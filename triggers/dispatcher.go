@@ -2,7 +2,6 @@ package triggers
 
 import (
 	"context"
-	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -10,89 +9,10 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
-	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
-
-// A Pool executes functions. *worker.Pool implements it with processes, and documents the methods.
-type Pool interface {
-	InvokeBatch(ctx context.Context, prog *script.Program, events []wake.Event, attempt int, budget wake.Budget,
-		host wake.Host) (worker.Outcome, error)
-	Load(ctx context.Context, prog *script.Program) (worker.Outcome, error)
-	Warm()
-}
-
-// Options configure a Dispatcher. A field is required unless its comment gives a default.
-type Options struct {
-	Meta    fs.Meta         // a session for the dispatcher alone
-	Stripes *client.Stripes // shared with the rest of the node
-	Pool    Pool
-	Output  *Log
-	Clock   func() int64 // ns since the Unix epoch
-	Log     *slog.Logger // nil: discard
-	// Workers is the number of slots for calls on this node. The default is twice the CPUs, at
-	// least 4. The Pool should allow MaxCalls(Workers) invocations.
-	Workers int
-	// Idle returns the fraction of the node's CPU, 0 to 1, that is unused. It drives //wake:idle.
-	// One goroutine calls it, at most a few times a second. nil: always 1.
-	Idle func() float64
-	// OwnerLimits are cluster-wide rate limits on the functions of each owner except root.
-	OwnerLimits []fs.Limit
-	// OwnerBudget caps the budget of each call of every owner except root. A zero field caps
-	// nothing.
-	OwnerBudget fs.Budget
-	// Feed is a session that changes no files of users. Its change feed ends the waits for files.
-	// The default is Meta, whose feed omits what functions do on this node.
-	Feed fs.Meta
-	// Window is how many of a function's events are in memory and ready to run. The default is 512.
-	Window int
-	// Writing reports whether this node's mount has a file open for writing. Programs keep away
-	// from such a database. nil: never.
-	Writing func(fs.Ino) bool
-	// Deprecated: The dispatcher reads the record of writers through Meta.
-	RecordedWriter func(fs.Ino) bool
-
-	Accounts Accounts  // nil: no user has one
-	HTTP     *Outbound // nil: functions cannot make requests
-	Secrets  *Secrets  // nil: no secrets
-	// Runnable returns the sorted names of the programs that functions can run on this node. The
-	// result changes when a program is installed or removed. nil: none.
-	Runnable func() []string
-	// Attention returns what needs a person, for the functions of root and of NodeUser. nil:
-	// nothing.
-	Attention func(context.Context) ([]wake.Problem, error)
-	NodeUser  uint32
-
-	ID, Name string // of this node, for log entries; empty outside a cluster
-	// Near returns how many bytes of a call's files each node stores, by node ID. nil: unknown.
-	Near func(ctx context.Context, call []fs.Invocation) map[string]int64
-}
-
-func (o *Options) setDefaults() {
-	o.Workers = workersOrDefault(o.Workers)
-	if o.Feed == nil {
-		o.Feed = o.Meta
-	}
-	if o.Idle == nil {
-		o.Idle = func() float64 { return 1 }
-	}
-	if o.Runnable == nil {
-		o.Runnable = func() []string { return nil }
-	}
-	if o.Accounts == nil {
-		o.Accounts = noAccounts{}
-	}
-	if o.HTTP == nil {
-		o.HTTP = &Outbound{}
-	}
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
-	}
-}
 
 // A Dispatcher executes the invocations that are queued in the metadata.
 type Dispatcher struct {
@@ -107,7 +27,7 @@ type Dispatcher struct {
 	parsed   sync.Map // needs of the latest version seen, by trigger
 	executed atomic.Uint64
 	letters  letterIndex
-	arrivals gate.Arrivals
+	judge    *judge
 
 	refreshing chan struct{} // holds a token during Refresh; capacity 1
 
@@ -134,7 +54,7 @@ type Dispatcher struct {
 	networked  int                             // calls on this node that wait for the network
 	spareTimer bool                            // a timer will wake a runner when a spare slot opens
 	needs      map[string]needs                // of the triggers that need grants
-	runnable   []string                        // last result of Options.grants
+	runnable   []string                        // last result of run.NodeGrants
 	idle       bool                            // the node is idle
 	cpuIdle    float64                         // last result of Options.Idle
 	nextRuns   map[string]int64                // next time of each schedule, by Options.Clock
@@ -148,10 +68,10 @@ type Dispatcher struct {
 
 // NewDispatcher returns a Dispatcher; call Run to start it.
 func NewDispatcher(o Options) *Dispatcher {
-	o.setDefaults()
+	setDefaults(&o)
 	started, wall := time.Now(), o.Clock()
 	var history []sched.PastCall // limits hold across a restart
-	calls, _, _ := o.Output.inMemory(0, func(e *Entry) bool { return e.Invocation != 0 && !e.withheld() })
+	calls := recentCalls(o.Output)
 	for i := range calls {
 		e := &calls[i]
 		if e.Time.UnixNano() > wall {
@@ -164,14 +84,15 @@ func NewDispatcher(o Options) *Dispatcher {
 		EventSize: eventSize, MaxBatchSize: worker.MaxBatch,
 	})
 	d := &Dispatcher{
-		o: o, local: &Runner{o: o}, q: q, poke: make(chan struct{}, 1), idle: true, cpuIdle: 1,
+		o: o, q: q, poke: make(chan struct{}, 1), idle: true, cpuIdle: 1,
 		started: started, startedWall: wall, refreshing: make(chan struct{}, 1),
 		triggers: make(map[string]fs.Trigger),
 		underway: make(map[fs.InvocationID]*activeCall), schedules: make(map[string]script.Schedule),
 	}
 	d.cond = sync.NewCond(&d.mu)
 	d.turns = sync.NewCond(&d.mu)
-	d.local.waiting = d.noteWaiting
+	d.local = newLocal(&d.o, d.noteWaiting)
+	d.judge = &judge{meta: o.Meta, stripes: o.Stripes, clock: o.Clock}
 	return d
 }
 
@@ -367,13 +288,13 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.arrivals.Trim(list)
+	d.judge.arrivals.Trim(list)
 	all := d.needsOf(ctx, list)
 	needy := maps.Clone(all)
 	maps.DeleteFunc(needy, func(_ string, n needs) bool { return len(n.grants) == 0 })
 	var runnable []string
 	if len(needy) > 0 {
-		runnable = d.o.grants()
+		runnable = nodeGrants(&d.o)
 	}
 	m := make(map[string]fs.Trigger, len(list))
 	rules := make(map[string]sched.Rule, len(list))

@@ -26,15 +26,15 @@ func TestNoRequestBeforeEarlierCallsAreDurable(t *testing.T) {
 	out, err := NewOutbound([]string{srv.URL})
 	must(t, err)
 	defer out.Close()
-	r := newCluster(t).d.local
-	r.o.HTTP = out
-	r.o.Meta = neverDurable{r.o.Meta}
+	d := newCluster(t).d
+	d.o.HTTP = out
+	d.o.Meta = neverDurable{d.o.Meta}
 	source := "//wake:on arrive /none\n//wake:allow http " + srv.URL + "\n" + transfer
 	prog, err := script.Compile("t", map[string]string{"t.go": source})
 	must(t, err)
 	trigger := Registration(prog)
 	call := []fs.Invocation{{Event: fs.Event{Path: srv.URL}}}
-	err = r.attempt(t.Context(), &trigger, prog, call, new(Entry), nil).err
+	err = d.local.attempt(t.Context(), &trigger, prog, call, new(Entry), nil).err
 	if _, usesNoAttempt := errors.AsType[*failoverError](err); !usesNoAttempt || sent.Load() {
 		t.Errorf("sent: %t; %v", sent.Load(), err)
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // LogDir holds a folder for each function, with the log of its results and output.
-const LogDir = Dir + "/.log"
+const LogDir = fs.ScriptDir + "/.log"
 
 const (
 	// LogFile is the newest part of a function's log; 1.log is the one before it.
@@ -25,7 +25,7 @@ const (
 
 // A Journal copies each function's log into the file system, where its owner can read it with
 // ordinary tools. The copy is best effort: entries lost to a crash or a full cluster remain in the
-// node's Log. Changes below Dir cause no events, so a log never wakes a function.
+// node's Log. Changes below /triggers cause no events, so a log never wakes a function.
 type Journal struct {
 	c    *client.Client // has its own session
 	self fs.Cred        // the node's user, who owns the folders
@@ -48,7 +48,7 @@ func (j *Journal) Run(ctx context.Context) error {
 		}
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		var err error
-		if at, err = j.write(last, at); err != nil && failures.begins() {
+		if at, err = writeJournal(last, j, at); err != nil && failures.begins() {
 			j.log.Warn("cannot write the function logs into the file system; the node's own log has them",
 				"dir", LogDir, "err", err)
 		}
@@ -57,9 +57,9 @@ func (j *Journal) Run(ctx context.Context) error {
 	return nil
 }
 
-// write appends the entries from number at onward to their functions' files, and returns the next
-// number.
-func (j *Journal) write(ctx context.Context, at uint64) (uint64, error) {
+// writeJournal appends the entries from number at onward to their functions' files, and returns the
+// next number.
+func writeJournal(ctx context.Context, j *Journal, at uint64) (uint64, error) {
 	entries, next, _ := j.from.inMemory(at, func(*Entry) bool { return true })
 	var parts []*logPart
 	newest := make(map[string]*logPart) // by function
@@ -97,7 +97,7 @@ type logPart struct {
 // file of another owner is rotated first, so that each owner of a name reads only their own
 // entries.
 func (j *Journal) append(ctx context.Context, name string, text []byte, owner *fs.Cred) error {
-	dir, err := j.c.Resolve(ctx, Dir, true)
+	dir, err := j.c.Resolve(ctx, fs.ScriptDir, true)
 	for _, sub := range []string{path.Base(LogDir), name} {
 		if err == nil {
 			dir, err = j.folder(ctx, dir.Ino, sub)

@@ -180,7 +180,7 @@ func TestLastLineHidesSecrets(t *testing.T) {
 		secrets, err := OpenSecrets(new(memorySecrets))
 		must(t, err)
 		must(t, secrets.Set("key", secret, 0, time.Now()))
-		s.d.local.o.Secrets = secrets
+		s.d.o.Secrets = secrets
 		s.function("f", "//wake:secret key")
 		s.arrive("f", len(lines))
 		time.Sleep(time.Second)

@@ -16,10 +16,6 @@ import (
 // searches the folders of the new rules for the files that have changed since. That goes by the
 // clocks, so it only adds events, and drops none.
 
-// catchUpNote names the note that says that a function has yet to catch up. It is stored with the
-// registration, and removed with the arrivals, so a failover between the two loses none.
-func catchUpNote(function string) string { return "catch-up/" + function }
-
 // A debt is the content of that note.
 type debt struct {
 	before []fs.Match // the rules that have had their arrivals

@@ -3,7 +3,6 @@ package triggers
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 )
@@ -15,38 +14,6 @@ import (
 //
 // The mark is stored in fs.Trigger.Refused, which nodes of all releases replicate and show. A
 // leader of an earlier release clears it with the next deployment.
-
-// missingMark is stored, and must not change. A line end and a refusal may follow it.
-const missingMark = "its script is missing"
-
-// IsMissing reports whether a function is stopped because its script went missing, and none has
-// been accepted since.
-func IsMissing(t *fs.Trigger) bool {
-	first, _, _ := strings.Cut(t.Refused, "\n")
-	return first == missingMark
-}
-
-// HasScript reports whether t.Source is the function's script, accepted or not. Otherwise that file
-// is deleted, or has been moved to a place where it is none.
-func HasScript(t *fs.Trigger) bool { return t.Source != 0 && t.Refused != missingMark }
-
-// Refusal returns why a function's newest save was refused, or "".
-func Refusal(t *fs.Trigger) string {
-	if !IsMissing(t) {
-		return t.Refused
-	}
-	_, reason, _ := strings.Cut(t.Refused, "\n")
-	return reason
-}
-
-// withRefusal returns the Refused of t, which may be nil, after a refused save. A stopped version
-// stays stopped: its script may have been removed because it does harm.
-func withRefusal(t *fs.Trigger, refused error) string {
-	if t != nil && t.Version != "" && IsMissing(t) {
-		return missingMark + "\n" + refused.Error()
-	}
-	return refused.Error()
-}
 
 // reservedAgainst reports whether t, which may be nil, is the missing function of another user.
 func reservedAgainst(t *fs.Trigger, r *Rights) bool {

@@ -22,15 +22,6 @@ func isFlag(grant string) bool { return strings.HasPrefix(grant, "--") }
 // flag.
 func isBuildGrant(grant string) bool { return strings.HasPrefix(grant, worker.GrantCompiled) }
 
-// grants returns what this node grants at present.
-func (o *Options) grants() []string {
-	list := slices.Clip(o.Runnable())
-	for _, destination := range o.HTTP.impl().Destinations() {
-		list = append(list, grantTCP+destination)
-	}
-	return list
-}
-
 // needs is what a version of a function requires of a node.
 type needs struct {
 	function string

@@ -1,14 +1,12 @@
 package triggers
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
@@ -52,14 +50,6 @@ func TestChangedGrantsNeedNoPoll(t *testing.T) {
 		synctest.Wait()
 		s.wantRunning("f", "b")
 	})
-}
-
-func TestConnectionsAreRedacted(t *testing.T) {
-	var e Entry
-	e.noteTCP([]egress.Connection{{Address: "swordfish:25", Error: "add swordfish:25"}}, egress.Redactor{"swordfish"})
-	if got := e.Network(); !slices.Equal(got, []string{"tcp: ***:25: add ***:25"}) {
-		t.Errorf("the log has %q", got)
-	}
 }
 
 func TestOwnershipOfProgramFiles(t *testing.T) {

@@ -1,14 +1,6 @@
 package triggers
 
-import (
-	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/wake"
-)
-
-// BudgetOf converts a script's budget into the form that the metadata stores.
-func BudgetOf(b wake.Budget) fs.Budget {
-	return fs.Budget{CPU: int64(b.CPU), Wall: int64(b.Wall), Memory: b.Memory, Read: b.Read, Write: b.Write, Ops: b.Ops}
-}
+import "github.com/wakefs/wakefs/fs"
 
 // Budget returns what one attempt of a function may use: its own budget, within
 // Options.OwnerBudget. capped names the parts that are smaller than the script asks for.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -32,13 +31,6 @@ const (
 	// waitersPerSlot bounds the calls that wait for the network without a slot. Each is a process.
 	waitersPerSlot = 8
 )
-
-func workersOrDefault(workers int) int {
-	if workers == 0 {
-		return max(4, 2*runtime.NumCPU())
-	}
-	return workers
-}
 
 // MaxCalls returns how many calls a node with the given Options.Workers can have at once: one in
 // each slot, as many in spare slots, and those that wait for the network.
@@ -178,7 +170,7 @@ func (d *Dispatcher) GrantsChanged(ctx context.Context) error {
 
 // suitsLocked reports whether another node can run a function, if it has a free slot.
 func (d *Dispatcher) suitsLocked(p *peer, n *needs) bool {
-	samePolicy := !n.http || p.offer.HTTP == d.o.HTTP.impl().Policy()
+	samePolicy := !n.http || p.offer.HTTP == d.o.HTTP.Policy()
 	return p.accepts && p.Well && !p.unfit[n.version] && samePolicy && n.metBy(p.offer.Programs)
 }
 
@@ -236,4 +228,16 @@ func (d *Dispatcher) unrunnableLocked(n *needs, here []string) string {
 		}
 	}
 	return n.advise(anywhere)
+}
+
+// CouldRun reports whether a node has all that a version needs; see Unrunnable.
+func (d *Dispatcher) CouldRun(s *script.Spec) bool {
+	n := needsOfSpec(s.Version, s)
+	if len(n.grants) == 0 {
+		return true
+	}
+	here := nodeGrants(&d.o)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.unrunnableLocked(&n, here) == ""
 }

@@ -10,29 +10,15 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// A PreviewFile is a file that the preview of a draft would have written.
-type PreviewFile struct {
-	Path  string `json:"path"`
-	Size  int64  `json:"size"`            // bytes
-	Type  string `json:"type,omitempty"`  // the media type, judged by the content
-	Text  string `json:"text,omitempty"`  // the start of a text, without secrets
-	Image []byte `json:"image,omitempty"` // all of an image, unless it is too large
-	Error string `json:"error,omitempty"` // why the function's owner cannot read it
-}
-
 // A preview returns this many bytes of each text, and of all images together.
 const previewText, previewImages = 2 << 10, 1 << 20
-
-// Previewed returns the files of Wrote, for an entry from PreviewDraft. It is empty if a node of an
-// earlier release has run the draft.
-func (e *Entry) Previewed() []PreviewFile { return e.previewed }
 
 // previewFiles reads what a call has written, in its transaction and with its rights.
 func previewFiles(h *host.Host, paths []string) (files []PreviewFile) {
 	room := int64(previewImages)
 	for _, p := range paths {
 		f := PreviewFile{Path: p}
-		if err := f.read(h, room); err != nil {
+		if err := readPreview(&f, h, room); err != nil {
 			f.Error = h.Redactor().Redact(err.Error())
 		}
 		room -= int64(len(f.Image))
@@ -41,8 +27,8 @@ func previewFiles(h *host.Host, paths []string) (files []PreviewFile) {
 	return files
 }
 
-// read fills in the file's content. An image may have up to room bytes.
-func (f *PreviewFile) read(h *host.Host, room int64) (err error) {
+// readPreview fills in the file's content. An image may have up to room bytes.
+func readPreview(f *PreviewFile, h *host.Host, room int64) (err error) {
 	file, a, err := h.Open(f.Path, wake.OpenRead, 0)
 	if err != nil {
 		return err

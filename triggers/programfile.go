@@ -48,7 +48,7 @@ func judgeProgramPart(ctx context.Context, view fs.Meta, user uint32, at string,
 		return refuse("%s is a symbolic link; name the program's own path", at)
 	case a.UID != 0 && a.UID != user:
 		return refuse("%s belongs to user %d, who could so run code as user %d; give it to root", at, a.UID, user)
-	case a.IsDir() && (at == Dir || strings.HasPrefix(at, Dir+"/")):
+	case a.IsDir() && (at == fs.ScriptDir || strings.HasPrefix(at, fs.ScriptDir+"/")):
 		return nil // only root can move another user's file there
 	}
 	writers, err := writersOf(ctx, view, a)

@@ -1,9 +1,15 @@
 package triggers
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"sync"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/buildfile"
+	"github.com/wakefs/wakefs/triggers/internal/buildstore"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -63,4 +69,35 @@ func (p *programs) find(v version, now time.Time) *program {
 	}
 	x.used = now
 	return x
+}
+
+// missingBuildRetry is how long a call is postponed if its build cannot be loaded.
+const missingBuildRetry = 30 * time.Second
+
+// runnable returns a script as a Pool takes it: a compiled function gets its executable. The error
+// is a *failoverError or a *functionError.
+func (r *Runner) runnable(ctx context.Context, prog *script.Program) (*script.Program, error) {
+	spec := prog.Spec
+	if !spec.Compiled || prog.Executable != nil {
+		return prog, nil
+	}
+
+	attached, err := r.executables.get(version{spec.Name, spec.Version}, time.Now(), func() (*script.Program, error) {
+		store := buildstore.Store{Client: client.New(client.Options{Meta: r.o.Meta, Stripes: r.o.Stripes, Clock: r.o.Clock})}
+		content, err := store.Read(ctx, spec.Name, spec.Build)
+		if errors.Is(err, buildstore.ErrMissing) {
+			return nil, err
+		}
+		if err != nil {
+			return nil, &failoverError{err: err}
+		}
+		return buildfile.Attach(prog, content)
+	})
+	if err == nil || errors.As(err, new(*failoverError)) {
+		return attached, err
+	}
+	return nil, &functionError{
+		msg:        fmt.Sprintf("cannot load its build: %v; run `wakefs function build`, and save the function again", err),
+		retryAfter: missingBuildRetry,
+	}
 }

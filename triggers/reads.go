@@ -6,7 +6,7 @@ import (
 )
 
 // noteReads adds the bytes that an attempt read from disks.
-func (e *Entry) noteReads(r *reads) {
+func noteReads(e *Entry, r *reads) {
 	e.ReadNear, e.ReadFar = e.ReadNear+r.near.Load(), e.ReadFar+r.far.Load()
 }
 

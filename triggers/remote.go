@@ -177,7 +177,7 @@ func (o *peerSet) anyIdleLocked() bool {
 func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program, admitted *admission, e *Entry) callEnd {
 	call, pass := admitted.shown, &admitted.pass
 	ctx, n := c.ctx, needsOfSpec(t.Version, prog.Spec)
-	here := len(n.grants) == 0 || n.metBy(d.o.grants())
+	here := len(n.grants) == 0 || n.metBy(nodeGrants(&d.o))
 	if !d.peers.any.Load() {
 		if !here {
 			return callEnd{kind: endNoNode, err: errNoNode}
@@ -196,12 +196,12 @@ func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program,
 			var r reads
 			e.Node, e.NodeID = d.o.Name, d.o.ID
 			end := d.local.attempt(r.counting(ctx), t, prog, call, e, pass)
-			e.noteReads(&r)
+			noteReads(e, &r)
 			return end
 		}
 		e.Node, e.NodeID = node.Name, node.ID
 		began := time.Now()
-		q := task{trigger: *t, started: e.Time.UnixNano(), policy: d.o.HTTP.impl().Policy(), call: call, pass: *pass}
+		q := task{trigger: *t, started: e.Time.UnixNano(), policy: d.o.HTTP.Policy(), call: call, pass: *pass}
 		a, err := node.send(ctx, &q, e)
 		end := endOf(err)
 		if output := d.release(c, t, call, a, end); a == nil && ctx.Err() != nil {
@@ -353,7 +353,7 @@ func (d *Dispatcher) previewElsewhere(
 	d.mu.Unlock()
 	e.Node, e.NodeID = node.Name, node.ID
 	q := task{
-		trigger: *t, started: e.Time.UnixNano(), policy: d.o.HTTP.impl().Policy(), call: call, preview: true, draft: draft,
+		trigger: *t, started: e.Time.UnixNano(), policy: d.o.HTTP.Policy(), call: call, preview: true, draft: draft,
 	}
 	_, err := node.send(ctx, &q, e)
 	return err
@@ -361,7 +361,7 @@ func (d *Dispatcher) previewElsewhere(
 
 // send sends a task to the node, and records its results in e. The response is nil if none arrived.
 func (p *Peer) send(ctx context.Context, q *task, e *Entry) (*response, error) {
-	e.note(&worker.Outcome{}) // clear the previous attempt
+	noteOutcome(e, &worker.Outcome{}) // clear the previous attempt
 	e.Effects, e.Wrote = nil, nil
 	b, err := p.Ask(ctx, q.append(nil))
 	a := new(response)
@@ -371,7 +371,7 @@ func (p *Peer) send(ctx context.Context, q *task, e *Entry) (*response, error) {
 	if err != nil {
 		return nil, &failoverError{err: fmt.Errorf("the node did not respond: %w", err)}
 	}
-	e.merge(&a.Entry)
-	e.previewed = a.Previewed
+	mergeAttempt(e, &a.Entry)
+	setPreviewed(e, a.Previewed)
 	return a, a.err()
 }

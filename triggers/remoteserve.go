@@ -144,7 +144,7 @@ func (r *Runner) Running() int { return int(r.running.Load()) }
 func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 	a := response{Offer: offer{
 		Workers: r.o.Workers, CPUs: runtime.NumCPU(), HTTP: r.o.HTTP.impl().Policy(), Started: r.started,
-		Programs: r.o.grants(),
+		Programs: nodeGrants(r.o),
 	}}
 	if len(req) == 0 {
 		a.Running = r.progress()
@@ -202,11 +202,11 @@ func (r *Runner) serve(ctx context.Context, q *task, a *response) error {
 	var end callEnd
 	if q.preview {
 		end = endOf(r.preview(ctx, t, prog, q.call, &a.Entry, len(q.draft) > 0))
-		a.Previewed = a.Entry.previewed
+		a.Previewed = a.Entry.Previewed()
 	} else {
 		end = r.attempt(n.counting(ctx), t, prog, q.call, &a.Entry, &q.pass)
 	}
-	a.Entry.noteReads(&n)
+	noteReads(&a.Entry, &n)
 	switch {
 	case end.kind == endDone:
 		a.Result = wasDone
@@ -230,8 +230,8 @@ func (r *Runner) programOf(ctx context.Context, q *task) (*script.Program, error
 	return r.program(ctx, &q.trigger)
 }
 
-// merge adds the results of an attempt on another node.
-func (e *Entry) merge(x *Entry) {
+// mergeAttempt adds the results of an attempt on another node.
+func mergeAttempt(e *Entry, x *Entry) {
 	e.Wall, e.CPU, e.Memory, e.Read, e.Written, e.Ops, e.Output = x.Wall, x.CPU, x.Memory, x.Read, x.Written, x.Ops, x.Output
 	e.Effects, e.Wrote = x.Effects, x.Wrote
 	e.ReadNear, e.ReadFar = e.ReadNear+x.ReadNear, e.ReadFar+x.ReadFar

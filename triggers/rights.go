@@ -19,9 +19,6 @@ import (
 // there, and MayRollBack the versions that were saved earlier. accounts.go has the groups of the
 // users who have an account.
 
-// noGroup is the group of a function whose user may not be in the group of its script.
-const noGroup = 65534
-
 // Rights says as whom a script runs when it is saved.
 type Rights struct {
 	UID, GID uint32
@@ -67,7 +64,7 @@ func (d *Deployer) rightsOf(ctx context.Context, f sources) (Rights, error) {
 
 // chooseGroups sets the groups of a user's function. way is the folders above its script.
 func (d *Deployer) chooseGroups(ctx context.Context, r *Rights, way []file) error {
-	account, ownGroup, err := d.dispatcher.o.Accounts.Identity(ctx, r.UID)
+	account, ownGroup, err := d.dispatcher.accounts().Identity(ctx, r.UID)
 	if err != nil {
 		return err
 	}
@@ -191,34 +188,6 @@ func (d *Deployer) judgeReadable(ctx context.Context, r *Rights, f *file) error 
 		return nil
 	}
 	return fs.E("open", fs.KindNotFound, f.path, err)
-}
-
-// writersOf returns who may write an inode besides its owner. The entry of the owning group has
-// that group's ID.
-func writersOf(ctx context.Context, meta fs.Meta, a *fs.Attr) (writers []acl.Entry, err error) {
-	const write = 2
-	list, err := acl.Read(ctx, meta, a, acl.Access)
-	if list == nil {
-		list = acl.FromMode(a.Mode)
-	}
-	for _, e := range list {
-		masked := e.Tag != acl.Other && a.Mode>>3&write == 0
-		if e.Tag == acl.Owner || e.Tag == acl.Mask || e.Perm&write == 0 || masked {
-			continue
-		}
-		if e.Tag == acl.OwningGroup {
-			e.ID = a.GID
-		}
-		writers = append(writers, e)
-	}
-	return writers, err
-}
-
-func describeWriter(e acl.Entry) string {
-	if e.Tag == acl.NamedUser {
-		return fmt.Sprintf("user %d", e.ID)
-	}
-	return fmt.Sprintf("group %d", e.ID)
 }
 
 // keepsRights reports whether a function stays live as it is, although a save would give it other

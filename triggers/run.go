@@ -11,19 +11,16 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/internal/chain"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
 	"github.com/wakefs/wakefs/triggers/script"
-	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // Retries that use up no attempt.
 const (
-	startRetry   = time.Second // after no worker could be started
-	maxConflicts = 50          // conflicts after which the attempt counts as failed
-	// A run that takes more than longRun is expensive to repeat, so only maxLongConflicts are.
-	longRun, maxLongConflicts = 2 * time.Second, 3
+	startRetry = time.Second // after no worker could be started
+	// A long run is expensive to repeat, so only maxLongConflicts are.
+	maxLongConflicts = 3
 	// A failure that may be a conflict is repeated only so often, to spare a server that refuses.
 	maxSuspectedConflicts = 3
 	// To prevent starvation, after every exclusiveEvery conflicts no other call starts during the
@@ -69,7 +66,7 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 	t.Budget = budget
 	d.executed.Add(1)
 	e := entryOf(a.call, &t, d.o.Clock())
-	e.resumed = c.resumed
+	setResumed(&e, c.resumed)
 	used.Size = bytesOf(a.shown)
 	exclusive, longRuns := false, 0
 	suspected := 0
@@ -123,7 +120,7 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 		if len(a.call) == 0 {
 			return again, used
 		}
-		e.describe(a.call)
+		describeCall(&e, a.call)
 	}
 
 	e.Output = a.notes + e.Output
@@ -191,7 +188,7 @@ func (d *Dispatcher) conclude(
 		end.err = fmt.Errorf("it ran %d times, and each time its reads conflicted with another change: %w",
 			e.Conflicts+1, end.err)
 	}
-	return d.failed(ctx, call, t, end, e.report(), e)
+	return d.failed(ctx, call, t, end, reportOf(e), e)
 }
 
 // setExclusive blocks or unblocks the start of new calls, for the sake of one that keeps
@@ -251,48 +248,6 @@ func (d *Dispatcher) drop(ctx context.Context, call []fs.Invocation) bool {
 		op.IDs = append(op.IDs, call[i].ID)
 	}
 	return d.requeue(ctx, op) == nil
-}
-
-func entryOf(call []fs.Invocation, t *fs.Trigger, started int64) Entry {
-	e := Entry{
-		Trigger: call[0].Trigger, Version: t.Version, Time: time.Unix(0, started), Latency: latency(call, started),
-		owner: &fs.Cred{UID: t.Owner.UID, GID: t.Owner.GID},
-	}
-	e.describe(call)
-	return e
-}
-
-// describe records the events of a call.
-func (e *Entry) describe(call []fs.Invocation) {
-	inv := &call[0]
-	e.Invocation = uint64(inv.ID)
-	e.Attempt = inv.Attempt + 1
-	e.Event = inv.Event.Type.String()
-	e.Path = inv.Event.Path
-	e.Chain = chainOf(call)
-
-	e.Batch = nil
-	e.Paths = nil
-	for i := 0; len(call) > 1 && i < len(call); i++ {
-		e.Batch = append(e.Batch, uint64(call[i].ID))
-		e.Paths = append(e.Paths, call[i].Event.Path)
-	}
-}
-
-// withheld reports whether the entry is of an event that was dropped without a call.
-func (e *Entry) withheld() bool { return e.Result == ResultDropped && e.Wall == 0 }
-
-// stillWaiting returns the invocations of a call that are unchanged in the metadata.
-func stillWaiting(ctx context.Context, m fs.Meta, call []fs.Invocation) []fs.Invocation {
-	var left []fs.Invocation
-	for _, inv := range call {
-		now, err := m.Invocation(ctx, inv.ID)
-		if err == nil && (now.Dead || now.Attempt != inv.Attempt) || fs.KindOf(err) == fs.KindNotFound {
-			continue
-		}
-		left = append(left, inv) // after a read error, the next try finds out
-	}
-	return left
 }
 
 // maxBatchError bounds the error stored with each event of a batch, in bytes.
@@ -371,37 +326,7 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 	return again
 }
 
-func (d *Dispatcher) record(e *Entry) { d.o.Output.addOrWarn(*e, d.o.Log) }
-
-// eventsOf returns the events that the function receives.
-func eventsOf(call []fs.Invocation) []wake.Event {
-	events := make([]wake.Event, len(call))
-	for i := range call {
-		events[i] = eventOf(&call[i].Event)
-	}
-	return events
-}
-
-// chainOf returns the longest chain among a call's events. The events that the call causes continue
-// it.
-func chainOf(call []fs.Invocation) []string {
-	var longest []string
-	for i := range call {
-		if c := chain.Names(call[i].Event.Chain); len(c) > len(longest) {
-			longest = c
-		}
-	}
-	return longest
-}
-
-// latency returns the age of a call's oldest event.
-func latency(call []fs.Invocation, now int64) time.Duration {
-	first := call[0].Event.Time
-	for i := range call {
-		first = min(first, call[i].Event.Time)
-	}
-	return time.Duration(now - first)
-}
+func (d *Dispatcher) record(e *Entry) { addOrWarn(d.o.Output, *e, d.o.Log) }
 
 // bytesOf returns the total size of a call's files.
 func bytesOf(call []fs.Invocation) (n int64) {

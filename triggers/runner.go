@@ -21,11 +21,17 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
+// The limits on repeating a call that both a Runner and the dispatcher go by.
+const (
+	maxConflicts = 50              // conflicts after which the attempt counts as failed
+	longRun      = 2 * time.Second // a run that takes longer is expensive to repeat
+)
+
 // A Runner executes attempts of calls on one node. It runs the function in a worker, inside an
 // optimistic transaction, and commits the changes. The Dispatcher has its own Runner and reaches
 // those of other nodes through Serve. A Runner is safe for concurrent use.
 type Runner struct {
-	o           Options
+	o           *Options
 	trial       bool // set by Try: there is no node
 	programs    programs
 	executables programs     // the compiled ones that this node has run; see runnable
@@ -40,9 +46,14 @@ type Runner struct {
 // NewRunner returns a Runner that serves calls from the leader. It uses the options Meta, Stripes,
 // Pool, Clock, Workers, Accounts, HTTP, Secrets, Runnable, Attention and NodeUser.
 func NewRunner(o Options) *Runner {
-	o.setDefaults()
+	setDefaults(&o)
 	o.Meta = clusterMeta{o.Meta, true}
-	return &Runner{o: o, started: o.Clock()}
+	return &Runner{o: &o, started: o.Clock()}
+}
+
+// newLocal returns the Runner of a dispatcher, which shares the options with it.
+func newLocal(o *Options, waiting func(call fs.InvocationID, on bool)) *Runner {
+	return &Runner{o: o, waiting: waiting}
 }
 
 // attempt calls the function once and commits its changes, together with the acknowledgement of the
@@ -69,7 +80,7 @@ func (r *Runner) callAndCommit(ctx context.Context, t *fs.Trigger, prog *script.
 	for i := 0; pass != nil && i < len(call); i++ {
 		op := &fs.Ack{ID: call[i].ID, Attempt: call[i].Attempt, Version: prog.Spec.Version, NoUndo: prog.Spec.NoHistory}
 		if i == 0 {
-			op.Report = e.report() // covers the whole call
+			op.Report = reportOf(e) // covers the whole call
 			op.Sources = h.Sources()
 		}
 		tx.Ops = append(tx.Ops, op)
@@ -134,7 +145,7 @@ func (r *Runner) preview(
 	h, _, err := r.call(ctx, t, prog, call, e, nil, true)
 	if err == nil {
 		if draft {
-			e.previewed = previewFiles(h, e.Wrote)
+			setPreviewed(e, previewFiles(h, e.Wrote))
 		}
 		h.Abandon(context.WithoutCancel(ctx))
 		closeView(ctx, h)
@@ -206,9 +217,9 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		out.Output += "wakefs: " + refusal.Error() + "\n" // a program may have overlooked it
 	}
 	out.Reason, out.Output = v.Redact(out.Reason), v.Redact(out.Output)
-	e.note(&out)
-	e.noteHTTP(h.Requests(), v)
-	e.noteTCP(h.Connections(), v)
+	noteOutcome(e, &out)
+	noteHTTP(e, h.Requests(), v)
+	noteTCP(e, h.Connections(), v)
 	if met := h.Obstacle(); err == nil && met != nil {
 		met.Path = v.Redact(met.Path)
 		err = &functionError{msg: met.Reason().Text(), retryAfter: claimRetry, obstacle: met}
@@ -430,15 +441,23 @@ func effects(tx *fs.Tx) []string {
 	return out
 }
 
-// report returns what the metadata stores about an attempt.
-func (e *Entry) report() fs.Report {
-	return fs.Report{
-		Started: e.Time.UnixNano(), Wall: int64(e.Wall), CPU: int64(e.CPU), Memory: e.Memory, Read: e.Read,
-		Written: e.Written, Ops: e.Ops,
+// eventsOf returns the events that the function receives.
+func eventsOf(call []fs.Invocation) []wake.Event {
+	events := make([]wake.Event, len(call))
+	for i := range call {
+		events[i] = eventOf(&call[i].Event)
 	}
+	return events
 }
 
-// note records an attempt's usage and output.
-func (e *Entry) note(o *worker.Outcome) {
-	e.Wall, e.CPU, e.Memory, e.Read, e.Written, e.Ops, e.Output = o.Wall, o.CPU, o.Memory, o.Read, o.Written, o.Ops, o.Output
+// chainOf returns the longest chain among a call's events. The events that the call causes continue
+// it.
+func chainOf(call []fs.Invocation) []string {
+	var longest []string
+	for i := range call {
+		if c := chain.Names(call[i].Event.Chain); len(c) > len(longest) {
+			longest = c
+		}
+	}
+	return longest
 }

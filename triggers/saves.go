@@ -3,9 +3,7 @@ package triggers
 import (
 	"context"
 	"maps"
-	"path"
 	"slices"
-	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
@@ -33,39 +31,22 @@ type save struct {
 	covers fs.InvocationID
 }
 
-// saveOf describes a function's files as they are listed.
-func (l *listing) saveOf(f sources) []fs.Pre {
-	var state []fs.Pre
-	named := func(x *file) {
-		state = append(state, fs.Pre{
-			Kind: fs.PreEntry, Ino: x.way[len(x.way)-1].attr.Ino, Name: path.Base(x.path), Child: x.attr.Ino,
-		})
-	}
+// A deployerView is a Dispatcher with the methods that only the deployer may call.
+type deployerView struct{ *Dispatcher }
 
-	main := &f[0]
-	for i := range main.way {
-		if strings.HasPrefix(main.way[i].path, Dir+"/") {
-			named(&main.way[i])
-		}
-	}
-	for i := range f {
-		named(&f[i])
-		state = append(state, fs.Pre{Kind: fs.PreData, Ino: f[i].attr.Ino, Version: f[i].attr.DataVersion})
-	}
+// accounts returns Options.Accounts.
+func (d deployerView) accounts() Accounts { return d.o.Accounts }
 
-	// A save may also add a file.
-	dir := &main.way[len(main.way)-1].attr
-	params := script.ParamsFile(strings.TrimSuffix(main.path, ".go"))
-	if l.functions[main.path].Several {
-		state = append(state, fs.Pre{Kind: fs.PreVersion, Ino: dir.Ino, Version: dir.Version})
-	} else if l.tree.files[strings.TrimPrefix(params, Dir+"/")] == nil {
-		state = append(state, fs.Pre{Kind: fs.PreEntry, Ino: dir.Ino, Name: path.Base(params)})
-	}
-	return state
+// grants returns what this node grants at present.
+func (d deployerView) grants() []string { return nodeGrants(&d.o) }
+
+// loadBuild returns a script as a Pool takes it.
+func (d deployerView) loadBuild(ctx context.Context, prog *script.Program) (*script.Program, error) {
+	return d.local.runnable(ctx, prog)
 }
 
 // followSaves makes events wait for the decisions of a deployer.
-func (d *Dispatcher) followSaves(rescan func()) {
+func (d deployerView) followSaves(rescan func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -74,7 +55,7 @@ func (d *Dispatcher) followSaves(rescan func()) {
 }
 
 // beginSave makes a function's events wait until the next call of savesDecided.
-func (d *Dispatcher) beginSave(name string) {
+func (d deployerView) beginSave(name string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -86,7 +67,7 @@ func (d *Dispatcher) beginSave(name string) {
 
 // savesDecided replaces the decisions. A function whose files are nil is still undecided, and one
 // that is not named does not wait. The registrations must have been refreshed.
-func (d *Dispatcher) savesDecided(decided map[string][]fs.Pre) {
+func (d deployerView) savesDecided(decided map[string][]fs.Pre) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -107,7 +88,7 @@ func (d *Dispatcher) savesDecided(decided map[string][]fs.Pre) {
 
 // scanFailed lets the live versions go on although the scripts cannot be read, except for those
 // that have yet to catch up.
-func (d *Dispatcher) scanFailed(ctx context.Context) {
+func (d deployerView) scanFailed(ctx context.Context) {
 	list, err := d.o.Meta.Triggers(ctx)
 	if err != nil {
 		return // no call could run either, and the scan is repeated

@@ -189,3 +189,34 @@ func (l *listing) add(name string, f sources) {
 	}
 	l.scripts[name] = f
 }
+
+// saveOf describes a function's files as they are listed.
+func (l *listing) saveOf(f sources) []fs.Pre {
+	var state []fs.Pre
+	named := func(x *file) {
+		state = append(state, fs.Pre{
+			Kind: fs.PreEntry, Ino: x.way[len(x.way)-1].attr.Ino, Name: path.Base(x.path), Child: x.attr.Ino,
+		})
+	}
+
+	main := &f[0]
+	for i := range main.way {
+		if strings.HasPrefix(main.way[i].path, Dir+"/") {
+			named(&main.way[i])
+		}
+	}
+	for i := range f {
+		named(&f[i])
+		state = append(state, fs.Pre{Kind: fs.PreData, Ino: f[i].attr.Ino, Version: f[i].attr.DataVersion})
+	}
+
+	// A save may also add a file.
+	dir := &main.way[len(main.way)-1].attr
+	params := script.ParamsFile(strings.TrimSuffix(main.path, ".go"))
+	if l.functions[main.path].Several {
+		state = append(state, fs.Pre{Kind: fs.PreVersion, Ino: dir.Ino, Version: dir.Version})
+	} else if l.tree.files[strings.TrimPrefix(params, Dir+"/")] == nil {
+		state = append(state, fs.Pre{Kind: fs.PreEntry, Ino: dir.Ino, Name: path.Base(params)})
+	}
+	return state
+}

@@ -10,28 +10,12 @@ import (
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
-	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 // A call that fails while one of its servers is unreachable or busy is postponed, and uses no
 // attempt, unless its script sets //wake:attempts. The node that runs the call reports the outage,
 // and the leader decides. As with wake.RetryAfter, the wait is only in the leader's memory: it
 // writes nothing to the metadata, and a new leader tries at once and begins the wait anew.
-
-// outageBehind returns the outage that may have caused a failure, or nil. No server makes a
-// function exceed a budget other than wall, or crashes its worker.
-func outageBehind(out *worker.Outcome, scope *egress.Scope) *egress.Outage {
-	timedOut := out.Result == worker.Exceeded && exceededBudget(out.Reason) == "wall"
-	if out.Result != worker.Failed && out.Result != worker.Panicked && !timedOut {
-		return nil
-	}
-
-	outage := scope.Outage()
-	if outage != nil {
-		outage.Cause = clipTo(scope.Redactor().Redact(outage.Cause), maxURL)
-	}
-	return outage
-}
 
 // continueOutage returns the wait of a call, including the run that has just failed, and
 // whether its cause has changed.
@@ -81,7 +65,7 @@ func (d *Dispatcher) awaitServer(call []fs.Invocation, failure *functionError, e
 	if changed || bits.OnesCount(uint(outage.Tries)) == 1 {
 		d.record(e)
 	} else {
-		d.o.Output.stats.note(e)
+		countOnly(d.o.Output, e)
 	}
 	return again
 }

@@ -63,7 +63,7 @@ func TestStreamedBodies(t *testing.T) {
 	out, err := NewOutbound([]string{srv.URL})
 	must(t, err)
 	defer out.Close()
-	c.d.local.o.HTTP = out
+	c.d.o.HTTP = out
 	prog, err := script.Compile("t", map[string]string{"t.go": "//wake:on arrive /none\n//wake:allow http " + srv.URL + "\n" + transfer})
 	must(t, err)
 	must(t, c.files.WriteFile(t.Context(), &fs.Cred{}, "/large", large, 0o600))

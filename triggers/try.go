@@ -8,16 +8,13 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// Registration returns the trigger that a compiled script's directives describe.
-func Registration(prog *script.Program) fs.Trigger { return triggerOf(prog.Spec) }
-
 // Try runs a script once, for one event or a batch, and applies its changes to meta. It needs no
 // node, but uses the same sandbox and the same kind of transaction.
 func Try(ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, clock func() int64,
 	prog *script.Program, events ...fs.Event,
 ) (Entry, error) {
-	r := &Runner{o: Options{Meta: meta, Stripes: stripes, Pool: pool, Clock: clock}, trial: true}
-	r.o.setDefaults()
+	r := &Runner{o: &Options{Meta: meta, Stripes: stripes, Pool: pool, Clock: clock}, trial: true}
+	setDefaults(r.o)
 	t := Registration(prog)
 	call := make([]fs.Invocation, len(events))
 	for i, ev := range events {
@@ -31,49 +28,6 @@ func Try(ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, 
 	if err != nil {
 		e.Result = ResultFailed
 		e.Error = err.Error()
-	}
-	return e, err
-}
-
-// Preview calls a function for an event, discards its changes, and describes them in the entry. It
-// uses another node if this one lacks the function's programs. It returns an error only if the
-// function could not be called. A failure of the function is in the entry.
-func (d *Dispatcher) Preview(ctx context.Context, t *fs.Trigger, ev fs.Event) (Entry, error) {
-	prog, err := d.local.program(ctx, t)
-	if err != nil {
-		return Entry{}, err
-	}
-	return d.preview(ctx, t, prog, nil, ev)
-}
-
-// PreviewDraft is like Preview for a script that is not saved. prog must be compiled from files.
-func (d *Dispatcher) PreviewDraft(
-	ctx context.Context, name string, files map[string]string, prog *script.Program, owner fs.Cred, ev fs.Event,
-) (Entry, error) {
-	t := Registration(prog)
-	t.Owner = owner
-	return d.preview(ctx, &t, prog, script.Pack(name, files), ev)
-}
-
-func (d *Dispatcher) preview(ctx context.Context, t *fs.Trigger, prog *script.Program, draft []byte, ev fs.Event) (Entry, error) {
-	budget, capped := d.Budget(t)
-	t = new(*t)
-	t.Budget = budget
-	call := []fs.Invocation{{Trigger: t.Name, Event: ev}}
-	e := entryOf(call, t, d.o.Clock())
-	e.Result = ResultDone
-	e.Latency = 0
-	var err error
-	if n, here := needsOfSpec(t.Version, prog.Spec), d.o.grants(); n.metBy(here) {
-		err = d.local.preview(ctx, t, prog, call, &e, len(draft) > 0)
-	} else {
-		err = d.previewElsewhere(ctx, t, &n, here, call, draft, &e)
-	}
-	explainBudget(err, prog.Spec, capped)
-	if failed, ok := err.(*functionError); ok {
-		e.Result = ResultFailed
-		e.Error = failed.Error()
-		return e, nil
 	}
 	return e, err
 }

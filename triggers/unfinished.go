@@ -7,7 +7,6 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/feedindex"
-	"github.com/wakefs/wakefs/triggers/internal/gate"
 )
 
 // No wait ends by itself for a file whose writer has broken off. Under a rule with `ready`, its
@@ -26,12 +25,6 @@ type unfinishedLetters struct {
 
 func wasHeld(inv *fs.Invocation) bool { return strings.HasPrefix(inv.Error, unfinishedPrefix) }
 
-// isReleased reports whether a person has retried the letter of a file's present content.
-// fs.Requeue keeps the error, and a failure of the released call replaces it by another.
-func isReleased(inv *fs.Invocation, f *gate.File) bool {
-	return inv.Error != "" && f.HasContentOf(&inv.Event)
-}
-
 // holdUnfinished makes a dead letter of one invocation. It returns the invocation if that fails.
 func (d *Dispatcher) holdUnfinished(c *activeCall, one []fs.Invocation, why string) (again []fs.Invocation) {
 	d.dropSuperseded(c.ctx, one, &c.trigger, "has a later content")
@@ -42,31 +35,6 @@ func (d *Dispatcher) holdUnfinished(c *activeCall, one []fs.Invocation, why stri
 	}
 	c.held = append(c.held, one[0].ID)
 	return d.failed(c.ctx, one, &c.trigger, endOf(cause), fs.Report{}, &e)
-}
-
-// unmark removes the mark of a released file, so that it holds up no other call. If the function's
-// owner may not change the file, it is released for this function alone.
-func (d *Dispatcher) unmark(ctx context.Context, t *fs.Trigger, v *verdict) error {
-	tx := &fs.Tx{
-		Time: d.o.Clock(), Cred: t.Owner, Check: true, Pre: v.reads,
-		Ops: []fs.Op{&fs.SetXattr{Ino: v.file.Ino, Name: fs.UnfinishedXattr, Flags: fs.XattrRemove}},
-	}
-	res, err := d.o.Meta.Propose(ctx, tx, fs.Accepted)
-	if fs.KindOf(err) == fs.KindAccess || fs.KindOf(err) == fs.KindPermission {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-
-	v.file.Version = res.Ops[0].Attr.Version
-	v.reads = slices.Clone(v.reads)
-	for i := range v.reads {
-		if v.reads[i].Ino == v.file.Ino {
-			v.reads[i].Version = v.file.Version
-		}
-	}
-	return nil
 }
 
 // reviewSoonLocked lets the timer loop review some letters.

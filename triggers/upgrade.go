@@ -42,7 +42,7 @@ func restrict(t *fs.Trigger) (changed bool) {
 func (d *Deployer) upgrade(ctx context.Context, registered []fs.Trigger) (upgraded bool, err error) {
 	for i := range registered {
 		t := &registered[i]
-		owner, err := presentOwner(ctx, d.dispatcher.o.Accounts, t.Owner)
+		owner, err := presentOwner(ctx, d.dispatcher.accounts(), t.Owner)
 		if err != nil {
 			return upgraded, err
 		}

@@ -75,7 +75,7 @@ func (d *Deployer) holdForValues(ctx context.Context, from *fs.Trigger, name str
 	if err := d.markAll(ctx, f, refused); err != nil {
 		return true, err
 	}
-	d.record(Entry{Trigger: from.Name, Path: f[0].path, Result: ResultRefused, Error: refused.Error(), owner: &from.Owner})
+	d.record(ownedBy(&from.Owner, Entry{Trigger: from.Name, Path: f[0].path, Result: ResultRefused, Error: refused.Error()}))
 	op := &fs.SetTrigger{Name: from.Name, Source: from.Source, Disabled: from.Disabled, Refused: withRefusal(from, refused)}
 	return true, d.propose(ctx, op)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
@@ -23,6 +24,14 @@ import (
 //	a mate is not whole           -                                 waits
 //	its call has met an obstacle  waits                             waits
 
+// A judge applies the rules. It is safe for concurrent use.
+type judge struct {
+	meta     fs.Meta
+	stripes  *client.Stripes // only for the rules of functions, like clock
+	clock    func() int64
+	arrivals gate.Arrivals
+}
+
 // An action is what becomes of an event.
 type action uint8
 
@@ -31,7 +40,7 @@ const (
 	forgetEvent        // it is no longer waiting
 	dropEvent
 	parkEvent  // until something in verdict.reads changes
-	holdEvent  // as a dead letter; see unfinished.go
+	holdEvent  // as a dead letter; see dispatch/unfinished.go
 	failEvent  // it uses up an attempt
 	retryEvent // it could not be judged
 )
@@ -70,11 +79,11 @@ func (v *verdict) shown() fs.Invocation {
 	return inv
 }
 
-// judge completes a verdict. behind holds the later invocations of the same call.
-func (d *Dispatcher) judge(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *verdict, behind []fs.Invocation) error {
+// decide completes a verdict. behind holds the later invocations of the same call.
+func (j *judge) decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *verdict, behind []fs.Invocation) error {
 	// A later event may have superseded it since it was fetched.
 	hasWaited := t.Settle > 0 || v.inv.Error != "" || v.past.Since != 0
-	if hasWaited && len(stillWaiting(ctx, d.o.Meta, []fs.Invocation{*v.inv})) == 0 {
+	if hasWaited && len(stillWaiting(ctx, j.meta, []fs.Invocation{*v.inv})) == 0 {
 		v.action = forgetEvent
 		return nil
 	}
@@ -85,21 +94,21 @@ func (d *Dispatcher) judge(ctx context.Context, t *fs.Trigger, spec *script.Spec
 
 	if v.inv.Event.Type == fs.EventArrive {
 		v.ready = spec.WantsReady(v.inv.Event.Path)
-		if err := v.judgeFile(ctx, d.o.Meta, &d.arrivals, t.Owner, behind); err != nil || v.action != runEvent {
+		if err := j.judgeFile(ctx, v, t.Owner, behind); err != nil || v.action != runEvent {
 			return err
 		}
 	}
 	if v.ready && v.file.Unfinished() != "" { // a person has released it
-		if err := d.unmark(ctx, t, v); err != nil {
+		if err := j.unmark(ctx, t, v); err != nil {
 			return err
 		}
 	}
 	if v.ready && len(spec.Needs) > 0 {
-		if err := d.judgeMates(ctx, t, spec, v); err != nil || v.action != runEvent {
+		if err := j.judgeMates(ctx, t, spec, v); err != nil || v.action != runEvent {
 			return err
 		}
 	}
-	return d.judgeObstacle(ctx, v)
+	return j.judgeObstacle(ctx, v)
 }
 
 // viewAs opens a view with a user's rights. The caller must call done.
@@ -126,8 +135,8 @@ func (v *verdict) look(ctx context.Context, m fs.Meta, owner fs.Cred) (err error
 }
 
 // judgeFile applies the rules about the file of an arrival.
-func (v *verdict) judgeFile(ctx context.Context, m fs.Meta, queued *gate.Arrivals, owner fs.Cred, behind []fs.Invocation) error {
-	if err := v.look(ctx, m, owner); err != nil {
+func (j *judge) judgeFile(ctx context.Context, v *verdict, owner fs.Cred, behind []fs.Invocation) error {
+	if err := v.look(ctx, j.meta, owner); err != nil {
 		return err
 	}
 	if v.ready && v.file.Gone() {
@@ -135,7 +144,7 @@ func (v *verdict) judgeFile(ctx context.Context, m fs.Meta, queued *gate.Arrival
 		return nil
 	}
 
-	later, err := v.successor(ctx, m, queued, behind)
+	later, err := v.successor(ctx, j.meta, &j.arrivals, behind)
 	switch {
 	case err != nil:
 		return err
@@ -172,16 +181,16 @@ func (v *verdict) successor(ctx context.Context, m fs.Meta, queued *gate.Arrival
 }
 
 // judgeMates looks for the names of //wake:needs, with the rights and the confinement of a call.
-func (d *Dispatcher) judgeMates(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *verdict) error {
-	h := host.New(ctx, d.o.Meta, d.o.Stripes, d.o.Clock, t, nil, 0)
-	defer closeView(ctx, h)
+func (j *judge) judgeMates(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *verdict) error {
+	h := host.New(ctx, j.meta, j.stripes, j.clock, t, nil, 0)
+	defer func() { _ = h.View().Close(ctx) }() // it has no changes
 	h.Confine(spec)
 
-	scratch, done := viewAs(ctx, d.o.Meta, t.Owner)
+	scratch, done := viewAs(ctx, j.meta, t.Owner)
 	defer done()
 
 	mates := gate.Mates{
-		View: gate.View{Speculation: h.View(), Outside: d.o.Meta}, Resolve: h.Resolve, Scratch: scratch, Own: v.file.Ino,
+		View: gate.View{Speculation: h.View(), Outside: j.meta}, Resolve: h.Resolve, Scratch: scratch, Own: v.file.Ino,
 	}
 	for _, p := range spec.NeedsOf(v.inv.Event.Path) {
 		obstacle, err := mates.Check(ctx, p)
@@ -203,13 +212,13 @@ func (d *Dispatcher) judgeMates(ctx context.Context, t *fs.Trigger, spec *script
 }
 
 // judgeObstacle keeps a call from running again while the file that has stopped it is as it was.
-func (d *Dispatcher) judgeObstacle(ctx context.Context, v *verdict) error {
+func (j *judge) judgeObstacle(ctx context.Context, v *verdict) error {
 	met := v.past.Met
 	if met == nil {
 		return nil
 	}
 
-	view, done := viewAs(ctx, d.o.Meta, fs.Cred{})
+	view, done := viewAs(ctx, j.meta, fs.Cred{})
 	defer done()
 
 	f, err := view.Find(ctx, met.RealPath)
@@ -230,4 +239,35 @@ func (v *verdict) dependOn(reads []fs.Pre) {
 			v.reads = append(v.reads, read)
 		}
 	}
+}
+
+// isReleased reports whether a person has retried the letter of a file's present content.
+// fs.Requeue keeps the error, and a failure of the released call replaces it by another.
+func isReleased(inv *fs.Invocation, f *gate.File) bool {
+	return inv.Error != "" && f.HasContentOf(&inv.Event)
+}
+
+// unmark removes the mark of a released file, so that it holds up no other call. If the function's
+// owner may not change the file, it is released for this function alone.
+func (j *judge) unmark(ctx context.Context, t *fs.Trigger, v *verdict) error {
+	tx := &fs.Tx{
+		Time: j.clock(), Cred: t.Owner, Check: true, Pre: v.reads,
+		Ops: []fs.Op{&fs.SetXattr{Ino: v.file.Ino, Name: fs.UnfinishedXattr, Flags: fs.XattrRemove}},
+	}
+	res, err := j.meta.Propose(ctx, tx, fs.Accepted)
+	if fs.KindOf(err) == fs.KindAccess || fs.KindOf(err) == fs.KindPermission {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	v.file.Version = res.Ops[0].Attr.Version
+	v.reads = slices.Clone(v.reads)
+	for i := range v.reads {
+		if v.reads[i].Ino == v.file.Ino {
+			v.reads[i].Version = v.file.Version
+		}
+	}
+	return nil
 }

@@ -96,6 +96,9 @@ func isArrivalOf(inv *fs.Invocation, ino fs.Ino) bool {
 	return inv.Event.Type == fs.EventArrive && inv.Event.Ino == ino
 }
 
+// changesPause limits how often changes of files wake the dispatcher.
+const changesPause = 5 * time.Millisecond
+
 // followChanges ends the waits for files as those change, until ctx is canceled.
 func (d *Dispatcher) followChanges(ctx context.Context) {
 	for at := uint64(0); ctx.Err() == nil; {
@@ -113,7 +116,7 @@ func (d *Dispatcher) followChanges(ctx context.Context) {
 		}
 		at = next
 		d.changed(changes...)
-		_ = fs.Sleep(ctx, feedPause)
+		_ = fs.Sleep(ctx, changesPause)
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/chain"
-	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -19,17 +18,17 @@ import (
 // script. The metadata queues its events like a function's, durably and in order, and the client
 // takes them from that queue.
 type Watches struct {
-	meta     fs.Meta
-	arrivals gate.Arrivals
-	clock    func() int64
-	mu       sync.Mutex
-	idle     map[string]*time.Timer // expiry timers of the ephemeral watches
+	meta  fs.Meta
+	judge *judge
+	clock func() int64
+	mu    sync.Mutex
+	idle  map[string]*time.Timer // expiry timers of the ephemeral watches
 }
 
 // NewWatches returns the watches of a node. The clients of ephemeral watches that an earlier leader
 // has served get the usual time to return. The third argument is not used.
 func NewWatches(ctx context.Context, meta fs.Meta, _ func(fs.Ino) bool, clock func() int64) (*Watches, error) {
-	w := &Watches{meta: meta, clock: clock, idle: make(map[string]*time.Timer)}
+	w := &Watches{meta: meta, judge: &judge{meta: meta}, clock: clock, idle: make(map[string]*time.Timer)}
 	list, err := meta.Triggers(ctx)
 	for _, t := range list {
 		if isWatch(&t) && t.Idle {
@@ -40,22 +39,10 @@ func NewWatches(ctx context.Context, meta fs.Meta, _ func(fs.Ino) bool, clock fu
 }
 
 const (
-	watchPrefix = "watch:"
 	watchPage   = 256
 	watchPoll   = 20 * time.Second // long-poll timeout of Next
 	watchExpiry = 5 * time.Minute  // an ephemeral watch expires after this long without a request
 )
-
-// IsWatch reports whether a trigger name is that of a watch.
-func IsWatch(trigger string) bool { return strings.HasPrefix(trigger, watchPrefix) }
-
-// isWatch is like IsWatch, but excludes a script that merely has such a name.
-func isWatch(t *fs.Trigger) bool { return IsWatch(t.Name) && t.Source == 0 }
-
-// NamedWatch returns the name that a user gave to a watch, and false for any other registration.
-func NamedWatch(t *fs.Trigger) (name string, ok bool) {
-	return strings.TrimPrefix(t.Name, watchPrefix), isWatch(t) && !t.Idle
-}
 
 // WatchRequest asks for the next events of a watch. The first request creates the watch.
 type WatchRequest struct {
@@ -181,7 +168,7 @@ func (w *Watches) begin(ctx context.Context, name string, match fs.Match, q *Wat
 	if err != nil {
 		return err
 	}
-	w.arrivals.Trim(list)
+	w.judge.arrivals.Trim(list)
 	exists := slices.ContainsFunc(list, func(t fs.Trigger) bool { return t.Name == name })
 	if q.Started && !q.Keep && !exists {
 		return fs.Errorf("watch", fs.KindNotFound, "", "the watch was silent for %v and has ended, so it has missed "+

@@ -90,7 +90,7 @@ func (w *Watches) sort(ctx context.Context, to *delivery, inv fs.Invocation, beh
 	v := verdict{inv: &inv, ready: ready}
 	if slices.ContainsFunc(behind, repeats) {
 		v.action = dropEvent
-	} else if err := v.judgeFile(ctx, w.meta, &w.arrivals, fs.Cred{}, behind); err != nil {
+	} else if err := w.judge.judgeFile(ctx, &v, fs.Cred{}, behind); err != nil {
 		return err
 	}
 

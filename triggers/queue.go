@@ -60,3 +60,23 @@ func DropWaiting(ctx context.Context, m fs.Meta, trigger string, clock func() in
 		n += res.Ops[0].ID
 	}
 }
+
+// stillWaiting returns the invocations of a call that are unchanged in the metadata.
+func stillWaiting(ctx context.Context, m fs.Meta, call []fs.Invocation) []fs.Invocation {
+	var left []fs.Invocation
+	for _, inv := range call {
+		now, err := m.Invocation(ctx, inv.ID)
+		if err == nil && (now.Dead || now.Attempt != inv.Attempt) || fs.KindOf(err) == fs.KindNotFound {
+			continue
+		}
+		left = append(left, inv) // after a read error, the next try finds out
+	}
+	return left
+}
+
+func ignoreGone(err error) error {
+	if fs.KindOf(err) == fs.KindNotFound {
+		return nil
+	}
+	return err
+}

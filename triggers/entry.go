@@ -1,0 +1,55 @@
+package triggers
+
+import (
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/worker"
+)
+
+func entryOf(call []fs.Invocation, t *fs.Trigger, started int64) Entry {
+	e := ownedBy(&fs.Cred{UID: t.Owner.UID, GID: t.Owner.GID}, Entry{
+		Trigger: call[0].Trigger, Version: t.Version, Time: time.Unix(0, started), Latency: latency(call, started),
+	})
+	describeCall(&e, call)
+	return e
+}
+
+// describeCall records the events of a call.
+func describeCall(e *Entry, call []fs.Invocation) {
+	inv := &call[0]
+	e.Invocation = uint64(inv.ID)
+	e.Attempt = inv.Attempt + 1
+	e.Event = inv.Event.Type.String()
+	e.Path = inv.Event.Path
+	e.Chain = chainOf(call)
+
+	e.Batch = nil
+	e.Paths = nil
+	for i := 0; len(call) > 1 && i < len(call); i++ {
+		e.Batch = append(e.Batch, uint64(call[i].ID))
+		e.Paths = append(e.Paths, call[i].Event.Path)
+	}
+}
+
+// latency returns the age of a call's oldest event.
+func latency(call []fs.Invocation, now int64) time.Duration {
+	first := call[0].Event.Time
+	for i := range call {
+		first = min(first, call[i].Event.Time)
+	}
+	return time.Duration(now - first)
+}
+
+// reportOf returns what the metadata stores about an attempt.
+func reportOf(e *Entry) fs.Report {
+	return fs.Report{
+		Started: e.Time.UnixNano(), Wall: int64(e.Wall), CPU: int64(e.CPU), Memory: e.Memory, Read: e.Read,
+		Written: e.Written, Ops: e.Ops,
+	}
+}
+
+// noteOutcome records an attempt's usage and output.
+func noteOutcome(e *Entry, o *worker.Outcome) {
+	e.Wall, e.CPU, e.Memory, e.Read, e.Written, e.Ops, e.Output = o.Wall, o.CPU, o.Memory, o.Read, o.Written, o.Ops, o.Output
+}

@@ -1,0 +1,80 @@
+package triggers
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/acl"
+)
+
+// noGroup is the group of a function whose user may not be in the group of its script.
+const noGroup = 65534
+
+// Accounts knows the users of the console. It is safe for concurrent use.
+type Accounts interface {
+	// Identity returns the groups that a user ID had at most a second ago, or nil if it has never had
+	// an account. A removed user has group 65534 alone. ownGroup says that no other user is in the
+	// primary group.
+	Identity(ctx context.Context, uid uint32) (cred *fs.Cred, ownGroup bool, err error)
+	// Refresh makes Identity reflect all changes that were committed before the call.
+	Refresh(ctx context.Context) error
+}
+
+// noAccounts is the default Accounts.
+type noAccounts struct{}
+
+func (noAccounts) Identity(context.Context, uint32) (*fs.Cred, bool, error) { return nil, false, nil }
+func (noAccounts) Refresh(context.Context) error                            { return nil }
+
+// presentOwner returns a function's identity without the groups that its user has left.
+func presentOwner(ctx context.Context, accounts Accounts, owner fs.Cred) (fs.Cred, error) {
+	if owner.UID == 0 {
+		return owner, nil
+	}
+	account, _, err := accounts.Identity(ctx, owner.UID)
+	if account == nil {
+		return owner, err
+	}
+	hasLeft := func(gid uint32) bool { return !account.Member(gid) }
+	owner.Groups = slices.DeleteFunc(slices.Clone(owner.Groups), hasLeft)
+	switch {
+	case !hasLeft(owner.GID):
+	case slices.Contains(owner.Groups, account.GID):
+		owner.GID = account.GID
+	default:
+		owner.GID = noGroup
+	}
+	return owner, nil
+}
+
+func sameGroups(a, b *fs.Cred) bool { return a.GID == b.GID && slices.Equal(a.Groups, b.Groups) }
+
+// writersOf returns who may write an inode besides its owner. The entry of the owning group has
+// that group's ID.
+func writersOf(ctx context.Context, meta fs.Meta, a *fs.Attr) (writers []acl.Entry, err error) {
+	const write = 2
+	list, err := acl.Read(ctx, meta, a, acl.Access)
+	if list == nil {
+		list = acl.FromMode(a.Mode)
+	}
+	for _, e := range list {
+		masked := e.Tag != acl.Other && a.Mode>>3&write == 0
+		if e.Tag == acl.Owner || e.Tag == acl.Mask || e.Perm&write == 0 || masked {
+			continue
+		}
+		if e.Tag == acl.OwningGroup {
+			e.ID = a.GID
+		}
+		writers = append(writers, e)
+	}
+	return writers, err
+}
+
+func describeWriter(e acl.Entry) string {
+	if e.Tag == acl.NamedUser {
+		return fmt.Sprintf("user %d", e.ID)
+	}
+	return fmt.Sprintf("group %d", e.ID)
+}

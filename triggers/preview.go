@@ -1,0 +1,51 @@
+package triggers
+
+import (
+	"context"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// Preview calls a function for an event, discards its changes, and describes them in the entry. It
+// uses another node if this one lacks the function's programs. It returns an error only if the
+// function could not be called. A failure of the function is in the entry.
+func (d *Dispatcher) Preview(ctx context.Context, t *fs.Trigger, ev fs.Event) (Entry, error) {
+	prog, err := d.local.program(ctx, t)
+	if err != nil {
+		return Entry{}, err
+	}
+	return d.preview(ctx, t, prog, nil, ev)
+}
+
+// PreviewDraft is like Preview for a script that is not saved. prog must be compiled from files.
+func (d *Dispatcher) PreviewDraft(
+	ctx context.Context, name string, files map[string]string, prog *script.Program, owner fs.Cred, ev fs.Event,
+) (Entry, error) {
+	t := Registration(prog)
+	t.Owner = owner
+	return d.preview(ctx, &t, prog, script.Pack(name, files), ev)
+}
+
+func (d *Dispatcher) preview(ctx context.Context, t *fs.Trigger, prog *script.Program, draft []byte, ev fs.Event) (Entry, error) {
+	budget, capped := d.Budget(t)
+	t = new(*t)
+	t.Budget = budget
+	call := []fs.Invocation{{Trigger: t.Name, Event: ev}}
+	e := entryOf(call, t, d.o.Clock())
+	e.Result = ResultDone
+	e.Latency = 0
+	var err error
+	if n, here := needsOfSpec(t.Version, prog.Spec), nodeGrants(&d.o); n.metBy(here) {
+		err = d.local.preview(ctx, t, prog, call, &e, len(draft) > 0)
+	} else {
+		err = d.previewElsewhere(ctx, t, &n, here, call, draft, &e)
+	}
+	explainBudget(err, prog.Spec, capped)
+	if failed, ok := err.(*functionError); ok {
+		e.Result = ResultFailed
+		e.Error = failed.Error()
+		return e, nil
+	}
+	return e, err
+}
