@@ -544,7 +544,7 @@ func (d *Deployer) Check(ctx context.Context, prog *script.Program) (refused, er
 	if d.ahead.take(prog.Spec.Version) {
 		return nil, nil
 	}
-	if n := needsOfSpec("", prog.Spec); prog.Spec.Compiled && !n.metBy(d.dispatcher.grants()) {
+	if n := grantsOfSpec("", prog.Spec); prog.Spec.Compiled && !n.metBy(d.dispatcher.grants()) {
 		return nil, nil // this node must not run it
 	}
 

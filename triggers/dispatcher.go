@@ -24,7 +24,7 @@ type Dispatcher struct {
 	startedWall int64     // Options.Clock at that time
 
 	broken   sync.Map // versions that do not compile
-	parsed   sync.Map // needs of the latest version seen, by trigger
+	parsed   sync.Map // neededGrants of the latest version seen, by trigger
 	executed atomic.Uint64
 	letters  letterIndex
 	judge    *judge
@@ -53,7 +53,7 @@ type Dispatcher struct {
 	exclusive  int                             // active calls that block new ones; see setExclusive
 	networked  int                             // calls on this node that wait for the network
 	spareTimer bool                            // a timer will wake a runner when a spare slot opens
-	needs      map[string]needs                // of the triggers that need grants
+	grants     map[string]neededGrants         // of the triggers that need grants
 	runnable   []string                        // last result of run.NodeGrants
 	idle       bool                            // the node is idle
 	cpuIdle    float64                         // last result of Options.Idle
@@ -289,11 +289,11 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 		return err
 	}
 	d.judge.arrivals.Trim(list)
-	all := d.needsOf(ctx, list)
-	needy := maps.Clone(all)
-	maps.DeleteFunc(needy, func(_ string, n needs) bool { return len(n.grants) == 0 })
+	all := d.grantsOf(ctx, list)
+	restricted := maps.Clone(all)
+	maps.DeleteFunc(restricted, func(_ string, n neededGrants) bool { return len(n.grants) == 0 })
 	var runnable []string
-	if len(needy) > 0 {
+	if len(restricted) > 0 {
 		runnable = nodeGrants(&d.o)
 	}
 	m := make(map[string]fs.Trigger, len(list))
@@ -301,7 +301,7 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	for i := range list {
 		m[list[i].Name] = list[i]
 		r := ruleOf(&list[i])
-		_, r.Programs = needy[list[i].Name]
+		_, r.Programs = restricted[list[i].Name]
 		r.Scales = all[list[i].Name].scales
 		if _, ok := d.broken.Load(list[i].Name + "@" + list[i].Version); ok {
 			r.Concurrency = 0
@@ -319,7 +319,7 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 			d.q.Rewind(name) // requeued dead letters keep their old IDs
 		}
 	}
-	d.triggers, d.needs, d.runnable = m, needy, runnable
+	d.triggers, d.grants, d.runnable = m, restricted, runnable
 	d.cond.Broadcast()
 	if d.nextDue == 0 {
 		d.wakeTimerLoop() // a schedule may have been added
@@ -503,7 +503,7 @@ func (d *Dispatcher) startLocked(ctx context.Context, call []fs.Invocation, free
 	c := &activeCall{invocations: call, trigger: d.triggers[call[0].Trigger], ended: make(chan struct{}), since: d.now()}
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
 	c.resumed = d.q.WaitOf(&call[0]).Ran
-	_, c.programs = d.needs[call[0].Trigger]
+	_, c.programs = d.grants[call[0].Trigger]
 	c.unplaced = c.programs && d.peers.any.Load()
 	c.spare = free.Spare && !c.programs && (free.Full || d.q.StaysLocal(call[0].Trigger, c.since))
 	d.calls = append(d.calls, c)

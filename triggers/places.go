@@ -51,7 +51,7 @@ func (d *Dispatcher) capacityLocked() sched.Capacity {
 	used, slots := d.usedLocked(), d.o.Workers
 	free := sched.Capacity{Idle: d.idle || d.peers.anyIdleLocked(), RemoteOnly: used >= slots}
 	free.Workers = slots + d.peers.workersLocked()
-	if len(d.needs) > 0 {
+	if len(d.grants) > 0 {
 		free.Blocked = d.blockedLocked
 	}
 	free.Full = free.RemoteOnly && !d.peers.roomLocked(used-slots)
@@ -109,10 +109,10 @@ func (d *Dispatcher) setNetworkedLocked(c *activeCall, on bool) {
 	c.networked = on
 }
 
-// needsOf returns the needs of the triggers. They are not part of a registration, so it parses each
-// version's directives once.
-func (d *Dispatcher) needsOf(ctx context.Context, list []fs.Trigger) map[string]needs {
-	all, live := make(map[string]needs), make(map[any]bool, len(list))
+// grantsOf returns the grants that the triggers need. They are not part of a registration, so it
+// parses each version's directives once.
+func (d *Dispatcher) grantsOf(ctx context.Context, list []fs.Trigger) map[string]neededGrants {
+	all, live := make(map[string]neededGrants), make(map[any]bool, len(list))
 	for i := range list {
 		t := &list[i]
 		if t.Version == "" || IsWatch(t.Name) {
@@ -120,13 +120,13 @@ func (d *Dispatcher) needsOf(ctx context.Context, list []fs.Trigger) map[string]
 		}
 		live[t.Name] = true
 		cached, _ := d.parsed.Load(t.Name)
-		n, _ := cached.(needs)
+		n, _ := cached.(neededGrants)
 		if n.version != t.Version {
 			src, err := d.o.Meta.TriggerSource(ctx, t.Name, t.Version)
 			if err != nil {
 				continue // a call reports the error, and checks the programs itself
 			}
-			n = parseNeeds(t, src)
+			n = parseGrants(t, src)
 			d.parsed.Store(t.Name, n)
 		}
 		all[t.Name] = n
@@ -139,15 +139,15 @@ func (d *Dispatcher) needsOf(ctx context.Context, list []fs.Trigger) map[string]
 	return all
 }
 
-// parseNeeds returns the needs of a stored script. One that cannot be parsed has none; its first
-// call reports the error.
-func parseNeeds(t *fs.Trigger, src []byte) needs {
+// parseGrants returns the grants that a stored script needs. One that cannot be parsed needs none;
+// its first call reports the error.
+func parseGrants(t *fs.Trigger, src []byte) neededGrants {
 	if files, err := script.Unpack(t.Name, src); err == nil {
 		if spec, _ := script.Parse(t.Name, files); spec != nil {
-			return needsOfSpec(t.Version, spec)
+			return grantsOfSpec(t.Version, spec)
 		}
 	}
-	return needs{version: t.Version}
+	return neededGrants{version: t.Version}
 }
 
 // GrantsChanged finds out what each node grants now, and starts the calls that have waited for it.
@@ -169,7 +169,7 @@ func (d *Dispatcher) GrantsChanged(ctx context.Context) error {
 }
 
 // suitsLocked reports whether another node can run a function, if it has a free slot.
-func (d *Dispatcher) suitsLocked(p *peer, n *needs) bool {
+func (d *Dispatcher) suitsLocked(p *peer, n *neededGrants) bool {
 	samePolicy := !n.http || p.offer.HTTP == d.o.HTTP.Policy()
 	return p.accepts && p.Well && !p.unfit[n.version] && samePolicy && n.metBy(p.offer.Programs)
 }
@@ -177,7 +177,7 @@ func (d *Dispatcher) suitsLocked(p *peer, n *needs) bool {
 // blockedLocked reports whether no node that has a trigger's grants has a free slot. The call
 // then stays in the queue, where it holds no slot.
 func (d *Dispatcher) blockedLocked(trigger string) bool {
-	n, free, unplaced := d.needs[trigger], 0, 0
+	n, free, unplaced := d.grants[trigger], 0, 0
 	for _, c := range d.calls {
 		if c.unplaced {
 			unplaced++
@@ -204,12 +204,12 @@ func (d *Dispatcher) whyUnrunnableLocked(trigger string) string {
 	if _, broken := d.broken.Load(trigger + "@" + d.triggers[trigger].Version); broken {
 		return "the leader's release cannot compile it: correct the script and save it, or upgrade the leader"
 	}
-	n := d.needs[trigger]
+	n := d.grants[trigger]
 	return d.unrunnableLocked(&n, d.runnable)
 }
 
 // unrunnableLocked implements whyUnrunnableLocked. here is the grants of this node.
-func (d *Dispatcher) unrunnableLocked(n *needs, here []string) string {
+func (d *Dispatcher) unrunnableLocked(n *neededGrants, here []string) string {
 	if n.metBy(here) || slices.ContainsFunc(d.peers.list, func(p *peer) bool { return d.suitsLocked(p, n) }) {
 		return ""
 	}
@@ -230,9 +230,9 @@ func (d *Dispatcher) unrunnableLocked(n *needs, here []string) string {
 	return n.advise(anywhere)
 }
 
-// CouldRun reports whether a node has all that a version needs; see Unrunnable.
+// CouldRun reports whether a node has all that a version needs.
 func (d *Dispatcher) CouldRun(s *script.Spec) bool {
-	n := needsOfSpec(s.Version, s)
+	n := grantsOfSpec(s.Version, s)
 	if len(n.grants) == 0 {
 		return true
 	}

@@ -36,7 +36,7 @@ func (d *Dispatcher) preview(ctx context.Context, t *fs.Trigger, prog *script.Pr
 	e.Result = ResultDone
 	e.Latency = 0
 	var err error
-	if n, here := needsOfSpec(t.Version, prog.Spec), nodeGrants(&d.o); n.metBy(here) {
+	if n, here := grantsOfSpec(t.Version, prog.Spec), nodeGrants(&d.o); n.metBy(here) {
 		err = d.local.preview(ctx, t, prog, call, &e, len(draft) > 0)
 	} else {
 		err = d.previewElsewhere(ctx, t, &n, here, call, draft, &e)

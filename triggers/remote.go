@@ -84,7 +84,7 @@ func (d *Dispatcher) SetPeers(ctx context.Context, now []Peer) {
 		p.Peer = now[i]
 		p.idle = p.policy.Update(p.Idle)
 		// Calls make progress, and programs are installed and removed.
-		outdated := p.accepts && (p.running > 0 || len(d.needs) > 0)
+		outdated := p.accepts && (p.running > 0 || len(d.grants) > 0)
 		if !p.probing && (outdated || p.Well && !p.accepts && p.probeAt <= d.now()) {
 			p.probing = true
 			go d.probe(ctx, p, p.Ask, p.accepts)
@@ -176,7 +176,7 @@ func (o *peerSet) anyIdleLocked() bool {
 // is lost.
 func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program, admitted *admission, e *Entry) callEnd {
 	call, pass := admitted.shown, &admitted.pass
-	ctx, n := c.ctx, needsOfSpec(t.Version, prog.Spec)
+	ctx, n := c.ctx, grantsOfSpec(t.Version, prog.Spec)
 	here := len(n.grants) == 0 || n.metBy(nodeGrants(&d.o))
 	if !d.peers.any.Load() {
 		if !here {
@@ -228,7 +228,7 @@ func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program,
 //
 // It waits until a node has a free slot, unless the call needs programs: that wait could be long,
 // so it returns errNoNode.
-func (d *Dispatcher) place(c *activeCall, t *fs.Trigger, n *needs, here bool, call []fs.Invocation) (*peer, Peer, error) {
+func (d *Dispatcher) place(c *activeCall, t *fs.Trigger, n *neededGrants, here bool, call []fs.Invocation) (*peer, Peer, error) {
 	c.ranOn = ""
 	if c.spare && here {
 		return nil, Peer{}, nil
@@ -276,7 +276,7 @@ func (d *Dispatcher) place(c *activeCall, t *fs.Trigger, n *needs, here bool, ca
 
 // chooseLocked returns the best node for a call, nil for this one. It returns false if no suitable
 // node has a free slot.
-func (d *Dispatcher) chooseLocked(c *activeCall, w *sched.Job, n *needs, here bool, near map[string]int64) (*peer, bool) {
+func (d *Dispatcher) chooseLocked(c *activeCall, w *sched.Job, n *neededGrants, here bool, near map[string]int64) (*peer, bool) {
 	used := d.usedLocked() - d.peers.waiting
 	for _, x := range d.calls {
 		if x == c || x.unplaced {
@@ -341,7 +341,7 @@ func (d *Dispatcher) release(c *activeCall, t *fs.Trigger, call []fs.Invocation,
 // previewElsewhere runs a preview on a node that has the function's programs. Like a preview on
 // this node, it takes no slot.
 func (d *Dispatcher) previewElsewhere(
-	ctx context.Context, t *fs.Trigger, n *needs, here []string, call []fs.Invocation, draft []byte, e *Entry,
+	ctx context.Context, t *fs.Trigger, n *neededGrants, here []string, call []fs.Invocation, draft []byte, e *Entry,
 ) error {
 	d.mu.Lock()
 	i := slices.IndexFunc(d.peers.list, func(p *peer) bool { return d.suitsLocked(p, n) })

@@ -188,7 +188,7 @@ func (r *Runner) serve(ctx context.Context, q *task, a *response) error {
 		a.Result = wasUnfit
 		return errors.New("its HTTP allowlist differs from the leader's")
 	}
-	if n := needsOfSpec(t.Version, prog.Spec); !n.metBy(a.Offer.Programs) {
+	if n := grantsOfSpec(t.Version, prog.Spec); !n.metBy(a.Offer.Programs) {
 		// not wasUnfit: the offer tells the leader, and the program may come back
 		return fmt.Errorf("it may not %s", describeGrants(n.missing(a.Offer.Programs), "or"))
 	}

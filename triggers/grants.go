@@ -22,8 +22,8 @@ func isFlag(grant string) bool { return strings.HasPrefix(grant, "--") }
 // flag.
 func isBuildGrant(grant string) bool { return strings.HasPrefix(grant, worker.GrantCompiled) }
 
-// needs is what a version of a function requires of a node.
-type needs struct {
+// neededGrants is what a version of a function requires of a node.
+type neededGrants struct {
 	function string
 	version  string
 	grants   []string
@@ -31,8 +31,8 @@ type needs struct {
 	scales   bool // see script.Spec.Scales
 }
 
-func needsOfSpec(version string, s *script.Spec) needs {
-	n := needs{function: s.Name, version: version, grants: worker.Needs(s), http: len(s.HTTP) > 0, scales: s.Scales}
+func grantsOfSpec(version string, s *script.Spec) neededGrants {
+	n := neededGrants{function: s.Name, version: version, grants: worker.Needs(s), http: len(s.HTTP) > 0, scales: s.Scales}
 	for _, destination := range s.TCP {
 		n.grants = append(n.grants, grantTCP+destination)
 	}
@@ -40,16 +40,16 @@ func needsOfSpec(version string, s *script.Spec) needs {
 }
 
 // missing returns the needed grants that are not among those of a node.
-func (n *needs) missing(granted []string) []string {
+func (n *neededGrants) missing(granted []string) []string {
 	return slices.DeleteFunc(slices.Clone(n.grants), func(g string) bool { return slices.Contains(granted, g) })
 }
 
 // metBy reports whether a node has all needed grants.
-func (n *needs) metBy(granted []string) bool { return len(n.missing(granted)) == 0 }
+func (n *neededGrants) metBy(granted []string) bool { return len(n.missing(granted)) == 0 }
 
 // UpFlags returns the flags of `wakefs up` with which a node can run a script, apart from
 // --allow-http.
-func UpFlags(s *script.Spec) string { return flagsOf(needsOfSpec("", s).grants) }
+func UpFlags(s *script.Spec) string { return flagsOf(grantsOfSpec("", s).grants) }
 
 func flagsOf(grants []string) string {
 	flags := slices.DeleteFunc(slices.Clone(grants), isBuildGrant)
@@ -92,10 +92,10 @@ func describeGrants(grants []string, conjunction string) string {
 	return strings.Join(parts, conjunction)
 }
 
-func (n *needs) allowCommand() string { return "`" + egress.AllowCommand(n.function) + "`" }
+func (n *neededGrants) allowCommand() string { return "`" + egress.AllowCommand(n.function) + "`" }
 
-// advise says what to do if no node meets the needs. anywhere is the grants of all nodes.
-func (n *needs) advise(anywhere []string) string {
+// advise says what to do if no node has all of the grants. anywhere is the grants of all nodes.
+func (n *neededGrants) advise(anywhere []string) string {
 	command := n.allowCommand()
 	switch missing := n.missing(anywhere); {
 	case len(missing) == 0:
