@@ -129,6 +129,7 @@ var allowed = map[string]string{
 	"mount/posixtest":               "",
 
 	"triggers":                     "fs fs/acl fs/client fs/disk triggers/...",
+	"triggers/internal/registry":   "fs fs/acl triggers/script triggers/wake",
 	"triggers/internal/fold":       "fs",
 	"triggers/internal/logstore":   "",
 	"triggers/internal/host":       "fs fs/acl fs/client triggers/script triggers/wake ./egress ./fold ./gate ./memfs ./rebase ./result ./wait ./workspace ./written",

@@ -8,6 +8,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 )
 
 // A function whose user has an account has the groups of that account. Two parts see to that:
@@ -40,11 +41,11 @@ func (r *Rights) joinGroups(account *fs.Cred, ownGroup bool) {
 	case slices.Contains(r.Groups, account.GID):
 		r.GID = account.GID
 	default:
-		r.GID = noGroup
+		r.GID = registry.NoGroup
 	}
 	if withheld {
 		r.Reason = fmt.Sprintf("%s may change the script, and would get its owner's other groups; "+
-			"to give the function those, take that permission away", describeWriter(writers[0]))
+			"to give the function those, take that permission away", registry.DescribeWriter(writers[0]))
 	}
 	r.hasAccount = true
 }
@@ -57,7 +58,7 @@ func (d *Deployer) followAccount(ctx context.Context, t *fs.Trigger, r *Rights) 
 		return false, nil
 	}
 	owner := r.Cred()
-	if sameGroups(&owner, &t.Owner) {
+	if registry.SameGroups(&owner, &t.Owner) {
 		return false, nil
 	}
 	t.Owner = owner

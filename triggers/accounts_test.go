@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/triggers/internal/host"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -117,7 +118,7 @@ func TestGroupsFollowTheAccount(t *testing.T) {
 		}{
 			{[]uint32{ada}, "1001 [1001]"},
 			{[]uint32{ada, staff}, tt.rejoin},
-			{[]uint32{noGroup}, "65534"}, // she is removed
+			{[]uint32{registry.NoGroup}, "65534"}, // she is removed
 		} {
 			account.set(step.account[0], step.account[1:]...)
 			got := c.scanned(d)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 )
 
 // errCanceled ends a call, and is the error of its dead letters.
@@ -72,7 +73,7 @@ func (d *Dispatcher) callsOf(trigger string, ids []fs.InvocationID) (calls []*ac
 // number.
 func (d *Dispatcher) bury(ctx context.Context, call []fs.Invocation) (int, error) {
 	tx := &fs.Tx{Time: d.o.Clock()}
-	for _, inv := range stillWaiting(ctx, d.o.Meta, call) {
+	for _, inv := range registry.StillWaiting(ctx, d.o.Meta, call) {
 		tx.Ops = append(tx.Ops,
 			&fs.Fail{ID: inv.ID, Attempt: inv.Attempt, Dead: true, Report: fs.Report{Error: errCanceled.Error()}})
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/bmatcuk/doublestar/v4"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 )
 
 // A function's rules apply to every file that arrives after its script was saved. Deployment takes
@@ -56,7 +57,7 @@ func (d *Deployer) catchUp(ctx context.Context, t *fs.Trigger, owed *debt, from 
 // settleDebt queues those of the arrivals that t wants and lacks, and drops the others. It also
 // removes the catchUpNote of t, whose content is note.
 func (d *Deployer) settleDebt(ctx context.Context, t *fs.Trigger, note []byte, arrivals []fs.Event) error {
-	ops := []fs.Op{&fs.PutNote{Name: catchUpNote(t.Name), Old: note}}
+	ops := []fs.Op{&fs.PutNote{Name: registry.CatchUpNote(t.Name), Old: note}}
 	if len(arrivals) == 0 {
 		return d.propose(ctx, ops...)
 	}
@@ -169,7 +170,7 @@ func (d *Deployer) arrivalsFrom(ctx context.Context, from int) (arrivals []fs.Ev
 		}
 
 		a, err := changedFile(ctx, view, ch)
-		if ignoreGone(err) != nil {
+		if registry.IgnoreGone(err) != nil {
 			return nil, err
 		}
 		if !a.IsRegular() || a.Nlink == 0 || a.Writing {
@@ -180,7 +181,7 @@ func (d *Deployer) arrivalsFrom(ctx context.Context, from int) (arrivals []fs.Ev
 		if !seen {
 			p, err = d.c.Meta().Path(ctx, a.Ino)
 		}
-		if ignoreGone(err) != nil {
+		if registry.IgnoreGone(err) != nil {
 			return nil, err
 		}
 		paths[a.Ino] = p

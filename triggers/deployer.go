@@ -12,6 +12,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -210,7 +211,8 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 	rights := make(map[string]Rights, len(d.listing.scripts))
 	decided := make(map[string][]fs.Pre, len(d.listing.scripts))
 	for i := range registered {
-		if !quiet && HasScript(&registered[i]) { // unless it is listed, an editor may be replacing it
+		// Unless it is listed, an editor may be replacing it.
+		if !quiet && registry.HasScript(&registered[i]) {
 			decided[registered[i].Name] = nil
 		}
 	}
@@ -243,7 +245,7 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 		if d.seen[name] == saved+stored && was != nil {
 			continue
 		}
-		if was != nil && isWatch(was) { // the script would get the watch's events
+		if was != nil && registry.IsRegisteredWatch(was) { // the script would get the watch's events
 			err := fmt.Errorf("%s is the name of a watch: give the script another name", name)
 			if err := d.markAll(ctx, f, err); err != nil {
 				return false, err
@@ -330,7 +332,7 @@ func (d *Deployer) renamed(registered []fs.Trigger, f sources, r *Rights) (forme
 		t := &registered[i]
 		now, ok := d.listing.scripts[t.Name]
 		moved := t.Source == f[0].attr.Ino && !(ok && now[0].attr.Ino == t.Source)
-		if moved && !reservedAgainst(t, r) && (former == nil || IsMissing(former)) {
+		if moved && !reservedAgainst(t, r) && (former == nil || registry.IsMissing(former)) {
 			former = t
 		}
 	}
@@ -352,13 +354,13 @@ func (d *Deployer) remove(ctx context.Context, t *fs.Trigger, successor string) 
 	if successor != "" {
 		err := d.dropHiddenFrom(ctx, t, successor)
 		if err == nil {
-			err = reassign(ctx, d.c.Meta(), t.Name, successor, d.clock)
+			err = registry.Reassign(ctx, d.c.Meta(), t.Name, successor, d.clock)
 		}
-		if ignoreGone(err) != nil { // the new name may not be registered
+		if registry.IgnoreGone(err) != nil { // the new name may not be registered
 			return err
 		}
 	}
-	if _, err := DropWaiting(ctx, d.c.Meta(), t.Name, d.clock); err != nil {
+	if _, err := registry.DropWaiting(ctx, d.c.Meta(), t.Name, d.clock); err != nil {
 		return err
 	}
 	ops, err := unregistration(ctx, d.c.Meta(), t.Name)
@@ -428,7 +430,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 	}
 	var t fs.Trigger
 	if refused == nil {
-		t = triggerOf(prog.Spec)
+		t = registry.TriggerOf(prog.Spec)
 		t.Source, t.Owner, t.Deployed, t.Size = main.Ino, owner, d.clock(), int64(len(script.Pack(name, files)))
 		t.Disabled = disabled
 		restrict(&t)
@@ -445,7 +447,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 			if err != nil {
 				return false, false, err
 			}
-		} else if refused == nil && IsMissing(old) {
+		} else if refused == nil && registry.IsMissing(old) {
 			return true, false, d.resume(ctx, old, f)
 		} else if refused == nil {
 			return false, false, d.markAll(ctx, f, nil)
@@ -486,7 +488,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 	if !fresh {
 		owed.before = old.On
 	}
-	catchesUp := !renamed && !slices.EqualFunc(t.On, owed.before, sameMatch)
+	catchesUp := !renamed && !slices.EqualFunc(t.On, owed.before, registry.SameMatch)
 	if catchesUp {
 		note, err := d.noteDebt(ctx, name, &owed)
 		if err != nil {
@@ -519,7 +521,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 // refuse records in t why the script f is not live, and reports whether that changed t.
 func (d *Deployer) refuse(ctx context.Context, t *fs.Trigger, f sources, r *Rights, refused error) (bool, error) {
 	next := *t
-	next.Refused = withRefusal(t, refused)
+	next.Refused = registry.WithRefusal(t, refused)
 	if t.Version == "" || r.UID == t.Owner.UID { // commands must find a script that was replaced
 		next.Source = f[0].attr.Ino
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -353,10 +354,10 @@ func (d *Dispatcher) Forget(trigger string) {
 func ruleOf(t *fs.Trigger) sched.Rule {
 	r := sched.Rule{
 		Batch: int(t.Batch), BatchWait: time.Duration(t.BatchWait), Settle: t.Settle > 0, Idle: t.Idle,
-		Watch: IsWatch(t.Name), Order: t.Order, Owner: t.Owner.UID, Limits: t.Limits, Version: t.Version,
+		Watch: registry.IsWatch(t.Name), Order: t.Order, Owner: t.Owner.UID, Limits: t.Limits, Version: t.Version,
 		CPU: t.Budget.CPU,
 	}
-	if !t.Disabled && t.Version != "" && !IsMissing(t) {
+	if !t.Disabled && t.Version != "" && !registry.IsMissing(t) {
 		r.Concurrency = max(1, int(t.Concurrency))
 	}
 	return r

@@ -17,6 +17,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -140,7 +141,7 @@ func (c *cluster) deploy(name, src string) {
 	c.t.Helper()
 	prog, err := script.Compile(name, map[string]string{name + ".go": src})
 	must(c.t, err)
-	t := Registration(prog)
+	t := registry.Registration(prog)
 	t.Deployed = c.clock()
 	c.do(&fs.PutTrigger{Trigger: t, Source: []byte(src)})
 	must(c.t, c.d.Refresh(c.t.Context()))

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -32,7 +33,7 @@ func TestNoRequestBeforeEarlierCallsAreDurable(t *testing.T) {
 	source := "//wake:on arrive /none\n//wake:allow http " + srv.URL + "\n" + transfer
 	prog, err := script.Compile("t", map[string]string{"t.go": source})
 	must(t, err)
-	trigger := Registration(prog)
+	trigger := registry.Registration(prog)
 	call := []fs.Invocation{{Event: fs.Event{Path: srv.URL}}}
 	err = d.local.attempt(t.Context(), &trigger, prog, call, new(Entry), nil).err
 	if _, usesNoAttempt := errors.AsType[*failoverError](err); !usesNoAttempt || sent.Load() {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 )
 
 // A function of several files does not go live while one of them is open for writing or unfinished,
@@ -35,7 +36,7 @@ func (d *Deployer) findHalfCopy(ctx context.Context, f sources, last halfCopy) (
 	for i := range f {
 		a, err := view.GetAttr(ctx, f[i].attr.Ino)
 		if err != nil {
-			return halfCopy{}, ignoreGone(err) // reading the files notices a removal
+			return halfCopy{}, registry.IgnoreGone(err) // reading the files notices a removal
 		}
 		obstacle, err := view.Inspect(ctx, f[i].path, &a)
 		if err != nil {

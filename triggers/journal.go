@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 )
 
 // LogDir holds a folder for each function, with the log of its results and output.
@@ -128,7 +129,7 @@ func (j *Journal) append(ctx context.Context, name string, text []byte, owner *f
 		h, a, err = j.c.Open(ctx, owner, a.Ino, client.Write)
 	case fs.KindOf(err) == fs.KindNotFound:
 		mode := uint32(0o640)
-		if owner.GID == noGroup { // which the functions of other users may have too
+		if owner.GID == registry.NoGroup { // which the functions of other users may have too
 			mode = 0o600
 		}
 		h, a, err = j.c.Create(ctx, owner, dir.Ino, LogFile, fs.ModeRegular|mode, 0, client.Write)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/host"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/tail"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -125,10 +126,10 @@ func (r *Runner) follow(ctx context.Context, l *liveHost, call []fs.Invocation) 
 // or one of its events is no longer waiting. If it cannot tell, the commit will. A call whose user
 // has left a group must start over too.
 func (r *Runner) overtaken(ctx context.Context, l *liveHost, call []fs.Invocation) bool {
-	if len(stillWaiting(ctx, r.o.Meta, call)) < len(call) {
+	if len(registry.StillWaiting(ctx, r.o.Meta, call)) < len(call) {
 		return true
 	}
-	if owner, err := presentOwner(ctx, r.o.Accounts, l.owner); err == nil && !sameGroups(&owner, &l.owner) {
+	if owner, err := registry.PresentOwner(ctx, r.o.Accounts, l.owner); err == nil && !registry.SameGroups(&owner, &l.owner) {
 		return true
 	}
 	mu := l.hostMu.Load()

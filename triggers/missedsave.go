@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -26,15 +27,15 @@ func (b *debt) encode() []byte { return (&fs.Trigger{On: b.before, Deployed: b.s
 
 // noteDebt returns the operation that stores a debt. A removed function may have left its note.
 func (d *Deployer) noteDebt(ctx context.Context, name string, owed *debt) (fs.Op, error) {
-	old, err := d.c.Meta().Note(ctx, catchUpNote(name))
-	return &fs.PutNote{Name: catchUpNote(name), Old: old, Value: owed.encode()}, err
+	old, err := d.c.Meta().Note(ctx, registry.CatchUpNote(name))
+	return &fs.PutNote{Name: registry.CatchUpNote(name), Old: old, Value: owed.encode()}, err
 }
 
 // resumeCatchUps completes the catch-ups that an error or a failover has interrupted.
 func (d *Deployer) resumeCatchUps(ctx context.Context, registered []fs.Trigger) error {
 	for i := range registered {
 		t := &registered[i]
-		note, err := d.c.Meta().Note(ctx, catchUpNote(t.Name))
+		note, err := d.c.Meta().Note(ctx, registry.CatchUpNote(t.Name))
 		if err != nil {
 			return err
 		}
@@ -98,7 +99,7 @@ func (s *fileSearch) walk(ctx context.Context, at string, dir fs.Ino) error {
 
 	for entry, err := range fs.Entries(ctx, s.meta, dir, "") {
 		if err != nil {
-			return ignoreGone(err)
+			return registry.IgnoreGone(err)
 		}
 		if err := s.visit(ctx, path.Join(at, entry.Name), &entry.Attr); err != nil {
 			return err

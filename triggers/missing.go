@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 )
 
 // Editors, git and install(1) take a script away for as long as they need. So its absence only
@@ -17,7 +18,7 @@ import (
 
 // reservedAgainst reports whether t, which may be nil, is the missing function of another user.
 func reservedAgainst(t *fs.Trigger, r *Rights) bool {
-	return t != nil && t.Version != "" && IsMissing(t) && t.Owner.UID != r.UID
+	return t != nil && t.Version != "" && registry.IsMissing(t) && t.Owner.UID != r.UID
 }
 
 // errReserved is the refusal of a script that has the name of another user's missing function.
@@ -42,7 +43,7 @@ func (d *Deployer) sweep(ctx context.Context, registered []fs.Trigger) (missing 
 		case successor != "" || nothingToKeep:
 			changed = true
 			err = d.remove(ctx, t, successor)
-		case HasScript(t):
+		case registry.HasScript(t):
 			changed = true
 			missing = append(missing, t.Name)
 			err = d.stop(ctx, t)
@@ -59,7 +60,7 @@ func (d *Deployer) sweep(ctx context.Context, registered []fs.Trigger) (missing 
 // stop marks a function as missing.
 func (d *Deployer) stop(ctx context.Context, t *fs.Trigger) error {
 	delete(d.seen, t.Name)
-	err := d.propose(ctx, &fs.SetTrigger{Name: t.Name, Source: t.Source, Disabled: t.Disabled, Refused: missingMark})
+	err := d.propose(ctx, &fs.SetTrigger{Name: t.Name, Source: t.Source, Disabled: t.Disabled, Refused: registry.MissingMark})
 	if err == nil {
 		d.record(Entry{Trigger: t.Name, Result: ResultMissing})
 	}

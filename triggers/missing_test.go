@@ -9,6 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/internal/host"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -68,7 +69,7 @@ func TestMissingFunctionDoesNotExpire(t *testing.T) {
 		time.Sleep(time.Second)
 
 		c.wantWaiting("f", "/in")
-		if f := c.registered()["f"]; !IsMissing(&f) {
+		if f := c.registered()["f"]; !registry.IsMissing(&f) {
 			t.Errorf("registered: %+v", f)
 		}
 	})

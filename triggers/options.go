@@ -8,6 +8,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -51,9 +52,9 @@ type Options struct {
 	// Deprecated: The dispatcher reads the record of writers through Meta.
 	RecordedWriter func(fs.Ino) bool
 
-	Accounts Accounts  // nil: no user has one
-	HTTP     *Outbound // nil: functions cannot make requests
-	Secrets  *Secrets  // nil: no secrets
+	Accounts registry.Accounts // nil: no user has one
+	HTTP     *Outbound         // nil: functions cannot make requests
+	Secrets  *Secrets          // nil: no secrets
 	// Runnable returns the sorted names of the programs that functions can run on this node. The
 	// result changes when a program is installed or removed. nil: none.
 	Runnable func() []string
@@ -80,7 +81,7 @@ func setDefaults(o *Options) {
 		o.Runnable = func() []string { return nil }
 	}
 	if o.Accounts == nil {
-		o.Accounts = noAccounts{}
+		o.Accounts = registry.NoAccounts{}
 	}
 	if o.HTTP == nil {
 		o.HTTP = &Outbound{}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/host"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -22,8 +23,8 @@ func (d *Deployer) dropHidden(ctx context.Context, t *fs.Trigger) error {
 		waiting, m.DeadLetters,
 	} {
 		for after := fs.InvocationID(0); ; {
-			page, err := read(ctx, t.Name, after, dropAtOnce)
-			if err = ignoreGone(err); err != nil {
+			page, err := read(ctx, t.Name, after, registry.DropAtOnce)
+			if err = registry.IgnoreGone(err); err != nil {
 				return err
 			}
 			if len(page) == 0 {

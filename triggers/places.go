@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -115,7 +116,7 @@ func (d *Dispatcher) grantsOf(ctx context.Context, list []fs.Trigger) map[string
 	all, live := make(map[string]neededGrants), make(map[any]bool, len(list))
 	for i := range list {
 		t := &list[i]
-		if t.Version == "" || IsWatch(t.Name) {
+		if t.Version == "" || registry.IsWatch(t.Name) {
 			continue
 		}
 		live[t.Name] = true

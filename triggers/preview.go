@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -22,7 +23,7 @@ func (d *Dispatcher) Preview(ctx context.Context, t *fs.Trigger, ev fs.Event) (E
 func (d *Dispatcher) PreviewDraft(
 	ctx context.Context, name string, files map[string]string, prog *script.Program, owner fs.Cred, ev fs.Event,
 ) (Entry, error) {
-	t := Registration(prog)
+	t := registry.Registration(prog)
 	t.Owner = owner
 	return d.preview(ctx, &t, prog, script.Pack(name, files), ev)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 )
 
 // checkProgramFile returns an error unless a function of the given user may run a program that is
@@ -51,13 +52,13 @@ func judgeProgramPart(ctx context.Context, view fs.Meta, user uint32, at string,
 	case a.IsDir() && (at == fs.ScriptDir || strings.HasPrefix(at, fs.ScriptDir+"/")):
 		return nil // only root can move another user's file there
 	}
-	writers, err := writersOf(ctx, view, a)
+	writers, err := registry.WritersOf(ctx, view, a)
 	for _, w := range writers {
 		switch {
 		case w.Tag == acl.Other:
 			return refuse("every user may write %s, and so run code as user %d; run chmod o-w on it", at, user)
 		case w.ID != 0 && a.UID == 0:
-			return refuse("%s belongs to root, but %s may write it; run chmod go-w on it", at, describeWriter(w))
+			return refuse("%s belongs to root, but %s may write it; run chmod go-w on it", at, registry.DescribeWriter(w))
 		}
 	}
 	return err

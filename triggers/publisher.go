@@ -22,6 +22,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/host"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -285,7 +286,7 @@ func (p *Publisher) syncFunction(ctx context.Context, folder iofs.FS, f *layout.
 		if err == nil {
 			err = p.withdrawFile(ctx, dir.Ino, name, &a)
 		}
-		if ignoreGone(err) != nil {
+		if registry.IgnoreGone(err) != nil {
 			return err
 		}
 	}
@@ -407,13 +408,13 @@ func (p *Publisher) clear(ctx context.Context, name string) error {
 	paths := host.Resolver{Client: p.c, UID: p.owner.UID}
 	dir, base, err := paths.Parent(ctx, name)
 	if err != nil {
-		return ignoreGone(err)
+		return registry.IgnoreGone(err)
 	}
 	a, err := p.c.Lookup(ctx, dir.Ino, base)
 	if err == nil && !a.IsDir() && (!a.IsRegular() || a.Nlink > 1) {
 		_, err = p.c.Unlink(ctx, &p.owner, dir.Ino, base, false)
 	}
-	return ignoreGone(err)
+	return registry.IgnoreGone(err)
 }
 
 // withdraw removes published scripts that no longer exist in the host folder.

@@ -15,6 +15,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 )
 
 // TestPublisherOutwaitsEditor: a scan begins while an editor has moved a script aside. Withdrawing
@@ -31,7 +32,7 @@ func TestPublisherOutwaitsEditor(t *testing.T) {
 		publishes := func() bool {
 			must(t, p.sync(t.Context(), w))
 			_, err := c.files.Resolve(t.Context(), Dir+"/f.go", false)
-			must(t, ignoreGone(err))
+			must(t, registry.IgnoreGone(err))
 			return err == nil
 		}
 		must(t, os.WriteFile(script, []byte(quietScript), 0o644))

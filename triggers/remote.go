@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -213,7 +214,7 @@ func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program,
 		d.o.Log.Warn("a function call fails over to another node", "trigger", t.Name, "invocation", call[0].ID,
 			"node", node.Name, "id", node.ID, "err", err)
 		e.TakenOver++
-		if len(stillWaiting(ctx, d.o.Meta, call)) == 0 && ctx.Err() == nil {
+		if len(registry.StillWaiting(ctx, d.o.Meta, call)) == 0 && ctx.Err() == nil {
 			d.mu.Lock()
 			d.q.MarkEnded(call, d.now())
 			d.mu.Unlock()

@@ -10,6 +10,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/triggers/internal/host"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -104,7 +105,7 @@ func userOf(f sources) Rights {
 // limitGroup takes a group away that the user can have got without being in it.
 func (d *Deployer) limitGroup(ctx context.Context, r *Rights, way []file) error {
 	drop := func(why string) {
-		r.GID = noGroup
+		r.GID = registry.NoGroup
 		if r.Reason == "" {
 			r.Reason = why
 		}
@@ -117,7 +118,7 @@ func (d *Deployer) limitGroup(ctx context.Context, r *Rights, way []file) error 
 		if folder.Mode&fs.ModeSetGID == 0 || folder.GID != r.GID {
 			continue
 		}
-		writers, err := writersOf(ctx, d.c.Meta(), folder)
+		writers, err := registry.WritersOf(ctx, d.c.Meta(), folder)
 		if err != nil {
 			return err
 		}
@@ -147,13 +148,13 @@ func CheckAuthors(ctx context.Context, meta fs.Meta, user uint32, path string, a
 
 // judgeWriters refuses a file that the wrong users may write, and notes its other writers.
 func (r *Rights) judgeWriters(ctx context.Context, meta fs.Meta, f *file) error {
-	writers, err := writersOf(ctx, meta, &f.attr)
+	writers, err := registry.WritersOf(ctx, meta, &f.attr)
 	if err != nil {
 		return err
 	}
 	r.writers = append(r.writers, writers...)
 	for _, w := range writers {
-		who := describeWriter(w)
+		who := registry.DescribeWriter(w)
 		switch {
 		case w.Tag == acl.Other:
 			r.Refused = fmt.Sprintf("every user may write %s, and so run code as user %d; run chmod o-w on it", f.path, r.UID)
@@ -194,7 +195,7 @@ func (d *Deployer) judgeReadable(ctx context.Context, r *Rights, f *file) error 
 // rights. That holds for an unchanged script that the Deployer sees for the first time: an earlier
 // release, which went by the file's owner alone, may have deployed it.
 func (d *Deployer) keepsRights(ctx context.Context, name string, f sources, old *fs.Trigger, r *Rights) (bool, error) {
-	if d.seen[name] != "" || old == nil || IsMissing(old) || !r.differ(old) {
+	if d.seen[name] != "" || old == nil || registry.IsMissing(old) || !r.differ(old) {
 		return false, nil
 	}
 	main := &f[0].attr
@@ -204,7 +205,7 @@ func (d *Deployer) keepsRights(ctx context.Context, name string, f sources, old 
 	}
 	files, refused, err := d.read(f)
 	if refused != nil || err != nil {
-		return false, ignoreGone(err)
+		return false, registry.IgnoreGone(err)
 	}
 	prog, refused := script.Compile(name, files)
 	return refused == nil && (prog.Spec.Version == old.Version || f.ctime() <= old.Deployed), nil

@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/triggers/internal/host"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -123,7 +124,7 @@ func TestRightsAfterUpgrade(t *testing.T) {
 	must(t, err)
 	a, err := c.files.Resolve(t.Context(), f, true)
 	must(t, err)
-	old := Registration(prog)
+	old := registry.Registration(prog)
 	old.Source = a.Ino
 	c.do(&fs.PutTrigger{Trigger: old, Source: []byte(quietScript)})
 

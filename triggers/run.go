@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -98,7 +99,7 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 		if !repeat || ctx.Err() != nil || e.Conflicts >= maxConflicts || longRuns > maxLongConflicts {
 			break
 		}
-		call := stillWaiting(ctx, d.o.Meta, a.call)
+		call := registry.StillWaiting(ctx, d.o.Meta, a.call)
 		if len(call) == 0 {
 			// Its trigger was removed, another node ran it, or a newer event superseded it.
 			e.Result = ResultDropped
@@ -296,7 +297,7 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 		if fs.KindOf(err) != fs.KindConflict {
 			break
 		}
-		call = stillWaiting(ctx, d.o.Meta, call)
+		call = registry.StillWaiting(ctx, d.o.Meta, call)
 		if len(call) == 0 {
 			// They are no longer waiting: their trigger was removed, or another node ran them.
 			e.Result = ResultDropped

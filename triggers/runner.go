@@ -16,6 +16,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/internal/host"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -171,7 +172,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	if r.clustered.Load() {
 		meta = clusterMeta{Meta: meta}
 	}
-	owner, err := presentOwner(ctx, r.o.Accounts, t.Owner)
+	owner, err := registry.PresentOwner(ctx, r.o.Accounts, t.Owner)
 	if err != nil {
 		return nil, nil, &failoverError{err: err}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -35,7 +36,7 @@ type save struct {
 type deployerView struct{ *Dispatcher }
 
 // accounts returns Options.Accounts.
-func (d deployerView) accounts() Accounts { return d.o.Accounts }
+func (d deployerView) accounts() registry.Accounts { return d.o.Accounts }
 
 // grants returns what this node grants at present.
 func (d deployerView) grants() []string { return nodeGrants(&d.o) }
@@ -96,7 +97,7 @@ func (d deployerView) scanFailed(ctx context.Context) {
 
 	undecided := make(map[string][]fs.Pre)
 	for i := range list {
-		if note, err := d.o.Meta.Note(ctx, catchUpNote(list[i].Name)); len(note) > 0 || err != nil {
+		if note, err := d.o.Meta.Note(ctx, registry.CatchUpNote(list[i].Name)); len(note) > 0 || err != nil {
 			undecided[list[i].Name] = nil
 		}
 	}
@@ -150,7 +151,7 @@ func allHold(ctx context.Context, m fs.Meta, list []fs.Pre) (bool, error) {
 		} else if a.Ino != p.Ino {
 			a, err = m.GetAttr(ctx, p.Ino)
 		}
-		if ignoreGone(err) != nil {
+		if registry.IgnoreGone(err) != nil {
 			return false, err
 		}
 

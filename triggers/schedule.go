@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -15,7 +16,7 @@ func (d *Dispatcher) schedule(ctx context.Context) error {
 	d.mu.Lock()
 	var list []fs.Trigger
 	for _, t := range d.triggers {
-		piledUp := IsMissing(&t) && t.Stats.Backlog > 0
+		piledUp := registry.IsMissing(&t) && t.Stats.Backlog > 0
 		if t.Every != "" && !t.Disabled && t.Version != "" && !piledUp {
 			list = append(list, t)
 		}

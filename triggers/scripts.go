@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/host"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -147,7 +148,7 @@ func (l *listing) changed(f sources) int64 {
 func (d *Deployer) list(ctx context.Context) (*listing, error) {
 	way, err := d.wayToDir(ctx)
 	if err != nil {
-		return newListing(new(scriptTree)), ignoreGone(err)
+		return newListing(new(scriptTree)), registry.IgnoreGone(err)
 	}
 	l := newListing(newScriptTree(ctx, d.c, way))
 	for i := range way {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -90,7 +91,7 @@ func TestStreamedBodies(t *testing.T) {
 	} {
 		c.write("/result", "as before")
 		requests.Store(0)
-		trigger := Registration(prog)
+		trigger := registry.Registration(prog)
 		trigger.Budget.Read, trigger.Budget.Write = tt.read, tt.write
 		if !testkit.Race {
 			trigger.Budget.Memory = 14 * mib

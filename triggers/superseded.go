@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 )
 
 // The dead letter of a file's content is superseded once the function has succeeded with a later
@@ -79,7 +80,7 @@ func (x *letterIndex) take(done *fs.Invocation) []fs.InvocationID {
 func (d *Dispatcher) dropSuperseded(ctx context.Context, call []fs.Invocation, t *fs.Trigger, how string) {
 	if d.letters.open(t.Name) {
 		for after := fs.InvocationID(0); ; {
-			page, err := d.o.Meta.DeadLetters(ctx, t.Name, after, dropAtOnce)
+			page, err := d.o.Meta.DeadLetters(ctx, t.Name, after, registry.DropAtOnce)
 			if err != nil || len(page) == 0 {
 				break
 			}

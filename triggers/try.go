@@ -5,6 +5,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -15,7 +16,7 @@ func Try(ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, 
 ) (Entry, error) {
 	r := &Runner{o: &Options{Meta: meta, Stripes: stripes, Pool: pool, Clock: clock}, trial: true}
 	setDefaults(r.o)
-	t := Registration(prog)
+	t := registry.Registration(prog)
 	call := make([]fs.Invocation, len(events))
 	for i, ev := range events {
 		call[i] = fs.Invocation{Trigger: t.Name, Event: ev}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/feedindex"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 )
 
 // No wait ends by itself for a file whose writer has broken off. Under a rule with `ready`, its
@@ -49,7 +50,7 @@ func (d *Dispatcher) reviewSoonLocked(ids ...fs.InvocationID) {
 // Otherwise they follow a moment later.
 func (d *Dispatcher) ReviewUnfinished(ctx context.Context) error {
 	for after := fs.InvocationID(0); ; {
-		page, err := d.o.Meta.DeadLetters(ctx, "", after, dropAtOnce)
+		page, err := d.o.Meta.DeadLetters(ctx, "", after, registry.DropAtOnce)
 		if err != nil || len(page) == 0 {
 			return err
 		}
@@ -82,7 +83,7 @@ func (d *Dispatcher) reviewDue(ctx context.Context) (err error) {
 
 	for _, id := range due {
 		letter, err := d.o.Meta.Invocation(ctx, id)
-		if ignoreGone(err) != nil {
+		if registry.IgnoreGone(err) != nil {
 			return err
 		}
 		if err := d.review(ctx, &letter); err != nil {

@@ -4,24 +4,8 @@ import (
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 )
-
-// upgradeTemporary replaces the exclusion !temporary in a rule with this release's definition, and
-// reports whether that changed the rule.
-func upgradeTemporary(m *fs.Match) (changed bool) {
-	for i, not := range m.Not {
-		if script.ExclusionText(not) == script.ExclusionText(script.Temporary) {
-			was := m.Events
-			if was&fs.EventArrive != 0 {
-				m.Events |= fs.EventUncovered
-			}
-			m.Not[i] = script.Temporary
-			changed = changed || not != script.Temporary || m.Events != was
-		}
-	}
-	return changed
-}
 
 // restrict limits a function that is not root's to the events of files that its owner can find. It
 // reports whether that changes the registration.
@@ -42,14 +26,14 @@ func restrict(t *fs.Trigger) (changed bool) {
 func (d *Deployer) upgrade(ctx context.Context, registered []fs.Trigger) (upgraded bool, err error) {
 	for i := range registered {
 		t := &registered[i]
-		owner, err := presentOwner(ctx, d.dispatcher.accounts(), t.Owner)
+		owner, err := registry.PresentOwner(ctx, d.dispatcher.accounts(), t.Owner)
 		if err != nil {
 			return upgraded, err
 		}
-		changed := restrict(t) || !sameGroups(&owner, &t.Owner)
+		changed := restrict(t) || !registry.SameGroups(&owner, &t.Owner)
 		t.Owner = owner
 		for k := range t.On {
-			changed = upgradeTemporary(&t.On[k]) || changed
+			changed = registry.UpgradeTemporary(&t.On[k]) || changed
 		}
 		if !changed || t.Version == "" {
 			continue

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -69,13 +70,13 @@ func (d *Deployer) holdForValues(ctx context.Context, from *fs.Trigger, name str
 	d.listing.kept[from.Name] = true
 	refused := fmt.Errorf("the script was renamed to %s without its values: move them to %s, or %s",
 		f[0].path, valuesPath(f), useDefaults)
-	if Refusal(from) == refused.Error() {
+	if registry.Refusal(from) == refused.Error() {
 		return true, nil
 	}
 	if err := d.markAll(ctx, f, refused); err != nil {
 		return true, err
 	}
 	d.record(ownedBy(&from.Owner, Entry{Trigger: from.Name, Path: f[0].path, Result: ResultRefused, Error: refused.Error()}))
-	op := &fs.SetTrigger{Name: from.Name, Source: from.Source, Disabled: from.Disabled, Refused: withRefusal(from, refused)}
+	op := &fs.SetTrigger{Name: from.Name, Source: from.Source, Disabled: from.Disabled, Refused: registry.WithRefusal(from, refused)}
 	return true, d.propose(ctx, op)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/internal/host"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -83,7 +84,7 @@ func (v *verdict) shown() fs.Invocation {
 func (j *judge) decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *verdict, behind []fs.Invocation) error {
 	// A later event may have superseded it since it was fetched.
 	hasWaited := t.Settle > 0 || v.inv.Error != "" || v.past.Since != 0
-	if hasWaited && len(stillWaiting(ctx, j.meta, []fs.Invocation{*v.inv})) == 0 {
+	if hasWaited && len(registry.StillWaiting(ctx, j.meta, []fs.Invocation{*v.inv})) == 0 {
 		v.action = forgetEvent
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -15,7 +16,7 @@ func Rollback(t *fs.Trigger, version string, src []byte, now int64) (fs.Trigger,
 	if err != nil {
 		return fs.Trigger{}, err
 	}
-	next := triggerOf(prog.Spec)
+	next := registry.TriggerOf(prog.Spec)
 	next.Version, next.Source, next.Owner, next.Disabled = version, t.Source, t.Owner, t.Disabled
 	next.Deployed, next.Size = now, int64(len(src))
 	restrict(&next)
@@ -38,7 +39,7 @@ func MayRollBack(t *fs.Trigger, v *fs.TriggerVersion) error {
 // script that was rolled back, which a restart must not deploy again. refused is set if the version
 // it was rolled back to no longer compiles.
 func (d *Deployer) isLive(ctx context.Context, old, t *fs.Trigger, f sources) (same bool, refused, err error) {
-	if old == nil || Refusal(old) != "" || old.Source != t.Source || old.Owner.UID != t.Owner.UID ||
+	if old == nil || registry.Refusal(old) != "" || old.Source != t.Source || old.Owner.UID != t.Owner.UID ||
 		old.Owner.GID != t.Owner.GID {
 		return false, nil, nil
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
 )
@@ -55,7 +56,7 @@ func (d *Dispatcher) standstillLocked(trigger string) (list []wait.Wait) {
 	if t.Disabled {
 		list = append(list, wait.Wait{Reason: wait.Reason{Cause: wait.Disabled}})
 	}
-	if IsMissing(&t) {
+	if registry.IsMissing(&t) {
 		list = append(list, wait.Wait{Reason: wait.Reason{Cause: wait.NoScript}})
 	}
 	if why := d.whyUnrunnableLocked(trigger); why != "" {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
 )
@@ -70,7 +71,7 @@ func (d *Dispatcher) awaitFile(ctx context.Context, a *admission, met *gate.Obst
 
 	var err error
 	met.RealPath, err = d.o.Meta.Path(ctx, met.Ino)
-	if ignoreGone(err) != nil {
+	if registry.IgnoreGone(err) != nil {
 		return d.retryLater(a.call, wait.ForMetadata(err))
 	}
 	if err == nil {

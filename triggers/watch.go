@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/chain"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -31,7 +32,7 @@ func NewWatches(ctx context.Context, meta fs.Meta, _ func(fs.Ino) bool, clock fu
 	w := &Watches{meta: meta, judge: &judge{meta: meta}, clock: clock, idle: make(map[string]*time.Timer)}
 	list, err := meta.Triggers(ctx)
 	for _, t := range list {
-		if isWatch(&t) && t.Idle {
+		if registry.IsRegisteredWatch(&t) && t.Idle {
 			w.renew(t.Name, false)
 		}
 	}
@@ -109,7 +110,7 @@ func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error
 	if q.Name == "" || strings.ContainsAny(q.Name, "/\x00") {
 		return nil, fs.Errorf("watch", fs.KindInvalid, "", "invalid watch name %q", q.Name)
 	}
-	name := watchPrefix + q.Name
+	name := registry.WatchPrefix + q.Name
 	if q.Forget {
 		return nil, w.forget(ctx, name)
 	}
@@ -117,7 +118,7 @@ func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error
 	if err != nil {
 		return nil, fs.E("watch", fs.KindInvalid, "", err)
 	}
-	if err := w.begin(ctx, name, matchOf(rule), &q); err != nil {
+	if err := w.begin(ctx, name, registry.MatchOf(rule), &q); err != nil {
 		return nil, err
 	}
 	w.renew(name, q.Keep)
@@ -144,7 +145,7 @@ func (w *Watches) done(ctx context.Context, name string, ids []fs.InvocationID) 
 	var own []fs.InvocationID
 	for _, id := range ids {
 		inv, err := w.meta.Invocation(ctx, id)
-		if err = ignoreGone(err); err != nil {
+		if err = registry.IgnoreGone(err); err != nil {
 			return err
 		}
 		if inv.Trigger == name {
@@ -179,7 +180,7 @@ func (w *Watches) begin(ctx context.Context, name string, match fs.Match, q *Wat
 			if t.Source != 0 {
 				return errFunctionsName(name)
 			}
-			if len(t.On) == 1 && sameMatch(t.On[0], match) {
+			if len(t.On) == 1 && registry.SameMatch(t.On[0], match) {
 				return nil
 			}
 		}
@@ -226,12 +227,12 @@ func (w *Watches) forget(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(list, func(t fs.Trigger) bool { return t.Name == name && !isWatch(&t) }) {
+	if slices.ContainsFunc(list, func(t fs.Trigger) bool { return t.Name == name && !registry.IsRegisteredWatch(&t) }) {
 		return errFunctionsName(name)
 	}
-	if _, err := DropWaiting(ctx, w.meta, name, w.clock); err != nil {
-		return ignoreGone(err)
+	if _, err := registry.DropWaiting(ctx, w.meta, name, w.clock); err != nil {
+		return registry.IgnoreGone(err)
 	}
 	_, err = w.meta.Propose(ctx, &fs.Tx{Time: w.clock(), Ops: []fs.Op{&fs.DropTrigger{Name: name}}}, fs.Committed)
-	return ignoreGone(err)
+	return registry.IgnoreGone(err)
 }

@@ -1,4 +1,4 @@
-package triggers
+package registry
 
 import (
 	"strings"
@@ -6,19 +6,19 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// missingMark is stored, and must not change. A line end and a refusal may follow it.
-const missingMark = "its script is missing"
+// MissingMark is stored, and must not change. A line end and a refusal may follow it.
+const MissingMark = "its script is missing"
 
 // IsMissing reports whether a function is stopped because its script went missing, and none has
 // been accepted since.
 func IsMissing(t *fs.Trigger) bool {
 	first, _, _ := strings.Cut(t.Refused, "\n")
-	return first == missingMark
+	return first == MissingMark
 }
 
 // HasScript reports whether t.Source is the function's script, accepted or not. Otherwise that file
 // is deleted, or has been moved to a place where it is none.
-func HasScript(t *fs.Trigger) bool { return t.Source != 0 && t.Refused != missingMark }
+func HasScript(t *fs.Trigger) bool { return t.Source != 0 && t.Refused != MissingMark }
 
 // Refusal returns why a function's newest save was refused, or "".
 func Refusal(t *fs.Trigger) string {
@@ -29,15 +29,15 @@ func Refusal(t *fs.Trigger) string {
 	return reason
 }
 
-// withRefusal returns the Refused of t, which may be nil, after a refused save. A stopped version
+// WithRefusal returns the Refused of t, which may be nil, after a refused save. A stopped version
 // stays stopped: its script may have been removed because it does harm.
-func withRefusal(t *fs.Trigger, refused error) string {
+func WithRefusal(t *fs.Trigger, refused error) string {
 	if t != nil && t.Version != "" && IsMissing(t) {
-		return missingMark + "\n" + refused.Error()
+		return MissingMark + "\n" + refused.Error()
 	}
 	return refused.Error()
 }
 
-// catchUpNote names the note that says that a function has yet to catch up. It is stored with the
+// CatchUpNote names the note that says that a function has yet to catch up. It is stored with the
 // registration, and removed with the arrivals, so a failover between the two loses none.
-func catchUpNote(function string) string { return "catch-up/" + function }
+func CatchUpNote(function string) string { return "catch-up/" + function }

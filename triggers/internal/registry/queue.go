@@ -1,4 +1,4 @@
-package triggers
+package registry
 
 import (
 	"context"
@@ -6,17 +6,17 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// dropAtOnce is how many invocations one Tx drops. It blocks other writers for a few milliseconds.
-const dropAtOnce = 1000
+// DropAtOnce is how many invocations one Tx drops. It blocks other writers for a few milliseconds.
+const DropAtOnce = 1000
 
-// reassign moves a trigger's waiting invocations and dead letters to another trigger, in batches.
-func reassign(ctx context.Context, m fs.Meta, trigger, to string, clock func() int64) error {
+// Reassign moves a trigger's waiting invocations and dead letters to another trigger, in batches.
+func Reassign(ctx context.Context, m fs.Meta, trigger, to string, clock func() int64) error {
 	for _, read := range []func(after fs.InvocationID) ([]fs.Invocation, error){
 		func(after fs.InvocationID) ([]fs.Invocation, error) {
-			return m.Waiting(ctx, trigger, after, dropAtOnce, false)
+			return m.Waiting(ctx, trigger, after, DropAtOnce, false)
 		},
 		func(after fs.InvocationID) ([]fs.Invocation, error) {
-			return m.DeadLetters(ctx, trigger, after, dropAtOnce)
+			return m.DeadLetters(ctx, trigger, after, DropAtOnce)
 		},
 	} {
 		for after := fs.InvocationID(0); ; {
@@ -44,7 +44,7 @@ func reassign(ctx context.Context, m fs.Meta, trigger, to string, clock func() i
 // that are already running will have no effect.
 func DropWaiting(ctx context.Context, m fs.Meta, trigger string, clock func() int64) (n uint64, err error) {
 	for after := fs.InvocationID(0); ; {
-		page, err := m.Waiting(ctx, trigger, after, dropAtOnce, false)
+		page, err := m.Waiting(ctx, trigger, after, DropAtOnce, false)
 		if err != nil || len(page) == 0 {
 			return n, err
 		}
@@ -61,8 +61,8 @@ func DropWaiting(ctx context.Context, m fs.Meta, trigger string, clock func() in
 	}
 }
 
-// stillWaiting returns the invocations of a call that are unchanged in the metadata.
-func stillWaiting(ctx context.Context, m fs.Meta, call []fs.Invocation) []fs.Invocation {
+// StillWaiting returns the invocations of a call that are unchanged in the metadata.
+func StillWaiting(ctx context.Context, m fs.Meta, call []fs.Invocation) []fs.Invocation {
 	var left []fs.Invocation
 	for _, inv := range call {
 		now, err := m.Invocation(ctx, inv.ID)
@@ -74,7 +74,7 @@ func stillWaiting(ctx context.Context, m fs.Meta, call []fs.Invocation) []fs.Inv
 	return left
 }
 
-func ignoreGone(err error) error {
+func IgnoreGone(err error) error {
 	if fs.KindOf(err) == fs.KindNotFound {
 		return nil
 	}

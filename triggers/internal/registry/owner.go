@@ -1,4 +1,4 @@
-package triggers
+package registry
 
 import (
 	"context"
@@ -9,8 +9,8 @@ import (
 	"github.com/wakefs/wakefs/fs/acl"
 )
 
-// noGroup is the group of a function whose user may not be in the group of its script.
-const noGroup = 65534
+// NoGroup is the group of a function whose user may not be in the group of its script.
+const NoGroup = 65534
 
 // Accounts knows the users of the console. It is safe for concurrent use.
 type Accounts interface {
@@ -22,14 +22,14 @@ type Accounts interface {
 	Refresh(ctx context.Context) error
 }
 
-// noAccounts is the default Accounts.
-type noAccounts struct{}
+// NoAccounts is the default Accounts.
+type NoAccounts struct{}
 
-func (noAccounts) Identity(context.Context, uint32) (*fs.Cred, bool, error) { return nil, false, nil }
-func (noAccounts) Refresh(context.Context) error                            { return nil }
+func (NoAccounts) Identity(context.Context, uint32) (*fs.Cred, bool, error) { return nil, false, nil }
+func (NoAccounts) Refresh(context.Context) error                            { return nil }
 
-// presentOwner returns a function's identity without the groups that its user has left.
-func presentOwner(ctx context.Context, accounts Accounts, owner fs.Cred) (fs.Cred, error) {
+// PresentOwner returns a function's identity without the groups that its user has left.
+func PresentOwner(ctx context.Context, accounts Accounts, owner fs.Cred) (fs.Cred, error) {
 	if owner.UID == 0 {
 		return owner, nil
 	}
@@ -44,16 +44,16 @@ func presentOwner(ctx context.Context, accounts Accounts, owner fs.Cred) (fs.Cre
 	case slices.Contains(owner.Groups, account.GID):
 		owner.GID = account.GID
 	default:
-		owner.GID = noGroup
+		owner.GID = NoGroup
 	}
 	return owner, nil
 }
 
-func sameGroups(a, b *fs.Cred) bool { return a.GID == b.GID && slices.Equal(a.Groups, b.Groups) }
+func SameGroups(a, b *fs.Cred) bool { return a.GID == b.GID && slices.Equal(a.Groups, b.Groups) }
 
-// writersOf returns who may write an inode besides its owner. The entry of the owning group has
+// WritersOf returns who may write an inode besides its owner. The entry of the owning group has
 // that group's ID.
-func writersOf(ctx context.Context, meta fs.Meta, a *fs.Attr) (writers []acl.Entry, err error) {
+func WritersOf(ctx context.Context, meta fs.Meta, a *fs.Attr) (writers []acl.Entry, err error) {
 	const write = 2
 	list, err := acl.Read(ctx, meta, a, acl.Access)
 	if list == nil {
@@ -72,7 +72,7 @@ func writersOf(ctx context.Context, meta fs.Meta, a *fs.Attr) (writers []acl.Ent
 	return writers, err
 }
 
-func describeWriter(e acl.Entry) string {
+func DescribeWriter(e acl.Entry) string {
 	if e.Tag == acl.NamedUser {
 		return fmt.Sprintf("user %d", e.ID)
 	}

@@ -1,4 +1,4 @@
-package triggers
+package registry
 
 import (
 	"slices"
@@ -9,10 +9,10 @@ import (
 )
 
 // Registration returns the trigger that a compiled script's directives describe.
-func Registration(prog *script.Program) fs.Trigger { return triggerOf(prog.Spec) }
+func Registration(prog *script.Program) fs.Trigger { return TriggerOf(prog.Spec) }
 
-// triggerOf converts a script's directives into its registration.
-func triggerOf(s *script.Spec) fs.Trigger {
+// TriggerOf converts a script's directives into its registration.
+func TriggerOf(s *script.Spec) fs.Trigger {
 	t := fs.Trigger{
 		Name: s.Name, Version: s.Version, Concurrency: uint32(s.Concurrency), MaxAttempts: uint32(s.Attempts),
 		Budget: BudgetOf(s.Budget),
@@ -23,12 +23,12 @@ func triggerOf(s *script.Spec) fs.Trigger {
 		t.Limits = append(t.Limits, LimitOf(l))
 	}
 	for i := range s.Rules {
-		t.On = append(t.On, matchOf(&s.Rules[i]))
+		t.On = append(t.On, MatchOf(&s.Rules[i]))
 	}
 	return t
 }
 
-func matchOf(r *script.Rule) fs.Match {
+func MatchOf(r *script.Rule) fs.Match {
 	m := fs.Match{Globs: r.Globs, Not: r.Exclude}
 	for _, e := range r.Events {
 		m.Events |= fs.ParseEventType(string(e))
@@ -39,7 +39,7 @@ func matchOf(r *script.Rule) fs.Match {
 	if r.Ready {
 		m.Events |= fs.EventReady
 	}
-	upgradeTemporary(&m)
+	UpgradeTemporary(&m)
 	return m
 }
 
@@ -56,6 +56,22 @@ func BudgetOf(b wake.Budget) fs.Budget {
 	return fs.Budget{CPU: int64(b.CPU), Wall: int64(b.Wall), Memory: b.Memory, Read: b.Read, Write: b.Write, Ops: b.Ops}
 }
 
-func sameMatch(a, b fs.Match) bool {
+func SameMatch(a, b fs.Match) bool {
 	return a.Events == b.Events && slices.Equal(a.Globs, b.Globs) && slices.Equal(a.Not, b.Not)
+}
+
+// UpgradeTemporary replaces the exclusion !temporary in a rule with this release's definition, and
+// reports whether that changed the rule.
+func UpgradeTemporary(m *fs.Match) (changed bool) {
+	for i, not := range m.Not {
+		if script.ExclusionText(not) == script.ExclusionText(script.Temporary) {
+			was := m.Events
+			if was&fs.EventArrive != 0 {
+				m.Events |= fs.EventUncovered
+			}
+			m.Not[i] = script.Temporary
+			changed = changed || not != script.Temporary || m.Events != was
+		}
+	}
+	return changed
 }
