@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
@@ -185,7 +186,7 @@ func (d *Dispatcher) requeue(ctx context.Context, op *fs.Requeue) error {
 // recordDropped logs that an invocation was dropped without a call.
 func (d *Dispatcher) recordDropped(inv *fs.Invocation, t *fs.Trigger, reason string) {
 	e := entryOf([]fs.Invocation{*inv}, t, d.o.Clock())
-	e.Result = ResultDropped
+	e.Result = calllog.ResultDropped
 	e.Error = reason
 	if inv.Dead {
 		e.Attempt = inv.Attempt

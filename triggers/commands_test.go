@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -20,7 +21,7 @@ import (
 
 // python returns a cluster, and a function that runs Python on it in one call. It returns the log
 // entry, whose output is Python's.
-func python(t *testing.T, source string) (*cluster, func(args string) Entry) {
+func python(t *testing.T, source string) (*cluster, func(args string) calllog.Entry) {
 	t.Helper()
 	programs, err := worker.AllowPrograms([]string{"python3"}, nil)
 	must(t, err)
@@ -45,7 +46,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 }
 `, source)})
 	must(t, err)
-	return c, func(args string) Entry {
+	return c, func(args string) calllog.Entry {
 		t.Helper()
 		st, err := c.disks.(servers)[1].Status(t.Context()) // or a slow test would lose its disk
 		must(t, err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -31,7 +32,7 @@ type Deployer struct {
 	c          *client.Client // has its own session
 	pool       Pool
 	dispatcher deployerView
-	output     *Log
+	output     *calllog.Log
 	clock      func() int64
 	log        *slog.Logger
 
@@ -50,7 +51,7 @@ type Deployer struct {
 // NewDeployer returns a Deployer; call Run to start it. It test-loads scripts in pool, and notifies
 // runs of every changed registration. From now on, runs lets events wait for saved scripts.
 func NewDeployer(
-	c *client.Client, pool Pool, runs *Dispatcher, output *Log, clock func() int64, log *slog.Logger,
+	c *client.Client, pool Pool, runs *Dispatcher, output *calllog.Log, clock func() int64, log *slog.Logger,
 ) *Deployer {
 	d := &Deployer{
 		c: c, pool: pool, dispatcher: deployerView{Dispatcher: runs}, output: output, clock: clock, log: log,
@@ -320,7 +321,7 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 func (d *Deployer) refuseName(ctx context.Context, name string, f sources, refused error) error {
 	marked, err := d.mark(ctx, &f[0].attr, refused)
 	if marked && err == nil {
-		d.record(Entry{Trigger: name, Path: f[0].path, Result: ResultRefused, Error: refused.Error()})
+		d.record(calllog.Entry{Trigger: name, Path: f[0].path, Result: calllog.ResultRefused, Error: refused.Error()})
 	}
 	return err
 }
@@ -371,7 +372,7 @@ func (d *Deployer) remove(ctx context.Context, t *fs.Trigger, successor string) 
 		return err
 	}
 	delete(d.seen, t.Name)
-	d.record(Entry{Trigger: t.Name, Result: ResultRemoved})
+	d.record(calllog.Entry{Trigger: t.Name, Result: calllog.ResultRemoved})
 	return nil
 }
 
@@ -509,7 +510,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 	if renamed {
 		from.On, from.Every = nil, "" // match the new registration
 	}
-	d.record(ownedBy(&owner, Entry{Trigger: name, Version: t.Version, Path: f[0].path, Result: ResultDeployed}))
+	d.record(calllog.OwnedBy(&owner, calllog.Entry{Trigger: name, Version: t.Version, Path: f[0].path, Result: calllog.ResultDeployed}))
 
 	used := d.recent.begin(name)
 	if catchesUp {
@@ -526,7 +527,7 @@ func (d *Deployer) refuse(ctx context.Context, t *fs.Trigger, f sources, r *Righ
 		next.Source = f[0].attr.Ino
 	}
 	if next.Refused != t.Refused {
-		d.record(ownedBy(new(r.Cred()), Entry{Trigger: t.Name, Path: f[0].path, Result: ResultRefused, Error: refused.Error()}))
+		d.record(calllog.OwnedBy(new(r.Cred()), calllog.Entry{Trigger: t.Name, Path: f[0].path, Result: calllog.ResultRefused, Error: refused.Error()}))
 	}
 	switch {
 	case next.Refused == t.Refused && next.Source == t.Source:
@@ -623,9 +624,9 @@ func (d *Deployer) mark(ctx context.Context, a *fs.Attr, refused error) (bool, e
 	return true, d.c.SetXattr(ctx, &fs.Cred{}, op)
 }
 
-func (d *Deployer) record(e Entry) {
+func (d *Deployer) record(e calllog.Entry) {
 	e.Time = time.Unix(0, d.clock())
-	addOrWarn(d.output, e, d.log)
+	calllog.AddOrWarn(d.output, e, d.log)
 	if e.Error != "" {
 		d.log.Warn("trigger "+e.Result, "trigger", e.Trigger, "reason", e.Error)
 	} else {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 )
 
@@ -24,7 +25,7 @@ func (c *cluster) settle(d *Deployer) {
 
 // results returns the results in the log, oldest first.
 func (c *cluster) results() (list []string) {
-	entries, _ := c.out.Since(0, func(*Entry) bool { return true })
+	entries, _ := c.out.Since(0, func(*calllog.Entry) bool { return true })
 	for _, e := range entries {
 		list = append(list, e.Result)
 	}

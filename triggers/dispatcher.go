@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -72,7 +73,7 @@ func NewDispatcher(o Options) *Dispatcher {
 	setDefaults(&o)
 	started, wall := time.Now(), o.Clock()
 	var history []sched.PastCall // limits hold across a restart
-	calls := recentCalls(o.Output)
+	calls := calllog.RecentCalls(o.Output)
 	for i := range calls {
 		e := &calls[i]
 		if e.Time.UnixNano() > wall {

@@ -17,6 +17,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -36,7 +37,7 @@ type cluster struct {
 	disks fs.Servers
 	files *client.Client
 	d     *Dispatcher
-	out   *Log
+	out   *calllog.Log
 	skew  atomic.Int64 // clock offset, ns
 	calls atomic.Int64
 	stop  func()
@@ -82,7 +83,7 @@ func newClusterWith(t *testing.T, pool Pool) *cluster {
 	must(t, err)
 	feed, err := n.OpenSession(t.Context(), "logs")
 	must(t, err)
-	c.out, err = OpenLog("")
+	c.out, err = calllog.OpenLog("")
 	must(t, err)
 	c.d = NewDispatcher(Options{
 		Meta: counted{runs, &c.calls}, Stripes: stripes, Pool: pool, Output: c.out, Clock: c.clock, Workers: 4,
@@ -172,7 +173,7 @@ func (c *cluster) until(what string, check func() error) {
 	testkit.Eventually(c.t, what, func() error {
 		err := check()
 		if err != nil {
-			entries, _ := c.out.Since(0, func(*Entry) bool { return true })
+			entries, _ := c.out.Since(0, func(*calllog.Entry) bool { return true })
 			err = fmt.Errorf("%w\nthe log: %+v", err, entries[max(0, len(entries)-5):])
 		}
 		return err
@@ -225,9 +226,9 @@ func dispatchSettle(t *testing.T) {
 	}
 	time.Sleep(time.Hour + time.Minute)
 	c.until("both are handled once", c.ended("t", 2))
-	var entries []Entry
+	var entries []calllog.Entry
 	c.until("the log has the entry", func() error { // the log is written after the commit
-		entries, _ = c.out.Since(0, func(e *Entry) bool { return e.Path == "/in/a" })
+		entries, _ = c.out.Since(0, func(e *calllog.Entry) bool { return e.Path == "/in/a" })
 		if len(entries) == 0 {
 			return errors.New("no entry yet")
 		}
@@ -279,9 +280,9 @@ func TestDispatchBatch(t *testing.T) {
 	}
 	c.run()
 	c.until("two batches", c.ended("t", 20))
-	var entries []Entry
+	var entries []calllog.Entry
 	c.until("their log", func() error {
-		entries, _ = c.out.Since(0, func(e *Entry) bool { return e.Result == "done" })
+		entries, _ = c.out.Since(0, func(e *calllog.Entry) bool { return e.Result == "done" })
 		if len(entries) < 2 {
 			return fmt.Errorf("%+v", entries)
 		}
@@ -298,14 +299,14 @@ func TestDispatchBatch(t *testing.T) {
 		if s := c.stats("t"); s.Dead != 10 || s.Failed != 20 || s.Backlog != 0 {
 			return fmt.Errorf("%+v", s)
 		}
-		entries, _ = c.out.Since(0, func(e *Entry) bool { return e.Error != "" })
+		entries, _ = c.out.Since(0, func(e *calllog.Entry) bool { return e.Error != "" })
 		if len(entries) < 11 {
 			return fmt.Errorf("the log of the failures: %+v", entries) // the log is written last
 		}
 		return nil
 	})
 	if len(entries) != 11 || len(entries[0].Batch) != 10 ||
-		slices.ContainsFunc(entries[1:], func(e Entry) bool { return len(e.Batch) > 0 || e.Result != "dead" }) {
+		slices.ContainsFunc(entries[1:], func(e calllog.Entry) bool { return len(e.Batch) > 0 || e.Result != "dead" }) {
 		t.Errorf("the log of the failures: %+v", entries)
 	}
 	c.stop()
@@ -436,18 +437,18 @@ func TestNoLongerCompiles(t *testing.T) {
 // The log can be read back, whatever a function has printed.
 func TestLogReopened(t *testing.T) {
 	name := path.Join(t.TempDir(), "functions.jsonl")
-	l, err := OpenLog(name)
+	l, err := calllog.OpenLog(name)
 	must(t, err)
-	must(t, l.Add(Entry{Trigger: "a", Output: strings.Repeat("long ", 1<<20)}))
-	must(t, l.Add(Entry{Trigger: "b"}))
+	must(t, l.Add(calllog.Entry{Trigger: "a", Output: strings.Repeat("long ", 1<<20)}))
+	must(t, l.Add(calllog.Entry{Trigger: "b"}))
 	must(t, l.Close())
 	f, err := os.OpenFile(name, os.O_APPEND|os.O_WRONLY, 0)
 	must(t, err)
 	_, err = f.WriteString(`{"trigger":"cut`)
 	must(t, errors.Join(err, f.Close()))
-	l, err = OpenLog(name)
+	l, err = calllog.OpenLog(name)
 	must(t, err)
-	list, _ := l.Since(0, func(*Entry) bool { return true })
+	list, _ := l.Since(0, func(*calllog.Entry) bool { return true })
 	if len(list) != 2 || len(list[0].Output) != 5<<20 || list[1].Trigger != "b" {
 		t.Errorf("%d entries", len(list))
 	}

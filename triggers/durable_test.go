@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -35,7 +36,7 @@ func TestNoRequestBeforeEarlierCallsAreDurable(t *testing.T) {
 	must(t, err)
 	trigger := registry.Registration(prog)
 	call := []fs.Invocation{{Event: fs.Event{Path: srv.URL}}}
-	err = d.local.attempt(t.Context(), &trigger, prog, call, new(Entry), nil).err
+	err = d.local.attempt(t.Context(), &trigger, prog, call, new(calllog.Entry), nil).err
 	if _, usesNoAttempt := errors.AsType[*failoverError](err); !usesNoAttempt || sent.Load() {
 		t.Errorf("sent: %t; %v", sent.Load(), err)
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 )
 
@@ -89,21 +90,21 @@ func (s *Secrets) List() []SecretInfo {
 const maxCalls = 100
 
 // noteHTTP records the requests of an attempt. They were sent even if a conflict repeats the call.
-func noteHTTP(e *Entry, calls []egress.Record, v egress.Redactor) {
+func noteHTTP(e *calllog.Entry, calls []egress.Record, v egress.Redactor) {
 	for _, c := range calls {
 		if len(e.HTTP) == maxCalls {
 			return
 		}
 		c.URL, c.Error = clipTo(v.Redact(c.URL), maxURL), clipTo(v.Redact(c.Error), 2*maxURL)
-		e.HTTP = append(e.HTTP, HTTPCall(c))
+		e.HTTP = append(e.HTTP, calllog.HTTPCall(c))
 	}
 }
 
 // noteTCP is noteHTTP for connections.
-func noteTCP(e *Entry, connections []egress.Connection, v egress.Redactor) {
+func noteTCP(e *calllog.Entry, connections []egress.Connection, v egress.Redactor) {
 	for _, c := range connections[:min(len(connections), maxCalls-len(e.TCP))] {
 		c.Address, c.Error = v.Redact(c.Address), clipTo(v.Redact(c.Error), 2*maxURL)
-		e.TCP = append(e.TCP, TCPCall(c))
+		e.TCP = append(e.TCP, calllog.TCPCall(c))
 	}
 }
 

@@ -4,11 +4,12 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 )
 
 func TestConnectionsAreRedacted(t *testing.T) {
-	var e Entry
+	var e calllog.Entry
 	noteTCP(&e, []egress.Connection{{Address: "swordfish:25", Error: "add swordfish:25"}}, egress.Redactor{"swordfish"})
 	if got := e.Network(); !slices.Equal(got, []string{"tcp: ***:25: add ***:25"}) {
 		t.Errorf("the log has %q", got)

@@ -4,11 +4,12 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
-func entryOf(call []fs.Invocation, t *fs.Trigger, started int64) Entry {
-	e := ownedBy(&fs.Cred{UID: t.Owner.UID, GID: t.Owner.GID}, Entry{
+func entryOf(call []fs.Invocation, t *fs.Trigger, started int64) calllog.Entry {
+	e := calllog.OwnedBy(&fs.Cred{UID: t.Owner.UID, GID: t.Owner.GID}, calllog.Entry{
 		Trigger: call[0].Trigger, Version: t.Version, Time: time.Unix(0, started), Latency: latency(call, started),
 	})
 	describeCall(&e, call)
@@ -16,7 +17,7 @@ func entryOf(call []fs.Invocation, t *fs.Trigger, started int64) Entry {
 }
 
 // describeCall records the events of a call.
-func describeCall(e *Entry, call []fs.Invocation) {
+func describeCall(e *calllog.Entry, call []fs.Invocation) {
 	inv := &call[0]
 	e.Invocation = uint64(inv.ID)
 	e.Attempt = inv.Attempt + 1
@@ -42,7 +43,7 @@ func latency(call []fs.Invocation, now int64) time.Duration {
 }
 
 // reportOf returns what the metadata stores about an attempt.
-func reportOf(e *Entry) fs.Report {
+func reportOf(e *calllog.Entry) fs.Report {
 	return fs.Report{
 		Started: e.Time.UnixNano(), Wall: int64(e.Wall), CPU: int64(e.CPU), Memory: e.Memory, Read: e.Read,
 		Written: e.Written, Ops: e.Ops,
@@ -50,6 +51,6 @@ func reportOf(e *Entry) fs.Report {
 }
 
 // noteOutcome records an attempt's usage and output.
-func noteOutcome(e *Entry, o *worker.Outcome) {
+func noteOutcome(e *calllog.Entry, o *worker.Outcome) {
 	e.Wall, e.CPU, e.Memory, e.Read, e.Written, e.Ops, e.Output = o.Wall, o.CPU, o.Memory, o.Read, o.Written, o.Ops, o.Output
 }

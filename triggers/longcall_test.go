@@ -10,6 +10,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -34,8 +35,8 @@ func hereAndElsewhere(t *testing.T, play func(*scene) worker.Outcome, test func(
 }
 
 // results returns the results of the calls in the log, and the last entry.
-func (s *stage) results() (results string, last Entry) {
-	list, _ := s.out.Since(0, func(e *Entry) bool { return e.Invocation != 0 })
+func (s *stage) results() (results string, last calllog.Entry) {
+	list, _ := s.out.Since(0, func(e *calllog.Entry) bool { return e.Invocation != 0 })
 	for _, last = range list {
 		results += last.Result + " "
 	}

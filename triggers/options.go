@@ -8,6 +8,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -27,7 +28,7 @@ type Options struct {
 	Meta    fs.Meta         // a session for the dispatcher alone
 	Stripes *client.Stripes // shared with the rest of the node
 	Pool    Pool
-	Output  *Log
+	Output  *calllog.Log
 	Clock   func() int64 // ns since the Unix epoch
 	Log     *slog.Logger // nil: discard
 	// Workers is the number of slots for calls on this node. The default is twice the CPUs, at

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 )
 
@@ -53,21 +54,21 @@ func TestEachOwnerReadsOwnLog(t *testing.T) {
 	for _, together := range []bool{true, false} {
 		c := newCluster(t)
 		c.asRoot(func(w world, _ *host.Host) { must(t, w.MkdirAll(Dir)) })
-		j, at := NewJournal(c.files, fs.Cred{}, c.out, discard), uint64(0)
+		j, at := calllog.NewJournal(c.files, fs.Cred{}, c.out, discard), uint64(0)
 		for i, uid := range []uint32{ada, 0, bob} {
 			f := &fs.Trigger{Name: "f", Owner: fs.Cred{UID: uid, GID: uid}}
 			e := entryOf([]fs.Invocation{{ID: 1, Trigger: "f"}}, f, c.clock())
 			e.Output = fmt.Sprintf("printed by %d.", uid)
-			must(t, errors.Join(c.out.Add(e), c.out.Add(Entry{Trigger: "f", Result: "removed"})))
+			must(t, errors.Join(c.out.Add(e), c.out.Add(calllog.Entry{Trigger: "f", Result: "removed"})))
 			if !together || i == 2 {
 				var err error
-				at, err = writeJournal(t.Context(), j, at)
+				at, err = calllog.WriteJournal(t.Context(), j, at)
 				must(t, err)
 			}
 		}
 		for _, uid := range []uint32{ada, bob} {
 			w, _ := c.worldOf(fs.Cred{UID: uid, GID: uid})
-			files, err := w.Glob(LogDir + "/f/*")
+			files, err := w.Glob(calllog.LogDir + "/f/*")
 			must(t, err)
 			read := ""
 			for _, name := range files {

@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -336,7 +337,9 @@ func TestPreviewOnANodeWithThePrograms(t *testing.T) {
 		s.function("video", "//wake:allow run ffmpeg")
 		list, err := s.meta.Triggers(t.Context())
 		must(t, err)
-		preview := func() (Entry, error) { return s.d.Preview(t.Context(), &list[0], fs.Event{Type: fs.EventArrive}) }
+		preview := func() (calllog.Entry, error) {
+			return s.d.Preview(t.Context(), &list[0], fs.Event{Type: fs.EventArrive})
+		}
 		if _, err := preview(); err == nil || !strings.Contains(err.Error(), "wakefs function allow video") {
 			t.Errorf("without a node: %v", err)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -11,10 +12,10 @@ import (
 // Preview calls a function for an event, discards its changes, and describes them in the entry. It
 // uses another node if this one lacks the function's programs. It returns an error only if the
 // function could not be called. A failure of the function is in the entry.
-func (d *Dispatcher) Preview(ctx context.Context, t *fs.Trigger, ev fs.Event) (Entry, error) {
+func (d *Dispatcher) Preview(ctx context.Context, t *fs.Trigger, ev fs.Event) (calllog.Entry, error) {
 	prog, err := d.local.program(ctx, t)
 	if err != nil {
-		return Entry{}, err
+		return calllog.Entry{}, err
 	}
 	return d.preview(ctx, t, prog, nil, ev)
 }
@@ -22,19 +23,19 @@ func (d *Dispatcher) Preview(ctx context.Context, t *fs.Trigger, ev fs.Event) (E
 // PreviewDraft is like Preview for a script that is not saved. prog must be compiled from files.
 func (d *Dispatcher) PreviewDraft(
 	ctx context.Context, name string, files map[string]string, prog *script.Program, owner fs.Cred, ev fs.Event,
-) (Entry, error) {
+) (calllog.Entry, error) {
 	t := registry.Registration(prog)
 	t.Owner = owner
 	return d.preview(ctx, &t, prog, script.Pack(name, files), ev)
 }
 
-func (d *Dispatcher) preview(ctx context.Context, t *fs.Trigger, prog *script.Program, draft []byte, ev fs.Event) (Entry, error) {
+func (d *Dispatcher) preview(ctx context.Context, t *fs.Trigger, prog *script.Program, draft []byte, ev fs.Event) (calllog.Entry, error) {
 	budget, capped := d.Budget(t)
 	t = new(*t)
 	t.Budget = budget
 	call := []fs.Invocation{{Trigger: t.Name, Event: ev}}
 	e := entryOf(call, t, d.o.Clock())
-	e.Result = ResultDone
+	e.Result = calllog.ResultDone
 	e.Latency = 0
 	var err error
 	if n, here := grantsOfSpec(t.Version, prog.Spec), nodeGrants(&d.o); n.metBy(here) {
@@ -44,7 +45,7 @@ func (d *Dispatcher) preview(ctx context.Context, t *fs.Trigger, prog *script.Pr
 	}
 	explainBudget(err, prog.Spec, capped)
 	if failed, ok := err.(*functionError); ok {
-		e.Result = ResultFailed
+		e.Result = calllog.ResultFailed
 		e.Error = failed.Error()
 		return e, nil
 	}

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -14,10 +15,10 @@ import (
 const previewText, previewImages = 2 << 10, 1 << 20
 
 // previewFiles reads what a call has written, in its transaction and with its rights.
-func previewFiles(h *host.Host, paths []string) (files []PreviewFile) {
+func previewFiles(h *host.Host, paths []string) (files []calllog.PreviewFile) {
 	room := int64(previewImages)
 	for _, p := range paths {
-		f := PreviewFile{Path: p}
+		f := calllog.PreviewFile{Path: p}
 		if err := readPreview(&f, h, room); err != nil {
 			f.Error = h.Redactor().Redact(err.Error())
 		}
@@ -28,7 +29,7 @@ func previewFiles(h *host.Host, paths []string) (files []PreviewFile) {
 }
 
 // readPreview fills in the file's content. An image may have up to room bytes.
-func readPreview(f *PreviewFile, h *host.Host, room int64) (err error) {
+func readPreview(f *calllog.PreviewFile, h *host.Host, room int64) (err error) {
 	file, a, err := h.Open(f.Path, wake.OpenRead, 0)
 	if err != nil {
 		return err

@@ -21,6 +21,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/layout"
@@ -126,7 +127,7 @@ func (p *Publisher) run(ctx context.Context, w *fsnotify.Watcher) error {
 			if err == nil {
 				p.failure.Store("")
 			} else if ctx.Err() == nil {
-				p.failure.Store(string(AppendPrintable(nil, []byte(p.host+": "+err.Error()))))
+				p.failure.Store(string(calllog.AppendPrintable(nil, []byte(p.host+": "+err.Error()))))
 				p.log.Warn("cannot publish scripts; retrying", "dir", p.host, "err", err)
 				quiet.Reset(time.Second)
 			}

@@ -3,10 +3,12 @@ package triggers
 import (
 	"context"
 	"sync/atomic"
+
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 )
 
 // noteReads adds the bytes that an attempt read from disks.
-func noteReads(e *Entry, r *reads) {
+func noteReads(e *calllog.Entry, r *reads) {
 	e.ReadNear, e.ReadFar = e.ReadNear+r.near.Load(), e.ReadFar+r.far.Load()
 }
 

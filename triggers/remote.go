@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -175,7 +176,7 @@ func (o *peerSet) anyIdleLocked() bool {
 
 // attempt runs Runner.attempt on the best node for the call, and fails over to another if that node
 // is lost.
-func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program, admitted *admission, e *Entry) callEnd {
+func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program, admitted *admission, e *calllog.Entry) callEnd {
 	call, pass := admitted.shown, &admitted.pass
 	ctx, n := c.ctx, grantsOfSpec(t.Version, prog.Spec)
 	here := len(n.grants) == 0 || n.metBy(nodeGrants(&d.o))
@@ -342,7 +343,7 @@ func (d *Dispatcher) release(c *activeCall, t *fs.Trigger, call []fs.Invocation,
 // previewElsewhere runs a preview on a node that has the function's programs. Like a preview on
 // this node, it takes no slot.
 func (d *Dispatcher) previewElsewhere(
-	ctx context.Context, t *fs.Trigger, n *neededGrants, here []string, call []fs.Invocation, draft []byte, e *Entry,
+	ctx context.Context, t *fs.Trigger, n *neededGrants, here []string, call []fs.Invocation, draft []byte, e *calllog.Entry,
 ) error {
 	d.mu.Lock()
 	i := slices.IndexFunc(d.peers.list, func(p *peer) bool { return d.suitsLocked(p, n) })
@@ -361,7 +362,7 @@ func (d *Dispatcher) previewElsewhere(
 }
 
 // send sends a task to the node, and records its results in e. The response is nil if none arrived.
-func (p *Peer) send(ctx context.Context, q *task, e *Entry) (*response, error) {
+func (p *Peer) send(ctx context.Context, q *task, e *calllog.Entry) (*response, error) {
 	noteOutcome(e, &worker.Outcome{}) // clear the previous attempt
 	e.Effects, e.Wrote = nil, nil
 	b, err := p.Ask(ctx, q.append(nil))
@@ -373,6 +374,6 @@ func (p *Peer) send(ctx context.Context, q *task, e *Entry) (*response, error) {
 		return nil, &failoverError{err: fmt.Errorf("the node did not respond: %w", err)}
 	}
 	mergeAttempt(e, &a.Entry)
-	setPreviewed(e, a.Previewed)
+	calllog.SetPreviewed(e, a.Previewed)
 	return a, a.err()
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/wire"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
@@ -119,12 +120,12 @@ func Handle(c *wake.Context, e wake.Event) error {
 `
 
 // entries waits for n calls in the log and returns them by node.
-func (c *cluster) entries(n int) map[string][]Entry {
+func (c *cluster) entries(n int) map[string][]calllog.Entry {
 	c.t.Helper()
-	by := make(map[string][]Entry)
+	by := make(map[string][]calllog.Entry)
 	c.until("all calls are in the log", func() error {
 		clear(by)
-		list, _ := c.out.Since(0, func(e *Entry) bool { return e.Invocation != 0 })
+		list, _ := c.out.Since(0, func(e *calllog.Entry) bool { return e.Invocation != 0 })
 		for _, e := range list {
 			by[e.NodeID] = append(by[e.NodeID], e)
 		}
@@ -271,7 +272,7 @@ func TestAllowlistMustMatch(t *testing.T) {
 	list, err := c.meta.Triggers(t.Context())
 	must(t, err)
 	q := task{trigger: list[0], call: []fs.Invocation{{ID: 1, Trigger: "t"}}}
-	a, err := m.c.d.peers.list[0].send(t.Context(), &q, &Entry{})
+	a, err := m.c.d.peers.list[0].send(t.Context(), &q, &calllog.Entry{})
 	if failover, ok := err.(*failoverError); !ok || !failover.unfit || a == nil {
 		t.Errorf("the unfit node responded %+v, %v", a, err)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
@@ -97,11 +98,11 @@ const (
 
 // response is the reply to a task. The reply to an empty request has only Offer and Running.
 type response struct {
-	Offer  offer   `json:"offer"`
-	Result outcome `json:"result,omitempty"`
-	Kind   fs.Kind `json:"kind,omitempty"`
-	Error  string  `json:"error,omitempty"`
-	Entry  Entry   `json:"entry"` // the attempt's usage, output and effects
+	Offer  offer         `json:"offer"`
+	Result outcome       `json:"result,omitempty"`
+	Kind   fs.Kind       `json:"kind,omitempty"`
+	Error  string        `json:"error,omitempty"`
+	Entry  calllog.Entry `json:"entry"` // the attempt's usage, output and effects
 
 	// With wasFailure, the fields of the functionError:
 	Permanent  bool           `json:"permanent,omitempty"`
@@ -113,7 +114,7 @@ type response struct {
 
 	Running []progress `json:"running,omitempty"`
 
-	Previewed []PreviewFile `json:"previewed,omitempty"` // see Entry.Previewed
+	Previewed []calllog.PreviewFile `json:"previewed,omitempty"` // see Entry.Previewed
 }
 
 // err returns the error that a local attempt would have returned.
@@ -231,7 +232,7 @@ func (r *Runner) programOf(ctx context.Context, q *task) (*script.Program, error
 }
 
 // mergeAttempt adds the results of an attempt on another node.
-func mergeAttempt(e *Entry, x *Entry) {
+func mergeAttempt(e *calllog.Entry, x *calllog.Entry) {
 	e.Wall, e.CPU, e.Memory, e.Read, e.Written, e.Ops, e.Output = x.Wall, x.CPU, x.Memory, x.Read, x.Written, x.Ops, x.Output
 	e.Effects, e.Wrote = x.Effects, x.Wrote
 	e.ReadNear, e.ReadFar = e.ReadNear+x.ReadNear, e.ReadFar+x.ReadFar

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
@@ -67,7 +68,7 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 	t.Budget = budget
 	d.executed.Add(1)
 	e := entryOf(a.call, &t, d.o.Clock())
-	setResumed(&e, c.resumed)
+	calllog.SetResumed(&e, c.resumed)
 	used.Size = bytesOf(a.shown)
 	exclusive, longRuns := false, 0
 	suspected := 0
@@ -102,7 +103,7 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 		call := registry.StillWaiting(ctx, d.o.Meta, a.call)
 		if len(call) == 0 {
 			// Its trigger was removed, another node ran it, or a newer event superseded it.
-			e.Result = ResultDropped
+			e.Result = calllog.ResultDropped
 			d.record(&e)
 			return nil, used
 		}
@@ -132,12 +133,12 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 // conclude records how a call has ended, given the end of its last run. It returns the invocations
 // that must be retried.
 func (d *Dispatcher) conclude(
-	ctx context.Context, a *admission, t *fs.Trigger, spec *script.Spec, end callEnd, e *Entry,
+	ctx context.Context, a *admission, t *fs.Trigger, spec *script.Spec, end callEnd, e *calllog.Entry,
 ) (again []fs.Invocation) {
 	call := a.call
 	switch {
 	case context.Cause(ctx) == errCanceled:
-		e.Result = ResultDead
+		e.Result = calllog.ResultDead
 		e.Error = errCanceled.Error()
 		d.letters.add(call)
 		d.record(e)
@@ -148,7 +149,7 @@ func (d *Dispatcher) conclude(
 
 	switch end.kind {
 	case endDone:
-		e.Result = ResultDone
+		e.Result = calllog.ResultDone
 		d.record(e)
 		d.dropSuperseded(ctx, call, t, "has succeeded with a later content")
 		return nil
@@ -174,7 +175,7 @@ func (d *Dispatcher) conclude(
 		}
 	}
 	if d.gone(ctx, call) {
-		e.Result = ResultDropped
+		e.Result = calllog.ResultDropped
 		e.Error = "the file is gone: " + end.err.Error()
 		if d.drop(ctx, call) {
 			d.record(e)
@@ -266,7 +267,7 @@ func splitSize(n int, left uint32) int {
 // failed records a failed attempt. The invocations are retried with exponential backoff, in smaller
 // batches, or become dead letters.
 func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Trigger, end callEnd, report fs.Report,
-	e *Entry,
+	e *calllog.Entry,
 ) (again []fs.Invocation) {
 	attempts := call[0].Attempt + 1
 	retryAt, dead := d.now()+int64(sched.Backoff(attempts)), attempts >= max(1, t.MaxAttempts)
@@ -278,7 +279,7 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 	if len(call) > 1 && len(report.Error) > maxBatchError {
 		report.Error = strings.ToValidUTF8(report.Error[:maxBatchError], "") + " …"
 	}
-	e.Result = ResultFailed
+	e.Result = calllog.ResultFailed
 	e.Error = end.err.Error()
 	together := len(call)
 	if !dead {
@@ -300,7 +301,7 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 		call = registry.StillWaiting(ctx, d.o.Meta, call)
 		if len(call) == 0 {
 			// They are no longer waiting: their trigger was removed, or another node ran them.
-			e.Result = ResultDropped
+			e.Result = calllog.ResultDropped
 			d.record(e)
 			return nil
 		}
@@ -315,7 +316,7 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 		return again
 	}
 	if dead {
-		e.Result = ResultDead
+		e.Result = calllog.ResultDead
 		d.letters.add(call)
 		d.record(e)
 		return nil
@@ -327,7 +328,7 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 	return again
 }
 
-func (d *Dispatcher) record(e *Entry) { addOrWarn(d.o.Output, *e, d.o.Log) }
+func (d *Dispatcher) record(e *calllog.Entry) { calllog.AddOrWarn(d.o.Output, *e, d.o.Log) }
 
 // bytesOf returns the total size of a call's files.
 func bytesOf(call []fs.Invocation) (n int64) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/chain"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
@@ -59,7 +60,7 @@ func newLocal(o *Options, waiting func(call fs.InvocationID, on bool)) *Runner {
 
 // attempt calls the function once and commits its changes, together with the acknowledgement of the
 // events if it has a pass. It records usage and output in e.
-func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry,
+func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *calllog.Entry,
 	pass *gate.Pass,
 ) callEnd {
 	return endOf(r.callAndCommit(ctx, t, prog, call, e, pass))
@@ -69,7 +70,7 @@ func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Progra
 // *worker.StartError if it was not called, a *failoverError if the node lost the metadata, and
 // otherwise that of the commit.
 func (r *Runner) callAndCommit(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation,
-	e *Entry, pass *gate.Pass,
+	e *calllog.Entry, pass *gate.Pass,
 ) error {
 	began := time.Now()
 	h, tx, err := r.call(ctx, t, prog, call, e, pass, r.trial)
@@ -141,12 +142,12 @@ func (r *Runner) commit(ctx context.Context, h *host.Host, tx *fs.Tx, long bool)
 // preview is like attempt, but sends no HTTP request and discards the changes. For a draft, it
 // first reads the files that were written.
 func (r *Runner) preview(
-	ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry, draft bool,
+	ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *calllog.Entry, draft bool,
 ) error {
 	h, _, err := r.call(ctx, t, prog, call, e, nil, true)
 	if err == nil {
 		if draft {
-			setPreviewed(e, previewFiles(h, e.Wrote))
+			calllog.SetPreviewed(e, previewFiles(h, e.Wrote))
 		}
 		h.Abandon(context.WithoutCancel(ctx))
 		closeView(ctx, h)
@@ -159,7 +160,7 @@ var errChangedSinceGate = fs.Errorf("call", fs.KindConflict, "", "one of its fil
 
 // call calls the function once in a new transaction, and returns that uncommitted. On error the
 // transaction is abandoned. pass is nil unless the call is queued. A dry run sends no HTTP request.
-func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *Entry,
+func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *calllog.Entry,
 	pass *gate.Pass, dryRun bool,
 ) (*host.Host, *fs.Tx, error) {
 	e.Effects, e.Wrote = nil, nil // clear the previous run

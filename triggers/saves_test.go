@@ -10,6 +10,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -42,12 +43,12 @@ func (c *cluster) wantHandled(want ...string) {
 	time.Sleep(3 * time.Second)
 
 	var got, versions []string
-	entries, _ := c.out.Since(0, func(*Entry) bool { return true })
+	entries, _ := c.out.Since(0, func(*calllog.Entry) bool { return true })
 	for _, e := range entries {
 		switch e.Result {
-		case ResultDeployed:
+		case calllog.ResultDeployed:
 			versions = append(versions, e.Version)
-		case ResultDone:
+		case calllog.ResultDone:
 			got = append(got, fmt.Sprint(e.Path, " ", slices.Index(versions, e.Version)+1))
 		}
 	}

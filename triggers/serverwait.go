@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
@@ -40,7 +41,7 @@ func (d *Dispatcher) continueOutage(call []fs.Invocation, found *egress.Outage) 
 
 // awaitServer postpones a call that has found a server unavailable. It returns nil if the call has
 // waited too long, and then adds that to the failure.
-func (d *Dispatcher) awaitServer(call []fs.Invocation, failure *functionError, e *Entry) (again []fs.Invocation) {
+func (d *Dispatcher) awaitServer(call []fs.Invocation, failure *functionError, e *calllog.Entry) (again []fs.Invocation) {
 	outage, changed := d.continueOutage(call, failure.outage)
 	waited := time.Duration(d.now() - outage.Since)
 	if waited >= sched.MaxOutage {
@@ -55,7 +56,7 @@ func (d *Dispatcher) awaitServer(call []fs.Invocation, failure *functionError, e
 		Until:  d.now() + int64(delay), Outage: outage, Ran: true,
 	})
 
-	e.Result = ResultPostponed
+	e.Result = calllog.ResultPostponed
 	e.Error = fmt.Sprintf("again in %v: %s", delay, reason)
 	if outage.Tries > 1 {
 		e.Error += fmt.Sprintf(" (try %d in %v)", outage.Tries, waited.Round(time.Second))
@@ -65,7 +66,7 @@ func (d *Dispatcher) awaitServer(call []fs.Invocation, failure *functionError, e
 	if changed || bits.OnesCount(uint(outage.Tries)) == 1 {
 		d.record(e)
 	} else {
-		countOnly(d.o.Output, e)
+		calllog.CountOnly(d.o.Output, e)
 	}
 	return again
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -84,7 +85,7 @@ func TestCallsWaitForTheirServer(t *testing.T) {
 					t.Errorf("on %s, it has put off an event for %v", node, waited)
 				}
 				results, _ := s.results()
-				if tries, logged := len(s.runs("f")), strings.Count(results, ResultPostponed); tries < 40 || tries > 60 || logged != 10 {
+				if tries, logged := len(s.runs("f")), strings.Count(results, calllog.ResultPostponed); tries < 40 || tries > 60 || logged != 10 {
 					t.Errorf("on %s, two events were tried %d times in an hour, and logged %d times", node, tries, logged)
 				}
 				for _, run := range s.runs("f") {

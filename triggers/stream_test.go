@@ -13,6 +13,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -96,7 +97,7 @@ func TestStreamedBodies(t *testing.T) {
 		if !testkit.Race {
 			trigger.Budget.Memory = 14 * mib
 		}
-		var e Entry
+		var e calllog.Entry
 		err := c.d.local.attempt(t.Context(), &trigger, prog,
 			[]fs.Invocation{{Event: fs.Event{Path: srv.URL + tt.url, OldPath: tt.from}}}, &e, nil).err
 		if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) ||

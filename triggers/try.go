@@ -5,6 +5,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -13,7 +14,7 @@ import (
 // node, but uses the same sandbox and the same kind of transaction.
 func Try(ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, clock func() int64,
 	prog *script.Program, events ...fs.Event,
-) (Entry, error) {
+) (calllog.Entry, error) {
 	r := &Runner{o: &Options{Meta: meta, Stripes: stripes, Pool: pool, Clock: clock}, trial: true}
 	setDefaults(r.o)
 	t := registry.Registration(prog)
@@ -25,9 +26,9 @@ func Try(ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, 
 	e.Batch, e.Latency = nil, 0 // there is no queue
 	err := r.attempt(ctx, &t, prog, call, &e, nil).err
 	explainBudget(err, prog.Spec, nil)
-	e.Result = ResultDone
+	e.Result = calllog.ResultDone
 	if err != nil {
-		e.Result = ResultFailed
+		e.Result = calllog.ResultFailed
 		e.Error = err.Error()
 	}
 	return e, err

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -76,7 +77,7 @@ func (d *Deployer) holdForValues(ctx context.Context, from *fs.Trigger, name str
 	if err := d.markAll(ctx, f, refused); err != nil {
 		return true, err
 	}
-	d.record(ownedBy(&from.Owner, Entry{Trigger: from.Name, Path: f[0].path, Result: ResultRefused, Error: refused.Error()}))
+	d.record(calllog.OwnedBy(&from.Owner, calllog.Entry{Trigger: from.Name, Path: f[0].path, Result: calllog.ResultRefused, Error: refused.Error()}))
 	op := &fs.SetTrigger{Name: from.Name, Source: from.Source, Disabled: from.Disabled, Refused: registry.WithRefusal(from, refused)}
 	return true, d.propose(ctx, op)
 }

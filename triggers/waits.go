@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
@@ -40,7 +41,7 @@ func (d *Dispatcher) retryLater(call []fs.Invocation, reason wait.Reason) []fs.I
 }
 
 // postpone delays the invocations of a call as its function has asked.
-func (d *Dispatcher) postpone(call []fs.Invocation, asked *functionError, e *Entry) []fs.Invocation {
+func (d *Dispatcher) postpone(call []fs.Invocation, asked *functionError, e *calllog.Entry) []fs.Invocation {
 	w := sched.Wait{
 		Reason: wait.Reason{Cause: wait.Function, Detail: clipTo(asked.msg, maxBatchError)},
 		Until:  d.now() + int64(asked.retryAfter), Ran: true,
@@ -51,15 +52,15 @@ func (d *Dispatcher) postpone(call []fs.Invocation, asked *functionError, e *Ent
 	w.Outage, _ = d.continueOutage(call, asked.outage)
 	again := d.delay(call, w)
 
-	e.Result = ResultPostponed
+	e.Result = calllog.ResultPostponed
 	e.Error = asked.Error()
 	d.record(e)
 	return again
 }
 
 // awaitFile sends a call that was kept from a file to the gate again, which lets it wait there.
-func (d *Dispatcher) awaitFile(ctx context.Context, a *admission, met *gate.Obstacle, e *Entry) []fs.Invocation {
-	e.Result = ResultPostponed
+func (d *Dispatcher) awaitFile(ctx context.Context, a *admission, met *gate.Obstacle, e *calllog.Entry) []fs.Invocation {
+	e.Result = calllog.ResultPostponed
 	e.Error = met.Reason().Text()
 	d.record(e)
 

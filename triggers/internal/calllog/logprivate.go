@@ -1,4 +1,4 @@
-package triggers
+package calllog
 
 import (
 	"log/slog"
@@ -23,26 +23,26 @@ func (e *Entry) Previewed() []PreviewFile { return e.previewed }
 // The rest is for the other parts of package triggers. It exports Entry and Log, so methods would
 // become part of its API.
 
-// ownedBy returns an entry that only the owner of its function or script may read.
-func ownedBy(owner *fs.Cred, e Entry) Entry {
+// OwnedBy returns an entry that only the owner of its function or script may read.
+func OwnedBy(owner *fs.Cred, e Entry) Entry {
 	e.owner = owner
 	return e
 }
 
-// setResumed records whether the call was postponed before.
-func setResumed(e *Entry, resumed bool) { e.resumed = resumed }
+// SetResumed records whether the call was postponed before.
+func SetResumed(e *Entry, resumed bool) { e.resumed = resumed }
 
-// setPreviewed records the result of Entry.Previewed.
-func setPreviewed(e *Entry, files []PreviewFile) { e.previewed = files }
+// SetPreviewed records the result of Entry.Previewed.
+func SetPreviewed(e *Entry, files []PreviewFile) { e.previewed = files }
 
-// countOnly adds an entry to the statistics, and not to the log.
-func countOnly(l *Log, e *Entry) { l.stats.note(e) }
+// CountOnly adds an entry to the statistics, and not to the log.
+func CountOnly(l *Log, e *Entry) { l.stats.note(e) }
 
-// addOrWarn is Log.Add for callers that go on if the file cannot be written.
-func addOrWarn(l *Log, e Entry, log *slog.Logger) { l.addOrWarn(e, log) }
+// AddOrWarn is Log.Add for callers that go on if the file cannot be written.
+func AddOrWarn(l *Log, e Entry, log *slog.Logger) { l.addOrWarn(e, log) }
 
-// recentCalls returns the entries in memory for which a function was called.
-func recentCalls(l *Log) []Entry {
+// RecentCalls returns the entries in memory for which a function was called.
+func RecentCalls(l *Log) []Entry {
 	calls, _, _ := l.inMemory(0, func(e *Entry) bool { return e.Invocation != 0 && !e.withheld() })
 	return calls
 }

@@ -1,4 +1,4 @@
-package triggers
+package calllog
 
 import (
 	"fmt"
@@ -167,5 +167,12 @@ func TestTrace(t *testing.T) {
 	}
 	if trace, err := l.Trace("f", "/c"); err != nil || trace.Last != nil || trace.Done != 2 || trace.Oldest.Year() != 2026 {
 		t.Errorf("another function's file: %+v, %v", trace, err)
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -1,4 +1,4 @@
-package triggers
+package calllog
 
 import (
 	"context"
@@ -208,7 +208,7 @@ func (l *Log) Observe(f func(*Entry)) {
 	}
 }
 
-// addOrWarn is Add for callers that go on if the file cannot be written.
+// AddOrWarn is Add for callers that go on if the file cannot be written.
 func (l *Log) addOrWarn(e Entry, log *slog.Logger) {
 	if err := l.Add(e); err != nil && l.outage.begins() {
 		log.Warn("cannot write the function log; entries are kept only in memory until it can be written", "err", err)

@@ -1,4 +1,4 @@
-package triggers
+package calllog
 
 import (
 	"context"
@@ -49,7 +49,7 @@ func (j *Journal) Run(ctx context.Context) error {
 		}
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		var err error
-		if at, err = writeJournal(last, j, at); err != nil && failures.begins() {
+		if at, err = WriteJournal(last, j, at); err != nil && failures.begins() {
 			j.log.Warn("cannot write the function logs into the file system; the node's own log has them",
 				"dir", LogDir, "err", err)
 		}
@@ -58,9 +58,9 @@ func (j *Journal) Run(ctx context.Context) error {
 	return nil
 }
 
-// writeJournal appends the entries from number at onward to their functions' files, and returns the
+// WriteJournal appends the entries from number at onward to their functions' files, and returns the
 // next number.
-func writeJournal(ctx context.Context, j *Journal, at uint64) (uint64, error) {
+func WriteJournal(ctx context.Context, j *Journal, at uint64) (uint64, error) {
 	entries, next, _ := j.from.inMemory(at, func(*Entry) bool { return true })
 	var parts []*logPart
 	newest := make(map[string]*logPart) // by function
