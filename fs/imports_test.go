@@ -131,6 +131,7 @@ var allowed = map[string]string{
 	"triggers":                     "fs fs/acl fs/client fs/disk triggers/...",
 	"triggers/internal/registry":   "fs fs/acl triggers/script triggers/wake",
 	"triggers/internal/calllog":    "./logstore ./registry fs fs/client",
+	"triggers/internal/admit":      "./gate ./host ./registry ./sched ./wait fs fs/client triggers/script",
 	"triggers/internal/fold":       "fs",
 	"triggers/internal/logstore":   "",
 	"triggers/internal/host":       "fs fs/acl fs/client triggers/script triggers/wake ./egress ./fold ./gate ./memfs ./rebase ./result ./wait ./workspace ./written",

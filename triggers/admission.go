@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/admit"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
@@ -29,25 +30,25 @@ type admission struct {
 // or go back to the queue, and are then no longer part of c. If none may run, the caller must
 // return again to the queue.
 func (d *Dispatcher) admit(c *activeCall, spec *script.Spec, call []fs.Invocation) (a admission, again []fs.Invocation) {
-	var dropped []verdict
+	var dropped []admit.Verdict
 	for i := range call {
 		v := d.decide(c, spec, &call[i], call[i+1:])
 		one := call[i : i+1]
 
-		switch v.action {
-		case runEvent:
+		switch v.Action {
+		case admit.RunEvent:
 			a.add(&v, spec)
-		case dropEvent:
+		case admit.DropEvent:
 			dropped = append(dropped, v)
-		case parkEvent:
+		case admit.ParkEvent:
 			again = append(again, dueNow(one)...)
-		case failEvent:
+		case admit.FailEvent:
 			e := entryOf(one, &c.trigger, d.o.Clock())
-			again = append(again, d.failed(c.ctx, one, &c.trigger, endOf(&functionError{msg: v.reason}), fs.Report{}, &e)...)
-		case holdEvent:
-			again = append(again, d.holdUnfinished(c, one, v.reason)...)
-		case retryEvent:
-			again = append(again, d.retryLater(one, v.wait)...)
+			again = append(again, d.failed(c.ctx, one, &c.trigger, endOf(&functionError{msg: v.Reason}), fs.Report{}, &e)...)
+		case admit.HoldEvent:
+			again = append(again, d.holdUnfinished(c, one, v.Reason)...)
+		case admit.RetryEvent:
+			again = append(again, d.retryLater(one, v.Wait)...)
 		}
 	}
 
@@ -55,7 +56,7 @@ func (d *Dispatcher) admit(c *activeCall, spec *script.Spec, call []fs.Invocatio
 	// it on the same content.
 	if err := d.dropJudged(c, dropped, a.call, spec); err != nil {
 		for i := range dropped {
-			a.call = append(a.call, *dropped[i].inv)
+			a.call = append(a.call, *dropped[i].Inv)
 		}
 		return admission{}, append(again, d.retryLater(a.call, wait.ForMetadata(err))...)
 	}
@@ -67,18 +68,18 @@ func (d *Dispatcher) admit(c *activeCall, spec *script.Spec, call []fs.Invocatio
 	return a, nil
 }
 
-func (a *admission) add(v *verdict, spec *script.Spec) {
-	shown := v.shown()
-	if v.ready || sharesReadyRule(spec, &shown.Event) {
+func (a *admission) add(v *admit.Verdict, spec *script.Spec) {
+	shown := v.Shown()
+	if v.Ready || sharesReadyRule(spec, &shown.Event) {
 		a.pass.Ready = true
-		a.pass.Waited = a.pass.Waited || v.past.Met != nil
-		a.pass.Judged = append(a.pass.Judged, v.reads...)
+		a.pass.Waited = a.pass.Waited || v.Past.Met != nil
+		a.pass.Judged = append(a.pass.Judged, v.Reads...)
 	}
-	if why := v.file.Unfinished(); why != "" {
+	if why := v.File.Unfinished(); why != "" {
 		a.notes += fmt.Sprintf("wakefs: %q is unfinished: %s\n", shown.Event.Path, why)
 	}
 
-	a.call = append(a.call, *v.inv)
+	a.call = append(a.call, *v.Inv)
 	a.shown = append(a.shown, shown)
 }
 
@@ -93,52 +94,52 @@ func sharesReadyRule(spec *script.Spec, e *fs.Event) bool {
 
 // decide returns the verdict on an invocation, and enters a wait for a file in the table. behind
 // holds the later invocations of its call.
-func (d *Dispatcher) decide(c *activeCall, spec *script.Spec, inv *fs.Invocation, behind []fs.Invocation) verdict {
+func (d *Dispatcher) decide(c *activeCall, spec *script.Spec, inv *fs.Invocation, behind []fs.Invocation) admit.Verdict {
 	var awaited []fs.Pre
 	for {
 		d.mu.Lock()
-		v := verdict{inv: inv, past: d.q.WaitOf(inv)}
+		v := admit.Verdict{Inv: inv, Past: d.q.WaitOf(inv)}
 		d.mu.Unlock()
 
-		if err := d.judge.decide(c.ctx, &c.trigger, spec, &v, behind); err != nil {
-			v.action = retryEvent
-			v.wait = wait.ForMetadata(err)
+		if err := d.judge.Decide(c.ctx, &c.trigger, spec, &v, behind); err != nil {
+			v.Action = admit.RetryEvent
+			v.Wait = wait.ForMetadata(err)
 		}
-		if v.action != parkEvent {
+		if v.Action != admit.ParkEvent {
 			d.endWait(&v)
 			return v
 		}
 
 		// The table sees only the changes from the entry on. A second look covers the time before.
-		if awaited != nil && slices.EqualFunc(awaited, v.reads, sameItem) {
+		if awaited != nil && slices.EqualFunc(awaited, v.Reads, sameItem) {
 			return v
 		}
-		awaited = v.reads
+		awaited = v.Reads
 
 		d.mu.Lock()
-		d.q.Park(inv, sched.Wait{Reason: v.wait}, awaited, d.now())
+		d.q.Park(inv, sched.Wait{Reason: v.Wait}, awaited, d.now())
 		d.mu.Unlock()
 	}
 }
 
 func sameItem(a, b fs.Pre) bool { return a.Ino == b.Ino && a.Name == b.Name }
 
-func (d *Dispatcher) endWait(v *verdict) {
-	if v.past.Cause == "" {
+func (d *Dispatcher) endWait(v *admit.Verdict) {
+	if v.Past.Cause == "" {
 		return
 	}
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.q.Admit(v.inv)
+	d.q.Admit(v.Inv)
 }
 
 // dropJudged drops the invocations of the verdicts, and the arrivals that the admitted ones have
 // overtaken.
-func (d *Dispatcher) dropJudged(c *activeCall, dropped []verdict, admitted []fs.Invocation, spec *script.Spec) error {
+func (d *Dispatcher) dropJudged(c *activeCall, dropped []admit.Verdict, admitted []fs.Invocation, spec *script.Spec) error {
 	ids := d.overtakenBy(admitted, spec)
 	for i := range dropped {
-		ids = append(ids, dropped[i].inv.ID)
+		ids = append(ids, dropped[i].Inv.ID)
 	}
 	if len(ids) == 0 {
 		return nil
@@ -152,8 +153,8 @@ func (d *Dispatcher) dropJudged(c *activeCall, dropped []verdict, admitted []fs.
 	d.mu.Unlock()
 
 	for i := range dropped {
-		if v := &dropped[i]; v.reason != "" {
-			d.recordDropped(v.inv, &c.trigger, v.reason)
+		if v := &dropped[i]; v.Reason != "" {
+			d.recordDropped(v.Inv, &c.trigger, v.Reason)
 		}
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/bmatcuk/doublestar/v4"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/admit"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 )
 
@@ -159,7 +160,7 @@ func (d *Deployer) readChanges(ctx context.Context) error {
 // arrivalsFrom returns an arrival for each file that has got its name or content since a change. A
 // file that is still open for writing arrives when it is closed.
 func (d *Deployer) arrivalsFrom(ctx context.Context, from int) (arrivals []fs.Event, err error) {
-	view, done := viewAs(ctx, d.c.Meta(), fs.Cred{})
+	view, done := admit.ViewAs(ctx, d.c.Meta(), fs.Cred{})
 	defer done()
 
 	paths := make(map[fs.Ino]string)

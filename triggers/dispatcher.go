@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/admit"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
@@ -29,7 +30,7 @@ type Dispatcher struct {
 	parsed   sync.Map // neededGrants of the latest version seen, by trigger
 	executed atomic.Uint64
 	letters  letterIndex
-	judge    *judge
+	judge    *admit.Judge
 
 	refreshing chan struct{} // holds a token during Refresh; capacity 1
 
@@ -94,7 +95,7 @@ func NewDispatcher(o Options) *Dispatcher {
 	d.cond = sync.NewCond(&d.mu)
 	d.turns = sync.NewCond(&d.mu)
 	d.local = newLocal(&d.o, d.noteWaiting)
-	d.judge = &judge{meta: o.Meta, stripes: o.Stripes, clock: o.Clock}
+	d.judge = &admit.Judge{Meta: o.Meta, Stripes: o.Stripes, Clock: o.Clock}
 	return d
 }
 
@@ -290,7 +291,7 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.judge.arrivals.Trim(list)
+	d.judge.Arrivals.Trim(list)
 	all := d.grantsOf(ctx, list)
 	restricted := maps.Clone(all)
 	maps.DeleteFunc(restricted, func(_ string, n neededGrants) bool { return len(n.grants) == 0 })

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/admit"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 )
 
@@ -30,7 +31,7 @@ func (d *Deployer) findHalfCopy(ctx context.Context, f sources, last halfCopy) (
 		return halfCopy{}, nil
 	}
 
-	view, done := viewAs(ctx, d.c.Meta(), fs.Cred{})
+	view, done := admit.ViewAs(ctx, d.c.Meta(), fs.Cred{})
 	defer done()
 
 	for i := range f {

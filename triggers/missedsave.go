@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/admit"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -76,7 +77,7 @@ type fileSearch struct {
 
 // search returns the arrivals that t has missed between its save and its deployment.
 func (d *Deployer) search(ctx context.Context, t *fs.Trigger, owed *debt) ([]fs.Event, error) {
-	view, done := viewAs(ctx, d.c.Meta(), fs.Cred{})
+	view, done := admit.ViewAs(ctx, d.c.Meta(), fs.Cred{})
 	defer done()
 
 	s := fileSearch{meta: d.c.Meta(), view: view, rules: t.On, owed: owed, until: t.Deployed + int64(clockAhead)}

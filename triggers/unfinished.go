@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/admit"
 	"github.com/wakefs/wakefs/triggers/internal/feedindex"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 )
@@ -100,23 +101,23 @@ func (d *Dispatcher) review(ctx context.Context, letter *fs.Invocation) error {
 	}
 
 	for awaited := []fs.Pre(nil); ; {
-		v := verdict{inv: letter, ready: true}
-		if err := v.look(ctx, d.o.Meta, fs.Cred{}); err != nil {
+		v := admit.Verdict{Inv: letter, Ready: true}
+		if err := v.Look(ctx, d.o.Meta, fs.Cred{}); err != nil {
 			return err
 		}
 
 		switch {
-		case v.file.Gone():
+		case v.File.Gone():
 			return d.dropLetter(ctx, letter, "the unfinished file is gone")
-		case v.file.Obstacle == nil && !v.file.HasContentOf(&letter.Event):
+		case v.File.Obstacle == nil && !v.File.HasContentOf(&letter.Event):
 			return d.dropLetter(ctx, letter, "the unfinished file was written again")
-		case v.file.Obstacle == nil:
+		case v.File.Obstacle == nil:
 			return d.retryLetter(ctx, letter)
-		case slices.EqualFunc(awaited, v.reads, sameItem): // as in decide
+		case slices.EqualFunc(awaited, v.Reads, sameItem): // as in decide
 			return nil
 		}
 
-		awaited = v.reads
+		awaited = v.Reads
 		d.mu.Lock()
 		d.unfinished.files.Put(letter.ID, awaited)
 		d.mu.Unlock()

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/admit"
 	"github.com/wakefs/wakefs/triggers/internal/chain"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -20,7 +21,7 @@ import (
 // takes them from that queue.
 type Watches struct {
 	meta  fs.Meta
-	judge *judge
+	judge *admit.Judge
 	clock func() int64
 	mu    sync.Mutex
 	idle  map[string]*time.Timer // expiry timers of the ephemeral watches
@@ -29,7 +30,7 @@ type Watches struct {
 // NewWatches returns the watches of a node. The clients of ephemeral watches that an earlier leader
 // has served get the usual time to return. The third argument is not used.
 func NewWatches(ctx context.Context, meta fs.Meta, _ func(fs.Ino) bool, clock func() int64) (*Watches, error) {
-	w := &Watches{meta: meta, judge: &judge{meta: meta}, clock: clock, idle: make(map[string]*time.Timer)}
+	w := &Watches{meta: meta, judge: &admit.Judge{Meta: meta}, clock: clock, idle: make(map[string]*time.Timer)}
 	list, err := meta.Triggers(ctx)
 	for _, t := range list {
 		if registry.IsRegisteredWatch(&t) && t.Idle {
@@ -169,7 +170,7 @@ func (w *Watches) begin(ctx context.Context, name string, match fs.Match, q *Wat
 	if err != nil {
 		return err
 	}
-	w.judge.arrivals.Trim(list)
+	w.judge.Arrivals.Trim(list)
 	exists := slices.ContainsFunc(list, func(t fs.Trigger) bool { return t.Name == name })
 	if q.Started && !q.Keep && !exists {
 		return fs.Errorf("watch", fs.KindNotFound, "", "the watch was silent for %v and has ended, so it has missed "+

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/admit"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
 )
 
@@ -87,17 +88,17 @@ func (w *Watches) sort(ctx context.Context, to *delivery, inv fs.Invocation, beh
 	}
 
 	repeats := func(x fs.Invocation) bool { return x.Event.Ino == inv.Event.Ino && gate.Supersedes(&x, &inv) }
-	v := verdict{inv: &inv, ready: ready}
+	v := admit.Verdict{Inv: &inv, Ready: ready}
 	if slices.ContainsFunc(behind, repeats) {
-		v.action = dropEvent
-	} else if err := w.judge.judgeFile(ctx, &v, fs.Cred{}, behind); err != nil {
+		v.Action = admit.DropEvent
+	} else if err := w.judge.JudgeFile(ctx, &v, fs.Cred{}, behind); err != nil {
 		return err
 	}
 
-	switch v.action {
-	case runEvent:
-		to.events = append(to.events, EventOf(new(v.shown())))
-	case dropEvent:
+	switch v.Action {
+	case admit.RunEvent:
+		to.events = append(to.events, EventOf(new(v.Shown())))
+	case admit.DropEvent:
 		to.obsolete = append(to.obsolete, inv.ID)
 	default:
 		to.held = true

@@ -1,0 +1,274 @@
+package admit
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/gate"
+	"github.com/wakefs/wakefs/triggers/internal/host"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/sched"
+	"github.com/wakefs/wakefs/triggers/internal/wait"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// This file has the rules for an arrival. The first that applies decides:
+//
+//	                              arrive                            ready
+//	its file is gone              -                                 dropped
+//	a later arrival is queued     dropped, if it has met a writer   dropped
+//	its file has a writer         waits                             waits
+//	its file is unfinished        - (the log says so)               held for a person
+//	a mate is not whole           -                                 waits
+//	its call has met an obstacle  waits                             waits
+
+// A Judge applies the rules. It is safe for concurrent use.
+type Judge struct {
+	Meta     fs.Meta
+	Stripes  *client.Stripes // only for the rules of functions, like Clock
+	Clock    func() int64
+	Arrivals gate.Arrivals
+}
+
+// An action is what becomes of an event.
+type action uint8
+
+const (
+	RunEvent    action = iota
+	forgetEvent        // it is no longer waiting
+	DropEvent
+	ParkEvent  // until something in Verdict.Reads changes
+	HoldEvent  // as a dead letter; see dispatch/unfinished.go
+	FailEvent  // it uses up an attempt
+	RetryEvent // it could not be judged
+)
+
+// A Verdict is the decision about one invocation.
+type Verdict struct {
+	Inv  *fs.Invocation
+	Past sched.Wait // its latest wait
+
+	Action action
+	Reason string      // for a person; a drop without one is not logged
+	Wait   wait.Reason // of ParkEvent and RetryEvent
+
+	Ready  bool // its rule has `ready`
+	hidden bool // the function's owner cannot look at its path
+	File   gate.File
+	Reads  []fs.Pre // what the verdict depends on
+}
+
+func (v *Verdict) set(a action, reason string) {
+	v.Action = a
+	v.Reason = reason
+}
+
+func (v *Verdict) await(o *gate.Obstacle) {
+	v.Action = ParkEvent
+	v.Wait = o.Reason()
+}
+
+// Shown returns the invocation as its function gets it.
+func (v *Verdict) Shown() fs.Invocation {
+	inv := *v.Inv
+	if v.Ready && !v.hidden {
+		v.File.Describe(&inv.Event)
+	}
+	return inv
+}
+
+// Decide completes a verdict. behind holds the later invocations of the same call.
+func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *Verdict, behind []fs.Invocation) error {
+	// A later event may have superseded it since it was fetched.
+	hasWaited := t.Settle > 0 || v.Inv.Error != "" || v.Past.Since != 0
+	if hasWaited && len(registry.StillWaiting(ctx, j.Meta, []fs.Invocation{*v.Inv})) == 0 {
+		v.Action = forgetEvent
+		return nil
+	}
+	if spec.IgnoreOwn && gate.SelfCaused(v.Inv) {
+		v.set(DropEvent, "the function made this change itself, and has //wake:ignore own")
+		return nil
+	}
+
+	if v.Inv.Event.Type == fs.EventArrive {
+		v.Ready = spec.WantsReady(v.Inv.Event.Path)
+		if err := j.JudgeFile(ctx, v, t.Owner, behind); err != nil || v.Action != RunEvent {
+			return err
+		}
+	}
+	if v.Ready && v.File.Unfinished() != "" { // a person has released it
+		if err := j.unmark(ctx, t, v); err != nil {
+			return err
+		}
+	}
+	if v.Ready && len(spec.Needs) > 0 {
+		if err := j.judgeMates(ctx, t, spec, v); err != nil || v.Action != RunEvent {
+			return err
+		}
+	}
+	return j.judgeObstacle(ctx, v)
+}
+
+// ViewAs opens a view with a user's rights. The caller must call done.
+func ViewAs(ctx context.Context, m fs.Meta, user fs.Cred) (view gate.View, done func()) {
+	view = gate.View{Speculation: m.Speculate(fs.SpeculateOptions{Cred: user}), Outside: m}
+	return view, func() { _ = view.Close(ctx) } // it has no changes
+}
+
+// Look finds the file of an arrival.
+func (v *Verdict) Look(ctx context.Context, m fs.Meta, owner fs.Cred) (err error) {
+	view, done := ViewAs(ctx, m, owner)
+	defer done()
+
+	e := &v.Inv.Event
+	if v.Ready {
+		v.File, err = view.Find(ctx, e.Path)
+		v.hidden = fs.KindOf(err) == fs.KindAccess // the call reports that, if it needs the file
+	}
+	if !v.Ready || v.hidden {
+		v.File, err = view.Follow(ctx, e.Path, e.Ino)
+	}
+	v.Reads = view.Tx().Pre
+	return err
+}
+
+// JudgeFile applies the rules about the file of an arrival.
+func (j *Judge) JudgeFile(ctx context.Context, v *Verdict, owner fs.Cred, behind []fs.Invocation) error {
+	if err := v.Look(ctx, j.Meta, owner); err != nil {
+		return err
+	}
+	if v.Ready && v.File.Gone() {
+		v.set(DropEvent, "the file is gone")
+		return nil
+	}
+
+	later, err := v.successor(ctx, j.Meta, &j.Arrivals, behind)
+	switch {
+	case err != nil:
+		return err
+	case later != 0 && v.Ready:
+		v.set(DropEvent, fmt.Sprintf("the file has arrived again, as invocation %d", later))
+	case later != 0:
+		v.set(DropEvent, "")
+	case v.File.Writing:
+		v.await(v.File.Obstacle)
+		v.Wait.Own = true
+	case v.Ready && v.File.Unfinished() != "" && !isReleased(v.Inv, &v.File):
+		v.set(HoldEvent, v.File.Unfinished())
+	}
+	return nil
+}
+
+// successor returns the invocation that stands for an arrival, or 0. The file must have been
+// looked at first: by the time that it has no writer, that writer's arrival is queued.
+func (v *Verdict) successor(ctx context.Context, m fs.Meta, queued *gate.Arrivals, behind []fs.Invocation) (fs.InvocationID, error) {
+	mergeable := v.Ready || v.File.Writing || v.Past.ForFile
+	if !mergeable {
+		return 0, nil
+	}
+
+	for i := range behind {
+		if gate.Supersedes(&behind[i], v.Inv) {
+			return behind[i].ID, nil
+		}
+	}
+	if v.File.Untouched(&v.Inv.Event) && v.File.Obstacle == nil && !v.Past.ForFile {
+		return 0, nil
+	}
+	return queued.Later(ctx, m, v.Inv)
+}
+
+// judgeMates looks for the names of //wake:needs, with the rights and the confinement of a call.
+func (j *Judge) judgeMates(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *Verdict) error {
+	h := host.New(ctx, j.Meta, j.Stripes, j.Clock, t, nil, 0)
+	defer func() { _ = h.View().Close(ctx) }() // it has no changes
+	h.Confine(spec)
+
+	scratch, done := ViewAs(ctx, j.Meta, t.Owner)
+	defer done()
+
+	mates := gate.Mates{
+		View: gate.View{Speculation: h.View(), Outside: j.Meta}, Resolve: h.Resolve, Scratch: scratch, Own: v.File.Ino,
+	}
+	for _, p := range spec.NeedsOf(v.Inv.Event.Path) {
+		obstacle, err := mates.Check(ctx, p)
+		if slices.Contains([]fs.Kind{fs.KindAccess, fs.KindLoop, fs.KindNameTooLong}, fs.KindOf(err)) {
+			v.set(FailEvent, fmt.Sprintf("cannot look for %q, which //wake:needs names: %v", p, err))
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if obstacle != nil {
+			v.await(obstacle)
+			break
+		}
+	}
+
+	v.dependOn(h.Tx().Pre)
+	return nil
+}
+
+// judgeObstacle keeps a call from running again while the file that has stopped it is as it was.
+func (j *Judge) judgeObstacle(ctx context.Context, v *Verdict) error {
+	met := v.Past.Met
+	if met == nil {
+		return nil
+	}
+
+	view, done := ViewAs(ctx, j.Meta, fs.Cred{})
+	defer done()
+
+	f, err := view.Find(ctx, met.RealPath)
+	stillThere := f.Ino == met.Ino && (f.Writing || met.Unfinished != "")
+	if err != nil || f.Obstacle == nil || !stillThere {
+		return err
+	}
+
+	f.Obstacle.Path = met.Path
+	v.await(f.Obstacle)
+	v.dependOn(view.Tx().Pre)
+	return nil
+}
+
+func (v *Verdict) dependOn(reads []fs.Pre) {
+	for _, read := range reads {
+		if !slices.Contains(v.Reads, read) {
+			v.Reads = append(v.Reads, read)
+		}
+	}
+}
+
+// isReleased reports whether a person has retried the letter of a file's present content.
+// fs.Requeue keeps the error, and a failure of the released call replaces it by another.
+func isReleased(inv *fs.Invocation, f *gate.File) bool {
+	return inv.Error != "" && f.HasContentOf(&inv.Event)
+}
+
+// unmark removes the mark of a released file, so that it holds up no other call. If the function's
+// owner may not change the file, it is released for this function alone.
+func (j *Judge) unmark(ctx context.Context, t *fs.Trigger, v *Verdict) error {
+	tx := &fs.Tx{
+		Time: j.Clock(), Cred: t.Owner, Check: true, Pre: v.Reads,
+		Ops: []fs.Op{&fs.SetXattr{Ino: v.File.Ino, Name: fs.UnfinishedXattr, Flags: fs.XattrRemove}},
+	}
+	res, err := j.Meta.Propose(ctx, tx, fs.Accepted)
+	if fs.KindOf(err) == fs.KindAccess || fs.KindOf(err) == fs.KindPermission {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	v.File.Version = res.Ops[0].Attr.Version
+	v.Reads = slices.Clone(v.Reads)
+	for i := range v.Reads {
+		if v.Reads[i].Ino == v.File.Ino {
+			v.Reads[i].Version = v.File.Version
+		}
+	}
+	return nil
+}
