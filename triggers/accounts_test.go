@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -155,15 +156,15 @@ func Handle(c *wake.Context, e wake.Event) error { _, err := c.ReadFile(e.Path);
 	if got := call(); got != "done" {
 		t.Errorf("the call of a member has %s", got)
 	}
-	running := &liveHost{owner: owner}
-	if c.d.local.overtaken(t.Context(), running, nil) {
+	running := &run.LiveHost{Owner: owner}
+	if c.d.local.Overtaken(t.Context(), running, nil) {
 		t.Error("the running call of a member is stopped")
 	}
 	account.set(ada)
 	if got := call(); got != "failed" {
 		t.Errorf("the call of a former member is %s", got)
 	}
-	if !c.d.local.overtaken(t.Context(), running, nil) {
+	if !c.d.local.Overtaken(t.Context(), running, nil) {
 		t.Error("the running call of a former member goes on")
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/internal/admit"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -43,8 +44,8 @@ func (d *Dispatcher) admit(c *activeCall, spec *script.Spec, call []fs.Invocatio
 		case admit.ParkEvent:
 			again = append(again, dueNow(one)...)
 		case admit.FailEvent:
-			e := entryOf(one, &c.trigger, d.o.Clock())
-			again = append(again, d.failed(c.ctx, one, &c.trigger, endOf(&functionError{msg: v.Reason}), fs.Report{}, &e)...)
+			e := run.EntryOf(one, &c.trigger, d.o.Clock())
+			again = append(again, d.failed(c.ctx, one, &c.trigger, run.EndOf(&run.FunctionError{Msg: v.Reason}), fs.Report{}, &e)...)
 		case admit.HoldEvent:
 			again = append(again, d.holdUnfinished(c, one, v.Reason)...)
 		case admit.RetryEvent:
@@ -186,7 +187,7 @@ func (d *Dispatcher) requeue(ctx context.Context, op *fs.Requeue) error {
 
 // recordDropped logs that an invocation was dropped without a call.
 func (d *Dispatcher) recordDropped(inv *fs.Invocation, t *fs.Trigger, reason string) {
-	e := entryOf([]fs.Invocation{*inv}, t, d.o.Clock())
+	e := run.EntryOf([]fs.Invocation{*inv}, t, d.o.Clock())
 	e.Result = calllog.ResultDropped
 	e.Error = reason
 	if inv.Dead {

@@ -14,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/host"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -54,7 +55,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		must(t, err)
 		_, err = c.meta.KeepAlive(t.Context(), nil)
 		must(t, err)
-		e, err := Try(t.Context(), c.meta, c.files.Stripes(), pool, c.clock, prog, fs.Event{Path: args})
+		e, err := run.Try(t.Context(), c.meta, c.files.Stripes(), pool, c.clock, prog, fs.Event{Path: args})
 		if err != nil {
 			t.Fatalf("%v\n%s", err, e.Output)
 		}

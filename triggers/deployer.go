@@ -14,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -30,7 +31,7 @@ type Deployer struct {
 	Self fs.Cred
 
 	c          *client.Client // has its own session
-	pool       Pool
+	pool       run.Pool
 	dispatcher deployerView
 	output     *calllog.Log
 	clock      func() int64
@@ -51,7 +52,7 @@ type Deployer struct {
 // NewDeployer returns a Deployer; call Run to start it. It test-loads scripts in pool, and notifies
 // runs of every changed registration. From now on, runs lets events wait for saved scripts.
 func NewDeployer(
-	c *client.Client, pool Pool, runs *Dispatcher, output *calllog.Log, clock func() int64, log *slog.Logger,
+	c *client.Client, pool run.Pool, runs *Dispatcher, output *calllog.Log, clock func() int64, log *slog.Logger,
 ) *Deployer {
 	d := &Deployer{
 		c: c, pool: pool, dispatcher: deployerView{Dispatcher: runs}, output: output, clock: clock, log: log,
@@ -547,13 +548,13 @@ func (d *Deployer) Check(ctx context.Context, prog *script.Program) (refused, er
 	if d.ahead.take(prog.Spec.Version) {
 		return nil, nil
 	}
-	if n := grantsOfSpec("", prog.Spec); prog.Spec.Compiled && !n.metBy(d.dispatcher.grants()) {
+	if n := run.GrantsOfSpec("", prog.Spec); prog.Spec.Compiled && !n.MetBy(d.dispatcher.grants()) {
 		return nil, nil // this node must not run it
 	}
 
 	prog, err = d.dispatcher.loadBuild(ctx, prog)
-	if failed, ok := err.(*functionError); ok {
-		return errors.New(failed.msg), nil
+	if failed, ok := err.(*run.FunctionError); ok {
+		return errors.New(failed.Msg), nil
 	}
 	if err != nil {
 		return nil, err
@@ -563,7 +564,7 @@ func (d *Deployer) Check(ctx context.Context, prog *script.Program) (refused, er
 		return nil, err
 	}
 	if out.Failed() {
-		return errors.New(out.Reason + budgetAdvice(out.Reason, prog.Spec, nil)), nil
+		return errors.New(out.Reason + run.BudgetAdvice(out.Reason, prog.Spec, nil)), nil
 	}
 	return nil, nil
 }

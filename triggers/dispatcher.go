@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/internal/admit"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -19,8 +20,8 @@ import (
 
 // A Dispatcher executes the invocations that are queued in the metadata.
 type Dispatcher struct {
-	o     Options
-	local *Runner
+	o     run.Options
+	local *run.Runner
 	peers peerSet
 
 	started     time.Time // with a monotonic reading; see now
@@ -56,7 +57,7 @@ type Dispatcher struct {
 	exclusive  int                             // active calls that block new ones; see setExclusive
 	networked  int                             // calls on this node that wait for the network
 	spareTimer bool                            // a timer will wake a runner when a spare slot opens
-	grants     map[string]neededGrants         // of the triggers that need grants
+	grants     map[string]run.NeededGrants     // of the triggers that need grants
 	runnable   []string                        // last result of run.NodeGrants
 	idle       bool                            // the node is idle
 	cpuIdle    float64                         // last result of Options.Idle
@@ -70,8 +71,8 @@ type Dispatcher struct {
 }
 
 // NewDispatcher returns a Dispatcher; call Run to start it.
-func NewDispatcher(o Options) *Dispatcher {
-	setDefaults(&o)
+func NewDispatcher(o run.Options) *Dispatcher {
+	run.SetDefaults(&o)
 	started, wall := time.Now(), o.Clock()
 	var history []sched.PastCall // limits hold across a restart
 	calls := calllog.RecentCalls(o.Output)
@@ -94,7 +95,7 @@ func NewDispatcher(o Options) *Dispatcher {
 	}
 	d.cond = sync.NewCond(&d.mu)
 	d.turns = sync.NewCond(&d.mu)
-	d.local = newLocal(&d.o, d.noteWaiting)
+	d.local = run.NewLocal(&d.o, d.noteWaiting)
 	d.judge = &admit.Judge{Meta: o.Meta, Stripes: o.Stripes, Clock: o.Clock}
 	return d
 }
@@ -108,7 +109,7 @@ func (d *Dispatcher) wallOffset() int64 { return d.o.Clock() - d.now() }
 
 // eventSize returns the size of an event as it is sent to a worker, in bytes.
 func eventSize(e *fs.Event) int {
-	w := eventOf(e)
+	w := run.EventOf(e)
 	return worker.EventSize(&w)
 }
 
@@ -294,10 +295,10 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	d.judge.Arrivals.Trim(list)
 	all := d.grantsOf(ctx, list)
 	restricted := maps.Clone(all)
-	maps.DeleteFunc(restricted, func(_ string, n neededGrants) bool { return len(n.grants) == 0 })
+	maps.DeleteFunc(restricted, func(_ string, n run.NeededGrants) bool { return len(n.Grants) == 0 })
 	var runnable []string
 	if len(restricted) > 0 {
-		runnable = nodeGrants(&d.o)
+		runnable = run.NodeGrants(&d.o)
 	}
 	m := make(map[string]fs.Trigger, len(list))
 	rules := make(map[string]sched.Rule, len(list))
@@ -305,7 +306,7 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 		m[list[i].Name] = list[i]
 		r := ruleOf(&list[i])
 		_, r.Programs = restricted[list[i].Name]
-		r.Scales = all[list[i].Name].scales
+		r.Scales = all[list[i].Name].Scales
 		if _, ok := d.broken.Load(list[i].Name + "@" + list[i].Version); ok {
 			r.Concurrency = 0
 		}
@@ -548,7 +549,7 @@ type Underway struct {
 // Underway returns the events that are being handled, by invocation ID.
 func (d *Dispatcher) Underway() map[fs.InvocationID]Underway {
 	lines := make(map[*activeCall]string)
-	here := d.local.progress()
+	here := d.local.Progress()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, p := range here {

@@ -19,6 +19,7 @@ import (
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -61,7 +62,7 @@ func newCluster(t *testing.T) *cluster {
 	return newClusterWith(t, pool)
 }
 
-func newClusterWith(t *testing.T, pool Pool) *cluster {
+func newClusterWith(t *testing.T, pool run.Pool) *cluster {
 	t.Helper()
 	c := &cluster{t: t}
 	all := servers{}
@@ -85,7 +86,7 @@ func newClusterWith(t *testing.T, pool Pool) *cluster {
 	must(t, err)
 	c.out, err = calllog.OpenLog("")
 	must(t, err)
-	c.d = NewDispatcher(Options{
+	c.d = NewDispatcher(run.Options{
 		Meta: counted{runs, &c.calls}, Stripes: stripes, Pool: pool, Output: c.out, Clock: c.clock, Workers: 4,
 		Feed: feed,
 	})
@@ -458,7 +459,7 @@ func TestLogReopened(t *testing.T) {
 // A starving function blocks others only occasionally, and a slow one never does.
 func TestExclusiveRunsAreBounded(t *testing.T) {
 	exclusive := 0
-	for conflicts := range maxConflicts {
+	for conflicts := range run.MaxConflicts {
 		if needsExclusive(conflicts, maxExclusive) {
 			exclusive++
 		}
@@ -466,7 +467,7 @@ func TestExclusiveRunsAreBounded(t *testing.T) {
 			t.Errorf("a slow call blocks others after %d conflicts", conflicts)
 		}
 	}
-	if exclusive == 0 || exclusive > maxConflicts/5 {
-		t.Errorf("others are blocked during %d of %d runs", exclusive, maxConflicts)
+	if exclusive == 0 || exclusive > run.MaxConflicts/5 {
+		t.Errorf("others are blocked during %d of %d runs", exclusive, run.MaxConflicts)
 	}
 }

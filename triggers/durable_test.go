@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -25,7 +26,7 @@ func TestNoRequestBeforeEarlierCallsAreDurable(t *testing.T) {
 		sent.Store(true)
 	}))
 	defer srv.Close()
-	out, err := NewOutbound([]string{srv.URL})
+	out, err := run.NewOutbound([]string{srv.URL})
 	must(t, err)
 	defer out.Close()
 	d := newCluster(t).d
@@ -36,8 +37,8 @@ func TestNoRequestBeforeEarlierCallsAreDurable(t *testing.T) {
 	must(t, err)
 	trigger := registry.Registration(prog)
 	call := []fs.Invocation{{Event: fs.Event{Path: srv.URL}}}
-	err = d.local.attempt(t.Context(), &trigger, prog, call, new(calllog.Entry), nil).err
-	if _, usesNoAttempt := errors.AsType[*failoverError](err); !usesNoAttempt || sent.Load() {
+	err = d.local.Attempt(t.Context(), &trigger, prog, call, new(calllog.Entry), nil).Err
+	if _, usesNoAttempt := errors.AsType[*run.FailoverError](err); !usesNoAttempt || sent.Load() {
 		t.Errorf("sent: %t; %v", sent.Load(), err)
 	}
 }

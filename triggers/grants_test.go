@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
@@ -86,7 +87,7 @@ func TestOwnershipOfProgramFiles(t *testing.T) {
 			at = a.Ino
 			c.do(&fs.SetAttr{Ino: at, Set: fs.SetMode | fs.SetUID | fs.SetGID, Mode: p.mode, UID: p.uid, GID: p.gid})
 		}
-		err := checkProgramFile(t.Context(), c.meta, tt.user, program)
+		err := run.CheckProgramFile(t.Context(), c.meta, tt.user, program)
 		if (err == nil) != (tt.refused == "") || err != nil && !strings.Contains(err.Error(), tt.refused) {
 			t.Errorf("%+v: %v", tt, err)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -178,7 +179,7 @@ func TestLastLineHidesSecrets(t *testing.T) {
 		return s.take(time.Minute)
 	}
 	onStage(t, play, func(t *testing.T, s *stage) {
-		secrets, err := OpenSecrets(new(memorySecrets))
+		secrets, err := run.OpenSecrets(new(memorySecrets))
 		must(t, err)
 		must(t, secrets.Set("key", secret, 0, time.Now()))
 		s.d.o.Secrets = secrets
@@ -198,7 +199,7 @@ func TestDroppedCallStops(t *testing.T) {
 		s.arrive("f", 1)
 		time.Sleep(10 * time.Second)
 		s.do(&fs.Requeue{IDs: []fs.InvocationID{s.waiting()[0].ID}, Drop: true})
-		time.Sleep(checkEvery + time.Second)
+		time.Sleep(run.CheckEvery + time.Second)
 		s.wantRunning("f", "")
 		if results, _ := s.results(); results != "dropped" {
 			t.Error(results)
@@ -223,7 +224,7 @@ func TestLongCallAndChmod(t *testing.T) {
 		}
 		s.wantStats("f", 1, 0, 0, 0)
 		runs := s.runs("f")
-		if len(runs) != 4 || runs[3].began.Sub(runs[0].began) > 30*time.Second+checkEvery+time.Second {
+		if len(runs) != 4 || runs[3].began.Sub(runs[0].began) > 30*time.Second+run.CheckEvery+time.Second {
 			t.Errorf("%d runs, the last after %v", len(runs), runs[len(runs)-1].began.Sub(runs[0].began))
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -59,7 +60,7 @@ func (d *Deployer) dropHiddenFrom(ctx context.Context, t *fs.Trigger, successor 
 // hidden returns the invocations with a path in a folder that t's owner cannot list and enter.
 func (d *Deployer) hidden(ctx context.Context, t *fs.Trigger, list []fs.Invocation) (ids []fs.InvocationID, err error) {
 	h := host.New(ctx, d.c.Meta(), d.c.Stripes(), d.clock, t, nil, 0)
-	defer closeView(ctx, h)
+	defer run.CloseView(ctx, h)
 	for i := range list {
 		for _, p := range []string{list[i].Event.Path, list[i].Event.OldPath} {
 			if p == "" {

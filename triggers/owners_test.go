@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/host"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 )
 
 const quietScript = `//wake:on arrive /**
@@ -57,7 +58,7 @@ func TestEachOwnerReadsOwnLog(t *testing.T) {
 		j, at := calllog.NewJournal(c.files, fs.Cred{}, c.out, discard), uint64(0)
 		for i, uid := range []uint32{ada, 0, bob} {
 			f := &fs.Trigger{Name: "f", Owner: fs.Cred{UID: uid, GID: uid}}
-			e := entryOf([]fs.Invocation{{ID: 1, Trigger: "f"}}, f, c.clock())
+			e := run.EntryOf([]fs.Invocation{{ID: 1, Trigger: "f"}}, f, c.clock())
 			e.Output = fmt.Sprintf("printed by %d.", uid)
 			must(t, errors.Join(c.out.Add(e), c.out.Add(calllog.Entry{Trigger: "f", Result: "removed"})))
 			if !together || i == 2 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -35,7 +36,7 @@ const (
 
 // MaxCalls returns how many calls a node with the given Options.Workers can have at once: one in
 // each slot, as many in spare slots, and those that wait for the network.
-func MaxCalls(workers int) int { return (2 + waitersPerSlot) * workersOrDefault(workers) }
+func MaxCalls(workers int) int { return (2 + waitersPerSlot) * run.WorkersOrDefault(workers) }
 
 // slotsUsed returns how many slots a node's calls hold, if networked of them wait for the network.
 func slotsUsed(calls, networked, workers int) int {
@@ -112,8 +113,8 @@ func (d *Dispatcher) setNetworkedLocked(c *activeCall, on bool) {
 
 // grantsOf returns the grants that the triggers need. They are not part of a registration, so it
 // parses each version's directives once.
-func (d *Dispatcher) grantsOf(ctx context.Context, list []fs.Trigger) map[string]neededGrants {
-	all, live := make(map[string]neededGrants), make(map[any]bool, len(list))
+func (d *Dispatcher) grantsOf(ctx context.Context, list []fs.Trigger) map[string]run.NeededGrants {
+	all, live := make(map[string]run.NeededGrants), make(map[any]bool, len(list))
 	for i := range list {
 		t := &list[i]
 		if t.Version == "" || registry.IsWatch(t.Name) {
@@ -121,8 +122,8 @@ func (d *Dispatcher) grantsOf(ctx context.Context, list []fs.Trigger) map[string
 		}
 		live[t.Name] = true
 		cached, _ := d.parsed.Load(t.Name)
-		n, _ := cached.(neededGrants)
-		if n.version != t.Version {
+		n, _ := cached.(run.NeededGrants)
+		if n.Version != t.Version {
 			src, err := d.o.Meta.TriggerSource(ctx, t.Name, t.Version)
 			if err != nil {
 				continue // a call reports the error, and checks the programs itself
@@ -142,13 +143,13 @@ func (d *Dispatcher) grantsOf(ctx context.Context, list []fs.Trigger) map[string
 
 // parseGrants returns the grants that a stored script needs. One that cannot be parsed needs none;
 // its first call reports the error.
-func parseGrants(t *fs.Trigger, src []byte) neededGrants {
+func parseGrants(t *fs.Trigger, src []byte) run.NeededGrants {
 	if files, err := script.Unpack(t.Name, src); err == nil {
 		if spec, _ := script.Parse(t.Name, files); spec != nil {
-			return grantsOfSpec(t.Version, spec)
+			return run.GrantsOfSpec(t.Version, spec)
 		}
 	}
-	return neededGrants{version: t.Version}
+	return run.NeededGrants{Version: t.Version}
 }
 
 // GrantsChanged finds out what each node grants now, and starts the calls that have waited for it.
@@ -170,9 +171,9 @@ func (d *Dispatcher) GrantsChanged(ctx context.Context) error {
 }
 
 // suitsLocked reports whether another node can run a function, if it has a free slot.
-func (d *Dispatcher) suitsLocked(p *peer, n *neededGrants) bool {
-	samePolicy := !n.http || p.offer.HTTP == d.o.HTTP.Policy()
-	return p.accepts && p.Well && !p.unfit[n.version] && samePolicy && n.metBy(p.offer.Programs)
+func (d *Dispatcher) suitsLocked(p *peer, n *run.NeededGrants) bool {
+	samePolicy := !n.HTTP || p.offer.HTTP == d.o.HTTP.Policy()
+	return p.accepts && p.Well && !p.unfit[n.Version] && samePolicy && n.MetBy(p.offer.Programs)
 }
 
 // blockedLocked reports whether no node that has a trigger's grants has a free slot. The call
@@ -184,7 +185,7 @@ func (d *Dispatcher) blockedLocked(trigger string) bool {
 			unplaced++
 		}
 	}
-	if n.metBy(d.runnable) {
+	if n.MetBy(d.runnable) {
 		free = max(0, d.o.Workers-(d.usedLocked()-unplaced))
 	}
 	for _, p := range d.peers.list {
@@ -210,34 +211,34 @@ func (d *Dispatcher) whyUnrunnableLocked(trigger string) string {
 }
 
 // unrunnableLocked implements whyUnrunnableLocked. here is the grants of this node.
-func (d *Dispatcher) unrunnableLocked(n *neededGrants, here []string) string {
-	if n.metBy(here) || slices.ContainsFunc(d.peers.list, func(p *peer) bool { return d.suitsLocked(p, n) }) {
+func (d *Dispatcher) unrunnableLocked(n *run.NeededGrants, here []string) string {
+	if n.MetBy(here) || slices.ContainsFunc(d.peers.list, func(p *peer) bool { return d.suitsLocked(p, n) }) {
 		return ""
 	}
-	names, anywhere := describeGrants(n.grants, "and"), slices.Clone(here)
+	names, anywhere := run.DescribeGrants(n.Grants, "and"), slices.Clone(here)
 	for _, p := range d.peers.list {
 		anywhere = append(anywhere, p.offer.Programs...)
 		switch {
-		case !n.metBy(p.offer.Programs):
+		case !n.MetBy(p.offer.Programs):
 		case !p.accepts || !p.Well:
 			return fmt.Sprintf("node %s may %s, but takes no calls at present: see `wakefs status`", p.Name, names)
-		case p.unfit[n.version]:
+		case p.unfit[n.Version]:
 			return fmt.Sprintf("node %s may %s, but cannot load the function: give it the leader's release", p.Name, names)
 		default:
 			return fmt.Sprintf("node %s may %s, but allows other HTTP requests than the leader: "+
-				"run %s on both, and likewise for all functions that send requests", p.Name, names, n.allowCommand())
+				"run %s on both, and likewise for all functions that send requests", p.Name, names, n.AllowCommand())
 		}
 	}
-	return n.advise(anywhere)
+	return n.Advise(anywhere)
 }
 
 // CouldRun reports whether a node has all that a version needs.
 func (d *Dispatcher) CouldRun(s *script.Spec) bool {
-	n := grantsOfSpec(s.Version, s)
-	if len(n.grants) == 0 {
+	n := run.GrantsOfSpec(s.Version, s)
+	if len(n.Grants) == 0 {
 		return true
 	}
-	here := nodeGrants(&d.o)
+	here := run.NodeGrants(&d.o)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.unrunnableLocked(&n, here) == ""

@@ -14,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -36,7 +37,7 @@ type scene struct {
 	node, trigger string
 	events        []wake.Event
 	attempt       int
-	host          *liveHost
+	host          *run.LiveHost
 	hostMu        sync.Mutex
 	began         time.Time
 	ended         atomic.Bool
@@ -61,7 +62,7 @@ func (p stagePool) InvokeBatch(
 	ctx context.Context, prog *script.Program, events []wake.Event, attempt int, _ wake.Budget, host wake.Host,
 ) (worker.Outcome, error) {
 	s := &scene{
-		ctx: ctx, node: p.node, trigger: prog.Spec.Name, events: events, attempt: attempt, host: host.(*liveHost),
+		ctx: ctx, node: p.node, trigger: prog.Spec.Name, events: events, attempt: attempt, host: host.(*run.LiveHost),
 		began: time.Now(),
 	}
 	defer s.ended.Store(true)
@@ -120,7 +121,7 @@ func (s *stage) join(node string, programs ...string) {
 			_ = client.KeepSessionAlive(s.t.Context(), session) // a lost session fails the test elsewhere
 		}
 	}()
-	r := NewRunner(Options{
+	r := run.NewRunner(run.Options{
 		Meta: session, Stripes: s.d.o.Stripes, Clock: s.clock, Workers: 4, Runnable: s.runnableOn(node),
 		Pool: stagePool{stage: s, node: node}, Secrets: s.d.o.Secrets, HTTP: s.d.o.HTTP,
 	})

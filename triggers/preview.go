@@ -6,6 +6,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -13,7 +14,7 @@ import (
 // uses another node if this one lacks the function's programs. It returns an error only if the
 // function could not be called. A failure of the function is in the entry.
 func (d *Dispatcher) Preview(ctx context.Context, t *fs.Trigger, ev fs.Event) (calllog.Entry, error) {
-	prog, err := d.local.program(ctx, t)
+	prog, err := d.local.Program(ctx, t)
 	if err != nil {
 		return calllog.Entry{}, err
 	}
@@ -34,17 +35,17 @@ func (d *Dispatcher) preview(ctx context.Context, t *fs.Trigger, prog *script.Pr
 	t = new(*t)
 	t.Budget = budget
 	call := []fs.Invocation{{Trigger: t.Name, Event: ev}}
-	e := entryOf(call, t, d.o.Clock())
+	e := run.EntryOf(call, t, d.o.Clock())
 	e.Result = calllog.ResultDone
 	e.Latency = 0
 	var err error
-	if n, here := grantsOfSpec(t.Version, prog.Spec), nodeGrants(&d.o); n.metBy(here) {
-		err = d.local.preview(ctx, t, prog, call, &e, len(draft) > 0)
+	if n, here := run.GrantsOfSpec(t.Version, prog.Spec), run.NodeGrants(&d.o); n.MetBy(here) {
+		err = d.local.Preview(ctx, t, prog, call, &e, len(draft) > 0)
 	} else {
 		err = d.previewElsewhere(ctx, t, &n, here, call, draft, &e)
 	}
-	explainBudget(err, prog.Spec, capped)
-	if failed, ok := err.(*functionError); ok {
+	run.ExplainBudget(err, prog.Spec, capped)
+	if failed, ok := err.(*run.FunctionError); ok {
 		e.Result = calllog.ResultFailed
 		e.Error = failed.Error()
 		return e, nil

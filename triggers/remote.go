@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -35,7 +36,7 @@ type Peer struct {
 // peer is the dispatcher's state for a Peer.
 type peer struct {
 	Peer
-	offer     offer
+	offer     run.Offer
 	accepts   bool // it has confirmed that it accepts calls
 	probing   bool // a probe is in flight
 	probeAt   int64
@@ -94,7 +95,7 @@ func (d *Dispatcher) SetPeers(ctx context.Context, now []Peer) {
 	}
 	o.list = list
 	o.any.Store(len(list) > 0)
-	d.local.clustered.Store(len(list) > 0)
+	d.local.Clustered.Store(len(list) > 0)
 }
 
 // probe asks a node what it offers and how its calls are doing. accepted says whether it accepted
@@ -103,7 +104,7 @@ func (d *Dispatcher) probe(ctx context.Context, p *peer, ask func(context.Contex
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	b, err := ask(ctx, nil)
-	var a response
+	var a run.Response
 	if err == nil {
 		err = json.Unmarshal(b, &a)
 	}
@@ -126,8 +127,8 @@ func (d *Dispatcher) probe(ctx context.Context, p *peer, ask func(context.Contex
 }
 
 // setOfferLocked records a node's capabilities.
-func (p *peer) setOfferLocked(o offer) {
-	if !o.equal(&p.offer) {
+func (p *peer) setOfferLocked(o run.Offer) {
+	if !o.Equal(&p.offer) {
 		clear(p.unfit) // it may have been upgraded
 	}
 	p.offer = o
@@ -176,40 +177,40 @@ func (o *peerSet) anyIdleLocked() bool {
 
 // attempt runs Runner.attempt on the best node for the call, and fails over to another if that node
 // is lost.
-func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program, admitted *admission, e *calllog.Entry) callEnd {
+func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program, admitted *admission, e *calllog.Entry) run.CallEnd {
 	call, pass := admitted.shown, &admitted.pass
-	ctx, n := c.ctx, grantsOfSpec(t.Version, prog.Spec)
-	here := len(n.grants) == 0 || n.metBy(nodeGrants(&d.o))
+	ctx, n := c.ctx, run.GrantsOfSpec(t.Version, prog.Spec)
+	here := len(n.Grants) == 0 || n.MetBy(run.NodeGrants(&d.o))
 	if !d.peers.any.Load() {
 		if !here {
-			return callEnd{kind: endNoNode, err: errNoNode}
+			return run.CallEnd{Kind: run.EndNoNode, Err: errNoNode}
 		}
-		return d.local.attempt(ctx, t, prog, call, e, pass)
+		return d.local.Attempt(ctx, t, prog, call, e, pass)
 	}
 	for {
 		p, node, err := d.place(c, t, &n, here, call)
 		if err == errNoNode {
-			return callEnd{kind: endNoNode, err: err}
+			return run.CallEnd{Kind: run.EndNoNode, Err: err}
 		}
 		if err != nil {
-			return endOf(err)
+			return run.EndOf(err)
 		}
 		if p == nil {
-			var r reads
+			var r run.Reads
 			e.Node, e.NodeID = d.o.Name, d.o.ID
-			end := d.local.attempt(r.counting(ctx), t, prog, call, e, pass)
-			noteReads(e, &r)
+			end := d.local.Attempt(r.Counting(ctx), t, prog, call, e, pass)
+			run.NoteReads(e, &r)
 			return end
 		}
 		e.Node, e.NodeID = node.Name, node.ID
 		began := time.Now()
-		q := task{trigger: *t, started: e.Time.UnixNano(), policy: d.o.HTTP.Policy(), call: call, pass: *pass}
+		q := run.Task{Trigger: *t, Started: e.Time.UnixNano(), Policy: d.o.HTTP.Policy(), Call: call, Pass: *pass}
 		a, err := node.send(ctx, &q, e)
-		end := endOf(err)
+		end := run.EndOf(err)
 		if output := d.release(c, t, call, a, end); a == nil && ctx.Err() != nil {
 			e.Wall, e.Output = time.Since(began), output // all that is known of a canceled call
 		}
-		if end.kind != endFailover || ctx.Err() != nil {
+		if end.Kind != run.EndFailover || ctx.Err() != nil {
 			return end
 		}
 		d.o.Log.Warn("a function call fails over to another node", "trigger", t.Name, "invocation", call[0].ID,
@@ -220,7 +221,7 @@ func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program,
 			d.q.MarkEnded(call, d.now())
 			d.mu.Unlock()
 			e.Output = "(the node failed after the function had finished, so its output is lost)\n"
-			return callEnd{kind: endDone}
+			return run.CallEnd{Kind: run.EndDone}
 		}
 	}
 }
@@ -230,7 +231,7 @@ func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program,
 //
 // It waits until a node has a free slot, unless the call needs programs: that wait could be long,
 // so it returns errNoNode.
-func (d *Dispatcher) place(c *activeCall, t *fs.Trigger, n *neededGrants, here bool, call []fs.Invocation) (*peer, Peer, error) {
+func (d *Dispatcher) place(c *activeCall, t *fs.Trigger, n *run.NeededGrants, here bool, call []fs.Invocation) (*peer, Peer, error) {
 	c.ranOn = ""
 	if c.spare && here {
 		return nil, Peer{}, nil
@@ -263,7 +264,7 @@ func (d *Dispatcher) place(c *activeCall, t *fs.Trigger, n *neededGrants, here b
 			return p, p.Peer, nil
 		case ok:
 			return nil, Peer{}, nil
-		case len(n.grants) > 0:
+		case len(n.Grants) > 0:
 			return nil, Peer{}, errNoNode
 		}
 		d.q.KeepLocal(t.Name, d.now()+int64(keepLocalFor))
@@ -278,7 +279,7 @@ func (d *Dispatcher) place(c *activeCall, t *fs.Trigger, n *neededGrants, here b
 
 // chooseLocked returns the best node for a call, nil for this one. It returns false if no suitable
 // node has a free slot.
-func (d *Dispatcher) chooseLocked(c *activeCall, w *sched.Job, n *neededGrants, here bool, near map[string]int64) (*peer, bool) {
+func (d *Dispatcher) chooseLocked(c *activeCall, w *sched.Job, n *run.NeededGrants, here bool, near map[string]int64) (*peer, bool) {
 	used := d.usedLocked() - d.peers.waiting
 	for _, x := range d.calls {
 		if x == c || x.unplaced {
@@ -310,7 +311,7 @@ func (d *Dispatcher) chooseLocked(c *activeCall, w *sched.Job, n *neededGrants, 
 
 // release frees the slot that place took, and updates the node's state from the outcome. It returns
 // the call's last line of output.
-func (d *Dispatcher) release(c *activeCall, t *fs.Trigger, call []fs.Invocation, a *response, end callEnd) (output string) {
+func (d *Dispatcher) release(c *activeCall, t *fs.Trigger, call []fs.Invocation, a *run.Response, end run.CallEnd) (output string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.setNetworkedLocked(c, false)
@@ -322,20 +323,20 @@ func (d *Dispatcher) release(c *activeCall, t *fs.Trigger, call []fs.Invocation,
 	if a != nil {
 		p.setOfferLocked(a.Offer)
 	}
-	if end.kind == endDone {
+	if end.Kind == run.EndDone {
 		d.q.MarkEnded(call, d.now())
 	}
 	switch {
 	case c.ctx.Err() != nil: // says nothing about the node
-	case end.kind != endFailover:
+	case end.Kind != run.EndFailover:
 		p.failures = 0
-	case end.unfit:
+	case end.Unfit:
 		p.unfit[t.Version] = true
 	default:
 		if a != nil {
 			p.failures++
 		}
-		p.backOffLocked(end.err, d.now())
+		p.backOffLocked(end.Err, d.now())
 	}
 	return output
 }
@@ -343,7 +344,7 @@ func (d *Dispatcher) release(c *activeCall, t *fs.Trigger, call []fs.Invocation,
 // previewElsewhere runs a preview on a node that has the function's programs. Like a preview on
 // this node, it takes no slot.
 func (d *Dispatcher) previewElsewhere(
-	ctx context.Context, t *fs.Trigger, n *neededGrants, here []string, call []fs.Invocation, draft []byte, e *calllog.Entry,
+	ctx context.Context, t *fs.Trigger, n *run.NeededGrants, here []string, call []fs.Invocation, draft []byte, e *calllog.Entry,
 ) error {
 	d.mu.Lock()
 	i := slices.IndexFunc(d.peers.list, func(p *peer) bool { return d.suitsLocked(p, n) })
@@ -354,26 +355,26 @@ func (d *Dispatcher) previewElsewhere(
 	node := d.peers.list[i].Peer
 	d.mu.Unlock()
 	e.Node, e.NodeID = node.Name, node.ID
-	q := task{
-		trigger: *t, started: e.Time.UnixNano(), policy: d.o.HTTP.Policy(), call: call, preview: true, draft: draft,
+	q := run.Task{
+		Trigger: *t, Started: e.Time.UnixNano(), Policy: d.o.HTTP.Policy(), Call: call, Preview: true, Draft: draft,
 	}
 	_, err := node.send(ctx, &q, e)
 	return err
 }
 
 // send sends a task to the node, and records its results in e. The response is nil if none arrived.
-func (p *Peer) send(ctx context.Context, q *task, e *calllog.Entry) (*response, error) {
-	noteOutcome(e, &worker.Outcome{}) // clear the previous attempt
+func (p *Peer) send(ctx context.Context, q *run.Task, e *calllog.Entry) (*run.Response, error) {
+	run.NoteOutcome(e, &worker.Outcome{}) // clear the previous attempt
 	e.Effects, e.Wrote = nil, nil
-	b, err := p.Ask(ctx, q.append(nil))
-	a := new(response)
+	b, err := p.Ask(ctx, q.Append(nil))
+	a := new(run.Response)
 	if err == nil {
 		err = json.Unmarshal(b, a)
 	}
 	if err != nil {
-		return nil, &failoverError{err: fmt.Errorf("the node did not respond: %w", err)}
+		return nil, &run.FailoverError{Err: fmt.Errorf("the node did not respond: %w", err)}
 	}
-	mergeAttempt(e, &a.Entry)
+	run.MergeAttempt(e, &a.Entry)
 	calllog.SetPreviewed(e, a.Previewed)
-	return a, a.err()
+	return a, a.Err()
 }

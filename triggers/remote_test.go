@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
@@ -20,14 +21,14 @@ type remoteCluster struct {
 	c     *cluster
 	net   *wire.Memory
 	peers []Peer
-	runs  map[string]*Runner
+	runs  map[string]*run.Runner
 }
 
 const runName = "function.run"
 
 func (c *cluster) followers() *remoteCluster {
 	c.t.Helper()
-	m := &remoteCluster{c: c, net: wire.NewMemory(), runs: make(map[string]*Runner)}
+	m := &remoteCluster{c: c, net: wire.NewMemory(), runs: make(map[string]*run.Runner)}
 	c.d.o.ID, c.d.o.Name = "a", "a"
 	m.serve("a", func(s *wire.Server) { s.ServeMeta(c.home) })
 	return m
@@ -48,7 +49,7 @@ func (m *remoteCluster) serve(name string, register func(*wire.Server)) {
 }
 
 // add adds a node that runs functions.
-func (m *remoteCluster) add(name string, o Options) {
+func (m *remoteCluster) add(name string, o run.Options) {
 	m.c.t.Helper()
 	home := wire.NewMetaClient(wire.ClientOptions{Dial: m.net.DialFrom(name)}, "a")
 	m.c.t.Cleanup(home.Close)
@@ -58,7 +59,7 @@ func (m *remoteCluster) add(name string, o Options) {
 	m.c.t.Cleanup(func() { _ = pool.Close() })
 	o.Meta, o.Pool, o.Clock, o.Workers = s, pool, m.c.clock, 4
 	o.Stripes = client.NewStripes(s, m.c.disks, 1)
-	m.runs[name] = NewRunner(o)
+	m.runs[name] = run.NewRunner(o)
 	m.serve(name, func(s *wire.Server) { s.Handle(runName, m.runs[name].Serve) })
 	m.know(name)
 }
@@ -142,8 +143,8 @@ func (c *cluster) entries(n int) map[string][]calllog.Entry {
 func TestCallsRunOnOtherNodes(t *testing.T) {
 	c := newCluster(t)
 	m := c.followers()
-	m.add("b", Options{})
-	m.add("c", Options{})
+	m.add("b", run.Options{})
+	m.add("c", run.Options{})
 	m.meet(true)
 	c.deploy("t", "//wake:on arrive /in/**\n//wake:concurrency 100\n"+slow)
 	_, err := c.files.MkdirAll(t.Context(), &fs.Cred{}, "/out", 0o755)
@@ -186,7 +187,7 @@ func TestCallsFailOver(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			c := newCluster(t)
 			m := c.followers()
-			m.add("b", Options{})
+			m.add("b", run.Options{})
 			m.meet(true)
 			c.deploy("t", "//wake:on arrive /in/**\n//wake:concurrency 100\n//wake:retry 1\n"+waitsForGo)
 			_, err := c.files.MkdirAll(t.Context(), &fs.Cred{}, "/out", 0o755)
@@ -253,9 +254,9 @@ func TestOlderReleaseGetsNoCalls(t *testing.T) {
 func TestAllowlistMustMatch(t *testing.T) {
 	c := newCluster(t)
 	m := c.followers()
-	other, err := NewOutbound([]string{"https://other.example/"})
+	other, err := run.NewOutbound([]string{"https://other.example/"})
 	must(t, err)
-	m.add("b", Options{HTTP: other})
+	m.add("b", run.Options{HTTP: other})
 	m.meet(true)
 	c.deploy("t", "//wake:on arrive /in/**\n//wake:concurrency 100\n//wake:allow http https://one.example/\n"+slow)
 	_, err = c.files.MkdirAll(t.Context(), &fs.Cred{}, "/out", 0o755)
@@ -271,9 +272,9 @@ func TestAllowlistMustMatch(t *testing.T) {
 	}
 	list, err := c.meta.Triggers(t.Context())
 	must(t, err)
-	q := task{trigger: list[0], call: []fs.Invocation{{ID: 1, Trigger: "t"}}}
+	q := run.Task{Trigger: list[0], Call: []fs.Invocation{{ID: 1, Trigger: "t"}}}
 	a, err := m.c.d.peers.list[0].send(t.Context(), &q, &calllog.Entry{})
-	if failover, ok := err.(*failoverError); !ok || !failover.unfit || a == nil {
+	if failover, ok := err.(*run.FailoverError); !ok || !failover.Unfit || a == nil {
 		t.Errorf("the unfit node responded %+v, %v", a, err)
 	}
 	c.stop()

@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -176,7 +177,7 @@ func (d *Deployer) judgeReadable(ctx context.Context, r *Rights, f *file) error 
 	}
 	// The user gets the source, and the compiler's errors about it.
 	h := host.New(ctx, d.c.Meta(), d.c.Stripes(), d.clock, &fs.Trigger{Owner: r.Cred()}, nil, 0)
-	defer closeView(ctx, h)
+	defer run.CloseView(ctx, h)
 	opened, _, err := h.Open(f.path, wake.OpenRead, 0)
 	switch {
 	case err == nil:

@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -50,7 +51,7 @@ func (d *Dispatcher) run(c *activeCall) (again []fs.Invocation, used sched.Usage
 		return dueNow(c.invocations), withheld
 	}
 
-	prog, err := d.local.program(c.ctx, &c.trigger)
+	prog, err := d.local.Program(c.ctx, &c.trigger)
 	if err != nil {
 		return d.awaitScript(c.ctx, c.invocations, &c.trigger, err), withheld
 	}
@@ -67,7 +68,7 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 	budget, capped := d.Budget(&t)
 	t.Budget = budget
 	d.executed.Add(1)
-	e := entryOf(a.call, &t, d.o.Clock())
+	e := run.EntryOf(a.call, &t, d.o.Clock())
 	calllog.SetResumed(&e, c.resumed)
 	used.Size = bytesOf(a.shown)
 	exclusive, longRuns := false, 0
@@ -78,26 +79,26 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 		}
 	}()
 
-	var end callEnd
+	var end run.CallEnd
 	for {
 		end = d.attempt(c, &t, prog, &a, &e)
-		if end.kind == endNoNode {
+		if end.Kind == run.EndNoNode {
 			break
 		}
 		used.CPU, used.Wall, used.Read, used.Ops = used.CPU+e.CPU, used.Wall+e.Wall, e.Read, e.Ops
 		used.Node = c.ranOn
-		if e.Wall > longRun {
+		if e.Wall > run.LongRun {
 			longRuns++
 		}
 		repeat := false
-		switch end.kind {
-		case endConflict:
+		switch end.Kind {
+		case run.EndConflict:
 			repeat = true
-		case endSuspected:
+		case run.EndSuspected:
 			suspected++
 			repeat = suspected <= maxSuspectedConflicts
 		}
-		if !repeat || ctx.Err() != nil || e.Conflicts >= maxConflicts || longRuns > maxLongConflicts {
+		if !repeat || ctx.Err() != nil || e.Conflicts >= run.MaxConflicts || longRuns > maxLongConflicts {
 			break
 		}
 		call := registry.StillWaiting(ctx, d.o.Meta, a.call)
@@ -122,18 +123,18 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 		if len(a.call) == 0 {
 			return again, used
 		}
-		describeCall(&e, a.call)
+		run.DescribeCall(&e, a.call)
 	}
 
 	e.Output = a.notes + e.Output
-	explainBudget(end.err, prog.Spec, capped)
+	run.ExplainBudget(end.Err, prog.Spec, capped)
 	return d.conclude(ctx, &a, &t, prog.Spec, end, &e), used
 }
 
 // conclude records how a call has ended, given the end of its last run. It returns the invocations
 // that must be retried.
 func (d *Dispatcher) conclude(
-	ctx context.Context, a *admission, t *fs.Trigger, spec *script.Spec, end callEnd, e *calllog.Entry,
+	ctx context.Context, a *admission, t *fs.Trigger, spec *script.Spec, end run.CallEnd, e *calllog.Entry,
 ) (again []fs.Invocation) {
 	call := a.call
 	switch {
@@ -147,50 +148,50 @@ func (d *Dispatcher) conclude(
 		return call
 	}
 
-	switch end.kind {
-	case endDone:
+	switch end.Kind {
+	case run.EndDone:
 		e.Result = calllog.ResultDone
 		d.record(e)
 		d.dropSuperseded(ctx, call, t, "has succeeded with a later content")
 		return nil
-	case endObstacle:
-		return d.awaitFile(ctx, a, end.failure.obstacle, e)
-	case endNoNode:
+	case run.EndObstacle:
+		return d.awaitFile(ctx, a, end.Failure.Obstacle, e)
+	case run.EndNoNode:
 		return d.retryLater(call, wait.Reason{Cause: wait.Node})
-	case endFailover:
-		d.o.Log.Warn("repeating a function call that lost its node or the metadata", "trigger", t.Name, "err", end.err)
-		return d.retryLater(call, wait.Reason{Cause: wait.Cluster, Detail: end.err.Error()})
-	case endNoWorker:
-		d.o.Log.Warn("cannot start a worker for a function; retrying", "trigger", t.Name, "err", end.err)
-		return d.retryLater(call, wait.Reason{Cause: wait.Worker, Detail: end.err.Error()})
+	case run.EndFailover:
+		d.o.Log.Warn("repeating a function call that lost its node or the metadata", "trigger", t.Name, "err", end.Err)
+		return d.retryLater(call, wait.Reason{Cause: wait.Cluster, Detail: end.Err.Error()})
+	case run.EndNoWorker:
+		d.o.Log.Warn("cannot start a worker for a function; retrying", "trigger", t.Name, "err", end.Err)
+		return d.retryLater(call, wait.Reason{Cause: wait.Worker, Detail: end.Err.Error()})
 	}
 
-	if end.failure != nil {
-		d.obeyServer(t, end.failure.outage)
+	if end.Failure != nil {
+		d.obeyServer(t, end.Failure.Outage)
 	}
 	// This comes before the check for a file that is gone, which the function may not need.
-	if end.failure != nil && spec.WaitsForServers && end.failure.blamesServer() {
-		if again := d.awaitServer(call, end.failure, e); again != nil {
+	if end.Failure != nil && spec.WaitsForServers && end.Failure.BlamesServer() {
+		if again := d.awaitServer(call, end.Failure, e); again != nil {
 			return again
 		}
 	}
 	if d.gone(ctx, call) {
 		e.Result = calllog.ResultDropped
-		e.Error = "the file is gone: " + end.err.Error()
+		e.Error = "the file is gone: " + end.Err.Error()
 		if d.drop(ctx, call) {
 			d.record(e)
 			return nil
 		}
 	}
 
-	switch end.kind {
-	case endPostponed:
-		return d.postpone(call, end.failure, e)
-	case endConflict:
-		end.err = fmt.Errorf("it ran %d times, and each time its reads conflicted with another change: %w",
-			e.Conflicts+1, end.err)
+	switch end.Kind {
+	case run.EndPostponed:
+		return d.postpone(call, end.Failure, e)
+	case run.EndConflict:
+		end.Err = fmt.Errorf("it ran %d times, and each time its reads conflicted with another change: %w",
+			e.Conflicts+1, end.Err)
 	}
-	return d.failed(ctx, call, t, end, reportOf(e), e)
+	return d.failed(ctx, call, t, end, run.ReportOf(e), e)
 }
 
 // setExclusive blocks or unblocks the start of new calls, for the sake of one that keeps
@@ -266,21 +267,21 @@ func splitSize(n int, left uint32) int {
 
 // failed records a failed attempt. The invocations are retried with exponential backoff, in smaller
 // batches, or become dead letters.
-func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Trigger, end callEnd, report fs.Report,
+func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Trigger, end run.CallEnd, report fs.Report,
 	e *calllog.Entry,
 ) (again []fs.Invocation) {
 	attempts := call[0].Attempt + 1
 	retryAt, dead := d.now()+int64(sched.Backoff(attempts)), attempts >= max(1, t.MaxAttempts)
 	// A batch is split all the same: the cause may be its size, or only one of its events.
-	if end.failure != nil && end.failure.permanent && len(call) == 1 {
+	if end.Failure != nil && end.Failure.Permanent && len(call) == 1 {
 		dead = true
 	}
-	report.Error = end.err.Error()
+	report.Error = end.Err.Error()
 	if len(call) > 1 && len(report.Error) > maxBatchError {
 		report.Error = strings.ToValidUTF8(report.Error[:maxBatchError], "") + " …"
 	}
 	e.Result = calllog.ResultFailed
-	e.Error = end.err.Error()
+	e.Error = end.Err.Error()
 	together := len(call)
 	if !dead {
 		together = splitSize(len(call), t.MaxAttempts-attempts)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -39,11 +40,11 @@ type deployerView struct{ *Dispatcher }
 func (d deployerView) accounts() registry.Accounts { return d.o.Accounts }
 
 // grants returns what this node grants at present.
-func (d deployerView) grants() []string { return nodeGrants(&d.o) }
+func (d deployerView) grants() []string { return run.NodeGrants(&d.o) }
 
 // loadBuild returns a script as a Pool takes it.
 func (d deployerView) loadBuild(ctx context.Context, prog *script.Program) (*script.Program, error) {
-	return d.local.runnable(ctx, prog)
+	return d.local.Runnable(ctx, prog)
 }
 
 // followSaves makes events wait for the decisions of a deployer.

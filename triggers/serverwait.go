@@ -9,6 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
 )
@@ -41,18 +42,18 @@ func (d *Dispatcher) continueOutage(call []fs.Invocation, found *egress.Outage) 
 
 // awaitServer postpones a call that has found a server unavailable. It returns nil if the call has
 // waited too long, and then adds that to the failure.
-func (d *Dispatcher) awaitServer(call []fs.Invocation, failure *functionError, e *calllog.Entry) (again []fs.Invocation) {
-	outage, changed := d.continueOutage(call, failure.outage)
+func (d *Dispatcher) awaitServer(call []fs.Invocation, failure *run.FunctionError, e *calllog.Entry) (again []fs.Invocation) {
+	outage, changed := d.continueOutage(call, failure.Outage)
 	waited := time.Duration(d.now() - outage.Since)
 	if waited >= sched.MaxOutage {
-		failure.msg += fmt.Sprintf("\nit has waited for %.0f hours, and %s", waited.Hours(), outage.Cause)
+		failure.Msg += fmt.Sprintf("\nit has waited for %.0f hours, and %s", waited.Hours(), outage.Cause)
 		return nil
 	}
 
-	delay := max(sched.OutageBackoff(waited, e.Wall).Round(time.Second), failure.outage.RetryAfter)
-	reason := strings.TrimRight(failure.msg, "\n") + "\n" + outage.Cause
+	delay := max(sched.OutageBackoff(waited, e.Wall).Round(time.Second), failure.Outage.RetryAfter)
+	reason := strings.TrimRight(failure.Msg, "\n") + "\n" + outage.Cause
 	again = d.delay(call, sched.Wait{
-		Reason: wait.Reason{Cause: wait.Server, Detail: clipTo(reason, maxBatchError)},
+		Reason: wait.Reason{Cause: wait.Server, Detail: run.ClipTo(reason, maxBatchError)},
 		Until:  d.now() + int64(delay), Outage: outage, Ran: true,
 	})
 

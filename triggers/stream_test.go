@@ -15,6 +15,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -62,7 +63,7 @@ func TestStreamedBodies(t *testing.T) {
 	}))
 	defer srv.Close()
 	c := newCluster(t)
-	out, err := NewOutbound([]string{srv.URL})
+	out, err := run.NewOutbound([]string{srv.URL})
 	must(t, err)
 	defer out.Close()
 	c.d.o.HTTP = out
@@ -98,13 +99,13 @@ func TestStreamedBodies(t *testing.T) {
 			trigger.Budget.Memory = 14 * mib
 		}
 		var e calllog.Entry
-		err := c.d.local.attempt(t.Context(), &trigger, prog,
-			[]fs.Invocation{{Event: fs.Event{Path: srv.URL + tt.url, OldPath: tt.from}}}, &e, nil).err
+		err := c.d.local.Attempt(t.Context(), &trigger, prog,
+			[]fs.Invocation{{Event: fs.Event{Path: srv.URL + tt.url, OldPath: tt.from}}}, &e, nil).Err
 		if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) ||
 			e.Output != tt.output || requests.Load() != tt.requests {
 			t.Errorf("%s: %v; %d requests, output %q", tt.name, err, requests.Load(), e.Output)
 		}
-		if failure, ok := err.(*functionError); ok && failure.permanent != strings.Contains(tt.err, "budget") {
+		if failure, ok := err.(*run.FunctionError); ok && failure.Permanent != strings.Contains(tt.err, "budget") {
 			t.Errorf("%s: %+v", tt.name, *failure)
 		}
 		want := tt.result

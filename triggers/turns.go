@@ -3,6 +3,8 @@ package triggers
 import (
 	"context"
 	"slices"
+
+	"github.com/wakefs/wakefs/triggers/internal/run"
 )
 
 // Calls that change the same file conflict: one commits, and the others are repeated. With many at
@@ -11,7 +13,7 @@ import (
 
 // needsTurn reports whether the next run of a call should be the only one of its function, given
 // the call's conflicts so far, and how many of its runs were long.
-func needsTurn(conflicts, longRuns int) bool { return longRuns >= 2 || conflicts >= maxConflicts/2 }
+func needsTurn(conflicts, longRuns int) bool { return longRuns >= 2 || conflicts >= run.MaxConflicts/2 }
 
 // awaitTurn returns when the function's other calls have ended or wait behind this one, or when the
 // call is canceled. No further call of the function starts until all of these have ended.

@@ -9,6 +9,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/internal/admit"
 	"github.com/wakefs/wakefs/triggers/internal/feedindex"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 )
 
 // No wait ends by itself for a file whose writer has broken off. Under a rule with `ready`, its
@@ -31,12 +32,12 @@ func wasHeld(inv *fs.Invocation) bool { return strings.HasPrefix(inv.Error, unfi
 func (d *Dispatcher) holdUnfinished(c *activeCall, one []fs.Invocation, why string) (again []fs.Invocation) {
 	d.dropSuperseded(c.ctx, one, &c.trigger, "has a later content")
 
-	e := entryOf(one, &c.trigger, d.o.Clock())
-	cause := &functionError{
-		msg: unfinishedPrefix + why + "; write it again, delete it, or retry to take it as it is", permanent: true,
+	e := run.EntryOf(one, &c.trigger, d.o.Clock())
+	cause := &run.FunctionError{
+		Msg: unfinishedPrefix + why + "; write it again, delete it, or retry to take it as it is", Permanent: true,
 	}
 	c.held = append(c.held, one[0].ID)
-	return d.failed(c.ctx, one, &c.trigger, endOf(cause), fs.Report{}, &e)
+	return d.failed(c.ctx, one, &c.trigger, run.EndOf(cause), fs.Report{}, &e)
 }
 
 // reviewSoonLocked lets the timer loop review some letters.

@@ -9,6 +9,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
 )
@@ -41,15 +42,15 @@ func (d *Dispatcher) retryLater(call []fs.Invocation, reason wait.Reason) []fs.I
 }
 
 // postpone delays the invocations of a call as its function has asked.
-func (d *Dispatcher) postpone(call []fs.Invocation, asked *functionError, e *calllog.Entry) []fs.Invocation {
+func (d *Dispatcher) postpone(call []fs.Invocation, asked *run.FunctionError, e *calllog.Entry) []fs.Invocation {
 	w := sched.Wait{
-		Reason: wait.Reason{Cause: wait.Function, Detail: clipTo(asked.msg, maxBatchError)},
-		Until:  d.now() + int64(asked.retryAfter), Ran: true,
+		Reason: wait.Reason{Cause: wait.Function, Detail: run.ClipTo(asked.Msg, maxBatchError)},
+		Until:  d.now() + int64(asked.RetryAfter), Ran: true,
 	}
-	if asked.locked != "" {
-		w.Reason = wait.Reason{Cause: wait.Lock, Path: asked.locked}
+	if asked.Locked != "" {
+		w.Reason = wait.Reason{Cause: wait.Lock, Path: asked.Locked}
 	}
-	w.Outage, _ = d.continueOutage(call, asked.outage)
+	w.Outage, _ = d.continueOutage(call, asked.Outage)
 	again := d.delay(call, w)
 
 	e.Result = calllog.ResultPostponed

@@ -1,4 +1,4 @@
-package triggers
+package run
 
 import (
 	"context"
@@ -16,16 +16,16 @@ func Try(ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, 
 	prog *script.Program, events ...fs.Event,
 ) (calllog.Entry, error) {
 	r := &Runner{o: &Options{Meta: meta, Stripes: stripes, Pool: pool, Clock: clock}, trial: true}
-	setDefaults(r.o)
+	SetDefaults(r.o)
 	t := registry.Registration(prog)
 	call := make([]fs.Invocation, len(events))
 	for i, ev := range events {
 		call[i] = fs.Invocation{Trigger: t.Name, Event: ev}
 	}
-	e := entryOf(call, &t, clock())
+	e := EntryOf(call, &t, clock())
 	e.Batch, e.Latency = nil, 0 // there is no queue
-	err := r.attempt(ctx, &t, prog, call, &e, nil).err
-	explainBudget(err, prog.Spec, nil)
+	err := r.Attempt(ctx, &t, prog, call, &e, nil).Err
+	ExplainBudget(err, prog.Spec, nil)
 	e.Result = calllog.ResultDone
 	if err != nil {
 		e.Result = calllog.ResultFailed

@@ -1,4 +1,4 @@
-package triggers
+package run
 
 import (
 	"fmt"
@@ -23,7 +23,7 @@ func sizeFailure(h *host.Host, spec *script.Spec, err error) error {
 	remote := view != nil && view.remote
 	switch kind := fs.KindOf(err); {
 	case kind == fs.KindBudget:
-		return &functionError{msg: fmt.Sprintf("it is too large: %v\n%s", causeOf(err), splitAdvice), permanent: true}
+		return &FunctionError{Msg: fmt.Sprintf("it is too large: %v\n%s", causeOf(err), splitAdvice), Permanent: true}
 	case kind == fs.KindTooBig && remote:
 		return tooLargeToSend(spec, err)
 	}
@@ -41,9 +41,9 @@ func refusal(h *host.Host, spec *script.Spec) error {
 	err := view.TxErr()
 	switch fs.KindOf(err) {
 	case fs.KindWouldBlock:
-		return &functionError{msg: "a larger call is using the leader's memory", retryAfter: memoryRetry}
+		return &FunctionError{Msg: "a larger call is using the leader's memory", RetryAfter: memoryRetry}
 	case fs.KindUnavailable:
-		return &failoverError{err: err}
+		return &FailoverError{Err: err}
 	}
 	return sizeFailure(h, spec, err)
 }
@@ -65,7 +65,7 @@ func tooLargeToSend(spec *script.Spec, cause error) error {
 	err := fmt.Errorf("it read or changed too many files to be committed from another node than the leader; "+
 		"split the work into several calls: %w", cause)
 	if len(spec.Run) > 0 || len(spec.TCP) > 0 {
-		return &functionError{msg: err.Error(), permanent: true}
+		return &FunctionError{Msg: err.Error(), Permanent: true}
 	}
-	return &failoverError{err: err, unfit: true}
+	return &FailoverError{Err: err, Unfit: true}
 }

@@ -1,4 +1,4 @@
-package triggers
+package run
 
 import (
 	"context"
@@ -69,9 +69,9 @@ type Options struct {
 	Near func(ctx context.Context, call []fs.Invocation) map[string]int64
 }
 
-// setDefaults fills in the optional fields.
-func setDefaults(o *Options) {
-	o.Workers = workersOrDefault(o.Workers)
+// SetDefaults fills in the optional fields.
+func SetDefaults(o *Options) {
+	o.Workers = WorkersOrDefault(o.Workers)
 	if o.Feed == nil {
 		o.Feed = o.Meta
 	}
@@ -92,8 +92,8 @@ func setDefaults(o *Options) {
 	}
 }
 
-// nodeGrants returns what this node grants at present.
-func nodeGrants(o *Options) []string {
+// NodeGrants returns what this node grants at present.
+func NodeGrants(o *Options) []string {
 	list := slices.Clip(o.Runnable())
 	for _, destination := range o.HTTP.impl().Destinations() {
 		list = append(list, grantTCP+destination)
@@ -101,7 +101,7 @@ func nodeGrants(o *Options) []string {
 	return list
 }
 
-func workersOrDefault(workers int) int {
+func WorkersOrDefault(workers int) int {
 	if workers == 0 {
 		return max(4, 2*runtime.NumCPU())
 	}

@@ -1,4 +1,4 @@
-package triggers
+package run
 
 import (
 	"slices"
@@ -95,7 +95,7 @@ func noteHTTP(e *calllog.Entry, calls []egress.Record, v egress.Redactor) {
 		if len(e.HTTP) == maxCalls {
 			return
 		}
-		c.URL, c.Error = clipTo(v.Redact(c.URL), maxURL), clipTo(v.Redact(c.Error), 2*maxURL)
+		c.URL, c.Error = ClipTo(v.Redact(c.URL), maxURL), ClipTo(v.Redact(c.Error), 2*maxURL)
 		e.HTTP = append(e.HTTP, calllog.HTTPCall(c))
 	}
 }
@@ -103,7 +103,7 @@ func noteHTTP(e *calllog.Entry, calls []egress.Record, v egress.Redactor) {
 // noteTCP is noteHTTP for connections.
 func noteTCP(e *calllog.Entry, connections []egress.Connection, v egress.Redactor) {
 	for _, c := range connections[:min(len(connections), maxCalls-len(e.TCP))] {
-		c.Address, c.Error = v.Redact(c.Address), clipTo(v.Redact(c.Error), 2*maxURL)
+		c.Address, c.Error = v.Redact(c.Address), ClipTo(v.Redact(c.Error), 2*maxURL)
 		e.TCP = append(e.TCP, calllog.TCPCall(c))
 	}
 }
@@ -125,7 +125,7 @@ func explainConnections(connections []egress.Connection, reason string) string {
 // maxURL is the length in bytes at which a logged URL is cut.
 const maxURL = 500
 
-func clipTo(s string, limit int) string {
+func ClipTo(s string, limit int) string {
 	if len(s) <= limit {
 		return s
 	}

@@ -1,4 +1,4 @@
-package triggers
+package run
 
 import (
 	"context"
@@ -20,12 +20,12 @@ import (
 // This file looks after calls while they run: it reports their progress, and ends those that can no
 // longer commit.
 
-// A liveHost is the host of a running function, with the methods by which the Pool keeps its Runner
+// A LiveHost is the host of a running function, with the methods by which the Pool keeps its Runner
 // informed.
-type liveHost struct {
+type LiveHost struct {
 	*host.Host
 	id        fs.InvocationID // the call's first
-	owner     fs.Cred
+	Owner     fs.Cred
 	line      tail.Line
 	networked atomic.Bool
 	hostMu    atomic.Pointer[sync.Locker] // nil until the Pool shares the host
@@ -35,16 +35,16 @@ type liveHost struct {
 }
 
 // Attention implements wake.Monitor.
-func (l *liveHost) Attention() ([]wake.Problem, error) { return l.attention() }
+func (l *LiveHost) Attention() ([]wake.Problem, error) { return l.attention() }
 
 // CheckProgram returns an error unless the function may run a program of the file system.
-func (l *liveHost) CheckProgram(file string) error { return l.checkProgram(file) }
+func (l *LiveHost) CheckProgram(file string) error { return l.checkProgram(file) }
 
 // Output receives what the function logs and prints.
-func (l *liveHost) Output(text []byte) { l.line.Add(text) }
+func (l *LiveHost) Output(text []byte) { l.line.Add(text) }
 
 // SharedBy receives the lock under which the Pool uses the host.
-func (l *liveHost) SharedBy(mu sync.Locker) { l.hostMu.Store(&mu) }
+func (l *LiveHost) SharedBy(mu sync.Locker) { l.hostMu.Store(&mu) }
 
 // progress is the state of a running call.
 type progress struct {
@@ -56,11 +56,11 @@ type progress struct {
 // liveHosts is the set of a Runner's running calls. The zero value is empty.
 type liveHosts struct {
 	mu  sync.Mutex // leaf
-	all map[*liveHost]struct{}
+	all map[*LiveHost]struct{}
 }
 
-// progress describes the running calls.
-func (r *Runner) progress() (list []progress) {
+// Progress describes the running calls.
+func (r *Runner) Progress() (list []progress) {
 	r.live.mu.Lock()
 	hosts := slices.Collect(maps.Keys(r.live.all))
 	r.live.mu.Unlock()
@@ -72,8 +72,8 @@ func (r *Runner) progress() (list []progress) {
 }
 
 const (
-	// checkEvery is how often a running call is checked for conflicts.
-	checkEvery = 3 * time.Second
+	// CheckEvery is how often a running call is checked for conflicts.
+	CheckEvery = 3 * time.Second
 	// checkShare keeps the checks of a large transaction to 1/checkShare of the time.
 	checkShare = 50
 )
@@ -83,7 +83,7 @@ var errOvertaken = errors.New("it was stopped early, because something that it h
 
 // follow reports on a queued call and checks it for conflicts, until stop is called. The returned
 // context ends with errOvertaken once the call can no longer commit.
-func (r *Runner) follow(ctx context.Context, l *liveHost, call []fs.Invocation) (_ context.Context, stop func()) {
+func (r *Runner) follow(ctx context.Context, l *LiveHost, call []fs.Invocation) (_ context.Context, stop func()) {
 	l.Waiting = func(on bool) {
 		l.networked.Store(on)
 		if r.waiting != nil {
@@ -92,21 +92,21 @@ func (r *Runner) follow(ctx context.Context, l *liveHost, call []fs.Invocation) 
 	}
 	r.live.mu.Lock()
 	if r.live.all == nil {
-		r.live.all = make(map[*liveHost]struct{})
+		r.live.all = make(map[*LiveHost]struct{})
 	}
 	r.live.all[l] = struct{}{}
 	r.live.mu.Unlock()
 
 	ctx, cancel := context.WithCancelCause(ctx)
 	checked := make(chan struct{})
-	first := time.AfterFunc(checkEvery, func() { // most calls need no goroutine
+	first := time.AfterFunc(CheckEvery, func() { // most calls need no goroutine
 		defer close(checked)
 		for {
 			began := time.Now()
-			if r.overtaken(ctx, l, call) {
+			if r.Overtaken(ctx, l, call) {
 				cancel(errOvertaken)
 			}
-			if fs.Sleep(ctx, max(checkEvery, checkShare*time.Since(began))) != nil {
+			if fs.Sleep(ctx, max(CheckEvery, checkShare*time.Since(began))) != nil {
 				return
 			}
 		}
@@ -122,14 +122,14 @@ func (r *Runner) follow(ctx context.Context, l *liveHost, call []fs.Invocation) 
 	}
 }
 
-// overtaken reports whether a running call would conflict: something that it has read has changed,
+// Overtaken reports whether a running call would conflict: something that it has read has changed,
 // or one of its events is no longer waiting. If it cannot tell, the commit will. A call whose user
 // has left a group must start over too.
-func (r *Runner) overtaken(ctx context.Context, l *liveHost, call []fs.Invocation) bool {
+func (r *Runner) Overtaken(ctx context.Context, l *LiveHost, call []fs.Invocation) bool {
 	if len(registry.StillWaiting(ctx, r.o.Meta, call)) < len(call) {
 		return true
 	}
-	if owner, err := registry.PresentOwner(ctx, r.o.Accounts, l.owner); err == nil && !registry.SameGroups(&owner, &l.owner) {
+	if owner, err := registry.PresentOwner(ctx, r.o.Accounts, l.Owner); err == nil && !registry.SameGroups(&owner, &l.Owner) {
 		return true
 	}
 	mu := l.hostMu.Load()
@@ -151,7 +151,7 @@ func (r *Runner) overtaken(ctx context.Context, l *liveHost, call []fs.Invocatio
 }
 
 // rebases reports whether all that has changed under a running call is harmless.
-func (r *Runner) rebases(ctx context.Context, l *liveHost, hostMu sync.Locker) bool {
+func (r *Runner) rebases(ctx context.Context, l *LiveHost, hostMu sync.Locker) bool {
 	hostMu.Lock()
 	defer hostMu.Unlock()
 	for range maxRebases {

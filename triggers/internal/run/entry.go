@@ -1,4 +1,4 @@
-package triggers
+package run
 
 import (
 	"time"
@@ -8,16 +8,16 @@ import (
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
-func entryOf(call []fs.Invocation, t *fs.Trigger, started int64) calllog.Entry {
+func EntryOf(call []fs.Invocation, t *fs.Trigger, started int64) calllog.Entry {
 	e := calllog.OwnedBy(&fs.Cred{UID: t.Owner.UID, GID: t.Owner.GID}, calllog.Entry{
 		Trigger: call[0].Trigger, Version: t.Version, Time: time.Unix(0, started), Latency: latency(call, started),
 	})
-	describeCall(&e, call)
+	DescribeCall(&e, call)
 	return e
 }
 
-// describeCall records the events of a call.
-func describeCall(e *calllog.Entry, call []fs.Invocation) {
+// DescribeCall records the events of a call.
+func DescribeCall(e *calllog.Entry, call []fs.Invocation) {
 	inv := &call[0]
 	e.Invocation = uint64(inv.ID)
 	e.Attempt = inv.Attempt + 1
@@ -42,15 +42,15 @@ func latency(call []fs.Invocation, now int64) time.Duration {
 	return time.Duration(now - first)
 }
 
-// reportOf returns what the metadata stores about an attempt.
-func reportOf(e *calllog.Entry) fs.Report {
+// ReportOf returns what the metadata stores about an attempt.
+func ReportOf(e *calllog.Entry) fs.Report {
 	return fs.Report{
 		Started: e.Time.UnixNano(), Wall: int64(e.Wall), CPU: int64(e.CPU), Memory: e.Memory, Read: e.Read,
 		Written: e.Written, Ops: e.Ops,
 	}
 }
 
-// noteOutcome records an attempt's usage and output.
-func noteOutcome(e *calllog.Entry, o *worker.Outcome) {
+// NoteOutcome records an attempt's usage and output.
+func NoteOutcome(e *calllog.Entry, o *worker.Outcome) {
 	e.Wall, e.CPU, e.Memory, e.Read, e.Written, e.Ops, e.Output = o.Wall, o.CPU, o.Memory, o.Read, o.Written, o.Ops, o.Output
 }

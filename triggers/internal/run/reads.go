@@ -1,4 +1,4 @@
-package triggers
+package run
 
 import (
 	"context"
@@ -7,26 +7,26 @@ import (
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 )
 
-// noteReads adds the bytes that an attempt read from disks.
-func noteReads(e *calllog.Entry, r *reads) {
+// NoteReads adds the bytes that an attempt read from disks.
+func NoteReads(e *calllog.Entry, r *Reads) {
 	e.ReadNear, e.ReadFar = e.ReadNear+r.near.Load(), e.ReadFar+r.far.Load()
 }
 
-// reads counts the bytes that an attempt reads from disks. Small files stored inline in the
+// Reads counts the bytes that an attempt reads from disks. Small files stored inline in the
 // metadata are not included.
-type reads struct{ near, far atomic.Int64 }
+type Reads struct{ near, far atomic.Int64 }
 
 type readsKey struct{}
 
-// counting returns a context whose reads are counted.
-func (r *reads) counting(ctx context.Context) context.Context {
+// Counting returns a context whose reads are counted.
+func (r *Reads) Counting(ctx context.Context) context.Context {
 	return context.WithValue(ctx, readsKey{}, r)
 }
 
 // NoteRead records a read from a chunk server for the attempt that ctx belongs to, if any. near
 // says whether the disk is local.
 func NoteRead(ctx context.Context, bytes int, near bool) {
-	r, ok := ctx.Value(readsKey{}).(*reads)
+	r, ok := ctx.Value(readsKey{}).(*Reads)
 	switch {
 	case !ok:
 	case near:

@@ -1,4 +1,4 @@
-package triggers
+package run
 
 import (
 	"context"
@@ -22,56 +22,56 @@ import (
 // fs, because paths are arbitrary bytes. A response is JSON, like log entries. Each release skips
 // the fields it does not know.
 
-// task is a request to run one attempt of a call.
-type task struct {
-	trigger fs.Trigger
-	started int64  // ns, by the leader's clock
-	policy  string // the leader's HTTP allowlist
-	call    []fs.Invocation
-	// preview discards the changes. Only nodes that offer programs know it, and only they get it.
-	preview bool
-	draft   []byte    // of a preview: the packed source, unless it is the live version
-	pass    gate.Pass // of any other
+// Task is a request to run one attempt of a call.
+type Task struct {
+	Trigger fs.Trigger
+	Started int64  // ns, by the leader's clock
+	Policy  string // the leader's HTTP allowlist
+	Call    []fs.Invocation
+	// Preview discards the changes. Only nodes that offer programs know it, and only they get it.
+	Preview bool
+	Draft   []byte    // of a preview: the packed source, unless it is the live version
+	Pass    gate.Pass // of any other
 }
 
-func (q *task) append(b []byte) []byte {
-	b = q.trigger.Append(b)
-	b = fs.AppendInt(b, q.started)
-	b = fs.AppendBytes(b, q.policy)
-	b = fs.AppendUint(b, uint(len(q.call)))
-	for i := range q.call {
-		b = q.call[i].Append(b)
+func (q *Task) Append(b []byte) []byte {
+	b = q.Trigger.Append(b)
+	b = fs.AppendInt(b, q.Started)
+	b = fs.AppendBytes(b, q.Policy)
+	b = fs.AppendUint(b, uint(len(q.Call)))
+	for i := range q.Call {
+		b = q.Call[i].Append(b)
 	}
-	if q.preview {
-		return fs.AppendBytes(fs.AppendUint(b, uint(1)), q.draft)
+	if q.Preview {
+		return fs.AppendBytes(fs.AppendUint(b, uint(1)), q.Draft)
 	}
-	return q.pass.Append(fs.AppendUint(b, uint(0)))
+	return q.Pass.Append(fs.AppendUint(b, uint(0)))
 }
 
-func (q *task) decode(b []byte) error {
+func (q *Task) decode(b []byte) error {
 	d := fs.Decoder{B: b}
-	q.trigger.Decode(&d)
-	q.started, q.policy = d.Int(), d.String()
+	q.Trigger.Decode(&d)
+	q.Started, q.Policy = d.Int(), d.String()
 	for n := d.Count(); n > 0 && d.Err == nil; n-- {
 		var inv fs.Invocation
 		inv.Decode(&d)
-		q.call = append(q.call, inv)
+		q.Call = append(q.Call, inv)
 	}
-	q.preview = len(d.B) > 0 && d.Uint() == 1
-	if q.preview && len(d.B) > 0 {
-		q.draft = []byte(d.String())
+	q.Preview = len(d.B) > 0 && d.Uint() == 1
+	if q.Preview && len(d.B) > 0 {
+		q.Draft = []byte(d.String())
 	}
-	if !q.preview && len(d.B) > 0 {
-		q.pass.Decode(&d)
+	if !q.Preview && len(d.B) > 0 {
+		q.Pass.Decode(&d)
 	}
-	if d.Err == nil && len(q.call) == 0 {
+	if d.Err == nil && len(q.Call) == 0 {
 		return errors.New("a call without events")
 	}
 	return d.Err
 }
 
-// offer describes a node's capabilities to the leader.
-type offer struct {
+// Offer describes a node's capabilities to the leader.
+type Offer struct {
 	Workers int    `json:"workers"` // concurrent calls
 	CPUs    int    `json:"cpus"`
 	HTTP    string `json:"http,omitempty"` // its HTTP allowlist
@@ -80,7 +80,7 @@ type offer struct {
 	Programs []string `json:"programs,omitempty"`
 }
 
-func (o *offer) equal(x *offer) bool {
+func (o *Offer) Equal(x *Offer) bool {
 	return o.Workers == x.Workers && o.CPUs == x.CPUs && o.HTTP == x.HTTP && o.Started == x.Started &&
 		slices.Equal(o.Programs, x.Programs)
 }
@@ -96,15 +96,15 @@ const (
 	wasFailover outcome = "elsewhere" // not run, or unknown: fail over
 )
 
-// response is the reply to a task. The reply to an empty request has only Offer and Running.
-type response struct {
-	Offer  offer         `json:"offer"`
+// Response is the reply to a task. The reply to an empty request has only Offer and Running.
+type Response struct {
+	Offer  Offer         `json:"offer"`
 	Result outcome       `json:"result,omitempty"`
 	Kind   fs.Kind       `json:"kind,omitempty"`
 	Error  string        `json:"error,omitempty"`
 	Entry  calllog.Entry `json:"entry"` // the attempt's usage, output and effects
 
-	// With wasFailure, the fields of the functionError:
+	// With wasFailure, the fields of the FunctionError:
 	Permanent  bool           `json:"permanent,omitempty"`
 	RetryAfter time.Duration  `json:"retry_after_ns,omitempty"`
 	Outage     *egress.Outage `json:"outage,omitempty"`     // release 0.5.0 reports none
@@ -117,8 +117,8 @@ type response struct {
 	Previewed []calllog.PreviewFile `json:"previewed,omitempty"` // see Entry.Previewed
 }
 
-// err returns the error that a local attempt would have returned.
-func (a *response) err() error {
+// Err returns the error that a local attempt would have returned.
+func (a *Response) Err() error {
 	cause := errors.New(a.Error)
 	switch a.Result {
 	case wasDone:
@@ -130,11 +130,11 @@ func (a *response) err() error {
 				locked = older.Path
 			}
 		}
-		return &functionError{a.Error, a.Permanent, a.RetryAfter, a.Outage, a.Obstacle, a.Conflicted, locked}
+		return &FunctionError{a.Error, a.Permanent, a.RetryAfter, a.Outage, a.Obstacle, a.Conflicted, locked}
 	case wasRefused:
 		return fs.E("propose", a.Kind, "", cause)
 	}
-	return &failoverError{err: cause, unfit: a.Result == wasUnfit}
+	return &FailoverError{Err: cause, Unfit: a.Result == wasUnfit}
 }
 
 // Running returns the number of calls that are executing for another node.
@@ -143,15 +143,15 @@ func (r *Runner) Running() int { return int(r.running.Load()) }
 // Serve runs one attempt of a call for the leader and returns the response. An error means that the
 // attempt did not run or that its outcome is unknown.
 func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
-	a := response{Offer: offer{
+	a := Response{Offer: Offer{
 		Workers: r.o.Workers, CPUs: runtime.NumCPU(), HTTP: r.o.HTTP.impl().Policy(), Started: r.started,
-		Programs: nodeGrants(r.o),
+		Programs: NodeGrants(r.o),
 	}}
 	if len(req) == 0 {
-		a.Running = r.progress()
+		a.Running = r.Progress()
 		return json.Marshal(&a)
 	}
-	var q task
+	var q Task
 	if err := q.decode(req); err != nil {
 		return nil, fs.E("run function", fs.KindInvalid, "", err)
 	}
@@ -159,15 +159,15 @@ func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 	defer r.running.Add(-1)
 	err := r.serve(ctx, &q, &a)
 	if ctx.Err() != nil || errors.Is(err, worker.ErrClosed) {
-		return nil, fs.Errorf("run function", fs.KindUnavailable, q.trigger.Name,
+		return nil, fs.Errorf("run function", fs.KindUnavailable, q.Trigger.Name,
 			"canceled: the node is stopping, or the leader no longer waits")
 	}
-	if failed, ok := err.(*functionError); ok {
-		a.Error, a.Permanent, a.RetryAfter = failed.msg, failed.permanent, failed.retryAfter
-		a.Outage = failed.outage
-		a.Obstacle = failed.obstacle
+	if failed, ok := err.(*FunctionError); ok {
+		a.Error, a.Permanent, a.RetryAfter = failed.Msg, failed.Permanent, failed.RetryAfter
+		a.Outage = failed.Outage
+		a.Obstacle = failed.Obstacle
 		a.Conflicted = failed.conflicted
-		a.Locked = failed.locked
+		a.Locked = failed.Locked
 	} else if err != nil {
 		a.Error = err.Error()
 	}
@@ -175,8 +175,8 @@ func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 }
 
 // serve runs the attempt and sets a.Result. The error gives the details.
-func (r *Runner) serve(ctx context.Context, q *task, a *response) error {
-	t := &q.trigger
+func (r *Runner) serve(ctx context.Context, q *Task, a *Response) error {
+	t := &q.Trigger
 	a.Result = wasFailover
 	prog, err := r.programOf(ctx, q)
 	if err != nil {
@@ -185,54 +185,54 @@ func (r *Runner) serve(ctx context.Context, q *task, a *response) error {
 		}
 		return err
 	}
-	if len(prog.Spec.HTTP) > 0 && q.policy != r.o.HTTP.impl().Policy() {
+	if len(prog.Spec.HTTP) > 0 && q.Policy != r.o.HTTP.impl().Policy() {
 		a.Result = wasUnfit
 		return errors.New("its HTTP allowlist differs from the leader's")
 	}
-	if n := grantsOfSpec(t.Version, prog.Spec); !n.metBy(a.Offer.Programs) {
+	if n := GrantsOfSpec(t.Version, prog.Spec); !n.MetBy(a.Offer.Programs) {
 		// not wasUnfit: the offer tells the leader, and the program may come back
-		return fmt.Errorf("it may not %s", describeGrants(n.missing(a.Offer.Programs), "or"))
+		return fmt.Errorf("it may not %s", DescribeGrants(n.missing(a.Offer.Programs), "or"))
 	}
 	if len(prog.Spec.Secrets) > 0 {
 		if err := r.o.Secrets.Reload(); err != nil {
 			return err
 		}
 	}
-	a.Entry.Time = time.Unix(0, q.started)
-	var n reads
-	var end callEnd
-	if q.preview {
-		end = endOf(r.preview(ctx, t, prog, q.call, &a.Entry, len(q.draft) > 0))
+	a.Entry.Time = time.Unix(0, q.Started)
+	var n Reads
+	var end CallEnd
+	if q.Preview {
+		end = EndOf(r.Preview(ctx, t, prog, q.Call, &a.Entry, len(q.Draft) > 0))
 		a.Previewed = a.Entry.Previewed()
 	} else {
-		end = r.attempt(n.counting(ctx), t, prog, q.call, &a.Entry, &q.pass)
+		end = r.Attempt(n.Counting(ctx), t, prog, q.Call, &a.Entry, &q.Pass)
 	}
-	noteReads(&a.Entry, &n)
+	NoteReads(&a.Entry, &n)
 	switch {
-	case end.kind == endDone:
+	case end.Kind == EndDone:
 		a.Result = wasDone
-	case end.kind == endFailover:
-		if end.unfit {
+	case end.Kind == EndFailover:
+		if end.Unfit {
 			a.Result = wasUnfit
 		}
-	case errors.As(end.err, new(*functionError)): // also one that is blamed on a conflict
+	case errors.As(end.Err, new(*FunctionError)): // also one that is blamed on a conflict
 		a.Result = wasFailure
-	case end.kind == endConflict && !fs.Undecided(end.err):
-		a.Result, a.Kind = wasRefused, fs.KindOf(end.err)
+	case end.Kind == EndConflict && !fs.Undecided(end.Err):
+		a.Result, a.Kind = wasRefused, fs.KindOf(end.Err)
 	}
-	return end.err
+	return end.Err
 }
 
 // programOf returns the compiled script of a task.
-func (r *Runner) programOf(ctx context.Context, q *task) (*script.Program, error) {
-	if len(q.draft) > 0 {
-		return script.Load(q.trigger.Name, q.draft)
+func (r *Runner) programOf(ctx context.Context, q *Task) (*script.Program, error) {
+	if len(q.Draft) > 0 {
+		return script.Load(q.Trigger.Name, q.Draft)
 	}
-	return r.program(ctx, &q.trigger)
+	return r.Program(ctx, &q.Trigger)
 }
 
-// mergeAttempt adds the results of an attempt on another node.
-func mergeAttempt(e *calllog.Entry, x *calllog.Entry) {
+// MergeAttempt adds the results of an attempt on another node.
+func MergeAttempt(e *calllog.Entry, x *calllog.Entry) {
 	e.Wall, e.CPU, e.Memory, e.Read, e.Written, e.Ops, e.Output = x.Wall, x.CPU, x.Memory, x.Read, x.Written, x.Ops, x.Output
 	e.Effects, e.Wrote = x.Effects, x.Wrote
 	e.ReadNear, e.ReadFar = e.ReadNear+x.ReadNear, e.ReadFar+x.ReadFar

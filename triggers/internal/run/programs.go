@@ -1,4 +1,4 @@
-package triggers
+package run
 
 import (
 	"context"
@@ -74,9 +74,9 @@ func (p *programs) find(v version, now time.Time) *program {
 // missingBuildRetry is how long a call is postponed if its build cannot be loaded.
 const missingBuildRetry = 30 * time.Second
 
-// runnable returns a script as a Pool takes it: a compiled function gets its executable. The error
-// is a *failoverError or a *functionError.
-func (r *Runner) runnable(ctx context.Context, prog *script.Program) (*script.Program, error) {
+// Runnable returns a script as a Pool takes it: a compiled function gets its executable. The error
+// is a *FailoverError or a *FunctionError.
+func (r *Runner) Runnable(ctx context.Context, prog *script.Program) (*script.Program, error) {
 	spec := prog.Spec
 	if !spec.Compiled || prog.Executable != nil {
 		return prog, nil
@@ -89,15 +89,15 @@ func (r *Runner) runnable(ctx context.Context, prog *script.Program) (*script.Pr
 			return nil, err
 		}
 		if err != nil {
-			return nil, &failoverError{err: err}
+			return nil, &FailoverError{Err: err}
 		}
 		return buildfile.Attach(prog, content)
 	})
-	if err == nil || errors.As(err, new(*failoverError)) {
+	if err == nil || errors.As(err, new(*FailoverError)) {
 		return attached, err
 	}
-	return nil, &functionError{
-		msg:        fmt.Sprintf("cannot load its build: %v; run `wakefs function build`, and save the function again", err),
-		retryAfter: missingBuildRetry,
+	return nil, &FunctionError{
+		Msg:        fmt.Sprintf("cannot load its build: %v; run `wakefs function build`, and save the function again", err),
+		RetryAfter: missingBuildRetry,
 	}
 }

@@ -1,4 +1,4 @@
-package triggers
+package run
 
 import (
 	"fmt"
@@ -22,34 +22,34 @@ func isFlag(grant string) bool { return strings.HasPrefix(grant, "--") }
 // flag.
 func isBuildGrant(grant string) bool { return strings.HasPrefix(grant, worker.GrantCompiled) }
 
-// neededGrants is what a version of a function requires of a node.
-type neededGrants struct {
+// NeededGrants is what a version of a function requires of a node.
+type NeededGrants struct {
 	function string
-	version  string
-	grants   []string
-	http     bool // the same HTTP allowlist as the leader's
-	scales   bool // see script.Spec.Scales
+	Version  string
+	Grants   []string
+	HTTP     bool // the same HTTP allowlist as the leader's
+	Scales   bool // see script.Spec.Scales
 }
 
-func grantsOfSpec(version string, s *script.Spec) neededGrants {
-	n := neededGrants{function: s.Name, version: version, grants: worker.Needs(s), http: len(s.HTTP) > 0, scales: s.Scales}
+func GrantsOfSpec(version string, s *script.Spec) NeededGrants {
+	n := NeededGrants{function: s.Name, Version: version, Grants: worker.Needs(s), HTTP: len(s.HTTP) > 0, Scales: s.Scales}
 	for _, destination := range s.TCP {
-		n.grants = append(n.grants, grantTCP+destination)
+		n.Grants = append(n.Grants, grantTCP+destination)
 	}
 	return n
 }
 
 // missing returns the needed grants that are not among those of a node.
-func (n *neededGrants) missing(granted []string) []string {
-	return slices.DeleteFunc(slices.Clone(n.grants), func(g string) bool { return slices.Contains(granted, g) })
+func (n *NeededGrants) missing(granted []string) []string {
+	return slices.DeleteFunc(slices.Clone(n.Grants), func(g string) bool { return slices.Contains(granted, g) })
 }
 
-// metBy reports whether a node has all needed grants.
-func (n *neededGrants) metBy(granted []string) bool { return len(n.missing(granted)) == 0 }
+// MetBy reports whether a node has all needed grants.
+func (n *NeededGrants) MetBy(granted []string) bool { return len(n.missing(granted)) == 0 }
 
 // UpFlags returns the flags of `wakefs up` with which a node can run a script, apart from
 // --allow-http.
-func UpFlags(s *script.Spec) string { return flagsOf(grantsOfSpec("", s).grants) }
+func UpFlags(s *script.Spec) string { return flagsOf(GrantsOfSpec("", s).Grants) }
 
 func flagsOf(grants []string) string {
 	flags := slices.DeleteFunc(slices.Clone(grants), isBuildGrant)
@@ -61,8 +61,8 @@ func flagsOf(grants []string) string {
 	return strings.Join(flags, " ")
 }
 
-// describeGrants completes "the node may …". conjunction is "and" or "or".
-func describeGrants(grants []string, conjunction string) string {
+// DescribeGrants completes "the node may …". conjunction is "and" or "or".
+func DescribeGrants(grants []string, conjunction string) string {
 	var parts []string
 	conjunction = " " + conjunction + " "
 	if programs := slices.DeleteFunc(slices.Clone(grants), isFlag); len(programs) > 0 {
@@ -92,18 +92,18 @@ func describeGrants(grants []string, conjunction string) string {
 	return strings.Join(parts, conjunction)
 }
 
-func (n *neededGrants) allowCommand() string { return "`" + egress.AllowCommand(n.function) + "`" }
+func (n *NeededGrants) AllowCommand() string { return "`" + egress.AllowCommand(n.function) + "`" }
 
-// advise says what to do if no node has all of the grants. anywhere is the grants of all nodes.
-func (n *neededGrants) advise(anywhere []string) string {
-	command := n.allowCommand()
+// Advise says what to do if no node has all of the grants. anywhere is the grants of all nodes.
+func (n *NeededGrants) Advise(anywhere []string) string {
+	command := n.AllowCommand()
 	switch missing := n.missing(anywhere); {
 	case len(missing) == 0:
-		return fmt.Sprintf("no single node may %s: run %s on a node", describeGrants(n.grants, "and"), command)
+		return fmt.Sprintf("no single node may %s: run %s on a node", DescribeGrants(n.Grants, "and"), command)
 	case len(missing) == 1 && isBuildGrant(missing[0]):
 		return fmt.Sprintf("no node may %s: build it for the nodes' processor with their release of wakefs, "+
-			"and check that vm.memfd_noexec is below 2 there", describeGrants(missing, "or"))
+			"and check that vm.memfd_noexec is below 2 there", DescribeGrants(missing, "or"))
 	default:
-		return fmt.Sprintf("no node may %s: run %s on a node", describeGrants(missing, "or"), command)
+		return fmt.Sprintf("no node may %s: run %s on a node", DescribeGrants(missing, "or"), command)
 	}
 }

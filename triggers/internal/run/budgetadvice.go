@@ -1,4 +1,4 @@
-package triggers
+package run
 
 import (
 	"errors"
@@ -20,17 +20,17 @@ func exceededBudget(reason string) string {
 	return name
 }
 
-// explainBudget adds advice to the failure of a function that has exceeded a budget. capped names
+// ExplainBudget adds advice to the failure of a function that has exceeded a budget. capped names
 // the budgets that its script cannot raise.
-func explainBudget(err error, s *script.Spec, capped []string) {
-	if failure, ok := errors.AsType[*functionError](err); ok {
-		failure.msg += budgetAdvice(failure.msg, s, capped)
+func ExplainBudget(err error, s *script.Spec, capped []string) {
+	if failure, ok := errors.AsType[*FunctionError](err); ok {
+		failure.Msg += BudgetAdvice(failure.Msg, s, capped)
 	}
 }
 
-// budgetAdvice returns lines to add to the reason of a failure, with the directive that raises the
+// BudgetAdvice returns lines to add to the reason of a failure, with the directive that raises the
 // exceeded budget, and the usual cause. It returns "" for other failures.
-func budgetAdvice(reason string, s *script.Spec, capped []string) string {
+func BudgetAdvice(reason string, s *script.Spec, capped []string) string {
 	name := exceededBudget(reason)
 	value, cause := raisedBudget(name, s), usualCause(name, s)
 	switch {

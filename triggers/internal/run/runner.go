@@ -1,4 +1,4 @@
-package triggers
+package run
 
 import (
 	"cmp"
@@ -25,8 +25,8 @@ import (
 
 // The limits on repeating a call that both a Runner and the dispatcher go by.
 const (
-	maxConflicts = 50              // conflicts after which the attempt counts as failed
-	longRun      = 2 * time.Second // a run that takes longer is expensive to repeat
+	MaxConflicts = 50              // conflicts after which the attempt counts as failed
+	LongRun      = 2 * time.Second // a run that takes longer is expensive to repeat
 )
 
 // A Runner executes attempts of calls on one node. It runs the function in a worker, inside an
@@ -39,7 +39,7 @@ type Runner struct {
 	executables programs     // the compiled ones that this node has run; see runnable
 	started     int64        // ns
 	running     atomic.Int64 // calls from other nodes
-	clustered   atomic.Bool  // leadership may move during a call
+	Clustered   atomic.Bool  // leadership may move during a call
 	live        liveHosts
 	// waiting, if not nil, is told when a call begins and ends a wait for the network.
 	waiting func(call fs.InvocationID, on bool)
@@ -48,26 +48,26 @@ type Runner struct {
 // NewRunner returns a Runner that serves calls from the leader. It uses the options Meta, Stripes,
 // Pool, Clock, Workers, Accounts, HTTP, Secrets, Runnable, Attention and NodeUser.
 func NewRunner(o Options) *Runner {
-	setDefaults(&o)
+	SetDefaults(&o)
 	o.Meta = clusterMeta{o.Meta, true}
 	return &Runner{o: &o, started: o.Clock()}
 }
 
-// newLocal returns the Runner of a dispatcher, which shares the options with it.
-func newLocal(o *Options, waiting func(call fs.InvocationID, on bool)) *Runner {
+// NewLocal returns the Runner of a dispatcher, which shares the options with it.
+func NewLocal(o *Options, waiting func(call fs.InvocationID, on bool)) *Runner {
 	return &Runner{o: o, waiting: waiting}
 }
 
-// attempt calls the function once and commits its changes, together with the acknowledgement of the
+// Attempt calls the function once and commits its changes, together with the acknowledgement of the
 // events if it has a pass. It records usage and output in e.
-func (r *Runner) attempt(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *calllog.Entry,
+func (r *Runner) Attempt(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *calllog.Entry,
 	pass *gate.Pass,
-) callEnd {
-	return endOf(r.callAndCommit(ctx, t, prog, call, e, pass))
+) CallEnd {
+	return EndOf(r.callAndCommit(ctx, t, prog, call, e, pass))
 }
 
-// callAndCommit implements attempt. The error is a *functionError if the function failed, a
-// *worker.StartError if it was not called, a *failoverError if the node lost the metadata, and
+// callAndCommit implements attempt. The error is a *FunctionError if the function failed, a
+// *worker.StartError if it was not called, a *FailoverError if the node lost the metadata, and
 // otherwise that of the commit.
 func (r *Runner) callAndCommit(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation,
 	e *calllog.Entry, pass *gate.Pass,
@@ -77,19 +77,19 @@ func (r *Runner) callAndCommit(ctx context.Context, t *fs.Trigger, prog *script.
 	if err != nil {
 		return err
 	}
-	defer closeView(ctx, h)
+	defer CloseView(ctx, h)
 	tx.Time = r.o.Clock()
 	for i := 0; pass != nil && i < len(call); i++ {
 		op := &fs.Ack{ID: call[i].ID, Attempt: call[i].Attempt, Version: prog.Spec.Version, NoUndo: prog.Spec.NoHistory}
 		if i == 0 {
-			op.Report = reportOf(e) // covers the whole call
+			op.Report = ReportOf(e) // covers the whole call
 			op.Sources = h.Sources()
 		}
 		tx.Ops = append(tx.Ops, op)
 	}
 	if err := h.Seal(ctx, tx); err != nil {
 		h.Abandon(context.WithoutCancel(ctx))
-		return &failoverError{err: err}
+		return &FailoverError{Err: err}
 	}
 	release, err := h.LockClaims(ctx)
 	defer release()
@@ -97,7 +97,7 @@ func (r *Runner) callAndCommit(ctx context.Context, t *fs.Trigger, prog *script.
 		h.Abandon(context.WithoutCancel(ctx))
 		return claimFailure(err)
 	}
-	if err := r.commit(ctx, h, tx, time.Since(began) > longRun); err != nil {
+	if err := r.commit(ctx, h, tx, time.Since(began) > LongRun); err != nil {
 		if !fs.Undecided(err) { // otherwise it may still commit; the sweep cleans up if not
 			h.Abandon(context.WithoutCancel(ctx))
 		}
@@ -112,9 +112,9 @@ const claimRetry = 5 * time.Second
 // claimFailure returns the error of a call that could not claim a file.
 func claimFailure(err error) error {
 	if inUse, ok := errors.AsType[*host.InUseError](err); ok {
-		return &functionError{msg: err.Error(), retryAfter: claimRetry, locked: inUse.Path}
+		return &FunctionError{Msg: err.Error(), RetryAfter: claimRetry, Locked: inUse.Path}
 	}
-	return &failoverError{err: err}
+	return &FailoverError{Err: err}
 }
 
 // maxRebases bounds how often a transaction is proposed again, while harmless changes keep coming.
@@ -139,9 +139,9 @@ func (r *Runner) commit(ctx context.Context, h *host.Host, tx *fs.Tx, long bool)
 	return err
 }
 
-// preview is like attempt, but sends no HTTP request and discards the changes. For a draft, it
+// Preview is like attempt, but sends no HTTP request and discards the changes. For a draft, it
 // first reads the files that were written.
-func (r *Runner) preview(
+func (r *Runner) Preview(
 	ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *calllog.Entry, draft bool,
 ) error {
 	h, _, err := r.call(ctx, t, prog, call, e, nil, true)
@@ -150,7 +150,7 @@ func (r *Runner) preview(
 			calllog.SetPreviewed(e, previewFiles(h, e.Wrote))
 		}
 		h.Abandon(context.WithoutCancel(ctx))
-		closeView(ctx, h)
+		CloseView(ctx, h)
 	}
 	return err
 }
@@ -164,18 +164,18 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	pass *gate.Pass, dryRun bool,
 ) (*host.Host, *fs.Tx, error) {
 	e.Effects, e.Wrote = nil, nil // clear the previous run
-	prog, err := r.runnable(ctx, prog)
+	prog, err := r.Runnable(ctx, prog)
 	if err != nil {
 		return nil, nil, err
 	}
 
 	meta := r.o.Meta
-	if r.clustered.Load() {
+	if r.Clustered.Load() {
 		meta = clusterMeta{Meta: meta}
 	}
 	owner, err := registry.PresentOwner(ctx, r.o.Accounts, t.Owner)
 	if err != nil {
-		return nil, nil, &failoverError{err: err}
+		return nil, nil, &FailoverError{Err: err}
 	}
 	t = new(*t)
 	t.Owner = owner
@@ -219,12 +219,12 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		out.Output += "wakefs: " + refusal.Error() + "\n" // a program may have overlooked it
 	}
 	out.Reason, out.Output = v.Redact(out.Reason), v.Redact(out.Output)
-	noteOutcome(e, &out)
+	NoteOutcome(e, &out)
 	noteHTTP(e, h.Requests(), v)
 	noteTCP(e, h.Connections(), v)
 	if met := h.Obstacle(); err == nil && met != nil {
 		met.Path = v.Redact(met.Path)
-		err = &functionError{msg: met.Reason().Text(), retryAfter: claimRetry, obstacle: met}
+		err = &FunctionError{Msg: met.Reason().Text(), RetryAfter: claimRetry, Obstacle: met}
 	}
 	if err == nil && h.RefusedClaim() != nil { // whatever the function has made of it
 		err = claimFailure(h.RefusedClaim())
@@ -240,26 +240,26 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		out.Reason += v.Redact(explainConnections(h.Connections(), out.Reason))
 		reads := h.Tx().Pre
 		out.Reason += v.Redact(suggestNeeds(prog.Spec, call, pass, reads, &out))
-		failure := &functionError{
-			msg: out.Reason, permanent: out.Permanent, retryAfter: out.RetryAfter,
-			outage: outageBehind(&out, &h.Scope),
+		failure := &FunctionError{
+			Msg: out.Reason, Permanent: out.Permanent, RetryAfter: out.RetryAfter,
+			Outage: outageBehind(&out, &h.Scope),
 		}
 		err = failure
 		if refused := refusal(h, prog.Spec); refused != nil {
 			err = refused
 		} else if view, ok := h.View().(*monitoredView); ok && view.lost {
-			err = &failoverError{err: fmt.Errorf("the metadata service did not respond: %w", err)}
+			err = &FailoverError{Err: fmt.Errorf("the metadata service did not respond: %w", err)}
 		} else if waited.Load() && !dryRun { // the wait has probably used up its wall budget
-			err = &failoverError{err: fmt.Errorf("it had to wait for unreachable nodes: %w", err)}
+			err = &FailoverError{Err: fmt.Errorf("it had to wait for unreachable nodes: %w", err)}
 		} else if !pass.Covers(reads) {
 			err = errChangedSinceGate
-		} else if !dryRun && e.Conflicts < maxConflicts && r.conflicted(ctx, h, &out) {
+		} else if !dryRun && e.Conflicts < MaxConflicts && r.conflicted(ctx, h, &out) {
 			err = blameConflict(failure, h)
 		}
 	}
 	if err != nil {
 		h.Abandon(context.WithoutCancel(ctx))
-		closeView(ctx, h)
+		CloseView(ctx, h)
 		return nil, nil, err
 	}
 	tx, err := h.Fold(ctx)
@@ -270,17 +270,17 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	}
 	if err != nil {
 		h.Abandon(context.WithoutCancel(ctx))
-		closeView(ctx, h)
+		CloseView(ctx, h)
 		return nil, nil, err
 	}
 	if !pass.Covers(tx.Pre) {
 		h.Abandon(context.WithoutCancel(ctx))
-		closeView(ctx, h)
+		CloseView(ctx, h)
 		return nil, nil, errChangedSinceGate
 	}
 	if err := h.CheckStored(ctx, tx); err != nil {
-		closeView(ctx, h) // the sweep finds the rest of its shards
-		return nil, nil, &failoverError{err: err}
+		CloseView(ctx, h) // the sweep finds the rest of its shards
+		return nil, nil, &FailoverError{Err: err}
 	}
 	e.Effects, e.Wrote = effects(tx), h.Wrote(v.Redact)
 	for i := range e.Effects {
@@ -294,9 +294,9 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 func storeFailure(err error, waited bool) error {
 	err = fmt.Errorf("cannot store its results: %w", err)
 	if waited {
-		return &failoverError{err: err}
+		return &FailoverError{Err: err}
 	}
-	return &functionError{msg: err.Error()}
+	return &FunctionError{Msg: err.Error()}
 }
 
 // invoke runs the function in a worker. If the call is queued, it ends with a conflict as soon as
@@ -304,12 +304,12 @@ func storeFailure(err error, waited bool) error {
 func (r *Runner) invoke(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation,
 	h *host.Host,
 ) (worker.Outcome, error) {
-	l := &liveHost{Host: h, id: call[0].ID, owner: t.Owner}
+	l := &LiveHost{Host: h, id: call[0].ID, Owner: t.Owner}
 	l.checkProgram = func(file string) error {
 		if r.trial { // it runs as root, on the files of its user
 			return nil
 		}
-		return checkProgramFile(ctx, h.View(), t.Owner.UID, file)
+		return CheckProgramFile(ctx, h.View(), t.Owner.UID, file)
 	}
 	l.attention = func() ([]wake.Problem, error) { return r.attention(ctx, prog.Spec, t.Owner.UID) }
 	if l.id != 0 { // previews and trials have no invocation
@@ -341,8 +341,8 @@ func (r *Runner) conflicted(ctx context.Context, h *host.Host, out *worker.Outco
 func usedNetwork(h *host.Host) bool { return len(h.Requests()) > 0 || len(h.Connections()) > 0 }
 
 // blameConflict returns the error of a failed call whose reads have changed. If the call has used
-// the network, a server may be the cause just as well, so it remains a failure; see endSuspected.
-func blameConflict(failure *functionError, h *host.Host) error {
+// the network, a server may be the cause just as well, so it remains a failure; see EndSuspected.
+func blameConflict(failure *FunctionError, h *host.Host) error {
 	if usedNetwork(h) {
 		failure.conflicted = true
 		return failure
@@ -350,8 +350,8 @@ func blameConflict(failure *functionError, h *host.Host) error {
 	return fs.Errorf("call", fs.KindConflict, "", "its reads conflicted with another change: %w", failure)
 }
 
-// closeView ends the transaction. It does not wait for a remote leader.
-func closeView(ctx context.Context, h *host.Host) {
+// CloseView ends the transaction. It does not wait for a remote leader.
+func CloseView(ctx context.Context, h *host.Host) {
 	if view, ok := h.View().(*monitoredView); !ok || !view.remote {
 		_ = h.View().Close(ctx)
 		return
@@ -363,8 +363,8 @@ func closeView(ctx context.Context, h *host.Host) {
 	}()
 }
 
-// program returns the compiled live version of a trigger.
-func (r *Runner) program(ctx context.Context, t *fs.Trigger) (*script.Program, error) {
+// Program returns the compiled live version of a trigger.
+func (r *Runner) Program(ctx context.Context, t *fs.Trigger) (*script.Program, error) {
 	return r.programs.get(version{t.Name, t.Version}, time.Now(), func() (*script.Program, error) {
 		src, err := r.o.Meta.TriggerSource(ctx, t.Name, t.Version)
 		if err != nil {
@@ -374,7 +374,7 @@ func (r *Runner) program(ctx context.Context, t *fs.Trigger) (*script.Program, e
 	})
 }
 
-func eventOf(e *fs.Event) wake.Event {
+func EventOf(e *fs.Event) wake.Event {
 	name := ""
 	if e.Path != "" {
 		name = path.Base(e.Path)
@@ -447,7 +447,7 @@ func effects(tx *fs.Tx) []string {
 func eventsOf(call []fs.Invocation) []wake.Event {
 	events := make([]wake.Event, len(call))
 	for i := range call {
-		events[i] = eventOf(&call[i].Event)
+		events[i] = EventOf(&call[i].Event)
 	}
 	return events
 }

@@ -1,4 +1,4 @@
-package triggers
+package run
 
 import (
 	"context"
@@ -12,10 +12,10 @@ import (
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 )
 
-// checkProgramFile returns an error unless a function of the given user may run a program that is
+// CheckProgramFile returns an error unless a function of the given user may run a program that is
 // kept in the file system. As for a script, nobody else may have been able to put it there. It is
 // not part of a version, so it is judged in the transaction of each call.
-func checkProgramFile(ctx context.Context, view fs.Meta, user uint32, program string) error {
+func CheckProgramFile(ctx context.Context, view fs.Meta, user uint32, program string) error {
 	at := "/"
 	a, err := view.GetAttr(ctx, fs.RootIno)
 	for name := range strings.SplitSeq(program[1:], "/") {

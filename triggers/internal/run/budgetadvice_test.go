@@ -1,4 +1,4 @@
-package triggers
+package run
 
 import (
 	"regexp"
@@ -23,7 +23,7 @@ func TestBudgetAdvice(t *testing.T) {
 		"write=1GiB": "write=4GiB", "ops=100000": "ops=1000000", "scratch=100MiB": "scratch=400MiB",
 	} {
 		name, value, _ := strings.Cut(had, "=")
-		advice := budgetAdvice(name+" budget of "+value+" exceeded", parse("//wake:budget "+had), nil)
+		advice := BudgetAdvice(name+" budget of "+value+" exceeded", parse("//wake:budget "+had), nil)
 		directive := suggested.FindString(advice)
 		if directive != "//wake:budget "+want || !strings.Contains(advice, "usual cause: ") {
 			t.Errorf("%s: %s", had, advice)
@@ -32,16 +32,30 @@ func TestBudgetAdvice(t *testing.T) {
 	}
 
 	const cpu = "cpu budget of 10s exceeded"
-	if advice := budgetAdvice(cpu, &script.Spec{Budget: script.DefaultBudget()}, nil); !strings.Contains(advice, "interpreted") {
+	if advice := BudgetAdvice(cpu, &script.Spec{Budget: script.DefaultBudget()}, nil); !strings.Contains(advice, "interpreted") {
 		t.Errorf("without programs: %s", advice)
 	}
-	if advice := budgetAdvice(cpu, parse(""), []string{"cpu"}); suggested.MatchString(advice) || !strings.Contains(advice, "--owner-budget") {
+	if advice := BudgetAdvice(cpu, parse(""), []string{"cpu"}); suggested.MatchString(advice) || !strings.Contains(advice, "--owner-budget") {
 		t.Errorf("with a cap: %s", advice)
 	}
-	if advice := budgetAdvice(cpu, parse("//wake:budget cpu=24h"), nil); suggested.MatchString(advice) {
+	if advice := BudgetAdvice(cpu, parse("//wake:budget cpu=24h"), nil); suggested.MatchString(advice) {
 		t.Errorf("at the maximum: %s", advice)
 	}
-	if advice := budgetAdvice("the travel budget of May is missing", parse(""), nil); advice != "" {
+	if advice := BudgetAdvice("the travel budget of May is missing", parse(""), nil); advice != "" {
 		t.Errorf("another error: %s", advice)
 	}
 }
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+const handle = `package main
+
+import "github.com/wakefs/wakefs/triggers/wake"
+
+func Handle(c *wake.Context, e wake.Event) error { return nil }
+`
