@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/internal/run"
+	"github.com/wakefs/wakefs/triggers/internal/watch"
 )
 
 const quietScript = `//wake:on arrive /**
@@ -135,11 +136,11 @@ func TestWatchDropsOnlyItsOwnEvents(t *testing.T) {
 	d := c.idleDeployer()
 	c.save(d, "f", 0)
 	c.save(d, "watch:script", 0)
-	watches, err := NewWatches(t.Context(), c.meta, func(fs.Ino) bool { return false }, c.clock)
+	watches, err := watch.NewWatches(t.Context(), c.meta, func(fs.Ino) bool { return false }, c.clock)
 	must(t, err)
 	ask := func(name string, done []fs.InvocationID) {
 		t.Helper()
-		_, err := watches.Next(t.Context(), WatchRequest{
+		_, err := watches.Next(t.Context(), watch.WatchRequest{
 			Name: name, Keep: true, Events: "arrive", Globs: []string{"/**"}, NoWait: true, Done: done,
 		})
 		must(t, err)
@@ -149,7 +150,7 @@ func TestWatchDropsOnlyItsOwnEvents(t *testing.T) {
 	c.write("/file", "x")
 	_, all := c.waitingFor("")
 	ask("mine", append(all, 1<<40))
-	if _, err := watches.Next(t.Context(), WatchRequest{Name: "script", Forget: true}); fs.KindOf(err) != fs.KindExists {
+	if _, err := watches.Next(t.Context(), watch.WatchRequest{Name: "script", Forget: true}); fs.KindOf(err) != fs.KindExists {
 		t.Errorf("forgetting a function: %v", err)
 	}
 	for name, want := range map[string]int{"watch:mine": 0, "watch:other": 1, "watch:script": 1, "f": 1} {

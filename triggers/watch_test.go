@@ -7,14 +7,15 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/watch"
 )
 
 func TestUnnamedWatchHidesNoGap(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
-		q := WatchRequest{Name: "w", Events: "arrive", Globs: []string{"/*"}, NoWait: true}
-		askNewLeader := func() ([]WatchEvent, error) {
-			w, err := NewWatches(t.Context(), c.meta, func(fs.Ino) bool { return false }, c.clock)
+		q := watch.WatchRequest{Name: "w", Events: "arrive", Globs: []string{"/*"}, NoWait: true}
+		askNewLeader := func() ([]watch.WatchEvent, error) {
+			w, err := watch.NewWatches(t.Context(), c.meta, func(fs.Ino) bool { return false }, c.clock)
 			must(t, err)
 			return w.Next(t.Context(), q)
 		}
@@ -25,7 +26,7 @@ func TestUnnamedWatchHidesNoGap(t *testing.T) {
 		if events, err := askNewLeader(); len(events) != 1 {
 			t.Errorf("after an election: %v, %v", events, err)
 		}
-		time.Sleep(2 * watchExpiry)
+		time.Sleep(2 * watch.WatchExpiry)
 		if _, err := askNewLeader(); fs.KindOf(err) != fs.KindNotFound {
 			t.Errorf("after its expiry: %v", err)
 		}
@@ -37,9 +38,9 @@ func TestWatchWithoutWaitingOutlastsStall(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
 		c.keepAlive()
-		w, err := NewWatches(t.Context(), slowQueue{c.meta, 2 * watchPoll}, func(fs.Ino) bool { return false }, c.clock)
+		w, err := watch.NewWatches(t.Context(), slowQueue{c.meta, 2 * watch.WatchPoll}, func(fs.Ino) bool { return false }, c.clock)
 		must(t, err)
-		q := WatchRequest{Name: "w", Keep: true, Events: "arrive", Globs: []string{"/*"}, NoWait: true}
+		q := watch.WatchRequest{Name: "w", Keep: true, Events: "arrive", Globs: []string{"/*"}, NoWait: true}
 		_, err = w.Next(t.Context(), q)
 		must(t, err)
 
@@ -54,9 +55,9 @@ func TestWatchForWholeFiles(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
 		c.keepAlive()
-		w, err := NewWatches(t.Context(), c.d.o.Feed, nil, c.clock)
+		w, err := watch.NewWatches(t.Context(), c.d.o.Feed, nil, c.clock)
 		must(t, err)
-		q := WatchRequest{Name: "w", Keep: true, Events: "ready", Globs: []string{"/*"}}
+		q := watch.WatchRequest{Name: "w", Keep: true, Events: "ready", Globs: []string{"/*"}}
 		want := func(delivered string) {
 			t.Helper()
 			events, err := w.Next(t.Context(), q)
@@ -73,7 +74,7 @@ func TestWatchForWholeFiles(t *testing.T) {
 		}
 		want("")
 
-		for i := range watchPage + 1 {
+		for i := range watch.WatchPage + 1 {
 			c.open(fmt.Sprint("/half", i)).add("1").kill()
 		}
 		c.write("/gone", "x")

@@ -1,4 +1,4 @@
-package triggers
+package watch
 
 import (
 	"cmp"
@@ -41,9 +41,9 @@ func NewWatches(ctx context.Context, meta fs.Meta, _ func(fs.Ino) bool, clock fu
 }
 
 const (
-	watchPage   = 256
-	watchPoll   = 20 * time.Second // long-poll timeout of Next
-	watchExpiry = 5 * time.Minute  // an ephemeral watch expires after this long without a request
+	WatchPage   = 256
+	WatchPoll   = 20 * time.Second // long-poll timeout of Next
+	WatchExpiry = 5 * time.Minute  // an ephemeral watch expires after this long without a request
 )
 
 // WatchRequest asks for the next events of a watch. The first request creates the watch.
@@ -130,7 +130,7 @@ func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error
 	soon := ctx // with NoWait, an empty answer must not be the result of a stall
 	if !q.NoWait {
 		var cancel context.CancelFunc
-		soon, cancel = context.WithTimeout(ctx, watchPoll)
+		soon, cancel = context.WithTimeout(ctx, WatchPoll)
 		defer cancel()
 	}
 	events, err := w.await(soon, name, rule.Ready, !q.NoWait)
@@ -174,7 +174,7 @@ func (w *Watches) begin(ctx context.Context, name string, match fs.Match, q *Wat
 	exists := slices.ContainsFunc(list, func(t fs.Trigger) bool { return t.Name == name })
 	if q.Started && !q.Keep && !exists {
 		return fs.Errorf("watch", fs.KindNotFound, "", "the watch was silent for %v and has ended, so it has missed "+
-			"events; use --name for one that keeps them", watchExpiry)
+			"events; use --name for one that keeps them", WatchExpiry)
 	}
 	for i := range list {
 		if t := &list[i]; t.Name == name {
@@ -208,8 +208,8 @@ func (w *Watches) renew(name string, keep bool) {
 		delete(w.idle, name)
 	}
 	if !keep {
-		w.idle[name] = time.AfterFunc(watchExpiry, func() {
-			ctx, cancel := context.WithTimeout(context.Background(), watchPoll)
+		w.idle[name] = time.AfterFunc(WatchExpiry, func() {
+			ctx, cancel := context.WithTimeout(context.Background(), WatchPoll)
 			defer cancel()
 			_ = w.forget(ctx, name) // on error, the next leader removes it
 		})

@@ -1,4 +1,4 @@
-package triggers
+package watch
 
 import (
 	"context"
@@ -54,7 +54,7 @@ func (w *Watches) await(ctx context.Context, name string, ready, wait bool) ([]W
 func (w *Watches) collect(ctx context.Context, name string, ready, wait bool) (found delivery, err error) {
 	found.events = []WatchEvent{}
 	for after := fs.InvocationID(0); ; {
-		page, err := w.meta.Waiting(ctx, name, after, watchPage, wait && after == 0)
+		page, err := w.meta.Waiting(ctx, name, after, WatchPage, wait && after == 0)
 		if err != nil {
 			return found, err
 		}
@@ -70,7 +70,7 @@ func (w *Watches) collect(ctx context.Context, name string, ready, wait bool) (f
 		}
 
 		found.obsolete = nil
-		if len(found.events) > 0 || len(page) < watchPage {
+		if len(found.events) > 0 || len(page) < WatchPage {
 			return found, nil
 		}
 	}
