@@ -134,6 +134,7 @@ var allowed = map[string]string{
 	"triggers/internal/admit":      "./gate ./host ./registry ./sched ./wait fs fs/client triggers/script",
 	"triggers/internal/run":        "./buildfile ./buildstore ./calllog ./chain ./egress ./gate ./host ./registry ./tail ./wait fs fs/acl fs/client triggers/script triggers/wake triggers/worker",
 	"triggers/internal/watch":      "./admit ./chain ./gate ./registry fs triggers/script",
+	"triggers/internal/dispatch":   "./admit ./calllog ./egress ./feedindex ./gate ./registry ./run ./sched ./wait fs triggers/script triggers/wake triggers/worker",
 	"triggers/internal/fold":       "fs",
 	"triggers/internal/logstore":   "",
 	"triggers/internal/host":       "fs fs/acl fs/client triggers/script triggers/wake ./egress ./fold ./gate ./memfs ./rebase ./result ./wait ./workspace ./written",

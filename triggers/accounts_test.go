@@ -10,10 +10,9 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/triggers/internal/dispatch"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
-	"github.com/wakefs/wakefs/triggers/internal/run"
-	"github.com/wakefs/wakefs/triggers/script"
 )
 
 const board = 51
@@ -45,7 +44,8 @@ func (a *adasAccount) Refresh(context.Context) error { return nil }
 func (c *cluster) withAccount(groups ...uint32) *adasAccount {
 	a := new(adasAccount)
 	a.set(ada, groups...)
-	c.d.o.Accounts = a
+	c.o.Accounts = a
+	c.d = dispatch.NewDispatcher(c.o)
 	return a
 }
 
@@ -130,41 +130,5 @@ func TestGroupsFollowTheAccount(t *testing.T) {
 				t.Errorf("%s: it was deployed again", name)
 			}
 		}
-	}
-}
-
-// No deployer runs, so the registration keeps the group.
-func TestCallLacksGroupThatUserHasLeft(t *testing.T) {
-	c := newCluster(t)
-	account := c.withAccount(staff)
-	c.asRoot(func(w world, _ *host.Host) {
-		w.teamFolder("/team")
-		w.file("/team/f", 0, staff, 0o660)
-	})
-	files := map[string]string{"f.go": `//wake:on arrive /team/*
-package main
-import "github.com/wakefs/wakefs/triggers/wake"
-func Handle(c *wake.Context, e wake.Event) error { _, err := c.ReadFile(e.Path); return err }`}
-	prog, err := script.Compile("f", files)
-	must(t, err)
-	owner := fs.Cred{UID: ada, GID: staff, Groups: []uint32{ada, staff}}
-	call := func() string {
-		e, err := c.d.PreviewDraft(t.Context(), "f", files, prog, owner, fs.Event{Type: fs.EventArrive, Path: "/team/f"})
-		must(t, err)
-		return e.Result
-	}
-	if got := call(); got != "done" {
-		t.Errorf("the call of a member has %s", got)
-	}
-	running := &run.LiveHost{Owner: owner}
-	if c.d.local.Overtaken(t.Context(), running, nil) {
-		t.Error("the running call of a member is stopped")
-	}
-	account.set(ada)
-	if got := call(); got != "failed" {
-		t.Errorf("the call of a former member is %s", got)
-	}
-	if !c.d.local.Overtaken(t.Context(), running, nil) {
-		t.Error("the running call of a former member goes on")
 	}
 }

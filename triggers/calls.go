@@ -5,6 +5,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/internal/dispatch"
 	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -68,3 +69,19 @@ func Try(
 ) (Entry, error) {
 	return run.Try(ctx, meta, stripes, pool, clock, prog, events...)
 }
+
+// A Dispatcher executes the invocations that are queued in the metadata.
+type Dispatcher = dispatch.Dispatcher
+
+// NewDispatcher returns a Dispatcher; call Run to start it.
+func NewDispatcher(o Options) *Dispatcher { return dispatch.NewDispatcher(o) }
+
+// Underway describes an event that a function is handling.
+type Underway = dispatch.Underway
+
+// MaxCalls returns how many calls a node with the given Options.Workers can have at once: one in
+// each slot, as many in spare slots, and those that wait for the network.
+func MaxCalls(workers int) int { return dispatch.MaxCalls(workers) }
+
+// A Peer is another node that can execute calls.
+type Peer = dispatch.Peer

@@ -30,7 +30,7 @@ func TestManyFunctionsCatchUp(t *testing.T) {
 	must(t, err)
 	counter := &pathCounter{Meta: own}
 	d := c.idleDeployer()
-	d.c = client.New(client.Options{Meta: counter, Stripes: c.d.o.Stripes, Clock: c.clock})
+	d.c = client.New(client.Options{Meta: counter, Stripes: c.o.Stripes, Clock: c.clock})
 	_, d.recent.since, err = own.Changes(t.Context(), 0)
 	must(t, err)
 	for i := range functions {

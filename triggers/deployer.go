@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
+	"github.com/wakefs/wakefs/triggers/internal/dispatch"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/layout"
@@ -32,7 +33,7 @@ type Deployer struct {
 
 	c          *client.Client // has its own session
 	pool       run.Pool
-	dispatcher deployerView
+	dispatcher dispatch.DeployerView
 	output     *calllog.Log
 	clock      func() int64
 	log        *slog.Logger
@@ -52,15 +53,15 @@ type Deployer struct {
 // NewDeployer returns a Deployer; call Run to start it. It test-loads scripts in pool, and notifies
 // runs of every changed registration. From now on, runs lets events wait for saved scripts.
 func NewDeployer(
-	c *client.Client, pool run.Pool, runs *Dispatcher, output *calllog.Log, clock func() int64, log *slog.Logger,
+	c *client.Client, pool run.Pool, runs *dispatch.Dispatcher, output *calllog.Log, clock func() int64, log *slog.Logger,
 ) *Deployer {
 	d := &Deployer{
-		c: c, pool: pool, dispatcher: deployerView{Dispatcher: runs}, output: output, clock: clock, log: log,
+		c: c, pool: pool, dispatcher: dispatch.DeployerView{Dispatcher: runs}, output: output, clock: clock, log: log,
 		finder: layout.Finder{Version: contentVersion}, listing: newListing(new(scriptTree)), seen: make(map[string]string),
 	}
 	d.judged.Store(&judgement{})
 	d.orders.reset()
-	d.dispatcher.followSaves(func() { d.rescans.next().request() })
+	d.dispatcher.FollowSaves(func() { d.rescans.next().request() })
 	return d
 }
 
@@ -79,7 +80,7 @@ func (d *Deployer) Run(ctx context.Context) error {
 		}
 		if err != nil && ctx.Err() == nil {
 			d.log.Warn("cannot read the scripts; retrying", "dir", Dir, "err", err)
-			d.dispatcher.scanFailed(ctx)
+			d.dispatcher.ScanFailed(ctx)
 			_ = fs.Sleep(ctx, time.Second)
 		}
 		done = done && err == nil
@@ -184,7 +185,7 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 	if err := d.resumeCatchUps(ctx, registered); err != nil {
 		return false, err
 	}
-	if err := d.dispatcher.accounts().Refresh(ctx); err != nil {
+	if err := d.dispatcher.Accounts().Refresh(ctx); err != nil {
 		return false, err
 	}
 	changed, err := d.upgrade(ctx, registered)
@@ -313,7 +314,7 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 		registered, err = d.c.Meta().Triggers(ctx)
 		err = errors.Join(err, d.dispatcher.Refresh(ctx))
 	}
-	d.dispatcher.savesDecided(decided)
+	d.dispatcher.SavesDecided(decided)
 	d.judged.Store(newJudgement(rights, registered))
 	return done, err
 }
@@ -471,7 +472,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 	}
 	fresh := old == nil || old.Version == ""
 	inherits := owner.UID != 0 && (fresh || old.Owner.UID != owner.UID)
-	d.dispatcher.beginSave(name)
+	d.dispatcher.BeginSave(name)
 	if inherits { // now, in case the node stops right after the registration
 		if err := d.dropHidden(ctx, &t); err != nil {
 			return false, false, err
@@ -548,11 +549,11 @@ func (d *Deployer) Check(ctx context.Context, prog *script.Program) (refused, er
 	if d.ahead.take(prog.Spec.Version) {
 		return nil, nil
 	}
-	if n := run.GrantsOfSpec("", prog.Spec); prog.Spec.Compiled && !n.MetBy(d.dispatcher.grants()) {
+	if n := run.GrantsOfSpec("", prog.Spec); prog.Spec.Compiled && !n.MetBy(d.dispatcher.Grants()) {
 		return nil, nil // this node must not run it
 	}
 
-	prog, err = d.dispatcher.loadBuild(ctx, prog)
+	prog, err = d.dispatcher.LoadBuild(ctx, prog)
 	if failed, ok := err.(*run.FunctionError); ok {
 		return errors.New(failed.Msg), nil
 	}

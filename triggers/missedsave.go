@@ -48,7 +48,7 @@ func (d *Deployer) resumeCatchUps(ctx context.Context, registered []fs.Trigger) 
 		stored.Decode(&fs.Decoder{B: note})
 		owed := debt{before: stored.On, saved: stored.Deployed}
 
-		d.dispatcher.beginSave(t.Name)
+		d.dispatcher.BeginSave(t.Name)
 		arrivals, err := d.search(ctx, t, &owed)
 		if err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/dispatch"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -108,7 +109,7 @@ func TestMissingFunctionStaysItsOwners(t *testing.T) {
 		c.settle(d)
 		c.save(d, "f", other)
 		f := c.registered()["f"]
-		if f.Owner.UID != ada || f.Source != before.Source || ruleOf(&f).Concurrency != 0 {
+		if f.Owner.UID != ada || f.Source != before.Source || dispatch.RuleOf(&f).Concurrency != 0 {
 			t.Fatalf("after a save by user %d: %+v", other, f)
 		}
 		c.save(d, "f", ada)

@@ -38,7 +38,7 @@ func (c *cluster) save(d *Deployer, name string, uid uint32) {
 
 // idleDeployer returns a Deployer that scans only when save is called.
 func (c *cluster) idleDeployer() *Deployer {
-	return NewDeployer(c.files, c.d.o.Pool, c.d, c.out, c.clock, discard)
+	return NewDeployer(c.files, c.o.Pool, c.d, c.out, c.clock, discard)
 }
 
 func (c *cluster) waitingFor(name string) (paths []string, ids []fs.InvocationID) {

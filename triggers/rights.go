@@ -66,7 +66,7 @@ func (d *Deployer) rightsOf(ctx context.Context, f sources) (Rights, error) {
 
 // chooseGroups sets the groups of a user's function. way is the folders above its script.
 func (d *Deployer) chooseGroups(ctx context.Context, r *Rights, way []file) error {
-	account, ownGroup, err := d.dispatcher.accounts().Identity(ctx, r.UID)
+	account, ownGroup, err := d.dispatcher.Accounts().Identity(ctx, r.UID)
 	if err != nil {
 		return err
 	}

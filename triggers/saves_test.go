@@ -121,7 +121,7 @@ func TestNewLeaderCatchesUp(t *testing.T) {
 
 				if registered {
 					old := c.idleDeployer()
-					old.c = client.New(client.Options{Meta: lostAfterRegistration{c.meta}, Stripes: c.d.o.Stripes, Clock: c.clock})
+					old.c = client.New(client.Options{Meta: lostAfterRegistration{c.meta}, Stripes: c.o.Stripes, Clock: c.clock})
 					if _, err := old.scan(t.Context(), true); fs.KindOf(err) != fs.KindUnavailable {
 						t.Fatalf("the scan of the old leader: %v", err)
 					}

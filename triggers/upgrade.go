@@ -26,7 +26,7 @@ func restrict(t *fs.Trigger) (changed bool) {
 func (d *Deployer) upgrade(ctx context.Context, registered []fs.Trigger) (upgraded bool, err error) {
 	for i := range registered {
 		t := &registered[i]
-		owner, err := registry.PresentOwner(ctx, d.dispatcher.accounts(), t.Owner)
+		owner, err := registry.PresentOwner(ctx, d.dispatcher.Accounts(), t.Owner)
 		if err != nil {
 			return upgraded, err
 		}

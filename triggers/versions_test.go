@@ -19,8 +19,8 @@ func (c *cluster) deployer() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	own, err := c.home.OpenSession(ctx, "scripts") // the feed omits a session's own changes
 	must(c.t, err)
-	files := client.New(client.Options{Meta: own, Stripes: c.d.o.Stripes, Clock: c.clock})
-	d := NewDeployer(files, c.d.o.Pool, c.d, c.out, c.clock, slog.New(slog.DiscardHandler))
+	files := client.New(client.Options{Meta: own, Stripes: c.o.Stripes, Clock: c.clock})
+	d := NewDeployer(files, c.o.Pool, c.d, c.out, c.clock, slog.New(slog.DiscardHandler))
 	ended := make(chan error, 1)
 	go func() { ended <- d.Run(ctx) }()
 	stop = func() {
@@ -137,8 +137,8 @@ func TestTemporaryOfAnotherRelease(t *testing.T) {
 // its own script.
 func TestOwnScriptWakesNothing(t *testing.T) {
 	c := newCluster(t)
-	d := NewDeployer(client.New(client.Options{Meta: c.meta, Stripes: c.d.o.Stripes, Clock: c.clock}),
-		c.d.o.Pool, c.d, c.out, c.clock, slog.New(slog.DiscardHandler))
+	d := NewDeployer(client.New(client.Options{Meta: c.meta, Stripes: c.o.Stripes, Clock: c.clock}),
+		c.o.Pool, c.d, c.out, c.clock, slog.New(slog.DiscardHandler))
 	for name, arrives := range map[string]bool{
 		"/triggers/t.go": false, "/triggers/team/t.go": false, "/triggers/a/b/notes": false, "/triggersmith/t.go": true,
 	} {

@@ -1,0 +1,219 @@
+package dispatch
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/admit"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
+	"github.com/wakefs/wakefs/triggers/internal/gate"
+	"github.com/wakefs/wakefs/triggers/internal/run"
+	"github.com/wakefs/wakefs/triggers/internal/sched"
+	"github.com/wakefs/wakefs/triggers/internal/wait"
+	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// Every run of a function passes admit: that of one event or a batch, a retry, a backfill, and the
+// repetition after a conflict. Package admit decides about each event, and this file acts.
+
+// An admission is a call that may run now.
+type admission struct {
+	call  []fs.Invocation // as they are queued
+	shown []fs.Invocation // the same, as the function gets them
+	pass  gate.Pass
+	notes string // lines for the call's log
+}
+
+// admit judges the invocations of a call. Those that may not run are dropped, become dead letters
+// or go back to the queue, and are then no longer part of c. If none may run, the caller must
+// return again to the queue.
+func (d *Dispatcher) admit(c *activeCall, spec *script.Spec, call []fs.Invocation) (a admission, again []fs.Invocation) {
+	var dropped []admit.Verdict
+	for i := range call {
+		v := d.decide(c, spec, &call[i], call[i+1:])
+		one := call[i : i+1]
+
+		switch v.Action {
+		case admit.RunEvent:
+			a.add(&v, spec)
+		case admit.DropEvent:
+			dropped = append(dropped, v)
+		case admit.ParkEvent:
+			again = append(again, dueNow(one)...)
+		case admit.FailEvent:
+			e := run.EntryOf(one, &c.trigger, d.o.Clock())
+			again = append(again, d.failed(c.ctx, one, &c.trigger, run.EndOf(&run.FunctionError{Msg: v.Reason}), fs.Report{}, &e)...)
+		case admit.HoldEvent:
+			again = append(again, d.holdUnfinished(c, one, v.Reason)...)
+		case admit.RetryEvent:
+			again = append(again, d.retryLater(one, v.Wait)...)
+		}
+	}
+
+	// An event that is superseded must be gone before its successor runs, or a new leader could run
+	// it on the same content.
+	if err := d.dropJudged(c, dropped, a.call, spec); err != nil {
+		for i := range dropped {
+			a.call = append(a.call, *dropped[i].Inv)
+		}
+		return admission{}, append(again, d.retryLater(a.call, wait.ForMetadata(err))...)
+	}
+
+	if len(a.call) == 0 {
+		return a, again
+	}
+	d.narrow(c, a.call, again)
+	return a, nil
+}
+
+func (a *admission) add(v *admit.Verdict, spec *script.Spec) {
+	shown := v.Shown()
+	if v.Ready || sharesReadyRule(spec, &shown.Event) {
+		a.pass.Ready = true
+		a.pass.Waited = a.pass.Waited || v.Past.Met != nil
+		a.pass.Judged = append(a.pass.Judged, v.Reads...)
+	}
+	if why := v.File.Unfinished(); why != "" {
+		a.notes += fmt.Sprintf("wakefs: %q is unfinished: %s\n", shown.Event.Path, why)
+	}
+
+	a.call = append(a.call, *v.Inv)
+	a.shown = append(a.shown, shown)
+}
+
+// sharesReadyRule reports whether an event other than an arrival is listed with `ready`, as in
+// "ready,remove". Its call reads only whole files too.
+func sharesReadyRule(spec *script.Spec, e *fs.Event) bool {
+	return e.Type != fs.EventArrive && slices.ContainsFunc(spec.Rules, func(r script.Rule) bool {
+		typ := wake.EventType(e.Type.String())
+		return r.Ready && (r.Matches(typ, e.Path) || r.Matches(typ, e.OldPath))
+	})
+}
+
+// decide returns the verdict on an invocation, and enters a wait for a file in the table. behind
+// holds the later invocations of its call.
+func (d *Dispatcher) decide(c *activeCall, spec *script.Spec, inv *fs.Invocation, behind []fs.Invocation) admit.Verdict {
+	var awaited []fs.Pre
+	for {
+		d.mu.Lock()
+		v := admit.Verdict{Inv: inv, Past: d.q.WaitOf(inv)}
+		d.mu.Unlock()
+
+		if err := d.judge.Decide(c.ctx, &c.trigger, spec, &v, behind); err != nil {
+			v.Action = admit.RetryEvent
+			v.Wait = wait.ForMetadata(err)
+		}
+		if v.Action != admit.ParkEvent {
+			d.endWait(&v)
+			return v
+		}
+
+		// The table sees only the changes from the entry on. A second look covers the time before.
+		if awaited != nil && slices.EqualFunc(awaited, v.Reads, sameItem) {
+			return v
+		}
+		awaited = v.Reads
+
+		d.mu.Lock()
+		d.q.Park(inv, sched.Wait{Reason: v.Wait}, awaited, d.now())
+		d.mu.Unlock()
+	}
+}
+
+func sameItem(a, b fs.Pre) bool { return a.Ino == b.Ino && a.Name == b.Name }
+
+func (d *Dispatcher) endWait(v *admit.Verdict) {
+	if v.Past.Cause == "" {
+		return
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.q.Admit(v.Inv)
+}
+
+// dropJudged drops the invocations of the verdicts, and the arrivals that the admitted ones have
+// overtaken.
+func (d *Dispatcher) dropJudged(c *activeCall, dropped []admit.Verdict, admitted []fs.Invocation, spec *script.Spec) error {
+	ids := d.overtakenBy(admitted, spec)
+	for i := range dropped {
+		ids = append(ids, dropped[i].Inv.ID)
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	if err := d.requeue(c.ctx, &fs.Requeue{IDs: ids, Drop: true}); err != nil {
+		return err
+	}
+
+	d.mu.Lock()
+	d.q.Wake(ids)
+	d.mu.Unlock()
+
+	for i := range dropped {
+		if v := &dropped[i]; v.Reason != "" {
+			d.recordDropped(v.Inv, &c.trigger, v.Reason)
+		}
+	}
+	return nil
+}
+
+// overtakenBy returns the earlier arrivals that are back in the queue, and that the admitted
+// invocations supersede.
+func (d *Dispatcher) overtakenBy(admitted []fs.Invocation, spec *script.Spec) (ids []fs.InvocationID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	for i := range admitted {
+		inv := &admitted[i]
+		for _, id := range d.q.Overtaken(inv) {
+			earlier := fs.Invocation{ID: id, Trigger: inv.Trigger, Event: fs.Event{Type: fs.EventArrive, Path: inv.Event.Path}}
+			mergeable := d.q.WaitOf(&earlier).ForFile || spec.WantsReady(inv.Event.Path)
+			if mergeable && gate.Supersedes(inv, &earlier) {
+				ids = append(ids, id)
+			}
+		}
+	}
+	return ids
+}
+
+func (d *Dispatcher) requeue(ctx context.Context, op *fs.Requeue) error {
+	_, err := d.o.Meta.Propose(ctx, &fs.Tx{Time: d.o.Clock(), Ops: []fs.Op{op}}, fs.Accepted)
+	return err
+}
+
+// recordDropped logs that an invocation was dropped without a call.
+func (d *Dispatcher) recordDropped(inv *fs.Invocation, t *fs.Trigger, reason string) {
+	e := run.EntryOf([]fs.Invocation{*inv}, t, d.o.Clock())
+	e.Result = calllog.ResultDropped
+	e.Error = reason
+	if inv.Dead {
+		e.Attempt = inv.Attempt
+		e.Latency = 0
+	}
+	d.record(&e)
+}
+
+// narrow reduces a call to the invocations in rest. Of the others, those in again go back to the
+// queue.
+func (d *Dispatcher) narrow(c *activeCall, rest, again []fs.Invocation) {
+	if len(rest) == len(c.invocations) {
+		return
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	for i := range c.invocations {
+		delete(d.underway, c.invocations[i].ID)
+	}
+	for i := range rest {
+		d.underway[rest[i].ID] = c
+	}
+	d.q.Narrow(c.invocations, rest, again, d.now())
+	c.invocations = rest
+	d.cond.Broadcast()
+}

@@ -1,0 +1,100 @@
+package dispatch
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
+)
+
+// The dead letter of a file's content is superseded once the function has succeeded with a later
+// content of that path, as when an upload broke off and was repeated. A retry would only handle
+// that again.
+
+// letterIndex finds dead letters by path. It may list some that have been retried or dropped. The
+// zero value is empty.
+type letterIndex struct {
+	mu sync.Mutex // leaf
+	// byTrigger has an entry once the trigger's earlier dead letters are being read.
+	byTrigger map[string]map[string][]fs.InvocationID
+}
+
+func isAboutContent(inv *fs.Invocation) bool {
+	return inv.Event.Type&(fs.EventArrive|fs.EventClose) != 0
+}
+
+// open reports whether the trigger is new to the index.
+func (x *letterIndex) open(trigger string) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.byTrigger[trigger] != nil {
+		return false
+	}
+	if x.byTrigger == nil {
+		x.byTrigger = make(map[string]map[string][]fs.InvocationID)
+	}
+	x.byTrigger[trigger] = make(map[string][]fs.InvocationID)
+	return true
+}
+
+func (x *letterIndex) add(dead []fs.Invocation) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for i := range dead {
+		inv := &dead[i]
+		byPath := x.byTrigger[inv.Trigger]
+		if byPath != nil && isAboutContent(inv) && !slices.Contains(byPath[inv.Event.Path], inv.ID) {
+			byPath[inv.Event.Path] = append(byPath[inv.Event.Path], inv.ID)
+		}
+	}
+}
+
+// take removes and returns the entries for the path of done that are no later than it.
+func (x *letterIndex) take(done *fs.Invocation) []fs.InvocationID {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	byPath, path := x.byTrigger[done.Trigger], done.Event.Path
+	if !isAboutContent(done) {
+		return nil
+	}
+	var earlier, later []fs.InvocationID
+	for _, id := range byPath[path] {
+		if id <= done.ID {
+			earlier = append(earlier, id)
+		} else {
+			later = append(later, id)
+		}
+	}
+	delete(byPath, path)
+	if later != nil {
+		byPath[path] = later
+	}
+	return earlier
+}
+
+// dropSuperseded drops the dead letters that a call supersedes. how completes "invocation N" in the
+// log. After an error they merely stay.
+func (d *Dispatcher) dropSuperseded(ctx context.Context, call []fs.Invocation, t *fs.Trigger, how string) {
+	if d.letters.open(t.Name) {
+		for after := fs.InvocationID(0); ; {
+			page, err := d.o.Meta.DeadLetters(ctx, t.Name, after, registry.DropAtOnce)
+			if err != nil || len(page) == 0 {
+				break
+			}
+			d.letters.add(page)
+			after = page[len(page)-1].ID
+		}
+	}
+	for i := range call {
+		for _, id := range d.letters.take(&call[i]) {
+			old, err := d.o.Meta.Invocation(ctx, id)
+			justRetried := id < call[i].ID && wasHeld(&old) // by its review, as the file was completed
+			if err == nil && (old.Dead || justRetried) && d.drop(ctx, []fs.Invocation{old}) {
+				d.recordDropped(&old, t, fmt.Sprintf("invocation %d %s", call[i].ID, how))
+			}
+		}
+	}
+}

@@ -1,0 +1,149 @@
+package dispatch
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/admit"
+	"github.com/wakefs/wakefs/triggers/internal/feedindex"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/run"
+)
+
+// No wait ends by itself for a file whose writer has broken off. Under a rule with `ready`, its
+// arrival becomes a dead letter, which a person sees. A retry releases the file. The letter is
+// dropped when the file is written again or deleted, and retried when the file's mark is removed.
+
+// unfinishedPrefix begins the error of such a letter. It is stored, and must not change.
+const unfinishedPrefix = "unfinished: "
+
+// unfinishedLetters keeps track of those letters. Dispatcher.mu guards it.
+type unfinishedLetters struct {
+	loaded bool              // those of earlier leaders have been read
+	files  feedindex.Index   // the letters whose files were unchanged at their last review
+	due    []fs.InvocationID // the others
+}
+
+func wasHeld(inv *fs.Invocation) bool { return strings.HasPrefix(inv.Error, unfinishedPrefix) }
+
+// holdUnfinished makes a dead letter of one invocation. It returns the invocation if that fails.
+func (d *Dispatcher) holdUnfinished(c *activeCall, one []fs.Invocation, why string) (again []fs.Invocation) {
+	d.dropSuperseded(c.ctx, one, &c.trigger, "has a later content")
+
+	e := run.EntryOf(one, &c.trigger, d.o.Clock())
+	cause := &run.FunctionError{
+		Msg: unfinishedPrefix + why + "; write it again, delete it, or retry to take it as it is", Permanent: true,
+	}
+	c.held = append(c.held, one[0].ID)
+	return d.failed(c.ctx, one, &c.trigger, run.EndOf(cause), fs.Report{}, &e)
+}
+
+// reviewSoonLocked lets the timer loop review some letters.
+func (d *Dispatcher) reviewSoonLocked(ids ...fs.InvocationID) {
+	if len(ids) > 0 {
+		d.unfinished.due = append(d.unfinished.due, ids...)
+		d.wakeTimerLoop()
+	}
+}
+
+// ReviewUnfinished returns when the dead letters of unfinished files agree with all changes so far.
+// Otherwise they follow a moment later.
+func (d *Dispatcher) ReviewUnfinished(ctx context.Context) error {
+	for after := fs.InvocationID(0); ; {
+		page, err := d.o.Meta.DeadLetters(ctx, "", after, registry.DropAtOnce)
+		if err != nil || len(page) == 0 {
+			return err
+		}
+
+		for i := range page {
+			if err := d.review(ctx, &page[i]); err != nil {
+				return err
+			}
+		}
+		after = page[len(page)-1].ID
+	}
+}
+
+// reviewDue reviews the letters whose files have changed. After an error, the next call reviews
+// all.
+func (d *Dispatcher) reviewDue(ctx context.Context) (err error) {
+	d.mu.Lock()
+	due, loaded := d.unfinished.due, d.unfinished.loaded
+	d.unfinished.due = nil
+	d.mu.Unlock()
+
+	defer func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.unfinished.loaded = err == nil
+	}()
+	if !loaded {
+		return d.ReviewUnfinished(ctx)
+	}
+
+	for _, id := range due {
+		letter, err := d.o.Meta.Invocation(ctx, id)
+		if registry.IgnoreGone(err) != nil {
+			return err
+		}
+		if err := d.review(ctx, &letter); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// review drops or retries the letter of an unfinished file, or waits for the file's next change.
+func (d *Dispatcher) review(ctx context.Context, letter *fs.Invocation) error {
+	if !letter.Dead || !wasHeld(letter) {
+		return nil
+	}
+
+	for awaited := []fs.Pre(nil); ; {
+		v := admit.Verdict{Inv: letter, Ready: true}
+		if err := v.Look(ctx, d.o.Meta, fs.Cred{}); err != nil {
+			return err
+		}
+
+		switch {
+		case v.File.Gone():
+			return d.dropLetter(ctx, letter, "the unfinished file is gone")
+		case v.File.Obstacle == nil && !v.File.HasContentOf(&letter.Event):
+			return d.dropLetter(ctx, letter, "the unfinished file was written again")
+		case v.File.Obstacle == nil:
+			return d.retryLetter(ctx, letter)
+		case slices.EqualFunc(awaited, v.Reads, sameItem): // as in decide
+			return nil
+		}
+
+		awaited = v.Reads
+		d.mu.Lock()
+		d.unfinished.files.Put(letter.ID, awaited)
+		d.mu.Unlock()
+	}
+}
+
+func (d *Dispatcher) dropLetter(ctx context.Context, letter *fs.Invocation, reason string) error {
+	tx := &fs.Tx{Time: d.o.Clock(), Ops: []fs.Op{&fs.Requeue{IDs: []fs.InvocationID{letter.ID}, Drop: true}}}
+	res, err := d.o.Meta.Propose(ctx, tx, fs.Accepted)
+	if err != nil {
+		return err
+	}
+
+	d.mu.Lock()
+	d.unfinished.files.Delete(letter.ID)
+	t, exists := d.triggers[letter.Trigger]
+	d.mu.Unlock()
+
+	if wasThere := res.Ops[0].ID > 0; wasThere && exists {
+		d.recordDropped(letter, &t, reason)
+	}
+	return nil
+}
+
+func (d *Dispatcher) retryLetter(ctx context.Context, letter *fs.Invocation) error {
+	defer d.Requeued(letter.Trigger)
+	return d.requeue(ctx, &fs.Requeue{IDs: []fs.InvocationID{letter.ID}})
+}

@@ -1,0 +1,136 @@
+package dispatch
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
+	"github.com/wakefs/wakefs/triggers/internal/gate"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/run"
+	"github.com/wakefs/wakefs/triggers/internal/sched"
+	"github.com/wakefs/wakefs/triggers/internal/wait"
+)
+
+// This file enters waits in the table of package sched, and ends those for files.
+
+// dueNow returns invocations for the queue that no time delays.
+func dueNow(call []fs.Invocation) []fs.Invocation { return dueAt(call, 0) }
+
+func dueAt(call []fs.Invocation, at int64) []fs.Invocation {
+	again := slices.Clone(call)
+	for i := range again {
+		again[i].RetryAt = at
+	}
+	return again
+}
+
+// delay enters a wait that ends at a time, and returns the invocations for the queue.
+func (d *Dispatcher) delay(call []fs.Invocation, w sched.Wait) []fs.Invocation {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	d.q.Postpone(call, w, d.now())
+	return dueAt(call, w.Until)
+}
+
+// retryLater delays the invocations of a call that the cluster could not run.
+func (d *Dispatcher) retryLater(call []fs.Invocation, reason wait.Reason) []fs.Invocation {
+	return d.delay(call, sched.Wait{Reason: reason, Until: d.now() + int64(startRetry)})
+}
+
+// postpone delays the invocations of a call as its function has asked.
+func (d *Dispatcher) postpone(call []fs.Invocation, asked *run.FunctionError, e *calllog.Entry) []fs.Invocation {
+	w := sched.Wait{
+		Reason: wait.Reason{Cause: wait.Function, Detail: run.ClipTo(asked.Msg, maxBatchError)},
+		Until:  d.now() + int64(asked.RetryAfter), Ran: true,
+	}
+	if asked.Locked != "" {
+		w.Reason = wait.Reason{Cause: wait.Lock, Path: asked.Locked}
+	}
+	w.Outage, _ = d.continueOutage(call, asked.Outage)
+	again := d.delay(call, w)
+
+	e.Result = calllog.ResultPostponed
+	e.Error = asked.Error()
+	d.record(e)
+	return again
+}
+
+// awaitFile sends a call that was kept from a file to the gate again, which lets it wait there.
+func (d *Dispatcher) awaitFile(ctx context.Context, a *admission, met *gate.Obstacle, e *calllog.Entry) []fs.Invocation {
+	e.Result = calllog.ResultPostponed
+	e.Error = met.Reason().Text()
+	d.record(e)
+
+	w := sched.Wait{Reason: met.Reason(), Ran: true}
+	if slices.ContainsFunc(a.shown, func(inv fs.Invocation) bool { return isArrivalOf(&inv, met.Ino) }) {
+		w.Own = true
+		return d.delay(a.call, w) // the rest of a batch goes on
+	}
+
+	var err error
+	met.RealPath, err = d.o.Meta.Path(ctx, met.Ino)
+	if registry.IgnoreGone(err) != nil {
+		return d.retryLater(a.call, wait.ForMetadata(err))
+	}
+	if err == nil {
+		w.Met = met
+	}
+
+	// If some events of a batch are about that file, the others go on without them.
+	var about, others []fs.Invocation
+	for _, inv := range a.call {
+		if inv.Event.Path == met.RealPath || inv.Event.OldPath == met.RealPath {
+			about = append(about, inv)
+		} else {
+			others = append(others, inv)
+		}
+	}
+	if about == nil {
+		return d.delay(others, w)
+	}
+	return append(d.delay(about, w), dueNow(others)...)
+}
+
+func isArrivalOf(inv *fs.Invocation, ino fs.Ino) bool {
+	return inv.Event.Type == fs.EventArrive && inv.Event.Ino == ino
+}
+
+// changesPause limits how often changes of files wake the dispatcher.
+const changesPause = 5 * time.Millisecond
+
+// followChanges ends the waits for files as those change, until ctx is canceled.
+func (d *Dispatcher) followChanges(ctx context.Context) {
+	for at := uint64(0); ctx.Err() == nil; {
+		changes, next, err := d.o.Feed.Changes(ctx, at)
+		if err != nil {
+			if ctx.Err() == nil {
+				d.o.Log.Warn("cannot follow the changes of files; retrying", "err", err)
+			}
+			_ = fs.Sleep(ctx, time.Second)
+			continue
+		}
+
+		if at == 0 { // a wait may have begun before this position
+			changes = []fs.Change{{}}
+		}
+		at = next
+		d.changed(changes...)
+		_ = fs.Sleep(ctx, changesPause)
+	}
+}
+
+func (d *Dispatcher) changed(changes ...fs.Change) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	for _, ch := range changes {
+		if d.q.Changed(ch) {
+			d.cond.Signal()
+		}
+		d.reviewSoonLocked(d.unfinished.files.Take(ch)...)
+	}
+}
