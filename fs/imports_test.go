@@ -128,13 +128,17 @@ var allowed = map[string]string{
 	"mount/web/internal/zipstream":  "",
 	"mount/posixtest":               "",
 
-	"triggers":                     "fs fs/acl fs/client fs/disk triggers/...",
-	"triggers/internal/registry":   "fs fs/acl triggers/script triggers/wake",
-	"triggers/internal/calllog":    "./logstore ./registry fs fs/client",
-	"triggers/internal/admit":      "./gate ./host ./registry ./sched ./wait fs fs/client triggers/script",
-	"triggers/internal/run":        "./buildfile ./buildstore ./calllog ./chain ./egress ./gate ./host ./registry ./tail ./wait fs fs/acl fs/client triggers/script triggers/wake triggers/worker",
-	"triggers/internal/watch":      "./admit ./chain ./gate ./registry fs triggers/script",
-	"triggers/internal/dispatch":   "./admit ./calllog ./egress ./feedindex ./gate ./registry ./run ./sched ./wait fs triggers/script triggers/wake triggers/worker",
+	"triggers":                   "fs fs/acl fs/client fs/disk triggers/...",
+	"triggers/internal/registry": "fs fs/acl triggers/script triggers/wake",
+	"triggers/internal/calllog":  "fs fs/client ./logstore ./registry",
+	"triggers/internal/admit":    "fs fs/client triggers/script ./gate ./host ./registry ./sched ./wait",
+	"triggers/internal/run": `fs fs/acl fs/client triggers/script triggers/wake triggers/worker
+		./buildfile ./buildstore ./calllog ./chain ./egress ./gate ./host ./registry ./tail ./wait`,
+	"triggers/internal/watch": "fs triggers/script ./admit ./chain ./gate ./registry",
+	"triggers/internal/dispatch": `fs triggers/script triggers/wake triggers/worker
+		./admit ./calllog ./egress ./feedindex ./gate ./registry ./run ./sched ./wait`,
+	"triggers/internal/deploy": `fs fs/acl fs/client triggers/layout triggers/script triggers/wake
+		./admit ./buildfile ./buildstore ./calllog ./gate ./host ./registry ./run`,
 	"triggers/internal/fold":       "fs",
 	"triggers/internal/logstore":   "",
 	"triggers/internal/host":       "fs fs/acl fs/client triggers/script triggers/wake ./egress ./fold ./gate ./memfs ./rebase ./result ./wait ./workspace ./written",
