@@ -65,7 +65,8 @@ func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 
 // Try runs a script once, for one event or a batch, and applies its changes to meta.
 func Try(
-	ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, clock func() int64, prog *script.Program, events ...fs.Event,
+	ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, clock func() int64,
+	prog *script.Program, events ...fs.Event,
 ) (Entry, error) {
 	return run.Try(ctx, meta, stripes, pool, clock, prog, events...)
 }

@@ -527,7 +527,9 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 	if renamed {
 		from.On, from.Every = nil, "" // match the new registration
 	}
-	d.record(calllog.OwnedBy(&owner, calllog.Entry{Trigger: name, Version: t.Version, Path: f[0].path, Result: calllog.ResultDeployed}))
+	d.record(calllog.OwnedBy(&owner, calllog.Entry{
+		Trigger: name, Version: t.Version, Path: f[0].path, Result: calllog.ResultDeployed,
+	}))
 
 	used := d.recent.begin(name)
 	if catchesUp {
@@ -544,7 +546,9 @@ func (d *Deployer) refuse(ctx context.Context, t *fs.Trigger, f sources, r *Righ
 		next.Source = f[0].attr.Ino
 	}
 	if next.Refused != t.Refused {
-		d.record(calllog.OwnedBy(new(r.Cred()), calllog.Entry{Trigger: t.Name, Path: f[0].path, Result: calllog.ResultRefused, Error: refused.Error()}))
+		d.record(calllog.OwnedBy(new(r.Cred()), calllog.Entry{
+			Trigger: t.Name, Path: f[0].path, Result: calllog.ResultRefused, Error: refused.Error(),
+		}))
 	}
 	switch {
 	case next.Refused == t.Refused && next.Source == t.Source:

@@ -77,7 +77,9 @@ func (d *Deployer) holdForValues(ctx context.Context, from *fs.Trigger, name str
 	if err := d.markAll(ctx, f, refused); err != nil {
 		return true, err
 	}
-	d.record(calllog.OwnedBy(&from.Owner, calllog.Entry{Trigger: from.Name, Path: f[0].path, Result: calllog.ResultRefused, Error: refused.Error()}))
+	d.record(calllog.OwnedBy(&from.Owner, calllog.Entry{
+		Trigger: from.Name, Path: f[0].path, Result: calllog.ResultRefused, Error: refused.Error(),
+	}))
 	op := &fs.SetTrigger{Name: from.Name, Source: from.Source, Disabled: from.Disabled, Refused: registry.WithRefusal(from, refused)}
 	return true, d.propose(ctx, op)
 }

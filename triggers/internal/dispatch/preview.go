@@ -30,7 +30,9 @@ func (d *Dispatcher) PreviewDraft(
 	return d.preview(ctx, &t, prog, script.Pack(name, files), ev)
 }
 
-func (d *Dispatcher) preview(ctx context.Context, t *fs.Trigger, prog *script.Program, draft []byte, ev fs.Event) (calllog.Entry, error) {
+func (d *Dispatcher) preview(
+	ctx context.Context, t *fs.Trigger, prog *script.Program, draft []byte, ev fs.Event,
+) (calllog.Entry, error) {
 	budget, capped := d.Budget(t)
 	t = new(*t)
 	t.Budget = budget
