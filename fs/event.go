@@ -6,7 +6,7 @@ const ScriptDir = "/triggers"
 // EventType says what happened. Types are bits, so an EventType can also be a set.
 type EventType uint16
 
-// The types of event.
+// The types of event. The bits are stored, so a new type takes the bit after the last constant.
 const (
 	EventCreate EventType = 1 << iota // an inode got its first name
 	EventClose                        // a file was closed after a write
@@ -30,7 +30,9 @@ const (
 	EventReady
 )
 
-// EventNames are the names of the types in the order of their bits.
+// EventNames are the names of the types in the order of their bits. It cannot grow: its length is
+// part of its released type, and the next three bits are taken by flags of a Match. String and
+// ParseEventType must name a new type themselves.
 var EventNames = [...]string{"create", "close", "arrive", "rename", "remove", "attrib", "every", "folder"}
 
 func (t EventType) String() string {
