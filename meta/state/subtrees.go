@@ -9,13 +9,9 @@ import (
 // This file has the rules that look at what is below a directory that moves. All writers wait
 // meanwhile, so a tree that is too large gets KindCrossDevice, and mv copies it.
 
-const (
-	// maxConfinedDepth is how deep a confined Tx may nest directories. Beyond maxDepth they would be
-	// taken for a cycle, and others may still move the folder deeper.
-	maxConfinedDepth = maxDepth / 2
-	// maxCarried is how many entries a directory may take along to other quotas.
-	maxCarried = 10_000
-)
+// maxConfinedDepth is how deep a confined Tx may nest directories. Beyond maxDepth they would be
+// taken for a cycle, and others may still move the folder deeper.
+const maxConfinedDepth = maxDepth / 2
 
 var errLargeTree = fs.Errorf("", fs.KindCrossDevice, "", "the folder has too many entries for this move; copy it instead")
 
@@ -102,12 +98,13 @@ func (t *txn) markLinksBelow(top *inode) (err error) {
 }
 
 // carryFolder lets a directory move to other quotas with its entries, and reports whether it does.
-// That is for the folder of a token, which is not valid for a copy, and for the console, whose user
-// would become the owner of a copy. mv and functions copy other directories themselves.
+// Only a mount is refused, because mv then copies the directory. A token is not valid for a copy,
+// so the folder of a token always moves.
 func (t *txn) carryFolder(top *inode) (bool, error) {
 	hasToken, err := exists(t.v, keyTokenFolder(top.Ino))
-	isConsole := t.tx.Check && t.tx.Within == 0 && len(t.tx.Chain) == 0
-	carries := hasToken || isConsole
+	_, isUndo := t.tx.Ops[0].(*fs.Undo)
+	ofMount := !t.tx.Check || t.tx.Within != 0 // its kernel has checked it, or its token confines it
+	carries := hasToken || isUndo || !ofMount
 	if err != nil || !carries || !t.revised() {
 		return false, err
 	}
@@ -118,7 +115,7 @@ func (t *txn) carryFolder(top *inode) (bool, error) {
 			carried += int(n.Entries)
 			n.carried = true
 		}
-		if carried > maxCarried {
+		if carried > fs.MaxCarried {
 			return true, errLargeTree
 		}
 		if level, err = t.nextLevel(level); err != nil {

@@ -28,9 +28,15 @@ func TestFunctionMovesFolderOutOfQuota(t *testing.T) {
 	n.ok("function", "wait")
 
 	n.script(list+" | diff before -", "mnt/archive/run")
-	n.script("cmp twin mnt/archive/run/link; test ! -e mnt/lab/run; test ! -e mnt/archive/limited")
+	n.script("cmp twin mnt/archive/run/link; test ! -e mnt/lab/run; test -e mnt/archive/limited/data")
 	n.script("cp twin mnt/lab/next") // the quota has room again
-	n.shows("function dead", "it has a quota of its own")
+	n.shows("quota list", "/archive/limited")
+
+	// An undo moves the folders back, and their quota counts them again.
+	n.script("rm mnt/lab/next")
+	n.ok("undo", "/archive", "--since", "1h", "--calls")
+	n.script("cmp twin mnt/lab/run/link; test -e mnt/lab/limited/data; test ! -e mnt/archive/run")
+	n.script("if cp twin mnt/lab/next; then exit 1; fi")
 	n.stop()
 }
 
@@ -44,12 +50,12 @@ func TestFailedMoveBetweenQuotasMovesNothing(t *testing.T) {
 	n.ok("quota", "add", "/small", "1MiB")
 
 	n.deploy("move", scriptOf("//wake:on ready /move/*\n//wake:attempts 1", one,
-		`_ = c.Rename("/lab/run", "/small/run")
+		`c.Logf("result: %v", c.Rename("/lab/run", "/small/run"))
 		return nil`))
 	n.write("move/now", "")
 	n.ok("function", "wait")
 
 	n.script("cmp mnt/lab/run/a mnt/lab/run/b; test ! -e mnt/small/run")
-	n.shows("function dead", `cannot move "/lab/run" to another quota`)
+	n.shows("function logs move", "quota exceeded")
 	n.stop()
 }

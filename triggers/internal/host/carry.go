@@ -8,11 +8,9 @@ import (
 	"github.com/wakefs/wakefs/fs/acl"
 )
 
-// The metadata renames no folder with entries to another quota, because it does not know their
-// size. So a call makes such a folder anew, renames the entries into it, and removes the old one.
-
-// maxCarried is how many entries one such move may take, since all are part of the call's Tx.
-const maxCarried = 10_000
+// A leader of release 0.7.0 or earlier lets no function rename a folder with entries to another
+// quota. So a call makes such a folder anew, renames the entries into it, and removes the old one.
+// A later leader refuses only a folder that is too large, and so does survey.
 
 // A carriedFolder is a folder that is to be made anew.
 type carriedFolder struct {
@@ -31,7 +29,7 @@ func (h *Host) carry(name string, op *fs.Rename) error {
 		return fs.KindCrossDevice
 	}
 
-	room := maxCarried
+	room := fs.MaxCarried
 	folder, err := h.survey(name, a, &room)
 	if err != nil {
 		return err
@@ -80,7 +78,7 @@ func (h *Host) survey(name string, a fs.Attr, room *int) (*carriedFolder, error)
 	}
 	*room -= len(entries)
 	if *room < 0 {
-		return refuse(fmt.Sprintf("the move would take more than %d files and folders", maxCarried))
+		return refuse(fmt.Sprintf("the move would take more than %d files and folders", fs.MaxCarried))
 	}
 
 	folder := &carriedFolder{attr: a, folders: map[string]*carriedFolder{}}

@@ -43,8 +43,6 @@ type mover struct {
 	*op
 	folders map[string]moveFolder // that it has resolved
 	exposed Exposed
-	item    string // the path that it is moving
-	carried int    // see maxCarried
 }
 
 type moveFolder struct {
@@ -109,9 +107,11 @@ func (m *mover) move(from, to string) error {
 			return at(from, err)
 		}
 	}
-	m.item = from
-	if a, err = m.carry(a, end{path: from, dir: source.ino}, end{path: to, dir: target.ino}); err != nil {
-		return err
+	op := &fs.Rename{
+		Parent: source.ino, Name: path.Base(from), NewParent: target.ino, NewName: path.Base(to), NoReplace: true,
+	}
+	if _, err := m.c.Rename(m.ctx, &m.Cred, op); err != nil {
+		return explainMove(from, to, err)
 	}
 	if !enters {
 		return nil
@@ -146,6 +146,9 @@ func explainMove(from, to string, err error) error {
 	case crosses && strings.HasPrefix(to+"/", fs.ScriptDir+"/"):
 		return fs.Errorf("move", fs.KindAccess, from,
 			"only files of your own user and groups can be moved into %s; upload a copy instead", fs.ScriptDir)
+	case crosses:
+		return fs.Errorf("move", fs.KindTooBig, from, "at most %d files and folders can move to another quota at once, "+
+			"and none while the leader has release 0.6.0; move parts of it, or use mv on a mount", fs.MaxCarried)
 	case fs.KindOf(err) == fs.KindQuota:
 		return fs.Errorf("move", fs.KindQuota, to, "nothing was moved; make room there, or ask for a larger quota")
 	case fs.KindOf(err) == fs.KindExists:

@@ -1,0 +1,5 @@
+package fs
+
+// MaxCarried is how many entries a directory may take along when a Rename moves it to other quotas.
+// All writers wait while the metadata counts them.
+const MaxCarried = 10_000
