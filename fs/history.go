@@ -125,12 +125,16 @@ type Trim struct {
 	Max  int
 }
 
+// UndoContinues is the OpResult.ID2 of an Undo that must be repeated.
+const UndoContinues = 1
+
 // Undo takes back the Tx of an undo record, and makes an undo record itself, whose number is
 // OpResult.ID. A record that is already undone is left alone, and ID is 0. Undo must be alone in
 // its Tx.
 //
-// If a file has too many extents for one Tx, Undo restores some of them and sets OpResult.ID2 to 1.
-// The caller repeats it until ID2 is 0. A deleted file gets its name back only with the last step.
+// If a file has too many extents for one Tx, Undo restores some of them and sets OpResult.ID2 to
+// UndoContinues. The caller repeats it until ID2 is 0. A deleted file gets its name back only with
+// the last step.
 //
 // Errors: KindNotFound (no such record), KindConflict (a file or name has changed since; nothing
 // was done), KindQuota. Events: those of the opposite operations, but none for the function that is

@@ -123,8 +123,8 @@ type OpResult struct {
 	// ID is what the operation allocated: the first of Alloc's inodes, a session,
 	// a server, a placement group.
 	ID uint64
-	// ID2 is the first of Alloc's stripes. For Undo, it is 1 if the Undo must be repeated. For
-	// Create, SetAttr and Commit, it is HasQuotas if the file system has a quota.
+	// ID2 is the first of Alloc's stripes. For Undo, it is UndoContinues or 0. For Create, SetAttr
+	// and Commit, it is HasQuotas if the file system has a quota.
 	ID2 uint64
 }
 

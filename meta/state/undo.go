@@ -376,7 +376,7 @@ func (t *txn) undo(op *fs.Undo, r *fs.OpResult) error {
 		if end, err := t.restoreEnd(&list[i]); err != nil {
 			return err
 		} else if end < math.MaxInt64 {
-			r.ID2 = 1
+			r.ID2 = fs.UndoContinues
 			return t.undoStep(&list[i], end)
 		}
 	}

@@ -225,7 +225,7 @@ func (u *run) takeBack(h *state.Hold) (Outcome, error) {
 		res, err := u.target.Propose(&try)
 		var conflicts state.Conflicts
 		switch {
-		case err == nil && res.ID2 == 1: // a large file takes several steps
+		case err == nil && res.ID2 == fs.UndoContinues: // a large file takes several steps
 			continue
 		case err == nil:
 			err = u.noteDone(&o, h, fs.TxNum(res.ID))
