@@ -55,7 +55,7 @@ NO_RACE := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/u
   $(addprefix ./fs/node/internal/,datadir diagnosis grants metrics offsite/repo) ./fs/sysmem \
   ./fs/testkit ./meta/internal/datadir ./meta/internal/history ./mount/s3/accesskey \
   ./mount/s3/internal/checksum ./triggers/hosttest ./triggers/install ./triggers/script/calc \
-  ./triggers/worker/engine $(addprefix ./triggers/internal/,buildfile buildstore chain fold tail workspace)
+  ./triggers/worker/engine $(addprefix ./triggers/internal/,buildfile buildstore chain fold tail wait workspace)
 # These tests run only without the detector. Each takes the paths of a test that runs with it, for
 # longer or with more data.
 LONG_VARIANTS := SmallDiskTakesOverwrites SmallDiskTakesAScatteredBurst OrphansOfManySessions \
@@ -210,7 +210,8 @@ check-programs: deps build
 .PHONY: check-race
 check-race: deps gcc build
 	$(PLAIN_NODES) $(TEST) --raw-command -- env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS) \
-	  $(SKIP_VARIANTS) -p $(AT_ONCE) ./meta ./triggers ./fs/client ./fs/wire ./fs/disk ./chunks
+	  $(SKIP_VARIANTS) -p $(AT_ONCE) ./meta ./fs/client ./fs/wire ./fs/disk ./chunks \
+	  $(addprefix ./triggers/internal/,dispatch deploy run calllog)
 
 .PHONY: check-sim
 check-sim:

@@ -281,8 +281,7 @@ func (c *Context) Remove(name string) error {
 // Rename moves a file or directory to newName, replacing any file or empty directory there. It
 // creates the missing parent directories of newName.
 //
-// A directory that moves to another quota is made anew. That is refused for over 10,000 entries,
-// for one with a quota, and for another user's unless the function is root's.
+// A directory that moves to another quota can have at most 10,000 entries below it.
 func (c *Context) Rename(oldName, newName string) error {
 	return c.onPaths("rename", oldName, newName, c.rename)
 }
