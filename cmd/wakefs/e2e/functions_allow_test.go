@@ -109,12 +109,11 @@ func TestAllowedPathIsNotForOtherUsers(t *testing.T) {
 	n.exits(exitOK, "allow ada --yes")
 	n.write("in/1", "")
 	n.expect("out/ada", "password")
-	n.shows("function dead eve", "only to the functions of other users")
+	n.shows("function list", "no node may show programs "+private)
 	n.prints("ls out", "ada\n")
 
 	n.exits(exitUsage, "allow eve", "user 2002", private)
-	n.exits(exitOK, "allow eve --yes", "function retry eve")
-	n.ok("function", "retry", "eve")
+	n.exits(exitOK, "allow eve --yes")
 	n.expect("out/eve", "password")
 }
 

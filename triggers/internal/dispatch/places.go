@@ -131,6 +131,7 @@ func (d *Dispatcher) grantsOf(ctx context.Context, list []fs.Trigger) map[string
 			n = parseGrants(t, src)
 			d.parsed.Store(t.Name, n)
 		}
+		n.Owner = t.Owner.UID // it can change without the version
 		all[t.Name] = n
 	}
 	for name := range d.parsed.Range {

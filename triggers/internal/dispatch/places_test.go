@@ -323,6 +323,19 @@ func TestProgramsOfASingleNode(t *testing.T) {
 	})
 }
 
+func TestEventsWaitForABrokenSandbox(t *testing.T) {
+	onStage(t, byName, func(t *testing.T, s *stage) {
+		s.install("a", "--no-sandbox AppArmor denies it")
+		s.function("video", "//wake:allow run ffmpeg")
+		s.arrive("video", 1)
+		time.Sleep(time.Minute)
+		s.wantStats("video", 0, 0, 0, 1)
+		if why := s.d.Unrunnable("video"); !strings.HasSuffix(why, "AppArmor denies it") {
+			t.Errorf("the reason is %q", why)
+		}
+	})
+}
+
 func TestPreviewOnANodeWithThePrograms(t *testing.T) {
 	write := func(s *scene) worker.Outcome {
 		f, _, err := s.host.Open("/made", wake.OpenWrite|wake.OpenCreate, 0o644)

@@ -179,7 +179,7 @@ func (o *peerSet) anyIdleLocked() bool {
 // is lost.
 func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program, admitted *admission, e *calllog.Entry) run.CallEnd {
 	call, pass := admitted.shown, &admitted.pass
-	ctx, n := c.ctx, run.GrantsOfSpec(t.Version, prog.Spec)
+	ctx, n := c.ctx, run.GrantsOf(t, prog.Spec)
 	here := len(n.Grants) == 0 || n.MetBy(run.NodeGrants(&d.o))
 	if !d.peers.any.Load() {
 		if !here {

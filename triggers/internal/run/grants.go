@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -26,11 +27,20 @@ func isBuildGrant(grant string) bool { return strings.HasPrefix(grant, worker.Gr
 type NeededGrants struct {
 	function string
 	Version  string
+	Owner    uint32 // a path may be granted only to some users
 	Grants   []string
 	HTTP     bool // the same HTTP allowlist as the leader's
 	Scales   bool // see script.Spec.Scales
 }
 
+// GrantsOf returns what a function needs when it runs as its owner.
+func GrantsOf(t *fs.Trigger, s *script.Spec) NeededGrants {
+	n := GrantsOfSpec(t.Version, s)
+	n.Owner = t.Owner.UID
+	return n
+}
+
+// GrantsOfSpec returns what a script needs if root runs it.
 func GrantsOfSpec(version string, s *script.Spec) NeededGrants {
 	n := NeededGrants{function: s.Name, Version: version, Grants: worker.Needs(s), HTTP: len(s.HTTP) > 0, Scales: s.Scales}
 	for _, destination := range s.TCP {
@@ -41,7 +51,7 @@ func GrantsOfSpec(version string, s *script.Spec) NeededGrants {
 
 // missing returns the needed grants that are not among those of a node.
 func (n *NeededGrants) missing(granted []string) []string {
-	return slices.DeleteFunc(slices.Clone(n.Grants), func(g string) bool { return slices.Contains(granted, g) })
+	return slices.DeleteFunc(slices.Clone(n.Grants), func(g string) bool { return worker.Grants(granted, g, n.Owner) })
 }
 
 // MetBy reports whether a node has all needed grants.
@@ -96,10 +106,14 @@ func (n *NeededGrants) AllowCommand() string { return "`" + egress.AllowCommand(
 
 // Advise says what to do if no node has all of the grants. anywhere is the grants of all nodes.
 func (n *NeededGrants) Advise(anywhere []string) string {
-	command := n.AllowCommand()
+	command, failure := n.AllowCommand(), worker.SandboxFailure(anywhere)
+	needsSandbox := func(grant string) bool { return !strings.HasPrefix(grant, grantTCP) }
+
 	switch missing := n.missing(anywhere); {
 	case len(missing) == 0:
 		return fmt.Sprintf("no single node may %s: run %s on a node", DescribeGrants(n.Grants, "and"), command)
+	case failure != "" && slices.ContainsFunc(missing, needsSandbox):
+		return fmt.Sprintf("no node can %s; on a node that allows programs: %s", DescribeGrants(missing, "or"), failure)
 	case len(missing) == 1 && isBuildGrant(missing[0]):
 		return fmt.Sprintf("no node may %s: build it for the nodes' processor with their release of wakefs, "+
 			"and check that vm.memfd_noexec is below 2 there", DescribeGrants(missing, "or"))

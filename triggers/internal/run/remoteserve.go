@@ -189,7 +189,7 @@ func (r *Runner) serve(ctx context.Context, q *Task, a *Response) error {
 		a.Result = wasUnfit
 		return errors.New("its HTTP allowlist differs from the leader's")
 	}
-	if n := GrantsOfSpec(t.Version, prog.Spec); !n.MetBy(a.Offer.Programs) {
+	if n := GrantsOf(t, prog.Spec); !n.MetBy(a.Offer.Programs) {
 		// not wasUnfit: the offer tells the leader, and the program may come back
 		return fmt.Errorf("it may not %s", DescribeGrants(n.missing(a.Offer.Programs), "or"))
 	}
