@@ -225,7 +225,7 @@ check-e2e: deps build
 PASSES := test-slow test-large test-race test-sim test-e2e
 
 .PHONY: test-all
-test-all: deps gcc ## all that must pass: test and test-rest (about half an hour)
+test-all: deps gcc ## all that must pass: test and test-rest (about 45 minutes on two cores)
 	@$(MAKE) --no-print-directory build & compiling=$$!; \
 	  $(MAKE) --no-print-directory programs; installed=$$?; wait $$compiling && exit $$installed
 	@rm -rf bin/results
@@ -394,7 +394,8 @@ schedules: ## the simulation of test-sim with 2,000 seeds (WAKEFS_SCHEDULES), fr
 
 .PHONY: growth
 growth: ## the patterns of the manual with 1,000 units of work (WAKEFS_GROWTH) and with ten times as many
-	WAKEFS_GROWTH=$${WAKEFS_GROWTH:-1000} $(GO) test -timeout 1h $(SIM) -v -run '^TestGrowth$$'
+	WAKEFS_GROWTH=$${WAKEFS_GROWTH:-1000} WAKEFS_SIMULATION_TIMEOUT=1h \
+	  $(GO) test -timeout 1h $(SIM) -v -run '^TestGrowth$$'
 
 .PHONY: whole-files
 whole-files: ## functions without guards amid writers, saves and failovers, in virtual time: 1,000 seeds (WAKEFS_SEEDS), from WAKEFS_SEED on

@@ -115,7 +115,7 @@ leaves no core dump, which would hold files and keys, unless GOTRACEBACK=crash i
 			"run compiled functions, and let functions run programs that are kept in wakefs, in the same sandbox")
 		f.StringVar(&cfg.Scratch, "scratch", "",
 			"a folder, best on a disk of its own, for the /tmp of programs whose script has a scratch budget (default: none)")
-		f.IntVar(&cfg.Workers, "workers", 0, "functions that run at once (default: twice the CPUs)")
+		f.IntVar(&cfg.Workers, "workers", 0, "functions that run at once (default: twice the CPUs, at least 4)")
 		f.StringArrayVar(&cfg.Owner, "owner-limit", nil,
 			"combined limit for the functions of each user except root: calls=NUMBER/TIME or cpu=TIME/TIME, such as cpu=10m/1h; repeat it")
 		f.StringArrayVar(&cfg.OwnerBudget, "owner-budget", nil,
