@@ -169,7 +169,9 @@ func appendList[T any](b []byte, list []T, encode func([]byte, *T) []byte) []byt
 }
 
 func decodeList[T any](d *fs.Decoder, decode func(*fs.Decoder) T) (list []T) {
-	for range d.Count() {
+	n := d.Count()
+	list = slices.Grow(list, n) // growing step by step would take five times the memory
+	for range n {
 		r := d.Record()
 		list = append(list, decode(&r))
 		join(d, &r)
