@@ -164,7 +164,9 @@ func (j *Judge) JudgeFile(ctx context.Context, v *Verdict, owner fs.Cred, behind
 
 // successor returns the invocation that stands for an arrival, or 0. The file must have been
 // looked at first: by the time that it has no writer, that writer's arrival is queued.
-func (v *Verdict) successor(ctx context.Context, m fs.Meta, queued *gate.Arrivals, behind []fs.Invocation) (fs.InvocationID, error) {
+func (v *Verdict) successor(
+	ctx context.Context, m fs.Meta, queued *gate.Arrivals, behind []fs.Invocation,
+) (fs.InvocationID, error) {
 	mergeable := v.Ready || v.File.Writing || v.Past.ForFile
 	if !mergeable {
 		return 0, nil

@@ -16,6 +16,14 @@ func (m olderLeader) Speculate(o fs.SpeculateOptions) fs.Speculation {
 	return olderView{m.Meta.Speculate(o)}
 }
 
+// GetXattr reports that the file system has quotas, and that none of them is a moved folder's own.
+func (m olderLeader) GetXattr(ctx context.Context, ino fs.Ino, name string) ([]byte, error) {
+	if name == fs.QuotaXattr {
+		return nil, nil
+	}
+	return m.Meta.GetXattr(ctx, ino, name)
+}
+
 type olderView struct{ fs.Speculation }
 
 func (v olderView) Propose(ctx context.Context, tx *fs.Tx, until fs.Wait) (fs.Result, error) {
@@ -30,7 +38,6 @@ func (v olderView) Propose(ctx context.Context, tx *fs.Tx, until fs.Wait) (fs.Re
 func TestFolderChangesQuotaUnderOlderLeader(t *testing.T) {
 	c := newClusterWith(t, new(recordingPool))
 	c.write("/lab/run/sub/data", "x")
-	c.do(&fs.SetQuota{Dir: fs.RootIno, MaxBytes: 1 << 30})
 	before, err := c.files.Resolve(t.Context(), "/lab/run/sub/data", true)
 	must(t, err)
 

@@ -177,7 +177,9 @@ func (o *peerSet) anyIdleLocked() bool {
 
 // attempt runs Runner.attempt on the best node for the call, and fails over to another if that node
 // is lost.
-func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program, admitted *admission, e *calllog.Entry) run.CallEnd {
+func (d *Dispatcher) attempt(
+	c *activeCall, t *fs.Trigger, prog *script.Program, admitted *admission, e *calllog.Entry,
+) run.CallEnd {
 	call, pass := admitted.shown, &admitted.pass
 	ctx, n := c.ctx, run.GrantsOf(t, prog.Spec)
 	here := len(n.Grants) == 0 || n.MetBy(run.NodeGrants(&d.o))
@@ -231,7 +233,9 @@ func (d *Dispatcher) attempt(c *activeCall, t *fs.Trigger, prog *script.Program,
 //
 // It waits until a node has a free slot, unless the call needs programs: that wait could be long,
 // so it returns errNoNode.
-func (d *Dispatcher) place(c *activeCall, t *fs.Trigger, n *run.NeededGrants, here bool, call []fs.Invocation) (*peer, Peer, error) {
+func (d *Dispatcher) place(
+	c *activeCall, t *fs.Trigger, n *run.NeededGrants, here bool, call []fs.Invocation,
+) (*peer, Peer, error) {
 	c.ranOn = ""
 	if c.spare && here {
 		return nil, Peer{}, nil
@@ -279,7 +283,9 @@ func (d *Dispatcher) place(c *activeCall, t *fs.Trigger, n *run.NeededGrants, he
 
 // chooseLocked returns the best node for a call, nil for this one. It returns false if no suitable
 // node has a free slot.
-func (d *Dispatcher) chooseLocked(c *activeCall, w *sched.Job, n *run.NeededGrants, here bool, near map[string]int64) (*peer, bool) {
+func (d *Dispatcher) chooseLocked(
+	c *activeCall, w *sched.Job, n *run.NeededGrants, here bool, near map[string]int64,
+) (*peer, bool) {
 	used := d.usedLocked() - d.peers.waiting
 	for _, x := range d.calls {
 		if x == c || x.unplaced {
@@ -311,7 +317,9 @@ func (d *Dispatcher) chooseLocked(c *activeCall, w *sched.Job, n *run.NeededGran
 
 // release frees the slot that place took, and updates the node's state from the outcome. It returns
 // the call's last line of output.
-func (d *Dispatcher) release(c *activeCall, t *fs.Trigger, call []fs.Invocation, a *run.Response, end run.CallEnd) (output string) {
+func (d *Dispatcher) release(
+	c *activeCall, t *fs.Trigger, call []fs.Invocation, a *run.Response, end run.CallEnd,
+) (output string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.setNetworkedLocked(c, false)
@@ -344,7 +352,8 @@ func (d *Dispatcher) release(c *activeCall, t *fs.Trigger, call []fs.Invocation,
 // previewElsewhere runs a preview on a node that has the function's programs. Like a preview on
 // this node, it takes no slot.
 func (d *Dispatcher) previewElsewhere(
-	ctx context.Context, t *fs.Trigger, n *run.NeededGrants, here []string, call []fs.Invocation, draft []byte, e *calllog.Entry,
+	ctx context.Context, t *fs.Trigger, n *run.NeededGrants, here []string, call []fs.Invocation, draft []byte,
+	e *calllog.Entry,
 ) error {
 	d.mu.Lock()
 	i := slices.IndexFunc(d.peers.list, func(p *peer) bool { return d.suitsLocked(p, n) })
