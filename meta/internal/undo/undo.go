@@ -238,9 +238,8 @@ func (u *run) takeBack(h *state.Hold) (Outcome, error) {
 			err = o.refuse(u.r, h, ReasonRefused, cause(err))
 			return o, err
 		case fs.KindOf(err) == fs.KindTooBig:
-			err = o.refuse(u.r, h, ReasonRefused, fmt.Sprintf("taking back its %d files at once needs more memory "+
-				"than the smallest node has, or more room than one entry of the raft log", len(h.Files)))
-			return o, err
+			o.Conflicts = append(o.Conflicts, tooLarge(h))
+			return o, nil
 		default:
 			return o, err
 		}
@@ -293,6 +292,22 @@ func (o *Outcome) refuse(r kv.Reader, h *state.Hold, reason, detail string) erro
 	}
 	o.Conflicts = append(o.Conflicts, c)
 	return err
+}
+
+// tooLarge is the conflict of a record whose undo does not fit. Unlike refuse, it does not list the
+// record's changes, because memory is short.
+func tooLarge(h *state.Hold) Conflict {
+	c := Conflict{
+		Reason: ReasonRefused,
+		Detail: fmt.Sprintf("taking back its %d files at once needs more memory than the smallest node has, "+
+			"or more room than one entry of the raft log", len(h.Files)),
+	}
+	for i := range h.Files {
+		if p := h.Files[i].Path; p != "" && (c.Path == "" || p < c.Path) {
+			c.Path = p
+		}
+	}
+	return c
 }
 
 // noteConflicts adds the conflicts of one attempt, each path once.
