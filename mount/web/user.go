@@ -162,9 +162,16 @@ func (u *user) entries(list []admin.Entry) []admin.Entry {
 	return list
 }
 
-// events returns those of one of the user's functions that are within the grant.
+// events returns those of one of the user's functions that are within the grant, without the paths
+// beyond it.
 func (u *user) events(list []admin.Invocation) []admin.Invocation {
-	return slices.DeleteFunc(list, func(i admin.Invocation) bool { return u.hides(i.Event.Path) })
+	list = slices.DeleteFunc(list, func(i admin.Invocation) bool { return u.hides(i.Event.Path) })
+	for i := range list {
+		for _, text := range []*string{&list[i].Postponed, &list[i].Error, &list[i].Output} {
+			*text = u.withoutHidden(*text)
+		}
+	}
+	return list
 }
 
 // functions returns copies of the user's functions, without the paths beyond the grant.

@@ -63,3 +63,32 @@ func Handle(c *wake.Context, e wake.Event) error {
 		t.Errorf("the page names a file beyond the grant:\n%s", page.text)
 	}
 }
+
+func TestPostponementNamesNoHiddenFile(t *testing.T) {
+	w := newWorld(t)
+	w.write(ada, "/triggers/later.go", `//wake:on ready /home/*
+package main
+
+import (
+	"errors"
+	"time"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+func Handle(c *wake.Context, e wake.Event) error {
+	return wake.RetryAfter(time.Hour, errors.New("\"/other/HIDDEN\" is empty"))
+}
+`, 0o644)
+	w.settle()
+	w.write(ada, "/home/a", "", 0o644)
+
+	narrow := w.logIn(w.addKey(admin.S3Key{Name: "narrow", Buckets: []string{"home"}}))
+	testkit.Eventually(t, "the page shows the postponement", func() error {
+		_, waiting, _ := strings.Cut(narrow.get("/functions/later").text, "postponed until")
+		if row, _, _ := strings.Cut(waiting, "</span>"); !strings.Contains(row, "another file is empty") {
+			return errors.New(row)
+		}
+		return nil
+	})
+}
