@@ -378,3 +378,26 @@ func TestPreviewOnANodeWithThePrograms(t *testing.T) {
 		}
 	})
 }
+
+func TestFailureAfterAConflictOnAnotherNodeUsesNoAttempt(t *testing.T) {
+	needsMate := func(s *scene) worker.Outcome {
+		if _, err := s.host.Stat("/mate", true); err != nil {
+			s.take(time.Second)
+			return worker.Outcome{Result: worker.Failed, Reason: err.Error()}
+		}
+		return succeeded
+	}
+
+	onStage(t, needsMate, func(t *testing.T, s *stage) {
+		s.join("b", "ffmpeg")
+		s.function("video", "//wake:allow run ffmpeg", "//wake:attempts 1")
+		time.Sleep(time.Minute)
+
+		s.arrive("video", 1)
+		time.Sleep(time.Second / 2)
+		s.wantRunning("video", "b")
+		s.write("/mate", "x")
+		time.Sleep(time.Minute)
+		s.wantStats("video", 1, 0, 0, 0)
+	})
+}

@@ -215,10 +215,10 @@ func (r *Runner) serve(ctx context.Context, q *Task, a *Response) error {
 		if end.Unfit {
 			a.Result = wasUnfit
 		}
-	case errors.As(end.Err, new(*FunctionError)): // also one that is blamed on a conflict
-		a.Result = wasFailure
-	case end.Kind == EndConflict && !fs.Undecided(end.Err):
+	case end.Kind == EndConflict && !fs.Undecided(end.Err): // also a failure that is blamed on one
 		a.Result, a.Kind = wasRefused, fs.KindOf(end.Err)
+	case errors.As(end.Err, new(*FunctionError)):
+		a.Result = wasFailure
 	}
 	return end.Err
 }
