@@ -327,11 +327,17 @@ func newTriggerLogs() *cobra.Command {
 			if _, err := regexp.Compile(q.Grep); err != nil {
 				return usagef("--grep: %w", err)
 			}
+
+			printed := 0
 			err := stream(cmd.Context(), admin.ReadLogs, q, func(e admin.Entry) error {
+				printed++
 				return printEntry(cmd.OutOrStdout(), &e, asJSON, false)
 			})
 			if cmd.Context().Err() != nil {
 				return nil // ^C is the normal way to stop
+			}
+			if err == nil && printed == q.Last && !cmd.Flags().Changed("last") {
+				fmt.Fprintf(cmd.ErrOrStderr(), "These are the newest %d entries; -n 0 prints all.\n", printed)
 			}
 			return err
 		},
