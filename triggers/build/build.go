@@ -112,7 +112,7 @@ func Run(ctx context.Context, o Options) (r *Result, err error) {
 		return nil, err
 	}
 
-	b := &script.Build{Source: script.SourceSum(o.Name, r.Files), Protocol: script.Protocol}
+	b := &script.Build{Source: script.SourceSum(o.Name, r.Files), Protocol: script.NewestProtocol()}
 	if b.Go, err = c.run("", "env", "GOVERSION"); err != nil {
 		return nil, err
 	}

@@ -18,9 +18,10 @@ import (
 // BuildFile returns the name of the file that has the build of a function.
 func BuildFile(name string) string { return name + ".build" }
 
+// NewestProtocol returns the newest version of the protocol between a node and a compiled function.
+func NewestProtocol() int { return 3 }
+
 const (
-	// Protocol is the newest version of the protocol between a node and a compiled function.
-	Protocol = 3
 	// MaxBuildHead limits the first line of a BuildFile, in bytes.
 	MaxBuildHead = 4 << 10
 	// MaxBuild limits a whole BuildFile, in bytes.

@@ -86,7 +86,7 @@ func buildGrants() (list []string) {
 	if !mayExecuteMemory() {
 		return nil
 	}
-	for version := 1; version <= script.Protocol; version++ {
+	for version := 1; version <= script.NewestProtocol(); version++ {
 		list = append(list, fmt.Sprint(GrantCompiled, version), fmt.Sprintf("%s%d/%s", GrantCompiled, version, runtime.GOARCH))
 	}
 	return list

@@ -32,9 +32,9 @@ func recordingName(version int) string { return fmt.Sprintf("testdata/protocol%d
 // fields to its frames, and nothing else. A version without a recording gets one, and fails.
 func TestRecordedFrames(t *testing.T) {
 	used := map[protocol.Op]bool{}
-	for version := 1; version <= script.Protocol; version++ {
+	for version := 1; version <= script.NewestProtocol(); version++ {
 		text, err := os.ReadFile(recordingName(version))
-		if errors.Is(err, fs.ErrNotExist) && version == script.Protocol {
+		if errors.Is(err, fs.ErrNotExist) && version == script.NewestProtocol() {
 			record(t)
 			t.Fatalf("commit the new %s", recordingName(version))
 		}
@@ -67,7 +67,7 @@ func TestRecordedFrames(t *testing.T) {
 
 	for op := protocol.OpStat; op < protocol.OpLimit; op++ {
 		if !used[op] {
-			t.Errorf("no recording has operation %d; raise script.Protocol, and use it in useEveryOp", op)
+			t.Errorf("no recording has operation %d; raise script.NewestProtocol, and use it in useEveryOp", op)
 		}
 	}
 }
@@ -191,7 +191,7 @@ func record(t *testing.T) {
 		fmt.Fprintf(&text, "%x\n%x\n", fromNode, fromWorker)
 		fromNode = askNode(t, node, fromWorker)
 	}
-	if err := errors.Join(os.MkdirAll("testdata", 0o755), os.WriteFile(recordingName(script.Protocol), []byte(text.String()), 0o644)); err != nil {
+	if err := errors.Join(os.MkdirAll("testdata", 0o755), os.WriteFile(recordingName(script.NewestProtocol()), []byte(text.String()), 0o644)); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -4,8 +4,8 @@
 // run on every later node. So the protocol is a promise:
 //
 //   - The meaning and the encoding of a frame, an operation or an error code never change.
-//   - A new or changed operation gets the next number, and raises script.Protocol, so that calls go
-//     only to the nodes that know it.
+//   - A new or changed operation gets the next number, and raises script.NewestProtocol, so that
+//     calls go only to the nodes that know it.
 //   - A node may append fields to the frames that it sends. A worker ignores those that it does not
 //     know, and takes an unknown error code for an I/O error.
 //
