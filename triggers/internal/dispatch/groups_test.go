@@ -65,7 +65,7 @@ func Handle(c *wake.Context, e wake.Event) error { _, err := c.ReadFile(e.Path);
 	if got := call(); got != "done" {
 		t.Errorf("the call of a member has %s", got)
 	}
-	running := &run.LiveHost{Owner: owner}
+	running := &run.LiveHost{RunsAs: owner}
 	if c.d.local.Overtaken(t.Context(), running, nil) {
 		t.Error("the running call of a member is stopped")
 	}

@@ -25,7 +25,7 @@ import (
 type LiveHost struct {
 	*host.Host
 	id        fs.InvocationID // the call's first
-	Owner     fs.Cred
+	RunsAs    fs.Cred         // as when the call began
 	line      tail.Line
 	networked atomic.Bool
 	hostMu    atomic.Pointer[sync.Locker] // nil until the Pool shares the host
@@ -33,6 +33,9 @@ type LiveHost struct {
 	checkProgram func(file string) error
 	attention    func() ([]wake.Problem, error)
 }
+
+// Programs ask a host for its owner at run time, so a field of that name must not hide the method.
+var _ interface{ Owner() uint32 } = (*LiveHost)(nil)
 
 // Attention implements wake.Monitor.
 func (l *LiveHost) Attention() ([]wake.Problem, error) { return l.attention() }
@@ -129,7 +132,7 @@ func (r *Runner) Overtaken(ctx context.Context, l *LiveHost, call []fs.Invocatio
 	if len(registry.StillWaiting(ctx, r.o.Meta, call)) < len(call) {
 		return true
 	}
-	if owner, err := registry.PresentOwner(ctx, r.o.Accounts, l.Owner); err == nil && !registry.SameGroups(&owner, &l.Owner) {
+	if owner, err := registry.PresentOwner(ctx, r.o.Accounts, l.RunsAs); err == nil && !registry.SameGroups(&owner, &l.RunsAs) {
 		return true
 	}
 	mu := l.hostMu.Load()
