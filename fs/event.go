@@ -82,6 +82,11 @@ type Event struct {
 	// from then on have events of their own. Files that are unchanged since before Since have
 	// arrived already. Release 0.4.0 drops both, which can only repeat events.
 	Since, Until TxNum `json:"-"`
+
+	// Pass is the ID of the pass over files that has queued the event, or 0. Step counts the calls
+	// that have committed and asked to be called again. Release 0.7.0 drops both.
+	Pass uint64 `json:",omitempty"`
+	Step uint64 `json:",omitempty"`
 }
 
 // Supersedes reports whether an event can stand for an earlier one that is still settling. That
@@ -211,8 +216,8 @@ type TriggerVersion struct {
 	// event. Files last changed before then were not handled by it. 0 means that any file may have
 	// been.
 	Since int64 `json:"-"`
-	// Owner is the user whose function it was when it was last saved. HasOwner is false for a version
-	// that was saved before metadata format 5.
+	// Owner is the user whose function it was when it was last saved. HasOwner is false for a
+	// version that was saved before metadata format 5.
 	Owner    uint32 `json:"-"`
 	HasOwner bool   `json:"-"`
 }

@@ -19,12 +19,16 @@ func (e *Event) Append(b []byte) []byte {
 		for i := range e.Chain {
 			b = AppendBytes(b, e.Chain[i])
 		}
-		numbered := e.Since != 0 || e.Until != 0
+		ofJob := e.Pass != 0 || e.Step != 0
+		numbered := e.Since != 0 || e.Until != 0 || ofJob
 		if e.After != "" || numbered { // most have neither
 			b = AppendBytes(b, e.After)
 		}
 		if numbered {
 			b = AppendUint(AppendUint(b, e.Since), e.Until)
+		}
+		if ofJob {
+			b = AppendUint(AppendUint(b, e.Pass), e.Step)
 		}
 		return b
 	})
@@ -56,6 +60,10 @@ func (e *Event) Decode(d *Decoder) {
 	if len(r.B) > 0 {
 		e.Since = TxNum(r.Uint())
 		e.Until = TxNum(r.Uint())
+	}
+	if len(r.B) > 0 {
+		e.Pass = r.Uint()
+		e.Step = r.Uint()
 	}
 	d.join(&r)
 }

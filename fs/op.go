@@ -422,6 +422,10 @@ type Ack struct {
 	NoUndo  bool // make no undo record for this Tx
 	// Sources may be nil, and counts only in the first Ack of a Tx. Release 0.7.0 ignores it.
 	Sources *Sources
+	// Step must be that of the invocation's event. With Again, the invocation stays in the queue,
+	// at its next step and with no failed attempt.
+	Step  uint64
+	Again bool
 }
 
 // Sources is a list that is sorted by Result. An Ack points to it in order to stay comparable.

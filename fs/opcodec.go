@@ -426,16 +426,22 @@ func (o *Ack) append(b []byte) []byte {
 	b = AppendUint(b, o.ID)
 	b = AppendUint(b, o.Attempt)
 	b = o.Report.Append(b)
-	if o.Version != "" || o.NoUndo || o.Sources != nil {
+	inSteps := o.Step != 0 || o.Again
+	if o.Version != "" || o.NoUndo || o.Sources != nil || inSteps {
 		b = AppendBool(AppendBytes(b, o.Version), o.NoUndo)
 	}
-	if o.Sources == nil {
-		return b
+
+	if o.Sources != nil {
+		b = AppendUint(b, uint(len(*o.Sources)))
+		for _, s := range *o.Sources {
+			b = AppendUint(AppendUint(b, s.Result), s.From)
+		}
+	} else if inSteps {
+		b = AppendUint(b, uint(0))
 	}
 
-	b = AppendUint(b, uint(len(*o.Sources)))
-	for _, s := range *o.Sources {
-		b = AppendUint(AppendUint(b, s.Result), s.From)
+	if inSteps {
+		b = AppendBool(AppendUint(b, o.Step), o.Again)
 	}
 	return b
 }
@@ -452,6 +458,14 @@ func (o *Ack) decode(d *Decoder) {
 	o.Sources = new(Sources)
 	for range d.Count() {
 		*o.Sources = append(*o.Sources, Source{Ino(d.Uint()), Ino(d.Uint())})
+	}
+	if len(d.B) == 0 {
+		return
+	}
+
+	o.Step, o.Again = d.Uint(), d.Bool()
+	if len(*o.Sources) == 0 {
+		o.Sources = nil
 	}
 }
 

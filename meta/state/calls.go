@@ -18,13 +18,21 @@ func (t *txn) ack(op *fs.Ack) error {
 	if err != nil {
 		return err
 	}
+	if op.Step != inv.Event.Step {
+		return fs.Errorf("", fs.KindConflict, "", "invocation %d is not at step %d", op.ID, op.Step)
+	}
 	if err := t.noteCall(op, &inv); err != nil {
 		return err
 	}
-	t.queue.deleteInvocation(tagInvocation, &inv)
 	if err := t.queue.endDebounce(&inv); err != nil {
 		return err
 	}
+	if op.Again && t.revised() {
+		t.queue.advance(&inv)
+		return nil
+	}
+
+	t.queue.deleteInvocation(tagInvocation, &inv)
 	s, err := t.queue.stat(inv.Trigger)
 	if err == nil && s != nil {
 		s.Done++
@@ -56,6 +64,9 @@ func (t *txn) enqueueOp(op *fs.Enqueue, r *fs.OpResult) error {
 		s.Due = op.Due
 	}
 	inv := fs.Invocation{Trigger: op.Trigger, Event: op.Event}
+	if inv.Event.Pass != 0 && !t.revised() {
+		inv.Event.Pass = 0
+	}
 	t.queue.addPending(&inv, s)
 	r.ID = uint64(inv.ID)
 	n, err := t.queue.fileOf(&inv.Event)

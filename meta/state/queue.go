@@ -101,6 +101,14 @@ func (q *txQueue) pending(id fs.InvocationID, attempt uint32) (inv fs.Invocation
 	return inv, err
 }
 
+// advance moves a pending invocation to its next step. It keeps its ID, and so its place in the
+// order of events.
+func (q *txQueue) advance(inv *fs.Invocation) {
+	next := fs.Invocation{ID: inv.ID, Trigger: inv.Trigger, Event: inv.Event}
+	next.Event.Step++
+	q.set(key1(q.key[:0], tagInvocation, next.ID), next.Append(q.buf[:0]))
+}
+
 func (q *txQueue) fail(op *fs.Fail) error {
 	inv, err := q.pending(op.ID, op.Attempt)
 	if err != nil {
@@ -135,7 +143,8 @@ func (q *txQueue) fail(op *fs.Fail) error {
 // requeue retries dead letters or, with Drop, deletes invocations. A dead letter whose trigger no
 // longer exists can only be deleted.
 func (q *txQueue) requeue(op *fs.Requeue, r *fs.OpResult) error {
-	// Even if an expansion has replaced all of the IDs, the caller must then see what it has queued.
+	// Even if an expansion has replaced all of the IDs, the caller must then see what it has
+	// queued.
 	q.eff.Unqueued = q.eff.Unqueued || op.Drop || op.To != ""
 	if op.To != "" {
 		return q.reassign(op, r)
