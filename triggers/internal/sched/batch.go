@@ -6,8 +6,8 @@ import (
 
 // pickBatch returns a batch that is ready: it is full, its oldest event has waited long enough, or
 // it is a retry. A failed batch is never mixed with other events. Its members are recognized by
-// their common RetryAt, or their Outage.
-func (q *Queue) pickBatch(l *lane, r *Rule, now int64) []fs.Invocation {
+// their common RetryAt, or their Outage. It takes the items from from on.
+func (q *Queue) pickBatch(l *lane, r *Rule, from int, now int64) []fs.Invocation {
 	if now < l.batchDue && len(l.items) < r.Batch {
 		return nil // not due, and newer events cannot change that
 	}
@@ -16,7 +16,7 @@ func (q *Queue) pickBatch(l *lane, r *Rule, now int64) []fs.Invocation {
 	var taken []int
 	mine := make(map[fs.InvocationID]bool)
 	size, full := 0, false
-	for i := 0; i < len(l.items) && i < l.reach()+r.Batch && !full; i++ {
+	for i := from; i < len(l.items) && i < from+l.reach()+r.Batch && !full; i++ {
 		inv := l.items[i]
 		if len(call) > 0 && (inv.Attempt != call[0].Attempt || inv.Attempt > 0 && inv.RetryAt != call[0].RetryAt) {
 			continue
@@ -40,10 +40,9 @@ func (q *Queue) pickBatch(l *lane, r *Rule, now int64) []fs.Invocation {
 		full = len(call) >= r.Batch
 	}
 	if len(call) == 0 {
-		l.holderReady = false
 		return nil
 	}
-	if !full && call[0].Attempt == 0 && q.WaitOf(&call[0]).Outage.Tries == 0 {
+	if !full && q.priorityOf(l, &call[0]) != urgent && call[0].Attempt == 0 && q.WaitOf(&call[0]).Outage.Tries == 0 {
 		if due := q.oldest(call) + int64(r.BatchWait); now < due {
 			l.batchDue = due
 			for _, inv := range call {

@@ -14,6 +14,9 @@ type orderKey struct {
 	path    string
 }
 
+// OrdersFiles reports whether an order holds among the events of different files.
+func OrdersFiles(o fs.Order) bool { return o == fs.OrderDirectory || o == fs.OrderTrigger }
+
 // orderKeys returns the keys of an invocation. Per-file order uses both the inode and the path,
 // which may have another inode by now.
 func (q *Queue) orderKeys(inv *fs.Invocation) []orderKey {
@@ -30,6 +33,19 @@ func (q *Queue) orderKeys(inv *fs.Invocation) []orderKey {
 		return []orderKey{{trigger: t, path: path.Dir(inv.Event.Path)}}
 	}
 	return []orderKey{{trigger: t}}
+}
+
+// shareKey reports whether two invocations of a trigger have an order key in common.
+func shareKey(order fs.Order, a, b *fs.Event) bool {
+	switch order {
+	case fs.OrderNone:
+		return false
+	case fs.OrderFile:
+		return a.Path == b.Path || a.Ino == b.Ino && a.Path != "" && b.Path != ""
+	case fs.OrderDirectory:
+		return path.Dir(a.Path) == path.Dir(b.Path)
+	}
+	return true
 }
 
 // unblocked reports whether no invocation outside call holds one of inv's keys.

@@ -54,7 +54,7 @@ func (q *Queue) Finish(call, again []fs.Invocation, used Usage, now int64) {
 
 	l.estimate.learn(used)
 	l.observe(used.Conflicts)
-	if len(again) == 0 {
+	if len(again) == 0 || again[0].Event.Step > call[0].Event.Step {
 		q.resumeAfter(l, q.WaitOf(&call[0]).Outage)
 	}
 	q.finish(call, again, int64(used.CPU), now)
@@ -93,14 +93,51 @@ func byID(list []fs.Invocation) map[fs.InvocationID]*fs.Invocation {
 	return m
 }
 
-// pick returns the next call in fair-share order: first by owner, then by trigger. It respects each
-// trigger's concurrency and ordering. idle says whether idle-time work may run.
+// pick returns the next call. It respects each trigger's concurrency and ordering. idle says
+// whether idle-time work may run.
 func (q *Queue) pick(now int64, idle bool) []fs.Invocation {
 	q.Promote(now)
 	q.sortByShare(now)
+	for _, l := range q.order {
+		q.takeWoken(l, now)
+	}
+
+	hasJobs := func(l *lane) bool { return q.jobsFrom(l) < len(l.items) }
+	withJobs := func(l *lane) []fs.Invocation {
+		if !hasJobs(l) {
+			return nil
+		}
+		return q.pickLane(l, now, idle, true)
+	}
+	withoutJobs := func(l *lane) []fs.Invocation { return q.pickLane(l, now, idle, false) }
+
+	if q.overtaken >= maxOvertaken {
+		if call := q.pickFairly(now, withJobs); call != nil {
+			q.overtaken = 0
+			return call
+		}
+	}
+
+	if call := q.pickFairly(now, withoutJobs); call != nil {
+		if slices.ContainsFunc(q.order, hasJobs) {
+			q.overtaken++
+		}
+		return call
+	}
+
+	call := q.pickFairly(now, withJobs)
+	if call != nil {
+		q.overtaken = 0
+	}
+	return call
+}
+
+// pickFairly returns the first call that take finds, in fair-share order: first by owner, then by
+// trigger.
+func (q *Queue) pickFairly(now int64, take func(*lane) []fs.Invocation) []fs.Invocation {
 	for i, o := range q.owners {
 		for j, l := range o.lanes {
-			if call := q.pickLane(l, now, idle); call != nil {
+			if call := take(l); call != nil {
 				q.startCall(i, j, call[0].ID, now)
 				return call
 			}
@@ -109,9 +146,13 @@ func (q *Queue) pick(now int64, idle bool) []fs.Invocation {
 	return nil
 }
 
-func (q *Queue) pickLane(l *lane, now int64, idle bool) (call []fs.Invocation) {
+// pickLane returns a lane's next call. Without jobs, a lane that has nothing else has none.
+func (q *Queue) pickLane(l *lane, now int64, idle, jobs bool) (call []fs.Invocation) {
+	if !jobs && len(l.items) > 0 && q.jobsFrom(l) == 0 {
+		return nil
+	}
+
 	r := q.rules[l.trigger]
-	q.takeWoken(l, now)
 	_, held := l.hold(now)
 	l.draining = l.draining && l.running > 0
 	if held || l.draining || len(l.items) == 0 || l.serial > 0 && l.running > 0 || l.running >= q.allowed(l, &r, idle, now) ||
@@ -132,11 +173,7 @@ func (q *Queue) pickLane(l *lane, now int64, idle bool) (call []fs.Invocation) {
 		l.batchDue = 0
 		return nil
 	}
-	if r.Batch > 0 {
-		call = q.pickBatch(l, &r, now)
-	} else {
-		call = q.pickOne(l)
-	}
+	call = q.pickByPriority(l, &r, jobs, now)
 	if call != nil {
 		q.meters.begin(l.trigger, r.Owner, needs, now)
 		if timed {
@@ -162,8 +199,9 @@ func (q *Queue) allowed(l *lane, r *Rule, idle bool, now int64) int {
 	return r.Concurrency
 }
 
-func (q *Queue) pickOne(l *lane) []fs.Invocation {
-	for i := 0; i < len(l.items) && i < l.reach(); i++ {
+// pickOne returns the first of the items from from to to that may run.
+func (q *Queue) pickOne(l *lane, from, to int) []fs.Invocation {
+	for i := from; i < to && i < from+l.reach(); i++ {
 		inv := l.items[i]
 		if !q.unblocked(&inv, nil) {
 			continue
@@ -176,7 +214,6 @@ func (q *Queue) pickOne(l *lane) []fs.Invocation {
 		}
 		return []fs.Invocation{inv}
 	}
-	l.holderReady = false
 	return nil
 }
 
@@ -216,7 +253,9 @@ func (q *Queue) takeBack(l *lane, picked, again []fs.Invocation, now int64) {
 // retry returns a picked invocation to the queue, in its next state.
 func (q *Queue) retry(l *lane, picked *fs.Invocation, next fs.Invocation, now int64) {
 	due := next.RetryAt
-	if next.Attempt == picked.Attempt {
+	if next.Event.Step != picked.Event.Step {
+		q.startStep(l, &next, due, now)
+	} else if next.Attempt == picked.Attempt {
 		next.RetryAt = picked.RetryAt // it holds the settle time, or identifies the batch
 	} else {
 		l.endOutage(next.ID)
@@ -225,6 +264,9 @@ func (q *Queue) retry(l *lane, picked *fs.Invocation, next fs.Invocation, now in
 	l.noteReturned(&next)
 	if q.awaited.Has(next.ID) {
 		q.parked[next.ID] = &next
+		if next.Event.Step > 0 { // no later event may begin between its steps
+			q.claim(&next)
+		}
 		return
 	}
 	q.claim(&next) // later events wait for it

@@ -7,6 +7,7 @@
 //
 //   - fair share: worker time is divided evenly among owners, then among each owner's triggers
 //     (fairshare.go)
+//   - priority: new events go before passes and further steps (priority.go)
 //   - ordering: events of one file, directory or trigger run one at a time (order.go)
 //   - waits: for a time, a server, a save or a file (waits.go, delay.go, outage.go, reason.go)
 //   - rate limits on calls and CPU time, in sliding windows (limit.go)
@@ -50,6 +51,7 @@ type Queue struct {
 	awaited   feedindex.Index                    // those, and the picked ones that are going to
 	free      Capacity                           // of the current pick
 	floor     int64                              // virtual time of the owner served last
+	overtaken int                                // see maxOvertaken
 	timeline  timeline
 	meters    meters
 	demands   map[fs.InvocationID]demand // of running calls under a CPU limit, by first invocation
@@ -79,7 +81,7 @@ type Rule struct {
 type lane struct {
 	fairShare
 	trigger  string
-	items    []fs.Invocation           // ready to run, sorted by ID
+	items    []fs.Invocation           // ready to run, sorted by priority and ID
 	running  int                       // number of calls
 	began    map[fs.InvocationID]int64 // start of each running call, by first invocation
 	held     int                       // items plus delayed first attempts
@@ -93,6 +95,10 @@ type lane struct {
 	peakCPU    int64 // recent peak CPU time of this version's calls; 0 if none has finished
 	localUntil int64 // see KeepLocal
 	contention
+
+	raised    map[fs.InvocationID]priority // those that have more than their own
+	overtaken int                          // see maxOvertaken
+	stepping  map[fs.InvocationID]uint64   // the finished steps of those that have any
 
 	waits       map[fs.InvocationID]*Wait
 	holds       map[wait.Cause]Wait          // the waits of all its invocations
@@ -159,7 +165,8 @@ func (q *Queue) lane(trigger string) *lane {
 		l = &lane{
 			fairShare: fairShare{idle: true}, trigger: trigger, began: make(map[fs.InvocationID]int64),
 			waits: make(map[fs.InvocationID]*Wait), holds: make(map[wait.Cause]Wait),
-			returned: make(map[string][]fs.InvocationID),
+			returned: make(map[string][]fs.InvocationID), raised: make(map[fs.InvocationID]priority),
+			stepping: make(map[fs.InvocationID]uint64),
 		}
 		q.lanes[trigger] = l
 		q.order = append(q.order, l)
@@ -183,7 +190,8 @@ func (q *Queue) attach(l *lane) {
 func (q *Queue) add(inv fs.Invocation, now int64) {
 	q.known[inv.ID] = true
 	due := max(q.timeline.dueAt(&inv, now), q.WaitOf(&inv).Until)
-	if q.ran(&inv) && due > now {
+	q.lane(inv.Trigger).noteStep(&inv)
+	if q.ran(&inv) && due > now || inv.Event.Step > 0 {
 		q.claim(&inv) // its retry precedes later events
 		q.lane(inv.Trigger).noteReturned(&inv)
 	}
@@ -202,9 +210,7 @@ func (q *Queue) put(inv fs.Invocation, due, now int64) {
 	if inv.Attempt > 0 || len(l.items) > 0 && inv.ID < l.items[len(l.items)-1].ID {
 		l.batchDue = 0 // the batch may have changed
 	}
-	i, _ := slices.BinarySearchFunc(l.items, inv.ID,
-		func(x fs.Invocation, id fs.InvocationID) int { return cmp.Compare(x.ID, id) })
-	l.items = slices.Insert(l.items, i, inv)
+	q.insert(l, inv)
 }
 
 // NextWakeup returns when the next delayed, batched or rate-limited work is due, or 0 if there is
@@ -232,6 +238,7 @@ func (q *Queue) HasIdleWork() bool {
 // Configure replaces the rules. It discards the waiting invocations of triggers that have none.
 func (q *Queue) Configure(rules map[string]Rule) {
 	q.meters.configure(rules)
+	var reordered []string
 	for name, r := range q.rules {
 		next, ok := rules[name]
 		if l := q.lanes[name]; l != nil && next.Version != r.Version {
@@ -245,6 +252,7 @@ func (q *Queue) Configure(rules map[string]Rule) {
 		} else if next.Order != r.Order {
 			// The keys have changed, so those of the running calls keep no other call away.
 			q.Drain(name)
+			reordered = append(reordered, name)
 			for at := range q.busy {
 				if at.trigger == name {
 					delete(q.busy, at)
@@ -253,6 +261,9 @@ func (q *Queue) Configure(rules map[string]Rule) {
 		}
 	}
 	q.rules = rules
+	for _, name := range reordered {
+		q.resort(q.lane(name))
+	}
 	for _, o := range q.owners {
 		o.lanes = o.lanes[:0]
 	}

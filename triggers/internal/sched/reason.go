@@ -51,8 +51,7 @@ func (q *Queue) Throttled(trigger string, now int64, free Capacity) wait.Reason 
 	}
 
 	isFree := func(inv fs.Invocation) bool { return q.unblocked(&inv, nil) }
-	isOrdered := r.Order == fs.OrderDirectory || r.Order == fs.OrderTrigger
-	if isOrdered && !slices.ContainsFunc(l.items, isFree) {
+	if OrdersFiles(r.Order) && !slices.ContainsFunc(l.items, isFree) {
 		return wait.Reason{Cause: wait.Order, Detail: r.Order.String()}
 	}
 	return q.ownLimit(l, &r)

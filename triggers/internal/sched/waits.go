@@ -142,7 +142,7 @@ func (q *Queue) reconsider(l *lane) {
 
 // takeWoken makes woken invocations ready, as far as the window has room.
 func (q *Queue) takeWoken(l *lane, now int64) {
-	for len(l.woken) > 0 && len(l.items) < 2*q.window(l) { // twice, or a backlog would starve them
+	for len(l.woken) > 0 && q.hasRoom(l, 2) { // twice, or a backlog would starve them
 		q.put(*l.woken[0], now, now)
 		l.woken[0] = nil
 		l.woken = l.woken[1:]
@@ -153,7 +153,7 @@ func (q *Queue) takeWoken(l *lane, now int64) {
 // it.
 func (l *lane) noteReturned(inv *fs.Invocation) {
 	path := inv.Event.Path
-	if inv.Event.Type == fs.EventArrive && !slices.Contains(l.returned[path], inv.ID) {
+	if inv.Event.Type == fs.EventArrive && inv.Event.Step == 0 && !slices.Contains(l.returned[path], inv.ID) {
 		l.returned[path] = append(l.returned[path], inv.ID)
 	}
 }
@@ -172,6 +172,7 @@ func (q *Queue) Overtaken(inv *fs.Invocation) (ids []fs.InvocationID) {
 func (q *Queue) forget(l *lane, inv *fs.Invocation) {
 	q.unload(l, inv)
 	delete(l.waits, inv.ID)
+	delete(l.raised, inv.ID)
 }
 
 // unload removes all traces of an invocation, except for its wait.
@@ -179,7 +180,11 @@ func (q *Queue) unload(l *lane, inv *fs.Invocation) {
 	q.yield(inv)
 	q.awaited.Delete(inv.ID)
 	delete(q.known, inv.ID)
+	delete(l.stepping, inv.ID)
+	l.forgetReturned(inv)
+}
 
+func (l *lane) forgetReturned(inv *fs.Invocation) {
 	path := inv.Event.Path
 	rest := slices.DeleteFunc(l.returned[path], func(id fs.InvocationID) bool { return id == inv.ID })
 	if len(rest) == 0 {
@@ -195,6 +200,7 @@ func (q *Queue) sweepWaits(l *lane) {
 		return
 	}
 	maps.DeleteFunc(l.waits, func(id fs.InvocationID, _ *Wait) bool { return !q.known[id] })
+	maps.DeleteFunc(l.raised, func(id fs.InvocationID, _ priority) bool { return !q.known[id] })
 	l.reloaded = false
 }
 

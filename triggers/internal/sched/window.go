@@ -11,16 +11,26 @@ func (q *Queue) window(l *lane) int {
 	return max(min(max(windowAll/len(q.order), windowMin), q.maxWindow), 2*q.rules[l.trigger].Batch)
 }
 
+// filled returns how much of its window a lane uses. Jobs have room of their own, so that new
+// events behind them are seen.
+func (q *Queue) filled(l *lane) int { return l.held - (len(l.items) - q.jobsFrom(l)) }
+
 func (q *Queue) room(l *lane) bool {
-	w := q.window(l)
-	return l.held < w && l.retrying < 4*w
+	return q.filled(l) < q.window(l) && l.retrying < 4*q.window(l) && q.hasRoom(l, 1)
+}
+
+// hasRoom reports whether both kinds of ready invocations are fewer than a multiple of their
+// limits.
+func (q *Queue) hasRoom(l *lane, times int) bool {
+	w, others := q.window(l), q.jobsFrom(l)
+	return others < times*w && len(l.items)-others < times*4*max(w, q.maxWindow)
 }
 
 // emptiest returns the lane that most needs a refill, or nil.
 func (q *Queue) emptiest() *lane {
 	var best *lane
 	for _, l := range q.order {
-		if l.skipped != 0 && 2*l.held < q.window(l) && q.room(l) && (best == nil || l.held < best.held) {
+		if l.skipped != 0 && 2*q.filled(l) < q.window(l) && q.room(l) && (best == nil || q.filled(l) < q.filled(best)) {
 			best = l
 		}
 	}
@@ -132,4 +142,25 @@ func (q *Queue) ExpireEnded(now int64) {
 			delete(q.ended, id)
 		}
 	}
+}
+
+// A Stage says where an invocation is.
+type Stage uint8
+
+// The stages.
+const (
+	Absent Stage = iota // it has ended, or lies beyond its window
+	Active              // it runs, or waits for its turn or for a time
+	Parked              // it waits for a file
+)
+
+// Stage returns where an invocation is.
+func (q *Queue) Stage(id fs.InvocationID) Stage {
+	switch {
+	case q.parked[id] != nil:
+		return Parked
+	case q.known[id]:
+		return Active
+	}
+	return Absent
 }
