@@ -14,16 +14,15 @@ import "time"
 // path.
 //
 // When clocks change, a schedule runs once: a skipped time at the change, and a repeated one the
-// first time. It follows the leader's clock, and goes on queuing events while calls wait for a
-// server.
+// first time. It follows the leader's clock, and skips its times while an earlier run waits.
 type EventType string
 
 // The event types. A script subscribes to them with //wake:on directives, and to Every with
 // //wake:every.
 const (
 	// Arrive means that a file is now at Path: it was closed after writing, or it was
-	// renamed or linked there, as by cp, mv or rsync. A rule with ready gets this type too, but only
-	// while the file is there and whole. Use such a rule to process new files.
+	// renamed or linked there, as by cp, mv or rsync. A rule with ready gets this type too, but
+	// only while the file is there and whole. Use such a rule to process new files.
 	Arrive EventType = "arrive"
 	// Create means that a file, directory or symbolic link was created at Path. A file is usually
 	// still empty.
@@ -37,7 +36,8 @@ const (
 	// Attrib means that the mode, owner, times or extended attributes of Path changed.
 	Attrib EventType = "attrib"
 	// Every means that the schedule of a //wake:every directive is due. Path and Name are empty.
-	// Time is the scheduled time, which can be well in the past if no node was running then.
+	// Time is the scheduled time, which can be well in the past if no node was running then. A
+	// schedule with globs causes an Arrive for each of its files instead.
 	Every EventType = "every"
 )
 

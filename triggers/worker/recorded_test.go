@@ -199,7 +199,7 @@ func record(t *testing.T) {
 // useEveryOp returns the handler of a recording.
 func useEveryOp(host wake.Host) guest.Handler {
 	return func(c *wake.Context, _ []wake.Event) error {
-		if err := errors.Join(useFiles(c), useHost(host), useNetwork(c), usePrograms(c), errorOf(c.Attention())); err != nil {
+		if err := errors.Join(useFiles(c), useHost(host), useNetwork(c), usePrograms(c), errorOf(c.Attention()), c.Again()); err != nil {
 			return err
 		}
 		return &wake.RetryError{After: time.Minute, Err: errors.New("that was all")}

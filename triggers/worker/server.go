@@ -130,6 +130,8 @@ func (s *server) dispatch(o protocol.Op, d *protocol.Decoder) error {
 		return s.onConn(d)
 	case protocol.OpAttention:
 		return s.onAttention(d)
+	case protocol.OpAgain:
+		return s.onAgain(d)
 	}
 	s.hostMu.Lock()
 	defer s.hostMu.Unlock()

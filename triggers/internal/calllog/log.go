@@ -32,6 +32,9 @@ type Entry struct {
 	// the paths of a batch, in the order of Batch; Path is the first
 	Paths []string `json:"paths,omitempty"`
 	Chain []string `json:"chain,omitempty"`
+	// how many steps of its event came before it, and whether it has asked for another
+	Step  uint64 `json:"step,omitempty"`
+	Again bool   `json:"again,omitempty"`
 	// one of the constants below
 	Result string        `json:"result"`
 	Error  string        `json:"error,omitempty"`
@@ -86,8 +89,8 @@ func (e *Entry) size() int {
 	return n
 }
 
-// The values of Entry.Result. The first five are the outcomes of an attempt, and the others are
-// changes of a function.
+// The values of Entry.Result. The first five are the outcomes of an attempt, and the others
+// concern the function as a whole.
 const (
 	ResultDone      = "done"
 	ResultFailed    = "failed"    // it is retried
@@ -95,6 +98,7 @@ const (
 	ResultDead      = "dead"      // the event has become a dead letter
 	ResultDropped   = "dropped"   // the event needs no call any more
 
+	ResultSkipped  = "skipped" // times of its schedule get no run
 	ResultDeployed = "deployed"
 	ResultRefused  = "refused" // the previous version stays live
 	ResultMissing  = "missing" // the script is gone, and the function is stopped

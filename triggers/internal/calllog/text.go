@@ -39,13 +39,24 @@ func (e *Entry) text() []byte {
 		}
 	}
 	b = append(b, '\n')
-	for _, text := range []string{e.Error, e.Output} {
+	for _, text := range []string{e.Error, e.Output, e.StepText()} {
 		text = strings.TrimRight(text, "\n")
 		if text != "" {
 			b = fmt.Appendf(b, "    %s\n", strings.ReplaceAll(text, "\n", "\n    "))
 		}
 	}
 	return b
+}
+
+// StepText says which step of its event a call was, or is empty if the event has only one.
+func (e *Entry) StepText() string {
+	switch {
+	case e.Again && e.Result == ResultDone:
+		return fmt.Sprintf("wakefs: step %d has asked for another", e.Step+1)
+	case e.Step > 0:
+		return fmt.Sprintf("wakefs: this was step %d", e.Step+1)
+	}
+	return ""
 }
 
 // AppendFiles appends a line with the path of each event of a batch.

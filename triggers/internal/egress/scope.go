@@ -25,8 +25,8 @@ type Scope struct {
 	Waiting func(bool)
 	// Sync, if not nil, is called before each HTTP request, which is not sent if it fails.
 	Sync func(context.Context) error
-	// MaxSilence is how long a server must have been silent when the call runs out of time, for that
-	// to be an Outage. The default is half of the script's wall budget.
+	// MaxSilence is how long a server must have been silent when the call runs out of time, for
+	// that to be an Outage. The default is half of the script's wall budget.
 	MaxSilence time.Duration
 
 	out     *Outbound
@@ -79,11 +79,14 @@ func (o *Scope) Requests() []Record { return o.calls }
 // Key returns the idempotency key of the call.
 func (o *Scope) Key() string { return o.key }
 
-// keyOf derives a key from a call's events, so it is the same for every attempt.
+// keyOf derives a key from a call's events, so it is the same for every attempt of a step.
 func keyOf(call []fs.Invocation) string {
 	h := sha256.New()
 	for i := range call {
 		fmt.Fprintf(h, "%s\n%d\n%d\n%d\n", call[i].Trigger, call[i].ID, call[i].Event.Time, call[i].Event.Ino)
+		if step := call[i].Event.Step; step > 0 {
+			fmt.Fprintf(h, "step %d\n", step)
+		}
 	}
 	return hex.EncodeToString(h.Sum(nil)[:16])
 }

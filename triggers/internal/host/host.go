@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
@@ -49,6 +50,7 @@ type Host struct {
 	work  workFolder
 	held  map[string][]origin // by path; see HoldSource
 	named namedSources
+	again atomic.Bool
 	// umask is that of a program, while it creates a file or directory.
 	umask uint32
 	// paths resolves every path of the function; the client's own methods follow any link.

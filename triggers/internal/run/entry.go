@@ -24,6 +24,7 @@ func DescribeCall(e *calllog.Entry, call []fs.Invocation) {
 	e.Event = inv.Event.Type.String()
 	e.Path = inv.Event.Path
 	e.Chain = chainOf(call)
+	e.Step = inv.Event.Step
 
 	e.Batch = nil
 	e.Paths = nil

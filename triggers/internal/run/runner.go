@@ -81,6 +81,7 @@ func (r *Runner) callAndCommit(ctx context.Context, t *fs.Trigger, prog *script.
 	tx.Time = r.o.Clock()
 	for i := 0; pass != nil && i < len(call); i++ {
 		op := &fs.Ack{ID: call[i].ID, Attempt: call[i].Attempt, Version: prog.Spec.Version, NoUndo: prog.Spec.NoHistory}
+		op.Step, op.Again = call[i].Event.Step, e.Again
 		if i == 0 {
 			op.Report = ReportOf(e) // covers the whole call
 			op.Sources = h.Sources()
@@ -163,7 +164,7 @@ var errChangedSinceGate = fs.Errorf("call", fs.KindConflict, "", "one of its fil
 func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *calllog.Entry,
 	pass *gate.Pass, dryRun bool,
 ) (*host.Host, *fs.Tx, error) {
-	e.Effects, e.Wrote = nil, nil // clear the previous run
+	e.Effects, e.Wrote, e.Again = nil, nil, false // clear the previous run
 	prog, err := r.Runnable(ctx, prog)
 	if err != nil {
 		return nil, nil, err
@@ -219,6 +220,10 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		out.Output += "wakefs: " + refusal.Error() + "\n" // a program may have overlooked it
 	}
 	out.Reason, out.Output = v.Redact(out.Reason), v.Redact(out.Output)
+	if h.AsksAgain() && !out.Failed() && prog.Spec.Batch > 0 {
+		out.Result, out.Permanent = worker.Failed, true
+		out.Reason = "c.Again continues a single event, so it needs Handle instead of //wake:batch and HandleBatch"
+	}
 	NoteOutcome(e, &out)
 	noteHTTP(e, h.Requests(), v)
 	noteTCP(e, h.Connections(), v)
@@ -282,7 +287,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		CloseView(ctx, h) // the sweep finds the rest of its shards
 		return nil, nil, &FailoverError{Err: err}
 	}
-	e.Effects, e.Wrote = effects(tx), h.Wrote(v.Redact)
+	e.Effects, e.Wrote, e.Again = effects(tx), h.Wrote(v.Redact), h.AsksAgain()
 	for i := range e.Effects {
 		e.Effects[i] = v.Redact(e.Effects[i])
 	}

@@ -30,11 +30,14 @@ type Host struct {
 	// Run stands in for the programs that the script runs; if it is nil, they are refused. It can
 	// use the command's streams and change the World's files, and returns the program's exit code.
 	Run func(cmd *wake.Cmd) (exitCode int)
-	// Accept is the server for each connection that the script dials; if it is nil, they are refused.
-	// It runs in a goroutine, and hangs up by returning. The script's Close waits for that.
+	// Accept is the server for each connection that the script dials; if it is nil, they are
+	// refused. It runs in a goroutine, and hangs up by returning. The script's Close waits for
+	// that.
 	Accept func(p *Peer)
 	// Problems is what Context.Attention returns.
 	Problems []wake.Problem
+	// Steps counts the calls of Context.Again.
+	Steps int
 
 	files *memfs.FS
 }
@@ -45,6 +48,7 @@ var (
 	_ wake.Commands = (*Host)(nil)
 	_ wake.Dialer   = (*Host)(nil)
 	_ wake.Monitor  = (*Host)(nil)
+	_ wake.Stepper  = (*Host)(nil)
 )
 
 // RunCommand implements wake.Commands by calling Run.
@@ -66,6 +70,12 @@ func (h *Host) HTTP(_ context.Context, r wake.Request) (wake.Response, error) {
 
 // Attention implements wake.Monitor.
 func (h *Host) Attention() ([]wake.Problem, error) { return h.Problems, nil }
+
+// Again implements wake.Stepper.
+func (h *Host) Again() error {
+	h.Steps++
+	return nil
+}
 
 // Secret implements wake.Outbound.
 func (h *Host) Secret(name string) (string, error) {

@@ -73,6 +73,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"Response":       reflect.ValueOf((*wake.Response)(nil)),
 		"RetryError":     reflect.ValueOf((*wake.RetryError)(nil)),
 		"S3Key":          reflect.ValueOf((*wake.S3Key)(nil)),
+		"Stepper":        reflect.ValueOf((*wake.Stepper)(nil)),
 		"TableOptions":   reflect.ValueOf((*wake.TableOptions)(nil)),
 		"Writer":         reflect.ValueOf((*wake.Writer)(nil)),
 
@@ -80,6 +81,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"_Dialer":   reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Dialer)(nil)),
 		"_HostConn": reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_HostConn)(nil)),
 		"_Monitor":  reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Monitor)(nil)),
+		"_Stepper":  reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Stepper)(nil)),
 	}
 }
 
@@ -131,4 +133,14 @@ type _github_com_wakefs_wakefs_triggers_wake_Monitor struct {
 
 func (W _github_com_wakefs_wakefs_triggers_wake_Monitor) Attention() ([]wake.Problem, error) {
 	return W.WAttention()
+}
+
+// _github_com_wakefs_wakefs_triggers_wake_Stepper is an interface wrapper for Stepper type
+type _github_com_wakefs_wakefs_triggers_wake_Stepper struct {
+	IValue interface{}
+	WAgain func() error
+}
+
+func (W _github_com_wakefs_wakefs_triggers_wake_Stepper) Again() error {
+	return W.WAgain()
 }

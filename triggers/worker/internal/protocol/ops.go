@@ -55,6 +55,7 @@ const (
 	OpConn           // a ConnOp, connection, its argument → done; if so, data and an error
 	OpAttention      // → error, list of problems
 	OpNoRedirects    // nothing; the next request follows no redirects
+	OpAgain          // nothing
 
 	OpLimit // one more than the last operation
 )
