@@ -33,10 +33,12 @@ func Describe(s *script.Spec, owner uint32) []Line {
 		add(what, texts...)
 	}
 	for i := range s.Rules {
-		add("wakes on", ruleText(&s.Rules[i]))
+		if !s.Rules[i].IsPass() {
+			add("wakes on", ruleText(&s.Rules[i]))
+		}
 	}
 	if s.Every != "" {
-		add("wakes on", "every "+s.Every)
+		add("wakes on", scheduleText(s))
 	}
 	if len(s.Needs) > 0 {
 		add("needs", needsText(s))
@@ -91,12 +93,12 @@ func Wider(old, next *script.Spec, oldOwner, owner uint32) (lines []Line) {
 		lines = append(lines, Line{"runs as", userText(owner) + " instead of " + userText(oldOwner)})
 	}
 	for i := range next.Rules {
-		if !rulesContain(old.Rules, &next.Rules[i]) {
+		if !next.Rules[i].IsPass() && !rulesContain(old.Rules, &next.Rules[i]) {
 			lines = append(lines, Line{"wakes on", ruleText(&next.Rules[i])})
 		}
 	}
-	if next.Every != "" && next.Every != old.Every {
-		lines = append(lines, Line{"wakes on", "every " + next.Every})
+	if next.Every != "" && scheduleText(next) != scheduleText(old) {
+		lines = append(lines, Line{"wakes on", scheduleText(next)})
 	}
 	if old.Confined() {
 		if !next.Confined() {
@@ -168,6 +170,16 @@ func userText(uid uint32) string {
 }
 
 func allFiles(owner uint32) string { return "ALL that " + userText(owner) + " may read and write" }
+
+func scheduleText(s *script.Spec) string {
+	text := "every " + s.Every
+	for i := range s.Rules {
+		if s.Rules[i].IsPass() {
+			text += strings.TrimPrefix(ruleText(&s.Rules[i]), string(wake.Every))
+		}
+	}
+	return text
+}
 
 // ruleText formats a rule as in its directive.
 func ruleText(r *script.Rule) string {

@@ -208,8 +208,12 @@ func (d *directives) on(pos token.Pos, args []word) {
 		d.errorf(pos, "usage: //wake:on EVENT[,EVENT…] GLOB… [!GLOB…] [!temporary]")
 		return
 	}
-	rule := d.events(args[0])
-	for _, a := range args[1:] {
+	d.addRule(pos, d.events(args[0]), args[1:])
+}
+
+// addRule completes a rule with its globs.
+func (d *directives) addRule(pos token.Pos, rule Rule, globs []word) {
+	for _, a := range globs {
 		glob, exclude := strings.CutPrefix(a.text, "!")
 		switch {
 		case exclude && glob == wordTemporary:

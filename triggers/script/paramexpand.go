@@ -13,6 +13,9 @@ var globSigns = strings.NewReplacer(
 	`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`, `]`, `\]`, `{`, `\{`, `}`, `\}`, `,`, `\,`, `!`, `\!`,
 )
 
+// LiteralGlob returns the glob that matches just one path.
+func LiteralGlob(path string) string { return globSigns.Replace(path) }
+
 // expandAll replaces the references to parameters in a directive's arguments. The line is already
 // split, so a value stays within its word. Words that become empty are dropped.
 func (d *directives) expandAll(verb string, args []word) []word {

@@ -21,8 +21,8 @@ type Spec struct {
 	Scales bool `json:"scales,omitempty"`
 	// including the first; then the event is a dead letter
 	Attempts int `json:"attempts"`
-	// It may use the network and does not set Attempts, so a call whose server is unreachable or busy
-	// uses none.
+	// It may use the network and does not set Attempts, so a call whose server is unreachable or
+	// busy uses none.
 	WaitsForServers bool `json:"waits_for_servers,omitempty"`
 
 	Module Module `json:"module,omitempty"` // set if it has packages of its own
@@ -85,6 +85,8 @@ func (s *Spec) NeedsUpgrade() string {
 		return "//wake:files"
 	case s.Confined():
 		return "//wake:allow read or write"
+	case slices.ContainsFunc(s.Rules, func(r Rule) bool { return r.IsPass() }):
+		return "//wake:every with globs"
 	case s.IgnoreOwn:
 		return "//wake:ignore"
 	case len(s.TCP) > 0 || s.Loopback:
@@ -107,8 +109,28 @@ type Rule struct {
 	Folder  bool             `json:"folder,omitempty"` // also for the files inside a moved folder
 	Globs   []string         `json:"globs"`
 	Exclude []string         `json:"exclude,omitempty"`
-	// Ready limits arrivals to whole files. Such a rule also has wake.Arrive, Folder and Temporary.
+	// Ready limits arrivals to whole files. Such a rule also has Temporary and, unless it is a
+	// pass, wake.Arrive and Folder.
 	Ready bool `json:"ready,omitempty"`
+}
+
+// IsPass reports whether the rule has the globs of the schedule. No change matches such a rule. Its
+// files arrive at each scheduled time.
+func (r *Rule) IsPass() bool { return slices.Contains(r.Events, wake.Every) }
+
+// AsCalled returns the Spec as its handler sees it, for a trial: a schedule with globs becomes a
+// rule for arrivals.
+func (s *Spec) AsCalled() *Spec {
+	i := slices.IndexFunc(s.Rules, func(r Rule) bool { return r.IsPass() })
+	if i < 0 {
+		return s
+	}
+
+	called := *s
+	called.Every = ""
+	called.Rules = slices.Clone(s.Rules)
+	called.Rules[i].Events = []wake.EventType{wake.Arrive}
+	return &called
 }
 
 // Folder is the word in a rule's event list that sets Rule.Folder.

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // The directives that control the timing, order and batching of events.
@@ -31,18 +33,24 @@ func (d *directives) settle(pos token.Pos, args []word) {
 	}
 }
 
-// every parses the rest of the line, as a schedule. Quotes may enclose it, with or without its
-// time zone.
+// every parses the rest of the line, as a schedule and the globs of its pass, if it has one. Quotes
+// may enclose the schedule, with or without its time zone.
 func (d *directives) every(pos token.Pos, args []word, text string) {
 	if len(args) == 0 {
-		d.errorf(pos, "usage: //wake:every \"MINUTE HOUR DAY MONTH WEEKDAY [ZONE]\", or @hourly, or 30s")
+		d.errorf(pos, "usage: //wake:every \"MINUTE HOUR DAY MONTH WEEKDAY [ZONE]\" [GLOB…], or @hourly, or 30s")
 		return
 	}
+	if i := slices.IndexFunc(args[1:], d.beginsGlobs); i >= 0 {
+		start := args[1+i].pos
+		d.pass(pos, start, text[start-pos:])
+		text = text[:start-pos]
+	}
+
 	rest := text[args[0].pos-pos:]
 	if quoted, after, closed := strings.Cut(rest[1:], `"`); rest[0] == '"' && closed {
 		rest = quoted + after
 	}
-	rest = strings.TrimRight(d.expand("every", word{rest, args[0].pos}), " ") // a zone may be optional
+	rest = strings.TrimRight(d.expand("every", word{rest, args[0].pos}), " \t") // for an empty zone
 	rest = spellOutInterval(rest)
 	if _, err := ParseSchedule(rest); err != nil {
 		d.errorf(args[0].pos, "%q is not a valid schedule: %v", rest, err)
@@ -51,6 +59,26 @@ func (d *directives) every(pos token.Pos, args []word, text string) {
 	if d.once(pos, "every") {
 		d.spec.Every = fromCrontab(rest) // in the form that earlier releases know
 	}
+}
+
+// beginsGlobs reports whether a word of //wake:every is a glob. No field of a schedule and no zone
+// begins with a slash.
+func (d *directives) beginsGlobs(a word) bool {
+	a.text = strings.TrimLeft(a.text, `"'`)
+	before := len(d.errs)
+	expanded := d.expand("on", a)
+	d.errs = d.errs[:before] // they are reported when the word is parsed
+	return strings.HasPrefix(expanded, "/") || strings.HasPrefix(expanded, "!")
+}
+
+// pass adds the rule for the globs of a schedule, which are text from start on.
+func (d *directives) pass(pos, start token.Pos, text string) {
+	globs, closed := pathWords(start, text)
+	if !closed {
+		d.errorf(globs[len(globs)-1].pos, "the closing quote is missing")
+		return
+	}
+	d.addRule(pos, Rule{Events: []wake.EventType{wake.Every}, Ready: true}, d.expandAll("on", globs))
 }
 
 // spellOutInterval turns a plain duration into the schedule that all releases know.
@@ -91,7 +119,8 @@ func (d *directives) contradictions() {
 		return
 	}
 	for _, what := range []string{"settle", "batch"} {
-		if at, ok := d.seen[what]; ok && len(s.Rules) == 0 {
+		onlyPass := len(s.Rules) == 1 && s.Rules[0].IsPass()
+		if at, ok := d.seen[what]; ok && (len(s.Rules) == 0 || what == "settle" && onlyPass) {
 			d.errorf(at, "%s%s applies to file events, but there is no //wake:on", prefix, what)
 		}
 	}

@@ -30,6 +30,10 @@ func cutZone(text string) (times, zone string) {
 // loadZone returns the time zone with an IANA name. It refuses those that only some machines have,
 // or that differ among them: Local, and files such as localtime and posix/Europe/Berlin.
 func loadZone(name string) (*time.Location, error) {
+	if strings.Contains(name, "*") {
+		return nil, fmt.Errorf("a glob must start with /, the root of the file system; did you mean %q?", "/"+name)
+	}
+
 	zone, err := time.LoadLocation(name)
 	if err != nil || name == "Local" || !unicode.IsUpper(rune(name[0])) {
 		return nil, fmt.Errorf("unknown time zone %q; give its IANA name, such as Europe/Berlin or America/New_York", name)
