@@ -136,9 +136,10 @@ var allowed = map[string]string{
 		./buildfile ./buildstore ./calllog ./chain ./egress ./gate ./host ./registry ./tail ./wait`,
 	"triggers/internal/watch": "fs triggers/script ./admit ./chain ./gate ./registry",
 	"triggers/internal/dispatch": `fs triggers/script triggers/wake triggers/worker
-		./admit ./calllog ./egress ./feedindex ./gate ./registry ./run ./sched ./wait`,
+		./admit ./calllog ./egress ./feedindex ./gate ./passes ./registry ./run ./sched ./wait`,
 	"triggers/internal/deploy": `fs fs/acl fs/client triggers/layout triggers/script triggers/wake
-		./admit ./buildfile ./buildstore ./calllog ./gate ./host ./registry ./run`,
+		./admit ./buildfile ./buildstore ./calllog ./gate ./host ./passes ./registry ./run`,
+	"triggers/internal/passes":     "fs triggers/wake ./host ./registry ./sched",
 	"triggers/internal/fold":       "fs",
 	"triggers/internal/logstore":   "",
 	"triggers/internal/host":       "fs fs/acl fs/client triggers/script triggers/wake ./egress ./fold ./gate ./memfs ./rebase ./result ./wait ./workspace ./written",

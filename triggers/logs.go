@@ -33,6 +33,7 @@ const (
 	ResultPostponed = calllog.ResultPostponed
 	ResultDead      = calllog.ResultDead
 	ResultDropped   = calllog.ResultDropped
+	ResultSkipped   = calllog.ResultSkipped
 	ResultDeployed  = calllog.ResultDeployed
 	ResultRefused   = calllog.ResultRefused
 	ResultMissing   = calllog.ResultMissing

@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
+	"github.com/wakefs/wakefs/triggers/internal/passes"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/layout"
@@ -24,6 +25,8 @@ import (
 type Dispatcher interface {
 	Refresh(ctx context.Context) error
 	Forget(trigger string)
+	CancelPasses(ctx context.Context, trigger, over string) ([]passes.Progress, error)
+	HandOverPasses(ctx context.Context, from, to string) error
 
 	FollowSaves(rescan func())
 	BeginSave(name string)
@@ -370,13 +373,19 @@ func (d *Deployer) successorOf(t *fs.Trigger) string {
 // remove unregisters a function. Its successor, if it has one, inherits the waiting events.
 func (d *Deployer) remove(ctx context.Context, t *fs.Trigger, successor string) error {
 	if successor != "" {
-		err := d.dropHiddenFrom(ctx, t, successor)
+		err := d.dispatcher.HandOverPasses(ctx, t.Name, successor)
+		if err == nil {
+			err = d.dropHiddenFrom(ctx, t, successor)
+		}
 		if err == nil {
 			err = registry.Reassign(ctx, d.c.Meta(), t.Name, successor, d.clock)
 		}
 		if registry.IgnoreGone(err) != nil { // the new name may not be registered
 			return err
 		}
+	}
+	if _, err := d.dispatcher.CancelPasses(ctx, t.Name, ""); err != nil {
+		return err
 	}
 	if _, err := registry.DropWaiting(ctx, d.c.Meta(), t.Name, d.clock); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/admit"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
+	"github.com/wakefs/wakefs/triggers/internal/passes"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
@@ -32,11 +34,13 @@ type Dispatcher struct {
 	executed atomic.Uint64
 	letters  letterIndex
 	judge    *admit.Judge
+	passes   *passes.Feeder
 
 	refreshing chan struct{} // holds a token during Refresh; capacity 1
 
 	poke      chan struct{}              // wakes the timer loop; capacity 1
 	schedules map[string]script.Schedule // parsed, by source text; owned by the timer loop
+	scheduled map[string]*scheduledRuns  // by trigger; owned by the timer loop
 	policy    sched.IdlePolicy           // owned by the timer loop
 
 	runners   sync.WaitGroup
@@ -97,6 +101,9 @@ func NewDispatcher(o run.Options) *Dispatcher {
 	d.turns = sync.NewCond(&d.mu)
 	d.local = run.NewLocal(&d.o, d.noteWaiting)
 	d.judge = &admit.Judge{Meta: o.Meta, Stripes: o.Stripes, Clock: o.Clock}
+	d.passes = passes.NewFeeder(passes.Options{
+		Meta: o.Meta, Clock: o.Clock, Log: o.Log, Queue: passQueue{d}, Page: max(cmp.Or(o.Window, sched.MaxWindow)/4, 2),
+	})
 	return d
 }
 
@@ -135,6 +142,7 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 	d.addRunnersLocked(ctx)
 	d.mu.Unlock()
 	d.runners.Go(func() { d.followChanges(ctx) })
+	d.runners.Go(func() { d.passes.Run(ctx) })
 	d.timerLoop(ctx)
 	d.runners.Wait()
 	return nil
@@ -318,6 +326,7 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.q.Configure(rules)
+	d.passes.Configure(list)
 	for name, t := range m {
 		if old, ok := d.triggers[name]; ok && t.Stats.Dead < old.Stats.Dead {
 			d.q.Rewind(name) // requeued dead letters keep their old IDs
@@ -489,6 +498,7 @@ type activeCall struct {
 	spare       bool          // it runs on this node, in a spare slot
 	programs    bool          // it needs a node that has its programs
 	resumed     bool          // it was postponed before
+	waited      bool          // it has been in the table of waits
 
 	// Dispatcher.mu guards the rest.
 	since     int64  // start on its present node, by now
@@ -506,7 +516,8 @@ type activeCall struct {
 func (d *Dispatcher) startLocked(ctx context.Context, call []fs.Invocation, free sched.Capacity) *activeCall {
 	c := &activeCall{invocations: call, trigger: d.triggers[call[0].Trigger], ended: make(chan struct{}), since: d.now()}
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
-	c.resumed = d.q.WaitOf(&call[0]).Ran
+	last := d.q.WaitOf(&call[0])
+	c.resumed, c.waited = last.Ran || call[0].Event.Step > 0, last.Since != 0
 	_, c.programs = d.grants[call[0].Trigger]
 	c.unplaced = c.programs && d.peers.any.Load()
 	c.spare = free.Spare && !c.programs && (free.Full || d.q.StaysLocal(call[0].Trigger, c.since))
@@ -530,6 +541,9 @@ func (d *Dispatcher) done(c *activeCall, again []fs.Invocation, used sched.Usage
 		delete(d.underway, c.invocations[i].ID)
 	}
 	d.q.Finish(c.invocations, again, used, d.now())
+	if slices.ContainsFunc(c.invocations, func(inv fs.Invocation) bool { return inv.Event.Pass != 0 }) {
+		d.passes.Wake()
+	}
 	d.turns.Broadcast()
 	d.reviewSoonLocked(c.held...)
 	if again != nil {

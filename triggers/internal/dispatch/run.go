@@ -56,7 +56,12 @@ func (d *Dispatcher) run(c *activeCall) (again []fs.Invocation, used sched.Usage
 		return d.awaitScript(c.ctx, c.invocations, &c.trigger, err), withheld
 	}
 
-	a, again := d.admit(c, prog.Spec, c.invocations)
+	call, err := d.beginPasses(c, d.atPresentStep(c))
+	if err != nil {
+		return d.retryLater(c.invocations, wait.ForMetadata(err)), withheld
+	}
+
+	a, again := d.admit(c, prog.Spec, call)
 	if len(a.call) == 0 {
 		return again, withheld
 	}
@@ -139,10 +144,7 @@ func (d *Dispatcher) conclude(
 	call := a.call
 	switch {
 	case context.Cause(ctx) == errCanceled:
-		e.Result = calllog.ResultDead
-		e.Error = errCanceled.Error()
-		d.letters.add(call)
-		d.record(e)
+		d.recordCanceled(call, e)
 		return nil
 	case ctx.Err() != nil: // shutdown: the invocations stay queued
 		return call
@@ -152,6 +154,9 @@ func (d *Dispatcher) conclude(
 	case run.EndDone:
 		e.Result = calllog.ResultDone
 		d.record(e)
+		if e.Again {
+			return nextStep(call)
+		}
 		d.dropSuperseded(ctx, call, t, "has succeeded with a later content")
 		return nil
 	case run.EndObstacle:
@@ -233,7 +238,7 @@ func (d *Dispatcher) awaitScript(ctx context.Context, call []fs.Invocation, t *f
 func (d *Dispatcher) gone(ctx context.Context, call []fs.Invocation) bool {
 	for i := range call {
 		ev := &call[i].Event
-		if ev.Ino == 0 || ev.Type == fs.EventRemove {
+		if ev.Ino == 0 || ev.Type == fs.EventRemove || ev.Step > 0 { // a step may have removed it
 			return false
 		}
 		if a, err := d.o.Meta.GetAttr(ctx, ev.Ino); err == nil && a.Nlink > 0 ||
@@ -305,6 +310,9 @@ func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Tri
 			e.Result = calllog.ResultDropped
 			d.record(e)
 			return nil
+		}
+		if call[0].Event.Step != e.Step { // another node has committed the step
+			return call
 		}
 	}
 	again = slices.Clone(call)

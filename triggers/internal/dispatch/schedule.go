@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -25,8 +26,12 @@ func (d *Dispatcher) schedule(ctx context.Context) error {
 	now := d.o.Clock()
 	next, each := int64(0), make(map[string]int64, len(list))
 	var failed error
+	known := d.scheduled
+	d.scheduled = make(map[string]*scheduledRuns, len(list))
 	for i := range list {
-		at, err := d.fireIfDue(ctx, &list[i], now)
+		runs := cmp.Or(known[list[i].Name], new(scheduledRuns))
+		d.scheduled[list[i].Name] = runs
+		at, err := d.fireIfDue(ctx, &list[i], runs, now)
 		if err != nil {
 			failed = err
 		}
@@ -43,7 +48,7 @@ func (d *Dispatcher) schedule(ctx context.Context) error {
 
 // fireIfDue queues a trigger's scheduled event if it is due, and returns the next time of its
 // schedule.
-func (d *Dispatcher) fireIfDue(ctx context.Context, t *fs.Trigger, now int64) (int64, error) {
+func (d *Dispatcher) fireIfDue(ctx context.Context, t *fs.Trigger, runs *scheduledRuns, now int64) (int64, error) {
 	s, ok := d.schedules[t.Every]
 	if !ok {
 		var err error
@@ -57,8 +62,15 @@ func (d *Dispatcher) fireIfDue(ctx context.Context, t *fs.Trigger, now int64) (i
 		return 0, err
 	}
 	base := time.Unix(0, pos.last)
+	if pos.last < runs.skipped && runs.skipped <= now {
+		base = time.Unix(0, runs.skipped)
+	}
 	if due := s.Due(base, time.Unix(0, now)); !due.IsZero() {
-		if err := d.fire(ctx, t, pos, due.UnixNano(), now); err != nil {
+		skip, err := d.skips(ctx, t, runs, due.UnixNano())
+		if err == nil && !skip {
+			err = d.fire(ctx, t, pos, due.UnixNano(), now)
+		}
+		if err != nil {
 			return 0, err
 		}
 		base = due

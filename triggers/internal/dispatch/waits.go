@@ -96,7 +96,7 @@ func (d *Dispatcher) awaitFile(ctx context.Context, a *admission, met *gate.Obst
 }
 
 func isArrivalOf(inv *fs.Invocation, ino fs.Ino) bool {
-	return inv.Event.Type == fs.EventArrive && inv.Event.Ino == ino
+	return inv.Event.Type == fs.EventArrive && inv.Event.Ino == ino && inv.Event.Step == 0
 }
 
 // changesPause limits how often changes of files wake the dispatcher.

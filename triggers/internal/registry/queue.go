@@ -61,11 +61,32 @@ func DropWaiting(ctx context.Context, m fs.Meta, trigger string, clock func() in
 	}
 }
 
-// StillWaiting returns the invocations of a call that are unchanged in the metadata.
+// EachWaiting calls do for a trigger's waiting invocations with IDs above after, in order.
+func EachWaiting(ctx context.Context, m fs.Meta, trigger string, after fs.InvocationID, do func(*fs.Invocation)) error {
+	for {
+		page, err := m.Waiting(ctx, trigger, after, DropAtOnce, false)
+		if err != nil {
+			return err
+		}
+		for i := range page {
+			after = page[i].ID
+			do(&page[i])
+		}
+		if len(page) < DropAtOnce {
+			return nil
+		}
+	}
+}
+
+// StillWaiting returns the invocations of a call that are unchanged in the metadata. One that has
+// gone on to a later step is returned in its new state.
 func StillWaiting(ctx context.Context, m fs.Meta, call []fs.Invocation) []fs.Invocation {
 	var left []fs.Invocation
 	for _, inv := range call {
 		now, err := m.Invocation(ctx, inv.ID)
+		if err == nil && now.Event.Step > inv.Event.Step {
+			inv = now
+		}
 		if err == nil && (now.Dead || now.Attempt != inv.Attempt) || fs.KindOf(err) == fs.KindNotFound {
 			continue
 		}

@@ -10,9 +10,14 @@ import (
 // RuleTexts formats what wakes a trigger, in the syntax of the directives.
 func RuleTexts(t *fs.Trigger) (rules []string) {
 	for _, m := range t.On {
-		rules = append(rules, matchText(m))
+		if m.Events&fs.EventEvery == 0 {
+			rules = append(rules, matchText(m))
+		}
 	}
-	if t.Every != "" {
+
+	if pass := PassRule(t); pass != nil {
+		rules = append(rules, "every "+t.Every+" "+ReadyGlobsText(pass))
+	} else if t.Every != "" {
 		rules = append(rules, "every "+t.Every)
 	}
 	return rules
@@ -28,6 +33,12 @@ func matchText(m fs.Match) string {
 	if others := (m.Events &^ (fs.EventArrive | fs.EventFolder)).String(); others != "" {
 		events += "," + others
 	}
+	return events + " " + ReadyGlobsText(&m)
+}
+
+// ReadyGlobsText formats the globs of a rule for whole files, without the exclusion that it
+// implies.
+func ReadyGlobsText(m *fs.Match) string {
 	implied := func(not string) bool { return script.ExclusionText(not) == script.ExclusionText(script.Temporary) }
-	return events + " " + script.GlobsText(m.Globs, slices.DeleteFunc(slices.Clone(m.Not), implied))
+	return script.GlobsText(m.Globs, slices.DeleteFunc(slices.Clone(m.Not), implied))
 }

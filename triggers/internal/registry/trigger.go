@@ -43,6 +43,16 @@ func MatchOf(r *script.Rule) fs.Match {
 	return m
 }
 
+// PassRule returns the rule with the globs of a trigger's schedule, or nil if that has none.
+func PassRule(t *fs.Trigger) *fs.Match {
+	for i := range t.On {
+		if t.On[i].Events&fs.EventEvery != 0 {
+			return &t.On[i]
+		}
+	}
+	return nil
+}
+
 // LimitOf converts a script's rate limit into the form that the metadata stores.
 func LimitOf(l script.Limit) fs.Limit {
 	if l.CPU > 0 {

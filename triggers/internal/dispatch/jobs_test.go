@@ -1,0 +1,265 @@
+package dispatch
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
+	"github.com/wakefs/wakefs/triggers/internal/host"
+	"github.com/wakefs/wakefs/triggers/internal/passes"
+	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/worker"
+)
+
+func takesASecond(s *scene) worker.Outcome { return s.take(time.Second) }
+
+// oldFiles creates files that wake no function yet, and returns their paths in the order of a pass.
+func (s *stage) oldFiles(dir string, n int) (paths []string) {
+	s.asRoot(func(w world, _ *host.Host) {
+		for i := range n {
+			paths = append(paths, fmt.Sprintf("%s/%d/%04d", dir, i/100, i))
+			must(s.t, w.WriteFile(paths[i], nil))
+		}
+	})
+	return paths
+}
+
+func (s *stage) trigger(name string) *fs.Trigger {
+	list, err := s.meta.Triggers(s.t.Context())
+	must(s.t, err)
+	return &list[slices.IndexFunc(list, func(t fs.Trigger) bool { return t.Name == name })]
+}
+
+func (s *stage) runOver(name, glob string) {
+	t, plan := s.trigger(name), passes.Plan{Selection: passes.Selection{Over: glob}}
+	for e, err := range passes.Walk(s.t.Context(), s.meta, s.clock, t, plan.Selection) {
+		must(s.t, err)
+		plan.Count(&e)
+	}
+	must(s.t, s.d.StartPass(s.t.Context(), t, &plan))
+}
+
+func (s *stage) pathsOfRuns(name string) (paths []string) {
+	for _, run := range s.runs(name) {
+		for _, e := range run.events {
+			paths = append(paths, e.Path)
+		}
+	}
+	return paths
+}
+
+func (s *stage) passes(name string) []passes.Progress {
+	list, err := s.d.Passes(s.t.Context(), name)
+	must(s.t, err)
+	return list
+}
+
+func TestPassYieldsToNewFiles(t *testing.T) {
+	onStage(t, takesASecond, func(t *testing.T, s *stage) {
+		old := s.oldFiles("/f", 400)
+		s.deploy("f", "//wake:on ready /f/**\n//wake:concurrency 1\n"+handle)
+		s.runOver("f", "/f/**")
+		time.Sleep(10500 * time.Millisecond)
+
+		if backlog := s.stats("f").Backlog; backlog > 200 {
+			t.Errorf("%d events are queued", backlog)
+		}
+		if p := s.passes("f"); len(p) != 1 || p[0].Done != 10 || p[0].Total != 400 || p[0].Left < 380 || p[0].Left > 420 {
+			t.Errorf("the progress is %+v", p)
+		}
+
+		s.write("/f/9/new", "x") // ahead of the pass, which must leave it out
+		time.Sleep(time.Second)
+		far := old[390]
+		a, err := s.files.Resolve(t.Context(), far, false)
+		must(t, err)
+		_, err = s.d.RunNext(t.Context(), s.trigger("f"), (&passes.Entry{Path: far, Attr: &a}).Arrival(s.clock()))
+		must(t, err)
+
+		time.Sleep(500 * time.Second)
+		want := slices.Concat(old[:11], []string{"/f/9/new", far}, old[11:])
+		if got := s.pathsOfRuns("f"); !slices.Equal(got, want) {
+			t.Errorf("%d calls, want %d; they begin with %q", len(got), len(want), got[:15])
+		}
+		if p := s.passes("f"); len(p) > 0 {
+			t.Errorf("it has not ended: %+v", p)
+		}
+	})
+}
+
+func TestPassKeepsDeclaredOrder(t *testing.T) {
+	onStage(t, takesASecond, func(t *testing.T, s *stage) {
+		old := s.oldFiles("/f", 300)
+		s.deploy("f", "//wake:on ready /f/**\n//wake:order trigger\n"+handle)
+		s.runOver("f", "/f/**")
+		s.write("/f/0/new", "x")
+
+		time.Sleep(400 * time.Second)
+		if got := s.pathsOfRuns("f"); !slices.Equal(got, append(old, "/f/0/new")) {
+			t.Errorf("the new file is call %d of %d", slices.Index(got, "/f/0/new"), len(got))
+		}
+	})
+}
+
+func TestPassIsCanceledAlone(t *testing.T) {
+	onStage(t, takesASecond, func(t *testing.T, s *stage) {
+		doomed, kept := s.oldFiles("/a", 300), s.oldFiles("/b", 5)
+		s.function("f", "//wake:concurrency 1")
+		s.runOver("f", "/a/**")
+		s.runOver("f", "/b/**")
+		time.Sleep(2500 * time.Millisecond)
+		s.write("/f/new", "x")
+
+		ended, err := s.d.CancelPasses(t.Context(), "f", "/a/**")
+		if err != nil || len(ended) != 1 || ended[0].Canceled != 297 {
+			t.Errorf("%+v, %v", ended, err)
+		}
+		time.Sleep(time.Minute)
+		if got, want := s.pathsOfRuns("f"), slices.Concat(doomed[:3], []string{"/f/new"}, kept); !slices.Equal(got, want) {
+			t.Errorf("the calls were for %q, want %q", got, want)
+		}
+		if stats := s.stats("f"); stats.Done != 9 || stats.Dead+stats.Backlog != 0 {
+			t.Errorf("%+v", stats)
+		}
+	})
+}
+
+// Files that wait for a mate fill several pages, and hold up neither their pass nor the next.
+func TestScheduledPassGoesPastBusyFiles(t *testing.T) {
+	onStage(t, takesASecond, func(t *testing.T, s *stage) {
+		s.oldFiles("/f/lonely", 300)
+		for _, name := range []string{"ready", "ready.mate", "half.part", "half.part.mate", "not", "not.mate"} {
+			s.write("/f/z/"+name, "x")
+		}
+		s.deploy("f", "//wake:every 1h /f/** !/**/*.mate !/f/z/not\n//wake:needs {name}.mate\n"+handle)
+
+		time.Sleep(2*time.Hour + time.Minute)
+		if got := s.pathsOfRuns("f"); !slices.Equal(got, []string{"/f/z/ready", "/f/z/ready"}) {
+			t.Errorf("the calls were for %q", got)
+		}
+		if backlog := s.stats("f").Backlog; backlog != 300 {
+			t.Errorf("%d events wait for 300 files", backlog)
+		}
+	})
+}
+
+func TestScheduledPassEndsWithItsGlob(t *testing.T) {
+	onStage(t, takesASecond, func(t *testing.T, s *stage) {
+		s.oldFiles("/wrong", 300)
+		s.deploy("f", "//wake:every 1h /wrong/**\n//wake:concurrency 1\n"+handle)
+		time.Sleep(time.Hour + 5500*time.Millisecond)
+
+		s.deploy("f", "//wake:every 1h /right/**\n"+handle)
+		time.Sleep(time.Minute)
+		if n := len(s.runs("f")); n < 5 || n > 10 || s.stats("f").Backlog != 0 {
+			t.Errorf("%d calls: %+v", n, s.stats("f"))
+		}
+	})
+}
+
+func TestOneScheduledRunWaits(t *testing.T) {
+	slowAtFirst := func(s *scene) worker.Outcome {
+		if s.events[0].Time.Second() == 1 {
+			return s.take(20500 * time.Millisecond)
+		}
+		return succeeded
+	}
+	onStage(t, slowAtFirst, func(t *testing.T, s *stage) {
+		s.deploy("f", "//wake:every 1s\n"+handle)
+		time.Sleep(24500 * time.Millisecond)
+
+		var seconds []int
+		for _, run := range s.runs("f") {
+			seconds = append(seconds, run.events[0].Time.Second())
+		}
+		if !slices.Equal(seconds, []int{1, 2, 22, 23, 24}) {
+			t.Errorf("it has run for the seconds %v", seconds)
+		}
+		skips, _ := s.out.Since(0, func(e *calllog.Entry) bool { return e.Result == calllog.ResultSkipped })
+		if len(skips) != 1 || !strings.Contains(skips[0].Error, "skipped until") {
+			t.Errorf("the log has %+v", skips)
+		}
+	})
+}
+
+// pages removes its input, and then collects one page in each step, up to last.
+func pages(last int) func(*scene) worker.Outcome {
+	return each(func(c *wake.Context, e wake.Event) error {
+		cursor, _ := c.ReadFile("/cursor")
+		if len(cursor) == 0 {
+			if err := c.Remove(e.Path); err != nil {
+				return err
+			}
+		}
+
+		cursor = append(cursor, 'x')
+		err := errors.Join(c.WriteFile("/cursor", cursor), c.WriteFile("/page", fmt.Append(nil, len(cursor))), collect(c, "/page"))
+		if err != nil || len(cursor) == last {
+			return err
+		}
+		return c.Again()
+	})
+}
+
+func TestSteps(t *testing.T) {
+	withRule(t, "ready /f/*", pages(12), func(t *testing.T, s *stage) {
+		s.write("/f/job", "x")
+		time.Sleep(3500 * time.Millisecond)
+		if got := s.d.Stepping("f"); len(got) != 1 || got[0].Steps != 3 {
+			t.Errorf("it shows %+v", got)
+		}
+
+		s.wantCollected(strings.Fields("1 2 3 4 5 6 7 8 9 10 11 12")...)
+		keys := make(map[string]bool)
+		for _, run := range s.runs("f") {
+			keys[run.host.Key()] = true
+		}
+		if stats := s.stats("f"); len(keys) != 12 || stats.Done != 1 || stats.Backlog+stats.Dead != 0 {
+			t.Errorf("%d keys; %+v", len(keys), stats)
+		}
+	})
+}
+
+func TestStepsAreCanceledAndResumed(t *testing.T) {
+	for _, between := range []bool{false, true} {
+		withRule(t, "ready /f/*", pages(6), func(t *testing.T, s *stage) {
+			s.write("/f/job", "x")
+			time.Sleep(2500 * time.Millisecond)
+			cancel := func() {
+				if n, err := s.d.Cancel(t.Context(), "f", nil); n != 1 || err != nil {
+					t.Errorf("%d canceled: %v", n, err)
+				}
+			}
+
+			if between {
+				s.paused(func() {
+					time.Sleep(time.Second)
+					cancel()
+				})
+				s.wantCollected("1", "2", "3")
+			} else {
+				cancel()
+				s.wantCollected("1", "2")
+			}
+
+			s.do(&fs.Requeue{IDs: []fs.InvocationID{s.letters()[0].ID}})
+			s.d.Requeued("f")
+			s.wantCollected("1", "2", "3", "4", "5", "6")
+		})
+	}
+}
+
+func TestStepsNeedASingleEvent(t *testing.T) {
+	withRule(t, "ready /f/*\n//wake:batch 5 1s", pages(6), func(t *testing.T, s *stage) {
+		s.write("/f/job", "x")
+		s.wantCollected()
+		if dead := s.letters(); len(dead) != 1 || !strings.Contains(dead[0].Error, "needs Handle") {
+			t.Errorf("the dead letters: %+v", dead)
+		}
+	})
+}

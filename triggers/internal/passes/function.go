@@ -1,0 +1,242 @@
+package passes
+
+import (
+	"context"
+	"slices"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/sched"
+)
+
+// A function holds the passes of one function, as they were last read or written.
+type function struct {
+	*Feeder
+	name    string
+	note    []byte
+	records []record
+	events  map[uint64]*events // by the ID of their pass
+	waiting arrivals
+}
+
+// events lists the invocations of a pass that may still be waiting.
+type events struct {
+	active []fs.InvocationID // ascending
+	parked []fs.InvocationID // they wait for files, and hold up no others
+}
+
+func (e *events) len() int { return len(e.active) + len(e.parked) }
+
+func (f *Feeder) load(ctx context.Context, name string) (*function, error) {
+	if fn := f.functions[name]; fn != nil {
+		return fn, nil
+	}
+
+	fn := &function{Feeder: f, name: name, events: make(map[uint64]*events)}
+	var err error
+	if fn.note, err = f.Meta.Note(ctx, noteName(name)); err != nil {
+		return nil, err
+	}
+	if fn.records, err = decode(name, fn.note); err != nil {
+		return nil, err
+	}
+
+	if len(fn.records) > 0 {
+		err = registry.EachWaiting(ctx, f.Meta, name, 0, func(inv *fs.Invocation) {
+			if fn.index(inv.Event.Pass) >= 0 {
+				e := fn.eventsOf(inv.Event.Pass)
+				e.active = append(e.active, inv.ID)
+			}
+		})
+	}
+	if err != nil {
+		return nil, err
+	}
+	f.functions[name] = fn
+	return fn, nil
+}
+
+func (fn *function) index(id uint64) int {
+	return slices.IndexFunc(fn.records, func(r record) bool { return r.ID == id })
+}
+
+func (fn *function) eventsOf(id uint64) *events {
+	if fn.events[id] == nil {
+		fn.events[id] = new(events)
+	}
+	return fn.events[id]
+}
+
+// store commits the function's records together with some operations, whose results come first.
+func (fn *function) store(ctx context.Context, records []record, wait fs.Wait, ops ...fs.Op) (fs.Result, error) {
+	note, err := encode(records)
+	if err != nil {
+		return fs.Result{}, err
+	}
+
+	ops = append(ops, &fs.PutNote{Name: noteName(fn.name), Value: note, Old: fn.note})
+	res, err := fn.Meta.Propose(ctx, &fs.Tx{Time: fn.Clock(), Ops: ops}, wait)
+	if err != nil {
+		delete(fn.functions, fn.name) // it may have committed all the same
+		return res, err
+	}
+
+	fn.note, fn.records = note, records
+	if len(records) == 0 {
+		fn.waiting = arrivals{}
+	}
+	for id := range fn.events {
+		if fn.index(id) < 0 {
+			delete(fn.events, id)
+		}
+	}
+	return res, nil
+}
+
+// review forgets the events of a pass that have ended. It looks at the parked ones only if all is
+// set.
+func (fn *function) review(ctx context.Context, e *events, all bool) (err error) {
+	if all {
+		e.active = append(e.parked, e.active...)
+		e.parked = nil
+		slices.Sort(e.active)
+	}
+
+	kept, seen := 0, 0
+	for beyond := false; seen < len(e.active) && !beyond && err == nil; seen++ {
+		id := e.active[seen]
+		stage := fn.Queue.Stage(id)
+		if stage == sched.Parked {
+			e.parked = append(e.parked, id)
+			continue
+		}
+		if stage == sched.Absent {
+			var inv fs.Invocation
+			inv, err = fn.Meta.Invocation(ctx, id)
+			if fs.KindOf(err) == fs.KindNotFound || err == nil && inv.Dead {
+				err = nil
+				continue
+			}
+			beyond = len(e.active)-seen > 2*fn.Page // the scheduler has yet to read the rest
+		}
+		e.active[kept] = id
+		kept++
+	}
+
+	copy(e.active[seen-kept:], e.active[:kept])
+	e.active = e.active[seen-kept:]
+	return err
+}
+
+// maxSeen is how many names a pass looks at before it stores its position.
+const maxSeen = 8192
+
+// pageOf returns how many events of a function are queued at once.
+func (f *Feeder) pageOf(t *fs.Trigger) int { return max(f.Page, 2*int(t.Batch)) }
+
+// wantsMore reports whether a pass should queue further events. Where a declared order spans files,
+// only the queue can keep a new file behind the whole pass, so all are queued without a pause.
+func (fn *function) wantsMore(t *fs.Trigger, r *record) bool {
+	return !r.Walked && (sched.OrdersFiles(t.Order) || len(fn.eventsOf(r.ID).active) <= fn.pageOf(t)/2)
+}
+
+// feed queues the next page of a pass.
+func (fn *function) feed(ctx context.Context, t *fs.Trigger, id uint64, wait fs.Wait) error {
+	if err := fn.waiting.update(ctx, fn.Meta, fn.name); err != nil {
+		return err
+	}
+
+	records := slices.Clone(fn.records)
+	r := &records[fn.index(id)]
+	rest := r.Selection
+	if len(r.At) > 0 {
+		rest.After = string(r.At)
+	}
+
+	var ops []fs.Op
+	seen := 0
+	r.Walked = true
+	for e, err := range Walk(ctx, fn.Meta, fn.Clock, t, rest) {
+		if err != nil {
+			return err
+		}
+		isDue := e.Selected && !e.Hidden && e.Attr.Btime <= r.Newest
+		seen++
+		if seen > maxSeen || isDue && len(ops) == fn.pageOf(t) {
+			r.Walked = false
+			break
+		}
+
+		r.At = []byte(e.Path)
+		if !isDue {
+			continue
+		}
+		r.Reached++
+		event := e.Arrival(fn.Clock())
+		event.Pass = id
+		waits, err := fn.waiting.has(ctx, fn.Meta, &event)
+		if err != nil {
+			return err
+		}
+		if !waits {
+			ops = append(ops, &fs.Enqueue{Trigger: t.Name, Event: event})
+		}
+	}
+
+	res, err := fn.store(ctx, records, wait, ops...)
+	if err != nil {
+		return err
+	}
+	e := fn.eventsOf(id)
+	for _, queued := range res.Ops[:len(ops)] {
+		if queued.ID != 0 { // else it has just been hidden from the function's owner
+			e.active = append(e.active, fs.InvocationID(queued.ID))
+		}
+	}
+	return nil
+}
+
+// cancel ends the passes that match, and discards those of their events whose calls have not begun.
+// It returns how far they had got.
+func (fn *function) cancel(ctx context.Context, match func(*record) bool) (ended []Progress, err error) {
+	for _, r := range fn.records {
+		if !match(&r) {
+			continue
+		}
+
+		var ids []fs.InvocationID
+		waiting := 0
+		err := registry.EachWaiting(ctx, fn.Meta, fn.name, 0, func(inv *fs.Invocation) {
+			if inv.Event.Pass == r.ID {
+				waiting++
+			}
+			if inv.Event.Pass == r.ID && inv.Event.Step == 0 {
+				ids = append(ids, inv.ID)
+			}
+		})
+		if err != nil {
+			return ended, err
+		}
+
+		// The record goes last, so that a cancel that is interrupted can be repeated.
+		discarded, err := fn.Queue.Discard(ctx, fn.name, ids)
+		if err == nil {
+			err = fn.remove(ctx, r.ID, fs.Committed)
+		}
+		if err != nil {
+			return ended, err
+		}
+
+		p := r.progress(waiting)
+		p.Canceled, p.Unqueued, p.Walking = p.Unqueued+uint64(discarded), 0, false
+		ended = append(ended, p)
+	}
+	return ended, nil
+}
+
+// remove deletes the record of a pass.
+func (fn *function) remove(ctx context.Context, id uint64, wait fs.Wait) error {
+	i := fn.index(id)
+	_, err := fn.store(ctx, slices.Delete(slices.Clone(fn.records), i, i+1), wait)
+	return err
+}

@@ -1,0 +1,96 @@
+package passes
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// A Plan is a Selection whose files have been counted.
+type Plan struct {
+	Selection
+	Total uint64 `json:"total"`
+	// Newest is the latest time of birth among those files, in ns. The pass leaves out younger
+	// ones, which may be the function's results, or have events of their own. The bound is no
+	// reading of a clock, so a wrong clock cannot hide a file that was counted.
+	Newest int64 `json:"newest"`
+}
+
+// Count adds an entry of a walk to the plan, and reports whether the pass is for it.
+func (p *Plan) Count(e *Entry) bool {
+	if !e.Selected || e.Hidden {
+		return false
+	}
+
+	p.Total++
+	p.Newest = max(p.Newest, e.Attr.Btime)
+	return true
+}
+
+// A record is the stored state of a pass.
+type record struct {
+	Plan
+	ID      uint64 `json:"id"`      // see fs.Event.Pass
+	Started int64  `json:"started"` // ns
+	At      []byte `json:"at"`      // the last path that it has seen
+	Reached uint64 `json:"reached"` // its files up to there
+	Walked  bool   `json:"walked"`  // it has seen all names, and ends with its last event
+}
+
+// noteName names the note with a function's records. Release 0.7.0 ignores it, so passes pause
+// while such a node leads.
+func noteName(function string) string { return "passes/" + function }
+
+func encode(list []record) ([]byte, error) {
+	if len(list) == 0 {
+		return nil, nil
+	}
+	return json.Marshal(list)
+}
+
+func decode(function string, note []byte) (list []record, err error) {
+	if len(note) == 0 {
+		return nil, nil
+	}
+	if err := json.Unmarshal(note, &list); err != nil {
+		return nil, fs.Errorf("read passes", fs.KindCorrupt, function, "%w", err)
+	}
+	return list, nil
+}
+
+// Progress describes a pass that has not ended.
+type Progress struct {
+	Over      string    `json:"over"` // its globs
+	Scheduled bool      `json:"scheduled,omitempty"`
+	Started   time.Time `json:"started"`
+	Total     uint64    `json:"total"`    // files
+	Done      uint64    `json:"done"`     // files that were handled, skipped or given up
+	Unqueued  uint64    `json:"unqueued"` // files that have no event yet
+	// Canceled counts the files that get no call, because the pass was ended early.
+	Canceled uint64 `json:"canceled,omitempty"`
+	// Walking says that it is still looking for files.
+	Walking bool `json:"walking,omitempty"`
+	// Left is the time that the rest takes at the pace so far, in seconds. It is 0 if unknown.
+	Left float64 `json:"left_seconds,omitempty"`
+}
+
+// progress describes a pass of which some events are still waiting.
+func (r *record) progress(waiting int) Progress {
+	p := Progress{
+		Over: r.Over, Scheduled: r.Scheduled, Started: time.Unix(0, r.Started), Walking: !r.Walked,
+		Total: max(r.Total, r.Reached), Done: r.Reached - min(r.Reached, uint64(waiting)),
+	}
+	if r.Walked {
+		p.Total = r.Reached
+	}
+	p.Unqueued = p.Total - r.Reached
+	return p
+}
+
+// estimate sets Left.
+func (p *Progress) estimate(now time.Time) {
+	if elapsed := now.Sub(p.Started); p.Done > 0 && elapsed > 0 {
+		p.Left = elapsed.Seconds() / float64(p.Done) * float64(p.Total-p.Done)
+	}
+}

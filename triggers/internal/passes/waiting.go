@@ -1,0 +1,50 @@
+package passes
+
+import (
+	"context"
+	"hash/maphash"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
+)
+
+// arrivals knows which files have a waiting arrival, however long a function's backlog. It reads
+// each invocation once, and checks each hit against the queue.
+type arrivals struct {
+	through fs.InvocationID
+	newest  map[uint64]fs.InvocationID // by the hash of the path
+	kept    int                        // the size of newest when it was last rebuilt
+}
+
+var pathSeed = maphash.MakeSeed()
+
+// update reads what has been queued since its last call.
+func (x *arrivals) update(ctx context.Context, m fs.Meta, trigger string) error {
+	rebuild := x.newest == nil || len(x.newest) > 2*x.kept+maxSeen // most of them have ended
+	if rebuild {
+		*x = arrivals{newest: make(map[uint64]fs.InvocationID)}
+	}
+
+	err := registry.EachWaiting(ctx, m, trigger, x.through, func(inv *fs.Invocation) {
+		x.through = inv.ID
+		if inv.Event.Type == fs.EventArrive {
+			x.newest[maphash.String(pathSeed, inv.Event.Path)] = inv.ID
+		}
+	})
+	if rebuild {
+		x.kept = len(x.newest)
+	}
+	return err
+}
+
+// has reports whether the file of an event has an arrival that waits or runs.
+func (x *arrivals) has(ctx context.Context, m fs.Meta, e *fs.Event) (bool, error) {
+	id := x.newest[maphash.String(pathSeed, e.Path)]
+	if id == 0 {
+		return false, nil
+	}
+
+	inv, err := m.Invocation(ctx, id)
+	same := inv.Event.Path == e.Path && inv.Event.Ino == e.Ino
+	return err == nil && same && !inv.Dead, registry.IgnoreGone(err)
+}
