@@ -83,7 +83,7 @@ SIM = -ldflags=-checklinkname=0 $(call tagged,sim)
 .NOTPARALLEL:
 
 # The gate has fixed seeds. The long targets take a new one, unless WAKEFS_SEED is set.
-LONG := campaign compiled databases fuzz-scripts kernels kubernetes libraries model mounts other-server \
+LONG := campaign compiled databases fuzz-scripts jobs kernels kubernetes libraries model mounts other-server \
   posix schedules small soak soak-cluster stress survive systemd test-release upgrade whole-files wide
 SEED := $(or $(WAKEFS_SEED),$(shell echo $$((1 + RANDOM * 32768 + RANDOM))))
 $(LONG): export WAKEFS_SEED := $(SEED)
@@ -396,6 +396,10 @@ schedules: ## the simulation of test-sim with 2,000 seeds (WAKEFS_SCHEDULES), fr
 growth: ## the patterns of the manual with 1,000 units of work (WAKEFS_GROWTH) and with ten times as many
 	WAKEFS_GROWTH=$${WAKEFS_GROWTH:-1000} WAKEFS_SIMULATION_TIMEOUT=1h \
 	  $(GO) test -timeout 1h $(SIM) -v -run '^TestGrowth$$'
+
+.PHONY: jobs
+jobs: ## passes and steps amid writers, saves, rollbacks and failovers, in virtual time: 1,000 seeds (WAKEFS_SEEDS), from WAKEFS_SEED on
+	WAKEFS_SEEDS=$${WAKEFS_SEEDS:-1000} $(GO) test -timeout 2h $(SIM) -run '^TestJobs$$'
 
 .PHONY: whole-files
 whole-files: ## functions without guards amid writers, saves and failovers, in virtual time: 1,000 seeds (WAKEFS_SEEDS), from WAKEFS_SEED on

@@ -52,6 +52,7 @@ var errNoFunction = missing("you have no function of this name")
 
 type functionData struct {
 	admin.FunctionDetail
+	Jobs    []passRow
 	Charts  []chart
 	Calls   []callRow
 	Letters part[admin.Invocation]
@@ -100,6 +101,7 @@ func function(r *request) (reply, error) {
 		return nil, err
 	}
 	d := &functionData{FunctionDetail: f, Newer: newerSample(&f) != nil}
+	d.Jobs = r.passRows(&f.Function)
 	d.History = paginate(r, "versions", f.Versions, eventsShown)
 	// The page shows the budget that applies, which may be less than the script asks for.
 	d.Rights = slices.DeleteFunc(d.Rights, func(l install.Line) bool { return l.What == "budget" })

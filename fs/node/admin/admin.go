@@ -125,7 +125,11 @@ type (
 		Done       uint64    `json:"done"`
 		Failed     uint64    `json:"failed"`
 		Dead       uint64    `json:"dead"`
-		Backlog    uint64    `json:"backlog"`
+		Backlog    uint64    `json:"backlog"` // with the files that its passes have yet to queue
+		// Passes are its passes over files that have not ended, oldest first.
+		Passes []triggers.PassProgress `json:"passes,omitempty"`
+		// Stepping lists the oldest ten events whose calls have asked for a further step.
+		Stepping []triggers.Stepping `json:"stepping,omitempty"`
 		// Unfinished counts the dead letters, of the oldest 1,000, whose files' writers broke off.
 		Unfinished uint64 `json:"unfinished,omitempty"`
 		// Missing says that its script has gone, and none has been accepted since. Its events wait.
@@ -187,6 +191,12 @@ type (
 	CancelRequest struct {
 		Trigger string            `json:"trigger"`
 		IDs     []fs.InvocationID `json:"ids,omitempty"` // empty for all of the trigger's
+	}
+	// CancelPassesRequest asks "trigger.cancel-passes" to end passes over files. The response says
+	// how far they had got.
+	CancelPassesRequest struct {
+		Trigger string `json:"trigger"`
+		Over    string `json:"over,omitempty"` // the globs of one pass; empty for all
 	}
 	// WaitingRequest asks for the oldest waiting invocations of one trigger, or of all.
 	WaitingRequest struct {
@@ -365,6 +375,7 @@ type RunRequest struct {
 	DryRun       bool   `json:"dry_run,omitempty"` // list the files without queuing events
 	// with DryRun: call the function and discard its changes
 	Effects bool `json:"effects,omitempty"`
+	Now     bool `json:"now,omitempty"` // Over matches one file, which is to be the next
 }
 
 // RunReport holds the progress of a backfill.
@@ -372,9 +383,10 @@ type RunReport struct {
 	Scanned uint64 `json:"scanned"`      // directory entries examined
 	Of      uint64 `json:"of,omitempty"` // total entries; 0 if unknown
 	Matched uint64 `json:"matched"`      // files that match the glob and the time
-	Queued  uint64 `json:"queued"`       // matched files that were queued
+	Queued  uint64 `json:"queued"`       // matched files that get an event
 	// matched files skipped because an event is already waiting
 	Waiting uint64 `json:"waiting"`
+	Next    bool   `json:"next,omitempty"` // the file goes before all others
 
 	// matched files that no rule of the function matches, and the first of them
 	OutsideRules      uint64 `json:"outside_rules,omitempty"`

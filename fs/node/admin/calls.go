@@ -142,11 +142,12 @@ const (
 
 // The calls about events.
 const (
-	ListWaiting     Method[WaitingRequest, Waiting]            = "trigger.waiting"
-	ListDeadLetters Method[FunctionRequest, List[Invocation]]  = "trigger.dead"
-	Requeue         Method[RequeueRequest, uint64]             = "trigger.requeue"
-	CancelCalls     Method[CancelRequest, int]                 = "trigger.cancel"
-	AwaitIdle       Method[WaitRequest, None]                  = "trigger.wait"
-	PollWatch       Method[triggers.WatchRequest, WatchAnswer] = "watch"
-	ListWatches     Method[None, []Watch]                      = "watch.list"
+	ListWaiting     Method[WaitingRequest, Waiting]                          = "trigger.waiting"
+	ListDeadLetters Method[FunctionRequest, List[Invocation]]                = "trigger.dead"
+	Requeue         Method[RequeueRequest, uint64]                           = "trigger.requeue"
+	CancelCalls     Method[CancelRequest, int]                               = "trigger.cancel"
+	CancelPasses    Method[CancelPassesRequest, List[triggers.PassProgress]] = "trigger.cancel-passes"
+	AwaitIdle       Method[WaitRequest, None]                                = "trigger.wait"
+	PollWatch       Method[triggers.WatchRequest, WatchAnswer]               = "watch"
+	ListWatches     Method[None, []Watch]                                    = "watch.list"
 )

@@ -64,6 +64,7 @@ func (o *Options) Run(ctx context.Context, report func(*admin.Trial)) error {
 	if err != nil {
 		return err
 	}
+	prog.Spec = prog.Spec.AsCalled()
 	s, err := newScratch(ctx)
 	if err != nil {
 		return err
@@ -91,7 +92,7 @@ func (o *Options) Run(ctx context.Context, report func(*admin.Trial)) error {
 		if err != nil {
 			return err
 		}
-		entry, failure := triggers.Try(ctx, s.meta, s.files.Stripes(), pool, now, prog, call...)
+		entry, failure := s.tryAllSteps(ctx, pool, prog, call)
 		res := &admin.Trial{Entry: entry, Asleep: whyAsleep(prog, &call[0])}
 		res.Time = time.Now()
 		if failure == nil {
@@ -111,6 +112,32 @@ func (o *Options) Run(ctx context.Context, report func(*admin.Trial)) error {
 		return fmt.Errorf("%s failed in %d of %d calls:\n%w", name, len(failures), len(calls), errors.Join(failures...))
 	}
 	return nil
+}
+
+// maxSteps is after how many steps a trial ends. A cluster has no such limit.
+const maxSteps = 100
+
+// tryAllSteps calls a script until it asks for no further step. The entry is that of the last, with
+// the output of all.
+func (s *scratch) tryAllSteps(ctx context.Context, pool triggers.Pool, prog *script.Program, call []fs.Event) (triggers.Entry, error) {
+	output := ""
+	for {
+		entry, failure := triggers.Try(ctx, s.meta, s.files.Stripes(), pool, now, prog, call...)
+		output += entry.Output
+		if failure == nil && entry.Again && entry.Step+1 < maxSteps {
+			call[0].Step++
+			continue
+		}
+
+		entry.Output = output
+		if text := entry.StepText(); text != "" {
+			entry.Output += text + "\n"
+		}
+		if failure == nil && entry.Again {
+			entry.Output += "wakefs: a trial ends here, and a cluster would go on\n"
+		}
+		return entry, failure
+	}
 }
 
 // compile is script.Compile. It builds a compiled function for this machine, and stores nothing.

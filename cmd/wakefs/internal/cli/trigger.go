@@ -74,6 +74,7 @@ func printTriggers(out io.Writer, rows []admin.Function) error {
 		return err
 	}
 	for _, r := range rows {
+		printJobs(out, &r)
 		if r.Missing {
 			fmt.Fprintf(out, "\n%s\n", missingText(&r))
 		}
@@ -260,6 +261,7 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
+	printJobs(out, &d.Function)
 	if d.Missing {
 		fmt.Fprintf(out, "\n%s\n", missingText(&d.Function))
 	}

@@ -60,6 +60,9 @@ func printWaiting(out io.Writer, list *admin.Waiting) {
 			fmt.Fprintf(out, " %q", inv.Event.Path)
 		}
 		fmt.Fprintf(out, "  %s", humanize.Time(time.Unix(0, inv.Event.Time)))
+		if inv.Event.Step > 0 {
+			fmt.Fprintf(out, ", step %d", inv.Event.Step+1)
+		}
 		if !inv.Since.IsZero() {
 			fmt.Fprintf(out, ", running for %v on %s", time.Since(inv.Since).Round(100*time.Millisecond), inv.Node)
 		} else if inv.Open && inv.Reason == "" {
@@ -137,7 +140,8 @@ func newTriggerWait() *cobra.Command {
 		Long: `Wait until saved scripts are live or refused, and no event is waiting or running. Use it in
 scripts and tests before reading a function's results. Dead letters and events of disabled or
 missing functions do not count. A file that has been closed but is yet to arrive does, and so does
-an event that waits for an unreachable or busy server, or for another file.
+an event that waits for an unreachable or busy server, or for another file. So do passes over files,
+and work in steps.
 
 A file counts as still open if the kernel takes over two seconds to report its last close.`,
 		Example: "  cp *.jpg mnt/photos/ && wakefs function wait thumbnail && ls mnt/photos/thumbs",
@@ -149,6 +153,7 @@ A file counts as still open if the kernel takes over two seconds to report its l
 			ctx, stop := context.WithCancel(cmd.Context())
 			var reporting sync.WaitGroup
 			reporting.Go(func() { reportObstacles(ctx, cmd.ErrOrStderr(), q.Trigger) })
+			reporting.Go(func() { showPasses(ctx, q.Trigger) })
 			_, err := call(ctx, admin.AwaitIdle, q)
 			stop()
 			reporting.Wait()
@@ -291,9 +296,9 @@ func newTriggerDrop() *cobra.Command {
 	var q admin.RequeueRequest
 	cmd := &cobra.Command{
 		Use: "drop NAME [INVOCATION...]", Short: "Discard dead letters or waiting events",
-		Long: `Discard a function's dead letters or, with --waiting, its waiting events. Given invocation
-IDs, discard those events, whether dead or waiting. A call that is running for a discarded event
-is stopped within seconds, and changes no file.`,
+		Long: `Discard a function's dead letters or, with --waiting, its waiting events and its passes over
+files. Given invocation IDs, discard those events, whether dead or waiting. A call that is running
+for a discarded event is stopped within seconds, and changes no file.`,
 		Example: `  wakefs function drop thumbnail
   wakefs function drop thumbnail --waiting
   wakefs function drop thumbnail 17 18`,
@@ -308,34 +313,6 @@ is stopped within seconds, and changes no file.`,
 	}
 	cmd.Flags().BoolVar(&q.Waiting, "waiting", false, "discard waiting events instead of dead letters")
 	return cmd
-}
-
-func newTriggerCancel() *cobra.Command {
-	return &cobra.Command{
-		Use: "cancel NAME [INVOCATION...]", Short: "Stop running calls; their events become dead letters",
-		Long: `Stop a function's running calls, on whichever node they run. Given invocation IDs, stop only
-the calls for those events. A canceled call changes no file, and its events become dead letters.
-Waiting events still run: to hold them back, disable the function first.`,
-		Example: "  wakefs function cancel video\n  wakefs function cancel video 17",
-		Args:    args(cobra.MinimumNArgs(1)),
-		RunE: func(cmd *cobra.Command, a []string) error {
-			ids, err := parseInvocations(a[1:], "waiting")
-			if err != nil {
-				return err
-			}
-			n, err := call(cmd.Context(), admin.CancelCalls, admin.CancelRequest{Trigger: a[0], IDs: ids})
-			if err != nil {
-				return err
-			}
-			out, name := cmd.OutOrStdout(), readable(a[0])
-			fmt.Fprintf(out, "%d canceled\n", n)
-			if n > 0 {
-				fmt.Fprintf(out, "Canceled events are dead letters: `wakefs function retry %s` runs them again, "+
-					"`wakefs function drop %s` discards them.\n", name, name)
-			}
-			return nil
-		},
-	}
 }
 
 // parseInvocations parses invocation IDs. list is the subcommand that shows them.

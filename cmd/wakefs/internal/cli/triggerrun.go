@@ -14,6 +14,7 @@ import (
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 func newTriggerRun() *cobra.Command {
@@ -21,11 +22,14 @@ func newTriggerRun() *cobra.Command {
 	var since string
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use:   "run NAME [--over GLOB]",
+		Use:   "run NAME [--over GLOB | --now FILE]",
 		Short: "Run a function over existing files, or a scheduled function now",
-		Long: `Run a function over existing files. Each gets an event as if it had just arrived, at the end
-of the queue. Files that already have a waiting event are skipped, so an interrupted run can be
-repeated; it also prints where to resume.
+		Long: `Run a function over existing files. This counts them, and begins a pass that gives each an
+event as if it had just arrived. New files go first. Files that already have a waiting event are
+skipped. The pass outlasts this command and a restart; "function list" shows its progress, and
+"function cancel --over" ends it.
+
+With --now, one file becomes the function's next, whatever else waits.
 
 The glob replaces those of the function's rules. There is a warning if it selects files that they do
 not match; --dry-run gives it before anything is queued.
@@ -37,10 +41,22 @@ Without --over, a scheduled function runs once, as if it were due.`,
 		Example: `  wakefs function run tidy
   wakefs function run thumbnail --over '/photos/**' --dry-run --effects
   wakefs function run thumbnail --over '/photos/**' --since 24h
-  wakefs function run thumbnail --over '/photos/**' --since 1f0c36d2`,
-		Args: args(cobra.ExactArgs(1)),
+  wakefs function run thumbnail --over '/photos/**' --since 1f0c36d2
+  wakefs function run thumbnail --now /photos/2019/wedding.jpg`,
+		Args: args(func(cmd *cobra.Command, a []string) error {
+			if q.Now && q.Over == "" {
+				if len(a) != 2 {
+					return errors.New("say which file goes first, as in NAME --now /photos/a.jpg")
+				}
+				return nil
+			}
+			return cobra.ExactArgs(1)(cmd, a)
+		}),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			q.Trigger = a[0]
+			if len(a) == 2 {
+				q.Over = script.LiteralGlob(a[1])
+			}
 			if q.Effects && !q.DryRun {
 				return usagef("--effects requires --dry-run")
 			}
@@ -69,6 +85,9 @@ Without --over, a scheduled function runs once, as if it were due.`,
 					err = fmt.Errorf("%w\n%d files are queued; resume with: wakefs function run %s --over '%s' --after '%s'",
 						err, last.Queued, q.Trigger, q.Over, last.Last)
 				}
+				if advice := mountpoint.PathHint(q.Over); q.Now && advice != "" {
+					err = fmt.Errorf("%w\n%s", err, advice)
+				}
 				return err
 			}
 			warnOfScripts(cmd, q.Trigger)
@@ -78,7 +97,10 @@ Without --over, a scheduled function runs once, as if it were due.`,
 			if asJSON {
 				return printJSON(cmd.OutOrStdout(), last)
 			}
-			if byHand {
+			if byHand && len(last.Paths) > 0 { // the files of a schedule
+				fmt.Fprintln(cmd.OutOrStdout(), strings.Join(last.Paths, "\n"))
+			}
+			if byHand && (!q.DryRun || last.Scanned == 0) {
 				printRunByHand(cmd.OutOrStdout(), &last, &q)
 			} else {
 				printRun(cmd.OutOrStdout(), &last, &q)
@@ -91,7 +113,8 @@ Without --over, a scheduled function runs once, as if it were due.`,
 		"which files: a glob of absolute paths, ** crosses directories; required unless the function is scheduled")
 	f.StringVar(&since, "since", "",
 		"only files changed since: a date, a time (RFC 3339), an age such as 24h; or a version, for the files it may have handled")
-	f.StringVar(&q.After, "after", "", "start after this path, to resume an interrupted run")
+	f.StringVar(&q.After, "after", "", "start after this path")
+	f.BoolVar(&q.Now, "now", false, "handle one file before all that wait")
 	f.BoolVar(&q.DryRun, "dry-run", false, "print the files it would run on, and queue nothing")
 	f.BoolVar(&q.Effects, "effects", false,
 		"with --dry-run: call the function on each, and print its changes without committing them")
@@ -123,8 +146,10 @@ func warnOutsideRules(out io.Writer, r *admin.RunReport, q *admin.RunRequest) {
 		fmt.Fprintf(out, "to leave such files out, give --over a glob from `%s`\n", admin.CommandLine("function", "show", q.Trigger))
 		return
 	}
-	fmt.Fprintf(out, "if that is a mistake, stop it with `%s`, and see `%s`\n",
-		admin.CommandLine("function", "disable", q.Trigger), admin.CommandLine("function", "waiting", q.Trigger))
+	if !q.Now {
+		fmt.Fprintf(out, "if that is a mistake, stop it with `%s`\n",
+			admin.CommandLine("function", "cancel", q.Trigger, "--over", q.Over))
+	}
 }
 
 // printRunByHand prints the outcome of a run without files.
@@ -177,7 +202,7 @@ func runOver(ctx context.Context, out io.Writer, q admin.RunRequest, quiet bool)
 				printPreview(out, e)
 			}
 		}
-		progress.count(fmt.Sprintf("%s: %d queued; files seen", q.Trigger, last.Queued), last.Scanned, last.Of)
+		progress.count(fmt.Sprintf("%s: %d found; files seen", q.Trigger, last.Matched), last.Scanned, last.Of)
 		return nil
 	})
 	if err == nil && !last.Done {
@@ -203,6 +228,11 @@ func printRun(out io.Writer, r *admin.RunReport, q *admin.RunRequest) {
 		fmt.Fprintf(out, "%s; nothing was queued\n", plural(int(r.Matched), "file", "files"))
 		return
 	}
+	if r.Next {
+		fmt.Fprintf(out, "it is next; see `wakefs function logs -f %s`\n", q.Trigger)
+		return
+	}
+
 	fmt.Fprintf(out, "%s queued", plural(int(r.Queued), "file", "files"))
 	if r.Waiting > 0 {
 		fmt.Fprintf(out, ", %d skipped because they already have a waiting event", r.Waiting)

@@ -24,7 +24,7 @@ func (h *triggerHandlers) triggerActivity(ctx context.Context, _ struct{}) ([]ad
 	for i := range list {
 		t := &list[i]
 		rows[i] = admin.Activity{
-			Name: t.Name, State: functionState(t), Owner: t.Owner.UID, On: triggers.RuleTexts(t), Backlog: t.Stats.Backlog,
+			Name: t.Name, State: functionState(t), Owner: t.Owner.UID, On: triggers.RuleTexts(t), Backlog: t.Stats.Backlog + h.unqueued(ctx, t.Name),
 			Dead: t.Stats.Dead, Refused: triggers.Refusal(t) != "", Unrunnable: h.unrunnable(t.Name),
 		}
 		h.activity.Fill(&rows[i], now)
@@ -81,9 +81,10 @@ func (h *triggerHandlers) triggerTry(ctx context.Context, q admin.TryRequest) (r
 		if err != nil {
 			return r, err
 		}
-		ev, r.Asleep = arrivalOf(path, &a, h.clock()), !prog.Spec.Wakes(wake.Arrive, path, "")
-	} else if prog.Spec.Every == "" {
-		return r, fs.Errorf("try", fs.KindInvalid, q.Trigger, "the function has no schedule: name a file to try it on")
+		file := triggers.PassEntry{Path: path, Attr: &a}
+		ev, r.Asleep = file.Arrival(h.clock()), !prog.Spec.AsCalled().Wakes(wake.Arrive, path, "")
+	} else if prog.Spec.AsCalled().Every == "" {
+		return r, fs.Errorf("try", fs.KindInvalid, q.Trigger, "the function is called for files: name a file to try it on")
 	}
 	// The text may be that of the saved script, which can have fewer rights than its file's owner.
 	saved, ok := h.deployer().Rights(q.Trigger)

@@ -199,6 +199,7 @@ func (s *Server) calls() map[string]call {
 	serveOnLeader(r, admin.Requeue, s.triggers.triggerRequeue)
 	serveOnLeader(r, admin.ListWatches, s.watch.watchList)
 	serveOnLeader(r, admin.CancelCalls, s.triggers.triggerCancel)
+	serveOnLeader(r, admin.CancelPasses, s.triggers.cancelPasses)
 	serveOnLeader(r, admin.ShowCall, s.undo.callChanges)
 	serveOnLeader(r, admin.TraceFile, s.undo.trace)
 	serveOnLeader(r, admin.ListVersions, s.undo.versions)

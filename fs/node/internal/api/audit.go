@@ -94,6 +94,9 @@ var changes = map[string]func(request []byte) []any{
 	}),
 	string(admin.Requeue):     fields(func(q *admin.RequeueRequest) []any { return []any{"function", q.Trigger, "drop", q.Drop} }),
 	string(admin.CancelCalls): fields(func(q *admin.CancelRequest) []any { return []any{"function", q.Trigger} }),
+	string(admin.CancelPasses): fields(func(q *admin.CancelPassesRequest) []any {
+		return []any{"function", q.Trigger, "over", q.Over}
+	}),
 }
 
 func tokenFields(q *admin.TokenRequest) []any {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"path"
 	"slices"
 	"strings"
 
@@ -57,13 +56,16 @@ func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Write
 	if b.waiting, err = h.waitingEvents(ctx, &t); err != nil {
 		return err
 	}
-	if b.q.Over == "" {
+	switch scheduled, isPass := triggers.ScheduledPass(&t); {
+	case b.q.Over != "":
+		err = b.runGlob(ctx, triggers.PassSelection{Over: b.q.Over, After: b.q.After, Since: b.q.Since})
+	case isPass && b.q.DryRun:
+		err = b.runGlob(ctx, scheduled)
+	default:
 		err = b.runOnce(ctx)
-	} else {
-		err = b.runGlob(ctx)
 	}
 	if err == nil {
-		err = b.flush(ctx)
+		err = b.flush()
 	}
 	if err != nil {
 		return err
@@ -77,29 +79,73 @@ func (b *backfill) runOnce(ctx context.Context) error {
 	if b.t.Every == "" {
 		return fs.Errorf("run", fs.KindInvalid, b.t.Name, "the function has no schedule: specify the files to run it on")
 	}
-	return b.handle(ctx, fs.Event{Type: fs.EventEvery, Time: b.h.clock()})
+
+	event := fs.Event{Type: fs.EventEvery, Time: b.h.clock()}
+	if err := b.note(ctx, event, false); err != nil || b.q.DryRun || b.r.Waiting > 0 {
+		return err
+	}
+
+	_, err := b.h.propose(ctx, &fs.Enqueue{Trigger: b.t.Name, Event: event})
+	b.r.Queued = 1
+	return err
 }
 
-// runGlob handles the files that match the glob.
-func (b *backfill) runGlob(ctx context.Context) error {
-	base := globBase(b.q.Over)
-	if base == "/" {
+// runGlob handles the files that match the glob. It counts them first, and then leaves them to a
+// pass.
+func (b *backfill) runGlob(ctx context.Context, selection triggers.PassSelection) error {
+	if triggers.PassBase(b.q.Over) == "/" {
 		st, err := b.h.session.Status(ctx)
 		if err != nil {
 			return err
 		}
 		b.r.Of = st.Inodes
 	}
-	a, err := b.h.files.Resolve(ctx, base, false)
-	switch {
-	case fs.KindOf(err) == fs.KindNotFound:
-		return nil // nothing matches
-	case err != nil:
-		return err
-	case a.IsDir():
-		return b.walk(ctx, a.Ino, base)
+
+	plan := triggers.PassPlan{Selection: selection}
+	var last fs.Event
+	for e, err := range triggers.WalkPass(ctx, b.h.session, b.h.clock, b.t, selection) {
+		if err != nil {
+			return err
+		}
+		if plan.Count(&e) {
+			last = e.Arrival(b.h.clock())
+		}
+		if err := b.visit(ctx, &e); err != nil {
+			return err
+		}
 	}
-	return b.visit(ctx, base, &a)
+
+	switch {
+	case b.q.DryRun:
+		return nil
+	case b.q.Now:
+		return b.runNext(ctx, plan.Total, last)
+	case plan.Total > b.r.Waiting:
+		if err := b.h.dispatcher().StartPass(ctx, b.t, &plan); err != nil {
+			return err
+		}
+	}
+	b.r.Queued = plan.Total - b.r.Waiting
+	b.r.Last = b.at
+	return nil
+}
+
+// runNext makes the only file that matches the function's next.
+func (b *backfill) runNext(ctx context.Context, files uint64, arrival fs.Event) error {
+	if files == 0 {
+		return fs.Errorf("run", fs.KindNotFound, b.t.Name, "no file that the function can see matches %q; "+
+			"give its path from the root of the file system", b.q.Over)
+	}
+	if files > 1 {
+		return fs.Errorf("run", fs.KindInvalid, b.t.Name, "%d files match %q, and --now is for one", files, b.q.Over)
+	}
+
+	queued, err := b.h.dispatcher().RunNext(ctx, b.t, arrival)
+	b.r.Next, b.r.Queued, b.r.Waiting = true, 0, 1
+	if queued {
+		b.r.Queued, b.r.Waiting = 1, 0
+	}
+	return err
 }
 
 // An eventKey is equal for two events if a function needs only one of them.
@@ -127,19 +173,8 @@ func (h *triggerHandlers) waitingEvents(ctx context.Context, t *fs.Trigger) (map
 	return set, nil
 }
 
-// globBase returns the longest path that contains every match of glob.
-func globBase(glob string) string {
-	meta := strings.IndexAny(glob, `*?[{\`)
-	if meta < 0 {
-		return path.Clean(glob)
-	}
-	return path.Clean(glob[:strings.LastIndexByte(glob[:meta], '/')+1])
-}
-
-const (
-	runPage  = 512 // records per read
-	runBatch = 256 // events per Tx
-)
+// runPage is how many records are read, or paths reported, at once.
+const runPage = 512
 
 // backfill is the state of one run over existing files.
 type backfill struct {
@@ -149,70 +184,8 @@ type backfill struct {
 	r        admin.RunReport
 	out      io.Writer
 	waiting  map[eventKey]bool
-	ops      []fs.Op
 	at       string // the last path examined
 	reported uint64 // Scanned at the last report
-}
-
-// walk visits a folder depth-first, in name order.
-func (b *backfill) walk(ctx context.Context, dir fs.Ino, at string) error {
-	for e, err := range fs.Entries(ctx, b.h.session, dir, "") {
-		if kind := fs.KindOf(err); kind == fs.KindNotFound || kind == fs.KindNotDir {
-			return nil // removed concurrently
-		}
-		if err != nil {
-			return err
-		}
-		p := path.Join(at, e.Name)
-		switch {
-		case e.Attr.IsDir():
-			if p != triggers.Dir && p != fs.UploadDir && !b.passed(p, true) && !tooDeep(b.q.Over, p) {
-				err = b.walk(ctx, e.Attr.Ino, p)
-			}
-		case !b.passed(p, false):
-			err = b.visit(ctx, p, &e.Attr)
-		}
-		if err != nil {
-			return err
-		}
-		b.r.Scanned++
-	}
-	return nil
-}
-
-// passed reports whether p, and for a folder everything below it, precedes the resume point.
-func (b *backfill) passed(p string, dir bool) bool {
-	if b.q.After == "" {
-		return false
-	}
-	at, from := strings.Split(p, "/"), strings.Split(b.q.After, "/")
-	if dir && len(from) > len(at) {
-		return slices.Compare(at, from[:len(at)]) < 0
-	}
-	return slices.Compare(at, from) <= 0
-}
-
-// tooDeep reports whether nothing below dir can match glob.
-func tooDeep(glob, dir string) bool {
-	return !strings.Contains(glob, "**") && !strings.ContainsAny(glob, `{\`) &&
-		strings.Count(dir, "/") >= strings.Count(glob, "/")
-}
-
-// excluded reports whether only the exclusions of the trigger's rules keep p from matching. Such
-// files are usually the function's own output.
-func excluded(t *fs.Trigger, p string) bool {
-	match := func(glob string) bool { return doublestar.MatchUnvalidated(glob, p) }
-	out := false
-	for _, on := range t.On {
-		if on.Events&fs.EventArrive == 0 || !slices.ContainsFunc(on.Globs, match) {
-			continue
-		}
-		if !slices.ContainsFunc(on.Not, match) {
-			return false
-		}
-		out = true
-	}
-	return out
 }
 
 // withinRules reports whether one of the trigger's rules selects p, for events of any type.
@@ -223,30 +196,31 @@ func withinRules(t *fs.Trigger, p string) bool {
 	})
 }
 
-// visit handles a file if the request selects it.
-func (b *backfill) visit(ctx context.Context, p string, a *fs.Attr) error {
-	b.at = p
-	if a.IsRegular() && max(a.Mtime, a.Ctime) >= b.q.Since && doublestar.MatchUnvalidated(b.q.Over, p) &&
-		(p == b.q.Over || !excluded(b.t, p)) {
-		if !withinRules(b.t, p) {
+// visit counts a name, and shows a selected file if this is a dry run.
+func (b *backfill) visit(ctx context.Context, e *triggers.PassEntry) error {
+	b.r.Scanned++
+	if !e.Attr.IsDir() {
+		b.at = e.Path
+	}
+
+	if e.Selected {
+		if !withinRules(b.t, e.Path) {
 			b.r.OutsideRules++
-			b.r.FirstOutsideRules = cmp.Or(b.r.FirstOutsideRules, p)
+			b.r.FirstOutsideRules = cmp.Or(b.r.FirstOutsideRules, e.Path)
 		}
-		return b.handle(ctx, arrivalOf(p, a, b.h.clock()))
+		if err := b.note(ctx, e.Arrival(b.h.clock()), e.Hidden); err != nil {
+			return err
+		}
 	}
-	return b.flushIfFull(ctx)
+
+	if len(b.r.Previews) > 0 || b.r.Scanned-b.reported >= 16*runPage || len(b.r.Paths) >= runPage {
+		return b.flush()
+	}
+	return nil
 }
 
-// arrivalOf returns the event of a file that arrives now.
-func arrivalOf(p string, a *fs.Attr, now int64) fs.Event {
-	return fs.Event{
-		Type: fs.EventArrive, Path: p, Ino: a.Ino, Mode: a.Mode, Version: a.Version, Size: a.Size, UID: a.UID,
-		GID: a.GID, Time: now,
-	}
-}
-
-// handle previews, lists or queues an event, as requested.
-func (b *backfill) handle(ctx context.Context, ev fs.Event) error {
+// note counts an event, and previews or lists it if this is a dry run.
+func (b *backfill) note(ctx context.Context, ev fs.Event, hidden bool) error {
 	b.r.Matched++
 	switch {
 	case b.q.DryRun && b.q.Effects:
@@ -255,42 +229,22 @@ func (b *backfill) handle(ctx context.Context, ev fs.Event) error {
 			return err
 		}
 		b.r.Previews = append(b.r.Previews, admin.Entry{Entry: e})
-		return b.flush(ctx)
 	case b.q.DryRun:
 		if ev.Path != "" {
 			b.r.Paths = append(b.r.Paths, ev.Path)
 		}
-	case b.waiting[keyOf(&ev)]:
+	case b.waiting[keyOf(&ev)] && !hidden:
 		b.r.Waiting++
-	default:
-		b.ops = append(b.ops, &fs.Enqueue{Trigger: b.q.Trigger, Event: ev})
-	}
-	return b.flushIfFull(ctx)
-}
-
-// flushIfFull calls flush when enough has accumulated.
-func (b *backfill) flushIfFull(ctx context.Context) error {
-	if len(b.ops) >= runBatch || b.r.Scanned-b.reported >= 16*runPage || len(b.r.Paths) >= runPage {
-		return b.flush(ctx)
 	}
 	return nil
 }
 
-// flush queues the accumulated events and writes a progress report.
-func (b *backfill) flush(ctx context.Context) error {
-	if len(b.ops) > 0 {
-		res, err := b.h.session.Propose(ctx, &fs.Tx{Time: b.h.clock(), Ops: b.ops}, fs.Committed)
-		if err != nil {
-			return err
-		}
-		for i := range res.Ops {
-			if res.Ops[i].ID != 0 { // 0 if the file is hidden from the function's owner
-				b.r.Queued++
-			}
-		}
-		b.ops = nil
+// flush writes a progress report.
+func (b *backfill) flush() error {
+	if b.q.DryRun { // otherwise nothing is queued yet
+		b.r.Last = b.at
 	}
-	b.r.Last, b.reported = b.at, b.r.Scanned
+	b.reported = b.r.Scanned
 	err := writeLine(b.out, &b.r)
 	b.r.Paths, b.r.Previews = nil, nil
 	return err

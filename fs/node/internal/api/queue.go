@@ -43,7 +43,7 @@ func (h *triggerHandlers) triggerRequeue(ctx context.Context, q admin.RequeueReq
 	case len(q.IDs) > 0:
 		total, err = h.requeueSome(ctx, q)
 	case q.Waiting && q.Drop:
-		total, err = triggers.DropWaiting(ctx, h.session, q.Trigger, h.clock)
+		total, err = h.dropWaiting(ctx, q.Trigger)
 	default:
 		total, err = h.requeueDead(ctx, q)
 	}
@@ -54,6 +54,21 @@ func (h *triggerHandlers) triggerRequeue(ctx context.Context, q admin.RequeueReq
 		h.dispatcher().Forget(q.Trigger)
 	} else {
 		h.dispatcher().Requeued(q.Trigger)
+	}
+	return total, err
+}
+
+// dropWaiting discards a function's waiting events, and ends its passes. It returns how many events
+// that was, or would have become.
+func (h *triggerHandlers) dropWaiting(ctx context.Context, name string) (total uint64, err error) {
+	ended, err := h.dispatcher().CancelPasses(ctx, name, "")
+	if err != nil {
+		return 0, err
+	}
+
+	total, err = triggers.DropWaiting(ctx, h.session, name, h.clock)
+	for _, p := range ended {
+		total += p.Canceled
 	}
 	return total, err
 }
@@ -111,14 +126,14 @@ func (h *triggerHandlers) triggerWaiting(ctx context.Context, q admin.WaitingReq
 		if err != nil {
 			return l, err
 		}
-		l.Total = t.Stats.Backlog
+		l.Total = t.Stats.Backlog + h.unqueued(ctx, t.Name)
 	} else {
 		list, err := h.functions(ctx)
 		if err != nil {
 			return l, err
 		}
 		for i := range list {
-			l.Total += list[i].Stats.Backlog
+			l.Total += list[i].Stats.Backlog + h.unqueued(ctx, list[i].Name)
 		}
 	}
 
@@ -149,6 +164,15 @@ func (h *triggerHandlers) triggerWaiting(ctx context.Context, q admin.WaitingReq
 	return l, err
 }
 
+// unqueued returns how many files a function's passes have yet to queue.
+func (h *triggerHandlers) unqueued(ctx context.Context, name string) (n uint64) {
+	passes, _ := h.dispatcher().Passes(ctx, name) // the Feeder logs a failure to read them
+	for _, p := range passes {
+		n += p.Unqueued
+	}
+	return n
+}
+
 // unrunnable returns why no node can run a function, or "".
 func (h *triggerHandlers) unrunnable(name string) string {
 	return triggers.FindWait(h.dispatcher().Waits(name), triggers.WaitGrant).Detail
@@ -159,6 +183,19 @@ func (h *triggerHandlers) triggerCancel(ctx context.Context, q admin.CancelReque
 		return 0, err
 	}
 	return h.dispatcher().Cancel(ctx, q.Trigger, q.IDs)
+}
+
+func (h *triggerHandlers) cancelPasses(ctx context.Context, q admin.CancelPassesRequest) (admin.List[triggers.PassProgress], error) {
+	if _, err := h.find(ctx, q.Trigger); err != nil {
+		return nil, err
+	}
+
+	ended, err := h.dispatcher().CancelPasses(ctx, q.Trigger, q.Over)
+	if err == nil && len(ended) == 0 && q.Over != "" {
+		err = fs.Errorf("function", fs.KindNotFound, q.Trigger,
+			"the function has no pass over %q; see `wakefs function list`", q.Over)
+	}
+	return ended, err
 }
 
 // maxWaiting bounds the invocations in one response.
@@ -240,6 +277,13 @@ func (h *triggerHandlers) busyWith(ctx context.Context, name string, closing clo
 		}
 		if p := closing.awaited(t, held); p != "" {
 			busy = append(busy, fmt.Sprintf("%q is being closed for %s", p, t.Name))
+		}
+		passes, err := h.dispatcher().Passes(ctx, t.Name)
+		if err != nil {
+			return "", err
+		}
+		for i := range passes {
+			busy = append(busy, fmt.Sprintf("a pass of %s (%s)", t.Name, admin.PassText(&passes[i])))
 		}
 		if t.Stats.Backlog > 0 {
 			why, err := h.whyBusy(ctx, t.Name)

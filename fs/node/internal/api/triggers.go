@@ -91,6 +91,11 @@ func (h *triggerHandlers) rowOf(ctx context.Context, t *fs.Trigger) admin.Functi
 	r.SetWaits(h.dispatcher().Waits(t.Name), time.Unix(0, h.clock()))
 	r.Unfinished = h.countUnfinished(ctx, t)
 	r.On = triggers.RuleTexts(t)
+	r.Stepping = h.dispatcher().Stepping(t.Name)
+	r.Passes, _ = h.dispatcher().Passes(ctx, t.Name) // the Feeder logs a failure to read them
+	for _, p := range r.Passes {
+		r.Backlog += p.Unqueued
+	}
 	if p, ok := h.output.Pace(t.Name); ok {
 		r.Pace = &admin.Pace{Pace: p}
 	}
@@ -160,12 +165,14 @@ func (h *triggerHandlers) nextOf(t *fs.Trigger) time.Time {
 		return time.Time{}
 	}
 	last := max(t.Stats.Due, t.Deployed)
-	if last > h.clock() { // the dispatcher may have rewound it
+	next := s.Next(time.Unix(0, last))
+	// The dispatcher may have rewound the schedule, or skipped a time.
+	if last > h.clock() || next.UnixNano() < h.clock() {
 		if next := h.dispatcher().NextRun(t.Name); !next.IsZero() {
 			return next.UTC()
 		}
 	}
-	return s.Next(time.Unix(0, last))
+	return next
 }
 
 // find returns the named trigger. Its error suggests similar names.
@@ -320,7 +327,7 @@ func (h *triggerHandlers) triggerRemove(ctx context.Context, q admin.FunctionReq
 			}
 		}
 	}
-	if _, err := triggers.DropWaiting(ctx, h.session, t.Name, h.clock); err != nil {
+	if _, err := h.dropWaiting(ctx, t.Name); err != nil {
 		return none, err
 	}
 	if err := h.deployer().Unregister(ctx, h.session, t.Name, tx); err != nil {
