@@ -129,6 +129,30 @@ func TestPassIsCanceledAlone(t *testing.T) {
 	})
 }
 
+// Overlapping passes give a file one call, also if one of them is canceled.
+func TestPassesOverlap(t *testing.T) {
+	for _, cancel := range []bool{false, true} {
+		onStage(t, takesASecond, func(t *testing.T, s *stage) {
+			old := s.oldFiles("/old", 700)
+			s.function("f")
+			s.paused(func() {
+				s.runOver("f", "/old/[2-6]/*")
+				s.runOver("f", "/old/**")
+			})
+			time.Sleep(10 * time.Second)
+			if cancel {
+				_, err := s.d.CancelPasses(t.Context(), "f", "/old/[2-6]/*")
+				must(t, err)
+			}
+
+			time.Sleep(5 * time.Minute)
+			if got := slices.Sorted(slices.Values(s.pathsOfRuns("f"))); !slices.Equal(got, old) {
+				t.Errorf("%d calls for %d of 700 files", len(got), len(slices.Compact(got)))
+			}
+		})
+	}
+}
+
 // Files that wait for a mate fill several pages, and hold up neither their pass nor the next.
 func TestScheduledPassGoesPastBusyFiles(t *testing.T) {
 	onStage(t, takesASecond, func(t *testing.T, s *stage) {

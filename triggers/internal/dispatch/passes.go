@@ -28,7 +28,17 @@ func (d *Dispatcher) StartPass(ctx context.Context, t *fs.Trigger, plan *passes.
 // CancelPasses ends a function's passes with the given globs, or all if over is empty. Calls that
 // have begun go on. It returns how far the passes had got.
 func (d *Dispatcher) CancelPasses(ctx context.Context, trigger, over string) ([]passes.Progress, error) {
-	return d.passes.Cancel(ctx, trigger, over)
+	d.mu.Lock()
+	t := d.triggers[trigger]
+	d.mu.Unlock()
+
+	t.Name = trigger // it may be unknown
+	return d.passes.Cancel(ctx, &t, over)
+}
+
+// AheadOfPasses returns a test for the files that a function's passes have yet to reach.
+func (d *Dispatcher) AheadOfPasses(ctx context.Context, t *fs.Trigger) (func(*passes.Entry) bool, error) {
+	return d.passes.Ahead(ctx, t)
 }
 
 // Passes describes a function's passes over files, oldest first.

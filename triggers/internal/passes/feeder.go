@@ -152,7 +152,7 @@ func (f *Feeder) round(ctx context.Context) error {
 				continue
 			}
 			err := f.changeNow(ctx, name, func(fn *function) error {
-				_, err := fn.cancel(ctx, func(*record) bool { return true })
+				_, err := fn.cancel(ctx, &fs.Trigger{}, func(*record) bool { return true })
 				return err
 			})
 			failed = errors.Join(failed, err)
@@ -168,7 +168,7 @@ func (f *Feeder) round(ctx context.Context) error {
 // if the live version has other globs: its files may be the wrong ones.
 func (fn *function) advance(ctx context.Context, t *fs.Trigger, thorough bool) error {
 	live, _ := Scheduled(t)
-	if _, err := fn.cancel(ctx, func(r *record) bool { return r.Scheduled && r.Selection != live }); err != nil {
+	if _, err := fn.cancel(ctx, t, func(r *record) bool { return r.Scheduled && r.Selection != live }); err != nil {
 		return err
 	}
 
@@ -192,7 +192,7 @@ func (fn *function) advance(ctx context.Context, t *fs.Trigger, thorough bool) e
 
 // maxPasses limits the passes that people have begun for one function, and that are still walking.
 // maxText limits their glob and their path, in bytes.
-const maxPasses, maxText = 6, 8 << 10
+const maxPasses, maxText = 6, 4 << 10
 
 // Start begins a pass, in one Tx with some operations, and queues its first files. An unfinished
 // pass with the same Selection begins again. The latest call of Configure must have had t.
@@ -221,10 +221,16 @@ func (f *Feeder) Start(ctx context.Context, t *fs.Trigger, plan *Plan, with ...f
 			next.ID = uint64(next.Started)
 		}
 
+		earlier, err := waitingFiles(ctx, f.Meta, t.Name)
+		if err != nil {
+			return err
+		}
 		if _, err := fn.store(ctx, append(records, next), fs.Committed, with...); err != nil {
 			return err
 		}
+		fn.eventsOf(next.ID).earlier = earlier
 		fn.publish()
+
 		for {
 			err := fn.feed(ctx, t, next.ID, fs.Committed)
 			if err != nil || !sched.OrdersFiles(t.Order) || fn.records[fn.index(next.ID)].Walked {
@@ -236,9 +242,9 @@ func (f *Feeder) Start(ctx context.Context, t *fs.Trigger, plan *Plan, with ...f
 
 // Cancel ends a function's passes with the given globs, or all if over is empty. Calls that have
 // begun go on. It returns how far the passes had got.
-func (f *Feeder) Cancel(ctx context.Context, name, over string) (ended []Progress, err error) {
-	err = f.change(ctx, name, func(fn *function) (err error) {
-		ended, err = fn.cancel(ctx, func(r *record) bool { return over == "" || r.Over == over })
+func (f *Feeder) Cancel(ctx context.Context, t *fs.Trigger, over string) (ended []Progress, err error) {
+	err = f.change(ctx, t.Name, func(fn *function) (err error) {
+		ended, err = fn.cancel(ctx, t, func(r *record) bool { return over == "" || r.Over == over })
 		return err
 	})
 	return ended, err

@@ -23,6 +23,9 @@ type function struct {
 type events struct {
 	active []fs.InvocationID // ascending
 	parked []fs.InvocationID // they wait for files, and hold up no others
+	// earlier has the files that had a waiting arrival when the pass began. A new leader does not
+	// know them, so it skips only those that still wait.
+	earlier map[file]bool
 }
 
 func (e *events) len() int { return len(e.active) + len(e.parked) }
@@ -148,10 +151,9 @@ func (fn *function) feed(ctx context.Context, t *fs.Trigger, id uint64, wait fs.
 
 	records := slices.Clone(fn.records)
 	r := &records[fn.index(id)]
+	page := r.rest()
 	rest := r.Selection
-	if len(r.At) > 0 {
-		rest.After = string(r.At)
-	}
+	rest.After = string(page.From)
 
 	var ops []fs.Op
 	seen := 0
@@ -178,8 +180,15 @@ func (fn *function) feed(ctx context.Context, t *fs.Trigger, id uint64, wait fs.
 		if err != nil {
 			return err
 		}
-		if !waits {
+		if !waits && !fn.eventsOf(id).earlier[fileOf(&event)] && !anyHas(r.Shared, t, &e) {
 			ops = append(ops, &fs.Enqueue{Trigger: t.Name, Event: event})
+		}
+	}
+
+	page.To = r.At
+	for i := range records {
+		if other := &records[i]; other != r && !other.Walked && len(page.To) > 0 {
+			other.share(page)
 		}
 	}
 
@@ -196,9 +205,9 @@ func (fn *function) feed(ctx context.Context, t *fs.Trigger, id uint64, wait fs.
 	return nil
 }
 
-// cancel ends the passes that match, and discards those of their events whose calls have not begun.
-// It returns how far they had got.
-func (fn *function) cancel(ctx context.Context, match func(*record) bool) (ended []Progress, err error) {
+// cancel ends the passes that match, and discards those of their events whose calls have not begun,
+// unless a remaining pass may count on them. It returns how far they had got.
+func (fn *function) cancel(ctx context.Context, t *fs.Trigger, match func(*record) bool) (ended []Progress, err error) {
 	for _, r := range fn.records {
 		if !match(&r) {
 			continue
@@ -210,7 +219,8 @@ func (fn *function) cancel(ctx context.Context, match func(*record) bool) (ended
 			if inv.Event.Pass == r.ID {
 				waiting++
 			}
-			if inv.Event.Pass == r.ID && inv.Event.Step == 0 {
+			isWanted := func(other record) bool { return !match(&other) && other.matches(t, inv.Event.Path) }
+			if inv.Event.Pass == r.ID && inv.Event.Step == 0 && !slices.ContainsFunc(fn.records, isWanted) {
 				ids = append(ids, inv.ID)
 			}
 		})

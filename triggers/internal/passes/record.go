@@ -31,11 +31,12 @@ func (p *Plan) Count(e *Entry) bool {
 // A record is the stored state of a pass.
 type record struct {
 	Plan
-	ID      uint64 `json:"id"`      // see fs.Event.Pass
-	Started int64  `json:"started"` // ns
-	At      []byte `json:"at"`      // the last path that it has seen
-	Reached uint64 `json:"reached"` // its files up to there
-	Walked  bool   `json:"walked"`  // it has seen all names, and ends with its last event
+	ID      uint64 `json:"id"`               // see fs.Event.Pass
+	Started int64  `json:"started"`          // ns
+	At      []byte `json:"at"`               // the last path that it has seen
+	Reached uint64 `json:"reached"`          // its files up to there
+	Walked  bool   `json:"walked"`           // it has seen all names, and ends with its last event
+	Shared  []span `json:"shared,omitempty"` // what other passes have queued since it began
 }
 
 // noteName names the note with a function's records. Release 0.7.0 ignores it, so passes pause

@@ -18,6 +18,25 @@ type arrivals struct {
 
 var pathSeed = maphash.MakeSeed()
 
+// A file is an inode at a path.
+type file struct {
+	ino  fs.Ino
+	path uint64 // its hash
+}
+
+func fileOf(e *fs.Event) file { return file{e.Ino, maphash.String(pathSeed, e.Path)} }
+
+// waitingFiles returns the files that have a waiting arrival.
+func waitingFiles(ctx context.Context, m fs.Meta, trigger string) (map[file]bool, error) {
+	files := make(map[file]bool)
+	err := registry.EachWaiting(ctx, m, trigger, 0, func(inv *fs.Invocation) {
+		if inv.Event.Type == fs.EventArrive {
+			files[fileOf(&inv.Event)] = true
+		}
+	})
+	return files, err
+}
+
 // update reads what has been queued since its last call.
 func (x *arrivals) update(ctx context.Context, m fs.Meta, trigger string) error {
 	rebuild := x.newest == nil || len(x.newest) > 2*x.kept+maxSeen // most of them have ended

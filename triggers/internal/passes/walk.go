@@ -35,6 +35,22 @@ func Scheduled(t *fs.Trigger) (s Selection, ok bool) {
 	return Selection{Over: strings.ToValidUTF8(registry.ReadyGlobsText(rule), "?"), Scheduled: true}, true
 }
 
+// selects reports whether an entry is a file of the Selection, apart from After.
+func (s *Selection) selects(t *fs.Trigger, e *Entry) bool {
+	if !e.Attr.IsRegular() || max(e.Attr.Mtime, e.Attr.Ctime) < s.Since {
+		return false
+	}
+	return s.matches(t, e.Path)
+}
+
+func (s *Selection) matches(t *fs.Trigger, p string) bool {
+	if s.Scheduled {
+		rule := registry.PassRule(t)
+		return rule != nil && anyMatches(rule.Globs, p) && !anyMatches(rule.Not, p)
+	}
+	return doublestar.MatchUnvalidated(s.Over, p) && (p == s.Over || !excluded(t, p))
+}
+
 // An Entry is a name that a walk has seen.
 type Entry struct {
 	Path     string
@@ -58,11 +74,11 @@ func Walk(ctx context.Context, m fs.Meta, clock func() int64, t *fs.Trigger, s S
 	return func(yield func(Entry, error) bool) {
 		w := walker{ctx: ctx, meta: m, clock: clock, t: t, s: s, globs: []string{s.Over}, yield: yield}
 		if s.Scheduled {
-			w.rule = registry.PassRule(t)
-			if w.rule == nil {
+			rule := registry.PassRule(t)
+			if rule == nil {
 				return
 			}
-			w.globs = w.rule.Globs
+			w.globs = rule.Globs
 		}
 
 		if err := w.start(); err != nil && err != errStopped {
@@ -79,7 +95,6 @@ type walker struct {
 	clock func() int64
 	t     *fs.Trigger
 	s     Selection
-	rule  *fs.Match // of a schedule
 	globs []string
 	yield func(Entry, error) bool
 }
@@ -132,7 +147,7 @@ func (w *walker) find(t *fs.Trigger, p string) (fs.Attr, error) {
 // visit yields an entry unless it lies at or before s.After, and then what is below it.
 func (w *walker) visit(e Entry) error {
 	if w.s.After == "" || precedes(w.s.After, e.Path) {
-		e.Selected = w.selects(&e)
+		e.Selected = w.s.selects(w.t, &e)
 		if !w.yield(e, nil) {
 			return errStopped
 		}
@@ -201,16 +216,6 @@ func (w *walker) rights(dir fs.Ino) (mayEnter, mayList bool, err error) {
 		}
 	}
 	return fs.KindOf(entering) != fs.KindAccess, fs.KindOf(listing) != fs.KindAccess, nil
-}
-
-func (w *walker) selects(e *Entry) bool {
-	if !e.Attr.IsRegular() || max(e.Attr.Mtime, e.Attr.Ctime) < w.s.Since {
-		return false
-	}
-	if w.rule != nil {
-		return anyMatches(w.rule.Globs, e.Path) && !anyMatches(w.rule.Not, e.Path)
-	}
-	return anyMatches(w.globs, e.Path) && (e.Path == w.s.Over || !excluded(w.t, e.Path))
 }
 
 func (w *walker) mayMatchBelow(dir string) bool {

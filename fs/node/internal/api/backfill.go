@@ -81,8 +81,12 @@ func (b *backfill) runOnce(ctx context.Context) error {
 	}
 
 	event := fs.Event{Type: fs.EventEvery, Time: b.h.clock()}
-	if err := b.note(ctx, event, false); err != nil || b.q.DryRun || b.r.Waiting > 0 {
+	if err := b.note(ctx, event); err != nil || b.q.DryRun {
 		return err
+	}
+	if b.waiting[keyOf(&event)] {
+		b.r.Waiting = 1
+		return nil
 	}
 
 	_, err := b.h.propose(ctx, &fs.Enqueue{Trigger: b.t.Name, Event: event})
@@ -101,6 +105,11 @@ func (b *backfill) runGlob(ctx context.Context, selection triggers.PassSelection
 		b.r.Of = st.Inodes
 	}
 
+	isAhead, err := b.h.dispatcher().AheadOfPasses(ctx, b.t)
+	if err != nil {
+		return err
+	}
+
 	plan := triggers.PassPlan{Selection: selection}
 	var last fs.Event
 	for e, err := range triggers.WalkPass(ctx, b.h.session, b.h.clock, b.t, selection) {
@@ -109,6 +118,9 @@ func (b *backfill) runGlob(ctx context.Context, selection triggers.PassSelection
 		}
 		if plan.Count(&e) {
 			last = e.Arrival(b.h.clock())
+			if !b.q.DryRun && (b.waiting[keyOf(&last)] || isAhead(&e)) {
+				b.r.Waiting++
+			}
 		}
 		if err := b.visit(ctx, &e); err != nil {
 			return err
@@ -208,7 +220,7 @@ func (b *backfill) visit(ctx context.Context, e *triggers.PassEntry) error {
 			b.r.OutsideRules++
 			b.r.FirstOutsideRules = cmp.Or(b.r.FirstOutsideRules, e.Path)
 		}
-		if err := b.note(ctx, e.Arrival(b.h.clock()), e.Hidden); err != nil {
+		if err := b.note(ctx, e.Arrival(b.h.clock())); err != nil {
 			return err
 		}
 	}
@@ -220,7 +232,7 @@ func (b *backfill) visit(ctx context.Context, e *triggers.PassEntry) error {
 }
 
 // note counts an event, and previews or lists it if this is a dry run.
-func (b *backfill) note(ctx context.Context, ev fs.Event, hidden bool) error {
+func (b *backfill) note(ctx context.Context, ev fs.Event) error {
 	b.r.Matched++
 	switch {
 	case b.q.DryRun && b.q.Effects:
@@ -233,8 +245,6 @@ func (b *backfill) note(ctx context.Context, ev fs.Event, hidden bool) error {
 		if ev.Path != "" {
 			b.r.Paths = append(b.r.Paths, ev.Path)
 		}
-	case b.waiting[keyOf(&ev)] && !hidden:
-		b.r.Waiting++
 	}
 	return nil
 }
