@@ -115,7 +115,7 @@ var allowed = map[string]string{
 	"mount/s3/internal/objects":  "fs fs/acl fs/client ./checksum ./fault",
 	"mount/httpd":                "",
 	"mount/web": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire mount/httpd mount/s3 mount/s3/accesskey
-		fs/acl mount/web/... triggers triggers/examples triggers/install triggers/layout triggers/script`,
+		fs/acl mount/web/... triggers triggers/examples triggers/install triggers/layout triggers/script triggers/wake`,
 	"mount/web/internal/trend":      "fs fs/disk fs/node/admin",
 	"mount/web/internal/wording":    "fs",
 	"mount/web/internal/listing":    "",
@@ -133,7 +133,8 @@ var allowed = map[string]string{
 	"triggers/internal/calllog":  "fs fs/client ./logstore ./registry",
 	"triggers/internal/admit":    "fs fs/client triggers/script ./gate ./host ./registry ./sched ./wait",
 	"triggers/internal/run": `fs fs/acl fs/client triggers/script triggers/wake triggers/worker
-		./buildfile ./buildstore ./calllog ./chain ./egress ./gate ./host ./registry ./tail ./wait`,
+		./buildfile ./buildstore ./calllog ./chain ./egress ./gate ./host ./registry ./tail ./usage ./wait`,
+	"triggers/internal/usage": "fs triggers/script triggers/wake",
 	"triggers/internal/watch": "fs triggers/script ./admit ./chain ./gate ./registry",
 	"triggers/internal/dispatch": `fs triggers/script triggers/wake triggers/worker
 		./admit ./calllog ./egress ./feedindex ./gate ./passes ./registry ./run ./sched ./wait`,

@@ -50,6 +50,10 @@ type Options struct {
 	// If it is nil, the check is skipped.
 	Furthest func() (index uint64, addr string)
 
+	// Accepted, if set, is called on the leader for each Tx of a session that has succeeded, but
+	// not for its repetitions. It must be fast, and retain nothing.
+	Accepted func(*fs.Tx, *fs.Result)
+
 	// Clock returns the time in ns since the Unix epoch. The default is time.Now.
 	Clock func() int64
 	// Random is the source of random numbers. The default is crypto/rand.

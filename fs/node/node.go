@@ -121,6 +121,7 @@ type Node struct {
 	api         api.Server
 	health      *health.Checker
 	metrics     *metrics.Collector
+	meter       triggers.Meter
 	metricsAddr string
 	stopMetrics func() error
 

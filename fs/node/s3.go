@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 
 	"github.com/wakefs/wakefs/mount/s3"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // S3Config holds the settings of a node's S3 server.
@@ -76,6 +78,10 @@ func (n *Node) openS3(ctx context.Context) (err error) {
 	}
 	o.Observe = func(r *s3.Request) {
 		n.metrics.ObserveS3(r.Operation, r.Status, r.In, r.Out, r.Took)
+		if r.AccessKey != "" && n.meter.Wanted() {
+			n.meter.Add(path.Join("/", r.Bucket, path.Clean("/"+r.Key)),
+				wake.Usage{Owner: r.UID, Service: wake.ServiceS3, Requests: 1, Received: r.In, Sent: r.Out})
+		}
 		if access != nil {
 			access.Info(r.Operation, "id", r.ID, "remote", r.Remote, "access_key", r.AccessKey, "bucket", r.Bucket,
 				"key", r.Key, "status", r.Status, "error", r.Error, "in", r.In, "out", r.Out, "seconds", r.Took.Seconds(),

@@ -90,7 +90,7 @@ func (n *Node) openWeb(ctx context.Context) error {
 	n.group.OnClose(func(context.Context) error { self.Close(); return nil })
 	server := web.New(web.Options{
 		URL: n.web.url, Node: self, Meta: session, Stripes: n.stripes, Inlined: n.janitor.Load().QueuePacking,
-		Users: n.users, S3URL: n.s3.url,
+		Users: n.users, S3URL: n.s3.url, Meter: &n.meter,
 		Proxy: &web.Proxy{Public: n.cfg.Web.URL != "", Networks: proxies, UserHeader: n.cfg.Web.UserHeader},
 		Keys:  n.s3.keys, Dir: n.dir, Owner: n.user(), Mount: n.cfg.Mount, Clock: n.clock, Log: n.log.With("part", "web"),
 	})

@@ -41,7 +41,7 @@ func (c *call) admit(need access) error {
 	if err := c.claim.Verify(key.Secret); err != nil {
 		return err
 	}
-	c.key, c.cred, c.AccessKey = key, key.Cred(), key.Name
+	c.key, c.cred, c.AccessKey, c.UID = key, key.Cred(), key.Name, key.UID
 	if need == writes && key.ReadOnly {
 		return fault.AccessDenied.New("the access key is read-only")
 	}
@@ -96,7 +96,8 @@ func (c *call) adoptQuery() {
 	}
 	for name, values := range c.query {
 		name = http.CanonicalHeaderKey(name)
-		// Some SDKs presign the CRC of the empty body that they were given in place of the real one.
+		// Some SDKs presign the CRC of the empty body that they were given in place of the real
+		// one.
 		placeholder := strings.HasPrefix(name, "X-Amz-Checksum-Crc") && strings.Trim(values[0], "A=") == ""
 		if strings.HasPrefix(name, "X-Amz-") && !placeholder && c.r.Header[name] == nil {
 			c.r.Header[name] = values

@@ -61,6 +61,7 @@ type Request struct {
 	Operation string // as the protocol names it, or "Unknown"
 	Remote    string // the client's address
 	AccessKey string // its name; empty if the request was not signed, or wrongly
+	UID       uint32 // the user of that key
 	Bucket    string
 	Key       string
 	Status    int
@@ -68,8 +69,8 @@ type Request struct {
 	In, Out   int64  // bytes of the bodies
 	Took      time.Duration
 
-	// ForwardedFor is the end of X-Forwarded-For, to which each proxy adds its client's address. The
-	// client may have made up the addresses before its own.
+	// ForwardedFor is the end of X-Forwarded-For, to which each proxy adds its client's address.
+	// The client may have made up the addresses before its own.
 	ForwardedFor string
 }
 

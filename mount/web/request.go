@@ -20,6 +20,8 @@ type request struct {
 	s    *Server
 	w    http.ResponseWriter
 	user *user // nil on a route for anybody
+	// signer is the user who has made the request's link for a download, or nil.
+	signer *user
 	// asked is set if an action has only asked for confirmation, or only checked something.
 	asked bool
 }
@@ -32,6 +34,7 @@ func (s *Server) handler(rt route) http.HandlerFunc {
 	return func(w http.ResponseWriter, hr *http.Request) {
 		r := &request{Request: hr, s: s, w: w}
 		r.Pattern = rt.pattern // without the prefix
+		defer r.meter()()
 		defer r.survive()
 		var answer reply
 		err := r.admit(rt.role)

@@ -40,6 +40,7 @@ import (
 	"github.com/wakefs/wakefs/mount/web/account"
 	"github.com/wakefs/wakefs/mount/web/internal/sessions"
 	"github.com/wakefs/wakefs/mount/web/internal/uploadlink"
+	"github.com/wakefs/wakefs/triggers"
 )
 
 // Options configure a Server. All are required, unless they say otherwise.
@@ -59,6 +60,7 @@ type Options struct {
 	Mount string       // the node's mount point, for the commands that pages show; may be empty
 	Clock func() int64 // ns since the Unix epoch
 	Log   *slog.Logger
+	Meter *triggers.Meter // may be nil
 }
 
 // A Server is the console of one node. It is an http.Handler, and safe for concurrent use.

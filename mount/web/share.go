@@ -107,6 +107,7 @@ func sharedFile(r *request) (reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.signer = signer
 	asSigner := *r // the page of an error is for a stranger
 	asSigner.user = signer
 	return download(&asSigner)

@@ -61,6 +61,9 @@ func Describe(s *script.Spec, owner uint32) []Line {
 	if s.Status {
 		add("status", statusText)
 	}
+	if s.Usage != "" {
+		add("usage", usageText+s.Usage)
+	}
 	orNone("secrets", s.Secrets)
 	if s.NoHistory {
 		add("history", noHistoryText)
@@ -71,6 +74,7 @@ func Describe(s *script.Spec, owner uint32) []Line {
 
 const (
 	loopbackText  = "its programs may use TCP among themselves"
+	usageText     = "it may read what all users store and use in "
 	statusText    = "it may read the problems of the cluster and of all functions"
 	compiledText  = "compiled, with the libraries in its go.mod"
 	noHistoryText = "off: its changes cannot be undone"
@@ -119,6 +123,9 @@ func Wider(old, next *script.Spec, oldOwner, owner uint32) (lines []Line) {
 	}
 	if next.Status && !old.Status {
 		lines = append(lines, Line{"status", statusText})
+	}
+	if next.Usage != "" && next.Usage != old.Usage {
+		lines = append(lines, Line{"usage", usageText + next.Usage})
 	}
 	beyond("secrets", old.Secrets, next.Secrets, slices.Contains)
 	if next.NoHistory && !old.NoHistory {

@@ -76,6 +76,7 @@ var widenings = map[string][]struct{ old, next, wider string }{
 		{"allow run sh; allow path /opt/a", "allow run sh; allow path /opt", "node paths /opt"},
 	},
 	"Compiled":  {{"", "compiled", "code " + compiledText}, {"compiled", "", ""}},
+	"Usage":     {{"", "allow usage /t", "usage " + usageText + "/t"}, {"allow usage /t", "", ""}},
 	"Status":    {{"", "allow status", "status " + statusText}, {"allow status", "", ""}},
 	"Secrets":   {{"secret a", "secret a b", "secrets b"}},
 	"NoHistory": {{"", "history off", "history " + noHistoryText}, {"history off", "", ""}},

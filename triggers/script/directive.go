@@ -329,11 +329,17 @@ func (d *directives) allow(pos token.Pos, args []word) {
 		d.allowLoopback(pos)
 	case len(args) == 1 && args[0].text == "status":
 		d.spec.Status = d.once(pos, "allow status")
+	case len(args) == 2 && args[0].text == "usage":
+		if folder, err := checkFolder(args[1].text); err != nil {
+			d.errorf(args[1].pos, "%v", err)
+		} else if d.once(pos, "allow usage") {
+			d.spec.Usage = folder
+		}
 	case len(args) >= 2 && (args[0].text == "read" || args[0].text == "write"):
 		d.allowFolders(args[0].text, args[1:])
 	default:
 		d.errorf(pos, "usage: //wake:allow http URLPREFIX…, tcp HOST:PORT…, run NAME…, path PATH…, loopback, status, "+
-			"read FOLDER… or write FOLDER…, as in //wake:allow http https://hooks.example.com/path/")
+			"usage FOLDER, read FOLDER… or write FOLDER…, as in //wake:allow http https://hooks.example.com/path/")
 	}
 }
 

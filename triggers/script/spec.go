@@ -59,6 +59,8 @@ type Spec struct {
 	Scratch  int64    `json:"scratch,omitempty"`  // bytes of disk for its programs' /tmp; 0: memory
 
 	Status bool `json:"status,omitempty"` // it may read what needs a person in the cluster
+	// Usage is the folder for which it may read what all users store and use, or "".
+	Usage string `json:"usage,omitempty"`
 
 	Read  []string `json:"read,omitempty"`  // folders that it may read; see Confined
 	Write []string `json:"write,omitempty"` // folders that it may read and write
@@ -93,6 +95,8 @@ func (s *Spec) NeedsUpgrade() string {
 		return "//wake:allow tcp or loopback"
 	case s.Status:
 		return "//wake:allow status"
+	case s.Usage != "":
+		return "//wake:allow usage"
 	case s.Scratch > 0:
 		return "//wake:budget scratch"
 	case slices.ContainsFunc(s.Run, IsProgramFile):

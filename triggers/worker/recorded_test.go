@@ -91,6 +91,7 @@ func startRecordedCall(t *testing.T) (*protocol.Conn, <-chan completion) {
 	host := waketest.NewHost(map[string]string{"/in/a": "hello"}, func() time.Time { return now })
 	host.Secrets = map[string]string{"key": "secret"}
 	host.Problems = []wake.Problem{{ID: "disk-full/n/1", Kind: "disk-full", Node: "n", What: "it is full", Advice: "add one"}}
+	host.Measured = []wake.Usage{{Owner: 1, Folder: "/in", Service: wake.ServiceFiles, Files: 2, Stored: 3}}
 	host.Serve = func(r wake.Request) (wake.Response, error) {
 		if r.NoRedirects {
 			return wake.Response{Status: 302}, nil
@@ -199,7 +200,10 @@ func record(t *testing.T) {
 // useEveryOp returns the handler of a recording.
 func useEveryOp(host wake.Host) guest.Handler {
 	return func(c *wake.Context, _ []wake.Event) error {
-		if err := errors.Join(useFiles(c), useHost(host), useNetwork(c), usePrograms(c), errorOf(c.Attention()), c.Again()); err != nil {
+		if err := errors.Join(useFiles(c), useHost(host), useNetwork(c), usePrograms(c), errorOf(c.Attention())); err != nil {
+			return err
+		}
+		if err := errors.Join(c.Again(), errorOf(c.Stored()), errorOf(c.Usage(c.Deadline()))); err != nil {
 			return err
 		}
 		return &wake.RetryError{After: time.Minute, Err: errors.New("that was all")}

@@ -44,6 +44,8 @@ type server struct {
 	sources     []string // of the next result, as received so far
 	sourceBytes int
 
+	unreadUsage []wake.Usage // the rest of the last result
+
 	conns map[uint64]*openConn // the script's TCP connections
 	poll  time.Duration        // how long the next wait for one of them takes
 
@@ -130,6 +132,8 @@ func (s *server) dispatch(o protocol.Op, d *protocol.Decoder) error {
 		return s.onConn(d)
 	case protocol.OpAttention:
 		return s.onAttention(d)
+	case protocol.OpUsage:
+		return s.onUsage(d)
 	case protocol.OpAgain:
 		return s.onAgain(d)
 	}

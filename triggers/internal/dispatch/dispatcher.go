@@ -184,6 +184,7 @@ func (d *Dispatcher) work(ctx context.Context) {
 			return
 		}
 		again, used := d.run(c)
+		d.meter(c, used)
 		d.done(c, again, used)
 	}
 }
@@ -302,6 +303,7 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	}
 	d.judge.Arrivals.Trim(list)
 	all := d.grantsOf(ctx, list)
+	d.wantUsage(ctx, all)
 	restricted := maps.Clone(all)
 	maps.DeleteFunc(restricted, func(_ string, n run.NeededGrants) bool { return len(n.Grants) == 0 })
 	var runnable []string

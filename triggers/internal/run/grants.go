@@ -29,8 +29,9 @@ type NeededGrants struct {
 	Version  string
 	Owner    uint32 // a path may be granted only to some users
 	Grants   []string
-	HTTP     bool // the same HTTP allowlist as the leader's
-	Scales   bool // see script.Spec.Scales
+	HTTP     bool   // the same HTTP allowlist as the leader's
+	Scales   bool   // see script.Spec.Scales
+	Usage    string // see script.Spec.Usage
 }
 
 // GrantsOf returns what a function needs when it runs as its owner.
@@ -43,6 +44,7 @@ func GrantsOf(t *fs.Trigger, s *script.Spec) NeededGrants {
 // GrantsOfSpec returns what a script needs if root runs it.
 func GrantsOfSpec(version string, s *script.Spec) NeededGrants {
 	n := NeededGrants{function: s.Name, Version: version, Grants: worker.Needs(s), HTTP: len(s.HTTP) > 0, Scales: s.Scales}
+	n.Usage = s.Usage
 	for _, destination := range s.TCP {
 		n.Grants = append(n.Grants, grantTCP+destination)
 	}

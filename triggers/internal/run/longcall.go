@@ -24,6 +24,7 @@ import (
 // informed.
 type LiveHost struct {
 	*host.Host
+	usageReader
 	id        fs.InvocationID // the call's first
 	RunsAs    fs.Cred         // as when the call began
 	line      tail.Line

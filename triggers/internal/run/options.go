@@ -10,6 +10,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/usage"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -63,6 +64,9 @@ type Options struct {
 	// nothing.
 	Attention func(context.Context) ([]wake.Problem, error)
 	NodeUser  uint32
+	// Meter counts the calls, and learns which folders functions ask about. The default stores
+	// nothing.
+	Meter *usage.Meter
 
 	ID, Name string // of this node, for log entries; empty outside a cluster
 	// Near returns how many bytes of a call's files each node stores, by node ID. nil: unknown.
@@ -77,6 +81,9 @@ func SetDefaults(o *Options) {
 	}
 	if o.Idle == nil {
 		o.Idle = func() float64 { return 1 }
+	}
+	if o.Meter == nil {
+		o.Meter = new(usage.Meter)
 	}
 	if o.Runnable == nil {
 		o.Runnable = func() []string { return nil }

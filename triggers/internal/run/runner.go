@@ -309,7 +309,7 @@ func storeFailure(err error, waited bool) error {
 func (r *Runner) invoke(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation,
 	h *host.Host,
 ) (worker.Outcome, error) {
-	l := &LiveHost{Host: h, id: call[0].ID, RunsAs: t.Owner}
+	l := &LiveHost{Host: h, id: call[0].ID, RunsAs: t.Owner, usageReader: r.usageReader(ctx, t, prog.Spec)}
 	l.checkProgram = func(file string) error {
 		if r.trial { // it runs as root, on the files of its user
 			return nil

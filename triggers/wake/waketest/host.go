@@ -36,6 +36,10 @@ type Host struct {
 	Accept func(p *Peer)
 	// Problems is what Context.Attention returns.
 	Problems []wake.Problem
+	// Used is what Context.Usage returns, by the start of the hour in UTC.
+	Used map[time.Time][]wake.Usage
+	// Measured is what Context.Stored returns.
+	Measured []wake.Usage
 	// Steps counts the calls of Context.Again.
 	Steps int
 
@@ -48,6 +52,7 @@ var (
 	_ wake.Commands = (*Host)(nil)
 	_ wake.Dialer   = (*Host)(nil)
 	_ wake.Monitor  = (*Host)(nil)
+	_ wake.Metered  = (*Host)(nil)
 	_ wake.Stepper  = (*Host)(nil)
 )
 
@@ -70,6 +75,14 @@ func (h *Host) HTTP(_ context.Context, r wake.Request) (wake.Response, error) {
 
 // Attention implements wake.Monitor.
 func (h *Host) Attention() ([]wake.Problem, error) { return h.Problems, nil }
+
+// Usage implements wake.Metered.
+func (h *Host) Usage(hour time.Time) ([]wake.Usage, error) {
+	return h.Used[hour.UTC().Truncate(time.Hour)], nil
+}
+
+// Stored implements wake.Metered.
+func (h *Host) Stored() ([]wake.Usage, error) { return h.Measured, nil }
 
 // Again implements wake.Stepper.
 func (h *Host) Again() error {

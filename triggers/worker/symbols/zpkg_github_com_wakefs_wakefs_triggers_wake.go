@@ -47,6 +47,11 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"Remove":           reflect.ValueOf(wake.Remove),
 		"Rename":           reflect.ValueOf(wake.Rename),
 		"RetryAfter":       reflect.ValueOf(wake.RetryAfter),
+		"ServiceConsole":   reflect.ValueOf(constant.MakeFromLiteral("\"console\"", token.STRING, 0)),
+		"ServiceFiles":     reflect.ValueOf(constant.MakeFromLiteral("\"files\"", token.STRING, 0)),
+		"ServiceFunctions": reflect.ValueOf(constant.MakeFromLiteral("\"functions\"", token.STRING, 0)),
+		"ServiceLinks":     reflect.ValueOf(constant.MakeFromLiteral("\"links\"", token.STRING, 0)),
+		"ServiceS3":        reflect.ValueOf(constant.MakeFromLiteral("\"s3\"", token.STRING, 0)),
 		"Stem":             reflect.ValueOf(wake.Stem),
 		"WorkDir":          reflect.ValueOf(constant.MakeFromLiteral("\"/.wakefs-work\"", token.STRING, 0)),
 
@@ -66,6 +71,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"Job":            reflect.ValueOf((*wake.Job)(nil)),
 		"LogLine":        reflect.ValueOf((*wake.LogLine)(nil)),
 		"Match":          reflect.ValueOf((*wake.Match)(nil)),
+		"Metered":        reflect.ValueOf((*wake.Metered)(nil)),
 		"Monitor":        reflect.ValueOf((*wake.Monitor)(nil)),
 		"PermanentError": reflect.ValueOf((*wake.PermanentError)(nil)),
 		"Problem":        reflect.ValueOf((*wake.Problem)(nil)),
@@ -75,11 +81,13 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"S3Key":          reflect.ValueOf((*wake.S3Key)(nil)),
 		"Stepper":        reflect.ValueOf((*wake.Stepper)(nil)),
 		"TableOptions":   reflect.ValueOf((*wake.TableOptions)(nil)),
+		"Usage":          reflect.ValueOf((*wake.Usage)(nil)),
 		"Writer":         reflect.ValueOf((*wake.Writer)(nil)),
 
 		// interface wrapper definitions
 		"_Dialer":   reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Dialer)(nil)),
 		"_HostConn": reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_HostConn)(nil)),
+		"_Metered":  reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Metered)(nil)),
 		"_Monitor":  reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Monitor)(nil)),
 		"_Stepper":  reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Stepper)(nil)),
 	}
@@ -123,6 +131,20 @@ func (W _github_com_wakefs_wakefs_triggers_wake_HostConn) StartTLS() error {
 }
 func (W _github_com_wakefs_wakefs_triggers_wake_HostConn) Write(p []byte) (n int, err error) {
 	return W.WWrite(p)
+}
+
+// _github_com_wakefs_wakefs_triggers_wake_Metered is an interface wrapper for Metered type
+type _github_com_wakefs_wakefs_triggers_wake_Metered struct {
+	IValue  interface{}
+	WStored func() ([]wake.Usage, error)
+	WUsage  func(hour time.Time) ([]wake.Usage, error)
+}
+
+func (W _github_com_wakefs_wakefs_triggers_wake_Metered) Stored() ([]wake.Usage, error) {
+	return W.WStored()
+}
+func (W _github_com_wakefs_wakefs_triggers_wake_Metered) Usage(hour time.Time) ([]wake.Usage, error) {
+	return W.WUsage(hour)
 }
 
 // _github_com_wakefs_wakefs_triggers_wake_Monitor is an interface wrapper for Monitor type

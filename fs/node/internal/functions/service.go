@@ -56,6 +56,7 @@ type Options struct {
 	OwnerLimits []fs.Limit
 	OwnerBudget fs.Budget
 	CPUIdle     func() float64
+	Meter       *triggers.Meter
 	Attention   func(context.Context) ([]wake.Problem, error)
 
 	// Secrets.

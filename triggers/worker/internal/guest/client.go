@@ -12,6 +12,7 @@ import (
 // client is the wake.Host inside a worker. It forwards each call to the node.
 type client struct {
 	http    sync.Mutex // held across the calls of one HTTP request; taken before mu
+	usage   sync.Mutex // likewise, for one list of usage
 	sources sync.Mutex // held across the calls for one result; taken before mu
 	command sync.Mutex // held while a program runs; taken before http
 	mu      sync.Mutex // serializes calls and output; guards c
