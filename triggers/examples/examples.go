@@ -76,8 +76,8 @@ var library = []Sample{
 	{Name: "thumbnail", About: "photos in /photos get thumbnails in a thumbs folder next to them"},
 	{Name: "csv2json", About: "CSV files and workbooks in /inbox become JSON files in /outbox"},
 	{Name: "checksum", About: "each folder below /data gets a SHA256SUMS manifest"},
-	{Name: "chargeback", About: "changes, bytes written and byte-seconds stored, by hour, owner and folder, " +
-		"in a daily /chargeback/YYYY-MM-DD.csv"},
+	{Name: "chargeback", About: "storage, traffic, requests and CPU time are billed by owner and folder, " +
+		"in /chargeback/YYYY-MM.csv"},
 	{Name: "wordindex", About: "text files in /docs are indexed: /index/words/WORD lists where a word occurs"},
 	{Name: "quarantine", About: "files whose SHA-256 is in /quarantine/hashes.txt are moved to /quarantine"},
 	{Name: "logrollup", About: "lines, warnings and errors of /logs/**/*.log by hour, in /rollup/YYYY-MM-DD/HH.csv"},

@@ -110,7 +110,7 @@ func TestLibraryRuns(t *testing.T) {
 		},
 		"chargeback": {
 			wake.Close, "/home/me/notes", "/chargeback/2026-01-02.csv",
-			"hour,owner,folder,changes,written,byte_seconds\n03,1000,/home,1,4,0\n",
+			"hour,owner,folder,changes,written,byte_seconds,downloaded,uploaded,requests,cpu_microseconds\n03,1000,/home,1,",
 		},
 		"wordindex": {wake.Arrive, "/docs/a.txt", "/index/words/garden", "1 /docs/a.txt\n"},
 		"quarantine": {

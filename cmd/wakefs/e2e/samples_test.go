@@ -46,7 +46,7 @@ func plainSamples(t *testing.T) []sampleCase {
 		{"csv2json", nil, []string{"In/d/a.csv", "a\n1\n"}, []string{"In/d/a.csv", "Out/d/a.json"}},
 		{"checksum", nil, []string{"In/a", "x"}, []string{"In/a", "In/SHA256SUMS"}},
 		{"chargeback", nil, []string{"In/d/a", "x"},
-			[]string{"In/d/a", "Out/2*.csv", "Out/state/stored", "Out/state/files/*/*"}},
+			[]string{"In/d/a", "Out/2*.csv"}},
 		{"wordindex", nil, []string{"In/a.txt", "garden"}, []string{"In/a.txt", "Out/words/garden", "Out/files/*a.txt"}},
 		{"quarantine", nil, []string{"Out/hashes.txt", fmt.Sprintf("%x\n", sha256.Sum256([]byte("bad"))), "In/a", "bad"},
 			[]string{"Out/hashes.txt", "Out/*/*/a", "Out/*/*/a.note"}},

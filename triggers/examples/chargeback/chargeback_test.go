@@ -1,7 +1,6 @@
 package chargeback
 
 import (
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -10,139 +9,127 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
-const report = "/chargeback/2026-01-02.csv"
+const (
+	rawHeader  = "hour,owner,folder,changes,written,byte_seconds,downloaded,uploaded,requests,cpu_microseconds\n"
+	billHeader = ",owner,folder,amount,changes,written_bytes,byte_hours,downloaded_bytes,uploaded_bytes,requests,cpu_seconds\n"
+)
 
-func TestHandleBatch(t *testing.T) {
-	w := waketest.New(t, map[string]string{"/home/a": "12345", "/home/b,c/d": "123", "/top": "1", "/data/x/": ""})
-	at := time.Date(2026, 1, 2, 3, 50, 0, 0, time.UTC)
-	handle := func(after time.Duration, e wake.Event) {
-		t.Helper()
-		at = at.Add(after)
-		e.Time = at
-		if e.UID == 0 {
-			e.UID = 7
-		}
-		if err := HandleBatch(w.Context, []wake.Event{e}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	check := func(file, want string) {
-		t.Helper()
-		if got := w.Files()[file]; got != header+want {
-			t.Errorf("%s: got\n%swant\n%s", file, got, header+want)
-		}
-	}
-	handle(0, w.Event(wake.Close, "/home/a"))
-	handle(10*time.Second, w.Event(wake.Close, "/home/b,c/d"))
-	handle(0, w.Event(wake.Close, "/top"))
-	handle(0, w.Event(wake.Remove, "/we,ird/x"))
-	handle(0, w.Event(wake.Rename, "/data/x")) // a folder
-	check(report, "03,1000,/,1,1,0\n03,1000,/data,1,0,0\n03,1000,/home,2,8,50\n03,7,\"/we,ird\",1,0,0\n")
-
-	// Two hours and ten minutes pass; then the file shrinks.
-	w.Write("/home/a", "12")
-	handle(2*time.Hour+10*time.Minute-10*time.Second, w.Event(wake.Close, "/home/a"))
-	check(report, "03,1000,/,1,1,590\n03,1000,/data,1,0,0\n03,1000,/home,2,8,4770\n03,7,\"/we,ird\",1,0,0\n"+
-		"04,1000,/,0,0,3600\n04,1000,/home,0,0,28800\n05,1000,/,0,0,3600\n05,1000,/home,1,2,28800\n")
-
-	// The file is moved, with an earlier timestamp; then it is removed in the first hour of the
-	// next day.
-	if err := w.Rename("/home/a", "/data/a"); err != nil {
-		t.Fatal(err)
-	}
-	handle(-time.Minute, w.Event(wake.Rename, "/data/a"))
-	gone := w.Event(wake.Remove, "/data/a")
-	handle(18*time.Hour+time.Minute+time.Second, gone)
-	check("/chargeback/2026-01-03.csv", "00,1000,/,0,0,1\n00,1000,/data,1,0,2\n00,1000,/home,0,0,3\n")
-	handle(time.Second, gone)
-	check("/chargeback/2026-01-03.csv", "00,1000,/,0,0,2\n00,1000,/data,2,0,2\n00,1000,/home,0,0,6\n")
-
-	// The hourly event bills the rest of the hour.
-	handle(time.Hour-2*time.Second, wake.Event{Type: wake.Every})
-	check("/chargeback/2026-01-03.csv", "00,1000,/,0,0,3600\n00,1000,/data,2,0,2\n00,1000,/home,0,0,10800\n")
+// An office runs the function at times of its choice.
+type office struct {
+	*waketest.World
+	t   *testing.T
+	now time.Time
 }
 
-// TestBatchMatchesSingleEvents checks that a batch is billed like the same events one by one.
-func TestBatchMatchesSingleEvents(t *testing.T) {
-	files := map[string]string{"/a/1": "1", "/a/2": "22", "/b/3": "333", "/4": "4444"}
-	one, all := waketest.New(t, files), waketest.New(t, files)
-	names := []string{"/a/1", "/a/2", "/b/3", "/4"}
-	at := time.Date(2026, 1, 2, 22, 59, 0, 0, time.UTC)
-	rng := rand.New(rand.NewPCG(1, 0))
-	var events []wake.Event
-	for range 300 {
-		// often exactly at the end of an hour
-		at = at.Add(time.Duration(rng.IntN(12)) * 30 * time.Second)
-		e := one.Event([]wake.EventType{wake.Close, wake.Rename, wake.Remove}[rng.IntN(3)], names[rng.IntN(4)])
-		e.UID, e.Time = 1000+rng.Uint32N(2), at.Add(time.Duration(rng.IntN(3)-1)*time.Second)
-		events = append(events, e)
-		if err := HandleBatch(one.Context, events[len(events)-1:]); err != nil {
-			t.Fatal(err)
-		}
+func newOffice(t *testing.T, start string, files map[string]string) *office {
+	o := &office{World: waketest.New(t, nil), t: t}
+	o.now, _ = time.Parse(time.DateTime, start)
+	clock := func() time.Time { return o.now }
+	o.Host = waketest.NewHost(files, clock)
+	o.Context = wake.NewContext(o.Host, wake.Invocation{Budget: waketest.Budget, Now: clock})
+	return o
+}
+
+func (o *office) handle(after time.Duration, events ...wake.Event) {
+	o.t.Helper()
+	o.now = o.now.Add(after)
+	for i := range events {
+		events[i].Time = o.now
 	}
-	for len(events) > 0 {
-		n := min(len(events), 1+rng.IntN(100))
-		if err := HandleBatch(all.Context, events[:n]); err != nil {
-			t.Fatal(err)
-		}
-		events = events[n:]
-	}
-	reports := 0
-	for name, want := range one.Files() {
-		// its lines are unordered
-		if got := all.Files()[name]; got != want && !strings.HasSuffix(name, "/stored") {
-			t.Errorf("%s: batched\n%sone by one\n%s", name, got, want)
-		}
-		if strings.HasSuffix(name, ".csv") {
-			reports++
-		}
-	}
-	if reports != 2 && reports != 3 {
-		t.Errorf("%d reports", reports)
+	if err := HandleBatch(o.Context, events); err != nil {
+		o.t.Fatal(err)
 	}
 }
 
-// TestOddNames bills folders with newlines in their names. The state must stay readable afterwards.
+func (o *office) want(file, content string) {
+	o.t.Helper()
+	if got := o.Read("/chargeback/" + file); got != content {
+		o.t.Errorf("%s has\n%swant\n%s", file, got, content)
+	}
+}
+
+var scheduled = wake.Event{Type: wake.Every}
+
+func TestBills(t *testing.T) {
+	o := newOffice(t, "2026-01-31 22:30:00", nil)
+	o.Host.Measured = []wake.Usage{{Owner: 7, Folder: "/a", Stored: 730e9}}
+	o.handle(0, scheduled)
+
+	hour := o.now.Truncate(time.Hour)
+	o.Host.Used = map[time.Time][]wake.Usage{hour: {
+		{Owner: 7, Folder: "/a", Service: wake.ServiceS3, Requests: 600, Sent: 2e9, Received: 5},
+		{Owner: 7, Folder: "/a", Service: wake.ServiceConsole, Requests: 400, Sent: 1e9},
+		{Owner: 7, Folder: "/a", Service: wake.ServiceFunctions, Requests: 9, CPU: 90 * time.Second},
+		{Owner: 7, Folder: "/a", Service: wake.ServiceFiles, Written: 5},
+	}}
+	change := wake.Event{Type: wake.Close, Path: "/a/b/file", UID: 7}
+	o.handle(time.Minute, change)
+	o.handle(time.Minute, change)
+
+	// The function does not run for hours, in which the month ends. The new size counts from then on.
+	o.Host.Measured[0].Stored = 1
+	o.handle(148*time.Minute, scheduled)
+	o.handle(0, scheduled)
+	o.handle(time.Hour, scheduled)
+
+	o.want("2026-01-31.csv", rawHeader+
+		"22,7,/a,2,5,1314000000000000,3000000000,5,1000,90000000\n23,7,/a,0,0,2628000000000000,0,0,0,0\n")
+	const january = ",7,/a,0.0660,2,5,1095000000000,3000000000,5,1000,90\n"
+	o.want("2026-01-days.csv", "day"+billHeader+"2026-01-31"+january)
+	o.want("2026-01.csv", "month"+billHeader+"2026-01"+january)
+	o.want("2026-02.csv", "month"+billHeader+"2026-02,7,/a,0.0200,0,0,730000000001,0,0,0,0\n")
+	if info, err := o.Stat("/chargeback/2026-02.csv"); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("the bill is not private: %v, %v", info, err)
+	}
+}
+
+// The files are those of release 0.7.0.
+func TestUpgradeKeepsThePast(t *testing.T) {
+	const header = "hour,owner,folder,changes,written,byte_seconds\n"
+	o := newOffice(t, "2026-02-02 04:00:00", map[string]string{
+		"/chargeback/2026-01-05.csv":     header + "10,7,/a,1,100,7200\n",
+		"/chargeback/2026-02-01.csv":     header + "10,7,/a,1,10,3600\n",
+		"/chargeback/2026-02-02.csv":     header + "00,7,/a,0,0,3600\n03,7,/a,3,30,1800\n",
+		"/chargeback/state/stored":       "2026-02-02T03:30:00Z\n1 7,/a\n",
+		"/chargeback/state/files/012/12": "1 7,/a",
+	})
+	o.handle(0, scheduled)
+
+	o.want("2026-01-05.csv", header+"10,7,/a,1,100,7200\n")
+	o.want("2026-02-02.csv", rawHeader+"00,7,/a,0,0,3600,0,0,0,0\n03,7,/a,3,30,3600,0,0,0,0\n")
+	o.want("2026-01.csv", "month"+billHeader+"2026-01,7,/a,0.0000,1,100,2,0,0,0,0\n")
+	o.want("2026-02.csv", "month"+billHeader+"2026-02,7,/a,0.0000,4,40,3,0,0,0,0\n")
+	if o.Exists("/chargeback/state/files/012") {
+		t.Error("the old notes stay")
+	}
+}
+
 func TestOddNames(t *testing.T) {
-	w := waketest.New(t, map[string]string{"/a\n03,\r/x": "12345", "/ \"b\xff/-y": "1", "/ä/e": ""})
-	for range 2 {
-		for _, name := range []string{"/a\n03,\r/x", "/ \"b\xff/-y", "/ä/e"} {
-			if err := HandleBatch(w.Context, []wake.Event{w.Event(wake.Close, name)}); err != nil {
-				t.Fatal(err)
-			}
-		}
+	o := newOffice(t, "2026-01-02 03:00:00", nil)
+	for _, folder := range []string{"/a,b", "/a;=1+1", "/line\n03,break", `/"`} {
+		o.Host.Measured = append(o.Host.Measured, wake.Usage{Folder: folder, Stored: 1})
 	}
-	want := header + "03,1000,\"/ \"\"b\ufffd\",2,2,0\n03,1000,\"/a?03,?\",2,10,0\n03,1000,/ä,2,0,0\n"
-	if got := w.Read(report); got != want {
-		t.Errorf("got\n%swant\n%s", got, want)
+	o.handle(0, scheduled)
+	o.handle(30*time.Minute, scheduled)
+	o.handle(30*time.Minute, scheduled)
+
+	want := "month" + billHeader
+	for _, folder := range []string{`"/"""`, `"/a,b"`, "/a?=1+1", `"/line?03,break"`} {
+		want += "2026-01,0," + folder + ",0.0000,0,0,1,0,0,0,0\n"
 	}
+	o.want("2026-01.csv", want)
 }
 
 func TestCorruptState(t *testing.T) {
-	for file, text := range map[string]string{
-		report: header + "03,1,/a,x,y,z\n", Out + "/" + stored: "yesterday\n",
+	for name, content := range map[string]string{
+		"state/stored":     "2026-01-02T02:00:00Z\nmuch 7,/a\n",
+		"2026-01-02.csv":   rawHeader + "03,7,/a,many\n",
+		"2026-01-days.csv": "day\n2026-01-01\n",
 	} {
-		w := waketest.New(t, map[string]string{"/a/b": "x", file: text})
-		if err := HandleBatch(w.Context, []wake.Event{w.Event(wake.Close, "/a/b")}); err == nil {
-			t.Errorf("a damaged %s was accepted", file)
+		o := newOffice(t, "2026-01-02 03:00:00", map[string]string{"/chargeback/" + name: content})
+		o.Host.Used = map[time.Time][]wake.Usage{o.now: {{Folder: "/a", Requests: 1}}}
+		if err := HandleBatch(o.Context, []wake.Event{scheduled}); err == nil || !strings.Contains(err.Error(), name) {
+			t.Errorf("%s: %v", name, err)
 		}
-	}
-}
-
-// A file is billed from when it is moved below In until it is moved out.
-func TestMovesAcrossIn(t *testing.T) {
-	In = "/projects"
-	t.Cleanup(func() { In = "/" })
-	w := waketest.New(t, map[string]string{"/projects/a/file": "12345"})
-	in := w.Event(wake.Rename, "/projects/a/file")
-	in.OldPath = "/elsewhere"
-	out := in
-	out.Path, out.OldPath, out.Time = in.OldPath, in.Path, in.Time.Add(10*time.Second)
-	later := wake.Event{Type: wake.Every, Time: out.Time.Add(time.Minute)}
-	if err := HandleBatch(w.Context, []wake.Event{in, out, later}); err != nil {
-		t.Fatal(err)
-	}
-	if got, want := w.Read(report), header+"03,1000,/projects/a,2,0,50\n"; got != want {
-		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }
