@@ -45,7 +45,7 @@ func newSite(t *testing.T, folders int) *site {
 	session, err := n.OpenSession(t.Context(), "test")
 	must(t, err)
 
-	res, err := session.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.Alloc{Count: uint32(folders + 1)}}}, fs.Committed)
+	res, err := session.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.Alloc{Inos: uint32(folders + 1)}}}, fs.Committed)
 	must(t, err)
 	top := fs.Ino(res.Ops[0].ID)
 	ops := []fs.Op{&fs.Create{Parent: fs.RootIno, Name: "t", Ino: top, Mode: fs.ModeDir}}
