@@ -220,6 +220,7 @@ type TriggerVersion struct {
 	// version that was saved before metadata format 5.
 	Owner    uint32 `json:"-"`
 	HasOwner bool   `json:"-"`
+	Revoked  bool   `json:"-"` // see Revoke
 }
 
 // Report is the stored outcome of an attempt.

@@ -264,8 +264,11 @@ func (t *TriggerVersion) Append(b []byte) []byte {
 		b = AppendInt(b, t.Deployed)
 		b = AppendInt(b, t.Saved)
 		b = AppendInt(b, t.Since)
-		if t.HasOwner {
+		if t.HasOwner || t.Revoked {
 			b = AppendUint(b, t.Owner)
+		}
+		if t.Revoked {
+			b = AppendBool(AppendBool(b, true), t.HasOwner)
 		}
 		return b
 	})
@@ -285,6 +288,9 @@ func (t *TriggerVersion) Decode(d *Decoder) {
 	}
 	if len(r.B) > 0 {
 		t.Owner, t.HasOwner = r.Uint32(), true
+	}
+	if len(r.B) > 0 {
+		t.Revoked, t.HasOwner = r.Bool(), r.Bool()
 	}
 	d.join(&r)
 }

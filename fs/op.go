@@ -56,6 +56,7 @@ const (
 	opUpgrade
 	opMove
 	opLocate
+	opRevoke
 )
 
 func newOp(c OpCode) Op {
@@ -148,6 +149,8 @@ func newOp(c OpCode) Op {
 		return new(Move)
 	case opLocate:
 		return new(Locate)
+	case opRevoke:
+		return new(Revoke)
 	}
 	return nil
 }
@@ -411,7 +414,7 @@ type DropTrigger struct{ Name string }
 
 // Ack completes an invocation, in the same Tx as the function's effects. It fails with KindConflict
 // unless the invocation is waiting at this Attempt: it may have ended, or another run may have
-// failed in the meantime.
+// failed in the meantime. So it does if its Version is revoked.
 type Ack struct {
 	ID      InvocationID
 	Attempt uint32

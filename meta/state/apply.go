@@ -436,6 +436,8 @@ func (t *txn) administer(op fs.Op, r *fs.OpResult) error {
 		return t.queue.setTrigger(op)
 	case *fs.DropTrigger:
 		return t.dropTrigger(op)
+	case *fs.Revoke:
+		return t.queue.revoke(op)
 	case *fs.Requeue:
 		return t.queue.requeue(op, r)
 	case *fs.Enqueue:
@@ -505,7 +507,7 @@ func describe(op fs.Op) string {
 		return "put server"
 	case *fs.PutPG:
 		return "put placement group"
-	case *fs.PutTrigger, *fs.SetTrigger, *fs.DropTrigger:
+	case *fs.PutTrigger, *fs.SetTrigger, *fs.DropTrigger, *fs.Revoke:
 		return "trigger"
 	case *fs.Enqueue:
 		return "enqueue"

@@ -21,6 +21,9 @@ func (t *txn) ack(op *fs.Ack) error {
 	if op.Step != inv.Event.Step {
 		return fs.Errorf("", fs.KindConflict, "", "invocation %d is not at step %d", op.ID, op.Step)
 	}
+	if err := t.queue.refuseRevoked(inv.Trigger, op.Version); err != nil {
+		return err
+	}
 	if err := t.noteCall(op, &inv); err != nil {
 		return err
 	}

@@ -60,6 +60,7 @@ func (q *txQueue) putTrigger(op *fs.PutTrigger) error {
 	} else if !kept {
 		return fs.E("", fs.KindNotFound, "trigger "+tr.Name+" version "+tr.Version, nil)
 	}
+	ver.Revoked = false
 	ver.Deployed, ver.Since = q.tx.Time, min(ver.Since, since)
 	q.set(keyVersion(nil, tagVersion, tr.Name, tr.Version), ver.Append(q.buf[:0]))
 	s, err := q.stat(tr.Name)

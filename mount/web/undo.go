@@ -61,9 +61,16 @@ func (u *undone) reply(r *request, title, noun string, q question) reply {
 	if len(u.Woke) > 0 {
 		woken = "The undo wakes these functions: " + strings.Join(slices.Sorted(maps.Keys(u.Woke)), ", ") + "."
 	}
+	running := ""
+	if u.Stopped > 0 {
+		running = "The undo stops " + count(uint64(u.Stopped), "running call") + ", whose events go to the live version."
+	}
+	if u.Running > 0 {
+		running = "This version has " + count(uint64(u.Running), "running call") + ", which may yet change files."
+	}
 	if r.confirmed() {
 		text := []string{fmt.Sprintf("Took back %s, which changed %s.", count(u.Undone, noun), count(u.Paths, "path")),
-			left, narrowed, woken}
+			left, narrowed, woken, running}
 		if u.Queued > 0 {
 			text = append(text, "Queued "+count(u.Queued, "event")+" for the live version.")
 		}
@@ -72,12 +79,12 @@ func (u *undone) reply(r *request, title, noun string, q question) reply {
 	}
 	summary := fmt.Sprintf("This takes back %s, and changes %s.", count(u.Undone, noun), count(u.Paths, "path"))
 	q.Button, q.Danger, q.Details = "Undo", true, append(u.changes, notes...)
-	if u.Undone == 0 {
+	if u.Undone == 0 && u.Stopped == 0 {
 		summary, q.Button, q.Text = "History has no "+noun+" here that could be taken back.", "", nil
 	} else if more := u.Paths - uint64(len(u.changes)); more > 0 {
 		q.Details = append(q.Details, "… and "+number(more)+" more")
 	}
-	q.Text = append([]string{summary, left, narrowed, woken}, q.Text...)
+	q.Text = append([]string{summary, left, narrowed, woken, running}, q.Text...)
 	return r.ask(title, q)
 }
 

@@ -36,6 +36,10 @@ type (
 		Already uint64 `json:"already_undone"` // by earlier runs
 		Paths   uint64 `json:"paths"`          // paths that were changed back
 		Queued  uint64 `json:"queued"`         // events
+		// The calls of that version that were running at the start. Those of a former version are
+		// stopped, and the live version gets their events. Those of the present version go on.
+		Stopped int `json:"stopped,omitempty"`
+		Running int `json:"running,omitempty"`
 		// What else happened below the path, and would need Overwritten or Calls.
 		OtherOverwritten uint64 `json:"other_overwritten"`
 		OtherCalls       uint64 `json:"other_calls"`

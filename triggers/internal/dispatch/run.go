@@ -92,6 +92,9 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 		}
 		used.CPU, used.Wall, used.Read, used.Ops = used.CPU+e.CPU, used.Wall+e.Wall, e.Read, e.Ops
 		used.Node = c.ranOn
+		if d.endsRevoked(c, end, &e) {
+			return dueNow(a.call), used
+		}
 		if e.Wall > run.LongRun {
 			longRuns++
 		}

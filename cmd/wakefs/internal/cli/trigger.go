@@ -419,7 +419,10 @@ func newTriggerRollback() *cobra.Command {
 		Use: "rollback NAME [VERSION]", Short: "Make the previous version, or a named one, live again",
 		Long: `Make a version live again: the named one, or else the older version that was live most recently.
 That skips versions that you rolled back before. Repeated rollbacks step further back, down to the
-oldest version. A version that a user other than root or the present owner has saved is refused.`,
+oldest version. A version that a user other than root or the present owner has saved is refused.
+
+Running calls of other versions are stopped, and none of them commits after this command. The live
+version gets their events, and no attempt is used up.`,
 		Example: `  wakefs function history thumbnail
   wakefs function rollback thumbnail
   wakefs function rollback thumbnail 1f0c36d2`,

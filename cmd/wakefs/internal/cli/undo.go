@@ -23,8 +23,8 @@ type undoCommand struct {
 	asJSON bool
 	place  place
 
-	first        []string // the commands that take back the later calls that stand in the way
-	partialHelps bool     // a call stays for another reason
+	inTheWay     uint64 // a later invocation that stands in the way, or 0
+	partialHelps bool   // a call stays for another reason
 }
 
 func (u *undoCommand) addFlags(cmd *cobra.Command, since string) {
@@ -78,7 +78,8 @@ func newTriggerUndo() *cobra.Command {
 		Use:   "undo NAME VERSION",
 		Short: "Take back all that a version of a function did to files",
 		Long: `Take back the calls of one version of a function, the newest first. The function is not woken
-by this; other functions are. HTTP requests cannot be taken back.
+by this; other functions are. HTTP requests cannot be taken back. Unless the version is still live,
+its running calls are stopped, and the live version gets their events.
 
 If one of a call's files has been changed since, the call is left alone and reported, and the exit
 code is 1. An interrupted run can be repeated.`,
@@ -205,10 +206,7 @@ func (u *undoCommand) noteObstacle(o *admin.UndoOutcome, c *admin.Conflict) {
 		u.partialHelps = u.partialHelps || o.Invocation != 0
 		return
 	}
-	first := commandLine("function", "undo", c.By.Trigger, short(c.By.Version))
-	if !slices.Contains(u.first, first) {
-		u.first = append(u.first, first)
-	}
+	u.inTheWay = c.By.Invocation
 }
 
 func (u *undoCommand) printSummary(out io.Writer, r *admin.UndoReport) {
@@ -242,6 +240,9 @@ func (u *undoCommand) printSummary(out io.Writer, r *admin.UndoReport) {
 	if r.Total+r.Already > 0 {
 		fmt.Fprintln(out, strings.Join(parts, ", "))
 	}
+	if r.Stopped > 0 {
+		fmt.Fprintf(out, "%s %sstopped, and left to the live version\n", plural(r.Stopped, "running call", "running calls"), verb)
+	}
 	for _, name := range slices.Sorted(maps.Keys(r.Woke)) {
 		fmt.Fprintf(out, "function %s %swoken by %s\n", readable(name), cmp.Or(verb, "is "),
 			plural(int(r.Woke[name]), "event", "events"))
@@ -270,11 +271,13 @@ func (u *undoCommand) advice(r *admin.UndoReport) []string {
 			plural(int(r.OtherOverwritten), "time", "times")),
 		when(r.OtherCalls > 0, "Functions also changed files there (%s); --calls takes that back.",
 			plural(int(r.OtherCalls), "call", "calls")),
-		when(len(u.first) > 0, "Later calls are in the way. Run `%s` first, and then repeat this command.",
-			readable(strings.Join(u.first, "` and `"))),
+		when(u.inTheWay != 0, "Later calls are in the way; `%s` lists what one of them has changed.",
+			commandLine("function", "show", fmt.Sprint(u.inTheWay))),
 		when(u.partialHelps && !q.Partial, "--partial takes back the other changes of the calls that stay."),
 		when(r.Unrecorded > 0, "Files that were less than %v old are not kept, and may be missing; `%s` changes that.",
 			time.Duration(r.Unrecorded*float64(time.Second)), commandLine("upgrade")),
+		when(r.Running > 0, "This version has %s, which may yet change files; roll back or wait, and repeat this command.",
+			plural(r.Running, "running call", "running calls")),
 		when(r.Live && !q.Redo && !none, "This version is still live: correct the script, or run `wakefs function disable %s`.",
 			readable(q.Trigger)),
 	}

@@ -54,6 +54,9 @@ func (h *undoHandlers) undo(ctx context.Context, req []byte, w io.Writer) error 
 		}
 	}
 	r, sent := admin.UndoReport{DryRun: q.DryRun, Live: live, Woke: map[string]uint64{}}, time.Now()
+	if err := h.stopCalls(ctx, &q, &r); err != nil {
+		return err
+	}
 	send := func(p *meta.UndoProgress) error {
 		r.Version, r.Total, r.Undone, r.Partly, r.Left = p.Version, p.Total, p.Undone, p.Partly, p.Left
 		r.Already, r.Queued, r.OtherOverwritten, r.OtherCalls = p.Already, p.Queued, p.OtherOverwritten, p.OtherCalls
@@ -87,6 +90,32 @@ func (h *undoHandlers) undo(ctx context.Context, req []byte, w io.Writer) error 
 	}
 	r.Done = true
 	return send(&p)
+}
+
+// stopCalls keeps the running calls of a former version from committing behind its undo. It counts
+// them, or those of the present version, which go on.
+func (h *undoHandlers) stopCalls(ctx context.Context, q *admin.UndoRequest, r *admin.UndoReport) error {
+	if q.Trigger == "" || q.Redo {
+		return nil
+	}
+	t, err := h.triggers.find(ctx, q.Trigger)
+	if fs.KindOf(err) == fs.KindNotFound { // its calls have lost their events
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	running := h.triggers.dispatcher().RunningCalls(q.Trigger, q.Version)
+	switch {
+	case strings.HasPrefix(t.Version, q.Version):
+		r.Running = running
+	case q.DryRun:
+		r.Stopped = running
+	default:
+		r.Stopped, err = h.triggers.revoke(ctx, &fs.Revoke{Trigger: q.Trigger, Version: q.Version})
+	}
+	return err
 }
 
 // checkUndo validates a request, and reports whether it names a version that still runs.

@@ -12,7 +12,7 @@ import (
 )
 
 // triggerRollback makes the requested version live, or by default one that was saved before the
-// live one, and returns it.
+// live one, and returns it. From then on, no running call of another version commits.
 func (h *triggerHandlers) triggerRollback(ctx context.Context, q admin.FunctionRequest) (string, error) {
 	t, err := h.findSettled(ctx, q.Trigger)
 	if err != nil {
@@ -48,8 +48,16 @@ func (h *triggerHandlers) triggerRollback(ctx context.Context, q admin.FunctionR
 	if err != nil {
 		return "", err
 	}
-	_, err = h.propose(ctx, &fs.PutTrigger{Trigger: next})
+	_, err = h.revoke(ctx, &fs.Revoke{Trigger: t.Name}, &fs.PutTrigger{Trigger: next})
 	return want, err
+}
+
+// revoke commits op after the operations in first, and returns how many calls it has stopped.
+func (h *triggerHandlers) revoke(ctx context.Context, op *fs.Revoke, first ...fs.Op) (stopped int, err error) {
+	if _, err := h.session.Propose(ctx, &fs.Tx{Time: h.clock(), Ops: append(first, op)}, fs.Committed); err != nil {
+		return 0, err
+	}
+	return h.dispatcher().StopRevoked(ctx, op.Trigger)
 }
 
 // withOwner returns the element of versions that want names. If the metadata has no owner for it,
