@@ -87,6 +87,10 @@ type Event struct {
 	// that have committed and asked to be called again. Release 0.7.0 drops both.
 	Pass uint64 `json:",omitempty"`
 	Step uint64 `json:",omitempty"`
+
+	// Loop is set if the event wakes a trigger that is in its Chain. It names the first call that led
+	// to such an event. When one event of a loop gets too deep, all become dead letters.
+	Loop InvocationID `json:"-"`
 }
 
 // Supersedes reports whether an event can stand for an earlier one that is still settling. That

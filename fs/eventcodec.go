@@ -20,12 +20,15 @@ func (e *Event) Append(b []byte) []byte {
 			b = AppendBytes(b, e.Chain[i])
 		}
 		ofJob := e.Pass != 0 || e.Step != 0
-		numbered := e.Since != 0 || e.Until != 0 || ofJob
+		numbered := e.Since != 0 || e.Until != 0 || e.Loop != 0 || ofJob
 		if e.After != "" || numbered { // most have neither
 			b = AppendBytes(b, e.After)
 		}
 		if numbered {
 			b = AppendUint(AppendUint(b, e.Since), e.Until)
+		}
+		if e.Loop != 0 || ofJob {
+			b = AppendUint(b, e.Loop)
 		}
 		if ofJob {
 			b = AppendUint(AppendUint(b, e.Pass), e.Step)
@@ -60,6 +63,7 @@ func (e *Event) Decode(d *Decoder) {
 	if len(r.B) > 0 {
 		e.Since = TxNum(r.Uint())
 		e.Until = TxNum(r.Uint())
+		e.Loop = InvocationID(r.Uint())
 	}
 	if len(r.B) > 0 {
 		e.Pass = r.Uint()

@@ -27,6 +27,7 @@ func (t *txn) ack(op *fs.Ack) error {
 	if err := t.noteCall(op, &inv); err != nil {
 		return err
 	}
+	t.events.loop.continues(&inv)
 	if err := t.queue.endDebounce(&inv); err != nil {
 		return err
 	}

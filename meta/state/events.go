@@ -44,6 +44,7 @@ type txEvents struct {
 
 	list    []event // in the order in which they happened
 	carried carried
+	loop    loop
 }
 
 // txTree is the rest of a txn, as its events and its queue use it.
@@ -313,6 +314,9 @@ func (ev *txEvents) enqueue(w *subscriber, e *event) error {
 		inv.Event.Time = e.moved.Time
 		inv.Event.Until = e.moved.Until
 		inv.Event.After = e.after
+	}
+	if err := ev.followLoop(&inv); err != nil {
+		return err
 	}
 	if len(ev.tx.Chain) >= fs.MaxChain {
 		ev.c.NextInvocation++

@@ -24,12 +24,26 @@ func Names(stored []string) []string {
 	return append(strings.Split(stored[0], separator), stored[1:]...)
 }
 
+// Runs returns how often a function is among the names of a chain.
+func Runs(names []string, function string) (n int) {
+	for _, name := range names {
+		if name == function {
+			n++
+		}
+	}
+	return n
+}
+
+// maxRuns is how many steps a function may take in a long chain, such as fetching a file under a
+// temporary name and then renaming it.
+const maxRuns = 3
+
 // Extend returns the chain to store with the changes that a function makes for an event with the
-// given names. Beyond fs.MaxChain, a chain goes on only through functions that are new to it, so
-// every chain ends.
+// given names. Beyond fs.MaxChain, a chain goes on only through functions that have run fewer than
+// maxRuns times in it, so every chain ends.
 func Extend(names []string, function string) []string {
 	next := append(slices.Clip(names), function)
-	if len(next) < fs.MaxChain || slices.Contains(names, function) {
+	if len(next) < fs.MaxChain || Runs(names, function) >= maxRuns {
 		return next
 	}
 	joined := len(next) - (fs.MaxChain - 2)

@@ -12,9 +12,10 @@ func TestExtend(t *testing.T) {
 	for calls, stoppedAfter := range map[string]int{
 		"aaaaaaaaaaaa":               8,
 		"abababababab":               8,
-		"abcdefgabcdefg":             8,
-		"abcdefghijabcdefghij":       11,
-		"abcdefghijjjjj":             11,
+		"abcdeabcdeabcdeabcde":       16,
+		"abcdefghijjjjj":             13,
+		"aabcdefghiij":               0, // the first and the last but one take two steps
+		"abcdefghbijb":               0,
 		"abcdefghijklmnopqrstuvwxyz": 0,
 		"abbbcdefghijkl":             0,
 	} {

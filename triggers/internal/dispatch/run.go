@@ -51,6 +51,10 @@ func (d *Dispatcher) run(c *activeCall) (again []fs.Invocation, used sched.Usage
 		return dueNow(c.invocations), withheld
 	}
 
+	if others, stopped := d.loopStopped(c); stopped {
+		return others, withheld
+	}
+
 	prog, err := d.local.Program(c.ctx, &c.trigger)
 	if err != nil {
 		return d.awaitScript(c.ctx, c.invocations, &c.trigger, err), withheld
@@ -161,6 +165,7 @@ func (d *Dispatcher) conclude(
 			return nextStep(call)
 		}
 		d.dropSuperseded(ctx, call, t, "has succeeded with a later content")
+		d.awaitDescent(ctx, &call[0])
 		return nil
 	case run.EndObstacle:
 		return d.awaitFile(ctx, a, end.Failure.Obstacle, e)

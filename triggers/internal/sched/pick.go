@@ -202,10 +202,11 @@ func (q *Queue) allowed(l *lane, r *Rule, idle bool, now int64) int {
 // pickOne returns the first of the items from from to to that may run.
 func (q *Queue) pickOne(l *lane, from, to int) []fs.Invocation {
 	for i := from; i < to && i < from+l.reach(); i++ {
-		inv := l.items[i]
-		if !q.unblocked(&inv, nil) {
+		if !q.unblocked(&l.items[i], nil) {
 			continue
 		}
+		i = q.deepest(l.items[:to], i)
+		inv := l.items[i]
 		q.claim(&inv)
 		if i == 0 {
 			l.items = l.items[1:]
