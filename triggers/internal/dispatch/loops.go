@@ -44,9 +44,6 @@ func (d *Dispatcher) awaitDescent(ctx context.Context, inv *fs.Invocation) {
 	ctx, cancel := context.WithTimeout(ctx, descentWait)
 	defer cancel()
 
-	if d.o.Meta.Sync(ctx) != nil {
-		return
-	}
 	unseen, err := d.o.Meta.Waiting(ctx, "", d.fetchedThrough(), fetchLimit, false)
 	for err == nil && len(unseen) > 0 && d.fetchedThrough() < unseen[len(unseen)-1].ID {
 		err = fs.Sleep(ctx, descentPoll)
