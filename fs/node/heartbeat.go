@@ -14,6 +14,7 @@ const heartbeatInterval = time.Second
 // openStripes creates the stripe reader and writer, and starts the heartbeats.
 func (n *Node) openStripes(ctx context.Context) error {
 	n.stripes = client.NewStripes(serverLearner{n.session, n}, n.servers, uint64(n.clock()))
+	n.stripes.YieldTo(n.metrics.Users.Busy)
 	sizes := n.cfg.sizes()
 	n.stripes.LimitBuffers(sizes.buffers)
 	n.stripes.LimitRelayed(sizes.relayedStripes())

@@ -18,6 +18,7 @@ import (
 func (n *Node) newServer() *wire.Server {
 	n.wire = wire.NewServer(wire.ServerOptions{
 		Log: n.log.With("part", "wire"), SessionKey: n.trust.SessionKey(), BulkMemory: int(n.cfg.sizes().bulk),
+		Foreground: &n.metrics.Users,
 	})
 	n.served.Node = n.meta
 	n.trust.RequireFormat(n.neededFormat)

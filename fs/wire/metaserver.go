@@ -185,6 +185,7 @@ func (t *sessions) serve(ctx context.Context, r *request, f metaHandler) error {
 	if number != 0 {
 		return x.views.serve(ctx, number, r, f)
 	}
+	r.conn.server.noteFileRequest(x.meta, r.head.method)
 	err = f(ctx, m, r)
 	if lost := r.conn.checkLoss(); lost != nil {
 		return lost

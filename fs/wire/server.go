@@ -38,6 +38,8 @@ type ServerOptions struct {
 	// Log receives a line for each connection that is not closed cleanly. The default is
 	// slog.Default.
 	Log *slog.Logger
+	// Foreground, if set, learns of the requests of users.
+	Foreground Foreground
 }
 
 func (o ServerOptions) withDefaults() ServerOptions {

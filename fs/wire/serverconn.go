@@ -286,6 +286,7 @@ func (c *serverConn) serve(r *request) {
 		err = fs.Errorf("call", fs.KindUnsupported, "", "this node does not serve method %d", r.head.method)
 	default:
 		if role := c.role(); role.may(r) {
+			c.server.noteDataRequest(role, r.head.method)
 			err = hd.serve(r.ctx, r)
 		} else {
 			err = role.refuse("call")

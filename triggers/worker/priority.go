@@ -11,12 +11,12 @@ import (
 )
 
 // Workers normally have the scheduling priority of any process, but they yield to foreground work:
-// the mount's requests. While there is some, workers are demoted: their CPU affinity excludes one
+// requests of users. While there is some, workers are demoted: their CPU affinity excludes one
 // CPU, and their threads run under SCHED_IDLE. A nice value would not be enough. The kernel lets a
 // running thread finish its time slice, about 3 ms, before a thread that wakes up preempts it, and
 // a request that crosses four threads would wait four times. SCHED_IDLE threads are preempted at
 // once. They also get almost no CPU time next to busy threads, so starving workers return to normal
-// priority for a while.
+// priority for a while. The kernel also gives such threads the idle class for their own disk I/O.
 
 // Workers are starving if they were runnable but got less than a tenth of one CPU during
 // starveAfter. Over a shorter period, one or two mount requests could cause that. They then run at

@@ -215,7 +215,7 @@ func (d *Dispatcher) timerLoop(ctx context.Context) {
 			d.o.Log.Warn("cannot update the dead letters of unfinished files; retrying", "err", err)
 		}
 		left := d.o.Idle()
-		quiet := d.policy.Update(left)
+		quiet := d.policy.Update(min(left, d.o.Quiet()))
 		d.mu.Lock()
 		d.idle, d.cpuIdle = quiet, left
 		d.q.Promote(d.now())

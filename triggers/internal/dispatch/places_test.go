@@ -23,7 +23,8 @@ import (
 // A stage is a cluster in virtual time, whose nodes run one Go function for all scripts.
 type stage struct {
 	*cluster
-	play func(*scene) worker.Outcome
+	play        func(*scene) worker.Outcome
+	usersActive atomic.Bool
 
 	mu       sync.Mutex
 	peers    []Peer
@@ -82,6 +83,12 @@ func onStage(t *testing.T, play func(*scene) worker.Outcome, test func(t *testin
 		s.cluster = newClusterWith(t, stagePool{stage: s, node: "a", recordingPool: new(recordingPool)})
 		o := s.d.o
 		o.ID, o.Name, o.Runnable = "a", "a", s.runnableOn("a")
+		o.Quiet = func() float64 {
+			if s.usersActive.Load() {
+				return 0
+			}
+			return 1
+		}
 		s.d = NewDispatcher(o)
 		s.keepAlive()
 		s.run()

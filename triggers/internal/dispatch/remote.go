@@ -85,7 +85,7 @@ func (d *Dispatcher) SetPeers(ctx context.Context, now []Peer) {
 		}
 		p := list[i]
 		p.Peer = now[i]
-		p.idle = p.policy.Update(p.Idle)
+		p.idle = p.policy.Update(min(p.Idle, d.o.Quiet()))
 		// Calls make progress, and programs are installed and removed.
 		outdated := p.accepts && (p.running > 0 || len(d.grants) > 0)
 		if !p.probing && (outdated || p.Well && !p.accepts && p.probeAt <= d.now()) {

@@ -181,7 +181,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	t = new(*t)
 	t.Owner = owner
 	var waited atomic.Bool
-	h := host.New(client.NoteOutages(ctx, &waited), meta, r.o.Stripes, r.o.Clock, t,
+	h := host.New(client.NoteOutages(client.InBackground(ctx), &waited), meta, r.o.Stripes, r.o.Clock, t,
 		chain.Extend(chainOf(call), t.Name), call[0].ID)
 	h.Writing = r.o.Writing
 	h.Account = func(uid uint32) (*fs.Cred, error) {

@@ -4,13 +4,14 @@ package sched
 // functions themselves use CPU once they run. The zero value is idle.
 type IdlePolicy struct{ busy bool }
 
-// The idle CPU fractions that are needed to start idle-time work, and to continue it.
+// The fractions that are needed to start idle-time work, and to continue it.
 const (
 	idleStart    = 0.5
 	idleContinue = 0.2
 )
 
-// Update takes the idle CPU fraction, 0 to 1, and reports whether the node is idle.
+// Update takes the fraction of the CPU that is idle or, if that is less, of the time without requests
+// of users. It reports whether the node is idle.
 func (p *IdlePolicy) Update(left float64) bool {
 	idle := left >= idleContinue
 	if p.busy {

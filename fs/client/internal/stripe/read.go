@@ -17,6 +17,8 @@ import (
 // Read returns KindUnavailable if too few shards are readable. It returns KindNotFound if the
 // stripe has been deleted, which means that the extent is stale and must be looked up again.
 func (s *Store) Read(ctx context.Context, e *fs.Extent, skip int, dst []byte) error {
+	defer s.pacer.end(s.pacer.begin(ctx))
+
 	if s.proxied {
 		return s.readThroughProxy(ctx, e, skip, dst)
 	}

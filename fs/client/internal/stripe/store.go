@@ -38,6 +38,7 @@ type Store struct {
 	perFunction int64  // the share of one function run, in bytes
 
 	senders senders
+	pacer   pacer
 
 	capacity atomic.Uint64 // of all disks in the cluster map, in bytes
 

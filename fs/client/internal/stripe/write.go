@@ -32,6 +32,8 @@ const (
 func (s *Store) Write(
 	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte,
 ) (st fs.Stripe, busy bool, err error) {
+	defer s.pacer.end(s.pacer.begin(ctx))
+
 	if s.proxied {
 		st, err = s.writeThroughProxy(ctx, data)
 		return st, false, err

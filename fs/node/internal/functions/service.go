@@ -57,6 +57,7 @@ type Options struct {
 	OwnerBudget fs.Budget
 	CPUIdle     func() float64
 	Meter       *triggers.Meter
+	Quiet       func() float64
 	Attention   func(context.Context) ([]wake.Problem, error)
 
 	// Secrets.

@@ -48,6 +48,8 @@ type Collector struct {
 	// caches the observers of requests: a lookup there is slower than many requests
 	byOp     sync.Map
 	lastSeen atomic.Int64 // time of the mount's last request, ns
+
+	Users Users
 }
 
 // New returns a Collector that reads from src.

@@ -10,6 +10,7 @@ import (
 // ObserveRequest records one request of the mount.
 func (m *Collector) ObserveRequest(op string, took time.Duration) {
 	m.lastSeen.Store(time.Now().UnixNano())
+	m.Users.NoteUser()
 	o, ok := m.byOp.Load(op)
 	if !ok {
 		o, _ = m.byOp.LoadOrStore(op, m.requests.WithLabelValues(op))
@@ -42,6 +43,7 @@ func newS3Series() s3Series {
 func (m *Collector) ObserveS3(op string, status int, in, out int64, took time.Duration) {
 	if status < 400 {
 		m.lastSeen.Store(time.Now().UnixNano())
+		m.Users.NoteUser()
 	}
 	m.s3.seconds.WithLabelValues(op).Observe(took.Seconds())
 	m.s3.requests.WithLabelValues(op, strconv.Itoa(status)).Inc()
@@ -52,8 +54,8 @@ func (m *Collector) ObserveS3(op string, status int, in, out int64, took time.Du
 // busyWindow is how long after a request the mount counts as busy.
 const busyWindow = 50 * time.Millisecond
 
-// MountBusy reports whether the mount or S3 has served a request recently. Background work yields
-// then.
+// MountBusy reports whether the mount or S3 has served a request recently. The maintenance of data
+// yields then. Functions go by Users.
 func (m *Collector) MountBusy() bool {
 	return time.Now().UnixNano()-m.lastSeen.Load() < int64(busyWindow)
 }
