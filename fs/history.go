@@ -147,6 +147,13 @@ type Undo struct {
 	// Again takes nothing back. It queues the events of an undone call once more, unless it has
 	// done so before or their files are gone. OpResult.ID is their number.
 	Again bool
+
+	// Replay takes back a call in order to run it again. The same Tx makes dead letters of its events,
+	// so that no crash can lose them. Again then replaces those that are still there, and
+	// OpResult.ID2 is the last invocation that it has queued.
+	Replay bool
+	// Skip lists invocations of such a call whose dead letters Again only drops.
+	Skip []InvocationID
 }
 
 // Purge removes a file from all existing snapshots and undo records, and deletes some of its
@@ -218,6 +225,14 @@ func (o *Undo) append(b []byte) []byte {
 	for _, ino := range o.Leave {
 		b = AppendUint(b, ino)
 	}
+	if !o.Replay && len(o.Skip) == 0 {
+		return b
+	}
+
+	b = AppendUint(AppendBool(b, o.Replay), uint(len(o.Skip)))
+	for _, id := range o.Skip {
+		b = AppendUint(b, id)
+	}
 	return b
 }
 
@@ -225,6 +240,11 @@ func (o *Undo) decode(d *Decoder) {
 	*o = Undo{Record: TxNum(d.Uint()), Force: d.Bool(), Again: d.Bool()}
 	for range d.Count() {
 		o.Leave = append(o.Leave, Ino(d.Uint()))
+	}
+
+	o.Replay = d.Bool()
+	for range d.Count() {
+		o.Skip = append(o.Skip, InvocationID(d.Uint()))
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 // The types of Undo, FileVersions, CallChanges and CallFor.
 type (
 	UndoRequest  = undo.Request
+	UndoReplay   = undo.Replay
 	UndoProgress = undo.Progress
 	UndoOutcome  = undo.Outcome
 	PathChange   = undo.Change
@@ -37,8 +38,12 @@ func (n *Node) Undo(ctx context.Context, q UndoRequest, dryRun bool, report func
 		if c, err := state.GetCounters(r); err != nil || c.History.Mode == fs.HistoryNever {
 			return cmp.Or(err, error(errNoHistory))
 		}
+		now, limit := n.opts.Clock(), txmemory.ChangeLimit(&fs.Tx{}, n.txCapacity())
 		if dryRun {
-			target = undo.Rehearsal(r, n.opts.Clock(), txmemory.ChangeLimit(&fs.Tx{}, n.txCapacity()))
+			target = undo.Rehearsal(r, now, limit)
+		}
+		if q.Replay != nil {
+			q.Replay.Now, q.Replay.Limit = now, limit
 		}
 		p, err = undo.Run(ctx, r, q, target, report)
 		return err

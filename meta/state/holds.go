@@ -53,6 +53,9 @@ type Hold struct {
 	Actor uint64  // the same in the records of one process; 0 if that is not known
 	Woke  []Woken // by an undo
 	times []folderTime
+
+	// Letters is the first of the dead letters that stand for Calls, or 0; see fs.Undo.Replay.
+	Letters fs.InvocationID
 }
 
 // Woken is how many events a Tx queued for a trigger.
@@ -201,7 +204,7 @@ func (h *Hold) append(b []byte) []byte {
 			b = fs.AppendBool(fs.AppendBool(fs.AppendBool(b, f.Existed), f.Exists), f.Edited)
 			return fs.AppendUint(fs.AppendUint(fs.AppendUint(b, f.Before), f.edited), f.from)
 		})
-		extended := h.Actor != 0 || len(h.Woke) > 0 || len(h.times) > 0
+		extended := h.Actor != 0 || len(h.Woke) > 0 || len(h.times) > 0 || h.Letters != 0
 		if h.Requeued || extended {
 			b = fs.AppendBool(b, h.Requeued)
 		}
@@ -211,9 +214,13 @@ func (h *Hold) append(b []byte) []byte {
 		b = appendList(fs.AppendUint(b, h.Actor), h.Woke, func(b []byte, w *Woken) []byte {
 			return fs.AppendUint(fs.AppendBytes(b, w.Trigger), w.Events)
 		})
-		return appendList(b, h.times, func(b []byte, x *folderTime) []byte {
+		b = appendList(b, h.times, func(b []byte, x *folderTime) []byte {
 			return fs.AppendInt(fs.AppendInt(fs.AppendUint(b, x.dir), x.before), x.after)
 		})
+		if h.Letters != 0 {
+			b = fs.AppendUint(b, h.Letters)
+		}
+		return b
 	})
 }
 
@@ -245,6 +252,7 @@ func (h *Hold) decode(d *fs.Decoder) {
 	h.Requeued, h.Actor = r.Bool(), r.Uint()
 	h.Woke = decodeList(&r, func(d *fs.Decoder) Woken { return Woken{d.String(), d.Uint()} })
 	h.times = decodeList(&r, func(d *fs.Decoder) folderTime { return folderTime{fs.Ino(d.Uint()), d.Int(), d.Int()} })
+	h.Letters = fs.InvocationID(r.Uint())
 	join(d, &r)
 }
 

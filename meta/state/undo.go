@@ -358,7 +358,7 @@ func (t *txn) undo(op *fs.Undo, r *fs.OpResult) error {
 	case len(t.tx.Ops) != 1:
 		return invalid("an undo must be alone in its Tx")
 	case op.Again:
-		return t.queueAgain(&h, r)
+		return t.queueAgain(&h, op.Skip, r)
 	case h.UndoneBy != 0:
 		return nil
 	}
@@ -385,6 +385,11 @@ func (t *txn) undo(op *fs.Undo, r *fs.OpResult) error {
 		return err
 	}
 	r.ID, t.c.History.TxNum = uint64(t.num), t.num
+	if op.Replay {
+		if err := t.keepAsLetters(&h); err != nil {
+			return err
+		}
+	}
 	return t.markUndone(&h)
 }
 
@@ -403,35 +408,6 @@ func (h *Hold) leaving(inodes []fs.Ino) map[fs.Ino]bool {
 		}
 	}
 	return set
-}
-
-// queueAgain implements fs.Undo.Again.
-func (t *txn) queueAgain(h *Hold, r *fs.OpResult) error {
-	if h.UndoneBy == 0 || h.Requeued {
-		return nil
-	}
-	for _, c := range h.Calls {
-		e := c.Event
-		e.Time = t.tx.Time
-		if e.Type != fs.EventEvery && e.Type != fs.EventRemove {
-			a, err := Resolve(t.v, e.Path)
-			if k := fs.KindOf(err); k == fs.KindNotFound || k == fs.KindNotDir {
-				continue
-			} else if err != nil {
-				return err
-			}
-			e.Ino, e.Mode, e.Version, e.Size, e.UID, e.GID = a.Ino, a.Mode, a.Version, a.Size, a.UID, a.GID
-		}
-		var queued fs.OpResult
-		if err := t.enqueueOp(&fs.Enqueue{Trigger: h.Trigger, Event: e}, &queued); err != nil {
-			return err
-		}
-		r.ID += min(queued.ID, 1)
-	}
-	t.putHold(h, -1)
-	h.Requeued = true
-	t.putHold(h, 1)
-	return nil
 }
 
 // Resolve returns the inode at a clean, absolute path, without following symbolic links. Its errors

@@ -49,3 +49,84 @@ func TestRollbackStopsCalls(t *testing.T) {
 		t.Errorf("%+v", f)
 	}
 }
+
+// appendRow is the body of a function that appends its file's name and a word to /table.
+func appendRow(word string) string {
+	return `w, err := c.Append("/table")
+		if err != nil { return err }
+		w.WriteString(e.Name + "," + ` + word + ` + " ")
+		return w.Close()`
+}
+
+// deliver writes files, each when the functions have handled the one before.
+func (n *testNode) deliver(names ...string) {
+	n.t.Helper()
+	for _, name := range names {
+		n.write("in/"+name, "x")
+		n.ok("function", "wait")
+	}
+}
+
+func TestUndoReplaysLaterCalls(t *testing.T) {
+	n := startNode(t)
+	const rules = "//wake:on ready /in/*"
+	n.deploy("f", handler(rules, appendRow(`"good"`)))
+	n.deliver("a")
+	n.deploy("f", handler(rules, appendRow(`"bad"`)))
+	undo := []string{"function", "undo", "f", n.triggers()["f"].Version, "--again"}
+	n.deliver("b")
+	n.ok("function", "rollback", "f")
+	n.deliver("c", "d", "e", "f")
+
+	n.says(exitFailed, undo, "--replay takes them back too")
+	undo = append(undo, "--replay")
+	n.says(exitUsage, undo, "of f, for /in/c\n", "4 later calls would be taken back too", "add --yes")
+	n.expect("table", "a,good b,bad c,good d,good e,good f,good ")
+
+	n.says(exitOK, append(undo, "--yes"), "1 call undone", "5 events queued again")
+	n.expect("table", "a,good b,good c,good d,good e,good f,good ")
+	if f := n.triggers()["f"]; f.Dead != 0 || f.Backlog != 0 {
+		t.Errorf("%+v", f)
+	}
+	n.says(exitOK, []string{"fsck"}, "clean")
+}
+
+// TestReplayInAPipeline has a second function that takes away the results of the first.
+func TestReplayInAPipeline(t *testing.T) {
+	n := startNode(t)
+	convert := func(word string) string {
+		return handler("//wake:on ready /in/*", `return c.WriteFile("/mid/"+e.Name, []byte("`+word+`"))`)
+	}
+	const collect = `b, err := c.ReadFile(e.Path)
+		if err != nil { return err }
+		if err := c.Remove(e.Path); err != nil { return err }
+		`
+	n.deploy("collect", handler("//wake:on ready /mid/*", collect+appendRow("string(b)")))
+	n.deploy("convert", convert("good"))
+	n.deliver("a")
+	n.deploy("convert", convert("bad"))
+	undo := []string{"function", "undo", "convert", n.triggers()["convert"].Version, "--again", "--replay", "--yes"}
+	n.deliver("b")
+	n.ok("function", "rollback", "convert")
+	n.deliver("c")
+
+	n.says(exitOK, undo, "2 later calls taken back too")
+	n.ok("function", "wait")
+	n.soonPrints("xargs -n 1 <table | sort | xargs; ls mid", "a,good b,good c,good\n")
+	if f := n.triggers()["collect"]; f.Dead != 0 || f.Done != 5 {
+		t.Errorf("%+v", f)
+	}
+}
+
+func TestReplayRefusesTheNetwork(t *testing.T) {
+	const server = "http://127.0.0.1:1/"
+	n := startNode(t, "--allow-http", server)
+	n.deploy("f", handler("//wake:on ready /in/*", appendRow(`"bad"`)))
+	undo := []string{"function", "undo", "f", n.triggers()["f"].Version, "--replay", "--yes"}
+	n.deliver("a")
+	n.deploy("f", handler("//wake:on ready /in/*\n//wake:allow http "+server, appendRow(`"sent"`)))
+	n.deliver("b")
+
+	n.says(exitFailed, undo, "it may have used the network")
+	n.expect("table", "a,bad b,sent ")
+}

@@ -20,6 +20,8 @@ type (
 		Partial bool `json:"partial,omitempty"` // take back the rest of a call that has conflicts
 		Again   bool `json:"again,omitempty"`   // queue the events of the undone calls
 		DryRun  bool `json:"dry_run,omitempty"`
+		// Replay also takes back the later calls that stand in the way, and runs them again in order.
+		Replay bool `json:"replay,omitempty"`
 		// All asks for the outcome of every change, and not only of those with conflicts or
 		// narrowed paths.
 		All bool `json:"all,omitempty"`
@@ -40,6 +42,8 @@ type (
 		// stopped, and the live version gets their events. Those of the present version go on.
 		Stopped int `json:"stopped,omitempty"`
 		Running int `json:"running,omitempty"`
+		// Later counts the calls that stood in the way, and were taken back to be replayed.
+		Later uint64 `json:"later,omitempty"`
 		// What else happened below the path, and would need Overwritten or Calls.
 		OtherOverwritten uint64 `json:"other_overwritten"`
 		OtherCalls       uint64 `json:"other_calls"`
@@ -58,6 +62,8 @@ type (
 		Trigger    string    `json:"trigger,omitempty"`
 		Invocation uint64    `json:"invocation,omitempty"`
 		Undone     bool      `json:"undone"`
+		Later      bool      `json:"later,omitempty"` // it stood in the way, and is replayed
+		Input      string    `json:"input,omitempty"` // the path of such a call's first event
 		// Changes are those that it had made, and that were taken back.
 		Changes   List[PathChange] `json:"changes"`
 		Conflicts List[Conflict]   `json:"conflicts"`

@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"path"
 	"slices"
@@ -39,6 +40,8 @@ type Request struct {
 	Redo    bool // take back the undos of such records that were made Since
 	Partial bool // take back the rest of a record that has conflicts
 	Again   bool // then queue the events of the undone calls
+
+	Replay *Replay // for a function, without Redo and Partial; nil: later calls stay
 }
 
 // Outcome is what became of one record.
@@ -48,6 +51,8 @@ type Outcome struct {
 	Trigger    string
 	Invocation fs.InvocationID
 	Undone     bool
+	Later      bool     // it is not selected, and is taken back to be replayed
+	Input      string   // the path of the first event of such a call
 	Changes    []Change // of the record's own Tx, as far as they were taken back, at the present paths
 	Narrowed   []string // the paths that have got narrower permissions than they had
 	Woke       []state.Woken
@@ -86,6 +91,7 @@ type Progress struct {
 	Left    uint64 // left whole, because of conflicts or because history has lost them
 	Already uint64 // were undone before this run
 	Queued  uint64 // events
+	Later   uint64 // calls that were taken back to be replayed; they are not part of Total
 
 	// Records below Path that only Request.Overwritten and Request.Calls would have selected.
 	OtherOverwritten, OtherCalls uint64
@@ -133,6 +139,7 @@ type run struct {
 	q      *Request
 	target Target
 	todo   []fs.TxNum
+	plan   plan // zero without Request.Replay
 
 	movers    map[fs.Ino]mover    // nil until a conflict needs it
 	deletions map[string]deletion // by path; nil until a journal needs it
@@ -155,7 +162,14 @@ func Run(ctx context.Context, r kv.Reader, q Request, target Target, report func
 	}
 	p := s.Progress
 	u := run{r: r, q: &q, target: target, todo: s.todo}
-	for _, num := range s.todo {
+	if q.Replay != nil {
+		if u.plan, err = makePlan(ctx, r, q.Replay, s.todo); err != nil {
+			return p, err
+		}
+		u.todo = slices.AppendSeq(u.todo, maps.Keys(u.plan.later))
+		slices.SortFunc(u.todo, func(a, b fs.TxNum) int { return cmp.Compare(b, a) })
+	}
+	for _, num := range u.todo {
 		h, err := state.GetHold(r, num)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return p, err
@@ -164,7 +178,11 @@ func Run(ctx context.Context, r kv.Reader, q Request, target Target, report func
 		if err != nil {
 			return p, err
 		}
+		u.noteForReplay(&o, &h)
 		switch {
+		case o.Later && o.Undone:
+			p.Later++
+		case o.Later: // the selected call behind it is left too
 		case !o.Undone:
 			p.Left++
 		case len(o.Conflicts) > 0:
@@ -184,17 +202,8 @@ func Run(ctx context.Context, r kv.Reader, q Request, target Target, report func
 		}
 	}
 	// Events are queued only now, so that the function does not change what is still to be undone.
-	for _, num := range slices.Backward(s.again) {
-		res, err := target.Propose(&fs.Undo{Record: num, Again: true})
-		if expired(err) {
-			continue
-		}
-		p.Queued += res.ID
-		if err := cmp.Or(err, ctx.Err(), report(p, nil)); err != nil {
-			return p, err
-		}
-	}
-	return p, nil
+	err = u.queueAgain(ctx, s.again, &p, report)
+	return p, err
 }
 
 // expired reports whether an undo's error says that its record has been released.
@@ -220,6 +229,7 @@ func (u *run) takeBack(h *state.Hold) (Outcome, error) {
 	}
 	// A program empties a file in order to write it, so such a file has always changed since.
 	op := fs.Undo{Record: h.Num, Force: h.Kind == state.RemovalRecord && len(h.Steps) == 0}
+	op.Replay = u.plan.later[h.Num]
 	for {
 		try := op // the proposer may retain it
 		res, err := u.target.Propose(&try)
@@ -235,7 +245,7 @@ func (u *run) takeBack(h *state.Hold) (Outcome, error) {
 			err = o.refuse(u.r, h, ReasonNotKept, "its undo record has just expired")
 			return o, err
 		case fs.KindOf(err) == fs.KindQuota:
-			err = o.refuse(u.r, h, ReasonRefused, cause(err))
+			err = o.refuse(u.r, h, ReasonRefused, withoutOp(err))
 			return o, err
 		case fs.KindOf(err) == fs.KindTooBig:
 			o.Conflicts = append(o.Conflicts, tooLarge(h))
@@ -272,8 +282,8 @@ func (u *run) noteDone(o *Outcome, h *state.Hold, made fs.TxNum) error {
 	return err
 }
 
-// cause returns an error's text without the name of the operation.
-func cause(err error) string {
+// withoutOp returns an error's text without the name of the operation.
+func withoutOp(err error) string {
 	var e *fs.Error
 	if !errors.As(err, &e) {
 		return err.Error()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +22,7 @@ type undoCommand struct {
 	q      admin.UndoRequest
 	since  string
 	asJSON bool
+	yes    bool
 	place  place
 
 	inTheWay     uint64 // a later invocation that stands in the way, or 0
@@ -82,9 +84,16 @@ by this; other functions are. HTTP requests cannot be taken back. Unless the ver
 its running calls are stopped, and the live version gets their events.
 
 If one of a call's files has been changed since, the call is left alone and reported, and the exit
-code is 1. An interrupted run can be repeated.`,
+code is 1. An interrupted run can be repeated.
+
+If later calls have changed such a file, as when each appends to one table, --replay takes those
+back too, and gives their events to the live versions, one after another. A disabled function only
+gets them queued in that order. A call whose input was the result of an undone one is left to follow
+from that. --replay shows its plan, and asks. It refuses a call whose version may use the network,
+whose input has changed, or that cannot be taken back itself. The events that an interrupted run has
+not replayed are dead letters, until the command is repeated.`,
 		Example: "  wakefs function history tidy\n  wakefs function undo tidy 1f0c36d2 --dry-run\n" +
-			"  wakefs function undo tidy 1f0c36d2 --again",
+			"  wakefs function undo tidy 1f0c36d2 --again\n  wakefs function undo tidy 1f0c36d2 --again --replay",
 		Args: args(cobra.ExactArgs(2)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			u.q.Trigger, u.q.Version = a[0], a[1]
@@ -95,11 +104,16 @@ code is 1. An interrupted run can be repeated.`,
 			if u.q.Again && u.q.Redo {
 				return usagef("--again and --redo exclude each other")
 			}
+			if u.q.Replay && (u.q.Redo || u.q.Partial) {
+				return usagef("--replay excludes --redo and --partial")
+			}
 			return u.run(cmd)
 		},
 	}
 	u.addFlags(cmd, "only calls since")
 	cmd.Flags().BoolVar(&u.q.Again, "again", false, "then run the live version on the events of the undone calls")
+	cmd.Flags().BoolVar(&u.q.Replay, "replay", false, "also take back later calls that stand in the way, and run them again")
+	cmd.Flags().BoolVarP(&u.yes, "yes", "y", false, "do not ask about the plan of --replay")
 	return cmd
 }
 
@@ -124,6 +138,11 @@ func (u *undoCommand) run(cmd *cobra.Command) (err error) {
 	if err != nil {
 		return err
 	}
+	if u.q.Replay && !u.q.DryRun {
+		if err := u.confirmReplay(cmd); err != nil {
+			return err
+		}
+	}
 	u.q.All = u.q.DryRun || u.asJSON
 	out := cmd.OutOrStdout()
 	r, err := u.follow(cmd.Context(), out)
@@ -141,6 +160,29 @@ func (u *undoCommand) run(cmd *cobra.Command) (err error) {
 		return err
 	}
 	return errors.New("not everything was taken back")
+}
+
+// confirmReplay shows the plan of an undo that takes back later calls, and fails unless the user
+// accepts it.
+func (u *undoCommand) confirmReplay(cmd *cobra.Command) error {
+	dry := undoCommand{q: u.q}
+	dry.q.DryRun, dry.q.All = true, true
+	var plan strings.Builder
+	r, err := dry.follow(cmd.Context(), &plan)
+	if err != nil || r.Later == 0 {
+		return err
+	}
+	dry.printSummary(&plan, &r)
+
+	out := cmd.ErrOrStderr()
+	fmt.Fprint(out, plan.String())
+	switch {
+	case u.yes:
+		return nil
+	case !isTerminal(os.Stdin):
+		return usagef("nothing was changed; to carry out this plan, add --yes")
+	}
+	return askYes(out, "Go on?")
 }
 
 // follow runs the undo and prints its outcomes and progress. For JSON, it collects the outcomes in
@@ -171,6 +213,10 @@ func (u *undoCommand) follow(ctx context.Context, out io.Writer) (last admin.Und
 var opposites = map[string]string{"created": "remove", "changed": "revert", "removed": "restore", "renamed": "move"}
 
 func (u *undoCommand) printOutcome(out io.Writer, o *admin.UndoOutcome) {
+	if o.Later && o.Undone && u.q.DryRun {
+		fmt.Fprintf(out, "%-8sinvocation #%d of %s, for %s\n", "replay", o.Invocation, readable(o.Trigger),
+			readable(cmp.Or(o.Input, "its schedule")))
+	}
 	for _, c := range o.Changes {
 		switch {
 		case !u.q.DryRun:
@@ -229,6 +275,7 @@ func (u *undoCommand) printSummary(out io.Writer, r *admin.UndoReport) {
 		text string
 	}{
 		{r.Partly, fmt.Sprint(r.Partly, " of them in part")},
+		{r.Later, plural(int(r.Later), "later call", "later calls") + " " + verb + "taken back too"},
 		{r.Left, fmt.Sprintf("%s %sleft alone", count(r.Left), verb)},
 		{r.Already, count(r.Already) + " undone before"},
 		{r.Queued, plural(int(r.Queued), "event", "events") + " " + verb + "queued again"},
@@ -261,6 +308,7 @@ func (u *undoCommand) advice(r *admin.UndoReport) []string {
 		return fmt.Sprintf(format, a...)
 	}
 	q, none := &u.q, r.Total+r.Already == 0
+	mayReplay := q.Trigger != "" && !q.Replay && !q.Redo && !q.Partial
 	return []string{
 		when(none && q.Redo, "No undo of these changes is in effect."),
 		when(none && !q.Redo && q.Trigger != "",
@@ -271,9 +319,10 @@ func (u *undoCommand) advice(r *admin.UndoReport) []string {
 			plural(int(r.OtherOverwritten), "time", "times")),
 		when(r.OtherCalls > 0, "Functions also changed files there (%s); --calls takes that back.",
 			plural(int(r.OtherCalls), "call", "calls")),
-		when(u.inTheWay != 0, "Later calls are in the way; `%s` lists what one of them has changed.",
+		when(u.inTheWay != 0 && mayReplay, "Later calls are in the way; --replay takes them back too, and runs them again."),
+		when(u.inTheWay != 0 && !mayReplay, "Later calls are in the way; `%s` lists what one of them has changed.",
 			commandLine("function", "show", fmt.Sprint(u.inTheWay))),
-		when(u.partialHelps && !q.Partial, "--partial takes back the other changes of the calls that stay."),
+		when(u.partialHelps && !q.Partial && !q.Replay && u.inTheWay == 0, "--partial takes back the other changes of the calls that stay."),
 		when(r.Unrecorded > 0, "Files that were less than %v old are not kept, and may be missing; `%s` changes that.",
 			time.Duration(r.Unrecorded*float64(time.Second)), commandLine("upgrade")),
 		when(r.Running > 0, "This version has %s, which may yet change files; roll back or wait, and repeat this command.",

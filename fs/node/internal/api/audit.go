@@ -74,7 +74,8 @@ var changes = map[string]func(request []byte) []any{
 	string(admin.Forget):       fields(func(q *admin.ForgetRequest) []any { return []any{"path", q.Path} }),
 	string(admin.EraseHistory): fields(func(*admin.None) []any { return []any{} }),
 	string(admin.Undo): fields(func(q *admin.UndoRequest) []any {
-		return when(!q.DryRun, "path", q.Path, "function", q.Trigger, "version", q.Version, "redo", q.Redo)
+		return when(!q.DryRun, "path", q.Path, "function", q.Trigger, "version", q.Version, "redo", q.Redo,
+			"replay", q.Replay)
 	}),
 	string(admin.SetOffsite): fields(func(q *admin.OffsiteRequest) []any {
 		return when(!q.DryRun, "keep", q.Keep, "prune", q.Prune, "take_over", q.TakeOver)

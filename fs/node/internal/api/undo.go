@@ -60,6 +60,7 @@ func (h *undoHandlers) undo(ctx context.Context, req []byte, w io.Writer) error 
 	send := func(p *meta.UndoProgress) error {
 		r.Version, r.Total, r.Undone, r.Partly, r.Left = p.Version, p.Total, p.Undone, p.Partly, p.Left
 		r.Already, r.Queued, r.OtherOverwritten, r.OtherCalls = p.Already, p.Queued, p.OtherOverwritten, p.OtherCalls
+		r.Later = p.Later
 		r.Unrecorded = time.Duration(p.Unrecorded).Seconds()
 		err := writeLine(w, &r)
 		r.Outcomes, sent = nil, time.Now()
@@ -131,6 +132,13 @@ func (h *undoHandlers) checkUndo(ctx context.Context, q *admin.UndoRequest) (run
 		return run, false, fs.Errorf("undo", fs.KindInvalid, q.Trigger,
 			"a function needs a version, and only an undo of a function can queue events again")
 	}
+	if q.Replay && (q.Redo || q.Partial || q.Trigger == "") {
+		return run, false, fs.Errorf("undo", fs.KindInvalid, q.Trigger,
+			"only an undo of a function's whole calls can replay later ones")
+	}
+	if q.Replay {
+		run.Replay = h.replayFor(ctx, q)
+	}
 	if q.Trigger == "" {
 		run.Path, err = cleanPath("undo", q.Path)
 		return run, false, err
@@ -163,7 +171,7 @@ func (h *undoHandlers) storedVersion(ctx context.Context, q *admin.UndoRequest) 
 func outcomeOf(o *meta.UndoOutcome) admin.UndoOutcome {
 	out := admin.UndoOutcome{
 		Time: time.Unix(0, o.Time), Trigger: o.Trigger, Invocation: uint64(o.Invocation), Undone: o.Undone,
-		Changes: pathChanges(o.Changes), Narrowed: o.Narrowed,
+		Changes: pathChanges(o.Changes), Narrowed: o.Narrowed, Later: o.Later, Input: o.Input,
 	}
 	for _, c := range o.Conflicts {
 		out.Conflicts = append(out.Conflicts,
