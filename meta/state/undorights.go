@@ -8,7 +8,6 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
-	"github.com/wakefs/wakefs/meta/kv"
 )
 
 // An undo acts as root, on a tree whose permissions may have changed since its record was made.
@@ -213,7 +212,7 @@ func (t *txn) confineLater(h *Hold, s *Step, n *inode) error {
 	if err != nil || from == nil {
 		return err
 	}
-	changed, err := mayHaveChanged(base, n.Ino, h)
+	changed, err := t.mayHaveChanged(n.Ino, h)
 	if changed && reachesOwner { // no ACL keeps her from the work of others
 		return orElse(err, errWouldOpen)
 	}
@@ -361,8 +360,10 @@ func unlessNotFound(err error) error {
 const maxCompared = 10_000
 
 // mayHaveChanged reports whether an inode, or any below it, has changed or got its name since a
-// record's Tx. A tree that is too large to tell counts as changed.
-func mayHaveChanged(r kv.Reader, top fs.Ino, h *Hold) (bool, error) {
+// record's Tx. A tree that is too large to tell counts as changed. A name that this undo has taken
+// away does not count: its inode is gone from the tree, or is judged by its own step.
+func (t *txn) mayHaveChanged(top fs.Ino, h *Hold) (bool, error) {
+	r := t.v.Base()
 	queue := []fs.Ino{top}
 	for i := 0; i < len(queue); i++ {
 		n, err := getInode(r, queue[i])
@@ -383,6 +384,14 @@ func mayHaveChanged(r kv.Reader, top fs.Ino, h *Hold) (bool, error) {
 			return true, err
 		}
 		for _, e := range entries {
+			now, stays, err := t.entry(n.Ino, e.Name)
+			if err != nil {
+				return true, err
+			}
+			if !stays || now.Ino != e.Attr.Ino {
+				continue
+			}
+
 			named, err := namedBy(r, nameIn{n.Ino, e.Name})
 			if err != nil || named > h.Num {
 				return true, err

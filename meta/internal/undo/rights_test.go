@@ -308,3 +308,24 @@ func TestLoggedUndoFollowsItsOwnRules(t *testing.T) {
 	expect(t, "a guest's rights", w.may("/d/a"), "r")
 	w.has("/b=2 /d/ /d/a=1 /priv/")
 }
+
+// The undo of a later call gives back a name that the undo of the move then takes away.
+func TestMoveBackIgnoresNamesThatItRemoves(t *testing.T) {
+	w := newWorld(t)
+	w.program("mkdir /pub; mkdir /priv")
+	w.chmod("/priv", 0o750)
+	w.call("v1", "/in", "mv /pub /priv/in; write /priv/in/log 1")
+	w.call("v1", "/in", "rm /priv/in/log")
+	_, list := w.undo(Request{Trigger: "f", Version: "v1"})
+	expect(t, "the report", report(list), "")
+}
+
+func TestMoveBackNarrowsWhatItRenamesWithin(t *testing.T) {
+	w := newWorld(t)
+	w.program("mkdir /pub; mkdir /priv; write /pub/a 1")
+	w.chmod("/priv", 0o750)
+	w.call("v1", "/in", "mv /pub /priv/in; mv /priv/in/a /priv/in/b")
+	w.program("write /priv/in/b 2")
+	w.undo(Request{Trigger: "f", Version: "v1"})
+	expect(t, "a guest's rights", w.may("/pub/a"), "")
+}
