@@ -137,7 +137,7 @@ var allowed = map[string]string{
 	"triggers/internal/usage": "fs triggers/script triggers/wake",
 	"triggers/internal/watch": "fs triggers/script ./admit ./chain ./gate ./registry",
 	"triggers/internal/dispatch": `fs triggers/script triggers/wake triggers/worker
-		./admit ./calllog ./egress ./feedindex ./gate ./passes ./registry ./run ./sched ./wait`,
+		./admit ./calllog ./chain ./egress ./feedindex ./gate ./passes ./registry ./run ./sched ./wait`,
 	"triggers/internal/deploy": `fs fs/acl fs/client triggers/layout triggers/script triggers/wake
 		./admit ./buildfile ./buildstore ./calllog ./gate ./host ./passes ./registry ./run`,
 	"triggers/internal/passes":     "fs triggers/wake ./host ./registry ./sched",

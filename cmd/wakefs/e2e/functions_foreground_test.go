@@ -14,7 +14,8 @@ import (
 
 // hasDemotedChild reports whether a process that the node has started runs under SCHED_IDLE.
 func (n *testNode) hasDemotedChild() bool {
-	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", n.cmd.Process.Pid)) // the pattern is valid
+	// The pattern is valid.
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", n.cmd.Process.Pid))
 	for _, list := range lists {
 		children, _ := os.ReadFile(list) // the thread may have ended
 		for child := range strings.FieldsSeq(string(children)) {

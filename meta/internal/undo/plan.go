@@ -13,9 +13,9 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// A plan says which later calls a run with Request.Replay takes back. It is found by rehearsal: when
-// the undo of a call has a conflict, the later calls that have touched that file are undone first,
-// and so on. If any of them may not be, none is taken back for that call's sake.
+// A plan says which later calls a run with Request.Replay takes back. It is found by rehearsal:
+// when the undo of a call has a conflict, the later calls that have touched that file are undone
+// first, and so on. If any of them may not be, none is taken back for that call's sake.
 type plan struct {
 	later   map[fs.TxNum]bool     // the calls to take back besides the selected ones
 	refused map[fs.TxNum]Conflict // why a later call keeps a selected one from being undone
@@ -40,7 +40,7 @@ type planner struct {
 	touched map[subject][]fs.TxNum // the calls in effect, oldest first
 	done    map[fs.TxNum]bool      // undone in the rehearsal
 	fresh   []fs.TxNum             // those of done that were undone for the present selected call
-	stuck   map[fs.TxNum]Conflict  // cannot be undone; the Conflict is zero if no later call is to blame
+	stuck   map[fs.TxNum]Conflict  // cannot be undone; zero if no later call is to blame
 }
 
 // makePlan returns the plan for the records in todo, which are sorted newest first.
@@ -96,8 +96,8 @@ func (p *planner) index(oldest fs.TxNum) error {
 	})
 }
 
-// add rehearses the undo of a selected call. If that succeeds, it keeps the outcome in view, and adds
-// the later calls that it needed to the plan.
+// add rehearses the undo of a selected call. If that succeeds, it keeps the outcome in view, and
+// adds the later calls that it needed to the plan.
 func (p *planner) add(view *kv.Overlay, num fs.TxNum) error {
 	if p.done[num] {
 		return nil

@@ -28,7 +28,7 @@ func (d *Dispatcher) loopStopped(c *activeCall) (others []fs.Invocation, stopped
 	return dueNow(others), true
 }
 
-// A call of a deep recursion keeps its slot for up to descentWait, until its events are in the queue.
+// A call of a deep recursion keeps its slot for up to descentWait, until its events are fetched.
 const (
 	descentWait = time.Second
 	descentPoll = time.Millisecond

@@ -24,7 +24,7 @@ func markWithTime(s *scene) worker.Outcome {
 	return succeeded
 }
 
-// wantResults checks that there are n results, and that all are of runs that began at since or later.
+// wantResults checks that there are n results, none of them of a run that began before since.
 func (s *stage) wantResults(n int, since time.Time) {
 	s.t.Helper()
 	found := 0

@@ -6,8 +6,8 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// The events of one recursion (fs.Event.Loop) run depth first. A cycle shows only at a depth, and in
-// the order of their IDs, a function with ten results would be called a million times before that.
+// The events of one recursion (fs.Event.Loop) run depth first. A cycle shows only at a depth, and
+// in the order of their IDs, a function with ten results would first be called a million times.
 
 // deepest returns the place of the item that should run instead of the unblocked one at first: the
 // oldest of the deepest in its loop that overtakes no event with which it shares an order key.

@@ -10,8 +10,8 @@ const (
 	idleContinue = 0.2
 )
 
-// Update takes the fraction of the CPU that is idle or, if that is less, of the time without requests
-// of users. It reports whether the node is idle.
+// Update takes the fraction of the CPU that is idle or, if that is less, of the time without
+// requests of users. It reports whether the node is idle.
 func (p *IdlePolicy) Update(left float64) bool {
 	idle := left >= idleContinue
 	if p.busy {

@@ -9,8 +9,8 @@ import (
 )
 
 // Functions do their I/O through the node, so the kernel's priorities do not reach it. While users
-// are active, each of their reads and writes is followed by a pause as long as itself, in which none
-// starts. A slow or crowded disk thus gets long pauses, and a call is slowed by about half at most.
+// are active, each of their reads and writes is followed by a pause as long as itself, in which
+// none starts. A slow or crowded disk thus gets long pauses, and a call keeps about half its speed.
 
 // maxPause bounds that pause, since a request may have waited out an outage.
 const maxPause = 250 * time.Millisecond

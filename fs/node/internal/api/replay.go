@@ -64,7 +64,7 @@ func (h *undoHandlers) replayRefusal(ctx context.Context, q *admin.UndoRequest, 
 	return "", nil
 }
 
-// A replayed event is checked after firstTurnPoll, and then at doubling intervals up to lastTurnPoll.
+// A replayed event is checked after firstTurnPoll, and then ever more rarely, up to lastTurnPoll.
 const (
 	firstTurnPoll = time.Millisecond
 	lastTurnPoll  = 200 * time.Millisecond
