@@ -45,7 +45,9 @@ func (c *checker) checkHolds() error {
 			}
 		}
 		for i := range h.Calls {
-			keys = append(keys, key1(nil, tagCall, h.Calls[i].ID))
+			if !h.Calls[i].continued() {
+				keys = append(keys, key1(nil, tagCall, h.Calls[i].ID))
+			}
 		}
 		for _, key := range keys {
 			if !c.has(key) {

@@ -79,8 +79,12 @@ type limits struct {
 // Call is an invocation that an undo record's Tx completed.
 type Call struct {
 	ID    fs.InvocationID
-	Event fs.Event
+	Event fs.Event // its Step only says whether another has followed; see continued
 }
+
+// continued reports whether the call has asked for a further step. The last step stands for them
+// all: only it is found by its ID, and only its event is queued again.
+func (c *Call) continued() bool { return c.Event.Step != 0 }
 
 // Input is a file that a call read.
 type Input struct {
@@ -473,7 +477,9 @@ func (t *txn) addHold(h *Hold) {
 		t.v.Set(keyPin(p.ino, p.hold), fs.AppendUint(fs.AppendInt(t.buf[:0], p.time), p.show))
 	}
 	for i := range h.Calls {
-		t.v.Set(key1(nil, tagCall, h.Calls[i].ID), fs.AppendUint(t.buf[:0], h.Num))
+		if !h.Calls[i].continued() {
+			t.v.Set(key1(nil, tagCall, h.Calls[i].ID), fs.AppendUint(t.buf[:0], h.Num))
+		}
 	}
 }
 
@@ -505,7 +511,9 @@ func (t *txn) releaseHold(num fs.TxNum) error {
 	c.TxNum, t.eff.History = t.num, true // the number is the version of fs.PastIno
 	t.putHold(&h, -1)
 	for i := range h.Calls {
-		t.v.Delete(key1(nil, tagCall, h.Calls[i].ID))
+		if !h.Calls[i].continued() {
+			t.v.Delete(key1(nil, tagCall, h.Calls[i].ID))
+		}
 	}
 	if len(pins) > 0 {
 		t.v.Set(key1(nil, tagReleased, num), nil)

@@ -55,7 +55,12 @@ func (t *txn) noteCall(op *fs.Ack, inv *fs.Invocation) error {
 	if t.num == 0 {
 		return nil
 	}
-	j.calls = append(j.calls, Call{inv.ID, inv.Event})
+	call := Call{inv.ID, inv.Event}
+	call.Event.Step = 0
+	if op.Again {
+		call.Event.Step = 1
+	}
+	j.calls = append(j.calls, call)
 	if len(j.calls) > 1 {
 		j.callFor[inv.Event.Ino] = len(j.calls) - 1
 		return nil

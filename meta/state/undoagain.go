@@ -19,6 +19,10 @@ func (t *txn) keepAsLetters(h *Hold) error {
 		return orElse(err, fs.E("", fs.KindNotFound, "trigger "+h.Trigger, nil))
 	}
 
+	if h.Calls[0].continued() { // it is the only one
+		return nil
+	}
+
 	t.putHold(h, -1)
 	h.Letters, h.Requeued = t.c.NextInvocation, false
 	t.putHold(h, 1)
@@ -34,7 +38,7 @@ func (t *txn) keepAsLetters(h *Hold) error {
 
 // queueAgain implements fs.Undo.Again.
 func (t *txn) queueAgain(h *Hold, skip []fs.InvocationID, r *fs.OpResult) error {
-	if h.UndoneBy == 0 || h.Requeued {
+	if h.UndoneBy == 0 || h.Requeued || len(h.Calls) > 0 && h.Calls[0].continued() && t.revised() {
 		return nil
 	}
 

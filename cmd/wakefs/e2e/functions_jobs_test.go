@@ -167,3 +167,20 @@ func TestWorkInSteps(t *testing.T) {
 	}
 	n.stop()
 }
+
+// TestUndoOfSteps takes back all steps of an event, and runs it again once.
+func TestUndoOfSteps(t *testing.T) {
+	n := startNode(t)
+	n.script(`mkdir mnt/jobs mnt/cursors`)
+	n.deploy("paging", strings.Replace(pagingScript, "'x'", "'b'", 1))
+	bad := n.triggers()["paging"].Version
+	n.write("jobs/a", "5")
+	n.expect("cursors/a", "bbbbb")
+
+	n.deploy("paging", pagingScript)
+	n.says(exitOK, []string{"function", "undo", "paging", bad, "--again"}, "5 calls undone", "1 event queued again")
+	n.ok("function", "wait")
+	n.expect("cursors/a", "xxxxx")
+	n.says(exitOK, []string{"fsck"}, "clean")
+	n.stop()
+}
