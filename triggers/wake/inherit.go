@@ -29,8 +29,8 @@ import (
 //
 // If that would make an index unreadable, skip private files, as the sample wordindex does.
 //
-// A result does not follow later changes to the permissions of its sources. All this protects a
-// result's content. Its name is as public as the directory that it is in.
+// A result follows later changes to the permissions of its sources only by [Context.Follow]. All
+// this protects a result's content. Its name is as public as the directory that it is in.
 //
 // A result outside a team's folder leaves out a member who is named on the source, unless she has a
 // passage. An owner without an account is assumed to be in the group of each folder above her file.

@@ -66,7 +66,8 @@ func TestBills(t *testing.T) {
 	o.handle(time.Minute, change)
 	o.handle(time.Minute, change)
 
-	// The function does not run for hours, in which the month ends. The new size counts from then on.
+	// The function does not run for hours, in which the month ends. The new size counts from then
+	// on.
 	o.Host.Measured[0].Stored = 1
 	o.handle(148*time.Minute, scheduled)
 	o.handle(0, scheduled)

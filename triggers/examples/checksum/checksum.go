@@ -1,7 +1,8 @@
 // Keeps a SHA256SUMS manifest in each folder below In, which sha256sum -c can verify. Only users
 // who can read every file that has been in a folder can read its manifest.
 //
-//wake:on ready,remove,rename ${In}/** !${In}/**/SHA256SUMS
+//wake:on ready,remove,rename,attrib ${In}/** !${In}/**/SHA256SUMS
+//wake:on rename,folder ${In}/**/SHA256SUMS
 //wake:allow write ${In}
 //wake:budget cpu=60s wall=300s memory=64MiB read=64GiB write=16MiB ops=1000000
 //wake:concurrency 8
@@ -29,12 +30,19 @@ const manifest = "SHA256SUMS"
 // Handle updates a file's line in its folder's manifest to match the file's current state.
 func Handle(c *wake.Context, e wake.Event) error {
 	file := e.Path
+	if e.Type == wake.Rename && e.Name == manifest && isInside(file) {
+		return prune(c, path.Dir(file))
+	}
 	if e.Type == wake.Rename {
 		file = e.OldPath // the new path gets its own arrive event
 	}
-	if !strings.HasPrefix(file, strings.TrimSuffix(In, "/")+"/") || path.Base(file) == manifest {
+	if !isInside(file) || path.Base(file) == manifest {
 		return nil
 	}
+	if e.Type == wake.Attrib {
+		return narrow(c, file)
+	}
+
 	sum, err := c.SHA256(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, wake.ErrIsDir) {
 		return err
@@ -42,8 +50,45 @@ func Handle(c *wake.Context, e wake.Event) error {
 	return update(c, file, sum)
 }
 
+func isInside(file string) bool { return strings.HasPrefix(file, strings.TrimSuffix(In, "/")+"/") }
+
+// narrow closes a manifest to those who cannot read one of its files. A folder protects its
+// manifest by itself.
+func narrow(c *wake.Context, file string) error {
+	list := path.Join(path.Dir(file), manifest)
+	for _, name := range []string{file, list} {
+		if info, err := c.Lstat(name); err != nil || !info.Mode().IsRegular() {
+			return nil
+		}
+	}
+	return c.Inherit(list, list, file)
+}
+
+// prune removes the lines of missing files from a manifest that has moved with its folder. Their
+// events were for the old place.
+func prune(c *wake.Context, dir string) error {
+	list := path.Join(dir, manifest)
+	sums, err := load(c, list)
+	if err != nil {
+		return err
+	}
+
+	before := len(sums)
+	for name := range sums {
+		if !c.Exists(path.Join(dir, unescaper.Replace(name))) {
+			delete(sums, name)
+		}
+	}
+	if len(sums) == before {
+		return nil
+	}
+	return save(c, list, sums, list)
+}
+
 // escaper escapes a name as sha256sum does. The line of an escaped name starts with a backslash.
 var escaper = strings.NewReplacer("\\", `\\`, "\n", `\n`, "\r", `\r`)
+
+var unescaper = strings.NewReplacer(`\\`, "\\", `\n`, "\n", `\r`, "\r")
 
 // update sets a file's checksum in its folder's manifest. An empty sum removes the file's line.
 func update(c *wake.Context, file, sum string) error {
@@ -53,17 +98,22 @@ func update(c *wake.Context, file, sum string) error {
 		return err
 	}
 	name = escaper.Replace(name)
-	if sums[name] == sum {
-		return nil
-	}
-	if sum == "" {
+	switch {
+	case sums[name] == sum:
+		return narrow(c, file)
+	case sum == "":
 		delete(sums, name)
-	} else {
-		sums[name] = sum
+		return save(c, dir+manifest, sums, dir+manifest)
 	}
+	sums[name] = sum
+	return save(c, dir+manifest, sums, dir+manifest, file)
+}
+
+func save(c *wake.Context, list string, sums map[string]string, from ...string) error {
 	if len(sums) == 0 {
-		return c.Remove(dir + manifest)
+		return c.Remove(list)
 	}
+
 	names := make([]string, 0, len(sums))
 	for n := range sums {
 		names = append(names, n)
@@ -76,10 +126,7 @@ func update(c *wake.Context, file, sum string) error {
 		}
 		out.WriteString(sums[n] + "  " + n + "\n")
 	}
-	if sum == "" {
-		return c.WriteFileFrom(dir+manifest, []byte(out.String()), dir+manifest)
-	}
-	return c.WriteFileFrom(dir+manifest, []byte(out.String()), dir+manifest, file)
+	return c.WriteFileFrom(list, []byte(out.String()), from...)
 }
 
 func load(c *wake.Context, file string) (map[string]string, error) {

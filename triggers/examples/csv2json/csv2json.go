@@ -3,6 +3,7 @@
 // fixed. It also converts Excel workbooks: NAME.xlsx becomes NAME.xlsx.json.
 //
 //wake:on ready ${In}/**/*.{csv,CSV,xlsx,XLSX}
+//wake:on attrib ${In}/**
 //wake:allow read ${In}
 //wake:allow write ${Out}
 //wake:budget cpu=30s wall=120s memory=64MiB read=1GiB write=4GiB ops=100000
@@ -51,12 +52,11 @@ var (
 
 // Handle converts the file that arrived.
 func Handle(c *wake.Context, e wake.Event) error {
-	stem := strings.TrimSuffix(e.Path, path.Ext(e.Path))
-	if isWorkbook(e.Path) {
-		stem = e.Path // it often lies beside a CSV file of the same name
+	if e.Type != wake.Arrive {
+		return c.Follow(e, wake.Results{In: In, Out: Out, Of: resultsOf})
 	}
-	out := path.Join(Out, strings.TrimPrefix(stem+".json", In))
 
+	out := resultOf(e.Path)
 	rows, err := convert(c, e.Path, out)
 	if errors.Is(err, wake.ErrFormat) {
 		// A retry would not help. Leave the reason where the sender expects the result.
@@ -71,6 +71,21 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 	c.Logf("%s: %d rows", out, rows)
 	return c.RemoveAll(out + ".error")
+}
+
+func resultsOf(source string) ([]string, error) {
+	if !isWorkbook(source) && !strings.EqualFold(path.Ext(source), ".csv") {
+		return nil, nil
+	}
+	return []string{resultOf(source), resultOf(source) + ".error"}, nil
+}
+
+func resultOf(table string) string {
+	stem := strings.TrimSuffix(table, path.Ext(table))
+	if isWorkbook(table) {
+		stem = table // it often lies beside a CSV file of the same name
+	}
+	return path.Join(Out, strings.TrimPrefix(stem+".json", In))
 }
 
 func isWorkbook(name string) bool { return strings.EqualFold(path.Ext(name), ".xlsx") }

@@ -7,6 +7,7 @@
 //
 //wake:compiled
 //wake:on ready ${In}/**/*.{csv,CSV}
+//wake:on attrib ${In}/**
 //wake:allow read ${In}
 //wake:allow write ${Out}
 //wake:budget cpu=5m wall=10m memory=256MiB read=4GiB write=4GiB ops=100000
@@ -63,7 +64,11 @@ const (
 
 // Handle converts the file that arrived.
 func Handle(c *wake.Context, e wake.Event) error {
-	out := path.Join(Out, strings.TrimPrefix(strings.TrimSuffix(e.Path, path.Ext(e.Path))+".parquet", In))
+	if e.Type != wake.Arrive {
+		return c.Follow(e, wake.Results{In: In, Out: Out, Of: resultsOf})
+	}
+
+	out := resultOf(e.Path)
 	options := wake.TableOptions{Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows}
 	t := &table{c: c, path: e.Path, options: options}
 
@@ -85,6 +90,17 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 	c.Logf("%s: %d rows", out, t.rows)
 	return c.RemoveAll(out + ".error")
+}
+
+func resultsOf(source string) ([]string, error) {
+	if !strings.EqualFold(path.Ext(source), ".csv") {
+		return nil, nil
+	}
+	return []string{resultOf(source), resultOf(source) + ".error"}, nil
+}
+
+func resultOf(table string) string {
+	return path.Join(Out, strings.TrimPrefix(strings.TrimSuffix(table, path.Ext(table))+".parquet", In))
 }
 
 // A table is a CSV file. It is read twice: for the types of its columns, and for their values.

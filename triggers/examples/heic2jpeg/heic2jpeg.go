@@ -7,6 +7,7 @@
 //	wakefs function allow heic2jpeg
 //
 //wake:on ready ${In}/**/*.{heic,HEIC,heif,HEIF}
+//wake:on attrib ${In}/**
 //wake:allow write ${In}
 //wake:allow run heif-convert
 package heic2jpeg
@@ -31,6 +32,10 @@ var (
 
 // Handle converts one photo.
 func Handle(c *wake.Context, e wake.Event) error {
+	if e.Type != wake.Arrive {
+		return c.Follow(e, wake.Results{In: In, Out: In, Of: func(source string) ([]string, error) { return resultsOf(c, source) }})
+	}
+
 	cmd := c.Command("heif-convert", "-q", strconv.Itoa(Quality), e.Path, e.Path+".jpg")
 	cmd.Paths = []string{e.Path + "-%d.jpg"} // so that it can replace earlier results
 	cmd.From = []string{e.Path}              // whoever cannot read the photo cannot read the copy
@@ -40,4 +45,12 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return wake.Permanent(err) // the converter rejects the file, and would again
 	}
 	return err
+}
+
+func resultsOf(c *wake.Context, source string) ([]string, error) {
+	results := []string{source + ".jpg"}
+	for n := 1; c.Exists(source + "-" + strconv.Itoa(n) + ".jpg"); n++ {
+		results = append(results, source+"-"+strconv.Itoa(n)+".jpg")
+	}
+	return results, nil
 }

@@ -6,6 +6,7 @@
 //	wakefs function allow ocr
 //
 //wake:on ready ${In}/**/*.{png,PNG,jpg,JPG,jpeg,JPEG,tif,TIF,tiff,TIFF,bmp,webp}
+//wake:on attrib ${In}/**
 //wake:allow read ${In}
 //wake:allow write ${Out}
 //wake:allow run tesseract
@@ -36,6 +37,10 @@ var (
 
 // Handle reads one image.
 func Handle(c *wake.Context, e wake.Event) error {
+	if e.Type != wake.Arrive {
+		return c.Follow(e, wake.Results{In: In, Out: Out, Of: resultsOf})
+	}
+
 	text, err := c.CreateFrom(path.Join(Out, strings.TrimPrefix(e.Path, In)+".txt"), e.Path)
 	if err != nil {
 		return err
@@ -49,4 +54,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return wake.Permanent(err) // tesseract rejects the file, and would again
 	}
 	return errors.Join(err, text.Close())
+}
+
+func resultsOf(source string) ([]string, error) {
+	return []string{path.Join(Out, strings.TrimPrefix(source, In)+".txt")}, nil
 }

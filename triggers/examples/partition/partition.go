@@ -4,6 +4,7 @@
 // that arrives again replaces its earlier output.
 //
 //wake:on ready ${In}/**/*.{jsonl,JSONL} !${Out}/rejected/**
+//wake:on attrib ${In}/**
 //wake:allow read ${In}
 //wake:allow write ${Out}
 //wake:budget cpu=120s wall=300s memory=512MiB read=128MiB write=512MiB ops=100000
@@ -40,6 +41,10 @@ var (
 
 // Handle writes the tables for the file that arrived.
 func Handle(c *wake.Context, e wake.Event) error {
+	if e.Type != wake.Arrive {
+		return c.Follow(e, wake.Results{In: In, Out: Out, Of: func(source string) ([]string, error) { return resultsOf(c, source) }})
+	}
+
 	days := map[string][]map[string]string{}
 	columns := map[string]bool{}
 	var rejected []string
@@ -62,7 +67,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if err != nil {
 		return err
 	}
-	name := strings.TrimSuffix(strings.TrimPrefix(e.Path, strings.TrimSuffix(In, "/")+"/"), path.Ext(e.Path))
+	name := nameOf(e.Path)
 	if err := dropOld(c, name); err != nil {
 		return err
 	}
@@ -81,6 +86,29 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return nil
 	}
 	return c.WriteFileFrom(path.Join(Out, "rejected", name+".jsonl"), []byte(strings.Join(rejected, "")), e.Path)
+}
+
+// resultsOf returns the paths that a file's results may have.
+func resultsOf(c *wake.Context, source string) ([]string, error) {
+	if !strings.EqualFold(path.Ext(source), ".jsonl") {
+		return nil, nil
+	}
+
+	results := []string{path.Join(Out, "rejected", nameOf(source)+".jsonl")}
+	days, err := c.ReadDir(Out)
+	for _, day := range days {
+		if strings.HasPrefix(day.Name(), "date=") {
+			results = append(results, path.Join(Out, day.Name(), nameOf(source)+".csv"))
+		}
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return results, err
+}
+
+func nameOf(source string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(source, strings.TrimSuffix(In, "/")+"/"), path.Ext(source))
 }
 
 // parse returns the fields of a JSON object as strings. Nested values remain JSON.

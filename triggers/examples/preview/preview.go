@@ -7,6 +7,7 @@
 //	wakefs function allow preview
 //
 //wake:on ready ${In}/**/*.{pdf,PDF,doc,DOC,docx,odt,rtf,xls,XLS,xlsx,ods,ppt,PPT,pptx,odp}
+//wake:on attrib ${In}/**
 //wake:ignore own
 //wake:allow read ${In}
 //wake:allow write ${Out}
@@ -41,10 +42,11 @@ var (
 
 // Handle makes the preview of one document.
 func Handle(c *wake.Context, e wake.Event) error {
-	dir := path.Join(Out, strings.TrimPrefix(e.Path, In))
-	if info, err := c.Lstat(dir); err == nil && info.Mode().IsRegular() {
-		dir += ".preview" // Out overlaps In, and a document has that name
+	if e.Type != wake.Arrive {
+		return c.Follow(e, wake.Results{In: In, Out: Out, Of: func(source string) ([]string, error) { return resultsOf(c, source) }})
 	}
+
+	dir := folderOf(c, e.Path)
 	// Unlike a folder from MkdirAll, one made for a result can be deleted by the users of Out.
 	empty := path.Join(dir, "empty")
 	if err := errors.Join(c.RemoveAll(dir), c.WriteFileFrom(empty, nil, e.Path), c.Remove(empty)); err != nil {
@@ -66,6 +68,28 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return err
 	}
 	return run(c, e, "pdftotext", "-layout", pdf, dir+"/text.txt")
+}
+
+// resultsOf returns the files in the folder of a document.
+func resultsOf(c *wake.Context, source string) (results []string, err error) {
+	dir := folderOf(c, source)
+	if info, err := c.Lstat(dir); err != nil || !info.IsDir() {
+		return nil, nil
+	}
+
+	entries, err := c.ReadDir(dir)
+	for _, entry := range entries {
+		results = append(results, path.Join(dir, entry.Name()))
+	}
+	return results, err
+}
+
+func folderOf(c *wake.Context, document string) string {
+	dir := path.Join(Out, strings.TrimPrefix(document, In))
+	if info, err := c.Lstat(dir); err == nil && info.Mode().IsRegular() {
+		dir += ".preview" // Out overlaps In, and a document has that name
+	}
+	return dir
 }
 
 // run runs a program whose results only the readers of the document may read.

@@ -8,6 +8,7 @@
 //	wakefs function allow pystats
 //
 //wake:on ready ${In}/**/*.csv
+//wake:on attrib ${In}/**
 //wake:files pystats.py
 //wake:allow read ${In}
 //wake:allow write ${Out}
@@ -55,6 +56,10 @@ var (
 
 // Handle runs the script on one file.
 func Handle(c *wake.Context, e wake.Event) error {
+	if e.Type != wake.Arrive {
+		return c.Follow(e, wake.Results{In: In, Out: Out, Of: resultsOf})
+	}
+
 	out := path.Join(Out, strings.TrimPrefix(e.Path, In)+".json")
 	rows := out + ".rows" // never visible, because this call removes it again
 	options := wake.TableOptions{Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows}
@@ -76,4 +81,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 		c.Log(strings.TrimSpace(note))
 	}
 	return c.Remove(rows)
+}
+
+func resultsOf(source string) ([]string, error) {
+	return []string{path.Join(Out, strings.TrimPrefix(source, In)+".json")}, nil
 }

@@ -4,10 +4,12 @@
 // Set limits in limits.csv in Out with lines of the form FOLDER,BYTES, such as /home/ada,10GiB. The
 // folder * sets the default. Semicolons or tabs may replace the commas, as spreadsheets write them,
 // and further columns are ignored. The report says so if a limit cannot be read. A folder is
-// measured a few seconds after a file in it arrives or is removed, and all folders are measured
-// when the limits are saved.
+// measured a few seconds after a file in it arrives, moves or is removed. All folders are measured
+// each hour, and when the limits are saved. A file counts with its size, and with several hard
+// links once, as for du --apparent-size.
 //
-//wake:on arrive,remove ${In}/*/** ${Out}/limits.csv !${Out}/report.csv
+//wake:every @hourly
+//wake:on arrive,remove,rename ${In}/*/** ${Out}/limits.csv !${Out}/report.csv
 //wake:allow read ${In}
 //wake:allow write ${Out}
 //wake:batch 1000 5s
@@ -63,12 +65,18 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 	}
 	todo, saved := map[string]bool{}, false
 	for _, e := range events {
-		if e.Path != path.Join(Out, limits) {
-			name, _, _ := strings.Cut(strings.TrimPrefix(e.Path, strings.TrimSuffix(In, "/")+"/"), "/")
-			todo[path.Join(In, name)] = true
+		if e.Type != wake.Every && e.Path != path.Join(Out, limits) {
+			for _, p := range []string{e.Path, e.OldPath} {
+				if below, inside := strings.CutPrefix(p, strings.TrimSuffix(In, "/")+"/"); inside {
+					name, _, _ := strings.Cut(below, "/")
+					todo[path.Join(In, name)] = true
+				}
+			}
 			continue
 		}
-		saved = true
+
+		saved = saved || e.Type != wake.Every
+		clear(rows) // some of their folders may be gone
 		folders, err := c.ReadDir(In)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -100,11 +108,14 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 
 // measure returns the report row for a folder, or nil if the folder no longer exists.
 func measure(c *wake.Context, folder string, allowed map[string]string) ([]string, error) {
-	files, size := int64(0), int64(0)
+	files, size, linked := int64(0), int64(0), map[uint64]bool{}
 	err := c.Walk(folder, func(_ string, info wake.FileInfo) error {
-		if info.Mode().IsRegular() {
+		if info.Mode().IsRegular() && !linked[info.Ino()] {
 			files++
 			size += info.Size()
+		}
+		if info.Mode().IsRegular() && info.Nlink() > 1 {
+			linked[info.Ino()] = true
 		}
 		return nil
 	})

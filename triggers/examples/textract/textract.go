@@ -1,6 +1,6 @@
 // Extracts the text of the documents below In into Out, where tools like grep can search it. It
 // reads PDF, .docx and .odt files, and text files inside .zip archives. Removing a document removes
-// its text.
+// its text, and making it private does the same to its text.
 //
 // In a PDF it reads uncompressed and Flate-compressed streams, and maps character codes with each
 // font's ToUnicode table, or else as Latin-1. That covers most output of office suites, browsers
@@ -8,6 +8,7 @@
 // so in the log and in the last line of the text. The sample preview reads such files with poppler.
 //
 //wake:on ready,remove,rename ${In}/**/*.{pdf,zip,docx,odt,PDF,ZIP,DOCX,ODT}
+//wake:on attrib ${In}/**
 //wake:allow read ${In}
 //wake:allow write ${Out}
 //wake:budget cpu=120s wall=300s memory=256MiB read=256MiB write=64MiB ops=10000
@@ -51,15 +52,14 @@ const (
 
 // Handle updates a document's text to match the document's current state.
 func Handle(c *wake.Context, e wake.Event) error {
-	document := e.Path
-	if e.Type == wake.Rename {
-		document = e.OldPath // the new path gets its own arrive event
+	if e.Type != wake.Arrive {
+		return c.Follow(e, wake.Results{In: In, Out: Out, Of: resultsOf})
 	}
-	name, ok := strings.CutPrefix(document, strings.TrimSuffix(In, "/")+"/")
-	if !ok {
+
+	document, result := e.Path, resultOf(e.Path)
+	if !strings.HasPrefix(document, strings.TrimSuffix(In, "/")+"/") {
 		return nil
 	}
-	result := path.Join(Out, name+".txt")
 	text, doubt, err := extract(c, document)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -78,6 +78,12 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 	return c.WriteFileFrom(result, []byte(text), document)
 }
+
+func resultsOf(source string) ([]string, error) {
+	return []string{resultOf(source)}, nil
+}
+
+func resultOf(document string) string { return path.Join(Out, strings.TrimPrefix(document, In)+".txt") }
 
 var errNoText = errors.New("no text")
 

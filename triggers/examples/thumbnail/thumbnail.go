@@ -1,15 +1,14 @@
 // Makes a thumbnail of each photo below In, in a thumbs folder next to the photo. If that is not
 // possible, as for HEIC and raw files, thumbs/NAME.txt explains why. Removing a photo removes its
-// thumbnail.
+// thumbnail, and making it private does the same to its thumbnail.
 //
-//wake:on ready,remove,rename ${In}/** !${In}/**/thumbs/*
+//wake:on ready,remove,rename,attrib ${In}/** !${In}/**/thumbs/*
 //wake:allow write ${In}
 //wake:budget cpu=20s wall=60s memory=1GiB read=1GiB write=16MiB ops=10000
 package thumbnail
 
 import (
 	"errors"
-	"io/fs"
 	"path"
 	"strings"
 
@@ -29,13 +28,29 @@ var (
 
 // Handle updates a photo's thumbnail to match the photo's current state.
 func Handle(c *wake.Context, e wake.Event) error {
-	photo := e.Path
-	if e.Type == wake.Rename {
-		photo = e.OldPath // the new path gets its own arrive event
+	if e.Type != wake.Arrive {
+		return c.Follow(e, wake.Results{In: In, Out: In, Of: resultsOf})
 	}
-	if !strings.HasPrefix(photo, strings.TrimSuffix(In, "/")+"/") {
+
+	results, _ := resultsOf(e.Path)
+	if results == nil || !strings.HasPrefix(e.Path, strings.TrimSuffix(In, "/")+"/") {
 		return nil
 	}
+	thumb, reason := results[0], results[1]
+
+	err := c.Thumbnail(e.Path, thumb, Size)
+	switch {
+	case err == nil:
+		return c.RemoveAll(reason)
+	case errors.Is(err, wake.ErrFormat), errors.Is(err, wake.ErrImageTooLarge):
+		// A retry would not help. Leave the reason in place of the thumbnail.
+		return errors.Join(c.RemoveAll(thumb), c.WriteFileFrom(reason, []byte(err.Error()+"\n"), e.Path))
+	}
+	return err
+}
+
+// resultsOf returns the path of a photo's thumbnail, and that of the reason why there is none.
+func resultsOf(photo string) ([]string, error) {
 	thumb := path.Join(path.Dir(photo), "thumbs", path.Base(photo))
 	reason := thumb + ".txt"
 	switch strings.ToLower(path.Ext(photo)) {
@@ -44,18 +59,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 		".orf", ".raf", ".rw2":
 		thumb += ".png" // thumbnails of these formats are PNGs
 	default:
-		return nil
+		return nil, nil
 	}
-
-	err := c.Thumbnail(photo, thumb, Size)
-	switch {
-	case err == nil:
-		return c.RemoveAll(reason)
-	case errors.Is(err, fs.ErrNotExist):
-		return errors.Join(c.RemoveAll(thumb), c.RemoveAll(reason))
-	case errors.Is(err, wake.ErrFormat), errors.Is(err, wake.ErrImageTooLarge):
-		// A retry would not help. Leave the reason in place of the thumbnail.
-		return errors.Join(c.RemoveAll(thumb), c.WriteFileFrom(reason, []byte(err.Error()+"\n"), photo))
-	}
-	return err
+	return []string{thumb, reason}, nil
 }

@@ -7,6 +7,7 @@
 //	wakefs function allow transcode
 //
 //wake:on ready ${In}/**/*.{mov,MOV,mp4,MP4,m4v,mkv,webm,avi,AVI,mts,MTS,mpg,wmv}
+//wake:on attrib ${In}/**
 //wake:ignore own
 //wake:allow read ${In}
 //wake:allow write ${Out}
@@ -40,12 +41,17 @@ var (
 
 // Handle transcodes one video.
 func Handle(c *wake.Context, e wake.Event) error {
+	if e.Type != wake.Arrive {
+		return c.Follow(e, wake.Results{In: In, Out: Out, Of: resultsOf})
+	}
+
 	out := path.Join(Out, strings.TrimPrefix(e.Path, In))
 	cmd := c.Command("ffmpeg", "-y", "-v", "error", "-stats", "-i", e.Path,
 		// H.264 needs an even width and height. With faststart, playing begins during the download.
 		"-vf", "scale=trunc(iw/2)*2:trunc(ih/2)*2", "-pix_fmt", "yuv420p", "-c:v", "libx264", "-preset", Preset,
 		"-c:a", "aac", "-movflags", "+faststart", out+".mp4",
-		// The poster is a typical one of the first frames. With -update, a % in the name is no pattern.
+		// The poster is a typical one of the first frames. With -update, a % in the name is no
+		// pattern.
 		"-vf", "scale='min(1280,iw)':-2,thumbnail=30", "-frames:v", "1", "-update", "1", out+".jpg")
 	cmd.From = []string{e.Path} // whoever cannot read the video cannot read the results
 	err := cmd.Run()
@@ -54,4 +60,9 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return wake.Permanent(err) // ffmpeg rejects the file, and would again
 	}
 	return err
+}
+
+func resultsOf(source string) ([]string, error) {
+	out := path.Join(Out, strings.TrimPrefix(source, In))
+	return []string{out + ".mp4", out + ".jpg"}, nil
 }

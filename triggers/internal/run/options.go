@@ -38,9 +38,9 @@ type Options struct {
 	// Idle returns the fraction of the node's CPU, 0 to 1, that is unused. It drives //wake:idle.
 	// One goroutine calls it, at most a few times a second. nil: always 1.
 	Idle func() float64
-	// Quiet returns the fraction of the recent time, 0 to 1, without requests of users. It counts like
-	// Idle, but on every node: they share the leader and the disks. It must be safe for concurrent
-	// use. nil: always 1.
+	// Quiet returns the fraction of the recent time, 0 to 1, without requests of users. It counts
+	// like Idle, but on every node: they share the leader and the disks. It must be safe for
+	// concurrent use. nil: always 1.
 	Quiet func() float64
 	// OwnerLimits are cluster-wide rate limits on the functions of each owner except root.
 	OwnerLimits []fs.Limit

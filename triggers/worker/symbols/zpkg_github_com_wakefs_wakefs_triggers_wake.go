@@ -77,6 +77,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"Problem":        reflect.ValueOf((*wake.Problem)(nil)),
 		"Request":        reflect.ValueOf((*wake.Request)(nil)),
 		"Response":       reflect.ValueOf((*wake.Response)(nil)),
+		"Results":        reflect.ValueOf((*wake.Results)(nil)),
 		"RetryError":     reflect.ValueOf((*wake.RetryError)(nil)),
 		"S3Key":          reflect.ValueOf((*wake.S3Key)(nil)),
 		"Stepper":        reflect.ValueOf((*wake.Stepper)(nil)),
