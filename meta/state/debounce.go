@@ -10,28 +10,50 @@ import (
 // become invalid, so a scheduler that has already read them cannot commit them.
 func (q *txQueue) debounce(inv *fs.Invocation, s *stats) error {
 	for _, key := range settlingKeys(inv) {
-		var id fs.InvocationID
-		ok, err := load(q.v, key, func(d *fs.Decoder) { id = fs.InvocationID(d.Uint()) })
+		old, err := q.settling(key)
 		if err != nil {
 			return err
 		}
-		if ok {
-			var old fs.Invocation
-			ok, err = load(q.v, key1(q.key[:0], tagInvocation, id), old.Decode)
-			if err != nil {
+		if old != nil && old.RetryAt > q.tx.Time && q.supersedes(&inv.Event, &old.Event) {
+			if err := q.withdraw(old, s); err != nil {
 				return err
-			}
-			if ok && old.RetryAt > q.tx.Time && q.supersedes(&inv.Event, &old.Event) {
-				if err := q.endDebounce(&old); err != nil {
-					return err
-				}
-				q.deleteInvocation(tagInvocation, &old)
-				s.Queued--
-				s.Backlog--
 			}
 		}
 		q.v.Set(key, fs.AppendUint(nil, inv.ID))
 	}
+	return nil
+}
+
+// settling returns the invocation that has a key of the debounce index, or nil.
+func (q *txQueue) settling(key []byte) (*fs.Invocation, error) {
+	var id fs.InvocationID
+	ok, err := load(q.v, key, func(d *fs.Decoder) { id = fs.InvocationID(d.Uint()) })
+	if err != nil || !ok {
+		return nil, err
+	}
+
+	inv := new(fs.Invocation)
+	ok, err = load(q.v, key1(q.key[:0], tagInvocation, id), inv.Decode)
+	if err != nil || !ok {
+		return nil, err
+	}
+	return inv, nil
+}
+
+// settlingAt returns the newest debounced invocation of a path, or nil if its first attempt has
+// ended.
+func (q *txQueue) settlingAt(trigger, path string) (*fs.Invocation, error) {
+	return q.settling(settlingKeys(&fs.Invocation{Trigger: trigger, Event: fs.Event{Path: path}})[1])
+}
+
+// withdraw removes a debounced invocation as if it had never been queued.
+func (q *txQueue) withdraw(inv *fs.Invocation, s *stats) error {
+	if err := q.endDebounce(inv); err != nil {
+		return err
+	}
+	q.deleteInvocation(tagInvocation, inv)
+	s.Queued--
+	s.Backlog--
 	return nil
 }
 

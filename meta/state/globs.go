@@ -44,6 +44,58 @@ func (g *glob) matches(path string) bool {
 	return strings.HasPrefix(path, g.dir) && doublestar.MatchUnvalidated(g.pattern, path)
 }
 
+// mayMatchIn reports whether the glob could match a name in a folder.
+func (g *glob) mayMatchIn(dir string) bool {
+	last := strings.LastIndexByte(g.pattern, '/')
+	name := g.pattern[last+1:]
+	crossesFolders := strings.Contains(name, "**") || strings.Count(name, "}") > strings.Count(name, "{")
+	switch {
+	case g.name || crossesFolders:
+		return g.name || isBelow(dir, g.dir)
+	case dir == "/":
+		return last == 0 || g.pattern[:last] == "/**"
+	}
+	return doublestar.MatchUnvalidated(g.pattern[:last], dir)
+}
+
+// nameParts returns the alternatives for the last name of the glob, and what follows the last * in
+// those that have one.
+func (g *glob) nameParts() (names, endings []string) {
+	for _, pattern := range expandBraces(g.pattern) {
+		name := pattern[strings.LastIndexByte(pattern, '/')+1:]
+		names = append(names, name)
+		if star := lastStar(name); star >= 0 && star+1 < len(name) {
+			endings = append(endings, name[star+1:])
+		}
+	}
+	return names, endings
+}
+
+// lastStar returns the index of the last wildcard * in a pattern, or -1.
+func lastStar(pattern string) int {
+	last := -1
+	inClass := false
+	for i := 0; i < len(pattern); i++ {
+		switch c := pattern[i]; {
+		case c == '\\':
+			i++
+		case c == '[' || c == ']':
+			inClass = c == '['
+		case c == '*' && !inClass:
+			last = i
+		}
+	}
+	return last
+}
+
+// literalPrefix returns the text with which all matches of a pattern begin.
+func literalPrefix(pattern string) string {
+	if meta := strings.IndexAny(pattern, `*?[{\`); meta >= 0 {
+		return pattern[:meta]
+	}
+	return pattern
+}
+
 func anyMatches(list []glob, path string) bool {
 	for i := range list {
 		if list[i].matches(path) {
@@ -60,10 +112,14 @@ const maxAlternatives = 500
 // alternatives expands the braces of a pattern that starts with "/**/{". It returns other patterns
 // unchanged.
 func alternatives(pattern string) []string {
-	list := []string{pattern}
 	if !strings.HasPrefix(pattern, "/**/{") {
-		return list
+		return []string{pattern}
 	}
+	return expandBraces(pattern)
+}
+
+func expandBraces(pattern string) []string {
+	list := []string{pattern}
 	for i := 0; i < len(list) && len(list) < maxAlternatives; {
 		if next := firstBraces(list[i]); next != nil {
 			list = slices.Replace(list, i, i+1, next...)

@@ -1,6 +1,9 @@
 package state
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/kv"
 )
@@ -21,11 +24,63 @@ type subscriber struct {
 
 	owner      fs.Cred
 	restricted bool // gets events only for files that owner can see
+	foreign    bool // gets no events of its own changes
+
+	needs       []need // those that are a head's own
+	needsFolder bool   // it needs the whole folder of a head, which is then a marker
+	hasFolders  bool   // a rule selects folders
+	hasUnits    bool   // it has any of these, or strays
+	hasDoubts   bool
 }
 
 type pattern struct {
 	types      fs.EventType
 	globs, not []glob
+
+	named, temporary []glob // the two parts of not
+
+	folders  []glob // the globs that select folders
+	doubtful []glob
+	guessed  []glob
+	lowered  []glob // globs in lower case, if it has guessed
+}
+
+func patternOf(on *fs.Match) pattern {
+	p := pattern{types: on.Events, globs: globs(on.Globs)}
+	for i := range on.Not {
+		if i+1 == on.Temporary {
+			p.temporary = globs(on.Not[i : i+1])
+		} else {
+			p.named = append(p.named, globs(on.Not[i:i+1])...)
+		}
+	}
+	p.not = slices.Concat(p.named, p.temporary)
+
+	for _, g := range p.globs {
+		if on.Events&fs.EventReady != 0 && selectsFolders(g) {
+			p.folders = append(p.folders, g)
+		}
+	}
+
+	if on.Doubtful != "" {
+		p.doubtful = globs([]string{on.Doubtful})
+	}
+	if on.Guessed != "" {
+		p.guessed = globs([]string{on.Guessed})
+		for _, text := range on.Globs {
+			p.lowered = append(p.lowered, globs([]string{strings.ToLower(text)})...)
+		}
+	}
+	return p
+}
+
+// named returns the trigger with a name, or nil.
+func (m *matcher) named(name string) *subscriber {
+	i := slices.IndexFunc(m.list, func(w subscriber) bool { return w.name == name })
+	if i < 0 {
+		return nil
+	}
+	return &m.list[i]
 }
 
 // refresh reloads the triggers from the view if their epoch has changed. With off, it clears them.
@@ -59,10 +114,49 @@ func (m *matcher) refresh(r kv.Reader, epoch uint64, off bool) error {
 func subscriberOf(tr *fs.Trigger) subscriber {
 	w := subscriber{name: tr.Name, owner: tr.Owner, settle: tr.Settle, live: tr.Deployed}
 	for _, on := range tr.On {
-		w.on = append(w.on, pattern{types: on.Events, globs: globs(on.Globs), not: globs(on.Not)})
+		p := patternOf(&on)
+		w.on = append(w.on, p)
 		w.restricted = w.restricted || on.Events&fs.EventRestricted != 0
+		w.foreign = w.foreign || on.Events&fs.EventForeign != 0
+		w.hasFolders = w.hasFolders || len(p.folders) > 0
+		w.hasUnits = w.hasUnits || len(p.folders)+len(p.guessed)+len(on.Needs) > 0
+		w.hasDoubts = w.hasDoubts || len(p.doubtful) > 0
+		if len(on.Needs) > 0 { // all rules with ready have the same
+			w.setNeeds(on.Needs)
+		}
 	}
 	return w
+}
+
+func (w *subscriber) setNeeds(names []string) {
+	w.needsFolder = slices.Contains(names, ".")
+	w.needs = nil
+	for _, name := range names {
+		if n := parseNeed(name); !n.isShared() {
+			w.needs = append(w.needs, n)
+		}
+	}
+}
+
+// readyGlobs yields the globs of the rules with ready.
+func (w *subscriber) readyGlobs(yield func(*glob) bool) {
+	for i := range w.on {
+		p := &w.on[i]
+		for k := range p.globs {
+			if p.types&fs.EventReady != 0 && !yield(&p.globs[k]) {
+				return
+			}
+		}
+	}
+}
+
+// excludes reports whether a rule with ready excludes a path, other than by !temporary.
+func (w *subscriber) excludes(path string) bool {
+	return slices.ContainsFunc(w.on, func(p pattern) bool { return p.types&fs.EventReady != 0 && anyMatches(p.named, path) })
+}
+
+func (w *subscriber) isTemporary(path string) bool {
+	return slices.ContainsFunc(w.on, func(p pattern) bool { return anyMatches(p.temporary, path) })
 }
 
 func (m *matcher) add(tr *fs.Trigger) {
@@ -75,6 +169,9 @@ func (m *matcher) add(tr *fs.Trigger) {
 		if w.restricted && on.Events&(fs.EventCreate|fs.EventRemove) != 0 {
 			m.types |= fs.EventRename // to the owner, a rename may look like a create or remove
 		}
+	}
+	if w.hasUnits || w.hasDoubts {
+		m.types |= fs.EventRemove
 	}
 	m.list = append(m.list, w)
 }

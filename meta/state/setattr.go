@@ -62,8 +62,25 @@ func (t *txn) setAttr(op *fs.SetAttr, r *fs.OpResult) error {
 			return err
 		}
 	}
+	if err := t.renewMarker(op, n); err != nil {
+		return err
+	}
 	if op.Set&fs.SetSize != 0 && op.Set&fs.SetClose != 0 {
 		return t.events.emitClosed(n)
+	}
+	return nil
+}
+
+// renewMarker lets an empty file arrive again that is truncated or touched, since it has no other
+// way to be written. The truncated file arrives when it is closed.
+func (t *txn) renewMarker(op *fs.SetAttr, n *inode) error {
+	isMarker := n.IsRegular() && n.Size == 0 && n.Arrived == n.DataVersion
+	switch {
+	case !isMarker:
+	case op.Set&fs.SetSize != 0 && t.events.wants(fs.EventArrive) && t.revised():
+		n.Arrived = 0
+	case op.Set&fs.SetMtimeNow != 0 && t.events.wants(fs.EventReady) && t.revised():
+		return t.events.arriveForReady(n)
 	}
 	return nil
 }

@@ -1,0 +1,100 @@
+package state
+
+import (
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// A glob that ends in a slash selects folders. A file below such a folder that is written, arrives
+// or leaves is an arrival of the folder, which then waits for the settle time. A file with a
+// temporary name only restarts a wait that is under way: it may be a part in the making, or just the
+// trace of a visitor.
+
+// quietFolderOf returns the outermost folder above a path that a rule selects, or "". It does not
+// if the rule excludes the path, other than by !temporary.
+func (w *subscriber) quietFolderOf(p string) (folder string, temporary bool) {
+	for end := 1; w.hasFolders && end < len(p); end++ {
+		if p[end] != '/' {
+			continue
+		}
+		for i := range w.on {
+			rule := &w.on[i]
+			if anyMatches(rule.folders, p[:end+1]) && !anyMatches(rule.named, p[:end]) && !anyMatches(rule.named, p) {
+				return p[:end], anyMatches(rule.temporary, p)
+			}
+		}
+	}
+	return "", false
+}
+
+// stirFolder records a change to the file at a path, which may be "".
+func (ev *txEvents) stirFolder(w *subscriber, p string) error {
+	folder, temporary := w.quietFolderOf(p)
+	switch {
+	case folder == "":
+		return nil
+	case temporary:
+		return ev.postpone(w, folder)
+	}
+	return ev.arriveAsUnit(w, folder)
+}
+
+// postpone restarts the settle time of a head whose first call is still to come.
+func (ev *txEvents) postpone(w *subscriber, head string) error {
+	waiting, err := ev.queue.settlingAt(w.name, head)
+	if err != nil || waiting == nil {
+		return err
+	}
+	return ev.arriveAsUnit(w, head)
+}
+
+// stirWritten counts the writes to files that are still open, such as logs, as changes of their
+// folders. It does not begin a wait, since each of these files arrives when it is closed.
+func (ev *txEvents) stirWritten(inodes []*inode) error {
+	for i := range ev.triggers.list {
+		w := &ev.triggers.list[i]
+		if !w.hasFolders || ev.isOwn(w) {
+			continue
+		}
+
+		for _, n := range inodes {
+			if !n.data || n.gone || n.Nlink == 0 || n.Arrived == n.DataVersion {
+				continue
+			}
+			p, err := ev.tree.path(n)
+			if err != nil {
+				return err
+			}
+			if folder, _ := w.quietFolderOf(p); folder != "" {
+				if err := ev.postpone(w, folder); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// enqueueInFolder turns an arrival that fs.Enqueue brings into that of the folder of its file. It
+// reports whether there is such a folder, and returns the invocation unless the Tx has queued it
+// before.
+func (ev *txEvents) enqueueInFolder(trigger string, e *fs.Event) (id fs.InvocationID, inFolder bool, err error) {
+	w := ev.triggers.named(trigger)
+	if w == nil || e.Type != fs.EventArrive || w.matches(fs.EventArrive, e.Path) {
+		return 0, false, nil
+	}
+	folder, _ := w.quietFolderOf(e.Path)
+	if folder == "" || !ev.revised() {
+		return 0, false, nil
+	}
+
+	id = ev.c.NextInvocation
+	err = ev.arriveAsUnit(w, folder)
+	if ev.c.NextInvocation == id {
+		id = 0
+	}
+	return id, true, err
+}
+
+func selectsFolders(g glob) bool { return strings.HasSuffix(g.pattern, "/") }

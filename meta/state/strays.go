@@ -1,0 +1,141 @@
+package state
+
+import (
+	"bytes"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+)
+
+// This file keeps the notes of type fs.Stray. A note goes when its name does, or when a call has
+// handled its unit, so there are no more notes than names. A leader of an earlier release removes
+// none, so the reader checks each against the tree.
+
+// noteStray records that the file at p has not woken the trigger. key is p, or a folder above it.
+func (ev *txEvents) noteStray(w *subscriber, key, p string, cause fs.StrayCause) {
+	if ev.revised() {
+		stray := fs.Stray{Path: p, Cause: cause, Time: ev.tx.Time}
+		ev.v.Set(NoteKey(fs.StrayNote(w.name, key)), stray.Append(nil))
+	}
+}
+
+func (ev *txEvents) dropStray(w *subscriber, key string) error {
+	note := NoteKey(fs.StrayNote(w.name, key))
+	_, found, err := ev.v.Get(note)
+	if err != nil {
+		return storage(err)
+	}
+	if found && ev.revised() {
+		ev.v.Delete(note)
+	}
+	return nil
+}
+
+// forgetStrays deletes the note of the name that an event has taken away.
+func (ev *txEvents) forgetStrays(w *subscriber, e *event) error {
+	if left := e.formerName(); left != "" {
+		return ev.dropStray(w, left)
+	}
+	return nil
+}
+
+// formerName returns the path that a file has lost by the event, or "".
+func (e *event) formerName() string {
+	if e.typ == fs.EventRemove {
+		return e.path
+	}
+	return e.oldPath
+}
+
+// noteNearMiss records an arrival that only a guess about its name, or its case, keeps from a rule.
+func (ev *txEvents) noteNearMiss(w *subscriber, p string) {
+	if folder, _ := w.quietFolderOf(p); folder != "" || w.matches(fs.EventArrive, p) {
+		return
+	}
+
+	for i := range w.on {
+		rule := &w.on[i]
+		if len(rule.guessed) == 0 || rule.types&fs.EventArrive == 0 || anyMatches(rule.named, p) {
+			continue
+		}
+
+		if anyMatches(rule.globs, p) && anyMatches(rule.guessed, p) {
+			ev.noteStray(w, p, p, fs.StrayTemporary)
+		}
+		if missed := rule.matchIgnoringCase(p); missed != "" && !anyMatches(rule.temporary, p) {
+			ev.noteStray(w, missed, missed, fs.StrayOtherCase)
+		}
+	}
+}
+
+// matchIgnoringCase returns the path, or the folder above it, that the rule selects if case is
+// ignored, or "".
+func (rule *pattern) matchIgnoringCase(p string) string {
+	if anyMatches(rule.lowered, strings.ToLower(p)) {
+		return p
+	}
+	for dir := dirOf(p); len(rule.folders) > 0 && dir != "/"; dir = dirOf(dir) {
+		if anyMatches(rule.lowered, strings.ToLower(dir)+"/") && !anyMatches(rule.named, dir) {
+			return dir
+		}
+	}
+	return ""
+}
+
+// noteLate records an arrival below a folder whose marker has been handled.
+func (ev *txEvents) noteLate(w *subscriber, p string) error {
+	if !w.needsFolder || w.excludes(p) || w.isTemporary(p) {
+		return nil
+	}
+
+	for dir := p; dir != "/"; {
+		dir = dirOf(dir)
+		_, found, err := ev.handled(w, dir)
+		if err != nil {
+			return err
+		}
+		if found {
+			ev.noteStray(w, dir, p, fs.StrayLate)
+			return nil
+		}
+	}
+	return nil
+}
+
+// dropUnitNotes deletes the notes about a trigger's strays and folders.
+func (ev *txEvents) dropUnitNotes(trigger string) error {
+	var keys [][]byte
+	for _, prefix := range []string{fs.StrayNote(trigger, ""), fs.HandledNote(trigger, "")} {
+		if err := scanNotesFrom(ev.v, prefix, func(k, _ []byte) (bool, error) {
+			keys = append(keys, bytes.Clone(k))
+			return true, nil
+		}); err != nil {
+			return err
+		}
+	}
+
+	if len(keys) > 0 && ev.revised() {
+		for _, k := range keys {
+			ev.v.Delete(k)
+		}
+	}
+	return nil
+}
+
+// Strays returns up to limit notes of a trigger's strays, by their names.
+func Strays(r kv.Reader, trigger string, limit int) (map[string][]byte, error) {
+	notes := make(map[string][]byte)
+	err := scanNotesFrom(r, fs.StrayNote(trigger, ""), func(k, v []byte) (bool, error) {
+		notes[string(k[1:])] = bytes.Clone(v)
+		return len(notes) < limit, nil
+	})
+	return notes, wrapErr("strays", trigger, err)
+}
+
+// scanNotesFrom scans the notes whose names begin with prefix, which ends in a slash.
+func scanNotesFrom(r kv.Reader, prefix string, fn func(k, v []byte) (bool, error)) error {
+	end := NoteKey(prefix)
+	end[len(end)-1]++
+	return scan(r, NoteKey(prefix), end, false, fn)
+}
