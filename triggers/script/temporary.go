@@ -1,11 +1,38 @@
 package script
 
-import "strings"
+import (
+	"slices"
+	"strings"
+
+	"github.com/bmatcuk/doublestar/v4"
+)
 
 // Temporary is the exclusion that !temporary stands for in a //wake:on directive. It matches the
 // names that programs use for incomplete files and for auxiliary files next to a user's own. A file
 // that is later renamed to its final name arrives under that name.
-var Temporary = "/**/{" + eitherCase(strings.Join(temporaryFiles, ",")+",{"+strings.Join(temporaryFolders, ",")+"}/**") + "}"
+var Temporary = anyOf(slices.Concat(temporaryFiles, randomFiles), slices.Concat(temporaryFolders, randomFolders))
+
+// Guessed matches those names of Temporary that only look random. A person is told of such a file
+// if it stays.
+var Guessed = anyOf(randomFiles, randomFolders)
+
+// Doubtful matches the temporary names of Excel and nginx, which devices also give to the files
+// that they number. Under !temporary, the events of these names wait to see if they stay.
+var Doubtful = "/**/{" + strings.Repeat("[0-9a-fA-F]", 6) + "00,*.*.000" + strings.Repeat("[0-9]", 7) + "}"
+
+// evident matches the names of Temporary that say what they are.
+var evident = anyOf(temporaryFiles, temporaryFolders)
+
+// IsTemporary reports whether !temporary excludes a path.
+func IsTemporary(path string) bool { return doublestar.MatchUnvalidated(Temporary, path) }
+
+// IsEvidentlyTemporary is like IsTemporary, but ignores the names that only look random.
+func IsEvidentlyTemporary(path string) bool { return doublestar.MatchUnvalidated(evident, path) }
+
+// anyOf returns the glob for some names of files, and for some folders with all that is in them.
+func anyOf(files, folders []string) string {
+	return "/**/{" + eitherCase(strings.Join(files, ",")+",{"+strings.Join(folders, ",")+"}/**") + "}"
+}
 
 // wordTemporary is the exclusion's name in a directive.
 const wordTemporary = "temporary"
@@ -19,25 +46,15 @@ var temporaryFiles = []string{
 	"*.part-frag*", "*.ytdl", "{*.temp,*.f[0-9][0-9][0-9],*].f[0-9]*}.{mp4,mkv,webm,m4a}", // yt-dlp
 	// aria2, FDM, Resilio, µTorrent, qBittorrent, BitComet
 	"*.aria2", "*.aria2__temp", "*.fdmdownload", "*.!{sync,ut,qb}", "*.bc!",
-	// Nextcloud and ownCloud clients, LibreOffice locks; rsync
-	"*.~*", ".*." + strings.Repeat("[a-zA-Z0-9]", 6),
+	// Nextcloud and ownCloud clients, LibreOffice locks
+	"*.~*",
 	".in.*", ".pureftpd-upload.*", ".davfs.tmp*", // ProFTPD, lftp; Pure-FTPd; Apache
-	".sftpgo-upload.*", // SFTPGo
-	// nginx; not the timestamps in log file names
-	"*.*.000" + strings.Repeat("[0-9]", 7),
+	".sftpgo-upload.*",                                            // SFTPGo
 	"*_exiftool_tmp", "*.[a-z]??_original", "*.[a-z]???_original", // ExifTool
 	"*~", "~$*", ".#*", "#*#", // editor backups; Office locks; Emacs
 	"*.swp", ".*.sw[a-pxA-PX]", "*.kate-swp", "*___jb_{tmp,old}___", // Vim, Kate, JetBrains
 	// GNOME; files removed while open
 	".goutputstream-*", ".fuse_hidden*", ".nfs*", ".smbdelete*", ".afpdeleted*",
-	strings.Repeat("[0-9a-fA-F]", 6) + "00",                                 // Excel
-	"[s][e][d]" + random("[A-Z]", "[0-9][a-z]"), "*.[or]" + random("[A-Z]"), // sed -i; patch
-	// perl -i; ln -f; strip, ar; zip
-	"{XX,[C][u],[s][t],[z][i]}" + random("[a-z][A-Z]", "[0-9A-Za-z][A-Z][a-z]", "[0-9][a-z]"),
-	// KDE programs
-	"*." + random("[a-z][A-Z]", "[0-9A-Za-z][A-Z][a-z]"),
-	// Emacs, gphoto2; Python
-	"tmp{,file}" + strings.Repeat("[0-9A-Za-z]", 6), "tmp" + strings.Repeat("[0-9a-z_]", 8),
 	// Git; other lock files, such as Cargo.lock, are the user's
 	"tmp_{obj,pack,idx,rev}_*", "*.git/**/{*.lock,.tmp-*}",
 	"*.{db,db3,sqlite,sqlite3}-{journal,wal,shm}", // SQLite
@@ -47,13 +64,27 @@ var temporaryFiles = []string{
 	"._*", ".ds_store", "thumbs.db", "desktop.ini", "*:zone.identifier",
 }
 
+// randomFiles is like temporaryFiles, for the names that mkstemp(3) and its kin generate.
+var randomFiles = []string{
+	".*." + strings.Repeat("[a-zA-Z0-9]", 6),                                // rsync
+	"[s][e][d]" + random("[A-Z]", "[0-9][a-z]"), "*.[or]" + random("[A-Z]"), // sed -i; patch
+	// perl -i; ln -f; strip, ar; zip
+	"{XX,[C][u],[s][t],[z][i]}" + random("[a-z][A-Z]", "[0-9A-Za-z][A-Z][a-z]", "[0-9][a-z]"),
+	// KDE programs
+	"*." + random("[a-z][A-Z]", "[0-9A-Za-z][A-Z][a-z]"),
+	// Emacs, gphoto2; Python
+	"tmp{,file}" + strings.Repeat("[0-9A-Za-z]", 6), "tmp" + strings.Repeat("[0-9a-z_]", 8),
+}
+
+// randomFolders has the same for folders: those of mktemp.
+var randomFolders = []string{"tmp." + strings.Repeat("[0-9A-Za-z]", 10)}
+
 // temporaryFolders is like temporaryFiles, but also matches folders and everything in them.
 var temporaryFolders = []string{
 	// Firefox, Nextcloud, KDE; rclone, Edge; Chrome; Opera; Safari
 	"*.part", "*.partial", "*.crdownload", "*.opdownload", "*.download",
 	"*.tmp", ".~tmp~", ".rsync-partial", // Office, Syncthing, Unison; rsync
-	// mktemp; GNOME's archives
-	"tmp." + strings.Repeat("[0-9A-Za-z]", 10), ".fr-" + strings.Repeat("[0-9A-Za-z]", 6),
+	".fr-" + strings.Repeat("[0-9A-Za-z]", 6),               // GNOME's archives
 	"node_modules/.*-" + strings.Repeat("[0-9A-Za-z]", 8),   // npm
 	"*.sb-????????-??????", "(a document being saved by *)", // macOS
 	".trash-*", ".trashes", "$recycle.bin", "#recycle", "@recycle", // trash folders

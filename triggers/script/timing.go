@@ -127,10 +127,7 @@ func (d *directives) contradictions() {
 	if at, ok := d.seen["needs"]; ok && !s.hasReady() {
 		d.errorf(at, "%sneeds applies to rules with ready, but there is none; write one, such as %[1]son ready /inbox/*.shp", prefix)
 	}
-	if at, ok := d.seen["ignore"]; ok && s.Settle > 0 {
-		d.errorf(at, "%signore own cannot be used with %[1]ssettle, "+
-			"where the function's own change would replace the event of somebody else's", prefix)
-	}
+	d.checkFolderRules()
 	if at, ok := d.seen["retry"]; ok && d.seen["attempts"] != 0 {
 		d.errorf(at, "%sretry is the old name of %sattempts; use only one of them", prefix, prefix)
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
-	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
@@ -23,6 +22,7 @@ import (
 //	its file has a writer         waits                             waits
 //	its file is unfinished        - (the log says so)               held for a person
 //	a mate is not whole           -                                 waits
+//	its folder may be a late part -                                 refused
 //	its call has met an obstacle  waits                             waits
 
 // A Judge applies the rules. It is safe for concurrent use.
@@ -40,10 +40,11 @@ const (
 	RunEvent    action = iota
 	forgetEvent        // it is no longer waiting
 	DropEvent
-	ParkEvent  // until something in Verdict.Reads changes
-	HoldEvent  // as a dead letter; see dispatch/unfinished.go
-	FailEvent  // it uses up an attempt
-	RetryEvent // it could not be judged
+	ParkEvent   // until something in Verdict.Reads changes
+	HoldEvent   // as a dead letter; see dispatch/unfinished.go
+	FailEvent   // it uses up an attempt
+	RetryEvent  // it could not be judged
+	RefuseEvent // as a dead letter, until a person retries it
 )
 
 // A Verdict is the decision about one invocation.
@@ -54,6 +55,7 @@ type Verdict struct {
 	Action action
 	Reason string      // for a person; a drop without one is not logged
 	Wait   wait.Reason // of ParkEvent and RetryEvent
+	Notes  []string    // for the log of its call
 
 	Ready  bool // its rule has `ready`
 	hidden bool // the function's owner cannot look at its path
@@ -83,7 +85,7 @@ func (v *Verdict) Shown() fs.Invocation {
 // Decide completes a verdict. behind holds the later invocations of the same call.
 func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *Verdict, behind []fs.Invocation) error {
 	// A later event may have superseded it since it was fetched.
-	hasWaited := t.Settle > 0 || v.Inv.Error != "" || v.Past.Since != 0
+	hasWaited := t.Settle > 0 || v.Inv.RetryAt != 0 || v.Inv.Error != "" || v.Past.Since != 0
 	if hasWaited && len(registry.StillWaiting(ctx, j.Meta, []fs.Invocation{*v.Inv})) == 0 {
 		v.Action = forgetEvent
 		return nil
@@ -94,7 +96,7 @@ func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v 
 	}
 
 	if v.Inv.Event.Type == fs.EventArrive {
-		v.Ready = spec.WantsReady(v.Inv.Event.Path)
+		v.Ready = v.Inv.Event.IsFolderArrival() || spec.WantsReady(v.Inv.Event.Path)
 		if err := j.JudgeFile(ctx, v, t.Owner, behind); err != nil || v.Action != RunEvent {
 			return err
 		}
@@ -104,8 +106,8 @@ func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v 
 			return err
 		}
 	}
-	if v.Ready && len(spec.Needs) > 0 {
-		if err := j.judgeMates(ctx, t, spec, v); err != nil || v.Action != RunEvent {
+	if v.Ready && (len(spec.Needs) > 0 || v.Inv.Event.IsFolderArrival()) {
+		if err := j.judgeUnit(ctx, t, spec, v); err != nil || v.Action != RunEvent {
 			return err
 		}
 	}
@@ -124,6 +126,15 @@ func (v *Verdict) Look(ctx context.Context, m fs.Meta, owner fs.Cred) (err error
 	defer done()
 
 	e := &v.Inv.Event
+	if e.IsFolderArrival() {
+		v.File, err = view.FindFolder(ctx, e.Path)
+		v.hidden = fs.KindOf(err) == fs.KindAccess // judgeParts reports that
+		if v.hidden {
+			v.File, err = gate.File{Attr: fs.Attr{Ino: e.Ino, Mode: e.Mode}}, nil
+		}
+		v.Reads = view.Tx().Pre
+		return err
+	}
 	if v.Ready {
 		v.File, err = view.Find(ctx, e.Path)
 		v.hidden = fs.KindOf(err) == fs.KindAccess // the call reports that, if it needs the file
@@ -149,7 +160,7 @@ func (j *Judge) JudgeFile(ctx context.Context, v *Verdict, owner fs.Cred, behind
 	switch {
 	case err != nil:
 		return err
-	case later != 0 && v.Ready:
+	case later != 0 && v.Ready && !v.File.IsDir() && !v.File.Untouched(&v.Inv.Event):
 		v.set(DropEvent, fmt.Sprintf("the file has arrived again, as invocation %d", later))
 	case later != 0:
 		v.set(DropEvent, "")
@@ -181,37 +192,6 @@ func (v *Verdict) successor(
 		return 0, nil
 	}
 	return queued.Later(ctx, m, v.Inv)
-}
-
-// judgeMates looks for the names of //wake:needs, with the rights and the confinement of a call.
-func (j *Judge) judgeMates(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *Verdict) error {
-	h := host.New(ctx, j.Meta, j.Stripes, j.Clock, t, nil, 0)
-	defer func() { _ = h.View().Close(ctx) }() // it has no changes
-	h.Confine(spec)
-
-	scratch, done := ViewAs(ctx, j.Meta, t.Owner)
-	defer done()
-
-	mates := gate.Mates{
-		View: gate.View{Speculation: h.View(), Outside: j.Meta}, Resolve: h.Resolve, Scratch: scratch, Own: v.File.Ino,
-	}
-	for _, p := range spec.NeedsOf(v.Inv.Event.Path) {
-		obstacle, err := mates.Check(ctx, p)
-		if slices.Contains([]fs.Kind{fs.KindAccess, fs.KindLoop, fs.KindNameTooLong}, fs.KindOf(err)) {
-			v.set(FailEvent, fmt.Sprintf("cannot look for %q, which //wake:needs names: %v", p, err))
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		if obstacle != nil {
-			v.await(obstacle)
-			break
-		}
-	}
-
-	v.dependOn(h.Tx().Pre)
-	return nil
 }
 
 // judgeObstacle keeps a call from running again while the file that has stopped it is as it was.

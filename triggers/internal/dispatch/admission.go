@@ -48,6 +48,8 @@ func (d *Dispatcher) admit(c *activeCall, spec *script.Spec, call []fs.Invocatio
 			again = append(again, d.failed(c.ctx, one, &c.trigger, run.EndOf(&run.FunctionError{Msg: v.Reason}), fs.Report{}, &e)...)
 		case admit.HoldEvent:
 			again = append(again, d.holdUnfinished(c, one, v.Reason)...)
+		case admit.RefuseEvent:
+			again = append(again, d.refuse(c, one, v.Reason)...)
 		case admit.RetryEvent:
 			again = append(again, d.retryLater(one, v.Wait)...)
 		}
@@ -69,6 +71,15 @@ func (d *Dispatcher) admit(c *activeCall, spec *script.Spec, call []fs.Invocatio
 	return a, nil
 }
 
+// refuse makes a dead letter of one invocation, without a call. It returns the invocation if that
+// fails.
+func (d *Dispatcher) refuse(c *activeCall, one []fs.Invocation, why string) (again []fs.Invocation) {
+	d.dropSuperseded(c.ctx, one, &c.trigger, "has a later content")
+
+	e := run.EntryOf(one, &c.trigger, d.o.Clock())
+	return d.failed(c.ctx, one, &c.trigger, run.EndOf(&run.FunctionError{Msg: why, Permanent: true}), fs.Report{}, &e)
+}
+
 func (a *admission) add(v *admit.Verdict, spec *script.Spec) {
 	shown := v.Shown()
 	if v.Ready || sharesReadyRule(spec, &shown.Event) {
@@ -78,6 +89,9 @@ func (a *admission) add(v *admit.Verdict, spec *script.Spec) {
 	}
 	if why := v.File.Unfinished(); why != "" {
 		a.notes += fmt.Sprintf("wakefs: %q is unfinished: %s\n", shown.Event.Path, why)
+	}
+	for _, note := range v.Notes {
+		a.notes += "wakefs: " + note + "\n"
 	}
 
 	a.call = append(a.call, *v.Inv)
@@ -171,7 +185,7 @@ func (d *Dispatcher) overtakenBy(admitted []fs.Invocation, spec *script.Spec) (i
 		inv := &admitted[i]
 		for _, id := range d.q.Overtaken(inv) {
 			earlier := fs.Invocation{ID: id, Trigger: inv.Trigger, Event: fs.Event{Type: fs.EventArrive, Path: inv.Event.Path}}
-			mergeable := d.q.WaitOf(&earlier).ForFile || spec.WantsReady(inv.Event.Path)
+			mergeable := d.q.WaitOf(&earlier).ForFile || inv.Event.IsFolderArrival() || spec.WantsReady(inv.Event.Path)
 			if mergeable && gate.Supersedes(inv, &earlier) {
 				ids = append(ids, id)
 			}

@@ -44,22 +44,40 @@ func (f *File) Describe(e *fs.Event) {
 // Find returns the regular file at a path. It follows no symbolic link, since the paths of events
 // have none. Errors: KindAccess.
 func (v View) Find(ctx context.Context, p string) (File, error) {
+	a, err := v.lookUp(ctx, p)
+	if err != nil || a.Ino == 0 {
+		return File{}, err
+	}
+	return v.Follow(ctx, p, a.Ino)
+}
+
+// FindFolder is Find for a folder. It does not look at what is in it.
+func (v View) FindFolder(ctx context.Context, p string) (File, error) {
+	a, err := v.lookUp(ctx, p)
+	if err != nil || !a.IsDir() {
+		return File{}, err
+	}
+	return File{Attr: a}, nil
+}
+
+// lookUp returns what is at a path, or zero.
+func (v View) lookUp(ctx context.Context, p string) (fs.Attr, error) {
 	a := fs.Attr{Ino: fs.RootIno, Mode: fs.ModeDir}
 	for name := range strings.SplitSeq(strings.TrimPrefix(p, "/"), "/") {
 		if !a.IsDir() {
-			return File{}, nil
+			return fs.Attr{}, nil
 		}
 
 		var err error
 		a, err = v.Lookup(ctx, a.Ino, name)
 		if isGone(err) {
-			return File{}, nil
+			return fs.Attr{}, nil
 		}
 		if err != nil {
-			return File{}, err
+			return fs.Attr{}, err
 		}
 	}
-	return v.Follow(ctx, p, a.Ino)
+	return a, nil
 }
 
 // Follow returns the regular file that was at a path, wherever it is now.
@@ -86,9 +104,14 @@ type Mates struct {
 	Scratch View
 	// Own is the event's file, which is judged by itself.
 	Own fs.Ino
+	// Tolerates reports whether a file in a directory may stay as it is, although it is not whole.
+	Tolerates func(*fs.Attr, *Obstacle) bool
+	// Saw is told of each file in a directory that is no obstacle.
+	Saw func(path string, f *File)
 }
 
-// Check returns nil if a path exists, and all files at or below it are whole.
+// Check returns nil if a path exists, and all files at or below it are whole. One that the path
+// names itself is never tolerated.
 func (m Mates) Check(ctx context.Context, p string) (*Obstacle, error) {
 	a, err := m.Resolve(p)
 	switch {
@@ -129,8 +152,15 @@ func (m Mates) checkEntry(ctx context.Context, p string, a *fs.Attr) (*Obstacle,
 	}
 
 	f, err := m.Scratch.Follow(ctx, p, a.Ino)
-	if f.Obstacle == nil || err != nil {
+	if f.Gone() || err != nil {
 		return nil, err
 	}
-	return m.Check(ctx, p) // again in View, since the wait depends on this file
+	if f.Obstacle != nil && !m.Tolerates(&f.Attr, f.Obstacle) {
+		if o, err := m.Check(ctx, p); o != nil || err != nil { // again in View, since the wait depends on this file
+			return o, err
+		}
+	}
+
+	m.Saw(p, &f)
+	return nil, nil
 }

@@ -2,11 +2,13 @@ package host
 
 import (
 	"context"
+	"path"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // No call opens, moves or removes the file of its arrival while that has a writer. A call for a
@@ -16,7 +18,7 @@ import (
 //	read, move, link   waits             waits
 //	remove, replace    waits             goes on
 //
-// Logs and SQLite databases may never be closed, so they are read and moved as they are.
+// Some files may never become whole, so they are read and moved as they are; see Tolerates.
 
 // whole is the state of these checks. With the zero value, a call may touch any file.
 type whole struct {
@@ -89,10 +91,18 @@ func (h *Host) mayUse(name string, a *fs.Attr) error {
 	}
 
 	obstacle, err := gate.View{Speculation: h.spec, Outside: h.meta}.Inspect(h.ctx, name, a)
-	if obstacle == nil || h.staysOpen(name, a) {
+	if obstacle == nil || h.Tolerates(a, obstacle) {
 		return err
 	}
 	return h.whole.stop(obstacle)
+}
+
+// Tolerates reports whether a file that is not whole holds up nothing, unless a rule or a need names
+// it. A log or an SQLite database may stay open for good, and its writer is often ended by a signal.
+// Nobody will complete an unfinished file with a temporary name.
+func (h *Host) Tolerates(a *fs.Attr, o *gate.Obstacle) bool {
+	isLeftOver := o.Unfinished != "" && (strings.EqualFold(path.Ext(o.Path), ".log") || script.IsTemporary(o.Path))
+	return isLeftOver || h.staysOpen(o.Path, a)
 }
 
 // staysOpen reports whether a file is a log, or part of an SQLite database.

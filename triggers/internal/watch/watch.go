@@ -119,6 +119,10 @@ func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error
 	if err != nil {
 		return nil, fs.E("watch", fs.KindInvalid, "", err)
 	}
+	if rule.SelectsFolders() {
+		return nil, fs.Errorf("watch", fs.KindInvalid, "",
+			"only a function can wait for a folder; end the glob in /** for everything in that folder")
+	}
 	if err := w.begin(ctx, name, registry.MatchOf(rule), &q); err != nil {
 		return nil, err
 	}

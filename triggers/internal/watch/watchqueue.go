@@ -22,6 +22,7 @@ type delivery struct {
 	events    []WatchEvent
 	obsolete  []fs.InvocationID
 	held      bool // an arrival waits for its file
+	delayed   bool // an event waits to see if its name stays
 	expanding bool // the leader has yet to queue the events of a moved folder
 }
 
@@ -38,7 +39,7 @@ func (w *Watches) await(ctx context.Context, name string, ready, wait bool) ([]W
 			return found.events, err
 		}
 
-		if found.held && !found.expanding { // a new event comes with a change too
+		if found.held && !found.expanding && !found.delayed { // a new event comes with a change too
 			if _, _, err := w.meta.Changes(ctx, at); err != nil {
 				return nil, err
 			}
@@ -80,6 +81,10 @@ func (w *Watches) collect(ctx context.Context, name string, ready, wait bool) (f
 func (w *Watches) sort(ctx context.Context, to *delivery, inv fs.Invocation, behind []fs.Invocation, ready bool) error {
 	if inv.Event.Type == fs.EventFolder {
 		to.expanding = true
+		return nil
+	}
+	if inv.RetryAt > w.clock() {
+		to.delayed = true
 		return nil
 	}
 	if inv.Event.Type != fs.EventArrive {
