@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"fmt"
+	"io"
 	"maps"
 	"regexp"
 	"strings"
@@ -34,6 +36,14 @@ func addNeeds(name string, files map[string]string, needs []string, takesAll boo
 		files[main] = strings.Replace(files[main], rule, rule+exclusionsOf(spec.Needs), 1)
 	}
 	return nil
+}
+
+// adviseSettle says how to avoid a call between the files of a delivery that is sent again.
+func adviseSettle(out io.Writer, needs []string, settles bool, how string) {
+	names := strings.Join(needs, " ")
+	if !settles && (strings.Contains(names, "{stem}") || strings.Contains(names, "{name}")) {
+		fmt.Fprintf(out, "if files are sent again, it runs after each of them; for one call when all have come, add %s\n", how)
+	}
 }
 
 // exclusionsOf returns the words that keep a rule from matching the needed files.

@@ -54,7 +54,10 @@ with --run, put it into /state/NAME, which must have mode 700.
 --run SCRIPT is short for "-- INTERPRETER SCRIPT {file} {out}", and prints the command that it chose.
 
 With --needs the function waits for further files in the folder of the one that has arrived. {name}
-is that file's name, {stem} is the name without its ending, and . is the whole folder.`,
+is that file's name, {stem} is the name without its ending, and . is the whole folder.
+
+If --match ends in a slash, the command runs once for each such folder, when nothing in it has
+changed for the time of --settle. {file} and {dir} are then that folder.`,
 		Example: `  wakefs function new invoices --like csv2json
   wakefs function test invoices.go --file orders.csv
 
@@ -63,7 +66,9 @@ is that file's name, {stem} is the name without its ending, and . is the whole f
   wakefs function test convert --file letter.pdf
 
   wakefs function new align --match '*_R1.fq' --needs '{stem}_R2.fq' -- \
-      ./align.sh {file} {dir}/{stem}_R2.fq {out}/{stem}.bam`,
+      ./align.sh {file} {dir}/{stem}_R2.fq {out}/{stem}.bam
+
+  wakefs function new pack --match '*.d/' --settle 10m -- tar -C {dir} -cf {out}/{stem}.tar .`,
 		Args: args(nameAndCommand),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			name := a[0]
@@ -94,13 +99,16 @@ is that file's name, {stem} is the name without its ending, and . is the whole f
 			if err := addNeeds(name, files, around.Needs, like == ""); err != nil {
 				return err
 			}
+			settles := strings.Contains(files[name+".go"], "\n//wake:settle ")
 			if compiled || script.IsCompiled(name, files) {
-				return createCompiled(cmd.OutOrStdout(), name, files)
+				err = createCompiled(cmd.OutOrStdout(), name, files)
+			} else {
+				err = createPlain(cmd.OutOrStdout(), name, files)
 			}
-			if err := createAll(files); err != nil {
+			if err != nil {
 				return err
 			}
-			printNextSteps(cmd.OutOrStdout(), name, files)
+			adviseSettle(cmd.OutOrStdout(), around.Needs, settles, "//wake:settle 1m")
 			return nil
 		},
 	}
@@ -121,6 +129,14 @@ func goBuilds(file string) bool {
 	ctx.OpenFile = func(string) (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("package p")), nil }
 	ok, err := ctx.MatchFile(".", file)
 	return ok && err == nil
+}
+
+func createPlain(out io.Writer, name string, files map[string]string) error {
+	if err := createAll(files); err != nil {
+		return err
+	}
+	printNextSteps(out, name, files)
+	return nil
 }
 
 // createCompiled writes a function into a folder of its own, as a compiled one.

@@ -20,7 +20,8 @@ func commandFlags(o *wrap.Options) *pflag.FlagSet {
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
 	f.StringVar(&o.In, "in", "/inbox", "the folder in wakefs where the command's files arrive")
 	f.StringVar(&o.Out, "out", "/outbox", "the folder in wakefs for the command's results")
-	f.StringVar(&o.Match, "match", "*", "the names of the files to handle, such as '*.{csv,CSV}'")
+	f.StringVar(&o.Match, "match", "*", "the names of the files to handle, such as '*.{csv,CSV}', or of the folders, such as '*.d/'")
+	f.DurationVar(&o.Settle, "settle", 0, "how long a file, with those that it needs, or a folder must be quiet, such as 10m")
 	f.BoolVar(&o.Flat, "flat", false, "all results go into --out, also those of files in subfolders")
 	f.StringVar(&o.Stdout, "stdout", "", "the file that gets what the command prints, such as '{out}/{stem}.txt'")
 	f.StringArrayVar(&o.Env, "env", nil, "NAME=VALUE sets a variable for the command; NAME alone takes its value from here")
@@ -141,6 +142,10 @@ func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
 	if f.State != "" {
 		fmt.Fprintf(out, "what it writes into its current folder is kept in %s\n", f.State)
 	}
+	if both := o.OtherCase(); both != "" {
+		fmt.Fprintf(out, "upper and lower case differ; for both, use --match %s\n", wrap.ShellWord(both))
+	}
+	adviseSettle(out, o.Needs, o.Settle != 0, "--settle 1m")
 	if !o.Flat {
 		fmt.Fprintf(out, "a file in %s gets %s for its results; with --flat, all get %s\n",
 			path.Join(o.In, "SUBFOLDER"), path.Join(o.Out, "SUBFOLDER"), o.Out)

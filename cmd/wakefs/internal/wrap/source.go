@@ -77,6 +77,9 @@ func (b *builder) directives() (lines []string) {
 	add("allow tcp", strings.TrimSpace, b.o.Servers...)
 	add("secret", strings.TrimSpace, b.o.Secrets...)
 	add("budget", strings.TrimSpace, b.o.Budget...)
+	if b.o.Settle != 0 {
+		lines = append(lines, "settle "+b.o.Settle.String())
+	}
 	if b.o.Loopback {
 		lines = append(lines, "allow loopback")
 	}

@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -27,11 +28,12 @@ type Options struct {
 	Script  string   // a local script, for which New chooses the Command
 	Stdout  string
 
-	In, Out     string   // the defaults of its folders
-	Read, Write []string // further folders
-	Match       string   // a glob for the names of its input files
-	Needs       []string // the caller adds their directive
-	Flat        bool     // the results of files in subfolders go into Out too
+	In, Out     string        // the defaults of its folders
+	Read, Write []string      // further folders
+	Match       string        // a glob for the names of its input files
+	Needs       []string      // the caller adds their directive
+	Settle      time.Duration // how long a file or folder must be quiet; 0: no wait
+	Flat        bool          // the results of files in subfolders go into Out too
 
 	With        []string // further local paths
 	Env         []string // NAME=VALUE, or NAME for the value that it has here
@@ -44,8 +46,7 @@ type Options struct {
 
 // isPerFolder reports whether the function is called once for a folder, not for each of its files.
 func (o *Options) isPerFolder() bool {
-	needs := strings.Fields(strings.Join(o.Needs, " "))
-	return !strings.ContainsAny(path.Base(o.Match), "*?") || slices.Contains(needs, ".")
+	return !strings.ContainsAny(path.Base(o.Match), "*?") || o.needsFolder()
 }
 
 // A Function is what New has made.
@@ -95,7 +96,8 @@ func New(o Options) (*Function, error) {
 	b.roots = []string{root}
 
 	steps := []func() error{
-		b.checkOptions, b.chooseCommand, b.checkLine, b.addProgram, b.addArguments, b.addCalled, b.env.useActive,
+		b.checkOptions, b.checkUnit, b.chooseCommand, b.checkLine, b.addProgram, b.addArguments,
+		b.addCalled, b.env.useActive,
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
