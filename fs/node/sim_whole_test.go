@@ -23,7 +23,9 @@ import (
 // (sim_whole_mates_test.go), and some are killed halfway (sim_whole_killed_test.go). Functions
 // archive and remove whatever they are called for, fail now and then, and are saved again
 // (sim_whole_functions_test.go). The leader fails meanwhile. In the end, each record must be
-// archived once and whole, and nothing may be left (sim_whole_judge_test.go).
+// archived once and whole, and nothing may be left (sim_whole_judge_test.go). Pairs and folders
+// without a marker are also sent again, and their last results must be those of the last deliveries
+// (sim_whole_again_test.go).
 //
 // WAKEFS_SEED sets the first seed and WAKEFS_SEEDS their number.
 func TestWholeFiles(t *testing.T) {
@@ -37,10 +39,12 @@ func TestWholeFiles(t *testing.T) {
 // A mailroom is a simulation of programs that deliver files to functions.
 type mailroom struct {
 	*simulation
-	records recordBook
+	records   recordBook
+	shipments shipmentList
 
 	// programs has a lock for each machine. A program holds it for reading, and the end of a node's
-	// process for writing, so that the outcome of each program is known. Immutable after startCluster.
+	// process for writing, so that the outcome of each program is known. Immutable after
+	// startCluster.
 	programs map[*machine]*sync.RWMutex
 	clients  sync.WaitGroup // the programs, and the faults
 
@@ -76,6 +80,9 @@ func (m *mailroom) run() {
 	m.startClients(3, m.appendRecords)
 	m.startClients(2, m.writeMates)
 	m.startClients(1, m.writeFolder)
+	m.startClients(2, m.sendAgain("pairs"))
+	m.startClients(1, m.sendAgain("quiet"))
+	m.startClients(1, m.sendToTaker)
 	m.startClients(2, m.killWriter)
 	m.startClients(1, m.saveAgain)
 	m.startClients(1, m.failLeaders)
@@ -85,6 +92,7 @@ func (m *mailroom) run() {
 	m.completeLonelyFiles(split(m.rng), lonely)
 	m.awaitDrained(nil)
 	m.judgeArchives()
+	m.judgeShipments()
 
 	for _, x := range slices.Backward(m.allMachines()) {
 		x.stop()
@@ -148,11 +156,11 @@ func (m *mailroom) awaitVoters(first *machine) {
 }
 
 // inboxes are the folders that the functions must empty.
-var inboxes = []string{"/in", "/later", "/mates", "/runs"}
+var inboxes = []string{"/in", "/later", "/mates", "/runs", "/taken"}
 
 func (m *mailroom) prepareFolders() {
 	p := m.running()[0]
-	for _, dir := range append([]string{"/archive", "/tmp"}, inboxes...) {
+	for _, dir := range append([]string{"/archive", "/results", "/tmp"}, inboxes...) {
 		_, err := p.files.MkdirAll(p.ctx, &fs.Cred{}, dir, 0o777)
 		m.must("creating "+dir, err)
 	}
