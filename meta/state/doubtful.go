@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -12,8 +13,9 @@ import (
 // doubtfulDelay is how long such a name must stay.
 const doubtfulDelay = int64(10 * time.Second)
 
-// doubts reports whether each rule that selects an event doubts its name.
-func (w *subscriber) doubts(typ fs.EventType, path string) bool {
+// doubts reports whether each rule that selects an event doubts its name. A rename from a name that
+// a rule selects is beyond doubt.
+func (w *subscriber) doubts(typ fs.EventType, path, oldPath string) bool {
 	doubted := false
 	for i := range w.on {
 		p := &w.on[i]
@@ -25,12 +27,13 @@ func (w *subscriber) doubts(typ fs.EventType, path string) bool {
 		}
 		doubted = true
 	}
-	return doubted
+	return doubted && (typ != fs.EventRename || !w.matches(typ, oldPath))
 }
 
 // settleTime returns how long an event waits for its file to be quiet, in ns.
 func (ev *txEvents) settleTime(w *subscriber, e *event) int64 {
-	if w.settle < doubtfulDelay && w.hasDoubts && e.n.IsRegular() && w.doubts(e.typ, e.path) && ev.revised() {
+	mayWait := w.hasDoubts && w.settle < doubtfulDelay && e.n.IsRegular()
+	if mayWait && w.doubts(e.typ, e.path, e.oldPath) && ev.revised() {
 		return doubtfulDelay
 	}
 	return w.settle
@@ -40,19 +43,23 @@ func (ev *txEvents) settleTime(w *subscriber, e *event) int64 {
 // reports whether that event is a removal of which the trigger then need not know.
 func (ev *txEvents) withdrawDoubtful(w *subscriber, e *event) (moot bool, err error) {
 	left := e.formerName()
-	if !w.hasDoubts || left == "" || !w.doubts(^fs.EventType(0), left) {
+	if left == "" || !slices.ContainsFunc(w.on, func(p pattern) bool { return anyMatches(p.doubtful, left) }) {
 		return false, nil
 	}
 
 	old, err := ev.queue.settlingAt(w.name, left)
-	if err != nil || old == nil || old.RetryAt <= ev.tx.Time || old.Event.Type == fs.EventRemove {
+	if err != nil || old == nil {
 		return false, err
 	}
-	s, err := ev.queue.stat(w.name)
-	if err != nil || s == nil || !ev.revised() {
-		return false, err
+	inDoubt := old.Event.Type != fs.EventRemove && w.doubts(old.Event.Type, left, old.Event.OldPath)
+	if !inDoubt || old.RetryAt <= ev.tx.Time || !ev.revised() {
+		return false, nil
 	}
 
+	s, err := ev.queue.stat(w.name)
+	if err != nil || s == nil {
+		return false, err
+	}
 	isNew := ev.tx.Time-e.n.Btime < doubtfulDelay
-	return e.typ == fs.EventRemove && isNew, ev.queue.withdraw(old, s)
+	return e.typ == fs.EventRemove && isNew && w.doubts(e.typ, left, ""), ev.queue.withdraw(old, s)
 }

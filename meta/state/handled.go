@@ -30,7 +30,8 @@ func (ev *txEvents) noteHandled(w *subscriber, folder string, ino fs.Ino, number
 	}
 	h := fs.HandledFolder{Ino: ino, Taken: now == nil, Slot: number % handledRing}
 
-	slot := NoteKey(fs.HandledNote(w.name, strconv.FormatUint(h.Slot, 10))) // no path begins with a digit
+	// No path begins with a digit.
+	slot := NoteKey(fs.HandledNote(w.name, strconv.FormatUint(h.Slot, 10)))
 	if err := ev.evictHandled(w, slot, h.Slot); err != nil {
 		return err
 	}

@@ -67,8 +67,8 @@ func (n need) fill(stem, name string) (filled string) {
 	return filled
 }
 
-// valuesIn returns what the first placeholder may stand for, if the need names rel or a folder above
-// it.
+// valuesIn returns what the first placeholder may stand for, if the need names rel or a folder
+// above it.
 func (n need) valuesIn(rel string) (values []string) {
 	rest, ok := strings.CutPrefix(rel, n[0].text)
 	if !ok {

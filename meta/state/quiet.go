@@ -8,8 +8,8 @@ import (
 
 // A glob that ends in a slash selects folders. A file below such a folder that is written, arrives
 // or leaves is an arrival of the folder, which then waits for the settle time. A file with a
-// temporary name only restarts a wait that is under way: it may be a part in the making, or just the
-// trace of a visitor.
+// temporary name only restarts a wait that is under way: it may be a part in the making, or just
+// the trace of a visitor.
 
 // quietFolderOf returns the outermost folder above a path that a rule selects, or "". It does not
 // if the rule excludes the path, other than by !temporary.

@@ -7,9 +7,9 @@ import (
 )
 
 // A unit is what one call handles: a file with its mates (mates.go), or a folder that has gone
-// quiet (quiet.go). One rule serves both: a change to a part is an arrival of the unit's head, which
-// is the file that the rule matches, or the folder. That arrival is an ordinary one, so it restarts
-// the settle time, supersedes the head's earlier arrivals, and outlasts a leader.
+// quiet (quiet.go). One rule serves both: a change to a part is an arrival of the unit's head,
+// which is the file that the rule matches, or the folder. That arrival is an ordinary one, so it
+// restarts the settle time, supersedes the head's earlier arrivals, and outlasts a leader.
 //
 // A trigger's own changes concern none of its units. A file that has nearly woken a trigger is
 // recorded for a person (strays.go).
@@ -63,6 +63,9 @@ func (ev *txEvents) arriveAsUnit(w *subscriber, p string) error {
 	n, folders, err := ev.find(p)
 	if err != nil || n == nil {
 		return err
+	}
+	if !n.IsDir() && !w.matches(fs.EventReady, p) { // a file has taken the name of the folder
+		return nil
 	}
 	e, err := ev.seenBy(w, &event{typ: fs.EventArrive, n: n, path: p, folders: folders})
 	if err != nil || e == nil || !ev.revised() {
