@@ -25,8 +25,8 @@ func FilesOf(glob string) string {
 // SelectsFolders reports whether one of the rule's globs does.
 func (r *Rule) SelectsFolders() bool { return slices.ContainsFunc(r.Globs, isFolderGlob) }
 
-// FolderOf returns the folder that arrives for a change to a file, or "". It is the outermost that a
-// rule selects, unless that rule excludes the file other than as a temporary one.
+// FolderOf returns the folder that arrives for a change to a file, or "". It is the outermost that
+// a rule selects, unless that rule excludes the file other than as a temporary one.
 func (s *Spec) FolderOf(file string) string {
 	for end := 1; end < len(file); end++ {
 		selects := func(r Rule) bool { return r.selectsFolder(file[:end]) && !r.excludesByName(file) }
@@ -35,6 +35,11 @@ func (s *Spec) FolderOf(file string) string {
 		}
 	}
 	return ""
+}
+
+// SelectsFolder reports whether a rule selects the folder at a path.
+func (s *Spec) SelectsFolder(p string) bool {
+	return slices.ContainsFunc(s.Rules, func(r Rule) bool { return r.selectsFolder(p) })
 }
 
 func (r *Rule) selectsFolder(folder string) bool {

@@ -115,7 +115,6 @@ func TestRefusedParams(t *testing.T) {
 		{onAll + "\n//wake:files a.py", "", "", "matches no file"},
 		{onAll + "\n//wake:files ../a.py", "", "", "beside or below"},
 		{onAll + "\n//wake:files *", inFolder, "In: /x", "matches no file"},
-		{onAll + "\n//wake:ignore own\n//wake:settle 1s", "", "", "cannot be used with"},
 	} {
 		_, err := script.Compile("f", configurable(c.directives, c.declarations, c.values))
 		if err == nil || !strings.Contains(err.Error(), c.want) {

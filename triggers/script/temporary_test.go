@@ -18,11 +18,11 @@ const (
 		a.pdf.filepart  a.pdf.1a2b3c4d.partial  a.pdf.ocTransferId12345.part  .a.pdf.~4ef5  a.msi.~as9lp8
 		.syncthing.a.pdf.tmp  ~syncthing~a.pdf.tmp  a.pdf.!sync  .a.pdf.x8Kd2Z  .numbers.AbCdEf  .~tmp~/a.pdf  a.jpg_exiftool_tmp
 		a.txt~  .a.txt.swp  .a.txt.swo  .a.txt.swx  a.swp  .a.txt.kate-swp  #a.txt#  .#a.txt  .goutputstream-7XK2S1
-		~$letter.docx  ~WRL0001.tmp  ~WRD0000.TMP  Cedd4100  4CCA4100  .~lock.letter.odt#  lu12345abcde.tmp
+		~$letter.docx  ~WRL0001.tmp  ~WRD0000.TMP  .~lock.letter.odt#  lu12345abcde.tmp
 		letter.docx.sb-515b24a2-00Ug5l  letter.docx.sb-515b24a2-00Ug5l/x  (A Document Being Saved By Pages)/x
 		._a.jpg  .DS_Store  Thumbs.db  THUMBS.DB  desktop.ini  Desktop.ini  a.pdf:Zone.Identifier
 		.nfs000000000012345600000001  .fuse_hidden0000001200000001  .smbdeleteAAA12345  .afpDeleted49861  .sftpgo-upload.d3k1q2v7.a.pdf
-		.davfs.tmp2e49c1  small2.txt.0000000005  sedPmBCs8  sedDqJAbj  sed4x9qzk  XXG8db3z  XXLZZVUb  XXfzWbRX  CuKfB6u4  stxjAr2O  zi4yqC08
+		.davfs.tmp2e49c1  sedPmBCs8  sedDqJAbj  sed4x9qzk  XXG8db3z  XXLZZVUb  XXfzWbRX  CuKfB6u4  stxjAr2O  zi4yqC08
 		a.txt.o8D6DQR  a.txt.rVp60XG  a.txt.oeNc7eR  letter.txt.KxTabq  tmpjrRSsM  tmpfileXq3b7Z  tmpbjjvz1lc  tmp.rmxd7cadgW  tmp.rmxd7cadgW/a.txt
 		.unison.t.txt.9c3085e0c52176e8e33eb92f9a785bc4.unison.tmp  .unison.sub.9c3085e0c52176e8e33eb92f9a785bc4.unison.tmp/deep/e.txt
 		a.iso.aria2  a.iso.aria2__temp  a.mp4.part-Frag12  a.mp4.ytdl  a.temp.mp4  a [x].f1.mp4  a.f137.mp4  a [x].f251.webm  a.laccdb  a.dwl2  a.iso.!qB  .in.a.html  .in.a.html.  .rsync-partial/a.pdf
@@ -61,4 +61,28 @@ func TestTemporary(t *testing.T) {
 	wantError(t, "//wake:on arrive !temporary"+body, "s.go:1:1: the rule has only exclusions")
 	wantError(t, "//wake:on arrive /** temporary"+body,
 		`s.go:1:22: glob "temporary" does not start with /; to exclude temporary files, write !temporary`)
+}
+
+// A name is excluded for what it says, excluded for how it looks, or only doubted.
+func TestKindsOfTemporaryNames(t *testing.T) {
+	for name, want := range map[string]string{
+		"a.part": "evident", ".DS_Store": "evident", "a.part/b": "evident",
+		".a.pdf.x8Kd2Z": "guessed", "tmpbjjvz1lc": "guessed", "tmp.rmxd7cadgW/a.txt": "guessed",
+		"Cedd4100": "doubtful", "4CCA4100": "doubtful", "20270100": "doubtful", "small2.txt.0000000005": "doubtful",
+		"20270101": "", "a.log.1700000000": "", "12345600/letter.pdf": "",
+	} {
+		p := "/in/" + name
+		got := ""
+		switch {
+		case IsTemporary(p) && IsEvidentlyTemporary(p):
+			got = "evident"
+		case IsTemporary(p) && doublestar.MatchUnvalidated(Guessed, p):
+			got = "guessed"
+		case !IsTemporary(p) && doublestar.MatchUnvalidated(Doubtful, p):
+			got = "doubtful"
+		}
+		if got != want {
+			t.Errorf("%s is %q, want %q", name, got, want)
+		}
+	}
 }

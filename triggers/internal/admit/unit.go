@@ -11,8 +11,8 @@ import (
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
-// This file judges the rest of a unit: the mates of a file, or the files of a quiet folder. A change
-// to one of them has queued a later arrival of the same path (meta/state/units.go).
+// This file judges the rest of a unit: the mates of a file, or the files of a quiet folder. A
+// change to one of them has queued a later arrival of the same path (meta/state/units.go).
 
 // maxNotes bounds the lines about one unit in the log of its call.
 const maxNotes = 5

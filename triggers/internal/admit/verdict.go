@@ -160,9 +160,9 @@ func (j *Judge) JudgeFile(ctx context.Context, v *Verdict, owner fs.Cred, behind
 	switch {
 	case err != nil:
 		return err
-	case later != 0 && v.Ready && !v.File.IsDir() && !v.File.Untouched(&v.Inv.Event):
+	case later != 0 && v.Ready && !v.File.IsDir() && !v.File.HasContentOf(&v.Inv.Event):
 		v.set(DropEvent, fmt.Sprintf("the file has arrived again, as invocation %d", later))
-	case later != 0:
+	case later != 0: // under ready, another part of its unit has changed
 		v.set(DropEvent, "")
 	case v.File.Writing:
 		v.await(v.File.Obstacle)

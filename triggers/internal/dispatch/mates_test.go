@@ -47,8 +47,10 @@ func TestMateComesLate(t *testing.T) {
 
 		w.kill()
 		s.wantCollected()
+
+		// The mate has arrived, so this is a new event.
 		const unfinished = `it waits until "/in/x.b" is written again, which is unfinished: cp was killed`
-		if reason, waited := s.d.LongestWait("f"); reason != unfinished || waited.Round(time.Second) != time.Minute {
+		if reason, waited := s.d.LongestWait("f"); reason != unfinished || waited.Round(time.Second) != 20*time.Second {
 			t.Errorf("it has waited for %v: %s", waited, reason)
 		}
 

@@ -156,7 +156,8 @@ func (m Mates) checkEntry(ctx context.Context, p string, a *fs.Attr) (*Obstacle,
 		return nil, err
 	}
 	if f.Obstacle != nil && !m.Tolerates(&f.Attr, f.Obstacle) {
-		if o, err := m.Check(ctx, p); o != nil || err != nil { // again in View, since the wait depends on this file
+		// Again in View, since the wait depends on this file.
+		if o, err := m.Check(ctx, p); o != nil || err != nil {
 			return o, err
 		}
 	}

@@ -97,9 +97,9 @@ func (h *Host) mayUse(name string, a *fs.Attr) error {
 	return h.whole.stop(obstacle)
 }
 
-// Tolerates reports whether a file that is not whole holds up nothing, unless a rule or a need names
-// it. A log or an SQLite database may stay open for good, and its writer is often ended by a signal.
-// Nobody will complete an unfinished file with a temporary name.
+// Tolerates reports whether a file that is not whole holds up nothing, unless a rule or a need
+// names it. A log or an SQLite database may stay open for good, and its writer is often ended by a
+// signal. Nobody will complete an unfinished file with a temporary name.
 func (h *Host) Tolerates(a *fs.Attr, o *gate.Obstacle) bool {
 	isLeftOver := o.Unfinished != "" && (strings.EqualFold(path.Ext(o.Path), ".log") || script.IsTemporary(o.Path))
 	return isLeftOver || h.staysOpen(o.Path, a)

@@ -118,7 +118,8 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 	case w.Cause == triggers.WaitOutage:
 		add(admin.WarningFunctionWaits, "waits for a server: "+w.Text(),
 			"it goes on when the server is back; for details run", "function", "waiting", f.Name)
-	case f.Postponed < longPostponement.Seconds():
+	// Each upload that breaks off begins a new wait, and none of them ends by itself.
+	case f.Postponed < longPostponement.Seconds() && w.Cause != triggers.WaitUnfinishedFile:
 	case w.Cause.OfFile():
 		add(admin.WarningFunctionWaits, "holds back an event: "+w.Text(),
 			"complete that file, or drop the event; for all that wait, run", "function", "waiting", f.Name)

@@ -96,10 +96,12 @@ func TestAttention(t *testing.T) {
 
 func TestAttentionToFiles(t *testing.T) {
 	const mate = `it waits for "/in/a.dbf" to arrive`
+	const half = `it waits until "/in/a.dbf" is written again, which is unfinished: cp was killed`
 	const lock = `"/app.db" is in use on a mount; the call waits until that has closed or unlocked it`
 	for want, function := range map[string]admin.Function{
 		"an event: " + mate: {Postponed: 900, Waits: mate},
 		"an event: " + lock: {Postponed: 900, Waits: lock},
+		"an event: " + half: {Postponed: 1, Waits: half},
 		"1 unfinished file": {Dead: 1, Unfinished: 1},
 		"2 unfinished files, and has 1 more dead letter": {Dead: 3, Unfinished: 2},
 	} {
