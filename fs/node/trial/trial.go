@@ -202,7 +202,7 @@ func ReadScript(at string) (*Script, error) {
 
 // whyAsleep explains why the event would not wake the script, or returns "" if it would.
 func whyAsleep(prog *script.Program, ev *fs.Event) string {
-	if wakes(prog, ev.Type, ev.Path) {
+	if ev.IsFolderArrival() || wakes(prog, ev.Type, ev.Path) {
 		return ""
 	}
 	what := "the schedule"

@@ -74,6 +74,7 @@ type outcome struct {
 // inquiry collects what a node knows about a file.
 type inquiry struct {
 	path      string
+	isUnit    bool          // path is a folder that the function in question handles as a whole
 	file      iofs.FileInfo // nil if it does not exist or the node has no mount
 	mounted   string        // its path below the node's mount, if there is one
 	functions []admin.Function
@@ -110,11 +111,33 @@ func newInquiry(ctx context.Context, name string) (*inquiry, error) {
 	return i, i.search(ctx)
 }
 
+// about returns the inquiry for one function. That is about the folder of the file, if the function
+// waits for that folder to go quiet.
+func (i *inquiry) about(f *admin.Function) *inquiry {
+	var spec script.Spec
+	rules, _ := i.rulesOf(f)
+	for _, rule := range rules {
+		spec.Rules = append(spec.Rules, *rule)
+	}
+
+	unit := *i
+	unit.isUnit = true
+	unit.path = spec.FolderOf(i.path)
+	if unit.path == "" && spec.SelectsFolder(i.path) {
+		unit.path = i.path
+	}
+	if unit.path == "" {
+		return i
+	}
+	return &unit
+}
+
 // search collects the traces of the file.
 func (i *inquiry) search(ctx context.Context) error {
 	i.traces = map[string]admin.Trace{}
 	for k := range i.functions {
 		f := &i.functions[k]
+		i := i.about(f)
 		if covers, _ := i.covered(f); !covers {
 			continue
 		}
@@ -150,6 +173,7 @@ func (i *inquiry) searchLog(ctx context.Context, name string) (t admin.Trace, er
 func (i *inquiry) outcomes() (list []outcome) {
 	for k := range i.functions {
 		f := &i.functions[k]
+		i := i.about(f)
 		covers, excluded := i.covered(f)
 		switch inv := i.waitingForIt(f); {
 		case covers:
@@ -178,6 +202,10 @@ func (i *inquiry) waitingForIt(f *admin.Function) *admin.Invocation {
 // covered reports whether a rule of the function matches the file, and names a rule that would
 // match but for its exclusions.
 func (i *inquiry) covered(f *admin.Function) (covers bool, excluded string) {
+	if i.isUnit {
+		return true, ""
+	}
+
 	rules, texts := i.rulesOf(f)
 	for k, rule := range rules {
 		all := *rule
@@ -264,6 +292,8 @@ func (i *inquiry) outcomeAt(f *admin.Function) outcome {
 		out.Reason = "there is no such file"
 	case i.file == nil:
 		out.Reason = "there is no such file; " + out.Reason
+	case i.isUnit:
+		out.Reason += fmt.Sprintf(". If the folder was there before the function: wakefs function run %s --over '%s/'", f.Name, i.path)
 	default:
 		if trace.Complete {
 			out.Reason += fmt.Sprintf(". If it was there before the function: wakefs function run %s --over '%s'", f.Name, i.path)

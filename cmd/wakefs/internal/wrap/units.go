@@ -7,7 +7,7 @@ import (
 	"unicode"
 )
 
-// This file checks the options that say what one call gets: a file, a file with others, or a folder.
+// This file checks the options that say what one call gets: a file, several files, or a folder.
 
 // selectsFolders reports whether the function is called for folders that have gone quiet.
 func (o *Options) selectsFolders() bool { return strings.HasSuffix(o.Match, "/") }

@@ -80,7 +80,8 @@ func (h *triggerHandlers) straysOf(ctx context.Context, t *fs.Trigger) (found []
 	}
 
 	if len(outdated) > 0 {
-		_, _ = h.session.Propose(ctx, &fs.Tx{Time: h.clock(), Ops: outdated}, fs.Accepted) // or the next listing does
+		// If this fails, the next listing tries again.
+		_, _ = h.session.Propose(ctx, &fs.Tx{Time: h.clock(), Ops: outdated}, fs.Accepted)
 	}
 	return found, nil
 }
