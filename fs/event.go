@@ -28,6 +28,9 @@ const (
 	// EventReady is only for a Match with EventArrive: the rule wants only whole files. The leader
 	// checks that before each call. Release 0.6.0 stores the bit, and ignores it.
 	EventReady
+	// EventForeign is only for a Match: the trigger's own changes are not queued, so they cannot
+	// replace an event that settles.
+	EventForeign
 )
 
 // EventNames are the names of the types in the order of their bits. It cannot grow: its length is
@@ -120,6 +123,19 @@ type Match struct {
 	Events EventType
 	Globs  []string
 	Not    []string
+
+	// Release 0.7.0 drops the rest, which the deployer then restores. With EventReady, a glob that
+	// ends in a slash selects folders, which arrive when their files change.
+
+	// Temporary is the place in Not, from 1, of the glob for temporary names, or 0.
+	Temporary int `json:",omitempty"`
+	// Doubtful is a glob for names that may be temporary. Their events wait to see if they stay.
+	Doubtful string `json:",omitempty"`
+	// Guessed is a glob for the temporary names that only look random; see Stray.
+	Guessed string `json:",omitempty"`
+	// Needs has the names of //wake:needs. The arrival of one that has {stem} or {name} is also an
+	// arrival of the file that needs it.
+	Needs []string `json:",omitempty"`
 }
 
 // Budget limits an invocation. Zero means no limit.

@@ -112,6 +112,17 @@ func (m *Match) Append(b []byte) []byte {
 		for i := range m.Not {
 			b = AppendBytes(b, m.Not[i])
 		}
+		if m.Temporary == 0 && m.Doubtful == "" && m.Guessed == "" && len(m.Needs) == 0 {
+			return b
+		}
+
+		b = AppendInt(b, int64(m.Temporary))
+		b = AppendBytes(b, m.Doubtful)
+		b = AppendBytes(b, m.Guessed)
+		b = AppendUint(b, uint(len(m.Needs)))
+		for i := range m.Needs {
+			b = AppendBytes(b, m.Needs[i])
+		}
 		return b
 	})
 }
@@ -131,6 +142,14 @@ func (m *Match) Decode(d *Decoder) {
 		m.Not = make([]string, n)
 		for i := range m.Not {
 			m.Not[i] = r.String()
+		}
+	}
+	if len(r.B) > 0 {
+		m.Temporary = int(r.Int())
+		m.Doubtful = r.String()
+		m.Guessed = r.String()
+		for range r.Count() {
+			m.Needs = append(m.Needs, r.String())
 		}
 	}
 	d.join(&r)

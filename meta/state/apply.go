@@ -540,6 +540,9 @@ func (t *txn) finish(res *fs.Result) error {
 	if err := t.events.finish(); err != nil {
 		return err
 	}
+	if err := t.events.stirWritten(t.inodes.list); err != nil {
+		return err
+	}
 	t.noteUnfolded()
 	if err := t.writeUndoRecord(); err != nil {
 		return err

@@ -10,6 +10,9 @@ func (t *txn) dropTrigger(op *fs.DropTrigger) error {
 	if err := t.queue.dropTrigger(op); err != nil {
 		return err
 	}
+	if err := t.events.dropUnitNotes(op.Name); err != nil {
+		return err
+	}
 	return t.events.dropMarks(op.Name)
 }
 
@@ -38,11 +41,12 @@ func (t *txn) ack(op *fs.Ack) error {
 
 	t.queue.deleteInvocation(tagInvocation, &inv)
 	s, err := t.queue.stat(inv.Trigger)
-	if err == nil && s != nil {
-		s.Done++
-		s.Backlog--
+	if err != nil || s == nil {
+		return err
 	}
-	return err
+	s.Done++
+	s.Backlog--
+	return t.events.noteSuccess(&inv, s.Done)
 }
 
 // enqueueOp queues an invocation that was not caused by a file change.
@@ -60,6 +64,10 @@ func (t *txn) enqueueOp(op *fs.Enqueue, r *fs.OpResult) error {
 	}
 	if ok, err := t.events.mayKnow(tr, op.Event.Path); !ok {
 		return err // nothing is queued, and the result has no ID
+	}
+	if id, inFolder, err := t.events.enqueueInFolder(tr.Name, &op.Event); inFolder || err != nil {
+		r.ID = uint64(id)
+		return err
 	}
 	if op.Due != 0 {
 		if op.Due <= s.Due {

@@ -45,6 +45,7 @@ type txEvents struct {
 	list    []event // in the order in which they happened
 	carried carried
 	loop    loop
+	heads   map[unitHead]bool // see units.go
 }
 
 // txTree is the rest of a txn, as its events and its queue use it.
@@ -257,6 +258,12 @@ func (ev *txEvents) offer(w *subscriber, e *event) error {
 	if ev.tree.undoesCallOf(w.name) {
 		return nil // it would do again what is being undone
 	}
+	if err := ev.offerAsPart(w, e); err != nil || w.foreign && ev.isOwn(w) {
+		return err
+	}
+	if moot, err := ev.withdrawDoubtful(w, e); moot || err != nil {
+		return err
+	}
 	if e.standIn != nil {
 		if instead, err := ev.eventFor(w, e.standIn); instead != nil || err != nil {
 			return err
@@ -328,8 +335,8 @@ func (ev *txEvents) enqueue(w *subscriber, e *event) error {
 		ev.queue.putInvocation(tagLetter, &inv)
 		return nil
 	}
-	if w.settle > 0 && e.typ != fs.EventFolder {
-		inv.RetryAt = ev.tx.Time + w.settle
+	if settle := ev.settleTime(w, e); settle > 0 && e.typ != fs.EventFolder {
+		inv.RetryAt = ev.tx.Time + settle
 		if err := ev.queue.debounce(&inv, s); err != nil {
 			return err
 		}

@@ -46,6 +46,10 @@ type pattern struct {
 }
 
 func patternOf(on *fs.Match) pattern {
+	if on.Events&fs.EventEvery != 0 { // the globs of a schedule: no change concerns them
+		return pattern{types: fs.EventEvery, globs: globs(on.Globs), not: globs(on.Not)}
+	}
+
 	p := pattern{types: on.Events, globs: globs(on.Globs)}
 	for i := range on.Not {
 		if i+1 == on.Temporary {

@@ -84,6 +84,10 @@ func (ev *txEvents) enqueueInFolder(trigger string, e *fs.Event) (id fs.Invocati
 	if w == nil || e.Type != fs.EventArrive || w.matches(fs.EventArrive, e.Path) {
 		return 0, false, nil
 	}
+	if e.Pass != 0 && w.matches(fs.EventEvery, e.Path) {
+		return 0, false, nil
+	}
+
 	folder, _ := w.quietFolderOf(e.Path)
 	if folder == "" || !ev.revised() {
 		return 0, false, nil

@@ -223,6 +223,8 @@ func (d *directives) addRule(pos token.Pos, rule Rule, globs []word) {
 		case !strings.HasPrefix(glob, "/"):
 			d.errorf(a.pos, "glob %q does not start with /, the root of the file system; did you mean %q?",
 				glob, path.Join("/", glob))
+		case path.Clean(glob)+"/" == glob && rule.Ready && !rule.IsPass() && !exclude:
+			d.folderGlob(&rule, a)
 		case path.Clean(glob)+"/" == glob:
 			d.errorf(a.pos, "no path can match %q; did you mean %q, for everything in that folder?", glob, glob+"**")
 		case path.Clean(glob) != glob && !strings.ContainsAny(glob, `{\`):

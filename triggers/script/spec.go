@@ -171,7 +171,7 @@ func (s *Spec) Wakes(typ wake.EventType, path, oldPath string) bool {
 
 // Matches reports whether the rule selects events of the given type for path.
 func (r *Rule) Matches(typ wake.EventType, path string) bool {
-	match := func(glob string) bool { return doublestar.MatchUnvalidated(glob, path) }
+	match := func(glob string) bool { return doublestar.MatchUnvalidated(FilesOf(glob), path) }
 	return slices.Contains(r.Events, typ) && slices.ContainsFunc(r.Globs, match) && !slices.ContainsFunc(r.Exclude, match)
 }
 

@@ -17,6 +17,8 @@ import (
 //   - {stem} is [Stem] of the name and Match.
 //   - {out} is the folder for its results.
 //
+// If Match ends in a slash, the event is for a folder, which is both {file} and {dir}.
+//
 // No shell reads the line. ${name} stays as it is, and a backslash before the brace gives the plain
 // text {name}.
 type Job struct {
@@ -55,7 +57,8 @@ func (c *Context) RunJob(e Event, job Job) error {
 		job.Stdout = "{out}/{name}" + job.Printed
 	}
 
-	r := &jobRun{Job: job, c: c, file: e.Path, stem: Stem(path.Base(e.Path), job.Match), out: job.Out}
+	r := &jobRun{Job: job, c: c, file: e.Path, out: job.Out}
+	r.stem = Stem(path.Base(e.Path), strings.TrimSuffix(job.Match, "/"))
 	if job.Subfolders != "flat" {
 		r.out = path.Join(job.Out, strings.TrimPrefix(path.Dir(e.Path)+"/", path.Clean(job.In)+"/"))
 	}
@@ -99,6 +102,9 @@ func (r *jobRun) fill(word string) string {
 		case "{file}":
 			return r.file
 		case "{dir}":
+			if strings.HasSuffix(r.Match, "/") {
+				return r.file
+			}
 			return path.Dir(r.file)
 		case "{name}":
 			return path.Base(r.file)

@@ -21,7 +21,7 @@ var journeys = []string{
 	"TestSettleJourney", "TestBatchJourney", "TestOrderJourney", "TestEveryJourney", "TestLimitJourney",
 	"TestWaitingJourney", "TestWhoseRightsAFunctionHas", "TestWatch", "TestHelperPackages",
 	"TestInstallSetAndUpgrade", "TestCheckAndApply", "TestScriptAsInATerminal", "TestCompiledJourney",
-	"TestNeedsJourney", "TestNightlyJob", "TestWorkInSteps", "TestRollbackStopsCalls",
+	"TestNeedsJourney", "TestUnitsJourney", "TestNightlyJob", "TestWorkInSteps", "TestRollbackStopsCalls",
 	// history and quotas
 	"TestSnapshots", "TestTrash", "TestUndoOfFaultyFunction", "TestUndoAndQuotaOnFollower",
 	// disks and machines

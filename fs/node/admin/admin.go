@@ -132,6 +132,9 @@ type (
 		Stepping []triggers.Stepping `json:"stepping,omitempty"`
 		// Unfinished counts the dead letters, of the oldest 1,000, whose files' writers broke off.
 		Unfinished uint64 `json:"unfinished,omitempty"`
+		// Strays has the first files that were probably meant for it, and have not woken it.
+		Strays     []Stray `json:"strays,omitempty"`
+		MoreStrays bool    `json:"more_strays,omitempty"`
 		// Missing says that its script has gone, and none has been accepted since. Its events wait.
 		Missing bool `json:"missing,omitempty"`
 		// LimitedUntil is the time until which a rate limit holds back the function's events.

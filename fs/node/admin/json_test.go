@@ -30,6 +30,7 @@ func outputs() map[string]any {
 		On:    List[string]{"arrive /photos/**"},
 		Owner: 1000, Deployed: at, DeployedAt: at, Queued: 9, Done: 5, Failed: 2, Dead: 1, Backlog: 3,
 		LimitedUntil: at.Add(time.Minute),
+		Strays:       []Stray{{Path: "/photos/A.JPG", Cause: "other-case", Arrived: at}}, MoreStrays: true,
 		Pace: &Pace{triggers.Pace{
 			Rate: 0.5, Calls: 6, P50: 2 * time.Millisecond, P99: 30 * time.Millisecond, Wake50: 40 * time.Microsecond,
 			Wake99: time.Second,

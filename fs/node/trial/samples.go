@@ -68,8 +68,14 @@ func (o *Options) events(ctx context.Context, s *scratch, prog *script.Program) 
 		return nil, err
 	}
 	root := o.As
+	onlyFolders := !slices.ContainsFunc(prog.Spec.Rules, func(r script.Rule) bool { return !r.SelectsFolders() })
+	if !folder && onlyFolders && typ != fs.EventEvery {
+		return nil, badOption("--file %s: %s handles folders; give a folder as the sample", o.File, prog.Spec.Name)
+	}
 	switch {
 	case root != "":
+	case folder && placeForFolder(prog.Spec, o.File) != "":
+		root = placeForFolder(prog.Spec, o.File)
 	case folder:
 		root = rootFor(prog, typ, filepath.Base(o.File), files)
 	default:
@@ -108,7 +114,7 @@ func (o *Options) events(ctx context.Context, s *scratch, prog *script.Program) 
 		return nil, badOption("none of the %d files would wake %s, which wakes for: %s; "+
 			"they were placed at %s, and --as changes that", len(files), prog.Spec.Name, rulesOf(prog), root)
 	}
-	return events, nil
+	return s.asFolders(ctx, prog.Spec, events)
 }
 
 // sample is a file on the host.

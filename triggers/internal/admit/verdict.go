@@ -95,8 +95,14 @@ func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v 
 		return nil
 	}
 
-	if v.Inv.Event.Type == fs.EventArrive {
-		v.Ready = v.Inv.Event.IsFolderArrival() || spec.WantsReady(v.Inv.Event.Path)
+	e := &v.Inv.Event
+	if e.Step > 0 { // its file was judged for the first
+		return j.judgeObstacle(ctx, v)
+	}
+
+	isUnit := IsUnderReady(spec, e)
+	if e.Type == fs.EventArrive {
+		v.Ready = isUnit || e.Pass != 0 && registry.PassRule(t) != nil
 		if err := j.JudgeFile(ctx, v, t.Owner, behind); err != nil || v.Action != RunEvent {
 			return err
 		}
@@ -106,12 +112,17 @@ func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v 
 			return err
 		}
 	}
-	if v.Ready && (len(spec.Needs) > 0 || v.Inv.Event.IsFolderArrival()) {
+	if isUnit && (len(spec.Needs) > 0 || e.IsFolderArrival()) {
 		if err := j.judgeUnit(ctx, t, spec, v); err != nil || v.Action != RunEvent {
 			return err
 		}
 	}
 	return j.judgeObstacle(ctx, v)
+}
+
+// IsUnderReady reports whether an event is an arrival that a rule with ready has selected.
+func IsUnderReady(spec *script.Spec, e *fs.Event) bool {
+	return e.Type == fs.EventArrive && (e.IsFolderArrival() || spec.WantsReady(e.Path))
 }
 
 // ViewAs opens a view with a user's rights. The caller must call done.
@@ -164,7 +175,7 @@ func (j *Judge) JudgeFile(ctx context.Context, v *Verdict, owner fs.Cred, behind
 		v.set(DropEvent, fmt.Sprintf("the file has arrived again, as invocation %d", later))
 	case later != 0: // under ready, another part of its unit has changed
 		v.set(DropEvent, "")
-	case v.File.Writing:
+	case v.File.Writing && !(v.Ready && v.File.Unfinished() != ""): // else its mount has died
 		v.await(v.File.Obstacle)
 		v.Wait.Own = true
 	case v.Ready && v.File.Unfinished() != "" && !isReleased(v.Inv, &v.File):

@@ -12,6 +12,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/admit"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // A function's rules apply to every file that arrives after its script was saved. Deployment takes
@@ -80,7 +81,7 @@ func (d *Deployer) settleDebt(ctx context.Context, t *fs.Trigger, note []byte, a
 }
 
 func wantsArrival(rules []fs.Match, p string) bool {
-	matches := func(glob string) bool { return doublestar.MatchUnvalidated(glob, p) }
+	matches := func(glob string) bool { return doublestar.MatchUnvalidated(script.FilesOf(glob), p) }
 	return slices.ContainsFunc(rules, func(m fs.Match) bool {
 		return m.Events&fs.EventArrive != 0 && slices.ContainsFunc(m.Globs, matches) && !slices.ContainsFunc(m.Not, matches)
 	})

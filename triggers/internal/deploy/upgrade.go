@@ -5,6 +5,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // restrict limits a function that is not root's to the events of files that its owner can find. It
@@ -35,6 +36,12 @@ func (d *Deployer) upgrade(ctx context.Context, registered []fs.Trigger) (upgrad
 		for k := range t.On {
 			changed = registry.UpgradeTemporary(&t.On[k]) || changed
 		}
+		if t.Version != "" && registry.LacksUnits(t) {
+			if err := d.describeUnits(ctx, t); err != nil {
+				return upgraded, err
+			}
+			changed = true
+		}
 		if !changed || t.Version == "" {
 			continue
 		}
@@ -44,4 +51,21 @@ func (d *Deployer) upgrade(ctx context.Context, registered []fs.Trigger) (upgrad
 		upgraded = true
 	}
 	return upgraded, nil
+}
+
+// describeUnits adds what an earlier release has left out of a registration, or has dropped from
+// it.
+func (d *Deployer) describeUnits(ctx context.Context, t *fs.Trigger) error {
+	src, err := d.c.Meta().TriggerSource(ctx, t.Name, t.Version)
+	if err != nil {
+		return err
+	}
+
+	// If it no longer compiles, the dispatcher reports that, and runs no call.
+	spec := new(script.Spec)
+	if prog, err := script.Load(t.Name, src); err == nil {
+		spec = prog.Spec
+	}
+	registry.DescribeUnits(t, spec)
+	return nil
 }

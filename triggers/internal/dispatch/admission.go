@@ -82,7 +82,8 @@ func (d *Dispatcher) refuse(c *activeCall, one []fs.Invocation, why string) (aga
 
 func (a *admission) add(v *admit.Verdict, spec *script.Spec) {
 	shown := v.Shown()
-	if v.Ready || sharesReadyRule(spec, &shown.Event) {
+	isLaterStep := shown.Event.Step > 0 && admit.IsUnderReady(spec, &shown.Event)
+	if v.Ready || isLaterStep || sharesReadyRule(spec, &shown.Event) {
 		a.pass.Ready = true
 		a.pass.Waited = a.pass.Waited || v.Past.Met != nil
 		a.pass.Judged = append(a.pass.Judged, v.Reads...)

@@ -10,8 +10,13 @@ import (
 )
 
 // Supersedes reports whether an invocation can stand for an earlier arrival of its path. One that
-// the function has caused itself cannot, since the function may ignore it.
+// the function has caused itself cannot, since the function may ignore it. Nor can that of a pass
+// stand for a change, since the pass may be canceled.
 func Supersedes(later, earlier *fs.Invocation) bool {
+	if later.Event.Pass != 0 && earlier.Event.Pass == 0 {
+		return false
+	}
+
 	sameFile := later.Trigger == earlier.Trigger && later.Event.Path == earlier.Event.Path
 	return sameFile && later.ID > earlier.ID && earlier.Event.Type == fs.EventArrive && isForeignArrival(later)
 }

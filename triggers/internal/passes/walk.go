@@ -14,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -252,7 +253,7 @@ func precedes(a, b string) bool {
 }
 
 func anyMatches(globs []string, p string) bool {
-	return slices.ContainsFunc(globs, func(glob string) bool { return doublestar.MatchUnvalidated(glob, p) })
+	return slices.ContainsFunc(globs, func(glob string) bool { return doublestar.MatchUnvalidated(script.FilesOf(glob), p) })
 }
 
 // excluded reports whether only the exclusions of the trigger's rules keep p from matching. Such

@@ -25,6 +25,7 @@ func TriggerOf(s *script.Spec) fs.Trigger {
 	for i := range s.Rules {
 		t.On = append(t.On, MatchOf(&s.Rules[i]))
 	}
+	DescribeUnits(&t, s)
 	return t
 }
 
@@ -80,7 +81,9 @@ func UpgradeTemporary(m *fs.Match) (changed bool) {
 				m.Events |= fs.EventUncovered
 			}
 			m.Not[i] = script.Temporary
-			changed = changed || not != script.Temporary || m.Events != was
+			changed = changed || not != script.Temporary || m.Events != was || m.Doubtful != script.Doubtful
+			m.Temporary = i + 1
+			m.Doubtful = script.Doubtful
 		}
 	}
 	return changed

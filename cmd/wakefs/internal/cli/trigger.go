@@ -91,6 +91,7 @@ func printTriggers(out io.Writer, rows []admin.Function) error {
 		if r.Throttled != "" {
 			fmt.Fprintf(out, "\n%s: its events wait beside idle workers: %s\n", readable(r.Name), r.Throttled)
 		}
+		printStrays(out, &r)
 		if advice := ruleHint(r.On); advice != "" {
 			fmt.Fprintf(out, "\n%s: %s\n", readable(r.Name), advice)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // handledSince returns a lower bound, in ns, for the change time of the files that a version of the
@@ -39,6 +40,8 @@ func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Write
 	if b.q.Over != "" && (!strings.HasPrefix(b.q.Over, "/") || !doublestar.ValidatePattern(b.q.Over)) {
 		return fs.Errorf("run", fs.KindInvalid, "", "invalid glob %q: expected a pattern of absolute paths", b.q.Over)
 	}
+	b.q.Over = script.FilesOf(b.q.Over) // the metadata queues their folders
+
 	t, err := h.findSaved(ctx, b.q.Trigger)
 	if err != nil {
 		return err
@@ -202,7 +205,7 @@ type backfill struct {
 
 // withinRules reports whether one of the trigger's rules selects p, for events of any type.
 func withinRules(t *fs.Trigger, p string) bool {
-	match := func(glob string) bool { return doublestar.MatchUnvalidated(glob, p) }
+	match := func(glob string) bool { return doublestar.MatchUnvalidated(script.FilesOf(glob), p) }
 	return slices.ContainsFunc(t.On, func(on fs.Match) bool {
 		return slices.ContainsFunc(on.Globs, match) && !slices.ContainsFunc(on.Not, match)
 	})

@@ -39,6 +39,7 @@ type triggerHandlers struct {
 
 	awaitCaches func(context.Context) error // see meta.Node.AwaitCaches
 	inheritance *inheritance
+	strayNotes  func(trigger string, limit int) (map[string][]byte, error)
 }
 
 // functions returns all registrations except watches. One that has never been live gets the owner
@@ -63,7 +64,12 @@ func (h *triggerHandlers) triggerList(ctx context.Context, _ struct{}) ([]admin.
 	soon, cancel := context.WithTimeout(ctx, deployWait)
 	_ = h.deployer().Settled(soon) // on timeout, list the current state
 	cancel()
-	return h.rows(ctx)
+
+	rows, err := h.rows(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return rows, h.addStrays(ctx, rows)
 }
 
 // rows returns the state of every function.
