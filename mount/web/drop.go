@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"mime/multipart"
 	"net/http"
 	"strconv"
 	"strings"
@@ -25,6 +26,10 @@ const (
 	maxDropDepth = 32
 	maxDropPath  = 1024
 )
+
+// ownResponse is a header by which the page tells the node's responses from those of a firewall or
+// a login page, which may have status 200.
+const ownResponse = "Wakefs-Upload"
 
 // dropData is for the template of a link's page.
 type dropData struct {
@@ -68,6 +73,7 @@ func (r *request) showDrop(received string, failure error) reply {
 // dropFile takes one file as the body, and responds in plain text. With the parameter check, which
 // has the file's size, it says only whether it would; see put.
 func dropFile(r *request) (reply, error) {
+	r.w.Header().Set(ownResponse, "1")
 	status, text := http.StatusCreated, ""
 	name := r.PathValue("name")
 	received, err := r.dropBody(name)
@@ -108,8 +114,11 @@ func (r *request) dropBody(name string) (int64, error) {
 	if f.Names, err = dropNames(name); err != nil {
 		return 0, err
 	}
+	if err := checkPut(r.Request); err != nil {
+		return 0, err
+	}
 	if !r.Form.Has("check") {
-		return r.receiveThrough(link, f)
+		return r.receiveThrough(link, f, r.Header)
 	}
 
 	if f.Size, err = strconv.ParseInt(r.field("check"), 10, 64); err != nil {
@@ -146,11 +155,16 @@ func dropNames(p string) ([]string, error) {
 	return names, nil
 }
 
-func (r *request) receiveThrough(link *uploadlink.Link, f *uploadlink.File) (int64, error) {
+// receiveThrough receives a file, whose body h describes.
+func (r *request) receiveThrough(link *uploadlink.Link, f *uploadlink.File, h http.Header) (_ int64, err error) {
 	if f.Size > maxUpload {
 		return 0, errDropTooLarge
 	}
-	f.Body = &upload{r: f.Body, until: time.Now().Add(maxUploadTime)}
+	f.Body, err = wholeFile(h, &upload{r: f.Body, until: time.Now().Add(maxUploadTime)}, f.Size)
+	if err != nil {
+		return 0, err
+	}
+
 	p, received, err := link.Receive(r.Context(), f)
 	if err != nil {
 		p = strings.Join(f.Names, "/")
@@ -181,6 +195,9 @@ func (r *request) dropParts() (files int, err error) {
 	if _, err := r.s.links.Open(r.Context(), r.PathValue("link")); err != nil {
 		return 0, err
 	}
+	if err := checkPlain(r.Header, r.ContentLength); err != nil {
+		return 0, err
+	}
 	form, err := r.MultipartReader()
 	if err != nil {
 		return 0, invalid("this is no form with files; send a file with `curl -T FILE LINK/`")
@@ -199,23 +216,24 @@ func (r *request) dropParts() (files int, err error) {
 			continue
 		}
 
-		if err := r.dropPart(field.FileName(), field); err != nil {
+		if err := r.dropPart(field); err != nil {
 			return files, err
 		}
 		files++
 	}
 }
 
-func (r *request) dropPart(name string, body io.Reader) error {
+func (r *request) dropPart(part *multipart.Part) error {
 	link, err := r.s.links.Open(r.Context(), r.PathValue("link"))
 	if err != nil {
 		return err
 	}
-	names, err := dropNames(name)
+	names, err := dropNames(part.FileName())
 	if err != nil {
 		return err
 	}
-	_, err = r.receiveThrough(link, &uploadlink.File{Upload: userfs.Upload{Body: body, Size: -1}, Names: names})
+	f := &uploadlink.File{Upload: userfs.Upload{Body: part, Size: -1}, Names: names}
+	_, err = r.receiveThrough(link, f, http.Header(part.Header))
 	return err
 }
 

@@ -346,3 +346,40 @@ func TestStalledUploadsDoNotStopOthers(t *testing.T) {
 	}
 	h.upload("more", "x").want(t, 201, "")
 }
+
+func TestUploadLinkTakesOnlyWholeFiles(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	h := w.addLink("/in", admin.LinkRequest{})
+	const md5, sha256 = "kAFQmDzST7DWlj99KOF/cg==", "ungWv48Bz+pBQUDeXa4iI7ADYaOWF3qctBD/YfIAFa0=" // of "abc"
+
+	for _, tt := range []struct {
+		body, header, value string
+		status              int
+	}{
+		{"abc", "Content-Range", "bytes 3-5/6", 400},
+		{"abc", "Content-Range", "bytes 0-2/6", 400},
+		{"abc", "Content-Range", "bytes 0-2/*", 400},
+		{"abc", "Content-Encoding", "identity, gzip", 415},
+		{"abc", "Content-Type", "multipart/form-data; boundary=x", 415},
+		{"", "Authorization", "NTLM TlRMTVNTUAABAAAABoIIAAAAAAAAAAAAAAAAAAAAAAA=", 400},
+		{"abd", "Content-MD5", md5, 400},
+		{"", "Content-MD5", md5, 400},
+		{noise(1 << 20), "Repr-Digest", "sha-256=:" + sha256 + ":", 400},
+		{"abd", "Digest", "unixsum=1, SHA-256=" + sha256, 400},
+		{"abc", "Content-MD5", "900150983cd24fb0d6963f7d28e17f72", 400},
+		{"abc", "Content-Digest", "unixsum=:AQ==:", 400},
+	} {
+		h.upload("refused", tt.body, tt.header, tt.value).want(t, tt.status, "")
+	}
+
+	body, kind := form("", "refused", "abc")
+	h.send("POST", h.link, body, "Content-Type", kind, "Content-Range", "bytes 3-5/6").want(t, 400, "whole file")
+	const encoded = "--x\r\nContent-Disposition: form-data; name=f; filename=refused\r\n" +
+		"Content-Transfer-Encoding: base64\r\n\r\nYWJj\r\n--x--\r\n"
+	h.send("POST", h.link, strings.NewReader(encoded), "Content-Type", "multipart/form-data; boundary=x").want(t, 415, "")
+
+	h.upload("a", "abc", "Content-Range", "bytes 0-2/3", "Content-Encoding", "identity").want(t, 201, "")
+	h.upload("b", "abc", "Content-MD5", md5, "Content-Digest", "unixsum=:AQ==:, sha-256=:"+sha256+":").want(t, 201, "")
+	w.holds("/in", "a", "abc", "b", "abc")
+}

@@ -4,10 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/wakefs/wakefs/fs/testkit"
@@ -277,4 +282,34 @@ func TestUploadLinkInABrowser(t *testing.T) {
 	b.open(strings.TrimPrefix(link, b.site))
 	b.see("#drop", "was revoked")
 	n.expect("in/later", "later")
+}
+
+// TestUploadPageBelievesOnlyTheNode puts a firewall before the node, which answers uploads with a
+// page of its own.
+func TestUploadPageBelievesOnlyTheNode(t *testing.T) {
+	console := testkit.Addr(t)
+	n := startNode(t, "--web", console)
+	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: console})
+	var open atomic.Bool
+	wall := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet || open.Load() {
+			node.ServeHTTP(w, r)
+			return
+		}
+		_, _ = io.WriteString(w, "This request was blocked.") // the page shows a failure
+	}))
+	t.Cleanup(wall.Close)
+
+	b := newBrowser(t)
+	b.open(strings.Replace(n.addLink("/in"), "http://"+console, wall.URL, 1))
+	tree := makeTree(t, 2)
+	b.drop("#drop .zone", tree)
+	b.see("#drop-detail", "in place of the server, with status 200")
+	b.see("#drop-verdict", "of 2 files arrived")
+
+	open.Store(true)
+	b.tabTo("#drop-again", "")
+	b.press("\r")
+	b.see("#drop-verdict", "Done: 2 files arrived.")
+	n.wantTree(tree, "in/tree")
 }

@@ -17,15 +17,22 @@ function putDropped(f, query, body, signal) {
       showDropSoon();
     };
     request.onloadend = () => {
-      const isOurs = request.getResponseHeader("Content-Type")?.startsWith("text/plain");
-      const text = isOurs ? request.responseText.trim() : `The server has responded with status ${request.status}.`;
       signal.removeEventListener("abort", abort);
-      resolve({ status: request.status, text });
+      resolve(answerOf(request));
     };
     signal.addEventListener("abort", abort);
     if (signal.aborted) resolve({ status: 0 });
     else request.send(body);
   });
+}
+
+// answerOf returns the status and the text of a response. One that is not the node's is never a
+// success, whatever its status.
+function answerOf(request) {
+  const { status } = request;
+  if (status === 0 || request.getResponseHeader("Wakefs-Upload")) return { status, text: request.responseText.trim() };
+  const text = `A firewall, proxy or login page has responded in place of the server, with status ${status}.`;
+  return { status: status < 400 ? 502 : status, text };
 }
 
 async function sendDropped(f, signal) {
