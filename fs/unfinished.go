@@ -10,6 +10,10 @@ import (
 // it says nothing about a copy. Lists of extended attributes omit it.
 const UnfinishedXattr = "user.wakefs.unfinished"
 
+// MountEnded is the reason in the mark that the end or the suspension of a session sets. It is
+// stored, and must not change.
+const MountEnded = "its mount ended while it was being written"
+
 // MarkUnfinished returns the operation that marks the content that a describes.
 func MarkUnfinished(a *Attr, reason string) *SetXattr {
 	return &SetXattr{Ino: a.Ino, Name: UnfinishedXattr, Value: []byte(unfinishedPrefix(a) + reason)}
@@ -39,3 +43,21 @@ func WhyUnfinished(a *Attr, mark []byte) (reason string, ok bool) {
 }
 
 func unfinishedPrefix(a *Attr) string { return fmt.Sprintf("%d.%d ", a.Ino, a.DataVersion) }
+
+// NoteExit returns the operation that records how the writer of the content that a describes has
+// ended, if that leaves open whether it had finished. The note is a void mark, so it holds nothing
+// back, and the next write removes it.
+func NoteExit(a *Attr, text string) *SetXattr {
+	return &SetXattr{Ino: a.Ino, Name: UnfinishedXattr, Value: []byte(exitPrefix(a) + text)}
+}
+
+// ExitNote is like WhyUnfinished, for the text of NoteExit.
+func ExitNote(a *Attr, mark []byte) (text string, ok bool) {
+	text, ok = strings.CutPrefix(string(mark), exitPrefix(a))
+	if !ok {
+		return "", false
+	}
+	return text, true
+}
+
+func exitPrefix(a *Attr) string { return fmt.Sprintf("%d.%d? ", a.Ino, a.DataVersion) }

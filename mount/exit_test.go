@@ -15,6 +15,9 @@ func TestWhyBrokenOff(t *testing.T) {
 	}{
 		{"go) 1 (", 0, ""},
 		{"grep", 1 << 8, ""},
+		{"scp", 0, ""},
+		{"scp", 1 << 8, `"scp" exited with code 1 and the file open`},
+		{"", 9, "its writer was ended by SIGKILL"},
 		{"cp", 2, `"cp" was ended by SIGINT`},
 		{"core", 0x80 | 11, `"core" was ended by SIGSEGV`},
 		{"java", 143 << 8, `"java" was ended by SIGTERM`},

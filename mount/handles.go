@@ -29,6 +29,7 @@ type handle struct {
 
 	// The thread and the process that have written last, or 0; see unfinished.go.
 	thread, writer atomic.Uint32
+	watched        atomic.Pointer[watchedProcess] // the writer, from its first write on
 
 	locksOthers atomic.Bool // it has locks on other files; see markDatabase
 }

@@ -145,6 +145,7 @@ type Mount struct {
 	wal     walGuard
 	pastDir atomic.Pointer[recentAttr] // see pastDirAttr
 	threads threadGroups
+	watched watchedProcesses
 	unseen  atomic.Value // a string; see UnseenWriters
 
 	// the parent of all requests; canceled when Close gives up on a remote mount

@@ -3,16 +3,22 @@ package mount
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"fmt"
+	"strconv"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
 )
 
 // The mount reports that a writer has broken off (client.Handle.BreakOff) if a write fails, or if
 // the process that has written last through a handle is killed with the file open. To create or
 // truncate the file counts as a write. Appends do not, because loggers usually end by a signal.
+//
+// A writer is judged when it lets go of the file: at the close of a descriptor, or at the release
+// if it has written since, through a mapping or an io_uring.
 
 // noteWrite records which thread has written through a handle, and with what result.
 func (m *Mount) noteWrite(fh uint64, o *handle, thread uint32, err error) {
@@ -22,6 +28,26 @@ func (m *Mount) noteWrite(fh uint64, o *handle, thread uint32, err error) {
 	}
 	if o.thread.Swap(thread) != thread {
 		m.setWriter(fh, o, m.threads.processOf(thread))
+		m.watchWriter(o)
+	}
+}
+
+// noteMappedWrite records that the kernel has written pages of a mapping. It does not say whose, so
+// without an earlier writer they count as those of the process that has opened the handle.
+func (m *Mount) noteMappedWrite(fh uint64, o *handle, err error) {
+	noteFailure(o, err)
+	if o.writer.Load() == 0 && o.file.Flags()&client.Append == 0 {
+		m.setWriter(fh, o, o.file.Process())
+	}
+	m.watchWriter(o)
+
+	// An exit waits for its last pages. Before Linux 6.15, the release may be too late to judge it.
+	m.noteClose(o, o.writer.Load())
+}
+
+func (m *Mount) watchWriter(o *handle) {
+	if writer := o.writer.Load(); writer != 0 && writer != fs.UnknownProcess {
+		m.watched.watch(o, writer)
 	}
 }
 
@@ -45,26 +71,54 @@ func noteFailure(o *handle, err error) {
 	}
 }
 
-// noteClose reports a writer that closes a descriptor because it was killed.
-func (m *Mount) noteClose(o *handle, thread uint32) {
+// noteClose judges the writer if one of its threads lets go of the file because it exits.
+func (m *Mount) noteClose(o *handle, thread uint32) (doubt string) {
 	writer := o.writer.Load()
 	if writer == 0 || writer == fs.UnknownProcess {
-		return
+		return ""
 	}
 
 	e, exiting := exitOf(thread)
 	if !exiting || !hasThread(writer, thread) {
-		return
+		return ""
 	}
 
 	if hidesStatus(thread) {
 		m.noteUnseen(unseenStatus)
 	}
+	return judge(o, programOf(writer), e)
+}
 
-	var buf [64]byte
-	program := string(bytes.TrimSpace(readProc(writer, "comm", buf[:])))
+// noteRelease judges a writer that has ended, unless it has closed the file after its last write.
+func (m *Mount) noteRelease(o *handle) {
+	defer m.watched.forget(o)
+	p := o.watched.Load()
+	if p == nil || o.flushed.Load() || p.id != o.writer.Load() {
+		return
+	}
+
+	if program, e, ended := p.exit(); ended {
+		m.noteDoubt(m.ctx, o, judge(o, program, e))
+	}
+}
+
+// judge reports a writer that has broken off. Of another that has failed, it returns the exit code
+// in a sentence: many programs, such as diff, write all and then exit with 1.
+func judge(o *handle, program string, e exit) (doubt string) {
 	if reason := whyBrokenOff(program, e); reason != "" {
 		o.file.BreakOff(reason)
+		return ""
+	}
+	return e.failure(program)
+}
+
+// noteDoubt stores what judge has returned, for the logs of the functions that get the file.
+func (m *Mount) noteDoubt(ctx context.Context, o *handle, doubt string) {
+	if doubt == "" {
+		return
+	}
+	if err := o.file.NoteExit(ctx, doubt); err != nil {
+		m.log.Info("cannot record how the writer of a file has ended", "ino", o.file.Ino(), "exit", doubt, "err", err)
 	}
 }
 
@@ -75,9 +129,32 @@ func whyBrokenOff(program string, e exit) string {
 		return "the SFTP connection ended with the file open"
 	}
 
-	signal := e.signal()
-	if signal == 0 {
+	if signal := e.signal(); signal != 0 {
+		return fmt.Sprintf("%s was ended by %s", subject(program), cmp.Or(unix.SignalName(signal), signal.String()))
+	}
+	if program == "scp" { // it catches the signals, and closes each file that it has completed
+		return e.failure(program)
+	}
+	return ""
+}
+
+// failure describes an exit code other than 0, or returns "".
+func (e exit) failure(program string) string {
+	if e.status.ExitStatus() <= 0 {
 		return ""
 	}
-	return fmt.Sprintf("%q was ended by %s", program, cmp.Or(unix.SignalName(signal), signal.String()))
+	return fmt.Sprintf("%s exited with code %d and the file open", subject(program), e.status.ExitStatus())
+}
+
+// subject names a program in a sentence. Its name is empty if it was gone before the mount asked.
+func subject(program string) string {
+	if program == "" {
+		return "its writer"
+	}
+	return strconv.Quote(program)
+}
+
+func programOf(process uint32) string {
+	var buf [64]byte
+	return string(bytes.TrimSpace(readProc(process, "comm", buf[:])))
 }

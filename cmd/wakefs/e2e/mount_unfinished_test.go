@@ -25,7 +25,10 @@ func (n *testNode) unfinishedReason(name string) string {
 	}
 	n.must(err)
 
-	_, reason, _ := strings.Cut(string(mark[:size]), " ")
+	content, reason, _ := strings.Cut(string(mark[:size]), " ")
+	if strings.HasSuffix(content, "?") { // see fs.NoteExit
+		return ""
+	}
 	return reason
 }
 

@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -38,6 +39,23 @@ func (d *Dispatcher) holdUnfinished(c *activeCall, one []fs.Invocation, why stri
 	}
 	c.held = append(c.held, one[0].ID)
 	return d.failed(c.ctx, one, &c.trigger, run.EndOf(cause), fs.Report{}, &e)
+}
+
+// exitNote returns a line for a call's log if the writer of its file has exited with an error.
+func (d *Dispatcher) exitNote(ctx context.Context, v *admit.Verdict) string {
+	if !v.File.HasXattr {
+		return ""
+	}
+
+	path := v.Inv.Event.Path
+	mark, err := d.o.Meta.GetXattr(ctx, v.File.Ino, fs.UnfinishedXattr)
+	if kind := fs.KindOf(err); err != nil && kind != fs.KindNoAttr && kind != fs.KindNotFound {
+		return fmt.Sprintf("wakefs: cannot tell how the writer of %q has ended: %v\n", path, err)
+	}
+	if text, noted := fs.ExitNote(&v.File.Attr, mark); noted {
+		return fmt.Sprintf("wakefs: %q may be incomplete: %.200s\n", path, text) // any writer can set it
+	}
+	return ""
 }
 
 // reviewSoonLocked lets the timer loop review some letters.
