@@ -116,6 +116,8 @@ type Client struct {
 		// released has the unused ones until they are reported.
 		orphans  map[fs.Ino]heldOrphan
 		released []fs.Orphan
+
+		unreported map[fs.Ino]unreportedRelease // of files that are not in files
 	}
 }
 
@@ -147,6 +149,7 @@ func New(o Options) *Client {
 		c.meta = c.cache
 	}
 	c.mu.files = make(map[fs.Ino]*file)
+	c.mu.unreported = make(map[fs.Ino]unreportedRelease)
 	c.mu.orphans = make(map[fs.Ino]heldOrphan)
 	c.followLockLosses()
 	return c
@@ -183,6 +186,7 @@ func (c *Client) Run(ctx context.Context) {
 		for fs.Sleep(ctx, fs.UntilTick(keepAliveEvery)) == nil {
 			c.keepOpenOrphans(ctx)
 			c.writeBack(ctx)
+			c.repeatReleases(ctx)
 		}
 	})
 	for fs.Sleep(ctx, keepAliveEvery) == nil {
@@ -220,6 +224,7 @@ func (c *Client) get(ino fs.Ino) *file {
 		f = &file{c: c, ino: ino}
 		f.mu.epoch = c.epoch()
 		f.mu.use = fs.UseNone
+		c.restoreUnreportedLocked(f)
 		c.mu.files[ino] = f
 	}
 	f.refs++
@@ -257,6 +262,7 @@ func (c *Client) put(f *file) bool {
 	delete(c.mu.files, f.ino)
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	c.saveUnreportedLocked(f)
 	f.mu.log.Close()
 	f.mu.log = nil
 	return true

@@ -51,6 +51,19 @@ func (p *writerPlay) step(step string) {
 		a.must(p.h.Flush(ctx))
 	case "close":
 		a.close(p.h)
+	case "refused": // the leader refuses the close
+		a.dead.Store(true)
+		_ = p.h.Flush(ctx) // it may have nothing to send
+		if p.h.Release(ctx) == nil {
+			a.t.Fatal("the release has succeeded")
+		}
+		time.Sleep(10 * time.Second)
+	case "allowed":
+		a.dead.Store(false)
+	case "wait":
+		time.Sleep(10 * time.Second)
+	case "read":
+		a.open(p.h.Ino(), client.Read)
 	case "kill":
 		p.h.BreakOff("killed")
 	case "rename":
@@ -133,6 +146,12 @@ func TestUnfinishedMark(t *testing.T) {
 		{"write sync suspend unmark end", "", 0, 1},
 		{"write sync suspend resume close", "", 1, 2},
 		{"flush write sync suspend resume close", "", 1, 2},
+		{"write sync refused allowed wait", "", 1, 1},
+		{"write sync write refused allowed wait", "its last writes could not be stored", 1, 1},
+		{"write sync kill refused allowed wait", "killed", 1, 1},
+		{"write sync kill read refused allowed wait", "killed", 1, 1},
+		{"write sync kill refused allowed open write close wait", "", 1, 1},
+		{"append sync append refused allowed wait", "", 0, 0},
 	} {
 		t.Run(tt.steps, func(t *testing.T) {
 			withTwoMounts(t, func(t *testing.T, a, b *remoteMount) {
@@ -172,6 +191,9 @@ func TestFeedReportsEndOfWriting(t *testing.T) {
 		{"close open suspend", "restart"},
 		{"close open restart", "suspend"},
 		{"append sync suspend", "complete"},
+		{"write sync suspend", "unmark"},
+		{"write sync refused", "allowed wait"},
+		{"append refused", "allowed wait"},
 	} {
 		t.Run(tt.before+" "+tt.last, func(t *testing.T) {
 			withTwoMounts(t, func(t *testing.T, a, b *remoteMount) {

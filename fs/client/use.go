@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -73,13 +74,23 @@ func (f *file) recordUse(ctx context.Context, wait fs.Wait) error {
 // recordUseIf is like recordUse. It returns KindConflict unless the file has the given names once
 // the record is up to date.
 func (f *file) recordUseIf(ctx context.Context, named []fs.Pre, wait fs.Wait) error {
-	f.mu.Lock()
-	current := f.useChangeLocked() == fs.UseUnchanged
-	f.mu.Unlock()
-	if current {
+	if f.useIsCurrent() {
 		return f.c.checkNames(ctx, named)
 	}
-	err := f.c.finish(ctx, func(ctx context.Context) error { return f.recordUseNow(ctx, named, wait) })
+	return unlessUnrecordable(f.updateUse(ctx, named, wait))
+}
+
+func (f *file) useIsCurrent() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.useChangeLocked() == fs.UseUnchanged
+}
+
+func (f *file) updateUse(ctx context.Context, named []fs.Pre, wait fs.Wait) error {
+	return f.c.finish(ctx, func(ctx context.Context) error { return f.recordUseNow(ctx, named, wait) })
+}
+
+func unlessUnrecordable(err error) error {
 	switch fs.KindOf(err) {
 	case fs.KindNotFound, fs.KindNoSpace, fs.KindReadOnly:
 		return nil
@@ -171,18 +182,14 @@ func (f *file) stopExpectingReleaseLocked() {
 // putUnopened drops a reference that has not become a handle. If the leader may have recorded a use
 // for it, that is taken back in the background.
 func (c *Client) putUnopened(ctx context.Context, f *file) {
-	f.mu.Lock()
-	current := f.useChangeLocked() == fs.UseUnchanged
-	f.mu.Unlock()
-	if current {
+	if f.useIsCurrent() {
 		c.putAndDiscard(ctx, f)
 		return
 	}
 	go func() {
 		ctx := context.WithoutCancel(ctx)
-		if err := f.recordUse(ctx, fs.Queued); err != nil {
-			c.o.Log.Warn("cannot record that a file is closed; its functions may wait until this mount ends",
-				"ino", f.ino, "err", err)
+		if err := errors.Join(f.repeatRelease(ctx), f.recordRelease(ctx)); err != nil {
+			c.o.Log.Warn("cannot record that a file is closed; retrying", "ino", f.ino, "err", err)
 		}
 		c.putAndDiscard(ctx, f)
 	}()
