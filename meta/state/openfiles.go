@@ -2,6 +2,7 @@ package state
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -129,6 +130,31 @@ func (t *txn) announceFor(id fs.SessionID, n *inode) error {
 		return err
 	}
 	return t.putOpener(n.Ino, opener{id, fs.UseWrite, n.Closed})
+}
+
+// giveUpOnWriters is for a file whose mark a person has removed. It counts as completed without the
+// suspended mounts that were writing it; see Writing.
+func (t *txn) giveUpOnWriters(n *inode) error {
+	list, err := getOpeners(t.v, keyOpeners(n.Ino))
+	if err != nil {
+		return err
+	}
+
+	for _, o := range list {
+		presence, err := PresenceOf(t.v, o.session)
+		if err != nil {
+			return err
+		}
+		if presence != Suspended || o.use != fs.UseWrite {
+			continue
+		}
+
+		o.closed = math.MaxInt64 // no version of the file
+		if err := t.putOpener(n.Ino, o); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // openFile is a file that a certain session has open.

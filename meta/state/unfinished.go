@@ -10,9 +10,6 @@ import (
 // end of a session sets it on the files that the session was writing. Neither causes an attrib
 // event. The file arrives for the rules with fs.EventReady, so that the dispatcher lists it.
 
-// mountEnded is the reason in the mark that the end of a session sets.
-const mountEnded = "its mount ended while it was being written"
-
 // markOf returns the value of a file's mark, which may be void.
 func (t *txn) markOf(n *inode) (mark []byte, found bool, err error) {
 	if n.Xattrs == 0 {
@@ -78,7 +75,7 @@ func (t *txn) markInterrupted(f openFile) error {
 	if _, marked := fs.WhyUnfinished(&n.Attr, mark); marked || !t.revised() {
 		return nil
 	}
-	return t.markUnfinished(n, mountEnded)
+	return t.markUnfinished(n, fs.MountEnded)
 }
 
 // unmarkCompleted removes the mark of a file that a writer has completed without changing its
@@ -90,12 +87,29 @@ func (t *txn) unmarkCompleted(n *inode) error {
 	}
 
 	reason, marked := fs.WhyUnfinished(&n.Attr, mark)
-	completed := marked && (reason == mountEnded || n.Size == 0)
-	if completed && t.revised() {
-		t.dropXattr(n, fs.UnfinishedXattr)
-		t.markChanged(n)
+	completed := marked && (reason == fs.MountEnded || n.Size == 0)
+	if !completed || !t.revised() {
+		return nil
+	}
+
+	t.dropXattr(n, fs.UnfinishedXattr)
+	t.markChanged(n)
+	if reason == fs.MountEnded {
+		n.renewContent()
 	}
 	return nil
+}
+
+// renewContent gives the content a new version, without owing another event for it. The dispatcher
+// then drops the dead letter of the former version, instead of retrying it beside the new arrival.
+func (n *inode) renewContent() {
+	if n.Closed == n.DataVersion {
+		n.Closed = n.Version
+	}
+	if n.Arrived == n.DataVersion {
+		n.Arrived = n.Version
+	}
+	n.DataVersion = n.Version
 }
 
 // unmarkRenamed removes the mark of a file that gets another base name, as from f.part to f. Such a

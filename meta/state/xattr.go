@@ -64,7 +64,10 @@ func (t *txn) setXattr(op *fs.SetXattr, r *fs.OpResult) error {
 	n.edited, n.Implied = true, false
 	r.Attr = n.Attr
 	if op.Name == fs.UnfinishedXattr && t.revised() {
-		return nil
+		if op.Flags&fs.XattrRemove == 0 {
+			return nil
+		}
+		return t.giveUpOnWriters(n)
 	}
 	return t.events.emitForLinks(fs.EventAttrib, n)
 }
