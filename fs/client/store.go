@@ -37,13 +37,15 @@ const (
 // All calls together take at most half of the write buffers. Errors: those of r and of
 // Stripes.Write, and ErrNoBuffer. Nothing stays stored after an error.
 func (c *Client) Store(ctx context.Context, r io.Reader, size int64, see func([]byte)) (Content, error) {
-	return c.storeFrom(ctx, "", r, size, see)
+	return c.storeFrom(ctx, "", r, size, true, see)
 }
 
 // storeFrom is Store with the memory of a sender; see stripe.Sender.
-func (c *Client) storeFrom(ctx context.Context, from string, r io.Reader, size int64, see func([]byte)) (Content, error) {
+func (c *Client) storeFrom(
+	ctx context.Context, from string, r io.Reader, size int64, mayInline bool, see func([]byte),
+) (Content, error) {
 	var head []byte
-	if size <= int64(c.o.InlineMax) {
+	if mayInline && size <= int64(c.o.InlineMax) {
 		want := c.o.InlineMax
 		if size >= 0 {
 			want = int(size)

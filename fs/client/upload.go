@@ -19,6 +19,8 @@ type Upload struct {
 	// Sender names the user or link that sends it. The uploads of one sender share their memory, and
 	// cannot take all that of other senders.
 	Sender string
+	// NoInline keeps even a short body out of the metadata.
+	NoInline bool
 	// See, if set, is called as for Client.Store.
 	See func([]byte)
 	// Commit gives the content to a file, and returns that. It passes the error of its Tx through
@@ -42,7 +44,7 @@ func (c *Client) Upload(ctx context.Context, u *Upload) error {
 		see = func([]byte) {}
 	}
 	began := c.storingNow()
-	content, err := c.storeFrom(ctx, u.Sender, LimitReader(u.Body, room, fs.KindQuota), u.Size, see)
+	content, err := c.storeFrom(ctx, u.Sender, LimitReader(u.Body, room, fs.KindQuota), u.Size, !u.NoInline, see)
 	if err != nil {
 		return err
 	}

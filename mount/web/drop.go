@@ -3,12 +3,12 @@ package web
 import (
 	"errors"
 	"fmt"
-	"io"
-	"mime/multipart"
 	"net/http"
 	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
@@ -38,6 +38,7 @@ type dropData struct {
 	Problem  string
 }
 
+func (d *dropData) MaxDelivery() int { return uploadlink.MaxDelivery }
 func (d *dropData) FilesLeft() int64 { return d.Link.MaxFiles - d.Link.Files }
 func (d *dropData) BytesLeft() int64 { return d.Link.MaxBytes - d.Link.Bytes }
 
@@ -70,35 +71,42 @@ func (r *request) showDrop(received string, failure error) reply {
 	return p
 }
 
-// dropFile takes one file as the body, and responds in plain text. With the parameter check, which
-// has the file's size, it says only whether it would; see put.
+// dropFile takes one file as the body. With the parameter check, which has the file's size, it says
+// only whether it would; see put.
 func dropFile(r *request) (reply, error) {
-	r.w.Header().Set(ownResponse, "1")
-	status, text := http.StatusCreated, ""
 	name := r.PathValue("name")
 	received, err := r.dropBody(name)
 	switch {
 	case errors.Is(err, uploadlink.ErrReceived):
-		status = http.StatusOK
-		text = "Received " + name + " before."
+		r.tellSender(http.StatusOK, "Received "+name+" before.")
 	case err != nil:
-		refused := dropRefusal(err)
-		status = refused.status
-		text = sentence(refused.Error())
+		r.refuseSender(err)
 	case r.Form.Has("check"):
-		r.w.WriteHeader(http.StatusNoContent)
-		return nil, nil
+		r.tellSender(http.StatusNoContent, "")
+	case r.delivery() != "":
+		r.tellSender(http.StatusAccepted, fmt.Sprintf("Keeping %s (%s) for the delivery.", name, count(received, "byte")))
 	default:
-		text = fmt.Sprintf("Received %s (%s).", name, count(received, "byte"))
+		r.tellSender(http.StatusCreated, fmt.Sprintf("Received %s (%s).", name, count(received, "byte")))
 	}
+	return nil, nil
+}
 
+// tellSender responds in plain text.
+func (r *request) tellSender(status int, text string) {
 	if status == http.StatusTooManyRequests {
 		r.w.Header().Set("Connection", "close") // or net/http would wait for the body
 	}
+	r.w.Header().Set(ownResponse, "1")
 	r.w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	r.w.WriteHeader(status)
-	_, _ = r.w.Write(triggers.AppendPrintable(nil, []byte(text+"\n"))) // the sender may have left
-	return nil, nil
+	if text != "" {
+		_, _ = r.w.Write(triggers.AppendPrintable(nil, []byte(text+"\n"))) // the sender may have left
+	}
+}
+
+func (r *request) refuseSender(err error) {
+	refused := dropRefusal(err)
+	r.tellSender(refused.status, sentence(refused.Error()))
 }
 
 // dropBody receives or checks the request's body, and returns its size.
@@ -109,7 +117,7 @@ func (r *request) dropBody(name string) (int64, error) {
 	}
 	f := &uploadlink.File{
 		Upload: userfs.Upload{Body: r.Body, Size: r.ContentLength, Modified: r.modified()},
-		Key:    r.Header.Get("Idempotency-Key"),
+		Key:    r.Header.Get("Idempotency-Key"), Delivery: r.delivery(),
 	}
 	if f.Names, err = dropNames(name); err != nil {
 		return 0, err
@@ -142,13 +150,15 @@ func dropNames(p string) ([]string, error) {
 	if p == "" {
 		return nil, invalid("the file has no name; put a slash after the link, as in `curl -T FILE LINK/`")
 	}
-	names := strings.Split(p, "/")
+	names := strings.Split(norm.NFC.String(p), "/") // macOS may send ü as two characters
 	if len(names) > maxDropDepth || len(p) > maxDropPath {
 		return nil, invalid("a file's path can have %d names and %d bytes; send an archive instead", maxDropDepth, maxDropPath)
 	}
 
 	for _, name := range names {
-		if err := checkName(name); err != nil {
+		// Other systems allow longer names than Linux. They are shortened later.
+		onlyTooLong := len(name) > fs.MaxName && !strings.Contains(name, "\x00")
+		if err := checkName(name); err != nil && !onlyTooLong {
 			return nil, err
 		}
 	}
@@ -166,10 +176,12 @@ func (r *request) receiveThrough(link *uploadlink.Link, f *uploadlink.File, h ht
 	}
 
 	p, received, err := link.Receive(r.Context(), f)
-	if err != nil {
-		p = strings.Join(f.Names, "/")
+	switch {
+	case err != nil:
+		r.logDrop(link, strings.Join(f.Names, "/"), received, err)
+	case f.Delivery == "": // else it is logged when it appears
+		r.logDrop(link, p, received, nil)
 	}
-	r.logDrop(link, p, received, err)
 	return received, err
 }
 
@@ -180,61 +192,6 @@ func (r *request) logDrop(link *uploadlink.Link, p string, bytes int64, err erro
 		return
 	}
 	r.s.audit("upload through a link", append(args, "bytes", bytes)...)
-}
-
-// dropForm takes the files of a form, from a browser without JavaScript.
-func dropForm(r *request) (reply, error) {
-	files, err := r.dropParts()
-	if files == 0 {
-		return r.showDrop("", err), nil
-	}
-	return r.showDrop("Received "+count(files, "file")+".", err), nil
-}
-
-func (r *request) dropParts() (files int, err error) {
-	if _, err := r.s.links.Open(r.Context(), r.PathValue("link")); err != nil {
-		return 0, err
-	}
-	if err := checkPlain(r.Header, r.ContentLength); err != nil {
-		return 0, err
-	}
-	form, err := r.MultipartReader()
-	if err != nil {
-		return 0, invalid("this is no form with files; send a file with `curl -T FILE LINK/`")
-	}
-
-	for {
-		field, err := form.NextPart()
-		switch {
-		case err == io.EOF && files == 0:
-			return 0, invalid("choose one or more files first")
-		case err == io.EOF:
-			return files, nil
-		case err != nil:
-			return files, invalid("the upload broke off; send the other files again")
-		case field.FileName() == "":
-			continue
-		}
-
-		if err := r.dropPart(field); err != nil {
-			return files, err
-		}
-		files++
-	}
-}
-
-func (r *request) dropPart(part *multipart.Part) error {
-	link, err := r.s.links.Open(r.Context(), r.PathValue("link"))
-	if err != nil {
-		return err
-	}
-	names, err := dropNames(part.FileName())
-	if err != nil {
-		return err
-	}
-	f := &uploadlink.File{Upload: userfs.Upload{Body: part, Size: -1}, Names: names}
-	_, err = r.receiveThrough(link, f, http.Header(part.Header))
-	return err
 }
 
 // dropRefusal returns what a link's holder learns of an error.
@@ -253,6 +210,10 @@ func dropRefusal(err error) (refused refusal) {
 		return refusal{http.StatusRequestEntityTooLarge, uploadlink.ErrFiles}
 	case errors.Is(err, uploadlink.ErrBytes):
 		return refusal{http.StatusRequestEntityTooLarge, uploadlink.ErrBytes}
+	case errors.Is(err, uploadlink.ErrTooMany):
+		return refusal{http.StatusRequestEntityTooLarge, uploadlink.ErrTooMany}
+	case errors.Is(err, uploadlink.ErrIncomplete):
+		return refusal{http.StatusConflict, uploadlink.ErrIncomplete}
 	case errors.Is(err, uploadlink.ErrBusy), errors.Is(err, client.ErrNoBuffer):
 		return refusal{http.StatusTooManyRequests, uploadlink.ErrBusy}
 	case client.IsUndecided(err):

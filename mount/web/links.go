@@ -19,8 +19,9 @@ var linkRoutes = []route{
 
 	{"GET /drop/{link}", anybody, dropPage},
 	{"GET /drop/{link}/{name...}", anybody, dropPage},
-	{"POST /drop/{link}", anybody, dropForm},
-	{"POST /drop/{link}/{$}", anybody, dropForm},
+	{"POST /drop/{link}", anybody, dropTogether},
+	{"POST /drop/{link}/{$}", anybody, dropTogether},
+	{"DELETE /drop/{link}", anybody, discardDelivery},
 	{"PUT /drop/{link}", anybody, dropFile},
 	{"PUT /drop/{link}/{name...}", anybody, dropFile},
 }

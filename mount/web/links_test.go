@@ -24,6 +24,7 @@ var linkUses = map[string]use{
 	"GET /drop/{link}/{name...}":  {nobody, "/drop/aaaaaaaa-wrong/", "", 403},
 	"POST /drop/{link}":           {nobody, "/drop/aaaaaaaa-wrong", "", 403},
 	"POST /drop/{link}/{$}":       {nobody, "/drop/aaaaaaaa-wrong/", "", 403},
+	"DELETE /drop/{link}":         {nobody, "/drop/aaaaaaaa-wrong", "", 403},
 	"PUT /drop/{link}":            {nobody, "/drop/aaaaaaaa-wrong", "text", 403},
 	"PUT /drop/{link}/{name...}":  {nobody, "/drop/aaaaaaaa-wrong/file", "text", 403},
 }

@@ -125,13 +125,14 @@ func New(o Options) *Server {
 
 const keepAliveEvery = 2 * time.Second
 
-// Run keeps the metadata session alive and samples the metrics of the overview, until ctx ends.
-// Then it ends the event streams.
+// Run keeps the metadata session alive, samples the metrics of the overview and discards abandoned
+// deliveries, until ctx ends. Then it ends the event streams.
 func (s *Server) Run(ctx context.Context) {
 	defer close(s.stopping)
-	var sampler sync.WaitGroup
-	defer sampler.Wait()
-	sampler.Go(func() { s.samples.run(ctx, &s.o) })
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { s.samples.run(ctx, &s.o) })
+	background.Go(func() { s.sweepDeliveries(ctx) })
 	for fs.Sleep(ctx, keepAliveEvery) == nil {
 		if err := s.files.KeepAlive(ctx); err != nil && ctx.Err() == nil {
 			s.o.Log.Warn("session keep-alive failed", "err", err)

@@ -27,7 +27,7 @@ var journeys = []string{
 	// disks and machines
 	"TestDiskReplaced", "TestLostMetadata", "TestClusterTutorial",
 	// other machines
-	"TestFolderTokenLosesNothing", "TestUploadLinksGuide",
+	"TestFolderTokenLosesNothing", "TestUploadLinksGuide", "TestDeliveryJourney",
 	// commands
 	"TestListAddRemove", "TestRefusals", "TestReleasedCommands", "TestCopyRepeated", "TestMetrics",
 	// the manual

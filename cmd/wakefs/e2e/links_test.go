@@ -253,13 +253,21 @@ func TestUploadLinkInABrowser(t *testing.T) {
 	n.wantTree(tree, "in/tree")
 	n.expect("in/ü #1 100%?", "odd")
 
-	// The file arrives, but its response is lost.
-	b.await(`(put => putDropped = async (...args) => (putDropped = put, await put(...args), { status: 0 }))(putDropped)`)
+	// The responses to the file and to the end of its delivery are lost.
+	b.await(`(ask => askNode = async (d, f, ...rest) => {
+		const answer = await ask(d, f, ...rest), subject = f ?? d, isFirst = !subject.wasLost;
+		subject.wasLost = true;
+		if (!f) askNode = ask;
+		return isFirst ? { status: 0 } : answer;
+	})(askNode)`)
 	b.drop("#drop .zone", others+"/later")
-	b.see("#drop-verdict", "Only 41 of 42 files arrived.")
-	b.see("#drop-detail", "The connection broke.")
-	b.tabTo("#drop-again", "")
-	b.press("\r")
+	for _, closing := range []bool{false, true} {
+		b.await(`!dropped.stop && dropped.deliveries.length == 2 && !!dropped.deliveries[1].closing == %s`, closing)
+		b.see("#drop-verdict", "Only 41 of 42 files arrived.")
+		b.see("#drop-detail", "The connection broke.")
+		b.tabTo("#drop-again", "")
+		b.press("\r")
+	}
 	b.see("#drop-verdict", "Done: 42 files arrived.")
 
 	b.tolerate("status of 413")
@@ -305,7 +313,7 @@ func TestUploadPageBelievesOnlyTheNode(t *testing.T) {
 	tree := makeTree(t, 2)
 	b.drop("#drop .zone", tree)
 	b.see("#drop-detail", "in place of the server, with status 200")
-	b.see("#drop-verdict", "of 2 files arrived")
+	b.see("#drop-verdict", "Only 0 of 2 files arrived.")
 
 	open.Store(true)
 	b.tabTo("#drop-again", "")

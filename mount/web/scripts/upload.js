@@ -3,20 +3,25 @@
 let uploading = 0;
 
 // filesOf yields the files at and below an entry of a drop, each with its path from there. An empty
-// folder has only a path.
+// folder has only a path. What cannot be read has an error, and a function that lists it again.
 async function* filesOf(entry, folder) {
-  const path = folder + entry.name;
-  if (entry.isFile) {
-    yield { path, file: await new Promise((resolve, reject) => entry.file(resolve, reject)) };
+  const path = folder + (entry.name || "…");
+  let children = [];
+  try {
+    if (!entry.name) throw new Error("its name is not UTF-8."); // Chromium then gives none
+    if (entry.isFile) {
+      yield { path, file: await new Promise((resolve, reject) => entry.file(resolve, reject)) };
+      return;
+    }
+    const reader = entry.createReader();
+    const read = () => new Promise((resolve, reject) => reader.readEntries(resolve, reject));
+    for (let some = await read(); some.length > 0; some = await read()) children = children.concat(some);
+  } catch (error) {
+    yield { path, error: `It cannot be read: ${error.message}`, again: () => Array.fromAsync(filesOf(entry, folder)) };
     return;
   }
-  const reader = entry.createReader();
-  const read = () => new Promise((resolve, reject) => reader.readEntries(resolve, reject));
-  let some = await read();
-  if (some.length === 0) yield { path };
-  for (; some.length > 0; some = await read()) {
-    for (const child of some) yield* filesOf(child, path + "/");
-  }
+  if (children.length === 0) yield { path };
+  for (const child of children) yield* filesOf(child, path + "/");
 }
 
 // send posts a file. Unlike fetch, XMLHttpRequest reports progress.
@@ -52,7 +57,8 @@ async function upload(folder, list, version) {
   $("#uploads").append(item);
   uploading++;
 
-  async function sendOne({ path, file }) {
+  async function sendOne({ path, file, error }) {
+    if (error) throw new Error(error);
     const target = version ?? folder.replace(/\/$/, "") + "/" + path.split("/").map(encodeURIComponent).join("/");
     if (!file) {
       await send(site("/put-folder") + target, null, () => {}, stop.signal);

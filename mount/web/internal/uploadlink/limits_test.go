@@ -30,7 +30,7 @@ func TestUnfinishedBodiesShareTheLimit(t *testing.T) {
 	}
 
 	for _, body := range bodies {
-		s.leave(link.ID, body)
+		s.leave(link.ID, body.traffic)
 	}
 	if len(s.traffic) > 0 {
 		t.Error("the link's traffic outlasts its uploads")

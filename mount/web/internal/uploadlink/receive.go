@@ -79,8 +79,10 @@ type File struct {
 	Names []string // of its folders below the link's, and its own
 	// Key, if set, is the same when the sender repeats an upload whose response it has missed.
 	Key string
+	// Delivery, if set, is the sender's name for files that appear together; see Link.Deliver.
+	Delivery string
 
-	content hash.Hash // of what has been read of the body, if there is a Key
+	content hash.Hash // of what has been read of the body, if there is a Key or a Delivery
 }
 
 func (f *File) keyDigest() string {
@@ -92,19 +94,29 @@ func (f *File) receipt() string {
 	return f.keyDigest() + hex.EncodeToString(f.content.Sum(nil)[:8])
 }
 
-// knowsKey reports whether a file with the same name and key was received.
-func (l *Link) knowsKey(f *File) bool {
+// earlierReceipt returns that of a file with the same name and key, or "" if none was received.
+func (l *Link) earlierReceipt(ctx context.Context, f *File) (string, error) {
+	if f.Delivery != "" {
+		ctx, cancel := withTimeout(ctx)
+		defer cancel()
+		return l.stagedReceipt(ctx, f)
+	}
+
 	key := f.keyDigest()
-	return f.Key != "" && slices.ContainsFunc(l.record.Receipts, func(r string) bool { return strings.HasPrefix(r, key) })
+	i := slices.IndexFunc(l.record.Receipts, func(r string) bool { return strings.HasPrefix(r, key) })
+	if f.Key == "" || i < 0 {
+		return "", nil
+	}
+	return l.record.Receipts[i], nil
 }
 
-// admit returns an error unless the link takes a file of a size. If it knows the file's key, the
+// admit returns an error unless the link takes a file of a size. If there is an earlier receipt, the
 // body must have been read.
-func (l *Link) admit(f *File, size int64) error {
+func (l *Link) admit(f *File, size int64, earlier string) error {
 	switch {
-	case l.knowsKey(f) && slices.Contains(l.record.Receipts, f.receipt()):
+	case earlier != "" && earlier == f.receipt():
 		return ErrReceived
-	case l.knowsKey(f):
+	case earlier != "":
 		return ErrKey
 	case l.Files >= l.MaxFiles:
 		return ErrFiles
@@ -123,90 +135,129 @@ func (l *Link) deposit(f *File) *userfs.Deposit {
 // Check returns the error that Receive would return now, without reading the body. It assumes that
 // a key is not used for other content.
 func (l *Link) Check(ctx context.Context, f *File) error {
-	if l.knowsKey(f) {
-		return ErrReceived
-	}
-	if err := l.admit(f, f.Size); err != nil {
+	earlier, err := l.earlierReceipt(ctx, f)
+	if err != nil {
 		return err
 	}
-	return l.files.CheckDeposit(ctx, l.deposit(f))
+	if earlier != "" {
+		return ErrReceived
+	}
+	if err := l.admit(f, f.Size, ""); err != nil {
+		return err
+	}
+	if f.Delivery == "" {
+		return l.files.CheckDeposit(ctx, l.deposit(f))
+	}
+
+	room, err := l.stageRoom(ctx, l.deposit(f))
+	if err == nil && f.Size > max(room, 0) {
+		return fs.KindQuota
+	}
+	return err
 }
 
-// Receive adds a file, and returns its path and size. Neither the path nor an error other than
-// those of this package and of the body is for the link's holder to see.
+// Receive adds a file, and returns its path and size. One of a delivery has no path yet. Neither
+// the path nor an error other than those of this package and of the body is for the link's holder
+// to see.
 func (l *Link) Receive(ctx context.Context, f *File) (p string, size int64, err error) {
-	if f.Key != "" {
+	if f.Key != "" || f.Delivery != "" {
 		f.content = sha256.New()
 		f.Body = io.TeeReader(f.Body, f.content)
 	}
-	if l.knowsKey(f) { // a repetition is compared, not stored
+	earlier, err := l.earlierReceipt(ctx, f)
+	if err != nil {
+		return "", 0, err
+	}
+	if earlier != "" { // a repetition is compared, not stored
 		if _, err := io.Copy(io.Discard, io.LimitReader(f.Body, l.Bytes+1)); err != nil {
 			return "", 0, err
 		}
 	}
 
-	if err := l.admit(f, f.Size); err != nil {
+	if err := l.admit(f, f.Size, earlier); err != nil {
 		return "", 0, err
 	}
 	t, err := l.s.enter(l.ID)
 	if err != nil {
 		return "", 0, err
 	}
+	defer l.s.leave(l.ID, t)
 	body := &meteredBody{r: f.Body, link: l, traffic: t}
-	defer l.s.leave(l.ID, body)
+	defer body.release()
 
-	d := l.deposit(f)
-	d.Body = body
-	err = l.files.Deposit(ctx, d, func(stored int64, publish userfs.Publisher) (err error) {
+	commit := func(stored int64, publish userfs.Publisher) error {
 		body.release() // from now on, the link's note decides
 		t.committing <- struct{}{}
 		defer func() { <-t.committing }()
 
 		// It goes on if the sender leaves, so that the outcome is known.
 		size = stored
-		p, err = l.commit(context.WithoutCancel(ctx), f, size, publish)
-		return err
-	})
+		return untilNoConflict(context.WithoutCancel(ctx), func(ctx context.Context) (err error) {
+			p, err = l.commit(ctx, f, size, publish)
+			return err
+		})
+	}
+
+	d := l.deposit(f)
+	d.Body = body
+	if f.Delivery != "" {
+		err = l.stage(ctx, f, d, commit)
+	} else {
+		err = l.files.Deposit(ctx, d, commit)
+	}
 	return p, size, err
+}
+
+// untilNoConflict repeats a change of a link's note, which other nodes may change too.
+func untilNoConflict(ctx context.Context, attempt func(context.Context) error) error {
+	ctx, cancel := withTimeout(ctx)
+	defer cancel()
+	for {
+		if err := attempt(ctx); fs.KindOf(err) != fs.KindConflict {
+			return err
+		}
+		if err := fs.Sleep(ctx, rand.N(10*time.Millisecond)); err != nil {
+			return err
+		}
+	}
 }
 
 // commit publishes a file and counts it. Hours may have passed since the link was opened.
 func (l *Link) commit(ctx context.Context, f *File, size int64, publish userfs.Publisher) (string, error) {
-	ctx, cancel := withTimeout(ctx)
-	defer cancel()
-	for {
-		now, err := l.s.Open(ctx, l.token)
-		if err != nil {
-			return "", err
-		}
-		if err := now.admit(f, size); err != nil {
-			return "", err
-		}
-
-		now.record.count(f, size)
-		note, err := now.record.put()
-		if err != nil {
-			return "", err
-		}
-		p, err := publish(ctx, now.files, note)
-		if fs.KindOf(err) != fs.KindConflict {
-			return p, err
-		}
-
-		// Another node takes uploads through this link too.
-		if err := fs.Sleep(ctx, rand.N(10*time.Millisecond)); err != nil {
-			return "", err
-		}
+	now, err := l.s.Open(ctx, l.token)
+	if err != nil {
+		return "", err
 	}
+	earlier, err := now.earlierReceipt(ctx, f)
+	if err != nil {
+		return "", err
+	}
+	if err := now.admit(f, size, earlier); err != nil {
+		return "", err
+	}
+
+	now.record.count(f, size)
+	note, err := now.record.put()
+	if err != nil {
+		return "", err
+	}
+	return publish(ctx, now.files, note)
 }
 
 func (r *record) count(f *File, size int64) {
 	r.Files++
 	r.Bytes += size
-	if f.Key != "" {
-		r.Receipts = append(r.Receipts, f.receipt())
-		r.Receipts = r.Receipts[max(len(r.Receipts)-maxKeys, 0):]
+	switch {
+	case f.Delivery != "":
+		r.Staged += size
+	case f.Key != "":
+		r.remember(f.receipt())
 	}
+}
+
+func (r *record) remember(receipt string) {
+	r.Receipts = append(r.Receipts, receipt)
+	r.Receipts = r.Receipts[max(len(r.Receipts)-maxKeys, 0):]
 }
 
 // traffic is the uploads through one link that are under way on this node.
@@ -233,12 +284,11 @@ func (s *Store) enter(id string) (*traffic, error) {
 	return t, nil
 }
 
-func (s *Store) leave(id string, body *meteredBody) {
-	body.release()
+func (s *Store) leave(id string, t *traffic) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	body.traffic.uploads--
-	if body.traffic.uploads == 0 {
+	t.uploads--
+	if t.uploads == 0 {
 		delete(s.traffic, id)
 	}
 }

@@ -5,6 +5,9 @@
 // link's note, and that Tx conflicts if the note has changed or is gone. So the limits and a
 // removal hold exactly, whichever nodes take the uploads.
 //
+// The files of a delivery are staged one by one (staging.go), and then appear in one Tx
+// (delivery.go). Each of those Txs changes the link's note too.
+//
 // A link is stored with a digest of its user's secret. It ends without a change of its note when
 // she is removed or revokes all her links, and the next change of the list drops it.
 package uploadlink
@@ -58,8 +61,9 @@ type record struct {
 	Secret  string `json:"secret"`            // its digest
 	Account string `json:"account,omitempty"` // from accountDigest; empty if the link has no User
 	GID     uint32 `json:"gid"`               // for a link without a User
-	// Receipts are those of the last files that had an idempotency key, oldest first.
+	// Receipts are those of the last deliveries, and files with an idempotency key, oldest first.
 	Receipts []string `json:"receipts,omitempty"`
+	Staged   int64    `json:"staged,omitempty"` // the part of Bytes that waits in deliveries
 
 	stored []byte // the note that it was read from
 }

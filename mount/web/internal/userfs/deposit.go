@@ -2,12 +2,9 @@ package userfs
 
 import (
 	"context"
-	"fmt"
-	"math/rand/v2"
+	"crypto/rand"
 	"path"
 	"slices"
-	"strings"
-	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
@@ -49,6 +46,24 @@ func (u *FS) CheckDeposit(ctx context.Context, d *Deposit) error {
 
 // planDeposit tries a deposit without its content, and returns the size that quotas allow.
 func (u *FS) planDeposit(ctx context.Context, d *Deposit) (room int64, err error) {
+	// A full quota must refuse a folder that exists like one that does not.
+	if len(d.Names) > 1 {
+		if _, err := u.RoomApart(ctx, d); err != nil {
+			return 0, err
+		}
+	}
+	return u.tryDeposit(ctx, d)
+}
+
+// RoomApart returns the size that quotas allow for a deposit whose folders are all new, as those of
+// a Delivery are.
+func (u *FS) RoomApart(ctx context.Context, d *Deposit) (int64, error) {
+	apart := *d
+	apart.Names = append([]string{rand.Text()}, d.Names[1:]...)
+	return u.tryDeposit(ctx, &apart)
+}
+
+func (u *FS) tryDeposit(ctx context.Context, d *Deposit) (room int64, err error) {
 	var p string
 	try := func(o *op) (err error) {
 		p, err = o.deposit(d, &fs.Commit{})
@@ -86,57 +101,79 @@ func (u *FS) publishDeposit(ctx context.Context, d *Deposit, data *fs.Commit, no
 		if p, err = o.deposit(d, data); err != nil {
 			return err
 		}
-
-		tx := o.spec.Tx()
-		o.last = append(o.last, note)
-		if err := o.complete(tx); err != nil {
-			return err
-		}
-
-		// Only root may write a note. The speculation has checked the user's permissions.
-		tx.Check = false
-		tx.Cred.Process = fs.UnknownProcess
-		_, err = u.Files.Meta().Propose(o.ctx, tx, fs.Committed)
-		return client.MarkUndecided(err)
+		return o.commitUnchecked(note)
 	})
 	return p, err
 }
 
+// commitUnchecked commits the speculation with further operations that only root may make. The
+// speculation has checked the user's permissions for its own.
+func (o *op) commitUnchecked(ops ...fs.Op) error {
+	tx := o.spec.Tx()
+	o.last = append(o.last, ops...)
+	if err := o.complete(tx); err != nil {
+		return err
+	}
+
+	tx.Check = false
+	tx.Cred.Process = fs.UnknownProcess
+	_, err := o.Files.Meta().Propose(o.ctx, tx, fs.Committed)
+	return client.MarkUndecided(err)
+}
+
+// A depositBase is the folder below which a stranger adds files.
+type depositBase struct {
+	dir     fs.Attr
+	way     []fs.Ino // the folders from the root to the files
+	scripts fs.Ino   // from scriptFolder, before any change
+}
+
+func (o *op) depositBase(folder string) (b depositBase, err error) {
+	if err := o.writable(folder, true); err != nil {
+		return b, err
+	}
+	if b.scripts, err = scriptFolder(o.ctx, o.Files); err != nil {
+		return b, err
+	}
+
+	b.dir, err = o.follow(folder, func(a fs.Attr) { b.way = append(b.way, a.Ino) })
+	if err == nil && !b.dir.IsDir() {
+		return b, at(folder, fs.KindNotDir)
+	}
+	return b, err
+}
+
+// avoidScripts returns ErrScripts if the way has the folder of the scripts.
+func (o *op) avoidScripts(b *depositBase) (err error) {
+	if b.scripts == 0 { // a symbolic link that led nowhere may lead to one of the new folders
+		if b.scripts, err = scriptFolder(o.ctx, o.c); err != nil {
+			return err
+		}
+	}
+	if slices.Contains(b.way, b.scripts) {
+		return ErrScripts
+	}
+	return nil
+}
+
 // deposit creates a file and its folders, and returns its path. It sets data.Ino.
 func (o *op) deposit(d *Deposit, data *fs.Commit) (string, error) {
-	if err := o.writable(d.Folder, true); err != nil {
-		return "", err
-	}
-	scripts, err := scriptFolder(o.ctx, o.Files)
+	base, err := o.depositBase(d.Folder)
 	if err != nil {
 		return "", err
 	}
 
-	var way []fs.Ino
-	dir, err := o.follow(d.Folder, func(a fs.Attr) { way = append(way, a.Ino) })
-	if err != nil {
-		return "", err
-	}
-	if !dir.IsDir() {
-		return "", at(d.Folder, fs.KindNotDir)
-	}
-
-	p, last := d.Folder, len(d.Names)-1
+	dir, p, last := base.dir, d.Folder, len(d.Names)-1
 	for _, wanted := range d.Names[:last] {
 		var name string
-		if name, dir, err = o.depositFolder(dir.Ino, wanted, scripts); err != nil {
+		if name, dir, err = o.depositFolder(dir.Ino, wanted, base.scripts); err != nil {
 			return "", at(p, err)
 		}
 		p = path.Join(p, name)
-		way = append(way, dir.Ino)
+		base.way = append(base.way, dir.Ino)
 	}
-	if scripts == 0 { // a symbolic link that led nowhere may lead to one of the new folders
-		if scripts, err = scriptFolder(o.ctx, o.c); err != nil {
-			return "", err
-		}
-	}
-	if slices.Contains(way, scripts) {
-		return "", ErrScripts
+	if err := o.avoidScripts(&base); err != nil {
+		return "", err
 	}
 
 	name, err := o.freeName(dir.Ino, d.Names[last])
@@ -178,7 +215,7 @@ func scriptFolder(ctx context.Context, c *client.Client) (fs.Ino, error) {
 // folder to which the user may add.
 func (o *op) depositFolder(dir fs.Ino, wanted string, scripts fs.Ino) (string, fs.Attr, error) {
 	for n := 1; ; n++ {
-		name := variant(wanted, "", n)
+		name := variant(wanted, n)
 		a, err := o.c.Lookup(o.ctx, dir, name)
 		if fs.KindOf(err) == fs.KindNotFound {
 			a, err = o.createFolder(dir, name, 0o777)
@@ -195,51 +232,4 @@ func (o *op) depositFolder(dir fs.Ino, wanted string, scripts fs.Ino) (string, f
 			return name, a, err
 		}
 	}
-}
-
-// freeName returns the first variant of a file's name that is free.
-func (o *op) freeName(dir fs.Ino, wanted string) (string, error) {
-	stem, ext := splitExtension(wanted)
-	for n := 1; ; n++ {
-		name := variant(stem, ext, n)
-		_, err := o.c.Lookup(o.ctx, dir, name)
-		if fs.KindOf(err) == fs.KindNotFound {
-			return name, nil
-		}
-		if err != nil {
-			return "", err
-		}
-	}
-}
-
-// splitExtension cuts a name where a number does not hide its type from a rule, such as *.tar.gz.
-func splitExtension(name string) (stem, ext string) {
-	const maxExtension = 32
-	ext = path.Ext(name)
-	if slices.Contains([]string{".gz", ".bz2", ".xz", ".zst"}, ext) {
-		ext = path.Ext(strings.TrimSuffix(name, ext)) + ext
-	}
-	if ext == name || len(ext) > maxExtension {
-		return name, ""
-	}
-	return strings.TrimSuffix(name, ext), ext
-}
-
-// variant returns the nth name to try: "scan.pdf", "scan (2).pdf" and so on. Later numbers are
-// random, so that the thousandth scan.pdf does not take a thousand lookups.
-func variant(stem, ext string, n int) string {
-	const inOrder = 20
-	if n == 1 {
-		return stem + ext
-	}
-	if n > inOrder {
-		n = 100_000_000 + rand.IntN(900_000_000)
-	}
-
-	suffix := fmt.Sprintf(" (%d)%s", n, ext)
-	for len(stem)+len(suffix) > fs.MaxName {
-		_, width := utf8.DecodeLastRuneInString(stem)
-		stem = stem[:len(stem)-width]
-	}
-	return stem + suffix
 }

@@ -80,8 +80,13 @@ func (u *FS) Granted(p string) bool {
 	return u.Grants == nil || top == "" || u.Grants(top)
 }
 
-// covers is like Granted for something that exists or is about to. A grant names only folders.
+// covers is like Granted for something that exists or is about to. A grant names only folders. The
+// folder of unfinished uploads is hidden, as on a mount.
 func (u *FS) covers(p string, isDir bool) bool {
+	if Present(p) == fs.UploadDir {
+		return false
+	}
+
 	fileAtTop := !isDir && path.Dir(Present(p)) == "/"
 	if fileAtTop && u.Grants != nil {
 		return false
