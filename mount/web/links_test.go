@@ -352,7 +352,9 @@ func TestUploadLinkTakesOnlyWholeFiles(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	h := w.addLink("/in", admin.LinkRequest{})
-	const md5, sha256 = "kAFQmDzST7DWlj99KOF/cg==", "ungWv48Bz+pBQUDeXa4iI7ADYaOWF3qctBD/YfIAFa0=" // of "abc"
+
+	// The digests of "abc".
+	const md5, sha256 = "kAFQmDzST7DWlj99KOF/cg==", "ungWv48Bz+pBQUDeXa4iI7ADYaOWF3qctBD/YfIAFa0="
 
 	for _, tt := range []struct {
 		body, header, value string

@@ -65,8 +65,8 @@ func unsupported(text string) error {
 // listIn returns the elements of a header that is a list.
 func listIn(h http.Header, name string) (list []string) {
 	for element := range strings.SplitSeq(strings.Join(h.Values(name), ","), ",") {
-		if element = strings.TrimSpace(element); element != "" {
-			list = append(list, element)
+		if trimmed := strings.TrimSpace(element); trimmed != "" {
+			list = append(list, trimmed)
 		}
 	}
 	return list

@@ -78,8 +78,8 @@ func TestDeliveryJourney(t *testing.T) {
 	n.stop()
 }
 
-// TestDeliveryInACluster sends the files of a delivery through all nodes, and ends it through all of
-// them at once.
+// TestDeliveryInACluster sends the files of a delivery through all nodes, and ends it through all
+// of them at once.
 func TestDeliveryInACluster(t *testing.T) {
 	at, consoles := testkit.Addr(t), []string{testkit.Addr(t), testkit.Addr(t), testkit.Addr(t)}
 	first := startNode(t, "--disks", "1", "--listen", at, "--web", consoles[0])
@@ -104,8 +104,8 @@ func TestDeliveryInACluster(t *testing.T) {
 	first.lists("in", "tree")
 }
 
-// TestUploadPageDeliversTogether drops a folder twice. The second time, Chromium cannot read a file,
-// whose name is not UTF-8.
+// TestUploadPageDeliversTogether drops a folder twice. The second time, Chromium cannot read a
+// file, whose name is not UTF-8.
 func TestUploadPageDeliversTogether(t *testing.T) {
 	n := startNode(t, "--web", testkit.Addr(t))
 	n.deploy("list", listsRun)

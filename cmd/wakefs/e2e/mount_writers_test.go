@@ -48,7 +48,7 @@ assert c.syscall(426, ring, 1, 1, 1, None, word(0)) == 1
 print(flush=True)` + thenExits
 )
 
-// runWriter runs one of those programs. It is killed once it has written, unless it has an exit code.
+// runWriter runs one of those programs. Without an exit code, it is killed once it has written.
 func (n *testNode) runWriter(name, script, content, exitCode string) {
 	n.t.Helper()
 	cmd := exec.CommandContext(n.t.Context(), "sh", "-c", script, n.path(watched+name))

@@ -17,6 +17,9 @@ import (
 // MaxDelivery is the most files of one delivery. Its Tx must fit into the smallest node.
 const MaxDelivery = 5000
 
+// timePerFile extends the timeout of a delivery, which makes a few requests for each file.
+const timePerFile = 100 * time.Millisecond
+
 // keepStaged is how long a delivery waits for its next file. That may take twelve hours to send.
 const keepStaged = 24 * time.Hour
 
@@ -44,7 +47,8 @@ func (l *Link) Deliver(ctx context.Context, delivery string, want int) (files []
 	defer func() { <-t.committing }()
 
 	// It goes on if the sender leaves, so that the outcome is known.
-	err = untilNoConflict(context.WithoutCancel(ctx), func(ctx context.Context) error {
+	timeout := metaTimeout + time.Duration(min(want, MaxDelivery))*timePerFile
+	err = untilNoConflict(context.WithoutCancel(ctx), timeout, func(ctx context.Context) error {
 		files, err = l.tryDeliver(ctx, delivery, want)
 		return err
 	})
@@ -77,6 +81,8 @@ func (l *Link) tryDeliver(ctx context.Context, delivery string, want int) ([]Del
 	if d.Files, err = l.s.parcelsOf(ctx, st); err != nil {
 		return nil, err
 	}
+
+	now.files.WithTimeout = context.WithCancel // ctx has a longer one
 
 	// The note is read last, because each upload through another node changes it.
 	paths, err := now.files.Deliver(ctx, d, func() ([]fs.Op, error) { return l.closeStage(ctx, st, receipt) })
@@ -134,7 +140,7 @@ func (l *Link) Discard(ctx context.Context, delivery string) error {
 
 func (s *Store) discard(ctx context.Context, name string) error {
 	for hasMore := true; hasMore; {
-		err := untilNoConflict(ctx, func(ctx context.Context) (err error) {
+		err := untilNoConflict(ctx, metaTimeout, func(ctx context.Context) (err error) {
 			hasMore, err = s.discardSome(ctx, name)
 			return err
 		})

@@ -110,8 +110,8 @@ func (l *Link) earlierReceipt(ctx context.Context, f *File) (string, error) {
 	return l.record.Receipts[i], nil
 }
 
-// admit returns an error unless the link takes a file of a size. If there is an earlier receipt, the
-// body must have been read.
+// admit returns an error unless the link takes a file of a size. If there is an earlier receipt,
+// the body must have been read.
 func (l *Link) admit(f *File, size int64, earlier string) error {
 	switch {
 	case earlier != "" && earlier == f.receipt():
@@ -192,7 +192,7 @@ func (l *Link) Receive(ctx context.Context, f *File) (p string, size int64, err 
 
 		// It goes on if the sender leaves, so that the outcome is known.
 		size = stored
-		return untilNoConflict(context.WithoutCancel(ctx), func(ctx context.Context) (err error) {
+		return untilNoConflict(context.WithoutCancel(ctx), metaTimeout, func(ctx context.Context) (err error) {
 			p, err = l.commit(ctx, f, size, publish)
 			return err
 		})
@@ -209,8 +209,8 @@ func (l *Link) Receive(ctx context.Context, f *File) (p string, size int64, err 
 }
 
 // untilNoConflict repeats a change of a link's note, which other nodes may change too.
-func untilNoConflict(ctx context.Context, attempt func(context.Context) error) error {
-	ctx, cancel := withTimeout(ctx)
+func untilNoConflict(ctx context.Context, timeout time.Duration, attempt func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
 		if err := attempt(ctx); fs.KindOf(err) != fs.KindConflict {
