@@ -77,6 +77,14 @@ func lacksMemory(thread uint32) bool {
 	return string(readProc(thread, "statm", buf[:])) == "0 "
 }
 
+// hasLeftMemory is like lacksMemory, for a process that is not waiting for the mount. It also
+// reports true if the process is gone. Reading statm would take a reference to the memory. If the
+// process died just then, the reader would unmap its files, and wait for its own reply to a WRITE.
+func hasLeftMemory(process uint32) bool {
+	_, err := os.Readlink(procPath(process, "exe"))
+	return errors.Is(err, os.ErrNotExist)
+}
+
 // hidesStatus reports whether this process lacks the right to trace a thread.
 func hidesStatus(thread uint32) bool {
 	_, err := os.Readlink(procPath(thread, "cwd"))

@@ -42,7 +42,9 @@ func (m *Mount) noteMappedWrite(fh uint64, o *handle, err error) {
 	m.watchWriter(o)
 
 	// An exit waits for its last pages. Before Linux 6.15, the release may be too late to judge it.
-	m.noteClose(o, o.writer.Load())
+	if writer := o.writer.Load(); hasLeftMemory(writer) {
+		m.noteClose(o, writer)
+	}
 }
 
 func (m *Mount) watchWriter(o *handle) {

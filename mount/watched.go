@@ -79,8 +79,10 @@ func (p *watchedProcess) isGone() bool { return unix.PidfdSendSignal(p.pidfd, 0,
 // say. program is empty if the process is gone.
 func (p *watchedProcess) exit() (program string, e exit, ended bool) {
 	// In this order, because the pidfd gets the status just before /proc loses it.
-	e, ended = exitOf(p.id)
-	program = programOf(p.id)
+	if hasLeftMemory(p.id) {
+		e, ended = exitOf(p.id)
+		program = programOf(p.id)
+	}
 
 	info := unix.PidfdInfo{Mask: unix.PIDFD_INFO_EXIT}
 	if err := unix.IoctlPidfdInfo(p.pidfd, &info); err == nil && info.Mask&unix.PIDFD_INFO_EXIT != 0 {
