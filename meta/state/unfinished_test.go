@@ -94,3 +94,18 @@ func TestAdoptionMarksOpenFiles(t *testing.T) {
 		t.Errorf("the file has no mark: %v", err)
 	}
 }
+
+// TestCompletionOutdatesTheMarksArrival checks what lets the dispatcher drop the dead letter of a
+// mount that returns only to close its file. A retry of that letter could be a second call.
+func TestCompletionOutdatesTheMarksArrival(t *testing.T) {
+	w := newWorld(t)
+	f := w.file(fs.RootIno, "f")
+	w.do(inlineCommit(f, 0, "data"), fs.BreakOff(f, fs.MountEnded))
+	marked := w.attr(f).Version
+
+	w.do(&fs.Commit{Ino: f, KeepTimes: true, Close: true})
+	if got := w.attr(f).DataVersion; got <= marked || markIn(t, w.v, f) != "" {
+		t.Errorf("the content has version %d, and had the mark at %d", got, marked)
+	}
+	w.check()
+}
