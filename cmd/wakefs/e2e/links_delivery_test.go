@@ -120,21 +120,38 @@ func TestUploadPageDeliversTogether(t *testing.T) {
 
 	saveFiles(t, dir, map[string]string{"run/odd\xff": ""})
 	b.drop("#drop .zone", dir+"/run", dir+"/a.csv", dir+"/a.csv.md5")
-	for range 2 {
-		b.see("#drop-verdict", "Only 3 of 8 files arrived.")
-		b.see("#drop-problems", "run/…: It cannot be read")
-		b.see("#drop-detail", "the others wait")
-		b.accessible()
-		n.lists("in", "a.csv.md5 run")
-		b.tabTo("#drop-again", "")
+	b.see("#drop-problems", "run/…: It cannot be read")
+	press := func(button string) {
+		b.see(button, "")
+		b.tabTo(button, "")
 		b.press("\r")
 	}
+	isHeld := func() {
+		b.see("#drop-detail", "the others wait")
+		b.see("#drop-verdict", "Only 3 of 8 files arrived.")
+		n.lists("in", "a.csv.md5 run")
+	}
+	isHeld()
+	b.accessible()
 
-	b.see("#drop-without", "")
-	b.tabTo("#drop-without", "")
-	b.press("\r")
+	// The visitor leaves, which discards the files, and comes back to the page in the cache.
+	b.await(`dispatchEvent(new Event("pagehide"))`)
+	testkit.Until(t, "the link counts 3 files", func() bool { return strings.Contains(n.ok("link", "list"), " 3 of ") })
+	b.tolerate("status of 409")
+	press("#drop-without")
+	b.see("#drop-detail", "send all of them again")
+	press("#drop-again")
+	isHeld()
+
+	press("#drop-without")
 	b.see("#drop-verdict", "Only 7 of 8 files arrived.")
 	n.expect("listed/run (2)", "data done ")
 	n.expect("in/a (2).csv", "1")
 	n.expect("in/a (2).csv.md5", "2")
+
+	b.await(`document.querySelector("#drop").dataset.together = 1`)
+	b.drop("#drop .zone", dir+"/a.csv", dir+"/a.csv.md5")
+	b.see("#drop-verdict", "Only 9 of 10 files arrived.")
+	b.see("#drop-detail", "one by one")
+	n.expect("in/a.csv", "1")
 }
