@@ -39,6 +39,7 @@ func (d *Dispatcher) admit(c *activeCall, spec *script.Spec, call []fs.Invocatio
 		switch v.Action {
 		case admit.RunEvent:
 			a.add(&v, spec)
+			a.notes += d.exitNote(c.ctx, &v)
 		case admit.DropEvent:
 			dropped = append(dropped, v)
 		case admit.ParkEvent:

@@ -42,9 +42,17 @@ const maxReason = 200
 
 // Inspect returns nil if a file is whole. a must come from the view's GetAttr.
 func (v View) Inspect(ctx context.Context, path string, a *fs.Attr) (*Obstacle, error) {
-	if a.Writing {
+	obstacle, err := v.inspectMark(ctx, path, a)
+
+	// A mount that has died counts as a writer for hours, since it may return.
+	abandoned := obstacle != nil && obstacle.Unfinished == fs.MountEnded
+	if a.Writing && !abandoned && err == nil {
 		return &Obstacle{Path: path, Ino: a.Ino}, nil
 	}
+	return obstacle, err
+}
+
+func (v View) inspectMark(ctx context.Context, path string, a *fs.Attr) (*Obstacle, error) {
 	if !a.HasXattr || !a.IsRegular() {
 		return nil, nil
 	}
