@@ -68,7 +68,9 @@ changed for the time of --settle. {file} and {dir} are then that folder.`,
   wakefs function new align --match '*_R1.fq' --needs '{stem}_R2.fq' -- \
       ./align.sh {file} {dir}/{stem}_R2.fq {out}/{stem}.bam
 
-  wakefs function new pack --match '*.d/' --settle 10m -- tar -C {dir} -cf {out}/{stem}.tar .`,
+  wakefs function new pack --match '*.d/' --settle 10m -- tar -C {dir} -cf {out}/{stem}.tar .
+
+  wakefs function new nightly --every '0 3 * * *' --in /logs --match '*.log' -- gzip {file}`,
 		Args: args(nameAndCommand),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			name := a[0]

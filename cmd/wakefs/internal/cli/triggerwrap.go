@@ -22,6 +22,7 @@ func commandFlags(o *wrap.Options) *pflag.FlagSet {
 	f.StringVar(&o.Out, "out", "/outbox", "the folder in wakefs for the command's results")
 	f.StringVar(&o.Match, "match", "*", "the names of the files to handle, such as '*.{csv,CSV}', or of the folders, such as '*.d/'")
 	f.DurationVar(&o.Settle, "settle", 0, "how long a file, with those that it needs, or a folder must be quiet, such as 10m")
+	f.StringVar(&o.Every, "every", "", "handle all files on a schedule, such as '0 3 * * *' in this machine's zone, and not when they arrive")
 	f.BoolVar(&o.Flat, "flat", false, "all results go into --out, also those of files in subfolders")
 	f.StringVar(&o.Stdout, "stdout", "", "the file that gets what the command prints, such as '{out}/{stem}.txt'")
 	f.StringArrayVar(&o.Env, "env", nil, "NAME=VALUE sets a variable for the command; NAME alone takes its value from here")
@@ -144,6 +145,9 @@ func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
 	}
 	if both := o.OtherCase(); both != "" {
 		fmt.Fprintf(out, "upper and lower case differ; for both, use --match %s\n", wrap.ShellWord(both))
+	}
+	if o.Every != "" {
+		fmt.Fprintf(out, "each scheduled run handles all files again; `wakefs function run %s` begins one at once\n", o.Name)
 	}
 	adviseSettle(out, o.Needs, o.Settle != 0, "--settle 1m")
 	if !o.Flat {

@@ -47,7 +47,7 @@ func (b *builder) source() (string, error) {
 	var text bytes.Buffer
 	err := functionTemplate.Execute(&text, map[string]any{
 		"O": b.o, "F": b.Function, "Directives": b.directives(), "Subfolders": subfolders, "Shared": shared,
-		"Zone": localZone(), "Env": append(b.env.variables(), b.o.Env...),
+		"RuleStart": b.o.ruleStart(), "Zone": localZone(), "Env": append(b.env.variables(), b.o.Env...),
 		"Match": strings.TrimPrefix(script.SplitRule("/" + b.o.Match)[0], "/"),
 	})
 	if err != nil {

@@ -33,6 +33,7 @@ type Options struct {
 	Match       string        // a glob for the names of its input files
 	Needs       []string      // the caller adds their directive
 	Settle      time.Duration // how long a file or folder must be quiet; 0: no wait
+	Every       string        // a schedule on which all files are handled; "": each when it arrives
 	Flat        bool          // the results of files in subfolders go into Out too
 
 	With        []string // further local paths
@@ -96,8 +97,8 @@ func New(o Options) (*Function, error) {
 	b.roots = []string{root}
 
 	steps := []func() error{
-		b.checkOptions, b.checkUnit, b.chooseCommand, b.checkLine, b.addProgram, b.addArguments,
-		b.addCalled, b.env.useActive,
+		b.checkOptions, b.checkSchedule, b.checkUnit, b.chooseCommand, b.checkLine, b.addProgram,
+		b.addArguments, b.addCalled, b.env.useActive,
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
