@@ -140,7 +140,7 @@ var allowed = map[string]string{
 		./admit ./calllog ./chain ./egress ./feedindex ./gate ./passes ./registry ./run ./sched ./wait`,
 	"triggers/internal/deploy": `fs fs/acl fs/client triggers/layout triggers/script triggers/wake
 		./admit ./buildfile ./buildstore ./calllog ./gate ./host ./passes ./registry ./run`,
-	"triggers/internal/passes":     "fs triggers/wake ./host ./registry ./sched",
+	"triggers/internal/passes":     "fs triggers/script triggers/wake ./host ./registry ./sched",
 	"triggers/internal/fold":       "fs",
 	"triggers/internal/logstore":   "",
 	"triggers/internal/host":       "fs fs/acl fs/client triggers/script triggers/wake ./egress ./fold ./gate ./memfs ./rebase ./result ./wait ./workspace ./written",

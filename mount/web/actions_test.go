@@ -199,6 +199,13 @@ func Handle(c *wake.Context, e wake.Event) error {
 	v.post("/functions/slow/drop?waiting=yes", "").want(t, 200, "Discard 3 waiting events?")
 	v.get("/flow").want(t, 200, "disabled · 3 waiting").want(t, 200, "a schedule")
 	v.post("/functions/slow/drop?waiting=yes", "confirmed=yes").want(t, 303, "")
+
+	v.post("/functions/slow/run", "over=/q/*&confirmed=yes").want(t, 303, "")
+	shows("/functions/slow/cancel-pass", "/functions/slow/next")
+	v.post("/functions/slow/next", "file=/q/none").want(t, 404, "no file")
+	v.post("/functions/slow/next", "file=/q/later").want(t, 303, "")
+	v.post("/functions/slow/cancel-pass", "over=/q/*&confirmed=yes").want(t, 303, "")
+
 	v.post("/functions/slow/remove", "").want(t, 200, "1 version and 0 waiting events")
 	v.post("/functions/slow/remove", "confirmed=yes").want(t, 303, "")
 	v.get("/functions/slow").want(t, 404, "")

@@ -52,9 +52,9 @@ func (c *Context) Usage(hour time.Time) ([]Usage, error) {
 }
 
 // Stored measures the files below the folder of //wake:allow usage, as du does:
-//   - The holes of a sparse file do not count, and a file that is open counts as far as it is stored.
-//   - A file with several hard links counts once, for the first of its paths in the order of names.
-//   - Copies that share their data count in full. Parity, and what only history keeps, do not count.
+//   - Holes in a sparse file do not count. A file that is open counts as far as it is stored.
+//   - A file with several hard links counts once, for its first path in the order of names.
+//   - Copies that share their data count in full. Parity and what only history keeps do not.
 //
 // The measurement is no part of the call's transaction, so writers cannot make the call repeat, and
 // it uses only the budget for wall time. It needs the same right as [Context.Usage].

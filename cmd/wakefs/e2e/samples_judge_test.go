@@ -198,7 +198,8 @@ func (l *lab) install() {
 
 // list returns the files or the folders below a folder, other than those of the samples.
 func (l *lab) list(top string, folders bool) (list []string) {
-	_ = fs.WalkDir(os.DirFS(l.path()), top, func(p string, d fs.DirEntry, err error) error { // samples remove files meanwhile
+	// Samples remove files meanwhile, so errors do not count.
+	_ = fs.WalkDir(os.DirFS(l.path()), top, func(p string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 		case d.Name() == "thumbs":

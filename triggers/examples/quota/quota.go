@@ -1,5 +1,5 @@
 // Reports the disk usage of the folders directly below In. report.csv in Out lists each folder's
-// files, bytes and limit. The limits are not enforced.
+// files, bytes and limit. It is private until you open it to others. The limits are not enforced.
 //
 // Set limits in limits.csv in Out with lines of the form FOLDER,BYTES, such as /home/ada,10GiB. The
 // folder * sets the default. Semicolons or tabs may replace the commas, as spreadsheets write them,
@@ -250,5 +250,10 @@ func save(c *wake.Context, rows map[string][]string) error {
 	if err := errors.Join(w.Write(header), w.WriteAll(list)); err != nil {
 		return err
 	}
-	return c.WriteFile(path.Join(Out, report), out.Bytes())
+
+	name := path.Join(Out, report)
+	if c.Exists(name) {
+		return c.WriteFile(name, out.Bytes())
+	}
+	return errors.Join(c.WriteFile(name, out.Bytes()), c.Chmod(name, 0o600)) // it tells of private folders
 }

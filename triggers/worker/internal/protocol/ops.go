@@ -56,7 +56,7 @@ const (
 	OpAttention      // → error, list of problems
 	OpNoRedirects    // nothing; the next request follows no redirects
 	OpAgain          // nothing
-	OpUsage          // a UsageQuery, seconds since 1970 → error, a page of rows, whether there are more
+	OpUsage          // a UsageQuery, Unix time → error, a page of rows, whether there are more
 
 	OpLimit // one more than the last operation
 )
