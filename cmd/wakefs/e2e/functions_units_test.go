@@ -74,10 +74,12 @@ func folderGoesQuiet(n *testNode) {
 	n.expect("scans/a.d/count", "4")
 	n.shows("function logs pages", `"/scans/a.d" was handled before, and runs again`)
 
-	before := n.triggers()["pages"].Done
-	n.ok("function", "run", "pages", "--over", "/scans/*.d/")
-	n.ok("function", "wait")
-	if done := n.triggers()["pages"].Done; done != before+1 {
-		n.t.Errorf("a run over one folder took %d calls", done-before)
+	for _, glob := range []string{"/scans/*.d/", "/scans/a.d"} {
+		before := n.triggers()["pages"].Done
+		n.ok("function", "run", "pages", "--over", glob)
+		n.ok("function", "wait")
+		if done := n.triggers()["pages"].Done; done != before+1 {
+			n.t.Errorf("a run over %s took %d calls", glob, done-before)
+		}
 	}
 }

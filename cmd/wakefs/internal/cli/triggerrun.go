@@ -158,7 +158,7 @@ func printRunByHand(out io.Writer, r *admin.RunReport, q *admin.RunRequest) {
 	case q.DryRun:
 		fmt.Fprintln(out, "it would run once; nothing was queued")
 	case r.Waiting > 0:
-		fmt.Fprintf(out, "a run is already queued; see `wakefs function waiting %s`\n", q.Trigger)
+		fmt.Fprintf(out, "a run is already queued or under way; see `wakefs function waiting %s`\n", q.Trigger)
 	default:
 		fmt.Fprintf(out, "it runs; see `wakefs function logs -f %s`\n", q.Trigger)
 	}

@@ -40,13 +40,12 @@ func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Write
 	if b.q.Over != "" && (!strings.HasPrefix(b.q.Over, "/") || !doublestar.ValidatePattern(b.q.Over)) {
 		return fs.Errorf("run", fs.KindInvalid, "", "invalid glob %q: expected a pattern of absolute paths", b.q.Over)
 	}
-	b.q.Over = script.FilesOf(b.q.Over) // the metadata queues their folders
-
 	t, err := h.findSaved(ctx, b.q.Trigger)
 	if err != nil {
 		return err
 	}
 	b.t = &t
+	b.q.Over = filesOf(&t, b.q.Over)
 	if t.Version == "" {
 		return fs.Errorf("run", fs.KindInvalid, t.Name,
 			"the function has no live version because its script was refused; see `wakefs function show %s`", t.Name)
@@ -75,6 +74,17 @@ func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Write
 	}
 	b.r.Done = true
 	return writeLine(w, &b.r)
+}
+
+// filesOf returns the glob for the files that a user means. For folders that the function's rules
+// select, these are the files below them: the metadata then queues the folders.
+func filesOf(t *fs.Trigger, over string) string {
+	namesFolder := func(glob string) bool { return strings.HasSuffix(glob, "/") && doublestar.MatchUnvalidated(glob, over+"/") }
+	isFolder := slices.ContainsFunc(t.On, func(on fs.Match) bool { return slices.ContainsFunc(on.Globs, namesFolder) })
+	if isFolder && !withinRules(t, over) && !strings.HasSuffix(over, "/") && !strings.HasSuffix(over, "**") {
+		over += "/"
+	}
+	return script.FilesOf(over)
 }
 
 // runOnce handles one event without a file, as the trigger's schedule would produce.

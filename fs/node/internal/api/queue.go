@@ -186,11 +186,12 @@ func (h *triggerHandlers) triggerCancel(ctx context.Context, q admin.CancelReque
 }
 
 func (h *triggerHandlers) cancelPasses(ctx context.Context, q admin.CancelPassesRequest) (admin.List[triggers.PassProgress], error) {
-	if _, err := h.find(ctx, q.Trigger); err != nil {
+	t, err := h.find(ctx, q.Trigger)
+	if err != nil {
 		return nil, err
 	}
 
-	ended, err := h.dispatcher().CancelPasses(ctx, q.Trigger, q.Over)
+	ended, err := h.dispatcher().CancelPasses(ctx, q.Trigger, filesOf(&t, q.Over))
 	if err == nil && len(ended) == 0 && q.Over != "" {
 		err = fs.Errorf("function", fs.KindNotFound, q.Trigger,
 			"the function has no pass over %q; see `wakefs function list`", q.Over)
