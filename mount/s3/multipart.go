@@ -13,6 +13,10 @@ import (
 	"github.com/wakefs/wakefs/mount/s3/internal/sign"
 )
 
+// smallPartsHeader is an extension of S3. With the value "true" at the start of an upload, its
+// parts may have any size. The response repeats the header.
+const smallPartsHeader = "X-Wakefs-Small-Parts"
+
 func (c *call) startUpload() error {
 	w, err := c.newWrite(c.r.Header)
 	if err != nil {
@@ -27,9 +31,15 @@ func (c *call) startUpload() error {
 	if kind != "" && (d.Algorithm == checksum.None || kind != d.Type()) {
 		return fault.InvalidRequest.New("the checksum type %s does not go with the algorithm %q", kind, d.Algorithm)
 	}
-	id, err := c.objects.StartUpload(c.ctx, w, d.Algorithm, d.Composite)
+	settings := objects.Settings{
+		Algorithm: d.Algorithm, Composite: d.Composite, SmallParts: c.r.Header.Get(smallPartsHeader) == "true",
+	}
+	id, err := c.objects.StartUpload(c.ctx, w, settings)
 	if err != nil {
 		return err
+	}
+	if settings.SmallParts {
+		c.set(smallPartsHeader, "true")
 	}
 	if d.Algorithm != checksum.None {
 		c.set("X-Amz-Checksum-Algorithm", d.Algorithm.String())

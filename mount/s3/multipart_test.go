@@ -82,6 +82,26 @@ func TestMultipartUpload(t *testing.T) {
 	w.complete("400 EntityTooSmall", "bkt/g", w.upload("bkt/g", "small", "small"))
 }
 
+func TestSmallParts(t *testing.T) {
+	w := newWorld(t)
+	started := w.want("200", "POST", "bkt/f?uploads", "", "X-Wakefs-Small-Parts", "true")
+	if started.Header.Get("X-Wakefs-Small-Parts") != "true" {
+		t.Errorf("the response has %v", started.Header)
+	}
+
+	u, content := &upload{id: started.Text("UploadId")}, ""
+	for i := range 300 {
+		part := noise(byte(i), []int{1, 16 << 10, 32 << 10}[i%3])
+		res := w.want("200", "PUT", fmt.Sprintf("bkt/f?partNumber=%d&uploadId=%s", i+1, u.id), part)
+		u.etags = append(u.etags, res.Header.Get("ETag"))
+		content += part
+	}
+	w.complete("400 InvalidRequest", "bkt/f", u)
+	w.complete("400 InvalidRequest", "bkt/f", u, "X-Amz-Mp-Object-Size", fmt.Sprint(len(content)+1))
+	w.complete("200", "bkt/f", u, "X-Amz-Mp-Object-Size", fmt.Sprint(len(content)))
+	w.has("bkt/f", content)
+}
+
 // TestManyParts needs more parts than one Tx joins. Copies make them cheap.
 func TestManyParts(t *testing.T) {
 	w, big, parts := newWorld(t), noise(1, partSize+600), 300

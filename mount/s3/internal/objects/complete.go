@@ -75,7 +75,7 @@ func (s *Store) complete(ctx context.Context, c *Completion) (d checksum.Digest,
 	if err != nil {
 		return d, err
 	}
-	chosen, err := c.choose(stored)
+	chosen, err := c.choose(stored, u.SmallParts)
 	if err != nil {
 		return d, err
 	}
@@ -146,7 +146,7 @@ func (s *Store) joinParts(ctx context.Context, u *Upload, dir fs.Ino, parts []*P
 }
 
 // choose returns the stored parts that the request names.
-func (c *Completion) choose(stored []Part) (chosen []*Part, err error) {
+func (c *Completion) choose(stored []Part, smallParts bool) (chosen []*Part, err error) {
 	byNumber := make(map[int]*Part, len(stored))
 	for i := range stored {
 		byNumber[stored[i].Number] = &stored[i]
@@ -164,11 +164,15 @@ func (c *Completion) choose(stored []Part) (chosen []*Part, err error) {
 		case want.Algorithm != checksum.None && (want.Algorithm != p.Algorithm || want.Checksum != p.Checksum()):
 			return nil, fault.InvalidPart.New("part %d does not have the %v %s", want.Number, want.Algorithm,
 				want.Checksum)
-		case p.Size < minPartSize && i < len(c.Parts)-1:
+		case p.Size < minPartSize && i < len(c.Parts)-1 && !smallParts:
 			return nil, fault.EntityTooSmall.New("part %d has %d bytes, but all parts except the last need 5 MiB",
 				p.Number, p.Size)
 		}
 		chosen = append(chosen, p)
+	}
+	// A client that resumes the upload, and takes a small part for one of 5 MiB, would lose data.
+	if smallParts && c.Size < 0 {
+		return nil, fault.InvalidRequest.New("an upload with small parts is completed with x-amz-mp-object-size")
 	}
 	if size := sizeOf(chosen); c.Size >= 0 && c.Size != size {
 		return nil, fault.InvalidRequest.New("the parts have %d bytes, not the %d of x-amz-mp-object-size", size, c.Size)

@@ -47,6 +47,8 @@ type Settings struct {
 	Key       string
 	Algorithm checksum.Algorithm
 	Composite bool
+	// SmallParts lifts minPartSize, for a client whose link never carries that much at once.
+	SmallParts bool `json:",omitempty"`
 }
 
 // Upload is a multipart upload.
@@ -111,8 +113,9 @@ func (s *Store) sharedFolder(ctx context.Context, name string) (dir fs.Attr, err
 // idPrefix returns how the ID of an upload begins, given the time of its start in ns.
 func idPrefix(started int64) string { return fmt.Sprintf("%016x", started) }
 
-// StartUpload begins a multipart upload and returns its ID. Later IDs sort behind earlier ones.
-func (s *Store) StartUpload(ctx context.Context, w *Write, a checksum.Algorithm, composite bool) (string, error) {
+// StartUpload begins a multipart upload and returns its ID. Later IDs sort behind earlier ones. The
+// bucket and the key are those of w.
+func (s *Store) StartUpload(ctx context.Context, w *Write, chosen Settings) (string, error) {
 	p, err := s.checkWrite(ctx, w, 0)
 	if err != nil {
 		return "", err
@@ -121,7 +124,9 @@ func (s *Store) StartUpload(ctx context.Context, w *Write, a checksum.Algorithm,
 		return "", errFolderData
 	}
 	bucket := p.Steps[1].Attr.Ino
-	settings, err := json.Marshal(Settings{bucket, w.Key, a, composite})
+	chosen.Bucket = bucket
+	chosen.Key = w.Key
+	settings, err := json.Marshal(chosen)
 	if err != nil {
 		return "", err
 	}
