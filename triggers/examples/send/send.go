@@ -15,6 +15,9 @@
 // has one ticket, whose upload has ended before another takes its place, so a delayed request
 // cannot bring back an older version.
 //
+// Once the link has cut a part, the rest of the file goes in small parts, if the centre takes
+// those. A part's number says where it begins, so a delayed request cannot shift the others.
+//
 //wake:on ready,remove,rename ${In}/** !${State}/*.{tickets,sent}/**
 //wake:on arrive ${State}/*.tickets/*/*
 //wake:allow write ${In} ${State}
@@ -88,6 +91,9 @@ const (
 	maxKey   = 1024 // bytes
 
 	smallFile = 256 << 10 // bytes that are cheap to send again if step 1 is repeated
+	smallPart = 16 << 10  // bytes of the first part after a cut
+
+	smallPartsHeader = "X-Wakefs-Small-Parts" // asks a wakefs to lift minPart
 
 	// Tickets are spread over folders, so that calls seldom conflict. See makeRoom.
 	ticketFolders    = 64
@@ -115,6 +121,32 @@ type ticket struct {
 	Upload  string   // its ID
 	Parts   []string // their ETags, once all are sent
 	After   string   // the path of a file that it has given way to
+
+	Small   bool  `json:",omitempty"` // the upload takes parts below minPart
+	WasCut  bool  `json:",omitempty"` // and the link has cut one
+	Numbers []int `json:",omitempty"` // of the Parts; if there are none, they count from 1
+}
+
+// unit returns the bytes for each number: part n begins at (n-1)*unit, and may cover several units.
+func (t *ticket) unit() int64 {
+	least := int64(minPart)
+	if t.Small {
+		least = smallPart
+	}
+	return max(least, (t.Size+maxParts-1)/maxParts)
+}
+
+// largestPart returns the bytes of a part on a good link.
+func (t *ticket) largestPart() int64 { return (minPart + t.unit() - 1) / t.unit() * t.unit() }
+
+// noteCut reports whether err is the first cut of a part, after which small parts may get through.
+func (t *ticket) noteCut(err error) bool {
+	isCut := errors.Is(err, errUnavailable) && !errors.Is(err, errFull)
+	if !isCut || !t.Small || t.WasCut || t.Size <= t.unit() {
+		return false
+	}
+	t.WasCut = true
+	return true
 }
 
 // precedes reports whether t still needs room at the centre, and gets it before other.
@@ -153,24 +185,44 @@ func Handle(ctx *wake.Context, e wake.Event) error {
 	err = c.handle(e)
 	unavailable := errors.Is(err, errUnavailable)
 	switch {
+	case unavailable && c.sentPart && isTicket(e.Path):
+		// The link works at times. The ticket's time says so, and keeps the next waits short.
+		c.Log(err)
+		return errors.Join(c.Chtimes(e.Path, c.Now(), c.Now()), c.Again())
 	case errors.Is(err, errYield), unavailable && c.sentPart:
 		return wake.RetryAfter(100*time.Millisecond, err)
 	case errors.Is(err, errOpen), errors.Is(err, errTurn), unavailable:
-		age := c.Now().Sub(e.Time)
-		return wake.RetryAfter(min(max(age/4, time.Second), longest), err)
+		return wake.RetryAfter(min(max(c.stalledFor(e)/4, time.Second), longest), err)
 	}
 	return err
 }
 
+// stalledFor returns the time since an event, or since its ticket has last made progress.
+func (c *call) stalledFor(e wake.Event) time.Duration {
+	age := c.Now().Sub(e.Time)
+	if !isTicket(e.Path) {
+		return age
+	}
+	info, err := c.Stat(e.Path)
+	if err != nil {
+		return age // the next call reports it
+	}
+	return min(age, c.Now().Sub(info.ModTime()))
+}
+
+func isTicket(name string) bool {
+	top := path.Dir(path.Dir(name))
+	return path.Dir(top) == State && path.Ext(top) == ".tickets"
+}
+
 func (c *call) handle(e wake.Event) error {
 	top := path.Dir(path.Dir(e.Path))
-	isTicket := path.Dir(top) == State && path.Ext(top) == ".tickets"
 	switch {
 	case e.Type == wake.Remove:
 		return c.forget(e.Path)
 	case e.Type == wake.Rename:
 		return c.forget(e.OldPath) // the new path gets its own arrive event
-	case !isTicket && isBelowIn(e.Path):
+	case !isTicket(e.Path) && isBelowIn(e.Path):
 		return c.arrive(e)
 	case path.Ext(top) != ".tickets":
 		return leftBehind(e.Path)
@@ -184,7 +236,7 @@ func (c *call) handle(e wake.Event) error {
 	if !isBelowIn(t.Path) && c.Exists(t.Path) {
 		return leftBehind(t.Path)
 	}
-	if !isTicket {
+	if !isTicket(e.Path) {
 		return c.adopt(t)
 	}
 	if err := c.advance(t); err != nil {
@@ -259,6 +311,9 @@ func (c *call) arrive(e wake.Event) error {
 	}
 	if t.Size <= smallFile {
 		tag, err := c.putPart(t, 1, 0, t.Size)
+		if t.noteCut(err) {
+			return c.save(t)
+		}
 		if err != nil {
 			return err
 		}
@@ -328,31 +383,59 @@ func (c *call) sendParts(t *ticket) error {
 			return fmt.Errorf("%w: %q", errTurn, t.After)
 		}
 	}
-	tags, err := c.listParts(t)
+	stored, err := c.listParts(t)
 	if err != nil {
 		return err
 	}
-	size := max(minPart, (t.Size+maxParts-1)/maxParts)
-	for offset := int64(0); offset == 0 || offset < t.Size; offset += size {
-		number := len(t.Parts) + 1
-		if tags[number] == "" {
+
+	// On a link that drops, each call begins with one unit, and doubles it while parts get through.
+	size := t.largestPart()
+	if t.WasCut {
+		size = t.unit()
+	}
+	var tags []string
+	var numbers []int
+	for offset := int64(0); len(tags) == 0 || offset < t.Size; {
+		number := int(offset/t.unit()) + 1
+		p := stored[number]
+		if p.ETag == "" {
 			if c.sentPart && !c.canAfford(size) {
 				return errYield
 			}
-			tags[number], err = c.putPart(t, number, offset, min(size, t.Size-offset))
+			p.Size = min(size, t.Size-offset)
+			p.ETag, err = c.putPart(t, number, offset, p.Size)
 			// A change comes first, because it may be why the part has failed.
-			err = cmp.Or(c.check(t), err)
-			if errors.Is(err, errFull) && number > 1 {
-				return c.giveWay(t, err)
-			}
-			if err != nil {
-				return err
+			if err := cmp.Or(c.check(t), err); err != nil {
+				return c.partFailed(t, number, err)
 			}
 			c.sentPart = true
+			size = min(2*size, t.largestPart())
 		}
-		t.Parts = append(t.Parts, tags[number])
+
+		offset += p.Size
+		fillsUnits := p.Size > 0 && p.Size%t.unit() == 0 && offset < t.Size
+		if !fillsUnits && offset != t.Size {
+			return fmt.Errorf("%s lists %d bytes for part %d, which were never sent", Bucket, p.Size, number)
+		}
+		tags = append(tags, p.ETag)
+		numbers = append(numbers, number)
 	}
+
+	t.Parts = tags
+	t.Numbers = numbers
 	return c.save(t)
+}
+
+// partFailed returns err, unless it can change the ticket so that the next call gets further.
+func (c *call) partFailed(t *ticket, number int, err error) error {
+	switch {
+	case errors.Is(err, errFull) && number > 1:
+		return c.giveWay(t, err)
+	case t.noteCut(err):
+		c.Logf("%v; the rest of %q goes in small parts", err, t.Path)
+		return c.save(t)
+	}
+	return err
 }
 
 // giveWay frees the room that a ticket's parts take at the centre, and lets it wait for the next
@@ -379,7 +462,6 @@ func (c *call) giveWay(t *ticket, full error) error {
 	if err := c.abort(t); err != nil {
 		return err
 	}
-	t.Parts = nil
 	t.After = next.Path
 	return c.save(t)
 }
@@ -531,14 +613,17 @@ type reply struct {
 	Code, Message string // of an error
 	UploadID      string `xml:"UploadId"`
 	IsTruncated   bool
-	Part          []struct {
-		PartNumber int
-		ETag       string
-	}
-	Upload []struct {
+	Part          []part
+	Upload        []struct {
 		Key string
 		ID  string `xml:"UploadId"`
 	}
+}
+
+type part struct {
+	PartNumber int
+	ETag       string
+	Size       int64
 }
 
 func (t *ticket) query() string { return "uploadId=" + url.QueryEscape(t.Upload) }
@@ -547,10 +632,17 @@ func (t *ticket) query() string { return "uploadId=" + url.QueryEscape(t.Upload)
 func (c *call) start(t *ticket) error {
 	t.Bucket = strings.TrimSuffix(Bucket, "/")
 	t.Key = keyOf(t.Path)
-	r := wake.Request{Method: "POST"}
-	doc, err := c.fetch(r, t.Key, "uploads", "InitiateMultipartUploadResult")
+	r := wake.Request{Method: "POST", Header: map[string]string{smallPartsHeader: "true"}}
+	res, err := c.request(r, t.Key, "uploads")
+	if err != nil {
+		return err
+	}
+
+	doc, err := parse(res, "InitiateMultipartUploadResult")
 	t.Upload = doc.UploadID
+	t.Small = res.Header[smallPartsHeader] == "true"
 	t.Parts = nil
+	t.Numbers = nil
 	t.After = ""
 	return err
 }
@@ -589,19 +681,19 @@ func (c *call) abort(t *ticket) error {
 	return err
 }
 
-// listParts returns the ETags of the parts that the centre has, by number.
-func (c *call) listParts(t *ticket) (map[int]string, error) {
-	tags := map[int]string{}
+// listParts returns the parts that the centre has, by number.
+func (c *call) listParts(t *ticket) (map[int]part, error) {
+	parts := map[int]part{}
 	last := 0
 	for {
 		query := fmt.Sprintf("%s&part-number-marker=%d", t.query(), last)
 		doc, err := c.fetch(wake.Request{}, t.Key, query, "ListPartsResult")
 		for _, p := range doc.Part {
-			tags[p.PartNumber] = p.ETag
+			parts[p.PartNumber] = p
 			last = p.PartNumber
 		}
 		if err != nil || !doc.IsTruncated {
-			return tags, err
+			return parts, err
 		}
 	}
 }
@@ -619,24 +711,37 @@ func (c *call) putPart(t *ticket, number int, offset, length int64) (string, err
 
 // complete makes the file appear at the centre, unless an earlier request has.
 func (c *call) complete(t *ticket) error {
-	const part = "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>"
+	const element = "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>"
 	body := []byte("<CompleteMultipartUpload>")
 	for i, tag := range t.Parts {
-		body = fmt.Appendf(body, part, i+1, html.EscapeString(tag))
+		number := i + 1
+		if i < len(t.Numbers) {
+			number = t.Numbers[i]
+		}
+		body = fmt.Appendf(body, element, number, html.EscapeString(tag))
 	}
+
 	r := wake.Request{Method: "POST", Body: append(body, "</CompleteMultipartUpload>"...)}
+	if t.Small {
+		r.Header = map[string]string{"X-Amz-Mp-Object-Size": fmt.Sprint(t.Size)}
+	}
 	_, err := c.fetch(r, t.Key, t.query(), "CompleteMultipartUploadResult")
 	return err
 }
 
-// fetch sends a request whose response is a document with the given root. The status alone proves
-// nothing: a proxy's login page has 200 too.
+// fetch sends a request whose response is a document with the given root.
 func (c *call) fetch(r wake.Request, key, query, root string) (reply, error) {
-	var doc reply
 	res, err := c.request(r, key, query)
 	if err != nil {
-		return doc, err
+		return reply{}, err
 	}
+	return parse(res, root)
+}
+
+// parse returns the document of a response. The status alone proves nothing: a proxy's login page
+// has 200 too.
+func parse(res wake.Response, root string) (reply, error) {
+	var doc reply
 	if xml.Unmarshal(res.Body, &doc) != nil || doc.XMLName.Local != root {
 		return doc, unexpected(res)
 	}

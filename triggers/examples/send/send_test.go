@@ -1,6 +1,7 @@
 package send
 
 import (
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -24,13 +25,15 @@ type centre struct {
 	arrived   map[string][]string // the contents of each key, in order
 	started   int
 	mostOpen  int
-	received  int // bytes of parts
-	quota     int // bytes of parts that it holds at once, if not 0
+	received  int  // bytes of parts
+	quota     int  // bytes of parts that it holds at once, if not 0
+	isWakefs  bool // it takes small parts
 }
 
 type upload struct {
 	key   string
-	parts []string
+	small bool
+	parts map[int]string
 }
 
 func respond(status int, root, content string) wake.Response {
@@ -39,8 +42,28 @@ func respond(status int, root, content string) wake.Response {
 
 func tagOf(part string) string { return fmt.Sprint(crc32.ChecksumIEEE([]byte(part))) }
 
-func (u *upload) describe(i int) string {
-	return fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", i+1, tagOf(u.parts[i]))
+// join returns the content that a request for completion asks for, or the code of its refusal.
+func (u *upload) join(r wake.Request) (content, code string) {
+	var chosen struct{ Part []part }
+	if xml.Unmarshal(r.Body, &chosen) != nil || len(chosen.Part) == 0 {
+		return "", "MalformedXML"
+	}
+
+	var joined strings.Builder
+	for i, p := range chosen.Part {
+		data, ok := u.parts[p.PartNumber]
+		switch {
+		case !ok || p.ETag != tagOf(data):
+			return "", "InvalidPart"
+		case len(data) < minPart && i < len(chosen.Part)-1 && !u.small:
+			return "", "EntityTooSmall"
+		}
+		joined.WriteString(data)
+	}
+	if u.small && r.Header["x-amz-mp-object-size"] != fmt.Sprint(joined.Len()) {
+		return "", "InvalidRequest"
+	}
+	return joined.String(), ""
 }
 
 func (c *centre) held() (bytes int) {
@@ -61,9 +84,14 @@ func (c *centre) serve(r wake.Request) wake.Response {
 	case id == "" && r.Method == "POST":
 		c.started++
 		id = fmt.Sprintf("%06d", c.started)
-		c.open[id] = &upload{key: strings.TrimPrefix(target.Path, "/inbox/")}
+		small := c.isWakefs && r.Header["x-wakefs-small-parts"] == "true"
+		c.open[id] = &upload{key: strings.TrimPrefix(target.Path, "/inbox/"), small: small, parts: map[int]string{}}
 		c.mostOpen = max(c.mostOpen, len(c.open))
-		return respond(200, "InitiateMultipartUploadResult", "<UploadId>"+id+"</UploadId>")
+		res := respond(200, "InitiateMultipartUploadResult", "<UploadId>"+id+"</UploadId>")
+		if small {
+			res.Header = map[string]string{smallPartsHeader: "true"}
+		}
+		return res
 	case id == "":
 		var list []string
 		for id, u := range c.open {
@@ -85,25 +113,28 @@ func (c *centre) serve(r wake.Request) wake.Response {
 		return respond(403, "Error", "<Code>QuotaExceeded</Code>")
 	case r.Method == "PUT":
 		number, _ := strconv.Atoi(query.Get("partNumber"))
-		u.parts = append(u.parts[:number-1], string(r.Body))
+		u.parts[number] = string(r.Body)
 		c.received += len(r.Body)
-		return wake.Response{Status: 200, Header: map[string]string{"Etag": tagOf(u.parts[number-1])}}
+		return wake.Response{Status: 200, Header: map[string]string{"Etag": tagOf(u.parts[number])}}
 	case r.Method == "POST":
-		for i := range u.parts {
-			if !strings.Contains(string(r.Body), u.describe(i)) {
-				return respond(400, "Error", "<Code>InvalidPart</Code>")
-			}
+		content, code := u.join(r)
+		if code != "" {
+			return respond(400, "Error", "<Code>"+code+"</Code>")
 		}
-		c.arrived[u.key] = append(c.arrived[u.key], strings.Join(u.parts, ""))
+		c.arrived[u.key] = append(c.arrived[u.key], content)
 		c.completed[id] = true
 		delete(c.open, id)
 		return respond(200, "CompleteMultipartUploadResult", "")
 	}
 	after, _ := strconv.Atoi(query.Get("part-number-marker"))
-	if after == len(u.parts) {
-		return respond(200, "ListPartsResult", "")
+	for _, n := range slices.Sorted(maps.Keys(u.parts)) {
+		if n > after {
+			const element = "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag><Size>%d</Size></Part>"
+			listed := fmt.Sprintf(element, n, tagOf(u.parts[n]), len(u.parts[n]))
+			return respond(200, "ListPartsResult", listed+"<IsTruncated>true</IsTruncated>")
+		}
 	}
-	return respond(200, "ListPartsResult", u.describe(after)+"<IsTruncated>true</IsTruncated>")
+	return respond(200, "ListPartsResult", "")
 }
 
 // site is a file system with a queue of events and a clock. Unlike a node, it does not take back
@@ -162,7 +193,7 @@ type waker struct {
 }
 
 func (w waker) SetAttr(name string, change wake.Change) error {
-	if strings.Contains(name, ".tickets/") {
+	if strings.Contains(name, ".tickets/") && change.Mode != nil {
 		w.s.queue = append(w.s.queue, w.s.Arrive(name))
 	}
 	return w.Host.SetAttr(name, change)
@@ -175,7 +206,11 @@ func (s *site) step() {
 	c := wake.NewContext(waker{s.Host, s}, wake.Invocation{
 		Trigger: "test", Budget: s.budget, Started: s.now, Now: func() time.Time { return s.now },
 	})
+	steps := s.Host.Steps
 	err := Handle(c, e)
+	if s.Host.Steps > steps {
+		s.queue = append(s.queue, e)
+	}
 	if retry, ok := errors.AsType[*wake.RetryError](err); ok {
 		s.now = s.now.Add(retry.After)
 		s.queue = append(s.queue, e)
