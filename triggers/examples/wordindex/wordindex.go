@@ -1,6 +1,10 @@
-// Keeps a search index of the text files below In. words/WORD in Out lists the files that contain a
-// word and how often, most frequent first. For example, cat /index/words/garden finds every text
-// that mentions a garden.
+// Keeps a search index of the text files below In. words*/WORD in Out lists the files that contain
+// a word, and how often. This finds every text that mentions a garden, most frequent first:
+//
+//	sort -rn /index/words*/garden
+//
+// The folders words, words2 and so on are volumes of 1,000 texts each, so that a change costs no
+// more in a large index than in a small one.
 //
 // The index is world-readable, so it includes only world-readable files. After you make a folder
 // private, update the index with:
@@ -20,6 +24,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net/url"
 	"path"
 	"sort"
@@ -44,12 +49,30 @@ var (
 // word is a file, and one invocation can write only so many.
 const maxWords = 20_000
 
+// volumeSize is the number of files in a volume. It bounds the lists that a change rewrites.
+const volumeSize = 1000
+
+// volumeKey has a file's volume, among the counts of its words. Release 0.7.0 had only volume 1.
+const volumeKey = "/volume"
+
 // counts maps words or file names to numbers of occurrences.
 type counts map[string]int
 
+// An update collects the changes of one call.
+type update struct {
+	room     counts            // how many more files each volume takes, by number; omits the full ones
+	lists    map[string]counts // the new counts of files, by the path of a word's list
+	outdated map[string]bool   // the lists that have old counts of those files
+}
+
 // HandleBatch updates the index to match the current state of the events' files.
 func HandleBatch(c *wake.Context, events []wake.Event) error {
-	changes := map[string]counts{} // by word, then by file
+	room, err := loadRoom(c)
+	if err != nil {
+		return err
+	}
+
+	u := &update{room: room, lists: map[string]counts{}, outdated: map[string]bool{}}
 	for _, e := range events {
 		file := e.Path
 		if e.Type == wake.Rename {
@@ -62,16 +85,11 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 		if err != nil {
 			return err
 		}
-		if err := compare(c, file, words, changes); err != nil {
+		if err := u.compare(c, file, words); err != nil {
 			return err
 		}
 	}
-	for word, files := range changes {
-		if err := set(c, word, files); err != nil {
-			return err
-		}
-	}
-	return nil
+	return u.store(c)
 }
 
 // wordsOf returns the words to index for a file: none if it is private or does not exist.
@@ -110,9 +128,9 @@ func isPublic(c *wake.Context, file string) (bool, error) {
 	}
 }
 
-// compare adds to changes the differences between a file's words and those last indexed, which are
-// kept in the folder files of Out.
-func compare(c *wake.Context, file string, words counts, changes map[string]counts) error {
+// compare notes the differences between a file's words and those last indexed, which are kept in
+// the folder files of Out.
+func (u *update) compare(c *wake.Context, file string, words counts) error {
 	memo := url.PathEscape(file)
 	if len(memo) > 255 { // the maximum length of a file name
 		memo = fmt.Sprintf("%x", sha256.Sum256([]byte(file)))
@@ -122,31 +140,118 @@ func compare(c *wake.Context, file string, words counts, changes map[string]coun
 	if err != nil {
 		return err
 	}
-	change := func(word string, n int) {
-		if changes[word] == nil {
-			changes[word] = counts{}
-		}
-		changes[word][file] = n
+	from := max(old[volumeKey], 1)
+	delete(old, volumeKey)
+	if maps.Equal(old, words) {
+		return nil
 	}
-	for word := range old {
-		if words[word] == 0 {
-			change(word, 0)
+
+	if len(old) > 0 {
+		u.room[strconv.Itoa(from)]++
+	}
+	to := from
+	if len(words) > 0 {
+		to = u.takeRoom(c, from)
+	}
+
+	for word, n := range old {
+		if to != from || words[word] != n {
+			u.outdated[u.set(from, word, file, 0)] = true
 		}
 	}
 	for word, n := range words {
-		if old[word] != n {
-			change(word, n)
+		if to != from || old[word] != n {
+			u.set(to, word, file, n)
 		}
 	}
+
 	if len(words) == 0 {
 		return c.RemoveAll(memo)
 	}
+	words[volumeKey] = to
 	return save(c, memo, words)
 }
 
-// set updates the counts of the given files in a word's list.
-func set(c *wake.Context, word string, files counts) error {
-	list := path.Join(Out, "words", word)
+// set notes a file's count in the list of a word, and returns the path of the list.
+func (u *update) set(volume int, word, file string, n int) string {
+	list := path.Join(folderOf(volume), word)
+	if u.lists[list] == nil {
+		u.lists[list] = counts{}
+	}
+	u.lists[list][file] = n
+	return list
+}
+
+func folderOf(volume int) string {
+	if volume == 1 {
+		return path.Join(Out, "words")
+	}
+	return path.Join(Out, fmt.Sprint("words", volume))
+}
+
+// loadRoom reads the room of the volumes. The only volume of release 0.7.0 may have less than none.
+// Its files then move to other volumes as they change.
+func loadRoom(c *wake.Context) (counts, error) {
+	if c.Exists(path.Join(Out, "room")) {
+		return load(c, path.Join(Out, "room"))
+	}
+	indexed, err := c.ReadDir(path.Join(Out, "files"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return counts{"1": volumeSize - len(indexed)}, nil
+}
+
+// takeRoom returns the volume for a file: the preferred one, another with room, or a new one.
+func (u *update) takeRoom(c *wake.Context, preferred int) int {
+	name := strconv.Itoa(preferred)
+	if u.room[name] <= 0 && len(u.room) > 0 {
+		name = ranked(u.room)[0]
+	}
+	for n := 1; u.room[name] <= 0; n++ {
+		name = strconv.Itoa(n)
+		if _, known := u.room[name]; !known && !c.Exists(folderOf(n)) {
+			u.room[name] = volumeSize
+			c.Logf("%s is a new volume; search all of them, with sort -rn %s*/WORD", folderOf(n), folderOf(1))
+		}
+	}
+
+	u.room[name]--
+	volume, _ := strconv.Atoi(name) // it was formatted here, or by an earlier call
+	return volume
+}
+
+// store writes the changed lists. A list that only gains files is not read.
+func (u *update) store(c *wake.Context) error {
+	for list, files := range u.lists {
+		change := extend
+		if u.outdated[list] {
+			change = rewrite
+		}
+		if err := change(c, list, files); err != nil {
+			return err
+		}
+	}
+
+	if len(u.lists) == 0 {
+		return nil
+	}
+	maps.DeleteFunc(u.room, func(_ string, n int) bool { return n == 0 })
+	return save(c, path.Join(Out, "room"), u.room)
+}
+
+// extend adds files to a word's list.
+func extend(c *wake.Context, list string, files counts) error {
+	w, err := c.Append(list)
+	if err != nil {
+		return err
+	}
+	_, err = w.WriteString(format(files))
+	return errors.Join(err, w.Close())
+}
+
+// rewrite replaces the counts of the given files in a word's list.
+func rewrite(c *wake.Context, list string, files counts) error {
 	all, err := load(c, list)
 	if err != nil {
 		return err
@@ -192,6 +297,10 @@ func load(c *wake.Context, file string) (counts, error) {
 }
 
 func save(c *wake.Context, file string, all counts) error {
+	return c.WriteFile(file, []byte(format(all)))
+}
+
+func format(all counts) string {
 	var out strings.Builder
 	for _, name := range ranked(all) {
 		line := name
@@ -200,7 +309,7 @@ func save(c *wake.Context, file string, all counts) error {
 		}
 		out.WriteString(strconv.Itoa(all[name]) + " " + line + "\n")
 	}
-	return c.WriteFile(file, []byte(out.String()))
+	return out.String()
 }
 
 // ranked returns the names sorted by count, largest first.

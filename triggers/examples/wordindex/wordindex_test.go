@@ -1,9 +1,11 @@
 package wordindex
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -11,6 +13,31 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
+
+// search returns the lines of a word in all volumes, most frequent first.
+func search(w *waketest.World, word string) string {
+	var lines []string
+	lists, _ := w.Glob("/index/words*/" + word)
+	for _, list := range lists {
+		lines = slices.AppendSeq(lines, strings.Lines(w.Read(list)))
+	}
+	slices.SortFunc(lines, func(a, b string) int {
+		var x, y int
+		fmt.Sscan(a, &x)
+		fmt.Sscan(b, &y)
+		return cmp.Or(y-x, strings.Compare(a, b))
+	})
+	return strings.Join(lines, "")
+}
+
+// unordered returns all files, with their lines sorted.
+func unordered(w *waketest.World) map[string]string {
+	files := w.Files()
+	for name, text := range files {
+		files[name] = strings.Join(slices.Sorted(strings.Lines(text)), "")
+	}
+	return files
+}
 
 func TestHandleBatch(t *testing.T) {
 	w := waketest.New(t, map[string]string{
@@ -26,7 +53,7 @@ func TestHandleBatch(t *testing.T) {
 	}
 	check := func(word, want string) {
 		t.Helper()
-		if got := w.Files()["/index/words/"+word]; got != want {
+		if got := search(w, word); got != want {
 			t.Errorf("%s:\n%swant:\n%s", word, got, want)
 		}
 	}
@@ -90,11 +117,11 @@ func TestPrivate(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := w.Files()["/index/words/secret"]; got != tt.want {
+		if got := search(w, "secret"); got != tt.want {
 			t.Errorf("%s with mode %o: %q", tt.name, tt.mode, got)
 		}
 		for name, text := range w.Files() {
-			if tt.want == "" && strings.HasPrefix(name, "/index") {
+			if tt.want == "" && strings.HasPrefix(name, "/index") && name != "/index/room" {
 				t.Errorf("%s: %s", name, text)
 			}
 		}
@@ -118,7 +145,7 @@ func TestOddFiles(t *testing.T) {
 		if strings.Contains(name, "\n") {
 			line = strconv.Quote(name)
 		}
-		if got := w.Read("/index/words/gärten"); got != "2 /docs/other.txt\n1 "+line+"\n" {
+		if got := search(w, "gärten"); got != "2 /docs/other.txt\n1 "+line+"\n" {
 			t.Errorf("%q: %q", name, got)
 		}
 		if err := w.Remove(name); err != nil {
@@ -165,7 +192,7 @@ func TestBatchMatchesSingleEvents(t *testing.T) {
 		if err := HandleBatch(all.Context, events); err != nil {
 			t.Fatal(err)
 		}
-		if x, y := one.Files(), all.Files(); !maps.Equal(x, y) || x["/index/words/garden"] == "" {
+		if x, y := unordered(one), unordered(all); !maps.Equal(x, y) || x["/index/words/garden"] == "" {
 			t.Errorf("one by one:\n%q\ntogether:\n%q", x, y)
 		}
 		events = nil
