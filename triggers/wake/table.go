@@ -32,6 +32,10 @@ type TableOptions struct {
 	FooterRows int
 	// Sheet is the worksheet of a workbook. The default is the first one that is not hidden.
 	Sheet string
+	// OmitEmptyColumns leaves out the columns that have neither a name nor any value, as when a
+	// table starts in column B, or each line ends in a separator. The others keep their names. A
+	// table that has a column without a name is then read twice, also by TableColumns.
+	OmitEmptyColumns bool
 }
 
 // maxFooterRows limits TableOptions.FooterRows, because that many rows are kept in memory.
@@ -70,7 +74,10 @@ type rowReader func() (tabular.Row, error)
 // empty is either delivered, reported as malformed, or named in the log.
 type table struct {
 	read    rowReader
-	columns []string                         // unique names
+	columns []string                         // unique names of the delivered columns
+	width   int                              // of a record, with the omitted columns
+	unnamed []int                            // the positions of the columns without a name
+	omitted []int                            // those of them that are not delivered
 	logf    func(format string, args ...any) // adds to the call's log
 
 	rows     int    // number of delivered rows
@@ -88,9 +95,10 @@ type table struct {
 // maxBad is the number of malformed records after which reading stops.
 const maxBad = 100
 
-// table opens a CSV file or a sheet of a workbook, and calls read with it. If workbook is set, the
-// file must be one.
-func (c *Context) table(name string, o TableOptions, workbook bool, read func(*table) error) error {
+// openTable is table without OmitEmptyColumns. It passes remarks about the file to logf.
+func (c *Context) openTable(
+	name string, o TableOptions, workbook bool, logf func(string, ...any), read func(*table) error,
+) error {
 	hints, err := o.hints()
 	if err != nil {
 		return pathErr("read", name, err)
@@ -100,8 +108,7 @@ func (c *Context) table(name string, o TableOptions, workbook bool, read func(*t
 		if err != nil {
 			return err
 		}
-		t := &table{read: rows}
-		t.logf = func(format string, args ...any) { c.Logf("%s: %s", name, fmt.Sprintf(format, args...)) }
+		t := &table{read: rows, logf: logf}
 		if err := t.begin(layout, o); err != nil {
 			return err
 		}
@@ -134,14 +141,17 @@ func (t *table) begin(layout tabular.Layout, o TableOptions) error {
 		return err
 	}
 
+	header := first.Fields
 	if o.NoHeader {
-		t.columns = columnNames(make([]string, len(first.Fields)))
+		header = make([]string, len(first.Fields))
 		t.read = startingWith(first, t.read)
 	} else if layout.Width > 0 && tabular.Fits(first.Fields, layout.Width) {
-		t.columns = columnNames(first.Fields[:layout.Width])
-	} else {
-		t.columns = columnNames(first.Fields)
+		header = first.Fields[:layout.Width]
 	}
+	t.columns = columnNames(header)
+	t.width = len(header)
+	t.unnamed = blankPositions(header)
+
 	if o.FooterRows > 0 {
 		t.read = withoutLast(o.FooterRows, t.read)
 	}
@@ -214,7 +224,7 @@ func (t *table) each(f func(row map[string]string) error) error {
 // rows, comments, a footer and malformed records are skipped; the latter are reported in place of
 // io.EOF.
 func (t *table) next() ([]string, error) {
-	for len(t.columns) > 0 {
+	for t.width > 0 {
 		if t.badNum >= maxBad {
 			return nil, t.skipped(", and the rest of the file")
 		}
@@ -231,16 +241,16 @@ func (t *table) next() ([]string, error) {
 		}
 
 		t.gap = t.gap || row.Gap
-		if max(len(row.Fields), len(t.columns)) > 1 && tabular.Filled(row.Fields) == 0 {
+		if max(len(row.Fields), t.width) > 1 && tabular.Filled(row.Fields) == 0 {
 			t.gap = true
 			continue
 		}
-		if tabular.Fits(row.Fields, len(t.columns)) {
+		if tabular.Fits(row.Fields, t.width) {
 			t.rejectFooter()
 			t.spaced = t.spaced || t.gap && t.rows > 0
 			t.rows, t.gap = t.rows+1, false
 			t.label, t.last = cmp.Or(row.Fields...), row.Line
-			return row.Fields[:len(t.columns)], nil
+			return without(row.Fields[:t.width], t.omitted), nil
 		}
 		t.misfit(row)
 	}
@@ -253,13 +263,13 @@ func (t *table) misfit(row tabular.Row) {
 	switch {
 	case tabular.IsComment(row.Fields):
 		t.comments = append(t.comments[:min(len(t.comments), 1)], row.Line)
-	case setApart && tabular.IsRemark(row.Fields, len(t.columns)) && len(t.footer) < tabular.MaxFooter:
+	case setApart && tabular.IsRemark(row.Fields, t.width) && len(t.footer) < tabular.MaxFooter:
 		t.footer = append(t.footer, row.Line)
-	case t.rows > 0 && len(row.Fields) < len(t.columns) && tabular.StartsWithText(row.Fields):
+	case t.rows > 0 && len(row.Fields) < t.width && tabular.StartsWithText(row.Fields):
 		t.reject(errWidth(row.Line), "if it is a footer, "+tabular.Set("FooterRows"))
-	case len(row.Fields) > len(t.columns) && (t.rows == 0 || t.gap):
+	case len(row.Fields) > t.width && (t.rows == 0 || t.gap):
 		t.reject(errWidth(row.Line), fmt.Sprintf("the header has only %d; if that is a mistake, %s",
-			len(t.columns), tabular.Set("Separator, HeaderLine or FooterRows")))
+			t.width, tabular.Set("Separator, HeaderLine or FooterRows")))
 	default:
 		t.reject(errWidth(row.Line), "")
 	}
@@ -302,7 +312,7 @@ func (t *table) end() error {
 	case 2:
 		t.logf("comments are skipped, the first in line %d and the last in line %d", t.comments[0], t.comments[1])
 	}
-	if len(t.columns) == 2 && len(t.footer) >= t.rows { // they may be a list below its labels
+	if t.width == 2 && len(t.footer) >= t.rows { // they may be a list below its labels
 		t.rejectFooter()
 	}
 	if len(t.footer) > 0 {

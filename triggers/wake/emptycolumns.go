@@ -1,0 +1,84 @@
+package wake
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+)
+
+// table opens a CSV file or a sheet of a workbook, and calls read with it. If workbook is set, the
+// file must be one.
+func (c *Context) table(name string, o TableOptions, workbook bool, read func(*table) error) error {
+	logf := func(format string, args ...any) { c.Logf("%s: %s", name, fmt.Sprintf(format, args...)) }
+
+	var empty []int
+	scanned := false
+	err := c.openTable(name, o, workbook, logf, func(t *table) (err error) {
+		if !o.OmitEmptyColumns || len(t.unnamed) == 0 {
+			return read(t)
+		}
+		t.logf = discardLog
+		scanned = true
+		empty, err = t.emptyColumns()
+		return err
+	})
+	if err != nil || !scanned {
+		return err
+	}
+
+	// The log already has the remarks about the header.
+	return c.openTable(name, o, workbook, discardLog, func(t *table) error {
+		t.logf = logf
+		t.omitted = empty
+		t.columns = without(t.columns, empty)
+		return read(t)
+	})
+}
+
+func discardLog(string, ...any) {}
+
+// emptyColumns reads the rows, and returns the positions of the unnamed columns without a value.
+func (t *table) emptyColumns() ([]int, error) {
+	empty := t.unnamed
+	for len(empty) > 0 {
+		row, err := t.next()
+		if err == io.EOF || errors.As(err, new(*badRecord)) { // the second reading ends at the same place
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		empty = slices.DeleteFunc(empty, func(i int) bool { return !isBlank(row[i]) })
+	}
+	return empty, nil
+}
+
+func isBlank(value string) bool { return strings.TrimSpace(value) == "" }
+
+func blankPositions(values []string) (positions []int) {
+	for i, value := range values {
+		if isBlank(value) {
+			positions = append(positions, i)
+		}
+	}
+	return positions
+}
+
+// without returns the values except those at the given positions, which are sorted.
+func without(values []string, positions []int) []string {
+	if len(positions) == 0 {
+		return values
+	}
+
+	kept := make([]string, 0, len(values)-len(positions))
+	for i, value := range values {
+		if len(positions) > 0 && positions[0] == i {
+			positions = positions[1:]
+			continue
+		}
+		kept = append(kept, value)
+	}
+	return kept
+}
