@@ -39,11 +39,15 @@ type sendWorld struct {
 	due          []string // what the centre's function should have been called with
 }
 
-func newSendWorld(t *testing.T) *sendWorld {
+// newSendWorld starts the clusters, after any changes to the site.
+func newSendWorld(t *testing.T, prepare ...func(site *testNode)) *sendWorld {
 	siteNet, centreNet := newNetns(t), newNetns(t)
 	w := &sendWorld{t: t, link: newUplink(t, siteNet, centreNet)}
 	w.site = newNode(t, "--allow-http", "http://"+uplinkAddr)
 	w.site.net = siteNet
+	for _, change := range prepare {
+		change(w.site)
+	}
 	w.centre = newNode(t, "--s3", centreAddr)
 	w.centre.net = centreNet
 	startAll(w.site, w.centre)

@@ -23,6 +23,7 @@ const (
 	EndObstacle                 // it was kept from a file that is not whole
 	EndNoNode                   // the nodes that have its programs are full or gone
 	EndNoWorker                 // no worker could be started
+	EndNoSpace                  // a full disk has refused its results
 	EndFailover                 // its node or the metadata was lost, so it may have committed
 	EndDone                     // it has committed
 )
@@ -52,12 +53,18 @@ func EndOf(err error) CallEnd {
 	case *FunctionError:
 		return CallEnd{Kind: cause.kind(), Err: err, Failure: cause}
 	case *fs.Error: // a precondition has failed, or an operation no longer applies
+		if fs.KindOf(err) == fs.KindNoSpace {
+			return CallEnd{Kind: EndNoSpace, Err: err}
+		}
 		if fs.KindOf(err) != fs.KindUnavailable {
 			return CallEnd{Kind: EndConflict, Err: err}
 		}
 	}
 	return CallEnd{Kind: endFailure, Err: err}
 }
+
+// errDisksFull ends a call that has failed after the disks had refused some of its data.
+var errDisksFull = fs.Errorf("call", fs.KindNoSpace, "", "the disks are full; delete files, or add a disk")
 
 // FunctionError is a failure of the function itself.
 type FunctionError struct {
