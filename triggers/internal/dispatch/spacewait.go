@@ -53,7 +53,9 @@ func (d *Dispatcher) observeDisks(ctx context.Context, s *sched.Shortage) (gaine
 func (d *Dispatcher) awaitSpace(
 	ctx context.Context, call []fs.Invocation, t *fs.Trigger, cause error, e *calllog.Entry,
 ) []fs.Invocation {
-	w := sched.Wait{Reason: wait.ForSpace(cause), Until: d.now() + int64(spacePoll), Ran: true}
+	w := sched.Wait{
+		Reason: wait.Reason{Cause: wait.Space, Detail: cause.Error()}, Until: d.now() + int64(spacePoll), Ran: true,
+	}
 	e.Result = calllog.ResultPostponed
 	e.Error = w.Text()
 	d.record(e)

@@ -54,7 +54,7 @@ func EndOf(err error) CallEnd {
 		return CallEnd{Kind: cause.kind(), Err: err, Failure: cause}
 	case *fs.Error: // a precondition has failed, or an operation no longer applies
 		if fs.KindOf(err) == fs.KindNoSpace {
-			return CallEnd{Kind: EndNoSpace, Err: err}
+			return CallEnd{Kind: EndNoSpace, Err: causeOf(err)}
 		}
 		if fs.KindOf(err) != fs.KindUnavailable {
 			return CallEnd{Kind: EndConflict, Err: err}
