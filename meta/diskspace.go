@@ -10,6 +10,9 @@ import (
 // quarter of a small disk, or 256 MiB. Inline data should then move to the data disks.
 func (n *Node) ShortOfSpace() bool { return n.raft != nil && n.raft.LowOnSpace() }
 
+// DiskFull reports whether this node, as the leader, refuses Txs that need space.
+func (n *Node) DiskFull() bool { return n.log.DiskFull() }
+
 func (h raftHost) CompactStep(ctx context.Context, from []byte, limit uint64) ([]byte, error) {
 	h.n.restoring.RLock()
 	defer h.n.restoring.RUnlock()

@@ -46,7 +46,8 @@ type proposer struct {
 	timer    *time.Timer // calls onTimer
 	due      time.Time   // when the timer fires; zero if it is not armed
 
-	views readViews
+	views     readViews
+	allowance allowance
 
 	expansions []*expansion  // see unfold.go
 	unfolded   waitQueue     // one has ended or failed

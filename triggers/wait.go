@@ -26,6 +26,7 @@ const (
 	WaitMetadata       = wait.Metadata
 	WaitWorker         = wait.Worker
 	WaitScript         = wait.Script
+	WaitSpace          = wait.Space
 	WaitMissingFile    = wait.MissingFile
 	WaitOpenFile       = wait.OpenFile
 	WaitUnfinishedFile = wait.UnfinishedFile

@@ -125,7 +125,7 @@ func TestUnfinishedMark(t *testing.T) {
 		{"write close open kill close", "", 1, 1},
 		{"write kill close open close", "killed", 1, 1},
 		{"write kill close open append close", "", 2, 2},
-		{"kill close truncate close", "", 1, 2},
+		{"kill close truncate close", "", 2, 2}, // an empty file that is written again arrives
 		{"write kill close unmark", "", 1, 1},
 		{"write kill close rename", "", 2, 2},
 		{"write kill flush rename close", "", 1, 1},

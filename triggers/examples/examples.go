@@ -78,7 +78,7 @@ var library = []Sample{
 	{Name: "checksum", About: "each folder below /data gets a SHA256SUMS manifest"},
 	{Name: "chargeback", About: "storage, traffic, requests and CPU time are billed by owner and folder, " +
 		"in /chargeback/YYYY-MM.csv"},
-	{Name: "wordindex", About: "text files in /docs are indexed: /index/words/WORD lists where a word occurs"},
+	{Name: "wordindex", About: "text files in /docs are indexed: /index/words*/WORD lists where a word occurs"},
 	{Name: "quarantine", About: "files whose SHA-256 is in /quarantine/hashes.txt are moved to /quarantine"},
 	{Name: "logrollup", About: "lines, warnings and errors of /logs/**/*.log by hour, in /rollup/YYYY-MM-DD/HH.csv"},
 	{Name: "textract", About: "the text of PDF, zip, docx and odt files in /documents is extracted to /text"},

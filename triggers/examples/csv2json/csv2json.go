@@ -91,7 +91,10 @@ func resultOf(table string) string {
 func isWorkbook(name string) bool { return strings.EqualFold(path.Ext(name), ".xlsx") }
 
 func convert(c *wake.Context, name, out string) (rows int, err error) {
-	options := wake.TableOptions{Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows}
+	options := wake.TableOptions{
+		Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows,
+		OmitEmptyColumns: !NoHeader, // without a header, a column may be empty in this file only
+	}
 	if isWorkbook(name) {
 		options.Sheet, err = sheetOf(c, name)
 		if err != nil {

@@ -69,7 +69,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 
 	out := resultOf(e.Path)
-	options := wake.TableOptions{Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows}
+	options := wake.TableOptions{
+		Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows,
+		OmitEmptyColumns: !NoHeader, // without a header, a column may be empty in this file only
+	}
 	t := &table{c: c, path: e.Path, options: options}
 
 	err := t.survey()

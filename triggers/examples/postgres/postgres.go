@@ -151,7 +151,10 @@ var escape = strings.NewReplacer(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`)
 
 // readRows returns the columns of a file, and its rows in the text format of COPY.
 func readRows(c *wake.Context, file string) (columns []string, rows []byte, err error) {
-	options := wake.TableOptions{Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows}
+	options := wake.TableOptions{
+		Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows,
+		OmitEmptyColumns: !NoHeader, // without a header, a column may be empty in this file only
+	}
 	err = c.EachRow(file, options, func(row map[string]string) error {
 		if columns == nil {
 			columns = slices.Sorted(maps.Keys(row))

@@ -62,7 +62,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 	out := path.Join(Out, strings.TrimPrefix(e.Path, In)+".json")
 	rows := out + ".rows" // never visible, because this call removes it again
-	options := wake.TableOptions{Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows}
+	options := wake.TableOptions{
+		Separator: Separator, HeaderLine: HeaderLine, NoHeader: NoHeader, FooterRows: FooterRows,
+		OmitEmptyColumns: !NoHeader, // without a header, a column may be empty in this file only
+	}
 	_, err := c.TableToJSON(e.Path, rows, options)
 	switch {
 	case errors.Is(err, wake.ErrFormat):

@@ -255,5 +255,7 @@ func save(c *wake.Context, rows map[string][]string) error {
 	if c.Exists(name) {
 		return c.WriteFile(name, out.Bytes())
 	}
-	return errors.Join(c.WriteFile(name, out.Bytes()), c.Chmod(name, 0o600)) // it tells of private folders
+
+	// It tells of private folders.
+	return errors.Join(c.WriteFile(name, out.Bytes()), c.Chmod(name, 0o600))
 }

@@ -33,6 +33,7 @@ type Dispatcher struct {
 	parsed   sync.Map // neededGrants of the latest version seen, by trigger
 	executed atomic.Uint64
 	letters  letterIndex
+	space    freeSpace
 	judge    *admit.Judge
 	passes   *passes.Feeder
 

@@ -55,6 +55,10 @@ func (d *Dispatcher) run(c *activeCall) (again []fs.Invocation, used sched.Usage
 		return others, withheld
 	}
 
+	if again, waits := d.lacksSpace(c); waits {
+		return again, withheld
+	}
+
 	prog, err := d.local.Program(c.ctx, &c.trigger)
 	if err != nil {
 		return d.awaitScript(c.ctx, c.invocations, &c.trigger, err), withheld
@@ -171,6 +175,8 @@ func (d *Dispatcher) conclude(
 		return d.awaitFile(ctx, a, end.Failure.Obstacle, e)
 	case run.EndNoNode:
 		return d.retryLater(call, wait.Reason{Cause: wait.Node})
+	case run.EndNoSpace:
+		return d.awaitSpace(ctx, call, t, end.Err, e)
 	case run.EndFailover:
 		d.o.Log.Warn("repeating a function call that lost its node or the metadata", "trigger", t.Name, "err", end.Err)
 		return d.retryLater(call, wait.Reason{Cause: wait.Cluster, Detail: end.Err.Error()})

@@ -50,6 +50,8 @@ type Options struct {
 	// Feed is a session that changes no files of users. Its change feed ends the waits for files.
 	// The default is Meta, whose feed omits what functions do on this node.
 	Feed fs.Meta
+	// MetadataFull reports whether the leader refuses Txs that need space. nil: never.
+	MetadataFull func() bool
 	// Window is how many of a function's events are in memory and ready to run. The default is 512.
 	Window int
 	// Writing reports whether this node's mount has a file open for writing. Programs keep away

@@ -217,6 +217,8 @@ func (r *Runner) serve(ctx context.Context, q *Task, a *Response) error {
 		}
 	case end.Kind == EndConflict && !fs.Undecided(end.Err): // also a failure that is blamed on one
 		a.Result, a.Kind = wasRefused, fs.KindOf(end.Err)
+	case end.Kind == EndNoSpace:
+		a.Result, a.Kind = wasRefused, fs.KindNoSpace
 	case errors.As(end.Err, new(*FunctionError)):
 		a.Result = wasFailure
 	}

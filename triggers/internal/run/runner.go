@@ -180,9 +180,9 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	}
 	t = new(*t)
 	t.Owner = owner
-	var waited atomic.Bool
-	h := host.New(client.NoteOutages(client.InBackground(ctx), &waited), meta, r.o.Stripes, r.o.Clock, t,
-		chain.Extend(chainOf(call), t.Name), call[0].ID)
+	var waited, full atomic.Bool
+	noting := client.NoteFullDisks(client.NoteOutages(client.InBackground(ctx), &waited), &full)
+	h := host.New(noting, meta, r.o.Stripes, r.o.Clock, t, chain.Extend(chainOf(call), t.Name), call[0].ID)
 	h.Writing = r.o.Writing
 	h.Account = func(uid uint32) (*fs.Cred, error) {
 		cred, _, err := r.o.Accounts.Identity(ctx, uid)
@@ -254,6 +254,8 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 			err = refused
 		} else if view, ok := h.View().(*monitoredView); ok && view.lost {
 			err = &FailoverError{Err: fmt.Errorf("the metadata service did not respond: %w", err)}
+		} else if full.Load() && !dryRun {
+			err = errDisksFull
 		} else if waited.Load() && !dryRun { // the wait has probably used up its wall budget
 			err = &FailoverError{Err: fmt.Errorf("it had to wait for unreachable nodes: %w", err)}
 		} else if !pass.Covers(reads) {
@@ -268,7 +270,9 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		return nil, nil, err
 	}
 	tx, err := h.Fold(ctx)
-	if err != nil {
+	if err != nil && full.Load() && !dryRun {
+		err = errDisksFull
+	} else if err != nil {
 		err = storeFailure(err, waited.Load())
 	} else {
 		err = refusal(h, prog.Spec)

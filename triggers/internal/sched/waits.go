@@ -27,6 +27,8 @@ type Wait struct {
 	wait.Reason
 	Until  int64 // 0: no time ends it
 	Outage Outage
+	// Shortage is set if it waits for space.
+	Shortage Shortage
 
 	// The Queue carries these over from the invocation's earlier waits.
 	Since   int64          // since when it has waited without an interruption

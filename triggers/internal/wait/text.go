@@ -28,6 +28,8 @@ func (r Reason) Text() string {
 		return r.withDetail("it waits for the metadata")
 	case Worker:
 		return r.withDetail("it waits for a worker")
+	case Space:
+		return r.withDetail("it waits for space")
 	case Script:
 		return "it waits until its script can be loaded"
 

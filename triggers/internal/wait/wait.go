@@ -30,6 +30,7 @@ const (
 	Metadata Cause = "metadata"
 	Worker   Cause = "worker"
 	Script   Cause = "script" // which cannot be loaded
+	Space    Cause = "space"  // on a disk that has refused its results
 )
 
 // The causes that have a Path.
@@ -59,7 +60,7 @@ const Other Cause = "other"
 
 // OfCluster reports whether the cluster could not run the call. Detail may then name nodes.
 func (c Cause) OfCluster() bool {
-	return c == Node || c == Cluster || c == Metadata || c == Worker || c == Script
+	return c == Node || c == Cluster || c == Metadata || c == Worker || c == Script || c == Space
 }
 
 // OfFile reports whether a file has yet to arrive or to become whole.

@@ -33,6 +33,7 @@ func (s *Store) Write(
 	ctx context.Context, id fs.StripeID, owner fs.Owner, data []byte,
 ) (st fs.Stripe, busy bool, err error) {
 	defer s.pacer.end(s.pacer.begin(ctx))
+	defer func() { noteIfFull(ctx, err) }()
 
 	if s.proxied {
 		st, err = s.writeThroughProxy(ctx, data)

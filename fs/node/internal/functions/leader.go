@@ -98,7 +98,7 @@ func (sv *Service) Lead(ctx context.Context) (err error) {
 		Meta: runs, Stripes: sv.o.Stripes, Pool: sv.o.Pool, Output: sv.o.Output, Clock: sv.o.Clock,
 		Log: sv.o.Log.With("part", "triggers"), Workers: sv.o.Workers, Window: sv.o.Window,
 		Idle: sv.o.CPUIdle, Quiet: sv.o.Quiet, OwnerLimits: sv.o.OwnerLimits, OwnerBudget: sv.o.OwnerBudget,
-		Attention: sv.o.Attention, NodeUser: sv.o.User.UID, Meter: sv.o.Meter,
+		Attention: sv.o.Attention, NodeUser: sv.o.User.UID, Meter: sv.o.Meter, MetadataFull: sv.o.MetadataFull,
 	})
 	folder := client.New(client.Options{Meta: scripts, Stripes: sv.o.Stripes, Clock: sv.o.Clock})
 	f.deployer = triggers.NewDeployer(folder, sv.o.Pool, f.dispatcher, sv.o.Output, sv.o.Clock,

@@ -29,13 +29,14 @@ import (
 // Options configure a Service. All are required.
 type Options struct {
 	// The metadata and the other nodes.
-	Meta     fs.Meta // the node's own session
-	IsLeader func() bool
-	Upgraded func() bool                 // reports whether the metadata has format 5
-	Drain    func(context.Context) error // see meta.Node.Drain
-	Router   *metarouter.Router
-	Sessions *metarouter.Sessions
-	Peers    *peers.Set
+	Meta         fs.Meta // the node's own session
+	IsLeader     func() bool
+	MetadataFull func() bool                 // see meta.Node.DiskFull
+	Upgraded     func() bool                 // reports whether the metadata has format 5
+	Drain        func(context.Context) error // see meta.Node.Drain
+	Router       *metarouter.Router
+	Sessions     *metarouter.Sessions
+	Peers        *peers.Set
 
 	LeadershipChanged func() <-chan struct{} // see meta.Node.LeadershipChanged
 
