@@ -6,12 +6,13 @@
 // The folders words, words2 and so on are volumes of 1,000 texts each, so that a change costs no
 // more in a large index than in a small one.
 //
-// The index is world-readable, so it includes only world-readable files. After you make a folder
-// private, update the index with:
+// The index is world-readable, so it includes only world-readable files. Those of a folder that
+// you make private leave it. After you open a folder again, add them with:
 //
 //	wakefs function run wordindex --over '/docs/FOLDER/**'
 //
-//wake:on ready,remove,rename,attrib ${In}/**/*.{txt,md,TXT,MD} !${Out}/files/*
+//wake:on ready,remove,rename ${In}/**/*.{txt,md,TXT,MD} !${Out}/files/*
+//wake:on attrib ${In}/** !${Out}/files/*
 //wake:allow read ${In}
 //wake:allow write ${Out}
 //wake:batch 50 1s
@@ -27,6 +28,7 @@ import (
 	"maps"
 	"net/url"
 	"path"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -78,18 +80,47 @@ func HandleBatch(c *wake.Context, events []wake.Event) error {
 		if e.Type == wake.Rename {
 			file = e.OldPath // the new path gets its own arrive event
 		}
-		if !strings.HasPrefix(file, strings.TrimSuffix(In, "/")+"/") {
+		if !strings.HasPrefix(file+"/", strings.TrimSuffix(In, "/")+"/") {
 			continue
 		}
-		words, err := wordsOf(c, file)
-		if err != nil {
-			return err
+
+		index := u.index
+		if e.Type == wake.Attrib {
+			index = u.followRights
 		}
-		if err := u.compare(c, file, words); err != nil {
+		if err := index(c, file); err != nil {
 			return err
 		}
 	}
 	return u.store(c)
+}
+
+func (u *update) index(c *wake.Context, file string) error {
+	words, err := wordsOf(c, file)
+	if err != nil {
+		return err
+	}
+	return u.compare(c, file, words)
+}
+
+// followRights indexes a text again whose permissions may have changed, or the texts in a folder
+// that is private.
+func (u *update) followRights(c *wake.Context, name string) error {
+	info, err := c.Lstat(name)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && info.IsDir() && info.Mode()&0o001 != 0 {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	return c.Walk(name, func(file string, info wake.FileInfo) error {
+		isText := slices.Contains([]string{".txt", ".md", ".TXT", ".MD"}, path.Ext(file))
+		if !isText || info.IsDir() || path.Dir(file) == path.Join(Out, "files") {
+			return nil
+		}
+		return u.index(c, file)
+	})
 }
 
 // wordsOf returns the words to index for a file: none if it is private or does not exist.

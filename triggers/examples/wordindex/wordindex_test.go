@@ -287,3 +287,20 @@ func TestTakesOverIndexWithoutVolumes(t *testing.T) {
 		}
 	}
 }
+
+func TestClosedFolderLeavesTheIndex(t *testing.T) {
+	w := waketest.New(t, map[string]string{"/docs/a.txt": "garden", "/docs/team/below/b.md": "garden"})
+	if err := HandleBatch(w.Context, []wake.Event{w.Arrive("/docs/a.txt"), w.Arrive("/docs/team/below/b.md")}); err != nil {
+		t.Fatal(err)
+	}
+
+	for i, folder := range []string{"/docs/team", "/docs"} {
+		if err := w.Chmod(folder, 0o750); err != nil {
+			t.Fatal(err)
+		}
+		if err := HandleBatch(w.Context, []wake.Event{{Type: wake.Attrib, Path: folder}}); err != nil {
+			t.Fatal(err)
+		}
+		wantFound(t, w, "garden", 1-i)
+	}
+}
