@@ -45,6 +45,7 @@ type txEvents struct {
 	list    []event // in the order in which they happened
 	carried carried
 	loop    loop
+	asked   compiled          // by the last call of mayKnow
 	heads   map[unitHead]bool // see units.go
 }
 

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 
@@ -201,7 +202,12 @@ func (ev *txEvents) wasOpen(w *subscriber, before *fs.Attr) (bool, error) {
 
 // mayKnow reports whether a trigger may receive an event for the file that is now at path.
 func (ev *txEvents) mayKnow(tr *fs.Trigger, path string) (bool, error) {
-	w := subscriberOf(tr)
+	// Compiling the globs takes half a millisecond, and a Tx may ask for hundreds of files.
+	if !reflect.DeepEqual(tr, ev.asked.trigger) {
+		ev.asked = compiled{new(*tr), new(subscriberOf(tr))}
+	}
+
+	w := ev.asked.subscriber
 	if !w.restricted || path == "" {
 		return true, nil
 	}
@@ -209,5 +215,11 @@ func (ev *txEvents) mayKnow(tr *fs.Trigger, path string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return ev.sees(&w, path, folders)
+	return ev.sees(w, path, folders)
+}
+
+// compiled is a registration with its subscriber. Unlike the matcher's, it may be from this Tx.
+type compiled struct {
+	trigger    *fs.Trigger
+	subscriber *subscriber
 }
