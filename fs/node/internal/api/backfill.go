@@ -79,7 +79,9 @@ func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Write
 // filesOf returns the glob for the files that a user means. For folders that the function's rules
 // select, these are the files below them: the metadata then queues the folders.
 func filesOf(t *fs.Trigger, over string) string {
-	namesFolder := func(glob string) bool { return strings.HasSuffix(glob, "/") && doublestar.MatchUnvalidated(glob, over+"/") }
+	namesFolder := func(glob string) bool {
+		return strings.HasSuffix(glob, "/") && doublestar.MatchUnvalidated(glob, over+"/")
+	}
 	isFolder := slices.ContainsFunc(t.On, func(on fs.Match) bool { return slices.ContainsFunc(on.Globs, namesFolder) })
 	if isFolder && !withinRules(t, over) && !strings.HasSuffix(over, "/") && !strings.HasSuffix(over, "**") {
 		over += "/"
