@@ -47,7 +47,7 @@ func plainSamples(t *testing.T) []sampleCase {
 		{"checksum", nil, []string{"In/a", "x"}, []string{"In/a", "In/SHA256SUMS"}},
 		{"chargeback", nil, []string{"In/d/a", "x"},
 			[]string{"In/d/a", "Out/2*.csv"}},
-		{"wordindex", nil, []string{"In/a.txt", "garden"}, []string{"In/a.txt", "Out/words/garden", "Out/files/*a.txt"}},
+		{"wordindex", nil, []string{"In/a.txt", "garden"}, []string{"In/a.txt", "Out/words/garden", "Out/files/*a.txt", "Out/room"}},
 		{"quarantine", nil, []string{"Out/hashes.txt", fmt.Sprintf("%x\n", sha256.Sum256([]byte("bad"))), "In/a", "bad"},
 			[]string{"Out/hashes.txt", "Out/*/*/a", "Out/*/*/a.note"}},
 		{"logrollup", nil, []string{"In/a.log", "2026-01-02T10:00:00Z WARN warm\n"},
