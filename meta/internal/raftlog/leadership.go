@@ -111,6 +111,12 @@ func (l *Log) await(f raft.Future) error {
 // Append passes an entry to raft without waiting. Either the entry reaches Host.Apply, or the term
 // ends.
 func (l *Log) Append(data []byte) {
+	select {
+	case <-l.halted: // raft might queue the entry, and would never resolve its future
+		return
+	default:
+	}
+
 	term := l.servedTerm.Load()
 	f := l.raft.ApplyLog(raft.Log{Data: data, Extensions: commitMark(l.host.Applied())}, 0)
 	go func() {
