@@ -58,6 +58,8 @@ func (p *writerPlay) step(step string) {
 			a.t.Fatal("the release has succeeded")
 		}
 		time.Sleep(10 * time.Second)
+	case "pause": // ends between two repetitions of a release
+		time.Sleep(fs.UntilTick(time.Second) + 100*time.Millisecond)
 	case "allowed":
 		a.dead.Store(false)
 	case "wait":
@@ -150,7 +152,7 @@ func TestUnfinishedMark(t *testing.T) {
 		{"write sync write refused allowed wait", "its last writes could not be stored", 1, 1},
 		{"write sync kill refused allowed wait", "killed", 1, 1},
 		{"write sync kill read refused allowed wait", "killed", 1, 1},
-		{"write sync kill refused allowed open write close wait", "", 1, 1},
+		{"write sync kill refused pause allowed open write close wait", "", 1, 1},
 		{"append sync append refused allowed wait", "", 0, 0},
 	} {
 		t.Run(tt.steps, func(t *testing.T) {

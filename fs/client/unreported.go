@@ -26,12 +26,18 @@ func (f *file) recordRelease(ctx context.Context) error {
 	if !f.useIsCurrent() {
 		err = f.updateUse(ctx, nil, fs.Queued)
 	}
-	isFinal := err == nil || fs.KindOf(err) == fs.KindNotFound || fs.KindOf(err) == fs.KindReadOnly
+	f.setUnreported(isWorthRepeating(err))
+	return unlessUnrecordable(err)
+}
 
+func isWorthRepeating(err error) bool {
+	return err != nil && fs.KindOf(err) != fs.KindNotFound && fs.KindOf(err) != fs.KindReadOnly
+}
+
+func (f *file) setUnreported(unreported bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.mu.unreported = !isFinal
-	return unlessUnrecordable(err)
+	f.mu.unreported = unreported
 }
 
 // awaitsReport reports whether the release of the file's last writer must be repeated.
@@ -46,8 +52,15 @@ func (f *file) repeatRelease(ctx context.Context) error {
 		return nil
 	}
 
+	// The refusal may end between two requests, and the release must not go without the others.
 	err := f.commit(ctx, flushOptions{wait: fs.Queued, close: true, released: true})
-	return errors.Join(err, f.markUnannounced(ctx), f.recordRelease(ctx))
+	if err == nil {
+		err = f.markUnannounced(ctx)
+	}
+	if isWorthRepeating(err) {
+		return err
+	}
+	return errors.Join(err, f.recordRelease(ctx))
 }
 
 // repeatReleases stops at the first release that is still refused.

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -188,7 +187,11 @@ func (c *Client) putUnopened(ctx context.Context, f *file) {
 	}
 	go func() {
 		ctx := context.WithoutCancel(ctx)
-		if err := errors.Join(f.repeatRelease(ctx), f.recordRelease(ctx)); err != nil {
+		err := f.repeatRelease(ctx)
+		if err == nil {
+			err = f.recordRelease(ctx)
+		}
+		if err != nil {
 			c.o.Log.Warn("cannot record that a file is closed; retrying", "ino", f.ino, "err", err)
 		}
 		c.putAndDiscard(ctx, f)

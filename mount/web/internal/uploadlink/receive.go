@@ -26,7 +26,7 @@ var (
 	ErrBytes    = errors.New("this file is larger than what the link still takes; ask its sender for another link")
 	ErrBusy     = errors.New("too many uploads through this link are under way; send fewer at a time")
 	ErrReceived = errors.New("this file was received before")
-	ErrKey      = errors.New("other content was received with this name, and this delivery or Idempotency-Key; use a new one")
+	ErrKey      = errors.New("other content was received with this name and Idempotency-Key or delivery; use a new key for each file")
 )
 
 const (
