@@ -97,6 +97,8 @@ type Cmd struct {
 	// finds that again in later calls. The folder is created with its first file. It must belong to
 	// the function's user, and have mode 0700. Without it, [FilesDir] is read-only.
 	State string
+	// Terminal is set by [Context.RunJob].
+	Terminal *Terminal
 
 	// Stdin is the program's standard input. If it is nil, the input is empty.
 	Stdin io.Reader
@@ -104,6 +106,17 @@ type Cmd struct {
 	Stdout, Stderr io.Writer
 
 	c *Context
+}
+
+// A Terminal describes where a command line was typed. The program then has the current folder and
+// the home folder that docs/PROGRAMS.md describes, and advice names the flags of
+// `wakefs function new`.
+type Terminal struct {
+	// Record is the function's own file that lists what those folders had. Without it, the home
+	// folder is /tmp.
+	Record string
+	// Line is the command before any name of a file was put into it.
+	Line []string
 }
 
 // MaxCommand is the maximum size of a Cmd's arguments, environment and paths together, in bytes.

@@ -27,6 +27,7 @@ type Job struct {
 	Env     []string // see Cmd.Env
 	Secrets []string // each becomes the variable of the same name
 	State   string   // see Cmd.State
+	Record  string   // see Terminal.Record
 
 	// Stdout is the file that gets what the program prints. Without it, that goes to the log.
 	Stdout string
@@ -158,6 +159,7 @@ func (r *jobRun) command() (*Cmd, error) {
 	cmd.Paths = slices.Concat([]string{r.In, r.Out}, r.Paths, r.Folders)
 	cmd.Results = r.out
 	cmd.State = r.State
+	cmd.Terminal = &Terminal{Record: r.Record, Line: slices.Concat(r.Command, r.Env)}
 	cmd.From = []string{r.file}
 
 	for _, word := range r.Command[1:] {

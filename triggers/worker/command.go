@@ -71,6 +71,7 @@ func (s *server) startCommand(d *protocol.Decoder) error {
 	spec := &command.Spec{Args: d.Strings(), Env: d.Strings(), Paths: d.Strings(), From: d.Strings(), Dir: d.Text()}
 	spec.Results, spec.State = d.Dir(), d.Dir()
 	spec.Stdin, spec.Combined = d.Bool(), d.Bool()
+	spec.Terminal, s.terminal = s.terminal, nil
 	if len(spec.Args) == 0 || s.programs.running() != nil {
 		d.Fail("bad command")
 	}

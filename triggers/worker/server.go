@@ -51,8 +51,9 @@ type server struct {
 
 	spec          *script.Spec // the script's directives
 	programs      programs
-	command       *command.Spec // of the running program
-	beforeCommand wake.Budget   // what was used when that started
+	terminal      *wake.Terminal // of the next program
+	command       *command.Spec  // of the running program
+	beforeCommand wake.Budget    // what was used when that started
 	notes         notes
 	work          workFolder
 
@@ -126,6 +127,9 @@ func (s *server) dispatch(o protocol.Op, d *protocol.Decoder) error {
 		return s.onStream(o, d)
 	case protocol.OpCommand, protocol.OpCommandNext, protocol.OpCommandInput, protocol.OpCommandKill:
 		return s.onCommand(o, d)
+	case protocol.OpTerminal:
+		s.terminal = &wake.Terminal{Record: d.Text(), Line: d.Strings()}
+		return d.End()
 	case protocol.OpDial:
 		return s.onDial(d)
 	case protocol.OpConn:

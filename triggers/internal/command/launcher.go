@@ -38,6 +38,7 @@ type Spec struct {
 	Paths, From []string
 	Results     string
 	State       string
+	Terminal    *wake.Terminal
 	Stdin       bool // Process.Next asks for input
 	Combined    bool // standard error goes to standard output
 

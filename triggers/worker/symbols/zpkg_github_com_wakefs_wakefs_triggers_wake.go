@@ -82,6 +82,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"S3Key":          reflect.ValueOf((*wake.S3Key)(nil)),
 		"Stepper":        reflect.ValueOf((*wake.Stepper)(nil)),
 		"TableOptions":   reflect.ValueOf((*wake.TableOptions)(nil)),
+		"Terminal":       reflect.ValueOf((*wake.Terminal)(nil)),
 		"Usage":          reflect.ValueOf((*wake.Usage)(nil)),
 		"Writer":         reflect.ValueOf((*wake.Writer)(nil)),
 

@@ -17,6 +17,16 @@ const inputSize = 256 << 10
 func (h *client) RunCommand(cmd *wake.Cmd) (exit wake.Exit, err error) {
 	h.command.Lock()
 	defer h.command.Unlock()
+	if t := cmd.Terminal; t != nil {
+		err := h.call(protocol.OpTerminal, func(c *protocol.Conn) {
+			c.PutString(t.Record)
+			c.PutStrings(t.Line)
+		}, nil)
+		if err != nil {
+			return exit, err
+		}
+	}
+
 	lost := h.call(protocol.OpCommand, func(c *protocol.Conn) {
 		for _, list := range [][]string{cmd.Args, cmd.Env, cmd.Paths, cmd.From} {
 			c.PutStrings(list)

@@ -57,6 +57,7 @@ const (
 	OpNoRedirects    // nothing; the next request follows no redirects
 	OpAgain          // nothing
 	OpUsage          // a UsageQuery, Unix time → error, a page of rows, whether there are more
+	OpTerminal       // record, line; the next command has this wake.Terminal
 
 	OpLimit // one more than the last operation
 )
