@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"slices"
 	"time"
 
@@ -103,6 +104,9 @@ func (s *server) putCommandError(err error) error {
 	}
 	if _, ok := errors.AsType[*command.SandboxError](err); ok {
 		return &StartError{err}
+	}
+	if _, ok := errors.AsType[*wake.PermanentError](err); ok {
+		s.notes.misled = fmt.Errorf("%s: %w", path.Base(s.command.Args[0]), err)
 	}
 	s.c.PutError(err)
 	return nil

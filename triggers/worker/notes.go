@@ -25,7 +25,8 @@ type notes struct {
 	expected command.Discarded
 	// sought is the path of the current call, if a file at or below it is among those.
 	sought string
-	// misled is set once the function has looked for such a file. It would go on without it.
+	// misled is set once the function has looked for such a file, or a program has failed because
+	// of its sandbox. The function might go on, with a wrong result.
 	misled error
 }
 
@@ -81,6 +82,8 @@ func (n *notes) apply(o *Outcome) {
 	case n.misled == nil:
 	case o.Result == Succeeded:
 		o.Result, o.Reason, o.Permanent = Failed, n.misled.Error(), true
+	case o.Result == Failed && strings.HasSuffix(o.Reason, n.misled.Error()):
+		o.Permanent = true
 	case o.Result == Failed:
 		o.Reason += "\n" + n.misled.Error()
 	}

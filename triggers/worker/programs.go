@@ -37,6 +37,10 @@ type Sandbox struct {
 // Allow sets what the sandbox can have. It must be called before p is used.
 func (p *Programs) Allow(s Sandbox) { p.policy.Extras = command.Extras(s) }
 
+// CompareHome makes the log name the files of a home folder that a command line has looked for in
+// vain. It is for a trial on the user's own machine, and must be called before p is used.
+func (p *Programs) CompareHome(home string) { p.policy.Home = home }
+
 // AllowDeclared lets scripts declare programs, each NAME=FILE, and paths of the machine. Only the
 // scripts that declare them get them. paths has the target of each, without symbolic links, and
 // a path is withheld while it leads elsewhere. A path that is in users is only for the functions of

@@ -53,7 +53,7 @@ func scriptAsInATerminal(t *testing.T, order string, flags ...string) {
 	cmd.Args = append(cmd.Args, flags...)
 	cmd.Dir = n.dir
 	out, err := cmd.CombinedOutput()
-	if err != nil || !strings.Contains(string(out), "does not mention them: diary.txt\n") {
+	if err != nil || strings.Contains(string(out), "diary.txt") {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	n.script("mkdir -p %s/triggers && cp -r number %[1]s/triggers/", n.mnt)

@@ -43,6 +43,7 @@ func (o *Options) newPool(prog *script.Program) (*worker.Pool, error) {
 		sandbox.Scratch = os.TempDir()
 	}
 	programs.Allow(sandbox)
+	programs.CompareHome(os.Getenv("HOME"))
 	return worker.NewPool(worker.Options{Programs: programs}), nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/wakefs/wakefs/triggers/terminal"
 )
 
 // Discarded are the files that a program has left in its own /tmp, which ends with it.
@@ -32,7 +34,7 @@ const (
 
 // findDiscarded lists the files with content in /tmp. The init process calls it when the program
 // has ended.
-func findDiscarded(binds []bind) (d Discarded) {
+func findDiscarded(p *plan) (d Discarded) {
 	searched, text := 0, 0
 	// The function returns no error.
 	_ = filepath.WalkDir("/tmp", func(at string, e fs.DirEntry, err error) error {
@@ -41,7 +43,8 @@ func findDiscarded(binds []bind) (d Discarded) {
 			matched, _ := path.Match("/tmp/"+glob, at) // the patterns are valid
 			return matched
 		})
-		isMachines := slices.ContainsFunc(binds, func(b bind) bool { return b.Path == at })
+		isMachines := slices.ContainsFunc(p.Binds, func(b bind) bool { return b.Path == at })
+		isGiven := slices.ContainsFunc(p.HomeFiles, func(e terminal.Entry) bool { return e.Path == at })
 		switch {
 		case searched > maxSearched:
 			return fs.SkipAll
@@ -49,7 +52,7 @@ func findDiscarded(binds []bind) (d Discarded) {
 			return nil
 		case e.IsDir() && (isCache || isMachines):
 			return fs.SkipDir
-		case isCache || isMachines || !e.Type().IsRegular():
+		case isCache || isMachines || isGiven || !e.Type().IsRegular():
 			return nil
 		}
 
@@ -65,10 +68,13 @@ func findDiscarded(binds []bind) (d Discarded) {
 	return d
 }
 
-// Note says what was discarded, and what to do. It follows the program's name.
-func (d Discarded) Note() string {
-	return fmt.Sprintf("left %s in its own /tmp, which is discarded when it ends; "+
-		"give it a path in c.TempDir() for files that the function needs afterwards", someOf(d.Paths, d.Count))
+// note says what was discarded, and what to do. It follows the program's name.
+func (d Discarded) note(isTyped bool) string {
+	advice := "give it a path in c.TempDir() for files that the function needs afterwards"
+	if isTyped {
+		advice = "what is to last must go into {out} or beside the script"
+	}
+	return fmt.Sprintf("left %s in its own /tmp, which is discarded when it ends; %s", someOf(d.Paths, d.Count), advice)
 }
 
 // Below reports whether a discarded file is at or below a path in /tmp.

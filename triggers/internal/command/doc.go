@@ -13,7 +13,8 @@
 //   - init.go, rootdir.go, machine.go, confine.go, seccomp*.go: the init process
 //   - scope.go, implied.go: which files a program sees
 //   - view*.go: the FUSE file system, and the loop that serves it
-//   - notes.go, discarded.go: what the call's log says about hidden and lost files
+//   - terminal.go: the current folder and the home folder of a command line
+//   - notes.go, discarded.go, removed.go: what the call's log says about hidden and lost files
 //   - usage.go, cgroup.go: CPU time and memory; scratch.go: a /tmp on a disk
 //   - network.go, relay.go: the loopback interface, and connections to the outside
 //

@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/triggers/terminal"
 )
 
 // How the node starts an init process.
@@ -35,6 +37,10 @@ type plan struct {
 	Scratch   string // the machine's directory for /tmp; empty to keep that in memory
 	ExecView  bool   // files of the view can be executed, as far as it allows
 	Network   network
+
+	User, Home string
+	HomeFiles  []terminal.Entry // see furnish
+	AwaitJobs  bool             // see leftovers.go
 }
 
 // message is what an init process tells the node. The first carries the descriptor of the FUSE
@@ -51,6 +57,7 @@ type message struct {
 	Sandbox  bool               `json:",omitempty"` // the sandbox failed, not the start of the program
 
 	Discarded Discarded `json:",omitzero"`
+	Killed    leftovers `json:",omitzero"`
 }
 
 // maxMessage limits an encoded message, in bytes.
@@ -123,6 +130,9 @@ func runProgram(result *message) error {
 		return err
 	}
 	result.Sandbox = false
+	if err := furnish(p.HomeFiles); err != nil {
+		return fmt.Errorf("fill the home folder: %w", err)
+	}
 	if err := unix.Chdir(p.Dir); err != nil {
 		return fmt.Errorf("enter the working directory %s: %w", p.Dir, err)
 	}
@@ -134,9 +144,9 @@ func runProgram(result *message) error {
 		return fmt.Errorf("start %s: %w", p.File, err)
 	}
 	_ = unix.Close(0) // so that the node notices when the program stops reading
-	if result.Status, err = awaitProgram(pid); err != nil {
+	if result.Status, result.Killed, err = awaitProgram(pid, p.AwaitJobs); err != nil {
 		return fmt.Errorf("wait for %s: %w", p.File, err)
 	}
-	result.Discarded = findDiscarded(p.Binds)
+	result.Discarded = findDiscarded(&p)
 	return nil
 }

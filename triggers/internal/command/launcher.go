@@ -136,7 +136,7 @@ func (l *Launcher) find(program string, call Call) (string, error) {
 func (l *Launcher) start(file string, spec *Spec, call Call) (*Process, error) {
 	plan := &plan{
 		File: file, Args: append([]string{file}, spec.Args[1:]...), Dir: cmp.Or(spec.Dir, "/tmp"),
-		Env: environment(spec.Env, call.Limits.Memory), Binds: l.Policy.binds(len(spec.TCP) > 0),
+		Env: spec.Env, User: "wakefs", Home: "/tmp", Binds: l.Policy.binds(len(spec.TCP) > 0),
 		TmpSize: call.Limits.Memory, Tasks: maxTasks(),
 		Network: planNetwork(spec.Loopback, spec.TCP),
 	}
@@ -146,9 +146,19 @@ func (l *Launcher) start(file string, spec *Spec, call Call) (*Process, error) {
 		return nil, err
 	}
 	plan.ExecView = scope.program != "" || scope.named[wake.FilesDir]
-	p := &Process{limits: call.Limits, scratchLimit: spec.Scratch, done: make(chan struct{})}
+	t, err := typedOf(spec, call)
+	if err != nil {
+		return nil, err
+	}
+	if t != nil {
+		t.realHome = l.Policy.Home
+		t.adjust(plan)
+	}
+	plan.Env = environment(spec.Env, plan.Home, call.Limits.Memory)
+
+	p := &Process{awaitsJobs: plan.AwaitJobs, limits: call.Limits, scratchLimit: spec.Scratch, done: make(chan struct{})}
 	p.relay = newRelay(call, p.fail)
-	p.view = newView(call, scope, spec, uint32(plan.UID), plan.Binds, p.fail)
+	p.view = newView(call, scope, spec, t, uint32(plan.UID), plan.Binds, p.fail)
 	if err := l.spawn(p, plan, spec); err != nil {
 		p.release()
 		return nil, &SandboxError{err}
@@ -263,9 +273,9 @@ func chooseUser() (uid int, userNS bool) {
 }
 
 // environment adds a command's variables to the defaults. The last value of a name counts.
-func environment(own []string, memory int64) []string {
+func environment(own []string, home string, memory int64) []string {
 	all := append([]string{
-		"PATH=" + strings.Join(searchPath, ":"), "HOME=/tmp", "TMPDIR=/tmp", "LANG=C.UTF-8", "TZ=UTC",
+		"PATH=" + strings.Join(searchPath, ":"), "HOME=" + home, "TMPDIR=/tmp", "LANG=C.UTF-8", "TZ=UTC",
 		"PYTHONDONTWRITEBYTECODE=1",
 		// Java would size its heap for the machine, and collect no garbage before the budget ends it.
 		fmt.Sprintf("JAVA_TOOL_OPTIONS=-XX:MaxRAM=%d", memory),

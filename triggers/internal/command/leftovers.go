@@ -1,11 +1,14 @@
 package command
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -13,38 +16,86 @@ import (
 // that child would commit half a file. Other leftovers are servers, which never end by themselves.
 // So the init process kills what is left only when none of it has a file of the view open for
 // writing. The call's budget bounds that wait.
+//
+// In a terminal, a job in the background could open its result much later. So a command line waits
+// longer for its jobs, and fails if one has to be killed. A server has a session of its own.
 const (
 	leftoverPoll = 5 * time.Millisecond
 	// leftoverGrace is the time that a child has to open its result.
 	leftoverGrace = 250 * time.Millisecond
+	jobGrace      = 10 * time.Second
 )
 
+// leftovers are the names of some processes that have outlived the program.
+type leftovers struct {
+	Jobs    []string `json:",omitempty"`
+	Servers []string `json:",omitempty"`
+}
+
 // awaitProgram returns how a child of the init process has ended, once no other process is left.
-func awaitProgram(pid int) (status syscall.WaitStatus, err error) {
+func awaitProgram(pid int, awaitJobs bool) (status syscall.WaitStatus, killed leftovers, err error) {
 	for got := 0; got != pid; {
 		got, err = syscall.Wait4(-1, &status, unix.WALL, nil)
 		if err != nil && err != unix.EINTR {
-			return status, err
+			return status, killed, err
 		}
 	}
+
 	lastWriter := time.Now()
-	for {
+	for isKilled := false; ; {
 		switch got, err := syscall.Wait4(-1, nil, unix.WALL|unix.WNOHANG, nil); {
 		case err == unix.ECHILD:
-			return status, nil
+			return status, killed, nil
 		case err != nil && err != unix.EINTR:
-			return status, err
+			return status, killed, err
 		case got != 0:
 			continue
 		}
 		if isViewWritten() {
 			lastWriter = time.Now()
 		}
-		if time.Since(lastWriter) > leftoverGrace {
+
+		if idle := time.Since(lastWriter); idle > leftoverGrace && !isKilled {
+			left := findLeftovers()
+			if !awaitJobs || status != 0 || left.Jobs == nil || idle > jobGrace {
+				killed, isKilled = left, true
+			}
+		}
+		if isKilled {
 			_ = unix.Kill(-1, unix.SIGKILL) // the rest of this PID namespace; it fails if that is gone
 		}
 		time.Sleep(leftoverPoll)
 	}
+}
+
+// findLeftovers skips the processes that end meanwhile.
+func findLeftovers() (left leftovers) {
+	all, _ := procfs.AllProcs()
+	for _, p := range all {
+		stat, err := p.Stat()
+		switch {
+		case err != nil || p.PID == 1 || stat.State == "Z":
+		case stat.Session != 0 || stat.Comm == "sleep": // the latter is left of a watchdog
+			left.Servers = append(left.Servers[:min(len(left.Servers), maxNamed-1)], stat.Comm)
+		default:
+			left.Jobs = append(left.Jobs[:min(len(left.Jobs), maxNamed-1)], stat.Comm)
+		}
+	}
+	return left
+}
+
+// note follows the program's name. It is empty if there were no leftovers.
+func (l leftovers) note() string {
+	names := slices.Concat(l.Jobs, l.Servers)
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("has ended while %s still ran, which was killed", someOf(names, len(names)))
+}
+
+func (l leftovers) err() error {
+	return fmt.Errorf("its job %s in the background was killed, so a result may be missing; "+
+		"end the script with `wait`, or kill the job there", someOf(l.Jobs, len(l.Jobs)))
 }
 
 // isViewWritten reports whether a process of the sandbox has a file of the view open for writing.

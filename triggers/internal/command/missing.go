@@ -25,31 +25,39 @@ var (
 )
 
 // Advice returns what to add to the error of a program, if that complains about a path of the
-// machine, a module or the network, which the sandbox lacks. Otherwise it returns "".
-func (p *Policy) Advice(failure string) string {
+// machine, a module or the network, which the sandbox lacks. Otherwise it returns "". The
+// advice for a command line names only the flags of `wakefs function new`.
+func (p *Policy) Advice(failure string, isTyped bool) string {
+	choose := func(flags, directives string) string {
+		if isTyped {
+			return flags
+		}
+		return directives
+	}
+
 	// wake.ExitError joins the last lines of standard error in this way.
 	for _, line := range slices.Backward(strings.Split(failure, " / ")) {
 		switch {
 		case noModule.MatchString(line):
 			return "; programs have only the modules below /usr, and those that the function declares: install it there, or " +
-				"repeat `wakefs function new` with the environment active or with --with PATH (//wake:allow path), " +
-				"and run " + allowCommand
+				choose(repeatNew+" the environment active or with --with PATH", "add //wake:allow path PATH") +
+				", and run " + allowCommand
 		case noNetwork.MatchString(line):
-			return "; a program reaches only the servers that its function declares: repeat `wakefs function new` with " +
-				"--server HOST:PORT, or add //wake:allow tcp HOST:PORT, and run " + allowCommand +
-				"; for a server that the program starts itself, give --loopback (//wake:allow loopback)"
+			return "; a program reaches only the servers that its function declares: " +
+				choose(repeatNew+" --server HOST:PORT", "add //wake:allow tcp HOST:PORT") + ", and run " + allowCommand +
+				"; for a server that the program starts itself, add " + choose("--loopback", "//wake:allow loopback")
 		}
 		if !complaint.MatchString(line) {
 			continue
 		}
-		if strings.Contains(line, wake.FilesDir+"/") {
+		if !isTyped && strings.Contains(line, wake.FilesDir+"/") {
 			return "; beside its script, a program has only the files that //wake:files declares, and those " +
 				"in the folder Cmd.State, which may be hidden or binary"
 		}
 		for _, match := range slices.Backward(machinePath.FindAllStringSubmatch(line, -1)) {
 			at := path.Clean(match[1])
 			if !slices.ContainsFunc(p.binds(false), func(b bind) bool { return within(at, b.Path) }) {
-				return fmt.Sprintf("; programs see only a part of the machine: if that has %.200s, %s", at, pathAdvice(at))
+				return fmt.Sprintf("; programs see only a part of the machine: if that has %.200s, %s", at, pathAdvice(at, isTyped))
 			}
 		}
 	}
@@ -57,7 +65,10 @@ func (p *Policy) Advice(failure string) string {
 }
 
 // pathAdvice says how a function gets a path of the machine.
-func pathAdvice(at string) string {
-	return fmt.Sprintf("repeat `wakefs function new` with --with %.200s, or add //wake:allow path %.200[1]s, and run %s",
-		at, allowCommand)
+func pathAdvice(at string, isTyped bool) string {
+	how := "add //wake:allow path"
+	if isTyped {
+		how = repeatNew + " --with"
+	}
+	return fmt.Sprintf("%s %.200s, and run %s", how, at, allowCommand)
 }

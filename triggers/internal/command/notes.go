@@ -29,6 +29,7 @@ type misses struct {
 	listed   []string // directories of which it was shown only a part
 	refused  []string // paths outside its scope that it tried to write
 	readOnly []string // the function's own files that it tried to write
+	atHome   []string // the labels of what it looked for in its home folder
 }
 
 func record(list *[]string, p string) {
@@ -61,6 +62,13 @@ func (v *view) noteHidden(p string) {
 	}
 }
 
+// noteAbsent records that the program has looked for a name that the Host does not have.
+func (v *view) noteAbsent(dir *node, name string) {
+	if t := v.typed; t != nil && t.realHome != "" && dir.overlay != nil && within(dir.path(), t.home) {
+		record(&v.misses.atHome, t.label(dir.seenAs(name)))
+	}
+}
+
 // refuse records that the program may not write at a path outside its scope.
 func (v *view) refuse(p string) error {
 	v.noteHidden(p)
@@ -86,6 +94,9 @@ type peeker interface {
 	Peek(paths, dirs []string, limit int) (existing []string, names map[string][]string)
 }
 
+// repeatNew begins the advice for a command line.
+const repeatNew = "repeat `wakefs function new` with"
+
 // notes explains the misses that have made a difference. Each note follows the program's name.
 func (v *view) notes() (notes []string) {
 	add := func(paths []string, format string) {
@@ -101,15 +112,25 @@ func (v *view) notes() (notes []string) {
 	existing, unlisted := v.withheld(sought)
 	onMachine := slices.DeleteFunc(sought, func(p string) bool { return slices.Contains(existing, p) || !isMachineDir(p) })
 
-	add(existing, "looked for %s, which exists but was hidden from it; if it needs that, add the path to Cmd.Paths")
-	add(unlisted, "listed a folder and was not shown %s; if it needs that, add the folder to Cmd.Paths")
+	toRead, toWrite := "add the path to Cmd.Paths", "name the path or its folder in an argument or in Cmd.Paths"
+	toList, toKeep := "add the folder to Cmd.Paths", toRead
+	if v.typed != nil {
+		toRead, toWrite = repeatNew+" --read FOLDER", repeatNew+" --write FOLDER"
+		toList, toKeep = toRead, toWrite
+		add(v.typed.inRealHome(m.atHome), "looked for %s, which your home folder has; if it needs that, "+repeatNew+" --with PATH")
+		add(v.origins.hidden, "was not shown the code %s, which a sender may have chosen; "+
+			"if only the command itself writes that, "+repeatNew+" --without NAME")
+	}
+
+	add(existing, "looked for %s, which exists but was hidden from it; if it needs that, "+toRead)
+	add(unlisted, "listed a folder and was not shown %s; if it needs that, "+toList)
 	add(onMachine, "looked in %s, but sees only the system's folders of the machine; "+
-		"if it needs more, "+pathAdvice("PATH"))
-	add(m.refused, "was not allowed to write %s; name the path or its folder in an argument or in Cmd.Paths")
+		"if it needs more, "+pathAdvice("PATH", v.typed != nil))
+	add(m.refused, "was not allowed to write %s; "+toWrite)
 	add(m.readOnly, "could not change %s, because the function's own files are read-only; "+
 		"with Cmd.State it can write there, but not remove what //wake:files declares")
-	add(v.keptInState(), "wrote beside its script; that is kept for its next run, as %s")
-	add(v.unnamedDirs(), "created %s, which the next call will not see; if it needs that, add the path to Cmd.Paths")
+	add(v.keptInState(), "wrote beside its script or into its home folder; that is kept for its next run, as %s")
+	add(v.unnamedDirs(), "created %s, which the next call will not see; if it needs that, "+toKeep)
 	add(v.state.copies, "got %s in place of the function's own file, which it once changed; "+
 		"remove that copy to go back")
 	add(v.state.outdated, "got this version's file in place of the one that it once changed, which is kept as %s")

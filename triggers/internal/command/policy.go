@@ -33,6 +33,10 @@ var ownDirs = []string{"/proc", "/tmp", "/dev", "/etc"}
 // A Policy says which programs functions may run on a node, and what they see of the machine.
 type Policy struct {
 	Extras
+	// Home is the user's home folder in a trial on her machine. The notes then name the files of it
+	// that a command line has looked for.
+	Home string
+
 	programs map[string]string // the file for each name; empty to search for it
 	paths    []string          // in addition to systemPaths
 	declared Declared

@@ -27,6 +27,8 @@ type Process struct {
 	streams streams
 	relay   *relay
 
+	awaitsJobs bool // see leftovers.go
+
 	scratch      *scratch // nil if /tmp is in memory
 	scratchLimit int64    // bytes
 
@@ -89,6 +91,8 @@ func (p *Process) Wait() (wake.Exit, error) {
 		return exit, p.err
 	case !p.result.Done:
 		return exit, errors.New("the sandbox was killed, perhaps because the machine ran out of memory")
+	case p.awaitsJobs && exit.Code == 0 && p.result.Killed.Jobs != nil:
+		return exit, p.result.Killed.err()
 	case p.result.Error == "":
 		return exit, nil
 	case p.result.Sandbox:
@@ -100,10 +104,18 @@ func (p *Process) Wait() (wake.Exit, error) {
 // Notes says where the sandbox has made a difference that the program may have overlooked. Each
 // note follows the program's name. Wait must have returned.
 func (p *Process) Notes() []string {
+	notes := slices.Clone(p.notes)
+	isTyped := p.view.typed != nil
 	if d := p.Discarded(); d.Count > 0 {
-		return append(slices.Clip(p.notes), d.Note())
+		notes = append(notes, d.note(isTyped))
 	}
-	return p.notes
+	if note := p.result.Killed.note(); note != "" {
+		notes = append(notes, note)
+	}
+	if isTyped && p.result.Status != 0 && len(p.view.removed) > 0 {
+		notes = append(notes, p.view.takenBack())
+	}
+	return notes
 }
 
 // Discarded returns the files that the program has left in its /tmp. Wait must have returned.
@@ -114,6 +126,7 @@ func (p *Process) supervise() {
 	defer close(p.done)
 	defer p.release()
 	var serving, sampling sync.WaitGroup
+	var tmps []string
 	stop := make(chan struct{})
 	for !p.result.Done {
 		fds, err := p.receive()
@@ -130,7 +143,9 @@ func (p *Process) supervise() {
 			defer unix.Close(fds[1])
 			s := &sampler{proc: fds[0], tmp: fds[1], cgroup: p.cgroup, limits: p.limits}
 			sampling.Go(func() { s.run(stop, p.publish) })
+			tmps = append(tmps, fmt.Sprint("/proc/self/fd/", s.tmp))
 			if p.scratch != nil {
+				tmps = append(tmps, p.scratch.tmp())
 				sampling.Go(func() { p.watchScratch(stop, s.proc) })
 			}
 		}
@@ -146,11 +161,12 @@ func (p *Process) supervise() {
 	state, err := p.init.Wait()
 	serving.Wait()
 	p.relay.finish()
+	lost := p.view.checkRemoved(tmps)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.usage.Memory, p.usage.Starving = 0, false
-	p.err = cmp.Or(p.err, err)
+	p.err = cmp.Or(p.err, err, lost)
 	if err == nil {
 		p.usage.CPU = max(p.usage.CPU, state.UserTime()+state.SystemTime())
 	}

@@ -69,8 +69,8 @@ func buildRoot(p *plan) error {
 		b.attach(bind{Path: "/dev/" + name, Link: target})
 	}
 	files := map[string]string{
-		"/etc/passwd": fmt.Sprintf("wakefs:x:%d:%[1]d::/tmp:/bin/false\n", p.UID),
-		"/etc/group":  fmt.Sprintf("wakefs:x:%d:\n", p.UID),
+		"/etc/passwd": fmt.Sprintf("%s:x:%d:%[2]d::%s:/bin/false\n", p.User, p.UID, p.Home),
+		"/etc/group":  fmt.Sprintf("%s:x:%d:\n", p.User, p.UID),
 		"/etc/hosts":  "127.0.0.1 localhost wakefs\n" + p.Network.Hosts,
 	}
 	if p.Network.Loopback {

@@ -37,6 +37,9 @@ type view struct {
 	hidden    []string            // paths outside the scope that the program looked for
 	misses    misses
 	state     state
+	typed     *typed // nil unless the program is a command line
+	origins   origins
+	removed   []removal       // the files that it has moved or removed
 	nodePaths []string        // see linkNodePath
 	held      map[string]bool // the sources that the Host remembers; see holdSources
 	concealed map[string]bool // implied paths that it must not see; true if it may replace one
@@ -57,7 +60,11 @@ type node struct {
 	mountPoint bool   // it belongs to the sandbox, not to the Host
 	target     string // of a symbolic link that belongs to the sandbox
 
-	overlay *overlay // set if it shows the state directory too
+	overlay   *overlay // set if it has two layers
+	inResults bool     // the program has reached it through resultsDir
+
+	guard                  *guard // nil if the program may read it
+	namedLate, writtenLate bool   // when a sender may have had a say; see viewguards.go
 
 	file    wake.HostFile // shared by all descriptors
 	flag    wake.OpenFlag
@@ -65,6 +72,7 @@ type node struct {
 	again   bool        // the program has opened it after writing it; see park
 	created bool        // by this program; not set for a directory on the way
 	read    bool        // the program has read its content
+	head    string      // the digest of its beginning, if the program has read that
 	written bool        // its content has changed
 	pending wake.Change // applied at the last close, since a file made read-only may still be written
 }
@@ -76,13 +84,13 @@ type entry struct {
 }
 
 // newView returns the view for a program. fail ends the program with an error.
-func newView(call Call, s *scope, spec *Spec, owner uint32, binds []bind, fail func(error)) *view {
+func newView(call Call, s *scope, spec *Spec, t *typed, owner uint32, binds []bind, fail func(error)) *view {
 	v := &view{
 		RawFileSystem: fuse.NewDefaultRawFileSystem(), call: call, scope: s, from: spec.From,
 		owner: fuse.Owner{Uid: owner, Gid: owner}, fail: fail, started: time.Now(),
 		nodes: []*node{nil}, byIno: map[uint64]*node{}, listings: map[uint64]*listing{},
-		concealed: map[string]bool{}, held: map[string]bool{}, state: state{dir: spec.State},
-		nodePaths: spec.NodePaths,
+		concealed: map[string]bool{}, held: map[string]bool{}, state: newState(spec, t),
+		nodePaths: spec.NodePaths, typed: t, origins: origins{trusted: map[string]bool{}},
 	}
 	v.add(nil, "", v.emptyDir()).visible = s.all
 	for _, dir := range ownDirs {
@@ -133,6 +141,7 @@ func (v *view) add(dir *node, name string, a wake.Attr) *node {
 	}
 	if dir != nil {
 		dir.link(name, n)
+		n.inResults = n.inResults || dir.inResults
 	}
 	return n
 }
@@ -141,11 +150,28 @@ func (n *node) link(name string, child *node) {
 	child.names, n.children[name] = append(child.names, entry{n, name}), child
 }
 
+// unlink removes a name, and its twin if the program has also reached it through resultsDir.
 func (n *node) unlink(name string) {
-	if child := n.children[name]; child != nil {
-		delete(n.children, name)
-		child.names = slices.DeleteFunc(child.names, func(e entry) bool { return e == entry{n, name} })
+	child := n.children[name]
+	if child == nil {
+		return
 	}
+	p := n.below(name)
+	child.names = slices.DeleteFunc(child.names, func(e entry) bool {
+		isSame := e == entry{n, name} || child.inResults && e.dir.below(e.name) == p
+		if isSame {
+			delete(e.dir.children, e.name)
+		}
+		return isSame
+	})
+}
+
+// links returns how many of the node's names the kernel knows.
+func (n *node) links() int {
+	if n.inResults && len(n.names) == 2 && n.path() == n.names[1].dir.below(n.names[1].name) {
+		return 1
+	}
+	return len(n.names)
 }
 
 // remove is unlink for a name that is gone from the Host too.
@@ -169,6 +195,14 @@ func (n *node) path() string {
 	return n.names[0].dir.below(n.names[0].name)
 }
 
+// hostPath is like below, for a name that the program has changed.
+func (n *node) hostPath(name string) string {
+	if n.overlay != nil {
+		return path.Join(n.overlay.rest, name)
+	}
+	return n.below(name)
+}
+
 // below returns the path of a name in a directory, or "" if the directory has been removed.
 func (n *node) below(name string) string {
 	if n.overlay != nil && !n.overlay.own[name] {
@@ -186,9 +220,22 @@ func (v *view) find(dir *node, name string) (*node, error) {
 	if n := dir.children[name]; n != nil {
 		return n, nil
 	}
+	if dir.guard != nil && dir.guard.missing != nil {
+		return nil, v.refuseReading(dir)
+	}
+	if v.isReserved(dir, name) {
+		return nil, nil
+	}
 	if err := v.preferCopy(dir, name); err != nil {
 		return nil, err
 	}
+	if e := v.recorded(dir, name); e != nil {
+		return v.addRecorded(dir, name, e)
+	}
+	return v.findInHost(dir, name)
+}
+
+func (v *view) findInHost(dir *node, name string) (*node, error) {
 	p := dir.below(name)
 	namers := v.scope.namers(dir.path(), name)
 	program := p == v.scope.program
@@ -215,13 +262,24 @@ func (v *view) find(dir *node, name string) (*node, error) {
 	case missing && v.scope.leadsOn(p):
 		a = v.emptyDir()
 	case missing:
+		v.noteAbsent(dir, name)
 		return v.linkNodePath(dir, name), nil
 	case err == nil && !visible && a.Mode.IsRegular():
 		return nil, nil
 	case err != nil:
 		return nil, err
 	}
+
+	g, shown, err := v.admit(dir, name, &a)
+	if err != nil || !shown {
+		return nil, err
+	}
+	isKnown := v.byIno[a.Ino] != nil
 	n := v.add(dir, name, a)
+	if g != nil && !isKnown {
+		n.guard = g
+		n.attr.Size += g.skip
+	}
 	n.visible, n.missing = n.visible || visible, missing
 	n.implied, n.program = implied, n.program || program
 	return n, v.overlayState(n)
@@ -290,7 +348,7 @@ func (v *view) fillAttr(n *node, out *fuse.Attr) {
 	a := &n.attr
 	*out = fuse.Attr{
 		Ino: n.id, Size: uint64(a.Size), Blocks: uint64(a.Size+511) / 512, Blksize: 128 << 10,
-		Mode: fileType(a.Mode) | uint32(a.Mode.Perm()), Nlink: max(a.Nlink, uint32(len(n.names))), Owner: v.owner,
+		Mode: fileType(a.Mode) | uint32(a.Mode.Perm()), Nlink: max(a.Nlink, uint32(n.links())), Owner: v.owner,
 	}
 	if a.Mode.IsDir() && out.Nlink > 0 {
 		out.Nlink = 1 // the number of subdirectories is unknown
@@ -300,7 +358,11 @@ func (v *view) fillAttr(n *node, out *fuse.Attr) {
 
 // fillEntry replies with a node or, if that is nil, with the absence of one.
 func (v *view) fillEntry(n *node, out *fuse.EntryOut) {
-	out.SetEntryTimeout(cacheTimeout)
+	// With two ways to the results, the kernel does not know of the changes that take the other one.
+	mayChange := n == nil && v.state.rests[resultsDir] != "" || n != nil && n.inResults
+	if !mayChange {
+		out.SetEntryTimeout(cacheTimeout)
+	}
 	out.SetAttrTimeout(cacheTimeout)
 	if n != nil {
 		out.NodeId = n.id

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"strings"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -38,6 +39,7 @@ func (v *view) Create(_ <-chan struct{}, in *fuse.CreateIn, name string, out *fu
 	n.visible, n.created, n.written, n.opens = true, true, true, 1
 	v.attach(n, f, readWrite)
 	v.noteCreated(n)
+	v.noteNamed(n, name)
 	if perm|0o600 != perm {
 		perm = a.Mode.Perm()&^0o600 | perm&0o600
 		n.attr.Mode, n.pending.Mode = perm, &perm
@@ -67,6 +69,9 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 	if in.Flags&openToExecute != 0 && !v.mayExecute(n) {
 		return fuse.EACCES
 	}
+	if n.guard != nil && in.Flags&unix.O_ACCMODE == unix.O_RDONLY {
+		return v.status(v.refuseReading(n))
+	}
 	if in.Flags&unix.O_ACCMODE != unix.O_RDONLY {
 		if err := n.mayChange(); err != nil {
 			return v.status(err)
@@ -89,7 +94,8 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 	n.opens++
 	n.again = n.written
 	out.OpenFlags = fuse.FOPEN_KEEP_CACHE
-	if n.flag&wake.OpenRead == 0 { // the kernel could not read a page to write part of it
+	// Otherwise the kernel would read a page to write part of it.
+	if n.flag&wake.OpenRead == 0 || n.guard != nil && in.Flags&unix.O_ACCMODE == unix.O_WRONLY {
 		out.OpenFlags = fuse.FOPEN_DIRECT_IO
 	}
 	return fuse.OK
@@ -101,7 +107,7 @@ const openToExecute = 0x20
 // mayExecute reports whether a file can be executed. The mount allows that only for a program that
 // is kept in the file system, or that has the function's own files.
 func (v *view) mayExecute(n *node) bool {
-	return v.scope.program != "" || within(n.path(), wake.FilesDir) || v.inState(n.path())
+	return v.scope.program != "" || n.lowerEntry() != nil || within(n.path(), wake.FilesDir) || v.inState(n.path())
 }
 
 // reopen opens a file in the Host, in place of the handle that its node has.
@@ -114,6 +120,10 @@ func (v *view) reopen(n *node, flag wake.OpenFlag) error {
 	}
 	if err := v.countOp(); err != nil {
 		return err
+	}
+	if e := n.lowerEntry(); e != nil && e.Kind != "" {
+		v.attach(n, recordedFile{strings.NewReader(e.Data)}, flag)
+		return nil
 	}
 	f, _, err := v.call.Host.Open(n.path(), flag, 0)
 	if err != nil {
@@ -175,8 +185,16 @@ func (v *view) Read(_ <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadRe
 	if n.file == nil || v.failed {
 		return nil, fuse.EIO
 	}
+	if n.guard != nil {
+		return nil, v.status(v.refuseReading(n))
+	}
+
 	n.read = true
+	v.noteRead(n)
 	got, err := n.file.ReadAt(buf[:in.Size], int64(in.Offset))
+	if in.Offset == 0 {
+		n.head = digest(buf[:min(got, headSize)])
+	}
 	if err != nil && err != io.EOF {
 		v.lost(n, "read", err)
 	} else {
@@ -198,7 +216,16 @@ func (v *view) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, 
 	if v.failed || v.abort(v.call.Meter.CountWrite(len(data))) != nil {
 		return 0, fuse.EIO
 	}
-	if _, err := n.file.WriteAt(data, int64(in.Offset)); err != nil {
+
+	offset := int64(in.Offset)
+	if n.guard != nil {
+		offset -= n.guard.skip
+	}
+	if offset < 0 {
+		return 0, v.status(v.refuseReading(n))
+	}
+	n.writtenLate = v.origins.exposed
+	if _, err := n.file.WriteAt(data, offset); err != nil {
 		v.lost(n, "write", err)
 		return 0, fuse.EIO
 	}
@@ -244,7 +271,7 @@ func (v *view) change(n *node, in *fuse.SetAttrIn) error {
 	}
 	if mode, ok := in.GetMode(); ok && fs.FileMode(mode).Perm() != n.attr.Mode.Perm() {
 		n.pending.Mode = new(fs.FileMode(mode).Perm())
-		n.attr.Mode = n.attr.Mode.Type() | *n.pending.Mode
+		n.attr.Mode = n.attr.Mode&^fs.ModePerm | *n.pending.Mode
 	}
 	if t, ok := in.GetMTime(); ok && !t.Equal(n.attr.ModTime) {
 		n.attr.ModTime, n.pending.ModTime = t, &t
@@ -262,8 +289,11 @@ func (v *view) change(n *node, in *fuse.SetAttrIn) error {
 func (v *view) applyPending(n *node) error {
 	change := n.pending
 	n.pending = wake.Change{}
-	if change == (wake.Change{}) || n.path() == "" {
+	if change == (wake.Change{}) || n.path() == "" || n.attr.Mode.IsDir() && (n.overlay != nil || n.lowerEntry() != nil) {
 		return nil
+	}
+	if change.Mode != nil && v.typed != nil && v.inState(n.path()) {
+		*change.Mode |= n.attr.Mode & fs.ModeSticky // see viewguards.go
 	}
 	v.closeParked(n)
 	if err := errors.Join(v.countOp(), v.makeDir(n)); err != nil {
@@ -276,7 +306,14 @@ func (v *view) applyPending(n *node) error {
 type truncater interface{ Truncate(size int64) error }
 
 func (v *view) truncate(n *node, size int64) error {
-	overwrite := size == 0 && len(v.from) > 0 && !n.created && len(n.names) == 1 && !v.inState(n.path())
+	if n.guard != nil && size > 0 {
+		return v.refuseReading(n)
+	}
+	if err := v.liftGuard(n); err != nil {
+		return err
+	}
+
+	overwrite := size == 0 && len(v.from) > 0 && !n.created && n.links() == 1 && !v.inState(n.path())
 	if size == n.attr.Size && !overwrite {
 		return nil
 	}

@@ -42,6 +42,8 @@ func (v *view) mayName(dir *node, name string) (string, error) {
 		return "", fs.ErrNotExist
 	case within(p, scriptDir):
 		return "", wake.ErrReadOnly
+	case v.isReserved(dir, name):
+		return "", fs.ErrPermission
 	case !dir.visible && !v.scope.parents[dir.path()]:
 		return "", v.refuse(p)
 	}
@@ -62,8 +64,8 @@ func (v *view) mayName(dir *node, name string) (string, error) {
 			return "", err
 		}
 	}
-	if dir.overlay != nil && v.inState(p) {
-		return p, v.makeState(dir.overlay)
+	if dir.overlay != nil {
+		return p, v.makeRest(dir.overlay)
 	}
 	return p, v.makeDir(dir)
 }
@@ -112,6 +114,7 @@ func (v *view) newName(dir uint64, name string, out *fuse.EntryOut, create func(
 	n := v.add(v.nodes[dir], name, a)
 	n.visible, n.attr.Nlink = true, a.Nlink
 	n.created = n.created || !a.Mode.IsRegular() // a new name of a file is a hard link
+	v.noteNamed(n, name)
 	v.fillEntry(n, out)
 	return fuse.OK
 }
@@ -138,7 +141,10 @@ func (v *view) Link(_ <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.E
 	if old.mayChange() != nil || !old.attr.Mode.IsRegular() || old.path() == "" {
 		return fuse.EPERM
 	}
-	if crossesWork(old.path(), v.nodes[in.NodeId].below(name)) {
+	if old.guard != nil {
+		return v.status(v.refuseReading(old))
+	}
+	if old.lowerEntry() != nil || crossesWork(old.path(), v.nodes[in.NodeId].below(name)) {
 		return fuse.EXDEV
 	}
 	return v.newName(in.NodeId, name, out, func(p string) error {
@@ -162,6 +168,9 @@ func (v *view) Readlink(_ <-chan struct{}, h *fuse.InHeader) ([]byte, fuse.Statu
 	}
 	if n.path() == "" {
 		return nil, fuse.ENOENT
+	}
+	if n.guard != nil {
+		return nil, v.status(v.refuseReading(n))
 	}
 	if err := v.countOp(); err != nil {
 		return nil, v.status(err)
@@ -188,19 +197,31 @@ func (v *view) mayRemove(dir *node, name string) (*node, error) {
 	if err := v.holdSources(n); err != nil {
 		return nil, err
 	}
+	if v.typed != nil {
+		if err := v.copyUp(n); err != nil {
+			return nil, err
+		}
+	}
 	return n, v.makeDir(n)
 }
 
 func (v *view) Unlink(_ <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
 	dir := v.nodes[h.NodeId]
-	_, err := v.mayRemove(dir, name)
-	if err == nil {
+	n, err := v.mayRemove(dir, name)
+	switch {
+	case err != nil:
+	case v.typed != nil && n.lowerEntry() != nil:
+		err = v.removeLowerDir(dir, name)
+	default:
 		err = v.noteReadOnly(dir.below(name), v.call.Host.Remove(dir.below(name)))
 	}
-	if err == nil {
-		dir.remove(name)
+	if err != nil {
+		return v.status(err)
 	}
-	return v.status(err)
+
+	v.noteRemoved(n, dir.below(name), true)
+	dir.remove(name)
+	return v.status(v.noteGone(dir, name))
 }
 
 func (v *view) Rmdir(cancel <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
@@ -215,19 +236,27 @@ func (v *view) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newName str
 	if crossesWork(from.below(oldName), to.below(newName)) {
 		return fuse.EXDEV
 	}
-	// What leaves the state directory must be copied, so that all of it becomes a result.
-	if n := from.children[oldName]; n != nil && !n.created && v.inState(n.path()) && !v.inState(to.below(newName)) {
-		return fuse.EXDEV
-	}
 
 	n, err := v.mayRemove(from, oldName)
 	if err != nil {
 		return v.status(err)
 	}
+	if n.guard != nil {
+		return v.status(v.refuseReading(n))
+	}
+	// What leaves the state directory must be copied, so that all of it becomes a result. So must a
+	// directory of a lower layer.
+	leavesState := !n.created && v.inState(n.path()) && !v.inState(to.hostPath(newName))
+	if leavesState || n.overlay != nil {
+		return fuse.EXDEV
+	}
 	if n.attr.Mode&fs.ModeSymlink != 0 && !to.visible { // it would lead to what is hidden there
 		return fuse.EPERM
 	}
 	if old := to.children[newName]; old != nil {
+		if old.attr.Mode.IsDir() && old.lowerEntry() != nil {
+			return fuse.Status(unix.ENOTEMPTY)
+		}
 		if err := v.copyUp(old); err != nil {
 			return v.status(err)
 		}
@@ -239,12 +268,21 @@ func (v *view) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newName str
 	if err == nil {
 		err = v.noteReadOnly(p, v.call.Host.Rename(from.below(oldName), p))
 	}
-	if err == nil {
-		from.unlink(oldName)
-		to.remove(newName)
-		to.link(newName, n)
+	if err != nil {
+		return v.status(err)
 	}
-	return v.status(err)
+
+	if old := to.children[newName]; old != nil {
+		err = v.liftGuard(old)
+	}
+	v.noteRemoved(n, from.below(oldName), false)
+	v.noteNamed(n, newName)
+	n.namedLate = n.namedLate || !n.created && !v.inState(n.path())
+	n.inResults = n.inResults || to.inResults
+	from.unlink(oldName)
+	to.remove(newName)
+	to.link(newName, n)
+	return v.status(errors.Join(err, v.noteGone(from, oldName)))
 }
 
 // A listing is an open directory. It holds one page of entries, so a large directory takes no more
@@ -264,6 +302,9 @@ const pageSize = 1000
 func (v *view) OpenDir(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	if len(v.listings) >= maxOpen {
 		return fuse.Status(unix.EMFILE)
+	}
+	if n := v.nodes[in.NodeId]; n.guard != nil && n.guard.missing != nil {
+		return v.status(v.refuseReading(n))
 	}
 	v.handles++
 	v.listings[v.handles], out.Fh = &listing{dir: v.nodes[in.NodeId]}, v.handles
@@ -321,6 +362,7 @@ func (v *view) nextPage(l *listing) error {
 	if err := v.countOp(); err != nil {
 		return err
 	}
+	v.noteRead(l.dir)
 	p, mayLack := l.dir.path(), l.dir.missing
 	if l.dir.overlay != nil {
 		p, mayLack = l.dir.overlay.rest, true
@@ -332,7 +374,7 @@ func (v *view) nextPage(l *listing) error {
 	l.first, l.page, l.done = l.first+uint64(len(l.page)), l.page[:0], len(attrs) == 0
 	for _, a := range attrs {
 		l.after = a.Name
-		if !l.local[a.Name] {
+		if !l.local[a.Name] && !v.isReserved(l.dir, a.Name) {
 			l.page = append(l.page, fuse.DirEntry{Name: a.Name, Mode: fileType(a.Mode)})
 		}
 	}

@@ -100,6 +100,7 @@ func (v *view) finish() {
 		}
 
 		v.lost(n, "change", v.applyPending(n))
+		v.lost(n, "mark", v.markSent(n))
 		isResult := (n.written || n.created) && n.path() != "" && !v.inState(n.path())
 		if len(v.from) > 0 && isResult {
 			results = append(results, n)

@@ -1,37 +1,53 @@
 package command
 
 import (
-	"crypto/rand"
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io/fs"
+	"maps"
 	"path"
-	"slices"
 	"strings"
+	"time"
 
+	"github.com/wakefs/wakefs/triggers/terminal"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// Scripts keep logs, counters and databases beside themselves. The function's own files are
-// read-only, so with wake.Cmd.State every other name in wake.FilesDir stands for that name in the
-// state directory. A node then has its path in the Host, which is not the one that the program
-// uses. An own file that the program changes is first copied there, and the copy hides it until a
-// version has another content for that file.
+// Scripts keep logs, counters and databases beside themselves, and in their home folder. The view
+// serves such a directory as an overlay. Its lower layer is read-only: the function's own files, and
+// the record of its terminal. Every other name stands for that name in a directory of the Host, most
+// often in wake.Cmd.State. A node then has its path in the Host, which is not the one that the
+// program uses. viewcopies.go has the changes to the lower layer.
 
 // state is the state directory of a program.
 type state struct {
-	dir      string   // empty if there is none
-	checked  bool     // it is missing, or was found to be private
-	created  []*node  // by this program
-	copies   []string // the copies that the program got in place of own files
-	outdated []string // the copies that it did not get, because their own files have changed
+	dir      string            // empty if there is none
+	rests    map[string]string // for the root of each overlay, its directory in the Host
+	checked  bool              // it is missing, or was found to be private
+	gone     map[string]bool   // the lines of goneFile
+	created  []*node           // by this program
+	copies   []string          // the copies that the program got in place of own files
+	outdated []string          // the copies that it did not get, because their own files have changed
 }
 
-// overlay is a directory among the function's own files.
+func newState(spec *Spec, t *typed) state {
+	s := state{dir: spec.State, rests: map[string]string{}, gone: map[string]bool{}}
+	if s.dir != "" {
+		s.rests[wake.FilesDir] = s.dir
+	}
+	if t != nil && t.current == resultsDir {
+		s.rests[resultsDir] = spec.Results
+	}
+	if t != nil && t.home == homeDir {
+		s.rests[homeDir] = s.dir + homeDir
+	}
+	return s
+}
+
+// overlay is a directory with two layers.
 type overlay struct {
-	own  map[string]bool // the names that the version has in it
-	rest string          // the directory of the Host that has all other names
+	lower map[string]*terminal.Entry // an entry without a Kind is one of the function's own files
+	own   map[string]bool            // the names for which the program gets the lower layer
+	rest  string                     // the directory of the Host that has all other names
 }
 
 // owned is an optional interface of a wake.Host.
@@ -40,134 +56,109 @@ type owned interface {
 	Owner() uint32
 }
 
-// overlayState makes a directory among the function's own files show its part of the state too.
+// overlayState makes a directory of the lower layer show its part of the Host too.
 func (v *view) overlayState(n *node) error {
 	p := n.path()
-	if v.state.dir == "" || !n.attr.Mode.IsDir() || !within(p, wake.FilesDir) {
+	root := "/" + strings.SplitN(p+"/", "/", 3)[1]
+	rest, ok := v.state.rests[root]
+	if !ok || !n.attr.Mode.IsDir() {
 		return nil
 	}
 	if err := v.checkState(); err != nil {
 		return v.abort(err)
 	}
 
-	o := &overlay{own: map[string]bool{}, rest: v.state.dir + strings.TrimPrefix(p, wake.FilesDir)}
-	entries, err := v.context().ReadDir(p)
+	lower, err := v.lowerLayer(p)
 	if err != nil {
 		return err
 	}
-	for _, e := range entries {
-		o.own[e.Name()] = true
+	n.overlay = &overlay{lower: lower, own: map[string]bool{}, rest: rest + strings.TrimPrefix(p, root)}
+	for name := range lower {
+		n.overlay.own[name] = true
 	}
-	n.overlay = o
 	return nil
 }
 
-// preferCopy makes a name in a directory stand for the copy of that own file, if there is one and
-// it is not outdated.
-func (v *view) preferCopy(dir *node, name string) error {
-	o := dir.overlay
-	if o == nil || !o.own[name] {
-		return nil
+// lowerLayer returns the names that the record and the function's own files have in a directory.
+func (v *view) lowerLayer(p string) (map[string]*terminal.Entry, error) {
+	lower := map[string]*terminal.Entry{}
+	if v.typed != nil {
+		maps.Copy(lower, v.typed.dirs[p])
+	}
+	if !within(p, wake.FilesDir) {
+		return lower, nil
 	}
 
-	p := path.Join(o.rest, name)
-	a, err := v.call.Host.Stat(p, false)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, wake.ErrNotDir) {
-		return nil
+	files, err := v.context().ReadDir(p)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
 	}
-	if err != nil || !a.Mode.IsRegular() {
-		return err
+	for _, f := range files {
+		if v.typed == nil || path.Join(p, f.Name()) != v.typed.recordFile {
+			lower[f.Name()] = &terminal.Entry{}
+		}
 	}
+	return lower, nil
+}
 
-	outdated, err := v.isOutdated(dir, name)
-	if err != nil {
-		return err
+// recorded returns the entry of the record that the program gets for a name, or nil.
+func (v *view) recorded(dir *node, name string) *terminal.Entry {
+	if dir == v.root() && "/"+name != wake.FilesDir && v.state.rests["/"+name] != "" {
+		return &terminal.Entry{Kind: terminal.Folder}
 	}
-	if outdated {
-		v.state.outdated = append(v.state.outdated, p)
-		return nil
+	if o := dir.overlay; o != nil && o.own[name] && o.lower[name].Kind != "" {
+		return o.lower[name]
 	}
-
-	delete(o.own, name)
-	v.state.copies = append(v.state.copies, p)
 	return nil
 }
 
-// originXattr names the attribute with the digest of the own file from which a copy was made. The
-// copy's directory has it, because programs replace the files that they change.
-func originXattr(name string) string { return "user.wakefs.origin." + digest([]byte(name)) }
+// addRecorded returns a new node for an entry of the record.
+func (v *view) addRecorded(dir *node, name string, e *terminal.Entry) (*node, error) {
+	n := v.add(dir, name, v.emptyDir())
+	n.attr.Mode, n.attr.Nlink, n.visible = modeOf(e), 1, true
+	n.inResults = dir.inResults || dir == v.root() && "/"+name == resultsDir
 
-func digest(b []byte) string { return fmt.Sprintf("%.12x", sha256.Sum256(b)) }
-
-// isOutdated reports whether the copy of an own file was made from another content. A file of
-// unknown origin is not: it may be all the state that the program has.
-func (v *view) isOutdated(dir *node, name string) (bool, error) {
-	c := v.context()
-	origin, err := c.GetXattr(dir.overlay.rest, originXattr(name))
-	if errors.Is(err, wake.ErrNoXattr) {
-		return false, nil
+	switch {
+	case e.Kind == terminal.Link:
+		n.mountPoint, n.visible, n.target = true, false, e.Data
+	case n.attr.Mode.IsRegular():
+		n.attr.Size, n.attr.ModTime = max(e.Size, int64(len(e.Data))), time.Unix(e.ModTime, 0)
 	}
-	if err != nil {
-		return false, err
+	if e.IsMissing() {
+		v.guardMissing(n, e)
+		return n, nil
 	}
-
-	text, err := c.ReadFile(dir.below(name))
-	if errors.Is(err, wake.ErrIsDir) {
-		return true, nil
-	}
-	return digest(text) != string(origin), err
+	return n, v.overlayState(n)
 }
 
-// setAside renames the outdated copy at p, if there is one.
-func (v *view) setAside(p string) error {
-	i := slices.Index(v.state.outdated, p)
-	if i < 0 {
-		return nil
-	}
-
-	v.state.outdated[i] = p + ".replaced-" + strings.ToLower(rand.Text()[:10])
-	return v.call.Host.Rename(p, v.state.outdated[i])
-}
-
-// copyUp moves a node from the function's own files to the state directory, before the program
-// changes it. It does nothing for other nodes.
-func (v *view) copyUp(n *node) error {
-	if len(n.names) != 1 || !n.attr.Mode.IsRegular() {
+// lowerEntry returns what the lower layer has for a node, if the program still gets that.
+func (n *node) lowerEntry() *terminal.Entry {
+	if len(n.names) != 1 {
 		return nil
 	}
 	dir, name := n.names[0].dir, n.names[0].name
 	if dir.overlay == nil || !dir.overlay.own[name] {
 		return nil
 	}
+	return dir.overlay.lower[name]
+}
 
-	c := v.context()
-	text, err := c.ReadFile(n.path())
-	if err == nil {
-		err = errors.Join(v.countOp(), v.makeState(dir.overlay))
-	}
-	if err != nil {
-		return err
-	}
-	p := path.Join(dir.overlay.rest, name)
-	if err := v.setAside(p); err != nil {
-		return err
-	}
-	if err := c.SetXattr(dir.overlay.rest, originXattr(name), []byte(digest(text))); err != nil {
-		return err
-	}
-	if err := errors.Join(c.WriteFile(p, text), c.Chmod(p, n.attr.Mode.Perm())); err != nil {
-		return err
-	}
+// recordedFile is an open copy of the record.
+type recordedFile struct{ *strings.Reader }
 
-	delete(dir.overlay.own, name)
-	v.noteCreated(n)
-	return nil
+func (recordedFile) WriteAt([]byte, int64) (int, error) { return 0, wake.ErrReadOnly }
+func (recordedFile) Close() error                       { return nil }
+
+// isReserved reports whether a name in a directory is the view's own part of the state.
+func (v *view) isReserved(dir *node, name string) bool {
+	isTop := v.typed != nil && dir.overlay != nil && dir.overlay.rest == v.state.dir
+	return isTop && ("/"+name == goneFile || "/"+name == homeDir && v.typed.recordFile != "")
 }
 
 // checkState returns an error unless only the function's user can use the state directory. An
 // interpreter loads modules from beside its script, so whoever could write there could run code.
 func (v *view) checkState() error {
-	if v.state.checked {
+	if v.state.checked || v.state.dir == "" {
 		return nil
 	}
 
@@ -175,30 +166,60 @@ func (v *view) checkState() error {
 	host, knowsOwner := v.call.Host.(owned)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
+		v.state.checked = true
+		return nil
 	case err != nil:
-		return errorf(err, "cannot use %q as Cmd.State: %v; choose a folder that the function may write", v.state.dir, err)
+		return errorf(err, "cannot use %q for the program's state: %v; %s", v.state.dir, err, v.stateAdvice())
 	case !a.Mode.IsDir() || a.Mode.Perm()&0o077 != 0 || knowsOwner && a.UID != host.Owner():
 		return errorf(fs.ErrPermission, "%q holds the program's state, so it must be a folder of the function's "+
-			"user with mode 700; change it with chown and chmod, or choose another", v.state.dir)
+			"user with mode 700; change it with chown and chmod, or %s", v.state.dir, v.stateAdvice())
 	}
 	v.state.checked = true
+	return v.readGone()
+}
+
+func (v *view) stateAdvice() string {
+	if v.typed != nil {
+		return "choose a folder that the function may write with `wakefs function set NAME State=FOLDER`"
+	}
+	return "choose a folder that the function may write as Cmd.State"
+}
+
+// makeState creates the state directory if it is missing.
+func (v *view) makeState() error {
+	c := v.context()
+	if c.Exists(v.state.dir) {
+		return nil
+	}
+	err := c.MkdirAll(v.state.dir)
+	if err == nil {
+		err = c.Chmod(v.state.dir, 0o700)
+	}
+	if err != nil {
+		return v.abort(errorf(err, "cannot keep what it writes for its next run: %v; %s", err, v.stateAdvice()))
+	}
 	return nil
 }
 
-// makeState creates the directory of the state that belongs to an overlay.
-func (v *view) makeState(o *overlay) error {
-	c := v.context()
-	if !c.Exists(v.state.dir) {
-		err := c.MkdirAll(v.state.dir)
-		if err == nil {
-			err = c.Chmod(v.state.dir, 0o700)
-		}
-		if err != nil {
-			return v.abort(errorf(err, "it writes beside its script, which is kept in Cmd.State: %v; "+
-				"choose a folder that the function may write", err))
-		}
+// makeRest creates the directory of the Host that belongs to an overlay.
+func (v *view) makeRest(o *overlay) error {
+	if !v.inState(o.rest) {
+		return v.mkdirAllImplied(o.rest)
 	}
-	return c.MkdirAll(o.rest)
+	if err := v.makeState(); err != nil {
+		return err
+	}
+	return v.context().MkdirAll(o.rest)
+}
+
+func (v *view) mkdirAllImplied(p string) error {
+	if v.context().Exists(p) {
+		return nil
+	}
+	if err := v.mkdirAllImplied(path.Dir(p)); err != nil {
+		return err
+	}
+	return v.mkdirImplied(p)
 }
 
 func (v *view) inState(p string) bool { return v.state.dir != "" && within(p, v.state.dir) }

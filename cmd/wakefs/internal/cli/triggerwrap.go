@@ -29,7 +29,12 @@ func commandFlags(o *wrap.Options) *pflag.FlagSet {
 	f.StringArrayVar(&o.Secrets, "secret", nil, "a variable whose value is the secret of the same name")
 	f.StringArrayVar(&o.Servers, "server", nil, "HOST:PORT of a server that the command connects to")
 	f.BoolVar(&o.Loopback, "loopback", false, "let the command's processes connect to each other")
-	f.StringArrayVar(&o.With, "with", nil, "a further file or folder of this machine that the command reads")
+	f.StringArrayVar(&o.With, "with", nil, "a further file or folder of this machine that the command reads, such as ~/.gitconfig")
+	f.StringArrayVar(&o.Without, "without", nil, "a name or glob in this folder or your home folder that the command begins without")
+	f.StringVar(&o.Home, "home", "lasting", "whether the command's home folder is lasting or temporary")
+	f.StringVar(&o.Done, "done", "", "the folder in wakefs to which a handled file moves")
+	f.StringVar(&o.Failed, "failed", "", "the folder in wakefs to which a file moves that has failed for good")
+	f.StringArrayVar(&o.Expect, "expect", nil, "a result without which the call fails, such as '{out}/{stem}.pdf'")
 	f.StringArrayVar(&o.Read, "read", nil, "a further folder in wakefs that the command reads")
 	f.StringArrayVar(&o.Write, "write", nil, "a further folder in wakefs that the command changes")
 	f.StringSliceVar(&o.Budget, "budget", nil, "the limits for one file, such as memory=4GiB,cpu=1h,wall=1h")
@@ -108,7 +113,13 @@ func wrapCommand(cmd *cobra.Command, o wrap.Options) error {
 	fmt.Fprintf(out, "deploy it:   %s %s MOUNT/triggers/\n", copyIt, o.Name)
 	printAllowStep(out, o.Name)
 
-	for _, warning := range append(f.Warnings, mountpoint.PathHint(o.In), mountpoint.PathHint(o.Out)) {
+	warnings := f.Warnings
+	for _, folder := range []string{o.In, o.Out, o.Done, o.Failed} {
+		if folder != "" {
+			warnings = append(warnings, mountpoint.PathHint(folder))
+		}
+	}
+	for _, warning := range warnings {
 		if warning != "" {
 			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
 		}
@@ -122,9 +133,11 @@ func printAllowStep(out io.Writer, name string) {
 
 // describeWrapped says what was chosen for the user.
 func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
-	if len(f.Unmentioned) > 0 {
-		fmt.Fprintf(out, "left out, since the script does not mention them: %s\n", someNames(f.Unmentioned))
-		fmt.Fprintln(out, "to add one, repeat this with --with FILE")
+	if len(f.Copied) > 0 {
+		fmt.Fprintf(out, "%s has private copies of: %s\n", f.Record, someNames(f.Copied))
+	}
+	if len(f.TooLarge) > 0 {
+		fmt.Fprintf(out, "too large to copy: %s; if the command reads one, repeat this with --with NAME\n", someNames(f.TooLarge))
 	}
 	fmt.Fprintf(out, "it runs: %s\n", wrap.ShellLine(f.Command))
 	if o.Script != "" {
@@ -140,7 +153,7 @@ func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
 	} else if o.Stdout == "" && !strings.Contains(strings.Join(f.Command, " "), "{out}") {
 		fmt.Fprintln(out, "what it prints goes to the log; to keep that, add --stdout '{out}/{name}.txt'")
 	}
-	if f.State != "" {
+	if !f.InResults {
 		fmt.Fprintf(out, "what it writes into its current folder is kept in %s\n", f.State)
 	}
 	if both := o.OtherCase(); both != "" {

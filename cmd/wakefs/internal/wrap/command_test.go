@@ -59,7 +59,7 @@ func TestFilesAndEnvironments(t *testing.T) {
 	dir := project(t, map[string]string{
 		"conda/conda-meta/history": "", "conda/bin/align": program, "v/pyvenv.cfg": "", "v/bin/report": program,
 		"bin/node": program, "bin/Rscript": program + "echo $HOME/rlib", "rlib/x": "", "node_modules/x/index.js": "",
-		"package.json": "{}", "src/a.js": "require('./b')", "src/b.js": "", "conf/a.ini": "", "models/m.bin": "\x00",
+		"package.json": "{}", "src/a.js": "require('./b')", "src/b.js": "", "conf/a.ini": "", "models/m.bin": strings.Repeat("\x00", 1<<20),
 		"calls.sh": "cat $1 | align", "computes.sh": "p=al; ${p}ign", "reads.sh": ". ./.env", ".env": "",
 	})
 	t.Setenv("PATH", dir+"/bin:/usr/bin:/bin")
@@ -69,10 +69,10 @@ func TestFilesAndEnvironments(t *testing.T) {
 		{"./calls.sh", "calls.sh f.go", "conda", `"CONDA_PREFIX=conda", "PATH=conda/bin:`},
 		{"sh computes.sh", "computes.sh f.go", "conda", `"CONDA_PREFIX=conda", "PATH=conda/bin:`},
 		{"cat", "f.go", "conda", `"PATH=conda/bin:`},
-		{"v/bin/report models/m.bin", "f.go models/about.txt", "models/m.bin v", "run report=v/bin/report"},
+		{"v/bin/report models/m.bin", "f.go", "models/m.bin v", "run report=v/bin/report"},
 		{"node src/a.js", "f.go package.json src/a.js src/b.js", "node_modules bin", "run node=bin/node"},
 		{"Rscript -e 1", "f.go", "bin rlib", `"R_LIBS=rlib"`},
-		{"sh reads.sh", "f.go reads.sh", ".env", "run sh\n"},
+		{"sh reads.sh", "f.go reads.sh", "", "run sh\n"},
 	} {
 		t.Setenv("CONDA_PREFIX", "")
 		if tt.paths == "conda" {
@@ -81,12 +81,10 @@ func TestFilesAndEnvironments(t *testing.T) {
 
 		f := compiled(t, options(strings.Fields(tt.line+" {file}")...))
 		short := func(words ...string) string { return strings.ReplaceAll(strings.Join(words, " "), dir+"/", "") }
+		delete(f.Files, f.Record)
 		files := short(slices.Sorted(maps.Keys(f.Files))...)
 		if files != tt.files || short(f.NodePaths...) != tt.paths || !strings.Contains(short(f.Files["f.go"]), tt.source) {
 			t.Errorf("%s has %s:\n%s", tt.line, files, f.Files["f.go"])
-		}
-		if strings.Contains(short(f.Warnings...), ".env is left out") == (tt.paths == ".env") {
-			t.Errorf("%s warns: %q", tt.line, f.Warnings)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package wrap
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -9,7 +10,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -18,6 +18,7 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 	"github.com/wakefs/wakefs/triggers/layout"
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/terminal"
 )
 
 // room is how many bytes the copies may have. The Go file takes the rest.
@@ -52,13 +53,8 @@ func headOf(file string) string {
 	return string(head)
 }
 
-// addArguments adds the local files that the command and the options name.
+// addArguments adds the local files that the command and its variables name.
 func (b *builder) addArguments() (err error) {
-	for _, word := range b.o.With {
-		if err := b.addWith(word); err != nil {
-			return fmt.Errorf("--with %s: %w", ShellWord(word), err)
-		}
-	}
 	for i, variable := range b.o.Env {
 		if b.o.Env[i], err = b.addArgument(variable); err != nil {
 			return err
@@ -82,8 +78,58 @@ func (b *builder) addArguments() (err error) {
 	return err
 }
 
-func (b *builder) addWith(word string) error {
-	local, err := filepath.Abs(word)
+// locate returns the local path for the value of --with or --without. The messages of a call name
+// paths as a script has them, which may be in another folder than this one.
+func (b *builder) locate(word string) (string, error) {
+	if name, ok := strings.CutPrefix(word, terminal.Home); ok && b.home != "" {
+		return filepath.Join(b.home, name), nil
+	}
+	for _, root := range b.roots {
+		if !path.IsAbs(word) && !exists(word) && exists(filepath.Join(root, word)) {
+			return filepath.Join(root, word), nil
+		}
+	}
+	return filepath.Abs(word)
+}
+
+func (b *builder) addWithout() error {
+	b.record.Home = cmp.Or(terminal.HomeKind(b.o.Home), terminal.Lasting)
+	if b.record.Home != terminal.Lasting && b.record.Home != terminal.Temporary {
+		return usagef("--home %s: write lasting or temporary", ShellWord(b.o.Home))
+	}
+
+	for _, word := range b.o.Without {
+		local, err := b.locate(word)
+		if err != nil {
+			return err
+		}
+		label := b.labelOf(local)
+		if filepath.IsLocal(word) && !strings.HasPrefix(word, terminal.Home) && path.Clean(word) != "." {
+			label = terminal.Current + path.Clean(word)
+		}
+		if label == "" {
+			return usagef("--without %s: name a path below this folder or your home folder", ShellWord(word))
+		}
+
+		b.record.Own = append(b.record.Own, label)
+		if b.homeIsHere() {
+			b.record.Own = append(b.record.Own, terminal.Home+label[len(terminal.Current):])
+		}
+	}
+	return nil
+}
+
+func (b *builder) addWith() error {
+	for _, word := range b.o.With {
+		if err := b.bring(word); err != nil {
+			return fmt.Errorf("--with %s: %w", ShellWord(word), err)
+		}
+	}
+	return nil
+}
+
+func (b *builder) bring(word string) error {
+	local, err := b.locate(word)
 	if err != nil {
 		return err
 	}
@@ -94,14 +140,25 @@ func (b *builder) addWith(word string) error {
 		return err
 	}
 
-	if path.IsAbs(word) || !withinAny(local, b.roots) {
+	b.named = append(b.named, local)
+	switch label := b.labelOf(local); {
+	case label == "" && slices.Contains(b.roots, local) && !path.IsAbs(word):
+		return b.addInParts(local, ".")
+	case label == "" || environmentOf(local) != "":
+		return b.link(local)
+	case strings.HasPrefix(label, terminal.Home):
+		b.wishFor(label, local)
+	default:
+		if _, err := b.addNamed(local, false); err != nil {
+			return err
+		}
+	}
+
+	// The command may have this very path in its text. Settings it finds by the home folder.
+	if path.IsAbs(word) && isReadableInPlace(local) && !strings.Contains(strings.TrimPrefix(local, b.home), "/.") {
 		return b.link(local)
 	}
-	name, err := b.addNamed(local, false)
-	if _, copied := b.Files[name]; err != nil || copied || slices.Contains(b.declared, name+"/") {
-		return err
-	}
-	return b.link(local)
+	return nil
 }
 
 func checkOutsideMounts(local string) error {
@@ -111,12 +168,18 @@ func checkOutsideMounts(local string) error {
 	return nil
 }
 
-var optionAndValue = regexp.MustCompile(`(?s)^([\w-]+=)?(.*)$`)
+// cutOption splits a word such as --config=FILE after its equals sign.
+func cutOption(word string) (option, value string) {
+	name, value, ok := strings.Cut(word, "=")
+	if !ok || name == "" || strings.ContainsAny(name, "/. ") {
+		return "", word
+	}
+	return name + "=", value
+}
 
 // addArgument adds the local path in a word, if there is one. It returns the word for the sandbox.
 func (b *builder) addArgument(word string) (string, error) {
-	parts := optionAndValue.FindStringSubmatch(word)
-	option, value := parts[1], parts[2]
+	option, value := cutOption(word)
 	isAbs := path.IsAbs(value)
 	isElsewhere := isAbs && (b.o.sees(value) || isShown(value) || withinAny(value, []string{"/dev", "/proc"}))
 	if isElsewhere || strings.Trim(value, "./") == "" || path.Clean(value) == "/tmp" {
@@ -156,10 +219,8 @@ func (b *builder) addArgument(word string) (string, error) {
 		b.roots = append(b.roots, filepath.Dir(local))
 	}
 
+	b.named = append(b.named, local)
 	name, err := b.addNamed(local, isScript)
-	if strings.Contains("/"+path.Dir(name), "/.") && path.Dir(name) != "." && slices.Contains(b.linked, local) {
-		return option + local, err // a function cannot have its hidden folder
-	}
 	if name == path.Clean(value) {
 		return word, err
 	}
@@ -234,12 +295,13 @@ func (b *builder) addInParts(root, name string) error {
 	local := filepath.Join(root, name)
 	entries, err := b.neighbors(local)
 	hasCode := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return isCode(e.Name(), "") })
-	if err != nil || !hasCode || len(entries) > most || name[0] == '.' {
-		return b.addUnfit(local, name)
+	if name != "." && (err != nil || !hasCode || len(entries) > most || name[0] == '.') {
+		b.wishFor(terminal.Current+name, local)
+		return nil
 	}
 
 	for _, e := range entries {
-		if e.Name()[0] == '.' {
+		if e.Name()[0] == '.' || b.record.Owns(terminal.Current+path.Join(name, e.Name())) {
 			continue
 		}
 		if err := b.add(root, path.Join(name, e.Name())); err != nil {
@@ -259,7 +321,7 @@ func (b *builder) read(root, name string) (map[string]string, error) {
 			return err
 		case e.IsDir() && p != name && (e.Name() == "__pycache__" || e.Name()[0] == '.' || isEnvironment(root+"/"+p)):
 			return fs.SkipDir
-		case e.IsDir() || p != name && e.Name()[0] == '.':
+		case e.IsDir() || p != name && (e.Name()[0] == '.' || b.record.Owns(terminal.Current+p)):
 			return nil
 		}
 
@@ -294,28 +356,6 @@ func isReadableInPlace(local string) bool {
 	return err == nil && info.Mode()&0o004 != 0
 }
 
-// addUnfit handles a path that is hidden, binary or too large for a version. A function of --run
-// does not come to depend on this machine for it, since it did not in release 0.6.0.
-func (b *builder) addUnfit(local, name string) error {
-	b.State = path.Join("/state", b.o.Name)
-	copyIt := fmt.Sprintf("install -d -m 700 MOUNT%s", b.State)
-	target := ShellWord("MOUNT" + path.Join(b.State, path.Dir(name)) + "/")
-	if path.Dir(name) != "." {
-		copyIt += " " + target
-	}
-	copyIt += fmt.Sprintf(" && cp -r %s %s", ShellWord(local), target)
-
-	if b.o.Script != "" || !isReadableInPlace(local) || mountpoint.PathHint(local) != "" {
-		b.warn("%s is left out, since it is hidden, binary or too large for a version. If the script needs it, "+
-			"it finds it beside itself after:\n  %s", ShellWord(local), copyIt)
-		return nil
-	}
-	if strings.HasPrefix(headOf(local), "SQLite format") {
-		b.warn("the database %s is read-only for the command. If that writes to it, give it a copy:\n  %s", ShellWord(local), copyIt)
-	}
-	return b.link(local)
-}
-
 // link makes the function use a local path where it lies, with the environment that holds it.
 func (b *builder) link(local string) error {
 	env := environmentOf(local)
@@ -329,27 +369,18 @@ func (b *builder) link(local string) error {
 	return err
 }
 
-// keepFolders puts a file into each folder that would have only links, and so would not exist.
-func (b *builder) keepFolders() {
-	for _, name := range slices.Sorted(maps.Keys(b.origins)) {
-		dir, _ := path.Split(name)
-		note := dir + "about.txt"
-		hasFile := slices.ContainsFunc(b.declared, func(p string) bool { return strings.HasPrefix(p, dir) })
-		if _, copied := b.Files[name]; copied || hasFile || !script.Declares([]string{"**"}, note) {
-			continue
-		}
-
-		b.Files[note] = "The command finds paths of //wake:allow path in this folder.\n"
-		b.modes[note] = 0o644
-		b.declared = append(b.declared, note)
-	}
-}
-
 // finishFiles adds what scripts load without naming it, and settles what the function declares.
 func (b *builder) finishFiles() error {
 	if err := b.addImplied(); err != nil {
 		return err
 	}
+
+	for _, w := range b.wishes {
+		b.grant(w)
+	}
+	b.InResults = len(b.Files) == 0 && !slices.ContainsFunc(b.wishes, func(w wish) bool {
+		return strings.HasPrefix(w.label, terminal.Current)
+	})
 
 	b.NodePaths = slices.Clone(b.linked)
 	for _, p := range b.env.paths {
@@ -361,9 +392,6 @@ func (b *builder) finishFiles() error {
 		}
 	}
 
-	b.keepFolders()
-	if len(b.Files) > 0 {
-		b.State = path.Join("/state", b.o.Name)
-	}
-	return b.noteUnmentioned()
+	b.warnOfVenvs()
+	return b.writeRecord()
 }

@@ -60,7 +60,7 @@ func (f *Function) Write() (written []string, replaced bool, err error) {
 	files := maps.Clone(f.Files)
 	delete(files, main)
 	if f.inPlace {
-		clear(files)
+		files = map[string]string{f.Record: files[f.Record]}
 	}
 	files[main] = f.Files[main] + fmt.Sprintf(sealFormat, checksum(f.Files[main]), checksum(files))
 
@@ -94,9 +94,14 @@ func (f *Function) Write() (written []string, replaced bool, err error) {
 	return written, len(old) > 0, nil
 }
 
-// IsPrivate reports whether one of the function's files is for its owner alone.
+// IsPrivate reports whether one of the function's files is for its owner alone, besides the record.
 func (f *Function) IsPrivate() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(f.modes)), func(m fs.FileMode) bool { return m&0o004 == 0 })
+	for name, mode := range f.modes {
+		if mode&0o004 == 0 && name != f.Record {
+			return true
+		}
+	}
+	return false
 }
 
 // modeOf returns the mode of a file. The Go file has words from the copies, so it is as private.
@@ -127,6 +132,9 @@ func (f *Function) replaceable() ([]string, error) {
 	if parts == nil || parts[2] != checksum(parts[1]) {
 		return nil, fmt.Errorf("%s/%s already exists, and may have been edited: choose another name, or remove the folder", f.name, main)
 	}
+	if f.inPlace && exists(filepath.Join(f.name, f.Record)) {
+		return []string{main, f.Record}, nil
+	}
 	if f.inPlace || parts[3] == checksum(map[string]string{}) {
 		return []string{main}, nil
 	}
@@ -139,7 +147,7 @@ func (f *Function) replaceable() ([]string, error) {
 	edited := parts[3] != checksum(copies)
 	for _, name := range names {
 		at := filepath.Join(f.name, name)
-		if edited && copies[name] != f.Files[name] {
+		if edited && name != f.Record && copies[name] != f.Files[name] {
 			return nil, fmt.Errorf("a copy was edited, and %s differs from its original; copy it back, or remove it", at)
 		}
 		if slices.ContainsFunc(slices.Collect(maps.Values(f.origins)), func(source string) bool { return sameFile(source, at) }) {

@@ -57,7 +57,16 @@ func (b *builder) checkOptions() error {
 	return b.checkStdout()
 }
 
-var placeholderPath = regexp.MustCompile(`^\{(?:out|dir|file)\}`)
+// inResults returns the path that a relative name of a result stands for.
+func inResults(name string) string {
+	isPlaced := slices.ContainsFunc([]string{"/", "{out}", "{dir}", "{file}"}, func(start string) bool {
+		return strings.HasPrefix(name, start)
+	})
+	if isPlaced {
+		return name
+	}
+	return "{out}/" + name
+}
 
 func (b *builder) checkStdout() error {
 	o := &b.o
@@ -66,9 +75,8 @@ func (b *builder) checkStdout() error {
 		return nil
 	case path.IsAbs(o.Stdout) && !o.sees(o.Stdout):
 		return usagef("--stdout %s is outside --out; write a path such as '{out}/{stem}.txt'", ShellWord(o.Stdout))
-	case !path.IsAbs(o.Stdout) && !placeholderPath.MatchString(o.Stdout):
-		o.Stdout = "{out}/" + o.Stdout
 	}
+	o.Stdout = inResults(o.Stdout)
 
 	namesFile := slices.ContainsFunc(placeholdersIn(o.Stdout), func(p string) bool { return p != "{out}" && p != "{dir}" })
 	if !namesFile && !o.isPerFolder() {

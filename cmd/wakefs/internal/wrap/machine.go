@@ -14,7 +14,6 @@ var sandboxVariables = []string{"PATH", "HOME", "TMPDIR", "LANG", "TZ", "PWD", "
 
 var (
 	absolutePath = regexp.MustCompile(`(?:^|[\s"'=(<>-])(/[\w.-]+(?:/[\w.-]+)+)`)
-	homePath     = regexp.MustCompile(`(?:^|[\s"'=(])~/|\$\{?HOME\b|\bPath\.home\(`)
 	variable     = regexp.MustCompile(`(?:\$\{?|(?:environ|ENV|env)(?:\.get\(|\[|\{|\.)["']?|getenv\(["'])([A-Z][A-Z0-9_]*)`)
 	network      = regexp.MustCompile(
 		`\b(?:curl|wget|psql|urlopen|(?:import|from) (?:[\w.]+, *)*(?:requests|httpx|smtplib|http\.client))\b`)
@@ -24,7 +23,7 @@ var (
 func (b *builder) warnOfMachine() {
 	visible := append([]string{"/dev", "/proc"}, b.NodePaths...)
 	given := slices.Concat(sandboxVariables, b.o.Secrets)
-	for _, setting := range append(b.env.variables(), b.o.Env...) {
+	for _, setting := range b.variables() {
 		name, _, _ := strings.Cut(setting, "=")
 		given = append(given, name)
 	}
@@ -45,9 +44,6 @@ func (b *builder) warnOfMachine() {
 				b.warn("%s names %s, which it will not see. For a path of the machine, add --with PATH; "+
 					"for one in wakefs, --read FOLDER or --write FOLDER", name, p)
 			}
-		}
-		if homePath.MatchString(text) {
-			b.warn("%s uses the home folder, which is empty at each run; keep such files beside the script", name)
 		}
 		for _, match := range variable.FindAllStringSubmatch(text, -1) {
 			if v := match[1]; os.Getenv(v) != "" && !slices.Contains(given, v) {
@@ -98,16 +94,4 @@ func optionForResults(text string) string {
 		return match[1]
 	}
 	return ""
-}
-
-// localZone returns the time zone that a script has in this terminal.
-func localZone() string {
-	if zone := strings.TrimPrefix(os.Getenv("TZ"), ":"); zone != "" && zone[0] != '/' {
-		return zone
-	}
-	target, _ := os.Readlink("/etc/localtime") // without that link, the zone has no name
-	if _, zone, ok := strings.Cut(target, "zoneinfo/"); ok && zone != "Etc/UTC" {
-		return zone
-	}
-	return "UTC"
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
+	"github.com/wakefs/wakefs/triggers/terminal"
 )
 
 // A script may lie in a home folder, among private and large files. So a function gets only the
@@ -23,10 +24,13 @@ func (b *builder) neighbors(dir string) ([]fs.DirEntry, error) {
 	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
 		at := filepath.Join(dir, e.Name())
 		isFunction := e.Name() == b.o.Name+".go" || exists(filepath.Join(at, e.Name()+".go"))
-		isMount := e.IsDir() && exists(at+"/triggers") && mountpoint.PathHint(at+"/") != ""
-		return isFunction || isMount || e.Name() == "__pycache__"
+		isRecord := e.Name() == recordFile(b.o.Name)
+		return isFunction || isRecord || e.IsDir() && isMount(at) || e.Name() == "__pycache__"
 	}), err
 }
+
+// isMount reports whether a directory is a mount of wakefs.
+func isMount(dir string) bool { return exists(dir+"/triggers") && mountpoint.PathHint(dir+"/") != "" }
 
 // addMentioned adds the names in a directory that a text mentions, and the settings of the script
 // main, if that is not empty.
@@ -44,13 +48,13 @@ func (b *builder) addMentioned(root, dir, text, main string) error {
 		switch {
 		case isOwnFolder && slices.Contains(m.modules, e.Name()):
 			return fmt.Errorf("the command imports %s, and the function needs a folder of that name: choose another name", name)
-		case wanted && !isOwnFolder:
+		case wanted && !isOwnFolder && !terminal.IsCache(e.Name()) && !b.record.Owns(terminal.Current+name):
 			if err := b.add(root, name); err != nil {
 				return err
 			}
 		}
 	}
-	return nil
+	return b.addFromHome(m)
 }
 
 // scriptDirs returns the local directories of the scripts among the copies.
@@ -88,30 +92,20 @@ func (b *builder) addImplied() error {
 	return nil
 }
 
-// noteUnmentioned records what lies beside the scripts and is left out.
-func (b *builder) noteUnmentioned() error {
-	used := slices.AppendSeq(slices.Clone(b.NodePaths), maps.Values(b.origins))
-	dirs := b.scriptDirs()
-	for _, dir := range append(slices.Clone(dirs), b.roots[0]) {
-		entries, err := b.neighbors(dir)
-		if err != nil {
-			return err
-		}
-
+// warnOfVenvs names those that lie beside a script in Python and are not active. Python would not
+// look into them.
+func (b *builder) warnOfVenvs() {
+	if !is(pythons, b.Command[0]) {
+		return
+	}
+	for _, dir := range append(b.scriptDirs(), b.roots[0]) {
+		entries, _ := b.neighbors(dir) // the survey reports the error
 		for _, e := range entries {
-			switch local := filepath.Join(dir, e.Name()); {
-			case slices.Contains(used, local):
-			case exists(local+"/pyvenv.cfg") && is(pythons, b.Command[0]):
+			if local := filepath.Join(dir, e.Name()); exists(local+"/pyvenv.cfg") && !withinAny(local, b.NodePaths) {
 				b.warn("the venv %s is not used; if the script needs it, activate it and repeat this", ShellWord(local))
-			case e.Name() == ".env":
-				b.warn("%s is left out, since no script mentions it; pass its variables with --env and --secret, "+
-					"or add --with %[1]s", ShellWord(local))
-			case e.Name()[0] != '.' && slices.Contains(dirs, dir):
-				addOnce(&b.Unmentioned, ShellWord(e.Name()))
 			}
 		}
 	}
-	return nil
 }
 
 var settingsExtensions = strings.Fields(".toml .yaml .yml .json .ini .cfg .conf .env")

@@ -5,6 +5,7 @@ import (
 	_ "embed"
 	"fmt"
 	"go/format"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -41,13 +42,15 @@ func (b *builder) source() (string, error) {
 		subfolders = "mirror"
 	default:
 		b.Shared = fixedResults(slices.Concat(b.Command, b.o.Env))
-		shared = slices.Concat(b.Shared, fixedNames(b.Files))
+		texts := maps.Clone(b.Files)
+		delete(texts, b.Record)
+		shared = slices.Concat(b.Shared, fixedNames(texts))
 	}
 
 	var text bytes.Buffer
 	err := functionTemplate.Execute(&text, map[string]any{
 		"O": b.o, "F": b.Function, "Directives": b.directives(), "Subfolders": subfolders, "Shared": shared,
-		"RuleStart": b.o.ruleStart(), "Zone": localZone(), "Env": append(b.env.variables(), b.o.Env...),
+		"RuleStart": b.o.ruleStart(), "Zone": b.localZone(), "Env": b.variables(),
 		"Match": strings.TrimPrefix(script.SplitRule("/" + b.o.Match)[0], "/"),
 	})
 	if err != nil {
@@ -55,6 +58,11 @@ func (b *builder) source() (string, error) {
 	}
 	formatted, err := format.Source(text.Bytes())
 	return string(formatted), err
+}
+
+// variables returns the command's environment, apart from the time zone and the secrets.
+func (b *builder) variables() []string {
+	return slices.Concat(terminalVariables(), b.env.variables(), b.o.Env)
 }
 
 // directives returns the lines that follow the rule, without their prefix.
@@ -65,9 +73,12 @@ func (b *builder) directives() (lines []string) {
 		}
 	}
 
-	written := []string{"${In}", "${Out}"}
-	if b.State != "" {
-		written = append(written, "${State}")
+	written := []string{"${In}", "${Out}", "${State}"}
+	if b.o.Done != "" {
+		written = append(written, "${Done}")
+	}
+	if b.o.Failed != "" {
+		written, lines = append(written, "${Failed}"), append(lines, "failures")
 	}
 	add("files", literalGlob, b.declared...)
 	add("allow run", script.QuotePath, b.program)

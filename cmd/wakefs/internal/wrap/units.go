@@ -31,6 +31,29 @@ func (b *builder) checkUnit() error {
 	return nil
 }
 
+// checkHotFolder checks where handled files go, and completes Expect.
+func (b *builder) checkHotFolder() error {
+	o := &b.o
+	for flag, folder := range map[string]string{"--done": o.Done, "--failed": o.Failed} {
+		switch {
+		case folder == "":
+		case !path.IsAbs(folder) || len(placeholdersIn(folder)) > 0:
+			return usagef("%s %s: name a folder in wakefs, such as %s", flag, ShellWord(folder), path.Join(o.In, flag[2:]))
+		case withinAny(o.In, []string{folder}):
+			return usagef("%s %s has the folder of --in; name another, such as %s", flag, ShellWord(folder), path.Join(o.In, flag[2:]))
+		}
+	}
+
+	o.Expect = slices.Clone(o.Expect)
+	for i, name := range o.Expect {
+		o.Expect[i] = inResults(name)
+		if err := b.checkBraces(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // OtherCase returns Match with its ending in both cases, or "" if that does not apply.
 func (o *Options) OtherCase() string {
 	glob := strings.TrimSuffix(o.Match, "/")

@@ -1,10 +1,11 @@
 // Package wrap writes the function around a command line, for `wakefs function new`.
 //
 // The function is an ordinary one: a Go file with a wake.Job (source.go), and copies of the files
-// that the command names (files.go) or that those mention (neighbors.go). Installed programs and
-// libraries stay where they are, and the function declares them (environment.go). A line that
-// cannot mean what it does in a terminal is refused (line.go), and what a script would miss in the
-// sandbox becomes a warning (machine.go).
+// that the command names (files.go) or that those mention (neighbors.go, home.go). The text only
+// suggests these: the names of all others are recorded (record.go), and the sandbox fails a command
+// that reads one. Installed programs and libraries stay where they are, and the function declares
+// them (environment.go). A line that cannot mean what it does in a terminal is refused (line.go),
+// and what a script would miss of the machine becomes a warning (machine.go).
 package wrap
 
 import (
@@ -18,6 +19,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/terminal"
 )
 
 // Options describe a function. Local paths start at the working directory.
@@ -36,7 +38,12 @@ type Options struct {
 	Every       string        // a schedule on which all files are handled; "": each when it arrives
 	Flat        bool          // the results of files in subfolders go into Out too
 
+	Done, Failed string   // the folders to which handled files move; see wake.Job
+	Expect       []string // the results without which a call fails
+
 	With        []string // further local paths
+	Without     []string // globs for local paths that the command begins without
+	Home        string   // "lasting", the default, or "temporary"
 	Env         []string // NAME=VALUE, or NAME for the value that it has here
 	Secrets     []string
 	Servers     []string
@@ -55,11 +62,14 @@ type Function struct {
 	Files     map[string]string // by path relative to its folder
 	Command   []string          // as it runs in the sandbox
 	NodePaths []string          // what it uses of this machine, in place
-	State     string            // its state folder; empty if it runs in {out}
+	State     string            // its state folder
+	InResults bool              // the command's current folder is {out}, and not in State
+	Record    string            // the file among Files that describes the terminal
 	Shared    []string          // the results whose names are the same for every input
 
-	// Unmentioned are the other names beside the script.
-	Unmentioned []string
+	// Copied are the paths that the record holds, and TooLarge those that a script mentions and
+	// that it cannot hold. Both are quoted for a shell.
+	Copied, TooLarge []string
 	// Printed is the ending of the results that have what the script prints, or "".
 	Printed  string
 	Warnings []string
@@ -81,6 +91,13 @@ type builder struct {
 	size     int      // of Files, in bytes
 	roots    []string // the local directories whose layout Files have
 	linked   []string // local paths that the script finds beside itself
+	named    []string // local paths that the user has named
+	home     string   // the user's home folder, or ""
+
+	record  terminal.Record
+	wishes  []wish
+	entries map[string]terminal.Entry // by label
+	folders map[string]bool           // the labels below which the function has something
 }
 
 // New looks at the command's files and programs on this machine, and returns the function.
@@ -88,6 +105,8 @@ func New(o Options) (*Function, error) {
 	b := &builder{o: o, Function: &Function{
 		name: o.Name, origins: map[string]string{}, Files: map[string]string{}, modes: map[string]iofs.FileMode{},
 	}}
+	b.State, b.home = path.Join("/state", o.Name), homeFolder()
+	b.entries, b.folders = map[string]terminal.Entry{}, map[string]bool{}
 	b.env = environment{bins: map[string]string{}, files: map[string]string{}}
 
 	root, err := filepath.Abs(filepath.Dir(o.Script))
@@ -97,8 +116,8 @@ func New(o Options) (*Function, error) {
 	b.roots = []string{root}
 
 	steps := []func() error{
-		b.checkOptions, b.checkSchedule, b.checkUnit, b.chooseCommand, b.checkLine, b.addProgram,
-		b.addArguments, b.addCalled, b.env.useActive,
+		b.checkOptions, b.checkSchedule, b.checkUnit, b.checkHotFolder, b.addWithout, b.chooseCommand, b.checkLine,
+		b.addProgram, b.addArguments, b.addWith, b.addCalled, b.env.useActive,
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {

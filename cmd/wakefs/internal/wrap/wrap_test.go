@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/terminal"
 )
 
 // project makes a directory with files the working directory of a plain terminal, and returns it.
@@ -72,16 +73,40 @@ pages = glob("*.tmpl") + glob(out + "/*.html")
 		"sample.csv": "", "out/old.html": "", "index.html": "", "bin/x": "", "other-job.py": "", "job.toml": "",
 	})
 
-	want := []string{"f.go", "helper.py", "job.py", "job.toml", "page.tmpl", "parts/table.py", "rates [2024].csv", "templates/a"}
+	want := []string{
+		"f.go", "f.terminal", "helper.py", "job.py", "job.toml", "page.tmpl", "parts/table.py", "rates [2024].csv", "templates/a",
+	}
 	if got := slices.Sorted(maps.Keys(f.Files)); !slices.Equal(got, want) {
 		t.Errorf("files %q", got)
 	}
-	if !slices.EqualFunc(f.Warnings, []string{".env is left out", "big.txt is left out", "logo.png is left out"}, strings.Contains) {
-		t.Errorf("warnings %q", f.Warnings)
+	for kind, want := range map[terminal.Kind]string{
+		terminal.Copy:    "./.env ./logo.png",
+		terminal.LeftOut: "./big.txt ./bin/x ./index.html ./other-job.py ./out/old.html ./sample.csv",
+	} {
+		if got := recorded(t, f, kind); got != want {
+			t.Errorf("%s: %s", kind, got)
+		}
 	}
-	if !slices.Equal(f.Unmentioned, []string{"bin", "index.html", "other-job.py", "out", "sample.csv"}) {
-		t.Errorf("unmentioned %q", f.Unmentioned)
+	if !slices.Equal(f.TooLarge, []string{"big.txt"}) || f.Warnings != nil {
+		t.Errorf("too large are %q, with the warnings %q", f.TooLarge, f.Warnings)
 	}
+}
+
+// recorded returns the paths of one kind in a function's record.
+func recorded(t *testing.T, f *Function, kind terminal.Kind) string {
+	t.Helper()
+	r, err := terminal.Parse(f.Files[f.Record])
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var paths []string
+	for _, e := range r.Entries {
+		if e.Kind == kind {
+			paths = append(paths, e.Path)
+		}
+	}
+	return strings.Join(paths, " ")
 }
 
 func TestInterpreter(t *testing.T) {
@@ -127,7 +152,7 @@ func TestWarnings(t *testing.T) {
 	f := wrapped(t, "a.sh", map[string]string{
 		"a.sh": "# see /etc/comment.conf\n. /etc/job.conf\n/usr/bin/curl -u $API_TOKEN $UNSET >/out/a 2>/dev/null <~/list ~/x\n",
 	})
-	want := []string{"names /etc/job.conf", "home folder", "variable API_TOKEN", "network"}
+	want := []string{"names /etc/job.conf", "variable API_TOKEN", "network"}
 	if !slices.EqualFunc(f.Warnings, want, strings.Contains) {
 		t.Errorf("%q", f.Warnings)
 	}

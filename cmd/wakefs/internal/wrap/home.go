@@ -1,0 +1,115 @@
+package wrap
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/terminal"
+)
+
+// This file decides what the function gets of the user's home folder.
+
+// homeFolder returns the user's home folder, or "" if she has none.
+func homeFolder() string {
+	home := filepath.Clean(os.Getenv("HOME"))
+	if _, err := os.ReadDir(home); err != nil || !filepath.IsAbs(home) || home == "/" {
+		return ""
+	}
+	return home
+}
+
+// homeIsHere reports whether the command is typed in the home folder, which is to last.
+func (b *builder) homeIsHere() bool {
+	return b.roots[0] == b.home && b.record.Home != terminal.Temporary
+}
+
+// isWatched reports whether the command must not miss what a folder has. Programs look into too many
+// of those in a home folder for files that they can do without.
+func (b *builder) isWatched(label, local string) bool {
+	name, inHome := strings.CutPrefix(local, b.home+"/")
+	switch {
+	case b.home == "" || !inHome || strings.Contains(name, "/") || name == ".config":
+		return true
+	case name == ".local" || name == ".cache":
+		return false
+	}
+	isCurrent := strings.HasPrefix(label, terminal.Current) && name[0] != '.'
+	return isCurrent || b.folders[label]
+}
+
+// homeWords are the ways to name the home folder, in several languages.
+var homeWords = []string{"~/", `"~"`, `'~'`, "HOME", "home()", "homedir()", "user.home", "Dir.home"}
+
+// addFromHome adds the files in the home folder that a text seems to name.
+func (b *builder) addFromHome(m *mentions) error {
+	var paths []string
+	usesHome := false
+	for _, word := range homeWords {
+		for _, after := range strings.Split(m.text, word)[1:] {
+			line, _, _ := strings.Cut(after, "\n")
+			addOnce(&paths, b.followInHome(line))
+			usesHome = true
+		}
+	}
+	if b.home == "" || !usesHome {
+		return nil
+	}
+
+	entries, err := os.ReadDir(b.home)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if e.Name()[0] == '.' && !e.IsDir() && m.has(e.Name(), false) {
+			addOnce(&paths, filepath.Join(b.home, e.Name()))
+		}
+	}
+
+	for _, local := range paths {
+		if err := b.suggest(local); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// followInHome returns the existing path to which the first words of a line lead.
+func (b *builder) followInHome(line string) string {
+	at := b.home
+	isSeparator := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("._-", r)
+	}
+	for name := range strings.FieldsFuncSeq(line, isSeparator) {
+		if strings.Trim(name, ".") == "" || !exists(at+"/"+name) {
+			break
+		}
+		at += "/" + name
+	}
+	return at
+}
+
+// suggest brings along a path of the home folder that a text names. Of a folder with her documents
+// the function gets only the names.
+func (b *builder) suggest(local string) error {
+	label := b.labelOf(local)
+	name := strings.TrimPrefix(local, b.home+"/")
+	info, err := os.Stat(local)
+	switch {
+	case err != nil || label == "" || b.record.Owns(label):
+	case script.Within(name, ".cache") || slices.Contains(terminal.SharedFolders, name):
+	case environmentOf(local) != "":
+		return b.link(local)
+	case strings.HasPrefix(label, terminal.Current):
+		_, err := b.addNamed(local, false)
+		return err
+	case info.IsDir() && name[0] != '.':
+		b.noteFolders(label + "/")
+	default:
+		b.wishFor(label, local)
+	}
+	return nil
+}

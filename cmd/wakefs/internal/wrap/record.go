@@ -1,0 +1,307 @@
+package wrap
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
+	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/terminal"
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// This file writes the record of the terminal: the files that come along and that a version cannot
+// hold as they are, and the names of all that is left out. A label is a path in that record.
+
+const (
+	// roomForNames is the part of a version that copies in the record leave free, in bytes.
+	roomForNames = 256 << 10
+	// smallFolder is the most names that a folder has whose files are recorded one by one.
+	smallFolder = 200
+	// manyNames is the most names in a folder that comes along, and the number of entries from
+	// which on no further small folder is recorded.
+	manyNames = 2000
+)
+
+// recordFile returns the name of the record among a function's files.
+func recordFile(function string) string { return function + ".terminal" }
+
+// A wish is a local path that is to come along in the record.
+type wish struct{ label, local string }
+
+// wishFor notes a path that is hidden, binary or large, or in the home folder.
+func (b *builder) wishFor(label, local string) {
+	if !slices.Contains(b.wishes, wish{label, local}) {
+		b.wishes = append(b.wishes, wish{label, local})
+	}
+}
+
+// enter adds an entry, unless its path has one.
+func (b *builder) enter(e terminal.Entry) {
+	if _, known := b.entries[e.Path]; known {
+		return
+	}
+	b.entries[e.Path] = e
+	b.size += len(e.String())
+	b.noteFolders(e.Path)
+}
+
+func (b *builder) noteFolders(label string) {
+	for strings.Contains(label, "/") {
+		label = label[:strings.LastIndexByte(label, '/')]
+		b.folders[label] = true
+	}
+}
+
+// has reports whether the function has something at a label.
+func (b *builder) has(label string) bool {
+	_, inRecord := b.entries[label]
+	_, inVersion := b.Files[strings.TrimPrefix(label, terminal.Current)]
+	return inRecord || inVersion && strings.HasPrefix(label, terminal.Current)
+}
+
+// A found is a path at or below another one.
+type found struct {
+	below string // empty, or with a slash at the start
+	info  fs.FileInfo
+}
+
+// tree returns the files and folders at and below a path, without caches. It returns nil if there
+// are more than most, or if one is unreadable or no plain folder.
+func tree(local string, most int) (list []found) {
+	err := fs.WalkDir(os.DirFS(filepath.Dir(local)), filepath.Base(local), func(p string, e fs.DirEntry, err error) error {
+		below := strings.TrimPrefix(p, filepath.Base(local))
+		switch {
+		case err != nil:
+			return err
+		case len(list) == most || e.IsDir() && (isEnvironment(local+below) || isMount(local+below)):
+			return errUnfit
+		case below != "" && terminal.IsCache(e.Name()) && e.IsDir():
+			return fs.SkipDir
+		case below != "" && terminal.IsCache(e.Name()):
+			return nil
+		}
+
+		info, err := os.Stat(local + below)
+		if err == nil && info.IsDir() && !e.IsDir() {
+			return errUnfit
+		}
+		if err == nil && (info.IsDir() || info.Mode().IsRegular()) {
+			list = append(list, found{below, info})
+		}
+		return nil
+	})
+	if err != nil {
+		return nil
+	}
+	return list
+}
+
+// grant copies a wish into the record. One that is too large is used where it lies, but only if the
+// user has named it: the script may as well write the file that it mentions.
+func (b *builder) grant(w wish) {
+	files := tree(w.local, manyNames)
+	if b.copyAll(w, files) {
+		return
+	}
+
+	name := ShellWord(strings.TrimPrefix(w.label, terminal.Current))
+	switch {
+	case !withinAny(w.local, b.named):
+		addOnce(&b.TooLarge, name)
+	case !isReadableInPlace(w.local) || mountpoint.PathHint(w.local) != "":
+		b.await(w)
+	default:
+		addOnce(&b.linked, w.local)
+		b.linkAll(w, files)
+		if files == nil || strings.HasPrefix(headOf(w.local), "SQLite format") {
+			b.warn("%s is read-only for the command. If that writes to it, give it a copy:\n  %s", name, b.copyCommand(w))
+		}
+	}
+}
+
+func (b *builder) copyAll(w wish, files []found) bool {
+	left := int64(room - roomForNames - b.size)
+	var entries []terminal.Entry
+	for _, f := range files {
+		e := terminal.Entry{Kind: terminal.Folder, Path: w.label + f.below}
+		if !f.info.IsDir() {
+			if left -= f.info.Size()*4/3 + int64(len(e.String())); left < 0 {
+				return false
+			}
+			data, err := os.ReadFile(w.local + f.below)
+			if err != nil {
+				return false
+			}
+			e.Kind, e.Data, e.ModTime = terminal.Copy, string(data), f.info.ModTime().Unix()
+		}
+		if e.Kind == terminal.Copy && f.info.Mode()&0o100 != 0 && isProgram(e.Data) {
+			e.Kind = terminal.Program
+		}
+		entries = append(entries, e)
+	}
+
+	for _, e := range entries {
+		if !b.has(e.Path) && (e.Path == w.label || !b.record.Owns(e.Path)) {
+			b.enter(e)
+		}
+	}
+	if files != nil {
+		addOnce(&b.Copied, ShellWord(strings.TrimPrefix(w.label, terminal.Current)))
+	}
+	return files != nil
+}
+
+func isProgram(data string) bool {
+	return strings.HasPrefix(data, "#!") || strings.HasPrefix(data, "\x7fELF")
+}
+
+// linkAll links each file by itself, so that the command can write into their folders.
+func (b *builder) linkAll(w wish, files []found) {
+	for _, f := range files {
+		if f.info.IsDir() {
+			b.enter(terminal.Entry{Kind: terminal.Folder, Path: w.label + f.below})
+		} else {
+			b.enter(terminal.Entry{Kind: terminal.Link, Path: w.label + f.below, Data: w.local + f.below})
+		}
+	}
+	if files == nil {
+		b.enter(terminal.Entry{Kind: terminal.Link, Path: w.label, Data: w.local})
+	}
+}
+
+func (b *builder) await(w wish) {
+	b.enter(terminal.Entry{Kind: terminal.Awaited, Path: w.label})
+	b.record.Own = append(b.record.Own, w.label)
+	b.warn("%s is too large to come along, and cannot be read where it lies. The command finds it after:\n  %s",
+		ShellWord(w.local), b.copyCommand(w))
+}
+
+// copyCommand returns the line that copies a wish into the function's state.
+func (b *builder) copyCommand(w wish) string {
+	line := "install -d -m 700 MOUNT" + b.State
+	dir := path.Dir(strings.Replace(w.label, "~", ".home", 1))
+	target := ShellWord("MOUNT" + path.Join(b.State, dir) + "/")
+	if dir != "." {
+		line += " " + target
+	}
+	return fmt.Sprintf("%s && cp -r %s %s", line, ShellWord(w.local), target)
+}
+
+// linkNodePaths shows the paths that are used where they lie under their names in the terminal.
+func (b *builder) linkNodePaths() {
+	for _, local := range b.NodePaths {
+		if label := b.labelOf(local); label != "" && !b.has(label) && !b.folders[label] {
+			b.enter(terminal.Entry{Kind: terminal.Link, Path: label, Data: local})
+		}
+	}
+}
+
+// survey records the names in a local directory that the function does not have.
+func (b *builder) survey(prefix, dir string) error {
+	entries, err := b.neighbors(dir)
+	if err != nil {
+		return err
+	}
+
+	for _, e := range entries {
+		label, local := prefix+e.Name(), filepath.Join(dir, e.Name())
+		info, err := os.Stat(local)
+		switch {
+		case err != nil || terminal.IsCache(e.Name()) && !b.folders[label]:
+		case info.IsDir():
+			if err := b.surveyFolder(label, local); err != nil {
+				return err
+			}
+		case info.Mode().IsRegular() && !b.has(label) && !b.record.Owns(label):
+			b.enter(terminal.Entry{Kind: terminal.LeftOut, Path: label, Size: info.Size(), ModTime: info.ModTime().Unix()})
+		}
+
+		if b.size > room {
+			return usagef("%s has too many names to record them; run this in a folder of its own, "+
+				"or name what the command does not need, as in --without '%s*.csv'", dir, strings.TrimPrefix(prefix, terminal.Current))
+		}
+	}
+	return nil
+}
+
+func (b *builder) surveyFolder(label, local string) error {
+	switch kind := b.entries[label].Kind; {
+	case kind != "" && kind != terminal.Folder:
+		return nil
+	case b.record.Owns(label) || !b.isWatched(label, local):
+		b.enter(terminal.Entry{Kind: terminal.Folder, Path: label})
+		return nil
+	case b.folders[label] || local == b.home+"/.config" || len(b.entries) < manyNames && tree(local, smallFolder) != nil:
+		b.enter(terminal.Entry{Kind: terminal.Folder, Path: label})
+		return b.survey(label+"/", local)
+	}
+	b.enter(terminal.Entry{Kind: terminal.LeftOutFolder, Path: label})
+	return nil
+}
+
+// writeRecord adds the record to the function's files.
+func (b *builder) writeRecord() error {
+	for name := range b.Files {
+		b.noteFolders(terminal.Current + name)
+	}
+	b.linkNodePaths()
+	b.prepareHome()
+
+	for _, root := range b.roots {
+		if err := b.survey(terminal.Current, root); err != nil {
+			return err
+		}
+	}
+	if b.record.Home == terminal.Lasting && b.home != "" {
+		if err := b.survey(terminal.Home, b.home); err != nil {
+			return err
+		}
+	}
+
+	b.record.Entries = slices.SortedFunc(maps.Values(b.entries), func(x, y terminal.Entry) int { return cmp.Compare(x.Path, y.Path) })
+	b.Record = recordFile(b.o.Name)
+	b.Files[b.Record], b.modes[b.Record] = b.record.String(), 0o600
+	b.declared = append(b.declared, b.Record)
+	return nil
+}
+
+// prepareHome settles the kind of the home folder, and what it has besides the terminal's names.
+func (b *builder) prepareHome() {
+	prefix := terminal.Home
+	if b.homeIsHere() && !b.InResults {
+		b.record.Home, prefix = terminal.Same, terminal.Current
+	}
+
+	// A script must find the same files as ./NAME and as ~/FOLDER/NAME.
+	if below, ok := strings.CutPrefix(b.roots[0], b.home+"/"); ok && b.home != "" && !b.InResults {
+		b.enter(terminal.Entry{Kind: terminal.Link, Path: terminal.Home + below, Data: wake.FilesDir})
+	}
+	if b.record.Home != terminal.Temporary {
+		for _, name := range append([]string{".cache"}, terminal.SharedFolders...) {
+			b.enter(terminal.Entry{Kind: terminal.Folder, Path: prefix + name})
+		}
+	}
+}
+
+// labelOf returns the label of a path below one of the roots or the home folder, or "".
+func (b *builder) labelOf(local string) string {
+	inHome := b.home != "" && script.Within(local, b.home)
+	for _, root := range b.roots {
+		isBelow := local != root && script.Within(local, root)
+		if isBelow && (!inHome || root != b.home && script.Within(root, b.home) || b.homeIsHere()) {
+			return terminal.Current + strings.TrimPrefix(local[len(root):], "/")
+		}
+	}
+	if inHome && local != b.home {
+		return terminal.Home + local[len(b.home)+1:]
+	}
+	return ""
+}

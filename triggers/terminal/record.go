@@ -1,0 +1,186 @@
+// Package terminal is the format in which `wakefs function new` records what the current folder and
+// the home folder of its terminal have. The record is one of the function's own files. A node shows
+// these names to the function's command, and so notices when that reads one which was left out.
+//
+// A record has one line for each fact. Paths are quoted as in Go, and begin with ./ or ~/:
+//
+//	home temporary
+//	own "./cache"
+//	folder "./archive"
+//	copy "~/.gitconfig" 1767225600 W3VzZXJdCg==
+//	program "~/bin/tool" 1767225600 IyEvYmluL3NoCg==
+//	link "./model.bin" "/srv/lab/model.bin"
+//	left-out "./notes.txt" 1767225600 120
+//	left-out-folder "./samples"
+//	awaited "./private.db"
+//
+// The numbers are the time of modification in Unix seconds, and the size. Contents are in base64.
+// Stored versions of functions have these lines, so their meaning never changes.
+package terminal
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// The beginnings of the paths in a Record.
+const (
+	Current = "./"
+	Home    = "~/"
+)
+
+// A Record describes a terminal's folders.
+type Record struct {
+	Home    HomeKind
+	Own     []string // globs for paths that only the command itself writes; see Owns
+	Entries []Entry
+}
+
+// A HomeKind says what the command's home folder is.
+type HomeKind string
+
+// The kinds of home folders.
+const (
+	Lasting   HomeKind = "lasting"   // a part of the function's state
+	Temporary HomeKind = "temporary" // one that ends with the call
+	Same      HomeKind = "current"   // the current folder, as it was in the terminal
+)
+
+// A Kind says what the command finds at a path.
+type Kind string
+
+// The kinds of entries. The folders above an entry need none of their own.
+const (
+	Folder        Kind = "folder"
+	Copy          Kind = "copy"    // a file that a version cannot hold under its own name
+	Program       Kind = "program" // an executable Copy
+	Link          Kind = "link"    // to a path of the node
+	LeftOut       Kind = "left-out"
+	LeftOutFolder Kind = "left-out-folder" // its names are not recorded
+	Awaited       Kind = "awaited"         // left out, until the user has copied it into the state
+)
+
+// An Entry is a name in one of the folders.
+type Entry struct {
+	Kind    Kind
+	Path    string
+	Data    string // the content of a copy, or the target of a link
+	ModTime int64  // Unix seconds
+	Size    int64  // of a file that is left out, in bytes
+}
+
+// IsMissing reports whether the function lacks the content that the terminal has.
+func (e *Entry) IsMissing() bool {
+	return e.Kind == LeftOut || e.Kind == LeftOutFolder || e.Kind == Awaited
+}
+
+// String returns the entry's line.
+func (e *Entry) String() string {
+	line := fmt.Sprintf("%s %q", e.Kind, e.Path)
+	switch e.Kind {
+	case Copy, Program:
+		line += fmt.Sprintf(" %d %s", e.ModTime, base64.StdEncoding.EncodeToString([]byte(e.Data)))
+	case Link:
+		line += fmt.Sprintf(" %q", e.Data)
+	case LeftOut:
+		line += fmt.Sprintf(" %d %d", e.ModTime, e.Size)
+	}
+	return line + "\n"
+}
+
+// String returns the text of the record.
+func (r *Record) String() string {
+	var text strings.Builder
+	fmt.Fprintf(&text, "home %s\n", r.Home)
+	for _, glob := range r.Own {
+		fmt.Fprintf(&text, "own %q\n", glob)
+	}
+	for i := range r.Entries {
+		text.WriteString(r.Entries[i].String())
+	}
+	return text.String()
+}
+
+// Parse reads the text of a record.
+func Parse(text string) (*Record, error) {
+	r := &Record{Home: Lasting}
+	for line := range strings.Lines(text) {
+		if err := r.parseLine(strings.TrimRight(line, "\r\n")); err != nil {
+			return nil, fmt.Errorf("the line %.80q: %w", line, err)
+		}
+	}
+	return r, nil
+}
+
+var errMalformed = errors.New("it is malformed")
+
+func (r *Record) parseLine(line string) error {
+	verb, rest, _ := strings.Cut(line, " ")
+	if verb == "home" && slices.Contains([]HomeKind{Lasting, Temporary, Same}, HomeKind(rest)) {
+		r.Home = HomeKind(rest)
+		return nil
+	}
+
+	quoted, err := strconv.QuotedPrefix(rest)
+	if err != nil {
+		return errMalformed
+	}
+	p, err := strconv.Unquote(quoted)
+	if err != nil || !isValid(p) {
+		return errMalformed
+	}
+	if verb == "own" {
+		r.Own = append(r.Own, p)
+		return nil
+	}
+
+	e := Entry{Kind: Kind(verb), Path: p}
+	if err := e.parseValues(strings.TrimPrefix(rest[len(quoted):], " ")); err != nil {
+		return err
+	}
+	r.Entries = append(r.Entries, e)
+	return nil
+}
+
+func (e *Entry) parseValues(values string) (err error) {
+	switch e.Kind {
+	case Folder, LeftOutFolder, Awaited:
+		return nil
+	case Link:
+		e.Data, err = strconv.Unquote(values)
+		return err
+	case Copy, Program, LeftOut:
+	default:
+		return errors.New("this release does not know it; upgrade the node")
+	}
+
+	time, value, _ := strings.Cut(values, " ")
+	if e.ModTime, err = strconv.ParseInt(time, 10, 64); err != nil {
+		return errMalformed
+	}
+	if e.Kind == LeftOut {
+		size, err := strconv.ParseUint(value, 10, 62)
+		e.Size = int64(size)
+		return err
+	}
+	data, err := base64.StdEncoding.DecodeString(value)
+	e.Data = string(data)
+	return err
+}
+
+// maxPath is PATH_MAX.
+const maxPath = 4096
+
+// isValid is like fs.ValidPath, for names in any encoding.
+func isValid(p string) bool {
+	if !strings.HasPrefix(p, Current) && !strings.HasPrefix(p, Home) || len(p) >= maxPath {
+		return false
+	}
+	return !slices.ContainsFunc(strings.Split(p, "/")[1:], func(name string) bool {
+		return name == "" || name == "." || name == ".." || strings.Contains(name, "\x00")
+	})
+}
