@@ -52,7 +52,8 @@ import (
 // and a command that names a hidden file is refused.
 //
 // Processes that the program leaves behind are killed, but not while they have a file open for
-// writing, except in /tmp.
+// writing, except in /tmp. A call fails if its program leaves a file in /tmp that it has removed
+// from the file system.
 //
 // The program runs at a lower priority than the node, and an excess of the budget ends the whole
 // call. These count:
@@ -66,7 +67,8 @@ import (
 //     connection, and each 1,000 entries that it lists.
 //
 // The call's log names what the program may have overlooked, even if it succeeds: the existing
-// files that it looked for and did not see, the writes that were refused, and what it left in /tmp.
+// files that it looked for and did not see, the writes that were refused, what it left in /tmp,
+// and the processes that were killed.
 //
 // Its locks hold only within its sandbox. So the call is postponed, five seconds at a time, while a
 // process on a mount has a lock on a file that the program opens for writing, or while the leader's
