@@ -30,7 +30,12 @@ type param struct {
 	Param
 	decl      *ast.ValueSpec
 	directive token.Pos
+	named     bool // its default has nameReference
 }
+
+// nameReference stands for the function's name in the default of a folder. Only deploying settles
+// that name.
+const nameReference = "${function}"
 
 const paramDirective = prefix + "param"
 
@@ -68,7 +73,7 @@ func (s *source) configure() {
 		return
 	}
 	for _, p := range s.params {
-		if p.Set {
+		if p.Set || p.named {
 			p.initialize()
 		} else if p.Required {
 			s.errorf(p.decl.Pos(), "the parameter %s has no value: pass --set %[1]s=VALUE, or add \"%[1]s: VALUE\" to %s",
@@ -150,6 +155,12 @@ func (s *source) declareParam(v *ast.ValueSpec, doc *ast.CommentGroup) {
 	if p.Required {
 		return
 	}
+
+	if p.Kind == "folder" && strings.Contains(p.Default, nameReference) {
+		p.named = true
+		p.Default = strings.ReplaceAll(p.Default, nameReference, s.name)
+	}
+
 	var err error
 	if p.Value, err = p.Check(p.Default); err != nil {
 		s.errorf(v.Pos(), "the default of %s: %v", p.Name, err)

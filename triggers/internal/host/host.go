@@ -9,6 +9,7 @@
 // databases that a mount has in use. results.go and origins.go let package result give derived
 // files their permissions. peek.go looks at what a program was not shown. whole.go keeps a call
 // from files that are being written. cache.go saves requests to the leader, and batch.go syncs.
+// state.go creates the function's folder in /state.
 package host
 
 import (
@@ -47,6 +48,7 @@ type Host struct {
 	cred  fs.Cred
 	clock func() int64
 	own   *ownFiles // nil if the function has none
+	state string    // see OfferState; empty if there is none
 	work  workFolder
 	held  map[string][]origin // by path; see HoldSource
 	named namedSources

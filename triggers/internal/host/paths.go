@@ -200,6 +200,9 @@ func (h *Host) mkdir(name string, mode, umask uint32) error {
 		if err == nil {
 			h.reads.Made(dir, base, &a)
 		}
+		if fs.KindOf(err) == fs.KindAccess && h.leadsToState(name) {
+			return h.makeState()
+		}
 		return err
 	})
 }

@@ -196,6 +196,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	h.SetEventFiles(filesOf(call))
 	if pass != nil {
 		h.Admit(call, pass)
+		h.OfferState(prog.Spec)
 	}
 	mode := egress.Live
 	if r.trial {
