@@ -15,7 +15,7 @@ import (
 type environment struct {
 	paths    []string
 	settings []string          // NAME=VALUE
-	bins     map[string]string // for each used entry of PATH, the directory with the real programs
+	bins     map[string]string // for each used entry of PATH, the real directories, joined as in PATH
 	files    map[string]string // the programs that were seen, and their real files
 	hasNode  bool
 }
@@ -51,11 +51,12 @@ func terminalPath() []string {
 func (e *environment) useActive() error {
 	for _, dir := range terminalPath() {
 		root := filepath.Dir(dir)
-		if !isEnvironment(root) || !exists(dir) {
+		isBin := slices.Contains([]string{"bin", ".bin"}, filepath.Base(dir)) // conda's condabin is always in PATH
+		if !isBin || !isEnvironment(root) || !exists(dir) {
 			continue
 		}
 
-		e.bins[dir] = dir
+		e.addBin(dir, dir)
 		e.addPath(root)
 		if _, err := e.use(filepath.Join(dir, "python")); err != nil {
 			return err
@@ -79,6 +80,14 @@ func (e *environment) addPath(p string) {
 		e.paths = slices.DeleteFunc(e.paths, func(old string) bool { return withinAny(old, []string{p}) })
 		e.paths = append(e.paths, p)
 	}
+}
+
+// addBin records a directory that an entry of PATH stands for. A folder of shims stands for one per
+// tool.
+func (e *environment) addBin(entry, dir string) {
+	dirs := filepath.SplitList(e.bins[entry])
+	addOnce(&dirs, dir)
+	e.bins[entry] = strings.Join(dirs, ":")
 }
 
 // use adds what a program needs, given its name or path. It returns its file, or "" if it has none.
@@ -107,7 +116,7 @@ func (e *environment) use(word string) (string, error) {
 	}
 	e.files[word] = file
 	if byName && !isDefault(word, file) {
-		e.bins[filepath.Dir(found)] = filepath.Dir(file)
+		e.addBin(filepath.Dir(found), filepath.Dir(file))
 	}
 	return file, e.addProgram(file)
 }
@@ -236,6 +245,7 @@ func (e *environment) addModules(file string) error {
 	switch {
 	case is(`node(js)?`, name):
 		e.hasNode = true
+		e.addLinkedPackages(filepath.SplitList(os.Getenv("NODE_PATH"))...)
 	case is(pythons, name):
 		lines, err := ask(file, "-c", askPython)
 		if err != nil {
@@ -244,14 +254,18 @@ func (e *environment) addModules(file string) error {
 		if lines[0] != "" {
 			addOnce(&e.settings, "PYTHONUSERBASE="+lines[0])
 		}
-		e.addExisting(lines[1:])
+		for _, dir := range lines[1:] {
+			e.addExisting(importedFrom(dir))
+		}
 		e.addLibraries("PYTHONPATH", filepath.SplitList(os.Getenv("PYTHONPATH")))
 	case is(`R|Rscript`, name):
 		lines, err := ask(filepath.Join(filepath.Dir(file), "Rscript"), "-e", "writeLines(normalizePath(.libPaths()))")
 		if err != nil {
 			return err
 		}
-		e.addLibraries("R_LIBS", slices.DeleteFunc(lines, isShown))
+		libraries := slices.DeleteFunc(lines, isShown)
+		e.addLibraries("R_LIBS", libraries)
+		e.addLinkedPackages(libraries...)
 	}
 	return nil
 }
@@ -292,8 +306,11 @@ func (e *environment) variables() []string {
 
 	var dirs []string
 	for _, dir := range append(terminalPath(), defaultPath...) {
-		if e.bins[dir] != "" || slices.Contains(defaultPath, dir) {
-			addOnce(&dirs, cmp.Or(e.bins[dir], dir))
+		for _, bin := range filepath.SplitList(e.bins[dir]) {
+			addOnce(&dirs, bin)
+		}
+		if slices.Contains(defaultPath, dir) {
+			addOnce(&dirs, dir)
 		}
 	}
 	return append(all, "PATH="+strings.Join(dirs, ":"))
