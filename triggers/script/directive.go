@@ -48,6 +48,7 @@ func (s *source) parseDirectives() *Spec {
 		return d.spec
 	}
 	d.spec.Params = s.exportParams()
+	d.spec.FromCommand = isFromCommand(s.text[s.name+".go"])
 	for _, f := range s.files {
 		for _, group := range f.Comments {
 			for _, c := range group.List {

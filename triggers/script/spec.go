@@ -70,6 +70,9 @@ type Spec struct {
 	// its own changes do not wake it
 	IgnoreOwn bool `json:"ignore_own,omitempty"`
 
+	// `wakefs function new` has written it around a command line, so its author may know no Go
+	FromCommand bool `json:"from_command,omitempty"`
+
 	Compiled bool   `json:"compiled,omitempty"` // it is not interpreted
 	Build    *Build `json:"build,omitempty"`    // nil until it is built
 }

@@ -24,11 +24,16 @@ func (s *scratch) putMates(ctx context.Context, spec *script.Spec, at string, f 
 		onHost = mates
 	}
 
+	setting := "//wake:needs"
+	if spec.FromCommand {
+		setting = "--needs"
+	}
+
 	for i, mate := range mates {
 		local := filepath.Join(filepath.Dir(f.local), strings.TrimPrefix(onHost[i], dir))
 		if _, err := os.Stat(local); errors.Is(err, iofs.ErrNotExist) {
-			return badOption("%q is missing, and %s would wait for it before it handles %q (//wake:needs %s); put it there",
-				local, spec.Name, f.local, script.QuotePath(spec.Needs[i]))
+			return badOption("%q is missing, and %s would wait for it before it handles %q (%s %s); put it there",
+				local, spec.Name, f.local, setting, script.QuotePath(spec.Needs[i]))
 		}
 		if err := s.putMissing(ctx, mate, local, f); err != nil {
 			return err

@@ -57,10 +57,13 @@ func (j *Judge) judgeParts(ctx context.Context, t *fs.Trigger, spec *script.Spec
 
 	e := &v.Inv.Event
 	parts := spec.NeedsOf(e.Path)
-	directive := "//wake:needs"
+	directive, flag := "//wake:needs", "--needs"
 	if e.IsFolderArrival() {
 		parts = []string{e.Path}
-		directive = "//wake:on"
+		directive, flag = "//wake:on", "--match"
+	}
+	if spec.FromCommand {
+		directive = flag
 	}
 	excluded := func(p string) bool { return e.IsFolderArrival() && spec.FolderOf(p) == "" }
 

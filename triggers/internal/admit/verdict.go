@@ -91,7 +91,11 @@ func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v 
 		return nil
 	}
 	if spec.IgnoreOwn && gate.SelfCaused(v.Inv) {
-		v.set(DropEvent, "the function made this change itself, and has //wake:ignore own")
+		why := "the function made this change itself"
+		if !spec.FromCommand {
+			why += ", and has //wake:ignore own"
+		}
+		v.set(DropEvent, why)
 		return nil
 	}
 

@@ -103,7 +103,8 @@ func (o *Scope) Dial(ctx context.Context, address string) (wake.HostConn, error)
 func (o *Scope) mayConnect(destination string) error {
 	switch {
 	case !slices.Contains(o.spec.TCP, destination):
-		return denied("the script does not allow it: add //wake:allow tcp %s", destination)
+		return denied("the script does not allow it: %s",
+			o.spec.Advise("add //wake:allow tcp "+destination, "--server "+destination))
 	case !o.trial && !slices.Contains(o.out.Destinations(), destination):
 		return denied("this node does not allow it: run `%s` on it", AllowCommand(o.spec.Name))
 	case o.dryRun:

@@ -30,7 +30,8 @@ type fence struct {
 	programs    []string // Spec.Run; the files among them may be read, but nothing below them
 	// scripts returns the paths that decide what fs.ScriptDir holds.
 	scripts func() ([]string, error)
-	refused error // explains the last refusal
+	advise  func(inGo, flags string) string // Spec.Advise
+	refused error                           // explains the last refusal
 }
 
 // Confine limits the call to the folders that the function declares, if it declares any.
@@ -40,7 +41,7 @@ func (h *Host) Confine(spec *script.Spec) {
 	}
 	var scripts []string
 	h.paths.fence = &fence{
-		read: slices.Concat(spec.Read, spec.Write), write: spec.Write, programs: spec.Run,
+		read: slices.Concat(spec.Read, spec.Write), write: spec.Write, programs: spec.Run, advise: spec.Advise,
 		scripts: func() (_ []string, err error) {
 			if scripts == nil {
 				scripts, err = h.scriptPaths(h.ctx)
@@ -96,11 +97,13 @@ func (f *fence) admit(p string, what access) error {
 		return script.IsProgramFile(program) && (what == read && p == program || what == look && script.Within(program, p))
 	}
 	if !slices.ContainsFunc(folders, covers) && !slices.ContainsFunc(f.programs, needed) {
-		advice := "to allow that, add //wake:allow " + verb + " with a folder that contains it"
+		inGo := "add //wake:allow " + verb + " with a folder that contains it"
+		flags := "--" + verb + " and a folder that contains it"
 		if what == look { // which also comes before a write
-			advice += ", or //wake:allow write if it is to change it"
+			inGo += ", or //wake:allow write if it is to change it"
+			flags += ", or --write if it is to change it"
 		}
-		return f.refuse(verb, p, advice)
+		return f.refuse(verb, p, "to allow that, "+f.advise(inGo, flags))
 	}
 	if what < makeDir {
 		return nil

@@ -28,7 +28,7 @@ func ExplainBudget(err error, s *script.Spec, capped []string) {
 	}
 }
 
-// BudgetAdvice returns lines to add to the reason of a failure, with the directive that raises the
+// BudgetAdvice returns lines to add to the reason of a failure, with the setting that raises the
 // exceeded budget, and the usual cause. It returns "" for other failures.
 func BudgetAdvice(reason string, s *script.Spec, capped []string) string {
 	name := exceededBudget(reason)
@@ -41,13 +41,27 @@ func BudgetAdvice(reason string, s *script.Spec, capped []string) string {
 	case value == "":
 		return "\nthat is the most that a script can ask for; divide the work among several calls\nusual cause: " + cause
 	}
-	return fmt.Sprintf("\nto allow more, write //wake:budget %s=%s\nusual cause: %s", name, value, cause)
+
+	raised := name + "=" + value
+	advice := s.Advise("write //wake:budget "+raised, "--budget "+raised)
+	return fmt.Sprintf("\nto allow more, %s\nusual cause: %s", advice, cause)
+}
+
+// commandCauses has the results of usualCause for a function around a command line.
+var commandCauses = map[string]string{
+	"cpu":     "a large file, or a command that does not end; all of its processes and threads count",
+	"wall":    "a large file, or a command that waits for a slow server, or sleeps",
+	"memory":  "a large file; the files in /tmp count too, unless --budget scratch=10GiB puts those on disk",
+	"ops":     "the command visits every file of a large folder",
+	"scratch": "there are large files in the command's /tmp",
 }
 
 // usualCause returns why functions usually exceed a budget, or "" if there is no such budget.
 func usualCause(name string, s *script.Spec) string {
 	runsPrograms := len(s.Run) > 0
 	switch {
+	case s.FromCommand && commandCauses[name] != "":
+		return commandCauses[name]
 	case name == "cpu" && s.Compiled:
 		return "a large file, or a loop that does not end; its programs count too, with all their threads"
 	case name == "cpu" && runsPrograms:

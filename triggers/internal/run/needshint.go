@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
@@ -31,8 +32,9 @@ func suggestNeeds(spec *script.Spec, call []fs.Invocation, pass *gate.Pass, read
 		missedBeside := read.Kind == fs.PreEntry && read.Ino == pass.Judged[entry].Ino && read.Child == 0
 		ending, isMate := strings.CutPrefix(read.Name, stem)
 		if missedBeside && isMate && strings.Contains(out.Reason+out.Output, read.Name) {
-			return fmt.Sprintf("\n%q was missing; to wait for it, give `function new` --needs %q, or add //wake:needs %[2]q",
-				read.Name, "{stem}"+ending)
+			need := strconv.Quote("{stem}" + ending)
+			advice := spec.Advise("give `function new` --needs "+need+", or add //wake:needs "+need, "--needs "+need)
+			return fmt.Sprintf("\n%q was missing; to wait for it, %s", read.Name, advice)
 		}
 	}
 	return ""
