@@ -76,6 +76,8 @@ type Entry struct {
 	resumed bool
 	// previewed is set only by the preview of a draft.
 	previewed []PreviewFile
+	// contended is the file of its latest conflict with another writer, if that is known.
+	contended string
 }
 
 // size returns about how many bytes of text an entry has.

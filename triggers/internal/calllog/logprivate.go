@@ -35,6 +35,12 @@ func SetResumed(e *Entry, resumed bool) { e.resumed = resumed }
 // SetPreviewed records the result of Entry.Previewed.
 func SetPreviewed(e *Entry, files []PreviewFile) { e.previewed = files }
 
+// SetContended records a file that both the call and another writer have changed.
+func SetContended(e *Entry, path string) { e.contended = path }
+
+// Contended returns what SetContended has recorded.
+func Contended(e *Entry) string { return e.contended }
+
 // CountOnly adds an entry to the statistics, and not to the log.
 func CountOnly(l *Log, e *Entry) { l.stats.note(e) }
 

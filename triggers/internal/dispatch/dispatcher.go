@@ -37,6 +37,8 @@ type Dispatcher struct {
 	judge    *admit.Judge
 	passes   *passes.Feeder
 
+	throttleNotes sync.Map // throttleNote, by trigger
+
 	refreshing chan struct{} // holds a token during Refresh; capacity 1
 
 	poke      chan struct{}              // wakes the timer loop; capacity 1

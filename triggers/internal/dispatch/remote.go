@@ -385,5 +385,6 @@ func (p *Peer) send(ctx context.Context, q *run.Task, e *calllog.Entry) (*run.Re
 	}
 	run.MergeAttempt(e, &a.Entry)
 	calllog.SetPreviewed(e, a.Previewed)
+	calllog.SetContended(e, a.Contended)
 	return a, a.Err()
 }

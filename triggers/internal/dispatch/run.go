@@ -94,6 +94,7 @@ func (d *Dispatcher) runAdmitted(c *activeCall, prog *script.Program, a admissio
 
 	var end run.CallEnd
 	for {
+		d.noteThrottle(prog.Spec, &e)
 		end = d.attempt(c, &t, prog, &a, &e)
 		if end.Kind == run.EndNoNode {
 			break

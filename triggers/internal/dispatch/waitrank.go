@@ -29,7 +29,7 @@ func (d *Dispatcher) Waits(trigger string) []wait.Wait {
 		list = append(list, wait.Wait{Reason: wait.Reason{Cause: wait.RateLimit}, Until: d.timeOf(until)})
 	}
 	if r := d.q.Throttled(trigger, now, d.capacityLocked()); r.Cause != "" {
-		list = append(list, wait.Wait{Reason: r})
+		list = append(list, wait.Wait{Reason: d.adviseThrottleLocked(trigger, r)})
 	}
 	return list
 }

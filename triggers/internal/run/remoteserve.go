@@ -115,6 +115,7 @@ type Response struct {
 	Running []progress `json:"running,omitempty"`
 
 	Previewed []calllog.PreviewFile `json:"previewed,omitempty"` // see Entry.Previewed
+	Contended string                `json:"contended,omitempty"` // see calllog.Contended
 }
 
 // Err returns the error that a local attempt would have returned.
@@ -206,6 +207,7 @@ func (r *Runner) serve(ctx context.Context, q *Task, a *Response) error {
 		a.Previewed = a.Entry.Previewed()
 	} else {
 		end = r.Attempt(n.Counting(ctx), t, prog, q.Call, &a.Entry, &q.Pass)
+		a.Contended = calllog.Contended(&a.Entry)
 	}
 	NoteReads(&a.Entry, &n)
 	switch {

@@ -99,6 +99,7 @@ func (r *Runner) callAndCommit(ctx context.Context, t *fs.Trigger, prog *script.
 		return claimFailure(err)
 	}
 	if err := r.commit(ctx, h, tx, time.Since(began) > LongRun); err != nil {
+		r.noteContended(ctx, h, e, err)
 		if !fs.Undecided(err) { // otherwise it may still commit; the sweep cleans up if not
 			h.Abandon(context.WithoutCancel(ctx))
 		}
@@ -266,6 +267,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		}
 	}
 	if err != nil {
+		r.noteContended(ctx, h, e, err)
 		h.Abandon(context.WithoutCancel(ctx))
 		CloseView(ctx, h)
 		return nil, nil, err

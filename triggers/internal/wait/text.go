@@ -1,6 +1,7 @@
 package wait
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 )
@@ -76,9 +77,17 @@ func (r Reason) Throttle() string {
 	case Order:
 		return fmt.Sprintf("//wake:order %s lets each wait for the one before", r.Detail)
 	case Concurrency:
-		return fmt.Sprintf("its concurrency is %d; //wake:concurrency or `function new --concurrency` sets it", r.Number)
+		remedy := cmp.Or(r.Detail, "//wake:concurrency or `function new --concurrency` sets it")
+		return fmt.Sprintf("its concurrency is %d; %s", r.Number, remedy)
 	case SameFiles:
-		return "its calls change the same files, so they run one at a time"
+		text := "its calls change the same files, so they run one at a time"
+		if r.Path != "" {
+			text = fmt.Sprintf("its calls change the same file, %q, so they run one at a time", r.Path)
+		}
+		if r.Detail != "" {
+			text += "; " + r.Detail
+		}
+		return text
 	}
 	return ""
 }

@@ -50,7 +50,7 @@ const (
 	Idle        Cause = "idle"
 	Batch       Cause = "batch"
 	Concurrency Cause = "concurrency" // Number is the limit
-	SameFiles   Cause = "same-files"  // its calls have conflicted
+	SameFiles   Cause = "same-files"  // its calls have conflicted, over Path if that is known
 	Turn        Cause = "turn"
 )
 
