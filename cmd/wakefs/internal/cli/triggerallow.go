@@ -97,6 +97,8 @@ func (c *allowCommand) allow(cmd *cobra.Command, name string) (err error) {
 	if programs.Error != "" && hasKind(q.Rights, admin.GrantRun, admin.GrantRunFiles) {
 		return fmt.Errorf("no program can run on this node: %s", programs.Error)
 	}
+
+	printExisting(cmd.Context(), out, &plan.Function)
 	return nil
 }
 

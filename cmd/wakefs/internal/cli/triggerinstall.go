@@ -29,6 +29,7 @@ type installation struct {
 	into    string
 	yes     bool
 	dryRun  bool
+	allow   bool
 
 	architectures []string
 	builds        localBuilds
@@ -44,6 +45,7 @@ func (o *installation) addFlags(cmd *cobra.Command) {
 	f.StringVar(&o.into, "into", "", "a local folder of functions to write to, instead of a node")
 	f.BoolVarP(&o.yes, "yes", "y", false, "do not ask")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only show the review")
+	f.BoolVar(&o.allow, "allow", false, "also grant what it asks for on this node, as \"function allow\" does")
 	addArchFlag(cmd, &o.architectures)
 	cmd.PreRunE = refuseEmptyFlags
 }
@@ -71,8 +73,12 @@ source runs outside the sandbox, and its own values are ignored. A compiled func
 its source, with the Go on this machine.
 
 Tests and other scripts are not copied. A function whose script is missing returns with its owner
-and waiting events. Without access to the node, give --into a folder of yours in triggers.`,
+and waiting events. Without access to the node, give --into a folder of yours in triggers.
+
+With --allow, this also upgrades a function that was installed from the same source. As at first,
+your consent then covers all rights in the review.`,
 		Example: `  wakefs function install csv2json --name tables
+  wakefs function install ./convert --allow
   wakefs function install https://example.com/orders.git --ref v1.2.0 --owner ada --set In=/shop`,
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -161,7 +167,13 @@ func (o *installation) run(cmd *cobra.Command) (err error) {
 	if o.into != "" && o.owner != "" {
 		return usagef("give either --into or --owner; `wakefs function apply` has --owner too")
 	}
+	if o.into != "" && o.allow {
+		return usagef("give either --into or --allow, which needs a node")
+	}
 	if err := o.fetch(cmd); err != nil {
+		return err
+	}
+	if err := o.upgradeIfRepeated(cmd); err != nil {
 		return err
 	}
 	send := func() (*admin.Installed, error) { return installOne(cmd.Context(), q, o.builds) }
@@ -175,7 +187,7 @@ func (o *installation) run(cmd *cobra.Command) (err error) {
 	}
 	if plan.Same {
 		fmt.Fprintf(out, "%s is up to date: %s\n", q.Name, originText(plan.Lock))
-		return nil
+		return o.finish(cmd, plan)
 	}
 	if o.dryRun {
 		fmt.Fprint(out, plan.Diff)
@@ -196,6 +208,44 @@ func (o *installation) run(cmd *cobra.Command) (err error) {
 		return nil
 	}
 	printLive(out, plan)
+	return o.finish(cmd, plan)
+}
+
+// upgradeIfRepeated makes `install --allow` an upgrade if the function is there, from the same
+// source.
+func (o *installation) upgradeIfRepeated(cmd *cobra.Command) error {
+	q := &o.request
+	if !o.allow || q.Action != install.Install {
+		return nil
+	}
+
+	d, err := call(cmd.Context(), admin.ShowFunction, admin.FunctionRequest{Trigger: q.Name, Brief: true})
+	switch {
+	case fs.KindOf(err) == fs.KindNotFound || err == nil && d.Missing:
+		return nil
+	case err != nil:
+		return err
+	case d.Installed == nil || d.Installed.Source != q.Lock.Source || d.Installed.Function != q.Lock.Function:
+		return fmt.Errorf("%s exists, and was not installed from this source; choose another --name, or replace it with:\n  %s",
+			q.Name, commandLine("function", "upgrade", q.Name, q.Lock.Source, "--force", "--allow-wider", "--allow"))
+	}
+
+	q.Action, q.AllowWider = install.Upgrade, true
+	return nil
+}
+
+// finish allows a live function if that was asked for, and says which files a new one has missed.
+func (o *installation) finish(cmd *cobra.Command, plan *admin.Installed) error {
+	switch {
+	case o.dryRun:
+	case o.allow:
+		return (&allowCommand{yes: o.yes}).allow(cmd, plan.Name)
+	case plan.New:
+		d, err := call(cmd.Context(), admin.ShowFunction, admin.FunctionRequest{Trigger: plan.Name, Brief: true})
+		if err == nil { // it is installed in any case
+			printExisting(cmd.Context(), cmd.OutOrStdout(), &d.Function)
+		}
+	}
 	return nil
 }
 

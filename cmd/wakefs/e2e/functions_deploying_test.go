@@ -1,0 +1,145 @@
+package e2e
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// typed runs a shell line beside the mount, and checks parts of what it prints.
+func (n *testNode) typed(line string, want ...string) string {
+	n.t.Helper()
+	out := n.shell()(line)
+	for _, text := range want {
+		if !strings.Contains(out, text) {
+			n.t.Fatalf("%s\nprints no %q:\n%s", line, text, out)
+		}
+	}
+	return out
+}
+
+func TestStateOfOrdinaryUsers(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	n := startNode(t, allowRun(t, "bash")...)
+	saveFiles(t, n.dir, map[string]string{"keep.sh": `echo "$1" >>seen.log`})
+	n.typed(`wakefs function new keep --in /in -- bash keep.sh {file} &&
+		mkdir -m 777 mnt/in mnt/outbox && cp -r keep mnt/triggers/ &&
+		for user in ada:1501 bob:1502; do
+			mkdir ${user%:*} && cp -r keep ${user%:*} && chown -R ${user#*:} ${user%:*} && cp -a ${user%:*} mnt/triggers/
+		done &&
+		wakefs function install ./keep --name given --owner 1503 --yes &&
+		wakefs function install ./keep --name idle --owner 1503 --set In=/none --yes &&
+		wakefs function disable keep && wakefs function wait && echo deployed`, "deployed")
+
+	// The first of the users' calls finds no /state.
+	n.write("in/a", "a")
+	for _, name := range []string{"ada.keep", "bob.keep", "given"} {
+		n.expect("state/"+name+"/seen.log", "/in/a\n")
+	}
+	n.ok("function", "enable", "keep")
+	n.expect("state/keep/seen.log", "/in/a\n")
+	n.prints("stat -c '%n %u %a' state state/*",
+		"state 0 755\nstate/ada.keep 1501 700\nstate/bob.keep 1502 700\nstate/given 1503 700\nstate/keep 0 700\n")
+	for name, f := range n.triggers() {
+		if f.Failed > 0 {
+			t.Errorf("%s has failed:\n%s", name, n.ok("function", "logs", name))
+		}
+	}
+
+	// A call that may have reached a server is not to be repeated, so it gets the folder first.
+	n.typed(`touch post.sh && wakefs function new post --in /in --server 127.0.0.1:1 -- bash post.sh {file} &&
+		wakefs function install ./post --owner 1503 --allow --yes`, "Allowed on this node.")
+	n.write("in/b", "b")
+	n.ok("function", "wait")
+	n.prints("stat -c '%u %a' state/post", "1503 700\n")
+}
+
+// The node makes a function's own folder in /state, and nothing else.
+func TestStateGivesNoOtherRights(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	n := startNode(t)
+	saveFiles(t, n.dir, map[string]string{"f.go": `//wake:on arrive /in/*
+//wake:allow read /in
+//wake:allow write ${State} /elsewhere
+//wake:attempts 1
+package f
+
+import "github.com/wakefs/wakefs/triggers/wake"
+
+//wake:param folder
+var State = "/state/${function}"
+
+func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile(State+"/"+e.Name, nil) }
+`})
+	n.typed("wakefs function install ./f.go --owner 1501 --yes", "State=/state/f (default)", "is live")
+
+	for _, step := range []struct{ name, setUp, want string }{
+		{"link", "mkdir in elsewhere && ln -s /elsewhere state", "elsewhere 0\n"},
+		{"user", "rm state && install -d -o 1502 state", "elsewhere 0\nstate 1502\n"},
+		{"taken", "chown 0 state && mkdir state/f", "elsewhere 0\nstate 0\nstate/f 0\n"},
+	} {
+		n.prints(step.setUp, "")
+		n.write("in/"+step.name, "x")
+		n.shows("function dead", "/in/"+step.name, "permission denied")
+		n.prints(`find elsewhere state ! -type l -printf '%p %U\n'`, step.want)
+	}
+
+	n.prints("rmdir state/f", "")
+	n.ok("function", "set", "f", "State=/state/other")
+	n.write("in/other", "x")
+	n.shows("function dead", "/in/other")
+	n.prints("ls state", "")
+}
+
+func TestInstallAndAllow(t *testing.T) {
+	allowRun(t, "cp", "cat")
+	n := startNode(t)
+	for _, name := range []string{"a.txt", "sub/b.txt", "c.jpg"} {
+		n.write("in/"+name, name)
+	}
+
+	const create, install = "wakefs function new job --in /in --out /out --match '*.txt' ", "wakefs function install ./job --allow"
+	const run = "wakefs function run job --over '/in/**/*.txt'"
+	n.typed(create+"-- cp {file} {out} && "+install, "if you agree, add --yes")
+	n.typed(install+" --yes", "is live", "Allowed on this node.", "2 matching files are there already", run)
+	n.typed(run, "2 files queued")
+	n.expect("out/sub/b.txt", "sub/b.txt")
+	n.ok("function", "wait")
+
+	if out := n.typed(install+" --yes", "is up to date", "already allows"); strings.Contains(out, "matching") {
+		t.Errorf("it counts files that it has handled:\n%s", out)
+	}
+
+	n.typed(create+"--stdout {out}/{stem}.out -- cat {file} && "+install+" --yes", "WIDER", "is live", "Allowed on this node.")
+	n.write("in/d.txt", "d")
+	n.expect("out/d.out", "d")
+
+	// A copied function is replaced only by the command that the refusal names.
+	n.typed(`wakefs function new copied --in /in -- cp {file} {out} && cp -r copied mnt/triggers/ &&
+		wakefs function allow copied --yes`, "4 matching files are there already")
+	n.typed(`wakefs function new copied --in /in -- cat {file} &&
+		eval "$(wakefs function install ./copied --allow --yes 2>&1 | tail -n 1) --yes"`, "is live")
+
+	n.script("mkdir mnt/many && cd mnt/many && seq 1001 | xargs touch")
+	n.typed("wakefs function install ./copied --name many --set In=/many --yes", "More than 1000 matching files")
+}
+
+func TestAdviceForCommandNamesFlags(t *testing.T) {
+	n := startNode(t, allowRun(t, "bash")...)
+	saveFiles(t, n.dir, map[string]string{"sample": "x"})
+
+	const try = " && wakefs function test f --file sample"
+	for _, tt := range []struct{ line, want string }{
+		{`--budget write=1KiB -- bash -c 'head -c 9999 /dev/zero >$0/big' {out} {file}`, "with --budget write=1MiB"},
+		{`-- bash -c 'cd ${0%/*} && mkdir ../done' {file}`, "with --write"},
+		{`--needs {stem}.xml -- bash -c 'cat $0' {file}`, "(--needs {stem}.xml)"},
+	} {
+		if out := n.typed("wakefs function new f "+tt.line+try, tt.want); strings.Contains(out, "//wake:") {
+			t.Errorf("%s\nnames a directive:\n%s", tt.line, out)
+		}
+	}
+}
