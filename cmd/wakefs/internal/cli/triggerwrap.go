@@ -112,6 +112,7 @@ func wrapCommand(cmd *cobra.Command, o wrap.Options) error {
 	}
 	fmt.Fprintf(out, "deploy it:   %s %s MOUNT/triggers/\n", copyIt, o.Name)
 	printAllowStep(out, o.Name)
+	fmt.Fprintf(out, "or both:     wakefs function install ./%s --allow\n", o.Name)
 
 	warnings := f.Warnings
 	for _, folder := range []string{o.In, o.Out, o.Done, o.Failed} {

@@ -81,6 +81,7 @@ func (b *builder) addImplied() error {
 		for ; dir != "/"; dir = filepath.Dir(dir) {
 			if modules := dir + "/node_modules"; exists(modules) {
 				addOnce(&b.linked, modules)
+				b.env.addLinkedPackages(modules)
 			}
 			if manifest := dir + "/package.json"; exists(manifest) && withinAny(dir, b.roots) {
 				if _, err := b.addNamed(manifest, false); err != nil {

@@ -62,7 +62,7 @@ type Function struct {
 	Files     map[string]string // by path relative to its folder
 	Command   []string          // as it runs in the sandbox
 	NodePaths []string          // what it uses of this machine, in place
-	State     string            // its state folder
+	State     string            // its state folder, unless it is deployed under another name
 	InResults bool              // the command's current folder is {out}, and not in State
 	Record    string            // the file among Files that describes the terminal
 	Shared    []string          // the results whose names are the same for every input
