@@ -39,6 +39,9 @@ func (h *Host) RestrictResult(name string, from []string) error {
 	return err
 }
 
+// MoveGuarded serves wake.Job.Done and wake.Job.Failed; see result.Deriver.Move.
+func (h *Host) MoveGuarded(old, name string) error { return h.deriver().Move(old, name) }
+
 func (h *Host) deriver() *result.Deriver {
 	d := &result.Deriver{Files: h, UID: h.cred.UID}
 	if h.Account != nil {

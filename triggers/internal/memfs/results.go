@@ -21,6 +21,9 @@ func (t *FS) RestrictResult(name string, from []string) error {
 	return t.deriver().Restrict(name, from)
 }
 
+// MoveGuarded serves [wake.Job.Done] and [wake.Job.Failed].
+func (t *FS) MoveGuarded(old, name string) error { return t.deriver().Move(old, name) }
+
 func (t *FS) deriver() *result.Deriver { return &result.Deriver{Files: resultFiles{t}} }
 
 // resultFiles is an FS as result.Files.

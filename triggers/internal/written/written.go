@@ -1,7 +1,9 @@
-// Package written follows which files a call writes, for its log entry.
+// Package written follows which files a call writes, for its log entry and for wake.Job.Expect.
 package written
 
 import (
+	"iter"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -12,10 +14,24 @@ const maxFollowed, maxReported = 64, 8
 
 // A List has the paths of the first files that a call has written, under their last names. The zero
 // value is empty.
-type List struct{ paths []string }
+type List struct {
+	paths []string
+	ever  map[string]bool
+}
+
+// Ever returns all paths that were written, or to which something was moved. They may be gone.
+func (l *List) Ever() iter.Seq[string] { return maps.Keys(l.ever) }
+
+func (l *List) remember(path string) {
+	if l.ever == nil {
+		l.ever = map[string]bool{}
+	}
+	l.ever[path] = true
+}
 
 // Add records that a file was created or written.
 func (l *List) Add(path string) {
+	l.remember(path)
 	if len(l.paths) < maxFollowed && !slices.Contains(l.paths, path) {
 		l.paths = append(l.paths, path)
 	}
@@ -33,6 +49,8 @@ func (l *List) Remove(path string) {
 
 // Rename records that a file or folder was moved. A file that is moved counts as written.
 func (l *List) Rename(from, to string) {
+	l.remember(to)
+
 	carried := false
 	for i, p := range l.paths {
 		if rest, below := strings.CutPrefix(p, from+"/"); below {
