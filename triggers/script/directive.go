@@ -168,6 +168,12 @@ func (d *directives) apply(pos token.Pos, verb string, args []word, text string)
 		} else if d.once(pos, verb) {
 			d.spec.Idle = true
 		}
+	case "failures":
+		if len(args) > 0 {
+			d.errorf(args[0].pos, "usage: //wake:failures")
+		} else if d.once(pos, verb) {
+			d.spec.Failures = true
+		}
 	case "compiled":
 		d.compiled(pos, args)
 	case "history":
@@ -191,7 +197,7 @@ func (d *directives) apply(pos token.Pos, verb string, args []word, text string)
 }
 
 const directiveNames = "on, every, needs, budget, concurrency, attempts, settle, batch, order, limit, allow, secret, " +
-	"param, files, ignore, history, compiled and idle"
+	"param, files, ignore, history, failures, compiled and idle"
 
 // once reports an error, and returns false, if the setting has appeared before.
 func (d *directives) once(pos token.Pos, what string) bool {

@@ -75,6 +75,18 @@ func (s *Spec) NeedsOf(file string) []string {
 	return paths
 }
 
+// OwnNeedsOf returns those of NeedsOf that go with this file alone: the names with {stem} or
+// {name}, and its folder if that is needed whole.
+func (s *Spec) OwnNeedsOf(file string) (paths []string) {
+	for i, p := range s.NeedsOf(file) {
+		need := s.Needs[i]
+		if need == "." || fillNeed(need, "a", "a") != fillNeed(need, "b", "b") {
+			paths = append(paths, p)
+		}
+	}
+	return paths
+}
+
 // fillNeed replaces the placeholders in need, and removes the backslashes that quote a character.
 func fillNeed(need, stem, name string) string {
 	var out strings.Builder

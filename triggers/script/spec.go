@@ -44,6 +44,8 @@ type Spec struct {
 	Order string `json:"order"`
 	// its calls make no undo records
 	NoHistory bool `json:"no_history,omitempty"`
+	// it is called once more for an event that has failed for good; see wake.Context.Failure
+	Failures bool `json:"failures,omitempty"`
 
 	HTTP    []string `json:"http,omitempty"`    // URL prefixes that it may request; see ParsePrefix
 	Secrets []string `json:"secrets,omitempty"` // names of the secrets that it may read

@@ -127,6 +127,9 @@ func (d *directives) contradictions() {
 	if at, ok := d.seen["needs"]; ok && !s.hasReady() {
 		d.errorf(at, "%sneeds applies to rules with ready, but there is none; write one, such as %[1]son ready /inbox/*.shp", prefix)
 	}
+	if at, ok := d.seen["failures"]; ok && s.Batch > 0 {
+		d.errorf(at, "%sfailures is for single events, so it needs Handle instead of %[1]sbatch and HandleBatch", prefix)
+	}
 	d.checkFolderRules()
 	if at, ok := d.seen["retry"]; ok && d.seen["attempts"] != 0 {
 		d.errorf(at, "%sretry is the old name of %sattempts; use only one of them", prefix, prefix)

@@ -164,6 +164,9 @@ func (d *Dispatcher) conclude(
 	switch end.Kind {
 	case run.EndDone:
 		e.Result = calllog.ResultDone
+		if run.FailureOf(spec, &call[0]) != "" {
+			e.Error = call[0].Error
+		}
 		d.record(e)
 		if e.Again {
 			return nextStep(call)
@@ -209,6 +212,9 @@ func (d *Dispatcher) conclude(
 	case run.EndConflict:
 		end.Err = fmt.Errorf("it ran %d times, and each time its reads conflicted with another change: %w",
 			e.Conflicts+1, end.Err)
+	}
+	if spec.Failures {
+		return d.failedWithCall(ctx, call, t, spec, end, e)
 	}
 	return d.failed(ctx, call, t, end, run.ReportOf(e), e)
 }
@@ -289,20 +295,48 @@ func splitSize(n int, left uint32) int {
 func (d *Dispatcher) failed(ctx context.Context, call []fs.Invocation, t *fs.Trigger, end run.CallEnd, report fs.Report,
 	e *calllog.Entry,
 ) (again []fs.Invocation) {
-	attempts := call[0].Attempt + 1
-	retryAt, dead := d.now()+int64(sched.Backoff(attempts)), attempts >= max(1, t.MaxAttempts)
-	// A batch is split all the same: the cause may be its size, or only one of its events.
-	if end.Failure != nil && end.Failure.Permanent && len(call) == 1 {
-		dead = true
-	}
+	retryAt := d.now() + int64(sched.Backoff(call[0].Attempt+1))
 	report.Error = end.Err.Error()
+	return d.endAttempt(ctx, call, t, retryAt, isFinal(call, t, end), report, e)
+}
+
+// isFinal reports whether the events of a failed call get no further attempt.
+func isFinal(call []fs.Invocation, t *fs.Trigger, end run.CallEnd) bool {
+	// A batch is split all the same: the cause may be its size, or only one of its events.
+	isPermanent := end.Failure != nil && end.Failure.Permanent && len(call) == 1
+	return isPermanent || call[0].Attempt+1 >= max(1, t.MaxAttempts)
+}
+
+// failedWithCall is failed for a function with //wake:failures; see run.FailureOf.
+func (d *Dispatcher) failedWithCall(
+	ctx context.Context, call []fs.Invocation, t *fs.Trigger, spec *script.Spec, end run.CallEnd, e *calllog.Entry,
+) (again []fs.Invocation) {
+	report := run.ReportOf(e)
+	if first := run.FailureOf(spec, &call[0]); first != "" {
+		report.Error = fmt.Sprintf("%s\nthe call for that failure has failed too: %v", first, end.Err)
+		return d.endAttempt(ctx, call, t, d.now(), true, report, e)
+	}
+	if !isFinal(call, t, end) {
+		return d.failed(ctx, call, t, end, report, e)
+	}
+
+	report.Error = run.ForGood + end.Err.Error()
+	return d.endAttempt(ctx, call, t, d.now(), false, report, e)
+}
+
+// endAttempt records a failure with report.Error, in the metadata and in the log. The invocations
+// wait until retryAt, unless they are dead.
+func (d *Dispatcher) endAttempt(ctx context.Context, call []fs.Invocation, t *fs.Trigger, retryAt int64, dead bool,
+	report fs.Report, e *calllog.Entry,
+) (again []fs.Invocation) {
+	attempts := call[0].Attempt + 1
+	e.Result = calllog.ResultFailed
+	e.Error = report.Error
 	if len(call) > 1 && len(report.Error) > maxBatchError {
 		report.Error = strings.ToValidUTF8(report.Error[:maxBatchError], "") + " …"
 	}
-	e.Result = calllog.ResultFailed
-	e.Error = end.Err.Error()
 	together := len(call)
-	if !dead {
+	if !dead && len(call) > 1 {
 		together = splitSize(len(call), t.MaxAttempts-attempts)
 	}
 	// invocations with the same RetryAt form one batch

@@ -27,6 +27,7 @@ type LiveHost struct {
 	usageReader
 	id        fs.InvocationID // the call's first
 	RunsAs    fs.Cred         // as when the call began
+	failure   string          // see FailureOf
 	line      tail.Line
 	networked atomic.Bool
 	hostMu    atomic.Pointer[sync.Locker] // nil until the Pool shares the host

@@ -224,6 +224,10 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		out.Result, out.Permanent = worker.Failed, true
 		out.Reason = "c.Again continues a single event, so it needs Handle instead of //wake:batch and HandleBatch"
 	}
+	if h.AsksAgain() && !out.Failed() && FailureOf(prog.Spec, &call[0]) != "" {
+		out.Result = worker.Failed
+		out.Reason = "c.Again cannot continue an event that has failed for good"
+	}
 	NoteOutcome(e, &out)
 	noteHTTP(e, h.Requests(), v)
 	noteTCP(e, h.Connections(), v)
@@ -314,6 +318,7 @@ func (r *Runner) invoke(ctx context.Context, t *fs.Trigger, prog *script.Program
 	h *host.Host,
 ) (worker.Outcome, error) {
 	l := &LiveHost{Host: h, id: call[0].ID, RunsAs: t.Owner, usageReader: r.usageReader(ctx, t, prog.Spec)}
+	l.failure = FailureOf(prog.Spec, &call[0])
 	l.checkProgram = func(file string) error {
 		if r.trial { // it runs as root, on the files of its user
 			return nil

@@ -24,12 +24,27 @@ func Try(ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, 
 	}
 	e := EntryOf(call, &t, clock())
 	e.Batch, e.Latency = nil, 0 // there is no queue
-	err := r.Attempt(ctx, &t, prog, call, &e, nil).Err
+	end := r.Attempt(ctx, &t, prog, call, &e, nil)
+	err := end.Err
 	ExplainBudget(err, prog.Spec, nil)
 	e.Result = calllog.ResultDone
 	if err != nil {
 		e.Result = calllog.ResultFailed
 		e.Error = err.Error()
 	}
+	if prog.Spec.Failures && end.Kind == endFailure && end.Failure != nil {
+		e.Output += r.tryFailure(ctx, &t, prog, call[0], e.Error)
+	}
 	return e, err
+}
+
+// tryFailure makes the call for the failure of a trial, and returns its lines for the log.
+func (r *Runner) tryFailure(ctx context.Context, t *fs.Trigger, prog *script.Program, inv fs.Invocation, reason string) string {
+	inv.Attempt, inv.Error = 1, ForGood+reason
+
+	var e calllog.Entry
+	if err := r.Attempt(ctx, t, prog, []fs.Invocation{inv}, &e, nil).Err; err != nil {
+		e.Output += "wakefs: that call has failed too: " + err.Error() + "\n"
+	}
+	return "wakefs: after its last attempt, the function is called for the failure\n" + e.Output
 }
