@@ -144,6 +144,8 @@ type ExitError struct {
 	Exit
 	Name   string // of the program
 	Stderr []byte // the last 16 KiB of its standard error
+
+	inJob bool // its author knows flags, and no Go
 }
 
 // ExitCode returns the program's exit code, or -1 if a signal ended it.
@@ -165,7 +167,11 @@ func (e *ExitError) Error() string {
 		text += ": " + strings.Join(lines[max(0, len(lines)-errorLines):], " / ")
 	}
 	if len(e.Hidden) > 0 {
-		text += " (it looked for " + quoteAll(e.Hidden, ", ") + ", which no argument names; see Cmd.Paths)"
+		advice := "see Cmd.Paths"
+		if e.inJob {
+			advice = "repeat `wakefs function new` with --read FOLDER or --write FOLDER"
+		}
+		text += " (it looked for " + quoteAll(e.Hidden, ", ") + ", which no argument names; " + advice + ")"
 	}
 	return text
 }

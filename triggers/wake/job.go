@@ -11,7 +11,7 @@ import (
 )
 
 // A Job is a command line that handles one file. `wakefs function new NAME -- COMMAND` writes a
-// function around one. These are replaced in the arguments, in Dir, Stdout and Env:
+// function around one. These are replaced in the arguments, in Dir, Stdout, Env and Expect:
 //
 //   - {file} is the path of the file, {dir} its folder, and {name} its name.
 //   - {stem} is [Stem] of the name and Match.
@@ -44,12 +44,25 @@ type Job struct {
 	// subfolder gets a file with one of the names in Shared, which may be meant for all results.
 	Subfolders string
 	Shared     []string
+
+	// Expect lists files that the program must make, or else the job fails. The last element of a
+	// path may have a *. A relative path starts at {out}. An earlier result does not count.
+	Expect []string
+
+	// Done is the folder into which the file moves after a success, in the same transaction and
+	// with its subfolder of In. What //wake:needs names with {stem} or {name} moves with it, and
+	// with `needs .` its whole folder. If a name is taken, all get one number, as in "a (2).csv".
+	// What leaves a private folder stays private.
+	Done string
+	// Failed is like Done, for a file that has failed for good. NAME.error.txt beside it has the
+	// reason. The function needs //wake:failures; see [Context.Failure].
+	Failed string
 }
 
-// RunJob runs a job for the file of an event. Results get the permissions of that file, and of the
-// others in its folder that the arguments name. A file whose name would be taken for an option is
-// a permanent error. So is a program that writes nothing, and complains that a result such as
-// {out}/{stem}.mp3 exists.
+// RunJob runs a job for the file of an event. Results get the permissions of that file, of the
+// others in its folder that the arguments name, and of all that //wake:needs names. A folder stands
+// for all files in it. A file whose name would be taken for an option is a permanent error. So is a
+// program that writes nothing, and complains that a result such as {out}/{stem}.mp3 exists.
 func (c *Context) RunJob(e Event, job Job) error {
 	if len(job.Command) == 0 {
 		return Permanent(errors.New("the Job has no Command"))
@@ -63,10 +76,33 @@ func (c *Context) RunJob(e Event, job Job) error {
 	if job.Subfolders != "flat" {
 		r.out = path.Join(job.Out, strings.TrimPrefix(path.Dir(e.Path)+"/", path.Clean(job.In)+"/"))
 	}
+
+	if err := r.askUnit(); err != nil {
+		return err
+	}
+	if reason := c.Failure(); reason != "" {
+		return r.moveFailed(e, reason)
+	}
+	if r.Done == "" {
+		return r.runAndCheck()
+	}
+
+	parts, err := r.parts() // before results can join them
+	if err != nil {
+		return err
+	}
+	if err := r.runAndCheck(); err != nil {
+		return err
+	}
+	return r.moveUnit(parts, r.Done, "")
+}
+
+func (r *jobRun) runAndCheck() error {
 	if err := r.checkOptions(); err != nil {
 		return Permanent(err)
 	}
 
+	expected := r.expectations()
 	err := r.run()
 	if outdated := r.checkReplaced(); outdated != nil {
 		return Permanent(outdated)
@@ -74,9 +110,12 @@ func (c *Context) RunJob(e Event, job Job) error {
 	if err != nil {
 		return err
 	}
+	if err := r.checkExpected(expected); err != nil {
+		return err
+	}
 
 	if r.Stdout == "" && r.printed > 0 && !r.wrote {
-		c.Logf("%s wrote no file, and what it printed is only in this log; to keep that, "+
+		r.c.Logf("%s wrote no file, and what it printed is only in this log; to keep that, "+
 			"repeat `wakefs function new` with --stdout '{out}/{name}.txt'", r.Command[0])
 	}
 	return Permanent(r.checkShared())
@@ -87,6 +126,7 @@ type jobRun struct {
 	Job
 	c               *Context
 	file, stem, out string
+	mates, sources  []string // see unitHost
 
 	// These describe the run of the program.
 	printed   int64  // bytes of standard output
@@ -153,6 +193,18 @@ func (r *jobRun) checkReplaced() error {
 	return nil
 }
 
+// namedSources returns the file, and the others in its folder that the arguments name.
+func (r *jobRun) namedSources() []string {
+	from := []string{r.file}
+	for _, word := range r.Command[1:] {
+		i := max(strings.Index(word, "{dir}/"), strings.Index(word, "{file}."))
+		if i >= 0 && r.c.Exists(r.fill(word[i:])) {
+			from = append(from, path.Clean(r.fill(word[i:])))
+		}
+	}
+	return from
+}
+
 func (r *jobRun) command() (*Cmd, error) {
 	cmd := r.c.Command(r.Command[0])
 	cmd.Dir = r.fill(r.Dir)
@@ -160,14 +212,9 @@ func (r *jobRun) command() (*Cmd, error) {
 	cmd.Results = r.out
 	cmd.State = r.State
 	cmd.Terminal = &Terminal{Record: r.Record, Line: slices.Concat(r.Command, r.Env)}
-	cmd.From = []string{r.file}
 
 	for _, word := range r.Command[1:] {
 		cmd.Args = append(cmd.Args, r.fill(word))
-		i := max(strings.Index(word, "{dir}/"), strings.Index(word, "{file}."))
-		if i >= 0 && r.c.Exists(r.fill(word[i:])) {
-			cmd.From = append(cmd.From, path.Clean(r.fill(word[i:])))
-		}
 	}
 
 	for _, variable := range r.Env {
@@ -194,6 +241,9 @@ func (r *jobRun) run() error {
 	if err != nil {
 		return err
 	}
+	named := r.namedSources()
+	cmd.From = r.withUnit(named)
+
 	if r.Stdout == "" {
 		log := &lineLogger{c: r.c}
 		defer log.flush()
@@ -201,7 +251,7 @@ func (r *jobRun) run() error {
 	}
 
 	name := path.Clean(r.fill(r.Stdout))
-	if slices.Contains(cmd.From, name) {
+	if slices.Contains(named, name) {
 		return Permanent(fmt.Errorf("what %s prints would replace its input %q; choose another --stdout", r.Command[0], name))
 	}
 	file, err := r.c.CreateFrom(name, cmd.From...)
@@ -232,6 +282,9 @@ func (r *jobRun) observe(cmd *Cmd, output io.Writer) error {
 	r.printed = stdout.bytes
 	r.wrote = r.c.written.Load() > before
 	r.complaint = string(tail.last)
+	if exit, ok := errors.AsType[*ExitError](err); ok {
+		exit.inJob = true
+	}
 	return err
 }
 

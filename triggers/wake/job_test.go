@@ -2,6 +2,9 @@ package wake_test
 
 import (
 	"fmt"
+	"maps"
+	"path"
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,5 +32,138 @@ func TestJobArguments(t *testing.T) {
 		if got := fmt.Sprint(err, w.Logs()); !strings.Contains(got, tt.want) {
 			t.Errorf("%s for %s: %s", tt.line, tt.file, got)
 		}
+	}
+}
+
+// unitHost is a node that knows the mates of a file, and perhaps its failure.
+type unitHost struct {
+	*waketest.Host
+	own     []string
+	failure string
+}
+
+func (h unitHost) Unit(string, []string) (own, sources []string, err error) { return h.own, nil, nil }
+
+func (h unitHost) Failure() string { return h.failure }
+
+func worldWith(t *testing.T, files string) *waketest.World {
+	w := waketest.New(t, nil)
+	for _, name := range strings.Fields(files) {
+		w.Write(name, "old")
+	}
+	w.Host.Run = func(*wake.Cmd) int { return 0 }
+	return w
+}
+
+func TestJobMovesItsUnit(t *testing.T) {
+	long := strings.Repeat("x", 251)
+	for name, tt := range map[string]struct{ files, own, match, failure, want string }{
+		"a subfolder": {files: "/in/s/a.x", want: "/in/done/s/a.x"},
+		"one number": {
+			files: "/in/a.x /in/a.x.sum /in/config /in/done/a.x.sum", own: "/in/a.x.sum /in/a.gone",
+			want: "/in/config|/in/done/a (2).x|/in/done/a (2).x.sum|/in/done/a.x.sum",
+		},
+		"a mate in a mate": {files: "/in/a.x /in/a/b", own: "/in/a/b /in/a", want: "/in/done/a.x|/in/done/a/b"},
+		"a marker": {
+			files: "/in/s/END /in/s/t/b /in/done/s/c", own: "/in/s",
+			want: "/in/done/s (2)/END|/in/done/s (2)/t/b|/in/done/s/c",
+		},
+		"a marker in In": {
+			files: "/in/END /in/A /in/t/b /in/other/END /in/out/r /in/done/c", own: "/in",
+			want: "/in/done/A|/in/done/END|/in/done/c|/in/done/t/b|/in/other/END|/in/out/r",
+		},
+		"a folder": {files: "/in/s/a", match: "*/", failure: "no", want: "/failed/s.error.txt|/failed/s/a"},
+		"a reason is in the way": {
+			files: "/in/a.x /failed/a.x.error.txt", failure: "no",
+			want: "/failed/a (2).x|/failed/a (2).x.error.txt|/failed/a.x.error.txt",
+		},
+		"a long name": {
+			files: "/in/" + long + ".csv", failure: "no",
+			want: "/failed/" + long[:241] + ".csv.error.txt|/failed/" + long + ".csv",
+		},
+		"another try":  {files: "/failed/s/a.x", want: "/in/done/s/a.x"},
+		"already done": {files: "/in/done/a.x", want: "/in/done/a.x"},
+	} {
+		w := worldWith(t, tt.files)
+		file := strings.Fields(tt.files)[0]
+		if tt.match != "" {
+			file = path.Dir(file)
+		}
+
+		c := wake.NewContext(unitHost{w.Host, strings.Fields(tt.own), tt.failure}, wake.Invocation{})
+		err := c.RunJob(w.Arrive(file), wake.Job{
+			Command: []string{"p"}, In: "/in", Out: "/in/out", Done: "/in/done", Failed: "/failed", Match: tt.match,
+		})
+		if got := strings.Join(slices.Sorted(maps.Keys(w.Files())), "|"); err != nil || got != tt.want {
+			t.Errorf("%s: %v, with %s", name, err, got)
+		}
+	}
+}
+
+func TestJobNumbersDeliveriesInOrder(t *testing.T) {
+	w := worldWith(t, "/done/a.tar.gz")
+	for n := 2; n < 20; n++ {
+		w.Write("/in/a.tar.gz", fmt.Sprint(n))
+		err := w.RunJob(w.Arrive("/in/a.tar.gz"), wake.Job{Command: []string{"p"}, In: "/in", Out: "/out", Done: "/done"})
+		if got := w.Read(fmt.Sprintf("/done/a (%d).tar.gz", n)); err != nil || got != fmt.Sprint(n) {
+			t.Fatalf("delivery %d: %v, %q", n, err, got)
+		}
+	}
+}
+
+func TestJobLeavesContentThatHasNotFailed(t *testing.T) {
+	w := worldWith(t, "/in/a")
+	e := w.Arrive("/in/a")
+	w.Write("/in/a", "corrected")
+
+	c := wake.NewContext(unitHost{Host: w.Host, failure: "no"}, wake.Invocation{})
+	err := c.RunJob(e, wake.Job{Command: []string{"p"}, In: "/in", Out: "/out", Failed: "/failed"})
+	if !strings.Contains(fmt.Sprint(err), "has changed") || !w.Exists("/in/a") {
+		t.Errorf("%v, with %v", err, w.Files())
+	}
+}
+
+func TestJobExpects(t *testing.T) {
+	for _, tt := range []struct {
+		expect, makes string
+		met           bool
+	}{
+		{"{out}/{stem}.pdf", "/out/[a].pdf", true},
+		{"{out}/{stem}.pdf", "/out/other", false}, // only an earlier result
+		{"{stem}.txt", "/out/[a].txt", true},
+		{"{stem}.txt", "/out/other", false},
+		{"{out}/{stem}-*.png", "/out/[a]-1.png", true},
+		{"{out}/{stem}-*.png", "/out/a-1.png", false},
+	} {
+		w := worldWith(t, "/in/[a].x /out/[a].pdf")
+		w.Host.Run = func(*wake.Cmd) int {
+			w.Write(tt.makes, "new")
+			return 0
+		}
+
+		err := w.RunJob(w.Arrive("/in/[a].x"), wake.Job{Command: []string{"p"}, In: "/in", Out: "/out", Expect: []string{tt.expect}})
+		if tt.met && err != nil || !tt.met && !strings.Contains(fmt.Sprint(err), "nothing of this call is kept") {
+			t.Errorf("%s with %s: %v", tt.expect, tt.makes, err)
+		}
+	}
+}
+
+// hidingHost has a program that misses a file.
+type hidingHost struct{ *waketest.Host }
+
+func (hidingHost) RunCommand(*wake.Cmd) (wake.Exit, error) {
+	return wake.Exit{Code: 1, Hidden: []string{"/fonts/a"}}, nil
+}
+
+func TestJobAdvisesFlags(t *testing.T) {
+	w := worldWith(t, "/in/a")
+	c := wake.NewContext(hidingHost{w.Host}, wake.Invocation{})
+
+	got := fmt.Sprint(c.RunJob(w.Arrive("/in/a"), wake.Job{Command: []string{"p"}, In: "/in", Out: "/out"}))
+	if !strings.Contains(got, "--read FOLDER or --write FOLDER") || strings.Contains(got, "Cmd") {
+		t.Errorf("a job: %s", got)
+	}
+	if got := fmt.Sprint(c.Command("p").Run()); !strings.Contains(got, "see Cmd.Paths") {
+		t.Errorf("a command: %s", got)
 	}
 }

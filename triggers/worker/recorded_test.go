@@ -179,6 +179,7 @@ func record(t *testing.T) {
 	node, _ := startRecordedCall(t)
 	worker, theirs := socketPair(t)
 	session := guest.NewSession(theirs.File)
+	session.Output = io.Discard // its frames get no answer
 	go func() {
 		if _, err := session.Receive(); err == nil {
 			_ = session.Serve(useEveryOp(session.Host()), 1<<30) // it ends with the test
@@ -203,7 +204,7 @@ func useEveryOp(host wake.Host) guest.Handler {
 		if err := errors.Join(useFiles(c), useHost(host), useNetwork(c), usePrograms(c), errorOf(c.Attention())); err != nil {
 			return err
 		}
-		if err := errors.Join(c.Again(), errorOf(c.Stored()), errorOf(c.Usage(c.Deadline()))); err != nil {
+		if err := errors.Join(c.Again(), errorOf(c.Stored()), errorOf(c.Usage(c.Deadline())), useJob(c)); err != nil {
 			return err
 		}
 		return &wake.RetryError{After: time.Minute, Err: errors.New("that was all")}
@@ -279,4 +280,9 @@ func usePrograms(c *wake.Context) error {
 		return fmt.Errorf("the program was not killed: %w", err)
 	}
 	return nil
+}
+
+func useJob(c *wake.Context) error {
+	job := wake.Job{Command: []string{"sh", "-c", ":"}, In: "/in", Out: "/out", Done: "/done", Expect: []string{"*"}}
+	return c.RunJob(wake.Event{Path: "/in/a"}, job)
 }

@@ -154,6 +154,8 @@ func (s *server) dispatch(o protocol.Op, d *protocol.Decoder) error {
 		return s.onXattr(o, d)
 	case protocol.OpSources, protocol.OpCreateResult, protocol.OpRestrictResult:
 		return s.onResult(o, d)
+	case protocol.OpFailure, protocol.OpUnit, protocol.OpMade, protocol.OpMoveGuarded:
+		return s.onJob(o, d)
 	case protocol.OpMakeDir:
 		return s.onMakeDir(d)
 	case protocol.OpStat, protocol.OpReadDir, protocol.OpReadlink:

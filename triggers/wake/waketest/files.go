@@ -69,6 +69,9 @@ func (h *Host) CreateResult(name string, from []string) (wake.HostFile, error) {
 	return h.files.CreateResult(name, from)
 }
 
+// MoveGuarded serves [wake.Job.Done] and [wake.Job.Failed]. Tests do not call it.
+func (h *Host) MoveGuarded(old, name string) error { return h.files.MoveGuarded(old, name) }
+
 // RestrictResult serves [wake.Context.Inherit]. Tests do not call it.
 func (h *Host) RestrictResult(name string, from []string) error {
 	return h.files.RestrictResult(name, from)

@@ -58,6 +58,10 @@ const (
 	OpAgain          // nothing
 	OpUsage          // a UsageQuery, Unix time → error, a page of rows, whether there are more
 	OpTerminal       // record, line; the next command has this wake.Terminal
+	OpFailure        // → the reason, or nothing
+	OpUnit           // path, folders to skip → error, its own parts, sources
+	OpMade           // directory, pattern → whether the call has made such a file
+	OpMoveGuarded    // old path, new path
 
 	OpLimit // one more than the last operation
 )

@@ -1,0 +1,24 @@
+package wake
+
+// failureHost is an optional Host interface that serves Context.Failure.
+type failureHost interface{ Failure() string }
+
+// Failure returns why the event has failed for good, or "" in an ordinary call. A function with
+// //wake:failures is called once more for an event that a failed call would make a dead letter.
+// None of the changes of the failed calls exist:
+//
+//	if reason := c.Failure(); reason != "" {
+//		return c.Rename(e.Path, "/rejected/"+e.Name)
+//	}
+//
+// If this call succeeds, the event is done. If it fails, the event becomes a dead letter with both
+// reasons. There is no such call for an event that was canceled or held back.
+func (c *Context) Failure() string {
+	h, ok := c.host.(failureHost)
+	if !ok || c.alive() != nil {
+		return ""
+	}
+
+	c.ops.Add(1)
+	return h.Failure()
+}

@@ -1,0 +1,204 @@
+package wake
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// This file moves a unit into Job.Done or Job.Failed.
+
+// reasonEnding follows the name of a failed file in the name of its reason.
+const reasonEnding = ".error.txt"
+
+// moveFailed is the call for a failure.
+func (r *jobRun) moveFailed(e Event, reason string) error {
+	if r.Failed == "" || r.home() == path.Clean(r.Failed) {
+		return fmt.Errorf("there is no other folder to move %q to, so it stays", r.file)
+	}
+
+	info, err := r.c.Lstat(r.file)
+	if err != nil {
+		return err
+	}
+	if !info.IsDir() && e.Version != 0 && (info.Ino() != e.Ino || info.DataVersion() > e.Version) {
+		return fmt.Errorf("%q has changed since it arrived, so it stays", r.file)
+	}
+
+	parts, err := r.parts()
+	if err != nil {
+		return err
+	}
+	return r.moveUnit(parts, r.Failed, reason)
+}
+
+// home returns the innermost of In, Done and Failed that has the file, which a person may have run
+// the function on again. It is the root if none has.
+func (r *jobRun) home() string {
+	home := "/"
+	for _, folder := range []string{r.In, r.Done, r.Failed} {
+		folder = path.Clean(folder)
+		if len(folder) > len(home) && isWithin(path.Dir(r.file), folder) {
+			home = folder
+		}
+	}
+	return home
+}
+
+// moveUnit moves those of the parts that still exist into a folder, under one number. A reason, if
+// there is one, is written beside the first.
+func (r *jobRun) moveUnit(parts []string, folder, reason string) error {
+	parts = slices.DeleteFunc(parts, func(p string) bool { return !r.c.Exists(p) })
+	if len(parts) == 0 || r.home() == path.Clean(folder) {
+		return nil
+	}
+
+	var targets []string
+	for _, p := range parts {
+		targets = append(targets, path.Join(folder, strings.TrimPrefix(p, r.home())))
+	}
+	if reason != "" {
+		targets = append(targets, targets[0]+reasonEnding)
+	}
+	n, err := r.c.freeNumber(targets)
+	if err != nil {
+		return err
+	}
+
+	if reason != "" { // first, while its sources are in place
+		name := numbered(targets[len(parts)], n)
+		if err := r.c.WriteFileFrom(name, []byte(reason+"\n"), r.withUnit(r.namedSources())...); err != nil {
+			return err
+		}
+	}
+	for i, p := range parts {
+		if err := r.c.moveGuarded(p, numbered(targets[i], n)); err != nil {
+			return fmt.Errorf("cannot move %q into %s: %w", p, folder, err)
+		}
+	}
+
+	others := ""
+	if len(parts) > 1 {
+		others = fmt.Sprintf(", and %d more with it", len(parts)-1)
+	}
+	r.c.Logf("moved %q to %q%s", parts[0], numbered(targets[0], n), others)
+	return nil
+}
+
+// guardedMover is an optional Host interface.
+type guardedMover interface {
+	// MoveGuarded is Rename, but creates the missing parents, and keeps out the users whom the
+	// directories above oldPath have kept out. If the function cannot, it returns fs.ErrPermission.
+	MoveGuarded(oldPath, newPath string) error
+}
+
+// moveGuarded moves a file or folder to a free name, where it has no more readers than before.
+func (c *Context) moveGuarded(from, to string) error {
+	info, err := c.Lstat(from)
+	if err != nil {
+		return err
+	}
+	if c.Exists(to) { // two long names were shortened to one
+		return pathErr("rename", to, fs.ErrExist)
+	}
+
+	err = ErrNotSupported
+	if h, ok := c.host.(guardedMover); ok {
+		err = c.onPaths("rename", from, to, h.MoveGuarded)
+	}
+	if !errors.Is(err, fs.ErrPermission) && !errors.Is(err, ErrNotSupported) {
+		return err
+	}
+
+	// Only its owner can change the permissions of a file, but the function owns a copy.
+	switch {
+	case info.IsDir():
+		err = c.moveEntries(from, to)
+	case info.Mode().IsRegular():
+		if _, err = c.Copy(from, to); err == nil {
+			err = c.Chtimes(to, info.AccessTime(), info.ModTime())
+		}
+	default:
+		return c.Rename(from, to)
+	}
+	if err != nil {
+		return err
+	}
+	return c.Remove(from)
+}
+
+// moveEntries moves all that is in a folder into a new one.
+func (c *Context) moveEntries(from, to string) error {
+	entries, err := c.ReadDir(from)
+	if err != nil {
+		return err
+	}
+	if err := c.MkdirAll(to); err != nil {
+		return err
+	}
+
+	for _, entry := range entries {
+		if err := c.moveGuarded(path.Join(from, entry.Name()), path.Join(to, entry.Name())); err != nil {
+			return err
+		}
+	}
+	return c.Inherit(to, from)
+}
+
+// numbered returns a path with a number, as an upload link gives it: a.tar.gz for 1, and then
+// "a (2).tar.gz". A name that does not fit is shortened.
+func numbered(p string, n int) string {
+	const maxName, maxExtensions = 255, 100 // bytes
+
+	dir, name := path.Split(p)
+	stem, ending := name, ""
+	from := max(1, len(name)-maxExtensions) // the dot of a hidden name begins no extension
+	if dot := strings.IndexByte(name[from:], '.'); dot >= 0 {
+		stem, ending = name[:from+dot], name[from+dot:]
+	}
+	if n > 1 {
+		ending = fmt.Sprintf(" (%d)%s", n, ending)
+	}
+
+	for len(stem)+len(ending) > maxName {
+		_, width := utf8.DecodeLastRuneInString(stem)
+		stem = stem[:len(stem)-width]
+	}
+	return dir + stem + ending
+}
+
+// freeNumber returns a number with which all paths are free. It doubles and then bisects, so that
+// the thousandth scan.pdf does not take a thousand lookups.
+func (c *Context) freeNumber(paths []string) (int, error) {
+	taken, free := 0, 0
+	for free != taken+1 {
+		n := 2*taken + 1
+		if free != 0 {
+			n = (taken + free) / 2
+		}
+
+		isFree, err := c.areFree(paths, n)
+		switch {
+		case err != nil:
+			return 0, err
+		case isFree:
+			free = n
+		default:
+			taken = n
+		}
+	}
+	return free, nil
+}
+
+func (c *Context) areFree(paths []string, n int) (bool, error) {
+	for _, p := range paths {
+		if _, err := c.Lstat(numbered(p, n)); !isNotExist(err) {
+			return false, err
+		}
+	}
+	return true, nil
+}
