@@ -199,3 +199,15 @@ func TestTrialNamesWhatItMissesAtHome(t *testing.T) {
 		t.Error(out)
 	}
 }
+
+func TestFlagsOfAHotFolder(t *testing.T) {
+	n := startNode(t, allowRun(t, "bash")...)
+	n.inTerminal("f", `echo 'grep -q bad "$1" || cp "$1" "$2"' >run.sh
+		wakefs function new f --in /in --out /out --done /in/done --failed /in/failed --expect {name} -- bash run.sh {file} {out}
+		sed -i 's|^//wake:failures|&\n//wake:attempts 1|' f/f.go; wakefs function install ./f --yes`)
+	n.write("in/a", "good")
+	n.write("in/b", "bad")
+
+	n.soonPrints("find in out -type f | sort", "in/done/a\nin/failed/b\nin/failed/b.error.txt\nout/a\n")
+	n.exits(exitOK, "run f --over /in/** --dry-run", "0 ")
+}
