@@ -151,6 +151,8 @@ func (d *directives) apply(pos token.Pos, verb string, args []word, text string)
 		d.on(pos, args)
 	case "needs":
 		d.needs(pos, args)
+	case "append":
+		d.appends(pos, args)
 	case "budget":
 		d.budget(pos, args)
 	case "concurrency":
@@ -198,7 +200,7 @@ func (d *directives) apply(pos token.Pos, verb string, args []word, text string)
 }
 
 const directiveNames = "on, every, needs, budget, concurrency, attempts, settle, batch, order, limit, allow, secret, " +
-	"param, files, ignore, history, failures, compiled and idle"
+	"param, files, append, ignore, history, failures, compiled and idle"
 
 // once reports an error, and returns false, if the setting has appeared before.
 func (d *directives) once(pos token.Pos, what string) bool {

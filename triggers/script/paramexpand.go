@@ -51,7 +51,7 @@ func (d *directives) expand(verb string, a word) string {
 		case value == "" && slash != "" && strings.HasPrefix(strings.TrimPrefix(a.text, "!"), match):
 			d.errorf(a.pos, "%s is empty, which would make this a path in /; give it the kind folder", p.Name)
 		}
-		if verb == "on" || verb == "needs" {
+		if verb == "on" || verb == "needs" || verb == "append" {
 			value = globSigns.Replace(value)
 		}
 		return value + slash

@@ -72,6 +72,9 @@ type Spec struct {
 	// its own changes do not wake it
 	IgnoreOwn bool `json:"ignore_own,omitempty"`
 
+	// globs for the files that it only appends to
+	Appends []string `json:"appends,omitempty"`
+
 	// `wakefs function new` has written it around a command line, so its author may know no Go
 	FromCommand bool `json:"from_command,omitempty"`
 

@@ -41,6 +41,8 @@ func (d *Dispatcher) adviseThrottleLocked(trigger string, r wait.Reason) wait.Re
 		r.Path = n.contended
 		if isInHome(n.spec, n.contended) {
 			r.Detail = n.spec.Advise("", "--home temporary, if that file need not last")
+		} else if n.contended != "" && !n.spec.OnlyAppends(n.contended) {
+			r.Detail = "if they only append to it, " + n.spec.Advise("add //wake:append FILE", "--append FILE")
 		}
 	}
 	return r

@@ -27,10 +27,11 @@ func Handle(c *wake.Context, e wake.Event) error { return c.RunJob(e, wake.Job{S
 
 func TestThrottleNamesFileAndRemedy(t *testing.T) {
 	const profile, takeTurns = "/state/f/.home/profile", `", so they run one at a time`
+	const ifAppending = "; if they only append to it, "
 	for name, tt := range map[string]struct{ script, file, want string }{
 		"home":  {commandScript, profile, profile + takeTurns + "; repeat `wakefs function new` with --home temporary, if that file need not last"},
-		"state": {commandScript, "/state/f/count", "/state/f/count" + takeTurns},
-		"Go":    {handle, profile, profile + takeTurns},
+		"state": {commandScript, "/state/f/count", "/state/f/count" + takeTurns + ifAppending + "repeat `wakefs function new` with --append FILE"},
+		"Go":    {handle, profile, profile + takeTurns + ifAppending + "add //wake:append FILE"},
 		"concurrency": {
 			"//wake:concurrency 1\n" + commandScript, profile, "repeat `wakefs function new` with --concurrency to change that",
 		},

@@ -42,7 +42,7 @@ const sqliteMagic = "SQLite format 3\x00"
 // Claim is the optional method of a wake.HostFile that the sandbox of a program calls.
 func (f *File) Claim() error {
 	h, ino := f.h, f.f.Ino()
-	if _, ok := h.claims.files[ino]; ok {
+	if _, ok := h.claims.files[ino]; ok || f.atEnd {
 		return nil
 	}
 	head := make([]byte, len(sqliteMagic))

@@ -18,6 +18,7 @@ type File struct {
 	flag    wake.OpenFlag
 	name    string // the path by which it was opened
 	written bool   // the host has it among the written files
+	atEnd   bool   // see appends.go
 }
 
 func (f *File) noteWrite() {
@@ -54,7 +55,7 @@ func (f *File) WriteAt(p []byte, off int64) (int, error) {
 	if off < 0 {
 		return 0, iofs.ErrInvalid
 	}
-	if err := f.f.WriteAt(f.h.ctx, p, off, false); err != nil {
+	if err := f.f.WriteAt(f.h.ctx, p, off, f.atEnd); err != nil {
 		return 0, toScript(err)
 	}
 	f.noteWrite()

@@ -9,7 +9,7 @@
 // databases that a mount has in use. results.go and origins.go let package result give derived
 // files their permissions. peek.go looks at what a program was not shown. whole.go keeps a call
 // from files that are being written. cache.go saves requests to the leader, and batch.go syncs.
-// state.go creates the function's folder in /state.
+// state.go creates the function's folder in /state. appends.go lets calls share a log.
 package host
 
 import (
@@ -58,11 +58,12 @@ type Host struct {
 	// paths resolves every path of the function; the client's own methods follow any link.
 	paths Resolver
 	// unread is set when the content of a file could not be read.
-	unread bool
-	wrote  written.List
-	claims claims
-	whole  whole
-	reads  rebase.Reads
+	unread  bool
+	wrote   written.List
+	claims  claims
+	appends appends
+	whole   whole
+	reads   rebase.Reads
 	// setDirACL is set once the call has changed an ACL of a directory.
 	setDirACL bool
 	halfDone  error
@@ -139,7 +140,7 @@ func (h *Host) Tx() *fs.Tx {
 	if h.unread {
 		tx.Pre = slices.DeleteFunc(tx.Pre, func(p fs.Pre) bool { return p.Kind > fs.PreEntry })
 	}
-	return tx
+	return h.appends.relax(tx)
 }
 
 // View returns the transaction for reads of metadata. The caller must close it.

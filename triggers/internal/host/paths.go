@@ -29,6 +29,7 @@ func (h *Host) Stat(name string, follow bool) (wake.Attr, error) {
 		return wake.Attr{}, toScript(err)
 	}
 	h.reads.Saw(&a)
+	h.appends.noteSize(&a)
 	attr := toAttr(path.Base(name), &a)
 	attr.OpenForWriting = a.Writing
 	return attr, nil
@@ -89,7 +90,7 @@ func (h *Host) Open(name string, flag wake.OpenFlag, perm iofs.FileMode) (wake.H
 	if err != nil {
 		return nil, wake.Attr{}, toScript(err)
 	}
-	f := &File{h: h, f: handle, flag: flag, name: name}
+	f := &File{h: h, f: handle, flag: flag, name: name, atEnd: h.noteOpen(name, flag, &a)}
 	if flag&(wake.OpenCreate|wake.OpenTrunc) != 0 {
 		f.noteWrite()
 	}

@@ -142,7 +142,7 @@ func (r *Runner) Overtaken(ctx context.Context, l *LiveHost, call []fs.Invocatio
 		return false
 	}
 	(*mu).Lock()
-	tx := l.View().Tx()
+	tx := l.Tx()
 	pre, chain := slices.Clone(tx.Pre), tx.Chain
 	(*mu).Unlock()
 	// There is no inode 0. Either the call has a read view, with which it may commit whatever has
@@ -160,7 +160,7 @@ func (r *Runner) rebases(ctx context.Context, l *LiveHost, hostMu sync.Locker) b
 	hostMu.Lock()
 	defer hostMu.Unlock()
 	for range maxRebases {
-		next := l.Rebase(ctx, r.o.Meta, l.View().Tx())
+		next := l.Rebase(ctx, r.o.Meta, l.Tx())
 		if next == nil {
 			return false
 		}
