@@ -22,7 +22,7 @@ func matches(glob, name string) bool {
 }
 
 // SharedFolders are those in a home folder in which each program keeps a folder of its own.
-var SharedFolders = []string{".config", ".local", ".local/share", ".local/state"}
+var SharedFolders = []string{".config", ".local", ".local/lib", ".local/share", ".local/state"}
 
 // Top returns the beginning of a path that a user would bring along or leave out as a whole.
 func Top(p string) string {
@@ -55,4 +55,20 @@ var codeExtensions = strings.Fields(`.py .pyc .pth .sh .bash .pl .pm .rb .js .mj
 // IsCode reports whether programs run the content of a file with this name.
 func IsCode(name string) bool {
 	return slices.Contains(codeExtensions, strings.ToLower(path.Ext(name)))
+}
+
+// ScriptIndex returns the index of the script among the arguments of Python, or 0 if it has none.
+func ScriptIndex(args []string) int {
+	for i := 1; i < len(args); i++ {
+		switch arg := args[i]; {
+		case arg == "-W" || arg == "-X":
+			i++
+		case strings.HasPrefix(arg, "-W") || strings.HasPrefix(arg, "-X"):
+		case !strings.HasPrefix(arg, "-"):
+			return i
+		case arg == "-" || strings.Trim(arg[1:], "bBEIOPsuq") != "":
+			return 0
+		}
+	}
+	return 0
 }

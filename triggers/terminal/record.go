@@ -5,6 +5,8 @@
 // A record has one line for each fact. Paths are quoted as in Go, and begin with ./ or ~/:
 //
 //	home temporary
+//	at "./" "/home/ada/job"
+//	at "~/" "/home/ada"
 //	own "./cache"
 //	folder "./archive"
 //	copy "~/.gitconfig" 1767225600 W3VzZXJdCg==
@@ -35,7 +37,11 @@ const (
 
 // A Record describes a terminal's folders.
 type Record struct {
-	Home    HomeKind
+	Home HomeKind
+	// CurrentPath and HomePath are where the terminal has the two folders; empty if that is
+	// unknown.
+	CurrentPath, HomePath string
+
 	Own     []string // globs for paths that only the command itself writes; see Owns
 	Entries []Entry
 }
@@ -96,6 +102,7 @@ func (e *Entry) String() string {
 func (r *Record) String() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "home %s\n", r.Home)
+	fmt.Fprintf(&text, "at %q %q\nat %q %q\n", Current, r.CurrentPath, Home, r.HomePath)
 	for _, glob := range r.Own {
 		fmt.Fprintf(&text, "own %q\n", glob)
 	}
@@ -130,7 +137,15 @@ func (r *Record) parseLine(line string) error {
 		return errMalformed
 	}
 	p, err := strconv.Unquote(quoted)
-	if err != nil || !isValid(p) {
+	values := strings.TrimPrefix(rest[len(quoted):], " ")
+	switch {
+	case verb == "at" && p == Current:
+		r.CurrentPath, err = strconv.Unquote(values)
+		return err
+	case verb == "at" && p == Home:
+		r.HomePath, err = strconv.Unquote(values)
+		return err
+	case err != nil || !isValid(p):
 		return errMalformed
 	}
 	if verb == "own" {
@@ -139,7 +154,7 @@ func (r *Record) parseLine(line string) error {
 	}
 
 	e := Entry{Kind: Kind(verb), Path: p}
-	if err := e.parseValues(strings.TrimPrefix(rest[len(quoted):], " ")); err != nil {
+	if err := e.parseValues(values); err != nil {
 		return err
 	}
 	r.Entries = append(r.Entries, e)

@@ -86,7 +86,8 @@ type Cmd struct {
 	Env []string
 	// Dir is the working directory, which the program sees whole. The default is its own /tmp.
 	Dir string
-	// Paths lists further paths that the program sees. "/" is all that the function's owner may see.
+	// Paths lists further paths that the program sees. "/" is all that the function's owner may
+	// see.
 	Paths []string
 	// From lists source files. If it is set, each file that the program writes gets its owner and
 	// permissions from them, as with [Context.WriteFileFrom]. A file that it extends, or reads and
@@ -95,9 +96,9 @@ type Cmd struct {
 	// Results is a folder that the program sees whole, and that need not exist: it is created with
 	// its first file.
 	Results string
-	// State is a folder that keeps what the program writes beside the function's own files, where it
-	// finds that again in later calls. The folder is created with its first file. It must belong to
-	// the function's user, and have mode 0700. Without it, [FilesDir] is read-only.
+	// State is a folder that keeps what the program writes beside the function's own files, where
+	// it finds that again in later calls. The folder is created with its first file. It must belong
+	// to the function's user, and have mode 0700. Without it, [FilesDir] is read-only.
 	State string
 	// Terminal is set by [Context.RunJob].
 	Terminal *Terminal
@@ -119,6 +120,9 @@ type Terminal struct {
 	Record string
 	// Line is the command before any name of a file was put into it.
 	Line []string
+	// Warm says that the program is Python, and that its script may be forked from a process which
+	// has made its imports.
+	Warm bool
 }
 
 // MaxCommand is the maximum size of a Cmd's arguments, environment and paths together, in bytes.

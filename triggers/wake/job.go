@@ -28,6 +28,7 @@ type Job struct {
 	Secrets []string // each becomes the variable of the same name
 	State   string   // see Cmd.State
 	Record  string   // see Terminal.Record
+	Warm    bool     // see Terminal.Warm
 
 	// Stdout is the file that gets what the program prints. Without it, that goes to the log.
 	Stdout string
@@ -211,7 +212,7 @@ func (r *jobRun) command() (*Cmd, error) {
 	cmd.Paths = slices.Concat([]string{r.In, r.Out}, r.Paths, r.Folders)
 	cmd.Results = r.out
 	cmd.State = r.State
-	cmd.Terminal = &Terminal{Record: r.Record, Line: slices.Concat(r.Command, r.Env)}
+	cmd.Terminal = &Terminal{Record: r.Record, Line: slices.Concat(r.Command, r.Env), Warm: r.Warm}
 
 	for _, word := range r.Command[1:] {
 		cmd.Args = append(cmd.Args, r.fill(word))

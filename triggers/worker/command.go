@@ -87,7 +87,7 @@ func (s *server) startCommand(d *protocol.Decoder) error {
 	spec.File = s.spec.RunFiles[spec.Args[0]]
 	spec.NodePaths = s.spec.NodePaths
 	s.command, s.beforeCommand = spec, s.used()
-	call := command.Call{Host: s.host, Meter: meter{s}, Lock: &s.hostMu, Dial: s.dial}
+	call := command.Call{Host: s.host, Meter: meter{s}, Lock: &s.hostMu, Dial: s.dial, Version: s.spec.Name + "@" + s.spec.Version}
 	return s.putCommandError(s.programs.start(spec, call))
 }
 

@@ -78,6 +78,7 @@ func (n *notes) apply(o *Outcome) {
 		o.Output += fmt.Sprintf("wakefs: and %d more notes\n", n.more)
 	}
 
+	o.Unfit = n.misled != nil
 	switch {
 	case n.misled == nil:
 	case o.Result == Succeeded:

@@ -34,6 +34,8 @@ type Outcome struct {
 	// Permanent says that a retry would fail too: the handler returned wake.Permanent, or exceeded
 	// its read, write or ops budget.
 	Permanent bool
+	// Unfit says that the function lacks something for its sandbox, so its file is not at fault.
+	Unfit bool
 	// RetryAfter is the delay that the handler asked for with wake.RetryAfter; 0 if it did not.
 	RetryAfter time.Duration
 

@@ -125,6 +125,7 @@ func (p *Pool) Close() error {
 		p.slots <- struct{}{} // every Invoke has returned
 	}
 	p.starts.Wait()
+	p.launcher.Load().Kept.Clear()
 	close(p.spawner.stop)
 	if g := p.launcher.Load().Cgroup; g != "" {
 		return g.Release()

@@ -138,7 +138,7 @@ type launcher struct {
 }
 
 func newLauncher(o *Options, s *spawner) *launcher {
-	l := &launcher{Launcher: command.Launcher{Policy: new(command.Policy), Spawn: s.start}}
+	l := &launcher{Launcher: command.Launcher{Policy: new(command.Policy), Kept: new(command.Kept), Spawn: s.start}}
 	if o.Programs != nil {
 		l.Policy = o.Programs.policy
 	}
@@ -159,6 +159,7 @@ func (p *Pool) SetPrograms(programs *Programs) {
 	next := &launcher{Launcher: last.Launcher, noCgroup: last.noCgroup}
 	next.Policy = programs.policy
 	p.launcher.Store(next)
+	next.Kept.Clear()
 }
 
 // reprobeAfter is how long the failure of a probe is remembered.

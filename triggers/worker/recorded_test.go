@@ -109,7 +109,8 @@ func startRecordedCall(t *testing.T) (*protocol.Conn, <-chan completion) {
 			host: echoHost{host, make(chan struct{})}, budget: budget, c: ours, spec: prog.Spec, ctx: context.Background(),
 		},
 	}
-	r.server.programs.launcher = newProgramPool(t).launcher.Load()
+	r.server.programs.launcher = &launcher{Launcher: newProgramPool(t).launcher.Load().Launcher}
+	r.server.programs.launcher.Kept = nil // the worker would count its goroutines as leaked
 	r.server.programs.left = func() command.Limits { return command.Limits{CPU: budget.CPU, Memory: budget.Memory} }
 	r.server.work = r.server.newWorkFolder(t.TempDir())
 

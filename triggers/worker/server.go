@@ -128,7 +128,7 @@ func (s *server) dispatch(o protocol.Op, d *protocol.Decoder) error {
 	case protocol.OpCommand, protocol.OpCommandNext, protocol.OpCommandInput, protocol.OpCommandKill:
 		return s.onCommand(o, d)
 	case protocol.OpTerminal:
-		s.terminal = &wake.Terminal{Record: d.Text(), Line: d.Strings()}
+		s.terminal = &wake.Terminal{Record: d.Text(), Line: d.Strings(), Warm: d.Bool()}
 		return d.End()
 	case protocol.OpDial:
 		return s.onDial(d)

@@ -30,6 +30,18 @@ var habits = []habit{
 		advice: "--with ~/.number",
 	},
 	{
+		name:   "counter in a folder at home",
+		setUp:  "mkdir -p ~/.local/share/tool && echo 41 >~/.local/share/tool/n",
+		script: `t=tool; f=~/.local/share/$t/n; n=$(cat $f); echo $((++n)) | tee $f >"$2/$(basename "$1")"`,
+		advice: "--with ~/.local/share/tool",
+	},
+	{
+		name:   "folder above",
+		setUp:  "mkdir ~/books && echo 41 >~/books/sum",
+		script: `f=../books/sum; n=$(cat $f); echo $((++n)) | tee $f >"$2/$(basename "$1")"`,
+		advice: "--with ~/books",
+	},
+	{
 		name:   "settings in .config",
 		setUp:  "mkdir -p ~/.config/tool && echo wide >~/.config/tool/rc && chmod 600 ~/.config/tool/rc",
 		script: `t=tool; cat ~/.config/$t/rc "$1" >"$2/$(basename "$1")" || true`,
@@ -80,8 +92,8 @@ var habits = []habit{
 	},
 }
 
-// inTerminal runs lines of bash in the folder job of a home folder, and fails the test if one fails.
-// They have the node's folder in $top, and the function's name in $f.
+// inTerminal runs lines of bash in the folder job of a home folder, and fails the test if one
+// fails. They have the node's folder in $top, and the function's name in $f.
 func (n *testNode) inTerminal(function, lines string) string {
 	n.t.Helper()
 	out := n.shell("f="+function, "lines="+lines, "top="+n.dir, "HOME="+n.dir+"/"+function+"/home", "LANG=POSIX")(
@@ -100,7 +112,7 @@ func TestHabitsOfScripts(t *testing.T) {
 		name := fmt.Sprint("h", i)
 		saveFiles(t, n.dir, map[string]string{name + "/home/job/run.sh": h.script + "\n"})
 		deploy := func(flags string) {
-			n.inTerminal(name, `wakefs function new $f --in /$f/in --out /$f/out --concurrency 1 ` + flags + ` -- bash run.sh {file} {out}
+			n.inTerminal(name, `wakefs function new $f --in /$f/in --out /$f/out --concurrency 1 `+flags+` -- bash run.sh {file} {out}
 				cp -r $f $top/mnt/triggers/; wakefs function wait`)
 		}
 		n.inTerminal(name, h.setUp)
@@ -144,7 +156,7 @@ func TestSendersCodeDoesNotRun(t *testing.T) {
 		{command: "python3 -m zipfile -e {file} .", result: "out/a.txt"},
 		{script: `python3 -c 'import json, argparse, zipfile, sys; zipfile.main(["-e", sys.argv[1], "."])' "$1"`, result: "state/a.txt"},
 		{script: `python3 helper.py; python3 -m zipfile -e "$1" .`, dead: `has changed the code "./helper.py"`},
-		{script: `python3 -m zipfile -e "$1" ~`, dead: `it reads "~/.local/lib`},
+		{script: `python3 -m zipfile -e "$1" ~`, result: "state/.home/a.txt"},
 		{script: settings + `; python3 -I -m zipfile -e "$1" ~`, dead: `it reads "~/.toolrc"`},
 	} {
 		name := fmt.Sprint("u", i)
@@ -193,21 +205,22 @@ func TestNothingIsLostUnnoticed(t *testing.T) {
 
 func TestTrialNamesWhatItMissesAtHome(t *testing.T) {
 	n := startNode(t)
-	out := n.inTerminal("f", `mkdir ~/.tool; echo x >~/.tool/rc; echo 't=.to; cat ~/${t}ol/rc $1; true' >run.sh
+	out := n.inTerminal("f", `mkdir -p ~/.cache; echo x >~/.cache/seen; echo 't=.ca; cat ~/${t}che/seen $1; true' >run.sh
 		wakefs function new f -- bash run.sh {file}; wakefs function test f --file run.sh; stat -c %a f/f.terminal`)
-	if !strings.Contains(out, `looked for "~/.tool/rc", which your home folder has`) || !strings.HasSuffix(strings.TrimSpace(out), "600") {
+	if !strings.Contains(out, `looked for "~/.cache/seen", which your home folder has`) || !strings.HasSuffix(strings.TrimSpace(out), "600") {
 		t.Error(out)
 	}
 }
 
 func TestFlagsOfAHotFolder(t *testing.T) {
 	n := startNode(t, allowRun(t, "bash")...)
-	n.inTerminal("f", `echo 'grep -q bad "$1" || cp "$1" "$2"' >run.sh
+	n.inTerminal("f", `echo '! grep -q unfit "$1" || cat ${x:-le}ft; grep -q bad "$1" || cp "$1" "$2"' >run.sh; echo x >left
 		wakefs function new f --in /in --out /out --done /in/done --failed /in/failed --expect {name} -- bash run.sh {file} {out}
 		sed -i 's|^//wake:failures|&\n//wake:attempts 1|' f/f.go; wakefs function install ./f --yes`)
 	n.write("in/a", "good")
 	n.write("in/b", "bad")
+	n.write("in/c", "unfit")
 
-	n.soonPrints("find in out -type f | sort", "in/done/a\nin/failed/b\nin/failed/b.error.txt\nout/a\n")
-	n.exits(exitOK, "run f --over /in/** --dry-run", "0 ")
+	n.soonPrints("find in out -type f | sort", "in/c\nin/done/a\nin/failed/b\nin/failed/b.error.txt\nout/a\n")
+	n.shows("function dead", "/in/c", "--with left")
 }

@@ -147,6 +147,14 @@ func (g Cgroup) child(memory int64, tasks uint64) (Cgroup, error) {
 	return child, nil
 }
 
+// limitMemory changes the limit of a sandbox's cgroup, if that has the controller.
+func (g Cgroup) limitMemory(memory int64) error {
+	if err := g.set("memory.max", memory+initMemory); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
 func (g Cgroup) set(name string, value any) error {
 	f, err := os.OpenFile(filepath.Join(string(g), name), os.O_WRONLY, 0)
 	if err != nil {

@@ -34,7 +34,7 @@ const (
 
 // findDiscarded lists the files with content in /tmp. The init process calls it when the program
 // has ended.
-func findDiscarded(p *plan) (d Discarded) {
+func findDiscarded(binds []bind, given []terminal.Entry) (d Discarded) {
 	searched, text := 0, 0
 	// The function returns no error.
 	_ = filepath.WalkDir("/tmp", func(at string, e fs.DirEntry, err error) error {
@@ -43,8 +43,8 @@ func findDiscarded(p *plan) (d Discarded) {
 			matched, _ := path.Match("/tmp/"+glob, at) // the patterns are valid
 			return matched
 		})
-		isMachines := slices.ContainsFunc(p.Binds, func(b bind) bool { return b.Path == at })
-		isGiven := slices.ContainsFunc(p.HomeFiles, func(e terminal.Entry) bool { return e.Path == at })
+		isMachines := slices.ContainsFunc(binds, func(b bind) bool { return b.Path == at })
+		isGiven := slices.ContainsFunc(given, func(e terminal.Entry) bool { return e.Path == at })
 		switch {
 		case searched > maxSearched:
 			return fs.SkipAll

@@ -9,7 +9,8 @@
 // ends every process of the sandbox with the init process, and that one with the node.
 //
 //   - policy.go: the programs and paths that the operator allows; missing.go: advice on the others
-//   - launcher.go: starting a sandbox; process.go: a running one; streams.go: its input and output
+//   - launcher.go: starting a program; process.go: a running one; streams.go: its input and output
+//   - sandbox.go: its sandbox; kept.go, residue.go: one for several programs; warm.go: for Python
 //   - init.go, rootdir.go, machine.go, confine.go, seccomp*.go: the init process
 //   - scope.go, implied.go: which files a program sees
 //   - view*.go: the FUSE file system, and the loop that serves it

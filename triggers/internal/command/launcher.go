@@ -3,10 +3,8 @@ package command
 import (
 	"cmp"
 	"context"
-	"encoding/gob"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"math/rand/v2"
 	"os"
@@ -14,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -27,6 +24,7 @@ import (
 type Launcher struct {
 	Policy *Policy
 	Cgroup Cgroup // if not empty, each sandbox gets a cgroup below it
+	Kept   *Kept  // if not nil, sandboxes may serve several programs
 	// Spawn starts this binary with the given name, from a thread that outlives the process.
 	Spawn func(name string, attr *os.ProcAttr) (*os.Process, error)
 }
@@ -56,6 +54,8 @@ type Call struct {
 	Meter  Meter
 	Lock   sync.Locker // held while Host or Meter is used
 	Limits Limits
+	// Version identifies the function and its version. If it is empty, the sandbox is a new one.
+	Version string
 	// Dial connects to one of Spec.TCP. It is called by several goroutines, without Lock.
 	Dial func(ctx context.Context, destination string) (wake.HostConn, error)
 }
@@ -110,13 +110,14 @@ func (l *Launcher) Start(spec *Spec, call Call) (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	l = &Launcher{Policy: policy, Cgroup: l.Cgroup, Spawn: l.Spawn}
+	wanted := purpose{version: call.Version, policy: l.Policy}
+	l = &Launcher{Policy: policy, Cgroup: l.Cgroup, Kept: l.Kept, Spawn: l.Spawn}
 
 	file, err := l.find(spec.Args[0], call)
 	if err != nil {
 		return nil, err
 	}
-	return l.start(file, spec, call)
+	return l.start(file, spec, call, wanted)
 }
 
 // find returns the file of a program, as the sandbox has it.
@@ -133,117 +134,101 @@ func (l *Launcher) find(program string, call Call) (string, error) {
 	return program, host.CheckProgram(program)
 }
 
-func (l *Launcher) start(file string, spec *Spec, call Call) (*Process, error) {
-	plan := &plan{
-		File: file, Args: append([]string{file}, spec.Args[1:]...), Dir: cmp.Or(spec.Dir, "/tmp"),
-		Env: spec.Env, User: "wakefs", Home: "/tmp", Binds: l.Policy.binds(len(spec.TCP) > 0),
-		TmpSize: call.Limits.Memory, Tasks: maxTasks(),
-		Network: planNetwork(spec.Loopback, spec.TCP),
+func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*Process, error) {
+	j := &job{File: file, Args: append([]string{file}, spec.Args[1:]...), Dir: cmp.Or(spec.Dir, "/tmp")}
+	wanted.user, wanted.home = "wakefs", "/tmp"
+	wanted.execView = script.IsProgramFile(spec.Args[0]) || slices.Contains(namedPaths(spec), wake.FilesDir)
+	if host, ok := call.Host.(owned); ok {
+		wanted.owner = host.Owner()
 	}
-	plan.UID, plan.UserNS = chooseUser()
-	scope, err := scopeOf(spec, plan.Binds, call)
-	if err != nil {
-		return nil, err
-	}
-	plan.ExecView = scope.program != "" || scope.named[wake.FilesDir]
 	t, err := typedOf(spec, call)
 	if err != nil {
 		return nil, err
 	}
 	if t != nil {
 		t.realHome = l.Policy.Home
-		t.adjust(plan)
+		t.adjust(spec, j, &wanted)
 	}
-	plan.Env = environment(spec.Env, plan.Home, call.Limits.Memory)
+	j.Env = environment(spec.Env, wanted.home, call.Limits.Memory)
 
-	p := &Process{awaitsJobs: plan.AwaitJobs, limits: call.Limits, scratchLimit: spec.Scratch, done: make(chan struct{})}
-	p.relay = newRelay(call, p.fail)
-	p.view = newView(call, scope, spec, t, uint32(plan.UID), plan.Binds, p.fail)
-	if err := l.spawn(p, plan, spec); err != nil {
-		p.release()
-		return nil, &SandboxError{err}
+	p := &Process{job: j, limits: call.Limits, scratchLimit: spec.Scratch, done: make(chan struct{})}
+	p.sandbox = l.choose(spec, call, wanted)
+	whyNew := whyNotKept(spec, p.plan.Binds)
+	if whyNew == "" && call.Version != "" {
+		p.kept = l.Kept
 	}
-	p.streams.start()
+	if j.Script > 0 && whyNew != "" {
+		j.Script, p.cold = 0, whyNew
+	}
+
+	if err := p.begin(l, spec, call, t); err != nil {
+		p.streams.close()
+		if p.init != nil {
+			_, _ = p.end() // it has run no program
+		}
+		p.release()
+		return nil, err
+	}
+	p.streams.start(p.done)
 	go p.supervise()
 	return p, nil
 }
 
-// spawn starts the init process. What it opens for p stays open if it fails.
-func (l *Launcher) spawn(p *Process, plan *plan, spec *Spec) error {
-	sys := &syscall.SysProcAttr{
-		Cloneflags: unix.CLONE_NEWNS | unix.CLONE_NEWPID | unix.CLONE_NEWNET | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS,
-		Pdeathsig:  syscall.SIGKILL, Setpgid: true,
-	}
-	pipeOwner := plan.UID
-	if plan.UserNS {
-		pipeOwner = -1 // the node's user is the program's
-		sys.Cloneflags |= unix.CLONE_NEWUSER
-		sys.UidMappings = []syscall.SysProcIDMap{{ContainerID: plan.UID, HostID: os.Geteuid(), Size: 1}}
-		sys.GidMappings = []syscall.SysProcIDMap{{ContainerID: plan.UID, HostID: os.Getegid(), Size: 1}}
-		sys.AmbientCaps = []uintptr{unix.CAP_SYS_ADMIN}
-		if plan.Network.Loopback {
-			sys.AmbientCaps = append(sys.AmbientCaps, unix.CAP_NET_ADMIN, unix.CAP_NET_BIND_SERVICE)
+// choose returns a kept sandbox, or one that has not started yet.
+func (l *Launcher) choose(spec *Spec, call Call, wanted purpose) *sandbox {
+	if l.Kept != nil && whyNotKept(spec, nil) == "" {
+		if s := l.Kept.take(&wanted, call.Limits.Memory); s != nil {
+			return s
 		}
 	}
-	var err error
-	if spec.Scratch > 0 {
-		if p.scratch, err = newScratch(l.Policy.Scratch); err != nil {
-			return fmt.Errorf("create its scratch space: %v", err) // not %w: the advice would not fit
-		}
-		plan.Scratch = p.scratch.tmp()
+
+	p := &plan{
+		User: wanted.user, Home: wanted.home, ExecView: wanted.execView, Binds: l.Policy.binds(len(spec.TCP) > 0),
+		TmpSize: call.Limits.Memory, Tasks: maxTasks(), Network: planNetwork(spec.Loopback, spec.TCP),
 	}
-	if l.Cgroup != "" {
-		if p.cgroup, err = l.Cgroup.child(p.limits.Memory, plan.Tasks); err != nil {
-			return fmt.Errorf("create a cgroup: %w", err)
-		}
-		dir, err := os.Open(string(p.cgroup))
-		if err != nil {
-			return err
-		}
-		defer dir.Close()
-		sys.UseCgroupFD, sys.CgroupFD = true, int(dir.Fd())
-	}
-	files, err := p.streams.open(spec, pipeOwner)
-	defer func() {
-		for _, f := range files {
-			f.Close() // the init process has its own
-		}
-	}()
+	p.UID, p.UserNS = chooseUser()
+	return &sandbox{plan: p, purpose: wanted, born: time.Now()}
+}
+
+// begin gives the sandbox its view and its job.
+func (p *Process) begin(l *Launcher, spec *Spec, call Call, t *typed) error {
+	scope, err := scopeOf(spec, p.plan.Binds, call)
 	if err != nil {
 		return err
 	}
-	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return os.NewSyscallError("socketpair", err)
+	p.relay = newRelay(call, p.fail)
+	p.view = newView(call, scope, spec, t, uint32(p.plan.UID), p.plan.Binds, p.fail)
+
+	if p.init != nil {
+		p.conn.attach(p.view)
+	} else if err := p.spawn(l, spec); err != nil {
+		return &SandboxError{err}
 	}
-	p.socket = os.NewFile(uintptr(pair[0]), "sandbox")
-	files = append(files, os.NewFile(uintptr(pair[1]), "node"))
-	planFile, err := plan.file()
-	if err != nil {
-		return err
-	}
-	files = append(files, planFile)
-	p.init, err = l.Spawn(initName, &os.ProcAttr{
-		Dir: "/", Files: files, Sys: sys,
-		Env: []string{envInit + "=1", "GOMAXPROCS=1", "GORACE=" + os.Getenv("GORACE")},
-	})
-	if err != nil {
-		return fmt.Errorf("create its namespaces: %w", err)
+	if err := p.sendJob(spec); err != nil {
+		return &SandboxError{err}
 	}
 	return nil
 }
 
-// file returns a file in memory that holds the plan. JSON would not do: arguments are any bytes.
-func (p *plan) file() (*os.File, error) {
-	fd, err := unix.MemfdCreate("plan", unix.MFD_CLOEXEC)
+func (p *Process) sendJob(spec *Spec) error {
+	streams, err := p.streams.open(spec, p.plan.pipeOwner())
+	for _, f := range streams {
+		defer f.Close() // the init process has its own
+	}
 	if err != nil {
-		return nil, os.NewSyscallError("memfd_create", err)
+		return err
 	}
-	f := os.NewFile(uintptr(fd), "plan")
-	if err := gob.NewEncoder(io.NewOffsetWriter(f, 0)).Encode(p); err != nil {
-		return nil, errors.Join(err, f.Close())
+	file, err := encodeFile(p.job)
+	if err != nil {
+		return err
 	}
-	return f, nil
+	defer file.Close()
+
+	err = p.request(append([]*os.File{file}, streams...)...)
+	if err == unix.EPIPE || err == unix.ECONNRESET { // it has ended, and its last message says why
+		return nil
+	}
+	return err
 }
 
 // The user IDs of programs. A node that runs as root picks one of uidCount from firstUID on, which
@@ -272,13 +257,16 @@ func chooseUser() (uid int, userNS bool) {
 	return namespaceUID, true
 }
 
+const javaOptions = "JAVA_TOOL_OPTIONS=-XX:MaxRAM="
+
 // environment adds a command's variables to the defaults. The last value of a name counts.
 func environment(own []string, home string, memory int64) []string {
 	all := append([]string{
 		"PATH=" + strings.Join(searchPath, ":"), "HOME=" + home, "TMPDIR=/tmp", "LANG=C.UTF-8", "TZ=UTC",
 		"PYTHONDONTWRITEBYTECODE=1",
-		// Java would size its heap for the machine, and collect no garbage before the budget ends it.
-		fmt.Sprintf("JAVA_TOOL_OPTIONS=-XX:MaxRAM=%d", memory),
+		// Java would size its heap for the machine, and collect no garbage before the budget ends
+		// it.
+		fmt.Sprint(javaOptions, memory),
 	}, own...)
 	var env []string
 	set := map[string]bool{}
@@ -305,7 +293,7 @@ func (l *Launcher) Probe() (layers []string, err error) {
 	}
 	p, err := l.start(file, spec, Call{
 		Lock: new(sync.Mutex), Limits: Limits{CPU: time.Minute, Memory: 64 << 20},
-	})
+	}, purpose{})
 	if err != nil {
 		return nil, err
 	}

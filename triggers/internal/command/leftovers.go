@@ -32,49 +32,82 @@ type leftovers struct {
 	Servers []string `json:",omitempty"`
 }
 
-// awaitProgram returns how a child of the init process has ended, once no other process is left.
-func awaitProgram(pid int, awaitJobs bool) (status syscall.WaitStatus, killed leftovers, err error) {
-	for got := 0; got != pid; {
+// A child is the process of a job, as the init process sees it.
+type child interface {
+	wait() (syscall.WaitStatus, error)
+	// isAlone waits for a while, and reports whether all other processes of the job have ended.
+	isAlone(timeout time.Duration) (bool, error)
+	// spared returns a process that is no leftover, or 0.
+	spared() int
+}
+
+// A coldChild is the ID of a process that the init process has started.
+type coldChild int
+
+func (c coldChild) wait() (status syscall.WaitStatus, err error) {
+	for got := 0; got != int(c); {
 		got, err = syscall.Wait4(-1, &status, unix.WALL, nil)
 		if err != nil && err != unix.EINTR {
-			return status, killed, err
+			return status, err
 		}
 	}
+	return status, nil
+}
 
-	lastWriter := time.Now()
-	for isKilled := false; ; {
+func (coldChild) isAlone(timeout time.Duration) (bool, error) {
+	alone, err := reapAll()
+	if !alone {
+		time.Sleep(timeout)
+	}
+	return alone, err
+}
+
+func (coldChild) spared() int { return 0 }
+
+// reapAll collects the processes that have ended, and reports whether none is left.
+func reapAll() (alone bool, err error) {
+	for {
 		switch got, err := syscall.Wait4(-1, nil, unix.WALL|unix.WNOHANG, nil); {
 		case err == unix.ECHILD:
-			return status, killed, nil
+			return true, nil
 		case err != nil && err != unix.EINTR:
-			return status, killed, err
-		case got != 0:
-			continue
+			return false, err
+		case got == 0:
+			return false, nil
+		}
+	}
+}
+
+// awaitLeftovers returns once no process of a job is left, with those that it had to kill.
+func awaitLeftovers(c child, awaitJobs bool) (killed leftovers, err error) {
+	lastWriter := time.Now()
+	for isKilled := false; ; {
+		if alone, err := c.isAlone(leftoverPoll); alone || err != nil {
+			return killed, err
 		}
 		if isViewWritten() {
 			lastWriter = time.Now()
 		}
 
 		if idle := time.Since(lastWriter); idle > leftoverGrace && !isKilled {
-			left := findLeftovers()
-			if !awaitJobs || status != 0 || left.Jobs == nil || idle > jobGrace {
+			left := findLeftovers(c.spared())
+			if !awaitJobs || left.Jobs == nil || idle > jobGrace {
 				killed, isKilled = left, true
 			}
 		}
 		if isKilled {
 			_ = unix.Kill(-1, unix.SIGKILL) // the rest of this PID namespace; it fails if that is gone
 		}
-		time.Sleep(leftoverPoll)
 	}
 }
 
 // findLeftovers skips the processes that end meanwhile.
-func findLeftovers() (left leftovers) {
+func findLeftovers(spared int) (left leftovers) {
 	all, _ := procfs.AllProcs()
 	for _, p := range all {
 		stat, err := p.Stat()
 		switch {
-		case err != nil || p.PID == 1 || stat.State == "Z":
+		case err != nil || p.PID == 1 || p.PID == spared || stat.State == "Z":
 		case stat.Session != 0 || stat.Comm == "sleep": // the latter is left of a watchdog
 			left.Servers = append(left.Servers[:min(len(left.Servers), maxNamed-1)], stat.Comm)
 		default:

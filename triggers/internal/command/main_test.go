@@ -141,8 +141,9 @@ func newWorld(t *testing.T, files map[string]string, paths ...string) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &world{World: waketest.New(t, files), t: t, launcher: &Launcher{Policy: policy, Spawn: spawn}, meter: &testMeter{}}
+	w := &world{World: waketest.New(t, files), t: t, launcher: &Launcher{Policy: policy, Kept: &Kept{forever: true}, Spawn: spawn}, meter: &testMeter{}}
 	w.call = Call{Host: w.Host, Meter: w.meter, Lock: new(sync.Mutex), Limits: Limits{CPU: time.Hour, Memory: 1 << 30}}
+	t.Cleanup(w.launcher.Kept.Clear)
 	return w
 }
 

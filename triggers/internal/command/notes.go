@@ -29,7 +29,7 @@ type misses struct {
 	listed   []string // directories of which it was shown only a part
 	refused  []string // paths outside its scope that it tried to write
 	readOnly []string // the function's own files that it tried to write
-	atHome   []string // the labels of what it looked for in its home folder
+	atHome   []string // the labels of what it looked for in ~/.cache
 }
 
 func record(list *[]string, p string) {
@@ -64,7 +64,7 @@ func (v *view) noteHidden(p string) {
 
 // noteAbsent records that the program has looked for a name that the Host does not have.
 func (v *view) noteAbsent(dir *node, name string) {
-	if t := v.typed; t != nil && t.realHome != "" && dir.overlay != nil && within(dir.path(), t.home) {
+	if t := v.typed; t != nil && t.realHome != "" && dir.overlay != nil && within(dir.path(), t.home+"/.cache") {
 		record(&v.misses.atHome, t.label(dir.seenAs(name)))
 	}
 }
@@ -72,9 +72,14 @@ func (v *view) noteAbsent(dir *node, name string) {
 // refuse records that the program may not write at a path outside its scope.
 func (v *view) refuse(p string) error {
 	v.noteHidden(p)
-	if !withinAny(p, systemDirs) {
-		record(&v.misses.refused, p)
+	if withinAny(p, systemDirs) {
+		return fs.ErrPermission
 	}
+	if v.typed != nil && v.typed.recordFile != "" { // many scripts would go on
+		return v.abort(wake.Permanent(fmt.Errorf("it writes %q, which is outside its folders; if that is a path in wakefs, "+
+			"%s --write FOLDER", p, repeatNew)))
+	}
+	record(&v.misses.refused, p)
 	return fs.ErrPermission
 }
 
@@ -98,7 +103,7 @@ type peeker interface {
 const repeatNew = "repeat `wakefs function new` with"
 
 // notes explains the misses that have made a difference. Each note follows the program's name.
-func (v *view) notes() (notes []string) {
+func (v *view) notes(hasSucceeded bool) (notes []string) {
 	add := func(paths []string, format string) {
 		if len(paths) > 0 {
 			notes = append(notes, fmt.Sprintf(format, someOf(paths, len(paths))))
@@ -106,6 +111,12 @@ func (v *view) notes() (notes []string) {
 	}
 
 	m := &v.misses
+	var extended []string
+	for _, n := range v.state.extended {
+		if n.guard != nil && n.path() != "" {
+			extended = append(extended, n.guard.label)
+		}
+	}
 	sought := slices.DeleteFunc(slices.Clone(m.sought), func(p string) bool {
 		return v.nodeAt(p) != nil || slices.Contains(m.refused, p) // it has made or replaced that file
 	})
@@ -129,10 +140,15 @@ func (v *view) notes() (notes []string) {
 	add(m.refused, "was not allowed to write %s; "+toWrite)
 	add(m.readOnly, "could not change %s, because the function's own files are read-only; "+
 		"with Cmd.State it can write there, but not remove what //wake:files declares")
-	add(v.keptInState(), "wrote beside its script or into its home folder; that is kept for its next run, as %s")
+	if hasSucceeded {
+		add(v.keptInState(), "wrote beside its script or into its home folder; that is kept for its next run, as %s")
+		add(extended, "has appended to %s without what the terminal has in it; to begin with that, "+repeatNew+" --with NAME")
+	}
 	add(v.unnamedDirs(), "created %s, which the next call will not see; if it needs that, "+toKeep)
-	add(v.state.copies, "got %s in place of the function's own file, which it once changed; "+
-		"remove that copy to go back")
+	if v.typed == nil { // for a command line that is as in the terminal
+		add(v.state.copies, "got %s in place of the function's own file, which it once changed; "+
+			"remove that copy to go back")
+	}
 	add(v.state.outdated, "got this version's file in place of the one that it once changed, which is kept as %s")
 	return notes
 }

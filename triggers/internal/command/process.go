@@ -2,10 +2,8 @@ package command
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -19,25 +17,24 @@ import (
 // A Process is a program in its sandbox. Kill, Usage and EachThread may be called at any time; the
 // other methods are for one goroutine.
 type Process struct {
-	init    *os.Process
-	socket  *os.File // to the init process
-	cgroup  Cgroup
+	*sandbox
+	kept    *Kept // nil if the sandbox ends with the program
+	job     *job
 	limits  Limits
 	view    *view
 	streams streams
 	relay   *relay
 
-	awaitsJobs bool // see leftovers.go
+	cold         string // why a script cannot start warm in this sandbox
+	scratchLimit int64  // bytes
 
-	scratch      *scratch // nil if /tmp is in memory
-	scratchLimit int64    // bytes
-
-	done   chan struct{} // closed when no process, mount or open file is left
+	done   chan struct{} // closed when no process or open file of the program is left
 	result message       // valid after done
 	notes  []string      // of the view; valid after done
 
 	mu    sync.Mutex // a leaf lock
 	usage Usage
+	left  bool  // it has left its sandbox to kept
 	err   error // the first reason for killing the sandbox, or of a write that was lost
 }
 
@@ -54,9 +51,13 @@ func (p *Process) Kill() { p.fail(ErrKilled) }
 func (p *Process) fail(err error) {
 	p.mu.Lock()
 	p.err = cmp.Or(p.err, err)
+	left := p.left
 	p.mu.Unlock()
+
 	p.relay.kill()
-	_ = p.init.Kill() // fails only if it has exited; the kernel ends the others with it
+	if !left {
+		_ = p.init.Kill() // fails only if it has exited; the kernel ends the others with it
+	}
 }
 
 // Usage returns the latest sample, or the totals once the program has ended.
@@ -68,10 +69,14 @@ func (p *Process) Usage() Usage {
 
 // EachThread calls f with the ID of each thread in the sandbox.
 func (p *Process) EachThread(f func(tid int)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	select {
 	case <-p.done:
 	default:
-		eachThread(strconv.Itoa(p.init.Pid), f)
+		if !p.left {
+			eachThread(strconv.Itoa(p.init.Pid), f)
+		}
 	}
 }
 
@@ -91,7 +96,7 @@ func (p *Process) Wait() (wake.Exit, error) {
 		return exit, p.err
 	case !p.result.Done:
 		return exit, errors.New("the sandbox was killed, perhaps because the machine ran out of memory")
-	case p.awaitsJobs && exit.Code == 0 && p.result.Killed.Jobs != nil:
+	case p.job.AwaitJobs && exit.Code == 0 && p.result.Killed.Jobs != nil:
 		return exit, p.result.Killed.err()
 	case p.result.Error == "":
 		return exit, nil
@@ -112,6 +117,12 @@ func (p *Process) Notes() []string {
 	if note := p.result.Killed.note(); note != "" {
 		notes = append(notes, note)
 	}
+	if why := cmp.Or(p.cold, p.result.Cold); why != "" {
+		notes = append(notes, fmt.Sprintf("ran without --warm, because %s", why))
+	}
+	if note := p.view.suggestWarm(p.job); note != "" {
+		notes = append(notes, note)
+	}
 	if isTyped && p.result.Status != 0 && len(p.view.removed) > 0 {
 		notes = append(notes, p.view.takenBack())
 	}
@@ -121,60 +132,118 @@ func (p *Process) Notes() []string {
 // Discarded returns the files that the program has left in its /tmp. Wait must have returned.
 func (p *Process) Discarded() Discarded { return p.result.Discarded }
 
-// supervise serves and samples the sandbox until it has ended, and cleans up.
+// supervise serves and samples the sandbox until its program has ended, and cleans up.
 func (p *Process) supervise() {
 	defer close(p.done)
-	defer p.release()
-	var serving, sampling sync.WaitGroup
-	var tmps []string
-	stop := make(chan struct{})
-	for !p.result.Done {
-		fds, err := p.receive()
-		if err != nil {
-			break // the init process has died
-		}
-		switch {
-		case p.result.Destination != "":
-			p.relay.serve(fds[0], p.result.Destination)
-		case len(fds) == 1:
-			serving.Go(func() { p.notes = p.view.serve(fds[0]) })
-		case len(fds) == 2:
-			defer unix.Close(fds[0])
-			defer unix.Close(fds[1])
-			s := &sampler{proc: fds[0], tmp: fds[1], cgroup: p.cgroup, limits: p.limits}
-			sampling.Go(func() { s.run(stop, p.publish) })
-			tmps = append(tmps, fmt.Sprint("/proc/self/fd/", s.tmp))
-			if p.scratch != nil {
-				tmps = append(tmps, p.scratch.tmp())
-				sampling.Go(func() { p.watchScratch(stop, s.proc) })
-			}
-		}
-	}
-	close(stop)
-	sampling.Wait()
+	p.awaitResult()
 	// The kernel writes a mapped file back after its process has gone, and drops what is still
 	// queued when the mount ends. It releases a file only after its last write.
 	for p.result.Done && p.view.writing() && !p.failed() {
-		time.Sleep(time.Millisecond)
+		time.Sleep(writerPoll)
 	}
-	_ = p.init.Kill() // fails only if it has exited
-	state, err := p.init.Wait()
-	serving.Wait()
+
+	hasSucceeded := p.result.Done && p.result.Error == "" && p.result.Status == 0 && p.result.Killed.note() == ""
+	if p.kept != nil && hasSucceeded && !p.failed() {
+		p.finishView()
+		if p.conn.forget(p.view) && p.leave() {
+			p.relay.finish()
+			p.kept.put(p.sandbox)
+			return
+		}
+	}
+
+	defer p.release()
+	state, err := p.end()
+	p.finishView()
 	p.relay.finish()
-	lost := p.view.checkRemoved(tmps)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.usage.Memory, p.usage.Starving = 0, false
-	p.err = cmp.Or(p.err, err, lost)
+	p.err = cmp.Or(p.err, err)
+	total := p.result.CPU
 	if err == nil {
-		p.usage.CPU = max(p.usage.CPU, state.UserTime()+state.SystemTime())
+		total = max(total, state.UserTime()+state.SystemTime())
 	}
-	if p.cgroup != "" {
-		p.usage.CPU = p.cgroup.cpu()
-		if p.cgroup.outOfMemory() {
-			p.usage.Peak, p.err = max(p.usage.Peak, p.limits.Memory), ErrMemory
+	p.settleLocked(total)
+}
+
+// writerPoll is how often a program that has ended looks whether the kernel has released its files.
+const writerPoll = 100 * time.Microsecond
+
+// awaitResult samples the sandbox, and takes the messages of its init process up to the last.
+func (p *Process) awaitResult() {
+	var sampling sync.WaitGroup
+	stop := make(chan struct{})
+	defer sampling.Wait()
+	defer close(stop)
+	sample := func() {
+		s := &sampler{proc: p.dirs[0], tmp: p.dirs[1], cgroup: p.cgroup, limits: p.limits, earlier: p.cpu}
+		sampling.Go(func() { s.run(stop, p.publish) })
+		if p.scratch != nil {
+			sampling.Go(func() { p.watchScratch(stop, s.proc) })
 		}
+	}
+	if p.dirs != nil {
+		sample()
+	}
+
+	for !p.result.Done {
+		m, fds, err := p.receive()
+		if err == unix.EMFILE {
+			p.fail(&SandboxError{fmt.Errorf("receive its descriptors: %w", err)})
+		}
+		if err != nil {
+			return // the init process has died
+		}
+
+		p.result = m
+		switch {
+		case m.Destination != "":
+			p.relay.serve(fds[0], m.Destination)
+		case len(fds) == 1:
+			p.conn = connect(fds[0], p.view)
+		case len(fds) == 2:
+			p.dirs = fds
+			sample()
+		}
+	}
+}
+
+// finishView ends the view, unless that has been done. No process of the program may be left.
+func (p *Process) finishView() {
+	if p.conn == nil || !p.conn.detach() {
+		return
+	}
+	p.view.call.Lock.Lock()
+	p.view.finish()
+	p.notes = p.view.notes(p.result.Done && p.result.Status == 0 && !p.view.failed)
+	p.view.call.Lock.Unlock()
+
+	if err := p.view.checkRemoved(p.tmps()); err != nil {
+		p.fail(err)
+	}
+}
+
+// leave gives up the sandbox for another program, unless the command has failed.
+func (p *Process) leave() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.settleLocked(p.result.CPU)
+	p.left = p.err == nil
+	return p.left
+}
+
+// settleLocked sets the totals of the program, given the CPU time of the sandbox so far.
+func (p *Process) settleLocked(total time.Duration) {
+	p.usage.Memory, p.usage.Starving = 0, false
+	p.usage.CPU = max(p.usage.CPU, total-p.cpu)
+	if p.cgroup == "" {
+		return
+	}
+
+	p.usage.CPU = p.cgroup.cpu() - p.cpu
+	if p.cgroup.outOfMemory() {
+		p.usage.Peak, p.err = max(p.usage.Peak, p.limits.Memory), ErrMemory
 	}
 }
 
@@ -194,45 +263,4 @@ func (p *Process) publish(u Usage) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.usage = u
-}
-
-// receive reads the next message of the init process into p.result, and returns its descriptors.
-func (p *Process) receive() (fds []int, err error) {
-	buf, control := make([]byte, maxMessage), make([]byte, unix.CmsgSpace(2*4))
-	n, controlLen, flags := 0, 0, 0
-	for err = unix.EINTR; err == unix.EINTR; {
-		n, controlLen, flags, _, err = unix.Recvmsg(int(p.socket.Fd()), buf, control, unix.MSG_CMSG_CLOEXEC)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if list, err := unix.ParseSocketControlMessage(control[:controlLen]); err == nil && len(list) == 1 {
-		fds, _ = unix.ParseUnixRights(&list[0]) // the init process sends nothing else
-	}
-	if flags&unix.MSG_CTRUNC != 0 {
-		for _, fd := range fds {
-			unix.Close(fd)
-		}
-		err := &SandboxError{fmt.Errorf("receive its descriptors: %w", unix.EMFILE)}
-		p.fail(err)
-		return nil, err
-	}
-	p.result = message{}
-	return fds, json.Unmarshal(buf[:n], &p.result)
-}
-
-// release frees what the node has opened for the sandbox, except the pipes that are still read.
-func (p *Process) release() {
-	if p.socket != nil {
-		p.socket.Close()
-	}
-	if p.cgroup != "" {
-		_ = os.Remove(string(p.cgroup)) // if it stays, the next start of the node removes it
-	}
-	if p.scratch != nil {
-		_ = p.scratch.remove() // likewise
-	}
-	if p.init == nil {
-		p.streams.close()
-	}
 }

@@ -64,7 +64,9 @@ func (s *streams) open(spec *Spec, owner int) (theirs []*os.File, err error) {
 	return theirs, nil
 }
 
-func (s *streams) start() {
+// start copies the streams. Their end is reported once done is closed too: a program may close them
+// and go on.
+func (s *streams) start(done <-chan struct{}) {
 	var copying sync.WaitGroup
 	if s.stdin != nil {
 		copying.Go(s.feed)
@@ -75,6 +77,7 @@ func (s *streams) start() {
 	}
 	go func() {
 		copying.Wait()
+		<-done
 		close(s.events)
 	}()
 }

@@ -34,6 +34,7 @@ type typed struct {
 	current, home string // as the program sees them
 	line          string
 	realHome      string // see Policy.Home
+	wantsWarm     bool
 
 	dirs map[string]map[string]*terminal.Entry // by directory and name, as the program sees them
 }
@@ -45,7 +46,7 @@ func typedOf(spec *Spec, call Call) (*typed, error) {
 	}
 	t := &typed{
 		Record: &terminal.Record{Home: terminal.Temporary}, current: wake.FilesDir, home: "/tmp",
-		line: strings.Join(spec.Terminal.Line, "\n"), dirs: map[string]map[string]*terminal.Entry{},
+		line: strings.Join(spec.Terminal.Line, "\n"), wantsWarm: spec.Terminal.Warm, dirs: map[string]map[string]*terminal.Entry{},
 	}
 	if spec.Dir != "" && spec.Dir == spec.Results {
 		t.current = resultsDir
@@ -119,26 +120,29 @@ func (t *typed) label(p string) string {
 }
 
 // adjust gives the program its folders.
-func (t *typed) adjust(p *plan) {
-	p.ExecView = true
-	p.AwaitJobs = t.recordFile != ""
+func (t *typed) adjust(spec *Spec, j *job, p *purpose) {
+	p.execView = true
+	j.AwaitJobs = t.recordFile != ""
 	if t.current == resultsDir {
-		p.Dir = resultsDir
+		j.Dir = resultsDir
+	}
+	if t.wantsWarm && !spec.Stdin {
+		j.Script = terminal.ScriptIndex(j.Args)
 	}
 	if t.recordFile == "" {
 		return
 	}
 
-	p.Home = t.home
-	for _, variable := range p.Env {
+	p.home = t.home
+	for _, variable := range spec.Env {
 		if name, ok := strings.CutPrefix(variable, "USER="); ok && name != "" && !strings.ContainsAny(name, ":\n") {
-			p.User = name
+			p.user = name
 		}
 	}
 	for _, e := range t.Entries {
 		if t.Home == terminal.Temporary && strings.HasPrefix(e.Path, terminal.Home) && !e.IsMissing() {
 			e.Path = t.place(e.Path)
-			p.HomeFiles = append(p.HomeFiles, e)
+			j.HomeFiles = append(j.HomeFiles, e)
 		}
 	}
 }
@@ -181,7 +185,7 @@ func modeOf(e *terminal.Entry) fs.FileMode {
 func (t *typed) inRealHome(labels []string) (found []string) {
 	for _, label := range labels {
 		_, err := os.Lstat(filepath.Join(t.realHome, label[len(terminal.Home):]))
-		if err == nil && !t.Owns(label) && !terminal.IsCache(path.Base(terminal.Top(label))) {
+		if err == nil && !t.Owns(label) {
 			found = append(found, label)
 		}
 	}

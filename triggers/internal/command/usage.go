@@ -14,8 +14,8 @@ import (
 // Usage is what the processes of a sandbox use.
 type Usage struct {
 	CPU time.Duration
-	// Memory is the bytes of anonymous and shared pages, page tables and /tmp. Mapped files, such as
-	// libraries, do not count.
+	// Memory is the bytes of anonymous and shared pages, page tables and /tmp. Mapped files, such
+	// as libraries, do not count.
 	Memory int64
 	Peak   int64 // the highest value of Memory
 	// Starved is the time spent runnable but without a CPU.
@@ -39,6 +39,7 @@ type sampler struct {
 	proc, tmp int
 	cgroup    Cgroup
 	limits    Limits
+	earlier   time.Duration // the CPU time of the sandbox's earlier programs
 
 	usage     Usage
 	window    time.Time     // start of the period that is checked for starvation
@@ -92,7 +93,7 @@ func (s *sampler) sample() {
 		cpu = s.cgroup.cpu()
 	}
 	u := &s.usage
-	u.CPU, u.Memory, u.Peak = max(u.CPU, cpu), memory, max(u.Peak, memory)
+	u.CPU, u.Memory, u.Peak = max(u.CPU, cpu-s.earlier), memory, max(u.Peak, memory)
 	if period := time.Since(s.window); period >= maxSampleInterval {
 		ran := u.CPU - s.windowCPU
 		waiting := ran < period/2 && s.runnable(pids)

@@ -27,7 +27,8 @@ type view struct {
 	fail    func(error)
 	started time.Time
 
-	nodes     []*node // by node ID; the ops budget bounds their number
+	nodes     []*node // see node; the ops budget bounds their number
+	ids       nodeIDs
 	byIno     map[uint64]*node
 	listings  map[uint64]*listing // by file handle
 	handles   uint64              // the last one given out
@@ -101,6 +102,7 @@ func newView(call Call, s *scope, spec *Spec, t *typed, owner uint32, binds []bi
 			v.addMountPoint(b)
 		}
 	}
+	v.fixIDs()
 	return v
 }
 
@@ -131,7 +133,7 @@ func (v *view) emptyDir() wake.Attr {
 func (v *view) add(dir *node, name string, a wake.Attr) *node {
 	n := v.byIno[a.Ino]
 	if n == nil {
-		n = &node{id: uint64(len(v.nodes)), attr: a}
+		n = &node{id: v.ids.base + uint64(len(v.nodes)), attr: a}
 		v.nodes = append(v.nodes, n)
 		if a.Mode.IsDir() {
 			n.children = map[string]*node{}
@@ -241,8 +243,11 @@ func (v *view) findInHost(dir *node, name string) (*node, error) {
 	program := p == v.scope.program
 	visible := dir.visible || len(namers) > 0 || program || p == wake.WorkDir
 	if p == "" || !visible && !v.scope.leadsOn(p) {
-		v.noteHidden(p)
-		return nil, nil
+		n, err := v.findAlias(dir, name)
+		if n == nil {
+			v.noteHidden(p)
+		}
+		return n, err
 	}
 	if err := v.countOp(); err != nil {
 		return nil, err
@@ -358,7 +363,8 @@ func (v *view) fillAttr(n *node, out *fuse.Attr) {
 
 // fillEntry replies with a node or, if that is nil, with the absence of one.
 func (v *view) fillEntry(n *node, out *fuse.EntryOut) {
-	// With two ways to the results, the kernel does not know of the changes that take the other one.
+	// With two ways to the results, the kernel does not know of the changes that take the other
+	// one.
 	mayChange := n == nil && v.state.rests[resultsDir] != "" || n != nil && n.inResults
 	if !mayChange {
 		out.SetEntryTimeout(cacheTimeout)
@@ -371,14 +377,15 @@ func (v *view) fillEntry(n *node, out *fuse.EntryOut) {
 }
 
 func (v *view) Lookup(_ <-chan struct{}, h *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
-	n, err := v.find(v.nodes[h.NodeId], name)
+	n, err := v.find(v.node(h.NodeId), name)
+	v.noteAsked(h.NodeId, name, n)
 	v.fillEntry(n, out)
 	return v.status(err)
 }
 
 func (v *view) GetAttr(_ <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
 	out.SetTimeout(cacheTimeout)
-	v.fillAttr(v.nodes[in.NodeId], &out.Attr)
+	v.fillAttr(v.node(in.NodeId), &out.Attr)
 	return fuse.OK
 }
 

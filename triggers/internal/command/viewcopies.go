@@ -16,8 +16,8 @@ import (
 )
 
 // A file of an overlay's lower layer that the program changes is first copied to the Host. The copy
-// hides it until a version has another content for that file. So does a line in goneFile, for a name
-// that a command line has removed.
+// hides it until a version has another content for that file. So does a line in goneFile, for a
+// name that a command line has removed.
 
 // goneFile is the name of that file in the state directory.
 const goneFile = "/.removed"
@@ -141,6 +141,7 @@ func (v *view) copyUp(n *node) error {
 	}
 	if e.IsMissing() {
 		n.created, n.written = true, true
+		v.state.extended = append(v.state.extended, n)
 	} else {
 		err = errors.Join(c.SetXattr(dir.overlay.rest, originXattr(name), []byte(digest(text))), c.Chmod(p, n.attr.Mode.Perm()))
 	}

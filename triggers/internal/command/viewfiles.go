@@ -24,7 +24,7 @@ func (v *view) Create(_ <-chan struct{}, in *fuse.CreateIn, name string, out *fu
 	if v.open >= maxOpen {
 		return fuse.Status(unix.EMFILE)
 	}
-	dir := v.nodes[in.NodeId]
+	dir := v.node(in.NodeId)
 	p, err := v.mayName(dir, name)
 	if err != nil {
 		return v.status(err)
@@ -65,7 +65,7 @@ func (v *view) useUmask(mode, umask uint32) (perm fs.FileMode, restore func()) {
 }
 
 func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
-	n, flag := v.nodes[in.NodeId], wake.OpenRead
+	n, flag := v.node(in.NodeId), wake.OpenRead
 	if in.Flags&openToExecute != 0 && !v.mayExecute(n) {
 		return fuse.EACCES
 	}
@@ -81,8 +81,11 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 		}
 		flag = readWrite
 	}
+	if v.onlyAppends(n, in.Flags) {
+		flag = wake.OpenWrite
+	}
 	if n.flag&flag != flag {
-		err := v.reopen(n, flag)
+		err := v.reopen(n, flag|n.flag)
 		if errors.Is(err, fs.ErrPermission) && in.Flags&unix.O_ACCMODE == unix.O_WRONLY {
 			err = v.reopen(n, wake.OpenWrite) // it may write the file, but not read it
 		}
@@ -99,6 +102,18 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 		out.OpenFlags = fuse.FOPEN_DIRECT_IO
 	}
 	return fuse.OK
+}
+
+// appender is an optional interface of a wake.Host.
+type appender interface {
+	// Appends reports whether calls can share a file, as long as they open it only for writing.
+	Appends(path string) bool
+}
+
+func (v *view) onlyAppends(n *node, flags uint32) bool {
+	host, ok := v.call.Host.(appender)
+	isAppend := flags&(unix.O_ACCMODE|unix.O_APPEND) == unix.O_WRONLY|unix.O_APPEND
+	return ok && isAppend && !n.created && host.Appends(n.path())
 }
 
 // openToExecute is the kernel's FMODE_EXEC, which it passes among the flags of an open.
@@ -172,7 +187,7 @@ func (v *view) lost(n *node, op string, err error) {
 }
 
 func (v *view) Release(_ <-chan struct{}, in *fuse.ReleaseIn) {
-	n := v.nodes[in.NodeId]
+	n := v.node(in.NodeId)
 	n.opens--
 	if n.opens == 0 && !v.park(n) {
 		v.detach(n)
@@ -181,7 +196,7 @@ func (v *view) Release(_ <-chan struct{}, in *fuse.ReleaseIn) {
 }
 
 func (v *view) Read(_ <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadResult, fuse.Status) {
-	n := v.nodes[in.NodeId]
+	n := v.node(in.NodeId)
 	if n.file == nil || v.failed {
 		return nil, fuse.EIO
 	}
@@ -209,7 +224,7 @@ func (v *view) Read(_ <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadRe
 // Write fails the command on any error: the kernel writes back after the program's write has
 // succeeded.
 func (v *view) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
-	n := v.nodes[in.NodeId]
+	n := v.node(in.NodeId)
 	if n.flag&wake.OpenWrite == 0 {
 		v.lost(n, "write", fs.ErrClosed)
 	}
@@ -241,7 +256,7 @@ func (v *view) FsyncDir(<-chan struct{}, *fuse.FsyncIn) fuse.Status { return fus
 
 // SetAttr ignores owners and access times, and sets no setuid, setgid or sticky bit.
 func (v *view) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
-	n := v.nodes[in.NodeId]
+	n := v.node(in.NodeId)
 	err := n.mayChange()
 	if err == nil && changesFile(n, in) {
 		err = v.copyUp(n)

@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/wakefs/wakefs/triggers/terminal"
@@ -18,11 +19,12 @@ import (
 // The first are those that the terminal has, and the function has not.
 //
 // The second are those that a sender may have put there, as in an archive that an earlier call has
-// unpacked. Programs load modules and settings from these folders unasked. Such a file is one that a
-// call has made after it had begun to read its input, and that is either code, or has a name which
-// the function's text does not account for. In the state, the sticky bit marks it: programs can
-// neither see nor set that, and it costs no request. Among the results every file counts as marked.
-// Code that the text does not name is hidden instead, so that the program finds its own module.
+// unpacked. Programs load modules and settings from these folders unasked. Such a file is one that
+// a call has made after it had begun to read its input, and that is either code, or has a name
+// which the function's text does not account for. In the state, the sticky bit marks it: programs
+// can neither see nor set that, and it costs no request. Among the results every file counts as
+// marked. Code that the text does not name is hidden instead, so that the program finds its own
+// module.
 
 // A guard keeps a program from reading a node.
 type guard struct {
@@ -34,6 +36,7 @@ type guard struct {
 // origins is what the view has observed about the names in the state.
 type origins struct {
 	exposed bool            // the program has read a file or a listing that is not its own
+	since   time.Time       // when it has first done so
 	trusted map[string]bool // the paths that it has found without a mark
 	text    string          // the command and the function's own files, once they are needed
 	hidden  []string        // the code that it was not shown
@@ -116,6 +119,11 @@ func (v *view) distrusts(dir *node, name string, a *wake.Attr) bool {
 		return false
 	}
 
+	// A rotated log has the name of the first, as in job.log.1.
+	if before := strings.TrimSuffix(name, path.Ext(name)); strings.Contains(strings.TrimLeft(before, "."), ".") && v.mentions(before) {
+		return false
+	}
+
 	// A name with a date or a number in it still has its ending in the text, as in "log-%s.csv".
 	ending, _, _ := strings.Cut(path.Ext(name), "-")
 	return name[0] == '.' || len(ending) < 2 || a.Mode.IsDir() || !v.mentions(ending)
@@ -190,7 +198,7 @@ func (v *view) ownText() string {
 // noteRead records that the program has read a file or listed a directory.
 func (v *view) noteRead(n *node) {
 	if !v.origins.exposed && !n.created && n.overlay == nil && n.lowerEntry() == nil {
-		v.origins.exposed = !v.inState(n.path())
+		v.origins.exposed, v.origins.since = !v.inState(n.path()), time.Now()
 	}
 }
 

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -19,11 +18,7 @@ func (v *view) linkNodePath(dir *node, name string) *node {
 		return nil
 	}
 
-	n := v.add(dir, name, v.emptyDir())
-	n.attr.Mode = fs.ModeSymlink | 0o777
-	n.mountPoint = true
-	n.target = v.nodePaths[i]
-	return n
+	return v.addLink(dir, name, v.nodePaths[i])
 }
 
 // findLinks looks up the links of linkNodePath in a directory, so that its listing has them.

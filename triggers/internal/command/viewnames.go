@@ -100,7 +100,7 @@ func (v *view) mkdirImplied(p string) error {
 
 // newName calls create with the path of a new name, and replies with its node.
 func (v *view) newName(dir uint64, name string, out *fuse.EntryOut, create func(p string) error) fuse.Status {
-	p, err := v.mayName(v.nodes[dir], name)
+	p, err := v.mayName(v.node(dir), name)
 	if err == nil {
 		err = v.noteReadOnly(p, create(p))
 	}
@@ -111,7 +111,7 @@ func (v *view) newName(dir uint64, name string, out *fuse.EntryOut, create func(
 	if err != nil {
 		return v.status(err)
 	}
-	n := v.add(v.nodes[dir], name, a)
+	n := v.add(v.node(dir), name, a)
 	n.visible, n.attr.Nlink = true, a.Nlink
 	n.created = n.created || !a.Mode.IsRegular() // a new name of a file is a hard link
 	v.noteNamed(n, name)
@@ -130,21 +130,21 @@ func (v *view) Mkdir(_ <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse
 // Symlink creates only links that stay within what the program sees. They belong to the function's
 // owner, so functions would follow them anywhere.
 func (v *view) Symlink(_ <-chan struct{}, h *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
-	if !v.nodes[h.NodeId].visible || path.IsAbs(target) || slices.Contains(strings.Split(target, "/"), "..") {
+	if !v.node(h.NodeId).visible || path.IsAbs(target) || slices.Contains(strings.Split(target, "/"), "..") {
 		return fuse.EPERM
 	}
 	return v.newName(h.NodeId, name, out, func(p string) error { return v.call.Host.Symlink(target, p) })
 }
 
 func (v *view) Link(_ <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
-	old := v.nodes[in.Oldnodeid]
+	old := v.node(in.Oldnodeid)
 	if old.mayChange() != nil || !old.attr.Mode.IsRegular() || old.path() == "" {
 		return fuse.EPERM
 	}
 	if old.guard != nil {
 		return v.status(v.refuseReading(old))
 	}
-	if old.lowerEntry() != nil || crossesWork(old.path(), v.nodes[in.NodeId].below(name)) {
+	if old.lowerEntry() != nil || crossesWork(old.path(), v.node(in.NodeId).below(name)) {
 		return fuse.EXDEV
 	}
 	return v.newName(in.NodeId, name, out, func(p string) error {
@@ -162,7 +162,7 @@ func crossesWork(a, b string) bool { return within(a, wake.WorkDir) != within(b,
 
 // Readlink refuses a link that the Host would not follow, because the kernel is about to.
 func (v *view) Readlink(_ <-chan struct{}, h *fuse.InHeader) ([]byte, fuse.Status) {
-	n := v.nodes[h.NodeId]
+	n := v.node(h.NodeId)
 	if n.mountPoint {
 		return []byte(n.target), fuse.OK
 	}
@@ -206,7 +206,7 @@ func (v *view) mayRemove(dir *node, name string) (*node, error) {
 }
 
 func (v *view) Unlink(_ <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
-	dir := v.nodes[h.NodeId]
+	dir := v.node(h.NodeId)
 	n, err := v.mayRemove(dir, name)
 	switch {
 	case err != nil:
@@ -232,7 +232,7 @@ func (v *view) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newName str
 	if in.Flags&^unix.RENAME_NOREPLACE != 0 { // the kernel has checked that one
 		return fuse.EINVAL
 	}
-	from, to := v.nodes[in.NodeId], v.nodes[in.Newdir]
+	from, to := v.node(in.NodeId), v.node(in.Newdir)
 	if crossesWork(from.below(oldName), to.below(newName)) {
 		return fuse.EXDEV
 	}
@@ -303,11 +303,11 @@ func (v *view) OpenDir(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fu
 	if len(v.listings) >= maxOpen {
 		return fuse.Status(unix.EMFILE)
 	}
-	if n := v.nodes[in.NodeId]; n.guard != nil && n.guard.missing != nil {
+	if n := v.node(in.NodeId); n.guard != nil && n.guard.missing != nil {
 		return v.status(v.refuseReading(n))
 	}
 	v.handles++
-	v.listings[v.handles], out.Fh = &listing{dir: v.nodes[in.NodeId]}, v.handles
+	v.listings[v.handles], out.Fh = &listing{dir: v.node(in.NodeId)}, v.handles
 	return fuse.OK
 }
 

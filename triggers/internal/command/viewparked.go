@@ -15,7 +15,7 @@ const maxParked = 64
 
 // park reports whether it keeps a file open that the program has closed.
 func (v *view) park(n *node) bool {
-	isPlain := n.flag == readWrite && n.pending == (wake.Change{}) && n.path() != ""
+	isPlain := n.flag&wake.OpenWrite != 0 && n.pending == (wake.Change{}) && n.path() != ""
 	if !n.again || !isPlain {
 		return false
 	}

@@ -2,9 +2,12 @@ package command
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"log"
+	"os"
+	"slices"
 	"sync"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -19,45 +22,134 @@ type fuseBuffers struct{ in, out [maxTransfer + 8<<10]byte }
 
 var bufferPool = sync.Pool{New: func() any { return new(fuseBuffers) }}
 
-// serve answers the kernel's requests in turn, until the last process of the sandbox has gone and
-// the mount with it. It closes fd, and returns the notes for the call's log.
-func (v *view) serve(fd int) (notes []string) {
-	protocol := fuse.NewProtocolServer(v, &fuse.MountOptions{
+// A connection serves the mount of a sandbox, from the view of one program after the other. See
+// viewids.go for what keeps them apart.
+type connection struct {
+	fuse.RawFileSystem // the view
+	device             *os.File
+	ended              chan struct{} // closed when the mount has gone
+
+	mu            sync.Mutex // held during a request; taken before Call.Lock
+	view          *view      // nil between programs
+	base, handles uint64     // for the next view
+}
+
+// connect serves a mount until the last process of its sandbox has gone, and then closes fd.
+func connect(fd int, v *view) *connection {
+	c := &connection{RawFileSystem: v, device: os.NewFile(uintptr(fd), "fuse"), view: v, ended: make(chan struct{})}
+	protocol := fuse.NewProtocolServer(c, &fuse.MountOptions{
 		MaxWrite: maxTransfer, MaxBackground: 16, ExtraCapabilities: fuse.CAP_WRITEBACK_CACHE | fuse.CAP_DONT_MASK,
 		DisableReadDirPlus: true, EnableSymlinkCaching: true, ExplicitDataCacheControl: true,
 		Logger: log.New(io.Discard, "", 0), // it reports each kind of request that it does not know
 		PanicHandler: func(cause any) fuse.Status {
-			return v.status(fmt.Errorf("internal error in the program's file system: %v", cause))
+			return c.view.status(fmt.Errorf("internal error in the program's file system: %v", cause))
 		},
 	})
+	go c.serve(fd, protocol)
+	return c
+}
+
+// The offsets in the header of a request, and the requests that have no reply.
+const (
+	offsetOpcode, offsetNode             = 4, 16
+	opForget, opInterrupt, opBatchForget = 2, 36, 42
+)
+
+// serve answers the kernel's requests in turn.
+func (c *connection) serve(fd int, protocol *fuse.ProtocolServer) {
+	defer close(c.ended)
+	defer c.device.Close()
 	b := bufferPool.Get().(*fuseBuffers)
 	defer bufferPool.Put(b)
+
 	for {
 		n, err := unix.Read(fd, b.in[:])
 		if err == unix.EINTR || err == unix.ENOENT { // the latter: the request was interrupted
 			continue
 		}
 		if err != nil {
-			if err != unix.ENODEV && err != unix.ECONNABORTED {
-				v.fail(fmt.Errorf("read a request of the program's file system: %w", err))
-			}
-			break
+			c.noteEnd(err)
+			return
 		}
-		v.call.Lock.Lock()
-		size, status := protocol.HandleRequest([][]byte{b.in[:n]}, [][]byte{b.out[:]})
-		v.call.Lock.Unlock()
-		if !status.Ok() {
-			size = errorReply(b, status)
+
+		op := binary.NativeEndian.Uint32(b.in[offsetOpcode:])
+		if op == opForget || op == opInterrupt || op == opBatchForget {
+			continue
 		}
-		if size > 0 {
+		if size := c.answer(protocol, b, n); size > 0 {
 			_, _ = unix.Write(fd, b.out[:size]) // fails if no process waits for it any more
 		}
 	}
-	unix.Close(fd)
-	v.call.Lock.Lock()
-	defer v.call.Lock.Unlock()
-	v.finish()
-	return v.notes()
+}
+
+func (c *connection) noteEnd(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != unix.ENODEV && err != unix.ECONNABORTED && c.view != nil {
+		c.view.fail(fmt.Errorf("read a request of the program's file system: %w", err))
+	}
+}
+
+// answer writes the reply to a request of n bytes, and returns its size.
+func (c *connection) answer(protocol *fuse.ProtocolServer, b *fuseBuffers, n int) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.view == nil || !c.view.ids.has(binary.NativeEndian.Uint64(b.in[offsetNode:])) {
+		return errorReply(b, fuse.Status(unix.ESTALE))
+	}
+
+	c.view.call.Lock.Lock()
+	defer c.view.call.Lock.Unlock()
+	size, status := protocol.HandleRequest([][]byte{b.in[:n]}, [][]byte{b.out[:]})
+	if !status.Ok() {
+		return errorReply(b, status)
+	}
+	return size
+}
+
+// attach makes the connection serve a new view.
+func (c *connection) attach(v *view) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	v.ids.base, v.handles = c.base, c.handles
+	c.RawFileSystem, c.view = v, v
+}
+
+// detach ends the requests to the view, and reports whether there was one.
+func (c *connection) detach() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	v := c.view
+	if v != nil {
+		c.base, c.handles = v.ids.base+uint64(len(v.nodes)), v.handles
+	}
+	c.RawFileSystem, c.view = nil, nil
+	return v != nil
+}
+
+// forget makes the kernel forget a detached view, and reports whether it has.
+func (c *connection) forget(v *view) bool {
+	if !v.isForgettable() {
+		return false
+	}
+	for e := range v.ids.asked {
+		_, err := c.device.Write(invalidation(e))
+		if err != nil && !errors.Is(err, unix.ENOENT) { // the kernel need not have the name
+			return false
+		}
+	}
+	return true
+}
+
+// invalidation returns the notification FUSE_NOTIFY_INVAL_ENTRY for a name.
+func invalidation(e entry) []byte {
+	const header, code = 32, 3
+	b := slices.Concat(make([]byte, header), []byte(e.name), []byte{0})
+	binary.NativeEndian.PutUint32(b[0:], uint32(len(b)))
+	binary.NativeEndian.PutUint32(b[4:], code)
+	binary.NativeEndian.PutUint64(b[16:], e.dir.id)
+	binary.NativeEndian.PutUint32(b[24:], uint32(len(e.name)))
+	return b
 }
 
 // errorReply writes the reply to a request that could not be parsed, and returns its size. Both

@@ -13,9 +13,9 @@ import (
 )
 
 // Scripts keep logs, counters and databases beside themselves, and in their home folder. The view
-// serves such a directory as an overlay. Its lower layer is read-only: the function's own files, and
-// the record of its terminal. Every other name stands for that name in a directory of the Host, most
-// often in wake.Cmd.State. A node then has its path in the Host, which is not the one that the
+// serves such a directory as an overlay. Its lower layer is read-only: the function's own files,
+// and the record of its terminal. Every other name stands for that name in a directory of the Host,
+// most often in wake.Cmd.State. A node then has its path in the Host, which is not the one that the
 // program uses. viewcopies.go has the changes to the lower layer.
 
 // state is the state directory of a program.
@@ -25,6 +25,7 @@ type state struct {
 	checked  bool              // it is missing, or was found to be private
 	gone     map[string]bool   // the lines of goneFile
 	created  []*node           // by this program
+	extended []*node           // the files that were left out, and that it is the first to write
 	copies   []string          // the copies that the program got in place of own files
 	outdated []string          // the copies that it did not get, because their own files have changed
 }

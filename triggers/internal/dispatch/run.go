@@ -214,7 +214,7 @@ func (d *Dispatcher) conclude(
 		end.Err = fmt.Errorf("it ran %d times, and each time its reads conflicted with another change: %w",
 			e.Conflicts+1, end.Err)
 	}
-	if spec.Failures {
+	if spec.Failures && (end.Failure == nil || !end.Failure.Unfit) {
 		return d.failedWithCall(ctx, call, t, spec, end, e)
 	}
 	return d.failed(ctx, call, t, end, run.ReportOf(e), e)

@@ -70,6 +70,7 @@ var errDisksFull = fs.Errorf("call", fs.KindNoSpace, "", "the disks are full; de
 type FunctionError struct {
 	Msg        string
 	Permanent  bool           // no retry can succeed
+	Unfit      bool           // see worker.Outcome
 	RetryAfter time.Duration  // if not 0, it asked to be called again after this, using no attempt
 	Outage     *egress.Outage // a server that was unavailable, or nil
 	Obstacle   *gate.Obstacle // a file that it was kept from, or nil

@@ -106,6 +106,7 @@ type Response struct {
 
 	// With wasFailure, the fields of the FunctionError:
 	Permanent  bool           `json:"permanent,omitempty"`
+	Unfit      bool           `json:"unfit,omitempty"`
 	RetryAfter time.Duration  `json:"retry_after_ns,omitempty"`
 	Outage     *egress.Outage `json:"outage,omitempty"`     // release 0.5.0 reports none
 	Obstacle   *gate.Obstacle `json:"obstacle,omitempty"`   // release 0.6.0 goes by RetryAfter
@@ -131,7 +132,7 @@ func (a *Response) Err() error {
 				locked = older.Path
 			}
 		}
-		return &FunctionError{a.Error, a.Permanent, a.RetryAfter, a.Outage, a.Obstacle, a.Conflicted, locked}
+		return &FunctionError{a.Error, a.Permanent, a.Unfit, a.RetryAfter, a.Outage, a.Obstacle, a.Conflicted, locked}
 	case wasRefused:
 		return fs.E("propose", a.Kind, "", cause)
 	}
@@ -164,7 +165,7 @@ func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 			"canceled: the node is stopping, or the leader no longer waits")
 	}
 	if failed, ok := err.(*FunctionError); ok {
-		a.Error, a.Permanent, a.RetryAfter = failed.Msg, failed.Permanent, failed.RetryAfter
+		a.Error, a.Permanent, a.Unfit, a.RetryAfter = failed.Msg, failed.Permanent, failed.Unfit, failed.RetryAfter
 		a.Outage = failed.Outage
 		a.Obstacle = failed.Obstacle
 		a.Conflicted = failed.conflicted

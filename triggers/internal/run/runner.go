@@ -194,6 +194,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	}
 	h.Confine(prog.Spec)
 	h.ServeFiles(prog.Files)
+	h.AllowAppends(prog.Spec)
 	h.SetEventFiles(filesOf(call))
 	if pass != nil {
 		h.Admit(call, pass)
@@ -252,7 +253,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		reads := h.Tx().Pre
 		out.Reason += v.Redact(suggestNeeds(prog.Spec, call, pass, reads, &out))
 		failure := &FunctionError{
-			Msg: out.Reason, Permanent: out.Permanent, RetryAfter: out.RetryAfter,
+			Msg: out.Reason, Permanent: out.Permanent, Unfit: out.Unfit, RetryAfter: out.RetryAfter,
 			Outage: outageBehind(&out, &h.Scope),
 		}
 		err = failure

@@ -32,7 +32,7 @@ func Try(ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, 
 		e.Result = calllog.ResultFailed
 		e.Error = err.Error()
 	}
-	if prog.Spec.Failures && end.Kind == endFailure && end.Failure != nil {
+	if prog.Spec.Failures && end.Kind == endFailure && end.Failure != nil && !end.Failure.Unfit {
 		e.Output += r.tryFailure(ctx, &t, prog, call[0], e.Error)
 	}
 	return e, err

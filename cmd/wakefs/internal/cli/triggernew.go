@@ -47,9 +47,9 @@ the files that those mention. A venv, a conda environment and node_modules are u
 To change the command or a script, run this again. The command runs in a sandbox; for one that
 needs the whole machine, see "wakefs watch --exec".
 
-A call fails if it reads a file of this folder, of your home folder or of ~/.config that has not
-come along. Then add --with NAME to bring that, or --without NAME to begin without it. What the
-command writes beside its script and into its home folder is there at its next call.
+A call fails if it reads a file of this folder or of your home folder that has not come along.
+Then add --with NAME to bring that, or --without NAME to begin without it. What the command writes
+beside its script and into its home folder is there at its next call.
 
 --run SCRIPT is short for "-- INTERPRETER SCRIPT {file} {out}", and prints the command that it chose.
 

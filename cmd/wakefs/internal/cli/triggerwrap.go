@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -38,6 +39,8 @@ func commandFlags(o *wrap.Options) *pflag.FlagSet {
 	f.StringArrayVar(&o.Read, "read", nil, "a further folder in wakefs that the command reads")
 	f.StringArrayVar(&o.Write, "write", nil, "a further folder in wakefs that the command changes")
 	f.StringSliceVar(&o.Budget, "budget", nil, "the limits for one file, such as memory=4GiB,cpu=1h,wall=1h")
+	f.BoolVar(&o.Warm, "warm", false, "make the imports of a script in Python once, and fork it for each file")
+	f.StringArrayVar(&o.Append, "append", nil, "a file that the command only appends to, so that calls need not take turns")
 	f.IntVar(&o.Concurrency, "concurrency", 0,
 		"how many files are handled at once (default as many as there are workers, or 1 with --server)")
 	return f
@@ -154,7 +157,9 @@ func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
 	} else if o.Stdout == "" && !strings.Contains(strings.Join(f.Command, " "), "{out}") {
 		fmt.Fprintln(out, "what it prints goes to the log; to keep that, add --stdout '{out}/{name}.txt'")
 	}
-	if !f.InResults {
+	if !f.InResults && os.Geteuid() != 0 {
+		fmt.Fprintf(out, "what it writes into its current folder is kept in %s, or from triggers/USER in /state/USER.%s\n", f.State, o.Name)
+	} else if !f.InResults {
 		fmt.Fprintf(out, "what it writes into its current folder is kept in %s\n", f.State)
 	}
 	if both := o.OtherCase(); both != "" {

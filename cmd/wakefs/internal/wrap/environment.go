@@ -51,7 +51,8 @@ func terminalPath() []string {
 func (e *environment) useActive() error {
 	for _, dir := range terminalPath() {
 		root := filepath.Dir(dir)
-		isBin := slices.Contains([]string{"bin", ".bin"}, filepath.Base(dir)) // conda's condabin is always in PATH
+		// conda's condabin is always in PATH.
+		isBin := slices.Contains([]string{"bin", ".bin"}, filepath.Base(dir))
 		if !isBin || !isEnvironment(root) || !exists(dir) {
 			continue
 		}

@@ -154,8 +154,9 @@ func (b *builder) bring(word string) error {
 		}
 	}
 
-	// The command may have this very path in its text. Settings it finds by the home folder.
-	if path.IsAbs(word) && isReadableInPlace(local) && !strings.Contains(strings.TrimPrefix(local, b.home), "/.") {
+	// The command may have this very path in its text, where the sandbox has a folder of its own.
+	isSettings := strings.Contains(strings.TrimPrefix(local, b.home), "/.")
+	if path.IsAbs(word) && withinAny(local, []string{"/tmp", "/etc"}) && !isSettings && isReadableInPlace(local) {
 		return b.link(local)
 	}
 	return nil

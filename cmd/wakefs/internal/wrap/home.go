@@ -7,7 +7,6 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/terminal"
 )
 
@@ -27,18 +26,10 @@ func (b *builder) homeIsHere() bool {
 	return b.roots[0] == b.home && b.record.Home != terminal.Temporary
 }
 
-// isWatched reports whether the command must not miss what a folder has. Programs look into too many
-// of those in a home folder for files that they can do without.
-func (b *builder) isWatched(label, local string) bool {
+// isShared reports whether a directory is one in the home folder that all programs look into.
+func (b *builder) isShared(local string) bool {
 	name, inHome := strings.CutPrefix(local, b.home+"/")
-	switch {
-	case b.home == "" || !inHome || strings.Contains(name, "/") || name == ".config":
-		return true
-	case name == ".local" || name == ".cache":
-		return false
-	}
-	isCurrent := strings.HasPrefix(label, terminal.Current) && name[0] != '.'
-	return isCurrent || b.folders[label]
+	return b.home != "" && inHome && slices.Contains(terminal.SharedFolders, name)
 }
 
 // homeWords are the ways to name the home folder, in several languages.
@@ -100,7 +91,7 @@ func (b *builder) suggest(local string) error {
 	info, err := os.Stat(local)
 	switch {
 	case err != nil || label == "" || b.record.Owns(label):
-	case script.Within(name, ".cache") || slices.Contains(terminal.SharedFolders, name):
+	case name == ".cache" || b.isShared(local):
 	case environmentOf(local) != "":
 		return b.link(local)
 	case strings.HasPrefix(label, terminal.Current):

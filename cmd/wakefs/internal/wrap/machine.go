@@ -22,6 +22,11 @@ var (
 // warnOfMachine names what the scripts use of this machine, and would not find in the sandbox.
 func (b *builder) warnOfMachine() {
 	visible := append([]string{"/dev", "/proc"}, b.NodePaths...)
+	for _, dir := range []string{b.roots[0], b.home} {
+		if dir != "" && !withinAny(dir, []string{"/tmp", "/etc"}) && dir != "/" {
+			visible = append(visible, dir)
+		}
+	}
 	given := slices.Concat(sandboxVariables, b.o.Secrets)
 	for _, setting := range b.variables() {
 		name, _, _ := strings.Cut(setting, "=")

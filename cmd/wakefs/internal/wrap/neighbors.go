@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
@@ -169,6 +170,12 @@ func (m *mentions) has(name string, isDir bool) bool {
 	}
 
 	extension := path.Ext(name)
+	if _, err := strconv.Atoi(strings.TrimPrefix(extension, ".")); err == nil && !isDir && strings.Count(name, ".") > 1 {
+		if m.has(strings.TrimSuffix(name, extension), false) { // a rotated log, such as job.log.1
+			return true
+		}
+	}
+
 	isModule := isDir || slices.Contains(moduleExtensions, extension)
 	if isModule && slices.Contains(m.modules, strings.TrimSuffix(name, extension)) {
 		return true

@@ -133,7 +133,8 @@ func (b *builder) copyAll(w wish, files []found) bool {
 	for _, f := range files {
 		e := terminal.Entry{Kind: terminal.Folder, Path: w.label + f.below}
 		if !f.info.IsDir() {
-			if left -= f.info.Size()*4/3 + int64(len(e.String())); left < 0 {
+			left -= f.info.Size()*4/3 + int64(len(e.String()))
+			if left < 0 {
 				return false
 			}
 			data, err := os.ReadFile(w.local + f.below)
@@ -215,7 +216,7 @@ func (b *builder) survey(prefix, dir string) error {
 		label, local := prefix+e.Name(), filepath.Join(dir, e.Name())
 		info, err := os.Stat(local)
 		switch {
-		case err != nil || terminal.IsCache(e.Name()) && !b.folders[label]:
+		case err != nil || terminal.IsCache(e.Name()):
 		case info.IsDir():
 			if err := b.surveyFolder(label, local); err != nil {
 				return err
@@ -236,10 +237,10 @@ func (b *builder) surveyFolder(label, local string) error {
 	switch kind := b.entries[label].Kind; {
 	case kind != "" && kind != terminal.Folder:
 		return nil
-	case b.record.Owns(label) || !b.isWatched(label, local):
+	case b.record.Owns(label):
 		b.enter(terminal.Entry{Kind: terminal.Folder, Path: label})
 		return nil
-	case b.folders[label] || local == b.home+"/.config" || len(b.entries) < manyNames && tree(local, smallFolder) != nil:
+	case b.folders[label] || b.isShared(local) || len(b.entries) < manyNames && tree(local, smallFolder) != nil:
 		b.enter(terminal.Entry{Kind: terminal.Folder, Path: label})
 		return b.survey(label+"/", local)
 	}
@@ -275,6 +276,7 @@ func (b *builder) writeRecord() error {
 
 // prepareHome settles the kind of the home folder, and what it has besides the terminal's names.
 func (b *builder) prepareHome() {
+	b.record.CurrentPath, b.record.HomePath = b.roots[0], b.home
 	prefix := terminal.Home
 	if b.homeIsHere() && !b.InResults {
 		b.record.Home, prefix = terminal.Same, terminal.Current

@@ -25,7 +25,7 @@ func TestRecordOfHome(t *testing.T) {
 	f := compiled(t, o)
 	for kind, want := range map[terminal.Kind]string{
 		terminal.Copy:          "~/.config/app/rc ~/.gitconfig",
-		terminal.LeftOut:       "~/.config/app/other ~/Documents/letter",
+		terminal.LeftOut:       "~/.config/app/other ~/.m2/settings.xml ~/.ssh/key ~/Documents/letter",
 		terminal.LeftOutFolder: "~/.config/browser",
 		terminal.Link:          "~/job",
 	} {

@@ -86,6 +86,7 @@ func (b *builder) directives() (lines []string) {
 	add("allow read", script.QuotePath, b.o.Read...)
 	add("allow write", script.QuotePath, append(written, b.o.Write...)...)
 	add("allow tcp", strings.TrimSpace, b.o.Servers...)
+	add("append", b.appendGlob, b.o.Append...)
 	add("secret", strings.TrimSpace, b.o.Secrets...)
 	add("budget", strings.TrimSpace, b.o.Budget...)
 	if b.o.Settle != 0 {

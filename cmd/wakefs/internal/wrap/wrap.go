@@ -49,7 +49,9 @@ type Options struct {
 	Servers     []string
 	Loopback    bool
 	Budget      []string
-	Concurrency int // 0 chooses it
+	Concurrency int      // 0 chooses it
+	Warm        bool     // see wake.Terminal
+	Append      []string // the files that the command only appends to
 }
 
 // isPerFolder reports whether the function is called once for a folder, not for each of its files.
@@ -117,7 +119,7 @@ func New(o Options) (*Function, error) {
 
 	steps := []func() error{
 		b.checkOptions, b.checkSchedule, b.checkUnit, b.checkHotFolder, b.addWithout, b.chooseCommand, b.checkLine,
-		b.addProgram, b.addArguments, b.addWith, b.addCalled, b.env.useActive,
+		b.addProgram, b.addArguments, b.addWith, b.checkWarm, b.checkAppends, b.addCalled, b.env.useActive,
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {

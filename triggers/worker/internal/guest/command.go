@@ -21,6 +21,7 @@ func (h *client) RunCommand(cmd *wake.Cmd) (exit wake.Exit, err error) {
 		err := h.call(protocol.OpTerminal, func(c *protocol.Conn) {
 			c.PutString(t.Record)
 			c.PutStrings(t.Line)
+			c.PutBool(t.Warm)
 		}, nil)
 		if err != nil {
 			return exit, err

@@ -57,7 +57,7 @@ const (
 	OpNoRedirects    // nothing; the next request follows no redirects
 	OpAgain          // nothing
 	OpUsage          // a UsageQuery, Unix time → error, a page of rows, whether there are more
-	OpTerminal       // record, line; the next command has this wake.Terminal
+	OpTerminal       // record, line, warm; the next command has this wake.Terminal
 	OpFailure        // → the reason, or nothing
 	OpUnit           // path, folders to skip → error, its own parts, sources
 	OpMade           // directory, pattern → whether the call has made such a file

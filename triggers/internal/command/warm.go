@@ -1,0 +1,169 @@
+package command
+
+import (
+	_ "embed"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/triggers/terminal"
+)
+
+// A script in Python spends most of its time importing. For a warm start, a parent process makes
+// those imports once, stays in the kept sandbox, and forks for each job. It never reads a job, and
+// it adopts all that a job starts, so it knows when that has ended. This file is the side of the
+// init process, and warm.py that of the parent. The parent sends these messages:
+//
+//	ready            it has made the imports
+//	cold REASON      a fork would break one; it exits
+//	status NUMBER    the job's process has ended, with this status of wait(2)
+//	alone NANOS      all others have too; the CPU time of the parent and of all its jobs
+
+//go:embed warm.py
+var parentSource string
+
+// warmStart is what an init process keeps for the jobs of one script.
+type warmStart struct {
+	key    []string // what the imports may depend on
+	parent *parent  // nil if the script runs cold
+	cold   string   // why it does
+}
+
+// A parent is the process that forks. It is the child of the job that it has forked last.
+type parent struct {
+	pid, socket int
+	pristine    inheritance
+	cpu         time.Duration
+	ended       bool
+}
+
+// prepare starts the parent for a job, unless it has one or needs none.
+func (w *warmStart) prepare(j *job) error {
+	var key []string
+	if j.Script > 0 {
+		env := slices.DeleteFunc(slices.Clone(j.Env), func(v string) bool { return strings.HasPrefix(v, javaOptions) })
+		key = slices.Concat([]string{j.Dir}, j.Args[:j.Script+1], env)
+	}
+	if slices.Equal(key, w.key) {
+		return nil
+	}
+
+	if err := w.dismiss(); err != nil || key == nil {
+		return err
+	}
+	if err := w.startParent(j); err != nil {
+		return err
+	}
+
+	reason, isCold := strings.CutPrefix(w.parent.receive(), "cold ")
+	if !isCold && reason == "ready" && w.parent.pristine.read(w.parent.pid) {
+		w.key = key
+		return nil
+	}
+	if !isCold {
+		reason = "its imports have ended the process"
+	}
+	err := w.dismiss()
+	w.key, w.cold = key, fmt.Sprintf("%.300s", reason)
+	return err
+}
+
+func (w *warmStart) startParent(j *job) error {
+	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return fmt.Errorf("connect to the warm process: %w", err)
+	}
+	defer unix.Close(pair[1])
+
+	start := *j
+	start.Args = slices.Concat(j.Args[:j.Script], []string{"-c", parentSource, j.Args[j.Script]})
+	w.parent = &parent{socket: pair[0]}
+	w.parent.pid, err = start.start([]int{0, 1, 2, pair[1]})
+	return err
+}
+
+// dismiss ends the parent, with all that its imports have started.
+func (w *warmStart) dismiss() error {
+	p := w.parent
+	*w = warmStart{}
+	if p == nil {
+		return nil
+	}
+
+	unix.Close(p.socket)
+	for {
+		_ = unix.Kill(-1, unix.SIGKILL) // it fails if no process is left
+		if alone, err := reapAll(); alone || err != nil {
+			return err
+		}
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// isUntouched reports whether the parent, if there is one, is as it was after its imports.
+func (w *warmStart) isUntouched() bool {
+	var now inheritance
+	p := w.parent
+	return p == nil || !p.ended && now.read(p.pid) && now == p.pristine && !isReadable(p.socket, 0)
+}
+
+// receive returns the next message, or "" if the parent has ended.
+func (p *parent) receive() string {
+	text, fds, err := receiveFrom(p.socket)
+	closeAll(fds)
+	p.ended = p.ended || err != nil || len(text) == 0
+	return string(text)
+}
+
+// fork starts a job.
+func (p *parent) fork(j *job, streams []int) error {
+	if err := sendTo(p.socket, []byte(strings.Join(j.Args[j.Script:], "\x00")), streams...); err != nil {
+		return fmt.Errorf("pass the arguments to the warm process: %w", err)
+	}
+	return nil
+}
+
+func (p *parent) wait() (status syscall.WaitStatus, err error) {
+	if _, err := fmt.Sscanf(p.receive(), "status %d", &status); err != nil {
+		return status, errors.New("the warm process that had forked it has ended")
+	}
+	return status, nil
+}
+
+func (p *parent) isAlone(timeout time.Duration) (bool, error) {
+	if p.ended {
+		return coldChild(0).isAlone(timeout)
+	}
+	if !isReadable(p.socket, timeout) {
+		return false, nil
+	}
+	_, err := fmt.Sscanf(p.receive(), "alone %d", &p.cpu)
+	return err == nil, nil
+}
+
+func (p *parent) spared() int { return p.pid }
+
+// minSuggested is the shortest start for which a trial suggests a warm one.
+const minSuggested = 100 * time.Millisecond
+
+// suggestWarm returns a note if, in a trial, a script has taken most of its time to get to its
+// input.
+func (v *view) suggestWarm(j *job) string {
+	isScript := strings.HasPrefix(path.Base(j.File), "python") && terminal.ScriptIndex(j.Args) > 0
+	if v.typed == nil || v.typed.realHome == "" || v.typed.wantsWarm || !isScript || !v.origins.exposed {
+		return ""
+	}
+
+	start, whole := v.origins.since.Sub(v.started), time.Since(v.started)
+	if start < max(minSuggested, whole/2) {
+		return ""
+	}
+	return fmt.Sprintf("took %s of %s before it read its input; to make its imports only once, %s --warm",
+		start.Round(time.Millisecond), whole.Round(time.Millisecond), repeatNew)
+}
