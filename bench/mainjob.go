@@ -57,7 +57,7 @@ type jobSide struct {
 // A job is a row with its files on the local disk.
 type job struct {
 	*jobRow
-	dir   string // has job.sh, and the inputs in files
+	dir   string // has the script job, and the inputs in files
 	count int    // of the inputs
 }
 
@@ -127,7 +127,12 @@ func (j *job) prepare(ctx context.Context, divisor int) error {
 		return err
 	}
 	j.count = len(inputs)
-	return os.WriteFile(filepath.Join(j.dir, "job.sh"), []byte("#!/bin/bash\nset -e\n"+j.script+"\n"), 0o755)
+
+	head := "#!/bin/bash\nset -e\n"
+	if j.inPython {
+		head = "#!/usr/bin/python3\n"
+	}
+	return os.WriteFile(filepath.Join(j.dir, "job"), []byte(head+j.script+"\n"), 0o755)
 }
 
 // measure copies the inputs into dir/in, and returns the seconds until wait has returned, and the
@@ -161,7 +166,7 @@ func (j *job) inLoop(ctx context.Context) (took float64, digest string, err erro
 	defer stop()
 	watcher := exec.CommandContext(ctx, "inotifywait", "-m", "-e", "close_write,moved_to", "--format", "%w%f", dir+"/in")
 	runner := exec.CommandContext(ctx, "bash", "-c", `stdbuf -oL head -n "$1" | xargs -P2 -I{} "$2" {} "$3"`,
-		"bash", strconv.Itoa(j.count), j.dir+"/job.sh", dir+"/out")
+		"bash", strconv.Itoa(j.count), j.dir+"/job", dir+"/out")
 
 	if runner.Stdin, err = watcher.StdoutPipe(); err != nil {
 		return 0, "", err
@@ -236,9 +241,9 @@ func (j *job) deploy(ctx context.Context, name string, nodes []*node) error {
 		return err
 	}
 
-	const steps = `"$1" function new $2 --in /$2/in --out /$2/out --flat -- ./job.sh {file} {out}
+	const steps = `"$1" function new $2 --in /$2/in --out /$2/out --flat $4 -- ./job {file} {out}
 		cp -r $2 "$3/triggers"`
-	if _, err := bash(ctx, j.dir, steps, first.binary, name, first.mount); err != nil {
+	if _, err := bash(ctx, j.dir, steps, first.binary, name, first.mount, j.flags); err != nil {
 		return err
 	}
 	for _, n := range nodes {

@@ -1,5 +1,7 @@
 package main
 
+import "fmt"
+
 // A jobRow is one job of the step main-job. Its parts are text for bash.
 type jobRow struct {
 	name  string
@@ -11,6 +13,9 @@ type jobRow struct {
 	inputs string
 	// script runs as SCRIPT FILE RESULTS, in the loop and as a function.
 	script string
+	// inPython says that script is no text for bash.
+	inPython bool
+	flags    string // for `function new`
 	// goBody, if set, is the function in place of the script.
 	goBody string
 	// digest prints what must be equal in two directories of results. The default is every file.
@@ -29,7 +34,17 @@ texts() {
 const (
 	upperScript = `tr a-z A-Z < "$1" > "$2/${1##*/}"`
 	allFiles    = `find . -type f -print0 | sort -z | xargs -0r sha256sum`
+
+	hasNumpy   = `/usr/bin/python3 -c 'import numpy'`
+	meanScript = `import os, sys, numpy
+with open(sys.argv[2] + "/" + os.path.basename(sys.argv[1]), "w") as result:
+    print(numpy.fromfile(sys.argv[1], numpy.uint8).mean(), file=result)`
 )
+
+// numbers returns the inputs of meanScript.
+func numbers(files int) string {
+	return fmt.Sprintf(`for i in $(seq $(n %d)); do seq $i 60000 > f$i; done`, files)
+}
 
 var (
 	aheadOfLoop = goal{ratioAtLeast, 1}
@@ -37,7 +52,7 @@ var (
 )
 
 var jobRows = []jobRow{{
-	name: "a Go script on 2,000 files", goal: aheadOfLoop,
+	name: "a Go script on 2,000 files", goal: goal{ratioAtLeast, 1 / 0.8},
 	inputs: `texts $(n 2000)`,
 	script: upperScript,
 	goBody: `data, err := c.ReadFile(e.Path)
@@ -47,12 +62,15 @@ var jobRows = []jobRow{{
 	return c.WriteFileFrom(Out+"/"+e.Name, bytes.ToUpper(data), e.Path)`,
 }, {
 	name: "Python with numpy, 20 files", goal: nearLoop,
-	needs:  `/usr/bin/python3 -c 'import numpy'`,
-	inputs: `for i in $(seq $(n 20)); do seq $i 60000 > f$i; done`,
-	script: `exec /usr/bin/python3 -c 'import sys, numpy
-print(numpy.fromfile(sys.argv[1], numpy.uint8).mean())' "$1" > "$2/${1##*/}"`,
+	needs: hasNumpy, inputs: numbers(20), script: meanScript, inPython: true,
 }, {
-	name: "gzip and sha256, 300 MB", goal: nearLoop,
+	name: "the same with --warm", goal: goal{ratioAtLeast, 3},
+	needs: hasNumpy, inputs: numbers(20), script: meanScript, inPython: true, flags: "--warm",
+}, {
+	name: "the same with --warm, 100 files", goal: goal{ratioAtLeast, 4},
+	needs: hasNumpy, inputs: numbers(100), script: meanScript, inPython: true, flags: "--warm",
+}, {
+	name: "gzip and sha256, 300 MB", goal: goal{ratioAtLeast, 1 / 1.15},
 	inputs: `line=$(printf 'a line of a log that says much the same as the one before it; %.0s' 1 2 3)
 		for i in 1 2 3; do head -c $(n 100)MB < <(seq -f "%.0f $line" ${i}000000 9999999) > f$i; done`,
 	script: `gzip -1 < "$1" > "$2/${1##*/}.gz"; sha256sum < "$1" > "$2/${1##*/}.sum"`,
@@ -72,11 +90,12 @@ print(numpy.fromfile(sys.argv[1], numpy.uint8).mean())' "$1" > "$2/${1##*/}"`,
 	inputs: `texts $(n 12)`,
 	script: `sleep 0.5; ` + upperScript,
 }, {
-	name: "a trivial shell script, 300 files", goal: goal{ratioAtLeast, 1.0 / 6},
+	name: "a trivial shell script, 300 files", goal: goal{ratioAtLeast, 1.0 / 3},
 	inputs: `texts $(n 300)`,
 	script: upperScript,
 }, {
-	name: "300 calls that append to one file", goal: goal{ratioAtLeast, 0.1},
+	name: "300 calls that append to one file", goal: goal{ratioAtLeast, 1 / 3.5},
+	flags:  "--append {out}/index.csv",
 	inputs: `texts $(n 300)`,
 	script: `echo "${1##*/},$(wc -l < "$1")" >> "$2/index.csv"`,
 	digest: `sort index.csv`,
@@ -85,7 +104,7 @@ print(numpy.fromfile(sys.argv[1], numpy.uint8).mean())' "$1" > "$2/${1##*/}"`,
 	inputs: `n 5000 > f`,
 	script: `for i in $(seq "$(cat "$1")"); do echo "line $i" >> "$2/${1##*/}"; done`,
 }, {
-	name: "unpacking 2,000 files",
+	name: "unpacking 2,000 files", goal: goal{ratioAtLeast, 1.0 / 6},
 	inputs: `for d in $(seq 20); do (mkdir -p tree/$d; cd tree/$d; texts $(n 100)); done
 		tar -C tree -cf f .; rm -r tree`,
 	script: `mkdir "$2/${1##*/}"; tar -C "$2/${1##*/}" -xf "$1"`,
