@@ -1,15 +1,9 @@
 package e2e
 
 import (
-	"archive/zip"
-	"bytes"
-	"crypto/sha256"
 	"encoding/csv"
 	"errors"
 	"fmt"
-	"image"
-	"image/png"
-	"io"
 	"io/fs"
 	"maps"
 	"math/rand/v2"
@@ -37,90 +31,6 @@ func TestSamplesAgainstTheirFiles(t *testing.T) {
 	for seed := range uint64(envInt(t, "WAKEFS_SEEDS", 1)) {
 		t.Run(fmt.Sprint("seed ", first+seed), func(t *testing.T) { newLab(t, first+seed).play() })
 	}
-}
-
-// A derived is what a sample must have made.
-type derived struct {
-	content string
-	sources []string
-}
-
-// A judgedSample says what a sample makes of the files below labIn. To add one, add a row.
-type judgedSample struct {
-	name string
-	out  string // its parameter Out, if it has one
-	// expect adds the results of one file, which has the given content.
-	expect func(results map[string]derived, file string, content []byte)
-	// isResult selects the files of which it must have no others; nil if it keeps old results.
-	isResult func(p string) bool
-	// read returns what is compared of a result; nil for its content.
-	read func(l *lab, p string) string
-}
-
-const labIn = "lab/in"
-
-func relocated(file, out string) string { return out + strings.TrimPrefix(file, labIn) }
-
-func below(dir string) func(string) bool {
-	return func(p string) bool { return strings.HasPrefix(p, dir+"/") }
-}
-
-var judgedSamples = []judgedSample{
-	{
-		name:     "checksum",
-		isResult: func(p string) bool { return below(labIn)(p) && path.Base(p) == "SHA256SUMS" },
-		expect: func(results map[string]derived, file string, content []byte) {
-			if list := path.Join(path.Dir(file), "SHA256SUMS"); list != file {
-				line := fmt.Sprintf("%x  %s\n", sha256.Sum256(content), path.Base(file))
-				results[list] = derived{results[list].content + line, append(results[list].sources, file)}
-			}
-		},
-	},
-	{
-		name: "textract", out: "text", isResult: below("text"),
-		expect: func(results map[string]derived, file string, content []byte) {
-			if path.Ext(file) == ".docx" {
-				results[relocated(file, "text")+".txt"] = derived{textOfDocx(content), []string{file}}
-			}
-		},
-		read: func(l *lab, p string) string { return strings.TrimSpace(l.read(p)) },
-	},
-	{
-		name: "csv2json", out: "json",
-		expect: func(results map[string]derived, file string, content []byte) {
-			if name, isTable := strings.CutSuffix(relocated(file, "json"), ".csv"); isTable {
-				rows := strings.Fields(string(content))[1:]
-				results[name+".json"] = derived{`[{"word":"` + strings.Join(rows, `"},{"word":"`) + `"}]`, []string{file}}
-			}
-		},
-		read: func(l *lab, p string) string { return strings.Join(strings.Fields(l.read(p)), "") },
-	},
-	{
-		name: "thumbnail",
-		expect: func(results map[string]derived, file string, content []byte) {
-			if path.Ext(file) == ".png" && path.Base(path.Dir(file)) != "thumbs" {
-				results[path.Join(path.Dir(file), "thumbs", path.Base(file))] = derived{sizeOfPNG(content), []string{file}}
-			}
-		},
-		read: func(l *lab, p string) string { return sizeOfPNG([]byte(l.read(p))) },
-	},
-}
-
-func textOfDocx(content []byte) string {
-	z, err := zip.NewReader(bytes.NewReader(content), int64(len(content)))
-	if err != nil {
-		return err.Error()
-	}
-	text, err := fs.ReadFile(z, "word/document.xml")
-	if err != nil {
-		return err.Error()
-	}
-	return strings.TrimSuffix(strings.TrimPrefix(string(text), "<d><p><t>"), "</t></p></d>")
-}
-
-func sizeOfPNG(content []byte) string {
-	size, err := png.DecodeConfig(bytes.NewReader(content))
-	return fmt.Sprint(size.Width, size.Height, err)
 }
 
 // A lab is a node whose samples watch one folder.
@@ -194,97 +104,6 @@ func (l *lab) install() {
 	for name, glob := range map[string]string{"checksum": "**", "textract": "**/*.docx", "csv2json": "**/*.csv", "thumbnail": "**"} {
 		l.ok("function", "run", name, "--over", "/"+labIn+"/"+glob)
 	}
-}
-
-// list returns the files or the folders below a folder, other than those of the samples.
-func (l *lab) list(top string, folders bool) (list []string) {
-	// Samples remove files meanwhile, so errors do not count.
-	_ = fs.WalkDir(os.DirFS(l.path()), top, func(p string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-		case d.Name() == "thumbs":
-			return fs.SkipDir
-		case d.IsDir() == folders && d.Name() != "SHA256SUMS" && d.Name()[0] != '.':
-			list = append(list, p)
-		}
-		return nil
-	})
-	return list
-}
-
-func (l *lab) oneOf(list []string) string { return list[l.rng.IntN(len(list))] }
-
-func (l *lab) content(ext string) []byte {
-	word := fmt.Sprint("w", l.rng.IntN(1000))
-	var b bytes.Buffer
-	switch ext {
-	case ".csv":
-		b.WriteString("word\n" + word + "\n")
-	case ".png":
-		l.must(png.Encode(&b, image.NewGray(image.Rect(0, 0, 1+l.rng.IntN(50), 1+l.rng.IntN(50)))))
-	case ".docx":
-		z := zip.NewWriter(&b)
-		w, err := z.Create("word/document.xml")
-		l.must(err)
-		_, err = io.WriteString(w, "<d><p><t>"+word+"</t></p></d>")
-		l.must(errors.Join(err, z.Close()))
-	default:
-		b.WriteString(word + "\n")
-	}
-	return b.Bytes()
-}
-
-// work makes random changes, without waiting for the samples.
-func (l *lab) work(changes int) {
-	for range changes {
-		files, folders := l.list("lab", false), l.list("lab", true)[1:]
-		ext := l.oneOf([]string{".csv", ".png", ".docx", ".txt"})
-		file := path.Join(l.oneOf(folders), fmt.Sprint(l.rng.IntN(5), ext))
-		kind := l.rng.IntN(13)
-		if kind > 2 && len(files) > 0 {
-			file = l.oneOf(files)
-		} else {
-			kind %= 3
-		}
-
-		other := path.Join(l.oneOf(folders), fmt.Sprint(l.rng.IntN(5), path.Ext(file)))
-		err := l.change(kind, file, other, l.oneOf(folders), l.oneOf(folders))
-		l.t.Logf("change %d of %s, with %s: %v", kind, file, other, err)
-	}
-}
-
-// change makes one change. The kernel may refuse it, as if a name is taken.
-func (l *lab) change(kind int, file, other, folder, parent string) error {
-	isFixed := strings.Count(folder, "/") == 1
-	switch user := labUsers[l.rng.IntN(len(labUsers))]; kind {
-	case 0, 1, 3:
-		return os.WriteFile(l.path(file), l.content(path.Ext(file)), 0o644)
-	case 2:
-		_, err := l.s3.OK(l.t.Context(), "PUT", "/"+file, l.content(path.Ext(file)))
-		return err
-	case 4:
-		if ext := path.Ext(file); ext == ".csv" || ext == ".txt" {
-			l.script("echo more >> mnt/%s", file)
-		}
-		return nil
-	case 5:
-		l.script("truncate -s 3M mnt/%s/sparse.bin", folder)
-		return nil
-	case 6:
-		return os.Rename(l.path(file), l.path(other))
-	case 7:
-		if isFixed {
-			return os.Mkdir(l.path(folder, l.oneOf([]string{"a", "b", "d"})), 0o755)
-		}
-		return syscall.Rename(l.path(folder), l.path(parent, l.oneOf([]string{"a", "e", "f"})))
-	case 8:
-		return os.Link(l.path(file), l.path(other))
-	case 9:
-		return errors.Join(os.Chmod(l.path(file), []fs.FileMode{0o600, 0o640, 0o644}[l.rng.IntN(3)]), os.Chown(l.path(file), user, user))
-	case 10:
-		return errors.Join(os.Chmod(l.path(folder), []fs.FileMode{0o700, 0o755}[l.rng.IntN(2)]), os.Chown(l.path(folder), user, user))
-	}
-	return os.Remove(l.path(file))
 }
 
 func (l *lab) read(p string) string {
