@@ -24,7 +24,7 @@ var (
 	In = "/archive"
 )
 
-const notes = ".by-hash" // the folder in In that has the path of each first copy
+const notes = ".by-hash" // the folder in In that has the paths of the first copies
 
 // Handle replaces the new file with a link to an identical one, or records it as the first copy.
 func Handle(c *wake.Context, e wake.Event) error {
@@ -38,24 +38,40 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if err != nil {
 		return err
 	}
-	// Record a path, not a hard link, which would keep the data after all copies are removed.
+	// Record paths, not hard links, which would keep the data after all copies are removed. A note
+	// has one for each owner and set of permissions, with NUL between them.
 	note := path.Join(In, notes, sum[:2], sum[2:])
-	first, err := c.ReadFile(note)
+	noted, err := c.ReadFile(note)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	same, err := equal(c, string(first), e.Path, sum)
-	if err != nil {
-		return err
+
+	var firsts []string
+	for _, first := range strings.Split(string(noted), "\x00") {
+		if !strings.HasPrefix(first, strings.TrimSuffix(In, "/")+"/") {
+			continue
+		}
+		info, err := c.Lstat(first)
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, wake.ErrNotDir) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+
+		same, err := equal(c, first, e.Path, sum)
+		switch {
+		case err != nil:
+			return err
+		case same && info.Ino() == e.Ino:
+			return nil
+		case same:
+			c.Logf("%s is a link to %s: saved %d bytes", e.Path, first, e.Size)
+			return errors.Join(c.Remove(e.Path), c.Link(first, e.Path))
+		}
+		firsts = append(firsts, first)
 	}
-	if !same {
-		return errors.Join(hideNotes(c), c.WriteFile(note, []byte(e.Path)))
-	}
-	if err := c.Remove(e.Path); err != nil {
-		return err
-	}
-	c.Logf("%s is a link to %s: saved %d bytes", e.Path, first, e.Size)
-	return c.Link(string(first), e.Path)
+	return errors.Join(hideNotes(c), c.WriteFile(note, []byte(strings.Join(append(firsts, e.Path), "\x00"))))
 }
 
 // hideNotes makes the notes folder private, because the notes reveal the hash of each file.
@@ -67,15 +83,9 @@ func hideNotes(c *wake.Context) error {
 	return errors.Join(c.MkdirAll(dir), c.Chmod(dir, 0o700))
 }
 
-// equal reports whether first is a separate file that can replace second.
+// equal reports whether first can replace second.
 func equal(c *wake.Context, first, second, sum string) (bool, error) {
-	if !strings.HasPrefix(first, strings.TrimSuffix(In, "/")+"/") {
-		return false, nil
-	}
 	a, err := c.Lstat(first)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
 	if err != nil {
 		return false, err
 	}
@@ -83,7 +93,7 @@ func equal(c *wake.Context, first, second, sum string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if a.Ino() == b.Ino() || a.Size() != b.Size() || a.Mode() != b.Mode() || a.UID() != b.UID() || a.GID() != b.GID() {
+	if a.Size() != b.Size() || a.Mode() != b.Mode() || a.UID() != b.UID() || a.GID() != b.GID() {
 		return false, nil
 	}
 	ofFirst, err := attributes(c, first)

@@ -37,6 +37,11 @@ func TestHandle(t *testing.T) {
 	if ino("/archive/private") == ino("/archive/a") {
 		t.Error("a private file is shared with a public one")
 	}
+	w.Write("/archive/later", "same")
+	handle("/archive/later")
+	if ino("/archive/later") != ino("/archive/a") {
+		t.Error("the private file has taken the place of the first public one")
+	}
 
 	w.Write("/archive/plain", "tagged")
 	w.Write("/archive/tagged", "tagged")
