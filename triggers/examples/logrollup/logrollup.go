@@ -4,10 +4,12 @@
 // A rotated log has several parts, each with its own row. A part is identified by its first line,
 // so it is counted only once as it grows, is renamed to app.log.1 or app-2026-01-02.log, is copied,
 // or is compressed to app.log.2.gz. Only users who can read all logs of an hour can read its table.
+// The rows of a log stay when it is removed or moved; under another name it gets new ones.
 //
 // The rule has arrive instead of ready, because the log of a program that was killed counts too.
 //
-//wake:on arrive ${In}/**/*.log{,.[0-9]*,-[0-9]*,.gz} !${In}/**/*.{bz2,xz,zst} !temporary
+//wake:on arrive,folder ${In}/**/*.log{,.[0-9]*,-[0-9]*,.gz} !${In}/**/*.{bz2,xz,zst} !temporary
+//wake:on attrib ${In}/**
 //wake:allow read ${In}
 //wake:allow write ${Out}
 //wake:budget cpu=300s wall=600s memory=64MiB read=4GiB write=64MiB ops=100000
@@ -48,9 +50,49 @@ type count struct{ lines, warnings, errors int }
 
 // Handle counts the lines of the log that arrived.
 func Handle(c *wake.Context, e wake.Event) error {
-	hours := map[string]*count{} // by YYYY-MM-DD/HH
-	first := ""
-	err := c.EachLogLine(e.Path, func(line wake.LogLine) error {
+	if e.Type == wake.Attrib {
+		return c.Follow(e, wake.Results{In: In, Out: Out, Of: func(source string) ([]string, error) { return tablesOf(c, source) }})
+	}
+
+	hours, first, err := countLines(c, e.Path)
+	if err != nil {
+		return err
+	}
+	log := rotation.ReplaceAllString(strings.TrimPrefix(e.Path, strings.TrimSuffix(In, "/")+"/"), "")
+	part := fmt.Sprintf("%x", sha256.Sum256([]byte(first)))[:12]
+	for hour, n := range hours {
+		row := []string{log, strconv.Itoa(n.lines), strconv.Itoa(n.warnings), strconv.Itoa(n.errors), part}
+		if err := replace(c, path.Join(Out, hour+".csv"), row, e.Path); err != nil {
+			return err
+		}
+	}
+	c.Logf("%s: %d hours", e.Path, len(hours))
+	return nil
+}
+
+// tablesOf returns the tables of the hours that a log has now.
+func tablesOf(c *wake.Context, source string) (tables []string, err error) {
+	if !logName.MatchString(source) || unreadable.MatchString(source) {
+		return nil, nil
+	}
+
+	hours, _, err := countLines(c, source)
+	for hour := range hours {
+		tables = append(tables, path.Join(Out, hour+".csv"))
+	}
+	return tables, err
+}
+
+// These repeat the rule, for the files in a folder that has been made private.
+var (
+	logName    = regexp.MustCompile(`\.log(\.gz|[.-]\d[^/]*)?$`)
+	unreadable = regexp.MustCompile(`\.(bz2|xz|zst)$`)
+)
+
+// countLines returns the totals of a log by YYYY-MM-DD/HH, and the line that identifies its part.
+func countLines(c *wake.Context, file string) (hours map[string]*count, first string, err error) {
+	hours = map[string]*count{}
+	err = c.EachLogLine(file, func(line wake.LogLine) error {
 		if first == "" || line.First {
 			first = line.Text
 		}
@@ -74,21 +116,9 @@ func Handle(c *wake.Context, e wake.Event) error {
 	})
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, wake.ErrFormat) {
 		c.Log("not counted:", err) // it was removed, or is not valid gzip
-		return nil
+		return nil, "", nil
 	}
-	if err != nil {
-		return err
-	}
-	log := rotation.ReplaceAllString(strings.TrimPrefix(e.Path, strings.TrimSuffix(In, "/")+"/"), "")
-	part := fmt.Sprintf("%x", sha256.Sum256([]byte(first)))[:12]
-	for hour, n := range hours {
-		row := []string{log, strconv.Itoa(n.lines), strconv.Itoa(n.warnings), strconv.Itoa(n.errors), part}
-		if err := replace(c, path.Join(Out, hour+".csv"), row, e.Path); err != nil {
-			return err
-		}
-	}
-	c.Logf("%s: %d hours", e.Path, len(hours))
-	return nil
+	return hours, first, err
 }
 
 // rotation matches what rotation adds to a log's name: a date, a number, or .gz.

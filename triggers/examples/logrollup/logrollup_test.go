@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/csv"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
@@ -150,5 +152,12 @@ func TestPrivate(t *testing.T) {
 		if info, err := w.Stat("/rollup/2026-01-02/10.csv"); err != nil || info.Mode() != fs.FileMode(0o640) {
 			t.Errorf("after %s: %v, %v", name, info, err)
 		}
+	}
+
+	if err := errors.Join(w.Chmod("/logs", 0o700), Handle(w.Context, w.Event(wake.Attrib, "/logs"))); err != nil {
+		t.Fatal(err)
+	}
+	if info, err := w.Stat("/rollup/2026-01-02/10.csv"); err != nil || info.Mode() != fs.FileMode(0o600) {
+		t.Errorf("after the folder was closed: %v, %v", info, err)
 	}
 }
