@@ -3,12 +3,14 @@
 // thumbnail, and making it private does the same to its thumbnail.
 //
 //wake:on ready,remove,rename,attrib ${In}/** !${In}/**/thumbs/*
+//wake:on rename,folder ${In}/**/thumbs/*
 //wake:allow write ${In}
 //wake:budget cpu=20s wall=60s memory=1GiB read=1GiB write=16MiB ops=10000
 package thumbnail
 
 import (
 	"errors"
+	"io/fs"
 	"path"
 	"strings"
 
@@ -26,14 +28,23 @@ var (
 	Size = 256
 )
 
+// photoAttr has the name of a result's photo. It tells results from other files in a thumbs folder.
+const photoAttr = "user.thumbnail.photo"
+
 // Handle updates a photo's thumbnail to match the photo's current state.
 func Handle(c *wake.Context, e wake.Event) error {
+	isInside := strings.HasPrefix(e.Path, strings.TrimSuffix(In, "/")+"/")
+	if e.Type == wake.Rename && isInside && path.Base(path.Dir(e.Path)) == "thumbs" {
+		if err := removeOrphan(c, e.Path); err != nil {
+			return err
+		}
+	}
 	if e.Type != wake.Arrive {
 		return c.Follow(e, wake.Results{In: In, Out: In, Of: resultsOf})
 	}
 
 	results, _ := resultsOf(e.Path)
-	if results == nil || !strings.HasPrefix(e.Path, strings.TrimSuffix(In, "/")+"/") {
+	if results == nil || !isInside {
 		return nil
 	}
 	thumb, reason := results[0], results[1]
@@ -41,12 +52,28 @@ func Handle(c *wake.Context, e wake.Event) error {
 	err := c.Thumbnail(e.Path, thumb, Size)
 	switch {
 	case err == nil:
-		return c.RemoveAll(reason)
+		return errors.Join(c.RemoveAll(reason), c.SetXattr(thumb, photoAttr, []byte(e.Name)))
 	case errors.Is(err, wake.ErrFormat), errors.Is(err, wake.ErrImageTooLarge):
 		// A retry would not help. Leave the reason in place of the thumbnail.
-		return errors.Join(c.RemoveAll(thumb), c.WriteFileFrom(reason, []byte(err.Error()+"\n"), e.Path))
+		return errors.Join(c.RemoveAll(thumb), c.WriteFileFrom(reason, []byte(err.Error()+"\n"), e.Path),
+			c.SetXattr(reason, photoAttr, []byte(e.Name)))
 	}
 	return err
+}
+
+// removeOrphan removes a result that has moved with its folder, but without its photo. The event of
+// that photo was for the old place.
+func removeOrphan(c *wake.Context, result string) error {
+	photo, err := c.GetXattr(result, photoAttr)
+	isGone := errors.Is(err, fs.ErrNotExist) || errors.Is(err, wake.ErrNotDir)
+	isForeign := errors.Is(err, wake.ErrNoXattr) || errors.Is(err, fs.ErrPermission)
+	if isGone || isForeign {
+		return nil
+	}
+	if err != nil || c.Exists(path.Join(path.Dir(result), "..", string(photo))) {
+		return err
+	}
+	return c.Remove(result)
 }
 
 // resultsOf returns the path of a photo's thumbnail, and that of the reason why there is none.

@@ -2,6 +2,7 @@ package thumbnail
 
 import (
 	"bytes"
+	"errors"
 	"image"
 	"image/color"
 	"image/gif"
@@ -135,4 +136,21 @@ func TestMovedAndRemovedPhotos(t *testing.T) {
 	}
 	left("/home/thumbs/c.png", w.Event(wake.Remove, "/photos/b.heic"), w.Event(wake.Remove, "/photos/c.png"),
 		w.Event(wake.Remove, "/photos/2026/a.png"))
+}
+
+// TestRemovalAndThenMove moves a folder before the removal of its photo is handled.
+func TestRemovalAndThenMove(t *testing.T) {
+	w := waketest.New(t, map[string]string{"/photos/a/gone.heic": "", "/photos/a/kept.heic": "", "/photos/a/thumbs/mine.png": ""})
+	err := errors.Join(Handle(w.Context, w.Arrive("/photos/a/gone.heic")), Handle(w.Context, w.Arrive("/photos/a/kept.heic")),
+		w.Remove("/photos/a/gone.heic"), w.Rename("/photos/a", "/photos/b"))
+	for _, name := range []string{"gone.heic.txt", "kept.heic.txt", "mine.png"} {
+		e := w.Event(wake.Rename, "/photos/b/thumbs/"+name)
+		e.OldPath = "/photos/a/thumbs/" + name
+		err = errors.Join(err, Handle(w.Context, e))
+	}
+
+	left, _ := w.Glob("/photos/b/thumbs/*")
+	if err != nil || strings.Join(left, " ") != "/photos/b/thumbs/kept.heic.txt /photos/b/thumbs/mine.png" {
+		t.Errorf("left %q, %v", left, err)
+	}
 }
