@@ -1,6 +1,7 @@
 // Converts CSV files that arrive in the folder In to JSON files in Out, keeping the folder
 // structure. If a file is malformed or ambiguous, NAME.json.error explains why until the file is
-// fixed. It also converts Excel workbooks: NAME.xlsx becomes NAME.xlsx.json.
+// fixed. It also converts Excel workbooks: NAME.xlsx becomes NAME.xlsx.json. A result stays when
+// its table is removed or moved, so that you can empty In.
 //
 //wake:on ready ${In}/**/*.{csv,CSV,xlsx,XLSX}
 //wake:on attrib ${In}/**

@@ -1,7 +1,7 @@
 // Converts JSON Lines to CSV tables partitioned by day. Each line of NAME.jsonl below In goes to
 // date=YYYY-MM-DD/NAME.csv in Out, according to its time. The columns are all the fields that occur
 // in the file. Lines that are not JSON objects in UTF-8 go to rejected/NAME.jsonl in Out. A file
-// that arrives again replaces its earlier output.
+// that arrives again replaces its earlier output, which stays when the file is removed or moved.
 //
 //wake:on ready ${In}/**/*.{jsonl,JSONL} !${Out}/rejected/**
 //wake:on attrib ${In}/**

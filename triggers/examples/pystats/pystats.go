@@ -1,6 +1,7 @@
 // Runs a Python script on each CSV file below In: a.csv gives a.csv.json in Out. The script,
 // pystats.py, lies next to this file, and is part of the function's version. It gets the rows as
-// JSON, so it need not know how the table was saved.
+// JSON, so it need not know how the table was saved. A result stays when its table is removed or
+// moved.
 //
 // It needs a node with Python. For a virtual environment, change the last directive to "allow run
 // python3=/opt/venv/bin/python", and add "allow path /opt/venv".

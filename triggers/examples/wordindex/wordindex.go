@@ -9,7 +9,7 @@
 // The index is world-readable, so it includes only world-readable files. Those of a folder that
 // you make private leave it. After you open a folder again, add them with:
 //
-//	wakefs function run wordindex --over '/docs/FOLDER/**'
+//	wakefs function run wordindex --over '/docs/FOLDER/**/*.{txt,md,TXT,MD}'
 //
 //wake:on ready,remove,rename ${In}/**/*.{txt,md,TXT,MD} !${Out}/files/*
 //wake:on attrib ${In}/** !${Out}/files/*
