@@ -33,19 +33,32 @@ func TestSamplesAgainstTheirFiles(t *testing.T) {
 	}
 }
 
-// A lab is a node whose samples watch one folder.
+// A lab is a node whose samples watch the folders of one workload.
 type lab struct {
 	*testNode
-	rng *rand.Rand
-	s3  *s3test.Client
+	rng    *rand.Rand
+	s3     *s3test.Client
+	closed map[uint64]bool // the folders that not all users could enter at the last look, by inode
 }
 
 var labUsers = []int{0, 1001, 1002}
 
+// labStranger owns nothing.
+const labStranger = 1003
+
 func newLab(t *testing.T, seed uint64) *lab {
-	l := &lab{testNode: startNode(t, "--s3", testkit.Addr(t)), rng: rand.New(rand.NewPCG(seed, 0))}
-	l.script("chmod 755 . && mkdir -p mnt/lab/away mnt/%s/{a,b,c}", labIn)
-	l.s3 = l.s3Client("lab", "--bucket", "lab")
+	s3 := testkit.Addr(t)
+	flags := append(allowRun(t, "python3"), "--s3", s3, "--allow-http", "http://"+s3)
+	l := &lab{testNode: startNode(t, flags...), rng: rand.New(rand.NewPCG(seed, 0)), closed: map[uint64]bool{}}
+	l.script("chmod 755 . && mkdir -p mnt/%s mnt/%s/{a,b,c} && mkdir -m 700 mnt/%s", labAway, labIn, labMirror)
+	l.write("index/room", "2 1\n") // so that the third text begins another volume
+
+	l.s3 = l.s3Client("lab", "--bucket", "lab", "--bucket", labMirror)
+	for name, value := range map[string]string{"s3-key-id": l.s3.KeyID, "s3-key": l.s3.Secret} {
+		add := wakefsCommand(t.Context(), "secret", "add", name, "--data", l.data)
+		add.Stdin = strings.NewReader(value)
+		l.must(add.Run())
+	}
 	return l
 }
 
@@ -61,6 +74,7 @@ func (l *lab) play() {
 	l.install()
 	l.work(40)
 	l.attempt("undo", "/"+labIn, "--since", "1h")
+	l.indexOpenedFolders()
 	l.work(10)
 	l.script("sync mnt")
 	l.kill()
@@ -72,6 +86,7 @@ func (l *lab) play() {
 	for _, s := range judgedSamples {
 		l.judge(s, files)
 	}
+	l.judgeDedup()
 	l.judgeMeasurements()
 	for name, f := range l.triggers() {
 		if f.Dead > 0 {
@@ -98,11 +113,16 @@ func (l *lab) install() {
 		if out != "" {
 			args = append(args, "--set", "Out=/"+out)
 		}
+		if name == "mirror" {
+			args = append(args, "--set", "Bucket="+l.s3.Endpoint+"/"+labMirror+"/")
+		}
 		l.ok(args...)
 	}
+	l.ok("function", "install", "dedup", "--yes", "--set", "In=/"+labAway)
+	l.ok("function", "allow", "mirror", "--yes")
 
-	for name, glob := range map[string]string{"checksum": "**", "textract": "**/*.docx", "csv2json": "**/*.csv", "thumbnail": "**"} {
-		l.ok("function", "run", name, "--over", "/"+labIn+"/"+glob)
+	for _, s := range judgedSamples {
+		l.ok("function", "run", s.name, "--over", "/"+labIn+"/"+s.over)
 	}
 }
 
@@ -139,8 +159,12 @@ func (l *lab) readableBy(user int, files []string) []string {
 }
 
 func (l *lab) judge(s judgedSample, files []string) {
+	sources := files
+	if s.publicOnly {
+		sources = l.readableBy(labStranger, files)
+	}
 	want := map[string]derived{}
-	for _, file := range files {
+	for _, file := range sources {
 		if below(labIn)(file) {
 			s.expect(want, file, []byte(l.read(file)))
 		}
@@ -151,12 +175,12 @@ func (l *lab) judge(s judgedSample, files []string) {
 		read = s.read
 	}
 	for p, d := range want {
-		if got := read(l, p); got != d.content {
-			l.t.Errorf("%s: %s has %q, want %q", s.name, p, got, d.content)
+		if got := read(l, p); got != d.content && (s.matches == nil || !s.matches(got, d.content)) {
+			l.t.Errorf("%s: %s has %.500q, want %.500q", s.name, p, got, d.content)
 		}
 	}
 	for _, p := range files {
-		if _, wanted := want[p]; !wanted && s.isResult != nil && s.isResult(p) {
+		if s.isResult != nil && s.isResult(p) && sourcesOf(want, p) == nil {
 			l.t.Errorf("%s: %s has no source", s.name, p)
 		}
 	}
@@ -164,10 +188,53 @@ func (l *lab) judge(s judgedSample, files []string) {
 	for _, user := range labUsers[1:] {
 		readable := l.readableBy(user, files)
 		for _, p := range readable {
-			if i := slices.IndexFunc(want[p].sources, func(source string) bool { return !slices.Contains(readable, source) }); i >= 0 {
-				l.t.Errorf("%s: user %d can read %s, but not %s", s.name, user, p, want[p].sources[i])
+			for _, source := range sourcesOf(want, p) {
+				if !slices.Contains(readable, source) {
+					l.t.Errorf("%s: user %d can read %s, but not %s", s.name, user, p, source)
+				}
 			}
 		}
+	}
+}
+
+func sourcesOf(results map[string]derived, file string) []string {
+	for glob, d := range results {
+		if matches, _ := path.Match(glob, file); matches {
+			return d.sources
+		}
+	}
+	return nil
+}
+
+// judgeDedup copies all files twice into the folder of dedup, whose notes are from the workload.
+// The two copies must become one file, and keep their content, owner and mode.
+func (l *lab) judgeDedup() {
+	files := l.list(labIn, false)
+	copies := []string{labAway + "/first", labAway + "/second"}
+	for _, to := range copies {
+		l.script("mkdir mnt/%[2]s && cd mnt/%[1]s && for f in %[3]s; do cp -p --parents ${f#%[1]s/} ../../%[2]s; done",
+			labIn, to, strings.Join(files, " "))
+		l.ok("function", "wait")
+	}
+
+	describe := func(p string) (text string, ino uint64) {
+		var st syscall.Stat_t
+		l.must(syscall.Stat(l.path(p), &st))
+		return fmt.Sprintf("%o %d:%d %q", st.Mode, st.Uid, st.Gid, l.read(p)), st.Ino
+	}
+	for _, file := range files {
+		want, _ := describe(file)
+		first, firstIno := describe(relocated(file, copies[0]))
+		second, secondIno := describe(relocated(file, copies[1]))
+		if first != want || second != want || firstIno != secondIno {
+			l.t.Errorf("dedup: the copies of %s are the inodes %d and %d, with %.99s and %.99s; want one, with %.99s",
+				file, firstIno, secondIno, first, second, want)
+		}
+	}
+
+	notes := slices.DeleteFunc(l.files(), func(p string) bool { return !below(labAway + "/.by-hash")(p) })
+	if readable := l.readableBy(labUsers[1], notes); len(readable) > 0 {
+		l.t.Errorf("dedup: its notes %q are not private", readable)
 	}
 }
 
@@ -197,8 +264,12 @@ func (l *lab) judgeMeasurements() {
 		if !isBelow {
 			top = "/" + labIn
 		}
+		used := st.Size
+		if st.Blocks*512 < st.Size { // it ends in a hole; the blocks round up what is before that
+			used = int64(len(strings.TrimRight(l.read(file), "\x00")))
+		}
 		if !billed[st.Ino] {
-			stored[fmt.Sprint(st.Uid, ",", top)] += min(st.Size, st.Blocks*512)
+			stored[fmt.Sprint(st.Uid, ",", top)] += used
 		}
 		billed[st.Ino], counted[fmt.Sprint(top, st.Ino)] = true, true
 	}

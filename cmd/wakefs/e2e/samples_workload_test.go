@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"image"
 	"image/png"
-	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -21,7 +20,7 @@ func (l *lab) list(top string, folders bool) (list []string) {
 	_ = fs.WalkDir(os.DirFS(l.path()), top, func(p string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
-		case d.Name() == "thumbs":
+		case d.Name() == "thumbs" || d.Name() == ".by-hash":
 			return fs.SkipDir
 		case d.IsDir() == folders && d.Name() != "SHA256SUMS" && d.Name()[0] != '.':
 			list = append(list, p)
@@ -33,23 +32,40 @@ func (l *lab) list(top string, folders bool) (list []string) {
 
 func (l *lab) oneOf(list []string) string { return list[l.rng.IntN(len(list))] }
 
+// line returns a random line for a kind of text file, and nothing for other files.
+func (l *lab) line(ext string) string {
+	switch ext {
+	case ".txt":
+		return fmt.Sprintf("w%d w%d\n", l.rng.IntN(5), l.rng.IntN(1000))
+	case ".csv":
+		return fmt.Sprintln(l.rng.IntN(1000))
+	case ".jsonl":
+		return fmt.Sprintf(`{"time":"2026-01-%d"}`+"\n", 10+l.rng.IntN(10))
+	case ".log":
+		return fmt.Sprintln(l.oneOf([]string{"INFO", "WARN", "ERROR"}), l.rng.IntN(1000))
+	}
+	return ""
+}
+
 func (l *lab) content(ext string) []byte {
-	word := fmt.Sprint("w", l.rng.IntN(1000))
 	var b bytes.Buffer
 	switch ext {
 	case ".csv":
-		b.WriteString("word\n" + word + "\n")
+		b.WriteString("n\n")
+	case ".bin":
+		fmt.Fprintln(&b, l.rng.IntN(1000))
+	case ".log":
+		fmt.Fprintf(&b, "2026-01-%dT10:00:00Z ", 10+l.rng.IntN(10))
 	case ".png":
 		l.must(png.Encode(&b, image.NewGray(image.Rect(0, 0, 1+l.rng.IntN(50), 1+l.rng.IntN(50)))))
 	case ".docx":
 		z := zip.NewWriter(&b)
 		w, err := z.Create("word/document.xml")
 		l.must(err)
-		_, err = io.WriteString(w, "<d><p><t>"+word+"</t></p></d>")
+		_, err = fmt.Fprintf(w, "<d><p><t>w%d</t></p></d>", l.rng.IntN(1000))
 		l.must(errors.Join(err, z.Close()))
-	default:
-		b.WriteString(word + "\n")
 	}
+	b.WriteString(l.line(ext))
 	return b.Bytes()
 }
 
@@ -57,9 +73,9 @@ func (l *lab) content(ext string) []byte {
 func (l *lab) work(changes int) {
 	for range changes {
 		files, folders := l.list("lab", false), l.list("lab", true)[1:]
-		ext := l.oneOf([]string{".csv", ".png", ".docx", ".txt"})
+		ext := l.oneOf([]string{".csv", ".png", ".docx", ".txt", ".log", ".jsonl"})
 		file := path.Join(l.oneOf(folders), fmt.Sprint(l.rng.IntN(5), ext))
-		kind := l.rng.IntN(13)
+		kind := l.rng.IntN(14)
 		if kind > 2 && len(files) > 0 {
 			file = l.oneOf(files)
 		} else {
@@ -69,6 +85,20 @@ func (l *lab) work(changes int) {
 		other := path.Join(l.oneOf(folders), fmt.Sprint(l.rng.IntN(5), path.Ext(file)))
 		err := l.change(kind, file, other, l.oneOf(folders), l.oneOf(folders))
 		l.t.Logf("change %d of %s, with %s: %v", kind, file, other, err)
+		l.indexOpenedFolders()
+	}
+}
+
+// indexOpenedFolders does what the first lines of wordindex ask for after a folder is opened again.
+func (l *lab) indexOpenedFolders() {
+	for _, folder := range l.list(labIn, true) {
+		var st syscall.Stat_t
+		l.must(syscall.Stat(l.path(folder), &st))
+		isClosed := st.Mode&0o001 == 0
+		if l.closed[st.Ino] && !isClosed && l.triggers()["wordindex"].Version != "" {
+			l.ok("function", "run", "wordindex", "--over", "/"+folder+"/**/*.txt")
+		}
+		l.closed[st.Ino] = isClosed
 	}
 }
 
@@ -82,8 +112,8 @@ func (l *lab) change(kind int, file, other, folder, parent string) error {
 		_, err := l.s3.OK(l.t.Context(), "PUT", "/"+file, l.content(path.Ext(file)))
 		return err
 	case 4:
-		if ext := path.Ext(file); ext == ".csv" || ext == ".txt" {
-			l.script("echo more >> mnt/%s", file)
+		if line := l.line(path.Ext(file)); line != "" {
+			l.script("printf '%s' >> mnt/%s", line, file)
 		}
 		return nil
 	case 5:
@@ -102,6 +132,12 @@ func (l *lab) change(kind int, file, other, folder, parent string) error {
 		return errors.Join(os.Chmod(l.path(file), []fs.FileMode{0o600, 0o640, 0o644}[l.rng.IntN(3)]), os.Chown(l.path(file), user, user))
 	case 10:
 		return errors.Join(os.Chmod(l.path(folder), []fs.FileMode{0o700, 0o755}[l.rng.IntN(2)]), os.Chown(l.path(folder), user, user))
+	case 11:
+		return os.WriteFile(l.path(other), []byte(l.read(file)), 0o644)
+	case 12:
+		if dir := path.Dir(file); strings.Count(dir, "/") > 1 { // the folder moves before the samples react
+			return errors.Join(os.Remove(l.path(file)), syscall.Rename(l.path(dir), l.path(parent, "g")))
+		}
 	}
 	return os.Remove(l.path(file))
 }
