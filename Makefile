@@ -84,7 +84,7 @@ SIM = -ldflags=-checklinkname=0 $(call tagged,sim)
 
 # The gate has fixed seeds. The long targets take a new one, unless WAKEFS_SEED is set.
 LONG := campaign compiled databases fuzz-scripts jobs kernels kubernetes libraries model mounts other-server \
-  posix schedules small soak soak-cluster stress survive systemd test-release upgrade whole-files wide
+  posix samples schedules small soak soak-cluster stress survive systemd test-release upgrade whole-files wide
 SEED := $(or $(WAKEFS_SEED),$(shell echo $$((1 + RANDOM * 32768 + RANDOM))))
 $(LONG): export WAKEFS_SEED := $(SEED)
 $(LONG): seed
@@ -404,6 +404,15 @@ jobs: ## passes and steps amid writers, saves, rollbacks and failovers, in virtu
 .PHONY: whole-files
 whole-files: ## functions without guards amid writers, saves and failovers, in virtual time: 1,000 seeds (WAKEFS_SEEDS), from WAKEFS_SEED on
 	WAKEFS_SEEDS=$${WAKEFS_SEEDS:-1000} $(GO) test -timeout 2h $(SIM) -run '^TestWholeFiles$$'
+
+# Each seed has a process of its own; cmd/wakefs/e2e/internal/isolate says why.
+.PHONY: samples
+samples: deps build ## the samples' results against their files, after random changes: 200 seeds (WAKEFS_SEEDS), from WAKEFS_SEED on; needs root
+	@./.ci/deps python3
+	$(GO) test -c -vet=off -o bin/e2e.test $(E2E)
+	cd $(E2E) && seq $(SEED) $$(($(SEED) + $${WAKEFS_SEEDS:-200} - 1)) | xargs -P $(AT_ONCE) -I {} \
+	  env $(PLAIN_NODES) WAKEFS_SEED={} WAKEFS_SEEDS=1 \
+	  $(CURDIR)/bin/e2e.test -test.timeout 20m -test.run '^TestSamplesAgainstTheirFiles$$'
 
 .PHONY: model
 model: deps build ## the model of the whole product, on one node and on three: 1,000 seeds each (WAKEFS_SEEDS), from WAKEFS_SEED on
