@@ -109,8 +109,9 @@ func (l *lab) change(kind int, file, other, folder, parent string) error {
 	case 0, 1, 3:
 		return os.WriteFile(l.path(file), l.content(path.Ext(file)), 0o644)
 	case 2:
-		_, err := l.s3.OK(l.t.Context(), "PUT", "/"+file, l.content(path.Ext(file)))
-		return err
+		_, err := l.s3.OK(l.t.Context(), "PUT", file, l.content(path.Ext(file)))
+		l.must(err)
+		return nil
 	case 4:
 		if line := l.line(path.Ext(file)); line != "" {
 			l.script("printf '%s' >> mnt/%s", line, file)
