@@ -1,15 +1,9 @@
 package e2e
 
 import (
-	"archive/zip"
-	"bytes"
-	"crypto/sha256"
 	"encoding/csv"
 	"errors"
 	"fmt"
-	"image"
-	"image/png"
-	"io"
 	"io/fs"
 	"maps"
 	"math/rand/v2"
@@ -39,103 +33,32 @@ func TestSamplesAgainstTheirFiles(t *testing.T) {
 	}
 }
 
-// A derived is what a sample must have made.
-type derived struct {
-	content string
-	sources []string
-}
-
-// A judgedSample says what a sample makes of the files below labIn. To add one, add a row.
-type judgedSample struct {
-	name string
-	out  string // its parameter Out, if it has one
-	// expect adds the results of one file, which has the given content.
-	expect func(results map[string]derived, file string, content []byte)
-	// isResult selects the files of which it must have no others; nil if it keeps old results.
-	isResult func(p string) bool
-	// read returns what is compared of a result; nil for its content.
-	read func(l *lab, p string) string
-}
-
-const labIn = "lab/in"
-
-func relocated(file, out string) string { return out + strings.TrimPrefix(file, labIn) }
-
-func below(dir string) func(string) bool {
-	return func(p string) bool { return strings.HasPrefix(p, dir+"/") }
-}
-
-var judgedSamples = []judgedSample{
-	{
-		name:     "checksum",
-		isResult: func(p string) bool { return below(labIn)(p) && path.Base(p) == "SHA256SUMS" },
-		expect: func(results map[string]derived, file string, content []byte) {
-			if list := path.Join(path.Dir(file), "SHA256SUMS"); list != file {
-				line := fmt.Sprintf("%x  %s\n", sha256.Sum256(content), path.Base(file))
-				results[list] = derived{results[list].content + line, append(results[list].sources, file)}
-			}
-		},
-	},
-	{
-		name: "textract", out: "text", isResult: below("text"),
-		expect: func(results map[string]derived, file string, content []byte) {
-			if path.Ext(file) == ".docx" {
-				results[relocated(file, "text")+".txt"] = derived{textOfDocx(content), []string{file}}
-			}
-		},
-		read: func(l *lab, p string) string { return strings.TrimSpace(l.read(p)) },
-	},
-	{
-		name: "csv2json", out: "json",
-		expect: func(results map[string]derived, file string, content []byte) {
-			if name, isTable := strings.CutSuffix(relocated(file, "json"), ".csv"); isTable {
-				rows := strings.Fields(string(content))[1:]
-				results[name+".json"] = derived{`[{"word":"` + strings.Join(rows, `"},{"word":"`) + `"}]`, []string{file}}
-			}
-		},
-		read: func(l *lab, p string) string { return strings.Join(strings.Fields(l.read(p)), "") },
-	},
-	{
-		name: "thumbnail",
-		expect: func(results map[string]derived, file string, content []byte) {
-			if path.Ext(file) == ".png" && path.Base(path.Dir(file)) != "thumbs" {
-				results[path.Join(path.Dir(file), "thumbs", path.Base(file))] = derived{sizeOfPNG(content), []string{file}}
-			}
-		},
-		read: func(l *lab, p string) string { return sizeOfPNG([]byte(l.read(p))) },
-	},
-}
-
-func textOfDocx(content []byte) string {
-	z, err := zip.NewReader(bytes.NewReader(content), int64(len(content)))
-	if err != nil {
-		return err.Error()
-	}
-	text, err := fs.ReadFile(z, "word/document.xml")
-	if err != nil {
-		return err.Error()
-	}
-	return strings.TrimSuffix(strings.TrimPrefix(string(text), "<d><p><t>"), "</t></p></d>")
-}
-
-func sizeOfPNG(content []byte) string {
-	size, err := png.DecodeConfig(bytes.NewReader(content))
-	return fmt.Sprint(size.Width, size.Height, err)
-}
-
-// A lab is a node whose samples watch one folder.
+// A lab is a node whose samples watch the folders of one workload.
 type lab struct {
 	*testNode
-	rng *rand.Rand
-	s3  *s3test.Client
+	rng    *rand.Rand
+	s3     *s3test.Client
+	closed map[uint64]bool // the folders that not all users could enter at the last look, by inode
 }
 
 var labUsers = []int{0, 1001, 1002}
 
+// labStranger owns nothing.
+const labStranger = 1003
+
 func newLab(t *testing.T, seed uint64) *lab {
-	l := &lab{testNode: startNode(t, "--s3", testkit.Addr(t)), rng: rand.New(rand.NewPCG(seed, 0))}
-	l.script("chmod 755 . && mkdir -p mnt/lab/away mnt/%s/{a,b,c}", labIn)
-	l.s3 = l.s3Client("lab", "--bucket", "lab")
+	s3 := testkit.Addr(t)
+	flags := append(allowRun(t, "python3"), "--s3", s3, "--allow-http", "http://"+s3)
+	l := &lab{testNode: startNode(t, flags...), rng: rand.New(rand.NewPCG(seed, 0)), closed: map[uint64]bool{}}
+	l.script("chmod 755 . && mkdir -p mnt/%s mnt/%s/{a,b,c} && mkdir -m 700 mnt/%s", labAway, labIn, labMirror)
+	l.write("index/room", "2 1\n") // so that the third text begins another volume
+
+	l.s3 = l.s3Client("lab", "--bucket", "lab", "--bucket", labMirror)
+	for name, value := range map[string]string{"s3-key-id": l.s3.KeyID, "s3-key": l.s3.Secret} {
+		add := wakefsCommand(t.Context(), "secret", "add", name, "--data", l.data)
+		add.Stdin = strings.NewReader(value)
+		l.must(add.Run())
+	}
 	return l
 }
 
@@ -151,6 +74,7 @@ func (l *lab) play() {
 	l.install()
 	l.work(40)
 	l.attempt("undo", "/"+labIn, "--since", "1h")
+	l.indexOpenedFolders()
 	l.work(10)
 	l.script("sync mnt")
 	l.kill()
@@ -162,6 +86,7 @@ func (l *lab) play() {
 	for _, s := range judgedSamples {
 		l.judge(s, files)
 	}
+	l.judgeDedup()
 	l.judgeMeasurements()
 	for name, f := range l.triggers() {
 		if f.Dead > 0 {
@@ -188,103 +113,17 @@ func (l *lab) install() {
 		if out != "" {
 			args = append(args, "--set", "Out=/"+out)
 		}
+		if name == "mirror" {
+			args = append(args, "--set", "Bucket="+l.s3.Endpoint+"/"+labMirror+"/")
+		}
 		l.ok(args...)
 	}
+	l.ok("function", "install", "dedup", "--yes", "--set", "In=/"+labAway)
+	l.ok("function", "allow", "mirror", "--yes")
 
-	for name, glob := range map[string]string{"checksum": "**", "textract": "**/*.docx", "csv2json": "**/*.csv", "thumbnail": "**"} {
-		l.ok("function", "run", name, "--over", "/"+labIn+"/"+glob)
+	for _, s := range judgedSamples {
+		l.ok("function", "run", s.name, "--over", "/"+labIn+"/"+s.over)
 	}
-}
-
-// list returns the files or the folders below a folder, other than those of the samples.
-func (l *lab) list(top string, folders bool) (list []string) {
-	// Samples remove files meanwhile, so errors do not count.
-	_ = fs.WalkDir(os.DirFS(l.path()), top, func(p string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-		case d.Name() == "thumbs":
-			return fs.SkipDir
-		case d.IsDir() == folders && d.Name() != "SHA256SUMS" && d.Name()[0] != '.':
-			list = append(list, p)
-		}
-		return nil
-	})
-	return list
-}
-
-func (l *lab) oneOf(list []string) string { return list[l.rng.IntN(len(list))] }
-
-func (l *lab) content(ext string) []byte {
-	word := fmt.Sprint("w", l.rng.IntN(1000))
-	var b bytes.Buffer
-	switch ext {
-	case ".csv":
-		b.WriteString("word\n" + word + "\n")
-	case ".png":
-		l.must(png.Encode(&b, image.NewGray(image.Rect(0, 0, 1+l.rng.IntN(50), 1+l.rng.IntN(50)))))
-	case ".docx":
-		z := zip.NewWriter(&b)
-		w, err := z.Create("word/document.xml")
-		l.must(err)
-		_, err = io.WriteString(w, "<d><p><t>"+word+"</t></p></d>")
-		l.must(errors.Join(err, z.Close()))
-	default:
-		b.WriteString(word + "\n")
-	}
-	return b.Bytes()
-}
-
-// work makes random changes, without waiting for the samples.
-func (l *lab) work(changes int) {
-	for range changes {
-		files, folders := l.list("lab", false), l.list("lab", true)[1:]
-		ext := l.oneOf([]string{".csv", ".png", ".docx", ".txt"})
-		file := path.Join(l.oneOf(folders), fmt.Sprint(l.rng.IntN(5), ext))
-		kind := l.rng.IntN(13)
-		if kind > 2 && len(files) > 0 {
-			file = l.oneOf(files)
-		} else {
-			kind %= 3
-		}
-
-		other := path.Join(l.oneOf(folders), fmt.Sprint(l.rng.IntN(5), path.Ext(file)))
-		err := l.change(kind, file, other, l.oneOf(folders), l.oneOf(folders))
-		l.t.Logf("change %d of %s, with %s: %v", kind, file, other, err)
-	}
-}
-
-// change makes one change. The kernel may refuse it, as if a name is taken.
-func (l *lab) change(kind int, file, other, folder, parent string) error {
-	isFixed := strings.Count(folder, "/") == 1
-	switch user := labUsers[l.rng.IntN(len(labUsers))]; kind {
-	case 0, 1, 3:
-		return os.WriteFile(l.path(file), l.content(path.Ext(file)), 0o644)
-	case 2:
-		_, err := l.s3.OK(l.t.Context(), "PUT", "/"+file, l.content(path.Ext(file)))
-		return err
-	case 4:
-		if ext := path.Ext(file); ext == ".csv" || ext == ".txt" {
-			l.script("echo more >> mnt/%s", file)
-		}
-		return nil
-	case 5:
-		l.script("truncate -s 3M mnt/%s/sparse.bin", folder)
-		return nil
-	case 6:
-		return os.Rename(l.path(file), l.path(other))
-	case 7:
-		if isFixed {
-			return os.Mkdir(l.path(folder, l.oneOf([]string{"a", "b", "d"})), 0o755)
-		}
-		return syscall.Rename(l.path(folder), l.path(parent, l.oneOf([]string{"a", "e", "f"})))
-	case 8:
-		return os.Link(l.path(file), l.path(other))
-	case 9:
-		return errors.Join(os.Chmod(l.path(file), []fs.FileMode{0o600, 0o640, 0o644}[l.rng.IntN(3)]), os.Chown(l.path(file), user, user))
-	case 10:
-		return errors.Join(os.Chmod(l.path(folder), []fs.FileMode{0o700, 0o755}[l.rng.IntN(2)]), os.Chown(l.path(folder), user, user))
-	}
-	return os.Remove(l.path(file))
 }
 
 func (l *lab) read(p string) string {
@@ -320,8 +159,12 @@ func (l *lab) readableBy(user int, files []string) []string {
 }
 
 func (l *lab) judge(s judgedSample, files []string) {
+	sources := files
+	if s.publicOnly {
+		sources = l.readableBy(labStranger, files)
+	}
 	want := map[string]derived{}
-	for _, file := range files {
+	for _, file := range sources {
 		if below(labIn)(file) {
 			s.expect(want, file, []byte(l.read(file)))
 		}
@@ -332,12 +175,12 @@ func (l *lab) judge(s judgedSample, files []string) {
 		read = s.read
 	}
 	for p, d := range want {
-		if got := read(l, p); got != d.content {
-			l.t.Errorf("%s: %s has %q, want %q", s.name, p, got, d.content)
+		if got := read(l, p); got != d.content && (s.matches == nil || !s.matches(got, d.content)) {
+			l.t.Errorf("%s: %s has %.500q, want %.500q", s.name, p, got, d.content)
 		}
 	}
 	for _, p := range files {
-		if _, wanted := want[p]; !wanted && s.isResult != nil && s.isResult(p) {
+		if s.isResult != nil && s.isResult(p) && sourcesOf(want, p) == nil {
 			l.t.Errorf("%s: %s has no source", s.name, p)
 		}
 	}
@@ -345,10 +188,53 @@ func (l *lab) judge(s judgedSample, files []string) {
 	for _, user := range labUsers[1:] {
 		readable := l.readableBy(user, files)
 		for _, p := range readable {
-			if i := slices.IndexFunc(want[p].sources, func(source string) bool { return !slices.Contains(readable, source) }); i >= 0 {
-				l.t.Errorf("%s: user %d can read %s, but not %s", s.name, user, p, want[p].sources[i])
+			for _, source := range sourcesOf(want, p) {
+				if !slices.Contains(readable, source) {
+					l.t.Errorf("%s: user %d can read %s, but not %s", s.name, user, p, source)
+				}
 			}
 		}
+	}
+}
+
+func sourcesOf(results map[string]derived, file string) []string {
+	for glob, d := range results {
+		if matches, _ := path.Match(glob, file); matches {
+			return d.sources
+		}
+	}
+	return nil
+}
+
+// judgeDedup copies all files twice into the folder of dedup, whose notes are from the workload.
+// The two copies must become one file, and keep their content, owner and mode.
+func (l *lab) judgeDedup() {
+	files := l.list(labIn, false)
+	copies := []string{labAway + "/first", labAway + "/second"}
+	for _, to := range copies {
+		l.script("mkdir mnt/%[2]s && cd mnt/%[1]s && for f in %[3]s; do cp -p --parents ${f#%[1]s/} ../../%[2]s; done",
+			labIn, to, strings.Join(files, " "))
+		l.ok("function", "wait")
+	}
+
+	describe := func(p string) (text string, ino uint64) {
+		var st syscall.Stat_t
+		l.must(syscall.Stat(l.path(p), &st))
+		return fmt.Sprintf("%o %d:%d %q", st.Mode, st.Uid, st.Gid, l.read(p)), st.Ino
+	}
+	for _, file := range files {
+		want, _ := describe(file)
+		first, firstIno := describe(relocated(file, copies[0]))
+		second, secondIno := describe(relocated(file, copies[1]))
+		if first != want || second != want || firstIno != secondIno {
+			l.t.Errorf("dedup: the copies of %s are the inodes %d and %d, with %.99s and %.99s; want one, with %.99s",
+				file, firstIno, secondIno, first, second, want)
+		}
+	}
+
+	notes := slices.DeleteFunc(l.files(), func(p string) bool { return !below(labAway + "/.by-hash")(p) })
+	if readable := l.readableBy(labUsers[1], notes); len(readable) > 0 {
+		l.t.Errorf("dedup: its notes %q are not private", readable)
 	}
 }
 
@@ -378,8 +264,12 @@ func (l *lab) judgeMeasurements() {
 		if !isBelow {
 			top = "/" + labIn
 		}
+		used := st.Size
+		if st.Blocks*512 < st.Size { // it ends in a hole; the blocks round up what is before that
+			used = int64(len(strings.TrimRight(l.read(file), "\x00")))
+		}
 		if !billed[st.Ino] {
-			stored[fmt.Sprint(st.Uid, ",", top)] += min(st.Size, st.Blocks*512)
+			stored[fmt.Sprint(st.Uid, ",", top)] += used
 		}
 		billed[st.Ino], counted[fmt.Sprint(top, st.Ino)] = true, true
 	}
