@@ -7,6 +7,7 @@
 //	home temporary
 //	at "./" "/home/ada/job"
 //	at "~/" "/home/ada"
+//	above "etc"
 //	own "./cache"
 //	folder "./archive"
 //	copy "~/.gitconfig" 1767225600 W3VzZXJdCg==
@@ -41,6 +42,7 @@ type Record struct {
 	// CurrentPath and HomePath are where the terminal has the two folders; empty if that is
 	// unknown.
 	CurrentPath, HomePath string
+	Above                 []string // the names in the folder above the current one
 
 	Own     []string // globs for paths that only the command itself writes; see Owns
 	Entries []Entry
@@ -103,6 +105,9 @@ func (r *Record) String() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "home %s\n", r.Home)
 	fmt.Fprintf(&text, "at %q %q\nat %q %q\n", Current, r.CurrentPath, Home, r.HomePath)
+	for _, name := range r.Above {
+		fmt.Fprintf(&text, "above %q\n", name)
+	}
 	for _, glob := range r.Own {
 		fmt.Fprintf(&text, "own %q\n", glob)
 	}
@@ -144,6 +149,9 @@ func (r *Record) parseLine(line string) error {
 		return err
 	case verb == "at" && p == Home:
 		r.HomePath, err = strconv.Unquote(values)
+		return err
+	case verb == "above":
+		r.Above = append(r.Above, p)
 		return err
 	case err != nil || !isValid(p):
 		return errMalformed

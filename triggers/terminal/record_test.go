@@ -10,7 +10,7 @@ import (
 const golden = "testdata/all.terminal"
 
 func TestGolden(t *testing.T) {
-	want := &Record{Home: Temporary, CurrentPath: "/srv/job", HomePath: "/home/ada", Own: []string{"./*.csv"}, Entries: []Entry{
+	want := &Record{Home: Temporary, CurrentPath: "/srv/job", HomePath: "/home/ada", Above: []string{"etc"}, Own: []string{"./*.csv"}, Entries: []Entry{
 		{Kind: Folder, Path: "./archive"},
 		{Kind: Copy, Path: "~/.gitconfig", ModTime: 1767225600, Data: "[user]\n"},
 		{Kind: Copy, Path: "./.empty", ModTime: -1},

@@ -184,11 +184,12 @@ func TestNothingIsLostUnnoticed(t *testing.T) {
 		{script: `mv "$1" /tmp/parked`, log: `has moved "/l0/a" to "/tmp/parked"`},
 		{script: `mv "$1" ~`, flags: "--home temporary", log: `has moved "/l1/a" to "/tmp/a"`},
 		{script: `mv "$1" "$2"; exit 1`, log: "taken back with all its changes; to move such files away"},
+		{script: `cat ../etc/passwd; rm "$1"`, flags: "--home temporary", log: `it uses "../etc", above the folder`},
 		{script: `setsid tail -f /dev/null &>/dev/null & until grep -qx tail /proc/$!/comm; do :; done`, log: `"tail" still ran, which was killed`},
 	} {
 		name := fmt.Sprint("l", i)
 		saveFiles(t, n.dir, map[string]string{name + "/home/job/run.sh": tt.script + "\n"})
-		n.inTerminal(name, `wakefs function new $f --in /$f `+tt.flags+` -- bash run.sh {file} {out}
+		n.inTerminal(name, `mkdir ../etc; export HOME=$PWD; wakefs function new $f --in /$f `+tt.flags+` -- bash run.sh {file} {out}
 			cp -r $f $top/mnt/triggers/; wakefs function wait`)
 		n.write(name+"/a", "the original\n")
 

@@ -71,6 +71,9 @@ func (v *view) noteAbsent(dir *node, name string) {
 
 // refuse records that the program may not write at a path outside its scope.
 func (v *view) refuse(p string) error {
+	if path.Dir(p) == aboveDir && v.typed.shownCurrent() != "" {
+		return v.refuseAbove(path.Base(p))
+	}
 	v.noteHidden(p)
 	if withinAny(p, systemDirs) {
 		return fs.ErrPermission
@@ -114,7 +117,7 @@ func (v *view) notes(hasSucceeded bool) (notes []string) {
 	var extended []string
 	for _, n := range v.state.extended {
 		if n.guard != nil && n.path() != "" {
-			extended = append(extended, n.guard.label)
+			extended = append(extended, n.path())
 		}
 	}
 	sought := slices.DeleteFunc(slices.Clone(m.sought), func(p string) bool {
@@ -142,7 +145,7 @@ func (v *view) notes(hasSucceeded bool) (notes []string) {
 		"with Cmd.State it can write there, but not remove what //wake:files declares")
 	if hasSucceeded {
 		add(v.keptInState(), "wrote beside its script or into its home folder; that is kept for its next run, as %s")
-		add(extended, "has appended to %s without what the terminal has in it; to begin with that, "+repeatNew+" --with NAME")
+		add(extended, "has begun %s anew by appending; if it needs what the terminal has under that name, copy that in front")
 	}
 	add(v.unnamedDirs(), "created %s, which the next call will not see; if it needs that, "+toKeep)
 	if v.typed == nil { // for a command line that is as in the terminal

@@ -62,6 +62,7 @@ type node struct {
 	target     string // of a symbolic link that belongs to the sandbox
 
 	overlay   *overlay // set if it has two layers
+	standsFor string   // the path of the current folder, if it is that; see aboveDir
 	inResults bool     // the program has reached it through resultsDir
 
 	guard                  *guard // nil if the program may read it
@@ -191,6 +192,8 @@ func (n *node) path() string {
 	switch {
 	case n.id == fuse.FUSE_ROOT_ID:
 		return "/"
+	case n.standsFor != "":
+		return n.standsFor
 	case len(n.names) == 0:
 		return ""
 	}
@@ -227,6 +230,9 @@ func (v *view) find(dir *node, name string) (*node, error) {
 	}
 	if v.isReserved(dir, name) {
 		return nil, nil
+	}
+	if v.isAbove(dir, name) {
+		return v.findAbove(dir, name)
 	}
 	if err := v.preferCopy(dir, name); err != nil {
 		return nil, err

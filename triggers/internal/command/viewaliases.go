@@ -1,14 +1,75 @@
 package command
 
 import (
+	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
+
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // Scripts and their settings also name files by the paths that these had in the terminal, such as
-// /home/ada/archive or ../archive. Where the file system has nothing for the program at such a
-// path, it is a symbolic link into the current folder or the home folder.
+// /home/ada/archive. Where the file system has nothing for the program at such a path, it is a
+// symbolic link into the current folder or the home folder.
+//
+// They name ../etc too, which must not be the sandbox's /etc. So the program has its current folder
+// in aboveDir, under the name that it had in the terminal.
+
+const aboveDir = "/.above"
+
+// shownCurrent returns the path of the current folder in aboveDir, or "" if it has none.
+func (t *typed) shownCurrent() string {
+	if t == nil || path.Dir(t.CurrentPath) == t.CurrentPath || !path.IsAbs(t.CurrentPath) {
+		return ""
+	}
+	return path.Join(aboveDir, path.Base(t.CurrentPath))
+}
+
+// isAbove reports whether findAbove has a name in a directory.
+func (v *view) isAbove(dir *node, name string) bool {
+	if v.typed.shownCurrent() == "" {
+		return false
+	}
+	return dir.path() == aboveDir || dir == v.root() && ("/"+name == aboveDir || "/"+name == v.typed.current)
+}
+
+func (v *view) findAbove(dir *node, name string) (*node, error) {
+	t := v.typed
+	switch p := dir.below(name); p {
+	case aboveDir:
+		return v.addWay(dir, name), nil
+	case t.current:
+		return v.addLink(dir, name, t.shownCurrent()), nil
+	case t.shownCurrent():
+		n := v.add(dir, name, v.emptyDir())
+		n.standsFor, n.visible, n.inResults = t.current, true, t.current == resultsDir
+		return n, v.overlayState(n)
+	}
+
+	if below, inHome := strings.CutPrefix(path.Dir(t.CurrentPath)+"/", t.HomePath+"/"); inHome && t.HomePath != "" {
+		if at := path.Join(t.home, below); t.dirs[at][name] != nil {
+			return v.addLink(dir, name, path.Join(at, name)), nil
+		}
+	}
+	if slices.Contains(t.Above, name) {
+		return nil, v.refuseAbove(name)
+	}
+	return nil, nil
+}
+
+func (v *view) refuseAbove(name string) error {
+	return v.abort(wake.Permanent(fmt.Errorf("it uses %q, above the folder that came along; run `wakefs function new` in "+
+		"the folder above, and name the script as %s/SCRIPT", "../"+name, flagValue(path.Base(v.typed.CurrentPath)))))
+}
+
+// addWay adds a directory that only leads to others.
+func (v *view) addWay(dir *node, name string) *node {
+	n := v.add(dir, name, v.emptyDir())
+	n.missing = true
+	return n
+}
 
 // findAlias returns a node for a name outside the scope that is, or leads to, such a link, or nil.
 func (v *view) findAlias(dir *node, name string) (*node, error) {
@@ -25,10 +86,7 @@ func (v *view) findAlias(dir *node, name string) (*node, error) {
 		}
 	}
 
-	// The folder itself may be on the way to something else. And the root is above the current one.
-	if below, ok := strings.CutPrefix(path.Dir(t.CurrentPath)+"/", t.HomePath+"/"); ok && t.HomePath != "" {
-		folders = append(folders, [2]string{"/", path.Join(t.home, below)})
-	}
+	// The folder itself may be on the way to something else.
 	for _, folder := range folders {
 		if dir.path() != folder[0] {
 			continue
@@ -43,9 +101,7 @@ func (v *view) findAlias(dir *node, name string) (*node, error) {
 	}
 
 	if strings.HasPrefix(t.CurrentPath, p+"/") || strings.HasPrefix(t.HomePath, p+"/") {
-		n := v.add(dir, name, v.emptyDir())
-		n.missing = true
-		return n, nil
+		return v.addWay(dir, name), nil
 	}
 	return nil, nil
 }

@@ -44,8 +44,8 @@ type origins struct {
 
 // seenAs returns the path by which the program has reached a name in a directory.
 func (n *node) seenAs(name string) string {
-	if len(n.names) == 0 {
-		return "/" + name
+	if len(n.names) == 0 || n.standsFor != "" {
+		return n.standsFor + "/" + name
 	}
 	return n.names[0].dir.seenAs(n.names[0].name) + "/" + name
 }

@@ -9,6 +9,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
@@ -255,6 +256,7 @@ func (b *builder) writeRecord() error {
 	}
 	b.linkNodePaths()
 	b.prepareHome()
+	b.surveyAbove()
 
 	for _, root := range b.roots {
 		if err := b.survey(terminal.Current, root); err != nil {
@@ -272,6 +274,17 @@ func (b *builder) writeRecord() error {
 	b.Files[b.Record], b.modes[b.Record] = b.record.String(), 0o600
 	b.declared = append(b.declared, b.Record)
 	return nil
+}
+
+// surveyAbove records the first names in the folder above the current one.
+func (b *builder) surveyAbove() {
+	entries, _ := os.ReadDir(filepath.Dir(b.roots[0])) // the command cannot list it either
+	for _, e := range entries[:min(len(entries), smallFolder)] {
+		if !terminal.IsCache(e.Name()) {
+			b.record.Above = append(b.record.Above, e.Name())
+			b.size += len(strconv.Quote(e.Name())) + len("above \n")
+		}
+	}
 }
 
 // prepareHome settles the kind of the home folder, and what it has besides the terminal's names.
