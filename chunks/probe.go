@@ -30,6 +30,7 @@ func (s *Server) probe(ctx context.Context) {
 			err = s.store().SelfTest(ctx)
 		}
 		if err == nil && s.slow.Load() {
+			s.requestReadTrial()
 			err = s.measurePace(ctx)
 		}
 		stop()
@@ -40,7 +41,7 @@ func (s *Server) probe(ctx context.Context) {
 }
 
 // SetSlow records the leader's verdict on the disk. A slow one may get no shards, so each probe
-// then measures a write, from which the leader learns when it has recovered.
+// then measures a write and a read, from which the leader learns when it has recovered.
 func (s *Server) SetSlow(slow bool) { s.slow.Store(slow) }
 
 func (s *Server) measurePace(ctx context.Context) error {

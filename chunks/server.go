@@ -106,6 +106,8 @@ type Server struct {
 	load     loadStats
 	slow     atomic.Bool // see SetSlow
 
+	readTrials chan struct{} // see requestReadTrial
+
 	stop    context.CancelFunc
 	closing <-chan struct{} // closed by stop
 	stopped sync.WaitGroup
@@ -125,13 +127,14 @@ func Open(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{opts: o}
+	s := &Server{opts: o, readTrials: make(chan struct{}, 1)}
 	s.current.Store(store)
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
 	s.closing = ctx.Done()
-	s.stopped.Add(1)
+	s.stopped.Add(2)
 	go s.probe(ctx)
+	go s.runReadTrials(ctx)
 	if o.ScrubRate > 0 {
 		s.stopped.Add(1)
 		go s.scrub(ctx)
@@ -179,6 +182,9 @@ func (s *Server) Get(ctx context.Context, addr fs.ShardAddr, off int, dst []byte
 	s.begin()
 	err := s.get(ctx, addr, off, dst)
 	s.load.end(s.opts.Now(), err)
+	if err == nil && len(dst) > 0 {
+		s.requestReadTrial()
+	}
 	return err
 }
 
@@ -234,7 +240,7 @@ func (s *Server) Status(context.Context) (fs.ServerStatus, error) {
 		CPUIdle: s.opts.CPUIdle(),
 	}
 	out.Latency, out.Queue, out.ErrorRate = s.load.snapshot(s.opts.Now())
-	out.Pace = s.load.recentPace(s.opts.Now()).Seconds()
+	out.Pace, out.ReadPace = s.load.recentPaces(s.opts.Now())
 	out.Slow = s.slow.Load()
 	if err := s.store().Failed(); err != nil {
 		out.Failed = err.Error()

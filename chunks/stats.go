@@ -35,6 +35,7 @@ type loadStats struct {
 	inFlight int         // requests in flight
 	writes   []time.Time // start times of the writes in flight, oldest first
 	pace     conscience.PaceMeter
+	readPace conscience.PaceMeter
 }
 
 func (f *loadStats) begin(now time.Time) {
@@ -135,8 +136,15 @@ func (f *loadStats) noteTrial(now time.Time, took time.Duration) {
 	f.pace.Note(now, took)
 }
 
-func (f *loadStats) recentPace(now time.Time) time.Duration {
+func (f *loadStats) noteReadTrial(now time.Time, took time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.pace.Pace(now)
+	f.readPace.Note(now, took)
+}
+
+// recentPaces returns the paces of writes and of reads, in seconds.
+func (f *loadStats) recentPaces(now time.Time) (write, read float64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.pace.Pace(now).Seconds(), f.readPace.Pace(now).Seconds()
 }

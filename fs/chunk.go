@@ -88,6 +88,8 @@ type ServerStatus struct {
 	// Slow is the leader's verdict that it is much slower than its peers. A server repeats that in
 	// its reports, so that the next leader knows it.
 	Slow bool
+	// ReadPace is like Pace, for reads that bypass the page cache.
+	ReadPace float64
 }
 
 // Owner records which file a shard was written for, so that a shard without a stripe record can be

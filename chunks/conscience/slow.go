@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// A disk is slow if it takes several times as long as its peers. One Judge decides that for data
-// disks, and one for the disks of the metadata.
+// A disk is slow if it takes several times as long as its peers. One Judge decides that for the
+// writes of data disks, one for their reads, and one for the disks of the metadata.
 //
-// It compares paces: the time of the fastest durable write of the last second or two. A mean would
-// also count queues and pauses, which any disk has on a busy machine. Only a disk that is slow has
-// no fast write at all.
+// It compares paces: the time of the fastest durable write, or uncached read, of the last second or
+// two. A mean would also count queues and pauses, which any disk has on a busy machine. Only a disk
+// that is slow has no fast one at all.
 
 const (
 	// SlowFloor is the pace below which no disk is slow, whatever its peers do.
@@ -18,9 +18,11 @@ const (
 	// SlowFactor is how many times the pace of its peers a slow disk has.
 	SlowFactor = 4
 
-	// A verdict takes this many slow paces in a row, at least strikeInterval apart.
-	strikesToConvict = 12
-	strikeInterval   = 700 * time.Millisecond
+	// A verdict takes this many slow paces in a row, at least strikeInterval apart. Reads take
+	// fewer, since they do not pause while a file system commits or a drive flushes its cache.
+	strikesToConvict     = 12
+	readStrikesToConvict = 5
+	strikeInterval       = 700 * time.Millisecond
 	// peerAge is how long a pace is compared with those of others. When all disks have become slow
 	// together, an older one would make the first to show it seem worse than the rest.
 	peerAge = 4 * time.Second
@@ -36,13 +38,13 @@ const (
 // use.
 type PaceMeter struct{ current, previous paceSpan }
 
-// A paceSpan has the fastest write of the second that starts with a write.
+// A paceSpan has the fastest call of the second that starts with a call.
 type paceSpan struct {
 	began   time.Time
 	fastest time.Duration
 }
 
-// Note records a durable write that has ended now.
+// Note records a write or a read that has ended now.
 func (m *PaceMeter) Note(now time.Time, took time.Duration) {
 	took = max(took, 1)
 	if now.Sub(m.current.began) >= time.Second {
@@ -52,7 +54,7 @@ func (m *PaceMeter) Note(now time.Time, took time.Duration) {
 	m.current.fastest = min(m.current.fastest, took)
 }
 
-// Pace returns the time of the fastest recent write, or 0 if there was none.
+// Pace returns the time of the fastest recent call, or 0 if there was none.
 func (m *PaceMeter) Pace(now time.Time) (pace time.Duration) {
 	for _, span := range [...]paceSpan{m.previous, m.current} {
 		if now.Sub(span.began) < 2*time.Second && (pace == 0 || span.fastest < pace) {
@@ -72,7 +74,11 @@ type Verdict struct {
 
 // A Judge decides which of some disks are slow. The zero value knows none. It is not safe for
 // concurrent use.
-type Judge[ID comparable] struct{ records map[ID]*paceRecord }
+type Judge[ID comparable] struct {
+	OfReads bool // the paces are those of reads
+
+	records map[ID]*paceRecord
+}
 
 type paceRecord struct {
 	Verdict
@@ -129,14 +135,21 @@ func (j *Judge[ID]) Observe(now time.Time, id ID, pace time.Duration) {
 	case pace < SlowFactor*peers:
 		r.strikes = 0
 	case now.Sub(r.struckAt) >= strikeInterval:
-		r.strike(now, peers)
+		r.strike(now, peers, j.strikesNeeded())
 	}
 }
 
-func (r *paceRecord) strike(now time.Time, peers time.Duration) {
+func (j *Judge[ID]) strikesNeeded() int {
+	if j.OfReads {
+		return readStrikesToConvict
+	}
+	return strikesToConvict
+}
+
+func (r *paceRecord) strike(now time.Time, peers time.Duration, needed int) {
 	r.strikes++
 	r.struckAt = now
-	if r.strikes < strikesToConvict {
+	if r.strikes < needed {
 		return
 	}
 

@@ -36,6 +36,7 @@ const (
 	Create         // create the file if it does not exist
 	Exclusive      // with Create: fail with KindExists if it exists
 	Truncate       // truncate the file to zero length
+	Direct         // bypass the page cache, as O_DIRECT does, which needs aligned calls and buffers
 )
 
 // FS is a directory tree. All methods may be called concurrently. Errors are

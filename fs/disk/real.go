@@ -105,6 +105,9 @@ func (r *Real) OpenFile(name string, flag Flag) (File, error) {
 	if flag&Truncate != 0 {
 		how |= os.O_TRUNC
 	}
+	if flag&Direct != 0 {
+		how |= unix.O_DIRECT
+	}
 	var f *os.File
 	if flag&Create != 0 {
 		f, err = r.create(name, how)

@@ -101,7 +101,7 @@ func (s *fakeStore) Verify(ctx context.Context, a fs.ShardAddr) (fs.ShardInfo, e
 func (s *fakeStore) Status(context.Context) (fs.ServerStatus, error) {
 	return fs.ServerStatus{
 		ID: 1, Capacity: 1 << 60, Free: 3, Shards: 4, LiveBytes: 5, Latency: 0.25, Queue: 1.5, ErrorRate: 0.125,
-		CPUIdle: 0.75, Failed: "no",
+		CPUIdle: 0.75, Failed: "no", ReadPace: 0.5,
 	}, nil
 }
 

@@ -120,8 +120,11 @@ func appendServerStatus(b []byte, s *fs.ServerStatus) []byte {
 		b = appendFloat(b, s.ErrorRate)
 		b = appendFloat(b, s.CPUIdle)
 		b = fs.AppendBytes(b, s.Failed)
-		if s.Pace != 0 || s.Slow { // zero fields at the end are omitted
+		if s.Pace != 0 || s.Slow || s.ReadPace != 0 { // zero fields at the end are omitted
 			b = fs.AppendBool(appendFloat(b, s.Pace), s.Slow)
+		}
+		if s.ReadPace != 0 {
+			b = appendFloat(b, s.ReadPace)
 		}
 		return b
 	})
@@ -137,6 +140,9 @@ func decodeServerStatus(d *fs.Decoder, s *fs.ServerStatus) {
 		if len(r.B) > 0 {
 			s.Pace = decodeFloat(r)
 			s.Slow = r.Bool()
+		}
+		if len(r.B) > 0 {
+			s.ReadPace = decodeFloat(r)
 		}
 	})
 }
