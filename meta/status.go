@@ -128,8 +128,17 @@ func (n *Node) Explain(id fs.ServerID) (r conscience.Reason, slow, known bool) {
 	return n.placer.Explain(id)
 }
 
-// Verdict returns whether a chunk server is slow, and why. Only the leader knows.
-func (n *Node) Verdict(id fs.ServerID) conscience.Verdict { return n.placer.Verdict(id) }
+// Verdict returns whether a chunk server is slow at writing, and why. Only the leader knows.
+func (n *Node) Verdict(id fs.ServerID) conscience.Verdict {
+	write, _ := n.placer.Verdicts(id)
+	return write
+}
+
+// ReadVerdict is like Verdict, for reading.
+func (n *Node) ReadVerdict(id fs.ServerID) conscience.Verdict {
+	_, read := n.placer.Verdicts(id)
+	return read
+}
 
 // SlowVoters returns the names of the voters whose metadata disks are slow. Only the leader knows.
 func (n *Node) SlowVoters() []string {

@@ -19,14 +19,24 @@ const slowSync = 100 * time.Millisecond
 
 // slowDown makes the syncs of some disks slow while the returned switch is on, as it is at first.
 func slowDown(disks ...*disk.Faulty) *atomic.Bool {
+	return slowDownCalls(disk.Fault{Op: disk.OpSync}, disks...)
+}
+
+// slowDownReads is like slowDown, for the reads of shards.
+func slowDownReads(disks ...*disk.Faulty) *atomic.Bool {
+	return slowDownCalls(disk.Fault{Op: disk.OpRead, Path: "*.seg"}, disks...)
+}
+
+func slowDownCalls(calls disk.Fault, disks ...*disk.Faulty) *atomic.Bool {
 	on := new(atomic.Bool)
 	on.Store(true)
+	calls.Hook = func() {
+		if on.Load() {
+			time.Sleep(slowSync)
+		}
+	}
 	for _, d := range disks {
-		d.Add(disk.Fault{Op: disk.OpSync, Hook: func() {
-			if on.Load() {
-				time.Sleep(slowSync)
-			}
-		}})
+		d.Add(calls)
 	}
 	return on
 }
@@ -39,6 +49,22 @@ func (c *exercise) writeFor(length time.Duration, size int) (waited int) {
 		if time.Since(began) >= slowSync {
 			waited++
 		}
+	}
+	return waited
+}
+
+// readFor reads the files in turn, five a second, and returns how many reads have taken slowSync.
+func (c *exercise) readFor(length time.Duration) (waited int) {
+	p := c.first()
+	for i, end := 0, time.Now().Add(length); time.Now().Before(end); i++ {
+		name, _ := numberedFile(i%len(c.written), 0)
+		began := time.Now()
+		_, err := readFile(p.ctx, p.files, name)
+		c.must("reading "+name, err)
+		if time.Since(began) >= slowSync {
+			waited++
+		}
+		time.Sleep(time.Second / 5)
 	}
 	return waited
 }
@@ -114,6 +140,43 @@ func TestWritesAvoidASlowDisk(t *testing.T) {
 		if c.nodes()[2].disks()[0].Syncs() < before+8 {
 			c.fatalf("the disk gets no new data after it has recovered")
 		}
+	})
+}
+
+func TestReadsAvoidASlowDisk(t *testing.T) {
+	runExercise(t, [][]int64{{300}, {300}, {300}}, func(c *exercise) {
+		c.leader()
+		slow := slowDownReads(c.nodes()[2].proc.Load().disks[0])
+		if c.readFor(15*time.Second) == 0 {
+			c.fatalf("the disk has delayed no read")
+		}
+		if waited := c.readFor(10 * time.Second); waited > 0 {
+			c.fatalf("%d reads have waited for the slow disk", waited)
+		}
+		c.expectSlow("1 slow disk")
+
+		c.leader().proc.Load().node.meta.HandOver()
+		time.Sleep(5 * time.Minute)
+		if waited := c.readFor(10 * time.Second); waited > 0 {
+			c.fatalf("with another leader, and after five idle minutes, %d reads have waited", waited)
+		}
+
+		slow.Store(false)
+		time.Sleep(3 * time.Minute)
+		c.expectSlow("")
+	})
+}
+
+func TestDisksThatReadEquallySlowlyAreLeftAlone(t *testing.T) {
+	runExercise(t, [][]int64{{300}, {300}, {300}}, func(c *exercise) {
+		c.leader()
+		for _, x := range c.nodes() {
+			slowDownReads(x.proc.Load().disks[0])
+		}
+		if c.readFor(time.Minute) == 0 {
+			c.fatalf("the disks have delayed no read")
+		}
+		c.expectSlow("")
 	})
 }
 

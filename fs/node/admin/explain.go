@@ -49,6 +49,9 @@ type (
 		// For a slow disk, the time of its fastest recent write, and of that of most other disks.
 		Pace      float64 `json:"pace_seconds,omitempty"`
 		PeersPace float64 `json:"peers_pace_seconds,omitempty"`
+		// The same for a disk that is slow at reading.
+		ReadPace      float64 `json:"read_pace_seconds,omitempty"`
+		PeersReadPace float64 `json:"peers_read_pace_seconds,omitempty"`
 	}
 	// Term is one factor of a score.
 	Term struct {

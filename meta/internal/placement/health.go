@@ -115,7 +115,7 @@ func (p *Placer) observe(status []fs.ServerStatus, unreachable bool) {
 		if s.Failed == "" {
 			changed = p.judgeLocked(now, &s) || changed
 		}
-		s.Slow = p.judge.Verdict(s.ID).Slow
+		s.Slow = p.slowLocked(s.ID)
 		r := report{s, now, p.pauses.since(0, now), old.healthyAt, unreachable}
 		if s.Failed == "" {
 			r.healthyAt = now
@@ -133,22 +133,34 @@ func (p *Placer) observe(status []fs.ServerStatus, unreachable bool) {
 	}
 }
 
-// judgeLocked passes a working server's report to the judge, and reports whether the verdict has
-// changed.
+// judgeLocked passes a working server's report to the judges, and reports whether the verdict has
+// changed. A report does not say why the server was found slow, so both judges adopt that verdict.
+// The judge of reads waits for a pace, since it could never acquit a server that measures none.
 func (p *Placer) judgeLocked(now time.Time, s *fs.ServerStatus) (changed bool) {
-	if s.Slow {
-		p.judge.Adopt(s.ID)
+	was := p.slowLocked(s.ID)
+	judge := func(j *conscience.Judge[fs.ServerID], pace float64) {
+		if s.Slow {
+			j.Adopt(s.ID)
+		}
+		j.Observe(now, s.ID, time.Duration(pace*float64(time.Second)))
 	}
-	was := p.judge.Verdict(s.ID)
-	p.judge.Observe(now, s.ID, time.Duration(s.Pace*float64(time.Second)))
-	return was.Slow != p.judge.Verdict(s.ID).Slow
+
+	judge(&p.writeJudge, s.Pace)
+	if s.ReadPace > 0 {
+		judge(&p.readJudge, s.ReadPace)
+	}
+	return was != p.slowLocked(s.ID)
 }
 
-// Verdict returns whether a server is slow, and why.
-func (p *Placer) Verdict(id fs.ServerID) conscience.Verdict {
+func (p *Placer) slowLocked(id fs.ServerID) bool {
+	return p.writeJudge.Verdict(id).Slow || p.readJudge.Verdict(id).Slow
+}
+
+// Verdicts returns whether a server is slow at writing and at reading, and why.
+func (p *Placer) Verdicts(id fs.ServerID) (write, read conscience.Verdict) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.judge.Verdict(id)
+	return p.writeJudge.Verdict(id), p.readJudge.Verdict(id)
 }
 
 // healthyLocked reports whether a server can take new data.
@@ -235,5 +247,5 @@ func (p *Placer) Explain(id fs.ServerID) (r conscience.Reason, slow, known bool)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r, known = p.tracker.Explain(now, id)
-	return r, p.judge.Verdict(id).Slow || p.stalledLocked(now)[id], known
+	return r, p.slowLocked(id) || p.stalledLocked(now)[id], known
 }

@@ -64,7 +64,8 @@ type Placer struct {
 	reports map[fs.ServerID]report
 	probing map[fs.ServerID]bool // servers with a probe in flight
 	since   time.Time            // when this node became the leader
-	judge   conscience.Judge[fs.ServerID]
+
+	writeJudge, readJudge conscience.Judge[fs.ServerID]
 }
 
 // New returns a Placer that works until ctx ends.
@@ -83,7 +84,8 @@ func (p *Placer) Lead() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	clear(p.reports)
-	p.judge = conscience.Judge[fs.ServerID]{}
+	p.writeJudge = conscience.Judge[fs.ServerID]{}
+	p.readJudge = conscience.Judge[fs.ServerID]{OfReads: true}
 	p.since = time.Now()
 }
 

@@ -60,8 +60,12 @@ func printExplained(out io.Writer, list []admin.Explained) error {
 			fmt.Fprintln(out)
 		}
 		fmt.Fprintf(out, "disk %d of %s: %.0f of 100%s\n", d.ID, d.Node, d.Score, states[d.State])
+		const paces = "its fastest %s takes %.1f ms, and that of most other disks %.1f ms\n"
 		if d.PeersPace > 0 {
-			fmt.Fprintf(out, "its fastest write takes %.1f ms, and that of most other disks %.1f ms\n", 1000*d.Pace, 1000*d.PeersPace)
+			fmt.Fprintf(out, paces, "write", 1000*d.Pace, 1000*d.PeersPace)
+		}
+		if d.PeersReadPace > 0 {
+			fmt.Fprintf(out, paces, "read", 1000*d.ReadPace, 1000*d.PeersReadPace)
 		}
 		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(w, "TERM\tMEASURED\tFACTOR\tWHAT WOULD HELP")

@@ -107,6 +107,10 @@ func (h *nodeHandlers) explainDisk(s *fs.ServerInfo, st *fs.ServerStatus, node s
 		d.Pace = v.Pace.Seconds()
 		d.PeersPace = v.Peers.Seconds()
 	}
+	if v := h.meta.ReadVerdict(s.ID); v.Slow {
+		d.ReadPace = v.Pace.Seconds()
+		d.PeersReadPace = v.Peers.Seconds()
+	}
 	for term, worth := range r.Terms {
 		switch conscience.Term(term) {
 		case conscience.Silence:
