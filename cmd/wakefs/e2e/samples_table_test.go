@@ -46,8 +46,8 @@ func (d derived) add(content, source string) derived {
 	return derived{d.content + content, append(d.sources, source)}
 }
 
-// The workload changes the files in two folders. dedup, which replaces its sources, watches labAway,
-// and the other samples labIn. mirror sends its files to the node's own bucket labMirror.
+// The workload changes the files in two folders. dedup, which replaces its sources, watches
+// labAway, and the other samples labIn. mirror sends its files to the node's own bucket labMirror.
 const labIn, labAway, labMirror = "lab/in", "lab/away", "mirror"
 
 func relocated(file, out string) string { return out + strings.TrimPrefix(file, labIn) }

@@ -136,7 +136,8 @@ func (l *lab) change(kind int, file, other, folder, parent string) error {
 	case 11:
 		return os.WriteFile(l.path(other), []byte(l.read(file)), 0o644)
 	case 12:
-		if dir := path.Dir(file); strings.Count(dir, "/") > 1 { // the folder moves before the samples react
+		// The folder moves before the samples react.
+		if dir := path.Dir(file); strings.Count(dir, "/") > 1 {
 			return errors.Join(os.Remove(l.path(file)), syscall.Rename(l.path(dir), l.path(parent, "g")))
 		}
 	}
