@@ -182,6 +182,10 @@ func (v *view) mentions(word string) bool {
 }
 
 func (v *view) ownText() string {
+	if v.state.dir == "" { // it has no own files
+		return v.typed.line + "\n"
+	}
+
 	c := v.context()
 	texts := []string{v.typed.line, ""}
 	// What cannot be read vouches for nothing.
