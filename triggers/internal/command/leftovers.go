@@ -39,6 +39,8 @@ type child interface {
 	isAlone(timeout time.Duration) (bool, error)
 	// spared returns a process that is no leftover, or 0.
 	spared() int
+	// noteKilled is called before all processes are killed, also the spared one.
+	noteKilled()
 }
 
 // A coldChild is the ID of a process that the init process has started.
@@ -63,6 +65,7 @@ func (coldChild) isAlone(timeout time.Duration) (bool, error) {
 }
 
 func (coldChild) spared() int { return 0 }
+func (coldChild) noteKilled() {}
 
 // reapAll collects the processes that have ended, and reports whether none is left.
 func reapAll() (alone bool, err error) {
@@ -93,6 +96,7 @@ func awaitLeftovers(c child, awaitJobs bool) (killed leftovers, err error) {
 			left := findLeftovers(c.spared())
 			if !awaitJobs || left.Jobs == nil || idle > jobGrace {
 				killed, isKilled = left, true
+				c.noteKilled()
 			}
 		}
 		if isKilled {

@@ -149,6 +149,9 @@ func (p *parent) isAlone(timeout time.Duration) (bool, error) {
 
 func (p *parent) spared() int { return p.pid }
 
+// noteKilled makes isAlone wait for the parent too, and disregard what that has sent meanwhile.
+func (p *parent) noteKilled() { p.ended = true }
+
 // minSuggested is the shortest start for which a trial suggests a warm one.
 const minSuggested = 100 * time.Millisecond
 

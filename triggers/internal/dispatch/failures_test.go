@@ -73,7 +73,7 @@ func TestCallForFailureOutlastsTheLeader(t *testing.T) {
 		s.wantCollected()
 
 		mayEnd.Store(true)
-		s.failOver(0)
+		s.newLeader()
 		s.wantCollected("malformed")
 		if results, _ := s.results(); results != "failed postponed done" {
 			t.Errorf("the log has %s", results)

@@ -95,14 +95,23 @@ func onStage(t *testing.T, play func(*scene) worker.Outcome, test func(t *testin
 		go func() {
 			for fs.Sleep(t.Context(), time.Second) == nil {
 				s.mu.Lock()
-				peers := slices.Clone(s.peers)
+				d, peers := s.d, slices.Clone(s.peers)
 				s.mu.Unlock()
-				s.d.SetPeers(t.Context(), peers)
+				d.SetPeers(t.Context(), peers)
 			}
 		}()
 		test(t, s)
 		s.stop()
 	})
+}
+
+// newLeader replaces the dispatcher, as after a failover.
+func (s *stage) newLeader() {
+	s.stop()
+	s.mu.Lock()
+	s.d = NewDispatcher(s.d.o)
+	s.mu.Unlock()
+	s.run()
 }
 
 func (s *stage) runnableOn(node string) func() []string {
