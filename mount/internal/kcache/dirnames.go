@@ -71,9 +71,14 @@ func (p *dirNames) forget(dir fs.Ino) {
 	p.dropLocked(dir)
 }
 
-// dropNameTimeout limits how long a lookup waits for the invalidation of the old name. A rename in
-// the old parent may hold the lock that the invalidation needs.
-const dropNameTimeout = 20 * time.Millisecond
+// These limit how long a lookup waits for the invalidation of the old name, which needs the lock of
+// the old parent. A rename there may hold that, and within one parent the lookup itself does.
+// Between two parents, the kernel fails the lookup with ESTALE while the invalidation has the lock,
+// which for a directory with many cached names takes a while.
+const (
+	dropNameTimeout  = 20 * time.Millisecond
+	dropMovedTimeout = 500 * time.Millisecond
+)
 
 // FoundDir must be called before replying to the lookup of a directory. It invalidates any other
 // name under which the kernel knows that directory.
@@ -87,9 +92,14 @@ func (k *Cache) FoundDir(dir fs.Ino, d Dentry) {
 		defer close(done)
 		k.kernel.DropName(old.Dir, old.Name)
 	}()
+
+	timeout := dropNameTimeout
+	if old.Dir != d.Dir {
+		timeout = dropMovedTimeout
+	}
 	select {
 	case <-done:
-	case <-time.After(dropNameTimeout):
+	case <-time.After(timeout):
 	}
 }
 
