@@ -9,8 +9,8 @@ ifneq ($(and $(GOROOT),$(wildcard $(GOROOT)/bin/go)),)
 override GO := $(GOROOT)/bin/go
 export PATH := $(GOROOT)/bin:$(PATH)
 endif
-STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
-GOTESTSUM := $(GO) run gotest.tools/gotestsum@v1.13.0
+RUN_TOOL := $(GO) run -modfile=.ci/tools/go.mod
+GOTESTSUM := $(RUN_TOOL) gotest.tools/gotestsum
 RUN_DIR ?= .wakefs
 MNT ?= mnt
 SAMPLES ?= thumbnail csv2json checksum wordindex
@@ -175,9 +175,11 @@ test-plain: deps build ## all unit tests without the race detector, and those jo
 
 # $(call with-lint,TARGETS) runs lint and these passes of the tests, and ends with all failures.
 # The tests leave the processors idle for about a tenth of their time. Lint runs in those gaps: it has
-# no timeouts, and the lowest priority, so that it delays no test.
+# the lowest priority, so that it delays no test. At that priority a download would time out, so
+# lint-modules runs before it, and lint has no network.
 define with-lint
-	+@chrt --idle 0 $(MAKE) --no-print-directory lint >bin/lint.log 2>&1 & linting=$$!; \
+	+@$(MAKE) --no-print-directory lint-modules
+	+@GOPROXY=off chrt --idle 0 $(MAKE) --no-print-directory lint >bin/lint.log 2>&1 & linting=$$!; \
 	  $(MAKE) --no-print-directory -k -o deps -o programs -o build $(1); tested=$$?; \
 	  wait $$linting; linted=$$?; \
 	  cat bin/lint.log; \
@@ -287,8 +289,13 @@ race: gcc ## all tests with the race detector (PACKAGES=./meta: only those)
 lint: ## gofmt, go vet and staticcheck, also of tagged tests; apidiff against the releases
 	@out=$$(gofmt -l .); if [ -n "$$out" ]; then echo "not gofmt-ed:"; echo "$$out"; exit 1; fi
 	$(GO) vet $(TOOLS) $(ALL_TAGS) ./...
-	GOGC=400 GOMEMLIMIT=2GiB $(GO) run $(STATICCHECK) $(ALL_TAGS) ./...
+	GOGC=400 GOMEMLIMIT=2GiB $(RUN_TOOL) honnef.co/go/tools/cmd/staticcheck $(ALL_TAGS) ./...
 	GOGC=400 GO=$(GO) ./.ci/apidiff
+
+.PHONY: lint-modules
+lint-modules:
+	$(GO) mod download
+	$(GO) -C .ci/tools mod download
 
 .PHONY: workflows
 workflows: ## check the workflows for GitHub

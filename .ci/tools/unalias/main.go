@@ -3,7 +3,7 @@
 // difference, but apidiff takes such a move for a change, and no longer compares the type's fields
 // and methods.
 //
-//	go -C .ci/unalias run . FROM.api TO.api
+//	go -C .ci/tools run ./unalias FROM.api TO.api
 package main
 
 import (
