@@ -3,6 +3,7 @@ package dispatch
 import (
 	"context"
 	"errors"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
@@ -40,5 +41,38 @@ func TestNoRequestBeforeEarlierCallsAreDurable(t *testing.T) {
 	err = d.local.Attempt(t.Context(), &trigger, prog, call, new(calllog.Entry), nil).Err
 	if _, usesNoAttempt := errors.AsType[*run.FailoverError](err); !usesNoAttempt || sent.Load() {
 		t.Errorf("sent: %t; %v", sent.Load(), err)
+	}
+}
+
+func TestNoConnectionBeforeEarlierCallsAreDurable(t *testing.T) {
+	server, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer server.Close()
+	address := server.Addr().String()
+	out, err := run.NewOutbound(nil)
+	must(t, err)
+	defer out.Close()
+	must(t, out.AllowTCP([]string{address}))
+
+	d := newCluster(t).d
+	d.o.HTTP = out
+	d.o.Meta = neverDurable{d.o.Meta}
+	prog, err := script.Compile("t", map[string]string{"t.go": "//wake:on arrive /none\n//wake:allow tcp " + address + `
+package main
+
+import "github.com/wakefs/wakefs/triggers/wake"
+
+func Handle(c *wake.Context, e wake.Event) error {
+	_, err := c.Dial(e.Path)
+	return err
+}
+`})
+	must(t, err)
+
+	trigger := registry.Registration(prog)
+	call := []fs.Invocation{{Event: fs.Event{Path: address}}}
+	err = d.local.Attempt(t.Context(), &trigger, prog, call, new(calllog.Entry), nil).Err
+	if _, usesNoAttempt := errors.AsType[*run.FailoverError](err); !usesNoAttempt {
+		t.Errorf("the call has connected, or used an attempt: %v", err)
 	}
 }

@@ -23,7 +23,7 @@ type Scope struct {
 	// Waiting, if not nil, is called with true when a request is sent, and with false when its
 	// response has been read.
 	Waiting func(bool)
-	// Sync, if not nil, is called before each HTTP request, which is not sent if it fails.
+	// Sync, if not nil, is called before each request and connection, which is not made if it fails.
 	Sync func(context.Context) error
 	// MaxSilence is how long a server must have been silent when the call runs out of time, for
 	// that to be an Outage. The default is half of the script's wall budget.
@@ -188,10 +188,8 @@ func (x *exchange) send(ctx context.Context, r *wake.Request, file io.ReaderAt, 
 		// Report success, so that the dry run shows what else the function would do.
 		return wake.Response{Status: 200, Header: map[string]string{}}, nil
 	}
-	if o.Sync != nil {
-		if err := o.Sync(ctx); err != nil {
-			return none, fmt.Errorf("not sent, because earlier changes are not yet durable: %w", err)
-		}
+	if err := o.awaitDurable(ctx); err != nil {
+		return none, err
 	}
 	if file != nil && size > 0 {
 		setBody(req, file, size, x.noteSent)
@@ -277,3 +275,14 @@ func (o *Scope) Secret(name string) (string, error) {
 
 // Redactor returns the Redactor for the function's output.
 func (o *Scope) Redactor() Redactor { return o.secrets.redactor(o.spec.Secrets) }
+
+// awaitDurable keeps a server from learning of changes that a crash could take back.
+func (o *Scope) awaitDurable(ctx context.Context) error {
+	if o.Sync == nil {
+		return nil
+	}
+	if err := o.Sync(ctx); err != nil {
+		return fmt.Errorf("not sent, because earlier changes are not yet durable: %w", err)
+	}
+	return nil
+}

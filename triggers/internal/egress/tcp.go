@@ -82,6 +82,9 @@ func (o *Scope) Dial(ctx context.Context, address string) (wake.HostConn, error)
 		err = full
 	}
 	if err == nil {
+		err = o.awaitDurable(ctx)
+	}
+	if err == nil {
 		c.raw, err = o.out.connect(ctx, destination)
 		var outage *Outage
 		if err != nil {

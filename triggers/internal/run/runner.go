@@ -126,8 +126,13 @@ const maxRebases = 5
 // but a long one is spared the harmless ones.
 func (r *Runner) commit(ctx context.Context, h *host.Host, tx *fs.Tx, long bool) error {
 	// Accepted is enough: the event stays queued until the commit, and a crash keeps both the
-	// changes and the Ack, or neither.
-	_, err := r.o.Meta.Propose(ctx, tx, fs.Accepted)
+	// changes and the Ack, or neither. But what a call has noted of a server must be durable before
+	// the next call acts on it, and that may run on another node, whose Sync does not cover it.
+	wait := fs.Accepted
+	if r.Clustered.Load() && usedNetwork(h) {
+		wait = fs.Committed
+	}
+	_, err := r.o.Meta.Propose(ctx, tx, wait)
 	for i := 0; long && i < maxRebases && fs.KindOf(err) == fs.KindConflict; i++ {
 		next := h.Rebase(ctx, r.o.Meta, tx)
 		if next == nil {
@@ -135,7 +140,7 @@ func (r *Runner) commit(ctx context.Context, h *host.Host, tx *fs.Tx, long bool)
 		}
 		// As in overtaken, only the first failure counts towards a read view.
 		if !r.conflicts(ctx, next.Pre, nil) {
-			_, err = r.o.Meta.Propose(ctx, next, fs.Accepted)
+			_, err = r.o.Meta.Propose(ctx, next, wait)
 		}
 	}
 	return err
