@@ -81,10 +81,19 @@ func (w *warmStart) startParent(j *job) error {
 	}
 	defer unix.Close(pair[1])
 
+	// Python remembers whether its output can seek, so that must be a pipe, as it is for a job.
+	var output [2]int
+	if err := unix.Pipe2(output[:], unix.O_CLOEXEC); err != nil {
+		unix.Close(pair[0])
+		return fmt.Errorf("connect to the warm process: %w", err)
+	}
+	unix.Close(output[0]) // the parent captures what its imports print
+	defer unix.Close(output[1])
+
 	start := *j
 	start.Args = slices.Concat(j.Args[:j.Script], []string{"-c", parentSource, j.Args[j.Script]})
 	w.parent = &parent{socket: pair[0]}
-	w.parent.pid, err = start.start([]int{0, 1, 2, pair[1]})
+	w.parent.pid, err = start.start([]int{0, output[1], output[1], pair[1]})
 	return err
 }
 

@@ -5,12 +5,13 @@ AT_START = set(sys.modules)
 # This program's own imports must not come from the current folder.
 SEES_FOLDER = sys.path[0] == "" and sys.path.pop(0) == ""
 
-import array, ast, ctypes, gc, os, resource, signal, socket, stat, types
+import array, ast, atexit, ctypes, gc, io, os, resource, signal, socket, stat, types
 from importlib.machinery import PathFinder, SourceFileLoader
 
 SET_DUMPABLE, SET_CHILD_SUBREAPER, WAIT_ALL = 4, 36, 0x40000000
 EXITING = 4  # among the flags of a thread
 MAX_ARGUMENTS = 1 << 18
+FILES = io.FileIO, io.BufferedReader, io.BufferedWriter, io.BufferedRandom, io.TextIOWrapper
 
 prctl = ctypes.CDLL(None).prctl
 init = socket.socket(fileno=3)
@@ -101,6 +102,14 @@ def set_pool(threads):
     return numexpr.set_num_threads(threads) if numexpr else 1
 
 
+def open_files(above):
+    """Yields the open descriptors, without those of devices."""
+    for fd in map(int, os.listdir("/proc/self/fd")):
+        is_open = fd > above and os.path.lexists("/proc/self/fd/%d" % fd)
+        if is_open and not stat.S_ISCHR(os.fstat(fd).st_mode):
+            yield fd
+
+
 def check_fork():
     """Raises Cold if the imports have left something that a fork would lose or share."""
     for name in {name.partition(".")[0] for name in sys.modules} - AT_START:
@@ -117,10 +126,8 @@ def check_fork():
     if reap(os.WNOHANG):
         raise Cold("one of its imports starts a process")
 
-    for fd in map(int, os.listdir("/proc/self/fd")):
-        is_open = fd > 3 and os.path.lexists("/proc/self/fd/%d" % fd)
-        if is_open and not stat.S_ISCHR(os.fstat(fd).st_mode):
-            raise Cold("one of its imports keeps %s open" % os.readlink("/proc/self/fd/%d" % fd))
+    for fd in open_files(above=3):
+        raise Cold("one of its imports keeps %s open" % os.readlink("/proc/self/fd/%d" % fd))
 
     view = os.stat("/").st_dev
     with open("/proc/self/maps", errors="replace") as maps:
@@ -184,7 +191,42 @@ def take_job():
     sys.path_importer_cache.pop(folder, None)
 
 
+def is_closed(file):
+    try:
+        return file.closed
+    except ValueError:  # it has been detached
+        return True
+
+
+def finalizers():
+    """Yields the __del__ of each object that is not frozen, unless it is a closed file."""
+    for thing in gc.get_objects():
+        finalizer = getattr(type(thing), "__del__", None)
+        if finalizer and not (type(thing) in FILES and is_closed(thing)):
+            yield finalizer
+
+
+def is_tidy():
+    """Reports whether the teardown of all modules would neither run code nor close a file."""
+    try:
+        if imports_finalize or any(finalizers()) or any(open_files(above=2)):
+            return False
+        for stream in sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__:
+            stream.flush()
+    except Exception:
+        return False  # the teardown reports it, if it matters
+    return True
+
+
+def finish():
+    """Spares a child the teardown if it can, because that copies every page of the parent."""
+    if succeeded and finishes_last and is_tidy():
+        ctypes.PyDLL(None).exit(0)
+    gc.unfreeze()  # or a file that a library's module holds would not be closed
+
+
 def run_script():
+    global succeeded
     main = types.ModuleType("__main__")
     main.__file__, main.__cached__ = script, None
     main.__loader__, main.__builtins__ = SourceFileLoader("__main__", script), __builtins__
@@ -196,7 +238,9 @@ def run_script():
         with open(script, "rb") as source:
             code = compile(source.read(), script, "exec", dont_inherit=True)
         exec(code, vars(main))
-    except SystemExit:
+        succeeded = True
+    except SystemExit as end:
+        succeeded = end.code is None or end.code == 0 and type(end.code) is int
         raise
     except BaseException as error:
         frames = error.__traceback__.tb_next
@@ -204,12 +248,17 @@ def run_script():
         sys.exit(1)
 
 
+# Handlers run in reverse order, when the script's threads have ended.
+succeeded, finishes_last = False, atexit._ncallbacks() == 0
+atexit.register(finish)
+
 if SEES_FOLDER:
     sys.path.insert(0, folder)
 try:
     printed = capturing(lambda: make_imports(script, {script}))
     pool = set_pool(1)
     check_fork()
+    imports_finalize = any(isinstance(f, types.FunctionType) for f in finalizers())
 except BaseException as error:
     reason = str(error) if isinstance(error, Cold) else "an import has failed with %r" % error
     init.send(b"cold " + reason.encode(errors="replace")[:1000])
