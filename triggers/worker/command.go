@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/triggers/internal/command"
@@ -134,3 +136,12 @@ func (m meter) CountRead(n int) error { return m.s.countRead(n) }
 func (m meter) CountWrite(n int) error { return m.s.countWrite(n) }
 
 func (m meter) WriteLeft() int64 { return m.s.budget.Write - m.s.written.Load() }
+
+// namesServer reports whether a program complains about a server that its function declares. The
+// sandbox is then not the cause.
+func namesServer(failure string, declared []string) bool {
+	return slices.ContainsFunc(declared, func(address string) bool {
+		host, port, _ := net.SplitHostPort(address) // it is canonical
+		return strings.Contains(failure, address) || strings.Contains(failure, host+" port "+port)
+	})
+}

@@ -94,7 +94,7 @@ func (r *run) doWatched(ctx context.Context, watch *watched) (Outcome, error) {
 		cpu, _ := r.p.cpu()
 		o.CPU, o.Memory = o.CPU+cpu-r.cpu, max(peak, r.p.memory())
 		o.Result, o.Reason, o.Permanent, o.RetryAfter = done.result, done.reason, done.advice.Never, done.advice.After
-		if o.Result == Failed && programs.failed {
+		if o.Result == Failed && programs.failed && !namesServer(o.Reason, r.prog.Spec.TCP) {
 			o.Reason += programs.launcher.Policy.Advice(o.Reason, r.server.command.Terminal != nil)
 		}
 		if o.Failed() && r.prog.Spec.Compiled {

@@ -88,7 +88,7 @@ func printTriggers(out io.Writer, rows []admin.Function) error {
 		if r.Outage != "" {
 			fmt.Fprintf(out, "\n%s\n", outageText(&r))
 		}
-		if r.Throttled != "" {
+		if r.Throttled != "" && r.Outage == "" {
 			fmt.Fprintf(out, "\n%s: its events wait beside idle workers: %s\n", readable(r.Name), r.Throttled)
 		}
 		printStrays(out, &r)
