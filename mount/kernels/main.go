@@ -12,6 +12,7 @@
 //   - main.go: the host's side, which compiles and boots
 //   - debian.go: packages, of any architecture
 //   - initrd.go: the archive that the kernel unpacks as its root directory
+//   - programs.go: what it gets of this machine
 //   - guest.go: the first process of the booted kernel
 package main
 
@@ -159,6 +160,15 @@ func (o *options) pack(programs, kernel, tools, initrd string) error {
 	}
 	a.file("bin/busybox", filepath.Join(tools, "bin/busybox"))
 	a.text("bin/bash", "#!/bin/sh\nexec sh \"$@\"\n") // what is in the docs is tried with it
+	if filepath.Clean(o.Package) == sandboxTests {
+		a.dir("etc")
+		a.text("etc/passwd", "root:x:0:0::/tmp:/bin/sh\n")
+		if o.arch == runtime.GOARCH {
+			if err := a.addPrograms(); err != nil {
+				return err
+			}
+		}
+	}
 	text, err := json.Marshal(o.job)
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ func TestScratch(t *testing.T) {
 		spec.Scratch = 24 << 20
 		return spec
 	}
-	const big = "head -c 20M /dev/zero >"
+	const big = "head -c 20971520 /dev/zero >" // BusyBox knows no 20M
 	w.refused(shell(big + "/tmp/big"))
 	w.ok(scratch(big + "/tmp/big; ln /tmp/big /tmp/same; mkdir -p /tmp/a/b; chmod 0 /tmp/a; ln -s /usr /tmp/usr"))
 	w.refused(scratch(big + "/dev/shm/big"))
