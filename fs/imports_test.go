@@ -165,14 +165,16 @@ var allowed = map[string]string{
 	"triggers/wake":                "triggers/wake triggers/wake/internal/...",
 	"triggers/wake/internal":       "",
 	"triggers/wake/wakemail":       "triggers/wake",
+	"triggers/wake/wakerclone":     "triggers/wake",
 	"triggers/wake/wakenet":        "triggers/wake",
 	"triggers/wake/waketest":       "triggers/internal/memfs triggers/wake",
-	"triggers/examples":            "triggers/wake triggers/wake/wakemail",
+	"triggers/examples":            "triggers/wake triggers/wake/wakemail triggers/wake/wakerclone",
 	"triggers/terminal":            "",
 	"triggers/layout":              "triggers/script",
 	"triggers/script":              "triggers/wake triggers/script/...",
 	"triggers/script/internal":     "triggers/script/...",
-	"triggers/worker": `triggers/wake triggers/wake/wakemail triggers/script triggers/script/object triggers/script/calc
+	"triggers/worker": `triggers/wake triggers/wake/wakemail triggers/wake/wakerclone
+		triggers/script triggers/script/object triggers/script/calc
 		triggers/internal/command triggers/internal/confine triggers/internal/workspace triggers/worker/... fs/sysmem`,
 	"triggers/worker/start":    "triggers/wake triggers/worker/internal/...",
 	"triggers/worker/internal": "triggers/wake/... triggers/script/... triggers/worker/...",

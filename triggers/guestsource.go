@@ -5,7 +5,7 @@ import (
 	iofs "io/fs"
 )
 
-//go:embed wake/*.go wake/wakemail/*.go wake/wakenet/*.go wake/internal/*/*.go
+//go:embed wake/*.go wake/wakemail/*.go wake/wakenet/*.go wake/wakerclone/*.go wake/internal/*/*.go
 //go:embed worker/start/*.go worker/internal/guest/*.go worker/internal/protocol/*.go
 var guestSource embed.FS
 

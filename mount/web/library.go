@@ -97,8 +97,8 @@ func installSample(r *request) (reply, error) {
 	if taken(c.Name) {
 		c.NameProblem = invalid("you have a function of this name; choose another")
 	}
-	// The folder that a sample watches is created now. The function creates the others.
-	watched := c.Inputs[slices.IndexFunc(c.Inputs, func(in *input) bool { return in.Name == examples.Watched })]
+	// A sample's first folder is created now. The function creates the others.
+	watched := c.Inputs[slices.IndexFunc(c.Inputs, func(in *input) bool { return in.Name == params[0].Name })]
 	if watched.Problem == nil {
 		watched.Problem = r.reworded(r.user.files.CheckMkdirAll(r.Context(), watched.Text))
 	}

@@ -21,6 +21,7 @@ import (
 //go:embed transcode/transcode.go ocr/ocr.go preview/preview.go heic2jpeg/heic2jpeg.go virusscan/virusscan.go
 //go:embed pystats/pystats.go pystats/pystats.py
 //go:embed email/email.go mqtt/mqtt.go postgres/postgres.go send/send.go alert/alert.go
+//go:embed fetch/fetch.go deliver/deliver.go
 //go:embed csv2parquet/csv2parquet.go csv2parquet/go.mod.txt csv2parquet/go.sum.txt
 var sources embed.FS
 
@@ -56,7 +57,8 @@ func (s Sample) moduleFiles() map[string]string {
 	return files
 }
 
-// Watched is the parameter of each sample that names the folder which it watches.
+// Watched is the parameter that names the folder which a sample watches. It is the first one. A
+// sample that watches no folder begins with the one that it fills.
 const Watched = "In"
 
 // folders has the Folders of each sample, the watched one first.
@@ -68,7 +70,7 @@ var folders = map[string]string{
 	"ocr": "/scans /text", "preview": "/office /previews", "heic2jpeg": "/photos",
 	"virusscan": "/uploads /infected /signatures", "pystats": "/measurements /statistics",
 	"email": "/email", "mqtt": "/announce", "postgres": "/rows", "send": "/send /sending",
-	"csv2parquet": "/inbox /parquet", "alert": "/alerts",
+	"csv2parquet": "/inbox /parquet", "alert": "/alerts", "fetch": "/inbox", "deliver": "/results",
 }
 
 // library lists the interpreted examples in display order.
@@ -90,6 +92,8 @@ var library = []Sample{
 	{Name: "webhook", About: "each file that arrives in /notify is reported to a web service in a signed JSON POST"},
 	{Name: "mirror", About: "files in /mirror are mirrored to an S3 bucket, including removals and renames"},
 	{Name: "send", About: "files in /send are copied or moved to another cluster, once each, over a bad link"},
+	{Name: "fetch", About: "the files of an SMB, SFTP, WebDAV or S3 server come into /inbox, once each, by rclone"},
+	{Name: "deliver", About: "files in /results go to an SMB, SFTP, WebDAV or S3 server, whole and once, by rclone"},
 	{Name: "email", About: "each file in /email is sent as the attachment of an email, by SMTP"},
 	{Name: "alert", About: "problems of the cluster and its functions are reported by mail or to a webhook"},
 	{Name: "mqtt", About: "each file that arrives in /announce is reported to an MQTT broker"},

@@ -27,8 +27,12 @@ func specOf(t *testing.T, name string) *script.Spec {
 func TestSamplesAreConfinedAndDescribed(t *testing.T) {
 	for _, s := range All() {
 		spec := specOf(t, s.Name)
-		if !spec.Confined() || spec.Params[0].Name != Watched {
-			t.Errorf("%s is not confined, or its first parameter is not %s", s.Name, Watched)
+		first := Watched
+		if s.Name == "fetch" { // it watches a server
+			first = "Out"
+		}
+		if !spec.Confined() || spec.Params[0].Name != first {
+			t.Errorf("%s is not confined, or its first parameter is not %s", s.Name, first)
 		}
 		for _, p := range spec.Params {
 			if p.About == "" {
@@ -53,7 +57,7 @@ func TestRotatedLogsWakeLogrollup(t *testing.T) {
 // TestSamplesTakeWholeFiles checks the rule that spares a sample all files that are gone or half
 // written. Its Handle has no checks for those.
 func TestSamplesTakeWholeFiles(t *testing.T) {
-	seeEveryFile := []string{"alert", "chargeback", "expire", "logrollup", "quarantine", "quota", "virusscan"}
+	seeEveryFile := []string{"alert", "chargeback", "expire", "fetch", "logrollup", "quarantine", "quota", "virusscan"}
 	for _, s := range All() {
 		if ready := specOf(t, s.Name).Rules[0].Ready; ready == slices.Contains(seeEveryFile, s.Name) {
 			t.Errorf("%s has ready: %v", s.Name, ready)

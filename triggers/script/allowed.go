@@ -141,7 +141,8 @@ var allowed = map[string][]string{
 	textRoot + "/transform":        nil,
 	textRoot + "/unicode/norm":     nil,
 
-	WakePath + "/wakemail": nil,
+	WakePath + "/wakemail":   nil,
+	WakePath + "/wakerclone": nil,
 
 	// These names are for programs that run scripts, not for scripts.
 	WakePath: {"NewContext", "End", "Invocation", "Host", "HostFile", "Outbound", "OpenFlag", "OpenRead",

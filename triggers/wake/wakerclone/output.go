@@ -1,0 +1,85 @@
+package wakerclone
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"regexp"
+	"time"
+)
+
+// A logEntry is a line of rclone's standard error.
+type logEntry struct {
+	Level, Msg, Object string
+	Stats              *counters
+}
+
+// counters grow while rclone works. It prints them every second.
+type counters struct{ Bytes, Checks, Transfers, Renames, Deletes int64 }
+
+func (e logEntry) isError() bool {
+	return e.Level == "error" || e.Level == "critical" || e.Level == "fatal"
+}
+
+// errStalled ends an rclone that makes no progress. Its SMB client can wait for ever on a
+// connection that has closed, which no timeout of its own covers.
+var errStalled = errors.New("rclone has made no progress")
+
+// An output collects what rclone prints, and fails if that shows no progress for too long.
+type output struct {
+	out    []byte
+	log    []logEntry
+	failed bool // rclone has exited with an error
+
+	now      func() time.Time
+	limit    time.Duration
+	advanced time.Time // the last sign of progress
+	counters counters
+	partial  []byte // the beginning of a line
+}
+
+type writerFunc func([]byte) (int, error)
+
+func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
+
+func (o *output) writeStdout(p []byte) (int, error) {
+	o.out = append(o.out, p...)
+	o.advanced = o.now()
+	return len(p), nil
+}
+
+func (o *output) writeStderr(p []byte) (int, error) {
+	o.partial = append(o.partial, p...)
+	for {
+		line, rest, ok := bytes.Cut(o.partial, []byte("\n"))
+		if !ok {
+			break
+		}
+		o.addLine(line)
+		o.partial = rest
+	}
+
+	if o.now().Sub(o.advanced) > o.limit {
+		return 0, errStalled
+	}
+	return len(p), nil
+}
+
+var logTime = regexp.MustCompile(`^\d{4}/\d\d/\d\d \d\d:\d\d:\d\d `)
+
+func (o *output) addLine(line []byte) {
+	var entry logEntry
+	if json.Unmarshal(line, &entry) != nil { // its last words are plain text
+		entry = logEntry{Level: "error", Msg: string(logTime.ReplaceAll(line, nil))}
+	}
+
+	switch {
+	case entry.Stats == nil:
+		o.log = append(o.log, entry)
+	case *entry.Stats == o.counters:
+		return
+	default:
+		o.counters = *entry.Stats
+	}
+	o.advanced = o.now()
+}

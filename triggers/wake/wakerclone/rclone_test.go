@@ -1,0 +1,112 @@
+package wakerclone
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/wake/waketest"
+)
+
+const password = "the password"
+
+// world has an rclone that fails with the given standard error.
+func world(t *testing.T, stderr string) (*waketest.World, Server) {
+	w := waketest.New(t, nil)
+	w.Host.Secrets = map[string]string{"pass": password}
+	w.Host.Run = func(cmd *wake.Cmd) int {
+		if slices.ContainsFunc(cmd.Args, func(a string) bool { return strings.Contains(a, password) }) {
+			t.Errorf("the password is in %q", cmd.Args)
+		}
+		if cmd.Args[1] == "obscure" {
+			_, _ = io.Copy(cmd.Stdout, cmd.Stdin) // both are in memory
+			return 0
+		}
+		fmt.Fprintln(cmd.Stderr, stderr)
+		return 1
+	}
+	return w, Server{Kind: "webdav", Address: "nas:443", User: "lab", Secret: "pass", State: "/state"}
+}
+
+func TestCausesOfFailures(t *testing.T) {
+	for message, want := range map[string]cause{
+		"couldn't connect SSH: dial tcp 10.0.0.1:22: connect: connection refused":           causeOutage,
+		"couldn't connect SSH: ssh: handshake failed: EOF":                                  causeOutage,
+		"couldn't list files: 503 Service Unavailable":                                      causeOutage,
+		"ssh: handshake failed: ssh: unable to authenticate, attempted methods [none]":      causeRefusal,
+		"couldn't connect SMB: response error: The attempted logon is invalid.":             causeRefusal,
+		"couldn't list files: 401 Unauthorized":                                             causeRefusal,
+		"error listing: directory not found":                                                causeMissing,
+		"couldn't initialize SMB: response error: {Network Name Not Found} The share name…": causeOther,
+	} {
+		w, server := world(t, "2026/01/02 03:04:05 "+message)
+		_, err := (&Remote{c: w.Context, server: server}).List("in")
+		if e, ok := errors.AsType[*serverError](err); !ok || e.cause != want {
+			t.Errorf("%s: %#v, want cause %d", message, err, want)
+		}
+	}
+}
+
+func TestOnlyConfirmedFilesCount(t *testing.T) {
+	w, server := world(t, `{"level":"info","msg":"Copied (new)","object":"good"}
+{"level":"error","msg":"Failed to copy: open in/EOF: permission denied","object":"EOF"}
+{"level":"error","msg":"Attempt 1/1 failed with 1 errors and: open in/EOF: permission denied"}`)
+	failed, err := (&Remote{c: w.Context, server: server}).Download("in", []string{"good", "EOF", "silent", "../up"}, "/out")
+	if err != nil || len(failed) != 3 || failed["good"] != nil || failed["silent"] != ErrPassedOver {
+		t.Errorf("%v, %v", failed, err)
+	}
+}
+
+func TestOnlyAStallEndsACommand(t *testing.T) {
+	now := waketest.Time
+	o := &output{now: func() time.Time { return now }, limit: time.Minute, advanced: now}
+	for i, step := range []struct {
+		line string
+		want error
+	}{
+		{`{"stats":{"bytes":1}}`, nil},
+		{`{"stats":{"bytes":2}}`, nil},
+		{`{"msg":"Copied"}`, nil},
+		{`{"stats":{"bytes":2,"elapsedTime":160}}`, nil},
+		{`{"stats":{"bytes":2,"elapsedTime":200}}`, errStalled},
+	} {
+		now = now.Add(40 * time.Second)
+		if _, err := o.writeStderr([]byte(step.line + "\n")); err != step.want {
+			t.Errorf("line %d: %v", i, err)
+		}
+	}
+}
+
+func TestNames(t *testing.T) {
+	for name, isValid := range map[string]bool{
+		"a/b c.csv": true, "会議：1": true, "10:30.csv": false, `a\..\b`: false, "a/../b": false, "a\nb": false, "\xff": false,
+	} {
+		if err := (Server{Kind: "smb"}).CheckName(name); (err == nil) != isValid {
+			t.Errorf("%q: %v", name, err)
+		}
+	}
+}
+
+func TestProblemIsReportedOnce(t *testing.T) {
+	for _, message := range []string{"401 Unauthorized", "directory not found", "port 4711 is odd"} {
+		w, server := world(t, message)
+		list := func(r *Remote) error {
+			_, err := r.List("in")
+			return err
+		}
+
+		first := server.Run(w.Context, w.Event(wake.Every, ""), list)
+		second := server.Run(w.Context, w.Event(wake.Every, ""), list)
+		report := server.Run(w.Context, w.Arrive("/state/problems/server-"+waketest.Key[:8]), nil)
+		_, waits := errors.AsType[*wake.RetryError](second)
+		_, isDead := errors.AsType[*wake.PermanentError](report)
+		if first != nil || w.Host.Steps != 1 || !waits || !isDead {
+			t.Errorf("%s: %v, then %v, and the report is %v", message, first, second, report)
+		}
+	}
+}
