@@ -63,15 +63,20 @@ func (s Server) CheckName(name string) error {
 
 func onServer(folder string) string { return remoteName + ":" + folder }
 
-// List returns the files below a folder, sorted by name. It does not enter the folders that have
-// one of the names in skip.
+// List returns the files below a folder, sorted by name. It does not enter the folders whose names
+// match a glob in skip.
 func (r *Remote) List(folder string, skip ...string) ([]File, error) {
 	args := []string{"lsjson", "-R", "--files-only", "--no-mimetype", onServer(folder)}
+	var patterns []string
 	for _, name := range skip {
 		if name = strings.TrimSpace(name); name != "" {
-			args = append(args, "--exclude", name+"/**")
+			patterns = append(patterns, name)
 		}
 	}
+	if len(patterns) > 0 { // each rule costs half as much as the listing, so there is only one
+		args = append(args, "--exclude", "{"+strings.Join(patterns, ",")+"}/**")
+	}
+
 	res, err := r.run(nil, args...)
 	if err != nil {
 		return nil, err
