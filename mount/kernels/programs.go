@@ -14,7 +14,7 @@ const sandboxTests = "triggers/internal/command"
 
 var libraryPath = regexp.MustCompile(`(?m)(/\S+) \(0x`)
 
-// addPrograms copies this machine's Python and chrt into the archive, with their libraries.
+// addPrograms copies this machine's Python, chrt and env into the archive, with their libraries.
 func (a *archive) addPrograms() error {
 	const python = "/usr/bin/python3"
 	out, err := exec.Command(python, "-c", "import sysconfig; print(sysconfig.get_path('stdlib'))").Output()
@@ -22,8 +22,12 @@ func (a *archive) addPrograms() error {
 		return fmt.Errorf("%s: %w (package python3)", python, err)
 	}
 
-	files := map[string]bool{python: true, "/usr/bin/chrt": true}
-	linked := []string{python, "/usr/bin/chrt"}
+	files := map[string]bool{}
+	linked := []string{python, "/usr/bin/chrt", "/usr/bin/env"}
+	for _, name := range linked {
+		files[name] = true
+	}
+
 	err = filepath.WalkDir(strings.TrimSpace(string(out)), func(name string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() || strings.HasSuffix(name, ".a") {
 			return err
