@@ -65,6 +65,7 @@ func (a *archive) write(path string) error {
 
 func (e *entry) write(w *bufio.Writer, ino int) error {
 	content, size := io.Reader(nil), len(e.text)
+	var mtime int64 // Python compiles a module anew if that differs
 	if e.path != "" {
 		f, err := os.Open(e.path)
 		if err != nil {
@@ -76,6 +77,7 @@ func (e *entry) write(w *bufio.Writer, ino int) error {
 			return err
 		}
 		content, size = f, int(st.Size())
+		mtime = st.ModTime().Unix()
 	}
 	links := 1
 	if e.mode&0o40000 != 0 {
@@ -84,7 +86,7 @@ func (e *entry) write(w *bufio.Writer, ino int) error {
 	// Magic, then ino, mode, uid, gid, nlink, mtime, size, device and rdev in two numbers each,
 	// length of the name, checksum.
 	fmt.Fprintf(w, "070701%08X%08X%08X%08X%08X%08X%08X%08X%08X%08X%08X%08X%08X",
-		ino, e.mode, 0, 0, links, 0, size, 0, 0, 0, 0, len(e.name)+1, 0)
+		ino, e.mode, 0, 0, links, mtime, size, 0, 0, 0, 0, len(e.name)+1, 0)
 	w.WriteString(e.name + "\x00")
 	pad(w, 110+len(e.name)+1)
 	if content == nil {
