@@ -49,7 +49,7 @@ NO_RACE := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/u
   ./chunks/protection ./meta/internal/placement ./cmd/wakefs-csi/... \
   ./mount/web/internal/... ./fs/node/internal/activity ./triggers/internal/written \
   ./mount/posixtest ./mount/s3/sdktest ./triggers/conformance/random ./triggers/examples/... \
-  ./triggers/internal/sched ./triggers/wake/... ./cmd/wakefs/internal/wrap \
+  ./triggers/internal/sandboxinit ./triggers/internal/sched ./triggers/wake/... ./cmd/wakefs/internal/wrap \
   ./fs/acl ./fs/node/admin ./meta/internal/pending ./mount/s3/internal/sign ./triggers/layout \
   ./chunks/ec ./cmd/wakefs/internal/source ./fs/client/internal/writelog ./fs/internal/... \
   $(addprefix ./fs/node/internal/,datadir diagnosis grants metrics offsite/repo) ./fs/sysmem \

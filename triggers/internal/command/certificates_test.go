@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 )
 
 func TestCertificatesOfRedHat(t *testing.T) {
@@ -36,7 +38,7 @@ func TestCertificatesOfRedHat(t *testing.T) {
 
 	binds := new(Policy).binds(true)
 	shown := func(at string) bool {
-		return slices.ContainsFunc(binds, func(b bind) bool { return within(at, b.Path) })
+		return slices.ContainsFunc(binds, func(b sandboxinit.Bind) bool { return within(at, b.Path) })
 	}
 	for _, at := range []string{"/etc/ssl/certs/ca-bundle.crt", "/etc/pki/tls/cert.pem"} {
 		if target, err := filepath.EvalSymlinks(at); err != nil || !shown(at) || !shown(target) {

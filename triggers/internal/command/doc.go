@@ -10,12 +10,12 @@
 //
 //   - policy.go: the programs and paths that the operator allows; missing.go: advice on the others
 //   - launcher.go: starting a program; process.go: a running one; streams.go: its input and output
-//   - sandbox.go: its sandbox; kept.go, residue.go: one for several programs; warm.go: for Python
-//   - init.go, rootdir.go, machine.go, confine.go, seccomp*.go: the init process
+//   - sandbox.go: its sandbox, which package sandboxinit builds; kept.go: one for several programs
 //   - scope.go, implied.go: which files a program sees
 //   - view*.go: the FUSE file system, and the loop that serves it
 //   - terminal.go: the current folder and the home folder of a command line
 //   - notes.go, discarded.go, removed.go: what the call's log says about hidden and lost files
+//   - warmadvice.go: when a trial suggests a warm start
 //   - usage.go, cgroup.go: CPU time and memory; scratch.go: a /tmp on a disk
 //   - network.go, relay.go: the loopback interface, and connections to the outside
 //

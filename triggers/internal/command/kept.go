@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 )
 
 // Building a sandbox costs several times as much as running a short script. So one whose program
@@ -99,7 +101,7 @@ func (s *sandbox) wake(memory int64, maxAge, timeout time.Duration) bool {
 	if max(memory-s.plan.TmpSize, s.plan.TmpSize-memory) > memory/tolerance || time.Since(s.born) > maxAge {
 		return false
 	}
-	if !isReadable(int(s.socket.Fd()), timeout) {
+	if !sandboxinit.IsReadable(int(s.socket.Fd()), timeout) {
 		return false
 	}
 	m, _, err := s.receive()
@@ -113,16 +115,6 @@ func (s *sandbox) wake(memory int64, maxAge, timeout time.Duration) bool {
 	}
 	s.cpu = s.cgroup.cpu()
 	return s.cgroup.limitMemory(memory) == nil
-}
-
-// isReadable waits until a socket has a message or has ended, and reports whether it has in time.
-func isReadable(fd int, timeout time.Duration) bool {
-	for {
-		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(timeout.Milliseconds()))
-		if err != unix.EINTR {
-			return n > 0
-		}
-	}
 }
 
 // put takes over a sandbox whose program has ended.
@@ -164,13 +156,13 @@ func (s *sandbox) restorePolicy() bool {
 }
 
 // whyNotKept returns why the init process could not tell that a program has left nothing, or "".
-func whyNotKept(spec *Spec, binds []bind) string {
+func whyNotKept(spec *Spec, binds []sandboxinit.Bind) string {
 	switch {
 	case spec.Loopback || len(spec.TCP) > 0:
 		return "the function uses the network"
 	case spec.Scratch > 0:
 		return "the function has scratch space"
-	case slices.ContainsFunc(binds, func(b bind) bool { return within(b.Path, "/tmp") }):
+	case slices.ContainsFunc(binds, func(b sandboxinit.Bind) bool { return within(b.Path, "/tmp") }):
 		return "the function reads a path below the machine's /tmp"
 	}
 	return ""

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -135,7 +136,7 @@ func (l *Launcher) find(program string, call Call) (string, error) {
 }
 
 func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*Process, error) {
-	j := &job{File: file, Args: append([]string{file}, spec.Args[1:]...), Dir: cmp.Or(spec.Dir, "/tmp")}
+	j := &sandboxinit.Job{File: file, Args: append([]string{file}, spec.Args[1:]...), Dir: cmp.Or(spec.Dir, "/tmp")}
 	wanted.user, wanted.home = "wakefs", "/tmp"
 	wanted.execView = script.IsProgramFile(spec.Args[0]) || slices.Contains(namedPaths(spec), wake.FilesDir)
 	if host, ok := call.Host.(owned); ok {
@@ -182,7 +183,7 @@ func (l *Launcher) choose(spec *Spec, call Call, wanted purpose) *sandbox {
 		}
 	}
 
-	p := &plan{
+	p := &sandboxinit.Plan{
 		User: wanted.user, Home: wanted.home, ExecView: wanted.execView, Binds: l.Policy.binds(len(spec.TCP) > 0),
 		TmpSize: call.Limits.Memory, Tasks: maxTasks(), Network: planNetwork(spec.Loopback, spec.TCP),
 	}
@@ -211,7 +212,7 @@ func (p *Process) begin(l *Launcher, spec *Spec, call Call, t *typed) error {
 }
 
 func (p *Process) sendJob(spec *Spec) error {
-	streams, err := p.streams.open(spec, p.plan.pipeOwner())
+	streams, err := p.streams.open(spec, pipeOwner(p.plan))
 	for _, f := range streams {
 		defer f.Close() // the init process has its own
 	}
@@ -257,8 +258,6 @@ func chooseUser() (uid int, userNS bool) {
 	return namespaceUID, true
 }
 
-const javaOptions = "JAVA_TOOL_OPTIONS=-XX:MaxRAM="
-
 // environment adds a command's variables to the defaults. The last value of a name counts.
 func environment(own []string, home string, memory int64) []string {
 	all := append([]string{
@@ -266,7 +265,7 @@ func environment(own []string, home string, memory int64) []string {
 		"PYTHONDONTWRITEBYTECODE=1",
 		// Java would size its heap for the machine, and collect no garbage before the budget ends
 		// it.
-		fmt.Sprint(javaOptions, memory),
+		fmt.Sprint(sandboxinit.JavaOptions, memory),
 	}, own...)
 	var env []string
 	set := map[string]bool{}

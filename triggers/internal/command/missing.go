@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -56,7 +57,7 @@ func (p *Policy) Advice(failure string, isTyped bool) string {
 		}
 		for _, match := range slices.Backward(machinePath.FindAllStringSubmatch(line, -1)) {
 			at := path.Clean(match[1])
-			if !slices.ContainsFunc(p.binds(false), func(b bind) bool { return within(at, b.Path) }) {
+			if !slices.ContainsFunc(p.binds(false), func(b sandboxinit.Bind) bool { return within(at, b.Path) }) {
 				return fmt.Sprintf("; programs see only a part of the machine: if that has %.200s, %s", at, pathAdvice(at, isTyped))
 			}
 		}

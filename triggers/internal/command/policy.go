@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -26,9 +27,6 @@ var systemPaths = []string{
 	"/etc/papersize", "/etc/mime.types", "/etc/java-*", "/etc/perl", "/var/lib/ghostscript", "/etc/R",
 	"/etc/texmf", "/var/lib/texmf", "/etc/ghostscript", "/etc/groff", "/etc/matplotlibrc", "/etc/xml",
 }
-
-// ownDirs are the directories that a sandbox has of its own.
-var ownDirs = []string{"/proc", "/tmp", "/dev", "/etc"}
 
 // A Policy says which programs functions may run on a node, and what they see of the machine.
 type Policy struct {
@@ -104,7 +102,7 @@ func checkPath(at string) error {
 	switch {
 	case !filepath.IsAbs(at):
 		return fmt.Errorf("%s: need an absolute path", at)
-	case clean == "/" || slices.Contains(ownDirs, clean) || within(clean, "/proc") || within(clean, "/dev"):
+	case clean == "/" || slices.Contains(sandboxinit.OwnDirs, clean) || within(clean, "/proc") || within(clean, "/dev"):
 		return fmt.Errorf("%s: the sandbox has its own; name what the program needs, such as /etc/clamav", at)
 	}
 	return nil
@@ -226,18 +224,9 @@ func resolved(path string) string {
 	return path
 }
 
-// A bind is a part of the machine that a sandbox has at the same path, read-only.
-type bind struct {
-	Path   string
-	Link   string // if not empty, Path is a symbolic link to this, as /bin is to usr/bin
-	File   bool   // not a directory
-	Extra  bool   // it is none of systemPaths
-	Target string // if not empty, this is bound instead, and must have no symbolic links
-}
-
 // binds lists what exists of the paths that programs see. None lies below another. A program
 // with TCP needs the machine's certificates, and the sandbox's own /etc/hosts.
-func (p *Policy) binds(tcp bool) []bind {
+func (p *Policy) binds(tcp bool) []sandboxinit.Bind {
 	paths := slices.Clone(p.paths)
 	if tcp {
 		paths = append(slices.DeleteFunc(paths, func(at string) bool { return at == "/etc/hosts" }), certificates...)
@@ -247,21 +236,16 @@ func (p *Policy) binds(tcp bool) []bind {
 		paths = append(paths, found...)
 	}
 	slices.Sort(paths)
-	var list []bind
+	var list []sandboxinit.Bind
 	for _, at := range paths {
-		if slices.ContainsFunc(list, func(b bind) bool { return within(at, b.Path) }) {
+		if slices.ContainsFunc(list, func(b sandboxinit.Bind) bool { return within(at, b.Path) }) {
 			continue
 		}
 		if target, err := os.Readlink(at); err == nil && slices.Contains(systemPaths, at) && filepath.Dir(at) == "/" {
-			list = append(list, bind{Path: at, Link: target})
+			list = append(list, sandboxinit.Bind{Path: at, Link: target})
 		} else if info, err := os.Stat(at); err == nil {
-			list = append(list, bind{Path: at, File: !info.IsDir(), Extra: slices.Contains(p.paths, at), Target: p.targets[at]})
+			list = append(list, sandboxinit.Bind{Path: at, File: !info.IsDir(), Extra: slices.Contains(p.paths, at), Target: p.targets[at]})
 		}
 	}
 	return list
-}
-
-// inOwnDir reports whether path lies in one of ownDirs.
-func inOwnDir(path string) bool {
-	return slices.ContainsFunc(ownDirs, func(dir string) bool { return within(path, dir) })
 }

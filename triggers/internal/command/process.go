@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -19,7 +20,7 @@ import (
 type Process struct {
 	*sandbox
 	kept    *Kept // nil if the sandbox ends with the program
-	job     *job
+	job     *sandboxinit.Job
 	limits  Limits
 	view    *view
 	streams streams
@@ -28,9 +29,9 @@ type Process struct {
 	cold         string // why a script cannot start warm in this sandbox
 	scratchLimit int64  // bytes
 
-	done   chan struct{} // closed when no process or open file of the program is left
-	result message       // valid after done
-	notes  []string      // of the view; valid after done
+	done   chan struct{}       // closed when no process or open file of the program is left
+	result sandboxinit.Message // valid after done
+	notes  []string            // of the view; valid after done
 
 	mu    sync.Mutex // a leaf lock
 	usage Usage
@@ -97,13 +98,13 @@ func (p *Process) Wait() (wake.Exit, error) {
 	case !p.result.Done:
 		return exit, errors.New("the sandbox was killed, perhaps because the machine ran out of memory")
 	case p.job.AwaitJobs && exit.Code == 0 && p.result.Killed.Jobs != nil:
-		return exit, p.result.Killed.err()
+		return exit, errKilled(p.result.Killed)
 	case p.result.Error == "":
 		return exit, nil
 	case p.result.Sandbox:
-		return exit, &SandboxError{p.result.err()}
+		return exit, &SandboxError{errorOf(p.result)}
 	}
-	return exit, p.result.err()
+	return exit, errorOf(p.result)
 }
 
 // Notes says where the sandbox has made a difference that the program may have overlooked. Each
@@ -114,7 +115,7 @@ func (p *Process) Notes() []string {
 	if d := p.Discarded(); d.Count > 0 {
 		notes = append(notes, d.note(isTyped))
 	}
-	if note := p.result.Killed.note(); note != "" {
+	if note := noteKilled(p.result.Killed); note != "" {
 		notes = append(notes, note)
 	}
 	if why := cmp.Or(p.cold, p.result.Cold); why != "" {
@@ -130,7 +131,7 @@ func (p *Process) Notes() []string {
 }
 
 // Discarded returns the files that the program has left in its /tmp. Wait must have returned.
-func (p *Process) Discarded() Discarded { return p.result.Discarded }
+func (p *Process) Discarded() Discarded { return Discarded(p.result.Discarded) }
 
 // supervise serves and samples the sandbox until its program has ended, and cleans up.
 func (p *Process) supervise() {
@@ -142,7 +143,7 @@ func (p *Process) supervise() {
 		time.Sleep(writerPoll)
 	}
 
-	hasSucceeded := p.result.Done && p.result.Error == "" && p.result.Status == 0 && p.result.Killed.note() == ""
+	hasSucceeded := p.result.Done && p.result.Error == "" && p.result.Status == 0 && noteKilled(p.result.Killed) == ""
 	if p.kept != nil && hasSucceeded && !p.failed() {
 		p.finishView()
 		if p.conn.forget(p.view) && p.leave() {

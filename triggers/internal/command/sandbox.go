@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 )
 
 // A sandbox is an init process with its namespaces and mounts, as the node sees it.
 type sandbox struct {
-	plan    *plan
+	plan    *sandboxinit.Plan
 	init    *os.Process // nil until it has started
 	socket  *os.File    // to the init process
 	cgroup  Cgroup
@@ -40,7 +42,7 @@ func (s *sandbox) spawn(l *Launcher, spec *Spec) (err error) {
 		s.plan.Scratch = s.scratch.tmp()
 	}
 
-	sys := s.plan.namespaces()
+	sys := namespaces(s.plan)
 	if l.Cgroup != "" {
 		if s.cgroup, err = l.Cgroup.child(s.plan.TmpSize, s.plan.Tasks); err != nil {
 			return fmt.Errorf("create a cgroup: %w", err)
@@ -71,9 +73,9 @@ func (s *sandbox) spawn(l *Launcher, spec *Spec) (err error) {
 	}
 	defer planFile.Close()
 
-	s.init, err = l.Spawn(initName, &os.ProcAttr{
+	s.init, err = l.Spawn(sandboxinit.Name, &os.ProcAttr{
 		Dir: "/", Files: []*os.File{null, null, null, theirs, planFile}, Sys: sys,
-		Env: []string{envInit + "=1", "GOMAXPROCS=1", "GORACE=" + os.Getenv("GORACE")},
+		Env: []string{sandboxinit.Variable + "=1", "GOMAXPROCS=1", "GORACE=" + os.Getenv("GORACE")},
 	})
 	if err != nil {
 		return fmt.Errorf("create its namespaces: %w", err)
@@ -84,7 +86,7 @@ func (s *sandbox) spawn(l *Launcher, spec *Spec) (err error) {
 	return nil
 }
 
-func (p *plan) namespaces() *syscall.SysProcAttr {
+func namespaces(p *sandboxinit.Plan) *syscall.SysProcAttr {
 	sys := &syscall.SysProcAttr{
 		Cloneflags: unix.CLONE_NEWNS | unix.CLONE_NEWPID | unix.CLONE_NEWNET | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS,
 		Pdeathsig:  syscall.SIGKILL, Setpgid: true,
@@ -104,7 +106,7 @@ func (p *plan) namespaces() *syscall.SysProcAttr {
 }
 
 // pipeOwner returns the owner for a program's pipes, or -1 if that is the node's user.
-func (p *plan) pipeOwner() int {
+func pipeOwner(p *sandboxinit.Plan) int {
 	if p.UserNS {
 		return -1
 	}
@@ -131,14 +133,14 @@ func (s *sandbox) request(files ...*os.File) error {
 	for _, f := range files {
 		fds = append(fds, int(f.Fd()))
 	}
-	return sendTo(int(s.socket.Fd()), []byte{0}, fds...)
+	return sandboxinit.SendTo(int(s.socket.Fd()), []byte{0}, fds...)
 }
 
 // receive returns the next message of the init process, and its descriptors.
-func (s *sandbox) receive() (m message, fds []int, err error) {
-	data, fds, err := receiveFrom(int(s.socket.Fd()))
+func (s *sandbox) receive() (m sandboxinit.Message, fds []int, err error) {
+	data, fds, err := sandboxinit.ReceiveFrom(int(s.socket.Fd()))
 	if err == unix.ECONNRESET { // it has ended with a job unread, and may have said why
-		data, fds, err = receiveFrom(int(s.socket.Fd()))
+		data, fds, err = sandboxinit.ReceiveFrom(int(s.socket.Fd()))
 	}
 	if err != nil {
 		return m, nil, err
@@ -169,7 +171,7 @@ func (s *sandbox) end() (*os.ProcessState, error) {
 
 // release frees what the node has opened for the sandbox.
 func (s *sandbox) release() {
-	closeAll(s.dirs)
+	sandboxinit.CloseAll(s.dirs)
 	if s.socket != nil {
 		s.socket.Close()
 	}
@@ -180,3 +182,6 @@ func (s *sandbox) release() {
 		_ = s.scratch.remove() // likewise
 	}
 }
+
+// errorOf returns the error that a message reports.
+func errorOf(m sandboxinit.Message) error { return &causedError{m.Error, m.Errno} }

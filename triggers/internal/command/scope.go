@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -61,8 +62,8 @@ func newScope(paths []string) *scope {
 
 // scopeOf returns the scope of a command. It fails if the command names a file that the sandbox
 // covers with one of its own directories: the program would get another file, or none.
-func scopeOf(spec *Spec, binds []bind, call Call) (*scope, error) {
-	covering := slices.Clone(ownDirs)
+func scopeOf(spec *Spec, binds []sandboxinit.Bind, call Call) (*scope, error) {
+	covering := slices.Clone(sandboxinit.OwnDirs)
 	for _, b := range binds {
 		covering = append(covering, b.Path)
 	}

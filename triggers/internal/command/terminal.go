@@ -3,7 +3,6 @@ package command
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -11,6 +10,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/terminal"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -120,7 +120,7 @@ func (t *typed) label(p string) string {
 }
 
 // adjust gives the program its folders.
-func (t *typed) adjust(spec *Spec, j *job, p *purpose) {
+func (t *typed) adjust(spec *Spec, j *sandboxinit.Job, p *purpose) {
 	p.execView = true
 	j.AwaitJobs = t.recordFile != ""
 	if t.current == resultsDir {
@@ -145,40 +145,6 @@ func (t *typed) adjust(spec *Spec, j *job, p *purpose) {
 			j.HomeFiles = append(j.HomeFiles, e)
 		}
 	}
-}
-
-// furnish puts files into a temporary home folder. The init process calls it as the program's user.
-func furnish(files []terminal.Entry) error {
-	for _, e := range files {
-		err := os.MkdirAll(path.Dir(e.Path), 0o700)
-		switch {
-		case err != nil:
-		case e.Kind == terminal.Folder:
-			err = os.Mkdir(e.Path, 0o700)
-		case e.Kind == terminal.Link:
-			err = os.Symlink(e.Data, e.Path)
-		default:
-			err = os.WriteFile(e.Path, []byte(e.Data), modeOf(&e))
-		}
-		if err != nil && !errors.Is(err, fs.ErrExist) {
-			return err
-		}
-	}
-	return nil
-}
-
-// modeOf returns the mode with which the program sees an entry. Some programs refuse settings that
-// others can read.
-func modeOf(e *terminal.Entry) fs.FileMode {
-	switch e.Kind {
-	case terminal.Folder, terminal.LeftOutFolder:
-		return fs.ModeDir | 0o755
-	case terminal.Link:
-		return fs.ModeSymlink | 0o777
-	case terminal.Program:
-		return 0o700
-	}
-	return 0o600
 }
 
 // inRealHome returns those of the labels that the user's home folder has.

@@ -12,6 +12,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -86,7 +87,7 @@ type entry struct {
 }
 
 // newView returns the view for a program. fail ends the program with an error.
-func newView(call Call, s *scope, spec *Spec, t *typed, owner uint32, binds []bind, fail func(error)) *view {
+func newView(call Call, s *scope, spec *Spec, t *typed, owner uint32, binds []sandboxinit.Bind, fail func(error)) *view {
 	v := &view{
 		RawFileSystem: fuse.NewDefaultRawFileSystem(), call: call, scope: s, from: spec.From,
 		owner: fuse.Owner{Uid: owner, Gid: owner}, fail: fail, started: time.Now(),
@@ -95,11 +96,11 @@ func newView(call Call, s *scope, spec *Spec, t *typed, owner uint32, binds []bi
 		nodePaths: spec.NodePaths, typed: t, origins: origins{trusted: map[string]bool{}},
 	}
 	v.add(nil, "", v.emptyDir()).visible = s.all
-	for _, dir := range ownDirs {
-		v.addMountPoint(bind{Path: dir})
+	for _, dir := range sandboxinit.OwnDirs {
+		v.addMountPoint(sandboxinit.Bind{Path: dir})
 	}
 	for _, b := range binds {
-		if !inOwnDir(b.Path) {
+		if !sandboxinit.InOwnDir(b.Path) {
 			v.addMountPoint(b)
 		}
 	}
@@ -109,7 +110,7 @@ func newView(call Call, s *scope, spec *Spec, t *typed, owner uint32, binds []bi
 
 func (v *view) root() *node { return v.nodes[fuse.FUSE_ROOT_ID] }
 
-func (v *view) addMountPoint(b bind) {
+func (v *view) addMountPoint(b sandboxinit.Bind) {
 	n := v.root()
 	for name := range strings.SplitSeq(b.Path[1:], "/") {
 		if n.children[name] == nil {

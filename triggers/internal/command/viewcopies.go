@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/terminal"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -42,7 +43,7 @@ func (v *view) preferCopy(dir *node, name string) error {
 		return v.preferCurrentCopy(dir, name)
 	}
 	isGone, err := v.isGone(dir, name)
-	if isGone || exists && !hasContent && !modeOf(e).IsDir() {
+	if isGone || exists && !hasContent && !sandboxinit.ModeOf(e).IsDir() {
 		delete(o.own, name)
 	}
 	return err

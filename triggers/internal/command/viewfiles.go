@@ -10,12 +10,13 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // maxOpen limits the files, and the directories, that the processes of a sandbox have open
 // together.
-const maxOpen = 2 * maxDescriptors
+const maxOpen = 2 * sandboxinit.MaxDescriptors
 
 // readWrite is how files are opened for writing: the kernel reads a page to write part of it.
 const readWrite = wake.OpenRead | wake.OpenWrite

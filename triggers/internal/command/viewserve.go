@@ -12,13 +12,14 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 )
 
-// maxTransfer limits the data of one FUSE request, in bytes.
-const maxTransfer = 1 << 20
-
 // fuseBuffers hold one request and its reply, with their headers.
-type fuseBuffers struct{ in, out [maxTransfer + 8<<10]byte }
+type fuseBuffers struct {
+	in, out [sandboxinit.MaxTransfer + 8<<10]byte
+}
 
 var bufferPool = sync.Pool{New: func() any { return new(fuseBuffers) }}
 
@@ -38,7 +39,7 @@ type connection struct {
 func connect(fd int, v *view) *connection {
 	c := &connection{RawFileSystem: v, device: os.NewFile(uintptr(fd), "fuse"), view: v, ended: make(chan struct{})}
 	protocol := fuse.NewProtocolServer(c, &fuse.MountOptions{
-		MaxWrite: maxTransfer, MaxBackground: 16, ExtraCapabilities: fuse.CAP_WRITEBACK_CACHE | fuse.CAP_DONT_MASK,
+		MaxWrite: sandboxinit.MaxTransfer, MaxBackground: 16, ExtraCapabilities: fuse.CAP_WRITEBACK_CACHE | fuse.CAP_DONT_MASK,
 		DisableReadDirPlus: true, EnableSymlinkCaching: true, ExplicitDataCacheControl: true,
 		Logger: log.New(io.Discard, "", 0), // it reports each kind of request that it does not know
 		PanicHandler: func(cause any) fuse.Status {

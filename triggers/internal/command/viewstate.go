@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/terminal"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -116,7 +117,7 @@ func (v *view) recorded(dir *node, name string) *terminal.Entry {
 // addRecorded returns a new node for an entry of the record.
 func (v *view) addRecorded(dir *node, name string, e *terminal.Entry) (*node, error) {
 	n := v.add(dir, name, v.emptyDir())
-	n.attr.Mode, n.attr.Nlink, n.visible = modeOf(e), 1, true
+	n.attr.Mode, n.attr.Nlink, n.visible = sandboxinit.ModeOf(e), 1, true
 	n.inResults = dir.inResults || dir == v.root() && "/"+name == resultsDir
 
 	switch {

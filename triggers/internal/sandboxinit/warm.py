@@ -199,17 +199,19 @@ def is_closed(file):
 
 
 def finalizers():
-    """Yields the __del__ of each object that is not frozen, unless it is a closed file."""
+    """Returns the __del__ of each object that is not frozen, unless it is a closed file."""
+    found = []  # a generator would find itself
     for thing in gc.get_objects():
         finalizer = getattr(type(thing), "__del__", None)
         if finalizer and not (type(thing) in FILES and is_closed(thing)):
-            yield finalizer
+            found.append(finalizer)
+    return found
 
 
 def is_tidy():
     """Reports whether the teardown of all modules would neither run code nor close a file."""
     try:
-        if imports_finalize or any(finalizers()) or any(open_files(above=2)):
+        if imports_finalize or finalizers() or any(open_files(above=2)):
             return False
         for stream in sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__:
             stream.flush()

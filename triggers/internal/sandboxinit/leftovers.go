@@ -1,14 +1,13 @@
-package command
+package sandboxinit
 
 import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
+	"strings"
 	"syscall"
 	"time"
 
-	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -26,8 +25,8 @@ const (
 	jobGrace      = 10 * time.Second
 )
 
-// leftovers are the names of some processes that have outlived the program.
-type leftovers struct {
+// Leftovers are the names of some processes that have outlived the program.
+type Leftovers struct {
 	Jobs    []string `json:",omitempty"`
 	Servers []string `json:",omitempty"`
 }
@@ -82,7 +81,7 @@ func reapAll() (alone bool, err error) {
 }
 
 // awaitLeftovers returns once no process of a job is left, with those that it had to kill.
-func awaitLeftovers(c child, awaitJobs bool) (killed leftovers, err error) {
+func awaitLeftovers(c child, awaitJobs bool) (killed Leftovers, err error) {
 	lastWriter := time.Now()
 	for isKilled := false; ; {
 		if alone, err := c.isAlone(leftoverPoll); alone || err != nil {
@@ -105,34 +104,43 @@ func awaitLeftovers(c child, awaitJobs bool) (killed leftovers, err error) {
 	}
 }
 
+// maxLeftovers is how many of each kind are named.
+const maxLeftovers = 3
+
 // findLeftovers skips the processes that end meanwhile.
-func findLeftovers(spared int) (left leftovers) {
-	all, _ := procfs.AllProcs()
-	for _, p := range all {
-		stat, err := p.Stat()
+func findLeftovers(spared int) (left Leftovers) {
+	files, _ := filepath.Glob("/proc/[0-9]*/stat") // the pattern is valid
+	for _, file := range files {
+		p, ok := readProcess(file)
 		switch {
-		case err != nil || p.PID == 1 || p.PID == spared || stat.State == "Z":
-		case stat.Session != 0 || stat.Comm == "sleep": // the latter is left of a watchdog
-			left.Servers = append(left.Servers[:min(len(left.Servers), maxNamed-1)], stat.Comm)
+		case !ok || p.id == 1 || p.id == spared || p.state == "Z":
+		case p.session != 0 || p.name == "sleep": // the latter is left of a watchdog
+			left.Servers = append(left.Servers[:min(len(left.Servers), maxLeftovers-1)], p.name)
 		default:
-			left.Jobs = append(left.Jobs[:min(len(left.Jobs), maxNamed-1)], stat.Comm)
+			left.Jobs = append(left.Jobs[:min(len(left.Jobs), maxLeftovers-1)], p.name)
 		}
 	}
 	return left
 }
 
-// note follows the program's name. It is empty if there were no leftovers.
-func (l leftovers) note() string {
-	names := slices.Concat(l.Jobs, l.Servers)
-	if len(names) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("has ended while %s still ran, which was killed", someOf(names, len(names)))
+type process struct {
+	id, session int
+	name, state string
 }
 
-func (l leftovers) err() error {
-	return fmt.Errorf("its job %s in the background was killed, so a result may be missing; "+
-		"end the script with `wait`, or kill the job there", someOf(l.Jobs, len(l.Jobs)))
+// readProcess parses a file as in proc_pid_stat(5). A name may have any character.
+func readProcess(file string) (p process, ok bool) {
+	data, err := os.ReadFile(file)
+	stat := string(data)
+	begin, end := strings.IndexByte(stat, '('), strings.LastIndexByte(stat, ')')
+	if err != nil || begin < 0 || end < begin {
+		return p, false
+	}
+
+	p.name = stat[begin+1 : end]
+	var parent, group int
+	_, err = fmt.Sscan(stat[:begin]+stat[end+1:], &p.id, &p.state, &parent, &group, &p.session)
+	return p, err == nil
 }
 
 // isViewWritten reports whether a process of the sandbox has a file of the view open for writing.

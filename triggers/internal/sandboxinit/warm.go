@@ -1,18 +1,15 @@
-package command
+package sandboxinit
 
 import (
 	_ "embed"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/wakefs/wakefs/triggers/terminal"
 )
 
 // A script in Python spends most of its time importing. For a warm start, a parent process makes
@@ -27,6 +24,8 @@ import (
 
 //go:embed warm.py
 var parentSource string
+
+const JavaOptions = "JAVA_TOOL_OPTIONS=-XX:MaxRAM="
 
 // warmStart is what an init process keeps for the jobs of one script.
 type warmStart struct {
@@ -44,10 +43,10 @@ type parent struct {
 }
 
 // prepare starts the parent for a job, unless it has one or needs none.
-func (w *warmStart) prepare(j *job) error {
+func (w *warmStart) prepare(j *Job) error {
 	var key []string
 	if j.Script > 0 {
-		env := slices.DeleteFunc(slices.Clone(j.Env), func(v string) bool { return strings.HasPrefix(v, javaOptions) })
+		env := slices.DeleteFunc(slices.Clone(j.Env), func(v string) bool { return strings.HasPrefix(v, JavaOptions) })
 		key = slices.Concat([]string{j.Dir}, j.Args[:j.Script+1], env)
 	}
 	if slices.Equal(key, w.key) {
@@ -74,7 +73,7 @@ func (w *warmStart) prepare(j *job) error {
 	return err
 }
 
-func (w *warmStart) startParent(j *job) error {
+func (w *warmStart) startParent(j *Job) error {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return fmt.Errorf("connect to the warm process: %w", err)
@@ -119,20 +118,20 @@ func (w *warmStart) dismiss() error {
 func (w *warmStart) isUntouched() bool {
 	var now inheritance
 	p := w.parent
-	return p == nil || !p.ended && now.read(p.pid) && now == p.pristine && !isReadable(p.socket, 0)
+	return p == nil || !p.ended && now.read(p.pid) && now == p.pristine && !IsReadable(p.socket, 0)
 }
 
 // receive returns the next message, or "" if the parent has ended.
 func (p *parent) receive() string {
-	text, fds, err := receiveFrom(p.socket)
-	closeAll(fds)
+	text, fds, err := ReceiveFrom(p.socket)
+	CloseAll(fds)
 	p.ended = p.ended || err != nil || len(text) == 0
 	return string(text)
 }
 
 // fork starts a job.
-func (p *parent) fork(j *job, streams []int) error {
-	if err := sendTo(p.socket, []byte(strings.Join(j.Args[j.Script:], "\x00")), streams...); err != nil {
+func (p *parent) fork(j *Job, streams []int) error {
+	if err := SendTo(p.socket, []byte(strings.Join(j.Args[j.Script:], "\x00")), streams...); err != nil {
 		return fmt.Errorf("pass the arguments to the warm process: %w", err)
 	}
 	return nil
@@ -149,7 +148,7 @@ func (p *parent) isAlone(timeout time.Duration) (bool, error) {
 	if p.ended {
 		return coldChild(0).isAlone(timeout)
 	}
-	if !isReadable(p.socket, timeout) {
+	if !IsReadable(p.socket, timeout) {
 		return false, nil
 	}
 	_, err := fmt.Sscanf(p.receive(), "alone %d", &p.cpu)
@@ -160,22 +159,3 @@ func (p *parent) spared() int { return p.pid }
 
 // noteKilled makes isAlone wait for the parent too, and disregard what that has sent meanwhile.
 func (p *parent) noteKilled() { p.ended = true }
-
-// minSuggested is the shortest start for which a trial suggests a warm one.
-const minSuggested = 100 * time.Millisecond
-
-// suggestWarm returns a note if, in a trial, a script has taken most of its time to get to its
-// input.
-func (v *view) suggestWarm(j *job) string {
-	isScript := strings.HasPrefix(path.Base(j.File), "python") && terminal.ScriptIndex(j.Args) > 0
-	if v.typed == nil || v.typed.realHome == "" || v.typed.wantsWarm || !isScript || !v.origins.exposed {
-		return ""
-	}
-
-	start, whole := v.origins.since.Sub(v.started), time.Since(v.started)
-	if start < max(minSuggested, whole/2) {
-		return ""
-	}
-	return fmt.Sprintf("took %s of %s before it read its input; to make its imports only once, %s --warm",
-		start.Round(time.Millisecond), whole.Round(time.Millisecond), repeatNew)
-}

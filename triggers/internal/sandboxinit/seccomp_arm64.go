@@ -1,4 +1,4 @@
-package command
+package sandboxinit
 
 // archCalls lists the older forms of allowedCalls that this architecture still has.
 var archCalls []uint32

@@ -1,4 +1,4 @@
-package command
+package sandboxinit
 
 import (
 	"errors"
@@ -12,15 +12,15 @@ import (
 // niceness keeps programs behind the node's own work.
 const niceness = 10
 
-// maxDescriptors limits the open files of each process.
-const maxDescriptors = 1024
+// MaxDescriptors limits the open files of each process.
+const MaxDescriptors = 1024
 
 // dropPrivileges confines the calling thread, which then starts the program. It reports whether
 // the kernel has Landlock.
-func dropPrivileges(p *plan) (hasLandlock bool, err error) {
+func dropPrivileges(p *Plan) (hasLandlock bool, err error) {
 	var s steps
 	for resource, limit := range map[int]uint64{
-		unix.RLIMIT_CORE: 0, unix.RLIMIT_MSGQUEUE: 0, unix.RLIMIT_NOFILE: maxDescriptors, unix.RLIMIT_NPROC: p.Tasks,
+		unix.RLIMIT_CORE: 0, unix.RLIMIT_MSGQUEUE: 0, unix.RLIMIT_NOFILE: MaxDescriptors, unix.RLIMIT_NPROC: p.Tasks,
 		unix.RLIMIT_RTPRIO: 0,
 	} {
 		s.do("set a resource limit", func() error {

@@ -1,10 +1,12 @@
-package command
+package sandboxinit
 
 import (
 	"errors"
 	"fmt"
 	"os"
 	"path"
+	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -15,6 +17,26 @@ const newRoot = "/tmp"
 const remountReadOnly = unix.MS_REMOUNT | unix.MS_BIND | unix.MS_RDONLY | unix.MS_NOEXEC
 
 var devices = []string{"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"}
+
+// OwnDirs are the directories that a sandbox has of its own.
+var OwnDirs = []string{"/proc", "/tmp", "/dev", "/etc"}
+
+// InOwnDir reports whether path lies in one of OwnDirs.
+func InOwnDir(path string) bool {
+	return slices.ContainsFunc(OwnDirs, func(dir string) bool { return strings.HasPrefix(path+"/", dir+"/") })
+}
+
+// A Bind is a part of the machine that a sandbox has at the same path, read-only.
+type Bind struct {
+	Path   string
+	Link   string // if not empty, Path is a symbolic link to this, as /bin is to usr/bin
+	File   bool   // not a directory
+	Extra  bool   // it is none of systemPaths
+	Target string // if not empty, this is bound instead, and must have no symbolic links
+}
+
+// MaxTransfer limits the data of one FUSE request, in bytes.
+const MaxTransfer = 1 << 20
 
 // steps runs functions until one fails, and keeps that error.
 type steps struct{ err error }
@@ -34,7 +56,7 @@ type rootBuilder struct {
 }
 
 // buildRoot replaces the root directory of the init process with that of the sandbox.
-func buildRoot(p *plan) error {
+func buildRoot(p *Plan) error {
 	b := rootBuilder{trees: map[string]int{}}
 	unix.Umask(0o022)
 	b.do("make the mounts private", func() error { return unix.Mount("", "/", "", unix.MS_PRIVATE|unix.MS_REC, "") })
@@ -61,12 +83,12 @@ func buildRoot(p *plan) error {
 		b.attach(m)
 	}
 	for _, dev := range devices {
-		b.attach(bind{Path: dev, File: true})
+		b.attach(Bind{Path: dev, File: true})
 	}
 	for name, target := range map[string]string{
 		"fd": "/proc/self/fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2",
 	} {
-		b.attach(bind{Path: "/dev/" + name, Link: target})
+		b.attach(Bind{Path: "/dev/" + name, Link: target})
 	}
 	files := map[string]string{
 		"/etc/passwd": fmt.Sprintf("%s:x:%d:%[2]d::%s:/bin/false\n", p.User, p.UID, p.Home),
@@ -99,21 +121,21 @@ func buildRoot(p *plan) error {
 			return err
 		}
 		defer unix.Close(tmp)
-		return message{}.send(proc, tmp)
+		return Message{}.send(proc, tmp)
 	})
 	return b.err
 }
 
 // mountTmp mounts /tmp and /dev/shm. They are the same memory, unless there is scratch space.
-func (b *rootBuilder) mountTmp(p *plan) {
+func (b *rootBuilder) mountTmp(p *Plan) {
 	memory := fmt.Sprintf("size=%d,nr_inodes=%d,mode=1777", p.TmpSize, max(1024, p.TmpSize/4096))
 	if p.Scratch == "" {
 		b.mount("/tmp", "tmpfs", 0, memory)
-		b.attach(bind{Path: "/dev/shm", Link: "/tmp"})
+		b.attach(Bind{Path: "/dev/shm", Link: "/tmp"})
 		return
 	}
 	b.do("bind /tmp", func() error { return b.move("/tmp") })
-	b.do("create /dev/shm", func() error { return makeMountPoint(bind{Path: "/dev/shm"}) })
+	b.do("create /dev/shm", func() error { return makeMountPoint(Bind{Path: "/dev/shm"}) })
 	b.mount("/dev/shm", "tmpfs", 0, memory)
 }
 
@@ -121,7 +143,7 @@ func (b *rootBuilder) mountTmp(p *plan) {
 func (b *rootBuilder) detach(at string, attr uint64) { b.detachFrom(at, at, attr) }
 
 // detachTarget is like detach, and follows no symbolic link on the way to the target.
-func (b *rootBuilder) detachTarget(m bind) {
+func (b *rootBuilder) detachTarget(m Bind) {
 	b.do("bind "+m.Path, func() error {
 		how := &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS}
 		target, err := unix.Openat2(unix.AT_FDCWD, m.Target, how)
@@ -154,9 +176,9 @@ func (b *rootBuilder) copyTree(dir int, from, at string, attr uint64) error {
 }
 
 // attach puts a detached copy, or a symbolic link, into the new root.
-func (b *rootBuilder) attach(m bind) {
+func (b *rootBuilder) attach(m Bind) {
 	b.do("bind "+m.Path, func() error {
-		if inOwnDir(m.Path) { // the view provides the other mount points
+		if InOwnDir(m.Path) { // the view provides the other mount points
 			if err := makeMountPoint(m); err != nil {
 				return err
 			}
@@ -174,7 +196,7 @@ func (b *rootBuilder) move(at string) error {
 	return unix.MoveMount(b.trees[at], "", unix.AT_FDCWD, newRoot+at, unix.MOVE_MOUNT_F_EMPTY_PATH)
 }
 
-func makeMountPoint(m bind) error {
+func makeMountPoint(m Bind) error {
 	at := newRoot + m.Path
 	switch err := os.MkdirAll(path.Dir(at), 0o755); {
 	case err != nil:
@@ -206,11 +228,11 @@ func mountView(executable bool) error {
 		flags |= unix.MS_NOEXEC
 	}
 	options := fmt.Sprintf("fd=%d,rootmode=40000,user_id=%d,group_id=%d,allow_other,max_read=%d",
-		fd, os.Geteuid(), os.Getegid(), maxTransfer)
+		fd, os.Geteuid(), os.Getegid(), MaxTransfer)
 	if err := unix.Mount("wakefs-call", newRoot, "fuse.wakefs-call", flags, options); err != nil {
 		return err
 	}
-	if err := (message{}).send(fd); err != nil {
+	if err := (Message{}).send(fd); err != nil {
 		return err
 	}
 	// Until the kernel has asked, the root belongs to a user that a user namespace does not have,

@@ -1,4 +1,4 @@
-package command
+package sandboxinit
 
 import (
 	"errors"
@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -39,13 +38,13 @@ const (
 const emptyLayer = "/dev/.layer"
 
 // closeMachine runs when all is mounted, and /dev is still writable.
-func (b *rootBuilder) closeMachine(binds []bind) {
+func (b *rootBuilder) closeMachine(binds []Bind) {
 	b.do("create the masks", func() error {
 		return errors.Join(unix.Mknod(closedFile, unix.S_IFREG, 0), os.Mkdir(closedDir, 0))
 	})
 	b.do("mask /proc", maskProc)
 	b.replaceSettings()
-	b.do("create "+emptyLayer, func() error { return makeMountPoint(bind{Path: emptyLayer}) })
+	b.do("create "+emptyLayer, func() error { return makeMountPoint(Bind{Path: emptyLayer}) })
 	b.mount(emptyLayer, "tmpfs", unix.MS_NOEXEC|unix.MS_RDONLY, "size=4k,mode=555")
 	for _, m := range binds {
 		if m.Extra && !m.File {
@@ -90,7 +89,7 @@ func (b *rootBuilder) replaceSettings() {
 	}
 	b.mount("/proc/sys", "tmpfs", unix.MS_NOEXEC, "size=1m,mode=755")
 	for _, at := range kept {
-		b.attach(bind{Path: at, File: true})
+		b.attach(Bind{Path: at, File: true})
 	}
 	b.mount("/proc/sys", "", remountReadOnly, "")
 }
@@ -100,14 +99,13 @@ func (b *rootBuilder) replaceSettings() {
 // hide the mounts below, though, and not every kernel and file system allows one. Then those that
 // exist now are masked.
 func closeSockets(dir string) error {
-	mounts, err := procfs.GetMounts()
+	mounts, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
 		return err
 	}
 	// The list escapes these characters, and the options of the mount give them a meaning.
 	plain := !strings.ContainsAny(dir, " \t\n\\:,")
-	below := func(m *procfs.MountInfo) bool { return strings.HasPrefix(m.MountPoint, dir+"/") }
-	if plain && !slices.ContainsFunc(mounts, below) {
+	if plain && !hasMountBelow(string(mounts), dir) {
 		const flags = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV
 		if unix.Mount("overlay", dir, "overlay", flags, "lowerdir="+dir+":"+newRoot+emptyLayer) == nil {
 			return nil
@@ -124,4 +122,15 @@ func closeSockets(dir string) error {
 		}
 		return err
 	})
+}
+
+// hasMountBelow searches a list as in proc_pid_mountinfo(5).
+func hasMountBelow(mountinfo, dir string) bool {
+	const mountPoint = 4
+	for line := range strings.Lines(mountinfo) {
+		if fields := strings.Split(line, " "); len(fields) > mountPoint && strings.HasPrefix(fields[mountPoint], dir+"/") {
+			return true
+		}
+	}
+	return false
 }

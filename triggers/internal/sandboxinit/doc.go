@@ -1,0 +1,10 @@
+// Package sandboxinit is the init process of a program's sandbox; package command has the design,
+// and starts it. It takes over in an init function. So that this comes early, the package imports
+// little, and nothing below net: most of the binary's initializers then never run.
+//
+//   - protocol.go: what it exchanges with the node
+//   - init.go: its start, and running a job; leftovers.go, discarded.go: what a job leaves
+//   - rootdir.go, machine.go, home.go, network.go: building the sandbox
+//   - confine.go, seccomp*.go: dropping its privileges
+//   - residue.go: the check between two jobs; warm.go, warm.py: forking Python
+package sandboxinit
