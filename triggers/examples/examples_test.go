@@ -221,7 +221,8 @@ func TestAdapt(t *testing.T) {
 		}
 		for _, rule := range spec.Rules {
 			for _, glob := range rule.Globs {
-				if !strings.HasPrefix(glob, "/Jan/") && !strings.HasPrefix(glob, "/**") {
+				isOwnState := strings.HasPrefix(glob, "/state/mine/")
+				if !isOwnState && !strings.HasPrefix(glob, "/Jan/") && !strings.HasPrefix(glob, "/**") {
 					t.Errorf("%s still watches %s", s.Name, glob)
 				}
 			}

@@ -39,8 +39,8 @@ type Conn struct {
 // For a library that takes a net.Conn or an http.Client, see package wakenet.
 //
 // Unlike changes to files, what was sent is not rolled back if the handler fails, and the next
-// attempt sends it again. Send [Context.Key] with it so that the server can detect duplicates. As with
-// [Context.HTTP], the connection is made only when what the handler has read is durable.
+// attempt sends it again. Send [Context.Key] with it so that the server can detect duplicates. As
+// with [Context.HTTP], the connection is made only when what the handler has read is durable.
 //
 // A connection is one operation. What it sends counts against the write budget, what it receives
 // against the read budget, and the time against the wall-clock budget. The log records the

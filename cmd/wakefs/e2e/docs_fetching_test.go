@@ -39,7 +39,7 @@ func TestFetchingGuide(t *testing.T) {
 	n.stop()
 }
 
-// TestModelServerRecipe pastes the recipe, with a server that is still loading at the first request.
+// TestModelServerRecipe pastes the recipe, with a server that is still loading at first.
 func TestModelServerRecipe(t *testing.T) {
 	var loaded atomic.Bool
 	model := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -46,7 +46,7 @@ func newConveyor(t *testing.T, nodes ...*testNode) *conveyor {
 	n.deploy("passon", passOnScript)
 	w.nas.write("archive/in/x.tmp", "it stays")
 	w.nas.install(n, "fetch", "fetch", "From=archive/in", "Mode=move", "Timeout=4s") // rclone may hang
-	w.erp.install(n, "deliver", "deliver", "To=import")
+	w.erp.install(n, "deliver", "deliver", "To=import", "Timeout=4s")
 	for _, other := range nodes[1:] {
 		other.ok("function", "allow", "fetch", "--yes")
 		other.ok("function", "allow", "deliver", "--yes")
@@ -100,8 +100,8 @@ func (w *conveyor) round(s *fileServer, login, packet int) {
 	if packet == 0 {
 		leader.start()
 	}
-	n.eventually(what, func() error {
-		for _, args := range [][]string{{"run", "fetch"}, {"wait"}} {
+	n.eventually(what, func() error { // as the schedules would
+		for _, args := range [][]string{{"run", "fetch"}, {"wait"}, {"run", "deliver"}, {"wait"}} {
 			if _, stderr, code := n.run(append([]string{"function"}, args...)...); code != exitOK {
 				return fmt.Errorf("exit %d: %s", code, stderr) // there may be an election
 			}
@@ -114,7 +114,8 @@ func (w *conveyor) round(s *fileServer, login, packet int) {
 
 	got = append(got, takeAll(t, w.erp.path("import"))...)
 	slices.Sort(got)
-	if slices.Sort(want); !slices.Equal(got, want) {
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
 		t.Fatalf("%s: the importer has got\n%q, want\n%q", what, got, want)
 	}
 }
@@ -123,7 +124,8 @@ func (w *conveyor) check() {
 	n := w.nodes[0]
 	calls := strings.Fields(n.script("cat mnt/calls/*"))
 	slices.Sort(calls)
-	if slices.Sort(w.made); !slices.Equal(calls, w.made) {
+	slices.Sort(w.made)
+	if !slices.Equal(calls, w.made) {
 		w.t.Errorf("the function was called for\n%q, want\n%q", calls, w.made)
 	}
 	if left := w.erp.shell("ls -A files/import") + n.script("ls -A mnt/inbox"); left != "" {
@@ -143,7 +145,8 @@ func (w *conveyor) strikeEach(every int) {
 			logins = deliverLogins
 		}
 		for login := 1; login <= logins; login++ {
-			if turn++; turn%every == 0 {
+			turn++
+			if turn%every == 0 {
 				w.round(s, login, 0)
 				w.round(s, login, 1+random.IntN(25))
 			}

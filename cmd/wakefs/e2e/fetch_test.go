@@ -129,7 +129,8 @@ func wantTaken(t *testing.T, what, dir string, want ...string) {
 	t.Helper()
 	got := takeAll(t, dir)
 	slices.Sort(got)
-	if slices.Sort(want); !slices.Equal(got, want) {
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
 		t.Fatalf("%s: %s has\n%q, want\n%q", what, dir, got, want)
 	}
 }
@@ -301,8 +302,8 @@ func TestServerTrouble(t *testing.T) {
 	n.ok("function", "set", "fetch", "Timeout=1s")
 	nas.set(serverHangs)
 	f.wantWaiting("timeout")
-	n.ok("function", "set", "fetch", "Timeout=1m")
 	nas.set(serverUp)
+	n.ok("function", "set", "fetch", "Timeout=1m")
 	n.ok("function", "wait")
 	f.wantProblem("")
 
@@ -384,4 +385,32 @@ func TestOtherKindsOfServers(t *testing.T) {
 	})
 	f.wantProblem(`"line\nbreak"`)
 	wantTaken(t, "a folder", n.path("inbox"), "mounted=m")
+}
+
+func TestTransfersOfAnOrdinaryUser(t *testing.T) {
+	erp := startSFTP(t)
+	n := startNode(t)
+	n.script("mkdir mnt/results mnt/inbox; chown 1500:1500 mnt/results mnt/inbox")
+	add := wakefsCommand(t.Context(), "secret", "add", "key", "--owner", "1500", "--data", n.data)
+	add.Stdin = strings.NewReader(erp.secret)
+	succeed(t, add.Run())
+	for sample, settings := range map[string][]string{
+		"deliver": {"To=import", "Retry=" + never},
+		"fetch":   {"From=import", "When=" + never, "Quiet=0s", "Mode=move"},
+	} {
+		args := []string{"function", "install", sample, "--owner", "1500", "--allow", "--yes", "--set", "Password=key"}
+		for _, s := range append(settings, erp.settings...) {
+			args = append(args, "--set", s)
+		}
+		n.ok(args...)
+	}
+
+	n.script("(umask 333; echo -n a > mnt/results/read-only); (umask 077; echo b > mnt/results/private)")
+	transfer{n, "fetch"}.twice()
+	transfer{n, "fetch"}.twice()
+	if got := n.script("stat -c '%%u %%a' mnt/inbox/read-only mnt/state/*"); got != "1500 644\n1500 700\n1500 700" {
+		t.Errorf("the file and the states have the owners and modes\n%s", got)
+	}
+	wantTaken(t, "what she may read", n.path("inbox"), "read-only=a")
+	transfer{n, "deliver"}.wantProblem("permission denied")
 }

@@ -56,7 +56,7 @@ func newFileServer(t *testing.T, programs ...string) *fileServer {
 	return s
 }
 
-// startSamba serves the shares archive and data to the user lab. Three wrong passwords lock her out.
+// startSamba serves the shares archive and data to lab, whom three wrong passwords lock out.
 func startSamba(t *testing.T) *fileServer {
 	s := newFileServer(t, "/usr/sbin/smbd")
 	config := "[global]\nload printers = no\nstrict locking = yes\noplocks = no\nusername map = DIR/users\nlog file = DIR/log\n"

@@ -49,7 +49,8 @@ func (p *partner) rclone(cmd *wake.Cmd) int {
 		}
 	}
 
-	if p.commands++; p.commands == p.cut {
+	p.commands++
+	if p.commands == p.cut {
 		fmt.Fprintln(cmd.Stderr, "connection lost")
 		return 1
 	}

@@ -151,7 +151,8 @@ func (r *Remote) runEach(folder string, names []string, done string, args ...str
 	failed := Failures{}
 	var valid []string
 	for _, name := range names {
-		if failed[name] = r.server.CheckName(name); failed[name] == nil {
+		failed[name] = r.server.CheckName(name)
+		if failed[name] == nil {
 			failed[name] = ErrPassedOver
 			valid = append(valid, name)
 		}

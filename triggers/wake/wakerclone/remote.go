@@ -69,7 +69,8 @@ func (r *Remote) List(folder string, skip ...string) ([]File, error) {
 	args := []string{"lsjson", "-R", "--files-only", "--no-mimetype", onServer(folder)}
 	var patterns []string
 	for _, name := range skip {
-		if name = strings.TrimSpace(name); name != "" {
+		name = strings.TrimSpace(name)
+		if name != "" {
 			patterns = append(patterns, name)
 		}
 	}
