@@ -125,8 +125,8 @@ func TestSamplesRunPrograms(t *testing.T) {
 		if s.Python != nil {
 			a.write("triggers/"+s.Name+".py", string(s.Python))
 		}
-		// TestSamplePostgres has the server that postgres needs.
-		if bytes.Contains(s.Source, []byte("//wake:allow run")) && s.Name != "postgres" {
+		needsServer := bytes.Contains(s.Source, []byte("//wake:allow tcp")) // other tests have those
+		if bytes.Contains(s.Source, []byte("//wake:allow run")) && !needsServer {
 			a.deploy(s.Name, string(s.Source))
 		}
 	}
