@@ -16,6 +16,7 @@
 //   - terminal.go: the current folder and the home folder of a command line
 //   - notes.go, discarded.go, removed.go: what the call's log says about hidden and lost files
 //   - warmadvice.go: when a trial suggests a warm start
+//   - warmturns.go: how many sandboxes a warm script gets
 //   - usage.go, cgroup.go: CPU time and memory; scratch.go: a /tmp on a disk
 //   - network.go, relay.go: the loopback interface, and connections to the outside
 //

@@ -45,6 +45,7 @@ type Kept struct {
 	mu     sync.Mutex // held while a sandbox ends, so that none is left after Clear
 	epoch  int
 	asleep []*sandbox // the oldest first
+	warm   map[purpose]*warmQueue
 }
 
 // Clear ends the sandboxes that wait. Those that have a program now end with it.

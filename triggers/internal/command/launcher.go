@@ -153,6 +153,12 @@ func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*P
 	j.Env = environment(spec.Env, wanted.home, call.Limits.Memory)
 
 	p := &Process{job: j, limits: call.Limits, scratchLimit: spec.Scratch, done: make(chan struct{})}
+	p.endTurn = func() {}
+	if j.Script > 0 && l.Kept != nil && call.Version != "" && whyNotKept(spec, nil) == "" {
+		l.Kept.awaitTurn(wanted, runtime.NumCPU())
+		p.endTurn = func() { l.Kept.endTurn(wanted) }
+	}
+
 	p.sandbox = l.choose(spec, call, wanted)
 	whyNew := whyNotKept(spec, p.plan.Binds)
 	if whyNew == "" && call.Version != "" {
@@ -168,6 +174,7 @@ func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*P
 			_, _ = p.end() // it has run no program
 		}
 		p.release()
+		p.endTurn()
 		return nil, err
 	}
 	p.streams.start(p.done)

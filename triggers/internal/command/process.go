@@ -25,6 +25,7 @@ type Process struct {
 	view    *view
 	streams streams
 	relay   *relay
+	endTurn func() // see Kept.awaitTurn
 
 	cold         string // why a script cannot start warm in this sandbox
 	scratchLimit int64  // bytes
@@ -136,6 +137,7 @@ func (p *Process) Discarded() Discarded { return Discarded(p.result.Discarded) }
 // supervise serves and samples the sandbox until its program has ended, and cleans up.
 func (p *Process) supervise() {
 	defer close(p.done)
+	defer p.endTurn()
 	p.awaitResult()
 	// The kernel writes a mapped file back after its process has gone, and drops what is still
 	// queued when the mount ends. It releases a file only after its last write.
