@@ -238,7 +238,7 @@ func list(c *wake.Context, r *wakerclone.Remote) error {
 	if len(news) > 0 {
 		c.Logf("%d of %d files are new or have changed", len(news), len(files))
 	}
-	batches := append(group(units), slices.Collect(slices.Chunk(undeleted, batchFiles))...)
+	batches := append(group(c, units), slices.Collect(slices.Chunk(undeleted, batchFiles))...)
 	return errors.Join(l.update(c, files, news), plan(c, batches), r.Report(problems))
 }
 
@@ -251,15 +251,19 @@ func (e entry) needsPerson(now int64) bool {
 }
 
 // group returns the files of the units that are due, in batches.
-func group(units []*unit) (batches [][]entry) {
+func group(c *wake.Context, units []*unit) (batches [][]entry) {
 	var size int64
 	for _, u := range units {
 		if !u.wanted || u.early {
 			continue
 		}
+		all := len(u.files)
 		files := slices.DeleteFunc(u.files, func(e entry) bool { return temporary.MatchString(e.Name) })
 		if len(files) == 0 {
 			continue
+		}
+		if len(files) < all {
+			c.Logf("%q comes without its temporary files: %d", unitOf(files[0].Name), all-len(files))
 		}
 
 		if len(batches) == 0 || len(batches[len(batches)-1]) >= batchFiles || size >= batchBytes {
@@ -341,22 +345,41 @@ func copyFiles(c *wake.Context, r *wakerclone.Remote, batch []entry) (err error)
 	incomplete := map[string]bool{}
 	for i, e := range batch {
 		info, err := c.Lstat(path.Join(stage, e.Name))
-		if failed[e.Name] == nil && err == nil && info.Size() == e.Size && present[e.Name].Version == e.Version {
-			continue
+		if failed[e.Name] != nil || err != nil || info.Size() != e.Size || present[e.Name].Version != e.Version {
+			err = cmp.Or(failed[e.Name], errChanged)
+		} else {
+			_, err = destination(c, e.Name)
 		}
-		batch[i].fail(c, cmp.Or(failed[e.Name], errChanged))
-		incomplete[unitOf(e.Name)] = true
-	}
-
-	for i, e := range batch {
-		if incomplete[unitOf(e.Name)] {
-			continue
-		}
-		if err := c.Rename(path.Join(stage, e.Name), destination(c, e.Name)); err != nil {
+		if err != nil {
 			batch[i].fail(c, err)
+			incomplete[unitOf(e.Name)] = true
+		}
+	}
+	return publish(c, stage, batch, incomplete)
+}
+
+// publish moves the units that are not incomplete into Out. It changes the entries.
+func publish(c *wake.Context, stage string, batch []entry, incomplete map[string]bool) error {
+	begun := map[string]bool{}
+	for i, e := range batch {
+		u := unitOf(e.Name)
+		if incomplete[u] {
+			continue
+		}
+		to, err := destination(c, e.Name)
+		if err == nil {
+			err = c.Rename(path.Join(stage, e.Name), to)
+		}
+		if err != nil && begun[u] {
+			return err // so that no half of a unit is committed
+		}
+		if err != nil {
+			batch[i].fail(c, err)
+			incomplete[u] = true
 			continue
 		}
 
+		begun[u] = true
 		c.Logf("fetched %q", e.Name)
 		batch[i] = entry{Name: e.Name, Size: e.Size, Version: e.Version, Since: e.Since, State: fetched}
 		if Mode == "move" {
@@ -368,16 +391,23 @@ func copyFiles(c *wake.Context, r *wakerclone.Remote, batch []entry) (err error)
 
 // destination returns the path of a file in Out. What was moved there before may be the only copy,
 // so it is not replaced.
-func destination(c *wake.Context, name string) string {
+func destination(c *wake.Context, name string) (string, error) {
 	to := path.Join(Out, name)
-	for n := 2; Mode == "move"; n++ {
-		if _, err := c.Lstat(to); err != nil {
-			break
+	for n := 2; ; n++ {
+		info, err := c.Lstat(to)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			return to, nil
+		case err != nil:
+			return "", err
+		case Mode == "copy" && info.IsDir():
+			return "", fmt.Errorf("%s is a folder; move it away", to)
+		case Mode == "copy":
+			return to, nil
 		}
 		ext := path.Ext(name)
 		to = path.Join(Out, fmt.Sprintf("%s (%d)%s", strings.TrimSuffix(name, ext), n, ext))
 	}
-	return to
 }
 
 // deleteFiles is step 3. It changes the entries.

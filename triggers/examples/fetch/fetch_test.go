@@ -22,7 +22,7 @@ type source struct {
 
 func newSource(t *testing.T) *source {
 	Kind, Folder, Quiet, State = "folder", "/srv/nas", "0s", "/state/fetch"
-	Existing, spare = "fetch", 100
+	Unit, Existing, spare = "file", "fetch", 100
 	s := &source{World: waketest.New(t, nil), t: t, files: map[string]string{}}
 	s.Host.Run = s.rclone
 	return s
@@ -85,6 +85,19 @@ func TestEmptyFirstListingSkipsNothingLater(t *testing.T) {
 	s.run()
 	if s.copied != 1 {
 		t.Errorf("%d copies", s.copied)
+	}
+}
+
+func TestRunWaitsForWhatIsInItsWay(t *testing.T) {
+	for _, obstacle := range []string{"/run/z/last/x", "/run/z"} {
+		s := newSource(t)
+		Unit = "folder"
+		s.Write(Out+obstacle, "here")
+		s.files = map[string]string{"run/a": "a", "run/z/last": "z", "then/b": "b"}
+		s.run()
+		if s.Context.Exists(Out+"/run/a") || s.Read(Out+"/then/b") != "b" || s.Read(Out+obstacle) != "here" {
+			t.Errorf("beside %s, it has %q", obstacle, s.Files())
+		}
 	}
 }
 
