@@ -99,13 +99,31 @@ func (s *streams) feed() {
 	}
 }
 
+// Each piece of output wakes the node and the worker, which costs far more than printing a line. So
+// after many small pieces, the output gathers in the pipe, until it comes fast enough to fill that.
+const (
+	smallPiece = 1 << 10 // bytes
+	manyPieces = 16
+	gatherFor  = time.Millisecond
+)
+
 // drain passes one output on, until the sandbox has ended.
 func (s *streams) drain(pipe *os.File, kind EventKind) {
 	buf := make([]byte, pipeSize)
+	small := 0
 	for {
 		n, err := pipe.Read(buf)
 		if err != nil || !s.send(Event{kind, append([]byte(nil), buf[:n]...)}) {
 			return
+		}
+
+		if n < smallPiece {
+			small++
+		} else if n >= pipeSize/2 {
+			small = 0
+		}
+		if small >= manyPieces {
+			time.Sleep(gatherFor)
 		}
 	}
 }
