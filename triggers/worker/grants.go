@@ -13,6 +13,7 @@ const (
 	noSandbox  = "--no-sandbox " // why no program can run
 	restricted = "--restricted " // a grant that is only for root, and for the users that follow
 	forUser    = "--for-user "   // a user ID, a space and such a grant
+	unusable   = "--unusable "   // a grant that cannot be used at present, a line break and the reason
 )
 
 // Grants reports whether a list from Pool.Runnable gives a grant to the functions of a user.
@@ -26,9 +27,17 @@ func Grants(runnable []string, grant string, user uint32) bool {
 }
 
 // SandboxFailure returns the reason why no program can run, if a list from Pool.Runnable has one.
-func SandboxFailure(runnable []string) string {
+func SandboxFailure(runnable []string) string { return reasonAfter(runnable, noSandbox) }
+
+// GrantFailure returns the reason why a node cannot use a grant that it has, if a list from
+// Pool.Runnable has one.
+func GrantFailure(runnable []string, grant string) string {
+	return reasonAfter(runnable, unusable+grant+"\n")
+}
+
+func reasonAfter(runnable []string, prefix string) string {
 	for _, entry := range runnable {
-		if reason, ok := strings.CutPrefix(entry, noSandbox); ok {
+		if reason, ok := strings.CutPrefix(entry, prefix); ok {
 			return reason
 		}
 	}

@@ -220,7 +220,8 @@ func (p *Pool) Runnable() []string {
 		st.Extras = append(st.Extras, buildGrants()...)
 	}
 	for _, grant := range slices.Sorted(maps.Keys(st.Declared)) {
-		if st.Declared[grant] != nil {
+		if err := st.Declared[grant]; err != nil {
+			st.Extras = append(st.Extras, unusable+grant+"\n"+err.Error())
 			continue
 		}
 		st.Extras = append(st.Extras, grant)

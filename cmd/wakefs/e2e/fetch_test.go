@@ -414,3 +414,43 @@ func TestTransfersOfAnOrdinaryUser(t *testing.T) {
 	wantTaken(t, "what she may read", n.path("inbox"), "read-only=a")
 	transfer{n, "deliver"}.wantProblem("permission denied")
 }
+
+// Another node's mount stands for one of NFS, whose server hangs.
+func TestHangingFolderHoldsUpNothingElse(t *testing.T) {
+	newServer(t, "/usr/bin/rclone")
+	nfs, n := startNode(t), startNode(t)
+	nfs.write("hangs/a", "a")
+	f := n.installTransfer("fetch", "fetch", "", "Kind=folder", "Folder="+nfs.path("hangs"))
+	f.once()
+
+	succeed(t, nfs.cmd.Process.Signal(syscall.SIGSTOP))
+	thaw := func() { succeed(t, nfs.cmd.Process.Signal(syscall.SIGCONT)) }
+	defer thaw()
+	n.eventually("status names the folder", func() error {
+		if out := n.ok("status"); !strings.Contains(out, nfs.path("hangs")+" does not answer") {
+			return errors.New(out)
+		}
+		return nil
+	})
+	n.ok("function", "run", "fetch")
+	f.wantWaiting("does not answer")
+	if out, _, code := n.run("status", "--check"); code == 0 {
+		t.Errorf("the check passes:\n%s", out)
+	}
+
+	local := t.TempDir()
+	succeed(t, os.Chmod(local, 0o755))
+	saveFiles(t, local, map[string]string{"b": "b"})
+	n.installTransfer("fetch", "other", "", "Kind=folder", "Folder="+local)
+	n.eventually("another function runs rclone", func() error {
+		n.ok("function", "run", "other")
+		_, err := os.Stat(n.path("inbox/b"))
+		return err
+	})
+	n.stop()
+	n.start()
+
+	thaw()
+	n.expect("inbox/a", "a")
+	f.wantProblem("")
+}

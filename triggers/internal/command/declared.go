@@ -75,10 +75,12 @@ func (p *Policy) ProgramFiles() map[string]error {
 
 	all := make(map[string]error)
 	for _, program := range programs {
-		all[program] = nil
-		if _, file, _ := strings.Cut(program, "="); !executable(file) {
-			all[program] = errorf(fs.ErrNotExist, "%s is not an executable file on this node; install it there", file)
+		_, file, _ := strings.Cut(program, "=")
+		isThere, err := lookAt(file, func() (bool, error) { return executable(file), nil })
+		if err == nil && !isThere {
+			err = errorf(fs.ErrNotExist, "%s is not an executable file on this node; install it there", file)
 		}
+		all[program] = err
 	}
 	return all
 }
@@ -91,15 +93,24 @@ func (p *Policy) CheckDeclared(at string) error {
 		return errorf(fs.ErrPermission, "this node does not show %s to programs; run %s on it", at, allowCommand)
 	}
 
-	target, err := filepath.EvalSymlinks(at)
-	if err != nil {
-		return errorf(err, "this node does not have %s (%v); install it there", at, err)
+	target, err := lookAt(at, func() (string, error) { return resolveReadable(at) })
+	if target == "" {
+		return err
 	}
 	if !forAll && target != allowed {
 		return errorf(fs.ErrPermission, "%s led to %s when it was allowed, and now leads to %s; run %s again",
 			at, allowed, target, allowCommand)
 	}
-	return checkReadable(target)
+	return err
+}
+
+// resolveReadable returns the target of a path if it has one, also if that cannot be read.
+func resolveReadable(at string) (target string, err error) {
+	target, err = filepath.EvalSymlinks(at)
+	if err != nil {
+		return "", errorf(err, "this node does not have %s (%v); install it there", at, err)
+	}
+	return target, checkReadable(target)
 }
 
 // CheckProgram returns an error unless a function that declares paths can start an allowed program,

@@ -15,6 +15,7 @@
 //   - view*.go: the FUSE file system, and the loop that serves it
 //   - terminal.go: the current folder and the home folder of a command line
 //   - notes.go, discarded.go, removed.go: what the call's log says about hidden and lost files
+//   - hanging.go: paths of the machine that do not answer
 //   - warmadvice.go: when a trial suggests a warm start
 //   - warmturns.go: how many sandboxes a warm script gets
 //   - usage.go, cgroup.go: CPU time and memory; scratch.go: a /tmp on a disk

@@ -109,16 +109,24 @@ func (l *Launcher) Start(spec *Spec, call Call) (*Process, error) {
 
 	policy, err := l.Policy.forCommand(spec, call)
 	if err != nil {
-		return nil, err
+		return nil, blameHanging(err)
 	}
 	wanted := purpose{version: call.Version, policy: l.Policy}
 	l = &Launcher{Policy: policy, Cgroup: l.Cgroup, Kept: l.Kept, Spawn: l.Spawn}
 
 	file, err := l.find(spec.Args[0], call)
 	if err != nil {
-		return nil, err
+		return nil, blameHanging(err)
 	}
 	return l.start(file, spec, call, wanted)
+}
+
+// blameHanging makes a path that does not answer the node's fault, so that the call waits for it.
+func blameHanging(err error) error {
+	if errors.Is(err, errHangs) {
+		return &SandboxError{err}
+	}
+	return err
 }
 
 // find returns the file of a program, as the sandbox has it.

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -134,6 +135,14 @@ func (p *Policy) Find(name string) (string, error) {
 		return "", errorf(fs.ErrPermission, "this node does not allow it; run %s on it", allowCommand)
 	}
 	if file == "" {
+		return p.locate(name, "")
+	}
+	return lookAt(file, func() (string, error) { return p.locate(name, file) })
+}
+
+// locate is like Find. It searches for the program if file is empty.
+func (p *Policy) locate(name, file string) (string, error) {
+	if file == "" {
 		file = search(name)
 		if file == "" {
 			return "", errorf(fs.ErrNotExist,
@@ -241,11 +250,31 @@ func (p *Policy) binds(tcp bool) []sandboxinit.Bind {
 		if slices.ContainsFunc(list, func(b sandboxinit.Bind) bool { return within(at, b.Path) }) {
 			continue
 		}
-		if target, err := os.Readlink(at); err == nil && slices.Contains(systemPaths, at) && filepath.Dir(at) == "/" {
-			list = append(list, sandboxinit.Bind{Path: at, Link: target})
-		} else if info, err := os.Stat(at); err == nil {
-			list = append(list, sandboxinit.Bind{Path: at, File: !info.IsDir(), Extra: slices.Contains(p.paths, at), Target: p.targets[at]})
+		if b, ok := p.bind(at); ok {
+			list = append(list, b)
 		}
 	}
 	return list
+}
+
+// bind returns how a sandbox gets a path, if that exists.
+func (p *Policy) bind(at string) (b sandboxinit.Bind, exists bool) {
+	if slices.Contains(systemPaths, at) && filepath.Dir(at) == "/" {
+		if target, err := os.Readlink(at); err == nil {
+			return sandboxinit.Bind{Path: at, Link: target}, true
+		}
+	}
+
+	b = sandboxinit.Bind{Path: at, Extra: slices.Contains(p.paths, at), Target: p.targets[at]}
+	isFile := func() (bool, error) {
+		info, err := os.Stat(at)
+		return err == nil && !info.IsDir(), err
+	}
+	var err error
+	if b.Extra {
+		b.File, err = lookAt(at, isFile)
+	} else {
+		b.File, err = isFile()
+	}
+	return b, err == nil || errors.Is(err, errHangs) // the init process may wait, since it can be killed
 }

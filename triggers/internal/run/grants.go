@@ -111,7 +111,14 @@ func (n *NeededGrants) Advise(anywhere []string) string {
 	command, failure := n.AllowCommand(), worker.SandboxFailure(anywhere)
 	needsSandbox := func(grant string) bool { return !strings.HasPrefix(grant, grantTCP) }
 
-	switch missing := n.missing(anywhere); {
+	missing := n.missing(anywhere)
+	for _, grant := range missing {
+		if why := worker.GrantFailure(anywhere, grant); why != "" {
+			return fmt.Sprintf("no node can %s; on a node that allows it: %s", DescribeGrants([]string{grant}, "or"), why)
+		}
+	}
+
+	switch {
 	case len(missing) == 0:
 		return fmt.Sprintf("no single node may %s: run %s on a node", DescribeGrants(n.Grants, "and"), command)
 	case failure != "" && slices.ContainsFunc(missing, needsSandbox):

@@ -53,20 +53,20 @@ func (s *Store) Lacks(asked []admin.Right) bool {
 // Plan sorts what a script asks for into the lists of a GrantPlan, and changes nothing. scratch is
 // the directory for scratch space, or empty for the present one.
 func (s *Store) Plan(spec *script.Spec, owner uint32, scratch string) (plan admin.GrantPlan, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
 	refuse := func(r admin.Right, err error) {
 		plan.Impossible = append(plan.Impossible, admin.Grant{Right: r, Problem: err.Error()})
 	}
 	var asked []admin.Right
 	for _, r := range AskedBy(spec, owner) {
-		if err := locate(&r, cmp.Or(scratch, s.policy.settings.Scratch)); err != nil {
+		if err := locate(&r, cmp.Or(scratch, s.Settings().Scratch)); err != nil {
 			refuse(r, err)
 		} else {
 			asked = append(asked, r)
 		}
 	}
+
+	s.mu.Lock() // not earlier, because a path may hang
+	defer s.mu.Unlock()
 
 	held := rightsOf(s.grants)
 	p, err := s.policyOf(slices.Concat(held, asked))
