@@ -41,6 +41,7 @@ var (
 	refusalText = regexp.MustCompile(`couldn't connect SMB: response error: .*(logon is invalid|account|password)|` +
 		`unable to authenticate|401 Unauthorized|InvalidAccessKeyId|SignatureDoesNotMatch`)
 	hostKeyText = regexp.MustCompile(`knownhosts: key (mismatch|is unknown)`)
+	unknownText = regexp.MustCompile(`x509: certificate signed by unknown authority`)
 	missingText = regexp.MustCompile(`directory not found`)
 	shareText   = regexp.MustCompile(`Network Name Not Found|must be a valid share name`)
 	busyText    = regexp.MustCompile(`share access flags|conflicting file lock|423 Locked`)
@@ -130,6 +131,9 @@ func (r *Remote) explain(folder string, entry logEntry) *serverError {
 	switch {
 	case hostKeyText.MatchString(reason):
 		return &serverError{causeOther, s.Address + " has shown a key that HostKey lacks; " + s.hostKeyAdvice(r.c)}
+	case unknownText.MatchString(reason):
+		return &serverError{causeOther, s.Address + " has a certificate that this node does not trust; copy it, or that " +
+			"of its authority, to /usr/local/share/ca-certificates/NAME.crt, and run update-ca-certificates"}
 	case refusalText.MatchString(reason):
 		return &serverError{causeRefusal, s.refusal(r.c) + "\n" + entry.Msg}
 	case outageText.MatchString(reason):

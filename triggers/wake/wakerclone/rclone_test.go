@@ -52,6 +52,14 @@ func TestCausesOfFailures(t *testing.T) {
 	}
 }
 
+func TestUnknownCertificateHasAdvice(t *testing.T) {
+	w, server := world(t, `Propfind "https://nas/in": x509: certificate signed by unknown authority`)
+	_, err := (&Remote{c: w.Context, server: server}).List("in")
+	if err == nil || !strings.Contains(err.Error(), "update-ca-certificates") {
+		t.Error(err)
+	}
+}
+
 func TestOnlyConfirmedFilesCount(t *testing.T) {
 	w, server := world(t, `{"level":"info","msg":"Copied (new)","object":"good"}
 {"level":"error","msg":"Failed to copy: open in/EOF: permission denied","object":"EOF"}
