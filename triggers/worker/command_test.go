@@ -184,3 +184,16 @@ func TestProgramIsCanceled(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestComplaintsAboutDeclaredServers(t *testing.T) {
+	for failure, want := range map[string]bool{
+		"dial tcp nas:445: connect: connection refused":    true,
+		"curl: (7) Failed to connect to nas port 445":      true,
+		"curl: (7) Failed to connect to elsewhere port 80": false,
+		"cannot open /etc/nas.conf":                        false,
+	} {
+		if got := namesServer(failure, []string{"db:5432", "nas:445"}); got != want {
+			t.Errorf("%s: %t", failure, got)
+		}
+	}
+}
