@@ -125,7 +125,7 @@ func (r *run) doWatched(ctx context.Context, watch *watched) (Outcome, error) {
 func (r *run) left() command.Limits {
 	cpu, _ := r.p.cpu()
 	memory := r.server.budget.Memory - r.p.memory() - r.server.work.memory()
-	return command.Limits{CPU: r.server.budget.CPU - (cpu - r.cpu), Memory: max(1<<20, memory)}
+	return command.Limits{CPU: r.server.budget.CPU - (cpu - r.cpu), Memory: max(1<<20, memory), Wall: r.server.budget.Wall}
 }
 
 func (r *run) stale() error {

@@ -65,7 +65,8 @@ type Call struct {
 // size /tmp and the cgroup, and set the pace of sampling.
 type Limits struct {
 	CPU    time.Duration
-	Memory int64 // bytes
+	Memory int64         // bytes
+	Wall   time.Duration // of the whole call
 }
 
 // A Meter charges a program's file operations to its call. An error ends the program, and is the
@@ -163,7 +164,7 @@ func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*P
 	p := &Process{job: j, limits: call.Limits, scratchLimit: spec.Scratch, done: make(chan struct{})}
 	p.endTurn = func() {}
 	if j.Script > 0 && l.Kept != nil && call.Version != "" && whyNotKept(spec, nil) == "" {
-		l.Kept.awaitTurn(wanted, runtime.NumCPU())
+		l.Kept.awaitTurn(wanted, runtime.NumCPU(), warmWait(call.Limits.Wall))
 		p.endTurn = func() { l.Kept.endTurn(wanted) }
 	}
 

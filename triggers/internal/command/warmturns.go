@@ -8,8 +8,9 @@ import (
 // Each new sandbox of a warm script makes the imports again, which takes as long as many calls. So
 // once each CPU has one, a program waits for one of those to become free.
 
-// maxWarmWait is how long it waits. Calls that take longer get more sandboxes.
-const maxWarmWait = time.Second
+// warmWait returns how long it waits. Calls that take longer get more sandboxes. The wait counts
+// against the wall budget, so it is a negligible part of that.
+func warmWait(wall time.Duration) time.Duration { return min(time.Second, wall/100) }
 
 // A warmQueue has the warm programs of one purpose.
 type warmQueue struct {
@@ -19,7 +20,7 @@ type warmQueue struct {
 
 // awaitTurn returns when a warm program should start. Call endTurn after its sandbox has been put
 // back or has ended.
-func (k *Kept) awaitTurn(p purpose, cpus int) {
+func (k *Kept) awaitTurn(p purpose, cpus int, maxWait time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.warm == nil {
@@ -44,7 +45,7 @@ func (k *Kept) awaitTurn(p purpose, cpus int) {
 	k.mu.Unlock()
 	select {
 	case <-turn:
-	case <-time.After(maxWarmWait):
+	case <-time.After(maxWait):
 	}
 	k.mu.Lock()
 

@@ -32,7 +32,7 @@ func TestWarmProgramsTakeTurns(t *testing.T) {
 			for i, version := range c.versions {
 				programs.Go(func() {
 					p := purpose{version: string(version)}
-					k.awaitTurn(p, 2)
+					k.awaitTurn(p, 2, warmWait(time.Hour))
 					got[i] = time.Since(began)
 					time.Sleep(c.takes)
 					k.endTurn(p)
