@@ -337,7 +337,7 @@ fuzz: ## each fuzz target for 20 s
 KERNEL_TESTS := ^Test(Keeper(Journey|OfRemoteMount|FileArrivesOnce|LostLock|Timeout)|LockRenews|OldKernel)
 
 .PHONY: kernels
-kernels: ## the programs' sandbox, the keeper, the page cache and the POSIX suite on two kernels of Debian 12, in qemu (30 minutes)
+kernels: ## the programs' sandbox, the keeper, the page cache and the POSIX suite on two kernels of Debian 12, in qemu (45 minutes)
 	@./.ci/deps $(if $(findstring arm64,$(KERNELS_FLAGS)),qemu-system-arm,qemu-system-x86) python3
 	$(GO) build -o bin/wakefs-kernels ./mount/kernels
 	$(if $(findstring --package,$(KERNELS_FLAGS)),,./bin/wakefs-kernels --package ./triggers/internal/command $(KERNELS_FLAGS))
