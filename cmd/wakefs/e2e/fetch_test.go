@@ -434,9 +434,12 @@ func TestHangingFolderHoldsUpNothingElse(t *testing.T) {
 	})
 	n.ok("function", "run", "fetch")
 	f.wantWaiting("does not answer")
-	if out, _, code := n.run("status", "--check"); code == 0 {
-		t.Errorf("the check passes:\n%s", out)
-	}
+	n.eventually("the check names the folder", func() error {
+		if out, _, code := n.run("status", "--check"); code != exitAttention || !strings.Contains(out, "does not answer") {
+			return errors.New(out)
+		}
+		return nil
+	})
 
 	local := t.TempDir()
 	succeed(t, os.Chmod(local, 0o755))

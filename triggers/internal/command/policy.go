@@ -276,5 +276,7 @@ func (p *Policy) bind(at string) (b sandboxinit.Bind, exists bool) {
 	} else {
 		b.File, err = isFile()
 	}
-	return b, err == nil || errors.Is(err, errHangs) // the init process may wait, since it can be killed
+
+	// The init process may wait for a path that hangs, since it can be killed.
+	return b, err == nil || errors.Is(err, errHangs)
 }
