@@ -154,4 +154,17 @@ func TestConflictingCallsAreSerialized(t *testing.T) {
 	if n := atOnce(0); n != 4 {
 		t.Errorf("in the end %d at once", n)
 	}
+
+	for range 3 {
+		atOnce(3)
+	}
+	for _, step := range []struct {
+		version string
+		want    int
+	}{{"", 1}, {"new", 4}} {
+		q.Configure(map[string]Rule{"t": {Concurrency: 4, Version: step.version}})
+		if n := atOnce(0); n != step.want {
+			t.Errorf("version %q: %d at once", step.version, n)
+		}
+	}
 }

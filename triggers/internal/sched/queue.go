@@ -243,6 +243,7 @@ func (q *Queue) Configure(rules map[string]Rule) {
 		next, ok := rules[name]
 		if l := q.lanes[name]; l != nil && next.Version != r.Version {
 			l.peakCPU = 0
+			l.contention = contention{}  // it may only append now
 			delete(l.holds, wait.Server) // it may name another server
 			q.resume(l, func(*Outage) bool { return true })
 			q.reconsider(l)
