@@ -77,6 +77,10 @@ func (p *writerPlay) step(step string) {
 		p.b.commit(&fs.Unlink{Parent: fs.RootIno, Name: "file"})
 	case "complete":
 		p.b.commit(&fs.Commit{Ino: p.h.Ino(), KeepTimes: true, Close: true})
+	case "rewrite":
+		h := p.b.open(p.h.Ino(), client.Write|client.Truncate)
+		p.b.must(h.WriteAt(ctx, []byte("other"), 0, false))
+		p.b.close(h)
 	case "suspend":
 		a.dead.Store(true)
 		a.stall()
@@ -128,6 +132,8 @@ func TestUnfinishedMark(t *testing.T) {
 		{"write kill close open close", "killed", 1, 1},
 		{"write kill close open append close", "", 2, 2},
 		{"kill close truncate close", "", 2, 2}, // an empty file that is written again arrives
+		{"write sync kill close wait rewrite", "", 2, 2},
+		{"write sync rewrite kill close", "killed", 1, 2}, // the last writer to end decides
 		{"write kill close unmark", "", 1, 1},
 		{"write kill close rename", "", 2, 2},
 		{"write kill flush rename close", "", 1, 1},

@@ -16,33 +16,97 @@ import (
 func (m *mailroom) killWriter(rng *rand.Rand) {
 	time.Sleep(upTo(rng, busyTime))
 	name := fmt.Sprint("/in/killed", rng.Uint32())
-	r := m.writeHalfAndDie(rng, name)
+	r := m.records.add(0, 0)
 
-	switch rng.IntN(6) {
-	case 0: // the dead letter may not be there yet
-		m.writeRecord(rng, name, overwriting)
-	case 1:
-		dawdle(rng)
-		m.deleteFile(rng, name)
-	default:
-		m.resolveUnfinished(rng, name, r)
-	}
+	m.onAnyMachine(rng, func(p *process) {
+		m.dieHalfway(rng, p, name, r)
+
+		switch rng.IntN(6) {
+		case 0:
+			reported := make(chan struct{})
+			m.clients.Go(func() { m.writeAgainAtOnce(rng, name, reported) })
+			m.must("reporting the end of the writer of "+name, syncAll(p.ctx, p.files))
+			close(reported)
+		case 1:
+			m.clients.Go(func() {
+				dawdle(rng)
+				m.deleteFile(rng, name)
+			})
+		default:
+			m.clients.Go(func() { m.resolveUnfinished(rng, name, r) })
+		}
+	})
 }
 
 // writeHalfAndDie plays a program that a signal ends. Its record must not be archived.
 func (m *mailroom) writeHalfAndDie(rng *rand.Rand, name string) *record {
 	r := m.records.add(0, 0)
+	m.onAnyMachine(rng, func(p *process) { m.dieHalfway(rng, p, name, r) })
+	return r
+}
+
+func (m *mailroom) dieHalfway(rng *rand.Rand, p *process, name string, r *record) {
+	f := m.openFile(rng, p, name, overwriting)
+	f.write(r.part(0))
+	pick(rng, f.flush, f.sync, func() {})()
+	dawdle(rng)
+
+	m.logf("the writer of %s is killed", name)
+	f.handle.BreakOff("its writer was killed")
+	f.close()
+}
+
+// writeAgainAtOnce writes a file whose dead letter may not be there yet. reported is closed when
+// the cluster knows of the kill. If that is before the last write, the file must get its call.
+// Otherwise the killed writer has outlived this one, for all that the cluster knows. The file may
+// then be listed, and a retry must archive the new record whole.
+func (m *mailroom) writeAgainAtOnce(rng *rand.Rand, name string, reported <-chan struct{}) {
+	r := m.records.add(2, m.saved.Load())
+	var overlapped bool
 	m.onAnyMachine(rng, func(p *process) {
 		f := m.openFile(rng, p, name, overwriting)
-		f.write(r.part(0))
-		pick(rng, f.flush, f.sync, func() {})()
-		dawdle(rng)
-
-		m.logf("the writer of %s is killed", name)
-		f.handle.BreakOff("its writer was killed")
+		f.writeFirstHalf(rng, r.part(0))
+		select {
+		case <-reported:
+		default:
+			overlapped = true
+		}
+		f.write(r.part(1))
 		f.close()
 	})
-	return r
+
+	<-reported
+	if overlapped && m.isMarked(rng, name) {
+		m.retry(rng, name, m.awaitLetter(rng, name))
+	}
+}
+
+func (m *mailroom) isMarked(rng *rand.Rand, name string) (marked bool) {
+	m.onAnyMachine(rng, func(p *process) {
+		a, err := p.files.Resolve(p.ctx, name, false)
+		if err == nil {
+			_, err = p.files.Meta().GetXattr(p.ctx, a.Ino, fs.UnfinishedXattr)
+		}
+		if kind := fs.KindOf(err); kind != fs.KindNotFound && kind != fs.KindNoAttr {
+			m.must("reading the mark of "+name, err)
+			marked = true
+		}
+	})
+	return marked
+}
+
+func (m *mailroom) awaitLetter(rng *rand.Rand, name string) (letter fs.InvocationID) {
+	m.until(name+" is listed", func() (err error) {
+		letter, err = m.letterOf(rng, name)
+		return err
+	})
+	return letter
+}
+
+func (m *mailroom) retry(rng *rand.Rand, name string, letter fs.InvocationID) {
+	m.logf("%s is retried", name)
+	request := admin.RequeueRequest{Trigger: "inbox", IDs: []fs.InvocationID{letter}}
+	ask[any](operator{m.simulation, rng}, string(admin.Requeue), request)
 }
 
 // resolveUnfinished checks that the file with half of r is listed and stays. It then writes the
@@ -65,10 +129,8 @@ func (m *mailroom) resolveUnfinished(rng *rand.Rand, name string, r *record) {
 	case 1:
 		m.deleteFile(rng, name)
 	case 2:
-		m.logf("%s is retried", name)
 		r.parts = 1
-		retry := admin.RequeueRequest{Trigger: "inbox", IDs: []fs.InvocationID{letter}}
-		ask[any](operator{m.simulation, rng}, string(admin.Requeue), retry)
+		m.retry(rng, name, letter)
 	}
 }
 

@@ -87,13 +87,16 @@ func lookUpAndOpen(rng *rand.Rand, p *process, name string, flags client.OpenFla
 
 // writeHalves writes two lines and closes the file. The first may be stored before the second.
 func (f *outputFile) writeHalves(rng *rand.Rand, first, second string) {
-	dawdle(rng)
-	f.write(first)
-	pick(rng, f.flush, f.sync, func() {})()
-
-	dawdle(rng)
+	f.writeFirstHalf(rng, first)
 	f.write(second)
 	f.close()
+}
+
+func (f *outputFile) writeFirstHalf(rng *rand.Rand, line string) {
+	dawdle(rng)
+	f.write(line)
+	pick(rng, f.flush, f.sync, func() {})()
+	dawdle(rng)
 }
 
 func (f *outputFile) write(line string) {
