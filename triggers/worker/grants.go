@@ -18,10 +18,11 @@ const (
 
 // Grants reports whether a list from Pool.Runnable gives a grant to the functions of a user.
 func Grants(runnable []string, grant string, user uint32) bool {
-	if !slices.Contains(runnable, grant) {
-		return false
-	}
+	return slices.Contains(runnable, grant) && isFor(runnable, grant, user)
+}
 
+// isFor reports whether no restriction keeps a grant from a user.
+func isFor(runnable []string, grant string, user uint32) bool {
 	forAll := !strings.HasPrefix(grant, GrantPath) || !slices.Contains(runnable, restricted+grant)
 	return forAll || user == 0 || slices.Contains(runnable, userEntry(grant, user))
 }
@@ -29,9 +30,12 @@ func Grants(runnable []string, grant string, user uint32) bool {
 // SandboxFailure returns the reason why no program can run, if a list from Pool.Runnable has one.
 func SandboxFailure(runnable []string) string { return reasonAfter(runnable, noSandbox) }
 
-// GrantFailure returns the reason why a node cannot use a grant that it has, if a list from
-// Pool.Runnable has one.
-func GrantFailure(runnable []string, grant string) string {
+// GrantFailure returns the reason why a node cannot use a grant that it gives to a user, if a list
+// from Pool.Runnable has one. Other users get none, because it tells of a path that may be private.
+func GrantFailure(runnable []string, grant string, user uint32) string {
+	if !isFor(runnable, grant, user) {
+		return ""
+	}
 	return reasonAfter(runnable, unusable+grant+"\n")
 }
 

@@ -32,6 +32,17 @@ func TestPathsAreGrantedByUser(t *testing.T) {
 			t.Errorf("user %d, with %q", user, runnable)
 		}
 	}
+
+	if err := os.Remove(dir); err != nil {
+		t.Fatal(err)
+	}
+	runnable = p.Runnable()
+	for user, isTold := range map[uint32]bool{0: true, 1501: true, 1502: false} {
+		why := GrantFailure(runnable, GrantPath+dir, user)
+		if Grants(runnable, GrantPath+dir, user) || strings.Contains(why, "does not have") != isTold {
+			t.Errorf("of the missing path, user %d learns %q, with %q", user, why, runnable)
+		}
+	}
 }
 
 func TestRunnableSaysWhyTheSandboxFails(t *testing.T) {

@@ -222,9 +222,9 @@ func (p *Pool) Runnable() []string {
 	for _, grant := range slices.Sorted(maps.Keys(st.Declared)) {
 		if err := st.Declared[grant]; err != nil {
 			st.Extras = append(st.Extras, unusable+grant+"\n"+err.Error())
-			continue
+		} else {
+			st.Extras = append(st.Extras, grant)
 		}
-		st.Extras = append(st.Extras, grant)
 		if users, ok := policy.UsersOf(strings.TrimPrefix(grant, GrantPath)); ok {
 			st.Extras = append(st.Extras, restrictions(grant, users)...)
 		}

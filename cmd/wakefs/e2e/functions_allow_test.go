@@ -112,6 +112,14 @@ func TestAllowedPathIsNotForOtherUsers(t *testing.T) {
 	n.shows("function list", "no node may show programs "+private)
 	n.prints("ls out", "ada\n")
 
+	// Only its user learns what has become of it.
+	succeed(t, os.Rename(private, private+".away"))
+	n.shows("function show ada", "does not have "+private)
+	if out := n.exits(exitOK, "show eve", "no node may show programs"); strings.Contains(out, "does not have") {
+		t.Errorf("the other user is told:\n%s", out)
+	}
+	succeed(t, os.Rename(private+".away", private))
+
 	n.exits(exitUsage, "allow eve", "user 2002", private)
 	n.exits(exitOK, "allow eve --yes")
 	n.expect("out/eve", "password")

@@ -216,10 +216,19 @@ func (d *Dispatcher) unrunnableLocked(n *run.NeededGrants, here []string) string
 	if n.MetBy(here) || slices.ContainsFunc(d.peers.list, func(p *peer) bool { return d.suitsLocked(p, n) }) {
 		return ""
 	}
+	if obstacle := n.Obstacle(here); obstacle != "" {
+		if len(d.peers.list) == 0 {
+			return "the node " + obstacle
+		}
+		return fmt.Sprintf("node %s %s", d.o.Name, obstacle)
+	}
+
 	names, anywhere := run.DescribeGrants(n.Grants, "and"), slices.Clone(here)
 	for _, p := range d.peers.list {
 		anywhere = append(anywhere, p.offer.Programs...)
-		switch {
+		switch obstacle := n.Obstacle(p.offer.Programs); {
+		case obstacle != "":
+			return fmt.Sprintf("node %s %s", p.Name, obstacle)
 		case !n.MetBy(p.offer.Programs):
 		case !p.accepts || !p.Well:
 			return fmt.Sprintf("node %s may %s, but takes no calls at present: see `wakefs status`", p.Name, names)

@@ -352,6 +352,30 @@ func TestEventsWaitForABrokenSandbox(t *testing.T) {
 	})
 }
 
+func TestReasonNamesTheNodeThatCannotUseItsGrant(t *testing.T) {
+	const hangs = "--unusable --run-path /nas\n/nas does not answer"
+	onStage(t, byName, func(t *testing.T, s *stage) {
+		why := func(want string) {
+			t.Helper()
+			time.Sleep(3 * time.Second)
+			if got := s.d.Unrunnable("copy"); !strings.HasPrefix(got, want) {
+				t.Errorf("%q, want %q", got, want)
+			}
+		}
+		s.function("copy", "//wake:allow run rclone", "//wake:allow path /nas")
+
+		s.install("a", hangs)
+		why("no node may run rclone")
+		s.install("a", "rclone", hangs)
+		why("the node cannot show programs /nas: /nas does not answer")
+		s.join("b")
+		why("node a cannot show programs /nas:")
+		s.install("a")
+		s.install("b", "rclone", hangs)
+		why("node b cannot show programs /nas:")
+	})
+}
+
 func TestPreviewOnANodeWithThePrograms(t *testing.T) {
 	write := func(s *scene) worker.Outcome {
 		f, _, err := s.host.Open("/made", wake.OpenWrite|wake.OpenCreate, 0o644)

@@ -106,18 +106,24 @@ func DescribeGrants(grants []string, conjunction string) string {
 
 func (n *NeededGrants) AllowCommand() string { return "`" + egress.AllowCommand(n.function) + "`" }
 
+// Obstacle completes "the node …" for one that allows all needed grants, but cannot use one of them
+// at present. It returns "" for any other node.
+func (n *NeededGrants) Obstacle(granted []string) string {
+	missing := n.missing(granted)
+	failure := func(grant string) string { return worker.GrantFailure(granted, grant, n.Owner) }
+	isRefused := func(grant string) bool { return failure(grant) == "" }
+	if len(missing) == 0 || slices.ContainsFunc(missing, isRefused) {
+		return ""
+	}
+	return fmt.Sprintf("cannot %s: %s", DescribeGrants(missing[:1], "or"), failure(missing[0]))
+}
+
 // Advise says what to do if no node has all of the grants. anywhere is the grants of all nodes.
 func (n *NeededGrants) Advise(anywhere []string) string {
 	command, failure := n.AllowCommand(), worker.SandboxFailure(anywhere)
 	needsSandbox := func(grant string) bool { return !strings.HasPrefix(grant, grantTCP) }
 
 	missing := n.missing(anywhere)
-	for _, grant := range missing {
-		if why := worker.GrantFailure(anywhere, grant); why != "" {
-			return fmt.Sprintf("no node can %s; on a node that allows it: %s", DescribeGrants([]string{grant}, "or"), why)
-		}
-	}
-
 	switch {
 	case len(missing) == 0:
 		return fmt.Sprintf("no single node may %s: run %s on a node", DescribeGrants(n.Grants, "and"), command)
