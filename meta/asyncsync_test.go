@@ -122,3 +122,42 @@ func simulateCommitWaitsForLeaderFsync(t *testing.T) {
 		t.Errorf("files %v", got)
 	}
 }
+
+// A function must not tell a server of a change that a crash takes back. Sync covers the changes of
+// its own session. Those of other sessions must stay out of its sight until they are durable.
+func TestSpeculationWaitsForFsyncOfOtherSessions(t *testing.T) {
+	t.Parallel()
+	testkit.Simulate(t, func(t *testing.T) {
+		x, fsync := newGrid(t).add("n1", false), new(gate)
+		x.adjust = func(o *Options) { o.Dir, o.Disk, o.beforeSync = "", disk.NewMem(), fsync.pass }
+		x.start()
+		until(t, "the node to lead", x.node.Leads)
+		writer, reader := openSession(t, x.node, "a"), openSession(t, x.node, "b")
+		lookUp := func(s fs.Meta) error {
+			_, err := s.Speculate(fs.SpeculateOptions{}).Lookup(t.Context(), fs.RootIno, "new")
+			return err
+		}
+		tx := createTx(t, writer, fs.RootIno, "new")
+
+		fsync.close()
+		defer fsync.open()
+		if _, err := writer.Propose(t.Context(), tx, fs.Accepted); err != nil {
+			t.Fatal(err)
+		}
+		if err := lookUp(writer); err != nil {
+			t.Errorf("the session does not see its own Tx: %v", err)
+		}
+
+		seen := make(chan error, 1)
+		go func() { seen <- lookUp(reader) }()
+		time.Sleep(time.Second)
+		if len(seen) > 0 {
+			t.Error("the other session has not waited for the fsync")
+		}
+
+		fsync.open()
+		if err := <-seen; err != nil {
+			t.Errorf("after the fsync: %v", err)
+		}
+	})
+}

@@ -32,7 +32,6 @@ func read[T any](ctx context.Context, svc *service, f func(r kv.Reader) (T, erro
 	}
 	// Once everything accepted so far is applied, the store alone has all that this read must see,
 	// and nothing uncommitted.
-	n.stats.foreignReads.Add(1)
 	e, err := n.proposer.flush()
 	if err == nil && e != nil {
 		err = e.wait(ctx)

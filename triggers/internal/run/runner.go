@@ -126,13 +126,8 @@ const maxRebases = 5
 // but a long one is spared the harmless ones.
 func (r *Runner) commit(ctx context.Context, h *host.Host, tx *fs.Tx, long bool) error {
 	// Accepted is enough: the event stays queued until the commit, and a crash keeps both the
-	// changes and the Ack, or neither. But what a call has noted of a server must be durable before
-	// the next call acts on it, and that may run on another node, whose Sync does not cover it.
-	wait := fs.Accepted
-	if r.Clustered.Load() && usedNetwork(h) {
-		wait = fs.Committed
-	}
-	_, err := r.o.Meta.Propose(ctx, tx, wait)
+	// changes and the Ack, or neither.
+	_, err := r.o.Meta.Propose(ctx, tx, fs.Accepted)
 	for i := 0; long && i < maxRebases && fs.KindOf(err) == fs.KindConflict; i++ {
 		next := h.Rebase(ctx, r.o.Meta, tx)
 		if next == nil {
@@ -140,7 +135,7 @@ func (r *Runner) commit(ctx context.Context, h *host.Host, tx *fs.Tx, long bool)
 		}
 		// As in overtaken, only the first failure counts towards a read view.
 		if !r.conflicts(ctx, next.Pre, nil) {
-			_, err = r.o.Meta.Propose(ctx, next, wait)
+			_, err = r.o.Meta.Propose(ctx, next, fs.Accepted)
 		}
 	}
 	return err
@@ -213,8 +208,9 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	}
 	h.Scope = egress.NewScope(r.o.HTTP.impl(), r.o.Secrets.impl(), prog.Spec, t.Owner.UID, call, mode)
 	h.Scope.MaxSilence = time.Duration(t.Budget.Wall) / 2
-	// A call sees the changes of earlier calls before they are durable. If a crash took one back
-	// after a request had acted on it, no function could keep track of what it has sent.
+	// A call sees the changes of this node's earlier calls before they are durable. If a crash took
+	// one back after a request had acted on it, no function could keep track of what it has sent.
+	// The changes of other sessions are committed before it sees them.
 	h.Scope.Sync = func(ctx context.Context) error {
 		err := meta.Sync(ctx)
 		if err != nil && ctx.Err() == nil {
