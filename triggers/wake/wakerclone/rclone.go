@@ -40,11 +40,11 @@ var (
 		`\b(429|50[234]) [A-Z]|status code: (429|50[234])`)
 	refusalText = regexp.MustCompile(`couldn't connect SMB: response error: .*(logon is invalid|account|password)|` +
 		`unable to authenticate|401 Unauthorized|InvalidAccessKeyId|SignatureDoesNotMatch`)
-	hostKeyText = regexp.MustCompile(`knownhosts: key (mismatch|is unknown)`)
-	unknownText = regexp.MustCompile(`x509: certificate signed by unknown authority`)
-	missingText = regexp.MustCompile(`directory not found`)
-	shareText   = regexp.MustCompile(`Network Name Not Found|must be a valid share name`)
-	busyText    = regexp.MustCompile(`share access flags|conflicting file lock|423 Locked`)
+	hostKeyText     = regexp.MustCompile(`knownhosts: key (mismatch|is unknown)`)
+	certificateText = regexp.MustCompile(`x509: certificate signed by unknown authority`)
+	missingText     = regexp.MustCompile(`directory not found`)
+	shareText       = regexp.MustCompile(`Network Name Not Found|must be a valid share name`)
+	busyText        = regexp.MustCompile(`share access flags|conflicting file lock|423 Locked`)
 )
 
 // run runs rclone with the names as its input. An error means that it has not run to its end.
@@ -131,7 +131,7 @@ func (r *Remote) explain(folder string, entry logEntry) *serverError {
 	switch {
 	case hostKeyText.MatchString(reason):
 		return &serverError{causeOther, s.Address + " has shown a key that HostKey lacks; " + s.hostKeyAdvice(r.c)}
-	case unknownText.MatchString(reason):
+	case certificateText.MatchString(reason):
 		return &serverError{causeOther, s.Address + " has a certificate that this node does not trust; copy it, or that " +
 			"of its authority, to /usr/local/share/ca-certificates/NAME.crt, and run update-ca-certificates"}
 	case refusalText.MatchString(reason):
