@@ -56,13 +56,6 @@ NO_RACE := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/u
   ./fs/testkit ./meta/internal/datadir ./meta/internal/history ./mount/s3/accesskey \
   ./mount/s3/internal/checksum ./triggers/hosttest ./triggers/install ./triggers/script/calc \
   ./triggers/worker/engine $(addprefix ./triggers/internal/,buildfile buildstore chain fold tail wait workspace)
-# These tests run only without the detector. Each takes the paths of a test that runs with it, for
-# longer or with more data.
-LONG_VARIANTS := SmallDiskTakesOverwrites SmallDiskTakesAScatteredBurst OrphansOfManySessions \
-  FilesAreSparedForSuspendedMount LeadershipDoesNotFlap EquallySlowNodesAreLeftAlone FolderTokenJudge \
-  FullLedger Growth LargeCalls
-VARIANT_NAMES = '^Test($(shell echo $(LONG_VARIANTS) | tr ' ' '|'))$$'
-SKIP_VARIANTS = -skip $(VARIANT_NAMES)
 # These libraries only compute: key exchange, signatures, matching, and the blocks of Pebble's
 # tables. Race builds leave them without instrumentation. Add none that has goroutines or atomics,
 # or that fills a map or a slice under a sync.Once: the detector would report races that are none.
@@ -155,10 +148,9 @@ run: deps build ## run a node with the sample functions; it mounts ./mnt, serves
 	./bin/wakefs up --data $(RUN_DIR) --mount $(MNT) $(addprefix --sample ,$(SAMPLES)) --web $(WEB) --s3 $(S3) $(FLAGS)
 
 # make test leaves out these packages, which compile large libraries or test the tests' own tools,
-# and the tests that .ci/slow-tests names.
+# and the tests that call testkit.Slow.
 SLOW_PACKAGES := ./bench/... ./cmd/wakefs-csi/... ./mount/posixtest ./mount/s3/sdktest \
   ./triggers/conformance/... ./triggers/examples/csv2parquet
-SLOW_TESTS = ^($(shell grep ^Test .ci/slow-tests | paste -sd '|'))$$
 # $(call all-but,PACKAGES)
 all-but = $$($(GO) list $(ORDERED) | grep -vxF "$$($(GO) list $(1))")
 UNIT_AND_JOURNEYS = $(PLAIN_NODES) WAKEFS_E2E=journeys $(TEST) -- $(TEST_FLAGS) -p $(AT_ONCE)
@@ -166,7 +158,7 @@ UNIT_AND_JOURNEYS = $(PLAIN_NODES) WAKEFS_E2E=journeys $(TEST) -- $(TEST_FLAGS) 
 .PHONY: test
 test: deps build ## the quick unit tests, and each feature's main journey through a real mount
 	@./.ci/deps python3 curl
-	@$(UNIT_AND_JOURNEYS) -skip '$(SLOW_TESTS)' $(call all-but,$(SLOW_PACKAGES))
+	@$(UNIT_AND_JOURNEYS) -short $(call all-but,$(SLOW_PACKAGES))
 
 .PHONY: test-plain
 test-plain: deps build ## all unit tests without the race detector, and those journeys
@@ -212,7 +204,7 @@ check-programs: deps build
 .PHONY: check-race
 check-race: deps gcc build
 	$(PLAIN_NODES) $(TEST) --raw-command -- env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS) \
-	  $(SKIP_VARIANTS) -p $(AT_ONCE) ./meta ./fs/client ./fs/wire ./fs/disk ./chunks \
+	  -p $(AT_ONCE) ./meta ./fs/client ./fs/wire ./fs/disk ./chunks \
 	  $(addprefix ./triggers/internal/,dispatch deploy run calllog)
 
 .PHONY: check-sim
@@ -249,13 +241,10 @@ gate-%:
 nightly: ## one of the long targets, another on each day
 	$(MAKE) $(word $(shell echo $$(($$(date +%s) / 86400 % $(words $(LONG)) + 1))),$(LONG))
 
-# With cgo, which the race detector needs, the sandboxes lack some of their layers.
-SANDBOXES := ./triggers/worker ./triggers/internal/command
-
 .PHONY: test-slow
-test-slow: deps programs build ## the tests in .ci/slow-tests that test-race omits, or in which it checks less
+test-slow: deps programs build ## the unit tests that make test skips as slow
 	$(PLAIN_NODES) $(TEST) -- $(TEST_FLAGS) -p $(AT_ONCE) \
-	  $$(GO=$(GO) ./.ci/unraced $(VARIANT_NAMES) $(NO_RACE) $(SANDBOXES))
+	  $$(GO=$(GO) ./.ci/find-tests $(call all-but,$(SLOW_PACKAGES)))
 
 .PHONY: test-large
 test-large: deps programs build ## the packages that make test leaves out, but for the benchmark, which test-race has
@@ -264,13 +253,13 @@ test-large: deps programs build ## the packages that make test leaves out, but f
 .PHONY: test-race
 test-race: deps gcc programs build ## the packages with goroutines, under the race detector
 	$(PROGRAMS) $(TEST) --raw-command -- env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS) \
-	  $(SKIP_VARIANTS) -p $(AT_ONCE) $(call all-but,$(E2E) $(NO_RACE))
+	  -p $(AT_ONCE) $(call all-but,$(E2E) $(NO_RACE))
 
 .PHONY: test-sim
 test-sim: gcc ## whole clusters in virtual time, with faults and an operator: named cases and 20 seeds; with -race, the cases and 2 seeds
 	$(TEST) -- $(TEST_FLAGS) $(SIM)
 	$(GOTESTSUM) --format pkgname --jsonfile bin/results/$@-race.json --raw-command -- \
-	  env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS) $(SKIP_VARIANTS) $(SIM)
+	  env CGO_ENABLED=1 $(GO) test -json $(RACE) $(TEST_FLAGS) $(SIM)
 
 .PHONY: test-e2e
 test-e2e: deps gcc programs build ## the end-to-end tests that make test leaves out, or runs without the race detector

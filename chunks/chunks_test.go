@@ -10,6 +10,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/conformance/shardstore"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 func open(t testing.TB, d disk.FS, o segment.Options) *chunks.Server {
@@ -37,6 +38,7 @@ func realDisk(t testing.TB) *disk.Real {
 }
 
 func TestConformance(t *testing.T) {
+	testkit.Slow(t)
 	small := segment.Options{SegmentSize: 1 << 20}
 	for name, f := range map[string]func(t *testing.T) fs.ShardStore{
 		"Real": func(t *testing.T) fs.ShardStore { return open(t, realDisk(t), segment.Options{}) },

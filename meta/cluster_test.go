@@ -256,6 +256,7 @@ func (c *cluster) injectFaults(rng *rand.Rand, faults int, completed *atomic.Int
 // TestExactlyOnceAcrossFailovers creates files while the leader changes. Each Tx is applied exactly
 // once, however often it is replayed.
 func TestExactlyOnceAcrossFailovers(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	rng := testkit.Rand(t)
 	// So that converge compares execution with validation.

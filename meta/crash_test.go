@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
@@ -64,6 +65,7 @@ func check(err error) {
 // TestKill kills a node repeatedly. Every committed Tx survives, and the unacknowledged one is
 // applied exactly once when it is replayed.
 func TestKill(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	want := map[string]bool{}
@@ -193,6 +195,7 @@ func checkState(t *testing.T, n *Node) {
 
 // TestRestartReplaysLittle counts the entries that a restart reads and executes.
 func TestRestartReplaysLittle(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	n := openTest(t, dir, nil)

@@ -51,6 +51,7 @@ func (g *grid) differing(from *gridNode) (names []string) {
 
 // TestDivergedMemberGetsSnapshot compares and repairs members while a client keeps writing.
 func TestDivergedMemberGetsSnapshot(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for _, role := range []string{"follower", "follower that a quorum needs", "restarted follower", "leader"} {
 		t.Run(role, func(t *testing.T) {

@@ -103,6 +103,7 @@ func TestMountFindsNextLeaderAtOnce(t *testing.T) {
 // TestOpenFilesAtNextLeader checks that the records survive a term, unless its leader was of a
 // release that ignores closes.
 func TestOpenFilesAtNextLeader(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for _, maintained := range []bool{true, false} {
 		testkit.Simulate(t, func(t *testing.T) {

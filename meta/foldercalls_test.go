@@ -287,6 +287,7 @@ func TestRandomCalls(t *testing.T) {
 // and renames lead there. If the function ignores its own moves, a file that others have moved
 // arrives nevertheless.
 func TestRandomMoves(t *testing.T) {
+	testkit.Slow(t)
 	rng := testkit.Rand(t)
 	for round := range 100 {
 		t.Run("", func(t *testing.T) {
@@ -366,6 +367,7 @@ func TestTreeThatOpensArrivesOnce(t *testing.T) {
 // However folders close and open, and however late their events are expanded, a function gets each
 // content of a file in the end. Closing and opening them alone then brings it nothing.
 func TestRandomClosings(t *testing.T) {
+	testkit.Slow(t)
 	rng := testkit.Rand(t)
 	for round := range 100 {
 		t.Run("", func(t *testing.T) {

@@ -27,6 +27,7 @@ import (
 // For each path, a function must get the same events in the same order. WAKEFS_SEEDS says how many
 // seeds to run, from WAKEFS_SEED on.
 func TestMovedFolderAgainstTwin(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	first := testkit.Seed(t)
 	seeds, err := strconv.ParseUint(cmp.Or(os.Getenv("WAKEFS_SEEDS"), "6"), 10, 64)

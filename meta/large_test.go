@@ -44,6 +44,7 @@ func copies(t *testing.T, m fs.Meta, table fs.Ino, prefix string, count int) *fs
 
 // TestTooLargeTxIsRefused proposes Txs on both sides of each limit.
 func TestTooLargeTxIsRefused(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	smallLog := func(o *Options) { o.maxTxBytes = 6 << 20 }
 	smallMemory := func(o *Options) { o.TxMemory = 24 << 20 }

@@ -49,6 +49,7 @@ var registerModel = porcupine.Model{
 // TestLinearizable has clients read and write the mtimes of some files while nodes are isolated and
 // restarted, and checks the history.
 func TestLinearizable(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	rng := testkit.Rand(t)
 	const registers, clients = 3, 4
@@ -148,6 +149,7 @@ func checkHistory(t *testing.T, history []porcupine.Operation) {
 // TestLinearizableMounts is TestLinearizable as mounts see it: they write and read over the wire
 // while nodes stop, freeze and are partitioned.
 func TestLinearizableMounts(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	rng := testkit.Rand(t)
 	const registers, clients = 3, 3

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // An outage is a node with a mount that is suspended, and a session that deletes files.
@@ -50,6 +51,8 @@ func (o *outage) wait() {
 }
 
 func TestFilesAreSparedForSuspendedMount(t *testing.T) {
+	testkit.Slow(t)
+	testkit.SkipUnderRace(t)
 	const page = 4096
 	mount := fs.SessionMount.Name("laptop")
 	for _, c := range []struct {

@@ -295,6 +295,7 @@ func (d *script) step(w *viewFixture, m fs.Meta) {
 // write. Running them one at a time in serialization order must give the same reads and the same
 // files.
 func TestReadViewsAreSerializable(t *testing.T) {
+	testkit.Slow(t)
 	rng := testkit.Rand(t)
 	type record struct {
 		at      float64

@@ -33,6 +33,7 @@ func flipBit(t testing.TB, name string, at int64) {
 // TestCorruptLogIsRepaired corrupts the log after a clean shutdown. The store has every entry then,
 // so nothing is lost, and later changes survive too.
 func TestCorruptLogIsRepaired(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	n := openTest(t, dir+"/a", nil)
@@ -93,6 +94,7 @@ func TestCorruptLogWithUnappliedEntriesIsRefused(t *testing.T) {
 
 // TestDamagedTermFileIsReplaced damages raft.db in ways on which bbolt panics or faults.
 func TestDamagedTermFileIsReplaced(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	n := openTest(t, dir+"/a", nil)
@@ -144,6 +146,7 @@ func tables(t testing.TB, dir string) []string {
 // TestCorruptStoreIsRepaired checks that a corrupt store is repaired from a copy while it is read,
 // or else rebuilt from the raft snapshot and the log.
 func TestCorruptStoreIsRepaired(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	n := openTest(t, dir+"/a", nil)

@@ -41,6 +41,7 @@ func (g *grid) createSome(t *testing.T, voters int, prefix string, files int) {
 // down. That member must not continue with a mixture of both histories, whatever the voter does in
 // between.
 func TestRolledBackSoleVoterStopsMember(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ files, restarts int }{
 		"shorter log": {1, 0}, "longer log": {30, 0}, "longer log and a later term": {30, 1},
@@ -124,6 +125,7 @@ func TestRolledBackVoterAmongThreeCatchesUp(t *testing.T) {
 // TestQuorumThatForgotStopsCrashedMember lets a rolled-back voter form a quorum with one that
 // missed the same changes. The third has them only in its log, because it has crashed.
 func TestQuorumThatForgotStopsCrashedMember(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
 		g, _ := steadyGrid(t, 3)

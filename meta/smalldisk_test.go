@@ -17,18 +17,23 @@ import (
 // TestSmallDiskTakesOverwrites keeps inline files that take a quarter of the disk, and overwrites
 // them six times. The log, old tables and raft snapshots must make way.
 func TestSmallDiskTakesOverwrites(t *testing.T) {
+	testkit.Slow(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) { overwriteSmallDisk(t, time.Millisecond, 1) })
 }
 
 // TestSmallDiskTakesABurst does the same without a pause for the background work.
 func TestSmallDiskTakesABurst(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) { overwriteSmallDisk(t, 0, 1) })
 }
 
 // TestSmallDiskTakesAScatteredBurst makes each flush overlap all tables.
 func TestSmallDiskTakesAScatteredBurst(t *testing.T) {
+	testkit.Slow(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) { overwriteSmallDisk(t, 0, 101) })
 }

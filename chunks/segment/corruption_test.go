@@ -40,6 +40,7 @@ func flipBit(t testing.TB, d disk.FS, name string, at int) {
 // TestIndexCorruption flips bits throughout the index. The store must either open with every shard,
 // or fail without hanging when it hits the corruption and have every shard after it is reopened.
 func TestIndexCorruption(t *testing.T) {
+	testkit.Slow(t)
 	d := disk.NewMem()
 	s := openStore(t, d, small)
 	const shards = 300

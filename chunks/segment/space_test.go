@@ -70,6 +70,7 @@ func everyShard(int) bool { return true }
 // TestOverwritesOnAFullDisk replaces random shards on a disk that is 90 % full, from several
 // goroutines. No Put may fail, or wait for a timer.
 func TestOverwritesOnAFullDisk(t *testing.T) {
+	testkit.Slow(t)
 	for _, size := range sizes(2<<20, 6_000, 17_000, 100_000) {
 		capacity := int64(max(4<<20, 15*size))
 		withAndWithoutHoles(t, fmt.Sprint(size, " bytes"), func(t *testing.T, holes bool) {
@@ -109,6 +110,7 @@ func TestOverwritesOnAFullDisk(t *testing.T) {
 // TestFreeIsWritable compares the reported space with what Puts can write: on the empty disk, after
 // half of the shards are deleted, and after all are.
 func TestFreeIsWritable(t *testing.T) {
+	testkit.Slow(t)
 	for _, size := range sizes(12_000, 256<<10) {
 		withAndWithoutHoles(t, fmt.Sprint(size, " bytes"), func(t *testing.T, holes bool) {
 			mem, d := smallDisk(12<<20, holes)
@@ -205,6 +207,7 @@ func stuckDisk(t *testing.T, mem *disk.Mem, size int) int {
 }
 
 func TestStuckDiskRecovers(t *testing.T) {
+	testkit.Slow(t)
 	for _, size := range sizes(5_000, 70_000) {
 		withAndWithoutHoles(t, fmt.Sprint(size, " bytes"), func(t *testing.T, holes bool) {
 			mem, d := smallDisk(8<<20, holes)
@@ -228,6 +231,7 @@ func TestStuckDiskRecovers(t *testing.T) {
 
 // TestCrashWhileTruncating simulates a power loss at the disk calls that empty a segment in steps.
 func TestCrashWhileTruncating(t *testing.T) {
+	testkit.Slow(t)
 	const size = 20_000
 	r := testkit.Rand(t)
 	testkit.Simulate(t, func(t *testing.T) {
@@ -261,6 +265,7 @@ func TestCrashWhileTruncating(t *testing.T) {
 // TestDiskFilledByOthers leaves the store no byte. It must refuse Puts without failing, free the
 // space of deleted shards, and open again.
 func TestDiskFilledByOthers(t *testing.T) {
+	testkit.Slow(t)
 	withAndWithoutHoles(t, "30 MiB", func(t *testing.T, holes bool) {
 		const size = 100_000
 		mem, d := smallDisk(30<<20, holes)

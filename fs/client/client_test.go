@@ -19,6 +19,7 @@ import (
 // TestFileModel runs random operations on a file through two handles and compares it with a byte
 // slice. After each flush, a second client must see the same content.
 func TestFileModel(t *testing.T) {
+	testkit.Slow(t)
 	r := testkit.Rand(t)
 	w := testcluster.New(t)
 	ctx := t.Context()
@@ -303,6 +304,7 @@ func TestServerFails(t *testing.T) {
 // TestFlushErrorIsKept checks that a failed flush returns its error and keeps the data for a later
 // flush.
 func TestFlushErrorIsKept(t *testing.T) {
+	testkit.Slow(t)
 	w := testcluster.New(t)
 	data := bytes.Repeat([]byte("keep"), 50_000)
 	h := w.Create("f")

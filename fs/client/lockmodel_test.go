@@ -77,6 +77,7 @@ func (w *lockWorld) disturbNetwork(seed uint64) {
 
 // TestKeptLocksAnswerLikePlainTable makes one request at a time, so each has one right answer.
 func TestKeptLocksAnswerLikePlainTable(t *testing.T) {
+	testkit.Slow(t)
 	inLockWorld(t, func(t *testing.T, w *lockWorld) {
 		seed := testkit.Seed(t)
 		random := rand.New(rand.NewPCG(seed, 0))
@@ -133,6 +134,7 @@ func TestKeptLocksAnswerLikePlainTable(t *testing.T) {
 // TestKeptLocksExcludeConcurrentPrograms lets requests, recalls and faults overlap. No outage is
 // long enough for a loss.
 func TestKeptLocksExcludeConcurrentPrograms(t *testing.T) {
+	testkit.Slow(t)
 	inLockWorld(t, func(t *testing.T, w *lockWorld) {
 		seed := testkit.Seed(t)
 		w.disturbNetwork(seed)

@@ -43,6 +43,7 @@ func wantKind(t testing.TB, err error, k fs.Kind) {
 
 // TestConformance runs one suite against every implementation.
 func TestConformance(t *testing.T) {
+	testkit.Slow(t)
 	for name, open := range map[string]func(t *testing.T) disk.FS{
 		"Real": func(t *testing.T) disk.FS {
 			r := must(disk.MakeReal(filepath.Join(t.TempDir(), "a", "b")))(t)

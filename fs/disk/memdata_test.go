@@ -5,10 +5,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestMemDataMatchesSlice applies random changes to a file and to a plain slice.
 func TestMemDataMatchesSlice(t *testing.T) {
+	testkit.Slow(t)
 	rng := rand.New(rand.NewPCG(1, 0))
 	var d memData
 	var now, synced []byte

@@ -41,6 +41,7 @@ func successor(t *testing.T, m *Memory) (*Memory, error) {
 
 // TestModel makes random changes before and after a Freeze. The successor finds the former.
 func TestModel(t *testing.T) {
+	testkit.Slow(t)
 	random := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	m, model := fresh(t), map[uint64][]byte{}
 	var cells []*Cell

@@ -37,6 +37,7 @@ func TestFolderToken(t *testing.T) {
 
 // TestFolderTokenJudge shows that the judge can fail.
 func TestFolderTokenJudge(t *testing.T) {
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	simulate(t, 1, func(s *simulation) {
 		found := strings.Join(s.judgeToken(false), "\n")

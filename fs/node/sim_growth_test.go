@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestGrowth runs the patterns of the manual (sim_growth_patterns_test.go) on a node in virtual
@@ -17,6 +19,7 @@ import (
 //
 // WAKEFS_GROWTH sets N.
 func TestGrowth(t *testing.T) {
+	testkit.SkipUnderRace(t)
 	n, err := strconv.Atoi(cmp.Or(os.Getenv("WAKEFS_GROWTH"), "100"))
 	if err != nil {
 		t.Fatalf("WAKEFS_GROWTH: %v", err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -23,6 +24,7 @@ const largeTxMemory = 24 << 20
 // TestLargeCalls runs calls that are large in each way, on both sides of what the smallest node can
 // hold. Each commits whole or becomes a dead letter at once, and no node stops.
 func TestLargeCalls(t *testing.T) {
+	testkit.SkipUnderRace(t)
 	for _, where := range []string{"alone", "follower"} {
 		t.Run(where, func(t *testing.T) {
 			t.Parallel()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // slowSync is what a slow disk adds to each sync.
@@ -194,6 +195,7 @@ func TestSlowLeaderHandsOver(t *testing.T) {
 
 // TestLeadershipDoesNotFlap makes whichever node leads slow, again and again.
 func TestLeadershipDoesNotFlap(t *testing.T) {
+	testkit.SkipUnderRace(t)
 	runExercise(t, [][]int64{{300}, {300}, {300}}, func(c *exercise) {
 		c.leader()
 		before := c.statusOn(c.nodes()[0]).Term
@@ -209,6 +211,7 @@ func TestLeadershipDoesNotFlap(t *testing.T) {
 }
 
 func TestEquallySlowNodesAreLeftAlone(t *testing.T) {
+	testkit.SkipUnderRace(t)
 	runExercise(t, [][]int64{{300}, {300}, {300}}, func(c *exercise) {
 		first := c.leader()
 		for _, x := range c.nodes() {

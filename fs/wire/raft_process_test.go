@@ -130,6 +130,7 @@ func (m *processCluster) leader(ctx context.Context) (lead int) {
 // TestLeaderLost kills and freezes the leader's process while a client writes. The client must
 // continue with the same session, and create every file exactly once.
 func TestLeaderLost(t *testing.T) {
+	testkit.Slow(t)
 	m := startTeam(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()

@@ -9,12 +9,14 @@ import (
 
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/disk/pebblefs"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestFlushEndsOnAFailingDisk flushes more often than there are memtables. Each flush must fail,
 // commits must go on, and nothing may be lost once the disk works again. It cannot run in virtual
 // time, because Pebble calls OnError with a mutex held.
 func TestFlushEndsOnAFailingDisk(t *testing.T) {
+	testkit.Slow(t)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
@@ -55,6 +56,7 @@ func (s *randomFS) compareEarlier(old earlierFS) (missed int) {
 // TestFindEarlierModel checks that all data is found if it was only moved, and that no change makes
 // the wrong data pass for it.
 func TestFindEarlierModel(t *testing.T) {
+	testkit.Slow(t)
 	eachRandomFS(t, func(s *randomFS) {
 		s.upgrades = true
 		for c := s.counters(); !c.Indexed(); c = s.counters() {

@@ -11,6 +11,7 @@ import (
 
 // TestGlobs checks that expanded lists of names match the same paths as the original patterns.
 func TestGlobs(t *testing.T) {
+	testkit.Slow(t)
 	r := testkit.Rand(t)
 	of := func(n int, parts ...string) string {
 		var b strings.Builder

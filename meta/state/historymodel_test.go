@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
@@ -629,6 +630,7 @@ func (s *randomFS) end() {
 
 // TestHistoryModel checks that every hold shows what was there at its time, whatever happens later.
 func TestHistoryModel(t *testing.T) {
+	testkit.Slow(t)
 	eachRandomFS(t, func(s *randomFS) {
 		for i := range 400 {
 			switch x := s.rnd.IntN(200); {
@@ -663,6 +665,7 @@ func TestHistoryModel(t *testing.T) {
 // TestUndoModel undoes calls, newest first, then undoes that, and that again. Each step must give
 // back the tree of before.
 func TestUndoModel(t *testing.T) {
+	testkit.Slow(t)
 	eachRandomFS(t, func(s *randomFS) {
 		for range 2 {
 			s.folderTimes = s.counters().Format >= FormatIndexed
@@ -711,6 +714,7 @@ func TestUndoModel(t *testing.T) {
 // TestUndoSparesOthers checks that an undo beside programs may be refused, but never takes away
 // what one of them wrote last.
 func TestUndoSparesOthers(t *testing.T) {
+	testkit.Slow(t)
 	eachRandomFS(t, func(s *randomFS) {
 		for range 8 {
 			var records []fs.TxNum
@@ -801,6 +805,7 @@ func TestUndoRemoveAll(t *testing.T) {
 // usage is exact after every Tx, and no Tx takes it over a limit, except by removing a hard link
 // before format 5.
 func TestQuotaModel(t *testing.T) {
+	testkit.Slow(t)
 	var everyLink bool
 	var count func(r kv.Reader, dir fs.Ino, seen map[fs.Ino]bool) (bytes, files int64)
 	count = func(r kv.Reader, dir fs.Ino, seen map[fs.Ino]bool) (bytes, files int64) {
@@ -874,6 +879,7 @@ func onlyRemoves(op fs.Op) bool {
 
 // TestHistoryLeavesThePresent runs the model of POSIX with history on.
 func TestHistoryLeavesThePresent(t *testing.T) {
+	testkit.Slow(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		r := &run{world: newWorld(t), p: newPosix(), content: map[fs.StripeID][]byte{}}
 		r.do(&fs.SetHistory{Mode: fs.HistoryOn})

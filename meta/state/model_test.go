@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // The model is a filesystem of maps and byte slices, independent of the real records: directories
@@ -513,6 +514,7 @@ func (r *run) compareData(t *rapid.T, n *node) {
 }
 
 func TestModel(t *testing.T) {
+	testkit.Slow(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		r := &run{world: newWorld(t), p: newPosix(), content: map[fs.StripeID][]byte{}}
 		rt.Repeat(map[string]func(*rapid.T){
@@ -528,6 +530,7 @@ func TestModel(t *testing.T) {
 // TestModelNames uses only namespace operations in a few directories, so that renames collide more
 // often.
 func TestModelNames(t *testing.T) {
+	testkit.Slow(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		r := &run{world: newWorld(t), p: newPosix()}
 		for dir, i := r.p.root, 0; i < 4; i++ {

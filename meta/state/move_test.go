@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
@@ -82,6 +83,7 @@ func (s *randomFS) write() fs.Op {
 
 // TestMoveModel moves data amid programs and snapshots, from the start of a file system on.
 func TestMoveModel(t *testing.T) {
+	testkit.Slow(t)
 	eachRandomFS(t, func(s *randomFS) {
 		for s.do(&fs.Upgrade{}).Ops[0].ID != 0 {
 			_, _, _ = s.try(s.write())

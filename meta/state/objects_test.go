@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
@@ -133,6 +134,7 @@ func (c *recordCounter) Scan(lo, hi []byte, reverse bool, fn func(k, v []byte) b
 }
 
 func TestAPageOfKeysCostsTheSameInAnyFolder(t *testing.T) {
+	testkit.Slow(t)
 	tree, files := newKeyTree(t), 0
 	var costs []int
 	for _, size := range []int{2000, 50000} {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
@@ -17,6 +18,7 @@ import (
 //
 // The file has the name and the bytes of each log. A log has each Tx, followed by sumOfChanges.
 func TestReplayIsExact(t *testing.T) {
+	testkit.Slow(t)
 	f, err := os.Open("testdata/released/60de0a81.txs.gz")
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
@@ -105,6 +106,7 @@ func (w *tableWorld) undoAll(records []fs.TxNum) (undos []fs.TxNum, reads int) {
 }
 
 func TestUndoCostsWhatTheCallWrote(t *testing.T) {
+	testkit.Slow(t)
 	for name, change := range map[string]func(w *tableWorld, i int) []fs.Op{
 		"appended": func(w *tableWorld, i int) []fs.Op { return []fs.Op{w.appendLine(i)} },
 		"appended and merged": func(w *tableWorld, i int) []fs.Op {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 	"github.com/wakefs/wakefs/mount/s3/s3test"
 )
@@ -83,6 +84,7 @@ func TestMultipartUpload(t *testing.T) {
 }
 
 func TestSmallParts(t *testing.T) {
+	testkit.Slow(t)
 	w := newWorld(t)
 	started := w.want("200", "POST", "bkt/f?uploads", "", "X-Wakefs-Small-Parts", "true")
 	if started.Header.Get("X-Wakefs-Small-Parts") != "true" {
@@ -104,6 +106,7 @@ func TestSmallParts(t *testing.T) {
 
 // TestManyParts needs more parts than one Tx joins. Copies make them cheap.
 func TestManyParts(t *testing.T) {
+	testkit.Slow(t)
 	w, big, parts := newWorld(t), noise(1, partSize+600), 300
 	w.want("200", "PUT", "bkt/source", big)
 	shards := w.shards.Load()

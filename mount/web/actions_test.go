@@ -14,6 +14,7 @@ import (
 
 // TestActions is what a browser without JavaScript can do. The parts share a node.
 func TestActions(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	for _, part := range []func(*world){transfers, brokenUploads, rights, otherUsers, pages, saving, changingOwners, queues, longQueues, settings, viewing, logins} {

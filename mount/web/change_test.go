@@ -9,12 +9,14 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/examples"
 	"github.com/wakefs/wakefs/triggers/install"
 )
 
 // TestChanges installs, configures, upgrades and edits functions as a user with a key.
 func TestChanges(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.chmod("/triggers", 0o1777)

@@ -10,9 +10,11 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 func TestOfficeWork(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	newOffice(t).run(map[string]func(*office){
 		"move to another quota": moveAcrossQuotas, "move that does not fit": moveIsAllOrNothing,

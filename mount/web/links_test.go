@@ -137,6 +137,7 @@ func (w *world) rename(name, to string) {
 }
 
 func TestUploadLinkRevealsAndReplacesNothing(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	ask[admin.User](w, "user.add", admin.UserRequest{Name: "ada"})
@@ -216,6 +217,7 @@ func TestUploadLinkNeverReachesTheScripts(t *testing.T) {
 }
 
 func TestUploadLinkHasItsUsersPresentRights(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	ada, bob := w.addUser("name=ada&uid=1001&groups=lab:500"), w.addUser("name=bob")
@@ -314,6 +316,7 @@ func TestUploadLinkLimits(t *testing.T) {
 
 // The uploads of two links stall, and hold all the memory for uploads.
 func TestStalledUploadsDoNotStopOthers(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	ada := w.addUser("name=ada")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // desk is ada's console, without JavaScript.
@@ -24,6 +25,7 @@ type desk struct {
 }
 
 func TestFileManager(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	// All files of this test are as young as scratch files.

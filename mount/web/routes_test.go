@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/mount/web"
 )
 
@@ -210,6 +211,7 @@ func (w *furnished) use(v *visitor, pattern string, u use, headers ...string) re
 }
 
 func TestAccess(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	w := furnish(t)
 	if got, want := slices.Sorted(maps.Keys(uses)), slices.Sorted(slices.Values(web.Patterns())); !slices.Equal(got, want) {

@@ -30,6 +30,7 @@ func (r response) lacks(t *testing.T, texts ...string) response {
 }
 
 func TestPagesOfATeam(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	o := newOffice(t)
 	noPagesAboutFunctions(o)

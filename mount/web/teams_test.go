@@ -9,6 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // An office has the members ada and bob, and the outsider eve. Their IDs are 5001 to 5003.
@@ -59,6 +60,7 @@ func (w *world) folderOf(uid uint32, name string, mode uint32) {
 }
 
 func TestSealedFolders(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	newOffice(t).run(map[string]func(*office){
 		"share": shareOpensNothingBeside, "foreign": shareAsksAboutForeignFiles, "move": moveSeals,

@@ -7,9 +7,11 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 func TestUsers(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	ada, bob := w.addUser("name=Ada&quota=1MiB"), w.addUser("name=bob&groups=lab")

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/mod/modfile"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 func folderWith(t *testing.T, files map[string]string) string {
@@ -79,6 +81,7 @@ func TestOwnRequirementsFromVendor(t *testing.T) {
 }
 
 func TestSettingsOfGoMod(t *testing.T) {
+	testkit.Slow(t)
 	t.Setenv("GOWORK", "")
 	files := importing("example.com/f/p", "toolchain go1.999.0\n//wake:tags one two\n")
 	files["p/p.go"] = "//go:build one && two\n\npackage p\n"

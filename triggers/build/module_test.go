@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/mod/modfile"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 func TestOwnRequirementsAreThoseOfGoMod(t *testing.T) {
@@ -57,6 +59,7 @@ func TestRefusesCodeThatTheVersionLacks(t *testing.T) {
 
 // TestVendored uses a module that cannot be downloaded, and builds it in two folders.
 func TestVendored(t *testing.T) {
+	testkit.Slow(t)
 	var builds []string
 	for range 2 {
 		dir := t.TempDir()

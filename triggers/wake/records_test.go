@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
@@ -149,6 +150,7 @@ func TestEachJSON(t *testing.T) {
 
 // TestLateColumns converts a file in which only the last of many objects has one of the columns.
 func TestLateColumns(t *testing.T) {
+	testkit.Slow(t)
 	const n = 200_000
 	w := waketest.New(t, map[string]string{"/f": strings.Repeat("{\"a\":\"x\"}\n", n) + "{\"late\":1}"})
 	rows, err := w.JSONToCSV("/f", "/g")

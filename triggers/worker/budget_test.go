@@ -11,6 +11,7 @@ import (
 // TestBudgetForLargeAllocations checks that a function that needs most of its memory budget, as for
 // an image, can make a slightly larger allocation in the next call.
 func TestBudgetForLargeAllocations(t *testing.T) {
+	testkit.Slow(t)
 	if testkit.Race {
 		t.Skip("the race detector uses extra memory; `make test` also runs this without it")
 	}
@@ -43,6 +44,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 // TestBudgetWithGarbage checks that garbage does not count against the memory budget.
 func TestBudgetWithGarbage(t *testing.T) {
+	testkit.Slow(t)
 	if testkit.Race {
 		t.Skip("the race detector uses extra memory; `make test` also runs this without it")
 	}
@@ -79,6 +81,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 // TestBudgetForRecursion checks that a function sees the time zone as a Go program does on a UTC
 // machine, and that only the memory budget limits its call depth.
 func TestBudgetForRecursion(t *testing.T) {
+	testkit.Slow(t)
 	if testkit.Race {
 		t.Skip("the race detector uses extra memory; `make test` also runs this without it")
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
@@ -85,6 +86,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 `
 
 func TestProgramStreams(t *testing.T) {
+	testkit.Slow(t)
 	p := newProgramPool(t)
 	got := p.Runnable()
 	if useCompiled() { // the grants for compiled functions follow
@@ -133,6 +135,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 `
 
 func TestProgramsShareTheBudget(t *testing.T) {
+	testkit.Slow(t)
 	p := newProgramPool(t)
 	prog := compile(t, shellScript)
 	cpu := func(b *wake.Budget) { b.CPU = 300 * time.Millisecond }

@@ -29,6 +29,7 @@ func newCompiledPool(t testing.TB, o Options) *Pool {
 
 // TestCompiled builds testdata/probe, which is hostile, and runs it.
 func TestCompiled(t *testing.T) {
+	testkit.Slow(t)
 	src, err := os.ReadFile("testdata/probe/probe.go")
 	if err != nil {
 		t.Fatal(err)

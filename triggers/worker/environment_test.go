@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
@@ -23,6 +24,7 @@ func Handle(c *wake.Context, e wake.Event) error { return c.Command("tool").Run(
 `
 
 func TestEachFunctionHasItsOwnEnvironment(t *testing.T) {
+	testkit.Slow(t)
 	must := func(errs ...error) {
 		t.Helper()
 		if err := errors.Join(errs...); err != nil {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // escapes lists what code that has taken over a worker would try. Each returns nil if it succeeded.
@@ -85,6 +87,7 @@ func tryToEscape(name string) {
 }
 
 func TestEscape(t *testing.T) {
+	testkit.Slow(t)
 	s := newSpawner()
 	defer close(s.stop)
 	names := make([]string, 0, len(escapes))

@@ -19,6 +19,7 @@ var tight = wake.Budget{
 
 // TestHostile runs malicious scripts. Each must end as expected, and the pool must keep working.
 func TestHostile(t *testing.T) {
+	testkit.Slow(t)
 	const imports = `//wake:on arrive /**
 package main
 

@@ -6,11 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
 // TestLibraryInSandbox runs what would reach for files, the process or much memory.
 func TestLibraryInSandbox(t *testing.T) {
+	testkit.Slow(t)
 	var table strings.Builder
 	for i := range 20_000 {
 		fmt.Fprintf(&table, "%q: {%d, []int{1, 2}},\n", fmt.Sprint("k", i), i)

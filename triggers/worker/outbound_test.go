@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 	"github.com/wakefs/wakefs/triggers/worker/internal/protocol"
@@ -28,6 +29,7 @@ func (o *outboundHost) HTTP(ctx context.Context, r wake.Request) (wake.Response,
 // TestOutbound checks that requests and responses of any size cross the socket unchanged and count
 // toward the budgets.
 func TestOutbound(t *testing.T) {
+	testkit.Slow(t)
 	pool := newPool(t)
 	prog := compile(t, `//wake:on arrive /**
 package main

@@ -170,6 +170,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 `
 
 func TestCancelAndClose(t *testing.T) {
+	testkit.Slow(t)
 	prog := compile(t, statScript)
 	budget := tight
 	budget.CPU = time.Minute
@@ -302,6 +303,7 @@ func TestIdleTimeout(t *testing.T) {
 
 // TestUnprivileged reruns the sandbox tests as an ordinary user.
 func TestUnprivileged(t *testing.T) {
+	testkit.Slow(t)
 	if os.Geteuid() != 0 {
 		t.Skip("needs root; as an ordinary user the other tests cover this")
 	}

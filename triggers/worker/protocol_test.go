@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
@@ -220,6 +221,7 @@ func randomFrames(c *protocol.Conn, r *rand.Rand) {
 // TestProtocolAbuse checks that nothing a worker sends can break its node, and that the invocation
 // fails.
 func TestProtocolAbuse(t *testing.T) {
+	testkit.Slow(t)
 	pool := NewPool(Options{MaxIdle: -1, Blank: -1})
 	defer pool.Close()
 	names := []string{}

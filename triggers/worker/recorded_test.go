@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/internal/command"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -31,6 +32,7 @@ func recordingName(version int) string { return fmt.Sprintf("testdata/protocol%d
 // TestRecordedFrames plays the worker of each version of the protocol. The node may have appended
 // fields to its frames, and nothing else. A version without a recording gets one, and fails.
 func TestRecordedFrames(t *testing.T) {
+	testkit.Slow(t)
 	used := map[protocol.Op]bool{}
 	for version := 1; version <= script.NewestProtocol(); version++ {
 		text, err := os.ReadFile(recordingName(version))

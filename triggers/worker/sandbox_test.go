@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestScopes checks that signals are scoped only on kernels where a process's threads can still
@@ -67,6 +69,7 @@ func rescheduleOften() {
 // however it is scheduled meanwhile. That matters most with cgo, as under the race detector: then
 // only one thread has no_new_privs before seccomp.
 func TestRescheduledWorkerIsConfined(t *testing.T) {
+	testkit.Slow(t)
 	s := newSpawner()
 	defer close(s.stop)
 

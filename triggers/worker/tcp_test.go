@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
@@ -33,6 +34,7 @@ func (h echoHost) Dial(context.Context, string) (wake.HostConn, error) {
 }
 
 func TestConnections(t *testing.T) {
+	testkit.Slow(t)
 	pool := newPool(t)
 	prog := compile(t, `//wake:on arrive /**
 package main

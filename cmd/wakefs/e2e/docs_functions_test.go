@@ -208,9 +208,6 @@ func TestFunctionsDocGoTest(t *testing.T) {
 
 // goTest runs the tests among some files, in a module of their own.
 func goTest(t *testing.T, files map[string]string) {
-	if testing.Short() {
-		t.Skip("builds a module of its own")
-	}
 	goTool, err := exec.LookPath("go")
 	if err != nil {
 		t.Skip("there is no go command here")

@@ -6,9 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 func TestProgramOfTheFileSystem(t *testing.T) {
+	testkit.Slow(t)
 	local := filepath.Join(t.TempDir(), "job")
 	if err := os.WriteFile(local, []byte("#!/bin/sh\nprintf ran >/tmp/x; cat /tmp/x\n"), 0o644); err != nil {
 		t.Fatal(err)

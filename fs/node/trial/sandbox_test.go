@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // shellFunction has a place for directives, and one for statements.
@@ -59,6 +60,7 @@ func tryShell(t *testing.T, directives, calls string) (files, log string) {
 }
 
 func TestSandboxIsNeverSilent(t *testing.T) {
+	testkit.Slow(t)
 	for _, tt := range []struct {
 		what, directives, calls string
 		files, log              string // the log has that text, or is empty

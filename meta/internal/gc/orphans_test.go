@@ -160,6 +160,8 @@ func TestSessionEndsDuringAdd(t *testing.T) {
 
 // A node that crashes again and again leaves sessions behind, which keep every deleted file.
 func TestOrphansOfManySessions(t *testing.T) {
+	testkit.Slow(t)
+	testkit.SkipUnderRace(t)
 	const files = 5000
 	var sessions []fs.SessionID
 	for i := range 1000 {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta/kv"
 	"github.com/wakefs/wakefs/meta/state"
 )
@@ -170,6 +171,8 @@ func TestNewTerm(t *testing.T) {
 
 // TestFullLedger checks that the records for which the ledger has no room move too.
 func TestFullLedger(t *testing.T) {
+	testkit.Slow(t)
+	testkit.SkipUnderRace(t)
 	const files, each = 16, maxRecords / 15 // no file is due by itself
 	n := newLeader(t)
 	for range files {

@@ -109,6 +109,7 @@ func unequalDisks(t *testing.T) {
 
 // TestFreeSpaceCanBeWritten fills random layouts.
 func TestFreeSpaceCanBeWritten(t *testing.T) {
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		rng := testkit.Rand(t)
 		for range 40 {

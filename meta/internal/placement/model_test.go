@@ -232,6 +232,7 @@ func (w *model) randomEvent() {
 // TestPlansConverge interrupts drains and moves at random. They must end even if hosts stay down or
 // full. Once all are healthy, all data is protected.
 func TestPlansConverge(t *testing.T) {
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		rng := testkit.Rand(t)
 		for range 400 {

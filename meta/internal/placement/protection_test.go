@@ -110,6 +110,7 @@ func (w *model) fork() *model {
 // TestAllLayouts grows every layout of up to four nodes with up to six disks, node by node and with
 // data. Each node comes first in one of them. It then changes the setting, or drains a node.
 func TestAllLayouts(t *testing.T) {
+	testkit.Slow(t)
 	settings := []fs.Protection{
 		{Against: fs.NodeDomain, Failures: 2}, {Against: fs.DiskDomain, Failures: 1}, {Against: fs.DiskDomain, Failures: 2},
 		{Against: fs.ZoneDomain, Failures: 1}, {Against: fs.ZoneDomain, Failures: 2},

@@ -35,6 +35,7 @@ func (w *model) checkShares() {
 // TestNewDisksGetTheirShare lets a cluster grow node by node. The groups must grow with the disks,
 // and not with their square.
 func TestNewDisksGetTheirShare(t *testing.T) {
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		for _, c := range []struct{ nodes, disksEach int }{{40, 1}, {8, 3}} {
 			w := newModel(t, testkit.Rand(t), false)
@@ -56,6 +57,7 @@ func TestNewDisksGetTheirShare(t *testing.T) {
 
 // TestReturningNodeGetsItsShare restarts the nodes in turns. After a while, that makes no groups.
 func TestReturningNodeGetsItsShare(t *testing.T) {
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newModel(t, testkit.Rand(t), false, 1, 1, 1, 1, 1, 1, 1, 1)
 		w.converge()

@@ -12,6 +12,7 @@ import (
 // TestPlanSpares checks that some group excludes each host, or each disk of the only host, whenever
 // the other servers could take over from it.
 func TestPlanSpares(t *testing.T) {
+	testkit.Slow(t)
 	rng := testkit.Rand(t)
 	for range 300 {
 		var servers []conscience.Candidate

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/meta/internal/datadir"
 )
 
@@ -140,6 +141,7 @@ func TestRestoreCrash(t *testing.T) {
 // TestSnapshotCrash cuts the power while a snapshot is taken or received. The next start must find
 // the previous snapshot, and the new one either intact or not at all.
 func TestSnapshotCrash(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	files := func(index uint64) map[string]string {
 		return map[string]string{"MANIFEST": fmt.Sprint(index), "1.sst": fmt.Sprint("content ", index)}

@@ -54,6 +54,7 @@ func TestWriteErrorsBackOff(t *testing.T) {
 // TestCloseAfterWriteError checks that a store whose directory was removed can be closed, although
 // it has unwritten changes.
 func TestCloseAfterWriteError(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	data := openDir(t)
 	s, err := OpenPebble(data, Config{Logger: slog.New(slog.DiscardHandler)})

@@ -26,6 +26,7 @@ import (
 )
 
 func TestGateway(t *testing.T) {
+	testkit.Slow(t)
 	c := startGateway(t, (*httptest.Server).Start)
 	testServer(t, c)
 	testMissing(t, open(t, c)) // without a prefix
@@ -35,6 +36,7 @@ func TestGateway(t *testing.T) {
 }
 
 func TestGatewayOverTLS(t *testing.T) {
+	testkit.Slow(t)
 	c := startGateway(t, (*httptest.Server).StartTLS)
 	testServer(t, c)
 

@@ -66,6 +66,9 @@ func summarize(t *testing.T, table string) string {
 }
 
 func TestTablesAsPeopleSaveThem(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs without -short")
+	}
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("python3 is not installed")
 	}

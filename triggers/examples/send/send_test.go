@@ -270,6 +270,9 @@ func eachRequest(t *testing.T, name string, test func(s *site, n int, content st
 }
 
 func TestBadLink(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs without -short")
+	}
 	for name, fault := range map[string]func(*site, wake.Request) (wake.Response, error){
 		"lost response, and uploads expire": func(s *site, r wake.Request) (wake.Response, error) {
 			s.serve(r)
@@ -585,6 +588,9 @@ func (s *site) dropEvery(bytes int, down time.Duration) *[]wake.Request {
 }
 
 func TestLinkThatDropsEveryFewSeconds(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs without -short")
+	}
 	for size, carried := range map[int]int{100_000: 20_000, 1_000_000: 60_000, minPart + 1: 2_000_000} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			s := newSite(t, "move")
@@ -607,6 +613,9 @@ func TestLinkThatDropsEveryFewSeconds(t *testing.T) {
 
 // The parts that seemed cut arrive later, and replace smaller ones with the same numbers.
 func TestDelayedPartsShiftNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs without -short")
+	}
 	for steps := 3; steps < 8; steps++ {
 		s := newSite(t, "move")
 		s.isWakefs = true
@@ -625,6 +634,9 @@ func TestDelayedPartsShiftNothing(t *testing.T) {
 }
 
 func TestGoodLinkGetsLargeParts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs without -short")
+	}
 	s := newSite(t, "move")
 	s.isWakefs = true
 	requests := 0

@@ -242,6 +242,9 @@ func wantFound(t *testing.T, w *waketest.World, word string, want int) {
 }
 
 func TestCostDoesNotGrow(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs without -short")
+	}
 	const text = "the same common words"
 	w := waketest.New(t, nil)
 	index(t, w, 1, 999, text)

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
@@ -75,6 +76,7 @@ func withTCP(spec Spec, destinations ...string) Spec {
 }
 
 func TestNetworkReachesDestinations(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	w := networkWorld(t, func(p *waketest.Peer) {
 		got, _ := io.ReadAll(p)

@@ -14,11 +14,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestMachineIsOutOfReach tries files, sockets and a process that it has made itself. Each attempt
 // must work outside the sandbox.
 func TestMachineIsOutOfReach(t *testing.T) {
+	testkit.Slow(t)
 	dir := t.TempDir()
 	outside, shown, socket := filepath.Join(dir, "outside"), filepath.Join(dir, "shown"), filepath.Join(dir, "s")
 	abstract := fmt.Sprint("@wakefs-test-", os.Getpid())
@@ -248,6 +251,7 @@ func TestCgroup(t *testing.T) {
 
 // TestAsOrdinaryUser repeats tests in a user namespace, as for a node that is not root.
 func TestAsOrdinaryUser(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	if os.Getenv("WAKEFS_ORDINARY_USER") != "" {
 		if _, err := newWorld(t, nil).launcher.Probe(); errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOSPC) {

@@ -5,9 +5,12 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 func TestScratch(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	w, dir := newWorld(t, nil), t.TempDir()
 	w.launcher.Policy.Scratch, w.call.Limits.Memory = dir, 16<<20

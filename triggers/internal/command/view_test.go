@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -35,6 +36,7 @@ func TestProgramSeesWhatIsNamed(t *testing.T) {
 }
 
 func TestProgramIsKeptInItsScope(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	files := map[string]string{
 		"/in/mine": "m", "/in/theirs": "t", "/private/key": "k", "/out/theirs": "t", "/triggers/f.go": "f",
@@ -93,6 +95,7 @@ func TestCoveredFileIsRefused(t *testing.T) {
 }
 
 func TestLargeDirectory(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	files := map[string]string{}
 	for i := range 2*pageSize + 500 {
@@ -165,6 +168,7 @@ func TestFromCoversFoldersAndLinks(t *testing.T) {
 // Whatever a user calls an upload, its name and that of its result show nothing that the user
 // cannot read.
 func TestNameImpliesNoPrivateFile(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	const ada, bob = 1001, 1002
 	w := newWorld(t, nil)

@@ -57,6 +57,7 @@ func TestMissingFunctionKeepsEverything(t *testing.T) {
 }
 
 func TestMissingFunctionDoesNotExpire(t *testing.T) {
+	testkit.Slow(t)
 	testkit.Simulate(t, func(t *testing.T) {
 		c := newClusterWith(t, new(recordingPool))
 		defer c.deployer()()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
@@ -163,6 +164,7 @@ func TestWriterComesAfterTheGate(t *testing.T) {
 }
 
 func TestReadySparesGuards(t *testing.T) {
+	testkit.Slow(t)
 	for name, tt := range map[string]struct {
 		change func(s *stage)
 		want   []string

@@ -66,6 +66,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 // Random operations give the same results and leave the same files as on the local disk. Each call
 // begins by listing what the previous one has committed.
 func TestProgramAsOnLocalDisk(t *testing.T) {
+	testkit.Slow(t)
 	source, err := os.ReadFile("testdata/random_operations.py")
 	must(t, err)
 	c, run := python(t, string(source))
@@ -88,6 +89,7 @@ func TestProgramAsOnLocalDisk(t *testing.T) {
 }
 
 func TestJournalsWakeNothing(t *testing.T) {
+	testkit.Slow(t)
 	c, run := python(t, `import sqlite3, sys
 db = sqlite3.connect(sys.argv[1], isolation_level=None)
 db.execute("create table if not exists t(a)")

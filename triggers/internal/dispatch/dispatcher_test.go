@@ -337,6 +337,7 @@ func TestPoisonEventEndsAlone(t *testing.T) {
 // While one trigger saturates the workers with a backlog of 100,000, another's new event runs long
 // before the end, and the backlog is read about once.
 func TestBacklogDoesNotStarveOthers(t *testing.T) {
+	testkit.Slow(t)
 	c := newCluster(t)
 	c.deploy("big", "//wake:every @yearly\n//wake:concurrency 100\n//wake:order none\n"+handle)
 	c.deploy("small", "//wake:on arrive /in/**\n"+handle)
@@ -372,6 +373,7 @@ func TestBacklogDoesNotStarveOthers(t *testing.T) {
 
 // Requeued dead letters are found even behind many older invocations.
 func TestRequeueBehindBacklog(t *testing.T) {
+	testkit.Slow(t)
 	c := newCluster(t)
 	c.deploy("paused", "//wake:every @yearly\n"+handle)
 	c.do(&fs.SetTrigger{Name: "paused", Disabled: true})

@@ -52,6 +52,7 @@ func randomChange(w world, rng *rand.Rand, paths []string) string {
 // TestCallSeesWhatItsTransactionHas compares each path, after each change, with the transaction
 // itself, past all that the Host remembers.
 func TestCallSeesWhatItsTransactionHas(t *testing.T) {
+	testkit.Slow(t)
 	paths := strings.Fields("/d/a /d/b /d/old /d/a/a /d/a/b /d/b/a /d/old/a /d/a/a/a")
 	seed := testkit.Seed(t)
 	c := newCluster(t)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -318,6 +319,7 @@ func converting(t *testing.T, name string, files, wantRuns int, meanwhile func(s
 }
 
 func TestLongCallsShareNewFolder(t *testing.T) {
+	testkit.Slow(t)
 	for name, runs := range map[string]int{"early": 2, "late": 2, "lists": 3, "misses": 3, "closes": 3} {
 		t.Run(name, func(t *testing.T) { converting(t, name, 2, runs, func(*stage) {}) })
 	}

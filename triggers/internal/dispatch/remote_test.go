@@ -10,6 +10,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/run"
@@ -183,6 +184,7 @@ func TestCallsRunOnOtherNodes(t *testing.T) {
 // When a node is partitioned or dies during calls, others take them over without using up an
 // attempt.
 func TestCallsFailOver(t *testing.T) {
+	testkit.Slow(t)
 	for _, how := range []string{"cut off", "dead"} {
 		t.Run(how, func(t *testing.T) {
 			c := newCluster(t)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -47,6 +48,7 @@ func (c *cluster) readersOf(name string) string {
 const everybody = "ada bob friend clerk stranger"
 
 func TestResultOfClosedFolder(t *testing.T) {
+	testkit.Slow(t)
 	type owned struct {
 		uid, gid uint32
 		mode     iofs.FileMode

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
 
@@ -46,6 +47,7 @@ func (s *stage) wantResults(n int, since time.Time) {
 }
 
 func TestRevokedCalls(t *testing.T) {
+	testkit.Slow(t)
 	for _, batch := range []string{"//wake:concurrency 2", "//wake:batch 2 1s"} {
 		for _, told := range []bool{true, false} { // a former leader is not told
 			t.Run(fmt.Sprint(batch[7:], ", told ", told), func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
@@ -65,6 +66,7 @@ func (s *stage) connectingFunction(t *testing.T, node string, server *port, dire
 var noLuck = worker.Outcome{Result: worker.Failed, Reason: "no luck"}
 
 func TestCallsWaitForTheirServer(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for _, node := range []string{"a", "b"} {
 		t.Run("on "+node, func(t *testing.T) {

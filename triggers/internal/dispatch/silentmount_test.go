@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestFileOfSilentMountIsHeld suspends a mount while it writes. Whatever happens next, the function
 // gets the file at most once.
 func TestFileOfSilentMountIsHeld(t *testing.T) {
+	testkit.Slow(t)
 	resume := func(s *stage, w *writer) { s.do(&fs.OpenSession{Resume: w.c.meta.Session()}) }
 	for name, tt := range map[string]struct {
 		then func(*stage, *writer)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/wakefs/wakefs/chunks"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -23,6 +24,7 @@ func (s *stage) resize(capacity int64) {
 
 // A small result is refused after the function has returned, and a large one while it writes.
 func TestCallsWaitForSpace(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for name, size := range map[string]int{"small": 100_000, "large": 2 << 20} {
 		writes := each(func(c *wake.Context, _ wake.Event) error { return c.WriteFile("/result", make([]byte, size)) })

@@ -194,6 +194,7 @@ func TestQuietFolder(t *testing.T) {
 
 // Each of these happens 20 seconds into the wait, and must put off the call.
 func TestQuietFolderWaits(t *testing.T) {
+	testkit.Slow(t)
 	for name, tt := range map[string]struct {
 		change func(s *stage)
 		want   string

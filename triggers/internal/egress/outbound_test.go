@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -313,6 +314,7 @@ func TestRequestsRefused(t *testing.T) {
 
 // A misbehaving server cannot exceed the limits on time and size.
 func TestHostileServers(t *testing.T) {
+	testkit.Slow(t)
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/endless":

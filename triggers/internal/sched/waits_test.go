@@ -30,6 +30,7 @@ const modelFiles = 12
 // Whatever waits for files, retries and reloads come between, every wait has a true reason, every
 // order key has a live holder, and the queue drains without a trace.
 func TestWaits(t *testing.T) {
+	testkit.Slow(t)
 	seed := testkit.Seed(t)
 	for i := range uint64(64) {
 		m := waitModel{

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/hosttest"
 	"github.com/wakefs/wakefs/triggers/internal/memfs"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -29,11 +30,13 @@ func must(t *testing.T, err error) {
 }
 
 func TestConformance(t *testing.T) {
+	testkit.Slow(t)
 	hosttest.Run(t, "../../hosttest/testdata", func(t *testing.T) wake.Host { return newFS(t, New("", 1<<30)) })
 }
 
 // Files that share slots in turn must read as their twins on a local disk do.
 func TestFilesAgreeWithLocalTwins(t *testing.T) {
+	testkit.Slow(t)
 	for seed, dir := range []string{"", t.TempDir()} {
 		t.Logf("seed %d", seed)
 		random := rand.New(rand.NewPCG(uint64(seed), 0))

@@ -6,6 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestUsage checks that a mistyped command line is a usage error with a suggestion.
@@ -53,6 +55,7 @@ func eachCommand(cmd *cobra.Command, visit func(cmd *cobra.Command, words string
 
 // TestMistypedSubcommands mistypes each subcommand, at every level.
 func TestMistypedSubcommands(t *testing.T) {
+	testkit.Slow(t)
 	eachCommand(NewRoot(), func(cmd *cobra.Command, words string) {
 		if !cmd.HasParent() {
 			return
@@ -67,6 +70,7 @@ func TestMistypedSubcommands(t *testing.T) {
 
 // TestHelp checks that the help of each command lists all of its subcommands and flags.
 func TestHelp(t *testing.T) {
+	testkit.Slow(t)
 	eachCommand(NewRoot(), func(cmd *cobra.Command, words string) {
 		var want []string
 		for _, c := range cmd.Commands() {

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 const function = "//wake:on arrive /in/*\npackage f\n"
@@ -85,6 +87,7 @@ func expect(t *testing.T, s Source, limits Limits, want string) {
 }
 
 func TestFoldersAndRepositories(t *testing.T) {
+	testkit.Slow(t)
 	type files = map[string]string
 	for name, c := range map[string]struct {
 		files          files
@@ -195,6 +198,7 @@ func TestNothingInARepositoryRuns(t *testing.T) {
 }
 
 func TestCraftedRepositories(t *testing.T) {
+	testkit.Slow(t)
 	noise := make([]byte, 2<<20)
 	_, _ = rand.Read(noise)
 	dir := repositoryOf(t, map[string]string{"f.go": function, "noise": string(noise)})
@@ -247,6 +251,7 @@ func TestCredentialsAreNotKept(t *testing.T) {
 }
 
 func TestSilentServer(t *testing.T) {
+	testkit.Slow(t)
 	ctx, stop := context.WithCancel(t.Context())
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-ctx.Done() }))
 	defer server.Close()

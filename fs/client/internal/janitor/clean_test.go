@@ -117,6 +117,7 @@ func (s *smallSite) verify() {
 // TestWhatDfPromises writes all that df calls free, and goes on overwriting. Only more than the
 // disks hold is refused, and deleting makes room again.
 func TestWhatDfPromises(t *testing.T) {
+	testkit.Slow(t)
 	testkit.Simulate(t, func(t *testing.T) {
 		s := newSmallSite(t, meta.Options{History: true}, 3)
 		s.fill(60)

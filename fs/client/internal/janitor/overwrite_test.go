@@ -28,6 +28,7 @@ func (s *smallSite) clone(name string) {
 
 // TestOverwriting overwrites a file system that is 80 % full, and counts what the disks store.
 func TestOverwriting(t *testing.T) {
+	testkit.Slow(t)
 	for name, c := range map[string]struct {
 		meta.Options
 		hosts []int
@@ -61,6 +62,7 @@ func TestOverwriting(t *testing.T) {
 // TestCleaningKeepsSharing overwrites files whose stripes a snapshot and clones share. Those hide
 // the garbage in them, and there is no room for a second copy.
 func TestCleaningKeepsSharing(t *testing.T) {
+	testkit.Slow(t)
 	testkit.Simulate(t, func(t *testing.T) {
 		s := newSmallSite(t, meta.Options{History: true}, 3)
 		s.fill(60)

@@ -180,6 +180,7 @@ func TestRepairWithAnOldMap(t *testing.T) {
 // TestRewritingStopsAtFourFifths has more data than the second host can take. No time passes while
 // it is rewritten, so the heartbeats cannot stop that.
 func TestRewritingStopsAtFourFifths(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
 		const capacity = 40 << 20

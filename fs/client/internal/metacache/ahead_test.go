@@ -174,6 +174,7 @@ func TestWalksAreFetchedAhead(t *testing.T) {
 
 // TestLittleIsFetchedInVain runs programs that want only a part of a huge directory, or of a tree.
 func TestLittleIsFetchedInVain(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	testkit.Simulate(t, func(t *testing.T) {
 		w := testcluster.New(t)

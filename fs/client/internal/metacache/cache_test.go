@@ -19,6 +19,7 @@ import (
 // TestDirectoryIsCoherent runs random namespace operations on two clients. As soon as a change is
 // acknowledged, both must agree with the metadata service.
 func TestDirectoryIsCoherent(t *testing.T) {
+	testkit.Slow(t)
 	w := testcluster.New(t)
 	seed := testkit.Rand(t)
 	ctx := t.Context()
@@ -135,6 +136,7 @@ func TestDirectoryIsCoherent(t *testing.T) {
 // has expired, and that it needs no lookups for new names in a directory it created. It must still
 // see changes by others.
 func TestEntriesOutliveLeases(t *testing.T) {
+	testkit.Slow(t)
 	w := testcluster.New(t)
 	ctx := t.Context()
 	mine, requests := cachingClient(w, "a")

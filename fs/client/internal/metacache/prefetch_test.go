@@ -144,6 +144,7 @@ func TestRelistAfterManyChanges(t *testing.T) {
 // TestReadAheadIsCoherent checks that a reader gets the last acknowledged content, whatever was
 // read ahead or cached from its own writes.
 func TestReadAheadIsCoherent(t *testing.T) {
+	testkit.Slow(t)
 	w := testcluster.New(t)
 	r := testkit.Rand(t)
 	ctx := t.Context()

@@ -170,6 +170,7 @@ func TestConcurrentReadersAndFailures(t *testing.T) {
 
 // TestMemoryIsBounded asks the garbage collector, after reads of large and of tiny pieces.
 func TestMemoryIsBounded(t *testing.T) {
+	testkit.Slow(t)
 	heap := func() int64 {
 		var stats runtime.MemStats
 		runtime.GC()

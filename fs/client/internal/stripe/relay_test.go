@@ -250,6 +250,7 @@ func TestRelayHoldsFewStripes(t *testing.T) {
 }
 
 func TestRelaysAreForFullLinks(t *testing.T) {
+	testkit.Slow(t)
 	testkit.Simulate(t, func(t *testing.T) {
 		w := newRelayWorld(t, fs.Scheme{K: 2, M: 1}, true)
 		for _, link := range []struct {

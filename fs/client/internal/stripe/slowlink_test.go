@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 	"github.com/wakefs/wakefs/fs/client/internal/testcluster"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // slowServer is a chunk server behind a slow link.
@@ -72,6 +73,7 @@ func (s localAndRemote) Server(id fs.ServerID) (fs.ShardStore, error) {
 // TestSlowLinkSendsShardsOnce checks that a writer behind a slow link sends each shard once,
 // however much slower that is than its local disk.
 func TestSlowLinkSendsShardsOnce(t *testing.T) {
+	testkit.Slow(t)
 	w := testcluster.New(t)
 	ctx := t.Context()
 	remote := testcluster.Servers{}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/fs/wire"
 	"github.com/wakefs/wakefs/triggers"
 )
@@ -33,6 +34,7 @@ func mustFit(t *testing.T, response any) {
 }
 
 func TestDeadLettersComeInPages(t *testing.T) {
+	testkit.Slow(t)
 	h := triggerHandlers{session: longQueue{}}
 	list, more, err := admin.ReadDeadLetters("f", 5, func(q admin.FunctionRequest) (admin.List[admin.Invocation], error) {
 		page, err := h.triggerDead(t.Context(), q)
@@ -45,6 +47,7 @@ func TestDeadLettersComeInPages(t *testing.T) {
 }
 
 func TestWaitingEventsComeInPages(t *testing.T) {
+	testkit.Slow(t)
 	read := func(after fs.InvocationID, n int) ([]fs.Invocation, error) {
 		return longQueue{}.DeadLetters(t.Context(), "", after, n)
 	}

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/install"
 )
 
@@ -85,6 +86,7 @@ func (all messages) find(t *testing.T, text string) error {
 
 // A message that is reworded must not lose its advice unnoticed.
 func TestEachCounterpartAnswersAMessage(t *testing.T) {
+	testkit.Slow(t)
 	sources := messagesInSources(t)
 	for _, c := range counterparts {
 		getsAdvice := func(message string) bool {
@@ -97,6 +99,7 @@ func TestEachCounterpartAnswersAMessage(t *testing.T) {
 }
 
 func TestOf(t *testing.T) {
+	testkit.Slow(t)
 	sources := messagesInSources(t)
 	denied := fs.E("unlink", fs.KindAccess, "/a_b --force", nil)
 	for _, c := range []struct {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 func check(t *testing.T, err error) {
@@ -20,6 +22,7 @@ func check(t *testing.T, err error) {
 
 // TestZip64 has archive/zip read more entries than 16 bits count, at offsets beyond 32 bits.
 func TestZip64(t *testing.T) {
+	testkit.Slow(t)
 	const entries, hole = 70_000, 1<<32 - 1000
 	dir, modified := t.TempDir(), time.Unix(1_700_000_001, 0)
 	f, err := os.Create(dir + "/zip")

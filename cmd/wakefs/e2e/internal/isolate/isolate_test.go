@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // whole is the name under which `go test -json` reports the package.
@@ -15,6 +17,7 @@ const whole = ""
 
 // TestRun has the go command run the tests in testdata, and checks what it makes of their output.
 func TestRun(t *testing.T) {
+	testkit.Slow(t)
 	for _, c := range []struct {
 		name    string
 		flags   []string
