@@ -18,7 +18,8 @@ import (
 // TestRollingUpgrade builds each release from the git history, runs three nodes and a mount with
 // it, and upgrades the nodes under load. A function that the release has built must keep running.
 func TestRollingUpgrade(t *testing.T) {
-	for _, release := range []string{beforeHistory, beforeFormat5, withFormat5, withKeptLocks, beforeReady, withReady} {
+	releases := []string{beforeHistory, beforeFormat5, withFormat5, withKeptLocks, beforeReady, withReady, withPasses}
+	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
 			old := buildRelease(t, release)
 			upgradeUnderLoad(t, release, old)
@@ -75,7 +76,7 @@ func TestGoingBack(t *testing.T) {
 
 // TestGoingBackWithOffsiteCopy goes back to each release that has the newest format.
 func TestGoingBackWithOffsiteCopy(t *testing.T) {
-	for _, release := range []string{withFormat5, withKeptLocks, beforeReady, withReady} {
+	for _, release := range []string{withFormat5, withKeptLocks, beforeReady, withReady, withPasses} {
 		t.Run(release, func(t *testing.T) { takeTurns(t, buildRelease(t, release)) })
 	}
 }

@@ -22,6 +22,7 @@ const (
 	withKeptLocks = "8b0e8247" // 0.5.0
 	beforeReady   = "be4ffdab" // 0.6.0
 	withReady     = "52885d1c" // 0.7.0
+	withPasses    = "4c61b5ae" // 0.8.0
 )
 
 // TestUpgradeFromReleasedData starts three nodes on the data of release 0.2.0, and restarts them
