@@ -130,6 +130,18 @@ func TestFileModel(t *testing.T) {
 		}
 	}
 	check(w.Client)
+
+	// The last steps may have truncated the fragments away, or copied from their stripes. Holes
+	// keep these new ones apart.
+	for i := range 64 {
+		off := len(model) + 1
+		p := bytes.Repeat([]byte{byte(i + 1)}, 1+r.IntN(8<<10))
+		if err := errors.Join(h.WriteAt(ctx, p, int64(off), false), h.Fsync(ctx)); err != nil {
+			t.Fatal(err)
+		}
+		grow(off + len(p))
+		copy(model[off:], p)
+	}
 	j := client.NewJanitor(w.NewClient(), func() map[fs.ServerID]fs.ShardStore { return nil })
 	if err := errors.Join(h.Flush(ctx), h2.Flush(ctx), j.Compact(ctx, h.Ino())); err != nil {
 		t.Fatal(err)
