@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"testing"
+
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // everyOp returns one of each operation, with fields filled at random.
@@ -59,7 +61,7 @@ func fill(r *rand.Rand, v reflect.Value) {
 
 // TestTxRoundTrip checks that every field of every operation survives encoding.
 func TestTxRoundTrip(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 1))
+	r := testkit.Rand(t)
 	for range 200 {
 		tx := Tx{Ops: everyOp(r)}
 		fill(r, reflect.ValueOf(&tx.Cred).Elem())
@@ -110,7 +112,7 @@ func records() []record {
 
 // TestRecordsGrow checks that unknown trailing fields are skipped and missing ones read as zero.
 func TestRecordsGrow(t *testing.T) {
-	r := rand.New(rand.NewPCG(2, 2))
+	r := testkit.Rand(t)
 	for _, rec := range records() {
 		if _, ok := rec.(*Tx); ok {
 			continue // its operations are covered above

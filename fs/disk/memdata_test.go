@@ -2,7 +2,6 @@ package disk
 
 import (
 	"bytes"
-	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -12,7 +11,7 @@ import (
 // TestMemDataMatchesSlice applies random changes to a file and to a plain slice.
 func TestMemDataMatchesSlice(t *testing.T) {
 	testkit.Slow(t)
-	rng := rand.New(rand.NewPCG(1, 0))
+	rng := testkit.Rand(t)
 	var d memData
 	var now, synced []byte
 	content := func(d *memData) []byte {

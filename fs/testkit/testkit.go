@@ -3,6 +3,7 @@
 package testkit
 
 import (
+	"cmp"
 	"flag"
 	"math/rand/v2"
 	"os"
@@ -33,13 +34,23 @@ func Rand(t testing.TB) *rand.Rand {
 
 // Rapid configures pgregory.net/rapid from a TestMain: a fixed seed, few enough checks to be quick,
 // and no failure files. Flags on the command line take precedence.
-func Rapid() {
+func Rapid() { RapidChecks(70) }
+
+// RapidChecks is Rapid with another number of checks for each property.
+func RapidChecks(checks int) {
 	flag.Parse()
-	seed := os.Getenv("WAKEFS_SEED")
-	if seed == "" {
-		seed = "1"
+	steps := 50
+	if testing.Short() { // rapid divides by these, but a quick test runs only under -short in the gate
+		checks *= 5
+		steps *= 2
 	}
-	for name, value := range map[string]string{"seed": seed, "steps": "50", "checks": "70", "nofailfile": "true"} {
+
+	for name, value := range map[string]string{
+		"seed":       cmp.Or(os.Getenv("WAKEFS_SEED"), "1"),
+		"steps":      strconv.Itoa(steps),
+		"checks":     strconv.Itoa(checks),
+		"nofailfile": "true",
+	} {
 		if f := flag.Lookup("rapid." + name); f.Value.String() == f.DefValue {
 			if err := f.Value.Set(value); err != nil {
 				panic(err)

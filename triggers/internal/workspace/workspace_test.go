@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
@@ -37,9 +36,8 @@ func TestConformance(t *testing.T) {
 // Files that share slots in turn must read as their twins on a local disk do.
 func TestFilesAgreeWithLocalTwins(t *testing.T) {
 	testkit.Slow(t)
-	for seed, dir := range []string{"", t.TempDir()} {
-		t.Logf("seed %d", seed)
-		random := rand.New(rand.NewPCG(uint64(seed), 0))
+	random := testkit.Rand(t)
+	for _, dir := range []string{"", t.TempDir()} {
 		space := New(dir, 1<<30)
 		files, local := newFS(t, space), t.TempDir()
 

@@ -4,16 +4,16 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // TestHeldLocks checks that, after random locks and unlocks, replaying the record gives the same
 // lock state, and that the record stays short.
 func TestHeldLocks(t *testing.T) {
-	rng := rand.New(rand.NewPCG(1, 2))
+	rng := testkit.Rand(t)
 	apply := func(m *[3][16]fs.LockType, l fs.Lock) {
 		for i := l.Start; i <= min(l.End, 15); i++ {
 			m[l.Owner][i] = l.Type
