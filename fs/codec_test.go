@@ -24,6 +24,10 @@ func everyOp(r *rand.Rand) []Op {
 	}
 }
 
+func isEncoded(t reflect.Type, field int) bool {
+	return t.Name() != "Extent" || t.Field(field).Name != "Grant"
+}
+
 func fill(r *rand.Rand, v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -31,7 +35,7 @@ func fill(r *rand.Rand, v reflect.Value) {
 		fill(r, v.Elem())
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if v.Type().Name() != "Extent" || v.Type().Field(i).Name != "Grant" { // which is not encoded
+			if isEncoded(v.Type(), i) {
 				fill(r, v.Field(i))
 			}
 		}
@@ -110,6 +114,26 @@ func records() []record {
 		new(Origin)}
 }
 
+// avoidZero changes the fields of a filled record that are zero. Append leaves those out at the end
+// of a record, unless a later field follows.
+func avoidZero(v reflect.Value) {
+	switch {
+	case v.Kind() == reflect.Struct:
+		for i := range v.NumField() {
+			if isEncoded(v.Type(), i) {
+				avoidZero(v.Field(i))
+			}
+		}
+	case !v.IsZero():
+	case v.Kind() == reflect.Bool:
+		v.SetBool(true)
+	case v.CanInt():
+		v.SetInt(1)
+	case v.CanUint():
+		v.SetUint(1)
+	}
+}
+
 // TestRecordsGrow checks that unknown trailing fields are skipped and missing ones read as zero.
 func TestRecordsGrow(t *testing.T) {
 	r := testkit.Rand(t)
@@ -118,21 +142,7 @@ func TestRecordsGrow(t *testing.T) {
 			continue // its operations are covered above
 		}
 		fill(r, reflect.ValueOf(rec).Elem())
-		if pg, ok := rec.(*PG); ok {
-			pg.Absent |= 1 // its last field is left out if it is zero
-		}
-		if a, ok := rec.(*Attr); ok {
-			a.Appended = true
-		}
-		if res, ok := rec.(*Result); ok {
-			res.Committed = true
-		}
-		if s, ok := rec.(*Stripe); ok {
-			s.Offsite.Pack |= 1
-		}
-		if v, ok := rec.(*TriggerVersion); ok {
-			v.HasOwner = true
-		}
+		avoidZero(reflect.ValueOf(rec).Elem())
 		b := rec.Append(nil)
 		d := Decoder{B: b}
 		body := d.Record()
