@@ -15,9 +15,10 @@ type machine struct {
 	bin string
 }
 
-func newMachine(t *testing.T) machine {
+// newMachine returns a machine with what the Makefile needs, and with the programs named.
+func newMachine(t *testing.T, programs ...string) machine {
 	m := machine{t, t.TempDir()}
-	for _, name := range []string{"bash", "make", "sed", "sort", "grep", "tr", "paste", "id", "nproc"} {
+	for _, name := range append(programs, "bash", "make", "sed", "sort", "grep", "tr", "paste", "id", "nproc") {
 		file, err := exec.LookPath(name)
 		if err != nil {
 			t.Skip("needs", name)
