@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [gate, gate-test-plain, vulnerabilities, nightly]
+        target: [gate, race-all, vulnerabilities, nightly]
     uses: ./.github/workflows/make.yml
     with:
       target: ${{ matrix.target }}

@@ -13,7 +13,8 @@ jobs:
       fail-fast: false
       matrix:
         target:
-          [gate, vulnerabilities, test-release, upgrade, campaign, mounts, survive, libraries, systemd, kubernetes]
+          [gate, race-all, seeds, limits, vulnerabilities, test-release, upgrade, campaign, mounts,
+           survive, libraries, systemd, kubernetes]
     uses: ./.github/workflows/make.yml
     with:
       target: ${{ matrix.target }}

@@ -101,7 +101,7 @@ func (s *simulation) judgeToken(confined bool) []string {
 		j.attackAll(true)
 		j.checkFileSystem()
 
-		// The race detector takes minutes for so many directories. make test-sim runs both builds.
+		// The race detector takes minutes for so many directories.
 		if !testkit.Race {
 			j.nestDeeply()
 		}

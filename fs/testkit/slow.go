@@ -3,7 +3,7 @@ package testkit
 import "testing"
 
 // Slow marks a test that takes over half a second, and skips it under -short, as in `make test`.
-// Call it in the Test function itself, where .ci/find-tests finds it for `make test-slow`.
+// Call it in the Test function itself, where .ci/find-slow finds it for `make test-slow`.
 func Slow(t testing.TB) {
 	t.Helper()
 	if testing.Short() {

@@ -13,7 +13,7 @@ import (
 func TestBudgetForLargeAllocations(t *testing.T) {
 	testkit.Slow(t)
 	if testkit.Race {
-		t.Skip("the race detector uses extra memory; `make test` also runs this without it")
+		t.Skip("the race detector uses extra memory")
 	}
 	p := newPool(t)
 	prog := compile(t, `//wake:on arrive /**
@@ -46,7 +46,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 func TestBudgetWithGarbage(t *testing.T) {
 	testkit.Slow(t)
 	if testkit.Race {
-		t.Skip("the race detector uses extra memory; `make test` also runs this without it")
+		t.Skip("the race detector uses extra memory")
 	}
 	p := newPool(t)
 	prog := compile(t, `//wake:on arrive /**
@@ -83,7 +83,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 func TestBudgetForRecursion(t *testing.T) {
 	testkit.Slow(t)
 	if testkit.Race {
-		t.Skip("the race detector uses extra memory; `make test` also runs this without it")
+		t.Skip("the race detector uses extra memory")
 	}
 	p := newPool(t)
 	prog := compile(t, `//wake:on arrive /**

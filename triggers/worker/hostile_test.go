@@ -194,7 +194,7 @@ import "github.com/wakefs/wakefs/triggers/wake"
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			if testkit.Race && strings.HasSuffix(tt.name, "zip bomb") {
-				t.Skip("compression is too slow under the race detector; `make test` runs this without it")
+				t.Skip("compression is too slow under the race detector")
 			}
 			prog := compile(t, imports+tt.body)
 			budget := tight

@@ -89,7 +89,7 @@ func TestMemoryPressure(t *testing.T) {
 // TestIdleWorkerReleasesMemory checks that an idle worker returns the memory that its calls used.
 func TestIdleWorkerReleasesMemory(t *testing.T) {
 	if testkit.Race {
-		t.Skip("the race detector never releases its own memory; `make test` also runs this without it")
+		t.Skip("the race detector never releases its own memory")
 	}
 	p := NewPool(Options{})
 	t.Cleanup(func() { p.Close() })
