@@ -16,10 +16,10 @@ import (
 
 // list returns the files or the folders below a folder, other than those of the samples.
 func (l *lab) list(top string, folders bool) (list []string) {
-	// Samples remove files meanwhile, so errors do not count.
-	_ = fs.WalkDir(os.DirFS(l.path()), top, func(p string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(os.DirFS(l.path()), top, func(p string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
+			return err
 		case d.Name() == "thumbs" || d.Name() == ".by-hash":
 			return fs.SkipDir
 		case d.IsDir() == folders && d.Name() != "SHA256SUMS" && d.Name()[0] != '.':
@@ -27,6 +27,7 @@ func (l *lab) list(top string, folders bool) (list []string) {
 		}
 		return nil
 	})
+	l.must(err)
 	return list
 }
 
@@ -83,8 +84,8 @@ func (l *lab) work(changes int) {
 		}
 
 		other := path.Join(l.oneOf(folders), fmt.Sprint(l.rng.IntN(5), path.Ext(file)))
-		err := l.change(kind, file, other, l.oneOf(folders), l.oneOf(folders))
-		l.t.Logf("change %d of %s, with %s: %v", kind, file, other, err)
+		l.t.Logf("change %d of %s, with %s", kind, file, other)
+		l.must(l.change(kind, file, other, l.oneOf(folders), l.oneOf(folders)))
 		l.indexOpenedFolders()
 	}
 }
@@ -102,7 +103,7 @@ func (l *lab) indexOpenedFolders() {
 	}
 }
 
-// change makes one change. The kernel may refuse it, as if a name is taken.
+// change makes one change. It returns an error unless the outcome is one that a local disk gives.
 func (l *lab) change(kind int, file, other, folder, parent string) error {
 	isFixed := strings.Count(folder, "/") == 1
 	switch user := labUsers[l.rng.IntN(len(labUsers))]; kind {
@@ -110,8 +111,7 @@ func (l *lab) change(kind int, file, other, folder, parent string) error {
 		return os.WriteFile(l.path(file), l.content(path.Ext(file)), 0o644)
 	case 2:
 		_, err := l.s3.OK(l.t.Context(), "PUT", file, l.content(path.Ext(file)))
-		l.must(err)
-		return nil
+		return err
 	case 4:
 		if line := l.line(path.Ext(file)); line != "" {
 			l.script("printf '%s' >> mnt/%s", line, file)
@@ -124,22 +124,75 @@ func (l *lab) change(kind int, file, other, folder, parent string) error {
 		return os.Rename(l.path(file), l.path(other))
 	case 7:
 		if isFixed {
-			return os.Mkdir(l.path(folder, l.oneOf([]string{"a", "b", "d"})), 0o755)
+			return l.mkdir(path.Join(folder, l.oneOf([]string{"a", "b", "d"})))
 		}
-		return syscall.Rename(l.path(folder), l.path(parent, l.oneOf([]string{"a", "e", "f"})))
+		return l.moveFolder(folder, path.Join(parent, l.oneOf([]string{"a", "e", "f"})))
 	case 8:
-		return os.Link(l.path(file), l.path(other))
+		return l.link(file, other)
 	case 9:
 		return errors.Join(os.Chmod(l.path(file), []fs.FileMode{0o600, 0o640, 0o644}[l.rng.IntN(3)]), os.Chown(l.path(file), user, user))
 	case 10:
 		return errors.Join(os.Chmod(l.path(folder), []fs.FileMode{0o700, 0o755}[l.rng.IntN(2)]), os.Chown(l.path(folder), user, user))
 	case 11:
-		return os.WriteFile(l.path(other), []byte(l.read(file)), 0o644)
+		content, err := os.ReadFile(l.path(file))
+		l.must(err)
+		return os.WriteFile(l.path(other), content, 0o644)
 	case 12:
 		// The folder moves before the samples react.
 		if dir := path.Dir(file); strings.Count(dir, "/") > 1 {
-			return errors.Join(os.Remove(l.path(file)), syscall.Rename(l.path(dir), l.path(parent, "g")))
+			return errors.Join(os.Remove(l.path(file)), l.moveFolder(dir, path.Join(parent, "g")))
 		}
 	}
 	return os.Remove(l.path(file))
+}
+
+func (l *lab) isTaken(name string) bool {
+	_, err := os.Lstat(l.path(name))
+	if errors.Is(err, syscall.ENOENT) {
+		return false
+	}
+	l.must(err)
+	return true
+}
+
+func (l *lab) mkdir(folder string) error {
+	taken := l.isTaken(folder)
+	err := os.Mkdir(l.path(folder), 0o755)
+	if taken {
+		return wantRefusal(err, syscall.EEXIST)
+	}
+	return err
+}
+
+func (l *lab) link(file, name string) error {
+	taken := l.isTaken(name)
+	err := os.Link(l.path(file), l.path(name))
+	if taken {
+		return wantRefusal(err, syscall.EEXIST)
+	}
+	// dedup may replace the file after the kernel has looked it up, and no link revives an inode.
+	if errors.Is(err, syscall.ENOENT) && strings.HasPrefix(file, labAway+"/") {
+		return nil
+	}
+	return err
+}
+
+func (l *lab) moveFolder(from, to string) error {
+	taken := to != from && l.isTaken(to)
+	err := syscall.Rename(l.path(from), l.path(to)) // os.Rename would not replace an empty folder
+	if strings.HasPrefix(to, from+"/") {
+		return wantRefusal(err, syscall.EINVAL)
+	}
+	// The samples add and remove their own files, so the folder may be empty or not.
+	if err == nil || (taken && errors.Is(err, syscall.ENOTEMPTY)) {
+		return nil
+	}
+	return &os.LinkError{Op: "rename", Old: from, New: to, Err: err}
+}
+
+func wantRefusal(err error, want syscall.Errno) error {
+	if !errors.Is(err, want) {
+		return fmt.Errorf("the change has ended with %v, want %q", err, want)
+	}
+	return nil
 }
