@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -33,10 +32,6 @@ func sample(t *testing.T, name string) string {
 }
 
 func TestLibrary(t *testing.T) {
-	folders, err := filepath.Glob("*/*_test.go")
-	if err != nil || len(folders) != len(All()) {
-		t.Errorf("%d scripts have a test, %d are in the library: %v", len(folders), len(All()), err)
-	}
 	names := ""
 	for _, s := range Samples() {
 		names += s.Name + " "

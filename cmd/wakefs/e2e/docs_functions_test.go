@@ -86,10 +86,12 @@ func TestFunctionsDocScripts(t *testing.T) {
 	}
 }
 
-// TestFunctionsDocLists looks for every package, directive, method and example in the reference.
+// TestFunctionsDocLists looks for every method in the reference of package wake. Packages,
+// directives, events and budgets may be listed in Reference or in a guide.
 func TestFunctionsDocLists(t *testing.T) {
 	pages := manualPages(t, repoRoot)
-	var doc string
+	api := pages[repoRoot+"/docs/API.md"]
+	doc := pages[repoRoot+"/docs/REFERENCE.md"]
 	for _, page := range functionsDocs {
 		doc += pages[page]
 	}
@@ -117,7 +119,7 @@ func TestFunctionsDocLists(t *testing.T) {
 		reflect.TypeFor[*wake.Context](), reflect.TypeFor[*wake.File](), reflect.TypeFor[*wake.Writer](),
 	} {
 		for i := range typ.NumMethod() {
-			if name := typ.Method(i).Name; !strings.Contains(doc, "`"+name+"(") && !strings.Contains(doc, "`"+name+"`") {
+			if name := typ.Method(i).Name; !strings.Contains(api, "*"+typ.Elem().Name()+") "+name+"(") {
 				t.Errorf("the method %s of %s is missing", name, typ)
 			}
 		}

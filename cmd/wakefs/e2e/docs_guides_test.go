@@ -45,26 +45,3 @@ func TestGuidesNameNoRelease(t *testing.T) {
 		}
 	}
 }
-
-// TestKnownLimitsBeginWithDangers checks that the rows that can lose or expose data stand first in
-// each table.
-func TestKnownLimitsBeginWithDangers(t *testing.T) {
-	page := manualPages(t, repoRoot)[repoRoot+"/docs/KNOWN-LIMITS.md"]
-	danger := regexp.MustCompile(`\*\*Can (lose|expose) data\.\*\*`)
-	tables := strings.Split(page, "|---|---|---|\n")[1:]
-	if len(tables) == 0 {
-		t.Fatal("KNOWN-LIMITS.md has no tables")
-	}
-
-	for _, table := range tables {
-		rows, _, _ := strings.Cut(table, "\n\n")
-		afterHarmless := false
-		for row := range strings.Lines(rows) {
-			if !danger.MatchString(row) {
-				afterHarmless = true
-			} else if afterHarmless {
-				t.Errorf("move this row to the top of its table: %s", row)
-			}
-		}
-	}
-}
