@@ -61,7 +61,11 @@ func crcSeed(segment uint64) uint32 {
 
 // appendRecord encodes an entry.
 func appendRecord(b []byte, seed uint32, l *raft.Log, first bool) []byte {
-	start := len(b)
+	return appendTail(append(appendHeader(b, seed, l, first), l.Data...), l)
+}
+
+// appendHeader encodes what precedes the data of an entry.
+func appendHeader(b []byte, seed uint32, l *raft.Log, first bool) []byte {
 	var h [recordHeaderSize]byte
 	le := binary.LittleEndian
 	sum := crc32.Update(seed, castagnoli, l.Data)
@@ -78,10 +82,13 @@ func appendRecord(b []byte, seed uint32, l *raft.Log, first bool) []byte {
 		h[41] = firstFlag
 	}
 	le.PutUint32(h[0:], crc32.Update(seed, castagnoli, h[4:]))
-	b = append(b, h[:]...)
-	b = append(b, l.Data...)
+	return append(b, h[:]...)
+}
+
+// appendTail encodes what follows the data of an entry.
+func appendTail(b []byte, l *raft.Log) []byte {
 	b = append(b, l.Extensions...)
-	for (len(b)-start)%8 != 0 {
+	for n := len(l.Data) + len(l.Extensions); n%8 != 0; n++ {
 		b = append(b, 0)
 	}
 	return b
@@ -108,14 +115,20 @@ func (h *header) verify(body []byte) bool {
 
 // fill sets l to the record's entry. l aliases body.
 func (h *header) fill(body []byte, l *raft.Log) {
-	*l = raft.Log{Index: h.index, Term: h.term, Type: h.kind}
+	*l = h.entry()
 	if h.dataLen > 0 {
 		l.Data = body[:h.dataLen:h.dataLen]
 	}
 	if h.extLen > 0 {
 		l.Extensions = body[h.dataLen:]
 	}
+}
+
+// entry returns the record's entry without its data and extensions.
+func (h *header) entry() raft.Log {
+	l := raft.Log{Index: h.index, Term: h.term, Type: h.kind}
 	if h.at != 0 {
 		l.AppendedAt = time.Unix(0, h.at)
 	}
+	return l
 }

@@ -1,7 +1,8 @@
 // Package wal stores the raft log in segment files. It implements raft.LogStore with one write and
 // one fsync per StoreLogs, however many entries it has; a bolt transaction takes two fsyncs. The
 // term and vote are kept elsewhere, in the stable store. Write and Sync are the two halves of
-// StoreLogs, for callers that overlap the fsync with other work.
+// StoreLogs, for callers that overlap the fsync with other work. Writes of several megabytes go in
+// steps (large.go).
 //
 // Log is the main type; record.go and segment.go describe the format. Entries are consecutive, and
 // every entry read from disk is verified against its checksum. Open truncates torn writes at the
@@ -35,6 +36,8 @@ type Options struct {
 	Prepare int64
 	// Spares is how many obsolete segment files are kept for recycling. The default is 2.
 	Spares int
+	// OnProgress is called whenever a part of a large write has reached the disk.
+	OnProgress func()
 }
 
 // Log implements raft.LogStore. It is safe for concurrent use.
@@ -82,6 +85,9 @@ func Open(fsys disk.FS, o Options) (*Log, error) {
 	}
 	if o.Spares == 0 {
 		o.Spares = 2
+	}
+	if o.OnProgress == nil {
+		o.OnProgress = func() {}
 	}
 	l := &Log{fsys: fsys, o: o, next: 1}
 	if err := l.open(); err != nil {
@@ -207,33 +213,58 @@ func (l *Log) lastLocked() uint64 {
 func (l *Log) GetLog(index uint64, log *raft.Log) error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	if l.first == 0 || index < l.first || index > l.lastLocked() {
-		return raft.ErrLogNotFound
+	s, err := l.segmentOfLocked(index)
+	if err != nil {
+		return err
 	}
 	if e := &l.cache[index%cachedEntries]; e.Index == index {
 		*log = *e
 		return nil
 	}
+	return s.read(index, log)
+}
+
+// segmentOfLocked returns the segment that has an entry, or raft.ErrLogNotFound.
+func (l *Log) segmentOfLocked(index uint64) (*segment, error) {
+	if l.first == 0 || index < l.first || index > l.lastLocked() {
+		return nil, raft.ErrLogNotFound
+	}
 	i := len(l.segs) - 1
 	for l.segs[i].first > index {
 		i--
 	}
-	return l.segs[i].read(index, log)
+	return l.segs[i], nil
 }
 
-func (s *segment) read(index uint64, log *raft.Log) error {
-	off := int64(s.offsets[index-s.first])
-	end := s.end
+// span returns the offsets at which the record of an entry begins and ends.
+func (s *segment) span(index uint64) (off, end int64) {
+	end = s.end
 	if n := index - s.first + 1; n < uint64(len(s.offsets)) {
 		end = int64(s.offsets[n])
 	}
-	b := make([]byte, end-off)
+	return int64(s.offsets[index-s.first]), end
+}
+
+func (s *segment) readAt(b []byte, off int64) error {
 	if err := s.f.ReadV([][]byte{b}, off); err != nil {
 		return fs.E("read log", fs.KindOther, s.name, err)
 	}
+	return nil
+}
+
+func (s *segment) corrupt(index uint64) error {
+	return fs.Errorf("read log", fs.KindCorrupt, s.name, "entry %d fails its checksum", index)
+}
+
+func (s *segment) read(index uint64, log *raft.Log) error {
+	off, end := s.span(index)
+	b := make([]byte, end-off)
+	if err := s.readAt(b, off); err != nil {
+		return err
+	}
 	h, ok := recordAt(b, 0, crcSeed(s.number))
 	if !ok || h.index != index {
-		return fs.Errorf("read log", fs.KindCorrupt, s.name, "entry %d fails its checksum", index)
+		return s.corrupt(index)
 	}
 	h.fill(b[recordHeaderSize:][:h.dataLen+h.extLen], log)
 	return nil
@@ -328,16 +359,24 @@ func (l *Log) trim() error {
 	if errors.Is(err, fs.KindNoSpace) {
 		return err
 	}
-	if err == nil {
-		l.syncing.Lock() // a concurrent Sync must not miss an error that this one consumes
-		defer l.syncing.Unlock()
-		err = s.f.Sync()
-	}
 	if err != nil {
 		return l.fail(err)
 	}
+	if err := l.syncFile(s); err != nil {
+		return err
+	}
 	s.zeroed = s.end
 	s.untrimmed = false
+	return nil
+}
+
+// syncFile syncs a segment in the middle of a change. An error makes the log unwritable.
+func (l *Log) syncFile(s *segment) error {
+	l.syncing.Lock() // a concurrent Sync must not miss an error that this one consumes
+	defer l.syncing.Unlock()
+	if err := s.f.Sync(); err != nil {
+		return l.fail(err)
+	}
 	return nil
 }
 
@@ -365,11 +404,13 @@ func notWritable(why error) error {
 
 func (l *Log) append(logs []*raft.Log) error {
 	size := int64(0)
-	for _, e := range logs {
+	starts := make([]int64, len(logs))
+	for i, e := range logs {
 		if len(e.Data) > MaxRecord || len(e.Extensions) > MaxRecord {
 			return fs.Errorf("store log", fs.KindTooBig, "", "entry of %d bytes", len(e.Data))
 		}
 		h := header{dataLen: uint32(len(e.Data)), extLen: uint32(len(e.Extensions))}
+		starts[i] = size
 		size += h.size()
 	}
 	if err := l.trim(); err != nil {
@@ -379,23 +420,16 @@ func (l *Log) append(logs []*raft.Log) error {
 	if err != nil {
 		return err
 	}
-	sum := crcSeed(s.number)
-	b := l.buf[:0]
 	last, _ := l.LastIndex()
 	synced := l.Durable() == last // see segment.classifyTail
-	offsets := make([]uint32, len(logs))
-	for i, e := range logs {
-		offsets[i] = uint32(s.end) + uint32(len(b))
-		b = appendRecord(b, sum, e, i == 0 && synced)
+	write := l.writeInSteps
+	if size <= syncStep {
+		write = l.writeAtOnce
+		if err := s.prezero(size, l.o.Prepare); err != nil {
+			return err
+		}
 	}
-	l.buf = b
-	if cap(b) > 4<<20 {
-		l.buf = nil
-	}
-	if err := s.prezero(size, l.o.Prepare); err != nil {
-		return err
-	}
-	_, err = s.f.WriteAt(b, s.end)
+	err = write(s, logs, synced)
 	if errors.Is(err, fs.KindNoSpace) { // on btrfs and ZFS, overwriting the zeros takes new space
 		s.untrimmed = true
 		return cmp.Or(l.tryTrim(), err)
@@ -405,7 +439,9 @@ func (l *Log) append(logs []*raft.Log) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.offsets = append(s.offsets, offsets...)
+	for _, start := range starts {
+		s.offsets = append(s.offsets, uint32(s.end+start))
+	}
 	s.end += size
 	for _, e := range logs {
 		kept := &l.cache[e.Index%cachedEntries]
@@ -418,6 +454,17 @@ func (l *Log) append(logs []*raft.Log) error {
 		l.first, l.durable = logs[0].Index, logs[0].Index-1
 	}
 	return nil
+}
+
+// writeAtOnce writes records at the end of a segment. synced says that earlier ones are durable.
+func (l *Log) writeAtOnce(s *segment, logs []*raft.Log, synced bool) error {
+	sum := crcSeed(s.number)
+	l.buf = l.buf[:0]
+	for i, e := range logs {
+		l.buf = appendRecord(l.buf, sum, e, i == 0 && synced)
+	}
+	_, err := s.f.WriteAt(l.buf, s.end)
+	return err
 }
 
 // segmentFor returns the segment for a write of size bytes that starts at index first. It starts a
