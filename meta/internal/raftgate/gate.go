@@ -30,7 +30,8 @@ type Host interface {
 type Gate struct {
 	host       Host
 	toRaft     chan raft.RPC
-	heartbeats chan raft.RPC
+	heartbeats chan raft.RPC // read while the main loop is busy
+	delivered  chan raft.RPC // from Deliver
 	closed     chan struct{}
 	close      func()
 	running    sync.WaitGroup
@@ -44,10 +45,10 @@ type Gate struct {
 func New(t raft.Transport, host Host) *Gate {
 	g := &Gate{
 		host: host, toRaft: make(chan raft.RPC), heartbeats: make(chan raft.RPC),
-		closed: make(chan struct{}),
+		delivered: make(chan raft.RPC), closed: make(chan struct{}),
 	}
 	g.close = sync.OnceFunc(func() { close(g.closed) })
-	t.SetHeartbeatHandler(func(rpc raft.RPC) { g.send(g.heartbeats, rpc) })
+	t.SetHeartbeatHandler(g.heartbeat)
 	requests := t.Consumer()
 	g.running.Go(func() { g.run(requests) })
 	return g
@@ -75,6 +76,18 @@ func (g *Gate) StepDown(term uint64) {
 	}
 }
 
+// Deliver treats a request like one from the transport, and returns its response.
+func (g *Gate) Deliver(req *raft.AppendEntriesRequest) raft.RPCResponse {
+	response := make(chan raft.RPCResponse, 1)
+	g.send(g.delivered, raft.RPC{Command: req, RespChan: response})
+	select {
+	case r := <-response:
+		return r
+	case <-g.closed:
+		return raft.RPCResponse{Error: raft.ErrRaftShutdown}
+	}
+}
+
 // Close stops the Gate. Requests that raft has not taken get no response.
 func (g *Gate) Close() { g.close() }
 
@@ -90,17 +103,26 @@ func (g *Gate) send(to chan<- raft.RPC, rpc raft.RPC) (sent bool) {
 	}
 }
 
+// heartbeat passes on a heartbeat. It does not wait for Host.Admit, which may read the disk.
+func (g *Gate) heartbeat(rpc raft.RPC) {
+	select {
+	case g.toRaft <- rpc:
+	case g.heartbeats <- rpc:
+	case <-g.closed:
+	}
+}
+
 func (g *Gate) run(requests <-chan raft.RPC) {
 	for {
+		var rpc raft.RPC
 		select {
-		case rpc := <-g.heartbeats:
-			g.send(g.toRaft, rpc)
-		case rpc := <-requests:
-			if g.host.Admit(&rpc) {
-				g.deliver(rpc)
-			}
+		case rpc = <-requests:
+		case rpc = <-g.delivered:
 		case <-g.closed:
 			return
+		}
+		if g.host.Admit(&rpc) {
+			g.deliver(rpc)
 		}
 	}
 }
@@ -147,11 +169,12 @@ func (g *Gate) tryFastPath(beat raft.RPC, term uint64) bool {
 	return true
 }
 
-// writesInTerm returns the term of a request, and whether it makes raft wait for the disk.
+// writesInTerm returns the term of a request, and whether it can make raft wait for the disk. A
+// commit index can, since the queue of the state machine may be full.
 func writesInTerm(rpc raft.RPC) (term uint64, writes bool) {
 	switch q := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		return q.Term, len(q.Entries) > 0
+		return q.Term, len(q.Entries) > 0 || q.LeaderCommitIndex > 0
 	case *raft.InstallSnapshotRequest:
 		return q.Term, true
 	}

@@ -102,3 +102,24 @@ func TestWaitOutlastsHost(t *testing.T) {
 		}
 	})
 }
+
+// TestHeartbeatDoesNotWaitForHost: Admit may compare a large entry with the one on the disk.
+func TestHeartbeatDoesNotWaitForHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &member{requests: make(chan raft.RPC), admitting: make(chan struct{})}
+		g := New(m, m)
+		defer g.Close()
+		defer close(m.admitting)
+		write, _ := request(1, 1)
+		m.requests <- write
+
+		beat, _ := request(1, 0)
+		go m.heartbeat(beat)
+		synctest.Wait()
+		select {
+		case <-g.Consumer():
+		default:
+			t.Error("the main loop did not get the heartbeat")
+		}
+	})
+}
