@@ -115,7 +115,7 @@ func (l *Log) lastIndex() (uint64, error) {
 // hasEntry reports whether an entry is known to be in the log or to be the last of a snapshot.
 func (l *Log) hasEntry(index, term uint64) bool {
 	var e raft.Log
-	if l.wal.GetLog(index, &e) == nil {
+	if _, err := l.wal.Peek(index, 0, &e); err == nil {
 		return e.Term == term
 	}
 	return l.snaps.Has(index, term)

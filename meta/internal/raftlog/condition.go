@@ -50,7 +50,7 @@ func (l *Log) Condition() (Condition, error) {
 const conditionMark = "condition:"
 
 // SetHeartbeatHandler implements raft.Transport. It adds this member's condition and memory to the
-// responses.
+// responses, and takes the pieces of large requests.
 func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.Transport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		mark := t.mark()
@@ -59,7 +59,11 @@ func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 		handle(rpc)
 		select {
 		case r := <-response:
-			if resp, ok := r.Response.(*raft.AppendEntriesResponse); ok {
+			req := rpc.Command.(*raft.AppendEntriesRequest)
+			resp, ok := r.Response.(*raft.AppendEntriesResponse)
+			if p, isPiece := pieceIn(req); ok && isPiece && resp.Success {
+				r = t.assembler.receive(p, req.RPCHeader, resp)
+			} else if ok {
 				resp.ID = fmt.Append(nil, memoryMark, t.txMemory)
 				if mark != "" {
 					resp.Addr = []byte(mark)
@@ -102,7 +106,12 @@ func (f *follower) noteHeartbeat(resp *raft.AppendEntriesResponse, commit uint64
 	if f.condition != Unwritable {
 		f.lastWritable = now
 	}
-	f.caughtUp = resp.LastLog+maxAppend >= commit
+	f.commit = commit
+}
+
+// isNear reports whether one request would bring a member up to an index.
+func (l *Log) isNear(f *follower, index uint64) bool {
+	return f.lastIndex+maxAppend >= index && l.wal.Size(f.lastIndex+1, index) <= maxBatchBytes
 }
 
 // fitSuccessor returns a voter that can take over from this leader at once and is Fit: the one with
@@ -111,7 +120,7 @@ func (l *Log) fitSuccessor() (best raft.Server, found bool) {
 	var fastest time.Duration
 	for _, s := range l.raft.GetConfiguration().Configuration().Servers {
 		f, _ := l.transport.follower(s.ID)
-		fit := s.Suffrage == raft.Voter && f.condition == Fit && f.caughtUp && l.responsive(s.ID)
+		fit := s.Suffrage == raft.Voter && f.condition == Fit && l.isNear(&f, f.commit) && l.responsive(s.ID)
 		if pace := cmp.Or(f.pace, conscience.SlowFloor); fit && (!found || pace < fastest) {
 			best, fastest, found = s, pace, true
 		}

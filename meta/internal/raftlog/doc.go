@@ -13,6 +13,7 @@
 //     leader whose disk hangs.
 //   - Membership: config.go tracks the raft configuration, and reconfigure.go changes it.
 //   - Network: transport.go, stream.go, pipeline.go.
+//   - Large entries: stub.go limits how many are in memory, and piece.go sends them in pieces.
 //   - Fencing of members that have forgotten or diverged: admission.go, rollback.go, resync.go.
 //   - Disk space: space.go watches it, reclaim.go frees it, and pace.go slows the writes that
 //     cannot be refused. condition.go tells the leader which members have room.

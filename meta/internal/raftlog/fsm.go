@@ -20,26 +20,52 @@ func (f *fsm) Apply(log *raft.Log) any { return f.ApplyBatch([]*raft.Log{log})[0
 
 // ApplyBatch implements raft.BatchingFSM.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
-	batch := make([]Entry, 0, len(logs))
-	bytes := 0
+	for rest := logs; len(rest) > 0; {
+		batch := firstBatch(rest)
+		f.apply(batch)
+		rest = rest[len(batch):]
+	}
+	return make([]any, len(logs))
+}
+
+// apply passes the commands among some entries to the host, all at once.
+func (f *fsm) apply(logs []*raft.Log) {
+	l := f.l
+	commands := make([]*raft.Log, 0, len(logs))
 	for _, log := range logs {
 		switch log.Type {
 		case raft.LogCommand:
-			batch = append(batch, Entry{log.Index, log.Term, log.Data})
-			bytes += len(log.Data)
+			commands = append(commands, log)
 		case raft.LogConfiguration:
-			f.l.members.committed(log.Index, raft.DecodeConfiguration(log.Data))
+			l.members.committed(log.Index, raft.DecodeConfiguration(log.Data))
 		}
 	}
-	if len(batch) > 0 && f.l.sync(batch[len(batch)-1].Index) == nil {
-		if f.l.stalled.Load() == nil {
-			if err := f.l.host.Apply(batch); err != nil {
-				f.l.applyFailed(err)
+	if len(commands) == 0 || l.sync(commands[len(commands)-1].Index) != nil {
+		return
+	}
+
+	if l.applyError() == nil {
+		if batch, err := f.entries(commands); err != nil {
+			l.host.Fail(fmt.Errorf("cannot read the raft log: %w", err))
+		} else if err := l.host.Apply(batch); err != nil {
+			l.applyFailed(err)
+		}
+	}
+	l.countApplied(sizeOf(commands))
+}
+
+// entries returns some commands with the data of those that the host has not applied.
+func (f *fsm) entries(commands []*raft.Log) (batch []Entry, err error) {
+	batch = make([]Entry, len(commands))
+	for i, e := range commands {
+		if e.Index > f.l.host.Applied() {
+			if e, err = load(f.l.wal, e); err != nil {
+				return nil, err
 			}
 		}
-		f.l.countApplied(bytes)
+		batch[i] = Entry{e.Index, e.Term, e.Data}
 	}
-	return make([]any, len(logs))
+	return batch, nil
 }
 
 // applyFailed handles an entry that the host cannot make sense of, presumably because a newer

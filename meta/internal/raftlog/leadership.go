@@ -29,6 +29,7 @@ func (l *Log) followLeadership() {
 		case leading := <-l.notify:
 			if leading {
 				l.transport.resetFollowers()
+				l.transport.assembler.reset()
 				l.beginTerm()
 			} else {
 				l.host.Resign(ErrLeaderChanged)

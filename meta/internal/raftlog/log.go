@@ -39,7 +39,8 @@ type Host interface {
 // StateMachine is the part of a Host that consumes committed entries.
 type StateMachine interface {
 	// Apply applies entries that are committed and durable here, in order. It may be given entries
-	// that it has already applied. It returns an error if it cannot make sense of one.
+	// that it has already applied, even without their data. It returns an error if it cannot make
+	// sense of one.
 	Apply(batch []Entry) error
 	// Applied returns the index of the last entry in the store.
 	Applied() uint64
@@ -89,7 +90,7 @@ type Config struct {
 	TxMemory int64
 
 	// LocalOnly reports whether an entry is unfit for other members. Once a raft snapshot covers
-	// such an entry, they are sent the snapshot instead.
+	// such an entry, they are sent the snapshot instead. It may be given only the start of the data.
 	LocalOnly func(data []byte) bool
 	// BeforeSync is called before each fsync of the log, so that tests can hold it up.
 	BeforeSync func()
@@ -175,6 +176,7 @@ func New(cfg Config, host Host, dir *datadir.Dir, snaps *raftsnap.Store, ballast
 	if space, err := dir.FS.Space(); err == nil { // otherwise checkSpace reports it
 		l.scaleTo(space)
 	}
+	l.walOptions.OnProgress = l.watchdog.progress
 	l.tail.grain = max(l.cfg.RetainBytes/tailMarks, 1)
 	l.ctx, l.stop = context.WithCancel(context.Background())
 	return l

@@ -62,13 +62,26 @@ func (s logStore) StoreLogs(logs []*raft.Log) error {
 // GetLog implements raft.LogStore. On the leader it hides the first entry and Config.LocalOnly
 // entries once a snapshot covers them, so that raft sends the snapshot instead. The outcome of a Tx
 // depends on the release that executes it, and a log may be from any earlier release.
+//
+// For a command above maxUnstubbed, it returns a stub.
 func (s logStore) GetLog(index uint64, log *raft.Log) error {
-	if err := s.Log.GetLog(index, log); err != nil || index > s.l.snaps.LastIndex() {
+	size, err := s.Peek(index, maxUnstubbed, log)
+	if err != nil {
 		return err
 	}
-	txs := log.Type == raft.LogCommand && s.l.cfg.LocalOnly(log.Data)
-	if r := s.l.transport.raft.Load(); (txs || index == 1) && r != nil && r.State() == raft.Leader {
-		return raft.ErrLogNotFound
+	if index <= s.l.snaps.LastIndex() {
+		txs := log.Type == raft.LogCommand && s.l.cfg.LocalOnly(log.Data)
+		if r := s.l.transport.raft.Load(); (txs || index == 1) && r != nil && r.State() == raft.Leader {
+			return raft.ErrLogNotFound
+		}
+	}
+
+	switch {
+	case size <= maxUnstubbed:
+	case log.Type == raft.LogCommand:
+		makeStub(log, size)
+	default:
+		return s.Log.GetLog(index, log)
 	}
 	return nil
 }
@@ -100,14 +113,6 @@ func (l *Log) write(logs []*raft.Log, wait bool) error {
 	return nil
 }
 
-// sizeOf returns the bytes of data in some entries.
-func sizeOf(entries []*raft.Log) (bytes int) {
-	for _, e := range entries {
-		bytes += len(e.Data)
-	}
-	return bytes
-}
-
 // DeleteRange implements raft.LogStore. Raft keeps only one entry behind a snapshot, so the range
 // is shortened to retain those that lagging members need.
 func (s logStore) DeleteRange(first, last uint64) error {
@@ -128,13 +133,14 @@ func (s logStore) DeleteRange(first, last uint64) error {
 }
 
 // beforeRetention returns the index before the last Config.Retention entries of a log that ends at
-// end. Those may be larger than the reserve, so a disk that is short of space keeps only a few
-// bytes of them. It also keeps what a member needs that is not far behind, since a raft snapshot
-// may not fit on that member's disk.
+// end, or before fewer if they exceed what is retained for any member. Those entries may be larger
+// than the reserve, so a disk that is short of space keeps only a few bytes of them. It also keeps
+// what a member needs that is not far behind, since a raft snapshot may not fit on that member's
+// disk.
 func (l *Log) beforeRetention(end uint64) uint64 {
 	keep := end + 1 - min(l.cfg.Retention, end)
 	if !l.lowSpace.Load() {
-		return keep - 1
+		return max(keep, l.tail.from(maxRetainFactor*l.cfg.RetainBytes)) - 1
 	}
 	keep = max(keep, l.tail.from(l.spaceStep))
 	if need := l.transport.firstNeeded(); need > max(l.tail.from(l.cfg.RetainBytes/2), 1) {

@@ -70,3 +70,13 @@ func TestRetentionOfLargeEntries(t *testing.T) {
 		}
 	}
 }
+
+func TestRetentionIsLimitedInBytes(t *testing.T) {
+	l := &Log{cfg: Config{Retention: 64, RetainBytes: 10}}
+	for i := uint64(1); i <= 100; i++ {
+		l.tail.add(i, 40)
+	}
+	if got := l.beforeRetention(100); got != 96 {
+		t.Errorf("entries up to %d may be deleted, and 160 bytes are four entries", got)
+	}
+}

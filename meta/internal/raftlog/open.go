@@ -90,6 +90,7 @@ func (l *Log) closeStores() error {
 }
 
 // maxAppend is how many entries raft sends in one request, and the length of its queue for Apply.
+// See stub.go for the limit in bytes.
 const maxAppend = 64
 
 // raftConfig returns the configuration for hashicorp/raft.
@@ -141,10 +142,11 @@ func (l *Log) start() error {
 	if err := l.loadDiverged(); err != nil {
 		return err
 	}
-	l.transport = newTransport(&l.cfg, l.members, l.wal.Durable, conf.Logger)
+	l.transport = newTransport(&l.cfg, l.members, l.wal, conf.Logger)
 	l.transport.condition, l.transport.halted = l.Condition, l.halted
 	l.transport.pace = l.watchdog.pace
 	l.gate = raftgate.New(l.transport, &admission{l: l})
+	l.transport.assembler.deliver = l.gate.Deliver
 	l.transport.onEmptyMember, l.transport.onLaterTerm = l.snapshot, l.gate.StepDown
 	l.snaps.OnStall, l.snaps.OnReceive = l.transport.disconnect, l.members.committed
 	if err := l.startRaft(conf, logs, known); err != nil {

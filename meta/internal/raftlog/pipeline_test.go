@@ -31,7 +31,7 @@ func plainTransport(t *testing.T, m *wire.Memory, name string) *transport {
 		t.Fatal(err)
 	}
 	o := Config{Name: name, Streams: plainStreams{l, m.DialFrom(name)}, Election: 500 * time.Millisecond}
-	links := newTransport(&o, openConfigTracker(&datadir.Dir{FS: disk.NewMem()}, name), func() uint64 { return 0 }, hclog.NewNullLogger())
+	links := newTransport(&o, openConfigTracker(&datadir.Dir{FS: disk.NewMem()}, name), memLogOf(t, 0, 0, 0).wal, hclog.NewNullLogger())
 	t.Cleanup(func() { _ = links.Close() })
 	return links
 }

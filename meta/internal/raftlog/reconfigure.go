@@ -178,7 +178,7 @@ func (r *reconfigurer) mayVote(f *follower, now time.Time) bool {
 		return true
 	}
 	hasState := f.lastIndex > 0 && f.sendingSnapshot == 0
-	return now.Sub(f.presentSince) >= lateVote*stable && hasState && f.lastIndex+maxAppend >= r.mark
+	return now.Sub(f.presentSince) >= lateVote*stable && hasState && r.l.isNear(f, r.mark)
 }
 
 func latest(a, b time.Time) time.Time {

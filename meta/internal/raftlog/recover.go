@@ -16,7 +16,7 @@ func (l *Log) RecoverAsSoleVoter() error {
 	if err := l.openStores(); err != nil {
 		return err
 	}
-	l.transport = newTransport(&l.cfg, l.members, l.wal.Durable, nil)
+	l.transport = newTransport(&l.cfg, l.members, l.wal, nil)
 	err := raft.RecoverCluster(l.raftConfig(), &fsm{l}, logStore{l.wal, l}, l.stable, l.snaps, l.transport, l.onlySelf())
 	if failed := l.applyError(); failed != nil {
 		err = failed

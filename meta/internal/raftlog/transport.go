@@ -8,6 +8,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/wakefs/wakefs/meta/wal"
 )
 
 // Transport is a raft.Transport with pre-vote. Without pre-vote, a member that returns from a
@@ -26,10 +28,15 @@ type transport struct {
 	Transport
 	layer      *streamLayer  // beneath Transport; nil for a test's Transport
 	lease      *leaderLease  // extended by responses
-	durable    func() uint64 // returns the last index that is synced here
+	wal        *wal.Log      // has the data of stubs
 	soleVoter  func() bool   // reports whether this node is the only voter
 	maxSilence time.Duration // a longer silence resets follower.responsiveSince
 	maxAbsence time.Duration // a longer silence resets follower.presentSince
+	logger     hclog.Logger
+
+	// Large requests; see piece.go.
+	maxQueueing time.Duration // how long one message may occupy a link
+	assembler   assembler
 
 	// onEmptyMember is called before raft learns that a member has no log and sends it a snapshot.
 	onEmptyMember func() error
@@ -59,21 +66,22 @@ type follower struct {
 	lastIndex       uint64 // its last log index, as of lastResponse
 	sendingSnapshot uint64 // the index of the snapshot being sent to it, or 0
 	slowInstalls    int    // raft snapshots in a row that it was too slow for; see installTimeout
+	window          window // of the link to it
 
 	// As of its last response to a heartbeat.
 	condition    Condition     // empty before the first
 	pace         time.Duration // of its log, or 0
 	txMemory     int64         // its Config.TxMemory, or 0
-	caughtUp     bool          // one request would bring it up to the commit index
+	commit       uint64        // the commit index when that heartbeat was sent
 	lastWritable time.Time     // when its condition was last other than Unwritable
 }
 
 // newTransport returns the transport that cfg asks for. Without one, the node has no network.
-func newTransport(cfg *Config, members *configTracker, durable func() uint64, log hclog.Logger) *transport {
+func newTransport(cfg *Config, members *configTracker, w *wal.Log, log hclog.Logger) *transport {
 	t := &transport{
-		Transport: cfg.Transport, durable: durable, soleVoter: members.soleVoter.Load, lease: &members.lease,
+		Transport: cfg.Transport, wal: w, soleVoter: members.soleVoter.Load, lease: &members.lease,
 		maxSilence: 4 * cfg.Election, followers: map[raft.ServerID]*follower{}, leaderSince: time.Now(),
-		maxAbsence: cfg.Stable, txMemory: cfg.TxMemory,
+		maxAbsence: cfg.Stable, txMemory: cfg.TxMemory, maxQueueing: cfg.Election / 10, logger: log,
 	}
 	t.preVotes, t.onEmptyMember = map[raft.ServerID]int{}, func() error { return nil }
 	t.onLaterTerm, t.condition = func(uint64) {}, func() (Condition, error) { return Fit, nil }
@@ -163,13 +171,19 @@ func (t *transport) firstNeeded() uint64 {
 
 // AppendEntries implements raft.Transport. Heartbeats take this path, and their responses carry the
 // length of the member's log.
+//
+// It removes the entries beyond maxBatchBytes from req, where raft looks for what it has sent.
 func (t *transport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	begun, commit := time.Now(), t.quorumIndex()
-	capped := *req // raft reuses req, and a request that has timed out may still refer to it
-	capped.LeaderCommitIndex = min(req.LeaderCommitIndex, t.durable())
-	err := t.Transport.AppendEntries(id, t.address(id, to), &capped, resp)
+	capped := *req         // raft reuses req, and a request that has timed out may still refer to it
+	if !isHeartbeat(req) { // a heartbeat must not wait for the log's lock
+		req.Entries = firstBatch(req.Entries)
+		capped.Entries = req.Entries
+		capped.LeaderCommitIndex = min(commitIndexFor(req), t.wal.Durable())
+	}
+	err := t.send(id, to, &capped, resp)
 	if err == nil {
 		if resp.Success && resp.Term == req.Term {
 			t.lease.acknowledge(id, req.Term, begun)
@@ -200,15 +214,19 @@ func (t *transport) AppendEntries(
 	return err
 }
 
+// commitIndexFor returns the commit index that a request may carry. Raft commits a follower's log
+// up to that index, although its entries after those of the request may be from a deposed leader.
+func commitIndexFor(req *raft.AppendEntriesRequest) uint64 {
+	return min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
+}
+
 // AppendEntriesPipeline implements raft.Transport.
 func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
 	p, err := t.Transport.AppendEntriesPipeline(id, t.address(id, to))
 	if err != nil {
 		return nil, err
 	}
-	// Raft stays the leader on these responses alone, so they must extend the lease too.
-	onAck := func(term uint64, sent time.Time) { t.lease.acknowledge(id, term, sent) }
-	return newPipeline(p, t.durable, t.quorumIndex, onAck), nil
+	return newPipeline(p, t, id, to), nil
 }
 
 // quorumIndex returns the last index that raft knows a quorum to have. For a single voter it
@@ -289,6 +307,7 @@ func (t *transport) Close() error {
 	if nt, ok := t.Transport.(*raft.NetworkTransport); ok {
 		nt.CloseStreams()
 	}
+	defer t.assembler.reset()
 	defer t.disconnect()
 	if c, ok := t.Transport.(raft.WithClose); ok {
 		return c.Close()

@@ -20,7 +20,7 @@ var errDiskHangs = errors.New("this node's metadata disk hangs; another node wil
 type diskWatchdog struct {
 	mu      sync.Mutex
 	waiting int       // calls in progress
-	since   time.Time // when the first of them began, or another one ended
+	since   time.Time // when the first of them began, or one of them last advanced
 
 	syncTime time.Duration // moving average of an fsync
 	meter    conscience.PaceMeter
@@ -59,6 +59,13 @@ func (l *Log) SyncTime() time.Duration {
 
 func (w *diskWatchdog) begin() { w.addWaiting(1) }
 func (w *diskWatchdog) end()   { w.addWaiting(-1) }
+
+// progress records that a call is still waiting, but that the disk has done a part of its work.
+func (w *diskWatchdog) progress() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.since = time.Now()
+}
 
 func (w *diskWatchdog) addWaiting(calls int) {
 	w.mu.Lock()
