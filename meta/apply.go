@@ -25,14 +25,14 @@ func (n *Node) apply(batch []raftlog.Entry) (err error) {
 }
 
 // applyUpToMark applies entries in one write of the store, up to and including the first that sets
-// a digest mark. It returns the remaining entries.
+// a digest mark or makes the write large. It returns the remaining entries.
 func (n *Node) applyUpToMark(batch []raftlog.Entry) (rest []raftlog.Entry, _ error) {
 	changes := n.store.Begin()
 	last, id := n.applied.Load(), n.lastEntry
 	var own []*entry
 	var done []accepted
 	for i, l := range batch {
-		if changes.Changed(digestMarkKey) {
+		if changes.Changed(digestMarkKey) || changes.Size() > largeTx {
 			rest = batch[i:]
 			break
 		}

@@ -43,13 +43,14 @@ const (
 )
 
 // entry is a batch of accepted Txs on its way into the log. The proposer's lock guards the first
-// group of fields until the entry is in flight. From then on they are immutable.
+// group of fields until the entry is in flight. They are then immutable until it is applied.
 type entry struct {
 	term    uint64
 	number  uint64
 	data    []byte // in the format entryTxs until it is dispatched
 	size    int    // bytes of the Txs in data
 	changed int    // the kv.Overlay.Size of their changes
+	queued  int    // the bytes that they count towards Options.Queue
 	cost    int64  // the memory that it takes, if it has a large Tx
 	txs     []accepted
 	// changesOnly is set if the entry has changes that no Tx expresses, as a repair does, or none

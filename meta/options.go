@@ -86,8 +86,8 @@ type Options struct {
 	// TxMemory is the memory for transactions, in bytes. The leader refuses one that needs more
 	// than any member has. By default there is no limit.
 	TxMemory int64
-	// Queue limits the encoded size of the Txs that are accepted but not applied, in bytes. The
-	// default is 16 MiB.
+	// Queue limits the encoded size of the Txs that are accepted but not applied, in bytes. Their
+	// changes may take four times as much. The default is 16 MiB.
 	Queue int
 	// Retention is the minimum number of log entries kept behind a raft snapshot, unless the disk
 	// is short of space. The default is 64.

@@ -19,6 +19,9 @@ const (
 	// largeTx is the size of a Tx, or of its changes, above which it gets an entry of its own, in
 	// bytes. An entry takes no more Txs either once their changes exceed it.
 	largeTx = 4 << 20
+	// changesPerTx is how many bytes of changes count as one byte of a Tx towards Options.Queue. A
+	// short Tx that copies a file can have megabytes of them.
+	changesPerTx = 4
 )
 
 // proposer validates Txs on the leader in order of arrival, and batches them into log entries. Its
@@ -36,7 +39,7 @@ type proposer struct {
 
 	queue     []*entry // not dispatched yet; the last one is open for more Txs
 	inFlight  []*entry // dispatched but not applied, oldest first
-	bytes     int      // size of the Txs in queue and inFlight
+	bytes     int      // the entry.queued of queue and inFlight
 	room      chan struct{}
 	largeCost int64  // the memory that the large ones among them take; see large.go
 	encoded   []byte // scratch for a Tx
@@ -146,7 +149,12 @@ func (p *proposer) enqueueLocked(tx *fs.Tx, v *outcome) *entry {
 	e.data = append(e.data, encoded...)
 	e.size += len(encoded)
 	e.changed += delta.Size()
-	p.bytes += len(encoded)
+	queued := len(encoded)
+	if !large { // largeCost has the changes of a large one
+		queued = max(queued, delta.Size()/changesPerTx)
+	}
+	e.queued += queued
+	p.bytes += queued
 	e.txs = append(e.txs, accepted{gen: p.gen, session: tx.Session, delta: delta, effects: effects})
 	p.n.stats.txs.Add(1)
 	if !isHousekeeping(tx) {
@@ -193,7 +201,9 @@ func (p *proposer) entryApplied(e *entry) {
 		return
 	}
 	p.inFlight = p.inFlight[1:]
-	p.bytes -= e.size
+	e.data = nil // a session keeps its last entry
+	e.txs = nil
+	p.bytes -= e.queued
 	p.largeCost -= e.cost
 	close(p.room)
 	p.room = make(chan struct{})

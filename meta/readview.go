@@ -2,8 +2,10 @@ package meta
 
 import (
 	"context"
+	"maps"
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"sync"
 
 	"github.com/wakefs/wakefs/fs"
@@ -48,7 +50,8 @@ type readView struct {
 	// The items that Txs have read since the view was opened, and those that backdated Txs have
 	// written. The proposer's lock guards them.
 	read, backdated map[item]bool
-	overflowed      bool // more than maxItems: no Tx can be backdated to this view
+	bytes           int  // what they take
+	overflowed      bool // they were dropped: no Tx can be backdated to this view
 
 	mu     sync.RWMutex      // held for reading while state is read
 	state  statestore.Frozen // nil before freeze and after close
@@ -161,24 +164,46 @@ func (s *readViews) reset() map[fs.Version]*readView {
 
 // record adds an accepted Tx to all open views. written holds the items that it writes if it is
 // backdated, and is nil otherwise.
+//
+// The oldest views come first for maxViewBytes, so that views do not keep each other from ending.
 func (s *readViews) record(tx *fs.Tx, written map[item]bool) {
-	for _, view := range s.open {
-		if len(view.read)+len(view.backdated) > maxItems {
-			view.overflowed = true
-			continue
-		}
+	if len(s.open) == 0 {
+		return
+	}
+	oldestFirst := func(a, b *readView) int { return b.bytes - a.bytes }
+	room := maxViewBytes
+	for _, view := range slices.SortedFunc(maps.Values(s.open), oldestFirst) {
 		for i := range tx.Pre {
-			view.read[itemOf(&tx.Pre[i])] = true
+			view.add(view.read, itemOf(&tx.Pre[i]), room)
 		}
 		for at := range written {
-			view.backdated[at] = true
+			view.add(view.backdated, at, room)
 		}
+		room -= view.bytes
 	}
 }
 
-// maxItems limits the items that a view records, at about 100 bytes each. A function that runs for
-// hours beside busy ones eventually loses the benefit of its view.
-const maxItems = 1 << 20
+const (
+	// maxViewBytes limits what all views together record. A function that runs for hours beside busy
+	// ones eventually loses the benefit of its view.
+	maxViewBytes = 100 << 20
+	// itemBytes is about what an item takes in a map, without its name.
+	itemBytes = 80
+)
+
+// add puts an item into one of the view's sets, and drops both if they exceed room bytes.
+func (view *readView) add(set map[item]bool, at item, room int) {
+	if !view.overflowed && !set[at] {
+		set[at] = true
+		view.bytes += itemBytes + len(at.name)
+	}
+	if view.bytes > room {
+		view.overflowed = true
+		view.read = nil
+		view.backdated = nil
+		view.bytes = 0
+	}
+}
 
 // allows reports whether the Txs accepted since the view allow tx to be backdated to it.
 func (view *readView) allows(tx *fs.Tx, changes map[item]bool) bool {
