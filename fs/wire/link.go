@@ -145,11 +145,22 @@ func (l *link) writeLocked(b, bulk []byte) error {
 	l.queued = l.spare[:0]
 	l.qmu.Unlock()
 	l.spare = before
-	first := bulk[:min(len(bulk), deadlinePart)]
+	if len(b) > deadlinePart {
+		if err := l.writeLongLocked(before, nil, b); err != nil {
+			return err
+		}
+		return l.writeLongLocked(nil, nil, bulk)
+	}
+	return l.writeLongLocked(before, b, bulk)
+}
+
+// writeLongLocked writes two short slices and a long one, with a deadline for each deadlinePart.
+func (l *link) writeLongLocked(before, b, long []byte) error {
+	first := long[:min(len(long), deadlinePart)]
 	if err := l.writePartsLocked(before, b, first); err != nil {
 		return err
 	}
-	for rest := bulk[len(first):]; len(rest) > 0; {
+	for rest := long[len(first):]; len(rest) > 0; {
 		n := min(len(rest), deadlinePart)
 		began := time.Now()
 		if err := l.writePartsLocked(nil, nil, rest[:n]); err != nil {
