@@ -182,6 +182,9 @@ func (p *proposer) dispatchLocked() {
 		p.inFlight = append(p.inFlight, e)
 		p.n.stats.entries.Add(1)
 		e.sent, p.lastSize = now, min(e.size, maxEntry)
+		if e.cost > 0 {
+			p.n.pausePlacerFor(e)
+		}
 		if e.changesOnly || p.sharesChanges() {
 			e.encodeAsChanges(p.n.opts.maxTxBytes)
 		}
@@ -194,6 +197,16 @@ func (p *proposer) dispatchLocked() {
 			go p.writeDirect(e, true)
 		}
 	}
+}
+
+// pausePlacerFor pauses the placer until a large entry is applied or lost. On a slow link that can
+// take minutes, during which the servers wait for the responses to their reports.
+func (n *Node) pausePlacerFor(e *entry) {
+	began := n.placer.Pause()
+	go func() {
+		<-e.done
+		n.placer.Resume(began)
+	}()
 }
 
 // batchDelayLocked returns how much longer an entry should collect Txs.

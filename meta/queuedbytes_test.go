@@ -140,3 +140,26 @@ func TestReadViewsShareTheirMemory(t *testing.T) {
 		t.Errorf("the younger view has %d items, or allows a Tx", len(younger.read))
 	}
 }
+
+// TestSlowCommitSilencesNoDisk: the response to a report waits for the commit, and so does the next
+// report.
+func TestSlowCommitSilencesNoDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := memory(t, Options{SessionTTL: time.Hour})
+		m := openSession(t, n, "test")
+		tx := copies(t, m, inlineTable(t, m), "copy", 5)
+		log := holdLog(n)
+		n.placer.Report([]fs.ServerStatus{{ID: 1, Capacity: 1 << 30, Free: 1 << 30}})
+		reported := n.placer.Status(1)
+
+		time.AfterFunc(30*time.Second, func() { close(log.release) })
+		mustPropose(t, m, tx.Ops...)
+		if st := n.placer.Status(1); st != reported {
+			t.Errorf("after the commit, the disk's status is %+v", st)
+		}
+		time.Sleep(30 * time.Second)
+		if n.placer.Status(1) == reported {
+			t.Error("a silence after the commit goes unnoticed")
+		}
+	})
+}
