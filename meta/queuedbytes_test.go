@@ -2,6 +2,7 @@ package meta
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"runtime"
 	"strings"
@@ -16,33 +17,43 @@ import (
 	"github.com/wakefs/wakefs/meta/kv"
 )
 
-// heldLog is a log whose writes wait until release is closed.
+// heldLog is a log whose writes wait between hold and release.
 type heldLog struct {
 	entryLog
-	release chan struct{}
-	last    weak.Pointer[byte] // the data of the last entry
+	busy chan struct{}
+	last weak.Pointer[byte] // the data of the last entry
 }
 
+func (l *heldLog) hold()    { l.busy <- struct{}{} }
+func (l *heldLog) release() { <-l.busy }
+
 func (l *heldLog) WriteDirect(_ uint64, data []byte) error {
-	<-l.release
+	l.hold()
+	defer l.release()
 	l.last = weak.Make(&data[0])
 	return nil
 }
 
-func holdLog(n *Node) *heldLog {
-	synctest.Wait()
-	l := &heldLog{entryLog: n.log, release: make(chan struct{})}
-	n.log = l
-	return l
+// nodeWithHeldLog returns a node in memory that does no background work.
+func nodeWithHeldLog(t *testing.T, o Options) (*Node, *heldLog) {
+	n := newNode(o.withDefaults(), statestore.NewMem())
+	log := &heldLog{entryLog: newMemLog(n), busy: make(chan struct{}, 1)}
+	n.log = log
+	t.Cleanup(func() { n.Close() })
+	if err := errors.Join(n.format(), n.lead(1)); err != nil {
+		t.Fatal(err)
+	}
+	return n, log
 }
 
 // TestQueueCountsChanges proposes short Txs with a megabyte of changes each while the disk hangs.
 func TestQueueCountsChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := memory(t, Options{Queue: 1 << 20})
+		n, log := nodeWithHeldLog(t, Options{Queue: 1 << 20})
 		m := openSession(t, n, "test")
 		table := inlineTable(t, m)
-		defer close(holdLog(n).release)
+		log.hold()
+		defer log.release()
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
@@ -61,10 +72,8 @@ func TestQueueCountsChanges(t *testing.T) {
 
 func TestIdleSessionRetainsNoEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := memory(t, Options{})
+		n, log := nodeWithHeldLog(t, Options{})
 		idle, other := openSession(t, n, "idle"), openSession(t, n, "other")
-		log := holdLog(n)
-		close(log.release)
 		mustCreate(t, idle, "first", fs.Committed)
 		synctest.Wait()
 		data := log.last
@@ -145,14 +154,14 @@ func TestReadViewsShareTheirMemory(t *testing.T) {
 // report.
 func TestSlowCommitSilencesNoDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := memory(t, Options{SessionTTL: time.Hour})
+		n, log := nodeWithHeldLog(t, Options{})
 		m := openSession(t, n, "test")
 		tx := copies(t, m, inlineTable(t, m), "copy", 5)
-		log := holdLog(n)
+		log.hold()
 		n.placer.Report([]fs.ServerStatus{{ID: 1, Capacity: 1 << 30, Free: 1 << 30}})
 		reported := n.placer.Status(1)
 
-		time.AfterFunc(30*time.Second, func() { close(log.release) })
+		time.AfterFunc(30*time.Second, log.release)
 		mustPropose(t, m, tx.Ops...)
 		if st := n.placer.Status(1); st != reported {
 			t.Errorf("after the commit, the disk's status is %+v", st)

@@ -243,9 +243,16 @@ func TestLaggingVoterIsNoSuccessor(t *testing.T) {
 		c := startTrio(t)
 		c.limitRate(2<<20, c.followers[0])
 		c.commit(5 << 20)
+		c.net.Partition(c.leader.log.cfg.Addr, c.followers[1].log.cfg.Addr, true)
 		time.Sleep(time.Second)
-		if to, ok := c.leader.log.fitSuccessor(); !ok || string(to.ID) != c.followers[1].log.cfg.Name {
-			t.Errorf("the successor is %q, and %q lags", to.ID, c.followers[0].log.cfg.Name)
+		if to, ok := c.leader.log.fitSuccessor(); ok {
+			t.Errorf("the successor is %q, while %q lags and the other is cut off", to.ID, c.followers[0].log.cfg.Name)
+		}
+
+		c.await(c.followers[0])
+		time.Sleep(time.Second)
+		if _, ok := c.leader.log.fitSuccessor(); !ok {
+			t.Error("a voter that has caught up is no successor")
 		}
 	})
 }
