@@ -220,9 +220,9 @@ report: ## the 30 slowest tests in bin/results; fails at an unexpected skip
 	@$(GO) run ./cmd/wakefs/dist/internal/report $(REPORT_FLAGS) bin/results/*.json
 
 .PHONY: test-slow
-test-slow: deps programs build ## the unit tests that make test skips as slow
+test-slow: deps programs build ## the unit tests that make test skips as slow, unless test-race runs them in full
 	$(PLAIN_NODES) $(TEST) -- $(TEST_FLAGS) -p $(AT_ONCE) \
-	  $$(GO=$(GO) ./.ci/find-slow $(call all-but,$(SLOW_PACKAGES)))
+	  $$(GO=$(GO) ./.ci/find-slow '$(CORE)' $(call all-but,$(SLOW_PACKAGES)))
 
 .PHONY: test-large
 test-large: deps programs build ## the packages that make test leaves out

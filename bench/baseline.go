@@ -34,7 +34,8 @@ func buildHandler(ctx context.Context, dir string) (string, error) {
 	if err := os.WriteFile(source, []byte(handlerSource), 0o644); err != nil {
 		return "", err
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", binary, source)
+	// With -trimpath, as in the Makefile, the standard library is not compiled again.
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", binary, source)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=", "GOWORK=off")
 	if out, err := cmd.CombinedOutput(); err != nil {
