@@ -134,7 +134,9 @@ SLOW_PACKAGES := ./bench/... ./cmd/wakefs-csi/... ./mount/posixtest ./mount/s3/s
 all-but = $$($(GO) list $(ORDERED) | grep -vxF "$$($(GO) list $(1))")
 UNIT_AND_JOURNEYS = $(PLAIN_NODES) WAKEFS_E2E=journeys $(TEST) -- $(TEST_FLAGS) -p $(AT_ONCE)
 
+# Its summary would list each slow test. `make report` names the tests that lacked something.
 .PHONY: test
+test: TEST += --hide-summary skipped
 test: deps build ## the quick unit tests, and each feature's main journey through a real mount
 	@./.ci/deps python3 curl
 	@$(UNIT_AND_JOURNEYS) -short $(call all-but,$(SLOW_PACKAGES))
