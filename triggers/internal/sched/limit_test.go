@@ -92,7 +92,15 @@ func TestLimitHolds(t *testing.T) {
 	for range 300 {
 		calls := fs.Limit{Amount: 1 + rng.Int64N(40), Per: sec * (1 + rng.Int64N(100))}
 		cpu := fs.Limit{Kind: fs.LimitCPU, Amount: sec * (1 + rng.Int64N(40)), Per: sec * (1 + rng.Int64N(100))}
-		s := simulate(rng, []fs.Limit{calls, cpu}, rng.Int64N(cpu.Amount/reserveDivisor)+1, rng.IntN(2) == 0)
+		longest := cpu.Amount / reserveDivisor
+		// Only calls that are short beside the window can fill it. All running calls might end in
+		// one window, so each one's reservation counts for as long as it runs.
+		fills := rng.IntN(2) == 0
+		if fills {
+			longest = min(longest, cpu.Per/16)
+		}
+
+		s := simulate(rng, []fs.Limit{calls, cpu}, rng.Int64N(longest)+1, fills || rng.IntN(3) == 0)
 		if most := worst(s.begun, calls.Per); most > calls.Amount {
 			t.Fatalf("seed %d: %d calls in one window, limit %+v", seed, most, calls)
 		}
@@ -101,7 +109,7 @@ func TestLimitHolds(t *testing.T) {
 		}
 		share := max(float64(len(s.begun))/(float64(calls.Amount)*float64(s.end)/float64(calls.Per)),
 			s.total/(float64(cpu.Amount)*float64(s.end)/float64(cpu.Per)))
-		if s.steady && share < 0.7 {
+		if fills && share < 0.7 {
 			t.Errorf("seed %d: a backlog uses only %.2f of the limits %+v and %+v", seed, share, calls, cpu)
 		}
 		if s.remembered > 2*buckets+10 {
@@ -117,7 +125,6 @@ type simulation struct {
 	begun, used []use
 	end         int64
 	total       float64 // ns of CPU
-	steady      bool
 	remembered  int
 }
 
@@ -134,7 +141,7 @@ func simulate(rng *rand.Rand, limits []fs.Limit, most int64, steady bool) *simul
 		cpu  int64
 	}
 	var list []running
-	s := &simulation{steady: steady}
+	s := &simulation{}
 	per := max(limits[0].Per, limits[1].Per)
 	id := fs.InvocationID(0)
 	for now := int64(1); now < 20*per; {
