@@ -46,12 +46,17 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(2)
 	}
-	os.Exit(isolate.Run(m, isolate.Order{Alone: runAlone, Long: []string{"TestReleased"}}))
+	os.Exit(isolate.Run(m, isolate.Order{Alone: runAlone, Long: runFirst}))
 }
 
 // runAlone names the tests beside which no other may run.
 var runAlone = []string{
 	"TestUmountWithCopyInNamespace", // its namespace would also keep the mounts of other tests
+}
+
+// runFirst names long tests that could otherwise end alone, while a processor idles.
+var runFirst = []string{
+	"TestShareToServer", "TestReleased", "TestCopiesOfSamplesPassTheirTests", "TestOverwritingThreeNodes",
 }
 
 // The documented exit codes of wakefs and of its helper for mount(8).

@@ -87,7 +87,7 @@ func TestListedTestsExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range slices.Concat(journeys, racedJourneys, guarantees, runAlone) {
+	for _, name := range slices.Concat(journeys, racedJourneys, guarantees, runAlone, runFirst) {
 		if !slices.Contains(strings.Fields(string(out)), name) {
 			t.Errorf("there is no %s", name)
 		}
