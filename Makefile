@@ -250,6 +250,8 @@ race: gcc ## all tests with the race detector (PACKAGES=./meta: only those)
 .PHONY: lint
 lint: ## gofmt, our rules of style, go vet and staticcheck, also of tagged tests; apidiff against the releases
 	@out=$$(gofmt -l .); if [ -n "$$out" ]; then echo "not gofmt-ed:"; echo "$$out"; exit 1; fi
+	@# Beside the tests, lint may wait for a processor for any time.
+	$(GO) test -vet=off -timeout 0 $(call tagged,lint)
 	$(GO) vet $(TOOLS) $(ALL_TAGS) ./...
 	GOGC=400 GOMEMLIMIT=2GiB $(RUN_TOOL) honnef.co/go/tools/cmd/staticcheck $(ALL_TAGS) ./...
 	GOGC=400 GO=$(GO) ./.ci/apidiff
