@@ -113,6 +113,7 @@ type Step struct {
 
 	dir, oldDir fs.Ino // of Path and OldPath
 	quota       limits // of a directory that was removed; from format 5 on
+	named       birth  // of the name that it took away; see undonames.go
 }
 
 func (s *Step) at() nameIn   { return nameIn{s.dir, lastName(s.Path)} }
@@ -244,7 +245,7 @@ func (h *Hold) decode(d *fs.Decoder) {
 	h.Steps = decodeList(&r, func(d *fs.Decoder) Step {
 		return Step{
 			StepKind(d.Uint()), fs.Ino(d.Uint()), d.Uint32(), d.String(), d.String(), fs.Ino(d.Uint()), fs.Ino(d.Uint()),
-			limits{d.Bool(), d.Int(), d.Int()},
+			limits{d.Bool(), d.Int(), d.Int()}, birth{},
 		}
 	})
 	h.Files = decodeList(&r, func(d *fs.Decoder) File {
@@ -258,6 +259,7 @@ func (h *Hold) decode(d *fs.Decoder) {
 	h.times = decodeList(&r, func(d *fs.Decoder) folderTime { return folderTime{fs.Ino(d.Uint()), d.Int(), d.Int()} })
 	h.Letters = fs.InvocationID(r.Uint())
 	join(d, &r)
+	h.decodeTrailer(d)
 }
 
 // pin says that a hold sees an inode. The pins are the index from inodes to holds.
@@ -488,14 +490,19 @@ func (t *txn) addHold(h *Hold) {
 func (t *txn) putHold(h *Hold, sign int) {
 	key := key1(nil, tagHold, h.Num)
 	t.buf = h.append(t.buf[:0])
+	counted := len(t.buf)
 	if sign > 0 {
+		t.buf = h.appendTrailer(t.buf)
+		if len(t.buf) > counted {
+			t.revised() // an earlier release would drop the trailer
+		}
 		t.v.Set(key, t.buf)
 	} else {
 		t.v.Delete(key)
 	}
 	if !h.IsSnapshot() {
 		t.c.History.Records += uint64(sign)
-		t.c.History.RecordBytes += uint64(sign * len(t.buf))
+		t.c.History.RecordBytes += uint64(sign * counted)
 	}
 }
 

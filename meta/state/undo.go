@@ -33,6 +33,9 @@ type journal struct {
 	repointed map[string]bool   // keys of present extents that relocatePast has replaced
 	folders   map[fs.Ino]fs.Ino // directory → its folder in the trash
 	before    map[fs.Ino]*inode // cache of inodeBefore
+
+	lost      map[fs.TxNum]lostNames // cache of lostNamesOf
+	lostBytes int
 }
 
 // notedStep is a Step whose paths may not be known yet.
@@ -227,6 +230,9 @@ func (t *txn) newRecord() (Hold, error) {
 		if h.Kind == RemovalRecord && s.endsUpload() && t.revised() {
 			ofUpload[s.Ino] = true
 			continue
+		}
+		if err := t.recordBirth(&s.Step); err != nil {
+			return h, err
 		}
 		h.Steps = append(h.Steps, s.Step)
 		if s.Kind == StepRemove {

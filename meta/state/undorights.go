@@ -324,21 +324,15 @@ func (t *txn) lastRights(ino fs.Ino) (rights, error) {
 }
 
 // wayHasChanged reports whether a name or a directory above it was moved, or one of those was
-// edited, since a record's Tx. If the name still has its former path, moves by undos do not count.
+// edited, since a record's Tx. former is the path that the name had then, if that is known.
 func (t *txn) wayHasChanged(h *Hold, at nameIn, former string) (bool, error) {
 	if p, err := pathOf(at, t.inode); err != nil || former != "" && p != former {
 		return true, err
 	}
 	for {
-		named, err := namedBy(t.v.Base(), at)
-		if err != nil {
+		named, err := t.firstNamed(h, at)
+		if err != nil || named > h.Num {
 			return true, err
-		}
-		if named > h.Num {
-			by, err := getHold(t.v.Base(), named)
-			if err != nil || by.Kind != UndoRecord || former == "" {
-				return true, unlessNotFound(err)
-			}
 		}
 
 		dir, err := t.inode(at.dir)
@@ -392,7 +386,7 @@ func (t *txn) mayHaveChanged(top fs.Ino, h *Hold) (bool, error) {
 				continue
 			}
 
-			named, err := namedBy(r, nameIn{n.Ino, e.Name})
+			named, err := t.firstNamed(h, nameIn{n.Ino, e.Name})
 			if err != nil || named > h.Num {
 				return true, err
 			}

@@ -329,3 +329,40 @@ func TestMoveBackNarrowsWhatItRenamesWithin(t *testing.T) {
 	w.undo(Request{Trigger: "f", Version: "v1"})
 	expect(t, "a guest's rights", w.may("/pub/a"), "")
 }
+
+// A call moves a folder into a closed one. Undos give names back below it, and then it moves back.
+func TestNameThatReturnsKeepsItsAge(t *testing.T) {
+	for _, c := range []struct{ name, before, after, call, want string }{
+		{"a deleted file", "", "rm /priv/in/d/a", "", ""},
+		{"a deleted folder", "", "rm /priv/in/d/a; rm /priv/in/d", "", ""},
+		{"a call's rename", "", "", "mv /priv/in/d/a /priv/in/z", ""},
+		{"a call's exchange", "", "", "swap /priv/in/d /priv/b", ""},
+		{"later work that was deleted", "", "mv /priv/b /priv/in/b; rm /priv/in/b", "", "/pub narrowed"},
+		{"a later link that was deleted", "", "ln /priv/b /priv/in/b; rm /priv/in/b", "", "/pub narrowed"},
+		{"later work that a call renamed", "", "mv /priv/b /priv/in/b", "mv /priv/in/b /priv/c", "/pub narrowed"},
+		{"a file that was gone before", "mkdir /priv/e; write /priv/e/s 3; rm /priv/e/s; mv /priv/e /pub/e", "", "", "/pub narrowed"},
+	} {
+		w := newWorld(t)
+		w.program("mkdir /pub; mkdir /pub/d; write /pub/d/a 1; mkdir /priv; write /priv/b 2")
+		w.chmod("/priv", 0o700)
+		if c.before != "" {
+			w.program(c.before)
+		}
+		w.call("v1", "/in", "mv /pub /priv/in")
+		if c.after != "" {
+			w.process++
+			w.program(c.after)
+		}
+		q := Request{Path: "/priv"}
+		if c.call != "" {
+			w.call("v2", "/in", c.call)
+			q = Request{Trigger: "f", Version: "v2"}
+		}
+
+		if p, _ := w.undo(q); p.Undone == 0 || p.Left > 0 {
+			t.Fatalf("%s: %+v", c.name, p)
+		}
+		_, list := w.undo(Request{Trigger: "f", Version: "v1"})
+		expect(t, c.name, report(list), c.want)
+	}
+}
