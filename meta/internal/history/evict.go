@@ -18,13 +18,24 @@ import (
 const (
 	groupPause = int64(5 * time.Second)
 	groupSpan  = int64(10 * time.Minute) // ends the group of a process that deletes all the time
-	// searchPage is how many holds one read examines. It blocks writers.
+	// searchPage is the weight of the holds that one read examines. It blocks writers.
 	searchPage = 256
 )
 
 // Crumbs is how many bytes on the data disks are not worth freeing. A group that holds no more goes
 // last, and history as a whole may keep that much on full disks.
 const Crumbs = 64 << 10
+
+// weight returns for how many small holds one counts in a batch: by its files, or by the bytes of
+// its steps, of which a call that only renames can have any number.
+func weight(h *state.Hold) int {
+	const stepSize, smallSize = 100, 512 // bytes
+	bytes := 0
+	for i := range h.Steps {
+		bytes += stepSize + len(h.Steps[i].Path) + len(h.Steps[i].OldPath)
+	}
+	return max(len(h.Files), bytes/smallSize, 1)
+}
 
 type group struct {
 	holds       []fs.TxNum
@@ -55,7 +66,7 @@ func (s *search) add(r kv.Reader, h *state.Hold) (more bool, err error) {
 	g := s.groupOf(h)
 	g.holds = append(g.holds, h.Num)
 	if g.chosen {
-		s.holds += max(len(h.Files), 1)
+		s.holds += weight(h)
 	} else if s.holds < s.want {
 		err = s.weigh(r, g, h)
 	}
@@ -95,7 +106,7 @@ func (s *search) weigh(r kv.Reader, g *group, h *state.Hold) error {
 			}
 		}
 	}
-	g.chosen, s.chosen, s.holds = true, append(s.chosen, g), s.holds+max(len(g.holds), len(h.Files))
+	g.chosen, s.chosen, s.holds = true, append(s.chosen, g), s.holds+max(len(g.holds), weight(h))
 	return nil
 }
 
@@ -133,10 +144,10 @@ func (k *Keeper) findVictims(from fs.TxNum, least int64, want int) (holds []fs.T
 				if h.Kind != state.NamedSnapshot {
 					more, failed = s.add(r, h)
 				}
-				next, left = h.Num+1, left-1
+				next, left = h.Num+1, left-weight(h)
 				return more && failed == nil && left > 0
 			})
-			more = more && left == 0
+			more = more && left <= 0
 			return cmp.Or(err, failed)
 		})
 	}

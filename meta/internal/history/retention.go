@@ -148,7 +148,7 @@ func (k *Keeper) oldestHolds(limit int, pick func(*state.Hold) (take, more bool)
 	offer := func(h *state.Hold) bool {
 		take, more := pick(h)
 		if take {
-			list, files = append(list, h.Num), files+len(h.Files)
+			list, files = append(list, h.Num), files+weight(h)
 		}
 		done = !more || len(list) == limit || files >= batchImages
 		return !done

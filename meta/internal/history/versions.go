@@ -17,6 +17,9 @@ import (
 // the most. The automatic snapshots count as the versions of one more file, because they keep what
 // programs overwrite in place. When the metadata is short of space, so do the calls that have only
 // added or moved names.
+//
+// The newest former version of a file is what a user needs after a bad save. It ranks with the
+// deleted files, by age.
 
 const (
 	// maxVersions bounds the memory of an index to a few MB. Later versions enter as others leave.
@@ -26,14 +29,21 @@ const (
 )
 
 // A queue has the holds that keep versions of one file, oldest first.
-type queue struct{ holds []fs.TxNum }
+type queue struct {
+	holds  []fs.TxNum
+	spared int // how many of the newest rank with the deleted files
+}
+
+// surplus returns the holds that go before the deleted files.
+func (q *queue) surplus() []fs.TxNum { return q.holds[:max(len(q.holds)-q.spared, 0)] }
 
 // A versionIndex knows the superseded holds whose eviction would free space of one kind. It is
 // rebuilt from time to time, because holds expire, and gain bytes when an orphan is reaped or
 // another hold is released.
 type versionIndex struct {
 	byPath    map[uint64]*queue // by the hash of the path; the snapshots are under 0
-	size      int               // holds in all queues
+	size      int               // the surplus of all queues
+	singles   []uint64          // keys of the queues that began with a spared hold, oldest first
 	next      fs.TxNum          // the first hold that has not been examined
 	rebuildAt time.Time
 }
@@ -53,11 +63,34 @@ func (v *versionIndex) add(r kv.Reader, h *state.Hold, forMetadata bool) error {
 	}
 
 	key := maphash.String(pathSeed, path)
-	q := cmp.Or(v.byPath[key], new(queue))
+	q := v.byPath[key]
+	if q == nil {
+		q = v.newQueue(key, path != "")
+	}
 	q.holds = append(q.holds, h.Num)
-	v.byPath[key] = q
-	v.size++
+	if len(q.surplus()) > 0 {
+		v.size++
+	}
 	return nil
+}
+
+// newQueue adds a queue. Beyond maxVersions files, it forgets the oldest with a single version,
+// so that these cannot keep a file with many out of the index.
+func (v *versionIndex) newQueue(key uint64, isOfFile bool) *queue {
+	if len(v.singles) == maxVersions {
+		if q := v.byPath[v.singles[0]]; q != nil && len(q.surplus()) == 0 {
+			delete(v.byPath, v.singles[0])
+		}
+		v.singles = v.singles[1:]
+	}
+
+	q := new(queue)
+	if isOfFile {
+		q.spared = 1
+		v.singles = append(v.singles, key)
+	}
+	v.byPath[key] = q
+	return q
 }
 
 // updateIndex brings an index up to date, or fills it.
@@ -89,7 +122,7 @@ func (k *Keeper) extendIndex(v *versionIndex, forMetadata bool) error {
 			err := state.EachHold(r, v.next, math.MaxUint64, false, func(h *state.Hold) bool {
 				failed = v.add(r, h, forMetadata)
 				v.next = h.Num + 1
-				left -= max(len(h.Files), 1)
+				left -= weight(h)
 				return failed == nil && left > 0
 			})
 			return cmp.Or(err, failed)
@@ -146,7 +179,7 @@ func (k *Keeper) chooseVersions(forMetadata bool, want int) (holds []fs.TxNum, e
 			}
 			if err == nil {
 				holds = append(holds, h.Num)
-				want -= max(len(h.Files), 1)
+				want -= weight(&h)
 			}
 
 			q.holds = q.holds[1:]
@@ -158,13 +191,11 @@ func (k *Keeper) chooseVersions(forMetadata bool, want int) (holds []fs.TxNum, e
 	return holds, err
 }
 
-// rank returns a heap of the index's queues. It forgets the queues that are empty.
+// rank returns a heap of the queues that have a surplus.
 func (v *versionIndex) rank() ranking {
-	queues := make(ranking, 0, len(v.byPath))
-	for key, q := range v.byPath {
-		if len(q.holds) == 0 {
-			delete(v.byPath, key)
-		} else {
+	var queues ranking
+	for _, q := range v.byPath {
+		if len(q.surplus()) > 0 {
 			queues = append(queues, q)
 		}
 	}
@@ -179,7 +210,7 @@ func (r ranking) Len() int      { return len(r) }
 func (r ranking) Swap(i, j int) { r[i], r[j] = r[j], r[i] }
 
 func (r ranking) Less(i, j int) bool {
-	a, b := r[i].holds, r[j].holds
+	a, b := r[i].surplus(), r[j].surplus()
 	if len(a) != len(b) {
 		return len(a) > len(b)
 	}

@@ -170,7 +170,7 @@ func (s *site) evicts(forMetadata bool, want string) {
 }
 
 // TestVersionsGoBeforeDeletedFiles rewrites an index in each way, after a person has deleted one
-// file and replaced another.
+// file and replaced another. The newest former versions go by their age, like deleted files.
 func TestVersionsGoBeforeDeletedFiles(t *testing.T) {
 	ways := map[string]func(s *site, size uint32) []fs.Op{
 		"a program renames": func(s *site, size uint32) []fs.Op { return s.replace("index", size) },
@@ -197,7 +197,7 @@ func TestVersionsGoBeforeDeletedFiles(t *testing.T) {
 					}
 
 					isInline := size == 100
-					s.evicts(isInline, "index1 index2 letter index3 thesis")
+					s.evicts(isInline, "index1 index2 thesis letter index3")
 				})
 			})
 		}
@@ -244,13 +244,14 @@ func TestVersionThatWasStillOpen(t *testing.T) {
 		s.delete("second", mib)
 		s.do(s.create("index", mib)...)
 		s.holdOpen("index", s.replace("index", mib)...)
+		s.holdOpen("newest", s.replace("index", mib)...)
 		if got := s.evictOne(false); got != "first" {
 			t.Errorf("evicted %q", got)
 		}
 
 		s.reap()
 		time.Sleep(time.Second)
-		s.evicts(false, "index second")
+		s.evicts(false, "index second newest")
 	})
 }
 
@@ -263,11 +264,12 @@ func TestEvictionDoesNotRereadHistory(t *testing.T) {
 		}
 		s.do(s.create("index", mib)...)
 		clear(s.labels)
+		s.hold("index", s.replace("index", mib)...)
 
 		for range versions {
 			s.hold("index", s.replace("index", mib)...)
 			if s.evictOne(false) != "index" {
-				t.Fatal("the new version has stayed")
+				t.Fatal("the older version has stayed")
 			}
 		}
 		if s.reads >= versions*pages {
