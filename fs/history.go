@@ -154,6 +154,11 @@ type Undo struct {
 	Replay bool
 	// Skip lists invocations of such a call whose dead letters Again only drops.
 	Skip []InvocationID
+
+	// Piece, if not 0, takes back only about that many of the record's files and names, with an undo
+	// record of their own. OpResult.ID2 is UndoContinues until the last piece, and only then does
+	// the record count as undone. Each piece finds only its own conflicts.
+	Piece int
 }
 
 // Purge removes a file from all existing snapshots and undo records, and deletes some of its
@@ -225,13 +230,16 @@ func (o *Undo) append(b []byte) []byte {
 	for _, ino := range o.Leave {
 		b = AppendUint(b, ino)
 	}
-	if !o.Replay && len(o.Skip) == 0 {
+	if !o.Replay && len(o.Skip) == 0 && o.Piece == 0 {
 		return b
 	}
 
 	b = AppendUint(AppendBool(b, o.Replay), uint(len(o.Skip)))
 	for _, id := range o.Skip {
 		b = AppendUint(b, id)
+	}
+	if o.Piece != 0 {
+		b = AppendInt(b, int64(o.Piece))
 	}
 	return b
 }
@@ -246,6 +254,7 @@ func (o *Undo) decode(d *Decoder) {
 	for range d.Count() {
 		o.Skip = append(o.Skip, InvocationID(d.Uint()))
 	}
+	o.Piece = int(d.Int())
 }
 
 // Code implements Op.

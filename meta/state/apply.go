@@ -144,6 +144,8 @@ type txn struct {
 	journal journal
 	changes []change // scratch of keepImages
 	moved   int      // bytes that Reap, Trim and Purge have written or deleted
+
+	reapedXattrs int // bytes
 }
 
 // start returns the Machine's txn, ready for a Tx. The caller must call end.

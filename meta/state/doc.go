@@ -25,6 +25,8 @@
 //   - images.go, holds.go: before-images, and the snapshots and undo records that hold them
 //   - purge.go: deleting those of one inode for good
 //   - scratch.go, undo.go, undofolders.go: making undo records, and taking their Txs back
+//   - undopieces.go, xattrsteps.go: undos that are too large for one Tx
+//   - undonames.go, holdtrailer.go: the age of a name that an undo gave back
 //   - undorights.go, barriers.go: what an undo or a copy from the past must not open
 //   - owners.go: the user and group IDs that are in use
 //   - gaps.go: what history has lost

@@ -56,6 +56,10 @@ type Hold struct {
 
 	// Letters is the first of the dead letters that stand for Calls, or 0; see fs.Undo.Replay.
 	Letters fs.InvocationID
+
+	// See undopieces.go.
+	cursor cursor  // of the undo of this record
+	piece  pieceOf // of an undo: what it took back of Undoes
 }
 
 // Woken is how many events a Tx queued for a trigger.

@@ -24,6 +24,7 @@ type journal struct {
 	sources fs.Sources
 
 	undoes    *Hold
+	piece     pieceOf
 	leave     map[fs.Ino]bool // see fs.Undo.Leave
 	stepwise  bool            // the undo only restores a part of a file
 	rehearsal bool            // the undo only looks for conflicts, on a scratch view
@@ -36,6 +37,7 @@ type journal struct {
 
 	lost      map[fs.TxNum]lostNames // cache of lostNamesOf
 	lostBytes int
+	stepped   map[fs.Ino]bool // cache of hasStep
 }
 
 // notedStep is a Step whose paths may not be known yet.
@@ -194,7 +196,7 @@ func (t *txn) writeUndoRecord() error {
 		return nil
 	}
 	h, err := t.newRecord()
-	if err != nil || len(h.Steps)+len(h.Files) == 0 {
+	if err != nil || (len(h.Steps)+len(h.Files) == 0 && !h.isPiece()) {
 		return err
 	}
 	j.steps = nil
@@ -211,6 +213,7 @@ func (t *txn) newRecord() (Hold, error) {
 		h.Kind, h.Undoes = StepRecord, j.undoes.Num
 	case j.undoes != nil:
 		h.Kind, h.Undoes = UndoRecord, j.undoes.Num
+		h.piece = j.piece
 	case len(j.calls) > 0:
 		h.Kind, h.Trigger, h.Version, h.Calls = CallRecord, j.origin.Trigger, j.version, j.calls
 		for _, p := range t.tx.Pre {
@@ -249,7 +252,8 @@ func (t *txn) newRecord() (Hold, error) {
 			}
 			h.Files = append(h.Files, f)
 		}
-		if t.upgraded() && n.IsDir() && n.was.named && n.Mtime != n.was.mtime {
+		keptItsTime := n.dirty && j.undoes != nil && (h.isPiece() || j.undoes.isPiece())
+		if t.upgraded() && n.IsDir() && n.was.named && (n.Mtime != n.was.mtime || keptItsTime) {
 			h.times = append(h.times, folderTime{n.Ino, n.was.mtime, n.Mtime})
 		}
 	}
@@ -373,35 +377,75 @@ func (t *txn) undo(op *fs.Undo, r *fs.OpResult) error {
 	case h.UndoneBy != 0:
 		return nil
 	}
-	if err := t.v.Reserve(len(h.Files) * undoFileSize); err != nil {
+	if err := t.checkOrder(&h); err != nil {
 		return err
 	}
 
+	last, err := t.halfRedone(&h)
+	if err != nil {
+		return err
+	}
+	if last != 0 {
+		err := t.undo(&fs.Undo{Record: last, Leave: op.Leave, Piece: op.Piece}, r)
+		*r = fs.OpResult{ID2: fs.UndoContinues}
+		return err
+	}
+	return t.undoNext(&h, op, r)
+}
+
+// undoNext takes back a record, its next piece, or a part of a large file in that.
+func (t *txn) undoNext(h *Hold, op *fs.Undo, r *fs.OpResult) error {
 	j := &t.journal
-	j.undoes, j.leave = &h, h.leaving(op.Leave)
-	list, err := t.planUndo(&h, op.Force)
+	j.undoes, j.leave = h, h.leaving(op.Leave)
+	part := h
+	inPieces := op.Piece > 0 || h.cursor.last > noHold
+	if inPieces && !h.deletedOnlyObject() && t.revised() {
+		part = t.nextPiece(h, op)
+		j.piece = part.piece
+	}
+	if err := t.v.Reserve(max(len(part.Files), len(part.Steps)/2) * undoFileSize); err != nil {
+		return err
+	}
+
+	list, err := t.planUndo(part, op.Force)
 	if err != nil {
 		return err
 	}
 	for i := 0; i < len(list) && !j.rehearsal; i++ {
-		if end, err := t.restoreEnd(&list[i]); err != nil {
-			return err
-		} else if end < math.MaxInt64 {
+		if stepped, err := t.restorePart(&list[i]); stepped || err != nil {
 			r.ID2 = fs.UndoContinues
-			return t.undoStep(&list[i], end)
+			return err
 		}
 	}
+
 	j.wanted = true
-	if err := t.takeBack(&h, list); err != nil || j.rehearsal {
+	if err := t.takeBack(part, list); err != nil || j.rehearsal {
 		return err
 	}
 	r.ID, t.c.History.TxNum = uint64(t.num), t.num
-	if op.Replay {
-		if err := t.keepAsLetters(&h); err != nil {
+	if j.piece.after.last != 0 {
+		r.ID2 = fs.UndoContinues
+	} else if op.Replay {
+		if err := t.keepAsLetters(h); err != nil {
 			return err
 		}
 	}
-	return t.markUndone(&h)
+	return t.markUndone(h, j.piece)
+}
+
+// restorePart restores a part of a file if one Tx cannot restore all, and reports whether it has.
+func (t *txn) restorePart(v *reversal) (stepped bool, err error) {
+	if stepped, err := t.reviveXattrs(v); stepped || err != nil {
+		return stepped, err
+	}
+	end, err := t.restoreEnd(v)
+	if err != nil || end == math.MaxInt64 {
+		return false, err
+	}
+	if err := t.undoStep(v, end); err != nil {
+		return false, err
+	}
+	return true, t.markBegun(t.journal.undoes)
 }
 
 // leaving returns the inodes as a set, with those that were exchanged with one of them.
@@ -436,32 +480,6 @@ func ResolveFrom(r kv.Reader, root fs.Ino, path string) (fs.Attr, error) {
 	return a, err
 }
 
-// markUndone marks a record as undone by this Tx. If that is an undo's, the record that it had
-// taken back is in effect again, and so on.
-func (t *txn) markUndone(first *Hold) (err error) {
-	h := *first
-	for by, left := t.num, stepExtents; left > 0; left-- {
-		t.putHold(&h, -1)
-		h.UndoneBy = by
-		t.putHold(&h, 1)
-		if h.Kind != UndoRecord {
-			break
-		}
-		if by == 0 {
-			by = h.Num
-		} else {
-			by = 0
-		}
-		if h, err = getHold(t.v, h.Undoes); err != nil {
-			break
-		}
-	}
-	if err == fs.KindNotFound {
-		return nil
-	}
-	return err
-}
-
 // planUndo checks that a record's files are as its Tx left them, and returns those to revert.
 func (t *txn) planUndo(h *Hold, force bool) (list []reversal, err error) {
 	if h.deletedOnlyObject() {
@@ -483,6 +501,9 @@ func (t *txn) planUndo(h *Hold, force bool) (list []reversal, err error) {
 		case f.Edited && f.Exists && gone:
 			conflicts = append(conflicts, Conflict{ConflictGone, f.Ino, f.Path, nil})
 			continue
+		case gone && !f.Existed && t.revised(): // a temporary file, which an earlier undo may have revived
+			continue
+		case gone && intact && f.Edited && n.Edited < h.Num && t.revised(): // undone, and removed again by a redo
 		case f.Edited && intact && n.Edited != f.edited && (!force || n.protected()):
 			conflicts = append(conflicts, Conflict{ConflictChanged, f.Ino, f.Path, nil})
 			continue
@@ -613,7 +634,11 @@ func (t *txn) takeBack(h *Hold, list []reversal) error {
 		}
 	}
 	for _, n := range t.inodes.list {
-		if before, ok := times[n.Ino]; ok && n.dirty {
+		before, ok := times[n.Ino]
+		if ok && !n.dirty && n.Mtime != before && h.isPiece() {
+			t.bump(n) // pieces leave out temporary names
+		}
+		if ok && n.dirty {
 			n.Mtime = before
 		}
 		if n.reverted && n.data {
@@ -777,24 +802,6 @@ func (t *txn) restoreData(v *reversal, n *inode, end int64) (bool, error) {
 		}
 	}
 	return len(want)+len(have) > 0, nil
-}
-
-func (t *txn) restoreXattrs(old *pastInode, n *inode) error {
-	want, err := xattrs(old.view, old.n)
-	if err != nil {
-		return err
-	}
-	have, err := xattrs(t.v, n)
-	if err != nil {
-		return err
-	}
-	for _, x := range have {
-		t.dropXattr(n, x.name)
-	}
-	for _, x := range want {
-		t.storeXattr(n, x.name, x.value, false)
-	}
-	return nil
 }
 
 type xattr struct {

@@ -23,7 +23,11 @@ func (t *txn) untouchedFolders(h *Hold) (map[fs.Ino]int64, error) {
 		if err != nil && err != fs.KindNotFound {
 			return nil, err
 		}
-		if err == nil && (n.Mtime == x.after || n.reverted) {
+		if err != nil {
+			continue
+		}
+		byEarlierPiece := h.isPiece() && n.Mtime == x.before
+		if n.Mtime == x.after || n.reverted || byEarlierPiece || (n.Nlink == 0 && t.revised()) {
 			times[x.dir] = x.before
 		}
 	}
@@ -98,6 +102,9 @@ func (t *txn) madeAnew(removed fs.Ino) (*inode, error) {
 	if !alike || old.n.HasQuota && !n.HasQuota {
 		return nil, fs.KindNotFound
 	}
+	if t.hasStep(n.Ino) && t.revised() { // the undo takes it away again
+		return nil, fs.KindNotFound
+	}
 	had, err := xattrs(old.view, old.n)
 	if err != nil {
 		return nil, err
@@ -108,6 +115,15 @@ func (t *txn) madeAnew(removed fs.Ino) (*inode, error) {
 		err = fs.KindNotFound
 	}
 	return n, err
+}
+
+// hasStep reports whether the record that is being undone has changed a name of an inode.
+func (t *txn) hasStep(ino fs.Ino) bool {
+	j := &t.journal
+	if j.stepped == nil {
+		j.stepped = inodesOf(j.undoes.Steps)
+	}
+	return j.stepped[ino]
 }
 
 // LostQuotas returns the paths of the directories that a record's Tx removed with a quota that the
