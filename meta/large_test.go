@@ -204,30 +204,3 @@ func TestTooLargeEntryIsNoDiskFailure(t *testing.T) {
 		t.Fatal(err)
 	}
 }
-
-// TestTooLargeUndoIsRefused takes back a call that has fitted into memory, while its undo does not.
-func TestTooLargeUndoIsRefused(t *testing.T) {
-	t.Parallel()
-	n := memory(t, Options{History: true, TxMemory: 16 << 20})
-	m := openSession(t, n, "test")
-	mustPropose(t, m, &fs.PutTrigger{Trigger: fs.Trigger{Name: "f", Version: "v"}, Source: []byte("x")})
-	for _, files := range []int{3, 3000} {
-		var ops []fs.Op
-		for i := range files {
-			ops = append(ops, createTx(t, m, fs.RootIno, fmt.Sprint(files, "-", i)).Ops...)
-		}
-		call := mustPropose(t, m, &fs.Enqueue{Trigger: "f"}).Ops[0].ID
-		mustPropose(t, m, append(ops, &fs.Ack{ID: fs.InvocationID(call)})...)
-	}
-	if err := n.Drain(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-
-	for _, dryRun := range []bool{true, false} {
-		ignore := func(UndoProgress, *UndoOutcome) error { return nil }
-		p, err := n.Undo(t.Context(), UndoRequest{Trigger: "f", Version: "v"}, dryRun, ignore)
-		if err != nil || p.Undone != 1 || p.Left != 1 {
-			t.Errorf("dry run: %v; %+v, %v; want the small call undone, and the large one left", dryRun, p, err)
-		}
-	}
-}

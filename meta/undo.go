@@ -33,19 +33,30 @@ type (
 func (n *Node) Undo(ctx context.Context, q UndoRequest, dryRun bool, report func(UndoProgress, *UndoOutcome) error,
 ) (p UndoProgress, err error) {
 	losses := n.Losses()
-	var target undo.Target = undoTarget{ctx, n, losses}
+	capacity := n.txCapacity()
+	stage := &undo.Stage{Now: n.opts.Clock(), Limit: txmemory.ChangeLimit(&fs.Tx{}, capacity)}
+	stage.Limit = min(stage.Limit, n.opts.maxTxBytes)
+	if n.dir != nil {
+		stage.Disk = rehearsalDisk{n}
+	}
+
+	if dryRun { // it holds one copy of one Tx at a time
+		claim := txmemory.Claim{Abort: func(error) {}}
+		defer n.txMemory.Release(&claim)
+		if !n.txMemory.Charge(&claim, int64(stage.Limit), capacity) {
+			return p, errNoMemoryToRehearse
+		}
+	}
+
 	err = n.scanState(ctx, func(r kv.Reader) error {
 		if c, err := state.GetCounters(r); err != nil || c.History.Mode == fs.HistoryNever {
 			return cmp.Or(err, error(errNoHistory))
 		}
-		now, limit := n.opts.Clock(), txmemory.ChangeLimit(&fs.Tx{}, n.txCapacity())
 		if dryRun {
-			target = undo.Rehearsal(r, now, limit)
+			p, err = undo.DryRun(ctx, r, q, stage, report)
+		} else {
+			p, err = undo.Run(ctx, r, q, undoTarget{ctx, n, losses, stage}, report)
 		}
-		if q.Replay != nil {
-			q.Replay.Now, q.Replay.Limit = now, limit
-		}
-		p, err = undo.Run(ctx, r, q, target, report)
 		return err
 	})
 	if err != nil || dryRun {
@@ -65,6 +76,7 @@ type undoTarget struct {
 	ctx    context.Context
 	n      *Node
 	losses uint64 // when the run began
+	stage  *undo.Stage
 }
 
 func (t undoTarget) Propose(op *fs.Undo) (fs.OpResult, error) {
@@ -74,11 +86,18 @@ func (t undoTarget) Propose(op *fs.Undo) (fs.OpResult, error) {
 	return t.n.proposeOne(t.ctx, op, fs.Accepted)
 }
 
+func (t undoTarget) Read(f func(kv.Reader) error) error { return t.n.scanState(t.ctx, f) }
+
+func (t undoTarget) Stage() *undo.Stage { return t.stage }
+
 func (t undoTarget) Record(num fs.TxNum) (state.Hold, error) {
 	accepted := func() *pending.View { return t.n.mu.pending.View(t.n.store, 0) }
 	h, _, err := readPending(t.n, accepted, func(r kv.Reader) (state.Hold, error) { return state.GetHold(r, num) })
 	return h, err
 }
+
+var errNoMemoryToRehearse = fs.Errorf("undo", fs.KindWouldBlock, "",
+	"large calls are using the leader's memory; repeat the dry run after `wakefs function wait`")
 
 var errNoHistory = fs.Errorf("undo", fs.KindUnsupported, "",
 	"this file system keeps no history; start it with `wakefs history on`")

@@ -64,6 +64,8 @@ type (
 		Undone     bool      `json:"undone"`
 		Later      bool      `json:"later,omitempty"` // it stood in the way, and is replayed
 		Input      string    `json:"input,omitempty"` // the path of such a call's first event
+		// Unfinished says that it is not undone, but that some pieces of it are.
+		Unfinished bool `json:"unfinished,omitempty"`
 		// Changes are those that it had made, and that were taken back.
 		Changes   List[PathChange] `json:"changes"`
 		Conflicts List[Conflict]   `json:"conflicts"`

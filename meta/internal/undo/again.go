@@ -17,7 +17,9 @@ type Replay struct {
 	// Await returns when the invocations from first to last have had their turn. nil: at once.
 	Await func(trigger string, first, last fs.InvocationID) error
 
-	Now   int64 // as for Rehearsal
+	// Deprecated: Now is ignored.
+	Now int64
+	// Deprecated: Limit is ignored.
 	Limit int
 }
 

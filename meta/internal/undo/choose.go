@@ -11,34 +11,27 @@ import (
 	"github.com/wakefs/wakefs/meta/state"
 )
 
-// selection is the records of a run, newest first.
+// selection is the records of a run.
 type selection struct {
 	Progress
-	todo  []fs.TxNum
+	todo  []fs.TxNum // newest first
 	again []fs.TxNum // calls whose events are to be queued, if they are undone by then
 	gaps  []state.Gap
 }
 
-// candidate is a record that is selected, or a removal of a folder that a selected one may need.
-type candidate struct {
-	num    fs.TxNum
-	folder fs.Ino   // if not 0, the record is selected only if this folder is needed
-	needs  []fs.Ino // the folders in which it gives names back
-}
-
-// chooser examines the records, newest first.
+// chooser examines the records, oldest first: a folder is removed after the entries that need it.
 type chooser struct {
 	selection
-	r          kv.Reader
-	q          *Request
-	candidates []candidate
-	oldest     int64 // the time of the oldest record that the request concerns
+	r      kv.Reader
+	q      *Request
+	needed map[fs.Ino]bool // the folders in which the selected records give names back
+	oldest int64           // the time of the oldest record that the request concerns
 }
 
 func choose(r kv.Reader, q *Request) (selection, error) {
-	c := chooser{r: r, q: q, oldest: math.MaxInt64}
+	c := chooser{r: r, q: q, needed: map[fs.Ino]bool{}, oldest: math.MaxInt64}
 	var failed error
-	err := state.EachHold(r, 0, math.MaxUint64, true, func(h *state.Hold) bool {
+	err := state.EachHold(r, 0, math.MaxUint64, false, func(h *state.Hold) bool {
 		if !h.IsSnapshot() && h.Time >= q.Since {
 			failed = c.examine(h)
 		}
@@ -46,16 +39,6 @@ func choose(r kv.Reader, q *Request) (selection, error) {
 	})
 	if err = cmp.Or(err, failed); err != nil {
 		return selection{}, err
-	}
-	// A folder is removed after its entries, so the oldest records say first what they need.
-	needed := map[fs.Ino]bool{}
-	for _, k := range slices.Backward(c.candidates) {
-		if k.folder == 0 || needed[k.folder] {
-			c.todo = append(c.todo, k.num)
-			for _, dir := range k.needs {
-				needed[dir] = true
-			}
-		}
 	}
 	slices.Reverse(c.todo)
 	c.Total = uint64(len(c.todo))
@@ -76,8 +59,8 @@ func (c *chooser) examine(h *state.Hold) error {
 		return err
 	case !inside:
 		removedFolder := h.IsDeletion() && len(h.Steps) > 0 && h.Steps[0].Type == fs.ModeDir
-		if removedFolder && h.UndoneBy == 0 && c.q.Trigger == "" {
-			c.candidates = append(c.candidates, candidate{h.Num, h.Steps[0].Ino, foldersOf(h)})
+		if removedFolder && h.UndoneBy == 0 && c.needed[h.Steps[0].Ino] {
+			c.addWithFolders(h)
 		}
 		return nil
 	case h.Kind == state.CallRecord && c.q.Trigger == "" && !c.q.Calls:
@@ -95,9 +78,9 @@ func (c *chooser) examine(h *state.Hold) error {
 	case h.UndoneBy != 0:
 		c.Already++
 	case c.q.Trigger != "":
-		c.candidates = append(c.candidates, candidate{num: h.Num})
+		c.todo = append(c.todo, h.Num)
 	default:
-		c.candidates = append(c.candidates, candidate{num: h.Num, needs: foldersOf(h)})
+		c.addWithFolders(h)
 	}
 	return nil
 }
@@ -108,7 +91,7 @@ func (c *chooser) examineUndo(h *state.Hold) error {
 		return nil
 	}
 	first, err := state.GetHold(c.r, h.Undoes)
-	if err != nil {
+	if err != nil || !h.IsNewestPiece(&first) { // which stands for the others
 		return unlessMissing(err)
 	}
 	if first.Kind != state.RemovalRecord && (first.Kind != state.CallRecord || c.q.Trigger == "" && !c.q.Calls) {
@@ -116,7 +99,7 @@ func (c *chooser) examineUndo(h *state.Hold) error {
 	}
 	inside, err := c.concerns(&first)
 	if inside {
-		c.candidates = append(c.candidates, candidate{num: h.Num})
+		c.todo = append(c.todo, h.Num)
 	}
 	return err
 }
@@ -145,9 +128,10 @@ func inEffect(h *state.Hold) uint64 {
 	return 1
 }
 
-func foldersOf(h *state.Hold) (list []fs.Ino) {
+// addWithFolders selects a record, and the later removals of its folders.
+func (c *chooser) addWithFolders(h *state.Hold) {
+	c.todo = append(c.todo, h.Num)
 	for i := range h.Steps {
-		list = append(list, h.Steps[i].Dir())
+		c.needed[h.Steps[i].Dir()] = true
 	}
-	return slices.Compact(list)
 }

@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
@@ -37,10 +38,11 @@ func (u *run) outdatedJournal(h *state.Hold) (database string, err error) {
 	if database == "" {
 		return "", nil
 	}
-	if err := u.findDeletions(); err != nil {
+	d, deleted, err := u.deletionOf(database)
+	if err != nil {
 		return "", err
 	}
-	if d, deleted := u.deletions[database]; deleted {
+	if deleted {
 		// A rollback journal that SQLite itself has deleted would take back the last commit.
 		mayRollBack := strings.HasSuffix(file.Path, "-journal") && d.actor != h.Actor && h.Num < d.num
 		if mayRollBack || d.mtime > h.Time {
@@ -63,27 +65,36 @@ func (u *run) outdatedJournal(h *state.Hold) (database string, err error) {
 	return database, nil
 }
 
-// findDeletions notes the newest deletion of each regular file that the run takes back.
+func (u *run) deletionOf(path string) (_ deletion, deleted bool, err error) {
+	if err := u.findDeletions(); err != nil {
+		return deletion{}, false, err
+	}
+	value, deleted, err := u.index.Get(pathKey(path))
+	d := fs.Decoder{B: value}
+	return deletion{fs.TxNum(d.Uint()), d.Uint(), d.Int()}, deleted, err
+}
+
+// findDeletions indexes the newest deletion of each regular file that the run takes back.
 func (u *run) findDeletions() error {
-	if u.deletions != nil {
+	if u.hasDeletions {
 		return nil
 	}
-	u.deletions = map[string]deletion{}
-	for _, num := range u.todo {
+	u.hasDeletions = true
+	for _, num := range slices.Backward(u.todo) {
 		h, err := state.GetHold(u.r, num)
 		if err != nil {
 			return err
 		}
 		for i := range h.Files {
 			f := &h.Files[i]
-			if _, seen := u.deletions[f.Path]; seen || f.Exists || f.Type != fs.ModeRegular {
+			if f.Exists || f.Type != fs.ModeRegular {
 				continue
 			}
 			before, err := state.GetAttr(u.r, f.Before)
 			if unlessMissing(err) != nil {
 				return err
 			}
-			u.deletions[f.Path] = deletion{h.Num, h.Actor, before.Mtime}
+			u.index.Set(pathKey(f.Path), fs.AppendInt(fs.AppendUint(fs.AppendUint(nil, h.Num), h.Actor), before.Mtime))
 		}
 	}
 	return nil

@@ -3,8 +3,10 @@ package undo
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
@@ -23,33 +25,30 @@ type plan struct {
 	undone  map[cause]bool        // the calls that are undone, for the events that they had caused
 }
 
-// A subject is a file or a name that a record has touched.
-type subject struct {
-	ino  fs.Ino
-	path string
-}
-
 type planner struct {
 	plan
 	ctx      context.Context
 	r        kv.Reader
 	replay   *Replay
 	machine  *state.Machine
+	stage    *Stage
 	selected map[fs.TxNum]bool
 
-	touched map[subject][]fs.TxNum // the calls in effect, oldest first
-	done    map[fs.TxNum]bool      // undone in the rehearsal
-	fresh   []fs.TxNum             // those of done that were undone for the present selected call
-	stuck   map[fs.TxNum]Conflict  // cannot be undone; zero if no later call is to blame
+	touched *scratch              // a file or name, and the number of a call in effect → nothing
+	done    map[fs.TxNum]bool     // undone in the rehearsal
+	fresh   []fs.TxNum            // those of done that were undone for the present selected call
+	stuck   map[fs.TxNum]Conflict // cannot be undone; zero if no later call is to blame
 }
 
 // makePlan returns the plan for the records in todo, which are sorted newest first.
-func makePlan(ctx context.Context, r kv.Reader, replay *Replay, todo []fs.TxNum) (plan, error) {
+func makePlan(ctx context.Context, r kv.Reader, st *Stage, replay *Replay, todo []fs.TxNum) (plan, error) {
 	p := planner{
 		plan: plan{later: map[fs.TxNum]bool{}, refused: map[fs.TxNum]Conflict{}, undone: map[cause]bool{}},
-		ctx:  ctx, r: r, replay: replay, machine: state.NewMachine(), selected: map[fs.TxNum]bool{},
-		touched: map[subject][]fs.TxNum{}, done: map[fs.TxNum]bool{}, stuck: map[fs.TxNum]Conflict{},
+		ctx:  ctx, r: r, replay: replay, stage: st, machine: state.NewMachine(), selected: map[fs.TxNum]bool{},
+		touched: st.newScratch(kv.NewMem()), done: map[fs.TxNum]bool{}, stuck: map[fs.TxNum]Conflict{},
 	}
+	defer p.touched.close()
+
 	oldest := fs.TxNum(math.MaxUint64)
 	for _, num := range todo {
 		p.selected[num] = true
@@ -59,8 +58,11 @@ func makePlan(ctx context.Context, r kv.Reader, replay *Replay, todo []fs.TxNum)
 		return plan{}, err
 	}
 
-	view := kv.NewOverlay(r)
-	for _, num := range todo {
+	view := st.newScratch(r)
+	defer view.close()
+	interrupted := slices.Sorted(maps.Keys(p.later))
+	slices.Reverse(interrupted)
+	for _, num := range append(interrupted, todo...) {
 		if err := p.add(view, num); err != nil {
 			return plan{}, err
 		}
@@ -70,12 +72,13 @@ func makePlan(ctx context.Context, r kv.Reader, replay *Replay, todo []fs.TxNum)
 
 // index reads the records of calls. Those up to oldest are in the way of nothing.
 func (p *planner) index(oldest fs.TxNum) error {
-	note := func(s subject, num fs.TxNum) {
-		if list := p.touched[s]; len(list) == 0 || list[len(list)-1] != num {
-			p.touched[s] = append(list, num)
-		}
-	}
+	note := func(subject []byte, num fs.TxNum) { p.touched.Set(touchKey(subject, num), nil) }
 	return state.EachHold(p.r, 0, math.MaxUint64, false, func(h *state.Hold) bool {
+		// A call that an interrupted run has taken back in part may be in the way no longer.
+		if _, replay := h.Unfinished(); replay && !p.selected[h.Num] {
+			p.later[h.Num] = true
+		}
+
 		switch {
 		case h.Kind != state.CallRecord:
 		case h.UndoneBy != 0:
@@ -85,25 +88,30 @@ func (p *planner) index(oldest fs.TxNum) error {
 			}
 		case h.Num > oldest:
 			for i := range h.Files {
-				note(subject{ino: h.Files[i].Ino}, h.Num)
+				note(inodeKey(h.Files[i].Ino), h.Num)
 			}
 			for _, s := range h.Steps {
-				note(subject{ino: s.Ino}, h.Num)
-				note(subject{path: s.Path}, h.Num)
+				note(inodeKey(s.Ino), h.Num)
+				note(pathKey(s.Path), h.Num)
 			}
 		}
 		return true
 	})
 }
 
+func touchKey(subject []byte, num fs.TxNum) []byte {
+	return binary.BigEndian.AppendUint64(slices.Clip(subject), uint64(num))
+}
+
 // add rehearses the undo of a selected call. If that succeeds, it keeps the outcome in view, and
 // adds the later calls that it needed to the plan.
-func (p *planner) add(view *kv.Overlay, num fs.TxNum) error {
+func (p *planner) add(view *scratch, num fs.TxNum) error {
 	if p.done[num] {
 		return nil
 	}
 
-	trial := kv.NewOverlay(view)
+	trial := p.stage.newScratch(view)
+	defer trial.close()
 	p.fresh = p.fresh[:0]
 	ok, err := p.clear(trial, num)
 	if err != nil {
@@ -119,17 +127,16 @@ func (p *planner) add(view *kv.Overlay, num fs.TxNum) error {
 		return nil
 	}
 
-	trial.Flush(view)
 	for _, undone := range p.fresh {
 		if !p.selected[undone] {
 			p.later[undone] = true
 		}
 	}
-	return nil
+	return trial.flush(view)
 }
 
 // clear undoes a call in view, after the calls in its way. If it cannot, it enters it in stuck.
-func (p *planner) clear(view *kv.Overlay, num fs.TxNum) (ok bool, err error) {
+func (p *planner) clear(view *scratch, num fs.TxNum) (ok bool, err error) {
 	if _, stuck := p.stuck[num]; stuck || p.done[num] {
 		return !stuck, nil
 	}
@@ -144,7 +151,7 @@ func (p *planner) clear(view *kv.Overlay, num fs.TxNum) (ok bool, err error) {
 	}
 
 	for {
-		conflicts, why, err := p.rehearse(view, num)
+		conflicts, why, err := p.rehearse(view, &h)
 		if why != "" || err != nil {
 			return p.refuse(&h, why), err
 		}
@@ -152,7 +159,10 @@ func (p *planner) clear(view *kv.Overlay, num fs.TxNum) (ok bool, err error) {
 			break
 		}
 
-		obstacles := p.obstacles(num, conflicts)
+		obstacles, err := p.obstacles(num, conflicts)
+		if err != nil {
+			return false, err
+		}
 		if len(obstacles) == 0 {
 			return p.refuse(&h, conflicts[0].Path+": "+conflicts[0].Error()), nil
 		}
@@ -188,50 +198,50 @@ func (p *planner) refuse(h *state.Hold, why string) (ok bool) {
 }
 
 // rehearse undoes a record in view. If that fails, it returns the conflicts, or else the reason.
-func (p *planner) rehearse(view *kv.Overlay, num fs.TxNum) (conflicts state.Conflicts, why string, err error) {
-	target := rehearsal{p.machine, view, p.replay.Now, p.replay.Limit}
-	for {
-		res, err := target.Propose(&fs.Undo{Record: num})
-		switch kind := fs.KindOf(err); {
-		case err == nil && res.ID2 == fs.UndoContinues:
-		case err == nil || errors.As(err, &conflicts):
-			return conflicts, "", nil
-		case kind == fs.KindQuota || kind == fs.KindTooBig:
-			return nil, withoutOp(err), nil
-		default:
-			return nil, "", err
-		}
+func (p *planner) rehearse(view *scratch, h *state.Hold) (conflicts state.Conflicts, why string, err error) {
+	a := attempt{ctx: p.ctx, op: fs.Undo{Record: h.Num}, made: func(fs.TxNum) error { return nil }}
+	err = a.run(&rehearsal{p.stage, p.machine, view}, h)
+	switch kind := fs.KindOf(err); {
+	case err == nil || errors.As(err, &conflicts):
+		return conflicts, "", nil
+	case kind == fs.KindQuota || kind == fs.KindTooBig:
+		return nil, withoutOp(err), nil
 	}
+	return nil, "", err
 }
 
 // obstacles returns the later calls in effect that have touched the subjects of some conflicts,
 // newest first. If one of them is stuck, it returns that alone.
-func (p *planner) obstacles(num fs.TxNum, conflicts state.Conflicts) (list []fs.TxNum) {
+func (p *planner) obstacles(num fs.TxNum, conflicts state.Conflicts) ([]fs.TxNum, error) {
+	found := map[fs.TxNum]bool{}
 	for _, c := range conflicts {
-		s := subject{ino: c.Ino}
+		s := inodeKey(c.Ino)
 		switch c.Reason {
 		case state.ConflictTaken:
-			s = subject{path: c.Path}
+			s = pathKey(c.Path)
 		case state.ConflictNotKept, state.ConflictRefused: // no other undo helps
-			return nil
+			return nil, nil
 		}
 
-		all := p.touched[s]
-		first, _ := slices.BinarySearch(all, num+1)
-		for _, later := range all[first:] {
-			if _, stuck := p.stuck[later]; stuck {
-				return []fs.TxNum{later}
+		var later fs.TxNum
+		stuck := false
+		err := p.touched.Scan(touchKey(s, num+1), kv.PrefixEnd(s), false, func(k, _ []byte) bool {
+			later = fs.TxNum(binary.BigEndian.Uint64(k[len(s):]))
+			_, stuck = p.stuck[later]
+			if stuck || p.done[later] { // so are those after it, if they matter
+				return false
 			}
-			if p.done[later] { // so are those after it, if they matter
-				break
-			}
-			list = append(list, later)
+			found[later] = true
+			return true
+		})
+		if stuck || err != nil {
+			return []fs.TxNum{later}, err
 		}
 	}
 
-	slices.Sort(list)
+	list := slices.Sorted(maps.Keys(found))
 	slices.Reverse(list)
-	return slices.Compact(list)
+	return list, nil
 }
 
 // changedInput returns a file of a call's events, or one that it has read, that is no longer as the

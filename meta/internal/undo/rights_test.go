@@ -293,7 +293,7 @@ func TestLoggedUndoFollowsItsOwnRules(t *testing.T) {
 	w.chmod("/b", 0o600)
 	w.program("rm /priv/d/a; mv /priv/d /d")
 	var list []Outcome
-	_, err := Run(t.Context(), w.v, Request{Path: "/", Overwritten: true}, Rehearsal(w.v, w.now, 0),
+	_, err := DryRun(t.Context(), w.v, Request{Path: "/", Overwritten: true}, w.Stage(),
 		func(_ Progress, o *Outcome) error {
 			list = append(list, *o)
 			return nil

@@ -2,7 +2,7 @@
 // by one, and describes what they and the snapshots know about a file.
 //
 // It keeps no state. Every undo marks its record in the same Tx, so a run that is interrupted can
-// simply be repeated.
+// simply be repeated. What grows with the files of a run is kept in a scratch, and not in memory.
 //
 // If a moved item or a folder above its former place has changed since, the item returns as closed
 // as its present place. A file that replaced another by a rename goes back to its former name. A
@@ -14,7 +14,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"math"
 	"path"
@@ -51,6 +50,7 @@ type Outcome struct {
 	Trigger    string
 	Invocation fs.InvocationID
 	Undone     bool
+	Unfinished bool     // it is not undone, but some pieces of it are
 	Later      bool     // it is not selected, and is taken back to be replayed
 	Input      string   // the path of the first event of such a call
 	Changes    []Change // of the record's own Tx, as far as they were taken back, at the present paths
@@ -105,33 +105,11 @@ type Target interface {
 	Propose(*fs.Undo) (fs.OpResult, error)
 	// Record returns the record that such a Tx has made, or KindNotFound.
 	Record(fs.TxNum) (state.Hold, error)
+	// Read calls f with a frozen state that includes all such Txs.
+	Read(f func(kv.Reader) error) error
+	// Stage returns where the run rehearses.
+	Stage() *Stage
 }
-
-// Rehearsal returns a Target that is a private copy of r, at the time now. limit is that of each
-// undo's changes; see kv.Overlay.SetLimit.
-func Rehearsal(r kv.Reader, now int64, limit int) Target {
-	return &rehearsal{state.NewMachine(), kv.NewOverlay(r), now, limit}
-}
-
-type rehearsal struct {
-	machine *state.Machine
-	view    *kv.Overlay
-	now     int64
-	limit   int
-}
-
-func (s *rehearsal) Propose(op *fs.Undo) (fs.OpResult, error) {
-	changes := kv.NewOverlay(s.view)
-	changes.SetLimit(s.limit)
-	res, _, err := s.machine.Run(changes, &fs.Tx{Time: s.now, Ops: []fs.Op{op}})
-	if err != nil {
-		return fs.OpResult{}, err
-	}
-	changes.Flush(s.view)
-	return res.Ops[0], nil
-}
-
-func (s *rehearsal) Record(num fs.TxNum) (state.Hold, error) { return state.GetHold(s.view, num) }
 
 // run is one call of Run.
 type run struct {
@@ -141,14 +119,8 @@ type run struct {
 	todo   []fs.TxNum
 	plan   plan // zero without Request.Replay
 
-	movers    map[fs.Ino]mover    // nil until a conflict needs it
-	deletions map[string]deletion // by path; nil until a journal needs it
-}
-
-// mover is the last call in effect that moved or removed a file.
-type mover struct {
-	record fs.TxNum
-	origin fs.Origin
+	index                   *scratch // see findMovers and findDeletions
+	hasMovers, hasDeletions bool
 }
 
 // Run takes back the records in the frozen state r that q selects, newest first. It calls report
@@ -160,21 +132,29 @@ func Run(ctx context.Context, r kv.Reader, q Request, target Target, report func
 	if err != nil {
 		return Progress{}, err
 	}
-	p := s.Progress
-	u := run{r: r, q: &q, target: target, todo: s.todo}
-	if q.Replay != nil {
-		if u.plan, err = makePlan(ctx, r, q.Replay, s.todo); err != nil {
+
+	st := target.Stage()
+	u := run{r: r, q: &q, target: target, todo: s.todo, index: st.newScratch(kv.NewMem())}
+	p, err := u.takeBackAll(ctx, &s, report)
+	u.index.close()
+	return p, cmp.Or(st.failure, err)
+}
+
+func (u *run) takeBackAll(ctx context.Context, s *selection, report func(Progress, *Outcome) error) (p Progress, err error) {
+	p = s.Progress
+	if u.q.Replay != nil {
+		if u.plan, err = makePlan(ctx, u.r, u.target.Stage(), u.q.Replay, s.todo); err != nil {
 			return p, err
 		}
 		u.todo = slices.AppendSeq(u.todo, maps.Keys(u.plan.later))
 		slices.SortFunc(u.todo, func(a, b fs.TxNum) int { return cmp.Compare(b, a) })
 	}
 	for _, num := range u.todo {
-		h, err := state.GetHold(r, num)
+		h, err := state.GetHold(u.r, num)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return p, err
 		}
-		o, err := u.takeBack(&h)
+		o, err := u.takeBack(ctx, &h)
 		if err != nil {
 			return p, err
 		}
@@ -197,7 +177,7 @@ func Run(ctx context.Context, r kv.Reader, q Request, target Target, report func
 	}
 	for i := range s.gaps {
 		p.Left += max(s.gaps[i].Records, 1)
-		if err := report(p, outcomeOf(&s.gaps[i], &q)); err != nil {
+		if err := report(p, outcomeOf(&s.gaps[i], u.q)); err != nil {
 			return p, err
 		}
 	}
@@ -213,7 +193,7 @@ func expired(err error) bool {
 }
 
 // takeBack undoes one record, or finds out why it cannot.
-func (u *run) takeBack(h *state.Hold) (Outcome, error) {
+func (u *run) takeBack(ctx context.Context, h *state.Hold) (Outcome, error) {
 	o := Outcome{Record: h.Num, Time: h.Time, Trigger: h.Trigger}
 	if len(h.Calls) > 0 {
 		o.Invocation = h.Calls[0].ID
@@ -230,15 +210,16 @@ func (u *run) takeBack(h *state.Hold) (Outcome, error) {
 	// A program empties a file in order to write it, so such a file has always changed since.
 	op := fs.Undo{Record: h.Num, Force: h.Kind == state.RemovalRecord && len(h.Steps) == 0}
 	op.Replay = u.plan.later[h.Num]
+	o.Unfinished, _ = h.Unfinished()
+	var made state.Hold // the steps and files of all pieces
 	for {
-		try := op // the proposer may retain it
-		res, err := u.target.Propose(&try)
+		a := attempt{ctx: ctx, op: op, made: func(num fs.TxNum) error { return u.notePiece(&o, &made, num) }}
+		err := a.run(u.target, h)
+		o.Changes = takenBack(&made)
 		var conflicts state.Conflicts
 		switch {
-		case err == nil && res.ID2 == fs.UndoContinues: // a large file takes several steps
-			continue
 		case err == nil:
-			err = u.noteDone(&o, h, fs.TxNum(res.ID))
+			err = u.noteDone(&o, h)
 			return o, err
 		case errors.As(err, &conflicts):
 		case expired(err):
@@ -256,23 +237,34 @@ func (u *run) takeBack(h *state.Hold) (Outcome, error) {
 		if err := u.noteConflicts(&o, h, conflicts); err != nil {
 			return o, err
 		}
-		for i := range conflicts {
-			op.Leave = append(op.Leave, conflicts[i].Ino)
+		if !u.q.Partial || !leave(&op, conflicts) {
+			return o, nil
 		}
-		if !u.q.Partial || len(changesOf(h, op.Leave)) == 0 {
+		if h.PreviousPiece() == 0 && len(changesOf(h, op.Leave)) == 0 {
 			return o, nil
 		}
 	}
 }
 
-// noteDone notes what the undo with the number made has done about a record.
-func (u *run) noteDone(o *Outcome, h *state.Hold, made fs.TxNum) error {
-	undo, err := u.target.Record(made) // there is none if it had nothing to do
-	if unlessMissing(err) != nil {
-		return err
+// notePiece notes what the undo or piece with a number has done, and adds that to all.
+func (u *run) notePiece(o *Outcome, all *state.Hold, num fs.TxNum) error {
+	undo, err := u.target.Record(num)
+	if err != nil { // there is none if it had nothing to do
+		return unlessMissing(err)
 	}
-	o.Undone, o.Changes, o.Woke = true, takenBack(&undo), undo.Woke
-	o.Narrowed = undo.Narrowed()
+
+	o.Unfinished = true
+	o.Woke = append(o.Woke, undo.Woke...)
+	o.Narrowed = append(o.Narrowed, undo.Narrowed()...)
+	all.Steps = append(all.Steps, undo.Steps...)
+	all.Files = append(all.Files, slices.DeleteFunc(undo.Files, func(f state.File) bool { return !f.Exists })...)
+	return nil
+}
+
+// noteDone notes that a record is undone.
+func (u *run) noteDone(o *Outcome, h *state.Hold) error {
+	o.Undone = true
+	o.Unfinished = false
 	lost, err := state.LostQuotas(u.r, h)
 	for _, path := range lost {
 		o.Conflicts = append(o.Conflicts, Conflict{
@@ -304,13 +296,13 @@ func (o *Outcome) refuse(r kv.Reader, h *state.Hold, reason, detail string) erro
 	return err
 }
 
-// tooLarge is the conflict of a record whose undo does not fit. Unlike refuse, it does not list the
+// tooLarge is the conflict of a record of which no piece fits. Unlike refuse, it does not list the
 // record's changes, because memory is short.
 func tooLarge(h *state.Hold) Conflict {
 	c := Conflict{
 		Reason: ReasonRefused,
-		Detail: fmt.Sprintf("taking back its %d files at once needs more memory than the smallest node has, "+
-			"or more room than one entry of the raft log", len(h.Files)),
+		Detail: "taking back even one of its files needs more memory than the smallest node has, " +
+			"or more room than one entry of the raft log",
 	}
 	for i := range h.Files {
 		if p := h.Files[i].Path; p != "" && (c.Path == "" || p < c.Path) {
@@ -374,11 +366,7 @@ func (u *run) builtOn(h *state.Hold, c *state.Conflict) (fs.Origin, error) {
 		}
 		return lastEditor(u.r, &p)
 	case state.ConflictGone:
-		err := u.findMovers()
-		if m := u.movers[c.Ino]; m.record > h.Num {
-			return m.origin, err
-		}
-		return fs.Origin{}, err
+		return u.lastMover(c.Ino, h.Num)
 	}
 	return fs.Origin{}, nil
 }
@@ -403,20 +391,38 @@ func lastEditor(r kv.Reader, p *state.Provenance) (fs.Origin, error) {
 	return fs.Origin{Trigger: h.Trigger, Version: h.Version, Invocation: h.Calls[0].ID}, nil
 }
 
+// lastMover returns the last call in effect that moved or removed a file after a record, if any.
+func (u *run) lastMover(ino fs.Ino, after fs.TxNum) (by fs.Origin, err error) {
+	if err := u.findMovers(); err != nil {
+		return by, err
+	}
+	value, _, err := u.index.Get(inodeKey(ino))
+	if d := (fs.Decoder{B: value}); fs.TxNum(d.Uint()) > after {
+		by.Decode(&d)
+	}
+	return by, err
+}
+
+// findMovers enters the number and origin of each inode's last mover in the index.
 func (u *run) findMovers() error {
-	if u.movers != nil {
+	if u.hasMovers {
 		return nil
 	}
-	u.movers = map[fs.Ino]mover{}
+	u.hasMovers = true
 	return state.EachHold(u.r, 0, math.MaxUint64, false, func(h *state.Hold) bool {
 		for i := 0; i < len(h.Steps) && len(h.Calls) > 0 && h.UndoneBy == 0; i++ {
 			if s := &h.Steps[i]; s.Kind != state.StepAdd {
-				u.movers[s.Ino] = mover{h.Num, fs.Origin{Trigger: h.Trigger, Version: h.Version, Invocation: h.Calls[0].ID}}
+				by := fs.Origin{Trigger: h.Trigger, Version: h.Version, Invocation: h.Calls[0].ID}
+				u.index.Set(inodeKey(s.Ino), by.Append(fs.AppendUint(nil, h.Num)))
 			}
 		}
 		return true
 	})
 }
+
+// inodeKey and pathKey return keys of an index. None is a prefix of another.
+func inodeKey(ino fs.Ino) []byte { return fs.AppendUint([]byte{'i'}, ino) }
+func pathKey(path string) []byte { return fs.AppendBytes([]byte{'p'}, path) }
 
 // unlessMissing returns nil if err says that there is no such inode, path or record.
 func unlessMissing(err error) error {

@@ -24,6 +24,7 @@ type world struct {
 	ino fs.Ino
 
 	process uint32 // makes the next Txs
+	stage   Stage  // its Limit also applies to real undos
 }
 
 func newWorld(t *testing.T) *world {
@@ -36,7 +37,7 @@ func newWorld(t *testing.T) *world {
 func newOldWorld(t *testing.T) *world {
 	w := &world{t: t, v: kv.NewMem(), m: state.NewMachine(), ino: fs.RootIno}
 	w.must(state.Format(w.v, 1))
-	w.do(&fs.Alloc{Inos: 1000})
+	w.do(&fs.Alloc{Inos: 100_000})
 	w.do(&fs.PutTrigger{Trigger: fs.Trigger{Name: "f", Version: "live"}, Source: []byte("x")})
 	w.do(&fs.SetHistory{Mode: fs.HistoryOn})
 	return w
@@ -130,8 +131,8 @@ func (w *world) content(ino fs.Ino) (text string) {
 	return text
 }
 
-// has checks the whole tree, given as sorted words such as "/dir/" and "/dir/file=text".
-func (w *world) has(want string) {
+// tree returns the whole tree, as sorted words such as "/dir/" and "/dir/file=text".
+func (w *world) tree() string {
 	w.t.Helper()
 	var words []string
 	var walk func(dir fs.Ino, at string)
@@ -148,7 +149,13 @@ func (w *world) has(want string) {
 		}
 	}
 	walk(fs.RootIno, "/")
-	if got := strings.Join(words, " "); got != want {
+	return strings.Join(words, " ")
+}
+
+// has checks the whole tree.
+func (w *world) has(want string) {
+	w.t.Helper()
+	if got := w.tree(); got != want {
 		w.t.Fatalf("the tree is\n%s\nwant\n%s", got, want)
 	}
 	if problems, err := state.Check(w.v); err != nil || len(problems) > 0 {
@@ -165,7 +172,24 @@ func (w *world) frozen() kv.Reader {
 	return r
 }
 
-func (w *world) Propose(op *fs.Undo) (fs.OpResult, error) { return w.try(op) }
+func (w *world) Propose(op *fs.Undo) (fs.OpResult, error) {
+	w.now += int64(time.Second)
+	changes := kv.NewOverlay(w.v)
+	changes.SetLimit(w.stage.Limit)
+	res, _, err := w.m.Run(changes, &fs.Tx{Time: w.now, Cred: fs.Cred{Process: w.process}, Ops: []fs.Op{op}})
+	if err != nil {
+		return fs.OpResult{}, err
+	}
+	changes.Flush(w.v)
+	return res.Ops[0], nil
+}
+
+func (w *world) Read(f func(kv.Reader) error) error { return f(w.v) }
+
+func (w *world) Stage() *Stage {
+	w.stage.Now = w.now
+	return &w.stage
+}
 
 func (w *world) Record(num fs.TxNum) (state.Hold, error) { return state.GetHold(w.v, num) }
 
@@ -182,7 +206,7 @@ func (f *failing) Propose(op *fs.Undo) (fs.OpResult, error) {
 	if f.txs < 0 {
 		return fs.OpResult{}, errStopped
 	}
-	return f.try(op)
+	return f.world.Propose(op)
 }
 
 // undo runs a request, after checking that a dry run gives the same outcomes.
@@ -199,7 +223,9 @@ func (w *world) undo(q Request) (Progress, []Outcome) {
 		return p, list
 	}
 	r := w.frozen()
-	foreseen := fmt.Sprint(run(r, Rehearsal(r, w.now, 0)))
+	private := w.Stage().rehearse(r)
+	defer private.view.close()
+	foreseen := fmt.Sprint(run(r, private))
 	p, list := run(r, w)
 	if got := fmt.Sprint(p, list); got != foreseen {
 		w.t.Fatalf("the dry run said\n%s\nbut the run\n%s", foreseen, got)

@@ -240,7 +240,10 @@ func (u *undoCommand) printOutcome(out io.Writer, o *admin.UndoOutcome) {
 			fmt.Fprintf(out, "%8sits former content is in %s\n", "", u.place.show(c.Kept))
 		}
 	}
-	if !o.Undone && o.Invocation != 0 && !u.q.Partial {
+	switch {
+	case o.Unfinished:
+		fmt.Fprintf(out, "%8sso a large call is taken back only in part; remove the obstacle, and repeat the command\n", "")
+	case !o.Undone && o.Invocation != 0 && !u.q.Partial:
 		fmt.Fprintf(out, "%8sso all of invocation #%d of %s stays\n", "", o.Invocation, readable(o.Trigger))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"path"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -19,6 +20,18 @@ type undoHandlers struct {
 	meta     *meta.Node
 	triggers *triggerHandlers
 	running  chan struct{} // has room for one run, since two would undo records out of order
+
+	makeRehearsing sync.Once
+	rehearsing     chan struct{} // has room for one dry run, which may take the memory of a large call
+}
+
+// turn returns the channel that has room for one run of a kind.
+func (h *undoHandlers) turn(dryRun bool) chan struct{} {
+	if !dryRun {
+		return h.running
+	}
+	h.makeRehearsing.Do(func() { h.rehearsing = make(chan struct{}, 1) })
+	return h.rehearsing
 }
 
 // cleanPath checks the path of a request.
@@ -29,10 +42,10 @@ func cleanPath(op string, p []byte) (string, error) {
 	return path.Clean(string(p)), nil
 }
 
-// A report of an undo is sent after this time, or when it has this many outcomes.
+// A report of an undo is sent after this time, or when its outcomes take about this many bytes.
 const (
 	undoReportEvery = 100 * time.Millisecond
-	undoReportSize  = 256
+	undoReportSize  = 256 << 10
 )
 
 // undo serves the stream "undo".
@@ -45,18 +58,20 @@ func (h *undoHandlers) undo(ctx context.Context, req []byte, w io.Writer) error 
 	if err != nil {
 		return err
 	}
-	if !q.DryRun {
-		select {
-		case h.running <- struct{}{}:
-			defer func() { <-h.running }()
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+
+	turn := h.turn(q.DryRun)
+	select {
+	case turn <- struct{}{}:
+		defer func() { <-turn }()
+	case <-ctx.Done():
+		return ctx.Err()
 	}
+
 	r, sent := admin.UndoReport{DryRun: q.DryRun, Live: live, Woke: map[string]uint64{}}, time.Now()
 	if err := h.stopCalls(ctx, &q, &r); err != nil {
 		return err
 	}
+	size := 0
 	send := func(p *meta.UndoProgress) error {
 		r.Version, r.Total, r.Undone, r.Partly, r.Left = p.Version, p.Total, p.Undone, p.Partly, p.Left
 		r.Already, r.Queued, r.OtherOverwritten, r.OtherCalls = p.Already, p.Queued, p.OtherOverwritten, p.OtherCalls
@@ -64,6 +79,7 @@ func (h *undoHandlers) undo(ctx context.Context, req []byte, w io.Writer) error 
 		r.Unrecorded = time.Duration(p.Unrecorded).Seconds()
 		err := writeLine(w, &r)
 		r.Outcomes, sent = nil, time.Now()
+		size = 0
 		return err
 	}
 	p, err := h.meta.Undo(ctx, run, q.DryRun, func(p meta.UndoProgress, o *meta.UndoOutcome) error {
@@ -74,9 +90,10 @@ func (h *undoHandlers) undo(ctx context.Context, req []byte, w io.Writer) error 
 			}
 			if q.All || len(o.Conflicts)+len(o.Narrowed) > 0 {
 				r.Outcomes = append(r.Outcomes, outcomeOf(o))
+				size += reportedSize(o)
 			}
 		}
-		if len(r.Outcomes) < undoReportSize && time.Since(sent) < undoReportEvery {
+		if size < undoReportSize && time.Since(sent) < undoReportEvery {
 			return nil
 		}
 		return send(&p)
@@ -168,10 +185,26 @@ func (h *undoHandlers) storedVersion(ctx context.Context, q *admin.UndoRequest) 
 	return pickVersion(&t, versions, q.Version)
 }
 
+// reportedSize estimates the bytes of an outcome in a report.
+func reportedSize(o *meta.UndoOutcome) int {
+	const perItem = 100
+	size := perItem + len(o.Input)
+	for _, c := range o.Changes {
+		size += perItem + len(c.Path) + len(c.From)
+	}
+	for _, c := range o.Conflicts {
+		size += perItem + len(c.Path) + len(c.Detail) + len(c.Kept)
+	}
+	for _, p := range o.Narrowed {
+		size += perItem + len(p)
+	}
+	return size
+}
+
 func outcomeOf(o *meta.UndoOutcome) admin.UndoOutcome {
 	out := admin.UndoOutcome{
 		Time: time.Unix(0, o.Time), Trigger: o.Trigger, Invocation: uint64(o.Invocation), Undone: o.Undone,
-		Changes: pathChanges(o.Changes), Narrowed: o.Narrowed, Later: o.Later, Input: o.Input,
+		Changes: pathChanges(o.Changes), Narrowed: o.Narrowed, Later: o.Later, Input: o.Input, Unfinished: o.Unfinished,
 	}
 	for _, c := range o.Conflicts {
 		out.Conflicts = append(out.Conflicts,
