@@ -501,9 +501,11 @@ func (t *txn) planUndo(h *Hold, force bool) (list []reversal, err error) {
 		case f.Edited && f.Exists && gone:
 			conflicts = append(conflicts, Conflict{ConflictGone, f.Ino, f.Path, nil})
 			continue
-		case gone && !f.Existed && t.revised(): // a temporary file, which an earlier undo may have revived
+		case gone && !f.Existed && t.revised():
+			// a temporary file, which an earlier undo may have revived
 			continue
-		case gone && intact && f.Edited && n.Edited < h.Num && t.revised(): // undone, and removed again by a redo
+		case gone && intact && f.Edited && n.Edited < h.Num && t.revised():
+			// undone, and removed again by a redo
 		case f.Edited && intact && n.Edited != f.edited && (!force || n.protected()):
 			conflicts = append(conflicts, Conflict{ConflictChanged, f.Ino, f.Path, nil})
 			continue

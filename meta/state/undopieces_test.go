@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/testkit"
 )
 
 // piece proposes a small piece of a record's undo, and reports whether more follow.
@@ -40,6 +41,7 @@ func (s *randomFS) redoPieces(record fs.TxNum, limit int) {
 
 // TestUndoPiecesModel undoes calls in pieces, and redoes them. It also turns back halfway.
 func TestUndoPiecesModel(t *testing.T) {
+	testkit.Slow(t)
 	eachRandomFS(t, func(s *randomFS) {
 		if s.upgrades {
 			s.do(&fs.Upgrade{})
