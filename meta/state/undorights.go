@@ -326,13 +326,20 @@ func (t *txn) lastRights(ino fs.Ino) (rights, error) {
 // wayHasChanged reports whether a name or a directory above it was moved, or one of those was
 // edited, since a record's Tx. former is the path that the name had then, if that is known.
 func (t *txn) wayHasChanged(h *Hold, at nameIn, former string) (bool, error) {
-	if p, err := pathOf(at, t.inode); err != nil || former != "" && p != former {
+	p, err := pathOf(at, t.inode)
+	if err != nil {
 		return true, err
 	}
+	isElsewhere := former != "" && p != former
+
 	for {
 		named, err := t.firstNamed(h, at)
 		if err != nil || named > h.Num {
 			return true, err
+		}
+		// The record's own move of a directory counts only if the undo leaves it in effect.
+		if isElsewhere && named == h.Num && !t.v.Changed(keyName(nil, tagEntry, at.dir, at.name)) {
+			return true, nil
 		}
 
 		dir, err := t.inode(at.dir)

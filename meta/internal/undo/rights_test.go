@@ -366,3 +366,17 @@ func TestNameThatReturnsKeepsItsAge(t *testing.T) {
 		expect(t, c.name, report(list), c.want)
 	}
 }
+
+func TestMoveBackIntoFolderThatTheCallMoved(t *testing.T) {
+	w := newWorld(t)
+	w.program("mkdir /pub; write /pub/a 1; mkdir /priv; mkdir /priv/d; write /priv/d/b 2")
+	w.chmod("/priv", 0o700)
+	w.call("v1", "/in", "mv /pub /open; mv /open/a /priv/a")
+	_, list := w.undo(Request{Trigger: "f", Version: "v1"})
+	expect(t, "the folder returns too", report(list), "")
+
+	w.call("v2", "/in", "mv /priv/d/b /priv/b; mv /priv/d /pub/d")
+	w.program("write /priv/d taken")
+	w.undo(Request{Trigger: "f", Version: "v2", Partial: true})
+	expect(t, "a guest's rights if the folder stays", w.may("/pub/d/b"), "")
+}
