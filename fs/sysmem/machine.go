@@ -11,12 +11,16 @@ import (
 	"syscall"
 
 	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
 )
 
 // A Machine is the memory that a process shares with its children. It is safe for concurrent use.
 type Machine struct {
 	root    string // of the file system
 	cgroups []cgroup
+	// wholeHost says that /proc/meminfo is the kernel's own. In an LXC container, lxcfs replaces it
+	// with the container's share, while the statistics of ZFS stay those of the host.
+	wholeHost bool
 }
 
 // A cgroup is the directory of the process's memory cgroup, or of one above it.
@@ -45,7 +49,10 @@ var (
 func ThisMachine() *Machine { return machineAt("/") }
 
 func machineAt(root string) *Machine {
-	m := &Machine{root: root}
+	var st unix.Statfs_t
+	err := unix.Statfs(filepath.Join(root, "proc/meminfo"), &st)
+	m := &Machine{root: root, wholeHost: err == nil && st.Type == unix.PROC_SUPER_MAGIC}
+
 	mounts := m.read("proc/self/mountinfo")
 	for line := range strings.Lines(m.read("proc/self/cgroup")) {
 		fields := strings.SplitN(strings.TrimSpace(line), ":", 3) // hierarchy, controllers, path
@@ -101,7 +108,7 @@ func (m *Machine) Measure() (total, available int64) {
 	for _, g := range m.cgroups {
 		for _, file := range g.version.limits {
 			limit, err := strconv.ParseInt(strings.TrimSpace(m.read(g.dir, file)), 10, 64)
-			if err != nil || limit >= ram { // "max", or a huge number
+			if err != nil || limit > ram { // "max", or a huge number
 				continue
 			}
 			total = min(total, limit)
@@ -146,6 +153,10 @@ func (m *Machine) ram() (total, available int64) {
 
 // zfsCache returns the bytes that ZFS gives back when memory is short. MemAvailable lacks them.
 func (m *Machine) zfsCache() int64 {
+	if !m.wholeHost {
+		return 0
+	}
+
 	rows := make(map[string]int64)
 	for line := range strings.Lines(m.read("proc/spl/kstat/zfs/arcstats")) {
 		fields := strings.Fields(line) // name, type, value

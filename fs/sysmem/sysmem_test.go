@@ -1,6 +1,7 @@
 package sysmem
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,7 +12,11 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-const mib = 1 << 20
+const (
+	mib = 1 << 20
+	// arcstats describes a cache that can give back a pebibyte.
+	arcstats = "name type data\nc_min 4 100\nsize 4 1125899906842724\nl2_size 4 1\n"
+)
 
 func TestMeasure(t *testing.T) {
 	const (
@@ -35,9 +40,11 @@ func TestMeasure(t *testing.T) {
 			"proc/self/cgroup": "0::/\n", "proc/self/mountinfo": unified, "sys/fs/cgroup/memory.max": "838860800\n",
 			"sys/fs/cgroup/memory.high": "419430400\n", "sys/fs/cgroup/memory.stat": stat,
 		}, 400, 290},
-		"ZFS": {map[string]string{
-			"proc/spl/kstat/zfs/arcstats": "name type data\nc_min 4 104857600\nsize 4 524288000\nl2_size 4 1\n",
-		}, 2048, 1524},
+		"LXC on a host with ZFS": {map[string]string{"proc/spl/kstat/zfs/arcstats": arcstats}, 2048, 1124},
+		"LXC, whose meminfo shows its limit": {map[string]string{
+			"proc/self/cgroup": "0::/\n", "proc/self/mountinfo": unified,
+			"sys/fs/cgroup/memory.max": "2147483648\n", "sys/fs/cgroup/memory.stat": "anon 1073741824\n",
+		}, 2048, 1024},
 		"a limit further up": {map[string]string{
 			"proc/self/cgroup": "0::/unit/node\n", "proc/self/mountinfo": unified,
 			"sys/fs/cgroup/unit/node/memory.max": "max\n",
@@ -67,6 +74,26 @@ func TestMeasure(t *testing.T) {
 		if total != c.total*mib || available != c.available*mib {
 			t.Errorf("%s: %d of %d MiB are available, want %d of %d", name, available/mib, total/mib, c.available, c.total)
 		}
+	}
+}
+
+func TestCacheOfZFSCountsOnItsHost(t *testing.T) {
+	root := t.TempDir()
+	zfs := filepath.Join(root, "proc/spl/kstat/zfs")
+	meminfo := filepath.Join(root, "proc/meminfo")
+	err := errors.Join(
+		os.MkdirAll(zfs, 0o755),
+		os.WriteFile(filepath.Join(zfs, "arcstats"), []byte(arcstats), 0o644),
+		os.Symlink("/proc/version", meminfo), // the kernel's own, also in a container
+	)
+	m := machineAt(root)
+	err = errors.Join(err, os.Remove(meminfo), os.WriteFile(meminfo, []byte("MemAvailable: 1 kB\n"), 0o644))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if _, available := m.Measure(); available != 1<<50+1024 {
+		t.Errorf("%d bytes are available", available)
 	}
 }
 
