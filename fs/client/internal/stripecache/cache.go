@@ -77,6 +77,7 @@ func Open(cfg Config) (*Cache, error) {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.mu.entries = make(map[key]*entry)
 	c.mu.parts = make(map[key][]*entry)
+	c.mu.space.limit = cfg.Size
 	c.mu.fills.init()
 	c.background.Go(c.load)
 	return c, nil

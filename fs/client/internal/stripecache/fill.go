@@ -169,7 +169,7 @@ func (c *Cache) addFillLocked(r *request, k key) *fill {
 func (c *Cache) admitGuessLocked(k key) bool {
 	s := &c.mu.fills
 	price := k.len
-	if c.mu.entries[k] == nil && c.fitsLocked(s.bytes+k.footprint(), 1) {
+	if c.mu.entries[k] == nil && c.mu.space.fits(k, c.mu.space.limit-s.bytes) {
 		price = 0
 	}
 	if s.guesses >= maxGuesses || price > s.allowance {
@@ -226,13 +226,8 @@ func (c *Cache) store(f *fill) {
 	if old != nil {
 		c.discard(old, nil)
 	}
-	if !c.reserve(f.key) {
-		return
-	}
 	e := &entry{file: file{f.key, rand.Uint64()}, epoch: f.epoch}
-	if err := e.write(c.cfg.Dir, f.data, f.testimony); err != nil {
-		c.diskFailed(err)
-		c.remove(e.file)
+	if !c.write(e.file, f) {
 		return
 	}
 	c.mu.Lock()

@@ -13,6 +13,10 @@ const (
 	maxFiles = 1 << 18
 	// diskPause is how long no copy is written after an error of the disk.
 	diskPause = time.Minute
+
+	// The copies leave a tenth of their disk free for others, and at most maxHeadroom bytes.
+	headroomShare = 10
+	maxHeadroom   = 1 << 30
 )
 
 // space is what the files in the directory take, including those that are being written, and those
@@ -21,6 +25,10 @@ type space struct {
 	known bool // the directory has been listed
 	bytes int64
 	files int
+	// unwritten is the part of bytes that is reserved, and that the disk may still count as free.
+	unwritten int64
+	limit     int64 // the last result of measureLimit
+	cramped   bool  // the disk's free space has limited the cache, which was logged
 	// garbage holds the files that could not be removed. The next fill tries again.
 	garbage []file
 	warned  time.Time // when an error was last logged
@@ -34,8 +42,29 @@ func (s *space) add(k key, files int) {
 	s.files += files
 }
 
-func (c *Cache) fitsLocked(bytes int64, files int) bool {
-	return c.mu.space.bytes+bytes <= c.cfg.Size && c.mu.space.files+files <= maxFiles
+// fits reports whether one more copy stays within limit bytes.
+func (s *space) fits(k key, limit int64) bool {
+	return s.bytes+k.footprint() <= limit && s.files < maxFiles
+}
+
+// measureLimit returns the bytes that the copies may take now: Config.Size, or what fits the disk.
+func (c *Cache) measureLimit() (int64, error) {
+	written := c.written()
+	room, err := c.cfg.Dir.Space()
+	if err != nil || room.Total == 0 { // some file systems report no size
+		return c.cfg.Size, err
+	}
+
+	// A copy that was written or removed meanwhile must not count as free space too.
+	written = min(written, c.written())
+	headroom := int64(min(room.Total/headroomShare, maxHeadroom))
+	return min(c.cfg.Size, written+int64(room.Free)-headroom), nil
+}
+
+func (c *Cache) written() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.space.bytes - c.mu.space.unwritten
 }
 
 // load takes over the copies of earlier processes, and removes those that are incomplete or exceed
@@ -71,7 +100,7 @@ func (c *Cache) load() {
 func (c *Cache) adopt(f file, size int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if size != f.size() || c.mu.entries[f.key] != nil || !c.fitsLocked(f.footprint(), 1) {
+	if size != f.size() || c.mu.entries[f.key] != nil || !c.mu.space.fits(f.key, c.cfg.Size) {
 		return false
 	}
 	e := &entry{file: f}
@@ -84,29 +113,96 @@ func (c *Cache) adopt(f file, size int64) bool {
 	return true
 }
 
+// write makes room for a fill's copy, and writes it. It reports whether the file exists.
+func (c *Cache) write(to file, f *fill) bool {
+	if !c.reserve(to.key) {
+		return false
+	}
+
+	err := to.write(c.cfg.Dir, f.data, f.testimony)
+	c.mu.Lock()
+	c.mu.space.unwritten -= to.footprint()
+	copies := c.mu.recent.Len()
+	c.mu.Unlock()
+	if err == nil {
+		return true
+	}
+
+	c.diskFailed(err)
+	c.remove(to)
+	if fs.KindOf(err) == fs.KindNoSpace { // the free space shows neither inodes nor a user's quota
+		for range copies/headroomShare + 1 {
+			c.evict()
+		}
+	}
+	return false
+}
+
 // reserve takes the space for a copy. It evicts the least recently used ones as needed.
 func (c *Cache) reserve(k key) bool {
 	c.mu.Lock()
 	garbage := c.mu.space.garbage
 	c.mu.space.garbage = nil
 	c.mu.Unlock()
-	for removed := c.remove(garbage...); removed; {
-		c.mu.Lock()
-		fits := c.fitsLocked(k.footprint(), 1)
-		oldest := c.mu.recent.Back()
-		if fits {
-			c.mu.space.add(k, 1)
-		}
-		if fits || oldest == nil {
-			c.mu.Unlock()
-			return fits
-		}
-		victim := oldest.Value.(*entry)
-		c.forgetLocked(victim)
-		c.mu.Unlock()
-		removed = c.remove(victim.file)
+	if !c.remove(garbage...) {
+		return false
 	}
-	return false
+
+	limit, err := c.measureLimit()
+	if err != nil {
+		c.diskFailed(err)
+		return false
+	}
+	for !c.tryReserve(k, limit) {
+		if limit < c.cfg.Size {
+			c.warnCramped(limit)
+		}
+		if !c.evict() {
+			return false
+		}
+	}
+	return true
+}
+
+func (c *Cache) tryReserve(k key, limit int64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.space.limit = limit
+	if !c.mu.space.fits(k, limit) {
+		return false
+	}
+
+	c.mu.space.add(k, 1)
+	c.mu.space.unwritten += k.footprint()
+	return true
+}
+
+// evict removes the least recently used copy, and reports whether that has freed space.
+func (c *Cache) evict() bool {
+	c.mu.Lock()
+	oldest := c.mu.recent.Back()
+	if oldest == nil {
+		c.mu.Unlock()
+		return false
+	}
+	victim := oldest.Value.(*entry)
+	c.forgetLocked(victim)
+	c.mu.Unlock()
+
+	return c.remove(victim.file)
+}
+
+// warnCramped logs once that the disk has room for only limit bytes.
+func (c *Cache) warnCramped(limit int64) {
+	c.mu.Lock()
+	logged := c.mu.space.cramped
+	c.mu.space.cramped = true
+	c.mu.Unlock()
+
+	if !logged {
+		c.cfg.Log.Warn("the cache's disk has less room than --cache-size, so the cache stays smaller; "+
+			"free some space there, or lower that flag", "room_mib", max(limit, 0)>>20)
+	}
 }
 
 // forgetLocked drops an entry. If it returns true, the caller must remove the file.
