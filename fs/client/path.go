@@ -80,10 +80,6 @@ func (c *Client) ReadFile(ctx context.Context, ino fs.Ino, limit int64) ([]byte,
 	return b[:n], err
 }
 
-// writeStep is the size of WriteFile's writes. Like a kernel's, they are small enough for the limit
-// set by Stripes.LimitBuffers.
-const writeStep = 1 << 20
-
 // WriteFile creates or overwrites a file and makes it durable. The parent directory must exist.
 func (c *Client) WriteFile(ctx context.Context, cred *fs.Cred, path string, data []byte, mode uint32) error {
 	dir, name, err := c.Parent(ctx, path)
@@ -100,9 +96,7 @@ func (c *Client) WriteFile(ctx context.Context, cred *fs.Cred, path string, data
 	if err != nil {
 		return err
 	}
-	for off := 0; off < len(data) && err == nil; off += writeStep {
-		err = h.WriteAt(ctx, data[off:min(off+writeStep, len(data))], int64(off), false)
-	}
+	err = h.WriteAt(ctx, data, 0, false)
 	if err == nil {
 		err = h.Flush(ctx)
 	}

@@ -23,9 +23,26 @@ func (h *Handle) write(ctx context.Context, p []byte, off int64, atEnd bool, rec
 	if len(p) == 0 {
 		return nil
 	}
+	if !atEnd && off > fs.MaxSize-int64(len(p)) {
+		return fs.E("write", fs.KindTooBig, "", nil)
+	}
 	if err := f.admit(ctx, off, int64(len(p)), atEnd); err != nil {
 		return err
 	}
+
+	for len(p) > fs.MaxStripe {
+		if err := h.writePart(ctx, p[:fs.MaxStripe], off, atEnd, nil); err != nil {
+			return err
+		}
+		p = p[fs.MaxStripe:]
+		off += fs.MaxStripe
+	}
+	return h.writePart(ctx, p, off, atEnd, record)
+}
+
+// writePart is write for at most fs.MaxStripe bytes, for which the smallest budget has room.
+func (h *Handle) writePart(ctx context.Context, p []byte, off int64, atEnd bool, record *startedRecord) error {
+	f := h.f
 	if err := f.separateAppends(ctx, atEnd); err != nil {
 		return err
 	}
@@ -102,17 +119,23 @@ func (h *Handle) reserveAndLock(ctx context.Context, p []byte, off int64, atEnd 
 		}
 		full := len(f.mu.bufs) > 0 && f.mu.bufs[0] != f.mu.cur
 		f.mu.Unlock()
-		reclaim := func(ctx context.Context) (bool, error) { return f.c.reclaim(ctx, f) }
+
+		m.Release(have) // writers that each wait with a part of the memory would wait for each other
+		have = 0
 		if full {
 			err = f.commit(ctx, flushOptions{wait: fs.Accepted, stored: true})
-		} else if err = m.Acquire(ctx, need-have, reclaim); err == nil {
+		} else if err = f.awaitMemory(ctx, need); err == nil {
 			have = need
 		}
 		if err != nil {
-			m.Release(have)
 			return 0, err
 		}
 	}
+}
+
+// awaitMemory acquires buffer memory, and commits open files to free some.
+func (f *file) awaitMemory(ctx context.Context, bytes int64) error {
+	return f.c.budget.Acquire(ctx, bytes, func(ctx context.Context) (bool, error) { return f.c.reclaim(ctx, f) })
 }
 
 // needLocked returns the memory that writeLocked will allocate for p, in bytes.

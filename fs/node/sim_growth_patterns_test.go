@@ -171,12 +171,7 @@ func lastDatabase(n int) []byte {
 func commitToSQLite(s *meteredSite, n int) {
 	ctx := s.Context()
 	db := s.create("db", client.Read|client.Write)
-	size := int64(0)
-	for part := range slices.Chunk(firstDatabase(n), 1<<20) { // the largest write of a mount
-		s.must(db.WriteAt(ctx, part, size, false))
-		size += int64(len(part))
-	}
-	s.must(db.Fsync(ctx))
+	s.must(errors.Join(db.WriteAt(ctx, firstDatabase(n), 0, false), db.Fsync(ctx)))
 	for i := range n {
 		journal := s.create("db-journal", client.Write)
 		s.must(errors.Join(journal.WriteAt(ctx, markedData(-i, pageSize), 0, false), journal.Fsync(ctx)))

@@ -14,7 +14,7 @@ const DefaultBuffers = 128 << 20
 // MinBuffers is the lowest valid limit, in bytes.
 const MinBuffers = 2 * maxWriteMemory
 
-// maxWriteMemory is the most memory that a single write needs, in bytes.
+// maxWriteMemory is the most memory that a write of up to fs.MaxStripe bytes needs.
 const maxWriteMemory = 2 * fs.MaxStripe
 
 // BudgetFor returns the buffer budget for a client of meta. Only a function's own client can commit
@@ -23,7 +23,7 @@ const maxWriteMemory = 2 * fs.MaxStripe
 // mount.
 func (s *Store) BudgetFor(meta fs.Meta) *Budget {
 	if _, function := meta.(fs.Speculation); function {
-		return &Budget{free: s.perFunction, parent: &s.functions}
+		return &Budget{size: s.perFunction, parent: &s.functions}
 	}
 	return &s.budget
 }
@@ -32,9 +32,10 @@ func (s *Store) BudgetFor(meta fs.Meta) *Budget {
 // for concurrent use.
 type Budget struct {
 	parent *Budget // also charged, unless nil; its mutex is locked after mu
+	size   int64   // bytes; constant once the budget is in use
 
 	mu      sync.Mutex
-	free    int64
+	used    int64
 	waiting []*waiter
 }
 
@@ -51,10 +52,10 @@ func (b *Budget) TryAcquire(bytes int64) bool {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.waiting) > 0 || b.free < bytes || b.parent != nil && !b.parent.TryAcquire(bytes) {
+	if len(b.waiting) > 0 || b.used+bytes > b.size || (b.parent != nil && !b.parent.TryAcquire(bytes)) {
 		return false
 	}
-	b.free -= bytes
+	b.used += bytes
 	return true
 }
 
@@ -74,21 +75,29 @@ func (b *Budget) Release(bytes int64) {
 func (b *Budget) releaseOwn(bytes int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.free += bytes
+	b.used -= bytes
 	b.grantLocked()
 }
 
 func (b *Budget) grantLocked() {
-	for len(b.waiting) > 0 && b.free >= b.waiting[0].bytes {
-		b.free -= b.waiting[0].bytes
+	for len(b.waiting) > 0 && b.used+b.waiting[0].bytes <= b.size {
+		b.used += b.waiting[0].bytes
 		close(b.waiting[0].granted)
 		b.waiting = b.waiting[1:]
 	}
 }
 
 // Acquire waits until it can acquire bytes. While it waits it calls reclaim, which tries to free
-// the caller's own buffers and reports whether it did.
+// the caller's own buffers and reports whether it did. It returns KindTooBig at once for more than
+// it can ever grant, since such a request would also block all that follow it.
 func (b *Budget) Acquire(ctx context.Context, bytes int64, reclaim func(context.Context) (bool, error)) error {
+	for limit := b; limit != nil; limit = limit.parent {
+		if bytes > limit.size {
+			return fs.Errorf("write", fs.KindTooBig, "",
+				"it needs %d bytes of write buffers at once, and may have %d; raise --write-buffers", bytes, limit.size)
+		}
+	}
+
 	if err := b.acquireOwn(ctx, bytes, reclaim); err != nil || b.parent == nil {
 		return err
 	}
@@ -156,15 +165,15 @@ const reclaimInterval = 100 * time.Millisecond
 func (s *Store) FreeBuffers() int64 {
 	s.budget.mu.Lock()
 	defer s.budget.mu.Unlock()
-	return s.budget.free
+	return s.budget.size - s.budget.used
 }
 
 // LimitBuffers sets the memory limit for written data that is not yet on disk. The limit must be at
 // least MinBuffers bytes. Call it before any write.
 func (s *Store) LimitBuffers(bytes int64) {
-	s.budget.free = bytes
-	s.functions.free, s.functions.parent = min(bytes*3/4, bytes-maxWriteMemory), &s.budget
-	s.uploads.free, s.uploads.parent = bytes/2, &s.budget
-	s.senders.share = senderShare(s.uploads.free)
+	s.budget.size = bytes
+	s.functions.size, s.functions.parent = min(bytes*3/4, bytes-maxWriteMemory), &s.budget
+	s.uploads.size, s.uploads.parent = bytes/2, &s.budget
+	s.senders.share = senderShare(s.uploads.size)
 	s.perFunction = max(bytes/4, maxWriteMemory)
 }

@@ -1,6 +1,7 @@
 package stripe
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -46,7 +47,7 @@ func (s *Store) Sender(name string) (sender *Sender, done func()) {
 	}
 	sender = all.byName[name]
 	if sender == nil {
-		sender = &Sender{share: Budget{free: all.share, parent: &s.uploads}, spare: make(chan struct{}, 1)}
+		sender = &Sender{share: Budget{size: all.share, parent: &s.uploads}, spare: make(chan struct{}, 1)}
 		all.byName[name] = sender
 	}
 	sender.users++
@@ -104,7 +105,7 @@ func (s *Sender) Acquire(ctx context.Context, bytes int64, starved bool) (Lease,
 	case hasSpare:
 		return spare, nil
 	case err != nil:
-		return Lease{}, context.Cause(ctx)
+		return Lease{}, cmp.Or(context.Cause(ctx), err)
 	}
 	return Lease{s, bytes}, nil
 }
