@@ -128,7 +128,7 @@ var allowed = map[string]string{
 	"triggers/internal/calllog":  "fs fs/client ./logstore ./registry",
 	"triggers/internal/admit":    "fs fs/client triggers/script ./gate ./host ./registry ./sched ./wait",
 	"triggers/internal/run": `fs fs/acl fs/client triggers/script triggers/wake triggers/worker
-		./buildfile ./buildstore ./calllog ./chain ./egress ./gate ./host ./registry ./tail ./usage ./wait`,
+		./buildstore ./calllog ./chain ./egress ./gate ./host ./registry ./tail ./usage ./wait`,
 	"triggers/internal/usage": "fs triggers/script triggers/wake",
 	"triggers/internal/watch": "fs triggers/script ./admit ./chain ./gate ./registry",
 	"triggers/internal/dispatch": `fs triggers/script triggers/wake triggers/worker

@@ -57,7 +57,7 @@ type Result struct {
 // Attach returns a copy of a compiled function that a worker.Pool can run. It must have the files
 // of r, with any values.
 func (r *Result) Attach(prog *script.Program) (*script.Program, error) {
-	return buildfile.Attach(prog, r.Content)
+	return buildfile.Attach(prog, bytes.NewReader(r.Content))
 }
 
 // patience is how long the compiler may run before the Log says so.

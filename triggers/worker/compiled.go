@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/fs/sysmem"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -32,10 +33,7 @@ func NewExecutable(code io.Reader) (*Executable, error) {
 		return nil, err
 	}
 
-	n, err := io.Copy(f, io.LimitReader(code, script.MaxExecutable+1))
-	if n > script.MaxExecutable {
-		err = fmt.Errorf("the executable is larger than %s", formatSize(script.MaxExecutable))
-	}
+	err = copyCode(f, code, sysmem.ThisMachine().Measure)
 	const seals = unix.F_SEAL_SEAL | unix.F_SEAL_SHRINK | unix.F_SEAL_GROW | unix.F_SEAL_WRITE
 	if err == nil {
 		err = f.Chmod(0o111)
@@ -47,6 +45,32 @@ func NewExecutable(code io.Reader) (*Executable, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	return &Executable{f}, nil
+}
+
+// ErrNoRoomForCode is the error of an executable that would exhaust the machine's memory.
+var ErrNoRoomForCode = errors.New("the executable does not fit into the free memory")
+
+// codeStep is how much of an executable is copied between two checks of the memory, in bytes.
+const codeStep = 16 << 20
+
+// copyCode copies an executable into memory, where the kernel cannot evict it.
+func copyCode(to io.Writer, code io.Reader, measure func() (total, available int64)) error {
+	for size := int64(0); ; {
+		n, err := io.CopyN(to, code, codeStep)
+		size += n
+		switch {
+		case size > script.MaxExecutable:
+			return fmt.Errorf("the executable is larger than %s", formatSize(script.MaxExecutable))
+		case err == io.EOF:
+			return nil
+		case err != nil:
+			return err
+		}
+
+		if total, available := measure(); total > 0 && available < 2*codeStep {
+			return ErrNoRoomForCode
+		}
+	}
 }
 
 func newExecutableFile() (*os.File, error) {

@@ -3,10 +3,12 @@
 package buildfile
 
 import (
-	"bytes"
+	"cmp"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"runtime"
 	"slices"
 
@@ -51,52 +53,68 @@ func Pack(b *script.Build, executables map[string][]byte) ([]byte, error) {
 
 func sum(part []byte) string { return fmt.Sprintf("%x", sha256.Sum256(part)) }
 
-// split returns the parts of a file by architecture, or ErrDamaged.
-func split(b *script.Build, content []byte) (map[string][]byte, error) {
-	rest, ok := bytes.CutPrefix(content, []byte(b.Head()))
-	if !ok || int64(len(content)) != b.Size() {
-		return nil, ErrDamaged
+// readParts passes each part of a file to use, which need not read all of it. It returns ErrDamaged
+// unless content is the file of b. So a part can be trusted only once readParts has succeeded.
+func readParts(b *script.Build, content io.Reader, use func(arch string, part io.Reader) error) error {
+	head, err := io.ReadAll(io.LimitReader(content, int64(len(b.Head()))))
+	if err != nil || string(head) != b.Head() {
+		return cmp.Or(err, ErrDamaged)
 	}
 
-	parts := map[string][]byte{}
 	for _, p := range b.Parts {
-		parts[p.Arch], rest = rest[:p.Size], rest[p.Size:]
-		if sum(parts[p.Arch]) != p.SHA256 {
-			return nil, ErrDamaged
+		hash := sha256.New()
+		part := &io.LimitedReader{R: content, N: p.Size}
+		unusable := use(p.Arch, io.TeeReader(part, hash))
+		if _, err := io.Copy(hash, part); err != nil {
+			return err
+		}
+		if part.N > 0 || hex.EncodeToString(hash.Sum(nil)) != p.SHA256 {
+			return ErrDamaged
+		}
+		if unusable != nil {
+			return unusable
 		}
 	}
-	return parts, nil
+
+	if _, err := io.ReadFull(content, make([]byte, 1)); err != io.EOF {
+		return cmp.Or(err, ErrDamaged)
+	}
+	return nil
 }
 
-// Verify returns ErrDamaged unless content is the file of b.
-func Verify(b *script.Build, content []byte) error {
-	_, err := split(b, content)
-	return err
+// Verify reads content to its end, and returns ErrDamaged unless it is the file of b.
+func Verify(b *script.Build, content io.Reader) error {
+	return readParts(b, content, func(string, io.Reader) error { return nil })
 }
 
 // Attach returns a copy of a compiled function that has its executable for this machine. content is
 // the file of its build.
-func Attach(prog *script.Program, content []byte) (*script.Program, error) {
-	parts, err := split(prog.Spec.Build, content)
-	if err != nil {
-		return nil, err
+func Attach(prog *script.Program, content io.Reader) (*script.Program, error) {
+	var executable *worker.Executable
+	err := readParts(prog.Spec.Build, content, func(arch string, part io.Reader) (err error) {
+		if arch == runtime.GOARCH {
+			executable, err = unpack(part)
+		}
+		return err
+	})
+	if executable == nil {
+		return nil, cmp.Or(err, fmt.Errorf("it has no executable for %s", runtime.GOARCH))
 	}
-	part, ok := parts[runtime.GOARCH]
-	if !ok {
-		return nil, fmt.Errorf("it has no executable for %s", runtime.GOARCH)
-	}
-
-	code, err := zstd.NewReader(bytes.NewReader(part), zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window))
 	if err != nil {
-		return nil, err
-	}
-	defer code.Close()
-	executable, err := worker.NewExecutable(code)
-	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, executable.Close())
 	}
 
 	attached := *prog
 	attached.Executable = executable
 	return &attached, nil
+}
+
+func unpack(part io.Reader) (*worker.Executable, error) {
+	code, err := zstd.NewReader(part, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window))
+	if err != nil {
+		return nil, err
+	}
+	defer code.Close()
+
+	return worker.NewExecutable(code)
 }

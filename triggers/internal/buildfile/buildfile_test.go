@@ -3,6 +3,7 @@ package buildfile
 import (
 	"bytes"
 	"encoding/hex"
+	"errors"
 	"slices"
 	"testing"
 
@@ -22,6 +23,8 @@ func headOf(content []byte) *script.Build {
 	return script.ParseBuild(string(line) + "\n")
 }
 
+func verify(b *script.Build, content []byte) error { return Verify(b, bytes.NewReader(content)) }
+
 func TestGoldenAndNewBuildsAttach(t *testing.T) {
 	packed, err := Pack(&script.Build{Source: "s", Protocol: 1, Go: "go1.26.0"},
 		map[string][]byte{"amd64": []byte("amd64"), "arm64": []byte("arm64")})
@@ -34,7 +37,7 @@ func TestGoldenAndNewBuildsAttach(t *testing.T) {
 		if b == nil || b.Source != "s" || len(b.Parts) != 2 {
 			t.Fatalf("%q begins with %+v", content, b)
 		}
-		prog, err := Attach(&script.Program{Spec: &script.Spec{Build: b}}, content)
+		prog, err := Attach(&script.Program{Spec: &script.Spec{Build: b}}, bytes.NewReader(content))
 		if err != nil || prog.Executable == nil {
 			t.Errorf("%q: %v", content, err)
 		}
@@ -46,11 +49,14 @@ func TestEveryDamageIsNoticed(t *testing.T) {
 	for i := range golden {
 		flipped := slices.Clone(golden)
 		flipped[i] ^= 1
-		if Verify(b, flipped) == nil || Verify(b, golden[:i]) == nil {
+		if verify(b, flipped) == nil || verify(b, golden[:i]) == nil {
 			t.Errorf("a change at byte %d passes", i)
 		}
+		if _, err := Attach(&script.Program{Spec: &script.Spec{Build: b}}, bytes.NewReader(flipped)); !errors.Is(err, ErrDamaged) {
+			t.Errorf("attaching after a change at byte %d: %v", i, err)
+		}
 	}
-	if Verify(b, append(slices.Clone(golden), 0)) == nil {
+	if verify(b, append(slices.Clone(golden), 0)) == nil {
 		t.Error("a longer file passes")
 	}
 }
@@ -59,7 +65,7 @@ func FuzzVerify(f *testing.F) {
 	f.Add(golden)
 	f.Fuzz(func(t *testing.T, content []byte) {
 		b := headOf(content)
-		if b != nil && Verify(b, content) == nil && b.Size() != int64(len(content)) {
+		if b != nil && verify(b, content) == nil && b.Size() != int64(len(content)) {
 			t.Errorf("%d bytes pass for %d", len(content), b.Size())
 		}
 	})

@@ -7,10 +7,12 @@
 package buildstore
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"slices"
 	"strings"
@@ -56,30 +58,66 @@ func (s *Store) find(ctx context.Context, names ...string) (fs.Attr, error) {
 	return dir, err
 }
 
+// Check returns ErrMissing unless the store has a build whole.
+func (s *Store) Check(ctx context.Context, function string, b *script.Build) error {
+	return s.read(ctx, function, b, func(r io.Reader) error { return buildfile.Verify(b, r) })
+}
+
 // Read returns the content of a build's file.
 func (s *Store) Read(ctx context.Context, function string, b *script.Build) ([]byte, error) {
+	var content bytes.Buffer
+	err := s.read(ctx, function, b, func(r io.Reader) error {
+		content.Grow(int(b.Size()))
+		return buildfile.Verify(b, io.TeeReader(r, &content))
+	})
+	if err != nil {
+		return nil, err
+	}
+	return content.Bytes(), nil
+}
+
+// Attach is buildfile.Attach for a stored build. unusable says why this node cannot run the build,
+// and err why it cannot tell.
+func (s *Store) Attach(ctx context.Context, prog *script.Program) (attached *script.Program, unusable, err error) {
+	err = s.read(ctx, prog.Spec.Name, prog.Spec.Build, func(r io.Reader) error {
+		attached, unusable = buildfile.Attach(prog, r)
+		return nil
+	})
+	switch {
+	case errors.Is(err, ErrMissing):
+		return nil, err, nil
+	case err != nil:
+		return nil, nil, err
+	case errors.Is(unusable, buildfile.ErrDamaged):
+		return nil, ErrMissing, nil
+	}
+	return attached, unusable, nil
+}
+
+// read passes a stored build to use, which must verify it.
+func (s *Store) read(ctx context.Context, function string, b *script.Build, use func(io.Reader) error) error {
 	a, err := s.find(ctx, function)
 	if err == nil {
 		a, err = s.Client.Meta().Lookup(ctx, a.Ino, b.ID())
 	}
-	if fs.KindOf(err) == fs.KindNotFound || err == nil && (!a.IsRegular() || a.Size != b.Size()) {
-		return nil, ErrMissing
+	if fs.KindOf(err) == fs.KindNotFound || (err == nil && (!a.IsRegular() || a.Size != b.Size())) {
+		return ErrMissing
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
 
-	s.Client.Changed(fs.Change{Ino: a.Ino, Data: true})
-	content, err := s.Client.ReadFile(ctx, a.Ino, b.Size())
+	var failed error
+	err = s.readFile(ctx, a.Ino, func(r io.Reader) { failed = use(r) })
 	switch {
 	case fs.Undecided(err) || ctx.Err() != nil:
-		return nil, cmp.Or(err, ctx.Err())
+		return cmp.Or(err, ctx.Err())
 	case err != nil:
-		return nil, fmt.Errorf("%w: %v", ErrMissing, err)
-	case buildfile.Verify(b, content) != nil:
-		return nil, ErrMissing
+		return fmt.Errorf("%w: %v", ErrMissing, err)
+	case errors.Is(failed, buildfile.ErrDamaged):
+		return ErrMissing
 	}
-	return content, nil
+	return failed
 }
 
 // List returns the store's folders on the way to a function's builds, and those builds.
@@ -118,11 +156,16 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// Write stores a build, for the function's owner alone to read. It then deletes the oldest builds
-// of the function, except live, which may be nil.
-func (s *Store) Write(ctx context.Context, function string, b *script.Build, content []byte, owner fs.Cred,
+// Write stores a copy of the file saved, for the function's owner alone to read. It then deletes
+// the oldest builds of the function, except live, which may be nil. It returns buildfile.ErrDamaged
+// unless saved has the build b.
+func (s *Store) Write(ctx context.Context, function string, b *script.Build, saved fs.Ino, owner fs.Cred,
 	live *script.Build,
 ) error {
+	if err := s.copyBuild(ctx, io.Discard, b, saved); err != nil { // it may still be arriving
+		return err
+	}
+
 	dir, err := s.Client.Resolve(ctx, fs.ScriptDir, true)
 	for _, name := range []string{path.Base(Dir), function} {
 		if err != nil {
@@ -141,12 +184,13 @@ func (s *Store) Write(ctx context.Context, function string, b *script.Build, con
 	if err != nil {
 		return err
 	}
-	err = h.WriteAt(ctx, content, 0, false)
+	err = s.copyBuild(ctx, &stream{ctx: ctx, h: h}, b, saved)
 	if err == nil {
 		err = h.Fsync(ctx)
 	}
 	if err := cmp.Or(err, h.Release(ctx)); err != nil {
-		return err
+		_, kept := s.Client.Unlink(ctx, root, dir.Ino, b.ID(), false)
+		return errors.Join(err, ignoreMissing(kept))
 	}
 	if err := s.chown(ctx, h.Ino(), &owner); err != nil {
 		return err
@@ -155,6 +199,16 @@ func (s *Store) Write(ctx context.Context, function string, b *script.Build, con
 	return s.remove(ctx, function, func(age int, id string) bool {
 		return age >= Kept && id != b.ID() && (live == nil || id != live.ID())
 	})
+}
+
+// copyBuild copies a file, and returns buildfile.ErrDamaged unless it has the build b.
+func (s *Store) copyBuild(ctx context.Context, to io.Writer, b *script.Build, from fs.Ino) error {
+	var failed error
+	err := s.readFile(ctx, from, func(r io.Reader) { failed = buildfile.Verify(b, io.TeeReader(r, to)) })
+	if fs.KindOf(err) == fs.KindNotFound {
+		return buildfile.ErrDamaged
+	}
+	return cmp.Or(err, failed)
 }
 
 func (s *Store) chown(ctx context.Context, ino fs.Ino, to *fs.Cred) error {

@@ -40,7 +40,10 @@ func write(t *testing.T, s *Store, function string, number int, live *script.Bui
 	b := &script.Build{Protocol: 1}
 	content, err := buildfile.Pack(b, map[string][]byte{"amd64": fmt.Append(nil, number)})
 	must(t, err)
-	must(t, s.Write(t.Context(), function, b, content, fs.Cred{UID: 7, GID: 7}, live))
+	must(t, s.Client.WriteFile(t.Context(), root, "/saved", content, 0o644))
+	saved, err := s.Client.Resolve(t.Context(), "/saved", false)
+	must(t, err)
+	must(t, s.Write(t.Context(), function, b, saved.Ino, fs.Cred{UID: 7, GID: 7}, live))
 	return b
 }
 

@@ -46,25 +46,21 @@ func (d *Deployer) keepBuild(ctx context.Context, f sources, spec *script.Spec, 
 		return nil, nil
 	}
 	store := d.builds()
-	if _, err := store.Read(ctx, spec.Name, spec.Build); !errors.Is(err, buildstore.ErrMissing) {
+	if err := store.Check(ctx, spec.Name, spec.Build); !errors.Is(err, buildstore.ErrMissing) {
 		return nil, err
 	}
 
 	at := script.BuildFile(strings.TrimSuffix(f[0].path, ".go"))
 	saved := f[slices.IndexFunc(f, func(x file) bool { return x.path == at })].attr.Ino
-	d.c.Changed(fs.Change{Ino: saved, Data: true})
-	content, err := d.c.ReadFile(ctx, saved, spec.Build.Size())
-	changed := fs.KindOf(err) == fs.KindTooBig || fs.KindOf(err) == fs.KindNotFound
-	if changed || err == nil && buildfile.Verify(spec.Build, content) != nil {
-		return fmt.Errorf("%s: %w; copy it again, or run `wakefs function build`", path.Base(at), buildfile.ErrDamaged), nil
-	}
-
 	var live *script.Build
-	if err == nil && old != nil && old.Version != "" {
+	if old != nil && old.Version != "" {
 		live, err = d.buildOf(ctx, old.Name, old.Version)
 	}
 	if err == nil {
-		err = store.Write(ctx, spec.Name, spec.Build, content, owner, live)
+		err = store.Write(ctx, spec.Name, spec.Build, saved, owner, live)
+	}
+	if errors.Is(err, buildfile.ErrDamaged) {
+		return fmt.Errorf("%s: %w; copy it again, or run `wakefs function build`", path.Base(at), err), nil
 	}
 	if kind := fs.KindOf(err); kind == fs.KindNoSpace || kind == fs.KindQuota || kind == fs.KindCorrupt {
 		return fmt.Errorf("cannot store its build in %s: %w; make room, and save the script again", buildstore.Dir, err), nil
@@ -97,7 +93,7 @@ func (d *Deployer) StoredBuild(ctx context.Context, name string, b *script.Build
 func (d *Deployer) CheckStoredBuild(ctx context.Context, name, version string) error {
 	b, err := d.buildOf(ctx, name, version)
 	if b != nil {
-		_, err = d.StoredBuild(ctx, name, b)
+		err = d.builds().Check(ctx, name, b)
 	}
 	if errors.Is(err, buildstore.ErrMissing) {
 		return fs.Errorf("rollback", fs.KindNotFound, name, "version %.10s: %v; only the last %d are kept, so build "+

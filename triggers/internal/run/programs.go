@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/triggers/internal/buildfile"
 	"github.com/wakefs/wakefs/triggers/internal/buildstore"
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 // programs is a node's cache of compiled functions. Each version is compiled once, on its first
@@ -84,20 +84,19 @@ func (r *Runner) Runnable(ctx context.Context, prog *script.Program) (*script.Pr
 
 	attached, err := r.executables.get(version{spec.Name, spec.Version}, time.Now(), func() (*script.Program, error) {
 		store := buildstore.Store{Client: client.New(client.Options{Meta: r.o.Meta, Stripes: r.o.Stripes, Clock: r.o.Clock})}
-		content, err := store.Read(ctx, spec.Name, spec.Build)
-		if errors.Is(err, buildstore.ErrMissing) {
-			return nil, err
-		}
+		attached, unusable, err := store.Attach(ctx, prog)
 		if err != nil {
 			return nil, &FailoverError{Err: err}
 		}
-		return buildfile.Attach(prog, content)
+		return attached, unusable
 	})
 	if err == nil || errors.As(err, new(*FailoverError)) {
 		return attached, err
 	}
-	return nil, &FunctionError{
-		Msg:        fmt.Sprintf("cannot load its build: %v; run `wakefs function build`, and save the function again", err),
-		RetryAfter: missingBuildRetry,
+
+	advice := "run `wakefs function build`, and save the function again"
+	if errors.Is(err, worker.ErrNoRoomForCode) {
+		advice = "give the node's machine more memory, or embed less in the function"
 	}
+	return nil, &FunctionError{Msg: fmt.Sprintf("cannot load its build: %v; %s", err, advice), RetryAfter: missingBuildRetry}
 }

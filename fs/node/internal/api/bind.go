@@ -51,6 +51,8 @@ type Parts struct {
 	Disks    DiskParts
 	Offsite  *offsite.Service
 
+	SpareMemory int64 // bytes that the machine has beyond --memory; 0 if unknown
+
 	Functions *functions.Service
 	User      fs.Cred // who runs the node
 	Grants    *grants.Store
@@ -123,7 +125,7 @@ func (s *Server) Bind(p Parts) {
 		activity: new(activity.Record), held: p.Meta.HeldFiles, installing: new(nameLocks), leading: p.Functions.Leading,
 		strayNotes: p.Meta.Strays,
 		secrets:    p.Functions.Secrets, grants: p.Grants, inheritance: new(inheritance),
-		awaitCaches: p.Meta.AwaitCaches, staged: new(stagedBuilds),
+		awaitCaches: p.Meta.AwaitCaches, staged: &stagedBuilds{memory: p.SpareMemory},
 		installer: install.Installer{
 			Meta: p.Session, Stripes: p.Files.Stripes(), Clock: p.Clock, Owner: p.User, Inlined: p.Janitor.QueuePacking,
 		},

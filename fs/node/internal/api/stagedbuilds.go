@@ -1,6 +1,8 @@
 package api
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -15,9 +17,16 @@ import (
 // stagedBuilds holds the builds that commands have sent ahead of an installation, because they do
 // not fit into one message. The deployer checks their hashes, as for any saved build.
 type stagedBuilds struct {
+	memory int64 // bytes that the machine has beyond --memory; 0 if unknown
+
 	mu   sync.Mutex // a leaf lock
-	byID map[string][]byte
-	size int // of all, in bytes
+	byID map[string]*stagedBuild
+	size int64 // of all, once they are complete, in bytes
+}
+
+type stagedBuild struct {
+	content []byte // its capacity is the size of the build
+	expiry  *time.Timer
 }
 
 const (
@@ -28,29 +37,69 @@ const (
 )
 
 func (h *triggerHandlers) stageBuild(_ context.Context, q admin.BuildPiece) (admin.None, error) {
-	s := h.staged
-	if q.Offset == 0 {
-		s.take(q.ID)
-		time.AfterFunc(keepStaged, func() { s.take(q.ID) })
-	}
+	return admin.None{}, h.staged.add(q)
+}
 
+func (s *stagedBuilds) add(q admin.BuildPiece) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	had := s.byID[q.ID]
-	switch {
-	case q.Offset < 0 || q.Offset > len(had):
-		return admin.None{}, errNotStaged
-	case s.size+len(q.Data) > maxStaged:
-		return admin.None{}, fs.Errorf("install", fs.KindNoSpace, "", "other builds are being installed; try again later")
+
+	if q.Offset == 0 {
+		if err := s.beginLocked(q); err != nil {
+			return err
+		}
+	}
+	b := s.byID[q.ID]
+	if b == nil || q.Offset < 0 || q.Offset > len(b.content) {
+		return errNotStaged
+	}
+	if q.Offset+len(q.Data) > cap(b.content) {
+		return errDamagedBuild
+	}
+
+	b.content = append(b.content[:q.Offset], q.Data...)
+	return nil
+}
+
+// beginLocked takes all the memory for a build, whose first piece states its size.
+func (s *stagedBuilds) beginLocked(first admin.BuildPiece) error {
+	head, _, _ := bytes.Cut(first.Data, []byte("\n"))
+	b := script.ParseBuild(string(head) + "\n")
+	if b == nil {
+		return errDamagedBuild
+	}
+	if err := s.checkFits(b); err != nil {
+		return err
+	}
+
+	s.takeLocked(first.ID)
+	if s.size+b.Size() > s.limit() {
+		return fs.Errorf("install", fs.KindNoSpace, "", "other builds are being installed; try again later")
 	}
 
 	if s.byID == nil {
-		s.byID = make(map[string][]byte)
+		s.byID = make(map[string]*stagedBuild)
 	}
-	s.byID[q.ID] = append(had[:q.Offset], q.Data...)
-	s.size += len(s.byID[q.ID]) - len(had)
-	return admin.None{}, nil
+	id := first.ID
+	s.byID[id] = &stagedBuild{make([]byte, 0, b.Size()), time.AfterFunc(keepStaged, func() { s.take(id) })}
+	s.size += b.Size()
+	return nil
 }
+
+// limit returns the bytes that builds may take. The other half of the memory is for their
+// executables.
+func (s *stagedBuilds) limit() int64 { return min(cmp.Or(s.memory/2, maxStaged), maxStaged) }
+
+// checkFits refuses a build that the node can never hold in memory.
+func (s *stagedBuilds) checkFits(b *script.Build) error {
+	if b.Size() <= s.limit() {
+		return nil
+	}
+	return fs.Errorf("install", fs.KindTooBig, "", "the build has %d MiB, and the node has memory to install %d MiB; "+
+		"build for one processor with --arch, or copy the function's folder into /triggers", b.Size()>>20, s.limit()>>20)
+}
+
+var errDamagedBuild = fs.Errorf("install", fs.KindInvalid, "", "the function's build is damaged; run the command again")
 
 var errNotStaged = fs.Errorf("install", fs.KindNotFound, "",
 	"the node does not have the function's build, perhaps because the leader has changed; run the command again")
@@ -60,10 +109,19 @@ func (s *stagedBuilds) take(id string) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	content := s.byID[id]
+	return s.takeLocked(id)
+}
+
+func (s *stagedBuilds) takeLocked(id string) []byte {
+	b := s.byID[id]
+	if b == nil {
+		return nil
+	}
+
+	b.expiry.Stop()
 	delete(s.byID, id)
-	s.size -= len(content)
-	return content
+	s.size -= int64(cap(b.content))
+	return b.content
 }
 
 // buildsFor returns the install.Installer.Build of one request: it finds a build that was staged,
@@ -78,6 +136,9 @@ func (h *triggerHandlers) buildsFor() func(context.Context, string, *script.Buil
 			return content, nil
 		}
 
+		if err := h.staged.checkFits(b); err != nil {
+			return nil, err
+		}
 		content, err := h.deployer().StoredBuild(ctx, name, b)
 		if errors.Is(err, triggers.ErrNoBuild) {
 			return nil, errNotStaged
