@@ -172,7 +172,7 @@ func (p *part) Read(b []byte) (int, error) { return p.in.Read(b) }
 // ReadByte implements io.ByteReader.
 func (p *part) ReadByte() (byte, error) {
 	p.size++
-	if p.size > maxText {
+	if p.size > maxText+1 { // a text ends with the first byte of the next tag
 		return 0, errLongText
 	}
 	return p.in.ReadByte()
