@@ -2,9 +2,9 @@ package node
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -168,7 +168,11 @@ func (c *Config) scratch(dir string) (string, error) {
 	if c.Mount != "" && checkNesting(dir, c.Mount) != nil {
 		return "", badConfig("--scratch %s overlaps the mount; give a folder on a local disk", dir)
 	}
-	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+	info, err := worker.StatSetting(dir)
+	if errors.Is(err, worker.ErrPathHangs) {
+		return "", fmt.Errorf("--scratch: %w", err)
+	}
+	if err != nil || !info.IsDir() {
 		return "", badConfig("--scratch %s: there is no such folder; create it, best on a disk of its own", dir)
 	}
 	return filepath.Abs(dir)
@@ -186,6 +190,9 @@ func (c *Config) allowed() grants.Settings {
 // given disks, where they could read every user's data.
 func (c *Config) programs(s grants.Settings, disks []string) (*worker.Programs, error) {
 	programs, err := worker.AllowPrograms(s.Run, s.RunPath)
+	if errors.Is(err, worker.ErrPathHangs) { // after a ConfigError, systemd would not try again
+		return nil, err
+	}
 	if err != nil {
 		return nil, badConfig("%w", err)
 	}
@@ -202,7 +209,11 @@ func (c *Config) programs(s grants.Settings, disks []string) (*worker.Programs, 
 		if dir == "" {
 			continue
 		}
-		if shown := programs.Exposes(dir); shown != "" {
+		shown, err := programs.Exposure(dir)
+		if err != nil {
+			return nil, err
+		}
+		if shown != "" {
 			setting := "--run-path"
 			if s.Paths[shown] != "" {
 				setting = "path in the function"

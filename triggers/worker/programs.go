@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/wakefs/wakefs/triggers/internal/command"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -102,7 +101,17 @@ func Needs(spec *script.Spec) []string {
 }
 
 // Exposes returns the path through which programs could read some of dir, or "" if there is none.
-func (p *Programs) Exposes(dir string) string { return p.policy.Exposes(dir) }
+// It returns dir itself if it cannot tell.
+func (p *Programs) Exposes(dir string) string {
+	shown, err := p.Exposure(dir)
+	if err != nil {
+		return dir
+	}
+	return shown
+}
+
+// Exposure is like Exposes, but returns ErrPathHangs if it cannot tell.
+func (p *Programs) Exposure(dir string) (string, error) { return p.policy.Exposes(dir) }
 
 // CheckProgram returns why a script that declares paths could not start an allowed program, which
 // is NAME or NAME=FILE, or nil.
@@ -131,10 +140,7 @@ type launcher struct {
 	command.Launcher
 	noCgroup error // why there is no cgroup
 
-	mu     sync.Mutex // held during a probe
-	probed time.Time
-	layers []string
-	err    error
+	test sandboxTest
 }
 
 func newLauncher(o *Options, s *spawner) *launcher {
@@ -162,20 +168,6 @@ func (p *Pool) SetPrograms(programs *Programs) {
 	next.Kept.Clear()
 }
 
-// reprobeAfter is how long the failure of a probe is remembered.
-const reprobeAfter = 10 * time.Second
-
-// probe tests the sandbox until it has worked once.
-func (l *launcher) probe() ([]string, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.layers == nil && time.Since(l.probed) > reprobeAfter {
-		l.layers, l.err = l.Probe()
-		l.probed = time.Now()
-	}
-	return slices.Clone(l.layers), l.err
-}
-
 // ProgramStatus tests the sandbox for programs if any is allowed, and looks for each.
 func (p *Pool) ProgramStatus() ProgramStatus {
 	l := p.launcher.Load()
@@ -195,7 +187,7 @@ func (p *Pool) ProgramStatus() ProgramStatus {
 	for at, err := range l.Policy.Paths() {
 		st.Declared[GrantPath+at] = err
 	}
-	st.Layers, st.Err = l.probe()
+	st.Layers, st.Err = l.test.result(l.Probe, l.Policy.CheckShared)
 	if st.Err != nil {
 		return st
 	}

@@ -3,6 +3,7 @@ package trial
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path"
@@ -56,7 +57,10 @@ func allowDeclared(programs *worker.Programs, spec *script.Spec) error {
 
 	targets := make(map[string]string)
 	for _, at := range spec.NodePaths {
-		target, err := filepath.EvalSymlinks(at)
+		target, err := worker.ResolvePath(at)
+		if errors.Is(err, worker.ErrPathHangs) {
+			return err
+		}
 		if err != nil {
 			return fmt.Errorf("the function needs %s; install that on this machine: %w", at, err)
 		}

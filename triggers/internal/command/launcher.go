@@ -124,7 +124,7 @@ func (l *Launcher) Start(spec *Spec, call Call) (*Process, error) {
 
 // blameHanging makes a path that does not answer the node's fault, so that the call waits for it.
 func blameHanging(err error) error {
-	if errors.Is(err, errHangs) {
+	if errors.Is(err, ErrHangs) {
 		return &SandboxError{err}
 	}
 	return err

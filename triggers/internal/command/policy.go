@@ -79,7 +79,7 @@ func NewPolicy(programs, paths []string) (*Policy, error) {
 			return nil, fmt.Errorf("--run-path %w", err)
 		}
 		clean := filepath.Clean(at)
-		if _, err := os.Stat(clean); err != nil {
+		if _, err := StatSetting(clean); err != nil {
 			return nil, fmt.Errorf("--run-path: %w", err)
 		}
 		p.paths = append(p.paths, clean)
@@ -199,24 +199,37 @@ func (p *Policy) shows(path string) bool {
 }
 
 // Exposes returns the path through which programs could read some of dir, or "" if there is none.
-func (p *Policy) Exposes(dir string) string {
-	dir = resolved(dir)
+// It returns ErrHangs if it cannot tell.
+func (p *Policy) Exposes(dir string) (string, error) {
+	dir, err := resolvedSetting(dir)
+	if err != nil {
+		return "", err
+	}
+
 	overlaps := func(shown string) bool { return within(dir, shown) || within(shown, dir) }
 	for at, target := range p.declared.Paths {
 		if overlaps(at) || overlaps(target) {
-			return at
+			return at, nil
 		}
 	}
 
 	if !p.AllowsAny() {
-		return ""
+		return "", nil
 	}
 	for _, b := range p.binds(false) {
-		if overlaps(resolved(b.Path)) {
-			return b.Path
+		target, err := resolvedSetting(b.Path)
+		if err != nil {
+			return "", err
+		}
+		if overlaps(target) {
+			return b.Path, nil
 		}
 	}
-	return ""
+	return "", nil
+}
+
+func resolvedSetting(path string) (string, error) {
+	return knownTargets.lookAt(path, func() (string, error) { return resolved(path), nil })
 }
 
 // resolved returns an absolute path without symbolic links. Its end need not exist.
@@ -278,5 +291,5 @@ func (p *Policy) bind(at string) (b sandboxinit.Bind, exists bool) {
 	}
 
 	// The init process may wait for a path that hangs, since it can be killed.
-	return b, err == nil || errors.Is(err, errHangs)
+	return b, err == nil || errors.Is(err, ErrHangs)
 }

@@ -71,8 +71,8 @@ func TestPolicy(t *testing.T) {
 	for data, want := range map[string]string{
 		dir + "/new/data": link, filepath.Dir(dir): link, dir + "2": "", "/bin/wakefs": "/bin",
 	} {
-		if got := p.Exposes(data); got != want {
-			t.Errorf("Exposes(%s) = %q, want %q", data, got, want)
+		if got, err := p.Exposes(data); got != want || err != nil {
+			t.Errorf("Exposes(%s) = %q, %v, want %q", data, got, err, want)
 		}
 	}
 }

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/worker"
 )
 
 // AskedBy returns the rights that a script needs on any node. Paths have no target, and scratch
@@ -91,7 +91,10 @@ func (s *Store) Plan(spec *script.Spec, owner uint32, scratch string) (plan admi
 func locate(r *admin.Right, scratch string) error {
 	switch r.Kind {
 	case admin.GrantPath:
-		target, err := filepath.EvalSymlinks(r.Value)
+		target, err := worker.ResolvePath(r.Value)
+		if errors.Is(err, worker.ErrPathHangs) {
+			return err
+		}
 		if err != nil {
 			return fmt.Errorf("this node does not have it; install it there (%w)", err)
 		}
