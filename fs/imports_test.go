@@ -20,6 +20,7 @@ var allowed = map[string]string{
 	"fs/acl":             "fs",
 	"fs/internal/accept": "",
 	"fs/internal/replay": "fs",
+	"fs/internal/stall":  "",
 	"fs/internal/grant":  "fs",
 	"fs/kept":            "fs",
 	"fs/disk":            "fs fs/disk/...",
@@ -30,11 +31,11 @@ var allowed = map[string]string{
 	"fs/testkit":         "",
 	"fs/sysmem":          "",
 
-	"fs/client":                      "fs fs/acl fs/disk fs/kept fs/client/internal/...",
+	"fs/client":                      "fs fs/acl fs/disk fs/kept fs/internal/stall fs/client/internal/...",
 	"fs/client/internal/session":     "fs fs/internal/replay fs/kept",
 	"fs/client/internal/writelog":    "fs fs/kept ./session",
 	"fs/client/internal/metacache":   "fs ./session",
-	"fs/client/internal/stripe":      "fs chunks/ec chunks/conscience chunks/protection",
+	"fs/client/internal/stripe":      "fs fs/internal/stall chunks/ec chunks/conscience chunks/protection",
 	"fs/client/internal/flow":        "fs",
 	"fs/client/internal/readcache":   "fs",
 	"fs/client/internal/stripecache": "fs fs/disk",
@@ -44,7 +45,7 @@ var allowed = map[string]string{
 	"fs/node":                     "fs/... meta chunks/... mount mount/httpd mount/s3/... mount/web/... triggers/...",
 	"fs/node/internal/activity":   "fs fs/node/admin triggers",
 	"fs/node/internal/lifecycle":  "fs fs/client",
-	"fs/node/internal/diagnosis":  "fs chunks/protection fs/node/admin triggers",
+	"fs/node/internal/diagnosis":  "fs fs/internal/stall chunks/protection fs/node/admin triggers",
 	"fs/node/internal/grants":     "fs fs/disk fs/node/admin triggers/install triggers/script triggers/worker",
 	"fs/node/internal/health":     "fs fs/node/admin",
 	"fs/node/internal/metrics":    "fs/node/admin ./health",
@@ -59,7 +60,8 @@ var allowed = map[string]string{
 		./lifecycle ./metarouter ./peers`,
 	"fs/node/internal/api": `fs fs/acl fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/conscience chunks/protection meta
 		mount/s3 mount/s3/accesskey triggers triggers/install triggers/script triggers/wake ./activity ./datadir
-		./diagnosis ./disks ./functions ./grants ./health ./metarouter ./offsite ./peers ./scrub mount/web/account`,
+		./diagnosis ./disks ./functions ./grants ./health ./metarouter ./offsite ./peers ./scrub mount/web/account
+		fs/internal/stall`,
 	"fs/node/internal/offsite": `fs fs/client fs/disk fs/node/admin fs/trust fs/wire chunks/protection meta
 		mount/s3/bucket ./datadir ./offsite/repo`,
 	"fs/node/internal/offsite/repo": "fs mount/s3/bucket",

@@ -13,7 +13,7 @@ import (
 
 // Create implements gofuse.RawFileSystem.
 func (m *Mount) Create(_ <-chan struct{}, in *gofuse.CreateIn, name string, out *gofuse.CreateOut) gofuse.Status {
-	r := m.begin("create", &in.InHeader)
+	r := m.beginChange("create", &in.InHeader)
 	defer r.end()
 	h, a, err := r.openOnce(&in.InHeader, in.Flags, func() (*client.Handle, fs.Attr, error) {
 		return m.createOrOpen(&r, in, name)

@@ -33,7 +33,7 @@ func (m *Mount) ReleaseDir(in *gofuse.ReleaseIn) { m.release(in.Fh) }
 
 // FsyncDir implements gofuse.RawFileSystem. It makes all namespace changes so far durable.
 func (m *Mount) FsyncDir(_ <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status {
-	r := m.begin("fsyncdir", &in.InHeader)
+	r := m.beginChange("fsyncdir", &in.InHeader)
 	defer r.end()
 	return m.status("fsyncdir", in.NodeId, m.c.Meta().Sync(r.ctx))
 }

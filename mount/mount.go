@@ -112,6 +112,14 @@ type Options struct {
 	// Observe, if set, is called with the latency of each request that a program waited for. It is
 	// called concurrently and must not block.
 	Observe func(op string, took time.Duration)
+	// Changes, if set, is told of each request that writes or changes something.
+	Changes Progress
+}
+
+// Progress observes requests. Its methods are called concurrently, and must not block.
+type Progress interface {
+	Begin()
+	End(advanced bool) // false if the request was canceled
 }
 
 // maxWrite is the maximum size of a read or write request, in bytes.

@@ -134,7 +134,7 @@ func (m *Mount) GetAttr(_ <-chan struct{}, in *gofuse.GetAttrIn, out *gofuse.Att
 
 // SetAttr implements gofuse.RawFileSystem.
 func (m *Mount) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.AttrOut) gofuse.Status {
-	r := m.begin("setattr", &in.InHeader)
+	r := m.beginChange("setattr", &in.InHeader)
 	defer r.end()
 	if a, is, err := m.isRollback(r.ctx, in); err != nil {
 		return m.status("setattr", in.NodeId, err)
@@ -221,21 +221,21 @@ func (m *Mount) make(r *request, h *gofuse.InHeader, op *fs.Create, out *gofuse.
 
 // Mknod implements gofuse.RawFileSystem.
 func (m *Mount) Mknod(_ <-chan struct{}, in *gofuse.MknodIn, name string, out *gofuse.EntryOut) gofuse.Status {
-	r := m.begin("mknod", &in.InHeader)
+	r := m.beginChange("mknod", &in.InHeader)
 	defer r.end()
 	return m.make(&r, &in.InHeader, &fs.Create{Name: name, Mode: in.Mode, Umask: in.Umask, Rdev: in.Rdev}, out)
 }
 
 // Mkdir implements gofuse.RawFileSystem.
 func (m *Mount) Mkdir(_ <-chan struct{}, in *gofuse.MkdirIn, name string, out *gofuse.EntryOut) gofuse.Status {
-	r := m.begin("mkdir", &in.InHeader)
+	r := m.beginChange("mkdir", &in.InHeader)
 	defer r.end()
 	return m.make(&r, &in.InHeader, &fs.Create{Name: name, Mode: fs.ModeDir | in.Mode&^fs.ModeType, Umask: in.Umask}, out)
 }
 
 // Symlink implements gofuse.RawFileSystem.
 func (m *Mount) Symlink(_ <-chan struct{}, h *gofuse.InHeader, target, name string, out *gofuse.EntryOut) gofuse.Status {
-	r := m.begin("symlink", h)
+	r := m.beginChange("symlink", h)
 	defer r.end()
 	return m.make(&r, h, &fs.Create{Name: name, Mode: fs.ModeSymlink | 0o777, Target: target}, out)
 }
@@ -250,7 +250,7 @@ func (m *Mount) Readlink(_ <-chan struct{}, h *gofuse.InHeader) ([]byte, gofuse.
 
 // Link implements gofuse.RawFileSystem.
 func (m *Mount) Link(_ <-chan struct{}, in *gofuse.LinkIn, name string, out *gofuse.EntryOut) gofuse.Status {
-	r := m.begin("link", &in.InHeader)
+	r := m.beginChange("link", &in.InHeader)
 	defer r.end()
 	a, err := m.withGroups(&in.InHeader, func(caller *fs.Cred) (fs.Attr, error) {
 		return r.changeOnce(func(ctx context.Context) (fs.Attr, error) {
@@ -266,7 +266,7 @@ func (m *Mount) Link(_ <-chan struct{}, in *gofuse.LinkIn, name string, out *gof
 
 // Unlink implements gofuse.RawFileSystem.
 func (m *Mount) Unlink(_ <-chan struct{}, h *gofuse.InHeader, name string) gofuse.Status {
-	r := m.begin("unlink", h)
+	r := m.beginChange("unlink", h)
 	defer r.end()
 	if r.settled() {
 		return gofuse.OK
@@ -281,7 +281,7 @@ func (m *Mount) Unlink(_ <-chan struct{}, h *gofuse.InHeader, name string) gofus
 
 // Rmdir implements gofuse.RawFileSystem.
 func (m *Mount) Rmdir(_ <-chan struct{}, h *gofuse.InHeader, name string) gofuse.Status {
-	r := m.begin("rmdir", h)
+	r := m.beginChange("rmdir", h)
 	defer r.end()
 	if r.settled() {
 		return gofuse.OK
@@ -295,7 +295,7 @@ func (m *Mount) Rmdir(_ <-chan struct{}, h *gofuse.InHeader, name string) gofuse
 
 // Rename implements gofuse.RawFileSystem.
 func (m *Mount) Rename(_ <-chan struct{}, in *gofuse.RenameIn, oldName, newName string) gofuse.Status {
-	r := m.begin("rename", &in.InHeader)
+	r := m.beginChange("rename", &in.InHeader)
 	defer r.end()
 	if r.settled() {
 		return gofuse.OK

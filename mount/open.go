@@ -164,7 +164,7 @@ func (m *Mount) Open(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) 
 
 // Tmpfile implements gofuse.RawFileSystem.
 func (m *Mount) Tmpfile(_ <-chan struct{}, in *gofuse.CreateIn, out *gofuse.CreateOut) gofuse.Status {
-	r := m.begin("tmpfile", &in.InHeader)
+	r := m.beginChange("tmpfile", &in.InHeader)
 	defer r.end()
 	h, a, err := r.openOnce(&in.InHeader, in.Flags, func() (*client.Handle, fs.Attr, error) {
 		return m.c.Create(r.effect(), m.actor(&in.InHeader), fs.Ino(in.NodeId), "", in.Mode, in.Umask, openFlags(in.Flags))

@@ -15,13 +15,14 @@ import (
 // sends many). There are two exceptions: waiting for a lock can be interrupted, and a remote mount,
 // which may wait for a long time, cancels the request of a caller that is being killed.
 type request struct {
-	ctx     context.Context
-	m       *Mount
-	id      uint64
-	op      string
-	start   time.Time
-	cache   kcache.Request
-	timeout *requestTimeout // nil unless the mount is remote
+	ctx      context.Context
+	m        *Mount
+	id       uint64
+	op       string
+	start    time.Time
+	cache    kcache.Request
+	progress Progress        // nil unless it is an observed change
+	timeout  *requestTimeout // nil unless the mount is remote
 }
 
 // begin starts a request. Each handler calls it first, and defers end.
@@ -37,7 +38,24 @@ func (m *Mount) begin(op string, h *gofuse.InHeader) request {
 	return r
 }
 
+// beginChange is begin for a request that writes or changes something.
+func (m *Mount) beginChange(op string, h *gofuse.InHeader) request {
+	r := m.begin(op, h)
+	r.markChange()
+	return r
+}
+
+func (r *request) markChange() {
+	r.progress = r.m.o.Changes
+	if r.progress != nil {
+		r.progress.Begin()
+	}
+}
+
 func (r *request) end() {
+	if r.progress != nil {
+		r.progress.End(r.ctx.Err() == nil)
+	}
 	if r.m.o.Observe != nil {
 		r.m.o.Observe(r.op, time.Since(r.start))
 	}

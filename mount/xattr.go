@@ -70,7 +70,7 @@ func copyOut(dest, v []byte) (uint32, gofuse.Status) {
 
 // SetXAttr implements gofuse.RawFileSystem.
 func (m *Mount) SetXAttr(_ <-chan struct{}, in *gofuse.SetXAttrIn, name string, data []byte) gofuse.Status {
-	r := m.begin("setxattr", &in.InHeader)
+	r := m.beginChange("setxattr", &in.InHeader)
 	defer r.end()
 	if r.settled() {
 		return gofuse.OK
@@ -121,7 +121,7 @@ func plainACL(name string, v []byte) (mode uint32, ok bool) {
 
 // RemoveXAttr implements gofuse.RawFileSystem.
 func (m *Mount) RemoveXAttr(_ <-chan struct{}, h *gofuse.InHeader, name string) gofuse.Status {
-	r := m.begin("removexattr", h)
+	r := m.beginChange("removexattr", h)
 	defer r.end()
 	if r.settled() {
 		return gofuse.OK

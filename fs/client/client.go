@@ -14,6 +14,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client/internal/session"
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
 	"github.com/wakefs/wakefs/fs/client/internal/stripecache"
+	"github.com/wakefs/wakefs/fs/internal/stall"
 )
 
 // Options configure a Client. Meta, Stripes and Clock are required.
@@ -93,15 +94,16 @@ type Options struct {
 // Client is one session's view of the file system. It is safe for concurrent use. Its errors are
 // *fs.Error values from the metadata service and the chunk servers.
 type Client struct {
-	o        Options
-	meta     fs.Meta
-	cache    *metacache.Cache // the same as meta, or nil if caching is off
-	stripes  *stripe.Store
-	uploads  chan struct{} // a semaphore for background uploads
-	listings listings
-	quotas   quotaEstimates
-	budget   *stripe.Budget // limits the write buffers
-	inlined  atomic.Int64   // bytes that flushes have wanted to store inline; see Options.InlineTotal
+	o           Options
+	meta        fs.Meta
+	cache       *metacache.Cache // the same as meta, or nil if caching is off
+	stripes     *stripe.Store
+	uploads     chan struct{} // a semaphore for background uploads
+	listings    listings
+	quotas      quotaEstimates
+	budget      *stripe.Budget // limits the write buffers
+	leaderWaits *stall.Gauge   // nil for a speculation, which commits nothing
+	inlined     atomic.Int64   // bytes that flushes have wanted to store inline; see Options.InlineTotal
 
 	readCache   readcache.Cache
 	stripeCache *stripecache.Cache // may be nil
@@ -138,6 +140,9 @@ func New(o Options) *Client {
 	if o.Stripes != nil {
 		c.stripes = o.Stripes.store
 		c.budget = c.stripes.BudgetFor(o.Meta)
+		if _, speculates := o.Meta.(fs.Speculation); !speculates {
+			c.leaderWaits = &c.stripes.Waits.Leader
+		}
 	}
 	if o.StripeCache != nil {
 		c.stripeCache = o.StripeCache.cache
@@ -296,12 +301,22 @@ func (c *Client) proposeTx(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Res
 	if err := c.guard(tx); err != nil {
 		return fs.Result{}, err
 	}
+	c.leaderWaits.Begin()
 	res, err := c.meta.Propose(ctx, tx, wait)
+	c.leaderWaits.End(!fs.Undecided(err))
 	if fs.KindOf(err) == fs.KindQuota {
 		c.quotas.refused()
 	}
 	c.quotas.observe(tx.Ops, &res)
 	return res, err
+}
+
+// sync waits until the session's accepted Txs are durable.
+func (c *Client) sync(ctx context.Context) error {
+	c.leaderWaits.Begin()
+	err := c.meta.Sync(ctx)
+	c.leaderWaits.End(err == nil)
+	return err
 }
 
 // SyncAll flushes every open file and waits until all changes are durable. It does not repeat
@@ -317,7 +332,7 @@ func (c *Client) SyncAll(ctx context.Context) error {
 	if first != nil {
 		return first
 	}
-	return c.meta.Sync(ctx)
+	return c.sync(ctx)
 }
 
 // confined reports whether this machine has an fs.Scope.

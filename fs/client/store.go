@@ -170,7 +170,10 @@ func (s *storing) acquire(ctx context.Context, bytes int64) (stripe.Lease, error
 	}
 	wait, cancel := context.WithTimeoutCause(ctx, bufferWait, ErrNoBuffer)
 	defer cancel()
+	waits := &s.c.stripes.Waits.Memory
+	waits.Begin()
 	lease, err := s.sender.Acquire(wait, bytes, s.starved)
+	waits.End(err == nil)
 	s.starved = lease.IsSpare()
 	return lease, err
 }

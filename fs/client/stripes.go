@@ -7,6 +7,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client/internal/flow"
 	"github.com/wakefs/wakefs/fs/client/internal/stripe"
+	"github.com/wakefs/wakefs/fs/internal/stall"
 )
 
 // Stripes erasure-codes, places, reads and repairs stripes. It is safe for concurrent use, and one
@@ -130,6 +131,9 @@ func (s *Stripes) LimitBuffers(bytes int64) { s.store.LimitBuffers(bytes) }
 
 // FreeBuffers returns the unused part of that limit, in bytes.
 func (s *Stripes) FreeBuffers() int64 { return s.store.FreeBuffers() }
+
+// Waits returns what observes whether the writes of this process advance.
+func (s *Stripes) Waits() *stall.Watch { return &s.store.Waits }
 
 // Limits for Stripes.LimitBuffers, in bytes.
 const (

@@ -135,7 +135,11 @@ func (h *Handle) reserveAndLock(ctx context.Context, p []byte, off int64, atEnd 
 
 // awaitMemory acquires buffer memory, and commits open files to free some.
 func (f *file) awaitMemory(ctx context.Context, bytes int64) error {
-	return f.c.budget.Acquire(ctx, bytes, func(ctx context.Context) (bool, error) { return f.c.reclaim(ctx, f) })
+	waits := &f.c.stripes.Waits.Memory
+	waits.Begin()
+	err := f.c.budget.Acquire(ctx, bytes, func(ctx context.Context) (bool, error) { return f.c.reclaim(ctx, f) })
+	waits.End(err == nil)
+	return err
 }
 
 // needLocked returns the memory that writeLocked will allocate for p, in bytes.

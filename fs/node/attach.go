@@ -106,7 +106,7 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	options := c.options()
 	options.Dial = cluster.Dial
 	service := wire.NewMetaClient(options, c.addrs...)
-	a.group.OnClose(func(context.Context) error { service.Close(); return nil })
+	a.group.OnClose("the connection to the leader", func(context.Context) error { service.Close(); return nil })
 	name, shared, files := fs.SessionMount.Name(peers.HostName()+":"+datadir.Abs(cfg.Dir)), always, log.With("part", "files")
 	// no cache to invalidate, and write errors go to the caller
 	if cfg.Dir == "" && !env.cachesWithoutMount {
@@ -121,7 +121,7 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	if err != nil {
 		return a, err
 	}
-	a.group.OnClose(func(ctx context.Context) error {
+	a.group.OnClose("the mount's session", func(ctx context.Context) error {
 		if a.paused {
 			return nil
 		}
@@ -137,7 +137,7 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 		return a, err
 	}
 	servers := wire.NewServers(options, nil)
-	a.group.OnClose(func(context.Context) error { servers.Close(); return nil })
+	a.group.OnClose("the connections to the disks", func(context.Context) error { servers.Close(); return nil })
 	cluster.Meta, cluster.service, cluster.servers = session, service, servers
 	stripes := client.NewStripes(cluster, client.WithTimeouts(servers), rand.Uint64())
 	stripes.Patient.Store(true)
@@ -147,7 +147,7 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 		stripes.UseRelays(session)
 	}
 	fetcher := &remoteFetcher{cluster: cluster, options: options, nodes: map[string]*wire.Admin{}}
-	a.group.OnClose(fetcher.close)
+	a.group.OnClose("the off-site copy", fetcher.close)
 	stripes.Fetch = fetcher.fetch
 	sizes := cfg.sizes()
 	stripes.LimitBuffers(sizes.buffers)
@@ -174,8 +174,8 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	if err := a.resumeMount(ctx, o); err != nil {
 		return a, err
 	}
-	a.group.Go(a.files.Run)
-	a.group.Go(func(ctx context.Context) { cluster.follow(ctx, stripes.Refresh) })
+	a.group.Go("the open files", a.files.Run)
+	a.group.Go("the cluster map", func(ctx context.Context) { cluster.follow(ctx, stripes.Refresh) })
 	if cfg.Dir == "" || a.keeper.Inherited() {
 		return a, nil
 	}

@@ -55,7 +55,7 @@ func (n *Node) openIdentity(ctx context.Context) (err error) {
 		if n.listener, err = wire.Listen(n.cfg.Listen, nil); err != nil {
 			return fmt.Errorf("%w; give --listen an address of this machine with a free port", err)
 		}
-		n.group.OnClose(func(context.Context) error { // the wire server may have closed it already
+		n.group.OnClose("the listener", func(context.Context) error { // the wire server may have closed it already
 			if err := n.listener.Close(); !errors.Is(err, net.ErrClosed) {
 				return err
 			}
@@ -65,9 +65,9 @@ func (n *Node) openIdentity(ctx context.Context) (err error) {
 	}
 	id := n.trust.Identity()
 	n.connect(addr, id, wire.ClientOptions{Dial: n.dialer(id.Dial), Ping: remotePing, MaxBackoff: peers.RedialBackoff})
-	n.group.Go(n.fence.WatchGeneration)
+	n.group.Go("the check for stale nodes", n.fence.WatchGeneration)
 	if n.listener != nil {
-		n.group.Go(func(ctx context.Context) { n.peers.LogMistaken(ctx, n.log) })
+		n.group.Go("the check for foreign nodes", func(ctx context.Context) { n.peers.LogMistaken(ctx, n.log) })
 	}
 	return n.fence.CheckClone(ctx)
 }
@@ -79,7 +79,7 @@ func (n *Node) connect(addr string, id *trust.Identity, o wire.ClientOptions) {
 	n.fence = fencing.New(n.cfg.Data, n.dir, n.trust, n.peers)
 	n.raft = wire.NewRaftLayer(o.Dial, cmp.Or(addr, "nowhere"))
 	n.servers = disks.NewCluster(o, addr)
-	n.group.OnClose(func(context.Context) error { n.servers.Close(); return nil })
+	n.group.OnClose("the connections to other disks", func(context.Context) error { n.servers.Close(); return nil })
 }
 
 // advertised returns the address at which other machines reach this node.

@@ -29,12 +29,12 @@ func (n *Node) openData(context.Context) error {
 		return err
 	}
 	n.dir = dir
-	n.group.OnClose(func(context.Context) error { return dir.Close() })
+	n.group.OnClose("the data directory", func(context.Context) error { return dir.Close() })
 	lock, err := datadir.Lock(dir, n.cfg.Data)
 	if err != nil {
 		return err
 	}
-	n.group.OnClose(func(context.Context) error { return lock.Close() })
+	n.group.OnClose("the data directory", func(context.Context) error { return lock.Close() })
 	return nil
 }
 
@@ -99,7 +99,7 @@ func (n *Node) openCopyDirs() (copies []disk.FS) {
 			continue // it has disappeared; openDisks reports that
 		}
 		closeDir := sync.OnceValue(d.Close)
-		n.group.OnClose(func(context.Context) error { return closeDir() })
+		n.group.OnClose("the copies of the metadata", func(context.Context) error { return closeDir() })
 		n.copyDirs[n.slots[i].Path] = closeDir
 		copies = append(copies, d)
 	}

@@ -133,7 +133,7 @@ func (n *Node) openClient(ctx context.Context) error {
 		return err
 	}
 	n.mountGroup = lifecycle.New(n.group.Context(), n.log)
-	n.mountGroup.OnClose(func(ctx context.Context) error {
+	n.mountGroup.OnClose("the mount's session", func(ctx context.Context) error {
 		if n.paused {
 			return nil
 		}
@@ -170,17 +170,17 @@ func (n *Node) openClient(ctx context.Context) error {
 	if err := n.resumeMount(ctx, n.mountOptions()); err != nil {
 		return err
 	}
-	n.mountGroup.Go(n.files.Run)
-	n.group.Go(janitorFiles.Run)
-	n.group.Go(func(ctx context.Context) { janitor.Run(chunks.Abandonable(ctx)) })
-	n.group.Go(func(ctx context.Context) { n.deleteUncommitted(ctx, abandoned) })
+	n.mountGroup.Go("the open files", n.files.Run)
+	n.group.Go("the janitor", janitorFiles.Run)
+	n.group.Go("the janitor", func(ctx context.Context) { janitor.Run(chunks.Abandonable(ctx)) })
+	n.group.Go("the janitor", func(ctx context.Context) { n.deleteUncommitted(ctx, abandoned) })
 	return nil
 }
 
 func (n *Node) mountOptions() mount.Options {
 	return mount.Options{
 		Dir: n.cfg.Mount, Log: n.log.With("part", "mount"), Observe: n.metrics.ObserveRequest, Suid: n.cfg.Suid,
-		Dev: n.cfg.Dev, LocalLocks: n.cfg.LocalLocks, Hides: n.cfg.MountHides,
+		Dev: n.cfg.Dev, LocalLocks: n.cfg.LocalLocks, Hides: n.cfg.MountHides, Changes: &n.stripes.Waits().Requests,
 		Remote: n.router.Others, Shared: n.shared.Load, Background: n.cfg.sizes().backgroundRequests(),
 	}
 }

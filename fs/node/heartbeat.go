@@ -23,7 +23,7 @@ func (n *Node) openStripes(ctx context.Context) error {
 		return err
 	}
 	n.relay.Store(n.stripes)
-	n.group.Go(func(ctx context.Context) {
+	n.group.Go("a heartbeat", func(ctx context.Context) {
 		for failing := false; ; {
 			select {
 			case <-time.After(fs.UntilTick(heartbeatInterval)):

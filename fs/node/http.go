@@ -61,7 +61,7 @@ func (n *Node) listenHTTP(s *httpServer, flag, addr, host, cert, certKey string)
 		return fs.Errorf(flag, fs.KindInvalid, addr, "%w; give --%s an address of this machine with a free port", err, flag)
 	}
 	// if it was never served
-	n.group.OnClose(func(context.Context) error { _ = l.Close(); return nil })
+	n.group.OnClose("the listener", func(context.Context) error { _ = l.Close(); return nil })
 
 	bound, port, _ := net.SplitHostPort(l.Addr().String()) // it is valid
 	if host == "" && net.ParseIP(bound).IsUnspecified() {

@@ -38,8 +38,8 @@ func (n *Node) openMeta(ctx context.Context) error {
 		return n.fence.ExplainRollback(err)
 	}
 	n.meta = m
-	n.group.OnClose(func(context.Context) error { return m.Close() })
-	n.group.Go(func(ctx context.Context) { n.fence.WatchFork(ctx, m.Stopped) })
+	n.group.OnClose("the metadata", func(context.Context) error { return m.Close() })
+	n.group.Go("the check for a fork", func(ctx context.Context) { n.fence.WatchFork(ctx, m.Stopped) })
 	return nil
 }
 
@@ -53,9 +53,9 @@ func (n *Node) openRouter(ctx context.Context) error {
 	n.router = metarouter.New(n.meta, n.peers, n.trust.SessionKey(), nodes, seeds)
 	n.served.Router.Store(n.router)
 	if n.listener != nil {
-		n.group.Go(func(ctx context.Context) { n.tracker.FindMoved(ctx, seeds, n.router.Remote().SetAddrs) })
+		n.group.Go("the search for moved nodes", func(ctx context.Context) { n.tracker.FindMoved(ctx, seeds, n.router.Remote().SetAddrs) })
 	}
-	n.group.OnClose(func(context.Context) error { n.router.Close(); return nil })
+	n.group.OnClose("the connection to the leader", func(context.Context) error { n.router.Close(); return nil })
 	n.sessions = metarouter.NewSessions(n.router, n.fence, n.health.SetWaiting, n.log)
 	if !n.router.Others() {
 		if err := n.awaitOwnElection(ctx); err != nil {
@@ -126,16 +126,16 @@ func (n *Node) openCopies(ctx context.Context) error {
 			return err
 		}
 	}
-	n.group.Go(func(ctx context.Context) { n.servers.ReturnMisplaced(ctx, n.session, n.layout.SweepAfter, n.log) })
-	n.group.OnClose(n.copier.Close)
-	n.group.Go(n.copier.Run)
+	n.group.Go("the return of misplaced shards", func(ctx context.Context) { n.servers.ReturnMisplaced(ctx, n.session, n.layout.SweepAfter, n.log) })
+	n.group.OnClose("the copies of the metadata", n.copier.Close)
+	n.group.Go("the copies of the metadata", n.copier.Run)
 	return nil
 }
 
 // openScrub starts the periodic scrubs of the shards and the metadata.
 func (n *Node) openScrub(context.Context) error {
 	n.scrubber = scrub.New(n.meta, n.session, n.peers, n.servers.Openings, n.clock, n.log)
-	n.group.Go(n.scrubber.RunShards)
-	n.group.Go(n.scrubber.RunMetadata)
+	n.group.Go("the scrub", n.scrubber.RunShards)
+	n.group.Go("the scrub", n.scrubber.RunMetadata)
 	return nil
 }

@@ -67,6 +67,8 @@ type Node struct {
 	environment
 	started time.Time
 	group   *lifecycle.Group // everything that Close stops
+	// stopStep is what Close waits for: nil before it begins, and empty once that is the group.
+	stopStep atomic.Pointer[string]
 
 	// The data directory and the disks.
 	dir      disk.FS
@@ -146,6 +148,7 @@ func newNode(cfg Config, env environment, log *slog.Logger) *Node {
 		Health: n.health, Status: n.api.Metrics, Leading: n.functions.Leading, Functions: n.api.Functions,
 		DataDeleted: func() bool { return datadir.Deleted(cfg.Data) || n.meta.Deleted() },
 		CopyAge:     func() time.Duration { return n.copier.Age() },
+		Stalled:     func() time.Duration { return n.stripes.Waits().Stall().For },
 		Scrub:       func() (uint64, uint64) { return n.scrubber.Findings() },
 	}, log)
 	return n
@@ -182,6 +185,7 @@ func open(ctx context.Context, cfg Config, env environment, log *slog.Logger) (*
 		n.resumeMountSession,
 		n.openDisks,
 		n.openStripes,
+		n.watchWrites,
 		n.openCopies,
 		n.openClient,
 		n.openScrub,

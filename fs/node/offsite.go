@@ -47,7 +47,7 @@ func (n *Node) fetchFromLeader(ctx context.Context, id fs.StripeID, off int, dst
 
 // openOffsite starts the rounds and the refill, which wait until there is a copy.
 func (n *Node) openOffsite(context.Context) error {
-	n.group.Go(n.offsite.Run)
+	n.group.Go("the off-site copy", n.offsite.Run)
 	return nil
 }
 

@@ -92,7 +92,7 @@ func (n *Node) openS3(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	n.group.Go(server.Run)
+	n.group.Go("the S3 server", server.Run)
 	n.serveHTTP(&n.s3.httpServer, server)
 	return nil
 }
@@ -111,7 +111,7 @@ func (n *Node) openAccessLog() (*slog.Logger, error) {
 	if err != nil {
 		return nil, badConfig("--s3-log %s: %w", name, err)
 	}
-	n.group.OnClose(func(context.Context) error { return file.Close() })
+	n.group.OnClose("the log of S3 requests", func(context.Context) error { return file.Close() })
 	return slog.New(slog.NewJSONHandler(file, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		switch a.Key {
 		case slog.LevelKey:

@@ -105,7 +105,7 @@ func (n *Node) markStarted() {
 		Functions: &n.functions, User: n.user(), Output: n.output, Sandbox: n.pool.Layers, Programs: n.programStatus,
 		S3Keys: n.s3.keys, S3Endpoint: n.s3.url, Console: n.web.links, Clock: n.clock, Log: n.log,
 		ConsoleURL: n.web.url, Users: n.users, Links: n.uploadLinks(),
-		Grants: n.grants, Offsite: n.offsite, Local: n.localFacts, SpareMemory: n.cfg.txMemory(),
+		Grants: n.grants, Offsite: n.offsite, Local: n.localFacts, SpareMemory: n.cfg.txMemory(), StopWaits: n.stopWaits,
 		Disks: api.DiskParts{Manager: n.diskManager, Copier: n.copier},
 	})
 	n.startDiskManager()

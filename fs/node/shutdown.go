@@ -1,9 +1,11 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -26,12 +28,25 @@ const (
 func (n *Node) Close(ctx context.Context) error {
 	defer n.closeKeeper()
 	n.health.MarkStopping()
+	logging, endLogging := context.WithCancel(context.WithoutCancel(ctx))
+	defer endLogging()
+	go n.logSlowStop(logging)
+
+	n.stopStep.Store(new("the requests to the console and to S3"))
 	stopped := errors.Join(n.web.close(ctx), n.s3.close(ctx))
+
+	n.stopStep.Store(new("the mount and its buffered writes"))
 	err := n.flush(ctx)
+
+	n.stopStep.Store(new("the mount's session"))
 	err = errors.Join(stopped, err, n.closeMountSession(ctx))
+
+	n.stopStep.Store(new("another node to take the lead"))
 	if n.meta != nil {
 		n.meta.HandOver()
 	}
+
+	n.stopStep.Store(new("commands, and the requests of other machines"))
 	if n.sessions != nil {
 		n.sessions.BeginShutdown()
 	}
@@ -44,7 +59,35 @@ func (n *Node) Close(ctx context.Context) error {
 		defer cancel()
 		_ = n.wire.Close(callCtx) // only says that calls were canceled, of which their callers are told
 	}
+
+	n.stopStep.Store(new(""))
 	return errors.Join(err, n.group.Close(ctx))
+}
+
+// stopWaits returns what Close waits for, or "" if it has not begun.
+func (n *Node) stopWaits() string {
+	step := n.stopStep.Load()
+	if step == nil {
+		return ""
+	}
+	return cmp.Or(*step, strings.Join(n.group.Active(), ", "))
+}
+
+// slowStopEvery is how often a stop logs what it waits for.
+const slowStopEvery = 10 * time.Second
+
+func (n *Node) logSlowStop(ctx context.Context) {
+	for fs.Sleep(ctx, slowStopEvery) == nil {
+		n.log.Warn("the stop waits for " + n.stopWaits())
+		if n.pool == nil {
+			continue
+		}
+
+		for _, at := range n.pool.HangingPaths() {
+			n.log.Warn("a path does not answer, and the kernel may be unable to end the programs that use it; "+
+				"bring its server back, or end its mount with `umount -f`", "path", at)
+		}
+	}
 }
 
 // flush unmounts and makes the buffered writes durable, as far as that is possible in time.

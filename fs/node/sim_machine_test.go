@@ -331,6 +331,7 @@ type inProcess struct {
 	programs []string
 }
 
+func (inProcess) HangingPaths() []string              { return nil }
 func (inProcess) ProgramStatus() worker.ProgramStatus { return worker.ProgramStatus{} }
 func (inProcess) SetPrograms(*worker.Programs)        {}
 func (p inProcess) Runnable() []string                { return p.programs }

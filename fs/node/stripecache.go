@@ -66,6 +66,6 @@ func (a *Attached) openCacheIn(cfg *AttachConfig, o client.StripeCacheOptions) (
 	if err != nil {
 		return nil, errors.Join(err, dir.Close())
 	}
-	a.group.OnClose(func(context.Context) error { return errors.Join(cache.Close(), dir.Close()) })
+	a.group.OnClose("the cache", func(context.Context) error { return errors.Join(cache.Close(), dir.Close()) })
 	return cache, nil
 }

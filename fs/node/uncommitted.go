@@ -16,7 +16,7 @@ func (n *Node) openStoring() (func(fs.SessionID, fs.StripeID), datadir.Abandoned
 		n.log.Debug("cannot record the stripes that are being stored", "err", err)
 		return nil, left
 	}
-	n.group.OnClose(func(context.Context) error { return storing.Close() })
+	n.group.OnClose("the data directory", func(context.Context) error { return storing.Close() })
 	return storing.Add, left
 }
 

@@ -87,7 +87,7 @@ func (n *Node) openWeb(ctx context.Context) error {
 		return err
 	}
 	self := admin.Dial(admin.Socket(n.cfg.Data))
-	n.group.OnClose(func(context.Context) error { self.Close(); return nil })
+	n.group.OnClose("the console", func(context.Context) error { self.Close(); return nil })
 	server := web.New(web.Options{
 		URL: n.web.url, Node: self, Meta: session, Stripes: n.stripes, Inlined: n.janitor.Load().QueuePacking,
 		Users: n.users, S3URL: n.s3.url, Meter: &n.meter,
@@ -95,7 +95,7 @@ func (n *Node) openWeb(ctx context.Context) error {
 		Keys:  n.s3.keys, Dir: n.dir, Owner: n.user(), Mount: n.cfg.Mount, Clock: n.clock, Log: n.log.With("part", "web"),
 	})
 	n.serveHTTP(&n.web.httpServer, server)
-	n.web.requests.Go(server.Run)
+	n.web.requests.Go("the console", server.Run)
 	n.web.links = server
 	return nil
 }

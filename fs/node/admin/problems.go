@@ -12,11 +12,12 @@ const (
 	ProblemUnreadable      = "unreadable"        // stripes have too few reachable disks
 	ProblemMetadataDamage  = "metadata-damaged"  // a check has found violations
 	ProblemNotWritable     = "not-writable"      // no placement group takes new data
-	ProblemUnreachable     = "node-unreachable"  // a node does not respond, or is still starting
+	ProblemUnreachable     = "node-unreachable"  // a node does not respond, or is starting or stopping
 	ProblemReplica         = "replica-failed"    // a node does not follow the raft log
 	ProblemDiskFailed      = "disk-failed"
 	ProblemMetadataFull    = "metadata-full" // the disk of a data directory is full, or nearly so
 	ProblemDiskFull        = "disk-full"
+	ProblemWritesStalled   = "writes-stalled" // the writes of a node do not advance
 	ProblemOffsiteOnly     = "offsite-only"   // data is in the off-site copy, but not on the disks
 	ProblemNoRedundancy    = "no-redundancy"  // data would not survive one more failure
 	ProblemNoSpareVoter    = "no-spare-voter" // the quorum would not survive the loss of a voter

@@ -51,6 +51,14 @@ groups:
           summary: "{{ $labels.instance }} cannot write its metadata any more"
           description: The disk of its data directory has failed; see its log. Restart the node after the repair. Other nodes continue, but may not survive another failure.
           runbook: docs/BACKUP.md#what-is-lost-and-what-to-do
+      - alert: WakefsWritesStalled
+        expr: wakefs_writes_stalled_seconds > 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "The writes of {{ $labels.instance }} do not advance"
+          description: Programs that write there hang. `wakefs status` says what they wait for.
+          runbook: docs/OPERATING.md#when-writes-or-a-stop-wait
       - alert: WakefsDataDeleted
         expr: wakefs_data_deleted == 1
         labels: {severity: page}

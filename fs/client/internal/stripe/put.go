@@ -8,6 +8,7 @@ import (
 
 	"github.com/wakefs/wakefs/chunks/ec"
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/internal/stall"
 )
 
 // putResult is the outcome of storing a stripe on one group.
@@ -66,7 +67,7 @@ func (s *Store) put(
 			results <- shardResult{i, err}
 		}()
 	}
-	ok, waiting, err := w.await(&pg, results, remote, o.timeout)
+	ok, waiting, err := w.await(&pg, results, remote, o.timeout, &s.Waits.Disks)
 	// A shard that found no room could not be repaired either, so the stripe would stay degraded.
 	enough := ok >= int(pg.Scheme.K)+1 && len(w.full) == 0 && !o.all
 	good := w.missing == skipped || enough
@@ -129,7 +130,7 @@ type shardResult struct {
 // number of shards stored, the number of stragglers that it stopped waiting for, and the most
 // informative error.
 func (w *putResult) await(
-	pg *fs.PG, results <-chan shardResult, remote []*transfer, minTimeout time.Duration,
+	pg *fs.PG, results <-chan shardResult, remote []*transfer, minTimeout time.Duration, progress *stall.Gauge,
 ) (ok, waiting int, err error) {
 	began := time.Now()
 	var slowest, timeout time.Duration
@@ -156,6 +157,7 @@ func (w *putResult) await(
 			}
 		case <-timer.C:
 			if allProgressing(remote, pending) {
+				progress.Advance()
 				timer.Reset(minWriteTimeout)
 				continue
 			}

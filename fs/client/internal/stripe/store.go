@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/internal/stall"
 )
 
 // Config holds a Store's dependencies. All fields but Fetch are required.
@@ -30,6 +31,9 @@ type Config struct {
 // Store places, writes, reads and repairs stripes. It is safe for concurrent use, and one instance
 // serves all clients of a process.
 type Store struct {
+	// Waits observes the writes of the process's clients.
+	Waits stall.Watch
+
 	cfg Config
 
 	budget      Budget // for all write buffers

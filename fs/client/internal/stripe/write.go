@@ -34,6 +34,8 @@ func (s *Store) Write(
 ) (st fs.Stripe, busy bool, err error) {
 	defer s.pacer.end(s.pacer.begin(ctx))
 	defer func() { noteIfFull(ctx, err) }()
+	s.Waits.Disks.Begin()
+	defer func() { s.Waits.Disks.End(err == nil) }()
 
 	if s.proxied {
 		st, err = s.writeThroughProxy(ctx, data)

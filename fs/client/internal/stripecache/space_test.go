@@ -17,7 +17,8 @@ func TestLeavesRoomOnItsDisk(t *testing.T) {
 
 			room, err := w.mem.Space()
 			w.must(err)
-			if room.Free < capacity/10 || (stripe > 20 && room.Free > capacity/4) {
+			// The cache counts up to two blocks for a copy that this disk does not charge.
+			if room.Free < capacity/10-4*blockSize || (stripe > 20 && room.Free > capacity/4) {
 				w.must(fmt.Errorf("after stripe %d, %d bytes of %d are free", stripe, room.Free, capacity))
 			}
 			if !w.read(stripe, 0, length) {

@@ -29,7 +29,7 @@ func (h *statusHandlers) addLists(ctx context.Context, f *diagnosis.Facts) {
 }
 
 func fetchList[T any](ctx context.Context, fetch call) (list []T, err error) {
-	response, err := fetch(ctx, nil)
+	response, err := within(ctx, statusMetricsWait, func(ctx context.Context) ([]byte, error) { return fetch(ctx, nil) })
 	if err != nil {
 		return nil, err
 	}

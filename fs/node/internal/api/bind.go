@@ -51,7 +51,8 @@ type Parts struct {
 	Disks    DiskParts
 	Offsite  *offsite.Service
 
-	SpareMemory int64 // bytes that the machine has beyond --memory; 0 if unknown
+	StopWaits   func() string // what the node's stop waits for; empty unless it is stopping
+	SpareMemory int64         // bytes that the machine has beyond --memory; 0 if unknown
 
 	Functions *functions.Service
 	User      fs.Cred // who runs the node
@@ -100,8 +101,8 @@ func (s *Server) Bind(p Parts) {
 	s.reporter = reporter{
 		data: p.Data, meta: p.Meta, peers: p.Peers, scrubber: p.Scrubber, running: p.Functions.Running,
 		rights: p.Functions.RightsChanges, offsite: p.Offsite, disks: p.Servers.Local, copier: p.Disks.Copier,
-		local: newLocalProbe(&p),
-		http:  func() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(p.Functions.HTTPPolicy()))) },
+		local: newLocalProbe(&p), writes: p.Files.Stripes().Waits(), stopWaits: p.StopWaits,
+		http: func() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(p.Functions.HTTPPolicy()))) },
 	}
 	s.offsite = offsiteHandlers{service: p.Offsite, leads: p.Meta.Leads}
 	s.peer = peerHandlers{meta: p.Meta, scrubber: p.Scrubber, run: p.Functions.ServeRun}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/internal/stall"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs/node/internal/diagnosis"
@@ -68,6 +69,10 @@ type report struct {
 	SlowVoters []string `json:"slow_voters,omitempty"`
 	// Traffic is nil if its release does not count that.
 	Traffic *admin.Traffic `json:"traffic,omitempty"`
+	// Stall says what its writes wait for, if they do not advance.
+	Stall stall.Stall `json:"stall,omitzero"`
+	// StopWaits says what its stop waits for, if it is stopping.
+	StopWaits string `json:"stop_waits,omitempty"`
 	// Local has the state of its sandbox, background tasks and certificates, and its disks' errors.
 	Local diagnosis.Local `json:"local,omitzero"`
 }
@@ -81,23 +86,27 @@ type Copier interface {
 
 // A reporter makes this node's report, and collects those of the others.
 type reporter struct {
-	data     string // path of the data directory
-	meta     *meta.Node
-	peers    *peers.Set
-	scrubber *scrub.Scrubber
-	offsite  *offsite.Service
-	running  func() int
-	rights   func() []triggers.RightsChange
-	disks    *disks.Local
-	copier   Copier
-	local    *localProbe
-	http     func() string // see report.AllowedHTTP
+	data      string // path of the data directory
+	meta      *meta.Node
+	peers     *peers.Set
+	scrubber  *scrub.Scrubber
+	offsite   *offsite.Service
+	running   func() int
+	rights    func() []triggers.RightsChange
+	disks     *disks.Local
+	copier    Copier
+	local     *localProbe
+	writes    *stall.Watch
+	stopWaits func() string
+	http      func() string // see report.AllowedHTTP
 }
 
 func (h *reporter) own() report {
 	r := report{ID: h.peers.Self(), Data: datadir.Abs(h.data), Running: h.running()}
 	r.DataDeleted = datadir.Deleted(h.data) || h.meta.Deleted()
 	r.Local = h.local.get()
+	r.Stall = h.writes.Stall()
+	r.StopWaits = h.stopWaits()
 	r.AllowedHTTP = h.http()
 	r.KnowsHistory = true
 	r.KnowsRetention = true
@@ -238,6 +247,7 @@ func addReports(rows []admin.Node, reports map[string]*report) []diagnosis.Node 
 			Node: *row, Starting: r.Starting, Data: r.Data, DataDeleted: r.DataDeleted, ReplicaErr: r.ReplicaErr,
 			Violations: r.Violations, Mistaken: r.Mistaken, Copies: r.Copies, CopyFailed: r.CopyFailed,
 			Behind: r.Behind, Unwritable: r.Unwritable, AllowedHTTP: r.AllowedHTTP, Local: r.Local,
+			Stall: r.Stall, StopWaits: r.StopWaits,
 		}
 	}
 	return nodes

@@ -63,44 +63,67 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 	}
 	collected := make(chan map[string]*report, 1)
 	go func() { collected <- h.reporter.collect(ctx) }()
-	first, cancel := context.WithTimeout(ctx, statusLeaderWait)
-	defer cancel()
-	m, err := h.session.Status(first)
+	m, err := within(ctx, statusLeaderWait, h.session.Status)
 	reports := <-collected
 
 	self := h.reporter.peers.Self()
 	_, noSandbox := h.sandbox()
 	setSandbox(&reports[self].Local, noSandbox, own.Programs) // the report may have older ones
 
-	st := own
 	var facts diagnosis.Facts
 	if err == nil {
-		rest, cancel := context.WithTimeout(ctx, statusMetricsWait)
-		defer cancel()
-		facts, err = h.examine(rest, &st, &m, reports)
+		examined := own
+		examined.Disks = slices.Clone(own.Disks)
+		facts, err = within(ctx, statusMetricsWait, func(ctx context.Context) (diagnosis.Facts, error) {
+			return h.examine(ctx, &examined, &m, reports)
+		})
+		facts.Status = &examined
 	}
 	if err != nil {
 		if ctx.Err() != nil || !leaderless(err) {
 			return admin.Status{}, err
 		}
-		st = own
-		facts = h.withoutLeader(&st, reports)
+		facts = h.withoutLeader(&own, reports)
+		facts.Status = &own
 	}
+
+	st := facts.Status
 	if !facts.NoLeader {
 		h.addLists(ctx, &facts)
 	}
 	facts.Self = self
 	facts.Now = time.Now()
-	facts.Status = &st
 	facts.Unreached = h.unreached(reports)
 	facts.SharedDevices = h.disks.SharedDevices()
 	st.Remarks = append(diagnosis.Remarks(facts), diagnosis.SpaceRemarks(facts)...)
 	st.Remarks = append(st.Remarks, rightsRemarks(reports)...)
-	st.Remarks = append(st.Remarks, diagnosis.OffsiteRemarks(&st)...)
+	st.Remarks = append(st.Remarks, diagnosis.OffsiteRemarks(st)...)
 	st.Problems = diagnosis.Problems(facts)
 	st.Healthy = len(st.Problems) == 0
 	st.Attention = diagnosis.Attention(facts)
-	return st, nil
+	return *st, nil
+}
+
+// within returns the result of ask, or gives up after a timeout even if ask does not. Behind a disk
+// that hangs, a request can wait for a lock or in a system call, and the status must report that.
+func within[T any](ctx context.Context, timeout time.Duration, ask func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	var result, none T
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		result, err = ask(ctx)
+		done <- err
+	}()
+
+	select {
+	case err := <-done:
+		return result, err
+	case <-ctx.Done():
+		return none, ctx.Err()
+	}
 }
 
 // unreached returns this node's ID if the leader cannot connect to it, and otherwise "". The node's

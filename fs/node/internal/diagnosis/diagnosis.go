@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/internal/stall"
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
 
@@ -43,6 +44,8 @@ type Facts struct {
 type Node struct {
 	admin.Node
 	Starting    bool
+	StopWaits   string // what its stop waits for; empty unless it is stopping
+	Stall       stall.Stall
 	Data        string // path of its data directory
 	DataDeleted bool
 	ReplicaErr  string // why it does not follow the raft log
@@ -69,9 +72,9 @@ var order = []string{
 	admin.ProblemWrongFileSystem, admin.ProblemNoLeader, admin.ProblemDataDeleted, admin.ProblemMetadataOld,
 	admin.ProblemLost, admin.ProblemUnreadable,
 	admin.ProblemMetadataDamage, admin.ProblemNotWritable, admin.ProblemUnreachable, admin.ProblemReplica,
-	admin.ProblemDiskFailed, admin.ProblemMetadataFull, admin.ProblemDiskFull, admin.ProblemOffsiteOnly,
-	admin.ProblemNoRedundancy, admin.ProblemNoSpareVoter, admin.ProblemBelowTarget, admin.ProblemDegraded,
-	admin.ProblemDiskUnchecked, admin.ProblemOffsiteLate, admin.ProblemNoSandbox, admin.ProblemNoProgram,
+	admin.ProblemDiskFailed, admin.ProblemMetadataFull, admin.ProblemDiskFull, admin.ProblemWritesStalled,
+	admin.ProblemOffsiteOnly, admin.ProblemNoRedundancy, admin.ProblemNoSpareVoter, admin.ProblemBelowTarget,
+	admin.ProblemDegraded, admin.ProblemDiskUnchecked, admin.ProblemOffsiteLate, admin.ProblemNoSandbox, admin.ProblemNoProgram,
 }
 
 // Problems returns all that is wrong, worst first.
@@ -172,8 +175,20 @@ func (d *diagnosis) checkNode(n *Node) {
 		d.add(admin.ProblemMetadataDamage, "", "the metadata is inconsistent in "+count(n.Violations, "place", "places"),
 			"run", "fsck", "--repair")
 	}
+	d.checkWaits(n)
 	d.checkReplica(n)
 	d.checkDisks(n)
+}
+
+// checkWaits reports what a node's stop and its writes wait for.
+func (d *diagnosis) checkWaits(n *Node) {
+	if n.StopWaits != "" {
+		d.add(admin.ProblemUnreachable, n.ID, n.label()+" is stopping, and waits for "+n.StopWaits, "if that lasts, see its log")
+	}
+	if s := n.Stall; s.For > 0 {
+		what := fmt.Sprintf("the writes of %s have not advanced for %v: they wait for %s", n.label(), s.For, s.Cause)
+		d.add(admin.ProblemWritesStalled, n.ID, what, s.Advice)
+	}
 }
 
 func (d *diagnosis) explainUnreachable(n *Node) {

@@ -51,7 +51,7 @@ type Need struct {
 func (m *Manager) Start(h Host) {
 	m.host = h
 	m.leaving.Store(len(m.Layout.Leaving) > 0)
-	m.Group.Go(m.finishRemovals)
+	m.Group.Go("the removal of a disk", m.finishRemovals)
 }
 
 // begin waits until no other change is under way. The caller must call end unless it fails.

@@ -57,7 +57,7 @@ func Open(ctx context.Context, o Options) (*Manager, datadir.Layout, fs.ClusterM
 		served: make(map[fs.ServerID]*chunks.Disk),
 	}
 	m := &Manager{opener: p, turn: make(chan struct{}, 1)}
-	o.Group.OnClose(p.close)
+	o.Group.OnClose("the data disks", p.close)
 	l, cluster, err := p.openAll(ctx)
 	return m, l, cluster, err
 }

@@ -54,7 +54,7 @@ func (sv *Service) followerRunner(ctx context.Context) (*triggers.Runner, error)
 	if err != nil {
 		return nil, err
 	}
-	g.group.OnClose(func(ctx context.Context) error {
+	g.group.OnClose("a session with the leader", func(ctx context.Context) error {
 		ctx, cancel := context.WithDeadline(ctx, sv.o.Sessions.CloseDeadline())
 		defer cancel()
 		_ = s.Close(ctx) // after a timeout the session expires by itself

@@ -83,7 +83,7 @@ type Service struct {
 func (sv *Service) Open(g *lifecycle.Group, o Options) {
 	sv.o, sv.ctx = o, g.Context()
 	sv.follower.group = lifecycle.New(sv.ctx, o.Log)
-	g.OnClose(sv.follower.group.Close)
+	g.OnClose("the calls of functions", sv.follower.group.Close)
 }
 
 // Leading reports whether the dispatcher runs on this node.

@@ -2,7 +2,8 @@
 //
 // A Group collects goroutines and cleanup functions while a part starts. Close first stops the
 // goroutines and then releases the resources, last opened first, so that no goroutine outlives
-// anything it uses. A start that fails halfway is undone by the same Close.
+// anything it uses. A start that fails halfway is undone by the same Close. Each goroutine and
+// cleanup has a name that completes "the stop waits for".
 package lifecycle
 
 import (
@@ -25,8 +26,14 @@ type Group struct {
 	cancel   context.CancelFunc
 	failures *failures
 	running  sync.WaitGroup
-	closers  []func(context.Context) error
+	active   activeSet
+	closers  []closer
 	deadline time.Time // see Deadline
+}
+
+type closer struct {
+	name  string
+	close func(context.Context) error
 }
 
 // New returns an empty Group whose goroutines also stop when parent is canceled.
@@ -44,12 +51,18 @@ func (g *Group) Context() context.Context { return g.ctx }
 func (g *Group) Cancel() { g.cancel() }
 
 // Go runs f in a goroutine. f must return soon after its context is canceled.
-func (g *Group) Go(f func(context.Context)) { g.running.Go(func() { f(g.ctx) }) }
+func (g *Group) Go(name string, f func(context.Context)) {
+	ended := g.active.add(name)
+	g.running.Go(func() {
+		defer ended()
+		f(g.ctx)
+	})
+}
 
 // GoLogged is like Go. If f fails before the group is canceled, it logs the error, and keeps it for
 // Failures.
 func (g *Group) GoLogged(part string, f func(context.Context) error) {
-	g.Go(func(ctx context.Context) {
+	g.Go("the "+part, func(ctx context.Context) {
 		if err := f(ctx); err != nil && ctx.Err() == nil {
 			g.log.Error("a background task has failed", "part", part, "err", err)
 			g.noteFailure(part, err)
@@ -58,7 +71,9 @@ func (g *Group) GoLogged(part string, f func(context.Context) error) {
 }
 
 // OnClose registers a function for Close to call.
-func (g *Group) OnClose(f func(context.Context) error) { g.closers = append(g.closers, f) }
+func (g *Group) OnClose(name string, f func(context.Context) error) {
+	g.closers = append(g.closers, closer{name, f})
+}
 
 // Deadline returns a deadline that all of the group's closers share. The first caller sets it to
 // proposed.
@@ -75,8 +90,10 @@ func (g *Group) Close(ctx context.Context) error {
 	g.cancel()
 	g.running.Wait()
 	var err error
-	for _, closer := range slices.Backward(g.closers) {
-		err = errors.Join(err, closer(ctx))
+	for _, c := range slices.Backward(g.closers) {
+		ended := g.active.add(c.name)
+		err = errors.Join(err, c.close(ctx))
+		ended()
 	}
 	g.closers, g.deadline = nil, time.Time{}
 	return err
@@ -84,7 +101,7 @@ func (g *Group) Close(ctx context.Context) error {
 
 // KeepAlive renews sessions that have no client to renew them, until the group is canceled.
 func (g *Group) KeepAlive(sessions ...fs.Meta) {
-	g.Go(func(ctx context.Context) {
+	g.Go("a session with the leader", func(ctx context.Context) {
 		for {
 			select {
 			case <-time.After(fs.UntilTick(2 * time.Second)):

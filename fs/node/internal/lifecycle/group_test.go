@@ -14,12 +14,12 @@ func TestCloseStopsGoroutinesThenClosesInReverse(t *testing.T) {
 	g := New(t.Context(), slog.New(slog.DiscardHandler))
 	var order []string
 	failure := errors.New("failure")
-	g.OnClose(func(context.Context) error { order = append(order, "first"); return nil })
-	g.Go(func(ctx context.Context) {
+	g.OnClose("closer", func(context.Context) error { order = append(order, "first"); return nil })
+	g.Go("task", func(ctx context.Context) {
 		<-ctx.Done()
 		order = append(order, "goroutine")
 	})
-	g.OnClose(func(context.Context) error { order = append(order, "second"); return failure })
+	g.OnClose("closer", func(context.Context) error { order = append(order, "second"); return failure })
 	if err := g.Close(t.Context()); !errors.Is(err, failure) {
 		t.Errorf("Close returned %v, want the closer's error", err)
 	}
@@ -55,6 +55,29 @@ func TestFailureLastsAsLongAsItsGroup(t *testing.T) {
 		leader.Cancel()
 		if got := node.Failures(); len(got) > 0 {
 			t.Errorf("after the end of its group: %v", got)
+		}
+	})
+}
+
+func TestCloseNamesWhatItWaitsFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := New(t.Context(), slog.New(slog.DiscardHandler))
+		hang := make(chan error)
+		g.Go("quick", func(ctx context.Context) { <-ctx.Done() })
+		g.Go("task", func(context.Context) { <-hang })
+		g.OnClose("closer", func(context.Context) error { return <-hang })
+		closed := make(chan error)
+		go func() { closed <- g.Close(t.Context()) }()
+
+		for _, want := range []string{"task", "closer"} {
+			synctest.Wait()
+			if got := g.Active(); !slices.Equal(got, []string{want}) {
+				t.Errorf("it waits for %q, want %s", got, want)
+			}
+			hang <- nil
+		}
+		if err := <-closed; err != nil || len(g.Active()) > 0 {
+			t.Errorf("in the end: %v, %q", err, g.Active())
 		}
 	})
 }

@@ -45,7 +45,7 @@ func (m *Sessions) Open(ctx context.Context, g *lifecycle.Group, name string) (f
 	if err != nil {
 		return nil, err
 	}
-	g.OnClose(func(ctx context.Context) error {
+	g.OnClose("a session with the leader", func(ctx context.Context) error {
 		if !m.router.Others() {
 			return s.Close(ctx)
 		}

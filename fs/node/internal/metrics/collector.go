@@ -36,6 +36,7 @@ type Source struct {
 	Functions   func(context.Context) ([]admin.Function, error) // called only while Leading
 	DataDeleted func() bool
 	CopyAge     func() time.Duration
+	Stalled     func() time.Duration // for how long writes have stalled, or 0
 	Scrub       func() (violations, differences uint64)
 }
 
@@ -90,6 +91,7 @@ func (m *Collector) Collect(series chan<- prometheus.Metric) {
 	if m.src.Health.Started() {
 		violations, differences = m.src.Scrub()
 		out.gauge(nodeStopped, oneIf(m.src.Health.ReplicaErr() != nil))
+		out.gauge(nodeWritesStalled, m.src.Stalled().Seconds())
 	}
 	out.gauge(scrubViolations, float64(violations))
 	out.counter(scrubDifferences, float64(differences))

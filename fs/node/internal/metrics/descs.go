@@ -43,6 +43,8 @@ var (
 	nodeData    = desc("data_free_bytes", "Free bytes on the disk of the data directory, which holds the metadata.")
 	nodeStopped = desc("metadata_stopped",
 		"1 if this node's metadata replica has stopped until a restart, for example after a disk error.")
+	nodeWritesStalled = desc("writes_stalled_seconds",
+		"For how long the node's writes have not advanced, or 0 if that is less than 30 s.")
 	nodeDeleted = desc("data_deleted",
 		"1 if the data directory has been deleted. Its content is lost when the node exits.")
 	nodeCopyAge = desc("metadata_copy_seconds",
