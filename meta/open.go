@@ -101,8 +101,10 @@ func openNode(o Options, dir *datadir.Dir, start func(*raftlog.Log) error) (_ *N
 	if err := datadir.RecoverReplace(dir.FS, "state"); err != nil {
 		return nil, err
 	}
-	if err := disk.RemoveAll(dir.FS, cutDir); err != nil { // left by a crash
-		return nil, err
+	for _, leftover := range []string{cutDir, rehearsalDir} { // of a crash
+		if err := disk.RemoveAll(dir.FS, leftover); err != nil {
+			return nil, err
+		}
 	}
 	if o.Name, err = dir.NodeName(o.Name); err != nil {
 		return nil, err
