@@ -719,6 +719,7 @@ func TestUndoSparesOthers(t *testing.T) {
 		for range 8 {
 			var records []fs.TxNum
 			theirs := map[fs.Ino]bool{}
+			calledSince := map[fs.Ino][]fs.TxNum{} // the calls that have changed the file since the user's write
 			for range 4 {
 				record := s.call()
 				s.upkeep()
@@ -726,9 +727,13 @@ func TestUndoSparesOthers(t *testing.T) {
 					continue
 				}
 				records = append(records, record)
+				for _, f := range s.hold(record).Files {
+					calledSince[f.Ino] = append(calledSince[f.Ino], record)
+				}
 				if ino := oneOf(s, s.hold(record).Files).Ino; s.rnd.IntN(3) == 0 {
 					_, _, err := s.try(&fs.Commit{Ino: ino, Extents: []fs.Extent{{Len: 4, Inline: []byte("mine")}}})
 					theirs[ino] = err == nil
+					delete(calledSince, ino)
 				} else if s.rnd.IntN(2) == 0 {
 					s.program()
 				}
@@ -750,7 +755,11 @@ func TestUndoSparesOthers(t *testing.T) {
 				}
 				got := s.tree(fs.RootIno, false)
 				for ino, is := range theirs {
-					if is {
+					if is && slices.Contains(calledSince[ino], record) { // the attributes that it has set go back
+						s.same(fmt.Sprint("undone ", record),
+							tree{ino: {content: got[ino].content}}, tree{ino: {content: want[ino].content}})
+						want[ino] = got[ino]
+					} else if is {
 						s.same(fmt.Sprint("undone ", record), tree{ino: got[ino]}, tree{ino: want[ino]})
 					}
 				}
