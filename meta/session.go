@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/internal/confine"
 	"github.com/wakefs/wakefs/meta/internal/gc"
@@ -60,8 +62,9 @@ func (s *session) touch(now int64) {
 
 // sessionTable holds the live sessions. Its methods that end in Locked need the proposer's lock.
 type sessionTable struct {
-	// held while a session is suspended or resumed; taken before all other locks
-	transition  sync.Mutex
+	// transition is held while a session is suspended or resumed, and taken before all other locks.
+	// Its holder waits for the log, so others must be able to give up.
+	transition  *semaphore.Weighted
 	suspensions gc.Ages[suspension]
 
 	mu   sync.Mutex
