@@ -103,7 +103,7 @@ type Client struct {
 	quotas      quotaEstimates
 	budget      *stripe.Budget // limits the write buffers
 	leaderWaits *stall.Gauge   // nil for a speculation, which commits nothing
-	inlined     atomic.Int64   // bytes that flushes have wanted to store inline; see Options.InlineTotal
+	inlined     atomic.Int64   // bytes that flushes wanted to store inline; see Options.InlineTotal
 
 	readCache   readcache.Cache
 	stripeCache *stripecache.Cache // may be nil

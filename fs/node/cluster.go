@@ -55,7 +55,8 @@ func (n *Node) openIdentity(ctx context.Context) (err error) {
 		if n.listener, err = wire.Listen(n.cfg.Listen, nil); err != nil {
 			return fmt.Errorf("%w; give --listen an address of this machine with a free port", err)
 		}
-		n.group.OnClose("the listener", func(context.Context) error { // the wire server may have closed it already
+		n.group.OnClose("the listener", func(context.Context) error {
+			// The wire server may have closed it already.
 			if err := n.listener.Close(); !errors.Is(err, net.ErrClosed) {
 				return err
 			}

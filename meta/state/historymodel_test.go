@@ -719,7 +719,7 @@ func TestUndoSparesOthers(t *testing.T) {
 		for range 8 {
 			var records []fs.TxNum
 			theirs := map[fs.Ino]bool{}
-			calledSince := map[fs.Ino][]fs.TxNum{} // the calls that have changed the file since the user's write
+			calledSince := map[fs.Ino][]fs.TxNum{} // the calls on the file since the user's write
 			for range 4 {
 				record := s.call()
 				s.upkeep()

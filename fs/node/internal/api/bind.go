@@ -133,7 +133,9 @@ func (s *Server) Bind(p Parts) {
 	}
 	p.Output.Observe(s.triggers.activity.Add)
 	s.web = webHandlers{console: p.Console, users: p.Users}
-	s.undo = undoHandlers{meta: p.Meta, triggers: &s.triggers, running: make(chan struct{}, 1)}
+	s.undo = undoHandlers{
+		meta: p.Meta, triggers: &s.triggers, running: make(chan struct{}, 1), rehearsing: make(chan struct{}, 1),
+	}
 	s.upgrade = upgradeHandlers{meta: p.Meta, session: p.Session, reporter: &s.reporter}
 	s.quotas = quotaHandlers{meta: p.Meta, files: p.Files}
 	s.users = userHandlers{users: p.Users, consoleURL: p.ConsoleURL, homes: homes{

@@ -6,7 +6,6 @@ import (
 	"io"
 	"path"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -17,21 +16,10 @@ import (
 
 // undoHandlers serve `wakefs undo`, `function undo` and `log`. They run on the leader.
 type undoHandlers struct {
-	meta     *meta.Node
-	triggers *triggerHandlers
-	running  chan struct{} // has room for one run, since two would undo records out of order
-
-	makeRehearsing sync.Once
-	rehearsing     chan struct{} // has room for one dry run, which may take the memory of a large call
-}
-
-// turn returns the channel that has room for one run of a kind.
-func (h *undoHandlers) turn(dryRun bool) chan struct{} {
-	if !dryRun {
-		return h.running
-	}
-	h.makeRehearsing.Do(func() { h.rehearsing = make(chan struct{}, 1) })
-	return h.rehearsing
+	meta       *meta.Node
+	triggers   *triggerHandlers
+	running    chan struct{} // has room for one run, since two would undo records out of order
+	rehearsing chan struct{} // has room for one dry run, which may take the memory of a large call
 }
 
 // cleanPath checks the path of a request.
@@ -59,7 +47,10 @@ func (h *undoHandlers) undo(ctx context.Context, req []byte, w io.Writer) error 
 		return err
 	}
 
-	turn := h.turn(q.DryRun)
+	turn := h.running
+	if q.DryRun {
+		turn = h.rehearsing
+	}
 	select {
 	case turn <- struct{}{}:
 		defer func() { <-turn }()
