@@ -160,6 +160,14 @@ func (n *Node) FlushTime() time.Duration {
 	return n.raft.SyncTime()
 }
 
+// DiskWait returns for how long this member's log has waited for its disk without progress.
+func (n *Node) DiskWait() time.Duration {
+	if n.raft == nil {
+		return 0
+	}
+	return n.raft.DiskWait()
+}
+
 // Low reports whether the disk of a node's directory is full, or soon will be, with the default
 // Options.Reserve.
 func Low(s disk.Space) bool { return raftlog.Low(defaultReserve, s) }

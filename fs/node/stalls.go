@@ -13,6 +13,7 @@ const stallCheckEvery = 10 * time.Second
 
 // watchWrites starts the tasks that notice and log a stall.
 func (n *Node) watchWrites(context.Context) error {
+	n.stripes.Waits().LogDisk = n.meta.DiskWait
 	n.group.Go("the check of the metadata log", n.probeLog)
 	n.group.Go("the check of the writes", n.logStalls)
 	return nil

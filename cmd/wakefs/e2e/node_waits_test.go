@@ -49,7 +49,7 @@ func TestWritesAndAStopThatWait(t *testing.T) {
 	n.script("fsfreeze --freeze image")
 	writer := exec.Command("sh", "-c", `echo content | dd of="$0" status=none`, n.path("file"))
 	succeed(t, writer.Start())
-	n.awaitAttention("have not advanced", "they wait for the metadata log")
+	n.awaitAttention("have not advanced", "they wait for the disk of its data directory")
 	n.eventually("the log has the stall", func() error { return n.hasLogged("do not advance") })
 	n.awaitAttention("have not advanced") // by now, the node's own sessions wait to be suspended
 

@@ -75,6 +75,10 @@ func (g *Gauge) sinceAdvance() time.Duration {
 
 // A Watch has the gauges of one process. The zero value is ready to use.
 type Watch struct {
+	// LogDisk, if set, returns for how long the node's own raft log has waited for its disk. On a
+	// follower, no writer waits for that. Set it before the first call of Stall.
+	LogDisk func() time.Duration
+
 	Log      Gauge // on the leader, the wait until accepted transactions are applied
 	Leader   Gauge // transactions and syncs
 	Disks    Gauge // writes of stripes
@@ -87,27 +91,43 @@ type Stall struct {
 	Cause  string        `json:"cause"` // completes "they wait for"
 	Advice string        `json:"advice"`
 	For    time.Duration `json:"for_ns"`
+	// OfReplica says that the node's replica can take part in no commit.
+	OfReplica bool `json:"of_replica,omitempty"`
+}
+
+// waits returns for how long each cause has held up writes, the innermost first.
+func (w *Watch) waits() []Stall {
+	var logDisk time.Duration
+	if w.LogDisk != nil {
+		logDisk = w.LogDisk()
+	}
+	// On a slow link, a writer rightly waits for minutes while earlier data goes out.
+	sinceStored := w.Disks.sinceAdvance()
+
+	return []Stall{{
+		Cause: "the disk of its data directory", For: logDisk, OfReplica: true,
+		Advice: "check that disk, and see the kernel's log",
+	}, {
+		Cause: "the metadata log", For: w.Log.still(),
+		Advice: "check the disks of the voters' data directories, and the links between the voters",
+	}, {
+		Cause: "the metadata leader", For: w.Leader.still(),
+		Advice: "check the leader's data directory, and the link to it",
+	}, {
+		Cause: "the data disks", For: w.Disks.still(),
+		Advice: "check that they are reachable and have free space, and see the kernel's log",
+	}, {
+		Cause: "memory, because all write buffers are taken", For: min(w.Memory.still(), sinceStored),
+		Advice: "end the functions or uploads that hold them, or raise --write-buffers",
+	}, {
+		Cause: "a request in its mount", For: min(w.Requests.still(), sinceStored, w.Leader.sinceAdvance()),
+		Advice: "if that lasts, end the process with SIGQUIT, start it again, and report the stacks that it has printed",
+	}}
 }
 
 // Stall returns the innermost cause that holds up writes.
 func (w *Watch) Stall() Stall {
-	// On a slow link, a writer rightly waits for minutes while earlier data goes out.
-	sinceStored := w.Disks.sinceAdvance()
-
-	all := []Stall{
-		{"the metadata log", "check the disk of its data directory, and its links to the other voters", w.Log.still()},
-		{"the metadata leader", "check the leader's data directory, and the link to it", w.Leader.still()},
-		{"the data disks", "check that they are reachable and have free space, and see the kernel's log", w.Disks.still()},
-		{
-			"memory, because all write buffers are taken",
-			"end the functions or uploads that hold them, or raise --write-buffers", min(w.Memory.still(), sinceStored),
-		},
-		{
-			"a request in its mount",
-			"if that lasts, end the process with SIGQUIT, start it again, and report the stacks that it has printed",
-			min(w.Requests.still(), sinceStored, w.Leader.sinceAdvance()),
-		},
-	}
+	all := w.waits()
 	var longest time.Duration
 	for _, s := range all {
 		longest = max(longest, s.For)

@@ -57,6 +57,9 @@ func (l *Log) SyncTime() time.Duration {
 	return l.watchdog.syncTime
 }
 
+// DiskWait returns for how long the log has waited for its disk without progress.
+func (l *Log) DiskWait() time.Duration { return l.watchdog.stalledFor() }
+
 func (w *diskWatchdog) begin() { w.addWaiting(1) }
 func (w *diskWatchdog) end()   { w.addWaiting(-1) }
 

@@ -138,7 +138,7 @@ func (n *Node) votes() bool { return n.Metadata == admin.MetaLeads || n.Metadata
 
 // acknowledges reports whether the node's replica can take part in a commit.
 func (n *Node) acknowledges() bool {
-	return !n.Unresponsive && n.Replica != admin.ReplicaUnwritable && n.Replica != admin.ReplicaStopped
+	return !n.Unresponsive && !n.Stall.OfReplica && n.Replica != admin.ReplicaUnwritable && n.Replica != admin.ReplicaStopped
 }
 
 func (d *diagnosis) checkNode(n *Node) {
