@@ -6,6 +6,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"log/slog"
+	"net"
 	"runtime"
 	"slices"
 	"sync"
@@ -69,7 +70,8 @@ type trio struct {
 	net       *wire.Memory
 	leader    *member
 	followers []*member
-	sum       uint32 // of the entries appended
+	sum       uint32       // of the entries appended
+	handshake atomic.Int64 // how long a new connection takes, in ns
 }
 
 func startTrio(t *testing.T) *trio {
@@ -109,7 +111,10 @@ func (c *trio) start(name string, peers []Peer) *member {
 	must(err)
 
 	quiet := slog.New(slog.DiscardHandler)
-	layer := wire.NewRaftLayer(c.net.DialFrom(name), name)
+	layer := wire.NewRaftLayer(func(ctx context.Context, addr string) (net.Conn, error) {
+		time.Sleep(time.Duration(c.handshake.Load()))
+		return c.net.DialFrom(name)(ctx, addr)
+	}, name)
 	server := wire.NewServer(wire.ServerOptions{Log: quiet})
 	server.ServeRaft(layer)
 	go server.Serve(listener) // always ErrServerClosed
@@ -254,5 +259,17 @@ func TestLaggingVoterIsNoSuccessor(t *testing.T) {
 		if _, ok := c.leader.log.fitSuccessor(); !ok {
 			t.Error("a voter that has caught up is no successor")
 		}
+	})
+}
+
+// TestPiecesLeaveHeartbeatsTheirConnection: on a busy link, the round trips of TCP and TLS for a
+// new connection outlast the leader's lease.
+func TestPiecesLeaveHeartbeatsTheirConnection(t *testing.T) {
+	testkit.Simulate(t, func(t *testing.T) {
+		c := startTrio(t)
+		c.handshake.Store(int64(800 * time.Millisecond))
+		c.limitRate(600<<10, c.followers...)
+		c.commit(1 << 20)
+		c.await(c.followers...)
 	})
 }

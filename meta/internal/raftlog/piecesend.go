@@ -58,6 +58,11 @@ func (t *transport) fitsWindow(id raft.ServerID, entries []*raft.Log) bool {
 func (t *transport) send(
 	id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
+	to = t.address(id, to)
+	if t.layer != nil && sizeOf(req.Entries) > minWindow {
+		to = bulkAddress(to)
+	}
+
 	if !t.fitsWindow(id, req.Entries) {
 		f, _ := t.follower(id)
 		w := f.window
@@ -78,7 +83,7 @@ func (t *transport) send(
 	if err != nil {
 		return err
 	}
-	return t.Transport.AppendEntries(id, t.address(id, to), whole, resp)
+	return t.Transport.AppendEntries(id, to, whole, resp)
 }
 
 // withData returns a request that has entries in place of the stubs of req.
@@ -126,7 +131,7 @@ func (t *transport) sendPieces(
 
 		began := time.Now()
 		*resp = raft.AppendEntriesResponse{}
-		err := t.Transport.AppendEntries(id, t.address(id, to), beat, resp)
+		err := t.Transport.AppendEntries(id, to, beat, resp)
 		if err != nil || !resp.Success || string(resp.ID) == doneMark {
 			return err
 		}

@@ -51,6 +51,11 @@ func namedAddress(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress 
 	return raft.ServerAddress(id) + "|" + addr
 }
 
+// bulkAddress returns the alias of a namedAddress for large requests. Raft pools connections by
+// address, so these would otherwise take the one of the heartbeats. On the link that they fill, the
+// handshakes for a new one can outlast the leader's lease.
+func bulkAddress(addr raft.ServerAddress) raft.ServerAddress { return addr + "|bulk" }
+
 // dedicate returns an alias of a namedAddress for which raft has no pooled connection. Until forget
 // is called, Dial passes the connections to that alias to prepare.
 func (l *streamLayer) dedicate(addr raft.ServerAddress, prepare func(net.Conn)) (alias raft.ServerAddress, forget func()) {
