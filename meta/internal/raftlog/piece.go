@@ -61,6 +61,7 @@ func (p *piece) appendHead(b []byte) []byte {
 
 // pieceIn returns the piece that a heartbeat carries, if any.
 func pieceIn(req *raft.AppendEntriesRequest) (p piece, ok bool) {
+	//lint:ignore SA1019 Raft no longer reads this field, which is why it can carry a piece.
 	b, ok := bytes.CutPrefix(req.Leader, []byte(pieceMark))
 	if !ok {
 		return p, false

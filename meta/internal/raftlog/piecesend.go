@@ -125,6 +125,7 @@ func (t *transport) sendPieces(
 			size = 0
 		}
 		beat := &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term}
+		//lint:ignore SA1019 Raft no longer reads this field, which is why it can carry a piece.
 		if beat.Leader, err = c.cut(size); err != nil {
 			return t.readFailed(err)
 		}
