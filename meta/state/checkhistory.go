@@ -66,12 +66,23 @@ func (c *checker) checkHolds() error {
 func (c *checker) checkHoldIndexes() error {
 	var n uint64
 	first := func(d *fs.Decoder) { n = d.Uint() }
+
+	// A call's hold grows with its pins, so reading it for each of them would take quadratic time.
+	const maxFound = 1 << 16
+	found := map[string]bool{}
 	refers := func(k, to []byte) {
-		if !c.has(to) {
+		if !found[string(to)] && !c.has(to) {
 			c.reportf("record %q refers to a hold that does not exist", k)
 			note(&c.strays, bytes.Clone(k))
+			return
 		}
+
+		if len(found) == maxFound {
+			clear(found)
+		}
+		found[string(to)] = true
 	}
+
 	toHold := func(k []byte) { refers(k, key1(nil, tagHold, n)) }
 	err := c.each(tagPin, new(spannedPin).decode, func(k []byte) { refers(k, key1(nil, tagHold, number(k[min(len(k), 8):]))) })
 	err = orElse(err, c.each(tagSlot, func(d *fs.Decoder) { first(d); d.Bytes() }, toHold))
