@@ -369,10 +369,16 @@ func TestFullDisks(t *testing.T) {
 		}
 		return err
 	})
-	if err := h.WriteAt(t.Context(), make([]byte, 3*fs.MaxStripe), 0, false); err != nil {
+
+	wantFull := func(op string, err error) {
+		if fs.KindOf(err) != fs.KindNoSpace || strings.Contains(err.Error(), "\n") {
+			t.Errorf("%s on full disks: %v", op, err)
+		}
+	}
+	// This fills the first buffer and begins a second, before the client can know of the disks.
+	if err := h.WriteAt(t.Context(), make([]byte, fs.MaxStripe), 0, false); err != nil {
 		t.Fatal(err)
 	}
-	if err := h.Flush(t.Context()); fs.KindOf(err) != fs.KindNoSpace || strings.Contains(err.Error(), "\n") {
-		t.Errorf("flush on full disks: %v", err)
-	}
+	wantFull("flush", h.Flush(t.Context()))
+	wantFull("a write in parts", h.WriteAt(t.Context(), make([]byte, 3*fs.MaxStripe), 0, false))
 }
