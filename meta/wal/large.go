@@ -14,7 +14,7 @@ import (
 const syncStep = 4 << 20
 
 // writeInSteps writes records at the end of a segment, straight from the entries' memory. It syncs
-// after each syncStep, so that Options.OnProgress can tell a slow disk from one that hangs.
+// after each syncStep, so that Options.Progress can tell a slow disk from one that hangs.
 func (l *Log) writeInSteps(s *segment, logs []*raft.Log, synced bool) error {
 	var parts [][]byte
 	for i, e := range logs {
@@ -37,7 +37,9 @@ func (l *Log) writeInSteps(s *segment, logs []*raft.Log, synced bool) error {
 			if err := l.syncFile(s); err != nil {
 				return err
 			}
-			l.o.OnProgress()
+			if l.o.Progress != nil {
+				l.o.Progress.Advance()
+			}
 			nextSync += syncStep
 		}
 	}

@@ -32,7 +32,7 @@ func TestLargeWrite(t *testing.T) {
 
 	d := disk.NewFaulty(disk.NewMem())
 	steps := 0
-	l, err := Open(d, Options{OnProgress: func() { steps++ }})
+	l, err := Open(d, Options{Progress: onAdvance(func() { steps++ })})
 	must(err)
 	d.FullAfter(syncStep + 1000)
 	if err := l.StoreLogs(logs); !errors.Is(err, fs.KindNoSpace) || !l.IsEmpty() || steps != 1 {
@@ -67,3 +67,7 @@ func TestLargeWrite(t *testing.T) {
 		t.Errorf("read %d bytes of a corrupt entry: %v", len(b), err)
 	}
 }
+
+type onAdvance func()
+
+func (f onAdvance) Advance() { f() }

@@ -36,8 +36,8 @@ type Options struct {
 	Prepare int64
 	// Spares is how many obsolete segment files are kept for recycling. The default is 2.
 	Spares int
-	// OnProgress is called whenever a part of a large write has reached the disk.
-	OnProgress func()
+	// Progress, if set, is told whenever a part of a large write has reached the disk.
+	Progress interface{ Advance() }
 }
 
 // Log implements raft.LogStore. It is safe for concurrent use.
@@ -85,9 +85,6 @@ func Open(fsys disk.FS, o Options) (*Log, error) {
 	}
 	if o.Spares == 0 {
 		o.Spares = 2
-	}
-	if o.OnProgress == nil {
-		o.OnProgress = func() {}
 	}
 	l := &Log{fsys: fsys, o: o, next: 1}
 	if err := l.open(); err != nil {

@@ -176,7 +176,7 @@ func New(cfg Config, host Host, dir *datadir.Dir, snaps *raftsnap.Store, ballast
 	if space, err := dir.FS.Space(); err == nil { // otherwise checkSpace reports it
 		l.scaleTo(space)
 	}
-	l.walOptions.OnProgress = l.watchdog.progress
+	l.walOptions.Progress = &l.watchdog
 	l.tail.grain = max(l.cfg.RetainBytes/tailMarks, 1)
 	l.ctx, l.stop = context.WithCancel(context.Background())
 	return l

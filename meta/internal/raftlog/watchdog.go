@@ -63,8 +63,8 @@ func (l *Log) DiskWait() time.Duration { return l.watchdog.stalledFor() }
 func (w *diskWatchdog) begin() { w.addWaiting(1) }
 func (w *diskWatchdog) end()   { w.addWaiting(-1) }
 
-// progress records that a call is still waiting, but that the disk has done a part of its work.
-func (w *diskWatchdog) progress() {
+// Advance records that a call is still waiting, but that the disk has done a part of its work.
+func (w *diskWatchdog) Advance() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.since = time.Now()
