@@ -224,6 +224,11 @@ type TriggerStats struct {
 	Dead    uint64 // dead letters now
 	Backlog uint64 // waiting now
 	Due     int64  // the latest scheduled time that was queued, in ns
+
+	// A leader of release 0.8.0 resets the rest.
+
+	Rejected       uint64 // of Done
+	RejectedInARow uint64 // files, since the last success or SetTrigger.Dismiss
 }
 
 // TriggerVersion is a retained version, which can be made live again.

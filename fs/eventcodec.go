@@ -262,6 +262,10 @@ func (t *TriggerStats) Append(b []byte) []byte {
 		b = AppendUint(b, t.Dead)
 		b = AppendUint(b, t.Backlog)
 		b = AppendInt(b, t.Due)
+		if t.Rejected != 0 || t.RejectedInARow != 0 {
+			b = AppendUint(b, t.Rejected)
+			b = AppendUint(b, t.RejectedInARow)
+		}
 		return b
 	})
 }
@@ -276,6 +280,10 @@ func (t *TriggerStats) Decode(d *Decoder) {
 	t.Dead = r.Uint()
 	t.Backlog = r.Uint()
 	t.Due = r.Int()
+	if len(r.B) > 0 {
+		t.Rejected = r.Uint()
+		t.RejectedInARow = r.Uint()
+	}
 	d.join(&r)
 }
 

@@ -407,10 +407,14 @@ type SetTrigger struct {
 	Source   Ino
 	Disabled bool
 	Refused  string
+	Dismiss  bool // instead of all that, reset TriggerStats.RejectedInARow
 }
 
 // DropTrigger removes a trigger; its waiting invocations are dropped, its dead letters stay.
-type DropTrigger struct{ Name string }
+type DropTrigger struct {
+	Name string
+	Heir string // its new name, which takes over the outcomes of its files; may be empty
+}
 
 // Ack completes an invocation, in the same Tx as the function's effects. It fails with KindConflict
 // unless the invocation is waiting at this Attempt: it may have ended, or another run may have
@@ -418,7 +422,7 @@ type DropTrigger struct{ Name string }
 type Ack struct {
 	ID      InvocationID
 	Attempt uint32
-	Report  Report
+	Report  Report // an Error is the reason for which the function has rejected the file
 	// Version is that of the function that ran, for provenance. If it is empty, the live version is
 	// assumed.
 	Version string
@@ -459,6 +463,7 @@ type Requeue struct {
 	IDs  []InvocationID
 	Drop bool
 	To   string
+	Skip Skip // with Drop: the files of arrivals count as skipped
 }
 
 // Enqueue creates an invocation with the given Event, without a change to a file. With Due it is

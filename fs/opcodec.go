@@ -397,6 +397,9 @@ func (o *SetTrigger) append(b []byte) []byte {
 	b = AppendUint(b, o.Source)
 	b = AppendBool(b, o.Disabled)
 	b = AppendBytes(b, o.Refused)
+	if o.Dismiss {
+		b = AppendBool(b, o.Dismiss)
+	}
 	return b
 }
 
@@ -405,6 +408,9 @@ func (o *SetTrigger) decode(d *Decoder) {
 	o.Source = Ino(d.Uint())
 	o.Disabled = d.Bool()
 	o.Refused = d.String()
+	if len(d.B) > 0 {
+		o.Dismiss = d.Bool()
+	}
 }
 
 // Code implements Op.
@@ -412,11 +418,17 @@ func (o *DropTrigger) Code() OpCode { return opDropTrigger }
 
 func (o *DropTrigger) append(b []byte) []byte {
 	b = AppendBytes(b, o.Name)
+	if o.Heir != "" {
+		b = AppendBytes(b, o.Heir)
+	}
 	return b
 }
 
 func (o *DropTrigger) decode(d *Decoder) {
 	o.Name = d.String()
+	if len(d.B) > 0 {
+		o.Heir = d.String()
+	}
 }
 
 // Code implements Op.
@@ -498,8 +510,11 @@ func (o *Requeue) append(b []byte) []byte {
 		b = AppendUint(b, o.IDs[i])
 	}
 	b = AppendBool(b, o.Drop)
-	if o.To != "" {
+	if o.To != "" || o.Skip != 0 {
 		b = AppendBytes(b, o.To)
+	}
+	if o.Skip != 0 {
+		b = AppendUint(b, o.Skip)
 	}
 	return b
 }
@@ -514,6 +529,9 @@ func (o *Requeue) decode(d *Decoder) {
 	o.Drop = d.Bool()
 	if len(d.B) > 0 {
 		o.To = d.String()
+	}
+	if len(d.B) > 0 {
+		o.Skip = Skip(d.Uint())
 	}
 }
 

@@ -40,7 +40,7 @@ func (n *Node) Check(ctx context.Context, repair bool) (r CheckResult, err error
 		if step == 0 {
 			r.Found, r.Problems = f.Count, f.Problems
 		}
-		if !repair || f.Count == 0 || step == maxRepairSteps {
+		if !repair || !f.NeedsRepair() || step == maxRepairSteps {
 			return r, nil
 		}
 		e, changes, err := n.proposer.submitRepair(term, f)

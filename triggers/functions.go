@@ -26,9 +26,10 @@ func Refusal(t *fs.Trigger) string { return registry.Refusal(t) }
 // Accounts knows the users of the console.
 type Accounts = registry.Accounts
 
-// DropWaiting drops a trigger's waiting invocations in batches, and returns their number.
+// DropWaiting drops a trigger's waiting invocations in batches, and returns their number. Their
+// files count as skipped.
 func DropWaiting(ctx context.Context, m fs.Meta, trigger string, clock func() int64) (n uint64, err error) {
-	return registry.DropWaiting(ctx, m, trigger, clock)
+	return registry.SkipWaiting(ctx, m, trigger, clock)
 }
 
 // RuleTexts formats what wakes a trigger, in the syntax of the directives.

@@ -46,6 +46,9 @@ func (t *txn) ack(op *fs.Ack) error {
 	}
 	s.Done++
 	s.Backlog--
+	if err := t.queue.recordAck(op, &inv, s); err != nil {
+		return err
+	}
 	return t.events.noteSuccess(&inv, s.Done)
 }
 

@@ -25,6 +25,9 @@ type Findings struct {
 	counted, found Counters // the stored and the actual counts; other fields are unused
 }
 
+// NeedsRepair reports whether Repair has work: a violation, or records that it can free.
+func (f *Findings) NeedsRepair() bool { return f.Count > 0 || len(f.strays) > 0 }
+
 // liveError records by how many bytes a stripe's counts are too low. That is 0 if only its index
 // entries are wrong.
 type liveError struct {
@@ -63,7 +66,9 @@ func inspect(r kv.Reader, inodeWindow, stripeWindow int) (*Findings, error) {
 		c.reportf("the counters are missing or corrupt")
 		return &c.Findings, nil
 	}
-	steps := []func() error{c.checkSystem, c.checkTree, c.checkHistory, c.checkStripes, c.checkIndexes, c.checkQueue}
+	steps := []func() error{
+		c.checkSystem, c.checkTree, c.checkHistory, c.checkStripes, c.checkIndexes, c.checkQueue, c.checkOutcomes,
+	}
 	for _, step := range steps {
 		if err := errors.Join(step(), c.failed); err != nil {
 			return &c.Findings, wrapErr("check", "", err)

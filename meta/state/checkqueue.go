@@ -57,6 +57,20 @@ func (c *checker) checkQueue() error {
 	return err
 }
 
+// checkOutcomes finds the outcomes of inodes that an earlier release has reaped, which are no
+// violation. It reports those that are corrupt.
+func (c *checker) checkOutcomes() error {
+	return scan(c.r, []byte{tagOutcome}, tagEnd(tagOutcome), false, func(k, v []byte) (bool, error) {
+		var list outcomes
+		if err := parse(k, v, list.decode); err != nil {
+			c.reportf("%v", err)
+		} else if !c.has(key1(nil, tagInode, number(k))) && c.failed == nil {
+			note(&c.strays, bytes.Clone(k))
+		}
+		return true, c.failed
+	})
+}
+
 // checkSettling checks the debounce index against the invocations.
 func (c *checker) checkSettling() error {
 	var id fs.InvocationID

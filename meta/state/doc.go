@@ -18,6 +18,8 @@
 //   - within.go, confined*.go, subtrees.go: the folder of a token, and the rules for its Txs
 //   - events.go, matcher.go, callevents.go: the events of a Tx, and the triggers that get them
 //   - triggers.go, queue.go, debounce.go, calls.go: triggers and their invocations
+//   - outcomes.go, ledger.go: recording how each arrival has ended
+//   - filestates.go, filewalk.go, queueindex.go: reading what has become of each file
 //   - folders.go, carried.go, guard.go: the events of folders that move
 //   - visible.go, closed.go: the events that a trigger's owner may see, and folders that open
 //   - service.go: sessions, ID allocation, chunk servers, placement groups, members and notes

@@ -256,11 +256,14 @@ func (ev *txEvents) queueEvents() error {
 // offer queues a located event, in the form in which the trigger may see it, if the trigger
 // subscribes to it.
 func (ev *txEvents) offer(w *subscriber, e *event) error {
-	if ev.tree.undoesCallOf(w.name) {
-		return nil // it would do again what is being undone
+	if ev.tree.undoesCallOf(w.name) { // it would do again what is being undone
+		return orElse(ev.recordWithheld(w, e, verdictUndone), ev.recordWithheldPart(w, e, verdictUndone))
 	}
-	if err := ev.offerAsPart(w, e); err != nil || w.foreign && ev.isOwn(w) {
+	if err := ev.offerAsPart(w, e); err != nil {
 		return err
+	}
+	if w.foreign && ev.isOwn(w) {
+		return ev.recordWithheld(w, e, verdictOwn)
 	}
 	if moot, err := ev.withdrawDoubtful(w, e); moot || err != nil {
 		return err

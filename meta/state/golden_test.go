@@ -211,7 +211,7 @@ func checkFinds(t *testing.T, txs []*fs.Tx, silent string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(found) == 0 && !strings.Contains(silent+"tqzf", k[:1]) {
+		if len(found) == 0 && !strings.Contains(silent+"tqzfO", k[:1]) {
 			t.Errorf("the loss of %q goes unnoticed", k)
 		}
 		if val, _, _ := v.Get([]byte(k)); len(val) > 2 && !strings.Contains(silent+"xR", k[:1]) {

@@ -36,6 +36,7 @@ const (
 	tagNote       = 'n' // name → value
 	tagMember     = 'm' // ID → member
 	tagSettling   = 'z' // trigger, 0, ino or path → invocation; the debounce index
+	tagOutcome    = 'O' // ino → outcomes
 
 	// These exist only after history has been started.
 	tagBorn     = 'X' // ino, name → TxNum of an xattr, whose value has no room for it
@@ -84,7 +85,7 @@ var Rising = []byte{tagInode, tagStripe}
 // Apart lists the tags that make up most of the data and get their own tables. Their keys are
 // ordered by inode or stripe. Before-images would otherwise share tables with the keys that every
 // Tx writes, and be compacted with each flush. See kv.Options.
-var Apart = []byte{tagEntry, tagExtent, tagInode, tagImage, tagUse}
+var Apart = []byte{tagEntry, tagExtent, tagInode, tagImage, tagUse, tagOutcome}
 
 // Cold lists the tags that are written in bulk and seldom read. See kv.Options.
 var Cold = []byte{tagImage, tagFiled, tagHold, tagUse, tagFill}

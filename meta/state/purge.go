@@ -22,6 +22,9 @@ func (t *txn) purge(op *fs.Purge, r *fs.OpResult) error {
 		return err
 	}
 	t.c.History.TxNum = t.num
+	if err := t.purgeReasons(op.Ino); err != nil {
+		return err
+	}
 	if last.mode&fs.ModeType == fs.ModeDir {
 		return t.purgeFolder(op.Ino, r)
 	}

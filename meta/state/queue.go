@@ -18,13 +18,14 @@ func (q *txQueue) flush() {
 			q.remove(keyString(q.key[:0], tagStats, s.name))
 			continue
 		}
-		q.set(keyString(q.key[:0], tagStats, s.name), s.Append(q.buf[:0]))
+		q.set(keyString(q.key[:0], tagStats, s.name), s.append(q.buf[:0]))
 	}
 }
 
 // stats holds a trigger's counters during a Tx.
 type stats struct {
 	fs.TriggerStats
+	ledger
 	name string
 	gone bool // the trigger was dropped
 }
@@ -38,7 +39,7 @@ func (q *txQueue) stat(name string) (*stats, error) {
 		return s, nil
 	}
 	s := &stats{name: name}
-	ok, err := load(q.v, keyString(nil, tagStats, name), s.Decode)
+	ok, err := load(q.v, keyString(nil, tagStats, name), s.decode)
 	if err != nil || !ok {
 		return nil, err
 	}
@@ -183,6 +184,9 @@ func (q *txQueue) requeue(op *fs.Requeue, r *fs.OpResult) error {
 			s.Dead--
 		}
 		if op.Drop {
+			if err := q.recordSkip(op.Skip, &inv); err != nil {
+				return err
+			}
 			continue
 		}
 		s.Backlog++

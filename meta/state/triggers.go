@@ -72,6 +72,13 @@ func (q *txQueue) putTrigger(op *fs.PutTrigger) error {
 			return err
 		}
 	}
+	old, err := q.trigger(tr.Name)
+	if err != nil {
+		return err
+	}
+	if err := q.renewLedger(old, &tr); err != nil {
+		return err
+	}
 	tr.Deployed, tr.Size = ver.Deployed, ver.Size
 	q.register(&tr, false)
 	return nil
@@ -171,6 +178,10 @@ func checkTrigger(tr *fs.Trigger) error {
 }
 
 func (q *txQueue) setTrigger(op *fs.SetTrigger) error {
+	if op.Dismiss {
+		return q.dismiss(op.Name)
+	}
+
 	tr, err := q.trigger(op.Name)
 	if err != nil {
 		return err
@@ -206,6 +217,11 @@ func (q *txQueue) dropTrigger(op *fs.DropTrigger) error {
 	s, err := q.stat(op.Name)
 	if err != nil {
 		return err
+	}
+	if s != nil && op.Heir != "" {
+		if err := q.handOverLedger(tr, s, op.Heir); err != nil {
+			return err
+		}
 	}
 	if s != nil {
 		s.gone = true

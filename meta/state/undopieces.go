@@ -275,7 +275,7 @@ func (t *txn) markUndone(first *Hold, piece pieceOf) (err error) {
 		h.follow(&by)
 		t.putHold(&h, 1)
 		if h.Kind != UndoRecord {
-			break
+			return t.recordUndone(&h)
 		}
 
 		by = h

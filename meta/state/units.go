@@ -27,8 +27,11 @@ func (ev *txEvents) offerAsPart(w *subscriber, e *event) error {
 	if !w.near(fs.EventArrive, e.path) && !w.near(fs.EventArrive, e.oldPath) {
 		return nil
 	}
-	if err := ev.forgetStrays(w, e); err != nil || ev.isOwn(w) || !e.n.IsRegular() {
+	if err := ev.forgetStrays(w, e); err != nil || !e.n.IsRegular() {
 		return err
+	}
+	if ev.isOwn(w) {
+		return ev.recordWithheldPart(w, e, verdictOwn)
 	}
 
 	if err := ev.stirFolder(w, e.oldPath); err != nil {

@@ -54,6 +54,7 @@ type Verdict struct {
 
 	Action action
 	Reason string      // for a person; a drop without one is not logged
+	Skip   fs.Skip     // of DropEvent, if no other event stands for it
 	Wait   wait.Reason // of ParkEvent and RetryEvent
 	Notes  []string    // for the log of its call
 
@@ -96,6 +97,7 @@ func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v 
 			why += ", and has //wake:ignore own"
 		}
 		v.set(DropEvent, why)
+		v.Skip = fs.SkipOwnChange
 		return nil
 	}
 

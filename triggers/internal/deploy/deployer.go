@@ -370,7 +370,8 @@ func (d *Deployer) successorOf(t *fs.Trigger) string {
 	return ""
 }
 
-// remove unregisters a function. Its successor, if it has one, inherits the waiting events.
+// remove unregisters a function. Its successor, if it has one, inherits the waiting events and
+// the outcomes of its files.
 func (d *Deployer) remove(ctx context.Context, t *fs.Trigger, successor string) error {
 	if successor != "" {
 		err := d.dispatcher.HandOverPasses(ctx, t.Name, successor)
@@ -390,7 +391,7 @@ func (d *Deployer) remove(ctx context.Context, t *fs.Trigger, successor string) 
 	if _, err := registry.DropWaiting(ctx, d.c.Meta(), t.Name, d.clock); err != nil {
 		return err
 	}
-	ops, err := unregistration(ctx, d.c.Meta(), t.Name)
+	ops, err := unregistration(ctx, d.c.Meta(), t.Name, successor)
 	if err != nil {
 		return err
 	}

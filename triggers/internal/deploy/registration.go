@@ -89,7 +89,7 @@ func (d *Deployer) SetDisabled(ctx context.Context, name string, disabled bool) 
 // Unregister commits tx, which removes a function's files, together with the removal of its
 // registration. m must not be the Deployer's own session, whose changes it does not see.
 func (d *Deployer) Unregister(ctx context.Context, m fs.Meta, name string, tx *fs.Tx) error {
-	ops, err := unregistration(ctx, m, name)
+	ops, err := unregistration(ctx, m, name, "")
 	if err != nil {
 		return err
 	}
@@ -108,8 +108,8 @@ func (d *Deployer) Unregister(ctx context.Context, m fs.Meta, name string, tx *f
 func LabelNote(function string) string { return "apply/label/" + function }
 
 // unregistration returns the operations that make the metadata forget a function.
-func unregistration(ctx context.Context, m fs.Meta, name string) ([]fs.Op, error) {
-	ops := []fs.Op{&fs.DropTrigger{Name: name}}
+func unregistration(ctx context.Context, m fs.Meta, name, heir string) ([]fs.Op, error) {
+	ops := []fs.Op{&fs.DropTrigger{Name: name, Heir: heir}}
 	label, err := m.Note(ctx, LabelNote(name))
 	if len(label) > 0 {
 		ops = append(ops, &fs.PutNote{Name: LabelNote(name), Old: label})

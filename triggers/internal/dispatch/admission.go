@@ -154,14 +154,20 @@ func (d *Dispatcher) endWait(v *admit.Verdict) {
 // dropJudged drops the invocations of the verdicts, and the arrivals that the admitted ones have
 // overtaken.
 func (d *Dispatcher) dropJudged(c *activeCall, dropped []admit.Verdict, admitted []fs.Invocation, spec *script.Spec) error {
+	var ops []fs.Op
 	ids := d.overtakenBy(admitted, spec)
-	for i := range dropped {
-		ids = append(ids, dropped[i].Inv.ID)
+	if len(ids) > 0 {
+		ops = append(ops, &fs.Requeue{IDs: slices.Clone(ids), Drop: true})
 	}
-	if len(ids) == 0 {
+	for i := range dropped {
+		v := &dropped[i]
+		ids = append(ids, v.Inv.ID)
+		ops = append(ops, &fs.Requeue{IDs: []fs.InvocationID{v.Inv.ID}, Drop: true, Skip: v.Skip})
+	}
+	if len(ops) == 0 {
 		return nil
 	}
-	if err := d.requeue(c.ctx, &fs.Requeue{IDs: ids, Drop: true}); err != nil {
+	if _, err := d.o.Meta.Propose(c.ctx, &fs.Tx{Time: d.o.Clock(), Ops: ops}, fs.Accepted); err != nil {
 		return err
 	}
 

@@ -43,12 +43,21 @@ func Reassign(ctx context.Context, m fs.Meta, trigger, to string, clock func() i
 // DropWaiting drops a trigger's waiting invocations in batches, and returns their number. Calls
 // that are already running will have no effect.
 func DropWaiting(ctx context.Context, m fs.Meta, trigger string, clock func() int64) (n uint64, err error) {
+	return dropWaiting(ctx, m, trigger, clock, 0)
+}
+
+// SkipWaiting is DropWaiting for a person: their files count as skipped.
+func SkipWaiting(ctx context.Context, m fs.Meta, trigger string, clock func() int64) (n uint64, err error) {
+	return dropWaiting(ctx, m, trigger, clock, fs.SkipByPerson)
+}
+
+func dropWaiting(ctx context.Context, m fs.Meta, trigger string, clock func() int64, why fs.Skip) (n uint64, err error) {
 	for after := fs.InvocationID(0); ; {
 		page, err := m.Waiting(ctx, trigger, after, DropAtOnce, false)
 		if err != nil || len(page) == 0 {
 			return n, err
 		}
-		op := &fs.Requeue{Drop: true}
+		op := &fs.Requeue{Drop: true, Skip: why}
 		for i := range page {
 			after = page[i].ID
 			op.IDs = append(op.IDs, after)

@@ -1,0 +1,81 @@
+package fs
+
+// When an arrival ends for good and its file still exists, the same Tx records how. These records,
+// the queue and the rules together say what has become of each file; see meta/state/outcomes.go.
+
+// A FileState says what has become of a file at one function. The values appear in JSON.
+type FileState string
+
+// The states.
+const (
+	FileWaiting  FileState = "waiting"  // its call is still to come, or under way
+	FileDone     FileState = "done"     // a call has committed for its present content
+	FileRejected FileState = "rejected" // likewise, but the function has refused the file
+	FileFailed   FileState = "failed"   // its event is a dead letter
+	FileSkipped  FileState = "skipped"  // it gets no call, on purpose
+	FileMissing  FileState = "missing"  // no call has handled it, and none is queued
+	FileUnknown  FileState = "unknown"  // it may have been handled while nothing was recorded
+)
+
+// FileStates lists the states in the order in which they are shown.
+var FileStates = []FileState{FileDone, FileWaiting, FileRejected, FileFailed, FileMissing, FileSkipped, FileUnknown}
+
+// NeedsPerson reports whether a file stays without its results until a person acts.
+func (s FileState) NeedsPerson() bool {
+	return s == FileRejected || s == FileFailed || s == FileMissing
+}
+
+// A StateCause says why a file has its FileState. The values appear in JSON.
+type StateCause string
+
+// The causes.
+const (
+	CauseWriting  StateCause = "writing"  // waiting: a program has it open for writing
+	CauseFolder   StateCause = "folder"   // waiting: it has come in a folder, and its event follows
+	CausePass     StateCause = "pass"     // waiting: a pass has yet to reach it
+	CauseSchedule StateCause = "schedule" // waiting: for the function's next scheduled pass
+
+	CauseDropped StateCause = "dropped" // skipped: a person has dropped its event
+	CauseUndone  StateCause = "undone"  // skipped: a person has taken its call back
+	CauseOwn     StateCause = "own"     // skipped: the function has written it
+	CauseHidden  StateCause = "hidden"  // skipped: the function's owner cannot find it
+
+	CauseChanged    StateCause = "changed"    // missing or unknown: only an earlier content was handled
+	CauseUnfinished StateCause = "unfinished" // missing: its writer has broken off
+)
+
+// An Outcome is what has become of one file, or one quiet folder, at one function.
+type Outcome struct {
+	Trigger string
+	Path    string
+	Attr    Attr
+	State   FileState
+	Cause   StateCause // may be empty
+
+	// Event is the invocation by which the file waits or has failed, or nil.
+	Event *Invocation
+
+	// These describe the last arrival that has ended, and are zero if there is none.
+	Call    InvocationID // 0 if the file was skipped without one
+	Time    int64        // ns, in whole seconds
+	Version string       // the beginning of the function's version
+	Reason  string       // of a rejection
+}
+
+// A Skip says why Requeue drops invocations whose files are to get no call.
+type Skip uint8
+
+// The reasons. The zero value records nothing, so a file that no other event covers is missing.
+const (
+	SkipByPerson Skip = iota + 1
+	SkipOwnChange
+)
+
+// RejectionsToAlarm is how many files a function must reject in a row before that needs a person.
+const RejectionsToAlarm = 3
+
+// FailedForGood begins the error of an invocation that waits for the call for its failure.
+const FailedForGood = "it has failed for good: "
+
+// NotProcessed is the reason for which the call for a failure rejects its file, unless it has one.
+const NotProcessed = "it could not be processed"

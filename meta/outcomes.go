@@ -1,0 +1,34 @@
+package meta
+
+import (
+	"context"
+	"sync"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/state"
+)
+
+// A FolderQuery selects files of one folder.
+type FolderQuery = state.FolderQuery
+
+// sharedQueueIndex serves all requests about folders.
+type sharedQueueIndex struct {
+	sync.Mutex // held from before the snapshot, so that the index never sees an older one
+	index      state.QueueIndex
+}
+
+// OutcomesOf visits the files of a trigger as they were at one moment; see state.OutcomesOf. visit
+// may take long, and may propose Txs. Further errors: KindNotLeader, KindUnavailable.
+func (n *Node) OutcomesOf(ctx context.Context, trigger string, visit func(*fs.Outcome) error) error {
+	return n.scanState(ctx, func(r kv.Reader) error { return state.OutcomesOf(r, trigger, visit) })
+}
+
+// OutcomesIn visits what each trigger has made of some files; see state.OutcomesIn. visit must not
+// wait. Further errors: KindNotLeader, KindUnavailable.
+func (n *Node) OutcomesIn(ctx context.Context, q *FolderQuery, visit func(*fs.Outcome) error) error {
+	n.queued.Lock()
+	defer n.queued.Unlock()
+
+	return n.scanState(ctx, func(r kv.Reader) error { return state.OutcomesIn(r, &n.queued.index, q, visit) })
+}

@@ -1,0 +1,185 @@
+package state
+
+import (
+	"hash/fnv"
+	"slices"
+	"time"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/meta/kv"
+)
+
+// A ledger is an unbroken series of one function's outcomes (outcomes.go). It is stored after the
+// function's counters. Release 0.8.0 records no outcomes, and drops the ledger with its first change
+// to those counters. So a gap reveals itself: the function's files are then unknown, not missing.
+type ledger struct {
+	id    ledgerID // 0 if the function has no ledger
+	since int64    // ns; each file that is born later has a record once its arrival has ended
+	// floor is the first inode number that no mount had reserved at that time. A lower one may have
+	// got a later time of birth from a fast clock. It is 0 if no earlier call can have been missed.
+	floor fs.Ino
+
+	lastRejected uint32 // the hash of a path
+}
+
+// A ledgerID stays the same when its function is renamed.
+type ledgerID uint64
+
+// maxClockError is by how much the clock of a mount may be fast.
+const maxClockError = int64(24 * time.Hour)
+
+// accountsFor reports whether a file without a record has certainly had no call.
+func (l *ledger) accountsFor(n *inode) bool {
+	bornSince := l.id != 0 && n.Btime >= l.since
+	return bornSince && (n.Ino >= l.floor || n.Btime > l.since+maxClockError)
+}
+
+func (s *stats) append(b []byte) []byte {
+	b = s.Append(b)
+	if s.id == 0 {
+		return b
+	}
+
+	return fs.AppendRecord(b, func(b []byte) []byte {
+		b = fs.AppendUint(b, s.id)
+		b = fs.AppendInt(b, s.since)
+		b = fs.AppendUint(b, s.floor)
+		return fs.AppendUint(b, s.lastRejected)
+	})
+}
+
+func (s *stats) decode(d *fs.Decoder) {
+	s.Decode(d)
+	s.ledger = ledger{}
+	if len(d.B) == 0 {
+		return
+	}
+
+	r := d.Record()
+	s.ledger = ledger{id: ledgerID(r.Uint()), since: r.Int(), floor: fs.Ino(r.Uint()), lastRejected: r.Uint32()}
+	join(d, &r)
+}
+
+// ledgerBits keeps the records small. Only the IDs of functions that share a file must differ.
+const ledgerBits = 35
+
+// openLedger gives a function a new ledger. The caller has asked revised.
+func (q *txQueue) openLedger(s *stats) {
+	h := fnv.New64a()
+	h.Write(fs.AppendInt(key1(key1([]byte(s.name), 0, q.c.NextInvocation), 0, q.c.Epoch), q.tx.Time))
+	s.ledger = ledger{id: ledgerID(max(1, h.Sum64()%(1<<ledgerBits)))}
+	q.restartLedger(s)
+}
+
+// restartLedger makes unknown the files that exist now and have no record.
+func (q *txQueue) restartLedger(s *stats) {
+	s.since = max(s.since, q.tx.Time)
+	if s.Done > 0 {
+		s.floor = q.c.NextIno
+	}
+}
+
+// ledgerFor returns the counters of a function for which an outcome is to be recorded, or nil if
+// there is no such function, or the Tx is an earlier release's.
+func (q *txQueue) ledgerFor(trigger string) (*stats, error) {
+	if !q.revised() {
+		return nil, q.endLedger(trigger)
+	}
+
+	s, err := q.stat(trigger)
+	if s != nil && s.id == 0 {
+		q.openLedger(s)
+	}
+	return s, err
+}
+
+// endLedger drops a function's ledger, because a replayed Tx leaves an outcome unrecorded.
+func (q *txQueue) endLedger(trigger string) error {
+	var stored stats
+	if _, err := load(q.v, keyString(nil, tagStats, trigger), stored.decode); err != nil || stored.id == 0 {
+		return err
+	}
+
+	s, err := q.stat(trigger)
+	if s != nil {
+		s.ledger = ledger{}
+	}
+	return err
+}
+
+// renewLedger adapts a function's ledger to a new registration. old is nil for the first.
+func (q *txQueue) renewLedger(old, tr *fs.Trigger) error {
+	isFirst := old == nil || old.Version == ""
+	isAnothers := !isFirst && old.Owner.UID != tr.Owner.UID
+	hasGap := !isFirst && old.Version != tr.Version && leavesNoRecords(old)
+	needsLedger := (isFirst || isAnothers || hasGap) && hasArrivals(tr)
+	if !needsLedger && !isAnothers {
+		return nil
+	}
+
+	s, err := q.ledgerFor(tr.Name)
+	if err != nil || s == nil {
+		return err
+	}
+	if isAnothers {
+		s.RejectedInARow = 0
+		q.openLedger(s)
+	}
+	q.restartLedger(s)
+	return nil
+}
+
+// hasArrivals reports whether a function has a rule whose files have states.
+func hasArrivals(tr *fs.Trigger) bool { return slices.ContainsFunc(tr.On, isForArrivals) }
+
+func isForArrivals(m fs.Match) bool { return m.Events&(fs.EventArrive|fs.EventEvery) != 0 }
+
+// leavesNoRecords reports whether a function may handle files without an arrival.
+func leavesNoRecords(tr *fs.Trigger) bool {
+	return !hasArrivals(tr) || slices.ContainsFunc(tr.On, func(m fs.Match) bool {
+		return !isForArrivals(m) && m.Events&(fs.EventCreate|fs.EventClose|fs.EventRename) != 0
+	})
+}
+
+// handOverLedger implements fs.DropTrigger.Heir.
+func (q *txQueue) handOverLedger(from *fs.Trigger, s *stats, heir string) error {
+	to, err := q.trigger(heir)
+	if err != nil || to == nil || to.Owner.UID != from.Owner.UID {
+		return err
+	}
+	next, err := q.ledgerFor(heir)
+	if err != nil || next == nil {
+		return err
+	}
+
+	if s.id != 0 {
+		next.ledger = s.ledger
+	}
+	if s.id == 0 || next.Done > 0 || leavesNoRecords(from) { // some calls have no record in it
+		next.since = max(next.since, q.tx.Time)
+		next.floor = q.c.NextIno
+	}
+	next.Rejected += s.Rejected
+	next.RejectedInARow = s.RejectedInARow
+	return nil
+}
+
+// liveLedgers returns the IDs of the ledgers that functions have.
+func (q *txQueue) liveLedgers() (ids []ledgerID, err error) {
+	for _, s := range q.stats.list {
+		ids = append(ids, s.id)
+	}
+
+	err = eachStats(q.v, func(s *stats) { ids = append(ids, s.id) })
+	return ids, err
+}
+
+// eachStats visits the stored counters of all triggers.
+func eachStats(r kv.Reader, visit func(*stats)) error {
+	return scan(r, []byte{tagStats}, tagEnd(tagStats), false, func(k, v []byte) (bool, error) {
+		s := stats{name: string(k[1:])}
+		err := parse(k, v, s.decode)
+		visit(&s)
+		return true, err
+	})
+}
