@@ -596,11 +596,11 @@ func TestWhy(t *testing.T) {
 			{other.path("inbox/a.txt"), `upper  done  #`},
 			{"/inbox/by.txt", "upper  excluded  a rule excludes it: arrive /inbox/**/*.txt "},
 			{"/inbox/c.txt", "the function is disabled"},
-			{"/inbox/old.txt", "wakefs function run upper --over '/inbox/old.txt'"},
+			{"/inbox/old.txt", "wakefs function run upper --over /inbox/old.txt"},
 			{"/inbox/moved/e.txt", "//wake:on arrive,folder /inbox/**/*.txt !temporary !/inbox/b?.txt\n"},
-			{"/inbox/nosuch.txt", "upper  none  there is no such file"},
+			{"/inbox/nosuch.txt", "upper  none  no file with a record has this path"},
 			{"/elsewhere", "No function has a rule for /elsewhere"},
-			{"/picky/d", "picky  dead  #"}, {"/picky/d", ": not this one"}, {"/pile/1", "pile  done  #"},
+			{"/picky/d", "picky  failed  #"}, {"/picky/d", ": not this one"}, {"/pile/1", "pile  done  #"},
 			{"/pile/3", "pile  done  #"},
 		} {
 			if out := n.ok("trigger", "why", want[0]); !strings.Contains(out, want[1]) {

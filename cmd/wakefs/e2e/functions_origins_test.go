@@ -78,8 +78,8 @@ func TestWhyWithoutTheLog(t *testing.T) {
 	n.write("in/late", "x")
 
 	n.shows("function why /in/good", "book  done  #")
-	n.shows("function why /in/bad", "book  dead  #", "/nothing")
-	n.shows("function why /in/silent", "it reaches back to 2")
+	n.shows("function why /in/bad", "book  failed  #", "/nothing")
+	n.shows("function why /in/silent", "book  done  #")
 	if out := n.ok("function", "why", "/in/silent"); strings.Contains(out, "function run") {
 		t.Errorf("it advises to run a handled file again:\n%s", out)
 	}

@@ -126,6 +126,10 @@ type (
 		Failed     uint64    `json:"failed"`
 		Dead       uint64    `json:"dead"`
 		Backlog    uint64    `json:"backlog"` // with the files that its passes have yet to queue
+		// Rejected counts those of Done whose files it has rejected.
+		Rejected uint64 `json:"rejected,omitempty"`
+		// RejectedInARow counts the files since its last success, or since `function dismiss`.
+		RejectedInARow uint64 `json:"rejected_in_a_row,omitempty"`
 		// Passes are its passes over files that have not ended, oldest first.
 		Passes []triggers.PassProgress `json:"passes,omitempty"`
 		// Stepping lists the oldest ten events whose calls have asked for a further step.
@@ -390,6 +394,8 @@ type RunReport struct {
 	// matched files skipped because an event is already waiting
 	Waiting uint64 `json:"waiting"`
 	Next    bool   `json:"next,omitempty"` // the file goes before all others
+	// Unknown counts the files that a run over missing files has left out, for lack of a record.
+	Unknown uint64 `json:"unknown,omitempty"`
 
 	// matched files that no rule of the function matches, and the first of them
 	OutsideRules      uint64 `json:"outside_rules,omitempty"`

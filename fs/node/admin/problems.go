@@ -35,6 +35,7 @@ const (
 	WarningSpaceLow         = "space-low"         // less than a tenth of the space is free
 	WarningHTTPDiffers      = "http-differs"      // the nodes do not allow the same requests
 	WarningFunctionFails    = "function-fails"    // dead letters, or a failed last attempt
+	WarningFunctionRejects  = "function-rejects"  // it has rejected its last three files
 	WarningFunctionRefused  = "function-refused"  // its newest save was refused
 	WarningFunctionWaits    = "function-waits"    // for its script, a node, a server or itself
 	WarningFunctionsUnknown = "functions-unknown" // the leader has not listed the functions

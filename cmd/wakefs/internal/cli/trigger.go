@@ -32,14 +32,15 @@ mounted file system: it is live when it is saved.`,
 	addCommands(cmd, "Write", newTriggerNew(), newTriggerTest(), newTriggerBuild(), newTriggerCheck())
 	addCommands(cmd, "Install and configure", newTriggerInstall(), newTriggerUpgrade(), newTriggerSet(), newTriggerApply(),
 		newTriggerAllow())
-	addCommands(cmd, "Inspect", newTriggerList(), newTriggerShow(), newTriggerLogs(), newTriggerWhy(), newTriggerWait())
+	addCommands(cmd, "Inspect", newTriggerList(), newTriggerShow(), newTriggerLogs(), newFunctionFiles(), newTriggerWhy(),
+		newTriggerWait())
 	addCommands(cmd, "Control", newTriggerRun(),
 		newTriggerSwitch("disable", "pause", "Stop running a function; its events stay queued", true),
 		newTriggerSwitch("enable", "resume", "Let a disabled function run again", false),
 		newTriggerRemove())
 	addCommands(cmd, "Versions", newTriggerHistory(), newTriggerDiff(), newTriggerRollback(), newTriggerUndo())
 	addCommands(cmd, "Events and dead letters", newTriggerWaiting(), newTriggerDead(), newTriggerRetry(),
-		newTriggerDrop(), newTriggerCancel())
+		newTriggerDrop(), newTriggerCancel(), newFunctionDismiss())
 	return cmd
 }
 
@@ -75,6 +76,7 @@ func printTriggers(out io.Writer, rows []admin.Function) error {
 	}
 	for _, r := range rows {
 		printJobs(out, &r)
+		printRejections(out, &r)
 		if r.Missing {
 			fmt.Fprintf(out, "\n%s\n", missingText(&r))
 		}
@@ -252,6 +254,9 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 		fmt.Fprintf(w, "\tcapped by --owner-budget; the script asks for %s\n", budgetText(d.Asked))
 	}
 	fmt.Fprintf(w, "invocations\t%d done, %d failed attempts, %d waiting, %d dead\n", d.Done, d.Failed, d.Backlog, d.Dead)
+	if d.Rejected > 0 {
+		fmt.Fprintf(w, "\t%d of those that are done have rejected their files\n", d.Rejected)
+	}
 	if p := d.Pace; p != nil {
 		fmt.Fprintf(w, "pace\t%.3g calls/s in the last minute; the last %d: p50 %s, p99 %s, woke after p50 %s, p99 %s\n",
 			p.Rate, p.Calls, p.P50, p.P99, p.Wake50, p.Wake99)

@@ -20,14 +20,17 @@ import (
 func newTriggerRun() *cobra.Command {
 	var q admin.RunRequest
 	var since string
-	var asJSON bool
+	var asJSON, missing bool
 	cmd := &cobra.Command{
-		Use:   "run NAME [--over GLOB | --now FILE]",
+		Use:   "run NAME [--over GLOB | --missing | --now FILE]",
 		Short: "Run a function over existing files, or a scheduled function now",
 		Long: `Run a function over existing files. This counts them, and begins a pass that gives each an
 event as if it had just arrived. New files go first. Files that already have a waiting event are
 skipped. The pass outlasts this command and a restart; "function list" shows its progress, and
 "function cancel --over" ends it.
+
+With --missing, it runs only the files that "function files" lists as missing, and never one that
+may have been handled. --over then narrows these.
 
 With --now, one file becomes the function's next, whatever else waits.
 
@@ -42,6 +45,7 @@ Without --over, a scheduled function runs once, as if it were due.`,
   wakefs function run thumbnail --over '/photos/**' --dry-run --effects
   wakefs function run thumbnail --over '/photos/**' --since 24h
   wakefs function run thumbnail --over '/photos/**' --since 1f0c36d2
+  wakefs function run thumbnail --missing
   wakefs function run thumbnail --now /photos/2019/wedding.jpg`,
 		Args: args(func(cmd *cobra.Command, a []string) error {
 			if q.Now && q.Over == "" {
@@ -59,6 +63,12 @@ Without --over, a scheduled function runs once, as if it were due.`,
 			}
 			if q.Effects && !q.DryRun {
 				return usagef("--effects requires --dry-run")
+			}
+			if missing && (q.Now || since != "" || q.After != "") {
+				return usagef("--missing cannot be combined with --now, --since or --after")
+			}
+			if missing {
+				return runMissing(cmd, q, asJSON)
 			}
 			if since != "" {
 				if t, ok := parseSince(since, time.Now()); ok {
@@ -78,7 +88,7 @@ Without --over, a scheduled function runs once, as if it were due.`,
 					return err
 				}
 			}
-			last, err := runOver(cmd.Context(), cmd.OutOrStdout(), q, asJSON || byHand && !q.Effects)
+			last, err := runOver(cmd.Context(), cmd.OutOrStdout(), admin.RunFunction, q, asJSON || byHand && !q.Effects)
 			warnOutsideRules(cmd.ErrOrStderr(), &last, &q)
 			if err != nil {
 				if last.Last != "" && !byHand {
@@ -110,16 +120,42 @@ Without --over, a scheduled function runs once, as if it were due.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&q.Over, "over", "",
-		"which files: a glob of absolute paths, ** crosses directories; required unless the function is scheduled")
+		"which files: a glob of absolute paths, ** crosses directories; required without --missing or a schedule")
 	f.StringVar(&since, "since", "",
 		"only files changed since: a date, a time (RFC 3339), an age such as 24h; or a version, for the files it may have handled")
 	f.StringVar(&q.After, "after", "", "start after this path")
+	f.BoolVar(&missing, "missing", false, "only the files that no call has handled")
 	f.BoolVar(&q.Now, "now", false, "handle one file before all that wait")
 	f.BoolVar(&q.DryRun, "dry-run", false, "print the files it would run on, and queue nothing")
 	f.BoolVar(&q.Effects, "effects", false,
 		"with --dry-run: call the function on each, and print its changes without committing them")
 	f.BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
+}
+
+// runMissing implements --missing.
+func runMissing(cmd *cobra.Command, q admin.RunRequest, asJSON bool) error {
+	out := cmd.OutOrStdout()
+	last, err := runOver(cmd.Context(), out, admin.RunMissing, q, asJSON)
+	if err != nil {
+		return explainNoRecords(err)
+	}
+
+	warnOfScripts(cmd, q.Trigger)
+	if asJSON {
+		return printJSON(out, last)
+	}
+
+	if last.Matched == 0 {
+		fmt.Fprintln(out, "no file is missing")
+	} else {
+		printRun(out, &last, &q)
+	}
+	if changed := last.Matched - last.Queued; changed > 0 && !q.DryRun {
+		fmt.Fprintf(out, "%s meanwhile; repeat the command to look again\n", plural(int(changed), "file has changed", "files have changed"))
+	}
+	printUnknown(out, q.Trigger, last.Unknown)
+	return nil
 }
 
 // checkScheduled fails unless the function has a schedule, and so can run without files.
@@ -182,11 +218,13 @@ func isVersion(s string) bool {
 	return len(s) >= 4 && len(s) <= 64 && strings.Trim(s, "0123456789abcdef") == ""
 }
 
-func runOver(ctx context.Context, out io.Writer, q admin.RunRequest, quiet bool) (admin.RunReport, error) {
+func runOver(ctx context.Context, out io.Writer, method admin.Stream[admin.RunRequest, admin.RunReport],
+	q admin.RunRequest, quiet bool,
+) (admin.RunReport, error) {
 	var last admin.RunReport
 	progress := newProgress(quiet || q.DryRun)
 	defer progress.clear()
-	err := stream(ctx, admin.RunFunction, q, func(report admin.RunReport) error {
+	err := stream(ctx, method, q, func(report admin.RunReport) error {
 		if quiet { // collect them to print at the end
 			report.Paths = append(last.Paths, report.Paths...)
 			report.Previews = append(last.Previews, report.Previews...)

@@ -1,11 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	iofs "io/fs"
-	"os"
-	"path/filepath"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -30,8 +29,8 @@ func newTriggerWhy() *cobra.Command {
 		Long: `Show what each function did with a file, or why it did nothing. FILE is a path in the file
 system, as in a rule, or a path in a mount.
 
-It looks at waiting events, dead letters, the function's log and history. If none of them has the
-file and the log has lost calls, it says how far back the log reaches.`,
+The states are those of "function files". For a file that no longer exists or has no record, and
+for events other than arrivals, it shows the last attempt in the function's log.`,
 		Example:           "  wakefs function why /inbox/people.csv\n  wakefs function why mnt/inbox/people.csv",
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
@@ -45,7 +44,7 @@ file and the log has lost calls, it says how far back the log reaches.`,
 			}
 			out := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
 			for _, f := range i.outcomes() {
-				fmt.Fprintf(out, "%s\t%s\t%s\n", readable(f.Trigger), f.State, strings.ReplaceAll(f.Reason, "\n", "\n\t\t"))
+				fmt.Fprintf(out, "%s\t%s\t%s\n", readable(f.Trigger), f.label(), strings.ReplaceAll(f.Reason, "\n", "\n\t\t"))
 			}
 			if len(i.outcomes()) == 0 {
 				fmt.Fprintf(out, "No function has a rule for %s; `wakefs function list` shows them. "+
@@ -69,37 +68,38 @@ type outcome struct {
 	State      string `json:"state"`
 	Invocation uint64 `json:"invocation,omitempty"`
 	Reason     string `json:"reason"`
+	// FileState is the state in `function files`, if the file has one.
+	FileState fs.FileState `json:"file_state,omitempty"`
+}
+
+// label is the word that is printed for the state.
+func (o *outcome) label() string {
+	if o.State == "running" {
+		return o.State
+	}
+	return cmp.Or(string(o.FileState), o.State)
 }
 
 // inquiry collects what a node knows about a file.
 type inquiry struct {
 	path      string
-	isUnit    bool          // path is a folder that the function in question handles as a whole
-	file      iofs.FileInfo // nil if it does not exist or the node has no mount
-	mounted   string        // its path below the node's mount, if there is one
+	isUnit    bool // path is a folder that the function in question handles as a whole
 	functions []admin.Function
 	waiting   []admin.Invocation
-	traces    map[string]admin.Trace // by function, of those that have a rule for the file
+	records   map[string]admin.Outcome // by function, of those at which the file has a state
+	traces    map[string]admin.Trace   // by function, of those whose records say nothing
 }
 
-// whyLimit is how many waiting events are examined.
+// whyLimit is how many waiting events are examined for the reason of a wait.
 const whyLimit = 10_000
 
 func newInquiry(ctx context.Context, name string) (*inquiry, error) {
-	status, err := call(ctx, admin.GetStatus, admin.None{})
-	if err != nil {
-		return nil, err
-	}
 	at, err := locate(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 
 	i := &inquiry{path: at.path}
-	if status.Mount != "" {
-		i.mounted = filepath.Join(status.Mount, i.path)
-		i.file, _ = os.Lstat(i.mounted) // a missing file is reported as such
-	}
 	if i.functions, err = call(ctx, admin.ListFunctions, admin.None{}); err != nil {
 		return nil, err
 	}
@@ -108,7 +108,36 @@ func newInquiry(ctx context.Context, name string) (*inquiry, error) {
 		return nil, err
 	}
 	i.waiting = list.Invocations
+
+	if err := i.readRecords(ctx); err != nil {
+		return nil, err
+	}
 	return i, i.search(ctx)
+}
+
+// readRecords collects the states of the file, and of the quiet folders that it is a part of.
+func (i *inquiry) readRecords(ctx context.Context) error {
+	i.records = map[string]admin.Outcome{}
+	byPath := map[string][]admin.Outcome{}
+	for k := range i.functions {
+		f := &i.functions[k]
+		p := i.about(f).path
+		if _, asked := byPath[p]; !asked {
+			q := admin.FolderRequest{Folder: []byte(path.Dir(p)), Names: [][]byte{[]byte(path.Base(p))}}
+			found, err := call(ctx, admin.ShowFolder, q)
+			if err != nil && fs.KindOf(err) != fs.KindUnsupported { // a leader of release 0.8.0 has only its log
+				return err
+			}
+			byPath[p] = found.Files
+		}
+
+		for _, o := range byPath[p] {
+			if o.Function == f.Name {
+				i.records[f.Name] = o
+			}
+		}
+	}
+	return nil
 }
 
 // about returns the inquiry for one function. That is about the folder of the file, if the function
@@ -138,7 +167,8 @@ func (i *inquiry) search(ctx context.Context) error {
 	for k := range i.functions {
 		f := &i.functions[k]
 		i := i.about(f)
-		if covers, _ := i.covered(f); !covers {
+		covers, _ := i.covered(f)
+		if o, has := i.records[f.Name]; !covers || has && o.State != fs.FileUnknown {
 			continue
 		}
 
@@ -175,9 +205,12 @@ func (i *inquiry) outcomes() (list []outcome) {
 		f := &i.functions[k]
 		i := i.about(f)
 		covers, excluded := i.covered(f)
+		record, hasRecord := i.records[f.Name]
 		switch inv := i.waitingForIt(f); {
+		case hasRecord:
+			list = append(list, i.recordedOutcome(f, &record))
 		case covers:
-			list = append(list, i.outcomeAt(f))
+			list = append(list, i.loggedOutcome(f))
 		case inv != nil:
 			reason := fmt.Sprintf("#%d, for %q, needs this file: %s", inv.ID, inv.Event.Path, inv.Reason)
 			list = append(list, outcome{Trigger: f.Name, State: "waiting", Invocation: uint64(inv.ID), Reason: reason})
@@ -237,77 +270,107 @@ func (i *inquiry) rulesOf(f *admin.Function) (rules []*script.Rule, texts []stri
 	return rules, texts
 }
 
-// outcomeAt returns the outcome for a function whose rule matches the file.
-func (i *inquiry) outcomeAt(f *admin.Function) outcome {
-	for k := range slices.Backward(i.waiting) {
-		inv := &i.waiting[k]
-		if inv.Trigger != f.Name || inv.Event.Path != i.path {
-			continue
-		}
-		out := outcome{
-			Trigger: f.Name, State: "waiting", Invocation: uint64(inv.ID),
-			Reason: fmt.Sprintf("#%d, since %s", inv.ID, humanize.Time(time.Unix(0, inv.Event.Time))),
-		}
-		switch w := f.FirstWait(); {
-		case !inv.Since.IsZero():
-			out.State = "running"
-			if inv.Output != "" {
-				out.Reason += ": " + inv.Output
-			}
-		case w.Cause == triggers.WaitDisabled:
-			out.Reason += fmt.Sprintf(": the function is disabled, see `wakefs function enable %s`", f.Name)
-		case w.Cause == triggers.WaitNoScript:
-			out.Reason += fmt.Sprintf(": its script is missing, see `wakefs function show %s`", f.Name)
-		case w.Cause == triggers.WaitGrant:
-			out.Reason += ": " + w.Text()
-		case inv.Postponed != "":
-			out.Reason += fmt.Sprintf(", postponed until %s: %s", time.Unix(0, inv.RetryAt).Format(time.DateTime), inv.Postponed)
-		case inv.Reason != "":
-			out.Reason += ": " + i.explainWait(inv)
-		case inv.Error != "": // this and the next are for a leader of release 0.6.0
-			out.Reason += fmt.Sprintf(", to be tried again: %s", inv.Error)
-		case i.file != nil:
-			out.Reason += fmt.Sprintf(", one of %d; an event also waits while a program writes the file: fuser '%s'",
-				f.Backlog, i.mounted)
-		}
+// releasedStates maps the states of files to the values of outcome.State.
+var releasedStates = map[fs.FileState]string{
+	fs.FileWaiting: "waiting", fs.FileDone: triggers.ResultDone, fs.FileRejected: triggers.ResultDone,
+	fs.FileFailed: triggers.ResultDead, fs.FileSkipped: "none", fs.FileMissing: "none", fs.FileUnknown: "none",
+}
+
+// recordedOutcome returns the outcome for a function at which the file has a state.
+func (i *inquiry) recordedOutcome(f *admin.Function, o *admin.Outcome) outcome {
+	at := slices.IndexFunc(i.waiting, func(inv admin.Invocation) bool { return inv.ID == o.Invocation })
+	if o.State == fs.FileWaiting && at >= 0 {
+		out := waitingOutcome(f, &i.waiting[at])
+		out.FileState = o.State
 		return out
+	}
+
+	trace := i.traces[f.Name]
+	if out, ok := pastOutcome(f.Name, &trace); ok {
+		out.FileState = o.State
+		out.Reason = "it has no record, but its last known attempt is " + out.State + ": " + out.Reason
+		return out
+	}
+
+	out := outcome{Trigger: f.Name, State: releasedStates[o.State], FileState: o.State, Invocation: uint64(o.Invocation)}
+	switch {
+	case o.Running:
+		out.State = "running"
+	case o.Cause == fs.CauseUndone && o.Invocation != 0:
+		out.State = triggers.ResultDone
+	case o.Cause == fs.CauseOwn || o.Cause == fs.CauseDropped:
+		out.State = triggers.ResultDropped
+	}
+
+	var parts []string
+	if o.Invocation != 0 {
+		parts = append(parts, fmt.Sprintf("#%d, %s", o.Invocation, humanize.Time(o.Time)))
+	}
+	if reason := reasonOf(o); reason != "" {
+		parts = append(parts, reason)
+	}
+	out.Reason = strings.Join(parts, ": ")
+
+	if step := nextStep(o); step != "" {
+		out.Reason += "\n" + step
+	}
+	if rule := i.withFolder(f); rule != "" && o.State == fs.FileMissing {
+		out.Reason += "\nfiles in a folder that is moved here arrive only if the rule says folder: //wake:on " + rule
+	}
+	return out
+}
+
+// waitingOutcome returns the outcome for an event that is queued.
+func waitingOutcome(f *admin.Function, inv *admin.Invocation) outcome {
+	out := outcome{
+		Trigger: f.Name, State: "waiting", Invocation: uint64(inv.ID),
+		Reason: fmt.Sprintf("#%d, since %s", inv.ID, humanize.Time(time.Unix(0, inv.Event.Time))),
+	}
+	switch w := f.FirstWait(); {
+	case !inv.Since.IsZero():
+		out.State = "running"
+		if inv.Output != "" {
+			out.Reason += ": " + inv.Output
+		}
+	case w.Cause == triggers.WaitDisabled:
+		out.Reason += fmt.Sprintf(": the function is disabled, see `wakefs function enable %s`", f.Name)
+	case w.Cause == triggers.WaitNoScript:
+		out.Reason += fmt.Sprintf(": its script is missing, see `wakefs function show %s`", f.Name)
+	case w.Cause == triggers.WaitGrant:
+		out.Reason += ": " + w.Text()
+	case inv.Postponed != "":
+		out.Reason += fmt.Sprintf(", postponed until %s: %s", time.Unix(0, inv.RetryAt).Format(time.DateTime), inv.Postponed)
+	case inv.Reason != "":
+		out.Reason += ": " + inv.Reason
+		if inv.Attempt > 0 {
+			out.Reason += "\nIt has failed, and is to be tried again: " + inv.Error
+		}
+	case inv.Error != "": // for a leader of release 0.6.0
+		out.Reason += fmt.Sprintf(", to be tried again: %s", inv.Error)
+	}
+	return out
+}
+
+// loggedOutcome returns the outcome for a function whose rule matches a path that has no state.
+func (i *inquiry) loggedOutcome(f *admin.Function) outcome {
+	for k := range slices.Backward(i.waiting) {
+		if inv := &i.waiting[k]; inv.Trigger == f.Name && inv.Event.Path == i.path {
+			return waitingOutcome(f, inv)
+		}
 	}
 	trace := i.traces[f.Name]
 	if out, ok := pastOutcome(f.Name, &trace); ok {
 		return out
 	}
 
-	out := outcome{Trigger: f.Name, State: "none", Reason: "its log does not name the file"}
-	if !trace.Complete {
-		out.Reason += ", but " + reachText(&trace)
-	}
+	out := outcome{Trigger: f.Name, State: "none", Reason: "no file with a record has this path, and the log does not name it"}
 	switch {
 	case f.Version == "":
 		out.Reason = "no save of the function was ever live: " + f.Refused
 	case f.Backlog > 0 && len(i.waiting) == whyLimit:
-		out.Reason = fmt.Sprintf("it may be among the %d events that wait for the function", f.Backlog)
-	case i.mounted == "":
-		out.Reason += ", and the node has no mount to look for it"
-	case i.file == nil && trace.Complete:
-		out.Reason = "there is no such file"
-	case i.file == nil:
-		out.Reason = "there is no such file; " + out.Reason
-	case i.isUnit:
-		out.Reason += fmt.Sprintf(". If the folder was there before the function: wakefs function run %s --over '%s/'", f.Name, i.path)
-	default:
-		if trace.Complete {
-			out.Reason += fmt.Sprintf(". If it was there before the function: wakefs function run %s --over '%s'", f.Name, i.path)
-		} else {
-			out.Reason += ". The function may have handled it: look for its results"
-		}
-		if rule := i.withFolder(f); rule != "" {
-			out.Reason += "\nIf it came in a folder that was moved, the rule has to say folder: //wake:on " + rule
-		}
-		if f.Owner != 0 {
-			out.Reason += fmt.Sprintf("\nIf user %d may not list a folder on the way, the function gets no event: namei -l '%s'",
-				f.Owner, i.mounted)
-		}
-		out.Reason += fmt.Sprintf("\nIf a program still writes it: fuser '%s'", i.mounted)
+		out.Reason += fmt.Sprintf("; it may be among the %d events that wait", f.Backlog)
+	case !trace.Complete:
+		out.Reason += ", but " + reachText(&trace)
 	}
 	return out
 }
@@ -353,18 +416,6 @@ func reachText(t *admin.Trace) string {
 		return "may lack some of the function's calls"
 	}
 	return "may lack some of the function's calls: it reaches back to " + t.Oldest.Local().Format(time.DateTime)
-}
-
-// explainWait returns the leader's reason for a wait, with what helps to end it.
-func (i *inquiry) explainWait(inv *admin.Invocation) string {
-	text := inv.Reason
-	if inv.Open && i.file != nil {
-		text += fmt.Sprintf("\nTo find its writer on this machine: fuser '%s'", i.mounted)
-	}
-	if inv.Attempt > 0 {
-		text += "\nIt has failed, and is to be tried again: " + inv.Error
-	}
-	return text
 }
 
 // withFolder returns a rule that would also match the file when its directory is moved, or "" if

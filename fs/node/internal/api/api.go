@@ -38,6 +38,7 @@ type Server struct {
 	assessor assessor
 	disks    diskHandlers
 	erase    eraseHandlers
+	files    fileHandlers
 	fsck     fsckHandlers
 	grants   grantHandlers
 	history  historyHandlers
@@ -202,6 +203,8 @@ func (s *Server) calls() map[string]call {
 	serveOnLeader(r, admin.CancelPasses, s.triggers.cancelPasses)
 	serveOnLeader(r, admin.ShowCall, s.undo.callChanges)
 	serveOnLeader(r, admin.TraceFile, s.undo.trace)
+	serveOnLeader(r, admin.ShowFolder, s.files.folder)
+	serveOnLeader(r, admin.DismissRejections, s.files.dismiss)
 	serveOnLeader(r, admin.ListVersions, s.undo.versions)
 	serveOnLeader(r, admin.AddTokenWithTerms, s.tokens.tokenNew)
 	serveOnLeader(r, admin.AddTokenForFolder, s.tokens.tokenNew)
@@ -224,6 +227,8 @@ func (s *Server) streams() map[string]stream {
 		string(admin.SyncOffsite): s.offsite.sync,
 		string(admin.ReadLogs):    s.triggers.triggerLogs,
 		string(admin.RunFunction): s.triggers.triggerRun,
+		string(admin.RunMissing):  s.files.runMissing,
+		string(admin.ListFiles):   s.files.list,
 		string(admin.Undo):        s.undo.undo,
 	}
 	for name, here := range routes {

@@ -93,8 +93,12 @@ var changes = map[string]func(request []byte) []any{
 	string(admin.RunFunction): fields(func(q *admin.RunRequest) []any {
 		return when(!q.DryRun, "function", q.Trigger, "over", q.Over)
 	}),
-	string(admin.Requeue):     fields(func(q *admin.RequeueRequest) []any { return []any{"function", q.Trigger, "drop", q.Drop} }),
-	string(admin.CancelCalls): fields(func(q *admin.CancelRequest) []any { return []any{"function", q.Trigger} }),
+	string(admin.RunMissing): fields(func(q *admin.RunRequest) []any {
+		return when(!q.DryRun, "function", q.Trigger, "over", q.Over)
+	}),
+	string(admin.DismissRejections): fields(func(q *admin.FunctionRequest) []any { return []any{"function", q.Trigger} }),
+	string(admin.Requeue):           fields(func(q *admin.RequeueRequest) []any { return []any{"function", q.Trigger, "drop", q.Drop} }),
+	string(admin.CancelCalls):       fields(func(q *admin.CancelRequest) []any { return []any{"function", q.Trigger} }),
 	string(admin.CancelPasses): fields(func(q *admin.CancelPassesRequest) []any {
 		return []any{"function", q.Trigger, "over", q.Over}
 	}),

@@ -37,8 +37,8 @@ func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Write
 	if err := json.Unmarshal(req, &b.q); err != nil {
 		return fs.E("call", fs.KindInvalid, "", err)
 	}
-	if b.q.Over != "" && (!strings.HasPrefix(b.q.Over, "/") || !doublestar.ValidatePattern(b.q.Over)) {
-		return fs.Errorf("run", fs.KindInvalid, "", "invalid glob %q: expected a pattern of absolute paths", b.q.Over)
+	if err := checkOver(b.q.Over); err != nil {
+		return err
 	}
 	t, err := h.findSaved(ctx, b.q.Trigger)
 	if err != nil {
@@ -47,8 +47,7 @@ func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Write
 	b.t = &t
 	b.q.Over = filesOf(&t, b.q.Over)
 	if t.Version == "" {
-		return fs.Errorf("run", fs.KindInvalid, t.Name,
-			"the function has no live version because its script was refused; see `wakefs function show %s`", t.Name)
+		return errNeverLive("run", t.Name)
 	}
 	if b.q.SinceVersion != "" {
 		if b.q.Since, err = h.handledSince(ctx, &t, b.q.SinceVersion); err != nil {
@@ -74,6 +73,18 @@ func (h *triggerHandlers) triggerRun(ctx context.Context, req []byte, w io.Write
 	}
 	b.r.Done = true
 	return writeLine(w, &b.r)
+}
+
+func checkOver(glob string) error {
+	if glob != "" && (!strings.HasPrefix(glob, "/") || !doublestar.ValidatePattern(glob)) {
+		return fs.Errorf("run", fs.KindInvalid, "", "invalid glob %q: expected a pattern of absolute paths", glob)
+	}
+	return nil
+}
+
+func errNeverLive(op, name string) error {
+	return fs.Errorf(op, fs.KindInvalid, name,
+		"the function has no live version because its script was refused; see `wakefs function show %s`", name)
 }
 
 // filesOf returns the glob for the files that a user means. For folders that the function's rules

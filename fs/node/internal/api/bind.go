@@ -132,6 +132,7 @@ func (s *Server) Bind(p Parts) {
 		},
 	}
 	p.Output.Observe(s.triggers.activity.Add)
+	s.files = fileHandlers{meta: p.Meta, triggers: &s.triggers, queueing: make(chan struct{}, 1)}
 	s.web = webHandlers{console: p.Console, users: p.Users}
 	s.undo = undoHandlers{
 		meta: p.Meta, triggers: &s.triggers, running: make(chan struct{}, 1), rehearsing: make(chan struct{}, 1),

@@ -87,7 +87,7 @@ func (h *triggerHandlers) requeueSome(ctx context.Context, q admin.RequeueReques
 			return 0, err
 		}
 	}
-	res, err := h.propose(ctx, &fs.Requeue{IDs: q.IDs, Drop: q.Drop})
+	res, err := h.propose(ctx, &fs.Requeue{IDs: q.IDs, Drop: q.Drop, Skip: fs.SkipByPerson})
 	return res.ID, err
 }
 
@@ -101,7 +101,7 @@ func (h *triggerHandlers) requeueDead(ctx context.Context, q admin.RequeueReques
 		}
 		after = dead[len(dead)-1].ID
 
-		op := &fs.Requeue{Drop: q.Drop}
+		op := &fs.Requeue{Drop: q.Drop, Skip: fs.SkipByPerson}
 		for _, letter := range invocations(dead) {
 			if q.Drop || !letter.Unfinished() {
 				op.IDs = append(op.IDs, letter.ID)

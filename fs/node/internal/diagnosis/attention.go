@@ -6,6 +6,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers"
 )
@@ -101,6 +102,11 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 			"correct the cause and retry, or drop them; to see why, run", "function", "dead", f.Name)
 	case retrying:
 		add(admin.WarningFunctionFails, "fails, and "+waiting, "to see why, run", "function", "logs", f.Name)
+	}
+
+	if f.RejectedInARow >= fs.RejectionsToAlarm {
+		add(admin.WarningFunctionRejects, "has rejected its last "+count(f.RejectedInARow, "file", "files"),
+			"to see why, or to dismiss this, run", "function", "files", f.Name)
 	}
 
 	if f.Refused != "" {

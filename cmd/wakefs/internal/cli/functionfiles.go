@@ -1,0 +1,273 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+func newFunctionFiles() *cobra.Command {
+	var asJSON, check bool
+	cmd := &cobra.Command{
+		Use:   "files NAME",
+		Short: "Show what has become of each file of a function",
+		Long: `Compare the files that a function's rules match with the records of its calls. This prints each
+file that needs a person, with its reason and the next command, and then how many files each state
+has. It includes the files that have been moved since their calls, as by --done and --failed.
+
+  done      a call has committed for the file's present content
+  waiting   its call is still to come, or under way
+  rejected  the function has refused the file
+  failed    all attempts have failed, and the event is a dead letter
+  missing   no call has handled the file, and none is queued
+  skipped   its event was dropped, its call was undone, or the function has written it
+  unknown   the file is older than the function, or than its records
+
+Rejected, failed and missing files need a person.`,
+		Example: `  wakefs function files csv2json
+  wakefs function files csv2json --check   # for cron: silent if all is well
+  wakefs function files csv2json --json | jq -r '.[] | select(.state == "done") | .path'`,
+		Args: args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			var printer filePrinter = &fileLines{function: a[0], onlyTrouble: check}
+			if asJSON {
+				printer = new(fileArray)
+			}
+
+			last, err := listFiles(cmd.Context(), cmd.OutOrStdout(), admin.FilesRequest{Trigger: a[0], All: asJSON}, printer)
+			if err != nil {
+				return err
+			}
+			if n := needingPerson(&last); check && n > 0 {
+				return &exitError{exitAttention, errors.New(plural(int(n), "file needs", "files need") + " attention")}
+			}
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print every file, as JSON")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with 7 if a file needs a person, and else print nothing but JSON")
+	return cmd
+}
+
+// A filePrinter formats the list of a function's files.
+type filePrinter interface {
+	file(*bytes.Buffer, *admin.Outcome) error
+	end(*bytes.Buffer, *admin.FilesReport)
+}
+
+// listFiles prints each report as it comes, and returns the last.
+func listFiles(ctx context.Context, out io.Writer, q admin.FilesRequest, p filePrinter) (last admin.FilesReport, err error) {
+	err = stream(ctx, admin.ListFiles, q, func(r admin.FilesReport) error {
+		last = r
+		var text bytes.Buffer
+		for i := range r.Files {
+			if err := p.file(&text, &r.Files[i]); err != nil {
+				return err
+			}
+		}
+		if r.Done {
+			p.end(&text, &r)
+		}
+
+		_, err := text.WriteTo(printable(out))
+		return err
+	})
+	if err == nil && !last.Done {
+		err = errors.New("the node stopped in the middle of the list; try again")
+	}
+	return last, explainNoRecords(err)
+}
+
+// explainNoRecords replaces the error of a node that does not know a call about outcomes.
+func explainNoRecords(err error) error {
+	if fs.KindOf(err) != fs.KindUnsupported {
+		return err
+	}
+	return errors.New("this node or the leader runs an earlier release, which does not record what becomes of files; " +
+		"upgrade all nodes")
+}
+
+func needingPerson(r *admin.FilesReport) (n uint64) {
+	for state, count := range r.Counts {
+		if state.NeedsPerson() {
+			n += count
+		}
+	}
+	return n
+}
+
+// fileArray prints a JSON array, without holding it in memory.
+type fileArray struct {
+	begun bool
+}
+
+func (p *fileArray) file(out *bytes.Buffer, o *admin.Outcome) error {
+	line, err := json.Marshal(o)
+	if err != nil {
+		return err
+	}
+
+	before := ","
+	if !p.begun {
+		before = "["
+	}
+	p.begun = true
+	_, err = fmt.Fprintf(out, "%s\n  %s", before, line)
+	return err
+}
+
+func (p *fileArray) end(out *bytes.Buffer, _ *admin.FilesReport) {
+	if p.begun {
+		fmt.Fprintln(out, "\n]")
+	} else {
+		fmt.Fprintln(out, "[]")
+	}
+}
+
+// fileLines prints the files that need a person, and the counts.
+type fileLines struct {
+	function    string
+	onlyTrouble bool
+}
+
+func (p *fileLines) file(out *bytes.Buffer, o *admin.Outcome) error {
+	const indent = "\n          "
+	reason, _, _ := strings.Cut(reasonOf(o), "\n")
+	_, err := fmt.Fprintf(out, "%-8s  %s%s%s%s%s\n", o.State, readable(o.ExactPath()), indent, reason, indent, nextStep(o))
+	return err
+}
+
+func (p *fileLines) end(out *bytes.Buffer, r *admin.FilesReport) {
+	hasTrouble := needingPerson(r) > 0
+	if p.onlyTrouble && !hasTrouble {
+		return
+	}
+	if hasTrouble {
+		fmt.Fprintln(out)
+	}
+	if r.RejectedInARow >= fs.RejectionsToAlarm {
+		defer fmt.Fprintf(out, "It has rejected its last %d files. If they were bad, end the warning with: %s\n",
+			r.RejectedInARow, admin.CommandLine("function", "dismiss", p.function))
+	}
+
+	total := uint64(0)
+	var counts []string
+	for _, state := range fs.FileStates {
+		if n := r.Counts[state]; n > 0 {
+			total += n
+			counts = append(counts, humanize.Comma(int64(n))+" "+string(state))
+		}
+	}
+	if total == 0 {
+		fmt.Fprintf(out, "No file matches the rules of %s; `%s` shows them.\n",
+			readable(p.function), admin.CommandLine("function", "show", p.function))
+		return
+	}
+	fmt.Fprintf(out, "%s: %s\n", plural(int(total), "file", "files"), strings.Join(counts, ", "))
+
+	if r.Hidden > 0 {
+		fmt.Fprintf(out, "%s in a folder that the function's owner may not list; --json names them.\n",
+			plural(int(r.Hidden), "skipped file is", "skipped files are"))
+	}
+	printUnknown(out, p.function, r.Counts[fs.FileUnknown])
+}
+
+func printUnknown(out io.Writer, function string, n uint64) {
+	if n > 0 {
+		fmt.Fprintf(out, "No record says whether %s handled. To run files anyway: %s --over GLOB\n",
+			plural(int(n), "unknown file was", "unknown files were"), admin.CommandLine("function", "run", function))
+	}
+}
+
+// causeTexts words the causes of states.
+var causeTexts = map[fs.StateCause]string{
+	fs.CauseWriting:    "a program has it open for writing",
+	fs.CauseFolder:     "it has come in a folder, whose files are being queued",
+	fs.CausePass:       "a pass has yet to reach it",
+	fs.CauseSchedule:   "the next scheduled pass takes it",
+	fs.CauseDropped:    "its event was dropped with `wakefs function drop`",
+	fs.CauseUndone:     "the call has been undone",
+	fs.CauseOwn:        "the function made this change itself, and ignores its own changes (//wake:ignore own)",
+	fs.CauseHidden:     "the function's owner may not list a folder on its path",
+	fs.CauseChanged:    "it has changed since its last call",
+	fs.CauseUnfinished: "its writer broke off, so it has not arrived",
+}
+
+// reasonOf says why a file has its state. It is empty if the state says all.
+func reasonOf(o *admin.Outcome) string {
+	switch {
+	case o.Cause != "":
+		return causeTexts[o.Cause]
+	case o.State == fs.FileRejected:
+		return readable(o.Reason)
+	case o.State == fs.FileFailed:
+		return o.Error
+	case o.State == fs.FileMissing:
+		return "no call has handled it, and none is queued"
+	case o.State == fs.FileUnknown:
+		return "it is older than the function or its records, so it may have been handled"
+	}
+	return ""
+}
+
+// nextStep says what a person can do about a file. It is empty if there is nothing to do.
+func nextStep(o *admin.Outcome) string {
+	event := strconv.FormatUint(uint64(o.Invocation), 10)
+	switch {
+	case o.State == fs.FileRejected:
+		return "correct it and send it again, or delete it; its call: " + admin.CommandLine("function", "show", event)
+	case o.Unfinished:
+		return "write it again, or take it as it is: " + admin.CommandLine("function", "retry", o.Function, event)
+	case o.State == fs.FileFailed:
+		return "correct the cause, and then: " + admin.CommandLine("function", "retry", o.Function, event)
+	case o.State == fs.FileMissing:
+		return "to run it: " + admin.CommandLine("function", "run", o.Function, "--missing")
+	case o.State == fs.FileUnknown && o.Cause == "", o.Cause == fs.CauseDropped, o.Cause == fs.CauseUndone:
+		glob := script.LiteralGlob(o.ExactPath())
+		if o.Folder {
+			glob += "/"
+		}
+		return "to run it anyway: " + admin.CommandLine("function", "run", o.Function, "--over", glob)
+	}
+	return ""
+}
+
+func newFunctionDismiss() *cobra.Command {
+	return &cobra.Command{
+		Use:   "dismiss NAME",
+		Short: "End the warning that a function has rejected its last files",
+		Long: `End the warning that a function has rejected its last three files. The files stay rejected, and
+three further rejections in a row warn again. The warning also ends when a file succeeds.`,
+		Args: args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, a []string) error {
+			_, err := call(cmd.Context(), admin.DismissRejections, admin.FunctionRequest{Trigger: a[0]})
+			return explainNoRecords(err)
+		},
+	}
+}
+
+// printRejections counts a function's rejections, below the table of `function list`.
+func printRejections(out io.Writer, f *admin.Function) {
+	if f.Rejected == 0 {
+		return
+	}
+
+	inARow := ""
+	if f.RejectedInARow >= fs.RejectionsToAlarm {
+		inARow = fmt.Sprintf(", the last %d in a row", f.RejectedInARow)
+	}
+	fmt.Fprintf(out, "\n%s: has rejected %s%s; see `%s`\n", readable(f.Name), plural(int(f.Rejected), "file", "files"), inARow,
+		admin.CommandLine("function", "files", f.Name))
+}

@@ -1,0 +1,110 @@
+package admin
+
+import (
+	"time"
+	"unicode/utf8"
+
+	"github.com/wakefs/wakefs/fs"
+)
+
+// The calls about what has become of files. A leader of release 0.8.0 has none of them, and fails
+// with KindUnsupported.
+const (
+	ListFiles         Stream[FilesRequest, FilesReport]     = "trigger.files"
+	ShowFolder        Method[FolderRequest, FolderOutcomes] = "trigger.folder"
+	RunMissing        Stream[RunRequest, RunReport]         = "trigger.run-missing"
+	DismissRejections Method[FunctionRequest, None]         = "trigger.dismiss"
+)
+
+// An Outcome is what has become of one file, or one quiet folder, at one function.
+type Outcome struct {
+	Path     string        `json:"path"`
+	RawPath  []byte        `json:"path_base64,omitempty"` // the bytes of Path, if they are not UTF-8
+	Folder   bool          `json:"folder,omitempty"`
+	Function string        `json:"function"`
+	State    fs.FileState  `json:"state"`
+	Cause    fs.StateCause `json:"cause,omitempty"`
+
+	// Reason is why the function has rejected the file. It is written for whoever may read the file.
+	Reason string `json:"reason,omitempty"`
+	// Error is that of the last failed attempt. It is only for the function's owner.
+	Error string `json:"error,omitempty"`
+	// Unfinished says that the file has failed because its writer broke off.
+	Unfinished bool `json:"unfinished,omitempty"`
+
+	// Invocation is the event by which the file waits or has failed, or else its last call.
+	Invocation fs.InvocationID `json:"invocation,omitempty"`
+	// Time is that of this event, or that at which this call has ended.
+	Time    time.Time `json:"time,omitzero"`
+	Version string    `json:"version,omitempty"` // how the version of the function began in that call
+	Running bool      `json:"running,omitempty"` // it waits, and its call is under way
+}
+
+// OutcomeOf converts what the metadata has found.
+func OutcomeOf(from *fs.Outcome) Outcome {
+	o := Outcome{
+		Path: from.Path, Folder: from.Attr.IsDir(), Function: from.Trigger, State: from.State, Cause: from.Cause,
+		Reason: from.Reason,
+	}
+	if !utf8.ValidString(o.Path) {
+		o.RawPath = []byte(o.Path)
+	}
+
+	if inv := from.Event; inv != nil {
+		o.Invocation = inv.ID
+		o.Time = time.Unix(0, inv.Event.Time)
+		o.Error = inv.Error
+		o.Unfinished = (&Invocation{Invocation: *inv}).Unfinished()
+	} else if from.Time != 0 {
+		o.Invocation = from.Call
+		o.Time = time.Unix(0, from.Time)
+		o.Version = from.Version
+	}
+	return o
+}
+
+// ExactPath returns the path as it was before JSON replaced any of its bytes.
+func (o *Outcome) ExactPath() string {
+	if o.RawPath != nil {
+		return string(o.RawPath)
+	}
+	return o.Path
+}
+
+type (
+	// FilesRequest is the request of "trigger.files".
+	FilesRequest struct {
+		Trigger string `json:"trigger"`
+		All     bool   `json:"all,omitempty"` // list every file, and not only those that need a person
+	}
+	// A FilesReport continues the response to "trigger.files".
+	FilesReport struct {
+		Files  []Outcome               `json:"files,omitempty"` // those since the last report
+		Counts map[fs.FileState]uint64 `json:"counts"`          // of all files so far
+		Hidden uint64                  `json:"hidden"`          // the skipped ones with fs.CauseHidden
+		// RejectedInARow is as in Function.
+		RejectedInARow uint64 `json:"rejected_in_a_row"`
+		Done           bool   `json:"done"`
+	}
+
+	// FolderRequest is the request of "trigger.folder", which asks what all functions have made of
+	// some files in one folder.
+	FolderRequest struct {
+		Folder []byte `json:"folder"` // a clean, absolute path without symbolic links
+		// Names has at most MaxFolderNames. Without any, the request is for the whole folder, and
+		// the response lists only the first files that need a person.
+		Names [][]byte `json:"names,omitempty"`
+		// Reader selects only the files that this user may find and read.
+		Reader *fs.Cred `json:"reader,omitempty"`
+	}
+	// FolderOutcomes is the response to "trigger.folder".
+	FolderOutcomes struct {
+		Files List[Outcome] `json:"files"` // a file's outcomes follow each other
+		// NeedPerson and Waiting count the files that have such an outcome, listed or not.
+		NeedPerson int `json:"need_person"`
+		Waiting    int `json:"waiting"`
+	}
+)
+
+// MaxFolderNames limits FolderRequest.Names, and the files in the response for a whole folder.
+const MaxFolderNames = 1000
