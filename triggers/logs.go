@@ -50,6 +50,9 @@ func OpenLog(path string) (*Log, error) { return calllog.OpenLog(path) }
 // Found collects entries, newest first, within the limits of a search.
 type Found = calllog.Found
 
+// A Rejection says that a call has given up on the file of one of its events.
+type Rejection = calllog.Rejection
+
 // HTTPCall is the log record of one request that a function made.
 type HTTPCall = calllog.HTTPCall
 

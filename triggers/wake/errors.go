@@ -36,7 +36,7 @@ var (
 
 // Permanent marks an error that no retry can cure. If a handler returns it, or an error that wraps
 // it, the event becomes a dead letter at once. A batch is split first, as after any failure.
-// Permanent(nil) is nil.
+// Permanent(nil) is nil. If the fault is the file's, use [Context.Reject] instead.
 func Permanent(err error) error {
 	if err == nil {
 		return nil

@@ -19,6 +19,12 @@ func TestHost(t *testing.T) {
 	hosttest.Run(t, "../hosttest/testdata", func(t *testing.T) wake.Host { return throughSocket(t) })
 }
 
+func TestRejectThroughSocket(t *testing.T) {
+	host := waketest.NewHost(nil, nil)
+	e := wake.Event{Type: wake.Arrive, Path: "/in/a\xff"}
+	hosttest.Reject(t, proxyOf(t, host).(wake.Rejecter), e, func() string { return host.Rejected[e.Path] })
+}
+
 // TestResultOfManySources has more sources than fit into a frame. The first and the last decide.
 func TestResultOfManySources(t *testing.T) {
 	c := wake.NewContext(throughSocket(t), wake.Invocation{})
@@ -37,10 +43,13 @@ func TestResultOfManySources(t *testing.T) {
 }
 
 // throughSocket returns a worker's Host, whose calls a server passes to an empty file system.
-func throughSocket(t *testing.T) wake.Host {
+func throughSocket(t *testing.T) wake.Host { return proxyOf(t, waketest.NewHost(nil, nil)) }
+
+// proxyOf returns a worker's Host, whose calls a server passes to host.
+func proxyOf(t *testing.T, host wake.Host) wake.Host {
 	node, worker := socketPair(t)
 	s := &server{
-		host:   waketest.NewHost(nil, nil),
+		host:   host,
 		budget: wake.Budget{Read: math.MaxInt64, Write: math.MaxInt64, Ops: math.MaxInt64}, c: node,
 	}
 	ended := make(chan error, 1)

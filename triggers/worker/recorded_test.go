@@ -203,11 +203,14 @@ func record(t *testing.T) {
 
 // useEveryOp returns the handler of a recording.
 func useEveryOp(host wake.Host) guest.Handler {
-	return func(c *wake.Context, _ []wake.Event) error {
+	return func(c *wake.Context, events []wake.Event) error {
 		if err := errors.Join(useFiles(c), useHost(host), useNetwork(c), usePrograms(c), errorOf(c.Attention())); err != nil {
 			return err
 		}
 		if err := errors.Join(c.Again(), errorOf(c.Stored()), errorOf(c.Usage(c.Deadline())), useJob(c)); err != nil {
+			return err
+		}
+		if err := c.Reject(events[0], "it is no table"); err != nil {
 			return err
 		}
 		return &wake.RetryError{After: time.Minute, Err: errors.New("that was all")}

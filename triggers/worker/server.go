@@ -140,6 +140,8 @@ func (s *server) dispatch(o protocol.Op, d *protocol.Decoder) error {
 		return s.onUsage(d)
 	case protocol.OpAgain:
 		return s.onAgain(d)
+	case protocol.OpReject:
+		return s.onReject(d)
 	}
 	s.hostMu.Lock()
 	defer s.hostMu.Unlock()

@@ -105,7 +105,8 @@ func TestHotFolder(t *testing.T) {
 	}
 	n.soonPrints(list, want+"in/config\nout/a.txt\n")
 	n.script(`cd %s/failed; grep 'has not made "/out/a.txt"' a.*.txt; grep 'line 1 is wrong' b.*.txt; grep 'write budget' c.*.txt`, n.mnt)
-	n.exits(exitOK, "logs hot", "failed for good: sh: exit status 3", `moved "/in/b.csv" to "/failed/b.csv"`)
+	n.exits(exitOK, "logs hot", "failed for good: sh: exit status 3", `moved "/in/b.csv" to "/failed/b.csv"`,
+		`rejected "/in/b.csv": it could not be processed;`)
 	n.exits(exitOK, "dead", "No dead letters")
 
 	n.deliverTo("hot", `mkdir -m 700 in/own; touch in/own/{config,d.sum,e.sum}; echo 3 >in/own/d.csv; echo bad >in/own/e.csv

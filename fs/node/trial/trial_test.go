@@ -26,7 +26,7 @@ func try(t *testing.T, o Options, script string) (calls []string, err error) {
 		t.Fatal(err)
 	}
 	err = o.Run(t.Context(), func(r *admin.Trial) {
-		words := []string{r.Event, r.Path, r.Result}
+		words := []string{r.Event, r.Path, r.ResultText()}
 		if len(r.Paths) > 0 {
 			words[1] = strings.Join(r.Paths, ",")
 		}
@@ -82,6 +82,10 @@ func TestFolder(t *testing.T) {
 			"func HandleBatch(c *wake.Context, e []wake.Event) error {\n\treturn nil" + tail,
 			Options{},
 			[]string{"arrive /in/a.txt,/in/b.txt done", "arrive /in/sub/c.txt done"}, ""},
+		{"one is rejected",
+			"//wake:on arrive /in/*.txt\n" + each + "\tif e.Name == \"a.txt\" {\n\t\treturn c.Reject(e, \"no\")\n\t}\n\treturn nil" + tail,
+			Options{},
+			[]string{"arrive /in/a.txt rejected", "arrive /in/b.txt done"}, ""},
 		{"a schedule", "//wake:every @daily\n" + each + count + tail, Options{}, []string{"every  done /n=4"}, ""},
 		{
 			"nothing wakes it", "//wake:on arrive /in/*.pdf\n" + each + "\treturn nil" + tail, Options{}, nil,

@@ -35,6 +35,8 @@ type Entry struct {
 	// how many steps of its event came before it, and whether it has asked for another
 	Step  uint64 `json:"step,omitempty"`
 	Again bool   `json:"again,omitempty"`
+	// the events that it has given up on; Result is ResultDone all the same
+	Rejected []Rejection `json:"rejected,omitempty"`
 	// one of the constants below
 	Result string        `json:"result"`
 	Error  string        `json:"error,omitempty"`
@@ -87,6 +89,9 @@ func (e *Entry) size() int {
 		for _, s := range list {
 			n += len(s)
 		}
+	}
+	for _, r := range e.Rejected {
+		n += len(r.Path) + len(r.Reason)
 	}
 	return n
 }

@@ -26,7 +26,7 @@ func (l *Log) writeOwn(e *Entry, line []byte) error {
 func (l *Log) writeOutcome(e *Entry) error {
 	outcome := Entry{
 		Time: e.Time, Trigger: e.Trigger, Invocation: e.Invocation, Batch: e.Batch, Path: e.Path, Paths: e.Paths,
-		Result: e.Result, Error: e.Error,
+		Result: e.Result, Error: e.Error, Rejected: e.Rejected,
 	}
 	if len(e.Error) > maxOutcomeError {
 		outcome.Error = strings.ToValidUTF8(e.Error[:maxOutcomeError], "") + " …"
@@ -93,6 +93,9 @@ func (l *Log) Trace(trigger, path string) (t Trace, err error) {
 		t.Last = &Entry{Time: e.Time, Trigger: trigger, Invocation: e.Invocation, Path: path, Result: e.Result, Error: e.Error}
 		if i >= 0 && i < len(e.Batch) {
 			t.Last.Invocation = e.Batch[i]
+		}
+		if k := slices.IndexFunc(e.Rejected, func(r Rejection) bool { return isPath(r.Path) }); k >= 0 {
+			t.Last.Rejected = []Rejection{e.Rejected[k]}
 		}
 		return false
 	}

@@ -20,7 +20,7 @@ func (e *Entry) AppendText(b []byte) []byte { return AppendPrintable(b, e.text()
 
 func (e *Entry) text() []byte {
 	name := strings.ReplaceAll(e.Trigger, "\n", `\n`) // a newline would forge an entry
-	b := fmt.Appendf(nil, "%s  %s  %s", e.Time.Format(timeLayout), name, e.Result)
+	b := fmt.Appendf(nil, "%s  %s  %s", e.Time.Format(timeLayout), name, e.ResultText())
 	if e.Invocation != 0 {
 		b = fmt.Appendf(b, "  #%d", e.Invocation)
 		if e.Attempt > 1 {
@@ -39,7 +39,7 @@ func (e *Entry) text() []byte {
 		}
 	}
 	b = append(b, '\n')
-	for _, text := range []string{e.Error, e.Output, e.StepText()} {
+	for _, text := range []string{e.Error, e.Output, e.StepText(), e.RejectionText()} {
 		text = strings.TrimRight(text, "\n")
 		if text != "" {
 			b = fmt.Appendf(b, "    %s\n", strings.ReplaceAll(text, "\n", "\n    "))
@@ -131,6 +131,12 @@ func parseCall(m, body []string) (e Entry, ok bool) {
 			e.Batch, e.Paths = append(e.Batch, id), append(e.Paths, path)
 		}
 		body = body[:files]
+	}
+	if e.Result == rejectedWord {
+		e.Result = ResultDone
+	}
+	if e.Result == ResultDone {
+		body = e.parseRejections(body)
 	}
 	if e.Result != ResultDone && len(body) > 0 {
 		e.Error, body = body[0], body[1:]

@@ -374,7 +374,7 @@ func (d *Dispatcher) previewElsewhere(
 // send sends a task to the node, and records its results in e. The response is nil if none arrived.
 func (p *Peer) send(ctx context.Context, q *run.Task, e *calllog.Entry) (*run.Response, error) {
 	run.NoteOutcome(e, &worker.Outcome{}) // clear the previous attempt
-	e.Effects, e.Wrote = nil, nil
+	e.Effects, e.Wrote, e.Rejected = nil, nil, nil
 	b, err := p.Ask(ctx, q.Append(nil))
 	a := new(run.Response)
 	if err == nil {

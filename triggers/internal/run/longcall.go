@@ -25,6 +25,7 @@ import (
 type LiveHost struct {
 	*host.Host
 	usageReader
+	*rejections
 	id        fs.InvocationID // the call's first
 	RunsAs    fs.Cred         // as when the call began
 	failure   string          // see FailureOf

@@ -63,7 +63,11 @@ func NewLocal(o *Options, waiting func(call fs.InvocationID, on bool)) *Runner {
 func (r *Runner) Attempt(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *calllog.Entry,
 	pass *gate.Pass,
 ) CallEnd {
-	return EndOf(r.callAndCommit(ctx, t, prog, call, e, pass))
+	err := r.callAndCommit(ctx, t, prog, call, e, pass)
+	if err != nil {
+		e.Rejected = nil // only a commit rejects
+	}
+	return EndOf(err)
 }
 
 // callAndCommit implements attempt. The error is a *FunctionError if the function failed, a
@@ -79,6 +83,7 @@ func (r *Runner) callAndCommit(ctx context.Context, t *fs.Trigger, prog *script.
 	}
 	defer CloseView(ctx, h)
 	tx.Time = r.o.Clock()
+	reasons := reasonsOf(e)
 	for i := 0; pass != nil && i < len(call); i++ {
 		op := &fs.Ack{ID: call[i].ID, Attempt: call[i].Attempt, Version: prog.Spec.Version, NoUndo: prog.Spec.NoHistory}
 		op.Step, op.Again = call[i].Event.Step, e.Again
@@ -86,6 +91,7 @@ func (r *Runner) callAndCommit(ctx context.Context, t *fs.Trigger, prog *script.
 			op.Report = ReportOf(e) // covers the whole call
 			op.Sources = h.Sources()
 		}
+		op.Report.Error = reasons[call[i].ID]
 		tx.Ops = append(tx.Ops, op)
 	}
 	if err := h.Seal(ctx, tx); err != nil {
@@ -165,7 +171,7 @@ var errChangedSinceGate = fs.Errorf("call", fs.KindConflict, "", "one of its fil
 func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation, e *calllog.Entry,
 	pass *gate.Pass, dryRun bool,
 ) (*host.Host, *fs.Tx, error) {
-	e.Effects, e.Wrote, e.Again = nil, nil, false // clear the previous run
+	e.Effects, e.Wrote, e.Again, e.Rejected = nil, nil, false, nil // clear the previous run
 	prog, err := r.Runnable(ctx, prog)
 	if err != nil {
 		return nil, nil, err
@@ -218,7 +224,9 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		}
 		return err
 	}
-	out, err := r.invoke(ctx, t, prog, call, h)
+	redact := func(text string) string { return h.Redactor().Redact(text) }
+	rejected := &rejections{call: call, redact: redact, reasons: map[int]string{}}
+	out, err := r.invoke(ctx, t, prog, call, &LiveHost{Host: h, rejections: rejected})
 	v := h.Redactor()
 	if refusal := h.Refusal(); refusal != nil && !out.Failed() && len(prog.Spec.Run) > 0 {
 		out.Output += "wakefs: " + refusal.Error() + "\n" // a program may have overlooked it
@@ -231,6 +239,10 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	if h.AsksAgain() && !out.Failed() && FailureOf(prog.Spec, &call[0]) != "" {
 		out.Result = worker.Failed
 		out.Reason = "c.Again cannot continue an event that has failed for good"
+	}
+	if why := rejected.whyInvalid(h.AsksAgain() && !out.Failed()); why != "" {
+		out.Result, out.Permanent, out.RetryAfter = worker.Failed, true, 0
+		out.Reason = v.Redact(why)
 	}
 	NoteOutcome(e, &out)
 	noteHTTP(e, h.Requests(), v)
@@ -301,6 +313,7 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 		return nil, nil, &FailoverError{Err: err}
 	}
 	e.Effects, e.Wrote, e.Again = effects(tx), h.Wrote(v.Redact), h.AsksAgain()
+	e.Rejected = rejected.list(prog.Spec)
 	for i := range e.Effects {
 		e.Effects[i] = v.Redact(e.Effects[i])
 	}
@@ -320,15 +333,17 @@ func storeFailure(err error, waited bool) error {
 // invoke runs the function in a worker. If the call is queued, it ends with a conflict as soon as
 // it is found unable to commit.
 func (r *Runner) invoke(ctx context.Context, t *fs.Trigger, prog *script.Program, call []fs.Invocation,
-	h *host.Host,
+	l *LiveHost,
 ) (worker.Outcome, error) {
-	l := &LiveHost{Host: h, id: call[0].ID, RunsAs: t.Owner, usageReader: r.usageReader(ctx, t, prog.Spec)}
+	l.id = call[0].ID
+	l.RunsAs = t.Owner
+	l.usageReader = r.usageReader(ctx, t, prog.Spec)
 	l.failure = FailureOf(prog.Spec, &call[0])
 	l.checkProgram = func(file string) error {
 		if r.trial { // it runs as root, on the files of its user
 			return nil
 		}
-		return CheckProgramFile(ctx, h.View(), t.Owner.UID, file)
+		return CheckProgramFile(ctx, l.View(), t.Owner.UID, file)
 	}
 	l.attention = func() ([]wake.Problem, error) { return r.attention(ctx, prog.Spec, t.Owner.UID) }
 	if l.id != 0 { // previews and trials have no invocation

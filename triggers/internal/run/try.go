@@ -46,5 +46,5 @@ func (r *Runner) tryFailure(ctx context.Context, t *fs.Trigger, prog *script.Pro
 	if err := r.Attempt(ctx, t, prog, []fs.Invocation{inv}, &e, nil).Err; err != nil {
 		e.Output += "wakefs: that call has failed too: " + err.Error() + "\n"
 	}
-	return "wakefs: after its last attempt, the function is called for the failure\n" + e.Output
+	return "wakefs: after its last attempt, the function is called for the failure\n" + e.Output + e.RejectionText()
 }

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/wakefs/wakefs/triggers/internal/memfs"
@@ -42,8 +44,11 @@ type Host struct {
 	Measured []wake.Usage
 	// Steps counts the calls of Context.Again.
 	Steps int
+	// Rejected has the reasons of Context.Reject, by the path of the event.
+	Rejected map[string]string
 
 	files *memfs.FS
+	mu    *sync.Mutex // guards the writes to Rejected; leaf lock
 }
 
 var (
@@ -54,6 +59,7 @@ var (
 	_ wake.Monitor  = (*Host)(nil)
 	_ wake.Metered  = (*Host)(nil)
 	_ wake.Stepper  = (*Host)(nil)
+	_ wake.Rejecter = (*Host)(nil)
 )
 
 // RunCommand implements wake.Commands by calling Run.
@@ -90,6 +96,24 @@ func (h *Host) Again() error {
 	return nil
 }
 
+// Reject implements wake.Rejecter. It takes any event that has a file, and keeps the whole reason.
+func (h *Host) Reject(e wake.Event, reason string) error {
+	if e.Path == "" {
+		return fmt.Errorf("reject: %w: the event has no file; return an error instead", fs.ErrInvalid)
+	}
+	if strings.TrimSpace(reason) == "" {
+		return fmt.Errorf("reject %q: %w: the reason is empty; tell the sender what is wrong", e.Path, fs.ErrInvalid)
+	}
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.Rejected == nil {
+		h.Rejected = map[string]string{}
+	}
+	h.Rejected[e.Path] = reason
+	return nil
+}
+
 // Secret implements wake.Outbound.
 func (h *Host) Secret(name string) (string, error) {
 	if v, ok := h.Secrets[name]; ok {
@@ -105,7 +129,7 @@ func NewHost(files map[string]string, now func() time.Time) *Host {
 	if now == nil {
 		now = func() time.Time { return Time }
 	}
-	h := &Host{files: memfs.New(memfs.Options{
+	h := &Host{mu: new(sync.Mutex), files: memfs.New(memfs.Options{
 		UID: owner, GID: owner, Now: now, MaxFile: maxFile,
 		NewContent: func() memfs.Content { return new(content) },
 	})}

@@ -7,6 +7,11 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
+func TestReject(t *testing.T) {
+	w := New(t, map[string]string{"/in/a": "x"})
+	hosttest.Reject(t, w.Context, w.Arrive("/in/a"), func() string { return w.Host.Rejected["/in/a"] })
+}
+
 func TestHost(t *testing.T) {
 	hosttest.Run(t, "../../hosttest/testdata", func(*testing.T) wake.Host { return NewHost(nil, nil) })
 }

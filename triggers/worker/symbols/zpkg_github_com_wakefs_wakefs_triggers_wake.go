@@ -43,6 +43,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"MaxConnections":   reflect.ValueOf(constant.MakeFromLiteral("16", token.INT, 0)),
 		"MaxPixels":        reflect.ValueOf(constant.MakeFromLiteral("67108864", token.INT, 0)),
 		"MaxProblems":      reflect.ValueOf(constant.MakeFromLiteral("500", token.INT, 0)),
+		"MaxReason":        reflect.ValueOf(constant.MakeFromLiteral("200", token.INT, 0)),
 		"Permanent":        reflect.ValueOf(wake.Permanent),
 		"Remove":           reflect.ValueOf(wake.Remove),
 		"Rename":           reflect.ValueOf(wake.Rename),
@@ -75,6 +76,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"Monitor":        reflect.ValueOf((*wake.Monitor)(nil)),
 		"PermanentError": reflect.ValueOf((*wake.PermanentError)(nil)),
 		"Problem":        reflect.ValueOf((*wake.Problem)(nil)),
+		"Rejecter":       reflect.ValueOf((*wake.Rejecter)(nil)),
 		"Request":        reflect.ValueOf((*wake.Request)(nil)),
 		"Response":       reflect.ValueOf((*wake.Response)(nil)),
 		"Results":        reflect.ValueOf((*wake.Results)(nil)),
@@ -91,6 +93,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"_HostConn": reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_HostConn)(nil)),
 		"_Metered":  reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Metered)(nil)),
 		"_Monitor":  reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Monitor)(nil)),
+		"_Rejecter": reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Rejecter)(nil)),
 		"_Stepper":  reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Stepper)(nil)),
 	}
 }
@@ -157,6 +160,16 @@ type _github_com_wakefs_wakefs_triggers_wake_Monitor struct {
 
 func (W _github_com_wakefs_wakefs_triggers_wake_Monitor) Attention() ([]wake.Problem, error) {
 	return W.WAttention()
+}
+
+// _github_com_wakefs_wakefs_triggers_wake_Rejecter is an interface wrapper for Rejecter type
+type _github_com_wakefs_wakefs_triggers_wake_Rejecter struct {
+	IValue  interface{}
+	WReject func(e wake.Event, reason string) error
+}
+
+func (W _github_com_wakefs_wakefs_triggers_wake_Rejecter) Reject(e wake.Event, reason string) error {
+	return W.WReject(e, reason)
 }
 
 // _github_com_wakefs_wakefs_triggers_wake_Stepper is an interface wrapper for Stepper type

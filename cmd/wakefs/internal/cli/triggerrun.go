@@ -251,8 +251,8 @@ func runOver(ctx context.Context, out io.Writer, method admin.Stream[admin.RunRe
 
 // printPreview prints what a call would have done.
 func printPreview(out io.Writer, e *admin.Entry) {
-	fmt.Fprintf(out, "%s  %s in %s\n", cmp.Or(e.Path, e.Event), e.Result, e.Wall.Round(10*time.Microsecond))
-	texts := []string{e.Error, strings.TrimRight(e.Output, "\n")}
+	fmt.Fprintf(out, "%s  %s in %s\n", cmp.Or(e.Path, e.Event), e.ResultText(), e.Wall.Round(10*time.Microsecond))
+	texts := []string{e.Error, strings.TrimRight(e.Output, "\n"), strings.TrimRight(e.RejectionText(), "\n")}
 	texts = append(texts, e.Network()...)
 	for _, text := range append(texts, e.Effects...) {
 		if text != "" {

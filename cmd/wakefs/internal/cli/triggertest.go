@@ -83,11 +83,14 @@ func printTrial(out io.Writer, r *admin.Trial) {
 	if n := len(r.Paths); n > 1 {
 		more = fmt.Sprintf(" and %d more", n-1)
 	}
-	fmt.Fprintf(out, "%s %q%s: %s in %s (cpu %s, memory %s, %s)\n", r.Event, r.Path, more, r.Result,
+	fmt.Fprintf(out, "%s %q%s: %s in %s (cpu %s, memory %s, %s)\n", r.Event, r.Path, more, r.ResultText(),
 		r.Wall.Round(10*time.Microsecond), r.CPU.Round(10*time.Microsecond), humanize.IBytes(uint64(r.Memory)),
 		english.Plural(int(r.Ops), "operation", ""))
 	if text := strings.TrimRight(r.Output, "\n"); text != "" {
 		fmt.Fprintf(out, "output:\n  %s\n", strings.ReplaceAll(text, "\n", "\n  "))
+	}
+	for _, rejection := range r.Rejected {
+		fmt.Fprintf(out, "rejected %q: %s\n", rejection.Path, rejection.Reason)
 	}
 	for _, line := range r.Network() {
 		fmt.Fprintln(out, line)

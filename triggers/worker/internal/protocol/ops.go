@@ -62,6 +62,7 @@ const (
 	OpUnit           // path, folders to skip → error, its own parts, sources
 	OpMade           // directory, pattern → whether the call has made such a file
 	OpMoveGuarded    // old path, new path
+	OpReject         // event, reason → error
 
 	OpLimit // one more than the last operation
 )

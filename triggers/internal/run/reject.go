@@ -1,0 +1,132 @@
+package run
+
+import (
+	"cmp"
+	"fmt"
+	iofs "io/fs"
+	"strings"
+	"sync"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/calllog"
+	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// failureReason is why the call for a failure rejects its file, unless the function gives a reason.
+// The file's readers see it, so it has nothing of the error.
+const failureReason = "it could not be processed; the owner of the function can see why"
+
+// rejections implements wake.Rejecter for one run of a function. It is safe for concurrent use.
+type rejections struct {
+	call   []fs.Invocation
+	redact func(string) string
+
+	mu      sync.Mutex     // leaf
+	reasons map[int]string // by index in call
+	misuse  error          // the first
+}
+
+// Reject implements wake.Rejecter. Events that the function cannot tell apart are rejected together.
+func (r *rejections) Reject(e wake.Event, reason string) error {
+	reason = clip(oneLine(r.redact(reason)), wake.MaxReason)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	err := r.rejectLocked(&e, reason)
+	r.misuse = cmp.Or(r.misuse, err)
+	return err
+}
+
+func (r *rejections) rejectLocked(e *wake.Event, reason string) error {
+	if e.Path == "" {
+		return fmt.Errorf("reject: %w: the event has no file; return an error instead", iofs.ErrInvalid)
+	}
+	if reason == "" {
+		return fmt.Errorf("reject %q: %w: the reason is empty; tell the sender what is wrong", e.Path, iofs.ErrInvalid)
+	}
+
+	found := false
+	for i := range r.call {
+		own := &r.call[i].Event
+		isSameFile := own.Path == e.Path && uint64(own.Ino) == e.Ino && uint64(own.Version) == e.Version
+		if isSameFile && own.Type.String() == string(e.Type) {
+			r.reasons[i] = reason
+			found = true
+		}
+	}
+	if !found {
+		return fmt.Errorf("reject %q: %w: it is not an event of this call; pass the handler's event unchanged",
+			e.Path, iofs.ErrInvalid)
+	}
+	return nil
+}
+
+// whyInvalid says why a run must fail for good, or is empty. A function that has ignored an error
+// of Reject would otherwise leave its file as done.
+func (r *rejections) whyInvalid(asksAgain bool) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.misuse != nil:
+		return r.misuse.Error()
+	case asksAgain && len(r.reasons) > 0:
+		return "c.Reject ends an event and c.Again continues it, so a call cannot use both; reject in the last step"
+	}
+	return ""
+}
+
+// list returns the rejections of a run that has succeeded, in the order of its events.
+func (r *rejections) list(spec *script.Spec) (list []calllog.Rejection) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := range r.call {
+		inv := &r.call[i]
+		reason := r.reasons[i]
+		if reason == "" && inv.Event.Path != "" && FailureOf(spec, inv) != "" {
+			reason = failureReason
+		}
+		if reason != "" {
+			list = append(list, calllog.Rejection{Invocation: uint64(inv.ID), Path: inv.Event.Path, Reason: reason})
+		}
+	}
+	return list
+}
+
+// reasonsOf returns the reasons of an entry's rejections.
+func reasonsOf(e *calllog.Entry) map[fs.InvocationID]string {
+	if len(e.Rejected) == 0 {
+		return nil
+	}
+
+	reasons := make(map[fs.InvocationID]string, len(e.Rejected))
+	for _, r := range e.Rejected {
+		reasons[fs.InvocationID(r.Invocation)] = r.Reason
+	}
+	return reasons
+}
+
+// oneLine returns text as valid UTF-8, with one space for each series of spaces and control
+// characters, and none at its ends.
+func oneLine(text string) string {
+	isGap := func(r rune) bool {
+		return unicode.IsSpace(r) || unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)
+	}
+	return strings.Join(strings.FieldsFunc(strings.ToValidUTF8(text, "\uFFFD"), isGap), " ")
+}
+
+// clip cuts valid UTF-8 at a character, so that it has at most limit bytes, and marks the cut.
+func clip(text string, limit int) string {
+	const mark = "…"
+	if len(text) <= limit {
+		return text
+	}
+
+	end := limit - len(mark)
+	for !utf8.RuneStart(text[end]) {
+		end--
+	}
+	return text[:end] + mark
+}

@@ -1,0 +1,39 @@
+package wake
+
+import "fmt"
+
+// MaxReason is how many bytes of a reason [Context.Reject] keeps.
+const MaxReason = 200
+
+// Rejecter is an optional Host interface for calls that give up on a file. Its error messages are
+// meant for users. An error matches fs.ErrInvalid if the reason is blank, or if the event has no
+// file or is not one of the call's.
+type Rejecter interface {
+	Reject(e Event, reason string) error
+}
+
+// Reject gives up on the file of an event, because no retry can help it. If the handler succeeds,
+// its changes are committed as usual, and the file counts as rejected instead of done:
+//
+//	if errors.Is(err, wake.ErrFormat) {
+//		return c.Reject(e, "this is not a table; save it as CSV and send it again")
+//	}
+//
+// Everybody who may read the file sees the reason, so write it for the sender, and log the details.
+// It becomes one line of at most [MaxReason] bytes, without secrets. A later reason for the same
+// event replaces an earlier one. HandleBatch rejects each event by itself. Only an arrival marks its
+// file; the rejection of another event is logged and counted.
+//
+// The call fails for good if the reason is blank, if e has no file or is not an event that the
+// handler has received, or if the handler also calls [Context.Again].
+func (c *Context) Reject(e Event, reason string) error {
+	if err := c.beginOutbound(0); err != nil {
+		return fmt.Errorf("reject: %w", err)
+	}
+
+	rejecter, ok := c.host.(Rejecter)
+	if !ok {
+		return fmt.Errorf("reject: %w", ErrNotSupported)
+	}
+	return rejecter.Reject(e, reason)
+}
