@@ -1,9 +1,11 @@
 // Converts CSV files that arrive in the folder In to JSON files in Out, keeping the folder
-// structure. If a file is malformed or ambiguous, NAME.json.error explains why until the file is
-// fixed. It also converts Excel workbooks: NAME.xlsx becomes NAME.xlsx.json. A result stays when
-// its table is removed or moved, so that you can empty In.
+// structure. A malformed or ambiguous file is rejected, and NAME.json.error explains why until the
+// file is fixed. It also converts Excel workbooks: NAME.xlsx becomes NAME.xlsx.json. It rejects
+// those in the formats XLS and ODS. A result stays when its table is removed or moved, so that you
+// can empty In.
 //
 //wake:on ready ${In}/**/*.{csv,CSV,xlsx,XLSX}
+//wake:on ready ${In}/**/*.{xls,XLS,ods,ODS}
 //wake:on attrib ${In}/**
 //wake:allow read ${In}
 //wake:allow write ${Out}
@@ -57,6 +59,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return c.Follow(e, wake.Results{In: In, Out: Out, Of: resultsOf})
 	}
 
+	if ext := strings.ToLower(path.Ext(e.Name)); ext == ".xls" || ext == ".ods" {
+		return c.Reject(e, "tables in the format "+ext+" are not converted; save it as .xlsx or .csv")
+	}
+
 	out := resultOf(e.Path)
 	rows, err := convert(c, e.Path, out)
 	if errors.Is(err, wake.ErrFormat) {
@@ -65,7 +71,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 		if errors.Is(stale, fs.ErrNotExist) {
 			stale = nil
 		}
-		return errors.Join(stale, c.WriteFileFrom(out+".error", []byte(err.Error()+"\n"), e.Path))
+		return errors.Join(stale, c.WriteFileFrom(out+".error", []byte(err.Error()+"\n"), e.Path),
+			c.Reject(e, reasonOf(err)))
 	}
 	if err != nil {
 		return err
@@ -133,4 +140,13 @@ func sheetOf(c *wake.Context, name string) (string, error) {
 		return filled[0], nil
 	}
 	return "", fmt.Errorf("%w: %s has the sheets %q; set the function's parameter Sheet to one", wake.ErrFormat, name, filled)
+}
+
+// reasonOf returns what is wrong with a file, without its path.
+func reasonOf(err error) string {
+	var pathErr *fs.PathError
+	if errors.As(err, &pathErr) {
+		return pathErr.Err.Error()
+	}
+	return err.Error()
 }

@@ -1,7 +1,7 @@
 // Converts CSV files that arrive in the folder In to Parquet files in Out, keeping the folder
 // structure. A column has integers or floats only if one way of printing them gives back each of
-// its cells, so 007, 1,5 and long IDs stay text. Empty cells become null. If a file is malformed or
-// ambiguous, NAME.parquet.error explains why until the file is fixed.
+// its cells, so 007, 1,5 and long IDs stay text. Empty cells become null. A malformed or ambiguous
+// file is rejected, and NAME.parquet.error explains why until the file is fixed.
 //
 // It is compiled: installing it needs Go, and running it `wakefs function allow csv2parquet`.
 //
@@ -17,6 +17,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"math"
 	"path"
 	"slices"
@@ -78,7 +79,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	err := t.survey()
 	if errors.Is(err, wake.ErrFormat) {
 		// A retry would not help. Leave the reason where the sender expects the result.
-		return errors.Join(c.RemoveAll(out), c.WriteFileFrom(out+".error", []byte(err.Error()+"\n"), e.Path))
+		return errors.Join(c.RemoveAll(out), c.WriteFileFrom(out+".error", []byte(err.Error()+"\n"), e.Path),
+			c.Reject(e, reasonOf(err)))
 	}
 	if err != nil {
 		return err
@@ -254,4 +256,13 @@ func (f format) givesBack(cell string) bool {
 		text += ".0"
 	}
 	return text == cell
+}
+
+// reasonOf returns what is wrong with a file, without its path.
+func reasonOf(err error) string {
+	var pathErr *fs.PathError
+	if errors.As(err, &pathErr) {
+		return pathErr.Err.Error()
+	}
+	return err.Error()
 }

@@ -114,8 +114,9 @@ func TestErrorFileUntilFixed(t *testing.T) {
 		}
 
 		converted, refused := w.Exists("/parquet/a.parquet"), w.Exists("/parquet/a.parquet.error")
-		if converted != (csv == good) || refused == converted {
-			t.Errorf("%.20q: converted %t, refused %t", csv, converted, refused)
+		if converted != (csv == good) || refused == converted || refused != (len(w.Host.Rejected) == 1) {
+			t.Errorf("%.20q: converted %t, refused %t, rejected %q", csv, converted, refused, w.Host.Rejected)
 		}
+		clear(w.Host.Rejected)
 	}
 }

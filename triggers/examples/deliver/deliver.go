@@ -152,17 +152,18 @@ func Handle(ctx *wake.Context, e wake.Event) error {
 	return c.server.Run(ctx, e, func(r *wakerclone.Remote) error {
 		c.remote = r
 		if e.Type == wake.Arrive && e.Path != path.Join(State, "bell") {
-			return c.enqueue(e.Path)
+			return c.enqueue(e)
 		}
 		return c.step(e)
 	})
 }
 
 // enqueue copies a file into the queue, where it replaces a version that still waits.
-func (c *call) enqueue(file string) error {
+func (c *call) enqueue(e wake.Event) error {
+	file := e.Path
 	name := strings.TrimPrefix(file, strings.TrimSuffix(In, "/")+"/")
 	if err := c.server.CheckName(name); err != nil {
-		return wake.Permanent(err)
+		return c.Reject(e, "it is not delivered: "+err.Error())
 	}
 
 	to := copyOf(name, queued)

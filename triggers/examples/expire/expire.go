@@ -69,6 +69,9 @@ func Handle(c *wake.Context, e wake.Event) error {
 		days, err := strconv.Atoi(text)
 		if err != nil || days < 1 {
 			c.Logf("%s: %q is not a number of days; nothing is removed", file, text)
+			if e.Type == wake.Arrive {
+				return c.Reject(e, "its first line is not a number of days, so nothing is removed")
+			}
 			continue
 		}
 		author, err := c.Lstat(file)

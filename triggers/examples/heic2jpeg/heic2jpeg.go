@@ -41,8 +41,18 @@ func Handle(c *wake.Context, e wake.Event) error {
 	cmd.From = []string{e.Path}              // whoever cannot read the photo cannot read the copy
 	err := cmd.Run()
 	var exit *wake.ExitError
-	if errors.As(err, &exit) && exit.Code > 0 {
-		return wake.Permanent(err) // the converter rejects the file, and would again
+	if errors.As(err, &exit) && exit.Code > 0 { // the converter would fail again
+		c.Log(err)
+		return errors.Join(removeResults(c, e.Path), c.Reject(e, "it cannot be read as a HEIC photo; save it as JPEG"))
+	}
+	return err
+}
+
+// removeResults removes what the converter has begun, and the copies of an earlier content.
+func removeResults(c *wake.Context, source string) error {
+	results, err := resultsOf(c, source)
+	for _, result := range results {
+		err = errors.Join(err, c.RemoveAll(result))
 	}
 	return err
 }

@@ -55,6 +55,9 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 
 	hours, first, err := countLines(c, e.Path)
+	if errors.Is(err, wake.ErrFormat) {
+		return c.Reject(e, "it is not counted, because it cannot be unpacked; it may be damaged or incomplete")
+	}
 	if err != nil {
 		return err
 	}
@@ -77,6 +80,9 @@ func tablesOf(c *wake.Context, source string) (tables []string, err error) {
 	}
 
 	hours, _, err := countLines(c, source)
+	if errors.Is(err, wake.ErrFormat) {
+		return nil, nil
+	}
 	for hour := range hours {
 		tables = append(tables, path.Join(Out, hour+".csv"))
 	}
@@ -116,6 +122,8 @@ func countLines(c *wake.Context, file string) (hours map[string]*count, first st
 	})
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, wake.ErrFormat) {
 		c.Log("not counted:", err) // it was removed, or is not valid gzip
+	}
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil, "", nil
 	}
 	return hours, first, err

@@ -1,6 +1,6 @@
 // Mirrors the files below In to an S3 bucket as they arrive, are removed or are renamed. A file
 // that S3 cannot take in one request, because it has more than 5 GiB or its name is not UTF-8,
-// becomes a dead letter. While the bucket is unreachable, the events wait.
+// is rejected. While the bucket is unreachable, the events wait.
 //
 // To use it, set Bucket and Region, add the two secrets, and run `wakefs function allow mirror`.
 //
@@ -64,9 +64,9 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 func update(c *wake.Context, e wake.Event) error {
 	if e.Type != wake.Rename {
-		return sync(c, e.Path)
+		return sync(c, e, e.Path)
 	}
-	if err := sync(c, e.OldPath); err != nil {
+	if err := sync(c, e, e.OldPath); err != nil {
 		return err
 	}
 	if !isMirrored(e.Path) {
@@ -77,12 +77,12 @@ func update(c *wake.Context, e wake.Event) error {
 	if err == nil && (info.Mode().IsRegular() || info.IsDir()) && info.Ino() == e.Ino {
 		return nil
 	}
-	return sync(c, e.Path)
+	return sync(c, e, e.Path)
 }
 
 // sync uploads the file at name, or deletes its object if there is no file. If the file changes in
 // the meantime, the function runs again.
-func sync(c *wake.Context, name string) error {
+func sync(c *wake.Context, e wake.Event, name string) error {
 	if !isMirrored(name) {
 		return nil
 	}
@@ -97,12 +97,19 @@ func sync(c *wake.Context, name string) error {
 	case err != nil:
 		return err
 	case !isKey(name):
-		return wake.Permanent(fmt.Errorf("%q is not mirrored: its path must be UTF-8, "+
-			"without control characters and backslashes; rename it", name))
+		return reject(c, e, "its path must be UTF-8, without control characters and backslashes; rename it")
 	case info.Size() > maxSize:
-		return wake.Permanent(fmt.Errorf("%q is not mirrored: it has more than 5 GiB; split it", name))
+		return reject(c, e, "it has more than 5 GiB; split it")
 	}
 	return send(c, wake.Request{Method: "PUT", BodyFile: name}, name)
+}
+
+// reject gives up on a file that S3 cannot take.
+func reject(c *wake.Context, e wake.Event, why string) error {
+	if e.Type != wake.Arrive {
+		return nil // the file that has this path now gets its own arrival
+	}
+	return c.Reject(e, "it is not mirrored: "+why)
 }
 
 func isMirrored(name string) bool { return strings.HasPrefix(name, strings.TrimSuffix(In, "/")+"/") }

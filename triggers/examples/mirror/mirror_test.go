@@ -228,8 +228,8 @@ func TestLargeFile(t *testing.T) {
 func TestNotMirrored(t *testing.T) {
 	w, s := worldOf(t, map[string]string{"/mirror/\xff": "x"})
 	err := Handle(w.Context, w.Arrive("/mirror/\xff"))
-	if _, ok := errors.AsType[*wake.PermanentError](err); !ok || len(s.objects) != 0 {
-		t.Errorf("%d objects, %v", len(s.objects), err)
+	if err != nil || !strings.Contains(w.Host.Rejected["/mirror/\xff"], "rename it") || len(s.objects) != 0 {
+		t.Errorf("%d objects, rejected %q, %v", len(s.objects), w.Host.Rejected, err)
 	}
 	if err := Handle(w.Context, w.Event(wake.Remove, "/mirror/gone\xff")); err != nil {
 		t.Error(err)

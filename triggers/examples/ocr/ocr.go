@@ -41,7 +41,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return c.Follow(e, wake.Results{In: In, Out: Out, Of: resultsOf})
 	}
 
-	text, err := c.CreateFrom(path.Join(Out, strings.TrimPrefix(e.Path, In)+".txt"), e.Path)
+	out := path.Join(Out, strings.TrimPrefix(e.Path, In)+".txt")
+	text, err := c.CreateFrom(out, e.Path)
 	if err != nil {
 		return err
 	}
@@ -50,8 +51,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 	cmd.Stdout = text
 	err = cmd.Run()
 	var exit *wake.ExitError
-	if errors.As(err, &exit) && exit.Code > 0 {
-		return wake.Permanent(err) // tesseract rejects the file, and would again
+	if errors.As(err, &exit) && exit.Code > 0 { // tesseract would fail again
+		c.Log(err)
+		return errors.Join(text.Close(), c.Remove(out),
+			c.Reject(e, "its text cannot be read; the image may be damaged, so scan it again"))
 	}
 	return errors.Join(err, text.Close())
 }

@@ -1,7 +1,6 @@
 package ocr
 
 import (
-	"errors"
 	"slices"
 	"testing"
 
@@ -27,7 +26,7 @@ func TestHandle(t *testing.T) {
 	}
 
 	exitCode = 1
-	if err := Handle(w.Context, w.Arrive(file)); !errors.As(err, new(*wake.PermanentError)) {
-		t.Errorf("for a file that the program rejects: %v", err)
+	if err := Handle(w.Context, w.Arrive(file)); err != nil || w.Host.Rejected[file] == "" || len(w.Files()) != 1 {
+		t.Errorf("a file that the program fails on leaves %q, rejects %q, and gives %v", w.Files(), w.Host.Rejected, err)
 	}
 }

@@ -85,7 +85,11 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if len(rejected) == 0 {
 		return nil
 	}
-	return c.WriteFileFrom(path.Join(Out, "rejected", name+".jsonl"), []byte(strings.Join(rejected, "")), e.Path)
+	err = c.WriteFileFrom(path.Join(Out, "rejected", name+".jsonl"), []byte(strings.Join(rejected, "")), e.Path)
+	if err != nil || len(days) > 0 {
+		return err
+	}
+	return c.Reject(e, "none of its lines is a JSON object in UTF-8")
 }
 
 // resultsOf returns the paths that a file's results may have.

@@ -1,6 +1,7 @@
 // Sorts photos that arrive below In into the albums YYYY/MM in Out by their EXIF date, or into the
 // album undated if they have none. It reads JPEG, HEIC and many raw formats. A photo that is
-// already in its album, as when a card is imported twice, is removed.
+// already in its album, as when a card is imported twice, is removed. Other files are rejected,
+// and stay where they are.
 //
 //wake:on ready ${In}/**
 //wake:allow write ${In} ${Out}
@@ -41,8 +42,11 @@ var photos = regexp.MustCompile(`(?i)\.(jpe?g|hei[cf]|tiff?|dng|nef|cr2|arw)$`)
 
 // Handle moves the photo that arrived into its album.
 func Handle(c *wake.Context, e wake.Event) error {
-	if e.Size == 0 || !photos.MatchString(e.Name) { // browsers start a download with an empty file
+	if e.Size == 0 { // browsers start a download with an empty file
 		return nil
+	}
+	if !photos.MatchString(e.Name) {
+		return c.Reject(e, "it is not sorted, because it is no photo in JPEG, HEIC, TIFF or a raw format")
 	}
 	head, err := readExif(c, e.Path)
 	if err != nil {

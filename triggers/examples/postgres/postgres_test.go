@@ -54,8 +54,10 @@ func TestFailures(t *testing.T) {
 	if _, _, err := load(t, "id,item\n1,tea\n", 2); err == nil || errors.As(err, &permanent) {
 		t.Errorf("without a server: %v", err)
 	}
-	if sql, _, err := load(t, "id,item\n1,tea\n2,\"cut", 0); sql != "" || !errors.As(err, &permanent) {
-		t.Errorf("a truncated file: %v, and psql ran %q", err, sql)
+
+	w := waketest.New(t, map[string]string{In + "/a.csv": "id,item\n1,tea\n2,\"cut"}) // it can run no psql
+	if err := Handle(w.Context, w.Arrive(In+"/a.csv")); err != nil || len(w.Host.Rejected) != 1 {
+		t.Errorf("a truncated file gives %v, and rejects %q", err, w.Host.Rejected)
 	}
 }
 

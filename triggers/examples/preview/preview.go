@@ -47,6 +47,19 @@ func Handle(c *wake.Context, e wake.Event) error {
 	}
 
 	dir := folderOf(c, e.Path)
+	err := render(c, e, dir)
+	if errors.Is(err, errUnreadable) {
+		c.Log(err)
+		return errors.Join(c.RemoveAll(dir), c.Reject(e, "it cannot be opened; it may be damaged or have a password"))
+	}
+	return err
+}
+
+// errUnreadable means that a program has failed on the document, and would again.
+var errUnreadable = errors.New("no preview")
+
+// render fills the folder of a document.
+func render(c *wake.Context, e wake.Event, dir string) error {
 	// Unlike a folder from MkdirAll, one made for a result can be deleted by the users of Out.
 	empty := path.Join(dir, "empty")
 	if err := errors.Join(c.RemoveAll(dir), c.WriteFileFrom(empty, nil, e.Path), c.Remove(empty)); err != nil {
@@ -60,8 +73,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 		}
 		pdf = path.Join(dir, strings.TrimSuffix(e.Name, ext)+".pdf")
 		if _, err := c.Stat(pdf); errors.Is(err, fs.ErrNotExist) { // it reports success anyway
-			return wake.Permanent(fmt.Errorf("LibreOffice cannot read %s: it is damaged, has a password, "+
-				"or needs a part of LibreOffice that is not installed", e.Path))
+			return fmt.Errorf("%w: LibreOffice cannot read %s: it is damaged, has a password, "+
+				"or needs a part of LibreOffice that is not installed", errUnreadable, e.Path)
 		}
 	}
 	if err := run(c, e, "pdftoppm", "-png", "-singlefile", "-scale-to", strconv.Itoa(Size), pdf, dir+"/page"); err != nil {
@@ -99,7 +112,7 @@ func run(c *wake.Context, e wake.Event, name string, args ...string) error {
 	err := cmd.Run()
 	var exit *wake.ExitError
 	if errors.As(err, &exit) && exit.Code > 0 {
-		return wake.Permanent(err) // the program rejects the file, and would again
+		return fmt.Errorf("%w: %w", errUnreadable, err)
 	}
 	return err
 }

@@ -1,7 +1,6 @@
 package preview
 
 import (
-	"errors"
 	"slices"
 	"testing"
 
@@ -26,8 +25,8 @@ func TestHandle(t *testing.T) {
 	}
 
 	exitCode = 1
-	if err := Handle(w.Context, w.Arrive(file)); !errors.As(err, new(*wake.PermanentError)) {
-		t.Errorf("for a file that the program rejects: %v", err)
+	if err := Handle(w.Context, w.Arrive(file)); err != nil || w.Host.Rejected[file] == "" || len(w.Files()) != 1 {
+		t.Errorf("a file that the program fails on leaves %q, rejects %q, and gives %v", w.Files(), w.Host.Rejected, err)
 	}
 }
 
@@ -35,7 +34,7 @@ func TestHandle(t *testing.T) {
 func TestNoResult(t *testing.T) {
 	w := waketest.New(t, map[string]string{"/office/a.doc": "new", "/previews/a.doc/a.pdf": "old"})
 	w.Host.Run = func(*wake.Cmd) int { return 0 }
-	if err := Handle(w.Context, w.Arrive("/office/a.doc")); !errors.As(err, new(*wake.PermanentError)) {
-		t.Errorf("got %v", err)
+	if err := Handle(w.Context, w.Arrive("/office/a.doc")); err != nil || len(w.Host.Rejected) != 1 || len(w.Files()) != 1 {
+		t.Errorf("it leaves %q, rejects %q, and gives %v", w.Files(), w.Host.Rejected, err)
 	}
 }

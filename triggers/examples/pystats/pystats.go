@@ -18,6 +18,7 @@ package pystats
 
 import (
 	"errors"
+	"io/fs"
 	"path"
 	"strings"
 
@@ -55,6 +56,9 @@ var (
 	Decimal = "detect"
 )
 
+// badTable is the exit code with which pystats.py says that it has printed what is wrong with a table.
+const badTable = 65
+
 // Handle runs the script on one file.
 func Handle(c *wake.Context, e wake.Event) error {
 	if e.Type != wake.Arrive {
@@ -70,7 +74,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 	_, err := c.TableToJSON(e.Path, rows, options)
 	switch {
 	case errors.Is(err, wake.ErrFormat):
-		return wake.Permanent(err)
+		c.Log(err)
+		return errors.Join(c.RemoveAll(rows), c.RemoveAll(out), c.Reject(e, reasonOf(err)))
 	case err != nil:
 		return err
 	}
@@ -78,6 +83,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 	cmd := c.Command("python3", c.File("pystats.py"), e.Path, rows, out, Decimal)
 	cmd.From = []string{e.Path} // whoever cannot read the table cannot read the result
 	notes, err := cmd.Output()
+	var exit *wake.ExitError
+	if errors.As(err, &exit) && exit.Code == badTable {
+		return errors.Join(c.Remove(rows), c.RemoveAll(out), c.Reject(e, string(notes)))
+	}
 	if err != nil {
 		return err
 	}
@@ -89,4 +98,13 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 func resultsOf(source string) ([]string, error) {
 	return []string{path.Join(Out, strings.TrimPrefix(source, In)+".json")}, nil
+}
+
+// reasonOf returns what is wrong with a file, without its path.
+func reasonOf(err error) string {
+	var pathErr *fs.PathError
+	if errors.As(err, &pathErr) {
+		return pathErr.Err.Error()
+	}
+	return err.Error()
 }

@@ -4,7 +4,8 @@ Usage: python3 pystats.py TABLE ROWS RESULT detect|point|comma
 
 ROWS has the rows of the CSV file TABLE as a JSON array, one on a line. The last argument is the
 decimal mark. Totals are left out, and so are texts among numbers, which the result counts as
-"unread". The script prints what it has left out.
+"unread". The script prints what it has left out. If the table is at fault, it prints why, and
+exits with 65.
 """
 
 import json
@@ -68,15 +69,20 @@ def decimal_marks():
         text = doubtful.get(name, "")
         marks = marks or everywhere
         if len(seen[name]) > 1:
-            sys.exit(f"column {name!r} has both decimal points and decimal commas; correct the file")
+            reject(f"column {name!r} has both decimal points and decimal commas; correct the file")
         if len(marks) == 1:
             seen[name] = min(marks)
         elif not text or ("," in text) == semicolons:  # the usual mark with this separator
             seen[name] = "comma" if semicolons else "point"
         else:
-            sys.exit(f"{text!r} in column {name!r} may have decimals or thousands; "
-                     "set the parameter Decimal to point or comma")
+            reject(f"{text!r} in column {name!r} may have decimals or thousands; "
+                   "set the parameter Decimal to point or comma")
     return seen
+
+
+def reject(reason):
+    print(reason)
+    sys.exit(65)
 
 
 def is_total(row, values, columns, last):

@@ -33,7 +33,7 @@ func TestHandle(t *testing.T) {
 
 	exitCode = 1
 	if err := Handle(w.Context, w.Arrive(file)); !errors.As(err, new(*wake.ExitError)) {
-		t.Errorf("for a file that the program rejects: %v", err)
+		t.Errorf("for a script that crashes: %v", err)
 	}
 }
 
@@ -41,7 +41,7 @@ func TestHandle(t *testing.T) {
 func summarize(t *testing.T, table string) string {
 	w, dir := waketest.New(t, map[string]string{file: table}), t.TempDir()
 	local := func(name string) string { return filepath.Join(dir, filepath.Base(name)) }
-	var output []byte
+	var output strings.Builder
 	w.Host.Run = func(cmd *wake.Cmd) int {
 		args := cmd.Args[len(cmd.Args)-4:]
 		for _, name := range args[:2] {
@@ -50,11 +50,16 @@ func summarize(t *testing.T, table string) string {
 			}
 		}
 		python := exec.Command("python3", "pystats.py", local(args[0]), local(args[1]), local(args[2]), args[3])
-		output, _ = python.CombinedOutput() // the exit code has the error
+		python.Stdout = cmd.Stdout
+		python.Stderr = &output
+		_ = python.Run() // the exit code has the error
 		return python.ProcessState.ExitCode()
 	}
 	if err := Handle(w.Context, w.Arrive(file)); err != nil {
-		return fmt.Sprint(err, ": ", string(output))
+		return fmt.Sprint(err, ": ", output.String())
+	}
+	if reason := w.Host.Rejected[file]; reason != "" {
+		return "rejected: " + reason
 	}
 
 	var columns map[string]struct{ Count, Min, Mean, Max, Unread float64 }

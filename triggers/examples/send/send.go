@@ -273,7 +273,7 @@ func (c *call) arrive(e wake.Event) error {
 	t := &ticket{Path: e.Path, Version: versionOf(info), Size: info.Size(), Key: keyOf(e.Path)}
 	t.ModTime = info.ModTime().UnixNano()
 	if err := checkKey(t.Key); err != nil {
-		return wake.Permanent(fmt.Errorf("%q is not sent: %w; rename it", e.Path, err))
+		return c.Reject(e, fmt.Sprintf("it is not sent: %v; rename it", err))
 	}
 	sent, err := c.ReadFile(c.recordOf(t.Path))
 	if unlessMissing(err) != nil {

@@ -549,8 +549,12 @@ func TestRefusedFilesStay(t *testing.T) {
 		}
 		s.put(name, "x")
 		s.step()
-		if !strings.Contains(fmt.Sprint(s.failed), reason) || !s.Exists(In+"/"+name) {
-			t.Errorf("%.20q: %v", name, s.failed)
+		said := s.Host.Rejected[In+"/"+name]
+		if name == "f" { // the fault is not the file's
+			said = fmt.Sprint(s.failed)
+		}
+		if !strings.Contains(said, reason) || !s.Exists(In+"/"+name) {
+			t.Errorf("%.20q: %v, rejected %q", name, s.failed, s.Host.Rejected)
 		}
 	}
 }

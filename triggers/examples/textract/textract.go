@@ -66,12 +66,13 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return c.RemoveAll(result)
 	case errors.Is(err, errNoText):
 		c.Logf("%s: %v", document, err) // a retry would not help
-		return c.RemoveAll(result)
+		why := strings.TrimPrefix(err.Error(), errNoText.Error()+": ")
+		return errors.Join(c.RemoveAll(result), c.Reject(e, "its text cannot be read: "+why))
 	case err != nil:
 		return err
 	case !strings.ContainsFunc(text, readable):
 		c.Logf("no text found in %s", document)
-		return c.RemoveAll(result)
+		return errors.Join(c.RemoveAll(result), c.Reject(e, "no text was found in it; it may have only pictures"))
 	case doubt != "":
 		c.Logf("%s: %s", document, doubt)
 		text += "[textract: " + doubt + "]\n"

@@ -1,6 +1,7 @@
 // Makes a thumbnail of each photo below In, in a thumbs folder next to the photo. If that is not
-// possible, as for HEIC and raw files, thumbs/NAME.txt explains why. Removing a photo removes its
-// thumbnail, and making it private does the same to its thumbnail.
+// possible, as for HEIC and raw files, the photo is rejected, and thumbs/NAME.txt explains why.
+// Files that are no photos are rejected too. Removing a photo removes its thumbnail, and making it
+// private does the same to its thumbnail.
 //
 //wake:on ready,remove,rename,attrib ${In}/** !${In}/**/thumbs/*
 //wake:on rename,folder ${In}/**/thumbs/*
@@ -43,9 +44,12 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return c.Follow(e, wake.Results{In: In, Out: In, Of: resultsOf})
 	}
 
-	results, _ := resultsOf(e.Path)
-	if results == nil || !isInside {
+	if !isInside {
 		return nil
+	}
+	results, _ := resultsOf(e.Path)
+	if results == nil {
+		return c.Reject(e, "it gets no thumbnail, because its name does not end like a photo's, as in .jpg or .png")
 	}
 	thumb, reason := results[0], results[1]
 
@@ -56,7 +60,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	case errors.Is(err, wake.ErrFormat), errors.Is(err, wake.ErrImageTooLarge):
 		// A retry would not help. Leave the reason in place of the thumbnail.
 		return errors.Join(c.RemoveAll(thumb), c.WriteFileFrom(reason, []byte(err.Error()+"\n"), e.Path),
-			c.SetXattr(reason, photoAttr, []byte(e.Name)))
+			c.SetXattr(reason, photoAttr, []byte(e.Name)), c.Reject(e, reasonOf(err)))
 	}
 	return err
 }
@@ -89,4 +93,13 @@ func resultsOf(photo string) ([]string, error) {
 		return nil, nil
 	}
 	return []string{thumb, reason}, nil
+}
+
+// reasonOf returns what is wrong with a file, without its path.
+func reasonOf(err error) string {
+	var pathErr *fs.PathError
+	if errors.As(err, &pathErr) {
+		return pathErr.Err.Error()
+	}
+	return err.Error()
 }

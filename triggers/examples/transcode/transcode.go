@@ -56,8 +56,10 @@ func Handle(c *wake.Context, e wake.Event) error {
 	cmd.From = []string{e.Path} // whoever cannot read the video cannot read the results
 	err := cmd.Run()
 	var exit *wake.ExitError
-	if errors.As(err, &exit) && exit.Code > 0 {
-		return wake.Permanent(err) // ffmpeg rejects the file, and would again
+	if errors.As(err, &exit) && exit.Code > 0 { // ffmpeg would fail again
+		c.Log(err)
+		return errors.Join(c.RemoveAll(out+".mp4"), c.RemoveAll(out+".jpg"),
+			c.Reject(e, "it cannot be converted; the video may be damaged or incomplete"))
 	}
 	return err
 }
