@@ -179,9 +179,10 @@ var allowed = map[string]string{
 
 	"cmd/wakefs/dist/internal":       "",
 	"cmd/wakefs":                     "cmd/wakefs/internal/cli",
-	"cmd/wakefs/internal/cli":        "fs/... mount mount/keeper mount/s3/accesskey mount/web/account triggers/... ./manpage ./mountpoint ./source ./wrap",
+	"cmd/wakefs/internal/cli":        "fs/... mount mount/keeper mount/s3/accesskey mount/web/account triggers/... ./holder ./manpage ./mountpoint ./source ./wrap",
 	"cmd/wakefs/internal/wrap":       "cmd/wakefs/internal/mountpoint fs/acl triggers/layout triggers/script triggers/terminal triggers/wake",
 	"cmd/wakefs/internal/source":     "triggers/examples triggers/install triggers/layout triggers/script",
+	"cmd/wakefs/internal/holder":     "",
 	"cmd/wakefs/internal/manpage":    "",
 	"cmd/wakefs/internal/mountpoint": "mount",
 	"cmd/wakefs/e2e/internal":        "",

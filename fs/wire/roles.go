@@ -44,6 +44,16 @@ const Admission = "admit"
 // files anyway, so it may make this call.
 const Watching = "watch"
 
+// isAboutWatch reports whether a call is Watching, or concerns the holder or the dead letters of
+// one watch.
+func isAboutWatch(name string) bool {
+	switch name {
+	case Watching, "watch.hold", "watch.release", "watch.dead", "watch.requeue":
+		return true
+	}
+	return false
+}
+
 // Quotas is the name of the administration call that lists and sets quotas.
 const Quotas = "quota"
 
@@ -67,7 +77,7 @@ func (role Role) MayCall(name string) bool {
 	case QuotaMount:
 		return Mount.MayCall(name) || name == Quotas
 	case Mount:
-		return ReadOnlyMount.MayCall(name) || name == Watching || name == Undoing
+		return ReadOnlyMount.MayCall(name) || isAboutWatch(name) || name == Undoing
 	case ReadOnlyMount: // not Watching, which also stores and ends named watches
 		return name == Fetching || name == ListingVersions || name == ListingSnapshots
 	case Stranger:

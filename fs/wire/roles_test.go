@@ -80,7 +80,9 @@ func TestRolesOfMounts(t *testing.T) {
 	}
 	for name, allowed := range map[string][]Role{
 		Watching: {Mount, QuotaMount}, Undoing: {Mount, QuotaMount}, ListingVersions: {Mount, ReadOnlyMount, QuotaMount},
-		Quotas: {QuotaMount}, "token.new": nil, "backup": nil,
+		"watch.hold": {Mount, QuotaMount}, "watch.release": {Mount, QuotaMount}, "watch.dead": {Mount, QuotaMount},
+		"watch.requeue": {Mount, QuotaMount},
+		Quotas:          {QuotaMount}, "token.new": nil, "backup": nil,
 	} {
 		r := request{d: fs.Decoder{B: fs.AppendBytes(nil, name)}}
 		r.head.method = mAdminCall

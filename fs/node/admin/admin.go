@@ -422,6 +422,9 @@ type Watch struct {
 	On      string    `json:"on"`                 // its rule, as in //wake:on
 	Waiting uint64    `json:"waiting"`            // events that no program has acknowledged
 	Oldest  time.Time `json:"oldest_at,omitzero"` // the time of the first of them
+
+	Dead   uint64               `json:"dead"`            // events that it has given up on
+	Holder triggers.WatchHolder `json:"holder,omitzero"` // the process that gets its events
 }
 
 // Damaged reports whether the check found damage that it did not repair.

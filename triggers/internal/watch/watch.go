@@ -3,6 +3,7 @@ package watch
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"slices"
 	"strings"
 	"sync"
@@ -23,14 +24,21 @@ type Watches struct {
 	meta  fs.Meta
 	judge *admit.Judge
 	clock func() int64
-	mu    sync.Mutex
-	idle  map[string]*time.Timer // expiry timers of the ephemeral watches
+
+	leadership string // see Hold
+	letters    letterIndex
+
+	mu   sync.Mutex
+	idle map[string]*time.Timer // expiry timers of the ephemeral watches
 }
 
 // NewWatches returns the watches of a node. The clients of ephemeral watches that an earlier leader
 // has served get the usual time to return. The third argument is not used.
 func NewWatches(ctx context.Context, meta fs.Meta, _ func(fs.Ino) bool, clock func() int64) (*Watches, error) {
 	w := &Watches{meta: meta, judge: &admit.Judge{Meta: meta}, clock: clock, idle: make(map[string]*time.Timer)}
+	w.leadership = rand.Text()
+	w.letters.byTrigger = make(map[string]map[string][]fs.InvocationID)
+
 	list, err := meta.Triggers(ctx)
 	for _, t := range list {
 		if registry.IsRegisteredWatch(&t) && t.Idle {
@@ -61,6 +69,9 @@ type WatchRequest struct {
 	// Started says that the client has used the watch before. If an ephemeral one has ended since,
 	// the request fails, because a new one would hide the gap.
 	Started bool `json:"started,omitempty"`
+	// One asks for a single event, so that the next is judged when its turn has come. A leader of
+	// release 0.8.0 ignores it.
+	One bool `json:"one,omitempty"`
 }
 
 // WatchEvent is an event as a watch delivers it.
@@ -76,6 +87,8 @@ type WatchEvent struct {
 	GID     uint32          `json:"gid"`
 	Time    time.Time       `json:"time"`
 	Chain   []string        `json:"chain"` // functions that led to it, earliest first
+
+	Attempts uint32 `json:"attempts,omitempty"` // that have failed so far
 
 	// The bytes of Path and OldPath, if they are not UTF-8: JSON strings cannot hold those.
 	RawPath    []byte `json:"path_base64,omitempty"`
@@ -101,20 +114,49 @@ func EventOf(inv *fs.Invocation) WatchEvent {
 	return WatchEvent{
 		ID: inv.ID, Type: e.Type.String(), Path: e.Path, OldPath: e.OldPath, Ino: e.Ino, Mode: e.Mode, Size: e.Size,
 		UID: e.UID, GID: e.GID, RawPath: rawPath(e.Path), RawOldPath: rawPath(e.OldPath),
-		Time: time.Unix(0, e.Time), Chain: append([]string{}, chain.Names(e.Chain)...),
+		Time: time.Unix(0, e.Time), Chain: append([]string{}, chain.Names(e.Chain)...), Attempts: inv.Attempt,
 	}
 }
 
 // Next returns the oldest unacknowledged events. It returns none if none arrives within 20 seconds
 // or, with NoWait, if there is none.
 func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error) {
-	if q.Name == "" || strings.ContainsAny(q.Name, "/\x00") {
-		return nil, fs.Errorf("watch", fs.KindInvalid, "", "invalid watch name %q", q.Name)
+	name, err := triggerOf(q.Name)
+	if err != nil {
+		return nil, err
 	}
-	name := registry.WatchPrefix + q.Name
 	if q.Forget {
 		return nil, w.forget(ctx, name)
 	}
+	rule, err := ruleOf(&q)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.done(ctx, name, q.Done, q.Keep); err != nil || q.Keep && q.Busy {
+		return []WatchEvent{}, err
+	}
+
+	next := func() ([]WatchEvent, error) {
+		if err := w.begin(ctx, name, registry.MatchOf(rule), &q); err != nil {
+			return nil, err
+		}
+		return w.poll(ctx, name, rule.Ready, &q)
+	}
+	if q.Keep {
+		return w.nextUnlessHeld(ctx, name, &q, next)
+	}
+	return next()
+}
+
+// triggerOf returns the name under which a watch is registered.
+func triggerOf(watch string) (string, error) {
+	if watch == "" || strings.ContainsAny(watch, "/\x00") {
+		return "", fs.Errorf("watch", fs.KindInvalid, "", "invalid watch name %q", watch)
+	}
+	return registry.WatchPrefix + watch, nil
+}
+
+func ruleOf(q *WatchRequest) (*script.Rule, error) {
 	rule, err := script.ParseRule(q.Events, q.Globs)
 	if err != nil {
 		return nil, fs.E("watch", fs.KindInvalid, "", err)
@@ -123,49 +165,28 @@ func (w *Watches) Next(ctx context.Context, q WatchRequest) ([]WatchEvent, error
 		return nil, fs.Errorf("watch", fs.KindInvalid, "",
 			"only a function can wait for a folder; end the glob in /** for everything in that folder")
 	}
-	if err := w.begin(ctx, name, registry.MatchOf(rule), &q); err != nil {
-		return nil, err
-	}
+	return rule, nil
+}
+
+// poll returns the events that a request asks for, and keeps an ephemeral watch alive.
+func (w *Watches) poll(ctx context.Context, name string, ready bool, q *WatchRequest) ([]WatchEvent, error) {
 	w.renew(name, q.Keep)
 	defer w.renew(name, q.Keep)
-	if err := w.done(ctx, name, q.Done); err != nil || q.Busy {
-		return []WatchEvent{}, err
+	if q.Busy {
+		return []WatchEvent{}, nil
 	}
+
 	soon := ctx // with NoWait, an empty answer must not be the result of a stall
 	if !q.NoWait {
 		var cancel context.CancelFunc
 		soon, cancel = context.WithTimeout(ctx, WatchPoll)
 		defer cancel()
 	}
-	events, err := w.await(soon, name, rule.Ready, !q.NoWait)
+	events, err := w.await(soon, query{name: name, ready: ready, wait: !q.NoWait, one: q.One})
 	if soon.Err() != nil {
 		return []WatchEvent{}, ctx.Err()
 	}
 	return events, err
-}
-
-// done drops the events that a client has acknowledged. It ignores IDs of other triggers, because
-// the client may be a mount, which has no authority over functions.
-func (w *Watches) done(ctx context.Context, name string, ids []fs.InvocationID) error {
-	var own []fs.InvocationID
-	for _, id := range ids {
-		inv, err := w.meta.Invocation(ctx, id)
-		if err = registry.IgnoreGone(err); err != nil {
-			return err
-		}
-		if inv.Trigger == name {
-			own = append(own, id)
-		}
-	}
-	return w.drop(ctx, own)
-}
-
-func (w *Watches) drop(ctx context.Context, ids []fs.InvocationID) error {
-	if len(ids) == 0 {
-		return nil
-	}
-	_, err := w.meta.Propose(ctx, &fs.Tx{Time: w.clock(), Ops: []fs.Op{&fs.Requeue{IDs: ids, Drop: true}}}, fs.Accepted)
-	return err
 }
 
 // begin registers a watch if it is new or its rule has changed.
@@ -220,7 +241,8 @@ func (w *Watches) renew(name string, keep bool) {
 	}
 }
 
-// forget removes a watch and its events. Removing an unknown watch succeeds.
+// forget removes a watch with its events, dead letters and hold. Removing an unknown watch
+// succeeds.
 func (w *Watches) forget(ctx context.Context, name string) error {
 	w.mu.Lock()
 	if t := w.idle[name]; t != nil {
@@ -235,9 +257,15 @@ func (w *Watches) forget(ctx context.Context, name string) error {
 	if slices.ContainsFunc(list, func(t fs.Trigger) bool { return t.Name == name && !registry.IsRegisteredWatch(&t) }) {
 		return errFunctionsName(name)
 	}
+
 	if _, err := registry.DropWaiting(ctx, w.meta, name, w.clock); err != nil {
 		return registry.IgnoreGone(err)
 	}
-	_, err = w.meta.Propose(ctx, &fs.Tx{Time: w.clock(), Ops: []fs.Op{&fs.DropTrigger{Name: name}}}, fs.Committed)
-	return registry.IgnoreGone(err)
+	if _, err := w.requeueAll(ctx, name, true); err != nil {
+		return registry.IgnoreGone(err)
+	}
+	if _, err := w.release(ctx, name, ""); err != nil {
+		return err
+	}
+	return registry.IgnoreGone(w.commit(ctx, &fs.DropTrigger{Name: name}))
 }

@@ -11,11 +11,19 @@ import (
 )
 
 // This file finds the events that a watch can deliver. Its arrivals are judged like a function's.
-// One of an unfinished file stays queued under `ready`, since a watch has no dead letters.
+// One of an unfinished file stays queued under `ready`, until the file is whole or gone.
 
 // watchPause limits how often the queue of a watch is read while none of its events can be
 // delivered.
 const watchPause = 10 * time.Millisecond
+
+// A query says which events to find.
+type query struct {
+	name  string // of the trigger
+	ready bool   // its rule has `ready`
+	wait  bool   // until there are some
+	one   bool   // only the first
+}
 
 // A delivery is the result of one pass over a watch's queue.
 type delivery struct {
@@ -26,16 +34,16 @@ type delivery struct {
 	expanding bool // the leader has yet to queue the events of a moved folder
 }
 
-// await returns the oldest events that can be delivered. With wait, it waits for some.
-func (w *Watches) await(ctx context.Context, name string, ready, wait bool) ([]WatchEvent, error) {
+// await returns the oldest events that can be delivered.
+func (w *Watches) await(ctx context.Context, q query) ([]WatchEvent, error) {
 	for {
 		_, at, err := w.meta.Changes(ctx, 0)
 		if err != nil {
 			return nil, err
 		}
 
-		found, err := w.collect(ctx, name, ready, wait)
-		if err != nil || len(found.events) > 0 || !wait && !found.expanding {
+		found, err := w.collect(ctx, q)
+		if err != nil || len(found.events) > 0 || !q.wait && !found.expanding {
 			return found.events, err
 		}
 
@@ -51,19 +59,22 @@ func (w *Watches) await(ctx context.Context, name string, ready, wait bool) ([]W
 }
 
 // collect reads a watch's queue up to the first page with events that can be delivered, and drops
-// the obsolete ones. With wait, it waits while the queue is empty.
-func (w *Watches) collect(ctx context.Context, name string, ready, wait bool) (found delivery, err error) {
+// the obsolete ones. With q.wait, it waits while the queue is empty.
+func (w *Watches) collect(ctx context.Context, q query) (found delivery, err error) {
 	found.events = []WatchEvent{}
 	for after := fs.InvocationID(0); ; {
-		page, err := w.meta.Waiting(ctx, name, after, WatchPage, wait && after == 0)
+		page, err := w.meta.Waiting(ctx, q.name, after, WatchPage, q.wait && after == 0)
 		if err != nil {
 			return found, err
 		}
 
 		for i := range page {
 			after = page[i].ID
-			if err := w.sort(ctx, &found, page[i], page[i+1:], ready); err != nil {
+			if err := w.sort(ctx, &found, page[i], page[i+1:], q.ready); err != nil {
 				return found, err
+			}
+			if q.one && len(found.events) > 0 {
+				break
 			}
 		}
 		if err := w.drop(ctx, found.obsolete); err != nil {

@@ -1,19 +1,13 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"text/tabwriter"
-	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
@@ -21,7 +15,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/fs/node"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers"
 )
@@ -38,14 +31,20 @@ and leaves out temporary names and files whose writer broke off.
 
 With --name the watch is durable: events are retained for the next watch of that name until they
 have been printed or their command has succeeded. Each run sets its globs and --on anew, so repeat
-them. "list" shows the durable watches and how many events wait for each; "remove" removes one.
+them. One watch of a name gets the events; a second stands by until the first and its command have
+ended, even with --once. If the first one's machine is gone, "release" lets the second take over.
 
 --exec runs a command with sh for each event in turn, with WAKEFS_EVENT, WAKEFS_PATH (in the file
 system), WAKEFS_FILE (below the node's mount), WAKEFS_OLD_PATH and WAKEFS_SIZE. If it fails, watch
 exits with code 1, and a durable watch resumes at that event. With --attempts N the command is
-tried up to N times; then watch reports the failure and continues with the next event.
+tried up to N times, and then watch continues with the next event. A durable watch keeps the failed
+one as a dead letter: see "dead", "retry" and "drop".
 
-A durable watch survives an outage of its node.
+A durable watch waits for the background processes of a command, except those started with setsid.
+If the command fails or the watch is stopped, they get SIGTERM, and SIGKILL ten seconds later.
+
+A durable watch waits out an outage of its node or mount; with --once it exits with code 3 instead.
+A command that fails during an outage uses no attempt.
 
 A read-only token, or one for a folder, allows no watch. Any other machine can read and remove every
 durable watch.
@@ -72,15 +71,17 @@ below --mount.`,
 			}
 			w.out, w.errs = cmd.OutOrStdout(), cmd.ErrOrStderr()
 			w.q.Keep = w.q.Name != ""
+			w.ownMount = cmd.Flags().Changed("mount")
 			if forget {
 				if !w.q.Keep {
 					return usagef("--forget needs the --name of a watch")
 				}
 				return w.forget(cmd.Context())
 			}
-			if !w.q.Keep {
-				w.q.Name = strings.ToLower(rand.Text())
+			if w.q.Keep {
+				return w.runDurable(cmd.Context())
 			}
+			w.q.Name = strings.ToLower(rand.Text())
 			return w.run(cmd.Context())
 		},
 	}
@@ -91,13 +92,13 @@ below --mount.`,
 	f.BoolVar(&list, "list", false, `the same as "wakefs watch list"`)
 	f.BoolVar(&forget, "forget", false, `with --name: the same as "wakefs watch remove"`)
 	f.StringVar(&w.command, "exec", "", "run this command for each event instead of printing it")
-	f.IntVar(&w.attempts, "attempts", 0, "how often to try the --exec command before skipping an event; 0 exits on failure")
+	f.IntVar(&w.attempts, "attempts", 0, "how often to try the --exec command before giving up on an event; 0 exits on failure")
 	f.IntVarP(&w.count, "count", "n", 0, "exit after this many events; 0 means never")
 	f.BoolVar(&w.once, "once", false, "exit when no events are left, to poll a durable watch")
 	f.BoolVar(&w.json, "json", false, "print JSON, one event per line")
-	f.StringVar(&w.mount, "mount", "", "the local mount point, for WAKEFS_FILE (default: the node's mount)")
+	f.StringVar(&w.mount, "mount", "", "the local mount point, for WAKEFS_FILE, or '' for none (default: the node's mount)")
 	addFlags(cmd, "On a machine without a node", w.remoteFlags)
-	cmd.AddCommand(newWatchList(), newWatchRemove())
+	cmd.AddCommand(newWatchList(), newWatchDead(), newWatchRetry(), newWatchDrop(), newWatchRelease(), newWatchRemove())
 	return cmd
 }
 
@@ -120,7 +121,7 @@ func (w *watcher) remoteFlags(f *pflag.FlagSet) {
 func newWatchList() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "list", Short: "List the durable watches, with the number of events that wait for each",
+		Use: "list", Short: "List the durable watches, with their waiting events, dead letters and holders",
 		Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return listWatches(cmd.Context(), cmd.OutOrStdout(), asJSON)
@@ -131,18 +132,11 @@ func newWatchList() *cobra.Command {
 }
 
 func newWatchRemove() *cobra.Command {
-	var w watcher
 	cmd := &cobra.Command{
-		Use: "remove NAME", Short: "Remove a durable watch, and the events that wait for it",
+		Use: "remove NAME", Short: "Remove a durable watch, with its waiting events and dead letters",
 		Args: args(cobra.ExactArgs(1)),
-		RunE: func(cmd *cobra.Command, a []string) error {
-			w.q = triggers.WatchRequest{Name: a[0], Keep: true}
-			return w.forget(cmd.Context())
-		},
-		ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	addFlags(cmd, "On a machine without a node", w.remoteFlags)
-	return cmd
+	return aboutWatch(cmd, func(w *watcher, _ []string) error { return w.forget(cmd.Context()) })
 }
 
 func listWatches(ctx context.Context, out io.Writer, asJSON bool) error {
@@ -167,10 +161,29 @@ func listWatches(ctx context.Context, out io.Writer, asJSON bool) error {
 		}
 		fmt.Fprintf(table, "%s\t%d\t%s\t%s\n", readable(w.Name), w.Waiting, oldest, readable(w.On))
 	}
-	return table.Flush()
+	if err := table.Flush(); err != nil {
+		return err
+	}
+
+	for _, w := range list {
+		if w.Holder.ID != "" {
+			fmt.Fprintf(out, "\nThe watch %s is held by process %d on %s, which took it %s.\n",
+				readable(w.Name), w.Holder.PID, readable(w.Holder.Host), humanize.Time(w.Holder.Since))
+		}
+		noteDeadLetters(out, &w)
+	}
+	return nil
 }
 
-// noteWatches names the watches for which events wait. They pile up if a watch's program has ended.
+func noteDeadLetters(out io.Writer, w *admin.Watch) {
+	if w.Dead > 0 {
+		fmt.Fprintf(printable(out), "\nThe watch %s has given up on %s; see `%s`.\n",
+			readable(w.Name), english.Plural(int(w.Dead), "event", ""), commandLine("watch", "dead", w.Name))
+	}
+}
+
+// noteWatches names the watches with dead letters or waiting events, which pile up if a watch's
+// program has ended.
 func noteWatches(ctx context.Context, out io.Writer) error {
 	list, err := call(ctx, admin.ListWatches, admin.None{})
 	if unknownCall(err) {
@@ -181,207 +194,10 @@ func noteWatches(ctx context.Context, out io.Writer) error {
 			fmt.Fprintf(out, "\nThe watch %s has %s waiting; see `wakefs watch list`.\n",
 				readable(w.Name), english.Plural(int(w.Waiting), "event", ""))
 		}
+		noteDeadLetters(out, &w)
 	}
 	return err
 }
 
 // unknownCall reports whether err comes from a node of a release that lacks the call.
 func unknownCall(err error) bool { return fs.KindOf(err) == fs.KindUnsupported }
-
-// watcher is the client side of a watch.
-type watcher struct {
-	q           triggers.WatchRequest
-	command     string
-	attempts    int
-	count       int
-	once        bool
-	json        bool
-	at          node.AttachConfig // a remote node; the local one if Addr is empty
-	mount       string            // the local mount point; the node's if empty
-	out         io.Writer
-	errs        io.Writer
-	unreachable bool // the last request failed to reach it
-}
-
-// send sends a request to the local node, or to the one named by --node.
-func (w *watcher) send(ctx context.Context, q triggers.WatchRequest) (a admin.WatchAnswer, err error) {
-	if w.at.Addr == "" {
-		a, err = call(ctx, admin.PollWatch, q)
-		if through != nil {
-			a.Mount, a.RawMount = through.dir, nil
-		}
-		a.Mount = cmp.Or(w.mount, string(a.RawMount), a.Mount)
-		return a, err
-	}
-	there, err := node.Ask(ctx, w.at)
-	if err == nil {
-		defer there.Close()
-		w.at.Token = "" // it is spent, or was not needed
-		a, err = admin.PollWatch.Call(ctx, there, q)
-	}
-	a.Mount = w.mount // the remote node's mount point is meaningless here
-	if fs.KindOf(err) == fs.KindUnavailable {
-		err = &exitError{exitNoNode, fmt.Errorf("no node responds at %s: %w", w.at.Addr, err)}
-	}
-	return a, err
-}
-
-func (w *watcher) run(ctx context.Context) error {
-	err := w.watch(ctx)
-	if err != nil && !w.q.Started {
-		return err // the watch never started
-	}
-	if !w.q.Keep || len(w.q.Done) > 0 { // acknowledge handled events, even after ^C
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
-		defer cancel()
-		w.q.Forget = !w.q.Keep
-		w.q.NoWait = true
-		_, last := w.send(ctx, w.q)
-		err = errors.Join(err, last)
-	}
-	return err
-}
-
-func (w *watcher) watch(ctx context.Context) error {
-	w.q.NoWait = w.once
-	for delivered := 0; ; {
-		a, err := w.send(ctx, w.q)
-		if ctx.Err() != nil {
-			return nil // ^C is the normal way to stop
-		}
-		if w.shouldRetry(ctx, err) {
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		w.q.Done, w.q.Started, w.unreachable = nil, true, false
-		if w.once && len(a.Events) == 0 {
-			return nil
-		}
-		for i := range a.Events {
-			e := &a.Events[i]
-			e.Path, e.OldPath = e.Paths()
-			if err := w.deliver(ctx, e, a.Mount); err != nil {
-				return err
-			}
-			w.q.Done = append(w.q.Done, e.ID)
-			// Acknowledge at once: the command may have taken hours, and must not run again if this
-			// process dies.
-			if w.command != "" {
-				w.heartbeat(ctx)
-			}
-			delivered++
-			if delivered == w.count || ctx.Err() != nil {
-				return nil
-			}
-		}
-	}
-}
-
-// watchRetry is the time between attempts to reach an unreachable node.
-const watchRetry = time.Second
-
-// shouldRetry reports whether err is a temporary outage of the node, and if so waits before
-// returning. The node retains the events of a named watch in the meantime.
-func (w *watcher) shouldRetry(ctx context.Context, err error) bool {
-	if e := (*exitError)(nil); !errors.As(err, &e) || e.code != exitNoNode || !w.q.Started || !w.q.Keep || w.once {
-		return false
-	}
-	if !w.unreachable {
-		fmt.Fprintln(printable(w.errs), "wakefs: "+err.Error()+" The watch resumes when it returns.")
-	}
-	w.unreachable = true
-	return fs.Sleep(ctx, watchRetry) == nil
-}
-
-// heartbeat acknowledges handled events and keeps the watch alive. If it fails, the next request
-// carries the acknowledgements.
-func (w *watcher) heartbeat(ctx context.Context) {
-	q := w.q
-	q.Busy = true
-	if _, err := w.send(ctx, q); err == nil {
-		w.q.Done = nil
-	}
-}
-
-// heartbeatEvery is the time between heartbeats while a command runs.
-const heartbeatEvery = time.Minute
-
-func (w *watcher) deliver(ctx context.Context, e *triggers.WatchEvent, mount string) error {
-	switch {
-	case w.command != "":
-		return w.exec(ctx, e, mount)
-	case w.json:
-		return json.NewEncoder(printable(w.out)).Encode(e)
-	case e.OldPath != "" && e.Type == fs.EventRename.String():
-		_, err := fmt.Fprintf(w.out, "%s %s → %s\n", e.Type, readable(e.OldPath), readable(e.Path))
-		return err
-	}
-	_, err := fmt.Fprintf(w.out, "%s %s\n", e.Type, readable(e.Path))
-	return err
-}
-
-func (w *watcher) exec(ctx context.Context, e *triggers.WatchEvent, mount string) error {
-	for attempt := 1; ; attempt++ {
-		err := w.runCommand(ctx, e, mount)
-		if err == nil || ctx.Err() != nil {
-			return err
-		}
-		if w.attempts == 0 {
-			next := "with --name the next watch would begin with this event"
-			if w.q.Keep {
-				next = "the next watch of this name begins with this event"
-			}
-			return fmt.Errorf("%w. The watch has ended: %s, and with --attempts N it skips an event after N tries",
-				err, next)
-		}
-		if attempt >= w.attempts {
-			fmt.Fprintf(w.errs, "wakefs: %v; after %d attempts the event is skipped\n", err, attempt)
-			return nil
-		}
-		if err := fs.Sleep(ctx, min(time.Second<<(attempt-1), time.Minute)); err != nil {
-			return err
-		}
-	}
-}
-
-func (w *watcher) runCommand(ctx context.Context, e *triggers.WatchEvent, mount string) error {
-	cmd := exec.CommandContext(ctx, "sh", "-c", w.command)
-	cmd.Stdout, cmd.Stderr = w.out, w.errs
-	cmd.Env = append(os.Environ(), "WAKEFS_EVENT="+e.Type, "WAKEFS_PATH="+e.Path, "WAKEFS_OLD_PATH="+e.OldPath,
-		fmt.Sprint("WAKEFS_SIZE=", e.Size))
-	if mount != "" {
-		cmd.Env = append(cmd.Env, "WAKEFS_FILE="+filepath.Join(mount, e.Path))
-	}
-	err := cmd.Start()
-	if err == nil {
-		ended := make(chan error, 1)
-		go func() { ended <- cmd.Wait() }()
-		err = w.await(ctx, ended)
-	}
-	if err != nil {
-		return fmt.Errorf("the command of --exec failed for %s %s: %w", e.Type, readable(e.Path), err)
-	}
-	return nil
-}
-
-// await waits for a command to exit, and sends heartbeats meanwhile.
-func (w *watcher) await(ctx context.Context, ended <-chan error) error {
-	t := time.NewTicker(heartbeatEvery)
-	defer t.Stop()
-	for {
-		select {
-		case err := <-ended:
-			return err
-		case <-t.C:
-			w.heartbeat(ctx)
-		}
-	}
-}
-
-func (w *watcher) forget(ctx context.Context) error {
-	w.q.Forget = true
-	_, err := w.send(ctx, w.q)
-	return err
-}

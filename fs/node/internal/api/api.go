@@ -217,6 +217,7 @@ func (s *Server) calls() map[string]call {
 
 	serveOnLeader(r, admin.PollWatch, s.watch.watch)
 	r.calls[string(admin.PollWatch)] = s.watch.withMountPoint(r.calls[string(admin.PollWatch)])
+	s.watch.addHoldRoutes(r)
 	s.disks.addRoutes(r)
 	return r.calls
 }

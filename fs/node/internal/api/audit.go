@@ -63,6 +63,10 @@ var changes = map[string]func(request []byte) []any{
 		return when(q.MaxBytes != nil || q.MaxFiles != nil || q.Remove, "path", q.Path, "remove", q.Remove)
 	}),
 
+	string(admin.HoldWatch):    fields(watchHoldFields),
+	string(admin.ReleaseWatch): fields(watchReleaseFields),
+	string(admin.RequeueWatch): fields(watchRequeueFields),
+
 	string(admin.AddSnapshot):    fields(snapshotFields),
 	string(admin.RemoveSnapshot): fields(snapshotFields),
 	string(admin.SetHistory): fields(func(q *admin.HistoryRequest) []any {

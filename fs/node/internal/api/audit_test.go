@@ -16,7 +16,8 @@ var unlogged = strings.Fields(`
 	status token.list traffic trigger.accounts trigger.activity trigger.applied trigger.dead
 	trigger.list trigger.logs trigger.logs.own trigger.recent trigger.show trigger.stage
 	trigger.trace trigger.trace.own
-	trigger.try trigger.wait trigger.waiting undo.call undo.versions user.list watch watch.list`)
+	trigger.try trigger.wait trigger.waiting undo.call undo.versions user.list watch watch.list
+	watch.dead`)
 
 func TestEveryCallIsLoggedOrNot(t *testing.T) {
 	s := new(Server)

@@ -42,7 +42,11 @@ func (h *watchHandlers) watchList(ctx context.Context, _ struct{}) ([]admin.Watc
 		if !ok {
 			continue
 		}
-		w := admin.Watch{Name: name, On: strings.Join(triggers.RuleTexts(t), "; "), Waiting: t.Stats.Backlog}
+		w := admin.Watch{Name: name, On: strings.Join(triggers.RuleTexts(t), "; "), Waiting: t.Stats.Backlog, Dead: t.Stats.Dead}
+		if w.Holder, err = triggers.WatchHolderOf(ctx, h.session, t.Name); err != nil {
+			return nil, err
+		}
+
 		first, err := h.session.Waiting(ctx, t.Name, 0, 1, false)
 		if err != nil {
 			return nil, err
