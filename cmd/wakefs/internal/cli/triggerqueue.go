@@ -258,6 +258,11 @@ func printDeadHelp(out io.Writer, list []admin.Invocation, functions []admin.Fun
 		fmt.Fprintln(out, "To take an unfinished file as it is, add its number to the retry.")
 	}
 	for _, name := range gone {
+		if watch, ok := triggers.NamedWatch(&fs.Trigger{Name: name}); ok {
+			fmt.Fprintf(out, "For the watch %s, use `%s` or `%s`.\n",
+				readable(watch), commandLine("watch", "retry", watch), commandLine("watch", "drop", watch))
+			continue
+		}
 		fmt.Fprintf(out,
 			"The function %s was removed: `wakefs function drop %s` discards its events. To run them, save its script again first.\n", name, name)
 	}

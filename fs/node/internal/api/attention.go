@@ -12,7 +12,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// addLists asks the leader for the state of every function and quota.
+// addLists asks the leader for the state of every function, watch and quota.
 func (h *statusHandlers) addLists(ctx context.Context, f *diagnosis.Facts) {
 	ctx, cancel := context.WithTimeout(ctx, statusMetricsWait)
 	defer cancel()
@@ -22,6 +22,7 @@ func (h *statusHandlers) addLists(ctx context.Context, f *diagnosis.Facts) {
 		return
 	}
 
+	f.Watches, f.FunctionsErr = within(ctx, statusMetricsWait, h.watchLetters)
 	f.Quotas, f.QuotasErr = fetchList[admin.Quota](ctx, h.listQuotas)
 	if fs.KindOf(f.QuotasErr) == fs.KindUnsupported { // the leader's release has no quotas
 		f.QuotasErr = nil

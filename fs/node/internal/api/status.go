@@ -100,7 +100,7 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 	st.Remarks = append(st.Remarks, diagnosis.OffsiteRemarks(st)...)
 	st.Problems = diagnosis.Problems(facts)
 	st.Healthy = len(st.Problems) == 0
-	st.Attention = diagnosis.Attention(facts)
+	st.Attention = append(diagnosis.Attention(facts), diagnosis.WatchWarnings(facts)...)
 	return *st, nil
 }
 

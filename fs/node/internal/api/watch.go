@@ -78,3 +78,15 @@ func (h *watchHandlers) withMountPoint(next call) call {
 		return json.Marshal(a)
 	}
 }
+
+// watchLetters returns the named watches, with only the number of their dead letters. It works on
+// any node, and with a leader of any release.
+func (h *statusHandlers) watchLetters(ctx context.Context) (list []admin.Watch, err error) {
+	registered, err := h.session.Triggers(ctx)
+	for i := range registered {
+		if name, ok := triggers.NamedWatch(&registered[i]); ok {
+			list = append(list, admin.Watch{Name: name, Dead: registered[i].Stats.Dead})
+		}
+	}
+	return list, err
+}

@@ -35,7 +35,8 @@ type Facts struct {
 	Unreached     string     // this node's ID, if it does not respond to the leader
 
 	Functions    []admin.Function
-	FunctionsErr error // why the leader has not listed them
+	FunctionsErr error         // why the leader has not listed them
+	Watches      []admin.Watch // with only their names and dead letters
 	Quotas       []admin.Quota
 	QuotasErr    error // likewise
 }
