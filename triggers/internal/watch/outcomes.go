@@ -14,7 +14,7 @@ import (
 // A Failure is a failed attempt to handle an event.
 type Failure struct {
 	ID      fs.InvocationID `json:"id"`
-	Attempt uint32          `json:"attempt"` // the event's Attempts, so that a repeated report counts once
+	Attempt uint32          `json:"attempt"` // the event's Attempts: a repetition counts once
 	Error   string          `json:"error"`
 	GiveUp  bool            `json:"give_up,omitempty"` // the event becomes a dead letter
 }

@@ -20,7 +20,7 @@ import (
 // A durable watch has one holder, and the cluster waits for as long as it takes to hear that the
 // holder's processes have ended. So a holder is two processes: a supervisor, and its child, which
 // does the work. If either is killed, the other ends the command's processes and releases the hold.
-// If both are, a successor on the same machine finds the holder.Proof. One elsewhere needs a person.
+// If both are, a successor on this machine finds the holder.Proof. One elsewhere needs a person.
 
 // A hold is this process's claim to a durable watch.
 type hold struct {
@@ -190,7 +190,8 @@ func heldText(name string, h triggers.WatchHolder) string {
 
 func (w *watcher) proofOf(other triggers.WatchHolder) (p holder.Proof, isLocal bool) {
 	for _, dir := range w.proofDirs() {
-		if p = (holder.Proof{Dir: dir, ID: other.ID}); p.Exists() {
+		p = holder.Proof{Dir: dir, ID: other.ID}
+		if p.Exists() {
 			return p, true
 		}
 	}

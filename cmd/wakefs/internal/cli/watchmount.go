@@ -98,7 +98,7 @@ func (s *mountLook) read(dir string) error {
 	defer root.Close()
 
 	var volume unix.Statfs_t
-	if err := unix.Fstatfs(int(root.Fd()), &volume); err != nil { // never cached, unlike the attributes
+	if err := unix.Fstatfs(int(root.Fd()), &volume); err != nil { // never cached
 		return err
 	}
 	var attr unix.Stat_t
