@@ -66,7 +66,7 @@ func (w *Watches) requeueAll(ctx context.Context, name string, drop bool) (total
 }
 
 func (w *Watches) requeue(ctx context.Context, ids []fs.InvocationID, drop bool) (uint64, error) {
-	tx := &fs.Tx{Time: w.clock(), Ops: []fs.Op{&fs.Requeue{IDs: ids, Drop: drop}}}
+	tx := &fs.Tx{Time: w.clock(), Ops: []fs.Op{&fs.Requeue{IDs: ids, Drop: drop, Skip: fs.SkipByPerson}}}
 	res, err := w.meta.Propose(ctx, tx, fs.Committed)
 	if err != nil {
 		return 0, err
