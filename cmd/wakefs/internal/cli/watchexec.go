@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers"
 )
@@ -96,17 +98,17 @@ func (w *watcher) useAttempt(ctx context.Context, e *triggers.WatchEvent, a *wat
 		_, _ = w.send(ctx, true) // after an error, the next request carries it
 	}
 
+	skipped := fmt.Sprintf("%v; after %s the event is skipped", failure, english.Plural(tried, "attempt", ""))
 	switch {
 	case !f.GiveUp:
 		return 0, fs.Sleep(ctx, min(time.Second<<min(tried-1, 6), time.Minute))
 	case isCounted:
-		w.say("%v; after %d attempts the event is skipped, and kept as a dead letter: `%s` runs it again",
-			failure, tried, w.commandLine("retry", fmt.Sprint(e.ID)))
+		w.say("%s, and kept as a dead letter: `%s` runs it again", skipped, w.commandLine("retry", fmt.Sprint(e.ID)))
 	case w.q.Keep:
 		return 0, fmt.Errorf("%w. The watch has ended, and the event still waits: the node or the leader runs an "+
 			"older release, which cannot keep it as a dead letter; upgrade it", failure)
 	default:
-		w.say("%v; after %d attempts the event is skipped", failure, tried)
+		w.say("%s", skipped)
 		w.q.Done = append(w.q.Done, e.ID)
 	}
 	return 1, nil
