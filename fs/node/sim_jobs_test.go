@@ -21,7 +21,8 @@ import (
 
 // TestJobs runs a scheduled pass, a pass by hand and work in steps, amid writers, saves, rollbacks
 // and failovers. Each call appends to a ledger, and the ledgers are the judge: a file is handled
-// once by each pass, steps neither repeat nor skip, and each new file is handled once.
+// once by each pass, steps neither repeat nor skip, and each new file is handled once. The
+// state that is listed for each file must agree (sim_states_test.go).
 //
 // WAKEFS_SEED sets the first seed and WAKEFS_SEEDS their number.
 func TestJobs(t *testing.T) {
@@ -78,6 +79,7 @@ func (w *workshop) run() {
 
 	w.awaitIdle(o)
 	w.judge()
+	w.judgeWorkshopStates(o)
 
 	for _, x := range slices.Backward(w.allMachines()) {
 		x.stop()
@@ -145,7 +147,7 @@ func (w *workshop) deliver(rng *rand.Rand) {
 func (w *workshop) keepBusy(rng *rand.Rand) {
 	for range 30 {
 		time.Sleep(upTo(rng, busyTime/10))
-		w.put(rng, pick(rng, w.old...), "changed")
+		w.put(rng, pick(rng, w.old...), fmt.Sprint("changed ", rng.Uint64()))
 	}
 }
 
@@ -180,13 +182,17 @@ func (w *workshop) cutPower(rng *rand.Rand, x *machine) {
 
 func ledgerOf(function, file string) string { return "/ledgers/" + function + "-" + path.Base(file) }
 
+// copyOf names the copy of what a function has last read from a file.
+func copyOf(function, file string) string { return ledgerOf(function, file) + ".read" }
+
 // handle adds a line to the ledger of a file. In steps, the ledger is also the cursor.
 func (w *workshop) handle(c *wake.Context, e wake.Event) error {
 	w.callsMu.Lock()
 	rng := split(w.callsRNG)
 	w.callsMu.Unlock()
 
-	if _, err := c.ReadFile(e.Path); err != nil {
+	content, err := c.ReadFile(e.Path)
+	if err != nil {
 		return err
 	}
 	time.Sleep(upTo(rng, busyTime/8))
@@ -195,7 +201,7 @@ func (w *workshop) handle(c *wake.Context, e wake.Event) error {
 	ledger, _ := c.ReadFile(name) // an error makes a wrong ledger
 	line := strings.Count(string(ledger), "\n") + 1
 	w.logf("%s writes line %d for %s", c.Trigger(), line, e.Path)
-	err := c.WriteFile(name, fmt.Appendln(ledger, line))
+	err = errors.Join(c.WriteFile(name, fmt.Appendln(ledger, line)), c.WriteFile(copyOf(c.Trigger(), e.Path), content))
 	if c.Trigger() == "steps" && line < lastStep {
 		err = errors.Join(err, c.Again())
 	}

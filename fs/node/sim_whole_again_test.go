@@ -22,6 +22,7 @@ import (
 // and the last line must be that of the last delivery.
 type shipment struct {
 	name     string
+	function string
 	head     string   // the path of its events
 	files    []string // in the order of a result
 	delivery int      // the number of the last one
@@ -40,7 +41,7 @@ func (m *mailroom) newShipment(function string) *shipment {
 	m.shipments.mu.Lock()
 	defer m.shipments.mu.Unlock()
 
-	s := &shipment{name: fmt.Sprint("s", len(m.shipments.all))}
+	s := &shipment{name: fmt.Sprint("s", len(m.shipments.all)), function: function}
 	s.head = "/" + function + "/" + s.name
 	s.files = []string{s.head + "/1", s.head + "/2", s.head + "/below/3"}
 	if function == "pairs" {

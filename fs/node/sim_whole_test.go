@@ -25,7 +25,8 @@ import (
 // (sim_whole_functions_test.go). The leader fails meanwhile. In the end, each record must be
 // archived once and whole, and nothing may be left (sim_whole_judge_test.go). Pairs and folders
 // without a marker are also sent again, and their last results must be those of the last deliveries
-// (sim_whole_again_test.go).
+// (sim_whole_again_test.go). The state that is listed for each file must agree
+// (sim_states_test.go).
 //
 // WAKEFS_SEED sets the first seed and WAKEFS_SEEDS their number.
 func TestWholeFiles(t *testing.T) {
@@ -89,10 +90,12 @@ func (m *mailroom) run() {
 	m.clients.Wait()
 
 	m.awaitDrained(lonely)
+	m.judgeMailroomStates(lonely)
 	m.completeLonelyFiles(split(m.rng), lonely)
 	m.awaitDrained(nil)
 	m.judgeArchives()
 	m.judgeShipments()
+	m.judgeMailroomStates(nil)
 
 	for _, x := range slices.Backward(m.allMachines()) {
 		x.stop()

@@ -34,12 +34,10 @@ const (
 
 // An outcome is how a file's last arrival at one function has ended.
 type outcome struct {
-	ledger ledgerID
-	call   fs.InvocationID
-	// covers is the version of the event, and stands for any DataVersion up to it. The inode's
-	// version at the commit would hide a write during the call.
-	covers  fs.Version
-	time    int64 // s
+	ledger  ledgerID
+	call    fs.InvocationID
+	covers  fs.Version // stands for any DataVersion up to it; see coveredBy
+	time    int64      // s
 	verdict verdict
 	version string // the beginning of the function's
 	reason  string // of a rejection
@@ -172,15 +170,37 @@ func (q *txQueue) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
 	}
 
 	n, err := q.fileOf(&inv.Event)
-	if err != nil {
+	if err != nil || n == nil {
 		return err
 	}
-	o := outcome{call: inv.ID, covers: inv.Event.Version, version: op.Version[:min(len(op.Version), versionInBrief)]}
+	o := outcome{call: inv.ID, covers: q.coveredBy(&inv.Event, n), version: op.Version[:min(len(op.Version), versionInBrief)]}
 	if reason != "" {
 		o.verdict = verdictRejected
 		o.reason = strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")
 	}
 	return q.record(inv.Trigger, n, o)
+}
+
+// coveredBy returns the version of a file that the call for an event has handled. That is the
+// event's, unless the call has read or written the present content. Anything else would hide a write
+// during the call.
+func (q *txQueue) coveredBy(e *fs.Event, n *inode) fs.Version {
+	if n.DataVersion <= e.Version {
+		return e.Version
+	}
+
+	if q.read == nil {
+		q.read = make(map[fs.Ino]bool)
+		for i := range q.tx.Pre {
+			if p := &q.tx.Pre[i]; p.Kind != fs.PreEntry {
+				q.read[p.Ino] = true
+			}
+		}
+	}
+	if n.data || q.read[n.Ino] {
+		return n.DataVersion
+	}
+	return e.Version
 }
 
 // rejection returns why a call has rejected its file, or "". A node of release 0.8.0 does not say

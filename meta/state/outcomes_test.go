@@ -105,8 +105,13 @@ func TestOutcomeCoversOnlyItsContent(t *testing.T) {
 	w.lose()
 	w.wantStates("f", "/in/a:missing(changed)")
 
-	w.deliver("/in/a")
-	w.finish("")
+	w.deliver("/in/a", "/in/a")
+	a := w.attr(w.resolve("/in/a"))
+	call := w.tx(&fs.Ack{ID: w.waiting()[0].ID})
+	call.Pre = []fs.Pre{{Kind: fs.PreData, Ino: a.Ino, Version: a.DataVersion}} // it has read the newer content
+	_, err := w.apply(call)
+	w.must(err)
+	w.lose()
 	w.do(&fs.SetAttr{Ino: w.resolve("/in/a"), Set: fs.SetMode, Mode: 0o600})
 	w.wantStates("f", "/in/a:done")
 }

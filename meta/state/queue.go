@@ -9,6 +9,7 @@ type txQueue struct {
 	*txContext
 	tree  txTree
 	stats table[string, stats]
+	read  map[fs.Ino]bool // the inodes with a precondition, once coveredBy has needed them
 }
 
 // flush writes the counters of the triggers, at the end of the Tx.

@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers"
 )
@@ -80,8 +81,10 @@ func runCampaign(t *testing.T, files int) {
 	}
 	c.drain()
 	c.check()
+	c.checkStates()
 	c.report()
 	c.undo()
+	c.checkUndoneStates()
 	if out := c.n.ok("fsck"); !strings.Contains(out, "clean") {
 		t.Errorf("fsck: %s", out)
 	}
@@ -356,6 +359,39 @@ func (c *campaign) check() {
 		}
 		if left := c.names("oncall", name[1:]); len(left) != 1 {
 			t.Errorf("write skew: of shift %s %v are on call", name[1:], left)
+		}
+	}
+}
+
+// checkStates compares the state that is listed for each file with the place where it is found.
+func (c *campaign) checkStates() {
+	for _, kind := range c.kinds {
+		states := c.n.statesOf(kind)
+		for _, name := range c.names("done", kind) {
+			path := "/done/" + kind + "/" + name
+			if states[path] != fs.FileDone {
+				c.n.t.Errorf("%s is listed as %q", path, states[path])
+			}
+			delete(states, path)
+		}
+
+		// The kill of the node has interrupted these. They arrive when its session has expired.
+		for path, state := range states {
+			if !c.doubt[kind][filepath.Base(path)] {
+				c.n.t.Errorf("%s lists %s as %s, although its call has removed it", kind, path, state)
+			}
+		}
+	}
+}
+
+// checkUndoneStates checks that no file which the undo has brought back counts as done or missing.
+func (c *campaign) checkUndoneStates() {
+	for _, kind := range c.kinds {
+		states := c.n.statesOf(kind)
+		for name := range c.sure[kind] {
+			if path := "/in/" + kind + "/" + name; states[path] != fs.FileSkipped {
+				c.n.t.Errorf("after the undo, %s is listed as %q", path, states[path])
+			}
 		}
 	}
 }

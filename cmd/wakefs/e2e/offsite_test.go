@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/fs/testkit"
 )
@@ -106,6 +107,8 @@ func TestOffsiteJourney(t *testing.T) {
 	site.ok("secret", "add", "word", "--file", site.path("word"))
 	site.deploy("tell", secretTeller)
 	site.copyGreeter(site.buildGreeter("compiled"))
+	site.write("in/before", "")
+	site.wantStates("tell", fileStates{"/in/before": fs.FileDone})
 	site.ok("snapshot", "add", "before")
 	before := treeOf(t, site.path("photos"))
 	site.prints("mv photos/log photos/moved; rm photos/hole; echo more >>photos/CANARY.raw", "")
@@ -132,6 +135,7 @@ func TestOffsiteJourney(t *testing.T) {
 	n.write("in/a", "")
 	n.expect("told-a", "CANARY-WORD")
 	n.expect("out/a", "compiled hello")
+	n.wantStates("tell", fileStates{"/in/before": fs.FileDone, "/in/a": fs.FileDone})
 	n.says(exitFailed, []string{"offsite", "sync"}, "--take-over")
 	n.awaitHealthy()
 	show := b.hide()

@@ -1,0 +1,148 @@
+package e2e
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"testing"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/fs/testkit"
+)
+
+// fileStates maps the paths of a function's files to their states.
+type fileStates map[string]fs.FileState
+
+func (n *testNode) statesOf(function string) fileStates {
+	n.t.Helper()
+	states := make(fileStates)
+	for _, o := range jsonOf[[]admin.Outcome](n, "function", "files", function) {
+		states[o.ExactPath()] = o.State
+	}
+	return states
+}
+
+func (n *testNode) wantStates(function string, want fileStates) {
+	n.t.Helper()
+	n.ok("function", "wait")
+	if got := n.statesOf(function); !maps.Equal(got, want) {
+		n.t.Fatalf("the files of %s are %q, want %q", function, got, want)
+	}
+}
+
+// sorter appends each call to /calls. What it does depends on the file's content.
+var sorter = handler("//wake:on arrive /in/**\n//wake:attempts 1", `text, err := c.ReadText(e.Path)
+	if err != nil { return err }
+	if text == "fail" { return c.Remove("/nothing") }
+	if text == "bad" { return c.Reject(e, "this is no table") }
+	calls, _ := c.ReadText("/calls")
+	return c.WriteFile("/calls", []byte(calls+e.Name+" "))`)
+
+func TestFilesJourney(t *testing.T) {
+	n := startNode(t)
+	n.write("in/old", "good")
+	n.deploy("sorter", sorter)
+	n.write("in/good", "good")
+	n.wantStates("sorter", fileStates{"/in/old": fs.FileUnknown, "/in/good": fs.FileDone})
+	if out := n.exits(exitOK, "files sorter --check"); out != "" {
+		t.Errorf("--check prints %q", out)
+	}
+
+	// Under arrive, the files of a moved folder get no event.
+	n.write("in/bad \xff", "bad")
+	n.write("in/fail", "fail")
+	n.write("tray/lost", "good")
+	n.must(os.Rename(n.path("tray"), n.path("in/tray")))
+	n.must(os.Rename(n.path("in/good"), n.path("filed")))
+	open := n.opened("in/open", os.O_WRONLY|os.O_CREATE)
+	n.appendTo(open, "good")
+	want := fileStates{
+		"/in/old": fs.FileUnknown, "/filed": fs.FileDone, "/in/bad \xff": fs.FileRejected, "/in/fail": fs.FileFailed,
+		"/in/tray/lost": fs.FileMissing, "/in/open": fs.FileWaiting,
+	}
+	n.wantStates("sorter", want)
+	n.exits(exitAttention, "files sorter --check", `rejected  "/in/bad \xff"`, "this is no table", "failed    /in/fail",
+		"wakefs function retry sorter ", "wakefs function run sorter --missing", "3 files need attention",
+		"6 files: 1 done, 1 waiting, 1 rejected, 1 failed, 1 missing, 1 unknown")
+	n.exits(exitOK, "why /in/tray/lost", "sorter  missing", "arrive,folder")
+	n.exits(exitOK, "list", "sorter: has rejected 1 file;")
+
+	n.exits(exitOK, "run sorter --missing --dry-run", "/in/tray/lost\n1 file; nothing was queued")
+	n.exits(exitOK, "run sorter --missing", "1 file queued", "1 unknown file")
+	n.exits(exitOK, "run sorter --missing", "no file is missing")
+	n.ok("function", "wait")
+	n.must(open.Close())
+	n.expect("calls", "good lost open ")
+	n.ok("function", "drop", "sorter")
+	maps.Copy(want, fileStates{"/in/tray/lost": fs.FileDone, "/in/open": fs.FileDone, "/in/fail": fs.FileSkipped})
+	n.wantStates("sorter", want)
+
+	n.must(os.Rename(n.path("triggers/sorter.go"), n.path("triggers/renamed.go")))
+	n.eventually("the function has its new name alone", func() error {
+		if list := n.triggers(); len(list) != 1 || list["renamed"].State != admin.StateLive {
+			return fmt.Errorf("the functions are %+v", list)
+		}
+		return nil
+	})
+	n.wantStates("renamed", want)
+
+	n.kill()
+	n.start()
+	n.wantStates("renamed", want)
+	n.says(exitOK, []string{"fsck"}, "clean")
+	n.stop()
+}
+
+func TestRejectionsNeedAPerson(t *testing.T) {
+	n := startNode(t)
+	n.deploy("sorter", sorter)
+	warns := func(want bool, content string, names ...string) {
+		t.Helper()
+		for _, name := range names {
+			n.write("in/"+name, content)
+			n.ok("function", "wait")
+		}
+
+		got := false
+		for _, p := range n.status().Attention {
+			got = got || p.Kind == admin.WarningFunctionRejects
+		}
+		if got != want {
+			t.Fatalf("after %s, the status has %+v", names, n.status().Attention)
+		}
+	}
+
+	warns(false, "bad", "a", "a", "a", "b")
+	warns(true, "bad", "c")
+	n.says(exitAttention, []string{"status", "--check"}, "sorter has rejected its last 3 files")
+	n.exits(exitOK, "files sorter", "wakefs function dismiss sorter")
+	warns(false, "good", "d")
+
+	warns(true, "bad", "e", "f", "g")
+	n.ok("function", "dismiss", "sorter")
+	warns(false, "bad", "h")
+	n.stop()
+}
+
+func TestFilesOutlastTheLeader(t *testing.T) {
+	nodes := threeNodes(t, testkit.Addr(t))
+	nodes[0].deploy("sorter", sorter)
+	want := make(fileStates)
+	for i, n := range nodes {
+		n.write(fmt.Sprint("in/good", i), "good")
+		n.write(fmt.Sprint("in/bad", i), "bad")
+		want[fmt.Sprint("/in/good", i)] = fs.FileDone
+		want[fmt.Sprint("/in/bad", i)] = fs.FileRejected
+		n.wantStates("sorter", want)
+	}
+
+	leader := nodes[0].leader(nodes[:]...)
+	leader.kill()
+	rest := without(nodes[:], leader)
+	rest[0].leader(rest...)
+	for _, n := range rest {
+		n.wantStates("sorter", want)
+		n.exits(exitOK, "run sorter --missing", "no file is missing")
+	}
+}
