@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/state"
 )
 
 // rehearsalDir has the temporary databases of undos that are being rehearsed.
@@ -22,7 +23,7 @@ type rehearsalDisk struct{ n *Node }
 func (d rehearsalDisk) Create() (*kv.Pebble, func() error, error) {
 	dir, name := d.n.dir, path.Join(rehearsalDir, rand.Text())
 	db, err := kv.OpenPebble(dir.Path(name), kv.Options{
-		FS: dir.VFS(), BlockCache: 8 << 20, MemTable: 2 << 20, Values: -1,
+		FS: dir.VFS(), BlockCache: 8 << 20, MemTable: 2 << 20, Values: -1, Apart: state.Large,
 		OnError: func(err error) { d.n.opts.Logger.Warn("cannot write the rehearsal of an undo", "err", err) },
 	})
 	if err != nil {

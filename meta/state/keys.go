@@ -87,6 +87,10 @@ var Rising = []byte{tagInode, tagStripe}
 // Tx writes, and be compacted with each flush. See kv.Options.
 var Apart = []byte{tagEntry, tagExtent, tagInode, tagImage, tagUse, tagOutcome}
 
+// Large lists the tags whose values may have megabytes. A database with a small cache must keep
+// them apart, or each lookup that ends near such a value would decompress it again.
+var Large = []byte{tagHold}
+
 // Cold lists the tags that are written in bulk and seldom read. See kv.Options.
 var Cold = []byte{tagImage, tagFiled, tagHold, tagUse, tagFill}
 
