@@ -75,6 +75,30 @@ func TestWritesAndAStopThatWait(t *testing.T) {
 	n.expect("file", "content\n")
 }
 
+// TestProcessThatCannotEnd freezes the disk of a mount's cache, for which its stop does not wait.
+func TestProcessThatCannotEnd(t *testing.T) {
+	needLoopDevices(t)
+	n := startNode(t)
+	image := filepath.Join(n.dir, "image")
+	n.script("truncate -s 200M cache.img; mkfs.ext4 -q cache.img; mkdir image; mount -o loop cache.img image")
+	t.Cleanup(func() { _ = unix.Unmount(image, unix.MNT_DETACH) })
+	n.writeNoise("file", 1, 20<<20)
+	m := n.mount("--cache", filepath.Join(image, "cache"), "--cache-size", "64MiB")
+
+	thaw := func() error { return exec.Command("fsfreeze", "--unfreeze", image).Run() }
+	t.Cleanup(func() { _ = thaw() }) // it fails if the test has got that far
+	n.script("fsfreeze --freeze image; cmp mnt/file %s", m.path("file"))
+	m.eventually("a thread waits for the cache", func() error {
+		return exec.Command("sh", "-c", `grep -q 'State:.D' /proc/$0/task/*/status`, fmt.Sprint(m.cmd.Process.Pid)).Run()
+	})
+
+	succeed(t, m.cmd.Process.Signal(syscall.SIGTERM))
+	m.eventually("the mount says why it does not end", func() error { return m.hasLogged("cannot end while it waits for a disk") })
+	succeed(t, thaw())
+	<-m.ended
+	m.cmd = nil
+}
+
 // TestHangingPathsBlockNoCommand stops the server of a declared path, a --run-path and --scratch.
 func TestHangingPathsBlockNoCommand(t *testing.T) {
 	needRoot(t)
@@ -112,4 +136,15 @@ func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile("/out/`+na
 	n.ok("function", "list")
 	n.awaitAttention(nfs.path("shared") + " does not answer")
 	n.stop()
+}
+
+func TestHangingFolderOfScripts(t *testing.T) {
+	needRoot(t)
+	nfs := startNode(t)
+	nfs.script("mkdir mnt/scripts")
+	n := startNode(t, "--triggers", nfs.path("scripts"))
+
+	succeed(t, nfs.cmd.Process.Signal(syscall.SIGSTOP))
+	defer func() { succeed(t, nfs.cmd.Process.Signal(syscall.SIGCONT)) }()
+	n.awaitAttention(nfs.path("scripts") + ": its scan has not ended")
 }

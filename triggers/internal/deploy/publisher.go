@@ -40,8 +40,9 @@ type Publisher struct {
 	owner fs.Cred
 	log   *slog.Logger
 
-	failure   *atomic.Value // a string; see Failure
-	unwatched *sync.Once    // logs that inotify is unavailable
+	failure   *atomic.Value              // a string; see Failure
+	scanning  *atomic.Pointer[time.Time] // when the present scan began; nil between scans
+	unwatched *sync.Once                 // logs that inotify is unavailable
 
 	// Run owns the rest.
 	known map[string]os.FileInfo // the published host files, by name
@@ -60,12 +61,20 @@ func NewPublisher(c *client.Client, host string, owner fs.Cred, log *slog.Logger
 	}
 	return &Publisher{
 		c: c, host: abs, owner: owner, log: log, known: make(map[string]os.FileInfo),
-		failure: new(atomic.Value), unwatched: new(sync.Once),
+		failure: new(atomic.Value), scanning: new(atomic.Pointer[time.Time]), unwatched: new(sync.Once),
 	}, nil
 }
 
-// Failure returns why the last scan of the folder has failed, or "". It may be called during Run.
+// slowScan is the time after which a scan that has not ended is reported.
+const slowScan = 30 * time.Second
+
+// Failure returns why the last scan of the folder has failed or does not end, or "". It may be
+// called during Run.
 func (p *Publisher) Failure() string {
+	if began := p.scanning.Load(); began != nil && time.Since(*began) > slowScan {
+		return string(calllog.AppendPrintable(nil, []byte(p.host+": its scan has not ended; check that the folder answers")))
+	}
+
 	text, _ := p.failure.Load().(string)
 	return text
 }
@@ -123,7 +132,9 @@ func (p *Publisher) run(ctx context.Context, w *fsnotify.Watcher) error {
 			p.log.Warn("error watching the folder of scripts", "dir", p.host, "err", err)
 			quiet.Reset(debounce)
 		case <-quiet.C:
+			p.scanning.Store(new(time.Now()))
 			err := p.sync(ctx, w)
+			p.scanning.Store(nil)
 			if err == nil {
 				p.failure.Store("")
 			} else if ctx.Err() == nil {

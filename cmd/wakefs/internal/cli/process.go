@@ -57,6 +57,7 @@ func stop(ctx context.Context, out io.Writer, end func(context.Context) error) e
 			seen[sig] = true
 		}
 	}()
+	defer reportBlocked(out)
 	return end(context.WithoutCancel(ctx))
 }
 
