@@ -19,7 +19,7 @@ func TestFunctionSteps(t *testing.T) {
 	sizes.backlog, sizes.hostile, sizes.foreground, sizes.million, sizes.drained = 2000, 100, 300*time.Millisecond, 2000, 200
 	sizes.deploys, sizes.passed = 2, 500
 	c := &config{wakefs: binary, dir: t.TempDir(), disks: 3, rounds: 1, json: true, sizes: &sizes,
-		match: regexp.MustCompile("^(drain|deploy|apply|worker|foreground|million|pass)$")}
+		match: regexp.MustCompile("^(drain|deploy|apply|worker|foreground|million|pass|outcomes)$")}
 	var out bytes.Buffer
 	must(t, run(t.Context(), c, &out, &progress{out: t.Output(), start: time.Now()}))
 	var back struct {
@@ -32,7 +32,8 @@ func TestFunctionSteps(t *testing.T) {
 	}
 	for _, m := range []metric{drainTrivial, drainCopy, deployP50, deployP99, rollbackP99, workerMemory, foreRead,
 		foreWrite, busyRead, busyWrite, hostileRead, hostileWrite, millionDisk, millionMemory, millionList, millionLatency,
-		millionDrop, millionStall, workersIdle, applyRatio, applyUnchanged, passRate, passWrite, passCalls, passLatency} {
+		millionDrop, millionStall, workersIdle, applyRatio, applyUnchanged, passRate, passWrite, passCalls, passLatency,
+		outcomesListed, outcomesMemory} {
 		if len(samples[m.name]) == 0 {
 			t.Errorf("%s has no figure", m.name)
 		}

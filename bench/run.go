@@ -146,7 +146,7 @@ func (b *bench) allSteps() []step {
 		step{programsName, b.programs}, step{mainJobName, b.mainJob},
 		step{s3Name, b.s3}, step{s3MountName, b.s3Mount},
 		step{workerName, b.workers}, step{foregroundName, b.foreground}, step{millionName, b.million},
-		step{passName, b.pass},
+		step{passName, b.pass}, step{outcomesName, b.outcomes},
 		step{consoleName, b.console}, step{historyName, b.history}, step{snapshotsName, b.snapshots},
 		step{spaceName, b.space}, step{offsiteName, b.offsite}, step{offsiteWritesName, b.offsiteWrites},
 		step{growthName, b.growth})
