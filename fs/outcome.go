@@ -78,4 +78,5 @@ const RejectionsToAlarm = 3
 const FailedForGood = "it has failed for good: "
 
 // NotProcessed is the reason for which the call for a failure rejects its file, unless it has one.
-const NotProcessed = "it could not be processed"
+// The file's readers see it, so it has nothing of the error.
+const NotProcessed = "it could not be processed; the owner of the function can see why"

@@ -647,6 +647,6 @@ func TestWhyOfClosedFolder(t *testing.T) {
 
 	n.write("inbox/a.txt", "x")
 	n.exits(exitOK, "wait upper")
-	n.exits(exitOK, "why /inbox/a.txt", "upper  none", "If user 4321 may not list a folder")
+	n.exits(exitOK, "why /inbox/a.txt", "upper  skipped", "owner may not list a folder")
 	n.stop()
 }

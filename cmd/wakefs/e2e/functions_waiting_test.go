@@ -90,7 +90,7 @@ func TestWaitingJourney(t *testing.T) {
 	if out := n.ok("trigger", "cancel", "job"); !strings.HasPrefix(out, "1 canceled\n") {
 		t.Error(out)
 	}
-	n.shows("trigger why /in/long", "dead", "canceled by `wakefs function cancel`")
+	n.shows("trigger why /in/long", "job  failed", "canceled by `wakefs function cancel`")
 	n.shows("trigger logs job", "frame=1")
 	if _, err := os.Stat(n.path("out/long")); !os.IsNotExist(err) {
 		t.Errorf("the canceled call has had an effect: %v", err)

@@ -13,7 +13,7 @@ import (
 // resets the attempts, and so begins anew.
 
 // ForGood begins the error of an invocation that waits for the call for its failure.
-const ForGood = "it has failed for good: "
+const ForGood = fs.FailedForGood
 
 // FailureOf returns why an invocation has failed for good, or "" if its next call is an attempt.
 func FailureOf(spec *script.Spec, inv *fs.Invocation) string {

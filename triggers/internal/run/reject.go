@@ -15,10 +15,6 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// failureReason is why the call for a failure rejects its file, unless the function gives a reason.
-// The file's readers see it, so it has nothing of the error.
-const failureReason = "it could not be processed; the owner of the function can see why"
-
 // rejections implements wake.Rejecter for one run of a function. It is safe for concurrent use.
 type rejections struct {
 	call   []fs.Invocation
@@ -86,7 +82,7 @@ func (r *rejections) list(spec *script.Spec) (list []calllog.Rejection) {
 		inv := &r.call[i]
 		reason := r.reasons[i]
 		if reason == "" && inv.Event.Path != "" && FailureOf(spec, inv) != "" {
-			reason = failureReason
+			reason = fs.NotProcessed
 		}
 		if reason != "" {
 			list = append(list, calllog.Rejection{Invocation: uint64(inv.ID), Path: inv.Event.Path, Reason: reason})
