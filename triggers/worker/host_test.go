@@ -25,6 +25,14 @@ func TestRejectThroughSocket(t *testing.T) {
 	hosttest.Reject(t, proxyOf(t, host).(wake.Rejecter), e, func() string { return host.Rejected[e.Path] })
 }
 
+func TestSetProblemThroughSocket(t *testing.T) {
+	host := waketest.NewHost(nil, nil)
+	hosttest.SetProblem(t, proxyOf(t, host).(wake.ProblemSetter))
+	if len(host.OwnProblems) != 1 || host.OwnProblems["login"] != "the key is wrong" {
+		t.Errorf("the problems are %q", host.OwnProblems)
+	}
+}
+
 // TestResultOfManySources has more sources than fit into a frame. The first and the last decide.
 func TestResultOfManySources(t *testing.T) {
 	c := wake.NewContext(throughSocket(t), wake.Invocation{})

@@ -210,7 +210,7 @@ func useEveryOp(host wake.Host) guest.Handler {
 		if err := errors.Join(c.Again(), errorOf(c.Stored()), errorOf(c.Usage(c.Deadline())), useJob(c)); err != nil {
 			return err
 		}
-		if err := c.Reject(events[0], "it is no table"); err != nil {
+		if err := errors.Join(c.Reject(events[0], "it is no table"), c.SetProblem("login", "it is refused")); err != nil {
 			return err
 		}
 		return &wake.RetryError{After: time.Minute, Err: errors.New("that was all")}

@@ -142,6 +142,8 @@ func (s *server) dispatch(o protocol.Op, d *protocol.Decoder) error {
 		return s.onAgain(d)
 	case protocol.OpReject:
 		return s.onReject(d)
+	case protocol.OpSetProblem:
+		return s.onSetProblem(d)
 	}
 	s.hostMu.Lock()
 	defer s.hostMu.Unlock()

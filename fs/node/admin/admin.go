@@ -139,6 +139,8 @@ type (
 		// Strays has the first files that were probably meant for it, and have not woken it.
 		Strays     []Stray `json:"strays,omitempty"`
 		MoreStrays bool    `json:"more_strays,omitempty"`
+		// Problems are those for which it has said that it needs a person, oldest first.
+		Problems []triggers.Problem `json:"problems,omitempty"`
 		// Missing says that its script has gone, and none has been accepted since. Its events wait.
 		Missing bool `json:"missing,omitempty"`
 		// LimitedUntil is the time until which a rate limit holds back the function's events.

@@ -36,6 +36,7 @@ const (
 	WarningHTTPDiffers      = "http-differs"      // the nodes do not allow the same requests
 	WarningFunctionFails    = "function-fails"    // dead letters, or a failed last attempt
 	WarningFunctionRejects  = "function-rejects"  // it has rejected its last three files
+	WarningFunctionProblem  = "function-problem"  // it has said that it needs a person
 	WarningFunctionRefused  = "function-refused"  // its newest save was refused
 	WarningFunctionWaits    = "function-waits"    // for its script, a node, a server or itself
 	WarningFunctionsUnknown = "functions-unknown" // the leader has not listed the functions

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 )
 
 // The deployer writes a registration some time after it has read it: a script may take minutes to
@@ -110,9 +111,14 @@ func LabelNote(function string) string { return "apply/label/" + function }
 // unregistration returns the operations that make the metadata forget a function.
 func unregistration(ctx context.Context, m fs.Meta, name, heir string) ([]fs.Op, error) {
 	ops := []fs.Op{&fs.DropTrigger{Name: name, Heir: heir}}
-	label, err := m.Note(ctx, LabelNote(name))
-	if len(label) > 0 {
-		ops = append(ops, &fs.PutNote{Name: LabelNote(name), Old: label})
+	for _, note := range []string{LabelNote(name), registry.ProblemsNote(name)} {
+		old, err := m.Note(ctx, note)
+		if err != nil {
+			return nil, err
+		}
+		if len(old) > 0 {
+			ops = append(ops, &fs.PutNote{Name: note, Old: old})
+		}
 	}
-	return ops, err
+	return ops, nil
 }

@@ -226,12 +226,19 @@ func (r *Runner) call(ctx context.Context, t *fs.Trigger, prog *script.Program, 
 	}
 	redact := func(text string) string { return h.Redactor().Redact(text) }
 	rejected := &rejections{call: call, redact: redact, reasons: map[int]string{}}
-	out, err := r.invoke(ctx, t, prog, call, &LiveHost{Host: h, rejections: rejected})
+	problems := r.ownProblems(ctx, t, redact, dryRun)
+	out, err := r.invoke(ctx, t, prog, call, &LiveHost{Host: h, rejections: rejected, ownProblems: problems})
+	said, unstored := r.storeProblems(ctx, t, problems)
+	err = cmp.Or(err, unstored)
 	v := h.Redactor()
 	if refusal := h.Refusal(); refusal != nil && !out.Failed() && len(prog.Spec.Run) > 0 {
 		out.Output += "wakefs: " + refusal.Error() + "\n" // a program may have overlooked it
 	}
 	out.Reason, out.Output = v.Redact(out.Reason), v.Redact(out.Output)
+	if said != "" && out.Output != "" && !strings.HasSuffix(out.Output, "\n") {
+		out.Output += "\n"
+	}
+	out.Output += said
 	if h.AsksAgain() && !out.Failed() && prog.Spec.Batch > 0 {
 		out.Result, out.Permanent = worker.Failed, true
 		out.Reason = "c.Again continues a single event, so it needs Handle instead of //wake:batch and HandleBatch"

@@ -46,9 +46,11 @@ type Host struct {
 	Steps int
 	// Rejected has the reasons of Context.Reject, by the path of the event.
 	Rejected map[string]string
+	// OwnProblems has the texts of Context.SetProblem, by name, until they are taken back.
+	OwnProblems map[string]string
 
 	files *memfs.FS
-	mu    *sync.Mutex // guards the writes to Rejected; leaf lock
+	mu    *sync.Mutex // guards the writes to Rejected and OwnProblems; leaf lock
 }
 
 var (
@@ -60,6 +62,8 @@ var (
 	_ wake.Metered  = (*Host)(nil)
 	_ wake.Stepper  = (*Host)(nil)
 	_ wake.Rejecter = (*Host)(nil)
+
+	_ wake.ProblemSetter = (*Host)(nil)
 )
 
 // RunCommand implements wake.Commands by calling Run.
@@ -111,6 +115,31 @@ func (h *Host) Reject(e wake.Event, reason string) error {
 		h.Rejected = map[string]string{}
 	}
 	h.Rejected[e.Path] = reason
+	return nil
+}
+
+// SetProblem implements wake.ProblemSetter. It keeps the whole text.
+func (h *Host) SetProblem(name, text string) error {
+	if name == "" || len(name) > wake.MaxProblemName || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {
+		return fmt.Errorf("set problem %.50q: %w: a name has 1 to %d lowercase letters, digits and hyphens",
+			name, fs.ErrInvalid, wake.MaxProblemName)
+	}
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.OwnProblems, name)
+	if strings.TrimSpace(text) == "" {
+		return nil
+	}
+	if len(h.OwnProblems) >= wake.MaxOwnProblems {
+		return fmt.Errorf("set problem %q: %w: a function has at most %d problems; name several things in one text",
+			name, fs.ErrInvalid, wake.MaxOwnProblems)
+	}
+
+	if h.OwnProblems == nil {
+		h.OwnProblems = map[string]string{}
+	}
+	h.OwnProblems[name] = text
 	return nil
 }
 

@@ -12,6 +12,8 @@ func TestReject(t *testing.T) {
 	hosttest.Reject(t, w.Context, w.Arrive("/in/a"), func() string { return w.Host.Rejected["/in/a"] })
 }
 
+func TestSetProblem(t *testing.T) { hosttest.SetProblem(t, New(t, nil).Context) }
+
 func TestHost(t *testing.T) {
 	hosttest.Run(t, "../../hosttest/testdata", func(*testing.T) wake.Host { return NewHost(nil, nil) })
 }

@@ -41,7 +41,10 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"MaxBody":          reflect.ValueOf(constant.MakeFromLiteral("16777216", token.INT, 0)),
 		"MaxCommand":       reflect.ValueOf(constant.MakeFromLiteral("524288", token.INT, 0)),
 		"MaxConnections":   reflect.ValueOf(constant.MakeFromLiteral("16", token.INT, 0)),
+		"MaxOwnProblems":   reflect.ValueOf(constant.MakeFromLiteral("8", token.INT, 0)),
 		"MaxPixels":        reflect.ValueOf(constant.MakeFromLiteral("67108864", token.INT, 0)),
+		"MaxProblemName":   reflect.ValueOf(constant.MakeFromLiteral("40", token.INT, 0)),
+		"MaxProblemText":   reflect.ValueOf(constant.MakeFromLiteral("4096", token.INT, 0)),
 		"MaxProblems":      reflect.ValueOf(constant.MakeFromLiteral("500", token.INT, 0)),
 		"MaxReason":        reflect.ValueOf(constant.MakeFromLiteral("200", token.INT, 0)),
 		"Permanent":        reflect.ValueOf(wake.Permanent),
@@ -76,6 +79,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"Monitor":        reflect.ValueOf((*wake.Monitor)(nil)),
 		"PermanentError": reflect.ValueOf((*wake.PermanentError)(nil)),
 		"Problem":        reflect.ValueOf((*wake.Problem)(nil)),
+		"ProblemSetter":  reflect.ValueOf((*wake.ProblemSetter)(nil)),
 		"Rejecter":       reflect.ValueOf((*wake.Rejecter)(nil)),
 		"Request":        reflect.ValueOf((*wake.Request)(nil)),
 		"Response":       reflect.ValueOf((*wake.Response)(nil)),
@@ -89,12 +93,13 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"Writer":         reflect.ValueOf((*wake.Writer)(nil)),
 
 		// interface wrapper definitions
-		"_Dialer":   reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Dialer)(nil)),
-		"_HostConn": reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_HostConn)(nil)),
-		"_Metered":  reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Metered)(nil)),
-		"_Monitor":  reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Monitor)(nil)),
-		"_Rejecter": reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Rejecter)(nil)),
-		"_Stepper":  reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Stepper)(nil)),
+		"_Dialer":        reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Dialer)(nil)),
+		"_HostConn":      reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_HostConn)(nil)),
+		"_Metered":       reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Metered)(nil)),
+		"_Monitor":       reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Monitor)(nil)),
+		"_ProblemSetter": reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_ProblemSetter)(nil)),
+		"_Rejecter":      reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Rejecter)(nil)),
+		"_Stepper":       reflect.ValueOf((*_github_com_wakefs_wakefs_triggers_wake_Stepper)(nil)),
 	}
 }
 
@@ -160,6 +165,16 @@ type _github_com_wakefs_wakefs_triggers_wake_Monitor struct {
 
 func (W _github_com_wakefs_wakefs_triggers_wake_Monitor) Attention() ([]wake.Problem, error) {
 	return W.WAttention()
+}
+
+// _github_com_wakefs_wakefs_triggers_wake_ProblemSetter is an interface wrapper for ProblemSetter type
+type _github_com_wakefs_wakefs_triggers_wake_ProblemSetter struct {
+	IValue      interface{}
+	WSetProblem func(name string, text string) error
+}
+
+func (W _github_com_wakefs_wakefs_triggers_wake_ProblemSetter) SetProblem(name string, text string) error {
+	return W.WSetProblem(name, text)
 }
 
 // _github_com_wakefs_wakefs_triggers_wake_Rejecter is an interface wrapper for Rejecter type

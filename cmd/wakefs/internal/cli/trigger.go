@@ -76,6 +76,7 @@ func printTriggers(out io.Writer, rows []admin.Function) error {
 	}
 	for _, r := range rows {
 		printJobs(out, &r)
+		printOwnProblems(out, &r)
 		printRejections(out, &r)
 		if r.Missing {
 			fmt.Fprintf(out, "\n%s\n", missingText(&r))
@@ -268,6 +269,7 @@ func printFunction(out io.Writer, d *admin.FunctionDetail) error {
 		return err
 	}
 	printJobs(out, &d.Function)
+	printOwnProblems(out, &d.Function)
 	if d.Missing {
 		fmt.Fprintf(out, "\n%s\n", missingText(&d.Function))
 	}

@@ -81,6 +81,9 @@ func (h *triggerHandlers) rows(ctx context.Context) ([]admin.Function, error) {
 	rows := make([]admin.Function, len(list))
 	for i := range list {
 		rows[i] = h.rowOf(ctx, &list[i])
+		if err := h.addProblems(ctx, &rows[i], &list[i]); err != nil {
+			return nil, err
+		}
 	}
 	return rows, nil
 }
@@ -234,6 +237,9 @@ func (h *triggerHandlers) triggerShow(ctx context.Context, q admin.FunctionReque
 	d := admin.FunctionDetail{
 		Function: h.rowOf(ctx, &t), Budget: admin.Budget{Budget: budget}, When: whenOf(&t), Next: h.nextOf(&t),
 		Files: map[string]string{}, Group: t.Owner.GID,
+	}
+	if err := h.addProblems(ctx, &d.Function, &t); err != nil {
+		return d, err
 	}
 	if len(capped) > 0 {
 		d.Asked = &admin.Budget{Budget: t.Budget}

@@ -44,6 +44,8 @@ func TestAttention(t *testing.T) {
 		{"a retry", function(admin.Function{Backlog: 1, Pace: failed}), "function-fails/f"},
 		{"a retry that was dropped", function(admin.Function{Pace: failed}), ""},
 		{"a dead letter", function(admin.Function{Dead: 1, Backlog: 1, Pace: failed}), "function-fails/f"},
+		{"its own problems", function(admin.Function{Problems: []triggers.Problem{{Name: "login", Text: "a password"}, {Name: "files"}}}),
+			"function-problem/f/login function-problem/f/files"},
 		{"a refusal", function(admin.Function{Refused: "a password", Dead: 1}), "function-fails/f function-refused/f"},
 		{"no node", function(admin.Function{Unrunnable: "start one"}), "function-waits/f"},
 		{"no server", function(admin.Function{Outage: "it is busy"}), "function-waits/f"},

@@ -63,6 +63,7 @@ const (
 	OpMade           // directory, pattern → whether the call has made such a file
 	OpMoveGuarded    // old path, new path
 	OpReject         // event, reason → error
+	OpSetProblem     // name, text → error
 
 	OpLimit // one more than the last operation
 )
