@@ -73,13 +73,16 @@ func (f transfer) twice() {
 	f.once()
 }
 
-// wantProblem checks that there is one dead letter with the text, or for "" that there is none.
+// wantProblem checks that the function has one problem with the text, or for "" that it has none. It
+// has no dead letters either way.
 func (f transfer) wantProblem(text string) {
 	f.t.Helper()
-	f.eventually("the dead letters have "+text, func() error {
-		out, dead := f.ok("function", "dead", f.name), f.triggers()[f.name].Dead
-		if !strings.Contains(out, text) || (dead == 0) != (text == "") || dead > 1 {
-			return errors.New(out)
+	f.eventually("the problems have "+text, func() error {
+		row := f.triggers()[f.name]
+		hasIt := len(row.Problems) == 1 && text != "" && strings.Contains(row.Problems[0].Text, text)
+		hasNone := len(row.Problems) == 0 && text == ""
+		if row.Dead > 0 || !hasIt && !hasNone {
+			return fmt.Errorf("%d dead letters, and the problems %+v", row.Dead, row.Problems)
 		}
 		return nil
 	})
@@ -262,7 +265,8 @@ func TestDeliverCases(t *testing.T) {
 	n.write("results/line\nbreak", "x")
 	n.ok("function", "wait")
 	wantTaken(t, "a replaced file", imports, "a=new")
-	d.wantProblem("control character")
+	n.shows("function logs deliver", `rejected "/results/line\nbreak": it is not delivered: its path has a control character`)
+	d.wantProblem("")
 	if left := erp.shell("ls -A files/import"); left != "" {
 		t.Errorf("the server still has %q", left)
 	}
@@ -378,7 +382,7 @@ func TestOtherKindsOfServers(t *testing.T) {
 	f := n.installTransfer("fetch", "folder", "", "Kind=folder", "Folder="+nas.path("data"))
 	n.eventually("the odd name is reported", func() error {
 		f.once()
-		if n.triggers()["folder"].Dead == 0 {
+		if len(n.triggers()["folder"].Problems) == 0 {
 			return errors.New("not yet")
 		}
 		return nil
@@ -412,7 +416,7 @@ func TestTransfersOfAnOrdinaryUser(t *testing.T) {
 		t.Errorf("the file and the states have the owners and modes\n%s", got)
 	}
 	wantTaken(t, "what she may read", n.path("inbox"), "read-only=a")
-	transfer{n, "deliver"}.wantProblem("permission denied")
+	n.shows("function dead deliver", "permission denied")
 }
 
 // Another node's mount stands for one of NFS, whose server hangs.

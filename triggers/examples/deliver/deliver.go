@@ -15,7 +15,7 @@
 // holds up no other, and is queued again on the schedule.
 //
 //wake:on ready ${In}/** !${State}/**
-//wake:on arrive ${State}/bell ${State}/problems/*
+//wake:on arrive ${State}/bell
 //wake:every "${Retry}"
 //wake:allow write ${State}
 //wake:allow read ${In}

@@ -12,7 +12,6 @@
 //  3. With Mode=move, delete those that still have not changed.
 //
 //wake:every "${When}"
-//wake:on arrive ${State}/problems/*
 //wake:allow write ${Out} ${State}
 //wake:allow run rclone
 //wake:allow tcp ${Server}

@@ -2,7 +2,6 @@
 // server, or read a folder of the node. It runs rclone 1.60 or later. The samples fetch and deliver
 // use it, and docs/FETCHING.md describes them. A function needs these directives:
 //
-//	//wake:on arrive STATE/problems/*
 //	//wake:allow write STATE
 //	//wake:allow run rclone
 //	//wake:allow tcp HOST:PORT

@@ -98,7 +98,7 @@ func (r *Remote) prepare() error {
 		return err
 	}
 	if refused != "" && refused == r.server.loginID(r.c) {
-		return errors.New(r.server.refusal(r.c))
+		return &serverError{causeOther, r.server.refusal(r.c)}
 	}
 
 	if r.env, err = r.server.environ(r.c); err != nil {

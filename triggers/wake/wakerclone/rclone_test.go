@@ -100,21 +100,43 @@ func TestNames(t *testing.T) {
 	}
 }
 
-func TestProblemIsReportedOnce(t *testing.T) {
-	for _, message := range []string{"401 Unauthorized", "directory not found", "port 4711 is odd"} {
+func list(r *Remote) error {
+	_, err := r.List("in")
+	return err
+}
+
+func TestProblemLastsUntilTheServerWorks(t *testing.T) {
+	for message, steps := range map[string]int{"401 Unauthorized": 1, "directory not found": 0, "port 4711 is odd": 0} {
 		w, server := world(t, message)
-		list := func(r *Remote) error {
-			_, err := r.List("in")
-			return err
+		_ = server.Run(w.Context, w.Event(wake.Every, ""), list) // it succeeds only to record a refusal
+		w.Host.OwnProblems = nil                                 // as for a new version
+		err := server.Run(w.Context, w.Event(wake.Every, ""), list)
+		if _, waits := errors.AsType[*wake.RetryError](err); !waits || w.Host.Steps != steps ||
+			w.Host.OwnProblems["server"] != err.Error() {
+			t.Errorf("%s: %v, after %d steps, with the problems %q", message, err, w.Host.Steps, w.Host.OwnProblems)
 		}
 
-		first := server.Run(w.Context, w.Event(wake.Every, ""), list)
-		second := server.Run(w.Context, w.Event(wake.Every, ""), list)
-		report := server.Run(w.Context, w.Arrive("/state/problems/server-"+waketest.Key[:8]), nil)
-		_, waits := errors.AsType[*wake.RetryError](second)
-		_, isDead := errors.AsType[*wake.PermanentError](report)
-		if first != nil || w.Host.Steps != 1 || !waits || !isDead {
-			t.Errorf("%s: %v, then %v, and the report is %v", message, first, second, report)
+		server.User = "another"
+		w.Host.Run = func(cmd *wake.Cmd) int {
+			fmt.Fprint(cmd.Stdout, "[]")
+			return 0
 		}
+		if err := server.Run(w.Context, w.Event(wake.Every, ""), list); err != nil || len(w.Host.OwnProblems) > 0 {
+			t.Errorf("%s: in the end %v, with the problems %q", message, err, w.Host.OwnProblems)
+		}
+	}
+}
+
+// The dead letter of such a file goes away only if a later content of it succeeds.
+func TestProblemFileOfAnEarlierRelease(t *testing.T) {
+	const file = "/state/problems/server-00112233"
+	w, server := world(t, "")
+	w.Write(file, "the login is refused")
+
+	if err := server.Run(w.Context, w.Event(wake.Every, ""), nil); err != nil || w.Host.Steps != 1 || w.Read(file) != "" {
+		t.Errorf("the first call gives %v, and leaves %q after %d steps", err, w.Files(), w.Host.Steps)
+	}
+	if err := server.Run(w.Context, w.Arrive(file), nil); err != nil || w.Exists(file) {
+		t.Errorf("its arrival gives %v, and leaves %q", err, w.Files())
 	}
 }
