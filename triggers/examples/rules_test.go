@@ -59,7 +59,8 @@ func TestRotatedLogsWakeLogrollup(t *testing.T) {
 func TestSamplesTakeWholeFiles(t *testing.T) {
 	seeEveryFile := []string{"alert", "chargeback", "expire", "fetch", "logrollup", "quarantine", "quota", "virusscan"}
 	for _, s := range All() {
-		if ready := specOf(t, s.Name).Rules[0].Ready; ready == slices.Contains(seeEveryFile, s.Name) {
+		rules := specOf(t, s.Name).Rules
+		if ready := len(rules) > 0 && rules[0].Ready; ready == slices.Contains(seeEveryFile, s.Name) {
 			t.Errorf("%s has ready: %v", s.Name, ready)
 		}
 	}

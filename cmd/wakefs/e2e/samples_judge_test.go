@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"encoding/csv"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -85,6 +86,7 @@ func (l *lab) play() {
 	files := l.files()
 	for _, s := range judgedSamples {
 		l.judge(s, files)
+		l.judgeVerdicts(s)
 	}
 	l.judgeDedup()
 	l.judgeMeasurements()
@@ -193,6 +195,22 @@ func (l *lab) judge(s judgedSample, files []string) {
 					l.t.Errorf("%s: user %d can read %s, but not %s", s.name, user, p, source)
 				}
 			}
+		}
+	}
+}
+
+// judgeVerdicts checks that no file counts as done that the sample cannot use, and the reverse.
+func (l *lab) judgeVerdicts(s judgedSample) {
+	if s.rejects == nil {
+		return
+	}
+
+	var outcomes []struct{ Path, State, Reason string }
+	l.must(json.Unmarshal([]byte(l.ok("function", "files", s.name, "--json")), &outcomes))
+	for _, o := range outcomes {
+		isJudged := below(labIn)(strings.TrimPrefix(o.Path, "/")) && (o.State == "done" || o.State == "rejected")
+		if isJudged && (o.State == "rejected") != s.rejects(o.Path) {
+			l.t.Errorf("%s: %s is %s: %s", s.name, o.Path, o.State, o.Reason)
 		}
 	}
 }

@@ -39,6 +39,8 @@ type judgedSample struct {
 	read func(l *lab, p string) string
 	// matches compares that with what is expected; nil if they must be equal.
 	matches func(got, want string) bool
+	// rejects selects the files that it gives up on; nil if its verdicts are not judged.
+	rejects func(p string) bool
 }
 
 // add appends to a result that several sources share.
@@ -78,6 +80,7 @@ var judgedSamples = []judgedSample{
 	},
 	{
 		name: "csv2json", over: "**/*.csv", out: "json",
+		rejects: func(string) bool { return false },
 		expect: func(results map[string]derived, file string, content []byte) {
 			if name, isTable := strings.CutSuffix(relocated(file, "json"), ".csv"); isTable {
 				rows := strings.Fields(string(content))[1:]
@@ -88,6 +91,7 @@ var judgedSamples = []judgedSample{
 	},
 	{
 		name: "thumbnail", over: "**",
+		rejects:  func(p string) bool { return path.Ext(p) != ".png" },
 		isResult: func(p string) bool { return below(labIn)(p) && isThumbnail(p) },
 		expect: func(results map[string]derived, file string, content []byte) {
 			if path.Ext(file) == ".png" && !isThumbnail(file) {
