@@ -12,9 +12,9 @@ type failureHost interface{ Failure() string }
 //	}
 //
 // If this call succeeds, the file counts as rejected. Its readers learn only that it could not be
-// processed, unless the call gives them a reason with [Context.Reject]. If the call fails, the event
-// becomes a dead letter with both errors. There is no such call for an event that was canceled or
-// held back.
+// processed, unless the call gives them a reason with [Context.Reject]. If the call fails, the
+// event becomes a dead letter with both errors. There is no such call for an event that was
+// canceled or held back.
 func (c *Context) Failure() string {
 	h, ok := c.host.(failureHost)
 	if !ok || c.alive() != nil {

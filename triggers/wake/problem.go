@@ -28,9 +28,9 @@ type ProblemSetter interface {
 // problems, and consists of lowercase letters, digits and hyphens. The text is shown like the
 // function's errors, as by `wakefs function show`, and without secrets.
 //
-// It takes effect when the handler ends. Unlike a change to a file, it does so even if the call fails
-// or is postponed. A preview only logs it. Saying the same again writes nothing, so each call may do
-// that.
+// It takes effect when the handler ends. Unlike a change to a file, it does so even if the call
+// fails or is postponed. A preview only logs it. Saying the same again writes nothing, so each call
+// may do that.
 func (c *Context) SetProblem(name, text string) error {
 	if err := c.beginOutbound(0); err != nil {
 		return fmt.Errorf("set problem: %w", err)

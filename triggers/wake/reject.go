@@ -21,8 +21,8 @@ type Rejecter interface {
 //
 // Everybody who may read the file sees the reason, so write it for the sender, and log the details.
 // It becomes one line of at most [MaxReason] bytes, without secrets. A later reason for the same
-// event replaces an earlier one. HandleBatch rejects each event by itself. Only an arrival marks its
-// file; the rejection of another event is logged and counted.
+// event replaces an earlier one. HandleBatch rejects each event by itself. Only an arrival marks
+// its file; the rejection of another event is logged and counted.
 //
 // The call fails for good if the reason is blank, if e has no file or is not an event that the
 // handler has received, or if the handler also calls [Context.Again].

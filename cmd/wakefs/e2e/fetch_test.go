@@ -73,8 +73,8 @@ func (f transfer) twice() {
 	f.once()
 }
 
-// wantProblem checks that the function has one problem with the text, or for "" that it has none. It
-// has no dead letters either way.
+// wantProblem checks that the function has one problem with the text, or for "" that it has none.
+// It has no dead letters either way.
 func (f transfer) wantProblem(text string) {
 	f.t.Helper()
 	f.eventually("the problems have "+text, func() error {

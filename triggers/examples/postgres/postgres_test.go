@@ -55,7 +55,7 @@ func TestFailures(t *testing.T) {
 		t.Errorf("without a server: %v", err)
 	}
 
-	w := waketest.New(t, map[string]string{In + "/a.csv": "id,item\n1,tea\n2,\"cut"}) // it can run no psql
+	w := waketest.New(t, map[string]string{In + "/a.csv": "id,item\n1,tea\n2,\"cut"})
 	if err := Handle(w.Context, w.Arrive(In+"/a.csv")); err != nil || len(w.Host.Rejected) != 1 {
 		t.Errorf("a truncated file gives %v, and rejects %q", err, w.Host.Rejected)
 	}

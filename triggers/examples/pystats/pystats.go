@@ -56,7 +56,8 @@ var (
 	Decimal = "detect"
 )
 
-// badTable is the exit code with which pystats.py says that it has printed what is wrong with a table.
+// badTable is the exit code with which pystats.py says that it has printed what is wrong with a
+// table.
 const badTable = 65
 
 // Handle runs the script on one file.

@@ -46,7 +46,8 @@ func (s *stage) wantProblems(want ...string) []registry.Problem {
 	for _, p := range list {
 		got = append(got, p.Name+"="+p.Text)
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		s.t.Errorf("the problems are %q, want %q", got, want)
 	}
 	return list

@@ -14,9 +14,9 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// ownProblems implements wake.ProblemSetter for one run of a function. It collects what the function
-// says, which is stored after the run in at most one Tx. That Tx is not the call's, since a call that
-// needs a person usually fails or is postponed. It is safe for concurrent use.
+// ownProblems implements wake.ProblemSetter for one run of a function. It collects what the
+// function says, which is stored after the run in at most one Tx. That Tx is not the call's, since
+// a call that needs a person usually fails or is postponed. It is safe for concurrent use.
 type ownProblems struct {
 	load   func() ([]registry.Problem, error) // nil in a dry run, which begins without problems
 	redact func(string) string
@@ -38,7 +38,8 @@ func (r *Runner) ownProblems(ctx context.Context, t *fs.Trigger, redact func(str
 
 // SetProblem implements wake.ProblemSetter.
 func (p *ownProblems) SetProblem(name, text string) error {
-	if name = p.redact(name); !isProblemName(name) {
+	name = p.redact(name)
+	if !isProblemName(name) {
 		return fmt.Errorf("set problem %.50q: %w: a name has 1 to %d lowercase letters, digits and hyphens",
 			name, iofs.ErrInvalid, wake.MaxProblemName)
 	}
@@ -109,7 +110,8 @@ func (p *ownProblems) changes() (list []registry.Problem, err error) {
 	return list, p.loadErr
 }
 
-// storeProblems stores what a run has said, unless it is a dry one. It returns the lines for its log.
+// storeProblems stores what a run has said, unless it is a dry one. It returns the lines for its
+// log.
 func (r *Runner) storeProblems(ctx context.Context, t *fs.Trigger, p *ownProblems) (lines string, err error) {
 	changes, err := p.changes()
 	if err == nil && len(changes) > 0 && p.load != nil {

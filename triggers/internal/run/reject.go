@@ -25,7 +25,8 @@ type rejections struct {
 	misuse  error          // the first
 }
 
-// Reject implements wake.Rejecter. Events that the function cannot tell apart are rejected together.
+// Reject implements wake.Rejecter. Events that the function cannot tell apart are rejected
+// together.
 func (r *rejections) Reject(e wake.Event, reason string) error {
 	reason = clip(oneLine(r.redact(reason)), wake.MaxReason)
 

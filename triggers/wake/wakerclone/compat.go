@@ -16,8 +16,8 @@ func (s Server) isProblemFile(name string) bool {
 	return path.Dir(name) == path.Join(s.State, problemsFolder)
 }
 
-// emptyProblemFiles reports whether there were any to empty. Each then arrives again, and the success
-// of that call drops its dead letter.
+// emptyProblemFiles reports whether there were any to empty. Each then arrives again, and the
+// success of that call drops its dead letter.
 func (s Server) emptyProblemFiles(c *wake.Context) (found bool, err error) {
 	files, err := c.ReadDir(path.Join(s.State, problemsFolder))
 	if errors.Is(err, fs.ErrNotExist) {
