@@ -90,15 +90,25 @@ type Event struct {
 	// that have committed and asked to be called again. Release 0.7.0 drops both.
 	Pass uint64 `json:",omitempty"`
 	Step uint64 `json:",omitempty"`
+	// Scheduled says that the pass is a schedule's. Release 0.8.0 drops it.
+	Scheduled bool `json:"-"`
 
 	// Loop is set if the event wakes a trigger that is in its Chain. It names the first call that led
 	// to such an event. When one event of a loop gets too deep, all become dead letters.
 	Loop InvocationID `json:"-"`
 }
 
+// IsNamed reports whether a person has chosen the event's file, whatever the function's rules
+// select.
+func (e *Event) IsNamed() bool { return e.Pass != 0 && !e.Scheduled }
+
 // Supersedes reports whether an event can stand for an earlier one that is still settling. That
-// must hide no name from the function: neither another hard link, nor the old path of a rename.
+// must hide no name from the function: neither another hard link, nor the old path of a rename. A
+// change of attributes does not stand for a new content.
 func (e *Event) Supersedes(earlier *Event) bool {
+	if e.Type == EventAttrib && earlier.Type&(EventArrive|EventClose) != 0 {
+		return false
+	}
 	if earlier.Type == EventRename {
 		return e.Type == EventRename && e.Path == earlier.Path && e.OldPath == earlier.OldPath
 	}

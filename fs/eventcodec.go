@@ -19,7 +19,7 @@ func (e *Event) Append(b []byte) []byte {
 		for i := range e.Chain {
 			b = AppendBytes(b, e.Chain[i])
 		}
-		ofJob := e.Pass != 0 || e.Step != 0
+		ofJob := e.Pass != 0 || e.Step != 0 || e.Scheduled
 		numbered := e.Since != 0 || e.Until != 0 || e.Loop != 0 || ofJob
 		if e.After != "" || numbered { // most have neither
 			b = AppendBytes(b, e.After)
@@ -32,6 +32,9 @@ func (e *Event) Append(b []byte) []byte {
 		}
 		if ofJob {
 			b = AppendUint(AppendUint(b, e.Pass), e.Step)
+		}
+		if e.Scheduled {
+			b = AppendBool(b, e.Scheduled)
 		}
 		return b
 	})
@@ -68,6 +71,7 @@ func (e *Event) Decode(d *Decoder) {
 	if len(r.B) > 0 {
 		e.Pass = r.Uint()
 		e.Step = r.Uint()
+		e.Scheduled = r.Bool()
 	}
 	d.join(&r)
 }

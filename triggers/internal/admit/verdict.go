@@ -17,6 +17,7 @@ import (
 // This file has the rules for an arrival. The first that applies decides:
 //
 //	                              arrive                            ready
+//	no rule selects its file      dropped                           dropped
 //	its file is gone              -                                 dropped
 //	a later arrival is queued     dropped, if it has met a writer   dropped
 //	its file has a writer         waits                             waits
@@ -105,6 +106,10 @@ func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v 
 	if e.Step > 0 { // its file was judged for the first
 		return j.judgeObstacle(ctx, v)
 	}
+	if !isWanted(spec, e) {
+		v.set(DropEvent, "no rule of this version selects the file; it was queued for an earlier one")
+		return nil
+	}
 
 	isUnit := IsUnderReady(spec, e)
 	if e.Type == fs.EventArrive {
@@ -124,6 +129,19 @@ func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v 
 		}
 	}
 	return j.judgeObstacle(ctx, v)
+}
+
+// isWanted reports whether a version may get an event, whatever has queued that: one of its rules
+// must select the file, unless a person has named it. The type does not count, so that a change
+// from close to ready loses no backlog.
+func isWanted(spec *script.Spec, e *fs.Event) bool {
+	if e.Path == "" || e.IsNamed() || e.IsFolderArrival() && spec.SelectsFolder(e.Path) {
+		return true
+	}
+
+	return slices.ContainsFunc(spec.Rules, func(r script.Rule) bool {
+		return r.Matches(r.Events[0], e.Path) || e.OldPath != "" && r.Matches(r.Events[0], e.OldPath)
+	})
 }
 
 // IsUnderReady reports whether an event is an arrival that a rule with ready has selected.

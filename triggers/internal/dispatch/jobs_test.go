@@ -186,6 +186,28 @@ func TestScheduledPassEndsWithItsGlob(t *testing.T) {
 	})
 }
 
+// A version gets no file that only an earlier one has selected, unless a person has named it.
+func TestBacklogMeetsNarrowerRules(t *testing.T) {
+	onStage(t, takesASecond, func(t *testing.T, s *stage) {
+		named := s.oldFiles("/named", 1)
+		s.deploy("f", "//wake:on arrive /in/*\n//wake:settle 1h\n"+handle)
+		s.write("/in/a.old", "x")
+		s.write("/in/b.txt", "x")
+		scheduled := fs.Event{Type: fs.EventArrive, Path: named[0], Pass: 1, Scheduled: true}
+
+		s.deploy("f", "//wake:on arrive /in/*.old\n"+handle)
+		_, err := s.meta.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.Enqueue{Trigger: "f", Event: scheduled}}}, fs.Committed)
+		must(t, err)
+		time.Sleep(2 * time.Hour)
+		s.runOver("f", "/named/**")
+		time.Sleep(time.Minute)
+
+		if got, want := s.pathsOfRuns("f"), []string{"/in/a.old", named[0]}; !slices.Equal(got, want) || s.stats("f").Backlog != 0 {
+			t.Errorf("the calls were for %q, want %q; %+v", got, want, s.stats("f"))
+		}
+	})
+}
+
 func TestOneScheduledRunWaits(t *testing.T) {
 	slowAtFirst := func(s *scene) worker.Outcome {
 		if s.events[0].Time.Second() == 1 {

@@ -146,6 +146,7 @@ func (d *Dispatcher) RunNext(ctx context.Context, t *fs.Trigger, arrival fs.Even
 	}
 
 	if !waits {
+		arrival.Pass = uint64(d.o.Clock()) // a pass of one file, so that it counts as named
 		tx := &fs.Tx{Time: d.o.Clock(), Ops: []fs.Op{&fs.Enqueue{Trigger: t.Name, Event: arrival}}}
 		res, err := d.o.Meta.Propose(ctx, tx, fs.Committed)
 		if err != nil || res.Ops[0].ID == 0 { // the file is hidden from the function's owner

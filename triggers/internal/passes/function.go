@@ -176,6 +176,7 @@ func (fn *function) feed(ctx context.Context, t *fs.Trigger, id uint64, wait fs.
 		r.Reached++
 		event := e.Arrival(fn.Clock())
 		event.Pass = id
+		event.Scheduled = r.Scheduled
 		waits, err := fn.waiting.has(ctx, fn.Meta, &event)
 		if err != nil {
 			return err
