@@ -18,10 +18,19 @@ func (q *txQueue) debounce(inv *fs.Invocation, s *stats) error {
 			if err := q.withdraw(old, s); err != nil {
 				return err
 			}
+		} else if old != nil && q.staysIndexed(old, inv) {
+			continue
 		}
 		q.v.Set(key, fs.AppendUint(nil, inv.ID))
 	}
 	return nil
+}
+
+// staysIndexed reports whether a settling invocation keeps its key although a later one has it too.
+// The file's next content must find that of the last, past any change of attributes.
+func (q *txQueue) staysIndexed(old, later *fs.Invocation) bool {
+	isForContent := old.Event.Type&(fs.EventArrive|fs.EventClose) != 0
+	return isForContent && later.Event.Type == fs.EventAttrib && old.RetryAt > q.tx.Time && q.revised()
 }
 
 // settling returns the invocation that has a key of the debounce index, or nil.

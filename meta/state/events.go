@@ -58,6 +58,7 @@ type txTree interface {
 	changedNames() []fs.Change
 
 	undoesCallOf(trigger string) bool
+	redoesCallOf(trigger string) bool
 	noteEvent(trigger string)
 }
 
@@ -317,6 +318,9 @@ func (ev *txEvents) enqueue(w *subscriber, e *event) error {
 		Type: e.typ, Path: e.path, OldPath: e.oldPath, Ino: n.Ino, Mode: n.Mode, Version: n.Version,
 		Size: n.Size, UID: n.UID, GID: n.GID, Time: ev.tx.Time, Chain: ev.tx.Chain,
 	}}
+	if ev.tree.redoesCallOf(w.name) { // as if the call had made the change
+		inv.Event.Chain = []string{w.name}
+	}
 	if e.typ == fs.EventFolder && (ev.num != 0 || e.since != 0) && ev.revised() {
 		inv.Event.Since = e.since
 		inv.Event.Until = ev.num

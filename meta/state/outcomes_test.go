@@ -108,7 +108,7 @@ func TestOutcomeCoversOnlyItsContent(t *testing.T) {
 	w.deliver("/in/a", "/in/a")
 	a := w.attr(w.resolve("/in/a"))
 	call := w.tx(&fs.Ack{ID: w.waiting()[0].ID})
-	call.Pre = []fs.Pre{{Kind: fs.PreData, Ino: a.Ino, Version: a.DataVersion}} // it has read the newer content
+	call.Pre = []fs.Pre{{Kind: fs.PreData, Ino: a.Ino, Version: a.DataVersion}} // the newer content
 	_, err := w.apply(call)
 	w.must(err)
 	w.lose()
@@ -451,5 +451,19 @@ func TestQueueIndexFollowsTheQueue(t *testing.T) {
 		if got, want := states(&kept), states(new(QueueIndex)); !slices.Equal(got, want) {
 			t.Fatalf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestRedoIsTheFunctionsOwnChange(t *testing.T) {
+	w := withOutcomes(t)
+	w.put(fs.Trigger{Name: "f", On: []fs.Match{{Events: fs.EventArrive | fs.EventForeign, Globs: []string{"/in/*"}}}})
+	w.deliver("/in/a")
+	w.finish("", inlineCommit(w.resolve("/in/a"), 1, "stamp"))
+
+	for range 2 {
+		w.undoLast()
+		w.wantStates("f", "/in/a:skipped(undone)")
+		w.undoLast()
+		w.wantStates("f", "/in/a:done")
 	}
 }

@@ -6,10 +6,10 @@ import (
 	"github.com/wakefs/wakefs/fs"
 )
 
-// A glob that ends in a slash selects folders. A file below such a folder that is written, arrives
-// or leaves is an arrival of the folder, which then waits for the settle time. A file with a
-// temporary name only restarts a wait that is under way: it may be a part in the making, or just
-// the trace of a visitor.
+// A glob that ends in a slash selects folders. A file that arrives below such a folder is an
+// arrival of the folder, which then waits for the settle time. Other changes only restart a wait
+// that is under way. A file with a temporary name may be a part in the making, or just the trace of
+// a visitor. A file that leaves is mostly cleaned up, and a call without it would spoil the result.
 
 // quietFolderOf returns the outermost folder above a path that a rule selects, or "". It does not
 // if the rule excludes the path, other than by !temporary.
@@ -28,7 +28,7 @@ func (w *subscriber) quietFolderOf(p string) (folder string, temporary bool) {
 	return "", false
 }
 
-// stirFolder records a change to the file at a path, which may be "".
+// stirFolder records the arrival of the file at a path.
 func (ev *txEvents) stirFolder(w *subscriber, p string) error {
 	folder, temporary := w.quietFolderOf(p)
 	switch {
@@ -38,6 +38,15 @@ func (ev *txEvents) stirFolder(w *subscriber, p string) error {
 		return ev.postpone(w, folder)
 	}
 	return ev.arriveAsUnit(w, folder)
+}
+
+// prolongFolder records that a file has left a path, which may be "".
+func (ev *txEvents) prolongFolder(w *subscriber, p string) error {
+	folder, _ := w.quietFolderOf(p)
+	if folder == "" {
+		return nil
+	}
+	return ev.postpone(w, folder)
 }
 
 // postpone restarts the settle time of a head whose first call is still to come.

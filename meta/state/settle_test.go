@@ -232,3 +232,23 @@ func TestEnqueue(t *testing.T) {
 	w.txFails(fs.KindPermission, tx)
 	w.check()
 }
+
+func TestAttributesReplaceNoArrival(t *testing.T) {
+	w := newWorld(t)
+	w.put(fs.Trigger{Name: "t", Settle: 1e9, On: []fs.Match{{Events: fs.EventArrive | fs.EventAttrib, Globs: []string{"/a"}}}})
+	for range 2 {
+		w.deliver("/a")
+		w.do(&fs.SetAttr{Ino: w.resolve("/a"), Set: fs.SetMode, Mode: 0o600})
+	}
+
+	var arrivals []fs.Version
+	for _, inv := range w.waiting() {
+		if inv.Event.Type == fs.EventArrive {
+			arrivals = append(arrivals, inv.Event.Version)
+		}
+	}
+	if len(arrivals) != 1 || arrivals[0] < w.attr(w.resolve("/a")).DataVersion {
+		t.Errorf("the arrivals have the versions %v, want only that of the last content", arrivals)
+	}
+	w.check()
+}

@@ -24,6 +24,7 @@ type journal struct {
 	sources fs.Sources
 
 	undoes    *Hold
+	root      rootCall // of undoes
 	piece     pieceOf
 	leave     map[fs.Ino]bool // see fs.Undo.Leave
 	stepwise  bool            // the undo only restores a part of a file
@@ -397,6 +398,10 @@ func (t *txn) undo(op *fs.Undo, r *fs.OpResult) error {
 func (t *txn) undoNext(h *Hold, op *fs.Undo, r *fs.OpResult) error {
 	j := &t.journal
 	j.undoes, j.leave = h, h.leaving(op.Leave)
+	if err := j.root.find(t.v, h); err != nil {
+		return err
+	}
+
 	part := h
 	inPieces := op.Piece > 0 || h.cursor.last > noHold
 	if inPieces && !h.deletedOnlyObject() && t.revised() {
@@ -822,7 +827,32 @@ func xattrs(r kv.Reader, n *inode) (list []xattr, err error) {
 	return list, err
 }
 
-// undoesCallOf reports whether the Tx undoes one of the trigger's calls.
+// A rootCall is the call at the beginning of a series of undos, each of which takes back the last.
+type rootCall struct {
+	trigger string // empty if there is none, or its record has expired
+	depth   int    // the undos before this one
+}
+
+func (c *rootCall) find(r kv.Reader, h *Hold) error {
+	for c.depth = 0; h.Kind == UndoRecord && c.depth < stepExtents; c.depth++ {
+		earlier, err := getHold(r, h.Undoes)
+		if err != nil {
+			return unlessNotFound(err)
+		}
+		h = &earlier
+	}
+	c.trigger = h.Trigger
+	return nil
+}
+
+// redoesCallOf reports whether the Tx puts one of the trigger's calls into effect again.
+func (t *txn) redoesCallOf(trigger string) bool {
+	root := &t.journal.root
+	return root.trigger == trigger && root.depth%2 == 1 && t.revised()
+}
+
+// undoesCallOf reports whether the Tx undoes one of the trigger's calls, or its redo.
 func (t *txn) undoesCallOf(trigger string) bool {
-	return t.journal.undoes != nil && t.journal.undoes.Trigger == trigger
+	root := &t.journal.root
+	return root.trigger == trigger && root.depth%2 == 0 && (root.depth == 0 || t.revised())
 }

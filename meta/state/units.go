@@ -34,14 +34,17 @@ func (ev *txEvents) offerAsPart(w *subscriber, e *event) error {
 		return ev.recordWithheldPart(w, e, verdictOwn)
 	}
 
-	if err := ev.stirFolder(w, e.oldPath); err != nil {
+	if err := ev.prolongFolder(w, e.oldPath); err != nil {
 		return err
 	}
 	seen, err := ev.seenBy(w, e)
 	if err != nil || seen == nil {
 		return err
 	}
-	if err := ev.stirFolder(w, e.path); err != nil || e.typ == fs.EventRemove {
+	if e.typ == fs.EventRemove {
+		return ev.prolongFolder(w, e.path)
+	}
+	if err := ev.stirFolder(w, e.path); err != nil {
 		return err
 	}
 
@@ -49,10 +52,11 @@ func (ev *txEvents) offerAsPart(w *subscriber, e *event) error {
 	return ev.offerAsMate(w, e)
 }
 
-// isOwn reports whether the Tx is a call of the trigger, or expands a folder that one has moved.
+// isOwn reports whether the Tx is a call of the trigger or its redo, or expands a folder that one
+// has moved.
 func (ev *txEvents) isOwn(w *subscriber) bool {
 	chain := ev.tx.Chain
-	return len(chain) > 0 && chain[len(chain)-1] == w.name
+	return len(chain) > 0 && chain[len(chain)-1] == w.name || ev.tree.redoesCallOf(w.name)
 }
 
 // arriveAsUnit queues an arrival of the head at a path, once in a Tx, if it exists and the trigger

@@ -212,3 +212,24 @@ func TestRenameToDoubtfulNameIsReported(t *testing.T) {
 		t.Errorf("the events are %+v", list)
 	}
 }
+
+func TestRemovalStartsNoWork(t *testing.T) {
+	w := withUnits(t, "/in/*/")
+	triggers, err := Triggers(w.v)
+	w.must(err)
+	triggers[0].Settle = 1e6
+	w.put(triggers[0])
+	w.deliver("/in/run/a", "/in/run/b", "/in/run/c", "/in/run/d")
+
+	w.do(&fs.Unlink{Parent: w.resolve("/in/run"), Name: "a"})
+	if list := w.waiting(); len(list) != 1 || list[0].RetryAt != w.now+1e6 {
+		t.Fatalf("a removal has not prolonged the wait: %+v", list)
+	}
+
+	w.handleAll()
+	w.do(&fs.Unlink{Parent: w.resolve("/in/run"), Name: "b"},
+		&fs.Rename{Parent: w.resolve("/in/run"), Name: "c", NewParent: fs.RootIno, NewName: "c"})
+	if got := w.handleAll(); got != "" {
+		t.Fatalf("the clean-up has queued %s", got)
+	}
+}
