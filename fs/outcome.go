@@ -40,7 +40,7 @@ const (
 	CauseOwn     StateCause = "own"     // skipped: the function has written it
 	CauseHidden  StateCause = "hidden"  // skipped: the function's owner cannot find it
 
-	CauseChanged    StateCause = "changed"    // missing or unknown: only an earlier content was handled
+	CauseChanged    StateCause = "changed"    // missing or unknown: since its last call
 	CauseUnfinished StateCause = "unfinished" // missing: its writer has broken off
 )
 

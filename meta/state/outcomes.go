@@ -151,7 +151,7 @@ func (o *outcome) update(next *outcome, n *inode) {
 	case next.verdict == verdictOwn: // a function's change to its input does not hide its verdict
 	case next.verdict == verdictUndone:
 		o.undone = true // the rest is valid again after a redo
-	case next.verdict == verdictDropped && !n.IsDir() && o.coversContent(n): // only a repetition is dropped
+	case next.verdict == verdictDropped && !n.IsDir() && o.coversContent(n): // a repetition
 	default:
 		*o = *next
 	}
@@ -182,8 +182,8 @@ func (q *txQueue) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
 }
 
 // coveredBy returns the version of a file that the call for an event has handled. That is the
-// event's, unless the call has read or written the present content. Anything else would hide a write
-// during the call.
+// event's, unless the call has read or written the present content. Anything else would hide a
+// write during the call.
 func (q *txQueue) coveredBy(e *fs.Event, n *inode) fs.Version {
 	if n.DataVersion <= e.Version {
 		return e.Version

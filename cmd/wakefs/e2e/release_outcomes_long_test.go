@@ -14,8 +14,8 @@ import (
 // beforeOutcomes is the last release that records nothing of files.
 const beforeOutcomes = "4c61b5ae"
 
-// TestFilesDuringUpgrade lets both releases lead in turns. Each file is handled, so none may ever be
-// missing, or be run again. A file that fails must be rejected on a node of either release.
+// TestFilesDuringUpgrade lets both releases lead in turns. Each file is handled, so none may ever
+// be missing, or be run again. A file that fails must be rejected on a node of either release.
 func TestFilesDuringUpgrade(t *testing.T) {
 	c := startMixedCluster(t, buildRelease(t, beforeOutcomes))
 	c[0].deploy("book", handler("//wake:on ready /in/*\n//wake:attempts 1\n//wake:failures", `if c.Failure() != "" { return nil }

@@ -194,6 +194,7 @@ func TestWatchDeadLetters(t *testing.T) {
 	n.shows("watch list", "has given up on 2 events")
 	n.shows("watch dead w", `arrive "/a.txt"  1 attempt`, "exit status 9")
 	n.shows("function dead", "watch:w", "wakefs watch retry w")
+	n.exits(exitAttention, "files watch:w --check", "failed    /a.txt", "wakefs watch retry w ")
 	var letters []struct{ ID uint64 }
 	if err := json.Unmarshal([]byte(n.ok("watch", "dead", "w", "--json")), &letters); err != nil || len(letters) != 2 {
 		t.Fatalf("the dead letters are %v: %v", letters, err)
@@ -204,6 +205,7 @@ func TestWatchDeadLetters(t *testing.T) {
 	if out := once("--exec", `(sleep 0.1; echo "$WAKEFS_PATH") & `); out != "/b.txt\n" {
 		t.Errorf("after the retry, the watch handled %q", out)
 	}
+	n.exits(exitOK, "files watch:w", "2 files: 1 done, 1 skipped")
 	var list []admin.Watch
 	if err := json.Unmarshal([]byte(n.ok("watch", "list", "--json")), &list); err != nil ||
 		len(list) != 1 || list[0].Dead+list[0].Waiting > 0 || list[0].Holder.ID != "" {

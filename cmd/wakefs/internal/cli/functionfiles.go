@@ -35,7 +35,7 @@ has. It includes the files that have been moved since their calls, as by --done 
   skipped   its event was dropped, its call was undone, or the function has written it
   unknown   the file is older than the function, or than its records
 
-Rejected, failed and missing files need a person.`,
+Rejected, failed and missing files need a person. For a durable watch, NAME is watch:NAME.`,
 		Example: `  wakefs function files csv2json
   wakefs function files csv2json --check   # for cron: silent if all is well
   wakefs function files csv2json --json | jq -r '.[] | select(.state == "done") | .path'`,
@@ -159,7 +159,7 @@ func (p *fileLines) end(out *bytes.Buffer, r *admin.FilesReport) {
 	}
 	if r.RejectedInARow >= fs.RejectionsToAlarm {
 		defer fmt.Fprintf(out, "It has rejected its last %d files. If they were bad, end the warning with: %s\n",
-			r.RejectedInARow, admin.CommandLine("function", "dismiss", p.function))
+			r.RejectedInARow, commandLine("function", "dismiss", p.function))
 	}
 
 	total := uint64(0)
@@ -171,8 +171,7 @@ func (p *fileLines) end(out *bytes.Buffer, r *admin.FilesReport) {
 		}
 	}
 	if total == 0 {
-		fmt.Fprintf(out, "No file matches the rules of %s; `%s` shows them.\n",
-			readable(p.function), admin.CommandLine("function", "show", p.function))
+		fmt.Fprintf(out, "No file matches the rules of %s.\n", readable(p.function))
 		return
 	}
 	fmt.Fprintf(out, "%s: %s\n", plural(int(total), "file", "files"), strings.Join(counts, ", "))
@@ -185,9 +184,9 @@ func (p *fileLines) end(out *bytes.Buffer, r *admin.FilesReport) {
 }
 
 func printUnknown(out io.Writer, function string, n uint64) {
-	if n > 0 {
+	if n > 0 && !strings.HasPrefix(function, watchPrefix) {
 		fmt.Fprintf(out, "No record says whether %s handled. To run files anyway: %s --over GLOB\n",
-			plural(int(n), "unknown file was", "unknown files were"), admin.CommandLine("function", "run", function))
+			plural(int(n), "unknown file was", "unknown files were"), commandLine("function", "run", function))
 	}
 }
 
@@ -222,24 +221,32 @@ func reasonOf(o *admin.Outcome) string {
 	return ""
 }
 
+// watchPrefix begins the name under which a durable watch has its files listed.
+const watchPrefix = "watch:"
+
 // nextStep says what a person can do about a file. It is empty if there is nothing to do.
 func nextStep(o *admin.Outcome) string {
 	event := strconv.FormatUint(uint64(o.Invocation), 10)
+	retry := commandLine("function", "retry", o.Function, event)
+	if watch, isWatch := strings.CutPrefix(o.Function, watchPrefix); isWatch {
+		retry = commandLine("watch", "retry", watch, event)
+	}
+
 	switch {
 	case o.State == fs.FileRejected:
-		return "correct it and send it again, or delete it; its call: " + admin.CommandLine("function", "show", event)
+		return "correct it and send it again, or delete it; its call: " + commandLine("function", "show", event)
 	case o.Unfinished:
-		return "write it again, or take it as it is: " + admin.CommandLine("function", "retry", o.Function, event)
+		return "write it again, or take it as it is: " + retry
 	case o.State == fs.FileFailed:
-		return "correct the cause, and then: " + admin.CommandLine("function", "retry", o.Function, event)
+		return "correct the cause, and then: " + retry
 	case o.State == fs.FileMissing:
-		return "to run it: " + admin.CommandLine("function", "run", o.Function, "--missing")
+		return "to run it: " + commandLine("function", "run", o.Function, "--missing")
 	case o.State == fs.FileUnknown && o.Cause == "", o.Cause == fs.CauseDropped, o.Cause == fs.CauseUndone:
 		glob := script.LiteralGlob(o.ExactPath())
 		if o.Folder {
 			glob += "/"
 		}
-		return "to run it anyway: " + admin.CommandLine("function", "run", o.Function, "--over", glob)
+		return "to run it anyway: " + commandLine("function", "run", o.Function, "--over", glob)
 	}
 	return ""
 }
@@ -269,5 +276,5 @@ func printRejections(out io.Writer, f *admin.Function) {
 		inARow = fmt.Sprintf(", the last %d in a row", f.RejectedInARow)
 	}
 	fmt.Fprintf(out, "\n%s: has rejected %s%s; see `%s`\n", readable(f.Name), plural(int(f.Rejected), "file", "files"), inARow,
-		admin.CommandLine("function", "files", f.Name))
+		commandLine("function", "files", f.Name))
 }

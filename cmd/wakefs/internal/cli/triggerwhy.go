@@ -125,7 +125,7 @@ func (i *inquiry) readRecords(ctx context.Context) error {
 		if _, asked := byPath[p]; !asked {
 			q := admin.FolderRequest{Folder: []byte(path.Dir(p)), Names: [][]byte{[]byte(path.Base(p))}}
 			found, err := call(ctx, admin.ShowFolder, q)
-			if err != nil && fs.KindOf(err) != fs.KindUnsupported { // a leader of release 0.8.0 has only its log
+			if err != nil && fs.KindOf(err) != fs.KindUnsupported { // a leader of release 0.8.0
 				return err
 			}
 			byPath[p] = found.Files

@@ -58,6 +58,9 @@ func (h *fileHandlers) describe(from *fs.Outcome, underway map[fs.InvocationID]t
 // findLive returns the function or the named watch whose files are asked for.
 func (h *fileHandlers) findLive(ctx context.Context, name string) (*live, error) {
 	t, err := h.triggers.findSaved(ctx, name)
+	if fs.KindOf(err) == fs.KindNotFound && triggers.IsWatch(name) {
+		t, err = h.findWatch(ctx, name)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -65,6 +68,20 @@ func (h *fileHandlers) findLive(ctx context.Context, name string) (*live, error)
 		return nil, errNeverLive("files", t.Name)
 	}
 	return h.liveOf(ctx, &t)
+}
+
+func (h *fileHandlers) findWatch(ctx context.Context, trigger string) (fs.Trigger, error) {
+	list, err := h.triggers.session.Triggers(ctx)
+	if err != nil {
+		return fs.Trigger{}, err
+	}
+
+	for i := range list {
+		if _, isNamed := triggers.NamedWatch(&list[i]); isNamed && list[i].Name == trigger {
+			return list[i], nil
+		}
+	}
+	return fs.Trigger{}, fs.Errorf("files", fs.KindNotFound, trigger, "there is no such watch; see `wakefs watch list`")
 }
 
 // The sizes of a report: the files that it lists, and those that it counts.

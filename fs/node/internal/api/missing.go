@@ -11,8 +11,8 @@ import (
 	"github.com/wakefs/wakefs/triggers"
 )
 
-// A run over missing files is a call of its own, and no pass: a leader of release 0.8.0 would ignore
-// a new field in the request or in the record of a pass, and run all files.
+// A run over missing files is a call of its own, and no pass: a leader of release 0.8.0 would
+// ignore a new field in the request or in the record of a pass, and run all files.
 
 // runMissing serves "trigger.run-missing".
 func (h *fileHandlers) runMissing(ctx context.Context, req []byte, w io.Writer) error {
@@ -96,8 +96,8 @@ func (m *missingRun) flush(ctx context.Context) error {
 	return m.backfill.flush()
 }
 
-// queue queues the arrivals whose files are unchanged. Any other file may have got an event since it
-// was found, and is left to the next run.
+// queue queues the arrivals whose files are unchanged. Any other file may have got an event since
+// it was found, and is left to the next run.
 func (m *missingRun) queue(ctx context.Context, arrivals []fs.Event) error {
 	if len(arrivals) == 0 {
 		return nil
