@@ -173,30 +173,43 @@ func putFolder(r *request) (reply, error) {
 // put takes one file as the body, from the script. With the parameter check, which has the file's
 // size, it says only whether it would: a browser may not show the answer to a body that is refused.
 func put(r *request) (reply, error) {
-	p, replace := r.filePath(), r.field("replace") != ""
-	if !r.Form.Has("check") {
-		err := r.receive(p, userfs.Upload{Body: r.Body, Size: r.ContentLength, Modified: r.modified()}, replace)
-		if err == nil {
-			r.w.WriteHeader(http.StatusNoContent)
-		}
-		return nil, err
+	if r.Form.Has("check") {
+		r.asked = true
+		answer := r.checkPut(r.filePath())
+		r.w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(r.w).Encode(&answer) // the browser may have left
+		return nil, nil
 	}
-	var answer struct {
-		Exists string `json:"exists,omitempty"` // the size of the file that it would replace
-		Error  string `json:"error,omitempty"`
+
+	up := userfs.Upload{Body: r.Body, Size: r.ContentLength, Modified: r.modified(), Beside: r.field("beside") != ""}
+	err := r.receive(r.filePath(), up, r.field("replace") != "")
+	if err == nil {
+		r.w.WriteHeader(http.StatusNoContent)
 	}
-	r.asked = true
+	return nil, err
+}
+
+// A putCheck says what an upload would meet.
+type putCheck struct {
+	Error  string `json:"error,omitempty"`  // why it cannot have its name
+	Exists string `json:"exists,omitempty"` // the size of the file that has this name
+	Beside bool   `json:"beside,omitempty"` // it can get another name, whatever Error says
+}
+
+func (r *request) checkPut(p string) (answer putCheck) {
 	var length int64
 	if _, err := fmt.Sscan(r.field("check"), &length); err != nil || length > maxUpload {
-		answer.Error = errTooLarge.Error()
-	} else if err := r.user.files.CheckPut(r.Context(), p, length, true); err != nil {
-		answer.Error = r.user.Explain(err)
-	} else if a, err := r.user.files.Stat(r.Context(), p); err == nil {
-		answer.Exists = size(a.Size)
+		return putCheck{Error: errTooLarge.Error()}
 	}
-	r.w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(r.w).Encode(&answer) // the browser may have left
-	return nil, nil
+
+	if err := r.user.files.CheckPut(r.Context(), p, length, true); err != nil {
+		answer.Error = r.user.Explain(err)
+	}
+	if a, err := r.user.files.Stat(r.Context(), p); err == nil && a.IsRegular() {
+		answer.Exists = size(a.Size)
+		answer.Beside = r.user.files.CheckPutBeside(r.Context(), p, length) == nil
+	}
+	return answer
 }
 
 // uploadForm takes the files of a form, from a browser without JavaScript. It replaces none.

@@ -44,18 +44,51 @@ function messageOf(html) {
   return $(".message", new DOMParser().parseFromString(html, "text/html"))?.textContent ?? "The node has refused it.";
 }
 
+// askAboutClash asks what to do with a file whose name is taken. The answer's choice is "replace",
+// "beside" or "skip", and it may be for all files of the upload. Closing the dialog skips one.
+function askAboutClash(path, check, hasOthers) {
+  const all = element("input", { type: "checkbox" }), actions = element("p", { className: "actions" });
+  const card = element("div", { id: "clash", className: "card dialog" },
+    element("h1", {}, "This name is taken"),
+    element("p", {}, element("bdi", {}, path), ` exists already, with ${check.exists}.`), actions);
+  if (check.error) actions.before(element("p", { className: "muted" }, "You cannot replace it."));
+  if (hasOthers) actions.before(element("p", {}, element("label", { className: "check" }, all, " Do the same for all others that exist")));
+  showDialog(card);
+
+  const dialog = card.parentElement;
+  const offer = (choice, text) => actions.append(element("button", { onclick: () => dialog.close(choice) }, text));
+  if (!check.error) offer("replace", "Replace");
+  if (check.beside) offer("beside", "Keep both");
+  offer("skip", "Skip");
+  return new Promise((resolve) => dialog.addEventListener("close", () => {
+    resolve({ choice: dialog.returnValue || "skip", forAll: all.checked && dialog.returnValue !== "" });
+  }));
+}
+
+// lastQuestion lets the files of all uploads ask one after another.
+let lastQuestion = Promise.resolve();
+
 // upload sends files to a folder, whose path is escaped. list is a promise of paths with their files.
 // If version is given, it is the escaped path of the file that the only one of them replaces.
 async function upload(folder, list, version) {
   const label = element("span", { textContent: "Reading…" }), bar = element("progress", { ariaLabel: "Upload" });
   const button = element("button", { className: "small aside", textContent: "Stop" });
   const item = element("li", { className: "card" }, button, label, bar), stop = new AbortController();
-  const problems = [];
-  let files = [], finished = 0, kept = 0;
-  let replace = version ? true : undefined; // undefined until the user is asked
+  const problems = [], unsent = [];
+  let files = [], finished = 0, skipped = 0;
+  let choiceForAll = version && "replace";
   button.onclick = () => stop.abort();
   $("#uploads").append(item);
   uploading++;
+
+  async function choose(path, check) {
+    const isPossible = { replace: !check.error, beside: check.beside, skip: true };
+    if (version || isPossible[choiceForAll]) return choiceForAll;
+    stop.signal.throwIfAborted();
+    const { choice, forAll } = await askAboutClash(path, check, files.length > 1);
+    if (forAll) choiceForAll = choice;
+    return choice;
+  }
 
   async function sendOne({ path, file, error }) {
     if (error) throw new Error(error);
@@ -65,20 +98,30 @@ async function upload(folder, list, version) {
       return void finished++;
     }
     const url = site("/put") + target;
-    const answer = await fetch(`${url}?check=${file.size}`, { method: "POST", signal: stop.signal });
+    const answer = await fetch(`${url}?check=${file.size}`, { method: "POST", signal: stop.signal })
+      .catch(() => Promise.reject(new Error("The node does not answer.")));
     const check = answer.ok ? await answer.json() : { error: messageOf(await answer.text()) };
-    if (check.error) throw new Error(check.error);
+    if (check.error && (version || !check.beside)) throw new Error(check.error);
+
+    let choice;
     if (check.exists) {
-      const others = files.length > 1 ? ", and all others of this upload that exist" : "";
-      replace ??= confirm(`${path} exists, with ${check.exists}. Replace it${others}?`);
-      if (!replace) return void kept++;
+      const question = lastQuestion.then(() => choose(path, check));
+      lastQuestion = question.catch(() => {});
+      choice = await question;
     }
+    if (choice === "skip") return void skipped++;
+    stop.signal.throwIfAborted();
     let counted = 0;
-    await send(`${url}?modified=${file.lastModified}${check.exists ? "&replace=yes" : ""}`, file, (sent) => {
+    await send(`${url}?modified=${file.lastModified}${choice ? `&${choice}=yes` : ""}`, file, (sent) => {
       bar.value += sent - counted;
       counted = sent;
     }, stop.signal);
     finished++;
+  }
+
+  function sendAgain() {
+    item.remove();
+    upload(folder, Promise.all(unsent.map((f) => f.again?.() ?? f)).then((lists) => lists.flat()), version);
   }
 
   try {
@@ -92,15 +135,20 @@ async function upload(folder, list, version) {
     for (const f of queue) {
       if (stop.signal.aborted) return;
       label.textContent = files.length > 1 ? `${finished} of ${files.length}: ${f.path}` : f.path;
-      await sendOne(f).catch((error) => stop.signal.aborted || problems.push(`${f.path}: ${error.message}`));
+      await sendOne(f).catch((error) => {
+        if (stop.signal.aborted) return;
+        problems.push(`${f.path}: ${error.message}`);
+        unsent.push(f);
+      });
     }
   }));
   uploading--;
   bar.remove();
-  label.textContent = `Uploaded ${finished} of ${files.length}.` + (kept ? ` Kept ${kept} as before.` : "");
+  label.textContent = `Uploaded ${finished} of ${files.length}.` + (skipped ? ` Skipped ${skipped}.` : "");
   Object.assign(button, { textContent: "Close", onclick: () => item.remove() });
   item.append(...problems.slice(0, 5).map((text) => element("p", { className: "error", textContent: text })));
   if (problems.length > 5) item.append(element("p", { textContent: `${problems.length - 5} more have failed.` }));
+  if (unsent.length > 0) item.append(element("button", { className: "small", onclick: sendAgain }, "Send again"));
   if (problems.length === 0) setTimeout(() => item.remove(), 4000);
 }
 

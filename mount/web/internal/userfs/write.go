@@ -1,6 +1,7 @@
 package userfs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -217,17 +218,20 @@ type Upload struct {
 	Body     io.Reader
 	Size     int64     // the expected length, or -1
 	Modified time.Time // zero for the present time
+	// Beside gives the file a number if its name is taken: "scan (2).pdf". It then replaces none.
+	Beside bool
 	// Renew, if set, returns the user's view when the body has ended. Hours may have passed, in which
 	// she has left a group or was removed.
 	Renew func() (*FS, error)
 }
 
-// date returns the operation that gives a file the upload's time, or none.
+// date returns the operation that gives the upload's time to a file that the same Tx has published,
+// or none. A SetAttr would wake the functions that follow attributes a second time.
 func (up *Upload) date(ino fs.Ino) []fs.Op {
 	if up.Modified.IsZero() {
 		return nil
 	}
-	return []fs.Op{&fs.SetAttr{Ino: ino, Set: fs.SetMtime, Mtime: up.Modified.UnixNano()}}
+	return []fs.Op{&fs.Commit{Ino: ino, Mtime: cmp.Or(up.Modified.UnixNano(), 1)}} // 0 would mean none
 }
 
 func (up *Upload) renewed(u *FS) (*FS, error) {
@@ -241,6 +245,10 @@ func (up *Upload) renewed(u *FS) (*FS, error) {
 // visible before the body has ended, and nothing stays after an error of the body. A file that
 // replaces another gets its permissions; see client.Client.InheritRights.
 func (u *FS) Put(ctx context.Context, p string, up Upload, replace bool) error {
+	if up.Beside {
+		return u.putBeside(ctx, p, &up)
+	}
+
 	inPlace, err := u.planPut(ctx, p, up.Size, replace)
 	if err != nil {
 		return err
@@ -251,6 +259,59 @@ func (u *FS) Put(ctx context.Context, p string, up Upload, replace bool) error {
 		}
 		return o.putNew(p, &up, commit, replace)
 	})
+}
+
+// CheckPutBeside is CheckPut for an Upload with Beside.
+func (u *FS) CheckPutBeside(ctx context.Context, p string, size int64) error {
+	_, err := u.planPutBeside(ctx, p, size)
+	return err
+}
+
+// planPutBeside is CheckPutBeside. It also returns the path that the file would get now.
+func (u *FS) planPutBeside(ctx context.Context, p string, size int64) (free string, err error) {
+	err = u.view(ctx, func(o *op) (err error) {
+		free, err = o.freePath(p)
+		return err
+	})
+	if err != nil {
+		return "", err
+	}
+	return free, u.CheckPut(ctx, free, size, false)
+}
+
+func (u *FS) putBeside(ctx context.Context, p string, up *Upload) error {
+	planned, err := u.planPutBeside(ctx, p, up.Size)
+	if err != nil && fs.KindOf(err) != fs.KindExists { // another upload may just have taken that path
+		return err
+	}
+
+	return u.upload(ctx, planned, up, func(o *op, commit *fs.Commit) error {
+		free, err := o.freePath(p)
+		if err == nil {
+			err = o.putNew(free, up, commit, false)
+		}
+		if fs.KindOf(err) == fs.KindExists {
+			return fs.KindConflict
+		}
+		return err
+	})
+}
+
+// freePath returns a path with a variant of its name that is free.
+func (o *op) freePath(p string) (string, error) {
+	if err := o.writable(p, false); err != nil {
+		return "", err
+	}
+	dir, err := o.resolve(path.Dir(p))
+	if fs.KindOf(err) == fs.KindNotFound {
+		return p, nil
+	}
+	if err != nil {
+		return "", err
+	}
+
+	name, err := o.freeName(dir.Ino, path.Base(p))
+	return path.Join(path.Dir(p), name), at(p, err)
 }
 
 func (o *op) putNew(p string, up *Upload, commit *fs.Commit, replace bool) error {
@@ -268,8 +329,8 @@ func (o *op) putInPlace(p string, up *Upload, commit *fs.Commit) error {
 		return err
 	}
 	ops := rewriting(a.Ino, commit)
-	if o.Controls(&a) { // only its owner may set the time of a file
-		ops = append(ops, up.date(a.Ino)...)
+	if o.Controls(&a) && !up.Modified.IsZero() { // only its owner may set the time of a file
+		ops = append(ops, &fs.SetAttr{Ino: a.Ino, Set: fs.SetMtime, Mtime: up.Modified.UnixNano()})
 	}
 	_, err = o.propose(ops...)
 	return at(p, err)
