@@ -33,10 +33,13 @@ type fileData struct {
 	Cut        bool
 	Unreadable error
 
-	Pending      []pendingCall
-	MayWait      bool        // it may be in a queue that is too long to search
-	Provenance   []fileEvent // newest first
+	Results      []fileResult // the most urgent first
+	Move         *fileMove    // nil unless it is Gone
+	Provenance   []fileEvent  // newest first
 	NoProvenance error
+
+	versions    []*fileVersion // newest first
+	hasVersions bool           // even if the user may read none
 }
 
 // A fileEvent is either a version of a file, or a call that it woke.
@@ -44,11 +47,6 @@ type fileEvent struct {
 	at      time.Time
 	Version *fileVersion
 	Call    *fileCall
-}
-
-type fileVersion struct {
-	admin.FileVersion
-	Own bool // the user may see the call that made it
 }
 
 func (r *request) file(at place) (reply, error) {
@@ -74,14 +72,14 @@ func (r *request) file(at place) (reply, error) {
 		d.Writable = writable && r.user.Writer()
 		d.NoProvenance = d.addProvenance(r)
 	}
-	return &page{template: "file", Title: path.Base(at.Path), Section: "files", Live: !at.Past, Data: d}, nil
+	return &page{template: "file", Title: path.Base(d.Present), Section: "files", Live: !at.Past, Data: d}, nil
 }
 
-// missingFile shows the provenance of a deleted file, or a folder that functions wait for.
-// Otherwise it returns notFound.
+// missingFile shows the provenance of a deleted or moved file, or a folder that functions wait
+// for. Otherwise it returns notFound.
 func (r *request) missingFile(p string, notFound error) (reply, error) {
 	d := &fileData{place: placeOf(p, fs.Attr{}), Gone: true}
-	if d.addProvenance(r) == nil && slices.ContainsFunc(d.Provenance, func(e fileEvent) bool { return e.Version != nil }) {
+	if d.addProvenance(r) == nil && (d.newestVersion() != nil || d.Move != nil && d.Move.To != "") {
 		return &page{template: "file", Title: path.Base(p), Section: "files", Live: true, Data: d}, nil
 	}
 	list, err := r.functions()
@@ -118,48 +116,28 @@ func (d *fileData) addPreview(r *request) error {
 	return nil
 }
 
-// addProvenance adds the versions of a file and the calls that it woke, as far as the user may see
-// them.
+// addProvenance adds what has become of a file, its versions and the calls that it woke, as far as
+// the user may see them.
 func (d *fileData) addProvenance(r *request) error {
-	if err := d.addCalls(r); err != nil {
+	defer func() {
+		slices.SortStableFunc(d.Provenance, func(a, b fileEvent) int { return b.at.Compare(a.at) })
+	}()
+	if err := d.addVersions(r); err != nil {
 		return err
 	}
-	list, err := call(r, admin.ListVersions, admin.VersionsRequest{Path: []byte(d.Path), Limit: historyVersions})
-	if err != nil && fs.KindOf(err) != fs.KindNotFound {
-		return err
-	}
-	own, err := r.functions()
-	for _, v := range list {
-		if v.Current {
-			v.Path = d.Path // JSON keeps only UTF-8
-		}
-		if !r.user.Viewer() && r.user.files.CheckRead(r.Context(), v.Path) != nil {
-			continue
-		}
-		x := fileVersion{FileVersion: v}
-		x.Read = slices.DeleteFunc(v.Read[:min(len(v.Read), historyInputs)], func(in admin.Input) bool {
-			return !r.finds(in.Path) || v.MadeBy != nil && in.Path == v.MadeBy.Input
-		})
-		if by := v.MadeBy; by != nil {
-			x.Own = slices.ContainsFunc(own, func(a admin.Activity) bool { return a.Name == by.Trigger })
-			if !r.finds(by.Input) {
-				by.Input = ""
-			}
-		}
-		if born := time.Unix(0, d.Attr.Btime); v.Current && born.After(x.Modified) {
-			x.Modified = born // a restored file has its old mtime
-		}
-		d.Provenance = append(d.Provenance, fileEvent{at: x.Modified, Version: &x})
-	}
-	slices.SortStableFunc(d.Provenance, func(a, b fileEvent) int { return b.at.Compare(a.at) })
-	return err
-}
 
-// finds reports whether the user could learn of a path by browsing.
-func (r *request) finds(p string) bool {
-	if r.user.Viewer() || p == "" {
-		return true
+	var err error
+	readable := r.user.files.CheckRead(r.Context(), d.Path) == nil
+	if readable {
+		err = d.addResults(r, d.Path)
+	} else if d.Gone {
+		err = d.addMove(r)
 	}
-	_, err := r.user.files.Stat(r.Context(), p)
-	return err == nil
+	if v := d.newestVersion(); v != nil {
+		v.Moved = d.Move != nil
+	}
+	if err != nil {
+		return err
+	}
+	return d.addCalls(r, readable)
 }

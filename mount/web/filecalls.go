@@ -1,46 +1,66 @@
 package web
 
 import (
-	"path"
 	"slices"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers"
 )
 
-// Whoever may read a file learns which functions have run on it, and which will. Of another user's
-// function that is its name, the time, the outcome and the written files that the reader may read.
-// The types of this file have no field for anything else.
+// Whoever may read a file learns which functions have run on it. Of another user's function that is
+// its name, the time, the outcome and the written files that the reader may read. A fileCall has no
+// field for anything else.
 
 // A fileCall is a finished attempt of a function on a file.
 type fileCall struct {
 	Time     time.Time
 	Function string
-	Result   string
+	Result   callResult
 	Wrote    []string
 	Own      *admin.Entry // nil for another user's function
 }
 
-// A pendingCall is an event for a file that a function has not finished yet.
-type pendingCall struct {
-	Function string
-	Own      bool
-	Running  bool
+// A callResult is how an attempt has ended, in the words of the states of files.
+type callResult struct{ Label, Tone string }
+
+var callResults = map[string]callResult{
+	triggers.ResultDone:      {"done", "ok"},
+	triggers.ResultFailed:    {"attempt failed", "bad"},
+	triggers.ResultDead:      {"failed", "bad"},
+	triggers.ResultPostponed: {"postponed", ""},
 }
 
-// How many functions are asked for their waiting events, and for how many each.
-const maxQueues, maxQueued = 8, 500
-
-// addCalls adds the finished calls on a file, and the pending ones.
-func (d *fileData) addCalls(r *request) error {
-	readable := r.user.files.CheckRead(r.Context(), d.Path) == nil
-	if readable { // first, so that a call that ends meanwhile is in one of the lists
-		if err := d.addPending(r); err != nil {
-			return err
-		}
+// resultFor returns how an attempt has ended for one of its events.
+func resultFor(e *admin.Entry, id fs.InvocationID) callResult {
+	if slices.ContainsFunc(e.Rejected, func(r triggers.Rejection) bool { return r.Invocation == uint64(id) }) {
+		return callResult{"rejected", "bad"}
 	}
-	q := admin.RecentRequest{Path: []byte(d.Path), Last: historyVersions}
+	if result, known := callResults[e.Result]; known {
+		return result
+	}
+	return callResult{Label: "skipped"}
+}
+
+// invocationFor returns the event of a path in an attempt, which may be that of a batch.
+func invocationFor(e *admin.Entry, p string) fs.InvocationID {
+	if i := slices.Index(e.Paths, p); i >= 0 && i < len(e.Batch) {
+		return fs.InvocationID(e.Batch[i])
+	}
+	return fs.InvocationID(e.Invocation)
+}
+
+// isHousekeeping reports whether an attempt has only followed a change of a file's permissions or
+// time. Programs set those with each copy, so that one upload would show as several calls.
+func isHousekeeping(e *admin.Entry) bool {
+	hasEndedWell := e.Result == triggers.ResultDone && len(e.Rejected) == 0 || e.Result == triggers.ResultDropped
+	return e.Event == fs.EventAttrib.String() && hasEndedWell
+}
+
+// addCalls adds the finished attempts on a path, and those on its file under a former one.
+func (d *fileData) addCalls(r *request, readable bool) error {
+	q := admin.RecentRequest{Path: []byte(d.Path), Last: 2 * historyVersions} // some are housekeeping
 	if !readable {
 		q.Owner = r.user.owner()
 	}
@@ -48,61 +68,43 @@ func (d *fileData) addCalls(r *request) error {
 	if err != nil {
 		return err
 	}
-	for _, e := range recent.Entries {
-		if e.Invocation == 0 {
-			continue
-		}
-		c := &fileCall{Time: e.Time, Function: e.Trigger, Result: e.Result}
-		wasOnThisFile := readable && e.Time.Add(e.Wall).UnixNano() >= d.Attr.Btime
-		if own := r.user.entries([]admin.Entry{e}); len(own) > 0 {
-			c.Own = &own[0]
-			c.Wrote = own[0].Wrote
-		} else if wasOnThisFile {
-			c.Wrote = r.readableResults(&e)
-		} else {
-			continue
-		}
-		d.Provenance = append(d.Provenance, fileEvent{at: e.Time, Call: c})
-	}
-	return nil
-}
 
-// readableResults returns the files that a call has written and that the user may read now.
-func (r *request) readableResults(e *admin.Entry) (paths []string) {
-	for _, p := range e.Wrote {
-		if path.IsAbs(p) && r.user.files.CheckRead(r.Context(), p) == nil {
-			paths = append(paths, p)
-		}
+	seen := map[fs.InvocationID]bool{0: true}
+	entries := slices.DeleteFunc(recent.Entries, func(e admin.Entry) bool { return e.Invocation == 0 || isHousekeeping(&e) })
+	for _, e := range entries[:min(len(entries), historyVersions)] {
+		id := invocationFor(&e, d.Path)
+		seen[id] = true
+		d.addCall(r, &e, id, readable && e.Time.Add(e.Wall).UnixNano() >= d.Attr.Btime)
 	}
-	return paths
-}
 
-// addPending looks for the file in the queues of the functions that watch its folder.
-func (d *fileData) addPending(r *request) error {
-	all, err := r.allFunctions()
-	if err != nil {
-		return err
-	}
-	busy := slices.DeleteFunc(slices.Clone(all), func(a admin.Activity) bool {
-		return a.Backlog == 0 || !watches(&a, path.Dir(d.Path))
-	})
-	d.MayWait = len(busy) > maxQueues
-	for _, a := range busy[:min(len(busy), maxQueues)] {
-		queue, err := call(r, admin.ListWaiting, admin.WaitingRequest{Trigger: a.Name, Limit: maxQueued})
-		if fs.KindOf(err) == fs.KindNotFound { // it has just been removed
+	for i := range d.Results {
+		o := &d.Results[i]
+		if seen[o.Call] {
 			continue
 		}
+		entries, err := r.attemptsOf(o.Function, o.Call)
 		if err != nil {
 			return err
 		}
-		isFull := len(queue.Invocations) == maxQueued || queue.Next != 0
-		events := slices.DeleteFunc(queue.Invocations, func(i admin.Invocation) bool { return i.Event.Path != d.Path })
-		if len(events) == 0 {
-			d.MayWait = d.MayWait || isFull
-			continue
+		for _, e := range entries {
+			d.addCall(r, &e, o.Call, true)
 		}
-		running := slices.ContainsFunc(events, func(i admin.Invocation) bool { return !i.Since.IsZero() })
-		d.Pending = append(d.Pending, pendingCall{a.Name, r.user.owns(a.Owner), running})
 	}
 	return nil
+}
+
+// addCall adds an attempt, if it is of the user's function or on a file that the user may read.
+func (d *fileData) addCall(r *request, e *admin.Entry, id fs.InvocationID, onReadable bool) {
+	c := &fileCall{Time: e.Time, Function: e.Trigger, Result: resultFor(e, id)}
+	if own := r.user.entries([]admin.Entry{*e}); len(own) > 0 {
+		c.Own = &own[0]
+		c.Wrote = own[0].Wrote
+	} else if onReadable {
+		c.Wrote = r.readable(e.Wrote)
+	} else {
+		return
+	}
+
+	c.Wrote = slices.DeleteFunc(c.Wrote, func(p string) bool { return p == d.Path })
+	d.Provenance = append(d.Provenance, fileEvent{at: e.Time, Call: c})
 }

@@ -72,6 +72,7 @@ type fileRow struct {
 	Thumb               string // its URL, relative as Link is
 	Readable, Removable bool
 	Reach               userfs.Reach // empty in the past
+	Outcome             *fileOutcome // the most urgent; nil if there is none
 }
 
 // Link returns the escaped path from the list's folder.

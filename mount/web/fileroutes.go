@@ -9,6 +9,7 @@ var fileRoutes = []route{
 	{"POST /zip/{path...}", reader, downloadZip}, // a selection may be too long for a URL
 	{"GET /trash/{path...}", reader, trash},
 	{"GET /size/{path...}", reader, sizePage},
+	{"GET /attention/{path...}", reader, folderAttention},
 	{"POST /share/{path...}", reader, share},
 	{"POST /upload/{path...}", writer, uploadForm},
 	{"POST /put/{path...}", writer, put},

@@ -16,6 +16,7 @@ var fileUses = map[string]use{
 	"POST /zip/{path...}":        {readOnlyKey, "/zip/home", "item=in", 200},
 	"GET /trash/{path...}":       {readOnlyKey, "/trash/", "", 200},
 	"GET /size/{path...}":        {readOnlyKey, "/size/home", "", 200},
+	"GET /attention/{path...}":   {readOnlyKey, "/attention/home/in", "", 200},
 	"POST /put-folder/{path...}": {narrowKey, "/put-folder/home/empty", "", 204},
 	"POST /move/{path...}":       {narrowKey, "/move/home/in", "item=good", 200},
 	"POST /undelete/{path...}":   {narrowKey, "/undelete/home", "item=gone&deletion=1+2+1", 404},

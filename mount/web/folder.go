@@ -93,11 +93,14 @@ func (r *request) parentAt(p string) (dir parentFolder, err error) {
 type folderData struct {
 	place
 	fileList
-	Editable bool // the user may add to it
-	Watchers []string
+	Editable bool     // the user may add to it
+	Watchers []string // the user's functions
+	Watched  bool     // by any function
 	Teams    []string // to suggest for a new folder
 	Missing  bool     // it does not exist yet
 	HasPast  bool
+
+	Attention attention
 }
 
 func (r *request) folder(at place) (reply, error) {
@@ -126,9 +129,14 @@ func (r *request) folder(at place) (reply, error) {
 		d.HasPast = err == nil
 	}
 	if !at.Past && d.Query == "" {
-		d.Watchers = r.watchers(at.Path)
+		d.Watchers, d.Watched = r.watchers(at.Path), r.isWatched(at.Path)
 	}
 	live := !at.Past && d.Query == "" && !d.Thorough
+	if live && r.memory.folder != nil {
+		d.addStates(r, r.memory.folder)
+	} else if !live && !at.Past && d.Query == "" { // no stream follows it
+		d.addStates(r, new(folderStates))
+	}
 	title := path.Base(at.Path)
 	if at.Path == "/" {
 		title = "Files"
@@ -222,6 +230,12 @@ func (r *request) watchers(dir string) (names []string) {
 		}
 	}
 	return names
+}
+
+// isWatched reports whether any user's function has a rule for a folder.
+func (r *request) isWatched(dir string) bool {
+	list, _ := r.allFunctions() // the folder is worth showing without them
+	return slices.ContainsFunc(list, func(a admin.Activity) bool { return watches(&a, dir) })
 }
 
 // watches reports whether a function has a rule for a folder, or for one above it.

@@ -241,6 +241,15 @@ func callPage(r *request) (reply, error) {
 	return p, err
 }
 
+// TakesFiles reports whether the function has a rule whose files have states.
+func (d *functionData) TakesFiles() bool {
+	return d.Version != "" && slices.ContainsFunc(d.On, func(rule string) bool {
+		events, _, _ := strings.Cut(rule, " ")
+		isForArrivals := func(event string) bool { return event == "arrive" || event == "ready" || event == "every" }
+		return slices.ContainsFunc(strings.Split(events, ","), isForArrivals) && len(globsOf(rule)) > 0
+	})
+}
+
 // Limited reports whether a rate limit holds the function back.
 func (d *functionData) Limited() bool { return time.Now().Before(d.LimitedUntil) }
 

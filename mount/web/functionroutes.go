@@ -4,6 +4,7 @@ var functionRoutes = []route{
 	{"GET /functions", reader, functions},
 	{"GET /functions/{name}", reader, function},
 	{"GET /functions/{name}/log", reader, functionLog},
+	{"GET /functions/{name}/attention", reader, functionAttention},
 	{"GET /functions/{name}/calls/{id}", reader, callPage},
 	{"GET /functions/{name}/source", reader, source},
 	{"POST /functions/{name}/retry", writer, retry},

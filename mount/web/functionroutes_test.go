@@ -4,6 +4,7 @@ var functionUses = map[string]use{
 	"GET /functions":                     {readOnlyKey, "/functions", "", 200},
 	"GET /functions/{name}":              {readOnlyKey, "/functions/mine", "", 200},
 	"GET /functions/{name}/log":          {readOnlyKey, "/functions/mine/log", "", 200},
+	"GET /functions/{name}/attention":    {readOnlyKey, "/functions/mine/attention", "", 200},
 	"GET /functions/{name}/calls/{id}":   {readOnlyKey, "/functions/mine/calls/ID", "", 200},
 	"GET /functions/{name}/source":       {scriptKey, "/functions/mine/source", "", 200},
 	"POST /functions/{name}/retry":       {narrowKey, "/functions/mine/retry?id=999", "", 404},

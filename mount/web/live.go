@@ -65,6 +65,7 @@ func (r *request) stream(rt route) error {
 // follow renders a page again and again, and sends an event for each that differs from the last.
 func (r *request) follow(rt route, updates chan<- []byte) {
 	defer r.survive()
+	r.memory.folder = new(folderStates)
 	seed, last := maphash.MakeSeed(), uint64(0)
 	for {
 		var answer reply

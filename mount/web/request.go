@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -24,6 +25,11 @@ type request struct {
 	signer *user
 	// asked is set if an action has only asked for confirmation, or only checked something.
 	asked bool
+	// memory lasts from one rendering of an event stream to the next.
+	memory struct {
+		folder  *folderStates // nil outside a stream
+		changes map[fs.InvocationID][]admin.PathChange
+	}
 }
 
 // maxForm bounds a form, which may have a script with each byte escaped.

@@ -8,7 +8,8 @@
 //
 // A handler returns a reply: a page, which is a template and its data, or a redirect with a notice.
 // A browser that asks for a page as an event stream gets it again whenever it changes (live.go).
-// All pages work without JavaScript, but then do not follow changes.
+// All pages work without JavaScript, but then do not follow changes. The states of a folder's files
+// are only in its stream (folderstates.go).
 //
 // The status and the list of functions are fetched once for all open pages, and not at all while
 // none is open.

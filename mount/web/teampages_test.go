@@ -134,7 +134,7 @@ func foreignCalls(o *office) {
 	const woke = "Woke the function reporter"
 	o.bob.get("/files/calls/in/good").want(o.t, 200, woke).want(o.t, 200, `href="/files/calls/out/good"`).
 		lacks(o.t, "HIDDEN", "/functions/reporter")
-	o.bob.get("/files/calls/in/bad").want(o.t, 200, ">dead<").lacks(o.t, "HIDDEN", "/functions/reporter")
+	o.bob.get("/files/calls/in/bad").want(o.t, 200, ">failed<").lacks(o.t, "HIDDEN", "/functions/reporter")
 	o.bob.get("/files/calls/in/private").want(o.t, 200, "").lacks(o.t, "reporter")
 	o.ada.get("/files/calls/in/private").want(o.t, 200, woke)
 	o.admin.get("/files/calls/in/bad").want(o.t, 200, "HIDDEN error")
@@ -177,7 +177,7 @@ func pendingCalls(o *office) {
 		return nil
 	})
 	o.ada.get("/files/slow/file").lacks(o.t, "HIDDEN", "/functions/sleeper")
-	o.ada.get("/files/slow/earlier").want(o.t, 200, "").lacks(o.t, "sleeper")
+	o.ada.get("/files/slow/earlier").want(o.t, 200, "It is not known whether").lacks(o.t, "Being processed", "Waiting")
 	o.bob.get("/files/slow/file").want(o.t, 200, "").lacks(o.t, "sleeper")
 	o.admin.post("/functions/sleeper/remove", "confirmed=yes").want(o.t, 303, "")
 }

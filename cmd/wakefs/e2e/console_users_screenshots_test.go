@@ -22,3 +22,10 @@ func TestScreenshotsOfATeam(t *testing.T) {
 	}
 	newTeam(t, func(b *browser, name string) { b.shoot("team-" + name) }).work()
 }
+
+func TestScreenshotsOfOutcomes(t *testing.T) {
+	if err := os.MkdirAll(screenshots, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	findBadFiles(t, func(b *browser, name string) { b.shoot("outcomes-" + name) })
+}

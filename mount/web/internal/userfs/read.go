@@ -23,10 +23,17 @@ func (u *FS) Stat(ctx context.Context, p string) (a fs.Attr, err error) {
 
 // CheckRead returns an error unless p is a regular file that the user may read.
 func (u *FS) CheckRead(ctx context.Context, p string) error {
-	return u.view(ctx, func(o *op) error {
-		_, err := o.readable(p)
+	_, err := u.StatReadable(ctx, p)
+	return err
+}
+
+// StatReadable is like CheckRead, and returns the file's attributes.
+func (u *FS) StatReadable(ctx context.Context, p string) (a fs.Attr, err error) {
+	err = u.view(ctx, func(o *op) (err error) {
+		a, err = o.readable(p)
 		return err
 	})
+	return a, err
 }
 
 // Readlink returns the target of a symbolic link.
