@@ -22,7 +22,7 @@ type folderStates struct {
 	all  tally
 }
 
-// An attention is the line above the rows.
+// An attention is the line beside the title.
 type attention struct {
 	Files    int  // that need a person
 	Counting bool // there may be more
@@ -150,8 +150,9 @@ func (t *tally) countFurther(r *request, dir string) {
 
 	begun, more := time.Now(), true
 	for i := 0; i < stepsAtOnce && more; i++ {
-		var step attentionStep
-		if step, t.err = r.stepThrough(dir, t.after); t.err != nil {
+		step, err := r.stepThrough(dir, t.after)
+		t.err = err
+		if err != nil {
 			t.ended(begun, false, maxIdle)
 			return
 		}

@@ -87,7 +87,8 @@ func functionAttention(r *request) (reply, error) {
 	q := admin.FilesRequest{Trigger: f.Name}
 	err = admin.ListFiles.Each(r.Context(), r.s.o.Node, q, func(report admin.FilesReport) error {
 		for i := range report.Files {
-			if d.Cut = len(d.Files) == attentionPage || examined == maxExamined; d.Cut {
+			if len(d.Files) == attentionPage || examined == maxExamined {
+				d.Cut = true
 				return errPageFull
 			}
 			examined++

@@ -138,7 +138,7 @@ func statesAreForReaders(o *office) {
 
 	o.eve.follow("/files/home/eve").wantStates(o.t, "reject-diary rejected")
 	o.bob.get("/attention/home/eve").want(o.t, 403, "").lacks(o.t, "diary")
-	o.bob.follow("/files/home/eve").lacks(o.t, "diary", "attention")
+	o.bob.follow("/files/home/eve").lacks(o.t, "diary", "/attention")
 
 	// The permissions would let this key read all that is open, but it is valid only for the homes.
 	key := o.logIn(o.addKey(admin.S3Key{Name: "homes", Buckets: []string{"home"}}))
@@ -175,7 +175,8 @@ func attentionOnOtherPages(o *office) {
 	o.write(adaID, "/mail/many/reject-own", "", 0o600)
 	o.settle()
 
-	for _, page := range []string{"/files/mail/many", "/files/mail/many?from=a"} { // sorted, and as if too large
+	// The second page is counted like that of a folder that is too large to sort.
+	for _, page := range []string{"/files/mail/many", "/files/mail/many?from=a"} {
 		o.bob.follow(page).wantStates(o.t, "").want(o.t, 200, ">52 files need attention")
 		o.ada.follow(page).want(o.t, 200, ">53 files need attention")
 	}
