@@ -46,7 +46,7 @@ func (t *txn) ack(op *fs.Ack) error {
 	}
 	s.Done++
 	s.Backlog--
-	if err := t.queue.recordAck(op, &inv, s); err != nil {
+	if err := t.recordAck(op, &inv, s); err != nil {
 		return err
 	}
 	return t.events.noteSuccess(&inv, s.Done)

@@ -13,6 +13,7 @@ import (
 //
 //	waiting                  an arrival is queued, or the expansion of a folder above it
 //	failed                   it has a dead letter, and no later call has handled its content
+//	unknown                  a part of its unit may have changed under other rules
 //	done, rejected, skipped  a record covers its content
 //	unknown                  no rule selects it, and it has changed since its record
 //	skipped                  the function's owner cannot find it
@@ -173,6 +174,9 @@ func (j *judge) outcomeOf(f *audited, in *place, c *candidate) (fs.Outcome, erro
 		o.Event = letter
 	case covered:
 		last.describe(&o)
+		if selected && o.Time < f.rulesChanged {
+			return o, j.doubtUnit(f, c, &o)
+		}
 	case selected && in.moved != nil:
 		o.State = fs.FileFailed
 		o.Event = in.moved
@@ -237,8 +241,39 @@ func (j *judge) judgeUnhandled(f *audited, in *place, n *inode, changed bool, o 
 	return nil
 }
 
+// doubtUnit makes a unit unknown if one of its parts seems to have been written after its record.
+// The record covers only the head, and only times can tell, which are too weak a reason for a run.
+func (j *judge) doubtUnit(f *audited, c *candidate, o *fs.Outcome) error {
+	var p parts
+	if c.n.IsDir() {
+		if err := j.examine(f, c.n, c.path, &p); err != nil {
+			return err
+		}
+	}
+	for _, n := range f.needs {
+		mate, err := Resolve(j.r, f.matePath(n, c.path))
+		if kind := fs.KindOf(err); err != nil && kind != fs.KindNotFound && kind != fs.KindNotDir {
+			return err
+		}
+		p.written = max(p.written, writtenAt(&mate))
+	}
+
+	if p.written >= o.Time+int64(time.Second) {
+		o.State = fs.FileUnknown
+		o.Cause = fs.CauseChanged
+		o.Reason = ""
+	}
+	return nil
+}
+
+// writtenAt estimates when a file got its content. Programs set Mtime, and chmod changes Ctime.
+func writtenAt(a *fs.Attr) int64 { return max(a.Btime, min(a.Mtime, a.Ctime)) }
+
 // parts sums up a file, or the files of a quiet folder.
-type parts struct{ any, writing, unfinished bool }
+type parts struct {
+	any, writing, unfinished bool
+	written                  int64 // the latest writtenAt
+}
 
 // examine adds a file, or the files below a folder that would make it arrive, to p.
 func (j *judge) examine(f *audited, n *inode, path string, p *parts) error {
@@ -259,6 +294,7 @@ func (j *judge) examine(f *audited, n *inode, path string, p *parts) error {
 	}
 
 	p.any = true
+	p.written = max(p.written, writtenAt(&n.Attr))
 	writing, err := Writing(j.r, n.Ino)
 	p.writing = p.writing || writing
 	if err != nil || n.Xattrs == 0 {

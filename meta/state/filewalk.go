@@ -173,6 +173,8 @@ type FolderQuery struct {
 	// Reader, unless it is nil, selects only the files that it may find and read. It also leaves out
 	// that a function cannot see a file.
 	Reader *fs.Cred
+	// Heads adds the files in the same folder that need one of Names as a mate.
+	Heads bool
 }
 
 // OutcomesIn visits what each trigger has made of some files, or quiet folders. r must be a
@@ -219,6 +221,47 @@ func (w *folderWalk) run() error {
 			err = w.report(name, &e)
 		}
 		if err != nil {
+			return err
+		}
+	}
+	if !w.q.Heads {
+		return nil
+	}
+
+	w.functions, w.places = w.withMates()
+	if len(w.functions) == 0 {
+		return nil
+	}
+	return w.eachEntry(dir.Ino, w.reportHead)
+}
+
+// withMates returns the functions that need mates, and their places.
+func (w *folderWalk) withMates() (functions []audited, places []place) {
+	for i := range w.functions {
+		if len(w.functions[i].needs) > 0 {
+			functions = append(functions, w.functions[i])
+			places = append(places, w.places[i])
+		}
+	}
+	return functions, places
+}
+
+// reportHead reports an entry for each function by which it needs one of the query's names.
+func (w *folderWalk) reportHead(name string, e *entry) error {
+	for i := range w.functions {
+		f := &w.functions[i]
+		isNeeded := func(n need) bool {
+			mate := f.matePath(n, below(w.q.Folder, name))
+			return dirOf(mate) == w.q.Folder && baseOf(mate) != name && slices.Contains(w.q.Names, baseOf(mate))
+		}
+		if !slices.ContainsFunc(f.needs, isNeeded) {
+			continue
+		}
+
+		one := *w
+		one.functions = w.functions[i : i+1]
+		one.places = w.places[i : i+1]
+		if err := one.report(name, e); err != nil {
 			return err
 		}
 	}

@@ -19,8 +19,9 @@ type ledger struct {
 	// floor is the first inode number that no mount had reserved at that time. A lower one may have
 	// got a later time of birth from a fast clock. It is 0 if no earlier call can have been missed.
 	floor fs.Ino
-
-	lastRejected uint32 // the hash of a path
+	// rulesChanged is when the function last got other globs, in ns, or 0. The parts of a unit may
+	// have changed without an event until then.
+	rulesChanged int64
 }
 
 // A ledgerID stays the same when its function is renamed.
@@ -45,7 +46,7 @@ func (s *stats) append(b []byte) []byte {
 		b = fs.AppendUint(b, s.id)
 		b = fs.AppendInt(b, s.since)
 		b = fs.AppendUint(b, s.floor)
-		return fs.AppendUint(b, s.lastRejected)
+		return fs.AppendInt(b, s.rulesChanged)
 	})
 }
 
@@ -57,7 +58,7 @@ func (s *stats) decode(d *fs.Decoder) {
 	}
 
 	r := d.Record()
-	s.ledger = ledger{id: ledgerID(r.Uint()), since: r.Int(), floor: fs.Ino(r.Uint()), lastRejected: r.Uint32()}
+	s.ledger = ledger{id: ledgerID(r.Uint()), since: r.Int(), floor: fs.Ino(r.Uint()), rulesChanged: r.Int()}
 	join(d, &r)
 }
 
@@ -113,8 +114,9 @@ func (q *txQueue) renewLedger(old, tr *fs.Trigger) error {
 	isFirst := old == nil || old.Version == ""
 	isAnothers := !isFirst && old.Owner.UID != tr.Owner.UID
 	hasGap := !isFirst && old.Version != tr.Version && leavesNoRecords(old)
-	needsLedger := (isFirst || isAnothers || hasGap) && hasArrivals(tr)
-	if !needsLedger && !isAnothers {
+	hasOtherRules := !isFirst && old.Version != tr.Version && !slices.EqualFunc(old.On, tr.On, selectsTheSame)
+	needsLedger := (isFirst || hasGap) && hasArrivals(tr)
+	if !needsLedger && !isAnothers && !hasOtherRules {
 		return nil
 	}
 
@@ -126,8 +128,17 @@ func (q *txQueue) renewLedger(old, tr *fs.Trigger) error {
 		s.RejectedInARow = 0
 		q.openLedger(s)
 	}
-	q.restartLedger(s)
+	if isFirst || hasGap {
+		q.restartLedger(s)
+	}
+	if hasOtherRules {
+		s.rulesChanged = q.tx.Time
+	}
 	return nil
+}
+
+func selectsTheSame(a, b fs.Match) bool {
+	return slices.Equal(a.Globs, b.Globs) && slices.Equal(a.Not, b.Not) && slices.Equal(a.Needs, b.Needs)
 }
 
 // hasArrivals reports whether a function has a rule whose files have states.
@@ -159,6 +170,9 @@ func (q *txQueue) handOverLedger(from *fs.Trigger, s *stats, heir string) error 
 	if s.id == 0 || next.Done > 0 || leavesNoRecords(from) { // some calls have no record in it
 		next.since = max(next.since, q.tx.Time)
 		next.floor = q.c.NextIno
+	}
+	if !slices.EqualFunc(from.On, to.On, selectsTheSame) {
+		next.rulesChanged = q.tx.Time
 	}
 	next.Rejected += s.Rejected
 	next.RejectedInARow = s.RejectedInARow

@@ -91,17 +91,26 @@ func (w *subscriber) matePath(n need, head string) string {
 	return below(dirOf(head), n.fill(w.stemOf(head), baseOf(head)))
 }
 
-// stemOf is wake.Stem, with the first glob of a rule with ready that matches the path.
+// stemOf is wake.Stem, with the first glob of a rule with ready that matches the path. A head that
+// has been moved out of the rules goes by their first glob.
 func (w *subscriber) stemOf(head string) string {
 	name := baseOf(head)
-	var endings []string
+	var first *glob
+	for first = range w.readyGlobs {
+		break
+	}
+
 	for i := range w.on {
 		p := &w.on[i]
 		at := slices.IndexFunc(p.globs, func(g glob) bool { return g.matches(head) })
 		if p.types&fs.EventReady != 0 && at >= 0 && !anyMatches(p.not, head) {
-			_, endings = p.globs[at].nameParts()
+			first = &p.globs[at]
 			break
 		}
+	}
+	var endings []string
+	if first != nil {
+		_, endings = first.nameParts()
 	}
 
 	stem := name

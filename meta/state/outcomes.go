@@ -1,7 +1,6 @@
 package state
 
 import (
-	"hash/crc32"
 	"slices"
 	"strings"
 	"time"
@@ -128,7 +127,7 @@ func (q *txQueue) record(trigger string, n *inode, next outcome) error {
 	next.ledger = s.id
 	next.time = q.tx.Time / int64(time.Second)
 	if last := list.of(s.id); last != nil {
-		last.update(&next, n)
+		last.update(&next)
 		q.putOutcomes(n.Ino, list)
 		return nil
 	}
@@ -144,36 +143,54 @@ func (q *txQueue) record(trigger string, n *inode, next outcome) error {
 	return nil
 }
 
-// update applies the end of a further arrival of n.
-func (o *outcome) update(next *outcome, n *inode) {
+// update applies the end of a further arrival.
+func (o *outcome) update(next *outcome) {
 	covers := max(o.covers, next.covers)
 	switch {
 	case next.verdict == verdictOwn: // a function's change to its input does not hide its verdict
+		o.time = next.time
 	case next.verdict == verdictUndone:
 		o.undone = true // the rest is valid again after a redo
-	case next.verdict == verdictDropped && !n.IsDir() && o.coversContent(n): // a repetition
 	default:
 		*o = *next
 	}
 	o.covers = covers
 }
 
+// repeated returns the record of an event's file, if the event brings nothing new since that: it is
+// that of a pass or a move, and the content is the same. n may be nil.
+func (q *txQueue) repeated(s *stats, e *fs.Event, n *inode) (*outcome, error) {
+	if n == nil || e.Pass == 0 && e.OldPath == "" {
+		return nil, nil
+	}
+
+	list, err := getOutcomes(q.v, n.Ino)
+	if last := list.of(s.id); last.coversContent(n) {
+		return last, nil
+	}
+	return nil, err
+}
+
 // recordAck records the last call of an invocation, and counts a rejection.
-func (q *txQueue) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
+func (t *txn) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
+	q, e := &t.queue, &inv.Event
 	reason, err := q.rejection(op, inv)
 	if err != nil {
 		return err
 	}
-	q.countRejection(s, &inv.Event, reason != "")
-	if inv.Event.Type != fs.EventArrive {
-		return nil
+	if e.Type != fs.EventArrive {
+		return q.countRejection(s, e, nil, reason != "")
 	}
 
-	n, err := q.fileOf(&inv.Event)
-	if err != nil || n == nil {
+	n, err := t.handledFile(e)
+	if err != nil {
 		return err
 	}
-	o := outcome{call: inv.ID, covers: q.coveredBy(&inv.Event, n), version: op.Version[:min(len(op.Version), versionInBrief)]}
+	if err := q.countRejection(s, e, n, reason != ""); err != nil || n == nil {
+		return err
+	}
+
+	o := outcome{call: inv.ID, covers: q.coveredBy(e, n), version: op.Version[:min(len(op.Version), versionInBrief)]}
 	if reason != "" {
 		o.verdict = verdictRejected
 		o.reason = strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")
@@ -181,10 +198,28 @@ func (q *txQueue) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
 	return q.record(inv.Trigger, n, o)
 }
 
+// handledFile returns the file of an arrival, or the one by which its call has replaced it, as
+// sed -i does. It returns nil if there is neither.
+func (t *txn) handledFile(e *fs.Event) (*inode, error) {
+	n, err := t.queue.fileOf(e)
+	if err != nil || n == nil || n.Nlink > 0 {
+		return n, err
+	}
+
+	next, _, err := t.events.find(e.Path)
+	if err != nil || next == nil || !next.made {
+		return nil, err
+	}
+	return next, nil
+}
+
 // coveredBy returns the version of a file that the call for an event has handled. That is the
 // event's, unless the call has read or written the present content. Anything else would hide a
 // write during the call.
 func (q *txQueue) coveredBy(e *fs.Event, n *inode) fs.Version {
+	if n.Ino != e.Ino {
+		return n.DataVersion
+	}
 	if n.DataVersion <= e.Version {
 		return e.Version
 	}
@@ -217,26 +252,23 @@ func (q *txQueue) rejection(op *fs.Ack, inv *fs.Invocation) (string, error) {
 	return fs.NotProcessed, nil
 }
 
-// countRejection updates a function's counters after a call. A file that is rejected again and
-// again counts once in a row, and only a call for a file's content ends the row.
-func (q *txQueue) countRejection(s *stats, e *fs.Event, rejected bool) {
+// countRejection updates a function's counters after the call for an event of n, which may be nil.
+// Only a call for a file's content ends a row of rejections, and one upload counts once in it.
+func (q *txQueue) countRejection(s *stats, e *fs.Event, n *inode, rejected bool) error {
 	isForContent := e.Type&(fs.EventArrive|fs.EventClose|fs.EventCreate) != 0
 	if !rejected && isForContent && s.RejectedInARow > 0 && q.revised() {
 		s.RejectedInARow = 0
 	}
 	if !rejected || !q.revised() {
-		return
+		return nil
 	}
 
-	if s.id == 0 {
-		q.openLedger(s)
-	}
-	path := crc32.ChecksumIEEE([]byte(e.Path))
-	if s.RejectedInARow == 0 || path != s.lastRejected {
+	last, err := q.repeated(s, e, n)
+	if last == nil || last.verdict != verdictRejected {
 		s.RejectedInARow++
 	}
 	s.Rejected++
-	s.lastRejected = path
+	return err
 }
 
 // dismiss implements fs.SetTrigger.Dismiss.
@@ -253,12 +285,15 @@ func (q *txQueue) dismiss(trigger string) error {
 }
 
 // recordSkip implements fs.Requeue.Skip for one invocation.
-func (q *txQueue) recordSkip(why fs.Skip, inv *fs.Invocation) error {
+func (q *txQueue) recordSkip(why fs.Skip, inv *fs.Invocation, s *stats) error {
 	if why == 0 || inv.Event.Type != fs.EventArrive {
 		return nil
 	}
 	n, err := q.fileOf(&inv.Event)
 	if err != nil {
+		return err
+	}
+	if last, err := q.repeated(s, &inv.Event, n); err != nil || last != nil {
 		return err
 	}
 

@@ -354,21 +354,99 @@ func TestCallForAFailureRejectsOnAnEarlierRelease(t *testing.T) {
 
 func TestRejectionsInARow(t *testing.T) {
 	w := withOutcomes(t)
-	for _, step := range []struct {
-		file, reason     string
-		rejected, inARow uint64
+	want := func(rejected, inARow uint64) {
+		t.Helper()
+		if s := w.statsOf("f"); s.Rejected != rejected || s.RejectedInARow != inARow {
+			t.Fatalf("got %+v, want %d and %d in a row", s, rejected, inARow)
+		}
+	}
+
+	w.deliver("/in/a")
+	w.finish("bad")
+	w.do(w.moveOp("/in/a", "/in/b"))
+	w.finish("bad")
+	want(2, 1) // it is one upload
+
+	w.deliver("/in/b")
+	w.finish("bad")
+	want(3, 2)
+
+	w.deliver("/in/c", "/in/d")
+	w.finish("")
+	w.finish("bad")
+	want(4, 1)
+
+	w.do(&fs.SetTrigger{Name: "f", Dismiss: true})
+	want(4, 0)
+}
+
+func TestReplacementOfTheInputIsDone(t *testing.T) {
+	w := withOutcomes(t)
+	w.deliver("/in/a")
+	in := w.resolve("/in")
+	w.finish("", append(w.newFile(in, "new"), &fs.Rename{Parent: in, Name: "new", NewParent: in, NewName: "a"})...)
+	w.do(&fs.Requeue{IDs: []fs.InvocationID{w.waiting()[0].ID}, Drop: true, Skip: fs.SkipOwnChange})
+	w.wantStates("f", "/in/a:done")
+}
+
+func TestDropOfARepetitionKeepsTheRecord(t *testing.T) {
+	w := withUnits(t, "/in/*.1", "{stem}.2")
+	w.deliver("/in/a.2", "/in/a.1")
+	w.handleAll()
+	drop := func() {
+		w.do(&fs.Requeue{IDs: []fs.InvocationID{w.waiting()[0].ID}, Drop: true, Skip: fs.SkipByPerson})
+	}
+
+	a := w.attr(w.resolve("/in/a.1"))
+	w.do(&fs.Enqueue{Trigger: "f", Event: fs.Event{Type: fs.EventArrive, Path: "/in/a.1", Ino: a.Ino, Version: a.Version, Pass: 1}})
+	drop()
+	w.wantStates("f", "/in/a.1:done")
+
+	w.deliver("/in/a.2")
+	drop()
+	w.wantStates("f", "/in/a.1:skipped(dropped)")
+}
+
+func TestMateLeadsToItsHead(t *testing.T) {
+	w := withUnits(t, "/in/*_1", "{stem}_2")
+	w.place("/out", fs.ModeDir)
+	w.deliver("/in/a_2", "/in/a_1", "/in/b_2", "/in/b_1")
+	w.finish("bad", w.moveOp("/in/a_1", "/out/a_1"), w.moveOp("/in/a_2", "/out/a_2"))
+
+	for mate, want := range map[string]string{"/out/a_2": "/out/a_1:rejected(bad)", "/in/b_2": "/in/b_1:waiting"} {
+		got := ""
+		q := FolderQuery{Folder: dirOf(mate), Names: []string{baseOf(mate)}, Heads: true}
+		w.must(OutcomesIn(w.v, new(QueueIndex), &q, func(o *fs.Outcome) error {
+			got += brief(o)
+			return nil
+		}))
+		if got != want {
+			t.Errorf("%s leads to %q, want %q", mate, got, want)
+		}
+	}
+}
+
+func TestUnitChangedUnderOtherRules(t *testing.T) {
+	for _, tt := range []struct {
+		w    *world
+		late string
+		want string
 	}{
-		{"a", "bad", 1, 1}, {"a", "bad", 2, 1}, {"b", "bad", 3, 2}, {"c", "", 3, 0}, {"b", "bad", 4, 1}, {"", "", 4, 0},
+		{withUnits(t, "/in/*/"), "/in/a/late", "/in/a:unknown(changed) /in/b:done"},
+		{withUnits(t, "/in/*/x.1", "{stem}.2"), "/in/a/x.2", "/in/a/x.1:unknown(changed) /in/b/x.1:done"},
 	} {
-		if step.file == "" {
-			w.do(&fs.SetTrigger{Name: "f", Dismiss: true})
-		} else {
-			w.deliver("/in/" + step.file)
-			w.finish(step.reason)
-		}
-		if s := w.statsOf("f"); s.Rejected != step.rejected || s.RejectedInARow != step.inARow {
-			t.Fatalf("after %+v: %+v", step, s)
-		}
+		w := tt.w
+		w.deliver("/in/a/x.2", "/in/a/x.1", "/in/b/x.2", "/in/b/x.1")
+		w.handleAll()
+		before, err := Triggers(w.v)
+		w.must(err)
+
+		w.now += 10e9
+		w.do(&fs.PutTrigger{Trigger: fs.Trigger{Name: "f", Version: "v2", On: arrivalsAt("/trial/*")}, Source: []byte("x")})
+		w.deliver(tt.late)
+		w.do(&fs.SetAttr{Ino: w.resolve("/in/b/x.2"), Set: fs.SetMode, Mode: 0o600})
+		w.put(before[0])
+		w.wantStates("f", tt.want)
 	}
 }
 

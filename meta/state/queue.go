@@ -185,7 +185,7 @@ func (q *txQueue) requeue(op *fs.Requeue, r *fs.OpResult) error {
 			s.Dead--
 		}
 		if op.Drop {
-			if err := q.recordSkip(op.Skip, &inv); err != nil {
+			if err := q.recordSkip(op.Skip, &inv, s); err != nil {
 				return err
 			}
 			continue

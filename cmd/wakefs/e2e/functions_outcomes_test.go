@@ -113,8 +113,8 @@ func TestRejectionsNeedAPerson(t *testing.T) {
 		}
 	}
 
-	warns(false, "bad", "a", "a", "a", "b")
-	warns(true, "bad", "c")
+	warns(false, "bad", "a", "b")
+	warns(true, "bad", "a")
 	n.says(exitAttention, []string{"status", "--check"}, "sorter has rejected its last 3 files")
 	n.exits(exitOK, "files sorter", "wakefs function dismiss sorter")
 	warns(false, "good", "d")

@@ -195,6 +195,7 @@ func TestWatchDeadLetters(t *testing.T) {
 	n.shows("watch dead w", `arrive "/a.txt"  1 attempt`, "exit status 9")
 	n.shows("function dead", "watch:w", "wakefs watch retry w")
 	n.exits(exitAttention, "files watch:w --check", "failed    /a.txt", "wakefs watch retry w ")
+	n.exits(exitOK, "why /a.txt", "watch:w  failed")
 	var letters []struct{ ID uint64 }
 	if err := json.Unmarshal([]byte(n.ok("watch", "dead", "w", "--json")), &letters); err != nil || len(letters) != 2 {
 		t.Fatalf("the dead letters are %v: %v", letters, err)

@@ -96,6 +96,9 @@ type (
 		Names [][]byte `json:"names,omitempty"`
 		// Reader selects only the files that this user may find and read.
 		Reader *fs.Cred `json:"reader,omitempty"`
+		// Related adds the outcomes of durable watches, and those of the files in the folder that
+		// need one of Names as a mate.
+		Related bool `json:"related,omitempty"`
 	}
 	// FolderOutcomes is the response to "trigger.folder".
 	FolderOutcomes struct {

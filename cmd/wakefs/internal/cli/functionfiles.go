@@ -228,7 +228,8 @@ const watchPrefix = "watch:"
 func nextStep(o *admin.Outcome) string {
 	event := strconv.FormatUint(uint64(o.Invocation), 10)
 	retry := commandLine("function", "retry", o.Function, event)
-	if watch, isWatch := strings.CutPrefix(o.Function, watchPrefix); isWatch {
+	watch, isWatch := strings.CutPrefix(o.Function, watchPrefix)
+	if isWatch {
 		retry = commandLine("watch", "retry", watch, event)
 	}
 
@@ -241,7 +242,8 @@ func nextStep(o *admin.Outcome) string {
 		return "correct the cause, and then: " + retry
 	case o.State == fs.FileMissing:
 		return "to run it: " + commandLine("function", "run", o.Function, "--missing")
-	case o.State == fs.FileUnknown && o.Cause == "", o.Cause == fs.CauseDropped, o.Cause == fs.CauseUndone:
+	case isWatch:
+	case o.State == fs.FileUnknown, o.Cause == fs.CauseDropped, o.Cause == fs.CauseUndone:
 		glob := script.LiteralGlob(o.ExactPath())
 		if o.Folder {
 			glob += "/"

@@ -119,25 +119,38 @@ func newInquiry(ctx context.Context, name string) (*inquiry, error) {
 func (i *inquiry) readRecords(ctx context.Context) error {
 	i.records = map[string]admin.Outcome{}
 	byPath := map[string][]admin.Outcome{}
+	paths := []string{i.path}
 	for k := range i.functions {
-		f := &i.functions[k]
-		p := i.about(f).path
+		paths = append(paths, i.about(&i.functions[k]).path)
+	}
+	for _, p := range paths {
 		if _, asked := byPath[p]; !asked {
-			q := admin.FolderRequest{Folder: []byte(path.Dir(p)), Names: [][]byte{[]byte(path.Base(p))}}
+			q := admin.FolderRequest{Folder: []byte(path.Dir(p)), Names: [][]byte{[]byte(path.Base(p))}, Related: true}
 			found, err := call(ctx, admin.ShowFolder, q)
 			if err != nil && fs.KindOf(err) != fs.KindUnsupported { // a leader of release 0.8.0
 				return err
 			}
 			byPath[p] = found.Files
 		}
+	}
 
-		for _, o := range byPath[p] {
-			if o.Function == f.Name {
-				i.records[f.Name] = o
-			}
+	for _, o := range byPath[i.path] {
+		if strings.HasPrefix(o.Function, watchPrefix) && !slices.ContainsFunc(i.functions, isNamed(o.Function)) {
+			i.functions = append(i.functions, admin.Function{Name: o.Function})
+		}
+	}
+	for k := range i.functions {
+		f := &i.functions[k]
+		found := byPath[i.about(f).path] // the file's own come first
+		if at := slices.IndexFunc(found, func(o admin.Outcome) bool { return o.Function == f.Name }); at >= 0 {
+			i.records[f.Name] = found[at]
 		}
 	}
 	return nil
+}
+
+func isNamed(name string) func(admin.Function) bool {
+	return func(f admin.Function) bool { return f.Name == name }
 }
 
 // about returns the inquiry for one function. That is about the folder of the file, if the function
@@ -207,6 +220,10 @@ func (i *inquiry) outcomes() (list []outcome) {
 		covers, excluded := i.covered(f)
 		record, hasRecord := i.records[f.Name]
 		switch inv := i.waitingForIt(f); {
+		case hasRecord && record.ExactPath() != i.path:
+			out := i.recordedOutcome(f, &record)
+			out.Reason = fmt.Sprintf("as a mate of %s: %s", readable(record.ExactPath()), out.Reason)
+			list = append(list, out)
 		case hasRecord:
 			list = append(list, i.recordedOutcome(f, &record))
 		case covers:

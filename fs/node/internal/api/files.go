@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"io"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
@@ -135,7 +134,7 @@ const maxFolderOutcomes = 8 * admin.MaxFolderNames
 
 // folder serves "trigger.folder".
 func (h *fileHandlers) folder(ctx context.Context, q admin.FolderRequest) (r admin.FolderOutcomes, err error) {
-	query := meta.FolderQuery{Folder: string(q.Folder), Reader: q.Reader}
+	query := meta.FolderQuery{Folder: string(q.Folder), Reader: q.Reader, Heads: q.Related}
 	if !path.IsAbs(query.Folder) || path.Clean(query.Folder) != query.Folder || len(q.Names) > admin.MaxFolderNames {
 		return r, fs.Errorf("files", fs.KindInvalid, query.Folder, "expected a clean, absolute path, and at most %d names",
 			admin.MaxFolderNames)
@@ -144,7 +143,7 @@ func (h *fileHandlers) folder(ctx context.Context, q admin.FolderRequest) (r adm
 		query.Names = append(query.Names, string(name))
 	}
 
-	functions, err := h.allLive(ctx)
+	functions, err := h.allLive(ctx, q.Related)
 	if err != nil || len(functions) == 0 {
 		return r, err
 	}
@@ -153,7 +152,7 @@ func (h *fileHandlers) folder(ctx context.Context, q admin.FolderRequest) (r adm
 	var lastNeedy, lastWaiting string
 	err = h.meta.OutcomesIn(ctx, &query, func(o *fs.Outcome) error {
 		f := functions[o.Trigger]
-		if f == nil { // a watch
+		if f == nil {
 			return nil
 		}
 		f.complete(o)
@@ -179,15 +178,20 @@ func (h *fileHandlers) folder(ctx context.Context, q admin.FolderRequest) (r adm
 	return r, err
 }
 
-// allLive returns the functions that have a live version, by name.
-func (h *fileHandlers) allLive(ctx context.Context) (map[string]*live, error) {
-	list, err := h.triggers.functions(ctx)
+// allLive returns the functions that have a live version by name, and perhaps the durable watches.
+func (h *fileHandlers) allLive(ctx context.Context, withWatches bool) (map[string]*live, error) {
+	list, err := h.triggers.session.Triggers(ctx)
 	if err != nil {
 		return nil, err
 	}
 
 	byName := make(map[string]*live)
-	for _, t := range slices.DeleteFunc(list, func(t fs.Trigger) bool { return t.Version == "" }) {
+	for _, t := range list {
+		_, isDurable := triggers.NamedWatch(&t)
+		isWatch := triggers.IsWatch(t.Name) && t.Source == 0
+		if t.Version == "" || isWatch && !(isDurable && withWatches) {
+			continue
+		}
 		if byName[t.Name], err = h.liveOf(ctx, &t); err != nil {
 			return nil, err
 		}
