@@ -45,6 +45,9 @@ func (r *request) function(version string) (admin.FunctionDetail, error) {
 		f, err = call(r, admin.ShowFunction, q)
 	}
 	f.Unrunnable = r.user.unrunnable(f.Unrunnable)
+	for i := range f.Problems {
+		f.Problems[i].Text = r.user.withoutHidden(f.Problems[i].Text)
+	}
 	return f, err
 }
 

@@ -33,6 +33,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return errors.New("OWNERS error")
 	case strings.HasPrefix(e.Name, "reject"):
 		return c.Reject(e, "<b>no number</b> in "+e.Name)
+	case strings.HasPrefix(e.Name, "ask"):
+		return c.SetProblem("login", "the <b>key</b> has expired")
 	case strings.HasPrefix(e.Name, "move"):
 		if err := c.Rename(e.Path, "/mail/done/"+e.Name); err != nil {
 			return err
@@ -59,7 +61,7 @@ func TestOutcomes(t *testing.T) {
 
 	for _, part := range []func(*office){
 		statesOfRows, statesAreForReaders, attentionOnOtherPages, oneUploadOneCall, movedFiles, keepBoth,
-		outcomesWithoutHistory,
+		outcomesWithoutHistory, functionAsksForAPerson,
 	} {
 		part(o)
 	}
@@ -112,6 +114,16 @@ func statesOfRows(o *office) {
 	}
 	o.admin.get("/functions/sorter").want(o.t, 200, `href="/functions/sorter/attention"`)
 	o.bob.get("/functions/sorter/attention").want(o.t, 404, "")
+}
+
+func functionAsksForAPerson(o *office) {
+	o.ada.put("/mail/in/ask", 204)
+	o.settle()
+	o.refresh()
+
+	o.admin.get("/").want(o.t, 200, "needs a person. Its page says why.")
+	o.admin.get("/functions/sorter").want(o.t, 200, "the &lt;b&gt;key&lt;/b&gt; has expired")
+	o.bob.get("/").lacks(o.t, "needs a person", "expired")
 }
 
 func statesAreForReaders(o *office) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/web/internal/picture"
 )
@@ -126,7 +127,8 @@ func (d *overviewData) addFunctions(r *request) error {
 
 // troubled reports whether a function needs a person.
 func troubled(a *admin.Activity) bool {
-	return a.Dead > 0 || a.Refused || a.Unrunnable != "" && a.Backlog > 0
+	isStuck := a.Unrunnable != "" && a.Backlog > 0
+	return a.Dead > 0 || a.Refused || isStuck || a.Asks || a.RejectedInARow >= fs.RejectionsToAlarm
 }
 
 // recent returns the newest entries of the user's functions that are in the leader's memory.

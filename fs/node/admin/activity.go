@@ -21,6 +21,9 @@ type (
 		Dead       uint64   `json:"dead,omitempty"`
 		Refused    bool     `json:"refused,omitempty"` // the latest save was
 		Unrunnable string   `json:"unrunnable,omitempty"`
+		// Asks says that it has asked for a person; see Function.Problems.
+		Asks           bool   `json:"asks,omitempty"`
+		RejectedInARow uint64 `json:"rejected_in_a_row,omitempty"`
 		// Calls and Failed count the attempts of the last hour.
 		Calls   uint64    `json:"calls,omitempty"`
 		Failed  uint64    `json:"failed,omitempty"`

@@ -26,7 +26,13 @@ func (h *triggerHandlers) triggerActivity(ctx context.Context, _ struct{}) ([]ad
 		rows[i] = admin.Activity{
 			Name: t.Name, State: functionState(t), Owner: t.Owner.UID, On: triggers.RuleTexts(t), Backlog: t.Stats.Backlog + h.unqueued(ctx, t.Name),
 			Dead: t.Stats.Dead, Refused: triggers.Refusal(t) != "", Unrunnable: h.unrunnable(t.Name),
+			RejectedInARow: t.Stats.RejectedInARow,
 		}
+		problems, err := triggers.Problems(ctx, h.session, t)
+		if err != nil {
+			return nil, err
+		}
+		rows[i].Asks = len(problems) > 0
 		h.activity.Fill(&rows[i], now)
 	}
 	return rows, err
