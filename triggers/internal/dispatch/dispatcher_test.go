@@ -339,7 +339,7 @@ func TestPoisonEventEndsAlone(t *testing.T) {
 func TestBacklogDoesNotStarveOthers(t *testing.T) {
 	testkit.Slow(t)
 	c := newCluster(t)
-	c.deploy("big", "//wake:every @yearly\n//wake:concurrency 100\n//wake:order none\n"+handle)
+	c.deploy("big", "//wake:on arrive /x\n//wake:concurrency 100\n//wake:order none\n"+handle)
 	c.deploy("small", "//wake:on arrive /in/**\n"+handle)
 	const backlog = 100_000
 	for range backlog / 500 {
