@@ -1,6 +1,13 @@
 package wake
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+
+	"github.com/wakefs/wakefs/triggers/wake/internal/tabular"
+)
 
 // MaxReason is how many bytes of a reason [Context.Reject] keeps.
 const MaxReason = 200
@@ -36,4 +43,25 @@ func (c *Context) Reject(e Event, reason string) error {
 		return fmt.Errorf("reject: %w", ErrNotSupported)
 	}
 	return rejecter.Reject(e, reason)
+}
+
+// ReasonOf returns what an error of this package says to the sender of a file, for
+// [Context.Reject]. It leaves out the path, and advice about options that only the function's owner
+// can follow.
+func ReasonOf(err error) string {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+		err = pathErr.Err
+	}
+
+	text := strings.TrimPrefix(err.Error(), ErrFormat.Error()+": ")
+	if first, _, _ := strings.Cut(text, " "); strings.HasSuffix(first, ":") { // such as "zip:"
+		text = err.Error()
+	}
+
+	if at := strings.Index(text, tabular.WhereToSet); at >= 0 {
+		if clause := strings.LastIndex(text[:at], "; "); clause > 0 {
+			return text[:clause]
+		}
+	}
+	return text
 }

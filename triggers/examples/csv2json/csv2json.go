@@ -72,7 +72,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 			stale = nil
 		}
 		return errors.Join(stale, c.WriteFileFrom(out+".error", []byte(err.Error()+"\n"), e.Path),
-			c.Reject(e, reasonOf(err)))
+			c.Reject(e, wake.ReasonOf(err)))
 	}
 	if err != nil {
 		return err
@@ -140,13 +140,4 @@ func sheetOf(c *wake.Context, name string) (string, error) {
 		return filled[0], nil
 	}
 	return "", fmt.Errorf("%w: %s has the sheets %q; set the function's parameter Sheet to one", wake.ErrFormat, name, filled)
-}
-
-// reasonOf returns what is wrong with a file, without its path.
-func reasonOf(err error) string {
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
-		return pathErr.Err.Error()
-	}
-	return err.Error()
 }

@@ -17,7 +17,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"math"
 	"path"
 	"slices"
@@ -80,7 +79,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if errors.Is(err, wake.ErrFormat) {
 		// A retry would not help. Leave the reason where the sender expects the result.
 		return errors.Join(c.RemoveAll(out), c.WriteFileFrom(out+".error", []byte(err.Error()+"\n"), e.Path),
-			c.Reject(e, reasonOf(err)))
+			c.Reject(e, wake.ReasonOf(err)))
 	}
 	if err != nil {
 		return err
@@ -256,13 +255,4 @@ func (f format) givesBack(cell string) bool {
 		text += ".0"
 	}
 	return text == cell
-}
-
-// reasonOf returns what is wrong with a file, without its path.
-func reasonOf(err error) string {
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
-		return pathErr.Err.Error()
-	}
-	return err.Error()
 }

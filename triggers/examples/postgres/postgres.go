@@ -24,7 +24,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"slices"
 	"strings"
@@ -99,7 +98,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	columns, rows, err := readRows(c, e.Path)
 	if errors.Is(err, wake.ErrFormat) {
 		c.Log(err)
-		return c.Reject(e, reasonOf(err))
+		return c.Reject(e, wake.ReasonOf(err))
 	}
 	if err != nil || len(rows) == 0 {
 		return err
@@ -181,13 +180,4 @@ func quote(names []string, separator string) string {
 		quoted[i] = `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
 	}
 	return strings.Join(quoted, separator)
-}
-
-// reasonOf returns what is wrong with a file, without its path.
-func reasonOf(err error) string {
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
-		return pathErr.Err.Error()
-	}
-	return err.Error()
 }

@@ -18,7 +18,6 @@ package pystats
 
 import (
 	"errors"
-	"io/fs"
 	"path"
 	"strings"
 
@@ -76,7 +75,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	switch {
 	case errors.Is(err, wake.ErrFormat):
 		c.Log(err)
-		return errors.Join(c.RemoveAll(rows), c.RemoveAll(out), c.Reject(e, reasonOf(err)))
+		return errors.Join(c.RemoveAll(rows), c.RemoveAll(out), c.Reject(e, wake.ReasonOf(err)))
 	case err != nil:
 		return err
 	}
@@ -99,13 +98,4 @@ func Handle(c *wake.Context, e wake.Event) error {
 
 func resultsOf(source string) ([]string, error) {
 	return []string{path.Join(Out, strings.TrimPrefix(source, In)+".json")}, nil
-}
-
-// reasonOf returns what is wrong with a file, without its path.
-func reasonOf(err error) string {
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
-		return pathErr.Err.Error()
-	}
-	return err.Error()
 }

@@ -60,7 +60,7 @@ func Handle(c *wake.Context, e wake.Event) error {
 	case errors.Is(err, wake.ErrFormat), errors.Is(err, wake.ErrImageTooLarge):
 		// A retry would not help. Leave the reason in place of the thumbnail.
 		return errors.Join(c.RemoveAll(thumb), c.WriteFileFrom(reason, []byte(err.Error()+"\n"), e.Path),
-			c.SetXattr(reason, photoAttr, []byte(e.Name)), c.Reject(e, reasonOf(err)))
+			c.SetXattr(reason, photoAttr, []byte(e.Name)), c.Reject(e, wake.ReasonOf(err)))
 	}
 	return err
 }
@@ -93,13 +93,4 @@ func resultsOf(photo string) ([]string, error) {
 		return nil, nil
 	}
 	return []string{thumb, reason}, nil
-}
-
-// reasonOf returns what is wrong with a file, without its path.
-func reasonOf(err error) string {
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
-		return pathErr.Err.Error()
-	}
-	return err.Error()
 }

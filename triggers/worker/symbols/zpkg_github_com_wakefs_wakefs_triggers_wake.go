@@ -48,6 +48,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"MaxProblems":      reflect.ValueOf(constant.MakeFromLiteral("500", token.INT, 0)),
 		"MaxReason":        reflect.ValueOf(constant.MakeFromLiteral("200", token.INT, 0)),
 		"Permanent":        reflect.ValueOf(wake.Permanent),
+		"ReasonOf":         reflect.ValueOf(wake.ReasonOf),
 		"Remove":           reflect.ValueOf(wake.Remove),
 		"Rename":           reflect.ValueOf(wake.Rename),
 		"RetryAfter":       reflect.ValueOf(wake.RetryAfter),

@@ -40,8 +40,11 @@ type Layout struct {
 // Set completes an error with the advice to set an option. The samples have parameters with the
 // names of the options.
 func Set(option string, args ...any) string {
-	return "set " + fmt.Sprintf(option, args...) + " (in wake.TableOptions, or as the function's parameter)"
+	return "set " + fmt.Sprintf(option, args...) + WhereToSet
 }
+
+// WhereToSet ends the text of Set.
+const WhereToSet = " (in wake.TableOptions, or as the function's parameter)"
 
 // Find returns the layout of a worksheet, given its first rows that are not empty, from h.Line on.
 func Find(rows []Row, h Hints) (Layout, error) {
