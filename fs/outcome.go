@@ -51,6 +51,7 @@ type Outcome struct {
 	Attr    Attr
 	State   FileState
 	Cause   StateCause // may be empty
+	Outside bool       // no rule selects its path, so a new content there gets no call
 
 	// Event is the invocation by which the file waits or has failed, or nil.
 	Event *Invocation

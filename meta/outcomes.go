@@ -32,3 +32,13 @@ func (n *Node) OutcomesIn(ctx context.Context, q *FolderQuery, visit func(*fs.Ou
 
 	return n.scanState(ctx, func(r kv.Reader) error { return state.OutcomesIn(r, &n.queued.index, q, visit) })
 }
+
+// AsideOf returns where the rejected files of a folder have gone; see state.AsideOf. Further
+// errors: KindNotLeader, KindUnavailable.
+func (n *Node) AsideOf(ctx context.Context, folder string) (list []string, err error) {
+	err = n.scanState(ctx, func(r kv.Reader) error {
+		list, err = state.AsideOf(r, folder)
+		return err
+	})
+	return list, err
+}

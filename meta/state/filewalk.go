@@ -340,3 +340,37 @@ func (w *folderWalk) report(name string, e *entry) error {
 	}
 	return nil
 }
+
+// AsideOf returns the other folders into which the triggers that watch a folder have lately moved
+// rejected files, sorted.
+func AsideOf(r kv.Reader, folder string) (list []string, err error) {
+	functions, err := auditedFunctions(r, hasArrivals)
+	if err != nil {
+		return nil, err
+	}
+
+	for i := range functions {
+		f := &functions[i]
+		for _, dir := range f.aside {
+			if dir == 0 || !f.watchesFolder(folder) {
+				break
+			}
+			p, err := Path(r, dir)
+			if err != nil && fs.KindOf(err) != fs.KindNotFound {
+				return nil, err
+			}
+			if err == nil && p != folder {
+				list = append(list, p)
+			}
+		}
+	}
+	slices.Sort(list)
+	return slices.Compact(list), nil
+}
+
+// watchesFolder reports whether a folder is that of one of the trigger's globs, or lies below it.
+func (w *subscriber) watchesFolder(dir string) bool {
+	return slices.ContainsFunc(w.on, func(p pattern) bool {
+		return slices.ContainsFunc(p.globs, func(g glob) bool { return isBelow(dir, g.dir) })
+	})
+}

@@ -22,6 +22,8 @@ type ledger struct {
 	// rulesChanged is when the function last got other globs, in ns, or 0. The parts of a unit may
 	// have changed without an event until then.
 	rulesChanged int64
+	// aside has the last directories into which calls have moved rejected files, newest first.
+	aside [4]fs.Ino
 }
 
 // A ledgerID stays the same when its function is renamed.
@@ -46,7 +48,11 @@ func (s *stats) append(b []byte) []byte {
 		b = fs.AppendUint(b, s.id)
 		b = fs.AppendInt(b, s.since)
 		b = fs.AppendUint(b, s.floor)
-		return fs.AppendInt(b, s.rulesChanged)
+		b = fs.AppendInt(b, s.rulesChanged)
+		for i := 0; i < len(s.aside) && s.aside[i] != 0; i++ {
+			b = fs.AppendUint(b, s.aside[i])
+		}
+		return b
 	})
 }
 
@@ -59,7 +65,20 @@ func (s *stats) decode(d *fs.Decoder) {
 
 	r := d.Record()
 	s.ledger = ledger{id: ledgerID(r.Uint()), since: r.Int(), floor: fs.Ino(r.Uint()), rulesChanged: r.Int()}
+	for i := range s.aside {
+		s.aside[i] = fs.Ino(r.Uint())
+	}
 	join(d, &r)
+}
+
+// noteAside puts a directory first among those with rejected files.
+func (l *ledger) noteAside(dir fs.Ino) {
+	at := slices.Index(l.aside[:], dir)
+	if at < 0 {
+		at = len(l.aside) - 1
+	}
+	copy(l.aside[1:at+1], l.aside[:at])
+	l.aside[0] = dir
 }
 
 // ledgerBits keeps the records small. Only the IDs of functions that share a file must differ.

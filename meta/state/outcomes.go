@@ -195,7 +195,15 @@ func (t *txn) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
 		o.verdict = verdictRejected
 		o.reason = strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")
 	}
-	return q.record(inv.Trigger, n, o)
+	if err := q.record(inv.Trigger, n, o); err != nil || reason == "" || s.id == 0 {
+		return err
+	}
+
+	now, err := t.path(n)
+	if now != "" && dirOf(now) != dirOf(e.Path) {
+		s.noteAside(n.Parent)
+	}
+	return err
 }
 
 // handledFile returns the file of an arrival, or the one by which its call has replaced it, as

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"maps"
 	"path"
 	"slices"
@@ -18,14 +19,35 @@ const maxIdleWaiting, maxIdle = 2 * time.Second, 8 * time.Second
 
 // folderStates is what a stream knows about the files of its folder.
 type folderStates struct {
-	rows rowStates
-	all  tally
+	rows  rowStates
+	all   tally
+	aside asideStates
+}
+
+// asideStates are the result of the last query about the files that were moved aside.
+type asideStates struct {
+	pace
+	folders []asideFolder
+	version fs.Version // of the page's folder, which changes with each move
+	err     error
+}
+
+func (s *asideStates) update(r *request, d *folderData) {
+	if !d.Watched || !s.ready(s.version != d.Attr.Version) {
+		return
+	}
+
+	begun := time.Now()
+	folders, err := r.asideOf(d.Path)
+	s.ended(begun, !slices.Equal(folders, s.folders), maxIdle)
+	s.folders, s.version, s.err = folders, d.Attr.Version, err
 }
 
 // An attention is the line beside the title.
 type attention struct {
 	Files    int  // that need a person
 	Counting bool // there may be more
+	Aside    []asideFolder
 	Err      error
 }
 
@@ -48,7 +70,9 @@ func (d *folderData) addStates(r *request, s *folderStates) {
 			d.Attention.Files++
 		}
 	}
-	d.Attention.Err = unlessUnsupported(s.rows.err)
+	s.aside.update(r, d)
+	d.Attention.Aside = s.aside.folders
+	d.Attention.Err = cmp.Or(unlessUnsupported(s.rows.err), s.aside.err)
 
 	isAllOnPage := !d.Unsorted && len(d.Rows) == d.Sum.Entries()
 	switch {
@@ -61,7 +85,7 @@ func (d *folderData) addStates(r *request, s *folderStates) {
 		d.Attention.Counting = !s.all.complete
 	}
 	d.Attention.Files = max(d.Attention.Files, s.all.files, s.all.soFar)
-	d.Attention.Err = unlessUnsupported(s.all.err)
+	d.Attention.Err = cmp.Or(d.Attention.Err, unlessUnsupported(s.all.err))
 }
 
 // A stamp changes when a file's outcome stops being valid, or the right to read it may have.

@@ -27,6 +27,7 @@ var errNoStates = refusal{
 type attentionData struct {
 	Folder, Function string // one of them is set
 	Files            []fileOutcome
+	Aside            []asideFolder
 	Next             string // the URL of a folder's next page
 	Cut              bool   // a function has more of them
 }
@@ -71,7 +72,10 @@ func folderAttention(r *request) (reply, error) {
 		d.Files = d.Files[:attentionPage]
 		d.Next = "?after=" + url.QueryEscape(path.Base(d.Files[attentionPage-1].Path))
 	}
-	return d.page("files", nil)
+
+	var err error
+	d.Aside, err = r.asideOf(d.Folder)
+	return d.page("files", err)
 }
 
 var errPageFull = errors.New("the page is full")

@@ -75,6 +75,9 @@ func wordsFor(o *admin.Outcome, own bool) outcomeWords {
 		w.Label, w.Lead = "result", "Written by"
 	case o.Unfinished || o.Cause == fs.CauseUnfinished:
 		w.Note, w.Advice = causeNotes[fs.CauseUnfinished], "Upload it again."
+	case o.State == fs.FileRejected && o.Outside:
+		w.Advice = "Upload a corrected file to the folder that this one came from, and delete this one. " +
+			"A new version in this folder is not processed."
 	case o.State == fs.FileFailed && own:
 		w.Advice = "You can try it again on the function's page."
 	}
@@ -116,13 +119,35 @@ func (u *user) describe(from *admin.Outcome, own bool) fileOutcome {
 	return o
 }
 
-// askFolder asks about those of the names that the user may read, or about the whole folder. The
-// caller must have checked a key's grant. A leader of release 0.8.0 knows no outcomes.
-func (r *request) askFolder(dir string, names []string) (admin.FolderOutcomes, error) {
+func (r *request) folderRequest(dir string) admin.FolderRequest {
 	q := admin.FolderRequest{Folder: []byte(dir)}
 	if !r.user.Viewer() {
 		q.Reader = &r.user.files.Cred
 	}
+	return q
+}
+
+// An asideFolder has rejected files that a function has moved out of the folder of a page.
+type asideFolder struct {
+	Path  string
+	Files int
+}
+
+// asideOf returns those that the user finds, and in which she may read such files.
+func (r *request) asideOf(dir string) (list []asideFolder, err error) {
+	found, err := call(r, admin.ListAside, r.folderRequest(dir))
+	for _, f := range found {
+		if p := string(f.Folder); r.finds(p) {
+			list = append(list, asideFolder{p, f.NeedPerson})
+		}
+	}
+	return list, unlessUnsupported(err)
+}
+
+// askFolder asks about those of the names that the user may read, or about the whole folder. The
+// caller must have checked a key's grant. A leader of release 0.8.0 knows no outcomes.
+func (r *request) askFolder(dir string, names []string) (admin.FolderOutcomes, error) {
+	q := r.folderRequest(dir)
 	for _, name := range names {
 		q.Names = append(q.Names, []byte(name))
 	}

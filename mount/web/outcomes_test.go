@@ -33,6 +33,8 @@ func Handle(c *wake.Context, e wake.Event) error {
 		return errors.New("OWNERS error")
 	case strings.HasPrefix(e.Name, "reject"):
 		return c.Reject(e, "<b>no number</b> in "+e.Name)
+	case strings.HasPrefix(e.Name, "aside"):
+		return errors.Join(c.Rename(e.Path, "/mail/failed/"+e.Name), c.Reject(e, "no stamp"))
 	case strings.HasPrefix(e.Name, "ask"):
 		return c.SetProblem("login", "the <b>key</b> has expired")
 	case strings.HasPrefix(e.Name, "move"):
@@ -50,7 +52,7 @@ func TestOutcomes(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
 	o := newOffice(t)
-	for _, dir := range []string{"in", "many", "done", "out"} {
+	for _, dir := range []string{"in", "many", "done", "failed", "out"} {
 		o.folderOf(0, "/mail/"+dir, 0o777)
 	}
 	o.folderOf(0, "/mail/vault", 0o700)
@@ -61,7 +63,7 @@ func TestOutcomes(t *testing.T) {
 
 	for _, part := range []func(*office){
 		statesOfRows, statesAreForReaders, attentionOnOtherPages, oneUploadOneCall, movedFiles, keepBoth,
-		outcomesWithoutHistory, functionAsksForAPerson,
+		outcomesWithoutHistory, functionAsksForAPerson, filesMovedAside,
 	} {
 		part(o)
 	}
@@ -116,12 +118,25 @@ func statesOfRows(o *office) {
 	o.bob.get("/functions/sorter/attention").want(o.t, 404, "")
 }
 
+func filesMovedAside(o *office) {
+	const link = `href="/attention/mail/failed">`
+	o.write(adaID, "/mail/in/aside-own", "", 0o600)
+	o.settle()
+	o.bob.follow("/files/mail/in").lacks(o.t, "/mail/failed")
+
+	o.write(adaID, "/mail/in/aside", "", 0o644)
+	o.settle()
+	o.bob.follow("/files/mail/in").want(o.t, 200, link+"1 file in")
+	o.ada.get("/attention/mail/in").want(o.t, 200, link+"2 files in")
+	o.bob.get("/files/mail/failed/aside").want(o.t, 200, "the folder that this one came from")
+}
+
 func functionAsksForAPerson(o *office) {
 	o.ada.put("/mail/in/ask", 204)
 	o.settle()
 	o.refresh()
 
-	o.admin.get("/").want(o.t, 200, "needs a person. Its page says why.")
+	o.admin.get("/").want(o.t, 200, "needs a person")
 	o.admin.get("/functions/sorter").want(o.t, 200, "the &lt;b&gt;key&lt;/b&gt; has expired")
 	o.bob.get("/").lacks(o.t, "needs a person", "expired")
 }

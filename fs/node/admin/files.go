@@ -10,10 +10,11 @@ import (
 // The calls about what has become of files. A leader of release 0.8.0 has none of them, and fails
 // with KindUnsupported.
 const (
-	ListFiles         Stream[FilesRequest, FilesReport]     = "trigger.files"
-	ShowFolder        Method[FolderRequest, FolderOutcomes] = "trigger.folder"
-	RunMissing        Stream[RunRequest, RunReport]         = "trigger.run-missing"
-	DismissRejections Method[FunctionRequest, None]         = "trigger.dismiss"
+	ListFiles         Stream[FilesRequest, FilesReport]        = "trigger.files"
+	ShowFolder        Method[FolderRequest, FolderOutcomes]    = "trigger.folder"
+	ListAside         Method[FolderRequest, List[AsideFolder]] = "trigger.aside"
+	RunMissing        Stream[RunRequest, RunReport]            = "trigger.run-missing"
+	DismissRejections Method[FunctionRequest, None]            = "trigger.dismiss"
 )
 
 // An Outcome is what has become of one file, or one quiet folder, at one function.
@@ -24,6 +25,8 @@ type Outcome struct {
 	Function string        `json:"function"`
 	State    fs.FileState  `json:"state"`
 	Cause    fs.StateCause `json:"cause,omitempty"`
+	// Outside says that no rule selects its path, as after a move by --failed.
+	Outside bool `json:"outside_rules,omitempty"`
 
 	// Reason is why the function has rejected the file. It is written for whoever may read the file.
 	Reason string `json:"reason,omitempty"`
@@ -44,7 +47,7 @@ type Outcome struct {
 func OutcomeOf(from *fs.Outcome) Outcome {
 	o := Outcome{
 		Path: from.Path, Folder: from.Attr.IsDir(), Function: from.Trigger, State: from.State, Cause: from.Cause,
-		Reason: from.Reason,
+		Reason: from.Reason, Outside: from.Outside,
 	}
 	if !utf8.ValidString(o.Path) {
 		o.RawPath = []byte(o.Path)
@@ -108,6 +111,13 @@ type (
 		Waiting    int `json:"waiting"`
 	}
 )
+
+// An AsideFolder is one into which the functions of another have moved rejected files. The call
+// "trigger.aside" lists those in which the reader has files that need a person.
+type AsideFolder struct {
+	Folder     []byte `json:"folder"`
+	NeedPerson int    `json:"need_person"`
+}
 
 // MaxFolderNames limits FolderRequest.Names, and the files in the response for a whole folder.
 const MaxFolderNames = 1000

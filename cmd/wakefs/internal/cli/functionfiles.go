@@ -234,6 +234,9 @@ func nextStep(o *admin.Outcome) string {
 	}
 
 	switch {
+	case o.State == fs.FileRejected && o.Outside:
+		return "send a corrected file to its first folder, and delete this one; its call: " +
+			commandLine("function", "show", event)
 	case o.State == fs.FileRejected:
 		return "correct it and send it again, or delete it; its call: " + commandLine("function", "show", event)
 	case o.Unfinished:

@@ -204,6 +204,7 @@ func (s *Server) calls() map[string]call {
 	serveOnLeader(r, admin.ShowCall, s.undo.callChanges)
 	serveOnLeader(r, admin.TraceFile, s.undo.trace)
 	serveOnLeader(r, admin.ShowFolder, s.files.folder)
+	serveOnLeader(r, admin.ListAside, s.files.aside)
 	serveOnLeader(r, admin.DismissRejections, s.files.dismiss)
 	serveOnLeader(r, admin.ListVersions, s.undo.versions)
 	serveOnLeader(r, admin.AddTokenWithTerms, s.tokens.tokenNew)

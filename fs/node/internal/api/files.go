@@ -178,6 +178,25 @@ func (h *fileHandlers) folder(ctx context.Context, q admin.FolderRequest) (r adm
 	return r, err
 }
 
+// aside serves "trigger.aside".
+func (h *fileHandlers) aside(ctx context.Context, q admin.FolderRequest) (list admin.List[admin.AsideFolder], err error) {
+	folders, err := h.meta.AsideOf(ctx, string(q.Folder))
+	if err != nil {
+		return nil, err
+	}
+
+	for _, folder := range folders {
+		found, err := h.folder(ctx, admin.FolderRequest{Folder: []byte(folder), Reader: q.Reader})
+		if err != nil {
+			return nil, err
+		}
+		if found.NeedPerson > 0 {
+			list = append(list, admin.AsideFolder{Folder: []byte(folder), NeedPerson: found.NeedPerson})
+		}
+	}
+	return list, nil
+}
+
 // allLive returns the functions that have a live version by name, and perhaps the durable watches.
 func (h *fileHandlers) allLive(ctx context.Context, withWatches bool) (map[string]*live, error) {
 	list, err := h.triggers.session.Triggers(ctx)
