@@ -46,8 +46,7 @@ func (c *Context) Reject(e Event, reason string) error {
 }
 
 // ReasonOf returns what an error of this package says to the sender of a file, for
-// [Context.Reject]. It leaves out the path, and advice about options that only the function's owner
-// can follow.
+// [Context.Reject]. It leaves out the path, and a remedy that only the function's owner can apply.
 func ReasonOf(err error) string {
 	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		err = pathErr.Err
@@ -58,10 +57,9 @@ func ReasonOf(err error) string {
 		text = err.Error()
 	}
 
-	if at := strings.Index(text, tabular.WhereToSet); at >= 0 {
-		if clause := strings.LastIndex(text[:at], "; "); clause > 0 {
-			return text[:clause]
-		}
+	text, _, namesOption := strings.Cut(text, tabular.WhereToSet)
+	if remedy := strings.LastIndex(text, "; if "); namesOption && remedy > 0 {
+		return text[:remedy]
 	}
 	return text
 }

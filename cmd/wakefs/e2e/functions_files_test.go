@@ -170,7 +170,7 @@ func Handle(c *wake.Context, e wake.Event) error { return c.WriteFile("/in/fed"+
 		n.expect(fmt.Sprint("in/", i), "u!")
 		n.expect(fmt.Sprint("in/fed", i), "f!")
 	}
-	if out := n.ok("function", "why", "/in/0"); !strings.Contains(out, "//wake:ignore own") {
-		t.Errorf("why: %s", out)
+	if out := n.ok("function", "why", "/in/0"); !strings.Contains(out, "stamp  done") {
+		t.Errorf("its own change hides that the file was handled: %s", out)
 	}
 }
