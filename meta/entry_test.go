@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/kv"
@@ -87,33 +86,38 @@ func FuzzEntry(f *testing.F) {
 
 // TestObjectsAreLoggedAsChanges checks that release 0.2.0 could replay the log of a single node.
 func TestObjectsAreLoggedAsChanges(t *testing.T) {
-	n, err := Memory(Options{OldFormat: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close()
-	s := openSession(t, n, "a")
-	tx := createTx(t, s, fs.RootIno, "")
-	tx.Ops = append(tx.Ops, &fs.Publish{Ino: tx.Ops[0].(*fs.Create).Ino, Parent: fs.RootIno, Name: "f"})
-	if _, err := s.Propose(t.Context(), tx, fs.Committed); err != nil {
-		t.Fatal(err)
-	}
-	n.proposer.Lock()
-	defer n.proposer.Unlock()
-	if format := s.(*service).session().last.data[0]; format != entryChanges {
-		t.Errorf("the entry has format %d", format)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n, log := nodeWithHeldLog(t, Options{OldFormat: true})
+		m := openSession(t, n, "a")
+		tx := createTx(t, m, fs.RootIno, "")
+		if format := log.formatOf(t, m, tx); format != entryTxs {
+			t.Errorf("the entry of a file without a name has format %d", format)
+		}
+
+		publish := &fs.Publish{Ino: tx.Ops[0].(*fs.Create).Ino, Parent: fs.RootIno, Name: "f"}
+		if format := log.formatOf(t, m, &fs.Tx{Ops: []fs.Op{publish}}); format != entryChanges {
+			t.Errorf("the entry has format %d", format)
+		}
+	})
 }
 
 // TestRevisedRuleIsLoggedAsChanges checks that release 0.4.0 could replay the log of a single node.
 func TestRevisedRuleIsLoggedAsChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHistoryNode(t, time.Hour)
-		h.propose(&fs.Purge{Ino: fs.RootIno})
-		h.proposer.Lock()
-		defer h.proposer.Unlock()
-		if format := h.m.(*service).session().last.data[0]; format%entryKinds != entryChanges%entryKinds {
+		n, log := nodeWithHeldLog(t, Options{History: true})
+		purge := &fs.Tx{Ops: []fs.Op{&fs.Purge{Ino: fs.RootIno}}}
+		if format := log.formatOf(t, openSession(t, n, "a"), purge); format%entryKinds != entryChanges%entryKinds {
 			t.Errorf("the entry has format %d", format)
 		}
 	})
+}
+
+// formatOf commits a Tx, and returns the format in which the log has received it.
+func (l *heldLog) formatOf(t *testing.T, m fs.Meta, tx *fs.Tx) byte {
+	t.Helper()
+	if _, err := m.Propose(t.Context(), tx, fs.Committed); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Wait()
+	return l.format
 }

@@ -20,8 +20,9 @@ import (
 // heldLog is a log whose writes wait between hold and release.
 type heldLog struct {
 	entryLog
-	busy chan struct{}
-	last weak.Pointer[byte] // the data of the last entry
+	busy   chan struct{}
+	last   weak.Pointer[byte] // the data of the last entry
+	format byte               // of the last entry
 }
 
 func (l *heldLog) hold()    { l.busy <- struct{}{} }
@@ -30,7 +31,7 @@ func (l *heldLog) release() { <-l.busy }
 func (l *heldLog) WriteDirect(_ uint64, data []byte) error {
 	l.hold()
 	defer l.release()
-	l.last = weak.Make(&data[0])
+	l.last, l.format = weak.Make(&data[0]), data[0]
 	return nil
 }
 
