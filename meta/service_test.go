@@ -28,6 +28,27 @@ func memory(t testing.TB, o Options) *Node {
 	return n
 }
 
+// A session sees its own invocation before the commit, and must not pass an earlier one by that.
+func TestLongPollSkipsNoInvocation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, log := nodeWithHeldLog(t, Options{})
+		mount, calls := openSession(t, n, "mount"), openSession(t, n, "calls")
+		mustPropose(t, mount, &fs.PutTrigger{Trigger: fs.Trigger{Name: "f", Version: "v"}, Source: []byte("x")})
+
+		log.hold()
+		time.AfterFunc(time.Second, log.release)
+		for _, m := range []fs.Meta{mount, calls} {
+			if _, err := m.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.Enqueue{Trigger: "f"}}}, fs.Accepted); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		if got, err := calls.Waiting(t.Context(), "", 0, 10, true); err != nil || len(got) == 0 || got[0].ID != 1 {
+			t.Errorf("%+v, %v", got, err)
+		}
+	})
+}
+
 // A part of the leader reads the store after a refusal, and must find the cause there.
 func TestLeaderIsRefusedOnlyByWhatIsApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
