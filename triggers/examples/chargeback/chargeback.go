@@ -11,7 +11,8 @@
 // Holes in sparse files, parity and what only history keeps are free. A file with several hard
 // links is billed once, for its first path in the order of names. Copies that share their data are
 // billed in full. Storage is billed to the owner of a file, traffic and requests to the user of the
-// key, login or link, and CPU time to the owner of the function. Reads on mounts are not counted.
+// key, login or link, or to the owner of a public bucket, and CPU time to the owner of the
+// function. Reads on mounts are not counted.
 //
 //wake:every @hourly
 //wake:on close,remove,rename,folder ${In}/** !${Out}/????-??*.csv !${Out}/state/**
@@ -390,12 +391,18 @@ func (b *books) writeBill(name, period string, bill map[key][]float64) {
 		record, amount := []string{k.period, k.owner, k.folder, ""}, 0.0
 		for i, quantity := range quantities {
 			amount += quantity * b.metrics[i].price
-			record = append(record, strings.TrimSuffix(strconv.FormatFloat(quantity, 'f', 3, 64), ".000"))
+			// Where decimals follow a comma, a spreadsheet takes three after a point for thousands.
+			record = append(record, strings.TrimSuffix(strconv.FormatFloat(quantity, 'f', 4, 64), ".0000"))
 		}
 		record[3] = strconv.FormatFloat(amount, 'f', 4, 64)
 		records = append(records, record)
 	}
-	b.write(name, []byte(strings.Join(header, ",")+"\n"+format(records)))
+
+	text := strings.Join(header, ",") + "\n" + format(records)
+	if strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }) {
+		text = "\ufeff" + text // without this mark, Excel does not take it for UTF-8
+	}
+	b.write(name, []byte(text))
 }
 
 // removeOldNotes removes a part of the notes that earlier versions have kept for each file.

@@ -121,6 +121,18 @@ func TestOddNames(t *testing.T) {
 	o.want("2026-01.csv", want)
 }
 
+func TestBillSuitsSpreadsheets(t *testing.T) {
+	o := newOffice(t, "2026-01-02 03:00:00", nil)
+	o.Host.Measured = []wake.Usage{{Folder: "/Müller", Stored: 1}}
+	o.handle(0, scheduled)
+	o.handle(20*time.Minute, scheduled)
+	o.want("2026-01.csv", "\ufeffmonth"+billHeader+"2026-01,0,/Müller,0.0000,0,0,0.3333,0,0,0,0\n")
+
+	o.handle(24*time.Hour, scheduled)
+	o.handle(time.Hour, scheduled) // it reads the first day from the bill
+	o.want("2026-01.csv", "\ufeffmonth"+billHeader+"2026-01,0,/Müller,0.0000,0,0,25.3333,0,0,0,0\n")
+}
+
 func TestCorruptState(t *testing.T) {
 	for name, content := range map[string]string{
 		"state/stored":     "2026-01-02T02:00:00Z\nmuch 7,/a\n",

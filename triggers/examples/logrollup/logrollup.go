@@ -4,7 +4,7 @@
 // A rotated log has several parts, each with its own row. A part is identified by its first line,
 // so it is counted only once as it grows, is renamed to app.log.1 or app-2026-01-02.log, is copied,
 // or is compressed to app.log.2.gz. Only users who can read all logs of an hour can read its table.
-// The rows of a log stay when it is removed or moved; under another name it gets new ones.
+// The rows of a log stay when it is removed, and follow it when it or its folder is renamed.
 //
 // The rule has arrive instead of ready, because the log of a program that was killed counts too.
 //
@@ -61,11 +61,15 @@ func Handle(c *wake.Context, e wake.Event) error {
 	if err != nil {
 		return err
 	}
-	log := rotation.ReplaceAllString(strings.TrimPrefix(e.Path, strings.TrimSuffix(In, "/")+"/"), "")
+	log := logOf(e.Path)
+	// A folder may have been moved several times since its logs were counted.
+	isSame := func(other string) bool {
+		return other == log || e.OldPath != "" && (other == logOf(e.OldPath) || !c.Exists(path.Join(In, path.Dir(other))))
+	}
 	part := fmt.Sprintf("%x", sha256.Sum256([]byte(first)))[:12]
 	for hour, n := range hours {
 		row := []string{log, strconv.Itoa(n.lines), strconv.Itoa(n.warnings), strconv.Itoa(n.errors), part}
-		if err := replace(c, path.Join(Out, hour+".csv"), row, e.Path); err != nil {
+		if err := replace(c, path.Join(Out, hour+".csv"), row, e.Path, isSame); err != nil {
 			return err
 		}
 	}
@@ -132,8 +136,14 @@ func countLines(c *wake.Context, file string) (hours map[string]*count, first st
 // rotation matches what rotation adds to a log's name: a date, a number, or .gz.
 var rotation = regexp.MustCompile(`[-_.]\d{4}-?\d\d-?\d\d([-_.T]\d+)*\b|(\.\d+)?(\.gz)?$`)
 
-// replace adds or replaces the row for one part of a log in an hour's table.
-func replace(c *wake.Context, table string, row []string, source string) error {
+// logOf returns the name of the log that a file is a part of.
+func logOf(file string) string {
+	return rotation.ReplaceAllString(strings.TrimPrefix(file, strings.TrimSuffix(In, "/")+"/"), "")
+}
+
+// replace adds or replaces the row for one part of a log in an hour's table. isSame reports whether
+// a log with the same part is that one.
+func replace(c *wake.Context, table string, row []string, source string, isSame func(log string) bool) error {
 	data, err := c.ReadFile(table)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -145,7 +155,8 @@ func replace(c *wake.Context, table string, row []string, source string) error {
 	rows := [][]string{row}
 	for i, other := range old {
 		other = append(other, "")[:len(header)] // tables from the first release have no part column
-		if i > 0 && (other[0] != row[0] || other[4] != row[4] && other[4] != "") {
+		isReplaced := other[0] == row[0] && other[4] == "" || other[4] == row[4] && isSame(other[0])
+		if i > 0 && !isReplaced {
 			rows = append(rows, other)
 		}
 	}

@@ -141,6 +141,31 @@ func TestSameFirstLine(t *testing.T) {
 	}
 }
 
+func TestRenamedLogCountsOnce(t *testing.T) {
+	const line = "2026-01-02 10:00:00 start\n"
+	w := waketest.New(t, map[string]string{"/logs/a/app.log": line, "/logs/twin/app.log": line})
+	arrive(t, w, "/logs/a/app.log", "/logs/twin/app.log")
+
+	for _, move := range []struct{ from, to, oldPath, path string }{
+		{"/logs/a", "/logs/c", "/logs/b/app.log", "/logs/c/app.log"}, // the call for b has found no file
+		{"/logs/c/app.log", "/logs/c/web.log", "/logs/c/app.log", "/logs/c/web.log"},
+	} {
+		if err := w.Rename(move.from, move.to); err != nil {
+			t.Fatal(err)
+		}
+		e := w.Arrive(move.path)
+		e.OldPath = move.oldPath
+		if err := Handle(w.Context, e); err != nil {
+			t.Fatal(err)
+		}
+
+		want := "2026-01-02/10 " + strings.TrimPrefix(move.path, "/logs/") + " 1 0 0\n2026-01-02/10 twin/app.log 1 0 0\n"
+		if got := counted(t, w); got != want {
+			t.Errorf("got\n%swant\n%s", got, want)
+		}
+	}
+}
+
 func TestPrivate(t *testing.T) {
 	w := waketest.New(t,
 		map[string]string{"/logs/a.log": "2026-01-02 10:00:00 a\n", "/logs/b.log": "2026-01-02 10:00:00 b\n"})
