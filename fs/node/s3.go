@@ -78,7 +78,7 @@ func (n *Node) openS3(ctx context.Context) (err error) {
 	}
 	o.Observe = func(r *s3.Request) {
 		n.metrics.ObserveS3(r.Operation, r.Status, r.In, r.Out, r.Took)
-		if r.AccessKey != "" && n.meter.Wanted() {
+		if (r.AccessKey != "" || r.Public) && n.meter.Wanted() {
 			n.meter.Add(path.Join("/", r.Bucket, path.Clean("/"+r.Key)),
 				wake.Usage{Owner: r.UID, Service: wake.ServiceS3, Requests: 1, Received: r.In, Sent: r.Out})
 		}

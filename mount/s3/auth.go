@@ -61,22 +61,25 @@ func (c *call) checkGrant(bucket string) error {
 func (c *call) admitPublic(need access) error {
 	c.cred = nobody
 	if need == publicRead || need == publicList {
-		public, err := c.publicAccess()
-		readsPublic := public == PublicRead && need == publicRead
-		if err != nil || public == PublicList || readsPublic {
+		public, owner, err := c.publicAccess()
+		if err != nil {
 			return err
+		}
+		if public == PublicList || public == PublicRead && need == publicRead {
+			c.Request.Public, c.UID = true, owner
+			return nil
 		}
 	}
 	return fault.AccessDenied.New("the request is not signed")
 }
 
-// publicAccess returns what unsigned requests may do in the request's bucket.
-func (c *call) publicAccess() (Public, error) {
+// publicAccess returns what unsigned requests may do in the request's bucket, and its owner.
+func (c *call) publicAccess() (Public, uint32, error) {
 	b, err := c.bucketSettings()
 	if c.Bucket == accesskey.ScriptBucket {
-		return Private, err
+		return Private, 0, err
 	}
-	return Public(b.Public()), err
+	return Public(b.Public()), b.Attr.UID, err
 }
 
 // bucketSettings returns the request's bucket with all attributes, whoever asks. A bucket that does

@@ -117,7 +117,7 @@ func (c *call) currentPolicy() (Public, error) {
 	if _, err := c.objects.Bucket(c.ctx, c.cred, c.Bucket); err != nil {
 		return Private, err
 	}
-	level, err := c.publicAccess()
+	level, _, err := c.publicAccess()
 	if err == nil && level == Private {
 		err = fault.NoSuchPolicy.New("the bucket is not public, and so has no policy")
 	}

@@ -117,7 +117,7 @@ func (c *call) checkCannedACL(acl string) error {
 	case "", "private", "bucket-owner-full-control":
 		return nil
 	case "public-read":
-		if public, err := c.publicAccess(); err != nil || public != Private {
+		if public, _, err := c.publicAccess(); err != nil || public != Private {
 			return err
 		}
 	}

@@ -61,7 +61,8 @@ type Request struct {
 	Operation string // as the protocol names it, or "Unknown"
 	Remote    string // the client's address
 	AccessKey string // its name; empty if the request was not signed, or wrongly
-	UID       uint32 // the user of that key
+	UID       uint32 // the user of that key or, if Public is set, the owner of the bucket
+	Public    bool   // a public bucket has admitted it without a signature
 	Bucket    string
 	Key       string
 	Status    int

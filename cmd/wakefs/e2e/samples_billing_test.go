@@ -60,7 +60,9 @@ func TestBillAgreesWithClients(t *testing.T) {
 	console := "http://" + testkit.Addr(t)
 	n := startNode(t, "--s3", testkit.Addr(t), "--web", strings.TrimPrefix(console, "http://"))
 	n.script(`mkdir -p mnt/tenants/{s3,console,link,functions} && cd mnt/tenants
-		chown 1001 s3 && chown 1002 console && chown 1003 link && chown 1004 functions`)
+		chown 1001 s3 && chown 1002 console && chown 1003 link && chown 1004 functions
+		mkdir public && seq 9999 > public/page && chmod 644 public/page && chown 1005 .`)
+	n.ok("s3", "public", "tenants")
 	n.ok("function", "install", "chargeback", "--yes", "--set", "In=/tenants")
 	n.ok("function", "wait")
 
@@ -69,7 +71,13 @@ func TestBillAgreesWithClients(t *testing.T) {
 		"1002 /tenants/console":   useConsole(t, console, n.s3Client("console", "--bucket", "tenants", "--user", "1002")),
 		"1003 /tenants/link":      useLink(t, n.addLink("/tenants/link")),
 		"1004 /tenants/functions": useFunction(n),
+		"1005 /tenants/public":    {}, // the owner of the bucket pays for strangers
 	}
+	stranger := n.s3Client("stranger")
+	page, err := stranger.Request(t.Context(), "GET", "tenants/public/page", nil)
+	succeed(t, err)
+	clear(page.Header) // with the signature
+	want["1005 /tenants/public"].send(t, stranger.HTTP, page, 200)
 
 	n.eventually("the bill has the clients' counts", func() error {
 		n.ok("function", "run", "chargeback")
@@ -77,7 +85,7 @@ func TestBillAgreesWithClients(t *testing.T) {
 		bill := n.bill()
 		for account, counts := range want {
 			for _, column := range []string{"requests", "uploaded_bytes", "downloaded_bytes", "cpu_seconds"} {
-				const rounding = 0.002 // the bills have three decimals
+				const rounding = 0.002 // of the log and of the bills
 				if math.Abs(bill[account][column]-counts[column]) > rounding {
 					return fmt.Errorf("%s is billed %v, and has counted %v", account, bill[account], counts)
 				}
