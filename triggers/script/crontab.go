@@ -1,6 +1,7 @@
 package script
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 )
@@ -31,6 +32,26 @@ func fromCrontab(text string) string {
 		text = strings.Join(fields, " ")
 	}
 	return text
+}
+
+// CrontabHint says so if a schedule runs on other days than in a crontab, or returns "". There, a day
+// must match both fields if either begins with a star. Here, a step such as */2 takes that away.
+func CrontabHint(schedule string) string {
+	const dayOfMonth, dayOfWeek = 2, 4
+	fields := strings.Fields(fromCrontab(schedule))
+	if len(fields) <= dayOfWeek {
+		return ""
+	}
+
+	day, weekday := fields[dayOfMonth], fields[dayOfWeek]
+	isAll := func(field string) bool { return field == "*" || field == "?" || field == "*/1" }
+	hasStep := strings.HasPrefix(day, "*/") || strings.HasPrefix(weekday, "*/")
+	if !hasStep || isAll(day) || isAll(weekday) {
+		return ""
+	}
+	return fmt.Sprintf("wakefs runs this schedule on each day that matches %s or the weekday %s, and cron only if both match; "+
+		"for the first, write the star as a range, such as 1-31/2 or 0-6/2; "+
+		"for the second, make the weekday *, and test for it in the script", day, weekday)
 }
 
 // withSundayAsZero lists the days of 7, or of a range such as 5-7 or 1-7/2.

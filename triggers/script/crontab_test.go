@@ -37,3 +37,14 @@ func TestSchedulesOfACrontab(t *testing.T) {
 		}
 	}
 }
+
+func TestCrontabHint(t *testing.T) {
+	for schedule, differs := range map[string]bool{
+		"0 3 15-21 * */7": true, "0 3 */2 * 2": true, "CRON_TZ=Europe/Berlin 0 3 */2 * */2": true,
+		"0 3 */2 * *": false, "0 3 * * */2": false, "*/5 * 1 * 1": false, "0 3 1-31/2 * 2": false, "@daily": false,
+	} {
+		if hint := CrontabHint(schedule); (hint != "") != differs {
+			t.Errorf("%s: %q", schedule, hint)
+		}
+	}
+}

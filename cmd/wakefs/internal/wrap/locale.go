@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"os/user"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -36,14 +37,12 @@ const zones = "/usr/share/zoneinfo"
 
 // localZone returns the time zone that a script has in this terminal.
 func (b *builder) localZone() string {
-	zone, isSet := os.LookupEnv("TZ")
-	zone = strings.TrimPrefix(zone, ":")
-	if isSet && !strings.HasPrefix(zone, "/") {
-		return cmp.Or(zone, "UTC")
+	if zone, ok := b.zoneOfVariable(); ok {
+		return zone
 	}
 
-	file := cmp.Or(zone, "/etc/localtime")
-	name := zoneOf(file)
+	file := cmp.Or(strings.TrimPrefix(os.Getenv("TZ"), ":"), "/etc/localtime")
+	name := strings.TrimPrefix(zoneOf(file), "posix/")
 	if _, offset := time.Now().Zone(); name == "" && offset != 0 {
 		b.warn("the time zone in %s has no name, so the command gets UTC; set TZ, and repeat this", file)
 	}
@@ -51,6 +50,24 @@ func (b *builder) localZone() string {
 		return "UTC"
 	}
 	return name
+}
+
+// wholeHours matches a value of TZ such as JST-9, and captures its sign and its hours.
+var wholeHours = regexp.MustCompile(`^(?:[A-Za-z]{3,}|<[^>]+>)([+-]?)0?(\d{1,2})(?::00)?$`)
+
+// zoneOfVariable returns the zone in TZ, unless that is unset or a file. A schedule needs a name,
+// so an offset then becomes the zone that has it all year.
+func (b *builder) zoneOfVariable() (zone string, ok bool) {
+	zone, isSet := os.LookupEnv("TZ")
+	zone = strings.TrimPrefix(zone, ":")
+	if !isSet || strings.HasPrefix(zone, "/") {
+		return "", false
+	}
+
+	if offset := wholeHours.FindStringSubmatch(zone); offset != nil && b.o.takesZone() {
+		return "Etc/GMT" + cmp.Or(offset[1], "+") + offset[2], true
+	}
+	return cmp.Or(strings.TrimPrefix(zone, "posix/"), "UTC"), true
 }
 
 // zoneOf returns the name of the zone that a file is, links to or is a copy of, or "".

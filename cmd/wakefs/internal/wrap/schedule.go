@@ -21,6 +21,15 @@ func (b *builder) checkSchedule() error {
 	if _, err := script.ParseSchedule(o.schedule()); err != nil {
 		return usagef("--every %s is not a valid schedule: %v", ShellWord(o.Every), err)
 	}
+	if hint := script.CrontabHint(o.schedule()); hint != "" {
+		return usagef("--every %s: %s", ShellWord(o.Every), hint)
+	}
+
+	zone, isSet := b.zoneOfVariable()
+	if _, err := script.ParseSchedule("@daily " + zone); isSet && err != nil && o.takesZone() {
+		return usagef("--every needs a time zone with a name, and the terminal has TZ=%s; "+
+			"put TZ=Europe/Berlin or your zone before the command, or end the schedule with that name", ShellWord(zone))
+	}
 	return nil
 }
 
@@ -40,8 +49,14 @@ func (o *Options) ruleStart() string {
 	}
 
 	start := `every "` + o.schedule() + `"`
-	if _, err := script.ParseSchedule(o.schedule() + " UTC"); err == nil {
+	if o.takesZone() {
 		start += " ${Zone}"
 	}
 	return start
+}
+
+// takesZone reports whether there is a schedule that goes by the command's time zone.
+func (o *Options) takesZone() bool {
+	_, err := script.ParseSchedule(o.schedule() + " UTC")
+	return o.Every != "" && err == nil
 }

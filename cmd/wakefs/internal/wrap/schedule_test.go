@@ -20,6 +20,7 @@ func TestEvery(t *testing.T) {
 		{Options{Every: "0 3 * * * Asia/Tokyo"}, "0 3 * * * Asia/Tokyo"},
 		{Options{Every: "CRON_TZ=Asia/Tokyo 0 3 * * *"}, "0 3 * * * Asia/Tokyo"},
 		{Options{Every: "10m"}, "@every 10m"},
+		{Options{Every: "0 3 15-21 * */7"}, "cron only if both match"},
 		{Options{Every: "nightly"}, "is not a valid schedule"},
 		{Options{Every: "@daily", Settle: time.Minute}, "does not go with --settle"},
 	} {
@@ -39,6 +40,27 @@ func TestEvery(t *testing.T) {
 		}
 		if spec.Every != c.want || len(spec.Rules) != 1 || !spec.Rules[0].IsPass() {
 			t.Errorf("--every %s: got the schedule %q and %d rules", o.Every, spec.Every, len(spec.Rules))
+		}
+	}
+}
+
+func TestZoneOfSchedule(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for zone, want := range map[string]string{
+		"JST-9": "Etc/GMT-9", "<-03>3": "Etc/GMT+3", "posix/Europe/Berlin": "Europe/Berlin",
+		":/usr/share/zoneinfo/posix/Asia/Tokyo": "Asia/Tokyo", "CET-1CEST,M3.5.0,M10.5.0/3": "the terminal has TZ=",
+	} {
+		t.Setenv("TZ", zone)
+		f, err := New(Options{Name: "job", In: "/in", Out: "/out", Match: "*", Every: "@daily", Command: []string{"ls", "{file}"}})
+		if err != nil {
+			if !strings.Contains(err.Error(), want) {
+				t.Errorf("TZ=%s: %v", zone, err)
+			}
+			continue
+		}
+
+		if spec, err := script.Parse("job", f.Files); err != nil || spec.Every != "@daily "+want {
+			t.Errorf("TZ=%s: %+v, %v", zone, spec, err)
 		}
 	}
 }
