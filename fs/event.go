@@ -86,16 +86,45 @@ type Event struct {
 	// arrived already. Release 0.4.0 drops both, which can only repeat events.
 	Since, Until TxNum `json:"-"`
 
-	// Pass is the ID of the pass over files that has queued the event, or 0. Step counts the calls
-	// that have committed and asked to be called again. Release 0.7.0 drops both.
+	// Pass is the ID of the pass over files that has queued the event, or 0. That is the time at
+	// which it began, or PassOfOne. Step counts the calls that have committed and asked to be called
+	// again. Release 0.7.0 drops both.
 	Pass uint64 `json:",omitempty"`
 	Step uint64 `json:",omitempty"`
-	// Scheduled says that the pass is a schedule's. Release 0.8.0 drops it.
+
+	// Release 0.8.0 drops the next three.
+
+	// Scheduled says that the pass is a schedule's.
 	Scheduled bool `json:"-"`
+	// FromJob says that a call for a job has caused the event; see IsJob.
+	FromJob bool `json:"-"`
+	// Input is what the last step has left at Path. It is zero if that is no regular file.
+	Input Content `json:"-"`
 
 	// Loop is set if the event wakes a trigger that is in its Chain. It names the first call that led
 	// to such an event. When one event of a loop gets too deep, all become dead letters.
 	Loop InvocationID `json:"-"`
+}
+
+// A Content identifies what a file contains, by its Attr.DataVersion.
+type Content struct {
+	Ino     Ino
+	Version Version
+}
+
+// PassOfOne is the Event.Pass of a single file for which a person waits.
+const PassOfOne = 1
+
+// IsJob reports whether the event yields to new files: it belongs to a pass, is a further step, or
+// descends from one of those.
+func (e *Event) IsJob() bool { return e.Pass > PassOfOne || e.Step > 0 || e.FromJob }
+
+// PassBegan returns when the event's pass began, in ns. It is Time if there is none.
+func (e *Event) PassBegan() int64 {
+	if e.Pass <= PassOfOne {
+		return e.Time
+	}
+	return min(int64(e.Pass), e.Time)
 }
 
 // IsNamed reports whether a person has chosen the event's file, whatever the function's rules
@@ -186,6 +215,10 @@ type Trigger struct {
 	Idle      bool  // runs only while its node has little else to do
 	Order     Order
 	Limits    []Limit // rate limits across all its calls
+
+	// EverySince is when an earlier version began to count the same interval, in ns, or 0. The
+	// metadata sets it, except for a new name. Release 0.8.0 drops it.
+	EverySince int64 `json:"-"`
 }
 
 // LimitKind says what a Limit counts.

@@ -19,7 +19,8 @@ func (e *Event) Append(b []byte) []byte {
 		for i := range e.Chain {
 			b = AppendBytes(b, e.Chain[i])
 		}
-		ofJob := e.Pass != 0 || e.Step != 0 || e.Scheduled
+		traced := e.Scheduled || e.FromJob || e.Input != Content{}
+		ofJob := e.Pass != 0 || e.Step != 0 || traced
 		numbered := e.Since != 0 || e.Until != 0 || e.Loop != 0 || ofJob
 		if e.After != "" || numbered { // most have neither
 			b = AppendBytes(b, e.After)
@@ -33,8 +34,9 @@ func (e *Event) Append(b []byte) []byte {
 		if ofJob {
 			b = AppendUint(AppendUint(b, e.Pass), e.Step)
 		}
-		if e.Scheduled {
-			b = AppendBool(b, e.Scheduled)
+		if traced {
+			b = AppendBool(AppendBool(b, e.Scheduled), e.FromJob)
+			b = AppendUint(AppendUint(b, e.Input.Ino), e.Input.Version)
 		}
 		return b
 	})
@@ -72,6 +74,8 @@ func (e *Event) Decode(d *Decoder) {
 		e.Pass = r.Uint()
 		e.Step = r.Uint()
 		e.Scheduled = r.Bool()
+		e.FromJob = r.Bool()
+		e.Input = Content{Ino(r.Uint()), Version(r.Uint())}
 	}
 	d.join(&r)
 }
@@ -216,6 +220,9 @@ func (t *Trigger) Append(b []byte) []byte {
 			b = AppendInt(b, l.Amount)
 			b = AppendInt(b, l.Per)
 		}
+		if t.EverySince != 0 {
+			b = AppendInt(b, t.EverySince)
+		}
 		return b
 	})
 }
@@ -254,6 +261,7 @@ func (t *Trigger) Decode(d *Decoder) {
 			t.Limits[i] = Limit{Kind: LimitKind(r.Uint()), Amount: r.Int(), Per: r.Int()}
 		}
 	}
+	t.EverySince = r.Int()
 	d.join(&r)
 }
 

@@ -413,7 +413,9 @@ type SetTrigger struct {
 // DropTrigger removes a trigger; its waiting invocations are dropped, its dead letters stay.
 type DropTrigger struct {
 	Name string
-	Heir string // its new name, which takes over the outcomes of its files; may be empty
+	// Heir is its new name, or empty. If that has the same owner, it takes over the counters, the
+	// outcomes of files and the notes about units, and the dates of the versions in its FormerNote.
+	Heir string
 }
 
 // Ack completes an invocation, in the same Tx as the function's effects. It fails with KindConflict
@@ -474,6 +476,9 @@ type Enqueue struct {
 	Trigger string
 	Due     int64 // ns; 0: not by the schedule
 	Event   Event
+	// If UnlessFrom is not 0, no arrival is queued whose content has been handled by the call for
+	// that invocation, or for a later one. Only the metadata has the outcomes of files.
+	UnlessFrom InvocationID
 }
 
 // Unfold expands a waiting invocation of type EventFolder by the folder's next Entries entries. For

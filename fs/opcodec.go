@@ -542,6 +542,9 @@ func (o *Enqueue) append(b []byte) []byte {
 	b = AppendBytes(b, o.Trigger)
 	b = AppendInt(b, o.Due)
 	b = o.Event.Append(b)
+	if o.UnlessFrom != 0 {
+		b = AppendUint(b, o.UnlessFrom)
+	}
 	return b
 }
 
@@ -549,6 +552,9 @@ func (o *Enqueue) decode(d *Decoder) {
 	o.Trigger = d.String()
 	o.Due = d.Int()
 	o.Event.Decode(d)
+	if len(d.B) > 0 {
+		o.UnlessFrom = InvocationID(d.Uint())
+	}
 }
 
 // Code implements Op.

@@ -32,6 +32,15 @@ func DropWaiting(ctx context.Context, m fs.Meta, trigger string, clock func() in
 	return registry.SkipWaiting(ctx, m, trigger, clock)
 }
 
+// Selects reports whether a version may get an event: one of its rules must select the file, unless
+// a person has named it.
+func Selects(t *fs.Trigger, e *fs.Event) bool { return registry.Selects(t, e) }
+
+// CountUnselected counts the waiting events of a function that the version t would not get.
+func CountUnselected(ctx context.Context, m fs.Meta, t *fs.Trigger) (uint64, error) {
+	return registry.CountUnselected(ctx, m, t)
+}
+
 // RuleTexts formats what wakes a trigger, in the syntax of the directives.
 func RuleTexts(t *fs.Trigger) (rules []string) { return registry.RuleTexts(t) }
 

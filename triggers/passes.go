@@ -7,6 +7,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/dispatch"
 	"github.com/wakefs/wakefs/triggers/internal/passes"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 )
 
 // A PassSelection says which files a pass is for.
@@ -35,3 +36,7 @@ type PassProgress = passes.Progress
 
 // Stepping describes an event that is handled in steps.
 type Stepping = dispatch.Stepping
+
+// PassUnit returns the path that arrives when a pass reaches a file: its own, or that of its quiet
+// folder.
+func PassUnit(t *fs.Trigger, arrival fs.Event) string { return registry.UnitOf(t, arrival).Path }

@@ -7,10 +7,13 @@ import (
 // These operations change the queue, and also need the Tx's history or its events.
 
 func (t *txn) dropTrigger(op *fs.DropTrigger) error {
+	if err := t.queue.handOver(op); err != nil {
+		return err
+	}
 	if err := t.queue.dropTrigger(op); err != nil {
 		return err
 	}
-	if err := t.events.dropUnitNotes(op.Name); err != nil {
+	if err := t.events.dropNotes(op.Name); err != nil {
 		return err
 	}
 	return t.events.dropMarks(op.Name)
@@ -27,16 +30,18 @@ func (t *txn) ack(op *fs.Ack) error {
 	if err := t.queue.refuseRevoked(inv.Trigger, op.Version); err != nil {
 		return err
 	}
+	if err := t.queue.refuseStirred(&inv); err != nil {
+		return err
+	}
 	if err := t.noteCall(op, &inv); err != nil {
 		return err
 	}
-	t.events.loop.continues(&inv)
+	t.events.follows(&inv)
 	if err := t.queue.endDebounce(&inv); err != nil {
 		return err
 	}
 	if op.Again && t.revised() {
-		t.queue.advance(&inv)
-		return nil
+		return t.advance(&inv)
 	}
 
 	t.queue.deleteInvocation(tagInvocation, &inv)
@@ -50,6 +55,27 @@ func (t *txn) ack(op *fs.Ack) error {
 		return err
 	}
 	return t.events.noteSuccess(&inv, s.Done)
+}
+
+// advance moves a pending invocation to its next step. It keeps its ID, and so its place in the
+// order of events.
+func (t *txn) advance(inv *fs.Invocation) error {
+	next := fs.Invocation{ID: inv.ID, Trigger: inv.Trigger, Event: inv.Event}
+	next.Event.Step++
+	next.Event.Input = fs.Content{}
+
+	if inv.Event.Type&(fs.EventArrive|fs.EventClose) != 0 {
+		n, _, err := t.events.find(inv.Event.Path)
+		if err != nil {
+			return err
+		}
+		if n != nil && n.IsRegular() {
+			next.Event.Input = fs.Content{Ino: n.Ino, Version: n.DataVersion}
+		}
+	}
+
+	t.set(key1(t.key[:0], tagInvocation, next.ID), next.Append(t.buf[:0]))
+	return nil
 }
 
 // enqueueOp queues an invocation that was not caused by a file change.
@@ -68,10 +94,21 @@ func (t *txn) enqueueOp(op *fs.Enqueue, r *fs.OpResult) error {
 	if ok, err := t.events.mayKnow(tr, op.Event.Path); !ok {
 		return err // nothing is queued, and the result has no ID
 	}
-	if id, inFolder, err := t.events.enqueueInFolder(tr.Name, &op.Event); inFolder || err != nil {
+
+	w := t.events.triggers.named(tr.Name)
+	if folder := t.events.folderFor(w, &op.Event); folder != "" {
+		id, err := t.events.enqueueFolder(w, folder, op)
 		r.ID = uint64(id)
 		return err
 	}
+	n, err := t.queue.fileOf(&op.Event)
+	if err != nil {
+		return err
+	}
+	if handled, err := t.queue.isHandled(op, n); handled || err != nil {
+		return err
+	}
+
 	if op.Due != 0 {
 		if op.Due <= s.Due {
 			return fs.Errorf("", fs.KindConflict, "trigger "+op.Trigger, "its schedule is already past this time")
@@ -82,11 +119,10 @@ func (t *txn) enqueueOp(op *fs.Enqueue, r *fs.OpResult) error {
 	if inv.Event.Pass != 0 && !t.revised() {
 		inv.Event.Pass = 0
 	}
+	if (inv.Event.FromJob || inv.Event.Scheduled) && !t.revised() {
+		inv.Event.FromJob, inv.Event.Scheduled = false, false
+	}
 	t.queue.addPending(&inv, s)
 	r.ID = uint64(inv.ID)
-	n, err := t.queue.fileOf(&inv.Event)
-	if err != nil {
-		return err
-	}
 	return t.queue.lowerSince(tr.Name, tr.Deployed, n)
 }

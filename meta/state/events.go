@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -45,8 +46,22 @@ type txEvents struct {
 	list    []event // in the order in which they happened
 	carried carried
 	loop    loop
+	causes  causes
 	asked   compiled          // by the last call of mayKnow
 	heads   map[unitHead]bool // see units.go
+}
+
+// causes counts the invocations that a Tx completes or expands.
+type causes struct{ jobs, others int }
+
+// follows notes that the Tx completes or expands an invocation, from which its events descend.
+func (ev *txEvents) follows(inv *fs.Invocation) {
+	ev.loop.continues(inv)
+	if inv.Event.IsJob() {
+		ev.causes.jobs++
+	} else {
+		ev.causes.others++
+	}
 }
 
 // txTree is the rest of a txn, as its events and its queue use it.
@@ -88,6 +103,8 @@ type event struct {
 	moved         *fs.Event // the folder event that this one was expanded from
 	after         string    // for a folder event: see fs.Event
 	since         fs.TxNum  // likewise
+	like          *fs.Event // the event that this one stands for, whose pass and lane it keeps
+	settlesFrom   int64     // when its settle time began, if not with the Tx
 
 	// For names below a folder that the Tx has moved; see carried.go.
 	via     *event // the folder event that this one is a part of
@@ -318,6 +335,11 @@ func (ev *txEvents) enqueue(w *subscriber, e *event) error {
 		Type: e.typ, Path: e.path, OldPath: e.oldPath, Ino: n.Ino, Mode: n.Mode, Version: n.Version,
 		Size: n.Size, UID: n.UID, GID: n.GID, Time: ev.tx.Time, Chain: ev.tx.Chain,
 	}}
+	if e.like != nil {
+		inv.Event.Pass, inv.Event.Scheduled, inv.Event.FromJob = e.like.Pass, e.like.Scheduled, e.like.FromJob
+	} else if ev.causes.jobs > 0 && ev.causes.others == 0 {
+		inv.Event.FromJob = ev.revised()
+	}
 	if ev.tree.redoesCallOf(w.name) { // as if the call had made the change
 		inv.Event.Chain = []string{w.name}
 	}
@@ -344,7 +366,7 @@ func (ev *txEvents) enqueue(w *subscriber, e *event) error {
 		return nil
 	}
 	if settle := ev.settleTime(w, e); settle > 0 && e.typ != fs.EventFolder {
-		inv.RetryAt = ev.tx.Time + settle
+		inv.RetryAt = max(cmp.Or(e.settlesFrom, ev.tx.Time)+settle, ev.tx.Time)
 		if err := ev.queue.debounce(&inv, s); err != nil {
 			return err
 		}

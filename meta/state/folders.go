@@ -84,7 +84,7 @@ func (ev *txEvents) unfold(op *fs.Unfold) error {
 	if inv.Event.Type != fs.EventFolder || op.Entries == 0 {
 		return invalid("invocation %d is not a folder event", op.ID)
 	}
-	ev.loop.continues(&inv)
+	ev.follows(&inv)
 	ev.queue.deleteInvocation(tagInvocation, &inv)
 	s, err := ev.queue.stat(inv.Trigger)
 	if err != nil || s == nil {

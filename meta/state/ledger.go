@@ -132,9 +132,10 @@ func (q *txQueue) endLedger(trigger string) error {
 func (q *txQueue) renewLedger(old, tr *fs.Trigger) error {
 	isFirst := old == nil || old.Version == ""
 	isAnothers := !isFirst && old.Owner.UID != tr.Owner.UID
-	hasGap := !isFirst && old.Version != tr.Version && leavesNoRecords(old)
+	isRenamed := !isFirst && len(old.On) > 0 && len(tr.On) == 0 && old.Version == tr.Version
+	hasGap := !isFirst && (old.Version != tr.Version || isRenamed) && leavesNoRecords(old)
 	hasOtherRules := !isFirst && old.Version != tr.Version && !slices.EqualFunc(old.On, tr.On, selectsTheSame)
-	needsLedger := (isFirst || hasGap) && hasArrivals(tr)
+	needsLedger := (isFirst || hasGap) && (hasArrivals(tr) || isRenamed)
 	if !needsLedger && !isAnothers && !hasOtherRules {
 		return nil
 	}
@@ -172,13 +173,13 @@ func leavesNoRecords(tr *fs.Trigger) bool {
 	})
 }
 
-// handOverLedger implements fs.DropTrigger.Heir.
-func (q *txQueue) handOverLedger(from *fs.Trigger, s *stats, heir string) error {
-	to, err := q.trigger(heir)
-	if err != nil || to == nil || to.Owner.UID != from.Owner.UID {
+// handOverLedger gives a function's ledger and counters to its new name.
+func (q *txQueue) handOverLedger(from, to *fs.Trigger) error {
+	s, err := q.stat(from.Name)
+	if err != nil || s == nil {
 		return err
 	}
-	next, err := q.ledgerFor(heir)
+	next, err := q.ledgerFor(to.Name)
 	if err != nil || next == nil {
 		return err
 	}
@@ -186,13 +187,17 @@ func (q *txQueue) handOverLedger(from *fs.Trigger, s *stats, heir string) error 
 	if s.id != 0 {
 		next.ledger = s.ledger
 	}
-	if s.id == 0 || next.Done > 0 || leavesNoRecords(from) { // some calls have no record in it
+	hasGap := len(from.On) > 0 && leavesNoRecords(from) // else renewLedger has seen its rules
+	if s.id == 0 || next.Done > 0 || hasGap {           // some calls have no record in it
 		next.since = max(next.since, q.tx.Time)
 		next.floor = q.c.NextIno
 	}
 	if !slices.EqualFunc(from.On, to.On, selectsTheSame) {
 		next.rulesChanged = q.tx.Time
 	}
+	next.Queued += s.Done
+	next.Done += s.Done
+	next.Failed += s.Failed
 	next.Rejected += s.Rejected
 	next.RejectedInARow = s.RejectedInARow
 	return nil

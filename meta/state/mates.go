@@ -129,6 +129,21 @@ func (w *subscriber) stemOf(head string) string {
 	return stem
 }
 
+// mayBeMate reports whether a path lies in the folder of a head that a rule names in full. It need
+// not be near that rule then.
+func (w *subscriber) mayBeMate(p string) bool {
+	if len(w.needs) == 0 {
+		return false
+	}
+
+	for g := range w.readyGlobs {
+		if g.dir == g.pattern && isBelow(p, dirOf(g.dir)) {
+			return true
+		}
+	}
+	return false
+}
+
 // offerAsMate lets the heads arrive of which an arrival is a part.
 func (ev *txEvents) offerAsMate(w *subscriber, e *event) error {
 	if len(w.needs) == 0 && !w.needsFolder {

@@ -171,6 +171,22 @@ func (q *txQueue) repeated(s *stats, e *fs.Event, n *inode) (*outcome, error) {
 	return nil, err
 }
 
+// isHandled implements fs.Enqueue.UnlessFrom for the file or folder of an arrival, which may be nil.
+// The record of a file with several links does not say under which name it was handled.
+func (q *txQueue) isHandled(op *fs.Enqueue, n *inode) (bool, error) {
+	if op.UnlessFrom == 0 || n == nil || n.IsRegular() && n.Nlink != 1 {
+		return false, nil
+	}
+
+	s, err := q.stat(op.Trigger)
+	if err != nil || s == nil {
+		return false, err
+	}
+	list, err := getOutcomes(q.v, n.Ino)
+	last := list.of(s.id)
+	return last.coversContent(n) && last.call >= op.UnlessFrom && !last.undone && q.revised(), err
+}
+
 // recordAck records the last call of an invocation, and counts a rejection.
 func (t *txn) recordAck(op *fs.Ack, inv *fs.Invocation, s *stats) error {
 	q, e := &t.queue, &inv.Event

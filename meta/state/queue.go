@@ -103,14 +103,6 @@ func (q *txQueue) pending(id fs.InvocationID, attempt uint32) (inv fs.Invocation
 	return inv, err
 }
 
-// advance moves a pending invocation to its next step. It keeps its ID, and so its place in the
-// order of events.
-func (q *txQueue) advance(inv *fs.Invocation) {
-	next := fs.Invocation{ID: inv.ID, Trigger: inv.Trigger, Event: inv.Event}
-	next.Event.Step++
-	q.set(key1(q.key[:0], tagInvocation, next.ID), next.Append(q.buf[:0]))
-}
-
 func (q *txQueue) fail(op *fs.Fail) error {
 	inv, err := q.pending(op.ID, op.Attempt)
 	if err != nil {
@@ -249,6 +241,7 @@ func (q *txQueue) reassignOne(tag byte, inv *fs.Invocation, to *stats) error {
 		from = new(stats) // the trigger was dropped, but its dead letters remain
 	}
 	q.deleteInvocation(tag, inv)
+	q.renameCause(inv, to.name)
 	if tag == tagLetter {
 		from.Dead--
 		to.Dead++

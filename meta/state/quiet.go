@@ -55,7 +55,24 @@ func (ev *txEvents) postpone(w *subscriber, head string) error {
 	if err != nil || waiting == nil {
 		return err
 	}
-	return ev.arriveAsUnit(w, head)
+	return ev.arriveLike(w, head, &waiting.Event, 0)
+}
+
+// refuseStirred returns KindConflict for a further step on a folder that has arrived again. The
+// step may have read files of both deliveries.
+func (q *txQueue) refuseStirred(inv *fs.Invocation) error {
+	if inv.Event.Step == 0 || !inv.Event.IsFolderArrival() {
+		return nil
+	}
+
+	later, err := q.settlingAt(inv.Trigger, inv.Event.Path)
+	if err != nil || later == nil {
+		return err
+	}
+	if e := &later.Event; later.ID > inv.ID && e.IsFolderArrival() && e.Ino == inv.Event.Ino && e.Pass == 0 && q.revised() {
+		return fs.Errorf("", fs.KindConflict, inv.Event.Path, "the folder has changed between the steps of invocation %d", inv.ID)
+	}
+	return nil
 }
 
 // stirWritten counts the writes to files that are still open, such as logs, as changes of their
@@ -85,29 +102,48 @@ func (ev *txEvents) stirWritten(inodes []*inode) error {
 	return nil
 }
 
-// enqueueInFolder turns an arrival that fs.Enqueue brings into that of the folder of its file. It
-// reports whether there is such a folder, and returns the invocation unless the Tx has queued it
-// before.
-func (ev *txEvents) enqueueInFolder(trigger string, e *fs.Event) (id fs.InvocationID, inFolder bool, err error) {
-	w := ev.triggers.named(trigger)
+// folderFor returns the quiet folder that arrives for an event which fs.Enqueue brings, or "".
+func (ev *txEvents) folderFor(w *subscriber, e *fs.Event) string {
 	if w == nil || e.Type != fs.EventArrive || w.matches(fs.EventArrive, e.Path) {
-		return 0, false, nil
+		return ""
 	}
 	if e.Pass != 0 && w.matches(fs.EventEvery, e.Path) {
-		return 0, false, nil
+		return ""
 	}
 
 	folder, _ := w.quietFolderOf(e.Path)
 	if folder == "" || !ev.revised() {
-		return 0, false, nil
+		return ""
+	}
+	return folder
+}
+
+// enqueueFolder queues the arrival of a quiet folder in place of that of its file. It returns the
+// invocation, or 0 if the folder needs none. A pass replaces no arrival, since it may be canceled.
+func (ev *txEvents) enqueueFolder(w *subscriber, folder string, op *fs.Enqueue) (fs.InvocationID, error) {
+	if op.Event.Pass != 0 {
+		if waiting, err := ev.queue.settlingAt(w.name, folder); waiting != nil || err != nil {
+			return 0, err
+		}
 	}
 
-	id = ev.c.NextInvocation
-	err = ev.arriveAsUnit(w, folder)
-	if ev.c.NextInvocation == id {
-		id = 0
+	n, _, err := ev.find(folder)
+	if err != nil {
+		return 0, err
 	}
-	return id, true, err
+	if handled, err := ev.queue.isHandled(op, n); handled || err != nil {
+		return 0, err
+	}
+
+	settlesFrom := int64(0)
+	if op.Event.Pass > fs.PassOfOne {
+		settlesFrom = op.Event.PassBegan()
+	}
+	id := ev.c.NextInvocation
+	if err := ev.arriveLike(w, folder, &op.Event, settlesFrom); err != nil || ev.c.NextInvocation == id {
+		return 0, err
+	}
+	return id, nil
 }
 
 func selectsFolders(g glob) bool { return strings.HasSuffix(g.pattern, "/") }

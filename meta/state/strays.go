@@ -103,8 +103,8 @@ func (ev *txEvents) noteLate(w *subscriber, p string) error {
 	return nil
 }
 
-// dropUnitNotes deletes the notes about a trigger's strays and folders.
-func (ev *txEvents) dropUnitNotes(trigger string) error {
+// dropNotes deletes the notes about a trigger's strays, folders and former names.
+func (ev *txEvents) dropNotes(trigger string) error {
 	var keys [][]byte
 	for _, prefix := range []string{fs.StrayNote(trigger, ""), fs.HandledNote(trigger, "")} {
 		if err := scanNotesFrom(ev.v, prefix, func(k, _ []byte) (bool, error) {
@@ -113,6 +113,13 @@ func (ev *txEvents) dropUnitNotes(trigger string) error {
 		}); err != nil {
 			return err
 		}
+	}
+
+	former := NoteKey(fs.FormerNote(trigger))
+	if found, err := exists(ev.v, former); err != nil {
+		return err
+	} else if found {
+		keys = append(keys, former)
 	}
 
 	if len(keys) > 0 && ev.revised() {

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"hash/fnv"
 	"strings"
 
@@ -79,9 +80,26 @@ func (q *txQueue) putTrigger(op *fs.PutTrigger) error {
 	if err := q.renewLedger(old, &tr); err != nil {
 		return err
 	}
+	q.keepInterval(old, &tr)
 	tr.Deployed, tr.Size = ver.Deployed, ver.Size
 	q.register(&tr, false)
 	return nil
+}
+
+// keepInterval sets EverySince, so that a save does not begin an interval anew. old may be nil.
+func (q *txQueue) keepInterval(old, tr *fs.Trigger) {
+	since := tr.EverySince
+	if old != nil && old.Version != "" {
+		since = 0
+		if old.Every == tr.Every {
+			since = cmp.Or(old.EverySince, old.Deployed)
+		}
+	}
+
+	tr.EverySince = 0
+	if since != 0 && strings.HasPrefix(tr.Every, "@every ") && q.revised() {
+		tr.EverySince = since
+	}
 }
 
 // pendingSince returns the oldest change time among the files of a trigger's pending invocations,
@@ -217,11 +235,6 @@ func (q *txQueue) dropTrigger(op *fs.DropTrigger) error {
 	s, err := q.stat(op.Name)
 	if err != nil {
 		return err
-	}
-	if s != nil && op.Heir != "" {
-		if err := q.handOverLedger(tr, s, op.Heir); err != nil {
-			return err
-		}
 	}
 	if s != nil {
 		s.gone = true

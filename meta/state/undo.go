@@ -62,7 +62,7 @@ func (t *txn) noteCall(op *fs.Ack, inv *fs.Invocation) error {
 		return nil
 	}
 	call := Call{inv.ID, inv.Event}
-	call.Event.Step = 0
+	call.Event.Step, call.Event.Input = 0, fs.Content{}
 	if op.Again {
 		call.Event.Step = 1
 	}
@@ -398,7 +398,7 @@ func (t *txn) undo(op *fs.Undo, r *fs.OpResult) error {
 func (t *txn) undoNext(h *Hold, op *fs.Undo, r *fs.OpResult) error {
 	j := &t.journal
 	j.undoes, j.leave = h, h.leaving(op.Leave)
-	if err := j.root.find(t.v, h); err != nil {
+	if err := j.root.find(t, h); err != nil {
 		return err
 	}
 
@@ -833,16 +833,16 @@ type rootCall struct {
 	depth   int    // the undos before this one
 }
 
-func (c *rootCall) find(r kv.Reader, h *Hold) error {
+func (c *rootCall) find(t *txn, h *Hold) (err error) {
 	for c.depth = 0; h.Kind == UndoRecord && c.depth < stepExtents; c.depth++ {
-		earlier, err := getHold(r, h.Undoes)
+		earlier, err := getHold(t.v, h.Undoes)
 		if err != nil {
 			return unlessNotFound(err)
 		}
 		h = &earlier
 	}
-	c.trigger = h.Trigger
-	return nil
+	c.trigger, err = t.callerOf(h)
+	return err
 }
 
 // redoesCallOf reports whether the Tx puts one of the trigger's calls into effect again.

@@ -14,9 +14,13 @@ const notReplayed = "its call was taken back by `wakefs function undo --replay`,
 func (t *txn) keepAsLetters(h *Hold) error {
 	t.revised() // earlier releases make no letters
 
-	s, err := t.queue.stat(h.Trigger)
+	trigger, err := t.callerOf(h)
+	if err != nil {
+		return err
+	}
+	s, err := t.queue.stat(trigger)
 	if err != nil || s == nil {
-		return orElse(err, fs.E("", fs.KindNotFound, "trigger "+h.Trigger, nil))
+		return orElse(err, fs.E("", fs.KindNotFound, "trigger "+trigger, nil))
 	}
 
 	if h.Calls[0].continued() { // it is the only one
@@ -28,7 +32,7 @@ func (t *txn) keepAsLetters(h *Hold) error {
 	t.putHold(h, 1)
 
 	for _, c := range h.Calls {
-		letter := fs.Invocation{ID: t.c.NextInvocation, Trigger: h.Trigger, Event: c.Event, Dead: true, Error: notReplayed}
+		letter := fs.Invocation{ID: t.c.NextInvocation, Trigger: trigger, Event: c.Event, Dead: true, Error: notReplayed}
 		t.queue.putInvocation(tagLetter, &letter)
 		t.c.NextInvocation++
 		s.Dead++
@@ -42,14 +46,18 @@ func (t *txn) queueAgain(h *Hold, skip []fs.InvocationID, r *fs.OpResult) error 
 		return nil
 	}
 
+	trigger, err := t.callerOf(h)
+	if err != nil {
+		return err
+	}
+
 	hasLetters := h.Letters != 0 && t.revised()
 	for i, c := range h.Calls {
 		var id fs.InvocationID
-		var err error
 		if hasLetters {
 			id, err = t.replaceLetter(h.Letters+fs.InvocationID(i), slices.Contains(skip, c.ID))
 		} else {
-			id, err = t.queueAnew(h.Trigger, c.Event)
+			id, err = t.queueAnew(trigger, c.Event)
 		}
 		if err != nil {
 			return err

@@ -24,7 +24,7 @@ func (ev *txEvents) offerAsPart(w *subscriber, e *event) error {
 	if !w.hasUnits || e.typ&(fs.EventArrive|fs.EventRemove) == 0 {
 		return nil
 	}
-	if !w.near(fs.EventArrive, e.path) && !w.near(fs.EventArrive, e.oldPath) {
+	if !w.near(fs.EventArrive, e.path) && !w.near(fs.EventArrive, e.oldPath) && !w.mayBeMate(e.path) {
 		return nil
 	}
 	if err := ev.forgetStrays(w, e); err != nil || !e.n.IsRegular() {
@@ -61,7 +61,10 @@ func (ev *txEvents) isOwn(w *subscriber) bool {
 
 // arriveAsUnit queues an arrival of the head at a path, once in a Tx, if it exists and the trigger
 // may see it.
-func (ev *txEvents) arriveAsUnit(w *subscriber, p string) error {
+func (ev *txEvents) arriveAsUnit(w *subscriber, p string) error { return ev.arriveLike(w, p, nil, 0) }
+
+// arriveLike is arriveAsUnit with event.like and event.settlesFrom.
+func (ev *txEvents) arriveLike(w *subscriber, p string, like *fs.Event, settlesFrom int64) error {
 	head := unitHead{w.name, p}
 	if ev.heads[head] {
 		return nil
@@ -83,6 +86,7 @@ func (ev *txEvents) arriveAsUnit(w *subscriber, p string) error {
 		ev.heads = make(map[unitHead]bool)
 	}
 	ev.heads[head] = true
+	e.like, e.settlesFrom = like, settlesFrom
 	return ev.enqueue(w, e)
 }
 

@@ -37,7 +37,7 @@ func (w *subscriber) spells(path string) bool {
 func (ev *txEvents) locate(e *event) (err error) {
 	for i := range ev.triggers.list {
 		w := &ev.triggers.list[i]
-		if !w.restricted || !w.near(0, e.path) && !w.near(0, e.oldPath) {
+		if !w.restricted || !w.near(0, e.path) && !w.near(0, e.oldPath) && !w.mayBeMate(e.path) {
 			continue
 		}
 		if e.folders, err = ev.foldersOf(e.path); err == nil && e.moved == nil {

@@ -36,6 +36,24 @@ func Unpack(name string, stored []byte) (map[string]string, error) {
 	return files, nil
 }
 
+// Renamed returns the files of a function as it has them under another name.
+func Renamed(files map[string]string, from, to string) map[string]string {
+	names := map[string]string{from + ".go": to + ".go", ParamsFile(from): ParamsFile(to), BuildFile(from): BuildFile(to)}
+	renamed := make(map[string]string, len(files))
+	for name, text := range files {
+		if _, isNamesake := names[name]; !isNamesake {
+			renamed[name] = text
+		}
+	}
+
+	for before, after := range names {
+		if text, ok := files[before]; ok {
+			renamed[after] = text
+		}
+	}
+	return renamed
+}
+
 // Load compiles a stored script. Unlike Compile, it accepts rules that can never match, because
 // earlier releases stored such scripts.
 func Load(name string, stored []byte) (*Program, error) {

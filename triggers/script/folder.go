@@ -2,6 +2,7 @@ package script
 
 import (
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -40,6 +41,18 @@ func (s *Spec) FolderOf(file string) string {
 // SelectsFolder reports whether a rule selects the folder at a path.
 func (s *Spec) SelectsFolder(p string) bool {
 	return slices.ContainsFunc(s.Rules, func(r Rule) bool { return r.selectsFolder(p) })
+}
+
+// NamesFolder reports whether a rule selects the folder at a path by a glob without wildcards, other
+// than a ** that stands for no folder. Such a name is used for one delivery after the other.
+func (s *Spec) NamesFolder(p string) bool {
+	unquoted := regexp.MustCompile(`\\.`)
+	names := func(glob string) bool {
+		glob = strings.ReplaceAll(glob, "/**/", "/")
+		isLiteral := !strings.ContainsAny(unquoted.ReplaceAllString(glob, ""), "*?[")
+		return isFolderGlob(glob) && isLiteral && doublestar.MatchUnvalidated(glob, p+"/")
+	}
+	return slices.ContainsFunc(s.Rules, func(r Rule) bool { return slices.ContainsFunc(r.Globs, names) })
 }
 
 func (r *Rule) selectsFolder(folder string) bool {

@@ -167,10 +167,15 @@ func (s *source) addSyntax(file string, err error) {
 
 // version returns the content hash that identifies a version of a script: the hexadecimal SHA-256
 // of the names and contents of its files.
-func (s *source) version() string {
+func (s *source) version() string { return VersionOf(s.text) }
+
+// VersionOf returns the Spec.Version of a script with these files.
+func VersionOf(files map[string]string) string {
 	h := sha256.New()
-	for _, name := range s.names {
-		fmt.Fprintf(h, "%d %s %d\n%s", len(name), name, len(s.text[name]), s.text[name])
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if !strings.HasSuffix(name, "_test.go") {
+			fmt.Fprintf(h, "%d %s %d\n%s", len(name), name, len(files[name]), files[name])
+		}
 	}
 	return hex.EncodeToString(h.Sum(nil))
 }

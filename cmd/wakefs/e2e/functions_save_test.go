@@ -34,8 +34,8 @@ func TestSaveIsTried(t *testing.T) {
 	n.expect("outbox/a", "1")
 }
 
-// TestRenamedScript checks that a renamed function stays disabled, keeps its waiting events, and
-// does not repeat handled ones.
+// TestRenamedScript checks that a renamed function stays disabled, keeps its waiting events and
+// its counters, and does not repeat handled ones.
 func TestRenamedScript(t *testing.T) {
 	n := startNode(t)
 	rename := func(from, to string) {
@@ -60,21 +60,21 @@ func TestRenamedScript(t *testing.T) {
 	n.write("inbox/waits.txt", "x")
 	n.deploy("other", strings.ReplaceAll(upperScript, "/inbox/", "/nothing/"))
 	rename("first", "second")
-	is("second", "disabled", 0, 1)
+	is("second", "disabled", 1, 1)
 	n.ok("trigger", "wait")
-	is("second", "disabled", 0, 1)
+	is("second", "disabled", 1, 1)
 	if rows := n.triggers(); len(rows) != 2 {
 		t.Errorf("there are %+v", rows)
 	}
 	n.write("inbox/later.txt", "x")
 	n.ok("trigger", "enable", "second")
-	is("second", "live", 2, 0)
+	is("second", "live", 3, 0)
 	n.expect("outbox/waits.txt", "X")
 
 	rename("second", "third")
-	is("third", "live", 0, 0)
+	is("third", "live", 3, 0)
 	n.write("inbox/live.txt", "x")
-	is("third", "live", 1, 0)
+	is("third", "live", 4, 0)
 
 	// A second name for the script is a second function, and stays one when the first goes.
 	n.ok("trigger", "disable", "third")
@@ -85,7 +85,7 @@ func TestRenamedScript(t *testing.T) {
 	before := n.triggers()["fourth"].Done // what arrived since the script was saved
 	n.write("inbox/both.txt", "x")
 	is("fourth", "live", before+1, 0)
-	is("third", "disabled", 1, 1)
+	is("third", "disabled", 4, 1)
 	if err := os.Remove(n.path("triggers/third.go")); err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +99,7 @@ func TestRenamedScript(t *testing.T) {
 	n.ok("trigger", "wait")
 	is("fourth", "live", before+1, 0)
 	rename("fourth", "third")
-	is("third", "live", 0, 0)
+	is("third", "live", before+1, 0)
 
 	// Moved aside for a new script: both keep their state.
 	n.ok("trigger", "disable", "third")

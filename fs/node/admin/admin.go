@@ -130,6 +130,9 @@ type (
 		Rejected uint64 `json:"rejected,omitempty"`
 		// RejectedInARow counts the files since its last success, or since `function dismiss`.
 		RejectedInARow uint64 `json:"rejected_in_a_row,omitempty"`
+		// Unselected counts the events that were dropped because no rule of the live version selects
+		// their files, under this leader.
+		Unselected uint64 `json:"unselected,omitempty"`
 		// Passes are its passes over files that have not ended, oldest first.
 		Passes []triggers.PassProgress `json:"passes,omitempty"`
 		// Stepping lists the oldest ten events whose calls have asked for a further step.

@@ -145,6 +145,8 @@ const (
 	ListWaiting     Method[WaitingRequest, Waiting]                          = "trigger.waiting"
 	ListDeadLetters Method[FunctionRequest, List[Invocation]]                = "trigger.dead"
 	Requeue         Method[RequeueRequest, uint64]                           = "trigger.requeue"
+	RollbackDrops   Method[FunctionRequest, uint64]                          = "trigger.rollback-drops"
+	RetryDrops      Method[RequeueRequest, uint64]                           = "trigger.retry-drops"
 	CancelCalls     Method[CancelRequest, int]                               = "trigger.cancel"
 	CancelPasses    Method[CancelPassesRequest, List[triggers.PassProgress]] = "trigger.cancel-passes"
 	AwaitIdle       Method[WaitRequest, None]                                = "trigger.wait"

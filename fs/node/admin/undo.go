@@ -38,6 +38,8 @@ type (
 		Already uint64 `json:"already_undone"` // by earlier runs
 		Paths   uint64 `json:"paths"`          // paths that were changed back
 		Queued  uint64 `json:"queued"`         // events
+		// Unselected counts those of Queued that are dropped, since no rule selects their files.
+		Unselected uint64 `json:"unselected,omitempty"`
 		// The calls of that version that were running at the start. Those of a former version are
 		// stopped, and the live version gets their events. Those of the present version go on.
 		Stopped int `json:"stopped,omitempty"`

@@ -23,6 +23,12 @@ type Replay struct {
 	Limit int
 }
 
+// Rules are those of the live versions.
+type Rules interface {
+	// Selects reports whether a function may get an event.
+	Selects(trigger string, e *fs.Event) bool
+}
+
 // A cause identifies a call by what the events that it has caused know of it.
 type cause struct {
 	trigger string
@@ -58,6 +64,11 @@ func (u *run) queueAgain(ctx context.Context, records []fs.TxNum, p *Progress, r
 	inTurn := len(u.plan.owed) > 0 && u.q.Replay.Await != nil
 	slices.Sort(records)
 
+	callers, err := state.ReadCallers(u.r)
+	if err != nil {
+		return err
+	}
+
 	for _, num := range slices.Compact(records) {
 		h, err := state.GetHold(u.r, num)
 		if err != nil {
@@ -68,18 +79,32 @@ func (u *run) queueAgain(ctx context.Context, records []fs.TxNum, p *Progress, r
 			continue
 		}
 
+		trigger, _ := callers.Of(h.Trigger, h.Version)
 		p.Queued += res.ID
+		if res.ID > 0 && u.q.Rules != nil {
+			p.Unselected += min(res.ID, u.unselected(trigger, &h))
+		}
 		if err := cmp.Or(err, ctx.Err(), report(*p, nil)); err != nil {
 			return err
 		}
 		if inTurn && res.ID > 0 {
 			last := fs.InvocationID(res.ID2)
-			if err := u.q.Replay.Await(h.Trigger, last+1-fs.InvocationID(res.ID), last); err != nil {
+			if err := u.q.Replay.Await(trigger, last+1-fs.InvocationID(res.ID), last); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// unselected counts the events of a record that the live version of its function will not get.
+func (u *run) unselected(trigger string, h *state.Hold) (n uint64) {
+	for i := range h.Calls {
+		if !u.q.Rules.Selects(trigger, &h.Calls[i].Event) {
+			n++
+		}
+	}
+	return n
 }
 
 // following returns the invocations of a record that were caused by a call that is undone. If that

@@ -22,16 +22,22 @@ type selection struct {
 // chooser examines the records, oldest first: a folder is removed after the entries that need it.
 type chooser struct {
 	selection
-	r      kv.Reader
-	q      *Request
-	needed map[fs.Ino]bool // the folders in which the selected records give names back
-	oldest int64           // the time of the oldest record that the request concerns
+	r       kv.Reader
+	q       *Request
+	callers state.Callers
+	needed  map[fs.Ino]bool // the folders in which the selected records give names back
+	oldest  int64           // the time of the oldest record that the request concerns
 }
 
 func choose(r kv.Reader, q *Request) (selection, error) {
-	c := chooser{r: r, q: q, needed: map[fs.Ino]bool{}, oldest: math.MaxInt64}
+	callers, err := state.ReadCallers(r)
+	if err != nil {
+		return selection{}, err
+	}
+
+	c := chooser{r: r, q: q, callers: callers, needed: map[fs.Ino]bool{}, oldest: math.MaxInt64}
 	var failed error
-	err := state.EachHold(r, 0, math.MaxUint64, false, func(h *state.Hold) bool {
+	err = state.EachHold(r, 0, math.MaxUint64, false, func(h *state.Hold) bool {
 		if !h.IsSnapshot() && h.Time >= q.Since {
 			failed = c.examine(h)
 		}
@@ -110,15 +116,27 @@ func (c *chooser) concerns(h *state.Hold) (bool, error) {
 	if q.Trigger == "" {
 		return slices.ContainsFunc(h.Paths(), func(p string) bool { return state.Within(p, q.Path) }), nil
 	}
-	if h.Trigger != q.Trigger || !strings.HasPrefix(h.Version, q.Version) {
+	version, isAsked := c.versionOf(h.Trigger, h.Version)
+	if !isAsked {
 		return false, nil
 	}
-	if c.Version != "" && c.Version != h.Version {
+	if c.Version != "" && c.Version != version {
 		return false, fs.Errorf("version", fs.KindInvalid, q.Version+" of "+q.Trigger,
 			"the prefix matches several versions: give more characters")
 	}
-	c.Version = h.Version
+	c.Version = version
 	return true, nil
+}
+
+// versionOf reports whether a call is of the request's function and version, and returns the whole
+// ID of that. A function that has been renamed since has the call under both names.
+func (c *chooser) versionOf(trigger, version string) (id string, isAsked bool) {
+	if trigger == c.q.Trigger && strings.HasPrefix(version, c.q.Version) {
+		return version, true
+	}
+
+	trigger, version = c.callers.Of(trigger, version)
+	return version, trigger == c.q.Trigger && strings.HasPrefix(version, c.q.Version)
 }
 
 func inEffect(h *state.Hold) uint64 {

@@ -26,7 +26,7 @@ func (c *chooser) addMissing() error {
 	}
 	list, failed := state.Gaps(c.r)
 	for _, g := range list {
-		if g.Until >= q.Since && q.lacks(&g) && (g.Kind != state.NotRecorded || g.Until >= began) {
+		if g.Until >= q.Since && c.lacks(&g) && (g.Kind != state.NotRecorded || g.Until >= began) {
 			c.gaps, c.Total = append(c.gaps, g), c.Total+max(g.Records, 1)
 		}
 	}
@@ -49,12 +49,14 @@ func firstRun(r kv.Reader, q *Request, oldest int64) (int64, error) {
 }
 
 // lacks reports whether a gap is of the kind and at the place that the request selects.
-func (q *Request) lacks(g *state.Gap) bool {
+func (c *chooser) lacks(g *state.Gap) bool {
+	q := c.q
 	switch {
 	case g.Kind == state.NotRecorded:
 		return true
 	case q.Trigger != "":
-		return g.Trigger == q.Trigger && strings.HasPrefix(g.Version, q.Version)
+		_, isAsked := c.versionOf(g.Trigger, g.Version)
+		return isAsked
 	case g.Kind == state.LostOverwrites && !q.Overwritten, g.Kind == state.LostCalls && !q.Calls:
 		return false
 	}

@@ -30,6 +30,7 @@ type planner struct {
 	ctx      context.Context
 	r        kv.Reader
 	replay   *Replay
+	callers  state.Callers
 	machine  *state.Machine
 	stage    *Stage
 	selected map[fs.TxNum]bool
@@ -48,6 +49,11 @@ func makePlan(ctx context.Context, r kv.Reader, st *Stage, replay *Replay, todo 
 		touched: st.newScratch(kv.NewMem()), done: map[fs.TxNum]bool{}, stuck: map[fs.TxNum]Conflict{},
 	}
 	defer p.touched.close()
+
+	var err error
+	if p.callers, err = state.ReadCallers(r); err != nil {
+		return plan{}, err
+	}
 
 	oldest := fs.TxNum(math.MaxUint64)
 	for _, num := range todo {
@@ -145,7 +151,7 @@ func (p *planner) clear(view *scratch, num fs.TxNum) (ok bool, err error) {
 		return false, err
 	}
 	if !p.selected[num] {
-		if why, err := p.replay.Refusal(h.Trigger, h.Version); why != "" || err != nil {
+		if why, err := p.replay.Refusal(p.callers.Of(h.Trigger, h.Version)); why != "" || err != nil {
 			return p.refuse(&h, why), err
 		}
 	}

@@ -41,6 +41,7 @@ type Request struct {
 	Again   bool // then queue the events of the undone calls
 
 	Replay *Replay // for a function, without Redo and Partial; nil: later calls stay
+	Rules  Rules   // for Progress.Unselected; may be nil
 }
 
 // Outcome is what became of one record.
@@ -92,6 +93,8 @@ type Progress struct {
 	Already uint64 // were undone before this run
 	Queued  uint64 // events
 	Later   uint64 // calls that were taken back to be replayed; they are not part of Total
+
+	Unselected uint64 // those of Queued that no rule selects any more
 
 	// Records below Path that only Request.Overwritten and Request.Calls would have selected.
 	OtherOverwritten, OtherCalls uint64

@@ -41,7 +41,7 @@ func (j *Judge) judgeUnit(ctx context.Context, t *fs.Trigger, spec *script.Spec,
 	case seen.newest == "":
 		v.set(DropEvent, "the folder has no file")
 	default:
-		return j.judgeRepetition(ctx, t, v, seen.newest)
+		return j.judgeRepetition(ctx, t, spec, v, seen.newest)
 	}
 	return nil
 }
@@ -101,8 +101,8 @@ func (j *Judge) judgeParts(ctx context.Context, t *fs.Trigger, spec *script.Spec
 
 // judgeRepetition applies the rules for a folder whose path a call has handled before. If that call
 // has taken the folder away, a new one may hold just a late part, and its result would replace that
-// of the whole delivery. Only a person can tell.
-func (j *Judge) judgeRepetition(ctx context.Context, t *fs.Trigger, v *Verdict, newest string) error {
+// of the whole delivery. Only a person can tell, unless a rule has the folder's very name.
+func (j *Judge) judgeRepetition(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *Verdict, newest string) error {
 	note, err := j.Meta.Note(ctx, fs.HandledNote(t.Name, v.Inv.Event.Path))
 	if err != nil || note == nil {
 		return err
@@ -116,9 +116,11 @@ func (j *Judge) judgeRepetition(ctx context.Context, t *fs.Trigger, v *Verdict, 
 	switch {
 	case d.Err != nil:
 		return d.Err
+	case isAnother && spec.NamesFolder(v.Inv.Event.Path):
 	case before.Taken && isAnother && v.Inv.Error == "":
 		v.set(RefuseEvent, "the function has moved or removed an earlier folder of this name, so this one may be only a "+
-			"late part of it; add the earlier files if so, and then retry")
+			"late part of it; add the earlier files if so, and then retry. If each delivery has this name, "+
+			"put it into the rule in place of the wildcard")
 	case !isAnother:
 		v.Notes = append(v.Notes, fmt.Sprintf("%q was handled before, and runs again; its newest file is %q", v.Inv.Event.Path, newest))
 	}

@@ -25,6 +25,8 @@ import (
 //	a mate is not whole           -                                 waits
 //	its folder may be a late part -                                 refused
 //	its call has met an obstacle  waits                             waits
+//
+// A further step has the first and the last of these rules, and that of steps.go.
 
 // A Judge applies the rules. It is safe for concurrent use.
 type Judge struct {
@@ -41,11 +43,12 @@ const (
 	RunEvent    action = iota
 	forgetEvent        // it is no longer waiting
 	DropEvent
-	ParkEvent   // until something in Verdict.Reads changes
-	HoldEvent   // as a dead letter; see dispatch/unfinished.go
-	FailEvent   // it uses up an attempt
-	RetryEvent  // it could not be judged
-	RefuseEvent // as a dead letter, until a person retries it
+	ParkEvent    // until something in Verdict.Reads changes
+	HoldEvent    // as a dead letter; see dispatch/unfinished.go
+	FailEvent    // it uses up an attempt
+	RetryEvent   // it could not be judged
+	RefuseEvent  // as a dead letter, until a person retries it
+	RestartEvent // it is replaced by an event for the first step
 )
 
 // A Verdict is the decision about one invocation.
@@ -58,6 +61,8 @@ type Verdict struct {
 	Skip   fs.Skip     // of DropEvent, if no other event stands for it
 	Wait   wait.Reason // of ParkEvent and RetryEvent
 	Notes  []string    // for the log of its call
+
+	Unselected bool // it is dropped for the globs of the version
 
 	Ready  bool // its rule has `ready`
 	hidden bool // the function's owner cannot look at its path
@@ -103,12 +108,13 @@ func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v 
 	}
 
 	e := &v.Inv.Event
-	if e.Step > 0 { // its file was judged for the first
-		return j.judgeObstacle(ctx, v)
-	}
-	if !isWanted(spec, e) {
+	if !registry.Selects(t, e) {
 		v.set(DropEvent, "no rule of this version selects the file; it was queued for an earlier one")
+		v.Unselected = true
 		return nil
+	}
+	if e.Step > 0 {
+		return j.judgeStep(ctx, t, spec, v)
 	}
 
 	isUnit := IsUnderReady(spec, e)
@@ -129,19 +135,6 @@ func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v 
 		}
 	}
 	return j.judgeObstacle(ctx, v)
-}
-
-// isWanted reports whether a version may get an event, whatever has queued that: one of its rules
-// must select the file, unless a person has named it. The type does not count, so that a change
-// from close to ready loses no backlog.
-func isWanted(spec *script.Spec, e *fs.Event) bool {
-	if e.Path == "" || e.IsNamed() || e.IsFolderArrival() && spec.SelectsFolder(e.Path) {
-		return true
-	}
-
-	return slices.ContainsFunc(spec.Rules, func(r script.Rule) bool {
-		return r.Matches(r.Events[0], e.Path) || e.OldPath != "" && r.Matches(r.Events[0], e.OldPath)
-	})
 }
 
 // IsUnderReady reports whether an event is an arrival that a rule with ready has selected.

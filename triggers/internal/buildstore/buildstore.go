@@ -264,6 +264,31 @@ func (s *Store) remove(ctx context.Context, function string, doomed func(age int
 	return nil
 }
 
+// Hand moves the builds of a function to its new name.
+func (s *Store) Hand(ctx context.Context, from, to string) error {
+	folders, builds, err := s.List(ctx, from)
+	if err != nil || len(builds) == 0 {
+		return err
+	}
+	for _, name := range [][]string{nil, {from}} {
+		if dir, err := s.find(ctx, name...); err != nil || !s.isOurs(&dir) {
+			return ignoreMissing(err)
+		}
+	}
+
+	dir, err := s.makeFolder(ctx, folders[0], to)
+	if err != nil {
+		return err
+	}
+	for _, e := range builds {
+		op := &fs.Rename{Parent: folders[1], Name: e.Name, NewParent: dir.Ino, NewName: e.Name, NoReplace: true}
+		if _, err := s.Client.Rename(ctx, root, op); ignoreMissing(err) != nil && fs.KindOf(err) != fs.KindExists {
+			return err
+		}
+	}
+	return nil
+}
+
 // Sweep deletes the builds of the functions that no longer exist.
 func (s *Store) Sweep(ctx context.Context, exists func(function string) bool) error {
 	store, err := s.find(ctx)

@@ -3,6 +3,7 @@ package deploy
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -78,6 +79,15 @@ func (d *Deployer) settleDebt(ctx context.Context, t *fs.Trigger, note []byte, a
 
 	defer d.dispatcher.Forget(t.Name)
 	return d.propose(ctx, ops...)
+}
+
+// unselectedNotice returns a line for the log if a version would not get some waiting events.
+func (d *Deployer) unselectedNotice(ctx context.Context, t *fs.Trigger) (string, error) {
+	n, err := registry.CountUnselected(ctx, d.c.Meta(), t)
+	if n == 0 {
+		return "", err
+	}
+	return fmt.Sprintf("wakefs: waiting events that are dropped, because no rule of this version selects their files: %d\n", n), err
 }
 
 func wantsArrival(rules []fs.Match, p string) bool {

@@ -303,6 +303,11 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 		}
 		changed = changed || did
 	}
+	if !quiet {
+		for _, name := range registry.Renaming(registered) {
+			decided[name] = nil
+		}
+	}
 	if quiet {
 		missing, swept, err := d.sweep(ctx, registered)
 		if err != nil {
@@ -346,42 +351,11 @@ func (d *Deployer) refuseName(ctx context.Context, name string, f sources, refus
 	return err
 }
 
-// renamed returns the registration that the script has under a former name, or nil. That name may
-// already belong to another script. Of several, it prefers one that has only just lost the script.
-func (d *Deployer) renamed(registered []fs.Trigger, f sources, r *Rights) (former *fs.Trigger) {
-	for i := range registered {
-		t := &registered[i]
-		now, ok := d.listing.scripts[t.Name]
-		moved := t.Source == f[0].attr.Ino && !(ok && now[0].attr.Ino == t.Source)
-		if moved && !reservedAgainst(t, r) && (former == nil || registry.IsMissing(former)) {
-			former = t
-		}
-	}
-	return former
-}
-
-// successorOf returns the new name of a function that deploy has ended after a rename, or "".
-func (d *Deployer) successorOf(t *fs.Trigger) string {
-	for name, f := range d.listing.scripts {
-		if f[0].attr.Ino == t.Source && len(t.On) == 0 && t.Every == "" {
-			return name
-		}
-	}
-	return ""
-}
-
-// remove unregisters a function. Its successor, if it has one, inherits the waiting events and
-// the outcomes of its files.
-func (d *Deployer) remove(ctx context.Context, t *fs.Trigger, successor string) error {
+// remove unregisters a function. Its successor, if it has one, inherits what it has.
+func (d *Deployer) remove(ctx context.Context, t *fs.Trigger, successor string) (err error) {
+	var first []fs.Op
 	if successor != "" {
-		err := d.dispatcher.HandOverPasses(ctx, t.Name, successor)
-		if err == nil {
-			err = d.dropHiddenFrom(ctx, t, successor)
-		}
-		if err == nil {
-			err = registry.Reassign(ctx, d.c.Meta(), t.Name, successor, d.clock)
-		}
-		if registry.IgnoreGone(err) != nil { // the new name may not be registered
+		if first, err = d.handOver(ctx, t, successor); err != nil {
 			return err
 		}
 	}
@@ -395,7 +369,7 @@ func (d *Deployer) remove(ctx context.Context, t *fs.Trigger, successor string) 
 	if err != nil {
 		return err
 	}
-	if err := d.propose(ctx, ops...); err != nil {
+	if err := d.propose(ctx, append(first, ops...)...); err != nil {
 		return err
 	}
 	delete(d.seen, t.Name)
@@ -457,6 +431,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 		}
 	}
 	var t fs.Trigger
+	var rolledBack *fs.PutTrigger
 	if refused == nil {
 		t = registry.TriggerOf(prog.Spec)
 		t.Source, t.Owner, t.Deployed, t.Size = main.Ino, owner, d.clock(), int64(len(script.Pack(name, files)))
@@ -471,6 +446,9 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 			refused = cmp.Or(d.listing.halves[name].refused, refused)
 			if refused == nil && err == nil {
 				refused, err = d.Check(ctx, prog)
+			}
+			if refused == nil && err == nil {
+				rolledBack, refused, err = d.inherit(ctx, from, &t, f, prog.Spec)
 			}
 			if err != nil {
 				return false, false, err
@@ -504,14 +482,17 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 		}
 	}
 	ops := []fs.Op{&fs.PutTrigger{Trigger: t, Source: script.Pack(name, files)}}
-	// new events go to the new name; remove moves the waiting ones
-	if from != nil && from.Version != "" {
+	if rolledBack != nil {
+		t = rolledBack.Trigger
+		ops = append(ops, rolledBack)
+	}
+	renamed := from != nil && from.Version != ""
+	if renamed {
 		ended := *from
 		ended.On, ended.Every, ended.Refused = nil, "", "it is "+name+" now"
 		ops = append(ops, &fs.PutTrigger{Trigger: ended})
 	}
 
-	renamed := len(ops) > 1
 	owed := debt{saved: f.saved()}
 	if !fresh {
 		owed.before = old.On
@@ -523,6 +504,13 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 			return false, false, err
 		}
 		ops = append(ops, note)
+	}
+
+	var notice string
+	if catchesUp && !fresh {
+		if notice, err = d.unselectedNotice(ctx, &t); err != nil {
+			return false, false, err
+		}
 	}
 
 	t.Deployed = d.clock() // it may have taken minutes to load
@@ -538,7 +526,7 @@ func (d *Deployer) deploy(ctx context.Context, name string, f sources, r *Rights
 		from.On, from.Every = nil, "" // match the new registration
 	}
 	d.record(calllog.OwnedBy(&owner, calllog.Entry{
-		Trigger: name, Version: t.Version, Path: f[0].path, Result: calllog.ResultDeployed,
+		Trigger: name, Version: t.Version, Path: f[0].path, Result: calllog.ResultDeployed, Output: notice,
 	}))
 
 	used := d.recent.begin(name)

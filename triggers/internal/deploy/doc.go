@@ -6,6 +6,6 @@
 // script is deleted goes on until then, since an editor may be replacing it.
 //
 // The package changes registrations and the files below /triggers. It changes a function's queue
-// only to catch up with a save, and when the function changes its name or its owner, or ends. It
-// reaches the dispatcher only through the interface Dispatcher.
+// only to catch up with a save, and when the function changes its name (rename.go) or its owner, or
+// ends. It reaches the dispatcher only through the interface Dispatcher.
 package deploy

@@ -51,6 +51,8 @@ func (d *Dispatcher) admit(c *activeCall, spec *script.Spec, call []fs.Invocatio
 			again = append(again, d.holdUnfinished(c, one, v.Reason)...)
 		case admit.RefuseEvent:
 			again = append(again, d.refuse(c, one, v.Reason)...)
+		case admit.RestartEvent:
+			again = append(again, d.restart(c, &v)...)
 		case admit.RetryEvent:
 			again = append(again, d.retryLater(one, v.Wait)...)
 		}
@@ -84,12 +86,15 @@ func (d *Dispatcher) refuse(c *activeCall, one []fs.Invocation, why string) (aga
 func (a *admission) add(v *admit.Verdict, spec *script.Spec) {
 	shown := v.Shown()
 	isLaterStep := shown.Event.Step > 0 && admit.IsUnderReady(spec, &shown.Event)
-	if v.Ready || isLaterStep || sharesReadyRule(spec, &shown.Event) {
+	isReady := v.Ready || isLaterStep || sharesReadyRule(spec, &shown.Event)
+	if isReady {
 		a.pass.Ready = true
 		a.pass.Waited = a.pass.Waited || v.Past.Met != nil
+	}
+	if isReady || shown.Event.Step > 0 {
 		a.pass.Judged = append(a.pass.Judged, v.Reads...)
 	}
-	if why := v.File.Unfinished(); why != "" {
+	if why := v.File.Unfinished(); why != "" && shown.Event.Step == 0 {
 		a.notes += fmt.Sprintf("wakefs: %q is unfinished: %s\n", shown.Event.Path, why)
 	}
 	for _, note := range v.Notes {
@@ -173,6 +178,7 @@ func (d *Dispatcher) dropJudged(c *activeCall, dropped []admit.Verdict, admitted
 
 	d.mu.Lock()
 	d.q.Wake(ids)
+	d.countUnselectedLocked(&c.trigger, dropped)
 	d.mu.Unlock()
 
 	for i := range dropped {

@@ -74,6 +74,7 @@ type Dispatcher struct {
 	triggers   map[string]fs.Trigger
 	saves      saveTable
 	unfinished unfinishedLetters
+	unselected map[string]unselected // by trigger
 	closed     bool
 }
 
@@ -97,7 +98,7 @@ func NewDispatcher(o run.Options) *Dispatcher {
 	d := &Dispatcher{
 		o: o, q: q, poke: make(chan struct{}, 1), idle: true, cpuIdle: 1,
 		started: started, startedWall: wall, refreshing: make(chan struct{}, 1),
-		triggers: make(map[string]fs.Trigger),
+		triggers: make(map[string]fs.Trigger), unselected: make(map[string]unselected),
 		underway: make(map[fs.InvocationID]*activeCall), schedules: make(map[string]script.Schedule),
 	}
 	d.cond = sync.NewCond(&d.mu)
@@ -337,6 +338,7 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 			d.q.Rewind(name) // requeued dead letters keep their old IDs
 		}
 	}
+	maps.DeleteFunc(d.unselected, func(name string, u unselected) bool { return m[name].Deployed != u.deployed })
 	d.triggers, d.grants, d.runnable = m, restricted, runnable
 	d.cond.Broadcast()
 	if d.nextDue == 0 {

@@ -82,7 +82,7 @@ func TestPassYieldsToNewFiles(t *testing.T) {
 		must(t, err)
 
 		time.Sleep(500 * time.Second)
-		want := slices.Concat(old[:11], []string{"/f/9/new", far}, old[11:])
+		want := slices.Concat(old[:11], []string{"/f/9/new", far}, old[11:390], old[391:])
 		if got := s.pathsOfRuns("f"); !slices.Equal(got, want) {
 			t.Errorf("%d calls, want %d; they begin with %q", len(got), len(want), got[:15])
 		}
@@ -202,9 +202,83 @@ func TestBacklogMeetsNarrowerRules(t *testing.T) {
 		s.runOver("f", "/named/**")
 		time.Sleep(time.Minute)
 
+		if n := s.d.Unselected(s.trigger("f")); n != 2 {
+			t.Errorf("%d events count as dropped", n)
+		}
 		if got, want := s.pathsOfRuns("f"), []string{"/in/a.old", named[0]}; !slices.Equal(got, want) || s.stats("f").Backlog != 0 {
 			t.Errorf("the calls were for %q, want %q; %+v", got, want, s.stats("f"))
 		}
+	})
+}
+
+func TestPostponedFilesDelayOnlyThemselves(t *testing.T) {
+	play := func(s *scene) worker.Outcome {
+		if strings.HasPrefix(s.events[0].Path, "/f/a/") {
+			return worker.Outcome{Result: worker.Failed, Reason: "not yet", RetryAfter: time.Hour}
+		}
+		return succeeded
+	}
+	withRule(t, "ready /new/*\n//wake:every 10m /f/**\n//wake:concurrency 4", play, func(t *testing.T, s *stage) {
+		s.oldFiles("/f/a", 200)
+		s.oldFiles("/f/b", 3)
+		time.Sleep(15 * time.Minute)
+		if stats := s.stats("f"); stats.Done != 3 || stats.Backlog != 200 {
+			t.Errorf("%+v", stats)
+		}
+	})
+}
+
+func TestFileHasOneLetterForAllPasses(t *testing.T) {
+	play := func(*scene) worker.Outcome {
+		return worker.Outcome{Result: worker.Failed, Reason: "bad", Permanent: true}
+	}
+	withRule(t, "ready /f/*\n//wake:every 1m /f/*", play, func(t *testing.T, s *stage) {
+		s.write("/f/a", "x")
+		time.Sleep(150 * time.Second)
+		s.newLeader()
+		time.Sleep(time.Minute)
+		s.wantStats("f", 0, 4, 1, 0)
+	})
+}
+
+// The pass has several pages, and so has one of its folders.
+func TestPassOverFolders(t *testing.T) {
+	onStage(t, takesASecond, func(t *testing.T, s *stage) {
+		s.oldFiles("/runs/a", 300)
+		want := []string{"/runs/a"}
+		for i := range 200 {
+			want = append(want, fmt.Sprintf("/runs/b%03d", i))
+			s.oldFiles(want[i+1], 2)
+		}
+		s.deploy("f", "//wake:on ready /runs/*/\n//wake:settle 5s\n//wake:concurrency 1\n"+handle)
+		s.runOver("f", "/runs/*/**/*")
+		time.Sleep(5500 * time.Millisecond)
+
+		s.write("/runs/new/1", "x")
+		time.Sleep(10 * time.Second)
+		ended, err := s.d.CancelPasses(t.Context(), "f", "")
+		if err != nil || len(ended) != 1 || ended[0].Canceled != 2*191 {
+			t.Errorf("%+v, %v", ended, err)
+		}
+
+		time.Sleep(time.Minute)
+		if got, want := s.pathsOfRuns("f"), slices.Concat(want[:6], []string{"/runs/new"}, want[6:10]); !slices.Equal(got, want) {
+			t.Errorf("the calls were for %q, want %q", got, want)
+		}
+	})
+}
+
+func TestSaveKeepsTheInterval(t *testing.T) {
+	onStage(t, takesASecond, func(t *testing.T, s *stage) {
+		for save := range 4 {
+			s.deploy("f", fmt.Sprintf("//wake:every 10m\n//wake:attempts %d\n%s", 1+save, handle))
+			time.Sleep(6 * time.Minute)
+		}
+		s.wantStats("f", 2, 0, 0, 0)
+
+		s.deploy("f", "//wake:every 5m\n"+handle)
+		time.Sleep(4 * time.Minute)
+		s.wantStats("f", 2, 0, 0, 0)
 	})
 }
 
@@ -296,6 +370,68 @@ func TestStepsAreCanceledAndResumed(t *testing.T) {
 			s.do(&fs.Requeue{IDs: []fs.InvocationID{s.letters()[0].ID}})
 			s.d.Requeued("f")
 			s.wantCollected("1", "2", "3", "4", "5", "6")
+		})
+	}
+}
+
+// imports collects its file in each of four steps, and the first also appends to it.
+var imports = each(func(c *wake.Context, e wake.Event) error {
+	name := fmt.Sprint("/cursor", e.Time.UnixNano())
+	cursor, _ := c.ReadText(name)
+	err := c.WriteFile(name, []byte(cursor+"x"))
+	if cursor == "" {
+		text, _ := c.ReadText(e.Path)
+		err = errors.Join(err, c.WriteFile(e.Path, []byte(text+"+")))
+	}
+	if cursor == "xxx" {
+		return errors.Join(err, collect(c, name))
+	}
+	return errors.Join(err, c.Again())
+})
+
+func TestStepsEndWhenTheirInputChanges(t *testing.T) {
+	const own = "\n//wake:ignore own"
+	for name, tt := range map[string]struct {
+		rule, letter string
+		change       func(s *stage)
+		before       int // complete imports, before the retry of the letter and after it
+		after        int
+	}{
+		"its mode":    {"ready /f/*" + own, "", func(s *stage) { s.chmod("/f/a", 0o600) }, 1, 1},
+		"written":     {"ready /f/*" + own, "written again", func(s *stage) { s.write("/f/a", "2") }, 1, 1},
+		"removed":     {"ready /f/*" + own, "moved or removed", func(s *stage) { s.remove("/f/a") }, 0, 0},
+		"under close": {"close /f/*" + own, "written again", func(s *stage) { s.write("/f/a", "2") }, 1, 2},
+		"in a pass":   {"ready /other/*", "written again", func(s *stage) { s.write("/f/a", "2") }, 0, 1},
+		"its mate":    {"ready /f/a\n//wake:needs {name}.b" + own, "arrived again", func(s *stage) { s.write("/f/a.b", "2") }, 1, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRule(t, tt.rule, imports, func(t *testing.T, s *stage) {
+				if strings.Contains(tt.rule, "needs") {
+					s.write("/f/a.b", "1")
+				}
+				s.write("/f/a", "1")
+				if name == "in a pass" {
+					s.runOver("f", "/f/*")
+				}
+				time.Sleep(2500 * time.Millisecond)
+				tt.change(s)
+				s.wantCollected(slices.Repeat([]string{"xxxx"}, tt.before)...)
+
+				dead := s.letters()
+				if tt.letter == "" && len(dead) == 0 {
+					return
+				}
+				if len(dead) != 1 || tt.letter == "" || !strings.Contains(dead[0].Error, tt.letter+" after step 2") {
+					results, _ := s.results()
+					t.Fatalf("the log has %s; the dead letters: %+v", results, dead)
+				}
+				s.do(&fs.Requeue{IDs: []fs.InvocationID{dead[0].ID}})
+				s.d.Requeued("f")
+				s.wantCollected(slices.Repeat([]string{"xxxx"}, tt.after)...)
+				if stats := s.stats("f"); stats.Dead+stats.Backlog != 0 {
+					t.Errorf("%+v", stats)
+				}
+			})
 		})
 	}
 }

@@ -57,13 +57,13 @@ func (d DeployerView) HandOverPasses(ctx context.Context, from, to string) error
 // passQueue implements passes.Queue.
 type passQueue struct{ *Dispatcher }
 
-func (d passQueue) Stage(id fs.InvocationID) sched.Stage {
+func (d passQueue) Stage(trigger string, id fs.InvocationID) sched.Stage {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.q.Stage(id)
+	return d.q.Stage(trigger, id)
 }
 
-func (d passQueue) Discard(ctx context.Context, trigger string, ids []fs.InvocationID) (int, error) {
+func (d passQueue) Discard(ctx context.Context, trigger string, ids []fs.InvocationID) ([]fs.InvocationID, error) {
 	d.setExclusive(true) // no call may begin, only to be discarded
 	defer d.setExclusive(false)
 	defer d.Forget(trigger)
@@ -74,10 +74,18 @@ func (d passQueue) Discard(ctx context.Context, trigger string, ids []fs.Invocat
 
 	for part := range slices.Chunk(ids, registry.DropAtOnce) {
 		if err := d.requeue(ctx, &fs.Requeue{IDs: part, Drop: true}); err != nil {
-			return 0, err
+			return nil, err
 		}
 	}
-	return len(ids), nil
+	return ids, nil
+}
+
+func (d passQueue) Outdated(t *fs.Trigger, p *passes.Progress) {
+	e := run.EntryOf([]fs.Invocation{{Trigger: t.Name, Event: fs.Event{Type: fs.EventEvery, Time: d.o.Clock()}}}, t, d.o.Clock())
+	e.Result, e.Attempt = calllog.ResultDropped, 0
+	e.Error = fmt.Sprintf("the pass over %s has ended with %s left, because this version has other globs",
+		p.Over, english.Plural(int(p.Canceled), "file", ""))
+	d.record(&e)
 }
 
 // beginPasses replaces the scheduled events of a call by a pass, if the schedule has globs. It
@@ -124,8 +132,9 @@ func (d *Dispatcher) beginPasses(c *activeCall, call []fs.Invocation) (others []
 	return others, nil
 }
 
-// RunNext makes a file's arrival the next call of a function, after the earlier events of that
-// file. It queues the event unless one is waiting, and reports whether it has.
+// RunNext makes a file's arrival, or that of its quiet folder, the next call of a function, after
+// the earlier events of that file. It queues the event unless one is waiting, and reports whether it
+// has.
 func (d *Dispatcher) RunNext(ctx context.Context, t *fs.Trigger, arrival fs.Event) (queued bool, err error) {
 	if sched.OrdersFiles(t.Order) {
 		return false, fs.Errorf("run", fs.KindInvalid, t.Name,
@@ -134,11 +143,13 @@ func (d *Dispatcher) RunNext(ctx context.Context, t *fs.Trigger, arrival fs.Even
 
 	var ids []fs.InvocationID
 	underway, waits := d.Underway(), false
+	unit := registry.UnitOf(t, arrival)
 	err = registry.EachWaiting(ctx, d.o.Meta, t.Name, 0, func(inv *fs.Invocation) {
 		e := &inv.Event
-		if _, runs := underway[inv.ID]; !runs && (e.Path == arrival.Path || e.Ino == arrival.Ino) {
+		isSame := e.Ino == unit.Ino || e.IsFolderArrival() && unit.IsFolderArrival()
+		if _, runs := underway[inv.ID]; !runs && (e.Path == unit.Path || e.Ino == arrival.Ino) {
 			ids = append(ids, inv.ID)
-			waits = waits || e.Type == fs.EventArrive && e.Path == arrival.Path && e.Ino == arrival.Ino
+			waits = waits || e.Type == fs.EventArrive && e.Path == unit.Path && isSame
 		}
 	})
 	if err != nil {
@@ -146,10 +157,10 @@ func (d *Dispatcher) RunNext(ctx context.Context, t *fs.Trigger, arrival fs.Even
 	}
 
 	if !waits {
-		arrival.Pass = uint64(d.o.Clock()) // a pass of one file, so that it counts as named
+		arrival.Pass = fs.PassOfOne
 		tx := &fs.Tx{Time: d.o.Clock(), Ops: []fs.Op{&fs.Enqueue{Trigger: t.Name, Event: arrival}}}
 		res, err := d.o.Meta.Propose(ctx, tx, fs.Committed)
-		if err != nil || res.Ops[0].ID == 0 { // the file is hidden from the function's owner
+		if err != nil || res.Ops[0].ID == 0 { // the file is hidden from the function's owner, or its folder runs
 			return false, err
 		}
 		ids = append(ids, fs.InvocationID(res.Ops[0].ID))

@@ -64,7 +64,10 @@ func (d *Dispatcher) run(c *activeCall) (again []fs.Invocation, used sched.Usage
 		return d.awaitScript(c.ctx, c.invocations, &c.trigger, err), withheld
 	}
 
-	call, err := d.beginPasses(c, d.atPresentStep(c))
+	call, err := d.atPresentStep(c)
+	if err == nil {
+		call, err = d.beginPasses(c, call)
+	}
 	if err != nil {
 		return d.retryLater(c.invocations, wait.ForMetadata(err)), withheld
 	}
@@ -342,12 +345,19 @@ func (d *Dispatcher) endAttempt(ctx context.Context, call []fs.Invocation, t *fs
 	}
 	// invocations with the same RetryAt form one batch
 	at := func(i int) int64 { return retryAt + int64(i/together) }
+	var repeated []fs.Invocation
+	if dead {
+		repeated = d.repeatedLetters(ctx, call, t)
+	}
 	var err error
 	for range 3 {
 		tx, offset := &fs.Tx{Time: d.o.Clock()}, d.wallOffset()
 		for i := range call {
 			tx.Ops = append(tx.Ops,
 				&fs.Fail{ID: call[i].ID, Attempt: call[i].Attempt, RetryAt: at(i) + offset, Dead: dead, Report: report})
+		}
+		for i := range repeated {
+			tx.Ops = append(tx.Ops, &fs.Requeue{IDs: []fs.InvocationID{repeated[i].ID}, Drop: true})
 		}
 		_, err = d.o.Meta.Propose(ctx, tx, fs.Accepted)
 		if fs.KindOf(err) != fs.KindConflict {
@@ -376,6 +386,7 @@ func (d *Dispatcher) endAttempt(ctx context.Context, call []fs.Invocation, t *fs
 	if dead {
 		e.Result = calllog.ResultDead
 		d.letters.add(call)
+		d.letters.forget(repeated)
 		d.record(e)
 		return nil
 	}

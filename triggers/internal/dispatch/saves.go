@@ -89,7 +89,7 @@ func (d DeployerView) SavesDecided(decided map[string][]fs.Pre) {
 }
 
 // ScanFailed lets the live versions go on although the scripts cannot be read, except for those
-// that have yet to catch up.
+// that have yet to catch up, or to take over from their former name.
 func (d DeployerView) ScanFailed(ctx context.Context) {
 	list, err := d.o.Meta.Triggers(ctx)
 	if err != nil {
@@ -97,6 +97,9 @@ func (d DeployerView) ScanFailed(ctx context.Context) {
 	}
 
 	undecided := make(map[string][]fs.Pre)
+	for _, name := range registry.Renaming(list) {
+		undecided[name] = nil
+	}
 	for i := range list {
 		if note, err := d.o.Meta.Note(ctx, registry.CatchUpNote(list[i].Name)); len(note) > 0 || err != nil {
 			undecided[list[i].Name] = nil

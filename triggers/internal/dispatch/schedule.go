@@ -101,7 +101,7 @@ func (d *Dispatcher) fire(ctx context.Context, t *fs.Trigger, pos position, at, 
 	return nil
 }
 
-// A schedule continues from its last run or its deployment. If that time lies in the future, the
+// A schedule continues from its last run or its beginning. If that time lies in the future, the
 // clock of this leader or of an earlier one is wrong, and the schedule is rewound to the present.
 // Stats.Due can only grow, so while it is ahead, each run adds a nanosecond to it, and a note in
 // the metadata has the true position. A new leader continues from that note.
@@ -123,7 +123,7 @@ const noteFormat = "%d %d"
 
 func noteName(t *fs.Trigger) string { return "schedule/" + t.Name }
 
-func recordedTime(t *fs.Trigger) time.Time { return time.Unix(0, max(t.Stats.Due, t.Deployed)) }
+func recordedTime(t *fs.Trigger) time.Time { return time.Unix(0, registry.SchedulePosition(t)) }
 
 // moveTo returns the operation that records a new position, unless another node was first.
 func (p position) moveTo(t *fs.Trigger, last int64) *fs.PutNote {

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/admit"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 )
 
@@ -17,7 +18,8 @@ import (
 // letterIndex finds dead letters by path. It may list some that have been retried or dropped. The
 // zero value is empty.
 type letterIndex struct {
-	mu sync.Mutex // leaf
+	reading sync.Mutex // held while earlier letters are read; before mu
+	mu      sync.Mutex // leaf
 	// byTrigger has an entry once the trigger's earlier dead letters are being read.
 	byTrigger map[string]map[string][]fs.InvocationID
 }
@@ -75,24 +77,72 @@ func (x *letterIndex) take(done *fs.Invocation) []fs.InvocationID {
 	return earlier
 }
 
-// dropSuperseded drops the dead letters that a call supersedes. how completes "invocation N" in the
-// log. After an error they merely stay.
-func (d *Dispatcher) dropSuperseded(ctx context.Context, call []fs.Invocation, t *fs.Trigger, how string) {
-	if d.letters.open(t.Name) {
-		for after := fs.InvocationID(0); ; {
-			page, err := d.o.Meta.DeadLetters(ctx, t.Name, after, registry.DropAtOnce)
-			if err != nil || len(page) == 0 {
-				break
+// at returns the entries for the path of an invocation.
+func (x *letterIndex) at(inv *fs.Invocation) []fs.InvocationID {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return slices.Clone(x.byTrigger[inv.Trigger][inv.Event.Path])
+}
+
+// forget removes some entries, of paths that have others.
+func (x *letterIndex) forget(letters []fs.Invocation) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, inv := range letters {
+		byPath, path := x.byTrigger[inv.Trigger], inv.Event.Path
+		byPath[path] = slices.DeleteFunc(byPath[path], func(id fs.InvocationID) bool { return id == inv.ID })
+	}
+}
+
+// indexLetters reads the dead letters that a trigger had before this leader, once.
+func (d *Dispatcher) indexLetters(ctx context.Context, trigger string) {
+	d.letters.reading.Lock()
+	defer d.letters.reading.Unlock()
+
+	if !d.letters.open(trigger) {
+		return
+	}
+	for after := fs.InvocationID(0); ; {
+		page, err := d.o.Meta.DeadLetters(ctx, trigger, after, registry.DropAtOnce)
+		if err != nil || len(page) == 0 {
+			return
+		}
+		d.letters.add(page)
+		after = page[len(page)-1].ID
+	}
+}
+
+// repeatedLetters returns the dead letters that those of a call replace. The event of a pass brings
+// nothing new, so a file has one letter, however many passes it fails.
+func (d *Dispatcher) repeatedLetters(ctx context.Context, call []fs.Invocation, t *fs.Trigger) (letters []fs.Invocation) {
+	for i := range call {
+		e := &call[i].Event
+		if e.Pass == 0 {
+			continue
+		}
+
+		d.indexLetters(ctx, t.Name)
+		for _, id := range d.letters.at(&call[i]) {
+			old, err := d.o.Meta.Invocation(ctx, id)
+			isSame := old.Trigger == t.Name && old.Event.Type == e.Type && old.Event.Ino == e.Ino
+			if err == nil && old.Dead && isSame && id != call[i].ID && !admit.WasInterrupted(&old) {
+				letters = append(letters, old)
 			}
-			d.letters.add(page)
-			after = page[len(page)-1].ID
 		}
 	}
+	return letters
+}
+
+// dropSuperseded drops the dead letters that a call supersedes. how completes "invocation N" in the
+// log. After an error they merely stay, and so do those of interrupted steps.
+func (d *Dispatcher) dropSuperseded(ctx context.Context, call []fs.Invocation, t *fs.Trigger, how string) {
+	d.indexLetters(ctx, t.Name)
 	for i := range call {
 		for _, id := range d.letters.take(&call[i]) {
 			old, err := d.o.Meta.Invocation(ctx, id)
 			justRetried := id < call[i].ID && wasHeld(&old) // by its review, as the file was completed
-			if err == nil && (old.Dead || justRetried) && d.drop(ctx, []fs.Invocation{old}) {
+			isOver := (old.Dead || justRetried) && !admit.WasInterrupted(&old)
+			if err == nil && isOver && d.drop(ctx, []fs.Invocation{old}) {
 				d.recordDropped(&old, t, fmt.Sprintf("invocation %d %s", call[i].ID, how))
 			}
 		}

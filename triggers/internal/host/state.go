@@ -15,10 +15,13 @@ import (
 
 const stateRoot = "/state"
 
+// StateOf returns the path of a function's state directory.
+func StateOf(function string) string { return stateRoot + "/" + function }
+
 // OfferState lets the call create its function's state directory. It must precede the call's reads,
 // and is not for previews, which change nothing and may have any name.
 func (h *Host) OfferState(spec *script.Spec) {
-	dir := stateRoot + "/" + spec.Name
+	dir := StateOf(spec.Name)
 	if h.cred.UID == 0 || !slices.Contains(spec.Write, dir) {
 		return
 	}

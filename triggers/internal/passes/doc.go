@@ -2,7 +2,7 @@
 // with globs.
 //
 // A pass walks the tree in the order of names (walk.go), and queues a page of events whenever the
-// last is half done (feeder.go). Its position is in a note (record.go), which changes in the same
+// last is half done (page.go). Its position is in a note (record.go), which changes in the same
 // Tx as the events are queued. So a new leader goes on where the last has stopped, and each file
 // gets one event.
 package passes

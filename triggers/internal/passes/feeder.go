@@ -9,14 +9,17 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 )
 
 // Queue is what a Feeder needs of the dispatcher.
 type Queue interface {
-	Stage(fs.InvocationID) sched.Stage
-	// Discard drops those of a trigger's invocations that are not running, and counts them.
-	Discard(ctx context.Context, trigger string, ids []fs.InvocationID) (int, error)
+	Stage(trigger string, id fs.InvocationID) sched.Stage
+	// Outdated logs that a scheduled pass has ended for the globs of a new version.
+	Outdated(t *fs.Trigger, p *Progress)
+	// Discard drops those of a trigger's invocations that are not running, and returns them.
+	Discard(ctx context.Context, trigger string, ids []fs.InvocationID) ([]fs.InvocationID, error)
 }
 
 // Options configure a Feeder. All are required.
@@ -59,7 +62,7 @@ func (f *Feeder) Configure(triggers []fs.Trigger) {
 	f.Wake()
 }
 
-// Wake says that an event of a pass has ended, or begun to wait for a file.
+// Wake says that an event of a pass has ended, or begun to wait.
 func (f *Feeder) Wake() {
 	select {
 	case f.wake <- struct{}{}:
@@ -118,7 +121,7 @@ func (f *Feeder) changeNow(ctx context.Context, name string, do func(*function) 
 func (fn *function) publish() {
 	var list []Progress
 	for i := range fn.records {
-		list = append(list, fn.records[i].progress(fn.eventsOf(fn.records[i].ID).len()))
+		list = append(list, fn.records[i].progress(fn.eventsOf(fn.records[i].ID).files()))
 	}
 
 	fn.mu.Lock()
@@ -137,10 +140,14 @@ func (f *Feeder) round(ctx context.Context) error {
 		f.fresh = false
 		f.mu.Unlock()
 
-		exists := make(map[string]bool)
+		exists, renaming := make(map[string]bool), registry.Renaming(triggers)
 		for i := range triggers {
 			t := &triggers[i]
 			exists[t.Name] = true
+			if slices.Contains(renaming, t.Name) { // its events are on their way, and get new IDs
+				delete(f.functions, t.Name)
+				continue
+			}
 			if fn := f.functions[t.Name]; fn == nil || len(fn.records) > 0 {
 				err := f.changeNow(ctx, t.Name, func(fn *function) error { return fn.advance(ctx, t, fresh) })
 				failed = errors.Join(failed, err)
@@ -168,7 +175,11 @@ func (f *Feeder) round(ctx context.Context) error {
 // if the live version has other globs: its files may be the wrong ones.
 func (fn *function) advance(ctx context.Context, t *fs.Trigger, thorough bool) error {
 	live, _ := Scheduled(t)
-	if _, err := fn.cancel(ctx, t, func(r *record) bool { return r.Scheduled && r.Selection != live }); err != nil {
+	outdated, err := fn.cancel(ctx, t, func(r *record) bool { return r.Scheduled && r.Selection != live })
+	for i := range outdated {
+		fn.Queue.Outdated(t, &outdated[i])
+	}
+	if err != nil {
 		return err
 	}
 
@@ -204,6 +215,13 @@ func (f *Feeder) Start(ctx context.Context, t *fs.Trigger, plan *Plan, with ...f
 
 	next := record{Plan: *plan, Started: f.Clock()}
 	return f.change(ctx, t.Name, func(fn *function) error {
+		f.mu.Lock()
+		renaming := registry.Renaming(f.triggers)
+		f.mu.Unlock()
+		if slices.Contains(renaming, t.Name) {
+			return fs.Errorf("run", fs.KindUnavailable, t.Name, "the function is being renamed; try again")
+		}
+
 		var records []record
 		for _, r := range fn.records {
 			next.Started = max(next.Started, int64(r.ID)+1)
@@ -261,6 +279,7 @@ func (f *Feeder) Hand(ctx context.Context, from, to string) error {
 			records := slices.Concat(heir.records, old.records)
 			_, err := heir.store(ctx, records, fs.Committed, &fs.PutNote{Name: noteName(from), Old: old.note})
 			delete(f.functions, from)
+			delete(f.functions, to)
 			if err == nil {
 				old.records = nil
 			}

@@ -22,13 +22,33 @@ type function struct {
 // events lists the invocations of a pass that may still be waiting.
 type events struct {
 	active []fs.InvocationID // ascending
-	parked []fs.InvocationID // they wait for files, and hold up no others
+	parked []fs.InvocationID // they wait for files or times, and hold up no others
+	newest fs.InvocationID
+	// more has the number of files, beyond the first, of the events for quiet folders. A new leader
+	// does not know it.
+	more map[fs.InvocationID]uint64
 	// earlier has the files that had a waiting arrival when the pass began. A new leader does not
 	// know them, so it skips only those that still wait.
 	earlier map[file]bool
 }
 
 func (e *events) len() int { return len(e.active) + len(e.parked) }
+
+func (e *events) add(id fs.InvocationID, more uint64) {
+	e.active, e.newest = append(e.active, id), id
+	if more > 0 {
+		e.more[id] = more
+	}
+}
+
+// files returns the number of files that the events stand for.
+func (e *events) files() uint64 {
+	n := uint64(e.len())
+	for _, more := range e.more {
+		n += more
+	}
+	return n
+}
 
 func (f *Feeder) load(ctx context.Context, name string) (*function, error) {
 	if fn := f.functions[name]; fn != nil {
@@ -46,9 +66,15 @@ func (f *Feeder) load(ctx context.Context, name string) (*function, error) {
 
 	if len(fn.records) > 0 {
 		err = registry.EachWaiting(ctx, f.Meta, name, 0, func(inv *fs.Invocation) {
-			if fn.index(inv.Event.Pass) >= 0 {
-				e := fn.eventsOf(inv.Event.Pass)
-				e.active = append(e.active, inv.ID)
+			i := fn.index(inv.Event.Pass)
+			if i < 0 {
+				return
+			}
+
+			r := &fn.records[i]
+			fn.eventsOf(r.ID).add(inv.ID, 0)
+			if r.First == 0 && inv.Event.Time >= r.Started { // else it is from before the pass began again
+				r.First = inv.ID
 			}
 		})
 	}
@@ -65,7 +91,7 @@ func (fn *function) index(id uint64) int {
 
 func (fn *function) eventsOf(id uint64) *events {
 	if fn.events[id] == nil {
-		fn.events[id] = new(events)
+		fn.events[id] = &events{more: make(map[fs.InvocationID]uint64)}
 	}
 	return fn.events[id]
 }
@@ -108,7 +134,7 @@ func (fn *function) review(ctx context.Context, e *events, all bool) (err error)
 	kept, seen := 0, 0
 	for beyond := false; seen < len(e.active) && !beyond && err == nil; seen++ {
 		id := e.active[seen]
-		stage := fn.Queue.Stage(id)
+		stage := fn.Queue.Stage(fn.name, id)
 		if stage == sched.Parked {
 			e.parked = append(e.parked, id)
 			continue
@@ -118,6 +144,7 @@ func (fn *function) review(ctx context.Context, e *events, all bool) (err error)
 			inv, err = fn.Meta.Invocation(ctx, id)
 			if fs.KindOf(err) == fs.KindNotFound || err == nil && inv.Dead {
 				err = nil
+				delete(e.more, id)
 				continue
 			}
 			beyond = len(e.active)-seen > 2*fn.Page // the scheduler has yet to read the rest
@@ -131,81 +158,6 @@ func (fn *function) review(ctx context.Context, e *events, all bool) (err error)
 	return err
 }
 
-// maxSeen is how many names a pass looks at before it stores its position.
-const maxSeen = 8192
-
-// pageOf returns how many events of a function are queued at once.
-func (f *Feeder) pageOf(t *fs.Trigger) int { return max(f.Page, 2*int(t.Batch)) }
-
-// wantsMore reports whether a pass should queue further events. Where a declared order spans files,
-// only the queue can keep a new file behind the whole pass, so all are queued without a pause.
-func (fn *function) wantsMore(t *fs.Trigger, r *record) bool {
-	return !r.Walked && (sched.OrdersFiles(t.Order) || len(fn.eventsOf(r.ID).active) <= fn.pageOf(t)/2)
-}
-
-// feed queues the next page of a pass.
-func (fn *function) feed(ctx context.Context, t *fs.Trigger, id uint64, wait fs.Wait) error {
-	if err := fn.waiting.update(ctx, fn.Meta, fn.name); err != nil {
-		return err
-	}
-
-	records := slices.Clone(fn.records)
-	r := &records[fn.index(id)]
-	page := r.rest()
-	rest := r.Selection
-	rest.After = string(page.From)
-
-	var ops []fs.Op
-	seen := 0
-	r.Walked = true
-	for e, err := range Walk(ctx, fn.Meta, fn.Clock, t, rest) {
-		if err != nil {
-			return err
-		}
-		isDue := e.Selected && !e.Hidden && e.Attr.Btime <= r.Newest
-		seen++
-		if seen > maxSeen || isDue && len(ops) == fn.pageOf(t) {
-			r.Walked = false
-			break
-		}
-
-		r.At = []byte(e.Path)
-		if !isDue {
-			continue
-		}
-		r.Reached++
-		event := e.Arrival(fn.Clock())
-		event.Pass = id
-		event.Scheduled = r.Scheduled
-		waits, err := fn.waiting.has(ctx, fn.Meta, &event)
-		if err != nil {
-			return err
-		}
-		if !waits && !fn.eventsOf(id).earlier[fileOf(&event)] && !anyHas(r.Shared, t, &e) {
-			ops = append(ops, &fs.Enqueue{Trigger: t.Name, Event: event})
-		}
-	}
-
-	page.To = r.At
-	for i := range records {
-		if other := &records[i]; other != r && !other.Walked && len(page.To) > 0 {
-			other.share(page)
-		}
-	}
-
-	res, err := fn.store(ctx, records, wait, ops...)
-	if err != nil {
-		return err
-	}
-	e := fn.eventsOf(id)
-	for _, queued := range res.Ops[:len(ops)] {
-		if queued.ID != 0 { // else it has just been hidden from the function's owner
-			e.active = append(e.active, fs.InvocationID(queued.ID))
-		}
-	}
-	return nil
-}
-
 // cancel ends the passes that match, and discards those of their events whose calls have not begun,
 // unless a remaining pass may count on them. It returns how far they had got.
 func (fn *function) cancel(ctx context.Context, t *fs.Trigger, match func(*record) bool) (ended []Progress, err error) {
@@ -215,12 +167,12 @@ func (fn *function) cancel(ctx context.Context, t *fs.Trigger, match func(*recor
 		}
 
 		var ids []fs.InvocationID
-		waiting := 0
+		waiting, more := uint64(0), fn.eventsOf(r.ID).more
 		err := registry.EachWaiting(ctx, fn.Meta, fn.name, 0, func(inv *fs.Invocation) {
 			if inv.Event.Pass == r.ID {
-				waiting++
+				waiting += 1 + more[inv.ID]
 			}
-			isWanted := func(other record) bool { return !match(&other) && other.matches(t, inv.Event.Path) }
+			isWanted := func(other record) bool { return !match(&other) && other.covers(t, &inv.Event) }
 			if inv.Event.Pass == r.ID && inv.Event.Step == 0 && !slices.ContainsFunc(fn.records, isWanted) {
 				ids = append(ids, inv.ID)
 			}
@@ -239,7 +191,10 @@ func (fn *function) cancel(ctx context.Context, t *fs.Trigger, match func(*recor
 		}
 
 		p := r.progress(waiting)
-		p.Canceled, p.Unqueued, p.Walking = p.Unqueued+uint64(discarded), 0, false
+		p.Canceled, p.Unqueued, p.Walking = p.Unqueued, 0, false
+		for _, id := range discarded {
+			p.Canceled += 1 + more[id]
+		}
 		ended = append(ended, p)
 	}
 	return ended, nil

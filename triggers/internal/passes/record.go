@@ -37,6 +37,8 @@ type record struct {
 	Reached uint64 `json:"reached"`          // its files up to there
 	Walked  bool   `json:"walked"`           // it has seen all names, and ends with its last event
 	Shared  []span `json:"shared,omitempty"` // what other passes have queued since it began
+	// First is its first invocation, or 0. A file that a later one has handled needs no event.
+	First fs.InvocationID `json:"first,omitempty"`
 }
 
 // noteName names the note with a function's records. Release 0.7.0 ignores it, so passes pause
@@ -76,11 +78,11 @@ type Progress struct {
 	Left float64 `json:"left_seconds,omitempty"`
 }
 
-// progress describes a pass of which some events are still waiting.
-func (r *record) progress(waiting int) Progress {
+// progress describes a pass of which the events for some files are still waiting.
+func (r *record) progress(waiting uint64) Progress {
 	p := Progress{
 		Over: r.Over, Scheduled: r.Scheduled, Started: time.Unix(0, r.Started), Walking: !r.Walked,
-		Total: max(r.Total, r.Reached), Done: r.Reached - min(r.Reached, uint64(waiting)),
+		Total: max(r.Total, r.Reached), Done: r.Reached - min(r.Reached, waiting),
 	}
 	if r.Walked {
 		p.Total = r.Reached

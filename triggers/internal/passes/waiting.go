@@ -18,13 +18,19 @@ type arrivals struct {
 
 var pathSeed = maphash.MakeSeed()
 
-// A file is an inode at a path.
+// A file is an inode at a path, or any folder there.
 type file struct {
 	ino  fs.Ino
 	path uint64 // its hash
 }
 
-func fileOf(e *fs.Event) file { return file{e.Ino, maphash.String(pathSeed, e.Path)} }
+func fileOf(e *fs.Event) file {
+	f := file{path: maphash.String(pathSeed, e.Path)}
+	if !e.IsFolderArrival() {
+		f.ino = e.Ino
+	}
+	return f
+}
 
 // waitingFiles returns the files that have a waiting arrival.
 func waitingFiles(ctx context.Context, m fs.Meta, trigger string) (map[file]bool, error) {
@@ -56,14 +62,16 @@ func (x *arrivals) update(ctx context.Context, m fs.Meta, trigger string) error 
 	return err
 }
 
-// has reports whether the file of an event has an arrival that waits or runs.
-func (x *arrivals) has(ctx context.Context, m fs.Meta, e *fs.Event) (bool, error) {
+// of returns the arrival that waits or runs for the file of an event, or 0.
+func (x *arrivals) of(ctx context.Context, m fs.Meta, e *fs.Event) (fs.InvocationID, error) {
 	id := x.newest[maphash.String(pathSeed, e.Path)]
 	if id == 0 {
-		return false, nil
+		return 0, nil
 	}
 
 	inv, err := m.Invocation(ctx, id)
-	same := inv.Event.Path == e.Path && inv.Event.Ino == e.Ino
-	return err == nil && same && !inv.Dead, registry.IgnoreGone(err)
+	if err != nil || inv.Dead || inv.Event.Path != e.Path || fileOf(&inv.Event) != fileOf(e) {
+		return 0, registry.IgnoreGone(err)
+	}
+	return id, nil
 }

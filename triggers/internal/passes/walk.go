@@ -44,6 +44,16 @@ func (s *Selection) selects(t *fs.Trigger, e *Entry) bool {
 	return s.matches(t, e.Path)
 }
 
+// covers reports whether an arrival is for a file of the Selection, or for a folder that may have
+// some.
+func (s *Selection) covers(t *fs.Trigger, e *fs.Event) bool {
+	if !e.IsFolderArrival() {
+		return s.matches(t, e.Path)
+	}
+	return !s.Scheduled && (within(Base(s.Over), e.Path) || doublestar.MatchUnvalidated(s.Over, e.Path+"/any") ||
+		doublestar.MatchUnvalidated(path.Dir(s.Over), e.Path))
+}
+
 func (s *Selection) matches(t *fs.Trigger, p string) bool {
 	if s.Scheduled {
 		rule := registry.PassRule(t)

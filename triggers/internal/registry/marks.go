@@ -20,6 +20,25 @@ func IsMissing(t *fs.Trigger) bool {
 // is deleted, or has been moved to a place where it is none.
 func HasScript(t *fs.Trigger) bool { return t.Source != 0 && t.Refused != MissingMark }
 
+// HasRules reports whether anything can wake a function.
+func HasRules(t *fs.Trigger) bool { return len(t.On) > 0 || t.Every != "" }
+
+// Renaming returns both names of the functions whose rename is under way. The former one has a
+// version and no rules, and has yet to hand over what it has.
+func Renaming(all []fs.Trigger) (names []string) {
+	for i := range all {
+		if former := &all[i]; former.Version == "" || former.Source == 0 || HasRules(former) {
+			continue
+		}
+		for j := range all {
+			if all[j].Source == all[i].Source {
+				names = append(names, all[j].Name)
+			}
+		}
+	}
+	return names
+}
+
 // Refusal returns why a function's newest save was refused, or "".
 func Refusal(t *fs.Trigger) string {
 	if !IsMissing(t) {

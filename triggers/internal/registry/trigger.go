@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
@@ -53,6 +54,10 @@ func PassRule(t *fs.Trigger) *fs.Match {
 	}
 	return nil
 }
+
+// SchedulePosition returns the last time of a trigger's schedule or, if that is later, when the
+// schedule began, in ns.
+func SchedulePosition(t *fs.Trigger) int64 { return max(t.Stats.Due, cmp.Or(t.EverySince, t.Deployed)) }
 
 // LimitOf converts a script's rate limit into the form that the metadata stores.
 func LimitOf(l script.Limit) fs.Limit {

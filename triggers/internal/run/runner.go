@@ -83,6 +83,9 @@ func (r *Runner) callAndCommit(ctx context.Context, t *fs.Trigger, prog *script.
 	}
 	defer CloseView(ctx, h)
 	tx.Time = r.o.Clock()
+	if pass != nil && call[0].Event.Step > 0 { // its input must not change, whether it has read that or not
+		tx.Pre = append(tx.Pre, pass.Judged...)
+	}
 	reasons := reasonsOf(e)
 	for i := 0; pass != nil && i < len(call); i++ {
 		op := &fs.Ack{ID: call[i].ID, Attempt: call[i].Attempt, Version: prog.Spec.Version, NoUndo: prog.Spec.NoHistory}

@@ -11,22 +11,20 @@ import (
 // same file, as the metadata does.
 func (q *Queue) delay(l *lane, inv fs.Invocation, due int64) {
 	settles := q.rules[inv.Trigger].Settle && inv.Attempt == 0 && l.waits[inv.ID] == nil
-	w := &delayedItem{inv: inv, due: due, retry: !settles}
+	w := &delayedItem{inv: inv, due: due, retry: !settles, job: q.priorityOf(l, &inv) == job}
 	heap.Push(&q.delayed, w)
+	q.count(w, 1)
 	if w.retry {
-		l.retrying++
 		return
 	}
-	l.held++
 	for _, at := range debounceKeys(&inv) {
 		old := q.settling[at]
 		if old != nil && old.inv.ID > inv.ID {
 			continue
 		}
 		if old != nil && old != w && old.inv.RetryAt > inv.Event.Time && inv.Event.Supersedes(&old.inv.Event) {
-			q.settled(old)
 			heap.Remove(&q.delayed, old.at)
-			l.held--
+			q.undelay(old)
 			delete(q.known, old.inv.ID)
 		}
 		q.settling[at] = w
@@ -63,13 +61,25 @@ func (q *Queue) Promote(now int64) {
 }
 
 func (q *Queue) undelay(w *delayedItem) {
-	l := q.lane(w.inv.Trigger)
-	if w.retry {
-		l.retrying--
-		return
+	q.count(w, -1)
+	if !w.retry {
+		q.settled(w)
 	}
-	l.held--
-	q.settled(w)
+}
+
+// count enters a delayed invocation into the counts of its lane, or with -1 takes it out.
+func (q *Queue) count(w *delayedItem, by int) {
+	l := q.lane(w.inv.Trigger)
+	switch {
+	case w.job && by > 0:
+		l.delayedJobs[w.inv.ID] = true
+	case w.job:
+		delete(l.delayedJobs, w.inv.ID)
+	case w.retry:
+		l.retrying += by
+	default:
+		l.held += by
+	}
 }
 
 // delayedItem is an invocation that waits until it is due.
@@ -77,6 +87,7 @@ type delayedItem struct {
 	inv   fs.Invocation
 	due   int64
 	retry bool // backing off after a failure, rather than debouncing
+	job   bool // its priority when it was delayed
 	at    int  // its index in the heap
 }
 

@@ -188,7 +188,7 @@ func (q *Queue) pickLane(l *lane, now int64, idle, jobs bool) (call []fs.Invocat
 // allowed returns how many calls of a lane with ready invocations may run at once.
 func (q *Queue) allowed(l *lane, r *Rule, idle bool, now int64) int {
 	if r.Idle && !idle {
-		if time.Duration(now-q.timeline.queuedAt(&l.items[0])) < idleAging {
+		if time.Duration(now-q.waitsSince(l)) < idleAging {
 			return 0
 		}
 		return min(1, r.Concurrency)
@@ -197,6 +197,15 @@ func (q *Queue) allowed(l *lane, r *Rule, idle bool, now int64) int {
 		return max(r.Concurrency, q.free.Workers)
 	}
 	return r.Concurrency
+}
+
+// waitsSince returns since when a lane's ready invocations have waited. Those of a pass count from
+// its beginning, whenever their page was queued.
+func (q *Queue) waitsSince(l *lane) int64 {
+	since := func(inv *fs.Invocation) int64 {
+		return q.timeline.queuedAt(inv) - (inv.Event.Time - inv.Event.PassBegan())
+	}
+	return min(since(&l.items[0]), since(&l.items[min(q.jobsFrom(l), len(l.items)-1)]))
 }
 
 // pickOne returns the first of the items from from to to that may run.

@@ -14,7 +14,7 @@ type priority uint8
 const (
 	urgent priority = iota // see Expedite
 	normal
-	job // the files of a pass, and further steps
+	job // see fs.Event.IsJob
 )
 
 // maxOvertaken is how many calls in a row may start ahead of waiting jobs. It applies within each
@@ -25,7 +25,7 @@ func (q *Queue) priorityOf(l *lane, inv *fs.Invocation) priority {
 	if p, ok := l.raised[inv.ID]; ok {
 		return p
 	}
-	if inv.Event.Step > 0 || inv.Event.Pass != 0 && !OrdersFiles(q.rules[l.trigger].Order) {
+	if inv.Event.Step > 0 || inv.Event.IsJob() && !OrdersFiles(q.rules[l.trigger].Order) {
 		return job
 	}
 	return normal

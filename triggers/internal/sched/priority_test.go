@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
@@ -12,7 +13,7 @@ import (
 
 func ofPass(id fs.InvocationID, trigger string, ino fs.Ino) fs.Invocation {
 	x := inv(id, trigger, ino)
-	x.Event.Pass = 1
+	x.Event.Pass = fs.PassOfOne + 1
 	return x
 }
 
@@ -125,6 +126,23 @@ func TestPrioritiesKeepOrder(t *testing.T) {
 
 		if l := q.lane("t"); len(l.raised)+len(l.stepping)+len(q.busy)+len(q.known)+l.held != 0 {
 			t.Fatalf("round %d: something is left: %+v", round, l)
+		}
+	}
+}
+
+// An idle-time pass waits once on a busy node, and not again for each page.
+func TestIdlePassAgesFromItsBeginning(t *testing.T) {
+	const began = int64(time.Hour)
+	for age, runs := range map[time.Duration]bool{idleAging - time.Second: false, idleAging: true} {
+		q := newTestQueue(map[string]Rule{"t": {Concurrency: 1, Idle: true}})
+		now := began + int64(age)
+		x := inv(1, "t", 1)
+		x.Event.Pass, x.Event.Time = uint64(began), now
+
+		q.Arrived(1, now)
+		q.Offer(x, now)
+		if call := q.pick(now, false); (call != nil) != runs {
+			t.Errorf("after %v, the call is %v", age, call)
 		}
 	}
 }

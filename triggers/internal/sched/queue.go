@@ -7,7 +7,8 @@
 //
 //   - fair share: worker time is divided evenly among owners, then among each owner's triggers
 //     (fairshare.go)
-//   - priority: new events go before passes and further steps (priority.go)
+//   - priority: new events go before passes, further steps and their results (priority.go), however
+//     many of those there are (aside.go)
 //   - ordering: events of one file, directory or trigger run one at a time (order.go)
 //   - waits: for a time, a server, a save or a file (waits.go, delay.go, outage.go, reason.go)
 //   - rate limits on calls and CPU time, in sliding windows (limit.go)
@@ -84,11 +85,12 @@ type lane struct {
 	items    []fs.Invocation           // ready to run, sorted by priority and ID
 	running  int                       // number of calls
 	began    map[fs.InvocationID]int64 // start of each running call, by first invocation
-	held     int                       // items plus delayed first attempts
-	retrying int                       // backing off after a failure
+	held     int                       // items plus delayed first attempts, other than delayedJobs
+	retrying int                       // backing off after a failure, likewise
 	// skipped is the lowest ID that was seen but did not fit, or 0. All waiting invocations below
-	// it are in memory; those from it on may not be.
+	// it are in memory or set aside; those from it on may not be.
 	skipped    fs.InvocationID
+	aside      aside
 	batchDue   int64 // when a partial batch is due; 0 if there is none
 	limited    int64 // when the rate limits allow the next call; 0 if they did at the last pick
 	estimate   estimate
@@ -96,9 +98,11 @@ type lane struct {
 	localUntil int64 // see KeepLocal
 	contention
 
-	raised    map[fs.InvocationID]priority // those that have more than their own
+	raised    map[fs.InvocationID]priority // those that have another than their own
 	overtaken int                          // see maxOvertaken
 	stepping  map[fs.InvocationID]uint64   // the finished steps of those that have any
+
+	delayedJobs map[fs.InvocationID]bool // the jobs that wait for a time
 
 	waits       map[fs.InvocationID]*Wait
 	holds       map[wait.Cause]Wait          // the waits of all its invocations
@@ -166,7 +170,7 @@ func (q *Queue) lane(trigger string) *lane {
 			fairShare: fairShare{idle: true}, trigger: trigger, began: make(map[fs.InvocationID]int64),
 			waits: make(map[fs.InvocationID]*Wait), holds: make(map[wait.Cause]Wait),
 			returned: make(map[string][]fs.InvocationID), raised: make(map[fs.InvocationID]priority),
-			stepping: make(map[fs.InvocationID]uint64),
+			stepping: make(map[fs.InvocationID]uint64), delayedJobs: make(map[fs.InvocationID]bool),
 		}
 		q.lanes[trigger] = l
 		q.order = append(q.order, l)
@@ -264,6 +268,7 @@ func (q *Queue) Configure(rules map[string]Rule) {
 	q.rules = rules
 	for _, name := range reordered {
 		q.resort(q.lane(name))
+		q.lane(name).forgetAside()
 	}
 	for _, o := range q.owners {
 		o.lanes = o.lanes[:0]
@@ -299,13 +304,14 @@ func (q *Queue) drop(trigger string) {
 
 	l.woken = nil
 	l.reloaded = true
+	l.aside = aside{}
 	l.items, l.held, l.skipped, l.batchDue, l.limited = nil, 0, 0, 0, 0
 }
 
 // Len returns the number of waiting invocations in memory.
 func (q *Queue) Len() (n int) {
 	for _, l := range q.order {
-		n += l.held + l.retrying + len(l.woken)
+		n += l.held + l.retrying + len(l.delayedJobs) + len(l.woken)
 	}
 	return n + len(q.parked)
 }

@@ -144,7 +144,7 @@ func (q *Queue) reconsider(l *lane) {
 
 // takeWoken makes woken invocations ready, as far as the window has room.
 func (q *Queue) takeWoken(l *lane, now int64) {
-	for len(l.woken) > 0 && q.hasRoom(l, 2) { // twice, or a backlog would starve them
+	for len(l.woken) > 0 && q.hasSpareRoom(l) { // or a backlog would starve them
 		q.put(*l.woken[0], now, now)
 		l.woken[0] = nil
 		l.woken = l.woken[1:]
@@ -198,7 +198,7 @@ func (l *lane) forgetReturned(inv *fs.Invocation) {
 
 // sweepWaits forgets the waits of invocations that a reload has not found again.
 func (q *Queue) sweepWaits(l *lane) {
-	if !l.reloaded || l.skipped != 0 {
+	if !l.reloaded || l.skipped != 0 || l.aside.from != 0 {
 		return
 	}
 	maps.DeleteFunc(l.waits, func(id fs.InvocationID, _ *Wait) bool { return !q.known[id] })

@@ -1,6 +1,7 @@
 package sched
 
 import (
+	"slices"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -16,14 +17,21 @@ func (q *Queue) window(l *lane) int {
 func (q *Queue) filled(l *lane) int { return l.held - (len(l.items) - q.jobsFrom(l)) }
 
 func (q *Queue) room(l *lane) bool {
-	return q.filled(l) < q.window(l) && l.retrying < 4*q.window(l) && q.hasRoom(l, 1)
+	w := q.window(l)
+	return q.filled(l) < w && l.retrying < 4*w && q.jobsFrom(l) < w && (q.maySetAside(l) || q.hasJobRoom(l))
 }
 
-// hasRoom reports whether both kinds of ready invocations are fewer than a multiple of their
-// limits.
-func (q *Queue) hasRoom(l *lane, times int) bool {
-	w, others := q.window(l), q.jobsFrom(l)
-	return others < times*w && len(l.items)-others < times*4*max(w, q.maxWindow)
+// jobWindow returns how many ready jobs of a trigger may be in memory, and how many delayed ones.
+func (q *Queue) jobWindow(l *lane) int { return 4 * max(q.window(l), q.maxWindow) }
+
+func (q *Queue) hasJobRoom(l *lane) bool {
+	return len(l.items)-q.jobsFrom(l) < q.jobWindow(l) && len(l.delayedJobs) < q.jobWindow(l)
+}
+
+// hasSpareRoom reports whether both kinds of ready invocations are fewer than twice their limits.
+func (q *Queue) hasSpareRoom(l *lane) bool {
+	others := q.jobsFrom(l)
+	return others < 2*q.window(l) && len(l.items)-others < 2*q.jobWindow(l)
 }
 
 // emptiest returns the lane that most needs a refill, or nil.
@@ -43,13 +51,18 @@ func (q *Queue) isCall(inv *fs.Invocation) bool {
 	return !q.rules[inv.Trigger].Watch && inv.Event.Type != fs.EventFolder
 }
 
+// isNew reports whether an invocation that was read from the metadata needs a place in memory.
+func (q *Queue) isNew(inv *fs.Invocation, now int64) bool {
+	return q.isCall(inv) && !q.known[inv.ID] && now >= q.ended[inv.ID]
+}
+
 // Offer adds an invocation that was read from the metadata, if it is new and its window has room.
 func (q *Queue) Offer(inv fs.Invocation, now int64) {
 	l := q.lane(inv.Trigger)
 	switch {
-	case !q.isCall(&inv):
-	case q.known[inv.ID] || now < q.ended[inv.ID]:
+	case !q.isNew(&inv, now):
 	case l.skipped != 0 && inv.ID >= l.skipped:
+	case q.setAside(l, &inv):
 	case !q.room(l):
 		l.skipped = inv.ID
 	default:
@@ -61,7 +74,7 @@ func (q *Queue) Offer(inv fs.Invocation, now int64) {
 // lane has caught up when through reaches cursor.
 func (q *Queue) refill(l *lane, page []fs.Invocation, through, cursor fs.InvocationID, now int64) {
 	for _, inv := range page {
-		if !q.known[inv.ID] && now >= q.ended[inv.ID] && q.isCall(&inv) {
+		if q.isNew(&inv, now) && !q.setAside(l, &inv) {
 			if !q.room(l) {
 				l.skipped = inv.ID
 				return
@@ -79,11 +92,13 @@ func (q *Queue) refill(l *lane, page []fs.Invocation, through, cursor fs.Invocat
 // NextRefill reports whether a trigger's window is running low. If so, the caller should read the
 // trigger's invocations with IDs above after, and pass them to Refill.
 func (q *Queue) NextRefill() (trigger string, after fs.InvocationID, ok bool) {
-	l := q.emptiest()
-	if l == nil {
-		return "", 0, false
+	if l := q.emptiest(); l != nil {
+		return l.trigger, l.skipped - 1, true
 	}
-	return l.trigger, l.skipped - 1, true
+	if i := slices.IndexFunc(q.order, q.wantsAside); i >= 0 {
+		return q.order[i].trigger, q.order[i].aside.from - 1, true
+	}
+	return "", 0, false
 }
 
 // Refill adds the page that NextRefill asked for, which is complete up to the ID through. cursor is
@@ -93,10 +108,14 @@ func (q *Queue) Refill(trigger string, after fs.InvocationID, page []fs.Invocati
 	through, cursor fs.InvocationID, now int64,
 ) bool {
 	l := q.lane(trigger)
-	if l.skipped != after+1 {
+	switch {
+	case l.skipped == after+1:
+		q.refill(l, page, through, cursor, now)
+	case l.aside.from == after+1 && l.isAsideNext():
+		q.takeAside(l, page, through, cursor, now)
+	default:
 		return false
 	}
-	q.refill(l, page, through, cursor, now)
 	return true
 }
 
@@ -150,14 +169,14 @@ type Stage uint8
 // The stages.
 const (
 	Absent Stage = iota // it has ended, or lies beyond its window
-	Active              // it runs, or waits for its turn or for a time
-	Parked              // it waits for a file
+	Active              // it runs, or waits for its turn
+	Parked              // it waits for a file, or is a job that waits for a time
 )
 
-// Stage returns where an invocation is.
-func (q *Queue) Stage(id fs.InvocationID) Stage {
-	switch {
-	case q.parked[id] != nil:
+// Stage returns where an invocation of a trigger is.
+func (q *Queue) Stage(trigger string, id fs.InvocationID) Stage {
+	switch l := q.lanes[trigger]; {
+	case q.parked[id] != nil || l != nil && l.delayedJobs[id]:
 		return Parked
 	case q.known[id]:
 		return Active

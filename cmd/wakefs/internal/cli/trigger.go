@@ -78,6 +78,9 @@ func printTriggers(out io.Writer, rows []admin.Function) error {
 		printJobs(out, &r)
 		printOwnProblems(out, &r)
 		printRejections(out, &r)
+		if r.Unselected > 0 {
+			fmt.Fprintf(out, "\n%s\n", unselectedText(&r))
+		}
 		if r.Missing {
 			fmt.Fprintf(out, "\n%s\n", missingText(&r))
 		}
@@ -102,9 +105,14 @@ func printTriggers(out io.Writer, rows []admin.Function) error {
 	return nil
 }
 
-// ruleHint returns the mountpoint.PathHint of the first glob of the rules that has one.
+// ruleHint returns the first hint about the rules: a script.CrontabHint or a mountpoint.PathHint.
 func ruleHint(on []string) string {
 	for _, rule := range on {
+		if schedule, ok := strings.CutPrefix(rule, "every "); ok && !strings.HasPrefix(schedule, "@") {
+			if advice := script.CrontabHint(schedule); advice != "" {
+				return advice
+			}
+		}
 		for _, word := range script.SplitRule(rule) {
 			if advice := mountpoint.PathHint(word); advice != "" {
 				return advice
@@ -125,16 +133,19 @@ func missingText(f *admin.Function) string {
 }
 
 // warnOfScripts says if a function's last save was refused, or if it has no script. Without a name
-// it covers all functions, but names a missing script only if events wait for it.
-func warnOfScripts(cmd *cobra.Command, name string) {
-	for _, f := range warnOfRefusals(cmd, name) {
+// it covers all functions, but names a missing script only if events wait for it. It returns the
+// functions that it covers.
+func warnOfScripts(cmd *cobra.Command, name string) (covered []admin.Function) {
+	covered = warnOfRefusals(cmd, name)
+	for _, f := range covered {
 		if f.Missing && (name != "" || f.Backlog > 0) {
 			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", missingText(&f))
 		}
 	}
+	return covered
 }
 
-// warnOfRefusals is warnOfScripts for refused saves alone. It returns the functions that it covers.
+// warnOfRefusals is warnOfScripts for refused saves alone.
 func warnOfRefusals(cmd *cobra.Command, name string) (covered []admin.Function) {
 	out := cmd.ErrOrStderr()
 	list, _ := call(cmd.Context(), admin.ListFunctions, admin.None{}) // the command reports errors
@@ -443,9 +454,11 @@ version gets their events, and no attempt is used up.`,
 			if len(a) == 2 {
 				q.Version = a[1]
 			}
+			dropped, _ := call(cmd.Context(), admin.RollbackDrops, q) // the rollback reports errors
 			v, err := call(cmd.Context(), admin.RollBackFunction, q)
 			if err == nil {
 				reportRollback(cmd, a[0], v)
+				printUnselected(cmd.OutOrStdout(), dropped)
 			}
 			return err
 		},

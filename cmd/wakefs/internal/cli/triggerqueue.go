@@ -161,7 +161,11 @@ A file counts as still open if the kernel takes over two seconds to report its l
 				warnOfRefusals(cmd, q.Trigger)
 				return err
 			}
-			warnOfScripts(cmd, q.Trigger)
+			for _, f := range warnOfScripts(cmd, q.Trigger) {
+				if f.Unselected > 0 {
+					fmt.Fprintln(cmd.ErrOrStderr(), "warning:", unselectedText(&f))
+				}
+			}
 			return err
 		},
 	}
@@ -337,9 +341,15 @@ func requeue(cmd *cobra.Command, a []string, q admin.RequeueRequest, say string)
 	if q.IDs, err = parseInvocations(a[1:], "dead"); err != nil {
 		return err
 	}
+
+	var dropped uint64
+	if !q.Drop {
+		dropped, _ = call(cmd.Context(), admin.RetryDrops, q) // the retry reports errors
+	}
 	n, err := call(cmd.Context(), admin.Requeue, q)
 	if err == nil {
 		fmt.Fprintf(cmd.OutOrStdout(), say, n)
+		printUnselected(cmd.OutOrStdout(), dropped)
 	}
 	return err
 }

@@ -123,8 +123,8 @@ func needLines(p *admin.Installed) (lines []install.Line) {
 		}
 	}
 	if p.Stranded > 0 {
-		lines = append(lines, install.Line{What: "warning", Text: "waiting events about files outside its new folders, " +
-			fmt.Sprintf("which will probably become dead letters: %d", p.Stranded)})
+		lines = append(lines, install.Line{What: "warning", Text: "waiting events about files outside its new folders or globs, " +
+			fmt.Sprintf("which it will not handle: %d", p.Stranded)})
 	}
 	return lines
 }

@@ -290,6 +290,7 @@ func (u *undoCommand) printSummary(out io.Writer, r *admin.UndoReport) {
 	if r.Total+r.Already > 0 {
 		fmt.Fprintln(out, strings.Join(parts, ", "))
 	}
+	printUnselected(out, r.Unselected)
 	if r.Stopped > 0 {
 		fmt.Fprintf(out, "%s %sstopped, and left to the live version\n", plural(r.Stopped, "running call", "running calls"), verb)
 	}

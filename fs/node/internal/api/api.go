@@ -196,6 +196,8 @@ func (s *Server) calls() map[string]call {
 	serveOnLeader(r, admin.RemoveFunction, s.triggers.triggerRemove)
 	serveOnLeader(r, admin.ListDeadLetters, s.triggers.triggerDead)
 	serveOnLeader(r, admin.AwaitIdle, s.triggers.triggerWait)
+	serveOnLeader(r, admin.RollbackDrops, s.triggers.unselectedByRollback)
+	serveOnLeader(r, admin.RetryDrops, s.triggers.unselectedLetters)
 	serveOnLeader(r, admin.ListWaiting, s.triggers.triggerWaiting)
 	serveOnLeader(r, admin.Requeue, s.triggers.triggerRequeue)
 	serveOnLeader(r, admin.ListWatches, s.watch.watchList)

@@ -16,6 +16,7 @@ var unlogged = strings.Fields(`
 	status token.list traffic trigger.accounts trigger.activity trigger.applied trigger.dead
 	trigger.list trigger.logs trigger.logs.own trigger.recent trigger.show trigger.stage
 	trigger.aside trigger.files trigger.folder trigger.trace trigger.trace.own
+	trigger.retry-drops trigger.rollback-drops
 	trigger.try trigger.wait trigger.waiting undo.call undo.versions user.list watch watch.list
 	watch.dead`)
 

@@ -138,13 +138,18 @@ func (b *backfill) runGlob(ctx context.Context, selection triggers.PassSelection
 
 	plan := triggers.PassPlan{Selection: selection}
 	var last fs.Event
+	units, lastUnit := uint64(0), ""
 	for e, err := range triggers.WalkPass(ctx, b.h.session, b.h.clock, b.t, selection) {
 		if err != nil {
 			return err
 		}
 		if plan.Count(&e) {
 			last = e.Arrival(b.h.clock())
-			if !b.q.DryRun && (b.waiting[keyOf(&last)] || isAhead(&e)) {
+			if unit := triggers.PassUnit(b.t, last); unit != lastUnit {
+				units, lastUnit = units+1, unit
+			}
+			waits := b.waiting[keyOf(&last)] || b.waiting[eventKey{typ: fs.EventArrive, path: lastUnit}]
+			if !b.q.DryRun && (waits || isAhead(&e)) {
 				b.r.Waiting++
 			}
 		}
@@ -157,7 +162,7 @@ func (b *backfill) runGlob(ctx context.Context, selection triggers.PassSelection
 	case b.q.DryRun:
 		return nil
 	case b.q.Now:
-		return b.runNext(ctx, plan.Total, last)
+		return b.runNext(ctx, units, last)
 	case plan.Total > b.r.Waiting:
 		if err := b.h.dispatcher().StartPass(ctx, b.t, &plan); err != nil {
 			return err
@@ -168,7 +173,7 @@ func (b *backfill) runGlob(ctx context.Context, selection triggers.PassSelection
 	return nil
 }
 
-// runNext makes the only file that matches the function's next.
+// runNext makes the only file that matches, or the only quiet folder, the function's next.
 func (b *backfill) runNext(ctx context.Context, files uint64, arrival fs.Event) error {
 	if files == 0 {
 		return fs.Errorf("run", fs.KindNotFound, b.t.Name, "no file that the function can see matches %q; "+
@@ -193,7 +198,12 @@ type eventKey struct {
 	path string
 }
 
-func keyOf(e *fs.Event) eventKey { return eventKey{e.Type, e.Ino, e.Path} }
+func keyOf(e *fs.Event) eventKey {
+	if e.IsFolderArrival() {
+		return eventKey{typ: e.Type, path: e.Path}
+	}
+	return eventKey{e.Type, e.Ino, e.Path}
+}
 
 // waitingEvents returns the events that the trigger has yet to handle.
 func (h *triggerHandlers) waitingEvents(ctx context.Context, t *fs.Trigger) (map[eventKey]bool, error) {

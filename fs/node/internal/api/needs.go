@@ -34,11 +34,11 @@ func (h *triggerHandlers) needs(p *install.Plan) (list []string) {
 	return list
 }
 
-// stranded counts the waiting events of a function that are about files outside its planned
-// folders.
+// stranded counts the waiting events of a function that are about files outside its planned rules
+// or folders.
 func (h *triggerHandlers) stranded(ctx context.Context, p *install.Plan) (n int) {
 	const examined = 10_000
-	if p.New || p.Same || !p.Spec.Confined() {
+	if p.New || p.Same {
 		return 0
 	}
 	waiting, _ := h.session.Waiting(ctx, p.Name, 0, examined, false) // it is only a warning
@@ -46,8 +46,11 @@ func (h *triggerHandlers) stranded(ctx context.Context, p *install.Plan) (n int)
 	inside := func(file string) bool {
 		return slices.ContainsFunc(folders, func(folder string) bool { return script.Within(file, folder) })
 	}
+	planned := triggers.Registration(&script.Program{Spec: p.Spec})
 	for _, inv := range waiting {
-		if e := inv.Event; e.Path != "" && !inside(e.Path) && (e.OldPath == "" || !inside(e.OldPath)) {
+		e := &inv.Event
+		isOutside := p.Spec.Confined() && e.Path != "" && !inside(e.Path) && (e.OldPath == "" || !inside(e.OldPath))
+		if isOutside || !triggers.Selects(&planned, e) {
 			n++
 		}
 	}

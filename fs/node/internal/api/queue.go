@@ -35,7 +35,7 @@ func invocations(list []fs.Invocation) (out admin.List[admin.Invocation]) {
 
 func (h *triggerHandlers) triggerRequeue(ctx context.Context, q admin.RequeueRequest) (total uint64, err error) {
 	// the dead letters of a removed function can still be dropped
-	_, findErr := h.find(ctx, q.Trigger)
+	_, findErr := h.findSaved(ctx, q.Trigger)
 	if findErr != nil && !q.Drop {
 		return 0, findErr
 	}
@@ -186,7 +186,7 @@ func (h *triggerHandlers) triggerCancel(ctx context.Context, q admin.CancelReque
 }
 
 func (h *triggerHandlers) cancelPasses(ctx context.Context, q admin.CancelPassesRequest) (admin.List[triggers.PassProgress], error) {
-	t, err := h.find(ctx, q.Trigger)
+	t, err := h.findSaved(ctx, q.Trigger)
 	if err != nil {
 		return nil, err
 	}

@@ -101,6 +101,7 @@ func (h *triggerHandlers) rowOf(ctx context.Context, t *fs.Trigger) admin.Functi
 	r.SetWaits(h.dispatcher().Waits(t.Name), time.Unix(0, h.clock()))
 	r.Unfinished = h.countUnfinished(ctx, t)
 	r.On = triggers.RuleTexts(t)
+	r.Unselected = h.dispatcher().Unselected(t)
 	r.Stepping = h.dispatcher().Stepping(t.Name)
 	r.Passes, _ = h.dispatcher().Passes(ctx, t.Name) // the Feeder logs a failure to read them
 	for _, p := range r.Passes {

@@ -66,7 +66,7 @@ func (h *undoHandlers) undo(ctx context.Context, req []byte, w io.Writer) error 
 	send := func(p *meta.UndoProgress) error {
 		r.Version, r.Total, r.Undone, r.Partly, r.Left = p.Version, p.Total, p.Undone, p.Partly, p.Left
 		r.Already, r.Queued, r.OtherOverwritten, r.OtherCalls = p.Already, p.Queued, p.OtherOverwritten, p.OtherCalls
-		r.Later = p.Later
+		r.Later, r.Unselected = p.Later, p.Unselected
 		r.Unrecorded = time.Duration(p.Unrecorded).Seconds()
 		err := writeLine(w, &r)
 		r.Outcomes, sent = nil, time.Now()
@@ -151,10 +151,16 @@ func (h *undoHandlers) checkUndo(ctx context.Context, q *admin.UndoRequest) (run
 		run.Path, err = cleanPath("undo", q.Path)
 		return run, false, err
 	}
-	t, err := h.triggers.find(ctx, q.Trigger)
+	t, err := h.triggers.findSettled(ctx, q.Trigger)
 	if fs.KindOf(err) == fs.KindNotFound && !q.Again { // the records outlast the function
 		return run, false, nil
 	}
+	if err == nil {
+		var all liveRules
+		all, err = h.triggers.functions(ctx)
+		run.Rules = all
+	}
+
 	current := strings.HasPrefix(t.Version, q.Version)
 	if err == nil && q.Again && (current || t.Version == "") {
 		err = fs.Errorf("undo", fs.KindInvalid, q.Trigger,

@@ -14,16 +14,26 @@ import (
 // triggerRollback makes the requested version live, or by default one that was saved before the
 // live one, and returns it. From then on, no running call of another version commits.
 func (h *triggerHandlers) triggerRollback(ctx context.Context, q admin.FunctionRequest) (string, error) {
-	t, err := h.findSettled(ctx, q.Trigger)
+	next, err := h.planRollback(ctx, q)
 	if err != nil {
 		return "", err
 	}
+	_, err = h.revoke(ctx, &fs.Revoke{Trigger: next.Name}, &fs.PutTrigger{Trigger: next})
+	return next.Version, err
+}
+
+// planRollback returns the registration that a rollback makes.
+func (h *triggerHandlers) planRollback(ctx context.Context, q admin.FunctionRequest) (none fs.Trigger, err error) {
+	t, err := h.findSettled(ctx, q.Trigger)
+	if err != nil {
+		return none, err
+	}
 	if !triggers.HasScript(&t) && triggers.IsMissing(&t) {
-		return "", errMissing("rollback", t.Name)
+		return none, errMissing("rollback", t.Name)
 	}
 	versions, err := h.session.TriggerVersions(ctx, t.Name)
 	if err != nil {
-		return "", err
+		return none, err
 	}
 	var want string
 	if q.Version == "" {
@@ -32,24 +42,19 @@ func (h *triggerHandlers) triggerRollback(ctx context.Context, q admin.FunctionR
 		want, err = pickVersion(&t, versions, q.Version)
 	}
 	if err != nil {
-		return "", err
+		return none, err
 	}
 	if err := triggers.MayRollBack(&t, h.withOwner(ctx, t.Name, versions, want)); err != nil {
-		return "", err
+		return none, err
 	}
 	if err := h.deployer().CheckStoredBuild(ctx, t.Name, want); err != nil {
-		return "", err
+		return none, err
 	}
 	src, err := h.session.TriggerSource(ctx, t.Name, want)
 	if err != nil {
-		return "", err
+		return none, err
 	}
-	next, err := triggers.Rollback(&t, want, src, h.clock())
-	if err != nil {
-		return "", err
-	}
-	_, err = h.revoke(ctx, &fs.Revoke{Trigger: t.Name}, &fs.PutTrigger{Trigger: next})
-	return want, err
+	return triggers.Rollback(&t, want, src, h.clock())
 }
 
 // revoke commits op after the operations in first, and returns how many calls it has stopped.

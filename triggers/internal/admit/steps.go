@@ -1,0 +1,95 @@
+package admit
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/script"
+)
+
+// No step commits over an input that somebody else has changed since the first. The steps so far
+// have committed a part of the work, and a position that may not fit the new content. Only a person
+// can judge those, so the event becomes a dead letter, also if the new content has its own event.
+
+// changedPrefix begins the error of such a letter. It is stored, and must not change.
+const changedPrefix = "changed between steps: "
+
+// WasInterrupted reports whether an invocation is such a letter, or its retry.
+func WasInterrupted(inv *fs.Invocation) bool {
+	return inv.Event.Step > 0 && strings.HasPrefix(inv.Error, changedPrefix)
+}
+
+// judgeStep applies the rules for a step after the first.
+func (j *Judge) judgeStep(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *Verdict) error {
+	e := &v.Inv.Event
+	isRetried := WasInterrupted(v.Inv) && v.Inv.Attempt == 0
+	if e.Input.Ino != 0 || isRetried {
+		now := Verdict{Inv: v.Inv, Ready: true}
+		if err := now.Look(ctx, j.Meta, t.Owner); err != nil {
+			return err
+		}
+		v.File, v.Reads = now.File, now.Reads
+	}
+
+	switch {
+	case isRetried && v.File.Gone():
+		v.set(DropEvent, "the file is gone")
+		return nil
+	case isRetried:
+		v.Action = RestartEvent
+		return nil
+	}
+
+	change, err := j.changeOfInput(ctx, t, spec, v)
+	if err != nil {
+		return err
+	}
+	if change == "" {
+		return j.judgeObstacle(ctx, v)
+	}
+
+	v.set(RefuseEvent, fmt.Sprintf("%s%s after step %d, so no further step has run. Check what the steps have left, "+
+		"such as their position. Then drop this event, or retry it to begin again unless the new content is done",
+		changedPrefix, change, e.Step))
+	return nil
+}
+
+// changeOfInput says what has happened to the file or unit of a step, or returns "".
+func (j *Judge) changeOfInput(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *Verdict) (string, error) {
+	e := &v.Inv.Event
+	switch {
+	case e.Input.Ino == 0:
+	case v.File.Gone():
+		return "the file was moved or removed", nil
+	case v.File.Ino != e.Input.Ino || v.File.DataVersion > e.Input.Version:
+		return "the file was written again", nil
+	}
+
+	// Once a step has taken its file away, another of that name is a new delivery.
+	hasParts := e.IsFolderArrival() || e.Input.Ino != 0 && len(spec.Needs) > 0 && IsUnderReady(spec, e)
+	if !hasParts {
+		return "", nil
+	}
+
+	// The commit depends on the mates as they are now. For a folder, the metadata looks again.
+	if !e.IsFolderArrival() {
+		mates := Verdict{Inv: v.Inv, File: v.File}
+		if _, err := j.judgeParts(ctx, t, spec, &mates); err != nil {
+			return "", err
+		}
+		v.dependOn(mates.Reads)
+	}
+
+	id, err := j.Arrivals.Later(ctx, j.Meta, v.Inv)
+	if err != nil || id == 0 {
+		return "", err
+	}
+	later, err := j.Meta.Invocation(ctx, id)
+	if err != nil || later.Event.Pass != 0 || e.IsFolderArrival() && later.Event.Ino != e.Ino {
+		return "", registry.IgnoreGone(err)
+	}
+	return "one of its files has arrived again", nil
+}
