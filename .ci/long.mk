@@ -148,7 +148,7 @@ growth: ## the patterns of the manual with 1,000 units of work (WAKEFS_GROWTH) a
 	  $(GO) test -timeout 1h $(SIM) -v -run '^TestGrowth$$'
 
 .PHONY: jobs
-jobs: ## passes and steps amid writers, saves, rollbacks and failovers, in virtual time: 1,000 seeds (WAKEFS_SEEDS), from WAKEFS_SEED on
+jobs: ## passes, steps, units and chains amid saves, renames, undos and failovers, in virtual time: 1,000 seeds (WAKEFS_SEEDS), from WAKEFS_SEED on
 	WAKEFS_SEEDS=$${WAKEFS_SEEDS:-1000} $(GO) test -timeout 2h $(SIM) -run '^TestJobs$$'
 
 .PHONY: whole-files

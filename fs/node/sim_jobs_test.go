@@ -3,10 +3,8 @@
 package node
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
-	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -19,10 +17,15 @@ import (
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// TestJobs runs a scheduled pass, a pass by hand and work in steps, amid writers, saves, rollbacks
-// and failovers. Each call appends to a ledger, and the ledgers are the judge: a file is handled
-// once by each pass, steps neither repeat nor skip, and each new file is handled once. The
-// state that is listed for each file must agree (sim_states_test.go).
+// TestJobs runs these together, while the functions are renamed and the leader fails:
+//
+//	sim_jobs_passes_test.go  passes, mostly with a page of 2, amid saves, and a second stage
+//	sim_jobs_steps_test.go   work in steps, on files that are sent again
+//	sim_jobs_units_test.go   pairs and quiet folders: sent again, passed over, taken and cleaned up
+//	sim_jobs_tidy_test.go    a clean-up with too wide a glob, which is corrected and undone
+//
+// The judge is what the calls have written. The state that is listed for each file must agree
+// (sim_states_test.go).
 //
 // WAKEFS_SEED sets the first seed and WAKEFS_SEEDS their number.
 func TestJobs(t *testing.T) {
@@ -36,49 +39,58 @@ func TestJobs(t *testing.T) {
 // A workshop is a simulation of jobs. It borrows the cluster of a mailroom.
 type workshop struct {
 	*mailroom
-	old []string
+	old       []string // the files of the first passes
+	shipments shipmentList
 
 	mu      sync.Mutex
-	arrived []string // the new files
+	arrived []string // the other files for "mark"
+	junk    []string
 }
-
-const (
-	oldFiles  = 40
-	stepFiles = 2
-	lastStep  = 15
-)
 
 func newWorkshop(s *simulation) *workshop {
 	w := &workshop{mailroom: newMailroom(s)}
 	s.handler = w.handle
-	s.window = pick(s.rng, 4, 8, 16, 0)
+	s.window = pick(s.rng, 2, 4, 8, 0)
+	s.keepsHistory = true
 	return w
 }
 
 func (w *workshop) run() {
 	stopWatchdog := w.spawn(w.watchdog)
 	w.startCluster()
-	w.prepare()
 
 	o := operator{w.simulation, split(w.rng)}
-	w.saveVersion(o.rng, 0)
-	w.saveScript(o.rng, "nightly", "every @yearly /old/** !/old/*/*.skip", pick(o.rng, "concurrency 1", "batch 3 20ms"))
+	w.prepareFiles()
+	w.prepareUnits(o.rng)
+	w.savePassFunctions(o.rng)
+	w.saveUnitFunctions(o.rng)
 	w.saveScript(o.rng, "steps", "on ready /steps/*")
 	w.awaitIdle(o)
-	w.begin(admin.RunRequest{Trigger: "nightly"})
-	w.begin(admin.RunRequest{Trigger: "mark", Over: "/old/*/*.dat"})
-	for i := range stepFiles {
-		w.put(o.rng, fmt.Sprint("/steps/", i), "")
-	}
+	w.beginPasses(o)
+	w.begin(admin.RunRequest{Trigger: "quiet", Over: "/quiet/*/"})
 
 	w.startClients(2, w.deliver)
 	w.startClients(1, w.keepBusy)
 	w.startClients(1, w.changeVersions)
+	w.startClients(1, w.failTwice)
+	w.startClients(1, w.sendImports)
+	w.startClients(2, w.sendAgain("pairs"))
+	w.startClients(1, w.sendAgain("quiet"))
+	w.startClients(1, w.sendToTaker)
+	w.startClients(1, w.sendDaily)
+	w.startClients(1, w.cleanUpOldFolders)
+	w.startClients(1, w.correctCleanUp)
+	w.startClients(1, w.renameOthers)
 	w.startClients(1, w.interruptLeaders)
 	w.clients.Wait()
 
 	w.awaitIdle(o)
-	w.judge()
+	w.judgeSteps(o)
+	w.judgeLetters(o)
+	w.judgeShipments()
+	w.judgeJunk()
+	w.rushPastBackfill(o)
+	w.judgeLedgers()
 	w.judgeWorkshopStates(o)
 
 	for _, x := range slices.Backward(w.allMachines()) {
@@ -89,18 +101,34 @@ func (w *workshop) run() {
 	w.passed = true
 }
 
-func (w *workshop) prepare() {
-	p := w.running()[0]
-	for _, dir := range []string{"/old/0", "/old/1", "/old/2", "/new", "/steps", "/ledgers"} {
-		_, err := p.files.MkdirAll(p.ctx, &fs.Cred{}, dir, 0o777)
-		w.must("creating "+dir, err)
+// A function has a role, and a name that grows by a digit with each rename.
+func roleOf(name string) string { return strings.TrimRight(name, "2") }
+
+func (m *mailroom) nameOf(role string) string {
+	name, _ := m.names.LoadOrStore(role, role)
+	return name.(string)
+}
+
+// maybeRename renames a function, or not. Only one client may use its script.
+func (w *workshop) maybeRename(rng *rand.Rand, role string) {
+	if rng.IntN(2) == 0 {
+		return
 	}
-	for i := range oldFiles {
-		w.old = append(w.old, fmt.Sprintf("/old/%d/%d.dat", i%3, i))
-		w.must("writing an old file", p.files.WriteFile(p.ctx, &fs.Cred{}, w.old[i], []byte("old"), 0o644))
+
+	from := w.nameOf(role)
+	w.onAnyMachine(rng, func(p *process) {
+		w.must("renaming "+from, rename(p.ctx, p.files, "/triggers/"+from+".go", "/triggers/"+from+"2.go"))
+		w.must("storing the rename of "+from, syncAll(p.ctx, p.files))
+	})
+	w.logf("%s is renamed", from)
+	w.names.Store(role, from+"2")
+}
+
+func (w *workshop) renameOthers(rng *rand.Rand) {
+	for range 4 {
+		time.Sleep(upTo(rng, busyTime/2))
+		w.maybeRename(rng, pick(rng, "nightly", "second", "steps", "pairs", "quiet", "taken"))
 	}
-	w.must("writing an old file", p.files.WriteFile(p.ctx, &fs.Cred{}, "/old/1/left.skip", nil, 0o644))
-	w.must("storing the files", syncAll(p.ctx, p.files))
 }
 
 // put writes a file durably.
@@ -111,54 +139,42 @@ func (w *workshop) put(rng *rand.Rand, name, content string) {
 	})
 }
 
-func (w *workshop) saveScript(rng *rand.Rand, name string, directives ...string) {
-	w.put(rng, "/triggers/"+name+".go", string(scriptWith(directives...)))
-}
-
-func (w *workshop) saveVersion(rng *rand.Rand, version int) {
-	w.saveScript(rng, "mark", "on ready /new/*", fmt.Sprint("budget ops=", baseOps+version), pick(rng, "concurrency 1", "concurrency 3"))
-}
-
-// begin starts a pass. No fault has happened yet, so the request needs no repetition.
-func (w *workshop) begin(q admin.RunRequest) {
+// read returns the content of a file, and whether it exists. No fault may be under way.
+func (w *workshop) read(name string) (content string, exists bool) {
 	p := w.awaitLeader().proc.Load()
+	data, err := readFile(p.ctx, p.files, name)
+	if fs.KindOf(err) == fs.KindNotFound {
+		return "", false
+	}
+	w.must("reading "+name, err)
+	return string(data), true
+}
+
+// saveScript saves the script for a role, and returns it.
+func (w *workshop) saveScript(rng *rand.Rand, role string, directives ...string) string {
+	source := string(scriptWith(directives...)) + "\n//wake:param folder\nvar State = \"/state/${function}\"\n"
+	w.put(rng, "/triggers/"+w.nameOf(role)+".go", source)
+	return source
+}
+
+// begin starts a pass. No fault is under way, so the request needs no repetition.
+func (w *workshop) begin(q admin.RunRequest) {
+	w.must("beginning a pass", runFunction(w.awaitLeader().proc.Load(), q))
+}
+
+func runFunction(p *process, q admin.RunRequest) error {
 	socket := admin.Dial(admin.Socket(p.dir))
 	defer socket.Close()
-	w.must("beginning a pass", admin.RunFunction.Each(p.ctx, socket, q, func(admin.RunReport) error { return nil }))
+	return admin.RunFunction.Each(p.ctx, socket, q, func(admin.RunReport) error { return nil })
 }
 
 func (w *workshop) awaitIdle(o operator) {
 	ask[admin.None](o, string(admin.AwaitIdle), admin.WaitRequest{Timeout: 30 * time.Second})
 }
 
-func (w *workshop) deliver(rng *rand.Rand) {
-	for range 10 {
-		time.Sleep(upTo(rng, busyTime/5))
-		name := fmt.Sprint("/new/", rng.Uint64())
-		w.put(rng, name, "new")
-
-		w.mu.Lock()
-		w.arrived = append(w.arrived, name)
-		w.mu.Unlock()
-	}
-}
-
-// keepBusy rewrites the files of the passes.
-func (w *workshop) keepBusy(rng *rand.Rand) {
-	for range 30 {
-		time.Sleep(upTo(rng, busyTime/10))
-		w.put(rng, pick(rng, w.old...), fmt.Sprint("changed ", rng.Uint64()))
-	}
-}
-
-func (w *workshop) changeVersions(rng *rand.Rand) {
-	for version := range rng.IntN(4) {
-		time.Sleep(upTo(rng, busyTime/2))
-		w.saveVersion(rng, version+1)
-		if rng.IntN(2) == 0 {
-			time.Sleep(upTo(rng, busyTime/2))
-			ask[any](operator{w.simulation, rng}, string(admin.RollBackFunction), admin.FunctionRequest{Trigger: "mark"})
-		}
+func (w *workshop) setDisabled(o operator, role string, disabled bool) {
+	if _, accepted := ask[admin.None](o, string(admin.SetFunction), admin.FunctionRequest{Trigger: w.nameOf(role), Drop: disabled}); !accepted {
+		w.fatalf("%s is not there", w.nameOf(role))
 	}
 }
 
@@ -180,59 +196,28 @@ func (w *workshop) cutPower(rng *rand.Rand, x *machine) {
 	x.restart()
 }
 
-func ledgerOf(function, file string) string { return "/ledgers/" + function + "-" + path.Base(file) }
-
-// copyOf names the copy of what a function has last read from a file.
-func copyOf(function, file string) string { return ledgerOf(function, file) + ".read" }
-
-// handle adds a line to the ledger of a file. In steps, the ledger is also the cursor.
-func (w *workshop) handle(c *wake.Context, e wake.Event) error {
+// handle is the body of all functions.
+func (w *workshop) handle(c *wake.Context, e wake.Event) (err error) {
 	w.callsMu.Lock()
 	rng := split(w.callsRNG)
 	w.callsMu.Unlock()
 
-	content, err := c.ReadFile(e.Path)
-	if err != nil {
+	w.logf("%s is called for %s of %s, inode %d", c.Trigger(), e.Path, e.Time.Format("04:05.000"), e.Ino)
+	switch roleOf(c.Trigger()) {
+	case "picky":
+		return fmt.Errorf("%s is bad", e.Path)
+	case "pairs", "quiet", "taken":
+		err = report(rng, c, e)
+	case "steps":
+		err = importInSteps(rng, c, e)
+	case "tidy":
+		err = w.tidy(rng, c, e)
+	default:
+		err = enterInLedger(rng, c, e)
+	}
+
+	if err != nil || e.Name == rushed {
 		return err
 	}
-	time.Sleep(upTo(rng, busyTime/8))
-
-	name := ledgerOf(c.Trigger(), e.Path)
-	ledger, _ := c.ReadFile(name) // an error makes a wrong ledger
-	line := strings.Count(string(ledger), "\n") + 1
-	w.logf("%s writes line %d for %s", c.Trigger(), line, e.Path)
-	err = errors.Join(c.WriteFile(name, fmt.Appendln(ledger, line)), c.WriteFile(copyOf(c.Trigger(), e.Path), content))
-	if c.Trigger() == "steps" && line < lastStep {
-		err = errors.Join(err, c.Again())
-	}
-	return errors.Join(err, stumble(rng, c))
-}
-
-func (w *workshop) judge() {
-	want := make(map[string]int)
-	for _, name := range w.old {
-		want[ledgerOf("nightly", name)], want[ledgerOf("mark", name)] = 1, 1
-	}
-	for _, name := range w.arrived {
-		want[ledgerOf("mark", name)] = 1
-	}
-	for i := range stepFiles {
-		want[ledgerOf("steps", fmt.Sprint(i))] = lastStep
-	}
-	want[ledgerOf("nightly", "left.skip")] = 0
-
-	p := w.awaitLeader().proc.Load()
-	for name, lines := range want {
-		var ledger []byte
-		a, err := p.files.Resolve(p.ctx, name, false)
-		if err == nil {
-			ledger, err = p.files.ReadFile(p.ctx, a.Ino, a.Size)
-		}
-		if fs.KindOf(err) != fs.KindNotFound {
-			w.must("reading "+name, err)
-		}
-		if got := strings.Count(string(ledger), "\n"); got != lines {
-			w.fatalf("%s has %d lines, want %d", name, got, lines)
-		}
-	}
+	return stumble(rng, c)
 }

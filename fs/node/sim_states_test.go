@@ -3,7 +3,9 @@
 package node
 
 import (
+	"errors"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -15,15 +17,18 @@ import (
 type fileStates map[string]fs.FileState
 
 // statesOf asks a node, which need not lead, what has become of a function's files.
-func (m *mailroom) statesOf(function string) (states fileStates) {
-	o := operator{m.simulation, split(m.rng)}
+func (m *mailroom) statesOf(rng *rand.Rand, function string) (states fileStates) {
+	o := operator{m.simulation, split(rng)}
 	m.until("the files of "+function+" are listed", func() error {
 		p := o.anyNode(o.rng)
+		if p == nil {
+			return errors.New("no node is running")
+		}
 		socket := admin.Dial(admin.Socket(p.dir))
 		defer socket.Close()
 
 		states = make(fileStates)
-		return admin.ListFiles.Each(p.ctx, socket, admin.FilesRequest{Trigger: function, All: true}, func(r admin.FilesReport) error {
+		return admin.ListFiles.Each(p.ctx, socket, admin.FilesRequest{Trigger: m.nameOf(function), All: true}, func(r admin.FilesReport) error {
 			for _, f := range r.Files {
 				states[f.Path] = f.State
 			}
@@ -35,7 +40,7 @@ func (m *mailroom) statesOf(function string) (states fileStates) {
 
 // judgeStates compares the states of a function's files with the model's.
 func (m *mailroom) judgeStates(function string, want fileStates) {
-	got := m.statesOf(function)
+	got := m.statesOf(m.rng, function)
 	for _, path := range slices.Concat(slices.Sorted(maps.Keys(want)), slices.Sorted(maps.Keys(got))) {
 		if got[path] != want[path] {
 			m.fatalf("%s lists %s as %q, want %q", function, path, got[path], want[path])
@@ -43,17 +48,12 @@ func (m *mailroom) judgeStates(function string, want fileStates) {
 	}
 }
 
-// judgeMailroomStates runs when only the lonely records wait. All files but those of the shipments
-// have been archived and removed.
+// judgeMailroomStates runs when only the lonely records wait. All other files have been archived
+// and removed.
 func (m *mailroom) judgeMailroomStates(lonely []*record) {
-	want := map[string]fileStates{"inbox": {}, "runs": {}, "taken": {}, "mates": {}, "pairs": {}, "quiet": {}}
+	want := map[string]fileStates{"inbox": {}, "runs": {}, "mates": {}}
 	for _, r := range lonely {
 		want["mates"][r.mate(0)] = fs.FileWaiting
-	}
-	for _, s := range m.shipments.all {
-		if s.function != "taken" {
-			want[s.function][s.head] = fs.FileDone
-		}
 	}
 
 	for _, function := range slices.Sorted(maps.Keys(want)) {
@@ -72,6 +72,20 @@ func (w *workshop) judgeWorkshopStates(o operator) {
 		return states
 	}
 	w.judgeStates("steps", allDone(w.filesIn("/steps")...))
+	w.judgeStates("second", allDone(w.filesIn("/stage")...))
+
+	others := map[string]fileStates{"pairs": {}, "quiet": {}, "taken": {}, "picky": {}}
+	for _, s := range w.shipments.all {
+		if s.function != "taken" {
+			others[s.function][s.head] = fs.FileDone
+		}
+	}
+	for _, name := range w.filesIn("/bad") {
+		others["picky"][name] = fs.FileFailed
+	}
+	for _, function := range slices.Sorted(maps.Keys(others)) {
+		w.judgeStates(function, others[function])
+	}
 
 	// The writers have changed some of the files of the passes after their calls.
 	marked := allDone(w.arrived...)
@@ -97,23 +111,23 @@ func (w *workshop) judgeWorkshopStates(o operator) {
 		p := o.anyNode(o.rng)
 		socket := admin.Dial(admin.Socket(p.dir))
 		defer socket.Close()
-		return admin.RunMissing.Each(p.ctx, socket, admin.RunRequest{Trigger: "mark"}, func(admin.RunReport) error { return nil })
+		return admin.RunMissing.Each(p.ctx, socket, admin.RunRequest{Trigger: w.nameOf("mark")}, func(admin.RunReport) error { return nil })
 	})
 	w.awaitIdle(o)
 	w.arrived = append(w.arrived, lost)
-	w.judge()
+	w.judgeLedgers()
 	marked[lost] = fs.FileDone
 	w.judgeStates("mark", marked)
 }
 
 // loseArrival writes a file for "mark", and deletes its event without a trace.
 func (w *workshop) loseArrival(o operator, name string) {
-	ask[admin.None](o, string(admin.SetFunction), admin.FunctionRequest{Trigger: "mark", Drop: true})
+	w.setDisabled(o, "mark", true)
 	w.put(o.rng, name, "new")
 
 	var queue admin.Waiting
 	w.until(name+" arrives", func() error {
-		queue, _ = ask[admin.Waiting](o, string(admin.ListWaiting), admin.WaitingRequest{Trigger: "mark", Limit: 1})
+		queue, _ = ask[admin.Waiting](o, string(admin.ListWaiting), admin.WaitingRequest{Trigger: w.nameOf("mark"), Limit: 1})
 		if len(queue.Invocations) == 0 {
 			return fs.KindNotFound
 		}
@@ -124,15 +138,12 @@ func (w *workshop) loseArrival(o operator, name string) {
 	drop := &fs.Requeue{IDs: []fs.InvocationID{queue.Invocations[0].ID}, Drop: true}
 	_, err := p.node.session.Propose(p.ctx, &fs.Tx{Time: time.Now().UnixNano(), Ops: []fs.Op{drop}}, fs.Committed)
 	w.must("losing an event", err)
-	ask[admin.None](o, string(admin.SetFunction), admin.FunctionRequest{Trigger: "mark"})
+	w.setDisabled(o, "mark", false)
 }
 
 // hasChangedSinceCall compares a file with the content that its one call has read.
 func (w *workshop) hasChangedSinceCall(function, name string) bool {
-	p := w.awaitLeader().proc.Load()
-	now, err := readFile(p.ctx, p.files, name)
-	w.must("reading "+name, err)
-	then, err := readFile(p.ctx, p.files, copyOf(function, name))
-	w.must("reading the copy of "+name, err)
-	return string(now) != string(then)
+	now, _ := w.read(name)
+	then, _ := w.read(copyOf(function, name))
+	return now != then
 }

@@ -8,7 +8,6 @@ import (
 	iofs "io/fs"
 	"math/rand/v2"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
@@ -24,9 +23,6 @@ const baseOps = 10000
 func (m *mailroom) saveFunctions(rng *rand.Rand) {
 	m.save(rng, "mates", 0, "on ready /mates/*.shp", "needs {stem}.dbf {stem}.shx")
 	m.save(rng, "runs", 0, "on ready /runs/*/done", "needs .")
-	m.save(rng, "pairs", 0, "on ready /pairs/*.r1", "needs {stem}.r2")
-	m.save(rng, "quiet", 0, "on ready /quiet/*/", fmt.Sprint("settle ", quietTime))
-	m.save(rng, "taken", 0, "on ready /taken/*/", fmt.Sprint("settle ", quietTime))
 	m.save(rng, "inbox", 0, "on ready /in/*")
 }
 
@@ -48,10 +44,9 @@ func (m *mailroom) saveAgain(rng *rand.Rand) {
 
 // save writes a script with a random pace, in its place or by a rename.
 func (m *mailroom) save(rng *rand.Rand, function string, version int64, directives ...string) {
-	settles := strings.HasPrefix(directives[len(directives)-1], "settle ")
 	directives = append(directives, fmt.Sprint("budget ops=", baseOps+version))
 	for _, pace := range []string{"batch 4 30ms", "settle 20ms", pick(rng, "concurrency 1", "order trigger")} {
-		if rng.IntN(3) == 0 && !(settles && strings.HasPrefix(pace, "settle ")) {
+		if rng.IntN(3) == 0 {
 			directives = append(directives, pace)
 		}
 	}
@@ -74,11 +69,7 @@ func (m *mailroom) archive(c *wake.Context, e wake.Event) error {
 	m.callsMu.Unlock()
 
 	m.logf("version %d is called for %s, inode %d", c.Budget().Ops-baseOps, e.Path, e.Ino)
-	work := moveToArchive
-	if slices.Contains([]string{"pairs", "quiet", "taken"}, c.Trigger()) {
-		work = report
-	}
-	err := work(rng, c, e)
+	err := moveToArchive(rng, c, e)
 	// Only another leader's call can remove a file during this call.
 	if errors.Is(err, iofs.ErrNotExist) && !m.failedOver.Load() {
 		m.fatalf("a function was called without its file: %v", err)

@@ -23,10 +23,8 @@ import (
 // (sim_whole_mates_test.go), and some are killed halfway (sim_whole_killed_test.go). Functions
 // archive and remove whatever they are called for, fail now and then, and are saved again
 // (sim_whole_functions_test.go). The leader fails meanwhile. In the end, each record must be
-// archived once and whole, and nothing may be left (sim_whole_judge_test.go). Pairs and folders
-// without a marker are also sent again, and their last results must be those of the last deliveries
-// (sim_whole_again_test.go). The state that is listed for each file must agree
-// (sim_states_test.go).
+// archived once and whole, and nothing may be left (sim_whole_judge_test.go). The state that is
+// listed for each file must agree (sim_states_test.go).
 //
 // WAKEFS_SEED sets the first seed and WAKEFS_SEEDS their number.
 func TestWholeFiles(t *testing.T) {
@@ -40,8 +38,8 @@ func TestWholeFiles(t *testing.T) {
 // A mailroom is a simulation of programs that deliver files to functions.
 type mailroom struct {
 	*simulation
-	records   recordBook
-	shipments shipmentList
+	records recordBook
+	names   sync.Map // of the functions, by role; see nameOf
 
 	// programs has a lock for each machine. A program holds it for reading, and the end of a node's
 	// process for writing, so that the outcome of each program is known. Immutable after
@@ -81,9 +79,6 @@ func (m *mailroom) run() {
 	m.startClients(3, m.appendRecords)
 	m.startClients(2, m.writeMates)
 	m.startClients(1, m.writeFolder)
-	m.startClients(2, m.sendAgain("pairs"))
-	m.startClients(1, m.sendAgain("quiet"))
-	m.startClients(1, m.sendToTaker)
 	m.startClients(2, m.killWriter)
 	m.startClients(1, m.saveAgain)
 	m.startClients(1, m.failLeaders)
@@ -94,7 +89,6 @@ func (m *mailroom) run() {
 	m.completeLonelyFiles(split(m.rng), lonely)
 	m.awaitDrained(nil)
 	m.judgeArchives()
-	m.judgeShipments()
 	m.judgeMailroomStates(nil)
 
 	for _, x := range slices.Backward(m.allMachines()) {
@@ -159,11 +153,11 @@ func (m *mailroom) awaitVoters(first *machine) {
 }
 
 // inboxes are the folders that the functions must empty.
-var inboxes = []string{"/in", "/later", "/mates", "/runs", "/taken"}
+var inboxes = []string{"/in", "/later", "/mates", "/runs"}
 
 func (m *mailroom) prepareFolders() {
 	p := m.running()[0]
-	for _, dir := range append([]string{"/archive", "/results", "/tmp"}, inboxes...) {
+	for _, dir := range append([]string{"/archive", "/tmp"}, inboxes...) {
 		_, err := p.files.MkdirAll(p.ctx, &fs.Cred{}, dir, 0o777)
 		m.must("creating "+dir, err)
 	}

@@ -3,7 +3,6 @@
 package node
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"path"
@@ -26,6 +25,7 @@ type shipment struct {
 	head     string   // the path of its events
 	files    []string // in the order of a result
 	delivery int      // the number of the last one
+	isOld    bool     // it was there before its function, and gets one call from a pass
 }
 
 // shipmentList has the shipments of a run. One belongs to its sender until the programs have ended.
@@ -37,19 +37,37 @@ type shipmentList struct {
 // quietTime is the settle time of folders. A sender's pauses are often longer.
 const quietTime = 100 * time.Millisecond
 
-func (m *mailroom) newShipment(function string) *shipment {
-	m.shipments.mu.Lock()
-	defer m.shipments.mu.Unlock()
+func (w *workshop) newShipment(function string) *shipment {
+	w.shipments.mu.Lock()
+	defer w.shipments.mu.Unlock()
 
-	s := &shipment{name: fmt.Sprint("s", len(m.shipments.all)), function: function}
+	s := &shipment{name: fmt.Sprint("s", len(w.shipments.all)), function: function}
 	s.head = "/" + function + "/" + s.name
 	s.files = []string{s.head + "/1", s.head + "/2", s.head + "/below/3"}
 	if function == "pairs" {
 		s.files = []string{s.head + ".r1", s.head + ".r2"}
 		s.head = s.files[0]
 	}
-	m.shipments.all = append(m.shipments.all, s)
+	w.shipments.all = append(w.shipments.all, s)
 	return s
+}
+
+// prepareUnits writes folders that span several pages of a pass.
+func (w *workshop) prepareUnits(rng *rand.Rand) {
+	for range 3 {
+		s := w.newShipment("quiet")
+		s.isOld = true
+		w.send(rng, s, "")
+	}
+
+	time.Sleep(time.Second) // or the function would catch up with the last
+}
+
+func (w *workshop) saveUnitFunctions(rng *rand.Rand) {
+	pace := func() string { return pick(rng, "batch 4 30ms", "concurrency 1", "concurrency 3", "order trigger") }
+	w.saveScript(rng, "pairs", "on ready /pairs/*.r1", "needs {stem}.r2", pick(rng, pace(), "settle 20ms"))
+	w.saveScript(rng, "quiet", "on ready /quiet/*/", fmt.Sprint("settle ", quietTime), pace())
+	w.saveScript(rng, "taken", "on ready /taken/*/ /taken/today/", fmt.Sprint("settle ", quietTime), pace())
 }
 
 func halvesOf(file string, delivery int) (first, second string) {
@@ -69,7 +87,7 @@ func (s *shipment) result() (line string) {
 func report(rng *rand.Rand, c *wake.Context, e wake.Event) error {
 	name := strings.TrimSuffix(e.Name, ".r1")
 	files := []string{e.Path, "/pairs/" + name + ".r2"}
-	if c.Trigger() != "pairs" {
+	if roleOf(c.Trigger()) != "pairs" {
 		files = nil
 		err := c.Walk(e.Path, func(p string, info wake.FileInfo) error {
 			if !info.IsDir() && path.Ext(p) != ".part" {
@@ -91,53 +109,48 @@ func report(rng *rand.Rand, c *wake.Context, e wake.Event) error {
 		}
 		line = append(line, content...)
 	}
-	if c.Trigger() == "taken" {
+	if roleOf(c.Trigger()) == "taken" {
 		if err := c.RemoveAll(e.Path); err != nil {
 			return err
 		}
 	}
 
-	w, err := c.Append("/results/" + name)
-	if err != nil {
-		return err
-	}
-	_, err = w.Write(append(line, '\n'))
-	return errors.Join(err, w.Close())
+	return addLine(c, "/results/"+name, string(line))
 }
 
 // send delivers all files of a shipment.
-func (m *mailroom) send(rng *rand.Rand, s *shipment, endings ...string) {
+func (w *workshop) send(rng *rand.Rand, s *shipment, endings ...string) {
 	s.delivery++
 	for _, i := range rng.Perm(len(s.files)) {
 		time.Sleep(upTo(rng, pick(rng, quietTime/10, quietTime, 3*quietTime)))
-		m.sendFile(rng, s, s.files[i], pick(rng, endings...))
+		w.sendFile(rng, s, s.files[i], pick(rng, endings...))
 	}
 }
 
 // sendFile writes a file in its place, or first under its name with an ending.
-func (m *mailroom) sendFile(rng *rand.Rand, s *shipment, file, ending string) {
-	m.onAnyMachine(rng, func(p *process) {
+func (w *workshop) sendFile(rng *rand.Rand, s *shipment, file, ending string) {
+	w.onAnyMachine(rng, func(p *process) {
 		first, second := halvesOf(file, s.delivery)
-		m.openBelow(rng, p, file+ending).writeHalves(rng, first, second)
+		w.openBelow(rng, p, file+ending).writeHalves(rng, first, second)
 		if ending != "" {
-			m.must("renaming to "+file, rename(p.ctx, p.files, file+ending, file))
+			w.must("renaming to "+file, rename(p.ctx, p.files, file+ending, file))
 		}
 	})
 }
 
 // openBelow opens a file for writing, in a folder that a function may remove at any time.
-func (m *mailroom) openBelow(rng *rand.Rand, p *process, name string) *outputFile {
+func (w *workshop) openBelow(rng *rand.Rand, p *process, name string) *outputFile {
 	rng = split(rng) // the number of attempts depends on timing
 	for {
 		_, err := p.files.MkdirAll(p.ctx, &fs.Cred{}, path.Dir(name), 0o777)
 		if err == nil {
-			f := &outputFile{m: m, p: p, name: name}
+			f := &outputFile{m: w.mailroom, p: p, name: name}
 			if f.handle, err = lookUpAndOpen(rng, p, name, overwriting); err == nil {
 				return f
 			}
 		}
 		if kind := fs.KindOf(err); kind != fs.KindNotFound && kind != fs.KindExists {
-			m.must("opening "+name, err)
+			w.must("opening "+name, err)
 		}
 		dawdle(rng)
 	}
@@ -145,30 +158,73 @@ func (m *mailroom) openBelow(rng *rand.Rand, p *process, name string) *outputFil
 
 // sendAgain delivers a pair or a quiet folder up to three times. A delivery may break off, which
 // must be listed until it is repeated.
-func (m *mailroom) sendAgain(function string) func(*rand.Rand) {
+func (w *workshop) sendAgain(function string) func(*rand.Rand) {
 	return func(rng *rand.Rand) {
-		s := m.newShipment(function)
+		s := w.newShipment(function)
 		if function == "pairs" && rng.IntN(16) == 0 {
-			m.sendLoneMate(rng, s)
+			w.sendLoneMate(rng, s)
 		}
 
 		for range 1 + rng.IntN(3) {
 			if s.delivery > 0 && rng.IntN(4) == 0 {
-				m.writeHalfAndDie(rng, pick(rng, s.files...))
-				m.until(s.head+" is listed", func() error { return m.listedAsUnfinished(rng, s) })
+				w.writeHalfAndDie(rng, pick(rng, s.files...))
+				w.until(s.head+" is listed", func() error { return w.listedAsUnfinished(rng, s) })
 			}
-			m.send(rng, s, "", ".part")
+			w.send(rng, s, "", ".part")
+		}
+		if function == "quiet" {
+			w.cleanUp(rng, s)
 		}
 	}
 }
 
-func (m *mailroom) listedAsUnfinished(rng *rand.Rand, s *shipment) error {
-	queue, accepted := ask[admin.Waiting](operator{m.simulation, split(rng)}, string(admin.ListWaiting), admin.WaitingRequest{Limit: 100})
+// cleanUp removes a file from a folder that has been handled, which must not change its result.
+func (w *workshop) cleanUp(rng *rand.Rand, s *shipment) {
+	listing := split(rng)
+	w.until(s.head+" is done", func() error {
+		if state := w.statesOf(listing, "quiet")[s.head]; state != fs.FileDone {
+			return fmt.Errorf("it is %q", state)
+		}
+		return nil
+	})
+	w.deleteFile(rng, pick(rng, s.files...))
+}
+
+func (w *workshop) cleanUpOldFolders(rng *rand.Rand) {
+	w.shipments.mu.Lock()
+	all := slices.Clone(w.shipments.all)
+	w.shipments.mu.Unlock()
+
+	for _, s := range all {
+		if s.isOld {
+			w.cleanUp(rng, s)
+		}
+	}
+}
+
+// sendDaily delivers one folder after the other, under the name that the rule has.
+func (w *workshop) sendDaily(rng *rand.Rand) {
+	s := &shipment{name: "today", head: "/taken/today", files: []string{"/taken/today/1"}}
+	for range 2 {
+		w.send(rng, s, "")
+
+		reading := split(rng)
+		w.until(s.head+" is handled", func() error {
+			if results := w.resultsOf(reading, s); len(results) != s.delivery || results[s.delivery-1] != s.result() {
+				return fmt.Errorf("its results are %q", results)
+			}
+			return nil
+		})
+	}
+}
+
+func (w *workshop) listedAsUnfinished(rng *rand.Rand, s *shipment) error {
+	queue, accepted := ask[admin.Waiting](operator{w.simulation, split(rng)}, string(admin.ListWaiting), admin.WaitingRequest{Limit: 100})
 	if !accepted {
-		m.fatalf("the queue cannot be listed")
+		w.fatalf("the queue cannot be listed")
 	}
 
-	events := append(m.deadLetters(split(rng)), queue.Invocations...)
+	events := append(w.deadLetters(split(rng)), queue.Invocations...)
 	saysSo := func(e admin.Invocation) bool {
 		return e.Event.Path == s.head && (e.Unfinished() || strings.Contains(e.Reason, "unfinished"))
 	}
@@ -179,13 +235,12 @@ func (m *mailroom) listedAsUnfinished(rng *rand.Rand, s *shipment) error {
 }
 
 // sendLoneMate delivers only the second file of a pair, which must be listed after a while.
-func (m *mailroom) sendLoneMate(rng *rand.Rand, s *shipment) {
-	m.awaitLive("pairs", rng)
-	m.sendFile(rng, s, s.files[1], "")
+func (w *workshop) sendLoneMate(rng *rand.Rand, s *shipment) {
+	w.sendFile(rng, s, s.files[1], "")
 	time.Sleep(time.Minute)
 
-	m.until(s.files[1]+" is listed", func() error {
-		strays := m.function("pairs", rng).Strays
+	w.until(s.files[1]+" is listed", func() error {
+		strays := w.function(w.nameOf("pairs"), rng).Strays
 		if !slices.ContainsFunc(strays, func(x admin.Stray) bool { return x.Path == s.files[1] }) {
 			return fmt.Errorf("the strays are %v", strays)
 		}
@@ -193,17 +248,8 @@ func (m *mailroom) sendLoneMate(rng *rand.Rand, s *shipment) {
 	})
 }
 
-func (m *mailroom) awaitLive(function string, rng *rand.Rand) {
-	m.until(function+" is live", func() error {
-		if state := m.function(function, rng).State; state != admin.StateLive {
-			return fmt.Errorf("its state is %q", state)
-		}
-		return nil
-	})
-}
-
-func (m *mailroom) function(name string, rng *rand.Rand) admin.Function {
-	list, _ := ask[[]admin.Function](operator{m.simulation, split(rng)}, string(admin.ListFunctions), admin.None{})
+func (w *workshop) function(name string, rng *rand.Rand) admin.Function {
+	list, _ := ask[[]admin.Function](operator{w.simulation, split(rng)}, string(admin.ListFunctions), admin.None{})
 	for _, f := range list {
 		if f.Name == name {
 			return f
@@ -214,12 +260,12 @@ func (m *mailroom) function(name string, rng *rand.Rand) admin.Function {
 
 // sendToTaker delivers a folder to the function that removes it. If a pause lets that take only
 // some files, the rest must be held. A person then sends all again, and retries.
-func (m *mailroom) sendToTaker(rng *rand.Rand) {
-	s := m.newShipment("taken")
-	m.send(rng, s, "")
+func (w *workshop) sendToTaker(rng *rand.Rand) {
+	s := w.newShipment("taken")
+	w.send(rng, s, "")
 
 	held := func() (ids []fs.InvocationID) {
-		for _, letter := range m.deadLetters(split(rng)) {
+		for _, letter := range w.deadLetters(split(rng)) {
 			if letter.Event.Path == s.head && strings.Contains(letter.Error, "late part") {
 				ids = append(ids, letter.ID)
 			}
@@ -228,10 +274,10 @@ func (m *mailroom) sendToTaker(rng *rand.Rand) {
 	}
 
 	isWhole := false
-	m.until(s.head+" is handled whole, or is held", func() error {
-		results := m.resultsOf(split(rng), s)
+	w.until(s.head+" is handled whole, or is held", func() error {
+		results := w.resultsOf(split(rng), s)
 		if len(results) > 1 {
-			m.fatalf("a late part of %s has replaced its result: %q", s.head, results)
+			w.fatalf("a late part of %s has replaced its result: %q", s.head, results)
 		}
 		isWhole = slices.Contains(results, s.result())
 		if !isWhole && len(held()) == 0 {
@@ -243,23 +289,23 @@ func (m *mailroom) sendToTaker(rng *rand.Rand) {
 		return
 	}
 
-	m.send(rng, s, "")
-	m.until(s.head+" is handled after a retry", func() error {
+	w.send(rng, s, "")
+	w.until(s.head+" is handled after a retry", func() error {
 		if ids := held(); len(ids) > 0 {
-			ask[any](operator{m.simulation, split(rng)}, string(admin.Requeue), admin.RequeueRequest{Trigger: "taken", IDs: ids})
+			ask[any](operator{w.simulation, split(rng)}, string(admin.Requeue), admin.RequeueRequest{Trigger: w.nameOf("taken"), IDs: ids})
 		}
-		if results := m.resultsOf(split(rng), s); !slices.Contains(results, s.result()) {
+		if results := w.resultsOf(split(rng), s); !slices.Contains(results, s.result()) {
 			return fmt.Errorf("its results are %q", results)
 		}
 		return nil
 	})
 }
 
-func (m *mailroom) resultsOf(rng *rand.Rand, s *shipment) (lines []string) {
-	m.onAnyMachine(rng, func(p *process) {
+func (w *workshop) resultsOf(rng *rand.Rand, s *shipment) (lines []string) {
+	w.onAnyMachine(rng, func(p *process) {
 		text, err := readFile(p.ctx, p.files, "/results/"+s.name)
 		if fs.KindOf(err) != fs.KindNotFound {
-			m.must("reading the results of "+s.head, err)
+			w.must("reading the results of "+s.head, err)
 		}
 		lines = strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
 	})
@@ -267,8 +313,8 @@ func (m *mailroom) resultsOf(rng *rand.Rand, s *shipment) (lines []string) {
 }
 
 // judgeShipments runs when no event is left.
-func (m *mailroom) judgeShipments() {
-	for _, s := range m.shipments.all {
+func (w *workshop) judgeShipments() {
+	for _, s := range w.shipments.all {
 		whole := make(map[string]bool)
 		for _, file := range s.files {
 			for delivery := range s.delivery + 1 {
@@ -277,14 +323,17 @@ func (m *mailroom) judgeShipments() {
 			}
 		}
 
-		results := m.resultsOf(split(m.rng), s)
+		results := w.resultsOf(split(w.rng), s)
 		for _, content := range strings.Fields(strings.Join(results, " ")) {
 			if !whole[content] {
-				m.fatalf("a call for %s has read a file that was not whole: %q", s.head, results)
+				w.fatalf("a call for %s has read a file that was not whole: %q", s.head, results)
 			}
 		}
+		if s.isOld && len(results) != 1 {
+			w.fatalf("the pass has called %s %d times: %q", s.head, len(results), results)
+		}
 		if len(results) == 0 || results[len(results)-1] != s.result() {
-			m.fatalf("the last result of %s is not %q, and nothing is listed: %q", s.head, s.result(), results)
+			w.fatalf("the last result of %s is not %q, and nothing is listed: %q", s.head, s.result(), results)
 		}
 	}
 }
