@@ -7,6 +7,7 @@ import (
 	"fmt"
 	iofs "io/fs"
 	"net"
+	"os"
 	"path"
 	"strings"
 
@@ -72,6 +73,10 @@ func findLocalNode() error {
 }
 
 func noNode(advice string) error {
+	if pid := holderOf(dataDir); pid != "" {
+		return &exitError{exitNoNode, fmt.Errorf("the node on %s takes no commands, because its process %s is starting "+
+			"or stopping; its log says what it waits for", dataDir, pid)}
+	}
 	return &exitError{exitNoNode, fmt.Errorf("no node runs on %s (there is no %s): %s", dataDir, admin.Socket(dataDir), advice)}
 }
 
@@ -82,6 +87,10 @@ func call[Q, A any](ctx context.Context, method admin.Method[Q, A], request Q) (
 		return a, err
 	}
 	defer node.Close()
+
+	status := func(ctx context.Context) (admin.Status, error) { return admin.GetStatus.Call(ctx, node, admin.None{}) }
+	defer reportStall(ctx, os.Stderr, status)()
+
 	a, err = method.Call(ctx, node, request)
 	return a, explainUnavailable(err)
 }
