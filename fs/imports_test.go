@@ -22,6 +22,7 @@ var allowed = map[string]string{
 	"fs/internal/replay": "fs",
 	"fs/internal/stall":  "",
 	"fs/internal/grant":  "fs",
+	"fs/glob":            "",
 	"fs/kept":            "fs",
 	"fs/disk":            "fs fs/disk/...",
 	"fs/wire":            "fs fs/internal/accept fs/internal/grant fs/internal/replay",
@@ -69,7 +70,7 @@ var allowed = map[string]string{
 	"meta":                     "fs fs/acl fs/disk/... meta/... chunks/conscience chunks/protection",
 	"meta/kv":                  "fs fs/disk/...",
 	"meta/wal":                 "fs fs/disk",
-	"meta/state":               "fs fs/acl meta/kv",
+	"meta/state":               "fs fs/acl fs/glob meta/kv",
 	"meta/internal/membership": "",
 	"meta/internal/raftgate":   "",
 	"meta/internal/feed":       "fs",
@@ -169,7 +170,7 @@ var allowed = map[string]string{
 	"triggers/examples":             "triggers/wake triggers/wake/wakemail triggers/wake/wakerclone",
 	"triggers/terminal":             "",
 	"triggers/layout":               "triggers/script",
-	"triggers/script":               "triggers/wake triggers/script/...",
+	"triggers/script":               "fs/glob triggers/wake triggers/script/...",
 	"triggers/script/internal":      "triggers/script/...",
 	"triggers/worker": `triggers/wake triggers/wake/wakemail triggers/wake/wakerclone
 		triggers/script triggers/script/object triggers/script/calc

@@ -122,6 +122,7 @@ type candidate struct {
 	path     string
 	outcomes outcomes
 	events   []fs.Invocation
+	selected bool // a rule is known to select it
 }
 
 func (j *judge) candidateOf(n *inode, path string) (c candidate, err error) {
@@ -159,7 +160,7 @@ func (j *judge) outcomeOf(f *audited, in *place, c *candidate) (fs.Outcome, erro
 		o.Version = last.version
 	}
 
-	selected := c.n.IsRegular() && f.selectsFile(c.path) || c.n.IsDir() && f.selectsFolder(c.path)
+	selected := c.selected || c.n.IsRegular() && f.selectsFile(c.path) || c.n.IsDir() && f.selectsFolder(c.path)
 	o.Outside = !selected
 	covered := last.coversContent(c.n)
 	pending, letter := c.arrivals(f.name)

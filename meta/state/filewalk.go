@@ -161,11 +161,11 @@ func (w *fileWalk) visitFound(f *foundFile, c *candidate) (err error) {
 	case f.in != nil && c == nil:
 		return dangling(fs.KindNotFound, f.ino)
 	case f.in != nil:
-		c.path = f.path
+		c.path, c.selected = f.path, true
 	case c == nil || c.n.Nlink == 0:
 		return nil
 	default:
-		f.in = new(place)
+		f.in, c.selected = new(place), false
 		if c.path, err = w.pathOutside(c.n); err != nil {
 			return err
 		}

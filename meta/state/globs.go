@@ -1,10 +1,12 @@
 package state
 
 import (
-	"slices"
 	"strings"
+	"sync"
 
 	"github.com/bmatcuk/doublestar/v4"
+
+	pathglob "github.com/wakefs/wakefs/fs/glob"
 )
 
 // glob is a doublestar pattern and the directory prefix of all its matches, which rejects most
@@ -12,6 +14,7 @@ import (
 type glob struct {
 	dir, pattern string
 	name         bool // the pattern applies to the base name, in any directory
+	compiled     pathglob.Set
 }
 
 // globs compiles patterns for matching. A long list of names, such as !temporary, becomes one glob
@@ -20,28 +23,56 @@ type glob struct {
 func globs(patterns []string) []glob {
 	var list []glob
 	for _, p := range patterns {
-		for _, p := range alternatives(p) {
-			dir := p
-			if meta := strings.IndexAny(p, `*?[{\`); meta >= 0 {
-				dir = p[:strings.LastIndexByte(p[:meta], '/')+1]
-			}
-			g := glob{dir: strings.TrimSuffix(dir, "/"), pattern: p}
-			if name, ok := strings.CutPrefix(p, "/**/"); ok && name != "" && name != "**" &&
-				!strings.ContainsAny(name, `/{`) {
-				g.pattern, g.name = name, true
-			}
-			list = append(list, g)
+		if len(p) < longPattern {
+			list = append(list, compile(p)...)
+		} else {
+			list = append(list, compileLong(p)...)
 		}
 	}
 	return list
 }
 
-func (g *glob) matches(path string) bool {
-	if g.name {
-		path = path[strings.LastIndexByte(path, '/')+1:]
-		return path != "" && doublestar.MatchUnvalidated(g.pattern, path)
+func compile(pattern string) (list []glob) {
+	for _, p := range alternatives(pattern) {
+		dir := p
+		if meta := strings.IndexAny(p, `*?[{\`); meta >= 0 {
+			dir = p[:strings.LastIndexByte(p[:meta], '/')+1]
+		}
+		g := glob{dir: strings.TrimSuffix(dir, "/"), pattern: p, compiled: pathglob.Compile(p)}
+		if name, ok := strings.CutPrefix(p, "/**/"); ok && name != "" && name != "**" &&
+			!strings.ContainsAny(name, `/{`) {
+			g.pattern, g.name = name, true
+		}
+		list = append(list, g)
 	}
-	return strings.HasPrefix(path, g.dir) && doublestar.MatchUnvalidated(g.pattern, path)
+	return list
+}
+
+// longPattern is the length from which a pattern is probably a list of temporary names. Most
+// triggers have the same few, so recentLong keeps their globs.
+const longPattern, maxRecentLong = 100, 16
+
+var recentLong struct {
+	sync.Mutex
+	globs map[string][]glob
+}
+
+func compileLong(pattern string) []glob {
+	recentLong.Lock()
+	defer recentLong.Unlock()
+
+	if list, ok := recentLong.globs[pattern]; ok {
+		return list
+	}
+	if len(recentLong.globs) == maxRecentLong || recentLong.globs == nil {
+		recentLong.globs = make(map[string][]glob)
+	}
+	recentLong.globs[pattern] = compile(pattern)
+	return recentLong.globs[pattern]
+}
+
+func (g *glob) matches(path string) bool {
+	return strings.HasPrefix(path, g.dir) && g.compiled.Matches(path)
 }
 
 // mayMatchIn reports whether the glob could match a name in a folder.
@@ -61,7 +92,7 @@ func (g *glob) mayMatchIn(dir string) bool {
 // nameParts returns the alternatives for the last name of the glob, and what follows the last * in
 // those that have one.
 func (g *glob) nameParts() (names, endings []string) {
-	for _, pattern := range expandBraces(g.pattern) {
+	for _, pattern := range pathglob.ExpandBraces(g.pattern) {
 		name := pattern[strings.LastIndexByte(pattern, '/')+1:]
 		names = append(names, name)
 		if star := lastStar(name); star >= 0 && star+1 < len(name) {
@@ -105,77 +136,11 @@ func anyMatches(list []glob, path string) bool {
 	return false
 }
 
-// maxAlternatives limits brace expansion, because {a,b}{c,d}… grows exponentially. The remaining
-// braces are left to doublestar.
-const maxAlternatives = 500
-
 // alternatives expands the braces of a pattern that starts with "/**/{". It returns other patterns
 // unchanged.
 func alternatives(pattern string) []string {
 	if !strings.HasPrefix(pattern, "/**/{") {
 		return []string{pattern}
 	}
-	return expandBraces(pattern)
-}
-
-func expandBraces(pattern string) []string {
-	list := []string{pattern}
-	for i := 0; i < len(list) && len(list) < maxAlternatives; {
-		if next := firstBraces(list[i]); next != nil {
-			list = slices.Replace(list, i, i+1, next...)
-		} else {
-			i++
-		}
-	}
-	return list
-}
-
-// firstBraces expands the first pair of braces in p. It returns nil if there are none, or if
-// expansion would change the meaning.
-func firstBraces(p string) (list []string) {
-	var commas []int // positions of the opening brace and its commas
-	depth := 0
-	for i := 0; i < len(p); i++ {
-		switch p[i] {
-		case '\\':
-			i++
-		case '[':
-			for i++; i < len(p) && p[i] != ']'; i++ {
-				if p[i] == '\\' {
-					i++
-				}
-			}
-		case '{':
-			depth++
-			if depth == 1 {
-				commas = append(commas, i)
-			}
-		case ',':
-			if depth == 1 {
-				commas = append(commas, i)
-			}
-		case '}':
-			depth--
-			if depth > 0 {
-				continue
-			}
-			if depth < 0 {
-				return nil
-			}
-			for k, from := range commas {
-				to := i
-				if k+1 < len(commas) {
-					to = commas[k+1]
-				}
-				before, one, after := p[:commas[0]], p[from+1:to], p[i+1:]
-				if strings.Count(before+one+after, "**") != strings.Count(before, "**")+strings.Count(one,
-					"**")+strings.Count(after, "**") {
-					return nil // two adjacent stars would form **
-				}
-				list = append(list, before+one+after)
-			}
-			return list
-		}
-	}
-	return nil
+	return pathglob.ExpandBraces(pattern)
 }

@@ -3,8 +3,11 @@ package script
 import (
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/bmatcuk/doublestar/v4"
+
+	pathglob "github.com/wakefs/wakefs/fs/glob"
 )
 
 // Temporary is the exclusion that !temporary stands for in a //wake:on directive. It matches the
@@ -24,7 +27,9 @@ var Doubtful = "/**/{" + strings.Repeat("[0-9a-fA-F]", 6) + "00,*.*.000" + strin
 var evident = anyOf(temporaryFiles, temporaryFolders)
 
 // IsTemporary reports whether !temporary excludes a path.
-func IsTemporary(path string) bool { return doublestar.MatchUnvalidated(Temporary, path) }
+func IsTemporary(path string) bool { return temporary().Matches(path) }
+
+var temporary = sync.OnceValue(func() pathglob.Set { return pathglob.Compile(Temporary) })
 
 // IsEvidentlyTemporary is like IsTemporary, but ignores the names that only look random.
 func IsEvidentlyTemporary(path string) bool { return doublestar.MatchUnvalidated(evident, path) }
