@@ -87,15 +87,15 @@ type Event struct {
 	Since, Until TxNum `json:"-"`
 
 	// Pass is the ID of the pass over files that has queued the event, or 0. That is the time at
-	// which it began, or PassOfOne. Step counts the calls that have committed and asked to be called
+	// which it was due, or PassOfOne. Step counts the calls that have committed and asked to be called
 	// again. Release 0.7.0 drops both.
 	Pass uint64 `json:",omitempty"`
 	Step uint64 `json:",omitempty"`
 
 	// Release 0.8.0 drops the next three.
 
-	// Scheduled says that the pass is a schedule's.
-	Scheduled bool `json:"-"`
+	// Selector says what has selected the file of a pass.
+	Selector Selector `json:"-"`
 	// FromJob says that a call for a job has caused the event; see IsJob.
 	FromJob bool `json:"-"`
 	// Input is what the last step has left at Path. It is zero if that is no regular file.
@@ -105,6 +105,20 @@ type Event struct {
 	// to such an event. When one event of a loop gets too deep, all become dead letters.
 	Loop InvocationID `json:"-"`
 }
+
+// A Selector is what has selected a file for a pass. The values are stored.
+type Selector uint8
+
+// The selectors.
+const (
+	ByPerson Selector = iota // with a glob or a path that goes beyond the function's rules
+	ByRule                   // of a schedule
+	ByBoth                   // a person has named it, and a rule selects it too
+)
+
+// Again returns the selector for a retry or an undo. A person who has only repeated a rule has not
+// asked for the file under a corrected one.
+func (s Selector) Again() Selector { return min(s, ByRule) }
 
 // A Content identifies what a file contains, by its Attr.DataVersion.
 type Content struct {
@@ -129,7 +143,7 @@ func (e *Event) PassBegan() int64 {
 
 // IsNamed reports whether a person has chosen the event's file, whatever the function's rules
 // select.
-func (e *Event) IsNamed() bool { return e.Pass != 0 && !e.Scheduled }
+func (e *Event) IsNamed() bool { return e.Pass != 0 && e.Selector != ByRule }
 
 // Supersedes reports whether an event can stand for an earlier one that is still settling. That
 // must hide no name from the function: neither another hard link, nor the old path of a rename. A

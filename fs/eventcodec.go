@@ -19,7 +19,7 @@ func (e *Event) Append(b []byte) []byte {
 		for i := range e.Chain {
 			b = AppendBytes(b, e.Chain[i])
 		}
-		traced := e.Scheduled || e.FromJob || e.Input != Content{}
+		traced := e.Selector != 0 || e.FromJob || e.Input != Content{}
 		ofJob := e.Pass != 0 || e.Step != 0 || traced
 		numbered := e.Since != 0 || e.Until != 0 || e.Loop != 0 || ofJob
 		if e.After != "" || numbered { // most have neither
@@ -35,7 +35,7 @@ func (e *Event) Append(b []byte) []byte {
 			b = AppendUint(AppendUint(b, e.Pass), e.Step)
 		}
 		if traced {
-			b = AppendBool(AppendBool(b, e.Scheduled), e.FromJob)
+			b = AppendBool(AppendUint(b, e.Selector), e.FromJob)
 			b = AppendUint(AppendUint(b, e.Input.Ino), e.Input.Version)
 		}
 		return b
@@ -73,7 +73,7 @@ func (e *Event) Decode(d *Decoder) {
 	if len(r.B) > 0 {
 		e.Pass = r.Uint()
 		e.Step = r.Uint()
-		e.Scheduled = r.Bool()
+		e.Selector = Selector(r.Uint())
 		e.FromJob = r.Bool()
 		e.Input = Content{Ino(r.Uint()), Version(r.Uint())}
 	}

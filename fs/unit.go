@@ -70,3 +70,17 @@ func (h *HandledFolder) Decode(d *Decoder) {
 
 // IsFolderArrival reports whether the event is that of a folder which has gone quiet.
 func (e *Event) IsFolderArrival() bool { return e.Type == EventArrive && e.Mode&ModeType == ModeDir }
+
+// StepsNote names the note of a quiet folder that a function handles in steps. It is among the
+// function's HandledNotes, and has one of the two values below.
+func StepsNote(trigger, folder string) string { return HandledNote(trigger, "steps"+folder) }
+
+// The values of a StepsNote.
+const (
+	StepsUndisturbed = "same"
+	StepsDisturbed   = "changed" // by anybody else, since the first step
+)
+
+// ChangedBetweenSteps begins the error of an invocation whose steps have ended because its input has
+// changed. It is stored, and must not change.
+const ChangedBetweenSteps = "changed between steps: "

@@ -41,6 +41,9 @@ func CountUnselected(ctx context.Context, m fs.Meta, t *fs.Trigger) (uint64, err
 	return registry.CountUnselected(ctx, m, t)
 }
 
+// SchedulePosition returns the time after which a function's schedule runs next, in ns.
+func SchedulePosition(t *fs.Trigger) int64 { return registry.SchedulePosition(t) }
+
 // RuleTexts formats what wakes a trigger, in the syntax of the directives.
 func RuleTexts(t *fs.Trigger) (rules []string) { return registry.RuleTexts(t) }
 

@@ -30,7 +30,7 @@ func (t *txn) ack(op *fs.Ack) error {
 	if err := t.queue.refuseRevoked(inv.Trigger, op.Version); err != nil {
 		return err
 	}
-	if err := t.queue.refuseStirred(&inv); err != nil {
+	if err := t.queue.refuseDisturbed(&inv); err != nil {
 		return err
 	}
 	if err := t.noteCall(op, &inv); err != nil {
@@ -45,6 +45,7 @@ func (t *txn) ack(op *fs.Ack) error {
 	}
 
 	t.queue.deleteInvocation(tagInvocation, &inv)
+	t.queue.endSteps(&inv)
 	s, err := t.queue.stat(inv.Trigger)
 	if err != nil || s == nil {
 		return err
@@ -72,6 +73,7 @@ func (t *txn) advance(inv *fs.Invocation) error {
 		if n != nil && n.IsRegular() {
 			next.Event.Input = fs.Content{Ino: n.Ino, Version: n.DataVersion}
 		}
+		t.queue.watchSteps(inv, n != nil && n.IsDir())
 	}
 
 	t.set(key1(t.key[:0], tagInvocation, next.ID), next.Append(t.buf[:0]))
@@ -119,8 +121,8 @@ func (t *txn) enqueueOp(op *fs.Enqueue, r *fs.OpResult) error {
 	if inv.Event.Pass != 0 && !t.revised() {
 		inv.Event.Pass = 0
 	}
-	if (inv.Event.FromJob || inv.Event.Scheduled) && !t.revised() {
-		inv.Event.FromJob, inv.Event.Scheduled = false, false
+	if (inv.Event.FromJob || inv.Event.Selector != 0) && !t.revised() {
+		inv.Event.FromJob, inv.Event.Selector = false, 0
 	}
 	t.queue.addPending(&inv, s)
 	r.ID = uint64(inv.ID)

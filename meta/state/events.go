@@ -336,7 +336,7 @@ func (ev *txEvents) enqueue(w *subscriber, e *event) error {
 		Size: n.Size, UID: n.UID, GID: n.GID, Time: ev.tx.Time, Chain: ev.tx.Chain,
 	}}
 	if e.like != nil {
-		inv.Event.Pass, inv.Event.Scheduled, inv.Event.FromJob = e.like.Pass, e.like.Scheduled, e.like.FromJob
+		inv.Event.Pass, inv.Event.Selector, inv.Event.FromJob = e.like.Pass, e.like.Selector, e.like.FromJob
 	} else if ev.causes.jobs > 0 && ev.causes.others == 0 {
 		inv.Event.FromJob = ev.revised()
 	}

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"strings"
+
 	"github.com/wakefs/wakefs/fs"
 )
 
@@ -124,7 +126,10 @@ func (q *txQueue) fail(op *fs.Fail) error {
 		q.set(key1(q.key[:0], tagInvocation, inv.ID), inv.Append(q.buf[:0]))
 		return nil
 	}
-	inv.RetryAt = 0
+	if strings.HasPrefix(inv.Error, fs.ChangedBetweenSteps) {
+		q.endSteps(&inv)
+	}
+	inv.RetryAt, inv.Event.Selector = 0, inv.Event.Selector.Again()
 	q.deleteInvocation(tagInvocation, &inv)
 	q.putInvocation(tagLetter, &inv)
 	if s != nil {
@@ -167,6 +172,9 @@ func (q *txQueue) requeue(op *fs.Requeue, r *fs.OpResult) error {
 			if err := q.endDebounce(&inv); err != nil {
 				return err
 			}
+		}
+		if op.Drop && !strings.HasPrefix(inv.Error, fs.ChangedBetweenSteps) { // else they have ended
+			q.endSteps(&inv)
 		}
 		switch {
 		case s == nil:

@@ -58,23 +58,6 @@ func (ev *txEvents) postpone(w *subscriber, head string) error {
 	return ev.arriveLike(w, head, &waiting.Event, 0)
 }
 
-// refuseStirred returns KindConflict for a further step on a folder that has arrived again. The
-// step may have read files of both deliveries.
-func (q *txQueue) refuseStirred(inv *fs.Invocation) error {
-	if inv.Event.Step == 0 || !inv.Event.IsFolderArrival() {
-		return nil
-	}
-
-	later, err := q.settlingAt(inv.Trigger, inv.Event.Path)
-	if err != nil || later == nil {
-		return err
-	}
-	if e := &later.Event; later.ID > inv.ID && e.IsFolderArrival() && e.Ino == inv.Event.Ino && e.Pass == 0 && q.revised() {
-		return fs.Errorf("", fs.KindConflict, inv.Event.Path, "the folder has changed between the steps of invocation %d", inv.ID)
-	}
-	return nil
-}
-
 // stirWritten counts the writes to files that are still open, such as logs, as changes of their
 // folders. It does not begin a wait, since each of these files arrives when it is closed.
 func (ev *txEvents) stirWritten(inodes []*inode) error {

@@ -62,7 +62,7 @@ func (t *txn) noteCall(op *fs.Ack, inv *fs.Invocation) error {
 		return nil
 	}
 	call := Call{inv.ID, inv.Event}
-	call.Event.Step, call.Event.Input = 0, fs.Content{}
+	call.Event.Step, call.Event.Input, call.Event.Selector = 0, fs.Content{}, call.Event.Selector.Again()
 	if op.Again {
 		call.Event.Step = 1
 	}

@@ -17,6 +17,7 @@ import (
 // A unitHead identifies a head that has arrived in this Tx.
 type unitHead struct {
 	trigger, path string
+	borrowed      bool // it has the pass or the lane of another event
 }
 
 // offerAsPart applies a located event to the trigger's units and strays.
@@ -34,11 +35,14 @@ func (ev *txEvents) offerAsPart(w *subscriber, e *event) error {
 		return ev.recordWithheldPart(w, e, verdictOwn)
 	}
 
-	if err := ev.prolongFolder(w, e.oldPath); err != nil {
+	if err := orElse(ev.disturbSteps(w, e.oldPath), ev.prolongFolder(w, e.oldPath)); err != nil {
 		return err
 	}
 	seen, err := ev.seenBy(w, e)
 	if err != nil || seen == nil {
+		return err
+	}
+	if err := ev.disturbSteps(w, e.path); err != nil {
 		return err
 	}
 	if e.typ == fs.EventRemove {
@@ -65,8 +69,9 @@ func (ev *txEvents) arriveAsUnit(w *subscriber, p string) error { return ev.arri
 
 // arriveLike is arriveAsUnit with event.like and event.settlesFrom.
 func (ev *txEvents) arriveLike(w *subscriber, p string, like *fs.Event, settlesFrom int64) error {
-	head := unitHead{w.name, p}
-	if ev.heads[head] {
+	// An arrival that only prolongs a job's must not stand for a new part.
+	head := unitHead{w.name, p, like != nil && (like.Pass != 0 || like.FromJob)}
+	if ev.heads[head] || ev.heads[unitHead{w.name, p, false}] {
 		return nil
 	}
 

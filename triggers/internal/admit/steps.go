@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -14,17 +15,18 @@ import (
 // have committed a part of the work, and a position that may not fit the new content. Only a person
 // can judge those, so the event becomes a dead letter, also if the new content has its own event.
 
-// changedPrefix begins the error of such a letter. It is stored, and must not change.
-const changedPrefix = "changed between steps: "
-
 // WasInterrupted reports whether an invocation is such a letter, or its retry.
 func WasInterrupted(inv *fs.Invocation) bool {
-	return inv.Event.Step > 0 && strings.HasPrefix(inv.Error, changedPrefix)
+	return inv.Event.Step > 0 && strings.HasPrefix(inv.Error, fs.ChangedBetweenSteps)
 }
 
 // judgeStep applies the rules for a step after the first.
 func (j *Judge) judgeStep(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *Verdict) error {
 	e := &v.Inv.Event
+	if gate.SelfCaused(v.Inv) && !e.IsFolderArrival() { // the file is the function's own, and its other calls may change it
+		return j.judgeObstacle(ctx, v)
+	}
+
 	isRetried := WasInterrupted(v.Inv) && v.Inv.Attempt == 0
 	if e.Input.Ino != 0 || isRetried {
 		now := Verdict{Inv: v.Inv, Ready: true}
@@ -53,7 +55,7 @@ func (j *Judge) judgeStep(ctx context.Context, t *fs.Trigger, spec *script.Spec,
 
 	v.set(RefuseEvent, fmt.Sprintf("%s%s after step %d, so no further step has run. Check what the steps have left, "+
 		"such as their position. Then drop this event, or retry it to begin again unless the new content is done",
-		changedPrefix, change, e.Step))
+		fs.ChangedBetweenSteps, change, e.Step))
 	return nil
 }
 
@@ -61,35 +63,39 @@ func (j *Judge) judgeStep(ctx context.Context, t *fs.Trigger, spec *script.Spec,
 func (j *Judge) changeOfInput(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *Verdict) (string, error) {
 	e := &v.Inv.Event
 	switch {
-	case e.Input.Ino == 0:
+	case e.IsFolderArrival(): // the commit looks at the note again
+		note, err := j.Meta.Note(ctx, fs.StepsNote(t.Name, e.Path))
+		if string(note) != fs.StepsDisturbed {
+			return "", err
+		}
+		return "a file of the folder has arrived or gone", nil
+	case e.Input.Ino == 0: // a step has taken it away, so another of that name is a new delivery
+		return "", nil
 	case v.File.Gone():
 		return "the file was moved or removed", nil
 	case v.File.Ino != e.Input.Ino || v.File.DataVersion > e.Input.Version:
 		return "the file was written again", nil
+	case len(spec.Needs) > 0 && IsUnderReady(spec, e):
+		return j.changeOfMates(ctx, t, spec, v)
 	}
+	return "", nil
+}
 
-	// Once a step has taken its file away, another of that name is a new delivery.
-	hasParts := e.IsFolderArrival() || e.Input.Ino != 0 && len(spec.Needs) > 0 && IsUnderReady(spec, e)
-	if !hasParts {
-		return "", nil
+// changeOfMates is changeOfInput for a file's mates. The commit depends on them as they are now.
+func (j *Judge) changeOfMates(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *Verdict) (string, error) {
+	mates := Verdict{Inv: v.Inv, File: v.File}
+	if _, err := j.judgeParts(ctx, t, spec, &mates); err != nil {
+		return "", err
 	}
-
-	// The commit depends on the mates as they are now. For a folder, the metadata looks again.
-	if !e.IsFolderArrival() {
-		mates := Verdict{Inv: v.Inv, File: v.File}
-		if _, err := j.judgeParts(ctx, t, spec, &mates); err != nil {
-			return "", err
-		}
-		v.dependOn(mates.Reads)
-	}
+	v.dependOn(mates.Reads)
 
 	id, err := j.Arrivals.Later(ctx, j.Meta, v.Inv)
 	if err != nil || id == 0 {
 		return "", err
 	}
 	later, err := j.Meta.Invocation(ctx, id)
-	if err != nil || later.Event.Pass != 0 || e.IsFolderArrival() && later.Event.Ino != e.Ino {
+	if err != nil || later.Event.Pass != 0 {
 		return "", registry.IgnoreGone(err)
 	}
-	return "one of its files has arrived again", nil
+	return "one of its mates has arrived again", nil
 }

@@ -289,6 +289,11 @@ func (d *Deployer) scan(ctx context.Context, quiet bool) (done bool, err error) 
 		if was == nil || was.Version == "" {
 			was = cmp.Or(d.renamed(registered, f, &r), was)
 		}
+		if was != nil && was.Name != name {
+			if err := d.finishRenameTo(ctx, registered, was); err != nil {
+				return false, err
+			}
+		}
 		did, later, err := d.deploy(ctx, name, f, &r, was, disabled, quiet)
 		if err != nil {
 			return false, err

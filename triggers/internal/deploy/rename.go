@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"path"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
@@ -31,11 +29,35 @@ func (d *Deployer) renamed(registered []fs.Trigger, f sources, r *Rights) (forme
 		t := &registered[i]
 		now, ok := d.listing.scripts[t.Name]
 		moved := t.Source == f[0].attr.Ino && !(ok && now[0].attr.Ino == t.Source)
-		if moved && !reservedAgainst(t, r) && (former == nil || registry.IsMissing(former)) {
+		if moved && !reservedAgainst(t, r) && (former == nil || isBehind(former, t)) {
 			former = t
 		}
 	}
 	return former
+}
+
+// isBehind reports whether a script has left a registration before another.
+func isBehind(t, other *fs.Trigger) bool {
+	if t.Version != "" && other.Version != "" && registry.HasRules(t) != registry.HasRules(other) {
+		return registry.HasRules(other)
+	}
+	return registry.IsMissing(t)
+}
+
+// finishRenameTo completes an interrupted rename to a function that has been renamed again.
+func (d *Deployer) finishRenameTo(ctx context.Context, registered []fs.Trigger, heir *fs.Trigger) error {
+	for i := range registered {
+		t := &registered[i]
+		if t.Source != heir.Source || t.Version == "" || registry.HasRules(t) || !registry.HasRules(heir) {
+			continue
+		}
+
+		if err := d.remove(ctx, t, heir.Name); err != nil {
+			return err
+		}
+		t.Source = 0 // sweep has nothing left to do
+	}
+	return nil
 }
 
 // successorOf returns the new name of a function that deploy has ended after a rename, or "".
@@ -126,28 +148,6 @@ func (d *Deployer) rolledBackTo(ctx context.Context, from, t *fs.Trigger, f sour
 	return &fs.PutTrigger{Trigger: fs.Trigger{Version: live.id}, Source: live.source}, err
 }
 
-// moveOfState returns the rename of a function's state folder, or nil if it has none whose path
-// follows its name. spec is that of the new name.
-func (d *Deployer) moveOfState(ctx context.Context, from *fs.Trigger, to string, spec *script.Spec) (*fs.Rename, error) {
-	before, after := host.StateOf(from.Name), host.StateOf(to)
-	uses := func(dir string) bool {
-		return slices.ContainsFunc(spec.Params, func(p script.Param) bool { return p.Kind == "folder" && script.Within(p.Value, dir) })
-	}
-	if !uses(after) || uses(before) {
-		return nil, nil
-	}
-
-	root, err := d.c.Meta().Lookup(ctx, fs.RootIno, path.Base(path.Dir(before)))
-	if err != nil || !root.IsDir() {
-		return nil, registry.IgnoreGone(err)
-	}
-	state, err := d.c.Meta().Lookup(ctx, root.Ino, from.Name)
-	if err != nil || !state.IsDir() || state.UID != from.Owner.UID {
-		return nil, registry.IgnoreGone(err)
-	}
-	return &fs.Rename{Parent: root.Ino, Name: from.Name, NewParent: root.Ino, NewName: to}, nil
-}
-
 // handOver is the second part of a rename. It returns the operations that must go with the removal
 // of the old name.
 func (d *Deployer) handOver(ctx context.Context, from *fs.Trigger, successor string) (ops []fs.Op, err error) {
@@ -156,7 +156,7 @@ func (d *Deployer) handOver(ctx context.Context, from *fs.Trigger, successor str
 		err = d.dropHiddenFrom(ctx, from, successor)
 	}
 	if err == nil {
-		err = registry.Reassign(ctx, d.c.Meta(), from.Name, successor, d.clock)
+		err = d.moveEvents(ctx, from.Name, successor)
 	}
 	if err != nil {
 		return nil, registry.IgnoreGone(err) // the new name may not be registered
@@ -179,39 +179,26 @@ func (d *Deployer) handOver(ctx context.Context, from *fs.Trigger, successor str
 	return d.copyVersions(ctx, from, to)
 }
 
-func (d *Deployer) moveState(ctx context.Context, from, to *fs.Trigger) error {
-	src, err := d.c.Meta().TriggerSource(ctx, to.Name, to.Version)
-	if err != nil {
-		return err
+// moveEvents gives the events of a function to its new name, ahead of those that this has already.
+func (d *Deployer) moveEvents(ctx context.Context, from, to string) error {
+	earlier, err := d.c.Meta().Waiting(ctx, from, 0, 1, false)
+	var later []fs.InvocationID
+	if len(earlier) > 0 {
+		err = registry.EachWaiting(ctx, d.c.Meta(), to, 0, func(inv *fs.Invocation) {
+			if inv.Event.Type != fs.EventFolder { // it is being expanded
+				later = append(later, inv.ID)
+			}
+		})
 	}
-	prog, err := script.Load(to.Name, src)
-	if err != nil { // it runs no call, and the dispatcher says so
-		return nil
-	}
-	move, err := d.moveOfState(ctx, from, to.Name, prog.Spec)
-	if move == nil || err != nil {
-		return err
-	}
-
-	e := calllog.OwnedBy(&to.Owner, calllog.Entry{Trigger: to.Name, Version: to.Version, Result: calllog.ResultDeployed})
-	e.Output = fmt.Sprintf("wakefs: its state has moved from %s to %s\n", host.StateOf(from.Name), host.StateOf(to.Name))
-	switch err := d.propose(ctx, move); fs.KindOf(err) {
-	case fs.KindExists, fs.KindNotEmpty, fs.KindNotDir, fs.KindCrossDevice, fs.KindPermission:
-		e.Output = ""
-		e.Error = fmt.Sprintf("it is disabled, because its state cannot move from %s to %s: %v; move it, and enable the function",
-			host.StateOf(from.Name), host.StateOf(to.Name), err)
-		to.Disabled = true
-		if err := d.propose(ctx, &fs.SetTrigger{Name: to.Name, Source: to.Source, Disabled: true}); err != nil {
-			return err
-		}
-	default:
-		if err != nil {
-			return err
-		}
+	if err == nil {
+		err = registry.Reassign(ctx, d.c.Meta(), from, to, d.clock)
 	}
 
-	d.record(e)
-	return nil
+	for part := range slices.Chunk(later, registry.DropAtOnce) {
+		err = cmp.Or(err, d.propose(ctx, &fs.Requeue{IDs: part, To: to}))
+	}
+	d.dispatcher.Forget(to)
+	return err
 }
 
 // copyVersions stores the versions of a function under its new name, one Tx for each. It returns

@@ -49,7 +49,8 @@ func TestRenameKeepsVersions(t *testing.T) {
 	c.wantRule("g", "/later/*", "")
 }
 
-var statefulScript = "//wake:every 24h\n" + quietScript + "\n//wake:param folder\nvar State = \"/state/${function}\"\n"
+var statefulScript = "//wake:every 24h\n" + strings.Replace(quietScript, "/**", "${State}/*", 1) +
+	"\n//wake:param folder\nvar State = \"/state/${function}\"\n"
 
 func TestRenameKeepsStateAndInterval(t *testing.T) {
 	c := newClusterWith(t, new(recordingPool))
@@ -75,7 +76,33 @@ func TestRenameKeepsStateAndInterval(t *testing.T) {
 		}
 		return w.MkdirAll("/done")
 	})
+	c.wantWaiting("g", "/state/g/count")
 	if g := c.registered()["g"]; registry.SchedulePosition(&g) != began || len(c.registered()) != 1 {
 		t.Errorf("the interval has begun at %d; registered: %+v", began, c.registered())
+	}
+}
+
+// A leader fails between the two parts of a rename, and the script is renamed again.
+func TestInterruptedRenameIsFinished(t *testing.T) {
+	for _, last := range []string{"g", "a", "z"} {
+		c := newClusterWith(t, new(recordingPool))
+		c.save(c.idleDeployer(), "f", 0)
+		c.write("/first", "x")
+
+		ended, heir := c.registered()["f"], c.registered()["f"]
+		ended.On = nil
+		heir.Name, heir.Version = "g", script.VersionOf(map[string]string{"g.go": quietScript})
+		c.move(Dir+"/f.go", Dir+"/g.go")
+		c.do(&fs.PutTrigger{Trigger: heir, Source: []byte(quietScript)}, &fs.PutTrigger{Trigger: ended})
+		c.write("/second", "x")
+		if last != "g" {
+			c.move(Dir+"/g.go", Dir+"/"+last+".go")
+		}
+
+		c.settle(c.idleDeployer())
+		c.wantWaiting(last, "/first", "/second")
+		if all := c.registered(); len(all) != 1 {
+			t.Errorf("registered: %+v", all)
+		}
 	}
 }

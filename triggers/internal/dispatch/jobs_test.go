@@ -193,7 +193,7 @@ func TestBacklogMeetsNarrowerRules(t *testing.T) {
 		s.deploy("f", "//wake:on arrive /in/*\n//wake:settle 1h\n"+handle)
 		s.write("/in/a.old", "x")
 		s.write("/in/b.txt", "x")
-		scheduled := fs.Event{Type: fs.EventArrive, Path: named[0], Pass: 1, Scheduled: true}
+		scheduled := fs.Event{Type: fs.EventArrive, Path: named[0], Pass: 2, Selector: fs.ByRule}
 
 		s.deploy("f", "//wake:on arrive /in/*.old\n"+handle)
 		_, err := s.meta.Propose(t.Context(), &fs.Tx{Ops: []fs.Op{&fs.Enqueue{Trigger: "f", Event: scheduled}}}, fs.Committed)
@@ -225,6 +225,19 @@ func TestPostponedFilesDelayOnlyThemselves(t *testing.T) {
 		if stats := s.stats("f"); stats.Done != 3 || stats.Backlog != 200 {
 			t.Errorf("%+v", stats)
 		}
+	})
+}
+
+func TestIdlePassWaitsOnce(t *testing.T) {
+	onStage(t, takesASecond, func(t *testing.T, s *stage) {
+		s.oldFiles("/f", 200)
+		s.usersActive.Store(true)
+		s.deploy("f", "//wake:every 1h /f/**\n//wake:idle\n"+handle)
+
+		time.Sleep(69 * time.Minute)
+		s.wantStats("f", 0, 0, 0, 1)
+		time.Sleep(5 * time.Minute)
+		s.wantStats("f", 200, 0, 0, 0)
 	})
 }
 
@@ -265,6 +278,58 @@ func TestPassOverFolders(t *testing.T) {
 		if got, want := s.pathsOfRuns("f"), slices.Concat(want[:6], []string{"/runs/new"}, want[6:10]); !slices.Equal(got, want) {
 			t.Errorf("the calls were for %q, want %q", got, want)
 		}
+	})
+}
+
+func TestNewLeaderCountsTheFilesOfFolders(t *testing.T) {
+	onStage(t, takesASecond, func(t *testing.T, s *stage) {
+		s.oldFiles("/runs/a", 5)
+		s.oldFiles("/runs/b", 7)
+		s.deploy("f", "//wake:on ready /runs/*/\n//wake:settle 1h\n"+handle)
+		s.runOver("f", "/runs/*/**/*")
+		s.newLeader()
+
+		time.Sleep(10 * time.Second)
+		if p := s.passes("f"); len(p) != 1 || p[0].Done != 0 || p[0].Total != 12 {
+			t.Errorf("the progress is %+v", p)
+		}
+	})
+}
+
+// Only the file that no rule had selected is still named when its dead letter is retried.
+func TestRetryOfAPassMeetsNarrowerRules(t *testing.T) {
+	play := func(*scene) worker.Outcome {
+		return worker.Outcome{Result: worker.Failed, Reason: "bad", Permanent: true}
+	}
+	onStage(t, play, func(t *testing.T, s *stage) {
+		s.write("/in/a", "x")
+		s.write("/out/b", "x")
+		s.deploy("f", "//wake:on ready /in/*\n"+handle)
+		s.runOver("f", "/*/?")
+		time.Sleep(time.Minute)
+
+		s.deploy("f", "//wake:on ready /in/*.old\n"+handle)
+		s.do(&fs.Requeue{IDs: []fs.InvocationID{s.letters()[0].ID, s.letters()[1].ID}})
+		s.d.Requeued("f")
+		time.Sleep(time.Minute)
+		if again := s.pathsOfRuns("f")[2:]; !slices.Equal(again, []string{"/out/b"}) {
+			t.Errorf("the retry has run %q", again)
+		}
+	})
+}
+
+func TestCanceledPassLeavesANewPart(t *testing.T) {
+	onStage(t, takesASecond, func(t *testing.T, s *stage) {
+		s.write("/runs/a/1", "x")
+		s.write("/runs/a/2.part", "x")
+		s.deploy("f", "//wake:on ready /runs/*/\n//wake:settle 5s\n"+handle)
+		s.runOver("f", "/runs/*/**/*")
+		s.move("/runs/a/2.part", "/runs/a/2")
+
+		_, err := s.d.CancelPasses(t.Context(), "f", "")
+		must(t, err)
+		time.Sleep(time.Minute)
+		s.wantStats("f", 1, 0, 0, 0)
 	})
 }
 
@@ -434,6 +499,62 @@ func TestStepsEndWhenTheirInputChanges(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestStepsEndWhenTheirFolderChanges(t *testing.T) {
+	play := each(func(c *wake.Context, e wake.Event) error {
+		done, _ := c.ReadText("/steps")
+		if len(done) >= 3 {
+			return nil
+		}
+		return errors.Join(c.WriteFile("/steps", []byte(done+"x")), c.WriteFile(e.Path+"/own", []byte(done)), c.Again())
+	})
+
+	for name, tt := range map[string]struct {
+		change     func(s *stage)
+		done, dead uint64
+	}{
+		"a visitor":   {func(s *stage) { s.write("/f/a/.DS_Store", "x") }, 1, 0},
+		"a removal":   {func(s *stage) { s.remove("/f/a/1") }, 0, 1},
+		"a move":      {func(s *stage) { s.move("/f/a/1", "/1") }, 0, 1},
+		"a late file": {func(s *stage) { s.write("/f/a/3", "x") }, 1, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRule(t, "ready /f/*/\n//wake:settle 1s", play, func(t *testing.T, s *stage) {
+				s.write("/f/a/1", "x")
+				s.write("/f/a/2", "x")
+				time.Sleep(3500 * time.Millisecond)
+				tt.change(s)
+
+				time.Sleep(time.Minute)
+				s.wantStats("f", tt.done, tt.dead, tt.dead, 0)
+				if note, err := s.meta.Note(t.Context(), fs.StepsNote("f", "/f/a")); len(note) > 0 || err != nil {
+					t.Errorf("the note is left: %q, %v", note, err)
+				}
+			})
+		})
+	}
+}
+
+// Each file rings a bell, for which the steps run, as in the sample deliver.
+func TestStepsGoOnOverTheFunctionsOwnFile(t *testing.T) {
+	play := each(func(c *wake.Context, e wake.Event) error {
+		if e.Path != "/f/bell" {
+			return c.WriteFile("/f/bell", []byte(e.Name))
+		}
+		done, _ := c.ReadText("/steps")
+		if len(done) == 6 {
+			return nil
+		}
+		return errors.Join(c.WriteFile("/steps", []byte(done+"x")), c.Again())
+	})
+	withRule(t, "ready /f/*", play, func(t *testing.T, s *stage) {
+		s.write("/f/a", "x")
+		time.Sleep(2500 * time.Millisecond)
+		s.write("/f/b", "x")
+		time.Sleep(time.Minute)
+		s.wantStats("f", 4, 0, 0, 0)
+	})
 }
 
 func TestStepsNeedASingleEvent(t *testing.T) {

@@ -110,7 +110,7 @@ func (d *Dispatcher) beginPasses(c *activeCall, call []fs.Invocation) (others []
 	}
 
 	e := run.EntryOf(scheduled[:1], &c.trigger, d.o.Clock())
-	plan := passes.Plan{Selection: selection}
+	plan := passes.Plan{Selection: selection, Due: scheduled[0].Event.Time}
 	for entry, err := range passes.Walk(c.ctx, d.o.Meta, d.o.Clock, &c.trigger, selection) {
 		if err != nil {
 			return nil, err
@@ -157,7 +157,7 @@ func (d *Dispatcher) RunNext(ctx context.Context, t *fs.Trigger, arrival fs.Even
 	}
 
 	if !waits {
-		arrival.Pass = fs.PassOfOne
+		arrival.Pass, arrival.Selector = fs.PassOfOne, registry.SelectorOfNamed(t, arrival)
 		tx := &fs.Tx{Time: d.o.Clock(), Ops: []fs.Op{&fs.Enqueue{Trigger: t.Name, Event: arrival}}}
 		res, err := d.o.Meta.Propose(ctx, tx, fs.Committed)
 		if err != nil || res.Ops[0].ID == 0 { // the file is hidden from the function's owner, or its folder runs

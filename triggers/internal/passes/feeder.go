@@ -1,6 +1,7 @@
 package passes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -184,6 +185,10 @@ func (fn *function) advance(ctx context.Context, t *fs.Trigger, thorough bool) e
 	}
 
 	for _, r := range slices.Clone(fn.records) {
+		if err := fn.weigh(ctx, t, &r); err != nil {
+			return err
+		}
+
 		e := fn.eventsOf(r.ID)
 		err := fn.review(ctx, e, thorough || r.Walked && len(e.parked) <= fn.Page)
 		switch {
@@ -223,8 +228,10 @@ func (f *Feeder) Start(ctx context.Context, t *fs.Trigger, plan *Plan, with ...f
 		}
 
 		var records []record
+		id := uint64(min(cmp.Or(plan.Due, next.Started), next.Started))
 		for _, r := range fn.records {
-			next.Started = max(next.Started, int64(r.ID)+1)
+			next.Started = max(next.Started, r.Started+1)
+			id = max(id, r.ID+1)
 			if r.Selection == plan.Selection {
 				next.ID = r.ID // it takes over the events that still wait
 			} else if !r.Walked || len(fn.records) < maxPasses { // else only its progress is lost
@@ -235,9 +242,7 @@ func (f *Feeder) Start(ctx context.Context, t *fs.Trigger, plan *Plan, with ...f
 			return fs.Errorf("run", fs.KindInvalid, t.Name, "the function already has %d passes over files; "+
 				"wait for one, or end it with `wakefs function cancel %s --over GLOB`", len(records), t.Name)
 		}
-		if next.ID == 0 {
-			next.ID = uint64(next.Started)
-		}
+		next.ID = cmp.Or(next.ID, id)
 
 		earlier, err := waitingFiles(ctx, f.Meta, t.Name)
 		if err != nil {

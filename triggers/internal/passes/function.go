@@ -25,8 +25,9 @@ type events struct {
 	parked []fs.InvocationID // they wait for files or times, and hold up no others
 	newest fs.InvocationID
 	// more has the number of files, beyond the first, of the events for quiet folders. A new leader
-	// does not know it.
-	more map[fs.InvocationID]uint64
+	// has yet to count it for the folders in unweighed.
+	more      map[fs.InvocationID]uint64
+	unweighed map[fs.InvocationID]string
 	// earlier has the files that had a waiting arrival when the pass began. A new leader does not
 	// know them, so it skips only those that still wait.
 	earlier map[file]bool
@@ -73,6 +74,9 @@ func (f *Feeder) load(ctx context.Context, name string) (*function, error) {
 
 			r := &fn.records[i]
 			fn.eventsOf(r.ID).add(inv.ID, 0)
+			if inv.Event.IsFolderArrival() {
+				fn.eventsOf(r.ID).unweighed[inv.ID] = inv.Event.Path
+			}
 			if r.First == 0 && inv.Event.Time >= r.Started { // else it is from before the pass began again
 				r.First = inv.ID
 			}
@@ -91,7 +95,7 @@ func (fn *function) index(id uint64) int {
 
 func (fn *function) eventsOf(id uint64) *events {
 	if fn.events[id] == nil {
-		fn.events[id] = &events{more: make(map[fs.InvocationID]uint64)}
+		fn.events[id] = &events{more: make(map[fs.InvocationID]uint64), unweighed: make(map[fs.InvocationID]string)}
 	}
 	return fn.events[id]
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
@@ -74,7 +75,7 @@ func (fn *function) walkPage(ctx context.Context, t *fs.Trigger, r *record) (p p
 		if err != nil {
 			return p, err
 		}
-		isDue := e.Selected && !e.Hidden && e.Attr.Btime <= r.Newest
+		isDue := r.isDue(&e)
 		seen++
 		if seen > maxSeen || isDue && len(p.ops) == fn.pageOf(t) {
 			r.Walked = false
@@ -93,10 +94,42 @@ func (fn *function) walkPage(ctx context.Context, t *fs.Trigger, r *record) (p p
 	return p, nil
 }
 
+// weigh counts the files of the quiet folders that an earlier leader has queued.
+func (fn *function) weigh(ctx context.Context, t *fs.Trigger, r *record) error {
+	queued := fn.eventsOf(r.ID)
+	for id, folder := range queued.unweighed {
+		rest := r.Selection
+		rest.After = folder
+
+		files := uint64(0)
+		for e, err := range Walk(ctx, fn.Meta, fn.Clock, t, rest) {
+			if err != nil {
+				return err
+			}
+			if !strings.HasPrefix(e.Path, folder+"/") || precedes(string(r.At), e.Path) {
+				break
+			}
+			if r.isDue(&e) {
+				files++
+			}
+		}
+
+		queued.more[id] = max(files, 1) - 1
+		delete(queued.unweighed, id)
+	}
+	return nil
+}
+
+// isDue reports whether the pass is for an entry.
+func (r *record) isDue(e *Entry) bool { return e.Selected && !e.Hidden && e.Attr.Btime <= r.Newest }
+
 // addFile adds the event of a file to a page, unless it has one, or its quiet folder has.
 func (fn *function) addFile(ctx context.Context, t *fs.Trigger, r *record, p *page, e *Entry) error {
 	event := e.Arrival(fn.Clock())
-	event.Pass, event.Scheduled = r.ID, r.Scheduled
+	event.Pass, event.Selector = r.ID, fs.ByRule
+	if !r.Scheduled {
+		event.Selector = registry.SelectorOfNamed(t, event)
+	}
 	unit := registry.UnitOf(t, event)
 	if unit.Path == p.last {
 		p.more[len(p.more)-1]++

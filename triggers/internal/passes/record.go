@@ -15,6 +15,8 @@ type Plan struct {
 	// ones, which may be the function's results, or have events of their own. The bound is no
 	// reading of a clock, so a wrong clock cannot hide a file that was counted.
 	Newest int64 `json:"newest"`
+	// Due is the scheduled time of the pass in ns, or 0. It counts as waiting since then.
+	Due int64 `json:"-"`
 }
 
 // Count adds an entry of a walk to the plan, and reports whether the pass is for it.

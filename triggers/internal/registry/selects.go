@@ -26,8 +26,22 @@ func Selects(t *fs.Trigger, e *fs.Event) bool {
 	})
 }
 
+// SelectorOfNamed returns the selector of a file that a person has named.
+func SelectorOfNamed(t *fs.Trigger, e fs.Event) fs.Selector {
+	e.Selector = fs.ByRule
+	if Selects(t, &e) {
+		return fs.ByBoth
+	}
+	return fs.ByPerson
+}
+
 func matches(m *fs.Match, p string) bool {
-	match := func(glob string) bool { return doublestar.MatchUnvalidated(script.FilesOf(glob), p) }
+	match := func(glob string) bool {
+		if glob == script.Temporary {
+			return script.IsTemporary(p)
+		}
+		return doublestar.MatchUnvalidated(script.FilesOf(glob), p)
+	}
 	return slices.ContainsFunc(m.Globs, match) && !slices.ContainsFunc(m.Not, match)
 }
 

@@ -26,6 +26,7 @@ func (q *Queue) delay(l *lane, inv fs.Invocation, due int64) {
 			heap.Remove(&q.delayed, old.at)
 			q.undelay(old)
 			delete(q.known, old.inv.ID)
+			delete(l.raised, old.inv.ID)
 		}
 		q.settling[at] = w
 	}

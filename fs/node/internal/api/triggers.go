@@ -175,7 +175,7 @@ func (h *triggerHandlers) nextOf(t *fs.Trigger) time.Time {
 	if err != nil {
 		return time.Time{}
 	}
-	last := max(t.Stats.Due, t.Deployed)
+	last := triggers.SchedulePosition(t)
 	next := s.Next(time.Unix(0, last))
 	// The dispatcher may have rewound the schedule, or skipped a time.
 	if last > h.clock() || next.UnixNano() < h.clock() {
