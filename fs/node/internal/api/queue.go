@@ -297,9 +297,16 @@ func (h *triggerHandlers) busyWith(ctx context.Context, name string, closing clo
 	return strings.Join(busy, ", "), nil
 }
 
+// explainsWithin is how long before its timeout a wait begins to look for the reasons.
+const explainsWithin = 10 * time.Second
+
 // whyBusy returns what a function's events wait for, in parentheses, or "" if the oldest is
-// running.
+// running. Only a timeout shows that, and finding it for each poll would slow the calls by a tenth.
 func (h *triggerHandlers) whyBusy(ctx context.Context, name string) (string, error) {
+	if end, ok := ctx.Deadline(); ok && time.Until(end) > explainsWithin {
+		return "", nil
+	}
+
 	d := h.dispatcher()
 	if w := triggers.FindWait(d.Waits(name), triggers.WaitGrant, triggers.WaitOutage); w.Cause != "" {
 		return " (" + w.Text() + ")", nil
