@@ -3,14 +3,17 @@
 package glob
 
 import (
-	"slices"
+	"math/bits"
 	"strings"
 
 	"github.com/bmatcuk/doublestar/v4"
 )
 
 // A Set is a compiled pattern. It is immutable.
-type Set struct{ alternatives []alternative }
+type Set struct {
+	alternatives []alternative
+	sieves       []sieve // for 64 of them each, if there are several
+}
 
 type alternative struct {
 	pattern string
@@ -38,14 +41,32 @@ func Compile(pattern string) Set {
 		}
 		s.alternatives = append(s.alternatives, a)
 	}
+
+	if len(list) > 1 {
+		s.sieves = make([]sieve, (len(list)+63)/64)
+		for i := range s.alternatives {
+			s.sieves[i/64].add(i%64, &s.alternatives[i].first)
+		}
+	}
 	return s
 }
 
 // Matches reports whether the pattern matches a path. A class in a single name matches no slash.
 func (s Set) Matches(path string) bool {
-	for i := range s.alternatives {
-		if s.alternatives[i].matches(path) {
-			return true
+	if len(s.sieves) == 0 {
+		return len(s.alternatives) > 0 && s.alternatives[0].matches(path)
+	}
+
+	for i := range s.sieves {
+		var passed uint64
+		for name := range strings.SplitSeq(strings.TrimPrefix(path, "/"), "/") {
+			passed |= s.sieves[i].pass(name)
+		}
+
+		for ; passed != 0; passed &= passed - 1 {
+			if at := 64*i + bits.TrailingZeros64(passed); at < len(s.alternatives) && s.alternatives[at].matches(path) {
+				return true
+			}
 		}
 	}
 	return false
@@ -64,93 +85,4 @@ func (a *alternative) matches(path string) bool {
 		mayMatch = a.first.admits(name)
 	}
 	return mayMatch && doublestar.MatchUnvalidated(a.pattern, path)
-}
-
-// An outline rejects most names that a pattern does not match, by their first and last characters.
-// The zero value rejects none.
-type outline struct {
-	head, tail []class // the characters before the first star and, backwards, those after the last
-}
-
-// A class has a bit for each ASCII character that it contains.
-type class [2]uint64
-
-func (c *class) add(from, to byte) {
-	for b := from; b <= to; b++ {
-		c[b/64] |= 1 << (b % 64)
-	}
-}
-
-func (c *class) has(b byte) bool { return c[b/64]&(1<<(b%64)) != 0 }
-
-const lastASCII = 0x7f
-
-// outlineOf returns the outline of the pattern for a name. It has none for the rarer syntax.
-func outlineOf(pattern string) (o outline) {
-	if strings.ContainsAny(pattern, `{\`) || strings.ContainsFunc(pattern, func(r rune) bool { return r >= lastASCII }) {
-		return outline{}
-	}
-
-	inHead := true
-	for i := 0; i < len(pattern); i++ {
-		var c class
-		switch pattern[i] {
-		case '*':
-			inHead, o.tail = false, nil
-			continue
-		case '?':
-			c.add(0, lastASCII)
-		case '[':
-			members, _, closed := strings.Cut(pattern[i+1:], "]")
-			if !closed || !c.addMembers(members) {
-				return outline{}
-			}
-			i += len(members) + 1
-		default:
-			c.add(pattern[i], pattern[i])
-		}
-
-		o.tail = append(o.tail, c)
-		if inHead {
-			o.head = append(o.head, c)
-		}
-	}
-
-	slices.Reverse(o.tail)
-	return o
-}
-
-// addMembers adds what stands between brackets, and reports whether that is a plain list.
-func (c *class) addMembers(members string) bool {
-	for i := 0; i < len(members); i++ {
-		from, to := members[i], members[i]
-		if i+2 < len(members) && members[i+1] == '-' {
-			to = members[i+2]
-			i += 2
-		}
-		if strings.ContainsAny(string([]byte{from, to}), "-!^") || from > to {
-			return false
-		}
-		c.add(from, to)
-	}
-	return members != "" && !c.has('/')
-}
-
-// admits reports whether a name may match. It looks no further than to a character beyond ASCII.
-func (o *outline) admits(name string) bool {
-	if len(name) < max(len(o.head), len(o.tail)) {
-		return false
-	}
-
-	for i := 0; i < len(o.tail) && name[len(name)-1-i] <= lastASCII; i++ {
-		if !o.tail[i].has(name[len(name)-1-i]) {
-			return false
-		}
-	}
-	for i := 0; i < len(o.head) && name[i] <= lastASCII; i++ {
-		if !o.head[i].has(name[i]) {
-			return false
-		}
-	}
-	return true
 }

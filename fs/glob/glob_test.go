@@ -20,9 +20,12 @@ func TestSetAgreesWithDoublestar(t *testing.T) {
 	}
 
 	matched := 0
-	for range 100_000 {
+	for range 30_000 {
 		name := of(4, "a", "b", ".", "é", "*a", "b*.", "?", "[a-b]", "[aB]", "[!a/]", "[a-]", "[*]", `\*`, "{a,b.}")
 		pattern := "/**/" + name + of(1, "", "", "/**", "/a", "/**/b")
+		if r.IntN(8) == 0 {
+			pattern = "/**/{" + strings.Repeat("x,", r.IntN(100)) + name + ",*a.}" + of(1, "", "/**")
+		}
 		path := "/" + of(5, "a", "b", "B", ".", "-", "*", "é", "a/a", "b/b")
 
 		want := doublestar.MatchUnvalidated(pattern, path)
@@ -33,7 +36,7 @@ func TestSetAgreesWithDoublestar(t *testing.T) {
 			t.Fatalf("%q matches %q: %v, want %v", pattern, path, got, want)
 		}
 	}
-	if matched < 1000 {
+	if matched < 300 {
 		t.Errorf("only %d matches", matched)
 	}
 }
