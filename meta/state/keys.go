@@ -80,7 +80,7 @@ func Incidental(key []byte) bool {
 }
 
 // Rising lists the tags whose keys are allocated in ascending order. See kv.Options.
-var Rising = []byte{tagInode, tagStripe}
+var Rising = []byte{tagInode, tagStripe, tagOutcome}
 
 // Apart lists the tags that make up most of the data and get their own tables. Their keys are
 // ordered by inode or stripe. Before-images would otherwise share tables with the keys that every
