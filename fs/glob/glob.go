@@ -1,5 +1,6 @@
-// Package glob matches paths as doublestar does, but quickly for a long list of names in any folder,
-// such as the temporary ones. The metadata and the functions both look at those for each file.
+// Package glob matches paths as doublestar does, but quickly for a long list of names in any
+// folder, such as the temporary ones. The metadata and the functions both look at those for each
+// file.
 package glob
 
 import (
@@ -35,7 +36,8 @@ func Compile(pattern string) Set {
 		if rest, ok := strings.CutPrefix(p, "/**/"); ok {
 			name, _, hasMore := strings.Cut(rest, "/")
 			a.anyDir, a.first = true, outlineOf(name)
-			if a.isName = !hasMore && name != "" && name != "**" && !strings.Contains(name, "{"); a.isName {
+			a.isName = !hasMore && name != "" && name != "**" && !strings.Contains(name, "{")
+			if a.isName {
 				a.pattern = name
 			}
 		}

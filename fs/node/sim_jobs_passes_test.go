@@ -216,7 +216,8 @@ func (w *workshop) judgeLetters(o operator) {
 		want = append(want, w.nameOf("picky")+" "+name)
 	}
 
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		w.fatalf("the dead letters are %s, want %q", describeEvents(w.deadLetters(o.rng)), want)
 	}
 }

@@ -171,8 +171,8 @@ func (q *txQueue) repeated(s *stats, e *fs.Event, n *inode) (*outcome, error) {
 	return nil, err
 }
 
-// isHandled implements fs.Enqueue.UnlessFrom for the file or folder of an arrival, which may be nil.
-// The record of a file with several links does not say under which name it was handled.
+// isHandled implements fs.Enqueue.UnlessFrom for the file or folder of an arrival, which may be
+// nil. The record of a file with several links does not say under which name it was handled.
 func (q *txQueue) isHandled(op *fs.Enqueue, n *inode) (bool, error) {
 	if op.UnlessFrom == 0 || n == nil || n.IsRegular() && n.Nlink != 1 {
 		return false, nil

@@ -34,8 +34,9 @@ func fromCrontab(text string) string {
 	return text
 }
 
-// CrontabHint says so if a schedule runs on other days than in a crontab, or returns "". There, a day
-// must match both fields if either begins with a star. Here, a step such as */2 takes that away.
+// CrontabHint says so if a schedule runs on other days than in a crontab, or returns "". There, a
+// day must match both fields if either begins with a star. Here, a step such as */2 takes that
+// away.
 func CrontabHint(schedule string) string {
 	const dayOfMonth, dayOfWeek = 2, 4
 	fields := strings.Fields(fromCrontab(schedule))

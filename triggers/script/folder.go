@@ -43,8 +43,8 @@ func (s *Spec) SelectsFolder(p string) bool {
 	return slices.ContainsFunc(s.Rules, func(r Rule) bool { return r.selectsFolder(p) })
 }
 
-// NamesFolder reports whether a rule selects the folder at a path by a glob without wildcards, other
-// than a ** that stands for no folder. Such a name is used for one delivery after the other.
+// NamesFolder reports whether a rule selects the folder at a path by a glob without wildcards,
+// other than a ** that stands for no folder. Such a name is used for one delivery after the other.
 func (s *Spec) NamesFolder(p string) bool {
 	unquoted := regexp.MustCompile(`\\.`)
 	names := func(glob string) bool {

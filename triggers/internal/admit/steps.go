@@ -23,7 +23,8 @@ func WasInterrupted(inv *fs.Invocation) bool {
 // judgeStep applies the rules for a step after the first.
 func (j *Judge) judgeStep(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *Verdict) error {
 	e := &v.Inv.Event
-	if gate.SelfCaused(v.Inv) && !e.IsFolderArrival() { // the file is the function's own, and its other calls may change it
+	// The file is the function's own, and its other calls may change it.
+	if gate.SelfCaused(v.Inv) && !e.IsFolderArrival() {
 		return j.judgeObstacle(ctx, v)
 	}
 

@@ -122,7 +122,7 @@ func (d *Deployer) inherit(ctx context.Context, from, t *fs.Trigger, f sources, 
 	names, err := d.c.Meta().ReadDir(ctx, taken.Ino, "", 1)
 	if !taken.IsDir() || len(names) > 0 {
 		return nil, fmt.Errorf("the state of the function is in %s, and cannot move to %s, which exists; "+
-			"remove one of the two, and touch the script", host.StateOf(from.Name), host.StateOf(t.Name)), nil
+			"rename the script back, remove one of the two, and rename it again", host.StateOf(from.Name), host.StateOf(t.Name)), nil
 	}
 	return live, nil, err
 }
@@ -238,7 +238,8 @@ func (d *Deployer) copyVersions(ctx context.Context, from, to *fs.Trigger) ([]fs
 	var earlier fs.FormerVersions
 	earlier.Decode(&fs.Decoder{B: note}) // the rest of a damaged note only limits an undo
 	for _, v := range earlier[:min(len(earlier), maxFormer)] {
-		if v.Now = ids[v.Now]; v.Now != "" && v.Trigger != to.Name {
+		v.Now = ids[v.Now]
+		if v.Now != "" && v.Trigger != to.Name {
 			former = append(former, v)
 		}
 	}

@@ -67,8 +67,10 @@ func TestRenameKeepsStateAndInterval(t *testing.T) {
 		t.Fatalf("registered: %+v", g)
 	}
 
+	c.move(Dir+"/g.go", Dir+"/f.go")
+	c.settle(d)
 	c.remove("/state/g/count")
-	c.write(Dir+"/g.go", statefulScript)
+	c.move(Dir+"/f.go", Dir+"/g.go")
 	c.settle(d)
 	c.change(func(w world) error {
 		if count, err := w.ReadText("/state/g/count"); count != "7" || w.Exists("/state/f") {

@@ -133,8 +133,8 @@ func (d *Dispatcher) beginPasses(c *activeCall, call []fs.Invocation) (others []
 }
 
 // RunNext makes a file's arrival, or that of its quiet folder, the next call of a function, after
-// the earlier events of that file. It queues the event unless one is waiting, and reports whether it
-// has.
+// the earlier events of that file. It queues the event unless one is waiting, and reports whether
+// it has.
 func (d *Dispatcher) RunNext(ctx context.Context, t *fs.Trigger, arrival fs.Event) (queued bool, err error) {
 	if sched.OrdersFiles(t.Order) {
 		return false, fs.Errorf("run", fs.KindInvalid, t.Name,
@@ -160,7 +160,8 @@ func (d *Dispatcher) RunNext(ctx context.Context, t *fs.Trigger, arrival fs.Even
 		arrival.Pass, arrival.Selector = fs.PassOfOne, registry.SelectorOfNamed(t, arrival)
 		tx := &fs.Tx{Time: d.o.Clock(), Ops: []fs.Op{&fs.Enqueue{Trigger: t.Name, Event: arrival}}}
 		res, err := d.o.Meta.Propose(ctx, tx, fs.Committed)
-		if err != nil || res.Ops[0].ID == 0 { // the file is hidden from the function's owner, or its folder runs
+		// The file is hidden from the function's owner, or its folder runs.
+		if err != nil || res.Ops[0].ID == 0 {
 			return false, err
 		}
 		ids = append(ids, fs.InvocationID(res.Ops[0].ID))

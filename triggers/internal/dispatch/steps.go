@@ -31,7 +31,8 @@ func (d *Dispatcher) restart(c *activeCall, v *admit.Verdict) (again []fs.Invoca
 	v.File.Describe(&first.Event)
 
 	ops := []fs.Op{
-		&fs.Fail{ID: inv.ID, Attempt: inv.Attempt, Dead: true}, // it conflicts if another leader was first
+		// It conflicts if another leader was first.
+		&fs.Fail{ID: inv.ID, Attempt: inv.Attempt, Dead: true},
 		&fs.Requeue{IDs: []fs.InvocationID{inv.ID}, Drop: true},
 	}
 	later, err := d.judge.Arrivals.Later(c.ctx, d.o.Meta, inv)

@@ -83,7 +83,8 @@ func (r *Runner) callAndCommit(ctx context.Context, t *fs.Trigger, prog *script.
 	}
 	defer CloseView(ctx, h)
 	tx.Time = r.o.Clock()
-	if pass != nil && call[0].Event.Step > 0 { // its input must not change, whether it has read that or not
+	// Its input must not change, whether it has read that or not.
+	if pass != nil && call[0].Event.Step > 0 {
 		tx.Pre = append(tx.Pre, pass.Judged...)
 	}
 	reasons := reasonsOf(e)
