@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/internal/dispatch"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
 	"github.com/wakefs/wakefs/triggers/script"
 )
@@ -97,6 +98,9 @@ func TestInterruptedRenameIsFinished(t *testing.T) {
 		c.move(Dir+"/f.go", Dir+"/g.go")
 		c.do(&fs.PutTrigger{Trigger: heir, Source: []byte(quietScript)}, &fs.PutTrigger{Trigger: ended})
 		c.write("/second", "x")
+		if dispatch.RuleOf(new(c.registered()["f"])).Concurrency != 0 {
+			t.Error("the former name may run, and drop its events")
+		}
 		if last != "g" {
 			c.move(Dir+"/g.go", Dir+"/"+last+".go")
 		}

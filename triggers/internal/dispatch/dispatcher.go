@@ -376,7 +376,9 @@ func RuleOf(t *fs.Trigger) sched.Rule {
 		Watch: registry.IsWatch(t.Name), Order: t.Order, Owner: t.Owner.UID, Limits: t.Limits, Version: t.Version,
 		CPU: t.Budget.CPU,
 	}
-	if !t.Disabled && t.Version != "" && !registry.IsMissing(t) {
+
+	// A former name has no rules, so it would drop the events that it must hand over.
+	if !t.Disabled && t.Version != "" && !registry.IsMissing(t) && !registry.IsFormerName(t) {
 		r.Concurrency = max(1, int(t.Concurrency))
 	}
 	return r

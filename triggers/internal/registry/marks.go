@@ -23,11 +23,14 @@ func HasScript(t *fs.Trigger) bool { return t.Source != 0 && t.Refused != Missin
 // HasRules reports whether anything can wake a function.
 func HasRules(t *fs.Trigger) bool { return len(t.On) > 0 || t.Every != "" }
 
-// Renaming returns both names of the functions whose rename is under way. The former one has a
-// version and no rules, and has yet to hand over what it has.
+// IsFormerName reports whether a registration is what a rename has left of a function: a version
+// without rules, which has yet to hand over what it has.
+func IsFormerName(t *fs.Trigger) bool { return t.Version != "" && t.Source != 0 && !HasRules(t) }
+
+// Renaming returns both names of the functions whose rename is under way.
 func Renaming(all []fs.Trigger) (names []string) {
 	for i := range all {
-		if former := &all[i]; former.Version == "" || former.Source == 0 || HasRules(former) {
+		if !IsFormerName(&all[i]) {
 			continue
 		}
 		for j := range all {
