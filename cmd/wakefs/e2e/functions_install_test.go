@@ -128,7 +128,7 @@ func TestInstallSetAndUpgrade(t *testing.T) {
 		}
 		return nil
 	})
-	n.exits(exitOK, "set csv2json In="+n.path("tables"), "is a host path", "dead letters: 1")
+	n.exits(exitOK, "set csv2json In="+n.path("tables"), "is a host path", "will not handle: 1")
 	n.exits(exitOK, "set csv2json --reset In")
 	n.exits(exitOK, "enable csv2json")
 	n.exits(exitOK, "wait csv2json")

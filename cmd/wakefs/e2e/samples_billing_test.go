@@ -73,7 +73,7 @@ func TestBillAgreesWithClients(t *testing.T) {
 		"1004 /tenants/functions": useFunction(n),
 		"1005 /tenants/public":    {}, // the owner of the bucket pays for strangers
 	}
-	stranger := n.s3Client("stranger")
+	stranger := n.s3Client("stranger", "--bucket", "tenants")
 	page, err := stranger.Request(t.Context(), "GET", "tenants/public/page", nil)
 	succeed(t, err)
 	clear(page.Header) // with the signature
