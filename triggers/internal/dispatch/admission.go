@@ -241,6 +241,7 @@ func (d *Dispatcher) narrow(c *activeCall, rest, again []fs.Invocation) {
 	for i := range rest {
 		d.underway[rest[i].ID] = c
 	}
+	d.markUnpolledLocked(c.invocations, slices.Concat(rest, again))
 	d.q.Narrow(c.invocations, rest, again, d.now())
 	c.invocations = rest
 	d.cond.Broadcast()

@@ -549,6 +549,7 @@ func (d *Dispatcher) done(c *activeCall, again []fs.Invocation, used sched.Usage
 	for i := range c.invocations {
 		delete(d.underway, c.invocations[i].ID)
 	}
+	d.markUnpolledLocked(c.invocations, again)
 	d.q.Finish(c.invocations, again, used, d.now())
 	if slices.ContainsFunc(c.invocations, func(inv fs.Invocation) bool { return inv.Event.Pass != 0 }) {
 		d.passes.Wake()
@@ -557,6 +558,18 @@ func (d *Dispatcher) done(c *activeCall, again []fs.Invocation, used sched.Usage
 	d.reviewSoonLocked(c.held...)
 	if again != nil {
 		d.cond.Broadcast()
+	}
+}
+
+// markUnpolledLocked remembers the picked invocations that end before the long poll has offered
+// them. A refill has read them, and the poll may be about to return them. Those in unfinished do
+// not end.
+func (d *Dispatcher) markUnpolledLocked(picked, unfinished []fs.Invocation) {
+	for i := range picked {
+		isSame := func(inv fs.Invocation) bool { return inv.ID == picked[i].ID }
+		if picked[i].ID > d.cursor && !slices.ContainsFunc(unfinished, isSame) {
+			d.q.MarkEnded(picked[i:i+1], d.now())
+		}
 	}
 }
 

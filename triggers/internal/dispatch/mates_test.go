@@ -199,7 +199,8 @@ func TestWaitsForMatesCostNothing(t *testing.T) {
 	testkit.Simulate(t, func(t *testing.T) {
 		const events = 100
 		var views atomic.Int64
-		c := newClusterWith(t, new(recordingPool))
+		pool := new(recordingPool)
+		c := newClusterWith(t, pool)
 		o := c.d.o
 		o.Meta = viewCounter{o.Meta, &views}
 		o.Window = 4
@@ -223,5 +224,9 @@ func TestWaitsForMatesCostNothing(t *testing.T) {
 			c.write(fmt.Sprintf("/in/%d.b", i), "b")
 		}
 		c.until("all have run", c.ended("f", events))
+		c.stop()
+		if len(pool.calls) != events {
+			t.Errorf("%d calls for %d pairs", len(pool.calls), events)
+		}
 	})
 }
