@@ -101,8 +101,9 @@ const (
 	// Accepted means validated and queued for the log. A crash of the leader may still lose the Tx
 	// and all that were accepted after it, as a local disk loses unsynced writes.
 	//
-	// With several voters, a mount's Tx is committed instead. Programs outlive the leader there,
-	// and another mount could contradict what they have been told before the Tx is replayed.
+	// A mount's Tx is committed instead, unless the mount is that of the only voter. The programs
+	// on any other outlive the leader, and a function or another mount could contradict what they
+	// have been told before the Tx is replayed.
 	Accepted Wait = iota
 	// Committed means synced to the disks of a quorum.
 	Committed

@@ -23,7 +23,7 @@ func TestEveryCall(t *testing.T) {
 	svc := newFakeService()
 	_, _, s := memoryMeta(t, svc)
 	fake := svc.sessions[s.Session()]
-	if fake.name != "mount /mnt" {
+	if fake.name != "functions" {
 		t.Errorf("the session is called %q", fake.name)
 	}
 	r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
@@ -225,6 +225,31 @@ func TestReplay(t *testing.T) {
 	}
 	if svc.proposed != before {
 		t.Error("committed Txs were replayed")
+	}
+}
+
+// A replay comes too late for a mount: a restarted node's functions may have removed the folder of
+// a new file by then.
+func TestCrashTakesNothingBackFromRemoteMount(t *testing.T) {
+	ctx := testContext(t)
+	svc := newFakeService()
+	_, c, _ := memoryMeta(t, svc)
+	mount, err := c.OpenSession(ctx, fs.SessionMount.Name("host:/mnt"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if res, err := mount.Propose(ctx, create("kept"), fs.Accepted); err != nil || !res.Committed {
+		t.Fatalf("%+v, %v", res, err)
+	}
+	want := svc.effects()
+	if _, err := mount.Propose(ctx, create("relaxed"), fs.Queued); err != nil {
+		t.Fatal(err)
+	}
+
+	svc.crash()
+	if got := svc.effects(); !slices.Equal(got, want) {
+		t.Errorf("the crash has left %v, want %v", got, want)
 	}
 }
 

@@ -372,7 +372,7 @@ func memoryMeta(t testing.TB, svc fs.MetaService) (*Memory, *MetaClient, fs.Meta
 	serveOn(t, l, ServerOptions{SessionKey: []byte("key")}, func(s *Server) { s.ServeMeta(svc) })
 	c := NewMetaClient(quick(m.DialFrom("client")), "meta")
 	t.Cleanup(c.Close)
-	s, err := c.OpenSession(testContext(t), "mount /mnt")
+	s, err := c.OpenSession(testContext(t), "functions")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -108,6 +108,14 @@ func (s *metaSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 	if ctx.Err() != nil {
 		return fs.Result{}, contextError(op, ctx)
 	}
+
+	// The programs on a remote mount outlive the leader; see fs.Accepted.
+	kind, _ := fs.ParseSessionName(s.name)
+	mustCommit := wait == fs.Accepted && kind == fs.SessionMount
+	if mustCommit {
+		wait = fs.Committed
+	}
+
 	assigned := tx.Seq == 0
 	o := s.track(tx)
 	pause := s.c.opts.Backoff
@@ -119,6 +127,7 @@ func (s *metaSession) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.
 		}
 		switch {
 		case err == nil:
+			res.Committed = res.Committed || mustCommit
 			if s.ack(o, wait == fs.Committed || res.Committed) {
 				return res, nil
 			}
@@ -148,7 +157,7 @@ func (s *metaSession) try(ctx context.Context, o *pendingTx, wait fs.Wait, noWai
 	done, res, err := o.State.done, o.State.result, o.State.err
 	o.State.done = false
 	s.mu.Unlock()
-	if done && (err != nil || s.waitAtOldLeader(wait) == fs.Accepted) {
+	if done && (err != nil || wait != fs.Committed) {
 		return res, err
 	}
 	cl.req = s.appendProposal(cl.req, o, wait, noWait)
@@ -180,7 +189,7 @@ func (s *metaSession) withdraw(o *pendingTx) bool {
 // appendProposal encodes the request of mPropose. A leader of release 0.4.0 or earlier reads only
 // the stage before the Tx. Later ones prefer the stage after it. A last byte means fs.Tx.NoWait.
 func (s *metaSession) appendProposal(b []byte, o *pendingTx, wait fs.Wait, noWait bool) []byte {
-	b = fs.AppendUint(b, s.waitAtOldLeader(wait))
+	b = fs.AppendUint(b, waitAtOldLeader(wait))
 	b = append(b, o.Tx...)
 	b = fs.AppendUint(b, wait)
 	if noWait {
@@ -189,15 +198,10 @@ func (s *metaSession) appendProposal(b []byte, o *pendingTx, wait fs.Wait, noWai
 	return b
 }
 
-// waitAtOldLeader returns the stage that gives the guarantees of wait at any leader, however many
-// voters it has.
-func (s *metaSession) waitAtOldLeader(wait fs.Wait) fs.Wait {
-	kind, _ := fs.ParseSessionName(s.name)
-	switch {
-	case wait == fs.Queued:
+// waitAtOldLeader returns the same stage for a leader that does not know fs.Queued.
+func waitAtOldLeader(wait fs.Wait) fs.Wait {
+	if wait == fs.Queued {
 		return fs.Accepted
-	case kind == fs.SessionMount:
-		return fs.Committed
 	}
 	return wait
 }
