@@ -76,6 +76,9 @@ type Options struct {
 	// AwaitArrivals, if set, is called before Released by a client that announces at each close,
 	// while Writing is still true. It returns when those who merge the arrivals have seen them all.
 	AwaitArrivals func(context.Context)
+	// RecordsWriters makes a client without Shared record its writers too. One that creates a file
+	// under its final name needs that, or functions take the file for whole while it is written.
+	RecordsWriters bool
 	// Shared, if set, reports whether other mounts may change the file system. While it returns
 	// true, the client caches metadata under leases. Shared must not block. A client that has it is
 	// a mount, and records its writers; see fs.Use.

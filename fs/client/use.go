@@ -15,7 +15,7 @@ import (
 // failed.
 const useUnknown = fs.UseUnchanged
 
-func (c *Client) recordsUse() bool { return c.o.Shared != nil }
+func (c *Client) recordsUse() bool { return c.o.Shared != nil || c.o.RecordsWriters }
 
 // holdsAtClose reports whether only the last release announces a file.
 func (c *Client) holdsAtClose() bool { return c.recordsUse() || c.remote() }

@@ -160,7 +160,7 @@ func attach(ctx context.Context, cfg AttachConfig, env environment, log *slog.Lo
 	a.frontend.open(client.Options{
 		Meta: session, Stripes: stripes, Clock: env.clock, Log: files, Postpones: true, Relaxed: cfg.Relaxed,
 		Distant: always, RemoteLeader: always, StripeCache: cache, Connections: service.Connections,
-		Shared: shared, ReadCache: int(sizes.readCache),
+		Shared: shared, RecordsWriters: true, ReadCache: int(sizes.readCache),
 	})
 	if err := stripes.Refresh(ctx); err != nil {
 		return a, err

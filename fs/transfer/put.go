@@ -268,6 +268,8 @@ func (p *put) large(src string, st *unix.Stat_t, f client.NewFile, existing fs.A
 		}
 		if err != nil && existing.Ino == 0 {
 			p.remove(h.Ino(), &f)
+		} else if err != nil {
+			h.BreakOff("its copy has failed")
 		}
 		if releaseErr := h.Release(p.ctx); err == nil { // otherwise it failed for the same reason
 			err = releaseErr

@@ -80,11 +80,7 @@ func newClusterWith(t *testing.T, pool run.Pool) *cluster {
 	_, err = c.meta.ReportStatus(t.Context(), []fs.ServerStatus{st})
 	must(t, err)
 	stripes := client.NewStripes(c.meta, all, 1)
-	// Shared makes it a mount, which records its writers. Otherwise a file would count as whole from
-	// its creation on.
-	c.files = client.New(client.Options{
-		Meta: c.meta, Stripes: stripes, Clock: c.clock, Shared: func() bool { return false },
-	})
+	c.files = client.New(client.Options{Meta: c.meta, Stripes: stripes, Clock: c.clock, RecordsWriters: true})
 	runs, err := n.OpenSession(t.Context(), "functions")
 	must(t, err)
 	feed, err := n.OpenSession(t.Context(), "logs")
