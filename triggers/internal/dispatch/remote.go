@@ -295,11 +295,12 @@ func (d *Dispatcher) chooseLocked(
 	peers, nodes := []*peer{nil}, []sched.Node{{
 		Running: used, CPUs: runtime.NumCPU(), Idle: d.cpuIdle, Quiet: d.idle, Near: near[d.o.ID],
 	}}
-	if here {
+	avoided := d.avoidedLocked(c, n, here)
+	if here && !slices.Contains(avoided, d.o.ID) {
 		nodes[0].Slots = d.o.Workers - used
 	}
 	for _, p := range d.peers.list {
-		if !d.suitsLocked(p, n) {
+		if !d.suitsLocked(p, n) || slices.Contains(avoided, p.ID) {
 			continue
 		}
 		peers = append(peers, p)

@@ -339,6 +339,9 @@ func (d *Dispatcher) endAttempt(ctx context.Context, call []fs.Invocation, t *fs
 	if len(call) > 1 && len(report.Error) > maxBatchError {
 		report.Error = strings.ToValidUTF8(report.Error[:maxBatchError], "") + " …"
 	}
+	if nodes := d.noteFailedNode(call, e); dead {
+		report.Error += nodes
+	}
 	together := len(call)
 	if !dead && len(call) > 1 {
 		together = splitSize(len(call), t.MaxAttempts-attempts)

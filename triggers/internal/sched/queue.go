@@ -103,6 +103,7 @@ type lane struct {
 	stepping  map[fs.InvocationID]uint64   // the finished steps of those that have any
 
 	delayedJobs map[fs.InvocationID]bool // the jobs that wait for a time
+	tried       map[fs.InvocationID][]TriedNode
 
 	waits       map[fs.InvocationID]*Wait
 	holds       map[wait.Cause]Wait          // the waits of all its invocations
@@ -171,6 +172,7 @@ func (q *Queue) lane(trigger string) *lane {
 			waits: make(map[fs.InvocationID]*Wait), holds: make(map[wait.Cause]Wait),
 			returned: make(map[string][]fs.InvocationID), raised: make(map[fs.InvocationID]priority),
 			stepping: make(map[fs.InvocationID]uint64), delayedJobs: make(map[fs.InvocationID]bool),
+			tried: make(map[fs.InvocationID][]TriedNode),
 		}
 		q.lanes[trigger] = l
 		q.order = append(q.order, l)

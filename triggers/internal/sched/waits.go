@@ -175,6 +175,7 @@ func (q *Queue) forget(l *lane, inv *fs.Invocation) {
 	q.unload(l, inv)
 	delete(l.waits, inv.ID)
 	delete(l.raised, inv.ID)
+	delete(l.tried, inv.ID)
 }
 
 // unload removes all traces of an invocation, except for its wait.
@@ -203,6 +204,7 @@ func (q *Queue) sweepWaits(l *lane) {
 	}
 	maps.DeleteFunc(l.waits, func(id fs.InvocationID, _ *Wait) bool { return !q.known[id] })
 	maps.DeleteFunc(l.raised, func(id fs.InvocationID, _ priority) bool { return !q.known[id] })
+	maps.DeleteFunc(l.tried, func(id fs.InvocationID, _ []TriedNode) bool { return !q.known[id] })
 	l.reloaded = false
 }
 
