@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"io"
-	"mime/multipart"
 	"net/http"
 	"strconv"
 	"strings"
@@ -83,7 +82,7 @@ func (r *request) dropForm() (files int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	body, err := wholeFile(r.Header, r.Body, r.ContentLength)
+	body, err := wholeFile(r.Header, &r.Trailer, r.Body, r.ContentLength)
 	if err != nil {
 		return 0, err
 	}
@@ -109,16 +108,13 @@ func (r *request) dropParts(delivery string) (files int, err error) {
 		return 0, invalid("this is no form with files; send a file with `curl -T FILE LINK/`")
 	}
 
-	for {
-		part, err := form.NextPart()
+	for part, err := range formParts(form) {
 		switch {
-		case err == io.EOF && files == 0:
-			return 0, invalid("choose one or more files first")
-		case err == io.EOF:
-			return files, r.endForm()
+		case errors.As(err, new(refusal)):
+			return 0, err
 		case err != nil:
 			return 0, invalid("the upload broke off, and nothing of it was kept; send all files again")
-		case part.FileName() == "":
+		case part.file == "":
 			continue
 		case files == uploadlink.MaxDelivery:
 			return 0, uploadlink.ErrTooMany
@@ -129,30 +125,25 @@ func (r *request) dropParts(delivery string) (files int, err error) {
 			return 0, err
 		}
 	}
-}
 
-// endForm reads to the end of the body, where its digest is checked.
-func (r *request) endForm() error {
-	const maxEpilogue = 4 << 10
-	_, err := io.Copy(io.Discard, http.MaxBytesReader(r.w, r.Body, maxEpilogue))
-	if err != nil {
-		return invalid("the end of the form cannot be read: %v", err)
+	if files == 0 {
+		return 0, invalid("choose one or more files first")
 	}
-	return nil
+	return files, endForm(r.Body)
 }
 
-func (r *request) dropPart(part *multipart.Part, delivery, key string) error {
+func (r *request) dropPart(part formPart, delivery, key string) error {
 	link, err := r.s.links.Open(r.Context(), r.PathValue("link"))
 	if err != nil {
 		return err
 	}
-	names, err := dropNames(part.FileName())
+	names, err := dropNames(part.file)
 	if err != nil {
 		return err
 	}
 
 	f := &uploadlink.File{Upload: userfs.Upload{Body: part, Size: -1}, Names: names, Key: key, Delivery: delivery}
-	_, err = r.receiveThrough(link, f, http.Header(part.Header))
+	_, err = r.receiveThrough(link, f, http.Header(part.Header), nil)
 	return err
 }
 

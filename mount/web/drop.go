@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -126,7 +128,7 @@ func (r *request) dropBody(name string) (int64, error) {
 		return 0, err
 	}
 	if !r.Form.Has("check") {
-		return r.receiveThrough(link, f, r.Header)
+		return r.receiveThrough(link, f, r.Header, &r.Trailer)
 	}
 
 	if f.Size, err = strconv.ParseInt(r.field("check"), 10, 64); err != nil {
@@ -165,12 +167,14 @@ func dropNames(p string) ([]string, error) {
 	return names, nil
 }
 
-// receiveThrough receives a file, whose body h describes.
-func (r *request) receiveThrough(link *uploadlink.Link, f *uploadlink.File, h http.Header) (_ int64, err error) {
+// receiveThrough receives a file, whose body h and trailer describe.
+func (r *request) receiveThrough(
+	link *uploadlink.Link, f *uploadlink.File, h http.Header, trailer *http.Header,
+) (_ int64, err error) {
 	if f.Size > maxUpload {
 		return 0, errDropTooLarge
 	}
-	f.Body, err = wholeFile(h, &upload{r: f.Body, until: time.Now().Add(maxUploadTime)}, f.Size)
+	f.Body, err = wholeFile(h, trailer, &upload{r: f.Body, until: time.Now().Add(maxUploadTime)}, f.Size)
 	if err != nil {
 		return 0, err
 	}
@@ -229,14 +233,26 @@ func dropRefusal(err error) (refused refusal) {
 	return say(http.StatusServiceUnavailable, "the server cannot take files at present; try again later")
 }
 
-// joinSlashes lets `curl -T FILE LINK/` work if the link was copied with a final slash. The mux
-// would redirect, which curl takes for success.
-func (s *Server) joinSlashes(r *http.Request) {
-	if !strings.HasPrefix(r.URL.Path, s.site(admin.LinkRoute)) {
-		return
+// cleanLinkPath keeps the mux from redirecting a request to a link, which curl takes for success. It
+// removes the names that mean nothing, as when the link was copied with a final slash, and refuses
+// a path with "..".
+func (s *Server) cleanLinkPath(r *http.Request) error {
+	names := strings.Split(r.URL.Path, "/")
+	last := names[len(names)-1]
+	names = slices.DeleteFunc(names, func(name string) bool { return name == "" || name == "." })
+	if last == "" || last == "." {
+		names = append(names, "")
 	}
-	for strings.Contains(r.URL.Path, "//") {
-		r.URL.Path = strings.ReplaceAll(r.URL.Path, "//", "/")
+	clean := "/" + strings.Join(names, "/")
+
+	route := s.site(admin.LinkRoute)
+	switch {
+	case !strings.HasPrefix(clean, route) && !strings.HasPrefix(path.Clean(clean), route):
+	case slices.Contains(names, ".."):
+		return checkName("..")
+	case clean != r.URL.Path:
+		r.URL.Path = clean
 		r.URL.RawPath = ""
 	}
+	return nil
 }

@@ -37,7 +37,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "The console answers only its own pages.", http.StatusForbidden)
 		return
 	}
-	s.joinSlashes(r)
+	if err := s.cleanLinkPath(r); err != nil {
+		(&request{Request: r, s: s, w: w}).refuseSender(err)
+		return
+	}
 	s.mux.ServeHTTP(w, r)
 }
 

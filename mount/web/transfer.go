@@ -218,29 +218,32 @@ func uploadForm(r *request) (reply, error) {
 	if err != nil {
 		return nil, invalid("the form cannot be read: %v", err)
 	}
-	for dir, files := r.filePath(), 0; ; {
-		field, err := form.NextPart()
+
+	dir, files := r.filePath(), 0
+	for part, err := range formParts(form) {
 		switch {
-		case err == io.EOF && files == 0:
-			return nil, invalid("choose one or more files first")
-		case err == io.EOF:
-			return done(fileURL(dir), count(files, "file")+" uploaded.", r.shell("cp FILE", dir)), nil
+		case errors.As(err, new(refusal)):
 		case err != nil:
 			return nil, invalid("the upload broke off after %s: %v", count(files, "whole file"), err)
-		case field.FormName() == "folder":
-			dir, err = readPath(field)
-		case field.FileName() != "":
-			if err = checkName(field.FileName()); err == nil {
-				err = r.receive(path.Join(dir, field.FileName()), userfs.Upload{Body: field, Size: -1}, false)
+		case part.file != "":
+			if err = checkName(part.file); err == nil {
+				err = r.receive(path.Join(dir, part.file), userfs.Upload{Body: part, Size: -1}, false)
 			}
 			if err == nil {
 				files++
 			}
+		case part.FormName() == "folder":
+			dir, err = readPath(part)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("after %s: %w", count(files, "uploaded file"), err)
 		}
 	}
+
+	if files == 0 {
+		return nil, invalid("choose one or more files first")
+	}
+	return done(fileURL(dir), count(files, "file")+" uploaded.", r.shell("cp FILE", dir)), nil
 }
 
 // readPath reads a path that is escaped as in a URL.
