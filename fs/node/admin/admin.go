@@ -144,6 +144,8 @@ type (
 		MoreStrays bool    `json:"more_strays,omitempty"`
 		// Problems are those for which it has said that it needs a person, oldest first.
 		Problems []triggers.Problem `json:"problems,omitempty"`
+		// Recall is set while its live version is one of a sample that can lose data.
+		Recall *Recall `json:"recall,omitempty"`
 		// Missing says that its script has gone, and none has been accepted since. Its events wait.
 		Missing bool `json:"missing,omitempty"`
 		// LimitedUntil is the time until which a rate limit holds back the function's events.

@@ -37,6 +37,7 @@ const (
 	WarningFunctionFails    = "function-fails"    // dead letters, or a failed last attempt
 	WarningFunctionRejects  = "function-rejects"  // it has rejected its last three files
 	WarningFunctionProblem  = "function-problem"  // it has said that it needs a person
+	WarningFunctionRecalled = "function-recalled" // it is an old sample that can lose data
 	WarningFunctionRefused  = "function-refused"  // its newest save was refused
 	WarningFunctionWaits    = "function-waits"    // for its script, a node, a server or itself
 	WarningFunctionsUnknown = "functions-unknown" // the leader has not listed the functions

@@ -124,8 +124,8 @@ func (s *Server) Bind(p Parts) {
 		session: p.Session, files: p.Files, output: p.Output, logs: &s.logs,
 		dispatcher: p.Functions.Dispatcher, deployer: p.Functions.Deployer, clock: p.Clock,
 		activity: new(activity.Record), held: p.Meta.HeldFiles, installing: new(nameLocks), leading: p.Functions.Leading,
-		strayNotes: p.Meta.Strays,
-		secrets:    p.Functions.Secrets, grants: p.Grants, inheritance: new(inheritance),
+		strayNotes: p.Meta.Strays, recalls: new(recallCache),
+		secrets: p.Functions.Secrets, grants: p.Grants, inheritance: new(inheritance),
 		awaitCaches: p.Meta.AwaitCaches, staged: &stagedBuilds{memory: p.SpareMemory},
 		installer: install.Installer{
 			Meta: p.Session, Stripes: p.Files.Stripes(), Clock: p.Clock, Owner: p.User, Inlined: p.Janitor.QueuePacking,

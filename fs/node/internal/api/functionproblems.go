@@ -8,9 +8,12 @@ import (
 	"github.com/wakefs/wakefs/triggers"
 )
 
-// addProblems adds to a function's row what it has said about itself. An error must not pass for
-// the end of a problem.
+// addProblems adds to a function's row what it has said about itself, and its recall. An error must
+// not pass for the end of a problem.
 func (h *triggerHandlers) addProblems(ctx context.Context, row *admin.Function, t *fs.Trigger) (err error) {
 	row.Problems, err = triggers.Problems(ctx, h.session, t)
-	return err
+	if err != nil {
+		return err
+	}
+	return h.addRecall(ctx, row, t)
 }

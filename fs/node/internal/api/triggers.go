@@ -39,6 +39,7 @@ type triggerHandlers struct {
 
 	awaitCaches func(context.Context) error // see meta.Node.AwaitCaches
 	inheritance *inheritance
+	recalls     *recallCache
 	strayNotes  func(trigger string, limit int) (map[string][]byte, error)
 }
 

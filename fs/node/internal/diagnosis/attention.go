@@ -37,6 +37,7 @@ func Attention(f Facts) []admin.Problem {
 			"if that lasts, see the leader's log")
 	}
 	for i := range f.Functions {
+		d.checkRecall(&f.Functions[i])
 		d.checkOwnProblems(&f.Functions[i])
 		d.checkFunction(&f.Functions[i])
 	}

@@ -46,6 +46,7 @@ func TestAttention(t *testing.T) {
 		{"a dead letter", function(admin.Function{Dead: 1, Backlog: 1, Pace: failed}), "function-fails/f"},
 		{"its own problems", function(admin.Function{Problems: []triggers.Problem{{Name: "login", Text: "a password"}, {Name: "files"}}}),
 			"function-problem/f/login function-problem/f/files"},
+		{"an old sample", function(admin.Function{Recall: &admin.Recall{Sample: "fetch"}}), "function-recalled/f"},
 		{"a refusal", function(admin.Function{Refused: "a password", Dead: 1}), "function-fails/f function-refused/f"},
 		{"no node", function(admin.Function{Unrunnable: "start one"}), "function-waits/f"},
 		{"no server", function(admin.Function{Outage: "it is busy"}), "function-waits/f"},
