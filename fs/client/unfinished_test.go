@@ -66,6 +66,8 @@ func (p *writerPlay) step(step string) {
 		time.Sleep(10 * time.Second)
 	case "read":
 		a.open(p.h.Ino(), client.Read)
+	case "delay":
+		p.h.DelayRelease(ctx)
 	case "kill":
 		p.h.BreakOff("killed")
 	case "rename":
@@ -139,6 +141,13 @@ func TestUnfinishedMark(t *testing.T) {
 		{"write kill flush rename close", "", 1, 1},
 		{"write rename kill close", "killed", 1, 1},
 		{"write kill flush end", ended, 1, 1},
+		{"write flush wait end", ended, 1, 1},
+		{"write flush delay wait end", "", 1, 1},
+		{"flush delay wait", "", 0, 0},
+		{"flush delay wait close", "", 1, 1},
+		{"flush delay end", ended, 1, 1},
+		{"flush delay open write sync end", ended, 1, 1},
+		{"flush delay open write kill close end", ended, 1, 1},
 		{"write flush end", "", 1, 1},
 		{"flush write end", ended, 1, 1},
 		{"write end", ended, 0, 1},

@@ -25,7 +25,7 @@ func (f *file) useChangeLocked() fs.Use {
 	use := fs.UseNone
 	switch {
 	case !f.c.recordsUse():
-	case f.mu.writers > 0 && f.mu.closing:
+	case f.mu.writers > 0 && (f.mu.closing || f.onlyDelayedLocked()):
 		use = fs.UseClosing
 	case f.mu.writers > 0 || f.mu.opening > 0:
 		use = fs.UseWrite
