@@ -97,7 +97,8 @@ var allowed = map[string]string{
 	"chunks/protection": "fs chunks/conscience",
 	"chunks/segment":    "fs fs/disk/...",
 
-	"mount":                      "fs fs/acl fs/client fs/kept mount/device mount/keeper mount/internal/kcache",
+	"mount":                      "fs fs/acl fs/client fs/kept mount/device mount/keeper mount/internal/kcache mount/internal/smbd",
+	"mount/internal/smbd":        "fs",
 	"mount/internal/kcache":      "fs fs/kept",
 	"mount/device":               "fs fs/kept mount/keeper",
 	"mount/keeper":               "fs",

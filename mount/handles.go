@@ -10,6 +10,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/kept"
+	"github.com/wakefs/wakefs/mount/internal/smbd"
 )
 
 // handle is an open file or directory, which the kernel refers to by number.
@@ -29,7 +30,11 @@ type handle struct {
 
 	// The thread and the process that have written last, or 0; see unfinished.go.
 	thread, writer atomic.Uint32
-	watched        atomic.Pointer[watchedProcess] // the writer, from its first write on
+	watched        atomic.Pointer[watchedProcess] // the writer, or before a write the opener
+
+	opener    smbd.Kind   // immutable; see samba.go
+	abandoned atomic.Bool // smbd has closed it without a connection
+	held      bool        // it has left the table, and stays open as a placeholder
 
 	locksOthers atomic.Bool // it has locks on other files; see markDatabase
 }

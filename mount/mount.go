@@ -50,7 +50,8 @@
 // program waits for it. The dispatcher holds arrivals back while the node's mount has the file open
 // for writing, and takes the newest at the release, which costs no second commit. A remote mount,
 // whose open files the dispatcher cannot see, announces a file at its last release. So does any
-// mount for a file that was created or truncated but never written.
+// mount for a file that was created or truncated but never written. If Samba has left a file
+// empty, the mount delays that release; see samba.go.
 package mount
 
 import (
@@ -73,6 +74,7 @@ import (
 	"github.com/wakefs/wakefs/fs/kept"
 	"github.com/wakefs/wakefs/mount/device"
 	"github.com/wakefs/wakefs/mount/internal/kcache"
+	"github.com/wakefs/wakefs/mount/internal/smbd"
 )
 
 // Options configure a mount. Client and Dir are required.
@@ -156,6 +158,8 @@ type Mount struct {
 	watched watchedProcesses
 	unseen  atomic.Value // a string; see UnseenWriters
 
+	placeholders *smbd.Placeholders
+
 	// the parent of all requests; canceled when Close gives up on a remote mount
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -216,6 +220,7 @@ func newMount(o Options) *Mount {
 		direct: mapsDirect(), done: make(chan struct{}),
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
+	m.placeholders = smbd.NewPlaceholders(o.Log)
 	m.handles.init()
 	m.names.init()
 	m.retries.byThread = make(map[uint32]*retry)
@@ -348,9 +353,11 @@ func (m *Mount) Done() <-chan struct{} { return m.done }
 func (m *Mount) Close(ctx context.Context) error {
 	var err error
 	m.closing.Do(func() {
+		m.placeholders.Close(ctx) // first, since a busy mount uses up ctx
 		err = m.unmount(ctx)
 		m.kernel.Refuse()
 		m.releaseClosed(ctx)
+		m.watched.close()
 		m.cache.Close()
 		if m.o.Keeper != nil {
 			m.o.Keeper.keeping.Link.Drop()

@@ -196,6 +196,9 @@ func (m *Mount) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.Att
 	if err != nil {
 		return m.status("setattr", in.NodeId, err)
 	}
+	if op.Set&fs.SetSize != 0 && in.Valid&gofuse.FATTR_FH != 0 {
+		m.noteSambaResize(in.Fh)
+	}
 	m.replyToSetAttr(&r, &a, out)
 	return gofuse.OK
 }

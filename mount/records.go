@@ -4,6 +4,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/kept"
+	"github.com/wakefs/wakefs/mount/internal/smbd"
 )
 
 // This file has the records of handles and lock owners in kept memory.
@@ -14,6 +15,7 @@ const (
 	openFile handleState = iota
 	openDir
 	lostFile
+	heldFile // a placeholder, which the kernel has released
 )
 
 type handleRecord struct {
@@ -28,6 +30,10 @@ type handleRecord struct {
 	uncached bool // false in a record of release 0.5.0 or earlier
 
 	writer uint32 // 0 in a record of release 0.6.0 or earlier
+
+	// Zero in a record of release 0.8.0 or earlier.
+	opener    smbd.Kind
+	abandoned bool
 }
 
 // keep records a handle, before the kernel learns of it.
@@ -56,7 +62,9 @@ func (h *handles) keepAgain(ino fs.Ino) {
 
 func (h *handles) keepLocked(fh uint64, o *handle) {
 	state, flags := lostFile, client.OpenFlags(0)
-	if o.file != nil && o.file.Err() == nil {
+	if o.held {
+		state, flags = heldFile, o.file.Flags()
+	} else if o.file != nil && o.file.Err() == nil {
 		state, flags = openFile, o.file.Flags()
 	} else if o.dir != nil {
 		state = openDir
@@ -66,10 +74,12 @@ func (h *handles) keepLocked(fh uint64, o *handle) {
 	b = fs.AppendUint(b, state)
 	b = fs.AppendUint(b, flags)
 	b = fs.AppendBool(b, o.direct.Load())
-	if state == openFile {
+	if state == openFile || state == heldFile {
 		b = fs.AppendUint(b, o.file.Process())
 		b = fs.AppendBool(b, o.uncached.Load())
 		b = fs.AppendUint(b, o.writer.Load())
+		b = fs.AppendUint(b, o.opener)
+		b = fs.AppendBool(b, o.abandoned.Load())
 	}
 	o.record = h.memory.Put(o.record, kept.Handle, b)
 }
@@ -79,6 +89,7 @@ func decodeHandle(b []byte) handleRecord {
 	return handleRecord{
 		number: d.Uint(), ino: fs.Ino(d.Uint()), state: handleState(d.Uint()), flags: client.OpenFlags(d.Uint()),
 		direct: d.Bool(), process: d.Uint32(), uncached: d.Bool(), writer: d.Uint32(),
+		opener: smbd.Kind(d.Uint()), abandoned: d.Bool(),
 	}
 }
 

@@ -112,8 +112,12 @@ func (m *Mount) restoreHandles(ctx context.Context) error {
 		r := decodeHandle(cell.Bytes())
 		m.c.InheritWriter(r.process, r.ino)
 	}
+	var held []uint64
 	for _, cell := range cells {
 		r := decodeHandle(cell.Bytes())
+		if r.state == heldFile {
+			held = append(held, r.number)
+		}
 		o := &handle{record: cell}
 		o.direct.Store(r.direct)
 		o.writer.Store(r.writer)
@@ -121,7 +125,7 @@ func (m *Mount) restoreHandles(ctx context.Context) error {
 		switch r.state {
 		case openDir:
 			o.dir = m.c.ReopenDir(r.ino)
-		case openFile:
+		case openFile, heldFile:
 			o.file, _, err = m.c.Reopen(ctx, r.ino, r.flags, false)
 		}
 		if r.state == lostFile || fs.KindOf(err) == fs.KindNotFound {
@@ -131,6 +135,8 @@ func (m *Mount) restoreHandles(ctx context.Context) error {
 			return err
 		} else if o.file != nil {
 			o.file.SetProcess(r.process)
+			o.opener = r.opener
+			o.abandoned.Store(r.abandoned)
 		}
 		m.handles.add(r.number, o)
 		if r.uncached && o.file != nil {
@@ -141,6 +147,10 @@ func (m *Mount) restoreHandles(ctx context.Context) error {
 		return err
 	}
 	m.c.Reopened()
+
+	for _, fh := range held { // the kernel does not repeat their release
+		m.release(fh)
+	}
 	return nil
 }
 
@@ -185,6 +195,7 @@ func (m *Mount) releaseAll() {
 		}
 		m.release(fh)
 	}
+	m.placeholders.Close(m.ctx)
 	m.releaseStrayLocks()
 	m.memory.Discard(kept.Grants)
 }

@@ -1,39 +1,48 @@
 package mount
 
 import (
+	"slices"
 	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/mount/internal/smbd"
 )
 
 // The kernel releases a file that only a mapping or an io_uring holds after its process has ended,
 // and perhaps after /proc has forgotten that process. From Linux 6.15 on, a pidfd keeps the status.
 
-// A watchedProcess is a process that has written through a handle which is still open.
+// A watchedProcess is a process that has opened a file for writing, or has written to one.
 type watchedProcess struct {
 	id      uint32
 	pidfd   int // -1 if the kernel has refused one
+	kind    smbd.Kind
 	handles int // guarded by watchedProcesses.mu
 }
+
+// maxIdleProcesses is how many processes stay watched without a handle. One that writes file after
+// file is thus identified once, and costs one system call for each further file.
+const maxIdleProcesses = 8
 
 // watchedProcesses has one descriptor for each process, however many files that writes.
 type watchedProcesses struct {
 	mu   sync.Mutex
 	byID map[uint32]*watchedProcess
+	idle []*watchedProcess // oldest first
 }
 
 // watch makes a handle refer to a process, in place of the one that it had.
-func (w *watchedProcesses) watch(o *handle, id uint32) {
+func (w *watchedProcesses) watch(o *handle, id uint32) *watchedProcess {
 	if p := o.watched.Load(); p != nil && p.id == id {
-		return
+		return p
 	}
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	p := w.byID[id]
 	if p == nil || p.isGone() { // its ID has been used again
-		p = &watchedProcess{id: id, pidfd: -1}
+		p = &watchedProcess{id: id, pidfd: -1, kind: smbd.Identify(id, programOf(id))}
 		if fd, err := unix.PidfdOpen(int(id), 0); err == nil {
 			p.pidfd = fd
 		}
@@ -44,7 +53,9 @@ func (w *watchedProcesses) watch(o *handle, id uint32) {
 	}
 
 	p.handles++
+	w.idle = slices.DeleteFunc(w.idle, func(idle *watchedProcess) bool { return idle == p })
 	w.dropLocked(o.watched.Swap(p))
+	return p
 }
 
 // forget is for a handle that is released.
@@ -65,6 +76,29 @@ func (w *watchedProcesses) dropLocked(p *watchedProcess) {
 		return
 	}
 
+	if p.pidfd < 0 { // nothing would show that its ID has been used again
+		w.removeLocked(p)
+		return
+	}
+
+	w.idle = append(w.idle, p)
+	if len(w.idle) > maxIdleProcesses {
+		w.removeLocked(w.idle[0])
+		w.idle = slices.Delete(w.idle, 0, 1)
+	}
+}
+
+// close forgets the processes that have no handle.
+func (w *watchedProcesses) close() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, p := range w.idle {
+		w.removeLocked(p)
+	}
+	w.idle = nil
+}
+
+func (w *watchedProcesses) removeLocked(p *watchedProcess) {
 	if w.byID[p.id] == p {
 		delete(w.byID, p.id)
 	}

@@ -62,7 +62,14 @@ func TestAccessGuide(t *testing.T) {
 	box.write("video.bin", strings.Repeat("a frame\n", 1<<17))
 
 	r := &accessReader{box: box, state: t.TempDir(), cache: t.TempDir() + "/cache", shell: box.shell("LC_ALL=C")}
-	followGuide(t, "ACCESS.md", box.dir, r.run, nil)
+	for _, b := range blocksOf(t, repoRoot+"/docs/ACCESS.md") {
+		if b.lang != "console" || b.section == driveSection { // startDrive pastes that section
+			continue
+		}
+		for _, c := range consoleCommands(b) {
+			typeIn(t, r.run, c)
+		}
+	}
 
 	r.desk.stop()
 	box.stop()

@@ -1,0 +1,93 @@
+package mount
+
+import (
+	"context"
+
+	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/mount/internal/smbd"
+)
+
+// smbd's close does not mean that its client has finished; see package smbd. A file that it closes
+// without a connection is unfinished, and one that it leaves empty stays open for its content.
+
+const smbEnded = "the SMB connection ended with the file open"
+
+// identifyOpener notes whether smbd has opened a new handle for writing.
+func (m *Mount) identifyOpener(o *handle) {
+	process := o.file.Process()
+	known := process != 0 && process != fs.UnknownProcess
+	if !known || !o.writes() || o.file.Flags()&client.Append != 0 {
+		return
+	}
+
+	o.opener = m.watched.watch(o, process).kind
+	if o.opener == smbd.Hidden {
+		m.noteUnseen(unseenStatus)
+	}
+}
+
+// noteSambaResize counts a change of size as a write. To replace a file, smbd opens it without
+// O_TRUNC, and Windows sets the final size before it sends a byte.
+func (m *Mount) noteSambaResize(fh uint64) {
+	if o := m.handles.get(fh); o != nil && o.opener != smbd.Other {
+		m.setWriter(fh, o, o.file.Process())
+	}
+}
+
+// noteSambaClose reports a file that smbd closes because its client is gone.
+func (m *Mount) noteSambaClose(ctx context.Context, fh uint64, o *handle) {
+	if o.opener != smbd.Connected {
+		return
+	}
+
+	connected, err := smbd.IsConnected(o.file.Process())
+	if err != nil {
+		m.log.Warn("cannot see whether Samba's client has finished a file, so it counts as whole; "+
+			"`find MOUNT -inum INO` names it", "ino", o.ino(), "err", err)
+		return
+	}
+	if connected {
+		return
+	}
+
+	o.abandoned.Store(true)
+	m.handles.keep(fh, o)
+	if o.writer.Load() != 0 || o.file.WouldArriveEmpty(ctx) {
+		o.file.BreakOff(smbEnded)
+	}
+}
+
+// noteSambaWrite keeps a file unfinished after a write that has followed that close. An smbd that
+// exits does not wait for its threads' writes (assert_no_pending_aio in source3/smbd/close.c).
+func noteSambaWrite(o *handle) {
+	if o.abandoned.Load() {
+		o.file.BreakOff(smbEnded)
+	}
+}
+
+// releaseOrHold ends a handle of a file that the kernel has released, and frees its record. For a
+// placeholder, both happen later.
+func (m *Mount) releaseOrHold(fh uint64, o *handle) {
+	release := func() {
+		m.releaseFile(m.ctx, o.file)
+		m.memory.Free(o.record)
+	}
+
+	if o.opener == smbd.Other || !o.file.WouldArriveEmpty(m.ctx) {
+		if o.writes() {
+			m.placeholders.Release(o.ino())
+		}
+		release()
+		return
+	}
+
+	o.held = true
+	m.handles.keep(fh, o)
+	o.file.DelayRelease(m.ctx)
+	m.placeholders.Hold(o.ino(), o.file.Process(), release)
+
+	if !o.file.WouldArriveEmpty(m.ctx) { // the next writer has overtaken this release
+		m.placeholders.Release(o.ino())
+	}
+}
