@@ -10,7 +10,8 @@ import (
 // before its content.
 
 // WouldArriveEmpty reports whether the file was created or emptied, and would be announced as whole
-// without a write. It reports false for a file that cannot be read, and may be called after Release.
+// without a write. It reports false for a file that cannot be read, and may be called after
+// Release.
 func (h *Handle) WouldArriveEmpty(ctx context.Context) bool {
 	f := h.f
 	f.mu.Lock()

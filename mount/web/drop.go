@@ -233,9 +233,9 @@ func dropRefusal(err error) (refused refusal) {
 	return say(http.StatusServiceUnavailable, "the server cannot take files at present; try again later")
 }
 
-// cleanLinkPath keeps the mux from redirecting a request to a link, which curl takes for success. It
-// removes the names that mean nothing, as when the link was copied with a final slash, and refuses
-// a path with "..".
+// cleanLinkPath keeps the mux from redirecting a request to a link, which curl takes for success.
+// It removes the names that mean nothing, as when the link was copied with a final slash, and
+// refuses a path with "..".
 func (s *Server) cleanLinkPath(r *http.Request) error {
 	names := strings.Split(r.URL.Path, "/")
 	last := names[len(names)-1]

@@ -20,6 +20,8 @@ const (
 	maxHold = time.Hour
 	// maxHeld limits the placeholders of one mount.
 	maxHeld = 10_000
+	// closers is how many files Close releases at a time. Each takes a round trip to the leader.
+	closers = 64
 )
 
 // Placeholders delays the release of files that smbd has left empty. It is safe for concurrent use,
@@ -158,10 +160,13 @@ func (t *Placeholders) Close(ctx context.Context) {
 	all := t.removeAllLocked(func(*placeholder) bool { return true })
 	t.mu.Unlock()
 
+	for part := range slices.Chunk(all, len(all)/closers+1) {
+		go t.release(part...)
+	}
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		t.release(all...)
 		t.unreleased.Wait()
 	}()
 

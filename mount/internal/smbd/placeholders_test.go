@@ -116,8 +116,8 @@ func TestHoldsAreBounded(t *testing.T) {
 
 func TestCloseReleasesAll(t *testing.T) {
 	inVirtualTime(t, func(p *play) {
-		p.hold(1, finder)
-		p.Hold(2, finder, func() { time.Sleep(time.Minute) }) // as in an outage
+		p.Hold(1, finder, func() { time.Sleep(time.Minute) }) // a slow release delays no other
+		p.hold(2, finder)
 
 		ctx, cancel := context.WithTimeout(p.t.Context(), time.Second)
 		defer cancel()
@@ -128,6 +128,6 @@ func TestCloseReleasesAll(t *testing.T) {
 		}
 
 		p.hold(3, finder)
-		p.after(0, 1, 3)
+		p.after(0, 2, 3)
 	})
 }
