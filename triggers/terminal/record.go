@@ -7,6 +7,9 @@
 //	home temporary
 //	at "./" "/home/ada/job"
 //	at "~/" "/home/ada"
+//	names "./job.names"
+//	keep "*.log"
+//	mount "/mnt/wakefs"
 //	above "etc"
 //	own "./cache"
 //	folder "./archive"
@@ -43,6 +46,13 @@ type Record struct {
 	// unknown.
 	CurrentPath, HomePath string
 	Above                 []string // the names in the folder above the current one
+
+	// Names is the function's own file with the private part of the record: Above, and the entries
+	// for what has not come along. A published function lacks that file. Release 0.8.0 wrote all
+	// into one record, without Names, Keep and Mounts.
+	Names  string
+	Keep   []string // globs for the files that later calls may read; see Kept
+	Mounts []string // where the terminal has the root of wakefs
 
 	Own     []string // globs for paths that only the command itself writes; see Owns
 	Entries []Entry
@@ -105,6 +115,15 @@ func (r *Record) String() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "home %s\n", r.Home)
 	fmt.Fprintf(&text, "at %q %q\nat %q %q\n", Current, r.CurrentPath, Home, r.HomePath)
+	if r.Names != "" { // as the first line that release 0.8.0 does not know, it asks for an upgrade
+		fmt.Fprintf(&text, "names %q\n", Current+r.Names)
+	}
+	for _, glob := range r.Keep {
+		fmt.Fprintf(&text, "keep %q\n", glob)
+	}
+	for _, dir := range r.Mounts {
+		fmt.Fprintf(&text, "mount %q\n", dir)
+	}
 	for _, name := range r.Above {
 		fmt.Fprintf(&text, "above %q\n", name)
 	}
@@ -153,8 +172,17 @@ func (r *Record) parseLine(line string) error {
 	case verb == "above":
 		r.Above = append(r.Above, p)
 		return err
+	case verb == "keep":
+		r.Keep = append(r.Keep, p)
+		return err
+	case verb == "mount":
+		r.Mounts = append(r.Mounts, p)
+		return err
 	case err != nil || !isValid(p):
 		return errMalformed
+	case verb == "names":
+		r.Names = p[len(Current):]
+		return nil
 	}
 	if verb == "own" {
 		r.Own = append(r.Own, p)

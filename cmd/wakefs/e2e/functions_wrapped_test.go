@@ -88,13 +88,13 @@ func scriptAsInATerminal(t *testing.T, order string, flags ...string) {
 	n.exits(exitOK, "retry number")
 	n.soonPrints("tail -n 1 outbox/index.csv | cut -d, -f1; find outbox -mindepth 1 -type d", "113\n")
 
-	// The changed counter has outlasted a new version, but does not hide a new counter.
+	// The changed counter outlasts a version that has another one.
 	n.write("triggers/number/counter.txt", "500\n")
 	n.write("New Orders/14.txt", "order 14\n")
 	n.write("New Orders/15.txt", "order 15\n")
 	n.ok("function", "wait")
-	n.prints("cd state/number && cat counter.txt counter.txt.replaced-*", "502\n113\n")
-	n.exits(exitOK, "logs number", `kept as "/state/number/counter.txt.replaced-`)
+	n.prints("cat state/number/counter.txt*", "115\n")
+	n.exits(exitOK, "logs number", `keeps "/state/number/counter.txt" as earlier calls have left it`)
 
 	n.write("triggers/number/number.go", "package number\n\n//wake:every never\n")
 	n.exits(exitOK, "wait", "warning: the last save of number was refused")

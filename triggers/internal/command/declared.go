@@ -146,6 +146,12 @@ func checkReadable(at string) error {
 	return errorf(fs.ErrPermission, "programs run as a user of their own, who may not read %s; run chmod -R o+rX on it", at)
 }
 
+// owned is an optional interface of a wake.Host.
+type owned interface {
+	// Owner returns the user as whom the function runs.
+	Owner() uint32
+}
+
 // checkUser returns an error if a path was allowed only for the functions of other users. It may
 // lie in a private folder of the machine.
 func (p *Policy) checkUser(at string, call Call) error {

@@ -13,8 +13,8 @@
 //   - sandbox.go: its sandbox, which package sandboxinit builds; kept.go: one for several programs
 //   - scope.go, implied.go: which files a program sees
 //   - view*.go: the FUSE file system, and the loop that serves it
-//   - terminal.go: the current folder and the home folder of a command line
-//   - notes.go, discarded.go, removed.go: what the call's log says about hidden and lost files
+//   - terminal.go: the terminal of a command line, whose folders package overlay has
+//   - notes.go, discarded.go, removed.go: hidden and lost files; text.go: the words for them
 //   - hanging.go: paths of the machine that do not answer
 //   - warmadvice.go: when a trial suggests a warm start
 //   - warmturns.go: how many sandboxes a warm script gets

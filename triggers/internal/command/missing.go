@@ -29,24 +29,13 @@ var (
 // machine, a module or the network, which the sandbox lacks. Otherwise it returns "". The
 // advice for a command line names only the flags of `wakefs function new`.
 func (p *Policy) Advice(failure string, isTyped bool) string {
-	choose := func(flags, directives string) string {
-		if isTyped {
-			return flags
-		}
-		return directives
-	}
-
 	// wake.ExitError joins the last lines of standard error in this way.
 	for _, line := range slices.Backward(strings.Split(failure, " / ")) {
 		switch {
 		case noModule.MatchString(line):
-			return "; programs have only the modules below /usr, and those that the function declares: install it there, or " +
-				choose(repeatNew+" the environment active or with --with PATH", "add //wake:allow path PATH") +
-				", and run " + allowCommand
+			return moduleAdvice(isTyped)
 		case noNetwork.MatchString(line):
-			return "; a program reaches only the servers that its function declares: " +
-				choose(repeatNew+" --server HOST:PORT", "add //wake:allow tcp HOST:PORT") + ", and run " + allowCommand +
-				"; for a server that the program starts itself, add " + choose("--loopback", "//wake:allow loopback")
+			return networkAdvice(isTyped)
 		}
 		if !complaint.MatchString(line) {
 			continue
@@ -63,13 +52,4 @@ func (p *Policy) Advice(failure string, isTyped bool) string {
 		}
 	}
 	return ""
-}
-
-// pathAdvice says how a function gets a path of the machine.
-func pathAdvice(at string, isTyped bool) string {
-	how := "add //wake:allow path"
-	if isTyped {
-		how = repeatNew + " --with"
-	}
-	return fmt.Sprintf("%s %.200s, and run %s", how, at, allowCommand)
 }

@@ -2,12 +2,10 @@ package command
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -29,6 +27,7 @@ type misses struct {
 	listed   []string // directories of which it was shown only a part
 	refused  []string // paths outside its scope that it tried to write
 	readOnly []string // the function's own files that it tried to write
+	modules  []string // code that a sender may have chosen, and that it was not shown
 	atHome   []string // the labels of what it looked for in ~/.cache
 }
 
@@ -64,23 +63,22 @@ func (v *view) noteHidden(p string) {
 
 // noteAbsent records that the program has looked for a name that the Host does not have.
 func (v *view) noteAbsent(dir *node, name string) {
-	if t := v.typed; t != nil && t.realHome != "" && dir.overlay != nil && within(dir.path(), t.home+"/.cache") {
-		record(&v.misses.atHome, t.label(dir.seenAs(name)))
+	if t := v.typed; t != nil && t.realHome != "" && dir.isLayered() && within(dir.path(), t.HomeDir+"/.cache") {
+		record(&v.misses.atHome, t.Label(dir.seenAs(name)))
 	}
 }
 
 // refuse records that the program may not write at a path outside its scope.
 func (v *view) refuse(p string) error {
 	if path.Dir(p) == aboveDir && v.typed.shownCurrent() != "" {
-		return v.refuseAbove(path.Base(p))
+		return v.abort(errAbove(path.Base(p), v.typed.CurrentPath))
 	}
 	v.noteHidden(p)
 	if withinAny(p, systemDirs) {
 		return fs.ErrPermission
 	}
-	if v.typed != nil && v.typed.recordFile != "" { // many scripts would go on
-		return v.abort(wake.Permanent(fmt.Errorf("it writes %q, which is outside its folders; if that is a path in wakefs, "+
-			"%s --write FOLDER", p, repeatNew)))
+	if v.typed != nil && v.typed.IsRecorded() { // many scripts would go on
+		return v.abort(errWritesOutside(p))
 	}
 	record(&v.misses.refused, p)
 	return fs.ErrPermission
@@ -102,58 +100,41 @@ type peeker interface {
 	Peek(paths, dirs []string, limit int) (existing []string, names map[string][]string)
 }
 
-// repeatNew begins the advice for a command line.
-const repeatNew = "repeat `wakefs function new` with"
+// differences are the paths at which the sandbox has made a difference to a program.
+type differences struct {
+	misses
+	existing, unlisted []string // see withheld
+	onMachine          []string // directories of the machine that it has looked for
+	inRealHome         []string // those of atHome that the user has
+	unnamedDirs        []string
+	kept               []string // its new files in the state
+	extended           []string // files that were left out, and that it is the first to append to
+	copies, outlasted  []string // see overlay.Layers
+}
 
-// notes explains the misses that have made a difference. Each note follows the program's name.
-func (v *view) notes(hasSucceeded bool) (notes []string) {
-	add := func(paths []string, format string) {
-		if len(paths) > 0 {
-			notes = append(notes, fmt.Sprintf(format, someOf(paths, len(paths))))
-		}
-	}
-
-	m := &v.misses
-	var extended []string
-	for _, n := range v.state.extended {
-		if n.guard != nil && n.path() != "" {
-			extended = append(extended, n.path())
-		}
-	}
-	sought := slices.DeleteFunc(slices.Clone(m.sought), func(p string) bool {
-		return v.nodeAt(p) != nil || slices.Contains(m.refused, p) // it has made or replaced that file
-	})
-	existing, unlisted := v.withheld(sought)
-	onMachine := slices.DeleteFunc(sought, func(p string) bool { return slices.Contains(existing, p) || !isMachineDir(p) })
-
-	toRead, toWrite := "add the path to Cmd.Paths", "name the path or its folder in an argument or in Cmd.Paths"
-	toList, toKeep := "add the folder to Cmd.Paths", toRead
+// differences is called when the program has ended.
+func (v *view) differences() *differences {
+	d := &differences{misses: v.misses, unnamedDirs: v.unnamedDirs(), copies: v.layers.Copies, outlasted: v.layers.Outlasted}
 	if v.typed != nil {
-		toRead, toWrite = repeatNew+" --read FOLDER", repeatNew+" --write FOLDER"
-		toList, toKeep = toRead, toWrite
-		add(v.typed.inRealHome(m.atHome), "looked for %s, which your home folder has; if it needs that, "+repeatNew+" --with PATH")
-		add(v.origins.hidden, "was not shown the code %s, which a sender may have chosen; "+
-			"if only the command itself writes that, "+repeatNew+" --without NAME")
+		d.inRealHome = v.typed.inRealHome(d.atHome)
 	}
 
-	add(existing, "looked for %s, which exists but was hidden from it; if it needs that, "+toRead)
-	add(unlisted, "listed a folder and was not shown %s; if it needs that, "+toList)
-	add(onMachine, "looked in %s, but sees only the system's folders of the machine; "+
-		"if it needs more, "+pathAdvice("PATH", v.typed != nil))
-	add(m.refused, "was not allowed to write %s; "+toWrite)
-	add(m.readOnly, "could not change %s, because the function's own files are read-only; "+
-		"with Cmd.State it can write there, but not remove what //wake:files declares")
-	if hasSucceeded {
-		add(v.keptInState(), "wrote beside its script or into its home folder; that is kept for its next run, as %s")
-		add(extended, "has begun %s anew by appending; if it needs what the terminal has under that name, copy that in front")
+	for _, n := range v.newFiles {
+		p := n.path()
+		if v.layers.InState(p) {
+			d.kept = append(d.kept, p)
+		}
+		if p != "" && v.guards.Of(n.fileID()).IsMissing() {
+			d.extended = append(d.extended, p)
+		}
 	}
-	add(v.unnamedDirs(), "created %s, which the next call will not see; if it needs that, "+toKeep)
-	if v.typed == nil { // for a command line that is as in the terminal
-		add(v.state.copies, "got %s in place of the function's own file, which it once changed; "+
-			"remove that copy to go back")
-	}
-	add(v.state.outdated, "got this version's file in place of the one that it once changed, which is kept as %s")
-	return notes
+
+	sought := slices.DeleteFunc(slices.Clone(d.sought), func(p string) bool {
+		return v.nodeAt(p) != nil || slices.Contains(d.refused, p) // it has made or replaced that file
+	})
+	d.existing, d.unlisted = v.withheld(sought)
+	d.onMachine = slices.DeleteFunc(sought, func(p string) bool { return slices.Contains(d.existing, p) || !isMachineDir(p) })
+	return d
 }
 
 // unnamedDirs returns the directories that the program has created outside its scope.
@@ -209,18 +190,4 @@ func isMachineDir(p string) bool {
 	}
 	entries, _ := os.ReadDir("/") // without them there is no note
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.IsDir() && e.Name() == p[1:] })
-}
-
-// someOf names the first few of a number of paths.
-func someOf(paths []string, total int) string {
-	var quoted []string
-	for _, p := range paths[:min(len(paths), maxNamed)] {
-		quoted = append(quoted, strconv.Quote(p))
-	}
-
-	text := strings.Join(quoted, ", ")
-	if total > len(quoted) {
-		text += fmt.Sprintf(" and %d more", total-len(quoted))
-	}
-	return text
 }

@@ -126,7 +126,7 @@ func (p *Process) Notes() []string {
 		notes = append(notes, note)
 	}
 	if isTyped && p.result.Status != 0 && len(p.view.removed) > 0 {
-		notes = append(notes, p.view.takenBack())
+		notes = append(notes, noteTakenBack(p.view.removed))
 	}
 	return notes
 }
@@ -219,7 +219,8 @@ func (p *Process) finishView() {
 	}
 	p.view.call.Lock.Lock()
 	p.view.finish()
-	p.notes = p.view.notes(p.result.Done && p.result.Status == 0 && !p.view.failed)
+	d := p.view.differences()
+	p.notes = d.notes(p.view.typed != nil, p.result.Done && p.result.Status == 0 && !p.view.failed)
 	p.view.call.Lock.Unlock()
 
 	if err := p.view.checkRemoved(p.tmps()); err != nil {

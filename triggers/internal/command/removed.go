@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/wakefs/wakefs/triggers/internal/overlay"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -25,7 +26,7 @@ type removal struct {
 
 // noteRemoved records that a node has lost the name p.
 func (v *view) noteRemoved(n *node, p string, isUnlinked bool) {
-	if n.created || v.inState(p) || within(p, wake.WorkDir) {
+	if n.created || v.layers.InState(p) || within(p, wake.WorkDir) {
 		return
 	}
 	r := removal{path: p, size: n.attr.Size}
@@ -33,16 +34,6 @@ func (v *view) noteRemoved(n *node, p string, isUnlinked bool) {
 		r.head = n.head
 	}
 	v.removed = append(v.removed, r)
-}
-
-// takenBack is the note for a command line that has moved files, and then failed.
-func (v *view) takenBack() string {
-	var paths []string
-	for _, r := range v.removed[:min(len(v.removed), maxNamed)] {
-		paths = append(paths, r.path)
-	}
-	return fmt.Sprintf("moved or removed %s and failed, so that is taken back with all its changes; "+
-		"to move such files away, %s --failed FOLDER", someOf(paths, len(v.removed)), repeatNew)
 }
 
 // checkRemoved returns an error if one of the directories has a file that the program has removed.
@@ -104,5 +95,5 @@ func headOf(root *os.Root, name string) string {
 	if err != nil {
 		return ""
 	}
-	return digest(head)
+	return overlay.Digest(head)
 }

@@ -3,7 +3,6 @@ package command
 import (
 	"errors"
 	"io/fs"
-	"path"
 	"slices"
 	"strings"
 	"syscall"
@@ -12,6 +11,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/triggers/internal/overlay"
 	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -38,9 +38,10 @@ type view struct {
 	parked    []*node             // those among the writers that the program has closed, oldest first
 	hidden    []string            // paths outside the scope that the program looked for
 	misses    misses
-	state     state
-	typed     *typed // nil unless the program is a command line
-	origins   origins
+	layers    *overlay.Layers
+	guards    *overlay.Guards
+	typed     *typed          // nil unless the program is a command line
+	newFiles  []*node         // those that it has created or copied up
 	removed   []removal       // the files that it has moved or removed
 	nodePaths []string        // see linkNodePath
 	held      map[string]bool // the sources that the Host remembers; see holdSources
@@ -51,7 +52,8 @@ type view struct {
 // node is a file or directory that the kernel knows.
 type node struct {
 	id       uint64
-	names    []entry // none once it is removed
+	layers   *overlay.Layers // those of its view, which decide its path
+	names    []entry         // none once it is removed
 	attr     wake.Attr
 	children map[string]*node // those that the kernel knows
 
@@ -62,12 +64,8 @@ type node struct {
 	mountPoint bool   // it belongs to the sandbox, not to the Host
 	target     string // of a symbolic link that belongs to the sandbox
 
-	overlay   *overlay // set if it has two layers
-	standsFor string   // the path of the current folder, if it is that; see aboveDir
-	inResults bool     // the program has reached it through resultsDir
-
-	guard                  *guard // nil if the program may read it
-	namedLate, writtenLate bool   // when a sender may have had a say; see viewguards.go
+	standsFor string // the path of the current folder, if it is that; see aboveDir
+	inResults bool   // the program has reached it through overlay.ResultsDir
 
 	file    wake.HostFile // shared by all descriptors
 	flag    wake.OpenFlag
@@ -92,9 +90,17 @@ func newView(call Call, s *scope, spec *Spec, t *typed, owner uint32, binds []sa
 		RawFileSystem: fuse.NewDefaultRawFileSystem(), call: call, scope: s, from: spec.From,
 		owner: fuse.Owner{Uid: owner, Gid: owner}, fail: fail, started: time.Now(),
 		nodes: []*node{nil}, byIno: map[uint64]*node{}, listings: map[uint64]*listing{},
-		concealed: map[string]bool{}, held: map[string]bool{}, state: newState(spec, t),
-		nodePaths: spec.NodePaths, typed: t, origins: origins{trusted: map[string]bool{}},
+		concealed: map[string]bool{}, held: map[string]bool{},
+		nodePaths: spec.NodePaths, typed: t,
 	}
+
+	o := overlay.Options{Host: call.Host, State: spec.State, Results: spec.Results, From: spec.From, MakeDir: v.mkdirImplied}
+	if t != nil {
+		o.Terminal = t.Terminal
+	}
+	v.layers = overlay.New(o)
+	v.guards = overlay.NewGuards(v.layers)
+
 	v.add(nil, "", v.emptyDir()).visible = s.all
 	for _, dir := range sandboxinit.OwnDirs {
 		v.addMountPoint(sandboxinit.Bind{Path: dir})
@@ -135,7 +141,7 @@ func (v *view) emptyDir() wake.Attr {
 func (v *view) add(dir *node, name string, a wake.Attr) *node {
 	n := v.byIno[a.Ino]
 	if n == nil {
-		n = &node{id: v.ids.base + uint64(len(v.nodes)), attr: a}
+		n = &node{id: v.ids.base + uint64(len(v.nodes)), layers: v.layers, attr: a}
 		v.nodes = append(v.nodes, n)
 		if a.Mode.IsDir() {
 			n.children = map[string]*node{}
@@ -154,7 +160,7 @@ func (n *node) link(name string, child *node) {
 	child.names, n.children[name] = append(child.names, entry{n, name}), child
 }
 
-// unlink removes a name, and its twin if the program has also reached it through resultsDir.
+// unlink removes a name, and its twin if the program has reached it through overlay.ResultsDir.
 func (n *node) unlink(name string) {
 	child := n.children[name]
 	if child == nil {
@@ -201,21 +207,10 @@ func (n *node) path() string {
 	return n.names[0].dir.below(n.names[0].name)
 }
 
-// hostPath is like below, for a name that the program has changed.
-func (n *node) hostPath(name string) string {
-	if n.overlay != nil {
-		return path.Join(n.overlay.rest, name)
-	}
-	return n.below(name)
-}
-
 // below returns the path of a name in a directory, or "" if the directory has been removed.
 func (n *node) below(name string) string {
-	if n.overlay != nil && !n.overlay.own[name] {
-		return path.Join(n.overlay.rest, name)
-	}
 	if dir := n.path(); dir != "" {
-		return path.Join(dir, name)
+		return n.layers.Resolve(dir, name)
 	}
 	return ""
 }
@@ -226,19 +221,21 @@ func (v *view) find(dir *node, name string) (*node, error) {
 	if n := dir.children[name]; n != nil {
 		return n, nil
 	}
-	if dir.guard != nil && dir.guard.missing != nil {
-		return nil, v.refuseReading(dir)
+	if v.guards.Of(dir.fileID()).IsMissing() {
+		return nil, v.checkRead(dir)
 	}
-	if v.isReserved(dir, name) {
+	if v.layers.IsReserved(dir.path(), name) {
 		return nil, nil
 	}
 	if v.isAbove(dir, name) {
 		return v.findAbove(dir, name)
 	}
-	if err := v.preferCopy(dir, name); err != nil {
+
+	e, err := v.layers.Lookup(dir.path(), name)
+	if err != nil {
 		return nil, err
 	}
-	if e := v.recorded(dir, name); e != nil {
+	if e != nil {
 		return v.addRecorded(dir, name, e)
 	}
 	return v.findInHost(dir, name)
@@ -282,26 +279,32 @@ func (v *view) findInHost(dir *node, name string) (*node, error) {
 		return nil, err
 	}
 
-	g, shown, err := v.admit(dir, name, &a)
-	if err != nil || !shown {
+	g, err := v.guards.For(dir.placeOf(name), &a)
+	if err != nil {
 		return nil, err
 	}
+	if g != nil && g.Hidden {
+		v.concealed[p] = true
+		record(&v.misses.modules, p)
+		return nil, nil
+	}
+
 	isKnown := v.byIno[a.Ino] != nil
 	n := v.add(dir, name, a)
 	if g != nil && !isKnown {
-		n.guard = g
-		n.attr.Size += g.skip
+		v.guards.Set(n.fileID(), g)
+		n.attr.Size += g.Skip
 	}
 	n.visible, n.missing = n.visible || visible, missing
 	n.implied, n.program = implied, n.program || program
-	return n, v.overlayState(n)
+	return n, v.enter(n)
 }
 
 // abort ends the program, and makes its command fail with err unless that is nil.
 func (v *view) abort(err error) error {
 	if err != nil {
 		v.failed = true
-		v.fail(err)
+		v.fail(explain(err, v.typed != nil))
 	}
 	return err
 }
@@ -372,7 +375,7 @@ func (v *view) fillAttr(n *node, out *fuse.Attr) {
 func (v *view) fillEntry(n *node, out *fuse.EntryOut) {
 	// With two ways to the results, the kernel does not know of the changes that take the other
 	// one.
-	mayChange := n == nil && v.state.rests[resultsDir] != "" || n != nil && n.inResults
+	mayChange := n == nil && v.layers.IsRoot(overlay.ResultsDir) || n != nil && n.inResults
 	if !mayChange {
 		out.SetEntryTimeout(cacheTimeout)
 	}

@@ -1,13 +1,12 @@
 package command
 
 import (
-	"fmt"
 	"io/fs"
 	"path"
 	"slices"
 	"strings"
 
-	"github.com/wakefs/wakefs/triggers/wake"
+	"github.com/wakefs/wakefs/triggers/internal/overlay"
 )
 
 // Scripts and their settings also name files by the paths that these had in the terminal, such as
@@ -32,7 +31,7 @@ func (v *view) isAbove(dir *node, name string) bool {
 	if v.typed.shownCurrent() == "" {
 		return false
 	}
-	return dir.path() == aboveDir || dir == v.root() && ("/"+name == aboveDir || "/"+name == v.typed.current)
+	return dir.path() == aboveDir || dir == v.root() && ("/"+name == aboveDir || "/"+name == v.typed.CurrentDir)
 }
 
 func (v *view) findAbove(dir *node, name string) (*node, error) {
@@ -40,28 +39,23 @@ func (v *view) findAbove(dir *node, name string) (*node, error) {
 	switch p := dir.below(name); p {
 	case aboveDir:
 		return v.addWay(dir, name), nil
-	case t.current:
+	case t.CurrentDir:
 		return v.addLink(dir, name, t.shownCurrent()), nil
 	case t.shownCurrent():
 		n := v.add(dir, name, v.emptyDir())
-		n.standsFor, n.visible, n.inResults = t.current, true, t.current == resultsDir
-		return n, v.overlayState(n)
+		n.standsFor, n.visible, n.inResults = t.CurrentDir, true, t.CurrentDir == overlay.ResultsDir
+		return n, v.enter(n)
 	}
 
 	if below, inHome := strings.CutPrefix(path.Dir(t.CurrentPath)+"/", t.HomePath+"/"); inHome && t.HomePath != "" {
-		if at := path.Join(t.home, below); t.dirs[at][name] != nil {
+		if at := path.Join(t.HomeDir, below); t.Has(at, name) {
 			return v.addLink(dir, name, path.Join(at, name)), nil
 		}
 	}
 	if slices.Contains(t.Above, name) {
-		return nil, v.refuseAbove(name)
+		return nil, v.abort(errAbove(name, t.CurrentPath))
 	}
 	return nil, nil
-}
-
-func (v *view) refuseAbove(name string) error {
-	return v.abort(wake.Permanent(fmt.Errorf("it uses %q, above the folder that came along; run `wakefs function new` in "+
-		"the folder above, and name the script as %s/SCRIPT", "../"+name, flagValue(path.Base(v.typed.CurrentPath)))))
 }
 
 // addWay adds a directory that only leads to others.
@@ -74,12 +68,12 @@ func (v *view) addWay(dir *node, name string) *node {
 // findAlias returns a node for a name outside the scope that is, or leads to, such a link, or nil.
 func (v *view) findAlias(dir *node, name string) (*node, error) {
 	t := v.typed
-	if t == nil || t.recordFile == "" || dir.path() == "" {
+	if t == nil || !t.IsRecorded() || dir.path() == "" {
 		return nil, nil
 	}
 
 	p := dir.below(name)
-	folders := [][2]string{{t.CurrentPath, t.current}, {t.HomePath, t.home}}
+	folders := [][2]string{{t.CurrentPath, t.CurrentDir}, {t.HomePath, t.HomeDir}}
 	for _, folder := range folders {
 		if p == folder[0] {
 			return v.addLink(dir, name, folder[1]), nil
@@ -91,7 +85,7 @@ func (v *view) findAlias(dir *node, name string) (*node, error) {
 		if dir.path() != folder[0] {
 			continue
 		}
-		lower, err := v.lowerLayer(folder[1])
+		lower, err := v.layers.ListLower(folder[1])
 		if err != nil {
 			return nil, err
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/triggers/internal/overlay"
 	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -39,8 +40,8 @@ func (v *view) Create(_ <-chan struct{}, in *fuse.CreateIn, name string, out *fu
 	n := v.add(dir, name, a)
 	n.visible, n.created, n.written, n.opens = true, true, true, 1
 	v.attach(n, f, readWrite)
-	v.noteCreated(n)
-	v.noteNamed(n, name)
+	v.newFiles = append(v.newFiles, n)
+	v.guards.NoteNamed(n.fileID(), name, false)
 	if perm|0o600 != perm {
 		perm = a.Mode.Perm()&^0o600 | perm&0o600
 		n.attr.Mode, n.pending.Mode = perm, &perm
@@ -70,8 +71,8 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 	if in.Flags&openToExecute != 0 && !v.mayExecute(n) {
 		return fuse.EACCES
 	}
-	if n.guard != nil && in.Flags&unix.O_ACCMODE == unix.O_RDONLY {
-		return v.status(v.refuseReading(n))
+	if v.guards.Of(n.fileID()) != nil && in.Flags&unix.O_ACCMODE == unix.O_RDONLY {
+		return v.status(v.checkRead(n))
 	}
 	if in.Flags&unix.O_ACCMODE != unix.O_RDONLY {
 		if err := n.mayChange(); err != nil {
@@ -99,7 +100,7 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 	n.again = n.written
 	out.OpenFlags = fuse.FOPEN_KEEP_CACHE
 	// Otherwise the kernel would read a page to write part of it.
-	if n.flag&wake.OpenRead == 0 || n.guard != nil && in.Flags&unix.O_ACCMODE == unix.O_WRONLY {
+	if n.flag&wake.OpenRead == 0 || v.guards.Of(n.fileID()) != nil && in.Flags&unix.O_ACCMODE == unix.O_WRONLY {
 		out.OpenFlags = fuse.FOPEN_DIRECT_IO
 	}
 	return fuse.OK
@@ -123,7 +124,7 @@ const openToExecute = 0x20
 // mayExecute reports whether a file can be executed. The mount allows that only for a program that
 // is kept in the file system, or that has the function's own files.
 func (v *view) mayExecute(n *node) bool {
-	return v.scope.program != "" || n.lowerEntry() != nil || within(n.path(), wake.FilesDir) || v.inState(n.path())
+	return v.scope.program != "" || n.lowerEntry() != nil || within(n.path(), wake.FilesDir) || v.layers.InState(n.path())
 }
 
 // reopen opens a file in the Host, in place of the handle that its node has.
@@ -201,15 +202,15 @@ func (v *view) Read(_ <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadRe
 	if n.file == nil || v.failed {
 		return nil, fuse.EIO
 	}
-	if n.guard != nil {
-		return nil, v.status(v.refuseReading(n))
+	if err := v.checkRead(n); err != nil {
+		return nil, v.status(err)
 	}
 
 	n.read = true
 	v.noteRead(n)
 	got, err := n.file.ReadAt(buf[:in.Size], int64(in.Offset))
 	if in.Offset == 0 {
-		n.head = digest(buf[:min(got, headSize)])
+		n.head = overlay.Digest(buf[:min(got, headSize)])
 	}
 	if err != nil && err != io.EOF {
 		v.lost(n, "read", err)
@@ -234,13 +235,13 @@ func (v *view) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, 
 	}
 
 	offset := int64(in.Offset)
-	if n.guard != nil {
-		offset -= n.guard.skip
+	if g := v.guards.Of(n.fileID()); g != nil {
+		offset -= g.Skip
 	}
 	if offset < 0 {
-		return 0, v.status(v.refuseReading(n))
+		return 0, v.status(v.checkRead(n))
 	}
-	n.writtenLate = v.origins.exposed
+	v.guards.NoteWritten(n.fileID())
 	if _, err := n.file.WriteAt(data, offset); err != nil {
 		v.lost(n, "write", err)
 		return 0, fuse.EIO
@@ -305,11 +306,11 @@ func (v *view) change(n *node, in *fuse.SetAttrIn) error {
 func (v *view) applyPending(n *node) error {
 	change := n.pending
 	n.pending = wake.Change{}
-	if change == (wake.Change{}) || n.path() == "" || n.attr.Mode.IsDir() && (n.overlay != nil || n.lowerEntry() != nil) {
+	if change == (wake.Change{}) || n.path() == "" || n.attr.Mode.IsDir() && (n.isLayered() || n.lowerEntry() != nil) {
 		return nil
 	}
-	if change.Mode != nil && v.typed != nil && v.inState(n.path()) {
-		*change.Mode |= n.attr.Mode & fs.ModeSticky // see viewguards.go
+	if change.Mode != nil && v.typed != nil && v.layers.InState(n.path()) {
+		*change.Mode |= n.attr.Mode & overlay.Mark
 	}
 	v.closeParked(n)
 	if err := errors.Join(v.countOp(), v.makeDir(n)); err != nil {
@@ -322,14 +323,14 @@ func (v *view) applyPending(n *node) error {
 type truncater interface{ Truncate(size int64) error }
 
 func (v *view) truncate(n *node, size int64) error {
-	if n.guard != nil && size > 0 {
-		return v.refuseReading(n)
+	if v.guards.Of(n.fileID()) != nil && size > 0 {
+		return v.checkRead(n)
 	}
-	if err := v.liftGuard(n); err != nil {
+	if err := v.abort(v.guards.Lift(n.fileID(), n.place())); err != nil {
 		return err
 	}
 
-	overwrite := size == 0 && len(v.from) > 0 && !n.created && n.links() == 1 && !v.inState(n.path())
+	overwrite := size == 0 && len(v.from) > 0 && !n.created && n.links() == 1 && !v.layers.InState(n.path())
 	if size == n.attr.Size && !overwrite {
 		return nil
 	}

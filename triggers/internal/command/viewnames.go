@@ -42,7 +42,7 @@ func (v *view) mayName(dir *node, name string) (string, error) {
 		return "", fs.ErrNotExist
 	case within(p, scriptDir):
 		return "", wake.ErrReadOnly
-	case v.isReserved(dir, name):
+	case v.layers.IsReserved(dir.path(), name):
 		return "", fs.ErrPermission
 	case !dir.visible && !v.scope.parents[dir.path()]:
 		return "", v.refuse(p)
@@ -64,8 +64,8 @@ func (v *view) mayName(dir *node, name string) (string, error) {
 			return "", err
 		}
 	}
-	if dir.overlay != nil {
-		return p, v.makeRest(dir.overlay)
+	if dir.isLayered() {
+		return p, v.layers.MakeUpper(dir.path())
 	}
 	return p, v.makeDir(dir)
 }
@@ -114,7 +114,7 @@ func (v *view) newName(dir uint64, name string, out *fuse.EntryOut, create func(
 	n := v.add(v.node(dir), name, a)
 	n.visible, n.attr.Nlink = true, a.Nlink
 	n.created = n.created || !a.Mode.IsRegular() // a new name of a file is a hard link
-	v.noteNamed(n, name)
+	v.guards.NoteNamed(n.fileID(), name, false)
 	v.fillEntry(n, out)
 	return fuse.OK
 }
@@ -141,8 +141,8 @@ func (v *view) Link(_ <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.E
 	if old.mayChange() != nil || !old.attr.Mode.IsRegular() || old.path() == "" {
 		return fuse.EPERM
 	}
-	if old.guard != nil {
-		return v.status(v.refuseReading(old))
+	if err := v.checkRead(old); err != nil {
+		return v.status(err)
 	}
 	if old.lowerEntry() != nil || crossesWork(old.path(), v.node(in.NodeId).below(name)) {
 		return fuse.EXDEV
@@ -169,8 +169,8 @@ func (v *view) Readlink(_ <-chan struct{}, h *fuse.InHeader) ([]byte, fuse.Statu
 	if n.path() == "" {
 		return nil, fuse.ENOENT
 	}
-	if n.guard != nil {
-		return nil, v.status(v.refuseReading(n))
+	if err := v.checkRead(n); err != nil {
+		return nil, v.status(err)
 	}
 	if err := v.countOp(); err != nil {
 		return nil, v.status(err)
@@ -211,7 +211,9 @@ func (v *view) Unlink(_ <-chan struct{}, h *fuse.InHeader, name string) fuse.Sta
 	switch {
 	case err != nil:
 	case v.typed != nil && n.lowerEntry() != nil:
-		err = v.removeLowerDir(dir, name)
+		if err = v.checkRead(n); err == nil {
+			err = v.layers.RemoveLowerDir(dir.path(), name)
+		}
 	default:
 		err = v.noteReadOnly(dir.below(name), v.call.Host.Remove(dir.below(name)))
 	}
@@ -221,7 +223,7 @@ func (v *view) Unlink(_ <-chan struct{}, h *fuse.InHeader, name string) fuse.Sta
 
 	v.noteRemoved(n, dir.below(name), true)
 	dir.remove(name)
-	return v.status(v.noteGone(dir, name))
+	return v.status(v.abort(v.layers.NoteGone(dir.path(), name)))
 }
 
 func (v *view) Rmdir(cancel <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
@@ -241,13 +243,13 @@ func (v *view) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newName str
 	if err != nil {
 		return v.status(err)
 	}
-	if n.guard != nil {
-		return v.status(v.refuseReading(n))
+	if err := v.checkRead(n); err != nil {
+		return v.status(err)
 	}
 	// What leaves the state directory must be copied, so that all of it becomes a result. So must a
 	// directory of a lower layer.
-	leavesState := !n.created && v.inState(n.path()) && !v.inState(to.hostPath(newName))
-	if leavesState || n.overlay != nil {
+	leavesState := !n.created && v.layers.InState(n.path()) && !v.layers.InState(v.layers.Upper(to.path()))
+	if leavesState || n.isLayered() {
 		return fuse.EXDEV
 	}
 	if n.attr.Mode&fs.ModeSymlink != 0 && !to.visible { // it would lead to what is hidden there
@@ -273,16 +275,15 @@ func (v *view) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newName str
 	}
 
 	if old := to.children[newName]; old != nil {
-		err = v.liftGuard(old)
+		err = v.abort(v.guards.Lift(old.fileID(), old.place()))
 	}
 	v.noteRemoved(n, from.below(oldName), false)
-	v.noteNamed(n, newName)
-	n.namedLate = n.namedLate || !n.created && !v.inState(n.path())
+	v.guards.NoteNamed(n.fileID(), newName, !n.created && !v.layers.InState(n.path()))
 	n.inResults = n.inResults || to.inResults
 	from.unlink(oldName)
 	to.remove(newName)
 	to.link(newName, n)
-	return v.status(errors.Join(err, v.noteGone(from, oldName)))
+	return v.status(errors.Join(err, v.abort(v.layers.NoteGone(from.path(), oldName))))
 }
 
 // A listing is an open directory. It holds one page of entries, so a large directory takes no more
@@ -303,8 +304,8 @@ func (v *view) OpenDir(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fu
 	if len(v.listings) >= maxOpen {
 		return fuse.Status(unix.EMFILE)
 	}
-	if n := v.node(in.NodeId); n.guard != nil && n.guard.missing != nil {
-		return v.status(v.refuseReading(n))
+	if n := v.node(in.NodeId); v.guards.Of(n.fileID()).IsMissing() {
+		return v.status(v.checkRead(n))
 	}
 	v.handles++
 	v.listings[v.handles], out.Fh = &listing{dir: v.node(in.NodeId)}, v.handles
@@ -344,15 +345,13 @@ func (v *view) rewind(l *listing) {
 	if !dir.visible {
 		record(&v.misses.listed, dir.path())
 	}
-	if dir.overlay != nil {
-		for _, name := range slices.Collect(maps.Keys(dir.overlay.own)) {
-			_, _ = v.find(dir, name)
-		}
+	for _, name := range v.layers.LowerNames(dir.path()) {
+		_, _ = v.find(dir, name)
 	}
 	v.findLinks(dir)
 	l.page = []fuse.DirEntry{{Name: ".", Mode: unix.S_IFDIR}, {Name: "..", Mode: unix.S_IFDIR}}
 	for _, name := range slices.Sorted(maps.Keys(dir.children)) {
-		if n := dir.children[name]; l.done || n.missing || n.mountPoint || dir.overlay != nil && dir.overlay.own[name] {
+		if n := dir.children[name]; l.done || n.missing || n.mountPoint || n.lowerEntry() != nil {
 			l.page, l.local[name] = append(l.page, fuse.DirEntry{Name: name, Mode: fileType(n.attr.Mode)}), true
 		}
 	}
@@ -363,10 +362,7 @@ func (v *view) nextPage(l *listing) error {
 		return err
 	}
 	v.noteRead(l.dir)
-	p, mayLack := l.dir.path(), l.dir.missing
-	if l.dir.overlay != nil {
-		p, mayLack = l.dir.overlay.rest, true
-	}
+	p, mayLack := v.layers.Upper(l.dir.path()), l.dir.missing || l.dir.isLayered()
 	attrs, err := v.call.Host.ReadDir(p, l.after, pageSize)
 	if err != nil && !(mayLack && errors.Is(err, fs.ErrNotExist)) {
 		return err
@@ -374,7 +370,7 @@ func (v *view) nextPage(l *listing) error {
 	l.first, l.page, l.done = l.first+uint64(len(l.page)), l.page[:0], len(attrs) == 0
 	for _, a := range attrs {
 		l.after = a.Name
-		if !l.local[a.Name] && !v.isReserved(l.dir, a.Name) {
+		if !l.local[a.Name] && !v.layers.IsReserved(l.dir.path(), a.Name) {
 			l.page = append(l.page, fuse.DirEntry{Name: a.Name, Mode: fileType(a.Mode)})
 		}
 	}

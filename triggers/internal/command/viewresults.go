@@ -34,7 +34,7 @@ func (v *view) holdSources(n *node) error {
 
 	p := n.path()
 	sources := slices.DeleteFunc(slices.Clone(v.from), func(source string) bool { return !within(source, p) })
-	if n.read && !n.created && !v.inState(p) {
+	if n.read && !n.created && !v.layers.InState(p) {
 		sources = append(sources, p)
 	}
 	for _, source := range sources {
@@ -100,8 +100,8 @@ func (v *view) finish() {
 		}
 
 		v.lost(n, "change", v.applyPending(n))
-		v.lost(n, "mark", v.markSent(n))
-		isResult := (n.written || n.created) && n.path() != "" && !v.inState(n.path())
+		v.lost(n, "mark", v.guards.Finish(n.fileID(), n.place(), &n.attr))
+		isResult := (n.written || n.created) && n.path() != "" && !v.layers.InState(n.path())
 		if len(v.from) > 0 && isResult {
 			results = append(results, n)
 		}

@@ -17,11 +17,11 @@ const minSuggested = 100 * time.Millisecond
 // input.
 func (v *view) suggestWarm(j *sandboxinit.Job) string {
 	isScript := strings.HasPrefix(path.Base(j.File), "python") && terminal.ScriptIndex(j.Args) > 0
-	if v.typed == nil || v.typed.realHome == "" || v.typed.wantsWarm || !isScript || !v.origins.exposed {
+	if v.typed == nil || v.typed.realHome == "" || v.typed.wantsWarm || !isScript || v.guards.Exposed().IsZero() {
 		return ""
 	}
 
-	start, whole := v.origins.since.Sub(v.started), time.Since(v.started)
+	start, whole := v.guards.Exposed().Sub(v.started), time.Since(v.started)
 	if start < max(minSuggested, whole/2) {
 		return ""
 	}
