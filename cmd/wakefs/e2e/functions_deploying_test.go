@@ -135,7 +135,7 @@ func TestAdviceForCommandNamesFlags(t *testing.T) {
 	const try = " && wakefs function test f --file sample"
 	for _, tt := range []struct{ line, want string }{
 		{`--budget write=1KiB -- bash -c 'head -c 9999 /dev/zero >$0/big' {out} {file}`, "with --budget write=1MiB"},
-		{`-- bash -c 'cd ${0%/*} && mkdir ../done' {file}`, "with --read and a folder that contains it, or --write"},
+		{`-- bash -c 'cd ${0%/*} && mkdir ../done' {file}`, "with --write FOLDER"},
 		{`--needs {stem}.xml -- bash -c 'cat $0' {file}`, "(--needs {stem}.xml)"},
 	} {
 		if out := n.typed("wakefs function new f "+tt.line+try, tt.want); strings.Contains(out, "//wake:") {

@@ -3,6 +3,8 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -201,6 +203,38 @@ func TestNothingIsLostUnnoticed(t *testing.T) {
 		})
 		n.prints("cat "+name+"/a", "the original\n")
 		n.ok("function", "remove", name)
+	}
+}
+
+// Each file is a line for the script, which exits with 0 whatever becomes of that.
+func TestRefusalsFailTheCall(t *testing.T) {
+	n := startNode(t, allowRun(t, "bash")...)
+	for _, name := range []string{"ref/table", "rates/eur", "shop/in-old/a"} {
+		n.write(name, "x")
+	}
+	n.inTerminal("f", `echo 'eval "$(<"$1")"; true' >run.sh
+		wakefs function new f --in /shop/in --out /shop/out --read /ref -- bash run.sh {file} /usr/bin/env
+		wakefs function install ./f --yes`)
+
+	failures := map[string]string{
+		`mkdir /shop/done`:          `it writes "/shop/done"`,
+		`echo >>/ref/table`:         `it writes "/ref/table"`,
+		`mv "$1" /ref/moved`:        `it writes "/ref/moved"`,
+		`cat /rates/eur`:            "with --read /rates",
+		`cat /shop/in-old/a`:        "with --read /shop/in-old",
+		`ls /shop`:                  `it lists "/shop"`,
+		`ln -s "$1" /shop/out/last`: `it makes the symbolic link "/shop/out/last"`,
+	}
+	for i, line := range slices.Sorted(maps.Keys(failures)) {
+		n.write(fmt.Sprint("shop/in/", i), line)
+	}
+	n.write("shop/in/harmless", `mkdir /ref/__pycache__; cat /none; ls /; ln -s "$1" /shop/out/a || echo done >/shop/out/a`)
+	n.ok("function", "wait")
+
+	n.prints("cat shop/out/a", "done\n")
+	n.exits(exitOK, "dead", slices.Collect(maps.Values(failures))...)
+	if log := n.ok("function", "logs", "f"); strings.Contains(log, "may not read") {
+		t.Errorf("the log denies a file of the machine:\n%s", log)
 	}
 }
 

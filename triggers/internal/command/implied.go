@@ -21,6 +21,9 @@ type givens struct {
 func statGivens(host wake.Host, paths []string) (givens, error) {
 	g := givens{attrs: map[string]wake.Attr{}, users: map[uint32]string{}}
 	for _, p := range paths {
+		if !mayLook(host, p) { // the argument may be no path at all
+			continue
+		}
 		a, err := host.Stat(p, false)
 		if errors.Is(err, wake.ErrIO) {
 			return g, err

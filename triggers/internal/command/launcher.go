@@ -204,6 +204,7 @@ func (l *Launcher) choose(spec *Spec, call Call, wanted purpose) *sandbox {
 		TmpSize: call.Limits.Memory, Tasks: maxTasks(), Network: planNetwork(spec.Loopback, spec.TCP),
 	}
 	p.UID, p.UserNS = chooseUser()
+	p.PIDStart = sandboxinit.NextPIDStart()
 	return &sandbox{plan: p, purpose: wanted, born: time.Now()}
 }
 
@@ -215,6 +216,8 @@ func (p *Process) begin(l *Launcher, spec *Spec, call Call, t *typed) error {
 	}
 	p.relay = newRelay(call, p.fail)
 	p.view = newView(call, scope, spec, t, uint32(p.plan.UID), p.plan.Binds, p.fail)
+	p.hasDirs = make(chan struct{})
+	p.view.mayHoldLock = p.mayHoldLock
 
 	if p.init != nil {
 		p.conn.attach(p.view)

@@ -1,14 +1,11 @@
 package command
 
 import (
-	"errors"
 	"io/fs"
 	"os"
 	"path"
 	"slices"
 	"strings"
-
-	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // A program may overlook that a file is missing or that a write has failed, and exit with 0. So the
@@ -28,6 +25,7 @@ type misses struct {
 	refused  []string // paths outside its scope that it tried to write
 	readOnly []string // the function's own files that it tried to write
 	modules  []string // code that a sender may have chosen, and that it was not shown
+	links    []string // symbolic links that it was not allowed to make
 	atHome   []string // the labels of what it looked for in ~/.cache
 }
 
@@ -66,31 +64,6 @@ func (v *view) noteAbsent(dir *node, name string) {
 	if t := v.typed; t != nil && t.realHome != "" && dir.isLayered() && within(dir.path(), t.HomeDir+"/.cache") {
 		record(&v.misses.atHome, t.Label(dir.seenAs(name)))
 	}
-}
-
-// refuse records that the program may not write at a path outside its scope.
-func (v *view) refuse(p string) error {
-	if path.Dir(p) == aboveDir && v.typed.shownCurrent() != "" {
-		return v.abort(errAbove(path.Base(p), v.typed.CurrentPath))
-	}
-	v.noteHidden(p)
-	if withinAny(p, systemDirs) {
-		return fs.ErrPermission
-	}
-	if v.typed != nil && v.typed.IsRecorded() { // many scripts would go on
-		return v.abort(errWritesOutside(p))
-	}
-	record(&v.misses.refused, p)
-	return fs.ErrPermission
-}
-
-// noteReadOnly records a change to one of the function's own files that has failed with err, which
-// it returns.
-func (v *view) noteReadOnly(p string, err error) error {
-	if errors.Is(err, wake.ErrReadOnly) && within(p, wake.FilesDir) {
-		record(&v.misses.readOnly, p)
-	}
-	return err
 }
 
 // peeker is an optional interface of a wake.Host.

@@ -30,9 +30,10 @@ type Process struct {
 	cold         string // why a script cannot start warm in this sandbox
 	scratchLimit int64  // bytes
 
-	done   chan struct{}       // closed when no process or open file of the program is left
-	result sandboxinit.Message // valid after done
-	notes  []string            // of the view; valid after done
+	hasDirs chan struct{}       // closed when sandbox.dirs no longer changes
+	done    chan struct{}       // closed when no process or open file of the program is left
+	result  sandboxinit.Message // valid after done
+	notes   []string            // of the view; valid after done
 
 	mu    sync.Mutex // a leaf lock
 	usage Usage
@@ -125,6 +126,9 @@ func (p *Process) Notes() []string {
 	if note := p.view.suggestWarm(p.job); note != "" {
 		notes = append(notes, note)
 	}
+	if isTyped && p.result.LowPIDs != "" {
+		notes = append(notes, noteLowPIDs(p.result.LowPIDs))
+	}
 	if isTyped && p.result.Status != 0 && len(p.view.removed) > 0 {
 		notes = append(notes, noteTakenBack(p.view.removed))
 	}
@@ -179,7 +183,10 @@ func (p *Process) awaitResult() {
 	stop := make(chan struct{})
 	defer sampling.Wait()
 	defer close(stop)
+	settleDirs := sync.OnceFunc(func() { close(p.hasDirs) })
+	defer settleDirs()
 	sample := func() {
+		settleDirs()
 		s := &sampler{proc: p.dirs[0], tmp: p.dirs[1], cgroup: p.cgroup, limits: p.limits, earlier: p.cpu}
 		sampling.Go(func() { s.run(stop, p.publish) })
 		if p.scratch != nil {
@@ -220,6 +227,7 @@ func (p *Process) finishView() {
 	p.view.call.Lock.Lock()
 	p.view.finish()
 	d := p.view.differences()
+	_ = p.view.abort(p.view.checkWithheld(d))
 	p.notes = d.notes(p.view.typed != nil, p.result.Done && p.result.Status == 0 && !p.view.failed)
 	p.view.call.Lock.Unlock()
 

@@ -274,7 +274,7 @@ func TestAsOrdinaryUser(t *testing.T) {
 	if err := errors.Join(err, os.Chmod(dir, 0o755), os.Chmod(filepath.Dir(dir), 0o755)); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(bin, "act", "ordinary", "-test.run", "AsOrdinaryUser|SeesWhatIsNamed|OutOfReach|NoProcessIsLeft|Mapped|Network|Scratch|Kept|Warm")
+	cmd := exec.Command(bin, "act", "ordinary", "-test.run", "AsOrdinaryUser|AsOnAMachine|SeesWhatIsNamed|OutOfReach|NoProcessIsLeft|Mapped|Network|Scratch|Kept|Warm")
 	cmd.Dir, cmd.Env = dir, []string{"WAKEFS_ORDINARY_USER=1", "PATH=" + os.Getenv("PATH"), "GORACE=atexit_sleep_ms=0"}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
 	out, err := cmd.CombinedOutput()

@@ -74,7 +74,12 @@ func scopeOf(spec *Spec, binds []sandboxinit.Bind, call Call) (*scope, error) {
 		i := slices.IndexFunc(covering, func(dir string) bool { return within(p, dir) })
 		if i < 0 {
 			paths = append(paths, p)
-		} else if _, err := call.Host.Stat(p, false); err == nil && p != covering[i] {
+			continue
+		}
+		if !mayLook(call.Host, p) { // so it means the machine's file
+			continue
+		}
+		if _, err := call.Host.Stat(p, false); err == nil && p != covering[i] {
 			return nil, errorf(fs.ErrInvalid, "%q is hidden from programs, because their sandbox has its own %s; "+
 				"keep the file elsewhere, such as in c.TempDir(), or pass it through Stdin", p, covering[i])
 		}

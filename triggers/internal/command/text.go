@@ -42,6 +42,8 @@ func (d *differences) notes(isTyped, hasSucceeded bool) (notes []string) {
 	add(d.onMachine, "looked in %s, but sees only the system's folders of the machine; "+
 		"if it needs more, "+pathAdvice("PATH", isTyped))
 	add(d.refused, "was not allowed to write %s; "+toWrite)
+	add(d.links, "was not allowed to make the symbolic link %s, which leads out of its folder"+
+		choose(isTyped, "; if that is in its home, "+repeatNew+" --home temporary", ""))
 	add(d.readOnly, "could not change %s, because the function's own files are read-only; "+
 		"with Cmd.State it can write there, but not remove what //wake:files declares")
 	if hasSucceeded {
@@ -101,6 +103,25 @@ func errAbove(name, current string) error {
 
 func errWritesOutside(p string) error {
 	return permanentf("it writes %q, which is outside its folders; if that is a path in wakefs, %s --write FOLDER", p, repeatNew)
+}
+
+func errHidden(p string) error {
+	return permanentf("it looks for %q, which is in wakefs but outside its folders; %s --read %s, or --write if it changes that",
+		p, repeatNew, flagValue(p))
+}
+
+func errUnlisted(dir string) error {
+	return permanentf("it lists %q, of which it sees only its own folders; %s --read %s", dir, repeatNew, flagValue(dir))
+}
+
+func errLink(p string) error {
+	return permanentf("it makes the symbolic link %q to an absolute path or through .., which programs may not; "+
+		"let it make a copy, a hard link, or a link within that folder", p)
+}
+
+func noteLowPIDs(why string) string {
+	return fmt.Sprintf("has the same process IDs as in other calls, because this node cannot set them (%s); "+
+		"make names with mktemp, and not with $$", why)
 }
 
 // noteTakenBack is for a command line that has moved files, and then failed.

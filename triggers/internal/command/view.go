@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"slices"
@@ -21,12 +22,13 @@ import (
 // everything for good, write back lazily and keep locks to itself; see claimer.
 type view struct {
 	fuse.RawFileSystem
-	call    Call // without a Host, the view has nothing but the sandbox's mount points
-	scope   *scope
-	from    []string   // see wake.Cmd.From
-	owner   fuse.Owner // of every file, as the program sees it; the Host checks the real permissions
-	fail    func(error)
-	started time.Time
+	call        Call // without a Host, the view has nothing but the sandbox's mount points
+	scope       *scope
+	from        []string   // see wake.Cmd.From
+	owner       fuse.Owner // of every file, for the program; the Host checks the real permissions
+	fail        func(error)
+	mayHoldLock func(pid uint32) bool
+	started     time.Time
 
 	nodes     []*node // see node; the ops budget bounds their number
 	ids       nodeIDs
@@ -46,6 +48,7 @@ type view struct {
 	nodePaths []string        // see linkNodePath
 	held      map[string]bool // the sources that the Host remembers; see holdSources
 	concealed map[string]bool // implied paths that it must not see; true if it may replace one
+	usedMount bool            // it has followed the terminal's mount point
 	failed    bool            // every further change is refused
 }
 
@@ -63,19 +66,21 @@ type node struct {
 	missing    bool   // a directory on the way that the Host may not have yet
 	mountPoint bool   // it belongs to the sandbox, not to the Host
 	target     string // of a symbolic link that belongs to the sandbox
+	special    uint32 // the type bits of such a socket or pipe, or 0
 
 	standsFor string // the path of the current folder, if it is that; see aboveDir
 	inResults bool   // the program has reached it through overlay.ResultsDir
 
-	file    wake.HostFile // shared by all descriptors
-	flag    wake.OpenFlag
-	opens   int
-	again   bool        // the program has opened it after writing it; see park
-	created bool        // by this program; not set for a directory on the way
-	read    bool        // the program has read its content
-	head    string      // the digest of its beginning, if the program has read that
-	written bool        // its content has changed
-	pending wake.Change // applied at the last close, since a file made read-only may still be written
+	file        wake.HostFile // shared by all descriptors
+	flag        wake.OpenFlag
+	opens       int
+	again       bool        // the program has opened it after writing it; see park
+	created     bool        // by this program; not set for a directory on the way
+	read        bool        // the program has read its content
+	head        string      // the digest of its beginning, if the program has read that
+	written     bool        // its content has changed
+	newAppender bool        // see takeTurnIfLocked
+	pending     wake.Change // applied at the last close, since a read-only file may still be written
 }
 
 // entry is a name in a directory.
@@ -246,7 +251,8 @@ func (v *view) findInHost(dir *node, name string) (*node, error) {
 	namers := v.scope.namers(dir.path(), name)
 	program := p == v.scope.program
 	visible := dir.visible || len(namers) > 0 || program || p == wake.WorkDir
-	if p == "" || !visible && !v.scope.leadsOn(p) {
+	isFencedOut := v.isStrict() && !dir.visible && !mayLook(v.call.Host, p)
+	if p == "" || isFencedOut || (!visible && !v.scope.leadsOn(p)) {
 		n, err := v.findAlias(dir, name)
 		if n == nil {
 			v.noteHidden(p)
@@ -356,6 +362,8 @@ func fileType(mode fs.FileMode) uint32 {
 	return unix.S_IFREG
 }
 
+func (n *node) fileType() uint32 { return cmp.Or(n.special, fileType(n.attr.Mode)) }
+
 // cacheTimeout is longer than any wall budget.
 const cacheTimeout = 30 * 24 * time.Hour
 
@@ -363,7 +371,7 @@ func (v *view) fillAttr(n *node, out *fuse.Attr) {
 	a := &n.attr
 	*out = fuse.Attr{
 		Ino: n.id, Size: uint64(a.Size), Blocks: uint64(a.Size+511) / 512, Blksize: 128 << 10,
-		Mode: fileType(a.Mode) | uint32(a.Mode.Perm()), Nlink: max(a.Nlink, uint32(n.links())), Owner: v.owner,
+		Mode: n.fileType() | uint32(a.Mode.Perm()), Nlink: max(a.Nlink, uint32(n.links())), Owner: v.owner,
 	}
 	if a.Mode.IsDir() && out.Nlink > 0 {
 		out.Nlink = 1 // the number of subdirectories is unknown

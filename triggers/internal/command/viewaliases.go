@@ -11,7 +11,7 @@ import (
 
 // Scripts and their settings also name files by the paths that these had in the terminal, such as
 // /home/ada/archive. Where the file system has nothing for the program at such a path, it is a
-// symbolic link into the current folder or the home folder.
+// symbolic link into the current folder or the home folder. A mount of wakefs leads to the root.
 //
 // They name ../etc too, which must not be the sandbox's /etc. So the program has its current folder
 // in aboveDir, under the name that it had in the terminal.
@@ -65,36 +65,55 @@ func (v *view) addWay(dir *node, name string) *node {
 	return n
 }
 
+// lockDirs lead to /tmp. The transaction does the work of a lock between calls.
+var lockDirs = []string{"/var/lock", "/run/lock"}
+
+// An alias is a path of the terminal, and where the program has that directory.
+type alias struct{ path, target string }
+
+func (t *typed) aliases() (list []alias) {
+	for _, dir := range t.Mounts {
+		list = append(list, alias{dir, "/"})
+	}
+	for _, dir := range lockDirs {
+		list = append(list, alias{dir, "/tmp"})
+	}
+	return append(list, alias{t.CurrentPath, t.CurrentDir}, alias{t.HomePath, t.HomeDir})
+}
+
 // findAlias returns a node for a name outside the scope that is, or leads to, such a link, or nil.
 func (v *view) findAlias(dir *node, name string) (*node, error) {
 	t := v.typed
-	if t == nil || !t.IsRecorded() || dir.path() == "" {
+	if t == nil || dir.path() == "" {
 		return nil, nil
 	}
 
 	p := dir.below(name)
-	folders := [][2]string{{t.CurrentPath, t.CurrentDir}, {t.HomePath, t.HomeDir}}
+	folders := t.aliases()
 	for _, folder := range folders {
-		if p == folder[0] {
-			return v.addLink(dir, name, folder[1]), nil
+		if p == folder.path {
+			return v.addLink(dir, name, folder.target), nil
 		}
 	}
 
 	// The folder itself may be on the way to something else.
 	for _, folder := range folders {
-		if dir.path() != folder[0] {
+		if dir.path() != folder.path {
 			continue
 		}
-		lower, err := v.layers.ListLower(folder[1])
+		if folder.target == "/" { // as for a mount at /data, with a folder /data/data
+			return v.addLink(dir, name, "/"+name), nil
+		}
+		lower, err := v.layers.ListLower(folder.target)
 		if err != nil {
 			return nil, err
 		}
 		if lower[name] != nil {
-			return v.addLink(dir, name, path.Join(folder[1], name)), nil
+			return v.addLink(dir, name, path.Join(folder.target, name)), nil
 		}
 	}
 
-	if strings.HasPrefix(t.CurrentPath, p+"/") || strings.HasPrefix(t.HomePath, p+"/") {
+	if slices.ContainsFunc(folders, func(a alias) bool { return strings.HasPrefix(a.path, p+"/") }) {
 		return v.addWay(dir, name), nil
 	}
 	return nil, nil

@@ -35,7 +35,7 @@ func (v *view) Create(_ <-chan struct{}, in *fuse.CreateIn, name string, out *fu
 	defer restore()
 	f, a, err := v.call.Host.Open(p, readWrite|wake.OpenCreate|wake.OpenExcl, perm|0o600)
 	if err != nil {
-		return v.status(v.noteReadOnly(p, err))
+		return v.status(v.noteDenied(err, p))
 	}
 	n := v.add(dir, name, a)
 	n.visible, n.created, n.written, n.opens = true, true, true, 1
@@ -84,15 +84,19 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 		flag = readWrite
 	}
 	if v.onlyAppends(n, in.Flags) {
-		flag = wake.OpenWrite
+		flag, n.newAppender = wake.OpenWrite, true
 	}
 	if n.flag&flag != flag {
 		err := v.reopen(n, flag|n.flag)
 		if errors.Is(err, fs.ErrPermission) && in.Flags&unix.O_ACCMODE == unix.O_WRONLY {
 			err = v.reopen(n, wake.OpenWrite) // it may write the file, but not read it
 		}
+		// SQLite first tries to open for writing what it only reads.
+		if in.Flags&unix.O_ACCMODE == unix.O_WRONLY || errors.Is(err, wake.ErrReadOnly) {
+			err = v.noteDenied(err, n.path())
+		}
 		if err != nil {
-			return v.status(v.noteReadOnly(n.path(), err))
+			return v.status(err)
 		}
 	}
 	v.unpark(n)
@@ -104,18 +108,6 @@ func (v *view) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.
 		out.OpenFlags = fuse.FOPEN_DIRECT_IO
 	}
 	return fuse.OK
-}
-
-// appender is an optional interface of a wake.Host.
-type appender interface {
-	// Appends reports whether calls can share a file, as long as they open it only for writing.
-	Appends(path string) bool
-}
-
-func (v *view) onlyAppends(n *node, flags uint32) bool {
-	host, ok := v.call.Host.(appender)
-	isAppend := flags&(unix.O_ACCMODE|unix.O_APPEND) == unix.O_WRONLY|unix.O_APPEND
-	return ok && isAppend && !n.created && host.Appends(n.path())
 }
 
 // openToExecute is the kernel's FMODE_EXEC, which it passes among the flags of an open.
@@ -230,6 +222,7 @@ func (v *view) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, 
 	if n.flag&wake.OpenWrite == 0 {
 		v.lost(n, "write", fs.ErrClosed)
 	}
+	v.lost(n, "lock", v.takeTurnIfLocked(n, in.Pid))
 	if v.failed || v.abort(v.call.Meter.CountWrite(len(data))) != nil {
 		return 0, fuse.EIO
 	}
@@ -259,12 +252,17 @@ func (v *view) FsyncDir(<-chan struct{}, *fuse.FsyncIn) fuse.Status { return fus
 // SetAttr ignores owners and access times, and sets no setuid, setgid or sticky bit.
 func (v *view) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
 	n := v.node(in.NodeId)
+	if n.special != 0 { // no other user can reach it
+		v.fillAttr(n, &out.Attr)
+		return fuse.OK
+	}
+
 	err := n.mayChange()
 	if err == nil && changesFile(n, in) {
 		err = v.copyUp(n)
 	}
 	if err == nil && n.attr.Mode&fs.ModeSymlink == 0 { // the Host would follow a link
-		err = v.change(n, in)
+		err = v.noteDenied(v.change(n, in), n.path())
 	}
 	out.SetTimeout(cacheTimeout)
 	v.fillAttr(n, &out.Attr)

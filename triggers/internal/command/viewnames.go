@@ -44,7 +44,7 @@ func (v *view) mayName(dir *node, name string) (string, error) {
 		return "", wake.ErrReadOnly
 	case v.layers.IsReserved(dir.path(), name):
 		return "", fs.ErrPermission
-	case !dir.visible && !v.scope.parents[dir.path()]:
+	case !dir.visible && !v.scope.parents[dir.path()], v.isStrict() && !mayLook(v.call.Host, p):
 		return "", v.refuse(p)
 	}
 	if err := v.countOp(); err != nil {
@@ -102,7 +102,7 @@ func (v *view) mkdirImplied(p string) error {
 func (v *view) newName(dir uint64, name string, out *fuse.EntryOut, create func(p string) error) fuse.Status {
 	p, err := v.mayName(v.node(dir), name)
 	if err == nil {
-		err = v.noteReadOnly(p, create(p))
+		err = v.noteDenied(create(p), p)
 	}
 	if err != nil {
 		return v.status(err)
@@ -131,6 +131,7 @@ func (v *view) Mkdir(_ <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse
 // owner, so functions would follow them anywhere.
 func (v *view) Symlink(_ <-chan struct{}, h *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
 	if !v.node(h.NodeId).visible || path.IsAbs(target) || slices.Contains(strings.Split(target, "/"), "..") {
+		record(&v.misses.links, v.node(h.NodeId).below(name))
 		return fuse.EPERM
 	}
 	return v.newName(h.NodeId, name, out, func(p string) error { return v.call.Host.Symlink(target, p) })
@@ -164,6 +165,7 @@ func crossesWork(a, b string) bool { return within(a, wake.WorkDir) != within(b,
 func (v *view) Readlink(_ <-chan struct{}, h *fuse.InHeader) ([]byte, fuse.Status) {
 	n := v.node(h.NodeId)
 	if n.mountPoint {
+		v.usedMount = v.usedMount || n.target == "/"
 		return []byte(n.target), fuse.OK
 	}
 	if n.path() == "" {
@@ -207,6 +209,11 @@ func (v *view) mayRemove(dir *node, name string) (*node, error) {
 
 func (v *view) Unlink(_ <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
 	dir := v.node(h.NodeId)
+	if n := dir.children[name]; n != nil && n.special != 0 {
+		dir.remove(name)
+		return fuse.OK
+	}
+
 	n, err := v.mayRemove(dir, name)
 	switch {
 	case err != nil:
@@ -215,7 +222,7 @@ func (v *view) Unlink(_ <-chan struct{}, h *fuse.InHeader, name string) fuse.Sta
 			err = v.layers.RemoveLowerDir(dir.path(), name)
 		}
 	default:
-		err = v.noteReadOnly(dir.below(name), v.call.Host.Remove(dir.below(name)))
+		err = v.noteDenied(v.call.Host.Remove(dir.below(name)), dir.below(name))
 	}
 	if err != nil {
 		return v.status(err)
@@ -268,7 +275,7 @@ func (v *view) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newName str
 		err = v.holdSources(to.children[newName])
 	}
 	if err == nil {
-		err = v.noteReadOnly(p, v.call.Host.Rename(from.below(oldName), p))
+		err = v.noteDenied(v.call.Host.Rename(from.below(oldName), p), p, from.below(oldName))
 	}
 	if err != nil {
 		return v.status(err)
@@ -352,7 +359,7 @@ func (v *view) rewind(l *listing) {
 	l.page = []fuse.DirEntry{{Name: ".", Mode: unix.S_IFDIR}, {Name: "..", Mode: unix.S_IFDIR}}
 	for _, name := range slices.Sorted(maps.Keys(dir.children)) {
 		if n := dir.children[name]; l.done || n.missing || n.mountPoint || n.lowerEntry() != nil {
-			l.page, l.local[name] = append(l.page, fuse.DirEntry{Name: name, Mode: fileType(n.attr.Mode)}), true
+			l.page, l.local[name] = append(l.page, fuse.DirEntry{Name: name, Mode: n.fileType()}), true
 		}
 	}
 }

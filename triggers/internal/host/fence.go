@@ -9,6 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // An access is what an operation does with the file at a path.
@@ -49,6 +50,20 @@ func (h *Host) Confine(spec *script.Spec) {
 			return scripts, err
 		},
 	}
+}
+
+// MayLook reports whether the confinement lets the function look a path up. It records no refusal.
+func (h *Host) MayLook(p string) bool { return h.wouldAdmit(p, look) }
+
+// MayChange is like MayLook, for a change.
+func (h *Host) MayChange(p string) bool { return h.wouldAdmit(p, change) }
+
+func (h *Host) wouldAdmit(p string, what access) bool {
+	if h.paths.fence == nil || h.own.has(p) || script.Within(p, wake.WorkDir) {
+		return true
+	}
+	scratch := *h.paths.fence
+	return fs.KindOf(scratch.admit(p, what)) != fs.KindAccess
 }
 
 // scriptPaths returns fs.ScriptDir and, if that is a symbolic link, the other links on the way and

@@ -47,6 +47,7 @@ func init() {
 type runner struct {
 	plan     Plan
 	landlock bool
+	lowPIDs  string   // see Message
 	pristine *residue // nil if it cannot be read
 	warm     warmStart
 }
@@ -62,7 +63,7 @@ func (r *runner) build() (err error) {
 	if err := decodeFile(fdPlan, &r.plan); err != nil {
 		return fmt.Errorf("read the plan: %w", err)
 	}
-	if err := buildRoot(&r.plan); err != nil {
+	if r.lowPIDs, err = buildRoot(&r.plan); err != nil {
 		return err
 	}
 	if err := r.plan.Network.build(); err != nil {
@@ -92,7 +93,7 @@ func (r *runner) serve() bool {
 		return r.scrub() && Message{Clean: true, CPU: r.cpu()}.send() == nil
 	}
 
-	result := Message{Done: true, Landlock: r.landlock}
+	result := Message{Done: true, Landlock: r.landlock, LowPIDs: r.lowPIDs}
 	result.fail(r.run(fds[0], fds[1:], &result))
 	result.CPU = r.cpu()
 	return result.send() == nil

@@ -32,6 +32,7 @@ type Plan struct {
 	Scratch    string // the machine's directory for /tmp; empty to keep that in memory
 	ExecView   bool   // files of the view can be executed, as far as it allows
 	Network    Network
+	PIDStart   PIDStart
 }
 
 // A Job is one program for an init process. The node sends it as four descriptors: a file with the
@@ -52,6 +53,7 @@ type Message struct {
 
 	Done     bool               `json:",omitempty"`
 	Landlock bool               `json:",omitempty"` // it was in force
+	LowPIDs  string             `json:",omitempty"` // why Plan.PIDStart is not in force
 	Status   syscall.WaitStatus `json:",omitempty"`
 	Error    string             `json:",omitempty"` // why the program did not start
 	Errno    syscall.Errno      `json:",omitempty"` // the cause of Error

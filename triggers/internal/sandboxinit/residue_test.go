@@ -21,7 +21,7 @@ var considered = map[string]string{
 		clock_gettime clock_getres clock_nanosleep nanosleep gettimeofday times getitimer ppoll pselect6 getsockname getpeername
 		getsockopt sched_yield sched_getaffinity sched_getparam sched_getscheduler sched_get_priority_max
 		sched_get_priority_min getpriority getcpu getrlimit getrusage sysinfo uname getrandom sched_getattr
-		sched_rr_get_interval ioprio_get stat lstat access getdents readlink getpgrp pause time poll select capset`,
+		sched_rr_get_interval ioprio_get stat lstat access getdents readlink getpgrp pause time poll select capset ioprio_set`,
 
 	"Only /tmp and the view can be changed. The residue has /tmp, and the view is replaced.": `write writev pwrite64 pwritev
 		pwritev2 openat mkdirat unlinkat renameat renameat2 linkat symlinkat mknodat fchmod fchmodat fchmodat2 fchown fchownat

@@ -55,8 +55,9 @@ type rootBuilder struct {
 	trees map[string]int // detached copies of the machine's mounts, by path
 }
 
-// buildRoot replaces the root directory of the init process with that of the sandbox.
-func buildRoot(p *Plan) error {
+// buildRoot replaces the root directory of the init process with that of the sandbox. For lowPIDs,
+// see Message.
+func buildRoot(p *Plan) (lowPIDs string, err error) {
 	b := rootBuilder{trees: map[string]int{}}
 	unix.Umask(0o022)
 	b.do("make the mounts private", func() error { return unix.Mount("", "/", "", unix.MS_PRIVATE|unix.MS_REC, "") })
@@ -75,7 +76,14 @@ func buildRoot(p *Plan) error {
 		b.detachWith(p.Scratch, "/tmp", unix.MOUNT_ATTR_NODEV)
 	}
 	b.do("mount FUSE", func() error { return mountView(p.ExecView) })
-	b.mount("/proc", "proc", unix.MS_NOEXEC|unix.MS_RDONLY, "")
+	b.mount("/proc", "proc", unix.MS_NOEXEC, "")
+	b.do("choose the process IDs", func() error {
+		if err := p.PIDStart.apply(newRoot + "/proc"); err != nil { // not every kernel has the file
+			lowPIDs = err.Error()
+		}
+		return nil
+	})
+	b.mount("/proc", "", unix.MS_REMOUNT|unix.MS_RDONLY|unix.MS_NOEXEC, "")
 	b.mount("/dev", "tmpfs", unix.MS_NOEXEC, "size=1m,mode=755")
 	b.mountTmp(p)
 	b.mount("/etc", "tmpfs", unix.MS_NOEXEC, "size=1m,mode=755")
@@ -123,7 +131,7 @@ func buildRoot(p *Plan) error {
 		defer unix.Close(tmp)
 		return Message{}.send(proc, tmp)
 	})
-	return b.err
+	return lowPIDs, b.err
 }
 
 // mountTmp mounts /tmp and /dev/shm. They are the same memory, unless there is scratch space.

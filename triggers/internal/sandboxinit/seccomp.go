@@ -10,9 +10,9 @@ import (
 )
 
 // allowedCalls lists the system calls of ordinary programs. No other reaches the kernel. Except for
-// privilegedCalls and capset, they fail with ENOSYS, as on an older kernel, for which libraries
-// have a fallback. That covers io_uring, splice, and memory that no process accounts for (memfd and
-// System V).
+// privilegedCalls, capset and ioprio_set, they fail with ENOSYS, as on an older kernel, for which
+// libraries have a fallback. That covers io_uring, splice, and memory that no process accounts for
+// (memfd and System V).
 var allowedCalls = []uint32{
 	// files
 	unix.SYS_READ, unix.SYS_WRITE, unix.SYS_READV, unix.SYS_WRITEV, unix.SYS_PREAD64, unix.SYS_PWRITE64,
@@ -121,6 +121,8 @@ func filter(tcp bool) []bpf.Instruction {
 	}
 	// Chromium aborts if it cannot drop its capabilities. It has none, so the call need do nothing.
 	answer(unix.SYS_CAPSET, 0)
+	// ionice gives up likewise. The node does the I/O of a program, so its priority means nothing.
+	answer(unix.SYS_IOPRIO_SET, 0)
 	allowIf(unix.SYS_CLONE, bpf.JumpBitsNotSet, namespaceFlags, unix.EPERM)
 	allowIf(unix.SYS_SOCKET, bpf.JumpEqual, unix.AF_UNIX, unix.EAFNOSUPPORT)
 	allowIf(unix.SYS_SOCKETPAIR, bpf.JumpEqual, unix.AF_UNIX, unix.EAFNOSUPPORT)

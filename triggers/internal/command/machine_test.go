@@ -1,0 +1,79 @@
+package command
+
+import (
+	"io/fs"
+	"testing"
+
+	"github.com/wakefs/wakefs/triggers/wake"
+)
+
+// commandLine is shell for a script with the record of a terminal.
+func (w *world) commandLine(record, script string, args ...string) Spec {
+	w.Write(wake.FilesDir+"/record", record)
+	spec := shell(script, args...)
+	spec.Dir, spec.State, spec.Terminal = wake.FilesDir, "/state", &wake.Terminal{Record: "record"}
+	return spec
+}
+
+func TestProcessIDsDifferAsOnAMachine(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, nil)
+	seen := map[string]bool{}
+	for range 8 {
+		seen[w.ok(shell("echo $$"))] = true
+	}
+	if len(seen) != 8 {
+		t.Errorf("8 sandboxes have had the IDs %v", seen)
+	}
+	w.refused(shell("echo x >/proc/self/comm"))
+}
+
+func TestHabitsWorkAsOnAMachine(t *testing.T) {
+	t.Parallel()
+	const record = `at "~/" "/home/ada"` + "\n" + `mount "/mnt/files"` + "\n" + `link "~/mnt" "/"`
+	for _, script := range []string{
+		"exec 9>/var/lock/a; flock -n 9; flock -n /run/lock/a true || cat /in/a",
+		"ionice -c3 cat /in/a",
+		"cat /mnt/files/in/a",
+		"cat /home/ada/mnt/in/a",
+		"mkfifo -m 600 ~/p; cat /in/a >~/p & cat ~/p; wait; rm ~/p; ls ~/p 2>&- || true",
+		`perl -MIO::Socket::UNIX -e '$s = IO::Socket::UNIX->new(Local => "s", Listen => 1);
+			IO::Socket::UNIX->new(Peer => "s")->print("text"); print $s->accept->getline'`,
+	} {
+		w := newWorld(t, map[string]string{"/in/a": "text"})
+		if got := w.ok(w.commandLine(record, script, "/in")); got != "text" {
+			t.Errorf("%s\nprints %q", script, got)
+		}
+	}
+}
+
+// sharingHost lets calls share every file, and notes whether one was opened for reading.
+type sharingHost struct {
+	wake.Host
+	takesTurn bool
+}
+
+func (*sharingHost) Appends(string) bool { return true }
+
+func (h *sharingHost) Open(p string, flag wake.OpenFlag, perm fs.FileMode) (wake.HostFile, wake.Attr, error) {
+	h.takesTurn = h.takesTurn || flag&wake.OpenRead != 0
+	return h.Host.Open(p, flag, perm)
+}
+
+func TestLockedAppendTakesItsTurnAsOnAMachine(t *testing.T) {
+	t.Parallel()
+	for script, want := range map[string]bool{
+		"echo b >>$1":                         false,
+		"exec 9>>$1; flock 9; echo b >&9":     true,
+		"flock /tmp/lock sh -c 'echo b' >>$1": true,
+	} {
+		w := newWorld(t, map[string]string{"/out/all": "a\n"})
+		host := &sharingHost{Host: w.Host}
+		w.call.Host = host
+		w.ok(shell(script, "/out/all"))
+
+		if got := w.Files()["/out/all"]; got != "a\nb\n" || host.takesTurn != want {
+			t.Errorf("%s: the file has %q; takes its turn: %v", script, got, host.takesTurn)
+		}
+	}
+}
