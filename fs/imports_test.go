@@ -162,7 +162,7 @@ var allowed = map[string]string{
 	"triggers/internal/buildfile":   "triggers/script triggers/worker",
 	"triggers/internal/buildstore":  "fs fs/client triggers/script ./buildfile",
 	"triggers/build":                "triggers triggers/internal/buildfile ./script",
-	"triggers/install":              "fs fs/acl fs/client triggers triggers/internal/host ./layout ./script ./wake",
+	"triggers/install":              "fs fs/acl fs/client triggers triggers/internal/host triggers/internal/overlay ./layout ./script ./wake",
 	"triggers/wake":                 "triggers/wake triggers/wake/internal/...",
 	"triggers/wake/internal":        "",
 	"triggers/wake/wakemail":        "triggers/wake",

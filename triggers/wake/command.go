@@ -98,7 +98,8 @@ type Cmd struct {
 	Results string
 	// State is a folder that keeps what the program writes beside the function's own files, where
 	// it finds that again in later calls. The folder is created with its first file. It must belong
-	// to the function's user, and have mode 0700. Without it, [FilesDir] is read-only.
+	// to the function's user, and have mode 0700. Without it, [FilesDir] is read-only. An own
+	// file whose content the program has changed stays so in later versions.
 	State string
 	// Terminal is set by [Context.RunJob].
 	Terminal *Terminal

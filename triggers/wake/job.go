@@ -30,6 +30,10 @@ type Job struct {
 	Record  string   // see Terminal.Record
 	Warm    bool     // see Terminal.Warm
 
+	// RecordFormat is 2 if the Record has lines that the first format lacks. A node that cannot
+	// read them lacks this field too, and so refuses the function instead of failing its calls.
+	RecordFormat int
+
 	// Stdout is the file that gets what the program prints. Without it, that goes to the log.
 	Stdout string
 	// Printed is an ending. If it is set, Stdout is {out}/{name} with it, and is not kept if empty.

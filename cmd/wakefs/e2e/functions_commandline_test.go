@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"os"
-	"strings"
 	"testing"
 
 	"github.com/wakefs/wakefs/fs/testkit"
@@ -56,16 +55,12 @@ func TestCommandWithFurtherFolders(t *testing.T) {
 	n := startNode(t, allowRun(t, "bash")...)
 	n.write("ref/head", "head\n")
 	t.Log(n.shell()(`echo 'cat /ref/head "$1" >/deep/archive/joined' >join.sh &&
-		wakefs function new join --in /in --read /ref --write /deep/archive -- bash join.sh {file} &&
+		wakefs function new join --in mnt/in --read $PWD/mnt/ref --write /deep/archive -- bash join.sh {file} &&
 		cp -r join mnt/triggers/ && wakefs function wait`))
 
 	n.write("in/a", "body\n")
 	n.ok("function", "wait")
 	n.prints("cat deep/archive/joined", "head\nbody\n")
-
-	if out := n.shell()("wakefs function new host --read $PWD/mnt/ref -- cat {file}"); !strings.Contains(out, "write /ref,") {
-		t.Errorf("with a path of the host, it prints:\n%s", out)
-	}
 }
 
 // Two functions have a venv each, and only one of two nodes may use them.

@@ -118,14 +118,43 @@ func TestInstallAndAllow(t *testing.T) {
 	n.write("in/d.txt", "d")
 	n.expect("out/d.out", "d")
 
-	// A copied function is replaced only by the command that the refusal names.
+	// A copied function that was edited is replaced only by the command that the refusal names.
 	n.typed(`wakefs function new copied --in /in -- cp {file} {out} && cp -r copied mnt/triggers/ &&
+		sed -i '1i // edited' mnt/triggers/copied/copied.go &&
 		wakefs function allow copied --yes`, "4 matching files are there already")
 	n.typed(`wakefs function new copied --in /in -- cat {file} &&
 		eval "$(wakefs function install ./copied --allow --yes 2>&1 | tail -n 1) --yes"`, "is live")
 
 	n.script("mkdir mnt/many && cd mnt/many && seq 1001 | xargs touch")
 	n.typed("wakefs function install ./copied --name many --set In=/many --yes", "More than 1000 matching files")
+}
+
+// A script is edited, tried in the terminal, and deployed again with one command.
+func TestSecondDayOfAScript(t *testing.T) {
+	n := startNode(t, allowRun(t, "bash")...)
+	out := n.inTerminal("f", `echo 100 >~/.number; echo 'n=$(($(<~/.number) + 1)); echo $n >~/.number; echo old $n' >run.sh
+		wakefs function new f --in /in --out /out --stdout {name} -- bash run.sh {file}
+		cp -r f $top/mnt/triggers/; wakefs function wait; mkdir $top/mnt/in
+		for x in a b; do touch $top/mnt/in/$x; wakefs function wait; done
+
+		sed -i s/old/new/ run.sh; bash run.sh
+		if PYTHONPATH=/other wakefs function install ./f --yes 2>&1; then false; fi
+		cd; wakefs function install ./job/f --yes 2>&1; touch $top/mnt/in/c; wakefs function wait
+		cp .number $top/mnt/state/f/.home/; touch $top/mnt/in/d; wakefs function wait
+
+		echo '# by hand' >>$top/mnt/triggers/f/run.sh; wakefs function wait
+		if wakefs function upgrade f --dry-run 2>&1; then false; fi
+		sed -i s/new/third/ job/run.sh; wakefs function test job/f --file .number`)
+
+	n.prints("cat out/*", "old 101\nold 102\nnew 103\nnew 102\n")
+	for _, want := range []string{
+		"has an old copy of run.sh", "brought f up to date with run.sh", "calls have changed /state/f/.home/.number, so it is kept",
+		"-# by hand", "third 102",
+	} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no %q in:\n%s", want, out)
+		}
+	}
 }
 
 func TestAdviceForCommandNamesFlags(t *testing.T) {

@@ -29,6 +29,8 @@ type (
 		Diff string `json:"diff,omitempty"` // from the live version, for a dry run
 		// Needs lists what the cluster lacks for the function's calls to succeed.
 		Needs []string `json:"needs,omitempty"`
+		// Warnings are those of install.Installer.Warnings.
+		Warnings []string `json:"warnings,omitempty"`
 		// Stranded counts the waiting events, of the first 10,000, whose files it does not select
 		// or may not read.
 		Stranded int `json:"stranded,omitempty"`

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/terminal"
@@ -24,6 +25,32 @@ func OriginXattr(name string) string { return "user.wakefs.origin." + Digest([]b
 
 // Digest identifies a content. Stored states have its results.
 func Digest(b []byte) string { return fmt.Sprintf("%.12x", sha256.Sum256(b)) }
+
+// Originals returns the contents that the files of a version give the lower layer, by the paths
+// that their copies have below the state directory.
+func Originals(files map[string]string) map[string]string {
+	originals := maps.Clone(files)
+	for name, text := range files {
+		if path.Ext(name) != ".terminal" {
+			continue
+		}
+		record, err := terminal.Parse(text)
+		if err != nil { // it is some other file
+			continue
+		}
+
+		for _, e := range record.Entries {
+			below := e.Path[len(terminal.Current):]
+			if strings.HasPrefix(e.Path, terminal.Home) && record.Home != terminal.Same {
+				below = path.Join(HomeDir[1:], below)
+			}
+			if e.Kind == terminal.Copy || e.Kind == terminal.Program {
+				originals[below] = e.Data
+			}
+		}
+	}
+	return originals
+}
 
 // preferUpper makes a name of the lower layer stand for that name in the upper one, if a call has
 // changed or removed it.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/source"
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/wrap"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
@@ -76,7 +78,10 @@ Tests and other scripts are not copied. A function whose script is missing retur
 and waiting events. Without access to the node, give --into a folder of yours in triggers.
 
 With --allow, this also upgrades a function that was installed from the same source. As at first,
-your consent then covers all rights in the review.`,
+your consent then covers all rights in the review.
+
+The folder of a command, from "function new", is first brought up to date with its script. It also
+replaces such a function that was copied into triggers, unless that was edited there.`,
 		Example: `  wakefs function install csv2json --name tables
   wakefs function install ./convert --allow
   wakefs function install https://example.com/orders.git --ref v1.2.0 --owner ada --set In=/shop`,
@@ -183,7 +188,7 @@ func (o *installation) run(cmd *cobra.Command) (err error) {
 	q.DryRun = true
 	plan, err := send()
 	if err != nil {
-		return err
+		return o.withDiscarded(err, send)
 	}
 	if plan.Same {
 		fmt.Fprintf(out, "%s is up to date: %s\n", q.Name, originText(plan.Lock))
@@ -205,27 +210,56 @@ func (o *installation) run(cmd *cobra.Command) (err error) {
 	}
 	if o.into != "" {
 		fmt.Fprintf(out, "%s: written to %s\n", q.Name, readable(o.into))
+		if wrap.HasPrivate(q.Files) {
+			return wrap.IgnorePrivate(filepath.Join(o.into, filepath.Dir(install.ScriptPath(q.Name))))
+		}
 		return nil
 	}
 	printLive(out, plan)
 	return o.finish(cmd, plan)
 }
 
+// withDiscarded adds to a refusal what --force would replace, if that would overcome it.
+// send must make a dry run.
+func (o *installation) withDiscarded(refusal error, send func() (*admin.Installed, error)) error {
+	if o.request.Action != install.Upgrade || o.request.Force {
+		return refusal
+	}
+	o.request.Force = true
+	plan, err := send()
+	if err != nil || plan.Diff == "" {
+		return refusal
+	}
+
+	if o.dryRun {
+		return fmt.Errorf("%w\nWith --force it would change:\n%s", refusal, strings.TrimSuffix(plan.Diff, "\n"))
+	}
+	return fmt.Errorf("%w\n--dry-run shows the differences", refusal)
+}
+
 // upgradeIfRepeated makes `install --allow` an upgrade if the function is there, from the same
-// source.
+// source. The local folder of a command needs no --allow for that, and also takes over its copy.
 func (o *installation) upgradeIfRepeated(cmd *cobra.Command) error {
 	q := &o.request
-	if !o.allow || q.Action != install.Install {
+	isCommand := o.into == "" && o.source.IsFolder() && wrap.IsWritten(q.Name, q.Files)
+	if (!o.allow && !isCommand) || q.Action != install.Install {
 		return nil
 	}
 
-	d, err := call(cmd.Context(), admin.ShowFunction, admin.FunctionRequest{Trigger: q.Name, Brief: true})
+	d, err := call(cmd.Context(), admin.ShowFunction, admin.FunctionRequest{Trigger: q.Name, Brief: !isCommand})
 	switch {
 	case fs.KindOf(err) == fs.KindNotFound || err == nil && d.Missing:
 		return nil
 	case err != nil:
 		return err
-	case d.Installed == nil || d.Installed.Source != q.Lock.Source || d.Installed.Function != q.Lock.Function:
+	}
+
+	isSame := d.Installed != nil && d.Installed.Source == q.Lock.Source && d.Installed.Function == q.Lock.Function
+	isUnclaimed := d.Installed == nil || (isSame && d.Installed.Label == "")
+	switch {
+	case isCommand && isUnclaimed && d.Refused == "" && wrap.IsUnedited(q.Name, d.Files):
+		q.Force = true
+	case !isSame:
 		return fmt.Errorf("%s exists, and was not installed from this source; choose another --name, or replace it with:\n  %s",
 			q.Name, commandLine("function", "upgrade", q.Name, q.Lock.Source, "--force", "--allow-wider", "--allow"))
 	}
@@ -251,6 +285,12 @@ func (o *installation) finish(cmd *cobra.Command, plan *admin.Installed) error {
 
 // fetch puts the source's files into the request.
 func (o *installation) fetch(cmd *cobra.Command) error {
+	if o.source.IsFolder() && o.sha256 == "" {
+		if err := refreshWrapped(cmd.ErrOrStderr(), o.source.Text); err != nil {
+			return err
+		}
+	}
+
 	p, err := o.source.Fetch(cmd.Context(), source.DefaultLimits)
 	if err != nil {
 		return err

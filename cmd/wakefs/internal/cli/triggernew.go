@@ -44,8 +44,8 @@ Type it where it works in your terminal, with these in place of the paths:
 
 No shell reads the command. The folder gets copies of the scripts and settings that it names, and of
 the files that those mention. A venv, a conda environment and node_modules are used where they lie.
-To change the command or a script, run this again. The command runs in a sandbox; for one that
-needs the whole machine, see "wakefs watch --exec".
+To change the command, run this again. "function test" and "function install" notice other edits.
+The command runs in a sandbox; for one that needs the whole machine, see "wakefs watch --exec".
 
 A call fails if it reads a file of this folder or of your home folder that has not come along.
 Then add --with NAME to bring that, or --without NAME to begin without it. What the command writes

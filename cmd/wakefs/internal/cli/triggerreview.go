@@ -117,6 +117,9 @@ func needLines(p *admin.Installed) (lines []install.Line) {
 	for _, text := range p.Needs {
 		lines = append(lines, install.Line{What: "needs", Text: text})
 	}
+	for _, text := range p.Warnings {
+		lines = append(lines, install.Line{What: "warning", Text: text})
+	}
 	for _, param := range p.Params {
 		if advice := mountpoint.PathHint(param.Value); advice != "" && param.Kind == "folder" {
 			lines = append(lines, install.Line{What: "warning", Text: param.Name + ": " + advice})

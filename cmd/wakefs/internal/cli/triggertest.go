@@ -43,6 +43,9 @@ The files that //wake:needs names are taken from beside the sample.`,
 			if err != nil {
 				return err
 			}
+			if err := refreshWrapped(o.Log, o.Script); err != nil {
+				return err
+			}
 			o.Values = new(trial.Values(given))
 			err = o.Run(cmd.Context(), func(res *admin.Trial) {
 				if asJSON {

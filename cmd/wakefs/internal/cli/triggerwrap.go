@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -86,49 +85,59 @@ func lineOfNew(cmd *cobra.Command, o *wrap.Options) string {
 // wrapCommand writes the folder of a function around a command, and says how to go on.
 func wrapCommand(cmd *cobra.Command, o wrap.Options) error {
 	o.Line = lineOfNew(cmd, &o)
-	f, err := wrap.New(o)
+	earlier := wrap.ReadOrigin(o.Name)
+	f, written, err := writeWrapped(o)
 	if _, ok := errors.AsType[*wrap.UsageError](err); ok {
 		return usagef("%w", err)
 	}
 	if err != nil {
 		return err
 	}
-	if err := addNeeds(o.Name, f.Files, o.Needs, o.Match == "*"); err != nil {
-		return err
-	}
-	written, replaced, err := f.Write()
-	if err != nil {
-		return err
-	}
 
 	out := cmd.OutOrStdout()
+	o = f.Options
 	fmt.Fprintf(out, "wrote %s\n", someNames(written))
 	describeWrapped(out, &o, f)
 
-	copyIt := "cp -r"
-	if replaced && f.IsPrivate() { // the deployed files would keep their modes
-		copyIt += " --preserve=mode"
-	}
-	fmt.Fprintf(out, "\ntry it:      wakefs function test %s --file SAMPLE\n", o.Name)
-	for _, name := range o.Secrets {
-		fmt.Fprintf(out, "set it up:   wakefs secret add %s\n", name)
-	}
-	fmt.Fprintf(out, "deploy it:   %s %s MOUNT/triggers/\n", copyIt, o.Name)
-	printAllowStep(out, o.Name)
-	fmt.Fprintf(out, "or both:     wakefs function install ./%s --allow\n", o.Name)
-
 	warnings := f.Warnings
 	for _, folder := range []string{o.In, o.Out, o.Done, o.Failed} {
-		if folder != "" {
-			warnings = append(warnings, mountpoint.PathHint(folder))
+		if hint := mountpoint.PathHint(folder); hint != "" {
+			warnings = append(warnings, hint)
 		}
 	}
-	for _, warning := range warnings {
-		if warning != "" {
-			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
+	if earlier != nil {
+		if _, data := earlier.Changed(); data != nil {
+			warnings = append(warnings, fmt.Sprintf("if calls have changed %s too, they go on with their own in %s",
+				readable(someNames(data)), f.State))
 		}
 	}
+	printWarnings(cmd.ErrOrStderr(), warnings)
+
+	var steps []string
+	for _, name := range o.Secrets {
+		steps = append(steps, "wakefs secret add "+name)
+	}
+	steps = append(steps, fmt.Sprintf("wakefs function install ./%s --allow", o.Name))
+	fmt.Fprintf(out, "\ndeploy it:   %s\n", strings.Join(steps, " && "))
 	return nil
+}
+
+// writeWrapped writes the folder of a function around a command, and returns the files' paths.
+func writeWrapped(o wrap.Options) (f *wrap.Function, written []string, err error) {
+	if f, err = wrap.New(o); err != nil {
+		return nil, nil, err
+	}
+	if err := addNeeds(o.Name, f.Files, o.Needs, o.Match == "*"); err != nil {
+		return nil, nil, err
+	}
+	written, err = f.Write()
+	return f, written, err
+}
+
+func printWarnings(log io.Writer, warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintln(log, "warning:", warning)
+	}
 }
 
 func printAllowStep(out io.Writer, name string) {
@@ -138,7 +147,7 @@ func printAllowStep(out io.Writer, name string) {
 // describeWrapped says what was chosen for the user.
 func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
 	if len(f.Copied) > 0 {
-		fmt.Fprintf(out, "%s has private copies of: %s\n", f.Record, someNames(f.Copied))
+		fmt.Fprintf(out, "%s has private copies of: %s; they go wherever you publish the function\n", f.Record, someNames(f.Copied))
 	}
 	if len(f.TooLarge) > 0 {
 		fmt.Fprintf(out, "too large to copy: %s; if the command reads one, repeat this with --with NAME\n", someNames(f.TooLarge))
@@ -157,10 +166,8 @@ func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
 	} else if o.Stdout == "" && !strings.Contains(strings.Join(f.Command, " "), "{out}") {
 		fmt.Fprintln(out, "what it prints goes to the log; to keep that, add --stdout '{out}/{name}.txt'")
 	}
-	if !f.InResults && os.Geteuid() != 0 {
-		fmt.Fprintf(out, "what it writes into its current folder is kept in %s, or from triggers/USER in /state/USER.%s\n", f.State, o.Name)
-	} else if !f.InResults {
-		fmt.Fprintf(out, "what it writes into its current folder is kept in %s\n", f.State)
+	if len(f.Keeps) > 0 && !f.InResults {
+		fmt.Fprintf(out, "keeps between calls: %s\n", readable(someNames(f.Keeps)))
 	}
 	if both := o.OtherCase(); both != "" {
 		fmt.Fprintf(out, "upper and lower case differ; for both, use --match %s\n", wrap.ShellWord(both))
@@ -169,10 +176,6 @@ func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
 		fmt.Fprintf(out, "each scheduled run handles all files again; `wakefs function run %s` begins one at once\n", o.Name)
 	}
 	adviseSettle(out, o.Needs, o.Settle != 0, "--settle 1m")
-	if !o.Flat {
-		fmt.Fprintf(out, "a file in %s gets %s for its results; with --flat, all get %s\n",
-			path.Join(o.In, "SUBFOLDER"), path.Join(o.Out, "SUBFOLDER"), o.Out)
-	}
 	for _, name := range f.Shared {
 		fmt.Fprintf(out, "if files arrive in subfolders, and are to share one %s, write %s in the command\n",
 			wrap.ShellWord(name), wrap.ShellWord(path.Join(o.Out, name)))

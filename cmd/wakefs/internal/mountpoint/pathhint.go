@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -30,6 +31,35 @@ func PathHint(path string) string {
 			path, mount, rest)
 	}
 	return ""
+}
+
+// Roots returns the local mount points that show the root of a wakefs.
+func Roots() (dirs []string, err error) {
+	mounts, err := wakefsMounts()
+	for _, m := range mounts {
+		if m.Root == "/" {
+			dirs = append(dirs, m.Mountpoint)
+		}
+	}
+	slices.Sort(dirs)
+	return slices.Compact(dirs), err
+}
+
+// Inside returns the path in wakefs for a host path below one of the Roots, unless it may mean that
+// very path in wakefs.
+func Inside(name string) (inside string, ok bool) {
+	abs, err := Abs(name)
+	if name == "" || err != nil || PathHint(abs) == "" {
+		return "", false
+	}
+
+	roots, _ := Roots() // PathHint has just listed them
+	for _, root := range slices.Backward(roots) {
+		if rest, ok := strings.CutPrefix(abs, root+"/"); ok {
+			return "/" + rest, true
+		}
+	}
+	return "", false
 }
 
 // Split divides a host path into the local mount point of wakefs that contains it and the path

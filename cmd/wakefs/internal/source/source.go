@@ -123,6 +123,12 @@ func (s Source) IsSample() bool {
 	return err == nil && k == sample
 }
 
+// IsFolder reports whether a source is a local folder or script.
+func (s Source) IsFolder() bool {
+	k, _, err := s.parse()
+	return err == nil && k == folder
+}
+
 // Fetch returns the function.
 func (s Source) Fetch(ctx context.Context, limits Limits) (p *Package, err error) {
 	k, s, err := s.parse()

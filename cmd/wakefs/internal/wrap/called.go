@@ -3,18 +3,23 @@ package wrap
 import (
 	"maps"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 var (
 	shellScript  = regexp.MustCompile(`^#!.*\b` + shells + `\b`)
 	shellCommand = regexp.MustCompile("(?m)(?:^|[|;&(`{!=]|:-|\\b(?:if|then|else|do|while|exec|source)\\s|(?:^|\\s)\\.\\s)" +
-		`\s*(?:\w+=\S*[ \t]+)*["']?([\w/][\w./+-]*)`)
-	launched     = regexp.MustCompile(`\b(?:` + launchers + `|parallel) .*`)
-	startsOthers = regexp.MustCompile(`\b(?:subprocess|child_process|system2?|popen)\b`)
-	quotedWord   = regexp.MustCompile("[(\\[=]\\s*f?[\"'`]([\\w/][\\w./+-]*)[\"'` ]")
+		`\s*(?:\w+=[^\s(\x60]*[ \t]+)*["']?([\w/][\w./+-]*)`)
+	// shellVariable matches the places where a variable stands as a program could.
+	shellVariable = regexp.MustCompile(`\$\{[#!]?\w+|\(\([^()]*\)\)|\b\w+\+?(=)`)
+	launched      = regexp.MustCompile(`\b(?:` + launchers + `|parallel) .*`)
+	startsOthers  = regexp.MustCompile(`\b(?:subprocess|child_process|system2?|popen)\b`)
+	quotedWord    = regexp.MustCompile("[(\\[=]\\s*f?[\"'`]([\\w/][\\w./+-]*)[\"'` ]")
 )
 
 // isShell reports whether a file is a shell script.
@@ -29,6 +34,7 @@ func calledBy(text string, inShell bool) (words []string) {
 	switch {
 	case inShell:
 		pattern = shellCommand
+		text = shellVariable.ReplaceAllString(text, "_$1")
 		words = strings.Fields(strings.Join(launched.FindAllString(text, -1), " "))
 	case !startsOthers.MatchString(text):
 		return nil
@@ -80,5 +86,35 @@ func (b *builder) addCalled() error {
 			b.warn("%v", err) // the word may be no command at all
 		}
 	}
+	b.declareCalled()
 	return nil
+}
+
+// basicPrograms are those of coreutils and the like, which every node is taken to have. A node need
+// not allow each of them.
+var basicPrograms = strings.Fields(`awk b2sum base32 base64 basename bash cat chgrp chmod chown cksum cmp comm cp csplit
+	cut date dd df diff dir dirname du echo egrep env expand expr false fgrep find flock fmt fold getopt grep gunzip gzip head
+	hostname id install ionice join kill link ln ls md5sum mkdir mkfifo mktemp mv nice nl nohup nproc numfmt od paste printenv
+	printf pwd readlink realpath rev rm rmdir sed seq setsid sh sha1sum sha256sum sha512sum shuf sleep sort split stat stdbuf
+	sum sync tac tail tar tee test time timeout touch tr true truncate uname uniq unlink wc which whoami xargs yes zcat`)
+
+// keywords begin lines of the Python and awk within shell scripts. They happen to be programs too.
+var keywords = strings.Fields("import from open print")
+
+// declareCalled declares the programs that were found, so that only nodes with them take calls. In
+// a pipe, a missing one would leave an empty result.
+func (b *builder) declareCalled() {
+	skipped := slices.Concat(basicPrograms, keywords, b.Command[:1])
+	for _, word := range slices.Sorted(maps.Keys(b.env.files)) {
+		name, file := path.Base(word), b.env.files[word]
+		if slices.Contains(skipped, name) || script.CheckProgramName(name) != nil || !isPrintable(file) {
+			continue
+		}
+		skipped = append(skipped, name)
+
+		if target, err := filepath.EvalSymlinks(file); err != nil || !isShown(target) || !isDefault(name, file) {
+			name += "=" + file
+		}
+		b.called = append(b.called, name)
+	}
 }

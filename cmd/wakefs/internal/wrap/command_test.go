@@ -82,6 +82,7 @@ func TestFilesAndEnvironments(t *testing.T) {
 		f := compiled(t, options(strings.Fields(tt.line+" {file}")...))
 		short := func(words ...string) string { return strings.ReplaceAll(strings.Join(words, " "), dir+"/", "") }
 		delete(f.Files, f.Record)
+		delete(f.Files, namesFile("f"))
 		files := short(slices.Sorted(maps.Keys(f.Files))...)
 		if files != tt.files || short(f.NodePaths...) != tt.paths || !strings.Contains(short(f.Files["f.go"]), tt.source) {
 			t.Errorf("%s has %s:\n%s", tt.line, files, f.Files["f.go"])
@@ -93,7 +94,7 @@ func TestWriteLosesNoEdit(t *testing.T) {
 	project(t, map[string]string{"a.sh": "echo a", "b.sh": "echo b"})
 	write := func(name, want string) {
 		t.Helper()
-		_, _, err := compiled(t, options("sh", name, "{file}")).Write()
+		_, err := compiled(t, options("sh", name, "{file}")).Write()
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Fatalf("%v; want %q", err, want)
 		}
@@ -128,7 +129,7 @@ func TestExistingTemporaryFileIsNamed(t *testing.T) {
 	project(t, map[string]string{"a.sh": "cat " + table + " > /tmp/no-such-folder/a"})
 
 	f := compiled(t, options("sh", "a.sh", "{file}"))
-	if len(f.Warnings) != 1 || !strings.Contains(f.Warnings[0], table) {
+	if !slices.EqualFunc(f.Warnings, []string{table, "/tmp/no-such-folder/a"}, strings.Contains) {
 		t.Errorf("the warnings are %q", f.Warnings)
 	}
 }

@@ -29,6 +29,11 @@ func exists(p string) bool {
 	return err == nil
 }
 
+func isFolder(p string) bool {
+	info, err := os.Stat(p)
+	return err == nil && info.IsDir()
+}
+
 func sameFile(a, b string) bool {
 	first, errFirst := os.Stat(a)
 	second, errSecond := os.Stat(b)
@@ -156,7 +161,7 @@ func (b *builder) bring(word string) error {
 
 	// The command may have this very path in its text, where the sandbox has a folder of its own.
 	isSettings := strings.Contains(strings.TrimPrefix(local, b.home), "/.")
-	if path.IsAbs(word) && withinAny(local, []string{"/tmp", "/etc"}) && !isSettings && isReadableInPlace(local) {
+	if path.IsAbs(word) && isCovered(local) && !isSettings && isReadableInPlace(local) {
 		return b.link(local)
 	}
 	return nil
@@ -182,6 +187,9 @@ func cutOption(word string) (option, value string) {
 func (b *builder) addArgument(word string) (string, error) {
 	option, value := cutOption(word)
 	isAbs := path.IsAbs(value)
+	if inside, ok := b.throughMount(value); ok {
+		return option + inside, nil
+	}
 	isElsewhere := isAbs && (b.o.sees(value) || isShown(value) || withinAny(value, []string{"/dev", "/proc"}))
 	if isElsewhere || strings.Trim(value, "./") == "" || path.Clean(value) == "/tmp" {
 		return word, nil
@@ -273,6 +281,7 @@ func (b *builder) add(root, name string) error {
 		b.size += len(text) - len(b.Files[p])
 		b.Files[p] = text
 		b.origins[p] = filepath.Join(root, p)
+		b.sources[b.origins[p]] = checksum(text)
 		if b.modes[p], err = modeOfCopy(b.origins[p]); err != nil {
 			return err
 		}

@@ -53,51 +53,74 @@ func checksum[T string | map[string]string](content T) string {
 	return fmt.Sprintf("%.6x", sha256.Sum256(fmt.Appendf(nil, "%q", content)))
 }
 
+// checksumOfCopies leaves out the private names, which a published function lacks.
+func checksumOfCopies(files map[string]string) string {
+	files = maps.Clone(files)
+	maps.DeleteFunc(files, func(name, _ string) bool { return isNamesFile(name) })
+	return checksum(files)
+}
+
+// IsWritten reports whether Write has made a function, given the files of a version.
+func IsWritten(name string, files map[string]string) bool { return seal.MatchString(files[name+".go"]) }
+
+// IsUnedited is like IsWritten, and also requires that no file has been edited since.
+func IsUnedited(name string, files map[string]string) bool {
+	main := files[name+".go"]
+	globs := script.CompanionsOf([]byte(main)).Globs
+	copies := maps.Clone(files)
+	maps.DeleteFunc(copies, func(name, _ string) bool { return !script.Declares(globs, name) })
+
+	parts := seal.FindStringSubmatch(main)
+	return parts != nil && parts[2] == checksum(parts[1]) && parts[3] == checksumOfCopies(copies)
+}
+
 // Write writes the function's folder into the working directory, and returns the files' paths. It
 // replaces a function that it has written before, unless that would lose an edit.
-func (f *Function) Write() (written []string, replaced bool, err error) {
+func (f *Function) Write() (written []string, err error) {
 	main := f.name + ".go"
 	files := maps.Clone(f.Files)
 	delete(files, main)
 	if f.inPlace {
-		files = map[string]string{f.Record: files[f.Record]}
+		files = map[string]string{f.Record: files[f.Record], namesFile(f.name): files[namesFile(f.name)]}
 	}
-	files[main] = f.Files[main] + fmt.Sprintf(sealFormat, checksum(f.Files[main]), checksum(files))
+	files[main] = f.Files[main] + fmt.Sprintf(sealFormat, checksum(f.Files[main]), checksumOfCopies(files))
 
 	old, err := f.replaceable()
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	names := slices.Sorted(maps.Keys(files))
 	for _, name := range names {
 		at := filepath.Join(f.name, name)
 		if _, err := os.Lstat(at); err == nil && !slices.Contains(old, name) {
-			return nil, false, fmt.Errorf("%s already exists: choose another name or directory, or remove it", at)
+			return nil, fmt.Errorf("%s already exists: choose another name or directory, or remove it", at)
 		}
 	}
 
 	for _, name := range old {
 		if err := os.Remove(filepath.Join(f.name, name)); err != nil {
-			return nil, false, err
+			return nil, err
 		}
 	}
 	for _, name := range names {
 		at := filepath.Join(f.name, name)
 		if err := os.MkdirAll(filepath.Dir(at), 0o755); err != nil {
-			return nil, false, err
+			return nil, err
 		}
 		if err := os.WriteFile(at, []byte(files[name]), f.modeOf(name)); err != nil {
-			return nil, false, err
+			return nil, err
 		}
-		written = append(written, at)
+		if !isNamesFile(name) {
+			written = append(written, at)
+		}
 	}
-	return written, len(old) > 0, nil
+	return written, errors.Join(IgnorePrivate(f.name), f.writeOrigin())
 }
 
-// IsPrivate reports whether one of the function's files is for its owner alone, besides the record.
-func (f *Function) IsPrivate() bool {
+// isPrivate reports whether one of the function's files is for its owner alone, besides the record.
+func (f *Function) isPrivate() bool {
 	for name, mode := range f.modes {
-		if mode&0o004 == 0 && name != f.Record {
+		if mode&0o004 == 0 && name != f.Record && !isNamesFile(name) {
 			return true
 		}
 	}
@@ -109,7 +132,7 @@ func (f *Function) modeOf(name string) fs.FileMode {
 	if mode, isCopy := f.modes[name]; isCopy {
 		return mode
 	}
-	if f.IsPrivate() {
+	if f.isPrivate() {
 		return 0o600
 	}
 	return 0o644
@@ -132,10 +155,11 @@ func (f *Function) replaceable() ([]string, error) {
 	if parts == nil || parts[2] != checksum(parts[1]) {
 		return nil, fmt.Errorf("%s/%s already exists, and may have been edited: choose another name, or remove the folder", f.name, main)
 	}
-	if f.inPlace && exists(filepath.Join(f.name, f.Record)) {
-		return []string{main, f.Record}, nil
+	if f.inPlace {
+		isMissing := func(name string) bool { return !exists(filepath.Join(f.name, name)) }
+		return slices.DeleteFunc([]string{main, f.Record, namesFile(f.name)}, isMissing), nil
 	}
-	if f.inPlace || parts[3] == checksum(map[string]string{}) {
+	if parts[3] == checksum(map[string]string{}) {
 		return []string{main}, nil
 	}
 
@@ -144,10 +168,10 @@ func (f *Function) replaceable() ([]string, error) {
 		return nil, err
 	}
 	names := slices.Sorted(maps.Keys(copies))
-	edited := parts[3] != checksum(copies)
+	edited := parts[3] != checksumOfCopies(copies)
 	for _, name := range names {
 		at := filepath.Join(f.name, name)
-		if edited && name != f.Record && copies[name] != f.Files[name] {
+		if edited && name != f.Record && !isNamesFile(name) && copies[name] != f.Files[name] {
 			return nil, fmt.Errorf("a copy was edited, and %s differs from its original; copy it back, or remove it", at)
 		}
 		if slices.ContainsFunc(slices.Collect(maps.Values(f.origins)), func(source string) bool { return sameFile(source, at) }) {

@@ -92,6 +92,7 @@ func (b *builder) suggest(local string) error {
 	switch {
 	case err != nil || label == "" || b.record.Owns(label):
 	case name == ".cache" || b.isShared(local):
+	case b.isBehindMount(local): // the command gets the file itself
 	case environmentOf(local) != "":
 		return b.link(local)
 	case strings.HasPrefix(label, terminal.Current):

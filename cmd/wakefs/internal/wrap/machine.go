@@ -7,13 +7,15 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/mountpoint"
 )
 
 // sandboxVariables are those that a script has in the sandbox too, or that a shell sets by itself.
 var sandboxVariables = []string{"PATH", "HOME", "TMPDIR", "LANG", "TZ", "PWD", "OLDPWD", "SHLVL", "SHELL", "_"}
 
 var (
-	absolutePath = regexp.MustCompile(`(?:^|[\s"'=(<>-])(/[\w.-]+(?:/[\w.-]+)+)`)
+	absolutePath = regexp.MustCompile(`(?:^|[\s"'=(<>-])(/[\w.-]+(?:/[\w.-]+)+)(/?[$%{*]|)`)
 	variable     = regexp.MustCompile(`(?:\$\{?|(?:environ|ENV|env)(?:\.get\(|\[|\{|\.)["']?|getenv\(["'])([A-Z][A-Z0-9_]*)`)
 	network      = regexp.MustCompile(
 		`\b(?:curl|wget|psql|urlopen|(?:import|from) (?:[\w.]+, *)*(?:requests|httpx|smtplib|http\.client))\b`)
@@ -21,9 +23,9 @@ var (
 
 // warnOfMachine names what the scripts use of this machine, and would not find in the sandbox.
 func (b *builder) warnOfMachine() {
-	visible := append([]string{"/dev", "/proc"}, b.NodePaths...)
+	visible := append([]string{"/dev", "/proc", "/var/lock", "/run/lock"}, b.NodePaths...)
 	for _, dir := range []string{b.roots[0], b.home} {
-		if dir != "" && !withinAny(dir, []string{"/tmp", "/etc"}) && dir != "/" {
+		if dir != "" && !isCovered(dir) && dir != "/" {
 			visible = append(visible, dir)
 		}
 	}
@@ -43,12 +45,7 @@ func (b *builder) warnOfMachine() {
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
 		text := commentLine.ReplaceAllString(texts[name], "")
 		for _, match := range absolutePath.FindAllStringSubmatch(text, -1) {
-			p := match[1]
-			isTemporary := strings.HasPrefix(p, "/tmp/") && !exists(p) // a sandbox has an empty /tmp
-			if !isTemporary && !isShown(p) && !withinAny(p, visible) && !b.o.sees(p) {
-				b.warn("%s names %s, which it will not see. For a path of the machine, add --with PATH; "+
-					"for one in wakefs, --read FOLDER or --write FOLDER", name, p)
-			}
+			b.warnOfPath(name, match[1], match[2] == "", visible)
 		}
 		for _, match := range variable.FindAllStringSubmatch(text, -1) {
 			if v := match[1]; os.Getenv(v) != "" && !slices.Contains(given, v) {
@@ -61,6 +58,27 @@ func (b *builder) warnOfMachine() {
 		if network.MatchString(text) && len(b.o.Servers) == 0 {
 			b.warn("%s seems to use the network; name each server with --server HOST:PORT", name)
 		}
+	}
+}
+
+// isScratch matches the paths in /tmp that no later call needs.
+var isScratch = regexp.MustCompile(`XXX|[._-]$|\.(?:lock|lck|pid|tmp)$`)
+
+// warnOfPath checks a path that a script names. isWhole is false if a computed part follows it.
+func (b *builder) warnOfPath(script, p string, isWhole bool, visible []string) {
+	inside, isInMount := mountpoint.Inside(p)
+	switch {
+	case isInMount && isCovered(p):
+		b.warn("%s names %s, but the sandbox has its own /tmp and /etc; write %s, or mount wakefs elsewhere", script, p, inside)
+	case isInMount && !b.o.sees(inside) && !withinAny(b.o.In, []string{inside}) && !withinAny(b.o.Out, []string{inside}):
+		b.warn("%s names %s, which is outside its folders; add --read FOLDER or --write FOLDER", script, p)
+	case isInMount || slices.Contains(b.record.Mounts, p) || isShown(p) || withinAny(p, visible) || b.o.sees(p):
+	case !strings.HasPrefix(p, "/tmp/") || isFolder(p):
+		b.warn("%s names %s, which it will not see. For a path of the machine, add --with PATH; "+
+			"for one in wakefs, --read FOLDER or --write FOLDER", script, p)
+	case (isWhole || exists(p)) && !isScratch.MatchString(p):
+		b.warn("%s names %s, but each call begins with an empty /tmp. If that is to last, keep it beside the script; "+
+			"if it is only read, add --with PATH", script, p)
 	}
 }
 

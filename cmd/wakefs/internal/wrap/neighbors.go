@@ -25,7 +25,7 @@ func (b *builder) neighbors(dir string) ([]fs.DirEntry, error) {
 	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
 		at := filepath.Join(dir, e.Name())
 		isFunction := e.Name() == b.o.Name+".go" || exists(filepath.Join(at, e.Name()+".go"))
-		isRecord := e.Name() == recordFile(b.o.Name)
+		isRecord := e.Name() == recordFile(b.o.Name) || e.Name() == namesFile(b.o.Name)
 		return isFunction || isRecord || e.IsDir() && isMount(at) || e.Name() == "__pycache__"
 	}), err
 }

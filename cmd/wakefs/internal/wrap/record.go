@@ -1,7 +1,6 @@
 package wrap
 
 import (
-	"cmp"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -153,6 +152,9 @@ func (b *builder) copyAll(w wish, files []found) bool {
 	for _, e := range entries {
 		if !b.has(e.Path) && (e.Path == w.label || !b.record.Owns(e.Path)) {
 			b.enter(e)
+			if e.Kind != terminal.Folder {
+				b.sources[w.local+e.Path[len(w.label):]] = checksum(e.Data)
+			}
 		}
 	}
 	if files != nil {
@@ -256,7 +258,16 @@ func (b *builder) writeRecord() error {
 	}
 	b.linkNodePaths()
 	b.prepareHome()
-	b.surveyAbove()
+	b.addKeep()
+	if err := b.linkMounts(); err != nil {
+		return err
+	}
+
+	needed := maps.Clone(b.folders)
+	for label := range b.entries {
+		needed[label] = true
+	}
+	private := terminal.Record{Home: b.record.Home, Above: b.surveyAbove()}
 
 	for _, root := range b.roots {
 		if err := b.survey(terminal.Current, root); err != nil {
@@ -269,22 +280,25 @@ func (b *builder) writeRecord() error {
 		}
 	}
 
-	b.record.Entries = slices.SortedFunc(maps.Values(b.entries), func(x, y terminal.Entry) int { return cmp.Compare(x.Path, y.Path) })
+	private.Entries = b.splitEntries(needed)
+	b.record.Names = namesFile(b.o.Name)
+	b.Files[b.record.Names], b.modes[b.record.Names] = private.String(), 0o600
+
 	b.Record = recordFile(b.o.Name)
 	b.Files[b.Record], b.modes[b.Record] = b.record.String(), 0o600
-	b.declared = append(b.declared, b.Record)
 	return nil
 }
 
-// surveyAbove records the first names in the folder above the current one.
-func (b *builder) surveyAbove() {
+// surveyAbove returns the first names in the folder above the current one.
+func (b *builder) surveyAbove() (names []string) {
 	entries, _ := os.ReadDir(filepath.Dir(b.roots[0])) // the command cannot list it either
 	for _, e := range entries[:min(len(entries), smallFolder)] {
 		if !terminal.IsCache(e.Name()) {
-			b.record.Above = append(b.record.Above, e.Name())
+			names = append(names, e.Name())
 			b.size += len(strconv.Quote(e.Name())) + len("above \n")
 		}
 	}
+	return names
 }
 
 // prepareHome settles the kind of the home folder, and what it has besides the terminal's names.

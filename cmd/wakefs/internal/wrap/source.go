@@ -24,11 +24,7 @@ var functionTemplate = template.Must(template.New("").Funcs(template.FuncMap{
 }).Parse(functionText))
 
 func joinAs(words []string, form func(string) string, separator string) string {
-	var formed []string
-	for _, word := range words {
-		formed = append(formed, form(word))
-	}
-	return strings.Join(formed, separator)
+	return strings.Join(mapped(words, form), separator)
 }
 
 // source returns the function's Go file.
@@ -44,6 +40,7 @@ func (b *builder) source() (string, error) {
 		b.Shared = fixedResults(slices.Concat(b.Command, b.o.Env))
 		texts := maps.Clone(b.Files)
 		delete(texts, b.Record)
+		delete(texts, b.record.Names)
 		shared = slices.Concat(b.Shared, fixedNames(texts))
 	}
 
@@ -80,8 +77,10 @@ func (b *builder) directives() (lines []string) {
 	if b.o.Failed != "" {
 		written, lines = append(written, "${Failed}"), append(lines, "failures")
 	}
-	add("files", literalGlob, b.declared...)
-	add("allow run", script.QuotePath, b.program)
+	// One glob has both parts of the record, since each glob must match a file.
+	records := "{" + b.Record + "," + b.record.Names + "}"
+	lines = append(lines, "files "+strings.Join(append(mapped(b.declared, literalGlob), records), " "))
+	add("allow run", script.QuotePath, append([]string{b.program}, b.called...)...)
 	add("allow path", script.QuotePath, b.NodePaths...)
 	add("allow read", script.QuotePath, b.o.Read...)
 	add("allow write", script.QuotePath, append(written, b.o.Write...)...)

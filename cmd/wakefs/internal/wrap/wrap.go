@@ -5,7 +5,8 @@
 // suggests these: the names of all others are recorded (record.go), and the sandbox fails a command
 // that reads one. Installed programs and libraries stay where they are, and the function declares
 // them (environment.go). A line that cannot mean what it does in a terminal is refused (line.go),
-// and what a script would miss of the machine becomes a warning (machine.go).
+// and what a script would miss of the machine becomes a warning (machine.go). The folder remembers
+// what it was written from (origin.go), and keeps the recorded names out of git (private.go).
 package wrap
 
 import (
@@ -67,6 +68,8 @@ type Function struct {
 	State     string            // its state folder, unless it is deployed under another name
 	InResults bool              // the command's current folder is {out}, and not in State
 	Record    string            // the file among Files that describes the terminal
+	Keeps     []string          // those globs of the record that look like names of files
+	Options   Options           // with the paths that it has in wakefs
 	Shared    []string          // the results whose names are the same for every input
 
 	// Copied are the paths that the record holds, and TooLarge those that a script mentions and
@@ -77,6 +80,9 @@ type Function struct {
 	Warnings []string
 
 	name    string
+	asked   Options
+	sources map[string]string        // see Origin
+	mounts  []string                 // likewise
 	origins map[string]string        // the local path of each name that was added
 	modes   map[string]iofs.FileMode // of the copies
 	inPlace bool                     // the script lies in the function's folder, and is not copied
@@ -89,6 +95,7 @@ type builder struct {
 	env environment
 
 	program  string   // as //wake:allow run has it
+	called   []string // likewise, the programs that it starts in turn
 	declared []string // for //wake:files; a directory ends in a slash
 	size     int      // of Files, in bytes
 	roots    []string // the local directories whose layout Files have
@@ -107,6 +114,9 @@ func New(o Options) (*Function, error) {
 	b := &builder{o: o, Function: &Function{
 		name: o.Name, origins: map[string]string{}, Files: map[string]string{}, modes: map[string]iofs.FileMode{},
 	}}
+	b.asked, b.sources = o, map[string]string{}
+	b.o.translateFolders()
+	b.Options = b.o
 	b.State, b.home = path.Join("/state", o.Name), homeFolder()
 	b.entries, b.folders = map[string]terminal.Entry{}, map[string]bool{}
 	b.env = environment{bins: map[string]string{}, files: map[string]string{}}

@@ -74,7 +74,8 @@ pages = glob("*.tmpl") + glob(out + "/*.html")
 	})
 
 	want := []string{
-		"f.go", "f.terminal", "helper.py", "job.py", "job.toml", "page.tmpl", "parts/table.py", "rates [2024].csv", "templates/a",
+		"f.go", "f.terminal", "f.terminal-names",
+		"helper.py", "job.py", "job.toml", "page.tmpl", "parts/table.py", "rates [2024].csv", "templates/a",
 	}
 	if got := slices.Sorted(maps.Keys(f.Files)); !slices.Equal(got, want) {
 		t.Errorf("files %q", got)
@@ -95,7 +96,7 @@ pages = glob("*.tmpl") + glob(out + "/*.html")
 // recorded returns the paths of one kind in a function's record.
 func recorded(t *testing.T, f *Function, kind terminal.Kind) string {
 	t.Helper()
-	r, err := terminal.Parse(f.Files[f.Record])
+	r, err := terminal.Parse(f.Files[f.Record] + f.Files[namesFile("f")])
 	if err != nil {
 		t.Fatal(err)
 	}

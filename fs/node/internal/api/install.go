@@ -42,6 +42,7 @@ func (h *triggerHandlers) triggerInstall(ctx context.Context, q admin.InstallReq
 		if err == nil {
 			r.Plan, r.Needs = *p, h.needs(p)
 			r.Disabled = !p.New && registered[f.Name].Disabled
+			r.Warnings = in.Warnings(ctx, f, p)
 			r.Stranded = h.stranded(ctx, p)
 			if f.DryRun && p.Previous != "" && p.Previous != p.Version {
 				r.Diff, err = admin.Diff(p.Previous[:10], p.Version[:10], p.Before, p.Files)

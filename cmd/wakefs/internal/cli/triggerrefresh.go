@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/wrap"
+)
+
+// refreshWrapped writes the folder of a command again if the files that it has copies of have
+// changed. It does nothing for other functions. It fails if a script stays out of date.
+func refreshWrapped(log io.Writer, function string) error {
+	folder, err := filepath.Abs(function)
+	if err != nil {
+		return err
+	}
+	if strings.HasSuffix(folder, ".go") {
+		folder = filepath.Dir(folder)
+	}
+
+	origin := wrap.ReadOrigin(folder)
+	if origin == nil {
+		if names := wrap.DifferingScripts(folder); names != nil {
+			fmt.Fprintf(log, "warning: the function's copy of %s differs from the one beside its folder; "+
+				"to use that, repeat the `wakefs function new` at the top of its Go file\n", readable(someNames(names)))
+		}
+		return nil
+	}
+	scripts, data := origin.Changed()
+	changed := slices.Concat(scripts, data)
+	if len(changed) == 0 {
+		return nil
+	}
+
+	names := readable(someNames(changed))
+	err = origin.Repeat(func(o wrap.Options) error {
+		f, _, err := writeWrapped(o)
+		if err == nil {
+			fmt.Fprintf(log, "brought %s up to date with %s\n", o.Name, names)
+			printWarnings(log, f.Warnings)
+		}
+		return err
+	})
+	if err == nil {
+		return nil
+	}
+
+	err = fmt.Errorf("the function has an old copy of %s, and cannot be written again: %w\nWhere the command works, run:\n  %s",
+		names, err, readable(origin.Line()))
+	if len(scripts) > 0 {
+		return err
+	}
+	printWarnings(log, []string{err.Error()})
+	return nil
+}

@@ -1,0 +1,110 @@
+package wrap
+
+import (
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/wakefs/wakefs/triggers/terminal"
+)
+
+// This file finds the names under which the command may keep files between its calls. A name that
+// it misses fails the call which reads that file, with the flag to add.
+
+const (
+	// maxKeep limits the globs in the record, in bytes.
+	maxKeep = 16 << 10
+	// maxName is NAME_MAX.
+	maxName = 255
+)
+
+var (
+	// quotedOrComment matches a string, or else a comment outside of one.
+	quotedOrComment = regexp.MustCompile(`(?m)"(?:\\.|[^"\\\n])*"|'[^'\n]*'|` + "`[^`\n]*`" + `|(?:^|\s)#.*$|^\s*//.*$`)
+	// nameInText captures a slash or the sign of a computed part, and the name that follows.
+	nameInText = regexp.MustCompile(`([$%*})/]?)([\pL\pN_.-]+)`)
+	// wholeName captures a name with spaces or brackets, at the end of a string.
+	wholeName = regexp.MustCompile(`["'/]([^"'/$%{*\n]+\.\w{1,7})["']`)
+	hasEnding = regexp.MustCompile(`\.\pL\w{0,7}$`)
+)
+
+// addKeep sets the globs of the record.
+func (b *builder) addKeep() {
+	var globs []string
+	for _, local := range b.named {
+		if isFolder(local) && b.labelOf(local) != "" {
+			globs = append(globs, b.labelOf(local)+"/*")
+		}
+	}
+
+	code := inlineCode(b.Command)
+	for i, word := range slices.Concat(b.Command, b.o.Env) {
+		globs = append(globs, globsIn(word, code[i] != nil && code[i].programs != shells)...)
+	}
+
+	var ofSettings []string // these come last, since a table may have any number of words
+	for _, name := range slices.Sorted(maps.Keys(b.Files)) {
+		if text := b.Files[name]; isCode(name, text) {
+			globs = append(globs, globsIn(text, !isShell(name, text))...)
+		} else {
+			ofSettings = append(ofSettings, globsIn(text, false)...)
+		}
+	}
+
+	seen, size := map[string]bool{}, 0
+	for i, glob := range slices.Concat(globs, ofSettings) {
+		if seen[glob] || size > maxKeep {
+			continue
+		}
+		seen[glob] = true
+		size += len(glob) + len("keep \"\"\n")
+		b.record.Keep = append(b.record.Keep, glob)
+
+		isFileName := hasEnding.MatchString(glob) && !terminal.IsCode(glob) && !slices.Contains(globs, "*"+glob)
+		if i < len(globs) && (isFileName || strings.HasSuffix(glob, "/*")) {
+			b.Keeps = append(b.Keeps, glob)
+		}
+	}
+	b.size += size
+}
+
+// globsIn returns a glob for each word of a text that may name a file. Comments do not count.
+func globsIn(text string, onlyStrings bool) (globs []string) {
+	var quoted []string
+	text = quotedOrComment.ReplaceAllStringFunc(text, func(found string) string {
+		if !strings.ContainsAny(found[:1], "\"'`") {
+			return "\n"
+		}
+		quoted = append(quoted, found)
+		return found
+	})
+	if onlyStrings {
+		text = strings.Join(quoted, "\n")
+	}
+
+	for _, match := range nameInText.FindAllStringSubmatch(text, -1) {
+		name := strings.TrimRight(strings.TrimLeft(match[2], "-"), ".-")
+		if len(name) > maxName || !strings.ContainsFunc(name, unicode.IsLetter) {
+			continue
+		}
+
+		isComputed := match[1] != "" && match[1] != "/"
+		mayBeTheEnd := match[1] == "" && strings.ContainsAny(match[2][:1], "._-") // x + "_old.csv"
+		if (isComputed || mayBeTheEnd) && hasEnding.MatchString(name) {
+			globs = append(globs, "*"+path.Ext(name))
+		}
+		if !isComputed {
+			globs = append(globs, name)
+		}
+	}
+
+	for _, match := range wholeName.FindAllStringSubmatch(strings.Join(quoted, "\n"), -1) {
+		if len(match[1]) <= maxName && isPrintable(match[1]) {
+			globs = append(globs, match[1])
+		}
+	}
+	return globs
+}

@@ -1,0 +1,26 @@
+package wrap
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestKeptNames(t *testing.T) {
+	for _, tt := range []struct{ name, text, want string }{
+		{"a.sh", "# see old.csv\necho 1 >counter.txt # not notes.txt\necho >>$(date +%F).log", "counter.txt *.log"},
+		{"a.sh", `echo "#" >~/.number; . ./lib.sh`, ".number"},
+		{"a.py", "import os.path\nopen(f'{day}.csv'); open('all.db')  # 'x.ini'\nopen(stem + '.tmp')", "*.csv all.db *.tmp"},
+	} {
+		f := wrapped(t, tt.name, map[string]string{tt.name: tt.text})
+		if got := strings.Join(f.Keeps, " "); got != tt.want {
+			t.Errorf("%s\nkeeps %s", tt.text, got)
+		}
+	}
+}
+
+func TestStateInTmpIsNamed(t *testing.T) {
+	f := wrapped(t, "a.sh", map[string]string{"a.sh": "cat /tmp/number.seq /tmp/part$$ /tmp/a.lock /var/lock/a; mktemp /tmp/a.XXXX"})
+	if len(f.Warnings) != 1 || !strings.Contains(f.Warnings[0], "/tmp/number.seq") {
+		t.Errorf("%q", f.Warnings)
+	}
+}

@@ -1,0 +1,66 @@
+package wrap
+
+import (
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/triggers/terminal"
+)
+
+// The names of the author's files that have not come along are private. They go into a file of
+// their own, which git ignores, and without which the function works too.
+
+const namesEnding = ".terminal-names"
+
+// namesFile returns the name of the record's private part among a function's files.
+func namesFile(function string) string { return function + namesEnding }
+
+// splitEntries gives the record the entries that the command needs, and returns the others. needed
+// are the labels that the function had before the survey.
+func (b *builder) splitEntries(needed map[string]bool) (private []terminal.Entry) {
+	kept := terminal.NewKept(b.record.Keep)
+	for _, label := range slices.Sorted(maps.Keys(b.entries)) { // a folder precedes what it has
+		e := b.entries[label]
+		parent := label[:strings.LastIndexByte(label, '/')]
+		isNamed := kept.Names(path.Base(label)) && (!strings.Contains(parent, "/") || needed[parent])
+
+		if needed[label] || (e.Kind == terminal.Folder && (isNamed || slices.Contains(b.record.Own, label))) {
+			needed[label] = true
+			b.record.Entries = append(b.record.Entries, e)
+		} else {
+			private = append(private, e)
+		}
+	}
+	return private
+}
+
+// IgnorePrivate makes git ignore the private files in a function's folder.
+func IgnorePrivate(folder string) error {
+	file := filepath.Join(folder, ".gitignore")
+	text, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+
+	const lines = "# These name private files of the function's author.\n/*" + namesEnding + "\n/" + originFile + "\n"
+	if strings.Contains(string(text), lines) {
+		return nil
+	}
+	if len(text) > 0 {
+		text = append(text, '\n')
+	}
+	return os.WriteFile(file, append(text, lines...), 0o644)
+}
+
+// HasPrivate reports whether a function's files include the private part of a record.
+func HasPrivate(files map[string]string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(files)), isNamesFile)
+}
+
+func isNamesFile(name string) bool { return strings.HasSuffix(name, namesEnding) }
