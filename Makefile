@@ -115,12 +115,15 @@ gcc: ## install a C compiler for the race detector, if it is missing
 SAMPLE_PROGRAMS := ffmpeg tesseract-ocr tesseract-ocr-eng libreoffice-writer-nogui fonts-dejavu-core \
   poppler-utils libheif-examples clamav python3
 
+# The libraries that a warm start of Python imports.
+WARM_LIBRARIES := $(addprefix python3-,lxml matplotlib numpy openpyxl pandas pil scipy sklearn yaml)
+
 bin/axe.min.js: .ci/axe
 	./.ci/axe $@
 
 .PHONY: programs
 programs: bin/axe.min.js ## install the programs that the tests of the samples, the README, the console, the model and the disks run
-	@./.ci/deps $(SAMPLE_PROGRAMS) curl chromium acl attr jupyter-nbconvert python3-ipykernel fio btrfs-progs
+	@./.ci/deps $(SAMPLE_PROGRAMS) $(WARM_LIBRARIES) curl chromium acl attr jupyter-nbconvert python3-ipykernel fio btrfs-progs
 
 .PHONY: run
 run: deps build ## run a node with the sample functions; it mounts ./mnt, serves the console and S3, and takes more FLAGS

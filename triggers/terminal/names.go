@@ -57,10 +57,13 @@ func IsCode(name string) bool {
 	return slices.Contains(codeExtensions, strings.ToLower(path.Ext(name)))
 }
 
-// ScriptIndex returns the index of the script among the arguments of Python, or 0 if it has none.
+// ScriptIndex returns the index of the script among the arguments of Python, or that of the module
+// after -m. It returns 0 if there is neither.
 func ScriptIndex(args []string) int {
 	for i := 1; i < len(args); i++ {
 		switch arg := args[i]; {
+		case arg == "-m" && i+1 < len(args):
+			return i + 1
 		case arg == "-W" || arg == "-X":
 			i++
 		case strings.HasPrefix(arg, "-W") || strings.HasPrefix(arg, "-X"):

@@ -25,6 +25,7 @@ func (p *Pool) awaitRoom(ctx context.Context, w *watched, version string) error 
 		admitted, short := p.monitor.admit(w, version)
 		if short {
 			p.dropIdle()
+			p.launcher.Load().Kept.Shrink()
 		}
 		if admitted {
 			return nil

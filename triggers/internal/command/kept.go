@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/fs/sysmem"
 	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 )
 
@@ -20,9 +21,12 @@ import (
 const (
 	// maxIdle is how long a sandbox waits for another program.
 	maxIdle = 3 * time.Second
-	// maxAge is how long it takes any. Its mounts show the machine's files as they were at its
-	// start.
+	// maxAge is how long it takes any. It lacks the mounts that the machine has got since its start.
 	maxAge = 30 * time.Second
+	// A warm sandbox has these limits instead, since its imports take seconds. It lingers beyond
+	// maxIdle only while the machine has memory to spare.
+	maxWarmIdle = 5 * time.Minute
+	maxWarmAge  = 10 * time.Minute
 	// scrubTimeout is how long a program waits for a scrub, before it gets a new sandbox.
 	scrubTimeout = time.Second
 )
@@ -82,7 +86,7 @@ func (k *Kept) take(p *purpose, memory int64) *sandbox {
 	}
 	k.mu.Unlock()
 
-	if s != nil && !s.wake(memory, k.timeout(maxAge), k.timeout(scrubTimeout)) {
+	if s != nil && !s.wake(memory, k.timeout(s.maxAge()), k.timeout(scrubTimeout)) {
 		s.discard()
 		return nil
 	}
@@ -102,20 +106,37 @@ func (s *sandbox) wake(memory int64, maxAge, timeout time.Duration) bool {
 	if max(memory-s.plan.TmpSize, s.plan.TmpSize-memory) > memory/tolerance || time.Since(s.born) > maxAge {
 		return false
 	}
-	if !sandboxinit.IsReadable(int(s.socket.Fd()), timeout) {
+	if !s.awaitScrub(timeout) || !s.refreshPaths() {
 		return false
 	}
-	m, _, err := s.receive()
-	if err != nil || !m.Clean {
+	// A second scrub notices the libraries that were installed while it waited.
+	if s.warm && (s.request() != nil || !s.awaitScrub(timeout)) {
 		return false
 	}
 
-	s.cpu = m.CPU
 	if s.cgroup == "" {
 		return true
 	}
 	s.cpu = s.cgroup.cpu()
 	return s.cgroup.limitMemory(memory) == nil
+}
+
+// awaitScrub reports whether the scrub that was requested has left the sandbox clean.
+func (s *sandbox) awaitScrub(timeout time.Duration) bool {
+	if !sandboxinit.IsReadable(int(s.socket.Fd()), timeout) {
+		return false
+	}
+
+	m, _, err := s.receive()
+	s.cpu = m.CPU
+	return err == nil && m.Clean
+}
+
+func (s *sandbox) maxAge() time.Duration {
+	if s.warm {
+		return maxWarmAge
+	}
+	return maxAge
 }
 
 // put takes over a sandbox whose program has ended.
@@ -133,13 +154,41 @@ func (k *Kept) put(s *sandbox) {
 	}
 
 	k.asleep = append(k.asleep, s)
-	s.idle = time.AfterFunc(k.timeout(maxIdle), func() {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		if i := slices.Index(k.asleep, s); i >= 0 {
+	s.waited = 0
+	s.idle = time.AfterFunc(k.timeout(maxIdle), func() { k.review(s, hasSpareMemory()) })
+}
+
+// review ends a sandbox that has waited for another maxIdle, unless it may linger.
+func (k *Kept) review(s *sandbox, hasRoom bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	i := slices.Index(k.asleep, s)
+	if i < 0 {
+		return
+	}
+
+	s.waited += maxIdle
+	if s.warm && hasRoom && s.waited < maxWarmIdle {
+		s.idle.Reset(k.timeout(maxIdle))
+		return
+	}
+	k.removeLocked(i).discard()
+}
+
+func hasSpareMemory() bool {
+	total, free := sysmem.ThisMachine().Measure()
+	return free > total/4
+}
+
+// Shrink ends the sandboxes that linger, for a call that needs their memory.
+func (k *Kept) Shrink() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for i := len(k.asleep) - 1; i >= 0; i-- {
+		if k.asleep[i].waited > 0 {
 			k.removeLocked(i).discard()
 		}
-	})
+	}
 }
 
 // restorePolicy takes back a demotion by the node or by the program, which the next one would

@@ -166,3 +166,34 @@ func TestKeptSandboxCountsEachProgram(t *testing.T) {
 		}
 	}
 }
+
+func TestKeptSandboxLingersIfWarm(t *testing.T) {
+	t.Parallel()
+	const rounds = int(maxWarmIdle / maxIdle)
+	for name, c := range map[string]struct {
+		warm, room, shrink bool
+		rounds             int
+		stays              bool
+	}{
+		"a cold one":          {room: true, rounds: 1},
+		"a warm one":          {warm: true, room: true, rounds: rounds - 1, stays: true},
+		"for too long":        {warm: true, room: true, rounds: rounds},
+		"without memory":      {warm: true, rounds: 1},
+		"a call needs memory": {warm: true, room: true, shrink: true, rounds: 1},
+		"amid a backlog":      {warm: true, shrink: true, stays: true},
+	} {
+		w := keptWorld(t, map[string]string{"/.function/a.py": "import json\n"})
+		w.ok(python("a.py", c.warm))
+
+		kept, s := w.launcher.Kept, w.sleeper()
+		for range c.rounds {
+			kept.review(s, c.room)
+		}
+		if c.shrink {
+			kept.Shrink()
+		}
+		if stays := w.sleeper() != nil; s == nil || stays != c.stays {
+			t.Errorf("%s: the sandbox %p stays: %v", name, s, stays)
+		}
+	}
+}

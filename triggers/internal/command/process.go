@@ -154,6 +154,7 @@ func (p *Process) supervise() {
 		p.finishView()
 		if p.conn.forget(p.view) && p.leave() {
 			p.relay.finish()
+			p.warm = p.job.Script > 0 && p.result.Cold == ""
 			p.kept.put(p.sandbox)
 			return
 		}
@@ -210,6 +211,10 @@ func (p *Process) awaitResult() {
 		switch {
 		case m.Destination != "":
 			p.relay.serve(fds[0], m.Destination)
+		case m.Overlay && len(fds) == 0:
+			p.overlays = append(p.overlays, -1)
+		case m.Overlay:
+			p.overlays = append(p.overlays, fds...)
 		case len(fds) == 1:
 			p.conn = connect(fds[0], p.view)
 		case len(fds) == 2:

@@ -30,7 +30,13 @@ type sandbox struct {
 	born    time.Time
 	policy  uint32        // of the scheduler, at its start
 	cpu     time.Duration // what its earlier programs have used
+	warm    bool          // it has a parent that has made a script's imports
 	idle    *time.Timer
+	waited  time.Duration // for a program, in whole maxIdle
+
+	// See keptpaths.go.
+	bound    []fileID // what the binds were before its start
+	overlays []int    // a descriptor from fspick(2) for each, or -1
 }
 
 // spawn starts the init process. The caller must release the sandbox if that fails.
@@ -42,6 +48,7 @@ func (s *sandbox) spawn(l *Launcher, spec *Spec) (err error) {
 		s.plan.Scratch = s.scratch.tmp()
 	}
 
+	s.bound = identify(s.plan.Binds)
 	sys := namespaces(s.plan)
 	if l.Cgroup != "" {
 		if s.cgroup, err = l.Cgroup.child(s.plan.TmpSize, s.plan.Tasks); err != nil {
@@ -172,6 +179,7 @@ func (s *sandbox) end() (*os.ProcessState, error) {
 // release frees what the node has opened for the sandbox.
 func (s *sandbox) release() {
 	sandboxinit.CloseAll(s.dirs)
+	sandboxinit.CloseAll(s.overlays)
 	if s.socket != nil {
 		s.socket.Close()
 	}

@@ -1,17 +1,23 @@
 package command
 
 import (
-	"maps"
+	_ "embed"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 )
 
 // A script must print, write and exit as it does in an interpreter of its own.
 func TestWarmStartIsLikeACold(t *testing.T) {
 	t.Parallel()
 	for name, script := range map[string]string{
-		"names":         "import os, sys\nprint(__name__, __file__, sys.argv, sys.path[0], os.getcwd(), sorted(globals()), sys.stdin.read())",
+		"names":         "import os, sys\nprint(__name__, __file__, sys.argv, sys.orig_argv, sys.path[0], os.getcwd(), sorted(globals()), sys.stdin.read())",
 		"an exit code":  "import sys\nprint('buffered', end='')\nsys.exit(3)",
 		"a message":     "import sys\nsys.exit('no')",
 		"a signal":      "import os\nos.kill(os.getpid(), 15)",
@@ -29,21 +35,44 @@ func TestWarmStartIsLikeACold(t *testing.T) {
 			"        with multiprocessing.get_context(how).Pool(2) as p:\n            print(p.map(f, [1, 2]))",
 	} {
 		files := map[string]string{"/.function/a.py": script + "\n", "/.function/helper.py": "import json\nN = 1\n"}
-		outcome := func(w *world, warm bool) string {
-			out, exit, err := w.run(python("a.py", warm, "/out/a", "\xff b"))
-			if err != nil {
-				t.Fatal(name, err)
-			}
-			return strings.Join([]string{out, string(rune('0' + exit.Code)), exit.Signal, w.Files()["/out/a"]}, "|")
-		}
+		wantLikeCold(t, name, files, "a.py")
+	}
+}
 
-		want := outcome(keptWorld(t, files), false)
-		w := keptWorld(t, files)
-		for range 2 {
-			if got := outcome(w, true); got != want {
-				t.Errorf("%s: got\n%s\nwant\n%s", name, got, want)
-			}
+// wantLikeCold runs Python with some arguments, once cold and twice warm.
+func wantLikeCold(t *testing.T, name string, files map[string]string, args ...string) {
+	t.Helper()
+	outcome := func(w *world, warm bool) string {
+		out, exit, err := w.run(python(args[0], warm, append(args[1:], "/out/a", "\xff b")...))
+		if err != nil {
+			t.Fatal(name, err)
 		}
+		return strings.Join([]string{out, string(rune('0' + exit.Code)), exit.Signal, w.Files()["/out/a"]}, "|")
+	}
+
+	want := outcome(keptWorld(t, files), false)
+	w := keptWorld(t, files)
+	for range 2 {
+		if got := outcome(w, true); got != want {
+			t.Errorf("%s: got\n%s\nwant\n%s", name, got, want)
+		}
+	}
+}
+
+func TestWarmModuleIsLikeACold(t *testing.T) {
+	t.Parallel()
+	const names = "import json, sys\nprint(__name__, __file__, __spec__.name, sys.argv, sys.orig_argv, sys.path[0], sorted(globals()))\n"
+	files := map[string]string{
+		"/.function/single.py": names, "/.function/fails.py": "import json\njson.loads('{')\n",
+		"/.function/tool/__init__.py": "import sys\nprint(sys.argv)\n", "/.function/tool/__main__.py": names,
+		"/.function/folder/part.py": names, "/.function/parent.py": "import os\nprint(os.getppid())\n",
+	}
+	for _, module := range []string{"single", "fails", "tool", "folder.part", "missing", "json.tool"} {
+		wantLikeCold(t, module, files, "-u", "-m", module)
+	}
+
+	if parent := keptWorld(t, files).ok(python("-m", true, "parent")); parent == "1\n" {
+		t.Error("a module starts cold")
 	}
 }
 
@@ -56,19 +85,143 @@ func TestWarmStartHasNewRandomNumbers(t *testing.T) {
 	}
 }
 
+//go:embed testdata/libraries.py
+var librariesScript string
+
+// Each module of the list must give the results of a cold start, and new random values.
+func TestForkSafeModules(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	w := keptWorld(t, map[string]string{"/.function/a.py": librariesScript})
+	modules := sandboxinit.ForkSafe
+	const findAll = "import importlib.util, sys; sys.exit(not all(map(importlib.util.find_spec, sys.argv[1:])))"
+	if exec.Command(search("python3"), append([]string{"-c", findAll}, modules...)...).Run() != nil {
+		t.Skip("needs numpy and other libraries of Python: make programs")
+	}
+
+	var want string
+	seen := map[string]bool{}
+	for _, warm := range []bool{false, true, true} {
+		before := w.sleeper()
+		w.ok(python("a.py", warm, "/out/a"))
+		parts := strings.Split(w.Files()["/out/a"], "\n\n")
+		results, random, parent := parts[0], strings.Split(parts[1], "\n"), parts[2]
+
+		if !warm {
+			want = results
+		}
+		if results != want {
+			t.Errorf("got\n%s\nwant\n%s", results, want)
+		}
+		if warm && (parent == "1" || before != w.sleeper()) {
+			t.Errorf("the script did not start warm in the kept sandbox: its parent is %s", parent)
+		}
+		for _, value := range random {
+			if seen[value] {
+				t.Errorf("a random value repeats: %s", value)
+			}
+			seen[value] = true
+		}
+	}
+
+	for _, module := range modules {
+		if !strings.Contains("\n"+want, "\n"+module+" ") {
+			t.Errorf("testdata/libraries.py does not try %s", module)
+		}
+	}
+}
+
+// installedWorld is a keptWorld whose Python has further libraries, in a folder of the machine. It
+// returns that folder, and the command that starts a.py warm.
+func installedWorld(t *testing.T, files, libraries map[string]string) (w *world, dir string, spec Spec) {
+	t.Helper()
+	w = keptWorld(t, files)
+	dir = filepath.Join(machineDir(t), "site-packages")
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	for name, source := range libraries {
+		replaceFile(t, filepath.Join(dir, name), source)
+	}
+	w.show(dir)
+
+	spec = python("a.py", true, "argument")
+	spec.Env = []string{"PYTHONPATH=" + dir}
+	return w, dir, spec
+}
+
+// machineDir returns a new folder that is not below /tmp, where it would keep no sandbox.
+func machineDir(t *testing.T) string {
+	t.Helper()
+	dir, err := os.MkdirTemp("/var/tmp", "wakefs-test-")
+	if err == nil {
+		err = os.Chmod(dir, 0o755)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
+}
+
+// show lets programs see a path of the machine.
+func (w *world) show(at string) {
+	w.t.Helper()
+	var err error
+	if w.launcher.Policy, err = NewPolicy([]string{"sh", "python3"}, []string{at}); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func replaceFile(t *testing.T, name, content string) {
+	t.Helper()
+	err := os.WriteFile(name+".new", []byte(content), 0o644)
+	if err == nil {
+		err = os.Rename(name+".new", name)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// importer is a module that remembers which process has imported it.
+const importer = "import os\nPID = os.getpid()\n"
+
+func TestWarmParentImportsOnlyItsList(t *testing.T) {
+	t.Parallel()
+	const script = "import unknown, numpy, os\nfrom lib import settings\n" +
+		"print([m.PID == os.getpid() for m in (unknown, numpy, settings)], unknown.ARGS)\n"
+	w, _, spec := installedWorld(t,
+		map[string]string{"/.function/a.py": script, "/.function/lib/settings.py": importer},
+		map[string]string{"numpy.py": importer, "unknown.py": importer + "import sys\nARGS = sys.argv[1:]\n"})
+
+	for range 2 {
+		if got, want := w.ok(spec), "[True, False, True] ['argument']\n"; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestWarmStartSeesAnUpgradedLibrary(t *testing.T) {
+	t.Parallel()
+	w, dir, spec := installedWorld(t, map[string]string{"/.function/a.py": "import numpy\nprint(numpy.V)\n"}, nil)
+	for _, version := range []string{"1\n", "2\n"} {
+		replaceFile(t, filepath.Join(dir, "numpy.py"), "V = "+version)
+		if got := w.ok(spec); got != version {
+			t.Errorf("got version %s, want %s", got, version)
+		}
+	}
+}
+
 func TestWarmStartGivesWay(t *testing.T) {
 	t.Parallel()
 	for library, want := range map[string]string{
 		"import threading, time\nthreading.Thread(target=time.sleep, args=[1000], daemon=True).start()": "starts a thread",
-		"import subprocess\np = subprocess.Popen(['sleep', '1000'])":                                    "starts a process",
-		"f = open('/usr/bin/env')":           "keeps /usr/bin/env open",
-		"import mmap\nm = mmap.mmap(-1, 10)": "maps",
-		"N = 1":                              "",
+		"import helper": "its own module helper",
+		"N = 1":         "",
 	} {
-		files := map[string]string{"/.function/a.py": "import library\nprint('ran')\n", "/libs/library.py": library + "\n"}
-		w := keptWorld(t, maps.Clone(files))
-		spec := python("a.py", true)
-		spec.Env, spec.Paths = []string{"PYTHONPATH=/libs"}, []string{"/libs"}
+		files := map[string]string{"/.function/a.py": "import numpy\nprint('ran')\n", "/.function/helper.py": ""}
+		w, _, spec := installedWorld(t, files, map[string]string{"numpy.py": library + "\n"})
 
 		p, err := w.launcher.Start(&spec, w.call)
 		if err != nil {

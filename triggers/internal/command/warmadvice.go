@@ -25,6 +25,6 @@ func (v *view) suggestWarm(j *sandboxinit.Job) string {
 	if start < max(minSuggested, whole/2) {
 		return ""
 	}
-	return fmt.Sprintf("took %s of %s before it read its input; to make its imports only once, %s --warm",
+	return fmt.Sprintf("took %s of %s before it read its input; to import numpy, pandas and the like only once, %s --warm",
 		start.Round(time.Millisecond), whole.Round(time.Millisecond), repeatNew)
 }

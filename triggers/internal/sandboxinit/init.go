@@ -126,7 +126,7 @@ func (r *runner) start(file int, j *Job, streams []int, result *Message) (child,
 		return nil, fmt.Errorf("fill the home folder: %w", err)
 	}
 
-	if err := r.warm.prepare(j); err != nil {
+	if err := r.warm.prepare(j, r.plan.Binds); err != nil {
 		return nil, err
 	}
 	result.Cold = r.warm.cold

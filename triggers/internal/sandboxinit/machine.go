@@ -108,7 +108,7 @@ func closeSockets(dir string) error {
 	if plain && !hasMountBelow(string(mounts), dir) {
 		const flags = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV
 		if unix.Mount("overlay", dir, "overlay", flags, "lowerdir="+dir+":"+newRoot+emptyLayer) == nil {
-			return nil
+			return passOverlay(dir)
 		}
 	}
 	return filepath.WalkDir(dir, func(at string, e fs.DirEntry, err error) error {
@@ -122,6 +122,18 @@ func closeSockets(dir string) error {
 		}
 		return err
 	})
+}
+
+// passOverlay lets the node remount an overlay between jobs, which this process cannot do without
+// its capabilities.
+func passOverlay(dir string) error {
+	fd, err := unix.Fspick(unix.AT_FDCWD, dir, unix.FSPICK_CLOEXEC)
+	if err != nil { // the sandbox then serves only one job
+		return Message{Overlay: true}.send()
+	}
+
+	defer unix.Close(fd)
+	return Message{Overlay: true}.send(fd)
 }
 
 // hasMountBelow searches a list as in proc_pid_mountinfo(5).

@@ -50,6 +50,8 @@ type Job struct {
 type Message struct {
 	// If this is set, the message carries the socket that listens for it.
 	Destination string `json:",omitempty"`
+	// If this is set, it carries the descriptor that remounts an overlay, if there is one.
+	Overlay bool `json:",omitempty"`
 
 	Done     bool               `json:",omitempty"`
 	Landlock bool               `json:",omitempty"` // it was in force

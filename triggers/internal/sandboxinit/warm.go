@@ -13,17 +13,28 @@ import (
 )
 
 // A script in Python spends most of its time importing. For a warm start, a parent process makes
-// those imports once, stays in the kept sandbox, and forks for each job. It never reads a job, and
-// it adopts all that a job starts, so it knows when that has ended. This file is the side of the
-// init process, and warm.py that of the parent. The parent sends these messages:
+// the imports that are safe to fork, stays in the kept sandbox, and forks for each job. It never
+// reads a job, and it adopts all that a job starts, so it knows when that has ended. This file is
+// the side of the init process, and warm.py that of the parent. The parent sends these messages:
 //
-//	ready            it has made the imports
+//	ready FOLDERS    it has made the imports; the folders of libraries, separated by NUL
 //	cold REASON      a fork would break one; it exits
 //	status NUMBER    the job's process has ended, with this status of wait(2)
 //	alone NANOS      all others have too; the CPU time of the parent and of all its jobs
 
 //go:embed warm.py
 var parentSource string
+
+// ForkSafe lists the packages that a parent imports. Any other may compute something that each job
+// needs anew, such as a random seed or a default argument. TestForkSafeModules of package command
+// compares each with a cold start.
+var ForkSafe = strings.Fields(`
+	argparse base64 bz2 collections configparser csv dataclasses datetime decimal email enum
+	fractions functools glob gzip hashlib html io itertools json logging lzma math os pathlib pickle
+	random re shutil sqlite3 statistics string struct subprocess sys tarfile tempfile textwrap time
+	typing uuid wave xml zipfile
+
+	PIL lxml matplotlib numpy openpyxl pandas scipy sklearn yaml`)
 
 const JavaOptions = "JAVA_TOOL_OPTIONS=-XX:MaxRAM="
 
@@ -32,6 +43,8 @@ type warmStart struct {
 	key    []string // what the imports may depend on
 	parent *parent  // nil if the script runs cold
 	cold   string   // why it does
+
+	libraries map[string]unix.Timespec // when each of the interpreter's folders had last changed
 }
 
 // A parent is the process that forks. It is the child of the job that it has forked last.
@@ -43,7 +56,7 @@ type parent struct {
 }
 
 // prepare starts the parent for a job, unless it has one or needs none.
-func (w *warmStart) prepare(j *Job) error {
+func (w *warmStart) prepare(j *Job, binds []Bind) error {
 	var key []string
 	if j.Script > 0 {
 		env := slices.DeleteFunc(slices.Clone(j.Env), func(v string) bool { return strings.HasPrefix(v, JavaOptions) })
@@ -61,8 +74,16 @@ func (w *warmStart) prepare(j *Job) error {
 	}
 
 	reason, isCold := strings.CutPrefix(w.parent.receive(), "cold ")
-	if !isCold && reason == "ready" && w.parent.pristine.read(w.parent.pid) {
+	folders, isReady := strings.CutPrefix(reason, "ready ")
+	if !isCold && isReady && w.parent.pristine.read(w.parent.pid) {
 		w.key = key
+		w.libraries = map[string]unix.Timespec{}
+		for dir := range strings.SplitSeq(folders, "\x00") {
+			// A scrub could not look at a folder of the view, which has no call then.
+			if slices.ContainsFunc(binds, func(b Bind) bool { return strings.HasPrefix(dir+"/", b.Path+"/") }) {
+				w.libraries[dir] = changeTime(dir)
+			}
+		}
 		return nil
 	}
 	if !isCold {
@@ -71,6 +92,26 @@ func (w *warmStart) prepare(j *Job) error {
 	err := w.dismiss()
 	w.key, w.cold = key, fmt.Sprintf("%.300s", reason)
 	return err
+}
+
+// librariesChanged reports whether a package was installed or removed since the imports. A job
+// would mix the parent's modules with those of another version.
+func (w *warmStart) librariesChanged() bool {
+	for dir, before := range w.libraries {
+		if changeTime(dir) != before {
+			return true
+		}
+	}
+	return false
+}
+
+// changeTime returns zero for a folder that does not exist.
+func changeTime(dir string) unix.Timespec {
+	var st unix.Stat_t
+	if unix.Stat(dir, &st) != nil {
+		return unix.Timespec{}
+	}
+	return st.Ctim
 }
 
 func (w *warmStart) startParent(j *Job) error {
@@ -89,8 +130,13 @@ func (w *warmStart) startParent(j *Job) error {
 	unix.Close(output[0]) // the parent captures what its imports print
 	defer unix.Close(output[1])
 
+	options := j.Script
+	if j.Args[options-1] == "-m" {
+		options--
+	}
+	program := []string{"-c", parentSource, strings.Join(ForkSafe, " ")}
 	start := *j
-	start.Args = slices.Concat(j.Args[:j.Script], []string{"-c", parentSource, j.Args[j.Script]})
+	start.Args = slices.Concat(j.Args[:options], program, j.Args[options:j.Script+1])
 	w.parent = &parent{socket: pair[0]}
 	w.parent.pid, err = start.start([]int{0, output[1], output[1], pair[1]})
 	return err
@@ -118,7 +164,12 @@ func (w *warmStart) dismiss() error {
 func (w *warmStart) isUntouched() bool {
 	var now inheritance
 	p := w.parent
-	return p == nil || !p.ended && now.read(p.pid) && now == p.pristine && !IsReadable(p.socket, 0)
+	if p == nil {
+		return true
+	}
+
+	isIdle := !p.ended && !IsReadable(p.socket, 0)
+	return isIdle && now.read(p.pid) && now == p.pristine && !w.librariesChanged()
 }
 
 // receive returns the next message, or "" if the parent has ended.

@@ -5,7 +5,7 @@ AT_START = set(sys.modules)
 # This program's own imports must not come from the current folder.
 SEES_FOLDER = sys.path[0] == "" and sys.path.pop(0) == ""
 
-import array, ast, atexit, ctypes, gc, io, os, resource, signal, socket, stat, types
+import array, ast, atexit, ctypes, gc, io, os, resource, runpy, signal, socket, stat, time, types
 from importlib.machinery import PathFinder, SourceFileLoader
 
 SET_DUMPABLE, SET_CHILD_SUBREAPER, WAIT_ALL = 4, 36, 0x40000000
@@ -16,52 +16,84 @@ FILES = io.FileIO, io.BufferedReader, io.BufferedWriter, io.BufferedRandom, io.T
 prctl = ctypes.CDLL(None).prctl
 init = socket.socket(fileno=3)
 init.set_inheritable(False)
-del sys.argv[0]
-script = os.path.join(os.getcwd(), sys.argv[0])
-folder = os.path.dirname(os.path.realpath(script))
+
+# The arguments are ForkSafe, and then SCRIPT or -m MODULE.
+FORK_SAFE, target = sys.argv[1].split(), sys.argv[2:]
+module = target[1] if target[0] == "-m" else None
+script = os.path.join(os.getcwd(), target[0]) if sys.version_info >= (3, 9) else target[0]
+folder = os.getcwd() if module else os.path.dirname(os.path.realpath(script))
+sys.argv[:] = target[:1]
+
+if SEES_FOLDER:
+    sys.path.insert(0, folder)
+INSTALLED = os.path.dirname(os.__file__), "/lib-dynload", "/site-packages", "/dist-packages"
+libraries = [at for at in sys.path if at.endswith(INSTALLED)]
+own_folders = [at for at in sys.path if at not in libraries]
 
 
 class Cold(Exception):
     """A fork would break something."""
 
 
-def own_file(module):
-    """Returns the file of a module or package that lies beside the script, or None."""
-    spec = SEES_FOLDER and PathFinder.find_spec(module.partition(".")[0], [folder])
-    return spec.origin if spec and spec.has_location else None
+def find_own(name):
+    """Returns the spec of a module's top package, unless only the interpreter's folders have it."""
+    top = name.partition(".")[0]
+    spec = PathFinder.find_spec(top, own_folders)
+    # A mere folder yields to an installed module of its name.
+    if spec and not spec.has_location and PathFinder.find_spec(top).has_location:
+        return None
+    return None if top in sys.builtin_module_names else spec
 
 
-def modules_of(statement):
-    """Returns the modules that a statement imports, or None if it may change how later ones load."""
+def sources_of(name):
+    """Yields the files that the import of a module would run, in their order."""
+    folders = sys.path
+    for part in name.split("."):
+        spec = PathFinder.find_spec(part, folders)
+        if not spec:
+            return
+        if spec.has_location:
+            yield spec.origin
+            folders = spec.submodule_search_locations or []
+        else:
+            folders = [os.path.join(at, part) for at in folders]
+
+
+def steps_of(statement):
+    """Returns pairs of a module and a statement for it, or None if later imports may depend on it."""
     if isinstance(statement, ast.Import):
-        return [alias.name for alias in statement.names]
+        return [(alias.name, ast.copy_location(ast.Import([alias]), statement)) for alias in statement.names]
     if isinstance(statement, ast.ImportFrom) and not statement.level:
-        return [statement.module]
+        return [(statement.module, statement)]
 
     value = statement.value if isinstance(statement, ast.Expr) else None
     if isinstance(value, ast.Constant):
         return []
     is_use = isinstance(value, ast.Call) and getattr(value.func, "attr", "") == "use"
     if is_use and getattr(value.func.value, "id", "") in ("matplotlib", "mpl"):
-        return [] if all(isinstance(argument, ast.Constant) for argument in value.args) else None
+        is_constant = all(isinstance(argument, ast.Constant) for argument in value.args)
+        return [("matplotlib", statement)] if is_constant else None
     return None
 
 
-def make_imports(file, seen):
-    """Runs the imports of libraries with which a file begins, and goes on in an own module."""
-    with open(file, "rb") as source:
-        statements = ast.parse(source.read(), file).body
+def make_imports(files, seen):
+    """Runs the safe imports with which files begin. It ends with those of the first own module."""
+    for file in files:
+        if file in seen or not (file == script or file.endswith(".py")):
+            return
+        seen.add(file)
+        with open(file, "rb") as source:
+            statements = ast.parse(source.read(), file).body
 
-    names = {}
-    for statement in statements:
-        modules = modules_of(statement)
-        if modules is None:
-            return
-        for own in filter(None, map(own_file, modules)):
-            if own.endswith(".py") and own not in seen:
-                make_imports(own, seen | {own})
-            return
-        exec(compile(ast.Module([statement], []), file, "exec"), names)
+        names = {}
+        for steps in map(steps_of, statements):
+            if steps is None:
+                return
+            for name, step in steps:
+                if find_own(name):
+                    return make_imports(sources_of(name), seen)
+                if name.partition(".")[0] in FORK_SAFE:
+                    exec(compile(ast.Module([step], []), file, "exec"), names)
 
 
 def capturing(action):
@@ -102,49 +134,37 @@ def set_pool(threads):
     return numexpr.set_num_threads(threads) if numexpr else 1
 
 
-def open_files(above):
-    """Yields the open descriptors, without those of devices."""
+def open_files():
+    """Yields the open descriptors, without the standard ones and those of devices."""
     for fd in map(int, os.listdir("/proc/self/fd")):
-        is_open = fd > above and os.path.lexists("/proc/self/fd/%d" % fd)
+        is_open = fd > 2 and os.path.lexists("/proc/self/fd/%d" % fd)
         if is_open and not stat.S_ISCHR(os.fstat(fd).st_mode):
             yield fd
 
 
 def check_fork():
-    """Raises Cold if the imports have left something that a fork would lose or share."""
+    """Raises Cold if a safe library has brought in something that is not known to be safe."""
     for name in {name.partition(".")[0] for name in sys.modules} - AT_START:
-        if own_file(name):
+        spec = find_own(name)
+        if spec and spec.has_location:
             raise Cold("its own module %s has the name of one that a library imports" % name)
 
-    # Some libraries, such as OpenBLAS, end their threads before a fork. That of jemalloc, which
-    # pyarrow has, only tidies memory.
+    # Which threads a library has depends on its build. OpenBLAS ends its own before a fork. That of
+    # jemalloc, which pyarrow has, only tidies memory.
     if os.fork() == 0:
         os._exit(0)
     os.wait()
     if sum(not name.startswith("jemalloc") for name in thread_names()) > 1:
         raise Cold("one of its imports starts a thread")
-    if reap(os.WNOHANG):
-        raise Cold("one of its imports starts a process")
-
-    for fd in open_files(above=3):
-        raise Cold("one of its imports keeps %s open" % os.readlink("/proc/self/fd/%d" % fd))
-
-    view = os.stat("/").st_dev
-    with open("/proc/self/maps", errors="replace") as maps:
-        for fields in map(str.split, maps):
-            is_shared = fields[1][1::2] == "ws"
-            if is_shared or fields[3] == "%02x:%02x" % (os.major(view), os.minor(view)):
-                raise Cold("one of its imports maps %s" % (" ".join(fields[5:]) or "shared memory"))
 
 
-def reap(flags):
-    """Waits for the other processes, and reports whether one is left."""
+def reap():
+    """Waits for all other processes."""
     try:
-        while os.waitpid(-1, flags | WAIT_ALL)[0] != 0:
-            pass
-        return True
+        while True:
+            os.waitpid(-1, WAIT_ALL)
     except ChildProcessError:
-        return False
+        pass
 
 
 def serve():
@@ -159,7 +179,7 @@ def serve():
             pid, status = os.waitpid(-1, WAIT_ALL)
         init.send(b"status %d" % status)
 
-        reap(0)
+        reap()
         used = map(resource.getrusage, (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
         init.send(b"alone %d" % (sum(u.ru_utime + u.ru_stime for u in used) * 1e9))
     os._exit(0)
@@ -172,7 +192,9 @@ def take_job():
     for to, fd in enumerate(array.array("i", control[0][2])):
         os.dup2(fd, to)
         os.close(fd)
-    sys.argv[:] = map(os.fsdecode, arguments.split(b"\0"))
+    sys.argv[1:] = map(os.fsdecode, arguments.split(b"\0")[1:])
+    if hasattr(sys, "orig_argv"):  # it ends with -c, this program and its arguments
+        sys.orig_argv[-3 - len(target):] = target + sys.argv[1:]
 
     os.setpgid(0, 0)
     os.chdir(current)
@@ -186,9 +208,9 @@ def take_job():
     # The module random does this by itself.
     if "numpy.random" in sys.modules:
         sys.modules["numpy.random"].seed()
-    if "torch" in sys.modules:
-        sys.modules["torch"].seed()
-    sys.path_importer_cache.pop(folder, None)
+    logging = sys.modules.get("logging")
+    if logging:  # for %(relativeCreated)d
+        logging._startTime = time.time() if isinstance(logging._startTime, float) else time.time_ns()
 
 
 def is_closed(file):
@@ -211,7 +233,7 @@ def finalizers():
 def is_tidy():
     """Reports whether the teardown of all modules would neither run code nor close a file."""
     try:
-        if imports_finalize or finalizers() or any(open_files(above=2)):
+        if imports_finalize or finalizers() or any(open_files()):
             return False
         for stream in sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__:
             stream.flush()
@@ -227,19 +249,27 @@ def finish():
     gc.unfreeze()  # or a file that a library's module holds would not be closed
 
 
-def run_script():
-    global succeeded
+def make_main():
+    """Replaces __main__ by the script's module, which multiprocessing remembers at its import."""
     main = types.ModuleType("__main__")
-    main.__file__, main.__cached__ = script, None
-    main.__loader__, main.__builtins__ = SourceFileLoader("__main__", script), __builtins__
+    main.__builtins__ = __builtins__
+    if not module:
+        main.__file__, main.__cached__ = script, None
+        main.__loader__ = SourceFileLoader("__main__", script)
     if "__annotations__" in globals():
         main.__annotations__ = {}
     sys.modules["__warm__"], sys.modules["__main__"] = sys.modules["__main__"], main
 
+
+def run_script():
+    global succeeded
     try:
-        with open(script, "rb") as source:
-            code = compile(source.read(), script, "exec", dont_inherit=True)
-        exec(code, vars(main))
+        if module:
+            runpy._run_module_as_main(module)  # as the interpreter does for -m
+        else:
+            with open(script, "rb") as source:
+                code = compile(source.read(), script, "exec", dont_inherit=True)
+            exec(code, vars(sys.modules["__main__"]))
         succeeded = True
     except SystemExit as end:
         succeeded = end.code is None or end.code == 0 and type(end.code) is int
@@ -254,10 +284,9 @@ def run_script():
 succeeded, finishes_last = False, atexit._ncallbacks() == 0
 atexit.register(finish)
 
-if SEES_FOLDER:
-    sys.path.insert(0, folder)
+make_main()
 try:
-    printed = capturing(lambda: make_imports(script, {script}))
+    printed = capturing(lambda: make_imports(sources_of(module + ".__main__") if module else [script], set()))
     pool = set_pool(1)
     check_fork()
     imports_finalize = any(isinstance(f, types.FunctionType) for f in finalizers())
@@ -267,6 +296,9 @@ except BaseException as error:
     os._exit(0)
 
 # A job can neither read nor signal this process, and this process holds nothing of a job's view.
+for at in list(sys.path_importer_cache):
+    if not at.startswith(tuple(libraries)):
+        del sys.path_importer_cache[at]
 current = os.getcwd()
 os.chdir("/")
 signals = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
@@ -275,7 +307,7 @@ if prctl(SET_DUMPABLE, 0, 0, 0, 0) != 0 or prctl(SET_CHILD_SUBREAPER, 1, 0, 0, 0
 
 # A collection in a child would write to every object, and so copy every page.
 gc.freeze()
-init.send(b"ready")
+init.send(b"ready " + b"\0".join(map(os.fsencode, libraries)))
 serve()
 take_job()
 run_script()
