@@ -7,6 +7,7 @@ import (
 
 //go:embed wake/*.go wake/wakemail/*.go wake/wakenet/*.go wake/wakerclone/*.go wake/internal/*/*.go
 //go:embed worker/start/*.go worker/internal/guest/*.go worker/internal/protocol/*.go
+//go:embed internal/filenames/*.go
 var guestSource embed.FS
 
 // GuestSource returns the source of all that a compiled function contains of wakefs, by paths

@@ -7,7 +7,8 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/wakefs/wakefs/triggers/internal/filenames"
 )
 
 // This file moves a unit into Job.Done or Job.Failed.
@@ -70,13 +71,13 @@ func (r *jobRun) moveUnit(parts []string, folder, reason string) error {
 	}
 
 	if reason != "" { // first, while its sources are in place
-		name := numbered(targets[len(parts)], n)
+		name := filenames.Numbered(targets[len(parts)], n)
 		if err := r.c.WriteFileFrom(name, []byte(reason+"\n"), r.withUnit(r.namedSources())...); err != nil {
 			return err
 		}
 	}
 	for i, p := range parts {
-		if err := r.c.moveGuarded(p, numbered(targets[i], n)); err != nil {
+		if err := r.c.moveGuarded(p, filenames.Numbered(targets[i], n)); err != nil {
 			return fmt.Errorf("cannot move %q into %s: %w", p, folder, err)
 		}
 	}
@@ -85,7 +86,7 @@ func (r *jobRun) moveUnit(parts []string, folder, reason string) error {
 	if len(parts) > 1 {
 		others = fmt.Sprintf(", and %d more with it", len(parts)-1)
 	}
-	r.c.Logf("moved %q to %q%s", parts[0], numbered(targets[0], n), others)
+	r.c.Logf("moved %q to %q%s", parts[0], filenames.Numbered(targets[0], n), others)
 	return nil
 }
 
@@ -149,54 +150,14 @@ func (c *Context) moveEntries(from, to string) error {
 	return c.Inherit(to, from)
 }
 
-// numbered returns a path with a number, as an upload link gives it: a.tar.gz for 1, and then
-// "a (2).tar.gz". A name that does not fit is shortened.
-func numbered(p string, n int) string {
-	const maxName, maxExtensions = 255, 100 // bytes
-
-	dir, name := path.Split(p)
-	stem, ending := name, ""
-	from := max(1, len(name)-maxExtensions) // the dot of a hidden name begins no extension
-	if dot := strings.IndexByte(name[from:], '.'); dot >= 0 {
-		stem, ending = name[:from+dot], name[from+dot:]
-	}
-	if n > 1 {
-		ending = fmt.Sprintf(" (%d)%s", n, ending)
-	}
-
-	for len(stem)+len(ending) > maxName {
-		_, width := utf8.DecodeLastRuneInString(stem)
-		stem = stem[:len(stem)-width]
-	}
-	return dir + stem + ending
-}
-
-// freeNumber returns a number with which all paths are free. It doubles and then bisects, so that
-// the thousandth scan.pdf does not take a thousand lookups.
+// freeNumber returns a number with which all paths are free.
 func (c *Context) freeNumber(paths []string) (int, error) {
-	taken, free := 0, 0
-	for free != taken+1 {
-		n := 2*taken + 1
-		if free != 0 {
-			n = (taken + free) / 2
-		}
-
-		isFree, err := c.areFree(paths, n)
-		switch {
-		case err != nil:
-			return 0, err
-		case isFree:
-			free = n
-		default:
-			taken = n
-		}
-	}
-	return free, nil
+	return filenames.FreeNumber(func(n int) (bool, error) { return c.areFree(paths, n) })
 }
 
 func (c *Context) areFree(paths []string, n int) (bool, error) {
 	for _, p := range paths {
-		if _, err := c.Lstat(numbered(p, n)); !isNotExist(err) {
+		if _, err := c.Lstat(filenames.Numbered(p, n)); !isNotExist(err) {
 			return false, err
 		}
 	}
