@@ -11,6 +11,7 @@
 // Its handler passes each event to [Server.Run], which deals with a server that is down, and with
 // one that refuses the login.
 //
-// Names are never translated: a file has the same name on both sides, or it fails. The password is
+// The package translates no names, but a server may fold their case, or list a file under another
+// name. So use [Remote.Lookup], and not a listing, to learn whether a file exists. The password is
 // in rclone's environment, and not on its command line.
 package wakerclone

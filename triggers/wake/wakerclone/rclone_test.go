@@ -41,6 +41,9 @@ func TestCausesOfFailures(t *testing.T) {
 		"ssh: handshake failed: ssh: unable to authenticate, attempted methods [none]":      causeRefusal,
 		"couldn't connect SMB: response error: The attempted logon is invalid.":             causeRefusal,
 		"couldn't list files: 401 Unauthorized":                                             causeRefusal,
+		"read metadata failed: 403 Forbidden":                                               causeLogin,
+		"couldn't connect SMB: permission denied":                                           causeLogin,
+		"error listing: permission denied":                                                  causeDenied,
 		"error listing: directory not found":                                                causeMissing,
 		"couldn't initialize SMB: response error: {Network Name Not Found} The share name…": causeOther,
 	} {
@@ -138,5 +141,17 @@ func TestProblemFileOfAnEarlierRelease(t *testing.T) {
 	}
 	if err := server.Run(w.Context, w.Arrive(file), nil); err != nil || w.Exists(file) {
 		t.Errorf("its arrival gives %v, and leaves %q", err, w.Files())
+	}
+}
+
+func TestCommandThatNeverBeginsEndsEarly(t *testing.T) {
+	for first, want := range map[string]error{`{"stats":{}}`: errNotBegun, `{"stats":{"bytes":1}}`: nil} {
+		now := waketest.Time
+		o := &output{now: func() time.Time { return now }, limit: time.Hour, toBegin: timeToAsk(3), advanced: now}
+		o.addLine([]byte(first))
+		now = now.Add(time.Minute)
+		if _, err := o.writeStderr([]byte(first + "\n")); err != want {
+			t.Errorf("%s: %v", first, err)
+		}
 	}
 }

@@ -1,17 +1,13 @@
 package wakerclone
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -21,20 +17,20 @@ import (
 // is a path below a folder.
 //
 // An error means that the whole operation has failed, although it may have had some of its effects.
-// It matches fs.ErrNotExist if the folder is missing.
+// It matches fs.ErrNotExist if the folder is missing, and fs.ErrPermission if it is closed.
 type Remote struct {
 	c       *wake.Context
 	server  Server
 	env     []string      // nil until the first command
 	age     time.Duration // of the event
-	reached bool          // a command has succeeded
+	reached bool          // a login has succeeded
 }
 
 // A File is a file on a server.
 type File struct {
 	Name    string
 	Size    int64  // bytes
-	Version string // changes with the size and the modification time
+	Version string // the size, a space, and the modification time in Unix nanoseconds
 }
 
 // Failures has the reason for each name that an operation has not handled.
@@ -47,143 +43,114 @@ var (
 	ErrPassedOver = errors.New("it was not found")
 )
 
-// CheckName returns an error if a name cannot stay as it is, on the way to or from the server.
-func (s Server) CheckName(name string) error {
-	const notOnWindows = `<>:"\|?*`
-	switch {
-	case !utf8.ValidString(name) || strings.ContainsRune(name, utf8.RuneError):
-		return errors.New("its name is not UTF-8; rename it")
-	case !fs.ValidPath(name) || strings.ContainsFunc(name, unicode.IsControl):
-		return errors.New(`its path has a control character, an empty part or ".."; rename it`)
-	case s.Kind == "smb" && strings.ContainsAny(name, notOnWindows):
-		return errors.New("SMB allows none of " + notOnWindows + " in a name; rename it")
-	}
-	return nil
-}
+// at returns rclone's name for a folder.
+func (r *Remote) at(folder string) string { return remoteName + ":" + r.asFolder(folder) }
 
-func onServer(folder string) string { return remoteName + ":" + folder }
-
-// List returns the files below a folder, sorted by name. It does not enter the folders whose names
-// match a glob in skip.
-func (r *Remote) List(folder string, skip ...string) ([]File, error) {
-	args := []string{"lsjson", "-R", "--files-only", "--no-mimetype", onServer(folder)}
-	var patterns []string
-	for _, name := range skip {
-		name = strings.TrimSpace(name)
-		if name != "" {
-			patterns = append(patterns, name)
-		}
+// asFolder keeps rclone from asking S3 whether a folder is a file. The response to that request
+// does not say why it is refused.
+func (r *Remote) asFolder(folder string) string {
+	if r.server.Kind == "s3" && folder != "" {
+		return strings.TrimSuffix(folder, "/") + "/"
 	}
-	if len(patterns) > 0 { // each rule costs half as much as the listing, so there is only one
-		args = append(args, "--exclude", "{"+strings.Join(patterns, ",")+"}/**")
-	}
-
-	res, err := r.run(nil, args...)
-	if err != nil {
-		return nil, err
-	}
-	return r.files(folder, res)
-}
-
-// Stat returns those of the named files that exist, by name.
-func (r *Remote) Stat(folder string, names []string) (map[string]File, error) {
-	found := map[string]File{}
-	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return r.server.CheckName(name) != nil })
-	if len(names) == 0 {
-		return found, nil
-	}
-
-	res, err := r.runOn(folder, names, "lsjson", "-R", "--files-only", "--no-mimetype", onServer(folder))
-	if err != nil {
-		return nil, err
-	}
-	files, err := r.files(folder, res)
-	for _, f := range files {
-		found[f.Name] = f
-	}
-	return found, err
-}
-
-// files returns the result of lsjson.
-func (r *Remote) files(folder string, res *output) (files []File, err error) {
-	if res.failed {
-		return nil, r.failure(folder, res)
-	}
-
-	for line := range bytes.Lines(res.out) { // each file has one, between those of the brackets
-		if line[0] != '{' {
-			continue
-		}
-		var f struct {
-			Path    string
-			Size    int64
-			ModTime time.Time
-		}
-		if err := json.Unmarshal(bytes.TrimRight(line, ",\n"), &f); err != nil {
-			return nil, fmt.Errorf("the listing of %q: %w", folder, err)
-		}
-		if r.server.Kind == "s3" { // only its listings have fractions
-			f.ModTime = f.ModTime.Truncate(time.Second)
-		}
-		files = append(files, File{f.Path, f.Size, fmt.Sprint(f.Size, " ", f.ModTime.UnixNano())})
-	}
-	slices.SortFunc(files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
-	return files, nil
-}
-
-// Folders returns the names of the folders in a folder.
-func (r *Remote) Folders(folder string) ([]string, error) {
-	res, err := r.run(nil, "lsf", "--dirs-only", "--dir-slash=false", onServer(folder))
-	if err == nil && res.failed {
-		err = r.failure(folder, res)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return strings.FieldsFunc(string(res.out), func(r rune) bool { return r == '\n' }), nil
+	return folder
 }
 
 // Download copies files of the server into a folder of wakefs, which must exist.
 func (r *Remote) Download(folder string, names []string, to string) (Failures, error) {
-	return r.runEach(folder, names, "Copied", "copy", "--no-check-dest", onServer(folder), to)
+	return r.runEach(folder, names, "Copied", "copy", "--no-check-dest", r.at(folder), to)
 }
 
 // Upload copies files from a folder of wakefs to the server, where they are seen while they grow.
 func (r *Remote) Upload(from string, names []string, folder string) (Failures, error) {
-	return r.runEach(folder, names, "Copied", "copy", "--no-check-dest", from, onServer(folder))
+	return r.runEach(folder, names, "Copied", "copy", "--no-check-dest", from, r.at(folder))
 }
 
-// Move renames files into another folder. S3 has no rename, and copies and deletes them. A file
-// whose new name is taken stays where it is, unless replace is set.
-//
-// A file that an importer takes at once may be reported as failed, so only its absence from the
-// first folder tells that it has moved.
-func (r *Remote) Move(folder string, names []string, to string, replace bool) (Failures, error) {
-	ifTaken := "--ignore-existing"
-	if replace {
-		ifTaken = "--ignore-times"
+// Hash reads files, and returns their SHA-256 digests in lowercase hexadecimal, by name.
+func (r *Remote) Hash(folder string, names []string) (map[string]string, Failures, error) {
+	res, failed, err := r.runOn(folder, names, "hashsum", "sha256", "--download", r.at(folder))
+	if err != nil {
+		return nil, nil, err
 	}
-	return r.runEach(folder, names, "Moved",
-		"move", ifTaken, "--server-side-across-configs", onServer(folder), secondName+":"+to)
+
+	sums := map[string]string{}
+	for line := range strings.Lines(string(res.out)) {
+		sum, name, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "  ")
+		if failed[name] == ErrPassedOver {
+			sums[name] = sum
+			delete(failed, name)
+		}
+	}
+	return sums, failed, nil
+}
+
+// CanRename reports whether Move renames between two folders. Otherwise it copies and deletes.
+func (r *Remote) CanRename(folder, to string) bool {
+	if r.server.Kind == "smb" {
+		return shareOf(folder) != "" && shareOf(folder) == shareOf(to)
+	}
+	return r.server.Kind != "s3"
+}
+
+func shareOf(folder string) string {
+	share, _, _ := strings.Cut(path.Clean("/" + folder)[1:], "/")
+	return share
+}
+
+// Move renames files into another folder, on two connections; see also CanRename. A file whose new
+// name is taken stays where it is, unless replace is set. If the server cannot replace a file in
+// one step, the old file is deleted first.
+//
+// A file that an importer takes at once may be reported as failed, although it has moved.
+func (r *Remote) Move(folder string, names []string, to string, replace bool) (Failures, error) {
+	if !replace {
+		return r.move(folder, names, to, "--ignore-existing")
+	}
+
+	failed, err := r.move(folder, names, to, "--no-check-dest")
+	if err != nil {
+		return nil, err
+	}
+	again, err := r.move(folder, slices.Sorted(maps.Keys(failed)), to, "--ignore-times")
+	for name, reason := range again {
+		if reason == ErrPassedOver {
+			again[name] = failed[name]
+		}
+	}
+	return again, err
+}
+
+func (r *Remote) move(folder string, names []string, to, ifTaken string) (Failures, error) {
+	done := "Moved"
+	if r.server.Kind == "s3" {
+		done = "Deleted" // which follows the copy
+	}
+	// Checks beside the renames would take a third connection.
+	return r.runEach(folder, names, done, "move", ifTaken, "--check-first", "--server-side-across-configs",
+		r.at(folder), secondName+":"+r.asFolder(to))
 }
 
 // Delete removes files.
 func (r *Remote) Delete(folder string, names []string) (Failures, error) {
-	return r.runEach(folder, names, "Deleted", "delete", onServer(folder))
+	return r.runEach(folder, names, "Deleted", "delete", r.at(folder))
 }
 
 // RemoveAll removes a folder with everything in it. It returns nil if the folder is missing.
-func (r *Remote) RemoveAll(folder string) error {
+func (r *Remote) RemoveAll(folder string) error { return r.removeFolder("purge", folder) }
+
+// RemoveEmpty is like RemoveAll, but leaves the files, and the folders that lead to them.
+func (r *Remote) RemoveEmpty(folder string) error { return r.removeFolder("rmdirs", folder) }
+
+func (r *Remote) removeFolder(command, folder string) error {
 	if top := strings.Trim(path.Clean(folder), "/"); top == "" || top == "." {
-		return errors.New("RemoveAll needs a folder below the top of the server")
+		return errors.New("only a folder below the top of the server can be removed")
 	}
 
-	res, err := r.run(nil, "purge", onServer(folder))
-	if err == nil && res.failed {
-		err = r.failure(folder, res)
+	res, err := r.run(command, r.at(folder))
+	if err != nil {
+		return err
 	}
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+	if err := r.failure(folder, res); !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
-	return err
+	return nil
 }

@@ -17,7 +17,8 @@ type Server struct {
 	User    string // or the ID of an S3 key
 
 	// Secret names the secret with the password, the S3 key, or SFTP's private key. A password that
-	// is too short for a secret is stored as USER:PASSWORD.
+	// is too short for a secret is stored as USER:PASSWORD. For a server that wants both, the
+	// password is a line after the key.
 	Secret string
 	// HostKey has the keys of an SFTP server, as ssh-keyscan prints them.
 	HostKey string
@@ -35,11 +36,12 @@ type Server struct {
 // verbatim is rclone's internal encoding of names. A backend that has it changes no name.
 const verbatim = "Slash,Ctl,Del,Dot"
 
-// environment has the settings for all kinds. rclone makes one attempt on one connection, since the
+// environment has the settings for all kinds. rclone makes one attempt, a file at a time, since the
 // node repeats the call, and each further login could count towards a lockout.
 var environment = []string{
 	"RCLONE_CONFIG=/dev/null", "RCLONE_RETRIES=1", "RCLONE_LOW_LEVEL_RETRIES=1",
 	"RCLONE_CHECKERS=1", "RCLONE_TRANSFERS=1", "RCLONE_MULTI_THREAD_STREAMS=0",
+	"RCLONE_INPLACE=true", // since 1.63, an upload would otherwise need a rename
 	"RCLONE_USE_JSON_LOG=true", "RCLONE_LOG_LEVEL=INFO",
 	"RCLONE_LOCAL_ENCODING=" + verbatim, "RCLONE_LOCAL_NO_PREALLOCATE=true",
 	"RCLONE_USE_SERVER_MODTIME=true", "AWS_EC2_METADATA_DISABLED=true",
@@ -130,8 +132,13 @@ func (s Server) options(c *wake.Context) (map[string]string, error) {
 		if hostKey.MatchString(password) {
 			return nil, fmt.Errorf("the secret %s is a public key; store the private one, the file without .pub", s.Secret)
 		}
-		if strings.Contains(password, "PRIVATE KEY-----") {
-			options["key_pem"] = strings.NewReplacer("\r", "", "\n", `\n`).Replace(password + "\n")
+
+		var key string
+		key, password = splitKey(password)
+		if key != "" {
+			options["key_pem"] = strings.NewReplacer("\r", "", "\n", `\n`).Replace(key + "\n")
+		}
+		if password == "" {
 			return options, nil
 		}
 	default:
@@ -145,6 +152,18 @@ func (s Server) options(c *wake.Context) (map[string]string, error) {
 func (s Server) password(c *wake.Context) (string, error) {
 	secret, err := c.Secret(s.Secret)
 	return strings.TrimPrefix(secret, s.User+":"), err
+}
+
+var privateKey = regexp.MustCompile(`(?s)-----BEGIN .*PRIVATE KEY-----`)
+
+// splitKey returns the parts of an SFTP secret. Either may be empty.
+func splitKey(secret string) (key, password string) {
+	key = privateKey.FindString(secret)
+	if key == "" {
+		return "", secret
+	}
+	_, rest, _ := strings.Cut(secret, key)
+	return key, strings.Trim(rest, "\r\n")
 }
 
 // obscure returns a password in the form that rclone takes.

@@ -1,11 +1,8 @@
 package wakerclone
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io/fs"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -19,14 +16,12 @@ const (
 	filesProblem  = "files"
 )
 
-// refusedFile identifies the login that the server has refused. That is not tried again.
-const refusedFile = "refused"
-
 // Run calls step for an event.
 //
 // If step fails, the event waits, unless the error is [wake.Permanent]. A server that needs a
 // person is reported as the function's problem "server", until it is usable again. A refused login
-// is not tried again until the user, the secret or the server has changed.
+// is not tried again until the user, the secret or the server has changed. A login that fails in
+// any other way, although the server is up, is tried twice.
 //
 // If step returns an error of its Remote, its changes until then may be committed. So it should
 // change files only after its last use of the Remote.
@@ -49,7 +44,7 @@ func (s Server) Run(c *wake.Context, e wake.Event, step func(*Remote) error) err
 	if !r.reached {
 		return nil
 	}
-	return errors.Join(c.RemoveAll(path.Join(s.State, refusedFile)), c.SetProblem(serverProblem, ""))
+	return errors.Join(s.forgetFailedLogins(c), c.SetProblem(serverProblem, ""))
 }
 
 // makeState keeps other users from the names of files, which the state has.
@@ -79,29 +74,15 @@ func (s Server) wait(c *wake.Context, e wake.Event, err error) error {
 			return err
 		}
 		return later
+	case failure.cause == causeRefusal, failure.cause == causeLogin:
+		// Only a call that succeeds can record the failure. Its next step waits.
+		return errors.Join(s.noteFailedLogin(c, failure), c.Again())
 	}
 
 	if err := c.SetProblem(serverProblem, failure.Error()); err != nil {
 		return err
 	}
-	if failure.cause != causeRefusal {
-		return later
-	}
-	// Only a call that succeeds can record the refusal. Its next step waits.
-	return errors.Join(c.WriteFile(path.Join(s.State, refusedFile), []byte(s.loginID(c))), c.Again())
-}
-
-// loginID changes with the login. It has 16 bits, so it cannot confirm a guess at the password.
-func (s Server) loginID(c *wake.Context) string {
-	password, _ := s.password(c) // a missing secret fails the login
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []string{s.Kind, s.Address, s.User, s.Options, password}))
-	return fmt.Sprintf("%x\n", sum[:2])
-}
-
-func (s Server) refusal(c *wake.Context) string {
-	return fmt.Sprintf("%s has refused the login of %s, which is not tried again, so that the account is not locked; "+
-		"correct User, or the secret with `wakefs secret add %s`, or remove %s in wakefs to try it once more",
-		s.Address, s.User, s.Secret, path.Join(s.State, refusedFile))
+	return later
 }
 
 // maxReported is how many files a report names.
@@ -115,12 +96,4 @@ func (r *Remote) Report(lines []string) error {
 		lines = append(lines[:maxReported], fmt.Sprintf("and %d more", more))
 	}
 	return r.c.SetProblem(filesProblem, strings.Join(lines, "\n"))
-}
-
-func readIfThere(c *wake.Context, name string) (string, error) {
-	data, err := c.ReadFile(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return "", nil
-	}
-	return string(data), err
 }

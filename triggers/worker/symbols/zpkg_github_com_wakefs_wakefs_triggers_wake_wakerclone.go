@@ -6,18 +6,24 @@ package symbols
 
 import (
 	"github.com/wakefs/wakefs/triggers/wake/wakerclone"
+	"go/constant"
+	"go/token"
 	"reflect"
 )
 
 func pkg_github_com_wakefs_wakefs_triggers_wake_wakerclone(all map[string]map[string]reflect.Value) {
 	all["github.com/wakefs/wakefs/triggers/wake/wakerclone/wakerclone"] = map[string]reflect.Value{
 		// function, constant and variable definitions
+		"Aside":         reflect.ValueOf(constant.MakeFromLiteral("\".wakefs-moving.part\"", token.STRING, 0)),
 		"ErrBusy":       reflect.ValueOf(&wakerclone.ErrBusy).Elem(),
 		"ErrPassedOver": reflect.ValueOf(&wakerclone.ErrPassedOver).Elem(),
+		"FreeName":      reflect.ValueOf(wakerclone.FreeName),
+		"NewFilter":     reflect.ValueOf(wakerclone.NewFilter),
 
 		// type definitions
 		"Failures": reflect.ValueOf((*wakerclone.Failures)(nil)),
 		"File":     reflect.ValueOf((*wakerclone.File)(nil)),
+		"Filter":   reflect.ValueOf((*wakerclone.Filter)(nil)),
 		"Remote":   reflect.ValueOf((*wakerclone.Remote)(nil)),
 		"Server":   reflect.ValueOf((*wakerclone.Server)(nil)),
 	}
