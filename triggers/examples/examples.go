@@ -1,6 +1,6 @@
 // Package examples is the library of example triggers: the samples that a new filesystem can start
 // with, and more to copy. Each folder holds one script and its test. The script is an ordinary Go
-// package and is deployed as it is.
+// package and is deployed as it is, except that several files are joined into one.
 //
 // The sample send remembers its deliveries in NAME.sent in the folder State; remove that to send
 // everything to the same place again. A lost connection costs it one part, and a partly sent file
@@ -21,7 +21,7 @@ import (
 //go:embed transcode/transcode.go ocr/ocr.go preview/preview.go heic2jpeg/heic2jpeg.go virusscan/virusscan.go
 //go:embed pystats/pystats.go pystats/pystats.py
 //go:embed email/email.go mqtt/mqtt.go postgres/postgres.go send/send.go alert/alert.go
-//go:embed fetch/fetch.go deliver/deliver.go
+//go:embed fetch/*.go deliver/*.go
 //go:embed csv2parquet/csv2parquet.go csv2parquet/go.mod.txt csv2parquet/go.sum.txt
 var sources embed.FS
 
@@ -132,9 +132,9 @@ func All() []Sample { return append(Library(), Compiled()...) }
 func load(list []Sample) []Sample {
 	list = slices.Clone(list)
 	for i := range list {
-		source, err := sources.ReadFile(path.Join(list[i].Name, list[i].Name+".go"))
+		source, err := joinedSource(list[i].Name)
 		if err != nil {
-			panic(err) // cannot happen: the file is embedded
+			panic(err) // cannot happen: the files are embedded
 		}
 		list[i].Source, list[i].Folders = source, strings.Fields(folders[list[i].Name])
 		list[i].Python, _ = sources.ReadFile(path.Join(list[i].Name, list[i].Name+".py")) // if any

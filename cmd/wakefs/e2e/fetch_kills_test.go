@@ -25,11 +25,12 @@ func Handle(c *wake.Context, e wake.Event) error {
 }
 `
 
-// How often a batch logs in: to list, copy, look again, and look and delete; and to look for
-// earlier attempts, upload, rename with two connections, list and clean up.
+// How often a batch logs in; a rename takes two connections. fetch lists, copies and looks again,
+// and then looks, renames, reads, deletes and cleans up. deliver looks for earlier attempts,
+// uploads, looks, renames the witness and the files, and cleans up.
 const (
-	fetchLogins   = 5
-	deliverLogins = 6
+	fetchLogins   = 9
+	deliverLogins = 8
 )
 
 // A conveyor takes files from a share through a function to an SFTP server.
@@ -106,7 +107,7 @@ func (w *conveyor) round(s *fileServer, login, packet int) {
 				return fmt.Errorf("exit %d: %s", code, stderr) // there may be an election
 			}
 		}
-		if left := w.nas.shell("ls files/archive/in"); strings.TrimSpace(left) != "x.tmp" {
+		if left := w.nas.shell("find files/archive/in -type f -printf '%%P '"); strings.TrimSpace(left) != "x.tmp" {
 			return fmt.Errorf("the share still has %s", left)
 		}
 		return nil

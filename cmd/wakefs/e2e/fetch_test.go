@@ -38,7 +38,7 @@ func (n *testNode) addSecret(name, value string) {
 func (n *testNode) installTransfer(sample, name, secret string, settings ...string) transfer {
 	n.t.Helper()
 	common := []string{"Retry=" + never}
-	if sample == "fetch" {
+	if filepath.Base(sample) == "fetch" {
 		common = []string{"When=" + never, "Quiet=0s"}
 	}
 	if secret != "" {
@@ -376,6 +376,11 @@ func TestOtherKindsOfServers(t *testing.T) {
 	if left := n.script("find %s %s %s/files mnt/bucket -type f", nas.root, erp.root, dav.dir); left != "" {
 		t.Errorf("the servers still have\n%s", left)
 	}
+
+	n.addSecret("froms3", "a wrong secret key")
+	n.ok("function", "run", "froms3")
+	transfer{n, "froms3"}.wantProblem("has refused the login")
+	n.ok("function", "remove", "froms3")
 
 	nas.write("data/mounted", "m")
 	nas.write("data/line\nbreak", "x")

@@ -28,6 +28,7 @@ type fileServer struct {
 	logins  int
 	mode    serverMode
 	fault   *serverFault
+	between func() // if not nil, it is called before each packet of a client
 	running map[*exec.Cmd]bool
 }
 
@@ -210,6 +211,9 @@ func (s *fileServer) relay(client, server net.Conn, cmd *exec.Cmd, login int) {
 func (s *fileServer) faultAt(login, packet int, ended bool) (f *serverFault, hangs bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.between != nil {
+		s.between()
+	}
 	if s.fault != nil && s.fault.login == login && (s.fault.packet == packet || ended) {
 		f, s.fault = s.fault, nil
 	}
@@ -221,6 +225,19 @@ func (s *fileServer) arm(login, packet int, strike func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fault = &serverFault{s.logins + login, packet, strike}
+}
+
+// interleave lets another user of the server act between any two requests, one call at a time.
+func (s *fileServer) interleave(act func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.between = act
+}
+
+// deny makes an SFTP server refuse some requests, from the next login on.
+func (s *fileServer) deny(requests string) {
+	s.t.Helper()
+	s.shell("sed -i '/^ForceCommand/{s/ -P .*//; s/$/ -P %s/}' sshd.conf", requests)
 }
 
 // set changes the mode, and kills the processes of the earlier one.

@@ -1,0 +1,68 @@
+package deliver
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"io/fs"
+	"path"
+)
+
+// maxLeftovers is how many hidden folders may stay on a server that refuses their removal.
+const maxLeftovers = 20
+
+// cleanUp is step 3. It also names the next hidden folder, before anything is put there.
+func (c *call) cleanUp() error {
+	if c.at.Spent != "" {
+		err := c.remote.RemoveAll(c.at.Spent)
+		if errors.Is(err, fs.ErrPermission) {
+			c.Logf("%q stays on the server: %v", c.at.Spent, err)
+			err = c.WriteFile(noteOf(c.at.Spent), []byte(c.at.Spent))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	c.at.Spent = ""
+	c.at.Hidden = ".wakefs-" + rand.Text() + ".part"
+
+	// There are only any if a person has removed the progress.
+	names, err := c.namesIn(sending, 0, 0)
+	for _, name := range names {
+		err = cmp.Or(err, c.move(name, sending, queued))
+	}
+	return cmp.Or(err, c.queueLater(), c.report())
+}
+
+func noteOf(leftover string) string { return State + "/leftovers/" + path.Base(leftover) }
+
+// leftovers returns the paths of the hidden folders that have stayed on the server.
+func (c *call) leftovers() (folders []string, err error) {
+	notes, err := c.entriesOf(State + "/leftovers")
+	for _, note := range notes {
+		folder, err := c.ReadFile(noteOf(note.Name()))
+		if err != nil {
+			return nil, err
+		}
+		folders = append(folders, string(folder))
+	}
+	return folders, err
+}
+
+// removeLeftovers tries the leftovers again, until the server refuses one.
+func (c *call) removeLeftovers() error {
+	folders, err := c.leftovers()
+	for _, folder := range folders {
+		err := c.remote.RemoveAll(folder)
+		if errors.Is(err, fs.ErrPermission) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if err := c.Remove(noteOf(folder)); err != nil {
+			return err
+		}
+	}
+	return err
+}
