@@ -183,7 +183,11 @@ func (t *text) detect(piece []byte) error {
 		return nil
 	}
 	line := t.line + bytes.Count(piece[:first], []byte("\n"))
-	return &badRecord{fmt.Errorf("line %d: %q %s; save the file as UTF-8", line, around(piece, first), why)}
+	word := around(piece, first)
+	if len(word) == 0 {
+		return &badRecord{fmt.Errorf("line %d has bytes that are no text; check the kind of the file, or save it as UTF-8", line)}
+	}
+	return &badRecord{fmt.Errorf("line %d: %q %s; save the file as UTF-8", line, word, why)}
 }
 
 // around returns the word that contains b[i], for an error message.

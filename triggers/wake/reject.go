@@ -1,6 +1,7 @@
 package wake
 
 import (
+	"encoding/csv"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -45,6 +46,16 @@ func (c *Context) Reject(e Event, reason string) error {
 	return rejecter.Reject(e, reason)
 }
 
+// plainCSVErrors rewords the errors of package csv for a sender who knows spreadsheets.
+var plainCSVErrors = strings.NewReplacer(
+	"record on line", "the row on line",
+	"; parse error on line", ", up to line",
+	"parse error on line", "line",
+	csv.ErrFieldCount.Error(), "it has too many or too few columns",
+	csv.ErrQuote.Error(), "a quotation mark is missing, or is one too many",
+	csv.ErrBareQuote.Error(), "a value has a quotation mark, and so must itself be in quotation marks",
+)
+
 // ReasonOf returns what an error of this package says to the sender of a file, for
 // [Context.Reject]. It leaves out the path, and a remedy that only the function's owner can apply.
 func ReasonOf(err error) string {
@@ -57,7 +68,7 @@ func ReasonOf(err error) string {
 		text = err.Error()
 	}
 
-	text, _, namesOption := strings.Cut(text, tabular.WhereToSet)
+	text, _, namesOption := strings.Cut(plainCSVErrors.Replace(text), tabular.WhereToSet)
 	if remedy := strings.LastIndex(text, "; if "); namesOption && remedy > 0 {
 		return text[:remedy]
 	}
