@@ -11,7 +11,7 @@ import (
 // smbd's close does not mean that its client has finished; see package smbd. A file that it closes
 // without a connection is unfinished, and one that it leaves empty stays open for its content.
 
-const smbEnded = "the SMB connection ended with the file open"
+const smbEnded = "the SMB connection ended in the middle of a copy"
 
 // identifyOpener notes whether smbd has opened a new handle for writing.
 func (m *Mount) identifyOpener(o *handle) {
@@ -55,6 +55,7 @@ func (m *Mount) noteSambaClose(ctx context.Context, fh uint64, o *handle) {
 	m.handles.keep(fh, o)
 	if o.writer.Load() != 0 || o.file.WouldArriveEmpty(ctx) {
 		o.file.BreakOff(smbEnded)
+		m.placeholders.Abandon(o.file.Process())
 	}
 }
 
@@ -67,14 +68,17 @@ func noteSambaWrite(o *handle) {
 }
 
 // releaseOrHold ends a handle of a file that the kernel has released, and frees its record. For a
-// placeholder, both happen later.
+// file that smbd has changed, both happen later.
 func (m *Mount) releaseOrHold(fh uint64, o *handle) {
 	release := func() {
 		m.releaseFile(m.ctx, o.file)
 		m.memory.Free(o.record)
 	}
 
-	if o.opener == smbd.Other || !o.file.WouldArriveEmpty(m.ctx) {
+	isSamba := o.opener != smbd.Other && !o.abandoned.Load()
+	isEmpty := isSamba && o.file.WouldArriveEmpty(m.ctx)
+	isWritten := isSamba && o.writer.Load() != 0
+	if !isEmpty && !isWritten {
 		if o.writes() {
 			m.placeholders.Release(o.ino())
 		}
@@ -85,8 +89,16 @@ func (m *Mount) releaseOrHold(fh uint64, o *handle) {
 	o.held = true
 	m.handles.keep(fh, o)
 	o.file.DelayRelease(m.ctx)
-	m.placeholders.Hold(o.ino(), o.file.Process(), release)
+	if !isEmpty {
+		m.placeholders.Linger(o.ino(), o.file.Process(), release)
+		return
+	}
 
+	m.placeholders.Hold(o.ino(), o.file.Process(), release, func() {
+		if o.file.WouldArriveEmpty(m.ctx) { // else the release of its writer is still to come
+			o.file.BreakOff(smbEnded)
+		}
+	})
 	if !o.file.WouldArriveEmpty(m.ctx) { // the next writer has overtaken this release
 		m.placeholders.Release(o.ino())
 	}

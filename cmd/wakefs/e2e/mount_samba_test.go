@@ -11,7 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-const smbEnded = "the SMB connection ended with the file open"
+const smbEnded = "the SMB connection ended in the middle of a copy"
 
 // TestSambaDrive uses the manual's recipe with Samba's own clients.
 func TestSambaDrive(t *testing.T) {
@@ -22,8 +22,8 @@ func TestSambaDrive(t *testing.T) {
 	d.servesWindows()
 	d.holdsBackBrokenCopies()
 
-	c := d.connect()
-	c.do(`write(create("stopped"), "half"); close(create("marker"))`)
+	d.connect().do(`write(create("stopped"), "half")`)
+	d.connect().do(`close(create("marker"))`)
 	d.stop()
 	n.holdsBack("stopped", smbEnded)
 
@@ -124,13 +124,17 @@ func TestSambaPlaceholders(t *testing.T) {
 		t.Errorf("an empty file has arrived while its client was writing: %v", err)
 	}
 
+	// Its content may have been still to come. The marker of another client arrives.
 	c.kill()
 	k.holdsBack("long", smbEnded)
+	k.holdsBack("marker", smbEnded)
+	d.connect().do(`close(create("marker"))`)
+	k.expect("marker", "")
+
 	k.ok("function", "wait")
 	if f := k.triggers()["publish"]; f.Done != 4 {
 		t.Errorf("%d calls are done, want one for each content and one for the marker", f.Done)
 	}
-	k.expect("marker", "")
 }
 
 // lateWriter plays an smbd whose last write reaches the mount after its close. A mapping makes that

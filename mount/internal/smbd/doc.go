@@ -7,5 +7,6 @@
 // close.
 //
 // Some clients, such as Finder, close an empty file and open it again for its content.
-// [Placeholders] keeps such files open in between.
+// [Placeholders] keeps such files open in between. Others, such as rclone, come back to set a
+// file's time, so it keeps each written file for a moment too.
 package smbd

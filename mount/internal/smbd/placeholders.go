@@ -18,14 +18,17 @@ const (
 	quiet = 10 * time.Second
 	// maxHold ends the wait for a client that never stops writing.
 	maxHold = time.Hour
+	// linger is how long a client has to set the times of a file that it has closed, or to check its
+	// size. It would send the file again if a function had moved that away.
+	linger = 2 * time.Second
 	// maxHeld limits the placeholders of one mount.
 	maxHeld = 10_000
 	// closers is how many files Close releases at a time. Each takes a round trip to the leader.
 	closers = 64
 )
 
-// Placeholders delays the release of files that smbd has left empty. It is safe for concurrent use,
-// and releases no file while it holds its mutex.
+// Placeholders delays the release of files that smbd has left empty, and briefly of those that it
+// has written. It is safe for concurrent use, and releases no file while it holds its mutex.
 type Placeholders struct {
 	log        *slog.Logger
 	count      atomic.Int64 // of files, so that other writers need no lock
@@ -39,9 +42,10 @@ type Placeholders struct {
 }
 
 type placeholder struct {
-	client  *client
-	release func()
-	expiry  *time.Timer
+	client   *client
+	release  func()
+	breakOff func() // nil if the file has its content
+	expiry   *time.Timer
 }
 
 // A client's fields are guarded by Placeholders.mu.
@@ -59,20 +63,49 @@ func NewPlaceholders(log *slog.Logger) *Placeholders {
 }
 
 // Hold takes a file that a process has left empty, in place of an earlier hold of that file. It
-// calls release exactly once: immediately if the table is full or closed.
-func (t *Placeholders) Hold(ino fs.Ino, process uint32, release func()) {
+// calls release exactly once: immediately if the table is full or closed. For breakOff, see
+// Abandon.
+func (t *Placeholders) Hold(ino fs.Ino, process uint32, release, breakOff func()) {
+	t.take(ino, process, &placeholder{release: release, breakOff: breakOff}, maxHold)
+}
+
+// Linger is like Hold, for a file that has its content. It prolongs no earlier Linger, so that a
+// file which is written every second still arrives.
+func (t *Placeholders) Linger(ino fs.Ino, process uint32, release func()) {
+	t.take(ino, process, &placeholder{release: release}, linger)
+}
+
+func (p *placeholder) isEmpty() bool { return p.breakOff != nil }
+
+func (t *Placeholders) take(ino fs.Ino, process uint32, p *placeholder, wait time.Duration) {
 	t.mu.Lock()
-	earlier := t.removeLocked(ino)
-	admitted := t.admitsLocked()
+	var earlier *placeholder
+	if held := t.files[ino]; held != nil && (held.isEmpty() || p.isEmpty()) {
+		earlier = t.removeLocked(ino)
+	}
+	admitted := t.files[ino] == nil && t.admitsLocked()
 	if admitted {
-		t.addLocked(ino, process, release)
+		t.addLocked(ino, process, p, wait)
 	}
 	t.mu.Unlock()
 
 	t.release(earlier)
 	if !admitted {
-		release()
+		p.release()
 	}
+}
+
+// Abandon breaks off and releases the empty files of a process whose client is gone in the middle
+// of a copy. Their contents were still to come.
+func (t *Placeholders) Abandon(process uint32) {
+	t.mu.Lock()
+	empty := t.removeAllLocked(func(p *placeholder) bool { return p.client.process == process && p.isEmpty() })
+	t.mu.Unlock()
+
+	for _, p := range empty {
+		p.breakOff()
+	}
+	go t.release(empty...)
 }
 
 func (t *Placeholders) admitsLocked() bool {
@@ -85,7 +118,7 @@ func (t *Placeholders) admitsLocked() bool {
 	return !full && !t.closed
 }
 
-func (t *Placeholders) addLocked(ino fs.Ino, process uint32, release func()) {
+func (t *Placeholders) addLocked(ino fs.Ino, process uint32, p *placeholder, wait time.Duration) {
 	c := t.clients[process]
 	if c == nil {
 		c = &client{process: process}
@@ -95,8 +128,9 @@ func (t *Placeholders) addLocked(ino fs.Ino, process uint32, release func()) {
 	c.files++
 	c.noteWriteLocked()
 
-	expiry := time.AfterFunc(maxHold, func() { t.Release(ino) })
-	t.files[ino] = &placeholder{client: c, release: release, expiry: expiry}
+	p.client = c
+	p.expiry = time.AfterFunc(wait, func() { t.releaseIf(ino, func(held *placeholder) bool { return held == p }) })
+	t.files[ino] = p
 	t.count.Add(1)
 	t.unreleased.Add(1)
 }
@@ -133,12 +167,17 @@ func (t *Placeholders) Writing(process uint32) (end func()) {
 
 // Release releases a file if it is held.
 func (t *Placeholders) Release(ino fs.Ino) {
-	if t.count.Load() == 0 {
-		return
+	if t.count.Load() > 0 {
+		t.releaseIf(ino, func(*placeholder) bool { return true })
 	}
+}
 
+func (t *Placeholders) releaseIf(ino fs.Ino, chosen func(*placeholder) bool) {
 	t.mu.Lock()
-	p := t.removeLocked(ino)
+	var p *placeholder
+	if chosen(t.files[ino]) {
+		p = t.removeLocked(ino)
+	}
 	t.mu.Unlock()
 	t.release(p)
 }

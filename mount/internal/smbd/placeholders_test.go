@@ -21,6 +21,7 @@ type play struct {
 	*Placeholders
 	t      *testing.T
 	output bytes.Buffer
+	broken []fs.Ino
 
 	releasedMu sync.Mutex
 	released   []fs.Ino
@@ -40,11 +41,15 @@ func inVirtualTime(t *testing.T, steps func(*play)) {
 }
 
 func (p *play) hold(ino fs.Ino, process uint32) {
-	p.Hold(ino, process, func() {
+	p.Hold(ino, process, p.releaser(ino), func() { p.broken = append(p.broken, ino) })
+}
+
+func (p *play) releaser(ino fs.Ino) func() {
+	return func() {
 		p.releasedMu.Lock()
 		defer p.releasedMu.Unlock()
 		p.released = append(p.released, ino)
-	})
+	}
 }
 
 // after waits, and checks which files were released since its last call.
@@ -59,6 +64,34 @@ func (p *play) after(wait time.Duration, want ...fs.Ino) {
 		p.t.Fatalf("released %v, want %v", p.released, want)
 	}
 	p.released = nil
+}
+
+func TestWrittenFileLingersOnce(t *testing.T) {
+	inVirtualTime(t, func(p *play) {
+		const empty, first, second = 1, 2, 3 // handles of one file
+		p.hold(empty, finder)
+		p.Linger(1, finder, p.releaser(first))
+		p.after(linger-1, empty)
+
+		p.Linger(1, finder, p.releaser(second))
+		p.after(0, second)
+		p.after(1, first)
+	})
+}
+
+func TestBrokenCopyLeavesItsEmptyFilesUnfinished(t *testing.T) {
+	inVirtualTime(t, func(p *play) {
+		p.hold(1, finder)
+		p.hold(2, scanner)
+		p.Linger(3, finder, p.releaser(3))
+
+		p.Abandon(finder)
+		p.after(0, 1)
+		p.after(quiet, 3, 2)
+		if !slices.Equal(p.broken, []fs.Ino{1}) {
+			t.Errorf("the files %v are unfinished, want only 1", p.broken)
+		}
+	})
 }
 
 func TestFilesWaitUntilTheirClientIsQuiet(t *testing.T) {
@@ -116,7 +149,7 @@ func TestHoldsAreBounded(t *testing.T) {
 
 func TestCloseReleasesAll(t *testing.T) {
 	inVirtualTime(t, func(p *play) {
-		p.Hold(1, finder, func() { time.Sleep(time.Minute) }) // a slow release delays no other
+		p.Hold(1, finder, func() { time.Sleep(time.Minute) }, func() {}) // a slow release delays no other
 		p.hold(2, finder)
 
 		ctx, cancel := context.WithTimeout(p.t.Context(), time.Second)
