@@ -158,6 +158,20 @@ func TestEmptyFirstListingSkipsNothingLater(t *testing.T) {
 	}
 }
 
+func TestSkippedFilesComeOnRequest(t *testing.T) {
+	s := newSource(t)
+	Existing = "skip"
+	s.files["old"] = "1"
+	s.run()
+	s.files["new"] = "2"
+	s.run()
+	s.want("new=2")
+
+	Existing = "fetch"
+	s.run()
+	s.want("new=2", "old=1")
+}
+
 func TestRunWaitsForWhatIsInItsWay(t *testing.T) {
 	for _, obstacle := range []string{"/run/z/last/x", "/run/z"} {
 		s := newSource(t)

@@ -36,6 +36,11 @@ func list(c *wake.Context, r *wakerclone.Remote) error {
 	if err != nil {
 		return err
 	}
+	if o.Skips && Existing == "fetch" {
+		takeSkipped(l)
+	}
+	o.Skips = Existing == "skip"
+
 	s.noteRenamed(l)
 	s.noteChanges(c, l, setOf(o.Unseen))
 	s.noteGone(l)
@@ -43,6 +48,15 @@ func list(c *wake.Context, r *wakerclone.Remote) error {
 
 	batches := append(group(c, l, s.units(l)), slices.Collect(slices.Chunk(s.undeleted(l), batchFiles))...)
 	return errors.Join(r.Report(s.problems(l)), l.update(c, s.files), o.write(c), plan(c, l, batches))
+}
+
+// takeSkipped lets the files come that Existing=skip has left out.
+func takeSkipped(l *ledger) {
+	for _, e := range l.entries {
+		if e.State == skipped {
+			l.set(e.settled(resting))
+		}
+	}
 }
 
 // noteRenamed enters the files that step 3 has put aside before it broke off.

@@ -19,6 +19,7 @@ type origin struct {
 	Account string // the server and its user, or the folder of the node
 	From    string
 	Unseen  []string `json:",omitempty"` // the folders that no listing has read; "." is all
+	Skips   bool     `json:",omitempty"` // the last listing had Existing=skip
 }
 
 // keptLedgers is how many ledgers of earlier sources are kept, for a return to one of them.
