@@ -79,6 +79,10 @@ func TestRestrictedAccounts(t *testing.T) {
 	n.write("results/a", "a")
 	n.ok("function", "wait")
 	d.wantProblem("set Upload=plain")
+	n.shows("function why /results/a", `the function has a problem: cannot deliver "a"`)
+	if _, stderr, code := n.run("function", "files", "deliver", "--check"); code != exitAttention {
+		t.Errorf("with an undelivered file, the check exits with %d: %s", code, stderr)
+	}
 	wantTaken(t, "without rename", imports, "a=theirs")
 
 	erp.deny("remove,rmdir")

@@ -50,14 +50,22 @@ Rejected, failed and missing files need a person. For a durable watch, NAME is w
 			if err != nil {
 				return err
 			}
+			hasProblem, err := printHoldups(cmd.Context(), cmd.ErrOrStderr(), a[0], check)
+			if err != nil {
+				return err
+			}
+
 			if n := needingPerson(&last); check && n > 0 {
 				return &exitError{exitAttention, errors.New(plural(int(n), "file needs", "files need") + " attention")}
+			}
+			if check && hasProblem {
+				return &exitError{exitAttention, errors.New("the function needs attention")}
 			}
 			return nil
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print every file, as JSON")
-	cmd.Flags().BoolVar(&check, "check", false, "exit with 7 if a file needs a person, and else print nothing but JSON")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with 7 if a file or the function needs a person, and else print nothing but JSON")
 	return cmd
 }
 

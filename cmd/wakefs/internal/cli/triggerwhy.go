@@ -331,6 +331,11 @@ func (i *inquiry) recordedOutcome(f *admin.Function, o *admin.Outcome) outcome {
 	if step := nextStep(o); step != "" {
 		out.Reason += "\n" + step
 	}
+	if o.State == fs.FileDone {
+		for _, text := range holdupsOf(f) {
+			out.Reason += "\nits call has committed, but " + text
+		}
+	}
 	if rule := i.withFolder(f); rule != "" && o.State == fs.FileMissing {
 		out.Reason += "\nfiles in a folder that is moved here arrive only if the rule says folder: //wake:on " + rule
 	}
