@@ -26,6 +26,23 @@ func (h *Handle) BreakOff(reason string) {
 	}
 }
 
+// recordBreak makes it durable that an unfinished file is still being written. The close of an
+// earlier descriptor may have recorded fs.UseClosing, and a crash that lost the release would then
+// make the file whole.
+func (f *file) recordBreak(ctx context.Context) error {
+	f.mu.Lock()
+	isBroken := f.mu.unfinished != ""
+	f.mu.Unlock()
+	if !isBroken {
+		return nil
+	}
+
+	if err := f.recordUse(ctx, fs.Queued); err != nil {
+		return err
+	}
+	return f.c.sync(ctx)
+}
+
 func (f *file) setUnfinishedLocked(reason string) {
 	if f.mu.unfinished == reason {
 		return

@@ -141,6 +141,7 @@ func TestUnfinishedMark(t *testing.T) {
 		{"write kill flush rename close", "", 1, 1},
 		{"write rename kill close", "killed", 1, 1},
 		{"write kill flush end", ended, 1, 1},
+		{"write flush kill flush end", ended, 1, 1},
 		{"write flush wait end", ended, 1, 1},
 		{"write flush delay wait end", "", 1, 1},
 		{"flush delay wait", "", 0, 0},
