@@ -154,7 +154,7 @@ var allowed = map[string]string{
 	"triggers/internal/written":     "",
 	"triggers/internal/tail":        "",
 	"triggers/internal/egress":      "fs triggers/script triggers/wake",
-	"triggers/internal/command":     "triggers/script triggers/terminal triggers/wake triggers/internal/confine triggers/internal/sandboxinit ./overlay",
+	"triggers/internal/command":     "fs/sysmem triggers/script triggers/terminal triggers/wake triggers/internal/confine triggers/internal/sandboxinit ./overlay",
 	"triggers/internal/overlay":     "triggers/script triggers/terminal triggers/wake",
 	"triggers/internal/sandboxinit": "triggers/terminal triggers/internal/confine",
 	"triggers/internal/confine":     "",

@@ -14,6 +14,7 @@ func TestCallsWaitForMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const mib = 1 << 20
 		p := &Pool{}
+		p.launcher.Store(newLauncher(new(Options), nil))
 		m := &p.monitor.machine
 		m.init()
 		m.reserve = 64 * mib

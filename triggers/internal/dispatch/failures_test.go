@@ -53,7 +53,8 @@ func TestCallForFailureFails(t *testing.T) {
 		s.wantCollected()
 
 		letters := s.letters()
-		if len(letters) != 1 || letters[0].Error != "malformed\nthe call for that failure has failed too: no room" {
+		want := "malformed\nthe call for that failure has failed too: no room\nnodes on which it has failed: " + s.runs("f")[0].node
+		if len(letters) != 1 || letters[0].Error != want {
 			t.Errorf("the dead letters are %+v", letters)
 		}
 	})

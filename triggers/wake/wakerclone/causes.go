@@ -112,7 +112,8 @@ func (r *Remote) explain(folder string, entry logEntry) *serverError {
 	switch {
 	case !r.reached && entry.Object == "" && forbiddenText.MatchString(reason): // by WebDAV
 		return &serverError{causeLogin, text}
-	case deniedText.MatchString(reason) && !strings.Contains(reason, "couldn't initiali"): // the session
+	// rclone says "couldn't initialise" of a session that is denied.
+	case deniedText.MatchString(reason) && !strings.Contains(reason, "couldn't initiali"):
 		r.reached = true
 		return &serverError{causeDenied, text}
 	}

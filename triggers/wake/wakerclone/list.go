@@ -93,7 +93,8 @@ func (r *Remote) unreadPaths(folder string, res *output) (Failures, error) {
 		}
 	}
 
-	if res.failed && !(explained && res.mentions("Failed to lsjson")) { // its last words, unless it has crashed
+	hasEnded := res.mentions("Failed to lsjson") // its last words, unless it has crashed
+	if res.failed && !(explained && hasEnded) {
 		return nil, r.failure(folder, res)
 	}
 	return unread, nil
