@@ -225,7 +225,7 @@ func (c *call) checkSettings() error {
 	return c.remote.CheckSettings()
 }
 
-const otherShare = "Temp is on another share than To, so the importer would see files grow; " +
+const otherShare = "the folder Temp is on another share than To, so the importer would see files grow; " +
 	"choose a folder of the same share"
 
 // arrivesWhole reports whether a file that is moved from a folder appears in To all at once.
