@@ -9,6 +9,13 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/triggers/script"
+	"github.com/wakefs/wakefs/triggers/terminal"
+)
+
+const (
+	// starters are the functions that start a program, in several languages.
+	starters  = `system2?|popen\d?|(?:exec|execFile|spawn)Sync|spawn|shell_exec|passthru|proc_open|readpipe|capture[23]e?|os\.execute`
+	anyString = `(?:"((?:\\.|[^"\\\n])*)"|'([^'\n]*)'|\x60([^\x60]*)\x60)`
 )
 
 var (
@@ -18,8 +25,22 @@ var (
 	// shellVariable matches the places where a variable stands as a program could.
 	shellVariable = regexp.MustCompile(`\$\{[#!]?\w+|\(\([^()]*\)\)|\b\w+\+?(=)`)
 	launched      = regexp.MustCompile(`\b(?:` + launchers + `|parallel) .*`)
-	startsOthers  = regexp.MustCompile(`\b(?:subprocess|child_process|system2?|popen)\b`)
+	startsOthers  = regexp.MustCompile(`\b(?:subprocess|child_process|Open3|getline|` + starters + `)\b`)
 	quotedWord    = regexp.MustCompile("[(\\[=]\\s*f?[\"'`]([\\w/][\\w./+-]*)[\"'` ]")
+
+	// shellLines capture the strings that other languages give to a shell.
+	shellLines = []*regexp.Regexp{
+		regexp.MustCompile(`\b(?:` + starters + `|subprocess\.\w+|check_output|check_call|exec|pipe)[\s(]*(?:\w+\(|f)?` + anyString),
+		regexp.MustCompile(`(?i)(?:cmd|command)\w*\s*(?:=|<-)\s*(?:\w+\(|f)?` + anyString),
+		regexp.MustCompile(`(?:\bqx\s*|%x)(?:\((.*?)\)|\{(.*)\}|\[(.*)\]|[/!'"](.*)[/!'"])`),
+		regexp.MustCompile(`["'](?:-\||\|-)(?::[^"']*)?["']\s*,\s*` + anyString), // Perl's open with a mode
+		regexp.MustCompile(`\bopen\b[^"'\n]*["'](?:\s*\|(.*?)|(.*)\|\s*)["']`),   // and without one
+		regexp.MustCompile(`\bprintf?\b.*[^|]\|&?[\s(]*` + anyString),            // awk
+		regexp.MustCompile(anyString + `[^|;{}\n]*\|&?\s*getline`),
+	}
+	backticks = regexp.MustCompile("`([^`]*)`")
+	// runsBackticks matches the languages that run them, by interpreter, ending or first line.
+	runsBackticks = regexp.MustCompile(`^(?:#!.*)?\b(?:perl|ruby|php)|^\.(?:pl|pm|rb|php)$`)
 )
 
 // isShell reports whether a file is a shell script.
@@ -28,22 +49,40 @@ func isShell(name, text string) bool {
 }
 
 // calledBy returns the words of a text that may be programs which it starts.
-func calledBy(text string, inShell bool) (words []string) {
+func calledBy(text string, inShell, hasBackticks bool) (words []string) {
 	text = commentLine.ReplaceAllString(text, "")
-	pattern := quotedWord
 	switch {
 	case inShell:
-		pattern = shellCommand
-		text = shellVariable.ReplaceAllString(text, "_$1")
-		words = strings.Fields(strings.Join(launched.FindAllString(text, -1), " "))
-	case !startsOthers.MatchString(text):
-		return nil
+		words = calledByShell(text)
+	case startsOthers.MatchString(text):
+		words = captured(quotedWord, text)
 	}
 
-	for _, match := range pattern.FindAllStringSubmatch(text, -1) {
-		words = append(words, match[1])
+	var lines []string
+	if hasBackticks {
+		lines = captured(backticks, text)
+	}
+	for _, pattern := range shellLines {
+		lines = append(lines, captured(pattern, text)...)
+	}
+	for _, line := range lines {
+		words = append(words, calledByShell(line)...)
 	}
 	return words
+}
+
+func calledByShell(text string) []string {
+	text = shellVariable.ReplaceAllString(text, "_$1")
+	words := strings.Fields(strings.Join(launched.FindAllString(text, -1), " "))
+	return append(words, captured(shellCommand, text)...)
+}
+
+// captured returns what each match has captured. The pattern's groups must be alternatives.
+func captured(pattern *regexp.Regexp, text string) (found []string) {
+	for _, match := range pattern.FindAllStringSubmatch(text, -1) {
+		found = append(found, strings.Join(match[1:], ""))
+	}
+	return found
 }
 
 // addCalled adds the installations of the programs that the command starts in turn, such as those
@@ -55,17 +94,18 @@ func (b *builder) addCalled() error {
 	}
 	code := inlineCode(b.Command)
 	for _, i := range slices.Sorted(maps.Keys(code)) {
-		words = append(words, calledBy(b.Command[i], code[i].programs == shells)...)
+		words = append(words, calledBy(b.Command[i], code[i].programs == shells, runsBackticks.MatchString(code[i].programs))...)
 	}
 	if _, file, ok := strings.Cut(b.program, "="); ok && shellScript.MatchString(headOf(file)) {
-		words = append(words, calledBy(headOf(file), true)...)
+		words = append(words, calledBy(headOf(file), true, false)...)
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(b.Files)) {
 		text := b.Files[name]
 		isArgument := slices.Contains(b.Command, name) || slices.Contains(b.Command, "./"+name)
-		if isCode(name, text) {
-			words = append(words, calledBy(text, isShell(name, text))...)
+		if isCode(name, text) || terminal.IsCode(name) {
+			hasBackticks := runsBackticks.MatchString(path.Ext(name)) || runsBackticks.MatchString(text)
+			words = append(words, calledBy(text, isShell(name, text), hasBackticks)...)
 		}
 		mayBeStarted := b.modes[name]&0o100 != 0 && (!isArgument || is(launchers, b.Command[0]))
 		if mayBeStarted {

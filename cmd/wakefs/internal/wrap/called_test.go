@@ -1,6 +1,7 @@
 package wrap
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -13,5 +14,40 @@ func TestCalledProgramsAreDeclared(t *testing.T) {
 	source := compiled(t, options("bash", "a.sh", "{file}")).Files["f.go"]
 	if !strings.Contains(source, "//wake:allow run bash extract="+dir+"/bin/extract perl\n") {
 		t.Error(source)
+	}
+}
+
+func TestProgramsThatOtherLanguagesStart(t *testing.T) {
+	for _, tt := range []struct {
+		name, text string
+		starts     bool
+	}{
+		{"a.pl", "$n = `tool \"$f\"`;", true},
+		{"a.pl", `qx{cat $f | tool};`, true},
+		{"a.pl", `qx/tool $f/;`, true},
+		{"a.pl", `system "tool", $f;`, true},
+		{"a.pl", `open(F, "tool $f |");`, true},
+		{"a.pl", `open F, "| tool";`, true},
+		{"a.pl", `open(my $h, '-|', 'tool', $f);`, true},
+		{"a.awk", `{ system("cat a | tool") }`, true},
+		{"a.awk", `{ print $1 | "tool" }`, true},
+		{"a.awk", `{ "tool " $1 | getline n }`, true},
+		{"a.js", "execSync(`cat ${f} | tool`)", true},
+		{"a.rb", `%x(tool #{f})`, true},
+		{"a.rb", `Open3.capture2("tool", f)`, true},
+		{"a.php", `shell_exec("tool $f");`, true},
+		{"a.php", `exec("tool $f");`, true},
+		{"a.R", `read.csv(pipe(paste("tool", f)))`, true},
+		{"a.py", `subprocess.run(f"cat {f} | tool", shell=True)`, true},
+		{"a.js", "console.log(`tool ${f}`)", false},
+		{"a.pl", `print $name || "tool";`, false},
+	} {
+		dir := project(t, map[string]string{tt.name: tt.text, "bin/tool": "#!/bin/sh\n"})
+		t.Setenv("PATH", dir+"/bin:/usr/bin:/bin")
+
+		source := compiled(t, options("cat", tt.name, "{file}")).Files["f.go"]
+		if slices.Contains(strings.Fields(source), "tool="+dir+"/bin/tool") != tt.starts {
+			t.Errorf("%s gives\n%s", tt.text, source)
+		}
 	}
 }
