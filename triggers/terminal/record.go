@@ -9,7 +9,9 @@
 //	at "~/" "/home/ada"
 //	names "./job.names"
 //	keep "*.log"
+//	listed "may.csv"
 //	mount "/mnt/wakefs"
+//	stamp "./rates.csv" 1767225600000000000 9f86d081884c7d659a2feaa0
 //	above "etc"
 //	own "./cache"
 //	folder "./archive"
@@ -20,11 +22,12 @@
 //	left-out-folder "./samples"
 //	awaited "./private.db"
 //
-// The numbers are the time of modification in Unix seconds, and the size. Contents are in base64.
-// Stored versions of functions have these lines, so their meaning never changes.
+// The numbers are the time of modification in Unix seconds (nanoseconds in a stamp), and the size.
+// Contents are in base64. Stored versions have these lines, so their meaning never changes.
 package terminal
 
 import (
+	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -49,14 +52,26 @@ type Record struct {
 
 	// Names is the function's own file with the private part of the record: Above, and the entries
 	// for what has not come along. A published function lacks that file. Release 0.8.0 wrote all
-	// into one record, without Names, Keep and Mounts.
+	// into one record, without the fields from Names to Stamps.
 	Names  string
 	Keep   []string // globs for the files that later calls may read; see Kept
+	Listed []string // further such globs, which only its settings or data have
 	Mounts []string // where the terminal has the root of wakefs
+	Stamps []Stamp
 
 	Own     []string // globs for paths that only the command itself writes; see Owns
 	Entries []Entry
 }
+
+// A Stamp has the time of one of the function's own files, which a version does not store.
+type Stamp struct {
+	Path    string
+	ModTime int64  // Unix nanoseconds
+	Digest  string // of the content that had this time
+}
+
+// Digest identifies a content. Stored versions and states have its results.
+func Digest(b []byte) string { return fmt.Sprintf("%.12x", sha256.Sum256(b)) }
 
 // A HomeKind says what the command's home folder is.
 type HomeKind string
@@ -121,8 +136,14 @@ func (r *Record) String() string {
 	for _, glob := range r.Keep {
 		fmt.Fprintf(&text, "keep %q\n", glob)
 	}
+	for _, glob := range r.Listed {
+		fmt.Fprintf(&text, "listed %q\n", glob)
+	}
 	for _, dir := range r.Mounts {
 		fmt.Fprintf(&text, "mount %q\n", dir)
+	}
+	for _, s := range r.Stamps {
+		fmt.Fprintf(&text, "stamp %q %d %s\n", s.Path, s.ModTime, s.Digest)
 	}
 	for _, name := range r.Above {
 		fmt.Fprintf(&text, "above %q\n", name)
@@ -175,11 +196,19 @@ func (r *Record) parseLine(line string) error {
 	case verb == "keep":
 		r.Keep = append(r.Keep, p)
 		return err
+	case verb == "listed":
+		r.Listed = append(r.Listed, p)
+		return err
 	case verb == "mount":
 		r.Mounts = append(r.Mounts, p)
 		return err
 	case err != nil || !isValid(p):
 		return errMalformed
+	case verb == "stamp":
+		s := Stamp{Path: p}
+		_, err := fmt.Sscan(values, &s.ModTime, &s.Digest)
+		r.Stamps = append(r.Stamps, s)
+		return err
 	case verb == "names":
 		r.Names = p[len(Current):]
 		return nil
