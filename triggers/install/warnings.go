@@ -36,24 +36,62 @@ func (in *Installer) Warnings(ctx context.Context, q *Request, p *Plan) []string
 	return warnings
 }
 
-// keptState names the files that are new in a version, and for which its command will go on getting
-// what its calls have left. Errors are left to the first such call, which logs the same.
+// keptState says what becomes of the files that a version changes, where calls have made changes
+// too. Errors in reading the state are left to the first call.
 func keptState(v *view, r *host.Resolver, p *Plan) (warnings []string) {
 	i := slices.IndexFunc(p.Params, func(param script.Param) bool { return param.Name == "State" })
 	if i < 0 {
 		return nil
 	}
 
-	before, now := overlay.Originals(p.Before), overlay.Originals(p.Files)
-	for _, name := range slices.Sorted(maps.Keys(now)) {
-		if text, was := before[name]; was && text == now[name] {
+	state := p.Params[i].Value
+	journal := readJournal(v, r, state)
+	before, _ := overlay.Originals(p.Before)
+	now, kept := overlay.Originals(p.Files)
+	isWithheld := func(key string) bool { return journal.Withholds(key, kept) }
+
+	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(now))
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		old, was := before[name]
+		text, is := now[name]
+		if was == is && old == text {
 			continue
 		}
-		if live := path.Join(p.Params[i].Value, name); hidesOriginal(v, r, live, now[name]) {
+
+		live := path.Join(state, name)
+		_, err := r.Resolve(v.ctx, live, false)
+		isRemoved, isLeftOut := atOrAbove(name, journal.HasRemoved), atOrAbove(name, isWithheld)
+		switch {
+		case is && hidesOriginal(v, r, live, text):
 			warnings = append(warnings, fmt.Sprintf("calls have changed %s, so it is kept; to use your file, copy that there", live))
+		case err == nil:
+		case is && isRemoved:
+			warnings = append(warnings, fmt.Sprintf("calls have removed %s, so it stays removed; to use your file, copy that there", live))
+		case is && isLeftOut:
+			warnings = append(warnings, fmt.Sprintf("%s is left out, because calls add such files themselves; to use it, copy it to %s", name, live))
+		case !isRemoved && !isLeftOut && journal.Claims(name, kept):
+			warnings = append(warnings, fmt.Sprintf("this version changes or removes %s, which lies among the files that calls add; "+
+				"if a trial did that, copy the earlier file to %s", name, live))
 		}
 	}
 	return warnings
+}
+
+// atOrAbove reports whether a test holds for a relative path, or for a directory above it.
+func atOrAbove(name string, test func(string) bool) bool {
+	return name != path.Dir(name) && (test(name) || atOrAbove(path.Dir(name), test))
+}
+
+// readJournal returns an empty journal if it cannot be read.
+func readJournal(v *view, r *host.Resolver, state string) overlay.Journal {
+	const maxBytes = 16 << 20
+	a, err := r.Resolve(v.ctx, path.Join(state, overlay.JournalFile), false)
+	if err != nil {
+		return nil
+	}
+	text, _ := v.c.ReadFile(v.ctx, a.Ino, maxBytes)
+	return overlay.ParseJournal(text)
 }
 
 // hidesOriginal reports whether a file in the state has other content than a version's, and than
@@ -70,7 +108,7 @@ func hidesOriginal(v *view, r *host.Resolver, live, original string) bool {
 
 	text, err := v.c.ReadFile(v.ctx, a.Ino, script.MaxSource)
 	origin, _ := v.spec.GetXattr(v.ctx, dir.Ino, overlay.OriginXattr(path.Base(live))) // optional
-	return err != nil || (string(text) != original && overlay.Digest(text) != string(origin))
+	return err != nil || (string(text) != original && !overlay.IsOrigin(text, origin))
 }
 
 // closedFolders names the folders that a function declares for writing, and in which its owner can

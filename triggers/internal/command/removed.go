@@ -7,7 +7,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/wakefs/wakefs/triggers/internal/overlay"
+	"github.com/wakefs/wakefs/triggers/terminal"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -95,5 +95,5 @@ func headOf(root *os.Root, name string) string {
 	if err != nil {
 		return ""
 	}
-	return overlay.Digest(head)
+	return terminal.Digest(head)
 }

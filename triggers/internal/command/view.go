@@ -295,6 +295,10 @@ func (v *view) findInHost(dir *node, name string) (*node, error) {
 		return nil, nil
 	}
 
+	if modified, ok := v.layers.ModTime(dir.path(), name); ok {
+		a.ModTime, a.ChangeTime = modified, modified
+	}
+
 	isKnown := v.byIno[a.Ino] != nil
 	n := v.add(dir, name, a)
 	if g != nil && !isKnown {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/wakefs/wakefs/triggers/internal/overlay"
 	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
+	"github.com/wakefs/wakefs/triggers/terminal"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -202,7 +203,7 @@ func (v *view) Read(_ <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadRe
 	v.noteRead(n)
 	got, err := n.file.ReadAt(buf[:in.Size], int64(in.Offset))
 	if in.Offset == 0 {
-		n.head = overlay.Digest(buf[:min(got, headSize)])
+		n.head = terminal.Digest(buf[:min(got, headSize)])
 	}
 	if err != nil && err != io.EOF {
 		v.lost(n, "read", err)

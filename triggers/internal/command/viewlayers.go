@@ -64,6 +64,9 @@ func (v *view) addRecorded(dir *node, name string, e *terminal.Entry) (*node, er
 	case n.attr.Mode.IsRegular():
 		n.attr.Size, n.attr.ModTime = max(e.Size, int64(len(e.Data))), time.Unix(e.ModTime, 0)
 	}
+	if modified, ok := v.layers.ModTime(dir.path(), name); ok {
+		n.attr.ModTime, n.attr.ChangeTime = modified, modified
+	}
 
 	if e.IsMissing() {
 		v.guards.Set(n.fileID(), v.guards.ForMissing(dir.placeOf(name), e))

@@ -1,14 +1,12 @@
 package overlay
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/terminal"
@@ -19,38 +17,12 @@ import (
 // have changed its content, the copy hides that file of every later version: a version often has
 // the counter or the database of a trial in the terminal.
 
-// OriginXattr names the attribute with the Digest of the own file from which a copy was made. The
+// OriginXattr names the attribute with the digest of the own file from which a copy was made. The
 // copy's directory has it, because programs replace the files that they change.
-func OriginXattr(name string) string { return "user.wakefs.origin." + Digest([]byte(name)) }
+func OriginXattr(name string) string { return "user.wakefs.origin." + terminal.Digest([]byte(name)) }
 
-// Digest identifies a content. Stored states have its results.
-func Digest(b []byte) string { return fmt.Sprintf("%.12x", sha256.Sum256(b)) }
-
-// Originals returns the contents that the files of a version give the lower layer, by the paths
-// that their copies have below the state directory.
-func Originals(files map[string]string) map[string]string {
-	originals := maps.Clone(files)
-	for name, text := range files {
-		if path.Ext(name) != ".terminal" {
-			continue
-		}
-		record, err := terminal.Parse(text)
-		if err != nil { // it is some other file
-			continue
-		}
-
-		for _, e := range record.Entries {
-			below := e.Path[len(terminal.Current):]
-			if strings.HasPrefix(e.Path, terminal.Home) && record.Home != terminal.Same {
-				below = path.Join(HomeDir[1:], below)
-			}
-			if e.Kind == terminal.Copy || e.Kind == terminal.Program {
-				originals[below] = e.Data
-			}
-		}
-	}
-	return originals
-}
+// IsOrigin reports whether a content is the one that a value of OriginXattr stands for.
+func IsOrigin(text, value []byte) bool { return terminal.Digest(text) == string(value) }
 
 // preferUpper makes a name of the lower layer stand for that name in the upper one, if a call has
 // changed or removed it.
@@ -71,9 +43,13 @@ func (l *Layers) preferUpper(dir, name string) error {
 		return l.preferCopy(dir, name, a.Size)
 	}
 
-	isDir := e.Kind == terminal.Folder || e.Kind == terminal.LeftOutFolder
+	if exists && a.Mode.IsDir() && l.o.Terminal != nil && l.o.Terminal.IsRecorded() {
+		l.o.Terminal.advance(path.Join(dir, name), a.ModTime)
+	}
+
+	isMerged := e.Kind == terminal.Folder || (e.Kind == terminal.LeftOutFolder && !l.InState(l.Upper(dir)))
 	isGone, err := l.isGone(dir, name)
-	if isGone || (exists && !hasContent && !isDir) {
+	if isGone || (exists && !hasContent && !isMerged) {
 		delete(l.dirs[dir].own, name)
 	}
 	return err
@@ -89,7 +65,7 @@ func (l *Layers) preferCopy(dir, name string, size int64) error {
 	}
 
 	if origin != "" && size <= script.MaxSource {
-		if text, err := l.c.ReadFile(p); err != nil || Digest(text) == origin {
+		if text, err := l.c.ReadFile(p); err != nil || terminal.Digest(text) == origin {
 			return err
 		}
 	}
@@ -117,7 +93,7 @@ func (l *Layers) earlierOrigin(dir, name string) (string, error) {
 	}
 
 	text, err := l.lowerContent(dir, name)
-	if err != nil || Digest(text) == string(origin) {
+	if err != nil || IsOrigin(text, origin) {
 		return "", err
 	}
 	return string(origin), nil
@@ -161,9 +137,23 @@ func (l *Layers) CopyUp(dir, name string, perm fs.FileMode) error {
 		return err
 	}
 
-	delete(l.dirs[dir].own, name)
-	if e.IsMissing() {
-		return nil
+	change := wake.Change{Mode: &perm}
+	if modified, isKnown := l.ModTime(dir, name); isKnown {
+		change.ModTime = &modified
 	}
-	return errors.Join(l.c.SetXattr(l.Upper(dir), OriginXattr(name), []byte(Digest(text))), l.c.Chmod(p, perm))
+	delete(l.dirs[dir].own, name)
+
+	switch {
+	case !e.IsMissing():
+		return errors.Join(l.c.SetXattr(l.Upper(dir), OriginXattr(name), []byte(terminal.Digest(text))), l.o.Host.SetAttr(p, change))
+	case e.Size > 0 && l.hasGlobs():
+		return l.note(extended.about(l.keyOf(dir, name)))
+	}
+	return nil
+}
+
+// isExtended reports whether a file of the upper layer may lack its beginning, which was left out.
+// Otherwise calls had it before the terminal did. Release 0.8.0 did not note the difference.
+func (l *Layers) isExtended(dir, name string) bool {
+	return !l.hasGlobs() || l.journal[extended.about(l.keyOf(dir, name))]
 }

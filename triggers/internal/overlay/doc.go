@@ -7,7 +7,9 @@
 //
 //   - terminal.go: what the terminal had, and where the program finds it
 //   - layers.go: which layer has a name; state.go: the directory of the upper layer
-//   - copies.go, gone.go: changes to the lower layer
+//   - copies.go, gone.go: changes to the lower layer; times.go: its times
+//   - claims.go: the data to which no version adds; journal.go: what calls note for later ones
+//   - originals.go: the lower layer of a version that is about to be deployed
 //   - guards.go: which files a command line may not read; senders.go: which a sender may have made
 //   - released.go: the globs of a function whose record has none
 //   - refusal.go: why a call fails; package command words it

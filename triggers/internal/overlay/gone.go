@@ -5,14 +5,12 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"strings"
 
+	"github.com/wakefs/wakefs/triggers/terminal"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
-// goneFile, in the state directory, has a line for each name of the lower layer that a command line
-// has removed. The line hides that name until a version has another content for it.
-const goneFile = "/.removed"
+// A name of the lower layer that a command line has removed stays hidden in every later version.
 
 // RemoveLowerDir removes a directory of the lower layer, if the program sees nothing in it.
 func (l *Layers) RemoveLowerDir(dir, name string) error {
@@ -33,32 +31,22 @@ func (l *Layers) RemoveLowerDir(dir, name string) error {
 	return nil
 }
 
-func (l *Layers) goneLine(dir, name string) (string, error) {
+// releasedLine is how release 0.8.0 notes a removal. It holds for only one content.
+func (l *Layers) releasedLine(dir, name string) (string, error) {
 	text, err := l.lowerContent(dir, name)
-	return Digest(fmt.Appendf(text, "\x00%s/%s", dir, name)) + "\n", err
+	return terminal.Digest(fmt.Appendf(text, "\x00%s/%s", dir, name)) + "\n", err
 }
 
 func (l *Layers) isGone(dir, name string) (bool, error) {
-	if len(l.gone) == 0 {
+	if len(l.journal) == 0 {
 		return false, nil
 	}
-	line, err := l.goneLine(dir, name)
-	return l.gone[line], err
-}
-
-func (l *Layers) readGone() error {
-	if l.o.Terminal == nil {
-		return nil
+	if l.journal.HasRemoved(l.keyOf(dir, name)) {
+		return true, nil
 	}
 
-	text, err := l.c.ReadFile(l.o.State + goneFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	for line := range strings.Lines(string(text)) {
-		l.gone[line] = true
-	}
-	return err
+	line, err := l.releasedLine(dir, name)
+	return l.journal[line], err
 }
 
 // NoteGone records that later calls must not get what the lower layer has for a name, if anything.
@@ -67,19 +55,10 @@ func (l *Layers) NoteGone(dir, name string) error {
 	if l.o.Terminal == nil || l.original(dir, name) == nil {
 		return nil
 	}
-	line, err := l.goneLine(dir, name)
-	if err != nil || l.gone[line] {
-		return err
-	}
-	if err := l.makeState(); err != nil {
-		return err
-	}
 
-	l.gone[line] = true
-	w, err := l.c.Append(l.o.State + goneFile)
+	line, err := l.releasedLine(dir, name)
 	if err != nil {
 		return err
 	}
-	_, err = w.Write([]byte(line))
-	return errors.Join(err, w.Close())
+	return l.note(line, removed.about(l.keyOf(dir, name)))
 }

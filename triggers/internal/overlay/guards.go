@@ -20,7 +20,7 @@ type Guards struct {
 	exposed                time.Time       // when the program first read what is not its own
 	trusted                map[string]bool // the paths that it has found without a mark
 	namedLate, writtenLate map[FileID]bool // when a sender may have had a say
-	kept                   *terminal.Kept  // nil until it is needed
+	named                  map[FileID]bool // at any time
 }
 
 // A FileID is the caller's number for a file or directory. It stays when the name changes.
@@ -46,7 +46,7 @@ func (g *Guard) IsMissing() bool { return g != nil && (g.Cause == LeftOut || g.C
 // NewGuards returns the guards for the program that has these layers.
 func NewGuards(l *Layers) *Guards {
 	return &Guards{
-		l: l, t: l.o.Terminal, byFile: map[FileID]*Guard{},
+		l: l, t: l.o.Terminal, byFile: map[FileID]*Guard{}, named: map[FileID]bool{},
 		trusted: map[string]bool{}, namedLate: map[FileID]bool{}, writtenLate: map[FileID]bool{},
 	}
 }
@@ -85,7 +85,7 @@ func (gs *Guards) For(at Place, a *wake.Attr) (*Guard, error) {
 		return nil, nil
 	}
 
-	if e := l.original(at.Dir, at.Name); e != nil && e.Size > 0 && a.Mode.IsRegular() {
+	if e := l.original(at.Dir, at.Name); e != nil && e.Size > 0 && a.Mode.IsRegular() && l.isExtended(at.Dir, at.Name) {
 		if isGone, err := l.isGone(at.Dir, at.Name); err != nil || !isGone {
 			return gs.ForMissing(at, e), err
 		}
@@ -105,7 +105,7 @@ func (gs *Guards) For(at Place, a *wake.Attr) (*Guard, error) {
 	if gs.cameAlong(at.Dir, at.Name) {
 		g.Cause = ChangedCode
 	} else {
-		g.Hidden = !a.Mode.IsDir() && isModule(at.Name) && !gs.globs().Names(at.Name)
+		g.Hidden = !a.Mode.IsDir() && isModule(at.Name) && !gs.l.globs().Names(at.Name)
 	}
 	return g, nil
 }

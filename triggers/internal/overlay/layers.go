@@ -34,8 +34,9 @@ type Layers struct {
 	roots map[string]string   // for the top of each overlay, its upper layer
 	dirs  map[string]*layered // those that were entered
 
-	isChecked bool            // the state directory is missing, or was found to be private
-	gone      map[string]bool // the lines of goneFile
+	isChecked bool // the state directory is missing, or was found to be private
+	journal   Journal
+	kept      *terminal.Kept // nil until it is needed
 
 	// Copies are the files of the upper layer that the program got in place of own files, and
 	// Outlasted those among them whose own files this version has changed.
@@ -53,7 +54,7 @@ type layered struct {
 func New(o Options) *Layers {
 	l := &Layers{
 		o: o, c: wake.NewContext(o.Host, wake.Invocation{}),
-		roots: map[string]string{}, dirs: map[string]*layered{}, gone: map[string]bool{},
+		roots: map[string]string{}, dirs: map[string]*layered{}, journal: Journal{},
 	}
 	if o.State != "" {
 		l.roots[wake.FilesDir] = o.State
@@ -85,10 +86,12 @@ func (l *Layers) Enter(dir string) error {
 		return err
 	}
 	d := &layered{lower: lower, own: map[string]bool{}, upper: l.roots[root] + strings.TrimPrefix(dir, root)}
+	l.dirs[dir] = d
+
+	maps.DeleteFunc(lower, func(name string, e *terminal.Entry) bool { return l.withholds(dir, name, e) })
 	for name := range lower {
 		d.own[name] = true
 	}
-	l.dirs[dir] = d
 	return nil
 }
 

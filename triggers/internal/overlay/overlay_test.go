@@ -2,14 +2,20 @@ package overlay
 
 import (
 	"errors"
+	"fmt"
 	"path"
 	"testing"
+	"time"
 
+	"github.com/wakefs/wakefs/triggers/terminal"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
 )
 
 const here = wake.FilesDir
+
+// current begins a record that is newer than release 0.8.0.
+const current = "names \"./names\"\n"
 
 // A call uses the current folder as the file system of a sandbox does.
 type call struct {
@@ -83,7 +89,6 @@ func (c *call) read(name string) string {
 }
 
 func TestWhatALaterCallReads(t *testing.T) {
-	const current = "names \"./names\"\n"
 	for _, tt := range []struct{ record, name, want string }{
 		{current, "seen.log", "sent"}, // the script's text does not count
 		{current + `keep "seen.log"`, "seen.log", "text"},
@@ -153,5 +158,70 @@ func TestSharedStateIsRefused(t *testing.T) {
 	err := New(Options{Host: w.Host, State: "/state"}).Enter(here)
 	if r, ok := errors.AsType[*Refusal](err); !ok || r.Cause != StateShared {
 		t.Errorf("the error is %v", err)
+	}
+}
+
+func TestTerminalsNameDoesNotLockOutLiveFile(t *testing.T) {
+	w := waketest.New(t, map[string]string{here + "/record": current})
+	first := newCall(t, w)
+	first.write("catalog.db", "live")
+	first.guards.NoteRead("/in/a")
+	first.write(".toolrc", "")
+	first.write("json.py", "")
+
+	for name, want := range map[string]string{"catalog.db": "live", ".toolrc": "sent", "json.py": "hidden"} {
+		w.Write(here+"/names", fmt.Sprintf("left-out %q 0 5", "./"+name))
+		if got := newCall(t, w).read(name); got != want {
+			t.Errorf("%s: %s, want %s", name, got, want)
+		}
+	}
+
+	w.Write("/state/logs/a", "")
+	w.Write(here+"/names", `left-out-folder "./logs"`)
+	if e, err := newCall(t, w).Lookup(here, "logs"); e != nil || err != nil {
+		t.Errorf("the live folder is hidden by %v, %v", e, err)
+	}
+}
+
+func TestRemovedFileStaysRemoved(t *testing.T) {
+	w := waketest.New(t, map[string]string{here + "/record": current, here + "/todo": "first"})
+	c := newCall(t, w)
+	c.must(c.NoteGone(here, "todo"))
+
+	w.Write(here+"/todo", "second")
+	if got := newCall(t, w).read("todo"); got != "absent" {
+		t.Errorf("the next version reads %q", got)
+	}
+}
+
+func TestVersionAddsNothingToLiveCollection(t *testing.T) {
+	const record = current + "keep \"*.csv\"\nkeep \"*.rule\"\nkeep \"rates.csv\"\n"
+	w := waketest.New(t, map[string]string{here + "/record": record, here + "/seed.csv": "text"})
+	newCall(t, w).write("live.csv", "live")
+
+	for name, want := range map[string]string{
+		"trial.csv": "absent", "live.csv": "live", "seed.csv": "text", "rates.csv": "text", "2.rule": "text", "plugin.py": "text",
+	} {
+		w.Write(here+"/"+name, "text")
+		if got := newCall(t, w).read(name); got != want {
+			t.Errorf("%s: %s, want %s", name, got, want)
+		}
+	}
+}
+
+func TestOwnFilesHaveTheTerminalsTimes(t *testing.T) {
+	record := current + `stamp "./old/a" 1234 ` + terminal.Digest([]byte("text"))
+	w := waketest.New(t, map[string]string{here + "/record": record, here + "/old/a": "text"})
+	c := newCall(t, w)
+	c.must(c.Enter(here + "/old"))
+	for dir, name := range map[string]string{here: "old", here + "/old": "a"} {
+		if got, _ := c.ModTime(dir, name); !got.Equal(time.Unix(0, 1234)) {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+
+	w.Write(here+"/old/a", "edited")
+	if got, isKnown := c.ModTime(here+"/old", "a"); isKnown {
+		t.Errorf("an edited copy has the time %v", got)
 	}
 }

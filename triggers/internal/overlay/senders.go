@@ -27,15 +27,15 @@ func isModule(name string) bool {
 	return terminal.IsCode(name) && !isScript && name[0] != '.'
 }
 
-func (gs *Guards) globs() *terminal.Kept {
+func (l *Layers) globs() *terminal.Kept {
 	switch {
-	case gs.kept != nil:
-	case gs.t.Names == "":
-		gs.kept = terminal.NewKept(gs.l.releasedGlobs())
+	case l.kept != nil:
+	case l.hasGlobs():
+		l.kept = terminal.NewKept(l.o.Terminal.Keep, l.o.Terminal.Listed...)
 	default:
-		gs.kept = terminal.NewKept(gs.t.Keep)
+		l.kept = terminal.NewKept(l.releasedGlobs())
 	}
-	return gs.kept
+	return l.kept
 }
 
 // distrusts reports whether it would do harm if a sender had put a file at a place.
@@ -50,7 +50,7 @@ func (gs *Guards) distrusts(at Place, a *wake.Attr) bool {
 	case isInput || !gs.isSearched(at.Dir) || gs.cameAlong(at.Dir, at.Name):
 		return false
 	}
-	return !gs.globs().Has(label, a.Mode.IsDir())
+	return !gs.l.globs().Has(label, a.Mode.IsDir())
 }
 
 func (gs *Guards) cameAlong(dir, name string) bool {
@@ -119,14 +119,24 @@ func (gs *Guards) NoteNamed(id FileID, name string, isMovedIn bool) {
 	}
 	isOfInput := slices.ContainsFunc(gs.l.o.From, func(source string) bool { return stem(path.Base(source)) == stem(name) })
 
+	gs.named[id] = true
 	if gs.t != nil && (isMovedIn || isOfInput || !gs.exposed.IsZero()) {
 		gs.namedLate[id] = true
 	}
 }
 
-// Finish is called for each file when the program has ended. It marks one that a sender may have
-// put into the state.
+// Finish is called for each file when the program has ended.
 func (gs *Guards) Finish(id FileID, at Place, a *wake.Attr) error {
+	if gs.named[id] {
+		if err := gs.l.claim(at.Dir, at.Name); err != nil {
+			return err
+		}
+	}
+	return gs.mark(id, at, a)
+}
+
+// mark marks a file that a sender may have put into the state.
+func (gs *Guards) mark(id FileID, at Place, a *wake.Attr) error {
 	p := gs.l.Resolve(at.Dir, at.Name)
 	isLate := gs.namedLate[id] || gs.writtenLate[id]
 	if !isLate || !gs.l.InState(p) || a.Mode&fs.ModeSymlink != 0 {

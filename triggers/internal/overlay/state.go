@@ -17,7 +17,7 @@ func (l *Layers) IsReserved(dir, name string) bool {
 	if l.o.Terminal == nil || !l.IsLayered(dir) || l.Upper(dir) != l.o.State {
 		return false
 	}
-	return "/"+name == goneFile || ("/"+name == HomeDir && l.o.Terminal.IsRecorded())
+	return "/"+name == JournalFile || ("/"+name == HomeDir && l.o.Terminal.IsRecorded())
 }
 
 // isForeign reports whether a file belongs to another user than the function's.
@@ -45,7 +45,7 @@ func (l *Layers) checkState() error {
 	}
 
 	l.isChecked = true
-	return l.readGone()
+	return l.readJournal()
 }
 
 // makeState creates the state directory if it is missing.

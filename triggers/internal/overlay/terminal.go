@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/wakefs/wakefs/triggers/terminal"
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -26,6 +27,9 @@ type Terminal struct {
 	files []string // the paths of the record's parts
 	line  []string
 	dirs  map[string]map[string]*terminal.Entry // by directory and name, as the program sees them
+
+	times   map[string]time.Time // by path; see times.go
+	digests map[string]string    // those of the stamps
 }
 
 // LoadTerminal reads the record of a command line. inResults makes ResultsDir its current folder.
@@ -53,6 +57,7 @@ func LoadTerminal(host wake.Host, typed *wake.Terminal, inResults bool) (*Termin
 	for i := range t.Entries {
 		t.index(t.Locate(t.Entries[i].Path), &t.Entries[i])
 	}
+	t.indexTimes()
 	return t, nil
 }
 
