@@ -89,6 +89,11 @@ var habits = []habit{
 		flags:  "--home temporary --with ~/.toolrc",
 	},
 	{
+		name:   "newest file",
+		setUp:  "mkdir old; for y in 1 2 3; do echo $y >old/$y; touch -d 202$y-01-01 old/$y; done",
+		script: `ls -t old/ >"$2/$(basename "$1")"; [ ! -e old/2 ] || mv old/2 old/moved; cat "$1" >>old/1`,
+	},
+	{
 		name:   "job in the background",
 		script: `(sleep 0.5; cp "$1" "$2") &`,
 	},

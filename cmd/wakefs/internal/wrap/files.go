@@ -403,5 +403,6 @@ func (b *builder) finishFiles() error {
 	}
 
 	b.warnOfVenvs()
+	b.warnOfKeys()
 	return b.writeRecord()
 }

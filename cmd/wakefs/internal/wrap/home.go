@@ -95,6 +95,7 @@ func (b *builder) suggest(local string) error {
 	case b.isBehindMount(local): // the command gets the file itself
 	case environmentOf(local) != "":
 		return b.link(local)
+	case (!info.IsDir() || name[0] == '.') && b.leavesOutKeys(local):
 	case strings.HasPrefix(label, terminal.Current):
 		_, err := b.addNamed(local, false)
 		return err

@@ -27,8 +27,10 @@ var (
 	// nameInText captures a slash or the sign of a computed part, and the name that follows.
 	nameInText = regexp.MustCompile(`([$%*})/]?)([\pL\pN_.-]+)`)
 	// wholeName captures a name with spaces or brackets, at the end of a string.
-	wholeName = regexp.MustCompile(`["'/]([^"'/$%{*\n]+\.\w{1,7})["']`)
+	wholeName = regexp.MustCompile(`["'/]([^"'/$%{}*\n]+\.\w{1,7})["']`)
 	hasEnding = regexp.MustCompile(`\.\pL\w{0,7}$`)
+	// interpolated matches the code within a string of Python, JavaScript or Ruby.
+	interpolated = regexp.MustCompile(`\{[^{}"'\n]*\}`)
 )
 
 // addKeep sets the globs of the record.
@@ -37,6 +39,8 @@ func (b *builder) addKeep() {
 	for _, local := range b.named {
 		if isFolder(local) && b.labelOf(local) != "" {
 			globs = append(globs, b.labelOf(local)+"/*")
+		} else if b.labelOf(local) != "" {
+			globs = append(globs, path.Base(local))
 		}
 	}
 
@@ -49,26 +53,47 @@ func (b *builder) addKeep() {
 	for _, name := range slices.Sorted(maps.Keys(b.Files)) {
 		if text := b.Files[name]; isCode(name, text) {
 			globs = append(globs, globsIn(text, !isShell(name, text))...)
+		} else if terminal.IsCode(name) { // such as awk, which no interpreter is chosen for
+			globs = append(globs, globsIn(text, false)...)
 		} else {
 			ofSettings = append(ofSettings, globsIn(text, false)...)
 		}
 	}
 
+	text := b.allCode()
 	seen, size := map[string]bool{}, 0
 	for i, glob := range slices.Concat(globs, ofSettings) {
 		if seen[glob] || size > maxKeep {
 			continue
 		}
 		seen[glob] = true
-		size += len(glob) + len("keep \"\"\n")
+		size += len(glob) + len("listed \"\"\n")
+		if i >= len(globs) {
+			b.record.Listed = append(b.record.Listed, glob)
+			continue
+		}
 		b.record.Keep = append(b.record.Keep, glob)
 
 		isFileName := hasEnding.MatchString(glob) && !terminal.IsCode(glob) && !slices.Contains(globs, "*"+glob)
-		if i < len(globs) && (isFileName || strings.HasSuffix(glob, "/*")) {
+		if (isFileName && endsPath(text, glob)) || strings.HasSuffix(glob, "/*") {
 			b.Keeps = append(b.Keeps, glob)
 		}
 	}
 	b.size += size
+}
+
+// endsPath reports whether a glob stands in a text as the end of a path does. A field, a module or
+// a mail address is not worth showing to the user.
+func endsPath(text, glob string) bool {
+	const end = `(?:$|[\s"'\x60;)|&<>])`
+	name, isEnding := strings.CutPrefix(glob, "*")
+	name = regexp.QuoteMeta(name)
+
+	pattern := `(?:^|[^@\w])` + name + end
+	if isEnding {
+		pattern = `[\w})*]["']?` + name + end + `|["']` + name + `["']`
+	}
+	return regexp.MustCompile(pattern).MatchString(text)
 }
 
 // globsIn returns a glob for each word of a text that may name a file. Comments do not count.
@@ -82,7 +107,7 @@ func globsIn(text string, onlyStrings bool) (globs []string) {
 		return found
 	})
 	if onlyStrings {
-		text = strings.Join(quoted, "\n")
+		text = interpolated.ReplaceAllString(strings.Join(quoted, "\n"), "{}")
 	}
 
 	for _, match := range nameInText.FindAllStringSubmatch(text, -1) {

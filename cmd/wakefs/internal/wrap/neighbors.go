@@ -45,6 +45,10 @@ func (b *builder) addMentioned(root, dir, text, main string) error {
 	for _, e := range entries {
 		name := path.Join(dir, e.Name())
 		wanted := m.has(e.Name(), e.IsDir()) || main != "" && isSettings(e.Name(), main)
+		if !wanted && !e.IsDir() && m.computes(e.Name()) {
+			wanted = !b.leavesOutKeys(filepath.Join(root, name))
+		}
+
 		isOwnFolder := e.IsDir() && sameFile(filepath.Join(root, name), b.o.Name)
 		switch {
 		case isOwnFolder && slices.Contains(m.modules, e.Name()):
@@ -137,9 +141,10 @@ func fixedNames(files map[string]string) (names []string) {
 
 // mentions are the names that a text may refer to.
 type mentions struct {
-	text    string   // without comments, which often show a call with sample files
-	modules []string // that it imports
-	globs   []string // such as *.tmpl
+	text     string   // without comments, which often show a call with sample files
+	modules  []string // that it imports
+	globs    []string // such as *.tmpl
+	computed []string // globs for the names that it computes
 }
 
 var (
@@ -158,6 +163,7 @@ func newMentions(text string) *mentions {
 	for _, match := range relativeGlob.FindAllStringSubmatch(m.text, -1) {
 		m.globs = append(m.globs, match[1])
 	}
+	m.computed = computedGlobs(m.text)
 	return m
 }
 
@@ -180,11 +186,7 @@ func (m *mentions) has(name string, isDir bool) bool {
 	if isModule && slices.Contains(m.modules, strings.TrimSuffix(name, extension)) {
 		return true
 	}
-	matches := func(glob string) bool {
-		matched, _ := path.Match(glob, name) // relativeGlob admits only valid ones
-		return matched
-	}
-	if slices.ContainsFunc(m.globs, matches) {
+	if matchesAny(m.globs, name) {
 		return true
 	}
 	if !strings.Contains(m.text, name) {

@@ -24,7 +24,7 @@ func namesFile(function string) string { return function + namesEnding }
 // splitEntries gives the record the entries that the command needs, and returns the others. needed
 // are the labels that the function had before the survey.
 func (b *builder) splitEntries(needed map[string]bool) (private []terminal.Entry) {
-	kept := terminal.NewKept(b.record.Keep)
+	kept := terminal.NewKept(b.record.Keep, b.record.Listed...)
 	for _, label := range slices.Sorted(maps.Keys(b.entries)) { // a folder precedes what it has
 		e := b.entries[label]
 		parent := label[:strings.LastIndexByte(label, '/')]

@@ -259,6 +259,9 @@ func (b *builder) writeRecord() error {
 	b.linkNodePaths()
 	b.prepareHome()
 	b.addKeep()
+	if err := b.addStamps(); err != nil {
+		return err
+	}
 	if err := b.linkMounts(); err != nil {
 		return err
 	}
@@ -286,6 +289,23 @@ func (b *builder) writeRecord() error {
 
 	b.Record = recordFile(b.o.Name)
 	b.Files[b.Record], b.modes[b.Record] = b.record.String(), 0o600
+	return nil
+}
+
+// addStamps records the times of the copies among the function's own files.
+func (b *builder) addStamps() error {
+	const restOfLine = 60 // bytes
+	for _, name := range slices.Sorted(maps.Keys(b.Files)) {
+		info, err := os.Stat(b.origins[name])
+		if err != nil {
+			return err
+		}
+
+		b.record.Stamps = append(b.record.Stamps, terminal.Stamp{
+			Path: terminal.Current + name, ModTime: info.ModTime().UnixNano(), Digest: terminal.Digest([]byte(b.Files[name])),
+		})
+		b.size += len(name) + restOfLine
+	}
 	return nil
 }
 

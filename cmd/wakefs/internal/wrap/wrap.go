@@ -83,6 +83,7 @@ type Function struct {
 	asked   Options
 	sources map[string]string        // see Origin
 	mounts  []string                 // likewise
+	named   []string                 // local paths that the user has named
 	origins map[string]string        // the local path of each name that was added
 	modes   map[string]iofs.FileMode // of the copies
 	inPlace bool                     // the script lies in the function's folder, and is not copied
@@ -100,7 +101,7 @@ type builder struct {
 	size     int      // of Files, in bytes
 	roots    []string // the local directories whose layout Files have
 	linked   []string // local paths that the script finds beside itself
-	named    []string // local paths that the user has named
+	keys     []string // local paths that are left out because they have private keys
 	home     string   // the user's home folder, or ""
 
 	record  terminal.Record
@@ -115,6 +116,7 @@ func New(o Options) (*Function, error) {
 		name: o.Name, origins: map[string]string{}, Files: map[string]string{}, modes: map[string]iofs.FileMode{},
 	}}
 	b.asked, b.sources = o, map[string]string{}
+	b.o.Env = slices.Clone(o.Env) // addArguments changes it
 	b.o.translateFolders()
 	b.Options = b.o
 	b.State, b.home = path.Join("/state", o.Name), homeFolder()
@@ -129,7 +131,7 @@ func New(o Options) (*Function, error) {
 
 	steps := []func() error{
 		b.checkOptions, b.checkSchedule, b.checkUnit, b.checkHotFolder, b.addWithout, b.chooseCommand, b.checkLine,
-		b.addProgram, b.addArguments, b.addWith, b.checkWarm, b.checkAppends, b.addCalled, b.env.useActive,
+		b.addProgram, b.addArguments, b.addWith, b.addSettings, b.checkWarm, b.checkAppends, b.addCalled, b.env.useActive,
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {

@@ -1,0 +1,98 @@
+package wrap
+
+import (
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/wakefs/wakefs/triggers/terminal"
+)
+
+// This file handles what programs and libraries read without being told: their settings come along,
+// and their keys become a warning.
+
+// implicitFiles has their paths in the home folder, by the words that show their use.
+var implicitFiles = []struct{ words, paths string }{
+	{`matplotlib|seaborn|pylab`, ".config/matplotlib/matplotlibrc .config/matplotlib/stylelib"},
+	{`magick|mogrify|wand`, ".config/ImageMagick"},
+	{`exiftool`, ".ExifTool_config"},
+	{`gnuplot`, ".gnuplot"},
+	{`jq`, ".jq"},
+	{`gpg2?|gnupg`, ".gnupg"},
+	{`ssh|scp|sftp|paramiko`, ".ssh"},
+	{`aws|boto3`, ".aws"},
+	{`rclone`, ".config/rclone"},
+}
+
+var (
+	keyPath = regexp.MustCompile(`/(?:\.gnupg|\.ssh|\.aws|\.config/rclone)(?:/|$)|\.(?:key|p12|pfx|jks|kdbx)$`)
+	keyText = regexp.MustCompile(`-----BEGIN [A-Z ]*PRIVATE KEY|AGE-SECRET-KEY-`)
+	// dataAtHome captures a path below the folders in which programs keep their data.
+	dataAtHome = regexp.MustCompile(`(?:~|HOME\}?"?)(/\.local/(?:share|state)/.*)`)
+)
+
+// allCode returns the command, its variables and its scripts as one text, without comment lines.
+func (b *builder) allCode() string {
+	texts := slices.Concat(b.Command, b.o.Env)
+	for _, name := range slices.Sorted(maps.Keys(b.Files)) {
+		if isCode(name, b.Files[name]) || terminal.IsCode(name) {
+			texts = append(texts, b.Files[name])
+		}
+	}
+	return commentLine.ReplaceAllString(strings.Join(texts, "\n"), "")
+}
+
+// addSettings adds the implicit files of the command, and the data to which its settings lead.
+func (b *builder) addSettings() error {
+	if b.home == "" {
+		return nil
+	}
+
+	var paths []string
+	code := b.allCode()
+	for _, f := range implicitFiles {
+		if regexp.MustCompile(`(?:^|[^\w.])(?:` + f.words + `)\b`).MatchString(code) {
+			for name := range strings.FieldsSeq(f.paths) {
+				paths = append(paths, filepath.Join(b.home, name))
+			}
+		}
+	}
+	for _, w := range b.wishes {
+		for _, line := range captured(dataAtHome, commentLine.ReplaceAllString(headOf(w.local), "")) {
+			paths = append(paths, b.followInHome(line))
+		}
+	}
+
+	for _, local := range paths {
+		if err := b.suggest(local); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// leavesOutKeys reports whether a path has private keys, and if so, notes it for warnOfKeys.
+func (b *builder) leavesOutKeys(local string) bool {
+	isKey := func(f found) bool {
+		return keyPath.MatchString(local+f.below) || keyText.MatchString(headOf(local+f.below))
+	}
+	if !keyPath.MatchString(local) && !slices.ContainsFunc(tree(local, manyNames), isKey) {
+		return false
+	}
+	addOnce(&b.keys, local)
+	return true
+}
+
+// warnOfKeys names the keys about which the user has not decided.
+func (b *builder) warnOfKeys() {
+	for _, local := range b.keys {
+		label := b.labelOf(local)
+		isPartlyNamed := slices.ContainsFunc(b.named, func(p string) bool { return withinAny(p, []string{local}) })
+		if !isPartlyNamed && !withinAny(local, b.named) && !b.has(label) && !b.record.Owns(label) {
+			b.warn("the command may need %s, which has private keys and is left out; "+
+				"to copy them into the function, add --with %[1]s", ShellWord(label))
+		}
+	}
+}
