@@ -157,6 +157,28 @@ func TestSecondDayOfAScript(t *testing.T) {
 	}
 }
 
+// A new rule is deployed, and what a trial has left among the live data is not.
+func TestAddedFilesOfASecondDay(t *testing.T) {
+	n := startNode(t, allowRun(t, "bash")...)
+	out := n.inTerminal("f", `mkdir rules; echo 1 >rules/1; echo first >once.txt
+		echo 'mkdir -p spool; cp "$1" spool/; cat rules/* spool/* once.txt | xargs; rm -f once.txt' >run.sh
+		echo 'basename "$1" >>job.log' >>run.sh
+		wakefs function new f --in /in --out /out --stdout {name} -- bash run.sh {file}
+		wakefs function install ./f --yes; mkdir -p $top/mnt/in; echo a >$top/mnt/in/a; wakefs function wait
+
+		echo 2 >rules/2; wakefs function install ./f --yes 2>&1; echo b >$top/mnt/in/b; wakefs function wait
+
+		echo trial >~/sample; bash run.sh ~/sample; echo second >once.txt
+		wakefs function install ./f --yes 2>&1; echo c >$top/mnt/in/c; wakefs function wait`)
+
+	n.prints("cat out/*", "1 a first\n1 2 a b\n1 2 a b c\n")
+	for _, want := range []string{"up to date with rules/2", "spool/sample is left out", "calls have removed /state/f/once.txt"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no %q in:\n%s", want, out)
+		}
+	}
+}
+
 func TestAdviceForCommandNamesFlags(t *testing.T) {
 	n := startNode(t, allowRun(t, "bash")...)
 	saveFiles(t, n.dir, map[string]string{"sample": "x"})

@@ -10,8 +10,8 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/wrap"
 )
 
-// refreshWrapped writes the folder of a command again if the files that it has copies of have
-// changed. It does nothing for other functions. It fails if a script stays out of date.
+// refreshWrapped writes the folder of a command again if files that come along were changed, added
+// or removed. It does nothing for other functions. It fails if a script stays out of date.
 func refreshWrapped(log io.Writer, function string) error {
 	folder, err := filepath.Abs(function)
 	if err != nil {
@@ -29,8 +29,18 @@ func refreshWrapped(log io.Writer, function string) error {
 		}
 		return nil
 	}
+
 	scripts, data := origin.Changed()
 	changed := slices.Concat(scripts, data)
+	others, err := origin.AddedOrRemoved()
+	if err != nil && len(changed) == 0 {
+		printWarnings(log, []string{fmt.Sprintf("%v\nIf the command uses them, run where it works:\n  %s", err, readable(origin.Line()))})
+	}
+	for _, name := range others {
+		if !slices.Contains(changed, name) {
+			changed = append(changed, name)
+		}
+	}
 	if len(changed) == 0 {
 		return nil
 	}
@@ -40,6 +50,7 @@ func refreshWrapped(log io.Writer, function string) error {
 		f, _, err := writeWrapped(o)
 		if err == nil {
 			fmt.Fprintf(log, "brought %s up to date with %s\n", o.Name, names)
+			printTooLarge(log, f)
 			printWarnings(log, f.Warnings)
 		}
 		return err

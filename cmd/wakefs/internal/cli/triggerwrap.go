@@ -140,6 +140,12 @@ func printWarnings(log io.Writer, warnings []string) {
 	}
 }
 
+func printTooLarge(out io.Writer, f *wrap.Function) {
+	if len(f.TooLarge) > 0 {
+		fmt.Fprintf(out, "too large to copy: %s; if the command reads one, repeat `function new` with --with NAME\n", someNames(f.TooLarge))
+	}
+}
+
 func printAllowStep(out io.Writer, name string) {
 	fmt.Fprintf(out, "allow it:    wakefs function allow %s    # on a node\n", name)
 }
@@ -149,9 +155,7 @@ func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
 	if len(f.Copied) > 0 {
 		fmt.Fprintf(out, "%s has private copies of: %s; they go wherever you publish the function\n", f.Record, someNames(f.Copied))
 	}
-	if len(f.TooLarge) > 0 {
-		fmt.Fprintf(out, "too large to copy: %s; if the command reads one, repeat this with --with NAME\n", someNames(f.TooLarge))
-	}
+	printTooLarge(out, f)
 	fmt.Fprintf(out, "it runs: %s\n", wrap.ShellLine(f.Command))
 	if o.Script != "" {
 		fmt.Fprintln(out, "for another command, repeat this with -- COMMAND in place of --run")

@@ -22,11 +22,13 @@ const originFile = ".origin"
 
 // An Origin says what a function's folder was written from, so that it can be written again.
 type Origin struct {
-	Dir     string // the working directory
-	Options Options
-	Sources map[string]string // the checksum of each local file that was copied
-	Copies  map[string]string // the names of those that are files of the folder
-	Mounts  []string          // of wakefs, at that time
+	Dir      string // the working directory
+	Options  Options
+	Sources  map[string]string // the checksum of each local file that was copied
+	Copies   map[string]string // the names of those that are files of the folder
+	Mounts   []string          // of wakefs, at that time
+	Named    []string          // the local paths that the user has named
+	Listings map[string]string // a checksum of the names in each directory with Sources
 
 	Variables string // a checksum of those that decide what the function gets
 	Folder    uint64 // its inode number, which a copy from elsewhere does not have
@@ -57,6 +59,7 @@ func (f *Function) writeOrigin() (err error) {
 	for name, local := range f.origins {
 		o.Copies[local] = name
 	}
+	o.Named, o.Listings = f.named, listingsOf(f.sources)
 	if o.Dir, err = os.Getwd(); err != nil {
 		return err
 	}
@@ -95,7 +98,7 @@ func readSmall(file string) (text string, ok bool) {
 	return string(content), err == nil
 }
 
-// Changed returns the local files that differ from their copies.
+// Changed returns the local files that differ from their copies. See also AddedOrRemoved.
 func (o *Origin) Changed() (scripts, data []string) {
 	for _, local := range slices.Sorted(maps.Keys(o.Sources)) {
 		text, _ := readSmall(local) // one that has grown too large has changed

@@ -34,3 +34,31 @@ func TestOriginNoticesEdits(t *testing.T) {
 		}
 	}
 }
+
+func TestOriginNoticesAddedFiles(t *testing.T) {
+	for _, tt := range []struct {
+		edit  string
+		names []string
+		fails bool
+	}{
+		{edit: "touch notes.txt"},
+		{edit: "touch rules/2 b.tmpl", names: []string{"b.tmpl", "rules/2"}},
+		{edit: "rm rules/1", names: []string{"rules/1"}},
+		{edit: "rm -r a.sh rules"},
+		{edit: "chmod 666 f/.origin"},
+		{edit: "chmod 666 f/.origin; touch rules/2", fails: true},
+	} {
+		project(t, map[string]string{"a.sh": "cat rules/* *.tmpl", "rules/1": ""})
+		if _, err := compiled(t, options("sh", "a.sh", "{file}")).Write(); err != nil {
+			t.Fatal(err)
+		}
+		if out, err := exec.Command("sh", "-ec", tt.edit).CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+
+		names, err := ReadOrigin("f").AddedOrRemoved()
+		if !slices.Equal(names, tt.names) || (err != nil) != tt.fails {
+			t.Errorf("after %s: %q, %v", tt.edit, names, err)
+		}
+	}
+}
