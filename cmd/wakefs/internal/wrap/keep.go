@@ -27,7 +27,7 @@ var (
 	// nameInText captures a slash or the sign of a computed part, and the name that follows.
 	nameInText = regexp.MustCompile(`([$%*})/]?)([\pL\pN_.-]+)`)
 	// wholeName captures a name with spaces or brackets, at the end of a string.
-	wholeName = regexp.MustCompile(`["'/]([^"'/$%{}*\n]+\.\w{1,7})["']`)
+	wholeName = regexp.MustCompile(`["'/]([^"'/$%{}*\s)][^"'/$%{}*\n]*\.\w{1,7})["']`)
 	hasEnding = regexp.MustCompile(`\.\pL\w{0,7}$`)
 	// interpolated matches the code within a string of Python, JavaScript or Ruby.
 	interpolated = regexp.MustCompile(`\{[^{}"'\n]*\}`)

@@ -12,6 +12,7 @@ func TestKeptNames(t *testing.T) {
 		{"a.py", "import os.path\nopen(f'{day}.csv'); open('all.db')  # 'x.ini'\nopen(stem + '.tmp')", "*.csv all.db *.tmp"},
 		{"a.py", `open(f'{a.o}/sales-{datetime.date.today():%Y}.xlsx'); load('job.steps.' + name)`, "*.xlsx"},
 		{"a.sh", `jq '[.key,.value]' >"${1##*/}.verdict"; mail ada@example.com; db ".import x"`, "*.verdict"},
+		{"a.sh", `echo >"$2/$(basename "$1" .json).csv"`, "*.csv"},
 	} {
 		f := wrapped(t, tt.name, map[string]string{tt.name: tt.text})
 		if got := strings.Join(f.Keeps, " "); got != tt.want {

@@ -53,7 +53,9 @@ func (b *builder) addMentioned(root, dir, text, main string) error {
 		switch {
 		case isOwnFolder && slices.Contains(m.modules, e.Name()):
 			return fmt.Errorf("the command imports %s, and the function needs a folder of that name: choose another name", name)
-		case wanted && !isOwnFolder && !terminal.IsCache(e.Name()) && !b.record.Owns(terminal.Current+name):
+		case isOwnFolder && wanted:
+			return fmt.Errorf("the command uses your folder %s, and the function needs a folder of that name: choose another name", name)
+		case wanted && !terminal.IsCache(e.Name()) && !b.record.Owns(terminal.Current+name):
 			if err := b.add(root, name); err != nil {
 				return err
 			}

@@ -158,3 +158,11 @@ func TestWarnings(t *testing.T) {
 		t.Errorf("%q", f.Warnings)
 	}
 }
+
+// A function's folder is hidden from its command, so it must not be one of the script's.
+func TestNameOfAFolderInUseIsRefused(t *testing.T) {
+	project(t, map[string]string{"f/1.rule": "one", "s.sh": "cat f/*.rule"})
+	if _, err := New(options("sh", "s.sh", "{file}")); err == nil || !strings.Contains(err.Error(), "choose another name") {
+		t.Errorf("the error is %v", err)
+	}
+}
