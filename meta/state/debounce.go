@@ -8,13 +8,18 @@ import (
 // that waits for its file and its path to stop changing. Earlier such invocations that it
 // supersedes, and that are not yet due, are removed as if they had never been queued. Their IDs
 // become invalid, so a scheduler that has already read them cannot commit them.
-func (q *txQueue) debounce(inv *fs.Invocation, s *stats) error {
+func (q *txQueue) debounce(inv *fs.Invocation, s *stats) error { return q.debounceFrom(0, inv, s) }
+
+// debounceFrom is debounce for an invocation that is moved, and so may be older than those that
+// wait. It supersedes only those with an ID from first on, which were moved ahead of it.
+func (q *txQueue) debounceFrom(first fs.InvocationID, inv *fs.Invocation, s *stats) error {
 	for _, key := range settlingKeys(inv) {
 		old, err := q.settling(key)
 		if err != nil {
 			return err
 		}
-		if old != nil && old.RetryAt > q.tx.Time && q.supersedes(&inv.Event, &old.Event) {
+		replaces := old != nil && old.RetryAt > q.tx.Time && q.supersedes(&inv.Event, &old.Event)
+		if replaces && (old.ID >= first || !q.revised()) {
 			if err := q.withdraw(old, s); err != nil {
 				return err
 			}

@@ -218,6 +218,8 @@ func (q *txQueue) reassign(op *fs.Requeue, r *fs.OpResult) error {
 	if to == nil {
 		return fs.E("", fs.KindNotFound, "trigger "+op.To, nil)
 	}
+
+	first := q.c.NextInvocation
 	for _, id := range op.IDs {
 		var inv fs.Invocation
 		tag := byte(tagInvocation)
@@ -232,7 +234,7 @@ func (q *txQueue) reassign(op *fs.Requeue, r *fs.OpResult) error {
 		if !ok {
 			continue
 		}
-		if err := q.reassignOne(tag, &inv, to); err != nil {
+		if err := q.reassignOne(tag, &inv, to, first); err != nil {
 			return err
 		}
 		r.ID++
@@ -240,7 +242,8 @@ func (q *txQueue) reassign(op *fs.Requeue, r *fs.OpResult) error {
 	return nil
 }
 
-func (q *txQueue) reassignOne(tag byte, inv *fs.Invocation, to *stats) error {
+// reassignOne moves an invocation. For first, see debounceFrom.
+func (q *txQueue) reassignOne(tag byte, inv *fs.Invocation, to *stats, first fs.InvocationID) error {
 	from, err := q.stat(inv.Trigger)
 	if err != nil {
 		return err
@@ -263,7 +266,7 @@ func (q *txQueue) reassignOne(tag byte, inv *fs.Invocation, to *stats) error {
 	from.Backlog--
 	inv.ID, inv.Trigger = q.c.NextInvocation, to.name
 	if inv.Attempt == 0 && inv.RetryAt != 0 {
-		if err := q.debounce(inv, to); err != nil {
+		if err := q.debounceFrom(first, inv, to); err != nil {
 			return err
 		}
 	}

@@ -156,7 +156,7 @@ func (d *Deployer) handOver(ctx context.Context, from *fs.Trigger, successor str
 		err = d.dropHiddenFrom(ctx, from, successor)
 	}
 	if err == nil {
-		err = d.moveEvents(ctx, from.Name, successor)
+		err = d.moveEvents(ctx, from, successor)
 	}
 	if err != nil {
 		return nil, registry.IgnoreGone(err) // the new name may not be registered
@@ -177,28 +177,6 @@ func (d *Deployer) handOver(ctx context.Context, from *fs.Trigger, successor str
 		return nil, err
 	}
 	return d.copyVersions(ctx, from, to)
-}
-
-// moveEvents gives the events of a function to its new name, ahead of those that this has already.
-func (d *Deployer) moveEvents(ctx context.Context, from, to string) error {
-	earlier, err := d.c.Meta().Waiting(ctx, from, 0, 1, false)
-	var later []fs.InvocationID
-	if len(earlier) > 0 {
-		err = registry.EachWaiting(ctx, d.c.Meta(), to, 0, func(inv *fs.Invocation) {
-			if inv.Event.Type != fs.EventFolder { // it is being expanded
-				later = append(later, inv.ID)
-			}
-		})
-	}
-	if err == nil {
-		err = registry.Reassign(ctx, d.c.Meta(), from, to, d.clock)
-	}
-
-	for part := range slices.Chunk(later, registry.DropAtOnce) {
-		err = cmp.Or(err, d.propose(ctx, &fs.Requeue{IDs: part, To: to}))
-	}
-	d.dispatcher.Forget(to)
-	return err
 }
 
 // copyVersions stores the versions of a function under its new name, one Tx for each. It returns
