@@ -8,8 +8,8 @@ package logstore
 import (
 	"cmp"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
-	"fmt"
 	iofs "io/fs"
 	"os"
 	"path/filepath"
@@ -43,13 +43,13 @@ type file struct {
 // New returns a Store in dir, which the first Append creates. A file is rotated at maxFile bytes,
 // and the folder exceeds maxTotal by no more than that.
 func New(dir string, maxFile, maxTotal int64) *Store {
-	return &Store{dir: dir, maxFile: maxFile, maxTotal: maxTotal, open: map[string]*file{}, unchecked: maxFile}
+	return &Store{dir: filepath.Clean(dir), maxFile: maxFile, maxTotal: maxTotal, open: map[string]*file{}, unchecked: maxFile}
 }
 
 // path returns the current file of a series. A function's name may be too long for a file's.
 func (s *Store) path(function, series string) string {
 	sum := sha256.Sum256([]byte(function))
-	return filepath.Join(s.dir, fmt.Sprintf("%x.%s", sum[:12], series))
+	return s.dir + "/" + hex.EncodeToString(sum[:12]) + "." + series
 }
 
 // Append appends a line, which must end with a newline.
