@@ -33,8 +33,8 @@ var (
 		regexp.MustCompile(`\b(?:` + starters + `|subprocess\.\w+|check_output|check_call|exec|pipe)[\s(]*(?:\w+\(|f)?` + anyString),
 		regexp.MustCompile(`(?i)(?:cmd|command)\w*\s*(?:=|<-)\s*(?:\w+\(|f)?` + anyString),
 		regexp.MustCompile(`(?:\bqx\s*|%x)(?:\((.*?)\)|\{(.*)\}|\[(.*)\]|[/!'"](.*)[/!'"])`),
-		regexp.MustCompile(`["'](?:-\||\|-)(?::[^"']*)?["']\s*,\s*` + anyString), // Perl's open with a mode
-		regexp.MustCompile(`\bopen\b[^"'\n]*["'](?:\s*\|(.*?)|(.*)\|\s*)["']`),   // and without one
+		regexp.MustCompile(`["'](?:-\||\|-)(?::[^"']*)?["']\s*,\s*` + anyString), // Perl's open
+		regexp.MustCompile(`\bopen\b[^"'\n]*["'](?:\s*\|(.*?)|(.*)\|\s*)["']`),   // without a mode
 		regexp.MustCompile(`\bprintf?\b.*[^|]\|&?[\s(]*` + anyString),            // awk
 		regexp.MustCompile(anyString + `[^|;{}\n]*\|&?\s*getline`),
 	}

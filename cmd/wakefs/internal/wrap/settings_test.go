@@ -25,7 +25,8 @@ func TestSettingsComeAlongAndKeysDoNot(t *testing.T) {
 	}
 
 	o.With, o.Without = []string{"~/.gnupg"}, []string{"~/.signer"}
-	if f = compiled(t, o); f.Warnings != nil || !strings.Contains(recorded(t, f, terminal.Copy), "~/.gnupg/secret") {
+	f = compiled(t, o)
+	if f.Warnings != nil || !strings.Contains(recorded(t, f, terminal.Copy), "~/.gnupg/secret") {
 		t.Errorf("%q\n%s", f.Warnings, f.Files[f.Record])
 	}
 }
