@@ -18,20 +18,21 @@ const Aside = ".wakefs-moving.part"
 
 // serverFolders are the recycle bins, snapshots and other folders that are not a user's.
 var serverFolders = []string{
-	".recycle", "#recycle", "@recycle", "$recycle.bin", ".trash", ".trash-*", ".trashes", "network trash folder",
+	".recycle", "#recycle", "@recycle", "$recycle.bin", "recycler",
+	".trash", ".trash-*", ".trashes", "network trash folder",
 	".snapshot", ".snapshots", "~snapshot", "#snapshot", "@recently-snapshot", "@gmt-*", ".zfs",
 	"@eadir", "lost+found", "system volume information", ".wakefs-*.part",
 }
 
 // A Filter chooses files by their names, whatever their case. It is immutable.
 type Filter struct {
-	match, skip []string // in lower case
+	match, skip []string // in lower case; one that begins with a slash holds only at the top
 	moving      bool
 }
 
 // NewFilter returns a filter for the files below a folder. Match and skip have globs with commas
-// between them, each for a name or for the end of a path. The filter takes the files that match,
-// or all if match is empty. It leaves out:
+// between them, each for a name or for the end of a path, which may include the folder. The filter
+// takes the files that match, or all if match is empty. It leaves out:
 //
 //   - the files and folders in skip, and the recycle bins and snapshots of servers;
 //   - temporary files, unless a glob in match names them, as *.tmp does;
@@ -42,13 +43,13 @@ type Filter struct {
 func NewFilter(folder, match, skip string, moving bool) (*Filter, error) {
 	f := &Filter{splitPatterns(strings.ToLower(match)), splitPatterns(strings.ToLower(skip)), moving}
 	for _, pattern := range f.skip {
-		if flaw := flawOf(pattern, folder); flaw != "" {
+		if flaw := flawOf(pattern); flaw != "" {
 			return nil, fmt.Errorf("%q in Skip %s", pattern, flaw)
 		}
 	}
 
 	for _, pattern := range f.match {
-		if flaw := flawOf(pattern, folder); flaw != "" {
+		if flaw := flawOf(pattern); flaw != "" {
 			return nil, fmt.Errorf("%q in Match %s", pattern, flaw)
 		}
 		if slices.Contains(f.skip, pattern) || !f.enters(path.Dir(pattern)) {
@@ -56,7 +57,37 @@ func NewFilter(folder, match, skip string, moving bool) (*Filter, error) {
 				"name such a folder in From", pattern)
 		}
 	}
+
+	folder = strings.ToLower(path.Clean("/" + folder))
+	f.match = append(f.match, withoutFolder(f.match, folder)...)
+	f.skip = slices.Concat(f.skip, withoutFolder(f.skip, folder), withoutWildcard(f.skip))
 	return f, nil
+}
+
+// withoutFolder returns the rest of each glob that begins with the end of a folder's path, or with
+// a longer path to it. The server's names are relative to that folder.
+func withoutFolder(patterns []string, folder string) (rests []string) {
+	for _, pattern := range patterns {
+		names := strings.Split(strings.TrimPrefix(pattern, "**/"), "/")
+		for i := 1; i < len(names); i++ {
+			head := "/" + path.Join(names[:i]...)
+			if strings.HasSuffix(folder, head) || strings.HasSuffix(head, folder) {
+				rests = append(rests, "/"+path.Join(names[i:]...))
+			}
+		}
+	}
+	return rests
+}
+
+// withoutWildcard returns /keep for */keep, since the asterisk may be meant for the folder itself.
+// It leaves */*.csv to the subfolders.
+func withoutWildcard(patterns []string) (rests []string) {
+	for _, pattern := range patterns {
+		if rest, ok := strings.CutPrefix(pattern, "*/"); ok && !strings.HasPrefix(rest, "*") {
+			rests = append(rests, "/"+rest)
+		}
+	}
+	return rests
 }
 
 var (
@@ -76,7 +107,7 @@ func splitPatterns(list string) (patterns []string) {
 }
 
 // flawOf returns what is wrong with a glob, or "".
-func flawOf(pattern, folder string) string {
+func flawOf(pattern string) string {
 	switch {
 	case !doublestar.ValidatePattern(pattern):
 		return "is no valid glob; close its brackets"
@@ -86,8 +117,6 @@ func flawOf(pattern, folder string) string {
 		return `begins with "!", which negates nothing; use Match to take files, and Skip to leave them`
 	case path.Clean("/"+pattern) != "/"+pattern || windowsPath.MatchString(pattern):
 		return "can match nothing; write it as NAME or FOLDER/NAME"
-	case strings.HasPrefix("/"+pattern, strings.ToLower(path.Clean("/"+folder))+"/"):
-		return "begins with From; write only the path below that, or begin it with **/"
 	}
 	return ""
 }
@@ -105,17 +134,22 @@ func (f *Filter) Takes(name string) bool {
 	}
 	isHidden := f.moving && strings.HasPrefix(name, ".")
 	return slices.ContainsFunc(patterns, func(pattern string) bool {
-		if !matches(pattern, name) || isHidden && !strings.HasPrefix(pattern, ".") {
+		glob := strings.TrimPrefix(pattern, "/")
+		if !matches(pattern, name) || (isHidden && !strings.HasPrefix(glob, ".")) {
 			return false
 		}
-		return !isTemporary(name) || isTemporary(pattern)
+		return !isTemporary(name) || isTemporary(glob)
 	})
 }
 
 func isTemporary(name string) bool { return doublestar.MatchUnvalidated(filenames.Evident, "/"+name) }
 
 func matches(pattern, name string) bool {
-	return doublestar.MatchUnvalidated("**/"+pattern, strings.ToLower(name))
+	glob, atTop := strings.CutPrefix(pattern, "/")
+	if !atTop {
+		glob = "**/" + glob
+	}
+	return doublestar.MatchUnvalidated(glob, strings.ToLower(name))
 }
 
 func (f *Filter) inPlace(name string) string {
@@ -165,7 +199,7 @@ func (f *Filter) flags() []string {
 		flags = append(flags, "--sftp-skip-links", "--filter", "+ /"+Aside+"/**")
 	}
 	plain := slices.DeleteFunc(f.skippedFolders(), func(pattern string) bool {
-		return strings.ContainsAny(pattern, `{}[]\`) || strings.Contains(pattern, "**")
+		return strings.ContainsAny(pattern, `{}[]\`) || strings.Contains(pattern, "**") || path.IsAbs(pattern)
 	})
 	return append(flags, "--filter", "- "+anyFolder(plain))
 }

@@ -18,6 +18,9 @@ func TestFilter(t *testing.T) {
 		{"", "", true, "a.CSV b.xml old/d.csv run/.meta " + Aside + "/e.csv"},
 		{"*.{csv,xml}", "OLD, e.*", true, "a.CSV b.xml"},
 		{"*.tmp, .pro*, old/*", "", true, ".profile c.tmp old/d.csv"},
+		{"data/*.xml, data/*.tmp", "", true, "b.xml c.tmp"},
+		{"*/*.csv", "*/*.xml", false, "old/d.csv"},
+		{"*.xml", "*/*.xml", false, "b.xml"},
 	} {
 		f, err := NewFilter("data", tt.match, tt.skip, tt.moving)
 		if err != nil {
@@ -32,8 +35,24 @@ func TestFilter(t *testing.T) {
 	}
 }
 
+// A move would delete what such a glob has missed.
+func TestSkipMayIncludeTheFolder(t *testing.T) {
+	for _, glob := range []string{
+		"keep", "scans/keep", "Archive/scans/keep", "**/archive/scans/keep", "**/scans/keep/*", "*/keep",
+		"srv/archive/scans/keep",
+	} {
+		f, err := NewFilter("archive/Scans", "", glob, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if f.Takes("keep/a.pdf") || f.Takes(Aside+"/keep/a.pdf") || !f.Takes("a.pdf") || !f.Takes("other/a.pdf") {
+			t.Errorf("%s became %q", glob, f.skip)
+		}
+	}
+}
+
 func TestGlobsWithoutEffectAreRefused(t *testing.T) {
-	for _, glob := range []string{"[a", "*.a;*.b", "*.a *.b", "!*.a", "/old", "old/", `old\new`, "data/in/old"} {
+	for _, glob := range []string{"[a", "*.a;*.b", "*.a *.b", "!*.a", "/old", "old/", `old\new`} {
 		_, inMatch := NewFilter("data/in", glob, "", true)
 		_, inSkip := NewFilter("data/in", "", glob, true)
 		if inMatch == nil || inSkip == nil {
