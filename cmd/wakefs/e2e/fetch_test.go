@@ -242,6 +242,7 @@ func TestDeliverCases(t *testing.T) {
 		t.Errorf("%d files took %d logins", got, logins)
 	}
 	d.wantProblem(`cannot deliver "folder"`)
+	n.shows("function files deliver", "102 files")
 
 	// A held file outlasts its source.
 	n.script("rm -r mnt/results/*")

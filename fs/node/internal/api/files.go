@@ -102,9 +102,14 @@ func (h *fileHandlers) list(ctx context.Context, req []byte, w io.Writer) error 
 
 	r := admin.FilesReport{Counts: make(map[fs.FileState]uint64), RejectedInARow: f.trigger.Stats.RejectedInARow}
 	underway := h.triggers.dispatcher().Underway()
+	ownFiles := path.Join("/state", q.Trigger) + "/"
 	seen := 0
 	err = h.meta.OutcomesOf(ctx, q.Trigger, func(o *fs.Outcome) error {
 		f.complete(o)
+		if o.State == fs.FileDone && strings.HasPrefix(o.Path, ownFiles) { // it has woken itself
+			return nil
+		}
+
 		seen++
 		r.Counts[o.State]++
 		if o.Cause == fs.CauseHidden {
