@@ -273,7 +273,7 @@ vulnerabilities: ## look up Go and the libraries in Go's database of vulnerabili
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/...
 
 .PHONY: docs
-docs: ## generate docs/COMMANDS.md and docs/API.md from the help texts and the comments
+docs: ## generate COMMANDS.md and API.md in docs/reference from the help texts and the comments
 	$(GO) test -vet=off ./cmd/wakefs/internal/cli ./triggers/wake -run '^TestPageOf' -rewrite
 
 .PHONY: cover

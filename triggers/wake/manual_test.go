@@ -17,14 +17,14 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/API.md")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/API.md")
 
 // forHosts are the names that only a node or a test double needs.
 var forHosts = strings.Fields(`Attr Change Commands Dialer End Host HostConn HostFile Invocation Monitor NewContext
 	OpenFlag Outbound XattrFlag`)
 
 func TestPageOfAPIIsCurrent(t *testing.T) {
-	const file = "../../docs/API.md"
+	const file = "../../docs/reference/API.md"
 	want := newPage(t).render()
 	if *rewrite {
 		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
@@ -33,7 +33,7 @@ func TestPageOfAPIIsCurrent(t *testing.T) {
 	}
 
 	if got, err := os.ReadFile(file); err != nil || string(got) != want {
-		t.Errorf("docs/API.md is out of date (%v); run `make docs`", err)
+		t.Errorf("docs/reference/API.md is out of date (%v); run `make docs`", err)
 	}
 }
 
@@ -72,7 +72,7 @@ func (p *page) render() string {
 	slices.SortStableFunc(types, func(a, b *doc.Type) int { return cmp.Compare(first[a.Name], first[b.Name]) })
 
 	p.WriteString("# Package wake\n\n<!-- Generated from triggers/wake; see CONTRIBUTING.md. -->\n\n")
-	p.WriteString("[Functions](FUNCTIONS.md#the-api) lists the methods by their purpose.\n\n")
+	p.WriteString("[Functions](../FUNCTIONS.md#the-api) lists the methods by their purpose.\n\n")
 	for _, t := range types {
 		fmt.Fprintf(p, "[%s](#%s) ·\n", t.Name, strings.ToLower(t.Name))
 	}

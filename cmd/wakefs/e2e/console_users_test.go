@@ -21,7 +21,7 @@ const password = "correct horse"
 
 // manualBlock returns the first example in a language below a heading of a page of the manual.
 func manualBlock(t *testing.T, page, heading, lang string) string {
-	blocks := blocksOf(t, repoRoot+"/docs/"+page)
+	blocks := guideBlocks(t, page)
 	i := slices.IndexFunc(blocks, func(b docBlock) bool { return b.heading == heading && b.lang == lang })
 	if i < 0 {
 		t.Fatalf("%s has no %s in %q", page, lang, heading)

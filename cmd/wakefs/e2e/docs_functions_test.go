@@ -24,7 +24,7 @@ const tutorialDoc = repoRoot + "/docs/TUTORIAL.md"
 
 // functionsDocs are the pages about functions. Their examples continue in the tutorial's folder.
 var functionsDocs = []string{
-	repoRoot + "/docs/FUNCTIONS.md", repoRoot + "/docs/EVENTS.md", repoRoot + "/docs/PROGRAMS.md",
+	"FUNCTIONS.md", "EVENTS.md", "PROGRAMS.md",
 }
 
 // docBlocks returns the blocks of these pages, in reading order, except those that
@@ -33,7 +33,7 @@ func docBlocks(t *testing.T) []docBlock {
 	t.Helper()
 	all := blocksOf(t, tutorialDoc)
 	for _, doc := range functionsDocs {
-		all = append(all, blocksOf(t, doc)...)
+		all = append(all, guideBlocks(t, doc)...)
 	}
 	return slices.DeleteFunc(all, func(b docBlock) bool { return b.section == sharingSection })
 }
@@ -90,10 +90,10 @@ func TestFunctionsDocScripts(t *testing.T) {
 // directives, events and budgets may be listed in Reference or in a guide.
 func TestFunctionsDocLists(t *testing.T) {
 	pages := manualPages(t, repoRoot)
-	api := pages[repoRoot+"/docs/API.md"]
+	api := pages[repoRoot+"/docs/reference/API.md"]
 	doc := pages[repoRoot+"/docs/REFERENCE.md"]
 	for _, page := range functionsDocs {
-		doc += pages[page]
+		doc += pages[repoRoot+"/docs/"+page] + pages[repoRoot+"/docs/reference/"+page]
 	}
 	has := func(what, name string) {
 		t.Helper()

@@ -33,7 +33,7 @@ func TestGuidesNameNoRelease(t *testing.T) {
 	}
 
 	for path, text := range pages {
-		if filepath.Dir(path) != repoRoot+"/docs" || slices.Contains(mayNameReleases, filepath.Base(path)) {
+		if !strings.HasPrefix(path, repoRoot+"/docs/") || slices.Contains(mayNameReleases, filepath.Base(path)) {
 			continue
 		}
 		for i, line := range strings.Split(text, "\n") {

@@ -19,9 +19,13 @@ var pagesOutsideDocs = []string{
 // manualPages returns the text of the manual's pages below root, by path.
 func manualPages(t *testing.T, root string) map[string]string {
 	t.Helper()
-	paths, err := filepath.Glob(root + "/docs/*.md")
-	if err != nil || len(paths) == 0 {
-		t.Fatalf("no manual in %s: %v", root, err)
+	var paths []string
+	for _, dir := range []string{"/docs", "/docs/reference"} {
+		found, err := filepath.Glob(root + dir + "/*.md")
+		if err != nil || len(found) == 0 {
+			t.Fatalf("no manual in %s: %v", root+dir, err)
+		}
+		paths = append(paths, found...)
 	}
 	for _, page := range pagesOutsideDocs {
 		paths = append(paths, root+"/"+page)

@@ -71,6 +71,18 @@ func blocksOf(t *testing.T, doc string) []docBlock {
 	return blocks
 }
 
+// guideBlocks returns the blocks of a page in docs. Those of the page of the same name in
+// docs/reference follow, because its examples continue the guide's.
+func guideBlocks(t *testing.T, page string) []docBlock {
+	t.Helper()
+	blocks := blocksOf(t, repoRoot+"/docs/"+page)
+	details := repoRoot + "/docs/reference/" + page
+	if strings.Contains(manualPages(t, repoRoot)[details], "```") {
+		blocks = append(blocks, blocksOf(t, details)...)
+	}
+	return blocks
+}
+
 // shell returns a function that runs a command line in the node's folder, and returns its output.
 func (n *testNode) shell(env ...string) func(line string) string {
 	t := n.t
@@ -157,12 +169,12 @@ func outputPattern(shown string) *regexp.Regexp {
 	return regexp.MustCompile(pattern + "$")
 }
 
-// followGuide saves the files that a page in docs shows into dir, and pastes its commands in order.
-// What the page only describes, such as a disk that fails, is done by before, which is called
-// before each block of commands.
+// followGuide saves the files that guideBlocks has for a page into dir, and pastes the commands in
+// order. What the page only describes, such as a disk that fails, is done by before, which is
+// called before each block of commands.
 func followGuide(t *testing.T, page, dir string, shell func(string) string, before func(docBlock)) {
 	t.Helper()
-	for _, b := range blocksOf(t, repoRoot+"/docs/"+page) {
+	for _, b := range guideBlocks(t, page) {
 		switch {
 		case b.note == noteByHand:
 		case b.lang == "console":

@@ -18,7 +18,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-// A sizeLimit is a limit that docs/REFERENCE.md states.
+// A sizeLimit is a limit that docs/reference/LIMITS.md states.
 type sizeLimit struct {
 	name string
 	max  int

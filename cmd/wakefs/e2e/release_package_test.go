@@ -64,7 +64,7 @@ func TestPackage(t *testing.T) {
 	for _, file := range []string{
 		string(start[1]), string(start[2]), "/usr/sbin/mount.wakefs", "/usr/share/man/man1/wakefs.1.gz",
 		"/usr/share/doc/wakefs/docs/OPERATING.md", "/usr/share/doc/wakefs/docs/KNOWN-LIMITS.md",
-		"/usr/share/doc/wakefs/docs/UPGRADING.md",
+		"/usr/share/doc/wakefs/docs/UPGRADING.md", "/usr/share/doc/wakefs/docs/reference/COMMANDS.md",
 	} {
 		if st, err := os.Stat(root + file); err != nil || st.Size() == 0 {
 			t.Errorf("%s: %v", file, err)

@@ -8,10 +8,10 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/manpage"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/COMMANDS.md")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/COMMANDS.md")
 
 func TestPageOfCommandsIsCurrent(t *testing.T) {
-	const file = "../../../../docs/COMMANDS.md"
+	const file = "../../../../docs/reference/COMMANDS.md"
 	t.Setenv("WAKEFS_DATA", "") // it is a default
 	want := manpage.Markdown(NewRoot())
 	if *rewrite {
@@ -21,6 +21,6 @@ func TestPageOfCommandsIsCurrent(t *testing.T) {
 	}
 
 	if got, err := os.ReadFile(file); err != nil || string(got) != want {
-		t.Errorf("docs/COMMANDS.md is out of date (%v); run `make docs`", err)
+		t.Errorf("docs/reference/COMMANDS.md is out of date (%v); run `make docs`", err)
 	}
 }

@@ -1,5 +1,5 @@
-// Package manpage makes the manual page for packages, and docs/COMMANDS.md, from the help texts of
-// the commands.
+// Package manpage makes the manual page for packages, and docs/reference/COMMANDS.md, from the
+// help texts of the commands.
 package manpage
 
 import (
