@@ -116,7 +116,7 @@ func TestKeeperHoldsOrphan(t *testing.T) {
 	_, err = fmt.Sscanf(string(release), "%d.%d", &major, &minor)
 	succeed(t, err)
 	if major < 6 || major == 6 && minor < 18 {
-		t.Skip("needs Linux 6.18; see docs/KNOWN-LIMITS.md")
+		t.Skip("needs Linux 6.18; see docs/reference/RARE-CASES.md")
 	}
 	k := newNode(t).keep()
 	k.write("held", "content")

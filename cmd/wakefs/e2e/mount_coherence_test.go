@@ -264,7 +264,7 @@ func statOutcome(st *unix.Stat_t, err error) string {
 }
 
 // refreshOwner comes before calls that the kernel refuses by its cached owner without asking the
-// mount. docs/KNOWN-LIMITS.md describes that.
+// mount. docs/reference/RARE-CASES.md describes that.
 func refreshOwner(path string) error { return unix.Stat(path, new(unix.Stat_t)) }
 
 // modelStep returns a random operation, which describes its result. Writes are synced, except those

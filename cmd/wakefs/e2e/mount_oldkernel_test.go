@@ -54,7 +54,7 @@ func TestOldKernelSeesChanges(t *testing.T) {
 	})
 
 	// Each file is new here. One that has just been open may still get a drop, which can hide that
-	// it has shrunk (docs/KNOWN-LIMITS.md).
+	// it has shrunk (docs/reference/RARE-CASES.md).
 	t.Run("an append to a closed file that has shrunk", func(t *testing.T) {
 		for round := range 100 {
 			name := fmt.Sprint("shrunk", round)
