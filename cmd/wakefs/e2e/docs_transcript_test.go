@@ -231,6 +231,7 @@ var varying = []struct {
 	{regexp.MustCompile(`\(\d{3,} bytes\)`), "(BYTES)"},
 	{regexp.MustCompile(`\b[0-9a-f]{10}\b`), "VERSION"},
 	{regexp.MustCompile(`#\d+`), "#N"},
+	{regexp.MustCompile(`(function retry \S+) \d+`), "$1 N"},
 	{regexp.MustCompile(`(?m)[ \t]+`), " "}, // columns are as wide as what is in them
 	{regexp.MustCompile(`(?m) $`), ""},
 	{regexp.MustCompile(`\n+$`), "\n"},
