@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -27,15 +26,14 @@ var functionsDocs = []string{
 	"FUNCTIONS.md", "FAILURES.md", "EVENTS.md", "PROGRAMS.md",
 }
 
-// docBlocks returns the blocks of these pages, in reading order, except those that
-// TestSharingTutorial runs.
+// docBlocks returns the blocks of these pages, in reading order.
 func docBlocks(t *testing.T) []docBlock {
 	t.Helper()
 	all := blocksOf(t, tutorialDoc)
 	for _, doc := range functionsDocs {
 		all = append(all, guideBlocks(t, doc)...)
 	}
-	return slices.DeleteFunc(all, func(b docBlock) bool { return b.section == sharingSection })
+	return all
 }
 
 // docFiles returns the documents' Go files, by name.

@@ -12,10 +12,10 @@ import (
 
 const sharingSection = "Share a function"
 
-// sharingTutorial returns the files and the commands of the tutorial's part about sharing.
+// sharingTutorial returns the files and the commands of the tutorial about sharing.
 func sharingTutorial(t *testing.T) (files map[string]string, commands []consoleCommand) {
 	files = make(map[string]string)
-	for _, b := range blocksOf(t, tutorialDoc) {
+	for _, b := range blocksOf(t, repoRoot+"/docs/reference/PUBLISHING.md") {
 		switch {
 		case b.section != sharingSection || b.note == noteByHand:
 		case b.lang == "console":
