@@ -519,10 +519,10 @@ func TestPack(t *testing.T) {
 	}
 }
 
-// TestPackagesDocumented checks that docs/FUNCTIONS.md lists exactly the packages that scripts may
-// import.
+// TestPackagesDocumented checks that docs/reference/FUNCTIONS.md lists exactly the packages that
+// scripts may import.
 func TestPackagesDocumented(t *testing.T) {
-	doc, err := os.ReadFile("../../docs/FUNCTIONS.md")
+	doc, err := os.ReadFile("../../docs/reference/FUNCTIONS.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -107,8 +107,8 @@
 //
 // # Differences from compiled Go
 //
-// A saved script is interpreted. It may import the packages that docs/FUNCTIONS.md lists, and may
-// not use:
+// A saved script is interpreted. It may import the packages that docs/reference/FUNCTIONS.md lists,
+// and may not use:
 //
 //   - the names in os, path/filepath, io/ioutil, net and net/http that need the machine or the
 //     network, and x509.SystemCertPool;

@@ -72,7 +72,7 @@ func (p *page) render() string {
 	slices.SortStableFunc(types, func(a, b *doc.Type) int { return cmp.Compare(first[a.Name], first[b.Name]) })
 
 	p.WriteString("# Package wake\n\n<!-- Generated from triggers/wake; see CONTRIBUTING.md. -->\n\n")
-	p.WriteString("[Functions](../FUNCTIONS.md#the-api) lists the methods by their purpose.\n\n")
+	p.WriteString("[Function details](FUNCTIONS.md#methods-by-purpose) lists the methods by their purpose.\n\n")
 	for _, t := range types {
 		fmt.Fprintf(p, "[%s](#%s) ·\n", t.Name, strings.ToLower(t.Name))
 	}

@@ -7,10 +7,17 @@ import (
 	"testing"
 )
 
-// TestFunctionsDocCompiled follows the part of the manual that downloads a library.
+// TestFunctionsDocCompiled follows the part of the manual that downloads a library, with each of
+// its ways to deploy.
 func TestFunctionsDocCompiled(t *testing.T) {
+	for _, way := range []string{"install settings", "deploy settings"} {
+		t.Run(way, func(t *testing.T) { followCompiled(t, way) })
+	}
+}
+
+func followCompiled(t *testing.T, way string) {
 	blocks := map[string]string{}
-	for _, b := range blocksOf(t, repoRoot+"/docs/FUNCTIONS.md") {
+	for _, b := range guideBlocks(t, "FUNCTIONS.md") {
 		blocks[b.note] = b.text
 	}
 
@@ -22,7 +29,7 @@ func TestFunctionsDocCompiled(t *testing.T) {
 	u.paste("bin/wakefs function new settings --compiled\n")
 	saveFiles(t, u.path("."), map[string]string{"settings/settings.go": blocks["settings/settings.go"]})
 
-	out := u.paste("PATH=$PWD/bin:$PATH\n" + blocks["deploy settings"] + `
+	out := u.paste("PATH=$PWD/bin:$PATH\n" + blocks[way] + `
 mkdir mnt/settings && printf '[shop]\nopen = true\n' > mnt/settings/a.toml
 wakefs function wait
 cat mnt/settings/a.toml.json
