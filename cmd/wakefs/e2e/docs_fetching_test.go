@@ -54,7 +54,7 @@ func TestModelServerRecipe(t *testing.T) {
 
 	n := startNode(t)
 	shell := shownAs(n.shell(), []string{"gpu.lan:8080", model.Listener.Addr().String()}, nil)
-	for _, b := range blocksOf(t, repoRoot+"/docs/PROGRAMS.md") {
+	for _, b := range guideBlocks(t, "PROGRAMS.md") {
 		if b.note == "model server" {
 			t.Log(shell(b.text))
 		}

@@ -23,7 +23,7 @@ const tutorialDoc = repoRoot + "/docs/TUTORIAL.md"
 
 // functionsDocs are the pages about functions. Their examples continue in the tutorial's folder.
 var functionsDocs = []string{
-	"FUNCTIONS.md", "FAILURES.md", "EVENTS.md", "PROGRAMS.md",
+	"FUNCTIONS.md", "FAILURES.md", "EVENTS.md", "PROGRAMS.md", "reference/WATCHES.md", "NETWORK.md",
 }
 
 // docBlocks returns the blocks of these pages, in reading order.
