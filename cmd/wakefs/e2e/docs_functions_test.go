@@ -122,12 +122,12 @@ func TestFunctionsDocLists(t *testing.T) {
 			}
 		}
 	}
-	samples, err := os.ReadFile(repoRoot + "/docs/INSTALLING-FUNCTIONS.md")
+	samples, err := os.ReadFile(repoRoot + "/docs/reference/SAMPLES.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, s := range examples.All() {
-		row := "| [" + s.Name + "](../triggers/examples/" + s.Name + "/" + s.Name + ".go) | " + s.About + " |"
+		row := "| [" + s.Name + "](../../triggers/examples/" + s.Name + "/" + s.Name + ".go) | " + s.About + " |"
 		if !strings.Contains(string(samples), row) {
 			t.Errorf("the sample %s is missing", row)
 		}
