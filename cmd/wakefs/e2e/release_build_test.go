@@ -86,7 +86,7 @@ func TestMakeRelease(t *testing.T) {
 
 // installFrom follows the manual's steps for a system without dpkg, with a folder in place of /.
 func installFrom(archive checkout) {
-	steps := archive.ok("sed -n '/^install bin/,/^```/p' docs/INSTALL.md | sed '$d; s| /| root/|g'")
+	steps := archive.ok("sed -n '/^install bin/,/^```/p' docs/reference/INSTALL.md | sed '$d; s| /| root/|g'")
 	archive.ok("mkdir -p root/usr/bin root/etc/systemd/system\n" + steps)
 	archive.ok("ls root/etc/systemd/system/wakefs{,-keeper}.service")
 
