@@ -62,7 +62,7 @@ func TestAccessGuide(t *testing.T) {
 	box.write("video.bin", strings.Repeat("a frame\n", 1<<17))
 
 	r := &accessReader{box: box, state: t.TempDir(), cache: t.TempDir() + "/cache", shell: box.shell("LC_ALL=C")}
-	for _, b := range blocksOf(t, repoRoot+"/docs/ACCESS.md") {
+	for _, b := range guideBlocks(t, "ACCESS.md") {
 		if b.lang != "console" || b.section == driveSection { // startDrive pastes that section
 			continue
 		}

@@ -55,7 +55,7 @@ func startDrive(t *testing.T, n *testNode) *drive {
 		return d.inNetwork(shell, line)
 	}, []string{"/mnt/wakefs", n.mnt}, nil)
 
-	for _, b := range blocksOf(t, repoRoot+"/docs/ACCESS.md") {
+	for _, b := range guideBlocks(t, "ACCESS.md") {
 		switch {
 		case b.section != driveSection:
 		case b.lang == "ini":
