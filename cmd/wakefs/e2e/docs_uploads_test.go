@@ -15,7 +15,7 @@ import (
 	"github.com/wakefs/wakefs/fs/testkit"
 )
 
-const uploadsGuide = repoRoot + "/docs/UPLOADS.md"
+const uploadsGuide = "UPLOADS.md"
 
 // TestUploadLinksGuide pastes the guide's part about links.
 func TestUploadLinksGuide(t *testing.T) {
@@ -37,7 +37,7 @@ func TestUploadLinksGuide(t *testing.T) {
 		return out
 	}
 
-	for _, b := range blocksOf(t, uploadsGuide) {
+	for _, b := range guideBlocks(t, uploadsGuide) {
 		switch {
 		case b.section != "Upload links":
 		case b.lang == "console":
@@ -101,7 +101,7 @@ func (w *ftpWorld) followRecipe(s *server) {
 	names := []string{"/etc/proftpd", etc, "/mnt/wakefs", w.mnt, "files.example.com", "127.0.0.1"}
 	w.shell = shownAs(inside, names, nil)
 
-	for _, b := range blocksOf(t, uploadsGuide) {
+	for _, b := range guideBlocks(t, uploadsGuide) {
 		if b.lang == "proftpd" {
 			ownFiles := fmt.Sprintf("PidFile %[1]s/pid\nScoreboardFile %[1]s/scoreboard\nDelayTable none\n", etc)
 			ownFiles += "<Global>\nWtmpLog off\nTransferLog none\n</Global>\n"
