@@ -279,6 +279,11 @@ func (f *body) fuse() {
 			return false
 		}
 		for _, r := range *x.Referrers() {
+			// An access in another block may never happen, and the address itself must panic then.
+			if r.Block() != x.(ssa.Instruction).Block() && mayBeOfNil(x) {
+				return false
+			}
+
 			switch r := r.(type) {
 			case *ssa.Store:
 				if r.Addr != x || r.Val == x {
@@ -310,4 +315,16 @@ func (f *body) fuse() {
 			}
 		}
 	}
+}
+
+// mayBeOfNil reports whether an address is computed from a pointer that may be nil.
+func mayBeOfNil(addr ssa.Value) bool {
+	switch x := addr.(type) {
+	case *ssa.FieldAddr:
+		return mayBeOfNil(x.X)
+	case *ssa.IndexAddr:
+		_, isPointer := x.X.Type().Underlying().(*types.Pointer)
+		return isPointer && mayBeOfNil(x.X)
+	}
+	return !neverNil(addr)
 }
