@@ -18,7 +18,7 @@
 //	x/tools/go/ssa   builds SSA form (library.go), which resolves generics, promoted methods,
 //	                 loop variables and deferred closures
 //	lower            emits an object.File: a program in a small subset of Go, tables of types and
-//	                 constants, and calc bytecode for numeric functions
+//	                 constants, and calc bytecode for numeric functions and loops
 //	worker/rt        creates the types and functions of the tables, in the worker
 //	yaegi            interprets the program
 //

@@ -84,3 +84,25 @@ func TestEncode(t *testing.T) {
 		t.Errorf("nothing: %v, %v", q, err)
 	}
 }
+
+// TestAdvance checks that the iteration that fails leaves no trace, also if it never ends.
+func TestAdvance(t *testing.T) {
+	for name, failure := range map[string]Instr{"a failure": {Do: Fail}, "an endless one": {Do: Jump, To: 2}} {
+		p := Program{ // for i := 0; ; i++ { list[i] = 9; if i == 2 { failure } }
+			{Do: Set, A: 1}, {Do: Mark},
+			{Do: Check}, {Do: Element, A: 2, B: 0, C: 1, K: 2}, {Do: Set, A: 3, K: 9}, {Do: Store16, A: 3, B: 2},
+			{Do: IfNotEqualK, B: 1, K: 2, To: 8}, failure,
+			{Do: AddK, A: 1, B: 1, K: 1}, {Do: Jump, To: 1},
+			{Do: Return},
+		}
+
+		list := [4]uint16{1, 2, 3, 4}
+		m := Take()
+		m.SetList(0, unsafe.Pointer(&list), len(list))
+		completed, undone := m.Advance(p, 0, len(p)-1)
+		if list != [4]uint16{9, 9, 3, 4} || m.Get(1) != 2 || completed != 18 || undone > 2*maxIteration {
+			t.Errorf("%s: %v at %d, after %d and %d instructions", name, list, m.Get(1), completed, undone)
+		}
+		m.Release()
+	}
+}

@@ -18,19 +18,16 @@ import (
 // while package rt finds that profitable, and otherwise calls the interpreted version. Blocks that
 // end in a panic are left to the interpreter.
 
-// declareCalc reports whether fn has bytecode. If so, it declares two variables for its call sites:
-// numN, which runs the bytecode and reports when that has become unprofitable, and onN, which is
-// true until then.
-func (l *lowerer) declareCalc(fn *ssa.Function) bool {
+// declareCalc declares two variables for the call sites of a numeric function: numN, which runs the
+// bytecode and reports when that has become unprofitable, and onN, which is true until then.
+func (l *lowerer) declareCalc(fn *ssa.Function) {
 	n := l.number(fn)
 	name := fmt.Sprint("num", n)
-	entry, ok := l.calc.Compile(fn)
-	if !ok {
-		return false
-	}
 	if !l.once(name) {
-		return true
+		return
 	}
+
+	entry := l.calc.Entry(fn)
 	otherwise := ""
 	if slices.ContainsFunc(fn.Params, func(p *ssa.Parameter) bool { return hasFloat(p.Type()) }) {
 		otherwise = l.funcValue(fn) // see negativeZeroGuard
@@ -45,7 +42,6 @@ func (l *lowerer) declareCalc(fn *ssa.Function) bool {
 			Op: object.Calculate, Type: l.id(s), To: l.id(t), Data: []byte(strconv.Itoa(entry)),
 		})+"("+otherwise+")")
 	l.global(fmt.Sprint("on", n), "bool", "true")
-	return true
 }
 
 // calcCall returns the statements that run a call on the calc machine.
@@ -85,13 +81,42 @@ func (l *lowerer) forwarder(fn *ssa.Function) string {
 // version of a function with bytecode runs only when the machine failed or was unprofitable, so its
 // own calls stay in the interpreter.
 func (f *body) usesCalc(fn *ssa.Function) bool {
+	if !f.calc.IsNumeric(fn) || f.isFallback() {
+		return false
+	}
+	f.declareCalc(fn)
+	return true
+}
+
+// isFallback reports whether f is, or is inlined into, a numeric function.
+func (f *body) isFallback() bool {
 	root := f
 	for root.caller != nil {
 		root = root.caller
 	}
-	if !f.calc.Supported(fn) {
-		return false
+	return f.calc.IsNumeric(root.fn)
+}
+
+// isAddressable reports whether bytecode may use a package-level variable. Of the compiled packages,
+// it needs only the colors and byte orders.
+func (l *lowerer) isAddressable(g *ssa.Global) bool {
+	path := g.Pkg.Pkg.Path()
+	return l.Interpreted(g.Pkg.Pkg) || path == "image/color" || path == "encoding/binary"
+}
+
+// linkCalc adds the finished bytecode to file, and gives it its variables. That may add types.
+func (l *lowerer) linkCalc(file *object.File) {
+	p := l.calc.Program()
+	file.Calc = p.Code.Encode()
+	for _, s := range p.Strings {
+		file.CalcStrings = append(file.CalcStrings, []byte(s))
 	}
-	_, isFallback := f.calc.Compile(root.fn)
-	return !isFallback && f.declareCalc(fn)
+	for _, s := range p.Structs {
+		file.CalcLayouts = append(file.CalcLayouts, object.Layout{Type: l.id(s.Type), Size: s.Size, Offsets: s.Offsets})
+	}
+
+	for _, g := range p.Globals {
+		address := l.variable(g)
+		fmt.Fprintf(&l.setup, "\trt.AddGlobal(%s)\n", address)
+	}
 }

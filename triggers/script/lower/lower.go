@@ -41,7 +41,8 @@
 //     elimination for loads (cse.go), and append without a temporary array (append.go).
 //   - Loops: range statements (loops.go) and loop-invariant code motion (hoist.go).
 //   - Checks: bounds-check elimination (bounds.go) and nil-check elimination (nilcheck.go).
-//   - Numeric functions also run as bytecode (calc.go), which package calcgen generates.
+//   - Numeric functions (calc.go) and loops (advance.go) also run as bytecode, which package calcgen
+//     generates.
 //
 // # Code generation
 //
@@ -114,7 +115,8 @@ type lowerer struct {
 	concrete   []types.Type           // see findConcrete
 	inlines    []object.Inlined
 
-	calc *calcgen.Compiler
+	calc     *calcgen.Compiler
+	advances int // see advancer
 
 	recovering map[*ssa.Function]bool // caches the results of recovers
 	recoverers map[string]bool        // see recoveringMethod
@@ -133,7 +135,7 @@ func Program(s Script) *object.File {
 	}
 	l.calc = calcgen.New(calcgen.Config{
 		Kind:     func(t types.Type) reflect.Kind { return l.rep(t).kind },
-		Eligible: l.isSimple,
+		Eligible: l.isSimple, Addressable: l.isAddressable,
 	})
 	l.findConcrete()
 	begin := ""
@@ -143,7 +145,9 @@ func Program(s Script) *object.File {
 	entry := s.Main.Func(s.Entry)
 	run := l.funcValue(entry)
 	dispatch := l.functions()
-	table := l.table(l.methodsOf)
+	file := new(object.File)
+	l.linkCalc(file)
+	file.Types = l.table(l.methodsOf)
 	var text strings.Builder
 	text.WriteString("package main\n\nimport (\n\trt \"rt\"\n")
 	for _, path := range slices.Sorted(maps.Keys(l.imports)) {
@@ -155,10 +159,9 @@ func Program(s Script) *object.File {
 		&l.decls, &l.setup, begin, l.typ(entry.Signature), run)
 	text.WriteString(l.out.String())
 	text.WriteString(dispatch)
-	return &object.File{
-		Text: text.String(), Imports: slices.Sorted(maps.Keys(l.imports)), Types: table, Symbols: l.symbols, Files: l.files,
-		Functions: l.places, Inlined: l.inlines, Calc: l.calc.Program().Encode(),
-	}
+	file.Text, file.Imports, file.Symbols = text.String(), slices.Sorted(maps.Keys(l.imports)), l.symbols
+	file.Files, file.Functions, file.Inlined = l.files, l.places, l.inlines
+	return file
 }
 
 // functions writes every reachable function and returns the dispatch functions. It iterates to a

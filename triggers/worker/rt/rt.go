@@ -63,6 +63,7 @@ type Program struct {
 	known    sync.Map                   // caches the results of implements, jsonPlain and wrapper
 	at       func() int
 	calc     calc.Program
+	calcData calc.Data
 	Trace    Trace // where the interpreter writes its errors
 }
 
@@ -93,7 +94,7 @@ func Load(file *object.File, packages Packages, out io.Writer) (p *Program, err 
 			p.pointers[p.types[t.Elem]] = t
 		}
 	}
-	if p.calc, err = calc.Decode(file.Calc); err != nil {
+	if err := p.loadCalc(); err != nil {
 		return nil, err
 	}
 	p.exports = p.functions()

@@ -8,288 +8,231 @@ import (
 
 	"golang.org/x/tools/go/ssa"
 
-	"github.com/wakefs/wakefs/triggers/script/calc"
+	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 )
 
-// The machine supports numbers, reads from strings and slices of numbers, and writes to arrays and
-// slices that the function itself has allocated.
+// The machine computes with numbers, and copies values that fit in its registers. It allocates only
+// numbers, and has no operations on maps, channels or function values.
 
-func isFunc(t types.Type) bool {
-	_, ok := t.Underlying().(*types.Signature)
-	return ok
-}
-
-// calculable reports whether t is a numeric type that the machine supports.
-func (w *Compiler) calculable(t types.Type) bool {
-	b, ok := t.Underlying().(*types.Basic)
-	return ok && b.Info()&types.IsUntyped == 0 && calc.Calculable(w.config.Kind(t))
-}
-
-// listElem reports whether t is a string or slice type that the machine can read, and returns its
-// element kind.
-func (w *Compiler) listElem(t types.Type) (elem reflect.Kind, ok bool) {
-	switch u := t.Underlying().(type) {
-	case *types.Basic:
-		return reflect.Uint8, u.Kind() == types.String
-	case *types.Slice:
-		return w.config.Kind(u.Elem()), w.calculable(u.Elem())
+// supports reports whether the machine can run an instruction.
+func (u *unit) supports(in ssa.Instruction) bool {
+	if isVarargs(in) {
+		return true
 	}
-	return 0, false
-}
 
-// inRegister reports whether a register can hold a value of type t.
-func (w *Compiler) inRegister(t types.Type) bool {
-	_, ok := w.listElem(t)
-	return ok || w.calculable(t)
-}
-
-// Supported reports whether the machine supports every instruction of fn. It does not examine the
-// callees.
-func (w *Compiler) Supported(fn *ssa.Function) bool {
-	yes, known := w.supported[fn]
-	if !known {
-		yes = w.onlyNumbers(fn)
-		w.supported[fn] = yes
+	switch i := in.(type) {
+	case *ssa.DebugRef, *ssa.Jump:
+		return true
+	case *ssa.Call:
+		return u.supportsCall(i)
+	case *ssa.MakeClosure: // each call passes the bindings
+		return !slices.ContainsFunc(*i.Referrers(), func(r ssa.Instruction) bool { return !isCallOf(r, i) })
+	case *ssa.Range:
+		return isString(i.X.Type())
+	case *ssa.Next:
+		return i.IsString && (!u.isOutside(i.Iter) || i.Block() == u.loop.header)
+	case *ssa.Extract:
+		return !u.isOutside(i.Tuple)
+	case *ssa.Index:
+		return u.holds(i) && (isString(i.X.Type()) || u.isOutside(i.X)) && !isZeroArray(i.X)
 	}
-	return yes
-}
 
-func (w *Compiler) onlyNumbers(fn *ssa.Function) bool {
-	if !w.config.Eligible(fn) || len(fn.FreeVars) > 0 || fn.Signature.Variadic() || fn.Signature.Results().Len() == 0 {
+	if x, ok := in.(ssa.Value); ok && !u.holds(x) {
 		return false
 	}
-	for _, p := range fn.Params {
-		if !w.inRegister(p.Type()) && !(isFunc(p.Type()) && onlyPassed(p)) {
+	for _, operand := range in.Operands(nil) {
+		if *operand != nil && !u.holds(*operand) {
 			return false
 		}
 	}
-	for r := range fn.Signature.Results().Variables() {
-		if !w.calculable(r.Type()) {
-			return false
-		}
-	}
-	for _, b := range fn.Blocks {
-		if panics(b) {
-			continue
-		}
-		for _, in := range b.Instrs {
-			if !w.supportsInstr(in) {
-				return false
-			}
-		}
-	}
-	return true
+	return u.supportsOperation(in)
 }
 
-// panics reports whether a block ends in a panic.
-func panics(b *ssa.BasicBlock) bool {
-	_, ok := b.Instrs[len(b.Instrs)-1].(*ssa.Panic)
-	return ok
-}
-
-// onlyPassed reports whether a parameter is only passed on to static calls.
-func onlyPassed(p *ssa.Parameter) bool {
-	for _, r := range *p.Referrers() {
-		switch r := r.(type) {
-		case *ssa.DebugRef:
-		case *ssa.Call:
-			if r.Call.StaticCallee() == nil {
-				return false
-			}
-		default:
-			return false
-		}
+// holds reports whether registers can hold x.
+func (u *unit) holds(x ssa.Value) bool {
+	if g, ok := x.(*ssa.Global); ok {
+		return u.config.Addressable(g)
 	}
-	return true
+	return u.width(x.Type()) >= 0
 }
 
-func (w *Compiler) supportsInstr(in ssa.Instruction) bool {
+func isZeroArray(x ssa.Value) bool { return isConst(x) && isArray(x.Type()) }
+
+// supportsOperation is supports for an instruction whose operands and result fit in registers.
+func (u *unit) supportsOperation(in ssa.Instruction) bool {
 	switch i := in.(type) {
-	case *ssa.DebugRef, *ssa.If, *ssa.Jump, *ssa.Return, *ssa.Extract:
+	case *ssa.If, *ssa.Return, *ssa.Phi, *ssa.Field, *ssa.ChangeType, *ssa.Store:
 		return true
-	case *ssa.Phi:
-		return w.inRegister(i.Type()) && !slices.ContainsFunc(i.Edges, func(x ssa.Value) bool { return isConstList(x) })
 	case *ssa.BinOp:
-		return w.calculable(i.X.Type()) && w.calculable(i.Y.Type())
+		return u.calculable(i.X.Type()) || comparesPointers(i) || u.native(i) >= 0
+	case *ssa.UnOp:
+		return i.Op != token.ARROW
 	case *ssa.Convert:
-		return w.calculable(i.Type()) && w.calculable(i.X.Type())
-	case *ssa.ChangeType:
-		return w.calculable(i.Type()) && w.calculable(i.X.Type())
+		return (u.calculable(i.Type()) && u.calculable(i.X.Type())) || u.native(i) >= 0
+	case *ssa.MakeInterface, *ssa.TypeAssert:
+		return u.native(in) >= 0
 	case *ssa.Alloc:
-		_, ok := w.scratch(i)
-		return ok || neverSet(i)
+		return u.inRegisters(i) || u.isScratch(i)
 	case *ssa.MakeSlice:
-		elem, ok := w.listElem(i.Type())
-		return ok && elem != 0 && i.Len == i.Cap
+		return u.calculable(elementOf(i.Type())) && i.Len == i.Cap
+	case *ssa.FieldAddr:
+		return u.shape(pointee(i.X)).sized
+	case *ssa.IndexAddr:
+		return u.shape(pointee(i)).sized
 	case *ssa.Slice:
-		return w.canSlice(i)
+		return i.Max == nil && u.shape(elementOf(i.X.Type())).sized
+	}
+	return false
+}
+
+func (u *unit) supportsCall(i *ssa.Call) bool {
+	if b, ok := i.Call.Value.(*ssa.Builtin); ok {
+		return u.supportsBuiltin(i, b.Name())
+	}
+
+	args := 0
+	for _, x := range arguments(i) {
+		if !u.holds(x) {
+			return false
+		}
+		args += u.width(x.Type())
+	}
+	if results := u.width(i.Type()); results < 0 || max(args, results) > maxArgs {
+		return false
+	}
+
+	fn := i.Call.StaticCallee()
+	return u.native(i) >= 0 || (fn != nil && !u.function(fn, u.undoable).unusable)
+}
+
+func (u *unit) supportsBuiltin(i *ssa.Call, name string) bool {
+	args := i.Call.Args
+	switch name {
+	case "len", "cap":
+		return elementOf(args[0].Type()) != nil && arrayOf(args[0].Type()) == nil
+	case "min", "max":
+		return len(args) == 2 && u.calculable(i.Type()) && u.config.Kind(i.Type()) != reflect.Float64
+	case "append":
+		stores := flow.Appended(i)
+		return stores != nil && !slices.ContainsFunc(stores, func(s *ssa.Store) bool { return !u.holds(s.Val) })
+	}
+	return false
+}
+
+func isCallOf(in ssa.Instruction, fn ssa.Value) bool {
+	call, ok := in.(*ssa.Call)
+	return ok && call.Call.Value == fn
+}
+
+// comparesPointers reports whether i compares two pointers, or anything with nil.
+func comparesPointers(i *ssa.BinOp) bool {
+	switch i.X.Type().Underlying().(type) {
+	case *types.Pointer, *types.Slice, *types.Map, *types.Chan:
+		return true
+	case *types.Interface:
+		return isConst(i.X) || isConst(i.Y)
+	}
+	return false
+}
+
+// isVarargs reports whether an instruction only collects the elements for an append.
+func isVarargs(in ssa.Instruction) bool {
+	var array ssa.Value
+	switch i := in.(type) {
+	case *ssa.Alloc:
+		array = i
+	case *ssa.IndexAddr:
+		array = i.X
+	case *ssa.Slice:
+		array = i.X
 	case *ssa.Store:
 		addr, ok := i.Addr.(*ssa.IndexAddr)
-		return ok && w.element(addr) && w.private(addr.X, nil)
-	case *ssa.IndexAddr:
-		return partOf(i) != nil || w.element(i)
-	case *ssa.FieldAddr:
-		return partOf(i) != nil
-	case *ssa.Index:
-		_, ok := w.listElem(i.X.Type())
-		return ok && !isConstList(i.X)
-	case *ssa.Range:
-		b, ok := i.X.Type().Underlying().(*types.Basic)
-		return ok && b.Kind() == types.String && !isConstList(i.X)
-	case *ssa.Next:
-		return i.IsString
-	case *ssa.UnOp:
-		if i.Op == token.MUL {
-			addr, ok := i.X.(*ssa.IndexAddr)
-			return w.calculable(i.Type()) && (partOf(i.X) != nil || ok && w.element(addr))
+		return ok && isVarargs(addr)
+	}
+
+	a, ok := array.(*ssa.Alloc)
+	if !ok || a.Comment != "varargs" {
+		return false
+	}
+	for _, r := range *a.Referrers() {
+		if s, ok := r.(*ssa.Slice); ok && len(*s.Referrers()) == 1 {
+			call, ok := (*s.Referrers())[0].(*ssa.Call)
+			return ok && flow.Appended(call) != nil && call.Call.Args[1] == s
 		}
-		return i.Op != token.ARROW && w.calculable(i.X.Type())
-	case *ssa.Call:
-		if b, ok := i.Call.Value.(*ssa.Builtin); ok {
-			switch b.Name() {
-			case "len":
-				_, ok := w.listElem(i.Call.Args[0].Type())
-				return ok && !isConstList(i.Call.Args[0])
-			case "min", "max":
-				return w.calculable(i.Type()) && w.config.Kind(i.Type()) != reflect.Float64 && len(i.Call.Args) == 2
-			}
-			return false
-		}
-		return i.Call.StaticCallee() != nil && !slices.ContainsFunc(i.Call.Args, isConstList)
 	}
 	return false
 }
 
-// isConstList reports whether x is a constant string or a nil slice.
-func isConstList(x ssa.Value) bool {
-	c, ok := x.(*ssa.Const)
-	if !ok {
-		return false
+// inRegisters reports whether an address leads into a variable that the unit keeps in registers,
+// because the unit allocates it and its address does not escape.
+func (u *unit) inRegisters(addr ssa.Value) bool {
+	switch x := addr.(type) {
+	case *ssa.FieldAddr:
+		return u.inRegisters(x.X)
+	case *ssa.Alloc:
+		return !u.isOutside(x) && u.width(pointee(x)) >= 0 && onlyAccessed(x, nil)
 	}
-	b, ok := c.Type().Underlying().(*types.Basic)
-	return !ok || b.Info()&types.IsString != 0
+	return false
 }
 
-// element reports whether i addresses a number in a slice or array and is used only by loads and
-// stores.
-func (w *Compiler) element(i *ssa.IndexAddr) bool {
-	if a, ok := i.X.(*ssa.Alloc); ok {
-		_, ok := w.scratch(a)
-		return ok
-	}
-	if _, ok := w.listElem(i.X.Type()); !ok || isConstList(i.X) {
-		return false
-	}
-	return accessed(i)
-}
+// onlyAccessed reports whether an address, and those of its fields, are used only by loads and
+// stores. With a block, those must be in it, and there must be some.
+func onlyAccessed(addr ssa.Value, within *ssa.BasicBlock) bool {
+	for _, r := range *addr.Referrers() {
+		if within != nil && r.Block() != within {
+			return false
+		}
 
-// accessed reports whether an address is used only by loads and stores.
-func accessed(i *ssa.IndexAddr) bool {
-	for _, r := range *i.Referrers() {
 		switch r := r.(type) {
-		case *ssa.DebugRef, *ssa.UnOp:
+		case *ssa.UnOp:
 		case *ssa.Store:
-			if r.Val == i {
+			if r.Val == addr {
+				return false
+			}
+		case *ssa.FieldAddr:
+			if !onlyAccessed(r, within) {
 				return false
 			}
 		default:
 			return false
 		}
 	}
-	return true
+	return within == nil || len(*addr.Referrers()) > 0
 }
 
-// scratch reports whether i allocates an array of numbers that is only indexed or sliced, and
-// returns its element kind.
-func (w *Compiler) scratch(i *ssa.Alloc) (elem reflect.Kind, ok bool) {
-	a, ok := i.Type().Underlying().(*types.Pointer).Elem().Underlying().(*types.Array)
-	if !ok || !w.calculable(a.Elem()) {
-		return 0, false
-	}
-	for _, r := range *i.Referrers() {
-		switch r := r.(type) {
-		case *ssa.DebugRef:
-		case *ssa.IndexAddr:
-			if !accessed(r) {
-				return 0, false
-			}
-		case *ssa.Slice:
-		default:
-			return 0, false
-		}
-	}
-	return w.config.Kind(a.Elem()), true
-}
-
-// canSlice reports whether the machine supports a slice expression.
-func (w *Compiler) canSlice(i *ssa.Slice) bool {
-	if a, ok := i.X.(*ssa.Alloc); ok {
-		if _, ok := w.scratch(a); !ok {
-			return false
-		}
-	} else if _, ok := w.listElem(i.X.Type()); !ok || isConstList(i.X) {
+// isScratch reports whether a allocates an array of numbers that is only indexed or sliced.
+func (u *unit) isScratch(a *ssa.Alloc) bool {
+	array, ok := pointee(a).Underlying().(*types.Array)
+	if !ok || !u.calculable(array.Elem()) {
 		return false
 	}
-	return i.Max == nil
+
+	return !slices.ContainsFunc(*a.Referrers(), func(r ssa.Instruction) bool {
+		_, isSlice := r.(*ssa.Slice)
+		addr, isIndex := r.(*ssa.IndexAddr)
+		return !isSlice && !(isIndex && onlyAccessed(addr, nil))
+	})
 }
 
-// private reports whether the function itself allocated the slice x. seen holds the phis visited so
-// far.
-func (w *Compiler) private(x ssa.Value, seen []ssa.Value) bool {
+// isPrivate reports whether a list of numbers dies with a failure, so that stores to it need no
+// undo. seen holds the phis visited so far.
+func (u *unit) isPrivate(x ssa.Value, seen map[ssa.Value]bool) bool {
+	if u.isOutside(x) {
+		return false
+	}
+
 	switch x := x.(type) {
-	case *ssa.MakeSlice:
+	case *ssa.MakeSlice, *ssa.Alloc:
 		return true
-	case *ssa.Alloc:
-		_, ok := w.scratch(x)
-		return ok
 	case *ssa.Slice:
-		return w.private(x.X, seen)
+		return u.isPrivate(x.X, seen)
 	case *ssa.Phi:
-		if slices.Contains(seen, ssa.Value(x)) {
+		if seen[x] {
 			return true
 		}
-		seen = append(seen, x)
-		return !slices.ContainsFunc(x.Edges, func(e ssa.Value) bool { return !w.private(e, seen) })
+		seen[x] = true
+		// A loop's header has an edge from outside.
+		return !slices.ContainsFunc(x.Edges, func(e ssa.Value) bool { return !u.isPrivate(e, seen) })
 	}
 	return false
-}
-
-// neverSet reports whether the memory at an address is only read.
-func neverSet(x ssa.Value) bool {
-	for _, r := range *x.Referrers() {
-		switch r := r.(type) {
-		case *ssa.DebugRef:
-		case *ssa.UnOp:
-		case *ssa.FieldAddr:
-			if !neverSet(r) {
-				return false
-			}
-		case *ssa.IndexAddr:
-			if _, ok := r.Index.(*ssa.Const); !ok || r.Index == x || !neverSet(r) {
-				return false
-			}
-		default:
-			return false
-		}
-	}
-	return true
-}
-
-// partOf returns the Alloc that x points into if that is never written, or else nil.
-func partOf(x ssa.Value) *ssa.Alloc {
-	for {
-		switch v := x.(type) {
-		case *ssa.FieldAddr:
-			x = v.X
-		case *ssa.IndexAddr:
-			x = v.X
-		case *ssa.Alloc:
-			if neverSet(v) {
-				return v
-			}
-			return nil
-		default:
-			return nil
-		}
-	}
 }
