@@ -17,7 +17,10 @@ type numbers struct {
 	fixed  map[string]bool   // variables that must not be assigned
 	loops  int               // loop depth of the current statement
 	self   string            // a recursive call, or ""
-	result string            // the result type
+	result string            // the result type, or "" if it has none
+
+	anyStatement bool   // it may also have loopStatements
+	leaves       string // the label that the next inner loop jumps to, or ""
 }
 
 // calculator is a generated numeric function.
@@ -199,7 +202,7 @@ func (n *numbers) expr(t string, depth int) string {
 		func() string {
 			return fmt.Sprintf("(%s %s %s)", x, pick(n.generator, []string{"<<", ">>"}), n.value("uint8"))
 		},
-		func() string { return pick(n.generator, []string{"-", "^"}) + x },
+		func() string { return "(" + pick(n.generator, []string{"-", "^"}) + x + ")" },
 		func() string { return t + "(" + n.value(pick(n.generator, numberTypes[:12])) + ")" },
 		func() string {
 			return fmt.Sprintf("%s(%s, %s)", pick(n.generator, []string{"min", "max"}), x, n.expr(t, depth-1))
@@ -236,6 +239,11 @@ func (n *numbers) block(count, depth int) {
 }
 
 func (n *numbers) statement(depth int) {
+	if n.anyStatement && n.IntN(3) > 0 {
+		n.loopStatement()
+		return
+	}
+
 	t := pick(n.generator, numberTypes)
 	if depth > 0 && n.IntN(2) == 0 {
 		n.nested(depth - 1)
@@ -273,7 +281,7 @@ func (n *numbers) statement(depth int) {
 			n.p("%s = %s[%s]", w, list,
 				pick(n.generator, []string{n.value("int") + "&1", n.value("uint8") + "%5", n.value("int")}))
 		}
-	case k == 4 && list != "" && n.of[list][:2] != "[0":
+	case k == 4 && list != "" && n.of[list][:2] != "[0" && !n.fixed[list]:
 		n.p("if len(%s) > 0 {\n%[1]s = %[1]s[%s]\n}",
 			list, pick(n.generator, []string{"1:", ":len(" + list + ")-1", "len(" + list + ")/2:", ":1"}))
 	case k == 5 && t != "bool" && t != "float64":
@@ -303,7 +311,7 @@ func (n *numbers) nested(depth int) {
 		switch {
 		case n.loops > 0 && n.IntN(3) == 0:
 			n.p("%s", pick(n.generator, []string{"break", "continue"}))
-		case n.IntN(4) == 0:
+		case n.result != "" && n.IntN(4) == 0:
 			n.p("return %s", n.expr(n.result, 1))
 		case n.IntN(2) == 0:
 			n.p("} else {")

@@ -26,8 +26,8 @@ func Program(seed uint64, suffix string) (string, error) {
 	if g.reflects {
 		more, reflecting = "\"encoding/json\"\n\"log/slog\"\n\"text/template\"\n", reflectingHelpers
 	}
-	g.p("package main\n\nimport (\n\"errors\"\n\"fmt\"\nhtml \"html/template\"\n\"io/fs\"\n\"sort\"\n\"strconv\"\n\"strings\"\n\"sync\"\n\"time\"\n%s)\n", more)
-	g.p("%s", strings.ReplaceAll(helpers+reflecting, "QQ", suffix))
+	g.p("package main\n\nimport (\n\"errors\"\n\"fmt\"\nhtml \"html/template\"\n\"io/fs\"\n\"sort\"\n\"strconv\"\n\"strings\"\n\"sync\"\n\"time\"\n%s)\n", more+loopImports)
+	g.p("%s", strings.ReplaceAll(helpers+loopHelpers+reflecting, "QQ", suffix))
 	g.declareTypes()
 	g.declareGlobals()
 	for range 3 + g.IntN(5) {
@@ -36,7 +36,7 @@ func Program(seed uint64, suffix string) (string, error) {
 			g.declareRecursive()
 		}
 	}
-	g.run(g.declareNumbers())
+	g.run(g.declareNumbers() + g.declareLoops())
 	text, err := format.Source([]byte(g.out.String()))
 	if err != nil {
 		return g.out.String(), err
