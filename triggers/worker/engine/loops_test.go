@@ -14,8 +14,13 @@ import (
 
 // BenchmarkLoops alternates between running each loop as a script and as compiled Go. The metric
 // x/compiled is the median ratio of their CPU times.
-func BenchmarkLoops(b *testing.B) {
-	for _, l := range loops.All {
+func BenchmarkLoops(b *testing.B) { benchmark(b, loops.All) }
+
+// BenchmarkJobs is BenchmarkLoops for the loops of whole jobs.
+func BenchmarkJobs(b *testing.B) { benchmark(b, loops.Jobs) }
+
+func benchmark(b *testing.B, list []loops.Loop) {
+	for _, l := range list {
 		b.Run(l.Name, func(b *testing.B) {
 			file, err := script.CompileMain("loops", map[string]string{"loops.go": l.Script()})
 			if err != nil {

@@ -8,7 +8,10 @@ import (
 )
 
 //go:embed programs.go
-var source string
+var programs string
+
+//go:embed jobs.go
+var jobs string
 
 // Loop is one microbenchmark. Its result depends on everything that it computes.
 type Loop struct {
@@ -26,7 +29,18 @@ var All = []Loop{
 	{"Remainder", Remainder}, {"RemainderBesideCall", RemainderBesideCall}, {"Vowels", Vowels},
 }
 
+// Jobs lists the loops of whole jobs.
+var Jobs = []Loop{
+	{"Peak", Peak}, {"Crop", Crop}, {"Threshold", Threshold}, {"Histogram", Histogram}, {"Blur", Blur},
+	{"Checksum", Checksum}, {"GC", GC}, {"Bases", Bases}, {"Records", Records}, {"Bursts", Bursts},
+	{"Smooth", Smooth}, {"Redact", Redact}, {"Short", Short}, {"Mixed", Mixed},
+}
+
 // Script returns a program that runs the loop and prints its result.
 func (l Loop) Script() string {
+	source := programs
+	if strings.Contains(jobs, "\nfunc "+l.Name+"(") {
+		source = jobs
+	}
 	return strings.Replace(source, "package loops", "package main", 1) + "\nfunc main() { fmt.Print(" + l.Name + "()) }\n"
 }

@@ -381,8 +381,7 @@ func Remainder() int {
 	return s
 }
 
-// RemainderBesideCall is Remainder in a function that also calls a package, as a handler does. Such
-// a function is not compiled to bytecode.
+// RemainderBesideCall is Remainder in a function that also calls a package, as a handler does.
 func RemainderBesideCall() int {
 	s := 0
 	for i := 0; i < 300000; i++ {
