@@ -15,12 +15,12 @@ import (
 	"strings"
 )
 
-//go:embed thumbnail/thumbnail.go csv2json/csv2json.go checksum/checksum.go chargeback/chargeback.go wordindex/wordindex.go
-//go:embed quarantine/quarantine.go logrollup/logrollup.go textract/textract.go photosort/photosort.go dedup/dedup.go
+//go:embed thumbnail/thumbnail.go csv2json/csv2json.go checksum/checksum.go chargeback/*.go wordindex/wordindex.go
+//go:embed quarantine/quarantine.go logrollup/logrollup.go textract/*.go photosort/photosort.go dedup/dedup.go
 //go:embed expire/expire.go partition/partition.go quota/quota.go webhook/webhook.go mirror/mirror.go
 //go:embed transcode/transcode.go ocr/ocr.go preview/preview.go heic2jpeg/heic2jpeg.go virusscan/virusscan.go
 //go:embed pystats/pystats.go pystats/pystats.py
-//go:embed email/email.go mqtt/mqtt.go postgres/postgres.go send/send.go alert/alert.go
+//go:embed email/email.go mqtt/mqtt.go postgres/postgres.go send/*.go alert/*.go
 //go:embed fetch/*.go deliver/*.go
 //go:embed csv2parquet/csv2parquet.go csv2parquet/go.mod.txt csv2parquet/go.sum.txt
 var sources embed.FS

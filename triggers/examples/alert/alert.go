@@ -23,20 +23,16 @@
 package alert
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/triggers/wake"
-	"github.com/wakefs/wakefs/triggers/wake/wakemail"
 )
 
 var (
@@ -207,139 +203,6 @@ func makeFolders(c *wake.Context) error {
 	return nil
 }
 
-// An incident is a problem from when it is first seen until a day after its end.
-type incident struct {
-	Node  string    `json:"node,omitempty"`
-	What  string    `json:"what,omitempty"` // as it was reported; empty if it was not, or has ended
-	Began time.Time `json:"began,omitzero"` // zero after its end
-	Gone  time.Time `json:"gone,omitzero"`  // since when it has not been seen
-	Quiet int       `json:"quiet"`          // how many times Quiet it must be gone to have ended
-
-	Least    string        `json:"least,omitempty"`   // its mildest text since the last report
-	Reported time.Time     `json:"reported,omitzero"` // when it was last reported
-	Pause    time.Duration `json:"pause,omitempty"`   // from then until the next report
-}
-
-// incidents are by the problem's ID.
-type incidents map[string]*incident
-
-const day = 24 * time.Hour
-
-// update takes the present problems, and returns a paragraph for each change.
-func (known incidents) update(problems []wake.Problem, now time.Time) (news []string) {
-	present, unreachable := map[string]bool{}, map[string]bool{}
-	for _, p := range problems {
-		present[p.ID] = true
-		if p.Kind == "node-unreachable" {
-			unreachable[p.Node] = true
-		}
-		if known[p.ID] == nil {
-			known[p.ID] = &incident{Node: p.Node, Quiet: 1}
-		}
-		if known[p.ID].see(p, now) {
-			news = append(news, p.What+"\nWhat to do: "+p.Advice)
-		} else if known[p.ID].seeGrowth(p, now) {
-			news = append(news, "update: "+p.What+"\nWhat to do: "+p.Advice)
-		}
-	}
-
-	for _, id := range slices.Sorted(maps.Keys(known)) {
-		in := known[id]
-		if present[id] || unreachable[in.Node] { // nothing is known of such a node's disks
-			continue
-		}
-		if in.Gone.IsZero() {
-			in.Gone = now
-		}
-
-		quiet, gone := min(time.Duration(in.Quiet)*duration(Quiet), day), now.Sub(in.Gone)
-		switch {
-		case gone < quiet:
-		case in.What != "":
-			news = append(news, "resolved: "+in.What+"\nIt lasted from "+stamp(in.Began)+" to "+stamp(in.Gone)+".")
-			*in = incident{Gone: now, Quiet: min(2*in.Quiet, 1<<12)}
-		case in.Quiet == 1 || gone >= day:
-			delete(known, id)
-		default:
-			in.Began = time.Time{}
-		}
-	}
-	return news
-}
-
-// see notes that the problem is present, and reports whether it is to be reported now.
-func (in *incident) see(p wake.Problem, now time.Time) bool {
-	in.Node = p.Node
-	in.Gone = time.Time{}
-	if in.Began.IsZero() || in.Began.After(now) { // the clock may have been set back
-		in.Began = now
-	}
-	if in.What != "" || now.Sub(in.Began) < duration(Lasts) {
-		return false
-	}
-
-	in.report(p, now)
-	return true
-}
-
-func (in *incident) report(p wake.Problem, now time.Time) {
-	in.What = p.What
-	in.Least = p.What
-	in.Reported = now
-	in.Pause = min(max(2*in.Pause, duration(Quiet)), day)
-}
-
-// growing are the kinds whose text changes only with the harm. Others have an age or a progress in
-// it, and when they get worse, a problem of another kind begins.
-var growing = []string{
-	"function-fails", "function-waits", "lost", "unreadable", "metadata-damaged", "disk-corrupts", "certificate-expires",
-	"quota-low",
-}
-
-// seeGrowth reports whether a problem has grown since its last report, and the pause is over.
-func (in *incident) seeGrowth(p wake.Problem, now time.Time) bool {
-	if in.What == "" || !slices.Contains(growing, p.Kind) {
-		return false
-	}
-	if !isWorse(cmp.Or(in.Least, in.What), p.What) {
-		in.Least = p.What
-		return false
-	}
-	if now.Sub(in.Reported).Abs() < in.Pause { // the clock may have been set back
-		return false
-	}
-
-	in.report(p, now)
-	return true
-}
-
-// isWorse reports whether the text of a problem has changed, other than by a count that has fallen.
-func isWorse(before, after string) bool {
-	old := strings.Fields(before)
-	for i, word := range strings.Fields(after) {
-		if i == len(old) {
-			return true
-		}
-		if word != old[i] {
-			was, wasErr := strconv.Atoi(old[i])
-			is, isErr := strconv.Atoi(word)
-			return wasErr != nil || isErr != nil || is > was
-		}
-	}
-	return false
-}
-
-// duration returns the value of a parameter, which was checked when it was set.
-func duration(param string) time.Duration {
-	d, _ := time.ParseDuration(param)
-	return d
-}
-
-func stamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
-
-// maxNews is how many changes a message describes.
-const maxNews = 10
-
 // compose returns a message. Its first line is the subject.
 func compose(news []string) string {
 	if len(news) == 1 {
@@ -403,105 +266,4 @@ func ping(c *wake.Context) {
 	} else if res.Status/100 != 2 {
 		c.Log("no ping: status", res.Status)
 	}
-}
-
-// post sends a message to the webhook.
-func post(c *wake.Context, text string) error {
-	format := webhookFormat()
-	header := map[string]string{"Content-Type": "text/plain; charset=utf-8", "Idempotency-Key": c.Key()}
-	request := wake.Request{Method: "POST", URL: Webhook, Header: header, Body: []byte(clip(text, maxPost, cutShort))}
-	if format != "text" {
-		header["Content-Type"] = "application/json"
-		request.Body, _ = json.Marshal(payload(format, string(request.Body))) // these types cannot fail
-	}
-	if format == "discord" && !strings.Contains(Webhook, "wait=") { // or it hides its failures
-		address, query, _ := strings.Cut(Webhook, "?")
-		request.URL = strings.TrimSuffix(address+"?wait=true&"+query, "&")
-	}
-
-	res, err := c.HTTP(request)
-	if err == nil && res.Status/100 != 2 {
-		return fmt.Errorf("the webhook responds with status %d; check the parameters Webhook and Format", res.Status)
-	}
-	return err
-}
-
-func webhookFormat() string {
-	isDiscord := strings.HasPrefix(Webhook, "https://discord.com/") || strings.HasPrefix(Webhook, "https://discordapp.com/")
-	switch {
-	case strings.HasPrefix(Webhook, "https://hooks.slack.com/"), isDiscord && strings.Contains(Webhook, "/slack"):
-		return "json"
-	case isDiscord:
-		return "discord"
-	}
-	return Format
-}
-
-// The longest texts, in bytes. ntfy turns 4,096 into an attachment, and Discord refuses more than
-// 2,000 characters.
-const (
-	maxPost    = 4000
-	maxDiscord = 2000
-	maxSubject = 200
-)
-
-const cutShort = "...\nFor the rest, run `wakefs status --check`.\n"
-
-// clip shortens a text to limit bytes, of which the last are then ending.
-func clip(text string, limit int, ending string) string {
-	if len(text) <= limit {
-		return text
-	}
-	return strings.ToValidUTF8(text[:limit-len(ending)], "") + ending
-}
-
-func subjectOf(text string) string {
-	subject, _, _ := strings.Cut(text, "\n")
-	return clip(subject, maxSubject, "...")
-}
-
-type object = map[string]any
-
-// payload returns the JSON that a service takes. No file's name in the text may mention anybody.
-func payload(format, text string) object {
-	switch format {
-	case "discord":
-		return object{"content": clip(text, maxDiscord, cutShort), "allowed_mentions": object{"parse": []string{}}}
-	case "gotify":
-		return object{"title": subjectOf(text), "message": text, "priority": 5}
-	case "teams":
-		attachment := object{"contentType": "application/vnd.microsoft.card.adaptive", "contentUrl": nil, "content": card(text)}
-		return object{"type": "message", "attachments": []object{attachment}}
-	}
-	// Slack takes <…> for a link or a mention.
-	return object{"text": strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(text)}
-}
-
-// card returns an Adaptive Card with a block for each line.
-func card(text string) object {
-	blocks := []object{}
-	for _, line := range strings.Split(text, "\n") {
-		if line != "" {
-			blocks = append(blocks, object{"type": "TextBlock", "text": line, "wrap": true})
-		}
-	}
-	return object{
-		"$schema": "http://adaptivecards.io/schemas/adaptive-card.json", "type": "AdaptiveCard", "version": "1.2",
-		"body": blocks,
-	}
-}
-
-// sendMail sends a message by SMTP.
-func sendMail(c *wake.Context, e wake.Event, text string) error {
-	if Server == "" || To == "" {
-		return wake.Permanent(errors.New("mail needs the parameters Server and To"))
-	}
-
-	server := wakemail.Server{Address: Server, TLS: TLS, User: User, Secret: Password}
-	err := server.Send(c, wakemail.Mail{From: From, To: To, Subject: subjectOf(text), Date: e.Time, Text: text})
-	if errors.Is(err, wakemail.ErrPartial) { // a message that stays would be sent to the others again
-		c.Log(err)
-		return nil
-	}
-	return err
 }
