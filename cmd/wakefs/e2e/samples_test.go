@@ -225,16 +225,19 @@ func TestCopiesOfSamplesPassTheirTests(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	samples := append(examples.Library(), examples.Sample{}) // the last stands for the starter
-	for i, s := range samples {
+	samples := append(examples.Starters(), "") // the last stands for the plain one
+	for _, s := range examples.Library() {
+		samples = append(samples, s.Name)
+	}
+	for i, like := range samples {
 		name := fmt.Sprint("my_copy", i)
-		cmd := wakefsCommand(t.Context(), "function", "new", name, "--like", s.Name)
+		cmd := wakefsCommand(t.Context(), "function", "new", name, "--like", like)
 		cmd.Dir = filepath.Join(dir, name)
 		if err := os.Mkdir(cmd.Dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
 		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v: %s", s.Name, err, out)
+			t.Fatalf("%s: %v: %s", like, err, out)
 		}
 	}
 	if out := produce(t, dir, "go", "test", "-vet=off", "./..."); strings.Count(out, "ok  \t") != len(samples) {

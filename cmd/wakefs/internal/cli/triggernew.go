@@ -28,11 +28,16 @@ func newTriggerNew() *cobra.Command {
 	var around wrap.Options
 	forCommand := commandFlags(&around)
 	cmd := &cobra.Command{
-		Use:     "new NAME [--like SAMPLE | --run SCRIPT] [--compiled] [-- COMMAND...]",
+		Use:     "new NAME [--like STARTER] [--compiled] [-- COMMAND...]",
 		Aliases: []string{"add"},
 		Short:   "Create a starter script, or the function around a command",
 		Long: `Create a starter script and its test in this directory: NAME.go and NAME_test.go.
-With --like they are copies of a sample and of its test. No node is needed, and nothing is deployed.
+No node is needed, and nothing is deployed. --like begins with a sample, or with one of these:
+
+  convert  converts each file          service  sends each file to a web service
+  program  runs a program for it       cleanup  removes old files each night
+  table    appends a row to a table
+
 With --compiled they are in the folder NAME, for a function that uses libraries or computes much.
 
 With a COMMAND it creates the folder NAME, with a function that runs the command for each file.
@@ -51,15 +56,13 @@ A call fails if it reads a file of this folder or of your home folder that has n
 Then add --with NAME to bring that, or --without NAME to begin without it. What the command writes
 beside its script and into its home folder is there at its next call.
 
---run SCRIPT is short for "-- INTERPRETER SCRIPT {file} {out}", and prints the command that it chose.
-
 With --needs the function waits for further files in the folder of the one that has arrived. {name}
 is that file's name, {stem} is the name without its ending, and . is the whole folder.
 
 If --match ends in a slash, the command runs once for each such folder, when nothing in it has
 changed for the time of --settle. {file} and {dir} are then that folder.`,
-		Example: `  wakefs function new invoices --like csv2json
-  wakefs function test invoices.go --file orders.csv
+		Example: `  wakefs function new shout --like convert
+  wakefs function test shout.go --file letter.txt
 
   wakefs function new convert --in /scans --out /text --match '*.pdf' -- \
       pdftotext {file} {out}/{stem}.txt
@@ -114,16 +117,35 @@ changed for the time of --settle. {file} and {dir} are then that folder.`,
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&like, "like", "", "start from a sample: "+strings.Join(sampleNames(examples.All()), ", "))
-	cmd.Flags().StringVar(&around.Script, "run", "", "write the function around this script")
-	cmd.Flags().AddFlagSet(forCommand)
-	cmd.Flags().StringArrayVar(&around.Needs, "needs", nil, "other files to wait for, as in //wake:needs, such as '{stem}.dbf {stem}.shx'")
+	cmd.Flags().SortFlags = false
+	cmd.Flags().StringVar(&like, "like", "", "begin with one of the starters above, or with a sample: "+
+		strings.Join(sampleNames(examples.All()), ", "))
 	cmd.Flags().BoolVar(&compiled, "compiled", false, "write a function that is compiled, and can use libraries in pure Go")
+	cmd.Flags().StringArrayVar(&around.Needs, "needs", nil, "other files to wait for, as in //wake:needs, such as '{stem}.dbf {stem}.shx'")
+	cmd.Flags().StringVar(&around.Script, "run", "", "write the function around this script")
+	cmd.Flags().Lookup("run").Hidden = true
+	for _, group := range commandFlagGroups {
+		addFlags(cmd, group.heading, func(set *pflag.FlagSet) {
+			for _, name := range strings.Fields(group.flags) {
+				set.AddFlag(forCommand.Lookup(name))
+			}
+		})
+	}
 	cmd.MarkFlagsMutuallyExclusive("like", "run")
 	cmd.MarkFlagsMutuallyExclusive("compiled", "run")
-	completeFlag(cmd, "like", sampleNames(examples.All()))
+	completeFlag(cmd, "like", likeNames())
 	return cmd
 }
+
+// commandFlagGroups has each of the commandFlags under its heading.
+var commandFlagGroups = []struct{ heading, flags string }{
+	{"The files of a command", "in match settle every done failed"},
+	{"Its results", "out stdout flat expect append"},
+	{"What else it uses", "with without home env secret read write server loopback"},
+	{"Its speed and limits", "warm concurrency budget"},
+}
+
+func likeNames() []string { return append(examples.Starters(), sampleNames(examples.All())...) }
 
 // goBuilds reports whether the go command compiles a file of this name.
 func goBuilds(file string) bool {
@@ -279,12 +301,15 @@ func scaffold(name, like string) (map[string]string, error) {
 		test := strings.ReplaceAll(starterTest, "NAME", name)
 		return map[string]string{name + ".go": examples.Starter(name), name + "_test.go": test}, nil
 	}
+	if files := examples.CopyStarter(like, name); files != nil {
+		return files, nil
+	}
 	for _, s := range examples.All() {
 		if s.Name == like {
 			return s.Copy(name)
 		}
 	}
-	known := sampleNames(examples.All())
+	known := likeNames()
 	return nil, usagef("--like %s: there is no such sample%s; there are %s",
 		like, script.DidYouMean(like, known), strings.Join(known, ", "))
 }

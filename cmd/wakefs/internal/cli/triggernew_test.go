@@ -4,11 +4,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/wakefs/wakefs/triggers/examples"
+	"github.com/spf13/pflag"
+
+	"github.com/wakefs/wakefs/cmd/wakefs/internal/wrap"
 )
 
 func TestScaffoldOfEachSample(t *testing.T) {
-	for _, name := range sampleNames(examples.All()) {
+	for _, name := range likeNames() {
 		files, err := scaffold("mine", name)
 		if err != nil {
 			t.Fatal(err)
@@ -18,6 +20,15 @@ func TestScaffoldOfEachSample(t *testing.T) {
 			t.Errorf("%s has another package", name)
 		}
 	}
+}
+
+func TestEachFlagOfACommandHasAGroup(t *testing.T) {
+	offered := newTriggerNew().Flags()
+	commandFlags(new(wrap.Options)).VisitAll(func(f *pflag.Flag) {
+		if offered.Lookup(f.Name) == nil {
+			t.Errorf("--%s is in none of commandFlagGroups", f.Name)
+		}
+	})
 }
 
 func TestNamesThatGoIgnores(t *testing.T) {
