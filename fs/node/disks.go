@@ -8,6 +8,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/glob"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs/node/internal/disks"
 	"github.com/wakefs/wakefs/fs/node/internal/offsite"
@@ -171,7 +172,7 @@ func (n *Node) startDiskManager() {
 func (n *Node) checkNewDisk(path string) error {
 	c := &n.cfg
 	if c.Mount != "" {
-		below := datadir.Within(path, c.Mount) || datadir.Within(datadir.Resolve(path), c.mountPath())
+		below := glob.Within(path, c.Mount) || glob.Within(datadir.Resolve(path), c.mountPath())
 		if below {
 			return fmt.Errorf("%s is below the mount point %s; give a folder on a disk of this machine", path, c.Mount)
 		}

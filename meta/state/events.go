@@ -157,13 +157,13 @@ func (ev *txEvents) emitFrom(typ fs.EventType, n *inode, before string) error {
 // isSilent reports whether a path has no events. Changes to scripts are deployments and wake no
 // trigger, nor do the parts of uploads.
 func isSilent(path string) bool {
-	return strings.HasPrefix(path, fs.ScriptDir+"/") || isBelow(path, fs.UploadDir)
+	return strings.HasPrefix(path, fs.ScriptDir+"/") || Within(path, fs.UploadDir)
 }
 
 // addEvent records an event unless it is a duplicate.
 func (ev *txEvents) addEvent(e event) error {
 	if isSilent(e.path) {
-		ev.eff.Objects = ev.eff.Objects || isBelow(e.path, fs.UploadDir)
+		ev.eff.Objects = ev.eff.Objects || Within(e.path, fs.UploadDir)
 		return nil
 	}
 	for i := len(ev.list) - 1; i >= 0 && ev.list[i].n == e.n; i-- {

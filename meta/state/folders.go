@@ -2,7 +2,6 @@ package state
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/kv"
@@ -63,17 +62,11 @@ func (w *subscriber) uncovers(types fs.EventType, e *event) bool {
 // mayBeBelow reports whether one of the globs could match something below path.
 func mayBeBelow(list []glob, path string) bool {
 	for i := range list {
-		if isBelow(list[i].dir, path) || isBelow(path, list[i].dir) {
+		if Within(list[i].dir, path) || Within(path, list[i].dir) {
 			return true
 		}
 	}
 	return false
-}
-
-// isBelow reports whether p is dir or lies below it.
-func isBelow(p, dir string) bool {
-	dir = strings.TrimSuffix(dir, "/")
-	return strings.HasPrefix(p, dir) && (len(p) == len(dir) || p[len(dir)] == '/')
 }
 
 func (ev *txEvents) unfold(op *fs.Unfold) error {

@@ -213,6 +213,6 @@ func AsideOf(r kv.Reader, folder string) (list []string, err error) {
 // watchesFolder reports whether a folder is that of one of the trigger's globs, or lies below it.
 func (w *subscriber) watchesFolder(dir string) bool {
 	return slices.ContainsFunc(w.on, func(p pattern) bool {
-		return slices.ContainsFunc(p.globs, func(g glob) bool { return isBelow(dir, g.dir) })
+		return slices.ContainsFunc(p.globs, func(g glob) bool { return Within(dir, g.dir) })
 	})
 }

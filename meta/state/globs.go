@@ -82,7 +82,7 @@ func (g *glob) mayMatchIn(dir string) bool {
 	crossesFolders := strings.Contains(name, "**") || strings.Count(name, "}") > strings.Count(name, "{")
 	switch {
 	case g.name || crossesFolders:
-		return g.name || isBelow(dir, g.dir)
+		return g.name || Within(dir, g.dir)
 	case dir == "/":
 		return last == 0 || g.pattern[:last] == "/**"
 	}
@@ -144,3 +144,6 @@ func alternatives(pattern string) []string {
 	}
 	return pathglob.ExpandBraces(pattern)
 }
+
+// Within reports whether a clean, absolute path is dir or lies below it.
+func Within(path, dir string) bool { return pathglob.Within(path, dir) }

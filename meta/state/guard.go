@@ -33,7 +33,7 @@ func (t *txn) guard() error {
 		return nil
 	}
 	ask := func(path string, withContents bool) error {
-		return t.m.Guard(func(folder string) bool { return isBelow(path, folder) || withContents && isBelow(folder, path) })
+		return t.m.Guard(func(folder string) bool { return Within(path, folder) || withContents && Within(folder, path) })
 	}
 
 	for _, at := range t.entries {

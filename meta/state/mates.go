@@ -137,7 +137,7 @@ func (w *subscriber) mayBeMate(p string) bool {
 	}
 
 	for g := range w.readyGlobs {
-		if g.dir == g.pattern && isBelow(p, dirOf(g.dir)) {
+		if g.dir == g.pattern && Within(p, dirOf(g.dir)) {
 			return true
 		}
 	}
@@ -179,7 +179,7 @@ func (ev *txEvents) offerToHeads(w *subscriber, n need, e *event, isHead bool) e
 		if err != nil {
 			return err
 		}
-		heads = slices.DeleteFunc(heads, func(head string) bool { return !isBelow(e.path, w.matePath(n, head)) })
+		heads = slices.DeleteFunc(heads, func(head string) bool { return !Within(e.path, w.matePath(n, head)) })
 
 		isLone := len(heads) == 0 && len(values) > 0 && !isHead
 		if isLone && !w.isTemporary(e.path) && !w.excludes(below(dir, values[0])) {

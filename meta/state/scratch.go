@@ -135,6 +135,3 @@ func EachRenamedFrom(r kv.Reader, path string, fn func(fs.Ino) error) error {
 		return true, err
 	}))
 }
-
-// Within reports whether a clean, absolute path is dir or lies below it.
-func Within(path, dir string) bool { return isBelow(path, dir) }

@@ -264,7 +264,7 @@ func (t *txn) newRecord() (Hold, error) {
 // endsUpload reports whether a step only clears away a multipart upload. The undo of the file that
 // it has replaced must not depend on its folder, which expires, nor keep its parts.
 func (s *Step) endsUpload() bool {
-	return isBelow(s.Path, fs.UploadDir) && isBelow(cmp.Or(s.OldPath, s.Path), fs.UploadDir)
+	return Within(s.Path, fs.UploadDir) && Within(cmp.Or(s.OldPath, s.Path), fs.UploadDir)
 }
 
 // recordFile pins an inode for the Tx's undo record. removed is a name that it has lost, if any.

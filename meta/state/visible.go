@@ -28,7 +28,7 @@ func (w *subscriber) near(types fs.EventType, path string) bool {
 // spells reports whether one of the trigger's globs starts with the literal path.
 func (w *subscriber) spells(path string) bool {
 	return slices.ContainsFunc(w.on, func(p pattern) bool {
-		return slices.ContainsFunc(p.globs, func(g glob) bool { return isBelow(g.dir, path) })
+		return slices.ContainsFunc(p.globs, func(g glob) bool { return Within(g.dir, path) })
 	})
 }
 

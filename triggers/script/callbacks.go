@@ -42,7 +42,7 @@ func (im *importer) loadCallbacks() error {
 // isSpecialized reports whether the interfaces of a package count only for scripts that import it.
 // Each callback makes more code of a library count as reached, which could refuse a script that an
 // earlier release accepted.
-func isSpecialized(path string) bool { return within(path, "crypto") || isReplaceable(path) }
+func isSpecialized(path string) bool { return Within(path, "crypto") || isReplaceable(path) }
 
 // isCallback implements lower.Script.Callback. A template can call any exported method.
 func (im *importer) isCallback(m *types.Func) bool {

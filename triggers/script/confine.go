@@ -4,16 +4,15 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/wakefs/wakefs/fs/glob"
 )
 
 // Confined reports whether the function may use only the folders in Read and Write.
 func (s *Spec) Confined() bool { return len(s.Read)+len(s.Write) > 0 }
 
 // Within reports whether a clean path is folder or lies below it.
-func Within(p, folder string) bool {
-	rest, ok := strings.CutPrefix(p, folder)
-	return ok && (rest == "" || rest[0] == '/' || folder == "/")
-}
+func Within(p, folder string) bool { return glob.Within(p, folder) }
 
 // allowFolders parses the folders of //wake:allow read FOLDER… or //wake:allow write FOLDER….
 func (d *directives) allowFolders(access string, folders []word) {

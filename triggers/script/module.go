@@ -47,7 +47,7 @@ func IsBuiltIn(path string) bool {
 // scripts that have no copy of it. Its packages share internal types, so one that is not built in
 // cannot work with those that are. A script gets all of them from one place, and so never meets two
 // packages of one path.
-func isReplaceable(path string) bool { return within(path, textRoot) }
+func isReplaceable(path string) bool { return Within(path, textRoot) }
 
 // Module.Folder's errors for packages that only wakefs itself could provide.
 var (
@@ -67,7 +67,7 @@ func (m Module) Folder(path string) (string, error) {
 		return "", errors.New("it is the function itself; move what both need to a subfolder")
 	case slices.Contains(standardRoots, first), !local && !strings.Contains(first, "."):
 		return "", errStandard
-	case slices.ContainsFunc(builtInModules, func(root string) bool { return within(path, root) }):
+	case slices.ContainsFunc(builtInModules, func(root string) bool { return Within(path, root) }):
 		return "", errBuiltInModule
 	case slices.Contains(strings.Split(path, "/"), VendorDir):
 		return "", errors.New("import a library by its own path, without vendor")
@@ -88,13 +88,10 @@ var (
 	builtInModules = []string{strings.TrimSuffix(WakePath, "/triggers/wake"), yamlPath, path.Dir(zstdPath)}
 )
 
-// within reports whether an import path is root or lies below it.
-func within(path, root string) bool { return path == root || strings.HasPrefix(path, root+"/") }
-
 // mayImport applies Go's rule for folders named internal.
 func mayImport(from, path string) bool {
 	i := strings.LastIndex(path+"/", "/internal/")
-	return i < 0 || within(from, path[:i])
+	return i < 0 || Within(from, path[:i])
 }
 
 // platform is what build constraints see. It is the same on every node, and so has no architecture.

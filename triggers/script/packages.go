@@ -47,7 +47,7 @@ func newImporter(s *source, lib *library) *importer {
 
 	text, err := im.module.Folder(textRoot + "/any")
 	for dir := range im.folders {
-		im.ownText = im.ownText || err == nil && (within(dir, path.Dir(text)) || within(string(im.module), textRoot))
+		im.ownText = im.ownText || err == nil && (Within(dir, path.Dir(text)) || Within(string(im.module), textRoot))
 	}
 	return im
 }
@@ -169,7 +169,7 @@ func (im *importer) load(from, path string) error {
 	case im.packages[path] != nil:
 		return nil
 	}
-	c := &checked{source: im.source, path: path, vendored: within(dir, VendorDir)}
+	c := &checked{source: im.source, path: path, vendored: Within(dir, VendorDir)}
 	im.packages[path] = c
 	before := len(im.errs)
 	for _, name := range im.folders[dir] {
@@ -228,7 +228,7 @@ func (im *importer) unavailable(path string, why error) error {
 	case what != "":
 	case strings.HasSuffix("/"+path, "/wake"):
 		what = "its path is " + strconv.Quote(WakePath)
-	case why == errStandard && within(path, string(im.module)):
+	case why == errStandard && Within(path, string(im.module)):
 		what = fmt.Sprintf("%v; give the module a path such as example.com/%s", why, im.module)
 	case why == errStandard:
 		what = "if it is in the standard library, " + UseCompiled
@@ -245,7 +245,7 @@ func (im *importer) unavailable(path string, why error) error {
 // missing returns the error for a package of which the folder dir has no file.
 func (im *importer) missing(path, dir string) error {
 	what := alternatives[path]
-	if what == "" && within(dir, VendorDir) {
+	if what == "" && Within(dir, VendorDir) {
 		what = "run go mod vendor"
 	}
 	return fmt.Errorf("package %q has no Go file in %s that build constraints select%s", path, dir, advice(what))

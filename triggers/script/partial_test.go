@@ -84,7 +84,7 @@ func TestNoAllowedNameLeadsOutside(t *testing.T) {
 		switch typ := typ.(type) {
 		case *types.Named:
 			if pkg := typ.Obj().Pkg(); pkg != nil {
-				system := within(pkg.Path(), "os") || pkg.Path() == "net" || within(pkg.Path(), "net/http")
+				system := Within(pkg.Path(), "os") || pkg.Path() == "net" || Within(pkg.Path(), "net/http")
 				if system && !slices.Contains(only[pkg.Path()], typ.Obj().Name()) {
 					t.Errorf("%s leads to %s", way, typ)
 					return

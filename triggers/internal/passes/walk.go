@@ -50,7 +50,7 @@ func (s *Selection) covers(t *fs.Trigger, e *fs.Event) bool {
 	if !e.IsFolderArrival() {
 		return s.matches(t, e.Path)
 	}
-	return !s.Scheduled && (within(Base(s.Over), e.Path) || doublestar.MatchUnvalidated(s.Over, e.Path+"/any") ||
+	return !s.Scheduled && (script.Within(Base(s.Over), e.Path) || doublestar.MatchUnvalidated(s.Over, e.Path+"/any") ||
 		doublestar.MatchUnvalidated(path.Dir(s.Over), e.Path))
 }
 
@@ -114,7 +114,7 @@ type walker struct {
 func (w *walker) start() error {
 	top := Base(w.globs[0])
 	for _, glob := range w.globs[1:] {
-		for !within(Base(glob), top) {
+		for !script.Within(Base(glob), top) {
 			top = path.Dir(top)
 		}
 	}
@@ -162,7 +162,7 @@ func (w *walker) visit(e Entry) error {
 		if !w.yield(e, nil) {
 			return errStopped
 		}
-	} else if !within(w.s.After, e.Path) {
+	} else if !script.Within(w.s.After, e.Path) {
 		return nil
 	}
 
@@ -181,13 +181,13 @@ func (w *walker) list(dir Entry) (err error) {
 	}
 	visit := func(name string, a *fs.Attr) error {
 		p := path.Join(dir.Path, name)
-		spelled := func(glob string) bool { return within(Base(glob), p) }
+		spelled := func(glob string) bool { return script.Within(Base(glob), p) }
 		visible := mayEnter && (mayList || slices.ContainsFunc(w.globs, spelled))
 		return w.visit(Entry{Path: p, Attr: a, Hidden: !visible})
 	}
 
 	last := ""
-	if within(w.s.After, dir.Path) && w.s.After != dir.Path {
+	if script.Within(w.s.After, dir.Path) && w.s.After != dir.Path {
 		last, _, _ = strings.Cut(strings.TrimPrefix(w.s.After[len(dir.Path):], "/"), "/")
 		a, err := w.meta.Lookup(w.ctx, dir.Attr.Ino, last)
 		if err == nil {
@@ -232,7 +232,7 @@ func (w *walker) rights(dir fs.Ino) (mayEnter, mayList bool, err error) {
 func (w *walker) mayMatchBelow(dir string) bool {
 	return dir != fs.ScriptDir && dir != fs.UploadDir && slices.ContainsFunc(w.globs, func(glob string) bool {
 		base := Base(glob)
-		return within(base, dir) && base != dir || within(dir, base) && !tooDeep(glob, dir)
+		return script.Within(base, dir) && base != dir || script.Within(dir, base) && !tooDeep(glob, dir)
 	})
 }
 
@@ -249,12 +249,6 @@ func Base(glob string) string {
 func tooDeep(glob, dir string) bool {
 	return dir != "/" && !strings.Contains(glob, "**") && !strings.ContainsAny(glob, `{\`) &&
 		strings.Count(dir, "/") >= strings.Count(glob, "/")
-}
-
-// within reports whether p is dir, or lies below it.
-func within(p, dir string) bool {
-	rest, ok := strings.CutPrefix(p, dir)
-	return ok && (rest == "" || rest[0] == '/' || dir == "/")
 }
 
 // precedes reports whether a walk reaches a before b.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
+
+	"github.com/wakefs/wakefs/fs/glob"
 )
 
 // CheckMounted refuses paths on a volume that /etc/fstab lists and that is not mounted. Such a path
@@ -31,7 +33,7 @@ func checkMounted(fstab string, paths []string) error {
 		// Not resolved: that would touch every volume, and one on the network may hang.
 		volume := filepath.Clean(unescapeFstab.Replace(field[1]))
 		for _, path := range paths {
-			isOn := Within(Abs(path), volume) || Within(Resolve(path), volume)
+			isOn := glob.Within(Abs(path), volume) || glob.Within(Resolve(path), volume)
 			if volume == "/" || !isOn {
 				continue
 			}
@@ -78,9 +80,4 @@ func Resolve(path string) string {
 		return filepath.Join(Resolve(parent), filepath.Base(path))
 	}
 	return path
-}
-
-// Within reports whether path is dir or lies below it. Both must be absolute and clean.
-func Within(path, dir string) bool {
-	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/glob"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 )
 
@@ -98,7 +99,7 @@ func (m *Manager) checkApart(cluster *fs.ClusterMap, path string, replaced fs.Se
 					"this is the folder of disk %d, which cannot be used: %s", id, replaceAdvice(id))
 			}
 			return fs.Errorf("add disk", fs.KindExists, path, "this is disk %d already", id)
-		case datadir.Within(resolved, at), datadir.Within(at, resolved):
+		case glob.Within(resolved, at), glob.Within(at, resolved):
 			return fs.Errorf("add disk", fs.KindInvalid, path,
 				"this folder and disk %d (%s) contain one another; give a folder on another disk", id, other)
 		}

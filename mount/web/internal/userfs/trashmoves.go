@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/glob"
 )
 
 // The trash has a file under the path that it had. If its folder has been renamed or moved since,
@@ -41,7 +42,7 @@ func (u *FS) followMove(ctx context.Context, k Kept) (string, error) {
 
 	// Each new name must be in a folder that the user may list. Else it may be a secret.
 	_, err = u.Stat(ctx, now)
-	for p := now; err == nil && !within(k.Former, p); p = path.Dir(p) {
+	for p := now; err == nil && !glob.Within(k.Former, p); p = path.Dir(p) {
 		_, _, err = u.Names(ctx, path.Dir(p), "", 1)
 	}
 	if IsDenied(err) || IsMissing(err) {
@@ -49,9 +50,6 @@ func (u *FS) followMove(ctx context.Context, k Kept) (string, error) {
 	}
 	return now, err
 }
-
-// within reports whether p is dir, or below it.
-func within(p, dir string) bool { return p == dir || dir == "/" || strings.HasPrefix(p, dir+"/") }
 
 // findArrivals finds the folders of the trash that have moved to a path, below it or above it.
 func (s *trashScan) findArrivals(top string) error {
@@ -64,7 +62,7 @@ func (s *trashScan) findArrivals(top string) error {
 
 	for _, kept := range slices.Sorted(maps.Keys(s.moved)) {
 		now := s.moved[kept]
-		if !within(now, top) && !within(top, now) {
+		if !glob.Within(now, top) && !glob.Within(top, now) {
 			continue
 		}
 		if s.left <= 0 {
@@ -101,7 +99,7 @@ func (s *trashScan) statMoved(p string) (k Kept, hasMoved bool, err error) {
 // compareArrivals queues the arrivals below a path.
 func (s *trashScan) compareArrivals(top string) error {
 	for _, k := range s.arrivals {
-		if within(top, k.Former) {
+		if glob.Within(top, k.Former) {
 			continue
 		}
 		a, err := s.resolve(k.Former)

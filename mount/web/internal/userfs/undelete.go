@@ -7,6 +7,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/glob"
 )
 
 // A copy from the trash has neither the owner of its original, nor its other names, its flags or
@@ -119,7 +120,7 @@ func (o *op) deletionOf(k Kept) (fs.TxNum, error) {
 func (u *FS) lendsRights(ctx context.Context, a *fs.Attr, p string) (bool, error) {
 	isHers := a.UID == u.Cred.UID && u.Cred.Member(a.GID)
 	setsID := !a.IsDir() && a.Mode&(fs.ModeSetUID|fs.ModeSetGID) != 0
-	mayBeScript := within(p, fs.ScriptDir) || path.Ext(p) == ".go" // a link may lead there
+	mayBeScript := glob.Within(p, fs.ScriptDir) || path.Ext(p) == ".go" // a link may lead there
 	kind := a.Mode & fs.ModeType
 	actsAsOwner := setsID || mayBeScript || kind == fs.ModeSymlink // functions trust root's links
 	if actsAsOwner && !isHers || kind == fs.ModeChar || kind == fs.ModeBlock {
