@@ -120,7 +120,7 @@ func (d *Dispatcher) decide(c *activeCall, spec *script.Spec, inv *fs.Invocation
 	var awaited []fs.Pre
 	for {
 		d.mu.Lock()
-		v := admit.Verdict{Inv: inv, Past: d.q.WaitOf(inv)}
+		v := admit.Verdict{Inv: inv, Past: d.mu.q.WaitOf(inv)}
 		d.mu.Unlock()
 
 		if err := d.judge.Decide(c.ctx, &c.trigger, spec, &v, behind); err != nil {
@@ -139,7 +139,7 @@ func (d *Dispatcher) decide(c *activeCall, spec *script.Spec, inv *fs.Invocation
 		awaited = v.Reads
 
 		d.mu.Lock()
-		d.q.Park(inv, sched.Wait{Reason: v.Wait}, awaited, d.now())
+		d.mu.q.Park(inv, sched.Wait{Reason: v.Wait}, awaited, d.now())
 		d.mu.Unlock()
 	}
 }
@@ -153,7 +153,7 @@ func (d *Dispatcher) endWait(v *admit.Verdict) {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.q.Admit(v.Inv)
+	d.mu.q.Admit(v.Inv)
 }
 
 // dropJudged drops the invocations of the verdicts, and the arrivals that the admitted ones have
@@ -177,7 +177,7 @@ func (d *Dispatcher) dropJudged(c *activeCall, dropped []admit.Verdict, admitted
 	}
 
 	d.mu.Lock()
-	d.q.Wake(ids)
+	d.mu.q.Wake(ids)
 	d.countUnselectedLocked(&c.trigger, dropped)
 	d.mu.Unlock()
 
@@ -197,9 +197,9 @@ func (d *Dispatcher) overtakenBy(admitted []fs.Invocation, spec *script.Spec) (i
 
 	for i := range admitted {
 		inv := &admitted[i]
-		for _, id := range d.q.Overtaken(inv) {
+		for _, id := range d.mu.q.Overtaken(inv) {
 			earlier := fs.Invocation{ID: id, Trigger: inv.Trigger, Event: fs.Event{Type: fs.EventArrive, Path: inv.Event.Path}}
-			mergeable := d.q.WaitOf(&earlier).ForFile || inv.Event.IsFolderArrival() || spec.WantsReady(inv.Event.Path)
+			mergeable := d.mu.q.WaitOf(&earlier).ForFile || inv.Event.IsFolderArrival() || spec.WantsReady(inv.Event.Path)
 			if mergeable && gate.Supersedes(inv, &earlier) {
 				ids = append(ids, id)
 			}
@@ -236,13 +236,13 @@ func (d *Dispatcher) narrow(c *activeCall, rest, again []fs.Invocation) {
 	defer d.mu.Unlock()
 
 	for i := range c.invocations {
-		delete(d.underway, c.invocations[i].ID)
+		delete(d.mu.underway, c.invocations[i].ID)
 	}
 	for i := range rest {
-		d.underway[rest[i].ID] = c
+		d.mu.underway[rest[i].ID] = c
 	}
 	d.markUnpolledLocked(c.invocations, slices.Concat(rest, again))
-	d.q.Narrow(c.invocations, rest, again, d.now())
+	d.mu.q.Narrow(c.invocations, rest, again, d.now())
 	c.invocations = rest
-	d.cond.Broadcast()
+	d.mu.cond.Broadcast()
 }

@@ -42,7 +42,7 @@ func (d *Dispatcher) Cancel(ctx context.Context, trigger string, ids []fs.Invoca
 		events += len(dead)
 
 		d.mu.Lock()
-		c, t := d.underway[dead[0].ID], d.triggers[trigger]
+		c, t := d.mu.underway[dead[0].ID], d.mu.triggers[trigger]
 		d.mu.Unlock()
 		if c != nil {
 			c.cancel(errCanceled)
@@ -75,22 +75,22 @@ func (d *Dispatcher) callsOf(trigger string, ids []fs.InvocationID) (calls [][]f
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	stepping := d.q.Stepping(trigger)
+	stepping := d.mu.q.Stepping(trigger)
 	for _, id := range ids {
-		if c := d.underway[id]; stepping[id] == 0 && (c == nil || c.invocations[0].Trigger != trigger) {
+		if c := d.mu.underway[id]; stepping[id] == 0 && (c == nil || c.invocations[0].Trigger != trigger) {
 			return nil, fs.Errorf("function", fs.KindNotFound, trigger, "the function is not running for event %d; "+
 				"see `wakefs function waiting`, and discard a waiting event with `wakefs function drop`", id)
 		}
 	}
 
-	for _, c := range d.calls {
-		named := slices.ContainsFunc(ids, func(id fs.InvocationID) bool { return d.underway[id] == c })
+	for _, c := range d.mu.calls {
+		named := slices.ContainsFunc(ids, func(id fs.InvocationID) bool { return d.mu.underway[id] == c })
 		if named || len(ids) == 0 && c.invocations[0].Trigger == trigger {
 			calls = append(calls, c.invocations)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(stepping)) {
-		if d.underway[id] == nil && (len(ids) == 0 || slices.Contains(ids, id)) {
+		if d.mu.underway[id] == nil && (len(ids) == 0 || slices.Contains(ids, id)) {
 			calls = append(calls, []fs.Invocation{{ID: id, Trigger: trigger}}) // StillWaiting completes it
 		}
 	}

@@ -33,7 +33,7 @@ func (d *Dispatcher) Postponed(id fs.InvocationID) (until time.Time, reason stri
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	w := d.q.WaitByID(id)
+	w := d.mu.q.WaitByID(id)
 	if !isPostponed(&w, d.now()) {
 		return time.Time{}, ""
 	}
@@ -45,7 +45,7 @@ func (d *Dispatcher) LongestWait(trigger string) (reason string, waited time.Dur
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	w, ok := d.q.LongestWait(trigger, d.now())
+	w, ok := d.mu.q.LongestWait(trigger, d.now())
 	if !ok {
 		return "", 0
 	}

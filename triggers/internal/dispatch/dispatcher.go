@@ -46,36 +46,39 @@ type Dispatcher struct {
 	scheduled map[string]*scheduledRuns  // by trigger; owned by the timer loop
 	policy    sched.IdlePolicy           // owned by the timer loop
 
-	runners   sync.WaitGroup
-	mu        sync.Mutex
-	cond      *sync.Cond // signaled when the queue changes or no runner is fetching
-	turns     *sync.Cond // see awaitTurn
-	q         *sched.Queue
-	cursor    fs.InvocationID // highest ID offered to q
-	caughtUp  bool            // cursor has passed the invocations that were queued before the start
-	fetching  bool            // a runner is long-polling the metadata
-	refilling bool            // a runner is refilling a window
-	// counts calls of Forget and Requeued, which invalidate reads in flight
-	forgets    int
-	fetched    int                             // invocations read from the metadata, including repeats
-	atHand     int                             // runners without a call
-	calls      []*activeCall                   // in the order of their start
-	underway   map[fs.InvocationID]*activeCall // by each of their invocations
-	exclusive  int                             // active calls that block new ones; see setExclusive
-	networked  int                             // calls on this node that wait for the network
-	spareTimer bool                            // a timer will wake a runner when a spare slot opens
-	grants     map[string]run.NeededGrants     // of the triggers that need grants
-	runnable   []string                        // last result of run.NodeGrants
-	idle       bool                            // the node is idle
-	cpuIdle    float64                         // last result of Options.Idle
-	nextRuns   map[string]int64                // next time of each schedule, by Options.Clock
-	nextDue    int64                           // the earliest of those; 0 if there is none
-	nextWakeup int64                           // when the timer loop wakes next, by now
-	triggers   map[string]fs.Trigger
-	saves      saveTable
-	unfinished unfinishedLetters
-	unselected map[string]unselected // by trigger
-	closed     bool
+	runners sync.WaitGroup
+
+	mu struct {
+		sync.Mutex
+		cond      *sync.Cond // signaled when the queue changes or no runner is fetching
+		turns     *sync.Cond // see awaitTurn
+		q         *sched.Queue
+		cursor    fs.InvocationID // highest ID offered to q
+		caughtUp  bool            // cursor has passed those queued before the start
+		fetching  bool            // a runner is long-polling the metadata
+		refilling bool            // a runner is refilling a window
+		// counts calls of Forget and Requeued, which invalidate reads in flight
+		forgets    int
+		fetched    int                             // invocations read, including repeats
+		atHand     int                             // runners without a call
+		calls      []*activeCall                   // in the order of their start
+		underway   map[fs.InvocationID]*activeCall // by each of their invocations
+		exclusive  int                             // calls that block new ones; see setExclusive
+		networked  int                             // calls on this node that wait for the network
+		spareTimer bool                            // a timer wakes a runner when a spare slot opens
+		grants     map[string]run.NeededGrants     // of the triggers that need grants
+		runnable   []string                        // last result of run.NodeGrants
+		idle       bool                            // the node is idle
+		cpuIdle    float64                         // last result of Options.Idle
+		nextRuns   map[string]int64                // next time of each schedule, by Options.Clock
+		nextDue    int64                           // the earliest of those; 0 if there is none
+		nextWakeup int64                           // when the timer loop wakes next, by now
+		triggers   map[string]fs.Trigger
+		saves      saveTable
+		unfinished unfinishedLetters
+		unselected map[string]unselected // by trigger
+		closed     bool
+	}
 }
 
 // NewDispatcher returns a Dispatcher; call Run to start it.
@@ -96,13 +99,16 @@ func NewDispatcher(o run.Options) *Dispatcher {
 		EventSize: eventSize, MaxBatchSize: worker.MaxBatch,
 	})
 	d := &Dispatcher{
-		o: o, q: q, poke: make(chan struct{}, 1), idle: true, cpuIdle: 1,
-		started: started, startedWall: wall, refreshing: make(chan struct{}, 1),
-		triggers: make(map[string]fs.Trigger), unselected: make(map[string]unselected),
-		underway: make(map[fs.InvocationID]*activeCall), schedules: make(map[string]script.Schedule),
+		o: o, poke: make(chan struct{}, 1), refreshing: make(chan struct{}, 1),
+		started: started, startedWall: wall, schedules: make(map[string]script.Schedule),
 	}
-	d.cond = sync.NewCond(&d.mu)
-	d.turns = sync.NewCond(&d.mu)
+	d.mu.q = q
+	d.mu.idle, d.mu.cpuIdle = true, 1
+	d.mu.triggers = make(map[string]fs.Trigger)
+	d.mu.unselected = make(map[string]unselected)
+	d.mu.underway = make(map[fs.InvocationID]*activeCall)
+	d.mu.cond = sync.NewCond(&d.mu)
+	d.mu.turns = sync.NewCond(&d.mu)
 	d.local = run.NewLocal(&d.o, d.noteWaiting)
 	d.judge = &admit.Judge{Meta: o.Meta, Stripes: o.Stripes, Clock: o.Clock}
 	d.passes = passes.NewFeeder(passes.Options{
@@ -137,8 +143,8 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 
 	stop := context.AfterFunc(ctx, func() {
 		d.mu.Lock()
-		d.closed = true
-		d.cond.Broadcast()
+		d.mu.closed = true
+		d.mu.cond.Broadcast()
 		d.mu.Unlock()
 	})
 	defer stop()
@@ -175,7 +181,7 @@ const minAtHand = 2
 
 // addRunnersLocked starts runners until enough are at hand.
 func (d *Dispatcher) addRunnersLocked(ctx context.Context) {
-	for ; d.atHand < minAtHand; d.atHand++ {
+	for ; d.mu.atHand < minAtHand; d.mu.atHand++ {
 		d.runners.Go(func() { d.work(ctx) })
 	}
 }
@@ -221,9 +227,9 @@ func (d *Dispatcher) timerLoop(ctx context.Context) {
 		left := d.o.Idle()
 		quiet := d.policy.Update(min(left, d.o.Quiet()))
 		d.mu.Lock()
-		d.idle, d.cpuIdle = quiet, left
-		d.q.Promote(d.now())
-		d.cond.Broadcast()
+		d.mu.idle, d.mu.cpuIdle = quiet, left
+		d.mu.q.Promote(d.now())
+		d.mu.cond.Broadcast()
 		d.mu.Unlock()
 	}
 }
@@ -236,24 +242,24 @@ func (d *Dispatcher) untilNext() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	wait := refreshEvery
-	if d.q.HasIdleWork() {
+	if d.mu.q.HasIdleWork() {
 		wait = idleEvery
 	}
 	now := d.now()
-	if at := d.q.NextWakeup(); at != 0 {
+	if at := d.mu.q.NextWakeup(); at != 0 {
 		wait = min(wait, time.Duration(at-now))
 	}
-	if d.nextDue != 0 {
-		wait = min(wait, time.Duration(d.nextDue-d.o.Clock()))
+	if d.mu.nextDue != 0 {
+		wait = min(wait, time.Duration(d.mu.nextDue-d.o.Clock()))
 	}
-	d.nextWakeup = now + int64(wait) // before rounding, or pokeLocked would end the sleep at once
+	d.mu.nextWakeup = now + int64(wait) // before rounding, or pokeLocked would end the sleep at once
 	return max(wait, time.Millisecond)
 }
 
 // pokeLocked wakes the timer loop if something is due before its next wakeup.
 func (d *Dispatcher) pokeLocked() {
-	if at := d.q.NextWakeup(); at != 0 && at < d.nextWakeup {
-		d.nextWakeup = at
+	if at := d.mu.q.NextWakeup(); at != 0 && at < d.mu.nextWakeup {
+		d.mu.nextWakeup = at
 		d.wakeTimerLoop()
 	}
 }
@@ -272,20 +278,20 @@ func (d *Dispatcher) Rescan(ctx context.Context) error {
 		return err
 	}
 	d.mu.Lock()
-	d.q.BeginRead()
-	forgets := d.forgets
+	d.mu.q.BeginRead()
+	forgets := d.mu.forgets
 	d.mu.Unlock()
 	batch, err := d.o.Meta.Waiting(ctx, "", 0, fetchLimit, false)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.q.EndRead()
-	d.q.ExpireEnded(d.now())
-	if err != nil || d.forgets != forgets {
+	d.mu.q.EndRead()
+	d.mu.q.ExpireEnded(d.now())
+	if err != nil || d.mu.forgets != forgets {
 		return err
 	}
 	for _, inv := range batch {
-		if inv.ID <= d.cursor {
-			d.q.Offer(inv, d.now())
+		if inv.ID <= d.mu.cursor {
+			d.mu.q.Offer(inv, d.now())
 		}
 	}
 	return nil
@@ -331,17 +337,17 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.q.Configure(rules)
+	d.mu.q.Configure(rules)
 	d.passes.Configure(list)
 	for name, t := range m {
-		if old, ok := d.triggers[name]; ok && t.Stats.Dead < old.Stats.Dead {
-			d.q.Rewind(name) // requeued dead letters keep their old IDs
+		if old, ok := d.mu.triggers[name]; ok && t.Stats.Dead < old.Stats.Dead {
+			d.mu.q.Rewind(name) // requeued dead letters keep their old IDs
 		}
 	}
-	maps.DeleteFunc(d.unselected, func(name string, u unselected) bool { return m[name].Deployed != u.deployed })
-	d.triggers, d.grants, d.runnable = m, restricted, runnable
-	d.cond.Broadcast()
-	if d.nextDue == 0 {
+	maps.DeleteFunc(d.mu.unselected, func(name string, u unselected) bool { return m[name].Deployed != u.deployed })
+	d.mu.triggers, d.mu.grants, d.mu.runnable = m, restricted, runnable
+	d.mu.cond.Broadcast()
+	if d.mu.nextDue == 0 {
 		d.wakeTimerLoop() // a schedule may have been added
 	}
 	return nil
@@ -352,10 +358,10 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 func (d *Dispatcher) Requeued(trigger string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if _, ok := d.triggers[trigger]; ok {
-		d.forgets++
-		d.q.Rewind(trigger)
-		d.cond.Broadcast()
+	if _, ok := d.mu.triggers[trigger]; ok {
+		d.mu.forgets++
+		d.mu.q.Rewind(trigger)
+		d.mu.cond.Broadcast()
 	}
 }
 
@@ -363,10 +369,10 @@ func (d *Dispatcher) Requeued(trigger string) {
 func (d *Dispatcher) Forget(trigger string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.forgets++
-	if _, ok := d.triggers[trigger]; ok {
-		d.q.Reload(trigger)
-		d.cond.Broadcast()
+	d.mu.forgets++
+	if _, ok := d.mu.triggers[trigger]; ok {
+		d.mu.q.Reload(trigger)
+		d.mu.cond.Broadcast()
 	}
 }
 
@@ -394,27 +400,27 @@ const fetchLimit = 512
 func (d *Dispatcher) next(ctx context.Context) *activeCall {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for !d.closed {
-		if d.atHand > d.o.Workers+minAtHand {
-			d.atHand--
-			d.cond.Signal() // pass the wakeup on
+	for !d.mu.closed {
+		if d.mu.atHand > d.o.Workers+minAtHand {
+			d.mu.atHand--
+			d.mu.cond.Signal() // pass the wakeup on
 			return nil
 		}
-		if free := d.capacityLocked(); d.exclusive == 0 && (!free.Full || free.Spare) {
-			if trigger, after, ok := d.q.NextRefill(); ok && !d.refilling {
+		if free := d.capacityLocked(); d.mu.exclusive == 0 && (!free.Full || free.Spare) {
+			if trigger, after, ok := d.mu.q.NextRefill(); ok && !d.mu.refilling {
 				d.refillLocked(ctx, trigger, after)
 				continue
 			}
-			if call := d.q.Pick(d.now(), free); call != nil {
-				d.atHand--
+			if call := d.mu.q.Pick(d.now(), free); call != nil {
+				d.mu.atHand--
 				d.addRunnersLocked(ctx)
-				d.cond.Signal() // there may be more work, and no runner may be fetching
+				d.mu.cond.Signal() // there may be more work, and no runner may be fetching
 				return d.startLocked(ctx, call, free)
 			}
 			d.pokeLocked()
 		}
-		if d.fetching {
-			d.cond.Wait()
+		if d.mu.fetching {
+			d.mu.cond.Wait()
 			continue
 		}
 		d.fetchLocked(ctx)
@@ -424,8 +430,8 @@ func (d *Dispatcher) next(ctx context.Context) *activeCall {
 
 // fetchLocked long-polls for new invocations. It releases mu while it waits.
 func (d *Dispatcher) fetchLocked(ctx context.Context) {
-	d.fetching = true
-	after, forgets, caughtUp := d.cursor, d.forgets, d.caughtUp
+	d.mu.fetching = true
+	after, forgets, caughtUp := d.mu.cursor, d.mu.forgets, d.mu.caughtUp
 	d.mu.Unlock()
 	batch, err := d.o.Meta.Waiting(ctx, "", after, fetchLimit, caughtUp)
 	if err != nil && ctx.Err() == nil {
@@ -433,16 +439,16 @@ func (d *Dispatcher) fetchLocked(ctx context.Context) {
 		_ = fs.Sleep(ctx, time.Second)
 	}
 	d.mu.Lock()
-	d.fetching = false
-	d.fetched += len(batch)
-	if d.forgets != forgets {
+	d.mu.fetching = false
+	d.mu.fetched += len(batch)
+	if d.mu.forgets != forgets {
 		return // the cursor is unchanged, so the rest is fetched again
 	}
 	now := d.now()
 	d.noteSeenLocked(batch, now)
-	d.caughtUp = caughtUp || err == nil && len(batch) < fetchLimit
+	d.mu.caughtUp = caughtUp || err == nil && len(batch) < fetchLimit
 	for _, inv := range batch {
-		if _, ok := d.triggers[inv.Trigger]; !ok {
+		if _, ok := d.mu.triggers[inv.Trigger]; !ok {
 			// Registered since the last refresh: an unknown trigger has no waiting invocations.
 			d.mu.Unlock()
 			err := d.Refresh(ctx)
@@ -451,8 +457,8 @@ func (d *Dispatcher) fetchLocked(ctx context.Context) {
 				return // the cursor is unchanged, so the rest is fetched again
 			}
 		}
-		d.q.Offer(inv, now)
-		d.cursor = max(d.cursor, inv.ID)
+		d.mu.q.Offer(inv, now)
+		d.mu.cursor = max(d.mu.cursor, inv.ID)
 	}
 }
 
@@ -461,19 +467,19 @@ func (d *Dispatcher) fetchLocked(ctx context.Context) {
 func (d *Dispatcher) noteSeenLocked(page []fs.Invocation, now int64) {
 	switch n := len(page); {
 	case n == 0:
-	case d.caughtUp:
-		d.q.Arrived(page[n-1].ID, now)
+	case d.mu.caughtUp:
+		d.mu.q.Arrived(page[n-1].ID, now)
 	default:
-		d.q.Inherited(page[n-1].ID, now)
+		d.mu.q.Inherited(page[n-1].ID, now)
 	}
 }
 
 // refillLocked refills a trigger's window. It releases mu during the read.
 func (d *Dispatcher) refillLocked(ctx context.Context, trigger string, after fs.InvocationID) {
-	d.refilling = true
-	d.q.BeginRead()
-	through := d.cursor // a short page is complete up to here
-	forgets := d.forgets
+	d.mu.refilling = true
+	d.mu.q.BeginRead()
+	through := d.mu.cursor // a short page is complete up to here
+	forgets := d.mu.forgets
 	d.mu.Unlock()
 	page, err := d.o.Meta.Waiting(ctx, trigger, after, fetchLimit, false)
 	if err != nil && ctx.Err() == nil {
@@ -481,18 +487,18 @@ func (d *Dispatcher) refillLocked(ctx context.Context, trigger string, after fs.
 		_ = fs.Sleep(ctx, time.Second)
 	}
 	d.mu.Lock()
-	d.refilling = false
-	d.q.EndRead()
-	d.fetched += len(page)
-	if err != nil || d.forgets != forgets {
+	d.mu.refilling = false
+	d.mu.q.EndRead()
+	d.mu.fetched += len(page)
+	if err != nil || d.mu.forgets != forgets {
 		return
 	}
 	if n := len(page); n == fetchLimit {
 		through = page[n-1].ID
 	}
 	d.noteSeenLocked(page, d.now()) // it may reach beyond the cursor
-	if d.q.Refill(trigger, after, page, through, d.cursor, d.now()) {
-		d.cond.Broadcast()
+	if d.mu.q.Refill(trigger, after, page, through, d.mu.cursor, d.now()) {
+		d.mu.cond.Broadcast()
 	}
 }
 
@@ -523,16 +529,16 @@ type activeCall struct {
 
 // startLocked registers a call that was picked with the given capacity.
 func (d *Dispatcher) startLocked(ctx context.Context, call []fs.Invocation, free sched.Capacity) *activeCall {
-	c := &activeCall{invocations: call, trigger: d.triggers[call[0].Trigger], ended: make(chan struct{}), since: d.now()}
+	c := &activeCall{invocations: call, trigger: d.mu.triggers[call[0].Trigger], ended: make(chan struct{}), since: d.now()}
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
-	last := d.q.WaitOf(&call[0])
+	last := d.mu.q.WaitOf(&call[0])
 	c.resumed, c.waited = last.Ran || call[0].Event.Step > 0, last.Since != 0
-	_, c.programs = d.grants[call[0].Trigger]
+	_, c.programs = d.mu.grants[call[0].Trigger]
 	c.unplaced = c.programs && d.peers.any.Load()
-	c.spare = free.Spare && !c.programs && (free.Full || d.q.StaysLocal(call[0].Trigger, c.since))
-	d.calls = append(d.calls, c)
+	c.spare = free.Spare && !c.programs && (free.Full || d.mu.q.StaysLocal(call[0].Trigger, c.since))
+	d.mu.calls = append(d.mu.calls, c)
 	for i := range call {
-		d.underway[call[i].ID] = c
+		d.mu.underway[call[i].ID] = c
 	}
 	return c
 }
@@ -543,21 +549,21 @@ func (d *Dispatcher) done(c *activeCall, again []fs.Invocation, used sched.Usage
 	defer close(c.ended)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.atHand++
+	d.mu.atHand++
 	d.setNetworkedLocked(c, false)
-	d.calls = slices.DeleteFunc(d.calls, func(x *activeCall) bool { return x == c })
+	d.mu.calls = slices.DeleteFunc(d.mu.calls, func(x *activeCall) bool { return x == c })
 	for i := range c.invocations {
-		delete(d.underway, c.invocations[i].ID)
+		delete(d.mu.underway, c.invocations[i].ID)
 	}
 	d.markUnpolledLocked(c.invocations, again)
-	d.q.Finish(c.invocations, again, used, d.now())
+	d.mu.q.Finish(c.invocations, again, used, d.now())
 	if slices.ContainsFunc(c.invocations, func(inv fs.Invocation) bool { return inv.Event.Pass != 0 }) {
 		d.passes.Wake()
 	}
-	d.turns.Broadcast()
+	d.mu.turns.Broadcast()
 	d.reviewSoonLocked(c.held...)
 	if again != nil {
-		d.cond.Broadcast()
+		d.mu.cond.Broadcast()
 	}
 }
 
@@ -567,8 +573,8 @@ func (d *Dispatcher) done(c *activeCall, again []fs.Invocation, used sched.Usage
 func (d *Dispatcher) markUnpolledLocked(picked, unfinished []fs.Invocation) {
 	for i := range picked {
 		isSame := func(inv fs.Invocation) bool { return inv.ID == picked[i].ID }
-		if picked[i].ID > d.cursor && !slices.ContainsFunc(unfinished, isSame) {
-			d.q.MarkEnded(picked[i:i+1], d.now())
+		if picked[i].ID > d.mu.cursor && !slices.ContainsFunc(unfinished, isSame) {
+			d.mu.q.MarkEnded(picked[i:i+1], d.now())
 		}
 	}
 }
@@ -589,10 +595,10 @@ func (d *Dispatcher) Underway() map[fs.InvocationID]Underway {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, p := range here {
-		lines[d.underway[p.ID]] = p.Output
+		lines[d.mu.underway[p.ID]] = p.Output
 	}
-	m, offset := make(map[fs.InvocationID]Underway, len(d.underway)), d.wallOffset()
-	for id, c := range d.underway {
+	m, offset := make(map[fs.InvocationID]Underway, len(d.mu.underway)), d.wallOffset()
+	for id, c := range d.mu.underway {
 		m[id] = Underway{Since: c.since + offset, Node: d.o.Name, Output: lines[c]}
 		if c.peer != nil {
 			m[id] = Underway{Since: c.since + offset, Node: c.peer.Name, Output: c.output}
@@ -606,10 +612,12 @@ func (d *Dispatcher) Underway() map[fs.InvocationID]Underway {
 func (d *Dispatcher) Load() (running, queued int, executed uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.runningHereLocked(), d.q.Len(), d.executed.Load()
+	return d.runningHereLocked(), d.mu.q.Len(), d.executed.Load()
 }
 
-func (d *Dispatcher) runningHereLocked() int { return len(d.calls) - d.peers.remote - d.peers.waiting }
+func (d *Dispatcher) runningHereLocked() int {
+	return len(d.mu.calls) - d.peers.remote - d.peers.waiting
+}
 
 // Running returns the number of running calls, by node ID.
 func (d *Dispatcher) Running() map[string]int {

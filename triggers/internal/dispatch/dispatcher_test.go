@@ -264,7 +264,7 @@ func TestDispatchSchedule(t *testing.T) {
 	c.skew.Add(int64(time.Hour))
 	for range 2 { // two nodes race, and one loses
 		other := NewDispatcher(c.d.o)
-		other.triggers = d.triggers
+		other.mu.triggers = d.mu.triggers
 		must(t, other.schedule(t.Context()))
 	}
 	if s := c.stats("t"); s.Queued != 2 || s.Due != first+int64(time.Hour) {

@@ -53,5 +53,5 @@ func (d *Dispatcher) awaitDescent(ctx context.Context, inv *fs.Invocation) {
 func (d *Dispatcher) fetchedThrough() fs.InvocationID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.cursor
+	return d.mu.cursor
 }

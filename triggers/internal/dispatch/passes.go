@@ -29,7 +29,7 @@ func (d *Dispatcher) StartPass(ctx context.Context, t *fs.Trigger, plan *passes.
 // have begun go on. It returns how far the passes had got.
 func (d *Dispatcher) CancelPasses(ctx context.Context, trigger, over string) ([]passes.Progress, error) {
 	d.mu.Lock()
-	t := d.triggers[trigger]
+	t := d.mu.triggers[trigger]
 	d.mu.Unlock()
 
 	t.Name = trigger // it may be unknown
@@ -60,7 +60,7 @@ type passQueue struct{ *Dispatcher }
 func (d passQueue) Stage(trigger string, id fs.InvocationID) sched.Stage {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.q.Stage(trigger, id)
+	return d.mu.q.Stage(trigger, id)
 }
 
 func (d passQueue) Discard(ctx context.Context, trigger string, ids []fs.InvocationID) ([]fs.InvocationID, error) {
@@ -69,7 +69,7 @@ func (d passQueue) Discard(ctx context.Context, trigger string, ids []fs.Invocat
 	defer d.Forget(trigger)
 
 	d.mu.Lock()
-	ids = slices.DeleteFunc(ids, func(id fs.InvocationID) bool { return d.underway[id] != nil })
+	ids = slices.DeleteFunc(ids, func(id fs.InvocationID) bool { return d.mu.underway[id] != nil })
 	d.mu.Unlock()
 
 	for part := range slices.Chunk(ids, registry.DropAtOnce) {
@@ -171,7 +171,7 @@ func (d *Dispatcher) RunNext(ctx context.Context, t *fs.Trigger, arrival fs.Even
 
 func (d *Dispatcher) expedite(ctx context.Context, ids []fs.InvocationID) error {
 	d.mu.Lock()
-	d.q.BeginRead()
+	d.mu.q.BeginRead()
 	d.mu.Unlock()
 
 	var list []fs.Invocation
@@ -188,8 +188,8 @@ func (d *Dispatcher) expedite(ctx context.Context, ids []fs.InvocationID) error 
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.q.EndRead()
-	d.q.Expedite(list, d.now())
-	d.cond.Broadcast()
+	d.mu.q.EndRead()
+	d.mu.q.Expedite(list, d.now())
+	d.mu.cond.Broadcast()
 	return failed
 }

@@ -45,15 +45,15 @@ func slotsUsed(calls, networked, workers int) int {
 
 // usedLocked returns the slots in use on this node. Calls that have no node yet count too.
 func (d *Dispatcher) usedLocked() int {
-	return slotsUsed(len(d.calls)-d.peers.remote, d.networked, d.o.Workers)
+	return slotsUsed(len(d.mu.calls)-d.peers.remote, d.mu.networked, d.o.Workers)
 }
 
 // capacityLocked describes the room for the next call.
 func (d *Dispatcher) capacityLocked() sched.Capacity {
 	used, slots := d.usedLocked(), d.o.Workers
-	free := sched.Capacity{Idle: d.idle || d.peers.anyIdleLocked(), RemoteOnly: used >= slots}
+	free := sched.Capacity{Idle: d.mu.idle || d.peers.anyIdleLocked(), RemoteOnly: used >= slots}
 	free.Workers = slots + d.peers.workersLocked()
-	if len(d.grants) > 0 {
+	if len(d.mu.grants) > 0 {
 		free.Blocked = d.blockedLocked
 	}
 	free.Full = free.RemoteOnly && !d.peers.roomLocked(used-slots)
@@ -70,18 +70,18 @@ func (d *Dispatcher) capacityLocked() sched.Capacity {
 func (d *Dispatcher) allSlowLocked() bool {
 	var wait time.Duration
 	now := d.now()
-	for _, c := range d.calls {
+	for _, c := range d.mu.calls {
 		if c.peer == nil && !c.networked {
 			wait = max(wait, sched.LongCall-time.Duration(now-c.since))
 		}
 	}
-	if wait > 0 && !d.spareTimer {
-		d.spareTimer = true
+	if wait > 0 && !d.mu.spareTimer {
+		d.mu.spareTimer = true
 		time.AfterFunc(wait, func() {
 			d.mu.Lock()
 			defer d.mu.Unlock()
-			d.spareTimer = false
-			d.cond.Signal()
+			d.mu.spareTimer = false
+			d.mu.cond.Signal()
 		})
 	}
 	return wait == 0
@@ -91,20 +91,20 @@ func (d *Dispatcher) allSlowLocked() bool {
 func (d *Dispatcher) noteWaiting(id fs.InvocationID, waiting bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if c := d.underway[id]; c != nil { // a preview has none
+	if c := d.mu.underway[id]; c != nil { // a preview has none
 		d.setNetworkedLocked(c, waiting)
 	}
 }
 
 func (d *Dispatcher) setNetworkedLocked(c *activeCall, on bool) {
-	count := &d.networked
+	count := &d.mu.networked
 	if c.peer != nil {
 		count = &c.peer.networked
 	}
 	switch {
 	case on && !c.networked:
 		*count++
-		d.cond.Signal()
+		d.mu.cond.Signal()
 	case !on && c.networked:
 		*count--
 	}
@@ -180,13 +180,13 @@ func (d *Dispatcher) suitsLocked(p *peer, n *run.NeededGrants) bool {
 // blockedLocked reports whether no node that has a trigger's grants has a free slot. The call
 // then stays in the queue, where it holds no slot.
 func (d *Dispatcher) blockedLocked(trigger string) bool {
-	n, free, unplaced := d.grants[trigger], 0, 0
-	for _, c := range d.calls {
+	n, free, unplaced := d.mu.grants[trigger], 0, 0
+	for _, c := range d.mu.calls {
 		if c.unplaced {
 			unplaced++
 		}
 	}
-	if n.MetBy(d.runnable) {
+	if n.MetBy(d.mu.runnable) {
 		free = max(0, d.o.Workers-(d.usedLocked()-unplaced))
 	}
 	for _, p := range d.peers.list {
@@ -204,11 +204,11 @@ var errNoNode = errors.New("no node with the function's programs has a free slot
 // whyUnrunnableLocked returns why no node can load a function, or has the programs or flags that it
 // needs, and what to do about it. It returns "" if a node can run it.
 func (d *Dispatcher) whyUnrunnableLocked(trigger string) string {
-	if _, broken := d.broken.Load(trigger + "@" + d.triggers[trigger].Version); broken {
+	if _, broken := d.broken.Load(trigger + "@" + d.mu.triggers[trigger].Version); broken {
 		return "the leader's release cannot compile it: correct the script and save it, or upgrade the leader"
 	}
-	n := d.grants[trigger]
-	return d.unrunnableLocked(&n, d.runnable)
+	n := d.mu.grants[trigger]
+	return d.unrunnableLocked(&n, d.mu.runnable)
 }
 
 // unrunnableLocked implements whyUnrunnableLocked. here is the grants of this node.

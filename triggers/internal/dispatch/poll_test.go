@@ -43,7 +43,7 @@ func TestLatePollRepeatsNoCall(t *testing.T) {
 		time.AfterFunc(time.Second, func() {
 			c.d.mu.Lock()
 			defer c.d.mu.Unlock()
-			c.d.q.Rewind("f")
+			c.d.mu.q.Rewind("f")
 		})
 
 		if calls := pool.during(5 * time.Second); len(calls) != 1 {

@@ -87,7 +87,7 @@ func (d *Dispatcher) SetPeers(ctx context.Context, now []Peer) {
 		p.Peer = now[i]
 		p.idle = p.policy.Update(min(p.Idle, d.o.Quiet()))
 		// Calls make progress, and programs are installed and removed.
-		outdated := p.accepts && (p.running > 0 || len(d.grants) > 0)
+		outdated := p.accepts && (p.running > 0 || len(d.mu.grants) > 0)
 		if !p.probing && (outdated || p.Well && !p.accepts && p.probeAt <= d.now()) {
 			p.probing = true
 			go d.probe(ctx, p, p.Ask, p.accepts)
@@ -118,12 +118,12 @@ func (d *Dispatcher) probe(ctx context.Context, p *peer, ask func(context.Contex
 	p.accepts = p.accepts || !accepted
 	p.setOfferLocked(a.Offer)
 	for _, news := range a.Running {
-		if c := d.underway[news.ID]; c != nil && c.peer == p {
+		if c := d.mu.underway[news.ID]; c != nil && c.peer == p {
 			c.output = news.Output
 			d.setNetworkedLocked(c, news.Networked)
 		}
 	}
-	d.cond.Broadcast()
+	d.mu.cond.Broadcast()
 }
 
 // setOfferLocked records a node's capabilities.
@@ -220,7 +220,7 @@ func (d *Dispatcher) attempt(
 		e.TakenOver++
 		if len(registry.StillWaiting(ctx, d.o.Meta, call)) == 0 && ctx.Err() == nil {
 			d.mu.Lock()
-			d.q.MarkEnded(call, d.now())
+			d.mu.q.MarkEnded(call, d.now())
 			d.mu.Unlock()
 			e.Output = "(the node failed after the function had finished, so its output is lost)\n"
 			return run.CallEnd{Kind: run.EndDone}
@@ -245,7 +245,7 @@ func (d *Dispatcher) place(
 		bytes = min(bytes, t.Budget.Read)
 	}
 	d.mu.Lock()
-	w := d.q.Job(t.Name, bytes, t.Idle)
+	w := d.mu.q.Job(t.Name, bytes, t.Idle)
 	d.mu.Unlock()
 	var near map[string]int64
 	if d.o.Near != nil && w.LocalityMatters() {
@@ -257,7 +257,7 @@ func (d *Dispatcher) place(
 		p, ok := d.chooseLocked(c, &w, n, here, near)
 		if ok && (p != nil || c.unplaced) {
 			c.unplaced = false
-			d.cond.Signal() // it no longer counts against the slots of other nodes
+			d.mu.cond.Signal() // it no longer counts against the slots of other nodes
 		}
 		switch {
 		case ok && p != nil:
@@ -271,7 +271,7 @@ func (d *Dispatcher) place(
 		case len(n.Grants) > 0:
 			return nil, Peer{}, errNoNode
 		}
-		d.q.KeepLocal(t.Name, d.now()+int64(keepLocalFor))
+		d.mu.q.KeepLocal(t.Name, d.now()+int64(keepLocalFor))
 		d.peers.waiting++
 		d.mu.Unlock()
 		_ = fs.Sleep(c.ctx, placeRetry)
@@ -287,13 +287,13 @@ func (d *Dispatcher) chooseLocked(
 	c *activeCall, w *sched.Job, n *run.NeededGrants, here bool, near map[string]int64,
 ) (*peer, bool) {
 	used := d.usedLocked() - d.peers.waiting
-	for _, x := range d.calls {
+	for _, x := range d.mu.calls {
 		if x == c || x.unplaced {
 			used--
 		}
 	}
 	peers, nodes := []*peer{nil}, []sched.Node{{
-		Running: used, CPUs: runtime.NumCPU(), Idle: d.cpuIdle, Quiet: d.idle, Near: near[d.o.ID],
+		Running: used, CPUs: runtime.NumCPU(), Idle: d.mu.cpuIdle, Quiet: d.mu.idle, Near: near[d.o.ID],
 	}}
 	avoided := d.avoidedLocked(c, n, here)
 	if here && !slices.Contains(avoided, d.o.ID) {
@@ -333,7 +333,7 @@ func (d *Dispatcher) release(
 		p.setOfferLocked(a.Offer)
 	}
 	if end.Kind == run.EndDone {
-		d.q.MarkEnded(call, d.now())
+		d.mu.q.MarkEnded(call, d.now())
 	}
 	switch {
 	case c.ctx.Err() != nil: // says nothing about the node

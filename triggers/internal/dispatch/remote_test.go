@@ -176,8 +176,8 @@ func TestCallsRunOnOtherNodes(t *testing.T) {
 	c.stop()
 	c.d.mu.Lock()
 	defer c.d.mu.Unlock()
-	if o := &c.d.peers; o.remote != 0 || len(c.d.calls) != 0 || o.list[0].running+o.list[1].running != 0 {
-		t.Errorf("at the end %d calls run, %d elsewhere", len(c.d.calls), o.remote)
+	if o := &c.d.peers; o.remote != 0 || len(c.d.mu.calls) != 0 || o.list[0].running+o.list[1].running != 0 {
+		t.Errorf("at the end %d calls run, %d elsewhere", len(c.d.mu.calls), o.remote)
 	}
 }
 

@@ -59,7 +59,7 @@ func (d *Dispatcher) callsOfVersions(trigger string, wanted func(version string)
 	defer d.mu.Unlock()
 
 	calls := make(map[*activeCall][]fs.Invocation)
-	for _, c := range d.calls {
+	for _, c := range d.mu.calls {
 		if c.trigger.Name == trigger && wanted(c.trigger.Version) {
 			calls[c] = c.invocations
 		}

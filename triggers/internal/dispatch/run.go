@@ -230,11 +230,11 @@ func (d *Dispatcher) setExclusive(on bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if on {
-		d.exclusive++
+		d.mu.exclusive++
 		return
 	}
-	d.exclusive--
-	d.cond.Broadcast()
+	d.mu.exclusive--
+	d.mu.cond.Broadcast()
 }
 
 // awaitScript delays the events of a function whose live version cannot be loaded. If it does not

@@ -52,8 +52,8 @@ func (d DeployerView) FollowSaves(rescan func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	d.saves.rescan = rescan
-	d.saves.starting = true
+	d.mu.saves.rescan = rescan
+	d.mu.saves.starting = true
 }
 
 // BeginSave makes a function's events wait until the next call of SavesDecided.
@@ -62,9 +62,9 @@ func (d DeployerView) BeginSave(name string) {
 	defer d.mu.Unlock()
 
 	next := map[string]*save{}
-	maps.Copy(next, d.saves.byName)
+	maps.Copy(next, d.mu.saves.byName)
 	next[name] = new(save)
-	d.saves.byName = next
+	d.mu.saves.byName = next
 }
 
 // SavesDecided replaces the decisions. A function whose files are nil is still undecided, and one
@@ -75,17 +75,17 @@ func (d DeployerView) SavesDecided(decided map[string][]fs.Pre) {
 
 	next := make(map[string]*save, len(decided))
 	for name, files := range decided {
-		next[name] = d.saves.byName[name]
+		next[name] = d.mu.saves.byName[name]
 		if next[name] == nil || !slices.Equal(next[name].files, files) {
 			next[name] = &save{files: files}
 		}
 	}
-	d.saves.byName = next
-	d.saves.starting = false
-	d.saves.round++
+	d.mu.saves.byName = next
+	d.mu.saves.starting = false
+	d.mu.saves.round++
 
-	d.q.Resume(wait.Save)
-	d.cond.Broadcast()
+	d.mu.q.Resume(wait.Save)
+	d.mu.cond.Broadcast()
 }
 
 // ScanFailed lets the live versions go on although the scripts cannot be read, except for those
@@ -118,10 +118,10 @@ func (d *Dispatcher) awaitsSave(c *activeCall) (bool, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	s, round := d.saves.byName[name], d.saves.round
-	undecided := d.saves.starting || s != nil && s.files == nil
+	s, round := d.mu.saves.byName[name], d.mu.saves.round
+	undecided := d.mu.saves.starting || s != nil && s.files == nil
 	if !undecided && s != nil && s.covers < last {
-		fetched := max(d.cursor, last)
+		fetched := max(d.mu.cursor, last)
 		d.mu.Unlock()
 		unchanged, err := allHold(c.ctx, d.o.Meta, s.files)
 		d.mu.Lock()
@@ -133,15 +133,15 @@ func (d *Dispatcher) awaitsSave(c *activeCall) (bool, error) {
 		if unchanged {
 			s.covers = max(s.covers, fetched)
 		} else {
-			d.saves.rescan() // the deployer does not see its own changes
+			d.mu.saves.rescan() // the deployer does not see its own changes
 		}
 	}
 
-	if undecided && round == d.saves.round {
+	if undecided && round == d.mu.saves.round {
 		w := sched.Wait{Reason: wait.Reason{Cause: wait.Save}}
-		d.q.Hold(name, w, d.now())
+		d.mu.q.Hold(name, w, d.now())
 	}
-	present := d.triggers[name]
+	present := d.mu.triggers[name]
 	return undecided || present.Version != c.trigger.Version || RuleOf(&present).Concurrency == 0, nil
 }
 

@@ -16,7 +16,7 @@ import (
 func (d *Dispatcher) schedule(ctx context.Context) error {
 	d.mu.Lock()
 	var list []fs.Trigger
-	for _, t := range d.triggers {
+	for _, t := range d.mu.triggers {
 		piledUp := registry.IsMissing(&t) && t.Stats.Backlog > 0
 		if t.Every != "" && !t.Disabled && t.Version != "" && !piledUp {
 			list = append(list, t)
@@ -41,7 +41,7 @@ func (d *Dispatcher) schedule(ctx context.Context) error {
 		}
 	}
 	d.mu.Lock()
-	d.nextDue, d.nextRuns = next, each
+	d.mu.nextDue, d.mu.nextRuns = next, each
 	d.mu.Unlock()
 	return failed
 }
@@ -94,9 +94,9 @@ func (d *Dispatcher) fire(ctx context.Context, t *fs.Trigger, pos position, at, 
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if live, ok := d.triggers[t.Name]; ok {
+	if live, ok := d.mu.triggers[t.Name]; ok {
 		live.Stats.Due = max(live.Stats.Due, due)
-		d.triggers[t.Name] = live
+		d.mu.triggers[t.Name] = live
 	}
 	return nil
 }
@@ -163,7 +163,7 @@ func (d *Dispatcher) positionOf(ctx context.Context, t *fs.Trigger, s script.Sch
 func (d *Dispatcher) NextRun(trigger string) time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if at := d.nextRuns[trigger]; at != 0 {
+	if at := d.mu.nextRuns[trigger]; at != 0 {
 		return time.Unix(0, at)
 	}
 	return time.Time{}

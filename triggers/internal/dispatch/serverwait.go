@@ -27,7 +27,7 @@ func (d *Dispatcher) continueOutage(call []fs.Invocation, found *egress.Outage) 
 	}
 
 	d.mu.Lock()
-	last := d.q.WaitOf(&call[0])
+	last := d.mu.q.WaitOf(&call[0])
 	d.mu.Unlock()
 
 	o = sched.Outage{
@@ -82,9 +82,9 @@ func (d *Dispatcher) obeyServer(t *fs.Trigger, found *egress.Outage) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	if d.triggers[t.Name].Version == t.Version {
+	if d.mu.triggers[t.Name].Version == t.Version {
 		pause := fmt.Sprintf("%s, and has asked for a pause of %v", found.Cause, found.RetryAfter)
 		reason := wait.Reason{Cause: wait.Server, Detail: pause}
-		d.q.Hold(t.Name, sched.Wait{Reason: reason, Until: d.now() + int64(found.RetryAfter)}, d.now())
+		d.mu.q.Hold(t.Name, sched.Wait{Reason: reason, Until: d.now() + int64(found.RetryAfter)}, d.now())
 	}
 }

@@ -120,9 +120,9 @@ func TestWaitForServerEnds(t *testing.T) {
 		// Most of the day is skipped, since it would take seconds to simulate.
 		call := s.waiting()
 		s.d.mu.Lock()
-		p := s.d.q.WaitOf(&call[0])
+		p := s.d.mu.q.WaitOf(&call[0])
 		p.Outage.Since -= int64(sched.MaxOutage - 12*time.Minute)
-		s.d.q.Postpone(call, p, s.d.now())
+		s.d.mu.q.Postpone(call, p, s.d.now())
 		s.d.mu.Unlock()
 
 		time.Sleep(10 * time.Minute)
@@ -218,7 +218,7 @@ func TestRetryAfterOfServerHoldsAllCalls(t *testing.T) {
 		s.function("quick")
 		s.function("quick2")
 		s.d.mu.Lock()
-		busy := s.d.triggers["quick"]
+		busy := s.d.mu.triggers["quick"]
 		s.d.mu.Unlock()
 		s.d.obeyServer(&busy, &egress.Outage{Cause: "x is busy", Busy: true, RetryAfter: time.Minute})
 

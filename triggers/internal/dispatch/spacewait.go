@@ -75,7 +75,7 @@ func (d *Dispatcher) lacksSpace(c *activeCall) (again []fs.Invocation, waits boo
 	var w sched.Wait
 	d.mu.Lock()
 	for i := 0; i < len(c.invocations) && w.Cause != wait.Space; i++ {
-		w = d.q.WaitOf(&c.invocations[i])
+		w = d.mu.q.WaitOf(&c.invocations[i])
 	}
 	d.mu.Unlock()
 	if w.Cause != wait.Space {
@@ -88,7 +88,7 @@ func (d *Dispatcher) lacksSpace(c *activeCall) (again []fs.Invocation, waits boo
 	}
 	if gained || w.Shortage.Version != c.trigger.Version || d.now() >= w.Shortage.Retry {
 		d.mu.Lock()
-		d.q.EndShortage(c.invocations)
+		d.mu.q.EndShortage(c.invocations)
 		d.mu.Unlock()
 		return nil, false
 	}

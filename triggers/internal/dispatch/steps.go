@@ -90,7 +90,7 @@ const maxStepping = 10
 // Stepping returns the oldest events of a function that have asked for a further step.
 func (d *Dispatcher) Stepping(trigger string) (list []Stepping) {
 	d.mu.Lock()
-	steps := d.q.Stepping(trigger)
+	steps := d.mu.q.Stepping(trigger)
 	d.mu.Unlock()
 
 	ids := slices.Sorted(maps.Keys(steps))

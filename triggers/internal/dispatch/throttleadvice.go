@@ -32,7 +32,7 @@ func (d *Dispatcher) throttleNoteOf(trigger, version string) throttleNote {
 
 // adviseThrottleLocked adds the file and the remedy to a result of sched.Queue.Throttled.
 func (d *Dispatcher) adviseThrottleLocked(trigger string, r wait.Reason) wait.Reason {
-	n := d.throttleNoteOf(trigger, d.triggers[trigger].Version)
+	n := d.throttleNoteOf(trigger, d.mu.triggers[trigger].Version)
 	switch {
 	case n.spec == nil:
 	case r.Cause == wait.Concurrency:

@@ -20,13 +20,13 @@ func (d *Dispatcher) noteFailedNode(call []fs.Invocation, e *calllog.Entry) stri
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	if _, usesNode := d.grants[call[0].Trigger]; !usesNode || e.NodeID == "" {
+	if _, usesNode := d.mu.grants[call[0].Trigger]; !usesNode || e.NodeID == "" {
 		return ""
 	}
-	d.q.NoteFailure(call, sched.TriedNode{ID: e.NodeID, Name: e.Node})
+	d.mu.q.NoteFailure(call, sched.TriedNode{ID: e.NodeID, Name: e.Node})
 
 	var names []string
-	for _, node := range d.q.Tried(&call[0]) {
+	for _, node := range d.mu.q.Tried(&call[0]) {
 		names = append(names, node.Name)
 	}
 	return "\nnodes on which it has failed: " + strings.Join(names, ", ")
@@ -35,7 +35,7 @@ func (d *Dispatcher) noteFailedNode(call []fs.Invocation, e *calllog.Entry) stri
 // avoidedLocked returns the IDs of the nodes that a call must not run on. It returns none once all
 // suitable nodes have been tried. here says whether this node is suitable.
 func (d *Dispatcher) avoidedLocked(c *activeCall, n *run.NeededGrants, here bool) (ids []string) {
-	for _, node := range d.q.Tried(&c.invocations[0]) {
+	for _, node := range d.mu.q.Tried(&c.invocations[0]) {
 		ids = append(ids, node.ID)
 	}
 	if ids == nil || here && !slices.Contains(ids, d.o.ID) {

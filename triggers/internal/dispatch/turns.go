@@ -21,16 +21,16 @@ func (d *Dispatcher) awaitTurn(c *activeCall) {
 	stop := context.AfterFunc(c.ctx, func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.turns.Broadcast()
+		d.mu.turns.Broadcast()
 	})
 	defer stop()
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	d.q.Drain(c.trigger.Name)
+	d.mu.q.Drain(c.trigger.Name)
 	c.awaitsTurn = true
-	d.turns.Broadcast()
+	d.mu.turns.Broadcast()
 
 	// The call whose turn it is must find a slot, however many wait.
 	if !c.unplaced {
@@ -38,14 +38,14 @@ func (d *Dispatcher) awaitTurn(c *activeCall) {
 		defer func() { d.peers.waiting-- }()
 	}
 	for c.ctx.Err() == nil && !d.hasTurnLocked(c) {
-		d.turns.Wait()
+		d.mu.turns.Wait()
 	}
 	c.awaitsTurn = false
 }
 
 func (d *Dispatcher) hasTurnLocked(c *activeCall) bool {
-	at := slices.Index(d.calls, c)
-	for i, other := range d.calls {
+	at := slices.Index(d.mu.calls, c)
+	for i, other := range d.mu.calls {
 		if other.trigger.Name == c.trigger.Name && (i < at || !other.awaitsTurn) {
 			return false
 		}

@@ -61,7 +61,7 @@ func (d *Dispatcher) exitNote(ctx context.Context, v *admit.Verdict) string {
 // reviewSoonLocked lets the timer loop review some letters.
 func (d *Dispatcher) reviewSoonLocked(ids ...fs.InvocationID) {
 	if len(ids) > 0 {
-		d.unfinished.due = append(d.unfinished.due, ids...)
+		d.mu.unfinished.due = append(d.mu.unfinished.due, ids...)
 		d.wakeTimerLoop()
 	}
 }
@@ -88,14 +88,14 @@ func (d *Dispatcher) ReviewUnfinished(ctx context.Context) error {
 // all.
 func (d *Dispatcher) reviewDue(ctx context.Context) (err error) {
 	d.mu.Lock()
-	due, loaded := d.unfinished.due, d.unfinished.loaded
-	d.unfinished.due = nil
+	due, loaded := d.mu.unfinished.due, d.mu.unfinished.loaded
+	d.mu.unfinished.due = nil
 	d.mu.Unlock()
 
 	defer func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.unfinished.loaded = err == nil
+		d.mu.unfinished.loaded = err == nil
 	}()
 	if !loaded {
 		return d.ReviewUnfinished(ctx)
@@ -138,7 +138,7 @@ func (d *Dispatcher) review(ctx context.Context, letter *fs.Invocation) error {
 
 		awaited = v.Reads
 		d.mu.Lock()
-		d.unfinished.files.Put(letter.ID, awaited)
+		d.mu.unfinished.files.Put(letter.ID, awaited)
 		d.mu.Unlock()
 	}
 }
@@ -151,8 +151,8 @@ func (d *Dispatcher) dropLetter(ctx context.Context, letter *fs.Invocation, reas
 	}
 
 	d.mu.Lock()
-	d.unfinished.files.Delete(letter.ID)
-	t, exists := d.triggers[letter.Trigger]
+	d.mu.unfinished.files.Delete(letter.ID)
+	t, exists := d.mu.triggers[letter.Trigger]
 	d.mu.Unlock()
 
 	if wasThere := res.Ops[0].ID > 0; wasThere && exists {

@@ -17,12 +17,12 @@ func (d *Dispatcher) countUnselectedLocked(t *fs.Trigger, dropped []admit.Verdic
 			continue
 		}
 
-		count := d.unselected[t.Name]
+		count := d.mu.unselected[t.Name]
 		if count.deployed != t.Deployed {
 			count = unselected{deployed: t.Deployed}
 		}
 		count.events++
-		d.unselected[t.Name] = count
+		d.mu.unselected[t.Name] = count
 	}
 }
 
@@ -32,7 +32,7 @@ func (d *Dispatcher) Unselected(t *fs.Trigger) uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	if count := d.unselected[t.Name]; count.deployed == t.Deployed {
+	if count := d.mu.unselected[t.Name]; count.deployed == t.Deployed {
 		return count.events
 	}
 	return 0

@@ -19,16 +19,16 @@ func (d *Dispatcher) Waits(trigger string) []wait.Wait {
 	defer d.mu.Unlock()
 
 	list, now := d.standstillLocked(trigger), d.now()
-	if o, ok := d.q.Outage(trigger); ok {
+	if o, ok := d.mu.q.Outage(trigger); ok {
 		list = append(list, wait.Wait{Reason: wait.Reason{Cause: wait.Outage, Detail: o.Cause}, Since: d.timeOf(o.Since)})
 	}
-	if w, ok := d.q.LongestWait(trigger, now); ok {
+	if w, ok := d.mu.q.LongestWait(trigger, now); ok {
 		list = append(list, wait.Wait{Reason: w.Reason, Since: d.timeOf(w.Since)})
 	}
-	if until := d.q.LimitedUntil(trigger, now); until != 0 {
+	if until := d.mu.q.LimitedUntil(trigger, now); until != 0 {
 		list = append(list, wait.Wait{Reason: wait.Reason{Cause: wait.RateLimit}, Until: d.timeOf(until)})
 	}
-	if r := d.q.Throttled(trigger, now, d.capacityLocked()); r.Cause != "" {
+	if r := d.mu.q.Throttled(trigger, now, d.capacityLocked()); r.Cause != "" {
 		list = append(list, wait.Wait{Reason: d.adviseThrottleLocked(trigger, r)})
 	}
 	return list
@@ -41,8 +41,8 @@ func (d *Dispatcher) WaitsOf(inv *fs.Invocation) []wait.Wait {
 	defer d.mu.Unlock()
 
 	now := d.now()
-	own := wait.Wait{Reason: d.q.Why(inv, now, d.idle || d.peers.anyIdleLocked())}
-	if w := d.q.WaitOf(inv); isPostponed(&w, now) {
+	own := wait.Wait{Reason: d.mu.q.Why(inv, now, d.mu.idle || d.peers.anyIdleLocked())}
+	if w := d.mu.q.WaitOf(inv); isPostponed(&w, now) {
 		own.Until = d.timeOf(w.Until)
 	}
 	return append(d.standstillLocked(inv.Trigger), own)
@@ -52,7 +52,7 @@ func isPostponed(w *sched.Wait, now int64) bool { return w.Until > now && !w.Cau
 
 // standstillLocked returns why no event of a function can run until a person acts.
 func (d *Dispatcher) standstillLocked(trigger string) (list []wait.Wait) {
-	t := d.triggers[trigger]
+	t := d.mu.triggers[trigger]
 	if t.Disabled {
 		list = append(list, wait.Wait{Reason: wait.Reason{Cause: wait.Disabled}})
 	}

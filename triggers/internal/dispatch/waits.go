@@ -32,7 +32,7 @@ func (d *Dispatcher) delay(call []fs.Invocation, w sched.Wait) []fs.Invocation {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	d.q.Postpone(call, w, d.now())
+	d.mu.q.Postpone(call, w, d.now())
 	return dueAt(call, w.Until)
 }
 
@@ -128,9 +128,9 @@ func (d *Dispatcher) changed(changes ...fs.Change) {
 	defer d.mu.Unlock()
 
 	for _, ch := range changes {
-		if d.q.Changed(ch) {
-			d.cond.Signal()
+		if d.mu.q.Changed(ch) {
+			d.mu.cond.Signal()
 		}
-		d.reviewSoonLocked(d.unfinished.files.Take(ch)...)
+		d.reviewSoonLocked(d.mu.unfinished.files.Take(ch)...)
 	}
 }
