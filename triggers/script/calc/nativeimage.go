@@ -105,7 +105,7 @@ func geometryNatives() []Native {
 
 	return []Native{
 		dyadic("image.Pt", i, i, p, image.Pt),
-		unary("image.Rect", r, r, image.Rectangle.Canon), // four numbers have the registers of a rectangle
+		unary("image.Rect", r, r, image.Rectangle.Canon), // its arguments lie like a rectangle
 		dyadic("(image.Point).In", p, r, boolCodec, image.Point.In),
 		dyadic("(image.Point).Add", p, p, p, image.Point.Add),
 		unary("(image.Rectangle).Dx", r, i, image.Rectangle.Dx),

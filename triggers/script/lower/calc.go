@@ -97,8 +97,8 @@ func (f *body) isFallback() bool {
 	return f.calc.IsNumeric(root.fn)
 }
 
-// isAddressable reports whether bytecode may use a package-level variable. Of the compiled packages,
-// it needs only the colors and byte orders.
+// isAddressable reports whether bytecode may use a package-level variable. Of the compiled
+// packages, it needs only the colors and byte orders.
 func (l *lowerer) isAddressable(g *ssa.Global) bool {
 	path := g.Pkg.Pkg.Path()
 	return l.Interpreted(g.Pkg.Pkg) || path == "image/color" || path == "encoding/binary"

@@ -41,8 +41,8 @@
 //     elimination for loads (cse.go), and append without a temporary array (append.go).
 //   - Loops: range statements (loops.go) and loop-invariant code motion (hoist.go).
 //   - Checks: bounds-check elimination (bounds.go) and nil-check elimination (nilcheck.go).
-//   - Numeric functions (calc.go) and loops (advance.go) also run as bytecode, which package calcgen
-//     generates.
+//   - Numeric functions (calc.go) and loops (advance.go) also run as bytecode, which package
+//     calcgen generates.
 //
 // # Code generation
 //
