@@ -194,3 +194,20 @@ func TestAdviceForCommandNamesFlags(t *testing.T) {
 		}
 	}
 }
+
+// Copies of private files stay private, and the names of the others stay with their author.
+func TestCommandLeavesItsAuthor(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	n := startNode(t, allowRun(t, "bash")...)
+	n.inTerminal("f", `touch ~/diary; echo password >~/.netrc; echo 'cat ~/.netrc $1' >run.sh; mkdir $top/published
+		wakefs function new f -- bash run.sh {file}; grep diary f/f.terminal-names
+		wakefs function install ./f --into $top/published --yes; test $(stat -c %a $top/published/f/f.terminal) = 600
+		wakefs function install ./f --owner 1500 --yes
+
+		echo '# new' >>run.sh; chmod 644 $top/published/f/*
+		wakefs function upgrade f --into $top/published --yes; test $(stat -c %a $top/published/f/f.terminal) = 600
+		wakefs function install ./f --yes; grep new $top/mnt/triggers/f/run.sh
+		if grep -r diary $top/published $top/mnt/triggers/f; then false; fi`)
+}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -210,9 +209,6 @@ func (o *installation) run(cmd *cobra.Command) (err error) {
 	}
 	if o.into != "" {
 		fmt.Fprintf(out, "%s: written to %s\n", q.Name, readable(o.into))
-		if wrap.HasPrivate(q.Files) {
-			return wrap.IgnorePrivate(filepath.Join(o.into, filepath.Dir(install.ScriptPath(q.Name))))
-		}
 		return nil
 	}
 	printLive(out, plan)
@@ -296,6 +292,9 @@ func (o *installation) fetch(cmd *cobra.Command) error {
 		return err
 	}
 	q := &o.request
+	if err := o.withholdNames(cmd, p); err != nil {
+		return err
+	}
 	if sum := install.Sum(p.Name, p.Files); o.sha256 != "" && !strings.EqualFold(o.sha256, sum) {
 		return fmt.Errorf("the files of %s have the sha256 %s, not the one that you gave; nothing was changed", p.Lock.Source, sum)
 	}

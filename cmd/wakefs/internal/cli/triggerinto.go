@@ -63,9 +63,9 @@ func installInto(ctx context.Context, dir string, q *install.Request, builds loc
 		files[script.BuildFile(strings.TrimSuffix(main, ".go"))] = string(r.Content)
 	}
 	if now == nil {
-		return done, createFolder(root, path.Dir(main), files)
+		return done, createFolder(root, path.Dir(main), files, q.Private)
 	}
-	swap := folderSwap{root: root, old: append(paths, install.LockPath(main)), files: files, force: q.Force}
+	swap := folderSwap{root: root, old: append(paths, install.LockPath(main)), files: files, force: q.Force, private: q.Private}
 	return done, swap.run(func(next iofs.FS) error { return install.Verify(next, q.Name, main, p.Files) })
 }
 
@@ -93,18 +93,26 @@ func readInto(root *os.Root, q *install.Request) (*install.Present, []string, er
 
 // createFolder fills a hidden folder, and then gives it its name. The next installation of that
 // name removes one that a killed command has left.
-func createFolder(root *os.Root, dir string, files map[string]string) (err error) {
+func createFolder(root *os.Root, dir string, files map[string]string, private bool) (err error) {
 	hidden := hiddenName(dir)
 	if err := errors.Join(root.MkdirAll(path.Dir(dir), 0o755), root.RemoveAll(hidden), root.Mkdir(hidden, 0o755)); err != nil {
 		return fmt.Errorf("--into needs a folder that you may write, such as a subfolder of triggers that is yours: %w", err)
 	}
 	defer func() { err = errors.Join(err, root.RemoveAll(hidden)) }()
 	for name, text := range files {
-		if err := writeNew(root, hidden+name[len(dir):], text, 0o644); err != nil {
+		if err := writeNew(root, hidden+name[len(dir):], text, permOfNew(private)); err != nil {
 			return err
 		}
 	}
 	return root.Rename(hidden, dir)
+}
+
+// permOfNew returns the mode for a function's files. For private, see install.Request.
+func permOfNew(private bool) iofs.FileMode {
+	if private {
+		return 0o600
+	}
+	return 0o644
 }
 
 func hiddenName(name string) string {

@@ -23,6 +23,8 @@ type folderSwap struct {
 	old   []string          // the paths of the function's files, beginning with the script's
 	files map[string]string // the new ones, by path
 	force bool              // they may replace files that are not in old
+
+	private bool // see install.Request
 }
 
 func (s *folderSwap) dir() string { return path.Dir(s.old[0]) }
@@ -77,7 +79,7 @@ func (s *folderSwap) build() error {
 		return err
 	}
 	for name, text := range s.files {
-		like, perm := script, iofs.FileMode(0o644)
+		like, perm := script, permOfNew(s.private)
 		if info, err := s.root.Lstat(name); err == nil {
 			if !s.force && !slices.Contains(s.old, name) {
 				return fmt.Errorf("%s is no part of the function; move it away, or pass --force", filepath.Join(s.root.Name(), name))

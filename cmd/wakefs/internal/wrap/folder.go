@@ -56,7 +56,7 @@ func checksum[T string | map[string]string](content T) string {
 // checksumOfCopies leaves out the private names, which a published function lacks.
 func checksumOfCopies(files map[string]string) string {
 	files = maps.Clone(files)
-	maps.DeleteFunc(files, func(name, _ string) bool { return isNamesFile(name) })
+	DropPrivate(files)
 	return checksum(files)
 }
 
@@ -114,7 +114,7 @@ func (f *Function) Write() (written []string, err error) {
 			written = append(written, at)
 		}
 	}
-	return written, errors.Join(IgnorePrivate(f.name), f.writeOrigin())
+	return written, errors.Join(ignorePrivate(f.name), f.writeOrigin())
 }
 
 // isPrivate reports whether one of the function's files is for its owner alone, besides the record.

@@ -40,8 +40,8 @@ func (b *builder) splitEntries(needed map[string]bool) (private []terminal.Entry
 	return private
 }
 
-// IgnorePrivate makes git ignore the private files in a function's folder.
-func IgnorePrivate(folder string) error {
+// ignorePrivate makes git ignore the private files in a function's folder.
+func ignorePrivate(folder string) error {
 	file := filepath.Join(folder, ".gitignore")
 	text, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -61,6 +61,25 @@ func IgnorePrivate(folder string) error {
 // HasPrivate reports whether a function's files include the private part of a record.
 func HasPrivate(files map[string]string) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(files)), isNamesFile)
+}
+
+// DropPrivate removes the private part of a record from a function's files.
+func DropPrivate(files map[string]string) {
+	maps.DeleteFunc(files, func(name, _ string) bool { return isNamesFile(name) })
+}
+
+// LacksPrivate reports whether a function's files have a record without its private part.
+func LacksPrivate(files map[string]string) bool {
+	for name, text := range files {
+		if path.Ext(name) != recordFile("") {
+			continue
+		}
+		record, err := terminal.Parse(text)
+		if err == nil && record.Names != "" {
+			return !HasPrivate(files)
+		}
+	}
+	return false
 }
 
 func isNamesFile(name string) bool { return strings.HasSuffix(name, namesEnding) }
