@@ -16,6 +16,7 @@
 //   - view*.go: the FUSE file system, and the loop that serves it
 //   - terminal.go: the terminal of a command line, whose folders package overlay has
 //   - notes.go, discarded.go, removed.go: hidden and lost files; text.go: the words for them
+//   - readonly.go: the paths of the machine that a command line must not try to write
 //   - hanging.go: paths of the machine that do not answer
 //   - warmadvice.go: when a trial suggests a warm start
 //   - warmturns.go: how many sandboxes a warm script gets

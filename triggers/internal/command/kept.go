@@ -38,7 +38,8 @@ type purpose struct {
 	policy     *Policy
 	user, home string
 	execView   bool
-	epoch      int // of its Kept
+	watched    string // Plan.Watched, separated by NUL
+	epoch      int    // of its Kept
 }
 
 // Kept holds the sandboxes that wait for a program. The zero value is empty. It is safe for

@@ -148,6 +148,7 @@ func (l *Launcher) start(file string, spec *Spec, call Call, wanted purpose) (*P
 	j := &sandboxinit.Job{File: file, Args: append([]string{file}, spec.Args[1:]...), Dir: cmp.Or(spec.Dir, "/tmp")}
 	wanted.user, wanted.home = "wakefs", "/tmp"
 	wanted.execView = script.IsProgramFile(spec.Args[0]) || slices.Contains(namedPaths(spec), wake.FilesDir)
+	wanted.watched = strings.Join(watchedPaths(spec), "\x00")
 	if host, ok := call.Host.(owned); ok {
 		wanted.owner = host.Owner()
 	}
@@ -202,6 +203,7 @@ func (l *Launcher) choose(spec *Spec, call Call, wanted purpose) *sandbox {
 	p := &sandboxinit.Plan{
 		User: wanted.user, Home: wanted.home, ExecView: wanted.execView, Binds: l.Policy.binds(len(spec.TCP) > 0),
 		TmpSize: call.Limits.Memory, Tasks: maxTasks(), Network: planNetwork(spec.Loopback, spec.TCP),
+		Watched: watchedPaths(spec),
 	}
 	p.UID, p.UserNS = chooseUser()
 	p.PIDStart = sandboxinit.NextPIDStart()

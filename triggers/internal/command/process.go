@@ -126,6 +126,9 @@ func (p *Process) Notes() []string {
 	if note := p.view.suggestWarm(p.job); note != "" {
 		notes = append(notes, note)
 	}
+	if p.result.Unwatched != "" {
+		notes = append(notes, noteUnwatched(p.result.Unwatched))
+	}
 	if isTyped && p.result.LowPIDs != "" {
 		notes = append(notes, noteLowPIDs(p.result.LowPIDs))
 	}
@@ -232,6 +235,9 @@ func (p *Process) finishView() {
 	p.view.call.Lock.Lock()
 	p.view.finish()
 	d := p.view.differences()
+	if len(p.result.Refused) > 0 {
+		_ = p.view.abort(errWritesMachine(string(p.result.Refused)))
+	}
 	_ = p.view.abort(p.view.checkWithheld(d))
 	p.notes = d.notes(p.view.typed != nil, p.result.Done && p.result.Status == 0 && !p.view.failed)
 	p.view.call.Lock.Unlock()

@@ -105,6 +105,18 @@ func errWritesOutside(p string) error {
 	return permanentf("it writes %q, which is outside its folders; if that is a path in wakefs, %s --write FOLDER", p, repeatNew)
 }
 
+// toWriteInWakefs follows a path of the machine.
+const toWriteInWakefs = "let it write to a folder in wakefs instead, and " + repeatNew + " --write FOLDER"
+
+func errWritesMachine(p string) error {
+	return permanentf("it writes %q, but the paths of the machine are read-only; %s", p, toWriteInWakefs)
+}
+
+func noteUnwatched(why string) string {
+	return fmt.Sprintf("would not fail if a path of --with refused a write, because this node cannot notice that (%s); "+
+		"begin the script with `set -e`", why)
+}
+
 func errHidden(p string) error {
 	return permanentf("it looks for %q, which is in wakefs but outside its folders; %s --read %s, or --write if it changes that",
 		p, repeatNew, flagValue(p))

@@ -50,6 +50,9 @@ type runner struct {
 	lowPIDs  string   // see Message
 	pristine *residue // nil if it cannot be read
 	warm     warmStart
+
+	writes    writeWatch
+	unwatched string // see Message
 }
 
 func (r *runner) build() (err error) {
@@ -72,6 +75,13 @@ func (r *runner) build() (err error) {
 	if r.landlock, err = dropPrivileges(&r.plan); err != nil {
 		return err
 	}
+
+	r.writes.paths = r.plan.Watched
+	if len(r.plan.Watched) > 0 {
+		if err := r.writes.start(); err != nil { // a container may have the only listener
+			r.unwatched = err.Error()
+		}
+	}
 	r.pristine = readResidue()
 	return nil
 }
@@ -93,9 +103,9 @@ func (r *runner) serve() bool {
 		return r.scrub() && Message{Clean: true, CPU: r.cpu()}.send() == nil
 	}
 
-	result := Message{Done: true, Landlock: r.landlock, LowPIDs: r.lowPIDs}
+	result := Message{Done: true, Landlock: r.landlock, LowPIDs: r.lowPIDs, Unwatched: r.unwatched}
 	result.fail(r.run(fds[0], fds[1:], &result))
-	result.CPU = r.cpu()
+	result.CPU, result.Refused = r.cpu(), []byte(r.writes.take())
 	return result.send() == nil
 }
 

@@ -33,6 +33,7 @@ type Plan struct {
 	ExecView   bool   // files of the view can be executed, as far as it allows
 	Network    Network
 	PIDStart   PIDStart
+	Watched    []string // the paths of those Binds whose refused writes are reported
 }
 
 // A Job is one program for an init process. The node sends it as four descriptors: a file with the
@@ -64,6 +65,8 @@ type Message struct {
 	Discarded Discarded `json:",omitzero"`
 	Killed    Leftovers `json:",omitzero"`
 	Cold      string    `json:",omitempty"` // why a script did not start warm
+	Refused   []byte    `json:",omitempty"` // the first path in Plan.Watched that the job tried to change
+	Unwatched string    `json:",omitempty"` // why Plan.Watched is not in force
 
 	Clean bool          `json:",omitempty"` // the response to a scrub: nothing of the last job is left
 	CPU   time.Duration `json:",omitempty"` // of the sandbox so far, with Done and Clean

@@ -74,8 +74,8 @@ func (b *builder) warnOfPath(script, p string, isWhole bool, visible []string) {
 		b.warn("%s names %s, which is outside its folders; add --read FOLDER or --write FOLDER", script, p)
 	case isInMount || slices.Contains(b.record.Mounts, p) || isShown(p) || withinAny(p, visible) || b.o.sees(p):
 	case !strings.HasPrefix(p, "/tmp/") || isFolder(p):
-		b.warn("%s names %s, which it will not see. For a path of the machine, add --with PATH; "+
-			"for one in wakefs, --read FOLDER or --write FOLDER", script, p)
+		b.warn("%s names %s, which it will not see. To read a path of the machine, add --with PATH. "+
+			"It can write only in wakefs; for a folder there, add --read FOLDER or --write FOLDER", script, p)
 	case (isWhole || exists(p)) && !isScratch.MatchString(p):
 		b.warn("%s names %s, but each call begins with an empty /tmp. If that is to last, keep it beside the script; "+
 			"if it is only read, add --with PATH", script, p)
