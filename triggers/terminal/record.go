@@ -11,6 +11,7 @@
 //	keep "*.log"
 //	listed "may.csv"
 //	mount "/mnt/wakefs"
+//	machine "/srv/lab"
 //	stamp "./rates.csv" 1767225600000000000 9f86d081884c7d659a2feaa0
 //	above "etc"
 //	own "./cache"
@@ -57,7 +58,9 @@ type Record struct {
 	Keep   []string // globs for the files that later calls may read; see Kept
 	Listed []string // further such globs, which only its settings or data have
 	Mounts []string // where the terminal has the root of wakefs
-	Stamps []Stamp
+	// Machine has paths outside the two folders that the terminal has and the function has not.
+	Machine []string
+	Stamps  []Stamp
 
 	Own     []string // globs for paths that only the command itself writes; see Owns
 	Entries []Entry
@@ -142,6 +145,9 @@ func (r *Record) String() string {
 	for _, dir := range r.Mounts {
 		fmt.Fprintf(&text, "mount %q\n", dir)
 	}
+	for _, p := range r.Machine {
+		fmt.Fprintf(&text, "machine %q\n", p)
+	}
 	for _, s := range r.Stamps {
 		fmt.Fprintf(&text, "stamp %q %d %s\n", s.Path, s.ModTime, s.Digest)
 	}
@@ -201,6 +207,9 @@ func (r *Record) parseLine(line string) error {
 		return err
 	case verb == "mount":
 		r.Mounts = append(r.Mounts, p)
+		return err
+	case verb == "machine":
+		r.Machine = append(r.Machine, p)
 		return err
 	case err != nil || !isValid(p):
 		return errMalformed

@@ -2,6 +2,7 @@ package command
 
 import (
 	"io/fs"
+	"strings"
 	"testing"
 
 	"github.com/wakefs/wakefs/triggers/wake"
@@ -74,6 +75,29 @@ func TestLockedAppendTakesItsTurnAsOnAMachine(t *testing.T) {
 
 		if got := w.Files()["/out/all"]; got != "a\nb\n" || host.takesTurn != want {
 			t.Errorf("%s: the file has %q; takes its turn: %v", script, got, host.takesTurn)
+		}
+	}
+}
+
+func TestHiddenPathOfTheMachineFailsTheCall(t *testing.T) {
+	t.Parallel()
+	const record = `names "./names"` + "\n" + `machine "/srv/lab"` + "\n" + `machine "/opt/lab"` + "\n" + `machine "/var/tmp/x/lab"`
+	for _, tt := range []struct{ record, script, want string }{
+		{record, "cat /srv/other /opt/other /var/run/a /var/tmp/y /mnt/a; ls / /opt; rm /in/a", ""},
+		{record, "[ -f /srv/lab/site.conf ]", "--with /srv/lab,"},
+		{record, "cp /in/a /var/tmp/x/lab/", "--with /var/tmp/x/lab,"},
+		{record, "echo /srv/*", "--with /srv,"},
+		{"", "cat /srv/a", ""},
+		{"", "cat /opt/a /home/a; rm /in/a", ""},
+		{"", "cp /in/a /srv/backup/; rm /in/a", `it removes "/in/a"`},
+	} {
+		if tt.record == "" && !isMachineDir("/srv") {
+			continue
+		}
+		w := newWorld(t, map[string]string{"/in/a": "text"})
+		_, _, err := w.run(w.commandLine(tt.record, "set +e; "+tt.script+"; true", "/in"))
+		if (err == nil) != (tt.want == "") || (err != nil && !strings.Contains(err.Error(), tt.want)) {
+			t.Errorf("%s: %v", tt.script, err)
 		}
 	}
 }

@@ -238,7 +238,7 @@ func (p *Process) finishView() {
 	if len(p.result.Refused) > 0 {
 		_ = p.view.abort(errWritesMachine(string(p.result.Refused)))
 	}
-	_ = p.view.abort(p.view.checkWithheld(d))
+	_ = p.view.abort(cmp.Or(p.view.checkWithheld(d), p.view.checkMachine(d)))
 	p.notes = d.notes(p.view.typed != nil, p.result.Done && p.result.Status == 0 && !p.view.failed)
 	p.view.call.Lock.Unlock()
 

@@ -22,6 +22,8 @@ type removal struct {
 	path string
 	size int64
 	head string // see node.head; empty if the file has another name now
+
+	isLost bool // it has no other name
 }
 
 // noteRemoved records that a node has lost the name p.
@@ -29,8 +31,8 @@ func (v *view) noteRemoved(n *node, p string, isUnlinked bool) {
 	if n.created || v.layers.InState(p) || within(p, wake.WorkDir) {
 		return
 	}
-	r := removal{path: p, size: n.attr.Size}
-	if isUnlinked && n.attr.Nlink <= 1 {
+	r := removal{path: p, size: n.attr.Size, isLost: isUnlinked && n.attr.Nlink <= 1}
+	if r.isLost {
 		r.head = n.head
 	}
 	v.removed = append(v.removed, r)

@@ -112,6 +112,16 @@ func errWritesMachine(p string) error {
 	return permanentf("it writes %q, but the paths of the machine are read-only; %s", p, toWriteInWakefs)
 }
 
+func errLacksMachine(p string) error {
+	return permanentf("it uses %q, which the terminal's machine has and the function has not. If it only reads that, "+
+		"%s --with %s, or with --without %[3]s to do without it. If it writes there, %s", p, repeatNew, flagValue(p), toWriteInWakefs)
+}
+
+func errMayBeLost(removed, dir string) error {
+	return permanentf("it removes %q, and has looked in %q of the machine, where it can save nothing; "+
+		"repeat `wakefs function new`, which finds out what it needs there", removed, dir)
+}
+
 func noteUnwatched(why string) string {
 	return fmt.Sprintf("would not fail if a path of --with refused a write, because this node cannot notice that (%s); "+
 		"begin the script with `set -e`", why)

@@ -113,7 +113,13 @@ func (v *view) findAlias(dir *node, name string) (*node, error) {
 		}
 	}
 
-	if slices.ContainsFunc(folders, func(a alias) bool { return strings.HasPrefix(a.path, p+"/") }) {
+	leadsToAlias := slices.ContainsFunc(folders, func(a alias) bool { return strings.HasPrefix(a.path, p+"/") })
+	switch {
+	case leadsToAlias:
+		return v.addWay(dir, name), nil
+	case t.lacks(p):
+		return nil, v.abort(errLacksMachine(p))
+	case t.lacksBelow(p):
 		return v.addWay(dir, name), nil
 	}
 	return nil, nil

@@ -74,6 +74,7 @@ func (t *Terminal) read(c *wake.Context, name string) (err error) {
 		return err
 	}
 	t.Above = append(t.Above, names.Above...)
+	t.Machine = append(t.Machine, names.Machine...)
 	t.Entries = append(t.Entries, names.Entries...)
 	return nil
 }

@@ -112,8 +112,12 @@ func (b *builder) addWithout() error {
 		if filepath.IsLocal(word) && !strings.HasPrefix(word, terminal.Home) && path.Clean(word) != "." {
 			label = terminal.Current + path.Clean(word)
 		}
+		if label == "" && path.IsAbs(word) && !withinAny(b.roots[0], []string{local}) && local != b.home {
+			b.forgone = append(b.forgone, local)
+			continue
+		}
 		if label == "" {
-			return usagef("--without %s: name a path below this folder or your home folder", ShellWord(word))
+			return usagef("--without %s: name a path below this folder or your home folder, or another by its whole path", ShellWord(word))
 		}
 
 		b.record.Own = append(b.record.Own, label)

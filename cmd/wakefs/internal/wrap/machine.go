@@ -23,7 +23,7 @@ var (
 
 // warnOfMachine names what the scripts use of this machine, and would not find in the sandbox.
 func (b *builder) warnOfMachine() {
-	visible := append([]string{"/dev", "/proc", "/var/lock", "/run/lock"}, b.NodePaths...)
+	visible := slices.Concat([]string{"/dev", "/proc", "/var/lock", "/run/lock"}, b.NodePaths, b.forgone)
 	for _, dir := range []string{b.roots[0], b.home} {
 		if dir != "" && !isCovered(dir) && dir != "/" {
 			visible = append(visible, dir)
@@ -57,6 +57,16 @@ func (b *builder) warnOfMachine() {
 		}
 		if network.MatchString(text) && len(b.o.Servers) == 0 {
 			b.warn("%s seems to use the network; name each server with --server HOST:PORT", name)
+		}
+	}
+
+	// Settings often have paths that are none of this machine's, such as those of a server.
+	settings := b.settingsTexts()
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		for _, match := range absolutePath.FindAllStringSubmatch(settings[name], -1) {
+			if exists(match[1]) {
+				b.warnOfPath(name, match[1], match[2] == "", visible)
+			}
 		}
 	}
 }

@@ -270,7 +270,7 @@ func (b *builder) writeRecord() error {
 	for label := range b.entries {
 		needed[label] = true
 	}
-	private := terminal.Record{Home: b.record.Home, Above: b.surveyAbove()}
+	private := terminal.Record{Home: b.record.Home, Above: b.surveyAbove(), Machine: b.surveyMachine()}
 
 	for _, root := range b.roots {
 		if err := b.survey(terminal.Current, root); err != nil {

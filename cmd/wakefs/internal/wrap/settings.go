@@ -29,6 +29,8 @@ var implicitFiles = []struct{ words, paths string }{
 var (
 	keyPath = regexp.MustCompile(`/(?:\.gnupg|\.ssh|\.aws|\.config/rclone)(?:/|$)|\.(?:key|p12|pfx|jks|kdbx)$`)
 	keyText = regexp.MustCompile(`-----BEGIN [A-Z ]*PRIVATE KEY|AGE-SECRET-KEY-`)
+	// settingsName matches the names of settings that have none of settingsExtensions.
+	settingsName = regexp.MustCompile(`^\.?(?:\w*rc|config|settings|env)$|\.(?:rc|config|properties)$`)
 	// dataAtHome captures a path below the folders in which programs keep their data.
 	dataAtHome = regexp.MustCompile(`(?:~|HOME\}?"?)(/\.local/(?:share|state)/.*)`)
 )
@@ -42,6 +44,24 @@ func (b *builder) allCode() string {
 		}
 	}
 	return commentLine.ReplaceAllString(strings.Join(texts, "\n"), "")
+}
+
+// settingsTexts returns the copies that are named like settings, without comment lines.
+func (b *builder) settingsTexts() map[string]string {
+	texts := maps.Clone(b.Files)
+	for label, e := range b.entries {
+		if e.Kind == terminal.Copy {
+			texts[strings.TrimPrefix(label, terminal.Current)] = e.Data
+		}
+	}
+
+	settings := map[string]string{}
+	for name, text := range texts {
+		if slices.Contains(settingsExtensions, filepath.Ext(name)) || settingsName.MatchString(filepath.Base(name)) {
+			settings[name] = commentLine.ReplaceAllString(text, "")
+		}
+	}
+	return settings
 }
 
 // addSettings adds the implicit files of the command, and the data to which its settings lead.

@@ -5,8 +5,9 @@
 // suggests these: the names of all others are recorded (record.go), and the sandbox fails a command
 // that reads one. Installed programs and libraries stay where they are, and the function declares
 // them (environment.go). A line that cannot mean what it does in a terminal is refused (line.go),
-// and what a script would miss of the machine becomes a warning (machine.go). The folder remembers
-// what it was written from (origin.go), and keeps the recorded names out of git (private.go).
+// and what a script would miss of the machine becomes a warning (machine.go), and fails the call
+// that looks for it (hidden.go). The folder remembers what it was written from (origin.go), and
+// keeps the recorded names out of git (private.go).
 package wrap
 
 import (
@@ -102,6 +103,7 @@ type builder struct {
 	roots    []string // the local directories whose layout Files have
 	linked   []string // local paths that the script finds beside itself
 	keys     []string // local paths that are left out because they have private keys
+	forgone  []string // the paths of the machine that --without names
 	home     string   // the user's home folder, or ""
 
 	record  terminal.Record
