@@ -42,6 +42,7 @@ func refreshWrapped(log io.Writer, function string) error {
 		}
 	}
 	if len(changed) == 0 {
+		refreshNames(log, origin)
 		return nil
 	}
 
@@ -66,4 +67,21 @@ func refreshWrapped(log io.Writer, function string) error {
 	}
 	printWarnings(log, []string{err.Error()})
 	return nil
+}
+
+// refreshNames writes the folder again if only the names of the files that stay behind have
+// changed. Most are of no concern to the command, so that is not worth a message.
+func refreshNames(log io.Writer, origin *wrap.Origin) {
+	if !origin.HasOtherNames() {
+		return
+	}
+
+	err := origin.Repeat(func(o wrap.Options) error {
+		_, _, err := writeWrapped(o)
+		return err
+	})
+	if err != nil {
+		printWarnings(log, []string{fmt.Sprintf("files were added to or removed from your folders, and the function "+
+			"cannot be written again: %v\nIf the command uses them, run where it works:\n  %s", err, readable(origin.Line()))})
+	}
 }

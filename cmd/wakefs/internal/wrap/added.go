@@ -14,17 +14,12 @@ import (
 // AddedOrRemoved returns the local files that would come along now and did not at first, and the
 // reverse. If it cannot find out, it fails only if the names beside the copied files have changed.
 func (o *Origin) AddedOrRemoved() (names []string, err error) {
-	if slices.ContainsFunc(o.Named, func(local string) bool { return !exists(local) }) {
-		return nil, nil // the user has kept only the function's folder
-	}
-
-	var now *Function
-	err = o.Repeat(func(options Options) (err error) {
-		now, err = New(options)
-		return err
-	})
+	now, err := o.present()
 	if err != nil {
 		return nil, o.checkListings(err)
+	}
+	if now == nil {
+		return nil, nil
 	}
 
 	all := maps.Clone(now.sources)
@@ -35,6 +30,57 @@ func (o *Origin) AddedOrRemoved() (names []string, err error) {
 		}
 	}
 	return names, nil
+}
+
+// present returns the function as it would be written now. It returns nil if the user has kept
+// only the function's folder.
+func (o *Origin) present() (*Function, error) {
+	if o.now != nil || slices.ContainsFunc(o.Named, func(local string) bool { return !exists(local) }) {
+		return o.now, nil
+	}
+
+	err := o.Repeat(func(options Options) (err error) {
+		o.now, err = New(options)
+		return err
+	})
+	return o.now, err
+}
+
+// HasOtherNames reports whether the names that the function only knows of have changed. A call
+// fails for a file that was left out only if the record has its name.
+func (o *Origin) HasOtherNames() bool {
+	now, _ := o.present() // AddedOrRemoved reports the error
+	if now == nil {
+		return false
+	}
+
+	var before, after string
+	for _, name := range []string{now.Record, namesFile(o.Options.Name)} {
+		text, ok := readSmall(filepath.Join(o.Dir, o.Options.Name, name))
+		if !ok { // the user has removed the private part
+			return false
+		}
+		before, after = before+text, after+now.Files[name]
+	}
+	return !maps.Equal(namesIn(before), namesIn(after))
+}
+
+// namesIn returns the paths of a record, and whether a call fails that reads each.
+func namesIn(record string) map[string]bool {
+	r, err := terminal.Parse(record)
+	if err != nil {
+		return nil
+	}
+
+	names := map[string]bool{}
+	for _, e := range r.Entries {
+		isEmpty := e.Kind == terminal.LeftOut && e.Size == 0
+		names[e.Path] = e.IsMissing() && !isEmpty
+	}
+	for _, p := range r.Machine {
+		names[p] = true
+	}
+	return names
 }
 
 func (o *Origin) checkListings(cause error) error {

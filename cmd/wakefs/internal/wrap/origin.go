@@ -33,7 +33,8 @@ type Origin struct {
 	Variables string // a checksum of those that decide what the function gets
 	Folder    uint64 // its inode number, which a copy from elsewhere does not have
 
-	isOwn bool // only this user can have written it
+	isOwn bool      // only this user can have written it
+	now   *Function // see present
 }
 
 // decisive are the variables that New goes by, apart from the language and the user's name.

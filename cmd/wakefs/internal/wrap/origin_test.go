@@ -62,3 +62,25 @@ func TestOriginNoticesAddedFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestOriginNoticesOtherNames(t *testing.T) {
+	for edit, want := range map[string]bool{
+		"echo 2 >>globex.conf; touch .bash_history":    false,
+		"echo 1 >acme.conf":                            true,
+		"echo 1 >empty.conf":                           true,
+		"rm globex.conf":                               true,
+		"mkdir -p .config/tool; touch .config/tool/rc": true,
+	} {
+		project(t, map[string]string{"a.sh": `cat "$k.conf"`, "globex.conf": "1", "empty.conf": ""})
+		if _, err := compiled(t, options("sh", "a.sh", "{file}")).Write(); err != nil {
+			t.Fatal(err)
+		}
+		if out, err := exec.Command("sh", "-ec", edit).CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+
+		if got := ReadOrigin("f").HasOtherNames(); got != want {
+			t.Errorf("after %s: %v", edit, got)
+		}
+	}
+}
