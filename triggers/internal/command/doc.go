@@ -19,7 +19,7 @@
 //   - readonly.go: the paths of the machine that a command line must not try to write
 //   - hanging.go: paths of the machine that do not answer
 //   - warmadvice.go: when a trial suggests a warm start
-//   - warmturns.go: how many sandboxes a warm script gets
+//   - warmturns.go: how many sandboxes a warm script gets; warmsettings.go: when it imports again
 //   - usage.go, cgroup.go: CPU time and memory; scratch.go: a /tmp on a disk
 //   - network.go, relay.go: the loopback interface, and connections to the outside
 //

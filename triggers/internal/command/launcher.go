@@ -223,6 +223,7 @@ func (p *Process) begin(l *Launcher, spec *Spec, call Call, t *typed) error {
 
 	if p.init != nil {
 		p.conn.attach(p.view)
+		p.job.Reimport = p.warm && p.job.Script > 0 && p.view.differsFrom(p.sighted)
 	} else if err := p.spawn(l, spec); err != nil {
 		return &SandboxError{err}
 	}

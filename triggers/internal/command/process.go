@@ -158,6 +158,9 @@ func (p *Process) supervise() {
 		if p.conn.forget(p.view) && p.leave() {
 			p.relay.finish()
 			p.warm = p.job.Script > 0 && p.result.Cold == ""
+			if p.result.NewParent != 0 {
+				p.sighted = p.view.sightingsOf(p.result.NewParent)
+			}
 			p.kept.put(p.sandbox)
 			return
 		}

@@ -31,6 +31,7 @@ type sandbox struct {
 	policy  uint32        // of the scheduler, at its start
 	cpu     time.Duration // what its earlier programs have used
 	warm    bool          // it has a parent that has made a script's imports
+	sighted []sighting    // by that parent
 	idle    *time.Timer
 	waited  time.Duration // for a program, in whole maxIdle
 

@@ -48,6 +48,7 @@ type view struct {
 	nodePaths []string        // see linkNodePath
 	held      map[string]bool // the sources that the Host remembers; see holdSources
 	concealed map[string]bool // implied paths that it must not see; true if it may replace one
+	sightings []sighting      // see warmsettings.go
 	usedMount bool            // it has followed the terminal's mount point
 	failed    bool            // every further change is refused
 }
@@ -401,6 +402,7 @@ func (v *view) fillEntry(n *node, out *fuse.EntryOut) {
 func (v *view) Lookup(_ <-chan struct{}, h *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
 	n, err := v.find(v.node(h.NodeId), name)
 	v.noteAsked(h.NodeId, name, n)
+	v.noteSighted(h.Pid, v.node(h.NodeId), name, n)
 	v.fillEntry(n, out)
 	return v.status(err)
 }

@@ -314,6 +314,7 @@ func (v *view) OpenDir(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fu
 	if n := v.node(in.NodeId); v.guards.Of(n.fileID()).IsMissing() {
 		return v.status(v.checkRead(n))
 	}
+	v.noteSightedList(in.Pid, v.node(in.NodeId))
 	v.handles++
 	v.listings[v.handles], out.Fh = &listing{dir: v.node(in.NodeId)}, v.handles
 	return fuse.OK

@@ -239,3 +239,33 @@ func TestWarmStartGivesWay(t *testing.T) {
 		}
 	}
 }
+
+func TestWarmStartSeesChangedSettings(t *testing.T) {
+	t.Parallel()
+	const library = "import glob, os\nPID = os.getpid()\n" +
+		"SETTINGS = [open(f).read() for f in ['rc'] + sorted(glob.glob(os.path.expanduser('~/.config/styles/*'))) if os.path.exists(f)]\n"
+	const script = "import numpy, os\nopen('%d.log' % os.getpid(), 'w')\nprint(numpy.PID, *numpy.SETTINGS)\n"
+	files := map[string]string{"/.function/a.py": script, "/.function/rc": "own", "/.function/record": `at "./" "/home/ada/job"`}
+	w, _, spec := installedWorld(t, files, map[string]string{"numpy.py": library})
+	spec.Terminal.Record = "record"
+
+	var parent string
+	for _, step := range []struct{ file, text, want string }{
+		{want: "own"},
+		{"/state/rc", "copied", "copied"},
+		{"/state/rc", "changed", "changed"},
+		{"/state/.home/.config/styles/a", "a", "changed a"},
+		{"/state/.home/.config/styles/b", "b", "changed a b"},
+	} {
+		if step.file != "" {
+			w.Write(step.file, step.text)
+		}
+		for _, isRepeated := range []bool{false, true} {
+			pid, got, _ := strings.Cut(strings.TrimSpace(w.ok(spec)), " ")
+			if got != step.want || (isRepeated && pid != parent) {
+				t.Errorf("%+v: got %q from the parent %s, after %s", step, got, pid, parent)
+			}
+			parent = pid
+		}
+	}
+}

@@ -136,10 +136,14 @@ func (r *runner) start(file int, j *Job, streams []int, result *Message) (child,
 		return nil, fmt.Errorf("fill the home folder: %w", err)
 	}
 
+	earlier := r.warm.parent
 	if err := r.warm.prepare(j, r.plan.Binds); err != nil {
 		return nil, err
 	}
 	result.Cold = r.warm.cold
+	if r.warm.parent != nil && r.warm.parent != earlier {
+		result.NewParent = r.warm.parent.pid
+	}
 	if r.warm.parent != nil {
 		return r.warm.parent, r.warm.parent.fork(j, streams)
 	}

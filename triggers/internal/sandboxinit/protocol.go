@@ -44,6 +44,7 @@ type Job struct {
 	HomeFiles []terminal.Entry // see furnish
 	AwaitJobs bool             // see leftovers.go
 	Script    int              // the index in Args of a script that starts warm, or 0; see warm.go
+	Reimport  bool             // the files that the warm parent has looked for have changed
 }
 
 // Message is what an init process tells the node. The first carries the descriptor of the FUSE
@@ -65,6 +66,7 @@ type Message struct {
 	Discarded Discarded `json:",omitzero"`
 	Killed    Leftovers `json:",omitzero"`
 	Cold      string    `json:",omitempty"` // why a script did not start warm
+	NewParent int       `json:",omitempty"` // the ID of the warm parent, if this job has started it
 	Refused   []byte    `json:",omitempty"` // the first path in Plan.Watched that the job tried to change
 	Unwatched string    `json:",omitempty"` // why Plan.Watched is not in force
 

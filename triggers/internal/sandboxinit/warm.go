@@ -62,7 +62,7 @@ func (w *warmStart) prepare(j *Job, binds []Bind) error {
 		env := slices.DeleteFunc(slices.Clone(j.Env), func(v string) bool { return strings.HasPrefix(v, JavaOptions) })
 		key = slices.Concat([]string{j.Dir}, j.Args[:j.Script+1], env)
 	}
-	if slices.Equal(key, w.key) {
+	if slices.Equal(key, w.key) && !j.Reimport {
 		return nil
 	}
 
