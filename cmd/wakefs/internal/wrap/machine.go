@@ -15,7 +15,7 @@ import (
 var sandboxVariables = []string{"PATH", "HOME", "TMPDIR", "LANG", "TZ", "PWD", "OLDPWD", "SHLVL", "SHELL", "_"}
 
 var (
-	absolutePath = regexp.MustCompile(`(?:^|[\s"'=(<>-])(/[\w.-]+(?:/[\w.-]+)+)(/?[$%{*]|)`)
+	absolutePath = regexp.MustCompile(`(?:^|[\s"'=(<>-])(/[\w.-]+(?:/[\w.-]+)+)`)
 	variable     = regexp.MustCompile(`(?:\$\{?|(?:environ|ENV|env)(?:\.get\(|\[|\{|\.)["']?|getenv\(["'])([A-Z][A-Z0-9_]*)`)
 	network      = regexp.MustCompile(
 		`\b(?:curl|wget|psql|urlopen|(?:import|from) (?:[\w.]+, *)*(?:requests|httpx|smtplib|http\.client))\b`)
@@ -23,7 +23,7 @@ var (
 
 // warnOfMachine names what the scripts use of this machine, and would not find in the sandbox.
 func (b *builder) warnOfMachine() {
-	visible := slices.Concat([]string{"/dev", "/proc", "/var/lock", "/run/lock"}, b.NodePaths, b.forgone)
+	visible := slices.Concat([]string{"/proc", "/var/lock", "/run/lock"}, b.NodePaths, b.forgone)
 	for _, dir := range []string{b.roots[0], b.home} {
 		if dir != "" && !isCovered(dir) && dir != "/" {
 			visible = append(visible, dir)
@@ -45,7 +45,7 @@ func (b *builder) warnOfMachine() {
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
 		text := commentLine.ReplaceAllString(texts[name], "")
 		for _, match := range absolutePath.FindAllStringSubmatch(text, -1) {
-			b.warnOfPath(name, match[1], match[2] == "", visible)
+			b.warnOfPath(name, match[1], visible)
 		}
 		for _, match := range variable.FindAllStringSubmatch(text, -1) {
 			if v := match[1]; os.Getenv(v) != "" && !slices.Contains(given, v) {
@@ -65,17 +65,15 @@ func (b *builder) warnOfMachine() {
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		for _, match := range absolutePath.FindAllStringSubmatch(settings[name], -1) {
 			if exists(match[1]) {
-				b.warnOfPath(name, match[1], match[2] == "", visible)
+				b.warnOfPath(name, match[1], visible)
 			}
 		}
 	}
+	b.warnOfTemporary(texts, visible)
 }
 
-// isScratch matches the paths in /tmp that no later call needs.
-var isScratch = regexp.MustCompile(`XXX|[._-]$|\.(?:lock|lck|pid|tmp)$`)
-
-// warnOfPath checks a path that a script names. isWhole is false if a computed part follows it.
-func (b *builder) warnOfPath(script, p string, isWhole bool, visible []string) {
+// warnOfPath checks a path that a script names.
+func (b *builder) warnOfPath(script, p string, visible []string) {
 	inside, isInMount := mountpoint.Inside(p)
 	switch {
 	case isInMount && isCovered(p):
@@ -83,12 +81,10 @@ func (b *builder) warnOfPath(script, p string, isWhole bool, visible []string) {
 	case isInMount && !b.o.sees(inside) && !withinAny(b.o.In, []string{inside}) && !withinAny(b.o.Out, []string{inside}):
 		b.warn("%s names %s, which is outside its folders; add --read FOLDER or --write FOLDER", script, p)
 	case isInMount || slices.Contains(b.record.Mounts, p) || isShown(p) || withinAny(p, visible) || b.o.sees(p):
-	case !strings.HasPrefix(p, "/tmp/") || isFolder(p):
+	case withinAny(p, []string{"/dev"}):
+	case temporaryDirOf(p) == "" || isFolder(p):
 		b.warn("%s names %s, which it will not see. To read a path of the machine, add --with PATH. "+
 			"It can write only in wakefs; for a folder there, add --read FOLDER or --write FOLDER", script, p)
-	case (isWhole || exists(p)) && !isScratch.MatchString(p):
-		b.warn("%s names %s, but each call begins with an empty /tmp. If that is to last, keep it beside the script; "+
-			"if it is only read, add --with PATH", script, p)
 	}
 }
 
