@@ -21,12 +21,14 @@ const (
 var (
 	shellScript  = regexp.MustCompile(`^#!.*\b` + shells + `\b`)
 	shellCommand = regexp.MustCompile("(?m)(?:^|[|;&(`{!=]|:-|\\b(?:if|then|else|do|while|exec|source)\\s|(?:^|\\s)\\.\\s)" +
-		`\s*(?:\w+=[^\s(\x60]*[ \t]+)*["']?([\w/][\w./+-]*)`)
+		`\s*(?:\w+=[^\s(\x60;&|]*[ \t]+)*["']?([\w/][\w./+-]*)`)
 	// shellVariable matches the places where a variable stands as a program could.
 	shellVariable = regexp.MustCompile(`\$\{[#!]?\w+|\(\([^()]*\)\)|\b\w+\+?(=)`)
-	launched      = regexp.MustCompile(`\b(?:` + launchers + `|parallel) .*`)
-	startsOthers  = regexp.MustCompile(`\b(?:subprocess|child_process|Open3|getline|` + starters + `)\b`)
-	quotedWord    = regexp.MustCompile("[(\\[=]\\s*f?[\"'`]([\\w/][\\w./+-]*)[\"'` ]")
+	// defaultValue captures the word in ${JQ:-jq}.
+	defaultValue = regexp.MustCompile(`\$\{\w+:?[-=]["']?([\w/][\w./+-]*)`)
+	launched     = regexp.MustCompile(`\b(?:` + launchers + `|parallel) .*`)
+	startsOthers = regexp.MustCompile(`\b(?:subprocess|child_process|Open3|getline|` + starters + `)\b`)
+	quotedWord   = regexp.MustCompile("[(\\[=]\\s*f?[\"'`]([\\w/][\\w./+-]*)[\"'` ]")
 
 	// shellLines capture the strings that other languages give to a shell.
 	shellLines = []*regexp.Regexp{
@@ -72,9 +74,10 @@ func calledBy(text string, inShell, hasBackticks bool) (words []string) {
 }
 
 func calledByShell(text string) []string {
+	defaults := captured(defaultValue, text)
 	text = shellVariable.ReplaceAllString(text, "_$1")
 	words := strings.Fields(strings.Join(launched.FindAllString(text, -1), " "))
-	return append(words, captured(shellCommand, text)...)
+	return slices.Concat(words, captured(shellCommand, text), defaults, compressorsOf(text))
 }
 
 // captured returns what each match has captured. The pattern's groups must be alternatives.
@@ -92,6 +95,7 @@ func (b *builder) addCalled() error {
 	if is(launchers, b.Command[0]) {
 		words = slices.Clone(b.Command[1:])
 	}
+	words = append(words, compressorsOf(ShellLine(b.Command))...)
 	code := inlineCode(b.Command)
 	for _, i := range slices.Sorted(maps.Keys(code)) {
 		words = append(words, calledBy(b.Command[i], code[i].programs == shells, runsBackticks.MatchString(code[i].programs))...)

@@ -51,3 +51,25 @@ func TestProgramsThatOtherLanguagesStart(t *testing.T) {
 		}
 	}
 }
+
+func TestProgramsBehindOptionsAndVariables(t *testing.T) {
+	for text, starts := range map[string]bool{
+		`tar -cJf "$2/a" "$1"`:           true,
+		`tar cJf a b`:                    true,
+		`tar -caf "$2/a.tar.xz" b`:       true,
+		`tar --xz -cf a b`:               true,
+		`tar -I 'xz -9' -cf a b`:         true,
+		`Z=${Z:-xz}; echo a | $Z`:        true,
+		`Z=${Z:-xz} N=1; echo a | $Z`:    true,
+		`Z=xz; echo a | $Z`:              true,
+		`tar -czf a.tgz June; echo a.xz`: false,
+	} {
+		dir := project(t, map[string]string{"a.sh": text, "bin/xz": "#!/bin/sh\n"})
+		t.Setenv("PATH", dir+"/bin:/usr/bin:/bin")
+
+		source := compiled(t, options("sh", "a.sh", "{file}")).Files["f.go"]
+		if slices.Contains(strings.Fields(source), "xz="+dir+"/bin/xz") != starts {
+			t.Errorf("%s gives\n%s", text, source)
+		}
+	}
+}
