@@ -16,6 +16,11 @@ func (r *Record) Owns(p string) bool {
 	return false
 }
 
+// HasProgram reports whether the terminal is known to have a program in its PATH.
+func (r *Record) HasProgram(name string) bool {
+	return strings.Contains(" "+r.Programs+" ", " "+name+" ")
+}
+
 func matches(glob, name string) bool {
 	matched, _ := path.Match(glob, name) // a malformed glob matches nothing
 	return matched

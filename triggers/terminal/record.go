@@ -12,6 +12,7 @@
 //	listed "may.csv"
 //	mount "/mnt/wakefs"
 //	machine "/srv/lab"
+//	programs "awk jq xz"
 //	stamp "./rates.csv" 1767225600000000000 9f86d081884c7d659a2feaa0
 //	above "etc"
 //	own "./cache"
@@ -60,7 +61,9 @@ type Record struct {
 	Mounts []string // where the terminal has the root of wakefs
 	// Machine has paths outside the two folders that the terminal has and the function has not.
 	Machine []string
-	Stamps  []Stamp
+	// Programs has the names of those in the terminal's PATH, separated by spaces; see HasProgram.
+	Programs string
+	Stamps   []Stamp
 
 	Own     []string // globs for paths that only the command itself writes; see Owns
 	Entries []Entry
@@ -148,6 +151,9 @@ func (r *Record) String() string {
 	for _, p := range r.Machine {
 		fmt.Fprintf(&text, "machine %q\n", p)
 	}
+	if r.Programs != "" {
+		fmt.Fprintf(&text, "programs %q\n", r.Programs)
+	}
 	for _, s := range r.Stamps {
 		fmt.Fprintf(&text, "stamp %q %d %s\n", s.Path, s.ModTime, s.Digest)
 	}
@@ -210,6 +216,9 @@ func (r *Record) parseLine(line string) error {
 		return err
 	case verb == "machine":
 		r.Machine = append(r.Machine, p)
+		return err
+	case verb == "programs":
+		r.Programs = p
 		return err
 	case err != nil || !isValid(p):
 		return errMalformed

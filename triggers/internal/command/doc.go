@@ -17,6 +17,7 @@
 //   - terminal.go: the terminal of a command line, whose folders package overlay has
 //   - notes.go, discarded.go, removed.go: hidden and lost files; text.go: the words for them
 //   - readonly.go: the paths of the machine that a command line must not try to write
+//   - uninstalled.go: the programs that it has tried to start in vain
 //   - hanging.go: paths of the machine that do not answer
 //   - warmadvice.go: when a trial suggests a warm start
 //   - warmturns.go: how many sandboxes a warm script gets; warmsettings.go: when it imports again

@@ -101,3 +101,21 @@ func TestHiddenPathOfTheMachineFailsTheCall(t *testing.T) {
 		}
 	}
 }
+
+func TestUninstalledProgramFailsTheCall(t *testing.T) {
+	t.Parallel()
+	for script, fails := range map[string]bool{
+		"cat /in/a | only-there":                    true,
+		"tar -I only-there -cf /tmp/a /in/a":        true,
+		"echo a | xargs only-there":                 true,
+		"command -v only-there || echo without":     false,
+		"nowhere; cat only-there":                   false,
+		"echo 'error: cat: not found in table' >&2": false,
+	} {
+		w := newWorld(t, map[string]string{"/in/a": "text", wake.FilesDir + "/names": `programs "cat only-there"`})
+		_, _, err := w.run(w.commandLine(`names "./names"`, "set +e; "+script+"; true", "/in"))
+		if (err != nil) != fails || (fails && !strings.Contains(err.Error(), "could not start only-there")) {
+			t.Errorf("%s: %v", script, err)
+		}
+	}
+}

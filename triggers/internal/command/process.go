@@ -29,6 +29,7 @@ type Process struct {
 
 	cold         string // why a script cannot start warm in this sandbox
 	scratchLimit int64  // bytes
+	complaints   complaints
 
 	hasDirs chan struct{}       // closed when sandbox.dirs no longer changes
 	done    chan struct{}       // closed when no process or open file of the program is left
@@ -101,6 +102,8 @@ func (p *Process) Wait() (wake.Exit, error) {
 		return exit, errors.New("the sandbox was killed, perhaps because the machine ran out of memory")
 	case p.job.AwaitJobs && exit.Code == 0 && p.result.Killed.Jobs != nil:
 		return exit, errKilled(p.result.Killed)
+	case exit.Code == 0 && p.complaints.program != "":
+		return exit, errUninstalled(p.complaints.program)
 	case p.result.Error == "":
 		return exit, nil
 	case p.result.Sandbox:

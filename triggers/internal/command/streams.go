@@ -166,6 +166,9 @@ func (p *Process) Next(timeout time.Duration) Event {
 		if !ok {
 			return Event{Kind: Ended}
 		}
+		if e.Kind == Stderr || (e.Kind == Stdout && p.streams.stderr == nil) {
+			p.complaints.scan(p.view.typed, e.Data)
+		}
 		return e
 	case <-timer.C:
 		return Event{Kind: Idle}

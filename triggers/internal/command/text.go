@@ -122,6 +122,12 @@ func errMayBeLost(removed, dir string) error {
 		"repeat `wakefs function new`, which finds out what it needs there", removed, dir)
 }
 
+// errUninstalled is not permanent, since another node may have the program.
+func errUninstalled(name string) error {
+	return fmt.Errorf("it could not start %s, which the terminal has, and went on without it; install that on this node, "+
+		"or add the line `if false; then %[1]s; fi` to the script, so that the function declares it", name)
+}
+
 func noteUnwatched(why string) string {
 	return fmt.Sprintf("would not fail if a path of --with refused a write, because this node cannot notice that (%s); "+
 		"begin the script with `set -e`", why)

@@ -75,6 +75,7 @@ func (t *Terminal) read(c *wake.Context, name string) (err error) {
 	}
 	t.Above = append(t.Above, names.Above...)
 	t.Machine = append(t.Machine, names.Machine...)
+	t.Programs = names.Programs
 	t.Entries = append(t.Entries, names.Entries...)
 	return nil
 }

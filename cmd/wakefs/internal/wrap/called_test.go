@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/wakefs/wakefs/triggers/terminal"
 )
 
 func TestCalledProgramsAreDeclared(t *testing.T) {
@@ -14,6 +16,16 @@ func TestCalledProgramsAreDeclared(t *testing.T) {
 	source := compiled(t, options("bash", "a.sh", "{file}")).Files["f.go"]
 	if !strings.Contains(source, "//wake:allow run bash extract="+dir+"/bin/extract perl\n") {
 		t.Error(source)
+	}
+}
+
+func TestProgramsOfTheTerminalAreRecorded(t *testing.T) {
+	dir := project(t, map[string]string{"a.sh": "true", "bin/extract": "#!/bin/sh\n"})
+	t.Setenv("PATH", dir+"/bin:/usr/bin:/bin")
+
+	r, err := terminal.Parse(compiled(t, options("sh", "a.sh", "{file}")).Files[namesFile("f")])
+	if err != nil || !r.HasProgram("extract") || r.HasProgram("extr") {
+		t.Errorf("%+v, %v", r, err)
 	}
 }
 

@@ -270,7 +270,7 @@ func (b *builder) writeRecord() error {
 	for label := range b.entries {
 		needed[label] = true
 	}
-	private := terminal.Record{Home: b.record.Home, Above: b.surveyAbove(), Machine: b.surveyMachine()}
+	private := terminal.Record{Home: b.record.Home, Above: b.surveyAbove(), Machine: b.surveyMachine(), Programs: b.surveyPrograms()}
 
 	for _, root := range b.roots {
 		if err := b.survey(terminal.Current, root); err != nil {
@@ -319,6 +319,26 @@ func (b *builder) surveyAbove() (names []string) {
 		}
 	}
 	return names
+}
+
+// surveyPrograms returns the first names in the directories of PATH.
+func (b *builder) surveyPrograms() string {
+	const most = 48 << 10 // bytes
+
+	var names strings.Builder
+	seen := map[string]bool{}
+	for _, dir := range terminalPath() {
+		entries, _ := os.ReadDir(dir) // PATH may have one that does not exist
+		for _, e := range entries {
+			if name := e.Name(); !seen[name] && names.Len() < most && script.CheckProgramName(name) == nil {
+				seen[name] = true
+				names.WriteString(name + " ")
+			}
+		}
+	}
+
+	b.size += names.Len()
+	return strings.TrimSpace(names.String())
 }
 
 // prepareHome settles the kind of the home folder, and what it has besides the terminal's names.
