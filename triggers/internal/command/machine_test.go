@@ -35,6 +35,7 @@ func TestHabitsWorkAsOnAMachine(t *testing.T) {
 	for _, script := range []string{
 		"exec 9>/var/lock/a; flock -n 9; flock -n /run/lock/a true || cat /in/a",
 		"ionice -c3 cat /in/a",
+		"d=$(mktemp -d /var/tmp/x.XXXX); cp /in/a $d; cat $d/a",
 		"cat /mnt/files/in/a",
 		"cat /home/ada/mnt/in/a",
 		"mkfifo -m 600 ~/p; cat /in/a >~/p & cat ~/p; wait; rm ~/p; ls ~/p 2>&- || true",
@@ -86,6 +87,7 @@ func TestHiddenPathOfTheMachineFailsTheCall(t *testing.T) {
 		{record, "cat /srv/other /opt/other /var/run/a /var/tmp/y /mnt/a; ls / /opt; rm /in/a", ""},
 		{record, "[ -f /srv/lab/site.conf ]", "--with /srv/lab,"},
 		{record, "cp /in/a /var/tmp/x/lab/", "--with /var/tmp/x/lab,"},
+		{record, "mktemp -d /var/tmp/x.XXXX", "let it use /tmp"},
 		{record, "echo /srv/*", "--with /srv,"},
 		{"", "cat /srv/a", ""},
 		{"", "cat /opt/a /home/a; rm /in/a", ""},

@@ -112,6 +112,11 @@ func errWritesMachine(p string) error {
 	return permanentf("it writes %q, but the paths of the machine are read-only; %s", p, toWriteInWakefs)
 }
 
+func errWritesVarTmp(p string) error {
+	return permanentf("it writes %q, but cannot write in a folder that leads to other files of the terminal; "+
+		"let it use /tmp, or for what is to last, the folder of its script", p)
+}
+
 func errLacksMachine(p string) error {
 	return permanentf("it uses %q, which the terminal's machine has and the function has not. If it only reads that, "+
 		"%s --with %s, or with --without %[3]s to do without it. If it writes there, %s", p, repeatNew, flagValue(p), toWriteInWakefs)

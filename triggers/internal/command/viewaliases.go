@@ -68,6 +68,9 @@ func (v *view) addWay(dir *node, name string) *node {
 // lockDirs lead to /tmp. The transaction does the work of a lock between calls.
 var lockDirs = []string{"/var/lock", "/run/lock"}
 
+// varTmp leads to /tmp too, unless the terminal had something there that concerns the command.
+const varTmp = "/var/tmp"
+
 // An alias is a path of the terminal, and where the program has that directory.
 type alias struct{ path, target string }
 
@@ -78,7 +81,13 @@ func (t *typed) aliases() (list []alias) {
 	for _, dir := range lockDirs {
 		list = append(list, alias{dir, "/tmp"})
 	}
-	return append(list, alias{t.CurrentPath, t.CurrentDir}, alias{t.HomePath, t.HomeDir})
+	list = append(list, alias{t.CurrentPath, t.CurrentDir}, alias{t.HomePath, t.HomeDir})
+
+	leadsOn := slices.ContainsFunc(list, func(a alias) bool { return within(a.path, varTmp) })
+	if t.IsRecorded() && !leadsOn && !t.lacksBelow(varTmp) {
+		list = append(list, alias{varTmp, "/tmp"})
+	}
+	return list
 }
 
 // findAlias returns a node for a name outside the scope that is, or leads to, such a link, or nil.

@@ -51,6 +51,10 @@ func (v *view) refuse(p string) error {
 		return v.abort(errAbove(path.Base(p), v.typed.CurrentPath))
 	}
 
+	if v.isStrict() && path.Dir(p) == varTmp && !isCache(p) {
+		return v.abort(errWritesVarTmp(p))
+	}
+
 	v.noteHidden(p)
 	if withinAny(p, systemDirs) {
 		return fs.ErrPermission
