@@ -42,6 +42,8 @@ func TestStateInTmpIsFollowed(t *testing.T) {
 		{"a.py", "d = os.environ.get('TMPDIR', '/tmp')\nopen(f'{d}/job.count')", "/tmp/job.count"},
 		{"a.js", `path.join(os.tmpdir(), 'job.count')`, "/tmp/job.count"},
 		{"a.sh", `D=$(mktemp -d /var/tmp/x.XXXX); E=$(mktemp -dp /tmp); F=/tmp/x.$$; echo >$D/a >$E/a >$F/a >$TMPDIR/$1`, ""},
+		{"a.py", "d = mkdtemp(dir=gettempdir())\nopen(d + '/a')", ""},
+		{"a.sh", `cp $(mktemp) /tmp/job.count`, "/tmp/job.count"},
 		{"a.py", "d = mkdtemp(dir='/tmp')\nopen(d + '/a'); open('/tmp/a' + n); open('out/tmp/a')", ""},
 	} {
 		f := wrapped(t, tt.name, map[string]string{tt.name: tt.text, "job.conf": "STATE=/tmp"})

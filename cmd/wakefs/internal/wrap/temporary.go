@@ -24,10 +24,10 @@ var (
 	goesOn = regexp.MustCompile(`^["']?/?[$%{*\x60]|^["']\s*\+`)
 	// assigned captures the variable that a statement sets.
 	assigned = regexp.MustCompile(`^\s*(?:(?:export|local|readonly|declare|const|let|var|my|our)\s+)?\$?(\w+)\s*(?:=|<-)`)
-	// makesUnique matches a statement that makes a new name in the folder.
-	makesUnique = regexp.MustCompile(`(?i)mk[sd]?temp|Temporary(?:File|Directory)|mktmpdir`)
+	// makesUnique matches the calls that make a new name of the path that follows.
+	makesUnique = regexp.MustCompile(`\b(?:mk[sd]?temp|mktmpdir|\w*Temporary(?:File|Directory))\b(?:[^)|&]|\(\))*$`)
 	// isScratch matches the paths that no later call needs.
-	isScratch = regexp.MustCompile(`XXX|[._-]$|\.(?:lock|lck|pid|tmp)$`)
+	isScratch = regexp.MustCompile(`[._-]$|\.(?:lock|lck|pid|tmp)$`)
 )
 
 // A temporaryUse is a place in a statement that stands for a path in a temporary folder.
@@ -51,7 +51,8 @@ func (ts *temporaries) read(name, text string) {
 		delete(ts.variables, variable)
 		for i, use := range uses {
 			p, isWhole := use.follow()
-			isFixed := (isWhole && !makesUnique.MatchString(statement)) || (p != use.path && exists(p))
+			isUnique := makesUnique.MatchString(strings.TrimSuffix(statement, use.rest)) || strings.Contains(p, "XXX")
+			isFixed := !isUnique && (isWhole || (p != use.path && exists(p)))
 			if isFixed && p != use.path && ts.found[p] == "" {
 				ts.found[p] = name
 			}
