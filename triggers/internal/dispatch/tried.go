@@ -24,12 +24,22 @@ func (d *Dispatcher) noteFailedNode(call []fs.Invocation, e *calllog.Entry) stri
 		return ""
 	}
 	d.mu.q.NoteFailure(call, sched.TriedNode{ID: e.NodeID, Name: e.Node})
+	return "\nnodes on which it has failed: " + nameNodes(d.mu.q.Tried(&call[0]))
+}
 
+// nameNodes lists some nodes. A name has an address if another node shares it. Only the leader's
+// may lack that, since it was chosen before the others joined, so it gets its ID instead.
+func nameNodes(nodes []sched.TriedNode) string {
 	var names []string
-	for _, node := range d.mu.q.Tried(&call[0]) {
-		names = append(names, node.Name)
+	for _, node := range nodes {
+		isNamesake := func(other sched.TriedNode) bool { return strings.HasPrefix(other.Name, node.Name+" (") }
+		if slices.ContainsFunc(nodes, isNamesake) {
+			names = append(names, node.Name+" ("+node.ID+")")
+		} else {
+			names = append(names, node.Name)
+		}
 	}
-	return "\nnodes on which it has failed: " + strings.Join(names, ", ")
+	return strings.Join(names, ", ")
 }
 
 // avoidedLocked returns the IDs of the nodes that a call must not run on. It returns none once all
