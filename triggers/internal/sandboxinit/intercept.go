@@ -18,6 +18,9 @@ import (
 
 // This file shows a writeWatch the system calls of programs, as in seccomp_unotify(2). Its filter
 // adds to that of seccomp.go, whose refusals take precedence, so it cannot allow anything.
+//
+// Until the init process has taken a call up, a signal whose handler lacks SA_RESTART ends it with
+// EINTR. That is one reason why only the sandboxes with Plan.Watched get the filter.
 
 // An operand is a path among the arguments of a system call. The flags of an open follow it.
 type operand struct {
@@ -73,6 +76,8 @@ func (w *writeWatch) start() error {
 	if err != nil {
 		return fmt.Errorf("listen to seccomp: %w", err)
 	}
+	// It only saves time, and needs Linux 6.6.
+	_ = unix.IoctlSetInt(listener, unix.SECCOMP_IOCTL_NOTIF_SET_FLAGS, unix.SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP)
 
 	go func() {
 		runtime.LockOSThread() // a program may use up the limit of threads
