@@ -21,14 +21,16 @@ const (
 var (
 	shellScript  = regexp.MustCompile(`^#!.*\b` + shells + `\b`)
 	shellCommand = regexp.MustCompile("(?m)(?:^|[|;&(`{!=]|:-|\\b(?:if|then|else|do|while|exec|source)\\s|(?:^|\\s)\\.\\s)" +
-		`\s*(?:\w+=[^\s(\x60;&|]*[ \t]+)*["']?([\w/][\w./+-]*)`)
+		`\s*(?:\w+=[^\s(\x60]*[ \t]+)*["']?([\w/][\w./+-]*)`)
 	// shellVariable matches the places where a variable stands as a program could.
 	shellVariable = regexp.MustCompile(`\$\{[#!]?\w+|\(\([^()]*\)\)|\b\w+\+?(=)`)
-	// defaultValue captures the word in ${JQ:-jq}.
-	defaultValue = regexp.MustCompile(`\$\{\w+:?[-=]["']?([\w/][\w./+-]*)`)
-	launched     = regexp.MustCompile(`\b(?:` + launchers + `|parallel) .*`)
-	startsOthers = regexp.MustCompile(`\b(?:subprocess|child_process|Open3|getline|` + starters + `)\b`)
-	quotedWord   = regexp.MustCompile("[(\\[=]\\s*f?[\"'`]([\\w/][\\w./+-]*)[\"'` ]")
+	// wordValue captures the variable and the word in JQ=jq, and in JQ=${TOOL:-jq}.
+	wordValue = regexp.MustCompile(`\b(\w+):?=["']?(?:\$\{\w+:?[-=]["']?)?([\w/][\w./+-]*)`)
+	// startedVariable captures a variable that stands in place of a program.
+	startedVariable = regexp.MustCompile(`(?m)(?:^|[|;&\x60]|\$\(|\b(?:if|then|else|do|while|exec)\s)\s*"?\$\{?(\w+)`)
+	launched        = regexp.MustCompile(`\b(?:` + launchers + `|parallel) .*`)
+	startsOthers    = regexp.MustCompile(`\b(?:subprocess|child_process|Open3|getline|` + starters + `)\b`)
+	quotedWord      = regexp.MustCompile("[(\\[=]\\s*f?[\"'`]([\\w/][\\w./+-]*)[\"'` ]")
 
 	// shellLines capture the strings that other languages give to a shell.
 	shellLines = []*regexp.Regexp{
@@ -74,10 +76,21 @@ func calledBy(text string, inShell, hasBackticks bool) (words []string) {
 }
 
 func calledByShell(text string) []string {
-	defaults := captured(defaultValue, text)
+	values := startedValues(text)
 	text = shellVariable.ReplaceAllString(text, "_$1")
 	words := strings.Fields(strings.Join(launched.FindAllString(text, -1), " "))
-	return slices.Concat(words, captured(shellCommand, text), defaults, compressorsOf(text))
+	return slices.Concat(words, captured(shellCommand, text), values, compressorsOf(text))
+}
+
+// startedValues returns the words that a script gives to the variables which it starts.
+func startedValues(text string) (words []string) {
+	started := captured(startedVariable, text)
+	for _, match := range wordValue.FindAllStringSubmatch(text, -1) {
+		if slices.Contains(started, match[1]) {
+			words = append(words, match[2])
+		}
+	}
+	return words
 }
 
 // captured returns what each match has captured. The pattern's groups must be alternatives.

@@ -74,6 +74,7 @@ func TestProgramsBehindOptionsAndVariables(t *testing.T) {
 		`Z=${Z:-xz}; echo a | $Z`:        true,
 		`Z=${Z:-xz} N=1; echo a | $Z`:    true,
 		`Z=xz; echo a | $Z`:              true,
+		`d=xz; mv a ${d}ip`:              false,
 		`tar -czf a.tgz June; echo a.xz`: false,
 	} {
 		dir := project(t, map[string]string{"a.sh": text, "bin/xz": "#!/bin/sh\n"})
