@@ -146,4 +146,4 @@ func alternatives(pattern string) []string {
 }
 
 // Within reports whether a clean, absolute path is dir or lies below it.
-func Within(path, dir string) bool { return pathglob.Within(path, dir) }
+func Within(path, dir string) bool { return pathglob.Within(path, strings.TrimSuffix(dir, "/")) }
