@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta/internal/statestore"
 	"github.com/wakefs/wakefs/meta/kv"
+	"github.com/wakefs/wakefs/meta/state"
 )
 
 // A function's Tx conflicts if something that the function has read has changed since. A function
@@ -221,6 +222,34 @@ func (view *readView) allows(tx *fs.Tx, changes map[item]bool) bool {
 		}
 	}
 	return true
+}
+
+// unchangedInputs returns the preconditions that hold at present for the files of a call's events.
+// They tell the files' records that the call has read their present content.
+func (p *proposer) unchangedInputs(tx *fs.Tx) map[fs.Pre]bool {
+	n := p.n
+	n.mu.RLock()
+	defer n.mu.RUnlock()
+	now := n.mu.pending.View(n.store, tx.Session)
+
+	holding := map[fs.Pre]bool{}
+	for _, op := range tx.Ops {
+		ack, ok := op.(*fs.Ack)
+		if !ok {
+			continue
+		}
+
+		// After an error the record only covers less, and the validation meets that error too.
+		inv, err := state.GetInvocation(now, ack.ID)
+		if err != nil {
+			continue
+		}
+		if a, err := state.GetAttr(now, inv.Event.Ino); err == nil {
+			holding[fs.Pre{Kind: fs.PreVersion, Ino: a.Ino, Version: a.Version}] = true
+			holding[fs.Pre{Kind: fs.PreData, Ino: a.Ino, Version: a.DataVersion}] = true
+		}
+	}
+	return holding
 }
 
 // changedBy returns the items that a function's Tx writes, and whether it knows all of the Tx's

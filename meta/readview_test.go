@@ -195,6 +195,52 @@ func (w *viewFixture) propose(s fs.Speculation, conflict bool) {
 	}
 }
 
+// A file that was written again after its event counts as handled if the call has read it since.
+func TestBackdatedCallRecordsWhatItHasRead(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	on := []fs.Match{{Events: fs.EventEvery, Globs: []string{"/dir0/a"}}}
+	for _, changesLater := range []bool{false, true} {
+		w := newViewFixture(t)
+		w.write(w.m, 0, "a", 0)
+		w.write(w.m, 0, "busy", 0)
+		a, err := w.m.Lookup(t.Context(), w.dirs[0], "a")
+		must(err)
+		w.do(w.m, &fs.PutTrigger{Trigger: fs.Trigger{Name: "f", Version: "v", On: on}, Source: []byte("x")})
+		w.do(w.m, &fs.Enqueue{Trigger: "f", Event: fs.Event{Type: fs.EventArrive, Path: "/dir0/a", Ino: a.Ino, Version: a.Version}})
+		queued, err := w.m.Waiting(t.Context(), "f", 0, 1, false)
+		must(err)
+		w.write(w.m, 0, "a", 1)
+
+		s := w.call(true)
+		w.read(s, 0, "a")
+		w.read(s, 0, "busy")
+		w.write(w.m, 0, "busy", 1)
+		if changesLater {
+			w.write(w.m, 0, "a", 2)
+		}
+		tx := s.Tx()
+		tx.Ops = append(tx.Ops, &fs.Ack{ID: queued[0].ID})
+		_, err = w.m.Propose(t.Context(), tx, fs.Committed)
+		must(err)
+
+		isDone := false
+		query := &FolderQuery{Folder: "/dir0", Names: []string{"a"}}
+		must(w.n.OutcomesIn(t.Context(), query, func(o *fs.Outcome) error {
+			isDone = o.State == fs.FileDone
+			return nil
+		}))
+		if isDone == changesLater {
+			t.Errorf("changed after the call has read it: %v; done: %v", changesLater, isDone)
+		}
+	}
+}
+
 // TestTxWithoutReadViewConflicts checks that a Tx is not backdated if it does not name its view, or
 // if the view is closed.
 func TestTxWithoutReadViewConflicts(t *testing.T) {
