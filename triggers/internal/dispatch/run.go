@@ -373,7 +373,7 @@ func (d *Dispatcher) endAttempt(ctx context.Context, call []fs.Invocation, t *fs
 			d.record(e)
 			return nil
 		}
-		if call[0].Event.Step != e.Step { // another node has committed the step
+		if call[0].Event.Step != e.Step || call[0].Attempt+1 != attempts { // another node has ended it
 			return call
 		}
 	}

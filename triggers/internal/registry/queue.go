@@ -87,17 +87,17 @@ func EachWaiting(ctx context.Context, m fs.Meta, trigger string, after fs.Invoca
 	}
 }
 
-// StillWaiting returns the invocations of a call that are unchanged in the metadata. One that has
-// gone on to a later step is returned in its new state.
+// StillWaiting returns the invocations of a call that are still queued. One that has gone on to a
+// later step or attempt is returned in its new state: a former leader's failure can commit late.
 func StillWaiting(ctx context.Context, m fs.Meta, call []fs.Invocation) []fs.Invocation {
 	var left []fs.Invocation
 	for _, inv := range call {
 		now, err := m.Invocation(ctx, inv.ID)
-		if err == nil && now.Event.Step > inv.Event.Step {
-			inv = now
-		}
-		if err == nil && (now.Dead || now.Attempt != inv.Attempt) || fs.KindOf(err) == fs.KindNotFound {
+		if (err == nil && now.Dead) || fs.KindOf(err) == fs.KindNotFound {
 			continue
+		}
+		if err == nil && (now.Event.Step > inv.Event.Step || now.Attempt != inv.Attempt) {
+			inv = now
 		}
 		left = append(left, inv) // after a read error, the next try finds out
 	}
