@@ -121,3 +121,17 @@ func TestUninstalledProgramFailsTheCall(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingLibraryFailsTheCall(t *testing.T) {
+	t.Parallel()
+	for script, fails := range map[string]bool{
+		"sed 's/libc[.]so/libq.so/' /bin/cat > /tmp/cat; chmod +x /tmp/cat; /tmp/cat /in/a | wc -l": true,
+		"echo 'warning: shared libraries are disabled' >&2":                                         false,
+	} {
+		w := newWorld(t, map[string]string{"/in/a": "text"})
+		_, _, err := w.run(w.commandLine("", "set +e; "+script+"; true", "/in"))
+		if (err != nil) != fails || (fails && !strings.Contains(err.Error(), "libq.so")) {
+			t.Errorf("%s: %v", script, err)
+		}
+	}
+}

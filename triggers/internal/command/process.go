@@ -102,8 +102,8 @@ func (p *Process) Wait() (wake.Exit, error) {
 		return exit, errors.New("the sandbox was killed, perhaps because the machine ran out of memory")
 	case p.job.AwaitJobs && exit.Code == 0 && p.result.Killed.Jobs != nil:
 		return exit, errKilled(p.result.Killed)
-	case exit.Code == 0 && p.complaints.program != "":
-		return exit, errUninstalled(p.complaints.program)
+	case exit.Code == 0 && p.complaints.err != nil:
+		return exit, p.complaints.err
 	case p.result.Error == "":
 		return exit, nil
 	case p.result.Sandbox:

@@ -133,6 +133,12 @@ func errUninstalled(name string) error {
 		"or add the line `if false; then %[1]s; fi` to the script, so that the function declares it", name)
 }
 
+// errUnlinked is not permanent either.
+func errUnlinked(complaint []byte) error {
+	return fmt.Errorf("a program lacks a library (%q), and the script went on without that program; "+
+		"repair its installation on this node", complaint)
+}
+
 func noteUnwatched(why string) string {
 	return fmt.Sprintf("would not fail if a path of --with refused a write, because this node cannot notice that (%s); "+
 		"begin the script with `set -e`", why)
