@@ -22,3 +22,10 @@ func TestComputedNamesComeAlong(t *testing.T) {
 		}
 	}
 }
+
+func TestInputsOfATrialStayBehind(t *testing.T) {
+	f := wrapped(t, "a.sh", map[string]string{"a.sh": `echo "$1" >> done.csv`, "done.csv": "trial.txt\n", "trial.txt": "data"})
+	if _, came := f.Files["trial.txt"]; came {
+		t.Error("a file comes along because a table lists it")
+	}
+}

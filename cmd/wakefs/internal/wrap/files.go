@@ -292,7 +292,7 @@ func (b *builder) add(root, name string) error {
 	}
 
 	// A relative path starts at the file that has it, or at the working directory.
-	for _, p := range slices.Sorted(maps.Keys(added)) {
+	for _, p := range slices.DeleteFunc(slices.Sorted(maps.Keys(added)), listsHandledFiles) {
 		for _, dir := range slices.Compact([]string{path.Dir(path.Clean(name)), "."}) {
 			if err := b.addMentioned(root, dir, added[p], ""); err != nil {
 				return err
@@ -300,6 +300,12 @@ func (b *builder) add(root, name string) error {
 		}
 	}
 	return nil
+}
+
+// listsHandledFiles reports whether a file is a table, a log or a database. Those name the inputs
+// of earlier runs, which must not be published with the function.
+func listsHandledFiles(name string) bool {
+	return slices.Contains([]string{".csv", ".tsv", ".log", ".jsonl", ".db", ".sqlite"}, strings.ToLower(path.Ext(name)))
 }
 
 // addInParts handles a path that does not fit whole. Scripts in a folder are still copied, since
