@@ -67,7 +67,7 @@ type Message struct {
 	Killed    Leftovers `json:",omitzero"`
 	Cold      string    `json:",omitempty"` // why a script did not start warm
 	NewParent int       `json:",omitempty"` // the ID of the warm parent, if this job has started it
-	Refused   []byte    `json:",omitempty"` // the first path in Plan.Watched that the job tried to change
+	Refused   []byte    `json:",omitempty"` // the first path in Plan.Watched that it tried to change
 	Unwatched string    `json:",omitempty"` // why Plan.Watched is not in force
 
 	Clean bool          `json:",omitempty"` // the response to a scrub: nothing of the last job is left
