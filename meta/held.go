@@ -18,6 +18,9 @@ type HeldFile = state.HeldFile
 // HeldFiles is HeldPaths with details.
 func (n *Node) HeldFiles() ([]HeldFile, error) { return readAccepted(n, state.HeldFiles) }
 
+// MayWake returns a function that reports whether the release of a held file may wake a trigger.
+func MayWake(t *fs.Trigger) func(path string) bool { return state.MayWake(t) }
+
 // Writing reports whether a mount has recorded that it has a file open for writing. It reads the
 // applied state, so the arrival that a writer's close has queued is visible once it returns false.
 // Errors: KindNotLeader.

@@ -65,3 +65,17 @@ func HeldPaths(r kv.Reader) (paths []string, err error) {
 	}
 	return paths, err
 }
+
+// MayWake returns a function that reports whether the release of the file at a path may wake a
+// trigger, for that file or for a unit of which it is a part.
+func MayWake(t *fs.Trigger) func(path string) bool {
+	w := subscriberOf(t)
+	return func(p string) bool {
+		if w.matches(fs.EventArrive, p) || w.matches(fs.EventClose, p) {
+			return true
+		}
+
+		folder, temporary := w.quietFolderOf(p)
+		return folder != "" && !temporary || w.isNamedLikeMate(p)
+	}
+}

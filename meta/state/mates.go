@@ -144,6 +144,19 @@ func (w *subscriber) mayBeMate(p string) bool {
 	return false
 }
 
+// isNamedLikeMate reports whether a need names a path, or a folder above it, for some head. That
+// head need not exist.
+func (w *subscriber) isNamedLikeMate(p string) bool {
+	for _, n := range w.needs {
+		for _, dir := range w.headFoldersAbove(p) {
+			if len(n.valuesIn(strings.TrimPrefix(p[len(dir):], "/"))) > 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // offerAsMate lets the heads arrive of which an arrival is a part.
 func (ev *txEvents) offerAsMate(w *subscriber, e *event) error {
 	if len(w.needs) == 0 && !w.needsFolder {

@@ -1,10 +1,7 @@
 package api
 
 import (
-	"slices"
 	"time"
-
-	"github.com/bmatcuk/doublestar/v4"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/meta"
@@ -25,16 +22,16 @@ type sighting struct {
 	data fs.Version
 }
 
-// awaited returns a file among held that t will probably get in a moment, or "".
+// awaited returns a file among held that will probably wake t in a moment, or "".
 func (c closingFiles) awaited(t *fs.Trigger, held []meta.HeldFile) (path string) {
+	if len(held) == 0 {
+		return ""
+	}
+
+	mayWake := meta.MayWake(t)
 	for _, f := range held {
 		p := f.Path
-		match := func(glob string) bool { return doublestar.MatchUnvalidated(glob, p) }
-		wakes := func(on fs.Match) bool {
-			return on.Events&(fs.EventArrive|fs.EventClose) != 0 &&
-				slices.ContainsFunc(on.Globs, match) && !slices.ContainsFunc(on.Not, match)
-		}
-		if !slices.ContainsFunc(t.On, wakes) {
+		if !mayWake(p) {
 			continue
 		}
 		if c[p].at.IsZero() {

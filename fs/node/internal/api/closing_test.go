@@ -60,3 +60,32 @@ func TestClosedFileIsAwaited(t *testing.T) {
 		want("its mount has another descriptor", on("/*.csv"), duplicated, "")
 	})
 }
+
+func TestClosedPartOfUnitIsAwaited(t *testing.T) {
+	const ready = fs.EventArrive | fs.EventReady
+	pairs := fs.Match{Events: ready, Globs: []string{"/in/*.r1"}, Needs: []string{"{stem}.r2", "{stem}.d"}}
+	folders := fs.Match{Events: ready, Globs: []string{"/in/*/"}, Not: []string{"/**/*.log", "/**/*.part"}, Temporary: 2}
+
+	for _, c := range []struct {
+		rule    fs.Match
+		path    string
+		awaited bool
+	}{
+		{pairs, "/in/a.r1", true},
+		{pairs, "/in/a.r2", true},
+		{pairs, "/in/a.d/below/1", true},
+		{pairs, "/in/a.r3", false},
+		{pairs, "/out/a.r2", false},
+		{folders, "/in/run/1", true},
+		{folders, "/in/run/below/1", true},
+		{folders, "/in/run/1.log", false},
+		{folders, "/in/run/1.part", false},
+		{folders, "/in/1", false},
+	} {
+		held := []meta.HeldFile{{Path: c.path, Closing: true}}
+		got := closingFiles{}.awaited(&fs.Trigger{On: []fs.Match{c.rule}}, held)
+		if (got != "") != c.awaited {
+			t.Errorf("on %s, %s is awaited: %t, want %t", c.rule.Globs, c.path, got != "", c.awaited)
+		}
+	}
+}
