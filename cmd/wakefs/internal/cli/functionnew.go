@@ -122,8 +122,7 @@ changed for the time of --settle. {file} and {dir} are then that folder.`,
 		strings.Join(sampleNames(examples.All()), ", "))
 	cmd.Flags().BoolVar(&compiled, "compiled", false, "write a function that is compiled, and can use libraries in pure Go")
 	cmd.Flags().StringArrayVar(&around.Needs, "needs", nil, "other files to wait for, as in //wake:needs, such as '{stem}.dbf {stem}.shx'")
-	cmd.Flags().StringVar(&around.Script, "run", "", "write the function around this script")
-	cmd.Flags().Lookup("run").Hidden = true
+	cmd.Flags().StringVar(&around.Script, "run", "", "short for the command SCRIPT {file} {out}, with the script's interpreter")
 	for _, group := range commandFlagGroups {
 		addFlags(cmd, group.heading, func(set *pflag.FlagSet) {
 			for _, name := range strings.Fields(group.flags) {
