@@ -78,3 +78,45 @@ func main() {
 		t.Errorf("with another layout, the result is %s", got)
 	}
 }
+
+func TestFunctionThatIsPassedOnNeedsNoRegister(t *testing.T) {
+	file := compileMain(t, `package main
+
+import "fmt"
+
+func fib(report func(int), n, base int) int {
+	if n < 2 {
+		return n * base
+	}
+	return fib(report, n-1, base) + fib(report, n-2, base)
+}
+
+func rare(report func(int), n int) {
+	if n%40 == 39 {
+		report(n)
+	}
+}
+
+func passOn(report func(int), n int) int {
+	if n%2 == 1 {
+		rare(report, n)
+	}
+	return n
+}
+
+func main() {
+	report := func(n int) { fmt.Print(n, " ") }
+	sum := 0
+	for i := range 100 {
+		sum += passOn(report, i)
+	}
+	fmt.Print(sum, fib(report, 20, 3))
+}`)
+
+	if got, want := output(t, file), "39 79 4950 20295"; got != want {
+		t.Errorf("the result is %s, want %s", got, want)
+	}
+	if !slices.ContainsFunc(file.Symbols, func(s object.Symbol) bool { return s.Op == object.Calculate }) {
+		t.Error("fib has no bytecode")
+	}
+}

@@ -51,15 +51,31 @@ func nativeName(in ssa.Instruction) string {
 	return ""
 }
 
-// arguments returns what a call passes: the receiver or the bindings, and then its arguments.
+// arguments returns what a call passes: the receiver or the bindings, and then its arguments. It
+// omits functions, since a callee that does more than pass them on is unusable.
 func arguments(call *ssa.Call) []ssa.Value {
+	args := slices.DeleteFunc(slices.Clone(call.Call.Args), isFunc)
 	if call.Call.IsInvoke() {
-		return append([]ssa.Value{call.Call.Value}, call.Call.Args...)
+		return append([]ssa.Value{call.Call.Value}, args...)
 	}
 	if closure, ok := call.Call.Value.(*ssa.MakeClosure); ok {
-		return slices.Concat(closure.Bindings, call.Call.Args)
+		return slices.Concat(closure.Bindings, args)
 	}
-	return call.Call.Args
+	return args
+}
+
+func isFunc(x ssa.Value) bool {
+	_, ok := x.Type().Underlying().(*types.Signature)
+	return ok
+}
+
+// isPassedOn reports whether a parameter is a function that is only passed on to static calls.
+func isPassedOn(p *ssa.Parameter) bool {
+	return isFunc(p) && !slices.ContainsFunc(*p.Referrers(), func(r ssa.Instruction) bool {
+		_, isDebug := r.(*ssa.DebugRef)
+		call, isCall := r.(*ssa.Call)
+		return !isDebug && (!isCall || call.Call.StaticCallee() == nil)
+	})
 }
 
 func isBuiltin(call *ssa.Call) bool {

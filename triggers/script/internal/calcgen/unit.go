@@ -133,7 +133,9 @@ func parameters(fn *ssa.Function) (list []ssa.Value) {
 		list = append(list, v)
 	}
 	for _, p := range fn.Params {
-		list = append(list, p)
+		if !isPassedOn(p) {
+			list = append(list, p)
+		}
 	}
 	return list
 }
