@@ -158,8 +158,7 @@ func (f *body) advanceAtHeader(h *ssa.BasicBlock) {
 // The code around a range statement that bytecode advances. A range cannot skip iterations, so it
 // goes over the REST of its operand. Every step outside the conditions delays short loops.
 const (
-	steadyRange = `REST = OVER
-if len(REST) >= MIN {
+	steadyRange = `if len(REST) >= MIN {
 WAIT -= len(REST)
 if WAIT < 0 {
 SKIPPED = 0
@@ -170,8 +169,7 @@ REST = REST[SKIPPED:]
 
 	// Any other loop runs in pieces, with a call between them. Another goroutine may have lowered
 	// WAIT meanwhile.
-	piecewiseRange = `REST = OVER
-MORE = false
+	piecewiseRange = `MORE = false
 WAIT -= len(REST)
 if WAIT >= 0 {
 goto RANGE
@@ -198,7 +196,12 @@ goto CALL
 
 // advancedRange writes a range statement that bytecode advances.
 func (f *body) advancedRange(l *rangeLoop, a *advancer, over string) {
-	rest, skipped, index := f.fresh(f.typ(f.rangeType(l))), f.fresh("int"), l.index+"r"
+	rest, skipped, index := over, f.fresh("int"), l.index+"r"
+	if !a.Steady || !f.ownsOperand(l) {
+		rest = f.fresh(f.typ(f.rangeType(l)))
+		f.p("%s = %s", rest, over)
+	}
+
 	advance := f.advanceCall(a, skipped)
 	if l.over != nil { // the phi of such a loop has the previous index
 		advance = fmt.Sprintf("%s -= 1\n%s\n%[1]s += 1", skipped, advance)
@@ -222,6 +225,26 @@ func (f *body) advancedRange(l *rangeLoop, a *advancer, over string) {
 		body = fmt.Sprintf("\t%s = %s + %s\n%s", l.index, index, skipped, body)
 	}
 	f.p("%s\nfor %s := range %s {\n%s%s", fill(before), l.variables(index), rest, body, fill(after))
+}
+
+// ownsOperand reports whether the variable of a range statement's operand is set on each entry, and
+// is read by nothing else. The statement may then shorten the operand in place.
+func (f *body) ownsOperand(l *rangeLoop) bool {
+	var set ssa.Instruction
+	switch x := l.over.(type) {
+	case *ssa.UnOp:
+		set = x
+	case *ssa.Slice:
+		set = x
+	default:
+		return false
+	}
+
+	x := l.over
+	isSetOnEntry := set.Block() == f.naturals[l.header].preheader && f.hoisted[x] == nil
+	isShared := f.same[x] != nil || len(f.again[x]) > 0 || f.aliased[x] || f.nested[x]
+	onlyRanged := l.value != "" && len(*x.Referrers()) == 2 // for its length and its element
+	return isSetOnEntry && !isShared && onlyRanged
 }
 
 // textOf returns what write writes, in place of adding it to the function.
