@@ -326,6 +326,14 @@ type Speculation interface {
 	Tx() *Tx
 }
 
+// RemoteSpeculation is an optional interface of a Speculation whose requests are round trips.
+type RemoteSpeculation interface {
+	// LookupPath is a GetAttr of dir and a Lookup of each name in turn, in one request. It returns
+	// their results, up to the first that fails or is no directory; missing says that the next name
+	// does not exist. It returns KindUnsupported if it would save nothing.
+	LookupPath(ctx context.Context, dir Ino, names []string) (found []Attr, missing bool, err error)
+}
+
 // BoundedSpeculation is an optional interface of a Speculation whose memory is limited.
 type BoundedSpeculation interface {
 	// TxErr returns why the last result of Tx cannot commit, or nil. KindWouldBlock means that

@@ -181,6 +181,9 @@ func serveGetAttr(ctx context.Context, m fs.Meta, r *request) error {
 	}
 	a, err := m.GetAttr(ctx, ino)
 	r.out = a.Append(r.out)
+	if err == nil && r.view != nil && len(r.d.B) > 0 {
+		return serveLookupPath(ctx, m, r, a)
+	}
 	return err
 }
 

@@ -18,13 +18,26 @@ type givens struct {
 	users map[uint32]string    // a path for each of their owners except root
 }
 
+// A recentStater is a host that can answer from what it has just looked up.
+type recentStater interface {
+	RecentStat(name string) (wake.Attr, error)
+}
+
+// recentStat returns the attributes of a file as cheaply as the host can. It follows no link.
+func recentStat(host wake.Host, p string) (wake.Attr, error) {
+	if host, ok := host.(recentStater); ok {
+		return host.RecentStat(p)
+	}
+	return host.Stat(p, false)
+}
+
 func statGivens(host wake.Host, paths []string) (givens, error) {
 	g := givens{attrs: map[string]wake.Attr{}, users: map[uint32]string{}}
 	for _, p := range paths {
 		if !mayLook(host, p) { // the argument may be no path at all
 			continue
 		}
-		a, err := host.Stat(p, false)
+		a, err := recentStat(host, p)
 		if errors.Is(err, wake.ErrIO) {
 			return g, err
 		}

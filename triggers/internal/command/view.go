@@ -264,7 +264,7 @@ func (v *view) findInHost(dir *node, name string) (*node, error) {
 		return nil, err
 	}
 	// The kernel follows symbolic links, so they lead only to what is visible anyway.
-	a, err := v.call.Host.Stat(p, false)
+	a, err := recentStat(v.call.Host, p)
 	missing := errors.Is(err, fs.ErrNotExist)
 	implied := visible && !program && !v.scope.named[p] && (!dir.visible || dir.implied)
 	if implied && err == nil {

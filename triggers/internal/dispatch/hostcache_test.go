@@ -17,6 +17,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/internal/host"
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // commitCall commits a call as the runner does.
@@ -60,10 +61,11 @@ func TestCallSeesWhatItsTransactionHas(t *testing.T) {
 		w.folder("/d", ada, ada, 0o755)
 		w.folder("/d/old", ada, ada, 0o755)
 	})
+	follower, _ := c.onFollower()
 
 	for round := range uint64(100) {
 		rng := rand.New(rand.NewPCG(seed, round))
-		w, h := c.worldOf([]fs.Cred{{}, {UID: ada, GID: ada}}[round%2])
+		w, h := []*cluster{c, follower}[round/2%2].worldOf([]fs.Cred{{}, {UID: ada, GID: ada}}[round%2])
 		judge := client.New(client.Options{Meta: h.View(), Clock: c.clock})
 
 		for range 30 {
@@ -71,6 +73,10 @@ func TestCallSeesWhatItsTransactionHas(t *testing.T) {
 			for _, p := range paths {
 				got, gotErr := h.Resolve(p)
 				want, wantErr := judge.Resolve(t.Context(), p, true)
+				if a, err := h.RecentStat(p); wantErr == nil && (err != nil || !describes(a, &want)) {
+					t.Fatalf("round %d, after %s, a program sees %s as\n%+v, %v; want\n%+v", round, change, p, a, err, want)
+				}
+
 				if want.IsDir() { // its entries change the rest
 					got = fs.Attr{Ino: got.Ino, Mode: got.Mode, UID: got.UID, GID: got.GID, HasXattr: got.HasXattr}
 					want = fs.Attr{Ino: want.Ino, Mode: want.Mode, UID: want.UID, GID: want.GID, HasXattr: want.HasXattr}
@@ -82,6 +88,11 @@ func TestCallSeesWhatItsTransactionHas(t *testing.T) {
 		}
 		must(t, h.View().Close(t.Context()))
 	}
+}
+
+func describes(a wake.Attr, want *fs.Attr) bool {
+	sameTime := a.ModTime.UnixNano() == want.Mtime
+	return sameTime && a.Size == want.Size && a.Nlink == want.Nlink && uint32(a.Mode.Perm()) == want.Mode&0o777
 }
 
 // requestCounter counts what transactions ask of the metadata.

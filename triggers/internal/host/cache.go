@@ -9,17 +9,21 @@ import (
 )
 
 // Every operation of a call walks its path from the root, and on another node than the leader each
-// name is a round trip. A cache answers two kinds of request itself:
+// name is a round trip. A cache answers three kinds of request itself:
 //
 //   - Those about inodes that the call has made. Nothing else can see or change them.
 //   - Lookups of directories. Their names are preconditions of the call, but their modes and owners
 //     are not. So they are kept only for a moment, and results never get their permissions from
 //     them; see Host.presentTrail.
+//   - Lookups of other files and of missing names, until the call's next change. Both are
+//     preconditions, so a call that has missed a change cannot commit. They too are kept only for a
+//     moment, or a call that waits for a file would not see it come.
 //
-// The size, times and link count that a lookup returns for a directory may be outdated.
+// The size, times and link count that a lookup returns for a directory may be outdated. GetAttr of
+// a file that the call has not made always asks the leader, since it tells of writers.
 
-// directoryAge is how long a call uses what it knows of a directory that it has not made.
-const directoryAge = 100 * time.Millisecond
+// maxAge is how long a call uses what it knows of an inode that it has not made.
+const maxAge = 100 * time.Millisecond
 
 // maxFiles is how many of its own files a call remembers the attributes of.
 const maxFiles = 4096
@@ -35,8 +39,13 @@ type cache struct {
 	fs.Speculation
 	uid uint32 // of the call
 
-	dirs    map[dentry]fs.Attr // that the call has not made
-	dirsAge time.Time
+	remote fs.RemoteSpeculation // nil if a whole path is no cheaper than its names
+
+	// What the call has not made.
+	since  time.Time
+	dirs   map[dentry]fs.Attr
+	others map[dentry]fs.Attr // the zero Attr stands for a missing name
+	attrs  map[fs.Ino]fs.Attr // of both, if the call has changed nothing since their lookup
 
 	made     map[fs.Ino]fs.Attr
 	files    []fs.Ino          // those in made that are no directories, oldest first
@@ -47,23 +56,96 @@ type cache struct {
 func newCache(spec fs.Speculation, uid uint32) *cache {
 	return &cache{
 		Speculation: spec, uid: uid, dirs: map[dentry]fs.Attr{},
+		others: map[dentry]fs.Attr{}, attrs: map[fs.Ino]fs.Attr{},
 		made: map[fs.Ino]fs.Attr{}, names: map[dentry]fs.Ino{}, complete: map[fs.Ino]bool{},
 	}
 }
 
-// forgetDirs makes the next lookups return what others have changed.
-func (c *cache) forgetDirs() { clear(c.dirs) }
+// forgetLookups makes the next lookups return what others have changed.
+func (c *cache) forgetLookups() {
+	clear(c.dirs)
+	c.forgetAttrs()
+}
+
+// forgetAttrs forgets what any change may outdate.
+func (c *cache) forgetAttrs() {
+	clear(c.others)
+	clear(c.attrs)
+}
 
 func (c *cache) forgetAll() {
-	c.forgetDirs()
+	c.forgetLookups()
 	clear(c.made)
 	clear(c.names)
 	clear(c.complete)
 }
 
-// root returns the root directory, for the start of a walk.
-func (c *cache) root(ctx context.Context) (fs.Attr, error) {
-	return c.lookupDir(dentry{}, func() (fs.Attr, error) { return c.Speculation.GetAttr(ctx, fs.RootIno) })
+// root returns the root directory, for the start of a walk. The walk is sure to look up names, as
+// far as they exist.
+func (c *cache) root(ctx context.Context, names func() []string) (fs.Attr, error) {
+	if time.Since(c.since) > maxAge {
+		c.forgetLookups()
+		c.since = time.Now()
+	}
+
+	if c.remote != nil {
+		if err := c.prefetch(ctx, names()); err != nil {
+			return fs.Attr{}, err
+		}
+	}
+	return c.lookup(dentry{}, func() (fs.Attr, error) { return c.Speculation.GetAttr(ctx, fs.RootIno) })
+}
+
+// prefetch makes the lookups of a path in one request, if it needs several.
+func (c *cache) prefetch(ctx context.Context, names []string) error {
+	names = append([]string{""}, names...)
+	var dir fs.Ino
+	for len(names) > 1 {
+		at := dentry{dir, names[0]}
+		_, isOther := c.others[at]
+		if _, isOwn := c.names[at]; isOwn || isOther {
+			return nil
+		}
+
+		a, ok := c.dirs[at]
+		if !ok {
+			return c.fetchPath(ctx, dir, names)
+		}
+		dir, names = a.Ino, names[1:]
+	}
+	return nil
+}
+
+// fetchPath looks up names from dir downwards. Directory 0 holds the root, under the empty name.
+func (c *cache) fetchPath(ctx context.Context, dir fs.Ino, names []string) error {
+	start, below := dir, names
+	if dir == 0 {
+		start, below = fs.RootIno, names[1:]
+	}
+
+	found, missing, err := c.remote.LookupPath(ctx, start, below)
+	if fs.KindOf(err) == fs.KindUnsupported {
+		c.remote = nil
+		return nil
+	}
+	if fs.KindOf(err) == fs.KindNotFound { // dir is gone, which the walk finds out too
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	if dir != 0 {
+		found = found[1:]
+	}
+	for i, a := range found {
+		c.keep(dentry{dir, names[i]}, a)
+		dir = a.Ino
+	}
+	if missing {
+		c.keep(dentry{dir, names[len(found)]}, fs.Attr{})
+	}
+	return nil
 }
 
 // Lookup implements fs.Speculation.
@@ -79,24 +161,39 @@ func (c *cache) Lookup(ctx context.Context, dir fs.Ino, name string) (fs.Attr, e
 	if !named && c.complete[dir] && isOrdinary {
 		return fs.Attr{}, fs.E("lookup", fs.KindNotFound, name, nil)
 	}
-	return c.lookupDir(at, func() (fs.Attr, error) { return c.Speculation.Lookup(ctx, dir, name) })
+	return c.lookup(at, func() (fs.Attr, error) { return c.Speculation.Lookup(ctx, dir, name) })
 }
 
-// lookupDir returns a directory that it remembers, or else the result of fetch.
-func (c *cache) lookupDir(at dentry, fetch func() (fs.Attr, error)) (fs.Attr, error) {
-	if time.Since(c.dirsAge) > directoryAge {
-		c.forgetDirs()
-		c.dirsAge = time.Now()
-	}
+// lookup returns the answer that it remembers, or else that of fetch.
+func (c *cache) lookup(at dentry, fetch func() (fs.Attr, error)) (fs.Attr, error) {
 	if a, ok := c.dirs[at]; ok {
+		return a, nil
+	}
+	if a, ok := c.others[at]; ok && a.Ino == 0 {
+		return a, fs.E("lookup", fs.KindNotFound, at.name, nil)
+	} else if ok {
 		return a, nil
 	}
 
 	a, err := fetch()
-	if err == nil && a.IsDir() {
-		c.dirs[at] = a
+	if err == nil {
+		c.keep(at, a)
+	} else if fs.KindOf(err) == fs.KindNotFound {
+		c.keep(at, fs.Attr{})
 	}
 	return a, err
+}
+
+// keep remembers the answer to a lookup.
+func (c *cache) keep(at dentry, a fs.Attr) {
+	if a.IsDir() {
+		c.dirs[at] = a
+	} else {
+		c.others[at] = a
+	}
+	if a.Ino != 0 {
+		c.attrs[a.Ino] = a
+	}
 }
 
 // GetAttr implements fs.Speculation.
@@ -109,6 +206,7 @@ func (c *cache) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
 
 // Propose implements fs.Speculation.
 func (c *cache) Propose(ctx context.Context, tx *fs.Tx, wait fs.Wait) (fs.Result, error) {
+	c.forgetAttrs()
 	res, err := c.Speculation.Propose(ctx, tx, wait)
 	switch {
 	case err == nil && len(tx.Ops) == 1:
@@ -174,7 +272,7 @@ func (c *cache) update(a *fs.Attr) {
 	if _, ok := c.made[a.Ino]; ok {
 		c.made[a.Ino] = *a
 	} else if a.IsDir() {
-		c.forgetDirs()
+		c.forgetLookups()
 	}
 
 	if a.IsDir() && !c.maySearch(a) {

@@ -77,6 +77,7 @@ func New(ctx context.Context, meta fs.Meta, stripes *client.Stripes, clock func(
 	h.view = meta.Speculate(fs.SpeculateOptions{Cred: t.Owner, Chain: chain, Time: clock(), Call: call})
 	h.batch = newBatcher(h.view, stripes)
 	h.cache = newCache(h.batch, t.Owner.UID)
+	h.cache.remote, _ = h.view.(fs.RemoteSpeculation)
 	h.spec = h.cache
 
 	h.c = client.New(client.Options{Meta: h.spec, Stripes: stripes, Clock: clock, InlineMax: batchedMax})

@@ -42,7 +42,7 @@ func (h *Host) origins(name string) ([]origin, error) {
 		return nil, toScript(err)
 	}
 	var o origin
-	if o.file, err = h.inode(trail.End().Ino); err != nil {
+	if o.file, err = h.withACL(trail.End()); err != nil {
 		return nil, toScript(err)
 	}
 	for i := range trail[:len(trail)-1] {

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"context"
 	iofs "io/fs"
 	"path"
 	"strings"
@@ -14,6 +15,24 @@ import (
 
 // Stat implements wake.Host.
 func (h *Host) Stat(name string, follow bool) (wake.Attr, error) {
+	return h.stat(name, follow, h.c.GetAttr)
+}
+
+// RecentStat is Stat for programs, which look at each file many times, and cannot ask about its
+// writers. It does not follow a link, and OpenForWriting is not reliable.
+func (h *Host) RecentStat(name string) (wake.Attr, error) { return h.stat(name, false, h.recall) }
+
+// recall returns the attributes that a lookup has just found, unless they may be outdated.
+func (h *Host) recall(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
+	a, ok := h.cache.attrs[ino]
+	if !ok {
+		return h.c.GetAttr(ctx, ino)
+	}
+	err := h.c.Overlay(ctx, &a)
+	return a, err
+}
+
+func (h *Host) stat(name string, follow bool, getAttr func(context.Context, fs.Ino) (fs.Attr, error)) (wake.Attr, error) {
 	if h.inWork(name) {
 		return h.workFiles().Stat(name, follow)
 	}
@@ -25,7 +44,7 @@ func (h *Host) Stat(name string, follow bool) (wake.Attr, error) {
 		return wake.Attr{}, toScript(err)
 	}
 	// The function depends on the attributes, so they become a precondition.
-	if a, err = h.c.GetAttr(h.ctx, a.Ino); err != nil {
+	if a, err = getAttr(h.ctx, a.Ino); err != nil {
 		return wake.Attr{}, toScript(err)
 	}
 	h.reads.Saw(&a)

@@ -107,18 +107,32 @@ func (r *Resolver) begin(ctx context.Context, path string) (*walk, error) {
 	if !strings.HasPrefix(path, "/") {
 		return nil, fs.Errorf("resolve", fs.KindInvalid, path, "the path is not absolute")
 	}
-	root, err := r.root(ctx)
+	root, err := r.root(ctx, path)
 	if err != nil {
 		return nil, err
 	}
 	return &walk{Resolver: r, path: path, at: append(make(Trail, 0, 8), root), real: "/"}, nil
 }
 
-func (r *Resolver) root(ctx context.Context) (fs.Attr, error) {
+func (r *Resolver) root(ctx context.Context, path string) (fs.Attr, error) {
 	if r.cache != nil {
-		return r.cache.root(ctx)
+		return r.cache.root(ctx, func() []string { return r.sureNames(path) })
 	}
 	return r.Client.GetAttr(ctx, fs.RootIno)
+}
+
+// sureNames returns the names that a walk looks up, unless one is missing or no directory. It
+// returns none for an unusual path. A lookup becomes a precondition, so that one which the fence
+// forbids would let the function learn of changes outside.
+func (r *Resolver) sureNames(p string) []string {
+	p = strings.TrimSuffix(p, "/")
+	if p != path.Clean(p) || p == "/" {
+		return nil
+	}
+	if r.fence != nil && new(*r.fence).admit(p, look) != nil { // the copy takes the refusal
+		return nil
+	}
+	return strings.Split(p[1:], "/")
 }
 
 // walk is the state of one path's resolution.

@@ -75,7 +75,7 @@ func (h *Host) presentBarriers(source, name string) ([]result.Inode, error) {
 	if err != nil {
 		return nil, toScript(err)
 	}
-	file, err := h.inode(from.End().Ino)
+	file, err := h.withACL(from.End())
 	if err != nil {
 		return nil, toScript(err)
 	}
@@ -97,7 +97,7 @@ func (h *Host) presentBarriers(source, name string) ([]result.Inode, error) {
 
 // presentTrail resolves the path of a source, with the permissions that its directories have now.
 func (h *Host) presentTrail(source string) (Trail, error) {
-	h.cache.forgetDirs()
+	h.cache.forgetLookups()
 	return h.paths.Trail(h.ctx, source, true)
 }
 
@@ -135,6 +135,11 @@ func (h *Host) inode(ino fs.Ino) (result.Inode, error) {
 	if err != nil {
 		return result.Inode{}, err
 	}
+	return h.withACL(a)
+}
+
+// withACL is inode for attributes that have just been read.
+func (h *Host) withACL(a fs.Attr) (result.Inode, error) {
 	h.reads.Saw(&a)
 	list, err := acl.Read(h.ctx, h.spec, &a, acl.Access)
 	if fs.KindOf(err) == fs.KindAccess { // an earlier release hides it, and it may deny anything

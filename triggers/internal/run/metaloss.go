@@ -66,6 +66,18 @@ func (s *monitoredView) Lookup(ctx context.Context, dir fs.Ino, name string) (fs
 	return observe(s, v, err)
 }
 
+// LookupPath implements fs.RemoteSpeculation.
+func (s *monitoredView) LookupPath(ctx context.Context, dir fs.Ino, names []string) ([]fs.Attr, bool, error) {
+	remote, ok := s.Speculation.(fs.RemoteSpeculation)
+	if !ok {
+		return nil, false, fs.KindUnsupported
+	}
+
+	found, missing, err := remote.LookupPath(ctx, dir, names)
+	found, err = observe(s, found, err)
+	return found, missing, err
+}
+
 // GetAttr implements fs.Speculation.
 func (s *monitoredView) GetAttr(ctx context.Context, ino fs.Ino) (fs.Attr, error) {
 	v, err := s.Speculation.GetAttr(ctx, ino)
