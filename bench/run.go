@@ -140,7 +140,7 @@ func (b *bench) allSteps() []step {
 		step{clusterName, b.cluster}, step{remoteName, b.remoteMount}, step{networkName, b.network},
 		step{hardwareName, b.hardware}, step{mixedName, b.mixedLoad}, step{keeperName, b.keeperCost},
 		step{idleCostName, b.idleCost}, step{workCostName, b.workCost},
-		step{untarCostName, b.untarCost},
+		step{untarCostName, b.untarCost}, step{leaderCostName, b.leaderCost},
 		step{latencyName, b.latency}, step{invocationsName, b.invocations}, step{drainName, b.drain},
 		step{undoName, b.undo}, step{deployName, b.deploys}, step{applyName, b.apply},
 		step{programsName, b.programs}, step{mainJobName, b.mainJob},
