@@ -416,8 +416,8 @@ func TestTriggerNew(t *testing.T) {
 	t.Chdir(dir)
 	out, stderr, code := runWakefs(t, "trigger", "new", "measure")
 	if code != 0 || !strings.Contains(out, "function test measure.go") ||
-		!strings.Contains(out,
-			"test it:     go mod init measure && go get github.com/wakefs/wakefs/triggers/wake && go test\n") {
+		!strings.Contains(out, "test it:     go mod init measure && go mod edit -replace github.com/wakefs/wakefs=") ||
+		!strings.Contains(out, " && go mod tidy && go test") {
 		t.Fatalf("exit %d: %s%s", code, out, stderr)
 	}
 	if err := os.WriteFile("go.mod", []byte("module glue\n\nrequire github.com/wakefs/wakefs v0.1.0\n"), 0o644); err != nil {

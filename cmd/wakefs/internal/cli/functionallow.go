@@ -28,8 +28,9 @@ func newTriggerAllow() *cobra.Command {
 takes effect at once and outlasts restarts. It serves every function that declares the same, but a
 path serves only those of the same user and of root.
 
-Run it on the node's machine, as root or as the node's user. Each node has its own grants.`,
-		Example: `  cp -r stats mnt/triggers/ && wakefs function allow stats
+Run it on the node's machine, as root or as the node's user. Each node has its own grants.
+"function install --allow" does this for the node on which it runs.`,
+		Example: `  wakefs function allow stats
   wakefs function allow --list
   wakefs function allow stats --revoke`,
 		Args: args(cobra.MaximumNArgs(1)),

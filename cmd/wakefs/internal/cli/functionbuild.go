@@ -25,13 +25,12 @@ func newTriggerBuild() *cobra.Command {
 	o := build.Options{Pin: true}
 	cmd := &cobra.Command{
 		Use: "build SCRIPT", Short: "Compile a function that has //wake:compiled, with the Go on this machine",
-		Long: `Compile a function that has the line //wake:compiled, and write NAME.build beside its script. Copy
-that to triggers with the function's other files. The nodes need no Go; permit it there with
-"wakefs function allow NAME".
+		Long: `Compile a function that has the line //wake:compiled, and write NAME.build beside its script. Then
+deploy the function with "wakefs function install ./NAME --allow". The nodes need no Go.
 
 SCRIPT is a Go file, or the folder of a function. A function with libraries needs a folder of its
 own, and those that its go.mod lacks are added there. The first build takes a minute or two.`,
-		Example: "  wakefs function build fields && cp -r fields mnt/triggers/",
+		Example: "  wakefs function build fields && wakefs function install ./fields --allow",
 		Args:    args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			o.Log = cmd.ErrOrStderr()

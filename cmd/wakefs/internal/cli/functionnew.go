@@ -182,13 +182,18 @@ func createCompiled(out io.Writer, name string, files map[string]string) error {
 
 	fmt.Fprintf(out, "wrote %s; import any library there\n\n", filepath.Join(name, main))
 	delete(files, name+"_test.go")
-	if required := requiredParams(name, files); len(required) > 0 {
+	required := requiredParams(name, files)
+	if len(required) > 0 {
 		fmt.Fprintf(out, "set it up:   write the lines \"%s: VALUE\" into %s\n",
 			strings.Join(required, `: VALUE", "`), filepath.Join(name, script.ParamsFile(name)))
 	}
 	fmt.Fprintf(out, "try it:      wakefs function test %s --file SAMPLE\n", name)
-	fmt.Fprintf(out, "deploy it:   wakefs function build %s && cp -r %[1]s MOUNT/triggers/\n", name)
-	printAllowStep(out, name)
+
+	values := "" // install ignores those in the folder
+	for _, param := range required {
+		values += " --set " + param + "=VALUE"
+	}
+	fmt.Fprintf(out, "deploy it:   wakefs function build %s && wakefs function install ./%[1]s%s --allow\n", name, values)
 	return nil
 }
 
@@ -217,7 +222,7 @@ func printNextSteps(out io.Writer, name string, files map[string]string) {
 	fmt.Fprintf(out, "test it:     %s\n", howToTest(name, written))
 	fmt.Fprintf(out, "deploy it:   cp %s MOUNT/triggers/\n", deployed)
 	if spec, err := specOfNew(name, files); err == nil && triggers.UpFlags(spec) != "" {
-		printAllowStep(out, name)
+		fmt.Fprintf(out, "allow it:    wakefs function allow %s    # on a node\n", name)
 	}
 }
 
@@ -243,10 +248,30 @@ func howToTest(name string, written []string) string {
 	if !ok {
 		steps = append(steps, "go mod init "+name)
 	}
-	if !strings.Contains(mod, "github.com/wakefs/wakefs") {
-		steps = append(steps, "go get github.com/wakefs/wakefs/triggers/wake")
+
+	remark := ""
+	if !strings.Contains(mod, ownModule) {
+		program, _ := os.Executable() // without it, the user fills in the checkout
+		checkout := checkoutOf(program)
+		if checkout == "" {
+			checkout, remark = "CHECKOUT", "    # CHECKOUT is the folder with the source of wakefs"
+		}
+		steps = append(steps, "go mod edit -replace "+ownModule+"="+wrap.ShellWord(checkout), "go mod tidy")
 	}
-	return strings.Join(append(steps, "go test"), " && ")
+	return strings.Join(append(steps, "go test"), " && ") + remark
+}
+
+// ownModule is not published, so the go command can take it only from a checkout.
+const ownModule = "github.com/wakefs/wakefs"
+
+// checkoutOf returns the checkout in whose bin a program lies, or "".
+func checkoutOf(program string) string {
+	dir := filepath.Dir(filepath.Dir(program))
+	mod, err := os.ReadFile(filepath.Join(dir, "go.mod"))
+	if err != nil || !strings.HasPrefix(string(mod), "module "+ownModule+"\n") {
+		return ""
+	}
+	return dir
 }
 
 // goMod returns the go.mod of the module that contains the working directory, if any.

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -61,5 +63,36 @@ func TestNewWithNeeds(t *testing.T) {
 		if !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got\n%s", c, got)
 		}
+	}
+}
+
+func TestCheckoutOfAProgram(t *testing.T) {
+	for mod, isOurs := range map[string]bool{
+		"module " + ownModule + "\n\ngo 1.26\n":             true,
+		"module " + ownModule + "-tools\n":                  false,
+		"module mine\n\nrequire " + ownModule + " v0.0.0\n": false,
+	} {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, "go.mod"), []byte(mod), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		if got := checkoutOf(filepath.Join(dir, "bin", "wakefs")); (got == dir) != isOurs {
+			t.Errorf("with %q, the checkout is %q", mod, got)
+		}
+	}
+}
+
+func TestCompiledFunctionIsInstalledWithItsValues(t *testing.T) {
+	t.Chdir(t.TempDir())
+	files, err := scaffold("mine", "email")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var out strings.Builder
+	err = createCompiled(&out, "mine", files)
+	const want = "wakefs function install ./mine --set Server=VALUE --set From=VALUE --set To=VALUE --allow\n"
+	if err != nil || !strings.Contains(out.String(), want) {
+		t.Errorf("%v:\n%s", err, &out)
 	}
 }

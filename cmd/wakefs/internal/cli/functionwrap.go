@@ -146,10 +146,6 @@ func printTooLarge(out io.Writer, f *wrap.Function) {
 	}
 }
 
-func printAllowStep(out io.Writer, name string) {
-	fmt.Fprintf(out, "allow it:    wakefs function allow %s    # on a node\n", name)
-}
-
 // describeWrapped says what was chosen for the user.
 func describeWrapped(out io.Writer, o *wrap.Options, f *wrap.Function) {
 	if len(f.Copied) > 0 {
