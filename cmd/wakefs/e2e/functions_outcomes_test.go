@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
@@ -144,5 +145,22 @@ func TestFilesOutlastTheLeader(t *testing.T) {
 	for _, n := range rest {
 		n.wantStates("sorter", want)
 		n.exits(exitOK, "run sorter --missing", "no file is missing")
+	}
+}
+
+// Whoever is sent to `function files` must learn of a dead letter that has no file.
+func TestFilesNamesOtherDeadLetters(t *testing.T) {
+	n := startNode(t)
+	n.deploy("f", handler("//wake:on arrive,remove /in/*\n//wake:attempts 1", `return c.Remove("/nothing")`))
+	n.write("in/a", "")
+	n.ok("function", "wait")
+	if _, stderr, _ := n.run("function", "files", "f"); stderr != "" {
+		t.Errorf("with a failed file: %s", stderr)
+	}
+
+	n.must(os.Remove(n.path("in/a")))
+	n.ok("function", "wait")
+	if _, stderr, _ := n.run("function", "files", "f"); !strings.Contains(stderr, "see `wakefs function dead f") {
+		t.Errorf("with a failed removal: %q", stderr)
 	}
 }

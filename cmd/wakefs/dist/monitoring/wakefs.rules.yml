@@ -196,7 +196,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.trigger }} has given up on {{ $value }} events"
-          description: All attempts have failed. `wakefs function dead` shows why; fix the cause, then `wakefs function retry`.
+          description: All attempts have failed. `wakefs function files NAME` shows why; fix the cause, then `wakefs function retry NAME`.
           runbook: docs/TROUBLESHOOTING.md#functions
       - alert: WakefsBacklog
         expr: max by (trigger) (wakefs_trigger_backlog) > 100

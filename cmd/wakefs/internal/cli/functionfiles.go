@@ -50,7 +50,7 @@ Rejected, failed and missing files need a person. For a durable watch, NAME is w
 			if err != nil {
 				return err
 			}
-			hasProblem, err := printHoldups(cmd.Context(), cmd.ErrOrStderr(), a[0], check)
+			hasProblem, err := printHoldups(cmd.Context(), cmd.ErrOrStderr(), a[0], last.Counts[fs.FileFailed], check)
 			if err != nil {
 				return err
 			}

@@ -24,8 +24,10 @@ func holdupsOf(f *admin.Function) (texts []string) {
 }
 
 // printHoldups prints those of a function, and reports whether one needs a person. With
-// onlyTrouble, it prints nothing otherwise.
-func printHoldups(ctx context.Context, out io.Writer, function string, onlyTrouble bool) (needsPerson bool, err error) {
+// onlyTrouble, it prints nothing otherwise. failed is the number of failed files that were listed.
+func printHoldups(
+	ctx context.Context, out io.Writer, function string, failed uint64, onlyTrouble bool,
+) (needsPerson bool, err error) {
 	list, err := call(ctx, admin.ListFunctions, admin.None{})
 	at := slices.IndexFunc(list, isNamed(function))
 	if err != nil || at < 0 { // a watch is not in the list
@@ -36,6 +38,10 @@ func printHoldups(ctx context.Context, out io.Writer, function string, onlyTroub
 	if needsPerson || !onlyTrouble {
 		for _, text := range holdupsOf(&list[at]) {
 			fmt.Fprintln(printable(out), "warning:", text)
+		}
+		if dead := list[at].Dead; dead > failed { // that of a schedule has no file
+			fmt.Fprintf(printable(out), "warning: the function has %s, and not each is listed as a file; see `%s`\n",
+				plural(int(dead), "dead letter", "dead letters"), commandLine("function", "dead", function))
 		}
 	}
 	return needsPerson, nil
