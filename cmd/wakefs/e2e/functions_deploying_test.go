@@ -211,3 +211,21 @@ func TestCommandLeavesItsAuthor(t *testing.T) {
 		wakefs function install ./f --yes; grep new $top/mnt/triggers/f/run.sh
 		if grep -r diary $top/published $top/mnt/triggers/f; then false; fi`)
 }
+
+// The same holds for a folder of functions, also if only its label has the other owner.
+func TestAppliedCommandLeavesItsAuthor(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	n := startNode(t, allowRun(t, "bash")...)
+	n.inTerminal("f", `touch ~/diary; echo 'cat $1' >run.sh; mkdir mine theirs
+		for name in own first second; do wakefs function new $name -- bash run.sh {file}; done
+		mv own mine; wakefs function apply mine --yes; grep -r diary $top/mnt/triggers/own
+
+		mv first theirs; wakefs function apply theirs --label theirs --owner 1500 --yes
+		mv second theirs; wakefs function apply theirs --label theirs --yes
+		wakefs function apply theirs --label theirs --dry-run --exit-code
+		wakefs function apply mine --owner 1500 --allow-wider --yes
+		test -e $top/mnt/triggers/second/run.sh
+		if grep -r diary $top/mnt/triggers/{own,first,second}; then false; fi`)
+}

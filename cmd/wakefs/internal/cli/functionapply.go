@@ -77,7 +77,7 @@ func (o *application) run(cmd *cobra.Command, dir string) error {
 		return fmt.Errorf("%s has no function; to remove all with the label, pass --prune and --force", dir)
 	}
 	o.builds = buildLocal(ctx, functions, o.architectures, cmd.ErrOrStderr())
-	if err := o.plan(ctx, out, functions); err != nil {
+	if err := o.plan(cmd, functions); err != nil {
 		return err
 	}
 	o.print(out)
@@ -97,7 +97,8 @@ func (o *application) run(cmd *cobra.Command, dir string) error {
 }
 
 // plan asks the node what each function would change, which also checks those that differ.
-func (o *application) plan(ctx context.Context, out io.Writer, functions []localFunction) error {
+func (o *application) plan(cmd *cobra.Command, functions []localFunction) error {
+	ctx, out := cmd.Context(), cmd.OutOrStdout()
 	var requests []install.Request
 	var checked []admin.Checked
 	names := make(map[string]bool)
@@ -113,6 +114,12 @@ func (o *application) plan(ctx context.Context, out io.Writer, functions []local
 	}
 	if err := printChecked(out, checked, false); err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
+	}
+
+	for i := range requests {
+		if err := o.withholdNames(cmd, &requests[i]); err != nil {
+			return err
+		}
 	}
 	plans, err := installAll(ctx, requests, o.builds)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -12,40 +13,65 @@ import (
 	"github.com/wakefs/wakefs/cmd/wakefs/internal/wrap"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/triggers/install"
 )
 
-// withholdNames takes the names of the author's files out of a command that leaves her hands.
-func (o *installation) withholdNames(cmd *cobra.Command, p *source.Package) error {
+// The names of the author's other files stay out of a command that leaves her hands: one that is
+// published, or given to another user, now or earlier.
+
+func (o *installation) withholdNames(cmd *cobra.Command, p *source.Package) (err error) {
 	if !wrap.HasPrivate(p.Files) {
 		return nil
 	}
-	leaves, err := o.leavesAuthor(cmd.Context(), cmp.Or(o.request.Name, p.Name))
-	if err != nil || !leaves {
-		return err
-	}
 
-	wrap.DropPrivate(p.Files)
-	fmt.Fprintln(cmd.ErrOrStderr(), "The names of your other files are private, and are left out. "+
-		"So a call will not fail if it looks for one of those; check that with `wakefs function test`.")
-	return nil
+	name := cmp.Or(o.request.Name, p.Name)
+	leaves := o.into != ""
+	if !leaves {
+		leaves, err = isGivenAway(cmd.Context(), name, o.request.Owner)
+	}
+	if fs.KindOf(err) == fs.KindNotFound {
+		return nil
+	}
+	if leaves {
+		dropNames(cmd.ErrOrStderr(), name, p.Files)
+	}
+	return err
 }
 
-// leavesAuthor reports whether a function is published or given to another user, now or earlier.
-func (o *installation) leavesAuthor(ctx context.Context, name string) (bool, error) {
+func (o *application) withholdNames(cmd *cobra.Command, q *install.Request) error {
+	if !wrap.HasPrivate(q.Files) {
+		return nil
+	}
+
+	leaves, err := isGivenAway(cmd.Context(), q.Name, q.Owner)
+	if fs.KindOf(err) == fs.KindNotFound { // only the node knows the owner that the label remembers
+		var plans []admin.Installed
+		plans, err = installAll(cmd.Context(), []install.Request{*q}, o.builds)
+		leaves = err == nil && plans[0].New && plans[0].Owner != uint32(os.Getuid())
+	}
+	if leaves {
+		dropNames(cmd.ErrOrStderr(), q.Name, q.Files)
+	}
+	return err
+}
+
+// isGivenAway reports whether a function is for another user. owner is that of --owner, or nil.
+// Errors: KindNotFound for a new function without one.
+func isGivenAway(ctx context.Context, name string, owner *fs.Cred) (bool, error) {
 	author := uint32(os.Getuid())
-	switch {
-	case o.into != "":
-		return true, nil
-	case o.request.Owner != nil:
-		return o.request.Owner.UID != author, nil
+	if owner != nil {
+		return owner.UID != author, nil
 	}
 
 	d, err := call(ctx, admin.ShowFunction, admin.FunctionRequest{Trigger: name})
-	if fs.KindOf(err) == fs.KindNotFound {
-		return false, nil
-	}
 	if err != nil {
 		return false, err
 	}
 	return d.Owner != author && wrap.LacksPrivate(d.Files), nil
+}
+
+func dropNames(log io.Writer, function string, files map[string]string) {
+	wrap.DropPrivate(files)
+	fmt.Fprintf(log, "The names of your other files are private, and are left out of %s. "+
+		"So a call will not fail if it looks for one of those; check that with `wakefs function test`.\n", readable(function))
 }
