@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -17,6 +18,9 @@ type Results struct {
 	// Of returns the paths that the results of a source have, if they exist. It gets any file below
 	// In.
 	Of func(source string) ([]string, error)
+	// Mark is for results that lie in or below the folder of their source, and so move with it. It
+	// names the extended attribute in which the function gives each result the name of its source.
+	Mark string
 }
 
 // Follow keeps results in step with their sources. Call it for each event other than an arrival:
@@ -31,6 +35,11 @@ type Results struct {
 // After a Remove or a Rename, it removes the results of the name that is gone. Leave these events
 // out of the rule to keep such results.
 //
+// If a folder moves before such an event is handled, the results are no longer at their old place.
+// Follow removes them at the new one, if they have a Mark, and the function a rule for their moves:
+//
+//	//wake:on rename,folder /in/**/thumbs/*
+//
 // After an Attrib, it closes results to those who can no longer read their source. If that was a
 // change to a folder, it goes through the files below it, in steps; see [Context.Again]. It opens
 // no result to anybody, since that may be from an earlier content; run the function over the files
@@ -38,6 +47,9 @@ type Results struct {
 func (c *Context) Follow(e Event, r Results) error {
 	source := e.Path
 	if e.Type == Rename {
+		if err := c.removeOrphan(e.Path, &r); err != nil {
+			return err
+		}
 		source = e.OldPath // the new path gets an arrival
 	}
 	if !isWithin(source, r.In) {
@@ -62,9 +74,54 @@ func (c *Context) Follow(e Event, r Results) error {
 	return c.narrow(source, &r)
 }
 
+// removeOrphan removes a file that has moved, if it is a marked result whose source is not at the
+// new place.
+func (c *Context) removeOrphan(file string, r *Results) error {
+	if r.Mark == "" || !isWithin(file, r.In) {
+		return nil
+	}
+	name, err := c.markOf(file, r.Mark)
+	if err != nil || name == "" {
+		return err
+	}
+
+	for dir := file; isWithin(path.Dir(dir), r.In) && dir != "/"; {
+		dir = path.Dir(dir)
+		source := path.Join(dir, name)
+		results, err := r.Of(source)
+		switch {
+		case err != nil:
+			return err
+		case !slices.Contains(results, file):
+		case c.Exists(source):
+			return nil
+		default:
+			return c.Remove(file)
+		}
+	}
+	return nil
+}
+
+// markOf returns the name in an attribute of a regular file, or "" if the function can read none.
+func (c *Context) markOf(file, attr string) (string, error) {
+	var name []byte
+	info, err := c.Lstat(file)
+	if err == nil && info.Mode().IsRegular() {
+		name, err = c.GetXattr(file, attr)
+	}
+
+	isGone := isNotExist(err) || errors.Is(err, ErrNotDir)
+	isForeign := errors.Is(err, ErrNoXattr) || errors.Is(err, fs.ErrPermission) || slices.Contains(name, '/')
+	if isGone || isForeign {
+		return "", nil
+	}
+	return string(name), err
+}
+
+// isWithin is like glob.Within, which this package may not import.
 func isWithin(p, folder string) bool {
-	rest, ok := strings.CutPrefix(p, folder)
-	return ok && (rest == "" || rest[0] == '/' || folder == "/")
+	rest, ok := strings.CutPrefix(p, strings.TrimSuffix(folder, "/"))
+	return p == folder || (ok && strings.HasPrefix(rest, "/"))
 }
 
 func (r *Results) each(source string, do func(result string) error) error {

@@ -32,6 +32,37 @@ func TestFollowRemovesResultsOfGoneSources(t *testing.T) {
 	}
 }
 
+func TestFollowRemovesResultsThatMoveWithoutTheirSource(t *testing.T) {
+	marked := wake.Results{In: "/in", Out: "/in", Mark: "user.source", Of: func(source string) ([]string, error) {
+		return []string{source + ".txt", path.Join(path.Dir(source), "small", path.Base(source))}, nil
+	}}
+	for _, tt := range []struct {
+		file, mark string
+		stays      bool
+	}{
+		{"/in/new/gone.txt", "gone", false},
+		{"/in/new/small/gone", "gone", false},
+		{"/in/small/gone", "gone", false},
+		{"/in/new/small/kept", "kept", true},
+		{"/in/new/small/mine", "", true},
+		{"/in/new/small/renamed", "gone", true},
+		{"/in/new/small/gone", "../new/gone", true},
+		{"/elsewhere/small/gone", "gone", true},
+	} {
+		w := waketest.New(t, map[string]string{"/in/new/kept": "", tt.file: ""})
+		if tt.mark != "" {
+			if err := w.SetXattr(tt.file, marked.Mark, []byte(tt.mark)); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		err := w.Follow(wake.Event{Type: wake.Rename, OldPath: "/in/old/file", Path: tt.file}, marked)
+		if err != nil || w.Exists(tt.file) != tt.stays {
+			t.Errorf("%+v: %v, with %v", tt, err, w.Files())
+		}
+	}
+}
+
 func TestFollowClosesLargeFolderInSteps(t *testing.T) {
 	const count = 1200
 	files := make(map[string]string)

@@ -11,7 +11,6 @@ package thumbnail
 
 import (
 	"errors"
-	"io/fs"
 	"path"
 	"strings"
 
@@ -34,17 +33,11 @@ const photoAttr = "user.thumbnail.photo"
 
 // Handle updates a photo's thumbnail to match the photo's current state.
 func Handle(c *wake.Context, e wake.Event) error {
-	isInside := strings.HasPrefix(e.Path, strings.TrimSuffix(In, "/")+"/")
-	if e.Type == wake.Rename && isInside && path.Base(path.Dir(e.Path)) == "thumbs" {
-		if err := removeOrphan(c, e.Path); err != nil {
-			return err
-		}
-	}
 	if e.Type != wake.Arrive {
-		return c.Follow(e, wake.Results{In: In, Out: In, Of: resultsOf})
+		return c.Follow(e, wake.Results{In: In, Out: In, Of: resultsOf, Mark: photoAttr})
 	}
 
-	if !isInside {
+	if !strings.HasPrefix(e.Path, strings.TrimSuffix(In, "/")+"/") {
 		return nil
 	}
 	results, _ := resultsOf(e.Path)
@@ -63,21 +56,6 @@ func Handle(c *wake.Context, e wake.Event) error {
 			c.SetXattr(reason, photoAttr, []byte(e.Name)), c.Reject(e, wake.ReasonOf(err)))
 	}
 	return err
-}
-
-// removeOrphan removes a result that has moved with its folder, but without its photo. The event of
-// that photo was for the old place.
-func removeOrphan(c *wake.Context, result string) error {
-	photo, err := c.GetXattr(result, photoAttr)
-	isGone := errors.Is(err, fs.ErrNotExist) || errors.Is(err, wake.ErrNotDir)
-	isForeign := errors.Is(err, wake.ErrNoXattr) || errors.Is(err, fs.ErrPermission)
-	if isGone || isForeign {
-		return nil
-	}
-	if err != nil || c.Exists(path.Join(path.Dir(result), "..", string(photo))) {
-		return err
-	}
-	return c.Remove(result)
 }
 
 // resultsOf returns the path of a photo's thumbnail, and that of the reason why there is none.
