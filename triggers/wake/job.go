@@ -37,6 +37,8 @@ type Job struct {
 	// Stdout is the file that gets what the program prints. Without it, that goes to the log.
 	Stdout string
 	// Printed is an ending. If it is set, Stdout is {out}/{name} with it, and is not kept if empty.
+	//
+	// Deprecated: Set Stdout, as in "{out}/{name}.txt". It keeps an empty result too.
 	Printed string
 
 	In, Out string   // the folders of the files and of the results; the program sees both
@@ -67,7 +69,8 @@ type Job struct {
 // RunJob runs a job for the file of an event. Results get the permissions of that file, of the
 // others in its folder that the arguments name, and of all that //wake:needs names. A folder stands
 // for all files in it. A file whose name would be taken for an option is a permanent error. So is a
-// program that writes nothing, and complains that a result such as {out}/{stem}.mp3 exists.
+// program that exits with 0 and writes nothing, but leaves an earlier result such as
+// {out}/{stem}.mp3 as it was, and names it on standard error.
 func (c *Context) RunJob(e Event, job Job) error {
 	if len(job.Command) == 0 {
 		return Permanent(errors.New("the Job has no Command"))
@@ -107,12 +110,8 @@ func (r *jobRun) runAndCheck() error {
 		return Permanent(err)
 	}
 
-	expected := r.expectations()
-	err := r.run()
-	if outdated := r.checkReplaced(); outdated != nil {
-		return Permanent(outdated)
-	}
-	if err != nil {
+	expected, earlier := r.expectations(), r.earlierResults()
+	if err := r.checkReplaced(earlier, r.run()); err != nil {
 		return err
 	}
 	if err := r.checkExpected(expected); err != nil {
@@ -177,25 +176,46 @@ func (r *jobRun) checkOptions() error {
 	return nil
 }
 
-var refusesToReplace = regexp.MustCompile(`(?i)file exists|file .*already exists|not overwrit`)
-
 var ownResult = regexp.MustCompile(`\{out\}/.*\{(?:name|stem)\}.*`)
 
-// checkReplaced returns an error if the program has left an outdated result in place. Some programs
-// exit with 0 then.
-func (r *jobRun) checkReplaced() error {
-	if r.wrote || !refusesToReplace.MatchString(r.complaint) {
-		return nil
-	}
-
+// earlierResults returns the existing paths in {out} that the arguments name after the file. It
+// must be called before the program runs.
+func (r *jobRun) earlierResults() (list []expectation) {
 	for _, word := range r.Command[1:] {
 		p := path.Clean(r.fill(ownResult.FindString(word)))
-		if path.IsAbs(p) && strings.Contains(r.complaint, p) {
-			return fmt.Errorf("%s does not replace the earlier result %q; remove that and retry, "+
-				"or give the command an option such as ffmpeg's -y", r.Command[0], p)
+		if !path.IsAbs(p) || isWithin(r.file, p) { // Out may be In
+			continue
+		}
+		if info, err := r.c.Lstat(p); err == nil {
+			list = append(list, expectation{path: p, before: info})
 		}
 	}
-	return nil
+	return list
+}
+
+// checkReplaced returns the error of a run, which is never nil if the program has left an earlier
+// result in place. Some programs exit with 0 then. Their messages are in the user's language, so
+// only the path in them counts.
+func (r *jobRun) checkReplaced(earlier []expectation, failure error) error {
+	if r.wrote {
+		return failure
+	}
+
+	const cure = "remove that and retry, or give the command an option such as ffmpeg's -y"
+	for _, x := range earlier {
+		if !strings.Contains(r.complaint, x.path) {
+			continue
+		}
+		if changed, err := x.isMet(r.c); changed || err != nil {
+			continue
+		}
+
+		if failure != nil { // it may have another cause, which a retry cures
+			return fmt.Errorf("%w; if %s does not replace the earlier result %q, %s", failure, r.Command[0], x.path, cure)
+		}
+		return Permanent(fmt.Errorf("%s does not replace the earlier result %q; %s", r.Command[0], x.path, cure))
+	}
+	return failure
 }
 
 // namedSources returns the file, and the others in its folder that the arguments name.

@@ -1,6 +1,7 @@
 package wake_test
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -145,6 +146,51 @@ func TestJobExpects(t *testing.T) {
 		if tt.met && err != nil || !tt.met && !strings.Contains(fmt.Sprint(err), "nothing of this call is kept") {
 			t.Errorf("%s with %s: %v", tt.expect, tt.makes, err)
 		}
+	}
+}
+
+func TestJobNoticesAResultThatStays(t *testing.T) {
+	const refusal = "Die Datei '/out/a.mp3' ist schon vorhanden"
+	for name, tt := range map[string]struct {
+		earlier, makes, says string
+		code                 int
+		stays, permanent     bool
+	}{
+		"a refusal":            {earlier: "/out/a.mp3", says: refusal, stays: true, permanent: true},
+		"a refusal in English": {earlier: "/out/a.mp3", says: "/out/a.mp3: File exists", stays: true, permanent: true},
+		"a failure":            {earlier: "/out/a.mp3", says: refusal, code: 1, stays: true},
+		"it is replaced":       {earlier: "/out/a.mp3", makes: "/out/a.mp3", says: "/out/a.mp3: File exists"},
+		"there was none":       {says: refusal},
+		"it is not named":      {earlier: "/out/a.mp3", says: "/tmp/x: File exists"},
+	} {
+		w := worldWith(t, "/in/a.wav "+tt.earlier)
+		w.Host.Run = func(cmd *wake.Cmd) int {
+			if tt.makes != "" {
+				w.Write(tt.makes, "")
+			}
+			fmt.Fprintln(cmd.Stderr, tt.says)
+			return tt.code
+		}
+
+		job := wake.Job{Command: []string{"p", "{file}", "{out}/{stem}.mp3"}, In: "/in", Out: "/out"}
+		err := w.RunJob(w.Arrive("/in/a.wav"), job)
+		stays := strings.Contains(fmt.Sprint(err), `does not replace the earlier result "/out/a.mp3"`)
+		_, permanent := errors.AsType[*wake.PermanentError](err)
+		if stays != tt.stays || (err != nil) != tt.stays || permanent != tt.permanent {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestJobTakesItsInputForNoResult(t *testing.T) {
+	w := worldWith(t, "/in/a")
+	w.Host.Run = func(cmd *wake.Cmd) int {
+		fmt.Fprintln(cmd.Stderr, "/in/a: OK")
+		return 0
+	}
+
+	if err := w.RunJob(w.Arrive("/in/a"), wake.Job{Command: []string{"p", "{out}/{name}"}, In: "/in", Out: "/in"}); err != nil {
+		t.Error(err)
 	}
 }
 
