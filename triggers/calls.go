@@ -39,9 +39,6 @@ func UpFlags(s *script.Spec) string { return run.UpFlags(s) }
 // A Pool executes functions.
 type Pool = run.Pool
 
-// Options configure a Dispatcher.
-type Options = run.Options
-
 // NoteRead records a read from a chunk server for the attempt that ctx belongs to, if any.
 func NoteRead(ctx context.Context, bytes int, near bool) {
 	run.NoteRead(ctx, bytes, near)
@@ -52,7 +49,7 @@ type Runner struct{ impl *run.Runner }
 
 // NewRunner returns a Runner that serves calls from the leader. It uses the options Meta, Stripes,
 // Pool, Clock, Workers, Accounts, HTTP, Secrets, Runnable, Attention and NodeUser.
-func NewRunner(o Options) *Runner { return &Runner{run.NewRunner(o)} }
+func NewRunner(o Options) *Runner { return &Runner{run.NewRunner(o.ofRunner())} }
 
 // Running returns the number of calls that are executing for another node.
 func (r *Runner) Running() int { return r.impl.Running() }
@@ -75,7 +72,7 @@ func Try(
 type Dispatcher = dispatch.Dispatcher
 
 // NewDispatcher returns a Dispatcher; call Run to start it.
-func NewDispatcher(o Options) *Dispatcher { return dispatch.NewDispatcher(o) }
+func NewDispatcher(o Options) *Dispatcher { return dispatch.NewDispatcher(o.ofDispatcher()) }
 
 // Underway describes an event that a function is handling.
 type Underway = dispatch.Underway

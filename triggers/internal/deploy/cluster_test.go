@@ -40,7 +40,7 @@ type cluster struct {
 	home  fs.MetaService
 	meta  fs.Meta // the session that produces events
 	files *client.Client
-	o     run.Options
+	o     dispatch.Options
 	d     *dispatch.Dispatcher
 	out   *calllog.Log
 	stop  func()
@@ -88,9 +88,9 @@ func newClusterWith(t *testing.T, pool run.Pool) *cluster {
 	must(t, err)
 	c.out, err = calllog.OpenLog("")
 	must(t, err)
-	c.o = run.Options{
-		Meta: runs, Stripes: stripes, Pool: pool, Output: c.out, Clock: c.clock, Workers: 4,
-		Feed: feed,
+	c.o = dispatch.Options{
+		Options: run.Options{Meta: runs, Stripes: stripes, Pool: pool, Clock: c.clock, Workers: 4},
+		Output:  c.out, Feed: feed,
 	}
 	c.d = dispatch.NewDispatcher(c.o)
 	return c

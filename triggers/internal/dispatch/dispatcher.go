@@ -22,7 +22,7 @@ import (
 
 // A Dispatcher executes the invocations that are queued in the metadata.
 type Dispatcher struct {
-	o     run.Options
+	o     Options
 	local *run.Runner
 	peers peerSet
 
@@ -82,8 +82,8 @@ type Dispatcher struct {
 }
 
 // NewDispatcher returns a Dispatcher; call Run to start it.
-func NewDispatcher(o run.Options) *Dispatcher {
-	run.SetDefaults(&o)
+func NewDispatcher(o Options) *Dispatcher {
+	o.setDefaults()
 	started, wall := time.Now(), o.Clock()
 	var history []sched.PastCall // limits hold across a restart
 	calls := calllog.RecentCalls(o.Output)
@@ -109,7 +109,7 @@ func NewDispatcher(o run.Options) *Dispatcher {
 	d.mu.underway = make(map[fs.InvocationID]*activeCall)
 	d.mu.cond = sync.NewCond(&d.mu)
 	d.mu.turns = sync.NewCond(&d.mu)
-	d.local = run.NewLocal(&d.o, d.noteWaiting)
+	d.local = run.NewLocal(&d.o.Options, d.noteWaiting)
 	d.judge = &admit.Judge{Meta: o.Meta, Stripes: o.Stripes, Clock: o.Clock}
 	d.passes = passes.NewFeeder(passes.Options{
 		Meta: o.Meta, Clock: o.Clock, Log: o.Log, Queue: passQueue{d}, Page: max(cmp.Or(o.Window, sched.MaxWindow)/4, 2),
@@ -318,7 +318,7 @@ func (d *Dispatcher) Refresh(ctx context.Context) error {
 	maps.DeleteFunc(restricted, func(_ string, n run.NeededGrants) bool { return len(n.Grants) == 0 })
 	var runnable []string
 	if len(restricted) > 0 {
-		runnable = run.NodeGrants(&d.o)
+		runnable = run.NodeGrants(&d.o.Options)
 	}
 	m := make(map[string]fs.Trigger, len(list))
 	rules := make(map[string]sched.Rule, len(list))

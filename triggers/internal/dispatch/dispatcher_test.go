@@ -87,9 +87,9 @@ func newClusterWith(t *testing.T, pool run.Pool) *cluster {
 	must(t, err)
 	c.out, err = calllog.OpenLog("")
 	must(t, err)
-	c.d = NewDispatcher(run.Options{
-		Meta: counted{runs, &c.calls}, Stripes: stripes, Pool: pool, Output: c.out, Clock: c.clock, Workers: 4,
-		Feed: feed,
+	c.d = NewDispatcher(Options{
+		Options: run.Options{Meta: counted{runs, &c.calls}, Stripes: stripes, Pool: pool, Clock: c.clock, Workers: 4},
+		Output:  c.out, Feed: feed,
 	})
 	return c
 }

@@ -5,11 +5,10 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/internal/run"
 )
 
 func TestOwnerBudget(t *testing.T) {
-	d := &Dispatcher{o: run.Options{OwnerBudget: fs.Budget{Memory: 10, Wall: 10}}}
+	d := &Dispatcher{o: Options{OwnerBudget: fs.Budget{Memory: 10, Wall: 10}}}
 	own := fs.Budget{CPU: 20, Wall: 5, Memory: 20}
 	if got, capped := d.Budget(&fs.Trigger{Budget: own}); got != own || capped != nil {
 		t.Errorf("root gets %+v; capped: %v", got, capped)

@@ -248,7 +248,7 @@ func (d *Dispatcher) CouldRun(s *script.Spec) bool {
 	if len(n.Grants) == 0 {
 		return true
 	}
-	here := run.NodeGrants(&d.o)
+	here := run.NodeGrants(&d.o.Options)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.unrunnableLocked(&n, here) == ""

@@ -182,7 +182,7 @@ func (d *Dispatcher) attempt(
 ) run.CallEnd {
 	call, pass := admitted.shown, &admitted.pass
 	ctx, n := c.ctx, run.GrantsOf(t, prog.Spec)
-	here := len(n.Grants) == 0 || n.MetBy(run.NodeGrants(&d.o))
+	here := len(n.Grants) == 0 || n.MetBy(run.NodeGrants(&d.o.Options))
 	if !d.peers.any.Load() {
 		if !here {
 			return run.CallEnd{Kind: run.EndNoNode, Err: errNoNode}

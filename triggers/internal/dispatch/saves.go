@@ -40,7 +40,7 @@ type DeployerView struct{ *Dispatcher }
 func (d DeployerView) Accounts() registry.Accounts { return d.o.Accounts }
 
 // Grants returns what this node grants at present.
-func (d DeployerView) Grants() []string { return run.NodeGrants(&d.o) }
+func (d DeployerView) Grants() []string { return run.NodeGrants(&d.o.Options) }
 
 // LoadBuild returns a script as a Pool takes it.
 func (d DeployerView) LoadBuild(ctx context.Context, prog *script.Program) (*script.Program, error) {

@@ -4,13 +4,25 @@ import (
 	"context"
 	"time"
 
+	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
+// A Meter counts calls. *usage.Meter implements it, and documents the methods.
+type Meter interface {
+	Want(ctx context.Context, meta fs.Meta, now int64, folders []string) error
+	Wanted() bool
+	Add(at string, u wake.Usage)
+}
+
 // wantUsage tells the nodes' meters which folders the functions ask about.
 func (d *Dispatcher) wantUsage(ctx context.Context, functions map[string]run.NeededGrants) {
+	if d.o.Meter == nil {
+		return
+	}
+
 	var folders []string
 	for _, f := range functions {
 		if f.Usage != "" && d.o.MayReadUsage(f.Owner) {
@@ -25,7 +37,7 @@ func (d *Dispatcher) wantUsage(ctx context.Context, functions map[string]run.Nee
 
 // meter counts a call, with its repetitions. The events of a batch share its CPU time.
 func (d *Dispatcher) meter(c *activeCall, used sched.Usage) {
-	if used.Withheld || !d.o.Meter.Wanted() {
+	if used.Withheld || d.o.Meter == nil || !d.o.Meter.Wanted() {
 		return
 	}
 

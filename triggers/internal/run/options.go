@@ -2,15 +2,12 @@ package run
 
 import (
 	"context"
-	"log/slog"
 	"runtime"
 	"slices"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
-	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
-	"github.com/wakefs/wakefs/triggers/internal/usage"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -24,76 +21,26 @@ type Pool interface {
 	Warm()
 }
 
-// Options configure a Dispatcher. A field is required unless its comment gives a default.
+// Options configure a Runner. triggers.Options documents the fields and their defaults.
 type Options struct {
-	Meta    fs.Meta         // a session for the dispatcher alone
-	Stripes *client.Stripes // shared with the rest of the node
+	Meta    fs.Meta
+	Stripes *client.Stripes
 	Pool    Pool
-	Output  *calllog.Log
-	Clock   func() int64 // ns since the Unix epoch
-	Log     *slog.Logger // nil: discard
-	// Workers is the number of slots for calls on this node. The default is twice the CPUs, at
-	// least 4. The Pool should allow MaxCalls(Workers) invocations.
+	Clock   func() int64
 	Workers int
-	// Idle returns the fraction of the node's CPU, 0 to 1, that is unused. It drives //wake:idle.
-	// One goroutine calls it, at most a few times a second. nil: always 1.
-	Idle func() float64
-	// Quiet returns the fraction of the recent time, 0 to 1, without requests of users. It counts
-	// like Idle, but on every node: they share the leader and the disks. It must be safe for
-	// concurrent use. nil: always 1.
-	Quiet func() float64
-	// OwnerLimits are cluster-wide rate limits on the functions of each owner except root.
-	OwnerLimits []fs.Limit
-	// OwnerBudget caps the budget of each call of every owner except root. A zero field caps
-	// nothing.
-	OwnerBudget fs.Budget
-	// Feed is a session that changes no files of users. Its change feed ends the waits for files.
-	// The default is Meta, whose feed omits what functions do on this node.
-	Feed fs.Meta
-	// MetadataFull reports whether the leader refuses Txs that need space. nil: never.
-	MetadataFull func() bool
-	// Window is how many of a function's events are in memory and ready to run. The default is 512.
-	Window int
-	// Writing reports whether this node's mount has a file open for writing. Programs keep away
-	// from such a database. nil: never.
 	Writing func(fs.Ino) bool
-	// Deprecated: The dispatcher reads the record of writers through Meta.
-	RecordedWriter func(fs.Ino) bool
 
-	Accounts registry.Accounts // nil: no user has one
-	HTTP     *Outbound         // nil: functions cannot make requests
-	Secrets  *Secrets          // nil: no secrets
-	// Runnable returns the sorted names of the programs that functions can run on this node. The
-	// result changes when a program is installed or removed. nil: none.
-	Runnable func() []string
-	// Attention returns what needs a person, for the functions of root and of NodeUser. nil:
-	// nothing.
+	Accounts  registry.Accounts
+	HTTP      *Outbound
+	Secrets   *Secrets
+	Runnable  func() []string
 	Attention func(context.Context) ([]wake.Problem, error)
 	NodeUser  uint32
-	// Meter counts the calls, and learns which folders functions ask about. The default stores
-	// nothing.
-	Meter *usage.Meter
-
-	ID, Name string // of this node, for log entries; empty outside a cluster
-	// Near returns how many bytes of a call's files each node stores, by node ID. nil: unknown.
-	Near func(ctx context.Context, call []fs.Invocation) map[string]int64
 }
 
 // SetDefaults fills in the optional fields.
 func SetDefaults(o *Options) {
 	o.Workers = WorkersOrDefault(o.Workers)
-	if o.Feed == nil {
-		o.Feed = o.Meta
-	}
-	if o.Idle == nil {
-		o.Idle = func() float64 { return 1 }
-	}
-	if o.Meter == nil {
-		o.Meter = new(usage.Meter)
-	}
-	if o.Quiet == nil {
-		o.Quiet = func() float64 { return 1 }
-	}
 	if o.Runnable == nil {
 		o.Runnable = func() []string { return nil }
 	}
@@ -102,9 +49,6 @@ func SetDefaults(o *Options) {
 	}
 	if o.HTTP == nil {
 		o.HTTP = &Outbound{}
-	}
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
 	}
 }
 

@@ -45,8 +45,7 @@ type Runner struct {
 	waiting func(call fs.InvocationID, on bool)
 }
 
-// NewRunner returns a Runner that serves calls from the leader. It uses the options Meta, Stripes,
-// Pool, Clock, Workers, Accounts, HTTP, Secrets, Runnable, Attention and NodeUser.
+// NewRunner returns a Runner that serves calls from the leader.
 func NewRunner(o Options) *Runner {
 	SetDefaults(&o)
 	o.Meta = clusterMeta{o.Meta, true}
