@@ -10,7 +10,8 @@ import (
 
 // variant returns a name with a number: "scan.pdf" for 1, "scan (2).pdf" and so on, shortened if it
 // does not fit. The number stands before all extensions, so a rule such as *.tar.gz still matches,
-// and the variant of "a.csv.sha256" is that of "a.csv" with ".sha256".
+// and the variant of "a.csv.sha256" is that of "a.csv" with ".sha256". It is the twin of
+// filenames.Numbered, which is internal to triggers.
 func variant(name string, n int) string {
 	if n == 1 && len(name) <= fs.MaxName {
 		return name
