@@ -3,11 +3,11 @@ package web
 import (
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/web/internal/userfs"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 const (
@@ -242,8 +242,7 @@ func (r *request) isWatched(dir string) bool {
 func watches(a *admin.Activity, dir string) bool {
 	for _, rule := range a.On {
 		for _, glob := range globsOf(rule) {
-			in := folderOf(glob)
-			if in == dir || in == "/" || strings.HasPrefix(dir, in+"/") {
+			if script.Within(dir, folderOf(glob)) {
 				return true
 			}
 		}

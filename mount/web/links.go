@@ -8,6 +8,7 @@ import (
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/web/internal/uploadlink"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // The handlers of this file make, list and remove upload links. drop.go serves their holders.
@@ -50,7 +51,7 @@ func (r *request) ownLinks(folder string) ([]admin.UploadLink, error) {
 	}
 	all, err := call(r, admin.ListLinks, admin.None{})
 	return slices.DeleteFunc(all, func(l admin.UploadLink) bool {
-		isBelow := folder == "/" || strings.HasPrefix(l.Folder+"/", folder+"/")
+		isBelow := script.Within(l.Folder, folder)
 		isOwn := r.user.Admin() || r.user.Is(l.User)
 		return !isBelow || !isOwn
 	}), err

@@ -11,6 +11,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/mount/web/internal/userfs"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // maxSuggestions bounds the names of users that a form suggests, and those of groups.
@@ -218,7 +219,7 @@ func chown(r *request) (reply, error) {
 	return done(permissionsURL(p), "The owner and the group are saved."+leftOut(skipped), command), err
 }
 
-func holdsScripts(p string) bool { return strings.HasPrefix(p+"/", fs.ScriptDir+"/") }
+func holdsScripts(p string) bool { return script.Within(p, fs.ScriptDir) }
 
 func leftOut(s userfs.Skipped) string {
 	if s.Count == 0 {

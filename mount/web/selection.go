@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/mount/web/internal/userfs"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // maxSelected bounds the items of a form. A page has no more.
@@ -78,9 +79,7 @@ func (s selection) fitsForm() bool { return len(s.paths) <= maxSelected }
 
 // covers reports whether a path is selected, or below one that is.
 func (s selection) covers(p string) bool {
-	return slices.ContainsFunc(s.paths, func(dir string) bool {
-		return strings.HasPrefix(p+"/", dir+"/")
-	})
+	return slices.ContainsFunc(s.paths, func(dir string) bool { return script.Within(p, dir) })
 }
 
 // relative returns a path from a folder that it is below.

@@ -135,7 +135,7 @@ func (v *vendored) suffices(imports []string) bool {
 		return true
 	}
 
-	lacks := func(p string) bool { return strings.HasPrefix(p+"/", v.path+"/") && !slices.Contains(v.packages, p) }
+	lacks := func(p string) bool { return script.Within(p, v.path) && !slices.Contains(v.packages, p) }
 	return semver.Compare(v.version, least) >= 0 && !slices.ContainsFunc(imports, lacks)
 }
 

@@ -111,7 +111,7 @@ func PrefixesContain(outer []string, inner string) bool {
 		domain, wild := strings.CutPrefix(out.Host, "*")
 		inDomain := wild && strings.HasSuffix(in.Host, domain)
 		host := out.Host == in.Host || inDomain
-		below := out.Path == in.Path || strings.HasPrefix(in.Path, strings.TrimSuffix(out.Path, "/")+"/")
+		below := script.Within(in.Path, out.Path)
 		return out.Scheme == in.Scheme && out.Port == in.Port && host && below
 	})
 }

@@ -101,7 +101,7 @@ func (c *Context) writersAt(p string) (writers []*Writer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for w, at := range c.mu.writers {
-		if at == anywhere || at == p || p == "/" || strings.HasPrefix(at, p+"/") {
+		if at == anywhere || isWithin(at, p) {
 			writers = append(writers, w)
 		}
 	}

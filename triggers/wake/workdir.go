@@ -33,7 +33,7 @@ func (c *Context) TempDir() string {
 	return WorkDir
 }
 
-func inWorkDir(p string) bool { return p == WorkDir || strings.HasPrefix(p, WorkDir+"/") }
+func inWorkDir(p string) bool { return isWithin(p, WorkDir) }
 
 // rename is Host.Rename, which cannot enter or leave the work folder.
 func (c *Context) rename(oldPath, newPath string) error {

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 func TestCertificatesOfRedHat(t *testing.T) {
@@ -38,7 +39,7 @@ func TestCertificatesOfRedHat(t *testing.T) {
 
 	binds := new(Policy).binds(true)
 	shown := func(at string) bool {
-		return slices.ContainsFunc(binds, func(b sandboxinit.Bind) bool { return within(at, b.Path) })
+		return slices.ContainsFunc(binds, func(b sandboxinit.Bind) bool { return script.Within(at, b.Path) })
 	}
 	for _, at := range []string{"/etc/ssl/certs/ca-bundle.crt", "/etc/pki/tls/cert.pem"} {
 		if target, err := filepath.EvalSymlinks(at); err != nil || !shown(at) || !shown(target) {

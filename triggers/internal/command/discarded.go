@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // Discarded are the files that a program has left in its own /tmp, which ends with it.
@@ -22,14 +23,14 @@ func (d Discarded) note(isTyped bool) string {
 
 // Below reports whether a discarded file is at or below a path in /tmp.
 func (d Discarded) Below(p string) bool {
-	return within(p, "/tmp") && slices.ContainsFunc(d.Paths, func(file string) bool { return within(file, p) })
+	return script.Within(p, "/tmp") && slices.ContainsFunc(d.Paths, func(file string) bool { return script.Within(file, p) })
 }
 
 // NamesTmp reports whether the function has sent its program to /tmp, and so may expect files
 // there.
 func (s *Spec) NamesTmp() bool {
 	return slices.ContainsFunc(s.Args[1:], func(arg string) bool { return strings.Contains(arg, "/tmp") }) ||
-		within(s.Dir, "/tmp")
+		script.Within(s.Dir, "/tmp")
 }
 
 // noteKilled follows the program's name. It is empty if there were no leftovers.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs/sysmem"
 	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // Building a sandbox costs several times as much as running a short script. So one whose program
@@ -213,7 +214,7 @@ func whyNotKept(spec *Spec, binds []sandboxinit.Bind) string {
 		return "the function uses the network"
 	case spec.Scratch > 0:
 		return "the function has scratch space"
-	case slices.ContainsFunc(binds, func(b sandboxinit.Bind) bool { return within(b.Path, "/tmp") }):
+	case slices.ContainsFunc(binds, func(b sandboxinit.Bind) bool { return script.Within(b.Path, "/tmp") }):
 		return "the function reads a path below the machine's /tmp"
 	}
 	return ""

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
+	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -46,7 +47,7 @@ func (p *Policy) Advice(failure string, isTyped bool) string {
 		}
 		for _, match := range slices.Backward(machinePath.FindAllStringSubmatch(line, -1)) {
 			at := path.Clean(match[1])
-			if !slices.ContainsFunc(p.binds(false), func(b sandboxinit.Bind) bool { return within(at, b.Path) }) {
+			if !slices.ContainsFunc(p.binds(false), func(b sandboxinit.Bind) bool { return script.Within(at, b.Path) }) {
 				return fmt.Sprintf("; programs see only a part of the machine: if that has %.200s, %s", at, pathAdvice(at, isTyped))
 			}
 		}

@@ -6,6 +6,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // A program may overlook that a file is missing or that a write has failed, and exit with 0. So the
@@ -45,7 +47,7 @@ var systemDirs = []string{"/sys", "/selinux", "/var", "/run", "/system", "/lib32
 var optionalDirs = []string{"/opt", "/root"}
 
 func withinAny(p string, dirs []string) bool {
-	return slices.ContainsFunc(dirs, func(dir string) bool { return within(p, dir) })
+	return slices.ContainsFunc(dirs, func(dir string) bool { return script.Within(p, dir) })
 }
 
 // noteHidden records that the program has looked for a path outside its scope.
@@ -61,7 +63,7 @@ func (v *view) noteHidden(p string) {
 
 // noteAbsent records that the program has looked for a name that the Host does not have.
 func (v *view) noteAbsent(dir *node, name string) {
-	if t := v.typed; t != nil && t.realHome != "" && dir.isLayered() && within(dir.path(), t.HomeDir+"/.cache") {
+	if t := v.typed; t != nil && t.realHome != "" && dir.isLayered() && script.Within(dir.path(), t.HomeDir+"/.cache") {
 		record(&v.misses.atHome, t.Label(dir.seenAs(name)))
 	}
 }

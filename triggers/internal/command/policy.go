@@ -103,7 +103,7 @@ func checkPath(at string) error {
 	switch {
 	case !filepath.IsAbs(at):
 		return fmt.Errorf("%s: need an absolute path", at)
-	case clean == "/" || slices.Contains(sandboxinit.OwnDirs, clean) || within(clean, "/proc") || within(clean, "/dev"):
+	case clean == "/" || slices.Contains(sandboxinit.OwnDirs, clean) || script.Within(clean, "/proc") || script.Within(clean, "/dev"):
 		return fmt.Errorf("%s: the sandbox has its own; name what the program needs, such as /etc/clamav", at)
 	}
 	return nil
@@ -121,9 +121,6 @@ func parseProgram(program string) (name, file string, err error) {
 	}
 	return name, file, nil
 }
-
-// within reports whether path is dir or lies below it.
-func within(path, dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") }
 
 // Names returns the sorted names of the allowed programs.
 func (p *Policy) Names() []string { return slices.Sorted(maps.Keys(p.programs)) }
@@ -195,7 +192,7 @@ func executable(file string) bool {
 // shows reports whether programs can read a path of the machine.
 func (p *Policy) shows(path string) bool {
 	shown := slices.AppendSeq(slices.Concat(systemPaths, p.paths), maps.Values(p.targets))
-	return slices.ContainsFunc(shown, func(dir string) bool { return within(path, dir) })
+	return slices.ContainsFunc(shown, func(dir string) bool { return script.Within(path, dir) })
 }
 
 // Exposes returns the path through which programs could read some of dir, or "" if there is none.
@@ -206,7 +203,7 @@ func (p *Policy) Exposes(dir string) (string, error) {
 		return "", err
 	}
 
-	overlaps := func(shown string) bool { return within(dir, shown) || within(shown, dir) }
+	overlaps := func(shown string) bool { return script.Within(dir, shown) || script.Within(shown, dir) }
 	for at, target := range p.declared.Paths {
 		if overlaps(at) || overlaps(target) {
 			return at, nil
@@ -260,7 +257,7 @@ func (p *Policy) binds(tcp bool) []sandboxinit.Bind {
 	slices.Sort(paths)
 	var list []sandboxinit.Bind
 	for _, at := range paths {
-		if slices.ContainsFunc(list, func(b sandboxinit.Bind) bool { return within(at, b.Path) }) {
+		if slices.ContainsFunc(list, func(b sandboxinit.Bind) bool { return script.Within(at, b.Path) }) {
 			continue
 		}
 		if b, ok := p.bind(at); ok {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/terminal"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -28,7 +29,7 @@ type removal struct {
 
 // noteRemoved records that a node has lost the name p.
 func (v *view) noteRemoved(n *node, p string, isUnlinked bool) {
-	if n.created || v.layers.InState(p) || within(p, wake.WorkDir) {
+	if n.created || v.layers.InState(p) || script.Within(p, wake.WorkDir) {
 		return
 	}
 	r := removal{path: p, size: n.attr.Size, isLost: isUnlinked && n.attr.Nlink <= 1}

@@ -41,7 +41,7 @@ func namedPaths(spec *Spec) (list []string) {
 	for _, p := range append([]string{spec.Dir, spec.Results}, spec.Paths...) {
 		list = append(list, path.Clean(p))
 	}
-	if slices.ContainsFunc(list, func(p string) bool { return within(p, wake.FilesDir) }) {
+	if slices.ContainsFunc(list, func(p string) bool { return script.Within(p, wake.FilesDir) }) {
 		list = append(list, wake.FilesDir) // one of a function's files may import another
 	}
 	return slices.DeleteFunc(list, func(p string) bool {
@@ -71,7 +71,7 @@ func scopeOf(spec *Spec, binds []sandboxinit.Bind, call Call) (*scope, error) {
 	defer call.Lock.Unlock()
 	var paths []string
 	for _, p := range namedPaths(spec) {
-		i := slices.IndexFunc(covering, func(dir string) bool { return within(p, dir) })
+		i := slices.IndexFunc(covering, func(dir string) bool { return script.Within(p, dir) })
 		if i < 0 {
 			paths = append(paths, p)
 			continue

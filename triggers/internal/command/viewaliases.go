@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/triggers/internal/overlay"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // Scripts and their settings also name files by the paths that these had in the terminal, such as
@@ -83,7 +84,7 @@ func (t *typed) aliases() (list []alias) {
 	}
 	list = append(list, alias{t.CurrentPath, t.CurrentDir}, alias{t.HomePath, t.HomeDir})
 
-	leadsOn := slices.ContainsFunc(list, func(a alias) bool { return within(a.path, varTmp) })
+	leadsOn := slices.ContainsFunc(list, func(a alias) bool { return script.Within(a.path, varTmp) })
 	if t.IsRecorded() && !leadsOn && !t.lacksBelow(varTmp) {
 		list = append(list, alias{varTmp, "/tmp"})
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/terminal"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
@@ -35,7 +36,7 @@ func isCache(p string) bool { return slices.ContainsFunc(strings.Split(p, "/"), 
 func (v *view) noteDenied(err error, paths ...string) error {
 	fence, isFenced := v.call.Host.(fenced)
 	for _, p := range paths {
-		if errors.Is(err, wake.ErrReadOnly) && within(p, wake.FilesDir) {
+		if errors.Is(err, wake.ErrReadOnly) && script.Within(p, wake.FilesDir) {
 			record(&v.misses.readOnly, p)
 		}
 		if errors.Is(err, fs.ErrPermission) && v.isStrict() && isFenced && !fence.MayChange(p) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -23,7 +24,7 @@ func (v *view) linkNodePath(dir *node, name string) *node {
 
 // findLinks looks up the links of linkNodePath in a directory, so that its listing has them.
 func (v *view) findLinks(dir *node) {
-	if !within(dir.path(), wake.FilesDir) {
+	if !script.Within(dir.path(), wake.FilesDir) {
 		return
 	}
 	for _, at := range v.nodePaths {

@@ -11,6 +11,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
+	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -26,7 +27,7 @@ func (n *node) mayChange() error {
 		return wake.ErrReadOnly
 	}
 	for _, e := range n.names {
-		if within(e.dir.below(e.name), scriptDir) {
+		if script.Within(e.dir.below(e.name), scriptDir) {
 			return wake.ErrReadOnly
 		}
 	}
@@ -40,7 +41,7 @@ func (v *view) mayName(dir *node, name string) (string, error) {
 	switch {
 	case p == "":
 		return "", fs.ErrNotExist
-	case within(p, scriptDir):
+	case script.Within(p, scriptDir):
 		return "", wake.ErrReadOnly
 	case v.layers.IsReserved(dir.path(), name):
 		return "", fs.ErrPermission
@@ -159,7 +160,9 @@ func (v *view) Link(_ <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.E
 }
 
 // crossesWork reports whether just one of two paths is in the work folder.
-func crossesWork(a, b string) bool { return within(a, wake.WorkDir) != within(b, wake.WorkDir) }
+func crossesWork(a, b string) bool {
+	return script.Within(a, wake.WorkDir) != script.Within(b, wake.WorkDir)
+}
 
 // Readlink refuses a link that the Host would not follow, because the kernel is about to.
 func (v *view) Readlink(_ <-chan struct{}, h *fuse.InHeader) ([]byte, fuse.Status) {

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -33,7 +34,7 @@ func (v *view) holdSources(n *node) error {
 	}
 
 	p := n.path()
-	sources := slices.DeleteFunc(slices.Clone(v.from), func(source string) bool { return !within(source, p) })
+	sources := slices.DeleteFunc(slices.Clone(v.from), func(source string) bool { return !script.Within(source, p) })
 	if n.read && !n.created && !v.layers.InState(p) {
 		sources = append(sources, p)
 	}
@@ -123,7 +124,7 @@ func (v *view) finish() {
 func (v *view) renewSources() (changed bool) {
 	host, ok := v.call.Host.(sourceHolder)
 	for _, source := range v.from {
-		if ok && !v.held[source] && !within(source, wake.WorkDir) {
+		if ok && !v.held[source] && !script.Within(source, wake.WorkDir) {
 			differs, _ := host.RenewSource(source) // inherit meets the error too
 			changed = changed || differs
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // CheckProgramFile returns an error unless a function of the given user may run a program that is
@@ -49,7 +50,7 @@ func judgeProgramPart(ctx context.Context, view fs.Meta, user uint32, at string,
 		return refuse("%s is a symbolic link; name the program's own path", at)
 	case a.UID != 0 && a.UID != user:
 		return refuse("%s belongs to user %d, who could so run code as user %d; give it to root", at, a.UID, user)
-	case a.IsDir() && (at == fs.ScriptDir || strings.HasPrefix(at, fs.ScriptDir+"/")):
+	case a.IsDir() && script.Within(at, fs.ScriptDir):
 		return nil // only root can move another user's file there
 	}
 	writers, err := registry.WritersOf(ctx, view, a)

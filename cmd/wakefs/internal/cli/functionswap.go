@@ -8,12 +8,12 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // A folderSwap replaces a function in a local folder in one step, since a node may deploy whatever
@@ -60,7 +60,7 @@ func (s *folderSwap) run(verify func(iofs.FS) error) error {
 
 // Open implements fs.FS. It shows the local folder as it will be after the exchange.
 func (s *folderSwap) Open(name string) (iofs.File, error) {
-	if name == s.dir() || strings.HasPrefix(name, s.dir()+"/") {
+	if script.Within(name, s.dir()) {
 		name = s.twin(name)
 	}
 	return s.root.FS().Open(name)

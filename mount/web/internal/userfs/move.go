@@ -9,6 +9,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
+	"github.com/wakefs/wakefs/fs/glob"
 )
 
 // Rename moves a file or folder to a path that is free. It seals as Move does.
@@ -143,7 +144,7 @@ func (m *mover) staysOpenIn(target *moveFolder, a *fs.Attr) (bool, error) {
 func explainMove(from, to string, err error) error {
 	crosses := fs.KindOf(err) == fs.KindCrossDevice
 	switch {
-	case crosses && strings.HasPrefix(to+"/", fs.ScriptDir+"/"):
+	case crosses && glob.Within(to, fs.ScriptDir):
 		return fs.Errorf("move", fs.KindAccess, from,
 			"only files of your own user and groups can be moved into %s; upload a copy instead", fs.ScriptDir)
 	case crosses:

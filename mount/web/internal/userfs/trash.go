@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/glob"
 )
 
 // The trash has no list of deletions. It has each deleted file at its former path, with the time of
@@ -25,7 +26,7 @@ type Kept struct {
 }
 
 // InTrash reports whether a path is that of the trash, or below it.
-func InTrash(p string) bool { return p == Trash || strings.HasPrefix(p, Trash+"/") }
+func InTrash(p string) bool { return glob.Within(p, Trash) }
 
 // formerName returns the name that an entry in the past has had. That may have ended like a suffix
 // by itself, as PROGRA~1 does.

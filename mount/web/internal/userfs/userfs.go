@@ -27,6 +27,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/acl"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/fs/glob"
 )
 
 // Past and Trash are the folders of the snapshots and of the deleted files.
@@ -63,7 +64,7 @@ type FS struct {
 }
 
 // InPast reports whether a path is that of a snapshot or the trash, or below one.
-func InPast(p string) bool { return p == Past || strings.HasPrefix(p, Past+"/") }
+func InPast(p string) bool { return glob.Within(p, Past) }
 
 // Present returns the path that a path in the past stands for.
 func Present(p string) string {
