@@ -29,7 +29,7 @@ func (d *fileData) addVersions(r *request) error {
 	for i := range versions {
 		v := &versions[i]
 		v.Read = slices.DeleteFunc(v.Read[:min(len(v.Read), historyInputs)], func(in admin.Input) bool {
-			return !r.finds(in.Path) || v.MadeBy != nil && in.Path == v.MadeBy.Input
+			return !r.finds(in.Path) || (v.MadeBy != nil && in.Path == v.MadeBy.Input)
 		})
 		if by := v.MadeBy; by != nil {
 			v.Own = slices.ContainsFunc(own, func(a admin.Activity) bool { return a.Name == by.Trigger })

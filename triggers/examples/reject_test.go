@@ -46,7 +46,7 @@ func TestSamplesReject(t *testing.T) {
 
 		reason := w.Host.Rejected[tt.file]
 		fits := len(reason) <= wake.MaxReason && !strings.Contains(reason, tt.file)
-		if err != nil || !fits || !strings.Contains(reason, tt.want) || tt.want == "" && reason != "" {
+		if err != nil || !fits || !strings.Contains(reason, tt.want) || (tt.want == "" && reason != "") {
 			t.Errorf("%s with %q has the reason %q, and %v; want %q", tt.file, tt.data, reason, err, tt.want)
 		}
 		t.Log(reason)

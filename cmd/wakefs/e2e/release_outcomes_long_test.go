@@ -41,7 +41,7 @@ func TestFilesDuringUpgrade(t *testing.T) {
 	}
 	judge := func() {
 		for path, state := range c[0].statesOf("book") {
-			isRight := state == fs.FileDone && strings.Contains(path, "good") || state == fs.FileRejected && strings.Contains(path, "bad")
+			isRight := (state == fs.FileDone && strings.Contains(path, "good")) || (state == fs.FileRejected && strings.Contains(path, "bad"))
 			if !isRight && state != fs.FileUnknown {
 				t.Errorf("%s is %s", path, state)
 			}

@@ -198,7 +198,7 @@ func (c *call) namesIn(at place, maxFiles int, maxBytes int64) (names []string, 
 
 	var size int64
 	for _, info := range copies {
-		if maxFiles > 0 && len(names) >= maxFiles || maxBytes > 0 && size >= maxBytes {
+		if (maxFiles > 0 && len(names) >= maxFiles) || (maxBytes > 0 && size >= maxBytes) {
 			break
 		}
 		name, err := c.GetXattr(path.Join(folder, info.Name()), nameAttr)

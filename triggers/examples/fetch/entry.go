@@ -72,7 +72,7 @@ func (e entry) changedTo(f wakerclone.File, now int64) entry {
 // hasShifted reports whether a file whose content is unknown has only moved to another time zone.
 // Its new time must be a day before it was first listed, which the time of a later write is not.
 func (e entry) hasShifted(f wakerclone.File) bool {
-	if e.Sum != "" || e.State != fetched && e.State != skipped || e.Size != f.Size {
+	if e.Sum != "" || (e.State != fetched && e.State != skipped) || e.Size != f.Size {
 		return false
 	}
 	shift := timeOf(f.Version).Sub(timeOf(e.Version)).Abs()

@@ -149,7 +149,7 @@ func (s *listing) units(l *ledger) (units []*unit) {
 
 	for _, f := range s.files {
 		e := l.entries[f.Name]
-		if e.isHere() || e.State == skipped && Unit == "file" {
+		if e.isHere() || (e.State == skipped && Unit == "file") {
 			continue
 		}
 

@@ -97,7 +97,7 @@ func (e *entry) ownCopy(c *wake.Context) (string, error) {
 		return "", nil
 	}
 	sum, err := sumOf(c, file)
-	if err != nil || !isOld && sum != e.Sum {
+	if err != nil || (!isOld && sum != e.Sum) {
 		return "", err
 	}
 	e.Sum = sum

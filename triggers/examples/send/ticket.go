@@ -54,7 +54,7 @@ func (t *ticket) noteCut(err error) bool {
 // precedes reports whether t still needs room at the centre, and gets it before other.
 func (t *ticket) precedes(other *ticket) bool {
 	needsRoom := len(t.Parts) == 0 && isBelowIn(t.Path)
-	return needsRoom && (t.Size < other.Size || t.Size == other.Size && t.Path < other.Path)
+	return needsRoom && (t.Size < other.Size || (t.Size == other.Size && t.Path < other.Path))
 }
 
 // receipt is the record of a delivered file. It counts only for its destination. It has the size

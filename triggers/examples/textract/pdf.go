@@ -28,7 +28,7 @@ func fromPDF(pdf []byte) (text, doubt string) {
 	var out strings.Builder
 	bare := 0 // pages that only place pictures or forms, less the forms with text
 	for _, o := range all {
-		if o.stream == nil || notContent.Match(o.value) && !form.Match(o.value) {
+		if o.stream == nil || (notContent.Match(o.value) && !form.Match(o.value)) {
 			continue
 		}
 		if out.Len() > maxText {
@@ -95,7 +95,7 @@ func show(out *strings.Builder, content string, names map[string]*font) (guessed
 				!strings.HasSuffix(before, "\n") {
 				out.WriteString(" ")
 			}
-			line, moved, guessed = y, false, guessed || current != nil && current.guessed
+			line, moved, guessed = y, false, guessed || (current != nil && current.guessed)
 			out.WriteString(text)
 			if end < len(s)-1 {
 				out.WriteString(" ")
@@ -166,7 +166,7 @@ func unhex(s string) string {
 func latin1(s string) string {
 	var out strings.Builder
 	for i := 0; i < len(s); i++ {
-		if b := s[i]; b >= ' ' && (b < 0x7f || b >= 0xa0) || b == '\n' || b == '\t' {
+		if b := s[i]; (b >= ' ' && (b < 0x7f || b >= 0xa0)) || b == '\n' || b == '\t' {
 			out.WriteRune(rune(b))
 		}
 	}

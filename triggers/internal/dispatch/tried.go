@@ -48,7 +48,7 @@ func (d *Dispatcher) avoidedLocked(c *activeCall, n *run.NeededGrants, here bool
 	for _, node := range d.mu.q.Tried(&c.invocations[0]) {
 		ids = append(ids, node.ID)
 	}
-	if ids == nil || here && !slices.Contains(ids, d.o.ID) {
+	if ids == nil || (here && !slices.Contains(ids, d.o.ID)) {
 		return ids
 	}
 

@@ -77,7 +77,7 @@ func (fn *function) walkPage(ctx context.Context, t *fs.Trigger, r *record) (p p
 		}
 		isDue := r.isDue(&e)
 		seen++
-		if seen > maxSeen || isDue && len(p.ops) == fn.pageOf(t) {
+		if seen > maxSeen || (isDue && len(p.ops) == fn.pageOf(t)) {
 			r.Walked = false
 			break
 		}

@@ -22,7 +22,7 @@ func Selects(t *fs.Trigger, e *fs.Event) bool {
 	}
 
 	return slices.ContainsFunc(t.On, func(m fs.Match) bool {
-		return matches(&m, e.Path) || e.OldPath != "" && matches(&m, e.OldPath)
+		return matches(&m, e.Path) || (e.OldPath != "" && matches(&m, e.OldPath))
 	})
 }
 

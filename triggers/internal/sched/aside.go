@@ -52,12 +52,12 @@ func (q *Queue) maySetAside(l *lane) bool { return !OrdersFiles(q.rules[l.trigge
 // setAside sets a new invocation aside if it must be, and reports whether it has.
 func (q *Queue) setAside(l *lane, inv *fs.Invocation) bool {
 	isJob, isBehind := q.priorityOf(l, inv) == job, l.aside.from != 0 && inv.ID >= l.aside.from
-	if !q.maySetAside(l) || !isJob && !isBehind {
+	if !q.maySetAside(l) || (!isJob && !isBehind) {
 		return false
 	}
 
 	keys := q.orderKeys(inv)
-	if isJob && !isBehind && q.hasJobRoom(l) || !isJob && !slices.ContainsFunc(keys, l.aside.keys.has) {
+	if (isJob && !isBehind && q.hasJobRoom(l)) || (!isJob && !slices.ContainsFunc(keys, l.aside.keys.has)) {
 		return false
 	}
 

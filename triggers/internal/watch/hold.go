@@ -123,7 +123,7 @@ func (w *Watches) Release(ctx context.Context, q ReleaseRequest) (Holder, error)
 
 func (w *Watches) release(ctx context.Context, name, id string) (Holder, error) {
 	holder, stored, err := holderOf(ctx, w.meta, name)
-	if err != nil || holder.ID == "" || id != "" && holder.ID != id {
+	if err != nil || holder.ID == "" || (id != "" && holder.ID != id) {
 		return Holder{}, err
 	}
 

@@ -80,7 +80,7 @@ func timeToAsk(files int) time.Duration {
 // mayConcernOneFile reports whether a command has failed between its login and its first file.
 func mayConcernOneFile(res *output, err error) bool {
 	e, ok := errors.AsType[*serverError](err)
-	if !ok || res == nil || e.cause != causeOther && e.cause != causeDenied {
+	if !ok || res == nil || (e.cause != causeOther && e.cause != causeDenied) {
 		return false
 	}
 	return res.counters == counters{} && !res.mentions("Failed to create file system")
@@ -90,7 +90,7 @@ func mayConcernOneFile(res *output, err error) bool {
 // share, or of a WebDAV server.
 func (r *Remote) tryLogin(folder string) error {
 	isTop := !strings.Contains(strings.Trim(folder, "/"), "/")
-	if r.reached || !isTop || r.server.Kind != "smb" && r.server.Kind != "webdav" {
+	if r.reached || !isTop || (r.server.Kind != "smb" && r.server.Kind != "webdav") {
 		return nil
 	}
 

@@ -173,7 +173,7 @@ func (w *watcher) runCommand(ctx context.Context, e *triggers.WatchEvent, mount 
 	case w.q.Keep:
 		err = w.awaitBackground(ctx, e)
 	}
-	if err == nil || !w.q.Keep && ctx.Err() == nil {
+	if err == nil || (!w.q.Keep && ctx.Err() == nil) {
 		return err
 	}
 

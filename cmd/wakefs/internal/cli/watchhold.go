@@ -168,7 +168,7 @@ func (w *watcher) sendAsHolder(ctx context.Context, q triggers.WatchRequest) (wa
 // standBy takes the hold if it is free or its holder has ended. Otherwise it pauses.
 func (w *watcher) standBy(ctx context.Context, other triggers.WatchHolder) error {
 	proof, isLocal := w.proofOf(other)
-	if other.ID == "" || isLocal && proof.HasEnded() {
+	if other.ID == "" || (isLocal && proof.HasEnded()) {
 		return w.take(ctx, proof)
 	}
 

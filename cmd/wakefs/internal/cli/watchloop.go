@@ -134,7 +134,7 @@ func (w *watcher) watch(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return nil // ^C is the normal way to stop
 		case w.outlasts(ctx, err):
-		case err != nil || isEmpty && w.once:
+		case err != nil || (isEmpty && w.once):
 			return err
 		default:
 			w.inOutage = false
@@ -190,7 +190,7 @@ func isOutage(err error) bool {
 // outlasts reports whether err is an outage that the watch waits out, and if so pauses. With --once
 // it waits only to report an event that would otherwise be repeated.
 func (w *watcher) outlasts(ctx context.Context, err error) bool {
-	if !isOutage(err) || !w.q.Started || !w.q.Keep || w.once && !w.hasUnreported() {
+	if !isOutage(err) || !w.q.Started || !w.q.Keep || (w.once && !w.hasUnreported()) {
 		return false
 	}
 	if !w.inOutage {
