@@ -158,7 +158,7 @@ func TestAlertsOfOneNode(t *testing.T) {
 	a.reported(dead)
 
 	n.says(exitOK, []string{"status"}, "healthy\n", "warning: "+dead)
-	n.says(exitAttention, []string{"status", "--check"}, dead, "wakefs function dead invoices")
+	n.says(exitAttention, []string{"status", "--check"}, dead, "wakefs function files invoices")
 	a.awaitPings()
 	if times := strings.Count(a.posts.String(), dead+"\n"); times != 1 {
 		t.Errorf("it was reported %d times:\n%s", times, &a.posts)

@@ -98,10 +98,10 @@ func (d *diagnosis) checkFunction(f *admin.Function) {
 			what += ", and has " + count(f.Dead-f.Unfinished, "more dead letter", "more dead letters")
 		}
 		add(admin.WarningFunctionFails, what,
-			"write such a file again, or delete it; for the list, run", "function", "dead", f.Name)
+			"write such a file again, or delete it; for the list, run", "function", "files", f.Name)
 	case f.Dead > 0:
 		add(admin.WarningFunctionFails, "has given up on "+count(f.Dead, "event", "events"),
-			"correct the cause and retry, or drop them; to see why, run", "function", "dead", f.Name)
+			"correct the cause and retry, or drop them; to see why, run", "function", "files", f.Name)
 	case retrying:
 		add(admin.WarningFunctionFails, "fails, and "+waiting, "to see why, run", "function", "logs", f.Name)
 	}
