@@ -44,7 +44,7 @@ var allowed = map[string]string{
 	"fs/client/internal/testcluster": "fs fs/client fs/testkit chunks meta",
 
 	"fs/node":                     "fs/... meta chunks/... mount mount/httpd mount/s3/... mount/web/... triggers/...",
-	"fs/node/internal/activity":   "fs fs/node/admin triggers",
+	"fs/node/internal/activity":   "fs fs/glob fs/node/admin triggers",
 	"fs/node/internal/lifecycle":  "fs fs/client",
 	"fs/node/internal/diagnosis":  "fs fs/internal/stall chunks/protection fs/node/admin triggers",
 	"fs/node/internal/grants":     "fs fs/disk fs/node/admin triggers/install triggers/script triggers/worker",
@@ -122,7 +122,7 @@ var allowed = map[string]string{
 	"mount/web/internal/picture":    "",
 	"mount/web/internal/preview":    "triggers/wake",
 	"mount/web/internal/sessions":   "fs fs/disk",
-	"mount/web/internal/userfs":     "fs fs/acl fs/client fs/glob",
+	"mount/web/internal/userfs":     "fs fs/acl fs/client fs/glob triggers/script",
 	"mount/web/internal/uploadlink": "fs fs/client fs/node/admin mount/web/account ./userfs",
 	"mount/web/internal/zipstream":  "",
 	"mount/posixtest":               "",

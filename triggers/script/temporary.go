@@ -43,3 +43,7 @@ func ExclusionText(glob string) string {
 	}
 	return glob
 }
+
+// Numbered returns the name that a file gets if n-1 others have come with its name, such as
+// "a (2).tar.gz". Upload links and functions number alike, so that the same rules match.
+func Numbered(name string, n int) string { return filenames.Numbered(name, n) }

@@ -9,8 +9,9 @@ import (
 	"unicode/utf8"
 )
 
-// Numbered returns a path with a number, as an upload link gives it: a.tar.gz for 1, and then
-// "a (2).tar.gz". A name that does not fit is shortened.
+// Numbered returns a path with a number: a.tar.gz for 1, and then "a (2).tar.gz". A name that does
+// not fit is shortened. The number stands before all extensions, so a rule such as *.tar.gz still
+// matches, and a.csv.sha256 stays the mate of a.csv.
 func Numbered(p string, n int) string {
 	const maxName, maxExtensions = 255, 100 // bytes
 

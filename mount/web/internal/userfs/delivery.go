@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // A Delivery is deposits that appear at once. It adds to no folder that exists below Folder: one
@@ -78,9 +79,9 @@ func (o *op) deliver(d *Delivery) (paths []string, err error) {
 	}
 	for i := range d.Files {
 		f, last := &d.Files[i], len(d.Files[i].Names)-1
-		name := variant(f.Names[last], 1)
+		name := script.Numbered(f.Names[last], 1)
 		if last == 0 {
-			name = variant(f.Names[last], number)
+			name = script.Numbered(f.Names[last], number)
 		}
 
 		p, err := o.deliverFile(d, f, places[strings.Join(f.Names[:last], "/")], name)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // A Deposit is a file that a stranger adds below a folder. What is in that folder must not show in
@@ -215,7 +216,7 @@ func scriptFolder(ctx context.Context, c *client.Client) (fs.Ino, error) {
 // folder to which the user may add.
 func (o *op) depositFolder(dir fs.Ino, wanted string, scripts fs.Ino) (string, fs.Attr, error) {
 	for n := 1; ; n++ {
-		name := variant(wanted, n)
+		name := script.Numbered(wanted, n)
 		a, err := o.c.Lookup(o.ctx, dir, name)
 		if fs.KindOf(err) == fs.KindNotFound {
 			a, err = o.createFolder(dir, name, 0o777)
