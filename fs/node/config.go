@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
+	"github.com/wakefs/wakefs/fs/glob"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 	"github.com/wakefs/wakefs/fs/node/internal/grants"
 	"github.com/wakefs/wakefs/triggers"
@@ -291,10 +292,10 @@ func loopback(addr string) bool {
 // would deadlock on its own mount.
 func checkNesting(data, dir string) error {
 	d, m := datadir.Abs(data), datadir.Abs(dir)
-	if d == m || strings.HasPrefix(d, m+"/") {
+	if glob.Within(d, m) {
 		return badConfig("--data %s is below the mount point %s: the node would deadlock on its own mount", data, dir)
 	}
-	if strings.HasPrefix(m, d+"/") {
+	if glob.Within(m, d) {
 		return badConfig("--mount %s is below the data directory %s: choose another directory", dir, data)
 	}
 	return nil

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/client"
 	"github.com/wakefs/wakefs/fs/disk"
+	"github.com/wakefs/wakefs/fs/glob"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
 )
 
@@ -42,7 +42,7 @@ func (a *Attached) openCacheIn(cfg *AttachConfig, o client.StripeCacheOptions) (
 		return nil, fs.Errorf(op, fs.KindInvalid, "", "its size must be at least %d bytes", client.MinStripeCache)
 	}
 	path := datadir.Abs(cfg.Cache)
-	if cfg.Dir != "" && strings.HasPrefix(path+"/", cfg.Dir+"/") {
+	if cfg.Dir != "" && glob.Within(path, cfg.Dir) {
 		return nil, fs.Errorf(op, fs.KindInvalid, "", "the mount would hide it; choose a folder on a local disk")
 	}
 	dir, err := disk.MakeReal(path)

@@ -160,7 +160,7 @@ func (j *judge) outcomeOf(f *audited, in *place, c *candidate) (fs.Outcome, erro
 		o.Version = last.version
 	}
 
-	selected := c.selected || c.n.IsRegular() && f.selectsFile(c.path) || c.n.IsDir() && f.selectsFolder(c.path)
+	selected := c.selected || (c.n.IsRegular() && f.selectsFile(c.path)) || (c.n.IsDir() && f.selectsFolder(c.path))
 	o.Outside = !selected
 	covered := last.coversContent(c.n)
 	pending, letter := c.arrivals(f.name)

@@ -17,7 +17,7 @@ import (
 func OutcomesOf(r kv.Reader, trigger string, visit func(*fs.Outcome) error) error {
 	withArrivals := false
 	list, err := auditedFunctions(r, func(tr *fs.Trigger) bool {
-		withArrivals = withArrivals || tr.Name == trigger && hasArrivals(tr)
+		withArrivals = withArrivals || (tr.Name == trigger && hasArrivals(tr))
 		return tr.Name == trigger
 	})
 	switch {
@@ -78,7 +78,7 @@ func (w *fileWalk) descend(parent *place, dir *inode, path string) error {
 
 	return w.eachEntry(dir.Ino, func(name string, e *entry) error {
 		p := below(path, name)
-		selected := e.Type == fs.ModeRegular && w.f.selectsFile(p) || e.Type == fs.ModeDir && w.f.selectsFolder(p)
+		selected := (e.Type == fs.ModeRegular && w.f.selectsFile(p)) || (e.Type == fs.ModeDir && w.f.selectsFolder(p))
 		hasMore := e.Type == fs.ModeDir && w.f.maySelectBelow(p)
 		if selected {
 			if err := w.report(&in, e.Ino, p); err != nil {

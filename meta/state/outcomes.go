@@ -160,7 +160,7 @@ func (o *outcome) update(next *outcome) {
 // repeated returns the record of an event's file, if the event brings nothing new since that: it is
 // that of a pass or a move, and the content is the same. n may be nil.
 func (q *txQueue) repeated(s *stats, e *fs.Event, n *inode) (*outcome, error) {
-	if n == nil || e.Pass == 0 && e.OldPath == "" {
+	if n == nil || (e.Pass == 0 && e.OldPath == "") {
 		return nil, nil
 	}
 
@@ -174,7 +174,7 @@ func (q *txQueue) repeated(s *stats, e *fs.Event, n *inode) (*outcome, error) {
 // isHandled implements fs.Enqueue.UnlessFrom for the file or folder of an arrival, which may be
 // nil. The record of a file with several links does not say under which name it was handled.
 func (q *txQueue) isHandled(op *fs.Enqueue, n *inode) (bool, error) {
-	if op.UnlessFrom == 0 || n == nil || n.IsRegular() && n.Nlink != 1 {
+	if op.UnlessFrom == 0 || n == nil || (n.IsRegular() && n.Nlink != 1) {
 		return false, nil
 	}
 

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/wakefs/wakefs/fs/glob"
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/triggers"
 )
@@ -97,7 +98,7 @@ func (f *function) addOutputs(files []string) {
 			i = maxOutputs - 1 // it becomes /
 		}
 		o := &f.outputs[i]
-		for o.Folder != "/" && !strings.HasPrefix(dir+"/", o.Folder+"/") {
+		for o.Folder != "/" && !glob.Within(dir, o.Folder) {
 			o.Folder = path.Dir(o.Folder)
 		}
 		if !counted[i] {

@@ -38,7 +38,7 @@ func (h *fileHandlers) liveOf(ctx context.Context, t *fs.Trigger) (*live, error)
 
 // complete counts a file as waiting if a pass has yet to reach it.
 func (l *live) complete(o *fs.Outcome) {
-	getsNoEvent := o.Cause == fs.CauseHidden || o.State == fs.FileWaiting && o.Cause != fs.CauseSchedule
+	getsNoEvent := o.Cause == fs.CauseHidden || (o.State == fs.FileWaiting && o.Cause != fs.CauseSchedule)
 	if !getsNoEvent && l.isAhead(&triggers.PassEntry{Path: o.Path, Attr: &o.Attr}) {
 		*o = fs.Outcome{Trigger: o.Trigger, Path: o.Path, Attr: o.Attr, State: fs.FileWaiting, Cause: fs.CausePass}
 	}
@@ -171,7 +171,7 @@ func (h *fileHandlers) folder(ctx context.Context, q admin.FolderRequest) (r adm
 			lastWaiting = o.Path
 		}
 
-		isListed := query.Names != nil || o.State.NeedsPerson() && r.NeedPerson <= admin.MaxFolderNames
+		isListed := query.Names != nil || (o.State.NeedsPerson() && r.NeedPerson <= admin.MaxFolderNames)
 		if isListed && len(r.Files) == maxFolderOutcomes && query.Names != nil {
 			return fs.Errorf("files", fs.KindTooBig, query.Folder, "too many functions handle these files; ask for fewer")
 		}
@@ -213,7 +213,7 @@ func (h *fileHandlers) allLive(ctx context.Context, withWatches bool) (map[strin
 	for _, t := range list {
 		_, isDurable := triggers.NamedWatch(&t)
 		isWatch := triggers.IsWatch(t.Name) && t.Source == 0
-		if t.Version == "" || isWatch && !(isDurable && withWatches) {
+		if t.Version == "" || (isWatch && !(isDurable && withWatches)) {
 			continue
 		}
 		if byName[t.Name], err = h.liveOf(ctx, &t); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/wakefs/wakefs/fs/node/admin"
 	"github.com/wakefs/wakefs/mount/s3/accesskey"
 	"github.com/wakefs/wakefs/mount/web/account"
+	"github.com/wakefs/wakefs/triggers/script"
 )
 
 // tokenForFolder makes a token for one folder.
@@ -76,7 +77,7 @@ func (h *tokenHandlers) findFolder(ctx context.Context, q *admin.TokenRequest) (
 	if err != nil {
 		return dir, err
 	}
-	amongScripts := scripts != "" && strings.HasPrefix(q.Folder+"/", strings.TrimSuffix(scripts, "/")+"/")
+	amongScripts := scripts != "" && script.Within(q.Folder, scripts)
 	if amongScripts || slices.Contains(searched, q.Folder) {
 		return refuse(fs.KindInvalid, "a machine that can save functions can reach other folders; choose another folder")
 	}

@@ -64,7 +64,7 @@ type missingRun struct {
 func (m *missingRun) visit(ctx context.Context, o *fs.Outcome) error {
 	m.r.Scanned++
 	isAsked := m.q.Over == "" || doublestar.MatchUnvalidated(m.q.Over, o.Path) ||
-		o.Attr.IsDir() && doublestar.MatchUnvalidated(m.q.Over, o.Path+"/")
+		(o.Attr.IsDir() && doublestar.MatchUnvalidated(m.q.Over, o.Path+"/"))
 	if isAsked && o.State == fs.FileUnknown {
 		m.r.Unknown++
 	}

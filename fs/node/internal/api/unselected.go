@@ -44,7 +44,7 @@ func (h *triggerHandlers) unselectedLetters(ctx context.Context, q admin.Requeue
 		after = page[len(page)-1].ID
 
 		for _, letter := range invocations(page) {
-			isRetried := slices.Contains(q.IDs, letter.ID) || len(q.IDs) == 0 && !letter.Unfinished()
+			isRetried := slices.Contains(q.IDs, letter.ID) || (len(q.IDs) == 0 && !letter.Unfinished())
 			if isRetried && !triggers.Selects(&t, &letter.Event) {
 				n++
 			}
