@@ -69,7 +69,7 @@ type Job struct {
 // RunJob runs a job for the file of an event. Results get the permissions of that file, of the
 // others in its folder that the arguments name, and of all that //wake:needs names. A folder stands
 // for all files in it. A file whose name would be taken for an option is a permanent error. So is a
-// program that exits with 0 and writes nothing, but leaves an earlier result such as
+// program that exits with 0 and writes nothing, but leaves an outdated result such as
 // {out}/{stem}.mp3 as it was, and names it on standard error.
 func (c *Context) RunJob(e Event, job Job) error {
 	if len(job.Command) == 0 {
@@ -178,6 +178,16 @@ func (r *jobRun) checkOptions() error {
 
 var ownResult = regexp.MustCompile(`\{out\}/.*\{(?:name|stem)\}.*`)
 
+// Unless the earlier result is older than the file, a program may have skipped it on purpose. It
+// must then say that it refuses, which can be known only in English.
+var refusesToReplace = regexp.MustCompile(`(?i)file exists|file .*already exists|not overwrit`)
+
+// isCurrent reports whether a result was made after the last change of the file.
+func (r *jobRun) isCurrent(result FileInfo) bool {
+	file, err := r.c.Stat(r.file)
+	return err == nil && result.ChangeTime().After(file.ChangeTime())
+}
+
 // earlierResults returns the existing paths in {out} that the arguments name after the file. It
 // must be called before the program runs.
 func (r *jobRun) earlierResults() (list []expectation) {
@@ -193,9 +203,9 @@ func (r *jobRun) earlierResults() (list []expectation) {
 	return list
 }
 
-// checkReplaced returns the error of a run, which is never nil if the program has left an earlier
+// checkReplaced returns the error of a run, which is never nil if the program has left an outdated
 // result in place. Some programs exit with 0 then. Their messages are in the user's language, so
-// only the path in them counts.
+// the path in them counts.
 func (r *jobRun) checkReplaced(earlier []expectation, failure error) error {
 	if r.wrote {
 		return failure
@@ -207,6 +217,9 @@ func (r *jobRun) checkReplaced(earlier []expectation, failure error) error {
 			continue
 		}
 		if changed, err := x.isMet(r.c); changed || err != nil {
+			continue
+		}
+		if r.isCurrent(x.before) && !refusesToReplace.MatchString(r.complaint) {
 			continue
 		}
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/waketest"
@@ -177,6 +178,38 @@ func TestJobNoticesAResultThatStays(t *testing.T) {
 		stays := strings.Contains(fmt.Sprint(err), `does not replace the earlier result "/out/a.mp3"`)
 		_, permanent := errors.AsType[*wake.PermanentError](err)
 		if stays != tt.stays || (err != nil) != tt.stays || permanent != tt.permanent {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// A script may skip a file whose result is there, and name that on standard error, as set -x does.
+func TestJobMaySkipACurrentResult(t *testing.T) {
+	for name, tt := range map[string]struct {
+		order, says string
+		fails       bool
+	}{
+		"a current result":   {order: "/in/a.wav /out/a.mp3", says: "+ test -e /out/a.mp3"},
+		"an outdated result": {order: "/out/a.mp3 /in/a.wav", says: "+ test -e /out/a.mp3", fails: true},
+		"a refusal":          {order: "/in/a.wav /out/a.mp3", says: "/out/a.mp3: File exists", fails: true},
+	} {
+		now := waketest.Time
+		host := waketest.NewHost(nil, func() time.Time { return now })
+		host.Run = func(cmd *wake.Cmd) int {
+			fmt.Fprintln(cmd.Stderr, tt.says)
+			return 0
+		}
+
+		c := wake.NewContext(host, wake.Invocation{Budget: waketest.Budget})
+		for _, file := range strings.Fields(tt.order) {
+			now = now.Add(time.Second)
+			if err := c.WriteFile(file, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		job := wake.Job{Command: []string{"p", "{file}", "{out}/{stem}.mp3"}, In: "/in", Out: "/out"}
+		if err := c.RunJob(wake.Event{Type: wake.Arrive, Path: "/in/a.wav", Name: "a.wav"}, job); (err != nil) != tt.fails {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
