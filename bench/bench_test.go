@@ -248,6 +248,8 @@ func TestTableAndJSON(t *testing.T) {
 func TestFlags(t *testing.T) {
 	for _, args := range [][]string{
 		{"--only", "("}, {"--rounds", "0"}, {"--disks", "0"}, {"--wakefs", "/does/not/exist"}, {"stray"}, {"--files", "-1"},
+		{"--list", "--main-job-rows", "("}, {"--list", "--main-job-rows", "no such row"},
+		{"--list", "--peer", "/does/not/exist"}, {"--list", "--s3-peer", "/does/not/exist"},
 	} {
 		cmd := command()
 		cmd.SetArgs(args)

@@ -7,6 +7,7 @@
 //	go run ./bench --only 'sqlite'      # some steps
 //	go run ./bench --beside /mnt/other  # compare with another mount instead
 //	go run ./bench --only network --network-rows 'grep|ls'
+//	go run ./bench --only main-job --peer bench/peers/SeaweedFS.sh
 //	go run ./bench --only s3 --s3-peer http://KEY:SECRET@127.0.0.1:9000/bench
 //
 // A workload is a function of a directory, so it knows nothing of wakefs and its tests need no
@@ -18,6 +19,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"os/signal"
 	"regexp"
 	"slices"
@@ -33,7 +35,7 @@ type config struct {
 	wakefs string   // path of the binary under test
 	dir    string   // for data, mount and the local side; temporary if empty
 	beside string   // the other side; a directory on the same disk if empty
-	peers  []string // other S3 servers
+	peers  []string // the scripts that run other file systems
 	disks  int      // disk folders of the node
 	rounds int      // measurements per workload and side
 	files  int      // number of files in the growth step
@@ -43,11 +45,14 @@ type config struct {
 	only   string // regular expression over workload names
 	list   bool
 
-	viaMount bool // the step offsite writes its files through the mount
+	s3Peers  []string // other S3 servers, as URLs or scripts
+	jobRows  string   // regular expression over the names of the rows of main-job
+	viaMount bool     // the step offsite writes its files through the mount
 	network  networkConfig
 
-	match *regexp.Regexp // compiled only
-	sizes *sizes         // of the workloads, by quick
+	match    *regexp.Regexp // compiled only
+	jobMatch *regexp.Regexp // compiled jobRows
+	sizes    *sizes         // of the workloads, by quick
 }
 
 // networkConfig holds the flags of the step network.
@@ -55,7 +60,7 @@ type networkConfig struct {
 	rtts       []time.Duration // of the mounts' links
 	mbit       float64
 	mountFlags []string
-	peers      []string       // the scripts that run other file systems
+	peers      []string       // scripts like config.peers, for this step alone
 	rows       string         // regular expression over the names of the rows
 	match      *regexp.Regexp // compiled rows
 }
@@ -82,6 +87,15 @@ func (c *config) validate() error {
 	if c.match, err = regexp.Compile(c.only); err != nil {
 		return fmt.Errorf("--only: %w", err)
 	}
+	if c.jobMatch, err = regexp.Compile(c.jobRows); err != nil {
+		return fmt.Errorf("--main-job-rows: %w", err)
+	}
+	if !slices.ContainsFunc(jobRowNames(), c.jobMatch.MatchString) {
+		return fmt.Errorf("--main-job-rows matches none of %q", jobRowNames())
+	}
+	if err := c.findPeerScripts(); err != nil {
+		return err
+	}
 	c.sizes = &fullSizes
 	if c.quick {
 		c.sizes = &quickSizes
@@ -94,6 +108,17 @@ func (c *config) validate() error {
 	}
 	if _, err := os.Stat(c.wakefs); err != nil {
 		return fmt.Errorf("no wakefs binary to measure: %w; build it with `make build` or name it with --wakefs", err)
+	}
+	return nil
+}
+
+// findPeerScripts fails now, rather than when a long run reaches the step that needs a script.
+func (c *config) findPeerScripts() error {
+	s3Scripts := slices.DeleteFunc(slices.Clone(c.s3Peers), isURL)
+	for _, script := range slices.Concat(c.peers, c.network.peers, s3Scripts) {
+		if _, err := exec.LookPath(script); err != nil {
+			return fmt.Errorf("%w; name a peer by the path of its script, such as bench/peers/SeaweedFS.sh", err)
+		}
 	}
 	return nil
 }
@@ -134,8 +159,12 @@ func command() *cobra.Command {
 		"the `DIR` for data, mount and comparison, on the disk to compare with (default a temporary one)")
 	f.StringVar(&c.beside, "beside", "",
 		"compare with this `DIR`, such as another file system's mount, instead of the disk under wakefs")
-	f.StringArrayVar(&c.peers, "s3-peer", nil,
-		"compare the step s3 with the server at this `URL`, http://ACCESS_KEY:SECRET@HOST:PORT/BUCKET; with several, the best counts")
+	f.StringArrayVar(&c.peers, "peer", nil,
+		"compare the steps main-job and network with the file system that this `SCRIPT` runs; can be repeated")
+	f.StringArrayVar(&c.s3Peers, "s3-peer", nil,
+		"compare the step s3 with this `SERVER`: a script that runs it, or http://ACCESS_KEY:SECRET@HOST:PORT/BUCKET; "+
+			"with several, the best counts")
+	f.StringVar(&c.jobRows, "main-job-rows", "", "run only the rows of the step main-job whose name matches this `REGEX`")
 	f.IntVar(&c.disks, "disks", 3, "disk folders of the node")
 	f.IntVar(&c.rounds, "rounds", 3, "measurements per workload and side; the median counts")
 	f.IntVar(&c.files, "files", 0,
@@ -151,7 +180,7 @@ func command() *cobra.Command {
 	f.StringArrayVar(&c.network.mountFlags, "network-mount-flag", nil,
 		"a further `FLAG` for the mounts of that step, such as --durability=fsync; can be repeated")
 	f.StringArrayVar(&c.network.peers, "network-peer", nil,
-		"compare that step with the file system that this `SCRIPT` runs; with several, the best counts")
+		"a `SCRIPT` as for --peer, but for that step alone")
 	f.BoolVar(&c.quick, "quick", false, "shrink everything to under a minute; for smoke tests, not for measurements")
 	f.BoolVar(&c.json, "json", false, "print JSON instead of a table")
 	f.StringVar(&c.only, "only", "", "run only workloads whose name matches this `REGEX`")

@@ -11,17 +11,32 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
+	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // mainJobName is the step that times files from the start of cp to their last result. The other
-// side is `inotifywait | xargs -P2 SCRIPT` on the local disk, which syncs nothing.
+// side is `inotifywait | xargs -P2 SCRIPT` on the local disk, which syncs nothing, and on the mount
+// of each peer.
 const mainJobName = "main-job"
 
-// mainJob runs each row in the loop, on one node and on three, in turns.
+// mainJob runs each row in the loop, on one node, on three and on the peers, in turns.
 func (b *bench) mainJob(ctx context.Context) (err error) {
 	if _, err := exec.LookPath("inotifywait"); err != nil {
 		b.report.notes = append(b.report.notes, "inotify-tools is not installed, so "+mainJobName+" was not measured")
 		return nil
+	}
+
+	var peers []*peer
+	for _, script := range b.config.peers {
+		p := newPeer(script, filepath.Join(b.dir, mainJobName), nil)
+		defer func() { err = errors.Join(err, p.close()) }()
+		if err := p.start(ctx); err != nil {
+			return err
+		}
+		peers = append(peers, p)
 	}
 
 	one, err := newNode(b.config, filepath.Join(b.dir, mainJobName, "one"))
@@ -41,7 +56,10 @@ func (b *bench) mainJob(ctx context.Context) (err error) {
 
 	sides := []jobSide{{"one node", []*node{one}}, {"three nodes", three}}
 	for i := range jobRows {
-		if err := b.compareJob(ctx, &jobRows[i], sides); err != nil {
+		if !b.config.jobMatch.MatchString(jobRows[i].name) {
+			continue
+		}
+		if err := b.compareJob(ctx, &jobRows[i], sides, peers); err != nil {
 			return fmt.Errorf("%s: %w", jobRows[i].name, err)
 		}
 	}
@@ -54,6 +72,14 @@ type jobSide struct {
 	nodes []*node
 }
 
+func (s jobSide) metric(row *jobRow) metric {
+	m := metric{"main job, " + s.name + ": " + row.name, seconds, goal{}}
+	if len(s.nodes) == 1 {
+		m.goal = row.goal
+	}
+	return m
+}
+
 // A job is a row with its files on the local disk.
 type job struct {
 	*jobRow
@@ -61,8 +87,8 @@ type job struct {
 	count int    // of the inputs
 }
 
-// compareJob measures one row. The loop's results are the judge of the others.
-func (b *bench) compareJob(ctx context.Context, row *jobRow, sides []jobSide) (err error) {
+// compareJob measures one row. The local loop's results are the judge of the others.
+func (b *bench) compareJob(ctx context.Context, row *jobRow, sides []jobSide, peers []*peer) (err error) {
 	if _, err := bash(ctx, b.dir, row.needs); err != nil {
 		b.report.notes = append(b.report.notes, fmt.Sprintf("%q was not measured, since this fails: %s", row.name, row.needs))
 		return nil
@@ -74,8 +100,13 @@ func (b *bench) compareJob(ctx context.Context, row *jobRow, sides []jobSide) (e
 		return err
 	}
 
+	var turns []*peerTurns
+	for _, p := range peers {
+		turns = append(turns, &peerTurns{peer: p})
+	}
+
 	for range b.config.rounds {
-		loop, want, err := j.inLoop(ctx)
+		loop, want, err := j.inLoop(ctx, j.dir)
 		if err != nil {
 			return err
 		}
@@ -85,16 +116,66 @@ func (b *bench) compareJob(ctx context.Context, row *jobRow, sides []jobSide) (e
 			if err != nil {
 				return err
 			}
-			if got != want || want == "" {
-				return fmt.Errorf("the results of %s differ from those of the loop:\n%.300s\nbeside\n%.300s", side.name, got, want)
+			if err := judge(got, want); err != nil {
+				return fmt.Errorf("%s: %w", side.name, err)
 			}
+			b.put(sample{side.metric(row), took})
+			b.report.add(false, []sample{{side.metric(row), loop}})
+		}
 
-			m := metric{"main job, " + side.name + ": " + row.name, seconds, goal{}}
-			if len(side.nodes) == 1 {
-				m.goal = row.goal
+		if err := b.takeTurns(ctx, j, turns, want); err != nil {
+			return err
+		}
+	}
+
+	for _, side := range sides {
+		for _, t := range turns {
+			for _, took := range t.seconds {
+				b.report.addOfPeer(t.name, sample{side.metric(row), took})
 			}
-			b.put(sample{m, took})
-			b.report.add(false, []sample{{m, loop}})
+		}
+	}
+	return nil
+}
+
+// judge compares a digest of results with that of the loop on the local disk.
+func judge(got, want string) error {
+	if got != want || want == "" {
+		return fmt.Errorf("its results differ from those of the local loop:\n%.300s\nbeside\n%.300s", got, want)
+	}
+	return nil
+}
+
+// peerTurns is what a peer has done in the rounds of one row.
+type peerTurns struct {
+	*peer
+	seconds []float64 // empty once it has failed
+	failed  bool
+}
+
+// takeTurns runs the loop once on each peer's mount. A peer that fails gets a note, and is out of
+// the row. Only an interruption is an error.
+func (b *bench) takeTurns(ctx context.Context, j *job, turns []*peerTurns, want string) error {
+	for _, t := range turns {
+		if t.failed {
+			continue
+		}
+
+		err := t.use(ctx, b.sizes.jobTimeout, func(ctx context.Context) error {
+			took, got, err := j.inLoop(ctx, t.mountPoint())
+			if err != nil {
+				return err
+			}
+			b.say.say("main job, %s: %s %s s", t.name, j.name, number(took))
+			t.seconds = append(t.seconds, took)
+			return judge(got, want)
+		})
+		if ctx.Err() != nil {
+			return errors.Join(ctx.Err(), err)
+		}
+		if err != nil {
+			t.seconds, t.failed = nil, true
+			b.report.notes = append(b.report.notes, fmt.Sprintf("%s has failed the row %q: %v", t.name, j.name, err))
 		}
 	}
 	return nil
@@ -156,8 +237,9 @@ func makeInAndOut(dir string) error {
 	return errors.Join(os.MkdirAll(dir+"/in", 0o755), os.MkdirAll(dir+"/out", 0o755))
 }
 
-func (j *job) inLoop(ctx context.Context) (took float64, digest string, err error) {
-	dir := filepath.Join(j.dir, "loop")
+// inLoop runs the job under inotifywait, in a new directory below parent.
+func (j *job) inLoop(ctx context.Context, parent string) (took float64, digest string, err error) {
+	dir := filepath.Join(parent, unique("loop"))
 	if err := makeInAndOut(dir); err != nil {
 		return 0, "", err
 	}
@@ -167,6 +249,10 @@ func (j *job) inLoop(ctx context.Context) (took float64, digest string, err erro
 	watcher := exec.CommandContext(ctx, "inotifywait", "-m", "-e", "close_write,moved_to", "--format", "%w%f", dir+"/in")
 	runner := exec.CommandContext(ctx, "bash", "-c", `stdbuf -oL head -n "$1" | xargs -P2 -I{} "$2" {} "$3"`,
 		"bash", strconv.Itoa(j.count), j.dir+"/job", dir+"/out")
+	runner.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	runner.Cancel = func() error { return unix.Kill(-runner.Process.Pid, unix.SIGKILL) }
+	var complaints strings.Builder
+	runner.Stderr = &complaints
 
 	if runner.Stdin, err = watcher.StdoutPipe(); err != nil {
 		return 0, "", err
@@ -191,7 +277,17 @@ func (j *job) inLoop(ctx context.Context) (took float64, digest string, err erro
 	if err := runner.Start(); err != nil {
 		return 0, "", err
 	}
-	return j.measure(ctx, dir, runner.Wait)
+	wait := sync.OnceValue(func() error {
+		if err := runner.Wait(); err != nil {
+			return fmt.Errorf("the loop: %w: %.300s", err, complaints.String())
+		}
+		return nil
+	})
+	defer func() {
+		stop()
+		_ = wait() // measure has returned this error, or has failed before and the loop was killed
+	}()
+	return j.measure(ctx, dir, wait)
 }
 
 const jobFunction = `//wake:on ready /%[1]s/in/*

@@ -51,6 +51,13 @@ var (
 	nearLoop    = goal{ratioAtLeast, 1 / 1.3}
 )
 
+func jobRowNames() (names []string) {
+	for _, row := range jobRows {
+		names = append(names, row.name)
+	}
+	return names
+}
+
 var jobRows = []jobRow{{
 	name: "a Go script on 2,000 files", goal: goal{ratioAtLeast, 1 / 0.8},
 	inputs: `texts $(n 2000)`,

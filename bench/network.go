@@ -55,7 +55,7 @@ type testbed struct {
 	made  map[string]bool // the inputs that exist, by name
 	nodes []*node
 	mount *node
-	peer  *networkPeer // if not nil, there are no nodes and no mount of wakefs
+	peer  *peer // if not nil, there are no nodes and no mount of wakefs
 
 	// The row that is running.
 	row *networkRow
@@ -77,7 +77,7 @@ func (b *bench) network(ctx context.Context) (err error) {
 			err = errors.Join(err, t.close())
 		}
 	}()
-	for _, script := range append([]string{""}, b.config.network.peers...) {
+	for _, script := range slices.Concat([]string{""}, b.config.peers, b.config.network.peers) {
 		t := &testbed{bench: b, made: map[string]bool{}}
 		if t.net, err = link.New(3, 2); err != nil {
 			return err
@@ -103,9 +103,9 @@ func (b *bench) network(ctx context.Context) (err error) {
 // start starts a peer by its script, or wakefs if that is empty.
 func (t *testbed) start(ctx context.Context, script string) (err error) {
 	if script != "" {
-		t.peer, err = startPeer(ctx, script, filepath.Join(t.dir, networkName), t.net)
+		t.peer = newPeer(script, filepath.Join(t.dir, networkName), t.net)
 		t.root = t.peer.mountPoint()
-		return err
+		return t.peer.start(ctx)
 	}
 
 	if t.nodes, err = t.threeNodesOn(ctx, networkName, t.net.Servers); err != nil {

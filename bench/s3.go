@@ -42,6 +42,8 @@ type s3Server struct {
 	found        report // its samples, as those of wakefs
 }
 
+func isURL(s string) bool { return strings.Contains(s, "://") }
+
 func parsePeer(address string) (*s3Server, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.User == nil || len(u.Path) < 2 {
@@ -50,6 +52,19 @@ func parsePeer(address string) (*s3Server, error) {
 	secret, _ := u.User.Password()
 	return &s3Server{Client: s3test.New(u.Scheme+"://"+u.Host, u.User.Username(), secret), name: u.Host,
 		bucket: u.Path[1:]}, nil
+}
+
+func startS3Peer(ctx context.Context, p *peer) (*s3Server, error) {
+	address, err := p.startS3(ctx)
+	if err != nil {
+		return nil, err
+	}
+	server, err := parsePeer(address)
+	if err != nil {
+		return nil, fmt.Errorf("%w in the file ready of %s", err, p.script)
+	}
+	server.name = p.name
+	return server, nil
 }
 
 // s3Client returns a client with a new key for all buckets.
@@ -77,12 +92,19 @@ func (b *bench) s3(ctx context.Context) (err error) {
 		return err
 	}
 	servers := []*s3Server{{Client: client, name: "wakefs", bucket: "bench"}}
-	for _, address := range b.config.peers {
-		peer, err := parsePeer(address)
+	for _, given := range b.config.s3Peers {
+		var server *s3Server
+		if isURL(given) {
+			server, err = parsePeer(given)
+		} else {
+			p := newPeer(given, filepath.Join(b.dir, s3Name), nil)
+			defer func() { err = errors.Join(err, p.close()) }()
+			server, err = startS3Peer(ctx, p)
+		}
 		if err != nil {
 			return err
 		}
-		servers = append(servers, peer)
+		servers = append(servers, server)
 	}
 	for round := range b.config.rounds {
 		for _, s := range servers {
