@@ -140,10 +140,19 @@ func (b *bench) compareJob(ctx context.Context, row *jobRow, sides []jobSide, pe
 
 // judge compares a digest of results with that of the loop on the local disk.
 func judge(got, want string) error {
-	if got != want || want == "" {
-		return fmt.Errorf("its results differ from those of the local loop:\n%.300s\nbeside\n%.300s", got, want)
+	if want == "" {
+		return errors.New("the local loop has made no results; check the row's script")
 	}
-	return nil
+	if got == want {
+		return nil
+	}
+
+	same := 0
+	for same < min(len(got), len(want)) && got[same] == want[same] {
+		same++
+	}
+	line := strings.LastIndexByte(want[:same], '\n') + 1
+	return fmt.Errorf("its results differ from those of the local loop: %.80q instead of %.80q", got[line:], want[line:])
 }
 
 // peerTurns is what a peer has done in the rounds of one row.
@@ -166,16 +175,21 @@ func (b *bench) takeTurns(ctx context.Context, j *job, turns []*peerTurns, want 
 			if err != nil {
 				return err
 			}
+			if err := judge(got, want); err != nil {
+				return err
+			}
 			b.say.say("main job, %s: %s %s s", t.name, j.name, number(took))
 			t.seconds = append(t.seconds, took)
-			return judge(got, want)
+			return nil
 		})
 		if ctx.Err() != nil {
 			return errors.Join(ctx.Err(), err)
 		}
 		if err != nil {
 			t.seconds, t.failed = nil, true
-			b.report.notes = append(b.report.notes, fmt.Sprintf("%s has failed the row %q: %v", t.name, j.name, err))
+			note := fmt.Sprintf("%s has failed the row %q: %v", t.name, j.name, err)
+			b.say.say("%s", note)
+			b.report.notes = append(b.report.notes, note)
 		}
 	}
 	return nil
