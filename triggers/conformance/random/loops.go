@@ -119,13 +119,14 @@ var vlocal [5]int
 var vc color.Color = color.White
 vm, vo, vs := map[int]int{}, make([]int, 0, p0), wordsQQ[p0&7]+wordsQQ[6]
 vi, vu, vf, vok := p1, uint8(p1), 0.5, false
+vg, vw := float32(0.1), []float32{0.3, -2, 1e7, 0}
 vh, vcaptured := vl[len(vl)/2:], p1
 bump := func(n int) int { vcaptured += n; return vcaptured + len(vl) }
 _, _, _, _ = vp, vs, vh, bump
 `
 
 // loopResults are what a function prints at its end.
-const loopResults = `vr, vq, verr, vbox, vlocal, vc, vm, vo, vs, vi, vu, vf, vok, vh, vcaptured, vp == &vt.Rec`
+const loopResults = `vr, vq, verr, vbox, vlocal, vc, vm, vo, vs, vi, vu, vf, vg, vw, vok, vh, vcaptured, vp == &vt.Rec`
 
 // loopOperands are the operands of generated expressions, with their types. Some are aliases.
 var loopOperands = [][2]string{
@@ -134,6 +135,7 @@ var loopOperands = [][2]string{
 	{"vq.In.F", "float64"}, {"vp.N", "int"}, {"vp.A", "int8"}, {"vt.Rec.N", "int"}, {"vt.Flag", "bool"},
 	{"vt.Bins[2]", "uint16"}, {"lookupQQ[3]", "uint32"}, {"vbox.Max.X", "int"},
 	{"vl", "[]int"}, {"vh", "[]int"}, {"vb", "[]uint8"}, {"vs", "string"}, {"vt.Bins", "[0]uint16"},
+	{"vg", "float32"}, {"vw[1]", "float32"}, {"vw", "[]float32"},
 	{"vlocal", "[0]int"}, {"lookupQQ", "[0]uint32"},
 }
 
@@ -201,6 +203,9 @@ var loopStatements = []string{
 
 	// Numbers.
 	"vf = math.Max(vf, math.Abs(<float64>))",
+	"vw[<int>&3] += <float32>",
+	"if x := <float32>; x > vg { vg = x }",
+	"vi += int(math.Float32bits(float32(<int>)) >> 20)",
 	"vf = math.Floor(math.Sqrt(float64(<uint16>)))",
 	"vi += bits.OnesCount32(bits.RotateLeft32(<uint32>, <int>))",
 	"vi += int(int16(binary.LittleEndian.Uint16(vb[<int>&15:])))",

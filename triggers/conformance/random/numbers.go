@@ -31,8 +31,11 @@ type calculator struct {
 }
 
 var numberTypes = []string{
-	"int", "int", "int", "uint", "int8", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "float64", "bool",
+	"int", "int", "int", "uint", "int8", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64",
+	"float32", "float64", "bool",
 }
+
+func isFloat(t string) bool { return strings.HasPrefix(t, "float") }
 
 // declareNumbers writes some numeric functions, and returns the statements that call them.
 func (g *generator) declareNumbers() (calls string) {
@@ -79,8 +82,8 @@ func (g *generator) argument(t string) string {
 		return fmt.Sprintf("%q", pick(g, words)+pick(g, words))
 	case t == "bool":
 		return pick(g, []string{"true", "false"})
-	case t == "float64":
-		return pick(g, []string{"0", "0.5", "-2.25", "1e10"})
+	case isFloat(t):
+		return pick(g, []string{"0", "0.1", "0.5", "-2.25", "1e10"})
 	case t[0] == 'u':
 		return pick(g, []string{"0", "1", "7", "200", "255"})
 	}
@@ -180,13 +183,14 @@ func (n *numbers) expr(t string, depth int) string {
 			right = fmt.Sprint(n.IntN(100))
 		}
 		return fmt.Sprintf("(%s %s %s)", n.value(u), pick(n.generator, ops), right)
-	case "float64":
+	case "float32", "float64":
 		return n.one(
 			func() string {
 				return fmt.Sprintf("(%s %s %s)", x, pick(n.generator, []string{"+", "-", "*", "/"}), y())
 			},
 			func() string { return "-" + x },
-			func() string { return "float64(" + n.value(pick(n.generator, numberTypes[:12])) + ")" },
+			func() string { return t + "(" + n.value(pick(n.generator, numberTypes[:12])) + ")" },
+			func() string { return t + "(" + n.value(pick(n.generator, numberTypes[12:14])) + ")" },
 		)
 	}
 	return n.one(
@@ -284,9 +288,9 @@ func (n *numbers) statement(depth int) {
 	case k == 4 && list != "" && n.of[list][:2] != "[0" && !n.fixed[list]:
 		n.p("if len(%s) > 0 {\n%[1]s = %[1]s[%s]\n}",
 			list, pick(n.generator, []string{"1:", ":len(" + list + ")-1", "len(" + list + ")/2:", ":1"}))
-	case k == 5 && t != "bool" && t != "float64":
+	case k == 5 && t != "bool" && !isFloat(t):
 		n.p("%s %s= %s", v, pick(n.generator, []string{"/", "%"}), n.value(t))
-	case k == 6 && t != "bool" && t != "float64":
+	case k == 6 && t != "bool" && !isFloat(t):
 		n.p("%s %s= %s", v, pick(n.generator, []string{"<<", ">>"}), n.value("int"))
 	case k == 7 && t != "bool":
 		n.p("%s%s", v, pick(n.generator, []string{"++", "--"}))

@@ -115,6 +115,11 @@ var (
 		func(w window) float64 { return math.Float64frombits(*w.number()) },
 		func(w window, x float64) { *w.number() = math.Float64bits(x) },
 	}
+	float32Codec = codec[float32]{
+		1,
+		func(w window) float32 { return float32Of(*w.number()) },
+		func(w window, x float32) { *w.number() = bitsOf32(x) },
+	}
 	stringCodec = codec[string]{
 		1,
 		func(w window) string { return unsafe.String((*byte)(*w.pointer()), *w.number()) },

@@ -25,6 +25,8 @@ func numberNatives() []Native {
 		unary("math.IsNaN", f, boolCodec, math.IsNaN), dyadic("math.IsInf", f, i, boolCodec, math.IsInf),
 		unary("math.Inf", i, f, math.Inf),
 		unary("math.Float64bits", f, u64, math.Float64bits), unary("math.Float64frombits", u64, f, math.Float64frombits),
+		unary("math.Float32bits", float32Codec, u32, math.Float32bits),
+		unary("math.Float32frombits", u32, float32Codec, math.Float32frombits),
 
 		unary("math/bits.OnesCount", integerOf[uint](), i, bits.OnesCount),
 		unary("math/bits.OnesCount8", u8, i, bits.OnesCount8),

@@ -33,6 +33,25 @@ var floatOperations = map[token.Token]calc.Do{
 	token.EQL: calc.EqualFloat, token.LSS: calc.LessFloat, token.LEQ: calc.LessEqualFloat,
 }
 
+// float32Operations has no comparisons; see widened.
+var float32Operations = map[token.Token]calc.Do{
+	token.ADD: calc.AddFloat32, token.SUB: calc.SubFloat32, token.MUL: calc.MulFloat32, token.QUO: calc.DivFloat32,
+}
+
+func isFloat(k reflect.Kind) bool { return k == reflect.Float32 || k == reflect.Float64 }
+
+// widened returns a register that has a float as a float64, which is exact.
+func (u *unit) widened(x ssa.Value) int {
+	r := u.register(x)
+	if u.config.Kind(x.Type()) == reflect.Float64 {
+		return r
+	}
+
+	wide := u.fresh(1)
+	u.emit(calc.Widen, wide, r, 0, 0)
+	return wide
+}
+
 func (u *unit) binop(i *ssa.BinOp) {
 	switch {
 	case u.calculable(i.X.Type()):
@@ -81,13 +100,18 @@ func (u *unit) arithmetic(i *ssa.BinOp) {
 	if op == token.GTR || op == token.GEQ {
 		a, op, b = b, flow.Mirrored[op], a
 	}
-	if kind == reflect.Float64 {
+	if do, ok := float32Operations[op]; ok && kind == reflect.Float32 {
+		x := u.register(a)
+		u.emit(do, to, x, u.register(b), 0)
+		return
+	}
+	if isFloat(kind) {
 		not := op == token.NEQ
 		if not {
 			op = token.EQL
 		}
-		x := u.register(a)
-		u.emit(floatOperations[op], to, x, u.register(b), 0)
+		x := u.widened(a)
+		u.emit(floatOperations[op], to, x, u.widened(b), 0)
 		if not {
 			u.emit(calc.XorK, to, to, 0, 1)
 		}
@@ -155,6 +179,8 @@ func (u *unit) unop(i *ssa.UnOp) {
 		u.emit(calc.XorK, to, u.register(i.X), 0, 1)
 	case i.Op == token.SUB && kind == reflect.Float64:
 		u.emit(calc.XorK, to, u.register(i.X), 0, math.MinInt64)
+	case i.Op == token.SUB && kind == reflect.Float32:
+		u.emit(calc.XorK, to, u.register(i.X), 0, 1<<31)
 	case i.Op == token.SUB:
 		u.emit(calc.MulK, to, u.register(i.X), 0, -1)
 		u.extend(to, kind)
@@ -170,18 +196,31 @@ func (u *unit) convert(i *ssa.Convert) {
 		return
 	}
 
-	to, x := u.register(i), u.register(i.X)
+	to := u.register(i)
 	a, b := u.config.Kind(i.X.Type()), u.config.Kind(i.Type())
 	switch {
 	case a == b:
-		u.emit(calc.MoveNumber, to, x, 0, 0)
-	case a == reflect.Float64:
-		u.emit(calc.ToNumber, to, x, int(b), 0)
-	case b == reflect.Float64 && a < reflect.Uint:
-		u.emit(calc.FromInt, to, x, 0, 0)
-	case b == reflect.Float64:
-		u.emit(calc.FromUint, to, x, 0, 0)
+		u.emit(calc.MoveNumber, to, u.register(i.X), 0, 0)
+	case a == reflect.Float32 && b == reflect.Float64:
+		u.emit(calc.Widen, to, u.register(i.X), 0, 0)
+	case isFloat(a):
+		u.emit(calc.ToNumber, to, u.widened(i.X), int(b), 0)
+	case isFloat(b):
+		u.emit(toFloat(a, b), to, u.register(i.X), 0, 0)
 	default:
-		u.emit(calc.Extend, to, x, int(b), 0)
+		u.emit(calc.Extend, to, u.register(i.X), int(b), 0)
 	}
+}
+
+// toFloat returns the opcode that converts an integer to a float.
+func toFloat(from, to reflect.Kind) calc.Do {
+	switch isSigned := from < reflect.Uint; {
+	case to == reflect.Float32 && isSigned:
+		return calc.IntToFloat32
+	case to == reflect.Float32:
+		return calc.UintToFloat32
+	case isSigned:
+		return calc.FromInt
+	}
+	return calc.FromUint
 }

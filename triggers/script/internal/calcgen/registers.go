@@ -141,6 +141,9 @@ func (u *unit) number(x ssa.Value) (n int64, ok bool) {
 		}
 	case k == reflect.Float64:
 		n = int64(math.Float64bits(c.Float64()))
+	case k == reflect.Float32:
+		x, _ := constant.Float32Val(constant.ToFloat(c.Value)) // it need not be exact
+		n = int64(math.Float32bits(x))
 	case k >= reflect.Uint:
 		n = int64(c.Uint64())
 	default:

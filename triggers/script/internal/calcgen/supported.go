@@ -3,7 +3,6 @@ package calcgen
 import (
 	"go/token"
 	"go/types"
-	"reflect"
 	"slices"
 
 	"golang.org/x/tools/go/ssa"
@@ -111,7 +110,7 @@ func (u *unit) supportsBuiltin(i *ssa.Call, name string) bool {
 	case "len", "cap":
 		return elementOf(args[0].Type()) != nil && arrayOf(args[0].Type()) == nil
 	case "min", "max":
-		return len(args) == 2 && u.calculable(i.Type()) && u.config.Kind(i.Type()) != reflect.Float64
+		return len(args) == 2 && u.calculable(i.Type()) && !isFloat(u.config.Kind(i.Type()))
 	case "append":
 		stores := flow.Appended(i)
 		return stores != nil && !slices.ContainsFunc(stores, func(s *ssa.Store) bool { return !u.holds(s.Val) })

@@ -218,6 +218,24 @@ func Smooth() int {
 	return len(means) + int(means[77])
 }
 
+// Level computes the peak and the power of samples in float32.
+func Level() int {
+	pcm := noise(200000)
+	samples := make([]float32, len(pcm)/2)
+	for i := range samples {
+		samples[i] = float32(int16(binary.LittleEndian.Uint16(pcm[2*i:]))) / 32768
+	}
+
+	var peak, power float32
+	for _, v := range samples {
+		if v > peak {
+			peak = v
+		}
+		power += float32(v * v)
+	}
+	return int(peak*1000) + int(power)
+}
+
 // Redact replaces the digits of a text.
 func Redact() int {
 	var out strings.Builder

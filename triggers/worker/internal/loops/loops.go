@@ -33,7 +33,7 @@ var All = []Loop{
 var Jobs = []Loop{
 	{"Peak", Peak}, {"Crop", Crop}, {"Threshold", Threshold}, {"Histogram", Histogram}, {"Blur", Blur},
 	{"Checksum", Checksum}, {"GC", GC}, {"Bases", Bases}, {"Records", Records}, {"Bursts", Bursts},
-	{"Smooth", Smooth}, {"Redact", Redact}, {"Short", Short}, {"Mixed", Mixed},
+	{"Smooth", Smooth}, {"Level", Level}, {"Redact", Redact}, {"Short", Short}, {"Mixed", Mixed},
 }
 
 // Script returns a program that runs the loop and prints its result.
