@@ -51,6 +51,33 @@ func TestCommandLine(t *testing.T) {
 	}
 }
 
+// What a script closes must stay closed, also when it overwrites that. A result that was closed only
+// for its source opens again.
+func TestCommandKeepsItsResultsPrivate(t *testing.T) {
+	n := startNode(t, allowRun(t, "bash")...)
+	saveFiles(t, n.dir, map[string]string{"keys.sh": `set -e; cd "$1"
+		echo key >plain
+		echo key >private; chmod 600 private
+		echo key >team; chmod 640 team
+		(umask 077; echo key >masked)
+		mkdir -p -m 700 folder; echo key >folder/key
+		file=$(mktemp); echo key >"$file"; chmod 644 "$file"; mv "$file" opened
+	`})
+	t.Log(n.shell()(`wakefs function new keys --in /in --out /out -- bash keys.sh {out} {file} &&
+		wakefs function install ./keys --yes && mkdir -p mnt/in twin`))
+
+	for _, mode := range []string{"644", "644", "600", "644"} {
+		n.script(`umask 022; bash keys.sh twin; echo $RANDOM >mnt/next; chmod %s mnt/next; mv mnt/next mnt/in/a`, mode)
+		n.ok("function", "wait")
+
+		if mode == "600" {
+			n.prints("cd out && stat -c %a plain team opened", "600\n600\n600\n")
+			continue
+		}
+		n.script(`diff <(cd twin; stat -c '%%n %%a' *) <(cd mnt/out; stat -c '%%n %%a' *)`)
+	}
+}
+
 func TestCommandWithFurtherFolders(t *testing.T) {
 	n := startNode(t, allowRun(t, "bash")...)
 	n.write("ref/head", "head\n")

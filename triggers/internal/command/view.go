@@ -81,6 +81,7 @@ type node struct {
 	head        string      // the digest of its beginning, if the program has read that
 	written     bool        // its content has changed
 	newAppender bool        // see takeTurnIfLocked
+	withheld    fs.FileMode // see noteMode
 	pending     wake.Change // applied at the last close, since a read-only file may still be written
 }
 

@@ -44,6 +44,7 @@ func (v *view) Create(_ <-chan struct{}, in *fuse.CreateIn, name string, out *fu
 	v.attach(n, f, readWrite)
 	v.newFiles = append(v.newFiles, n)
 	v.guards.NoteNamed(n.fileID(), name, false)
+	v.noteMode(n, fs.FileMode(in.Mode&^in.Umask))
 	if perm|0o600 != perm {
 		perm = a.Mode.Perm()&^0o600 | perm&0o600
 		n.attr.Mode, n.pending.Mode = perm, &perm
@@ -285,6 +286,9 @@ func (v *view) change(n *node, in *fuse.SetAttrIn) error {
 		if err := v.truncate(n, int64(size)); err != nil {
 			return err
 		}
+	}
+	if mode, ok := in.GetMode(); ok {
+		v.noteMode(n, fs.FileMode(mode))
 	}
 	if mode, ok := in.GetMode(); ok && fs.FileMode(mode).Perm() != n.attr.Mode.Perm() {
 		n.pending.Mode = new(fs.FileMode(mode).Perm())

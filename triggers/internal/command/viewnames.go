@@ -121,11 +121,15 @@ func (v *view) newName(dir uint64, name string, out *fuse.EntryOut, create func(
 }
 
 func (v *view) Mkdir(_ <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
-	return v.newName(in.NodeId, name, out, func(p string) error {
+	status := v.newName(in.NodeId, name, out, func(p string) error {
 		perm, restore := v.useUmask(in.Mode, in.Umask)
 		defer restore()
 		return v.call.Host.Mkdir(p, perm)
 	})
+	if status.Ok() {
+		v.noteMode(v.node(out.NodeId), fs.FileMode(in.Mode&^in.Umask))
+	}
+	return status
 }
 
 // Symlink creates only links that stay within what the program sees. They belong to the function's

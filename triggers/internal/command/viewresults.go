@@ -67,7 +67,7 @@ func (v *view) sourcesOf(n *node) []string {
 // recreate empties an earlier result as wake.Context.CreateFrom does. That replaces the file if it
 // has other names, or if a user who must not read the result could have it open.
 func (v *view) recreate(n *node) error {
-	if err := v.holdSources(n); err != nil {
+	if err := errors.Join(v.holdSources(n), v.recallMode(n)); err != nil {
 		return v.abort(err)
 	}
 
@@ -153,8 +153,12 @@ type linkOwner interface {
 // it.
 func (v *view) inherit(n *node) error {
 	if n.attr.Mode&fs.ModeSymlink == 0 {
-		return v.context().Inherit(n.path(), v.sourcesOf(n)...)
+		if err := v.context().Inherit(n.path(), v.sourcesOf(n)...); err != nil {
+			return err
+		}
+		return v.withhold(n)
 	}
+
 	host, ok := v.call.Host.(linkOwner)
 	i := slices.IndexFunc(v.from, v.scope.givens.exists)
 	if !ok || i < 0 {
