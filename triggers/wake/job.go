@@ -303,7 +303,23 @@ func (r *jobRun) run() error {
 	if r.Printed != "" && r.printed == 0 {
 		return r.c.Remove(name)
 	}
-	return nil
+	return r.narrow(name, cmd.From)
+}
+
+// narrow closes a result to those who have lost access to its sources while the program ran. The
+// program may have moved any of these files.
+func (r *jobRun) narrow(result string, sources []string) error {
+	from := append([]string{result}, sources...)
+	err := r.c.Inherit(result, from...)
+	if !isNotExist(err) && !errors.Is(err, ErrNotDir) {
+		return err
+	}
+
+	from = slices.DeleteFunc(from, func(p string) bool { _, err := r.c.Stat(p); return err != nil })
+	if len(from) == 0 || from[0] != result {
+		return nil
+	}
+	return r.c.Inherit(result, from...)
 }
 
 // observe runs a command, and records what it did.

@@ -3,6 +3,7 @@ package wake_test
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path"
 	"slices"
@@ -211,6 +212,30 @@ func TestJobMaySkipACurrentResult(t *testing.T) {
 		job := wake.Job{Command: []string{"p", "{file}", "{out}/{stem}.mp3"}, In: "/in", Out: "/out"}
 		if err := c.RunJob(wake.Event{Type: wake.Arrive, Path: "/in/a.wav", Name: "a.wav"}, job); (err != nil) != tt.fails {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestPrintedResultFollowsItsSourceUntilTheEnd(t *testing.T) {
+	for name, tt := range map[string]struct {
+		meanwhile func(w *waketest.World) error
+		want      fs.FileMode
+	}{
+		"no change":           {func(*waketest.World) error { return nil }, 0o644},
+		"its folder closes":   {func(w *waketest.World) error { return w.Chmod("/in", 0o700) }, 0o600},
+		"the source is moved": {func(w *waketest.World) error { return w.Rename("/in/a", "/old/a") }, 0o644},
+	} {
+		w := worldWith(t, "/in/a")
+		w.Host.Run = func(*wake.Cmd) int {
+			if err := tt.meanwhile(w); err != nil {
+				t.Error(err)
+			}
+			return 0
+		}
+
+		err := w.RunJob(w.Arrive("/in/a"), wake.Job{Command: []string{"p"}, In: "/in", Out: "/out", Stdout: "{out}/{name}"})
+		if info, statErr := w.Stat("/out/a"); err != nil || statErr != nil || info.Mode() != tt.want {
+			t.Errorf("%s: %v, %v, %v", name, info, err, statErr)
 		}
 	}
 }
