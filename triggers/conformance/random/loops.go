@@ -261,7 +261,7 @@ func (g *generator) writeLoops(name string) {
 	for _, operand := range loopOperands {
 		n.declare(own(operand[0]), operand[1])
 	}
-	n.fixed["vl"], n.fixed["vb"] = true, true
+	n.fixed["vl"], n.fixed["vb"], n.fixed["vw"] = true, true, true
 
 	n.p(own(`func %s(p0, p1 int, vt *tableQQ, vl []int, vb []byte, vrs []recordQQ, vsrc image.Image,
 vgray *image.Gray, vrgba *image.RGBA) {`), name)
