@@ -93,7 +93,7 @@ func TestUndoOfFaultyFunction(t *testing.T) {
 	n.says(exitOK, append(undo, "--dry-run"), "revert  /t/keep/7\n", "restore /t/old/7\n", "1 call would be undone (2,001 paths)")
 	n.says(exitFailed, append(undo, "--again"), "--again needs another live version")
 	n.expect("t/keep/7", "oops")
-	n.says(exitOK, undo, "1 call undone (2,001 paths)", "still live")
+	n.says(exitOK, undo, "1 call undone (2,001 paths)", "still live", "not handled again")
 	n.soonPrints(listing, before)
 	if queued := n.triggers()["tidy"].Queued; queued != 1 {
 		t.Errorf("the undo has woken the function: %d events", queued)

@@ -333,6 +333,8 @@ func (u *undoCommand) advice(r *admin.UndoReport) []string {
 			plural(r.Running, "running call", "running calls")),
 		when(r.Live && !q.Redo && !none, "This version is still live: correct the script, or run `wakefs function disable %s`.",
 			readable(q.Trigger)),
+		when(q.Trigger != "" && r.Undone > 0 && !q.Again && !q.Redo && !q.DryRun,
+			"Their files are not handled again. To give them to another version, repeat this command with --again."),
 	}
 }
 
