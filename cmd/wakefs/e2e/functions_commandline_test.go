@@ -51,8 +51,8 @@ func TestCommandLine(t *testing.T) {
 	}
 }
 
-// What a script closes must stay closed, also when it overwrites that. A result that was closed only
-// for its source opens again.
+// What a script closes must stay closed, also when it overwrites that. A result that was closed
+// only for its source opens again.
 func TestCommandKeepsItsResultsPrivate(t *testing.T) {
 	n := startNode(t, allowRun(t, "bash")...)
 	saveFiles(t, n.dir, map[string]string{"keys.sh": `set -e; cd "$1"

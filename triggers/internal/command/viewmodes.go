@@ -41,7 +41,7 @@ func (v *view) recallMode(n *node) error {
 	if err == nil {
 		v.noteMode(n, n.attr.Mode)
 	}
-	if errors.Is(err, wake.ErrNoXattr) || errors.Is(err, fs.ErrPermission) { // then it is not the function's
+	if errors.Is(err, wake.ErrNoXattr) || errors.Is(err, fs.ErrPermission) {
 		return nil
 	}
 	return err
