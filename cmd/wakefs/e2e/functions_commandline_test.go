@@ -61,6 +61,7 @@ func TestCommandKeepsItsResultsPrivate(t *testing.T) {
 		echo key >team; chmod 640 team
 		(umask 077; echo key >masked)
 		mkdir -p -m 700 folder; echo key >folder/key
+		mkdir -p -m 711 unlisted
 		file=$(mktemp); echo key >"$file"; chmod 644 "$file"; mv "$file" opened
 	`})
 	t.Log(n.shell()(`wakefs function new keys --in /in --out /out -- bash keys.sh {out} {file} &&

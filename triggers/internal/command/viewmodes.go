@@ -23,11 +23,10 @@ func (v *view) noteMode(n *node, perm fs.FileMode) {
 	}
 
 	n.withheld = 0
-	if perm&0o050 == 0 {
-		n.withheld |= 0o070
-	}
-	if perm&0o005 == 0 {
-		n.withheld |= 0o007
+	for _, class := range []fs.FileMode{0o070, 0o007} {
+		if mayRead := perm&class&0o044 != 0; !mayRead {
+			n.withheld |= class &^ perm
+		}
 	}
 }
 
