@@ -122,8 +122,9 @@ bin/axe.min.js: .ci/axe
 	./.ci/axe $@
 
 .PHONY: programs
-programs: bin/axe.min.js ## install the programs that the tests of the samples, the README, the console, the model and the disks run
-	@./.ci/deps $(SAMPLE_PROGRAMS) $(WARM_LIBRARIES) curl chromium acl attr jupyter-nbconvert python3-ipykernel fio btrfs-progs
+programs: bin/axe.min.js ## install the programs that the tests of the samples, the README, the console, the model, the disks and the benchmark run
+	@./.ci/deps $(SAMPLE_PROGRAMS) $(WARM_LIBRARIES) curl chromium acl attr jupyter-nbconvert python3-ipykernel fio btrfs-progs \
+	  inotify-tools
 
 .PHONY: run
 run: deps build ## run a node with the sample functions; it mounts ./mnt, serves the console and S3, and takes more FLAGS
