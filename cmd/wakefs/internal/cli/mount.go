@@ -156,7 +156,7 @@ func attach(ctx context.Context, cfg node.AttachConfig, wait time.Duration, out 
 	if err != nil {
 		return err
 	}
-	unmounted := mountpoint.Announce(cfg.Dir, originOf(&cfg))
+	unmounted := mountpoint.Announce(cfg.Dir, originOf(&cfg), a.Unmounted())
 	fmt.Fprintln(out, "ready")
 	notify("READY=1")
 	select {

@@ -286,7 +286,7 @@ func serve(ctx context.Context, n *node.Node, cfg *node.Config, out io.Writer) e
 	printSamples(out, cfg, n.SkippedSamples())
 	var unmounted <-chan struct{}
 	if cfg.Mount != "" {
-		unmounted = mountpoint.Announce(cfg.Mount, mountpoint.Origin{Data: abs(cfg.Data)})
+		unmounted = mountpoint.Announce(cfg.Mount, mountpoint.Origin{Data: abs(cfg.Data)}, n.Unmounted())
 	}
 	fmt.Fprintln(out, "ready")
 	notify("READY=1")

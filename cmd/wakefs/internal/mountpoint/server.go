@@ -9,14 +9,10 @@ import (
 	"os"
 	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
-
-	"github.com/wakefs/wakefs/mount"
 )
 
-// A process that serves a mount listens on an abstract socket named after the mount's device, and
-// a connection closes when the process exits.
+// A process that serves a mount listens on abstract sockets (socket.go), and a connection closes
+// when the process exits.
 //
 // The kernel ends a mount only with its last copy, and each mount namespace that was created since
 // may have one, as a container's does. So `wakefs umount` also reports the unmount on the socket.
@@ -26,97 +22,65 @@ const (
 	msgOrigin       = 'o' // to the server, which responds with its Origin as JSON
 )
 
-// Announce creates that socket, and returns a channel that is closed when `wakefs umount` has
-// unmounted dir. On failure, that command merely cannot reach this process.
-func Announce(dir string, origin Origin) <-chan struct{} {
+// Announce creates those sockets, and returns a channel that is closed when `wakefs umount` has
+// unmounted dir. The caller closes ended when its mount has ended. On failure, commands merely
+// cannot reach this process.
+func Announce(dir string, origin Origin, ended <-chan struct{}) <-chan struct{} {
 	unmounted := make(chan struct{})
-	name, err := serverSocket(dir)
-	if name == "" || err != nil {
+	dev, err := deviceOf(dir)
+	if dev == (device{}) || err != nil {
 		return unmounted
 	}
-	report := sync.OnceFunc(func() { close(unmounted) })
-	serve := func(l *net.UnixListener) {
-		for {
-			c, err := l.AcceptUnix()
-			if err != nil {
-				time.Sleep(bindRetry) // out of descriptors
-				continue
-			}
-			go serveCommand(c, dir, name, origin, report)
-		}
-	}
-	addr := &net.UnixAddr{Net: "unix", Name: name}
-	l, err := net.ListenUnix("unix", addr)
-	go func() {
-		// The kernel reuses a device number at once, while the previous mount's process may still
-		// be exiting.
-		for errors.Is(err, unix.EADDRINUSE) {
-			time.Sleep(bindRetry)
-			l, err = net.ListenUnix("unix", addr)
-		}
-		if err == nil {
-			serve(l)
-		}
-	}()
+
+	a := &announcement{dir, dev, origin, ended, sync.OnceFunc(func() { close(unmounted) })}
+	dev.listen(a.serve)
 	return unmounted
 }
 
-const bindRetry = 50 * time.Millisecond
+// An announcement is what a process tells commands about its mount.
+type announcement struct {
+	dir             string
+	device          device
+	origin          Origin
+	ended           <-chan struct{}
+	reportUnmounted func()
+}
 
-// serveCommand keeps c open until the peer closes it, and calls report if the peer says that dir
-// is unmounted and that is true. name is the socket of the mount.
-func serveCommand(c *net.UnixConn, dir, name string, origin Origin, report func()) {
+// serve keeps c open until the peer closes it, and reports an unmount if the peer says that there
+// was one and that is true.
+func (a *announcement) serve(c *net.UnixConn) {
 	defer c.Close()
 	if !isTrusted(c) {
 		return
 	}
+
 	msg := make([]byte, 1)
 	for {
 		_, err := c.Read(msg)
-		if err == nil && msg[0] == msgOrigin {
-			_ = json.NewEncoder(c).Encode(origin) // the peer may have gone
+		if err == nil && msg[0] == msgOrigin && !a.hasEnded() {
+			_ = json.NewEncoder(c).Encode(a.origin) // the peer may have gone
 		}
 		if err != nil || msg[0] != msgUnmounted {
 			return
 		}
-		now, err := serverSocket(dir)
-		if err == nil && now == name {
+
+		now, err := deviceOf(a.dir)
+		if err == nil && now == a.device {
 			_, _ = c.Write([]byte{msgStillMounted}) // the peer may have gone
 			return
 		}
-		report()
+		a.reportUnmounted()
 	}
 }
 
-// isTrusted reports whether the peer is root or the user of this process.
-func isTrusted(c *net.UnixConn) (trusted bool) {
-	raw, err := c.SyscallConn()
-	if err != nil {
+// hasEnded reports whether the device may now be that of another file system.
+func (a *announcement) hasEnded() bool {
+	select {
+	case <-a.ended:
+		return true
+	default:
 		return false
 	}
-	err = raw.Control(func(fd uintptr) {
-		peer, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
-		if err == nil {
-			trusted = peer.Uid == 0 || int(peer.Uid) == os.Geteuid()
-		}
-	})
-	return trusted && err == nil
-}
-
-// serverSocket returns the socket name for the mount at dir, or "" if wakefs is not mounted there.
-func serverSocket(dir string) (string, error) {
-	at, err := mount.At(dir)
-	if at == "" || err != nil {
-		return "", err
-	}
-	mounts, err := wakefsMounts()
-	device := ""
-	for _, m := range mounts {
-		if m.Mountpoint == at {
-			device = fmt.Sprintf("%d:%d", m.Major, m.Minor) // the last is on top
-		}
-	}
-	return "@wakefs-mount-" + device, err
 }
 
 // Server is a connection to the process that serves a mount. Conn is nil if there is no process to
@@ -125,12 +89,11 @@ type Server struct{ net.Conn }
 
 // ServerOf connects to the process that serves the mount at dir.
 func ServerOf(dir string) (Server, error) {
-	name, err := serverSocket(dir)
-	if name == "" || err != nil {
+	dev, err := deviceOf(dir)
+	if dev == (device{}) || err != nil {
 		return Server{}, err
 	}
-	c, _ := net.Dial("unix", name) // a killed process has no socket
-	return Server{c}, nil
+	return Server{dev.dial()}, nil
 }
 
 // Close ends the connection.
