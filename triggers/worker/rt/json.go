@@ -207,10 +207,24 @@ func (p *Program) encodeValue(b *bytes.Buffer, t *typeInfo, x reflect.Value) err
 
 // encodesItself reports whether t or *T has MarshalJSON or MarshalText.
 func (p *Program) encodesItself(t *typeInfo) bool {
+	return p.hasEncoder(t, reflect.New(p.rep(t.id)).Elem())
+}
+
+// hasEncoder reports whether MarshalJSON or MarshalText encodes x, or what it points to. Those of
+// *T count only if x is addressable.
+func (p *Program) hasEncoder(t *typeInfo, x reflect.Value) bool {
 	if t.Kind == reflect.Pointer && t.Name == "" {
-		t = p.types[t.Elem]
+		t, x = p.types[t.Elem], x.Elem()
 	}
-	x := reflect.New(p.rep(t.id)).Elem()
+
+	if t.Path != "" {
+		if x.CanAddr() {
+			x = x.Addr()
+		}
+		return x.Type().Implements(reflect.TypeFor[json.Marshaler]()) ||
+			x.Type().Implements(reflect.TypeFor[encoding.TextMarshaler]())
+	}
+
 	json, _ := p.coder(t, x, "MarshalJSON", bytesType, errorType)
 	text, _ := p.coder(t, x, "MarshalText", bytesType, errorType)
 	return json.IsValid() || text.IsValid()
@@ -266,7 +280,7 @@ func (p *Program) encodeStruct(b *bytes.Buffer, t *typeInfo, x reflect.Value) er
 		if err := p.encodeValue(&text, f.typ, v); err != nil {
 			return err
 		}
-		if f.quoted && text.String() != "null" && !p.encodesItself(f.typ) {
+		if f.quoted && text.String() != "null" && !p.hasEncoder(f.typ, v) {
 			q, _ := marshal(text.String())
 			b.Write(q)
 		} else {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -409,6 +410,7 @@ func (r *jsonReader) literal(t *typeInfo, x reflect.Value, item []byte, quoted b
 	}
 	kind := map[byte]string{'n': "null", 't': "bool", 'f': "bool", '"': "string"}[item[0]]
 	text, isText := unquote(item)
+	isText = isText && (!quoted || json.Valid(item))
 	to := r.find(t, x, kind == "null")
 	switch {
 	case to.text && !isText && quoted:
@@ -426,17 +428,40 @@ func (r *jsonReader) literal(t *typeInfo, x reflect.Value, item []byte, quoted b
 		return to.read(item)
 	}
 	t, x = to.t, to.x
-	if t.Path != "" || t.Kind == reflect.Interface && len(t.Methods) == 0 {
+	if !quoted && (t.Path != "" || t.Kind == reflect.Interface && len(t.Methods) == 0) {
 		return r.compiled(item, x)
 	}
-	if quoted && !json.Valid(item) {
-		if kind == "null" || kind == "bool" {
-			r.add(misuse(t))
+
+	// What was inside a string need not be JSON, so encoding/json cannot decode it by itself.
+	isNumber := item[0] == '-' || ('0' <= item[0] && item[0] <= '9')
+	if t.Path != "" {
+		switch v := x.Addr().Interface().(type) {
+		case json.Unmarshaler:
+			return v.UnmarshalJSON(item)
+		case encoding.TextUnmarshaler:
+			if isText {
+				return v.UnmarshalText([]byte(text))
+			}
+			if string(item) != "null" {
+				r.add(misuse(t))
+			}
 			return nil
+		case *json.Number:
+			if isText {
+				return json.Unmarshal(item, v)
+			}
+			if isNumber {
+				*v = json.Number(item)
+				return nil
+			}
 		}
-		return misuse(t)
 	}
+
 	switch {
+	case (kind == "null" || kind == "bool") && !slices.Contains([]string{"null", "true", "false"}, string(item)):
+		r.add(misuse(t))
+	case (kind == "string" && !isText) || (kind == "" && !isNumber):
+		return misuse(t)
 	case kind == "null":
 		switch t.Kind {
 		case reflect.Interface, reflect.Pointer, reflect.Map, reflect.Slice:
