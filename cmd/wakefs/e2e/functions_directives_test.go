@@ -224,8 +224,10 @@ func TestDirectivesSurviveKill(t *testing.T) {
 		sizes = string(old)
 	}
 	return c.WriteFile(name, []byte(sizes+fmt.Sprint(e.Size)))`))
-	// Each event adds a byte to its file: one handled twice shows.
-	n.deploy("bulk", scriptOf("//wake:on arrive /in/*\n//wake:batch 7 2s\n//wake:order none\n//wake:retry 50", many, `
+
+	// Each event adds a byte to its file: one handled twice shows. These files are written only once,
+	// because an arrival that meets the next writer of its file is merged with that writer's.
+	n.deploy("bulk", scriptOf("//wake:on arrive /batch/*\n//wake:batch 7 2s\n//wake:order none\n//wake:retry 50", many, `
 	for _, e := range events {
 		name := "/bulk/" + e.Name
 		old := []byte{}
@@ -247,6 +249,7 @@ func TestDirectivesSurviveKill(t *testing.T) {
 	for k := range kills {
 		for i := range files {
 			n.write(fmt.Sprintf("in/%d", i), strings.Repeat("x", k+1))
+			n.write(fmt.Sprintf("batch/%d", k*files+i), strings.Repeat("x", k+1))
 		}
 		n.kill()
 		n.start()
@@ -261,15 +264,17 @@ func TestDirectivesSurviveKill(t *testing.T) {
 		}
 		return nil
 	})
+	for i := range kills * files {
+		if b, err := os.ReadFile(n.path(fmt.Sprintf("bulk/%d", i))); err != nil || string(b) != "." {
+			t.Errorf("the batches of file %d: %q, %v", i, b, err)
+		}
+	}
+
 	// A later write supersedes an arrival that is still settling, or that waits for this very writer.
 	onceEach := []string{"3", "13", "23", "123"}
 	calls := 0
 	for i := range files {
-		b, err := os.ReadFile(n.path(fmt.Sprintf("bulk/%d", i)))
-		if err != nil || string(b) != strings.Repeat(".", kills) {
-			t.Errorf("the batches of file %d: %q, %v", i, b, err)
-		}
-		b, err = os.ReadFile(n.path(fmt.Sprintf("calm/%d", i)))
+		b, err := os.ReadFile(n.path(fmt.Sprintf("calm/%d", i)))
 		if err != nil || !slices.Contains(onceEach, string(b)) {
 			t.Errorf("file %d was quiet at the sizes %q, %v", i, b, err)
 		}
