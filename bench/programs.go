@@ -75,14 +75,14 @@ func (b *bench) programs(ctx context.Context) (err error) {
 	}
 	for range b.config.rounds {
 		const starts = 50
-		before, err := cpuSeconds(n.pid())
+		before, err := treeCPUSeconds(n.pid())
 		if err != nil {
 			return err
 		}
 		if _, err := n.runJob(ctx, strings.Repeat("true\n", starts)); err != nil {
 			return err
 		}
-		after, err := cpuSeconds(n.pid())
+		after, err := treeCPUSeconds(n.pid())
 		if err != nil {
 			return err
 		}
@@ -153,6 +153,18 @@ func (n *node) runJob(ctx context.Context, commands string) (took float64, err e
 		_, err = fmt.Sscan(string(text), &took)
 	}
 	return took, err
+}
+
+// treeCPUSeconds is cpuSeconds with the descendants that still run. A sandbox that is kept for the
+// next program has the time of the earlier ones.
+func treeCPUSeconds(pid int) (float64, error) {
+	total, err := cpuSeconds(pid)
+	for _, child := range descendants(pid) {
+		if seconds, err := cpuSeconds(child); err == nil { // else it has just ended
+			total += seconds
+		}
+	}
+	return total, err
 }
 
 // cpuSeconds returns the CPU time of a process and of the children that it has waited for.
