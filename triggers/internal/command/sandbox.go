@@ -52,7 +52,7 @@ func (s *sandbox) spawn(l *Launcher, spec *Spec) (err error) {
 	s.bound = identify(s.plan.Binds)
 	sys := namespaces(s.plan)
 	if l.Cgroup != "" {
-		if s.cgroup, err = l.Cgroup.child(s.plan.TmpSize, s.plan.Tasks); err != nil {
+		if s.cgroup, err = l.Cgroup.child(s.plan.TmpSize, s.plan.Tasks+sandboxinit.SpareThreads); err != nil {
 			return fmt.Errorf("create a cgroup: %w", err)
 		}
 		dir, err := os.Open(string(s.cgroup))

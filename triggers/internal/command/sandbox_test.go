@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/sandboxinit"
 )
 
 // TestMachineIsOutOfReach tries files, sockets and a process that it has made itself. Each attempt
@@ -196,6 +197,25 @@ func TestProcessLimit(t *testing.T) {
 	out, exit, err := w.run(shell(`i=0; while [ $i -lt $1 ]; do sleep 1000 & i=$((i+1)); done`, fmt.Sprint(maxTasks()+1)))
 	if err != nil || exit.Code == 0 || !strings.Contains(out, "fork") {
 		t.Errorf("%+v, %v: %s", exit, err, out)
+	}
+}
+
+// The init process may need another thread while it ends the processes that have used up the limit.
+func TestSandboxOutlastsItsProcessLimit(t *testing.T) {
+	t.Parallel()
+	const fill = `pipe $full, $report; if (fork) { sysread $full, $_, 1; exit }
+		while (1) {
+			$child = fork;
+			if (!defined $child) { syswrite $report, "x" unless $reported++; select undef, undef, undef, 0.001 }
+			elsif (!$child) { sleep }
+		}`
+	w := newWorld(t, nil)
+	w.ok(shell(`perl -e "$1"`, fill))
+
+	limits := w.ok(shell(`grep "^Max processes" /proc/self/limits`))
+	want := fmt.Sprint(maxTasks(), maxTasks()+sandboxinit.SpareThreads)
+	if !strings.Contains(strings.Join(strings.Fields(limits), " "), want) {
+		t.Errorf("a program has %q, want the limits %s", limits, want)
 	}
 }
 

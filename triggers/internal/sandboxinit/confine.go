@@ -15,13 +15,34 @@ const niceness = 10
 // MaxDescriptors limits the open files of each process.
 const MaxDescriptors = 1024
 
+// SpareThreads is how far the init process may exceed Plan.Tasks. Go's runtime starts a thread at
+// any time, and crashes if a program has used up the limit.
+const SpareThreads = 16
+
+// withoutSpareThreads calls start, whose new process inherits a limit that lacks SpareThreads.
+func withoutSpareThreads(start func() error) error {
+	var own syscall.Rlimit
+	if err := syscall.Getrlimit(unix.RLIMIT_NPROC, &own); err != nil {
+		return err
+	}
+
+	lower := syscall.Rlimit{Cur: own.Cur - min(SpareThreads, own.Cur/2), Max: own.Max}
+	if err := syscall.Setrlimit(unix.RLIMIT_NPROC, &lower); err != nil {
+		return err
+	}
+
+	// A program that has started must be waited for, and scrub notices a limit that has stayed low.
+	defer syscall.Setrlimit(unix.RLIMIT_NPROC, &own)
+	return start()
+}
+
 // dropPrivileges confines the calling thread, which then starts the program. It reports whether
 // the kernel has Landlock.
 func dropPrivileges(p *Plan) (hasLandlock bool, err error) {
 	var s steps
 	for resource, limit := range map[int]uint64{
-		unix.RLIMIT_CORE: 0, unix.RLIMIT_MSGQUEUE: 0, unix.RLIMIT_NOFILE: MaxDescriptors, unix.RLIMIT_NPROC: p.Tasks,
-		unix.RLIMIT_RTPRIO: 0,
+		unix.RLIMIT_CORE: 0, unix.RLIMIT_MSGQUEUE: 0, unix.RLIMIT_NOFILE: MaxDescriptors,
+		unix.RLIMIT_NPROC: p.Tasks + SpareThreads, unix.RLIMIT_RTPRIO: 0,
 	} {
 		s.do("set a resource limit", func() error {
 			var old syscall.Rlimit

@@ -161,8 +161,10 @@ func (j *Job) start(streams []int) (pid int, err error) {
 	}
 
 	// With a process group of its own, the program can signal that without ending this process.
-	pid, err = syscall.ForkExec(j.File, j.Args, &syscall.ProcAttr{
-		Env: j.Env, Files: files, Sys: &syscall.SysProcAttr{Setpgid: true},
+	attr := &syscall.ProcAttr{Env: j.Env, Files: files, Sys: &syscall.SysProcAttr{Setpgid: true}}
+	err = withoutSpareThreads(func() (err error) {
+		pid, err = syscall.ForkExec(j.File, j.Args, attr)
+		return err
 	})
 	if err != nil {
 		return 0, fmt.Errorf("start %s: %w", j.File, err)
