@@ -80,7 +80,7 @@ func runTests() error {
 	if err := loadModules(); err != nil {
 		return err
 	}
-	os.Setenv("PATH", "/bin")
+	os.Setenv("PATH", "/usr/bin:/bin")
 	os.Setenv("HOME", "/tmp")
 	for _, args := range [][]string{{"--install", "-s", "/bin"}, {"ip", "link", "set", "lo", "up"}} {
 		if out, err := exec.Command("/bin/busybox", args...).CombinedOutput(); err != nil {

@@ -143,32 +143,37 @@ func (o *options) test(arch architecture, d *debian, name string) error {
 		return err
 	}
 	initrd := filepath.Join(d.dir, "initrd")
-	if err := o.pack(d.dir, root, tools, initrd); err != nil {
+	if err := o.pack(d, root, tools, initrd); err != nil {
 		return err
 	}
 	return o.boot(arch, images[0], initrd)
 }
 
 // pack makes the root directory of the booted machine.
-func (o *options) pack(programs, kernel, tools, initrd string) error {
+func (o *options) pack(d *debian, kernel, tools, initrd string) error {
 	a := newArchive()
+	if filepath.Clean(o.Package) == sandboxTests {
+		programs, err := d.fetchPrograms()
+		if err != nil {
+			return err
+		}
+		if err := a.addTree(programs); err != nil {
+			return err
+		}
+		a.text("etc/passwd", "root:x:0:0::/tmp:/bin/sh\n")
+	} else {
+		a.dir("bin")
+		a.text("bin/bash", "#!/bin/sh\nexec sh \"$@\"\n") // what is in the docs is tried with it
+	}
+
 	for _, dir := range []string{"dev", "proc", "sys", "tmp", "data", "mnt"} {
 		a.dir(dir)
 	}
 	for _, name := range []string{"init", "wakefs", "tests"} {
-		a.file(name, filepath.Join(programs, name))
+		a.file(name, filepath.Join(d.dir, name))
 	}
 	a.file("bin/busybox", filepath.Join(tools, "bin/busybox"))
-	a.text("bin/bash", "#!/bin/sh\nexec sh \"$@\"\n") // what is in the docs is tried with it
-	if filepath.Clean(o.Package) == sandboxTests {
-		a.dir("etc")
-		a.text("etc/passwd", "root:x:0:0::/tmp:/bin/sh\n")
-		if o.arch == runtime.GOARCH {
-			if err := a.addPrograms(); err != nil {
-				return err
-			}
-		}
-	}
+
 	text, err := json.Marshal(o.job)
 	if err != nil {
 		return err
