@@ -12,7 +12,7 @@
 //   - main.go: the host's side, which compiles and boots
 //   - debian.go: packages, of any architecture
 //   - initrd.go: the archive that the kernel unpacks as its root directory
-//   - programs.go: what it gets of this machine
+//   - programs.go: the programs that the tests of the sandbox need
 //   - guest.go: the first process of the booted kernel
 package main
 
