@@ -166,7 +166,7 @@ func (o *options) pack(d *debian, kernel, tools, initrd string) error {
 		a.text("bin/bash", "#!/bin/sh\nexec sh \"$@\"\n") // what is in the docs is tried with it
 	}
 
-	for _, dir := range []string{"dev", "proc", "sys", "tmp", "data", "mnt"} {
+	for _, dir := range []string{"dev", "proc", "sys", "tmp", "data", "mnt", "usr"} {
 		a.dir(dir)
 	}
 	for _, name := range []string{"init", "wakefs", "tests"} {

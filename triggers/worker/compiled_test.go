@@ -3,6 +3,7 @@ package worker
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -30,6 +31,10 @@ func newCompiledPool(t testing.TB, o Options) *Pool {
 // TestCompiled builds testdata/probe, which is hostile, and runs it.
 func TestCompiled(t *testing.T) {
 	testkit.Slow(t)
+	if _, err := exec.LookPath("go"); err != nil {
+		t.Skip("there is no go command here")
+	}
+
 	src, err := os.ReadFile("testdata/probe/probe.go")
 	if err != nil {
 		t.Fatal(err)

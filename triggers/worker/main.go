@@ -85,6 +85,12 @@ func (w *worker) start() error {
 	// The OOM killer picks the largest process, which is usually the node. Prefer the worker,
 	// because a function can be retried.
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte(maxOOMScoreAdj), 0)
+
+	// With pages of 16 KiB a huge page has 32 MiB, all of which would count toward the budget.
+	if os.Getpagesize() > 4<<10 {
+		_ = unix.Prctl(unix.PR_SET_THP_DISABLE, 1, 0, 0, 0) // Linux has it since 3.15
+	}
+
 	prepare := w.prepareInterpreter
 	if env.compiled > 0 {
 		prepare = prepareExec
