@@ -12,12 +12,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// hangUp closes each connection, so that the commands of other tests do not wait for l.
+func hangUp(l net.Listener) {
+	for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+		_ = c.Close()
+	}
+}
+
 // TestUmountWaits checks that `wakefs umount` returns only after the serving process has exited, so
 // that it can be restarted at once.
 func TestUmountWaits(t *testing.T) {
 	for device := range 500 { // the names are held for all devices, as by exiting processes
 		if l, err := net.Listen("unix", fmt.Sprintf("@wakefs-mount-0:%d", device)); err == nil {
 			defer l.Close()
+			go hangUp(l)
 		}
 	}
 
