@@ -252,7 +252,7 @@ race: gcc ## all tests with the race detector (PACKAGES=./meta: only those)
 	CGO_ENABLED=1 $(GO) test $(RACE) $(TEST_FLAGS) $(PACKAGES)
 
 .PHONY: lint
-lint: ## gofmt, our rules of style, go vet and staticcheck, also of tagged tests; apidiff against the releases
+lint: ## gofmt, our rules of style, go vet and staticcheck, also of tagged tests; apidiff against the newest release
 	@out=$$(gofmt -l .); if [ -n "$$out" ]; then echo "not gofmt-ed:"; echo "$$out"; exit 1; fi
 	@# Beside the tests, lint may wait for a processor for any time.
 	$(GO) test -vet=off -timeout 0 $(call tagged,lint)

@@ -3,7 +3,7 @@ package node
 import "runtime/debug"
 
 // release is the version number of this source tree.
-const release = "0.9.0-dev"
+const release = "0.10.0-dev"
 
 // Version returns the release, followed by the commit it was built from if that is known.
 func Version() string {

@@ -41,6 +41,7 @@ type released struct {
 	Triggers struct {
 		List, Dead, Secrets []map[string]any
 		Waiting, History    map[string][]map[string]any
+		Files               map[string][]map[string]any // since release 0.9.0
 	}
 
 	// Since release 0.3.0.
@@ -59,7 +60,7 @@ type released struct {
 // releasedFormats has the newest metadata format of each release.
 var releasedFormats = map[string]int{
 	"7327b49": 1, beforeHistory: 3, beforeFormat5: 4, withFormat5: 5, withKeptLocks: 5, beforeReady: 5, withReady: 5,
-	withPasses: 5,
+	withPasses: 5, withOutcomes: 5,
 }
 
 // formatOf returns the newest format of the release that has stored an archive.
@@ -425,6 +426,9 @@ func (r *released) compareTriggers(t *testing.T, n *testNode) {
 	same("the secrets", r.Triggers.Secrets, ask("secret", "list"), "name", "owner")
 	for name, want := range r.Triggers.History {
 		same("the history of "+name, want, ask("trigger", "history", name), "Version", "Size")
+	}
+	for name, want := range r.Triggers.Files {
+		same("the files of "+name, want, ask("function", "files", name), "path", "state", "invocation", "version", "error", "reason")
 	}
 	for name, want := range r.Triggers.Waiting {
 		now, _ := ask("trigger", "waiting", name).(map[string]any)

@@ -6,7 +6,7 @@ import (
 )
 
 // withFunctions are the releases that have compiled one function, and written one around a script.
-var withFunctions = []string{beforeReady, withReady, withPasses}
+var withFunctions = []string{beforeReady, withReady, withPasses, withOutcomes}
 
 // TestReleasedBuild runs the functions that releases have compiled, without building them again.
 func TestReleasedBuild(t *testing.T) {

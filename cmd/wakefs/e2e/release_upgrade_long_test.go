@@ -18,7 +18,9 @@ import (
 // TestRollingUpgrade builds each release from the git history, runs three nodes and a mount with
 // it, and upgrades the nodes under load. A function that the release has built must keep running.
 func TestRollingUpgrade(t *testing.T) {
-	releases := []string{beforeHistory, beforeFormat5, withFormat5, withKeptLocks, beforeReady, withReady, withPasses}
+	releases := []string{
+		beforeHistory, beforeFormat5, withFormat5, withKeptLocks, beforeReady, withReady, withPasses, withOutcomes,
+	}
 	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
 			old := buildRelease(t, release)
@@ -76,7 +78,7 @@ func TestGoingBack(t *testing.T) {
 
 // TestGoingBackWithOffsiteCopy goes back to each release that has the newest format.
 func TestGoingBackWithOffsiteCopy(t *testing.T) {
-	for _, release := range []string{withFormat5, withKeptLocks, beforeReady, withReady, withPasses} {
+	for _, release := range []string{withFormat5, withKeptLocks, beforeReady, withReady, withPasses, withOutcomes} {
 		t.Run(release, func(t *testing.T) { takeTurns(t, buildRelease(t, release)) })
 	}
 }

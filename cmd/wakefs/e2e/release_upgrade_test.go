@@ -23,6 +23,7 @@ const (
 	beforeReady   = "be4ffdab" // 0.6.0
 	withReady     = "52885d1c" // 0.7.0
 	withPasses    = "4c61b5ae" // 0.8.0
+	withOutcomes  = "09575d3e" // 0.9.0
 )
 
 // TestUpgradeFromReleasedData starts three nodes on the data of release 0.2.0, and restarts them
