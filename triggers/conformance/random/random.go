@@ -5,8 +5,9 @@
 // other, and calls them from a function Run, which prints the results. Unspecified behavior is
 // avoided by construction. Expressions have no side effects and do not panic, so their evaluation
 // order does not matter. Anything that has effects or may panic is a statement of its own. No slice
-// is written to if its capacity decides whether it shares an array with another. Each function has
-// a cost estimate, which keeps nested calls in loops bounded.
+// is written to if an unspecified capacity decides whether it shares an array with another. Each
+// function has a cost estimate, which keeps nested calls in loops bounded. themes.go adds functions
+// that concentrate on one part of the language each.
 package random
 
 import (
@@ -26,7 +27,7 @@ func Program(seed uint64, suffix string) (string, error) {
 	if g.reflects {
 		more, reflecting = "\"encoding/json\"\n\"log/slog\"\n\"text/template\"\n", reflectingHelpers
 	}
-	g.p("package main\n\nimport (\n\"errors\"\n\"fmt\"\nhtml \"html/template\"\n\"io/fs\"\n\"sort\"\n\"strconv\"\n\"strings\"\n\"sync\"\n\"time\"\n%s)\n", more+loopImports)
+	g.p("package main\n\nimport (\n\"errors\"\n\"fmt\"\nhtml \"html/template\"\n\"io/fs\"\n\"sort\"\n\"strconv\"\n\"strings\"\n\"sync\"\n\"time\"\n%s)\n", more+loopImports+themeImports)
 	g.p("%s", strings.ReplaceAll(helpers+loopHelpers+reflecting, "QQ", suffix))
 	g.declareTypes()
 	g.declareGlobals()
@@ -36,7 +37,7 @@ func Program(seed uint64, suffix string) (string, error) {
 			g.declareRecursive()
 		}
 	}
-	g.run(g.declareNumbers() + g.declareLoops())
+	g.run(g.declareNumbers() + g.declareLoops() + g.declareThemes())
 	text, err := format.Source([]byte(g.out.String()))
 	if err != nil {
 		return g.out.String(), err
