@@ -12,5 +12,6 @@
 //     is installed,
 //   - programs from package random: fifty per test run, or any number with make fuzz-scripts.
 //
-// [Reduce] minimizes a failing program.
+// A failing program is run again without each optimization, to name the pass that is at fault.
+// WAKEFS_WITHOUT switches off passes for a whole run. [Reduce] minimizes a failing program.
 package conformance

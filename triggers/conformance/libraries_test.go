@@ -116,6 +116,9 @@ func (j *libraryJob) mainFile(rounds int) string {
 func (j *libraryJob) image(rounds int) ([]byte, error) {
 	j.files["main.go"] = j.mainFile(rounds)
 	file, err := script.CompileMain("main", j.files)
+	if err == nil {
+		err = rejection(file)
+	}
 	if err != nil {
 		return nil, err
 	}

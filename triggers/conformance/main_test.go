@@ -5,11 +5,13 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/wakefs/wakefs/fs/testkit"
+	"github.com/wakefs/wakefs/triggers/internal/optimization"
 	"github.com/wakefs/wakefs/triggers/script"
 	"github.com/wakefs/wakefs/triggers/script/object"
 	"github.com/wakefs/wakefs/triggers/worker"
@@ -26,11 +28,21 @@ func TestMain(m *testing.M) {
 }
 
 // scripts returns the Runner under test: the compiler and the worker's engine, without the sandbox,
-// which is slow to start.
+// which is slow to start. WAKEFS_WITHOUT lists optimizations to switch off, with commas between them.
 func scripts(t testing.TB) Runner {
-	ps := newProcesses(t)
+	var without []optimization.Pass
+	for name := range strings.FieldsFuncSeq(os.Getenv("WAKEFS_WITHOUT"), func(r rune) bool { return r == ',' }) {
+		if !slices.Contains(optimization.All(), optimization.Pass(name)) {
+			t.Fatalf("WAKEFS_WITHOUT names %q, which is none of %q", name, optimization.All())
+		}
+		without = append(without, optimization.Pass(name))
+	}
+	return newProcesses(t).runner(without...)
+}
+
+func (ps *processes) runner(without ...optimization.Pass) Runner {
 	return func(ctx context.Context, p Program) (string, error) {
-		file, err := compile(p)
+		file, err := compile(p, without)
 		if err != nil {
 			return "", err
 		}
@@ -38,19 +50,25 @@ func scripts(t testing.TB) Runner {
 	}
 }
 
-func compile(p Program) (*object.File, error) {
-	if p.Entry != "" {
-		text := p.Text
-		if p.Entry != "main" {
-			text += "\nfunc main() { " + p.Entry + "() }\n"
-		}
-		return script.CompileMain("test", map[string]string{"test.go": text})
+func compile(p Program, without []optimization.Pass) (*object.File, error) {
+	text := p.Text
+	if p.Entry != "" && p.Entry != "main" {
+		text += "\nfunc main() { " + p.Entry + "() }\n"
 	}
-	prog, err := script.Compile("test", map[string]string{"test.go": p.Text})
+
+	file, err := script.Variant{Main: p.Entry != "", Without: without}.Compile("test", map[string]string{"test.go": text})
 	if err != nil {
 		return nil, err
 	}
-	return object.Decode(prog.Image)
+	return file, rejection(file)
+}
+
+// rejection returns an error if the check of the variables has rejected a function.
+func rejection(file *object.File) error {
+	if len(file.Rejected) == 0 {
+		return nil
+	}
+	return fmt.Errorf("variables are shared wrongly in %s", strings.Join(file.Rejected, "\nand in "))
 }
 
 // check runs a program and compares its output with p.Want.
@@ -58,10 +76,26 @@ func check(t *testing.T, run Runner, p Program) {
 	t.Helper()
 	got, err := run(t.Context(), p)
 	if err != nil {
-		t.Errorf("%v\nafter:\n%s", err, got)
+		t.Errorf("%v\nafter:\n%s\n%s", err, got, blame(t, p))
 	} else if !Same(got, p.Want) {
-		t.Errorf("%s", difference(got, p.Want))
+		t.Errorf("%s\n%s", difference(got, p.Want), blame(t, p))
 	}
+}
+
+// blame names each optimization without which a failing program is right.
+func blame(t *testing.T, p Program) string {
+	ps := newProcesses(t)
+	var guilty []optimization.Pass
+	for _, pass := range optimization.All() {
+		if differs(t.Context(), ps.runner(pass), p) == "" {
+			guilty = append(guilty, pass)
+		}
+	}
+
+	if guilty == nil {
+		return "switching off one optimization does not correct the program"
+	}
+	return fmt.Sprintf("the program is right without any one of the optimizations %q", guilty)
 }
 
 // difference shows the first line at which two outputs differ.

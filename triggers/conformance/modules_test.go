@@ -38,6 +38,9 @@ func TestModules(t *testing.T) {
 				files[f.Name] = string(f.Data)
 			}
 			compiled, err := script.CompileMain("main", files)
+			if err == nil {
+				err = rejection(compiled)
+			}
 			if err != nil {
 				t.Fatal(err)
 			}

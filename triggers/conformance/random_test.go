@@ -62,7 +62,7 @@ func TestRandom(t *testing.T) {
 			p.Want = outs[i]
 			if found := differs(t.Context(), run, p); found != "" {
 				wrong.Add(1)
-				t.Errorf("seed %s: %s", p.Name, found)
+				t.Errorf("seed %s: %s\n%s", p.Name, found, blame(t, p))
 				keep(t, run, p)
 			}
 		})

@@ -47,27 +47,6 @@ var a, b = 1, must("x")
 
 func main() { println(a, b) }
 `, "test.go:13:19: in init"},
-		{"a type with methods in a recursive type", `package main
-
-import (
-	"encoding/xml"
-	"fmt"
-)
-
-type Color int
-
-func (c Color) MarshalXML(e *xml.Encoder, start xml.StartElement) error { return e.EncodeElement("red", start) }
-
-type Car struct {
-	C    Color
-	Next *Car
-}
-
-func main() {
-	_, err := xml.Marshal(Car{})
-	fmt.Println(err)
-}
-`, "xml: main.Car is recursive and has fields that are embedded, unexported or of types with marshaling methods: use another type (at test.go:18)"},
 		{"an interface in gob", `package main
 
 import (
@@ -82,7 +61,31 @@ type Drawing struct{ S []Shape }
 func main() {
 	fmt.Println(gob.NewEncoder(io.Discard).Encode(Drawing{}))
 }
+`, "test.go:13:48: encoding/gob cannot take Drawing, because the field S of Drawing has an interface of the script"},
+		{"an interface in gob, behind any", `package main
+
+import (
+	"encoding/gob"
+	"fmt"
+	"io"
+)
+
+type Shape interface{ Area() int }
+type Drawing struct{ S []Shape }
+
+func main() {
+	fmt.Println(gob.NewEncoder(io.Discard).Encode(any(Drawing{})))
+}
 `, "gob: main.Shape is an interface declared by the script: use a concrete type (at test.go:13)"},
+		{"the address of an interface as that of another", `package main
+
+type Problem interface{ error }
+
+func main() {
+	var p Problem
+	println(*(*error)(&p) == nil)
+}
+`, "test.go:7:19: scripts cannot convert *main.Problem to *error"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			out, err := run(t.Context(), Program{Name: "test", Text: c.text, Entry: "main"})

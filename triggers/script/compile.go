@@ -6,6 +6,7 @@ import (
 	"go/types"
 	"io"
 
+	"github.com/wakefs/wakefs/triggers/internal/optimization"
 	"github.com/wakefs/wakefs/triggers/script/lower"
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
@@ -33,7 +34,7 @@ func compileScript(name string, files map[string]string, stored bool) (*Program,
 	}
 
 	var spec *Spec
-	file, err := compile(name, files, func(s *source) *Spec {
+	file, err := compile(name, files, nil, func(s *source) *Spec {
 		s.stored = stored
 		spec = s.parseDirectives()
 		return spec
@@ -47,12 +48,29 @@ func compileScript(name string, files map[string]string, stored bool) (*Program,
 // CompileMain compiles an ordinary Go program with a func main, which may import the same packages
 // as scripts. It exists for tests of the compiler.
 func CompileMain(name string, files map[string]string) (*object.File, error) {
-	return compile(name, files, func(*source) *Spec { return nil })
+	return Variant{Main: true}.Compile(name, files)
+}
+
+// A Variant is a way in which tests run the compiler.
+type Variant struct {
+	Main    bool // the files are an ordinary program, as for CompileMain
+	Without []optimization.Pass
+}
+
+// Compile compiles a script or a program.
+func (v Variant) Compile(name string, files map[string]string) (*object.File, error) {
+	head := (*source).parseDirectives
+	if v.Main {
+		head = func(*source) *Spec { return nil }
+	}
+	return compile(name, files, v.Without, head)
 }
 
 // compile compiles the files of a script. head parses their directives, or returns nil for an
 // ordinary program.
-func compile(name string, files map[string]string, head func(*source) *Spec) (file *object.File, err error) {
+func compile(
+	name string, files map[string]string, without []optimization.Pass, head func(*source) *Spec,
+) (file *object.File, err error) {
 	if err := shared.open(); err != nil {
 		return nil, err
 	}
@@ -79,7 +97,7 @@ func compile(name string, files map[string]string, head func(*source) *Spec) (fi
 	}
 	im := newImporter(s, &shared)
 	defer im.close()
-	packages := im.check(spec)
+	packages := im.check(spec, without)
 	if err := s.err(); err != nil {
 		return nil, err
 	}
@@ -96,7 +114,7 @@ func compile(name string, files map[string]string, head func(*source) *Spec) (fi
 		Interpreted: func(p *types.Package) bool {
 			return p == own[last].Pkg || im.packages[p.Path()] != nil || shared.interpreted(p)
 		},
-		Vendored: im.isVendored, Callback: im.isCallback,
+		Vendored: im.isVendored, Callback: im.isCallback, Without: without,
 		Refuse: func(pos token.Pos, why string) { s.errorf(pos, "%s", why) },
 	})
 	return file, s.err()

@@ -54,8 +54,8 @@ func Renamed(files map[string]string, from, to string) map[string]string {
 	return renamed
 }
 
-// Load compiles a stored script. Unlike Compile, it accepts rules that can never match, because
-// earlier releases stored such scripts.
+// Load compiles a stored script. Unlike Compile, it accepts rules that can never match and calls
+// that must fail, because earlier releases stored such scripts.
 func Load(name string, stored []byte) (*Program, error) {
 	files, err := Unpack(name, stored)
 	if err != nil {

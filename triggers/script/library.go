@@ -66,7 +66,7 @@ func (l *library) Import(path string) (*types.Package, error) {
 	if p := l.packages[path]; p != nil && p.Complete() {
 		return p, nil
 	}
-	if _, ok := generic[path]; ok {
+	if _, ok := generic[path]; ok || path == heapPath || path == plainPath {
 		return l.importSource(path)
 	}
 	data, err := l.read(path)
@@ -89,17 +89,33 @@ func (l *library) read(name string) ([]byte, error) {
 	return io.ReadAll(r)
 }
 
-func (l *library) importSource(importPath string) (*types.Package, error) {
-	s := &sourcePackage{info: newInfo()}
-	for _, name := range slices.Sorted(maps.Keys(l.files)) {
+// readSource returns the files of a package that is compiled with the script, by name.
+func (l *library) readSource(importPath string) (texts map[string][]byte, err error) {
+	if importPath == plainPath {
+		return map[string][]byte{"plain.go": plainSource}, nil
+	}
+
+	texts = map[string][]byte{}
+	for name := range l.files {
 		if path.Dir(name) != "src/"+importPath {
 			continue
 		}
-		text, err := l.read(name)
-		if err != nil {
+		if texts[name], err = l.read(name); err != nil {
 			return nil, err
 		}
-		f, err := parser.ParseFile(l.fset, name, text, parser.SkipObjectResolution)
+	}
+	return texts, nil
+}
+
+func (l *library) importSource(importPath string) (*types.Package, error) {
+	texts, err := l.readSource(importPath)
+	if err != nil {
+		return nil, err
+	}
+
+	s := &sourcePackage{info: newInfo()}
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
+		f, err := parser.ParseFile(l.fset, name, texts[name], parser.SkipObjectResolution)
 		if err != nil {
 			return nil, err
 		}

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/wakefs/wakefs/triggers/internal/optimization"
 	"github.com/wakefs/wakefs/triggers/script/internal/reach"
 )
 
@@ -78,7 +79,7 @@ func (im *importer) Import(path string) (*types.Package, error) {
 
 // check parses and checks the script and all that it imports. It returns the packages in the order
 // of their initialization, which ends with the main package, and appends errors to im.errs.
-func (im *importer) check(spec *Spec) []*checked {
+func (im *importer) check(spec *Spec, without []optimization.Pass) []*checked {
 	main := &checked{source: im.source, path: mainPath, files: im.files, spec: spec}
 	im.imports(main, string(im.module))
 	if len(im.errs) > 0 {
@@ -91,8 +92,14 @@ func (im *importer) check(spec *Spec) []*checked {
 	}
 	for _, c := range all {
 		c.check(im)
+		if len(im.errs) == 0 && !c.vendored && !im.stored {
+			im.refuseGob(c)
+		}
 		if len(im.errs) > 0 {
 			return nil
+		}
+		if !c.vendored {
+			c.rewrite(im, without)
 		}
 	}
 	return all

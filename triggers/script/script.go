@@ -84,7 +84,7 @@ type source struct {
 
 	params []*param
 
-	stored bool // already deployed, so rules that never match are tolerated
+	stored bool // already deployed, so useless rules and calls that must fail are tolerated
 }
 
 func (s *source) errorf(pos token.Pos, format string, args ...any) {

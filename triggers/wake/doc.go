@@ -117,9 +117,7 @@
 //     encoding/json;
 //   - fmt.Scan, time.AfterFunc, context.AfterFunc, slog.SetDefault, and ParseFiles and ParseGlob of
 //     templates;
-//   - in encoding/xml and encoding/gob, a recursive type that has embedded fields or fields with
-//     marshaling methods; in encoding/gob also one with unexported fields, and interfaces that the
-//     script declares. encoding/json takes all of these.
+//   - in encoding/gob, a type that contains an interface which the script declares.
 //
 // These things behave differently:
 //

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/tools/go/ssa"
 
+	"github.com/wakefs/wakefs/triggers/internal/optimization"
 	"github.com/wakefs/wakefs/triggers/script/internal/calcgen"
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
@@ -40,7 +41,7 @@ const (
 
 // advancerOf returns the advancer of the loop with header h, or nil.
 func (f *body) advancerOf(h *ssa.BasicBlock) *advancer {
-	if f.naturals[h] == nil {
+	if len(h.Preds) < 2 || !f.does(optimization.LoopCode) {
 		return nil
 	}
 	if f.advancers == nil {
@@ -56,7 +57,7 @@ func (f *body) advancerOf(h *ssa.BasicBlock) *advancer {
 }
 
 func (f *body) newAdvancer(h *ssa.BasicBlock) *advancer {
-	if !f.own(f.fn) || f.inLibrary() || f.calc.IsNumeric(f.fn) {
+	if !f.own(f.fn) || f.inLibrary() || f.isNumeric(f.fn) {
 		return nil
 	}
 	loop := f.calc.Loop(h)
@@ -137,7 +138,7 @@ func (f *body) input(in calcgen.Input, index string) string {
 
 // advanceAtEntry writes the check of a steady loop that is no range statement, on an edge.
 func (f *body) advanceAtEntry(from, to *ssa.BasicBlock) {
-	if l := f.naturals[to]; l == nil || l.preheader != from || f.loops[to] != nil {
+	if f.loops[to] != nil || to.Dominates(from) {
 		return
 	}
 	if a := f.advancerOf(to); a != nil && a.Steady {
@@ -224,7 +225,7 @@ func (f *body) advancedRange(l *rangeLoop, a *advancer, over string) {
 		f.p("%s = 0", skipped)
 		body = fmt.Sprintf("\t%s = %s + %s\n%s", l.index, index, skipped, body)
 	}
-	f.p("%s\nfor %s := range %s {\n%s%s", fill(before), l.variables(index), rest, body, fill(after))
+	f.p("%s\nfor %s := range %s {\n%s%s", fill(before), l.variables(index), l.noted(rest), body, fill(after))
 }
 
 // ownsOperand reports whether the variable of a range statement's operand is set on each entry, and
@@ -241,7 +242,7 @@ func (f *body) ownsOperand(l *rangeLoop) bool {
 	}
 
 	x := l.over
-	isSetOnEntry := set.Block() == f.naturals[l.header].preheader && f.hoisted[x] == nil
+	isSetOnEntry := set.Block() == l.header.Idom() // which is the only block that enters the loop
 	isShared := f.same[x] != nil || len(f.again[x]) > 0 || f.aliased[x] || f.nested[x]
 	onlyRanged := l.value != "" && len(*x.Referrers()) == 2 // for its length and its element
 	return isSetOnEntry && !isShared && onlyRanged

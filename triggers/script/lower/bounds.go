@@ -4,17 +4,16 @@ import (
 	"go/constant"
 	"go/token"
 	"go/types"
-	"reflect"
 
 	"golang.org/x/tools/go/ssa"
 
+	"github.com/wakefs/wakefs/triggers/internal/optimization"
 	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 )
 
 // Bounds-check elimination. An explicit check costs as much as the access that it guards, so it is
 // omitted where a dominating comparison or a loop's induction variable proves the index in range.
-// The proofs ignore overflow. If one is wrong for that reason, the interpreter still catches the
-// bad index, but the panic message lacks the numbers.
+// The proofs compute only with sums that cannot overflow; see magnitudes.go.
 
 // linear is the expression base + offset. The base is an integer, the length of a slice or string,
 // or nil for 0.
@@ -34,14 +33,14 @@ func (f *body) linearOf(x ssa.Value) linear {
 	switch x := x.(type) {
 	case *ssa.Const:
 		if v := constant.ToInt(x.Value); v.Kind() == constant.Int {
-			if n, ok := constant.Int64Val(v); ok {
+			if n, ok := constant.Int64Val(v); ok && constant.BitLen(v) <= lengthBits {
 				return linear{offset: n}
 			}
 		}
 	case *ssa.BinOp:
 		if c, ok := x.Y.(*ssa.Const); ok && (x.Op == token.ADD || x.Op == token.SUB) {
 			n := f.linearOf(c)
-			if n.base != nil || n.offset > 1<<31 {
+			if n.base != nil || !f.isExact(x) {
 				break
 			}
 			if x.Op == token.SUB {
@@ -50,11 +49,20 @@ func (f *body) linearOf(x ssa.Value) linear {
 			return f.linearOf(x.X).plus(n.offset)
 		}
 	case *ssa.Call:
-		if b, ok := x.Call.Value.(*ssa.Builtin); ok && b.Name() == "len" {
+		if b, ok := x.Call.Value.(*ssa.Builtin); ok && b.Name() == "len" && hasFixedLength(x.Call.Args[0]) {
 			return f.lengthOf(x.Call.Args[0])
 		}
 	}
 	return linear{base: x}
+}
+
+// hasFixedLength reports whether each len(x) is the same.
+func hasFixedLength(x ssa.Value) bool {
+	switch x.Type().Underlying().(type) {
+	case *types.Map, *types.Chan:
+		return false
+	}
+	return true
 }
 
 // lengthOf returns the length of a slice, string, array or pointer to an array.
@@ -118,6 +126,10 @@ type proof struct {
 
 // less reports whether a < b is known before an instruction.
 func (f *body) less(a, b linear, in ssa.Instruction) bool {
+	if !f.does(optimization.BoundsChecks) {
+		return false
+	}
+
 	p := proof{f: f, before: in, steps: maxProof, assumed: map[*ssa.Phi]bool{}}
 	return p.less(a, b, in.Block())
 }
@@ -237,51 +249,4 @@ func (p *proof) byInduction(a, b linear) bool {
 		}
 	}
 	return true
-}
-
-// nonNegative reports whether an integer is known to be at least 0. It ignores overflow.
-func (f *body) nonNegative(x ssa.Value, depth int) bool {
-	if k := f.rep(x.Type()).kind; k >= reflect.Uint && k <= reflect.Uintptr {
-		return true
-	}
-	if depth > 4 {
-		return false
-	}
-	switch x := x.(type) {
-	case *ssa.Const:
-		return constant.Sign(x.Value) >= 0
-	case *ssa.BinOp:
-		switch x.Op {
-		case token.ADD, token.MUL, token.QUO, token.SHR, token.OR:
-			return f.nonNegative(x.X, depth+1) && f.nonNegative(x.Y, depth+1) || x.Op == token.ADD && isRangeIndex(x)
-		case token.REM:
-			return f.nonNegative(x.X, depth+1)
-		case token.AND:
-			return f.nonNegative(x.X, depth+1) || f.nonNegative(x.Y, depth+1)
-		}
-	case *ssa.Phi: // a loop that counts up
-		for _, e := range x.Edges {
-			if b, ok := e.(*ssa.BinOp); ok && b.Op == token.ADD && b.X == ssa.Value(x) && f.nonNegative(b.Y, depth+1) {
-				continue
-			}
-			if !f.nonNegative(e, depth+1) {
-				return false
-			}
-		}
-		return true
-	case *ssa.Call:
-		b, ok := x.Call.Value.(*ssa.Builtin)
-		return ok && (b.Name() == "len" || b.Name() == "cap" || b.Name() == "copy")
-	case *ssa.Extract:
-		n, ok := x.Tuple.(*ssa.Next)
-		return ok && n.IsString && x.Index == 1
-	}
-	return false
-}
-
-// isRangeIndex reports whether x is the index of a range loop, which starts at -1 and is
-// incremented before it is used.
-func isRangeIndex(x *ssa.BinOp) bool {
-	phi, ok := x.X.(*ssa.Phi)
-	return ok && phi.Comment == "rangeindex"
 }

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/tools/go/ssa"
 
+	"github.com/wakefs/wakefs/triggers/internal/optimization"
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
@@ -17,6 +18,11 @@ import (
 // the calc machine costs about as much as sixty interpreted operations, so a call site uses it only
 // while package rt finds that profitable, and otherwise calls the interpreted version. Blocks that
 // end in a panic are left to the interpreter.
+
+// isNumeric reports whether fn has bytecode for whole calls.
+func (l *lowerer) isNumeric(fn *ssa.Function) bool {
+	return l.does(optimization.FunctionCode) && l.calc.IsNumeric(fn)
+}
 
 // declareCalc declares two variables for the call sites of a numeric function: numN, which runs the
 // bytecode and reports when that has become unprofitable, and onN, which is true until then.
@@ -81,7 +87,7 @@ func (l *lowerer) forwarder(fn *ssa.Function) string {
 // version of a function with bytecode runs only when the machine failed or was unprofitable, so its
 // own calls stay in the interpreter.
 func (f *body) usesCalc(fn *ssa.Function) bool {
-	if !f.calc.IsNumeric(fn) || f.isFallback() {
+	if !f.isNumeric(fn) || f.isFallback() {
 		return false
 	}
 	f.declareCalc(fn)
@@ -94,7 +100,12 @@ func (f *body) isFallback() bool {
 	for root.caller != nil {
 		root = root.caller
 	}
-	return f.calc.IsNumeric(root.fn)
+	return f.isNumeric(root.fn)
+}
+
+// isEligible reports whether a function may have bytecode.
+func (l *lowerer) isEligible(fn *ssa.Function) bool {
+	return l.isSimple(fn) && !slices.ContainsFunc(fn.FreeVars, func(v *ssa.FreeVar) bool { return isBoundInterface(v) })
 }
 
 // isAddressable reports whether bytecode may use a package-level variable. Of the compiled

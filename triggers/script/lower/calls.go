@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/tools/go/ssa"
 
+	"github.com/wakefs/wakefs/triggers/internal/optimization"
 	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
@@ -49,6 +50,10 @@ func (f *body) makerFor(i *ssa.MakeClosure, maker string, t types.Type) string {
 // onlyStatic reports whether a closure needs no value: it is only called, or passed to functions
 // that are inlined or specialized for it.
 func (f *body) onlyStatic(i *ssa.MakeClosure) bool {
+	if !f.does(optimization.StaticClosures) {
+		return false
+	}
+
 	for _, r := range *i.Referrers() {
 		c, ok := r.(ssa.CallInstruction)
 		if !ok {
@@ -99,7 +104,7 @@ func (f *body) callee(c *ssa.CallCommon, defers string) callee {
 		args = append(args, f.v(a))
 	}
 	if c.IsInvoke() {
-		if f.rep(c.Value.Type()) != f.any {
+		if !f.isDispatched(c) {
 			return f.method(f.v(c.Value), c.Method.Name(), c.Signature(), args)
 		}
 		name, args := f.dispatched(c, defers)
@@ -266,7 +271,7 @@ func (f *body) noteSite(i *ssa.Call, fn int) {
 // is zero, or "" if there is no such argument. The interpreter turns -0 into +0 in a direct call,
 // but not in a call through a function value.
 func (f *body) negativeZeroGuard(fn *ssa.Function, c *ssa.CallCommon) string {
-	if fn == nil && (!c.IsInvoke() || f.rep(c.Value.Type()) != f.any) || fn != nil && isCompiled(fn) {
+	if fn == nil && !f.isDispatched(c) || fn != nil && isCompiled(fn) {
 		return ""
 	}
 	var list []string
@@ -422,17 +427,24 @@ func (f *body) appends(i *ssa.Call, args []ssa.Value) {
 	f.p("%s = append(%s, %s...)", f.v(i), f.v(args[0]), f.bytes(args[1]))
 }
 
-// minMax writes min or max. The result is NaN if any argument is.
+// minMax writes min or max. The result is NaN if any argument is, and -0 is less than +0.
 func (f *body) minMax(i *ssa.Call, op string, args []ssa.Value) {
 	v := f.v(i)
 	f.p("%s = %s", v, f.v(args[0]))
 	kind := f.rep(i.Type()).kind
 	for _, x := range args[1:] {
 		a := f.v(x)
-		f.p("if %s %s %s {\n%s = %s\n}", a, op, v, v, a)
-		if kind == reflect.Float64 || kind == reflect.Float32 {
-			f.p("if %s != %s {\n%s = %s\n}", a, a, v, a)
+		if kind != reflect.Float64 && kind != reflect.Float32 {
+			f.p("if %s %s %s {\n%s = %s\n}", a, op, v, v, a)
+			continue
 		}
+
+		zeros := "%[1]s += %[2]s"
+		if op == "<" {
+			zeros = "%[1]s = -%[1]s\n%[1]s -= %[2]s\n%[1]s = -%[1]s"
+		}
+		f.p("if %[2]s == %[1]s {\nif %[2]s == 0 {\n"+zeros+"\n}\n}", v, a)
+		f.p("if %[2]s %[3]s %[1]s || %[2]s != %[2]s {\n%[1]s = %[2]s\n}", v, a, op)
 	}
 }
 

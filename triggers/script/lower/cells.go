@@ -25,7 +25,7 @@ func (f *body) findCells() {
 		for _, in := range b.Instrs {
 			if a, ok := in.(*ssa.Alloc); ok && f.isCell(a) {
 				f.cells[a] = true
-				f.names[a] = f.fresh(f.typ(f.variableType(a)))
+				f.names[a] = f.label(f.fresh(f.typ(f.variableType(a))))
 				f.alias(a)
 			}
 		}
@@ -53,6 +53,10 @@ func (f *body) alias(x ssa.Value) {
 // variableType returns the type of the variable for x. For a cell or a local, that is the type that
 // x points to.
 func (f *body) variableType(x ssa.Value) types.Type {
+	if isBoundInterface(x) {
+		return f.any.t
+	}
+
 	v, _ := x.(*ssa.FreeVar)
 	if a, ok := x.(*ssa.Alloc); ok && (f.cells[a] || f.locals[a]) || v != nil && f.byValue[v] {
 		return x.Type().Underlying().(*types.Pointer).Elem()

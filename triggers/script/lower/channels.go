@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/tools/go/ssa"
 
+	"github.com/wakefs/wakefs/triggers/script/internal/varcheck"
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
@@ -97,7 +98,9 @@ func (f *body) next(i *ssa.Next) {
 		if tuple.At(k).Type() == types.Typ[types.Invalid] {
 			return f.fresh(f.typ(typ))
 		}
-		return fmt.Sprint(v, "_", k)
+		name := fmt.Sprint(v, "_", k)
+		f.note(varcheck.Undefined(name)) // it is assigned only if there is a next element
+		return name
 	}
 	if i.IsString {
 		key, val, s := part(1, types.Typ[types.Int]), part(2, types.Typ[types.Rune]), f.v(x)

@@ -33,6 +33,22 @@ type memory struct {
 	typ   types.Type
 }
 
+// overwrite forgets the values that a store of type t may change.
+func (a available) overwrite(t types.Type) {
+	maps.DeleteFunc(a, func(_ string, m memory) bool { return mayAlias(m.typ, t) })
+}
+
+// mayAlias reports whether values of two types may share memory.
+func mayAlias(a, b types.Type) bool {
+	for _, t := range []types.Type{a, b} {
+		switch t.Underlying().(type) {
+		case *types.Struct, *types.Array:
+			return true
+		}
+	}
+	return types.IdenticalIgnoreTags(a.Underlying(), b.Underlying())
+}
+
 // eliminateLoads finds redundant loads.
 func (f *body) eliminateLoads() {
 	f.same, f.again = map[ssa.Value]ssa.Value{}, map[ssa.Value][]ssa.Value{}
@@ -66,12 +82,14 @@ func (f *body) eliminateLoadsIn(b *ssa.BasicBlock, known available) {
 				continue
 			}
 			place := f.placeKey(i.Addr)
-			maps.DeleteFunc(known, func(_ string, m memory) bool { return mayAlias(m.typ, i.Val.Type()) })
+			known.overwrite(i.Val.Type())
 			if place != "" {
 				known[place] = memory{i.Val, i.Val.Type()}
 			}
 		case *ssa.Call:
-			if b, ok := i.Call.Value.(*ssa.Builtin); !ok || b.Name() != "len" && b.Name() != "cap" && f.appended[i] == nil {
+			if b, ok := i.Call.Value.(*ssa.Builtin); ok && b.Name() == "append" {
+				known.overwrite(i.Type().Underlying().(*types.Slice).Elem())
+			} else if !ok || b.Name() != "len" && b.Name() != "cap" {
 				clear(known)
 			}
 		case *ssa.Send, *ssa.Select, *ssa.Go, *ssa.Defer, *ssa.RunDefers, *ssa.Next:

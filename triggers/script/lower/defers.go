@@ -1,11 +1,14 @@
 package lower
 
 import (
+	"cmp"
 	"fmt"
 	"go/types"
 	"strings"
 
 	"golang.org/x/tools/go/ssa"
+
+	"github.com/wakefs/wakefs/triggers/script/internal/varcheck"
 )
 
 // A function with defer statements runs its body inside rt.Defers.Run. The call in a defer or go
@@ -73,8 +76,9 @@ func (f *body) thunk(c *ssa.CallCommon, defers string) string {
 		add(a)
 	}
 	t.thunkCall(c)
+	f.fault = cmp.Or(f.fault, varcheck.Check(t.b.String()))
 	fmt.Fprintf(&f.out, "func %s(%s) %s {\n\treturn func() {\n%s%s\t}\n}\n\n",
-		name, strings.Join(params, ", "), f.typ(emptySignature), t.declarations(), &t.b)
+		name, strings.Join(params, ", "), f.typ(emptySignature), t.declarations(), varcheck.Plain(t.b.String()))
 	return fmt.Sprintf("%s(%s)", name, strings.Join(args, ", "))
 }
 

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"golang.org/x/tools/go/ssa"
+
+	"github.com/wakefs/wakefs/triggers/internal/optimization"
 )
 
 // Devirtualization. An interface method is normally called through a dispatch function that tries
@@ -65,7 +67,7 @@ func (l *lowerer) declared(p *ssa.Package) (list []*ssa.Function) {
 // candidates returns the types that may implement an interface method call, or nil if there are too
 // many.
 func (f *body) candidates(c *ssa.CallCommon) (list []types.Type) {
-	if f.rep(c.Value.Type()) != f.any {
+	if !f.does(optimization.Devirtualize) || f.rep(c.Value.Type()) != f.any || isBoundInterface(c.Value) {
 		return nil
 	}
 	v := &invoke{method: c.Method}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/wakefs/wakefs/triggers/script/internal/varcheck"
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
@@ -16,11 +17,15 @@ type frame struct {
 	n     int                 // numbers the variables
 	sites []object.Site       // calls of functions of the script
 
+	shares bool  // values whose lives do not overlap may have the same variable
+	values int   // numbers the values, for package varcheck
+	fault  error // why package varcheck has rejected the function or one of its thunks
+
 	blockCount int // numbers the labels
 	inlineSize int // instructions inlined so far
 }
 
-// variable is a variable of the generated program.
+// variable is a variable of the generated program. Its name has a label.
 type variable struct{ name, typ string }
 
 func newFrame() *frame { return &frame{vars: map[string][]string{}, free: map[string][]string{}} }
@@ -40,21 +45,33 @@ func (f *frame) declare(name, typ string) {
 	f.vars[typ] = append(f.vars[typ], name)
 }
 
+// label returns the name of a variable for a new value; see package varcheck.
+func (f *frame) label(name string) string {
+	f.values++
+	return varcheck.Label(f.values, name)
+}
+
 // take returns a released variable of the given type, or a new one.
 func (f *frame) take(typ string) variable {
 	if free := f.free[typ]; len(free) > 0 {
 		f.free[typ] = free[:len(free)-1]
-		return variable{free[len(free)-1], typ}
+		return variable{f.label(free[len(free)-1]), typ}
 	}
-	return variable{f.fresh(typ), typ}
+	return variable{f.label(f.fresh(typ)), typ}
 }
 
 // release makes variables from take available for reuse.
 func (f *frame) release(list []variable) {
+	if !f.shares {
+		return
+	}
 	for _, v := range list {
 		f.free[v.typ] = append(f.free[v.typ], v.name)
 	}
 }
+
+// sameVariable reports whether two expressions are equal apart from their labels.
+func sameVariable(a, b string) bool { return varcheck.Plain(a) == varcheck.Plain(b) }
 
 func (f *frame) declarations() string {
 	var o strings.Builder

@@ -1,6 +1,7 @@
 package lower
 
 import (
+	"cmp"
 	"fmt"
 	"go/token"
 	"go/types"
@@ -11,6 +12,8 @@ import (
 
 	"golang.org/x/tools/go/ssa"
 
+	"github.com/wakefs/wakefs/triggers/internal/optimization"
+	"github.com/wakefs/wakefs/triggers/script/internal/varcheck"
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
 
@@ -46,13 +49,24 @@ type body struct {
 func (l *lowerer) newBody(fn *ssa.Function) *body {
 	return &body{
 		lowerer: l, fn: fn, names: map[ssa.Value]string{}, frame: newFrame(), iterations: map[ssa.Value]iteration{},
-		inlineState: inlineState{chosen: map[ssa.Value]ssa.Value{}},
-		cells:       map[*ssa.Alloc]bool{}, aliased: map[ssa.Value]bool{}, nested: map[ssa.Value]bool{},
+		cells: map[*ssa.Alloc]bool{}, aliased: map[ssa.Value]bool{}, nested: map[ssa.Value]bool{},
 		fused: map[ssa.Value]bool{},
 	}
 }
 
 func (f *body) p(format string, args ...any) { fmt.Fprintf(&f.b, "\t"+format+"\n", args...) }
+
+// note writes a note for package varcheck.
+func (f *body) note(text string) { f.b.WriteString(text) }
+
+// set writes an assignment, unless both sides are the same variable.
+func (f *body) set(to, from string) {
+	if sameVariable(to, from) {
+		f.note(varcheck.Holds(to, from))
+		return
+	}
+	f.p("%s = %s", to, from)
+}
 
 // at encodes a position for the variable at, which holds the current source line. It returns 0 if
 // there is none.
@@ -98,9 +112,6 @@ func (f *body) value(x ssa.Value, inline bool) string {
 	if from := f.copies[x]; from != nil {
 		return f.v(from)
 	}
-	if e := f.chosen[x]; e != nil {
-		return f.value(e, inline)
-	}
 	if c, ok := f.given[x]; ok {
 		return f.closureValue(c)
 	}
@@ -138,13 +149,13 @@ func (f *body) name(x ssa.Value) string {
 				f.declare(fmt.Sprint(n, "_", i), f.typ(t.At(i).Type()))
 			}
 		}
-		f.names[x] = n
-		return n
+		f.names[x] = f.label(n)
+		return f.names[x]
 	}
 	typ := f.typ(f.variableType(x))
 	// the interpreter rebinds such a variable instead of assigning to it
 	if f.rep(x.Type()).kind == reflect.Func {
-		f.names[x] = f.fresh(typ)
+		f.names[x] = f.label(f.fresh(typ))
 		return f.names[x]
 	}
 	v := f.take(typ)
@@ -160,17 +171,17 @@ func (l *lowerer) writeFunc(v *specialization, maker bool) {
 	was := l.current
 	defer func() { l.current = was }()
 	l.current = fn
-	f := l.newBody(fn)
-	f.given = v.known
-	var free []string
-	for i, v := range fn.FreeVars {
-		f.names[v] = fmt.Sprint("c", i)
-		free = append(free, fmt.Sprintf("c%d %s", i, l.typ(f.variableType(v))))
+
+	f, params, text := l.generate(v, l.does(optimization.SharedVariables))
+	if f.fault != nil {
+		l.rejected = append(l.rejected, fmt.Sprintf("%s: %v", fn, f.fault))
+		f, params, text = l.generate(v, false)
 	}
-	params := f.parameters(v)
-	f.deferring = hasDefers(fn)
-	f.prepare()
-	text := f.text()
+
+	var free []string
+	for _, v := range fn.FreeVars {
+		free = append(free, f.names[v]+" "+l.typ(f.variableType(v)))
+	}
 	if at := l.line(fn, fn.Pos()); at != 0 || isInitializer(fn) {
 		l.places[v.n] = object.Function{Name: l.nameOf(fn), Line: at, Calls: f.sites}
 	}
@@ -188,24 +199,44 @@ func (l *lowerer) writeFunc(v *specialization, maker bool) {
 	fmt.Fprintf(&l.out, "func f%d(%s)%s {\n%s}\n\n", v.n, strings.Join(slices.Concat(dp, free, params), ", "), result, text)
 }
 
+// generate returns the parameters and the body of a function. See frame.shares.
+func (l *lowerer) generate(v *specialization, shares bool) (f *body, params []string, text string) {
+	f = l.newBody(v.fn)
+	f.given, f.shares, f.deferring = v.known, shares, hasDefers(v.fn)
+	for i, free := range v.fn.FreeVars {
+		f.names[free] = fmt.Sprint("c", i)
+	}
+	params = f.parameters(v)
+
+	f.prepare()
+	return f, params, f.text()
+}
+
 // prepare runs the optimization passes, which decide how each value is written.
 func (f *body) prepare() {
 	f.base = f.blockCount
 	f.blockCount += len(f.fn.Blocks)
-	f.findCells()
-	f.fuse()
-	f.findTails()
-	f.findAppends()
-	f.findLocals()
-	f.findIndexed()
+	run := func(pass optimization.Pass, do func()) {
+		if f.does(pass) {
+			do()
+		}
+	}
+
+	run(optimization.Cells, f.findCells)
+	run(optimization.FusedAddresses, f.fuse)
+	run(optimization.TailCalls, f.findTails)
+	run(optimization.Appends, f.findAppends)
+	run(optimization.Locals, f.findLocals)
+	run(optimization.BoundsChecks, f.findIndexed)
 	f.findInlined()
-	f.findLoops()
-	f.eliminateLoads()
-	f.findDerefs()
-	f.hoist()
-	f.nest()
-	f.allocateVariables()
-	f.countedLoops()
+	run(optimization.Loads, f.eliminateLoads)
+	f.findLoops() // which must know all uses of a loop's variables
+	run(optimization.NilChecks, f.findDerefs)
+	run(optimization.Nest, f.nest)
+	if f.shares {
+		f.allocateVariables()
+	}
+	run(optimization.CountedLoops, f.countedLoops)
 }
 
 // text returns the body of the generated function.
@@ -216,7 +247,8 @@ func (f *body) text() string {
 		}
 	}
 	f.blocks()
-	body, recovery := tidy(f.b.String()), ""
+	labeled := f.b.String()
+	body, recovery := tidy(varcheck.Plain(labeled)), ""
 	deferring := f.deferring
 	if deferring && f.fn.Recover != nil {
 		f.b.Reset()
@@ -224,8 +256,11 @@ func (f *body) text() string {
 		for _, i := range f.fn.Recover.Instrs {
 			f.instr(i, nil)
 		}
-		recovery = fmt.Sprintf("\tif recovered {\n%s\t}\n", f.b.String())
+		recovery = fmt.Sprintf("\tif recovered {\n%s\t}\n", varcheck.Plain(f.b.String()))
+		labeled += varcheck.Recovered() + f.b.String()
 	}
+	f.fault = cmp.Or(f.fault, varcheck.Check(f.withTailPrologue(labeled)))
+
 	var o strings.Builder
 	if !deferring {
 		body = separate(f.withTailPrologue(body))
@@ -296,6 +331,9 @@ func onlyRangeFuncDefers(fn *ssa.Function) bool {
 
 // ret writes a return. A dead return follows a panic, where the interpreter requires one.
 func (f *body) ret(results []ssa.Value, dead bool) {
+	if dead {
+		f.note(varcheck.Unreachable())
+	}
 	if f.caller != nil {
 		f.inlinedReturn(results)
 		return

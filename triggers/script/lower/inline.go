@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/tools/go/ssa"
 
+	"github.com/wakefs/wakefs/triggers/internal/optimization"
 	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
@@ -35,9 +36,7 @@ type inlineState struct {
 	instance int                     // its number in File.Inlined, or 0
 	base     int                     // label number of the first block
 	branches bool                    // the result is only a branch condition; see inlinedReturn
-	// the value on the current edge of each phi that is only returned
-	chosen map[ssa.Value]ssa.Value
-	given  map[ssa.Value]closure // parameters bound to a known function; see specialization
+	given    map[ssa.Value]closure   // parameters bound to a known function; see specialization
 
 	inlined map[*ssa.Call]*ssa.Function // calls to inline
 	// label number of the branch targets of the last inlined call
@@ -70,7 +69,7 @@ func (l *lowerer) isSmall(fn *ssa.Function) bool {
 	if l.vendored(fn.Object()) {
 		limit = maxVendoredInline
 	}
-	if !l.isSimple(fn) || size(fn) > limit {
+	if !l.does(optimization.Inline) || !l.isSimple(fn) || size(fn) > limit {
 		return false
 	}
 	for _, b := range fn.Blocks {
@@ -261,8 +260,8 @@ func (f *body) inlinedReturn(results []ssa.Value) {
 	for i, x := range results {
 		if b, ok := x.(*ssa.BinOp); ok && f.nested[b] && b.Op.Precedence() > token.LSS.Precedence() {
 			f.compute(f.results[i], b)
-		} else if text := f.lit(x); text != f.results[i] {
-			f.p("%s = %s", f.results[i], text)
+		} else {
+			f.set(f.results[i], f.lit(x))
 		}
 	}
 	f.p("goto E%d", f.base)

@@ -60,16 +60,28 @@ func (f *body) wrap(to types.Type) string {
 	return f.symbol(fmt.Sprint("W", id), object.Symbol{Op: object.Wrap, Type: id})
 }
 
-func (f *body) changeInterface(i *ssa.ChangeInterface) {
-	from, to := f.rep(i.X.Type()), f.rep(i.Type())
-	switch {
-	case from == to:
-		f.p("%s = %s", f.v(i), f.v(i.X))
-	case to == f.any:
-		f.p("%s = rt.Unwrap(%s)", f.v(i), f.v(i.X))
-	default:
-		f.p("%s = %s(%s)", f.v(i), f.wrap(i.Type()), f.v(i.X))
+// changeInterface returns an expression that converts variable v between two interface types. Those
+// of the script and of compiled packages differ in their representations, whatever their methods.
+func (f *body) changeInterface(to, from types.Type, v string) string {
+	switch f.rep(to) {
+	case f.rep(from):
+		return v
+	case f.any:
+		return "rt.Unwrap(" + v + ")"
 	}
+	return f.wrap(to) + "(" + v + ")"
+}
+
+// isDispatched reports whether c calls a method through a dispatch function.
+func (f *body) isDispatched(c *ssa.CallCommon) bool {
+	return c.IsInvoke() && f.rep(f.variableType(c.Value)) == f.any
+}
+
+// isBoundInterface reports whether x is the receiver in a method value of an interface. Package ssa
+// gives it the type that declares the method, but binds any interface that embeds that type.
+func isBoundInterface(x ssa.Value) bool {
+	v, ok := x.(*ssa.FreeVar)
+	return ok && types.IsInterface(v.Type()) // a captured variable is a pointer
 }
 
 func (f *body) typeAssert(i *ssa.TypeAssert) {
@@ -98,7 +110,8 @@ func (f *body) typeAssert(i *ssa.TypeAssert) {
 // isMethodCheck reports whether i is the nil check that package ssa inserts before it takes a
 // method value of an interface, rather than an assertion in the script.
 func isMethodCheck(i *ssa.TypeAssert) bool {
-	if i.CommaOk || len(*i.Referrers()) > 0 || !types.Identical(i.X.Type(), i.AssertedType) {
+	if i.CommaOk || len(*i.Referrers()) > 0 || !types.AssignableTo(i.X.Type(), i.AssertedType) ||
+		!types.IsInterface(i.AssertedType) {
 		return false
 	}
 	if _, isNil := i.X.(*ssa.Const); isNil || !i.Pos().IsValid() {

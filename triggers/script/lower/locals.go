@@ -62,8 +62,8 @@ func (f *body) isLocal(a *ssa.Alloc) bool {
 	return true
 }
 
-// elem returns the type that a allocates.
-func elem(a *ssa.Alloc) types.Type { return a.Type().Underlying().(*types.Pointer).Elem() }
+// elem returns the type that a pointer points to.
+func elem(p ssa.Value) types.Type { return p.Type().Underlying().(*types.Pointer).Elem() }
 
 // copied returns the only value that a ever holds, or nil.
 func copied(a *ssa.Alloc) ssa.Value {

@@ -39,10 +39,14 @@
 //   - Variables: register allocation and coalescing (regalloc.go), escape analysis (locals.go),
 //     capture by value (cells.go), nesting of expressions (nest.go), common subexpression
 //     elimination for loads (cse.go), and append without a temporary array (append.go).
-//   - Loops: range statements (loops.go) and loop-invariant code motion (hoist.go).
+//   - Loops: range statements (loops.go).
 //   - Checks: bounds-check elimination (bounds.go) and nil-check elimination (nilcheck.go).
 //   - Numeric functions (calc.go) and loops (advance.go) also run as bytecode, which package
 //     calcgen generates.
+//
+// Tests can switch off each pass; see package optimization. BenchmarkPasses in package engine
+// measures them, and a pass must gain a tenth on some benchmark. Package varcheck verifies the
+// variables of every function, and a function that fails is generated again without shared ones.
 //
 // # Code generation
 //
@@ -64,6 +68,7 @@ import (
 
 	"golang.org/x/tools/go/ssa"
 
+	"github.com/wakefs/wakefs/triggers/internal/optimization"
 	"github.com/wakefs/wakefs/triggers/script/internal/calcgen"
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
@@ -84,6 +89,7 @@ type Script struct {
 	Vendored func(*types.Package) bool
 	// reports whether compiled code may call a method of such a library
 	Callback func(*types.Func) bool
+	Without  []optimization.Pass // switched off, by a test
 }
 
 // lowerer generates the program for one script.
@@ -118,6 +124,8 @@ type lowerer struct {
 	calc     *calcgen.Compiler
 	advances int // see advancer
 
+	rejected []string // see object.File.Rejected
+
 	recovering map[*ssa.Function]bool // caches the results of recovers
 	recoverers map[string]bool        // see recoveringMethod
 }
@@ -135,7 +143,7 @@ func Program(s Script) *object.File {
 	}
 	l.calc = calcgen.New(calcgen.Config{
 		Kind:     func(t types.Type) reflect.Kind { return l.rep(t).kind },
-		Eligible: l.isSimple, Addressable: l.isAddressable,
+		Eligible: l.isEligible, Addressable: l.isAddressable,
 	})
 	l.findConcrete()
 	begin := ""
@@ -161,6 +169,7 @@ func Program(s Script) *object.File {
 	text.WriteString(dispatch)
 	file.Text, file.Imports, file.Symbols = text.String(), slices.Sorted(maps.Keys(l.imports)), l.symbols
 	file.Files, file.Functions, file.Inlined = l.files, l.places, l.inlines
+	file.Rejected = l.rejected
 	return file
 }
 
@@ -191,6 +200,9 @@ func (l *lowerer) functions() (dispatch string) {
 
 // Kind returns the reflect.Kind of t.
 func Kind(t types.Type) reflect.Kind { return kindOf(t) }
+
+// does reports whether an optimization is switched on.
+func (l *lowerer) does(pass optimization.Pass) bool { return !slices.Contains(l.Without, pass) }
 
 // refuse reports an unsupported construct.
 func (l *lowerer) refuse(pos token.Pos, format string, args ...any) {

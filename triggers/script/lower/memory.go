@@ -18,7 +18,7 @@ func (f *body) instr(in ssa.Instruction, b *ssa.BasicBlock) {
 	if f.unwritten[in] != nil {
 		return
 	}
-	if v, ok := in.(ssa.Value); ok && (f.aliased[v] || f.hoisted[v] != nil) {
+	if v, ok := in.(ssa.Value); ok && f.aliased[v] {
 		return
 	}
 	if v, ok := in.(ssa.Value); ok && f.fused[v] {
@@ -63,7 +63,7 @@ func (f *body) instr(in ssa.Instruction, b *ssa.BasicBlock) {
 	case *ssa.MakeInterface:
 		f.makeInterface(i)
 	case *ssa.ChangeInterface:
-		f.changeInterface(i)
+		f.convert(i, i.X)
 	case *ssa.TypeAssert:
 		f.typeAssert(i)
 	case *ssa.Range:
@@ -125,6 +125,10 @@ func (f *body) memory(in ssa.Instruction) {
 		}
 		f.p("%s = %s", f.place(i.Addr), f.lit(i.Val))
 	case *ssa.FieldAddr:
+		if f.isHidden(i) {
+			f.p("%s = new(%s)", f.v(i), f.typ(elem(i)))
+			return
+		}
 		f.markNil(i, i)
 		f.p("%s = &%s", f.v(i), f.element(i))
 	case *ssa.IndexAddr:
@@ -132,6 +136,10 @@ func (f *body) memory(in ssa.Instruction) {
 		f.checkIndex(i.X, i.Index, i)
 		f.p("%s = &%s", f.v(i), f.element(i))
 	case *ssa.Field:
+		if f.isHidden(i) {
+			f.p("%s = %s", f.v(i), f.zero(f.typ(i.Type())))
+			return
+		}
 		f.p("%s = %s.%s", f.v(i), f.v(i.X), f.field(i.X.Type(), i.Field))
 	case *ssa.Index:
 		f.checkIndex(i.X, i.Index, i)
@@ -233,6 +241,34 @@ func (f *body) field(t types.Type, i int) string {
 	return object.FieldName(name, i)
 }
 
+// isHidden reports whether x selects an unexported field of a compiled struct, which the interpreter
+// cannot read. That happens when the field promotes a method, as in binary.NativeEndian. An empty
+// field needs no reading, and any other is refused.
+func (f *body) isHidden(x ssa.Value) bool {
+	var t types.Type
+	var index int
+	switch x := x.(type) {
+	case *ssa.Field:
+		t, index = x.X.Type(), x.Field
+	case *ssa.FieldAddr:
+		t, index = elem(x.X), x.Field
+	default:
+		return false
+	}
+
+	field := t.Underlying().(*types.Struct).Field(index)
+	if f.compiled(t) == nil || field.Exported() {
+		return false
+	}
+	if !isEmpty(field.Type()) {
+		f.refuse(x.Pos(), "scripts cannot use what %s has from its field %s", t, field.Name())
+	}
+	return true
+}
+
+// isEmpty reports whether the values of a type take no memory.
+func isEmpty(t types.Type) bool { return types.SizesFor("gc", "amd64").Sizeof(t) == 0 }
+
 func (f *body) makeChan(i *ssa.MakeChan) {
 	f.mark(i.Pos())
 	ch := i.Type().Underlying().(*types.Chan)
@@ -258,9 +294,7 @@ func (f *body) unop(i *ssa.UnOp) {
 			// the interpreter stores an arithmetic result faster than it copies a value
 			place += " - 0"
 		}
-		if v := f.v(i); v != place {
-			f.p("%s = %s", v, place)
-		}
+		f.set(f.v(i), place)
 	case token.ARROW:
 		f.receive(i)
 	default:
@@ -276,6 +310,9 @@ func (f *body) fuse() {
 		switch x.(type) {
 		case *ssa.FieldAddr, *ssa.IndexAddr:
 		default:
+			return false
+		}
+		if f.isHidden(x) {
 			return false
 		}
 		for _, r := range *x.Referrers() {

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/tools/go/ssa"
 
 	"github.com/wakefs/wakefs/triggers/script/internal/flow"
+	"github.com/wakefs/wakefs/triggers/script/internal/varcheck"
 )
 
 // A number that is used once, soon after it is computed, is written as a subexpression of its user,
@@ -26,10 +27,6 @@ func (f *body) nest() {
 				continue
 			}
 			user := (*x.Referrers())[0]
-			if phi, ok := user.(*ssa.Phi); ok && i == len(b.Instrs)-2 && len(b.Succs) == 1 && f.onlyReturned(phi) &&
-				isComparison(x) {
-				f.nested[x] = true
-			}
 			if user.Block() == b && f.takesExpression(user, x) && (!f.reads(x) || noWritesBefore(b.Instrs[i+1:], user)) {
 				f.nested[x] = true
 			}
@@ -40,11 +37,6 @@ func (f *body) nest() {
 			}
 		}
 	}
-}
-
-func isComparison(x ssa.Value) bool {
-	b, ok := x.(*ssa.BinOp)
-	return ok && b.Op.Precedence() == token.LSS.Precedence()
 }
 
 // nestableCall reports whether a call of an interpreted function can be nested in the expression
@@ -110,7 +102,7 @@ func (f *body) root(x ssa.Value) ssa.Instruction {
 // computes with natively.
 func (f *body) nestable(x ssa.Value) bool {
 	if _, isTuple := x.Type().(*types.Tuple); isTuple || x.Referrers() == nil || len(*x.Referrers()) != 1 || f.fused[x] ||
-		f.aliased[x] || f.hoisted[x] != nil {
+		f.aliased[x] {
 		return false
 	}
 	if r := f.rep(x.Type()); !r.basic() || r.kind > reflect.Float64 {
@@ -126,16 +118,8 @@ func (f *body) nestable(x ssa.Value) bool {
 			return ok && constant.Sign(c.Value) > 0
 		case token.LSS, token.LEQ, token.GTR, token.GEQ, token.EQL, token.NEQ:
 			r := f.rep(x.X.Type())
-			switch user := (*x.Referrers())[0].(type) {
-			case *ssa.Return:
-			case *ssa.Phi:
-				if !f.onlyReturned(user) {
-					return false
-				}
-			default:
-				return false
-			}
-			return r.basic() && (r.kind <= reflect.Float64 || r.kind == reflect.String)
+			_, isReturned := (*x.Referrers())[0].(*ssa.Return)
+			return isReturned && r.basic() && (r.kind <= reflect.Float64 || r.kind == reflect.String)
 		}
 	case *ssa.Lookup:
 		return !x.CommaOk
@@ -258,7 +242,8 @@ func (f *body) compute(v string, i *ssa.BinOp) {
 		return
 	}
 	x := f.operand(a, false, op, false)
-	if x == v {
+	if sameVariable(x, v) {
+		f.set(v, x)
 		f.p("%s %s= %s", v, op, alone)
 		return
 	}
@@ -286,7 +271,8 @@ func (f *body) constantOf(x ssa.Value) *ssa.Const {
 
 // mentions reports whether an expression refers to the named variable.
 func mentions(expression, name string) bool {
-	for _, word := range strings.FieldsFunc(expression, func(r rune) bool {
+	name = varcheck.Plain(name)
+	for _, word := range strings.FieldsFunc(varcheck.Plain(expression), func(r rune) bool {
 		return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r)
 	}) {
 		if word == name {

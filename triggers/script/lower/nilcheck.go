@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/tools/go/ssa"
 
+	"github.com/wakefs/wakefs/triggers/internal/optimization"
 	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 )
 
@@ -87,6 +88,9 @@ func (f *body) notNil(p ssa.Value, in ssa.Instruction) bool {
 	p = f.canonical(p)
 	if neverNil(p) {
 		return true
+	}
+	if !f.does(optimization.NilChecks) {
+		return false
 	}
 	for _, d := range f.derefs[p] {
 		if v, ok := d.(ssa.Value); ok && f.nested[v] {

@@ -1,6 +1,7 @@
 package lower
 
 import (
+	"cmp"
 	"fmt"
 	"go/constant"
 	"go/token"
@@ -10,6 +11,7 @@ import (
 
 	"golang.org/x/tools/go/ssa"
 
+	"github.com/wakefs/wakefs/triggers/internal/optimization"
 	"github.com/wakefs/wakefs/triggers/script/internal/flow"
 	"github.com/wakefs/wakefs/triggers/script/object"
 )
@@ -58,7 +60,10 @@ func (f *body) binop(i *ssa.BinOp) {
 	f.p("%s = %s %s %s", v, x, op, y)
 }
 
-// compareInterfaces writes the comparisons with nil, and those of interfaces of compiled packages.
+var errorType = types.Universe.Lookup("error").Type()
+
+// compareInterfaces writes the comparisons with nil, and those of interfaces whose values may be
+// wrapped in different ways.
 func (f *body) compareInterfaces(i *ssa.BinOp, x, y string) bool {
 	r := f.rep(i.X.Type())
 	isNil := func(v ssa.Value) bool {
@@ -73,7 +78,7 @@ func (f *body) compareInterfaces(i *ssa.BinOp, x, y string) bool {
 		f.cond = fmt.Sprintf("%s %s nil", x, i.Op)
 	case isNil(i.X) || isNil(i.Y):
 		f.p("%s = %s %s nil", f.v(i), x, i.Op)
-	case r.kind == reflect.Interface && r != f.any && r != f.rep(types.Universe.Lookup("error").Type()):
+	case r.kind == reflect.Interface && (r != f.rep(i.Y.Type()) || r != f.any && r != f.rep(errorType)):
 		f.mark(i.Pos())
 		f.p("%s = rt.Same(%s, %s)", f.v(i), x, y)
 		if i.Op == token.NEQ {
@@ -85,12 +90,36 @@ func (f *body) compareInterfaces(i *ssa.BinOp, x, y string) bool {
 	return true
 }
 
+// roundOnce names the functions of package rt that convert the integers of 64 bits to a float32. The
+// interpreter would round them to a float64 first.
+var roundOnce = map[reflect.Kind]string{
+	reflect.Int: "IntToFloat32", reflect.Int64: "IntToFloat32",
+	reflect.Uint: "UintToFloat32", reflect.Uint64: "UintToFloat32", reflect.Uintptr: "UintToFloat32",
+}
+
+// wideKind returns the kind of 64 bits that holds all values of an integer kind.
+func wideKind(k reflect.Kind) reflect.Kind {
+	if k >= reflect.Uint {
+		return reflect.Uint64
+	}
+	return reflect.Int64
+}
+
 func (f *body) convert(to, from ssa.Value) {
 	if f.rep(from.Type()).kind == reflect.UnsafePointer || f.rep(to.Type()).kind == reflect.UnsafePointer {
 		f.refuse(to.Pos(), "unsafe.Pointer is not available to scripts")
 		return
 	}
-	if a, b := f.rep(from.Type()), f.rep(to.Type()); a != b && numeric(a) && numeric(b) {
+	a, b := f.rep(from.Type()), f.rep(to.Type())
+	if a != b && a.kind == reflect.Pointer && types.IsInterface(elem(from)) {
+		f.refuse(to.Pos(), "scripts cannot convert %s to %s; convert the interface instead of its address", from.Type(), to.Type())
+		return
+	}
+	if name := roundOnce[a.kind]; name != "" && b.kind == reflect.Float32 {
+		f.p("%s = %s(rt.%s(%s(%s)))", f.v(to), f.spell(b), name, wideKind(a.kind), f.v(from))
+		return
+	}
+	if a != b && numeric(a) && numeric(b) {
 		// The interpreter computes in the type of the destination, whatever the types of the
 		// operands. That takes a fifth of the time of its conversions, which use package reflect.
 		f.p("%s = %s - 0", f.v(to), f.v(from))
@@ -109,6 +138,8 @@ func (f *body) conversion(to, from types.Type, v string) string {
 	switch {
 	case f.rep(from) == f.rep(to):
 		return v
+	case types.IsInterface(to):
+		return f.changeInterface(to, from, v)
 	case f.foreign(from) != f.foreign(to) && isStruct(from):
 		return f.symbol(fmt.Sprint("C", f.id(from), "_", f.id(to)),
 			object.Symbol{Op: object.Convert, Type: f.id(from), To: f.id(to)}) + "(" + v + ")"
@@ -145,29 +176,39 @@ func (f *body) length(x ssa.Value) (text string, fixed int64) {
 // message lacks the index and the length.
 func (f *body) checkIndex(x, index ssa.Value, in ssa.Instruction) {
 	n, fixed := f.length(x)
-	if _, ok := index.(*ssa.Const); ok && fixed >= 0 {
-		return // the type checker has verified it
-	}
-	i := f.integer(index)
-	if f.isSortIndex(index) || !f.own(f.fn) { // packages such as slices validate their arguments
+	at := f.linearOf(index)
+	if at.base == nil && at.offset >= 0 && at.offset < fixed {
 		return
 	}
-	if !f.nonNegative(index, 0) && !f.less(linear{offset: -1}, f.linearOf(index), in) {
-		f.fail(i+" < 0", in.Pos(), fmt.Sprintf("rt.PanicIndex(%s, %s)", i, n))
+	if !f.own(f.fn) { // packages such as slices validate their arguments
+		return
 	}
-	if !f.less(f.linearOf(index), f.lengthOf(x), in) {
-		last := n
-		if v := f.lengthIn(x, in.Block()); v != "" {
-			last = v
-		}
-		f.fail(i+" >= "+last, in.Pos(), fmt.Sprintf("rt.PanicIndex(%s, %s)", i, n))
+
+	i := f.integer(index)
+	isBelowEnd := f.less(at, f.lengthOf(x), in)
+	isNatural := f.nonNegative(index, 0) || f.isSortIndex(index) || f.less(linear{offset: -1}, at, in)
+	statement := fmt.Sprintf("rt.PanicIndex(%s, %s)", i, n)
+	if f.mayExceedInt(index) {
+		isNatural, statement = isBelowEnd, fmt.Sprintf("rt.PanicUintIndex(%s, %s)", i, n)
+	}
+
+	if !isNatural {
+		f.fail(i+" < 0", in.Pos(), statement)
+	}
+	if !isBelowEnd {
+		f.fail(i+" >= "+n, in.Pos(), statement)
 	}
 }
 
+// mayExceedInt reports whether x, which may be nil, is unsigned and may be negative as an int.
+func (f *body) mayExceedInt(x ssa.Value) bool {
+	return x != nil && f.rep(x.Type()).kind >= reflect.Uint && f.bits(x, 0) > 63
+}
+
 // isSortIndex reports whether x is a parameter of a function that is passed only to package sort,
-// which calls it with valid indexes. Such functions are hot, so their bounds checks are omitted.
+// whose indexes are never negative.
 func (f *body) isSortIndex(x ssa.Value) bool {
-	if _, ok := x.(*ssa.Parameter); !ok || f.fn.Parent() == nil {
+	if _, ok := x.(*ssa.Parameter); !ok || f.fn.Parent() == nil || !f.does(optimization.BoundsChecks) {
 		return false
 	}
 	for _, b := range f.fn.Parent().Blocks {
@@ -218,7 +259,12 @@ func (f *body) bound(x, before ssa.Value) string {
 // whichever path it takes.
 func isMakeSlice(x ssa.Value) bool {
 	a, ok := x.(*ssa.Alloc)
-	return ok && a.Comment == "makeslice"
+	if !ok || a.Comment != "makeslice" || len(*a.Referrers()) != 1 { // a variable may have that name
+		return false
+	}
+
+	s, ok := (*a.Referrers())[0].(*ssa.Slice)
+	return ok && s.Block() == a.Block() && s.Low == nil && s.High != nil && s.Max == nil
 }
 
 func (f *body) slice(i *ssa.Slice) {
@@ -267,10 +313,17 @@ func (f *body) slice(i *ssa.Slice) {
 // checkSlice writes the bounds checks of a slice expression, so that a panic reports the numbers.
 func (f *body) checkSlice(i *ssa.Slice, x, lo, hi, limit string) {
 	made := isMakeSlice(i.X)
-	max := limit
-	if max == "" {
-		max = "-1"
+	max, panics := cmp.Or(limit, "0"), "PanicSlice"
+	if f.mayExceedInt(i.Low) || f.mayExceedInt(i.High) || f.mayExceedInt(i.Max) {
+		panics = "PanicUintSlice"
 	}
+	bounds := 1
+	if i.Max != nil {
+		bounds = 3
+	} else if i.High != nil {
+		bounds = 2
+	}
+
 	less := func(a, b string) { // panics if a < b
 		na, err1 := strconv.Atoi(a)
 		nb, err2 := strconv.Atoi(b)
@@ -281,7 +334,7 @@ func (f *body) checkSlice(i *ssa.Slice, x, lo, hi, limit string) {
 			f.fail(a+" < "+b, i.Pos(), fmt.Sprintf("rt.PanicMake(%s)", hi))
 			return
 		}
-		f.fail(a+" < "+b, i.Pos(), fmt.Sprintf("rt.PanicSlice(%s, %s, %s, %s, %t)", x, lo, hi, max, i.High != nil))
+		f.fail(a+" < "+b, i.Pos(), fmt.Sprintf("rt.%s(%s, %s, %s, %s, %d)", panics, x, lo, hi, max, bounds))
 	}
 	capacity, _ := f.length(i.X)
 	if f.rep(i.X.Type()).kind == reflect.Slice {
@@ -289,6 +342,7 @@ func (f *body) checkSlice(i *ssa.Slice, x, lo, hi, limit string) {
 	}
 	if i.Max != nil {
 		less(capacity, limit)
+		less(limit, "0")
 		capacity = limit
 	}
 	last, zero := f.lengthOf(i.X), linear{}
@@ -297,7 +351,7 @@ func (f *body) checkSlice(i *ssa.Slice, x, lo, hi, limit string) {
 		if i.Max != nil || !f.less(h, last.plus(1), i) {
 			less(capacity, hi)
 		}
-		if !f.nonNegative(i.High, 1) && !f.less(zero, h.plus(1), i) {
+		if f.mayExceedInt(i.High) || !f.nonNegative(i.High, 1) && !f.less(zero, h.plus(1), i) {
 			less(hi, "0")
 		}
 		last = h
@@ -307,7 +361,7 @@ func (f *body) checkSlice(i *ssa.Slice, x, lo, hi, limit string) {
 		if !f.less(l, last.plus(1), i) {
 			less(hi, lo)
 		}
-		if !f.nonNegative(i.Low, 1) && !f.less(zero, l.plus(1), i) {
+		if f.mayExceedInt(i.Low) || !f.nonNegative(i.Low, 1) && !f.less(zero, l.plus(1), i) {
 			less(lo, "0")
 		}
 	}

@@ -136,11 +136,6 @@ func (s *allocator) liveRange(x ssa.Value) liveSet {
 	if _, ok := x.(*ssa.Phi); ok {
 		begin = s.entry[home]
 	}
-	if l := s.hoisted[x]; l != nil {
-		home = l.preheader
-		begin = s.end(home)
-		a.add(s.entry[l.header]) // the hoisted load runs after the header's phi moves
-	}
 	a.add(begin)
 	left := map[*ssa.BasicBlock]bool{} // blocks where x is live on exit
 	var reach func(b *ssa.BasicBlock, end int)
@@ -260,7 +255,7 @@ func (s *allocator) assign() {
 		v := slots[g.typ][i]
 		v.alive.join(g.live)
 		for _, x := range g.values {
-			s.names[x] = v.name
+			s.names[x] = s.label(v.name)
 		}
 	}
 }
@@ -300,8 +295,8 @@ func (f *body) uses(x ssa.Value, all usage) {
 		switch v := v.(type) {
 		case *ssa.Extract, *ssa.Range: // a Next reads the operand of its Range
 			later = true
-		case *ssa.MakeClosure:
-			later = f.onlyStatic(v)
+		case *ssa.MakeClosure: // a direct call passes the bindings, even if the closure also has a value
+			later = true
 		case *ssa.Call: // len(x) for a range loop, which reads x itself
 			later = later || f.aliased[v]
 		}

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"golang.org/x/tools/go/ssa"
+
+	"github.com/wakefs/wakefs/triggers/internal/optimization"
 )
 
 // When compiled code calls an interpreted function, the interpreter builds a new frame, which takes
@@ -14,6 +16,10 @@ import (
 // sorting reports whether c calls sort.Slice or sort.SliceStable with a statically known less
 // function.
 func (f *body) sorting(c *ssa.CallCommon) bool {
+	if !f.does(optimization.Sorting) {
+		return false
+	}
+
 	fn, _ := f.target(c)
 	if fn == nil || !isCompiled(fn) || fn.Pkg == nil || fn.Pkg.Pkg.Path() != "sort" ||
 		fn.Name() != "Slice" && fn.Name() != "SliceStable" {

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"golang.org/x/tools/go/ssa"
+
+	"github.com/wakefs/wakefs/triggers/internal/optimization"
 )
 
 // Specialization. Calling a function value costs the interpreter three times as much as a direct
@@ -60,7 +62,7 @@ func (f *body) closureOf(x ssa.Value) (c closure, ok bool) {
 // specializationFor returns the specialization of fn to use for call c, or nil to use the plain
 // copy.
 func (f *body) specializationFor(c *ssa.CallCommon, fn *ssa.Function) *specialization {
-	if isCompiled(fn) || f.recovers(fn) || size(fn) > maxSpecializedSize {
+	if !f.does(optimization.Specialize) || isCompiled(fn) || f.recovers(fn) || size(fn) > maxSpecializedSize {
 		return nil
 	}
 	key := fmt.Sprint(f.number(fn))

@@ -59,7 +59,15 @@ func (l *lowerer) constant(c *ssa.Const, inline bool) string {
 }
 
 func (l *lowerer) constantData(c *ssa.Const, kind reflect.Kind) []byte {
-	bits := func(f float64) string { return strconv.FormatUint(math.Float64bits(f), 16) }
+	bits := func(v constant.Value) string {
+		f, _ := constant.Float64Val(constant.ToFloat(v))
+		if kind == reflect.Float32 || kind == reflect.Complex64 { // it must be rounded only once
+			short, _ := constant.Float32Val(constant.ToFloat(v))
+			f = float64(short)
+		}
+		return strconv.FormatUint(math.Float64bits(f), 16)
+	}
+
 	switch kind {
 	case reflect.Bool:
 		return []byte(c.Value.ExactString())
@@ -70,10 +78,9 @@ func (l *lowerer) constantData(c *ssa.Const, kind reflect.Kind) []byte {
 		}
 		return []byte(constant.StringVal(c.Value))
 	case reflect.Float32, reflect.Float64:
-		return []byte(bits(c.Float64()))
+		return []byte(bits(c.Value))
 	case reflect.Complex64, reflect.Complex128:
-		v := c.Complex128()
-		return []byte(bits(real(v)) + " " + bits(imag(v)))
+		return []byte(bits(constant.Real(c.Value)) + " " + bits(constant.Imag(c.Value)))
 	}
 	return []byte(constant.ToInt(c.Value).ExactString())
 }

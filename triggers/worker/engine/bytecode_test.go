@@ -18,6 +18,9 @@ func compileMain(t *testing.T, text string) *object.File {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if len(file.Rejected) > 0 {
+		t.Error(file.Rejected)
+	}
 	return file
 }
 

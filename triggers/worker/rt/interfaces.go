@@ -110,7 +110,14 @@ func (p *Program) wrap(v any, to reflect.Type) any {
 	if to == errorType {
 		return Err{v}
 	}
-	s := reflect.New(p.wrapper(v, to))
+
+	t := p.wrapper(v, to)
+	return p.wrappers.find(v, t, func() reflect.Value { return p.newWrapper(v, t) }).Interface()
+}
+
+// newWrapper returns a pointer to a wrapper of type t.
+func (p *Program) newWrapper(v any, t reflect.Type) reflect.Value {
+	s := reflect.New(t)
 	s.Elem().Field(0).Set(reflect.ValueOf(v))
 	for i := 1; i < s.Elem().NumField(); i++ {
 		f, name := s.Elem().Field(i), s.Elem().Type().Field(i).Name[1:]
@@ -129,7 +136,7 @@ func (p *Program) wrap(v any, to reflect.Type) any {
 			return fn.Call(append([]reflect.Value{recv}, in...))
 		}))
 	}
-	return s.Interface()
+	return s
 }
 
 // implements reports whether v has the methods of an interface.

@@ -11,8 +11,8 @@ import (
 // Packages encoding/xml and encoding/gob inspect struct fields by reflection: they treat embedded
 // fields specially and skip unexported ones. Where a type's representation would mislead them, they
 // get a mirror: a value of a type shaped like the script's, which the fields are copied to and
-// from. stubs.go has the mirrors of types with marshaling methods. A type that cannot be mirrored
-// is rejected with the position in the script.
+// from. mirrortypes.go creates their types, and stubs.go has the mirrors of types with marshaling
+// methods. A type that cannot be mirrored is rejected with the position in the script.
 
 // mirrors creates the mirrors for one encoding package.
 type mirrors struct {
@@ -21,12 +21,10 @@ type mirrors struct {
 	to     string // for encoding/xml, "Marshal" or "Unmarshal"
 	text   string // "MarshalText" or "UnmarshalText" if that method's text replaces a value, or ""
 	hidden bool   // the package would see unexported fields
-	made   map[*typeInfo]reflect.Type
-	making map[*typeInfo]bool
 }
 
 func (p *Program) mirrors(name string, hidden bool) *mirrors {
-	return &mirrors{Program: p, name: name, hidden: hidden, made: map[*typeInfo]reflect.Type{}, making: map[*typeInfo]bool{}}
+	return &mirrors{Program: p, name: name, hidden: hidden}
 }
 
 // unsupported returns the error for a type that cannot be passed to the package.
@@ -94,103 +92,6 @@ func (w *mirrors) copyText(t *typeInfo, x, y reflect.Value, out bool) error {
 	}
 	y.Set(reflect.ValueOf(&text))
 	return nil
-}
-
-// typ returns the mirror type of t, which is its representation if that is faithful.
-func (w *mirrors) typ(t *typeInfo) (r reflect.Type, err error) {
-	if w.made[t] != nil {
-		return w.made[t], nil
-	}
-	if t.Path != "" {
-		return w.rep(t.id), nil
-	}
-	if r := w.stubType(t); r != nil {
-		return r, nil
-	}
-	if w.faithful(t, map[*typeInfo]bool{}) {
-		return w.rep(t.id), nil
-	}
-	if w.making[t] {
-		return nil, w.unsupported(t, "is recursive and has fields that are embedded, unexported "+
-			"or of types with marshaling methods: use another type")
-	}
-	w.making[t] = true
-	defer delete(w.making, t)
-	switch t.Kind {
-	case reflect.Interface:
-		if len(t.Methods) > 0 && w.name != "xml" {
-			return nil, w.unsupported(t, "is an interface declared by the script: use a concrete type")
-		}
-		return anyType, nil
-	case reflect.Struct:
-		r, err = w.structure(t)
-	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
-		r = compose(t, func(id object.ID) reflect.Type {
-			part, e := w.typ(w.types[id])
-			if e != nil {
-				err, part = e, anyType
-			}
-			return part
-		})
-	default:
-		r = w.rep(t.id)
-	}
-	w.made[t] = r
-	return r, err
-}
-
-// faithful reports whether the package sees the representation of t as it would see t.
-func (w *mirrors) faithful(t *typeInfo, seen map[*typeInfo]bool) bool {
-	if seen[t] || t.Path != "" {
-		return true
-	}
-	seen[t] = true
-	if t.Kind == reflect.Interface || w.stubType(t) != nil {
-		return false
-	}
-	for _, f := range t.Fields {
-		if w.isAttribute(f.Tag) && w.attributeType(w.types[f.Type]) != w.rep(f.Type) {
-			return false
-		}
-		if f.Embedded || w.hidden && !exported(f.Name) || exported(f.Name) && !w.faithful(w.types[f.Type], seen) {
-			return false
-		}
-	}
-	return (t.Key == 0 || w.faithful(w.types[t.Key], seen)) && (t.Elem == 0 || w.faithful(w.types[t.Elem], seen))
-}
-
-// structure returns the mirror type of a struct, with only the exported fields and the embedded
-// structs.
-func (w *mirrors) structure(t *typeInfo) (reflect.Type, error) {
-	var fields []reflect.StructField
-	for _, f := range t.Fields {
-		if !w.sees(&f) {
-			continue
-		}
-		var ft reflect.Type
-		var err error
-		if w.isAttribute(f.Tag) {
-			ft = w.attributeType(w.types[f.Type])
-		} else if ft, err = w.typ(w.types[f.Type]); err != nil {
-			return nil, err
-		}
-		inner := ft
-		if inner.Kind() == reflect.Pointer {
-			inner = inner.Elem()
-		}
-		embedded := f.Embedded && inner.Kind() == reflect.Struct && reflect.PointerTo(inner).NumMethod() == 0
-		name := f.Name
-		if !exported(name) {
-			name = "X_" + name
-		}
-		fields = append(fields,
-			reflect.StructField{Name: name, Type: ft, Tag: reflect.StructTag(f.Tag), Anonymous: embedded})
-	}
-	return reflect.StructOf(fields), nil
-}
-
-func (w *mirrors) sees(f *object.Field) bool {
-	return exported(f.Name) || f.Embedded && w.types[f.Type].Kind == reflect.Struct
 }
 
 // out copies x, of type t, into its mirror y.

@@ -136,7 +136,8 @@ func recovered(f func()) (v any) {
 
 // These functions raise the runtime's own panics by performing the operation that fails.
 
-func panicIndex(i, n int) { _ = make([]struct{}, n)[i] }
+// panicIndex evaluates x[i] for an x of length n. In the script, i has the type I.
+func panicIndex[I int | uint](i, n int) { _ = make([]struct{}, n)[I(i)] }
 
 func panicNil() {
 	var p *int
@@ -156,24 +157,24 @@ func panicMake(length int) {
 	panic(runtimeError("runtime error: makeslice: cap out of range"))
 }
 
-// panicSlice evaluates x[lo:hi:limit]. limit is -1 if it was omitted, and hasHigh distinguishes an
-// omitted hi from len(x).
-func panicSlice(x any, lo, hi, limit int, hasHigh bool) {
+// panicSlice evaluates x[lo:], x[lo:hi] or x[lo:hi:limit], by the number of bounds.
+func panicSlice[I int | uint](x any, lo, hi, limit, bounds int) {
 	v := reflect.ValueOf(x)
 	if v.Kind() == reflect.String {
-		if hasHigh {
-			_ = v.String()[lo:hi]
+		if bounds == 2 {
+			_ = v.String()[I(lo):I(hi)]
 		}
-		_ = v.String()[lo:]
+		_ = v.String()[I(lo):]
 	}
+
 	s := make([]struct{}, v.Len(), v.Cap())
-	switch {
-	case limit >= 0:
-		_ = s[lo:hi:limit]
-	case hasHigh:
-		_ = s[lo:hi]
+	switch bounds {
+	case 3:
+		_ = s[I(lo):I(hi):I(limit)]
+	case 2:
+		_ = s[I(lo):I(hi)]
 	}
-	_ = s[lo:]
+	_ = s[I(lo):]
 }
 
 // convertArray converts a slice to an array or to a pointer to one.

@@ -61,6 +61,8 @@ type Program struct {
 	infos    map[reflect.Type]*typeInfo // by the dynamic type in an interface
 	pointers map[*typeInfo]*typeInfo    // see pointerTo
 	known    sync.Map                   // caches the results of implements, jsonPlain and wrapper
+	wrappers liveWrappers
+	mirrored mirrorTypes
 	at       func() int
 	calc     calc.Program
 	calcData calc.Data

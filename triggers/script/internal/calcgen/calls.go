@@ -145,19 +145,30 @@ func (u *unit) builtin(i *ssa.Call) {
 	}
 }
 
+// extremes has the opcodes of min and max.
+var extremes = map[string]struct{ signed, unsigned, float calc.Do }{
+	"min": {calc.MinInt, calc.MinUint, calc.MinFloat}, "max": {calc.MaxInt, calc.MaxUint, calc.MaxFloat},
+}
+
 func (u *unit) minMax(i *ssa.Call, name string) {
-	to, x, y := u.register(i), u.register(i.Call.Args[0]), u.register(i.Call.Args[1])
-	do := calc.IfLess
-	if u.config.Kind(i.Type()) >= reflect.Uint {
-		do = calc.IfLessUint
-	}
-	least, other := x, y
-	if name == "max" {
-		least, other = y, x
+	kind := u.config.Kind(i.Type())
+	do, operand := extremes[name].signed, u.register
+	switch {
+	case isFloat(kind):
+		do, operand = extremes[name].float, u.widened
+	case kind >= reflect.Uint:
+		do = extremes[name].unsigned
 	}
 
-	u.emit(calc.MoveNumber, to, x, 0, 0)
-	at := u.emit(do, 0, least, other, 0)
-	u.emit(calc.MoveNumber, to, y, 0, 0)
-	u.code[at].To = int32(len(u.code))
+	to, result := u.register(i), operand(i.Call.Args[0])
+	for _, x := range i.Call.Args[1:] {
+		u.emit(do, to, result, operand(x), 0)
+		result = to
+	}
+
+	if kind == reflect.Float32 {
+		u.emit(calc.ToNumber, to, result, int(kind), 0)
+	} else if result != to {
+		u.emit(calc.MoveNumber, to, result, 0, 0)
+	}
 }

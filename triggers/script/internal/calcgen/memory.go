@@ -206,6 +206,14 @@ func (u *unit) slice(i *ssa.Slice) {
 		x = whole
 	}
 
+	if i.Max != nil {
+		limited, zero, limit := u.fresh(2), u.constant(0), u.register(i.Max)
+		at := u.emit(calc.Reslice, limited, x, zero, u.sizeOf(elementOf(i.Type())))
+		u.code[at].To = int32(limit)
+		u.emit(calc.MoveNumber, limited+1, limited, 0, 0)
+		x = limited
+	}
+
 	low, high := 0, x // the number of a list is its length
 	if i.High != nil {
 		high = u.register(i.High)

@@ -130,7 +130,7 @@ func (u *unit) arithmetic(i *ssa.BinOp) {
 			return
 		}
 	case token.SHL, token.SHR:
-		if u.config.Kind(b.Type()) < reflect.Uint && !isConst(b) { // a negative count panics
+		if u.mayBeNegative(b) { // such a count panics
 			at := u.emit(calc.IfGreaterEqualK, 0, u.register(b), 0, 0)
 			u.emit(calc.Fail, 0, 0, 0, 0)
 			u.code[at].To = int32(len(u.code))
@@ -157,6 +157,13 @@ func (u *unit) arithmetic(i *ssa.BinOp) {
 	case token.ADD, token.SUB, token.MUL, token.SHL, token.QUO:
 		u.extend(to, kind)
 	}
+}
+
+// mayBeNegative reports whether an integer may be below 0. Package ssa replaces a variable that
+// never changes with its constant, so a constant can have a value that the type checker forbids.
+func (u *unit) mayBeNegative(x ssa.Value) bool {
+	n, isNumber := u.number(x)
+	return u.config.Kind(x.Type()) < reflect.Uint && (!isNumber || n < 0)
 }
 
 // extend sign- or zero-extends a result of a narrow integer kind to 64 bits.

@@ -90,8 +90,13 @@ func (u *unit) replaces(x *ssa.BinOp, phi *ssa.Phi, k int) bool {
 func (u *unit) cannotFail(in ssa.Instruction) bool {
 	switch i := in.(type) {
 	case *ssa.BinOp:
-		isChecked := i.Op == token.QUO || i.Op == token.REM || i.Op == token.SHL || i.Op == token.SHR
-		return u.calculable(i.X.Type()) && (!isChecked || isConst(i.Y)) && !u.isZero(i.Y)
+		switch i.Op {
+		case token.QUO, token.REM:
+			return u.calculable(i.X.Type()) && isConst(i.Y) && !u.isZero(i.Y)
+		case token.SHL, token.SHR:
+			return !u.mayBeNegative(i.Y)
+		}
+		return u.calculable(i.X.Type())
 	case *ssa.Convert:
 		return u.calculable(i.Type())
 	}

@@ -60,8 +60,10 @@ func isZeroArray(x ssa.Value) bool { return isConst(x) && isArray(x.Type()) }
 // supportsOperation is supports for an instruction whose operands and result fit in registers.
 func (u *unit) supportsOperation(in ssa.Instruction) bool {
 	switch i := in.(type) {
-	case *ssa.If, *ssa.Return, *ssa.Phi, *ssa.Field, *ssa.ChangeType, *ssa.Store:
+	case *ssa.If, *ssa.Return, *ssa.Phi, *ssa.Field, *ssa.Store:
 		return true
+	case *ssa.ChangeType:
+		return !types.IsInterface(i.Type()) // two interfaces with the same methods may differ in their words
 	case *ssa.BinOp:
 		return u.calculable(i.X.Type()) || comparesPointers(i) || u.native(i) >= 0
 	case *ssa.UnOp:
@@ -79,7 +81,7 @@ func (u *unit) supportsOperation(in ssa.Instruction) bool {
 	case *ssa.IndexAddr:
 		return u.shape(pointee(i)).sized
 	case *ssa.Slice:
-		return i.Max == nil && u.shape(elementOf(i.X.Type())).sized
+		return u.shape(elementOf(i.X.Type())).sized
 	}
 	return false
 }
@@ -110,7 +112,7 @@ func (u *unit) supportsBuiltin(i *ssa.Call, name string) bool {
 	case "len", "cap":
 		return elementOf(args[0].Type()) != nil && arrayOf(args[0].Type()) == nil
 	case "min", "max":
-		return len(args) == 2 && u.calculable(i.Type()) && !isFloat(u.config.Kind(i.Type()))
+		return u.calculable(i.Type())
 	case "append":
 		stores := flow.Appended(i)
 		return stores != nil && !slices.ContainsFunc(stores, func(s *ssa.Store) bool { return !u.holds(s.Val) })

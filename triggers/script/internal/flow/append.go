@@ -30,7 +30,11 @@ func Appended(call *ssa.Call) (stores []*ssa.Store) {
 			return nil
 		}
 		store, ok := (*addr.Referrers())[0].(*ssa.Store)
-		if !ok || store.Addr != addr {
+		if !ok || store.Addr != addr || !Dominates(store, slice) {
+			return nil
+		}
+		// A variable of the script may have the name of the temporary array.
+		if index, ok := addr.Index.(*ssa.Const); !ok || index.Int64() != int64(len(stores)) {
 			return nil
 		}
 		stores = append(stores, store)

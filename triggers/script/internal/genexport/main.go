@@ -58,9 +58,17 @@ func generate() ([]byte, error) {
 	}
 	goroot := strings.TrimSpace(string(root))
 	for _, path := range script.Generic() {
-		if err := addSource(z, goroot, path); err != nil {
+		removeNative := func(fn *ast.FuncDecl) {
+			if script.Native(path, fn.Name.Name) {
+				fn.Body = nil // package rt implements it
+			}
+		}
+		if err := addSource(z, filepath.Join(goroot, "src", path), path, removeNative); err != nil {
 			return nil, err
 		}
+	}
+	if err := addSource(z, filepath.Join(goroot, "src/container/heap"), "container/heap/generic", makeGeneric); err != nil {
+		return nil, err
 	}
 	if err := addFile(z, "LICENSE", filepath.Join(goroot, "LICENSE")); err != nil {
 		return nil, err
@@ -133,9 +141,17 @@ func addFile(z *zip.Writer, name, file string) error {
 	return err
 }
 
-// addSource writes the source files of a package, with a copyright notice and no other comments.
-func addSource(z *zip.Writer, goroot, path string) error {
-	names, err := filepath.Glob(filepath.Join(goroot, "src", path, "*.go"))
+// makeGeneric gives a function of container/heap a type parameter for its first parameter, the heap.
+func makeGeneric(fn *ast.FuncDecl) {
+	heap, param := fn.Type.Params.List[0], ast.NewIdent("H")
+	fn.Type.TypeParams = &ast.FieldList{List: []*ast.Field{{Names: []*ast.Ident{param}, Type: heap.Type}}}
+	heap.Type = param
+}
+
+// addSource writes the source files in dir as the package path, with a copyright notice and no other
+// comments. It applies edit to each function.
+func addSource(z *zip.Writer, dir, path string, edit func(*ast.FuncDecl)) error {
+	names, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {
 		return err
 	}
@@ -149,8 +165,8 @@ func addSource(z *zip.Writer, goroot, path string) error {
 			return err
 		}
 		for _, d := range f.Decls {
-			if fn, ok := d.(*ast.FuncDecl); ok && script.Native(path, fn.Name.Name) {
-				fn.Body = nil // package rt implements it
+			if fn, ok := d.(*ast.FuncDecl); ok {
+				edit(fn)
 			}
 		}
 		w, err := z.Create("src/" + path + "/" + filepath.Base(name))

@@ -27,6 +27,7 @@ var All = []Loop{
 	{"Interfaces", Interfaces}, {"Floats", Floats}, {"Matrix", Matrix},
 	{"Helpers", Helpers}, {"Parse", Parse}, {"Format", Format}, {"SortCompare", SortCompare}, {"Search", Search},
 	{"Remainder", Remainder}, {"RemainderBesideCall", RemainderBesideCall}, {"Vowels", Vowels},
+	{"Least", Least}, {"Heap", Heap}, {"Iterators", Iterators}, {"Unique", Unique}, {"Collect", Collect}, {"Tree", Tree},
 }
 
 // Jobs lists the loops of whole jobs.

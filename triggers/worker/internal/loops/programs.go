@@ -1,6 +1,7 @@
 package loops
 
 import (
+	"container/heap"
 	"fmt"
 	"slices"
 	"sort"
@@ -395,6 +396,107 @@ func Vowels() int {
 	n := 0
 	for _, r := range strings.Repeat("the quick brown fox jumps over the lazy dog ", 2000) {
 		if r == 'a' || r == 'e' || r == 'i' || r == 'o' || r == 'u' {
+			n++
+		}
+	}
+	return n
+}
+
+// Least takes the minimum of three integers, and the maximum of two floats.
+func Least() int {
+	list, sum, peak := make([]int, 20000), 0, 0.0
+	for i := 2; i < len(list); i++ {
+		list[i] = i * 7919 % 10007
+		sum += min(list[i], list[i-1], list[i-2])
+		peak = max(peak, float64(list[i])/3)
+	}
+	return sum + int(peak)
+}
+
+type queue []int
+
+func (q queue) Len() int           { return len(q) }
+func (q queue) Less(i, j int) bool { return q[i] < q[j] }
+func (q queue) Swap(i, j int)      { q[i], q[j] = q[j], q[i] }
+func (q *queue) Push(x any)        { *q = append(*q, x.(int)) }
+
+func (q *queue) Pop() any {
+	x := (*q)[len(*q)-1]
+	*q = (*q)[:len(*q)-1]
+	return x
+}
+
+// Heap sorts with container/heap.
+func Heap() int {
+	q, sum := &queue{}, 0
+	for i := range 1000 {
+		heap.Push(q, i*7919%10007)
+	}
+	for i := range 1000 {
+		sum += i * heap.Pop(q).(int)
+	}
+	return sum
+}
+
+// Iterators ranges over the iterators of slices and strings.
+func Iterators() int {
+	var lengths []int
+	for word := range strings.FieldsSeq(strings.Repeat(text, 200)) {
+		lengths = append(lengths, len(word))
+	}
+
+	sum := 0
+	for n := range slices.Values(lengths) {
+		sum += n
+	}
+	for i, n := range slices.Backward(lengths) {
+		sum += i * n
+	}
+	return sum
+}
+
+// Unique keeps one word for each first letter, and needs a closure for each word.
+func Unique() int {
+	var kept []string
+	for _, word := range strings.Fields(strings.Repeat(text, 50)) {
+		if !slices.ContainsFunc(kept, func(k string) bool { return k[0] == word[0] }) {
+			kept = append(kept, word)
+		}
+	}
+	return len(kept)
+}
+
+// Collect appends the results of a library function.
+func Collect() int {
+	var upper []string
+	for _, word := range strings.Fields(strings.Repeat(text, 100)) {
+		upper = append(upper, strings.ToUpper(word))
+	}
+	return len(upper)
+}
+
+type tree struct {
+	word        string
+	left, right *tree
+}
+
+func (t *tree) place(word string) **tree {
+	next := &t.left
+	if word > t.word {
+		next = &t.right
+	}
+	if *next == nil || word == t.word {
+		return next
+	}
+	return (*next).place(word)
+}
+
+// Tree searches a binary tree recursively.
+func Tree() int {
+	root, n := &tree{word: "m"}, 0
+	for _, word := range strings.Fields(strings.Repeat(text, 50)) {
+		if at := root.place(word); *at == nil {
+			*at = &tree{word: word}
 			n++
 		}
 	}
