@@ -8,9 +8,9 @@ import (
 	"golang.org/x/tools/go/types/typeutil"
 )
 
-// Package encoding/gob finds the type in an interface by its registered name, and the types of a
-// script have no names at run time. Package rt fails each call whose type has an interface of the
-// script, so such a script is refused when it is saved.
+// The interfaces of a script have no methods at run time, so encoding/gob could not check what it
+// decodes into one. Package rt fails each call whose type has such an interface, and the script is
+// therefore refused when it is saved.
 
 // refuseGob reports the calls of encoding/gob in a package that can only fail.
 func (im *importer) refuseGob(c *checked) {

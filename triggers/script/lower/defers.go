@@ -27,7 +27,12 @@ func (f *body) deferStmt(i *ssa.Defer) {
 	if i.DeferStack != nil { // that of the function enclosing a range-over-func body
 		d = f.v(i.DeferStack)
 	}
-	f.p("%s.Add(%s)", d, f.thunk(&i.Call, d))
+
+	recovers := d
+	if b, ok := i.Call.Value.(*ssa.Builtin); ok && b.Name() == "recover" {
+		recovers = "dp" // as if this function called it, so it does not stop this function's own panic
+	}
+	f.p("%s.Add(%s)", d, f.thunk(&i.Call, recovers))
 }
 
 // checkMethod writes the nil check for a go or defer statement that calls an interface method.

@@ -295,8 +295,8 @@ func (l *lowerer) resultTypes(s *types.Signature) string {
 func calls(fn *ssa.Function, builtin string) bool {
 	for _, b := range fn.Blocks {
 		for _, i := range b.Instrs {
-			if c, ok := i.(*ssa.Call); ok {
-				if b, ok := c.Call.Value.(*ssa.Builtin); ok && b.Name() == builtin {
+			if c, ok := i.(ssa.CallInstruction); ok {
+				if b, ok := c.Common().Value.(*ssa.Builtin); ok && b.Name() == builtin {
 					return true
 				}
 			}

@@ -5,6 +5,7 @@ import (
 	"go/constant"
 	"go/token"
 	"go/types"
+	"math"
 	"reflect"
 
 	"golang.org/x/tools/go/ssa"
@@ -195,14 +196,15 @@ func (f *body) place(x ssa.Value) string {
 	return "*" + f.v(x)
 }
 
-// index returns an index expression for x. The interpreter rejects a literal that is out of an
-// array's range, which an argument of an inlined call can be.
+// index returns an index expression for x. The interpreter rejects a literal that exceeds an array or
+// an int, which a variable's constant value or an argument of an inlined call can do.
 func (f *body) index(x, index ssa.Value) string {
-	if _, n := f.length(x); n >= 0 {
-		if c := f.constantOf(index); c != nil && c.Value != nil &&
-			constant.Compare(c.Value, token.GEQ, constant.MakeInt64(n)) {
-			return f.v(index)
-		}
+	_, limit := f.length(x)
+	if limit < 0 {
+		limit = math.MaxInt64
+	}
+	if c := f.constantOf(index); c != nil && constant.Compare(c.Value, token.GEQ, constant.MakeInt64(limit)) {
+		return f.v(index)
 	}
 	return f.lit(index)
 }

@@ -129,17 +129,7 @@ func (w *mirrors) copy(t *typeInfo, x, y reflect.Value, out bool) error {
 	}
 	switch t.Kind {
 	case reflect.Interface:
-		if !out {
-			if w.name != "xml" { // encoding/xml never sets interfaces
-				to.Set(from)
-			}
-			return nil
-		}
-		v, err := w.of(from.Interface())
-		if v != nil {
-			to.Set(reflect.ValueOf(v))
-		}
-		return err
+		return w.copyInterface(from, to, out)
 	case reflect.Pointer:
 		if to.IsNil() {
 			to.Set(reflect.New(to.Type().Elem()))
@@ -181,6 +171,22 @@ func (w *mirrors) copy(t *typeInfo, x, y reflect.Value, out bool) error {
 		}
 	}
 	return nil
+}
+
+// copyInterface copies an interface that is not nil.
+func (w *mirrors) copyInterface(from, to reflect.Value, out bool) (err error) {
+	var v any
+	switch {
+	case out:
+		v, err = w.sent(from.Interface())
+	case w.name == "gob": // encoding/xml never sets interfaces
+		v, err = w.received(from.Elem())
+	}
+
+	if v != nil {
+		to.Set(reflect.ValueOf(v))
+	}
+	return err
 }
 
 func (w *mirrors) copyField(f *object.Field, x, y reflect.Value, out bool) error {
@@ -237,7 +243,7 @@ func (w *mirrors) fill(target any, decode func(any) error) error {
 	if err != nil {
 		return err
 	}
-	if r == x.Type().Elem() {
+	if r == x.Type().Elem() && (w.name == "xml" || w.faithful(elem, map[*typeInfo]bool{})) {
 		return decode(x.Interface())
 	}
 	y := reflect.New(r)

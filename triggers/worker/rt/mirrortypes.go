@@ -141,6 +141,9 @@ func (b *mirrorBuilder) structure(t *typeInfo) (reflect.Type, error) {
 		var ft reflect.Type
 		var err error
 		tag := f.Tag
+		if len(fields) == 0 && t.Own { // package gob must tell it from a struct with the same fields
+			tag = strings.TrimSpace(fmt.Sprintf(`%s wake:"T%d"`, tag, t.id))
+		}
 		switch part := b.types[f.Type]; {
 		case b.isAttribute(f.Tag):
 			ft = b.attributeType(part)

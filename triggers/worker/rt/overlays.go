@@ -38,6 +38,8 @@ func (p *Program) overlays(path string) map[string]any {
 		return p.slogOverlays()
 	case "encoding/xml":
 		return p.xmlOverlays()
+	case "encoding/gob":
+		return p.gobOverlays()
 	case "encoding/binary":
 		return map[string]any{
 			"Read":   func(r io.Reader, o binary.ByteOrder, v any) error { return binary.Read(r, o, p.unbox(v)) },

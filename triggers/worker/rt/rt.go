@@ -63,6 +63,7 @@ type Program struct {
 	known    sync.Map                   // caches the results of implements, jsonPlain and wrapper
 	wrappers liveWrappers
 	mirrored mirrorTypes
+	gobs     gobTypes
 	at       func() int
 	calc     calc.Program
 	calcData calc.Data
