@@ -14,11 +14,13 @@
 //	reach            removes the code of libraries that cannot run and is not reached (vendored.go)
 //	go/types         checks types (check.go) against the allowed packages (allowed.go, partial.go,
 //	                 library.go); instead.go has the advice for all else
+//	iterators, heap  replace slow uses of the library, after which the types are checked again
 //	ranges, order    rewrite the syntax tree where package ssa would differ from the Go compiler
 //	x/tools/go/ssa   builds SSA form (library.go), which resolves generics, promoted methods,
 //	                 loop variables and deferred closures
 //	lower            emits an object.File: a program in a small subset of Go, tables of types and
 //	                 constants, and calc bytecode for numeric functions and loops
+//	varcheck         verifies the variables of each function in that program
 //	worker/rt        creates the types and functions of the tables, in the worker
 //	yaegi            interprets the program
 //
