@@ -18,12 +18,17 @@ func (r *Remote) runEach(folder string, names []string, done string, args ...str
 		return nil, err
 	}
 
-	for _, entry := range res.log {
+	res.confirm(failed, done)
+	return failed, nil
+}
+
+// confirm removes each file from failed that has no error, and a message that begins with done.
+func (o *output) confirm(failed Failures, done string) {
+	for _, entry := range o.log {
 		if failed[entry.Object] == ErrPassedOver && strings.HasPrefix(entry.Msg, done) {
 			delete(failed, entry.Object)
 		}
 	}
-	return failed, nil
 }
 
 // runOn runs a command for the named files. Each name for which it has no error has ErrPassedOver.

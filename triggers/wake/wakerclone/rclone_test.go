@@ -27,6 +27,10 @@ func world(t *testing.T, stderr string) (*waketest.World, Server) {
 			_, _ = io.Copy(cmd.Stdout, cmd.Stdin) // both are in memory
 			return 0
 		}
+		if cmd.Args[1] == "help" {
+			fmt.Fprintln(cmd.Stdout, "- Config:      known_hosts_file")
+			return 0
+		}
 		fmt.Fprintln(cmd.Stderr, stderr)
 		return 1
 	}
@@ -152,6 +156,50 @@ func TestCommandThatNeverBeginsEndsEarly(t *testing.T) {
 		now = now.Add(time.Minute)
 		if _, err := o.writeStderr([]byte(first + "\n")); err != want {
 			t.Errorf("%s: %v", first, err)
+		}
+	}
+}
+
+func TestOldRcloneDoesNotLogInBySFTP(t *testing.T) {
+	for help, logsIn := range map[string]bool{"- Config:      host": false, "- Config:      known_hosts_file": true} {
+		w, server := world(t, "")
+		server.Kind, server.HostKey = "sftp", "ssh-ed25519 AAAAC3Nz"
+		var commands []string
+		w.Host.Run = func(cmd *wake.Cmd) int {
+			commands = append(commands, cmd.Args[1])
+			if cmd.Args[1] == "help" {
+				fmt.Fprintln(cmd.Stdout, help)
+			}
+			return 0
+		}
+
+		err := server.Run(w.Context, w.Event(wake.Every, ""), list)
+		isRefused := strings.Contains(w.Host.OwnProblems["server"], "too old to check host keys")
+		if slices.Contains(commands, "lsjson") != logsIn || isRefused == logsIn {
+			t.Errorf("%s: it has run %q, and returned %v", help, commands, err)
+		}
+	}
+}
+
+func TestBrokenDownloadCostsItsFileIfTheServerResponds(t *testing.T) {
+	const broken = `{"level":"error","msg":"Failed to copy: unexpected EOF","object":"damaged"}`
+	for _, isUp := range []bool{true, false} {
+		w, server := world(t, "")
+		w.Host.Run = func(cmd *wake.Cmd) int {
+			switch {
+			case cmd.Args[1] == "copy":
+				fmt.Fprintln(cmd.Stderr, broken+"\n"+`{"level":"info","msg":"Copied (new)","object":"good"}`)
+			case cmd.Args[1] == "lsjson" && !isUp:
+				fmt.Fprintln(cmd.Stderr, "connection refused")
+			default:
+				return 0
+			}
+			return 1
+		}
+
+		failed, err := (&Remote{c: w.Context, server: server}).Download("data/in", []string{"damaged", "good"}, "/out")
+		if (err == nil) != isUp || isUp && (len(failed) != 1 || !strings.Contains(fmt.Sprint(failed["damaged"]), "EOF")) {
+			t.Errorf("the server is up: %v; the result is %v, %v", isUp, failed, err)
 		}
 	}
 }

@@ -55,11 +55,6 @@ func (r *Remote) asFolder(folder string) string {
 	return folder
 }
 
-// Download copies files of the server into a folder of wakefs, which must exist.
-func (r *Remote) Download(folder string, names []string, to string) (Failures, error) {
-	return r.runEach(folder, names, "Copied", "copy", "--no-check-dest", r.at(folder), to)
-}
-
 // Upload copies files from a folder of wakefs to the server, where they are seen while they grow.
 func (r *Remote) Upload(from string, names []string, folder string) (Failures, error) {
 	return r.runEach(folder, names, "Copied", "copy", "--no-check-dest", from, r.at(folder))

@@ -126,6 +126,9 @@ func (s Server) options(c *wake.Context) (map[string]string, error) {
 		options["shell_type"] = "none"
 		options["disable_hashcheck"] = "true"
 		options["set_modtime"] = "false"
+		if err := s.requireHostKeyCheck(c); err != nil {
+			return nil, err
+		}
 		if options["known_hosts_file"], err = s.writeHostKeys(c); err != nil {
 			return nil, err
 		}

@@ -1,9 +1,12 @@
 package wakerclone
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/wakefs/wakefs/triggers/wake"
 )
 
 // BadSetting returns the error for a parameter that a person must correct. If a step returns it,
@@ -34,6 +37,29 @@ func (r *Remote) CheckSettings() error {
 
 var documentedOption = regexp.MustCompile(`(?m)^- Config: +(\w+)`)
 
+// knownOptions asks rclone for its options for the kind of server.
+func (s Server) knownOptions(c *wake.Context) (map[string]bool, error) {
+	cmd := c.Command("rclone", "help", "backend", s.Kind)
+	cmd.Env = environment
+	help, err := cmd.Output()
+
+	known := map[string]bool{}
+	for _, match := range documentedOption.FindAllSubmatch(help, -1) {
+		known[string(match[1])] = true
+	}
+	return known, err
+}
+
+// requireHostKeyCheck fails if rclone would ignore the host keys, as it did before version 1.54.
+func (s Server) requireHostKeyCheck(c *wake.Context) error {
+	known, err := s.knownOptions(c)
+	if err == nil && !known["known_hosts_file"] {
+		err = errors.New("this node's rclone is too old to check host keys, and would log in to any server; " +
+			"install rclone 1.60 or later from https://rclone.org/downloads")
+	}
+	return err
+}
+
 // checkOptions compares the options with those that rclone knows, since it ignores any other.
 func (r *Remote) checkOptions() error {
 	s := r.server
@@ -41,15 +67,9 @@ func (r *Remote) checkOptions() error {
 		return nil
 	}
 
-	cmd := r.c.Command("rclone", "help", "backend", s.Kind)
-	cmd.Env = environment
-	help, err := cmd.Output()
+	known, err := s.knownOptions(r.c)
 	if err != nil {
 		return err
-	}
-	known := map[string]bool{}
-	for _, match := range documentedOption.FindAllSubmatch(help, -1) {
-		known[string(match[1])] = true
 	}
 
 	for option := range strings.FieldsSeq(s.Options) {
