@@ -94,7 +94,7 @@ func plannedBatches(c *wake.Context) ([]wake.FileInfo, error) {
 		return nil, err
 	}
 	if string(planned) != planSettings() {
-		return nil, c.RemoveAll(State + "/batches")
+		return nil, errors.Join(c.RemoveAll(State+"/batches"), setDownloadsAside(c))
 	}
 	return batches, nil
 }
@@ -113,6 +113,9 @@ func advance(c *wake.Context, r *wakerclone.Remote, file string, more bool) erro
 		err = copyFiles(c, r, batch)
 	case Mode == "move":
 		batch, err = deleteFiles(c, r, batch)
+	}
+	if errors.Is(err, errKept) {
+		return c.Again()
 	}
 	if err != nil {
 		return err

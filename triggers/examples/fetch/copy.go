@@ -14,24 +14,26 @@ import (
 // copyFiles is step 2. It changes the entries.
 func copyFiles(c *wake.Context, r *wakerclone.Remote, batch []entry) (err error) {
 	stage := path.Join(Out, "."+c.Key()+".part") // in Out, whose group and ACL the files inherit
-	if err := c.MkdirAll(stage); err != nil {
+	missing, err := makeStage(c, stage, batch)
+	if err != nil {
 		return err
 	}
 	defer func() { err = cmp.Or(c.RemoveAll(stage), err) }()
 
-	failed, err := r.Download(From, names(batch), stage)
+	failed, err := r.Download(From, missing, stage)
 	if err != nil {
-		return err
+		return keepDownloads(c, stage, batch, missing, err)
 	}
 	present, unknown, err := r.Lookup(From, names(batch))
 	if err != nil {
-		return err
+		return keepDownloads(c, stage, batch, missing, err)
 	}
 
 	var arrivals []arrival
 	incomplete := map[string]bool{}
 	for i, e := range batch {
-		a := arrival{entry: &batch[i], staged: path.Join(stage, e.Name)}
+		_, isPresent := present[e.Name]
+		a := arrival{entry: &batch[i], staged: path.Join(stage, e.Name), isOnlyCopy: !isPresent}
 		reason := cmp.Or(failed[e.Name], unknown[e.Name])
 		if reason == nil {
 			reason = a.inspect(c, present[e.Name])
@@ -58,6 +60,9 @@ type arrival struct {
 	entry  *entry
 	staged string // its path
 	sum    string
+
+	// The source has gone since the download. The file then comes at once, even without its unit.
+	isOnlyCopy bool
 }
 
 var errFilling = errors.New("it has a run of zeros, like a file that is still being filled, " +
@@ -67,11 +72,14 @@ var errFilling = errors.New("it has a run of zeros, like a file that is still be
 func (a *arrival) inspect(c *wake.Context, atSource wakerclone.File) error {
 	e := a.entry
 	info, err := c.Lstat(a.staged)
-	if err != nil || info.Size() != e.Size || atSource.Version != e.Version {
+	if err != nil || info.Size() != e.Size || (!a.isOnlyCopy && atSource.Version != e.Version) {
 		return errChanged
 	}
 	if a.sum, err = sumOf(c, a.staged); err != nil {
 		return err
+	}
+	if a.isOnlyCopy {
+		return nil
 	}
 
 	if a.sum != e.Sum && a.sum != e.Reading && quiet() > 0 {

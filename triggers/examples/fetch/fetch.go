@@ -8,7 +8,8 @@
 //  1. List the source, and note each new size and time of a file in the ledger. Write batches of
 //     the files that have kept both for Quiet.
 //  2. Copy a batch, and look at its files again. Those that have not changed, and whose content is
-//     new, appear in Out, together with their lines in the ledger, so each is fetched once.
+//     new, appear in Out, together with their lines in the ledger, so each is fetched once. So do
+//     those that have gone, since some servers remove a file once it has been read.
 //  3. With Mode=move, rename them into a hidden folder, where no writer replaces them. Read them
 //     again there, and delete those that have the fetched content. Step 1 finds the others.
 //

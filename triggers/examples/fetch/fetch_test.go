@@ -25,6 +25,8 @@ type source struct {
 	copied int
 	now    time.Time
 
+	readsOnce bool // a download removes its file
+
 	// after is called after each command, and reports whether its response is lost.
 	after func(command string) bool
 }
@@ -73,6 +75,12 @@ func (s *source) apply(cmd *wake.Cmd, name string) {
 		fmt.Fprintf(cmd.Stdout, "%x  %s\n", sha256.Sum256([]byte(content)), name)
 	case "copy":
 		s.Write(cmd.Args[4]+"/"+name, content)
+		if err := s.Chtimes(cmd.Args[4]+"/"+name, s.time, s.time); err != nil {
+			s.t.Error(err)
+		}
+		if s.readsOnce {
+			delete(s.files, name)
+		}
 		s.copied++
 		confirm("Copied")
 	case "move":
@@ -340,4 +348,48 @@ func TestMoveKeepsANewerVersion(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestServerThatRemovesWhatWasRead(t *testing.T) {
+	zeros := strings.Repeat("\x00", zerosAtEnd)
+	for _, mode := range []string{"copy", "move"} {
+		for _, cut := range []string{"", "copy", "lsjson"} {
+			t.Run(mode+"/"+cut, func(t *testing.T) {
+				s := newSource(t)
+				Mode, Quiet, s.readsOnce = mode, "1m", true
+				s.files["a"], s.files["b"] = "1", zeros
+				losses := 2
+				s.after = func(command string) bool {
+					isLost := s.copied > 0 && losses > 0 && (command == cut || losses == 1)
+					if isLost {
+						losses--
+					}
+					return isLost
+				}
+				s.run()
+				s.run()
+				s.want("a=1", "b="+zeros)
+
+				s.files["a"], s.time = "2", s.time.Add(time.Hour)
+				s.run()
+				s.run()
+				s.want("a=1", "a (2)=2", "b="+zeros)
+			})
+		}
+	}
+}
+
+func TestOnlyCopyDoesNotWaitForItsRun(t *testing.T) {
+	s := newSource(t)
+	Unit = "folder"
+	s.files["run/a"], s.files["run/b"] = "1", "2"
+	s.after = func(command string) bool {
+		if command == "copy" && s.files["run/a"] != "" {
+			delete(s.files, "run/a")
+			s.files["run/b"] = "longer"
+		}
+		return false
+	}
+	s.run()
+	s.want("run/a=1")
 }

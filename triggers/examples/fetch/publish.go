@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"strings"
 
 	"github.com/wakefs/wakefs/triggers/wake"
 	"github.com/wakefs/wakefs/triggers/wake/wakerclone"
@@ -16,7 +17,7 @@ func publish(c *wake.Context, arrivals []arrival, incomplete map[string]bool) er
 	begun := map[string]bool{}
 	for _, a := range arrivals {
 		u := unitOf(a.entry.Name)
-		if incomplete[u] {
+		if incomplete[u] && !a.isOnlyCopy {
 			continue
 		}
 
@@ -37,19 +38,24 @@ func publish(c *wake.Context, arrivals []arrival, incomplete map[string]bool) er
 func (a arrival) publish(c *wake.Context) error {
 	e := a.entry
 	to, err := e.ownCopy(c)
-	if err != nil {
+	if err != nil && !a.isOnlyCopy {
 		return err
 	}
 	if a.sum == e.Sum {
 		c.Logf("%q has the same content as before", e.Name)
 		*e = e.settled(e.Was)
+		e.Gone = a.isOnlyCopy
 		return nil
 	}
 
 	plain := path.Join(Out, inPlace(e.Name))
+	wanted := plain
+	if a.isOnlyCopy && checkWay(c, e.Name) != nil { // a file has the name of its folder, for example
+		wanted = path.Join(Out, path.Base(e.Name))
+	}
 	mayBeTheOnlyCopy := Mode == "move" || e.Was != fetched || e.Gone
 	if to == "" || mayBeTheOnlyCopy {
-		if to, err = wakerclone.FreeName(c, plain); err != nil {
+		if to, err = wakerclone.FreeName(c, wanted); err != nil {
 			return err
 		}
 	}
@@ -65,6 +71,7 @@ func (a arrival) publish(c *wake.Context) error {
 	if Mode == "move" {
 		e.State = toDelete
 	}
+	e.Gone = a.isOnlyCopy
 	e.Sum = a.sum
 	e.Ino = info.Ino()
 	e.Copy = ""
@@ -72,7 +79,7 @@ func (a arrival) publish(c *wake.Context) error {
 		c.Logf("fetched %q", e.Name)
 		return nil
 	}
-	e.Copy = path.Join(path.Dir(inPlace(e.Name)), path.Base(to))
+	e.Copy = strings.TrimPrefix(to, strings.TrimSuffix(Out, "/")+"/")
 	c.Logf("fetched %q as %q", e.Name, e.Copy)
 	return nil
 }
