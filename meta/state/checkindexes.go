@@ -118,15 +118,15 @@ func (c *checker) checkCensus() error {
 
 // repairIndexes corrects the keys that Inspect found wrong, as far as they still are, and the
 // census by the differences that it found.
-func (t *txn) repairIndexes(f *Findings) error {
+func (r txRepair) repairIndexes(f *Findings) error {
 	for _, k := range f.indexed {
-		wanted, err := belongsInIndex(t.v, k)
+		wanted, err := belongsInIndex(r.v, k)
 		if err == nil {
-			err = t.setListed(k, wanted)
+			err = r.setListed(k, wanted)
 		}
 		if unreadable(err) {
 			return err
 		}
 	}
-	return t.addToCensus(f.census)
+	return r.tree.addToCensus(f.census)
 }

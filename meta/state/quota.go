@@ -297,15 +297,15 @@ func quotaXattr(r kv.Reader, ino fs.Ino) ([]byte, error) {
 }
 
 // repairQuotas corrects the usage by the differences that Inspect found.
-func (t *txn) repairQuotas(f *Findings) error {
+func (r txRepair) repairQuotas(f *Findings) error {
 	for _, by := range f.quotas {
-		q, ok, err := getQuota(t.v, by.Dir)
+		q, ok, err := getQuota(r.v, by.Dir)
 		if unreadable(err) {
 			return err
 		}
 		if ok && err == nil && q.Counting == 0 {
 			q.Bytes, q.Files = q.Bytes+by.Bytes, q.Files+by.Files
-			t.putQuota(&q)
+			r.tree.putQuota(&q)
 		}
 	}
 	return nil

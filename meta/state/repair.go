@@ -23,7 +23,8 @@ func (m *Machine) Repair(v *kv.Overlay, f *Findings, now int64) (Effects, error)
 	}
 	t.begin()
 	t.journal.repair = true
-	for _, step := range []func(*Findings) error{t.repairTree, t.repairStripes, t.repairIndexes, t.repairCounters} {
+	r := txRepair{txContext: &t.txContext, tree: t}
+	for _, step := range []func(*Findings) error{r.repairTree, r.repairStripes, r.repairIndexes, r.repairCounters} {
 		if err := step(f); err != nil {
 			return Effects{}, wrapErr("repair", "", err)
 		}
@@ -35,27 +36,43 @@ func (m *Machine) Repair(v *kv.Overlay, f *Findings, now int64) (Effects, error)
 	return t.eff, wrapErr("repair", "", err)
 }
 
-func (t *txn) repairTree(f *Findings) error {
+// txRepair is the part of a Tx that corrects what Inspect has found. It writes records directly,
+// because the operations of a Tx assume that the invariants hold.
+type txRepair struct {
+	*txContext
+	tree repairedTree
+}
+
+// repairedTree is the rest of a txn, as a repair uses it.
+type repairedTree interface {
+	entry(dir fs.Ino, name string) (e entry, ok bool, err error)
+	setEntry(dir *inode, name string, n *inode)
+	entryChanged(dir fs.Ino, name string)
+	putQuota(*Quota)
+	addToCensus(changes census) error
+}
+
+func (r txRepair) repairTree(f *Findings) error {
 	inodes := slices.Clone(f.inodes)
 	for _, k := range f.strays {
-		t.v.Delete(k) // IDs are never reused, so its owner still does not exist
+		r.v.Delete(k) // IDs are never reused, so its owner still does not exist
 	}
 	for _, at := range f.entries {
-		e, ok, err := t.entry(at.dir, at.name)
+		e, ok, err := r.tree.entry(at.dir, at.name)
 		if err != nil {
 			return err
 		}
-		if bad, err := t.badEntry(at, e); err != nil {
+		if bad, err := r.badEntry(at, e); err != nil {
 			return err
 		} else if ok && bad {
-			t.v.Delete(keyName(nil, tagEntry, at.dir, at.name))
-			t.entryChanged(at.dir, at.name)
+			r.v.Delete(keyName(nil, tagEntry, at.dir, at.name))
+			r.tree.entryChanged(at.dir, at.name)
 			inodes = append(inodes, at.dir, e.Ino)
 		}
 	}
 	slices.Sort(inodes)
 	for _, ino := range slices.Compact(inodes) {
-		if err := t.repairInode(ino); unreadable(err) {
+		if err := r.repairInode(ino); unreadable(err) {
 			return err
 		}
 	}
@@ -66,14 +83,14 @@ func (t *txn) repairTree(f *Findings) error {
 // or corrupt, and the repair continues with the next.
 func unreadable(err error) bool { return errors.Is(err, kv.ErrIO) }
 
-func (t *txn) badEntry(at nameIn, e entry) (bool, error) {
-	dir, err := getInode(t.v, at.dir)
+func (r txRepair) badEntry(at nameIn, e entry) (bool, error) {
+	dir, err := getInode(r.v, at.dir)
 	if err == fs.KindNotFound || err == nil && !dir.inUse() {
 		return true, nil
 	}
 	fault := ""
 	if err == nil {
-		fault, err = entryFault(t.v, at, e)
+		fault, err = entryFault(r.v, at, e)
 	}
 	if !unreadable(err) {
 		err = nil // keep the entry of a corrupt inode
@@ -82,13 +99,13 @@ func (t *txn) badEntry(at nameIn, e entry) (bool, error) {
 }
 
 // repairInode makes an inode's record consistent with the records that belong to it.
-func (t *txn) repairInode(ino fs.Ino) error {
-	stored, err := getInode(t.v, ino)
+func (r txRepair) repairInode(ino fs.Ino) error {
+	stored, err := getInode(r.v, ino)
 	if err != nil {
 		return err
 	}
 	n := &checked{inode: *stored}
-	if err := t.recount(n); err != nil {
+	if err := r.recount(n); err != nil {
 		return err
 	}
 	n.Entries, n.Xattrs, n.HasXattr = n.entries, n.xattrs, n.xattrs > 0
@@ -99,41 +116,41 @@ func (t *txn) repairInode(ino fs.Ino) error {
 	if n.inUse() {
 		n.Nlink = 2 + n.subdirs
 	}
-	if err := t.setListed(key1(nil, tagOrphan, ino), n.Nlink == 0); err != nil {
+	if err := r.setListed(key1(nil, tagOrphan, ino), n.Nlink == 0); err != nil {
 		return err
 	}
 	if n.Nlink == 0 {
-		t.eff.Orphans = append(t.eff.Orphans, ino)
+		r.eff.Orphans = append(r.eff.Orphans, ino)
 	}
 	if ino != fs.RootIno {
-		if err := t.repairNames(&n.inode); err != nil {
+		if err := r.repairNames(&n.inode); err != nil {
 			return err
 		}
 	}
 	if string(n.append(nil)) != string(stored.append(nil)) {
-		t.rewrite(&n.inode)
+		r.rewrite(&n.inode)
 	}
 	return nil
 }
 
 // rewrite stores a new version of an inode immediately, so that later repairs see it.
-func (t *txn) rewrite(n *inode) {
+func (r txRepair) rewrite(n *inode) {
 	n.Version++
-	n.Ctime = t.tx.Time
-	t.set(key1(nil, tagInode, n.Ino), n.append(nil))
-	t.eff.Changes = append(t.eff.Changes, fs.Change{Ino: n.Ino, Data: n.IsRegular()})
+	n.Ctime = r.tx.Time
+	r.set(key1(nil, tagInode, n.Ino), n.append(nil))
+	r.eff.Changes = append(r.eff.Changes, fs.Change{Ino: n.Ino, Data: n.IsRegular()})
 }
 
 // eachOf visits an inode's records with the given tag.
-func (t *txn) eachOf(tag byte, ino fs.Ino, fn func(k, v []byte) error) error {
+func (r txRepair) eachOf(tag byte, ino fs.Ino, fn func(k, v []byte) error) error {
 	lo := key1(nil, tag, ino)
-	return scan(t.v, lo, kv.PrefixEnd(lo), false, func(k, v []byte) (bool, error) { return true, fn(k, v) })
+	return scan(r.v, lo, kv.PrefixEnd(lo), false, func(k, v []byte) (bool, error) { return true, fn(k, v) })
 }
 
-func (t *txn) recount(n *checked) error {
+func (r txRepair) recount(n *checked) error {
 	return errors.Join(
-		t.eachOf(tagXattr, n.Ino, func(_, _ []byte) error { n.xattrs++; return nil }),
-		t.eachOf(tagEntry, n.Ino, func(k, v []byte) error {
+		r.eachOf(tagXattr, n.Ino, func(_, _ []byte) error { n.xattrs++; return nil }),
+		r.eachOf(tagEntry, n.Ino, func(k, v []byte) error {
 			var e entry
 			err := parse(k, v, e.decode)
 			n.entries++
@@ -142,7 +159,7 @@ func (t *txn) recount(n *checked) error {
 			}
 			return err
 		}),
-		t.eachOf(tagExtent, n.Ino, func(k, v []byte) error {
+		r.eachOf(tagExtent, n.Ino, func(k, v []byte) error {
 			var e fs.Extent
 			err := parse(k, v, e.Decode)
 			n.addExtent(&e)
@@ -152,23 +169,23 @@ func (t *txn) recount(n *checked) error {
 }
 
 // setListed adds a key to an index or removes it. It writes only if the index is wrong.
-func (t *txn) setListed(key []byte, want bool) error {
-	is, err := exists(t.v, key)
+func (r txRepair) setListed(key []byte, want bool) error {
+	is, err := exists(r.v, key)
 	switch {
 	case err != nil || is == want:
 	case want:
-		t.set(key, nil)
+		r.set(key, nil)
 	default:
-		t.v.Delete(key)
+		r.v.Delete(key)
 	}
 	return err
 }
 
 // repairNames keeps those of an inode's names that have a directory entry. If none has, it creates
 // one.
-func (t *txn) repairNames(n *inode) error {
+func (r txRepair) repairNames(n *inode) error {
 	claimed := []nameIn{{n.Parent, n.Name}}
-	err := t.eachOf(tagBack, n.Ino, func(k, _ []byte) error {
+	err := r.eachOf(tagBack, n.Ino, func(k, _ []byte) error {
 		if at := nameOfBack(k); at != claimed[0] {
 			claimed = append(claimed, at)
 		}
@@ -179,7 +196,7 @@ func (t *txn) repairNames(n *inode) error {
 	}
 	var names []nameIn
 	if n.Nlink > 0 {
-		if names, err = t.validNames(n, claimed); err != nil {
+		if names, err = r.validNames(n, claimed); err != nil {
 			return err
 		}
 		n.Parent, n.Name = names[0].dir, names[0].name
@@ -192,7 +209,7 @@ func (t *txn) repairNames(n *inode) error {
 		linked[at] = len(names) > 1
 	}
 	for _, at := range claimed {
-		if err := t.setListed(keyBack(nil, n.Ino, at.dir, at.name), linked[at]); err != nil {
+		if err := r.setListed(keyBack(nil, n.Ino, at.dir, at.name), linked[at]); err != nil {
 			return err
 		}
 	}
@@ -200,27 +217,27 @@ func (t *txn) repairNames(n *inode) error {
 }
 
 // validNames returns the claimed names that refer to the inode, or else a new one in /lost+found.
-func (t *txn) validNames(n *inode, claimed []nameIn) (names []nameIn, err error) {
+func (r txRepair) validNames(n *inode, claimed []nameIn) (names []nameIn, err error) {
 	for _, at := range claimed {
-		if named, err := isNamed(t.v, n, at); err != nil {
+		if named, err := isNamed(r.v, n, at); err != nil {
 			return nil, err
 		} else if named {
 			names = append(names, at)
 		}
 	}
 	if n.IsDir() && len(names) > 0 {
-		if cycle, err := inCycle(t.v, n, nil); err != nil {
+		if cycle, err := inCycle(r.v, n, nil); err != nil {
 			return nil, err
 		} else if cycle { // the next pass recounts the entries of its parent
-			t.v.Delete(keyName(nil, tagEntry, n.Parent, n.Name))
-			t.entryChanged(n.Parent, n.Name)
+			r.v.Delete(keyName(nil, tagEntry, n.Parent, n.Name))
+			r.tree.entryChanged(n.Parent, n.Name)
 			names = nil
 		}
 	}
 	if len(names) > 0 {
 		return names, nil
 	}
-	dir, err := t.lostAndFound(n.Ino)
+	dir, err := r.lostAndFound(n.Ino)
 	if err != nil {
 		return nil, err
 	}
@@ -229,45 +246,45 @@ func (t *txn) validNames(n *inode, claimed []nameIn) (names []nameIn, err error)
 		name += "-" + n.Name
 	}
 	for i := 1; ; i++ {
-		if _, taken, err := t.entry(dir.Ino, name); err != nil {
+		if _, taken, err := r.tree.entry(dir.Ino, name); err != nil {
 			return nil, err
 		} else if !taken {
 			break
 		}
 		name = fmt.Sprintf("#%d.%d", n.Ino, i)
 	}
-	t.adopt(dir, name, n)
+	r.adopt(dir, name, n)
 	return []nameIn{{dir.Ino, name}}, nil
 }
 
 // adopt adds a directory entry for an inode. The caller updates the inode's own record.
-func (t *txn) adopt(dir *inode, name string, n *inode) {
-	t.setEntry(dir, name, n)
+func (r txRepair) adopt(dir *inode, name string, n *inode) {
+	r.tree.setEntry(dir, name, n)
 	dir.Entries++
 	if n.IsDir() {
 		dir.Nlink++
 	}
-	dir.Mtime = t.tx.Time
-	t.rewrite(dir)
+	dir.Mtime = r.tx.Time
+	r.rewrite(dir)
 }
 
 // lostAndFound returns the directory for inodes without a name. Only root may enter it, because the
 // directories that protected the inode are unknown. If /lost+found is not such a directory, it
 // tries /lost+found.1 and so on.
-func (t *txn) lostAndFound(lost fs.Ino) (*inode, error) {
-	root, err := getInode(t.v, fs.RootIno)
+func (r txRepair) lostAndFound(lost fs.Ino) (*inode, error) {
+	root, err := getInode(r.v, fs.RootIno)
 	if err != nil {
 		return nil, err
 	}
 	for i, name := 1, "lost+found"; ; i, name = i+1, fmt.Sprintf("lost+found.%d", i) {
-		e, taken, err := t.entry(root.Ino, name)
+		e, taken, err := r.tree.entry(root.Ino, name)
 		if err != nil {
 			return nil, err
 		}
 		if !taken {
-			return t.makeLostAndFound(root, name), nil
+			return r.makeLostAndFound(root, name), nil
 		}
-		dir, err := getInode(t.v, e.Ino)
+		dir, err := getInode(r.v, e.Ino)
 		if unreadable(err) {
 			return nil, err
 		}
@@ -277,23 +294,23 @@ func (t *txn) lostAndFound(lost fs.Ino) (*inode, error) {
 	}
 }
 
-func (t *txn) makeLostAndFound(root *inode, name string) *inode {
-	now := t.tx.Time
+func (r txRepair) makeLostAndFound(root *inode, name string) *inode {
+	now := r.tx.Time
 	dir := &inode{Name: name, Attr: fs.Attr{
-		Ino: t.c.NextIno, Parent: root.Ino, Mode: fs.ModeDir | 0o700, Nlink: 2, Size: dirSize,
+		Ino: r.c.NextIno, Parent: root.Ino, Mode: fs.ModeDir | 0o700, Nlink: 2, Size: dirSize,
 		Atime: now, Mtime: now, Btime: now, DataVersion: 1,
 	}}
-	t.c.NextIno++
-	t.c.Inodes++
-	t.adopt(root, name, dir)
+	r.c.NextIno++
+	r.c.Inodes++
+	r.adopt(root, name, dir)
 	return dir
 }
 
 // repairStripes corrects Live by the difference that Inspect found, which preserves the changes of
 // later Txs.
-func (t *txn) repairStripes(f *Findings) error {
+func (r txRepair) repairStripes(f *Findings) error {
 	for _, x := range f.stripes {
-		s, err := getStripe(t.v, x.id)
+		s, err := getStripe(r.v, x.id)
 		if unreadable(err) {
 			return err
 		}
@@ -302,27 +319,27 @@ func (t *txn) repairStripes(f *Findings) error {
 		}
 		if x.by != (references{}) {
 			s.Live, s.Past, s.Reclaimable = s.Live+x.by.live, s.Past+x.by.past, s.Reclaimable+x.by.reclaimable
-			t.v.Set(key1(nil, tagStripe, s.ID), s.Append(nil))
+			r.v.Set(key1(nil, tagStripe, s.ID), s.Append(nil))
 		}
 		err = errors.Join(
-			t.setListed(key1(nil, tagDead, s.ID), s.Live == 0),
-			t.setListed(key1(nil, tagMissing, s.ID), s.Live > 0 && s.Missing != 0),
+			r.setListed(key1(nil, tagDead, s.ID), s.Live == 0),
+			r.setListed(key1(nil, tagMissing, s.ID), s.Live > 0 && s.Missing != 0),
 		)
 		if err != nil {
 			return err
 		}
 		if s.Live == 0 {
-			t.eff.Dead++
+			r.eff.Dead++
 		}
 	}
 	return nil
 }
 
 // repairCounters corrects the counters in the same way.
-func (t *txn) repairCounters(f *Findings) error {
+func (r txRepair) repairCounters(f *Findings) error {
 	counted, found := f.counted.counts(), f.found.counts()
-	for i, c := range t.c.counts() {
+	for i, c := range r.c.counts() {
 		*c.n += *found[i].n - *counted[i].n
 	}
-	return t.repairQuotas(f)
+	return r.repairQuotas(f)
 }
