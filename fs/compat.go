@@ -1,6 +1,44 @@
 package fs
 
-// This file keeps the names of earlier releases compiling.
+import "strings"
+
+// This file keeps the names of earlier releases compiling, and their invocations readable.
+
+// Up to release 0.9.0, the beginning of Invocation.Error was all that told an invocation's Stage.
+// Nodes of those releases still go by these prefixes, so they must not change.
+const (
+	FailedForGood       = "it has failed for good: " // begins the error with StageGivenUp
+	ChangedBetweenSteps = "changed between steps: "  // begins the error with StageInterrupted
+	heldPrefix          = "unfinished: "
+)
+
+// ErrorPrefix returns the words with which the error of an invocation at the stage must begin.
+func (s Stage) ErrorPrefix() string {
+	switch s {
+	case StageHeld:
+		return heldPrefix
+	case StageInterrupted:
+		return ChangedBetweenSteps
+	case StageGivenUp:
+		return FailedForGood
+	}
+	return ""
+}
+
+// stageOfOlderRecord derives the stage of an invocation that has none stored from its error.
+// Nothing else may decide by that text.
+func stageOfOlderRecord(text string) Stage {
+	if text == "" {
+		return StageNone
+	}
+
+	for _, s := range [...]Stage{StageHeld, StageInterrupted, StageGivenUp} {
+		if strings.HasPrefix(text, s.ErrorPrefix()) {
+			return s
+		}
+	}
+	return StageFailed
+}
 
 // MountSession is how the names of the sessions of mounts begin.
 //

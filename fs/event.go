@@ -96,7 +96,7 @@ type Event struct {
 
 	// Selector says what has selected the file of a pass.
 	Selector Selector `json:"-"`
-	// FromJob says that a call for a job has caused the event; see IsJob.
+	// FromJob says that a call for a job has caused the event, or Undo.Again; see IsJob.
 	FromJob bool `json:"-"`
 	// Input is what the last step has left at Path. It is zero if that is no regular file.
 	Input Content `json:"-"`
@@ -129,8 +129,8 @@ type Content struct {
 // PassOfOne is the Event.Pass of a single file for which a person waits.
 const PassOfOne = 1
 
-// IsJob reports whether the event yields to new files: it belongs to a pass, is a further step, or
-// descends from one of those.
+// IsJob reports whether the event yields to new files: it belongs to a pass, is a further step,
+// repeats an undone call, or descends from one of those.
 func (e *Event) IsJob() bool { return e.Pass > PassOfOne || e.Step > 0 || e.FromJob }
 
 // PassBegan returns when the event's pass began, in ns. It is Time if there is none.
@@ -157,17 +157,6 @@ func (e *Event) Supersedes(earlier *Event) bool {
 	}
 	wasMoved := e.Ino == earlier.Ino && e.OldPath == earlier.Path
 	return e.Path == earlier.Path || wasMoved
-}
-
-// Invocation is one run of one trigger for one event, waiting in the queue or dead.
-type Invocation struct {
-	ID      InvocationID
-	Trigger string
-	Event   Event
-	Attempt uint32 // failed attempts so far
-	RetryAt int64  // earliest time to run, in ns; with Attempt 0, the end of the settle time
-	Dead    bool
-	Error   string // of the last failed attempt
 }
 
 // Match is one pattern of a trigger: events of these types, of paths that match a glob of
@@ -315,4 +304,6 @@ type Report struct {
 	Read    int64  // bytes
 	Written int64  // bytes
 	Ops     int64
+
+	Stage Stage // of a Fail. Release 0.9.0 drops it
 }

@@ -90,6 +90,9 @@ func (i *Invocation) Append(b []byte) []byte {
 		b = AppendInt(b, i.RetryAt)
 		b = AppendBool(b, i.Dead)
 		b = AppendBytes(b, i.Error)
+		if i.StoredStage != StageNone {
+			b = AppendBytes(b, string(i.StoredStage))
+		}
 		return b
 	})
 }
@@ -105,6 +108,9 @@ func (i *Invocation) Decode(d *Decoder) {
 	i.RetryAt = r.Int()
 	i.Dead = r.Bool()
 	i.Error = r.String()
+	if len(r.B) > 0 {
+		i.StoredStage = Stage(r.String())
+	}
 	d.join(&r)
 }
 
@@ -349,6 +355,9 @@ func (p *Report) Append(b []byte) []byte {
 		b = AppendInt(b, p.Read)
 		b = AppendInt(b, p.Written)
 		b = AppendInt(b, p.Ops)
+		if p.Stage != StageNone {
+			b = AppendBytes(b, string(p.Stage))
+		}
 		return b
 	})
 }
@@ -365,5 +374,8 @@ func (p *Report) Decode(d *Decoder) {
 	p.Read = r.Int()
 	p.Written = r.Int()
 	p.Ops = r.Int()
+	if len(r.B) > 0 {
+		p.Stage = Stage(r.String())
+	}
 	d.join(&r)
 }

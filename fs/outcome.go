@@ -75,9 +75,6 @@ const (
 // RejectionsToAlarm is how many files a function must reject in a row before that needs a person.
 const RejectionsToAlarm = 3
 
-// FailedForGood begins the error of an invocation that waits for the call for its failure.
-const FailedForGood = "it has failed for good: "
-
 // NotProcessed is the reason for which the call for a failure rejects its file, unless it has one.
 // The file's readers see it, so it has nothing of the error.
 const NotProcessed = "it could not be processed; the owner of the function can see why"

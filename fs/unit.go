@@ -80,7 +80,3 @@ const (
 	StepsUndisturbed = "same"
 	StepsDisturbed   = "changed" // by anybody else, since the first step
 )
-
-// ChangedBetweenSteps begins the error of an invocation whose steps have ended because its input
-// has changed. It is stored, and must not change.
-const ChangedBetweenSteps = "changed between steps: "

@@ -76,7 +76,7 @@ func (c *checker) checkSettling() error {
 	var id fs.InvocationID
 	return c.each(tagSettling, func(d *fs.Decoder) { id = fs.InvocationID(d.Uint()) }, func(k []byte) {
 		inv, err := GetInvocation(c.r, id)
-		if err != nil || inv.Dead || inv.Attempt > 0 || inv.RetryAt == 0 || !isSettlingKey(&inv, k) {
+		if err != nil || !inv.Settling() || !isSettlingKey(&inv, k) {
 			c.reportf("invocation %d is in the debounce index under %q, but is not being debounced", id, k[1:])
 		}
 	})

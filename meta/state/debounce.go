@@ -73,7 +73,7 @@ func (q *txQueue) withdraw(inv *fs.Invocation, s *stats) error {
 
 // endDebounce removes an invocation from the debounce index when its first attempt ends.
 func (q *txQueue) endDebounce(inv *fs.Invocation) error {
-	if inv.Attempt > 0 || inv.RetryAt == 0 {
+	if !inv.Settling() {
 		return nil
 	}
 	for _, key := range settlingKeys(inv) {

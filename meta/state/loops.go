@@ -94,7 +94,8 @@ func (q *txQueue) stopLoop(id fs.InvocationID, reason string) error {
 		}
 
 		q.deleteInvocation(tagInvocation, inv)
-		inv.Dead, inv.Error, inv.RetryAt, inv.Event.Loop = true, reason, 0, 0
+		inv.Dead, inv.RetryAt, inv.Event.Loop = true, 0, 0
+		q.setFailure(inv, fs.StageFailed, reason)
 		q.putInvocation(tagLetter, inv)
 		q.eff.Unqueued = true
 		if s != nil {

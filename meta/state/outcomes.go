@@ -265,7 +265,7 @@ func (q *txQueue) coveredBy(e *fs.Event, n *inode) fs.Version {
 // rejection returns why a call has rejected its file, or "". A node of release 0.8.0 does not say
 // so when it makes the call for a failure.
 func (q *txQueue) rejection(op *fs.Ack, inv *fs.Invocation) (string, error) {
-	if op.Report.Error != "" || inv.Attempt == 0 || !strings.HasPrefix(inv.Error, fs.FailedForGood) {
+	if op.Report.Error != "" || !inv.GivenUp() {
 		return op.Report.Error, nil
 	}
 

@@ -1,8 +1,6 @@
 package state
 
 import (
-	"strings"
-
 	"github.com/wakefs/wakefs/fs"
 )
 
@@ -105,6 +103,15 @@ func (q *txQueue) pending(id fs.InvocationID, attempt uint32) (inv fs.Invocation
 	return inv, err
 }
 
+// setFailure gives an invocation its error and its stage. The Fail of an earlier release has no
+// stage.
+func (q *txQueue) setFailure(inv *fs.Invocation, stage fs.Stage, text string) {
+	inv.Error, inv.StoredStage = text, fs.StageNone
+	if stage != fs.StageNone && q.revised() {
+		inv.StoredStage = stage
+	}
+}
+
 func (q *txQueue) fail(op *fs.Fail) error {
 	inv, err := q.pending(op.ID, op.Attempt)
 	if err != nil {
@@ -114,7 +121,8 @@ func (q *txQueue) fail(op *fs.Fail) error {
 		return err
 	}
 	inv.Attempt++
-	inv.RetryAt, inv.Dead, inv.Error = op.RetryAt, op.Dead, op.Report.Error
+	inv.RetryAt, inv.Dead = op.RetryAt, op.Dead
+	q.setFailure(&inv, op.Report.Stage, op.Report.Error)
 	s, err := q.stat(inv.Trigger)
 	if err != nil {
 		return err
@@ -126,7 +134,7 @@ func (q *txQueue) fail(op *fs.Fail) error {
 		q.set(key1(q.key[:0], tagInvocation, inv.ID), inv.Append(q.buf[:0]))
 		return nil
 	}
-	if strings.HasPrefix(inv.Error, fs.ChangedBetweenSteps) {
+	if inv.Stage() == fs.StageInterrupted {
 		q.endSteps(&inv)
 	}
 	inv.RetryAt, inv.Event.Selector = 0, inv.Event.Selector.Again()
@@ -173,7 +181,7 @@ func (q *txQueue) requeue(op *fs.Requeue, r *fs.OpResult) error {
 				return err
 			}
 		}
-		if op.Drop && !strings.HasPrefix(inv.Error, fs.ChangedBetweenSteps) { // else they have ended
+		if op.Drop && inv.Stage() != fs.StageInterrupted { // else they have ended
 			q.endSteps(&inv)
 		}
 		switch {
@@ -265,7 +273,7 @@ func (q *txQueue) reassignOne(tag byte, inv *fs.Invocation, to *stats, first fs.
 	}
 	from.Backlog--
 	inv.ID, inv.Trigger = q.c.NextInvocation, to.name
-	if inv.Attempt == 0 && inv.RetryAt != 0 {
+	if inv.Settling() {
 		if err := q.debounceFrom(first, inv, to); err != nil {
 			return err
 		}

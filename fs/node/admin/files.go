@@ -57,7 +57,7 @@ func OutcomeOf(from *fs.Outcome) Outcome {
 		o.Invocation = inv.ID
 		o.Time = time.Unix(0, inv.Event.Time)
 		o.Error = inv.Error
-		o.Unfinished = (&Invocation{Invocation: *inv}).Unfinished()
+		o.Unfinished = inv.Held()
 	} else if from.Time != 0 {
 		o.Invocation = from.Call
 		o.Time = time.Unix(0, from.Time)

@@ -150,6 +150,7 @@ func (i Invocation) MarshalJSON() ([]byte, error) {
 		Trigger   string        `json:"trigger"`
 		Attempts  uint32        `json:"attempts"` // failed attempts
 		Error     string        `json:"error,omitempty"`
+		Stage     fs.Stage      `json:"stage,omitempty"`
 		Dead      bool          `json:"dead"`
 		Retry     time.Time     `json:"retry_at,omitzero"`
 		Since     time.Time     `json:"running_since,omitzero"`
@@ -161,8 +162,8 @@ func (i Invocation) MarshalJSON() ([]byte, error) {
 		Wait      triggers.Wait `json:"wait,omitzero"`
 		fs.Invocation
 	}{
-		triggers.EventOf(&i.Invocation), i.Trigger, i.Attempt, i.Error, i.Dead, retry, i.Since, i.Node, i.Output,
-		i.Postponed, i.Open, i.Reason, i.Wait, i.Invocation,
+		triggers.EventOf(&i.Invocation), i.Trigger, i.Attempt, i.Error, i.Stage(), i.Dead, retry, i.Since, i.Node,
+		i.Output, i.Postponed, i.Open, i.Reason, i.Wait, i.Invocation,
 	})
 }
 

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/wakefs/wakefs/triggers"
@@ -12,8 +11,7 @@ import (
 // into waits if the leader is that old.
 
 // Unfinished reports whether the event is a dead letter because the writer of its file broke off.
-// The metadata keeps only the text of a dead letter.
-func (i Invocation) Unfinished() bool { return i.Dead && strings.HasPrefix(i.Error, "unfinished: ") }
+func (i Invocation) Unfinished() bool { return i.Held() }
 
 // SetWaits records the result of triggers.Dispatcher.WaitsOf.
 func (i *Invocation) SetWaits(list []triggers.Wait) {

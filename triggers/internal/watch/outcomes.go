@@ -60,7 +60,7 @@ func (w *Watches) fail(ctx context.Context, name string, f *Failure) error {
 	}
 
 	text := strings.ToValidUTF8(f.Error[:min(len(f.Error), maxError)], "")
-	report := fs.Report{Error: "the command failed: " + text}
+	report := fs.Report{Error: "the command failed: " + text, Stage: fs.StageFailed}
 	err = w.commit(ctx, &fs.Fail{ID: f.ID, Attempt: f.Attempt, Dead: f.GiveUp, Report: report})
 	if f.GiveUp {
 		w.letters.add(&failed[0])

@@ -1,0 +1,84 @@
+package fs
+
+// An Invocation is one event in the queue of one trigger. The Tx that makes a change queues the
+// invocation, and Ack or Requeue.Drop removes it. In between, it is in one of these states:
+//
+//	state        reached by                           Attempt  RetryAt  Dead  Stage
+//	queued       a change, Enqueue, Ack.Again         0        0        no    none
+//	settling     a change, under Trigger.Settle       0        set      no    none
+//	retrying     Fail                                 from 1   set      no    failed
+//	given up     Fail, under //wake:failures          from 1   set      no    given-up
+//	dead letter  Fail.Dead, a cycle, Undo.Replay      any      0        yes   failed, held, interrupted
+//	retried      Requeue of a dead letter             0        0        no    that of the letter
+//
+// These are the transitions:
+//
+//	from                  by                             to
+//	all but dead letter   Ack                            (removed)
+//	all but dead letter   Ack.Again                      queued, at the next step
+//	all but dead letter   Fail                           retrying, given up or dead letter
+//	settling              an event that supersedes it    (removed)
+//	dead letter           Requeue                        retried
+//	all                   Requeue.Drop                   (removed)
+//
+// That an invocation runs, or waits for a file, a server or a node, is only in the leader's memory.
+// Package triggers/internal/dispatch describes the steps that lead to each transition.
+type Invocation struct {
+	ID      InvocationID
+	Trigger string
+	Event   Event
+	Attempt uint32 // failed attempts so far
+	RetryAt int64  // earliest time to run, in ns; with Attempt 0, the end of the settle time
+	Dead    bool
+	Error   string // of the last failed attempt; only for people
+
+	// StoredStage is set together with Error. Release 0.9.0 drops it, so read it through Stage.
+	StoredStage Stage `json:"stage,omitempty"`
+}
+
+// A Stage says what kind of failure an invocation had last. The values are stored, and appear in
+// JSON.
+type Stage string
+
+// The stages.
+const (
+	StageNone   Stage = ""       // nothing has failed
+	StageFailed Stage = "failed" // an attempt has failed, or the event was refused or canceled
+	// StageHeld is an arrival whose writer has broken off. The dispatcher drops or retries its dead
+	// letter when the file changes.
+	StageHeld Stage = "held"
+	// StageInterrupted is an event whose input has changed between two steps. A retry of its dead
+	// letter begins at the first step.
+	StageInterrupted Stage = "interrupted"
+	// StageGivenUp is an event of a function with //wake:failures that has used up its attempts. Its
+	// next call is the call for the failure.
+	StageGivenUp Stage = "given-up"
+)
+
+// Stage returns the invocation's stage, whichever release has written it.
+func (i *Invocation) Stage() Stage {
+	if i.StoredStage != StageNone {
+		return i.StoredStage
+	}
+	return stageOfOlderRecord(i.Error)
+}
+
+// HasFailed reports whether the invocation has failed or been refused at its present step. A retry
+// of its dead letter does not reset that.
+func (i *Invocation) HasFailed() bool { return i.Stage() != StageNone }
+
+// Settling reports whether the invocation has a settle time, and its first attempt has not ended.
+func (i *Invocation) Settling() bool { return !i.Dead && i.Attempt == 0 && i.RetryAt != 0 }
+
+// Retrying reports whether the invocation is queued again after a failed attempt. That includes one
+// that is given up.
+func (i *Invocation) Retrying() bool { return !i.Dead && i.Attempt > 0 }
+
+// GivenUp reports whether the invocation's next call is the call for its failure.
+func (i *Invocation) GivenUp() bool { return i.Retrying() && i.Stage() == StageGivenUp }
+
+// Retried reports whether the invocation was a dead letter, and no attempt has ended since Requeue.
+func (i *Invocation) Retried() bool { return !i.Dead && i.Attempt == 0 && i.HasFailed() }
+
+// Held reports whether the invocation is the dead letter of a file whose writer has broken off.
+func (i *Invocation) Held() bool { return i.Dead && i.Stage() == StageHeld }
