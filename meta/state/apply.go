@@ -136,6 +136,7 @@ type txn struct {
 	entries []fs.Change
 	events  txEvents
 	queue   txQueue
+	undo    txUndo
 	closed  bool  // this Tx closed its own session
 	climbed climb // for the rules of tokens
 
@@ -156,7 +157,10 @@ func (m *Machine) start(v *kv.Overlay, tx *fs.Tx) *txn {
 	t.tx = tx
 	t.replay = m.Replay
 	t.queue = txQueue{txContext: &t.txContext, tree: t, stats: t.queue.stats}
-	t.events = txEvents{txContext: &t.txContext, tree: t, triggers: &m.triggers, queue: &t.queue, list: t.events.list}
+	t.events = txEvents{
+		txContext: &t.txContext, tree: t, undo: &t.undo, triggers: &m.triggers, queue: &t.queue, list: t.events.list,
+	}
+	t.undo.txn = t
 	return t
 }
 
@@ -463,7 +467,7 @@ func (t *txn) administer(op fs.Op, r *fs.OpResult) error {
 	case *fs.Trim:
 		return t.trim(op, r)
 	case *fs.Undo:
-		return t.undo(op, r)
+		return t.undo.execute(op, r)
 	case *fs.Purge:
 		return t.purge(op, r)
 	case *fs.SetQuota:
@@ -542,11 +546,11 @@ func (t *txn) finish(res *fs.Result) error {
 	if err := t.events.finish(); err != nil {
 		return err
 	}
-	if err := t.events.stirWritten(t.inodes.list); err != nil {
+	if err := t.events.noteOpenWrites(t.inodes.list); err != nil {
 		return err
 	}
 	t.noteUnfolded()
-	if err := t.writeUndoRecord(); err != nil {
+	if err := t.undo.writeUndoRecord(); err != nil {
 		return err
 	}
 	t.flushInodes()

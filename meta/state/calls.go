@@ -33,7 +33,7 @@ func (t *txn) ack(op *fs.Ack) error {
 	if err := t.queue.refuseDisturbed(&inv); err != nil {
 		return err
 	}
-	if err := t.noteCall(op, &inv); err != nil {
+	if err := t.undo.noteCall(op, &inv); err != nil {
 		return err
 	}
 	t.events.follows(&inv)

@@ -7,36 +7,47 @@
 //
 // Read it in this order:
 //
-//   - keys.go, record.go: the key layout and the stored records
-//   - apply.go, context.go: Machine, which applies a Tx atomically and exactly once
-//   - namespace.go, rename.go, setattr.go, xattr.go: operations on names and inodes
-//   - extents.go, stripes.go: operations on file data, and the life cycle of stripes
+//   - keys.go, record.go, store.go: the key layout, the stored records, and access to them
+//   - apply.go, context.go, table.go: Machine, which applies a Tx atomically and exactly once
+//   - inodes.go, namespace.go, rename.go, setattr.go, xattr.go: operations on names and inodes
+//   - objects.go: the operations of S3
+//   - extents.go, stripes.go, latecommit.go: operations on file data, and the life cycle of stripes
 //   - uses.go, fill.go, census.go, move.go: the indexes of stripes, and emptying a stripe
 //   - inline.go: finding inline data, and moving it into a stripe
 //   - upgrade.go: building those indexes
-//   - access.go: permissions and ACLs
+//   - access.go, passages.go: permissions and ACLs, and a guest's way through closed directories
 //   - within.go, confined*.go, subtrees.go: the folder of a token, and the rules for its Txs
-//   - events.go, matcher.go, callevents.go: the events of a Tx, and the triggers that get them
-//   - triggers.go, queue.go, debounce.go, calls.go: triggers and their invocations
+//   - events.go, callevents.go: the events of a Tx (txEvents)
+//   - matcher.go, globs.go: the triggers that get them
+//   - triggers.go, queue.go, debounce.go, calls.go: triggers and their invocations (txQueue)
+//   - revoke.go, heirs.go, loops.go: revoked versions, renamed functions, and recursion
+//   - units.go, mates.go, quiet.go: files with their mates, and folders that go quiet
+//   - handled.go, foldersteps.go: the notes about such a folder after and between its calls
+//   - doubtful.go, strays.go: names that may be temporary
 //   - outcomes.go, ledger.go: recording how each arrival has ended
-//   - filestates.go, filewalk.go, queueindex.go: reading what has become of each file
+//   - filestates.go, filewalk.go, folderwalk.go, queueindex.go: what has become of each file
 //   - folders.go, carried.go, guard.go: the events of folders that move
 //   - visible.go, closed.go: the events that a trigger's owner may see, and folders that open
-//   - service.go: sessions, ID allocation, chunk servers, placement groups, members and notes
-//   - openfiles.go, released.go, unfinished.go: the files that mounts have open, or abandon
+//   - service.go: sessions, ID allocation, chunk servers and placement groups
+//   - members.go, notes.go: the admitted machines, and notes
+//   - openfiles.go, held.go, released.go, presence.go: the files that mounts have open
+//   - unfinished.go: the files whose writers have broken off
 //   - images.go, holds.go: before-images, and the snapshots and undo records that hold them
-//   - purge.go: deleting those of one inode for good
-//   - scratch.go, undo.go, undofolders.go: making undo records, and taking their Txs back
+//   - purge.go, superseded.go: deleting those of one inode for good, and records of former versions
+//   - scratch.go, undo.go, undofolders.go: making undo records, and taking their Txs back (txUndo)
+//   - undoimages.go, undospans.go: the before-images and byte ranges that an undo restores
 //   - undopieces.go, xattrsteps.go: undos that are too large for one Tx
 //   - undonames.go, holdtrailer.go: the age of a name that an undo gave back
 //   - undorights.go, barriers.go: what an undo or a copy from the past must not open
+//   - undoorigins.go, undoagain.go: the origin of a call's results, and queuing its events again
 //   - owners.go: the user and group IDs that are in use
 //   - gaps.go: what history has lost
-//   - past.go, trash.go, trashnames.go: the read-only tree below fs.PastIno
+//   - past.go, trash*.go, deletion.go: the read-only tree below fs.PastIno
 //   - rights.go: access control for that tree; replace.go: files that take the place of others
 //   - quota.go: limits of directories
-//   - read.go: reads, on any kv.Reader
-//   - check.go, repair.go: checking and restoring the invariants
+//   - read.go, readqueue.go, prefetch.go: reads, on any kv.Reader
+//   - earlier.go, adopt.go: finding data in an earlier state, and making a file system of a copy
+//   - check*.go, repair.go: checking the invariants, and restoring them (txRepair)
 //
 // Invariants:
 //

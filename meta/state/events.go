@@ -40,6 +40,7 @@ import (
 type txEvents struct {
 	*txContext
 	tree     txTree
+	undo     undoneCalls
 	triggers *matcher
 	queue    *txQueue
 
@@ -71,7 +72,10 @@ type txTree interface {
 	path(*inode) (string, error)
 	eachPath(n *inode, limit int, f func(path string) error) error
 	changedNames() []fs.Change
+}
 
+// undoneCalls is txUndo, as the events use it.
+type undoneCalls interface {
 	undoesCallOf(trigger string) bool
 	redoesCallOf(trigger string) bool
 	noteEvent(trigger string)
@@ -274,7 +278,7 @@ func (ev *txEvents) queueEvents() error {
 // offer queues a located event, in the form in which the trigger may see it, if the trigger
 // subscribes to it.
 func (ev *txEvents) offer(w *subscriber, e *event) error {
-	if ev.tree.undoesCallOf(w.name) { // it would do again what is being undone
+	if ev.undo.undoesCallOf(w.name) { // it would do again what is being undone
 		return orElse(ev.recordWithheld(w, e, verdictUndone), ev.recordWithheldPart(w, e, verdictUndone))
 	}
 	if err := ev.offerAsPart(w, e); err != nil {
@@ -340,7 +344,7 @@ func (ev *txEvents) enqueue(w *subscriber, e *event) error {
 	} else if ev.causes.jobs > 0 && ev.causes.others == 0 {
 		inv.Event.FromJob = ev.revised()
 	}
-	if ev.tree.redoesCallOf(w.name) { // as if the call had made the change
+	if ev.undo.redoesCallOf(w.name) { // as if the call had made the change
 		inv.Event.Chain = []string{w.name}
 	}
 	if e.typ == fs.EventFolder && (ev.num != 0 || e.since != 0) && ev.revised() {
@@ -361,7 +365,8 @@ func (ev *txEvents) enqueue(w *subscriber, e *event) error {
 		s.Dead++
 		inv.Dead = true
 		// This text is replicated state: every release must write the same bytes.
-		inv.Error = "trigger cycle " + strings.Join(ev.tx.Chain, " → ") + " → " + w.name + " …: stopped after 8"
+		cycle := "trigger cycle " + strings.Join(ev.tx.Chain, " → ") + " → " + w.name + " …: stopped after 8"
+		ev.queue.setFailure(&inv, fs.StageFailed, cycle)
 		ev.queue.putInvocation(tagLetter, &inv)
 		return nil
 	}
@@ -372,6 +377,6 @@ func (ev *txEvents) enqueue(w *subscriber, e *event) error {
 		}
 	}
 	ev.queue.addPending(&inv, s)
-	ev.tree.noteEvent(w.name)
+	ev.undo.noteEvent(w.name)
 	return ev.queue.lowerSince(w.name, w.live, n)
 }

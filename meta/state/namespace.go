@@ -152,7 +152,7 @@ func (t *txn) inheritMode(dir, n *inode, umask uint32) error {
 
 // enter adds the directory entry for a new inode.
 func (t *txn) enter(dir *inode, name string, n *inode) error {
-	if err := t.noteStep(StepAdd, n, nameIn{dir.Ino, name}, nameIn{}); err != nil {
+	if err := t.undo.noteStep(StepAdd, n, nameIn{dir.Ino, name}, nameIn{}); err != nil {
 		return err
 	}
 	t.setEntry(dir, name, n)
@@ -190,7 +190,7 @@ func (t *txn) link(op *fs.Link, r *fs.OpResult) error {
 	if n.Nlink >= fs.MaxLinks {
 		return fs.KindLinks
 	}
-	if err := t.noteStep(StepAdd, n, nameIn{dir.Ino, op.Name}, nameIn{}); err != nil {
+	if err := t.undo.noteStep(StepAdd, n, nameIn{dir.Ino, op.Name}, nameIn{}); err != nil {
 		return err
 	}
 	t.setEntry(dir, op.Name, n)
@@ -266,7 +266,7 @@ func removable(n *inode, dir bool) error {
 
 // release updates an inode after one of its names was removed or replaced.
 func (t *txn) release(dir *inode, name string, n *inode) error {
-	if err := t.noteStep(StepRemove, n, nameIn{dir.Ino, name}, nameIn{}); err != nil {
+	if err := t.undo.noteStep(StepRemove, n, nameIn{dir.Ino, name}, nameIn{}); err != nil {
 		return err
 	}
 	n.dropped = true

@@ -58,9 +58,9 @@ func (ev *txEvents) postpone(w *subscriber, head string) error {
 	return ev.arriveLike(w, head, &waiting.Event, 0)
 }
 
-// stirWritten counts the writes to files that are still open, such as logs, as changes of their
+// noteOpenWrites counts the writes to files that are still open, such as logs, as changes of their
 // folders. It does not begin a wait, since each of these files arrives when it is closed.
-func (ev *txEvents) stirWritten(inodes []*inode) error {
+func (ev *txEvents) noteOpenWrites(inodes []*inode) error {
 	for i := range ev.triggers.list {
 		w := &ev.triggers.list[i]
 		if !w.hasFolders || ev.isOwn(w) {

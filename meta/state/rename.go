@@ -216,7 +216,10 @@ func (t *txn) exchange(op *fs.Rename, m *move, before string) error {
 		return err
 	}
 	from, to := nameIn{m.from.Ino, m.name}, nameIn{m.to.Ino, m.newName}
-	if err := orElse(t.noteStep(StepSwap, m.old, from, to), t.noteStep(StepSwapped, m.n, to, from)); err != nil {
+	if err := t.undo.noteStep(StepSwap, m.old, from, to); err != nil {
+		return err
+	}
+	if err := t.undo.noteStep(StepSwapped, m.n, to, from); err != nil {
 		return err
 	}
 	if err := orElse(t.rememberPath(m.n, from), t.rememberPath(m.old, to)); err != nil {

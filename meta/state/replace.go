@@ -154,7 +154,7 @@ func (t *txn) noteSave(dir, backup, n *inode, name string) error {
 	if backup.Nlink == 0 && backup.was.at.dir == dir.Ino {
 		backup.savedAt = at
 	}
-	if err := t.noteStep(StepAdd, n, at, nameIn{}); err != nil {
+	if err := t.undo.noteStep(StepAdd, n, at, nameIn{}); err != nil {
 		return err
 	}
 	return t.noteReplacement(backup, n, name)
@@ -180,7 +180,7 @@ func (t *txn) savesByRename(m *move) bool {
 func (t *txn) noteMove(m *move, saves bool) error {
 	at := nameIn{m.to.Ino, m.newName}
 	if saves {
-		return t.noteStep(StepAdd, m.n, at, nameIn{})
+		return t.undo.noteStep(StepAdd, m.n, at, nameIn{})
 	}
-	return t.noteStep(StepMove, m.n, at, nameIn{m.from.Ino, m.name})
+	return t.undo.noteStep(StepMove, m.n, at, nameIn{m.from.Ino, m.name})
 }

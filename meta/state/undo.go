@@ -15,26 +15,37 @@ import (
 type journal struct {
 	wanted  bool // the Tx makes an undo record if it changes anything
 	steps   []notedStep
-	renamed bool // a name was moved or removed
+	renamed bool  // a name was moved or removed
+	undoes  *Hold // the record that the Tx takes back, or nil
+	repair  bool  // the Tx is a repair, and the records that it replaces may be corrupt
 
-	origin  fs.Origin // of a call, with its first event
+	repointed map[string]bool   // keys of present extents that relocatePast has replaced
+	folders   map[fs.Ino]fs.Ino // directory → its folder in the trash
+	before    map[fs.Ino]*inode // cache of inodeBefore
+}
+
+// txUndo is the part of a Tx that writes its undo record, or takes an earlier record back. An undo
+// consists of ordinary operations, such as link and rename, so txUndo has the whole txn.
+//
+// The operations call noteCall and noteStep, txn.finish calls writeUndoRecord, and fs.Undo calls
+// execute. The events use it through undoneCalls.
+type txUndo struct {
+	*txn
+
+	// These describe the call that the Tx completes.
+	origin  fs.Origin // with its first event
 	version string
 	calls   []Call
 	callFor map[fs.Ino]int // the file of an event → its place in calls
 	sources fs.Sources
 
-	undoes    *Hold
-	root      rootCall // of undoes
+	// These describe the undo of journal.undoes.
+	root      rootCall
 	piece     pieceOf
 	leave     map[fs.Ino]bool // see fs.Undo.Leave
-	stepwise  bool            // the undo only restores a part of a file
-	rehearsal bool            // the undo only looks for conflicts, on a scratch view
-	repair    bool            // the Tx is a repair, and the records that it replaces may be corrupt
-	woke      []Woken         // by an undo
-
-	repointed map[string]bool   // keys of present extents that relocatePast has replaced
-	folders   map[fs.Ino]fs.Ino // directory → its folder in the trash
-	before    map[fs.Ino]*inode // cache of inodeBefore
+	stepwise  bool            // it only restores a part of a file
+	rehearsal bool            // it only looks for conflicts, on a scratch view
+	woke      []Woken
 
 	lost      map[fs.TxNum]lostNames // cache of lostNamesOf
 	lostBytes int
@@ -56,9 +67,8 @@ func isUndoableCall(op fs.Op) bool {
 }
 
 // noteCall notes that the Tx completes an invocation.
-func (t *txn) noteCall(op *fs.Ack, inv *fs.Invocation) error {
-	j := &t.journal
-	if t.num == 0 {
+func (u *txUndo) noteCall(op *fs.Ack, inv *fs.Invocation) error {
+	if u.num == 0 {
 		return nil
 	}
 	call := Call{inv.ID, inv.Event}
@@ -66,56 +76,55 @@ func (t *txn) noteCall(op *fs.Ack, inv *fs.Invocation) error {
 	if op.Again {
 		call.Event.Step = 1
 	}
-	j.calls = append(j.calls, call)
-	if len(j.calls) > 1 {
-		j.callFor[inv.Event.Ino] = len(j.calls) - 1
+	u.calls = append(u.calls, call)
+	if len(u.calls) > 1 {
+		u.callFor[inv.Event.Ino] = len(u.calls) - 1
 		return nil
 	}
-	j.callFor = map[fs.Ino]int{inv.Event.Ino: 0}
+	u.callFor = map[fs.Ino]int{inv.Event.Ino: 0}
 	if op.Sources != nil {
-		j.sources = *op.Sources
+		u.sources = *op.Sources
 	}
-	j.version = op.Version
-	if j.version == "" {
-		tr, err := t.queue.trigger(inv.Trigger)
+	u.version = op.Version
+	if u.version == "" {
+		tr, err := u.queue.trigger(inv.Trigger)
 		if err != nil {
 			return err
 		}
 		if tr != nil {
-			j.version = tr.Version
+			u.version = tr.Version
 		}
 	}
-	j.origin = fs.Origin{
-		Trigger: inv.Trigger, Version: j.version[:min(len(j.version), 16)], Invocation: inv.ID,
+	u.origin = fs.Origin{
+		Trigger: inv.Trigger, Version: u.version[:min(len(u.version), 16)], Invocation: inv.ID,
 		Path: inv.Event.Path, Ino: inv.Event.Ino, InputVersion: inv.Event.Version,
 	}
 	return nil
 }
 
 // noteEvent notes that the Tx queues an event for a trigger.
-func (t *txn) noteEvent(trigger string) {
-	j := &t.journal
-	if j.undoes == nil || !t.upgraded() {
+func (u *txUndo) noteEvent(trigger string) {
+	if u.journal.undoes == nil || !u.upgraded() {
 		return
 	}
-	i := slices.IndexFunc(j.woke, func(w Woken) bool { return w.Trigger == trigger })
+	i := slices.IndexFunc(u.woke, func(w Woken) bool { return w.Trigger == trigger })
 	if i < 0 {
-		i, j.woke = len(j.woke), append(j.woke, Woken{Trigger: trigger})
+		i, u.woke = len(u.woke), append(u.woke, Woken{Trigger: trigger})
 	}
-	j.woke[i].Events++
+	u.woke[i].Events++
 }
 
 // noteStep notes a change to a name. Most Txs make no undo record, so paths are computed only once
 // one is certain.
-func (t *txn) noteStep(kind StepKind, n *inode, at, from nameIn) error {
-	j := &t.journal
+func (u *txUndo) noteStep(kind StepKind, n *inode, at, from nameIn) error {
+	j := &u.journal
 	j.renamed = j.renamed || kind != StepAdd
-	if t.num == 0 {
+	if u.num == 0 {
 		return nil
 	}
 	step := Step{Kind: kind, Ino: n.Ino, Type: n.Mode & fs.ModeType, dir: at.dir, oldDir: from.dir}
-	if kind == StepRemove && n.HasQuota && t.upgraded() {
-		q, _, err := getQuota(t.v, n.Ino)
+	if kind == StepRemove && n.HasQuota && u.upgraded() {
+		q, _, err := getQuota(u.v, n.Ino)
 		if err != nil {
 			return err
 		}
@@ -125,15 +134,15 @@ func (t *txn) noteStep(kind StepKind, n *inode, at, from nameIn) error {
 	if !j.wanted {
 		return nil
 	}
-	return t.fillPaths(&j.steps[len(j.steps)-1])
+	return u.fillPaths(&j.steps[len(j.steps)-1])
 }
 
-func (t *txn) fillPaths(s *notedStep) (err error) {
+func (u *txUndo) fillPaths(s *notedStep) (err error) {
 	if s.Path != "" {
 		return nil
 	}
-	if s.Path, err = pathOf(s.at, t.inode); err == nil && s.from.dir != 0 {
-		s.OldPath, err = pathOf(s.from, t.inode)
+	if s.Path, err = pathOf(s.at, u.inode); err == nil && s.from.dir != 0 {
+		s.OldPath, err = pathOf(s.from, u.inode)
 	}
 	return err
 }
@@ -169,16 +178,16 @@ func (t *txn) inodeBefore(ino fs.Ino) (*inode, error) {
 
 // writeUndoRecord gives changed inodes their provenance, and makes an undo record if the Tx needs
 // one.
-func (t *txn) writeUndoRecord() error {
-	j := &t.journal
-	if t.num == 0 {
+func (u *txUndo) writeUndoRecord() error {
+	j := &u.journal
+	if u.num == 0 {
 		return nil
 	}
-	mayLose := !j.wanted && j.undoes == nil && len(j.calls) == 0 && t.c.History.Mode == fs.HistoryOn
-	for _, n := range t.inodes.list {
+	mayLose := !j.wanted && j.undoes == nil && len(u.calls) == 0 && u.c.History.Mode == fs.HistoryOn
+	for _, n := range u.inodes.list {
 		if (n.edited || n.made) && !n.reverted {
-			n.Edited = t.num
-			if err := t.setOrigin(n); err != nil {
+			n.Edited = u.num
+			if err := u.setOrigin(n); err != nil {
 				return err
 			}
 		}
@@ -188,7 +197,7 @@ func (t *txn) writeUndoRecord() error {
 		lostContent := n.dropped || n.emptied || n.reimplied && n.Implied
 		if mayLose && !j.wanted && lostContent {
 			var err error
-			if j.wanted, err = t.worthRecording(n); err != nil {
+			if j.wanted, err = u.worthRecording(n); err != nil {
 				return err
 			}
 		}
@@ -196,28 +205,28 @@ func (t *txn) writeUndoRecord() error {
 	if !j.wanted {
 		return nil
 	}
-	h, err := t.newRecord()
+	h, err := u.newRecord()
 	if err != nil || (len(h.Steps)+len(h.Files) == 0 && !h.isPiece()) {
 		return err
 	}
 	j.steps = nil
-	t.addHold(&h)
-	return t.recordSpans(&h)
+	u.addHold(&h)
+	return u.recordSpans(&h)
 }
 
 // newRecord returns the Tx's undo record, and adds its files to the trash.
-func (t *txn) newRecord() (Hold, error) {
-	j := &t.journal
-	h := Hold{Num: t.num, Kind: RemovalRecord, Time: t.tx.Time, UID: t.tx.Cred.UID, Actor: t.actor(), Woke: j.woke}
+func (u *txUndo) newRecord() (Hold, error) {
+	j := &u.journal
+	h := Hold{Num: u.num, Kind: RemovalRecord, Time: u.tx.Time, UID: u.tx.Cred.UID, Actor: u.actor(), Woke: u.woke}
 	switch {
-	case j.stepwise:
+	case u.stepwise:
 		h.Kind, h.Undoes = StepRecord, j.undoes.Num
 	case j.undoes != nil:
 		h.Kind, h.Undoes = UndoRecord, j.undoes.Num
-		h.piece = j.piece
-	case len(j.calls) > 0:
-		h.Kind, h.Trigger, h.Version, h.Calls = CallRecord, j.origin.Trigger, j.version, j.calls
-		for _, p := range t.tx.Pre {
+		h.piece = u.piece
+	case len(u.calls) > 0:
+		h.Kind, h.Trigger, h.Version, h.Calls = CallRecord, u.origin.Trigger, u.version, u.calls
+		for _, p := range u.tx.Pre {
 			if p.Kind == fs.PreData && len(h.Inputs) < maxInputs {
 				h.Inputs = append(h.Inputs, Input{p.Ino, p.Version})
 			}
@@ -225,17 +234,17 @@ func (t *txn) newRecord() (Hold, error) {
 	}
 	removed, ofUpload := map[fs.Ino]nameIn{}, map[fs.Ino]bool{}
 	h.Steps = slices.Grow(h.Steps, len(j.steps))
-	h.Files = slices.Grow(h.Files, len(t.inodes.list))
+	h.Files = slices.Grow(h.Files, len(u.inodes.list))
 	for i := range j.steps {
 		s := &j.steps[i]
-		if err := t.fillPaths(s); err != nil {
+		if err := u.fillPaths(s); err != nil {
 			return h, err
 		}
-		if h.Kind == RemovalRecord && s.endsUpload() && t.revised() {
+		if h.Kind == RemovalRecord && s.endsUpload() && u.revised() {
 			ofUpload[s.Ino] = true
 			continue
 		}
-		if err := t.recordBirth(&s.Step); err != nil {
+		if err := u.recordBirth(&s.Step); err != nil {
 			return h, err
 		}
 		h.Steps = append(h.Steps, s.Step)
@@ -243,18 +252,18 @@ func (t *txn) newRecord() (Hold, error) {
 			removed[s.Ino] = s.at
 		}
 	}
-	for _, n := range t.inodes.list {
+	for _, n := range u.inodes.list {
 		appeared := !n.was.named && n.Nlink > 0
 		changed := n.edited || n.reimplied || n.dropped || appeared
 		if changed && !ofUpload[n.Ino] {
-			f, err := t.recordFile(n, removed[n.Ino])
+			f, err := u.recordFile(n, removed[n.Ino])
 			if err != nil {
 				return h, err
 			}
 			h.Files = append(h.Files, f)
 		}
 		keptItsTime := n.dirty && j.undoes != nil && (h.isPiece() || j.undoes.isPiece())
-		if t.upgraded() && n.IsDir() && n.was.named && (n.Mtime != n.was.mtime || keptItsTime) {
+		if u.upgraded() && n.IsDir() && n.was.named && (n.Mtime != n.was.mtime || keptItsTime) {
 			h.times = append(h.times, folderTime{n.Ino, n.was.mtime, n.Mtime})
 		}
 	}
@@ -268,33 +277,33 @@ func (s *Step) endsUpload() bool {
 }
 
 // recordFile pins an inode for the Tx's undo record. removed is a name that it has lost, if any.
-func (t *txn) recordFile(n *inode, removed nameIn) (f File, err error) {
+func (u *txUndo) recordFile(n *inode, removed nameIn) (f File, err error) {
 	f = File{
 		Ino: n.Ino, Type: n.Mode & fs.ModeType, Existed: n.was.named, Exists: n.Nlink > 0,
 		Edited: n.edited || n.reimplied || !n.was.named, edited: n.Edited, from: n.heldBy,
 	}
-	f.Path, err = t.path(n)
+	f.Path, err = u.path(n)
 	if err != nil || !f.pinned() && f.from != noHold {
 		return f, err
 	}
 	at := cmp.Or(n.savedAt, n.was.at)
 	if removed.dir != 0 && removed != at { // another hard link, or a name that this Tx gave it
-		if ok, err := isNamed(t.v.Base(), n, removed); err != nil {
+		if ok, err := isNamed(u.v.Base(), n, removed); err != nil {
 			return f, err
 		} else if ok {
 			at = removed
 		}
 	}
 	if !f.Exists {
-		if f.Path, err = pathOf(at, t.inodeBefore); err != nil {
+		if f.Path, err = pathOf(at, u.inodeBefore); err != nil {
 			return f, err
 		}
 	}
 	if f.from == noHold {
 		return f, nil
 	}
-	n.Pinned = t.num
-	f.Before, err = t.addToTrash(n, at)
+	n.Pinned = u.num
+	f.Before, err = u.addToTrash(n, at)
 	return f, err
 }
 
@@ -364,93 +373,93 @@ type reversal struct {
 // in bytes. A leader estimates the memory of any other Tx from its operations.
 const undoFileSize = 1200
 
-func (t *txn) undo(op *fs.Undo, r *fs.OpResult) error {
-	h, err := getHold(t.v, op.Record)
+func (u *txUndo) execute(op *fs.Undo, r *fs.OpResult) error {
+	h, err := getHold(u.v, op.Record)
 	switch {
 	case err != nil:
 		return err
 	case h.IsSnapshot():
 		return invalid("%d is a snapshot, not an undo record", h.Num)
-	case len(t.tx.Ops) != 1:
+	case len(u.tx.Ops) != 1:
 		return invalid("an undo must be alone in its Tx")
 	case op.Again:
-		return t.queueAgain(&h, op.Skip, r)
+		return u.queueAgain(&h, op.Skip, r)
 	case h.UndoneBy != 0:
 		return nil
 	}
-	if err := t.checkOrder(&h); err != nil {
+	if err := u.checkOrder(&h); err != nil {
 		return err
 	}
 
-	last, err := t.halfRedone(&h)
+	last, err := u.halfRedone(&h)
 	if err != nil {
 		return err
 	}
 	if last != 0 {
-		err := t.undo(&fs.Undo{Record: last, Leave: op.Leave, Piece: op.Piece}, r)
+		err := u.execute(&fs.Undo{Record: last, Leave: op.Leave, Piece: op.Piece}, r)
 		*r = fs.OpResult{ID2: fs.UndoContinues}
 		return err
 	}
-	return t.undoNext(&h, op, r)
+	return u.undoNext(&h, op, r)
 }
 
 // undoNext takes back a record, its next piece, or a part of a large file in that.
-func (t *txn) undoNext(h *Hold, op *fs.Undo, r *fs.OpResult) error {
-	j := &t.journal
-	j.undoes, j.leave = h, h.leaving(op.Leave)
-	if err := j.root.find(t, h); err != nil {
+func (u *txUndo) undoNext(h *Hold, op *fs.Undo, r *fs.OpResult) error {
+	j := &u.journal
+	j.undoes, u.leave = h, h.leaving(op.Leave)
+	if err := u.root.find(u.txn, h); err != nil {
 		return err
 	}
 
 	part := h
 	inPieces := op.Piece > 0 || h.cursor.last > noHold
-	if inPieces && !h.deletedOnlyObject() && t.revised() {
-		part = t.nextPiece(h, op)
-		j.piece = part.piece
+	if inPieces && !h.deletedOnlyObject() && u.revised() {
+		part = u.nextPiece(h, op)
+		u.piece = part.piece
 	}
-	if err := t.v.Reserve(max(len(part.Files), len(part.Steps)/2) * undoFileSize); err != nil {
+	if err := u.v.Reserve(max(len(part.Files), len(part.Steps)/2) * undoFileSize); err != nil {
 		return err
 	}
 
-	list, err := t.planUndo(part, op.Force)
+	list, err := u.planUndo(part, op.Force)
 	if err != nil {
 		return err
 	}
-	for i := 0; i < len(list) && !j.rehearsal; i++ {
-		if stepped, err := t.restorePart(&list[i]); stepped || err != nil {
+	for i := 0; i < len(list) && !u.rehearsal; i++ {
+		if stepped, err := u.restorePart(&list[i]); stepped || err != nil {
 			r.ID2 = fs.UndoContinues
 			return err
 		}
 	}
 
 	j.wanted = true
-	if err := t.takeBack(part, list); err != nil || j.rehearsal {
+	if err := u.takeBack(part, list); err != nil || u.rehearsal {
 		return err
 	}
-	r.ID, t.c.History.TxNum = uint64(t.num), t.num
-	if j.piece.after.last != 0 {
+	r.ID, u.c.History.TxNum = uint64(u.num), u.num
+	if u.piece.after.last != 0 {
 		r.ID2 = fs.UndoContinues
 	} else if op.Replay {
-		if err := t.keepAsLetters(h); err != nil {
+		if err := u.keepAsLetters(h); err != nil {
 			return err
 		}
 	}
-	return t.markUndone(h, j.piece)
+	return u.markUndone(h, u.piece)
 }
 
 // restorePart restores a part of a file if one Tx cannot restore all, and reports whether it has.
-func (t *txn) restorePart(v *reversal) (stepped bool, err error) {
-	if stepped, err := t.reviveXattrs(v); stepped || err != nil {
+func (u *txUndo) restorePart(v *reversal) (stepped bool, err error) {
+	if stepped, err := u.reviveXattrs(v); stepped || err != nil {
 		return stepped, err
 	}
-	end, err := t.restoreEnd(v)
+	end, err := u.restoreEnd(v)
 	if err != nil || end == math.MaxInt64 {
 		return false, err
 	}
-	if err := t.undoStep(v, end); err != nil {
+	if err := u.undoStep(v, end); err != nil {
 		return false, err
 	}
-	return true, t.markBegun(t.journal.undoes)
+	return true, u.markBegun(u.journal.undoes)
 }
 
 // leaving returns the inodes as a set, with those that were exchanged with one of them.
@@ -486,17 +495,17 @@ func ResolveFrom(r kv.Reader, root fs.Ino, path string) (fs.Attr, error) {
 }
 
 // planUndo checks that a record's files are as its Tx left them, and returns those to revert.
-func (t *txn) planUndo(h *Hold, force bool) (list []reversal, err error) {
+func (u *txUndo) planUndo(h *Hold, force bool) (list []reversal, err error) {
 	if h.deletedOnlyObject() {
 		return nil, nil
 	}
 	var conflicts Conflicts
 	for i := range h.Files {
 		f := &h.Files[i]
-		if t.journal.leave[f.Ino] {
+		if u.leave[f.Ino] {
 			continue
 		}
-		n, err := t.inode(f.Ino)
+		n, err := u.inode(f.Ino)
 		if err != nil && err != fs.KindNotFound {
 			return nil, err
 		}
@@ -506,10 +515,10 @@ func (t *txn) planUndo(h *Hold, force bool) (list []reversal, err error) {
 		case f.Edited && f.Exists && gone:
 			conflicts = append(conflicts, Conflict{ConflictGone, f.Ino, f.Path, nil})
 			continue
-		case gone && !f.Existed && t.revised():
+		case gone && !f.Existed && u.revised():
 			// a temporary file, which an earlier undo may have revived
 			continue
-		case gone && intact && f.Edited && n.Edited < h.Num && t.revised():
+		case gone && intact && f.Edited && n.Edited < h.Num && u.revised():
 			// undone, and removed again by a redo
 		case f.Edited && intact && n.Edited != f.edited && (!force || n.protected()):
 			conflicts = append(conflicts, Conflict{ConflictChanged, f.Ino, f.Path, nil})
@@ -518,13 +527,13 @@ func (t *txn) planUndo(h *Hold, force bool) (list []reversal, err error) {
 			continue
 		}
 		v := reversal{n: n}
-		if v.old, err = t.formerState(h, f); err == fs.KindNotFound {
+		if v.old, err = u.formerState(h, f); err == fs.KindNotFound {
 			conflicts = append(conflicts, Conflict{ConflictNotKept, f.Ino, f.Path, nil})
 			continue
 		} else if err != nil {
 			return nil, err
 		}
-		if v.spans, err = t.spansToRestore(h, f, n); err != nil {
+		if v.spans, err = u.spansToRestore(h, f, n); err != nil {
 			return nil, err
 		}
 		if n != nil && n.restore.record == h.Num {
@@ -540,81 +549,81 @@ func (t *txn) planUndo(h *Hold, force bool) (list []reversal, err error) {
 }
 
 // formerState returns a file as it was before a record's Tx.
-func (t *txn) formerState(h *Hold, f *File) (pastInode, error) {
+func (u *txUndo) formerState(h *Hold, f *File) (pastInode, error) {
 	if f.from == 0 {
-		return findAt(t.shared(), h.Num, f.Ino)
+		return findAt(u.shared(), h.Num, f.Ino)
 	}
-	if _, ok, err := getPin(t.v, f.Ino, f.from); err != nil || !ok {
+	if _, ok, err := getPin(u.v, f.Ino, f.from); err != nil || !ok {
 		return pastInode{}, orElse(err, fs.KindNotFound)
 	}
-	return findAt(t.shared(), f.from, f.Ino)
+	return findAt(u.shared(), f.from, f.Ino)
 }
 
 // restoreEnd returns the offset up to which one Tx can restore a file's data.
-func (t *txn) restoreEnd(v *reversal) (int64, error) {
+func (u *txUndo) restoreEnd(v *reversal) (int64, error) {
 	if !v.old.n.IsRegular() {
 		return math.MaxInt64, nil
 	}
-	end, err := t.spansStepEnd(v.old.view, v.old.n.Ino, v.former, span{v.off, math.MaxInt64})
+	end, err := u.spansStepEnd(v.old.view, v.old.n.Ino, v.former, span{v.off, math.MaxInt64})
 	if err != nil || v.n == nil {
 		return end, err
 	}
-	return t.spansStepEnd(t.v, v.n.Ino, v.changed, span{v.off, end})
+	return u.spansStepEnd(u.v, v.n.Ino, v.changed, span{v.off, end})
 }
 
 // undoStep restores a part of a large file's data. The first step checks that the whole undo is
 // possible. For a file with a name it makes a StepRecord, so that the undo can be undone.
-func (t *txn) undoStep(v *reversal, end int64) error {
-	j := &t.journal
-	j.stepwise = true
+func (u *txUndo) undoStep(v *reversal, end int64) error {
+	j := &u.journal
+	u.stepwise = true
 	if v.off == 0 {
-		m := Machine{NoEvents: true, Shared: t.shared(), Replay: t.m.Replay}
-		m.t.journal.rehearsal = true
-		if _, _, err := m.Run(kv.NewOverlay(t.v.Base()), t.tx); err != nil {
+		m := Machine{NoEvents: true, Shared: u.shared(), Replay: u.m.Replay}
+		m.t.undo.rehearsal = true
+		if _, _, err := m.Run(kv.NewOverlay(u.v.Base()), u.tx); err != nil {
 			return err
 		}
 	}
 	n := v.n
 	if n == nil {
-		n = t.revive(v.old.n)
+		n = u.revive(v.old.n)
 		n.orphaned = false // the reaper would race with the next steps
 	}
 	if v.off == 0 {
 		n.restore = (progress{record: j.undoes.Num})
 		if n.Nlink > 0 {
-			j.wanted, n.restore.began = true, t.num
+			j.wanted, n.restore.began = true, u.num
 		}
 	}
 	n.restore.off, n.reverted, n.Partial = end, true, n.Nlink == 0
 	n.Size = max(n.Size, v.old.n.Size)
 	n.write()
-	_, err := t.restoreData(v, n, end)
+	_, err := u.restoreData(v, n, end)
 	return err
 }
 
 // takeBack reverts the files, and then does the opposite of each step, the last first. It uses the
 // ordinary operations, with their rules and their events.
-func (t *txn) takeBack(h *Hold, list []reversal) error {
+func (u *txUndo) takeBack(h *Hold, list []reversal) error {
 	if h.deletedOnlyObject() {
-		return t.giveObjectBack(&h.Files[0])
+		return u.giveObjectBack(&h.Files[0])
 	}
 	for i := range list {
-		if err := t.revert(&list[i]); err != nil {
+		if err := u.revert(&list[i]); err != nil {
 			return err
 		}
 	}
-	times, err := t.untouchedFolders(h)
+	times, err := u.untouchedFolders(h)
 	if err != nil {
 		return err
 	}
 	var conflicts Conflicts
 	for i := len(h.Steps) - 1; i >= 0; i-- {
 		s := &h.Steps[i]
-		if t.journal.leave[s.Ino] {
+		if u.leave[s.Ino] {
 			continue
 		}
 		path := s.Path
-		err := t.stepBack(s)
+		err := u.stepBack(s)
 		if s.Kind == StepMove && fs.KindOf(err) == fs.KindExists {
 			path = s.OldPath
 		}
@@ -635,21 +644,21 @@ func (t *txn) takeBack(h *Hold, list []reversal) error {
 	if len(conflicts) > 0 {
 		return conflicts.err()
 	}
-	if t.revised() {
-		if err := t.confine(h); err != nil {
+	if u.revised() {
+		if err := u.confine(h); err != nil {
 			return err
 		}
 	}
-	for _, n := range t.inodes.list {
+	for _, n := range u.inodes.list {
 		before, ok := times[n.Ino]
 		if ok && !n.dirty && n.Mtime != before && h.isPiece() {
-			t.bump(n) // pieces leave out temporary names
+			u.bump(n) // pieces leave out temporary names
 		}
 		if ok && n.dirty {
 			n.Mtime = before
 		}
 		if n.reverted && n.data {
-			if err := t.events.emitClosed(n); err != nil {
+			if err := u.events.emitClosed(n); err != nil {
 				return err
 			}
 		}
@@ -657,99 +666,99 @@ func (t *txn) takeBack(h *Hold, list []reversal) error {
 	return nil
 }
 
-func (t *txn) stepBack(s *Step) error {
+func (u *txUndo) stepBack(s *Step) error {
 	var r fs.OpResult
 	at, from := s.at(), s.from()
 	if s.Kind == StepRemove {
-		return t.giveBack(s)
+		return u.giveBack(s)
 	}
-	if e, ok, err := t.entry(at.dir, at.name); err != nil || !ok || e.Ino != s.Ino {
+	if e, ok, err := u.entry(at.dir, at.name); err != nil || !ok || e.Ino != s.Ino {
 		return orElse(err, fs.KindNotFound)
 	}
 	switch s.Kind {
 	case StepSwapped:
 		return nil
 	case StepMove, StepSwap:
-		back, err := t.standIn(from.dir)
+		back, err := u.standIn(from.dir)
 		if err != nil {
 			return err
 		}
-		return t.rename(&fs.Rename{
+		return u.rename(&fs.Rename{
 			Parent: at.dir, Name: at.name, NewParent: back, NewName: from.name,
 			NoReplace: s.Kind == StepMove, Exchange: s.Kind == StepSwap,
 		}, &r)
 	}
-	return t.unlink(&fs.Unlink{Parent: at.dir, Name: at.name, Dir: s.Type == fs.ModeDir}, &r)
+	return u.unlink(&fs.Unlink{Parent: at.dir, Name: at.name, Dir: s.Type == fs.ModeDir}, &r)
 }
 
 // giveBack gives an inode the name that a step removed.
-func (t *txn) giveBack(s *Step) (err error) {
+func (u *txUndo) giveBack(s *Step) (err error) {
 	at := s.at()
-	at.dir, err = t.standIn(at.dir)
+	at.dir, err = u.standIn(at.dir)
 	if err != nil {
 		return err
 	}
-	n, err := t.inode(s.Ino)
+	n, err := u.inode(s.Ino)
 	if err == fs.KindNotFound { // the Tx created it too, and it is needed until that is undone
-		n, err = t.revive(&inode{Attr: fs.Attr{Ino: s.Ino, Mode: s.Type}}), nil
+		n, err = u.revive(&inode{Attr: fs.Attr{Ino: s.Ino, Mode: s.Type}}), nil
 	}
 	if err != nil {
 		return err
 	}
 	if !n.IsDir() {
-		return t.link(&fs.Link{Ino: s.Ino, Parent: at.dir, Name: at.name}, &fs.OpResult{})
+		return u.link(&fs.Link{Ino: s.Ino, Parent: at.dir, Name: at.name}, &fs.OpResult{})
 	}
-	other, err := t.standIn(n.Ino)
+	other, err := u.standIn(n.Ino)
 	if err != nil {
 		return err
 	}
 	if other != n.Ino {
-		if n.Implied || !t.revised() {
+		if n.Implied || !u.revised() {
 			return nil
 		}
-		return t.giveObjectBack(&File{Ino: other, Path: s.Path})
+		return u.giveObjectBack(&File{Ino: other, Path: s.Path})
 	}
-	dir, err := t.dir(at.dir)
+	dir, err := u.dir(at.dir)
 	if err != nil || n.Nlink > 0 {
 		return orElse(err, fs.KindExists)
 	}
-	if err := orElse(t.checkNewName(dir, at.name), t.mayEdit(dir)); err != nil {
+	if err := orElse(u.checkNewName(dir, at.name), u.mayEdit(dir)); err != nil {
 		return err
 	}
-	t.c.Orphans--
-	t.remove(key1(t.key[:0], tagOrphan, n.Ino))
+	u.c.Orphans--
+	u.remove(key1(u.key[:0], tagOrphan, n.Ino))
 	n.Parent = dir.Ino
 	if s.quota.set {
-		t.addQuota(n, &Quota{Dir: n.Ino, MaxBytes: s.quota.bytes, MaxFiles: s.quota.files})
+		u.addQuota(n, &Quota{Dir: n.Ino, MaxBytes: s.quota.bytes, MaxFiles: s.quota.files})
 	}
-	t.bump(n)
-	return t.enter(dir, at.name, n)
+	u.bump(n)
+	return u.enter(dir, at.name, n)
 }
 
 // revive recreates a reaped inode as an empty orphan under its own number, so that hard links and
 // earlier records still fit. Its versions continue from the time of day, beyond any that a cache
 // may remember.
-func (t *txn) revive(old *inode) *inode {
+func (u *txUndo) revive(old *inode) *inode {
 	n := &inode{Attr: old.Attr, Target: old.Target, made: true, dirty: true, changed: true}
 	n.Nlink, n.Used, n.HasXattr, n.Former = 0, 0, false, old.Former
 	n.Series = old.Series
-	n.Version = max(n.Version+1, fs.Version(t.tx.Time))
+	n.Version = max(n.Version+1, fs.Version(u.tx.Time))
 	n.DataVersion = n.Version
-	n.Pinned = t.c.History.TxNum // any record may hold it
-	t.inodes.add(n.Ino, n)
-	t.c.Inodes++
-	t.listOrphan(n, nil)
+	n.Pinned = u.c.History.TxNum // any record may hold it
+	u.inodes.add(n.Ino, n)
+	u.c.Inodes++
+	u.listOrphan(n, nil)
 	return n
 }
 
 // revert gives an inode its former content and attributes. The caller takes care of its names.
-func (t *txn) revert(v *reversal) error {
+func (u *txUndo) revert(v *reversal) error {
 	n, old := v.n, v.old.n
 	if n == nil {
-		n = t.revive(old)
+		n = u.revive(old)
 	}
-	if n.IsRegular() && !t.journal.rehearsal {
-		wrote, err := t.restoreData(v, n, math.MaxInt64)
+	if n.IsRegular() && !u.rehearsal {
+		wrote, err := u.restoreData(v, n, math.MaxInt64)
 		if err != nil {
 			return err
 		}
@@ -758,20 +767,20 @@ func (t *txn) revert(v *reversal) error {
 		}
 		n.Size, n.Digest = old.Size, old.Digest
 	}
-	if err := t.restoreXattrs(&v.old, n); err != nil {
+	if err := u.restoreXattrs(&v.old, n); err != nil {
 		return err
 	}
-	if err := t.renewMark(n, old); err != nil {
+	if err := u.renewMark(n, old); err != nil {
 		return err
 	}
 	if v.off > 0 {
 		n.heldBy = n.restore.began
 	}
 	attrib := n.Mode != old.Mode || n.UID != old.UID || n.GID != old.GID || !n.data
-	t.bump(n)
+	u.bump(n)
 	n.Mode, n.UID, n.GID, n.Flags, n.Atime, n.Mtime = old.Mode, old.UID, old.GID, old.Flags, old.Atime, old.Mtime
 	n.Edited, n.Origin, n.Partial, n.restore = old.Edited, old.Origin, false, progress{}
-	if t.revised() {
+	if u.revised() {
 		n.Implied = old.Implied
 		n.restore = old.restore // the former content may be half restored itself
 	}
@@ -779,16 +788,16 @@ func (t *txn) revert(v *reversal) error {
 	if !attrib {
 		return nil
 	}
-	return t.events.emitForLinks(fs.EventAttrib, n)
+	return u.events.emitForLinks(fs.EventAttrib, n)
 }
 
 // restoreData makes n's extents in [v.off, end) the former ones, and reports whether any differed.
-func (t *txn) restoreData(v *reversal, n *inode, end int64) (bool, error) {
+func (u *txUndo) restoreData(v *reversal, n *inode, end int64) (bool, error) {
 	want, err := clippedToSpans(v.old.view, n.Ino, v.former, span{v.off, end})
 	if err != nil {
 		return false, err
 	}
-	have, err := clippedToSpans(t.v, n.Ino, v.changed, span{v.off, end})
+	have, err := clippedToSpans(u.v, n.Ino, v.changed, span{v.off, end})
 	if err != nil {
 		return false, err
 	}
@@ -799,12 +808,12 @@ func (t *txn) restoreData(v *reversal, n *inode, end int64) (bool, error) {
 	same := func(e fs.Extent) bool { return times[string(e.Append(nil))] == 2 }
 	want, have = slices.DeleteFunc(want, same), slices.DeleteFunc(have, same)
 	for i := range have {
-		if _, err := t.cut(n, have[i].Off, have[i].End()); err != nil {
+		if _, err := u.cut(n, have[i].Off, have[i].End()); err != nil {
 			return false, err
 		}
 	}
 	for i := range want {
-		if err := t.add(n, &want[i]); err != nil {
+		if err := u.add(n, &want[i]); err != nil {
 			return false, err
 		}
 	}
@@ -846,13 +855,13 @@ func (c *rootCall) find(t *txn, h *Hold) (err error) {
 }
 
 // redoesCallOf reports whether the Tx puts one of the trigger's calls into effect again.
-func (t *txn) redoesCallOf(trigger string) bool {
-	root := &t.journal.root
-	return root.trigger == trigger && root.depth%2 == 1 && t.revised()
+func (u *txUndo) redoesCallOf(trigger string) bool {
+	root := &u.root
+	return root.trigger == trigger && root.depth%2 == 1 && u.revised()
 }
 
 // undoesCallOf reports whether the Tx undoes one of the trigger's calls, or its redo.
-func (t *txn) undoesCallOf(trigger string) bool {
-	root := &t.journal.root
-	return root.trigger == trigger && root.depth%2 == 0 && (root.depth == 0 || t.revised())
+func (u *txUndo) undoesCallOf(trigger string) bool {
+	root := &u.root
+	return root.trigger == trigger && root.depth%2 == 0 && (root.depth == 0 || u.revised())
 }

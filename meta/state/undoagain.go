@@ -11,14 +11,14 @@ const notReplayed = "its call was taken back by `wakefs function undo --replay`,
 	"repeat that command, or retry this event"
 
 // keepAsLetters implements fs.Undo.Replay.
-func (t *txn) keepAsLetters(h *Hold) error {
-	t.revised() // earlier releases make no letters
+func (u *txUndo) keepAsLetters(h *Hold) error {
+	u.revised() // earlier releases make no letters
 
-	trigger, err := t.callerOf(h)
+	trigger, err := u.callerOf(h)
 	if err != nil {
 		return err
 	}
-	s, err := t.queue.stat(trigger)
+	s, err := u.queue.stat(trigger)
 	if err != nil || s == nil {
 		return orElse(err, fs.E("", fs.KindNotFound, "trigger "+trigger, nil))
 	}
@@ -27,37 +27,38 @@ func (t *txn) keepAsLetters(h *Hold) error {
 		return nil
 	}
 
-	t.putHold(h, -1)
-	h.Letters, h.Requeued = t.c.NextInvocation, false
-	t.putHold(h, 1)
+	u.putHold(h, -1)
+	h.Letters, h.Requeued = u.c.NextInvocation, false
+	u.putHold(h, 1)
 
 	for _, c := range h.Calls {
-		letter := fs.Invocation{ID: t.c.NextInvocation, Trigger: trigger, Event: c.Event, Dead: true, Error: notReplayed}
-		t.queue.putInvocation(tagLetter, &letter)
-		t.c.NextInvocation++
+		letter := fs.Invocation{ID: u.c.NextInvocation, Trigger: trigger, Event: c.Event, Dead: true}
+		u.queue.setFailure(&letter, fs.StageFailed, notReplayed)
+		u.queue.putInvocation(tagLetter, &letter)
+		u.c.NextInvocation++
 		s.Dead++
 	}
 	return nil
 }
 
 // queueAgain implements fs.Undo.Again.
-func (t *txn) queueAgain(h *Hold, skip []fs.InvocationID, r *fs.OpResult) error {
-	if h.UndoneBy == 0 || h.Requeued || len(h.Calls) > 0 && h.Calls[0].continued() && t.revised() {
+func (u *txUndo) queueAgain(h *Hold, skip []fs.InvocationID, r *fs.OpResult) error {
+	if h.UndoneBy == 0 || h.Requeued || len(h.Calls) > 0 && h.Calls[0].continued() && u.revised() {
 		return nil
 	}
 
-	trigger, err := t.callerOf(h)
+	trigger, err := u.callerOf(h)
 	if err != nil {
 		return err
 	}
 
-	hasLetters := h.Letters != 0 && t.revised()
+	hasLetters := h.Letters != 0 && u.revised()
 	for i, c := range h.Calls {
 		var id fs.InvocationID
 		if hasLetters {
-			id, err = t.replaceLetter(h.Letters+fs.InvocationID(i), slices.Contains(skip, c.ID))
+			id, err = u.replaceLetter(h.Letters+fs.InvocationID(i), slices.Contains(skip, c.ID))
 		} else {
-			id, err = t.queueAnew(trigger, c.Event)
+			id, err = u.queueAnew(trigger, c.Event)
 		}
 		if err != nil {
 			return err
@@ -68,35 +69,35 @@ func (t *txn) queueAgain(h *Hold, skip []fs.InvocationID, r *fs.OpResult) error 
 		}
 	}
 
-	t.putHold(h, -1)
+	u.putHold(h, -1)
 	h.Requeued = true
-	t.putHold(h, 1)
+	u.putHold(h, 1)
 	return nil
 }
 
 // replaceLetter queues the event of a dead letter anew, unless skip is set, and drops the letter. A
 // letter that has been retried or dropped needs nothing, and one whose file is gone stays.
-func (t *txn) replaceLetter(letter fs.InvocationID, skip bool) (queued fs.InvocationID, err error) {
+func (u *txUndo) replaceLetter(letter fs.InvocationID, skip bool) (queued fs.InvocationID, err error) {
 	var inv fs.Invocation
-	if ok, err := load(t.v, key1(nil, tagLetter, letter), inv.Decode); err != nil || !ok {
+	if ok, err := load(u.v, key1(nil, tagLetter, letter), inv.Decode); err != nil || !ok {
 		return 0, err
 	}
 
 	if !skip {
-		queued, err = t.queueAnew(inv.Trigger, inv.Event)
+		queued, err = u.queueAnew(inv.Trigger, inv.Event)
 		if err != nil || queued == 0 {
 			return 0, err
 		}
 	}
-	return queued, t.queue.requeue(&fs.Requeue{IDs: []fs.InvocationID{letter}, Drop: true}, new(fs.OpResult))
+	return queued, u.queue.requeue(&fs.Requeue{IDs: []fs.InvocationID{letter}, Drop: true}, new(fs.OpResult))
 }
 
 // queueAnew queues an earlier event for the file that has its path now. It returns 0 if there is
 // none, or if the trigger may not know of it.
-func (t *txn) queueAnew(trigger string, e fs.Event) (fs.InvocationID, error) {
-	e.Time = t.tx.Time
+func (u *txUndo) queueAnew(trigger string, e fs.Event) (fs.InvocationID, error) {
+	e.Time = u.tx.Time
 	if e.Type != fs.EventEvery && e.Type != fs.EventRemove {
-		a, err := Resolve(t.v, e.Path)
+		a, err := Resolve(u.v, e.Path)
 		if k := fs.KindOf(err); k == fs.KindNotFound || k == fs.KindNotDir {
 			return 0, nil
 		} else if err != nil {
@@ -106,6 +107,6 @@ func (t *txn) queueAnew(trigger string, e fs.Event) (fs.InvocationID, error) {
 	}
 
 	var queued fs.OpResult
-	err := t.enqueueOp(&fs.Enqueue{Trigger: trigger, Event: e}, &queued)
+	err := u.enqueueOp(&fs.Enqueue{Trigger: trigger, Event: e}, &queued)
 	return fs.InvocationID(queued.ID), err
 }

@@ -13,13 +13,13 @@ import (
 
 // untouchedFolders returns the former mtimes of the directories whose entries a record's Tx changed
 // and nothing has changed since. It returns none if the undo leaves some files alone.
-func (t *txn) untouchedFolders(h *Hold) (map[fs.Ino]int64, error) {
-	if len(t.journal.leave) > 0 {
+func (u *txUndo) untouchedFolders(h *Hold) (map[fs.Ino]int64, error) {
+	if len(u.leave) > 0 {
 		return nil, nil
 	}
 	times := make(map[fs.Ino]int64, len(h.times))
 	for _, x := range h.times {
-		n, err := t.inode(x.dir)
+		n, err := u.inode(x.dir)
 		if err != nil && err != fs.KindNotFound {
 			return nil, err
 		}
@@ -27,7 +27,7 @@ func (t *txn) untouchedFolders(h *Hold) (map[fs.Ino]int64, error) {
 			continue
 		}
 		byEarlierPiece := h.isPiece() && n.Mtime == x.before
-		if n.Mtime == x.after || n.reverted || byEarlierPiece || (n.Nlink == 0 && t.revised()) {
+		if n.Mtime == x.after || n.reverted || byEarlierPiece || (n.Nlink == 0 && u.revised()) {
 			times[x.dir] = x.before
 		}
 	}
@@ -41,32 +41,32 @@ func (h *Hold) deletedOnlyObject() bool {
 }
 
 // giveObjectBack makes a directory an object again. Its attributes stay as they are now.
-func (t *txn) giveObjectBack(f *File) error {
-	ino, err := t.standIn(f.Ino)
+func (u *txUndo) giveObjectBack(f *File) error {
+	ino, err := u.standIn(f.Ino)
 	if err != nil {
 		return err
 	}
-	n, err := t.dir(ino)
+	n, err := u.dir(ino)
 	if err == fs.KindNotFound {
 		return Conflicts{{ConflictGone, f.Ino, f.Path, nil}}.err()
 	}
 	if err == nil {
-		t.setImplied(n, false)
+		u.setImplied(n, false)
 	}
 	return err
 }
 
 // standIn returns the directory into which an undo puts the entries of dir. That is dir itself,
 // unless it was removed and then made anew with the same attributes, as S3 does with a prefix.
-func (t *txn) standIn(dir fs.Ino) (fs.Ino, error) {
-	if !t.upgraded() {
+func (u *txUndo) standIn(dir fs.Ino) (fs.Ino, error) {
+	if !u.upgraded() {
 		return dir, nil
 	}
-	_, err := t.dir(dir)
+	_, err := u.dir(dir)
 	if err != fs.KindNotFound {
 		return dir, err
 	}
-	n, err := t.madeAnew(dir)
+	n, err := u.madeAnew(dir)
 	if err == fs.KindNotFound {
 		return dir, nil
 	}
@@ -77,24 +77,24 @@ func (t *txn) standIn(dir fs.Ino) (fs.Ino, error) {
 }
 
 // madeAnew returns the directory that is like a removed one and has its place, or KindNotFound.
-func (t *txn) madeAnew(removed fs.Ino) (*inode, error) {
-	last, err := newestPin(t.shared(), removed, 0, math.MaxUint64)
+func (u *txUndo) madeAnew(removed fs.Ino) (*inode, error) {
+	last, err := newestPin(u.shared(), removed, 0, math.MaxUint64)
 	if err != nil || last.show == 0 {
 		return nil, orElse(err, fs.KindNotFound)
 	}
-	old, err := findAt(t.shared(), last.hold, removed)
+	old, err := findAt(u.shared(), last.hold, removed)
 	if err != nil {
 		return nil, err
 	}
-	parent, err := t.standIn(old.n.Parent)
+	parent, err := u.standIn(old.n.Parent)
 	if err != nil {
 		return nil, err
 	}
-	e, taken, err := t.entry(parent, old.n.Name)
+	e, taken, err := u.entry(parent, old.n.Name)
 	if err != nil || !taken {
 		return nil, orElse(err, fs.KindNotFound)
 	}
-	n, err := t.inode(e.Ino)
+	n, err := u.inode(e.Ino)
 	if err != nil {
 		return nil, dangling(err, e.Ino)
 	}
@@ -102,14 +102,14 @@ func (t *txn) madeAnew(removed fs.Ino) (*inode, error) {
 	if !alike || old.n.HasQuota && !n.HasQuota {
 		return nil, fs.KindNotFound
 	}
-	if t.hasStep(n.Ino) && t.revised() { // the undo takes it away again
+	if u.hasStep(n.Ino) && u.revised() { // the undo takes it away again
 		return nil, fs.KindNotFound
 	}
 	had, err := xattrs(old.view, old.n)
 	if err != nil {
 		return nil, err
 	}
-	has, err := xattrs(t.v, n)
+	has, err := xattrs(u.v, n)
 	same := func(a, b xattr) bool { return a.name == b.name && bytes.Equal(a.value, b.value) }
 	if err == nil && !slices.EqualFunc(had, has, same) {
 		err = fs.KindNotFound
@@ -118,12 +118,11 @@ func (t *txn) madeAnew(removed fs.Ino) (*inode, error) {
 }
 
 // hasStep reports whether the record that is being undone has changed a name of an inode.
-func (t *txn) hasStep(ino fs.Ino) bool {
-	j := &t.journal
-	if j.stepped == nil {
-		j.stepped = inodesOf(j.undoes.Steps)
+func (u *txUndo) hasStep(ino fs.Ino) bool {
+	if u.stepped == nil {
+		u.stepped = inodesOf(u.journal.undoes.Steps)
 	}
-	return j.stepped[ino]
+	return u.stepped[ino]
 }
 
 // LostQuotas returns the paths of the directories that a record's Tx removed with a quota that the

@@ -28,9 +28,9 @@ func (s *Step) lost() (link, bool) {
 }
 
 // linkBefore returns what a name stood for before the Tx, and its birth. Both are 0 for no entry.
-func (t *txn) linkBefore(at nameIn) (l link, born fs.TxNum, err error) {
+func (u *txUndo) linkBefore(at nameIn) (l link, born fs.TxNum, err error) {
 	var e entry
-	_, err = load(t.v.Base(), keyName(nil, tagEntry, at.dir, at.name), func(d *fs.Decoder) {
+	_, err = load(u.v.Base(), keyName(nil, tagEntry, at.dir, at.name), func(d *fs.Decoder) {
 		e.decode(d)
 		born = fs.TxNum(d.Uint())
 	})
@@ -38,9 +38,9 @@ func (t *txn) linkBefore(at nameIn) (l link, born fs.TxNum, err error) {
 }
 
 // recordBirth notes in a step when the name was given that it took away.
-func (t *txn) recordBirth(s *Step) error {
+func (u *txUndo) recordBirth(s *Step) error {
 	lost, ok := s.lost()
-	n := t.inodes.get(s.Ino)
+	n := u.inodes.get(s.Ino)
 	if !ok || !n.was.named {
 		return nil
 	}
@@ -52,11 +52,11 @@ func (t *txn) recordBirth(s *Step) error {
 		return nil
 	}
 
-	had, born, err := t.linkBefore(lost.nameIn)
+	had, born, err := u.linkBefore(lost.nameIn)
 	if err != nil || had != lost || (isPlain && born == n.born) {
 		return err
 	}
-	if t.revised() {
+	if u.revised() {
 		s.named = birth{true, born}
 	}
 	return nil
@@ -65,11 +65,11 @@ func (t *txn) recordBirth(s *Step) error {
 // firstNamed returns the Tx that gave a name, as the undo of h sees it. If h or a later Tx has
 // taken the name away, and an undo has given it back, neither counts. A name that was already gone
 // at h is as new as its return, and so is one whose records history has lost.
-func (t *txn) firstNamed(h *Hold, at nameIn) (fs.TxNum, error) {
-	name, named, err := t.linkBefore(at)
+func (u *txUndo) firstNamed(h *Hold, at nameIn) (fs.TxNum, error) {
+	name, named, err := u.linkBefore(at)
 	for err == nil && named > h.Num {
 		var earlier birth
-		earlier, err = t.birthBefore(name, named, h.Num)
+		earlier, err = u.birthBefore(name, named, h.Num)
 		if !earlier.known {
 			break
 		}
@@ -80,19 +80,19 @@ func (t *txn) firstNamed(h *Hold, at nameIn) (fs.TxNum, error) {
 
 // birthBefore returns the former birth of a name that a Tx gave, if that Tx is the undo of a record
 // from since on.
-func (t *txn) birthBefore(name link, by, since fs.TxNum) (birth, error) {
-	undo, err := t.lostNamesOf(by)
+func (u *txUndo) birthBefore(name link, by, since fs.TxNum) (birth, error) {
+	undo, err := u.lostNamesOf(by)
 	if err != nil || undo.undoes < since {
 		return birth{}, err
 	}
-	record, err := t.lostNamesOf(undo.undoes)
+	record, err := u.lostNamesOf(undo.undoes)
 	born, took := record.births[name]
 	if err != nil || !took || born.known {
 		return born, err
 	}
 
 	// Giving a name writes the inode, so the name is no younger than the inode's record.
-	old, err := findAt(t.shared(), undo.undoes, name.ino)
+	old, err := findAt(u.shared(), undo.undoes, name.ino)
 	if err != nil || old.n.was.at != name.nameIn {
 		return birth{}, unlessNotFound(err)
 	}
@@ -109,13 +109,12 @@ type lostNames struct {
 const maxLostBytes = 16 << 20
 
 // lostNamesOf returns the names that a Tx took away, or none if it has no undo record.
-func (t *txn) lostNamesOf(num fs.TxNum) (lostNames, error) {
+func (u *txUndo) lostNamesOf(num fs.TxNum) (lostNames, error) {
 	const mapEntrySize = 80
-	j := &t.journal
-	if known, ok := j.lost[num]; ok || j.lostBytes > maxLostBytes {
+	if known, ok := u.lost[num]; ok || u.lostBytes > maxLostBytes {
 		return known, nil
 	}
-	h, err := getHold(t.v.Base(), num)
+	h, err := getHold(u.v.Base(), num)
 	if err != nil {
 		return lostNames{}, unlessNotFound(err)
 	}
@@ -125,13 +124,13 @@ func (t *txn) lostNamesOf(num fs.TxNum) (lostNames, error) {
 		s := &h.Steps[i]
 		if name, ok := s.lost(); ok && !names.births[name].known {
 			names.births[name] = s.named
-			j.lostBytes += mapEntrySize + len(s.Path) + len(s.OldPath)
+			u.lostBytes += mapEntrySize + len(s.Path) + len(s.OldPath)
 		}
 	}
 
-	if j.lost == nil {
-		j.lost = map[fs.TxNum]lostNames{}
+	if u.lost == nil {
+		u.lost = map[fs.TxNum]lostNames{}
 	}
-	j.lost[num] = names
+	u.lost[num] = names
 	return names, nil
 }

@@ -163,7 +163,7 @@ func (h *Hold) looseFiles() map[fs.Ino]bool {
 
 // nextPiece returns the next tasks of a record's undo as a record, and the cursors around them.
 // Without a size, these are all that remain.
-func (t *txn) nextPiece(h *Hold, op *fs.Undo) *Hold {
+func (u *txUndo) nextPiece(h *Hold, op *fs.Undo) *Hold {
 	tasks := h.tasks()
 	from, to := min(h.cursor.done, len(tasks)), len(tasks)
 	piece := &Hold{Num: h.Num, Kind: UndoRecord, piece: pieceOf{set: true}}
@@ -172,7 +172,7 @@ func (t *txn) nextPiece(h *Hold, op *fs.Undo) *Hold {
 	}
 	if op.Piece > 0 && op.Piece < to-from {
 		to = from + op.Piece
-		piece.piece.after = cursor{to, t.num, op.Replay || h.cursor.replay}
+		piece.piece.after = cursor{to, u.num, op.Replay || h.cursor.replay}
 	}
 
 	dirs := map[fs.Ino]bool{}
@@ -233,11 +233,11 @@ func (h *Hold) addFiles(files []File, earlier, later []task) {
 var errLaterPiece = errors.New("a later piece of the same undo is still in effect")
 
 // checkOrder refuses the redo of a piece before that of the later ones.
-func (t *txn) checkOrder(h *Hold) error {
+func (u *txUndo) checkOrder(h *Hold) error {
 	if h.piece.after.last == 0 {
 		return nil
 	}
-	of, err := getHold(t.v, h.Undoes)
+	of, err := getHold(u.v, h.Undoes)
 	if err != nil || h.IsNewestPiece(&of) {
 		return unlessNotFound(err)
 	}
@@ -246,11 +246,11 @@ func (t *txn) checkOrder(h *Hold) error {
 
 // halfRedone returns the last piece of a record's undo if a redo has stopped within it, or else 0.
 // The record's cursor is valid only once that piece is taken back whole.
-func (t *txn) halfRedone(h *Hold) (fs.TxNum, error) {
+func (u *txUndo) halfRedone(h *Hold) (fs.TxNum, error) {
 	if h.cursor.last == 0 {
 		return 0, nil
 	}
-	last, err := getHold(t.v, h.cursor.last)
+	last, err := getHold(u.v, h.cursor.last)
 	if err != nil || last.cursor.last == 0 {
 		return 0, unlessNotFound(err)
 	}
@@ -259,27 +259,27 @@ func (t *txn) halfRedone(h *Hold) (fs.TxNum, error) {
 
 // markBegun notes that a redo has restored a part of a large file, so that what the undo h has
 // taken back no longer counts as undone.
-func (t *txn) markBegun(h *Hold) error {
-	if h.Kind != UndoRecord || h.cursor.last != 0 || !t.revised() {
+func (u *txUndo) markBegun(h *Hold) error {
+	if h.Kind != UndoRecord || h.cursor.last != 0 || !u.revised() {
 		return nil
 	}
-	return t.markUndone(h, pieceOf{after: cursor{last: noHold}})
+	return u.markUndone(h, pieceOf{after: cursor{last: noHold}})
 }
 
 // markUndone notes in a record what this Tx has taken back of it. If that is an undo's, the record
 // that it had taken back is in effect again, and so on.
-func (t *txn) markUndone(first *Hold, piece pieceOf) (err error) {
-	by, h := Hold{Num: t.num, piece: piece}, *first
+func (u *txUndo) markUndone(first *Hold, piece pieceOf) (err error) {
+	by, h := Hold{Num: u.num, piece: piece}, *first
 	for range stepExtents {
-		t.putHold(&h, -1)
+		u.putHold(&h, -1)
 		h.follow(&by)
-		t.putHold(&h, 1)
+		u.putHold(&h, 1)
 		if h.Kind != UndoRecord {
-			return t.recordUndone(&h)
+			return u.recordUndone(&h)
 		}
 
 		by = h
-		if h, err = getHold(t.v, h.Undoes); err != nil {
+		if h, err = getHold(u.v, h.Undoes); err != nil {
 			break
 		}
 	}

@@ -22,11 +22,11 @@ var errWouldOpen = errors.New("its owner, its permissions or its folders have ch
 
 // confine narrows the ACLs of what an undo has just put in place. It returns Conflicts where that
 // is no remedy.
-func (t *txn) confine(h *Hold) error {
+func (u *txUndo) confine(h *Hold) error {
 	var conflicts Conflicts
 	apply := func(ino fs.Ino, path string, rule func(*inode) error) error {
-		n, err := t.inode(ino)
-		if err != nil || n.Nlink == 0 || n.Mode&fs.ModeType == fs.ModeSymlink || t.journal.leave[ino] {
+		n, err := u.inode(ino)
+		if err != nil || n.Nlink == 0 || n.Mode&fs.ModeType == fs.ModeSymlink || u.leave[ino] {
 			return unlessNotFound(err)
 		}
 		if err := rule(n); err != errWouldOpen {
@@ -38,16 +38,16 @@ func (t *txn) confine(h *Hold) error {
 
 	foldersFirst := func(a, b File) int { return cmp.Compare(len(a.Path), len(b.Path)) }
 	for _, f := range slices.SortedStableFunc(slices.Values(h.Files), foldersFirst) {
-		if err := apply(f.Ino, f.Path, func(n *inode) error { return t.confineFormer(h, &f, n) }); err != nil {
+		if err := apply(f.Ino, f.Path, func(n *inode) error { return u.confineFormer(h, &f, n) }); err != nil {
 			return err
 		}
 	}
 	for i, s := range h.Steps {
 		err := apply(s.Ino, s.Path, func(n *inode) error {
-			if err := t.confineBySuccessor(h, h.Steps[i:], n); err != nil {
+			if err := u.confineBySuccessor(h, h.Steps[i:], n); err != nil {
 				return err
 			}
-			return t.confineLater(h, &s, n)
+			return u.confineLater(h, &s, n)
 		})
 		if err != nil {
 			return err
@@ -57,19 +57,19 @@ func (t *txn) confine(h *Hold) error {
 }
 
 // confineFormer confines an inode that has got a name or a state from the trash.
-func (t *txn) confineFormer(h *Hold, f *File, n *inode) error {
+func (u *txUndo) confineFormer(h *Hold, f *File, n *inode) error {
 	if f.Before == 0 {
 		return nil
 	}
-	from, home, err := t.barriersInTrash(f.Before, n)
+	from, home, err := u.barriersInTrash(f.Before, n)
 	if err != nil {
 		return err
 	}
-	ours, err := rightsOf(t.v, n)
+	ours, err := rightsOf(u.v, n)
 	if err != nil {
 		return err
 	}
-	last, named, err := lastRights(t.v.Base(), n.Ino)
+	last, named, err := lastRights(u.v.Base(), n.Ino)
 	if err != nil {
 		return dangling(err, n.Ino)
 	}
@@ -77,7 +77,7 @@ func (t *txn) confineFormer(h *Hold, f *File, n *inode) error {
 	// Of an inode that the record's Tx has edited, the last rights are those which are to be undone.
 	wasEditedSince := named != nil && f.Edited && named.Edited != f.edited
 	if wasEditedSince || !f.Edited && n.made {
-		b, err := t.laterBarrier(n, &last)
+		b, err := u.laterBarrier(n, &last)
 		if err != nil {
 			return err
 		}
@@ -85,22 +85,22 @@ func (t *txn) confineFormer(h *Hold, f *File, n *inode) error {
 	}
 
 	last.parent = ours.parent
-	rewritten := named != nil && f.Edited && (n.data || t.journal.rehearsal || ours != last)
+	rewritten := named != nil && f.Edited && (n.data || u.rehearsal || ours != last)
 	var served []fs.Ino // the directories whose users get nothing new
 	if named != nil && !rewritten {
-		served, err = foldersOfInode(t.v.Base(), named)
+		served, err = foldersOfInode(u.v.Base(), named)
 	}
-	names, other := namesOfInode(t.v, n)
+	names, other := namesOfInode(u.v, n)
 	if err = orElse(err, other); err != nil {
 		return err
 	}
 	for _, at := range names {
 		counts := !slices.Contains(served, at.dir)
 		if counts && at.dir != home { // the trash does not know the way to another hard link
-			counts, err = t.wayHasChanged(h, at, "")
+			counts, err = u.wayHasChanged(h, at, "")
 		}
 		if counts && err == nil {
-			err = t.narrow(n, at.dir, from, rewritten)
+			err = u.narrow(n, at.dir, from, rewritten)
 		}
 		if err != nil {
 			return err
@@ -110,22 +110,22 @@ func (t *txn) confineFormer(h *Hold, f *File, n *inode) error {
 }
 
 // barriersInTrash returns the barriers above an item, and the directory that stands for its folder.
-func (t *txn) barriersInTrash(id fs.Ino, n *inode) (from []acl.Barrier, home fs.Ino, err error) {
-	kept, err := getItem(t.v, id)
+func (u *txUndo) barriersInTrash(id fs.Ino, n *inode) (from []acl.Barrier, home fs.Ino, err error) {
+	kept, err := getItem(u.v, id)
 	if err != nil || kept.parent == fs.TrashIno {
 		return nil, fs.RootIno, dangling(err, id)
 	}
 	for id = kept.parent; id != fs.TrashIno; {
-		folder, err := getItem(t.v, id)
+		folder, err := getItem(u.v, id)
 		if err != nil {
 			return nil, 0, dangling(err, id)
 		}
 		then, err := folder.rights().barrier()
-		dir, other := t.standIn(folder.ino)
+		dir, other := u.standIn(folder.ino)
 		if err = orElse(err, other); err != nil {
 			return nil, 0, err
 		}
-		last, _, err := lastBarrier(dir, n.UID, t.lastRights)
+		last, _, err := lastBarrier(dir, n.UID, u.lastRights)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -133,8 +133,8 @@ func (t *txn) barriersInTrash(id fs.Ino, n *inode) (from []acl.Barrier, home fs.
 		home, id = cmp.Or(home, dir), folder.parent
 	}
 
-	way, err := wayTo(home, n.UID, t.lastRights)
-	self, other := barrierOf(t.v, n)
+	way, err := wayTo(home, n.UID, u.lastRights)
+	self, other := barrierOf(u.v, n)
 	if kept.list == listed {
 		way = append(way, self.Following(from[0].List, from[1].List))
 	}
@@ -143,11 +143,11 @@ func (t *txn) barriersInTrash(id fs.Ino, n *inode) (from []acl.Barrier, home fs.
 
 // laterBarrier returns the barrier of a later state of n. errWouldOpen if that has another owner or
 // fewer privileges.
-func (t *txn) laterBarrier(n *inode, later *rights) (acl.Barrier, error) {
+func (u *txUndo) laterBarrier(n *inode, later *rights) (acl.Barrier, error) {
 	key := keyName(nil, tagXattr, n.Ino, capability)
-	ours, _, err := t.v.Get(key)
+	ours, _, err := u.v.Get(key)
 	ours = bytes.Clone(ours)
-	theirs, _, other := t.v.Base().Get(key)
+	theirs, _, other := u.v.Base().Get(key)
 	if err = orElse(err, other); err != nil {
 		return acl.Barrier{}, storage(err)
 	}
@@ -158,78 +158,78 @@ func (t *txn) laterBarrier(n *inode, later *rights) (acl.Barrier, error) {
 	}
 	b, err := later.barrier()
 	if err == nil && n.IsDir() {
-		b.Default, err = loadACL(t.v, n.Ino, acl.Default)
+		b.Default, err = loadACL(u.v, n.Ino, acl.Default)
 	}
 	return b, err
 }
 
 // confineBySuccessor confines a file that the first step has removed, if the second has put another
 // in its place, which has changed since.
-func (t *txn) confineBySuccessor(h *Hold, steps []Step, n *inode) error {
+func (u *txUndo) confineBySuccessor(h *Hold, steps []Step, n *inode) error {
 	if len(steps) < 2 || steps[0].Kind != StepRemove || steps[1].Kind == StepRemove || steps[0].at() != steps[1].at() {
 		return nil
 	}
-	successor, err := getInode(t.v.Base(), steps[1].Ino)
+	successor, err := getInode(u.v.Base(), steps[1].Ino)
 	if err != nil || !n.IsRegular() || !successor.IsRegular() || successor.Edited <= h.Num {
 		return unlessNotFound(err)
 	}
-	later, err := rightsOf(t.v.Base(), successor)
+	later, err := rightsOf(u.v.Base(), successor)
 	if err != nil {
 		return err
 	}
 	if n.series() != successor.series() { // a colleague's save hands nothing over
 		later.uid = n.UID
 	}
-	b, err := t.laterBarrier(n, &later)
+	b, err := u.laterBarrier(n, &later)
 	if err != nil {
 		return err
 	}
-	return t.narrow(n, n.Parent, []acl.Barrier{b}, false)
+	return u.narrow(n, n.Parent, []acl.Barrier{b}, false)
 }
 
 // confineLater confines an inode that has lived on, and has got back the name that a step took. It
 // may be as open as it was there, unless it has later work or that place has changed. History has
 // not kept the permissions above a file that was moved.
-func (t *txn) confineLater(h *Hold, s *Step, n *inode) error {
-	base := t.v.Base()
+func (u *txUndo) confineLater(h *Hold, s *Step, n *inode) error {
+	base := u.v.Base()
 	before, err := getInode(base, n.Ino)
 	if err != nil || s.Kind == StepAdd {
 		return unlessNotFound(err)
 	}
-	back, err := t.standIn(cmp.Or(s.oldDir, s.dir))
-	dirs, other := foldersOfInode(t.v, n)
+	back, err := u.standIn(cmp.Or(s.oldDir, s.dir))
+	dirs, other := foldersOfInode(u.v, n)
 	if err = orElse(err, other); err != nil || !slices.Contains(dirs, back) { // it has only passed by
 		return err
 	}
 	moved := s.oldDir != 0 && back != s.dir
 	if moved && before.Nlink > 0 {
-		if err := t.followShares(h, n, back); err != nil {
+		if err := u.followShares(h, n, back); err != nil {
 			return err
 		}
 	}
 
-	from, reachesOwner, err := t.barriersAbove(before, n, back)
+	from, reachesOwner, err := u.barriersAbove(before, n, back)
 	if err != nil || from == nil {
 		return err
 	}
-	changed, err := t.mayHaveChanged(n.Ino, h)
+	changed, err := u.mayHaveChanged(n.Ino, h)
 	if changed && reachesOwner { // no ACL keeps her from the work of others
 		return orElse(err, errWouldOpen)
 	}
 	if !changed && err == nil && moved {
-		changed, err = t.wayHasChanged(h, nameIn{back, lastName(s.OldPath)}, s.OldPath)
+		changed, err = u.wayHasChanged(h, nameIn{back, lastName(s.OldPath)}, s.OldPath)
 	}
 	if !changed || err != nil {
 		return err
 	}
-	return t.narrow(n, back, from, false)
+	return u.narrow(n, back, from, false)
 }
 
 // barriersAbove returns those above an inode before the undo, or nil if one of its names admitted
 // all whom it admits in dir. It also reports whether its owner may be among those who are new.
-func (t *txn) barriersAbove(before, n *inode, dir fs.Ino) (from []acl.Barrier, reachesOwner bool, err error) {
-	self, to, err := t.barriersAt(n, dir)
-	dirs, other := foldersOfInode(t.v.Base(), before)
+func (u *txUndo) barriersAbove(before, n *inode, dir fs.Ino) (from []acl.Barrier, reachesOwner bool, err error) {
+	self, to, err := u.barriersAt(n, dir)
+	dirs, other := foldersOfInode(u.v.Base(), before)
 	if err = orElse(err, other); err != nil {
 		return nil, false, err
 	}
@@ -241,7 +241,7 @@ func (t *txn) barriersAbove(before, n *inode, dir fs.Ino) (from []acl.Barrier, r
 	owner.List = owner.List.With(acl.Entry{Tag: acl.NamedUser, ID: n.UID, Perm: MayRead})
 	opens := func(b acl.Barrier) bool { return !acl.Confine(b, from, to, nil).Equal(b) }
 	for _, dir := range dirs {
-		from, err = wayTo(dir, n.UID, lastRightsIn(t.v.Base()))
+		from, err = wayTo(dir, n.UID, lastRightsIn(u.v.Base()))
 		if err != nil || !opens(self) && !opens(owner) {
 			return nil, false, err
 		}
@@ -251,30 +251,30 @@ func (t *txn) barriersAbove(before, n *inode, dir fs.Ino) (from []acl.Barrier, r
 
 // followShares leaves an inode that has moved back only the present shares of its directory, if
 // those may have changed. errWouldOpen if a directory has others, because so may all below it.
-func (t *txn) followShares(h *Hold, n *inode, back fs.Ino) error {
-	dir, err := t.inode(back)
+func (u *txUndo) followShares(h *Hold, n *inode, back fs.Ino) error {
+	dir, err := u.inode(back)
 	if err != nil || dir.Edited <= h.Num {
 		return err
 	}
-	self, err := barrierOf(t.v, n)
-	shares, other := barrierOf(t.v, dir)
+	self, err := barrierOf(u.v, n)
+	shares, other := barrierOf(u.v, dir)
 	if err = orElse(err, other); err != nil {
 		return err
 	}
-	return t.narrow(n, back, []acl.Barrier{self.Within(shares)}, n.IsDir())
+	return u.narrow(n, back, []acl.Barrier{self.Within(shares)}, n.IsDir())
 }
 
 // barriersAt returns the barrier of an inode, and those of the way to a directory.
-func (t *txn) barriersAt(n *inode, dir fs.Ino) (self acl.Barrier, way []acl.Barrier, err error) {
-	self, err = barrierOf(t.v, n)
-	way, other := wayTo(dir, n.UID, t.lastRights)
+func (u *txUndo) barriersAt(n *inode, dir fs.Ino) (self acl.Barrier, way []acl.Barrier, err error) {
+	self, err = barrierOf(u.v, n)
+	way, other := wayTo(dir, n.UID, u.lastRights)
 	return self, way, orElse(err, other)
 }
 
 // narrow confines an inode in dir. errWouldOpen if that is necessary, but would not stop users who
 // have it open, or would also close its other names.
-func (t *txn) narrow(n *inode, dir fs.Ino, from []acl.Barrier, inUse bool) error {
-	self, to, err := t.barriersAt(n, dir)
+func (u *txUndo) narrow(n *inode, dir fs.Ino, from []acl.Barrier, inUse bool) error {
+	self, to, err := u.barriersAt(n, dir)
 	if err != nil {
 		return err
 	}
@@ -292,12 +292,12 @@ func (t *txn) narrow(n *inode, dir fs.Ino, from []acl.Barrier, inUse bool) error
 		return errWouldOpen
 	}
 
-	n.Edited = t.num // see Hold.Narrowed; the undo of an earlier record does not take it back
-	err = t.setXattr(&fs.SetXattr{Ino: n.Ino, Name: acl.Access, Value: confined.List.Bytes()}, &fs.OpResult{})
+	n.Edited = u.num // see Hold.Narrowed; the undo of an earlier record does not take it back
+	err = u.setXattr(&fs.SetXattr{Ino: n.Ino, Name: acl.Access, Value: confined.List.Bytes()}, &fs.OpResult{})
 	if err != nil || slices.Equal(confined.Default, self.Default) {
 		return err
 	}
-	return t.setXattr(&fs.SetXattr{Ino: n.Ino, Name: acl.Default, Value: confined.Default.Bytes()}, &fs.OpResult{})
+	return u.setXattr(&fs.SetXattr{Ino: n.Ino, Name: acl.Default, Value: confined.Default.Bytes()}, &fs.OpResult{})
 }
 
 // Narrowed returns the paths that the undo with this record has given narrower permissions. Nothing
@@ -312,37 +312,37 @@ func (h *Hold) Narrowed() (paths []string) {
 }
 
 // lastRights is a rightsSource for the state that the Tx has reached.
-func (t *txn) lastRights(ino fs.Ino) (rights, error) {
-	n, err := t.inode(ino)
+func (u *txUndo) lastRights(ino fs.Ino) (rights, error) {
+	n, err := u.inode(ino)
 	if err == fs.KindNotFound {
-		return lastRightsIn(t.v.Base())(ino)
+		return lastRightsIn(u.v.Base())(ino)
 	}
 	if err != nil {
 		return rights{}, err
 	}
-	return rightsOf(t.v, n)
+	return rightsOf(u.v, n)
 }
 
 // wayHasChanged reports whether a name or a directory above it was moved, or one of those was
 // edited, since a record's Tx. former is the path that the name had then, if that is known.
-func (t *txn) wayHasChanged(h *Hold, at nameIn, former string) (bool, error) {
-	p, err := pathOf(at, t.inode)
+func (u *txUndo) wayHasChanged(h *Hold, at nameIn, former string) (bool, error) {
+	p, err := pathOf(at, u.inode)
 	if err != nil {
 		return true, err
 	}
 	isElsewhere := former != "" && p != former
 
 	for {
-		named, err := t.firstNamed(h, at)
+		named, err := u.firstNamed(h, at)
 		if err != nil || named > h.Num {
 			return true, err
 		}
 		// The record's own move of a directory counts only if the undo leaves it in effect.
-		if isElsewhere && named == h.Num && !t.v.Changed(keyName(nil, tagEntry, at.dir, at.name)) {
+		if isElsewhere && named == h.Num && !u.v.Changed(keyName(nil, tagEntry, at.dir, at.name)) {
 			return true, nil
 		}
 
-		dir, err := t.inode(at.dir)
+		dir, err := u.inode(at.dir)
 		if err != nil || dir.Edited > h.Num || dir.Ino == fs.RootIno {
 			return err != nil || dir.Edited > h.Num, err
 		}
@@ -363,8 +363,8 @@ const maxCompared = 10_000
 // mayHaveChanged reports whether an inode, or any below it, has changed or got its name since a
 // record's Tx. A tree that is too large to tell counts as changed. A name that this undo has taken
 // away does not count: its inode is gone from the tree, or is judged by its own step.
-func (t *txn) mayHaveChanged(top fs.Ino, h *Hold) (bool, error) {
-	r := t.v.Base()
+func (u *txUndo) mayHaveChanged(top fs.Ino, h *Hold) (bool, error) {
+	r := u.v.Base()
 	queue := []fs.Ino{top}
 	for i := 0; i < len(queue); i++ {
 		n, err := getInode(r, queue[i])
@@ -385,7 +385,7 @@ func (t *txn) mayHaveChanged(top fs.Ino, h *Hold) (bool, error) {
 			return true, err
 		}
 		for _, e := range entries {
-			now, stays, err := t.entry(n.Ino, e.Name)
+			now, stays, err := u.entry(n.Ino, e.Name)
 			if err != nil {
 				return true, err
 			}
@@ -393,7 +393,7 @@ func (t *txn) mayHaveChanged(top fs.Ino, h *Hold) (bool, error) {
 				continue
 			}
 
-			named, err := t.firstNamed(h, nameIn{n.Ino, e.Name})
+			named, err := u.firstNamed(h, nameIn{n.Ino, e.Name})
 			if err != nil || named > h.Num {
 				return true, err
 			}

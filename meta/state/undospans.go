@@ -76,11 +76,11 @@ func decodeSpans(d *fs.Decoder) (list []span) {
 
 // recordSpans adds the spans to the pins of the Tx's undo record. An undo in several steps gets
 // none.
-func (t *txn) recordSpans(h *Hold) error {
+func (u *txUndo) recordSpans(h *Hold) error {
 	if h.Kind != CallRecord && h.Kind != UndoRecord || len(h.Files) > maxSpanFiles {
 		return nil
 	}
-	of, err := t.changedSpans(h)
+	of, err := u.changedSpans(h)
 	if err != nil {
 		return err
 	}
@@ -88,28 +88,28 @@ func (t *txn) recordSpans(h *Hold) error {
 	for i := range h.Files {
 		ino := h.Files[i].Ino
 		s := of[ino]
-		if s == nil || !t.revised() {
+		if s == nil || !u.revised() {
 			continue
 		}
 
 		key := keyPin(ino, h.Num)
-		value, _, err := t.v.Get(key)
+		value, _, err := u.v.Get(key)
 		if err != nil {
 			return storage(err)
 		}
 		s.changed = joined(s.changed)
-		t.v.Set(key, s.append(bytes.Clone(value)))
+		u.v.Set(key, s.append(bytes.Clone(value)))
 	}
 	return nil
 }
 
 // changedSpans returns what the Tx has changed in each file that it has edited. It leaves out the
 // files that were empty or were emptied, since all of their data is new.
-func (t *txn) changedSpans(h *Hold) (of map[fs.Ino]*spans, err error) {
+func (u *txUndo) changedSpans(h *Hold) (of map[fs.Ino]*spans, err error) {
 	of = map[fs.Ino]*spans{}
 	for i := range h.Files {
 		f := &h.Files[i]
-		n := t.inodes.get(f.Ino)
+		n := u.inodes.get(f.Ino)
 		if f.pinned() && f.Edited && f.Exists && n.was.extents > 0 && !n.emptied {
 			of[f.Ino] = new(spans)
 		}
@@ -118,9 +118,9 @@ func (t *txn) changedSpans(h *Hold) (of map[fs.Ino]*spans, err error) {
 		return nil, nil
 	}
 
-	t.v.Changes(func(k, v []byte, deleted bool) bool {
+	u.v.Changes(func(k, v []byte, deleted bool) bool {
 		if s := of[fs.Ino(number(k))]; k[0] == tagExtent && s != nil {
-			err = s.add(t.v.Base(), k, v, deleted)
+			err = s.add(u.v.Base(), k, v, deleted)
 		}
 		return err == nil
 	})
@@ -160,17 +160,17 @@ func joined(list []span) (out []span) {
 }
 
 // spansToRestore returns where n, which may be nil, can differ from its state before a record.
-func (t *txn) spansToRestore(h *Hold, f *File, n *inode) (spans, error) {
+func (u *txUndo) spansToRestore(h *Hold, f *File, n *inode) (spans, error) {
 	if n == nil || n.Partial || n.Edited != f.edited || !f.pinned() {
 		return wholeFile, nil
 	}
 
 	var p spannedPin
-	if _, err := load(t.v, keyPin(f.Ino, h.Num), p.decode); err != nil || p.spans == nil {
+	if _, err := load(u.v, keyPin(f.Ino, h.Num), p.decode); err != nil || p.spans == nil {
 		return wholeFile, err
 	}
 
-	if mixed, err := t.halfRestored(n, h.Num); err != nil || mixed || !t.revised() {
+	if mixed, err := u.halfRestored(n, h.Num); err != nil || mixed || !u.revised() {
 		return wholeFile, err
 	}
 	return *p.spans, nil
@@ -178,12 +178,12 @@ func (t *txn) spansToRestore(h *Hold, f *File, n *inode) (spans, error) {
 
 // halfRestored reports whether the steps of another record's undo may have changed n. Steps leave
 // n.Edited as it is.
-func (t *txn) halfRestored(n *inode, record fs.TxNum) (bool, error) {
+func (u *txUndo) halfRestored(n *inode, record fs.TxNum) (bool, error) {
 	if n.restore.record != record {
 		return n.restore.record != 0, nil
 	}
 
-	first, err := findAt(t.shared(), n.restore.began, n.Ino)
+	first, err := findAt(u.shared(), n.restore.began, n.Ino)
 	if err == fs.KindNotFound {
 		return true, nil
 	}
@@ -213,8 +213,8 @@ func walkSpans(r kv.Reader, ino fs.Ino, list []span, within span, fn func(e fs.E
 }
 
 // spansStepEnd is stepEnd for the extents in some spans.
-func (t *txn) spansStepEnd(r kv.Reader, ino fs.Ino, list []span, within span) (int64, error) {
-	budget, stop := t.stepBudget(), within.end
+func (u *txUndo) spansStepEnd(r kv.Reader, ino fs.Ino, list []span, within span) (int64, error) {
+	budget, stop := u.stepBudget(), within.end
 	err := walkSpans(r, ino, list, within, func(e fs.Extent, part span) bool {
 		if !budget.take(&e) {
 			stop = part.off

@@ -60,7 +60,7 @@ func (ev *txEvents) offerAsPart(w *subscriber, e *event) error {
 // has moved.
 func (ev *txEvents) isOwn(w *subscriber) bool {
 	chain := ev.tx.Chain
-	return len(chain) > 0 && chain[len(chain)-1] == w.name || ev.tree.redoesCallOf(w.name)
+	return len(chain) > 0 && chain[len(chain)-1] == w.name || ev.undo.redoesCallOf(w.name)
 }
 
 // arriveAsUnit queues an arrival of the head at a path, once in a Tx, if it exists and the trigger

@@ -46,39 +46,39 @@ func (t *txn) reapXattrs(n *inode) (more bool, err error) {
 
 // reviveXattrs gives a deleted inode the next of its former xattrs if more than a step of them is
 // missing, and reports whether it has.
-func (t *txn) reviveXattrs(v *reversal) (stepped bool, err error) {
+func (u *txUndo) reviveXattrs(v *reversal) (stepped bool, err error) {
 	isReaped := v.n == nil || v.n.Partial
 	if !isReaped || v.old.n.Xattrs == 0 {
 		return false, nil
 	}
-	next, more, err := t.missingXattrs(&v.old)
-	if err != nil || !more || !t.revised() {
+	next, more, err := u.missingXattrs(&v.old)
+	if err != nil || !more || !u.revised() {
 		return false, err
 	}
 
 	n := v.n
 	if n == nil {
 		// A revived inode hides the last rights, which confineFormer needs if they differ.
-		last, _, err := lastRights(t.v, v.old.n.Ino)
+		last, _, err := lastRights(u.v, v.old.n.Ino)
 		former, other := rightsOf(v.old.view, v.old.n)
 		if err = orElse(err, other); err != nil || last != former {
 			return false, err
 		}
-		n = t.revive(v.old.n)
+		n = u.revive(v.old.n)
 		n.orphaned = false // the reaper would race with the next steps
 	}
 	n.reverted = true
 	n.Partial = true
 	for _, x := range next {
-		t.storeXattr(n, x.name, x.value, false)
+		u.storeXattr(n, x.name, x.value, false)
 	}
 	return true, nil
 }
 
 // missingXattrs returns a step of the former xattrs that follow the last present one.
-func (t *txn) missingXattrs(old *pastInode) (next []xattr, more bool, err error) {
+func (u *txUndo) missingXattrs(old *pastInode) (next []xattr, more bool, err error) {
 	lo, hi := key1(nil, tagXattr, old.n.Ino), key1(nil, tagXattr, old.n.Ino+1)
-	err = scan(t.v, lo, hi, true, func(k, _ []byte) (bool, error) {
+	err = scan(u.v, lo, hi, true, func(k, _ []byte) (bool, error) {
 		lo = append(bytes.Clone(k), 0)
 		return false, nil
 	})
@@ -99,9 +99,9 @@ func (t *txn) missingXattrs(old *pastInode) (next []xattr, more bool, err error)
 }
 
 // restoreXattrs gives an inode its former xattrs.
-func (t *txn) restoreXattrs(old *pastInode, n *inode) error {
+func (u *txUndo) restoreXattrs(old *pastInode, n *inode) error {
 	want, err := xattrNames(old.view, old.n)
-	have, other := xattrNames(t.v, n)
+	have, other := xattrNames(u.v, n)
 	if err = orElse(err, other); err != nil {
 		return err
 	}
@@ -109,20 +109,20 @@ func (t *txn) restoreXattrs(old *pastInode, n *inode) error {
 	bulk, _ := bulkXattrs(n.Ino)
 	for _, name := range append(have, want...) {
 		key := keyName(nil, tagXattr, n.Ino, name)
-		if t.journal.rehearsal && bytes.Compare(key, bulk) >= 0 { // these cause no conflict
+		if u.rehearsal && bytes.Compare(key, bulk) >= 0 { // these cause no conflict
 			continue
 		}
 		former, existed, err := old.view.Get(key)
-		present, exists, other := t.v.Get(key)
+		present, exists, other := u.v.Get(key)
 		if err = orElse(err, other); err != nil {
 			return storage(err)
 		}
 
 		switch {
 		case !existed:
-			t.dropXattr(n, name)
-		case !exists || !bytes.Equal(former, present) || !t.revised():
-			t.storeXattr(n, name, former, exists)
+			u.dropXattr(n, name)
+		case !exists || !bytes.Equal(former, present) || !u.revised():
+			u.storeXattr(n, name, former, exists)
 		}
 	}
 	return nil
