@@ -58,6 +58,7 @@ func (u *txUndo) queueAgain(h *Hold, skip []fs.InvocationID, r *fs.OpResult) err
 		if hasLetters {
 			id, err = u.replaceLetter(h.Letters+fs.InvocationID(i), slices.Contains(skip, c.ID))
 		} else {
+			c.Event.FromJob = u.revised() // there may be thousands, so they yield to new files
 			id, err = u.queueAnew(trigger, c.Event)
 		}
 		if err != nil {
