@@ -18,7 +18,7 @@ func (q *Queue) pickBatch(l *lane, r *Rule, from int, now int64) []fs.Invocation
 	size, full := 0, false
 	for i := from; i < len(l.items) && i < from+l.reach()+r.Batch && !full; i++ {
 		inv := l.items[i]
-		if len(call) > 0 && (inv.Attempt != call[0].Attempt || inv.Attempt > 0 && inv.RetryAt != call[0].RetryAt) {
+		if len(call) > 0 && (inv.Attempt != call[0].Attempt || inv.Retrying() && inv.RetryAt != call[0].RetryAt) {
 			continue
 		}
 		if len(call) > 0 && q.WaitOf(&inv).Outage.Call != q.WaitOf(&call[0]).Outage.Call {
@@ -42,7 +42,7 @@ func (q *Queue) pickBatch(l *lane, r *Rule, from int, now int64) []fs.Invocation
 	if len(call) == 0 {
 		return nil
 	}
-	if !full && q.priorityOf(l, &call[0]) != urgent && call[0].Attempt == 0 && q.WaitOf(&call[0]).Outage.Tries == 0 {
+	if !full && q.priorityOf(l, &call[0]) != urgent && !call[0].Retrying() && q.WaitOf(&call[0]).Outage.Tries == 0 {
 		if due := q.oldest(call) + int64(r.BatchWait); now < due {
 			l.batchDue = due
 			for _, inv := range call {

@@ -10,7 +10,7 @@ import (
 // delay holds an invocation until it is due. When debouncing, it supersedes an older event of the
 // same file, as the metadata does.
 func (q *Queue) delay(l *lane, inv fs.Invocation, due int64) {
-	settles := q.rules[inv.Trigger].Settle && inv.Attempt == 0 && l.waits[inv.ID] == nil
+	settles := q.rules[inv.Trigger].Settle && !inv.Retrying() && l.waits[inv.ID] == nil
 	w := &delayedItem{inv: inv, due: due, retry: !settles, job: q.priorityOf(l, &inv) == job}
 	heap.Push(&q.delayed, w)
 	q.count(w, 1)

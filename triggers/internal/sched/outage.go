@@ -1,7 +1,6 @@
 package sched
 
 import (
-	"container/heap"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -59,19 +58,10 @@ func (l *lane) endOutage(id fs.InvocationID) {
 // resumeAfter ends the backoff of the invocations that wait for the same unreachable server as a
 // call that has just ended.
 func (q *Queue) resumeAfter(l *lane, ended Outage) {
-	if ended.Cause != "" && !ended.Busy {
-		q.resume(l, func(o *Outage) bool { return o.Cause == ended.Cause })
+	if ended.Cause == "" || ended.Busy {
+		return
 	}
-}
-
-// resume makes a lane's invocations that wait for a server due at once, if match selects them.
-func (q *Queue) resume(l *lane, match func(*Outage) bool) {
-	for _, item := range q.delayed {
-		w := l.waits[item.inv.ID]
-		if w != nil && w.Cause == wait.Server && w.Outage.Cause != "" && match(&w.Outage) {
-			w.Until = 1 // 0 would mean no wakeup
-			item.due = w.Until
-		}
-	}
-	heap.Init(&q.delayed)
+	q.endPostponements(l, func(_ fs.InvocationID, w *Wait) bool {
+		return w.Cause == wait.Server && w.Outage.Cause == ended.Cause
+	})
 }

@@ -87,7 +87,8 @@ func (q *Queue) resort(l *lane) {
 }
 
 // Expedite makes invocations the next of their trigger, even if they lie beyond its window. The
-// caller must include the earlier events of their file. A wait for a time or a file still holds.
+// caller must include the earlier events of their file. It ends a postponement or a backoff, but
+// neither a settle time nor a wait for a file.
 func (q *Queue) Expedite(list []fs.Invocation, now int64) {
 	for _, inv := range list {
 		l := q.lane(inv.Trigger)
@@ -100,7 +101,9 @@ func (q *Queue) Expedite(list []fs.Invocation, now int64) {
 			l.raised[inv.ID] = urgent
 			q.add(inv, now)
 		}
+		q.hasten(l, inv.ID)
 	}
+	q.Promote(now)
 }
 
 // pickByPriority returns a call from a lane that may start one. It returns a job only if it is the

@@ -213,7 +213,7 @@ func (q *Queue) put(inv fs.Invocation, due, now int64) {
 	}
 	l.holderReady = l.holderReady || q.holdsKey(&inv)
 	l.held++
-	if inv.Attempt > 0 || len(l.items) > 0 && inv.ID < l.items[len(l.items)-1].ID {
+	if inv.Retrying() || len(l.items) > 0 && inv.ID < l.items[len(l.items)-1].ID {
 		l.batchDue = 0 // the batch may have changed
 	}
 	q.insert(l, inv)
@@ -251,8 +251,11 @@ func (q *Queue) Configure(rules map[string]Rule) {
 			l.peakCPU = 0
 			l.contention = contention{}  // it may only append now
 			delete(l.holds, wait.Server) // it may name another server
-			q.resume(l, func(*Outage) bool { return true })
 			q.reconsider(l)
+		}
+		isEnabled := r.Concurrency == 0 && next.Concurrency > 0
+		if l := q.lanes[name]; l != nil && (next.Version != r.Version || isEnabled) {
+			q.endPostponements(l, func(fs.InvocationID, *Wait) bool { return true })
 		}
 		if !ok {
 			q.drop(name)

@@ -19,7 +19,7 @@ func (q *Queue) Why(inv *fs.Invocation, now int64, idle bool) wait.Reason {
 
 	early := q.timeline.dueAt(inv, now) > now
 	switch {
-	case early && inv.Attempt > 0:
+	case early && inv.Retrying():
 		return wait.Reason{Cause: wait.Retry, Number: int(inv.Attempt) + 1}
 	case early:
 		return wait.Reason{Cause: wait.Settle}

@@ -94,7 +94,7 @@ func (t *timeline) dueAt(inv *fs.Invocation, now int64) int64 {
 	switch {
 	case inv.RetryAt == 0:
 		return now
-	case inv.Attempt > 0:
+	case inv.Retrying():
 		return min(inv.RetryAt, now+int64(Backoff(inv.Attempt)))
 	}
 	return t.settledAt(inv)

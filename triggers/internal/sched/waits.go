@@ -17,7 +17,7 @@ import (
 //	a saved version               Resume                         yes
 //	a file                        Changed names what was read    no
 //	settling                      its time                       no
-//	a retry, a server, a node     its time                       yes
+//	a retry, a server, a node     its time; see hasten.go        yes
 //
 // The times for settling and backoff are stored in the invocation. All else is only in memory, and
 // a new leader finds it out again.
@@ -75,8 +75,7 @@ func (q *Queue) enter(inv *fs.Invocation, w Wait, now int64) {
 	if w.Met == nil {
 		w.Met = last.Met
 	}
-	endsRun := w.Cause == wait.Function || w.Cause == wait.Lock || w.Cause == wait.Server
-	if !endsRun { // the batch stays together
+	if !w.isPostponed() { // the batch stays together
 		w.Outage = last.Outage
 		w.Outage.Cause = ""
 	}
@@ -104,7 +103,7 @@ func (q *Queue) WaitByID(id fs.InvocationID) Wait {
 }
 
 // ran reports whether the function was called for an invocation before.
-func (q *Queue) ran(inv *fs.Invocation) bool { return inv.Attempt > 0 || q.WaitOf(inv).Ran }
+func (q *Queue) ran(inv *fs.Invocation) bool { return inv.Retrying() || q.WaitOf(inv).Ran }
 
 // Admit records that a picked invocation waits for no file any more.
 func (q *Queue) Admit(inv *fs.Invocation) {
