@@ -28,7 +28,7 @@ NO_RACE := ./chunks/conscience ./fs ./meta/internal/membership ./meta/internal/u
   $(addprefix ./fs/node/internal/,datadir diagnosis grants metrics offsite/repo) ./fs/sysmem \
   ./fs/testkit ./meta/internal/datadir ./meta/internal/history ./mount/s3/accesskey \
   ./mount/s3/internal/checksum ./triggers/hosttest ./triggers/install ./triggers/script/calc \
-  ./triggers/worker/engine $(addprefix ./triggers/internal/,buildfile buildstore chain fold tail wait workspace)
+  ./triggers/worker/engine $(addprefix ./triggers/internal/,buildfile buildstore chain fold retry tail wait workspace)
 
 .PHONY: race-all
 race-all: deps gcc programs build ## all packages with goroutines, and the simulation, under the race detector

@@ -136,7 +136,8 @@ var allowed = map[string]string{
 	"triggers/internal/usage": "fs triggers/script triggers/wake",
 	"triggers/internal/watch": "fs triggers/script ./admit ./chain ./gate ./registry",
 	"triggers/internal/dispatch": `fs triggers/script triggers/wake triggers/worker
-		./admit ./calllog ./chain ./egress ./feedindex ./gate ./passes ./registry ./run ./sched ./wait`,
+		./admit ./calllog ./chain ./egress ./feedindex ./gate ./passes ./registry ./retry ./run ./sched ./wait`,
+	"triggers/internal/retry": "fs ./run ./sched ./wait",
 	"triggers/internal/deploy": `fs fs/acl fs/client triggers/layout triggers/script triggers/wake
 		./admit ./buildfile ./buildstore ./calllog ./gate ./host ./passes ./registry ./run`,
 	"triggers/internal/passes":      "fs triggers/script triggers/wake ./host ./registry ./sched",
@@ -205,6 +206,7 @@ var allowed = map[string]string{
 var pure = map[string]bool{
 	"fs": true, "fs/acl": true, "fs/internal/replay": true, "meta/state": true, "meta/internal/membership": true,
 	"chunks/ec": true, "chunks/conscience": true, "chunks/protection": true, "triggers/internal/sched": true,
+	"triggers/internal/retry": true,
 }
 
 // impure is what a pure package may not import.

@@ -3,7 +3,6 @@ package admit
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
@@ -17,7 +16,7 @@ import (
 
 // WasInterrupted reports whether an invocation is such a letter, or its retry.
 func WasInterrupted(inv *fs.Invocation) bool {
-	return inv.Event.Step > 0 && strings.HasPrefix(inv.Error, fs.ChangedBetweenSteps)
+	return inv.Event.Step > 0 && inv.Stage() == fs.StageInterrupted
 }
 
 // judgeStep applies the rules for a step after the first.
@@ -28,7 +27,7 @@ func (j *Judge) judgeStep(ctx context.Context, t *fs.Trigger, spec *script.Spec,
 		return j.judgeObstacle(ctx, v)
 	}
 
-	isRetried := WasInterrupted(v.Inv) && v.Inv.Attempt == 0
+	isRetried := WasInterrupted(v.Inv) && v.Inv.Retried()
 	if e.Input.Ino != 0 || isRetried {
 		now := Verdict{Inv: v.Inv, Ready: true}
 		if err := now.Look(ctx, j.Meta, t.Owner); err != nil {
@@ -54,9 +53,9 @@ func (j *Judge) judgeStep(ctx context.Context, t *fs.Trigger, spec *script.Spec,
 		return j.judgeObstacle(ctx, v)
 	}
 
-	v.set(RefuseEvent, fmt.Sprintf("%s%s after step %d, so no further step has run. Check what the steps have left, "+
-		"such as their position. Then drop this event, or retry it to begin again unless the new content is done",
-		fs.ChangedBetweenSteps, change, e.Step))
+	v.refuse(fs.StageInterrupted, fmt.Sprintf("%s after step %d, so no further step has run. "+
+		"Check what the steps have left, such as their position. "+
+		"Then drop this event, or retry it to begin again unless the new content is done", change, e.Step))
 	return nil
 }
 

@@ -117,9 +117,9 @@ func (j *Judge) judgeRepetition(ctx context.Context, t *fs.Trigger, spec *script
 	case d.Err != nil:
 		return d.Err
 	case isAnother && spec.NamesFolder(v.Inv.Event.Path):
-	case before.Taken && isAnother && v.Inv.Error == "":
-		v.set(RefuseEvent, "the function has moved or removed an earlier folder of this name, so this one may be only a "+
-			"late part of it; add the earlier files if so, and then retry. If each delivery has this name, "+
+	case before.Taken && isAnother && !v.Inv.HasFailed():
+		v.refuse(fs.StageFailed, "the function has moved or removed an earlier folder of this name, so this one may be "+
+			"only a late part of it; add the earlier files if so, and then retry. If each delivery has this name, "+
 			"put it into the rule in place of the wildcard")
 	case !isAnother:
 		v.Notes = append(v.Notes, fmt.Sprintf("%q was handled before, and runs again; its newest file is %q", v.Inv.Event.Path, newest))

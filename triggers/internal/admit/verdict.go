@@ -58,6 +58,7 @@ type Verdict struct {
 
 	Action action
 	Reason string      // for a person; a drop without one is not logged
+	Stage  fs.Stage    // of RefuseEvent
 	Skip   fs.Skip     // of DropEvent, if no other event stands for it
 	Wait   wait.Reason // of ParkEvent and RetryEvent
 	Notes  []string    // for the log of its call
@@ -73,6 +74,11 @@ type Verdict struct {
 func (v *Verdict) set(a action, reason string) {
 	v.Action = a
 	v.Reason = reason
+}
+
+func (v *Verdict) refuse(stage fs.Stage, cause string) {
+	v.set(RefuseEvent, cause)
+	v.Stage = stage
 }
 
 func (v *Verdict) await(o *gate.Obstacle) {
@@ -92,7 +98,7 @@ func (v *Verdict) Shown() fs.Invocation {
 // Decide completes a verdict. behind holds the later invocations of the same call.
 func (j *Judge) Decide(ctx context.Context, t *fs.Trigger, spec *script.Spec, v *Verdict, behind []fs.Invocation) error {
 	// A later event may have superseded it since it was fetched.
-	hasWaited := t.Settle > 0 || v.Inv.RetryAt != 0 || v.Inv.Error != "" || v.Past.Since != 0
+	hasWaited := t.Settle > 0 || v.Inv.RetryAt != 0 || v.Inv.HasFailed() || v.Past.Since != 0
 	if hasWaited && len(registry.StillWaiting(ctx, j.Meta, []fs.Invocation{*v.Inv})) == 0 {
 		v.Action = forgetEvent
 		return nil
@@ -253,9 +259,9 @@ func (v *Verdict) dependOn(reads []fs.Pre) {
 }
 
 // isReleased reports whether a person has retried the letter of a file's present content.
-// fs.Requeue keeps the error, and a failure of the released call replaces it by another.
+// fs.Requeue keeps the stage, and a failure of the released call replaces it by another.
 func isReleased(inv *fs.Invocation, f *gate.File) bool {
-	return inv.Error != "" && f.HasContentOf(&inv.Event)
+	return inv.HasFailed() && f.HasContentOf(&inv.Event)
 }
 
 // unmark removes the mark of a released file, so that it holds up no other call. If the function's

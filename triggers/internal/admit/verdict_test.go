@@ -91,7 +91,7 @@ func markUnfinished(w *world) {
 	w.do(fs.UseUnchanged, fs.MarkUnfinished(&a, "cp was killed"))
 }
 
-func release(w *world) { w.verdict.Inv.Error = "unfinished: cp was killed" }
+func release(w *world) { w.verdict.Inv.StoredStage = fs.StageHeld }
 
 func causeItself(w *world) { w.verdict.Inv.Event.Chain = []string{"f"} }
 

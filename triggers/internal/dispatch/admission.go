@@ -9,6 +9,7 @@ import (
 	"github.com/wakefs/wakefs/triggers/internal/admit"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
+	"github.com/wakefs/wakefs/triggers/internal/retry"
 	"github.com/wakefs/wakefs/triggers/internal/run"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
@@ -33,7 +34,7 @@ type admission struct {
 func (d *Dispatcher) admit(c *activeCall, spec *script.Spec, call []fs.Invocation) (a admission, again []fs.Invocation) {
 	var dropped []admit.Verdict
 	for i := range call {
-		v := d.decide(c, spec, &call[i], call[i+1:])
+		v := d.judgeEvent(c, spec, &call[i], call[i+1:])
 		one := call[i : i+1]
 
 		switch v.Action {
@@ -45,12 +46,11 @@ func (d *Dispatcher) admit(c *activeCall, spec *script.Spec, call []fs.Invocatio
 		case admit.ParkEvent:
 			again = append(again, dueNow(one)...)
 		case admit.FailEvent:
-			e := run.EntryOf(one, &c.trigger, d.o.Clock())
-			again = append(again, d.failed(c.ctx, one, &c.trigger, run.EndOf(&run.FunctionError{Msg: v.Reason}), fs.Report{}, &e)...)
+			again = append(again, d.failUncalled(c, one, v.Reason)...)
 		case admit.HoldEvent:
 			again = append(again, d.holdUnfinished(c, one, v.Reason)...)
 		case admit.RefuseEvent:
-			again = append(again, d.refuse(c, one, v.Reason)...)
+			again = append(again, d.refuse(c, one, retry.Refuse(v.Stage, v.Reason))...)
 		case admit.RestartEvent:
 			again = append(again, d.restart(c, &v)...)
 		case admit.RetryEvent:
@@ -74,13 +74,24 @@ func (d *Dispatcher) admit(c *activeCall, spec *script.Spec, call []fs.Invocatio
 	return a, nil
 }
 
+// failUncalled uses up an attempt of one invocation, without a call. It returns the invocation
+// unless that has become a dead letter.
+func (d *Dispatcher) failUncalled(c *activeCall, one []fs.Invocation, why string) (again []fs.Invocation) {
+	end := run.Failed(&run.FunctionError{Msg: why})
+	history := retry.History{Events: 1, Attempts: one[0].Attempt}
+	decision := retry.Decide(end, retry.Policy{MaxAttempts: c.trigger.MaxAttempts}, history)
+
+	again, _ = d.apply(d.newExecution(c, admission{call: one}), end, &decision)
+	return again
+}
+
 // refuse makes a dead letter of one invocation, without a call. It returns the invocation if that
 // fails.
-func (d *Dispatcher) refuse(c *activeCall, one []fs.Invocation, why string) (again []fs.Invocation) {
+func (d *Dispatcher) refuse(c *activeCall, one []fs.Invocation, decision retry.Decision) (again []fs.Invocation) {
 	d.dropSuperseded(c.ctx, one, &c.trigger, "has a later content")
 
-	e := run.EntryOf(one, &c.trigger, d.o.Clock())
-	return d.failed(c.ctx, one, &c.trigger, run.EndOf(&run.FunctionError{Msg: why, Permanent: true}), fs.Report{}, &e)
+	again, _ = d.apply(d.newExecution(c, admission{call: one}), run.CallEnd{}, &decision)
+	return again
 }
 
 func (a *admission) add(v *admit.Verdict, spec *script.Spec) {
@@ -114,9 +125,9 @@ func sharesReadyRule(spec *script.Spec, e *fs.Event) bool {
 	})
 }
 
-// decide returns the verdict on an invocation, and enters a wait for a file in the table. behind
-// holds the later invocations of its call.
-func (d *Dispatcher) decide(c *activeCall, spec *script.Spec, inv *fs.Invocation, behind []fs.Invocation) admit.Verdict {
+// judgeEvent returns the verdict on an invocation, and enters a wait for a file in the table.
+// behind holds the later invocations of its call.
+func (d *Dispatcher) judgeEvent(c *activeCall, spec *script.Spec, inv *fs.Invocation, behind []fs.Invocation) admit.Verdict {
 	var awaited []fs.Pre
 	for {
 		d.mu.Lock()

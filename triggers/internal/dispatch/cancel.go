@@ -9,11 +9,12 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
+	"github.com/wakefs/wakefs/triggers/internal/retry"
 	"github.com/wakefs/wakefs/triggers/internal/run"
 )
 
 // errCanceled ends a call, and is the error of its dead letters.
-var errCanceled = errors.New("canceled by `wakefs function cancel`")
+var errCanceled = errors.New(retry.CanceledText)
 
 // Cancel stops a function's running calls, on whichever node: those that handle the given events,
 // or all if there are none. An event counts as running between its steps too. The events of these
@@ -106,9 +107,9 @@ func (d *Dispatcher) bury(ctx context.Context, call []fs.Invocation) ([]fs.Invoc
 		}
 
 		tx := &fs.Tx{Time: d.o.Clock()}
+		report := fs.Report{Error: errCanceled.Error(), Stage: fs.StageFailed}
 		for _, inv := range call {
-			tx.Ops = append(tx.Ops,
-				&fs.Fail{ID: inv.ID, Attempt: inv.Attempt, Dead: true, Report: fs.Report{Error: errCanceled.Error()}})
+			tx.Ops = append(tx.Ops, &fs.Fail{ID: inv.ID, Attempt: inv.Attempt, Dead: true, Report: report})
 		}
 		_, err := d.o.Meta.Propose(ctx, tx, fs.Committed)
 		if err == nil {

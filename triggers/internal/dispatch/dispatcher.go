@@ -58,26 +58,26 @@ type Dispatcher struct {
 		fetching  bool            // a runner is long-polling the metadata
 		refilling bool            // a runner is refilling a window
 		// counts calls of Forget and Requeued, which invalidate reads in flight
-		forgets    int
-		fetched    int                             // invocations read, including repeats
-		atHand     int                             // runners without a call
-		calls      []*activeCall                   // in the order of their start
-		underway   map[fs.InvocationID]*activeCall // by each of their invocations
-		exclusive  int                             // calls that block new ones; see setExclusive
-		networked  int                             // calls on this node that wait for the network
-		spareTimer bool                            // a timer wakes a runner when a spare slot opens
-		grants     map[string]run.NeededGrants     // of the triggers that need grants
-		runnable   []string                        // last result of run.NodeGrants
-		idle       bool                            // the node is idle
-		cpuIdle    float64                         // last result of Options.Idle
-		nextRuns   map[string]int64                // next time of each schedule, by Options.Clock
-		nextDue    int64                           // the earliest of those; 0 if there is none
-		nextWakeup int64                           // when the timer loop wakes next, by now
-		triggers   map[string]fs.Trigger
-		saves      saveTable
-		unfinished unfinishedLetters
-		unselected map[string]unselected // by trigger
-		closed     bool
+		forgets     int
+		fetched     int                             // invocations read, including repeats
+		idleRunners int                             // runners without a call
+		calls       []*activeCall                   // in the order of their start
+		underway    map[fs.InvocationID]*activeCall // by each of their invocations
+		exclusive   int                             // calls that block new ones; see setExclusive
+		networked   int                             // calls on this node that wait for the network
+		spareTimer  bool                            // a timer wakes a runner when a spare slot opens
+		grants      map[string]run.NeededGrants     // of the triggers that need grants
+		runnable    []string                        // last result of run.NodeGrants
+		idle        bool                            // the node is idle
+		cpuIdle     float64                         // last result of Options.Idle
+		nextRuns    map[string]int64                // next time of each schedule, by Options.Clock
+		nextDue     int64                           // the earliest of those; 0 if there is none
+		nextWakeup  int64                           // when the timer loop wakes next, by now
+		triggers    map[string]fs.Trigger
+		saves       saveTable
+		unfinished  unfinishedLetters
+		unselected  map[string]unselected // by trigger
+		closed      bool
 	}
 }
 
@@ -175,13 +175,13 @@ func (d *Dispatcher) awaitRegistrations(ctx context.Context) bool {
 	return false
 }
 
-// minAtHand is how many runners are kept without a call: one fetches new invocations, and one waits
-// for a slot or for an invocation to become due.
-const minAtHand = 2
+// minIdleRunners is how many runners are kept without a call: one fetches new invocations, and one
+// waits for a slot or for an invocation to become due.
+const minIdleRunners = 2
 
-// addRunnersLocked starts runners until enough are at hand.
+// addRunnersLocked starts runners until enough are idle.
 func (d *Dispatcher) addRunnersLocked(ctx context.Context) {
-	for ; d.mu.atHand < minAtHand; d.mu.atHand++ {
+	for ; d.mu.idleRunners < minIdleRunners; d.mu.idleRunners++ {
 		d.runners.Go(func() { d.work(ctx) })
 	}
 }
@@ -401,8 +401,8 @@ func (d *Dispatcher) next(ctx context.Context) *activeCall {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for !d.mu.closed {
-		if d.mu.atHand > d.o.Workers+minAtHand {
-			d.mu.atHand--
+		if d.mu.idleRunners > d.o.Workers+minIdleRunners {
+			d.mu.idleRunners--
 			d.mu.cond.Signal() // pass the wakeup on
 			return nil
 		}
@@ -412,7 +412,7 @@ func (d *Dispatcher) next(ctx context.Context) *activeCall {
 				continue
 			}
 			if call := d.mu.q.Pick(d.now(), free); call != nil {
-				d.mu.atHand--
+				d.mu.idleRunners--
 				d.addRunnersLocked(ctx)
 				d.mu.cond.Signal() // there may be more work, and no runner may be fetching
 				return d.startLocked(ctx, call, free)
@@ -549,7 +549,7 @@ func (d *Dispatcher) done(c *activeCall, again []fs.Invocation, used sched.Usage
 	defer close(c.ended)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.mu.atHand++
+	d.mu.idleRunners++
 	d.setNetworkedLocked(c, false)
 	d.mu.calls = slices.DeleteFunc(d.mu.calls, func(x *activeCall) bool { return x == c })
 	for i := range c.invocations {

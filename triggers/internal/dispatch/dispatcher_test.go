@@ -314,26 +314,6 @@ func TestDispatchBatch(t *testing.T) {
 	c.stop()
 }
 
-// For any batch size and number of attempts, an event is alone at its last attempt, and not much
-// earlier.
-func TestPoisonEventEndsAlone(t *testing.T) {
-	for _, attempts := range []uint32{2, 3, 4, 5, 20, 100} {
-		for n := 1; n <= 1000; n++ {
-			size, calls := n, 1
-			for failed := uint32(1); failed < attempts; failed++ {
-				if size > 1 {
-					calls++
-				}
-				size = splitSize(size, attempts-failed)
-			}
-			if size != 1 || attempts == 5 && n == 1000 && calls != 5 {
-				t.Fatalf("%d events, %d attempts: batch of %d at the last attempt, after %d batched calls", n, attempts,
-					size, calls)
-			}
-		}
-	}
-}
-
 // While one trigger saturates the workers with a backlog of 100,000, another's new event runs long
 // before the end, and the backlog is read about once.
 func TestBacklogDoesNotStarveOthers(t *testing.T) {
@@ -457,22 +437,6 @@ func TestLogReopened(t *testing.T) {
 		t.Errorf("%d entries", len(list))
 	}
 	must(t, l.Close())
-}
-
-// A starving function blocks others only occasionally, and a slow one never does.
-func TestExclusiveRunsAreBounded(t *testing.T) {
-	exclusive := 0
-	for conflicts := range run.MaxConflicts {
-		if needsExclusive(conflicts, maxExclusive) {
-			exclusive++
-		}
-		if needsExclusive(conflicts, maxExclusive+1) {
-			t.Errorf("a slow call blocks others after %d conflicts", conflicts)
-		}
-	}
-	if exclusive == 0 || exclusive > run.MaxConflicts/5 {
-		t.Errorf("others are blocked during %d of %d runs", exclusive, run.MaxConflicts)
-	}
 }
 
 func (c *cluster) remove(paths ...string) {

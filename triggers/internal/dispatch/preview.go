@@ -42,7 +42,7 @@ func (d *Dispatcher) preview(
 	e.Latency = 0
 	var err error
 	if n, here := run.GrantsOf(t, prog.Spec), run.NodeGrants(&d.o.Options); n.MetBy(here) {
-		err = d.local.Preview(ctx, t, prog, call, &e, len(draft) > 0)
+		err = d.local.Preview(ctx, t, prog, call, &e, len(draft) > 0).Err
 	} else {
 		err = d.previewElsewhere(ctx, t, &n, here, call, draft, &e)
 	}

@@ -175,7 +175,7 @@ func (o *peerSet) anyIdleLocked() bool {
 	return slices.ContainsFunc(o.list, func(p *peer) bool { return p.idle && p.freeLocked() > 0 })
 }
 
-// attempt runs Runner.attempt on the best node for the call, and fails over to another if that node
+// attempt runs Runner.Attempt on the best node for the call, and fails over to another if that node
 // is lost.
 func (d *Dispatcher) attempt(
 	c *activeCall, t *fs.Trigger, prog *script.Program, admitted *admission, e *calllog.Entry,
@@ -195,7 +195,7 @@ func (d *Dispatcher) attempt(
 			return run.CallEnd{Kind: run.EndNoNode, Err: err}
 		}
 		if err != nil {
-			return run.EndOf(err)
+			return run.Failover(err) // the call was stopped
 		}
 		if p == nil {
 			var r run.Reads
@@ -207,8 +207,7 @@ func (d *Dispatcher) attempt(
 		e.Node, e.NodeID = node.Name, node.ID
 		began := time.Now()
 		q := run.Task{Trigger: *t, Started: e.Time.UnixNano(), Policy: d.o.HTTP.Policy(), Call: call, Pass: *pass}
-		a, err := node.send(ctx, &q, e)
-		end := run.EndOf(err)
+		a, end := node.send(ctx, &q, e)
 		if output := d.release(c, t, call, a, end); a == nil && ctx.Err() != nil {
 			e.Wall, e.Output = time.Since(began), output // all that is known of a canceled call
 		}
@@ -216,7 +215,7 @@ func (d *Dispatcher) attempt(
 			return end
 		}
 		d.o.Log.Warn("a function call fails over to another node", "trigger", t.Name, "invocation", call[0].ID,
-			"node", node.Name, "id", node.ID, "err", err)
+			"node", node.Name, "id", node.ID, "err", end.Err)
 		e.TakenOver++
 		if len(registry.StillWaiting(ctx, d.o.Meta, call)) == 0 && ctx.Err() == nil {
 			d.mu.Lock()
@@ -368,12 +367,12 @@ func (d *Dispatcher) previewElsewhere(
 	q := run.Task{
 		Trigger: *t, Started: e.Time.UnixNano(), Policy: d.o.HTTP.Policy(), Call: call, Preview: true, Draft: draft,
 	}
-	_, err := node.send(ctx, &q, e)
-	return err
+	_, end := node.send(ctx, &q, e)
+	return end.Err
 }
 
 // send sends a task to the node, and records its results in e. The response is nil if none arrived.
-func (p *Peer) send(ctx context.Context, q *run.Task, e *calllog.Entry) (*run.Response, error) {
+func (p *Peer) send(ctx context.Context, q *run.Task, e *calllog.Entry) (*run.Response, run.CallEnd) {
 	run.NoteOutcome(e, &worker.Outcome{}) // clear the previous attempt
 	e.Effects, e.Wrote, e.Rejected = nil, nil, nil
 	b, err := p.Ask(ctx, q.Append(nil))
@@ -382,10 +381,10 @@ func (p *Peer) send(ctx context.Context, q *run.Task, e *calllog.Entry) (*run.Re
 		err = json.Unmarshal(b, a)
 	}
 	if err != nil {
-		return nil, &run.FailoverError{Err: fmt.Errorf("the node did not respond: %w", err)}
+		return nil, run.Failover(fmt.Errorf("the node did not respond: %w", err))
 	}
 	run.MergeAttempt(e, &a.Entry)
 	calllog.SetPreviewed(e, a.Previewed)
 	calllog.SetContended(e, a.Contended)
-	return a, a.Err()
+	return a, a.End()
 }

@@ -275,9 +275,9 @@ func TestAllowlistMustMatch(t *testing.T) {
 	list, err := c.meta.Triggers(t.Context())
 	must(t, err)
 	q := run.Task{Trigger: list[0], Call: []fs.Invocation{{ID: 1, Trigger: "t"}}}
-	a, err := m.c.d.peers.list[0].send(t.Context(), &q, &calllog.Entry{})
-	if failover, ok := err.(*run.FailoverError); !ok || !failover.Unfit || a == nil {
-		t.Errorf("the unfit node responded %+v, %v", a, err)
+	a, end := m.c.d.peers.list[0].send(t.Context(), &q, &calllog.Entry{})
+	if failover, ok := end.Err.(*run.FailoverError); !ok || !failover.Unfit || a == nil {
+		t.Errorf("the unfit node responded %+v, %v", a, end.Err)
 	}
 	c.stop()
 }

@@ -7,16 +7,15 @@ import (
 	"strings"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
-	"github.com/wakefs/wakefs/triggers/internal/run"
+	"github.com/wakefs/wakefs/triggers/internal/retry"
 )
 
 // The metadata refuses the commit of a revoked version's call; see fs.Revoke. This file ends such
 // calls early, and gives their events to the live version without using an attempt.
 
-// errRevoked ends a call, and is the error in its log entry.
-var errRevoked = errors.New("stopped, because its version was rolled back or undone; the live version runs instead")
+// errRevoked is the cause with which StopRevoked cancels a call.
+var errRevoked = errors.New(retry.RevokedText)
 
 // StopRevoked stops the running calls of a function's revoked versions, on whichever node, and
 // returns their number once they have ended. The fs.Revoke must have been committed.
@@ -77,23 +76,14 @@ func (d *Dispatcher) revokedVersions(ctx context.Context, trigger string) (revok
 	return revoked, registry.IgnoreGone(err)
 }
 
-// endsRevoked reports whether a run has not committed, and its version is revoked. It then logs
-// that, and the caller must return the invocations to the queue as they are.
-func (d *Dispatcher) endsRevoked(c *activeCall, end run.CallEnd, e *calllog.Entry) bool {
-	if end.Kind == run.EndDone {
-		return false
+// isRevoked reports whether the version of a call is revoked. If it is, no further call starts with
+// that version.
+func (d *Dispatcher) isRevoked(c *activeCall) bool {
+	if context.Cause(c.ctx) == errRevoked {
+		return true
 	}
 
-	if context.Cause(c.ctx) != errRevoked {
-		// After an error the run counts as usual. Its repetitions cannot commit either.
-		revoked, err := d.revokedVersions(c.ctx, c.trigger.Name)
-		if err != nil || !slices.Contains(revoked, c.trigger.Version) || d.Refresh(c.ctx) != nil {
-			return false
-		}
-	}
-
-	e.Result = calllog.ResultPostponed
-	e.Error = errRevoked.Error()
-	d.record(e)
-	return true
+	// After an error the run counts as usual. Its repetitions cannot commit either.
+	revoked, err := d.revokedVersions(c.ctx, c.trigger.Name)
+	return err == nil && slices.Contains(revoked, c.trigger.Version) && d.Refresh(c.ctx) == nil
 }

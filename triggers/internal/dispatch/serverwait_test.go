@@ -9,7 +9,6 @@ import (
 
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
-	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/worker"
 )
@@ -220,7 +219,7 @@ func TestRetryAfterOfServerHoldsAllCalls(t *testing.T) {
 		s.d.mu.Lock()
 		busy := s.d.mu.triggers["quick"]
 		s.d.mu.Unlock()
-		s.d.obeyServer(&busy, &egress.Outage{Cause: "x is busy", Busy: true, RetryAfter: time.Minute})
+		s.d.pauseFunction(&busy, "x is busy", time.Minute)
 
 		s.arrive("quick", 1)
 		s.arrive("quick2", 1)

@@ -7,19 +7,16 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/internal/calllog"
+	"github.com/wakefs/wakefs/triggers/internal/retry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
 )
 
 // This file lets the calls wait whose results a full disk has refused.
 
-const (
-	spacePoll = 2 * time.Second // how often a waiting call looks at the disks
-	// After spaceRetry it runs anyway: it may write less by now, or a snapshot that kept the space
-	// may be gone.
-	spaceRetry = 10 * time.Minute
-)
+// After spaceRetry a call runs anyway: it may write less by now, or a snapshot that kept the space
+// may be gone.
+const spaceRetry = 10 * time.Minute
 
 // freeSpace caches the free bytes for data, since a whole backlog may ask for them.
 type freeSpace struct {
@@ -43,30 +40,22 @@ func (d *Dispatcher) observeDisks(ctx context.Context, s *sched.Shortage) (gaine
 
 		d.space.mu.Lock()
 		d.space.bytes = free
-		d.space.until = d.now() + int64(spacePoll/2)
+		d.space.until = d.now() + int64(retry.SpacePoll/2)
 		d.space.mu.Unlock()
 	}
 	return s.Observe(free, d.o.MetadataFull != nil && d.o.MetadataFull()), nil
 }
 
-// awaitSpace delays the invocations of a call that has found a disk full.
-func (d *Dispatcher) awaitSpace(
-	ctx context.Context, call []fs.Invocation, t *fs.Trigger, cause error, e *calllog.Entry,
-) []fs.Invocation {
-	w := sched.Wait{
-		Reason: wait.Reason{Cause: wait.Space, Detail: cause.Error()}, Until: d.now() + int64(spacePoll), Ran: true,
-	}
-	e.Result = calllog.ResultPostponed
-	e.Error = w.Text()
-	d.record(e)
-
+// awaitSpace enters the wait of a call that has found a disk full.
+func (d *Dispatcher) awaitSpace(x *execution, w sched.Wait) []fs.Invocation {
+	w.Ran = true
 	w.Shortage = sched.Shortage{
-		Version: t.Version, Retry: d.now() + int64(spaceRetry), Written: uint64(e.Written), Free: math.MaxUint64,
+		Version: x.trigger.Version, Retry: d.now() + int64(spaceRetry), Written: uint64(x.entry.Written), Free: math.MaxUint64,
 	}
-	if _, err := d.observeDisks(ctx, &w.Shortage); err != nil {
-		return d.retryLater(call, wait.ForMetadata(err))
+	if _, err := d.observeDisks(x.active.ctx, &w.Shortage); err != nil {
+		return d.retryLater(x.call, wait.ForMetadata(err))
 	}
-	return d.delay(call, w)
+	return d.delay(x.call, w)
 }
 
 // lacksSpace reports whether a call still waits for space, and then returns its invocations for the
@@ -93,6 +82,6 @@ func (d *Dispatcher) lacksSpace(c *activeCall) (again []fs.Invocation, waits boo
 		return nil, false
 	}
 
-	w.Until = d.now() + int64(spacePoll)
+	w.Until = d.now() + int64(retry.SpacePoll)
 	return d.delay(c.invocations, w), true
 }

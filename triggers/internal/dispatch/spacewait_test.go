@@ -9,6 +9,7 @@ import (
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
+	"github.com/wakefs/wakefs/triggers/internal/retry"
 	"github.com/wakefs/wakefs/triggers/wake"
 )
 
@@ -46,7 +47,7 @@ func TestCallsWaitForSpace(t *testing.T) {
 				}
 
 				s.resize(1 << 30)
-				time.Sleep(5 * spacePoll)
+				time.Sleep(5 * retry.SpacePoll)
 				s.wantStats("f", 1, 0, 0, 0)
 			}, "//wake:attempts 1")
 		})

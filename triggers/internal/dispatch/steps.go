@@ -32,7 +32,7 @@ func (d *Dispatcher) restart(c *activeCall, v *admit.Verdict) (again []fs.Invoca
 
 	ops := []fs.Op{
 		// It conflicts if another leader was first.
-		&fs.Fail{ID: inv.ID, Attempt: inv.Attempt, Dead: true},
+		&fs.Fail{ID: inv.ID, Attempt: inv.Attempt, Dead: true, Report: fs.Report{Stage: fs.StageFailed}},
 		&fs.Requeue{IDs: []fs.InvocationID{inv.ID}, Drop: true},
 	}
 	later, err := d.judge.Arrivals.Later(c.ctx, d.o.Meta, inv)

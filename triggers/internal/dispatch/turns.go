@@ -3,17 +3,31 @@ package dispatch
 import (
 	"context"
 	"slices"
-
-	"github.com/wakefs/wakefs/triggers/internal/run"
 )
 
-// Calls that change the same file conflict: one commits, and the others are repeated. With many at
-// once, the last would use up its attempts that way. So a call that keeps losing waits until it is
-// the only one of its function that runs.
+// This file keeps other calls away from one that keeps conflicting. Package retry says when.
 
-// needsTurn reports whether the next run of a call should be the only one of its function, given
-// the call's conflicts so far, and how many of its runs were long.
-func needsTurn(conflicts, longRuns int) bool { return longRuns >= 2 || conflicts >= run.MaxConflicts/2 }
+// blockOthers begins or ends the exclusive runs of a call.
+func (d *Dispatcher) blockOthers(x *execution, on bool) {
+	if x.exclusive != on {
+		x.exclusive = on
+		d.setExclusive(on)
+	}
+}
+
+// setExclusive blocks or unblocks the start of new calls, for the sake of one that keeps
+// conflicting. By then package meta shields it from the changes of programs, but not from other
+// functions.
+func (d *Dispatcher) setExclusive(on bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if on {
+		d.mu.exclusive++
+		return
+	}
+	d.mu.exclusive--
+	d.mu.cond.Broadcast()
+}
 
 // awaitTurn returns when the function's other calls have ended or wait behind this one, or when the
 // call is canceled. No further call of the function starts until all of these have ended.

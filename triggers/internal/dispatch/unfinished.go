@@ -4,21 +4,17 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/admit"
 	"github.com/wakefs/wakefs/triggers/internal/feedindex"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
-	"github.com/wakefs/wakefs/triggers/internal/run"
+	"github.com/wakefs/wakefs/triggers/internal/retry"
 )
 
 // No wait ends by itself for a file whose writer has broken off. Under a rule with `ready`, its
 // arrival becomes a dead letter, which a person sees. A retry releases the file. The letter is
 // dropped when the file is written again or deleted, and retried when the file's mark is removed.
-
-// unfinishedPrefix begins the error of such a letter. It is stored, and must not change.
-const unfinishedPrefix = "unfinished: "
 
 // unfinishedLetters keeps track of those letters. Dispatcher.mu guards it.
 type unfinishedLetters struct {
@@ -27,18 +23,10 @@ type unfinishedLetters struct {
 	due    []fs.InvocationID // the others
 }
 
-func wasHeld(inv *fs.Invocation) bool { return strings.HasPrefix(inv.Error, unfinishedPrefix) }
-
 // holdUnfinished makes a dead letter of one invocation. It returns the invocation if that fails.
 func (d *Dispatcher) holdUnfinished(c *activeCall, one []fs.Invocation, why string) (again []fs.Invocation) {
-	d.dropSuperseded(c.ctx, one, &c.trigger, "has a later content")
-
-	e := run.EntryOf(one, &c.trigger, d.o.Clock())
-	cause := &run.FunctionError{
-		Msg: unfinishedPrefix + why + "; write it again, delete it, or retry to take it as it is", Permanent: true,
-	}
 	c.held = append(c.held, one[0].ID)
-	return d.failed(c.ctx, one, &c.trigger, run.EndOf(cause), fs.Report{}, &e)
+	return d.refuse(c, one, retry.Refuse(fs.StageHeld, why+"; write it again, delete it, or retry to take it as it is"))
 }
 
 // exitNote returns a line for a call's log if the writer of its file has exited with an error.
@@ -115,7 +103,7 @@ func (d *Dispatcher) reviewDue(ctx context.Context) (err error) {
 
 // review drops or retries the letter of an unfinished file, or waits for the file's next change.
 func (d *Dispatcher) review(ctx context.Context, letter *fs.Invocation) error {
-	if !letter.Dead || !wasHeld(letter) {
+	if !letter.Held() {
 		return nil
 	}
 
@@ -132,7 +120,7 @@ func (d *Dispatcher) review(ctx context.Context, letter *fs.Invocation) error {
 			return d.dropLetter(ctx, letter, "the unfinished file was written again")
 		case v.File.Obstacle == nil:
 			return d.retryLetter(ctx, letter)
-		case slices.EqualFunc(awaited, v.Reads, sameItem): // as in decide
+		case slices.EqualFunc(awaited, v.Reads, sameItem): // as in judgeEvent
 			return nil
 		}
 

@@ -6,10 +6,9 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/internal/calllog"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
 	"github.com/wakefs/wakefs/triggers/internal/registry"
-	"github.com/wakefs/wakefs/triggers/internal/run"
+	"github.com/wakefs/wakefs/triggers/internal/retry"
 	"github.com/wakefs/wakefs/triggers/internal/sched"
 	"github.com/wakefs/wakefs/triggers/internal/wait"
 )
@@ -38,33 +37,11 @@ func (d *Dispatcher) delay(call []fs.Invocation, w sched.Wait) []fs.Invocation {
 
 // retryLater delays the invocations of a call that the cluster could not run.
 func (d *Dispatcher) retryLater(call []fs.Invocation, reason wait.Reason) []fs.Invocation {
-	return d.delay(call, sched.Wait{Reason: reason, Until: d.now() + int64(startRetry)})
-}
-
-// postpone delays the invocations of a call as its function has asked.
-func (d *Dispatcher) postpone(call []fs.Invocation, asked *run.FunctionError, e *calllog.Entry) []fs.Invocation {
-	w := sched.Wait{
-		Reason: wait.Reason{Cause: wait.Function, Detail: run.ClipTo(asked.Msg, maxBatchError)},
-		Until:  d.now() + int64(asked.RetryAfter), Ran: true,
-	}
-	if asked.Locked != "" {
-		w.Reason = wait.Reason{Cause: wait.Lock, Path: asked.Locked}
-	}
-	w.Outage, _ = d.continueOutage(call, asked.Outage)
-	again := d.delay(call, w)
-
-	e.Result = calllog.ResultPostponed
-	e.Error = asked.Error()
-	d.record(e)
-	return again
+	return d.delay(call, sched.Wait{Reason: reason, Until: d.now() + int64(retry.ClusterRetry)})
 }
 
 // awaitFile sends a call that was kept from a file to the gate again, which lets it wait there.
-func (d *Dispatcher) awaitFile(ctx context.Context, a *admission, met *gate.Obstacle, e *calllog.Entry) []fs.Invocation {
-	e.Result = calllog.ResultPostponed
-	e.Error = met.Reason().Text()
-	d.record(e)
-
+func (d *Dispatcher) awaitFile(ctx context.Context, a *admission, met *gate.Obstacle) []fs.Invocation {
 	w := sched.Wait{Reason: met.Reason(), Ran: true}
 	if slices.ContainsFunc(a.shown, func(inv fs.Invocation) bool { return isArrivalOf(&inv, met.Ino) }) {
 		w.Own = true
@@ -133,4 +110,14 @@ func (d *Dispatcher) changed(changes ...fs.Change) {
 		}
 		d.reviewSoonLocked(d.mu.unfinished.files.Take(ch)...)
 	}
+}
+
+// EndPostponements makes the postponed events of a function due now: those with the given IDs, or
+// all if there are none. It returns their number.
+func (d *Dispatcher) EndPostponements(trigger string, ids []fs.InvocationID) int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	defer d.mu.cond.Broadcast()
+	return d.mu.q.EndPostponements(trigger, ids, d.now())
 }

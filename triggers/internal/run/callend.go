@@ -1,22 +1,19 @@
 package run
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
-	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/egress"
 	"github.com/wakefs/wakefs/triggers/internal/gate"
-	"github.com/wakefs/wakefs/triggers/worker"
 )
 
-// An endKind says how one run of a call has ended.
-type endKind uint8
+// An EndKind says how one run of a call has ended.
+type EndKind uint8
 
 // The kinds. Only the first three can use up an attempt.
 const (
-	endFailure   endKind = iota // of the function, or of its commit for an unknown reason
+	EndFailed    EndKind = iota // the function has failed, or its commit for an unknown reason
 	EndConflict                 // something that it read has changed
 	EndSuspected                // it failed and its reads have changed, but a server may be the cause
 	EndPostponed                // it has asked for a later call, or a file of its programs is locked
@@ -30,41 +27,25 @@ const (
 
 // A CallEnd is the result of one run of a call.
 type CallEnd struct {
-	Kind endKind
+	Kind EndKind
 	Err  error // nil for EndDone
 	// Failure is err if the function itself has failed, and otherwise nil.
 	Failure *FunctionError
 	Unfit   bool // with EndFailover: the node is healthy, but cannot run this version
 }
 
-// EndOf is the only place that tells the kind of a run's end from its error.
-func EndOf(err error) CallEnd {
-	if err == nil {
-		return CallEnd{Kind: EndDone}
-	}
-	if failover, ok := errors.AsType[*FailoverError](err); ok {
-		return CallEnd{Kind: EndFailover, Err: err, Unfit: failover.Unfit}
-	}
-	if errors.As(err, new(*worker.StartError)) {
-		return CallEnd{Kind: EndNoWorker, Err: err}
-	}
-
-	switch cause := err.(type) {
-	case *FunctionError:
-		return CallEnd{Kind: cause.kind(), Err: err, Failure: cause}
-	case *fs.Error: // a precondition has failed, or an operation no longer applies
-		if fs.KindOf(err) == fs.KindNoSpace {
-			return CallEnd{Kind: EndNoSpace, Err: causeOf(err)}
-		}
-		if fs.KindOf(err) != fs.KindUnavailable {
-			return CallEnd{Kind: EndConflict, Err: err}
-		}
-	}
-	return CallEnd{Kind: endFailure, Err: err}
+// Failed returns the end of a run whose function has failed.
+func Failed(failure *FunctionError) CallEnd {
+	return CallEnd{Kind: failure.kind(), Err: failure, Failure: failure}
 }
 
-// errDisksFull ends a call that has failed after the disks had refused some of its data.
-var errDisksFull = fs.Errorf("call", fs.KindNoSpace, "", "the disks are full; delete files, or add a disk")
+// Failover returns the end of a run that another node, or a later run, must repeat.
+func Failover(err error) CallEnd { return CallEnd{Kind: EndFailover, Err: &FailoverError{Err: err}} }
+
+// unfit is Failover for a node that is healthy, but cannot run this version.
+func unfit(err error) CallEnd {
+	return CallEnd{Kind: EndFailover, Err: &FailoverError{Err: err, Unfit: true}, Unfit: true}
+}
 
 // FunctionError is a failure of the function itself.
 type FunctionError struct {
@@ -85,7 +66,7 @@ func (e *FunctionError) Error() string {
 	return e.Msg
 }
 
-func (e *FunctionError) kind() endKind {
+func (e *FunctionError) kind() EndKind {
 	switch {
 	case e.Obstacle != nil:
 		return EndObstacle
@@ -94,7 +75,7 @@ func (e *FunctionError) kind() endKind {
 	case e.RetryAfter > 0:
 		return EndPostponed
 	}
-	return endFailure
+	return EndFailed
 }
 
 // BlamesServer reports whether a server was unavailable, and the function has not said itself when
@@ -112,18 +93,3 @@ type FailoverError struct {
 func (e *FailoverError) Error() string { return e.Err.Error() }
 
 func (e *FailoverError) Unwrap() error { return e.Err }
-
-// outageBehind returns the outage that may have caused a failure, or nil. No server makes a
-// function exceed a budget other than wall, or crashes its worker.
-func outageBehind(out *worker.Outcome, scope *egress.Scope) *egress.Outage {
-	timedOut := out.Result == worker.Exceeded && exceededBudget(out.Reason) == "wall"
-	if out.Result != worker.Failed && out.Result != worker.Panicked && !timedOut {
-		return nil
-	}
-
-	outage := scope.Outage()
-	if outage != nil {
-		outage.Cause = ClipTo(scope.Redactor().Redact(outage.Cause), maxURL)
-	}
-	return outage
-}

@@ -6,26 +6,26 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/triggers/internal/calllog"
-	"github.com/wakefs/wakefs/triggers/internal/host"
 )
 
 // maxContendedReads bounds the requests that look for the file of one conflict.
 const maxContendedReads = 256
 
 // noteContended records, after a conflict, a file that both the call and another writer have
-// changed. It only serves advice, so what cannot be read is passed over.
-func (r *Runner) noteContended(ctx context.Context, h *host.Host, e *calllog.Entry, cause error) {
-	if fs.KindOf(cause) != fs.KindConflict {
+// changed. It only serves advice, so it skips the files that it cannot read.
+func (a *attempt) noteContended(ctx context.Context, end CallEnd) {
+	if end.Kind != EndConflict || fs.KindOf(end.Err) != fs.KindConflict {
 		return
 	}
 
+	r, h := a.runner, a.host
 	reads := readsOfWritten(h.Tx())
 	for _, p := range reads[:min(len(reads), maxContendedReads)] {
 		if !r.isOutdated(ctx, p) {
 			continue
 		}
 		if at, err := r.o.Meta.Path(ctx, p.Ino); err == nil {
-			calllog.SetContended(e, h.Redactor().Redact(path.Join(at, p.Name)))
+			calllog.SetContended(a.entry, h.Redactor().Redact(path.Join(at, p.Name)))
 			return
 		}
 	}

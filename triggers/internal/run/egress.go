@@ -1,7 +1,6 @@
 package run
 
 import (
-	"slices"
 	"strings"
 	"time"
 
@@ -106,20 +105,6 @@ func noteTCP(e *calllog.Entry, connections []egress.Connection, v egress.Redacto
 		c.Address, c.Error = v.Redact(c.Address), ClipTo(v.Redact(c.Error), 2*maxURL)
 		e.TCP = append(e.TCP, calllog.TCPCall(c))
 	}
-}
-
-// explainConnections returns a line to add to the reason of a failure, about the last connection
-// that failed. A program sees only that its connection was reset.
-func explainConnections(connections []egress.Connection, reason string) string {
-	for _, c := range slices.Backward(connections) {
-		if strings.Contains(reason, "tcp: "+c.Address) {
-			break
-		}
-		if c.Error != "" {
-			return "\ntcp: " + c.Address + ": " + c.Error
-		}
-	}
-	return ""
 }
 
 // maxURL is the length in bytes at which a logged URL is cut.

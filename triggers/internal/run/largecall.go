@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
-	"github.com/wakefs/wakefs/triggers/internal/host"
 	"github.com/wakefs/wakefs/triggers/script"
 )
 
@@ -16,36 +15,29 @@ const memoryRetry = 5 * time.Second
 const splitAdvice = "all changes of a call are one transaction, so split the work into several calls: " +
 	"write a small file for each part, such as 10,000 files, into a folder that wakes a function"
 
-// sizeFailure returns the error of a call whose Tx was refused because of its size, or nil if err
-// has another cause.
-func sizeFailure(h *host.Host, spec *script.Spec, err error) error {
-	view, _ := h.View().(*monitoredView)
-	remote := view != nil && view.remote
-	switch kind := fs.KindOf(err); {
-	case kind == fs.KindBudget:
-		return &FunctionError{Msg: fmt.Sprintf("it is too large: %v\n%s", causeOf(err), splitAdvice), Permanent: true}
-	case kind == fs.KindTooBig && remote:
-		return tooLargeToSend(spec, err)
+// endOfRefusal returns the end of a run whose transaction the leader has ended, and false if the
+// leader has not. That overrides whatever the function has made of the errors that it saw.
+func (f *facts) endOfRefusal() (CallEnd, bool) {
+	switch fs.KindOf(f.txErr) {
+	case fs.KindWouldBlock:
+		return Failed(&FunctionError{Msg: "a larger call is using the leader's memory", RetryAfter: memoryRetry}), true
+	case fs.KindUnavailable:
+		return Failover(f.txErr), true
 	}
-	return nil
+	return f.endOfOversize(f.txErr)
 }
 
-// refusal returns the error of a call whose transaction the leader has ended, or nil. It overrides
-// whatever the function has made of the errors that it saw. h.Tx must have been called.
-func refusal(h *host.Host, spec *script.Spec) error {
-	view, ok := h.View().(fs.BoundedSpeculation)
-	if !ok {
-		return nil
+// endOfOversize returns the end of a run whose Tx was refused because of its size, and false if err
+// has another cause.
+func (f *facts) endOfOversize(err error) (CallEnd, bool) {
+	switch kind := fs.KindOf(err); {
+	case kind == fs.KindBudget:
+		text := fmt.Sprintf("it is too large: %v\n%s", causeOf(err), splitAdvice)
+		return Failed(&FunctionError{Msg: text, Permanent: true}), true
+	case kind == fs.KindTooBig && f.remote:
+		return tooLargeToSend(f.spec, err), true
 	}
-
-	err := view.TxErr()
-	switch fs.KindOf(err) {
-	case fs.KindWouldBlock:
-		return &FunctionError{Msg: "a larger call is using the leader's memory", RetryAfter: memoryRetry}
-	case fs.KindUnavailable:
-		return &FailoverError{Err: err}
-	}
-	return sizeFailure(h, spec, err)
+	return CallEnd{}, false
 }
 
 // causeOf returns the text of a refusal without its operation and kind.
@@ -59,13 +51,13 @@ func causeOf(err error) error {
 	}
 }
 
-// tooLargeToSend returns the error of a call whose Tx does not fit into a message to the leader.
+// tooLargeToSend returns the end of a run whose Tx does not fit into a message to the leader.
 // The leader has no such limit, so it runs the call itself unless that needs programs or TCP.
-func tooLargeToSend(spec *script.Spec, cause error) error {
+func tooLargeToSend(spec *script.Spec, cause error) CallEnd {
 	err := fmt.Errorf("it read or changed too many files to be committed from another node than the leader; "+
 		"split the work into several calls: %w", cause)
 	if len(spec.Run) > 0 || len(spec.TCP) > 0 {
-		return &FunctionError{Msg: err.Error(), Permanent: true}
+		return Failed(&FunctionError{Msg: err.Error(), Permanent: true})
 	}
-	return &FailoverError{Err: err, Unfit: true}
+	return unfit(err)
 }

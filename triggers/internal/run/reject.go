@@ -61,18 +61,11 @@ func (r *rejections) rejectLocked(e *wake.Event, reason string) error {
 	return nil
 }
 
-// whyInvalid says why a run must fail for good, or is empty. A function that has ignored an error
-// of Reject would otherwise leave its file as done.
-func (r *rejections) whyInvalid(asksAgain bool) string {
+// state reports whether the run has rejected an event, and returns the first error of Reject.
+func (r *rejections) state() (rejected bool, misuse error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch {
-	case r.misuse != nil:
-		return r.misuse.Error()
-	case asksAgain && len(r.reasons) > 0:
-		return "c.Reject ends an event and c.Again continues it, so a call cannot use both; reject in the last step"
-	}
-	return ""
+	return len(r.reasons) > 0, r.misuse
 }
 
 // list returns the rejections of a run that has succeeded, in the order of its events.

@@ -119,24 +119,57 @@ type Response struct {
 	Contended string                `json:"contended,omitempty"` // see calllog.Contended
 }
 
-// Err returns the error that a local attempt would have returned.
-func (a *Response) Err() error {
-	cause := errors.New(a.Error)
+// setEnd records how the run has ended.
+func (a *Response) setEnd(end CallEnd) {
+	if end.Err != nil {
+		a.Error = end.Err.Error()
+	}
+
+	switch f := end.Failure; {
+	case end.Kind == EndDone:
+		a.Result = wasDone
+	case f != nil:
+		a.Result, a.Error = wasFailure, f.Msg
+		a.Permanent, a.Unfit, a.Conflicted = f.Permanent, f.Unfit, f.conflicted
+		a.RetryAfter, a.Outage, a.Obstacle, a.Locked = f.RetryAfter, f.Outage, f.Obstacle, f.Locked
+	case end.Kind == EndConflict && !fs.Undecided(end.Err): // also a failure that is blamed on one
+		a.Result, a.Kind = wasRefused, fs.KindOf(end.Err)
+	case end.Kind == EndNoSpace:
+		a.Result, a.Kind = wasRefused, fs.KindNoSpace
+	case end.Unfit:
+		a.Result = wasUnfit
+	default:
+		a.Result = wasFailover
+	}
+}
+
+// End returns how the run has ended. What only concerns its node, such as a worker that does not
+// start, is an EndFailover.
+func (a *Response) End() CallEnd {
 	switch a.Result {
 	case wasDone:
-		return nil
+		return CallEnd{Kind: EndDone}
 	case wasFailure:
-		locked := a.Locked
-		if locked == "" && a.RetryAfter == claimRetry {
-			if older := wait.FromOlderNode(a.Error); older.Cause == wait.Lock {
-				locked = older.Path
-			}
-		}
-		return &FunctionError{a.Error, a.Permanent, a.Unfit, a.RetryAfter, a.Outage, a.Obstacle, a.Conflicted, locked}
+		return Failed(&FunctionError{
+			Msg: a.Error, Permanent: a.Permanent, Unfit: a.Unfit, conflicted: a.Conflicted,
+			RetryAfter: a.RetryAfter, Outage: a.Outage, Obstacle: a.Obstacle, Locked: a.lockedPath(),
+		})
 	case wasRefused:
-		return fs.E("propose", a.Kind, "", cause)
+		return endOfError(fs.E("propose", a.Kind, "", errors.New(a.Error)))
+	case wasUnfit:
+		return unfit(errors.New(a.Error))
 	}
-	return &FailoverError{Err: cause, Unfit: a.Result == wasUnfit}
+	return Failover(errors.New(a.Error))
+}
+
+// lockedPath returns Locked, also for a node of release 0.7.0.
+func (a *Response) lockedPath() string {
+	if a.Locked == "" && a.RetryAfter == claimRetry {
+		if older := wait.FromOlderNode(a.Error); older.Cause == wait.Lock {
+			return older.Path
+		}
+	}
+	return a.Locked
 }
 
 // Running returns the number of calls that are executing for another node.
@@ -159,73 +192,51 @@ func (r *Runner) Serve(ctx context.Context, req []byte) ([]byte, error) {
 	}
 	r.running.Add(1)
 	defer r.running.Add(-1)
-	err := r.serve(ctx, &q, &a)
-	if ctx.Err() != nil || errors.Is(err, worker.ErrClosed) {
+	end := r.serve(ctx, &q, &a)
+	if ctx.Err() != nil || errors.Is(end.Err, worker.ErrClosed) {
 		return nil, fs.Errorf("run function", fs.KindUnavailable, q.Trigger.Name,
 			"canceled: the node is stopping, or the leader no longer waits")
 	}
-	if failed, ok := err.(*FunctionError); ok {
-		a.Error, a.Permanent, a.Unfit, a.RetryAfter = failed.Msg, failed.Permanent, failed.Unfit, failed.RetryAfter
-		a.Outage = failed.Outage
-		a.Obstacle = failed.Obstacle
-		a.Conflicted = failed.conflicted
-		a.Locked = failed.Locked
-	} else if err != nil {
-		a.Error = err.Error()
-	}
+	a.setEnd(end)
 	return json.Marshal(&a)
 }
 
-// serve runs the attempt and sets a.Result. The error gives the details.
-func (r *Runner) serve(ctx context.Context, q *Task, a *Response) error {
+// serve runs the attempt, and records its usage and output in a.
+func (r *Runner) serve(ctx context.Context, q *Task, a *Response) CallEnd {
 	t := &q.Trigger
-	a.Result = wasFailover
 	prog, err := r.programOf(ctx, q)
-	if err != nil {
-		if errs := (script.Errors)(nil); errors.As(err, &errs) { // this node runs another release
-			a.Result = wasUnfit
-		}
-		return err
+	if errors.As(err, new(script.Errors)) { // this node runs another release
+		return unfit(err)
 	}
+	if err != nil {
+		return Failover(err)
+	}
+
 	if len(prog.Spec.HTTP) > 0 && q.Policy != r.o.HTTP.impl().Policy() {
-		a.Result = wasUnfit
-		return errors.New("its HTTP allowlist differs from the leader's")
+		return unfit(errors.New("its HTTP allowlist differs from the leader's"))
 	}
 	if n := GrantsOf(t, prog.Spec); !n.MetBy(a.Offer.Programs) {
-		// not wasUnfit: the offer tells the leader, and the program may come back
-		return fmt.Errorf("it may not %s", DescribeGrants(n.missing(a.Offer.Programs), "or"))
+		// not unfit: the offer tells the leader, and the program may come back
+		return Failover(fmt.Errorf("it may not %s", DescribeGrants(n.missing(a.Offer.Programs), "or")))
 	}
 	if len(prog.Spec.Secrets) > 0 {
 		if err := r.o.Secrets.Reload(); err != nil {
-			return err
+			return Failover(err)
 		}
 	}
+
 	a.Entry.Time = time.Unix(0, q.Started)
-	var n Reads
-	var end CallEnd
 	if q.Preview {
-		end = EndOf(r.Preview(ctx, t, prog, q.Call, &a.Entry, len(q.Draft) > 0))
+		end := r.Preview(ctx, t, prog, q.Call, &a.Entry, len(q.Draft) > 0)
 		a.Previewed = a.Entry.Previewed()
-	} else {
-		end = r.Attempt(n.Counting(ctx), t, prog, q.Call, &a.Entry, &q.Pass)
-		a.Contended = calllog.Contended(&a.Entry)
+		return end
 	}
+
+	var n Reads
+	end := r.Attempt(n.Counting(ctx), t, prog, q.Call, &a.Entry, &q.Pass)
+	a.Contended = calllog.Contended(&a.Entry)
 	NoteReads(&a.Entry, &n)
-	switch {
-	case end.Kind == EndDone:
-		a.Result = wasDone
-	case end.Kind == EndFailover:
-		if end.Unfit {
-			a.Result = wasUnfit
-		}
-	case end.Kind == EndConflict && !fs.Undecided(end.Err): // also a failure that is blamed on one
-		a.Result, a.Kind = wasRefused, fs.KindOf(end.Err)
-	case end.Kind == EndNoSpace:
-		a.Result, a.Kind = wasRefused, fs.KindNoSpace
-	case errors.As(end.Err, new(*FunctionError)):
-		a.Result = wasFailure
-	}
-	return end.Err
+	return end
 }
 
 // programOf returns the compiled script of a task.

@@ -32,7 +32,7 @@ func Try(ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, 
 		e.Result = calllog.ResultFailed
 		e.Error = err.Error()
 	}
-	if prog.Spec.Failures && end.Kind == endFailure && end.Failure != nil && !end.Failure.Unfit {
+	if prog.Spec.Failures && end.Kind == EndFailed && end.Failure != nil && !end.Failure.Unfit {
 		e.Output += r.tryFailure(ctx, &t, prog, call[0], e.Error)
 	}
 	return e, err
@@ -40,7 +40,8 @@ func Try(ctx context.Context, meta fs.Meta, stripes *client.Stripes, pool Pool, 
 
 // tryFailure makes the call for the failure of a trial, and returns its lines for the log.
 func (r *Runner) tryFailure(ctx context.Context, t *fs.Trigger, prog *script.Program, inv fs.Invocation, reason string) string {
-	inv.Attempt, inv.Error = 1, ForGood+reason
+	inv.Attempt, inv.StoredStage = 1, fs.StageGivenUp
+	inv.Error = fs.StageGivenUp.ErrorPrefix() + reason
 
 	var e calllog.Entry
 	if err := r.Attempt(ctx, t, prog, []fs.Invocation{inv}, &e, nil).Err; err != nil {
