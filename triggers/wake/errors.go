@@ -55,7 +55,8 @@ func (e *PermanentError) Unwrap() error { return e.Err }
 // for, and may be nil.
 //
 // The delay is at least 100 ms and at most 24 hours. It ends early if the cluster's leader changes
-// or restarts.
+// or restarts, if the function gets a new version or is enabled, and by `wakefs function retry` or
+// `wakefs function run --now`.
 //
 // Use it if a server says in its own protocol that it is busy, or ends a session midway. The node
 // does not see that, so any other error uses an attempt.

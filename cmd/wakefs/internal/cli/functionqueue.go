@@ -275,6 +275,8 @@ func printDeadHelp(out io.Writer, list []admin.Invocation, functions []admin.Fun
 func newTriggerRetry() *cobra.Command {
 	return &cobra.Command{
 		Use: "retry NAME [INVOCATION...]", Short: "Run dead letters again", Args: args(cobra.MinimumNArgs(1)),
+		Long: `Run a function's dead letters again, or those with the given IDs. Events that are postponed, by
+wake.RetryAfter or for a server, run now too.`,
 		RunE: func(cmd *cobra.Command, a []string) error {
 			warnOfScripts(cmd, a[0])
 			err := requeue(cmd, a, admin.RequeueRequest{}, "%d queued to run again\n")

@@ -52,8 +52,12 @@ func (h *triggerHandlers) triggerRequeue(ctx context.Context, q admin.RequeueReq
 	}
 	if q.Drop {
 		h.dispatcher().Forget(q.Trigger)
-	} else {
-		h.dispatcher().Requeued(q.Trigger)
+		return total, err
+	}
+
+	h.dispatcher().Requeued(q.Trigger)
+	if err == nil {
+		total += uint64(h.dispatcher().EndPostponements(q.Trigger, q.IDs))
 	}
 	return total, err
 }
@@ -76,7 +80,7 @@ func (h *triggerHandlers) dropWaiting(ctx context.Context, name string) (total u
 func (h *triggerHandlers) requeueSome(ctx context.Context, q admin.RequeueRequest) (uint64, error) {
 	for _, id := range q.IDs {
 		inv, err := h.session.Invocation(ctx, id)
-		if err == nil && inv.Trigger != q.Trigger || err == nil && !inv.Dead && !q.Drop {
+		if err == nil && inv.Trigger != q.Trigger || err == nil && !inv.Dead && !q.Drop && !h.isPostponed(&inv) {
 			err = fs.KindNotFound
 		}
 		if fs.KindOf(err) == fs.KindNotFound {
@@ -89,6 +93,11 @@ func (h *triggerHandlers) requeueSome(ctx context.Context, q admin.RequeueReques
 	}
 	res, err := h.propose(ctx, &fs.Requeue{IDs: q.IDs, Drop: q.Drop, Skip: fs.SkipByPerson})
 	return res.ID, err
+}
+
+func (h *triggerHandlers) isPostponed(inv *fs.Invocation) bool {
+	waits := h.dispatcher().WaitsOf(inv)
+	return !waits[len(waits)-1].Until.IsZero()
 }
 
 // requeueDead drops or retries a function's dead letters. A retry omits unfinished files: whoever
