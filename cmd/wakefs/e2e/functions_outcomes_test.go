@@ -164,3 +164,31 @@ func TestFilesNamesOtherDeadLetters(t *testing.T) {
 		t.Errorf("with a failed removal: %q", stderr)
 	}
 }
+
+// mover takes each file away. It rejects a bad one, and handles its own removals too.
+var mover = handler("//wake:on ready,remove /in/*\n//wake:attempts 1", `if e.Type == "remove" { return nil }
+	text, err := c.ReadText(e.Path)
+	if err != nil { return err }
+	switch text {
+	case "fail": return c.Remove("/nothing")
+	case "early": return wake.RetryAfter(3600e9, nil)
+	case "junk": err = c.Remove(e.Path)
+	default: err = c.Rename(e.Path, "/aside/"+e.Name)
+	}
+	if err != nil || text == "good" { return err }
+	return c.Reject(e, "this is no order")`)
+
+func TestWhyKnowsRejectedFilesThatHaveMoved(t *testing.T) {
+	n := startNode(t)
+	n.deploy("mover", mover)
+	for _, tt := range [][2]string{{"good", "done"}, {"bad", "rejected"}, {"good", "done"}, {"junk", "rejected"}} {
+		n.write("in/order", tt[0])
+		n.ok("function", "wait")
+		n.exits(exitOK, "why /in/order", "mover  "+tt[1])
+	}
+
+	n.stop()
+	n.start()
+	n.exits(exitOK, "why /in/order", "mover  rejected", "this is no order")
+	n.exits(exitOK, "why /in/order --json", `"state": "done"`, `"file_state": "rejected"`)
+}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/wakefs/wakefs/fs"
 )
 
 // Each function has two series of files of its own, which no other function's output rotates.
@@ -26,7 +28,10 @@ func (l *Log) writeOwn(e *Entry, line []byte) error {
 func (l *Log) writeOutcome(e *Entry) error {
 	outcome := Entry{
 		Time: e.Time, Trigger: e.Trigger, Invocation: e.Invocation, Batch: e.Batch, Path: e.Path, Paths: e.Paths,
-		Result: e.Result, Error: e.Error, Rejected: e.Rejected,
+		Result: e.Result, Error: e.Error, Rejected: e.Rejected, Again: e.Again,
+	}
+	if e.followsOwnChange() {
+		outcome.Event, outcome.Chain = e.Event, []string{e.Trigger}
 	}
 	if len(e.Error) > maxOutcomeError {
 		outcome.Error = strings.ToValidUTF8(e.Error[:maxOutcomeError], "") + " …"
@@ -37,6 +42,13 @@ func (l *Log) writeOutcome(e *Entry) error {
 		return err
 	}
 	return l.own.Append(e.Trigger, outcomes, append(line, '\n'))
+}
+
+// followsOwnChange reports whether a call was for the function's own removal, move or chmod of a
+// file. Its success does not say how the function has judged that file.
+func (e *Entry) followsOwnChange() bool {
+	isOwn := len(e.Chain) > 0 && e.Chain[len(e.Chain)-1] == e.Trigger && len(e.Batch) == 0
+	return isOwn && fs.ParseEventType(e.Event)&(fs.EventRemove|fs.EventRename|fs.EventAttrib) != 0
 }
 
 // adoptShared fills the functions' outcomes from the shared files of an earlier release.
@@ -87,10 +99,11 @@ func (l *Log) Trace(trigger, path string) (t Trace, err error) {
 		}
 
 		i := slices.IndexFunc(e.Paths, isPath)
-		if i < 0 && !isPath(e.Path) {
+		if i < 0 && !isPath(e.Path) || e.Result == ResultDone && e.followsOwnChange() {
 			return true
 		}
 		t.Last = &Entry{Time: e.Time, Trigger: trigger, Invocation: e.Invocation, Path: path, Result: e.Result, Error: e.Error}
+		t.Last.Again = e.Again
 		if i >= 0 && i < len(e.Batch) {
 			t.Last.Invocation = e.Batch[i]
 		}

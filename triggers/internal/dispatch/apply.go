@@ -212,3 +212,21 @@ func (d *Dispatcher) recordAs(e *calllog.Entry, result string) {
 	e.Result = result
 	d.record(e)
 }
+
+// AwaitLogged returns when the log has the entries of a function's calls for a path whose events
+// have left the queue. A call commits before its entry is written.
+func (d *Dispatcher) AwaitLogged(ctx context.Context, trigger, path string) error {
+	for c, call := range d.callsOfVersions(trigger, func(string) bool { return true }) {
+		isForPath := slices.ContainsFunc(call, func(inv fs.Invocation) bool { return inv.Event.Path == path })
+		if !isForPath || len(registry.StillWaiting(ctx, d.o.Meta, call)) > 0 {
+			continue
+		}
+
+		select {
+		case <-c.ended:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}

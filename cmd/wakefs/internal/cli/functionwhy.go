@@ -68,7 +68,8 @@ type outcome struct {
 	State      string `json:"state"`
 	Invocation uint64 `json:"invocation,omitempty"`
 	Reason     string `json:"reason"`
-	// FileState is the state in `function files`, if the file has one.
+	// FileState is the state in `function files`, if the file has one. For a file that has left its
+	// path, it is set if State is "done" although the file is not.
 	FileState fs.FileState `json:"file_state,omitempty"`
 }
 
@@ -303,9 +304,9 @@ func (i *inquiry) recordedOutcome(f *admin.Function, o *admin.Outcome) outcome {
 	}
 
 	trace := i.traces[f.Name]
-	if out, ok := pastOutcome(f.Name, &trace); ok {
+	if out, ok := pastOutcome(f, &trace); ok {
+		out.Reason = "it has no record, but its last known attempt is " + out.label() + ": " + out.Reason
 		out.FileState = o.State
-		out.Reason = "it has no record, but its last known attempt is " + out.State + ": " + out.Reason
 		return out
 	}
 
@@ -381,7 +382,7 @@ func (i *inquiry) loggedOutcome(f *admin.Function) outcome {
 		}
 	}
 	trace := i.traces[f.Name]
-	if out, ok := pastOutcome(f.Name, &trace); ok {
+	if out, ok := pastOutcome(f, &trace); ok {
 		return out
 	}
 
@@ -398,7 +399,7 @@ func (i *inquiry) loggedOutcome(f *admin.Function) outcome {
 }
 
 // pastOutcome returns the newest outcome that a trace has, if any.
-func pastOutcome(name string, t *admin.Trace) (out outcome, ok bool) {
+func pastOutcome(f *admin.Function, t *admin.Trace) (out outcome, ok bool) {
 	var at time.Time
 	var detail string
 	switch {
@@ -408,17 +409,24 @@ func pastOutcome(name string, t *admin.Trace) (out outcome, ok bool) {
 	case t.Last != nil:
 		out = outcome{State: t.Last.Result, Invocation: t.Last.Invocation}
 		at, detail = t.Last.Time, t.Last.Error
+		if len(t.Last.Rejected) > 0 {
+			out.FileState, detail = fs.FileRejected, readable(t.Last.Rejected[0].Reason)
+		} else if t.Last.Again {
+			out.FileState, detail = fs.FileUnknown, "a step has committed, and the log has no later one"
+		}
 	case t.Recorded != nil:
 		out = outcome{State: triggers.ResultDone, Invocation: t.Recorded.Invocation}
 		at = t.Recorded.Time
 		if t.Recorded.Undone {
-			detail = "the call has been undone"
+			out.FileState, detail = fs.FileSkipped, causeTexts[fs.CauseUndone]
+		} else if f.Rejected > 0 { // history does not have the verdict
+			out.FileState, detail = fs.FileUnknown, "its call has committed, but the log no longer says whether it rejected the file"
 		}
 	default:
 		return out, false
 	}
 
-	out.Trigger = name
+	out.Trigger = f.Name
 	out.Reason = fmt.Sprintf("#%d, %s", out.Invocation, humanize.Time(at))
 	if detail != "" {
 		out.Reason += ": " + detail

@@ -20,6 +20,9 @@ func (h *undoHandlers) trace(ctx context.Context, q admin.TraceRequest) (r admin
 	if err != nil {
 		return r, err
 	}
+	if err := h.triggers.dispatcher().AwaitLogged(ctx, t.Name, string(q.Path)); err != nil {
+		return r, err
+	}
 	if r.Trace, err = h.triggers.logs.traceAll(ctx, q); err != nil {
 		return r, err
 	}
