@@ -192,3 +192,32 @@ func TestWhyKnowsRejectedFilesThatHaveMoved(t *testing.T) {
 	n.exits(exitOK, "why /in/order", "mover  rejected", "this is no order")
 	n.exits(exitOK, "why /in/order --json", `"state": "done"`, `"file_state": "rejected"`)
 }
+
+// The check fails for whatever the status or the list reports, also if no file needs a person.
+func TestCheckCoversTheFunction(t *testing.T) {
+	n := startNode(t)
+	n.deploy("lost", handler("//wake:on ready /a/*", "return nil"))
+	n.deploy("dead", handler("//wake:on remove /b/*\n//wake:attempts 1", `return c.Remove("/nothing")`))
+	n.deploy("lower", handler("//wake:on ready /c/*.pdf", "return nil"))
+	n.deploy("picky", handler("//wake:on ready /d/*", `c.Remove(e.Path); return c.Reject(e, "no")`))
+	for _, name := range []string{"b/x", "c/SCAN.PDF", "d/1", "d/2", "d/3"} {
+		n.write(name, "x")
+	}
+	n.must(os.Remove(n.path("b/x")))
+	n.must(os.Remove(n.path("triggers/lost.go")))
+	n.ok("function", "wait")
+
+	n.exits(exitAttention, "files lost --check", "its script is missing")
+	n.exits(exitAttention, "files dead --check", "1 dead letter")
+	n.exits(exitAttention, "files lower --check", "SCAN.PDF")
+	n.exits(exitAttention, "files picky --check", "has rejected its last 3 files")
+
+	n.ok("function", "drop", "dead")
+	n.ok("function", "dismiss", "picky")
+	n.must(os.Remove(n.path("c/SCAN.PDF")))
+	for _, name := range []string{"dead", "lower", "picky"} {
+		if out := n.exits(exitOK, "files "+name+" --check"); out != "" {
+			t.Errorf("--check prints %q for %s", out, name)
+		}
+	}
+}

@@ -76,28 +76,14 @@ func printTriggers(out io.Writer, rows []admin.Function) error {
 	}
 	for _, r := range rows {
 		printJobs(out, &r)
-		printOwnProblems(out, &r)
 		printRejections(out, &r)
 		if r.Unselected > 0 {
 			fmt.Fprintf(out, "\n%s\n", unselectedText(&r))
 		}
-		if r.Missing {
-			fmt.Fprintf(out, "\n%s\n", missingText(&r))
-		}
-		if r.Refused != "" {
-			fmt.Fprintf(out, "\n%s: the newest save was refused:\n  %s\n",
-				readable(r.Name), strings.ReplaceAll(r.Refused, "\n", "\n  "))
-		}
-		if r.Unrunnable != "" {
-			fmt.Fprintf(out, "\n%s\n", unrunnableText(r.Name, r.Unrunnable))
-		}
-		if r.Outage != "" {
-			fmt.Fprintf(out, "\n%s\n", outageText(&r))
-		}
+		printTrouble(out, &r)
 		if r.Throttled != "" && r.Outage == "" {
 			fmt.Fprintf(out, "\n%s: its events wait beside idle workers: %s\n", readable(r.Name), r.Throttled)
 		}
-		printStrays(out, &r)
 		if advice := ruleHint(r.On); advice != "" {
 			fmt.Fprintf(out, "\n%s: %s\n", readable(r.Name), advice)
 		}

@@ -35,7 +35,8 @@ has. It includes the files that have been moved since their calls, as by --done 
   skipped   its event was dropped, its call was undone, or the function has written it
   unknown   the file is older than the function, or than its records
 
-Rejected, failed and missing files need a person. For a durable watch, NAME is watch:NAME.`,
+Rejected, failed and missing files need a person. So does a function of which "status --check" or
+"function list" warns, as when its script is gone. For a durable watch, NAME is watch:NAME.`,
 		Example: `  wakefs function files csv2json
   wakefs function files csv2json --check   # for cron: silent if all is well
   wakefs function files csv2json --json | jq -r '.[] | select(.state == "done") | .path'`,
@@ -50,15 +51,19 @@ Rejected, failed and missing files need a person. For a durable watch, NAME is w
 			if err != nil {
 				return err
 			}
-			hasProblem, err := printHoldups(cmd.Context(), cmd.ErrOrStderr(), a[0], last.Counts[fs.FileFailed], check)
-			if err != nil {
-				return err
+			trouble, err := troubleOf(cmd.Context(), a[0], last.Counts[fs.FileFailed])
+			n := needingPerson(&last)
+			if check && n == 0 && trouble == "" && err == nil {
+				trouble, err = warningsOf(cmd.Context(), a[0])
 			}
+			fmt.Fprint(printable(cmd.ErrOrStderr()), strings.TrimPrefix(trouble, "\n"))
 
-			if n := needingPerson(&last); check && n > 0 {
+			switch {
+			case err != nil || !check:
+				return err
+			case n > 0:
 				return &exitError{exitAttention, errors.New(plural(int(n), "file needs", "files need") + " attention")}
-			}
-			if check && hasProblem {
+			case trouble != "":
 				return &exitError{exitAttention, errors.New("the function needs attention")}
 			}
 			return nil

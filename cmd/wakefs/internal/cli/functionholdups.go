@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/wakefs/wakefs/fs/node/admin"
 )
@@ -23,26 +24,54 @@ func holdupsOf(f *admin.Function) (texts []string) {
 	return texts
 }
 
-// printHoldups prints those of a function, and reports whether one needs a person. With
-// onlyTrouble, it prints nothing otherwise. failed is the number of failed files that were listed.
-func printHoldups(
-	ctx context.Context, out io.Writer, function string, failed uint64, onlyTrouble bool,
-) (needsPerson bool, err error) {
+// printTrouble prints the notes of `function list` that ask for a person.
+func printTrouble(out io.Writer, f *admin.Function) {
+	printOwnProblems(out, f)
+	if f.Missing {
+		fmt.Fprintf(out, "\n%s\n", missingText(f))
+	}
+	if f.Refused != "" {
+		fmt.Fprintf(out, "\n%s: the newest save was refused:\n  %s\n",
+			readable(f.Name), strings.ReplaceAll(f.Refused, "\n", "\n  "))
+	}
+	if f.Unrunnable != "" {
+		fmt.Fprintf(out, "\n%s\n", unrunnableText(f.Name, f.Unrunnable))
+	}
+	if f.Outage != "" {
+		fmt.Fprintf(out, "\n%s\n", outageText(f))
+	}
+	printStrays(out, f)
+}
+
+// troubleOf returns what `function list` says about a function that needs a person, or "". failed
+// is the number of its failed files.
+func troubleOf(ctx context.Context, function string, failed uint64) (string, error) {
 	list, err := call(ctx, admin.ListFunctions, admin.None{})
 	at := slices.IndexFunc(list, isNamed(function))
 	if err != nil || at < 0 { // a watch is not in the list
-		return false, err
+		return "", err
 	}
 
-	needsPerson = len(list[at].Problems) > 0
-	if needsPerson || !onlyTrouble {
-		for _, text := range holdupsOf(&list[at]) {
-			fmt.Fprintln(printable(out), "warning:", text)
-		}
-		if dead := list[at].Dead; dead > failed { // that of a schedule has no file
-			fmt.Fprintf(printable(out), "warning: the function has %s, and not each is listed as a file; see `%s`\n",
-				plural(int(dead), "dead letter", "dead letters"), commandLine("function", "dead", function))
+	var text strings.Builder
+	printTrouble(&text, &list[at])
+	if dead := list[at].Dead; dead > failed { // that of a schedule or a removal has no file
+		fmt.Fprintf(&text, "\n%s has %s, and not each is listed as a file; see `%s`\n", readable(function),
+			plural(int(dead), "dead letter", "dead letters"), commandLine("function", "dead", function))
+	}
+	return text.String(), nil
+}
+
+// warningsOf returns what `status --check` says about a function, or "".
+func warningsOf(ctx context.Context, function string) (text string, err error) {
+	st, err := call(ctx, admin.GetStatus, admin.None{})
+	if err == nil && noLeader(&st) {
+		return "", errNoLeader
+	}
+
+	for _, p := range st.Attention {
+		if p.Function == function || p.Kind == admin.WarningFunctionsUnknown {
+			text += p.String() + "\n"
 		}
 	}
-	return needsPerson, nil
+	return text, err
 }
