@@ -197,7 +197,8 @@ func TestWhyKnowsRejectedFilesThatHaveMoved(t *testing.T) {
 func TestCheckCoversTheFunction(t *testing.T) {
 	n := startNode(t)
 	n.deploy("lost", handler("//wake:on ready /a/*", "return nil"))
-	n.deploy("dead", handler("//wake:on remove /b/*\n//wake:attempts 1", `return c.Remove("/nothing")`))
+	n.deploy("dead", handler("//wake:on ready,remove /b/*\n//wake:attempts 1",
+		`if e.Type == "remove" { return c.Remove("/nothing") }; return nil`))
 	n.deploy("lower", handler("//wake:on ready /c/*.pdf", "return nil"))
 	n.deploy("picky", handler("//wake:on ready /d/*", `c.Remove(e.Path); return c.Reject(e, "no")`))
 	for _, name := range []string{"b/x", "c/SCAN.PDF", "d/1", "d/2", "d/3"} {
@@ -220,4 +221,55 @@ func TestCheckCoversTheFunction(t *testing.T) {
 			t.Errorf("--check prints %q for %s", out, name)
 		}
 	}
+}
+
+func TestWaitForOneFile(t *testing.T) {
+	n := startNode(t)
+	n.deploy("mover", mover)
+	n.deploy("nightly", handler(`//wake:every "0 3 29 2 *" /in/*`, "return nil"))
+	n.write("in/early", "early") // it stays in the queue, and holds up no other wait
+	n.exits(exitFailed, "wait --file /in/early --timeout 1s", "after 1s")
+
+	for range 5 { // each content follows another verdict on the same path
+		n.write("in/order", "good")
+		n.exits(exitOK, "wait --file "+n.path("in/order"))
+		if moved, err := os.ReadFile(n.path("aside/order")); string(moved) != "good" {
+			t.Fatalf("after the wait, the result is %q: %v", moved, err)
+		}
+
+		n.write("in/order", "bad")
+		n.exits(exitAttention, "wait mover --file /in/order", "mover  rejected", "this is no order")
+	}
+
+	n.write("in/order", "fail")
+	n.exits(exitAttention, "wait --file /in/order", "mover  failed", "wakefs function retry mover")
+	n.exits(exitAttention, "wait --file /in/never", "mover  none")
+	n.exits(exitAttention, "wait --file /elsewhere", "no rule selects /elsewhere")
+
+	n.ok("function", "disable", "mover")
+	n.write("in/late", "good")
+	n.exits(exitAttention, "wait --file /in/late", "the function is disabled")
+}
+
+func TestRetryRunsPostponedEvents(t *testing.T) {
+	n := startNode(t)
+	n.deploy("book", handler("//wake:on ready /in/*", `if _, err := c.ReadText("/key"); err != nil { return wake.RetryAfter(3600e9, err) }
+	return nil`))
+	n.write("in/a", "1")
+	n.write("in/b", "2")
+
+	var waiting []admin.Invocation
+	n.eventually("both are postponed", func() error {
+		waiting = jsonOf[admin.Waiting](n, "function", "waiting").Invocations
+		if len(waiting) != 2 || waiting[0].Postponed == "" || waiting[1].Postponed == "" {
+			return fmt.Errorf("the events are %+v", waiting)
+		}
+		return nil
+	})
+
+	n.write("key", "new")
+	n.exits(exitOK, fmt.Sprint("retry book ", waiting[0].ID), "1 queued")
+	n.exits(exitOK, "wait --file "+waiting[0].Event.Path)
+	n.exits(exitOK, "retry book", "1 queued")
+	n.wantStates("book", fileStates{"/in/a": fs.FileDone, "/in/b": fs.FileDone})
 }

@@ -135,6 +135,7 @@ func reportObstacles(ctx context.Context, out io.Writer, name string) {
 
 func newTriggerWait() *cobra.Command {
 	q := admin.WaitRequest{Timeout: time.Hour}
+	var file string
 	cmd := &cobra.Command{
 		Use: "wait [NAME]", Short: "Wait until one function, or all, have no waiting or running events",
 		Long: `Wait until saved scripts are live or refused, and no event is waiting or running. Use it in
@@ -143,13 +144,24 @@ missing functions do not count. A file that has been closed but is yet to arrive
 an event that waits for an unreachable or busy server, or for another file. So do passes over files,
 and work in steps.
 
-A file counts as still open if the kernel takes over two seconds to report its last close.`,
-		Example: "  cp *.jpg mnt/photos/ && wakefs function wait thumbnail && ls mnt/photos/thumbs",
-		Args:    args(cobra.MaximumNArgs(1)),
+A file counts as still open if the kernel takes over two seconds to report its last close.
+
+With --file, wait only for the calls for the file that was sent to that path, even if they have
+moved or removed it. The exit code is 0 only if the file is done. If it is rejected, has failed, or
+gets no call, the command prints the reason and exits with 7. It does not wait for the calls that
+the file's results or its new name cause.`,
+		Example: `  cp *.jpg mnt/photos/ && wakefs function wait thumbnail && ls mnt/photos/thumbs
+  cp a.csv mnt/inbox/ && wakefs function wait --file mnt/inbox/a.csv && cat mnt/json/a.json`,
+		Args: args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if len(a) == 1 {
 				q.Trigger = a[0]
 			}
+			if cmd.Flags().Changed("file") {
+				defer warnOfScripts(cmd, q.Trigger)
+				return waitForFile(cmd.Context(), cmd.ErrOrStderr(), q, file)
+			}
+
 			ctx, stop := context.WithCancel(cmd.Context())
 			var reporting sync.WaitGroup
 			reporting.Go(func() { reportObstacles(ctx, cmd.ErrOrStderr(), q.Trigger) })
@@ -170,6 +182,7 @@ A file counts as still open if the kernel takes over two seconds to report its l
 		},
 	}
 	cmd.Flags().DurationVar(&q.Timeout, "timeout", q.Timeout, "give up after this time, with exit code 1")
+	cmd.Flags().StringVar(&file, "file", "", "wait for the file at this `PATH`, and exit with 7 unless it is done")
 	return cmd
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"path"
 	"regexp"
 	"slices"
@@ -35,22 +36,22 @@ for events other than arrivals, it shows the last attempt in the function's log.
 		Args:              args(cobra.ExactArgs(1)),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
 		RunE: func(cmd *cobra.Command, a []string) error {
-			i, err := newInquiry(cmd.Context(), a[0])
+			at, err := locate(cmd.Context(), a[0])
+			if err != nil {
+				return err
+			}
+			i, err := inquire(cmd.Context(), at.path)
 			if err != nil {
 				return err
 			}
 			if asJSON {
 				return printJSON(cmd.OutOrStdout(), i.outcomes())
 			}
-			out := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-			for _, f := range i.outcomes() {
-				fmt.Fprintf(out, "%s\t%s\t%s\n", readable(f.Trigger), f.label(), strings.ReplaceAll(f.Reason, "\n", "\n\t\t"))
-			}
 			if len(i.outcomes()) == 0 {
-				fmt.Fprintf(out, "No function has a rule for %s; `wakefs function list` shows them. "+
+				fmt.Fprintf(cmd.OutOrStdout(), "No function has a rule for %s; `wakefs function list` shows them. "+
 					"Upper and lower case differ in a rule.\n", readable(i.path))
 			}
-			if err := out.Flush(); err != nil {
+			if err := printOutcomes(cmd.OutOrStdout(), i.outcomes()); err != nil {
 				return err
 			}
 			return printMaker(cmd.Context(), cmd.OutOrStdout(), i.path)
@@ -81,6 +82,14 @@ func (o *outcome) label() string {
 	return cmp.Or(string(o.FileState), o.State)
 }
 
+func printOutcomes(out io.Writer, list []outcome) error {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	for _, o := range list {
+		fmt.Fprintf(table, "%s\t%s\t%s\n", readable(o.Trigger), o.label(), strings.ReplaceAll(o.Reason, "\n", "\n\t\t"))
+	}
+	return table.Flush()
+}
+
 // inquiry collects what a node knows about a file.
 type inquiry struct {
 	path      string
@@ -94,13 +103,9 @@ type inquiry struct {
 // whyLimit is how many waiting events are examined for the reason of a wait.
 const whyLimit = 10_000
 
-func newInquiry(ctx context.Context, name string) (*inquiry, error) {
-	at, err := locate(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-
-	i := &inquiry{path: at.path}
+// inquire asks about a path from the root of the file system.
+func inquire(ctx context.Context, file string) (_ *inquiry, err error) {
+	i := &inquiry{path: file}
 	if i.functions, err = call(ctx, admin.ListFunctions, admin.None{}); err != nil {
 		return nil, err
 	}

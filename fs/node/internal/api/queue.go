@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/node/admin"
+	"github.com/wakefs/wakefs/meta"
 	"github.com/wakefs/wakefs/triggers"
 )
 
@@ -236,7 +238,7 @@ func (h *triggerHandlers) awaitIdle(ctx context.Context, q admin.WaitRequest) (e
 	for idle := 0; idle < 2; {
 		var now string
 		// keep the previous result if the timeout interrupted this poll
-		if now, err = h.busyWith(ctx, q.Trigger, closing); err == nil || busy == "" {
+		if now, err = h.busyWith(ctx, &q, closing); err == nil || busy == "" {
 			busy = now
 		}
 		if err == nil {
@@ -258,7 +260,8 @@ func (h *triggerHandlers) awaitIdle(ctx context.Context, q admin.WaitRequest) (e
 }
 
 // busyWith describes the remaining work, or returns "" if there is none.
-func (h *triggerHandlers) busyWith(ctx context.Context, name string, closing closingFiles) (string, error) {
+func (h *triggerHandlers) busyWith(ctx context.Context, q *admin.WaitRequest, closing closingFiles) (string, error) {
+	name, file := q.Trigger, string(q.File)
 	if err := h.deployer().Settled(ctx); err != nil {
 		return "scripts in " + triggers.Dir, err
 	}
@@ -275,6 +278,9 @@ func (h *triggerHandlers) busyWith(ctx context.Context, name string, closing clo
 	if err != nil {
 		return "", err
 	}
+	held = slices.DeleteFunc(held, func(f meta.HeldFile) bool {
+		return file != "" && f.Path != file && !strings.HasPrefix(f.Path, file+"/")
+	})
 	list, err := h.session.Triggers(ctx)
 	if err != nil {
 		return "", err
@@ -287,6 +293,9 @@ func (h *triggerHandlers) busyWith(ctx context.Context, name string, closing clo
 		}
 		if p := closing.awaited(t, held); p != "" {
 			busy = append(busy, fmt.Sprintf("%q is being closed for %s", p, t.Name))
+		}
+		if file != "" {
+			continue
 		}
 		passes, err := h.dispatcher().Passes(ctx, t.Name)
 		if err != nil {
