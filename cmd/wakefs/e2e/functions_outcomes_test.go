@@ -253,7 +253,8 @@ func TestWaitForOneFile(t *testing.T) {
 
 func TestRetryRunsPostponedEvents(t *testing.T) {
 	n := startNode(t)
-	n.deploy("book", handler("//wake:on ready /in/*", `if _, err := c.ReadText("/key"); err != nil { return wake.RetryAfter(3600e9, err) }
+	n.deploy("book", handler("//wake:on ready /in/*", `_, err := c.ReadText("/key")
+	if err != nil { return wake.RetryAfter(3600e9, err) }
 	return nil`))
 	n.write("in/a", "1")
 	n.write("in/b", "2")

@@ -50,8 +50,10 @@ func TestDecide(t *testing.T) {
 		history History // Events is 1 unless set
 		want    Decision
 	}{
-		"done":                {done, usual, History{FilesGone: true}, Decision{Action: Done}},
-		"done with a failure": {done, failures, History{GivenUpFor: "x"}, Decision{Action: Done, Error: "it has failed for good: x"}},
+		"done": {done, usual, History{FilesGone: true}, Decision{Action: Done}},
+		"done with a failure": {
+			done, failures, History{GivenUpFor: "x"}, Decision{Action: Done, Error: "it has failed for good: x"},
+		},
 
 		"canceled":     {conflict, usual, History{Stop: StopCanceled}, Decision{Action: Canceled, Error: CanceledText}},
 		"revoked":      {permanent, usual, History{Stop: StopRevoked}, Decision{Action: Return, Error: RevokedText}},
@@ -61,9 +63,12 @@ func TestDecide(t *testing.T) {
 		"tenth conflict": {
 			conflict, usual, History{Repeats: 9}, Decision{Action: Repeat, Delay: 10 * time.Millisecond, Exclusive: true},
 		},
-		"many conflicts": {conflict, usual, History{Repeats: 24}, Decision{Action: Repeat, Delay: longestPause, Alone: true}},
+		"many conflicts": {
+			conflict, usual, History{Repeats: 24}, Decision{Action: Repeat, Delay: longestPause, Alone: true},
+		},
 		"long conflicts": {
-			conflict, usual, History{Repeats: 2, LongRuns: 3}, Decision{Action: Repeat, Delay: 3 * time.Millisecond, Alone: true},
+			conflict, usual, History{Repeats: 2, LongRuns: 3},
+			Decision{Action: Repeat, Delay: 3 * time.Millisecond, Alone: true},
 		},
 		"too many conflicts":      {conflict, usual, History{Repeats: run.MaxConflicts}, tooOften(51)},
 		"too many long conflicts": {conflict, usual, History{Repeats: 3, LongRuns: 4}, tooOften(4)},
@@ -91,15 +96,24 @@ func TestDecide(t *testing.T) {
 		},
 		"open file": {
 			failure(run.FunctionError{Obstacle: &gate.Obstacle{Path: "/a", Ino: 7}}), usual, History{},
-			Decision{Action: Wait, Reason: wait.Reason{Cause: wait.OpenFile, Path: "/a"}, Error: `it waits until "/a" is closed`},
+			Decision{
+				Action: Wait, Reason: wait.Reason{Cause: wait.OpenFile, Path: "/a"},
+				Error: `it waits until "/a" is closed`,
+			},
 		},
 		"postponed": {
 			postponed, usual, History{Attempts: 4},
-			Decision{Action: Wait, Reason: wait.Reason{Cause: wait.Function, Detail: "boom"}, Delay: time.Hour, Error: "again in 1h0m0s: boom"},
+			Decision{
+				Action: Wait, Reason: wait.Reason{Cause: wait.Function, Detail: "boom"}, Delay: time.Hour,
+				Error: "again in 1h0m0s: boom",
+			},
 		},
 		"locked": {
 			failure(run.FunctionError{RetryAfter: second, Locked: "/db"}), usual, History{},
-			Decision{Action: Wait, Reason: wait.Reason{Cause: wait.Lock, Path: "/db"}, Delay: second, Error: "again in 1s: boom"},
+			Decision{
+				Action: Wait, Reason: wait.Reason{Cause: wait.Lock, Path: "/db"}, Delay: second,
+				Error: "again in 1s: boom",
+			},
 		},
 
 		"server down": {
@@ -115,7 +129,10 @@ func TestDecide(t *testing.T) {
 		},
 		"server down for a day": {
 			serverDown, usual, History{Outage: Outage{Tries: 300, Waited: 24 * time.Hour}},
-			Decision{Action: Retry, Stage: fs.StageFailed, Delay: second / 10, Error: "boom\nit has waited for 24 hours, and db is down"},
+			Decision{
+				Action: Retry, Stage: fs.StageFailed, Delay: second / 10,
+				Error: "boom\nit has waited for 24 hours, and db is down",
+			},
 		},
 		"server busy": {
 			serverBusy, usual, History{Outage: Outage{Tries: 1}},
@@ -129,22 +146,30 @@ func TestDecide(t *testing.T) {
 			Decision{Action: Retry, Stage: fs.StageFailed, Error: "boom", Delay: second / 10, Pause: time.Minute},
 		},
 
-		"gone":               {permanent, failures, History{FilesGone: true}, Decision{Action: Drop, Error: "the file is gone: boom"}},
-		"gone and postponed": {postponed, usual, History{FilesGone: true}, Decision{Action: Drop, Error: "the file is gone: again in 1h0m0s: boom"}},
+		"gone": {permanent, failures, History{FilesGone: true}, Decision{Action: Drop, Error: "the file is gone: boom"}},
+		"gone and postponed": {
+			postponed, usual, History{FilesGone: true}, Decision{Action: Drop, Error: "the file is gone: again in 1h0m0s: boom"},
+		},
 
 		"failed":            {failed, failures, History{}, firstRetry},
 		"commit has failed": {run.CallEnd{Kind: run.EndFailed, Err: errors.New("boom")}, usual, History{}, firstRetry},
 		"failed again": {
-			failed, usual, History{Attempts: 2}, Decision{Action: Retry, Stage: fs.StageFailed, Error: "boom", Delay: 1600 * time.Millisecond},
+			failed, usual, History{Attempts: 2},
+			Decision{Action: Retry, Stage: fs.StageFailed, Error: "boom", Delay: 1600 * time.Millisecond},
 		},
 		"batch": {
 			permanent, usual, History{Events: 16},
 			Decision{Action: Split, Stage: fs.StageFailed, Error: "boom", Delay: second / 10, BatchSize: 8},
 		},
-		"last attempt": {failed, Policy{}, History{}, Decision{Action: GiveUp, Stage: fs.StageFailed, Error: "boom", Delay: second / 10}},
-		"permanent":    {permanent, usual, History{}, Decision{Action: GiveUp, Stage: fs.StageFailed, Error: "boom", Delay: second / 10}},
+		"last attempt": {
+			failed, Policy{}, History{}, Decision{Action: GiveUp, Stage: fs.StageFailed, Error: "boom", Delay: second / 10},
+		},
+		"permanent": {
+			permanent, usual, History{}, Decision{Action: GiveUp, Stage: fs.StageFailed, Error: "boom", Delay: second / 10},
+		},
 		"given up": {
-			failed, failures, History{Attempts: 4}, Decision{Action: GiveUp, Stage: fs.StageGivenUp, Error: "it has failed for good: boom"},
+			failed, failures, History{Attempts: 4},
+			Decision{Action: GiveUp, Stage: fs.StageGivenUp, Error: "it has failed for good: boom"},
 		},
 		"unfit for its sandbox": {
 			failure(run.FunctionError{Permanent: true, Unfit: true}), failures, History{},

@@ -41,23 +41,31 @@ var ends = map[string]struct {
 	outage    bool
 	unfit     bool
 }{
-	"success":           {facts: facts{outcome: succeeded}, kind: EndDone},
-	"success, and more": {facts: facts{outcome: succeeded, asksAgain: true, waited: true, outage: serverDown}, kind: EndDone},
-	"error":             {facts: facts{outcome: failed, advice: "\ntry this"}, kind: EndFailed, text: "boom\ntry this"},
+	"success": {facts: facts{outcome: succeeded}, kind: EndDone},
+	"success, and more": {
+		facts: facts{outcome: succeeded, asksAgain: true, waited: true, outage: serverDown}, kind: EndDone,
+	},
+	"error": {facts: facts{outcome: failed, advice: "\ntry this"}, kind: EndFailed, text: "boom\ntry this"},
 	"permanent error": {
 		facts: facts{outcome: worker.Outcome{Result: worker.Failed, Permanent: true}}, kind: EndFailed, permanent: true,
 	},
 	"RetryAfter": {facts: facts{outcome: postponed}, kind: EndPostponed, text: "again in 1h0m0s: early"},
 
-	"no worker":     {facts: facts{aborted: fmt.Errorf("%w", startError{})}, kind: EndNoWorker},
-	"no build":      {facts: facts{aborted: &FunctionError{Msg: "no build", RetryAfter: time.Second}}, kind: EndPostponed},
-	"no accounts":   {facts: facts{aborted: &FailoverError{Err: errLost}}, kind: EndFailover, text: "lost"},
-	"overtaken":     {facts: facts{aborted: fs.E("call", fs.KindConflict, "", errOvertaken), obstacle: openFile}, kind: EndConflict},
-	"open file":     {facts: facts{outcome: succeeded, obstacle: openFile}, kind: EndObstacle, text: `"/in/a" is closed`},
-	"locked file":   {facts: facts{outcome: failed, claimErr: &host.InUseError{Path: "/db"}}, kind: EndPostponed, text: "/db"},
+	"no worker":   {facts: facts{aborted: fmt.Errorf("%w", startError{})}, kind: EndNoWorker},
+	"no build":    {facts: facts{aborted: &FunctionError{Msg: "no build", RetryAfter: time.Second}}, kind: EndPostponed},
+	"no accounts": {facts: facts{aborted: &FailoverError{Err: errLost}}, kind: EndFailover, text: "lost"},
+	"overtaken": {
+		facts: facts{aborted: fs.E("call", fs.KindConflict, "", errOvertaken), obstacle: openFile}, kind: EndConflict,
+	},
+	"open file": {facts: facts{outcome: succeeded, obstacle: openFile}, kind: EndObstacle, text: `"/in/a" is closed`},
+	"locked file": {
+		facts: facts{outcome: failed, claimErr: &host.InUseError{Path: "/db"}}, kind: EndPostponed, text: "/db",
+	},
 	"lock has gone": {facts: facts{outcome: succeeded, claimErr: errLost}, kind: EndFailover},
 
-	"ignored error of Reject": {facts: facts{outcome: postponed, misuse: errLost}, kind: EndFailed, text: "lost", permanent: true},
+	"ignored error of Reject": {
+		facts: facts{outcome: postponed, misuse: errLost}, kind: EndFailed, text: "lost", permanent: true,
+	},
 	"ignored half a move":     {facts: facts{outcome: succeeded, halfDone: errLost}, kind: EndFailed, text: "lost"},
 	"error after half a move": {facts: facts{outcome: failed, halfDone: errLost}, kind: EndFailed, text: "boom"},
 	"Again in a batch": {
@@ -75,14 +83,22 @@ var ends = map[string]struct {
 	"server hangs":           {facts: facts{outcome: tooSlow, outage: serverDown}, kind: EndFailed, outage: true},
 	"server is not to blame": {facts: facts{outcome: tooLarge, outage: serverDown}, kind: EndFailed},
 
-	"lost metadata":          {facts: facts{outcome: failed, lostMetadata: true, fullDisks: true}, kind: EndFailover, text: "boom"},
-	"full disks":             {facts: facts{outcome: failed, fullDisks: true, waited: true}, kind: EndNoSpace, text: "add a disk"},
-	"unreachable nodes":      {facts: facts{outcome: tooSlow, waited: true}, kind: EndFailover, text: "unreachable nodes"},
-	"dry run has no excuse":  {facts: facts{outcome: failed, fullDisks: true, waited: true, dryRun: true}, kind: EndFailed},
-	"failed on another file": {facts: facts{outcome: failed, changedSinceGate: true}, kind: EndConflict, text: "as it began"},
+	"lost metadata": {
+		facts: facts{outcome: failed, lostMetadata: true, fullDisks: true}, kind: EndFailover, text: "boom",
+	},
+	"full disks":        {facts: facts{outcome: failed, fullDisks: true, waited: true}, kind: EndNoSpace, text: "add a disk"},
+	"unreachable nodes": {facts: facts{outcome: tooSlow, waited: true}, kind: EndFailover, text: "unreachable nodes"},
+	"dry run has no excuse": {
+		facts: facts{outcome: failed, fullDisks: true, waited: true, dryRun: true}, kind: EndFailed,
+	},
+	"failed on another file": {
+		facts: facts{outcome: failed, changedSinceGate: true}, kind: EndConflict, text: "as it began",
+	},
 
-	"changed reads":            {facts: facts{outcome: failed, changedReads: true}, kind: EndConflict, text: "boom"},
-	"changed reads, or server": {facts: facts{outcome: failed, changedReads: true, usedNetwork: true}, kind: EndSuspected},
+	"changed reads": {facts: facts{outcome: failed, changedReads: true}, kind: EndConflict, text: "boom"},
+	"changed reads, or server": {
+		facts: facts{outcome: failed, changedReads: true, usedNetwork: true}, kind: EndSuspected,
+	},
 	"changed reads and budget": {facts: facts{outcome: tooLarge, changedReads: true}, kind: EndFailed},
 	"changed reads and outage": {
 		facts: facts{outcome: failed, changedReads: true, usedNetwork: true, outage: serverDown}, kind: EndFailed, outage: true,
@@ -91,7 +107,9 @@ var ends = map[string]struct {
 		facts: facts{outcome: postponed, changedReads: true, usedNetwork: true}, kind: EndPostponed,
 	},
 
-	"leader is busy": {facts: facts{outcome: failed, txErr: refusalOf(fs.KindWouldBlock)}, kind: EndPostponed, text: "memory"},
+	"leader is busy": {
+		facts: facts{outcome: failed, txErr: refusalOf(fs.KindWouldBlock)}, kind: EndPostponed, text: "memory",
+	},
 	"leader is gone": {facts: facts{outcome: succeeded, txErr: refusalOf(fs.KindUnavailable)}, kind: EndFailover},
 	"too large": {
 		facts: facts{outcome: failed, txErr: refusalOf(fs.KindBudget)}, kind: EndFailed, text: "too large", permanent: true,
