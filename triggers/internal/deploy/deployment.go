@@ -102,7 +102,7 @@ func (d *Deployer) planDeployment(ctx context.Context, p *deployment) (deployAct
 
 	var err error
 	if p.files, p.refused, err = d.read(f); err != nil {
-		return actionDefer, registry.IgnoreGone(err) // if it was removed concurrently, another scan follows
+		return actionDefer, registry.IgnoreGone(err) // if it is gone, another scan follows
 	}
 	if p.from != nil && p.refused == nil {
 		if held, err := d.holdForValues(ctx, p.from, p.name, f, p.files); held || err != nil {
@@ -125,7 +125,8 @@ func (d *Deployer) planVersion(ctx context.Context, p *deployment) (_ deployActi
 	if p.refused != nil {
 		return actionRefuse, nil
 	}
-	if p.prog, p.refused = script.Compile(p.name, p.files); p.refused != nil {
+	p.prog, p.refused = script.Compile(p.name, p.files)
+	if p.refused != nil {
 		return actionRefuse, nil
 	}
 	p.refused, err = d.keepBuild(ctx, p.sources, p.prog.Spec, p.rights.Cred(), p.old)
@@ -174,7 +175,8 @@ func (d *Deployer) checkNewVersion(ctx context.Context, p *deployment) (refused,
 
 // runRefusal shows the refusal in the script's files, in its registration and in the log.
 func (d *Deployer) runRefusal(ctx context.Context, p *deployment) (deployResult, error) {
-	refused := cmp.Or(d.listing.halves[p.name].refused, p.refused) // half a copy explains any other refusal
+	// Half a copy explains any other refusal.
+	refused := cmp.Or(d.listing.halves[p.name].refused, p.refused)
 	if err := d.markAll(ctx, p.sources, refused); err != nil {
 		return deployResult{}, err
 	}

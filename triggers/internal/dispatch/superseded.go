@@ -140,7 +140,8 @@ func (d *Dispatcher) dropSuperseded(ctx context.Context, call []fs.Invocation, t
 	for i := range call {
 		for _, id := range d.letters.take(&call[i]) {
 			old, err := d.o.Meta.Invocation(ctx, id)
-			justRetried := id < call[i].ID && old.Stage() == fs.StageHeld // by its review, as the file was completed
+			// Its review has retried it, as the file was completed.
+			justRetried := id < call[i].ID && old.Stage() == fs.StageHeld
 			isOver := (old.Dead || justRetried) && !admit.WasInterrupted(&old)
 			if err == nil && isOver && d.drop(ctx, []fs.Invocation{old}) == nil {
 				d.recordDropped(&old, t, fmt.Sprintf("invocation %d %s", call[i].ID, how))

@@ -42,7 +42,8 @@ func (a *attempt) run(ctx context.Context) CallEnd {
 	a.began = time.Now()
 	e.Effects, e.Wrote, e.Again, e.Rejected = nil, nil, false, nil // clear the previous run
 
-	if f.aborted = a.prepare(ctx); f.aborted != nil {
+	f.aborted = a.prepare(ctx)
+	if f.aborted != nil {
 		return classify(f)
 	}
 
@@ -134,7 +135,8 @@ func (a *attempt) store(ctx context.Context) {
 		return
 	}
 
-	if f.lostErr = h.CheckStored(ctx, a.tx); f.lostErr != nil {
+	f.lostErr = h.CheckStored(ctx, a.tx)
+	if f.lostErr != nil {
 		a.keepsData = true // the sweep finds the rest of its shards
 		return
 	}
@@ -154,7 +156,8 @@ func (a *attempt) commit(ctx context.Context) CallEnd {
 	if a.pass != nil {
 		a.acknowledge()
 	}
-	if f.lostErr = h.Seal(ctx, a.tx); f.lostErr != nil {
+	f.lostErr = h.Seal(ctx, a.tx)
+	if f.lostErr != nil {
 		return classify(f)
 	}
 
