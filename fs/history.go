@@ -151,6 +151,9 @@ type Undo struct {
 	// Replay takes back a call in order to run it again. The same Tx makes dead letters of its events,
 	// so that no crash can lose them. Again then replaces those that are still there, and
 	// OpResult.ID2 is the last invocation that it has queued.
+	//
+	// With Again, Replay says that the events must keep their order among those of such calls.
+	// Otherwise they are jobs, and yield to new files.
 	Replay bool
 	// Skip lists invocations of such a call whose dead letters Again only drops.
 	Skip []InvocationID

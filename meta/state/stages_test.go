@@ -41,18 +41,21 @@ func TestStageOfLetter(t *testing.T) {
 	}
 }
 
-func TestUndoAgainQueuesJobs(t *testing.T) {
+// The events of an undo yield to new files, unless they must keep their order in a replay.
+func TestPriorityOfUndoneEvents(t *testing.T) {
 	s := newSpy(t, fs.EventArrive, "/open/**")
 	s.do(&fs.SetHistory{Mode: fs.HistoryOn, MinAge: minAge})
 	s.do(s.newFile(s.open, "a")...)
-	s.do(append(s.newFile(s.closed, "result"), &fs.Ack{ID: s.waiting()[0].ID})...)
-	c, err := GetCounters(s.v)
-	s.must(err)
 
-	s.do(&fs.Undo{Record: c.History.TxNum})
-	s.do(&fs.Undo{Record: c.History.TxNum, Again: true})
-	s.do(s.newFile(s.open, "b")...)
-	if list := s.waiting(); len(list) != 2 || !list[0].Event.IsJob() || list[1].Event.IsJob() {
-		t.Errorf("the queue has %+v", list)
+	for _, replay := range []bool{false, false, true, true, false} {
+		s.do(append(s.newFile(s.closed, "result"), &fs.Ack{ID: s.waiting()[0].ID})...)
+		c, err := GetCounters(s.v)
+		s.must(err)
+
+		s.do(&fs.Undo{Record: c.History.TxNum})
+		s.do(&fs.Undo{Record: c.History.TxNum, Again: true, Replay: replay})
+		if list := s.waiting(); len(list) != 1 || list[0].Event.IsJob() == replay {
+			t.Fatalf("with replay %t, the queue has %+v", replay, list)
+		}
 	}
 }

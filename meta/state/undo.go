@@ -383,7 +383,7 @@ func (u *txUndo) execute(op *fs.Undo, r *fs.OpResult) error {
 	case len(u.tx.Ops) != 1:
 		return invalid("an undo must be alone in its Tx")
 	case op.Again:
-		return u.queueAgain(&h, op.Skip, r)
+		return u.queueAgain(&h, op, r)
 	case h.UndoneBy != 0:
 		return nil
 	}

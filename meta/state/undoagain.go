@@ -42,7 +42,7 @@ func (u *txUndo) keepAsLetters(h *Hold) error {
 }
 
 // queueAgain implements fs.Undo.Again.
-func (u *txUndo) queueAgain(h *Hold, skip []fs.InvocationID, r *fs.OpResult) error {
+func (u *txUndo) queueAgain(h *Hold, op *fs.Undo, r *fs.OpResult) error {
 	if h.UndoneBy == 0 || h.Requeued || len(h.Calls) > 0 && h.Calls[0].continued() && u.revised() {
 		return nil
 	}
@@ -56,10 +56,9 @@ func (u *txUndo) queueAgain(h *Hold, skip []fs.InvocationID, r *fs.OpResult) err
 	for i, c := range h.Calls {
 		var id fs.InvocationID
 		if hasLetters {
-			id, err = u.replaceLetter(h.Letters+fs.InvocationID(i), slices.Contains(skip, c.ID))
+			id, err = u.replaceLetter(h.Letters+fs.InvocationID(i), slices.Contains(op.Skip, c.ID))
 		} else {
-			c.Event.FromJob = u.revised() // there may be thousands, so they yield to new files
-			id, err = u.queueAnew(trigger, c.Event)
+			id, err = u.queueAnew(trigger, c.Event, !op.Replay)
 		}
 		if err != nil {
 			return err
@@ -85,7 +84,7 @@ func (u *txUndo) replaceLetter(letter fs.InvocationID, skip bool) (queued fs.Inv
 	}
 
 	if !skip {
-		queued, err = u.queueAnew(inv.Trigger, inv.Event)
+		queued, err = u.queueAnew(inv.Trigger, inv.Event, false)
 		if err != nil || queued == 0 {
 			return 0, err
 		}
@@ -94,9 +93,14 @@ func (u *txUndo) replaceLetter(letter fs.InvocationID, skip bool) (queued fs.Inv
 }
 
 // queueAnew queues an earlier event for the file that has its path now. It returns 0 if there is
-// none, or if the trigger may not know of it.
-func (u *txUndo) queueAnew(trigger string, e fs.Event) (fs.InvocationID, error) {
+// none, or if the trigger may not know of it. All events of one undo must agree in asJob, whatever
+// they were before, or some would overtake the others.
+func (u *txUndo) queueAnew(trigger string, e fs.Event, asJob bool) (fs.InvocationID, error) {
 	e.Time = u.tx.Time
+	if e.IsJob() != asJob && u.revised() {
+		e.FromJob, e.Pass = asJob, min(e.Pass, fs.PassOfOne)
+	}
+
 	if e.Type != fs.EventEvery && e.Type != fs.EventRemove {
 		a, err := Resolve(u.v, e.Path)
 		if k := fs.KindOf(err); k == fs.KindNotFound || k == fs.KindNotDir {

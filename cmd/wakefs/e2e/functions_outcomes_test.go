@@ -274,3 +274,23 @@ func TestRetryRunsPostponedEvents(t *testing.T) {
 	n.exits(exitOK, "retry book", "1 queued")
 	n.wantStates("book", fileStates{"/in/a": fs.FileDone, "/in/b": fs.FileDone})
 }
+
+func TestReplayOfDisabledFunctionKeepsItsOrder(t *testing.T) {
+	n := startNode(t)
+	books := func(mark string) string {
+		return handler("//wake:on ready /in/*\n//wake:concurrency 1",
+			`all, _ := c.ReadText("/book"); return c.WriteFile("/book", []byte(all+e.Name+"`+mark+`"))`)
+	}
+	n.deploy("book", books("?"))
+	bad := n.triggers()["book"].Version
+	n.write("in/1", "x")
+	n.ok("function", "wait")
+	n.deploy("book", books(" "))
+	n.write("in/2", "x")
+	n.ok("function", "wait")
+
+	n.ok("function", "disable", "book")
+	n.ok("function", "undo", "book", bad, "--again", "--replay", "-y")
+	n.ok("function", "enable", "book")
+	n.expect("book", "1 2 ")
+}

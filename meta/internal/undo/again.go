@@ -74,7 +74,7 @@ func (u *run) queueAgain(ctx context.Context, records []fs.TxNum, p *Progress, r
 		if err != nil {
 			return err
 		}
-		res, err := u.target.Propose(&fs.Undo{Record: num, Again: true, Skip: u.following(&h)})
+		res, err := u.target.Propose(&fs.Undo{Record: num, Again: true, Replay: len(u.plan.owed) > 0, Skip: u.following(&h)})
 		if expired(err) {
 			continue
 		}
