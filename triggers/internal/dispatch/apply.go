@@ -28,7 +28,7 @@ func (d *Dispatcher) apply(x *execution, end run.CallEnd, decision *retry.Decisi
 
 	e := &x.entry
 	e.Output, e.Error = x.notes+e.Output, decision.Error
-	if decision.Pause > 0 {
+	if decision.Pause > 0 && d.mayPostpone(x.active) {
 		d.pauseFunction(&x.trigger, end.Failure.Outage.Cause, decision.Pause)
 	}
 
@@ -92,6 +92,9 @@ func (d *Dispatcher) applyWait(x *execution, end run.CallEnd, decision *retry.De
 		return d.awaitSpace(x, w)
 	case wait.Function, wait.Lock, wait.Server:
 		w.Ran, w.Outage = true, x.outage
+		if !d.mayPostpone(x.active) {
+			w.Until = d.now()
+		}
 	case wait.Cluster:
 		d.o.Log.Warn("repeating a function call that lost its node or the metadata", "trigger", x.trigger.Name, "err", end.Err)
 	case wait.Worker:

@@ -523,6 +523,7 @@ type activeCall struct {
 	output    string // the last line that another node has reported
 
 	awaitsTurn bool
+	retried    bool // a person has retried the function since it began; see mayPostpone
 
 	ranOn string // the ID of the peer of its last run, or ""; owned by its runner
 }

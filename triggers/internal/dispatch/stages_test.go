@@ -143,3 +143,50 @@ func TestRunNextEndsBackoffButNotSettling(t *testing.T) {
 		s.wantStats("f", 0, 7, 0, 1)
 	})
 }
+
+func TestPersonActsDuringTheCall(t *testing.T) {
+	for name, act := range map[string]func(*stage){
+		"retry":           func(s *stage) { s.d.EndPostponements("f", nil) },
+		"another version": func(s *stage) { s.deploy("f", "//wake:on ready /in/*\n// corrected\n"+handle) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			play := func(s *scene) worker.Outcome {
+				s.take(10 * time.Second)
+				return worker.Outcome{Result: worker.Failed, Reason: "no key", RetryAfter: time.Hour}
+			}
+			onStage(t, play, func(t *testing.T, s *stage) {
+				s.deploy("f", "//wake:on ready /in/*\n"+handle)
+				s.write("/in/a", "1")
+				time.Sleep(5 * time.Second)
+
+				act(s)
+				time.Sleep(10 * time.Minute)
+				if runs := s.runs("f"); len(runs) != 2 {
+					t.Errorf("it has run %d times", len(runs))
+				}
+			})
+		})
+	}
+}
+
+func TestPersonEndsPauseOfServer(t *testing.T) {
+	for name, act := range map[string]func(*stage){
+		"retry":     func(s *stage) { s.d.EndPostponements("f", nil) },
+		"run --now": func(s *stage) { s.runNext("/in/a") },
+		"enable":    func(s *stage) { s.paused(func() {}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			onStage(t, takesASecond, func(t *testing.T, s *stage) {
+				s.deploy("f", "//wake:on ready /in/*\n"+handle)
+				s.d.pauseFunction(s.trigger("f"), "x is busy", time.Hour)
+				s.write("/in/a", "1")
+				time.Sleep(time.Minute)
+				s.wantStats("f", 0, 0, 0, 1)
+
+				act(s)
+				time.Sleep(5 * time.Second)
+				s.wantStats("f", 1, 0, 0, 0)
+			})
+		})
+	}
+}

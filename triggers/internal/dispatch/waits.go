@@ -118,6 +118,18 @@ func (d *Dispatcher) EndPostponements(trigger string, ids []fs.InvocationID) int
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
+	for _, c := range d.mu.calls {
+		c.retried = c.retried || c.trigger.Name == trigger && len(ids) == 0
+	}
 	defer d.mu.cond.Broadcast()
 	return d.mu.q.EndPostponements(trigger, ids, d.now())
+}
+
+// mayPostpone reports whether a call can still delay its events, or pause its function. It cannot
+// if a person has saved a version or asked for a retry while it ran, since that would have ended
+// the delay a moment later.
+func (d *Dispatcher) mayPostpone(c *activeCall) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return !c.retried && d.mu.triggers[c.trigger.Name].Version == c.trigger.Version
 }

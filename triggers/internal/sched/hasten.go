@@ -10,10 +10,8 @@ import (
 // A call that is postponed usually waits for a person, who replaces a key or starts a server. So
 // what a person does to a function ends the delays of its calls: a new version, enabling it, a
 // retry, and naming one file with Expedite. An early call does no harm, since a new leader makes
-// one too.
-//
-// These stay: the settle time, which keeps half a file from a function, and a pause that a server
-// has demanded of the whole function.
+// one too. That includes a pause that a server has asked of the whole function: if the server still
+// needs one, it says so again. Only the settle time stays, which keeps half a file from a function.
 
 // overdue is a time that has always passed. 0 would mean that no time ends the wait.
 const overdue = 1
@@ -31,6 +29,7 @@ func (q *Queue) EndPostponements(trigger string, ids []fs.InvocationID, now int6
 		return 0
 	}
 
+	delete(l.holds, wait.Server)
 	named := q.withBatches(l, ids)
 	n = q.endPostponements(l, func(id fs.InvocationID, w *Wait) bool {
 		return w.Until > now && (len(ids) == 0 || named[id]) && (q.known[id] || l.reloaded)
@@ -91,6 +90,7 @@ func (q *Queue) withBatches(l *lane, ids []fs.InvocationID) map[fs.InvocationID]
 
 // hasten makes an urgent invocation due, with its batch, if it is postponed or backing off.
 func (q *Queue) hasten(l *lane, id fs.InvocationID) {
+	delete(l.holds, wait.Server)
 	all := q.withBatches(l, []fs.InvocationID{id})
 	for member := range all {
 		if q.known[member] {

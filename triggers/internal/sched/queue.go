@@ -249,12 +249,12 @@ func (q *Queue) Configure(rules map[string]Rule) {
 		next, ok := rules[name]
 		if l := q.lanes[name]; l != nil && next.Version != r.Version {
 			l.peakCPU = 0
-			l.contention = contention{}  // it may only append now
-			delete(l.holds, wait.Server) // it may name another server
+			l.contention = contention{} // it may only append now
 			q.reconsider(l)
 		}
 		isEnabled := r.Concurrency == 0 && next.Concurrency > 0
 		if l := q.lanes[name]; l != nil && (next.Version != r.Version || isEnabled) {
+			delete(l.holds, wait.Server)
 			q.endPostponements(l, func(fs.InvocationID, *Wait) bool { return true })
 		}
 		if !ok {

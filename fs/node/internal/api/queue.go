@@ -82,7 +82,7 @@ func (h *triggerHandlers) dropWaiting(ctx context.Context, name string) (total u
 func (h *triggerHandlers) requeueSome(ctx context.Context, q admin.RequeueRequest) (uint64, error) {
 	for _, id := range q.IDs {
 		inv, err := h.session.Invocation(ctx, id)
-		if err == nil && inv.Trigger != q.Trigger || err == nil && !inv.Dead && !q.Drop && !h.isPostponed(&inv) {
+		if err == nil && inv.Trigger != q.Trigger {
 			err = fs.KindNotFound
 		}
 		if fs.KindOf(err) == fs.KindNotFound {
@@ -91,6 +91,10 @@ func (h *triggerHandlers) requeueSome(ctx context.Context, q admin.RequeueReques
 		}
 		if err != nil {
 			return 0, err
+		}
+		if !inv.Dead && !q.Drop && !h.isPostponed(&inv) {
+			return 0, fs.Errorf("function", fs.KindNotFound, q.Trigger,
+				"event %d is still queued, and is not postponed, so it needs no retry; see `wakefs function waiting`", id)
 		}
 	}
 	res, err := h.propose(ctx, &fs.Requeue{IDs: q.IDs, Drop: q.Drop, Skip: fs.SkipByPerson})
