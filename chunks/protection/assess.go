@@ -5,6 +5,9 @@
 // the operator's fs.Protection by the hardware, and a Layout judges a single group. Headroom and
 // Shortage say whether there is space to bring data up to the target.
 //
+// They also share one judgement of room: which disks take new data (full.go), and how much of the
+// space a rebuild may take (rebuild.go).
+//
 // Only the records count. Corruption that no read or scrub has found is invisible here.
 package protection
 

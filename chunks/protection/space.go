@@ -34,27 +34,30 @@ func freeBytes(s *fs.ServerStatus) uint64 { return s.Free }
 // ownBytes is the size of a disk without what other programs keep on its file system.
 func ownBytes(s *fs.ServerStatus) uint64 { return s.Free + s.LiveBytes }
 
-// Measure returns the space of a cluster, from the reports in m.Status. Full disks do not lower the
-// protection that it assumes, and failed ones do, just as for new data.
+// Measure returns the space of a cluster, from the reports in m.Status. It assumes the protection
+// that new data gets; see ForWrites.
 func Measure(m *fs.ClusterMap) Space {
-	disks := working(m, func(s *fs.ServerStatus) uint64 { return s.Capacity })
-	var servers []fs.ServerInfo
-	for i := range disks {
-		servers = append(servers, disks[i].Info)
+	roomy, target := ForWrites(m.Protection, working(m, freeBytes), down(m))
+	counted := map[fs.ServerID]bool{}
+	for i := range roomy {
+		counted[roomy[i].Info.ID] = true
 	}
-	target := Target(m.Protection, servers)
+	disks := working(m, func(s *fs.ServerStatus) uint64 { return s.Capacity })
+	disks = slices.DeleteFunc(disks, func(c conscience.Candidate) bool { return !counted[c.Info.ID] })
+
 	space := Space{Unusable: map[string]uint64{}}
 	var left []uint64
 	space.Capacity, left = conscience.Capacity(disks, target)
-	space.Free, _ = conscience.Capacity(working(m, freeBytes), target)
+	space.Free, _ = conscience.Capacity(roomy, target)
 	for i := range disks {
 		space.Raw += disks[i].Free
 		space.Unusable[disks[i].Info.Node()] += left[i]
 	}
-	// If only one of several nodes works, it stores plain copies.
+
+	// If only one of several nodes takes data, it stores plain copies.
 	if len(space.Unusable) == 1 && spansNodes(m.Servers) {
 		free := uint64(0)
-		for _, disk := range working(m, freeBytes) {
+		for _, disk := range roomy {
 			free += disk.Free
 		}
 		space.Free = min(space.Free, free/uint64(target.Disks+1))
@@ -80,11 +83,7 @@ func CapacityWithout(m *fs.ClusterMap, leaving ...fs.ServerID) (with, without ui
 		}
 	}
 	capacity := func(disks []conscience.Candidate) uint64 {
-		var servers []fs.ServerInfo
-		for i := range disks {
-			servers = append(servers, disks[i].Info)
-		}
-		data, _ := conscience.Capacity(disks, Target(m.Protection, servers))
+		data, _ := conscience.Capacity(disks, Target(m.Protection, infos(disks)))
 		return data
 	}
 	with = capacity(disks)

@@ -68,3 +68,19 @@ func TestShortage(t *testing.T) {
 		}
 	}
 }
+
+// TestBudgetAllowsForOldReports has a mirror whose repair has ended after its disk's last report.
+func TestBudgetAllowsForOldReports(t *testing.T) {
+	const gib = 1 << 30
+	m := &fs.ClusterMap{
+		Servers: []fs.ServerInfo{{ID: 1, Domain: "a/1"}, {ID: 2, Domain: "b/2"}},
+		Status:  []fs.ServerStatus{{Free: 20 * gib, LiveBytes: 80 * gib}, {Free: 50 * gib}},
+		PGs:     []fs.PG{{ID: 1, Scheme: fs.Scheme{K: 1, M: 1}, Members: []fs.ServerID{1, 2}}},
+	}
+	for _, missing := range []uint32{2, 0} {
+		b := NewBudget(m, []fs.CensusRow{{PG: 1, Missing: missing, Stripes: 1, Bytes: 40 * gib}})
+		if !b.Allows(2, 4*gib) || b.Allows(2, 6*gib) {
+			t.Errorf("with the missing shards %b, the headroom is %d MiB", missing, b.Headroom()>>20)
+		}
+	}
+}

@@ -19,6 +19,9 @@ type report struct {
 	paused      time.Duration // pauses.total at that time
 	healthyAt   time.Time     // when it last reported no failure
 	unreachable bool          // the status is that of a probe without a response
+	// These outlast a failure: see fitnessLocked, and whether it was full when it last worked.
+	fitness float64
+	wasFull bool
 }
 
 // fresh reports whether a report is recent enough to be believed.
@@ -116,15 +119,17 @@ func (p *Placer) observe(status []fs.ServerStatus, unreachable bool) {
 			changed = p.judgeLocked(now, &s) || changed
 		}
 		s.Slow = p.slowLocked(s.ID)
-		r := report{s, now, p.pauses.since(0, now), old.healthyAt, unreachable}
+		r := report{s, now, p.pauses.since(0, now), old.healthyAt, unreachable, old.fitness, old.wasFull}
 		if s.Failed == "" {
 			r.healthyAt = now
+			r.fitness = p.fitnessLocked(s, now)
+			r.wasFull = protection.IsFull(s.Free)
 		}
 		p.reports[s.ID] = r
 		p.tracker.Observe(now, s)
 		changed = changed || !known || old.unreachable != unreachable || was != p.healthyLocked(s.ID, now)
 		// Whether it has room for a shard may have changed.
-		changed = changed || old.Free != s.Free && min(old.Free, s.Free) < fs.MaxStripe+shardSlack
+		changed = changed || old.Free != s.Free && protection.IsFull(min(old.Free, s.Free))
 	}
 	changed = changed || !maps.Equal(stalled, p.stalledLocked(now))
 	p.mu.Unlock()

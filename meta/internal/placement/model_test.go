@@ -97,7 +97,7 @@ func unadjusted(s fs.ServerStatus) fs.ServerStatus { return s }
 
 func (w *model) survey() cluster {
 	w.m = w.placer.withStatus(w.m, unadjusted)
-	return w.placer.survey(&w.m, &lazyCensus{bytes: w.data})
+	return w.placer.survey(&w.m, &lazyCensus{take: func() ([]fs.CensusRow, error) { return w.census(), nil }})
 }
 
 // replan applies a plan, and reports whether it had any changes.

@@ -65,6 +65,8 @@ type Placer struct {
 	probing map[fs.ServerID]bool // servers with a probe in flight
 	since   time.Time            // when this node became the leader
 
+	standings map[fs.ServerID]float64 // see standingsLocked
+
 	writeJudge, readJudge conscience.Judge[fs.ServerID]
 }
 

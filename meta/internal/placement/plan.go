@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"math/bits"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -18,8 +19,8 @@ import (
 //     unhealthy, groups with a smaller scheme over the others take over.
 //   - There are about as many writable groups as servers, with data and parity in different orders,
 //     plus spare groups (see addSpares).
-//   - Each server is in its fair share of them, however late it has joined (see evenOut).
-//   - A lost member is replaced by a healthy server outside the group, if there is one.
+//   - Each server gets its share of the shards, however late it has joined (see evenOut, weigh).
+//   - A lost member is replaced by a healthy server outside the group, if one has room.
 //   - Members move off draining disks, and out of domains that hold too many. A group that has too
 //     little parity for that gets more (see rebalance).
 //   - Members move off full disks if that lets writers use space on others (see makeRoom), or
@@ -41,7 +42,9 @@ func plan(state cluster, pgs []fs.PG, rng *rand.Rand) []fs.PG {
 			p.writable = append(p.writable, all[i])
 		}
 	}
-	all = p.addSpares(p.evenOut(append(all, p.create()...), reserve))
+	all = p.evenOut(append(all, p.create()...), reserve)
+	p.weigh(all)
+	all = p.addSpares(all)
 	var out []fs.PG
 	for i := range all {
 		if i >= len(pgs) {
@@ -69,6 +72,7 @@ type planner struct {
 	// For new stripes; see chooseScheme.
 	writeTarget fs.Tolerance
 	scheme      fs.Scheme              // zero if nothing is writable
+	writers     []conscience.Candidate // the servers that could get them
 	healthy     []conscience.Candidate // the servers that get them
 	absent      []conscience.Candidate // unreachable servers that writable groups may include
 	bottlenecks []conscience.Bottleneck
@@ -117,22 +121,16 @@ func (p *planner) revise(pg fs.PG) fs.PG {
 		p.cancelMove(&pg) // it was planned for other members
 	}
 	settled := p.rebalance(&pg) != moving
-	var scores []float64
 	absent := p.absentMembers(&pg)
+	healthy := true
 	for i, m := range pg.Members {
-		if absent&(1<<i) == 0 {
-			scores = append(scores, p.scores[m])
-		}
+		healthy = healthy && (absent&(1<<i) != 0 || p.scores[m] > 0)
 	}
-	w := conscience.Weight(scores)
 	suits := pg.Scheme == p.scheme && p.layout.Meets(&pg, p.writeTarget) && p.fillsBottlenecks(&pg)
-	pg.Writable = suits && w > 0 && settled && !isSpare(&pg)
+	pg.Writable = suits && healthy && bits.OnesCount32(absent) < len(pg.Members) && settled && !isSpare(&pg)
 	pg.Absent = 0
 	if pg.Writable {
 		pg.Absent = absent
-		if n := max(uint32(w), 1); n > 2*pg.Weight || 2*n < pg.Weight {
-			pg.Weight = n // smaller changes are not worth a Tx
-		}
 	}
 	return pg
 }
@@ -150,24 +148,34 @@ func pastAfter(pg *fs.PG, members []fs.ServerID) []fs.ServerID {
 	return past
 }
 
-// replaceLost returns a group's members, with healthy servers in place of the lost ones if there
-// are enough.
+// replaceLost returns a group's members, with healthy servers in place of the lost ones if enough
+// have room for their shards.
 func (p *planner) replaceLost(pg fs.PG) []fs.ServerID {
 	keep := slices.DeleteFunc(slices.Clone(pg.Members), p.lost)
 	if len(keep) == len(pg.Members) || len(keep) == 0 {
 		return pg.Members
 	}
+	if _, err := conscience.PlaceFor(p.servers, pg.Scheme, p.target, p.rng, keep...); err != nil {
+		return pg.Members // known without the census
+	}
+
 	out := slices.Clone(pg.Members)
 	for i, m := range out { // the destination of an interrupted move has some of the shards already
 		if p.lost(m) && i < len(pg.Next) && p.usable(pg.Next[i]) && !slices.Contains(out, pg.Next[i]) {
 			out[i], keep = pg.Next[i], append(keep, pg.Next[i])
 		}
 	}
-	// Unhealthy members that are not lost stay, so all servers are candidates.
-	placed, err := conscience.PlaceFor(p.servers, pg.Scheme, p.target, p.rng, keep...)
+
+	// Unhealthy members that are not lost stay, so they are candidates too.
+	candidates := slices.DeleteFunc(slices.Clone(p.servers), func(c conscience.Candidate) bool {
+		return !slices.Contains(keep, c.Info.ID) && !p.affords(&pg, c.Info.ID)
+	})
+	placed, err := conscience.PlaceFor(candidates, pg.Scheme, p.target, p.rng, keep...)
 	if err != nil {
-		return pg.Members // no server can replace it yet
+		return pg.Members // its data is rewritten, as far as there is room
 	}
+	p.charge(&pg, placed[len(keep):])
+
 	fresh := placed[len(keep):]
 	for i, m := range out {
 		if p.lost(m) {
@@ -197,7 +205,7 @@ func (p *planner) create() []fs.PG {
 	groups := conscience.NewGroupsFor(servers, p.scheme, p.writeTarget, p.writable)
 	add := func(members []fs.ServerID) {
 		groups.Add(members)
-		pg := fs.PG{Epoch: 1, Scheme: p.scheme, Members: members, Weight: 1}
+		pg := fs.PG{Epoch: 1, Scheme: p.scheme, Members: members, Weight: evenWeight}
 		pg = p.revise(pg)
 		p.writable = append(p.writable, pg)
 		out = append(out, pg)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/wakefs/wakefs/chunks/conscience"
+	"github.com/wakefs/wakefs/chunks/protection"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/testkit"
 )
@@ -29,6 +30,8 @@ func scores(list ...float64) []conscience.Candidate {
 func clusterOf(servers []conscience.Candidate) cluster {
 	c := cluster{servers: slices.Clone(servers), free: map[fs.ServerID]uint64{}}
 	c.stored = func() map[fs.PGID]uint64 { return byteEach }
+	c.kept = func() map[fs.PGID]uint64 { return nil }
+	c.budget = func() *protection.Budget { return new(protection.Budget) }
 	c.headroom = func() uint64 { return 0 } // so nothing is rewritten
 	for i := range c.servers {
 		if s := &c.servers[i]; s.Score > 0 {
@@ -115,7 +118,7 @@ func TestPlanPolicy(t *testing.T) {
 		pgs := writable(evolve(t, nil, scores(list...), rng))
 		covered := map[fs.ServerID]bool{}
 		for _, p := range pgs {
-			if p.Scheme != c.scheme || p.Weight != 50 || len(p.Members) != c.scheme.Shards() {
+			if p.Scheme != c.scheme || len(p.Members) != c.scheme.Shards() {
 				t.Errorf("%d servers: group %+v", c.servers, p)
 			}
 			for _, m := range p.Members {

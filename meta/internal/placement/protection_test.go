@@ -175,7 +175,7 @@ func TestParityIsAddedInPlace(t *testing.T) {
 	})
 }
 
-// TestRewritingLeavesRoomForWriters checks that rewriting waits for space, unless a drain needs it.
+// TestRewritingLeavesRoomForWriters checks that rewriting waits for space, and that a drain may take more.
 func TestRewritingLeavesRoomForWriters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newModel(t, testkit.Rand(t), false, 3)
@@ -192,8 +192,14 @@ func TestRewritingLeavesRoomForWriters(t *testing.T) {
 
 		w = newModel(t, testkit.Rand(t), false, 1, 1, 1)
 		w.settleWithData()
-		w.used[1], w.used[2] = diskSize/10*9, diskSize/10*9
+		before = maps.Clone(w.data)
+		w.used[1], w.used[2] = diskSize/100*91, diskSize/100*91
 		w.change("box2", "is drained", func(s *fs.ServerInfo) { s.Draining = true })
+		w.converge()
+		if !maps.Equal(w.data, before) {
+			t.Errorf("data was drained to disks that are 91 %% full: %v, then %v", before, w.data)
+		}
+		w.used[1], w.used[2] = diskSize/100*89, diskSize/100*89
 		w.settleWithData()
 	})
 }

@@ -48,10 +48,25 @@ func (p *planner) rebalance(pg *fs.PG) prospect {
 		return stuck
 	}
 	if p.mayStartMove(pg) {
-		pg.Next = p.nextMembers(pg, goal)
-		p.moves = append(p.moves, *pg)
+		p.startMove(pg, p.nextMembers(pg, goal))
 	}
 	return moving
+}
+
+// startMove begins to give a group other members.
+func (p *planner) startMove(pg *fs.PG, next []fs.ServerID) {
+	pg.Next = next
+	p.moves = append(p.moves, *pg)
+	p.charge(pg, next)
+}
+
+// charge takes the space that a group's new members need from the budget.
+func (p *planner) charge(pg *fs.PG, members []fs.ServerID) {
+	for _, id := range members {
+		if !slices.Contains(pg.Members, id) {
+			p.budget().Take(id, p.keptBytes(pg))
+		}
+	}
 }
 
 // mayStartMove reports whether it is a group's turn. Data never waits for empty groups.
@@ -151,10 +166,20 @@ func (p *planner) full(id fs.ServerID) bool {
 	return works && free < minMoveRoom
 }
 
-// hasRoomFor reports whether a slot of a group fits on a server, beside those that move there.
+// hasRoomFor reports whether a slot of a group fits on a server, beside those that move there,
+// and leaves the writers their room.
 func (p *planner) hasRoomFor(pg *fs.PG, c conscience.Candidate) bool {
-	return c.Free >= p.slotBytes(pg)+p.incoming(c.Info.ID)+minMoveRoom
+	return c.Free >= p.slotBytes(pg)+p.incoming(c.Info.ID)+minMoveRoom && p.affords(pg, c.Info.ID)
 }
+
+// affords reports whether the budget for rebuilds lets a server take a slot of a group.
+func (p *planner) affords(pg *fs.PG, id fs.ServerID) bool {
+	bytes := p.keptBytes(pg)
+	return bytes == 0 || p.budget().Allows(id, bytes)
+}
+
+// keptBytes is slotBytes without what is evicted when the disks fill up.
+func (p *planner) keptBytes(pg *fs.PG) uint64 { return p.kept()[pg.ID] / uint64(pg.Scheme.K) }
 
 // slotBytes returns the bytes of shards that each member of a group holds.
 func (p *planner) slotBytes(pg *fs.PG) uint64 { return p.stored()[pg.ID] / uint64(pg.Scheme.K) }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/wakefs/wakefs/chunks/conscience"
+	"github.com/wakefs/wakefs/chunks/protection"
 	"github.com/wakefs/wakefs/fs"
 )
 
@@ -31,7 +32,7 @@ func (p *planner) unblockRepairs(groups []fs.PG) {
 // refusesShards reports whether a server works, but has no room for the largest shard.
 func (p *planner) refusesShards(id fs.ServerID) bool {
 	free, works := p.free[id]
-	return works && free < fs.MaxStripe+shardSlack
+	return works && protection.IsFull(free)
 }
 
 // moveSlot starts to move one slot to a server that has room for it, if the target allows any.
@@ -40,9 +41,8 @@ func (p *planner) moveSlot(pg *fs.PG, slot int) {
 	for _, c := range p.destinations(pg) {
 		next[slot] = c.Info.ID
 		if p.hasRoomFor(pg, c) && p.meetsWith(pg, next) {
-			pg.Next = next
+			p.startMove(pg, next)
 			pg.Writable = false
-			p.moves = append(p.moves, *pg)
 			return
 		}
 	}

@@ -93,6 +93,10 @@ func (p *planner) newRoomPlan(groups []fs.PG) (r roomPlan, needed bool) {
 	if !slices.ContainsFunc(r.disks, isShort) {
 		return r, false
 	}
+	for i := range r.disks { // a disk that has replaced a lost one is about to fill up
+		disk := &r.disks[i]
+		disk.Free -= min(disk.Free, p.budget().Awaited(disk.Info.ID))
+	}
 	for i := range groups {
 		pg := &groups[i]
 		if !slices.ContainsFunc(pg.Members, p.leaves) {

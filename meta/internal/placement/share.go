@@ -50,19 +50,11 @@ func (p *planner) holdBack(groups []fs.PG) (reserve []int) {
 		case lacking > 0 || slices.ContainsFunc(pg.Members, uncovered):
 			use(pg)
 		default:
-			p.close(groups, i)
+			groups[i].Writable = false
 			reserve = append(reserve, i)
 		}
 	}
 	return reserve
-}
-
-// close makes a group unwritable. It keeps its stored weight, so that a closed group causes no Tx.
-func (p *planner) close(groups []fs.PG, i int) {
-	groups[i].Writable = false
-	if i < len(p.pgs) {
-		groups[i].Weight = p.pgs[i].Weight
-	}
 }
 
 // A sharing is the set of writable groups while evenOut changes it.
@@ -93,21 +85,16 @@ func (p *planner) evenOut(groups []fs.PG, reserve []int) []fs.PG {
 		}
 	}
 
-	best := 0.0
 	newest := slices.MaxFunc(p.healthy, func(a, b conscience.Candidate) int { return cmp.Compare(a.Info.ID, b.Info.ID) })
-	for i, share := range conscience.FairShares(p.healthy, p.scheme) {
-		c := &p.healthy[i]
-		s.due[c.Info.ID] = wholeGroups(share*float64(len(s.open)), c.Info.ID == newest.Info.ID)
-		best = max(best, fitness(c))
+	for i, share := range conscience.Shares(p.byStanding(p.healthy), p.scheme, p.writeTarget) {
+		id := p.healthy[i].Info.ID
+		s.due[id] = wholeGroups(share*float64(len(s.open)), id == newest.Info.ID)
 	}
 
 	for again := true; again; {
 		again = false
-		for i := range p.healthy {
-			c := &p.healthy[i]
-			// A group is as weak as its weakest member, so such a server would weaken more of them.
-			weak := fitness(c) < best/2
-			if s.surplus(c.Info.ID) < 0 && !weak && s.admit(c.Info.ID) {
+		for _, c := range p.healthy {
+			if s.surplus(c.Info.ID) < 0 && s.admit(c.Info.ID) {
 				again = true
 			}
 		}
@@ -127,11 +114,6 @@ func wholeGroups(share float64, up bool) int {
 	return max(1, int(share+near))
 }
 
-// fitness returns a server's score without the term for its free space.
-func fitness(c *conscience.Candidate) float64 {
-	return min(100, c.Score*max(1, float64(c.Size)/float64(max(c.Free, 1))))
-}
-
 func (s *sharing) count(members []fs.ServerID, n int) {
 	for _, id := range members {
 		s.has[id] += n
@@ -149,13 +131,13 @@ func (s *sharing) admit(id fs.ServerID) bool {
 	}
 
 	old := s.open[at]
-	pg := s.revise(fs.PG{Epoch: 1, Scheme: s.scheme, Members: members, Weight: 1})
+	pg := s.revise(fs.PG{Epoch: 1, Scheme: s.scheme, Members: members, Weight: evenWeight})
 	if !pg.Writable {
 		return false
 	}
 	s.count(s.groups[old].Members, -1)
 	s.count(members, 1)
-	s.close(s.groups, old)
+	s.groups[old].Writable = false
 	s.reserve = append(s.reserve, old)
 	s.open[at] = len(s.groups)
 	s.groups = append(s.groups, pg)
@@ -229,7 +211,7 @@ func (s *sharing) reopenWith(id fs.ServerID) bool {
 	s.groups[opened] = s.revise(s.groups[opened])
 	s.open[to] = opened
 	s.reserve[from] = closed
-	s.close(s.groups, closed)
+	s.groups[closed].Writable = false
 	return true
 }
 

@@ -1,8 +1,10 @@
 package placement
 
 import (
+	"maps"
 	"math/rand/v2"
 	"slices"
+	"sync"
 
 	"github.com/wakefs/wakefs/chunks/protection"
 	"github.com/wakefs/wakefs/fs"
@@ -23,9 +25,10 @@ func (p *Placer) Stranded() ([]fs.PGID, error) {
 	return groups, nil
 }
 
-// stranded returns the groups with readable data that no move can bring to the target, or off the
-// disks that were given up. It returns none unless new data meets the target. Once the space for
-// such data is 80 % full, it returns only those on such disks.
+// stranded returns the groups with readable data that no move or repair can bring to the target, or
+// off the disks that were given up. It returns none unless new data meets the target. It returns
+// those that need a rebuild while the budget for that lasts, and the others until the space for
+// such data is 80 % full.
 func stranded(state cluster, m *fs.ClusterMap, census func() []fs.CensusRow) []fs.PGID {
 	target := protection.Target(m.Protection, m.Servers)
 	p := newPlanner(state, m.PGs, rand.New(rand.NewPCG(m.Index, 0)))
@@ -43,24 +46,37 @@ func stranded(state cluster, m *fs.ClusterMap, census func() []fs.CensusRow) []f
 	if !writable {
 		return nil
 	}
+
+	groups := slices.Clone(m.PGs)
+	p.unblockRepairs(groups)
 	// A move that lacks room may find it once the others have ended.
 	othersMove := len(p.moves) > 0
-	rewrite := map[fs.PGID]bool{}
-	for _, pg := range m.PGs {
+	toRebuild := sync.OnceValue(func() map[fs.PGID]uint64 {
+		bytes, _ := protection.ToRebuild(m, census())
+		return bytes
+	})
+
+	rebuild, rewrite := map[fs.PGID]bool{}, map[fs.PGID]bool{}
+	for _, pg := range groups {
 		if len(pg.Next) > 0 {
 			continue
 		}
-		pg.Members = p.replaceLost(pg)
+		members := p.replaceLost(pg)
+		replaced := !slices.Equal(members, pg.Members)
+		pg.Members = members
+		prospect := p.rebalance(&pg)
+		blocked := prospect == sound && slices.ContainsFunc(pg.Members, p.refusesShards)
 		switch {
-		case p.rebalance(&pg) != stuck:
-		case slices.ContainsFunc(pg.Members, p.lost):
-			rewrite[pg.ID] = true
-		case othersMove:
-		case slices.ContainsFunc(pg.Members, p.givenUp):
-			rewrite[pg.ID] = true
+		case replaced || prospect != stuck && !blocked:
+		case othersMove && !slices.ContainsFunc(pg.Members, p.lost):
+		case toRebuild()[pg.ID] > 0:
+			rebuild[pg.ID] = true
 		case !p.layout.Meets(&pg, target) && p.headroom() > 0:
 			rewrite[pg.ID] = true
 		}
+	}
+	if len(rebuild) > 0 && p.budget().Headroom() > 0 {
+		maps.Copy(rewrite, rebuild)
 	}
 	if len(rewrite) == 0 {
 		return nil

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"sync"
 	"time"
 
 	"github.com/wakefs/wakefs/chunks/conscience"
@@ -22,14 +23,20 @@ type cluster struct {
 	slow, stalled map[fs.ServerID]bool
 	// overdue holds the servers that count as draining although no operator has said so.
 	overdue map[fs.ServerID]bool
+	// wasFull holds the servers that were full when they last worked.
+	wasFull map[fs.ServerID]bool
+	// standings holds scores that rarely change; see standing.go.
+	standings map[fs.ServerID]float64
 
 	protection   fs.Protection
 	waitForHosts bool // see Config.WaitForHosts
 
-	// stored returns the bytes of data in each group, and headroom is protection.Headroom. They may
-	// be slow, and are called only if a group must change.
-	stored   func() map[fs.PGID]uint64
-	headroom func() uint64
+	// stored and kept return the bytes of data in each group, as a lazyCensus does. headroom is
+	// protection.Headroom. budget always returns the same Budget, from which a plan takes what it
+	// needs. All may be slow, and are called only if a group must change.
+	stored, kept func() map[fs.PGID]uint64
+	headroom     func() uint64
+	budget       func() *protection.Budget
 	// census is called only if a disk is full.
 	census func() []fs.CensusRow
 }
@@ -41,10 +48,11 @@ func (p *Placer) survey(m *fs.ClusterMap, census *lazyCensus) cluster {
 	defer p.mu.Unlock()
 	out := cluster{
 		free: map[fs.ServerID]uint64{}, away: map[fs.ServerID]bool{}, overdue: map[fs.ServerID]bool{},
-		slow: map[fs.ServerID]bool{}, stalled: p.stalledLocked(now),
+		wasFull: map[fs.ServerID]bool{}, slow: map[fs.ServerID]bool{}, stalled: p.stalledLocked(now),
 		protection: m.Protection, waitForHosts: p.cfg.WaitForHosts,
-		stored: census.stored, census: census.rows,
+		stored: census.stored, kept: census.keptBytes, census: census.rows,
 		headroom: func() uint64 { return protection.Headroom(protection.Reclaimed(m, census.rows())) },
+		budget:   sync.OnceValue(func() *protection.Budget { return protection.NewBudget(m, census.rows()) }),
 	}
 	reachable := map[string]bool{}
 	for _, s := range m.Servers {
@@ -76,8 +84,10 @@ func (p *Placer) survey(m *fs.ClusterMap, census *lazyCensus) cluster {
 			// Its shards are rebuilt elsewhere, from the other members.
 			c.Info.Draining, out.overdue[s.ID] = true, true
 		}
+		out.wasFull[s.ID] = r.wasFull
 		out.servers = append(out.servers, c)
 	}
+	out.standings = p.standingsLocked(out.servers)
 	return out
 }
 
