@@ -125,3 +125,7 @@ func RestoredServers(dir string) ([]fs.ServerInfo, error) { return archive.Resto
 func RestoredFilesOn(dir string, lost func(fs.Stripe, fs.PG) bool, f func(path string)) error {
 	return archive.RestoredFilesOn(dir, lost, f)
 }
+
+// RestoredStripes returns the stripes that a restored directory knows, including the dead ones. No
+// node may have the directory open.
+func RestoredStripes(dir string) (map[fs.StripeID]bool, error) { return archive.RestoredStripes(dir) }

@@ -245,6 +245,50 @@ func TestBehindDetectsOldMetadata(t *testing.T) {
 	closeNode(t, n)
 }
 
+// TestCopiesAreOrderedByTheLog lets the clock run backwards. It goes back to an older copy twice, and
+// the second disk is absent at those times.
+func TestCopiesAreOrderedByTheLog(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	var clock atomic.Int64
+	clock.Store(time.Date(2026, 5, 1, 0, 0, 0, 0, time.UTC).UnixNano())
+	disks := []disk.FS{disk.NewMem(), disk.NewMem()}
+	var taken time.Time // a moment before the last copy
+	copies := func() []Found {
+		found, err := FindCopies(disks)
+		if err != nil || found[0].Taken.Sub(taken).Abs() > time.Hour {
+			t.Fatalf("after a copy at %v, the newest is the first of %+v, %v", taken, found, err)
+		}
+		return found
+	}
+
+	for round, files := range []int{20, 5, 1} {
+		name := filepath.Join(dir, fmt.Sprint(round))
+		if round > 0 {
+			if err := copies()[keepCopies-1].Restore(name); err != nil {
+				t.Fatal(err)
+			}
+		}
+		n := openTest(t, name, func(o *Options) { o.Clock = func() int64 { return clock.Add(1) } })
+		if _, err := n.Behind(disks[0]); err != nil {
+			t.Fatal(err)
+		}
+		if round > 0 {
+			copies() // the one that was set aside is still the last that was made
+		}
+
+		for i := range keepCopies + 1 {
+			for k := range files {
+				makeFiles(t, n, fmt.Sprint(round, i, k))
+			}
+			taken = time.Unix(0, clock.Add(-int64(48*time.Hour)))
+			saveCopies(t, n, disks...)
+			copies()
+		}
+		closeNode(t, n)
+	}
+}
+
 // TestCopiesRespectFreeSpace checks that a full disk gets no copy, not even a partial one.
 func TestCopiesRespectFreeSpace(t *testing.T) {
 	n := openTest(t, t.TempDir(), nil)

@@ -42,7 +42,8 @@ type copyRecord struct {
 	Copy
 	Files []copiedFile `json:"files,omitempty"`
 
-	dir string // the copy's directory on its disk
+	dir   string   // the copy's directory on its disk
+	place []uint64 // see order.go
 }
 
 type copiedFile struct {
@@ -93,6 +94,9 @@ func (s *copier) save(c Copy, version raftsnap.Version) error {
 		return err
 	}
 	if err := s.to.MkdirAll(copiesDir); err != nil {
+		return err
+	}
+	if _, err := setAside(s.to, c.Applied, max(c.Applied, 1)-1); err != nil { // or they would outrank this copy
 		return err
 	}
 	old, err := copyRecords(s.to, false)
@@ -240,7 +244,8 @@ func copyRecords(d disk.FS, aside bool) ([]copyRecord, error) {
 			out = append(out, r)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b copyRecord) int { return b.Taken.Compare(a.Taken) })
+	readPlaces(d, out)
+	slices.SortStableFunc(out, newestFirst)
 	return out, nil
 }
 
@@ -253,7 +258,7 @@ func pruneCopies(d disk.FS, keep int) error {
 	stay := make(map[string]bool)
 	left := map[bool]int{false: keep, true: 1} // keep one copy that was set aside
 	for _, r := range records {
-		aside := strings.HasSuffix(r.dir, aheadSuffix)
+		aside := r.isAside()
 		if left[aside] > 0 {
 			left[aside]--
 			stay[r.dir] = true

@@ -10,6 +10,7 @@
 //	metadata/APPLIED/copy.json  its description, with the length and CRC32C of each file
 //	metadata/APPLIED/…          the files of the state store
 //	metadata/APPLIED.ahead/     a copy that was set aside because older metadata was restored
+//	…APPLIED.ahead/place.json   where it stands among the others (order.go)
 //	metadata/APPLIED.tmp/       an incomplete copy
 //
 // The store's tables are immutable, so a copy shares them with the previous one by hard links and

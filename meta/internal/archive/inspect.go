@@ -71,16 +71,23 @@ func pickStripes(r kv.Reader, pick func(fs.Stripe, fs.PG) bool) (map[fs.StripeID
 	for _, pg := range list {
 		pgs[pg.ID] = pg
 	}
+	err = eachStripe(r, func(s fs.Stripe) {
+		if s.Live > 0 && pick(s, pgs[s.PG]) {
+			picked[s.ID] = true
+		}
+	})
+	return picked, err
+}
+
+func eachStripe(r kv.Reader, f func(fs.Stripe)) error {
 	for after := fs.StripeID(0); ; {
 		stripes, err := state.Stripes(r, fs.AllStripes, after, readBatch)
 		if err != nil || len(stripes) == 0 {
-			return picked, err
+			return err
 		}
 		for _, s := range stripes {
 			after = s.ID
-			if s.Live > 0 && pick(s, pgs[s.PG]) {
-				picked[s.ID] = true
-			}
+			f(s)
 		}
 	}
 }
@@ -118,4 +125,14 @@ func readRestored(dir string, read func(kv.Reader) error) (err error) {
 		return err
 	}
 	return errors.Join(read(store), store.Close())
+}
+
+// RestoredStripes returns the stripes that a restored directory knows, including the dead ones. No
+// node may have the directory open.
+func RestoredStripes(dir string) (known map[fs.StripeID]bool, err error) {
+	known = map[fs.StripeID]bool{}
+	err = readRestored(dir, func(r kv.Reader) error {
+		return eachStripe(r, func(s fs.Stripe) { known[s.ID] = true })
+	})
+	return known, err
 }

@@ -34,23 +34,9 @@ func Ahead(d disk.FS, applied uint64) (seen time.Time, err error) {
 	if err == nil && json.Unmarshal(b, &p) == nil && p.Applied > applied { // ignore a corrupt file
 		seen = p.Seen
 	}
-	records, err := copyRecords(d, false)
-	if err != nil {
-		return seen, err
+	ahead, err := setAside(d, applied, applied)
+	if len(ahead) > 0 && (seen.IsZero() || ahead[0].Applied >= p.Applied) {
+		seen = ahead[0].Taken
 	}
-	for _, r := range records {
-		if r.Applied <= applied {
-			continue
-		}
-		if r.Taken.After(seen) {
-			seen = r.Taken
-		}
-		if err := disk.RemoveAll(d, r.dir+aheadSuffix); err != nil {
-			return seen, err
-		}
-		if err := d.Rename(r.dir, r.dir+aheadSuffix); err != nil {
-			return seen, err
-		}
-	}
-	return seen, nil
+	return seen, err
 }

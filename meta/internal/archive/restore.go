@@ -9,7 +9,6 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/hashicorp/raft"
 
@@ -30,9 +29,12 @@ type Found struct {
 
 // Dir returns the directory of the copy on the disk Where[i], and whether it was set aside there.
 func (f *Found) Dir(i int) (dir string, aside bool) {
-	dir = f.records[i].dir
-	return dir, strings.HasSuffix(dir, aheadSuffix)
+	return f.records[i].dir, f.records[i].isAside()
 }
+
+// oldest returns the copy's record with the earliest place. A disk that was absent has not set the
+// copy aside.
+func (f *Found) oldest() copyRecord { return slices.MaxFunc(f.records, newestFirst) }
 
 // FindCopies returns the copies on some data disks, newest first.
 func FindCopies(disks []disk.FS) ([]Found, error) {
@@ -52,7 +54,7 @@ func FindCopies(disks []disk.FS) ([]Found, error) {
 			f.Where, f.records, f.disks = append(f.Where, i), append(f.records, r), append(f.disks, d)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b Found) int { return b.Taken.Compare(a.Taken) })
+	slices.SortStableFunc(out, func(a, b Found) int { return newestFirst(a.oldest(), b.oldest()) })
 	return out, nil
 }
 

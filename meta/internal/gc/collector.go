@@ -133,7 +133,10 @@ func (c *Collector) collect(ctx context.Context) (scanned time.Duration, err err
 	p := &pass{c: c, unreachable: map[fs.ServerID]bool{}}
 	now := c.cfg.Clock()
 	err = p.sweep(ctx, func(s *state.DeadStripe, pg *fs.PG) bool {
-		expired := c.ages.Of(s.ID, time.Duration(now-s.Died)) >= c.cfg.KeepDead
+		// This clock may be ahead of the one that has dated the stripe. The newest copy of the
+		// metadata may need the stripe, so it stays until another has been made.
+		dated := min(time.Duration(now-s.Died), c.cfg.KeepDead/2)
+		expired := c.ages.Of(s.ID, dated) >= c.cfg.KeepDead
 		return (expired || p.isLost(s, pg)) && !c.holds(s.ID, pg)
 	})
 	if err == nil {
