@@ -195,10 +195,23 @@ func (s *Store) Write(ctx context.Context, function string, b *script.Build, sav
 	if err := s.chown(ctx, h.Ino(), &owner); err != nil {
 		return err
 	}
+	if err := s.makeNewest(ctx, dir.Ino, h.Ino()); err != nil {
+		return err
+	}
 
 	return s.remove(ctx, function, func(age int, id string) bool {
 		return age >= Kept && id != b.ID() && (live == nil || id != live.ID())
 	})
+}
+
+// makeNewest dates a build after the others in its folder, whose times may come from a wrong clock.
+func (s *Store) makeNewest(ctx context.Context, dir, build fs.Ino) error {
+	list, err := s.buildsIn(ctx, dir)
+	if err != nil || len(list) == 0 || list[0].Attr.Ino == build {
+		return err
+	}
+	_, err = s.Client.SetAttr(ctx, root, &fs.SetAttr{Ino: build, Set: fs.SetMtime, Mtime: list[0].Attr.Mtime + 1})
+	return err
 }
 
 // copyBuild copies a file, and returns buildfile.ErrDamaged unless it has the build b.

@@ -20,9 +20,11 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// newStore returns a store below a folder that everybody can write, and its clock.
+// newStore returns a store below a folder that everybody can write, and its clock, which runs
+// backwards.
 func newStore(t *testing.T) (s *Store, tick func()) {
 	var now atomic.Int64
+	now.Store(1e18)
 	n, err := meta.Memory(meta.Options{Clock: now.Load})
 	must(t, err)
 	t.Cleanup(func() { _ = n.Close() })
@@ -32,7 +34,7 @@ func newStore(t *testing.T) (s *Store, tick func()) {
 	c := client.New(client.Options{Meta: m, Stripes: client.NewStripes(m, nil, 1), Clock: now.Load})
 	_, err = c.Make(t.Context(), root, &fs.Create{Parent: fs.RootIno, Name: fs.ScriptDir[1:], Mode: fs.ModeDir | 0o1777})
 	must(t, err)
-	return &Store{Client: c}, func() { now.Add(1e9) }
+	return &Store{Client: c}, func() { now.Add(-1e9) }
 }
 
 func write(t *testing.T, s *Store, function string, number int, live *script.Build) *script.Build {
