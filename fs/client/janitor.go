@@ -14,6 +14,9 @@ type Janitor struct {
 	// SweepAfter is the earliest time at which Sweep deletes anything. After a restore from an
 	// older backup, shards that the metadata does not know are not yet garbage. Set it before use.
 	SweepAfter time.Time
+	// KeepsUnknown, if set, reports whether such shards must stay whatever the time. Set it before
+	// use.
+	KeepsUnknown func() bool
 	// Busy reports whether this node serves foreground I/O that the janitor should yield to. Set it
 	// before use.
 	Busy func() bool
@@ -52,10 +55,13 @@ func NewJanitor(c *Client, servers func() map[fs.ServerID]fs.ShardStore) *Janito
 		Clock: c.o.Clock, Log: c.o.Log,
 		Busy:          func() bool { return j.Busy() },
 		MetadataShort: func() bool { return j.MetadataShort() },
-		SweepAfter:    func() time.Time { return j.SweepAfter },
-		Victims:       func() fs.VictimSource { return j.Victims },
-		Inline:        func() fs.InlineSource { return j.Inline },
-		Stranded:      func(ctx context.Context) ([]fs.PGID, error) { return j.Stranded(ctx) },
+		MaySweep: func() bool {
+			keeps := j.KeepsUnknown != nil && j.KeepsUnknown()
+			return !keeps && !time.Unix(0, c.o.Clock()).Before(j.SweepAfter)
+		},
+		Victims:  func() fs.VictimSource { return j.Victims },
+		Inline:   func() fs.InlineSource { return j.Inline },
+		Stranded: func(ctx context.Context) ([]fs.PGID, error) { return j.Stranded(ctx) },
 	})
 	return j
 }

@@ -16,6 +16,7 @@ import (
 // environment is what a simulation replaces for each process, besides the disks (disk.Simulate) and
 // the network (wire.Simulate).
 type environment struct {
+	version string
 	clock   func() int64 // ns since the Unix epoch
 	dialer  func(wire.Dialer) wire.Dialer
 	newPool func(worker.Options) pool
@@ -33,6 +34,7 @@ type environment struct {
 // thisMachine returns the environment of a real process.
 func thisMachine() environment {
 	return environment{
+		version: Version(),
 		clock:   func() int64 { return time.Now().UnixNano() },
 		dialer:  func(d wire.Dialer) wire.Dialer { return d },
 		newPool: func(o worker.Options) pool { return worker.NewPool(o) },

@@ -161,7 +161,8 @@ func (n *Node) openClient(ctx context.Context) error {
 		Meta: own, Stripes: n.stripes, Clock: n.clock, Log: n.log.With("part", "janitor"), Storing: storing,
 	})
 	janitor := client.NewJanitor(janitorFiles, n.servers.All)
-	janitor.SweepAfter, janitor.Busy = n.copier.SweepAfter(&n.layout), n.metrics.MountBusy
+	janitor.KeepsUnknown = func() bool { return n.copier.Behind() || n.grace.Lasts() }
+	janitor.Busy = n.metrics.MountBusy
 	janitor.MetadataShort = n.meta.ShortOfSpace
 	janitor.Victims, janitor.Stranded = n.meta, n.meta.Stranded
 	janitor.Inline = n.meta

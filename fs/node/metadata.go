@@ -126,7 +126,9 @@ func (n *Node) openCopies(ctx context.Context) error {
 			return err
 		}
 	}
-	n.group.Go("the return of misplaced shards", func(ctx context.Context) { n.servers.ReturnMisplaced(ctx, n.session, n.layout.SweepAfter, n.log) })
+	n.grace = backup.OpenGrace(n.dir, n.layout.SweepAfter, n.clock(), n.log)
+	n.group.Go("the grace of unknown shards", n.grace.Run)
+	n.group.Go("the return of misplaced shards", func(ctx context.Context) { n.servers.ReturnMisplaced(ctx, n.session, n.grace.Ends(), n.log) })
 	n.group.OnClose("the copies of the metadata", n.copier.Close)
 	n.group.Go("the copies of the metadata", n.copier.Run)
 	return nil

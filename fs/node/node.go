@@ -103,6 +103,7 @@ type Node struct {
 	sessions *metarouter.Sessions
 	session  fs.Meta // for registrations, heartbeats and the admin API
 	copier   *backup.Copier
+	grace    *backup.Grace
 
 	// The files.
 	frontend

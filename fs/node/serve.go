@@ -99,7 +99,7 @@ func (n *Node) openWire(context.Context) error {
 // markStarted hands the open parts to the admin API and starts serving it.
 func (n *Node) markStarted() {
 	n.api.Bind(api.Parts{
-		Version: Version(), Started: n.started, MountPoint: n.cfg.Mount, Data: n.cfg.Data, Dir: n.dir,
+		Version: n.version, Started: n.started, MountPoint: n.cfg.Mount, Data: n.cfg.Data, Dir: n.dir,
 		Meta: n.meta, Session: n.session, Router: n.router, Peers: n.peers, Trust: n.trust,
 		Files: n.files, Servers: n.servers, Janitor: n.janitor.Load(), Scrubber: n.scrubber, Repair: &n.repair,
 		Functions: &n.functions, User: n.user(), Output: n.output, Sandbox: n.pool.Layers, Programs: n.programStatus,

@@ -24,25 +24,29 @@ type exercise struct {
 // steps. Afterwards the cluster must become healthy, and have all files.
 func runExercise(t *testing.T, nodes [][]int64, steps func(*exercise)) {
 	t.Parallel()
-	simulate(t, 1, func(s *simulation) {
-		defer s.spawn(s.watchdog)()
-		// Automatic snapshots, and scores that follow the real CPUs, would change the metadata.
-		s.keepsHistory = false
-		s.tuneChunks = func(o *chunks.Options) { o.CPUIdle = nil }
-		c := &exercise{operator: operator{s, s.rng}}
-		for _, sizes := range nodes {
-			c.startNode(sizes)
-		}
-		c.awaitHealth()
-		c.writeFiles()
-		steps(c)
-		c.awaitHealth()
-		c.readFiles()
-		for _, x := range slices.Backward(s.nodes()) {
-			x.stop()
-		}
-		s.passed = true
-	})
+	simulate(t, 1, func(s *simulation) { s.exercise(nodes, steps) })
+}
+
+// exercise implements runExercise.
+func (s *simulation) exercise(nodes [][]int64, steps func(*exercise)) {
+	defer s.spawn(s.watchdog)()
+	// Automatic snapshots, and scores that follow the real CPUs, would change the metadata.
+	s.keepsHistory, s.offsite = false, nil
+	s.tuneChunks = func(o *chunks.Options) { o.CPUIdle = nil }
+	c := &exercise{operator: operator{s, s.rng}}
+	for _, sizes := range nodes {
+		c.startNode(sizes)
+	}
+	c.awaitHealth()
+	c.writeFiles()
+	steps(c)
+	c.awaitHealth()
+	c.readFiles()
+	for _, x := range slices.Backward(s.nodes()) {
+		x.stop()
+	}
+	s.background.Wait()
+	s.passed = true
 }
 
 func (c *exercise) startNode(sizes []int64) {
@@ -98,13 +102,13 @@ func (c *exercise) readFiles() {
 	}
 }
 
-// reports returns an error unless the status has a problem or a remark of a kind.
+// reports returns an error unless the status has a problem, a warning or a remark of a kind.
 func (c *exercise) reports(kind string) error {
 	st, err := command[admin.Status](c.first(), "status", struct{}{})
 	if err != nil {
 		return err
 	}
-	all := slices.Concat(st.Problems, st.Remarks)
+	all := slices.Concat(st.Attention, st.Remarks)
 	if !slices.ContainsFunc(all, func(p admin.Problem) bool { return p.Kind == kind }) {
 		return fmt.Errorf("the status has only %q", all)
 	}

@@ -35,7 +35,7 @@ func TestAddedSpaceCanBeWritten(t *testing.T) {
 }
 
 // TestRebuildOutgrowsASmallDisk gives up a large disk before its replacement is there. Its node's
-// small disk takes over, and has no room for all the shards.
+// small disk could take over, but has no room for all the shards.
 func TestRebuildOutgrowsASmallDisk(t *testing.T) {
 	runExercise(t, [][]int64{{200}, {20, 200}}, func(c *exercise) {
 		for range 15 {
@@ -49,7 +49,8 @@ func TestRebuildOutgrowsASmallDisk(t *testing.T) {
 		c.awaitReport(admin.ProblemDiskFailed)
 		ask[any](c.operator, "disk.remove", admin.DiskRequest{Disk: id, LoseFiles: true})
 		time.Sleep(time.Minute)
-		c.must("without room for the rebuild", c.reports(admin.ProblemDegraded))
+		c.must("without room for the rebuild", c.reports(admin.ProblemNoRedundancy))
+		c.must("writing meanwhile", c.writeFile(2<<20))
 		c.plug(x, newDisk(c.rng, 200))
 	})
 }

@@ -33,10 +33,11 @@ const dataCapacity = 1 << 30
 
 // A machine is a node or a client-only mount, with the state that outlives its processes.
 type machine struct {
-	s    *simulation
-	skew atomic.Int64 // clock offset, ns
-	proc atomic.Pointer[process]
-	zone string
+	s       *simulation
+	skew    atomic.Int64 // clock offset, ns
+	proc    atomic.Pointer[process]
+	zone    string
+	version string
 	// dir, if set, is the data directory of all its processes, whose sessions then have one name.
 	// Each must be released before the next starts.
 	dir      string
@@ -76,7 +77,7 @@ type process struct {
 
 // newNodeMachine returns a machine with empty disks and an unused address.
 func (s *simulation) newNodeMachine(rng *rand.Rand) *machine {
-	x := &machine{s: s, addr: s.net.newAddress(), data: disk.NewMem()}
+	x := &machine{s: s, addr: s.net.newAddress(), data: disk.NewMem(), version: Version()}
 	x.data.SetCapacity(dataCapacity)
 	rng = split(rng)
 	x.setBays(newDisks(rng))
@@ -155,6 +156,7 @@ func (p *process) healDisks(syncTime time.Duration) {
 
 func (x *machine) environment(p *process) environment {
 	return environment{
+		version: x.version,
 		clock: func() int64 {
 			now := time.Now().Add(time.Duration(x.skew.Load()))
 			if x.s.offsite != nil {

@@ -151,6 +151,9 @@ func removeNode(r *request) (reply, error) {
 		text = fmt.Sprintf("This gives up its %s, and rebuilds their shards from the other nodes. "+
 			"It is refused if files would be lost.", count(n.Disks, "disk"))
 	}
+	if q.Lost && n.Rebuild != nil {
+		text += " " + n.Rebuild.String()
+	}
 	if !r.confirmed() {
 		return r.ask("Remove "+nodeLabel(&n)+"?", question{
 			Text: []string{text, "The node cannot come back without joining anew."}, Command: command, Button: "Remove",

@@ -1,5 +1,12 @@
 package admin
 
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize"
+)
+
 // The states of a node.
 const (
 	NodeOK       = "ok"
@@ -60,6 +67,17 @@ type (
 		// Unresponsive says that the node did not respond when it was asked just now. State follows
 		// the leader's view, which takes ten seconds to change.
 		Unresponsive bool `json:"unresponsive,omitempty"`
+		// Release is as in `wakefs version`, or EarlierRelease. It is empty if the node has not said.
+		Release string `json:"release,omitempty"`
+		// Rebuild is set in a Status if none of the node's disks can be used.
+		Rebuild *Rebuild `json:"rebuild,omitempty"`
+	}
+	// Rebuild says what it costs to remove a node as lost. Its sizes are those of data.
+	Rebuild struct {
+		Bytes    uint64 `json:"rebuild_bytes"`  // what must be rebuilt
+		Kept     uint64 `json:"kept_bytes"`     // what all files and named snapshots take
+		Capacity uint64 `json:"capacity_bytes"` // what the other nodes hold with the protection
+		Fits     bool   `json:"fits"`           // the rebuild can end, and leave room for writers
 	}
 	// NodeRequest is the request of "node.drain", "node.far" and "node.remove".
 	NodeRequest struct {
@@ -71,3 +89,29 @@ type (
 		LoseFiles bool `json:"lose_files,omitempty"`
 	}
 )
+
+// EarlierRelease stands for the release of a node that is too old to report it, if its status does
+// not tell it either.
+const EarlierRelease = "earlier"
+
+// Releases returns the releases that some nodes are known to run, sorted.
+func Releases(nodes []Node) (releases []string) {
+	for i := range nodes {
+		if nodes[i].Release != "" {
+			releases = append(releases, nodes[i].Release)
+		}
+	}
+	slices.Sort(releases)
+	return slices.Compact(releases)
+}
+
+// String describes the cost for people, in whole sentences.
+func (r *Rebuild) String() string {
+	text := fmt.Sprintf("The other nodes must rebuild %s. They have room for %s of protected data, and the files take %s.",
+		humanize.IBytes(r.Bytes), humanize.IBytes(r.Capacity), humanize.IBytes(r.Kept))
+	if r.Fits {
+		return text
+	}
+	return text + " That leaves too little room for new data, so the rebuild would stop halfway, and some data " +
+		"would lack redundancy until there is more space. Add the node's successor first."
+}

@@ -42,6 +42,10 @@ const (
 	WarningFunctionWaits    = "function-waits"    // for its script, a node, a server or itself
 	WarningFunctionsUnknown = "functions-unknown" // the leader has not listed the functions
 
+	WarningNeedsSpace   = "needs-space"   // after a failure, new data would lack room
+	WarningRebuildWaits = "rebuild-waits" // data that has its protection cannot leave a disk
+	WarningClockDiffers = "clock-differs" // a node's clock is far from the others'
+
 	WarningTaskFails          = "task-fails"          // a node's background task has ended, or fails
 	WarningDiskCorrupts       = "disk-corrupts"       // a disk has had several corrupt shards
 	WarningCertificateExpires = "certificate-expires" // of S3 or the console; also if it has expired
@@ -60,6 +64,7 @@ const (
 	RemarkOffsite       = "offsite"        // the off-site copy is read-only, or an attempt has failed
 	RemarkStaleCopy     = "stale-copy"     // a node's disks lack the latest copy of the metadata
 	RemarkSlow          = "slow"           // a disk is much slower than its peers
+	RemarkMixedReleases = "mixed-releases" // the nodes run different releases
 )
 
 // Problem is something that keeps a cluster from being healthy, or else a warning or a remark.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -26,9 +27,17 @@ here, and "wakefs up --join HOST:PORT --token TOKEN" on the new machine.
 
 In the list, METADATA is "copy" for a node that has the metadata but does not vote.`,
 	}
-	cmd.AddCommand(newList(admin.ListNodes, "List the nodes, with their space and state", printNodes), newNodeDrain(),
+	cmd.AddCommand(newList(admin.ListNodes, "List the nodes, with their space and state", printNodeList), newNodeDrain(),
 		newNodeFar(), newNodeRemove())
 	return cmd
+}
+
+func printNodeList(out io.Writer, list []admin.Node) error {
+	err := printNodes(out, list)
+	if len(admin.Releases(list)) == 0 {
+		fmt.Fprintf(out, "\nThe releases are unknown: %v.\n", ownNodeIsEarlier)
+	}
+	return err
 }
 
 func printNodes(out io.Writer, list []admin.Node) error { return printNodeTable(out, list, true) }
@@ -36,7 +45,7 @@ func printNodes(out io.Writer, list []admin.Node) error { return printNodeTable(
 // printNodeTable prints the nodes. Without a leader, the measurements of their disks are not known.
 func printNodeTable(out io.Writer, list []admin.Node, known bool) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NODE\tID\tADDRESS\tSCORE\tFREE\tDATA\tDISKS\tMETADATA\tSTATE")
+	fmt.Fprintln(w, "NODE\tID\tADDRESS\tSCORE\tFREE\tDATA\tDISKS\tRELEASE\tMETADATA\tSTATE")
 	voters, alone := 0, (*admin.Node)(nil)
 	for i := range list {
 		n := &list[i]
@@ -47,13 +56,25 @@ func printNodeTable(out io.Writer, list []admin.Node, known bool) error {
 		if known {
 			measurements = fmt.Sprintf("%.0f\t%s\t%s\t%d", n.Score, humanize.IBytes(n.Free), humanize.IBytes(n.Stored), n.Disks)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, n.ID, cmp.Or(n.Addr, "-"), measurements, n.Metadata, nodeState(n))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, n.ID, cmp.Or(n.Addr, "-"), measurements,
+			shownRelease(n, list), n.Metadata, nodeState(n))
 	}
 	if err := w.Flush(); err != nil || voters != 1 || len(list) == 1 {
 		return err
 	}
 	fmt.Fprintf(out, "\n%s must not fail: it is the only voter. %s\n", displayName(alone, list), wouldHelp(list))
 	return nil
+}
+
+// shownRelease returns a node's release, without its commit unless only that tells it from another.
+func shownRelease(n *admin.Node, list []admin.Node) string {
+	number, _, _ := strings.Cut(n.Release, "+")
+	for _, other := range admin.Releases(list) {
+		if otherNumber, _, _ := strings.Cut(other, "+"); otherNumber == number && other != n.Release {
+			return readable(n.Release)
+		}
+	}
+	return cmp.Or(readable(number), "-")
 }
 
 // replicaStates describes the states of a replica that are faults.
@@ -188,14 +209,17 @@ waiting, but not the drain.`,
 
 // awaitDrained prints the progress of a drain until it is complete.
 func awaitDrained(ctx context.Context, n admin.Node, out io.Writer) error {
-	for last := uint64(0); ; {
+	for last, changed := uint64(0), time.Now(); ; {
 		if n.State != admin.NodeDraining {
 			fmt.Fprintf(out, "%s is %s; `%s` removes it\n", n.Name, n.State, commandLine("node", "remove", n.ID))
 			return nil
 		}
 		if n.Left != last {
 			fmt.Fprintf(out, "%s left\n", plural(int(n.Left), "stripe", "stripes"))
-			last = n.Left
+			last, changed = n.Left, time.Now()
+		} else if time.Since(changed) > removalStall {
+			fmt.Fprintf(out, "no progress for %v; `%s` shows if something is missing\n", removalStall, commandLine("status"))
+			changed = time.Now()
 		}
 		if err := fs.Sleep(ctx, drainEvery); err != nil {
 			return fmt.Errorf("%s is still being drained; `%s` cancels that", n.Name,
@@ -214,20 +238,35 @@ func awaitDrained(ctx context.Context, n admin.Node, out io.Writer) error {
 }
 
 func newNodeRemove() *cobra.Command {
-	var lost, files bool
+	var lost, files, yes bool
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Remove a drained or lost node from the cluster",
 		Long: `Remove a node permanently and revoke its access. It must have been drained or, with --lost,
 be unreachable for good; its data is then rebuilt from the other nodes. If they cannot rebuild
-every file, the command changes nothing unless --lose-files is given.`,
+every file, the command changes nothing unless --lose-files is given.
+
+With --lost, the command first says what the rebuild costs. If the other nodes lack the room for it,
+add the node's successor first. On a terminal, the command then asks before it removes the node.`,
 		Args: args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) error {
+			fits := true
+			if lost {
+				var err error
+				if fits, err = confirmRebuild(cmd, a[0], yes); err != nil {
+					return err
+				}
+			}
+
 			_, err := call(cmd.Context(), admin.RemoveNode,
 				admin.NodeRequest{Node: a[0], Lost: lost, LoseFiles: files})
 			if err == nil && lost {
-				fmt.Fprintf(cmd.ErrOrStderr(), "Its data is being rebuilt. Keep its disks, if they still exist, until `%s` is healthy.\n",
-					commandLine("status"))
+				rebuilt := "Its data is being rebuilt."
+				if !fits {
+					rebuilt = "The node is removed, and its data is rebuilt as far as there is room. Add its successor now."
+				}
+				fmt.Fprintf(cmd.ErrOrStderr(), "%s Keep its disks, if they still exist, until `%s` is healthy.\n",
+					rebuilt, commandLine("status"))
 				fmt.Fprintln(cmd.ErrOrStderr(), "The keys in its data directory still work: with them, anybody can act as a node. "+
 					"If it was stolen,\nfollow \"After a theft\" in the manual's ACCESS.md.")
 			} else if err == nil {
@@ -239,5 +278,29 @@ every file, the command changes nothing unless --lose-files is given.`,
 	}
 	cmd.Flags().BoolVar(&lost, "lost", false, "the node will never come back")
 	cmd.Flags().BoolVar(&files, "lose-files", false, "with --lost: remove it even if files are lost")
+	cmd.Flags().BoolVar(&yes, "yes", false, "with --lost: do not ask if the rebuild lacks room")
 	return cmd
+}
+
+// confirmRebuild prints what the loss of a node costs, and asks on a terminal if that does not fit.
+// A script is not stopped, because the removal also revokes the node's access. The removal itself
+// reports a name that is wrong or ambiguous, and a node that is not lost.
+func confirmRebuild(cmd *cobra.Command, name string, yes bool) (fits bool, err error) {
+	st, err := call(cmd.Context(), admin.GetStatus, admin.None{})
+	if err != nil {
+		return false, err
+	}
+	named := slices.DeleteFunc(slices.Clone(st.Nodes), func(n admin.Node) bool {
+		return !slices.Contains([]string{n.ID, n.Name, n.Addr, displayName(&n, st.Nodes)}, name)
+	})
+	if len(named) != 1 || named[0].Rebuild == nil || named[0].Failed < named[0].Disks {
+		return true, nil
+	}
+
+	cost := named[0].Rebuild
+	fmt.Fprintln(cmd.ErrOrStderr(), cost)
+	if cost.Fits || yes || !isTerminal(os.Stdin) {
+		return cost.Fits, nil
+	}
+	return false, askYes(cmd.ErrOrStderr(), "Remove the node now?")
 }

@@ -36,3 +36,28 @@ func TestNodeListWarnsOfSingleVoter(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeListShowsCommitsOnlyIfNeeded(t *testing.T) {
+	list := []admin.Node{{Release: "1.1.0+aa"}, {Release: "1.2.0+bb"}, {Release: "1.2.0+cc"}, {}}
+	for i, want := range []string{"1.1.0", "1.2.0+bb", "1.2.0+cc", "-"} {
+		if got := shownRelease(&list[i], list); got != want {
+			t.Errorf("%q is shown as %q, want %q", list[i].Release, got, want)
+		}
+	}
+}
+
+func TestUpgradeIsUnfinished(t *testing.T) {
+	for want, st := range map[string]admin.Status{
+		"[]":                 {Nodes: []admin.Node{{Release: "1.1.0"}}},
+		"an earlier release": {Nodes: []admin.Node{{}}},
+		"does not respond":   {Nodes: []admin.Node{{Release: "1.1.0"}, {Addr: "b:1", Unresponsive: true}}},
+		"they differ": {
+			Nodes:   []admin.Node{{Release: "1.1.0"}, {Release: "1.2.0"}},
+			Remarks: []admin.Problem{{Kind: admin.RemarkMixedReleases, What: "they differ"}},
+		},
+	} {
+		if got := fmt.Sprint(whyUnfinished(&st)); !strings.Contains(got, want) {
+			t.Errorf("got %s, want %q", got, want)
+		}
+	}
+}

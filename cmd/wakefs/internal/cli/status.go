@@ -57,6 +57,7 @@ problems. With --check, only problems and warnings are printed, and the exit cod
 				if check {
 					return checkAttention(cmd.OutOrStdout(), &st, asJSON)
 				}
+				remarkOnOwnNode(&st)
 				if err := showStatus(cmd.OutOrStdout(), &st, asJSON, every > 0); err != nil {
 					return err
 				}

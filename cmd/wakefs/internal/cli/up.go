@@ -161,7 +161,7 @@ leaves no core dump, which would hold files and keys, unless GOTRACEBACK=crash i
 		f.StringVar(&cfg.Zone, "zone", "",
 			"the rack, room or site that this node shares with others, for \"wakefs protect --against zone\"; \".\" for none (default: as at the last start)")
 		f.BoolVar(&cfg.WaitForNodes, "wait-for-second-copy", false,
-			"while one of two nodes is down, make writes wait instead of storing their data on the other node alone; the leader's value applies")
+			"while one of the only two nodes with room is down, make writes wait instead of storing their data on the other node alone; the leader's value applies")
 	})
 	addFlags(cmd, "History", func(f *pflag.FlagSet) {
 		f.BoolVar(&cfg.History, "history", true,

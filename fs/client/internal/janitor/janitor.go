@@ -20,7 +20,7 @@ type Janitor struct {
 
 	busy          func() bool
 	metadataShort func() bool
-	sweepAfter    func() time.Time
+	maySweep      func() bool
 	victims       func() fs.VictimSource
 	inline        func() fs.InlineSource
 	stranded      func(context.Context) ([]fs.PGID, error)
@@ -90,8 +90,8 @@ type Config struct {
 	Busy func() bool
 	// MetadataShort reports whether the disk of this node's metadata is short of space.
 	MetadataShort func() bool
-	// SweepAfter returns the earliest time at which Sweep deletes anything.
-	SweepAfter func() time.Time
+	// MaySweep reports whether shards that the metadata does not know may be deleted.
+	MaySweep func() bool
 	// Victims returns the source of the stripes to empty, or nil.
 	Victims func() fs.VictimSource
 	// Inline returns the source of the inline data to move, or nil.
@@ -107,7 +107,7 @@ func New(cfg Config) *Janitor {
 		degraded:      make(chan fs.StripeID, 1024),
 		busy:          cfg.Busy,
 		metadataShort: cfg.MetadataShort,
-		sweepAfter:    cfg.SweepAfter,
+		maySweep:      cfg.MaySweep,
 		victims:       cfg.Victims,
 		inline:        cfg.Inline,
 		stranded:      cfg.Stranded,

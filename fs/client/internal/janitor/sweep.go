@@ -68,8 +68,6 @@ func (j *Janitor) beforeSweep(ctx context.Context, stored int64) (context.Contex
 	return context.WithTimeout(ctx, sweepAge/2-max(0, time.Duration(j.clock()-stored)))
 }
 
-func (j *Janitor) maySweep() bool { return !time.Unix(0, j.clock()).Before(j.sweepAfter()) }
-
 // deleteStrays deletes those of a server's shards that the metadata does not refer to.
 func (j *Janitor) deleteStrays(
 	ctx context.Context, id fs.ServerID, store fs.ShardStore, addrs []fs.ShardAddr,

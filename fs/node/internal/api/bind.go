@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/wakefs/wakefs/fs"
@@ -102,6 +103,7 @@ func (s *Server) Bind(p Parts) {
 		data: p.Data, meta: p.Meta, peers: p.Peers, scrubber: p.Scrubber, running: p.Functions.Running,
 		rights: p.Functions.RightsChanges, offsite: p.Offsite, disks: p.Servers.Local, copier: p.Disks.Copier,
 		local: newLocalProbe(&p), writes: p.Files.Stripes().Waits(), stopWaits: p.StopWaits,
+		release: p.Version, clock: p.Clock, formerReleases: new(sync.Map),
 		http: func() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(p.Functions.HTTPPolicy()))) },
 	}
 	s.offsite = offsiteHandlers{service: p.Offsite, leads: p.Meta.Leads}

@@ -57,11 +57,13 @@ func (h *diskHandlers) need(ctx context.Context, q needRequest) (disks.Need, err
 		return disks.Need{}, err
 	}
 	need := needOf(&m, census, q.ID, true)
-	space, err := h.meta.SpaceReport()
-	if err != nil {
-		return disks.Need{}, err
+	if census == nil {
+		if census, err = h.meta.Census(); err != nil {
+			return disks.Need{}, err
+		}
 	}
-	need.Total = space.Files + space.Snapshots
+	need.Cost = new(protection.CostWithout(&m, census, q.ID))
+	need.Total = need.Cost.Kept
 	if !q.Assess {
 		return need, nil
 	}
@@ -154,7 +156,7 @@ func (h *diskHandlers) describe(m *fs.ClusterMap, id fs.ServerID) admin.ClusterD
 		row.State = admin.DiskDraining
 	case row.Failed != "":
 		row.State = admin.DiskFailed
-	case row.Free < admin.FullBelow:
+	case protection.IsFull(row.Free):
 		row.State = admin.DiskFull
 	}
 	return row

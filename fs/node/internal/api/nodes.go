@@ -33,6 +33,7 @@ type nodeHandlers struct {
 
 func (h *nodeHandlers) nodeList(ctx context.Context, _ struct{}) ([]admin.Node, error) {
 	reports := h.reporter.collect(ctx)
+	h.reporter.addFormerReleases(ctx, reports)
 	list, err := h.nodes(ctx)
 	addReports(list, reports)
 	return list, err
@@ -283,13 +284,13 @@ func (h *nodeHandlers) nodeDrain(ctx context.Context, q admin.NodeRequest) (admi
 	return h.findNode(ctx, node.ID)
 }
 
-// checkDrainFits refuses a drain that would stall, and fill the other nodes.
+// checkDrainFits refuses a drain that would stall.
 func (h *nodeHandlers) checkDrainFits(ctx context.Context, node *admin.Node) error {
 	cluster, err := h.session.ClusterMap(ctx)
 	if err != nil {
 		return err
 	}
-	space, err := h.meta.SpaceReport()
+	census, err := h.meta.Census()
 	if err != nil {
 		return err
 	}
@@ -299,12 +300,12 @@ func (h *nodeHandlers) checkDrainFits(ctx context.Context, node *admin.Node) err
 			leaving = append(leaving, s.ID)
 		}
 	}
-	need := space.Files + space.Snapshots
-	with, without := protection.CapacityWithout(&cluster, leaving...)
-	if need > without && need <= with {
+	with, _ := protection.CapacityWithout(&cluster)
+	if cost := protection.CostWithout(&cluster, census, leaving...); !cost.Fits() && cost.Kept <= with {
 		return fs.Errorf("drain", fs.KindInvalid, node.Name,
-			"the files take %s, and without this node there is room for only %s with their protection; "+
-				"add a disk or a node first", humanize.IBytes(need), humanize.IBytes(without))
+			"the files take %s, and without this node there is room for only %s with their protection, "+
+				"of which new data needs a part; add a disk or a node first",
+			humanize.IBytes(cost.Kept), humanize.IBytes(cost.Capacity))
 	}
 	return nil
 }

@@ -81,22 +81,59 @@ func describeProtection(m *fs.ClusterMap, census []fs.CensusRow) (*admin.Protect
 	data := diagnosis.Data{Report: protection.Assess(m, census), Space: protection.Measure(m), Setting: setting}
 	data.LeftToCopy, data.MakingRoom = protection.MakingRoom(m, census)
 	data.LeftOver = protection.LeftOver(m, census)
+	data.Costs = costsOfLoss(m, census)
+	if shortfall, found := protection.FindShortfall(m); found {
+		data.Shortfall = &shortfall
+	}
 	p := &admin.Protection{
 		Against: string(setting.Against), Failures: setting.Failures,
 		Target: admin.Tolerance(data.Target), Survives: admin.Tolerance(data.Survives), Critical: data.Critical,
 		Below: data.Below.Bytes, ToMove: data.Misplaced.Bytes, Capacity: data.Capacity, Free: data.Free,
 	}
-	if p.ToMove == 0 || awaitsDisks(m) { // they are a problem of their own, and may have the space
+	if awaitsDisks(m) { // they are a problem of their own, and may have the space
 		return p, data
 	}
+
 	moving := slices.ContainsFunc(m.PGs, func(pg fs.PG) bool { return len(pg.Next) > 0 })
+	groups, repairing := protection.ToRebuild(m, census)
+	toRebuild := uint64(0)
+	for _, bytes := range groups {
+		toRebuild += bytes
+	}
+	data.RebuildWaits = toRebuild > 0 && !moving && !repairing && protection.NewBudget(m, census).Headroom() == 0
+	if data.RebuildWaits {
+		p.ToMove = max(p.ToMove, toRebuild)
+	}
+	if p.ToMove == 0 {
+		return p, data
+	}
+
 	m = protection.Reclaimed(m, census)
-	p.Stalled = !moving && protection.Headroom(m) == 0
+	p.Stalled = data.RebuildWaits || toRebuild == 0 && !moving && protection.Headroom(m) == 0
 	size, nodes := protection.Shortage(m, p.ToMove)
 	for _, id := range nodes {
 		p.Add = append(p.Add, admin.NewDisk{NodeID: id, Node: id, Size: size})
 	}
 	return p, data
+}
+
+// costsOfLoss returns what it costs to give up each node of which no disk works, by its ID.
+func costsOfLoss(m *fs.ClusterMap, census []fs.CensusRow) map[string]protection.Cost {
+	disks, works := map[string][]fs.ServerID{}, map[string]bool{}
+	for i := range m.Status {
+		if s := &m.Servers[i]; !s.Lost {
+			disks[s.Node()] = append(disks[s.Node()], s.ID)
+			works[s.Node()] = works[s.Node()] || m.Status[i].Failed == ""
+		}
+	}
+
+	costs := map[string]protection.Cost{}
+	for node, ids := range disks {
+		if !works[node] {
+			costs[node] = protection.CostWithout(m, census, ids...)
+		}
+	}
+	return costs
 }
 
 // awaitsDisks reports whether some disk cannot be used now, but is expected back.

@@ -33,6 +33,10 @@ type report struct {
 	ReplicaErr  string         `json:"replica_error,omitempty"`
 	Violations  uint64         `json:"violations,omitempty"`
 	Running     int            `json:"running,omitempty"`
+	// Release is empty from a node of release 0.9.0 or earlier; see addFormerReleases.
+	Release string `json:"release,omitempty"`
+	// Clock is its time in ns since the Unix epoch, or 0 from those releases.
+	Clock int64 `json:"clock_ns,omitempty"`
 	// Unchecked lists its disks whose shards it has not seen since it last opened them.
 	Unchecked []fs.ServerID `json:"unchecked,omitempty"`
 	// Unwritable says why some of its disks reject writes, although they have space and serve reads.
@@ -75,6 +79,8 @@ type report struct {
 	StopWaits string `json:"stop_waits,omitempty"`
 	// Local has the state of its sandbox, background tasks and certificates, and its disks' errors.
 	Local diagnosis.Local `json:"local,omitzero"`
+
+	offset *time.Duration // of Clock from this node's clock, when the report arrived
 }
 
 // Copier describes the copies of the metadata on this node's data disks.
@@ -99,6 +105,10 @@ type reporter struct {
 	writes    *stall.Watch
 	stopWaits func() string
 	http      func() string // see report.AllowedHTTP
+	release   string
+	clock     func() int64
+
+	formerReleases *sync.Map // formerRelease by node ID
 }
 
 func (h *reporter) own() report {
@@ -136,6 +146,7 @@ func (h *reporter) own() report {
 			r.History = historyState(&st)
 		}
 	}
+	r.Release, r.Clock = h.release, h.clock()
 	return r
 }
 
@@ -175,6 +186,7 @@ const reportTimeout = 2 * time.Second
 // respond has a nil report.
 func (h *reporter) collect(ctx context.Context) map[string]*report {
 	own := h.own()
+	own.offset = new(time.Duration)
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	reports := map[string]*report{own.ID: &own}
@@ -191,6 +203,8 @@ func (h *reporter) collect(ctx context.Context) map[string]*report {
 				r = &report{}
 			case err != nil, r != nil && r.ID != "" && r.ID != o.ID: // another node has its address
 				r = nil
+			case r != nil && r.Clock != 0:
+				r.offset = new(time.Duration(r.Clock - h.clock()))
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -235,6 +249,7 @@ func addReports(rows []admin.Node, reports map[string]*report) []diagnosis.Node 
 			r = &report{}
 		}
 		row.Replica = string(r.Replica)
+		row.Release = r.Release
 		row.SlowMetadata = slices.Contains(slowVoters, row.ID)
 		switch {
 		case row.State != admin.NodeOK && row.State != admin.NodeFull:
@@ -247,7 +262,7 @@ func addReports(rows []admin.Node, reports map[string]*report) []diagnosis.Node 
 			Node: *row, Starting: r.Starting, Data: r.Data, DataDeleted: r.DataDeleted, ReplicaErr: r.ReplicaErr,
 			Violations: r.Violations, Mistaken: r.Mistaken, Copies: r.Copies, CopyFailed: r.CopyFailed,
 			Behind: r.Behind, Unwritable: r.Unwritable, AllowedHTTP: r.AllowedHTTP, Local: r.Local,
-			Stall: r.Stall, StopWaits: r.StopWaits,
+			Stall: r.Stall, StopWaits: r.StopWaits, Clock: r.offset,
 		}
 	}
 	return nodes

@@ -57,7 +57,7 @@ func fullDisks(m *fs.ClusterMap, space *admin.Space) map[fs.ServerID]bool {
 	full := map[fs.ServerID]bool{}
 	for i, st := range m.Status {
 		ofShards := st.LiveBytes > st.Capacity/4*3
-		full[m.Servers[i].ID] = st.Free < admin.FullBelow && !(ofShards && hasRoom)
+		full[m.Servers[i].ID] = protection.IsFull(st.Free) && !(ofShards && hasRoom)
 	}
 	return full
 }

@@ -62,7 +62,11 @@ func (h *statusHandlers) status(ctx context.Context, _ struct{}) (admin.Status, 
 		return own, err
 	}
 	collected := make(chan map[string]*report, 1)
-	go func() { collected <- h.reporter.collect(ctx) }()
+	go func() {
+		reports := h.reporter.collect(ctx)
+		h.reporter.addFormerReleases(ctx, reports)
+		collected <- reports
+	}()
 	m, err := within(ctx, statusLeaderWait, h.session.Status)
 	reports := <-collected
 
@@ -203,6 +207,10 @@ func (h *statusHandlers) examine(
 	for i := range st.Nodes {
 		if r := reports[st.Nodes[i].ID]; r != nil {
 			st.Nodes[i].Running = r.Running
+		}
+		if c, down := data.Costs[st.Nodes[i].ID]; down {
+			fits := c.Fits() || c.Rebuild == 0
+			st.Nodes[i].Rebuild = &admin.Rebuild{Bytes: c.Rebuild, Kept: c.Kept, Capacity: c.Capacity, Fits: fits}
 		}
 	}
 	nodes := addReports(st.Nodes, reports)

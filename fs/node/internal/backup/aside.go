@@ -3,6 +3,7 @@ package backup
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/wakefs/wakefs/fs/disk"
@@ -32,19 +33,23 @@ func describeAside(data string, restored meta.Copy, slots []datadir.Slot) (strin
 	if err != nil {
 		return "", err
 	}
+	// A backup has no place among the copies, so each may have changes that it lacks.
+	fromFile := !slices.ContainsFunc(found, func(f meta.Found) bool { return f.Copy == restored })
 	var preferred strings.Builder // the copies that a restore would take first
+	older := false                // than the restored copy
 	for _, f := range found {
 		var dirs strings.Builder
 		for i, on := range f.Where {
 			dir, aside := f.Dir(i)
 			dir = filepath.Join(paths[on], dir)
-			if aside && f.Taken.Before(restored.Taken) {
+			if aside && f.Copy != restored && (older || fromFile) {
 				return fmt.Sprintf(asideText, stamp(f.Taken), dir, datadir.MetaDir(data), preferred.String(),
 					data, datadir.DiskFlags(slots)), nil
 			}
 			fmt.Fprintf(&dirs, "    %s\n", dir)
 		}
 		preferred.WriteString(dirs.String())
+		older = older || f.Copy == restored
 	}
 	return "", nil
 }

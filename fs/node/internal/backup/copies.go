@@ -16,7 +16,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math"
 	"sync/atomic"
 	"time"
 
@@ -77,14 +76,6 @@ func (c *Copier) Failed() bool { return c.failed.Load() }
 // Behind reports whether the node has started with metadata that is older than its disks, although
 // no operator has restored it.
 func (c *Copier) Behind() bool { return c.behind.Load() }
-
-// SweepAfter returns the time until which the shards that the metadata does not know must stay.
-func (c *Copier) SweepAfter(l *datadir.Layout) time.Time {
-	if c.Behind() {
-		return time.Unix(0, math.MaxInt64)
-	}
-	return l.SweepAfter
-}
 
 // CopySoon asks for a copy now, because the node's disks have changed. The older copies need the
 // former disks, and may have left with them.
@@ -265,8 +256,12 @@ func (c *Copier) saveCopies(ctx context.Context, rate int64) {
 	var to []disks.Disk
 	var targets []disk.FS
 	for _, d := range fullLast(c.disks()) {
-		if d.Server.Failed() == nil && len(to) < copyDisks {
+		switch {
+		case d.Server.Failed() != nil:
+		case len(to) < copyDisks:
 			to, targets = append(to, d), append(targets, withoutReserves(d))
+		default:
+			c.setAside(d, st.Applied)
 		}
 	}
 	if len(to) == 0 {
@@ -290,6 +285,18 @@ func (c *Copier) saveCopies(ctx context.Context, rate int64) {
 		c.last = st.Applied
 	}
 	c.log.Info("metadata copied", "disks", good, "took", time.Since(start))
+}
+
+// setAside keeps the copies of abandoned metadata on a disk that gets no new copy from outranking
+// the new one. The disk may have been absent when older metadata was restored.
+func (c *Copier) setAside(d disks.Disk, applied uint64) {
+	err := d.Server.Do(func() error {
+		_, err := meta.Ahead(d.FS, max(applied, 1)-1)
+		return err
+	})
+	if err != nil {
+		c.log.Warn("cannot read the metadata copies on a disk", "disk", d.Path, "err", err)
+	}
 }
 
 // fullLast moves the disks to the end that may have no room for a copy.

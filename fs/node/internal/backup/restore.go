@@ -277,7 +277,7 @@ func reportRestored(data, listen string, c meta.Copy, servers []fs.ServerInfo, g
 ) error {
 	fmt.Fprintf(out, "restored the metadata of file system %s as of %s: %s files and directories\n", c.System,
 		stamp(c.Taken), humanize.Comma(int64(c.Inodes)))
-	later, err := writtenSince(c.Taken, slots)
+	later, err := writtenLater(datadir.MetaDir(data), slots)
 	if err != nil {
 		return err
 	}
@@ -314,26 +314,31 @@ func reportRestored(data, listen string, c meta.Copy, servers []fs.ServerInfo, g
 	return nil
 }
 
-// written sums up the shards that were written after some time.
+// written sums up the shards of the stripes that restored metadata does not know.
 type written struct {
 	shards int64
 	bytes  uint64
 	last   time.Time
 }
 
-func writtenSince(t time.Time, slots []datadir.Slot) (w written, err error) {
+func writtenLater(dir string, slots []datadir.Slot) (w written, err error) {
+	known, err := meta.RestoredStripes(dir)
+	if err != nil {
+		return w, err
+	}
+
 	for i := range slots {
 		if slots[i].Err != nil || slots[i].ID.Blank() {
 			continue
 		}
-		if err := w.count(t, &slots[i]); err != nil {
+		if err := w.count(known, &slots[i]); err != nil {
 			return w, fmt.Errorf("disk %s: %w", slots[i].Path, err)
 		}
 	}
 	return w, nil
 }
 
-func (w *written) count(since time.Time, s *datadir.Slot) error {
+func (w *written) count(known map[fs.StripeID]bool, s *datadir.Slot) error {
 	d, err := disk.OpenDir(s.Path)
 	if err != nil {
 		return err
@@ -351,7 +356,7 @@ func (w *written) count(since time.Time, s *datadir.Slot) error {
 		}
 		after = page[len(page)-1].Addr
 		for i := range page {
-			if at := time.Unix(0, page[i].Written); at.After(since) {
+			if at := time.Unix(0, page[i].Written); !known[page[i].Addr.Stripe] {
 				w.shards++
 				w.bytes += uint64(page[i].Len)
 				if at.After(w.last) {

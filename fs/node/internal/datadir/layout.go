@@ -151,14 +151,14 @@ func Abs(path string) string {
 // Joined reports whether the node joined an existing file system instead of creating one.
 func (l *Layout) Joined() bool { return len(l.Home) > 0 }
 
-// keepUnknown is how long shards stay that restored metadata does not refer to. Newer metadata
+// KeepUnknown is how long shards stay that restored metadata does not refer to. Newer metadata
 // may still turn up.
-const keepUnknown = 7 * 24 * time.Hour
+const KeepUnknown = 7 * 24 * time.Hour
 
 // SweepDeadline returns the value of Layout.SweepAfter for a node that finds at now (ns since the
 // Unix epoch) that its disks may be newer than the metadata.
 func SweepDeadline(now int64) time.Time {
-	return time.Unix(0, now).Add(keepUnknown).UTC().Truncate(time.Second)
+	return time.Unix(0, now).Add(KeepUnknown).UTC().Truncate(time.Second)
 }
 
 // Deleted reports whether the data directory of a running node has been deleted. The node keeps

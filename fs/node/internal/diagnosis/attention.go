@@ -25,11 +25,13 @@ func Attention(f Facts) []admin.Problem {
 	for i := range f.Nodes {
 		d.checkLocal(&f.Nodes[i])
 	}
+	d.checkClocks()
 	if f.NoLeader {
 		return d.found
 	}
 
 	d.checkFreeSpace()
+	d.checkRoom()
 	d.checkOffsiteGrowth()
 	d.checkAllowedHTTP()
 	if f.FunctionsErr != nil {

@@ -60,6 +60,7 @@ type Node struct {
 	Unwritable  map[fs.ServerID]string // why disks that serve reads reject writes
 	Unchecked   []uint32               // its disks that may lack shards
 	Local       Local
+	Clock       *time.Duration // how far its clock is ahead of this node's; nil if it has not said
 }
 
 // Disk is a disk that takes no new data.
@@ -199,6 +200,9 @@ func (d *diagnosis) explainUnreachable(n *Node) {
 		d.add(admin.ProblemUnreachable, n.ID, what, "start it, or repair its network")
 	case n.State == admin.NodeDrained:
 		d.add(admin.ProblemUnreachable, n.ID, what, "it is drained, so run", "node", "remove", n.ID)
+	case n.Rebuild != nil && !n.Rebuild.Fits:
+		d.add(admin.ProblemUnreachable, n.ID, what, "start it or repair its network; if it is gone for good, the others lack "+
+			"the room to rebuild its data, so add its successor first, and then run", "node", "remove", n.ID, "--lost")
 	default:
 		d.add(admin.ProblemUnreachable, n.ID, what, "start it or repair its network, or if it is gone for good, run",
 			"node", "remove", n.ID, "--lost")

@@ -23,6 +23,10 @@ type Data struct {
 	MakingRoom bool
 	LeftToCopy uint64
 	LeftOver   uint64 // see protection.LeftOver
+
+	RebuildWaits bool // for space; see protection.Budget
+	Shortfall    *protection.Shortfall
+	Costs        map[string]protection.Cost // of giving up each node that is down, by its ID
 }
 
 // checkProtection reports readable data, and new data, that survives less than the target.
@@ -52,6 +56,8 @@ func (d *diagnosis) checkProtection() {
 	switch {
 	case p != nil && p.ToMove > 0 && d.OldLeader:
 		d.add(kind, "", text+" for now", "if that lasts, upgrade the leader, whose release does not move all such data")
+	case data.RebuildWaits:
+		d.add(kind, "", text+", and "+rebuildWaits(p), rebuildAdvice(p), "protect")
 	case p != nil && p.Stalled:
 		d.add(kind, "", text+", and there is too little space to protect "+humanize.IBytes(p.ToMove),
 			disksToAdd(p.Add)+", or delete files; for details run", "protect")
@@ -60,6 +66,42 @@ func (d *diagnosis) checkProtection() {
 	default:
 		d.add(kind, "", text+" for now", "stop no other node until the missing disks are back or the data is rebuilt")
 	}
+}
+
+func rebuildWaits(p *admin.Protection) string {
+	return "the rebuild of " + humanize.IBytes(p.ToMove) + " has stopped, because new data needs the remaining space"
+}
+
+func rebuildAdvice(p *admin.Protection) string {
+	advice := disksToAdd(p.Add)
+	if len(p.Add) > 0 && p.Target.Nodes > 0 {
+		advice = "add a node, or " + advice
+	}
+	return advice + ", or delete files, and it goes on; for details run"
+}
+
+// checkRoom warns of a drain that has stopped, and of a node that lacks the space which writes would
+// need after a failure.
+func (d *diagnosis) checkRoom() {
+	if p := d.Status.Protection; d.Data.RebuildWaits && d.Data.Below.Stripes == 0 {
+		d.add(admin.WarningRebuildWaits, "", "data must leave a disk, but "+rebuildWaits(p), rebuildAdvice(p), "protect")
+	}
+
+	s := d.Data.Shortfall
+	if s == nil {
+		return
+	}
+	at := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.ID == s.Node })
+	if at < 0 {
+		return
+	}
+	room := "only " + humanize.IBytes(s.Free) + " of new data"
+	if protection.IsFull(s.Free) {
+		room = "no new data"
+	}
+	d.add(admin.WarningNeedsSpace, s.Node,
+		fmt.Sprintf("%s needs space: after %v, %s could be stored with redundancy", d.Nodes[at].label(), admin.Tolerance(s.Loss), room),
+		"add a disk to that node, or add a node")
 }
 
 func (d *diagnosis) disksMissing() bool {

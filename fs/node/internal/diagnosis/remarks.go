@@ -20,6 +20,7 @@ func Remarks(f Facts) []admin.Problem {
 		d.remarkOnZones()
 		d.remarkOnUnusableSpace()
 	}
+	d.remarkOnReleases()
 	for _, n := range f.Nodes {
 		d.remarkOnSlowDisks(&n)
 		if n.CopyFailed {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/wakefs/wakefs/chunks/protection"
 	"github.com/wakefs/wakefs/fs"
 	"github.com/wakefs/wakefs/fs/disk"
 	"github.com/wakefs/wakefs/fs/node/internal/datadir"
@@ -44,6 +45,8 @@ type Need struct {
 	Unreadable *uint64 `json:"unreadable,omitempty"`
 	// Offsite is the part of Lost that the off-site copy has.
 	Offsite uint64 `json:"offsite,omitempty"`
+	// Cost is that of doing without the disk. A leader of an earlier release leaves it nil.
+	Cost *protection.Cost `json:"cost,omitempty"`
 }
 
 // Start must be called before any other method, and once the node has saved its layout for the

@@ -211,16 +211,18 @@ func countDisks(n int) string {
 	return fmt.Sprint(n, " disks")
 }
 
-// checkSpace refuses to remove a disk without which the data does not fit. The removal would stall,
-// and fill the other disks. It also fails if the leader could not tell when a drain has ended.
+// checkSpace refuses to remove a disk without which the data does not fit. The removal would stall.
+// It also fails if the leader could not tell when a drain has ended.
 func (m *Manager) checkSpace(ctx context.Context, cluster *fs.ClusterMap, s *fs.ServerInfo) error {
 	need, err := m.host.Need(ctx, s.ID, false)
 	if err != nil {
 		return err
 	}
 	with, without := protection.CapacityWithout(cluster, s.ID)
-	if need.Total > without && need.Total <= with {
-		return refusal(s.ID, "the files take %s, and without it there is room for only %s with their protection; it stays. "+
+	cost := cmp.Or(need.Cost, &protection.Cost{Kept: need.Total, Capacity: without})
+	if !cost.Fits() && need.Total <= with {
+		return refusal(s.ID, "the files take %s, and without it there is room for only %s with their protection, "+
+			"of which new data needs a part; it stays. "+
 			"Add a disk first, or use `wakefs disk replace` with a disk that is large enough",
 			humanize.IBytes(need.Total), humanize.IBytes(without))
 	}

@@ -133,7 +133,7 @@ func (v *surveyor) correctJournal(ctx context.Context, point string, taken time.
 		return err
 	}
 	v.needPoint()
-	if taken.Before(j.Taken) {
+	if repo.ParsePoint(point).Number < repo.ParsePoint(j.Point).Number {
 		v.noteBroken(fmt.Errorf("the bucket has lost the point %s, and no point has replaced it yet", j.Point))
 	}
 	return updateNote(ctx, v.term, journalNote, func(j *journal) { j.Point, j.Taken = point, taken })

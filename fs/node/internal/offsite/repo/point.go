@@ -61,14 +61,20 @@ func (p PointInfo) Name() string {
 	return fmt.Sprintf("%06d_%s", p.Number, p.Taken.UTC().Format(timeInName))
 }
 
+// ParsePoint is the inverse of PointInfo.Name. The result of any other text has another name.
+func ParsePoint(name string) (p PointInfo) {
+	number, taken, _ := strings.Cut(name, "_")
+	p.Number, _ = strconv.ParseUint(number, 10, 63)
+	p.Taken, _ = time.Parse(timeInName, taken)
+	return p
+}
+
 // Points lists the points, oldest first. It ignores objects with other names.
 func (r *Repo) Points(ctx context.Context) (list []PointInfo, err error) {
 	err = r.bucket.List(ctx, pointPrefix, func(o bucket.Object) error {
 		name := strings.TrimPrefix(o.Name, pointPrefix)
-		number, taken, _ := strings.Cut(name, "_")
-		p := PointInfo{Stored: o.Modified}
-		p.Number, _ = strconv.ParseUint(number, 10, 63) // after an error, the names differ
-		p.Taken, _ = time.Parse(timeInName, taken)
+		p := ParsePoint(name)
+		p.Stored = o.Modified
 		if p.Name() == name {
 			list = append(list, p)
 		}
