@@ -36,9 +36,19 @@ func installNodes(t *testing.T) {
 
 // awaitNodes waits until the StatefulSet is up to date, and is a healthy cluster of three voters.
 func awaitNodes(t *testing.T) {
-	await(t, "kubectl -n wakefs rollout status statefulset/wakefs")
+	await(t, "kubectl -n wakefs get statefulset/wakefs -o jsonpath='{.status.updatedReplicas} {.status.readyReplicas}' | grep -x '3 3'")
 	await(t, "%s node list | grep -cwE 'leads|votes' | grep -x 3", wakefs)
 	await(t, "%s status | tee /dev/stderr | grep ^healthy", wakefs)
+}
+
+// replaceNodes restarts the nodes as docs/KUBERNETES.md says.
+func replaceNodes(t *testing.T) {
+	const healthy = "kubectl -n wakefs exec %s -- wakefs status | grep -x healthy"
+	for _, pod := range []string{"wakefs-2", "wakefs-1", "wakefs-0"} {
+		await(t, healthy, pod)
+		sh(t, "kubectl -n wakefs delete pod %s", pod)
+		await(t, healthy, pod)
+	}
 }
 
 // installDriver starts the driver as docs/KUBERNETES.md says.

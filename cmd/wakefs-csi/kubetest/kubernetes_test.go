@@ -76,6 +76,8 @@ func killEachPart(t *testing.T) {
 func upgradeEachPart(t *testing.T) {
 	t.Log("upgrading the nodes")
 	upgrade(t, "nodes")
+	sh(t, "%s test ! -e /upgraded", inNode)
+	replaceNodes(t)
 	awaitNodes(t)
 	sh(t, "%s test -e /upgraded", inNode)
 	awaitWrites(t)

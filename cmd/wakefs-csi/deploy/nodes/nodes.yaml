@@ -36,6 +36,9 @@ spec:
   serviceName: nodes
   # After a full stop, the first node cannot become ready alone.
   podManagementPolicy: Parallel
+  # A node is ready before the shards that it has missed are rebuilt, so a rolling update would stop
+  # the next one too early. Delete the pods one at a time instead, as docs/KUBERNETES.md says.
+  updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {app: wakefs}
   template:
