@@ -32,7 +32,7 @@ func TestFunctionSteps(t *testing.T) {
 	}
 	for _, m := range []metric{drainTrivial, drainCopy, deployP50, deployP99, rollbackP99, workerMemory, foreRead,
 		foreWrite, busyRead, busyWrite, hostileRead, hostileWrite, millionDisk, millionMemory, millionList, millionLatency,
-		millionDrop, millionStall, workersIdle, applyRatio, applyUnchanged, passRate, passWrite, passCalls, passLatency,
+		millionDrop, millionStall, workersIdle, applyRatio, applyUnchanged, passRate, passAlone, passWrite, passCalls, passLatency,
 		outcomesListed, outcomesMemory} {
 		if len(samples[m.name]) == 0 {
 			t.Errorf("%s has no figure", m.name)

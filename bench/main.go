@@ -168,7 +168,8 @@ func command() *cobra.Command {
 	f.IntVar(&c.disks, "disks", 3, "disk folders of the node")
 	f.IntVar(&c.rounds, "rounds", 3, "measurements per workload and side; the median counts")
 	f.IntVar(&c.files, "files", 0,
-		"how many small files the steps growth, snapshots, space, offsite, console and mixed-load make (default a million)")
+		"how many small files the steps growth, snapshots, space, offsite, console and mixed-load make (default a million), "+
+			"and the step pass (default 20,000)")
 	f.BoolVar(&c.keeper, "keeper", false, "give each mount a keeper; the step growth then measures its pauses")
 	f.BoolVar(&c.viaMount, "via-mount", false,
 		"make the files of the step offsite through the mount, which is slower than wakefs cp and gives each its own stripe")

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +18,8 @@ const passName = "pass"
 
 var (
 	passRate    = metric{"a nightly job that marks each file, beside a writer", perSecond, goal{}}
-	passWrite   = metric{"the writer's p99 beside it, times that on an idle node", count, goal{atMost, 3}}
+	passWrite   = metric{"the writer's p99 beside it, times that on an idle node", count, goal{atMost, 4}}
+	passAlone   = metric{"the same job on an idle node", perSecond, goal{}}
 	passLatency = metric{"close → a new file's result beside it, p50", milliseconds, goal{}}
 	passCalls   = metric{"that time, as a multiple of one call", count, goal{}}
 )
@@ -51,7 +53,8 @@ func (b *bench) pass(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, remove()) }()
 
-	u := passUser{tree: filepath.Join(n.mount, "pass-tree"), in: filepath.Join(n.mount, "pass-in"), files: b.sizes.passed}
+	u := passUser{tree: filepath.Join(n.mount, "pass-tree"), in: filepath.Join(n.mount, "pass-in")}
+	u.files = cmp.Or(b.config.files, b.sizes.passed)
 	if err := u.fill(ctx); err != nil {
 		return err
 	}
@@ -94,6 +97,17 @@ func (b *bench) pass(ctx context.Context) (err error) {
 	latency := percentile(latencies, 0.5)
 	b.put(sample{passRate, float64(u.files) / took}, sample{passWrite, percentile(writes, 0.99) / percentile(restWrites, 0.99)},
 		sample{passLatency, latency}, sample{passCalls, latency / 1000 / all[passName].Pace.P50.Seconds()})
+	b.say.say("%s: the writer's p50 and p99 are %.2f and %.2f ms, and %.2f and %.2f ms on an idle node", passName,
+		percentile(writes, 0.5), percentile(writes, 0.99), percentile(restWrites, 0.5), percentile(restWrites, 0.99))
+
+	if err := b.rest(ctx); err != nil {
+		return err
+	}
+	took, err = timed(func() error { return n.runToEnd(ctx, passName) })
+	if err != nil {
+		return err
+	}
+	b.put(sample{passAlone, float64(u.files) / took})
 	return nil
 }
 

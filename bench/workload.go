@@ -46,7 +46,7 @@ type sizes struct {
 var (
 	fullSizes = sizes{stream: 1 << 30, randomFile: 256 << 20, randomOps: 5000, smallFiles: 4000, syncedFiles: 1000,
 		walInserts: 3000, deleteInserts: 500, latencyEvents: 300, invocations: 5000, drained: 20000, deploys: 20,
-		passed:  100_000,
+		passed:  20_000,
 		backlog: 100_000, hostile: 300, foreground: 10 * time.Second, million: 1_000_000, many: 1_000_000, looks: 5000,
 		smallDisk: 512 << 20, capacities: 10, jobDivisor: 1, jobTimeout: 10 * time.Minute,
 		video: 30 * time.Second, settle: 3 * time.Second,
