@@ -245,8 +245,8 @@ func TestBehindDetectsOldMetadata(t *testing.T) {
 	closeNode(t, n)
 }
 
-// TestCopiesAreOrderedByTheLog lets the clock run backwards. It goes back to an older copy twice, and
-// the second disk is absent at those times.
+// TestCopiesAreOrderedByTheLog lets the clock run backwards. It goes back to an older copy twice,
+// and the second disk is absent at those times.
 func TestCopiesAreOrderedByTheLog(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

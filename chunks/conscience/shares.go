@@ -7,9 +7,9 @@ import (
 )
 
 // Shares returns, for each server, the part of all new stripes that should have a shard on it. That
-// is in proportion to its score times its size, with two exceptions. No disk, node or zone gets more
-// shards of a stripe than t allows. And each of the Bottlenecks gets that many whatever its score,
-// so that no capacity is wasted. The servers must support the scheme.
+// is in proportion to its score times its size, with two exceptions. No disk, node or zone gets
+// more shards of a stripe than t allows. And each of the Bottlenecks gets that many whatever its
+// score, so that no capacity is wasted. The servers must support the scheme.
 func Shares(servers []Candidate, scheme fs.Scheme, t fs.Tolerance) []float64 {
 	const precedence = 1e9 // the factor for a bottleneck, which puts it above all others
 	first := map[fs.ServerID]bool{}

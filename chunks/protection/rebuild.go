@@ -74,7 +74,7 @@ func NewBudget(m *fs.ClusterMap, census []fs.CensusRow) *Budget {
 	b := &Budget{disks: working(Reclaimed(m, census), freeBytes)}
 	b.floor = reserve(cost.Capacity) + fs.MaxStripe // rewriting stops with the stripe that crosses it
 	if cost.Fits() {
-		b.floor = min(b.floor, cost.Left()/4*3) // stripes are not packed perfectly
+		b.floor = min(b.floor, cost.Left()/4*3) // packing is not perfect
 	}
 
 	b.awaited = awaitedBytes(m, census)
@@ -87,8 +87,8 @@ func NewBudget(m *fs.ClusterMap, census []fs.CensusRow) *Budget {
 	return b
 }
 
-// awaitedBytes returns how many bytes of shards the report of each disk has yet to show. Repairs and
-// moves will store them, or have done so since: a report is older than the census.
+// awaitedBytes returns how many bytes of shards the report of each disk has yet to show. Repairs
+// and moves will store them, or have done so since: a report is older than the census.
 func awaitedBytes(m *fs.ClusterMap, census []fs.CensusRow) map[fs.ServerID]uint64 {
 	lacking, due := map[fs.ServerID]uint64{}, map[fs.ServerID]uint64{}
 	eachReadable(m, NewLayout(m), census, func(pg *fs.PG, row *fs.CensusRow) {

@@ -17,8 +17,8 @@ import (
 
 const oneDay = 24 * time.Hour
 
-// TestRestoreAfterClocksHaveJumped lets the clocks jump by days in both directions between the copies
-// of the metadata. It then restores, twice, and must get all that the last copy held.
+// TestRestoreAfterClocksHaveJumped lets the clocks jump by days in both directions between the
+// copies of the metadata. It then restores, twice, and must get all that the last copy held.
 func TestRestoreAfterClocksHaveJumped(t *testing.T) {
 	simulateSeeds(t, 1, 2, "WAKEFS_CLUSTERS", "test-sim", func(s *simulation) {
 		const size = 4 << 10 // MiB: smaller disks keep no deleted data
@@ -60,8 +60,8 @@ func (c *exercise) copyMetadata() {
 	time.Sleep(3 * time.Second)
 }
 
-// loseFirstFile deletes a file that the last copy has. The nodes then crash, and run for a moment with
-// clocks that are far ahead.
+// loseFirstFile deletes a file that the last copy has. The nodes then crash, and run for a moment
+// with clocks that are far ahead.
 func (c *exercise) loseFirstFile() {
 	p := c.first()
 	name, _ := numberedFile(0, 0)

@@ -123,8 +123,8 @@ func (c *exercise) awaitEndOfRebuild() (st admin.Status) {
 	return st
 }
 
-// checkWrites writes two files. That may fail only after a warning, and only if no two machines have
-// much room, by the disks' own count.
+// checkWrites writes two files. That may fail only after a warning, and only if no two machines
+// have much room, by the disks' own count.
 func (c *exercise) checkWrites(warned bool) {
 	var free []uint64
 	roomy := 0
@@ -164,8 +164,8 @@ func TestFullThirdNode(t *testing.T) {
 	})
 }
 
-// TestRebuildLeavesRoomForWriters removes one of three nodes at two thirds full, before its successor
-// has come.
+// TestRebuildLeavesRoomForWriters removes one of three nodes at two thirds full, before its
+// successor has come.
 func TestRebuildLeavesRoomForWriters(t *testing.T) {
 	runExercise(t, [][]int64{{90}, {90}, {90}}, func(c *exercise) {
 		c.fillTo(66)
@@ -190,8 +190,8 @@ func TestRebuildLeavesRoomForWriters(t *testing.T) {
 	})
 }
 
-// TestMissingShardsOfAFullDisk lets a disk lose its shards, and gives their space to another program.
-// A fourth node can take them over. Without one, the data must be rewritten.
+// TestMissingShardsOfAFullDisk lets a disk lose its shards, and gives their space to another
+// program. A fourth node can take them over. Without one, the data must be rewritten.
 func TestMissingShardsOfAFullDisk(t *testing.T) {
 	for _, nodes := range []int{3, 4} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {

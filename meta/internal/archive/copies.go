@@ -96,7 +96,8 @@ func (s *copier) save(c Copy, version raftsnap.Version) error {
 	if err := s.to.MkdirAll(copiesDir); err != nil {
 		return err
 	}
-	if _, err := setAside(s.to, c.Applied, max(c.Applied, 1)-1); err != nil { // or they would outrank this copy
+	// Copies of abandoned metadata would outrank this one.
+	if _, err := setAside(s.to, c.Applied, max(c.Applied, 1)-1); err != nil {
 		return err
 	}
 	old, err := copyRecords(s.to, false)

@@ -175,7 +175,8 @@ func TestParityIsAddedInPlace(t *testing.T) {
 	})
 }
 
-// TestRewritingLeavesRoomForWriters checks that rewriting waits for space, and that a drain may take more.
+// TestRewritingLeavesRoomForWriters checks that rewriting waits for space, and that a drain may
+// take more.
 func TestRewritingLeavesRoomForWriters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newModel(t, testkit.Rand(t), false, 3)

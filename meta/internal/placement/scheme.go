@@ -83,7 +83,8 @@ func (p *planner) narrowForScores(schemes []fs.Scheme) {
 	}
 }
 
-// misfit returns the part of a scheme's shards that cannot go where scores and sizes would put them.
+// misfit returns the part of a scheme's shards that cannot go where scores and sizes would put
+// them.
 func (p *planner) misfit(servers []conscience.Candidate, s fs.Scheme) (part float64) {
 	ideal := conscience.Shares(servers, fs.Scheme{K: 1}, fs.Tolerance{})
 	for i, share := range conscience.Shares(servers, s, p.writeTarget) {

@@ -144,7 +144,8 @@ func (s *site) fill(stripes int) (taken int) {
 	return taken
 }
 
-// rebuild moves and rewrites data until that ends. It returns the bytes that still need a lost disk.
+// rebuild moves and rewrites data until that ends. It returns the bytes that still need a lost
+// disk.
 func (s *site) rebuild() (left uint64) {
 	for progress := true; progress; {
 		progress = s.tick(time.Second)
@@ -266,7 +267,7 @@ func (s *site) checkLoss(host string, warned bool) {
 
 	s.grow(10, 10)
 	s.grow(10, 10)
-	if left = s.rebuild(); left > 0 {
+	if left := s.rebuild(); left > 0 {
 		s.fatalf("%d bytes are not rebuilt after nodes were added; used: %v", left, s.used)
 	}
 }

@@ -16,8 +16,8 @@ type formerRelease struct {
 	release string
 }
 
-// addFormerReleases asks the nodes whose reports lack a release for their status, which has it. That
-// is expensive, so each process is asked once.
+// addFormerReleases asks the nodes whose reports lack a release for their status, which has it.
+// That is expensive, so each process is asked once.
 func (h *reporter) addFormerReleases(ctx context.Context, reports map[string]*report) {
 	ctx, cancel := context.WithTimeout(ctx, 2*reportTimeout) // its status may wait for a report
 	defer cancel()

@@ -28,8 +28,8 @@ type Grace struct {
 	log      *slog.Logger
 }
 
-// OpenGrace continues the grace that ends at a deadline, or begins it if the deadline is new. now is
-// in ns since the Unix epoch.
+// OpenGrace continues the grace that ends at a deadline, or begins it if the deadline is new. now
+// is in ns since the Unix epoch.
 func OpenGrace(dir disk.FS, deadline time.Time, now int64, log *slog.Logger) *Grace {
 	var r graceRecord
 	b, err := disk.ReadFile(dir, graceFile, 4096)

@@ -45,8 +45,8 @@ func (d *diagnosis) remarkOnReleases() {
 // maxClockOffset is how far a node's clock may be from the others'.
 const maxClockOffset = time.Minute
 
-// checkClocks compares each clock with the one that most nodes agree with. Among equals, that is the
-// leader's.
+// checkClocks compares each clock with the one that most nodes agree with. Among equals, that is
+// the leader's.
 func (d *diagnosis) checkClocks() {
 	nodes := slices.DeleteFunc(slices.Clone(d.Nodes), func(n Node) bool { return n.Clock == nil })
 	var reference time.Duration

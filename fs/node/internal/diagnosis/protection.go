@@ -80,8 +80,8 @@ func rebuildAdvice(p *admin.Protection) string {
 	return advice + ", or delete files, and it goes on; for details run"
 }
 
-// checkRoom warns of a drain that has stopped, and of a node that lacks the space which writes would
-// need after a failure.
+// checkRoom warns of a drain that has stopped, and of a node that lacks the space which writes
+// would need after a failure.
 func (d *diagnosis) checkRoom() {
 	if p := d.Status.Protection; d.Data.RebuildWaits && d.Data.Below.Stripes == 0 {
 		d.add(admin.WarningRebuildWaits, "", "data must leave a disk, but "+rebuildWaits(p), rebuildAdvice(p), "protect")
