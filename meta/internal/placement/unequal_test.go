@@ -147,18 +147,26 @@ func (s *site) fill(stripes int) (taken int) {
 // rebuild moves and rewrites data until that ends. It returns the bytes that still need a lost
 // disk.
 func (s *site) rebuild() (left uint64) {
-	for progress := true; progress; {
-		progress = s.tick(time.Second)
+	// A janitor that finds nothing to do asks again, by when the groups may have changed.
+	for idle := 0; idle < 3; idle++ {
+		if s.tick(time.Second) {
+			idle = 0
+		}
 		s.report()
-		if groups := stranded(s.survey(), &s.m, s.census); len(groups) > 0 {
-			id := groups[0]
-			n := s.put(min(4, int(s.data[id]/fs.MaxStripe)))
-			s.unstore(&s.m.PGs[id-1], uint64(n)*fs.MaxStripe)
-			s.data[id] -= uint64(n) * fs.MaxStripe
-			progress = progress || n > 0
-			if s.data[id] == 0 {
-				delete(s.data, id)
-			}
+		groups := stranded(s.survey(), &s.m, s.census)
+		if len(groups) == 0 {
+			continue
+		}
+
+		id := groups[0]
+		moved := uint64(s.put(min(4, int(s.data[id]/fs.MaxStripe)))) * fs.MaxStripe
+		s.unstore(&s.m.PGs[id-1], moved)
+		s.data[id] -= moved
+		if moved > 0 {
+			idle = 0
+		}
+		if s.data[id] == 0 {
+			delete(s.data, id)
 		}
 	}
 
