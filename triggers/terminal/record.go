@@ -12,6 +12,11 @@
 //	listed "may.csv"
 //	mount "/mnt/wakefs"
 //	machine "/srv/lab"
+//	without "/srv/keys/random_seed"
+//	layout "terminal"
+//	pinned "job.py"
+//	user "www-data" 33
+//	group "staff" 50
 //	programs "awk jq xz"
 //	stamp "./rates.csv" 1767225600000000000 9f86d081884c7d659a2feaa0
 //	above "etc"
@@ -58,15 +63,27 @@ type Record struct {
 	Names  string
 	Keep   []string // globs for the files that later calls may read; see Kept
 	Listed []string // further such globs, which only its settings or data have
-	Mounts []string // where the terminal has the root of wakefs
+	Mounts []string // where the terminal has the root of wakefs; later releases write wake.Volume
 	// Machine has paths outside the two folders that the terminal has and the function has not.
 	Machine []string
 	// Programs has the names of those in the terminal's PATH, separated by spaces; see HasProgram.
 	Programs string
 	Stamps   []Stamp
 
+	// Release 0.9.0 cannot read these. It lacks wake.Job.Volumes too, and so refuses the function.
+	Without       []string  // paths of the machine that the command can do without
+	InPlace       bool      // the command has the two folders at CurrentPath and HomePath
+	Pinned        []string  // the names in a current folder of wakefs for which it gets its own files
+	Users, Groups []Account // those that the command names
+
 	Own     []string // globs for paths that only the command itself writes; see Owns
 	Entries []Entry
+}
+
+// An Account is a user or a group of the terminal's machine.
+type Account struct {
+	Name string
+	ID   uint32
 }
 
 // A Stamp has the time of one of the function's own files, which a version does not store.
@@ -151,6 +168,21 @@ func (r *Record) String() string {
 	for _, p := range r.Machine {
 		fmt.Fprintf(&text, "machine %q\n", p)
 	}
+	for _, p := range r.Without {
+		fmt.Fprintf(&text, "without %q\n", p)
+	}
+	if r.InPlace {
+		text.WriteString(inPlaceLine + "\n")
+	}
+	for _, name := range r.Pinned {
+		fmt.Fprintf(&text, "pinned %q\n", name)
+	}
+	for _, a := range r.Users {
+		fmt.Fprintf(&text, "user %q %d\n", a.Name, a.ID)
+	}
+	for _, a := range r.Groups {
+		fmt.Fprintf(&text, "group %q %d\n", a.Name, a.ID)
+	}
 	if r.Programs != "" {
 		fmt.Fprintf(&text, "programs %q\n", r.Programs)
 	}
@@ -179,6 +211,8 @@ func Parse(text string) (*Record, error) {
 	}
 	return r, nil
 }
+
+const inPlaceLine = `layout "terminal"`
 
 var errMalformed = errors.New("it is malformed")
 
@@ -217,6 +251,19 @@ func (r *Record) parseLine(line string) error {
 	case verb == "machine":
 		r.Machine = append(r.Machine, p)
 		return err
+	case verb == "without":
+		r.Without = append(r.Without, p)
+		return err
+	case verb == "pinned":
+		r.Pinned = append(r.Pinned, p)
+		return err
+	case line == inPlaceLine:
+		r.InPlace = true
+		return nil
+	case verb == "user":
+		return addAccount(&r.Users, p, values)
+	case verb == "group":
+		return addAccount(&r.Groups, p, values)
 	case verb == "programs":
 		r.Programs = p
 		return err
@@ -241,6 +288,15 @@ func (r *Record) parseLine(line string) error {
 		return err
 	}
 	r.Entries = append(r.Entries, e)
+	return nil
+}
+
+func addAccount(list *[]Account, name, number string) error {
+	id, err := strconv.ParseUint(number, 10, 32)
+	if err != nil || strings.ContainsAny(name, ":\n") {
+		return errMalformed
+	}
+	*list = append(*list, Account{name, uint32(id)})
 	return nil
 }
 

@@ -109,7 +109,8 @@ type Cmd struct {
 	// Stdout and Stderr receive the program's output. If one is nil, its lines go to the log.
 	Stdout, Stderr io.Writer
 
-	c *Context
+	c    *Context
+	exit Exit // of its last run
 }
 
 // A Terminal describes where a command line was typed. The program then has the current folder and
@@ -124,6 +125,10 @@ type Terminal struct {
 	// Warm says that the program is Python, and that its script may be forked from a process which
 	// has made its imports.
 	Warm bool
+	// Volumes are those of the [Job].
+	Volumes []Volume
+	// SavesOutput says that what the program prints becomes a file.
+	SavesOutput bool
 }
 
 // MaxCommand is the maximum size of a Cmd's arguments, environment and paths together, in bytes.
@@ -143,6 +148,10 @@ type Exit struct {
 	Signal string   // that signal, such as "segmentation fault"
 	Hidden []string // some of the paths that the program looked for and was not allowed to see
 	Used   Budget   // its CPU, Read, Write and Ops
+
+	// TookAnother says that a command line has not read its file, and has moved or removed one
+	// other file of that folder and ending instead.
+	TookAnother bool
 }
 
 // An ExitError reports that a program failed. What it has written so far is still in place: return
@@ -229,6 +238,7 @@ func (cmd *Cmd) Run() error {
 		run.Stdout = tail // the host then keeps the order of the two
 	}
 	exit, err := host.RunCommand(&run)
+	cmd.exit = exit
 	c.programCPU.Add(int64(exit.Used.CPU))
 	c.read.Add(exit.Used.Read)
 	c.written.Add(exit.Used.Write)

@@ -30,6 +30,9 @@ type Job struct {
 	Record  string   // see Terminal.Record
 	Warm    bool     // see Terminal.Warm
 
+	// Volumes has the other paths at which the program finds folders of wakefs.
+	Volumes []Volume
+
 	// RecordFormat is 2 if the Record has lines that the first format lacks. A node that cannot
 	// read them lacks this field too, and so refuses the function instead of failing its calls.
 	RecordFormat int
@@ -64,6 +67,20 @@ type Job struct {
 	// Failed is like Done, for a file that has failed for good. NAME.error.txt beside it has the
 	// reason. The function needs //wake:failures; see [Context.Failure].
 	Failed string
+}
+
+// A Volume is a folder of wakefs at another path of a program's sandbox. It gives no access: the
+// program must see the folder anyway.
+type Volume struct {
+	Path   string // in the sandbox; absolute, unless Spells is set
+	Folder string // in wakefs
+
+	// Direct makes Path the folder's real path, as that of a mount point is. Otherwise Path is a
+	// symbolic link.
+	Direct bool
+	// Spells says that Path leads to Folder through other volumes. If Folder is [Job.In] or
+	// [Job.Out], the placeholders in the command and its variables begin with Path.
+	Spells bool
 }
 
 // RunJob runs a job for the file of an event. Results get the permissions of that file, of the
@@ -118,7 +135,7 @@ func (r *jobRun) runAndCheck() error {
 		return err
 	}
 
-	if r.Stdout == "" && r.printed > 0 && !r.wrote {
+	if r.Stdout == "" && r.printed > 0 && !r.wrote && r.c.Exists(r.file) {
 		r.c.Logf("%s wrote no file, and what it printed is only in this log; to keep that, "+
 			"repeat `wakefs function new` with --stdout '{out}/{name}.txt'", r.Command[0])
 	}
@@ -140,23 +157,42 @@ type jobRun struct {
 
 var jobPlaceholder = regexp.MustCompile(`[$\\]?\{[A-Za-z_]\w*\}`)
 
-// fill replaces the placeholders in one pass, so those in a file's name stay as they are.
-func (r *jobRun) fill(word string) string {
+// fill replaces the placeholders by paths of wakefs.
+func (r *jobRun) fill(word string) string { return r.replace(word, r.file, r.out) }
+
+// spell is like fill, with the paths that the program gets.
+func (r *jobRun) spell(word string) string {
+	return r.replace(word, r.spelled(r.file, r.In), r.spelled(r.out, r.Out))
+}
+
+// spelled returns a path at or below one of the job's folders, as its volume spells that.
+func (r *jobRun) spelled(p, folder string) string {
+	folder = path.Clean(folder)
+	for _, v := range r.Volumes {
+		if v.Spells && v.Folder == folder && isWithin(p, folder) {
+			return v.Path + strings.TrimSuffix(p[len(strings.TrimSuffix(folder, "/")):], "/")
+		}
+	}
+	return p
+}
+
+// replace takes one pass, so the placeholders in a file's name stay as they are.
+func (r *jobRun) replace(word, file, out string) string {
 	return jobPlaceholder.ReplaceAllStringFunc(word, func(found string) string {
 		switch found {
 		case "{file}":
-			return r.file
+			return file
 		case "{dir}":
 			if strings.HasSuffix(r.Match, "/") {
-				return r.file
+				return file
 			}
-			return path.Dir(r.file)
+			return file[:max(1, strings.LastIndexByte(file, '/'))] // path.Dir would drop a leading ./
 		case "{name}":
 			return path.Base(r.file)
 		case "{stem}":
 			return r.stem
 		case "{out}":
-			return r.out
+			return out
 		}
 		return strings.TrimPrefix(found, `\`)
 	})
@@ -166,7 +202,7 @@ func (r *jobRun) fill(word string) string {
 // from which many programs read options.
 func (r *jobRun) checkOptions() error {
 	for i, word := range r.Command {
-		arg := r.fill(word)
+		arg := r.spell(word)
 		isOption := strings.HasPrefix(arg, "-") && !slices.Contains(r.Command[:i], "--")
 		if strings.HasPrefix(word, "{") && (isOption || strings.HasPrefix(arg, "@")) {
 			return fmt.Errorf("%s would be %q, which %s could take for an option; rename the file, "+
@@ -213,7 +249,7 @@ func (r *jobRun) checkReplaced(earlier []expectation, failure error) error {
 
 	const cure = "remove that and retry, or give the command an option such as ffmpeg's -y"
 	for _, x := range earlier {
-		if !strings.Contains(r.complaint, x.path) {
+		if !strings.Contains(r.complaint, r.spelled(x.path, r.Out)) {
 			continue
 		}
 		if changed, err := x.isMet(r.c); changed || err != nil {
@@ -250,13 +286,15 @@ func (r *jobRun) command() (*Cmd, error) {
 	cmd.Results = r.out
 	cmd.State = r.State
 	cmd.Terminal = &Terminal{Record: r.Record, Line: slices.Concat(r.Command, r.Env), Warm: r.Warm}
+	cmd.Terminal.Volumes = slices.DeleteFunc(slices.Clone(r.Volumes), func(v Volume) bool { return v.Spells })
+	cmd.Terminal.SavesOutput = r.Stdout != ""
 
 	for _, word := range r.Command[1:] {
-		cmd.Args = append(cmd.Args, r.fill(word))
+		cmd.Args = append(cmd.Args, r.spell(word))
 	}
 
 	for _, variable := range r.Env {
-		cmd.Env = append(cmd.Env, r.fill(variable))
+		cmd.Env = append(cmd.Env, r.spell(variable))
 	}
 	for _, name := range r.Secrets {
 		value, err := r.c.Secret(name)
@@ -333,6 +371,9 @@ func (r *jobRun) observe(cmd *Cmd, output io.Writer) error {
 
 	before := r.c.written.Load()
 	err := cmd.Run()
+	for err == nil && cmd.exit.TookAnother && r.picksItsFile() { // the other file's event is dropped
+		err = cmd.Run()
+	}
 	r.printed = stdout.bytes
 	r.wrote = r.c.written.Load() > before
 	r.complaint = string(tail.last)
@@ -340,6 +381,13 @@ func (r *jobRun) observe(cmd *Cmd, output io.Writer) error {
 		exit.inJob = true
 	}
 	return err
+}
+
+var namesFile = regexp.MustCompile(`\{(?:file|name|stem)\}`)
+
+// picksItsFile reports whether the command is called for each file, and is not told which.
+func (r *jobRun) picksItsFile() bool {
+	return len(r.mates) == 0 && !slices.ContainsFunc(slices.Concat(r.Command, r.Env), namesFile.MatchString)
 }
 
 // streamCounter passes data on and counts it.

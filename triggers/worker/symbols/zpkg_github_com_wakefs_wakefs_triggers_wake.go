@@ -91,6 +91,7 @@ func pkg_github_com_wakefs_wakefs_triggers_wake(all map[string]map[string]reflec
 		"TableOptions":   reflect.ValueOf((*wake.TableOptions)(nil)),
 		"Terminal":       reflect.ValueOf((*wake.Terminal)(nil)),
 		"Usage":          reflect.ValueOf((*wake.Usage)(nil)),
+		"Volume":         reflect.ValueOf((*wake.Volume)(nil)),
 		"Writer":         reflect.ValueOf((*wake.Writer)(nil)),
 
 		// interface wrapper definitions
