@@ -39,6 +39,11 @@ func (h *Host) RestrictResult(name string, from []string) error {
 	return err
 }
 
+// SetAccess serves the chmod, chgrp and chown of a command line; see result.Deriver.SetAccess.
+func (h *Host) SetAccess(name string, from []string, change wake.Change) (isWhole bool, err error) {
+	return h.deriver().SetAccess(name, from, change)
+}
+
 // MoveGuarded serves wake.Job.Done and wake.Job.Failed; see result.Deriver.Move.
 func (h *Host) MoveGuarded(old, name string) error { return h.deriver().Move(old, name) }
 
